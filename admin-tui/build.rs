@@ -9,10 +9,7 @@ use std::{env, fs, io};
 const PAGES: &str = "../docs/errors";
 
 fn main() -> io::Result<()> {
-    println!(
-        "cargo::rustc-env=STROWGER_BUILD_VERSION={}",
-        version::with_commit()
-    );
+    println!("cargo::rustc-env=STROWGER_BUILD_VERSION={}", version::with_commit());
     println!("cargo::rerun-if-changed={PAGES}");
     let pages = fs::read_dir(PAGES)?.map(|entry| fs::read_to_string(entry?.path()));
     let mut pages = pages.collect::<io::Result<Vec<String>>>()?;

@@ -44,19 +44,11 @@ fn hash_sources(path: &Path, hash: &mut u32) -> io::Result<()> {
         let entries = fs::read_dir(path)?.map(|entry| Ok(entry?.path()));
         let mut entries = entries.collect::<io::Result<Vec<_>>>()?;
         entries.sort();
-        return entries
-            .iter()
-            .try_for_each(|entry| hash_sources(entry, hash));
+        return entries.iter().try_for_each(|entry| hash_sources(entry, hash));
     }
-    if path
-        .extension()
-        .is_some_and(|kind| kind == "rs" || kind == "txt")
-    {
+    if path.extension().is_some_and(|kind| kind == "rs" || kind == "txt") {
         let text = fs::read_to_string(path)?;
-        let code = text
-            .lines()
-            .map(str::trim)
-            .filter(|line| !line.starts_with("//"));
+        let code = text.lines().map(str::trim).filter(|line| !line.starts_with("//"));
         for byte in code.flat_map(str::bytes) {
             *hash = (*hash ^ u32::from(byte)).wrapping_mul(FNV_PRIME);
         }

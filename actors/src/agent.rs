@@ -53,19 +53,10 @@ impl Agent {
     /// The agent's fixed device and station. A station with its own `qualify_s` is probed regardless of any agent.
     fn phones(&self, state: &State) -> Vec<Target> {
         let (tenant, id) = &self.key;
-        let station = state
-            .agents
-            .get(&self.key)
-            .and_then(|row| row.extension.clone());
-        let station =
-            station.filter(|extension| !state.has_qualify(&(tenant.clone(), extension.clone())));
-        let phones = station
-            .map(PhoneName::Extension)
-            .into_iter()
-            .chain([PhoneName::Agent(id.clone())]);
-        phones
-            .map(|phone| Target::Phone((tenant.clone(), phone)))
-            .collect()
+        let station = state.agents.get(&self.key).and_then(|row| row.extension.clone());
+        let station = station.filter(|extension| !state.has_qualify(&(tenant.clone(), extension.clone())));
+        let phones = station.map(PhoneName::Extension).into_iter().chain([PhoneName::Agent(id.clone())]);
+        phones.map(|phone| Target::Phone((tenant.clone(), phone))).collect()
     }
 
     /// Publishes a change of presence, and returns when the desktop times out.
@@ -101,8 +92,7 @@ impl Entity for Agent {
             Some((changed, _)) => changed.notify_one(),
             None => {
                 let changed = Arc::new(Notify::new());
-                let job =
-                    scope.spawn(|context| dial(context, self.key.clone(), Arc::clone(&changed)));
+                let job = scope.spawn(|context| dial(context, self.key.clone(), Arc::clone(&changed)));
                 self.dialer = Some((changed, job));
             }
         }
@@ -114,12 +104,8 @@ impl Entity for Agent {
 async fn dial(context: Arc<ActorContext>, agent: TenantKey<AgentId>, changed: Arc<Notify>) {
     context.until_dnc_checked().await;
     let (effects, mut applied) = (&context.effects, context.effects.applied());
-    let is_ready = |state: &State| {
-        state
-            .agents
-            .get(&agent)
-            .is_some_and(|row| state.agent_state(row) == AgentState::Ready)
-    };
+    let is_ready =
+        |state: &State| state.agents.get(&agent).is_some_and(|row| state.agent_state(row) == AgentState::Ready);
     loop {
         while !is_ready(&context.state.read()) {
             changed.notified().await;
@@ -129,30 +115,20 @@ async fn dial(context: Arc<ActorContext>, agent: TenantKey<AgentId>, changed: Ar
         let campaigns = context.state.read().dialable_campaigns(&agent);
         let held_until = campaigns
             .iter()
-            .map(|name| {
-                context
-                    .state
-                    .read()
-                    .campaign_held_until(&(agent.0.clone(), name.clone()))
-            })
+            .map(|name| context.state.read().campaign_held_until(&(agent.0.clone(), name.clone())))
             .min();
         if let Some(wait_ms @ 1..) = held_until.map(|until| until.since(effects.now())) {
             drop(permit);
             sleep(Duration::from_millis(wait_ms).min(DIAL_RETRY)).await;
             continue;
         }
-        let lead_due = campaigns
-            .iter()
-            .filter_map(|name| context.state.read().next_lead_due(&agent.0, name))
-            .min();
+        let lead_due = campaigns.iter().filter_map(|name| context.state.read().next_lead_due(&agent.0, name)).min();
         let due = match campaigns.is_empty() {
             true => None,
             false => effects.next_task_due(agent.clone(), campaigns).await,
         };
         let due = due.into_iter().chain(lead_due).min();
-        let wait = due.map_or(Duration::MAX, |due| {
-            Duration::from_millis(due.since(effects.now()))
-        });
+        let wait = due.map_or(Duration::MAX, |due| Duration::from_millis(due.since(effects.now())));
         if !wait.is_zero() || !effects.has_lease() {
             drop(permit);
             // Any entry may add a task, open the calling hours or empty a queue.
@@ -165,11 +141,7 @@ async fn dial(context: Arc<ActorContext>, agent: TenantKey<AgentId>, changed: Ar
             sleep_until(earliest).await;
             continue;
         }
-        let next = TaskChange::Next {
-            agent: agent.1.clone(),
-            campaign: None,
-            is_paced: true,
-        };
+        let next = TaskChange::Next { agent: agent.1.clone(), campaign: None, is_paced: true };
         let command = Command::crm(agent.0.clone(), CrmChange::Task(next));
         let reply = context.commands.propose(&command, limits::PROPOSE).await;
         drop(permit);

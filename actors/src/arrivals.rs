@@ -76,11 +76,7 @@ impl ArrivalLimiter {
             window.in_vain_since = None;
         }
         window.under_way += 1;
-        Some(ArrivalPermit {
-            window: Arc::clone(&self.window),
-            begun_at: now,
-            place: window.under_way,
-        })
+        Some(ArrivalPermit { window: Arc::clone(&self.window), begun_at: now, place: window.under_way })
     }
 }
 
@@ -109,11 +105,7 @@ impl Window {
             self.most += limits::ARRIVALS_STEP;
             return;
         }
-        let least = if is_in_vain {
-            limits::ARRIVALS_LEAST
-        } else {
-            limits::ARRIVALS_MIN
-        };
+        let least = if is_in_vain { limits::ARRIVALS_LEAST } else { limits::ARRIVALS_MIN };
         let is_old = self.fell_at.is_some_and(|at| begun_at < at);
         if took < limits::COMMIT_SLOW || place <= least || is_old {
             return;
@@ -124,11 +116,7 @@ impl Window {
             return;
         }
         // No more than these were committed in that time.
-        let wanted = if is_in_vain {
-            limits::COMMIT_QUICK
-        } else {
-            limits::COMMIT_WANTED
-        };
+        let wanted = if is_in_vain { limits::COMMIT_QUICK } else { limits::COMMIT_WANTED };
         let in_time = place * wanted.as_secs_f64() / took.as_secs_f64();
         self.most = in_time.max(least).min(self.most);
         self.fell_at = Some(now);
@@ -213,11 +201,7 @@ mod tests {
     }
 
     fn cluster() -> Cluster {
-        Cluster {
-            arrivals: ArrivalLimiter::default(),
-            waiting: VecDeque::new(),
-            now: Instant::now(),
-        }
+        Cluster { arrivals: ArrivalLimiter::default(), waiting: VecDeque::new(), now: Instant::now() }
     }
 
     #[test]
@@ -263,11 +247,7 @@ mod tests {
                 let given_up: Option<ArrivalPermit> = waiting.pop_front();
                 given_up.expect("one of them").committed(now);
             }
-            waiting.push_back(
-                arrivals
-                    .try_acquire(ArrivalPriority::New, now)
-                    .expect("there is room"),
-            );
+            waiting.push_back(arrivals.try_acquire(ArrivalPriority::New, now).expect("there is room"));
         }
     }
 
@@ -305,11 +285,7 @@ mod tests {
             assert!(arrivals.is_full(claim));
         }
         assert_eq!(all.len(), 320);
-        assert!(
-            arrivals
-                .try_acquire(ArrivalPriority::Certain, now)
-                .is_some()
-        );
+        assert!(arrivals.try_acquire(ArrivalPriority::Certain, now).is_some());
         all.truncate(255);
         assert!(!arrivals.is_full(ArrivalPriority::New));
     }

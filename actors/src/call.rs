@@ -21,9 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ractor::ActorRef;
-use strowger_model::call::reconcile::{
-    Audio, CallObserved, Effect, LegPhase, reconcile_plan, whisper_to_play,
-};
+use strowger_model::call::reconcile::{Audio, CallObserved, Effect, LegPhase, reconcile_plan, whisper_to_play};
 use strowger_model::call::{CallRow, Cause, DesiredLegState, LegRow, ObservedLegState};
 use strowger_model::command::{Command, Observation, Rejection, Reply};
 use strowger_model::ids::{CallId, LegId, NodeId};
@@ -185,26 +183,13 @@ impl CallState {
                 self.outbox.push(Observation::LegSilent { leg, other_than });
             }
             LegEvent::Silent { .. } => {}
-            LegEvent::Ended {
-                sip_call_id,
-                cause,
-                forward,
-                other_than,
-                quality,
-            } => {
+            LegEvent::Ended { sip_call_id, cause, forward, other_than, quality } => {
                 if seen.phase != LegPhase::Gone {
                     seen.phase = LegPhase::Gone;
                     let heard = std::mem::take(&mut seen.audio);
                     self.dial_collected_digits(leg);
                     self.report_hangup_prompt(leg, cause, &heard);
-                    self.outbox.push(Observation::LegEnded {
-                        leg,
-                        sip_call_id,
-                        cause,
-                        forward,
-                        other_than,
-                        quality,
-                    });
+                    self.outbox.push(Observation::LegEnded { leg, sip_call_id, cause, forward, other_than, quality });
                     self.context.legs.discard(leg);
                     self.end_peer_leg(leg, cause, myself);
                     self.cancel_ringing(leg);
@@ -229,46 +214,19 @@ impl CallState {
             }
             LegEvent::DialogLost => self.outbox.push(Observation::DialogLost { leg }),
             LegEvent::PlaybackStarted => self.report_abandon_message(leg),
-            LegEvent::Bot(prompt, report) => self.outbox.push(Observation::Bot {
-                leg,
-                prompt,
-                report,
-            }),
+            LegEvent::Bot(prompt, report) => self.outbox.push(Observation::Bot { leg, prompt, report }),
             LegEvent::SoundKept(kept) => self.outbox.push(kept.into_observation(leg)),
             LegEvent::Media(media) => self.outbox.push(Observation::LegMedia { leg, media }),
             LegEvent::Missing(missing) => self.outbox.push(missing.into_observation(leg)),
-            LegEvent::Changed {
-                held,
-                codec,
-                checkpoint,
-            } => {
+            LegEvent::Changed { held, codec, checkpoint } => {
                 self.changes.push(leg);
-                self.outbox.push(Observation::LegHeld {
-                    leg,
-                    held,
-                    codec,
-                    checkpoint,
-                });
+                self.outbox.push(Observation::LegHeld { leg, held, codec, checkpoint });
             }
-            LegEvent::Renewed {
-                held,
-                codec,
-                checkpoint,
-            } => {
-                self.outbox.push(Observation::LegHeld {
-                    leg,
-                    held,
-                    codec,
-                    checkpoint,
-                });
+            LegEvent::Renewed { held, codec, checkpoint } => {
+                self.outbox.push(Observation::LegHeld { leg, held, codec, checkpoint });
             }
             LegEvent::Referred { request, to, joins } => {
-                self.outbox.push(Observation::Referred {
-                    leg,
-                    request,
-                    to,
-                    joins,
-                });
+                self.outbox.push(Observation::Referred { leg, request, to, joins });
             }
             LegEvent::Played(audio) => {
                 match audio {
@@ -278,8 +236,7 @@ impl CallState {
                     Audio::Advert(_) => self.observed.adverts = self.advert_requests(),
                     Audio::Informs(_) => seen.informed = true,
                     // Committed behind the last PIN, this would end the call before the caller hears why.
-                    Audio::Say(_, said)
-                        if said.is_pin_prompt() || said == Announcement::ConfirmCall => {}
+                    Audio::Say(_, said) if said.is_pin_prompt() || said == Announcement::ConfirmCall => {}
                     // The leg counts as hearing this until the call ends, so that it is not played again.
                     Audio::Tone(_)
                     | Audio::Report(_)
@@ -292,9 +249,7 @@ impl CallState {
                     }
                     Audio::Whisper(_) => self.introduced(leg),
                     Audio::Notice(_, change) => seen.noticed = change,
-                    Audio::MenuPrompt(_, prompt)
-                    | Audio::Text(_, prompt)
-                    | Audio::Mailbox(_, prompt) => {
+                    Audio::MenuPrompt(_, prompt) | Audio::Text(_, prompt) | Audio::Mailbox(_, prompt) => {
                         self.prompt_finished(prompt, myself);
                     }
                     Audio::Silence
@@ -350,9 +305,7 @@ impl CallState {
         let Some(row) = row.filter(CallRow::is_ringing) else {
             return;
         };
-        let fresh = row
-            .caller()
-            .filter(|leg| leg.seen == ObservedLegState::Fresh);
+        let fresh = row.caller().filter(|leg| leg.seen == ObservedLegState::Fresh);
         let Some(caller) = fresh.map(|leg| leg.id).filter(|caller| *caller != answered) else {
             return;
         };
@@ -376,9 +329,9 @@ impl CallState {
     /// Proposes our answer again if it was built for a phone that answered too late, and is now needed for another reason,
     /// such as a confirmed answer.
     fn reuse_answer(&mut self, row: Option<&CallRow>) {
-        let is_needed = row.and_then(CallRow::caller).is_some_and(|leg| {
-            leg.want == DesiredLegState::Answer && leg.seen == ObservedLegState::Fresh
-        });
+        let is_needed = row
+            .and_then(CallRow::caller)
+            .is_some_and(|leg| leg.want == DesiredLegState::Answer && leg.seen == ObservedLegState::Fresh);
         if is_needed
             && self.outbox.is_empty()
             && let Some(ready) = self.ready.take()
@@ -394,10 +347,7 @@ impl CallState {
     /// Tests the current row under the state lock; `self.row` may be older.
     fn row_matches(&self, test: impl FnOnce(&State, &CallRow) -> bool) -> bool {
         let state = self.context.state.read();
-        state
-            .calls
-            .get(&self.call)
-            .is_some_and(|row| test(&state, row))
+        state.calls.get(&self.call).is_some_and(|row| test(&state, row))
     }
 
     /// Proposes the queued observations, unless a proposal is under way.
@@ -440,11 +390,7 @@ impl CallState {
     }
 
     /// Takes in the reply to a proposal.
-    fn proposed(
-        &mut self,
-        result: Result<Reply, (CommandError, Box<Command>)>,
-        myself: &ActorRef<CallMessage>,
-    ) {
+    fn proposed(&mut self, result: Result<Reply, (CommandError, Box<Command>)>, myself: &ActorRef<CallMessage>) {
         let (merged, agreed) = match result {
             Ok(Reply::Refused(Rejection::NotFound(_))) => {
                 // The call is over in the log: end the legs that are left here.
@@ -506,8 +452,7 @@ impl CallState {
         }
         self.schedule_announcement(pause_ms, myself);
         self.sync_ivr_prompt(row, myself);
-        let waits =
-            |row: &CallRow| row.is_waiting() || whisper_to_play(row, &self.observed).is_some();
+        let waits = |row: &CallRow| row.is_waiting() || whisper_to_play(row, &self.observed).is_some();
         if !row.is_some_and(waits) {
             self.observed.say = None;
         }
@@ -527,9 +472,7 @@ impl CallState {
         // One step may make the next one due: a leg that was just answered can hear a prompt.
         for _ in 0..limits::ROUNDS {
             let effects = reconcile_plan(row, &self.observed);
-            let done = effects
-                .into_iter()
-                .filter(|effect| self.carry_out(row, effect, myself));
+            let done = effects.into_iter().filter(|effect| self.carry_out(row, effect, myself));
             if done.count() == 0 {
                 break;
             }
@@ -538,11 +481,7 @@ impl CallState {
         if let Some(row) = row {
             self.send_queued_dtmf(row, myself);
         }
-        let all_gone = self
-            .observed
-            .legs
-            .values()
-            .all(|leg| leg.phase == LegPhase::Gone);
+        let all_gone = self.observed.legs.values().all(|leg| leg.phase == LegPhase::Gone);
         row.is_none() && all_gone
     }
 
@@ -633,12 +572,7 @@ impl CallState {
     }
 
     /// Carries out one effect. False when it has to wait.
-    fn carry_out(
-        &mut self,
-        row: Option<&CallRow>,
-        effect: &Effect,
-        myself: &ActorRef<CallMessage>,
-    ) -> bool {
+    fn carry_out(&mut self, row: Option<&CallRow>, effect: &Effect, myself: &ActorRef<CallMessage>) -> bool {
         if self.is_deferred_by_secure_dtmf(effect) {
             return false;
         }
@@ -654,13 +588,10 @@ impl CallState {
                     return true;
                 }
                 let is_doubtful = self.may_be_rejected(row, leg);
-                let awaits_confirmation =
-                    is_doubtful && since.elapsed() < limits::ADMISSION_CONFIRM_WAIT;
+                let awaits_confirmation = is_doubtful && since.elapsed() < limits::ADMISSION_CONFIRM_WAIT;
                 if self.resuming || awaits_confirmation || !legs.resume(row, leg, patient) {
                     if !std::mem::replace(&mut self.resuming, true) {
-                        let pause = since
-                            .elapsed()
-                            .clamp(limits::RESUME_SOON, limits::RESUME_AGAIN);
+                        let pause = since.elapsed().clamp(limits::RESUME_SOON, limits::RESUME_AGAIN);
                         myself.send_after(pause, || CallMessage::Resume);
                     }
                     return false;

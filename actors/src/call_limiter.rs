@@ -21,10 +21,7 @@ pub struct CallPermit {
 
 impl CallLimiter {
     pub fn new(limit: usize) -> Self {
-        Self {
-            alive: Arc::default(),
-            limit,
-        }
+        Self { alive: Arc::default(), limit }
     }
 
     /// A permit for one more call; `None` at the limit.
@@ -40,13 +37,9 @@ impl CallLimiter {
     fn enter_below(&self, limit: usize) -> Option<CallPermit> {
         let admitted = self
             .alive
-            .fetch_update(Ordering::AcqRel, Ordering::Acquire, |alive| {
-                (alive < limit).then_some(alive + 1)
-            })
+            .fetch_update(Ordering::AcqRel, Ordering::Acquire, |alive| (alive < limit).then_some(alive + 1))
             .is_ok();
-        admitted.then(|| CallPermit {
-            alive: Arc::clone(&self.alive),
-        })
+        admitted.then(|| CallPermit { alive: Arc::clone(&self.alive) })
     }
 
     pub fn in_use(&self) -> usize {
@@ -70,10 +63,7 @@ mod tests {
         let permit = limiter.try_acquire();
         assert!(permit.is_some());
         assert!(limiter.try_acquire().is_none());
-        assert!(
-            limiter.try_acquire_emergency().is_some(),
-            "help is called all the same"
-        );
+        assert!(limiter.try_acquire_emergency().is_some(), "help is called all the same");
         drop(permit);
         assert_eq!(limiter.in_use(), 0);
         assert!(limiter.try_acquire().is_some());

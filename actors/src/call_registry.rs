@@ -36,12 +36,7 @@ impl CallRegistry {
             counted.lock().remove(&call);
         })
         .await?;
-        Ok(Self {
-            actors,
-            restarts,
-            context,
-            node,
-        })
+        Ok(Self { actors, restarts, context, node })
     }
 
     /// Starts the actor of a call that this node owns, unless it runs.
@@ -58,15 +53,8 @@ impl CallRegistry {
     }
 
     async fn spawn(&self, call: CallId, caller: Option<LegId>, permit: Option<CallPermit>) -> bool {
-        let start = CallStart {
-            call,
-            context: self.context.clone(),
-            caller,
-            permit,
-        };
-        let actor = CallActor {
-            restarts: Arc::clone(&self.restarts),
-        };
+        let start = CallStart { call, context: self.context.clone(), caller, permit };
+        let actor = CallActor { restarts: Arc::clone(&self.restarts) };
         let is_new = !self.contains(call) && self.actors.spawn(call, actor, start).await;
         if is_new {
             // The actor is registered, so events of its legs reach it. It may begin.
@@ -102,10 +90,7 @@ impl CallRegistry {
     /// The running actors, with their restarts.
     pub(crate) fn list(&self) -> Vec<(CallId, u32)> {
         let (calls, restarts) = (self.actors.keys(), self.restarts.lock());
-        calls
-            .into_iter()
-            .map(|call| (call, restarts.get(&call).copied().unwrap_or(0)))
-            .collect()
+        calls.into_iter().map(|call| (call, restarts.get(&call).copied().unwrap_or(0))).collect()
     }
 
     pub fn contains(&self, call: CallId) -> bool {

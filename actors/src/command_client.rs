@@ -57,10 +57,7 @@ impl LevelGate {
 
 impl CommandClient {
     pub fn new(proposer: SharedProposer) -> Self {
-        Self {
-            proposer,
-            gate: None,
-        }
+        Self { proposer, gate: None }
     }
 
     /// The same client, which refuses commands above the feature level of `state` without proposing them.
@@ -71,11 +68,7 @@ impl CommandClient {
         self
     }
 
-    pub async fn propose(
-        &self,
-        command: &Command,
-        deadline: Duration,
-    ) -> Result<Reply, CommandError> {
+    pub async fn propose(&self, command: &Command, deadline: Duration) -> Result<Reply, CommandError> {
         if self.gate.as_ref().is_some_and(|gate| !gate.allows(command)) {
             return Ok(Reply::Refused(Rejection::Unreadable));
         }
@@ -94,11 +87,7 @@ impl CommandClient {
     /// meanwhile may have committed it without telling, and an election may be over by then. It is
     /// applied at most once. Each of the two proposals has half of the time, so both together take
     /// `deadline` at most.
-    pub async fn propose_with_retry(
-        &self,
-        command: &Command,
-        deadline: Duration,
-    ) -> Result<Reply, CommandError> {
+    pub async fn propose_with_retry(&self, command: &Command, deadline: Duration) -> Result<Reply, CommandError> {
         let half = deadline / 2;
         match self.propose(command, half).await {
             // It was not taken, so it can be proposed anew.
@@ -130,11 +119,7 @@ impl CommandClient {
     /// Makes sure that the command proposed as `request` is not applied later: a command without
     /// effect takes its id, and anything that arrives later under that id counts as a repetition.
     /// Returns the reply to the command if it was applied after all, else [`Reply::Done`].
-    pub async fn withdraw(
-        &self,
-        request: RequestId,
-        deadline: Duration,
-    ) -> Result<Reply, CommandError> {
+    pub async fn withdraw(&self, request: RequestId, deadline: Duration) -> Result<Reply, CommandError> {
         // A tick does only what is due anyway.
         let nothing = encode_command(&Command::Tick);
         let outcome = self.proposer.retry_proposal(request, nothing, deadline);

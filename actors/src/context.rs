@@ -8,9 +8,7 @@ use std::time::Duration;
 pub use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use strowger_model::call::LegTarget;
-use strowger_model::ids::{
-    AgentId, CampaignName, Extension, NodeId, QueueName, TenantKey, TrunkName,
-};
+use strowger_model::ids::{AgentId, CampaignName, Extension, NodeId, QueueName, TenantKey, TrunkName};
 use strowger_model::ports::IncarnationNumber;
 use strowger_model::time::TimeMs;
 use strowger_state::{SharedState, State};
@@ -59,17 +57,9 @@ pub trait Effects: Send + Sync + 'static {
         trunk: Option<TenantKey<TrunkName>>,
     ) -> BoxFuture<'_, u16>;
     /// Maintains a registration and proposes its status. After `unregister` it removes the binding and returns.
-    fn register(
-        &self,
-        registration: Registration,
-        unregister: CancellationToken,
-    ) -> BoxFuture<'_, ()>;
+    fn register(&self, registration: Registration, unregister: CancellationToken) -> BoxFuture<'_, ()>;
     /// When the agent's next call in one of these campaigns is due.
-    fn next_task_due(
-        &self,
-        agent: TenantKey<AgentId>,
-        campaigns: Vec<CampaignName>,
-    ) -> BoxFuture<'_, Option<TimeMs>>;
+    fn next_task_due(&self, agent: TenantKey<AgentId>, campaigns: Vec<CampaignName>) -> BoxFuture<'_, Option<TimeMs>>;
     /// Rebuilds missing and stale windows from the stored statistics.
     fn load_windows(&self, windows: Windows) -> BoxFuture<'_, ()>;
     /// A queue's service level over the last half hour, in permille.
@@ -151,10 +141,9 @@ impl ActorContext {
     /// True if the actor belongs on this node.
     pub(crate) fn hosts(&self, state: &State, id: &ActorId) -> bool {
         let may_run = match self.mode {
-            Mode::Replicated(incarnation) => state
-                .nodes
-                .get(&self.node)
-                .is_some_and(|row| row.up && row.incarnation == incarnation),
+            Mode::Replicated(incarnation) => {
+                state.nodes.get(&self.node).is_some_and(|row| row.up && row.incarnation == incarnation)
+            }
             Mode::Emergency => matches!(id, ActorId::Trunk(_)),
         };
         may_run && id.node(state) == Some(self.node)
@@ -163,10 +152,7 @@ impl ActorContext {
     /// The other live nodes.
     pub(crate) fn peers(&self) -> Vec<(NodeId, IncarnationNumber)> {
         let state = self.state.read();
-        let peers = state
-            .nodes
-            .values()
-            .filter(|row| row.up && row.id != self.node);
+        let peers = state.nodes.values().filter(|row| row.up && row.id != self.node);
         peers.map(|row| (row.id, row.incarnation)).collect()
     }
 

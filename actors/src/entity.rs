@@ -67,20 +67,14 @@ impl Scope {
         F: Future<Output = ()> + Send + 'static,
     {
         let running = Arc::new(());
-        let (effect, notify, token) = (
-            start(Arc::clone(&self.context)),
-            Arc::clone(&self.notify),
-            Arc::clone(&running),
-        );
+        let (effect, notify, token) =
+            (start(Arc::clone(&self.context)), Arc::clone(&self.notify), Arc::clone(&running));
         let task = task::spawn(async move {
             let result = AssertUnwindSafe(effect).catch_unwind().await;
             drop(token);
             notify(result.map_or(Message::JobFailed, |()| Message::Wake));
         });
-        Job {
-            running,
-            _task: AbortOnDropHandle::new(task),
-        }
+        Job { running, _task: AbortOnDropHandle::new(task) }
     }
 }
 
@@ -127,11 +121,7 @@ pub struct Running<E> {
 
 impl<E> EntityActor<E> {
     pub(crate) fn new(id: &ActorId, context: &Arc<ActorContext>) -> Self {
-        Self {
-            id: id.clone(),
-            context: Arc::clone(context),
-            entity: PhantomData,
-        }
+        Self { id: id.clone(), context: Arc::clone(context), entity: PhantomData }
     }
 }
 
@@ -140,22 +130,11 @@ impl<E: Entity> Actor for EntityActor<E> {
     type State = Running<E>;
     type Arguments = E;
 
-    async fn pre_start(
-        &self,
-        myself: ActorRef<Message>,
-        entity: E,
-    ) -> Result<Running<E>, ActorProcessingErr> {
+    async fn pre_start(&self, myself: ActorRef<Message>, entity: E) -> Result<Running<E>, ActorProcessingErr> {
         // Sending fails only once the actor has stopped.
         let notify = Arc::new(move |message| drop(myself.cast(message)));
-        let scope = Scope {
-            context: Arc::clone(&self.context),
-            notify,
-        };
-        Ok(Running {
-            entity,
-            scope,
-            timer: None,
-        })
+        let scope = Scope { context: Arc::clone(&self.context), notify };
+        Ok(Running { entity, scope, timer: None })
     }
 
     async fn handle(
@@ -164,11 +143,7 @@ impl<E: Entity> Actor for EntityActor<E> {
         message: Message,
         running: &mut Running<E>,
     ) -> Result<(), ActorProcessingErr> {
-        let Running {
-            entity,
-            scope,
-            timer,
-        } = running;
+        let Running { entity, scope, timer } = running;
         match message {
             Message::Wake => {}
             Message::Hint(hint) => entity.hint(hint),
@@ -184,9 +159,7 @@ impl<E: Entity> Actor for EntityActor<E> {
         }
         // An earlier timer can stay: a spurious wake-up is cheaper than a new task for each message.
         if let Some(due) = entity.reconcile(scope)
-            && timer
-                .as_ref()
-                .is_none_or(|(at, job)| due < *at || job.is_finished())
+            && timer.as_ref().is_none_or(|(at, job)| due < *at || job.is_finished())
         {
             *timer = Some((due, scope.spawn(|_| tokio::time::sleep_until(due))));
         }

@@ -46,10 +46,7 @@ pub struct ActorHost {
 
 impl ActorHost {
     /// A host without actors; [`Self::run`] starts them.
-    pub async fn start(
-        context: Arc<ActorContext>,
-        calls: CallRegistry,
-    ) -> Result<Arc<Self>, ractor::SpawnErr> {
+    pub async fn start(context: Arc<ActorContext>, calls: CallRegistry) -> Result<Arc<Self>, ractor::SpawnErr> {
         let history = Arc::<Mutex<BTreeMap<ActorId, History>>>::default();
         let (recorded, wakes) = (Arc::clone(&history), context.wakes.clone());
         let entities = Registry::start(move |id: ActorId, exit| {
@@ -70,13 +67,7 @@ impl ActorHost {
             });
         })
         .await?;
-        Ok(Arc::new(Self {
-            context,
-            entities,
-            calls,
-            history,
-            last_hints: Mutex::default(),
-        }))
+        Ok(Arc::new(Self { context, entities, calls, history, last_hints: Mutex::default() }))
     }
 
     /// Follows the placement. Never returns.
@@ -100,10 +91,7 @@ impl ActorHost {
 
     async fn rebalance(&self) {
         let mut ids = BTreeSet::from_iter(ActorId::entities(&self.context.state.read()));
-        self.context
-            .windows
-            .lock()
-            .retain(|queue, _| ids.contains(&ActorId::Queue(queue.clone())));
+        self.context.windows.lock().retain(|queue, _| ids.contains(&ActorId::Queue(queue.clone())));
         self.last_hints.lock().clear();
         ids.extend(self.entities.keys());
         for (count, id) in (1_usize..).zip(ids) {
@@ -124,44 +112,18 @@ impl ActorHost {
             // Presence is not tracked while the agent is signed out.
             context.accept(Update::Desktop(key.clone(), true));
         }
-        if entities.cast(&id, Message::Wake)
-            || !context.hosts(&context.state.read(), &id)
-            || entities.contains(&id)
-        {
+        if entities.cast(&id, Message::Wake) || !context.hosts(&context.state.read(), &id) || entities.contains(&id) {
             return;
         }
-        if self
-            .history
-            .lock()
-            .get(&id)
-            .is_some_and(|history| history.not_before > Some(Instant::now()))
-        {
+        if self.history.lock().get(&id).is_some_and(|history| history.not_before > Some(Instant::now())) {
             return;
         }
         match id.clone() {
-            ActorId::Agent(key) => {
-                entities
-                    .spawn(id.clone(), AgentActor::new(&id, context), Agent::new(key))
-                    .await
-            }
-            ActorId::Queue(key) => {
-                entities
-                    .spawn(id.clone(), QueueActor::new(&id, context), Queue::new(key))
-                    .await
-            }
-            ActorId::Trunk(key) => {
-                entities
-                    .spawn(id.clone(), TrunkActor::new(&id, context), Trunk::new(key))
-                    .await
-            }
+            ActorId::Agent(key) => entities.spawn(id.clone(), AgentActor::new(&id, context), Agent::new(key)).await,
+            ActorId::Queue(key) => entities.spawn(id.clone(), QueueActor::new(&id, context), Queue::new(key)).await,
+            ActorId::Trunk(key) => entities.spawn(id.clone(), TrunkActor::new(&id, context), Trunk::new(key)).await,
             ActorId::Connector(key) => {
-                entities
-                    .spawn(
-                        id.clone(),
-                        ConnectorActor::new(&id, context),
-                        Connector::new(key),
-                    )
-                    .await
+                entities.spawn(id.clone(), ConnectorActor::new(&id, context), Connector::new(key)).await
             }
             ActorId::Call(_) => return,
         };
@@ -170,17 +132,14 @@ impl ActorHost {
 
     /// Sends an observation to an actor on whichever node runs it. Do not hold the state lock.
     pub fn hint(&self, id: ActorId, hint: Hint) {
-        let is_repeat =
-            |(last, at): &(Hint, Instant)| *last == hint && at.elapsed() < HINT_INTERVAL;
+        let is_repeat = |(last, at): &(Hint, Instant)| *last == hint && at.elapsed() < HINT_INTERVAL;
         if self.last_hints.lock().get(&id).is_some_and(is_repeat) {
             return;
         }
         let Some(node) = id.node(&self.context.state.read()) else {
             return;
         };
-        self.last_hints
-            .lock()
-            .insert(id.clone(), (hint.clone(), Instant::now()));
+        self.last_hints.lock().insert(id.clone(), (hint.clone(), Instant::now()));
         let envelope = Envelope::Hint(id, hint);
         match node == self.context.node {
             true => self.receive(envelope),
@@ -198,17 +157,11 @@ impl ActorHost {
     /// The actors that run here, with their restarts on this node.
     pub fn list(&self) -> Vec<(ActorId, u32)> {
         let entities = self.entities.keys().into_iter().map(|id| {
-            let restarts = self
-                .history
-                .lock()
-                .get(&id)
-                .map_or(0, |history| history.restarts);
+            let restarts = self.history.lock().get(&id).map_or(0, |history| history.restarts);
             (id, restarts)
         });
         let calls = self.calls.list().into_iter();
-        entities
-            .chain(calls.map(|(call, restarts)| (ActorId::Call(call), restarts)))
-            .collect()
+        entities.chain(calls.map(|(call, restarts)| (ActorId::Call(call), restarts))).collect()
     }
 
     /// Fault injection: makes an actor panic. False if it does not run here.

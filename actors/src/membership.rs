@@ -97,14 +97,8 @@ impl ClusterJobs {
         let incarnation = self.cluster.incarnation();
         let (own, witness) = {
             let state = self.state.read();
-            let own = state
-                .nodes
-                .get(&self.node)
-                .filter(|node| node.incarnation == incarnation);
-            (
-                own.map(|node| (node.up, node.since, node.witness)),
-                self.witness && state.has_level(2),
-            )
+            let own = state.nodes.get(&self.node).filter(|node| node.incarnation == incarnation);
+            (own.map(|node| (node.up, node.since, node.witness)), self.witness && state.has_level(2))
         };
         match own {
             Some((true, _, known)) if known == witness => return,
@@ -192,11 +186,7 @@ impl ClusterJobs {
         if level <= in_force {
             return;
         }
-        match self
-            .commands
-            .propose(&Command::Raise { level }, PROPOSE)
-            .await
-        {
+        match self.commands.propose(&Command::Raise { level }, PROPOSE).await {
             Ok(Reply::Done) => info!(level, "feature level activated: all nodes support it"),
             Ok(other) => warn!(?other, level, "feature level upgrade rejected"),
             Err(why) => debug!(%why, level, "feature level upgrade not committed yet"),
@@ -210,11 +200,8 @@ impl ClusterJobs {
             let leads = self.cluster.is_leader();
             let wait = if leads { self.until_tick() } else { LEAD_LOOK };
             if !wait.is_zero() {
-                let until = if leads {
-                    Instant::now() + wait.max(TICK_PAUSE)
-                } else {
-                    self.cluster.coalesced_deadline(wait)
-                };
+                let until =
+                    if leads { Instant::now() + wait.max(TICK_PAUSE) } else { self.cluster.coalesced_deadline(wait) };
                 let may_have_moved = tokio::select! {
                     biased;
                     // Deadlines change with nearly every entry; only the leader has to look.
@@ -239,9 +226,7 @@ impl ClusterJobs {
     fn until_tick(&self) -> Duration {
         let due = self.state.read().next_tick();
         let now = self.cluster.now();
-        due.map_or(TICK_LOOK, |due| {
-            Duration::from_millis(due.since(now)).min(TICK_LOOK)
-        })
+        due.map_or(TICK_LOOK, |due| Duration::from_millis(due.since(now)).min(TICK_LOOK))
     }
 
     /// True after a panic that no comparison covers. It may be this node's alone, so any node starts one. The current
@@ -262,10 +247,7 @@ impl ClusterJobs {
         // The last comparison seen and since when; the last one answered, and when.
         let mut seen = (0, Instant::now());
         let mut told: Option<(u64, Instant)> = None;
-        let mut every = tokio::time::interval_at(
-            self.cluster.coalesced_deadline(Duration::ZERO),
-            COMPARE_LOOK,
-        );
+        let mut every = tokio::time::interval_at(self.cluster.coalesced_deadline(Duration::ZERO), COMPARE_LOOK);
         every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
         loop {
             every.tick().await;
@@ -286,12 +268,7 @@ impl ClusterJobs {
             let recently = told.is_some_and(|(index, at)| index == row.index && now - at < PROPOSE);
             if up && row.index > 0 && !row.told.contains_key(&self.node) && !recently {
                 told = Some((row.index, now));
-                let command = Command::HashTold {
-                    node: self.node,
-                    incarnation,
-                    index: row.index,
-                    hash: row.hash,
-                };
+                let command = Command::HashTold { node: self.node, incarnation, index: row.index, hash: row.hash };
                 if let Err(why) = self.commands.propose(&command, PROPOSE).await {
                     debug!(%why, "state hash not reported yet");
                 }

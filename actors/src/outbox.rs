@@ -132,9 +132,7 @@ impl Outbox {
         let left = self.noted.drain(..).enumerate();
         // Merging an end twice does no harm. A key press under way would count twice.
         let once_more = |at: usize, one: &TimedObservation| one.is_end() || at >= under_way;
-        left.filter(|(at, one)| one.observation.outlives_owner() && once_more(*at, one))
-            .map(|(_, one)| one)
-            .collect()
+        left.filter(|(at, one)| one.observation.outlives_owner() && once_more(*at, one)).map(|(_, one)| one).collect()
     }
 }
 
@@ -165,16 +163,8 @@ pub fn observations_command(call: CallId, epoch: u32, noted: &[TimedObservation]
             age_ms: u64::try_from(one.at.elapsed().as_millis()).unwrap_or(u64::MAX),
             observation: one.observation,
         });
-        Command::CallObservedLate {
-            call,
-            epoch,
-            observations: observations.collect(),
-        }
+        Command::CallObservedLate { call, epoch, observations: observations.collect() }
     } else {
-        Command::CallObserved {
-            call,
-            epoch,
-            observations: seen.map(|one| one.observation).collect(),
-        }
+        Command::CallObserved { call, epoch, observations: seen.map(|one| one.observation).collect() }
     }
 }

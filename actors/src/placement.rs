@@ -3,9 +3,7 @@
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
-use strowger_model::ids::{
-    AccountId, AgentId, CallId, Extension, NodeId, QueueName, TenantKey, TrunkName,
-};
+use strowger_model::ids::{AccountId, AgentId, CallId, Extension, NodeId, QueueName, TenantKey, TrunkName};
 use strowger_state::{State, Wake};
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -27,23 +25,9 @@ impl ActorId {
     pub fn entities(state: &State) -> Vec<Self> {
         let mut all = Vec::new();
         for (tenant, row) in &state.sites {
-            all.extend(
-                row.site
-                    .trunks
-                    .keys()
-                    .map(|name| Self::Trunk((tenant.clone(), name.clone()))),
-            );
-            all.extend(
-                row.site
-                    .queues
-                    .keys()
-                    .map(|name| Self::Queue((tenant.clone(), name.clone()))),
-            );
-            let accounts = row
-                .site
-                .accounts
-                .keys()
-                .filter(|id| id.medium().has_outbox());
+            all.extend(row.site.trunks.keys().map(|name| Self::Trunk((tenant.clone(), name.clone()))));
+            all.extend(row.site.queues.keys().map(|name| Self::Queue((tenant.clone(), name.clone()))));
+            let accounts = row.site.accounts.keys().filter(|id| id.medium().has_outbox());
             all.extend(accounts.map(|id| Self::Connector((tenant.clone(), id.clone()))));
         }
         let agents = state.agents.iter().filter(|(_, row)| row.signed_in);
@@ -92,19 +76,11 @@ impl ActorId {
             }
             Self::Agent(key) => {
                 let row = state.agents.get(key).filter(|row| row.signed_in)?;
-                let station = row
-                    .extension
-                    .clone()
-                    .map(|extension| (key.0.clone(), extension));
-                (
-                    station.and_then(|station| phone_address(state, &station)),
-                    key.1.as_str(),
-                )
+                let station = row.extension.clone().map(|extension| (key.0.clone(), extension));
+                (station.and_then(|station| phone_address(state, &station)), key.1.as_str())
             }
         };
-        address
-            .and_then(|address| state.holder(address))
-            .or_else(|| rendezvous(state, name))
+        address.and_then(|address| state.holder(address)).or_else(|| rendezvous(state, name))
     }
 
     pub(crate) fn into_wake(self) -> Wake {
@@ -121,32 +97,20 @@ impl ActorId {
 /// The service address of an extension's latest registration. Older ones may belong to phones that are off.
 pub(crate) fn phone_address(state: &State, extension: &TenantKey<Extension>) -> Option<IpAddr> {
     let bindings = state.registrations.get(extension)?.bindings.iter();
-    Some(
-        bindings
-            .max_by_key(|binding| binding.seen_at)?
-            .flow
-            .local
-            .ip(),
-    )
+    Some(bindings.max_by_key(|binding| binding.seen_at)?.flow.local.ip())
 }
 
 /// Rendezvous hashing over the nodes that hold a service address. A draining node is the last resort.
 pub(crate) fn rendezvous(state: &State, name: &str) -> Option<NodeId> {
-    let holders = state
-        .addresses
-        .values()
-        .filter_map(|row| state.nodes.get(&row.holder?));
-    holders
-        .max_by_key(|node| (!node.draining, stable_hash(name, node.id.0)))
-        .map(|node| node.id)
+    let holders = state.addresses.values().filter_map(|row| state.nodes.get(&row.holder?));
+    holders.max_by_key(|node| (!node.draining, stable_hash(name, node.id.0))).map(|node| node.id)
 }
 
 /// FNV-1a with the SplitMix64 finaliser. It must never change: nodes of different versions compare its results.
 pub(crate) fn stable_hash(name: &str, salt: u64) -> u64 {
     let bytes = name.bytes().chain(salt.to_be_bytes());
-    let mut hash = bytes.fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
-        (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3)
-    });
+    let mut hash =
+        bytes.fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3));
     hash = (hash ^ (hash >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     hash = (hash ^ (hash >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     hash ^ (hash >> 31)

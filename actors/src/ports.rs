@@ -122,11 +122,7 @@ pub struct AudioMissing {
 
 impl AudioMissing {
     pub fn into_observation(self, leg: LegId) -> Observation {
-        Observation::SoundMissing {
-            leg,
-            sound: self.sound,
-            is_lost: self.is_lost,
-        }
+        Observation::SoundMissing { leg, sound: self.sound, is_lost: self.is_lost }
     }
 }
 
@@ -141,12 +137,7 @@ pub struct AudioSaveResult {
 
 impl AudioSaveResult {
     pub fn into_observation(self, leg: LegId) -> Observation {
-        Observation::SoundKept {
-            leg,
-            recording: self.recording,
-            is_safe: self.is_safe,
-            is_silent: self.is_silent,
-        }
+        Observation::SoundKept { leg, recording: self.recording, is_safe: self.is_safe, is_silent: self.is_silent }
     }
 }
 
@@ -295,11 +286,7 @@ pub trait Legs: Send + Sync + 'static {
 
     /// Asks whether secret digits are right: something is found if they are. Neither the digits nor the answer may be
     /// kept.
-    fn verify_secure_dtmf(
-        &self,
-        _tenant: &TenantId,
-        _question: &SecretCheckRequest,
-    ) -> LookupFuture {
+    fn verify_secure_dtmf(&self, _tenant: &TenantId, _question: &SecretCheckRequest) -> LookupFuture {
         Box::pin(std::future::ready(MenuAnswer::Unchecked))
     }
 

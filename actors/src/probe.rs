@@ -58,43 +58,18 @@ impl Target {
         let is_held = |address: &IpAddr| state.holder(*address) == Some(node);
         let plan = |seconds: u32, contacts, registered_at| {
             let interval = Duration::from_secs(seconds.into());
-            (seconds > 0).then_some(Plan {
-                interval,
-                contacts,
-                trunk: None,
-                registered_at,
-            })
+            (seconds > 0).then_some(Plan { interval, contacts, trunk: None, registered_at })
         };
         let fixed = |seconds, uri: &String, from: Option<IpAddr>| {
-            let from = from
-                .or_else(|| state.addresses.keys().copied().find(is_held))
-                .filter(is_held)?;
-            plan(
-                seconds,
-                vec![(
-                    from,
-                    LegTarget {
-                        uri: uri.clone(),
-                        flow: None,
-                    },
-                )],
-                TimeMs(0),
-            )
+            let from = from.or_else(|| state.addresses.keys().copied().find(is_held)).filter(is_held)?;
+            plan(seconds, vec![(from, LegTarget { uri: uri.clone(), flow: None })], TimeMs(0))
         };
-        let registered =
-            |seconds, key: &TenantKey<Extension>, select: &dyn Fn(&Binding) -> bool| {
-                let bindings = state.registrations.get(key)?.bindings.iter();
-                let bindings =
-                    bindings.filter(|binding| is_held(&binding.flow.local.ip()) && select(binding));
-                let latest = bindings.clone().map(|binding| binding.seen_at).max()?;
-                plan(
-                    seconds,
-                    bindings
-                        .map(|binding| (binding.flow.local.ip(), binding.target()))
-                        .collect(),
-                    latest,
-                )
-            };
+        let registered = |seconds, key: &TenantKey<Extension>, select: &dyn Fn(&Binding) -> bool| {
+            let bindings = state.registrations.get(key)?.bindings.iter();
+            let bindings = bindings.filter(|binding| is_held(&binding.flow.local.ip()) && select(binding));
+            let latest = bindings.clone().map(|binding| binding.seen_at).max()?;
+            plan(seconds, bindings.map(|binding| (binding.flow.local.ip(), binding.target())).collect(), latest)
+        };
         match self {
             Self::Phone((tenant, PhoneName::Agent(id))) => {
                 let spec = state.site(tenant)?.agents.get(id)?;
@@ -111,21 +86,12 @@ impl Target {
                 registered(spec.qualify_s.unwrap_or(AGENT_INTERVAL_S), &key, &|_| true)
             }
             Self::Contact(key, contact) => {
-                state
-                    .site(&key.0)?
-                    .extensions
-                    .get(&key.1)
-                    .filter(|spec| spec.qualify_s != Some(0))?;
-                registered(CONTACT_INTERVAL_S, key, &|binding| {
-                    binding.is_silent && binding.contact == *contact
-                })
+                state.site(&key.0)?.extensions.get(&key.1).filter(|spec| spec.qualify_s != Some(0))?;
+                registered(CONTACT_INTERVAL_S, key, &|binding| binding.is_silent && binding.contact == *contact)
             }
             Self::Destination(key, uri) => {
                 let spec = state.site(&key.0)?.trunks.get(&key.1)?;
-                Some(Plan {
-                    trunk: Some(key.clone()),
-                    ..fixed(spec.qualify_s, uri, state.trunk_anchor(key))?
-                })
+                Some(Plan { trunk: Some(key.clone()), ..fixed(spec.qualify_s, uri, state.trunk_anchor(key))? })
             }
         }
     }
@@ -136,22 +102,15 @@ impl Target {
 
     /// The command that reports a result, unless the state has it.
     fn report(&self, state: &State, failed: Option<u16>) -> Option<Command> {
-        let phone_seen = |(tenant, phone), contact| {
-            Command::PhoneSeen(PhoneProbeResult {
-                tenant,
-                phone,
-                failed,
-                contact,
-            })
-        };
+        let phone_seen =
+            |(tenant, phone), contact| Command::PhoneSeen(PhoneProbeResult { tenant, phone, failed, contact });
         match self {
-            Self::Phone(phone) => (state.is_phone_unreachable(phone) != failed.is_some())
-                .then(|| phone_seen(phone.clone(), None)),
+            Self::Phone(phone) => {
+                (state.is_phone_unreachable(phone) != failed.is_some()).then(|| phone_seen(phone.clone(), None))
+            }
             Self::Contact((tenant, extension), contact) => {
                 let phone = (tenant.clone(), PhoneName::Extension(extension.clone()));
-                failed
-                    .is_none()
-                    .then(|| phone_seen(phone, Some(contact.clone())))
+                failed.is_none().then(|| phone_seen(phone, Some(contact.clone())))
             }
             Self::Destination(key, uri) => {
                 let is_new = state.destination_reachability(key, uri)
@@ -174,33 +133,21 @@ pub(crate) struct Probes(BTreeMap<Target, (watch::Sender<TimeMs>, Job)>);
 
 impl Probes {
     /// Starts and stops probes, so that those of `targets` run which this node can send.
-    pub fn reconcile(
-        &mut self,
-        scope: &Scope,
-        state: &State,
-        targets: impl IntoIterator<Item = Target>,
-    ) {
+    pub fn reconcile(&mut self, scope: &Scope, state: &State, targets: impl IntoIterator<Item = Target>) {
         let mut before = std::mem::take(&mut self.0);
         for target in targets {
-            let Some(plan) = target
-                .plan(state, scope.context.node)
-                .filter(|_| !self.0.contains_key(&target))
-            else {
+            let Some(plan) = target.plan(state, scope.context.node).filter(|_| !self.0.contains_key(&target)) else {
                 continue;
             };
             let probe = before.remove(&target).unwrap_or_else(|| {
                 let (sender, registered) = watch::channel(plan.registered_at);
                 // The first probes are spread over the interval.
-                let phase =
-                    u32::try_from(stable_hash(&format!("{target:?}"), 0) % 1_000).unwrap_or(0);
+                let phase = u32::try_from(stable_hash(&format!("{target:?}"), 0) % 1_000).unwrap_or(0);
                 let first = match target.is_failing(state) {
                     true => (Duration::ZERO, FAILURES_MAX),
                     false => (plan.interval * phase / 1_000, 0),
                 };
-                (
-                    sender,
-                    scope.spawn(|context| run(context, target.clone(), registered, first)),
-                )
+                (sender, scope.spawn(|context| run(context, target.clone(), registered, first)))
             });
             probe.0.send_replace(plan.registered_at);
             self.0.insert(target, probe);
@@ -214,11 +161,7 @@ async fn run(
     mut registered: watch::Receiver<TimeMs>,
     (mut delay, mut failures): (Duration, u32),
 ) {
-    let plan = || {
-        target
-            .plan(&context.state.read(), context.node)
-            .filter(|_| context.effects.has_lease())
-    };
+    let plan = || target.plan(&context.state.read(), context.node).filter(|_| context.effects.has_lease());
     let mut registered_at = *registered.borrow();
     loop {
         let due = context.tick_after(std::mem::take(&mut delay));
@@ -226,10 +169,7 @@ async fn run(
             tokio::time::sleep_until(due).await;
             let _permit = context.probes.acquire().await;
             let sent = plan()?;
-            let status = context
-                .effects
-                .send_options(sent.contacts, sent.trunk)
-                .await;
+            let status = context.effects.send_options(sent.contacts, sent.trunk).await;
             // A timeout proves nothing without the lease, or if the phone has registered meanwhile.
             let is_valid = is_reachable(status) || plan()?.registered_at == sent.registered_at;
             is_valid.then_some((status, sent.interval, sent.registered_at))
@@ -255,11 +195,7 @@ async fn run(
             continue;
         }
         let is_urgent = failed.is_some() && !matches!(target, Target::Contact(..));
-        delay = if is_urgent {
-            interval.min(RETRY)
-        } else {
-            interval
-        };
+        delay = if is_urgent { interval.min(RETRY) } else { interval };
         let command = target.report(&context.state.read(), failed);
         if let Some(command) = command
             && let Err(why) = context.commands.propose(&command, limits::PROPOSE).await
@@ -276,10 +212,7 @@ async fn run(
 pub async fn monitor_extensions(context: Arc<ActorContext>) {
     let (mut reader, failed) = (context.wakes.phones(), Arc::new(Notify::new()));
     let on_exit = Arc::clone(&failed);
-    let scope = Scope {
-        context,
-        notify: Arc::new(move |_| on_exit.notify_one()),
-    };
+    let scope = Scope { context, notify: Arc::new(move |_| on_exit.notify_one()) };
     let mut running = BTreeMap::<TenantKey<Extension>, Probes>::new();
     let mut wakes = BTreeSet::from([Wake::All]);
     loop {
@@ -293,12 +226,7 @@ pub async fn monitor_extensions(context: Arc<ActorContext>) {
             tokio::time::sleep_until(scope.context.tick_after(Duration::from_millis(100))).await;
             keys.extend(running.keys().cloned());
             for (tenant, row) in &scope.context.state.read().sites {
-                keys.extend(
-                    row.site
-                        .extensions
-                        .keys()
-                        .map(|extension| (tenant.clone(), extension.clone())),
-                );
+                keys.extend(row.site.extensions.keys().map(|extension| (tenant.clone(), extension.clone())));
             }
         }
         for key in keys {
@@ -318,17 +246,8 @@ pub async fn monitor_extensions(context: Arc<ActorContext>) {
 }
 
 fn extension_targets(state: &State, key: &TenantKey<Extension>) -> Vec<Target> {
-    let phone = state
-        .has_qualify(key)
-        .then(|| Target::Phone((key.0.clone(), PhoneName::Extension(key.1.clone()))));
-    let bindings = state
-        .registrations
-        .get(key)
-        .into_iter()
-        .flat_map(|row| &row.bindings);
+    let phone = state.has_qualify(key).then(|| Target::Phone((key.0.clone(), PhoneName::Extension(key.1.clone()))));
+    let bindings = state.registrations.get(key).into_iter().flat_map(|row| &row.bindings);
     let silent = bindings.filter(|binding| binding.is_silent);
-    silent
-        .map(|binding| Target::Contact(key.clone(), binding.contact.clone()))
-        .chain(phone)
-        .collect()
+    silent.map(|binding| Target::Contact(key.clone(), binding.contact.clone())).chain(phone).collect()
 }

@@ -57,29 +57,17 @@ impl Queue {
         let campaigns = pacer::campaigns(&scope.context.state.read(), &self.key);
         if campaigns.is_empty() {
             self.pacer = None;
-        } else if self
-            .pacer
-            .as_ref()
-            .is_none_or(|(paced, _)| *paced != campaigns)
-        {
-            let job =
-                scope.spawn(|context| pacer::run(context, self.key.clone(), campaigns.clone()));
+        } else if self.pacer.as_ref().is_none_or(|(paced, _)| *paced != campaigns) {
+            let job = scope.spawn(|context| pacer::run(context, self.key.clone(), campaigns.clone()));
             self.pacer = Some((campaigns, job));
         }
     }
 
     fn check_overflow(&mut self, scope: &Scope, state: &State) {
         let overflowed = Counters::for_queue(state, &self.key).tally().overflowed;
-        let has_lost_caller = self
-            .overflowed
-            .replace(overflowed)
-            .is_some_and(|before| before < overflowed);
+        let has_lost_caller = self.overflowed.replace(overflowed).is_some_and(|before| before < overflowed);
         if has_lost_caller || self.dead_end_alarm.is_raised() {
-            self.dead_end_alarm.set(
-                scope,
-                self.key.1.as_str(),
-                dead_end(state, &self.key).map(Alarm::QueueDeadEnd),
-            );
+            self.dead_end_alarm.set(scope, self.key.1.as_str(), dead_end(state, &self.key).map(Alarm::QueueDeadEnd));
         }
     }
 
@@ -88,9 +76,9 @@ impl Queue {
         let context = &*scope.context;
         let Some(mut window) = context.windows.current(&self.key, now) else {
             if self.loading.as_ref().is_none_or(Job::is_finished) {
-                self.loading = Some(scope.spawn(|context| async move {
-                    context.effects.load_windows(context.windows.clone()).await
-                }));
+                self.loading = Some(
+                    scope.spawn(|context| async move { context.effects.load_windows(context.windows.clone()).await }),
+                );
             }
             return None;
         };
@@ -115,11 +103,7 @@ impl Queue {
             free: u64::try_from(state.free_agents(&self.key)).unwrap_or(u64::MAX),
             sl_permille,
         };
-        Sample {
-            at,
-            counters: Counters::for_queue(&state, &self.key),
-            gauges: Some(gauges),
-        }
+        Sample { at, counters: Counters::for_queue(&state, &self.key), gauges: Some(gauges) }
     }
 }
 
@@ -128,10 +112,7 @@ impl Entity for Queue {
         let context = &*scope.context;
         self.peak = self.peak.max(context.state.read().waiting_count(&self.key));
         let has_loaded = self.loading.take_if(|job| job.is_finished()).is_some()
-            && context
-                .windows
-                .current(&self.key, context.effects.now())
-                .is_some();
+            && context.windows.current(&self.key, context.effects.now()).is_some();
         if Instant::now() < self.not_before && !has_loaded {
             return Some(self.not_before);
         }
@@ -144,9 +125,7 @@ impl Entity for Queue {
         self.reconcile_pacer(scope);
         self.check_overflow(scope, &context.state.read());
         // A sign-in or registration clears the alarm, and neither wakes this actor.
-        let next = self
-            .update_window(scope, now)
-            .filter(|_| !self.dead_end_alarm.is_raised());
+        let next = self.update_window(scope, now).filter(|_| !self.dead_end_alarm.is_raised());
         let next = next.unwrap_or(now.plus(INTERVAL_MS));
         let next = self.threshold.map_or(next, |at| at.min(next));
         Some(context.tick_after(Duration::from_millis(next.since(now))))
@@ -168,9 +147,7 @@ fn next_threshold(state: &State, queue: &TenantKey<QueueName>, now: TimeMs) -> O
     let target_ms = site.queues.get(&queue.1)?.sl_ms;
     let thresholds = state.waiting_calls(queue).filter_map(|call| {
         let entered = call.visit.as_ref()?.entered_at;
-        let goal_ms = site
-            .tier_spec(call.tier.as_deref())
-            .and_then(|tier| tier.goal_ms);
+        let goal_ms = site.tier_spec(call.tier.as_deref()).and_then(|tier| tier.goal_ms);
         Some([target_ms, goal_ms.unwrap_or(target_ms)].map(|ms| entered.plus(ms)))
     });
     thresholds.flatten().filter(|at| *at > now).min()

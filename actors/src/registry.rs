@@ -62,30 +62,17 @@ impl<K: Ord + Send + Sync + 'static> Actor for Supervisor<K> {
 
 impl<K: Clone + Ord + Send + Sync + 'static> Registry<K> {
     /// `on_exit` must not use the registry.
-    pub async fn start(
-        on_exit: impl Fn(K, Exit) + Send + Sync + 'static,
-    ) -> Result<Self, ractor::SpawnErr> {
-        let index = Arc::new(RwLock::new(Index {
-            actors: BTreeMap::new(),
-            keys: HashMap::new(),
-        }));
-        let supervisor = Supervisor {
-            index: Arc::clone(&index),
-            on_exit: Box::new(on_exit),
-        };
+    pub async fn start(on_exit: impl Fn(K, Exit) + Send + Sync + 'static) -> Result<Self, ractor::SpawnErr> {
+        let index = Arc::new(RwLock::new(Index { actors: BTreeMap::new(), keys: HashMap::new() }));
+        let supervisor = Supervisor { index: Arc::clone(&index), on_exit: Box::new(on_exit) };
         let (supervisor, _running) = Actor::spawn(None, supervisor, ()).await?;
-        Ok(Self {
-            index,
-            supervisor: supervisor.get_cell(),
-        })
+        Ok(Self { index, supervisor: supervisor.get_cell() })
     }
 
     /// Starts an actor, which must stay passive until its first message. False if the key is taken meanwhile.
     pub async fn spawn<A: Actor>(&self, key: K, actor: A, arguments: A::Arguments) -> bool {
         let spawned = Actor::spawn_linked(None, actor, arguments, self.supervisor.clone()).await;
-        let Ok((actor, _running)) =
-            spawned.inspect_err(|why| error!(%why, "cannot start an actor"))
-        else {
+        let Ok((actor, _running)) = spawned.inspect_err(|why| error!(%why, "cannot start an actor")) else {
             return false;
         };
         let mut index = self.index.write();

@@ -40,9 +40,8 @@ impl Registration {
 
     /// True if the account has left the site, so that the binding must be removed. Otherwise some node refreshes it.
     pub fn is_obsolete(&self, state: &State) -> bool {
-        account(state, &self.trunk).is_none_or(|now| {
-            now.registrar != self.account.registrar || now.user != self.account.user
-        })
+        account(state, &self.trunk)
+            .is_none_or(|now| now.registrar != self.account.registrar || now.user != self.account.user)
     }
 }
 
@@ -80,12 +79,8 @@ impl Trunk {
     /// The alarm of an open breaker, and when it expires for want of probes. A trunk that is down has its own.
     fn outage_alarm(&self, state: &State, now: TimeMs) -> Option<(Alarm, Instant)> {
         let open = state.trunk_outage(&self.key)?;
-        let left =
-            health::REJECTION_TTL.checked_sub(Duration::from_millis(now.since(open.probe_at)))?;
-        let text = format!(
-            "{}; campaigns, callbacks and faxes avoid it until a probe succeeds",
-            open.reason
-        );
+        let left = health::REJECTION_TTL.checked_sub(Duration::from_millis(now.since(open.probe_at)))?;
+        let text = format!("{}; campaigns, callbacks and faxes avoid it until a probe succeeds", open.reason);
         (state.trunk_reachability(&self.key) != TrunkReachability::Down)
             .then(|| (Alarm::TrunkRejects(text), Instant::now() + left))
     }
@@ -107,14 +102,8 @@ impl Trunk {
         self.registering = plan.map(|plan| {
             let unregister = CancellationToken::new();
             let (registration, token) = (plan.clone(), unregister.clone());
-            let job = scope.spawn(|context| async move {
-                context.effects.register(registration, token).await
-            });
-            Registering {
-                plan,
-                unregister,
-                job,
-            }
+            let job = scope.spawn(|context| async move { context.effects.register(registration, token).await });
+            Registering { plan, unregister, job }
         });
     }
 }
@@ -140,11 +129,7 @@ impl Entity for Trunk {
         );
         let expiry = self.health.expire(Instant::now());
         let (outage, stale_at) = self.outage_alarm(&state, now).unzip();
-        self.rejection_alarm.set(
-            scope,
-            name.as_str(),
-            outage.or(self.health.rejection_alarm()),
-        );
+        self.rejection_alarm.set(scope, name.as_str(), outage.or(self.health.rejection_alarm()));
         let quality = self.health.quality_alarm(self.quality_alarm.is_raised());
         self.quality_alarm.set(scope, name.as_str(), quality);
         expiry.into_iter().chain(stale_at).min()

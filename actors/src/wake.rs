@@ -37,9 +37,7 @@ struct Waiting {
 
 impl Waiting {
     fn reader(self: &Arc<Self>) -> WakeReader {
-        WakeReader {
-            waiting: Arc::clone(self),
-        }
+        WakeReader { waiting: Arc::clone(self) }
     }
 
     fn add(&self, wake: Wake) {
@@ -137,20 +135,14 @@ impl WakeHub {
         for wake in wakes {
             match wake {
                 Wake::Cluster | Wake::Site(_) => {
-                    bump(if wake == Wake::Cluster {
-                        &self.cluster
-                    } else {
-                        &self.site
-                    });
+                    bump(if wake == Wake::Cluster { &self.cluster } else { &self.site });
                     self.entities.add(Wake::All);
                     self.phones.add(Wake::All);
                 }
                 Wake::Events => bump(&self.events),
                 Wake::Deadline => bump(&self.deadline),
                 Wake::All => {
-                    [&self.cluster, &self.site, &self.events, &self.deadline]
-                        .into_iter()
-                        .for_each(bump);
+                    [&self.cluster, &self.site, &self.events, &self.deadline].into_iter().for_each(bump);
                     queues.iter().for_each(|queue| queue.add(Wake::All));
                 }
                 Wake::Call(_) => self.calls.add(wake),

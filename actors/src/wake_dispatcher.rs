@@ -36,9 +36,7 @@ impl WakeDispatcher {
                     && !self.call_registry.contains(call)
                     && self.is_to_open(call)
                 {
-                    self.call_registry
-                        .ensure_actor(call, self.limiter.try_acquire())
-                        .await;
+                    self.call_registry.ensure_actor(call, self.limiter.try_acquire()).await;
                 }
                 self.call_registry.wake(&wake);
             }
@@ -98,9 +96,7 @@ impl WakeDispatcher {
                 orphans.clear();
             }
             for call in orphans.intersection(&suspects) {
-                self.call_registry
-                    .ensure_actor(*call, self.limiter.try_acquire())
-                    .await;
+                self.call_registry.ensure_actor(*call, self.limiter.try_acquire()).await;
                 self.call_registry.wake(&Wake::Call(*call));
             }
             suspects = orphans;

@@ -57,11 +57,7 @@ impl Withdrawal {
                 let state = self.state.read();
                 let row = state.calls.get(&call);
                 // A late ACK may be for a retransmission, which the caller got after the new owner's answer.
-                if is_awaiting_ack
-                    && row
-                        .and_then(|row| row.leg(leg))
-                        .is_some_and(|leg| leg.answered_at.is_some())
-                {
+                if is_awaiting_ack && row.and_then(|row| row.leg(leg)).is_some_and(|leg| leg.answered_at.is_some()) {
                     return None;
                 }
                 let row = row.map(|row| (row.epoch, row.moved));

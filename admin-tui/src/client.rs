@@ -157,9 +157,7 @@ impl Client {
         let endpoint = self.endpoint(index);
         match self.attempt(&endpoint, "GET", path, None, None) {
             Ok((status, text)) => judge(&endpoint, status, &text),
-            Err(missed) => Err(Failure::NoNode {
-                tried: format!("{endpoint} {}", missed.why),
-            }),
+            Err(missed) => Err(Failure::NoNode { tried: format!("{endpoint} {}", missed.why) }),
         }
     }
 
@@ -169,11 +167,7 @@ impl Client {
     }
 
     /// Sends a request with its body.
-    pub fn send<R: DeserializeOwned, B: Serialize>(
-        &self,
-        request: Request<R, B>,
-        body: &B,
-    ) -> Result<R, Failure> {
+    pub fn send<R: DeserializeOwned, B: Serialize>(&self, request: Request<R, B>, body: &B) -> Result<R, Failure> {
         self.request(request.method(), request.target(), Some(body))
     }
 
@@ -187,10 +181,7 @@ impl Client {
     }
 
     /// As [`Client::call`], and also returns the JSON, to print it with the fields that `R` lacks.
-    pub fn call_with_json<R: DeserializeOwned>(
-        &self,
-        request: Request<R>,
-    ) -> Result<(R, Value), Failure> {
+    pub fn call_with_json<R: DeserializeOwned>(&self, request: Request<R>) -> Result<(R, Value), Failure> {
         let json = self.call(request.json())?;
         Ok((self.decode(&json)?, json))
     }
@@ -244,28 +235,17 @@ impl Client {
                 continue;
             }
             let copied = io::copy(&mut answer.body_mut().as_reader(), file);
-            let value = answer
-                .headers()
-                .get(header)
-                .and_then(|value| value.to_str().ok());
-            return copied
-                .map(|_| value.map(str::to_owned))
-                .map_err(|error| Failure::NoAnswer {
-                    url: endpoint.to_string(),
-                    why: format!("incomplete response: {error}"),
-                });
+            let value = answer.headers().get(header).and_then(|value| value.to_str().ok());
+            return copied.map(|_| value.map(str::to_owned)).map_err(|error| Failure::NoAnswer {
+                url: endpoint.to_string(),
+                why: format!("incomplete response: {error}"),
+            });
         }
-        Err(unavailable.unwrap_or(Failure::NoNode {
-            tried: tried.join(", "),
-        }))
+        Err(unavailable.unwrap_or(Failure::NoNode { tried: tried.join(", ") }))
     }
 
     /// Posts a file as the raw request body.
-    pub fn upload(
-        &self,
-        request: Request<Value, ops::FileBody>,
-        file: &[u8],
-    ) -> Result<Value, Failure> {
+    pub fn upload(&self, request: Request<Value, ops::FileBody>, file: &[u8]) -> Result<Value, Failure> {
         self.request(request.method(), request.target(), Some(&RawFile(file)))
     }
 
@@ -302,25 +282,19 @@ impl Client {
             }
             match outcome {
                 Ok((503, text)) => {
-                    unavailable =
-                        unavailable.or(Some(failure_from_response(&endpoint, 503, &text)));
+                    unavailable = unavailable.or(Some(failure_from_response(&endpoint, 503, &text)));
                 }
                 Ok((status, text)) => {
                     self.attach(index);
                     return Ok((endpoint, status, text));
                 }
                 Err(missed) if missed.sent && method != "GET" => {
-                    return Err(Failure::NoAnswer {
-                        url: endpoint.to_string(),
-                        why: missed.why,
-                    });
+                    return Err(Failure::NoAnswer { url: endpoint.to_string(), why: missed.why });
                 }
                 Err(missed) => tried.push(format!("{endpoint} {}", missed.why)),
             }
         }
-        Err(unavailable.unwrap_or(Failure::NoNode {
-            tried: tried.join(", "),
-        }))
+        Err(unavailable.unwrap_or(Failure::NoNode { tried: tried.join(", ") }))
     }
 
     fn attempt(
@@ -339,9 +313,7 @@ impl Client {
             (strowger_api::REASON_HEADER, reason),
             (strowger_api::IDEMPOTENCY_KEY_HEADER, key.map(str::to_owned)),
         ];
-        let headers = headers
-            .into_iter()
-            .filter_map(|(name, value)| Some((name, value?)));
+        let headers = headers.into_iter().filter_map(|(name, value)| Some((name, value?)));
         let answer = match body.filter(|_| !matches!(method, "GET" | "DELETE")) {
             None => {
                 let mut request = match method {
@@ -365,10 +337,8 @@ impl Client {
                 for (name, value) in headers {
                     request = request.header(name, value);
                 }
-                let (media_type, bytes) = body.encode().map_err(|error| Missed {
-                    why: error.to_string(),
-                    sent: false,
-                })?;
+                let (media_type, bytes) =
+                    body.encode().map_err(|error| Missed { why: error.to_string(), sent: false })?;
                 if bytes.len() > limits::UNASKED_BYTES_MAX {
                     request = request.header("Expect", "100-continue");
                 }
@@ -382,10 +352,7 @@ impl Client {
             .with_config()
             .limit(limits::ANSWER_BYTES_MAX)
             .read_to_string()
-            .map_err(|error| Missed {
-                why: error.to_string(),
-                sent: true,
-            })?;
+            .map_err(|error| Missed { why: error.to_string(), sent: true })?;
         Ok((status, text))
     }
 }
@@ -411,11 +378,7 @@ impl Payload for RawFile<'_> {
 
 /// The connections for requests.
 fn agent(access: &Access, timeout: Duration) -> Result<ureq::Agent, Failure> {
-    let tls = if access.roots.is_empty() {
-        None
-    } else {
-        Some(access.tls()?)
-    };
+    let tls = if access.roots.is_empty() { None } else { Some(access.tls()?) };
     let config = ureq::Agent::config_builder()
         .http_status_as_error(false)
         .proxy(None)
@@ -437,11 +400,7 @@ struct Marking<C>(C);
 impl<In: Transport, C: Connector<In>> Connector<In> for Marking<C> {
     type Out = C::Out;
 
-    fn connect(
-        &self,
-        details: &ConnectionDetails<'_>,
-        below: Option<In>,
-    ) -> Result<Option<Self::Out>, ureq::Error> {
+    fn connect(&self, details: &ConnectionDetails<'_>, below: Option<In>) -> Result<Option<Self::Out>, ureq::Error> {
         let connected = self.0.connect(details, below);
         connected.map_err(|error| match error {
             ureq::Error::Io(error) => ureq::Error::Other(Box::new(error)),
@@ -470,9 +429,7 @@ fn missed(error: &ureq::Error) -> Missed {
     let why = match (error, broken) {
         (ureq::Error::Timeout(Timeout::Connect), _) => "timed out connecting".to_owned(),
         (ureq::Error::Timeout(_), _) => "timed out waiting for a response".to_owned(),
-        (_, Some(error)) if error.kind() == io::ErrorKind::ConnectionRefused => {
-            "refused the connection".to_owned()
-        }
+        (_, Some(error)) if error.kind() == io::ErrorKind::ConnectionRefused => "refused the connection".to_owned(),
         (_, Some(error)) => match error.get_ref().and_then(|inner| inner.downcast_ref()) {
             // The words of our own verifier.
             Some(rustls::Error::General(why)) => why.clone(),
@@ -486,10 +443,8 @@ fn missed(error: &ureq::Error) -> Missed {
 /// The value in an answer, or the failure that its status stands for.
 fn judge<T: DeserializeOwned>(endpoint: &Endpoint, status: u16, text: &str) -> Result<T, Failure> {
     if (200..300).contains(&status) {
-        return serde_json::from_str(text).map_err(|error| Failure::Garbled {
-            url: endpoint.to_string(),
-            why: error.to_string(),
-        });
+        return serde_json::from_str(text)
+            .map_err(|error| Failure::Garbled { url: endpoint.to_string(), why: error.to_string() });
     }
     Err(failure_from_response(endpoint, status, text))
 }
@@ -509,11 +464,7 @@ pub fn failure_from_response(endpoint: &Endpoint, status: u16, text: &str) -> Fa
             next: Some(advice(status).to_owned()),
         },
     };
-    Failure::Answered {
-        exit,
-        status: Some(status),
-        problem,
-    }
+    Failure::Answered { exit, status: Some(status), problem }
 }
 
 fn advice(status: u16) -> &'static str {
@@ -531,12 +482,8 @@ mod tests {
 
     #[test]
     fn segments_are_escaped() {
-        let request = ops::customer_show("../a b/東_1")
-            .params(&[("after", Some("a&b".to_owned())), ("limit", None)]);
-        assert_eq!(
-            request.param("limit", 5).target(),
-            "/v1/customers/..%2Fa%20b%2F%E6%9D%B1_1?after=a%26b&limit=5"
-        );
+        let request = ops::customer_show("../a b/東_1").params(&[("after", Some("a&b".to_owned())), ("limit", None)]);
+        assert_eq!(request.param("limit", 5).target(), "/v1/customers/..%2Fa%20b%2F%E6%9D%B1_1?after=a%26b&limit=5");
     }
 
     #[test]
@@ -564,9 +511,6 @@ mod tests {
             assert_eq!(failure.exit(), exit, "{status}");
             assert_eq!(failure.problem().code, "SW0911");
         }
-        assert!(matches!(
-            judge::<Value>(&endpoint, 200, "<html>"),
-            Err(Failure::Garbled { .. })
-        ));
+        assert!(matches!(judge::<Value>(&endpoint, 200, "<html>"), Err(Failure::Garbled { .. })));
     }
 }

@@ -26,10 +26,7 @@ impl Endpoint {
     /// # Errors
     /// A URL with another scheme, without a host, or plain HTTP to another machine.
     pub fn parse(url: &str) -> Result<Self, Failure> {
-        let refuse = |why| Failure::Address {
-            url: url.to_owned(),
-            why,
-        };
+        let refuse = |why| Failure::Address { url: url.to_owned(), why };
         let (tls, rest) = if let Some(rest) = url.strip_prefix("http://") {
             (false, rest)
         } else if let Some(rest) = url.strip_prefix("https://") {
@@ -42,11 +39,7 @@ impl Endpoint {
             return Err(refuse("only a host and a port may follow the scheme"));
         }
         let (host, port) = split_host(rest).ok_or_else(|| refuse("invalid host or port"))?;
-        let endpoint = Self {
-            tls,
-            host,
-            port: port.unwrap_or(8080),
-        };
+        let endpoint = Self { tls, host, port: port.unwrap_or(8080) };
         if !tls && !endpoint.is_loopback() {
             return Err(refuse("plain HTTP would expose the token on the network"));
         }
@@ -54,11 +47,7 @@ impl Endpoint {
     }
 
     pub fn is_loopback(&self) -> bool {
-        self.host == "localhost"
-            || self
-                .host
-                .parse::<IpAddr>()
-                .is_ok_and(|address| address.is_loopback())
+        self.host == "localhost" || self.host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
     }
 
     /// `host:port` as in a URL or a `Host` header.
@@ -152,11 +141,7 @@ pub struct Access {
 
 impl Access {
     /// Reads the files and URLs given by the options.
-    pub fn read(
-        urls: &[String],
-        token_file: Option<&Path>,
-        ca_file: Option<&Path>,
-    ) -> Result<Self, Failure> {
+    pub fn read(urls: &[String], token_file: Option<&Path>, ca_file: Option<&Path>) -> Result<Self, Failure> {
         let endpoints = urls
             .iter()
             .map(|url| url.trim())
@@ -179,12 +164,7 @@ impl Access {
             });
         }
         let token = token_file.map(read_token).transpose()?;
-        Ok(Self {
-            endpoints,
-            token,
-            token_file: token_file.map(Path::to_owned),
-            roots,
-        })
+        Ok(Self { endpoints, token, token_file: token_file.map(Path::to_owned), roots })
     }
 
     /// TLS settings that trust only the cluster's CA.
@@ -213,9 +193,7 @@ pub fn read_small(path: &Path) -> Result<String, Failure> {
     use std::io::Read;
     let file = std::fs::File::open(path).map_err(|error| Failure::secret(path, error))?;
     let mut text = String::new();
-    let read = file
-        .take(limits::SECRET_BYTES_MAX + 1)
-        .read_to_string(&mut text);
+    let read = file.take(limits::SECRET_BYTES_MAX + 1).read_to_string(&mut text);
     match read {
         Ok(n) if n as u64 <= limits::SECRET_BYTES_MAX => Ok(text),
         Ok(_) => Err(Failure::secret(path, "file is too large")),
@@ -234,15 +212,9 @@ mod tests {
             ("http://127.0.0.3", "http://127.0.0.3:8080"),
             ("http://localhost:1/", "http://localhost:1"),
             ("http://[::1]:90", "http://[::1]:90"),
-            (
-                "https://exchange.example:8443",
-                "https://exchange.example:8443",
-            ),
+            ("https://exchange.example:8443", "https://exchange.example:8443"),
         ] {
-            assert_eq!(
-                Endpoint::parse(url).map(|e| e.to_string()),
-                Ok(display.to_owned())
-            );
+            assert_eq!(Endpoint::parse(url).map(|e| e.to_string()), Ok(display.to_owned()));
         }
     }
 
@@ -260,20 +232,14 @@ mod tests {
             "http://[::1",
         ] {
             let refused = Endpoint::parse(url);
-            assert!(
-                matches!(refused, Err(Failure::Address { .. })),
-                "{url}: {refused:?}"
-            );
+            assert!(matches!(refused, Err(Failure::Address { .. })), "{url}: {refused:?}");
         }
     }
 
     #[test]
     fn https_without_a_ca_is_refused() {
         let urls = ["https://192.0.2.1:8080".to_owned()];
-        assert!(matches!(
-            Access::read(&urls, None, None),
-            Err(Failure::Address { .. })
-        ));
+        assert!(matches!(Access::read(&urls, None, None), Err(Failure::Address { .. })));
     }
 
     #[test]
@@ -284,10 +250,7 @@ mod tests {
         assert_eq!(read_token(&path), Ok(Token("abc123".to_owned())));
         for text in ["", "two words", "x\r\nHost: y"] {
             std::fs::write(&path, text).expect("written");
-            assert!(
-                matches!(read_token(&path), Err(Failure::Secret { .. })),
-                "{text:?}"
-            );
+            assert!(matches!(read_token(&path), Err(Failure::Secret { .. })), "{text:?}");
         }
     }
 }

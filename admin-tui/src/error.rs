@@ -22,11 +22,7 @@ pub enum Exit {
 
 impl Exit {
     pub fn refused_if(has_failures: bool) -> Self {
-        if has_failures {
-            Self::Refused
-        } else {
-            Self::Done
-        }
+        if has_failures { Self::Refused } else { Self::Done }
     }
 }
 
@@ -122,10 +118,7 @@ pub enum Failure {
 
 impl Failure {
     pub fn usage(what: impl Into<String>, next: impl Into<String>) -> Self {
-        Self::Usage {
-            what: what.into(),
-            next: next.into(),
-        }
+        Self::Usage { what: what.into(), next: next.into() }
     }
 
     pub fn unwritten(file: &std::path::Path, why: impl ToString) -> Self {
@@ -138,19 +131,12 @@ impl Failure {
 
     /// A token or CA file that cannot be used.
     pub fn secret(path: impl Into<PathBuf>, why: impl ToString) -> Self {
-        Self::Secret {
-            path: path.into(),
-            why: why.to_string(),
-        }
+        Self::Secret { path: path.into(), why: why.to_string() }
     }
 
     /// A refusal that this program reports in the form of the node's own.
     pub fn refused(code: &str, what: &str, next: &str) -> Self {
-        Self::Answered {
-            exit: Exit::Refused,
-            status: None,
-            problem: problem(code, what, None, next),
-        }
+        Self::Answered { exit: Exit::Refused, status: None, problem: problem(code, what, None, next) }
     }
 
     /// A failure of the terminal or of standard I/O.
@@ -161,18 +147,14 @@ impl Failure {
     pub fn exit(&self) -> Exit {
         match self {
             Self::Usage { .. } | Self::Address { .. } | Self::Terminal { .. } => Exit::Usage,
-            Self::NoNode { .. } | Self::NoAnswer { .. } | Self::Draining { .. } => {
-                Exit::Unreachable
-            }
+            Self::NoNode { .. } | Self::NoAnswer { .. } | Self::Draining { .. } => Exit::Unreachable,
             Self::Answered { exit, .. } => *exit,
-            Self::Garbled { .. }
-            | Self::Unwell { .. }
-            | Self::Untrusted { .. }
-            | Self::Unwritten { .. } => Exit::Refused,
-            Self::Site { .. }
-            | Self::Attachment { .. }
-            | Self::CustomerFile { .. }
-            | Self::Secret { .. } => Exit::InvalidFile,
+            Self::Garbled { .. } | Self::Unwell { .. } | Self::Untrusted { .. } | Self::Unwritten { .. } => {
+                Exit::Refused
+            }
+            Self::Site { .. } | Self::Attachment { .. } | Self::CustomerFile { .. } | Self::Secret { .. } => {
+                Exit::InvalidFile
+            }
         }
     }
 
@@ -186,10 +168,7 @@ impl Failure {
 
     /// One line for a screen that already shows the node: without places and URLs.
     pub fn summary(&self) -> String {
-        format_problem(&Problem {
-            place: None,
-            ..self.problem()
-        })
+        format_problem(&Problem { place: None, ..self.problem() })
     }
 
     /// The problem in the form shown to operators.
@@ -208,18 +187,12 @@ impl Failure {
                 Some(&format!("{url}: {why}")),
                 "check the current state before retrying",
             ),
-            Self::Site { what, place } => problem(
-                "SW0904",
-                what,
-                Some(place),
-                next_for(what, "correct the file and apply it again"),
-            ),
-            Self::Attachment { what, place } => problem(
-                "SW0905",
-                what,
-                Some(place),
-                "paths are relative to the site file",
-            ),
+            Self::Site { what, place } => {
+                problem("SW0904", what, Some(place), next_for(what, "correct the file and apply it again"))
+            }
+            Self::Attachment { what, place } => {
+                problem("SW0905", what, Some(place), "paths are relative to the site file")
+            }
             Self::Unwritten { what, why, next } => problem("SW0921", what, Some(why), next),
             Self::Secret { path, why } => problem(
                 "SW0906",
@@ -240,12 +213,9 @@ impl Failure {
                 Some(&format!("its fingerprint is {found}")),
                 "compare it with the first line of ca.pem in a node's data directory",
             ),
-            Self::Unwell { wrong, checks } => problem(
-                "SW0908",
-                &format!("{wrong} of {checks} checks failed"),
-                None,
-                "see the failed checks",
-            ),
+            Self::Unwell { wrong, checks } => {
+                problem("SW0908", &format!("{wrong} of {checks} checks failed"), None, "see the failed checks")
+            }
             Self::Draining { node, calls } => problem(
                 "SW0913",
                 &format!("{node} still has {calls} calls and continues draining"),
@@ -288,11 +258,7 @@ pub fn describe_read_error(error: &std::io::Error) -> String {
 
 /// The next step after a mistake in a file: `usual`, unless there is no file to be corrected.
 fn next_for<'n>(what: &str, usual: &'n str) -> &'n str {
-    if what.ends_with(NO_FILE) {
-        "check the path and your working directory"
-    } else {
-        usual
-    }
+    if what.ends_with(NO_FILE) { "check the path and your working directory" } else { usual }
 }
 
 /// One line for people: `SW0123 what; why; what next`.
@@ -320,9 +286,7 @@ mod tests {
 
     #[test]
     fn a_problem_is_one_line_with_code_cause_and_next_step() {
-        let failure = Failure::NoNode {
-            tried: "http://127.0.0.1:1 refused".to_owned(),
-        };
+        let failure = Failure::NoNode { tried: "http://127.0.0.1:1 refused".to_owned() };
         assert_eq!(
             format_problem(&failure.problem()),
             "SW0902 no node reachable; http://127.0.0.1:1 refused; \
@@ -339,10 +303,7 @@ mod tests {
         let next = |failure: Failure| failure.problem().next.expect("advice");
         let (first, second) = (what.clone(), place.clone());
         let site = next(Failure::Site { what, place });
-        let customers = next(Failure::CustomerFile {
-            what: first,
-            place: second,
-        });
+        let customers = next(Failure::CustomerFile { what: first, place: second });
         assert!(site.starts_with("check the path"), "{site}");
         assert_eq!(site, customers);
     }
@@ -359,9 +320,6 @@ mod tests {
                 next: None,
             },
         };
-        assert_eq!(
-            format_problem(&failure.problem()),
-            "SW0123 agent \\u{1b}[2J unknown"
-        );
+        assert_eq!(format_problem(&failure.problem()), "SW0123 agent \\u{1b}[2J unknown");
     }
 }

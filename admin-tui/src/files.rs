@@ -106,19 +106,13 @@ impl CredentialFiles {
     /// The files of a password login at this node. They precede its admin token, so that commands run as that user.
     fn of_session(node: Option<&Endpoint>) -> Self {
         let folder = own_folder().filter(|folder| folder.join(USER).is_file());
-        let folder =
-            folder.filter(|_| node.is_some_and(|node| default_nodes().contains(&node.to_string())));
-        folder
-            .map(|folder| Self::in_folder(&folder))
-            .unwrap_or_default()
+        let folder = folder.filter(|_| node.is_some_and(|node| default_nodes().contains(&node.to_string())));
+        folder.map(|folder| Self::in_folder(&folder)).unwrap_or_default()
     }
 
     /// A data folder has both files. Without the CA, no other node could be asked while the one here is dead.
     fn or_ca_beside_token(self) -> Self {
-        let token = self
-            .token
-            .as_deref()
-            .filter(|token| is_in_safe_folder(token));
+        let token = self.token.as_deref().filter(|token| is_in_safe_folder(token));
         let beside = token.map(|token| token.with_file_name(CA));
         let ca = self.ca.or(beside.filter(|path| path.is_file()));
         Self { ca, ..self }
@@ -138,34 +132,22 @@ impl CredentialFiles {
 
     fn in_folder(folder: &Path) -> Self {
         let there = |name: &str| Some(folder.join(name)).filter(|path| path.is_file());
-        Self {
-            token: there(TOKEN),
-            ca: there(CA),
-        }
+        Self { token: there(TOKEN), ca: there(CA) }
     }
 
     fn readable(self) -> Self {
         let is_readable = |path: &PathBuf| std::fs::File::open(path).is_ok();
-        Self {
-            token: self.token.filter(is_readable),
-            ca: self.ca.filter(is_readable),
-        }
+        Self { token: self.token.filter(is_readable), ca: self.ca.filter(is_readable) }
     }
 
     fn or(self, other: Self) -> Self {
-        Self {
-            token: self.token.or(other.token),
-            ca: self.ca.or(other.ca),
-        }
+        Self { token: self.token.or(other.token), ca: self.ca.or(other.ca) }
     }
 }
 
 /// The settings folders: the user's, then the machine's.
 fn folders() -> Vec<PathBuf> {
-    own_folder()
-        .into_iter()
-        .chain([PathBuf::from("/etc/strowger")])
-        .collect()
+    own_folder().into_iter().chain([PathBuf::from("/etc/strowger")]).collect()
 }
 
 /// The user's settings folder.
@@ -195,8 +177,7 @@ pub fn save_login(
     user: Option<&str>,
     roots: &[CertificateDer<'static>],
 ) -> Result<PathBuf, Failure> {
-    let folder =
-        own_folder().ok_or_else(|| Failure::secret("~/.config/strowger", "HOME is not set"))?;
+    let folder = own_folder().ok_or_else(|| Failure::secret("~/.config/strowger", "HOME is not set"))?;
     let certificates: String = roots.iter().map(|root| pem(root)).collect();
     let written = || -> io::Result<()> {
         let mut make = std::fs::DirBuilder::new();
@@ -227,21 +208,16 @@ pub fn is_saved_ca(certificate: &[u8]) -> bool {
 
 /// The CA file that [`save_login`] wrote, if it contains exactly `roots`.
 pub fn login_ca_file(roots: &[CertificateDer<'static>]) -> Option<PathBuf> {
-    let path = own_folder()
-        .filter(|folder| folder.join(NODES).is_file())?
-        .join(CA);
+    let path = own_folder().filter(|folder| folder.join(NODES).is_file())?.join(CA);
     (crate::endpoint::read_roots(&path).ok()? == roots).then_some(path)
 }
 
 /// Deletes the credentials that [`save_login`] saved, if `used` is their token file.
 pub fn delete_login(used: Option<&Path>) -> Result<(), Failure> {
-    let Some(folder) = own_folder().filter(|folder| used == Some(folder.join(TOKEN).as_path()))
-    else {
+    let Some(folder) = own_folder().filter(|folder| used == Some(folder.join(TOKEN).as_path())) else {
         return Ok(());
     };
-    let removed = [TOKEN, USER]
-        .iter()
-        .try_for_each(|name| remove(&folder.join(name)));
+    let removed = [TOKEN, USER].iter().try_for_each(|name| remove(&folder.join(name)));
     removed.map_err(|error| Failure::secret(folder, error))
 }
 
@@ -299,11 +275,7 @@ pub(crate) fn write_own(path: &Path, text: &str) -> io::Result<()> {
     // A file that exists would keep its mode.
     remove(&draft)?;
     let mut options = std::fs::OpenOptions::new();
-    let mut file = options
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .open(&draft)?;
+    let mut file = options.write(true).create_new(true).mode(0o600).open(&draft)?;
     file.write_all(text.as_bytes())?;
     std::fs::rename(&draft, path)
 }
@@ -320,9 +292,7 @@ fn pem(certificate: &[u8]) -> String {
     const LINE: usize = 64;
     let base64 = base64::engine::general_purpose::STANDARD.encode(certificate);
     let lines = base64.as_bytes().chunks(LINE);
-    let lines: String = lines
-        .map(|line| format!("{}\n", String::from_utf8_lossy(line)))
-        .collect();
+    let lines: String = lines.map(|line| format!("{}\n", String::from_utf8_lossy(line))).collect();
     format!("-----BEGIN CERTIFICATE-----\n{lines}-----END CERTIFICATE-----\n")
 }
 
@@ -338,16 +308,11 @@ fn ask(endpoint: Option<&Endpoint>) -> CredentialFiles {
     // Any program may listen there and name files that we would read and send. So accept only
     // regular files with the expected names.
     let meant = |path: PathBuf, name: &str| {
-        let plain = path
-            .symlink_metadata()
-            .map_or(true, |about| about.is_file());
+        let plain = path.symlink_metadata().map_or(true, |about| about.is_file());
         let fits = path.is_absolute() && path.file_name() == Some(name.as_ref()) && plain;
         fits.then_some(path)
     };
-    CredentialFiles {
-        token: meant(told.token_file, TOKEN),
-        ca: meant(told.ca_file, CA),
-    }
+    CredentialFiles { token: meant(told.token_file, TOKEN), ca: meant(told.ca_file, CA) }
 }
 
 fn question(address: SocketAddr) -> Option<Told> {
@@ -355,8 +320,7 @@ fn question(address: SocketAddr) -> Option<Told> {
     // A busy node answers late, and without its files the command has no token.
     let began = Instant::now();
     stream.set_read_timeout(Some(limits::ANSWER_TIMEOUT)).ok()?;
-    let request =
-        format!("GET /health/files HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
+    let request = format!("GET /health/files HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).ok()?;
     let mut answer = Vec::new();
     let mut piece = [0; 4_096];
@@ -409,8 +373,7 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let (token, ca) = (folder.path().join(TOKEN), folder.path().join(CA));
         let url = node(&token, &ca);
-        let found =
-            CredentialFiles::with_defaults(CredentialFiles::default(), std::slice::from_ref(&url));
+        let found = CredentialFiles::with_defaults(CredentialFiles::default(), std::slice::from_ref(&url));
         assert_eq!((found.token, found.ca), (Some(token), Some(ca)));
     }
 
@@ -430,10 +393,7 @@ mod tests {
         let secret = folder.path().join("id_rsa");
         let link = folder.path().join(TOKEN);
         std::os::unix::fs::symlink(&secret, &link).expect("linked");
-        let given = CredentialFiles {
-            token: Some("mine".into()),
-            ca: None,
-        };
+        let given = CredentialFiles { token: Some("mine".into()), ca: None };
         let found = given.with_defaults(&[node(&secret, &secret)]);
         assert_eq!(found.token, Some("mine".into()));
         assert_ne!(found.ca, Some(secret.clone()));

@@ -46,9 +46,7 @@ pub fn discover(client: &Client) -> Result<(), Failure> {
         return Ok(());
     };
     let mut nodes = client.access().endpoints.clone();
-    let others = found
-        .into_iter()
-        .filter(|node| !client.access().endpoints.contains(node));
+    let others = found.into_iter().filter(|node| !client.access().endpoints.contains(node));
     nodes.extend(others);
     let is_same = |known: CachedNodes| known.nodes == nodes && known.age < limits::NODES_RECENT / 2;
     if !remembered(client).is_some_and(is_same) {
@@ -65,8 +63,7 @@ pub fn update_login_ca(client: &Client) {
     if client.endpoint(index).tls
         && let Some(path) = files::login_ca_file(roots)
         && let Ok(CaBundle { pem }) = client.get_from(index, ops::ca_export().target())
-        && let Ok(new) =
-            CertificateDer::pem_slice_iter(pem.as_bytes()).collect::<Result<Vec<_>, _>>()
+        && let Ok(new) = CertificateDer::pem_slice_iter(pem.as_bytes()).collect::<Result<Vec<_>, _>>()
         && !new.is_empty()
         && new != *roots
     {
@@ -102,21 +99,11 @@ pub fn find_reachable(client: &Client, timeout: Duration) -> Result<Vec<Endpoint
 /// on this machine.
 fn elsewhere(teller: &Endpoint, addresses: &[String]) -> Vec<Endpoint> {
     let own = (teller.host.as_str(), teller.port).to_socket_addrs();
-    let own: Vec<IpAddr> = own.map_or_else(
-        |_| Vec::new(),
-        |own| own.map(|address| address.ip()).collect(),
-    );
-    let addresses = addresses
-        .iter()
-        .filter_map(|text| text.parse::<IpAddr>().ok());
-    let others = addresses.filter(|address| {
-        !own.contains(address) && (teller.is_loopback() || !address.is_loopback())
-    });
-    let others = others.map(|address| Endpoint {
-        tls: !address.is_loopback(),
-        host: address.to_string(),
-        port: teller.port,
-    });
+    let own: Vec<IpAddr> = own.map_or_else(|_| Vec::new(), |own| own.map(|address| address.ip()).collect());
+    let addresses = addresses.iter().filter_map(|text| text.parse::<IpAddr>().ok());
+    let others = addresses.filter(|address| !own.contains(address) && (teller.is_loopback() || !address.is_loopback()));
+    let others =
+        others.map(|address| Endpoint { tls: !address.is_loopback(), host: address.to_string(), port: teller.port });
     others.collect()
 }
 
@@ -131,11 +118,7 @@ mod tests {
         for (teller, wanted) in [
             (
                 "http://127.0.0.1:8081",
-                &[
-                    "http://127.0.0.2:8081",
-                    "https://192.0.2.12:8081",
-                    "https://[2001:db8::3]:8081",
-                ][..],
+                &["http://127.0.0.2:8081", "https://192.0.2.12:8081", "https://[2001:db8::3]:8081"][..],
             ),
             ("https://192.0.2.12:8080", &["https://[2001:db8::3]:8080"]),
         ] {

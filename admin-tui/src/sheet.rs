@@ -36,11 +36,7 @@ impl Separator {
     fn usual(zone: &TimeZone) -> Self {
         let name = zone.iana_name().unwrap_or_default();
         let points = ["Europe/London", "Europe/Dublin", "Europe/Malta"];
-        if name.starts_with("Europe/") && !points.contains(&name) {
-            Self::Semicolon
-        } else {
-            Self::Comma
-        }
+        if name.starts_with("Europe/") && !points.contains(&name) { Self::Semicolon } else { Self::Comma }
     }
 
     fn byte(self) -> u8 {
@@ -89,12 +85,7 @@ pub struct Column {
 impl Column {
     /// Builds a column from a row of a constant table: heading, width, field and kind.
     pub fn new((heading, width, field, kind): (&str, u8, &str, Kind)) -> Self {
-        Self {
-            heading: heading.to_owned(),
-            width,
-            field: field.to_owned(),
-            kind,
-        }
+        Self { heading: heading.to_owned(), width, field: field.to_owned(), kind }
     }
 }
 
@@ -108,10 +99,7 @@ pub struct Layout {
 
 impl Layout {
     fn calls() -> Self {
-        Self {
-            name: "Calls".to_owned(),
-            columns: CALLS.map(Column::new).into(),
-        }
+        Self { name: "Calls".to_owned(), columns: CALLS.map(Column::new).into() }
     }
 
     /// That of the calls behind a statement, which charges a second minute for a talk of 60.4 seconds: nothing is cut
@@ -174,9 +162,7 @@ impl Cell {
     fn of(value: &Value, kind: Kind, zone: &TimeZone) -> Self {
         let number = |number| Self::Number(u32::try_from(number).unwrap_or(u32::MAX));
         let cell = match kind {
-            Kind::Text => value
-                .as_str()
-                .map(|text| Self::Text(text::sanitise(text).into_owned())),
+            Kind::Text => value.as_str().map(|text| Self::Text(text::sanitise(text).into_owned())),
             Kind::Imported if value.as_str().is_some_and(is_numeral) => {
                 value.as_str().map(|text| Self::Numeral(text.to_owned()))
             }
@@ -202,9 +188,7 @@ impl Cell {
                 (!names.is_empty()).then(|| Self::Text(names.join(", ")))
             }),
             Kind::Decimal => value.as_str().map(|text| match text.parse::<f64>() {
-                Ok(number) if number.is_finite() && text.len() <= DIGITS_KEPT => {
-                    Self::Decimal(number, text.to_owned())
-                }
+                Ok(number) if number.is_finite() && text.len() <= DIGITS_KEPT => Self::Decimal(number, text.to_owned()),
                 // Excel would round it, or it is from a time when the field had another form.
                 _ => Self::Text(text.to_owned()),
             }),
@@ -232,11 +216,7 @@ enum Rows {
 
 impl Sheet {
     /// Begins a file of call records. The ending of its name says which kind it becomes.
-    pub fn create(
-        path: &Path,
-        separator: Option<Separator>,
-        zone: &TimeZone,
-    ) -> Result<Self, Failure> {
+    pub fn create(path: &Path, separator: Option<Separator>, zone: &TimeZone) -> Result<Self, Failure> {
         Self::with_layout(path, separator, zone, Layout::calls())
     }
 
@@ -255,9 +235,9 @@ impl Sheet {
         let part = PathBuf::from(part);
         let separator = separator.unwrap_or_else(|| Separator::usual(zone));
         let rows = match ending.as_str() {
-            "xlsx" => Excel::begin(&part, layout)
-                .map(|excel| Rows::Excel(Box::new(excel)))
-                .map_err(|error| error.to_string()),
+            "xlsx" => {
+                Excel::begin(&part, layout).map(|excel| Rows::Excel(Box::new(excel))).map_err(|error| error.to_string())
+            }
             "csv" => begin_csv(&part, separator, &columns)
                 .map(|csv| Rows::Csv(Box::new(csv)))
                 .map_err(|error| error.to_string()),
@@ -275,8 +255,7 @@ impl Sheet {
             part,
             zone: zone.clone(),
             // In Switzerland a point stands there, although its files have semicolons.
-            has_comma: separator == Separator::Semicolon
-                && zone.iana_name() != Some("Europe/Zurich"),
+            has_comma: separator == Separator::Semicolon && zone.iana_name() != Some("Europe/Zurich"),
         })
     }
 
@@ -292,9 +271,7 @@ impl Sheet {
         };
         let added = match &mut self.rows {
             Rows::Excel(excel) => excel.add(cells).map_err(|error| error.to_string()),
-            Rows::Csv(csv) => csv
-                .write_record(cells.map(text))
-                .map_err(|error| error.to_string()),
+            Rows::Csv(csv) => csv.write_record(cells.map(text)).map_err(|error| error.to_string()),
         };
         added.map_err(|why| unwritten(&self.path, why))
     }
@@ -305,9 +282,7 @@ impl Sheet {
             Rows::Excel(excel) => excel.save(&self.part).map_err(|error| error.to_string()),
             Rows::Csv(csv) => csv.flush().map_err(|error| error.to_string()),
         };
-        let named = written.and_then(|()| {
-            std::fs::rename(&self.part, &self.path).map_err(|error| error.to_string())
-        });
+        let named = written.and_then(|()| std::fs::rename(&self.part, &self.path).map_err(|error| error.to_string()));
         named.map_err(|why| unwritten(&self.path, why))
     }
 }
@@ -335,10 +310,8 @@ fn begin_csv(
     let mut file = BufWriter::new(File::create(part)?);
     // The mark by which Excel recognises UTF-8.
     file.write_all("\u{feff}".as_bytes())?;
-    let mut csv = csv::WriterBuilder::new()
-        .delimiter(separator.byte())
-        .terminator(csv::Terminator::CRLF)
-        .from_writer(file);
+    let mut csv =
+        csv::WriterBuilder::new().delimiter(separator.byte()).terminator(csv::Terminator::CRLF).from_writer(file);
     // Names of fields come from many hands, as their texts do.
     let headings = columns.iter().map(|column| column.heading.clone());
     csv.write_record(headings.map(|heading| csv_text(Cell::Text(heading))))?;
@@ -346,10 +319,7 @@ fn begin_csv(
 }
 
 fn is_numeral(text: &str) -> bool {
-    let mut groups = text
-        .strip_prefix(['+', '-'])
-        .unwrap_or(text)
-        .split(['.', ',']);
+    let mut groups = text.strip_prefix(['+', '-']).unwrap_or(text).split(['.', ',']);
     groups.all(|group| !group.is_empty() && group.bytes().all(|byte| byte.is_ascii_digit()))
 }
 
@@ -392,9 +362,7 @@ fn days(seconds: i64) -> f64 {
 impl Excel {
     fn begin(part: &Path, layout: Layout) -> Result<Self, XlsxError> {
         let mut book = Workbook::new();
-        let folder = part
-            .parent()
-            .filter(|folder| !folder.as_os_str().is_empty());
+        let folder = part.parent().filter(|folder| !folder.as_os_str().is_empty());
         book.set_tempdir(folder.unwrap_or(Path::new(".")))?;
         let sheet = new_sheet(&mut book, &layout, 1)?;
         Ok(Self {

@@ -47,23 +47,13 @@ impl EventStream {
     }
 
     /// The same with a complete request target.
-    pub async fn open_path(
-        access: &Access,
-        endpoint: &Endpoint,
-        path: &str,
-    ) -> Result<Self, Failure> {
+    pub async fn open_path(access: &Access, endpoint: &Endpoint, path: &str) -> Result<Self, Failure> {
         let url = endpoint.to_string();
         let opened = tokio::time::timeout(limits::CONSOLE_TIMEOUT, connect(access, endpoint, path));
         match opened.await {
-            Ok(Ok(socket)) => Ok(Self {
-                socket,
-                url,
-                heard_at: Instant::now(),
-            }),
+            Ok(Ok(socket)) => Ok(Self { socket, url, heard_at: Instant::now() }),
             Ok(Err(failure)) => Err(failure),
-            Err(_) => Err(Failure::NoNode {
-                tried: format!("{url} timed out waiting for a response"),
-            }),
+            Err(_) => Err(Failure::NoNode { tried: format!("{url} timed out waiting for a response") }),
         }
     }
 
@@ -78,9 +68,7 @@ impl EventStream {
             match arrived {
                 Some(Ok(Message::Text(text))) => return read(&self.url, text.as_str()),
                 Some(Ok(Message::Close(frame))) => {
-                    let why = frame
-                        .map(|frame| frame.reason.to_string())
-                        .unwrap_or_default();
+                    let why = frame.map(|frame| frame.reason.to_string()).unwrap_or_default();
                     return StreamItem::Ended(format!("stream closed {why}"));
                 }
                 // The library answers pings. No other messages are expected.
@@ -93,12 +81,7 @@ impl EventStream {
 }
 
 fn read(url: &str, text: &str) -> StreamItem {
-    let garbled = |why: String| {
-        StreamItem::Refused(Failure::Garbled {
-            url: url.to_owned(),
-            why,
-        })
-    };
+    let garbled = |why: String| StreamItem::Refused(Failure::Garbled { url: url.to_owned(), why });
     let value: Value = match serde_json::from_str(text) {
         Ok(value) => value,
         Err(error) => return garbled(error.to_string()),
@@ -106,11 +89,7 @@ fn read(url: &str, text: &str) -> StreamItem {
     if value.get("cursor").is_none()
         && let Ok(body) = serde_json::from_value::<ErrorBody>(value.clone())
     {
-        return StreamItem::Refused(Failure::Answered {
-            exit: Exit::Refused,
-            status: None,
-            problem: body.error,
-        });
+        return StreamItem::Refused(Failure::Answered { exit: Exit::Refused, status: None, problem: body.error });
     }
     match serde_json::from_value::<Event>(value.clone()) {
         Ok(event) => StreamItem::Event(Box::new(event), value),
@@ -118,19 +97,10 @@ fn read(url: &str, text: &str) -> StreamItem {
     }
 }
 
-async fn connect(
-    access: &Access,
-    endpoint: &Endpoint,
-    path: &str,
-) -> Result<WebSocketStream<Box<dyn Wire>>, Failure> {
-    let unreachable = |why: String| Failure::NoNode {
-        tried: format!("{endpoint} {why}"),
-    };
+async fn connect(access: &Access, endpoint: &Endpoint, path: &str) -> Result<WebSocketStream<Box<dyn Wire>>, Failure> {
+    let unreachable = |why: String| Failure::NoNode { tried: format!("{endpoint} {why}") };
     let wire = dial(access, endpoint).await.map_err(unreachable)?;
-    let mut request = endpoint
-        .ws_url(path)
-        .into_client_request()
-        .map_err(|error| unreachable(error.to_string()))?;
+    let mut request = endpoint.ws_url(path).into_client_request().map_err(|error| unreachable(error.to_string()))?;
     if let Some(token) = &access.token
         && let Ok(mut value) = HeaderValue::from_str(&token.header())
     {
@@ -145,11 +115,7 @@ async fn connect(
         Err(WsError::Http(answer)) => {
             let text = answer.body().as_deref().unwrap_or_default();
             let text = String::from_utf8_lossy(text);
-            Err(crate::client::failure_from_response(
-                endpoint,
-                answer.status().as_u16(),
-                &text,
-            ))
+            Err(crate::client::failure_from_response(endpoint, answer.status().as_u16(), &text))
         }
         Err(error) => Err(unreachable(error.to_string())),
     }
@@ -166,12 +132,8 @@ async fn dial(access: &Access, endpoint: &Endpoint) -> Result<Box<dyn Wire>, Str
         return Ok(Box::new(tcp));
     }
     let config = access.tls().map_err(|failure| failure.to_string())?;
-    let name = rustls_pki_types::ServerName::try_from(endpoint.host.clone())
-        .map_err(|error| error.to_string())?;
-    let tls = tokio_rustls::TlsConnector::from(config)
-        .connect(name, tcp)
-        .await
-        .map_err(|error| error.to_string())?;
+    let name = rustls_pki_types::ServerName::try_from(endpoint.host.clone()).map_err(|error| error.to_string())?;
+    let tls = tokio_rustls::TlsConnector::from(config).connect(name, tcp).await.map_err(|error| error.to_string())?;
     Ok(Box::new(tls))
 }
 
@@ -196,9 +158,6 @@ mod tests {
             StreamItem::Refused(failure) => assert_eq!(failure.problem().code, "SW0123"),
             other => panic!("not a refusal: {other:?}"),
         }
-        assert!(matches!(
-            read("http://x", "{}"),
-            StreamItem::Refused(Failure::Garbled { .. })
-        ));
+        assert!(matches!(read("http://x", "{}"), StreamItem::Refused(Failure::Garbled { .. })));
     }
 }

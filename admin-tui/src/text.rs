@@ -112,10 +112,7 @@ pub fn natural_key(text: &str) -> Vec<u8> {
         return text.into_bytes();
     }
     let mut key = Vec::with_capacity(text.len() + 4);
-    for mut run in text
-        .as_bytes()
-        .chunk_by(|a, b| a.is_ascii_digit() == b.is_ascii_digit())
-    {
+    for mut run in text.as_bytes().chunk_by(|a, b| a.is_ascii_digit() == b.is_ascii_digit()) {
         if run.first().is_some_and(u8::is_ascii_digit) {
             while let [b'0', rest @ ..] = run {
                 run = rest;
@@ -178,9 +175,7 @@ pub fn format_percent(permille: u64) -> String {
 
 /// Converts an RFC 3339 time to milliseconds since 1970; `None` if it is malformed.
 pub fn instant_ms(time: &str) -> Option<i64> {
-    time.parse::<jiff::Timestamp>()
-        .ok()
-        .map(jiff::Timestamp::as_millisecond)
+    time.parse::<jiff::Timestamp>().ok().map(jiff::Timestamp::as_millisecond)
 }
 
 /// An RFC 3339 time without its fraction and with a space, as tables show it. One that [`local`]
@@ -226,9 +221,7 @@ pub fn time_of_day(time: &str, zone: &jiff::tz::TimeZone) -> String {
 /// Sanitised cells, each fitted to its width, one blank apart.
 pub fn fit_row<const N: usize>(cells: [&str; N], widths: [usize; N]) -> String {
     let cells = cells.into_iter().zip(widths);
-    let cells: Vec<String> = cells
-        .map(|(cell, width)| fit(&sanitise(cell), width))
-        .collect();
+    let cells: Vec<String> = cells.map(|(cell, width)| fit(&sanitise(cell), width)).collect();
     cells.join(" ")
 }
 
@@ -264,26 +257,14 @@ mod tests {
         assert_eq!(sanitise("Anna"), "Anna");
         assert_eq!(sanitise("a\u{1b}[31mb\n"), "a\\u{1b}[31mb\\u{a}");
         assert_eq!(sanitise("a\u{9b}b\u{202e}c"), "a\\u{9b}b\\u{202e}c");
-        assert_eq!(
-            sanitise_json("{\"a\":\"\u{9b}\u{7f}\"}"),
-            "{\"a\":\"\\u009b\\u007f\"}"
-        );
+        assert_eq!(sanitise_json("{\"a\":\"\u{9b}\u{7f}\"}"), "{\"a\":\"\\u009b\\u007f\"}");
     }
 
     #[test]
     fn wide_names_take_exactly_their_columns() {
-        for (text, columns) in [
-            ("東京支店", 10),
-            ("東京支店", 8),
-            ("東京支店", 7),
-            ("東京支店", 2),
-        ] {
+        for (text, columns) in [("東京支店", 10), ("東京支店", 8), ("東京支店", 7), ("東京支店", 2)] {
             assert_eq!(width(&fit(text, columns)), columns, "{text} in {columns}");
-            assert_eq!(
-                width(&fit_right(text, columns)),
-                columns,
-                "{text} in {columns}"
-            );
+            assert_eq!(width(&fit_right(text, columns)), columns, "{text} in {columns}");
         }
         assert_eq!(fit("東京支店", 7), "東京支…");
         assert_eq!(fit("東京支店", 6), "東京… ");
@@ -307,10 +288,7 @@ mod tests {
         assert_eq!(duration(42_900), "0:42");
         assert_eq!(duration(723_000), "12:03");
         assert_eq!(duration(3_723_000), "1:02:03");
-        assert_eq!(
-            format_timestamp("2026-11-22T01:38:35.123Z"),
-            "2026-11-22 01:38:35Z"
-        );
+        assert_eq!(format_timestamp("2026-11-22T01:38:35.123Z"), "2026-11-22 01:38:35Z");
         let zone = |name| jiff::tz::TimeZone::get(name).expect("a zone");
         for (name, wanted) in [
             ("Asia/Shanghai", "2026-11-22 09:38:35+08"),
@@ -318,10 +296,7 @@ mod tests {
             ("UTC", "2026-11-22 01:38:35Z"),
         ] {
             let shown = local("2026-11-22T01:38:35.123Z", &zone(name));
-            assert_eq!(
-                (shown.as_str(), format_timestamp(&shown).as_str()),
-                (wanted, wanted)
-            );
+            assert_eq!((shown.as_str(), format_timestamp(&shown).as_str()), (wanted, wanted));
         }
         let time = "2026-11-22T01:38:35.123Z";
         assert_eq!(time_of_day(time, &jiff::tz::TimeZone::UTC), "01:38:35Z");

@@ -16,8 +16,7 @@ use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use ureq::unversioned::transport::{
-    Buffers, ConnectionDetails, Connector, Either, LazyBuffers, NextTimeout, Transport,
-    TransportAdapter,
+    Buffers, ConnectionDetails, Connector, Either, LazyBuffers, NextTimeout, Transport, TransportAdapter,
 };
 
 use crate::endpoint::Endpoint;
@@ -31,10 +30,7 @@ pub fn config(roots: &[CertificateDer<'static>]) -> Result<Arc<ClientConfig>, ru
         store.add(root.clone())?;
     }
     let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let verifier = Arc::new(ClusterVerifier {
-        roots: store,
-        provider: Arc::clone(&provider),
-    });
+    let verifier = Arc::new(ClusterVerifier { roots: store, provider: Arc::clone(&provider) });
     let mut config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?
         .dangerous()
@@ -51,10 +47,9 @@ fn name_clocks(error: rustls::Error) -> rustls::Error {
         rustls::Error::InvalidCertificate(CertificateError::ExpiredContext { time, not_after }) => {
             (time, "until", not_after)
         }
-        rustls::Error::InvalidCertificate(CertificateError::NotValidYetContext {
-            time,
-            not_before,
-        }) => (time, "from", not_before),
+        rustls::Error::InvalidCertificate(CertificateError::NotValidYetContext { time, not_before }) => {
+            (time, "from", not_before)
+        }
         _ => return error,
     };
     let show = |time: &UnixTime| {
@@ -103,9 +98,7 @@ impl ServerCertVerifier for ClusterVerifier {
 /// The certificate of the CA that the node at `endpoint` presents. Nothing proves yet that it is
 /// the right one, so nothing is sent to the node.
 pub fn fetch_ca(endpoint: &Endpoint) -> Result<CertificateDer<'static>, Failure> {
-    presented(endpoint).map_err(|why| Failure::NoNode {
-        tried: format!("{endpoint} {why}"),
-    })
+    presented(endpoint).map_err(|why| Failure::NoNode { tried: format!("{endpoint} {why}") })
 }
 
 fn presented(endpoint: &Endpoint) -> Result<CertificateDer<'static>, Box<dyn std::error::Error>> {
@@ -164,34 +157,19 @@ impl fmt::Debug for TlsLayer {
 impl<In: Transport> Connector<In> for TlsLayer {
     type Out = Either<In, TlsTransport>;
 
-    fn connect(
-        &self,
-        details: &ConnectionDetails<'_>,
-        below: Option<In>,
-    ) -> Result<Option<Self::Out>, ureq::Error> {
+    fn connect(&self, details: &ConnectionDetails<'_>, below: Option<In>) -> Result<Option<Self::Out>, ureq::Error> {
         let Some(below) = below else { return Ok(None) };
         if !details.needs_tls() {
             return Ok(Some(Either::A(below)));
         }
-        let config = self
-            .0
-            .clone()
-            .ok_or(ureq::Error::Tls("no CA certificate"))?;
-        let host = details
-            .uri
-            .host()
-            .unwrap_or_default()
-            .trim_matches(['[', ']'])
-            .to_owned();
+        let config = self.0.clone().ok_or(ureq::Error::Tls("no CA certificate"))?;
+        let host = details.uri.host().unwrap_or_default().trim_matches(['[', ']']).to_owned();
         let name = ServerName::try_from(host).map_err(|_| ureq::Error::Tls("invalid host name"))?;
         let mut session = ClientConnection::new(config, name)?;
         let mut wire = TransportAdapter::new(below.boxed(), details.current_time.clone());
         wire.set_timeout(details.timeout);
         session.complete_io(&mut wire)?;
-        let sizes = (
-            details.config.input_buffer_size(),
-            details.config.output_buffer_size(),
-        );
+        let sizes = (details.config.input_buffer_size(), details.config.output_buffer_size());
         Ok(Some(Either::B(TlsTransport {
             buffers: LazyBuffers::new(sizes.0, sizes.1),
             stream: StreamOwned::new(session, wire),
@@ -265,11 +243,7 @@ mod tests {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let certificate = params.self_signed(&key).expect("signed");
-        Authority {
-            der: certificate.der().clone(),
-            pem: certificate.pem(),
-            issuer: Issuer::new(params, key),
-        }
+        Authority { der: certificate.der().clone(), pem: certificate.pem(), issuer: Issuer::new(params, key) }
     }
 
     /// A node with TLS that answers every request with an empty list.
@@ -294,10 +268,7 @@ mod tests {
             .expect("key and certificate fit");
         let config = Arc::new(config);
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
-        let url = format!(
-            "https://{}",
-            listener.local_addr().expect("a bound address")
-        );
+        let url = format!("https://{}", listener.local_addr().expect("a bound address"));
         std::thread::spawn(move || {
             for socket in listener.incoming().flatten() {
                 let session = ServerConnection::new(Arc::clone(&config)).expect("a session");
@@ -334,22 +305,12 @@ mod tests {
     fn date_that_does_not_fit_names_the_clocks() {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let authority = authority();
-        let access = access(
-            folder.path(),
-            &authority.pem,
-            &node_until(&authority, 2_020),
-        );
+        let access = access(folder.path(), &authority.pem, &node_until(&authority, 2_020));
         let client = Client::new(access, limits::ANSWER_TIMEOUT).expect("a client");
         let refused = client.get::<Vec<u8>>("/v1/agents").expect_err("ended");
         let refused = refused.to_string();
-        assert!(
-            refused.contains(" clock skew: local time is 20"),
-            "{refused}"
-        );
-        assert!(
-            refused.contains("valid until 2020-01-01 00:00:00Z"),
-            "{refused}"
-        );
+        assert!(refused.contains(" clock skew: local time is 20"), "{refused}");
+        assert!(refused.contains("valid until 2020-01-01 00:00:00Z"), "{refused}");
     }
 
     #[test]
@@ -368,14 +329,9 @@ mod tests {
         let url = node(&authority());
         let access = access(folder.path(), &authority().pem, &url);
         let client = Client::new(access.clone(), limits::ANSWER_TIMEOUT).expect("a client");
-        let refused = client
-            .get::<Vec<u8>>("/v1/agents")
-            .expect_err("not trusted");
+        let refused = client.get::<Vec<u8>>("/v1/agents").expect_err("not trusted");
         assert_eq!(refused.exit(), Exit::Unreachable, "{refused}");
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()
-            .expect("a runtime");
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
         let open = runtime.block_on(EventStream::open(&access, &access.endpoints[0], "now"));
         assert!(matches!(open, Err(Failure::NoNode { .. })));
     }

@@ -42,12 +42,10 @@ impl Transfer {
         }
         match event.kind.as_str() {
             "call.consulted" if self.asks_first => Some(TransferResult::Taken),
-            "call.transfer_ended" => {
-                Some(match event.fields.get("status").and_then(Value::as_u64)? {
-                    200 => TransferResult::Taken,
-                    status => TransferResult::Failed(reason(status)),
-                })
-            }
+            "call.transfer_ended" => Some(match event.fields.get("status").and_then(Value::as_u64)? {
+                200 => TransferResult::Taken,
+                status => TransferResult::Failed(reason(status)),
+            }),
             "call.ended" => Some(TransferResult::Failed(CALL_OVER)),
             _ => None,
         }

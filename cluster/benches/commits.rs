@@ -15,20 +15,13 @@ use strowger_port::{Outcome, Proposer};
 fn cpu() -> Duration {
     let stat = std::fs::read_to_string("/proc/self/stat").expect("Linux");
     let after = stat.rsplit_once(')').expect("the name is in parentheses").1;
-    let ticks: u64 = after
-        .split_whitespace()
-        .skip(11)
-        .take(2)
-        .map(|field| field.parse::<u64>().expect("a number"))
-        .sum();
+    let ticks: u64 =
+        after.split_whitespace().skip(11).take(2).map(|field| field.parse::<u64>().expect("a number")).sum();
     Duration::from_millis(ticks * 10)
 }
 
 fn main() {
-    let linger = std::env::args()
-        .skip(1)
-        .find_map(|arg| arg.parse().ok())
-        .unwrap_or(0);
+    let linger = std::env::args().skip(1).find_map(|arg| arg.parse().ok()).unwrap_or(0);
     let nodes = common::cluster_of(3, |config| config.linger = Duration::from_millis(linger));
     let leader = common::leader_of(&nodes);
     let runtime = tokio::runtime::Runtime::new().expect("runtime");
@@ -47,9 +40,7 @@ fn main() {
                         tokio::spawn(async move {
                             let command = format!("writer-{writer:03}={:0>115}", 0).into_bytes();
                             while Instant::now() < until {
-                                let outcome = cluster
-                                    .propose(command.clone(), Duration::from_secs(5))
-                                    .await;
+                                let outcome = cluster.propose(command.clone(), Duration::from_secs(5)).await;
                                 assert!(matches!(outcome, Outcome::Committed(_)), "{outcome:?}");
                                 count.fetch_add(1, Ordering::Relaxed);
                             }
@@ -68,8 +59,7 @@ fn main() {
                  {:.1} proposals/entry, {} syncs here",
                 commits / took.as_secs_f64(),
                 used.as_secs_f64() * 1_000.0 / commits,
-                (after.proposals - before.proposals) as f64
-                    / (after.entries - before.entries).max(1) as f64,
+                (after.proposals - before.proposals) as f64 / (after.entries - before.entries).max(1) as f64,
                 after.syncs - before.syncs,
             );
         }

@@ -39,30 +39,13 @@ pub fn apply(
     command: &InternalCommand,
     members: &BTreeSet<NodeNumber>,
 ) -> Result<InternalReply, StoreError> {
-    let mut desk = Desk {
-        store,
-        group,
-        batch,
-        members,
-    };
+    let mut desk = Desk { store, group, batch, members };
     match command {
-        InternalCommand::Invite {
-            secret_hash,
-            node,
-            expires_ms,
-        } => {
-            let token = JoinTokenRow {
-                node: *node,
-                expires_ms: *expires_ms,
-                used: None,
-            };
+        InternalCommand::Invite { secret_hash, node, expires_ms } => {
+            let token = JoinTokenRow { node: *node, expires_ms: *expires_ms, used: None };
             desk.invite(stamp_ms, secret_hash, token)
         }
-        InternalCommand::Admit {
-            secret_hash,
-            key_hash,
-            node,
-        } => desk.admit(stamp_ms, secret_hash, key_hash, *node),
+        InternalCommand::Admit { secret_hash, key_hash, node } => desk.admit(stamp_ms, secret_hash, key_hash, *node),
         InternalCommand::Remove { node } => {
             desk.put(&removed_key(group, *node), &encode(&stamp_ms));
             Ok(InternalReply::Done)
@@ -72,16 +55,12 @@ pub fn apply(
 
 /// True when a join token of this hash is known here, used or not.
 pub fn is_known_token(store: &Store, group: GroupId, hash: &[u8; 32]) -> Result<bool, StoreError> {
-    Ok(store
-        .read(Family::State, &token_key(group, hash))?
-        .is_some())
+    Ok(store.read(Family::State, &token_key(group, hash))?.is_some())
 }
 
 /// True when `node` was removed from the cluster.
 pub fn is_removed(store: &Store, group: GroupId, node: NodeNumber) -> Result<bool, StoreError> {
-    Ok(store
-        .read(Family::State, &removed_key(group, node))?
-        .is_some())
+    Ok(store.read(Family::State, &removed_key(group, node))?.is_some())
 }
 
 /// Nodes that were admitted and are not in `members`, because they have never started. Each is
@@ -117,8 +96,7 @@ fn tokens(store: &Store, group: GroupId) -> Result<Vec<Kept>, StoreError> {
         options.set_iterate_upper_bound(end);
     }
     let rows = store.scan(Family::State, options, &prefix, rocksdb::Direction::Forward);
-    rows.map(|row| row.and_then(|(key, value)| Ok((key, decode("join token", &value)?))))
-        .collect()
+    rows.map(|row| row.and_then(|(key, value)| Ok((key, decode("join token", &value)?)))).collect()
 }
 
 struct Desk<'a> {
@@ -129,12 +107,7 @@ struct Desk<'a> {
 }
 
 impl Desk<'_> {
-    fn invite(
-        &mut self,
-        stamp_ms: u64,
-        hash: &[u8; 32],
-        token: JoinTokenRow,
-    ) -> Result<InternalReply, StoreError> {
+    fn invite(&mut self, stamp_ms: u64, hash: &[u8; 32], token: JoinTokenRow) -> Result<InternalReply, StoreError> {
         if let Some(node) = token.node
             && self.is_taken(node)?
         {
@@ -158,20 +131,13 @@ impl Desk<'_> {
         wish: Option<NodeNumber>,
     ) -> Result<InternalReply, StoreError> {
         let key = token_key(self.group, hash);
-        let Some(mut token) = self
-            .store
-            .load::<JoinTokenRow>(Family::State, &key, "join token")?
-        else {
+        let Some(mut token) = self.store.load::<JoinTokenRow>(Family::State, &key, "join token")? else {
             return Ok(InternalReply::Wrong);
         };
         if let Some((used_by, node)) = token.used {
             // The same newcomer asks again because our answer was lost. It is still admitted.
             let same = used_by == *key_hash;
-            return Ok(if same {
-                InternalReply::Admitted(node)
-            } else {
-                InternalReply::Used
-            });
+            return Ok(if same { InternalReply::Admitted(node) } else { InternalReply::Used });
         }
         if stamp_ms >= token.expires_ms {
             return Ok(InternalReply::Expired);
@@ -194,10 +160,7 @@ impl Desk<'_> {
 
     /// A node number is given only once, even if its node never came or was removed.
     fn is_taken(&self, node: NodeNumber) -> Result<bool, StoreError> {
-        let given = self
-            .store
-            .read(Family::State, &number_key(self.group, node))?
-            .is_some();
+        let given = self.store.read(Family::State, &number_key(self.group, node))?.is_some();
         Ok(given || self.members.contains(&node) || is_removed(self.store, self.group, node)?)
     }
 
@@ -233,15 +196,9 @@ fn token_key(group: GroupId, hash: &[u8; 32]) -> Vec<u8> {
 }
 
 fn removed_key(group: GroupId, node: NodeNumber) -> Vec<u8> {
-    keys::internal_row(
-        group,
-        &[b"removed/".as_slice(), &node.to_be_bytes()].concat(),
-    )
+    keys::internal_row(group, &[b"removed/".as_slice(), &node.to_be_bytes()].concat())
 }
 
 fn number_key(group: GroupId, node: NodeNumber) -> Vec<u8> {
-    keys::internal_row(
-        group,
-        &[b"number/".as_slice(), &node.to_be_bytes()].concat(),
-    )
+    keys::internal_row(group, &[b"number/".as_slice(), &node.to_be_bytes()].concat())
 }

@@ -87,27 +87,17 @@ impl HighWaterMark {
     }
 
     fn forgot(&self) -> AmnesiaResponse {
-        AmnesiaResponse::Forgot {
-            incarnation: self.incarnation,
-            index: self.committed.map_or(0, |id| id.index),
-        }
+        AmnesiaResponse::Forgot { incarnation: self.incarnation, index: self.committed.map_or(0, |id| id.index) }
     }
 }
 
 /// The highest position of `node` that this node has stored.
 fn stored_position(store: &Store, node: NodeNumber) -> Result<Option<HighWaterMark>, StoreError> {
-    store.load(
-        Family::Local,
-        &keys::peer_position(node),
-        "last known peer state",
-    )
+    store.load(Family::Local, &keys::peer_position(node), "last known peer state")
 }
 
 /// The highest incarnation and vote of `node` that this node has seen.
-pub(crate) fn last_seen(
-    store: &Store,
-    node: NodeNumber,
-) -> Result<(IncarnationNumber, Option<Vote>), StoreError> {
+pub(crate) fn last_seen(store: &Store, node: NodeNumber) -> Result<(IncarnationNumber, Option<Vote>), StoreError> {
     Ok(stored_position(store, node)?.map_or((0, None), |seen| (seen.incarnation, seen.vote)))
 }
 
@@ -122,12 +112,7 @@ impl Core {
     fn report(&self, starts: bool, of: NodeNumber) -> AmnesiaReport {
         let (vote, committed, last) = self.log.positions();
         AmnesiaReport {
-            seen: HighWaterMark {
-                incarnation: self.incarnation,
-                process: self.process,
-                vote,
-                committed,
-            },
+            seen: HighWaterMark { incarnation: self.incarnation, process: self.process, vote, committed },
             last,
             starts,
             of_you: stored_position(&self.store, of).unwrap_or_default(),
@@ -144,9 +129,7 @@ impl Core {
         self.compare_with_peer(from, report.of_you.as_ref());
         let said = |error: StoreError| error.to_string();
         // If the disk hangs, the nodes that asked give up after the same time.
-        let turn = self
-            .peer_position_lock
-            .try_lock_for(limits::AMNESIA_TIMEOUT);
+        let turn = self.peer_position_lock.try_lock_for(limits::AMNESIA_TIMEOUT);
         let _turn = turn.ok_or("disk write timed out")?;
         let known = stored_position(&self.store, from).map_err(said)?;
         let now = report.seen;
@@ -154,12 +137,7 @@ impl Core {
             && known.missing(&now, report.last)
         {
             if self.peers_with_lost_data.lock().insert(from) {
-                tracing::error!(
-                    node = from,
-                    ?known,
-                    ?report,
-                    "SW0407: a node has lost acknowledged data"
-                );
+                tracing::error!(node = from, ?known, ?report, "SW0407: a node has lost acknowledged data");
             }
             return Ok(known.forgot());
         }
@@ -167,8 +145,7 @@ impl Core {
         if known.is_none_or(|known| known.incarnation < now.incarnation) {
             self.availability.record(from, None);
         }
-        self.store_highest(from, known, now, report.starts)
-            .map_err(said)?;
+        self.store_highest(from, known, now, report.starts).map_err(said)?;
         Ok(AmnesiaResponse::Fine(self.report(false, from).seen))
     }
 
@@ -181,18 +158,14 @@ impl Core {
         sync: bool,
     ) -> Result<(), StoreError> {
         let furthest = HighWaterMark {
-            vote: known
-                .and_then(|known| known.vote)
-                .filter(|vote| Some(*vote) > now.vote)
-                .or(now.vote),
+            vote: known.and_then(|known| known.vote).filter(|vote| Some(*vote) > now.vote).or(now.vote),
             committed: now.committed.max(known.and_then(|known| known.committed)),
             ..now
         };
         if known == Some(furthest) {
             return Ok(());
         }
-        self.store
-            .write_local(&keys::peer_position(node), &encode(&furthest), sync)
+        self.store.write_local(&keys::peer_position(node), &encode(&furthest), sync)
     }
 
     /// Stores the position of a peer that answered. A node that has just joined has no other
@@ -237,9 +210,8 @@ impl Core {
         task::spawn(async move {
             let store = core.store.clone();
             // Write this down first, because the daemon ends once the node is fenced off.
-            let kept = task::spawn_blocking(move || {
-                store.write_local(keys::FORGOT, &encode(&(incarnation, index)), true)
-            });
+            let kept =
+                task::spawn_blocking(move || store.write_local(keys::FORGOT, &encode(&(incarnation, index)), true));
             if let Ok(Ok(Err(error))) = tokio::time::timeout(limits::AMNESIA_TIMEOUT, kept).await {
                 tracing::error!(%error, "cannot persist the data loss marker");
             }
@@ -263,16 +235,10 @@ impl Core {
     }
 
     /// Reports this node's position to one peer, which answers whether anything is missing.
-    async fn report_to(
-        &self,
-        node: NodeNumber,
-        starts: bool,
-    ) -> Result<AmnesiaResponse, CallError> {
+    async fn report_to(&self, node: NodeNumber, starts: bool) -> Result<AmnesiaResponse, CallError> {
         let report = self.report(starts, node);
         let timeout = limits::AMNESIA_TIMEOUT;
-        let asked = self
-            .transport
-            .rpc(node, StreamKind::Amnesia, &report, timeout);
+        let asked = self.transport.rpc(node, StreamKind::Amnesia, &report, timeout);
         asked.await
     }
 
@@ -361,10 +327,7 @@ pub async fn check(core: Arc<Core>) {
         }
         if !told && began.elapsed() > Duration::from_secs(5) {
             told = true;
-            tracing::warn!(
-                needed,
-                "waiting for peers to check this node for data loss before participating in Raft"
-            );
+            tracing::warn!(needed, "waiting for peers to check this node for data loss before participating in Raft");
         }
     }
 }
@@ -374,11 +337,8 @@ pub async fn check(core: Arc<Core>) {
 pub async fn report_regularly(core: Arc<Core>) {
     let mut pause = beat::aligned_interval(limits::AMNESIA_REPORT);
     while core.next_tick(&mut pause).await {
-        let members: BTreeSet<NodeNumber> =
-            core.members().iter().map(|member| member.node).collect();
-        core.peers_with_lost_data
-            .lock()
-            .retain(|node| members.contains(node));
+        let members: BTreeSet<NodeNumber> = core.members().iter().map(|member| member.node).collect();
+        core.peers_with_lost_data.lock().retain(|node| members.contains(node));
         let others = members.into_iter().filter(|node| *node != core.node);
         let answers = others.map(|node| {
             let core = core.clone();
@@ -402,12 +362,7 @@ mod tests {
 
     #[test]
     fn lack_of_incarnation_vote_or_entry_is_a_loss() {
-        let seen = HighWaterMark {
-            incarnation: 3,
-            process: 7,
-            vote: Some(Vote::new(4, 1)),
-            committed: id(4, 100),
-        };
+        let seen = HighWaterMark { incarnation: 3, process: 7, vote: Some(Vote::new(4, 1)), committed: id(4, 100) };
         let now = |incarnation, process, term| HighWaterMark {
             incarnation,
             process,
@@ -418,19 +373,9 @@ mod tests {
             (now(3, 7, 4), id(4, 100), false, "the same process"),
             (now(3, 7, 3), id(4, 90), false, "an older word of it"),
             (now(4, 9, 4), id(4, 100), false, "its next incarnation"),
-            (
-                now(4, 9, 4),
-                id(5, 90),
-                false,
-                "a newer term may have cut off the rest",
-            ),
+            (now(4, 9, 4), id(5, 90), false, "a newer term may have cut off the rest"),
             (now(2, 7, 4), id(4, 100), true, "an older incarnation"),
-            (
-                now(3, 8, 4),
-                id(4, 100),
-                true,
-                "the same incarnation begun again",
-            ),
+            (now(3, 8, 4), id(4, 100), true, "the same incarnation begun again"),
             (now(4, 9, 3), id(4, 100), true, "an older vote"),
             (now(4, 9, 4), id(4, 99), true, "an entry is missing"),
             (now(4, 9, 4), None, true, "an empty log"),

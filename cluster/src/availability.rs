@@ -54,10 +54,7 @@ impl Unavailable {
     pub fn fenced(message: &dyn fmt::Display) -> Self {
         let message = message.to_string();
         let mut parts = message.split(": ").map(str::to_owned);
-        Self::Fenced {
-            code: parts.next().unwrap_or_default(),
-            cause: parts.next().unwrap_or_default(),
-        }
+        Self::Fenced { code: parts.next().unwrap_or_default(), cause: parts.next().unwrap_or_default() }
     }
 
     /// True unless it is fenced.
@@ -75,18 +72,10 @@ impl fmt::Display for Unavailable {
             Self::Replaying { applied, target } => {
                 write!(out, "catching up: log entry {applied} of {target}")
             }
-            Self::Receiving { bytes } => write!(
-                out,
-                "catching up: {} MB of a snapshot received",
-                bytes / 1_000_000
-            ),
+            Self::Receiving { bytes } => write!(out, "catching up: {} MB of a snapshot received", bytes / 1_000_000),
             Self::Installing => write!(out, "catching up: installing a snapshot"),
             Self::Repairing { rows, total } => {
-                write!(
-                    out,
-                    "being repaired: {rows} of about {} rows copied",
-                    total.max(rows)
-                )
+                write!(out, "being repaired: {rows} of about {} rows copied", total.max(rows))
             }
         }
     }
@@ -127,10 +116,7 @@ impl Availability {
     }
 
     pub(crate) fn begin_snapshot(&self) -> SnapshotProgress<'_> {
-        let mut progress = SnapshotProgress {
-            availability: self,
-            bytes: 0,
-        };
+        let mut progress = SnapshotProgress { availability: self, bytes: 0 };
         progress.received(0);
         progress
     }
@@ -216,12 +202,9 @@ impl Cluster {
                 return Some((node, report));
             }
             let cause = "SW0464: not restarted after a repair, or the repair was interrupted";
-            matches!(report, Unavailable::Repairing { .. })
-                .then(|| (node, Unavailable::fenced(&cause)))
+            matches!(report, Unavailable::Repairing { .. }).then(|| (node, Unavailable::fenced(&cause)))
         });
-        current
-            .chain(self.unavailable().map(|own| (self.node(), own)))
-            .collect()
+        current.chain(self.unavailable().map(|own| (self.node(), own))).collect()
     }
 }
 
@@ -232,10 +215,7 @@ pub(crate) async fn report_regularly(core: Arc<Core>) {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     core.availability.started.cancel();
-    let (mut every, mut events) = (
-        beat::aligned_interval(limits::PROGRESS_INTERVAL),
-        core.events.subscribe(),
-    );
+    let (mut every, mut events) = (beat::aligned_interval(limits::PROGRESS_INTERVAL), core.events.subscribe());
     let mut was_unavailable = false;
     loop {
         tokio::select! {
@@ -244,9 +224,7 @@ pub(crate) async fn report_regularly(core: Arc<Core>) {
             _ = events.recv() => {}
         }
         // Every new node is empty for a moment, which deserves no alarm.
-        let state = core
-            .unavailable()
-            .filter(|state| *state != Unavailable::Empty);
+        let state = core.unavailable().filter(|state| *state != Unavailable::Empty);
         if state.is_some() || was_unavailable {
             let mut peers: Vec<_> = core.members().iter().map(|member| member.node).collect();
             if peers.is_empty() {
@@ -260,18 +238,7 @@ pub(crate) async fn report_regularly(core: Arc<Core>) {
 }
 
 /// Best effort: older versions drop the request.
-pub(crate) async fn report(
-    transport: &Arc<Transport>,
-    peers: Vec<NodeNumber>,
-    state: Option<Unavailable>,
-) {
-    let send = |node| {
-        transport.rpc::<_, ()>(
-            node,
-            StreamKind::Availability,
-            &state,
-            limits::PROGRESS_INTERVAL,
-        )
-    };
+pub(crate) async fn report(transport: &Arc<Transport>, peers: Vec<NodeNumber>, state: Option<Unavailable>) {
+    let send = |node| transport.rpc::<_, ()>(node, StreamKind::Availability, &state, limits::PROGRESS_INTERVAL);
     join_all(peers.into_iter().map(send)).await;
 }

@@ -36,11 +36,7 @@ pub fn aligned_deadline(pause: Duration) -> Instant {
 /// Ticks at once, and then at common moments that are `period` apart: a multiple of 50 ms, or half of
 /// that. Missed ticks are left out.
 pub fn aligned_interval(period: Duration) -> Interval {
-    let period = if IS_SLOW.load(Ordering::Relaxed) {
-        period.max(SLOW_PERIOD_MIN)
-    } else {
-        period
-    };
+    let period = if IS_SLOW.load(Ordering::Relaxed) { period.max(SLOW_PERIOD_MIN) } else { period };
     let mut ticks = interval_at(aligned_deadline(Duration::ZERO), period);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
     ticks

@@ -100,15 +100,8 @@ impl Core {
         if coordinator == self.node {
             return self.coordinate_ca_step(step, force).await.map(drop);
         }
-        let (request, timeout) = (
-            CaRequest::Step { step, force },
-            4 * limits::CA_REQUEST_TIMEOUT,
-        );
-        match self
-            .transport
-            .rpc(coordinator, StreamKind::Ca, &request, timeout)
-            .await
-        {
+        let (request, timeout) = (CaRequest::Step { step, force }, 4 * limits::CA_REQUEST_TIMEOUT);
+        match self.transport.rpc(coordinator, StreamKind::Ca, &request, timeout).await {
             Ok(CaResponse::Version(_)) => Ok(()),
             Ok(CaResponse::Refused(error)) => Err(error),
             Err(CallError::Timeout(_)) => Err(CaError::Unconfirmed),
@@ -116,11 +109,7 @@ impl Core {
         }
     }
 
-    async fn coordinate_ca_step(
-        self: &Arc<Self>,
-        step: CaStep,
-        force: bool,
-    ) -> Result<u64, CaError> {
+    async fn coordinate_ca_step(self: &Arc<Self>, step: CaStep, force: bool) -> Result<u64, CaError> {
         let _turn = self.ca_locks.step.lock().await;
         // Without a lease, this node's list of members may be out of date.
         if !self.lease_valid() {
@@ -128,9 +117,7 @@ impl Core {
         }
         let identity = self.transport.keyring().identity();
         let next = identity.cas_after(step, self.date_ms())?;
-        let versions = self
-            .broadcast_ca(&CaRequest::Install(Box::new(identity.cas())))
-            .await;
+        let versions = self.broadcast_ca(&CaRequest::Install(Box::new(identity.cas()))).await;
         require_all(&versions, |version| version + 1 == next.version)?;
         let members = versions.into_keys().collect();
         let unstarted = admission::pending_joins(&self.store, self.group, self.date_ms(), &members)
@@ -145,28 +132,18 @@ impl Core {
     }
 
     async fn broadcast_ca(self: &Arc<Self>, request: &CaRequest) -> CaVersions {
-        let requests = self.members().into_iter().map(|member| async move {
-            (
-                member.node,
-                self.send_ca_request(member.node, request).await,
-            )
-        });
+        let requests = self
+            .members()
+            .into_iter()
+            .map(|member| async move { (member.node, self.send_ca_request(member.node, request).await) });
         join_all(requests).await.into_iter().collect()
     }
 
-    async fn send_ca_request(
-        self: &Arc<Self>,
-        node: NodeNumber,
-        request: &CaRequest,
-    ) -> Option<u64> {
+    async fn send_ca_request(self: &Arc<Self>, node: NodeNumber, request: &CaRequest) -> Option<u64> {
         if node == self.node {
             return self.apply_ca_request(request.clone()).await.ok();
         }
-        match self
-            .transport
-            .rpc(node, StreamKind::Ca, request, limits::CA_REQUEST_TIMEOUT)
-            .await
-        {
+        match self.transport.rpc(node, StreamKind::Ca, request, limits::CA_REQUEST_TIMEOUT).await {
             Ok(CaResponse::Version(version)) => Some(version),
             Ok(CaResponse::Refused(_)) | Err(_) => None,
         }
@@ -188,10 +165,7 @@ impl Core {
     }
 
     /// Stores `set` before it is used, and reissues the certificates. Blocks.
-    fn reload_identity(
-        &self,
-        set: Option<CaSet>,
-    ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+    fn reload_identity(&self, set: Option<CaSet>) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
         let _turn = self.ca_locks.identity.lock();
         let mut identity = Arc::unwrap_or_clone(self.transport.keyring().identity());
         if let Some(set) = set {
@@ -212,15 +186,9 @@ impl Core {
 }
 
 fn require_all(versions: &CaVersions, is_ready: impl Fn(u64) -> bool) -> Result<(), CaError> {
-    let waiting = versions
-        .iter()
-        .filter(|(_, version)| !version.is_some_and(&is_ready));
+    let waiting = versions.iter().filter(|(_, version)| !version.is_some_and(&is_ready));
     let waiting: Vec<NodeNumber> = waiting.map(|(node, _)| *node).collect();
-    if waiting.is_empty() {
-        Ok(())
-    } else {
-        Err(CaError::Waiting(waiting))
-    }
+    if waiting.is_empty() { Ok(()) } else { Err(CaError::Waiting(waiting)) }
 }
 
 /// Pushes this node's set to members that have not confirmed it. Sends nothing before the first rotation.
@@ -233,10 +201,7 @@ pub async fn replicate(core: Arc<Core>) {
         for member in core.members() {
             let known = confirmed.entry(member.node).or_default();
             if *known < version && matches!(member.liveness, Liveness::Alive { .. }) {
-                *known = core
-                    .send_ca_request(member.node, &install)
-                    .await
-                    .unwrap_or(0);
+                *known = core.send_ca_request(member.node, &install).await.unwrap_or(0);
             }
         }
     }

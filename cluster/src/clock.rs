@@ -20,44 +20,29 @@ const START_INTERVAL: Duration = Duration::from_millis(5);
 impl Core {
     /// Cluster time, in ms since 1970 UTC.
     pub fn date_ms(&self) -> u64 {
-        self.clock
-            .date_ms(BootTime::now())
-            .unwrap_or_else(wall_clock_ms)
+        self.clock.date_ms(BootTime::now()).unwrap_or_else(wall_clock_ms)
     }
 
     /// Reads the clock in a lease request, and returns the stamp for the answer.
     pub fn exchange_clocks(&self, from: NodeNumber, request: &LeaseRequest) -> u64 {
         let now = BootTime::now();
         // An older release reports only an offset, which is 0 until it has measured one. The wait at a start gives it time.
-        let derived = || {
-            self.clock
-                .is_synced()
-                .then(|| wall_clock_ms().saturating_add_signed(request.offset_ms))
-        };
+        let derived = || self.clock.is_synced().then(|| wall_clock_ms().saturating_add_signed(request.offset_ms));
         if let Some(system_ms) = request.system_ms.or_else(derived) {
             self.clock.record_reading(from, system_ms, now);
         }
-        if self.clock.is_synced() {
-            self.clock.stamp_ms(now)
-        } else {
-            0
-        }
+        if self.clock.is_synced() { self.clock.stamp_ms(now) } else { 0 }
     }
 
     /// Follows the clock of a leader that has granted a lease, which was requested at `sent`.
     pub fn follow_clock(&self, answer: &LeaseResponse, sent: BootTime) {
         let (now, system_ms) = (BootTime::now(), wall_clock_ms());
         // An older release stamps with its system clock, which counts only if ours agrees.
-        let agrees =
-            system_ms.abs_diff(answer.wall_ms) <= limits::CLOCK_OFFSET_MAX_MS.unsigned_abs();
+        let agrees = system_ms.abs_diff(answer.wall_ms) <= limits::CLOCK_OFFSET_MAX_MS.unsigned_abs();
         let stamp_ms = answer.stamp_ms.or(agrees.then_some(answer.wall_ms));
         if let Some(stamp_ms) = stamp_ms.filter(|ms| *ms > 0 && answer.remaining_ms > 0) {
             let round_trip = u64::try_from(now.since(sent).as_millis() + 1).unwrap_or(u64::MAX);
-            self.clock.follow(
-                stamp_ms..=stamp_ms.saturating_add(round_trip),
-                system_ms,
-                now,
-            );
+            self.clock.follow(stamp_ms..=stamp_ms.saturating_add(round_trip), system_ms, now);
         }
     }
 }
@@ -90,10 +75,7 @@ async fn steer_once(core: &Core) {
         return;
     };
     let by_ms = step.date_ms.cast_signed() - core.date_ms().cast_signed();
-    let proposal = Proposal {
-        request: core.next_request(),
-        command: (core.config.encode_step)(step),
-    };
+    let proposal = Proposal { request: core.next_request(), command: (core.config.encode_step)(step) };
     if propose::append(core, vec![proposal], now).await.is_ok() {
         tracing::info!(by_ms, cause = ?step.cause, "cluster time stepped");
         core.clock.on_step_applied();

@@ -13,9 +13,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use strowger_lease::{BootTime, HeartbeatTracker, Leases};
-use strowger_port::{
-    IncarnationNumber, Machine, NodeNumber, Outcome, ProposeFuture, Proposer, RequestId, RowsRead,
-};
+use strowger_port::{IncarnationNumber, Machine, NodeNumber, Outcome, ProposeFuture, Proposer, RequestId, RowsRead};
 use strowger_supervisor::task;
 use strowger_supervisor::{spawn, spawn_consumer};
 use tokio::runtime::Runtime;
@@ -56,12 +54,7 @@ pub enum RequestPriority {
 pub trait PeerHandler: Send + Sync + 'static {
     /// Answers a request of the node `from`; an error is returned to it as a refusal. Runs on the
     /// cluster's runtime, so it must not block.
-    fn call(
-        &self,
-        from: NodeNumber,
-        lane: RequestPriority,
-        body: Vec<u8>,
-    ) -> ServeFuture<'_, Result<Vec<u8>, String>>;
+    fn call(&self, from: NodeNumber, lane: RequestPriority, body: Vec<u8>) -> ServeFuture<'_, Result<Vec<u8>, String>>;
 
     /// Handles a one-way message. Must not block.
     fn message(&self, from: NodeNumber, body: Vec<u8>);
@@ -128,8 +121,7 @@ impl Cluster {
             let starting = start(config, identity, machine, stop.clone(), &threads);
             scope.spawn(|| handle.block_on(starting)).join()
         });
-        let started =
-            started.unwrap_or_else(|_| Err(OpenError::Agreement("startup task failed".to_owned())));
+        let started = started.unwrap_or_else(|_| Err(OpenError::Agreement("startup task failed".to_owned())));
         let core = match started {
             Ok(core) => core,
             Err(error) => {
@@ -145,10 +137,7 @@ impl Cluster {
             stop,
             lock: Mutex::new(Some(lock)),
         };
-        Ok(Self {
-            core,
-            owner: Arc::new(owner),
-        })
+        Ok(Self { core, owner: Arc::new(owner) })
     }
 
     /// Notes that this node was told to end. From now on the loss of peers is expected.
@@ -166,10 +155,7 @@ impl Cluster {
     pub fn close(self) {
         self.core.stop.cancel();
         let raft = self.core.raft.clone();
-        let ending = self
-            .owner
-            .handle
-            .spawn(async move { raft.shutdown().await });
+        let ending = self.owner.handle.spawn(async move { raft.shutdown().await });
         let (tell, ended) = std::sync::mpsc::channel();
         self.owner.handle.spawn(async move {
             let _ = ending.await;
@@ -214,10 +200,7 @@ impl Cluster {
 
     /// Waits until `index` is applied here; false when the node closes first.
     pub async fn wait_applied(&self, index: u64) -> bool {
-        self.applied()
-            .wait_for(|applied| *applied >= index)
-            .await
-            .is_ok()
+        self.applied().wait_for(|applied| *applied >= index).await.is_ok()
     }
 
     /// Like [`Proposer::propose`], with the log index of the entry (0 unless committed).
@@ -260,9 +243,7 @@ impl Cluster {
 
     /// Gives up the lease, once for each `verdict`, because this node was declared down.
     pub fn surrender_lease(&self, verdict: u64) {
-        self.core
-            .leases
-            .surrender(verdict, strowger_lease::BootTime::now());
+        self.core.leases.surrender(verdict, strowger_lease::BootTime::now());
     }
 
     /// True while this node may act on its own: it holds the leader's lease and that of the voters.
@@ -328,20 +309,14 @@ impl Cluster {
     /// Members that came back with data older than what they had acknowledged, as far as this
     /// node has seen. They are fenced off.
     pub fn amnesiac_nodes(&self) -> Vec<NodeNumber> {
-        self.core
-            .peers_with_lost_data
-            .lock()
-            .iter()
-            .copied()
-            .collect()
+        self.core.peers_with_lost_data.lock().iter().copied().collect()
     }
 
     /// Nodes that were admitted with a join token and have never started. Reads the store, so call
     /// it from a thread that may block.
     pub fn pending_joins(&self) -> Vec<NodeNumber> {
         let core = &self.core;
-        let members: BTreeSet<NodeNumber> =
-            core.members().iter().map(|member| member.node).collect();
+        let members: BTreeSet<NodeNumber> = core.members().iter().map(|member| member.node).collect();
         let found = admission::pending_joins(&core.store, core.group, core.date_ms(), &members);
         // A store that cannot be read is reported by those who need its rows.
         found.unwrap_or_default()
@@ -372,30 +347,19 @@ impl Cluster {
     /// # Errors
     /// [`MemberError::NoQuorum`], or [`MemberError::Refused`] when the number is taken or
     /// too many tokens are open.
-    pub async fn invite(
-        &self,
-        node: Option<NodeNumber>,
-        ttl: Duration,
-    ) -> Result<JoinToken, MemberError> {
+    pub async fn invite(&self, node: Option<NodeNumber>, ttl: Duration) -> Result<JoinToken, MemberError> {
         let core = self.core.clone();
         self.run(async move {
             let ttl = u64::try_from(ttl.min(limits::TOKEN_TTL_MAX).as_millis()).unwrap_or(0);
             let expires_ms = core.date_ms().saturating_add(ttl);
-            let (token, secret_hash) = core
-                .transport
-                .keyring()
-                .identity()
-                .issue_token(core.member_addresses(), expires_ms);
-            let command = InternalCommand::Invite {
-                secret_hash,
-                node,
-                expires_ms,
-            };
+            let (token, secret_hash) =
+                core.transport.keyring().identity().issue_token(core.member_addresses(), expires_ms);
+            let command = InternalCommand::Invite { secret_hash, node, expires_ms };
             match core.propose_internal(command, Duration::from_secs(5)).await {
                 Some(InternalReply::Done) => Ok(token),
-                Some(InternalReply::NodeTaken(node)) => Err(MemberError::Refused(format!(
-                    "node ID {node} is already in use"
-                ))),
+                Some(InternalReply::NodeTaken(node)) => {
+                    Err(MemberError::Refused(format!("node ID {node} is already in use")))
+                }
                 Some(other) => Err(MemberError::Refused(format!("{other:?}"))),
                 None => Err(MemberError::NoQuorum),
             }
@@ -503,10 +467,7 @@ impl Cluster {
         self.core.transport.send(node, body)
     }
 
-    pub(crate) async fn run<T: Send + 'static>(
-        &self,
-        task: impl Future<Output = T> + Send + 'static,
-    ) -> Option<T> {
+    pub(crate) async fn run<T: Send + 'static>(&self, task: impl Future<Output = T> + Send + 'static) -> Option<T> {
         self.owner.handle.spawn(task).await.ok()
     }
 }
@@ -517,11 +478,7 @@ impl Proposer for Cluster {
     }
 
     fn propose_deferred(&self, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
-        let proposed = self.core.propose(
-            command,
-            ProposalOrigin::Here(ProposalPriority::InCompany),
-            deadline,
-        );
+        let proposed = self.core.propose(command, ProposalOrigin::Here(ProposalPriority::InCompany), deadline);
         Box::pin(async move { proposed.await.0 })
     }
 
@@ -530,12 +487,7 @@ impl Proposer for Cluster {
         Box::pin(async move { proposed.await.0 })
     }
 
-    fn retry_proposal(
-        &self,
-        request: RequestId,
-        command: Vec<u8>,
-        deadline: Duration,
-    ) -> ProposeFuture<'_> {
+    fn retry_proposal(&self, request: RequestId, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
         Box::pin(self.core.retry_proposal(request, command, deadline))
     }
 }
@@ -575,34 +527,20 @@ async fn start(
     let settings = raft::settings(&config).map_err(OpenError::Agreement)?;
     // Bind both halves of the port first: a node that cannot be reached must not touch its data.
     let listener = death::bind(config.listen)?;
-    let transport = Transport::bind(
-        identity.clone(),
-        config.listen,
-        config.moved.clone(),
-        stop.clone(),
-    )?;
+    let transport = Transport::bind(identity.clone(), config.listen, config.moved.clone(), stop.clone())?;
     let store_dir = config.data_dir.join(STORE_DIR);
     let incarnations = identity::incarnations(&config.data_dir)?;
     if incarnations > 0 && !store_dir.join("CURRENT").exists() {
-        return Err(OpenError::Outdated {
-            store: 0,
-            incarnations,
-        });
+        return Err(OpenError::Outdated { store: 0, incarnations });
     }
     let store = Store::open_with(&store_dir, config.store_files_max).map_err(unopened)?;
     threads.get_or_init(|| store.threads().clone());
-    store
-        .error_latch()
-        .data_dir
-        .get_or_init(|| config.data_dir.clone());
+    store.error_latch().data_dir.get_or_init(|| config.data_dir.clone());
     // Compare before a new incarnation is counted: otherwise an old store would catch up by being
     // started often enough.
     let seen = store.incarnations()?;
     if seen < incarnations {
-        return Err(OpenError::Outdated {
-            store: seen,
-            incarnations,
-        });
+        return Err(OpenError::Outdated { store: seen, incarnations });
     }
     if let Some(forgot) = amnesia::stored_fence(&store)? {
         return Err(OpenError::FencedOff(forgot));
@@ -612,14 +550,8 @@ async fn start(
     let syncs = Arc::new(AtomicU64::new(0));
     let log = LogStore::open(store.clone(), group, syncs.clone())?;
     let outputs = ApplyOutputs::default();
-    let applier = Applier::start(
-        store.clone(),
-        group,
-        machine,
-        &config.data_dir,
-        outputs.clone(),
-        &config.journal_tables,
-    );
+    let applier =
+        Applier::start(store.clone(), group, machine, &config.data_dir, outputs.clone(), &config.journal_tables);
     let applier = applier.map_err(unrepairable)?;
     for (node, address) in &identity.seeds {
         transport.set_address(*node, address);
@@ -632,19 +564,13 @@ async fn start(
         answers: answers.clone(),
         is_own_affair: config.is_own_affair,
     };
-    let raft = Raft::new(
-        identity.node,
-        settings,
-        network,
-        log.clone(),
-        applier.clone(),
-    )
-    .await
-    // The library applies committed entries immediately, so this may fail here.
-    .map_err(|error| match outputs.beyond.get() {
-        Some(level) => OpenError::FencedOff(FenceReason::TooOld(*level)),
-        None => OpenError::Agreement(error.to_string()),
-    })?;
+    let raft = Raft::new(identity.node, settings, network, log.clone(), applier.clone())
+        .await
+        // The library applies committed entries immediately, so this may fail here.
+        .map_err(|error| match outputs.beyond.get() {
+            Some(level) => OpenError::FencedOff(FenceReason::TooOld(*level)),
+            None => OpenError::Agreement(error.to_string()),
+        })?;
     // From here on this node acknowledges entries that the copy of an unfinished repair lacks.
     crate::repair::discard(&config.data_dir)?;
     let (events, _) = broadcast::channel(limits::EVENTS_QUEUED_MAX);
@@ -663,10 +589,7 @@ async fn start(
         transport,
         peers: Arc::new(Peers::new(events.clone())),
         leases: Leases::new(config.timing.lease),
-        pulses: Arc::new(
-            HeartbeatTracker::new(identity.node, BootTime::now())
-                .stretched(config.timing.silence_factor),
-        ),
+        pulses: Arc::new(HeartbeatTracker::new(identity.node, BootTime::now()).stretched(config.timing.silence_factor)),
         watch: death::spawn_thread(store.threads(), stop.clone())?,
         events,
         handler: arc_swap::ArcSwapOption::empty(),
@@ -712,9 +635,7 @@ fn unopened(error: StoreError) -> OpenError {
 fn unrepairable(error: StoreError) -> OpenError {
     match error {
         StoreError::File { path, source } if path.ends_with(crate::raft::snapshot::STAGED_FILE) => {
-            OpenError::Unrepairable {
-                why: format!("{}: {source}", path.display()),
-            }
+            OpenError::Unrepairable { why: format!("{}: {source}", path.display()) }
         }
         StoreError::Beyond(level) => OpenError::FencedOff(FenceReason::TooOld(level)),
         error => error.into(),
@@ -727,14 +648,9 @@ async fn found(core: &Arc<Core>) -> Result<(), OpenError> {
     if !core.identity.founder || core.raft.is_initialized().await.map_err(|e| failed(&e))? {
         return Ok(());
     }
-    let peer = raft::Peer {
-        address: core.config.advertise.to_string(),
-    };
+    let peer = raft::Peer { address: core.config.advertise.to_string() };
     let members = std::collections::BTreeMap::from([(core.node, peer)]);
-    core.raft
-        .initialize(members)
-        .await
-        .map_err(|error| failed(&error))
+    core.raft.initialize(members).await.map_err(|error| failed(&error))
 }
 
 fn run(core: &Arc<Core>, listener: std::net::TcpListener) {
@@ -750,9 +666,7 @@ fn run(core: &Arc<Core>, listener: std::net::TcpListener) {
     let answering = death::serve_watchers(listener, watcher.member.clone(), core.stop.clone());
     core.watch.spawn(answering);
     core.transport.start(core.clone());
-    spawn("raft-metrics", core, move |core| {
-        core::follow_raft(core, watcher.clone())
-    });
+    spawn("raft-metrics", core, move |core| core::follow_raft(core, watcher.clone()));
     spawn("lease-renewal", core, core::renew_leases);
     spawn("cluster-clock", core, crate::clock::steer);
     spawn("lease-check", core, core::check_leases_and_clocks);
@@ -766,19 +680,14 @@ fn run(core: &Arc<Core>, listener: std::net::TcpListener) {
     spawn("amnesia-check", core, amnesia::check);
     spawn("amnesia-report", core, amnesia::report_regularly);
     spawn("proposals", core, propose::run_batcher);
-    spawn_consumer(
-        "failure-detector",
-        core,
-        (died, fell_silent),
-        |core, mut inbox| async move {
-            let (died, fell_silent) = &mut *inbox;
-            loop {
-                tokio::select! {
-                    () = core.stop.cancelled() => return,
-                    Some(dead) = died.recv() => task::spawn(election::on_node_failure(core.clone(), dead)),
-                    Some(node) = fell_silent.recv() => task::spawn(silence::handle_silence(core.clone(), node)),
-                };
-            }
-        },
-    );
+    spawn_consumer("failure-detector", core, (died, fell_silent), |core, mut inbox| async move {
+        let (died, fell_silent) = &mut *inbox;
+        loop {
+            tokio::select! {
+                () = core.stop.cancelled() => return,
+                Some(dead) = died.recv() => task::spawn(election::on_node_failure(core.clone(), dead)),
+                Some(node) = fell_silent.recv() => task::spawn(silence::handle_silence(core.clone(), node)),
+            };
+        }
+    });
 }

@@ -38,10 +38,7 @@ impl CommitHistogram {
     pub fn stats(&self) -> CommitStats {
         CommitStats {
             sum_us: self.sum_us.load(Ordering::Relaxed),
-            classes: self
-                .classes
-                .each_ref()
-                .map(|count| count.load(Ordering::Relaxed)),
+            classes: self.classes.each_ref().map(|count| count.load(Ordering::Relaxed)),
         }
     }
 }

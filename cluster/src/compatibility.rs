@@ -44,17 +44,11 @@ impl fmt::Display for Build {
 impl Core {
     /// Why this starting node has to exit: an incompatible build is in service, or too few of the other `voters` are
     /// left for the `needed` that make a majority with it. A node that is already running never yields.
-    pub fn build_conflict(
-        &self,
-        voters: &BTreeSet<NodeNumber>,
-        needed: usize,
-    ) -> Option<FenceReason> {
+    pub fn build_conflict(&self, voters: &BTreeSet<NodeNumber>, needed: usize) -> Option<FenceReason> {
         let refused = self.transport.incompatible();
         let remaining = voters.iter().filter(|node| !refused.contains_key(node));
         let is_outvoted = remaining.count() < needed;
-        let (node, peer) = refused
-            .into_iter()
-            .find(|(_, peer)| peer.has_lease || is_outvoted)?;
+        let (node, peer) = refused.into_iter().find(|(_, peer)| peer.has_lease || is_outvoted)?;
         Some(FenceReason::Incompatible {
             node,
             ours: self.config.build.version.clone(),
@@ -85,16 +79,8 @@ mod tests {
             ((3, None), (4, None), true),
         ] {
             let (one, other) = (build(one), build(other));
-            assert_eq!(
-                one.is_compatible(&other),
-                is_compatible,
-                "{one:?} {other:?}"
-            );
-            assert_eq!(
-                other.is_compatible(&one),
-                is_compatible,
-                "{one:?} {other:?}"
-            );
+            assert_eq!(one.is_compatible(&other), is_compatible, "{one:?} {other:?}");
+            assert_eq!(other.is_compatible(&one), is_compatible, "{one:?} {other:?}");
         }
     }
 }

@@ -90,9 +90,7 @@ impl CopiedRows {
     pub fn find(&self, table: Table, key: &[u8]) -> Option<&[u8]> {
         let full = keys::row(GroupId::FIRST, table, key);
         let mut rows = self.0.rows.iter();
-        let found = (self.0.family == keys::family_of(table))
-            .then(|| rows.find(|(key, _)| *key == full))
-            .flatten();
+        let found = (self.0.family == keys::family_of(table)).then(|| rows.find(|(key, _)| *key == full)).flatten();
         found.map(|(_, value)| value.as_slice())
     }
 }
@@ -149,9 +147,7 @@ impl RowsFile {
     ///
     /// # Errors
     /// The system's error, or `InvalidData` when the file is damaged.
-    pub fn encoded_chunks(
-        path: &Path,
-    ) -> io::Result<impl Iterator<Item = io::Result<Vec<u8>>> + use<>> {
+    pub fn encoded_chunks(path: &Path) -> io::Result<impl Iterator<Item = io::Result<Vec<u8>>> + use<>> {
         let mut staged = SnapshotReader::open(path)?;
         Ok(std::iter::from_fn(move || staged.next_encoded().transpose()).fuse())
     }
@@ -176,24 +172,16 @@ impl RowsWriter {
     pub fn create(path: &Path) -> io::Result<Self> {
         Ok(Self {
             file: RowsFile::create(path)?,
-            pending: Family::REPLICATED.map(|family| Chunk {
-                family,
-                rows: Vec::new(),
-            }),
+            pending: Family::REPLICATED.map(|family| Chunk { family, rows: Vec::new() }),
             pending_bytes: 0,
         })
     }
 
     pub fn put(&mut self, table: Table, key: &[u8], value: Vec<u8>) -> io::Result<()> {
         self.pending_bytes += key.len() + value.len();
-        let chunk = self
-            .pending
-            .iter_mut()
-            .find(|chunk| chunk.family == keys::family_of(table));
+        let chunk = self.pending.iter_mut().find(|chunk| chunk.family == keys::family_of(table));
         let chunk = chunk.expect("every table is in a replicated family");
-        chunk
-            .rows
-            .push((keys::row(GroupId::FIRST, table, key), value));
+        chunk.rows.push((keys::row(GroupId::FIRST, table, key), value));
         if self.pending_bytes >= limits::SNAPSHOT_CHUNK_BYTES {
             self.flush()?;
         }
@@ -207,11 +195,7 @@ impl RowsWriter {
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        for chunk in self
-            .pending
-            .iter_mut()
-            .filter(|chunk| !chunk.rows.is_empty())
-        {
+        for chunk in self.pending.iter_mut().filter(|chunk| !chunk.rows.is_empty()) {
             self.file.add(&encode(chunk))?;
             chunk.rows.clear();
         }

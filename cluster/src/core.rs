@@ -137,22 +137,15 @@ impl Core {
         let last_applied_leader = *self.outputs.last_applied_leader.lock();
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
-        metrics.current_leader == Some(self.node)
-            && last_applied_leader == Some(metrics.vote.leader_id)
+        metrics.current_leader == Some(self.node) && last_applied_leader == Some(metrics.vote.leader_id)
     }
 
     /// Whether `node` is alive, as far as this node knows.
     pub fn liveness(&self, node: NodeNumber) -> Liveness {
         if node == self.node {
-            return Liveness::Alive {
-                incarnation: self.incarnation,
-            };
+            return Liveness::Alive { incarnation: self.incarnation };
         }
-        self.peers
-            .liveness(node)
-            .unwrap_or_else(|| Liveness::Suspect {
-                since: Instant::now(),
-            })
+        self.peers.liveness(node).unwrap_or_else(|| Liveness::Suspect { since: Instant::now() })
     }
 
     /// True while this node holds the leader's lease.
@@ -184,11 +177,7 @@ impl Core {
     fn leads_alone(&self) -> bool {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
-        let mut configs = metrics
-            .membership_config
-            .membership()
-            .get_joint_config()
-            .iter();
+        let mut configs = metrics.membership_config.membership().get_joint_config().iter();
         metrics.current_leader == Some(self.node)
             && configs.len() > 0
             && configs.all(|voters| voters.iter().eq([&self.node]))
@@ -237,12 +226,7 @@ impl Core {
         let replication = metrics.replication.iter().flatten();
         let lag = replication
             .filter(|(node, _)| **node != self.node)
-            .map(|(node, at)| {
-                (
-                    *node,
-                    last.saturating_sub(at.as_ref().map_or(0, |id| id.index)),
-                )
-            })
+            .map(|(node, at)| (*node, last.saturating_sub(at.as_ref().map_or(0, |id| id.index))))
             .collect();
         ClusterStats {
             term: metrics.current_term,
@@ -264,16 +248,14 @@ impl Core {
     }
 
     pub fn grant_lease(&self, from: NodeNumber, request: &LeaseRequest) -> LeaseResponse {
-        let heard = self
-            .peers
-            .unless_declaring_down(from, request.incarnation, || {
-                if self.fenced_off.lock().is_some() || self.stalled.load(Ordering::Relaxed) {
-                    return Duration::ZERO;
-                }
-                let now = BootTime::now();
-                self.confirm_alone(now);
-                self.leases.grant(from, request.offset_ms, now)
-            });
+        let heard = self.peers.unless_declaring_down(from, request.incarnation, || {
+            if self.fenced_off.lock().is_some() || self.stalled.load(Ordering::Relaxed) {
+                return Duration::ZERO;
+            }
+            let now = BootTime::now();
+            self.confirm_alone(now);
+            self.leases.grant(from, request.offset_ms, now)
+        });
         let remaining = heard.unwrap_or_default();
         LeaseResponse {
             remaining_ms: u64::try_from(remaining.as_millis()).unwrap_or(0),
@@ -305,9 +287,7 @@ impl Core {
             Some(gap) => gap.end,
             None => {
                 let (leader, kind) = (granted.leader, StreamKind::Position);
-                let asked = self
-                    .transport
-                    .rpc::<_, Position>(leader, kind, &(), patience);
+                let asked = self.transport.rpc::<_, Position>(leader, kind, &(), patience);
                 let Ok(Position(end)) = asked.await else {
                     return false;
                 };
@@ -320,11 +300,7 @@ impl Core {
         if !reached {
             self.availability.set_target(end);
         }
-        *gap = (!reached).then(|| Gap {
-            leader: granted.leader,
-            end,
-            until: granted.sent.plus(granted.remaining),
-        });
+        *gap = (!reached).then(|| Gap { leader: granted.leader, end, until: granted.sent.plus(granted.remaining) });
         reached
     }
 }
@@ -364,25 +340,15 @@ pub async fn renew_leases(core: Arc<Core>) {
         let Some(leader) = core.leader().filter(|leader| *leader != core.node) else {
             continue;
         };
-        if ample.take() == Some(leader)
-            && core.leases.time_left(BootTime::now()) >= limits::LEASE_AMPLE
-        {
+        if ample.take() == Some(leader) && core.leases.time_left(BootTime::now()) >= limits::LEASE_AMPLE {
             continue;
         }
         let offset_ms = core.leases.own_offset();
-        let request = LeaseRequest {
-            incarnation: core.incarnation,
-            offset_ms,
-            system_ms: Some(wall_clock_ms()),
-        };
+        let request = LeaseRequest { incarnation: core.incarnation, offset_ms, system_ms: Some(wall_clock_ms()) };
         let sent = BootTime::now();
         let sent_wall = wall_clock_ms();
-        let asked = core.transport.rpc::<_, LeaseResponse>(
-            leader,
-            StreamKind::Lease,
-            &request,
-            core.leases.length() / 2,
-        );
+        let asked =
+            core.transport.rpc::<_, LeaseResponse>(leader, StreamKind::Lease, &request, core.leases.length() / 2);
         let answer = tokio::select! {
             answer = asked => answer,
             // A new leader should receive our request soon.
@@ -397,12 +363,7 @@ pub async fn renew_leases(core: Arc<Core>) {
         let offset = i64::try_from(ours).unwrap_or(0) - i64::try_from(answer.wall_ms).unwrap_or(0);
         let remaining = Duration::from_millis(answer.remaining_ms);
         let regains = !remaining.is_zero() && core.leases.record_lapse(answered);
-        let granted = Granted {
-            leader,
-            sent,
-            answered,
-            remaining,
-        };
+        let granted = Granted { leader, sent, answered, remaining };
         if !regains || core.catches_up(&mut gap, granted).await {
             core.leases.on_granted(sent, remaining, offset);
         }
@@ -439,17 +400,13 @@ pub async fn follow_raft(core: Arc<Core>, watcher: Watcher) {
             // The leases are reset even if this node was elected again: another node may have led meanwhile.
             core.leases.set_leading(false, BootTime::now());
         }
-        core.leases
-            .set_leading(leader.0 == Some(core.node), BootTime::now());
+        core.leases.set_leading(leader.0 == Some(core.node), BootTime::now());
         if let Some(at) = acked.and_then(|at| clocks.to_boot_time(at)) {
             core.leases.confirm(at);
         }
         if leader != last_leader {
             last_leader = leader;
-            let _ = core.events.send(ClusterEvent::Leader {
-                node: leader.0,
-                term: leader.1,
-            });
+            let _ = core.events.send(ClusterEvent::Leader { node: leader.0, term: leader.1 });
         }
         if membership != members {
             // Old and new quorums may not overlap, so there may be leases that this node does not know of.
@@ -498,9 +455,7 @@ fn watch_members(
             let stop = core.stop.child_token();
             let _runtime = core.watch.enter();
             let parts = (watcher.clone(), *node, stop.clone());
-            strowger_supervisor::spawn("peer-watch", &parts, |(watcher, node, stop)| {
-                watcher.watch(node, stop)
-            });
+            strowger_supervisor::spawn("peer-watch", &parts, |(watcher, node, stop)| watcher.watch(node, stop));
             stop.drop_guard()
         });
     }
@@ -537,11 +492,7 @@ pub async fn check_leases_and_clocks(core: Arc<Core>) {
                     tracing::info!(node, offset_ms, "clock skew resolved");
                 }
             } else if alarmed.insert(node) {
-                tracing::error!(
-                    node,
-                    offset_ms,
-                    "SW0405: clock skew relative to the majority of nodes"
-                );
+                tracing::error!(node, offset_ms, "SW0405: clock skew relative to the majority of nodes");
             }
             let off = offset_ms.abs() > limits::CLOCK_OFFSET_MAX_MS;
             let tried = |at: Instant| at.elapsed() < limits::HAND_OVER_AGAIN;

@@ -22,24 +22,18 @@ pub struct CpuLoad {
 impl CpuLoad {
     /// False if utilisation is unknown.
     pub fn is_saturated(&mut self, now: Instant) -> bool {
-        if self
-            .last
-            .is_none_or(|(at, _)| now >= at + limits::CPU_SAMPLE_INTERVAL)
-        {
+        if self.last.is_none_or(|(at, _)| now >= at + limits::CPU_SAMPLE_INTERVAL) {
             self.record(now, read_idle_time());
         }
         self.is_saturated
     }
 
     fn record(&mut self, now: Instant, idle: Option<Duration>) {
-        let threshold = if self.is_saturated {
-            limits::CPU_RECOVERED
-        } else {
-            limits::CPU_SATURATED
-        };
-        let utilisation = self.last.replace((now, idle)).and_then(|(at, before)| {
-            Some(1.0 - idle?.checked_sub(before?)?.div_duration_f64(now - at))
-        });
+        let threshold = if self.is_saturated { limits::CPU_RECOVERED } else { limits::CPU_SATURATED };
+        let utilisation = self
+            .last
+            .replace((now, idle))
+            .and_then(|(at, before)| Some(1.0 - idle?.checked_sub(before?)?.div_duration_f64(now - at)));
         self.is_saturated = utilisation.is_some_and(|share| share >= threshold);
     }
 }
@@ -48,17 +42,11 @@ fn read_idle_time() -> Option<Duration> {
     let allowed = sched_getaffinity(None).ok()?;
     let stat = std::fs::read_to_string("/proc/stat").ok()?;
     let preempts_niced = getpriority_process(None).ok()? <= 0;
-    mean_idle_time(&stat, preempts_niced, |cpu| {
-        cpu < CpuSet::MAX_CPU && allowed.is_set(cpu)
-    })
+    mean_idle_time(&stat, preempts_niced, |cpu| cpu < CpuSet::MAX_CPU && allowed.is_set(cpu))
 }
 
 /// Includes I/O wait, and with `preempts_niced` also background work such as reports.
-fn mean_idle_time(
-    stat: &str,
-    preempts_niced: bool,
-    is_allowed: impl Fn(usize) -> bool,
-) -> Option<Duration> {
+fn mean_idle_time(stat: &str, preempts_niced: bool, is_allowed: impl Fn(usize) -> bool) -> Option<Duration> {
     let idle_ticks = |line: &str| {
         let mut fields = line.strip_prefix("cpu")?.split(' ');
         let cpu = fields.next()?.parse().ok()?;
@@ -77,8 +65,7 @@ mod tests {
 
     #[test]
     fn only_allowed_cpus_count() {
-        let stat =
-            "cpu  9 9 9 390 10 9\ncpu0 9 400 9 90 10 9\ncpu1 9 9 9 300 0 9\nintr 1 2 3 4 5\n";
+        let stat = "cpu  9 9 9 390 10 9\ncpu0 9 400 9 90 10 9\ncpu1 9 9 9 300 0 9\nintr 1 2 3 4 5\n";
         let seconds = |n| Some(Duration::from_secs(n));
         assert_eq!(mean_idle_time(stat, false, |_| true), seconds(2));
         assert_eq!(mean_idle_time(stat, false, |cpu| cpu == 0), seconds(1));

@@ -29,10 +29,7 @@ pub enum StoreError {
     #[error("the storage engine failed: {0}")]
     Engine(#[from] rocksdb::Error),
     #[error("{path}: {source}")]
-    File {
-        path: PathBuf,
-        source: std::io::Error,
-    },
+    File { path: PathBuf, source: std::io::Error },
     /// The rows or a committed entry have a feature level that this program does not support.
     #[error("unsupported feature level {0}")]
     Beyond(u32),
@@ -43,10 +40,7 @@ pub enum StoreError {
 impl StoreError {
     /// Attributes an I/O error to `path`, for `map_err`.
     pub(crate) fn at(path: &Path) -> impl Fn(std::io::Error) -> Self + Copy {
-        move |source| Self::File {
-            path: path.to_owned(),
-            source,
-        }
+        move |source| Self::File { path: path.to_owned(), source }
     }
 
     /// True when stored bytes failed a checksum, ours or the engine's.
@@ -74,10 +68,7 @@ pub enum IdentityError {
     Exists(PathBuf),
     /// A file of the identity cannot be read or written.
     #[error("{path}: {source}")]
-    File {
-        path: PathBuf,
-        source: std::io::Error,
-    },
+    File { path: PathBuf, source: std::io::Error },
     #[error("SW0412: identity file {path} is corrupt: {why}")]
     Damaged { path: PathBuf, why: String },
     /// The data directory needs a migration.
@@ -106,16 +97,11 @@ pub enum OpenError {
     Unrepairable { why: String },
     /// The cluster port is taken.
     #[error("SW0423: cannot bind cluster port {address}: {source}")]
-    Bind {
-        address: SocketAddr,
-        source: std::io::Error,
-    },
+    Bind { address: SocketAddr, source: std::io::Error },
     #[error("SW0424: cannot use the node identity for TLS: {0}")]
     Tls(String),
     /// The store is older than the node's identity files say, or was lost.
-    #[error(
-        "SW0426: the store records {store} of this node's {incarnations} starts: it was lost or rolled back"
-    )]
+    #[error("SW0426: the store records {store} of this node's {incarnations} starts: it was lost or rolled back")]
     Outdated {
         /// Incarnations that the store knows of.
         store: u64,

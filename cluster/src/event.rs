@@ -83,14 +83,19 @@ pub enum FenceReason {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClusterEvent {
     /// The leader changed; `node` is `None` while there is none.
-    Leader { node: Option<NodeNumber>, term: u64 },
+    Leader {
+        node: Option<NodeNumber>,
+        term: u64,
+    },
     Liveness {
         node: NodeNumber,
         liveness: Liveness,
     },
     /// A peer will be reported as silent within a tenth of a second, unless it is heard of again. It may still act:
     /// this is only a reason to get ready.
-    Fading { node: NodeNumber },
+    Fading {
+        node: NodeNumber,
+    },
     /// Members, their roles or addresses changed.
     Membership,
     /// This node stopped voting and serving.

@@ -133,8 +133,7 @@ impl ProposalQueue {
     /// Takes the oldest proposals, as many as one entry holds.
     pub fn take_batch(&self) -> Vec<PendingProposal> {
         let mut queue = self.queue.lock();
-        let mut batch =
-            Vec::with_capacity(queue.waiting.len().min(limits::PROPOSALS_PER_ENTRY_MAX));
+        let mut batch = Vec::with_capacity(queue.waiting.len().min(limits::PROPOSALS_PER_ENTRY_MAX));
         let mut taken = ProposalLoad::default();
         while !taken.is_full()
             && let Some(one) = queue.waiting.pop_front()
@@ -148,10 +147,7 @@ impl ProposalQueue {
 
     /// Drops the waiting proposals, and refuses all later ones.
     pub fn close(&self) {
-        let closed = Queue {
-            is_closed: true,
-            ..Queue::default()
-        };
+        let closed = Queue { is_closed: true, ..Queue::default() };
         let before = std::mem::replace(&mut *self.queue.lock(), closed);
         drop(before);
     }
@@ -184,21 +180,13 @@ mod tests {
     const MINUTE: Duration = Duration::from_secs(60);
 
     fn waiting(origin: ProposalOrigin, bytes: usize) -> PendingProposal {
-        let request = RequestId {
-            node: 1,
-            incarnation: 1,
-            sequence: 1,
-        };
+        let request = RequestId { node: 1, incarnation: 1, sequence: 1 };
         let command = vec![0; bytes];
         PendingProposal::new(Proposal { request, command }, origin).0
     }
 
     /// An intake with `count` proposals. The `later` ones follow, each so many ms after the one before.
-    fn intake(
-        count: usize,
-        origin: ProposalOrigin,
-        later: Vec<(u64, ProposalOrigin)>,
-    ) -> Arc<ProposalQueue> {
+    fn intake(count: usize, origin: ProposalOrigin, later: Vec<(u64, ProposalOrigin)>) -> Arc<ProposalQueue> {
         let intake = Arc::new(ProposalQueue::default());
         (0..count).for_each(|n| assert!(intake.push(waiting(origin, n))));
         let adding = intake.clone();
@@ -227,19 +215,13 @@ mod tests {
             (1, vec![(5, HASTY)], MINUTE.as_millis()),
         ] {
             let intake = intake(count, HASTY, later);
-            assert_eq!(
-                ms_of(intake.wait_for_batch(Instant::now() + MINUTE)).await,
-                ms
-            );
+            assert_eq!(ms_of(intake.wait_for_batch(Instant::now() + MINUTE)).await, ms);
         }
     }
 
     #[tokio::test(start_paused = true)]
     async fn patient_proposals_wait_for_a_hasty_one_or_for_many() {
-        for (count, later, ms) in [
-            (limits::SPACING_ENOUGH, vec![], 0),
-            (1, vec![(5, PATIENT), (5, HASTY)], 10),
-        ] {
+        for (count, later, ms) in [(limits::SPACING_ENOUGH, vec![], 0), (1, vec![(5, PATIENT), (5, HASTY)], 10)] {
             let intake = intake(count, PATIENT, later);
             let finding = intake.wait_while_deferred(Instant::now() + MINUTE);
             assert_eq!(ms_of(finding).await, ms);
@@ -249,11 +231,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn burst_is_awaited_only_if_many_wait_and_not_for_long() {
         let (many, pause) = (limits::SPACING_ENOUGH, limits::BURST_PAUSE.as_millis());
-        for (count, origin, ms) in [
-            (1, HASTY, 0),
-            (many, HASTY, pause),
-            (many, ProposalOrigin::Urgent, 0),
-        ] {
+        for (count, origin, ms) in [(1, HASTY, 0), (many, HASTY, pause), (many, ProposalOrigin::Urgent, 0)] {
             let intake = intake(count, origin, vec![]);
             assert_eq!(ms_of(intake.wait_burst_end()).await, ms);
         }
@@ -273,18 +251,9 @@ mod tests {
         for bytes in [limits::ENTRY_BYTES_MAX, 7] {
             assert!(intake.push(waiting(PATIENT, bytes)));
         }
-        let taken = || -> Vec<usize> {
-            intake
-                .take_batch()
-                .iter()
-                .map(PendingProposal::bytes)
-                .collect()
-        };
+        let taken = || -> Vec<usize> { intake.take_batch().iter().map(PendingProposal::bytes).collect() };
         assert_eq!(taken(), Vec::from_iter(0..limits::PROPOSALS_PER_ENTRY_MAX));
-        assert_eq!(
-            taken(),
-            [limits::PROPOSALS_PER_ENTRY_MAX, limits::ENTRY_BYTES_MAX]
-        );
+        assert_eq!(taken(), [limits::PROPOSALS_PER_ENTRY_MAX, limits::ENTRY_BYTES_MAX]);
         assert_eq!(taken(), [7]);
         assert_eq!(intake.load(), ProposalLoad::default());
     }

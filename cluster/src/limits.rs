@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-pub use strowger_lease::limits::{
-    CLOCK_OFFSET_MAX_MS, LEASE_MARGIN, LEASE_MAX, LEASE_RENEWAL, PULSE, VERDICT_HOLD,
-};
+pub use strowger_lease::limits::{CLOCK_OFFSET_MAX_MS, LEASE_MARGIN, LEASE_MAX, LEASE_RENEWAL, PULSE, VERDICT_HOLD};
 
 /// While this much of its lease is left, a node leaves out every second renewal. Only the long leases of machines
 /// with few processors have so much.

@@ -31,10 +31,7 @@ pub struct PreAuthSlot {
 impl PreAuthLimiter {
     /// A lobby with this many slots, at least one.
     pub fn new(places: usize) -> Arc<Self> {
-        Arc::new(Self {
-            places: places.max(1),
-            guests: Mutex::default(),
-        })
+        Arc::new(Self { places: places.max(1), guests: Mutex::default() })
     }
 
     /// Gives a connection from `source` a slot, if necessary by closing another connection.
@@ -47,14 +44,8 @@ impl PreAuthLimiter {
         {
             guest.sent_away.cancel();
         }
-        guests.push_back(Guest {
-            source,
-            sent_away: sent_away.clone(),
-        });
-        PreAuthSlot {
-            lobby: self.clone(),
-            sent_away,
-        }
+        guests.push_back(Guest { source, sent_away: sent_away.clone() });
+        PreAuthSlot { lobby: self.clone(), sent_away }
     }
 }
 
@@ -115,10 +106,7 @@ mod tests {
         assert_eq!(lobby.guests.lock().len(), 4);
         drop(member);
         let free = lobby.acquire(from(3));
-        assert!(
-            is_kept(&strangers[2]) && is_kept(&free),
-            "a free place is used"
-        );
+        assert!(is_kept(&strangers[2]) && is_kept(&free), "a free place is used");
         drop((strangers, other, again, free));
         assert_eq!(lobby.guests.lock().len(), 0);
     }

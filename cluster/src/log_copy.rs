@@ -26,14 +26,9 @@ impl LogEntry {
             return None;
         };
         match &*data.0 {
-            Payload::Batch {
-                stamp_ms,
-                proposals,
-            } => Some(Self {
-                index: entry.index(),
-                stamp_ms: *stamp_ms,
-                proposals: proposals.clone(),
-            }),
+            Payload::Batch { stamp_ms, proposals } => {
+                Some(Self { index: entry.index(), stamp_ms: *stamp_ms, proposals: proposals.clone() })
+            }
             Payload::Own { .. } => None,
         }
     }
@@ -41,11 +36,7 @@ impl LogEntry {
 
 impl CopyPosition {
     pub(crate) fn from_log_id(id: LogId) -> Self {
-        Self {
-            term: id.leader_id.term,
-            leader: id.leader_id.node_id,
-            index: id.index,
-        }
+        Self { term: id.leader_id.term, leader: id.leader_id.node_id, index: id.index }
     }
 }
 
@@ -60,15 +51,10 @@ impl Cluster {
     ) -> Result<Option<(Vec<LogEntry>, CopyPosition)>, StoreError> {
         let entries = self.core.log.read(first, last + 1, bytes_max)?;
         // A purge may run concurrently.
-        let is_contiguous = (first..)
-            .zip(&entries)
-            .all(|(index, entry)| entry.index() == index);
+        let is_contiguous = (first..).zip(&entries).all(|(index, entry)| entry.index() == index);
         let reached = entries.last().filter(|_| is_contiguous);
         Ok(reached.map(|last| {
-            (
-                entries.iter().filter_map(LogEntry::from_entry).collect(),
-                CopyPosition::from_log_id(last.log_id()),
-            )
+            (entries.iter().filter_map(LogEntry::from_entry).collect(), CopyPosition::from_log_id(last.log_id()))
         }))
     }
 

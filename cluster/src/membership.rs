@@ -61,11 +61,7 @@ impl Core {
         let member = |(node, peer): (&NodeNumber, &Peer)| Member {
             node: *node,
             address: peer.address.clone(),
-            role: if votes(node) {
-                Role::Voter
-            } else {
-                Role::Learner
-            },
+            role: if votes(node) { Role::Voter } else { Role::Learner },
             leader: metrics.current_leader == Some(*node),
             liveness: self.liveness(*node),
             lag: matched(*node),
@@ -75,20 +71,13 @@ impl Core {
 
     /// Addresses of the members, this node first.
     pub fn member_addresses(&self) -> Vec<(NodeNumber, String)> {
-        let members = self
-            .members()
-            .into_iter()
-            .map(|member| (member.node, member.address));
+        let members = self.members().into_iter().map(|member| (member.node, member.address));
         let mut members: Vec<_> = members.filter(|(node, _)| *node != self.node).collect();
         members.insert(0, (self.node, self.config.advertise.to_string()));
         members
     }
 
-    pub async fn handle_hello(
-        &self,
-        from: NodeNumber,
-        hello: Hello,
-    ) -> Result<HelloResponse, String> {
+    pub async fn handle_hello(&self, from: NodeNumber, hello: Hello) -> Result<HelloResponse, String> {
         if self.is_removed_node(from) {
             return Ok(HelloResponse::Removed);
         }
@@ -109,23 +98,16 @@ impl Core {
             return Ok(HelloResponse::Known);
         }
         if known.is_none() && self.members().len() >= limits::MEMBERS_MAX {
-            return Err(format!(
-                "the cluster is at its limit of {} members",
-                limits::MEMBERS_MAX
-            ));
+            return Err(format!("the cluster is at its limit of {} members", limits::MEMBERS_MAX));
         }
-        let peer = Peer {
-            address: hello.address,
-        };
+        let peer = Peer { address: hello.address };
         let change = if known.is_some() {
             ChangeMembers::SetNodes(BTreeMap::from([(from, peer)]))
         } else {
             tracing::info!(node = from, "node joining as learner");
             ChangeMembers::AddNodes(BTreeMap::from([(from, peer)]))
         };
-        self.change(change, true)
-            .await
-            .map_err(|error| error.to_string())?;
+        self.change(change, true).await.map_err(|error| error.to_string())?;
         Ok(HelloResponse::Known)
     }
 
@@ -133,40 +115,25 @@ impl Core {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let mut nodes = metrics.membership_config.membership().nodes();
-        nodes
-            .find(|(member, _)| **member == node)
-            .map(|(_, peer)| peer.address.clone())
+        nodes.find(|(member, _)| **member == node).map(|(_, peer)| peer.address.clone())
     }
 
     fn config_is_joint(&self) -> bool {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
-        metrics
-            .membership_config
-            .membership()
-            .get_joint_config()
-            .len()
-            > 1
+        metrics.membership_config.membership().get_joint_config().len() > 1
     }
 
     /// True while the newest membership is not applied yet.
     fn change_under_way(&self) -> bool {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
-        let newest = metrics
-            .membership_config
-            .log_id()
-            .as_ref()
-            .map(|id| id.index);
+        let newest = metrics.membership_config.log_id().as_ref().map(|id| id.index);
         newest > metrics.last_applied.as_ref().map(|id| id.index)
     }
 
     /// Commits a change of members; waits while another change is being made.
-    async fn change(
-        &self,
-        change: ChangeMembers<NodeNumber, Peer>,
-        retain: bool,
-    ) -> Result<(), MemberError> {
+    async fn change(&self, change: ChangeMembers<NodeNumber, Peer>, retain: bool) -> Result<(), MemberError> {
         let changing = async {
             let _one_at_a_time = self.changing.lock().await;
             loop {
@@ -202,9 +169,7 @@ impl Core {
 
     async fn ask_to_remove(&self, leader: NodeNumber, node: NodeNumber) -> Result<(), MemberError> {
         let kind = StreamKind::Remove;
-        let asked = self
-            .transport
-            .rpc::<_, ()>(leader, kind, &node, CHANGE_TIMEOUT);
+        let asked = self.transport.rpc::<_, ()>(leader, kind, &node, CHANGE_TIMEOUT);
         asked.await.map_err(|error| match error {
             CallError::Refused { why, .. } => MemberError::Refused(why),
             _ => MemberError::NoQuorum,
@@ -216,10 +181,7 @@ impl Core {
         let members = self.members();
         let member = members.iter().find(|member| member.node == node);
         let member = member.ok_or(MemberError::Unknown(node))?;
-        let voters = members
-            .iter()
-            .filter(|member| member.role == Role::Voter)
-            .count();
+        let voters = members.iter().filter(|member| member.role == Role::Voter).count();
         if member.role == Role::Voter && voters == 1 {
             return Err(MemberError::LastVoter(node));
         }
@@ -231,9 +193,7 @@ impl Core {
             Role::Learner => ChangeMembers::RemoveNodes(BTreeSet::from([node])),
         };
         self.change(change, false).await?;
-        let noted = self
-            .propose_internal_as_leader(InternalCommand::Remove { node })
-            .await;
+        let noted = self.propose_internal_as_leader(InternalCommand::Remove { node }).await;
         noted.ok_or(MemberError::NoQuorum)?;
         tracing::info!(node, "node removed");
         Ok(())
@@ -285,8 +245,7 @@ impl Core {
 pub async fn promote_learners(core: Arc<Core>) {
     let mut pause = beat::aligned_interval(PROMOTION_PAUSE);
     while core.next_tick_even_if_fenced(&mut pause).await {
-        core.transport
-            .close_removed(|node| core.is_removed_node(node));
+        core.transport.close_removed(|node| core.is_removed_node(node));
         if core.leader() != Some(core.node) || !core.config.promote {
             continue;
         }
@@ -299,16 +258,11 @@ pub async fn promote_learners(core: Arc<Core>) {
             continue;
         }
         let members = core.members();
-        let voters = members
-            .iter()
-            .filter(|member| member.role == Role::Voter)
-            .count();
+        let voters = members.iter().filter(|member| member.role == Role::Voter).count();
         let ready = members.iter().find(|member| {
             member.role == Role::Learner
                 && matches!(member.liveness, Liveness::Alive { .. })
-                && member
-                    .lag
-                    .is_some_and(|lag| lag <= limits::CATCH_UP_LAG_MAX)
+                && member.lag.is_some_and(|lag| lag <= limits::CATCH_UP_LAG_MAX)
         });
         if let Some(ready) = ready
             && voters < limits::VOTERS_MAX
@@ -338,10 +292,7 @@ pub async fn announce_self(core: Arc<Core>) {
             core.next_event(&mut events).await;
             continue;
         }
-        let hello = Hello {
-            address: ours,
-            incarnation: core.incarnation,
-        };
+        let hello = Hello { address: ours, incarnation: core.incarnation };
         if core.leader() == Some(core.node) {
             if let Err(error) = core.handle_hello(core.node, hello).await {
                 tracing::warn!(error, "cannot commit the leader's new address");
@@ -352,12 +303,7 @@ pub async fn announce_self(core: Arc<Core>) {
         let Some(target) = hint.take().or_else(|| next_seed(&core, turn)) else {
             continue;
         };
-        let asked = core.transport.rpc::<_, HelloResponse>(
-            target,
-            StreamKind::Hello,
-            &hello,
-            HELLO_TIMEOUT,
-        );
+        let asked = core.transport.rpc::<_, HelloResponse>(target, StreamKind::Hello, &hello, HELLO_TIMEOUT);
         match asked.await {
             Ok(HelloResponse::Leader(leader, address)) => {
                 core.transport.set_address(leader, &address);
@@ -373,9 +319,6 @@ pub async fn announce_self(core: Arc<Core>) {
 fn next_seed(core: &Core, turn: usize) -> Option<NodeNumber> {
     let members = core.members().into_iter().map(|member| member.node);
     let seeds = core.identity.seeds.iter().map(|(node, _)| *node);
-    let others: BTreeSet<NodeNumber> = members
-        .chain(seeds)
-        .filter(|node| *node != core.node)
-        .collect();
+    let others: BTreeSet<NodeNumber> = members.chain(seeds).filter(|node| *node != core.node).collect();
     others.iter().nth(turn % others.len().max(1)).copied()
 }

@@ -35,10 +35,7 @@ use crate::transport::wire::StreamKind;
 #[serde(rename = "Answer")]
 pub enum ProposalResult {
     /// Applied at this index with this reply.
-    Applied(
-        u64,
-        #[serde(with = "strowger_port::encoding::bytes")] Vec<u8>,
-    ),
+    Applied(u64, #[serde(with = "strowger_port::encoding::bytes")] Vec<u8>),
     /// Certainly not appended.
     NotAppended,
     /// Possibly appended.
@@ -93,18 +90,10 @@ struct Asker {
 
 impl PendingProposal {
     /// A proposal of the present task, and its answer.
-    pub fn new(
-        proposal: Proposal,
-        origin: ProposalOrigin,
-    ) -> (Self, oneshot::Receiver<ProposalResult>) {
+    pub fn new(proposal: Proposal, origin: ProposalOrigin) -> (Self, oneshot::Receiver<ProposalResult>) {
         let (tell, answer) = oneshot::channel();
         let home = Handle::current();
-        let waiting = Self {
-            proposal,
-            origin,
-            state: Arc::new(AtomicU8::new(QUEUED)),
-            asker: Asker { tell, home },
-        };
+        let waiting = Self { proposal, origin, state: Arc::new(AtomicU8::new(QUEUED)), asker: Asker { tell, home } };
         (waiting, answer)
     }
 
@@ -126,20 +115,14 @@ const RETRY_PAUSE: Duration = Duration::from_millis(20);
 impl Core {
     /// Proposes a command until it is applied or `deadline` has passed. Also returns the index of
     /// its entry, or 0 if it was not committed.
-    pub async fn propose(
-        &self,
-        command: Vec<u8>,
-        origin: ProposalOrigin,
-        deadline: Duration,
-    ) -> (Outcome, u64) {
+    pub async fn propose(&self, command: Vec<u8>, origin: ProposalOrigin, deadline: Duration) -> (Outcome, u64) {
         let until = Instant::now() + deadline;
         let request = self.next_request();
         if command.len() > limits::COMMAND_BYTES_MAX {
             tracing::error!(bytes = command.len(), "command exceeds the size limit");
             return (Outcome::NoQuorum, 0);
         }
-        self.propose_as(Proposal { request, command }, origin, until)
-            .await
+        self.propose_as(Proposal { request, command }, origin, until).await
     }
 
     pub fn next_request(&self) -> RequestId {
@@ -151,12 +134,7 @@ impl Core {
     }
 
     /// Proposes `command` under the id of an earlier proposal.
-    pub async fn retry_proposal(
-        &self,
-        request: RequestId,
-        command: Vec<u8>,
-        deadline: Duration,
-    ) -> Outcome {
+    pub async fn retry_proposal(&self, request: RequestId, command: Vec<u8>, deadline: Duration) -> Outcome {
         let until = Instant::now() + deadline;
         let proposal = Proposal { request, command };
         let origin = ProposalOrigin::Here(ProposalPriority::Now);
@@ -167,12 +145,7 @@ impl Core {
         }
     }
 
-    async fn propose_as(
-        &self,
-        proposal: Proposal,
-        origin: ProposalOrigin,
-        until: Instant,
-    ) -> (Outcome, u64) {
+    async fn propose_as(&self, proposal: Proposal, origin: ProposalOrigin, until: Instant) -> (Outcome, u64) {
         let request = proposal.request;
         let begun = Instant::now();
         let mut perhaps = false;
@@ -192,11 +165,7 @@ impl Core {
             }
             let is_late = Instant::now() + RETRY_PAUSE >= until;
             if is_late || origin == ProposalOrigin::Urgent || self.stop.is_cancelled() {
-                let outcome = if perhaps {
-                    Outcome::Unknown(request)
-                } else {
-                    Outcome::NoQuorum
-                };
+                let outcome = if perhaps { Outcome::Unknown(request) } else { Outcome::NoQuorum };
                 return (outcome, 0);
             }
             tokio::time::sleep(RETRY_PAUSE).await;
@@ -204,12 +173,7 @@ impl Core {
     }
 
     /// Sends a proposal through the pump once.
-    async fn attempt(
-        &self,
-        proposal: Proposal,
-        origin: ProposalOrigin,
-        until: Instant,
-    ) -> ProposalResult {
+    async fn attempt(&self, proposal: Proposal, origin: ProposalOrigin, until: Instant) -> ProposalResult {
         let (waiting, answer) = PendingProposal::new(proposal, origin);
         let state = waiting.state.clone();
         if !self.intake.push(waiting) {
@@ -218,13 +182,10 @@ impl Core {
         match tokio::time::timeout_at(until, answer).await {
             Ok(Ok(answer)) => answer,
             // The pump ended or the deadline passed. The result depends on whether it was sent.
-            _ => {
-                match state.compare_exchange(QUEUED, GIVEN_UP, Ordering::AcqRel, Ordering::Acquire)
-                {
-                    Ok(_) => ProposalResult::NotAppended,
-                    Err(_) => ProposalResult::Uncertain,
-                }
-            }
+            _ => match state.compare_exchange(QUEUED, GIVEN_UP, Ordering::AcqRel, Ordering::Acquire) {
+                Ok(_) => ProposalResult::NotAppended,
+                Err(_) => ProposalResult::Uncertain,
+            },
         }
     }
 
@@ -233,9 +194,8 @@ impl Core {
         (haste, proposals): (ProposalPriority, Vec<Proposal>),
     ) -> Vec<ProposalResult> {
         let until = Instant::now() + ATTEMPT_MAX;
-        let attempts = proposals
-            .into_iter()
-            .map(|proposal| self.attempt(proposal, ProposalOrigin::Forwarded(haste), until));
+        let attempts =
+            proposals.into_iter().map(|proposal| self.attempt(proposal, ProposalOrigin::Forwarded(haste), until));
         futures_util::future::join_all(attempts).await
     }
 
@@ -248,16 +208,10 @@ impl Core {
         let until = Instant::now() + deadline;
         while Instant::now() < until {
             let reply = match self.leader() {
-                Some(leader) if leader == self.node => {
-                    self.propose_internal_as_leader(command.clone()).await
-                }
+                Some(leader) if leader == self.node => self.propose_internal_as_leader(command.clone()).await,
                 Some(leader) => {
-                    let asked = self.transport.rpc::<_, Option<InternalReply>>(
-                        leader,
-                        StreamKind::Own,
-                        &command,
-                        ATTEMPT_MAX,
-                    );
+                    let asked =
+                        self.transport.rpc::<_, Option<InternalReply>>(leader, StreamKind::Own, &command, ATTEMPT_MAX);
                     asked.await.ok().flatten()
                 }
                 None => None,
@@ -271,14 +225,8 @@ impl Core {
     }
 
     /// Commits a command of the cluster itself; called on the leader.
-    pub async fn propose_internal_as_leader(
-        &self,
-        command: InternalCommand,
-    ) -> Option<InternalReply> {
-        let payload = Payload::Own {
-            stamp_ms: self.date_ms(),
-            command,
-        };
+    pub async fn propose_internal_as_leader(&self, command: InternalCommand) -> Option<InternalReply> {
+        let payload = Payload::Own { stamp_ms: self.date_ms(), command };
         let write = self.raft.client_write(EntryData(Arc::new(payload)));
         match tokio::time::timeout(ATTEMPT_MAX, write).await {
             Ok(Ok(written)) => written.data.own,
@@ -297,30 +245,19 @@ pub async fn run_batcher(core: Arc<Core>) {
     let mut is_throttled = || core.leader() == Some(core.node) && cpu.is_saturated(Instant::now());
     loop {
         // No entry can begin before that time, so a proposal need not wake this thread.
-        let rests = spacing
-            .next(began)
-            .filter(|_| spacing.is_dense(began) && is_throttled());
+        let rests = spacing.next(began).filter(|_| spacing.is_dense(began) && is_throttled());
         if let Some(until) = rests {
             intake.wait_for_batch(until).await;
         }
         let rested = rests.filter(|_| intake.load() != ProposalLoad::default());
-        if core
-            .stop
-            .run_until_cancelled(intake.wait_nonempty())
-            .await
-            .is_none()
-        {
+        if core.stop.run_until_cancelled(intake.wait_nonempty()).await.is_none() {
             return;
         }
         if rested.is_none() && began.elapsed() < limits::LULL {
             let until = Instant::now() + company_wait(&core);
             intake.wait_while_deferred(until).await;
         }
-        let patience = if intake.load().is_urgent() {
-            Duration::ZERO
-        } else {
-            limits::HEADWAY
-        };
+        let patience = if intake.load().is_urgent() { Duration::ZERO } else { limits::HEADWAY };
         let Some(slot) = turn(&slots, began + patience).await else {
             return;
         };
@@ -393,11 +330,7 @@ impl Spacing {
 /// How long proposals that are not in haste wait for others: on the leader to share an entry, elsewhere to share the
 /// way there.
 fn company_wait(core: &Core) -> Duration {
-    if core.leader() == Some(core.node) {
-        limits::ENTRY_COMPANY_WAIT
-    } else {
-        limits::COMPANY_WAIT
-    }
+    if core.leader() == Some(core.node) { limits::ENTRY_COMPANY_WAIT } else { limits::COMPANY_WAIT }
 }
 
 /// Waits until the entries before this one are done, but not after `until` if there is room for
@@ -423,10 +356,7 @@ async fn dispatch(core: Arc<Core>, batch: Vec<PendingProposal>, slot: OwnedSemap
     let mut sent = Vec::with_capacity(batch.len());
     let mut haste = ProposalPriority::InCompany;
     for waiting in batch {
-        let claimed =
-            waiting
-                .state
-                .compare_exchange(QUEUED, SENT, Ordering::AcqRel, Ordering::Acquire);
+        let claimed = waiting.state.compare_exchange(QUEUED, SENT, Ordering::AcqRel, Ordering::Acquire);
         if claimed.is_err() {
             continue;
         }
@@ -439,10 +369,8 @@ async fn dispatch(core: Arc<Core>, batch: Vec<PendingProposal>, slot: OwnedSemap
             sent.push(waiting);
         }
     }
-    let (proposals, askers): (Vec<Proposal>, Vec<_>) = sent
-        .into_iter()
-        .map(|waiting| (waiting.proposal, waiting.asker))
-        .unzip();
+    let (proposals, askers): (Vec<Proposal>, Vec<_>) =
+        sent.into_iter().map(|waiting| (waiting.proposal, waiting.asker)).unzip();
     if proposals.is_empty() {
         return;
     }
@@ -478,32 +406,20 @@ pub async fn append(
     now: BootTime,
 ) -> Result<Vec<ProposalResult>, ProposalResult> {
     let count = proposals.len();
-    let payload = Payload::Batch {
-        stamp_ms: core.clock.stamp_ms(now),
-        proposals,
-    };
+    let payload = Payload::Batch { stamp_ms: core.clock.stamp_ms(now), proposals };
     let write = core.raft.client_write(EntryData(Arc::new(payload)));
     match tokio::time::timeout(ATTEMPT_MAX, write).await {
         Ok(Ok(written)) => {
             let index = written.log_id.index;
             let Replies { replies, .. } = written.data;
             if replies.len() != count {
-                tracing::error!(
-                    index,
-                    count,
-                    "state machine did not reply to every proposal"
-                );
+                tracing::error!(index, count, "state machine did not reply to every proposal");
                 return Err(ProposalResult::Uncertain);
             }
-            Ok(replies
-                .into_iter()
-                .map(|reply| ProposalResult::Applied(index, reply))
-                .collect())
+            Ok(replies.into_iter().map(|reply| ProposalResult::Applied(index, reply)).collect())
         }
         // The library guarantees that nothing was appended after this error.
-        Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_)))) => {
-            Err(ProposalResult::NotAppended)
-        }
+        Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_)))) => Err(ProposalResult::NotAppended),
         Ok(Err(_)) | Err(_) => Err(ProposalResult::Uncertain),
     }
 }
@@ -514,12 +430,7 @@ async fn forward(
     proposals: (ProposalPriority, Vec<Proposal>),
 ) -> Result<Vec<ProposalResult>, ProposalResult> {
     let count = proposals.1.len();
-    let asked = core.transport.rpc::<_, Vec<ProposalResult>>(
-        leader,
-        StreamKind::Propose,
-        &proposals,
-        ATTEMPT_MAX,
-    );
+    let asked = core.transport.rpc::<_, Vec<ProposalResult>>(leader, StreamKind::Propose, &proposals, ATTEMPT_MAX);
     // A dead leader never answers. Its successor is asked as soon as there is one.
     let asked = tokio::select! {
         biased;

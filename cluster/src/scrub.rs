@@ -37,11 +37,7 @@ impl Scrub {
         })
     }
 
-    fn verify(
-        &mut self,
-        cluster: &Cluster,
-        is_readable: fn(Table, &[u8], &[u8]) -> bool,
-    ) -> Result<bool, StoreError> {
+    fn verify(&mut self, cluster: &Cluster, is_readable: fn(Table, &[u8], &[u8]) -> bool) -> Result<bool, StoreError> {
         let Some(&family) = self.families.front() else {
             return Ok(false);
         };
@@ -49,9 +45,7 @@ impl Scrub {
         let mut options = ReadOptions::default();
         options.fill_cache(false);
         let start = IteratorMode::From(&self.from, Direction::Forward);
-        let rows = store
-            .db()
-            .iterator_cf_opt(store.family(family), options, start);
+        let rows = store.db().iterator_cf_opt(store.family(family), options, start);
         let mut bytes = 0;
         for row in rows {
             let (key, sealed) = row?;

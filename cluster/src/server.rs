@@ -35,39 +35,21 @@ fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
 }
 
 fn reply<T: Serialize, E: std::fmt::Display>(answer: Result<T, E>) -> Result<Vec<u8>, String> {
-    answer
-        .map(|answer| encode(&answer))
-        .map_err(|error| error.to_string())
+    answer.map(|answer| encode(&answer)).map_err(|error| error.to_string())
 }
 
 impl Core {
     pub fn watch_identity(&self) -> WatchIdentity {
-        let ours = Greeting {
-            cluster: self.identity.cluster,
-            node: self.node,
-            incarnation: self.incarnation,
-        };
+        let ours = Greeting { cluster: self.identity.cluster, node: self.node, incarnation: self.incarnation };
         let key = self.identity.derive_key("strowger 2026 death watch");
         let pulses = self.pulses.clone();
-        WatchIdentity {
-            ours,
-            key,
-            pulses,
-            ended: tokio::sync::watch::Sender::new(()),
-        }
+        WatchIdentity { ours, key, pulses, ended: tokio::sync::watch::Sender::new(()) }
     }
 
-    async fn answer(
-        self: Arc<Self>,
-        from: NodeNumber,
-        kind: StreamKind,
-        body: Vec<u8>,
-    ) -> Result<Vec<u8>, String> {
+    async fn answer(self: Arc<Self>, from: NodeNumber, kind: StreamKind, body: Vec<u8>) -> Result<Vec<u8>, String> {
         // A node that may have lost data gives no vote and takes no entries.
-        let takes_part = matches!(
-            kind,
-            StreamKind::Vote | StreamKind::PreVote | StreamKind::Append | StreamKind::Transfer
-        );
+        let takes_part =
+            matches!(kind, StreamKind::Vote | StreamKind::PreVote | StreamKind::Append | StreamKind::Transfer);
         if takes_part && self.store.error_latch().fenced.is_cancelled() {
             tokio::time::sleep(limits::REFUSAL_DELAY).await;
             return Err("this node is fenced off".to_owned());
@@ -119,23 +101,14 @@ impl Core {
         reply(result.map(|result| AppendEntriesResponse::new(result, last)))
     }
 
-    async fn hand_over(
-        &self,
-        from: NodeNumber,
-        lane: RequestPriority,
-        body: Vec<u8>,
-    ) -> Result<Vec<u8>, String> {
+    async fn hand_over(&self, from: NodeNumber, lane: RequestPriority, body: Vec<u8>) -> Result<Vec<u8>, String> {
         match self.handler.load_full() {
             Some(handler) => handler.call(from, lane, body).await,
             None => Err("the daemon is not ready".to_owned()),
         }
     }
 
-    async fn receive_snapshot(
-        self: &Arc<Self>,
-        from: NodeNumber,
-        mut stream: RecvStream,
-    ) -> Result<Vec<u8>, String> {
+    async fn receive_snapshot(self: &Arc<Self>, from: NodeNumber, mut stream: RecvStream) -> Result<Vec<u8>, String> {
         let idle = limits::SNAPSHOT_IDLE_MAX;
         let mut frame = async || {
             let frame = wire::read_frame(&mut stream, limits::RPC_BYTES_MAX);
@@ -174,10 +147,7 @@ impl Core {
         }
         let file = tokio::task::block_in_place(|| staging.finish()).map_err(failed)?;
         tracing::info!(covers = ?header.meta.last_log_id, "snapshot received");
-        let snapshot = Snapshot {
-            meta: header.meta,
-            snapshot: SnapshotRows::Staged(file),
-        };
+        let snapshot = Snapshot { meta: header.meta, snapshot: SnapshotRows::Staged(file) };
         self.leases.observe_leader(from, BootTime::now());
         progress.installing();
         reply(self.raft.install_full_snapshot(header.vote, snapshot).await)
@@ -202,11 +172,8 @@ impl Core {
             }
             tokio::time::sleep(limits::TOKEN_WAIT / 20).await;
         }
-        let command = InternalCommand::Admit {
-            secret_hash,
-            key_hash: fingerprint(&request.request),
-            node: request.node,
-        };
+        let command =
+            InternalCommand::Admit { secret_hash, key_hash: fingerprint(&request.request), node: request.node };
         match self.propose_internal(command, Duration::from_secs(5)).await {
             Some(InternalReply::Admitted(node)) => {
                 let members = self.member_addresses();
@@ -271,10 +238,7 @@ impl Serve for Core {
     }
 
     fn announcement(&self) -> BuildAnnouncement {
-        BuildAnnouncement {
-            build: self.config.build.clone(),
-            has_lease: self.lease_valid(),
-        }
+        BuildAnnouncement { build: self.config.build.clone(), has_lease: self.lease_valid() }
     }
 
     fn on_removed(self: Arc<Self>) {

@@ -11,10 +11,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use rocksdb::{
-    BottommostLevelCompaction, CompactOptions, Direction, IteratorMode, Range, ReadOptions,
-    WriteBatch,
-};
+use rocksdb::{BottommostLevelCompaction, CompactOptions, Direction, IteratorMode, Range, ReadOptions, WriteBatch};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
@@ -29,9 +26,7 @@ type Noted = (Family, Vec<u8>);
 
 /// The log entry up to which nothing deleted is left on the disk.
 pub fn wiped_index(store: &Store) -> Result<u64, StoreError> {
-    Ok(store
-        .load(Family::Local, keys::WIPED, "position of the last wipe")?
-        .unwrap_or(0))
+    Ok(store.load(Family::Local, keys::WIPED, "position of the last wipe")?.unwrap_or(0))
 }
 
 /// True when rows are noted that the last wipe did not cover.
@@ -93,9 +88,7 @@ fn drop_staged(core: &Core) -> Result<bool, StoreError> {
     }
     let path = core.data_dir.join(STAGED_FILE);
     match std::fs::remove_file(&path) {
-        Err(source) if source.kind() != std::io::ErrorKind::NotFound => {
-            Err(StoreError::File { path, source })
-        }
+        Err(source) if source.kind() != std::io::ErrorKind::NotFound => Err(StoreError::File { path, source }),
         _ => Ok(true),
     }
 }
@@ -152,9 +145,7 @@ fn noted(store: &Store, limit: usize) -> Result<Vec<Noted>, StoreError> {
         options.set_iterate_upper_bound(end);
     }
     let mode = IteratorMode::From(keys::REMAINS, Direction::Forward);
-    let walk = store
-        .db()
-        .iterator_cf_opt(store.family(Family::Local), options, mode);
+    let walk = store.db().iterator_cf_opt(store.family(Family::Local), options, mode);
     let mut noted = Vec::new();
     for item in walk.take(limit) {
         let (key, _) = item?;
@@ -192,9 +183,7 @@ fn merge_noted<'a>(store: &Store, family: Family, keys: impl Iterator<Item = &'a
         range = match range {
             // Merge rows that are close together at once, or their file would be written anew for
             // each of them.
-            Some((first, last))
-                if bytes_between(store, family, last, key) < limits::WIPE_GAP_BYTES =>
-            {
+            Some((first, last)) if bytes_between(store, family, last, key) < limits::WIPE_GAP_BYTES => {
                 Some((first, key))
             }
             Some(done) => {
@@ -219,9 +208,7 @@ fn merge(store: &Store, family: Family, range: Option<(&[u8], &[u8])>) {
     options.set_bottommost_level_compaction(BottommostLevelCompaction::ForceOptimized);
     let (first, last) = range.unzip();
     let handle = store.family(family);
-    store
-        .db()
-        .compact_range_cf_opt(handle, first, last, &options);
+    store.db().compact_range_cf_opt(handle, first, last, &options);
     if began.elapsed() > Duration::from_secs(60) {
         tracing::info!(family = family.name(), took = ?began.elapsed(), "store files rewritten");
     }
@@ -230,9 +217,7 @@ fn merge(store: &Store, family: Family, range: Option<(&[u8], &[u8])>) {
 /// About how many bytes the rows from `first` to `last` take on disk.
 fn bytes_between(store: &Store, family: Family, first: &[u8], last: &[u8]) -> u64 {
     let ranges = [Range::new(first, last)];
-    let sizes = store
-        .db()
-        .get_approximate_sizes_cf(store.family(family), &ranges);
+    let sizes = store.db().get_approximate_sizes_cf(store.family(family), &ranges);
     sizes.first().copied().unwrap_or(0)
 }
 

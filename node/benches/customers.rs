@@ -143,10 +143,7 @@ fn main() {
     let config = ClusterConfig::new(folder.path(), address);
     let cluster = Cluster::open(config, machine).expect("the port is free");
     let commands = CommandClient::new(Arc::new(cluster.clone()));
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .expect("a runtime");
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     runtime.block_on(async {
         let up = Command::NodeUp {
             node: NodeId(1),
@@ -165,37 +162,21 @@ fn main() {
         });
         for command in [up, site] {
             let reply = commands.propose(&command, PATIENCE).await;
-            assert!(
-                matches!(reply, Ok(Reply::Done | Reply::Site { .. })),
-                "{reply:?}"
-            );
+            assert!(matches!(reply, Ok(Reply::Done | Reply::Site { .. })), "{reply:?}");
         }
         let begun = Instant::now();
         import(&commands, rows).await;
         let took = begun.elapsed();
-        println!(
-            "{rows} customers taken in by one node: {took:.0?}, {:.0} a second",
-            rows as f64 / took.as_secs_f64()
-        );
+        println!("{rows} customers taken in by one node: {took:.0?}, {:.0} a second", rows as f64 / took.as_secs_f64());
     });
     let size = bytes(&folder.path().join("store"));
     println!("store: {:.1} GiB", size as f64 / f64::from(1u32 << 30));
     // Only the machine's owner may empty its caches; without that the store's own stay small.
     let emptied = std::fs::write("/proc/sys/vm/drop_caches", "3").is_ok();
-    let cold = if emptied {
-        "caches emptied"
-    } else {
-        "caches as they were"
-    };
+    let cold = if emptied { "caches emptied" } else { "caches as they were" };
     let tenant = site::tenant();
-    print(
-        &format!("by number, {cold}"),
-        &read(&cluster, &tenant, rows, 1),
-    );
+    print(&format!("by number, {cold}"), &read(&cluster, &tenant, rows, 1));
     print("by number, others", &read(&cluster, &tenant, rows, 2));
-    print(
-        "by number, the same again",
-        &read(&cluster, &tenant, rows, 2),
-    );
+    print("by number, the same again", &read(&cluster, &tenant, rows, 2));
     cluster.close();
 }

@@ -100,13 +100,8 @@ impl NodeFacade for Calls {
 
     fn call_actors(&self) -> u64 {
         let call_registry = self.0.shared().call_registry();
-        let alive =
-            call_registry.map_or(0, strowger_actors::call_registry::CallRegistry::actor_count);
-        let local = self
-            .0
-            .shared()
-            .survivability()
-            .map_or(0, |survivor| survivor.pinned_addresses().len());
+        let alive = call_registry.map_or(0, strowger_actors::call_registry::CallRegistry::actor_count);
+        let local = self.0.shared().survivability().map_or(0, |survivor| survivor.pinned_addresses().len());
         u64::try_from(alive + local).unwrap_or(u64::MAX)
     }
 
@@ -140,8 +135,7 @@ impl NodeFacade for Calls {
         let mut dropped = Vec::new();
         if let Some(stats) = self.0.shared().endpoint().map(Endpoint::stats) {
             let causes = strowger_sip::stats::DropReason::ALL.iter();
-            dropped
-                .extend(causes.map(|cause| ("sip", cause.as_str(), stats.dropped_total(*cause))));
+            dropped.extend(causes.map(|cause| ("sip", cause.as_str(), stats.dropped_total(*cause))));
         }
         let late = &self.0.shared().legs.reports_dropped;
         dropped.push(("sip", "report_backlog", late.load(Ordering::Relaxed)));
@@ -154,11 +148,7 @@ impl NodeFacade for Calls {
             ("rtp", "wrong_key", rtp.forged_dropped),
             ("rtp", "repeated", rtp.repeated_dropped),
             ("rtp", "send_failed", rtp.send_failed),
-            (
-                "rtp",
-                "recording_backlog",
-                self.0.shared().recorder.dropped(),
-            ),
+            ("rtp", "recording_backlog", self.0.shared().recorder.dropped()),
         ]);
         dropped
     }
@@ -267,16 +257,11 @@ async fn run_to_end(config: NodeConfig) -> Result<(), OperatorError> {
     let mut signals = Signals::listen()?;
     descriptors::raise_limit()?;
     let hangups = signal(SignalKind::hangup()).map_err(start_error)?;
-    strowger_supervisor::spawn_consumer(
-        "log-rotation",
-        &(),
-        hangups,
-        |(), mut hangups| async move {
-            while hangups.recv().await.is_some() {
-                systemd::reload(logging::reopen);
-            }
-        },
-    );
+    strowger_supervisor::spawn_consumer("log-rotation", &(), hangups, |(), mut hangups| async move {
+        while hangups.recv().await.is_some() {
+            systemd::reload(logging::reopen);
+        }
+    });
     tokio::select! {
         () = disk::wait_until_writable(&config.data) => {}
         () = signals.told() => return Ok(()),
@@ -331,19 +316,12 @@ impl Node {
             };
             let _office = node.side.handle().enter();
             strowger_cti::start(&node.context, &config.listen, feed, &moves, handlers);
-            let (recordings, data) = (
-                Arc::clone(&node.telephony.shared().recordings),
-                config.data.clone(),
-            );
+            let (recordings, data) = (Arc::clone(&node.telephony.shared().recordings), config.data.clone());
             node.context.spawn_job("attachment-sync", move |context| {
                 strowger_service::conversation::attachment_sync::run(context, wakes.attachments())
             });
             node.context.spawn_job("scrub", move |context| {
-                strowger_service::cluster::scrub::run(
-                    context,
-                    Arc::clone(&recordings),
-                    data.clone(),
-                )
+                strowger_service::cluster::scrub::run(context, Arc::clone(&recordings), data.clone())
             });
         }
         if started.is_err() {
@@ -365,10 +343,8 @@ impl Node {
         strowger_tools::demo::update_pid_file(&config.file);
         let blobs = Blobs::new(&config.data);
         let own = certificate_of_sip(config, cluster.keyring().clone(), state.clone())?;
-        let certificates = Certificates {
-            https: certificate(config, cluster.keyring().clone())?,
-            sip: Some(Arc::clone(&own)),
-        };
+        let certificates =
+            Certificates { https: certificate(config, cluster.keyring().clone())?, sip: Some(Arc::clone(&own)) };
         let peers = PeerService::new(&cluster, Arc::clone(&blobs), certificates.clone());
         cluster.set_handler(Arc::clone(&peers) as Arc<dyn strowger_cluster::PeerHandler>);
         let sounds = Arc::new(AudioCache::new(Arc::clone(&blobs) as Arc<dyn BlobSource>));
@@ -382,9 +358,7 @@ impl Node {
         let cards_wanted = wakes.clone();
         let archive = config.archive.clone().map(Arc::new);
         let telephony = Telephony::start(TelephonyDeps {
-            new_machine: |state, wakes| {
-                Box::new(strowger_engine::ExchangeMachine::new(state, wakes))
-            },
+            new_machine: |state, wakes| Box::new(strowger_engine::ExchangeMachine::new(state, wakes)),
             node: NodeId(config.id),
             address: config.listen.address,
             cluster: cluster.clone(),
@@ -446,10 +420,7 @@ impl Node {
         }));
         peers.set_analytics(Arc::clone(&context.analytics));
         if let Some(oidc) = config.oidc.clone() {
-            context
-                .logins
-                .provider
-                .get_or_init(|| strowger_service::security::login::oidc::Provider::new(oidc));
+            context.logins.provider.get_or_init(|| strowger_service::security::login::oidc::Provider::new(oidc));
         }
         if let Some(archive) = archive {
             context.archive.get_or_init(|| archive);
@@ -461,27 +432,20 @@ impl Node {
             look_ups: Arc::clone(&telephony.shared().look_ups),
         };
         let hub = cards_wanted.clone();
-        context.spawn("conversation-push", move |context| {
-            context.conversations.clone().dispatch(hub.conversations())
-        });
+        context.spawn("conversation-push", move |context| context.conversations.clone().dispatch(hub.conversations()));
         context.spawn("chat-presence", presence::run);
         context.spawn("chat-presence-monitor", presence_monitor::run);
         strowger_supervisor::spawn("crm-lookup", &cards, move |cards| {
             connector::screen_pop::run(cards, cards_wanted.clone())
         });
         descriptors::alarm_if_low(&context.conditions);
-        context.spawn("sip-certificate", move |context| {
-            Arc::clone(&own).run_renewal(context.conditions.clone())
-        });
+        context.spawn("sip-certificate", move |context| Arc::clone(&own).run_renewal(context.conditions.clone()));
         context.phone_files.set_ports(strowger_site::phones::Ports {
             files: config.listen.provisioning,
             sip: config.listen.sip_udp,
             tls: config.listen.sip_tls,
         });
-        context.page_phones.set_ports(WebPorts {
-            ws: config.listen.ws,
-            wss: config.listen.wss,
-        });
+        context.page_phones.set_ports(WebPorts { ws: config.listen.ws, wss: config.listen.wss });
         context.spawn("cluster-ca", strowger_service::cluster::ca::run);
         context.spawn("prompt-repair", move |context| {
             Arc::clone(&blobs).repair(context.cluster.clone(), state.clone(), context.stop.clone())
@@ -490,13 +454,7 @@ impl Node {
         let side = SideRuntime::strict("office")?;
         peers.set_background(side.handle().clone());
         let api = begin_office(&context, config, side.handle()).await?;
-        Ok(Self {
-            cluster,
-            telephony,
-            context,
-            api,
-            side,
-        })
+        Ok(Self { cluster, telephony, context, api, side })
     }
 
     /// Waits until the node is ready, and prints that.
@@ -574,9 +532,7 @@ impl Node {
             let mut others = others.filter(|node| node.is_serving() && node.id.0 != config.id);
             state.has_disk_quorum() && others.next().is_some()
         };
-        others
-            || Calls(self.telephony.clone()).call_actors() == 0
-            || disk::check_writable(&config.data).is_ok()
+        others || Calls(self.telephony.clone()).call_actors() == 0 || disk::check_writable(&config.data).is_ok()
     }
 
     /// Waits until this node is fenced off: it was removed from the cluster, its copy of the state
@@ -648,9 +604,10 @@ async fn begin_office(
 ) -> Result<JoinHandle<()>, OperatorError> {
     let (served, address) = (Arc::clone(context), api_address(config));
     let listening = runtime.spawn(async move { api::serve(&served, address).await });
-    let api = listening.await.map_err(start_error)?.map_err(|error| {
-        OperatorError::from_error(code::BIND, &error, "free the port, or correct [listen] api")
-    })?;
+    let api = listening
+        .await
+        .map_err(start_error)?
+        .map_err(|error| OperatorError::from_error(code::BIND, &error, "free the port, or correct [listen] api"))?;
     let _office = runtime.enter();
     start_jobs(context, config);
     Ok(api)
@@ -659,9 +616,7 @@ async fn begin_office(
 /// Starts the background jobs on the current runtime.
 fn start_jobs(context: &Arc<NodeContext>, config: &NodeConfig) {
     let (address, data) = (config.listen.address, config.data.clone());
-    context.spawn_job("provisioning", move |context| {
-        provisioning::serve(context, address)
-    });
+    context.spawn_job("provisioning", move |context| provisioning::serve(context, address));
     start_reporting_feed(context, config);
     context.spawn_job("transcription", strowger_background::transcription::run);
     if let Some(settings) = config.backup.clone() {
@@ -669,38 +624,23 @@ fn start_jobs(context: &Arc<NodeContext>, config: &NodeConfig) {
             strowger_tools::backup::continuous::run(context, settings.clone())
         });
     }
-    context.spawn_job("archiver", move |context| {
-        strowger_tools::backup::archiver::run(context, data.clone())
-    });
+    context.spawn_job("archiver", move |context| strowger_tools::backup::archiver::run(context, data.clone()));
     let smtp = config.mail.clone();
-    context.spawn_job("fax-mail", move |context| {
-        strowger_background::notifications::fax::run(context, smtp.clone())
-    });
+    context.spawn_job("fax-mail", move |context| strowger_background::notifications::fax::run(context, smtp.clone()));
     let smtp = config.mail.clone();
-    context.spawn_job("voicemail-mail", move |context| {
-        voicemail::run(context, smtp.clone())
-    });
+    context.spawn_job("voicemail-mail", move |context| voicemail::run(context, smtp.clone()));
     let smtp = config.mail.clone();
     // It has to report this node's own fence.
-    context.spawn("alarm-mail", move |context| {
-        strowger_background::notifications::alarms::run(context, smtp.clone())
-    });
+    context.spawn("alarm-mail", move |context| strowger_background::notifications::alarms::run(context, smtp.clone()));
     let smtp = config.mail.clone();
-    context.spawn_job("reports", move |context| {
-        reports::run(context, smtp.clone())
-    });
+    context.spawn_job("reports", move |context| reports::run(context, smtp.clone()));
     let smtp = config.mail.clone();
-    context.spawn_job("targets", move |context| {
-        strowger_background::reporting::targets::run(context, smtp.clone())
-    });
+    context.spawn_job("targets", move |context| strowger_background::reporting::targets::run(context, smtp.clone()));
     strowger_background::channels::install(context);
     context.spawn_job("crm-sync", sync::run);
     context.spawn_job("segmentation", segmentation::run);
     context.spawn_job("campaigns", strowger_background::outbound::run);
-    context.spawn_job(
-        "number-audit",
-        strowger_background::outbound::number_audit::run,
-    );
+    context.spawn_job("number-audit", strowger_background::outbound::number_audit::run);
     context.spawn_job("erasure-search", strowger_background::gdpr::search::run);
     context.spawn_job("erasure-wipe", strowger_background::gdpr::wipe::run);
     context.spawn_job("webhooks", webhooks::run);
@@ -709,16 +649,11 @@ fn start_jobs(context: &Arc<NodeContext>, config: &NodeConfig) {
 }
 
 fn start_reporting_feed(context: &Arc<NodeContext>, config: &NodeConfig) {
-    context.spawn_job("reporting-feed", |context| {
-        Arc::clone(&context.analytics).run_sqlite(context.conditions.clone())
-    });
-    context.spawn_job("reporting-maintenance", |context| {
-        Arc::clone(&context.analytics).run_maintenance()
-    });
+    context
+        .spawn_job("reporting-feed", |context| Arc::clone(&context.analytics).run_sqlite(context.conditions.clone()));
+    context.spawn_job("reporting-maintenance", |context| Arc::clone(&context.analytics).run_maintenance());
     if let Some(postgres) = config.postgres.clone() {
-        context
-            .analytics
-            .configure_postgres(postgres, context.stop.clone());
+        context.analytics.configure_postgres(postgres, context.stop.clone());
         context.spawn_job("reporting-postgres", |context| {
             Arc::clone(&context.analytics).run_postgres(context.conditions.clone())
         });
@@ -726,10 +661,7 @@ fn start_reporting_feed(context: &Arc<NodeContext>, config: &NodeConfig) {
 }
 
 /// The certificate for HTTPS, which is served everywhere but on loopback.
-fn certificate(
-    config: &NodeConfig,
-    keyring: Keyring,
-) -> Result<Option<Arc<Certificate>>, OperatorError> {
+fn certificate(config: &NodeConfig, keyring: Keyring) -> Result<Option<Arc<Certificate>>, OperatorError> {
     let own = config.listen.address;
     if own.is_loopback() {
         return Ok(None);
@@ -799,21 +731,15 @@ fn sip(config: &NodeConfig, token_key: [u8; 32]) -> EndpointConfig {
     EndpointConfig {
         rate: RateLimits {
             per_source_rps: config.limits.per_source_rps,
-            trusted: networks
-                .map(|net| Network::new(net.addr(), net.prefix_len()))
-                .collect(),
+            trusted: networks.map(|net| Network::new(net.addr(), net.prefix_len())).collect(),
         },
         product: format!("Strowger/{}", strowger_platform::VERSION),
         connections_max: descriptors::fd_budget().sip,
         byes_wait: true,
-        hep: config
-            .log
-            .hep
-            .clone()
-            .map(|address| strowger_sip::trace::HepCollector {
-                address,
-                agent_id: u32::try_from(config.id).unwrap_or(u32::MAX),
-            }),
+        hep: config.log.hep.clone().map(|address| strowger_sip::trace::HepCollector {
+            address,
+            agent_id: u32::try_from(config.id).unwrap_or(u32::MAX),
+        }),
         ladder_bytes: match config.log.ladder {
             true => strowger_sip::limits::LADDER_BYTES,
             false => 0,
@@ -823,11 +749,7 @@ fn sip(config: &NodeConfig, token_key: [u8; 32]) -> EndpointConfig {
 }
 
 fn api_url(config: &NodeConfig, address: IpAddr) -> String {
-    let scheme = if address.is_loopback() {
-        "http"
-    } else {
-        "https"
-    };
+    let scheme = if address.is_loopback() { "http" } else { "https" };
     format!("{scheme}://{}", SocketAddr::new(address, config.listen.api))
 }
 
@@ -844,10 +766,7 @@ struct Signals {
 impl Signals {
     fn listen() -> Result<Self, OperatorError> {
         let listen = |kind| signal(kind).map_err(start_error);
-        Ok(Self {
-            terminate: listen(SignalKind::terminate())?,
-            interrupt: listen(SignalKind::interrupt())?,
-        })
+        Ok(Self { terminate: listen(SignalKind::terminate())?, interrupt: listen(SignalKind::interrupt())? })
     }
 
     /// Waits for the next signal.

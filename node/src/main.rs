@@ -105,20 +105,14 @@ enum Verb {
 }
 
 fn main() -> ExitCode {
-    clap_complete::CompleteEnv::with_factory(Line::command)
-        .var("STROWGER_COMPLETE")
-        .complete();
+    clap_complete::CompleteEnv::with_factory(Line::command).var("STROWGER_COMPLETE").complete();
     let line = match Line::try_parse() {
         Ok(line) => line,
         Err(error) => return usage(&error),
     };
     let done = match line.verb {
         Verb::Init { options, name } => setup::init(&options, &name),
-        Verb::Join {
-            options,
-            token,
-            witness,
-        } => setup::join(&options, &token, witness),
+        Verb::Join { options, token, witness } => setup::join(&options, &token, witness),
         Verb::Move(options) => setup::relocate(&options),
         Verb::Run { config } => run(&config),
         Verb::Doctor { data, output } => {
@@ -162,10 +156,7 @@ fn usage(error: &clap::Error) -> ExitCode {
     }
     let text = error.to_string();
     let what = text.trim_start_matches("error: ").trim_end();
-    eprintln!(
-        "{}",
-        OperatorError::new(code::USAGE, what, "see `strowgerd --help`")
-    );
+    eprintln!("{}", OperatorError::new(code::USAGE, what, "see `strowgerd --help`"));
     ExitCode::from(Exit::Usage as u8)
 }
 
@@ -175,9 +166,8 @@ fn write_manual(directory: &Path) -> Result<(), OperatorError> {
     let verbs = program.get_subcommands().filter(|verb| !verb.is_hide_set());
     for command in verbs.chain([&program]) {
         let page = clap_mangen::Man::new(command.clone()).section("8");
-        page.generate_to(directory).map_err(|error| {
-            OperatorError::from_error(code::USAGE, &error, "name a writable directory")
-        })?;
+        page.generate_to(directory)
+            .map_err(|error| OperatorError::from_error(code::USAGE, &error, "name a writable directory"))?;
     }
     Ok(())
 }
@@ -210,8 +200,9 @@ mod tests {
             let error = Line::try_parse_from(words).err()?;
             let is_fine = match error.kind() {
                 ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => true,
-                ErrorKind::MissingRequiredArgument
-                | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => one.is_mention,
+                ErrorKind::MissingRequiredArgument | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
+                    one.is_mention
+                }
                 _ => false,
             };
             (!is_fine).then(|| format!("{}: {error}", one.place))

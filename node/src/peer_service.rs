@@ -16,8 +16,7 @@ use strowger_platform::blobs::Blobs;
 use strowger_platform::certificate::Certificates;
 use strowger_platform::limits;
 use strowger_platform::peer::{
-    ACTORS, ATTACHMENTS, ActorRequest, BlobChunk, BlobsPresent, EDGE, PeerRequest, REPORTING,
-    SipMessages, status,
+    ACTORS, ATTACHMENTS, ActorRequest, BlobChunk, BlobsPresent, EDGE, PeerRequest, REPORTING, SipMessages, status,
 };
 use strowger_sip::endpoint::Endpoint;
 use strowger_supervisor::task;
@@ -78,18 +77,13 @@ impl PeerService {
         if self.messages.set(queue).is_err() {
             return;
         }
-        strowger_supervisor::spawn_consumer(
-            "peer-messages",
-            &take,
-            waiting,
-            |take, mut waiting| async move {
-                while let Some((from, body)) = waiting.recv().await {
-                    if !take(&body) {
-                        tracing::debug!(from, "cannot decode peer message");
-                    }
+        strowger_supervisor::spawn_consumer("peer-messages", &take, waiting, |take, mut waiting| async move {
+            while let Some((from, body)) = waiting.recv().await {
+                if !take(&body) {
+                    tracing::debug!(from, "cannot decode peer message");
                 }
-            },
-        );
+            }
+        });
     }
 
     /// Sets the recordings of this node. Only the first call counts. Before it, none are here.
@@ -137,15 +131,9 @@ impl PeerService {
         let request = encoding::decode(body).map_err(|_| "unreadable request".to_owned())?;
         let cluster = &self.cluster;
         Ok(match request {
-            PeerRequest::Status => {
-                encoding::encode(&status(cluster, &self.certificates, &self.blobs).await)
-            }
+            PeerRequest::Status => encoding::encode(&status(cluster, &self.certificates, &self.blobs).await),
             PeerRequest::Piece(id, offset) => {
-                let piece = self
-                    .blobs
-                    .store()
-                    .read_range(id, offset, limits::BLOB_PIECE_BYTES)
-                    .await;
+                let piece = self.blobs.store().read_range(id, offset, limits::BLOB_PIECE_BYTES).await;
                 encoding::encode(&BlobChunk(piece))
             }
             PeerRequest::Hold(ids) => {
@@ -177,9 +165,7 @@ impl PeerService {
             PeerRequest::Ladder(threads) => {
                 let endpoint = self.signalling.get().cloned();
                 // Many long texts are looked through.
-                let reading = task::spawn_blocking(move || {
-                    endpoint.map(|endpoint| endpoint.traced_messages(&threads))
-                });
+                let reading = task::spawn_blocking(move || endpoint.map(|endpoint| endpoint.traced_messages(&threads)));
                 let carried = reading.await.map_err(|why| why.to_string())?;
                 encoding::encode(&SipMessages(carried.unwrap_or_default()))
             }
@@ -190,17 +176,13 @@ impl PeerService {
 impl PeerHandler for PeerService {
     fn call(&self, from: NodeNumber, _lane: RequestPriority, body: Vec<u8>) -> Answering<'_> {
         let own = self.own.upgrade();
-        let background = self
-            .background
-            .get()
-            .filter(|_| body.first() == Some(&ATTACHMENTS));
+        let background = self.background.get().filter(|_| body.first() == Some(&ATTACHMENTS));
         let work = background.unwrap_or(&self.daemon).spawn(async move {
             match (own, body.split_first()) {
                 (Some(own), Some((&EDGE, rest))) => own.edge(from, rest).await,
                 (Some(own), Some((&ATTACHMENTS, rest))) => own.attachments.serve(from, rest).await,
                 (Some(own), Some((&ACTORS, rest))) => {
-                    let request: ActorRequest =
-                        encoding::decode(rest).map_err(|_| "unreadable request")?;
+                    let request: ActorRequest = encoding::decode(rest).map_err(|_| "unreadable request")?;
                     let host = own.actors.get().ok_or("this node is starting")?;
                     Ok(encoding::encode(&request.execute(host)))
                 }

@@ -124,9 +124,7 @@ async fn bench() -> Bench {
 async fn bench_with(failpoint: Option<Failpoint>) -> Bench {
     let folder = tempfile::tempdir().expect("a folder");
     let (api, cluster_port) = (free_port(), free_port());
-    let text = format!(
-        "[node]\nid = 1\n[listen]\naddress = \"127.0.0.1\"\napi = {api}\ncluster = {cluster_port}\n"
-    );
+    let text = format!("[node]\nid = 1\n[listen]\naddress = \"127.0.0.1\"\napi = {api}\ncluster = {cluster_port}\n");
     let config = NodeConfig::parse(&folder.path().join("node.toml"), &text, std::iter::empty());
     let config = config.expect("valid");
     bootstrap::init(&config, "bench").expect("founded");
@@ -141,11 +139,7 @@ async fn bench_with(failpoint: Option<Failpoint>) -> Bench {
     let cluster = tokio::task::spawn_blocking(move || Cluster::open(settings, machine));
     let cluster = cluster.await.expect("no panic").expect("opened");
     let blobs = Blobs::new(&config.data);
-    cluster.set_handler(PeerService::new(
-        &cluster,
-        Arc::clone(&blobs),
-        Certificates::default(),
-    ));
+    cluster.set_handler(PeerService::new(&cluster, Arc::clone(&blobs), Certificates::default()));
     let level = strowger_model::ports::FEATURE_LEVEL;
     let up = Command::NodeUp {
         node: NodeId(1),
@@ -156,24 +150,14 @@ async fn bench_with(failpoint: Option<Failpoint>) -> Bench {
         witness: false,
     };
     for command in [up, Command::Raise { level }] {
-        cluster
-            .propose(encode_command(&command), Duration::from_secs(10))
-            .await;
+        cluster.propose(encode_command(&command), Duration::from_secs(10)).await;
     }
     let sounds = Arc::new(AudioCache::new(Arc::clone(&blobs) as Arc<dyn BlobSource>));
     let program = format!("sh {} {{voice}}", folder.path().join("speaks").display());
     let voices = TtsEngine::new(&program, sounds, cluster.clone());
     let has_room = Arc::new(AtomicBool::new(true));
-    let (vault, conditions) = (
-        Arc::new(vault),
-        strowger_platform::alarms::NodeAlarms::default(),
-    );
-    let look_ups = Lookups::new(
-        cluster.clone(),
-        state.clone(),
-        Arc::clone(&vault),
-        conditions.clone(),
-    );
+    let (vault, conditions) = (Arc::new(vault), strowger_platform::alarms::NodeAlarms::default());
+    let look_ups = Lookups::new(cluster.clone(), state.clone(), Arc::clone(&vault), conditions.clone());
     let context = NodeContext::new(
         cluster,
         state,
@@ -185,14 +169,7 @@ async fn bench_with(failpoint: Option<Failpoint>) -> Bench {
     );
     let address = SocketAddr::new(config.listen.address, api);
     api::serve(&context, address).await.expect("listening");
-    Bench {
-        address,
-        token,
-        context,
-        wakes,
-        has_room,
-        _folder: folder,
-    }
+    Bench { address, token, context, wakes, has_room, _folder: folder }
 }
 
 impl Bench {
@@ -217,17 +194,11 @@ impl Bench {
             write!(head, "Authorization: Bearer {token}\r\n").expect("a string");
         }
         let mut stream = TcpStream::connect(self.address).await.expect("connected");
-        stream
-            .write_all(format!("{head}\r\n{body}").as_bytes())
-            .await
-            .expect("sent");
+        stream.write_all(format!("{head}\r\n{body}").as_bytes()).await.expect("sent");
         let mut answer = String::new();
         stream.read_to_string(&mut answer).await.expect("answered");
         let (head, body) = answer.split_once("\r\n\r\n").expect("a head");
-        let status = head
-            .split(' ')
-            .nth(1)
-            .and_then(|status| status.parse().ok());
+        let status = head.split(' ').nth(1).and_then(|status| status.parse().ok());
         let value = serde_json::from_str(body).unwrap_or(Value::Null);
         (status.expect("a status"), value, answer)
     }
@@ -247,12 +218,7 @@ impl Bench {
         let mut request = url.into_client_request().expect("a request");
         let value = format!("Bearer {token}").parse().expect("a header");
         request.headers_mut().insert("authorization", value);
-        Reader(
-            tokio_tungstenite::connect_async(request)
-                .await
-                .expect("upgraded")
-                .0,
-        )
+        Reader(tokio_tungstenite::connect_async(request).await.expect("upgraded").0)
     }
 }
 
@@ -303,10 +269,7 @@ queues = ["main"]
 
 fn upload(text: &str, files: &[(&str, &[u8])], dry_run: bool) -> Value {
     let base64 = base64::engine::general_purpose::STANDARD;
-    let files: BTreeMap<_, _> = files
-        .iter()
-        .map(|(name, bytes)| (*name, base64.encode(bytes)))
-        .collect();
+    let files: BTreeMap<_, _> = files.iter().map(|(name, bytes)| (*name, base64.encode(bytes))).collect();
     json!({ "file": "site.toml", "text": text, "attachments": files, "dry_run": dry_run })
 }
 
@@ -341,21 +304,11 @@ async fn only_health_and_metrics_are_open() {
     }
     for path in ["/v1/nodes", "/v1/events", "/v1/openapi.json", "/v1/site"] {
         let (status, body, text) = bench.ask_as(None, "GET", path, None).await;
-        assert_eq!(
-            (status, text_at(&body, "/error/code")),
-            (401, "SW0601"),
-            "{text}"
-        );
+        assert_eq!((status, text_at(&body, "/error/code")), (401, "SW0601"), "{text}");
         let (status, ..) = bench.ask_as(Some("wrong"), "GET", path, None).await;
         assert_eq!(status, 401);
     }
-    assert!(
-        bench
-            .get("/v1/openapi.json")
-            .await
-            .pointer("/paths/~1v1~1nodes")
-            .is_some()
-    );
+    assert!(bench.get("/v1/openapi.json").await.pointer("/paths/~1v1~1nodes").is_some());
     let (status, body, _) = bench.ask("GET", "/v1/nothing", None).await;
     assert_eq!((status, text_at(&body, "/error/code")), (404, "SW0602"));
     assert_eq!(bench.ask("DELETE", "/v1/nodes", None).await.0, 405);
@@ -370,61 +323,24 @@ async fn only_health_and_metrics_are_open() {
 async fn a_site_is_checked_shown_applied_and_rolled_back() {
     let bench = bench().await;
     let wrong = SITE.replace("domain", "domian");
-    let (status, body, _) = bench
-        .ask("POST", "/v1/site", Some(&upload(&wrong, &[], false)))
-        .await;
+    let (status, body, _) = bench.ask("POST", "/v1/site", Some(&upload(&wrong, &[], false))).await;
     assert_eq!((status, text_at(&body, "/error/code")), (422, "SW0202"));
     assert_eq!(text_at(&body, "/error/where"), "site.toml:5");
 
-    let (status, dry, _) = bench
-        .ask("POST", "/v1/site", Some(&upload(SITE, &[], true)))
-        .await;
+    let (status, dry, _) = bench.ask("POST", "/v1/site", Some(&upload(SITE, &[], true))).await;
     assert_eq!((status, dry.pointer("/version")), (200, Some(&json!(0))));
-    assert_eq!(
-        bench.ask("GET", "/v1/site", None).await.0,
-        404,
-        "a dry run applies nothing"
-    );
+    assert_eq!(bench.ask("GET", "/v1/site", None).await.0, 404, "a dry run applies nothing");
 
-    let (status, done, text) = bench
-        .ask("POST", "/v1/site", Some(&upload(SITE, &[], false)))
-        .await;
-    assert_eq!(
-        (status, done.pointer("/version")),
-        (200, Some(&json!(1))),
-        "{text}"
-    );
-    assert_eq!(
-        done.pointer("/generated")
-            .and_then(Value::as_array)
-            .map(Vec::len),
-        Some(3)
-    );
-    let (_, again, _) = bench
-        .ask("POST", "/v1/site", Some(&upload(SITE, &[], false)))
-        .await;
-    assert_eq!(
-        again.pointer("/version"),
-        Some(&json!(1)),
-        "nothing changed, no new version"
-    );
+    let (status, done, text) = bench.ask("POST", "/v1/site", Some(&upload(SITE, &[], false))).await;
+    assert_eq!((status, done.pointer("/version")), (200, Some(&json!(1))), "{text}");
+    assert_eq!(done.pointer("/generated").and_then(Value::as_array).map(Vec::len), Some(3));
+    let (_, again, _) = bench.ask("POST", "/v1/site", Some(&upload(SITE, &[], false))).await;
+    assert_eq!(again.pointer("/version"), Some(&json!(1)), "nothing changed, no new version");
 
-    let changed = SITE.replace(
-        "[[queue]]\nname = \"main\"",
-        "[[queue]]\nname = \"main\"\nring_s = 20",
-    );
-    let (_, second, _) = bench
-        .ask("POST", "/v1/site", Some(&upload(&changed, &[], false)))
-        .await;
-    assert_eq!(
-        second.pointer("/diff"),
-        Some(&json!(["~ queue main: ring_s 15 → 20"]))
-    );
-    assert_eq!(
-        second.pointer("/generated"),
-        Some(&json!([])),
-        "secrets stay"
-    );
+    let changed = SITE.replace("[[queue]]\nname = \"main\"", "[[queue]]\nname = \"main\"\nring_s = 20");
+    let (_, second, _) = bench.ask("POST", "/v1/site", Some(&upload(&changed, &[], false))).await;
+    assert_eq!(second.pointer("/diff"), Some(&json!(["~ queue main: ring_s 15 → 20"])));
+    assert_eq!(second.pointer("/generated"), Some(&json!([])), "secrets stay");
     // Without a version, the one before.
     let back = json!({});
     let (_, third, _) = bench.ask("POST", "/v1/site/rollback", Some(&back)).await;
@@ -439,16 +355,11 @@ async fn a_site_is_checked_shown_applied_and_rolled_back() {
         ("&before=3", json!(["~ queue main: ring_s unset → 20"])),
         ("&before=2&base=3", json!([])),
     ] {
-        let page = bench
-            .get(&format!("/v1/site/history?diff=true&limit=1{query}"))
-            .await;
+        let page = bench.get(&format!("/v1/site/history?diff=true&limit=1{query}")).await;
         assert_eq!(page.pointer("/0/diff"), Some(&diff), "{query}");
     }
     assert_eq!(text_at(&bench.get("/v1/site").await, "/text"), SITE);
-    assert_eq!(
-        bench.get("/v1/extensions").await.as_array().map(Vec::len),
-        Some(3)
-    );
+    assert_eq!(bench.get("/v1/extensions").await.as_array().map(Vec::len), Some(3));
     for (path, next) in [
         ("/v1/queues/mian", "did you mean main?"),
         ("/v1/agents/a2", "available: a1"),
@@ -468,10 +379,7 @@ async fn a_site_is_checked_shown_applied_and_rolled_back() {
         ("/v1/figures?of=queue&name=nowhere", 404),
         ("/v1/figures?of=nothing", 400),
         ("/v1/figures/intervals?of=queue&name=nowhere", 404),
-        (
-            "/v1/figures/intervals?by=day&from=2026-11-22&to=2026-11-23",
-            200,
-        ),
+        ("/v1/figures/intervals?by=day&from=2026-11-22&to=2026-11-23", 200),
         ("/v1/figures/intervals?by=month&of=agent", 200),
         ("/v1/figures/intervals?from=yestreday", 400),
     ] {
@@ -484,27 +392,16 @@ async fn a_site_is_checked_shown_applied_and_rolled_back() {
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_have_outcomes_and_events_can_be_resumed() {
     let bench = bench().await;
-    bench
-        .ask("POST", "/v1/site", Some(&upload(SITE, &[], false)))
-        .await;
+    bench.ask("POST", "/v1/site", Some(&upload(SITE, &[], false))).await;
     let sign_in = json!({ "id": "c1", "type": "agent_sign_in", "agent": "a1", "extension": null });
     let (status, done, text) = bench.ask("POST", "/v1/commands", Some(&sign_in)).await;
-    assert_eq!(
-        (status, text_at(&done, "/outcome")),
-        (200, "done"),
-        "{text}"
-    );
-    assert_eq!(
-        text_at(&bench.get("/v1/agents/a1").await, "/state"),
-        "no_phone"
-    );
+    assert_eq!((status, text_at(&done, "/outcome")), (200, "done"), "{text}");
+    assert_eq!(text_at(&bench.get("/v1/agents/a1").await, "/state"), "no_phone");
 
     let unknown = json!({ "id": "c2", "type": "agent_ready", "agent": "nobody" });
     let (status, body, _) = bench.ask("POST", "/v1/commands", Some(&unknown)).await;
     assert_eq!((status, text_at(&body, "/error/code")), (404, "SW0602"));
-    let (status, body, _) = bench
-        .ask("POST", "/v1/commands", Some(&json!({ "id": "c" })))
-        .await;
+    let (status, body, _) = bench.ask("POST", "/v1/commands", Some(&json!({ "id": "c" }))).await;
     assert_eq!((status, text_at(&body, "/error/code")), (400, "SW0603"));
     let remove = json!({ "id": "c3", "type": "node_remove", "node": "1" });
     let (status, body, _) = bench.ask("POST", "/v1/commands", Some(&remove)).await;
@@ -517,20 +414,13 @@ async fn commands_have_outcomes_and_events_can_be_resumed() {
     assert_eq!(text_at(&outcome, "/entity"), "c1");
     let mut rest = bench.events(&cursor).await;
     let first = rest.event().await;
-    assert_ne!(
-        text_at(&first, "/cursor"),
-        cursor,
-        "what was seen does not come again"
-    );
+    assert_ne!(text_at(&first, "/cursor"), cursor, "what was seen does not come again");
     assert_ne!(text_at(&first, "/type"), "site.applied");
 
     let mut now = bench.events("now").await;
     let sign_out = json!({ "id": "c4", "type": "agent_sign_out", "agent": "a1" });
     bench.ask("POST", "/v1/commands", Some(&sign_out)).await;
-    assert_eq!(
-        text_at(&now.until("command.outcome").await, "/entity"),
-        "c4"
-    );
+    assert_eq!(text_at(&now.until("command.outcome").await, "/entity"), "c4");
 
     let mut old = bench.events("0.7").await;
     assert_eq!(text_at(&old.event().await, "/error/code"), "SW0607");
@@ -545,16 +435,12 @@ async fn commands_have_outcomes_and_events_can_be_resumed() {
 async fn hours_are_shown_for_now_and_a_day_and_opened_by_hand() {
     let bench = bench().await;
     let days = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
-    let week = days
-        .map(|day| format!("{day} = \"00:00-24:00\"\n"))
-        .concat();
+    let week = days.map(|day| format!("{day} = \"00:00-24:00\"\n")).concat();
     let text = format!(
         "{SITE}[[hours]]\nname = \"office\"\ntimezone = \"Europe/Berlin\"\n{week}\
          [[holiday]]\nhours = \"office\"\ndate = \"2020-01-01\"\nopen = \"\"\n"
     );
-    let (status, _, said) = bench
-        .ask("POST", "/v1/site", Some(&upload(&text, &[], false)))
-        .await;
+    let (status, _, said) = bench.ask("POST", "/v1/site", Some(&upload(&text, &[], false))).await;
     assert_eq!(status, 200, "{said}");
     let now = bench.get("/v1/hours").await;
     assert_eq!(text_at(&now, "/0/name"), "office");
@@ -569,10 +455,7 @@ async fn hours_are_shown_for_now_and_a_day_and_opened_by_hand() {
     assert_eq!(bench.ask("POST", "/v1/commands", Some(&close)).await.0, 200);
     let now = bench.get("/v1/hours/office").await;
     assert_eq!(text_at(&now, "/state"), "closed");
-    let (until, next) = (
-        text_at(&now, "/overridden_until_at").to_owned(),
-        text_at(&now, "/next_change_at").to_owned(),
-    );
+    let (until, next) = (text_at(&now, "/overridden_until_at").to_owned(), text_at(&now, "/next_change_at").to_owned());
     assert_eq!(until, next, "it opens when that is over");
     let soon = by_hand(json!(false), json!(1));
     assert_eq!(bench.ask("POST", "/v1/commands", Some(&soon)).await.0, 200);
@@ -591,11 +474,9 @@ async fn hours_are_shown_for_now_and_a_day_and_opened_by_hand() {
     let times = json!([{ "from_at": "2027-03-27T23:00:00.000Z",
         "to_at": "2027-03-28T22:00:00.000Z" }]);
     assert_eq!(day.pointer("/times"), Some(&times));
-    for (path, status) in [
-        ("/v1/hours/office/days/tomorrow", 400),
-        ("/v1/hours/other/days/2027-01-01", 404),
-        ("/v1/hours/other", 404),
-    ] {
+    for (path, status) in
+        [("/v1/hours/office/days/tomorrow", 400), ("/v1/hours/other/days/2027-01-01", 404), ("/v1/hours/other", 404)]
+    {
         assert_eq!(bench.ask("GET", path, None).await.0, status, "{path}");
     }
     bench.context.stop.cancel();
@@ -612,16 +493,9 @@ async fn ten_thousand_known_secrets_are_applied_in_one_request() {
     let body = upload(&text, &[("users.csv", csv.as_bytes())], false);
     let begun = Instant::now();
     let (status, done, text) = bench.ask("POST", "/v1/site", Some(&body)).await;
-    assert_eq!(
-        (status, done.pointer("/version")),
-        (200, Some(&json!(1))),
-        "{text}"
-    );
+    assert_eq!((status, done.pointer("/version")), (200, Some(&json!(1))), "{text}");
     println!("10,000 secrets applied in {:?}", begun.elapsed());
-    assert_eq!(
-        bench.get("/v1/extensions").await.as_array().map(Vec::len),
-        Some(10_003)
-    );
+    assert_eq!(bench.get("/v1/extensions").await.as_array().map(Vec::len), Some(10_003));
     let one = bench.get("/v1/extensions/20000").await;
     assert_eq!(text_at(&one, "/name"), "Hall");
     bench.context.stop.cancel();
@@ -633,18 +507,12 @@ async fn extensions_are_imported_and_stay_when_a_site_is_applied() {
     let import = |text: &str, replace: bool, dry_run: bool| json!({ "file": "u.csv", "text": text, "replace": replace, "dry_run": dry_run });
     let path = "/v1/extensions/import";
     let few = "extension,password\n5001,a\n1001,b\n";
-    let (status, ..) = bench
-        .ask("POST", path, Some(&import(few, false, false)))
-        .await;
+    let (status, ..) = bench.ask("POST", path, Some(&import(few, false, false))).await;
     assert_eq!(status, 404, "into no site");
-    let (status, ..) = bench
-        .ask("POST", "/v1/site", Some(&upload(SITE, &[], false)))
-        .await;
+    let (status, ..) = bench.ask("POST", "/v1/site", Some(&upload(SITE, &[], false))).await;
     assert_eq!(status, 200);
     let bad = "extension,password\n5001,a\n4008,b\n";
-    let (status, body, _) = bench
-        .ask("POST", path, Some(&import(bad, false, false)))
-        .await;
+    let (status, body, _) = bench.ask("POST", path, Some(&import(bad, false, false))).await;
     assert_eq!((status, text_at(&body, "/error/code")), (422, "SW0209"));
     assert_eq!(text_at(&body, "/error/where"), "u.csv:3");
     let (status, body, _) = bench.ask("POST", path, Some(&json!({ "file": "x" }))).await;
@@ -654,48 +522,24 @@ async fn extensions_are_imported_and_stay_when_a_site_is_applied() {
         ["version", "added", "updated", "unchanged", "removed"]
             .map(|name| body.get(name).and_then(Value::as_u64).unwrap_or(99))
     };
-    let (_, dry, _) = bench
-        .ask("POST", path, Some(&import(few, false, true)))
-        .await;
+    let (_, dry, _) = bench.ask("POST", path, Some(&import(few, false, true))).await;
     assert_eq!(counts(&dry), [1, 1, 1, 0, 0]);
-    let (_, done, text) = bench
-        .ask("POST", path, Some(&import(few, false, false)))
-        .await;
+    let (_, done, text) = bench.ask("POST", path, Some(&import(few, false, false))).await;
     assert_eq!(counts(&done), [2, 1, 1, 0, 0], "{text}");
-    let (_, again, _) = bench
-        .ask("POST", path, Some(&import(few, false, false)))
-        .await;
-    assert_eq!(
-        counts(&again),
-        [2, 0, 0, 2, 0],
-        "nothing new, no new version"
-    );
+    let (_, again, _) = bench.ask("POST", path, Some(&import(few, false, false))).await;
+    assert_eq!(counts(&again), [2, 0, 0, 2, 0], "nothing new, no new version");
     assert_eq!(text_at(&bench.get("/v1/site").await, "/text"), SITE);
 
     let changed = SITE.replace("extension = \"1001\"", "extension = \"5001\"");
-    let (status, applied, text) = bench
-        .ask("POST", "/v1/site", Some(&upload(&changed, &[], false)))
-        .await;
-    assert_eq!(
-        status, 200,
-        "an agent may work at an imported extension: {text}"
-    );
-    assert_eq!(
-        applied.pointer("/generated"),
-        Some(&json!([])),
-        "secrets stay"
-    );
+    let (status, applied, text) = bench.ask("POST", "/v1/site", Some(&upload(&changed, &[], false))).await;
+    assert_eq!(status, 200, "an agent may work at an imported extension: {text}");
+    assert_eq!(applied.pointer("/generated"), Some(&json!([])), "secrets stay");
     let kept = bench.get("/v1/extensions/5001").await;
     assert_eq!(kept.get("imported"), Some(&json!(true)));
-    let (_, back, text) = bench
-        .ask("POST", "/v1/site/rollback", Some(&json!({ "version": 1 })))
-        .await;
+    let (_, back, text) = bench.ask("POST", "/v1/site/rollback", Some(&json!({ "version": 1 }))).await;
     assert_eq!(back.pointer("/version"), Some(&json!(4)), "{text}");
     assert_eq!(back.pointer("/generated"), Some(&json!([])));
-    assert!(
-        text.contains("passwords of extensions 1001 changed"),
-        "{text}"
-    );
+    assert!(text.contains("passwords of extensions 1001 changed"), "{text}");
     bench.get("/v1/extensions/5001").await;
     let other = import("extension,password\n5002,a\n", true, false);
     let (_, replaced, _) = bench.ask("POST", path, Some(&other)).await;
@@ -711,10 +555,8 @@ async fn site_is_applied_again_without_its_folder() {
         "{SITE}\n[[extension]]\nfile = \"people.csv\"\n[[trunk]]\nname = \"telco\"\nauth = \"register\"\n\
          registrar = \"sip:telco.example\"\nuser = \"co1\"\npassword_file = \"telco.secret\"\n"
     );
-    let files: [(&str, &[u8]); 2] = [
-        ("people.csv", b"extension,password\n2001,geheim\n"),
-        ("telco.secret", b"s3cret\n"),
-    ];
+    let files: [(&str, &[u8]); 2] =
+        [("people.csv", b"extension,password\n2001,geheim\n"), ("telco.secret", b"s3cret\n")];
     let site = upload(&text, &files, false);
     let (status, _, told) = bench.ask("POST", "/v1/site", Some(&site)).await;
     assert_eq!(status, 200, "{told}");
@@ -731,11 +573,7 @@ async fn site_is_applied_again_without_its_folder() {
     let kept: [(&str, &[u8]); 1] = [("people.csv", &people)];
     let site = upload(text_at(&shown, "/text"), &kept, false);
     let (status, again, told) = bench.ask("POST", "/v1/site", Some(&site)).await;
-    assert_eq!(
-        (status, again.pointer("/version")),
-        (200, Some(&json!(1))),
-        "{told}"
-    );
+    assert_eq!((status, again.pointer("/version")), (200, Some(&json!(1))), "{told}");
     let elsewhere = text.replace("sip:telco.example", "sip:other.example");
     let site = upload(&elsewhere, &kept, false);
     let (status, _, told) = bench.ask("POST", "/v1/site", Some(&site)).await;
@@ -747,44 +585,28 @@ async fn site_is_applied_again_without_its_folder() {
         "{before}auth = \"ip\"\ndestinations = [\"sip:127.0.0.50:5070\"]\n\
          sources = [\"127.0.0.50/32\"]\nqualify_s = 0\n"
     );
-    let (status, _, told) = bench
-        .ask("POST", "/v1/site", Some(&upload(&peer, &kept, false)))
-        .await;
+    let (status, _, told) = bench.ask("POST", "/v1/site", Some(&upload(&peer, &kept, false))).await;
     assert_eq!(status, 200, "{told}");
-    let (status, _, told) = bench
-        .ask("POST", "/v1/site/rollback", Some(&json!({})))
-        .await;
+    let (status, _, told) = bench.ask("POST", "/v1/site/rollback", Some(&json!({}))).await;
     assert_eq!(status, 200, "{told}");
     let site = upload(&text, &kept, false);
     let (status, again, told) = bench.ask("POST", "/v1/site", Some(&site)).await;
-    assert_eq!(
-        (status, again.pointer("/version")),
-        (200, Some(&json!(3))),
-        "{told}"
-    );
+    assert_eq!((status, again.pointer("/version")), (200, Some(&json!(3))), "{told}");
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ten_thousand_extensions_are_imported_in_one_request() {
     let bench = bench().await;
-    bench
-        .ask("POST", "/v1/site", Some(&upload(SITE, &[], false)))
-        .await;
+    bench.ask("POST", "/v1/site", Some(&upload(SITE, &[], false))).await;
     let mut csv = String::from("extension,password\n");
     for n in 0..10_000 {
         writeln!(csv, "{},secret-{n}", 20_000 + n).expect("a string");
     }
     let body = json!({ "file": "u.csv", "text": csv });
     let begun = Instant::now();
-    let (status, done, text) = bench
-        .ask("POST", "/v1/extensions/import", Some(&body))
-        .await;
-    assert_eq!(
-        (status, done.get("added")),
-        (200, Some(&json!(10_000))),
-        "{text}"
-    );
+    let (status, done, text) = bench.ask("POST", "/v1/extensions/import", Some(&body)).await;
+    assert_eq!((status, done.get("added")), (200, Some(&json!(10_000))), "{text}");
     println!("10,000 extensions imported in {:?}", begun.elapsed());
     bench.context.stop.cancel();
 }

@@ -27,11 +27,7 @@ fn head() -> Option<String> {
 }
 
 fn rev_parse(arguments: &[&str]) -> Option<String> {
-    let output = Command::new("git")
-        .arg("rev-parse")
-        .args(arguments)
-        .output()
-        .ok()?;
+    let output = Command::new("git").arg("rev-parse").args(arguments).output().ok()?;
     let text = String::from_utf8(output.stdout).ok()?;
     output.status.success().then(|| text.trim().to_owned())
 }

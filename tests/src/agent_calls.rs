@@ -114,15 +114,9 @@ mod tests {
         .concat();
         let agent_calls = AgentCalls::read(&log);
         assert_eq!(agent_calls.offers, 4);
-        let gap = Gap {
-            at: 2.25,
-            seconds: 0.25,
-        };
+        let gap = Gap { at: 2.25, seconds: 0.25 };
         assert_eq!(agent_calls.gaps, [gap]);
-        let double = Double {
-            at: 2.75,
-            agent: "s001".to_owned(),
-        };
+        let double = Double { at: 2.75, agent: "s001".to_owned() };
         assert_eq!(agent_calls.doubles, [double]);
     }
 

@@ -90,12 +90,7 @@ impl Apart {
     }
 
     /// The same with the daemon of this folder.
-    pub fn start_programs(
-        folder_of_programs: &Path,
-        nodes: u8,
-        site: &str,
-        passwords: &str,
-    ) -> Option<Self> {
+    pub fn start_programs(folder_of_programs: &Path, nodes: u8, site: &str, passwords: &str) -> Option<Self> {
         let mut cluster = Self::new(folder_of_programs, nodes, |number| service(number).ip());
         if let Err(why) = make_network(&cluster.name, nodes) {
             crate::prerequisite::missing(format!("root, for network namespaces ({why})"));
@@ -373,21 +368,12 @@ impl Apart {
     /// The addresses of a node's machine on its network.
     pub fn addresses(&self, number: u8) -> Vec<IpAddr> {
         let mut command = Command::new("ip");
-        command.args([
-            "-n",
-            &self.namespace(number),
-            "-j",
-            "address",
-            "show",
-            "dev",
-            "lan",
-        ]);
+        command.args(["-n", &self.namespace(number), "-j", "address", "show", "dev", "lan"]);
         let (code, out, err) = programs::run(&mut command);
         assert_eq!(code, 0, "{err}");
         let links: Value = serde_json::from_str(&out).expect("ip prints JSON");
         let all = links[0]["addr_info"].as_array().into_iter().flatten();
-        all.filter_map(|address| address["local"].as_str()?.parse().ok())
-            .collect()
+        all.filter_map(|address| address["local"].as_str()?.parse().ok()).collect()
     }
 
     /// The interface of a node.
@@ -428,16 +414,13 @@ impl Apart {
         let path = self.node_folder(number).join("log/strowgerd.log");
         let text = std::fs::read_to_string(path).unwrap_or_default();
         let lines = text.lines();
-        lines
-            .filter_map(|line| serde_json::from_str(line).ok())
-            .collect()
+        lines.filter_map(|line| serde_json::from_str(line).ok()).collect()
     }
 
     /// Log events named `panic`, over all nodes.
     pub fn panics(&self) -> Vec<Value> {
         let all = self.numbers().flat_map(|number| self.log(number));
-        all.filter(|event| event.to_string().contains("\"panic\""))
-            .collect()
+        all.filter(|event| event.to_string().contains("\"panic\"")).collect()
     }
 }
 
@@ -477,13 +460,9 @@ fn namespace(cluster: &str, number: u8) -> String {
 /// Deletes the namespaces of test programs that were killed.
 pub(crate) fn clear_up() {
     let names = std::fs::read_dir("/run/netns").into_iter().flatten();
-    let names = names
-        .flatten()
-        .filter_map(|entry| entry.file_name().into_string().ok());
+    let names = names.flatten().filter_map(|entry| entry.file_name().into_string().ok());
     for name in names {
-        let owner = name
-            .strip_prefix(PREFIX)
-            .and_then(|rest| rest.split('-').next());
+        let owner = name.strip_prefix(PREFIX).and_then(|rest| rest.split('-').next());
         if owner.is_some_and(|pid| !Path::new("/proc").join(pid).exists()) {
             let _ = ip(&format!("netns delete {name}"));
         }
@@ -522,11 +501,7 @@ fn make_network(cluster: &str, nodes: u8) -> Result<(), String> {
 /// Allows 127.0.0.0/8 on normal interfaces, so that machines can have these addresses. The HTTP
 /// interface is without TLS only on them.
 fn go_local(name: &str) -> Result<(), String> {
-    let within = if name.is_empty() {
-        String::new()
-    } else {
-        format!("-n {name} ")
-    };
+    let within = if name.is_empty() { String::new() } else { format!("-n {name} ") };
     ip(&format!("{within}link set lo up"))?;
     ip(&format!("{within}address delete 127.0.0.1/8 dev lo"))?;
     const SWITCH: &str = "/proc/sys/net/ipv4/conf/all/route_localnet";
@@ -534,9 +509,7 @@ fn go_local(name: &str) -> Result<(), String> {
         return std::fs::write(SWITCH, "1").map_err(|error| format!("{SWITCH}: {error}"));
     }
     // A program sees the settings of the namespace in which it runs.
-    ip(&format!(
-        "netns exec {name} sysctl -q -w net.ipv4.conf.all.route_localnet=1"
-    ))
+    ip(&format!("netns exec {name} sysctl -q -w net.ipv4.conf.all.route_localnet=1"))
 }
 
 /// Runs `act` in a named network namespace. Its sockets, threads and processes stay there.
@@ -548,7 +521,6 @@ pub(crate) fn in_namespace<T: Send>(name: &str, act: impl FnOnce() -> T + Send) 
             setns(&there, CloneFlags::CLONE_NEWNET).expect("the test made it");
             act()
         });
-        done.join()
-            .expect("what is done there says itself what went wrong")
+        done.join().expect("what is done there says itself what went wrong")
     })
 }

@@ -6,9 +6,7 @@ use std::net::{SocketAddr, UdpSocket};
 use std::os::fd::AsRawFd;
 use std::time::{Duration, Instant, SystemTime};
 
-use nix::sys::socket::{
-    ControlMessageOwned, MsgFlags, SockaddrStorage, recvmsg, setsockopt, sockopt,
-};
+use nix::sys::socket::{ControlMessageOwned, MsgFlags, SockaddrStorage, recvmsg, setsockopt, sockopt};
 use nix::sys::time::TimeSpec;
 
 /// Two clocks count as read at the same moment within this time.
@@ -37,12 +35,8 @@ pub fn receive(socket: &UdpSocket, buffer: &mut [u8]) -> Option<Arrival> {
     let (socket, flags) = (socket.as_raw_fd(), MsgFlags::empty());
     let message = recvmsg::<SockaddrStorage>(socket, &mut parts, Some(&mut control), flags).ok()?;
     let address = message.address?;
-    let four = address
-        .as_sockaddr_in()
-        .map(|four| SocketAddr::V4((*four).into()));
-    let six = address
-        .as_sockaddr_in6()
-        .map(|six| SocketAddr::V6((*six).into()));
+    let four = address.as_sockaddr_in().map(|four| SocketAddr::V4((*four).into()));
+    let six = address.as_sockaddr_in6().map(|six| SocketAddr::V6((*six).into()));
     let noted = message.cmsgs().ok()?.find_map(|control| match control {
         ControlMessageOwned::ScmTimestampns(time) => Some(Duration::from(time)),
         _ => None,
@@ -50,9 +44,7 @@ pub fn receive(socket: &UdpSocket, buffer: &mut [u8]) -> Option<Arrival> {
     Some(Arrival {
         length: message.bytes,
         from: four.or(six)?,
-        at: noted.map_or_else(Instant::now, |noted| {
-            instant_of(SystemTime::UNIX_EPOCH + noted)
-        }),
+        at: noted.map_or_else(Instant::now, |noted| instant_of(SystemTime::UNIX_EPOCH + noted)),
     })
 }
 

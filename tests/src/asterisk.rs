@@ -63,9 +63,7 @@ impl Asterisk {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let own = folder.path().display();
         let data = package.folder().join("usr/share/asterisk");
-        let modules = package
-            .folder()
-            .join("usr/lib/x86_64-linux-gnu/asterisk/modules");
+        let modules = package.folder().join("usr/lib/x86_64-linux-gnu/asterisk/modules");
         let places = format!(
             "[directories]\nastetcdir = {own}\nastvarlibdir = {own}\nastdbdir = {own}\n\
              astkeydir = {own}\nastspooldir = {own}\nastrundir = {own}\nastlogdir = {own}\n\
@@ -80,10 +78,7 @@ impl Asterisk {
         };
         write("asterisk.conf", &places);
         write("modules.conf", &load);
-        write(
-            "logger.conf",
-            "[logfiles]\nconsole = verbose,warning,error\n",
-        );
+        write("logger.conf", "[logfiles]\nconsole = verbose,warning,error\n");
         files.iter().for_each(|(name, text)| write(name, text));
         let log = File::create(folder.path().join("log")).expect("a temporary folder");
         let child = command(&package, &folder)
@@ -94,11 +89,7 @@ impl Asterisk {
             .stderr(log)
             .spawn()
             .expect("it was unpacked");
-        let asterisk = Self {
-            package,
-            folder,
-            child,
-        };
+        let asterisk = Self { package, folder, child };
         let booted = || {
             let said = asterisk.command("core waitfullybooted");
             said.contains("fully booted").then_some(())

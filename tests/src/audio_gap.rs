@@ -32,9 +32,7 @@ impl RtpCapture {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let file = folder.path().join("rtp.pcap");
         let dumpcap = Command::new("dumpcap")
-            .args([
-                "-q", "-P", "-i", interface, "-s", "64", "-B", "64", "-f", filter, "-w",
-            ])
+            .args(["-q", "-P", "-i", interface, "-s", "64", "-B", "64", "-f", filter, "-w"])
             .arg(&file)
             .stdin(Stdio::null())
             .stdout(Stdio::null())
@@ -82,9 +80,7 @@ fn read(file: &Path, fault: f64) -> BTreeMap<SocketAddr, Stream> {
         let host = [frame[30], frame[31], frame[32], frame[33]];
         let port = u16::from_be_bytes([frame[36], frame[37]]);
         let source = IpAddr::from([frame[26], frame[27], frame[28], frame[29]]);
-        let (_, arrivals) = times
-            .entry((host, port).into())
-            .or_insert((source, Vec::new()));
+        let (_, arrivals) = times.entry((host, port).into()).or_insert((source, Vec::new()));
         arrivals.push(end);
         at += 16 + word(at + 8) as usize;
     }
@@ -94,11 +90,7 @@ fn read(file: &Path, fault: f64) -> BTreeMap<SocketAddr, Stream> {
         times.push(end);
         let pauses = times.windows(2).map(|pair| (pair[1] - pair[0], pair[1]));
         let (pause, back) = pauses.max_by(|one, other| one.0.total_cmp(&other.0))?;
-        let stream = Stream {
-            source,
-            pause_ms: pause * 1_000.0,
-            back_ms: (back - fault) * 1_000.0,
-        };
+        let stream = Stream { source, pause_ms: pause * 1_000.0, back_ms: (back - fault) * 1_000.0 };
         Some((to, stream))
     });
     streams.collect()

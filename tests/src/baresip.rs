@@ -79,26 +79,15 @@ impl Baresip {
             .stderr(log)
             .spawn()
             .unwrap_or_else(|error| panic!("baresip (Debian package baresip-core): {error}"));
-        let control = within_time(DEADLINE, || {
-            TcpStream::connect((account.address, control_port)).ok()
-        });
+        let control = within_time(DEADLINE, || TcpStream::connect((account.address, control_port)).ok());
         let Some(control) = control else {
             let _ = child.kill();
             let _ = child.wait();
             let log = std::fs::read_to_string(folder.path().join("log")).unwrap_or_default();
             panic!("baresip opened no control port; its log:\n{log}");
         };
-        control
-            .set_read_timeout(Some(Duration::from_millis(50)))
-            .expect("a TCP socket takes a timeout");
-        Self {
-            child,
-            folder,
-            control,
-            buffer: Vec::new(),
-            seen: Vec::new(),
-            tokens: 0,
-        }
+        control.set_read_timeout(Some(Duration::from_millis(50))).expect("a TCP socket takes a timeout");
+        Self { child, folder, control, buffer: Vec::new(), seen: Vec::new(), tokens: 0 }
     }
 
     /// Sends a command of its menu, and returns the text of the answer.
@@ -106,26 +95,12 @@ impl Baresip {
         self.tokens += 1;
         let token = self.tokens.to_string();
         let request = json!({"command": name, "params": parameters, "token": token});
-        self.control
-            .write_all(&netstring::encode(&request.to_string()))
-            .expect("baresip runs and listens");
-        eventually(
-            Duration::from_secs(5),
-            &format!("baresip answers to {name}"),
-            || {
-                self.read();
-                let index = self
-                    .seen
-                    .iter()
-                    .position(|value| value["token"] == token.as_str())?;
-                Some(
-                    self.seen.remove(index)["data"]
-                        .as_str()
-                        .unwrap_or_default()
-                        .to_owned(),
-                )
-            },
-        )
+        self.control.write_all(&netstring::encode(&request.to_string())).expect("baresip runs and listens");
+        eventually(Duration::from_secs(5), &format!("baresip answers to {name}"), || {
+            self.read();
+            let index = self.seen.iter().position(|value| value["token"] == token.as_str())?;
+            Some(self.seen.remove(index)["data"].as_str().unwrap_or_default().to_owned())
+        })
     }
 
     /// Dials a number or URI.
@@ -152,17 +127,12 @@ impl Baresip {
     pub fn events(&mut self) -> Vec<String> {
         self.read();
         let kinds = self.seen.iter().filter(|value| value["event"] == true);
-        kinds
-            .filter_map(|value| value["type"].as_str().map(str::to_owned))
-            .collect()
+        kinds.filter_map(|value| value["type"].as_str().map(str::to_owned)).collect()
     }
 
     /// Waits for an event of a type.
     pub fn wait_for(&mut self, kind: &str, within: Duration) -> bool {
-        within_time(within, || {
-            self.events().iter().any(|seen| seen == kind).then_some(())
-        })
-        .is_some()
+        within_time(within, || self.events().iter().any(|seen| seen == kind).then_some(())).is_some()
     }
 
     /// Waits until its account is registered. The event may have come before this end listened, so
@@ -170,8 +140,8 @@ impl Baresip {
     pub fn registers(&mut self, within: Duration) -> bool {
         let log = self.folder.path().join("log");
         within_time(within, || {
-            let told = std::fs::read_to_string(&log)
-                .is_ok_and(|log| log.contains(" binding]") || log.contains(" bindings]"));
+            let told =
+                std::fs::read_to_string(&log).is_ok_and(|log| log.contains(" binding]") || log.contains(" bindings]"));
             let seen = self.events().iter().any(|seen| seen == "REGISTER_OK");
             (told || seen).then_some(())
         })
@@ -209,9 +179,7 @@ impl Baresip {
     pub fn loud_tenths(&self) -> usize {
         let sounds = self.recordings();
         let sounds = sounds.iter().filter_map(|path| tone::read_wav(path));
-        sounds
-            .map(|(rate, samples)| tone::loud_stretches(&samples, rate))
-            .sum()
+        sounds.map(|(rate, samples)| tone::loud_stretches(&samples, rate)).sum()
     }
 
     /// The bits per second that it last sent and received, from a line that it prints every 3 s.
@@ -259,11 +227,7 @@ impl Drop for Baresip {
     }
 }
 
-fn write_configuration(
-    folder: &Path,
-    (account, encrypts): (&Account<'_>, bool),
-    control_port: u16,
-) {
+fn write_configuration(folder: &Path, (account, encrypts): (&Account<'_>, bool), control_port: u16) {
     let (module, option) = match encrypts {
         true => ("module srtp.so\n", ";mediaenc=srtp"),
         false => ("", ""),
@@ -297,12 +261,7 @@ fn write_configuration(
          ctrl_tcp_listen {address}:{control_port}\n\
          snd_path {at}/heard\n"
     );
-    let Account {
-        user,
-        password,
-        transport,
-        ..
-    } = account;
+    let Account { user, password, transport, .. } = account;
     let answer = if account.answers { "auto" } else { "manual" };
     let line = match account.server {
         Some(server) => format!(
@@ -310,15 +269,9 @@ fn write_configuration(
              regint=60;answermode={answer};audio_codecs=PCMU/8000/1{option}\n",
             server.ip()
         ),
-        None => format!(
-            "<sip:{user}@{address}>;regint=0;answermode={answer};audio_codecs=PCMU/8000/1{option}\n"
-        ),
+        None => format!("<sip:{user}@{address}>;regint=0;answermode={answer};audio_codecs=PCMU/8000/1{option}\n"),
     };
-    for (name, text) in [
-        ("config", configuration),
-        ("accounts", line),
-        ("contacts", String::new()),
-    ] {
+    for (name, text) in [("config", configuration), ("accounts", line), ("contacts", String::new())] {
         std::fs::write(folder.join(name), text).expect("a temporary folder is writable");
     }
 }
@@ -349,22 +302,12 @@ mod tests {
             ..account
         });
         a.dial("sip:b@127.0.0.71:6081");
-        assert!(
-            a.wait_for("CALL_ESTABLISHED", Duration::from_secs(10)),
-            "{:?}",
-            a.events()
-        );
-        eventually(
-            Duration::from_secs(10),
-            "each records the other's tone",
-            || (a.tenths_of(620) >= 5 && b.tenths_of(440) >= 5).then_some(()),
-        );
+        assert!(a.wait_for("CALL_ESTABLISHED", Duration::from_secs(10)), "{:?}", a.events());
+        eventually(Duration::from_secs(10), "each records the other's tone", || {
+            (a.tenths_of(620) >= 5 && b.tenths_of(440) >= 5).then_some(())
+        });
         assert_eq!(a.tenths_of(440), 0, "a does not hear itself");
         a.hang_up();
-        assert!(
-            b.wait_for("CALL_CLOSED", Duration::from_secs(5)),
-            "{:?}",
-            b.events()
-        );
+        assert!(b.wait_for("CALL_CLOSED", Duration::from_secs(5)), "{:?}", b.events());
     }
 }

@@ -79,11 +79,7 @@ impl Behind {
     fn open(name: String, address: IpAddr) -> Result<Self, String> {
         let path = format!("/run/netns/{name}");
         let inside = File::open(&path).map_err(|error| format!("{path}: {error}"))?;
-        Ok(Self {
-            name,
-            address,
-            inside,
-        })
+        Ok(Self { name, address, inside })
     }
 
     /// The address inside.
@@ -117,12 +113,8 @@ fn make() -> Result<(String, String, u8), String> {
     ip(&format!("-n {name} link set lo up"))?;
     // Here 127.0.0.0/8 is used for machines on a real link, so the loopback must not have it.
     ip(&format!("-n {name} address delete 127.0.0.1/8 dev lo"))?;
-    ip(&format!(
-        "netns exec {name} sysctl -q -w net.ipv4.conf.all.route_localnet=1"
-    ))?;
-    ip(&format!(
-        "link add {link} type veth peer name wan netns {name}"
-    ))?;
+    ip(&format!("netns exec {name} sysctl -q -w net.ipv4.conf.all.route_localnet=1"))?;
+    ip(&format!("link add {link} type veth peer name wan netns {name}"))?;
     Ok((name, link, serial))
 }
 
@@ -134,9 +126,5 @@ fn switch(name: &str) -> Result<(), String> {
 
 fn nft(command: &mut Command, rules: &str) -> Result<(), String> {
     let (code, _, err) = programs::run(command.arg(rules));
-    if code == 0 {
-        Ok(())
-    } else {
-        Err(format!("nft: {err}"))
-    }
+    if code == 0 { Ok(()) } else { Err(format!("nft: {err}")) }
 }

@@ -11,8 +11,7 @@ mod tests;
 
 pub use figure::{Figure, Notes, record, recorded};
 pub use guard::{
-    EFFECT_ROUNDS, Guarded, Load, effect, maximum, median, median_percentile, p99_effect,
-    percentile, ratio,
+    EFFECT_ROUNDS, Guarded, Load, effect, maximum, median, median_percentile, p99_effect, percentile, ratio,
 };
 
 use std::ffi::OsStr;
@@ -41,10 +40,7 @@ pub fn setting(name: &str) -> Option<String> {
 
 /// A numeric [`setting`].
 pub fn size<T: std::str::FromStr>(name: &str, default: T) -> T {
-    setting(name).map_or(default, |text| {
-        text.parse()
-            .unwrap_or_else(|_| panic!("{name}={text} is not a valid number"))
-    })
+    setting(name).map_or(default, |text| text.parse().unwrap_or_else(|_| panic!("{name}={text} is not a valid number")))
 }
 
 /// The [`setting`] `SCALE`, which multiplies the size of most workloads.
@@ -63,10 +59,7 @@ pub fn nested_build(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
     for (name, _) in std::env::vars_os() {
         let has_prefix = |prefix| name.to_string_lossy().starts_with(prefix);
-        if ["CARGO_MANIFEST_", "CARGO_PKG_", "OUT_DIR"]
-            .into_iter()
-            .any(has_prefix)
-        {
+        if ["CARGO_MANIFEST_", "CARGO_PKG_", "OUT_DIR"].into_iter().any(has_prefix) {
             command.env_remove(name);
         }
     }

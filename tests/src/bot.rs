@@ -25,9 +25,7 @@ pub fn incoming(listener: &TcpListener) -> TcpStream {
 
 /// The µ-law in the body of a `media` message.
 pub fn payload(media: &Value) -> Vec<u8> {
-    STANDARD
-        .decode(media["payload"].as_str().expect("a payload"))
-        .expect("base64")
+    STANDARD.decode(media["payload"].as_str().expect("a payload")).expect("base64")
 }
 
 /// One stream.
@@ -50,19 +48,9 @@ impl<S: Read + Write> Bot<S> {
             headers = request.headers().clone();
             Ok(response)
         });
-        let socket = accepted
-            .map_err(|why| why.to_string())
-            .expect("a handshake");
-        let mut bot = Self {
-            socket,
-            headers,
-            start: Value::Null,
-            sequence: 0,
-        };
-        assert_eq!(
-            bot.receive(),
-            Some(json!({"event": "connected", "protocol": "Call", "version": "1.0.0"}))
-        );
+        let socket = accepted.map_err(|why| why.to_string()).expect("a handshake");
+        let mut bot = Self { socket, headers, start: Value::Null, sequence: 0 };
+        assert_eq!(bot.receive(), Some(json!({"event": "connected", "protocol": "Call", "version": "1.0.0"})));
         bot.start = bot.until("start");
         bot
     }
@@ -72,10 +60,7 @@ impl<S: Read + Write> Bot<S> {
         loop {
             if let Message::Text(text) = self.socket.read().ok()? {
                 let message: Value = serde_json::from_str(&text).expect("JSON");
-                assert_eq!(
-                    message["sequenceNumber"].as_str().unwrap_or("0"),
-                    self.sequence.to_string()
-                );
+                assert_eq!(message["sequenceNumber"].as_str().unwrap_or("0"), self.sequence.to_string());
                 self.sequence += 1;
                 return Some(message);
             }
@@ -90,37 +75,24 @@ impl<S: Read + Write> Bot<S> {
             if message["event"] == event {
                 return message[event].take();
             }
-            assert!(
-                message["event"] == "media" && began.elapsed() < DEADLINE,
-                "no {event}: {message}"
-            );
+            assert!(message["event"] == "media" && began.elapsed() < DEADLINE, "no {event}: {message}");
         }
     }
 
     /// Reads until 400 ms of a track are a tone, or pure silence for `None`.
     pub fn hears(&mut self, track: &str, hz: Option<u32>) {
         eventually(DEADLINE, &format!("{hz:?} Hz on {track}"), || {
-            let frames = std::iter::repeat_with(|| self.until("media"))
-                .filter(|media| media["track"] == track);
-            let samples: Vec<i16> = frames
-                .take(20)
-                .flat_map(|media| payload(&media))
-                .map(g711::decode)
-                .collect();
+            let frames = std::iter::repeat_with(|| self.until("media")).filter(|media| media["track"] == track);
+            let samples: Vec<i16> = frames.take(20).flat_map(|media| payload(&media)).map(g711::decode).collect();
             let is_silent = samples.iter().all(|sample| *sample == 0);
-            hz.map_or(is_silent, |hz| {
-                tone::share_of_bent(&samples, tone::RATE, hz) > 0.7
-            })
-            .then_some(())
+            hz.map_or(is_silent, |hz| tone::share_of_bent(&samples, tone::RATE, hz) > 0.7).then_some(())
         });
     }
 
     /// Sends an event with its body.
     pub fn send(&mut self, event: &str, body: Value) {
         let message = json!({"event": event, "streamSid": self.start["streamSid"], event: body});
-        self.socket
-            .send(Message::text(message.to_string()))
-            .expect("the stream is open");
+        self.socket.send(Message::text(message.to_string())).expect("the stream is open");
     }
 
     /// Sends µ-law.
@@ -130,10 +102,6 @@ impl<S: Read + Write> Bot<S> {
 
     /// Sends a tone in one message.
     pub fn play_tone(&mut self, hz: u32, seconds: u64) {
-        self.play(
-            &(0..seconds * 8_000)
-                .map(|n| g711::encode(tone::sample(hz, n)))
-                .collect::<Vec<_>>(),
-        );
+        self.play(&(0..seconds * 8_000).map(|n| g711::encode(tone::sample(hz, n))).collect::<Vec<_>>());
     }
 }

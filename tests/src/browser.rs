@@ -68,20 +68,14 @@ pub fn axe_source() -> &'static str {
 
 /// JavaScript for the first match of a CSS selector, in which ` >>> ` enters a shadow root.
 pub fn element(selector: &str) -> String {
-    let steps = selector
-        .split(" >>> ")
-        .map(|step| format!("querySelector({})", json!(step)));
-    format!(
-        "document.{}",
-        steps.collect::<Vec<_>>().join("?.shadowRoot.")
-    )
+    let steps = selector.split(" >>> ").map(|step| format!("querySelector({})", json!(step)));
+    format!("document.{}", steps.collect::<Vec<_>>().join("?.shadowRoot."))
 }
 
 /// Serves `html` at every path of a loopback address. Returns the request lines.
 pub fn serve_page(address: &str, html: &str) -> mpsc::Receiver<String> {
     let listener = TcpListener::bind(address).expect("a free port");
-    let response =
-        format!("HTTP/1.0 200 OK\r\nContent-Type: text/html; charset=utf-8\r\n\r\n{html}");
+    let response = format!("HTTP/1.0 200 OK\r\nContent-Type: text/html; charset=utf-8\r\n\r\n{html}");
     let (sender, requests) = mpsc::channel();
     std::thread::spawn(move || {
         for mut stream in listener.incoming().flatten() {
@@ -107,11 +101,8 @@ impl Browser {
         // The setting "Block third-party cookies".
         let settings = profile.path().join("Default");
         std::fs::create_dir(&settings).expect("a writable profile");
-        std::fs::write(
-            settings.join("Preferences"),
-            r#"{"profile": {"cookie_controls_mode": 1}}"#,
-        )
-        .expect("a writable profile");
+        std::fs::write(settings.join("Preferences"), r#"{"profile": {"cookie_controls_mode": 1}}"#)
+            .expect("a writable profile");
         let child = Command::new(program)
             .args(["--headless=new", "--no-sandbox", "--disable-gpu"])
             .args(["--disable-dev-shm-usage", "--no-first-run"])
@@ -147,21 +138,13 @@ impl Browser {
 
     fn attach(url: String, process: Option<(Child, TempDir)>) -> Self {
         let (socket, _) = tungstenite::connect(url.as_str()).expect("DevTools accepts");
-        Self {
-            process,
-            url,
-            socket,
-            asked: 0,
-        }
+        Self { process, url, socket, asked: 0 }
     }
 
     /// Opens another tab of the same profile, in a window of its own.
     #[must_use]
     pub fn new_tab(&mut self) -> Self {
-        let target = self.ask(
-            "Target.createTarget",
-            &json!({"url": "about:blank", "newWindow": true}),
-        );
+        let target = self.ask("Target.createTarget", &json!({"url": "about:blank", "newWindow": true}));
         let id = target["targetId"].as_str().expect("a new tab");
         let (base, _) = self.url.rsplit_once('/').expect("a URL with a path");
         Self::attach(format!("{base}/{id}"), None)
@@ -173,8 +156,7 @@ impl Browser {
         let id = eventually(DEADLINE, part, || {
             let targets = self.ask("Target.getTargets", &json!({}));
             let mut targets = targets["targetInfos"].as_array()?.iter();
-            let found =
-                targets.find(|one| one["url"].as_str().is_some_and(|url| url.contains(part)))?;
+            let found = targets.find(|one| one["url"].as_str().is_some_and(|url| url.contains(part)))?;
             Some(found["targetId"].as_str()?.to_owned())
         });
         let (base, _) = self.url.rsplit_once('/').expect("a URL with a path");
@@ -193,9 +175,7 @@ impl Browser {
             let answer: Value = serde_json::from_str(&text).expect("JSON");
             if answer["method"] == "Page.javascriptDialogOpening" {
                 let accept = json!({"id": 0, "method": "Page.handleJavaScriptDialog", "params": {"accept": true}});
-                self.socket
-                    .send(Message::text(accept.to_string()))
-                    .expect("it reads");
+                self.socket.send(Message::text(accept.to_string())).expect("it reads");
             }
             // Events have no id.
             if answer["id"] == self.asked {
@@ -219,9 +199,7 @@ impl Browser {
         // Reports a `beforeunload` prompt, which `ask` accepts.
         self.ask("Page.enable", &json!({}));
         self.run("window.isStale = true; location.reload()");
-        eventually(DEADLINE, "the page has reloaded", || {
-            (self.run("!window.isStale") == true).then_some(())
-        });
+        eventually(DEADLINE, "the page has reloaded", || (self.run("!window.isStale") == true).then_some(()));
     }
 
     /// Opens an address, and lets its page connect to any server, whatever its policy says.
@@ -245,9 +223,7 @@ impl Browser {
 
     /// Waits until the page shows `wanted`, and returns all that it shows.
     pub fn shows(&mut self, within: Duration, wanted: &str) -> String {
-        let found = within_time(within, || {
-            Some(self.text()).filter(|text| text.contains(wanted))
-        });
+        let found = within_time(within, || Some(self.text()).filter(|text| text.contains(wanted)));
         found.unwrap_or_else(|| panic!("the page does not show \"{wanted}\":\n{}", self.text()))
     }
 
@@ -255,14 +231,8 @@ impl Browser {
     #[track_caller]
     pub fn shows_in(&mut self, within: Duration, selector: &str, wanted: &str) {
         let script = format!("{}?.innerText", element(selector));
-        let found = within_time(within, || {
-            self.run(&script).as_str()?.contains(wanted).then_some(())
-        });
-        assert!(
-            found.is_some(),
-            "{selector} does not show \"{wanted}\":\n{}",
-            self.text()
-        );
+        let found = within_time(within, || self.run(&script).as_str()?.contains(wanted).then_some(()));
+        assert!(found.is_some(), "{selector} does not show \"{wanted}\":\n{}", self.text());
     }
 
     /// Clicks an element with the mouse, once it is visible and uncovered.
@@ -299,9 +269,7 @@ impl Browser {
     /// Presses a key: a letter, or `Escape` or `Enter`.
     pub fn press(&mut self, key: &str) {
         let is_letter = key.chars().count() == 1;
-        let text = is_letter
-            .then_some(key)
-            .or((key == "Enter").then_some("\r"));
+        let text = is_letter.then_some(key).or((key == "Enter").then_some("\r"));
         // By this number the browser itself knows a key, such as the one that closes a question.
         let number = match key {
             "Escape" => 27,
@@ -327,41 +295,32 @@ impl Browser {
 
     /// Presses a key with Alt, and with Shift for a capital letter.
     pub fn shortcut(&mut self, key: &str) {
-        let modifiers = if key.chars().all(char::is_uppercase) {
-            9
-        } else {
-            1
-        };
+        let modifiers = if key.chars().all(char::is_uppercase) { 9 } else { 1 };
         for kind in ["keyDown", "keyUp"] {
-            self.ask(
-                "Input.dispatchKeyEvent",
-                &json!({"type": kind, "key": key, "modifiers": modifiers}),
-            );
+            self.ask("Input.dispatchKeyEvent", &json!({"type": kind, "key": key, "modifiers": modifiers}));
         }
     }
 
     /// Runs JavaScript now, and again before the scripts of each later document.
     pub fn run_in_every_document(&mut self, script: &str) {
         self.ask("Page.enable", &json!({}));
-        self.ask(
-            "Page.addScriptToEvaluateOnNewDocument",
-            &json!({"source": script}),
-        );
+        self.ask("Page.addScriptToEvaluateOnNewDocument", &json!({"source": script}));
         self.run(script);
     }
 
     /// The browser's echo canceller may take the fake microphone's beep for an echo of the phone's tone.
     pub fn disable_audio_processing(&mut self) {
         self.run_in_every_document(
-        "{ const devices = navigator.mediaDevices, open = devices.getUserMedia.bind(devices);
+            "{ const devices = navigator.mediaDevices, open = devices.getUserMedia.bind(devices);
                const audio = { echoCancellation: false, noiseSuppression: false, autoGainControl: false };
                devices.getUserMedia = () => open({ audio }) }",
-    );
+        );
     }
 
     /// Delays each HTTP response.
     pub fn set_latency(&mut self, latency: Duration) {
-        let conditions = json!({"offline": false, "latency": latency.as_millis(), "downloadThroughput": -1, "uploadThroughput": -1});
+        let conditions =
+            json!({"offline": false, "latency": latency.as_millis(), "downloadThroughput": -1, "uploadThroughput": -1});
         self.ask("Network.enable", &json!({}));
         self.ask("Network.emulateNetworkConditions", &conditions);
     }

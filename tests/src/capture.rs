@@ -13,14 +13,7 @@ use crate::poll::within_time;
 /// How long dumpcap may take to start or stop.
 const PATIENCE: Duration = Duration::from_secs(5);
 /// The fields read of each message.
-const FIELDS: [&str; 6] = [
-    "frame.time_epoch",
-    "ip.src",
-    "ip.dst",
-    "sip.Method",
-    "sip.Status-Code",
-    "sip.CSeq.method",
-];
+const FIELDS: [&str; 6] = ["frame.time_epoch", "ip.src", "ip.dst", "sip.Method", "sip.Status-Code", "sip.CSeq.method"];
 
 /// A running capture; stopped when dropped.
 pub struct Capture {
@@ -112,14 +105,7 @@ fn read(line: &str) -> Option<Sent> {
     let method = next().map(str::to_owned);
     let status = next().and_then(|text| text.parse().ok());
     let of = next()?.to_owned();
-    Some(Sent {
-        at,
-        from,
-        to,
-        method,
-        status,
-        of,
-    })
+    Some(Sent { at, from, to, method, status, of })
 }
 
 #[cfg(test)]

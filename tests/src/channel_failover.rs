@@ -48,8 +48,7 @@ pub fn run(cluster: &mut Cluster, channel: &str, mut remote: impl Remote) {
         std::thread::sleep(Duration::from_secs(1));
         stored = messages(&nodes[0], channel)?;
         stored.retain(|message| message["sender"] != "automatic");
-        let is_pending =
-            |message: &Value| message["status"] == "queued" || message["status"] == "sending";
+        let is_pending = |message: &Value| message["status"] == "queued" || message["status"] == "sending";
         (stored.len() >= 2 * MESSAGES && !stored.iter().any(is_pending)).then_some(())
     });
     let mut statuses: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
@@ -60,11 +59,7 @@ pub fn run(cluster: &mut Cluster, channel: &str, mut remote: impl Remote) {
     let (received, mut unknown) = (remote.received(), 0);
     for n in 0..MESSAGES {
         let (question, reply) = (format!("question {n}"), format!("reply {n}"));
-        assert_eq!(
-            statuses.get(question.as_str()),
-            Some(&vec!["received"]),
-            "{question}"
-        );
+        assert_eq!(statuses.get(question.as_str()), Some(&vec!["received"]), "{question}");
         let copies = received.iter().filter(|text| **text == reply).count();
         match (statuses.get(reply.as_str()).map(Vec::as_slice), copies) {
             (Some(["sent" | "delivered"]), 1) => {}
@@ -72,14 +67,8 @@ pub fn run(cluster: &mut Cluster, channel: &str, mut remote: impl Remote) {
             (status, _) => panic!("{reply} is {status:?} and arrived {copies} times"),
         }
     }
-    println!(
-        "{channel}: {MESSAGES} received once, {} sent once, {unknown} unknown",
-        MESSAGES - unknown
-    );
-    assert!(
-        unknown <= MESSAGES / 10,
-        "only replies in flight may be unknown"
-    );
+    println!("{channel}: {MESSAGES} received once, {} sent once, {unknown} unknown", MESSAGES - unknown);
+    assert!(unknown <= MESSAGES / 10, "only replies in flight may be unknown");
     assert_eq!(cluster.panics(), Vec::<Value>::new());
 }
 
@@ -93,12 +82,8 @@ pub fn messages(api: &Api, channel: &str) -> Option<Vec<Value>> {
 }
 
 fn conversations(api: &Api, channel: &str) -> Option<Vec<String>> {
-    let rows = api.list(&format!(
-        "/v1/interactions?state=all&channel={channel}&limit=200"
-    ))?;
-    rows.iter()
-        .map(|row| row["id"].as_str().map(str::to_owned))
-        .collect()
+    let rows = api.list(&format!("/v1/interactions?state=all&channel={channel}&limit=200"))?;
+    rows.iter().map(|row| row["id"].as_str().map(str::to_owned)).collect()
 }
 
 fn exchange(nodes: &[Api], channel: &str, remote: &mut impl Remote, phase_ended: SyncSender<()>) {

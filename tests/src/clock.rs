@@ -68,34 +68,20 @@ impl Clock {
         let source = folder.join("clock.c");
         let library = folder.join("clock.so");
         std::fs::write(&source, SOURCE).expect("the folder is writable");
-        let built = Command::new("cc")
-            .args(["-shared", "-fPIC", "-O2", "-o"])
-            .args([&library, &source])
-            .status();
-        assert!(
-            built.is_ok_and(|status| status.success()),
-            "a C compiler builds the clock"
-        );
-        Self {
-            library,
-            ahead_s: 0,
-        }
+        let built = Command::new("cc").args(["-shared", "-fPIC", "-O2", "-o"]).args([&library, &source]).status();
+        assert!(built.is_ok_and(|status| status.success()), "a C compiler builds the clock");
+        Self { library, ahead_s: 0 }
     }
 
     /// The same clock, set to `moment`.
     pub fn moved_to(&self, moment: Moment) -> Self {
         let ahead_s = moment.s.checked_sub(Moment::real().s);
-        Self {
-            library: self.library.clone(),
-            ahead_s: ahead_s.expect("a moment to come"),
-        }
+        Self { library: self.library.clone(), ahead_s: ahead_s.expect("a moment to come") }
     }
 
     /// The present time of this clock.
     pub fn now(&self) -> Moment {
-        Moment {
-            s: Moment::real().s + self.ahead_s,
-        }
+        Moment { s: Moment::real().s + self.ahead_s }
     }
 
     /// How long it takes until this clock shows `moment`.
@@ -129,9 +115,7 @@ impl Moment {
     /// The present time of this machine's clock.
     pub fn real() -> Self {
         let since = SystemTime::now().duration_since(UNIX_EPOCH);
-        Self {
-            s: since.expect("after 1970").as_secs(),
-        }
+        Self { s: since.expect("after 1970").as_secs() }
     }
 
     /// The time `s` seconds later.
@@ -141,9 +125,7 @@ impl Moment {
 
     /// The next full minute, or this one.
     pub fn next_minute(self) -> Self {
-        Self {
-            s: self.s.div_ceil(60) * 60,
-        }
+        Self { s: self.s.div_ceil(60) * 60 }
     }
 
     /// Date and time in RFC 3339, without fractions of a second (Gregorian calendar, UTC).
@@ -158,12 +140,7 @@ impl Moment {
         let day = day - (153 * march + 2) / 5 + 1;
         let month = if march < 10 { march + 3 } else { march - 9 };
         let year = era * 400 + year + u64::from(month <= 2);
-        format!(
-            "{year:04}-{month:02}-{day:02}T{:02}:{:02}:{:02}",
-            of_day / 3_600,
-            of_day / 60 % 60,
-            of_day % 60
-        )
+        format!("{year:04}-{month:02}-{day:02}T{:02}:{:02}:{:02}", of_day / 3_600, of_day / 60 % 60, of_day % 60)
     }
 
     /// The date, such as `2027-06-04`.
@@ -199,16 +176,9 @@ mod tests {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let later = Moment::real().plus(40 * 86_400);
         let clock = Clock::showing(folder.path(), later);
-        let told = Command::new("date")
-            .args(["-u", "+%Y-%m-%d"])
-            .envs(clock.environment())
-            .output()
-            .expect("date runs");
+        let told =
+            Command::new("date").args(["-u", "+%Y-%m-%d"]).envs(clock.environment()).output().expect("date runs");
         let told = String::from_utf8_lossy(&told.stdout);
-        assert!(
-            [later, clock.now()]
-                .map(Moment::date)
-                .contains(&told.trim().to_owned())
-        );
+        assert!([later, clock.now()].map(Moment::date).contains(&told.trim().to_owned()));
     }
 }

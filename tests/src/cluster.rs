@@ -62,11 +62,7 @@ pub fn parse_ready(line: &str) -> Option<Ready> {
         nodes: nodes.parse().ok()?,
         dir: PathBuf::from(dir),
         api: api.split(',').map(str::to_owned).collect(),
-        sip: sip
-            .split(',')
-            .map(str::parse)
-            .collect::<Result<_, _>>()
-            .ok()?,
+        sip: sip.split(',').map(str::parse).collect::<Result<_, _>>().ok()?,
     })
 }
 
@@ -87,11 +83,7 @@ impl Cluster {
     }
 
     /// The same with the daemon in the folder `programs`. Commands and restarts use the programs under test.
-    pub fn start_from(
-        programs: &Path,
-        site: &str,
-        prepare: impl FnOnce(&Path) -> Vec<(String, String)>,
-    ) -> Self {
+    pub fn start_from(programs: &Path, site: &str, prepare: impl FnOnce(&Path) -> Vec<(String, String)>) -> Self {
         Self::with_nodes(3, programs, site, prepare)
     }
 
@@ -114,11 +106,7 @@ impl Cluster {
     }
 
     /// As [`Cluster::start_in`] with this many nodes.
-    pub fn sized_in(
-        nodes: u8,
-        site: &str,
-        prepare: impl FnOnce(&Path) -> Vec<(String, String)>,
-    ) -> Self {
+    pub fn sized_in(nodes: u8, site: &str, prepare: impl FnOnce(&Path) -> Vec<(String, String)>) -> Self {
         Self::with_nodes(nodes, &programs::folder(), site, prepare)
     }
 
@@ -140,11 +128,7 @@ impl Cluster {
         Self::running(
             network,
             folder,
-            &[
-                format!("--nodes={nodes}").as_ref(),
-                "--site".as_ref(),
-                site.as_os_str(),
-            ],
+            &[format!("--nodes={nodes}").as_ref(), "--site".as_ref(), site.as_os_str()],
             daemon,
         )
     }
@@ -161,23 +145,13 @@ impl Cluster {
         let (network, mut daemon) = (Network::own(), programs::strowgerd());
         let folder = tempfile::tempdir().expect("a temporary folder");
         daemon.envs(prepare());
-        Self::running(
-            network,
-            folder,
-            &[format!("--nodes={nodes}").as_ref(), "--history".as_ref()],
-            daemon,
-        )
+        Self::running(network, folder, &[format!("--nodes={nodes}").as_ref(), "--history".as_ref()], daemon)
     }
 
     /// One node with the sample site, its history and simulated traffic.
     pub fn sample_with_traffic() -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
-        Self::launch(
-            Network::own(),
-            folder,
-            &[OsStr::new("--nodes=1")],
-            programs::strowgerd(),
-        )
+        Self::launch(Network::own(), folder, &[OsStr::new("--nodes=1")], programs::strowgerd())
     }
 
     fn running(network: Network, folder: TempDir, flags: &[&OsStr], daemon: Command) -> Self {
@@ -188,23 +162,11 @@ impl Cluster {
 
     fn launch(network: Network, folder: TempDir, flags: &[&OsStr], mut daemon: Command) -> Self {
         let dir = folder.path().join("demo");
-        let demo = Process::spawn(
-            daemon
-                .args(["demo", "--headless", "--dir"])
-                .arg(&dir)
-                .args(flags),
-        );
+        let demo = Process::spawn(daemon.args(["demo", "--headless", "--dir"]).arg(&dir).args(flags));
         let ready = demo.wait_for_line("the demo is ready", parse_ready);
-        let token = std::fs::read_to_string(dir.join("admin.token"))
-            .expect("the demo writes admin.token before it is ready");
-        Self {
-            folder,
-            demo,
-            restarted: BTreeMap::new(),
-            ready,
-            token: token.trim().to_owned(),
-            _network: network,
-        }
+        let token =
+            std::fs::read_to_string(dir.join("admin.token")).expect("the demo writes admin.token before it is ready");
+        Self { folder, demo, restarted: BTreeMap::new(), ready, token: token.trim().to_owned(), _network: network }
     }
 
     /// The demo's folder.
@@ -245,28 +207,20 @@ impl Cluster {
 
     /// The interfaces of all nodes, running or not.
     pub fn apis(&self) -> Vec<Api> {
-        self.ready
-            .api
-            .iter()
-            .map(|base| Api::new(base, &self.token))
-            .collect()
+        self.ready.api.iter().map(|base| Api::new(base, &self.token)).collect()
     }
 
     /// The interface of any node that answers.
     pub fn any_api(&self) -> Api {
         eventually(DEADLINE, "a node answers", || {
-            self.apis().into_iter().find(|api| {
-                api.get("/health/live")
-                    .is_ok_and(|answer| answer.status == 200)
-            })
+            self.apis().into_iter().find(|api| api.get("/health/live").is_ok_and(|answer| answer.status == 200))
         })
     }
 
     /// The password that the demo generated for an extension.
     pub fn password(&self, extension: &str) -> String {
         let path = self.dir().join("phones.csv");
-        let mut reader = csv::Reader::from_path(&path)
-            .unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+        let mut reader = csv::Reader::from_path(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
         reader
             .records()
             .flatten()
@@ -291,8 +245,7 @@ impl Cluster {
 
     /// The same with a new token, created with these options of `strowger token create`.
     pub fn client_as(&self, name: &str, options: &[&str]) -> Command {
-        let (code, token, error) =
-            self.command(&[&["token", "create", "--name", name], options].concat());
+        let (code, token, error) = self.command(&[&["token", "create", "--name", name], options].concat());
         assert_eq!(code, 0, "{error}");
         let file = self.dir().join(format!("{name}.token"));
         std::fs::write(&file, token).expect("a temporary folder");
@@ -303,23 +256,18 @@ impl Cluster {
 
     /// The JSON array printed by a list command.
     pub fn command_list(&self, arguments: &[&str]) -> Vec<Value> {
-        let (code, out, err) =
-            programs::run(self.client().args(["--output", "json"]).args(arguments));
+        let (code, out, err) = programs::run(self.client().args(["--output", "json"]).args(arguments));
         assert_eq!(code, 0, "strowger {}: {err}", arguments.join(" "));
         match serde_json::from_str(&out) {
             Ok(Value::Array(rows)) => rows,
-            other => panic!(
-                "strowger {} printed no array: {other:?}",
-                arguments.join(" ")
-            ),
+            other => panic!("strowger {} printed no array: {other:?}", arguments.join(" ")),
         }
     }
 
     /// The process id of node `number`.
     pub fn pid(&self, number: u64) -> Pid {
         let path = self.dir().join(format!("n{number}/pid"));
-        let text = std::fs::read_to_string(&path)
-            .unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+        let text = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
         Pid::from_raw(text.trim().parse().expect("a pid file holds a number"))
     }
 
@@ -352,15 +300,9 @@ impl Cluster {
 
     /// Starts a dead node that is expected to end by itself. Returns the exit code (124 if it did
     /// not end in time), stdout and stderr.
-    pub fn run_to_its_end(
-        &self,
-        number: u64,
-        environment: &[(&str, &str)],
-    ) -> (i32, String, String) {
+    pub fn run_to_its_end(&self, number: u64, environment: &[(&str, &str)]) -> (i32, String, String) {
         wait_gone(self.pid(number));
-        run_to_completion(
-            daemon::command("run", &self.node_file(number)).envs(environment.iter().copied()),
-        )
+        run_to_completion(daemon::command("run", &self.node_file(number)).envs(environment.iter().copied()))
     }
 
     /// The path of a node file.
@@ -410,9 +352,7 @@ impl Cluster {
 
     fn start_again(&mut self, number: u64, environment: &[(&str, &str)]) {
         wait_gone(self.pid(number));
-        let node = Process::spawn(
-            daemon::command("run", &self.node_file(number)).envs(environment.iter().copied()),
-        );
+        let node = Process::spawn(daemon::command("run", &self.node_file(number)).envs(environment.iter().copied()));
         self.restarted.insert(number, node);
     }
 
@@ -434,9 +374,7 @@ impl Cluster {
         eventually(DEADLINE, "the address has a holder", || {
             self.any_api().list("/v1/nodes")?.iter().find_map(|node| {
                 let held = node["service_addresses"].as_array()?;
-                let holds = held.iter().any(|held| {
-                    held.as_str().or(held["address"].as_str()) == Some(wanted.as_str())
-                });
+                let holds = held.iter().any(|held| held.as_str().or(held["address"].as_str()) == Some(wanted.as_str()));
                 (holds && node["state"] == "up").then(|| node_number(&node["id"]))?
             })
         })
@@ -446,9 +384,7 @@ impl Cluster {
     pub fn log(&self, number: u64) -> Vec<Value> {
         let path = self.dir().join(format!("n{number}/log/strowgerd.log"));
         let text = std::fs::read_to_string(path).unwrap_or_default();
-        text.lines()
-            .filter_map(|line| serde_json::from_str(line).ok())
-            .collect()
+        text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
     }
 
     /// Log events named `panic`, over all nodes.
@@ -481,11 +417,7 @@ impl Cluster {
                 .iter()
                 .filter(|event| matches!(event["level"].as_str(), Some("ERROR" | "WARN")))
                 // Leave out the library's many messages about an unreachable peer.
-                .filter(|event| {
-                    !event["target"]
-                        .as_str()
-                        .is_some_and(|t| t.starts_with("openraft"))
-                })
+                .filter(|event| !event["target"].as_str().is_some_and(|t| t.starts_with("openraft")))
                 .collect();
             for event in bad.iter().rev().take(20).rev() {
                 eprintln!("node {number}: {event}");
@@ -501,14 +433,9 @@ impl Drop for Cluster {
         }
         // A graceful stop would take seconds.
         self.restarted.clear();
-        let pid_file =
-            |number| std::fs::read_to_string(self.dir().join(format!("n{number}/pid"))).ok();
-        let pids =
-            (1..=self.ready.nodes).filter_map(|number| pid_file(number)?.trim().parse().ok());
-        let running: Vec<Pid> = pids
-            .map(Pid::from_raw)
-            .filter(|pid| self.owns(*pid))
-            .collect();
+        let pid_file = |number| std::fs::read_to_string(self.dir().join(format!("n{number}/pid"))).ok();
+        let pids = (1..=self.ready.nodes).filter_map(|number| pid_file(number)?.trim().parse().ok());
+        let running: Vec<Pid> = pids.map(Pid::from_raw).filter(|pid| self.owns(*pid)).collect();
         for pid in &running {
             let _ = kill(*pid, Signal::SIGKILL);
         }
@@ -523,16 +450,12 @@ impl Drop for Cluster {
 
 /// The number in a node's id (`1`, `"1"` or `"node_1"`).
 pub fn node_number(id: &Value) -> Option<u64> {
-    id.as_u64()
-        .or_else(|| id.as_str()?.rsplit('_').next()?.parse().ok())
+    id.as_u64().or_else(|| id.as_str()?.rsplit('_').next()?.parse().ok())
 }
 
 fn copy_folder(from: &Path, to: &Path) {
     std::fs::create_dir_all(to).expect("a temporary folder is writable");
-    for entry in std::fs::read_dir(from)
-        .expect("the fixture folder is there")
-        .flatten()
-    {
+    for entry in std::fs::read_dir(from).expect("the fixture folder is there").flatten() {
         std::fs::copy(entry.path(), to.join(entry.file_name())).expect("a small file copies");
     }
 }

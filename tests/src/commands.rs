@@ -20,9 +20,7 @@ pub fn documented(program: &str) -> Vec<Documented> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent();
     let root = root.expect("each crate lies in the repository");
     let mut pages = vec![root.join("README.md"), root.join("ARCHITECTURE.md")];
-    let folders = fs::read_dir(root.join("docs"))
-        .expect("the manual")
-        .flatten();
+    let folders = fs::read_dir(root.join("docs")).expect("the manual").flatten();
     for folder in folders.filter(|entry| entry.path().is_dir()) {
         let files = fs::read_dir(folder.path()).expect("a folder of pages");
         let files = files.map(|file| file.expect("it can be listed").path());
@@ -34,11 +32,7 @@ pub fn documented(program: &str) -> Vec<Documented> {
         let name = page.strip_prefix(root).unwrap_or(&page).display();
         for (line, code, is_mention) in code_of(&text) {
             if let Some(words) = words(&code, program) {
-                found.push(Documented {
-                    place: format!("{name}:{line}"),
-                    words,
-                    is_mention,
-                });
+                found.push(Documented { place: format!("{name}:{line}"), words, is_mention });
             }
         }
     }
@@ -112,9 +106,8 @@ mod tests {
                     ```sh\n$ bin/strowger say \"a b\" > x # it\n```\n\
                     | `strowger figures [--queue\\|--agent [NAME]]` | `strowgerd run` |\n";
         let found = code_of(page).into_iter();
-        let found = found.filter_map(|(line, code, is_mention)| {
-            Some((line, words(&code, "strowger")?.join(" "), is_mention))
-        });
+        let found =
+            found.filter_map(|(line, code, is_mention)| Some((line, words(&code, "strowger")?.join(" "), is_mention)));
         let found: Vec<_> = found.collect();
         let wanted = [
             (2, "strowger call show 1", true),

@@ -22,11 +22,7 @@ pub fn write(path: &Path, customers: Range<u64>, bad: u64) {
     writeln!(file, "id,name,tier,number,phone2,city").expect("written");
     for n in customers {
         let tier = if n % 10 == 0 { "vip" } else { "" };
-        let second = if n % bad == 0 {
-            "no number".to_owned()
-        } else {
-            format!("138{n:08}")
-        };
+        let second = if n % bad == 0 { "no number".to_owned() } else { format!("138{n:08}") };
         let (id, number) = (id(n), number(n));
         writeln!(file, "{id},Customer {n},{tier},{number},{second},Beijing").expect("written");
     }

@@ -60,21 +60,14 @@ impl Daemon {
     pub fn run_by(mut command: Command, file: &Path, number: u64) -> Self {
         let process = Process::spawn(command.arg("run").arg("--config").arg(file));
         process.wait_ready(number);
-        Self {
-            process,
-            number,
-            file: file.to_owned(),
-        }
+        Self { process, number, file: file.to_owned() }
     }
 
     /// Its interface.
     pub fn api(&self) -> Api {
         let token = self.file.with_file_name("data").join("admin.token");
         let token = std::fs::read_to_string(token).expect("a node has a token");
-        Api::new(
-            &format!("http://127.0.0.{}:8080", self.number),
-            token.trim(),
-        )
+        Api::new(&format!("http://127.0.0.{}:8080", self.number), token.trim())
     }
 
     /// Sends it a signal.

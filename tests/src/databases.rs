@@ -123,17 +123,10 @@ impl Databases {
     }
 
     fn spawn(&mut self, mut command: Command, ends: Signal) {
-        let log = File::options()
-            .create(true)
-            .append(true)
-            .open(self.path(LOG));
+        let log = File::options().create(true).append(true).open(self.path(LOG));
         let log = log.expect("the folder is writable");
         let both = log.try_clone().expect("an open file");
-        let child = command
-            .stdin(Stdio::null())
-            .stdout(log)
-            .stderr(both)
-            .spawn();
+        let child = command.stdin(Stdio::null()).stdout(log).stderr(both).spawn();
         let child = child.expect("installed by packaging/setup.sh");
         self.running.push((child, ends));
     }
@@ -168,9 +161,7 @@ impl Databases {
     /// A program of PostgreSQL that knows where the server is.
     fn client(&self, name: &str) -> Command {
         let mut command = self.command(&self.programs.join(name));
-        command
-            .args(["-h", "127.0.0.1", "-U", "keeper", "-d", "postgres", "-p"])
-            .arg(self.postgres_port.to_string());
+        command.args(["-h", "127.0.0.1", "-U", "keeper", "-d", "postgres", "-p"]).arg(self.postgres_port.to_string());
         command
     }
 
@@ -179,11 +170,7 @@ impl Databases {
         let file = self.path("script.sql");
         std::fs::write(&file, script).expect("the folder is writable");
         let mut client = self.client("psql");
-        self.run(
-            client
-                .args(["-X", "-q", "-v", "ON_ERROR_STOP=1", "-f"])
-                .arg(file),
-        );
+        self.run(client.args(["-X", "-q", "-v", "ON_ERROR_STOP=1", "-f"]).arg(file));
     }
 
     /// The rows of a PostgreSQL query, as `psql -At` prints them; `None` if it fails.

@@ -34,25 +34,14 @@ pub struct Operation {
 pub fn check(initial: &str, operations: &[Operation]) -> Result<(), String> {
     let mut sorted: Vec<&Operation> = operations.iter().collect();
     sorted.sort_by_key(|one| one.began);
-    let mut search = Search {
-        operations: &sorted,
-        tried: BTreeSet::new(),
-        furthest: 0,
-    };
+    let mut search = Search { operations: &sorted, tried: BTreeSet::new(), furthest: 0 };
     let done = vec![false; sorted.len()];
     if search.explains(done, initial.to_owned()) {
         return Ok(());
     }
     let from = search.furthest.saturating_sub(6);
-    let shown: Vec<String> = sorted[from..]
-        .iter()
-        .take(20)
-        .map(|one| describe(one, sorted[0]))
-        .collect();
-    Err(format!(
-        "no order explains, from {from} on:\n{}",
-        shown.join("\n")
-    ))
+    let shown: Vec<String> = sorted[from..].iter().take(20).map(|one| describe(one, sorted[0])).collect();
+    Err(format!("no order explains, from {from} on:\n{}", shown.join("\n")))
 }
 
 fn describe(one: &Operation, first: &Operation) -> String {
@@ -139,11 +128,7 @@ mod tests {
             Operation {
                 began: at(*began),
                 ended: (*ended > 0).then(|| at(*ended)),
-                did: if what.starts_with('w') {
-                    Did::Wrote(value)
-                } else {
-                    Did::Read(value)
-                },
+                did: if what.starts_with('w') { Did::Wrote(value) } else { Did::Read(value) },
             }
         };
         rows.iter().map(row).collect()
@@ -157,20 +142,8 @@ mod tests {
             // Two parallel writes, read in the opposite order.
             &[(0, 50, "wa"), (0, 50, "wb"), (60, 70, "ra"), (60, 70, "ra")],
             // Two writes of unknown outcome: one took effect late, the other never.
-            &[
-                (0, 0, "wa"),
-                (0, 0, "wb"),
-                (5, 10, "wc"),
-                (20, 30, "rc"),
-                (40, 50, "ra"),
-            ],
-            &[
-                (0, 10, "wa"),
-                (5, 15, "ra"),
-                (7, 30, "wb"),
-                (16, 20, "rb"),
-                (21, 25, "rb"),
-            ],
+            &[(0, 0, "wa"), (0, 0, "wb"), (5, 10, "wc"), (20, 30, "rc"), (40, 50, "ra")],
+            &[(0, 10, "wa"), (5, 15, "ra"), (7, 30, "wb"), (16, 20, "rb"), (21, 25, "rb")],
         ];
         for rows in good {
             assert_eq!(check("0", &history(rows)), Ok(()), "{rows:?}");
@@ -181,12 +154,7 @@ mod tests {
             // A read went back.
             &[(0, 100, "wa"), (10, 20, "ra"), (30, 40, "r0")],
             // Two readers see two writes in different orders.
-            &[
-                (0, 10, "wa"),
-                (20, 30, "wb"),
-                (40, 50, "rb"),
-                (60, 70, "ra"),
-            ],
+            &[(0, 10, "wa"), (20, 30, "wb"), (40, 50, "rb"), (60, 70, "ra")],
             // A value that was never written.
             &[(0, 10, "rx")],
             // A write of unknown outcome cannot take effect before it was sent.
@@ -204,8 +172,7 @@ mod tests {
             rows.push((10 * n, 10 * n + 25, format!("w{n}")));
             rows.push((10 * n + 26, 10 * n + 30, format!("r{n}")));
         }
-        let rows: Vec<(u64, u64, &str)> =
-            rows.iter().map(|(a, b, c)| (*a, *b, c.as_str())).collect();
+        let rows: Vec<(u64, u64, &str)> = rows.iter().map(|(a, b, c)| (*a, *b, c.as_str())).collect();
         // Each write overlaps the next two, and is read after its end and before theirs.
         assert!(check("0", &history(&rows)).is_ok());
     }

@@ -55,16 +55,9 @@ impl Kamailio {
             .stderr(log)
             .spawn()
             .expect("it was unpacked");
-        let kamailio = Self {
-            log: folder.join("log"),
-            child,
-        };
+        let kamailio = Self { log: folder.join("log"), child };
         let started = within_time(DEADLINE, || TcpStream::connect(listens).ok());
-        assert!(
-            started.is_some(),
-            "Kamailio does not start: {}",
-            kamailio.log()
-        );
+        assert!(started.is_some(), "Kamailio does not start: {}", kamailio.log());
         kamailio
     }
 

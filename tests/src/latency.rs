@@ -10,10 +10,7 @@ use crate::poll::{DEADLINE, eventually};
 pub fn record(what: &str, measured: Duration, bound: Duration) {
     println!("{what}: {measured:.0?}");
     let is_enforced = std::env::var_os("STROWGER_LATENCY").is_some();
-    assert!(
-        !is_enforced || measured <= bound,
-        "{what}: {measured:?} exceeds {bound:?}"
-    );
+    assert!(!is_enforced || measured <= bound, "{what}: {measured:?} exceeds {bound:?}");
 }
 
 /// Waits until `probe` yields a value, and [`record`]s how long that took.

@@ -18,9 +18,7 @@ use std::time::{Duration, Instant};
 use self::sound::Order;
 pub use self::sound::{Encrypt, Heard};
 use crate::phone::Login;
-use crate::phone::message::{
-    Algorithm, Message, audio_of, authorization, description, response_to, uri_of,
-};
+use crate::phone::message::{Algorithm, Message, audio_of, authorization, description, response_to, uri_of};
 use crate::poll::{DEADLINE, eventually};
 use crate::rtp::with_crypto;
 
@@ -108,23 +106,13 @@ impl LightTalks {
         let socket = UdpSocket::bind(SIP).expect("the port is free");
         let (sound, carrying) = sound::start(RTP, options.srtp.map(|(_, cipher)| cipher));
         let (tell, finals) = channel();
-        let shared = Arc::new(Shared {
-            options,
-            ..Shared::default()
-        });
+        let shared = Arc::new(Shared { options, ..Shared::default() });
         let reading = {
             let socket = socket.try_clone().expect("a socket can be copied");
             let (sound, shared) = (sound.clone(), Arc::clone(&shared));
             std::thread::spawn(move || read(&socket, &tell, &sound, &shared))
         };
-        Self {
-            socket,
-            finals,
-            sound,
-            shared,
-            calls: Vec::new(),
-            threads: vec![reading, carrying],
-        }
+        Self { socket, finals, sound, shared, calls: Vec::new(), threads: vec![reading, carrying] }
     }
 
     /// Registers the called phones.
@@ -144,11 +132,7 @@ impl LightTalks {
         let (answer, server) = self.calls.remove(0);
         let (to, _) = audio_of(&answer.body).expect("the answer has an SDP");
         let _ = self.sound.send(Order::Remove(to));
-        self.ask(std::iter::once(Request {
-            message: in_dialog(&answer, "BYE", 3),
-            server,
-            login: None,
-        }));
+        self.ask(std::iter::once(Request { message: in_dialog(&answer, "BYE", 3), server, login: None }));
     }
 
     /// The sound that has come since the last call of this.
@@ -172,9 +156,7 @@ impl LightTalks {
                 login: None,
             }));
         }
-        eventually(DEADLINE, "all called ends are told", || {
-            (self.ended() >= self.calls.len()).then_some(())
-        });
+        eventually(DEADLINE, "all called ends are told", || (self.ended() >= self.calls.len()).then_some(()));
     }
 
     fn connect<'l>(&mut self, invites: impl Iterator<Item = Request<'l>>) {
@@ -187,8 +169,7 @@ impl LightTalks {
 
     /// Sends requests until each has its 200, and answers challenges. Returns these responses with their servers.
     fn ask<'l>(&self, requests: impl Iterator<Item = Request<'l>>) -> Vec<(Message, SocketAddr)> {
-        let mut open: BTreeMap<String, Request<'l>> =
-            requests.map(|one| (one.message.call_id(), one)).collect();
+        let mut open: BTreeMap<String, Request<'l>> = requests.map(|one| (one.message.call_id(), one)).collect();
         let send = |one: &Request<'_>| {
             let sent = self.socket.send_to(&one.message.bytes(), one.server);
             sent.expect("loopback takes it");
@@ -292,19 +273,11 @@ fn accept(request: &Message, options: Options) -> Message {
 fn register(pair: &Pair) -> Request<'_> {
     let (uri, login) = (format!("sip:{}", pair.server.ip()), &pair.called);
     let message = first("REGISTER", &uri, login, pair).with("Expires", "3600");
-    Request {
-        message,
-        server: pair.server,
-        login: Some(login),
-    }
+    Request { message, server: pair.server, login: Some(login) }
 }
 
 fn invite(pair: &Pair, options: Options) -> Request<'_> {
-    let uri = format!(
-        "sip:{}@{}",
-        options.number.unwrap_or(&pair.called.name),
-        pair.server.ip()
-    );
+    let uri = format!("sip:{}@{}", options.number.unwrap_or(&pair.called.name), pair.server.ip());
     Request {
         message: first("INVITE", &uri, &pair.caller, pair).with_sdp(sdp(options, None)),
         server: pair.server,
@@ -341,9 +314,8 @@ fn prove(request: &mut Message, challenge: &Message, login: &Login) {
     let start = request.start.clone();
     let mut words = start.split(' ');
     let target = words.next().zip(words.next()).expect("a method and a URI");
-    let proof = challenge
-        .all("WWW-Authenticate")
-        .find_map(|one| authorization(one, &[Algorithm::Md5], target, login.pair()));
+    let proof =
+        challenge.all("WWW-Authenticate").find_map(|one| authorization(one, &[Algorithm::Md5], target, login.pair()));
     let via = via(&request.call_id(), "proved");
     set(request, "Via", via);
     set(request, "CSeq", format!("2 {}", target.0));

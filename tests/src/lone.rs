@@ -30,9 +30,7 @@ impl Lone {
         let made = || {
             ip(&format!("netns add {name}"))?;
             ip(&format!("-n {name} link set lo up"))?;
-            ip(&format!(
-                "-n {name} link add lan type veth peer name switch"
-            ))?;
+            ip(&format!("-n {name} link add lan type veth peer name switch"))?;
             ip(&format!("-n {name} link set switch up"))?;
             ip(&format!("-n {name} address add {OWN}/24 dev lan"))?;
             ip(&format!("-n {name} link set lan up"))
@@ -42,13 +40,8 @@ impl Lone {
             return None;
         }
         let folder = tempfile::tempdir().expect("a temporary folder");
-        let machine = Self {
-            folder,
-            name,
-            daemon: None,
-        };
-        let text =
-            format!("[node]\nid = 1\n[listen]\naddress = \"{OWN}\"\n[log]\nfile = \"log\"\n");
+        let machine = Self { folder, name, daemon: None };
+        let text = format!("[node]\nid = 1\n[listen]\naddress = \"{OWN}\"\n[log]\nfile = \"log\"\n");
         std::fs::write(machine.path("node.toml"), text).expect("a temporary folder is writable");
         Some(machine)
     }

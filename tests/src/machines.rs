@@ -27,11 +27,7 @@ const BPF: [&str; 2] = ["--capability=CAP_BPF", "--system-call-filter=bpf"];
 const WITHOUT_BPF: u8 = 13;
 
 /// Folders with the control groups that service managers use; the first one that is there counts.
-const GROUPS: [&str; 3] = [
-    "/sys/fs/cgroup",
-    "/sys/fs/cgroup/unified",
-    "/sys/fs/cgroup/systemd",
-];
+const GROUPS: [&str; 3] = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified", "/sys/fs/cgroup/systemd"];
 /// A shell that runs the words behind it in the control group that comes first.
 const IN_GROUP: &str = "echo 0 >\"$0/cgroup.procs\" && exec \"$@\"";
 
@@ -70,9 +66,7 @@ impl Lan {
             return None;
         }
         let systems = String::from_utf8_lossy(&made.stdout);
-        Some(Self {
-            systems: PathBuf::from(systems.trim()),
-        })
+        Some(Self { systems: PathBuf::from(systems.trim()) })
     }
 
     /// Starts a machine with this system at the address 192.0.2.`last`. Does not wait for it. The
@@ -95,12 +89,7 @@ impl Lan {
         let container = command
             // If this thread ends without ending the machine, the machine shuts down.
             .args(["--pdeathsig=TERM", "systemd-nspawn", "--quiet"])
-            .args([
-                "--register=no",
-                "--console=pipe",
-                "--boot",
-                "--volatile=overlay",
-            ])
+            .args(["--register=no", "--console=pipe", "--boot", "--volatile=overlay"])
             .args((!is_managed).then_some("--keep-unit"))
             .arg("--capability=CAP_NET_ADMIN")
             .args(BPF.iter().filter(|_| last != WITHOUT_BPF))
@@ -113,11 +102,7 @@ impl Lan {
             .stderr(Stdio::null())
             .spawn()
             .expect("installed by packaging/setup.sh");
-        Machine {
-            name: name.to_owned(),
-            container,
-            first: 0,
-        }
+        Machine { name: name.to_owned(), container, first: 0 }
     }
 }
 
@@ -131,13 +116,7 @@ impl Machine {
             let (_, said, _) = self.run("systemctl is-system-running");
             (said.trim() == "running").then_some(())
         });
-        assert!(
-            started.is_some(),
-            "{} has not started within {} s: {}",
-            self.name,
-            DEADLINE.as_secs(),
-            self.trouble()
-        );
+        assert!(started.is_some(), "{} has not started within {} s: {}", self.name, DEADLINE.as_secs(), self.trouble());
     }
 
     /// The state of its service manager, the units that failed or are still awaited, and warnings.
@@ -187,11 +166,7 @@ impl Drop for Machine {
         let pid = Pid::from_raw(i32::try_from(pid).expect("a pid fits"));
         let _ = kill(pid, Signal::SIGKILL);
         if within_time(END_MAX, || self.container.try_wait().ok().flatten()).is_none() {
-            println!(
-                "{} does not end: process {}",
-                self.name,
-                self.container.id()
-            );
+            println!("{} does not end: process {}", self.name, self.container.id());
         }
         let namespace = namespace(&self.name);
         for groups in GROUPS {

@@ -37,11 +37,7 @@ mod tests {
     #[test]
     fn units_on_the_page_are_those_of_the_package() {
         let folder = repository().join("packaging/dist/system");
-        let names = [
-            "strowgerd.service",
-            "strowger-backup.service",
-            "strowger-backup.timer",
-        ];
+        let names = ["strowgerd.service", "strowger-backup.service", "strowger-backup.timer"];
         let shown = blocks(&page("operators/systemd.md"), "Manual setup", "ini");
         assert_eq!(shown.len(), names.len());
         for (name, shown) in names.iter().zip(shown) {

@@ -8,10 +8,7 @@ use std::sync::Arc;
 use serde_json::Value;
 
 /// Serves each connection on its own thread, until the process exits.
-pub fn serve(
-    address: impl ToSocketAddrs,
-    session: impl Fn(&TcpStream) -> io::Result<()> + Send + Sync + 'static,
-) {
+pub fn serve(address: impl ToSocketAddrs, session: impl Fn(&TcpStream) -> io::Result<()> + Send + Sync + 'static) {
     let listener = TcpListener::bind(address).expect("the port is free");
     let session = Arc::new(session);
     std::thread::spawn(move || {
@@ -23,10 +20,7 @@ pub fn serve(
 }
 
 /// Serves HTTP with keep-alive. `None` closes the connection without a response.
-pub fn serve_http(
-    address: impl ToSocketAddrs,
-    handler: impl Fn(Request) -> Option<Response> + Send + Sync + 'static,
-) {
+pub fn serve_http(address: impl ToSocketAddrs, handler: impl Fn(Request) -> Option<Response> + Send + Sync + 'static) {
     serve(address, move |stream| {
         let mut reader = BufReader::new(stream);
         while let Some(response) = handler(Request::read(&mut reader)?) {
@@ -59,18 +53,11 @@ impl Request {
                 Some((name.to_lowercase(), value.trim().to_owned()))
             })
             .collect();
-        let length = headers
-            .get("content-length")
-            .and_then(|length| length.parse().ok());
+        let length = headers.get("content-length").and_then(|length| length.parse().ok());
         let mut body = vec![0; length.unwrap_or(0)];
         reader.read_exact(&mut body)?;
         let mut words = start.split([' ', '?']).map(str::to_owned);
-        Ok(Self {
-            method: words.next().unwrap_or_default(),
-            path: words.next().unwrap_or_default(),
-            headers,
-            body,
-        })
+        Ok(Self { method: words.next().unwrap_or_default(), path: words.next().unwrap_or_default(), headers, body })
     }
 
     /// The body as JSON, or null.
@@ -89,11 +76,7 @@ pub struct Response {
 impl Response {
     /// A response without further headers.
     pub fn new(status: u16, body: impl Into<Vec<u8>>) -> Self {
-        Self {
-            status,
-            headers: String::new(),
-            body: body.into(),
-        }
+        Self { status, headers: String::new(), body: body.into() }
     }
 
     /// Adds a header.
@@ -105,15 +88,8 @@ impl Response {
 
     /// Sends it in one write.
     pub fn write(&self, mut stream: &TcpStream) -> io::Result<()> {
-        let Self {
-            status,
-            headers,
-            body,
-        } = self;
-        let head = format!(
-            "HTTP/1.1 {status} Mock\r\n{headers}Content-Length: {}\r\n\r\n",
-            body.len()
-        );
+        let Self { status, headers, body } = self;
+        let head = format!("HTTP/1.1 {status} Mock\r\n{headers}Content-Length: {}\r\n\r\n", body.len());
         stream.write_all(&[head.as_bytes(), body.as_slice()].concat())
     }
 }
@@ -147,22 +123,12 @@ impl Pdu {
         let [length, command, status, sequence] = header.map(u32::from_be_bytes);
         let mut body = vec![0; length as usize - 16];
         stream.read_exact(&mut body)?;
-        Ok(Self {
-            command,
-            status,
-            sequence,
-            body,
-        })
+        Ok(Self { command, status, sequence, body })
     }
 
     /// The response to this PDU.
     pub fn response(&self, status: u32, body: &str) -> Self {
-        Self {
-            command: self.command | Self::RESPONSE,
-            status,
-            sequence: self.sequence,
-            body: body.into(),
-        }
+        Self { command: self.command | Self::RESPONSE, status, sequence: self.sequence, body: body.into() }
     }
 
     /// Sends it in one write.

@@ -58,9 +58,8 @@ impl NameServer {
 
     /// From now on a name has these addresses, for `ttl` seconds.
     pub fn host(&self, name: &str, ttl: u32, addresses: &[&str]) {
-        let addresses = addresses
-            .iter()
-            .map(|address| -> IpAddr { address.parse().expect("a test writes a valid address") });
+        let addresses =
+            addresses.iter().map(|address| -> IpAddr { address.parse().expect("a test writes a valid address") });
         let (four, six): (Vec<IpAddr>, Vec<IpAddr>) = addresses.partition(IpAddr::is_ipv4);
         for (kind, addresses) in [(RecordType::A, four), (RecordType::AAAA, six)] {
             let values = addresses.into_iter().map(RData::from).collect();
@@ -70,9 +69,9 @@ impl NameServer {
 
     /// From now on a name such as `_sip._udp.carrier.test` has these servers, for `ttl` seconds.
     pub fn service(&self, name: &str, ttl: u32, servers: &[Service<'_>]) {
-        let servers = servers.iter().map(|(priority, weight, port, target)| {
-            RData::SRV(SRV::new(*priority, *weight, *port, complete(target)))
-        });
+        let servers = servers
+            .iter()
+            .map(|(priority, weight, port, target)| RData::SRV(SRV::new(*priority, *weight, *port, complete(target))));
         self.set(name, RecordType::SRV, ttl, servers.collect());
     }
 

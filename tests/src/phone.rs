@@ -50,23 +50,17 @@ impl Phone {
 
     /// The same at a fixed port, for devices whose contact is in the site.
     pub fn at(address: SocketAddr, user: &str, password: &str, tone_hz: u32) -> Self {
-        Self {
-            core: Core::start(address, user, Login::new(user, password), tone_hz),
-        }
+        Self { core: Core::start(address, user, Login::new(user, password), tone_hz) }
     }
 
     /// A phone at `address` that answers challenges by another name than that of its user.
     pub fn with_login(address: IpAddr, user: &str, login: Login) -> Self {
-        Self {
-            core: Core::start((address, 0).into(), user, login, 440),
-        }
+        Self { core: Core::start((address, 0).into(), user, login, 440) }
     }
 
     /// A phone at `address` that registers over TCP, and again whenever it has lost its connection.
     pub fn over_tcp(address: IpAddr, server: SocketAddr, user: &str, password: &str) -> Self {
-        Self {
-            core: Core::start_tcp(address, server, Login::new(user, password)),
-        }
+        Self { core: Core::start_tcp(address, server, Login::new(user, password)) }
     }
 
     /// How often a phone [over TCP](Self::over_tcp) has registered.
@@ -178,9 +172,7 @@ impl Phone {
 
     /// Sends OPTIONS. Returns the status.
     pub fn options(&self, server: SocketAddr) -> Option<u16> {
-        let request = self
-            .core
-            .request("OPTIONS", &format!("sip:{server}"), server);
+        let request = self.core.request("OPTIONS", &format!("sip:{server}"), server);
         self.core.exchange(request, server, ANSWER_MAX)?.status()
     }
 
@@ -190,17 +182,9 @@ impl Phone {
     }
 
     /// Calls `number` with additional or overriding headers in the INVITE.
-    pub fn call_with_headers(
-        &self,
-        server: SocketAddr,
-        number: &str,
-        headers: &[(&str, &str)],
-    ) -> Call {
+    pub fn call_with_headers(&self, server: SocketAddr, number: &str, headers: &[(&str, &str)]) -> Call {
         let call_id = self.core.invite(server, number, headers);
-        Call {
-            core: Arc::clone(&self.core),
-            call_id,
-        }
+        Call { core: Arc::clone(&self.core), call_id }
     }
 
     /// Calls `number` in the place of another dialog, as [`Call::dialog`] names it.
@@ -211,12 +195,7 @@ impl Phone {
     /// Every call so far, oldest first.
     pub fn calls(&self) -> Vec<Call> {
         let ids = self.core.lock().order.clone();
-        ids.into_iter()
-            .map(|call_id| Call {
-                core: Arc::clone(&self.core),
-                call_id,
-            })
-            .collect()
+        ids.into_iter().map(|call_id| Call { core: Arc::clone(&self.core), call_id }).collect()
     }
 
     /// Deletes calls that ended this long ago, with their audio, for phones with many calls. Their
@@ -260,10 +239,8 @@ impl Call {
 
     /// Waits for the answer. False if the call ended or nothing arrived.
     pub fn answered(&self, within: Duration) -> bool {
-        self.wait(within, |view| {
-            matches!(view.phase, Phase::Up | Phase::Ended)
-        })
-        .is_some_and(|view| view.phase == Phase::Up)
+        self.wait(within, |view| matches!(view.phase, Phase::Up | Phase::Ended))
+            .is_some_and(|view| view.phase == Phase::Up)
     }
 
     /// Waits for the end. Returns the state then.
@@ -307,10 +284,7 @@ impl Call {
     #[must_use]
     pub fn roam_to(self, phone: &Phone) -> Self {
         phone.core.adopt(&self.core, &self.call_id);
-        Self {
-            core: Arc::clone(&phone.core),
-            call_id: self.call_id,
-        }
+        Self { core: Arc::clone(&phone.core), call_id: self.call_id }
     }
 
     /// Sends an UPDATE without SDP. Returns the status.
@@ -338,17 +312,8 @@ impl Call {
     fn change(&self, ask: impl FnOnce()) -> Option<u16> {
         let before = self.view().history.len();
         ask();
-        let view = self.wait(ANSWER_MAX, |view| {
-            view.history
-                .iter()
-                .skip(before)
-                .any(|&(_, status)| status >= 200)
-        })?;
-        view.history
-            .iter()
-            .skip(before)
-            .find(|&&(_, status)| status >= 200)
-            .map(|h| h.1)
+        let view = self.wait(ANSWER_MAX, |view| view.history.iter().skip(before).any(|&(_, status)| status >= 200))?;
+        view.history.iter().skip(before).find(|&&(_, status)| status >= 200).map(|h| h.1)
     }
 
     /// Passes the other end on to a number (REFER). Returns the status.
@@ -370,11 +335,7 @@ impl Call {
     pub fn refer_to(&self, other: &Self) -> Option<u16> {
         let dialog = other.dialog()?.replace(';', "%3B").replace('=', "%3D");
         let (request, server) = self.core.in_dialog(&self.call_id, "REFER")?;
-        let to = format!(
-            "<sip:{}@{}?Replaces={dialog}>",
-            other.view().peer,
-            server.ip()
-        );
+        let to = format!("<sip:{}@{}?Replaces={dialog}>", other.view().peer, server.ip());
         let request = request.with("Refer-To", to);
         self.core.exchange(request, server, ANSWER_MAX)?.status()
     }
@@ -389,11 +350,7 @@ impl Call {
 
     /// When a status first arrived; `None` if it did not.
     pub fn status_at(&self, status: u16) -> Option<Instant> {
-        self.view()
-            .history
-            .iter()
-            .find(|&&(_, seen)| seen == status)
-            .map(|&(at, _)| at)
+        self.view().history.iter().find(|&&(_, seen)| seen == status).map(|&(at, _)| at)
     }
 
     /// The message with which the other end set up the call.

@@ -10,21 +10,14 @@ use std::io::Write;
 /// With `CI=true`.
 pub fn missing(what: impl Display) {
     let is_ci = std::env::var("CI").is_ok_and(|value| value == "true");
-    assert!(
-        !is_ci,
-        "missing prerequisite, which CI=true does not skip: {what}"
-    );
+    assert!(!is_ci, "missing prerequisite, which CI=true does not skip: {what}");
     let thread = std::thread::current();
     let what = what.to_string().replace('\n', " ");
-    let line = format!(
-        "SKIPPED {}: needs {what}\n",
-        thread.name().unwrap_or("test")
-    );
+    let line = format!("SKIPPED {}: needs {what}\n", thread.name().unwrap_or("test"));
     let written = match std::env::var_os("STROWGER_SKIPPED") {
-        Some(path) => std::fs::File::options()
-            .append(true)
-            .open(path)
-            .and_then(|mut file| file.write_all(line.as_bytes())),
+        Some(path) => {
+            std::fs::File::options().append(true).open(path).and_then(|mut file| file.write_all(line.as_bytes()))
+        }
         // Unlike `eprint!`, this bypasses the harness's output capture.
         None => std::io::stderr().write_all(line.as_bytes()),
     };

@@ -37,18 +37,12 @@ impl Process {
         if !HAS_PRODUCTION_LEASES.get() {
             wrapped.env("STROWGER_STRETCH_LEASES", "1");
         }
-        wrapped
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped());
+        wrapped.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = wrapped.spawn().expect("setpriv is installed");
         let (sender, lines) = channel();
         forward(child.stdout.take().expect("piped above"), sender.clone());
         forward(child.stderr.take().expect("piped above"), sender);
-        Self {
-            child,
-            lines: Mutex::new(lines),
-        }
+        Self { child, lines: Mutex::new(lines) }
     }
 
     /// Reads its output until `parse` accepts a line.
@@ -58,8 +52,7 @@ impl Process {
     pub fn wait_for_line<T>(&self, what: &str, parse: impl Fn(&str) -> Option<T>) -> T {
         let lines = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
         let (deadline, mut seen) = (Instant::now() + DEADLINE, Vec::new());
-        while let Ok(line) = lines.recv_timeout(deadline.saturating_duration_since(Instant::now()))
-        {
+        while let Ok(line) = lines.recv_timeout(deadline.saturating_duration_since(Instant::now())) {
             if let Some(found) = parse(&line) {
                 return found;
             }
@@ -94,9 +87,7 @@ impl Process {
         if self.wait(Duration::ZERO).is_none() {
             self.signal(Signal::SIGTERM);
         }
-        self.wait(DEADLINE)
-            .expect("SIGTERM stops the program")
-            .code()
+        self.wait(DEADLINE).expect("SIGTERM stops the program").code()
     }
 
     /// Kills it with SIGKILL, and returns the time of the signal.
@@ -132,10 +123,7 @@ pub fn run_to_completion(command: &Command) -> (i32, String, String) {
 /// `command`, with its environment, as the arguments of `wrapper`.
 pub(crate) fn wrap(wrapper: &[&str], command: &Command) -> Command {
     let mut wrapped = Command::new(wrapper[0]);
-    wrapped
-        .args(&wrapper[1..])
-        .arg(command.get_program())
-        .args(command.get_args());
+    wrapped.args(&wrapper[1..]).arg(command.get_program()).args(command.get_args());
     for (name, value) in command.get_envs() {
         match value {
             Some(value) => wrapped.env(name, value),
@@ -147,9 +135,7 @@ pub(crate) fn wrap(wrapper: &[&str], command: &Command) -> Command {
 
 /// Waits until [`is_gone`].
 pub(crate) fn wait_gone(pid: Pid) {
-    eventually(DEADLINE, "the process is gone", || {
-        is_gone(pid).then_some(())
-    });
+    eventually(DEADLINE, "the process is gone", || is_gone(pid).then_some(()));
 }
 
 /// True if a process has released everything: it has been reaped, or is a zombie whose last thread has exited.

@@ -12,10 +12,7 @@ pub fn folder() -> PathBuf {
     let own = std::env::current_exe().expect("a running program has a path");
     let deps = own.parent().expect("a program lies in a folder");
     match deps.file_name().and_then(|name| name.to_str()) {
-        Some("deps") => deps
-            .parent()
-            .expect("deps lies in the profile folder")
-            .to_owned(),
+        Some("deps") => deps.parent().expect("deps lies in the profile folder").to_owned(),
         _ => deps.to_owned(),
     }
 }
@@ -29,11 +26,7 @@ pub fn path(name: &str) -> PathBuf {
 /// The same in another folder.
 pub fn path_in(folder: &Path, name: &str) -> PathBuf {
     let path = folder.join(name);
-    assert!(
-        path.is_file(),
-        "{} is not built; `make test` builds it before the tests run",
-        path.display()
-    );
+    assert!(path.is_file(), "{} is not built; `make test` builds it before the tests run", path.display());
     path
 }
 
@@ -49,13 +42,8 @@ pub fn strowger() -> Command {
 
 /// Runs `command` and returns its exit code, stdout and stderr as text.
 pub fn run(command: &mut Command) -> (i32, String, String) {
-    let Output {
-        status,
-        stdout,
-        stderr,
-    } = command
-        .output()
-        .unwrap_or_else(|error| panic!("cannot run {command:?}: {error}"));
+    let Output { status, stdout, stderr } =
+        command.output().unwrap_or_else(|error| panic!("cannot run {command:?}: {error}"));
     let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
     (status.code().unwrap_or(-1), text(stdout), text(stderr))
 }
@@ -64,9 +52,7 @@ pub fn run(command: &mut Command) -> (i32, String, String) {
 pub fn end_kernel_relay(interface: &str, namespace: Option<&str>) {
     let mut command = Command::new("tc");
     command.args(namespace.into_iter().flat_map(|name| ["-n", name]));
-    command.args([
-        "filter", "del", "dev", interface, "ingress", "pref", "30000",
-    ]);
+    command.args(["filter", "del", "dev", interface, "ingress", "pref", "30000"]);
     // There is none before the first talk, or without the rights for it.
     let _ = command.output();
 }
@@ -88,9 +74,7 @@ pub fn ip(words: &str) -> Result<(), String> {
 
 /// The root of the repository.
 pub fn repository() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-        .parent()
-        .expect("tests/ lies in the repository")
+    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("tests/ lies in the repository")
 }
 
 /// A file of the test crate, such as `sites/basic.toml`.

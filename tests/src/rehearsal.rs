@@ -26,17 +26,11 @@ impl Rehearsal {
              [[number]]\nnumber = \"4000\"\ntarget = \"queue:main\"\n[[queue]]\nname = \"main\"\nwrap_s = {wrap_s}\n\
              [[agent]]\nrange = \"a0001-a{agents:04}\"\ncontact = \"sip:{{id}}@127.0.0.60\"\nqueues = [\"main\"]\n"
         );
-        let rows = hours.into_iter().enumerate().map(|(hour, calls)| {
-            format!(
-                "2027-03-{:02}T{:02}:00,{calls:.2}\n",
-                1 + hour / 24,
-                hour % 24
-            )
-        });
-        Self::new(
-            &site,
-            &format!("start,calls\n{}", rows.collect::<Vec<_>>().concat()),
-        )
+        let rows = hours
+            .into_iter()
+            .enumerate()
+            .map(|(hour, calls)| format!("2027-03-{:02}T{:02}:00,{calls:.2}\n", 1 + hour / 24, hour % 24));
+        Self::new(&site, &format!("start,calls\n{}", rows.collect::<Vec<_>>().concat()))
     }
 
     /// Adds or replaces a file.
@@ -48,9 +42,7 @@ impl Rehearsal {
     pub fn command(&self, arguments: &str) -> Command {
         let mut command = strowgerd();
         let line = format!("rehearse --site site.toml --calls calls.csv --output json {arguments}");
-        command
-            .current_dir(self.0.path())
-            .args(line.split_whitespace());
+        command.current_dir(self.0.path()).args(line.split_whitespace());
         command
     }
 

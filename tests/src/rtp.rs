@@ -195,11 +195,7 @@ impl Audio {
         if let Some(srtp) = &self.lock().srtp {
             return srtp.describe(text);
         }
-        if self.lock().has_g722 {
-            text.replace("RTP/AVP 0", &format!("RTP/AVP {G722_TYPE} 0"))
-        } else {
-            text
-        }
+        if self.lock().has_g722 { text.replace("RTP/AVP 0", &format!("RTP/AVP {G722_TYPE} 0")) } else { text }
     }
 
     /// Takes the other end's description: G.722 is sent if both have it.
@@ -246,10 +242,7 @@ impl Audio {
     pub fn dial_inband(&self, digits: &str) {
         for digit in digits.chars() {
             let key = "123456789*0#".find(digit).expect("a digit");
-            let (row, column) = (
-                [697, 770, 852, 941][key / 3],
-                [1_209, 1_336, 1_477][key % 3],
-            );
+            let (row, column) = ([697, 770, 852, 941][key / 3], [1_209, 1_336, 1_477][key % 3]);
             let samples = (0..960).map(|n| tone::sample(row, n) / 2 + tone::sample(column, n) / 2);
             self.lock().inband.extend(samples.chain([0; 960]));
         }
@@ -263,10 +256,7 @@ impl Audio {
     /// Starts to count losses and gaps anew.
     pub fn reset(&self) {
         let mut shared = self.lock();
-        shared.counts = Counts {
-            last: shared.counts.last,
-            ..Counts::default()
-        };
+        shared.counts = Counts { last: shared.counts.last, ..Counts::default() };
     }
 
     /// The samples of the last `length` (at most 3 s).
@@ -373,9 +363,7 @@ fn run(socket: &UdpSocket, shared: &Mutex<Shared>) {
         }
         // A timeout of zero would mean "for ever".
         let wait = (due - now).max(Duration::from_millis(1));
-        socket
-            .set_read_timeout(Some(wait))
-            .expect("a UDP socket takes a timeout");
+        socket.set_read_timeout(Some(wait)).expect("a UDP socket takes a timeout");
         if let Some(arrival) = arrival::receive(socket, &mut buffer) {
             let packet = &buffer[..arrival.length];
             let mut state = shared.lock().unwrap_or_else(PoisonError::into_inner);
@@ -396,9 +384,7 @@ fn next_packet(sender: &mut Sender, state: &mut Shared) -> Option<Vec<u8>> {
     if sender.key.is_none()
         && let Some(key) = state.keys.pop_front()
     {
-        let code = "0123456789*#ABCD"
-            .find(key)
-            .and_then(|code| u8::try_from(code).ok())?;
+        let code = "0123456789*#ABCD".find(key).and_then(|code| u8::try_from(code).ok())?;
         sender.key = Some((code, 0, sender.position as u32));
     }
     if (!state.sending || state.muted) && sender.key.is_none() {
@@ -414,12 +400,7 @@ fn next_packet(sender: &mut Sender, state: &mut Shared) -> Option<Vec<u8>> {
             let shown = duration.min(8 * SAMPLES as u16).to_be_bytes();
             let flags = if end { 0x80 | 10 } else { 10 };
             let first = duration == SAMPLES as u16;
-            (
-                EVENT_TYPE,
-                timestamp,
-                first,
-                vec![code, flags, shown[0], shown[1]],
-            )
+            (EVENT_TYPE, timestamp, first, vec![code, flags, shown[0], shown[1]])
         }
         None if state.sends_g722 => {
             let sound = sender.in_g722(state.tone_hz);
@@ -451,22 +432,7 @@ fn receive_fax(packet: &[u8], fax: &mut Fax) {
 }
 
 fn receive(packet: &[u8], Arrival { from, at, .. }: Arrival, state: &mut Shared) {
-    let [
-        first,
-        second,
-        s0,
-        s1,
-        t0,
-        t1,
-        t2,
-        t3,
-        r0,
-        r1,
-        r2,
-        r3,
-        payload @ ..,
-    ] = packet
-    else {
+    let [first, second, s0, s1, t0, t1, t2, t3, r0, r1, r2, r3, payload @ ..] = packet else {
         return;
     };
     // These phones receive no RTCP on this port. Only version 2, without extensions, is expected.
@@ -512,9 +478,7 @@ fn receive(packet: &[u8], Arrival { from, at, .. }: Arrival, state: &mut Shared)
         EVENT_TYPE => {
             let timestamp = u32::from_be_bytes([*t0, *t1, *t2, *t3]);
             if state.last_event != Some(timestamp)
-                && let Some(digit) = payload
-                    .first()
-                    .and_then(|&c| "0123456789*#ABCD".chars().nth(c.into()))
+                && let Some(digit) = payload.first().and_then(|&c| "0123456789*#ABCD".chars().nth(c.into()))
             {
                 state.last_event = Some(timestamp);
                 state.counts.digits.push(digit);
@@ -562,15 +526,11 @@ mod tests {
         let (a, b) = (Audio::start(address, 440), Audio::start(address, 620));
         a.set_remote(Some((address, b.port()).into()));
         b.set_remote(Some((address, a.port()).into()));
-        eventually(DEADLINE, "both hear the other", || {
-            (a.hears(620) && b.hears(440)).then_some(())
-        });
+        eventually(DEADLINE, "both hear the other", || (a.hears(620) && b.hears(440)).then_some(()));
         a.dial("42#");
-        eventually(
-            Duration::from_secs(3),
-            "the digits arrive once each",
-            || (b.counts().digits == "42#").then_some(()),
-        );
+        eventually(Duration::from_secs(3), "the digits arrive once each", || {
+            (b.counts().digits == "42#").then_some(())
+        });
         assert_eq!((a.counts().lost, b.counts().lost), (0, 0));
     }
 
@@ -587,9 +547,7 @@ mod tests {
             one.agree(&other.description("sendrecv", 2));
             one.set_remote(Some((address, other.port()).into()));
         }
-        eventually(DEADLINE, "both hear the other", || {
-            (a.hears(620) && b.hears(440)).then_some(())
-        });
+        eventually(DEADLINE, "both hear the other", || (a.hears(620) && b.hears(440)).then_some(()));
         for counts in [a.counts(), b.counts()] {
             assert_eq!(counts.in_g722, counts.received);
         }
@@ -606,13 +564,10 @@ mod tests {
             packet.extend(sequence.to_be_bytes());
             packet.extend([0; 8]);
             packet.extend((0..SAMPLES).map(|n| g711::encode(tone::sample(hz, n))));
-            peer.send_to(&packet, (address, audio.port()))
-                .expect("loopback takes packets");
+            peer.send_to(&packet, (address, audio.port())).expect("loopback takes packets");
         };
         let received = |count: u64| {
-            eventually(DEADLINE, "the packet arrives", || {
-                (audio.counts().received == count).then_some(())
-            });
+            eventually(DEADLINE, "the packet arrives", || (audio.counts().received == count).then_some(()));
         };
         for (count, hz) in [(1, 1_400), (2, 480), (3, 1_600)] {
             send(u16::try_from(count).expect("small"), hz);
@@ -638,12 +593,10 @@ mod tests {
             packet.extend([0; 4]);
             packet.extend(ssrc.to_be_bytes());
             packet.extend([0xFF; 160]);
-            peer.send_to(&packet, (address, audio.port()))
-                .expect("loopback takes packets");
+            peer.send_to(&packet, (address, audio.port())).expect("loopback takes packets");
         }
-        let counts = eventually(DEADLINE, "five packets arrive", || {
-            Some(audio.counts()).filter(|counts| counts.received == 5)
-        });
+        let counts =
+            eventually(DEADLINE, "five packets arrive", || Some(audio.counts()).filter(|counts| counts.received == 5));
         assert_eq!((counts.lost, counts.source_changes), (3, 1));
     }
 }

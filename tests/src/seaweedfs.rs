@@ -24,9 +24,8 @@ pub struct SeaweedFs {
 impl SeaweedFs {
     /// Returns the path of the program. Call it before the test enters its own network namespace.
     pub fn install() -> String {
-        let (code, path, error) = programs::run(
-            Command::new(programs::repository().join("packaging/setup.sh")).arg("s3"),
-        );
+        let (code, path, error) =
+            programs::run(Command::new(programs::repository().join("packaging/setup.sh")).arg("s3"));
         assert_eq!(code, 0, "{error}");
         path.trim().to_owned()
     }
@@ -41,29 +40,17 @@ impl SeaweedFs {
             ("ACCESS_KEY", "pbx".to_owned()),
             ("SECRET_KEY_FILE", secret.display().to_string()),
         ];
-        keys.map(|(key, value)| (format!("STROWGER__ARCHIVE__{key}"), value))
-            .into()
+        keys.map(|(key, value)| (format!("STROWGER__ARCHIVE__{key}"), value)).into()
     }
 
     /// Starts it with its data in `folder`. It requires signed requests.
     pub fn start(program: &str, folder: &Path) -> Self {
         let identity = json!({"name": "pbx", "actions": ["Read", "Write", "List"], "credentials": [{"accessKey": "pbx", "secretKey": SECRET}]});
         let admin = json!({"name": "admin", "actions": ["Admin"], "credentials": [{"accessKey": "admin", "secretKey": SECRET}]});
-        std::fs::write(
-            folder.join("s3.json"),
-            json!({ "identities": [identity, admin] }).to_string(),
-        )
-        .expect("the folder is writable");
+        std::fs::write(folder.join("s3.json"), json!({ "identities": [identity, admin] }).to_string())
+            .expect("the folder is writable");
         let mut server = Command::new(program);
-        server.current_dir(folder).args([
-            "-logdir=.",
-            "server",
-            "-ip",
-            HOST,
-            "-dir=.",
-            "-s3",
-            "-s3.config=s3.json",
-        ]);
+        server.current_dir(folder).args(["-logdir=.", "server", "-ip", HOST, "-dir=.", "-s3", "-s3.config=s3.json"]);
         server.args([
             "-master.telemetry=false",
             "-master.electionTimeout=1s",
@@ -75,32 +62,18 @@ impl SeaweedFs {
         lock.lock().expect("file locks work");
         let store = Self {
             _lock: lock,
-            server: server
-                .stdout(Stdio::null())
-                .stderr(Stdio::null())
-                .spawn()
-                .expect("it is installed"),
+            server: server.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("it is installed"),
         };
         eventually(DEADLINE, "the bucket exists", || {
-            let agent = ureq::Agent::config_builder()
-                .proxy(None)
-                .build()
-                .new_agent();
-            agent
-                .put(format!("http://{HOST}:8888/buckets/calls/marker"))
-                .send("x")
-                .ok()
+            let agent = ureq::Agent::config_builder().proxy(None).build().new_agent();
+            agent.put(format!("http://{HOST}:8888/buckets/calls/marker")).send("x").ok()
         });
         store
     }
 
     /// Turns on versioning and Object Lock.
     pub fn enable_object_lock(&self) {
-        put(
-            "",
-            "versioning",
-            "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>",
-        );
+        put("", "versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>");
         put(
             "",
             "object-lock",
@@ -115,11 +88,7 @@ impl SeaweedFs {
 
     /// Sets the legal hold of an object's latest version to `ON` or `OFF`.
     pub fn set_legal_hold(&self, name: &str, status: &str) {
-        put(
-            name,
-            "legal-hold",
-            &format!("<LegalHold><Status>{status}</Status></LegalHold>"),
-        );
+        put(name, "legal-hold", &format!("<LegalHold><Status>{status}</Status></LegalHold>"));
     }
 
     /// Counts an object's versions and delete markers.
@@ -127,34 +96,21 @@ impl SeaweedFs {
         let (bucket, credentials, agent) = admin();
         let mut action = bucket.get_object(Some(&credentials), "");
         action.query_mut().insert("versions", "");
-        let mut response = agent
-            .get(action.sign(DEADLINE).as_str())
-            .call()
-            .expect("a listing");
+        let mut response = agent.get(action.sign(DEADLINE).as_str()).call().expect("a listing");
         let listing = response.body_mut().read_to_string().expect("XML");
         listing.matches(&format!("<Key>{name}<")).count()
     }
 
     /// An object, read past the S3 gateway.
     pub fn object(&self, name: &str) -> Option<Vec<u8>> {
-        filer()
-            .download(&format!("/buckets/calls/{name}"))
-            .ok()
-            .filter(|bytes| !bytes.is_empty())
+        filer().download(&format!("/buckets/calls/{name}")).ok().filter(|bytes| !bytes.is_empty())
     }
 }
 
 fn admin() -> (Bucket, Credentials, ureq::Agent) {
     let endpoint = format!("http://{HOST}:8333").parse().expect("a URL");
     let bucket = Bucket::new(endpoint, UrlStyle::Path, "calls", "us-east-1").expect("a bucket");
-    (
-        bucket,
-        Credentials::new("admin", SECRET),
-        ureq::Agent::config_builder()
-            .proxy(None)
-            .build()
-            .new_agent(),
-    )
+    (bucket, Credentials::new("admin", SECRET), ureq::Agent::config_builder().proxy(None).build().new_agent())
 }
 
 /// Retries, because the S3 gateway starts after the filer.
@@ -178,12 +134,7 @@ impl Drop for SeaweedFs {
         // It may have exited already.
         let _ = self.server.kill().and_then(|()| self.server.wait());
         // Another user's server could not replace them.
-        for name in [
-            "filer-grpc-18888",
-            "master-grpc-19333",
-            "s3-grpc-18333",
-            "volume-grpc-18080",
-        ] {
+        for name in ["filer-grpc-18888", "master-grpc-19333", "s3-grpc-18333", "volume-grpc-18080"] {
             let _ = std::fs::remove_file(format!("/tmp/seaweedfs-{name}.sock"));
         }
     }

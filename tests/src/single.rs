@@ -23,11 +23,7 @@ impl Single {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let file = node_file(&folder.path().join("n1"), 1);
         timed(&mut strowgerd(&["init", "--name", "large"], &file));
-        let node = Self {
-            daemon: Some(Daemon::run(&file, 1)),
-            file,
-            folder,
-        };
+        let node = Self { daemon: Some(Daemon::run(&file, 1)), file, folder };
         let site = node.folder().join("site.toml");
         let text = format!(
             "[cluster]\nservice_addresses = [\"127.0.0.1\"]\n\n\

@@ -161,32 +161,17 @@ impl Sipp {
             .current_dir(folder.path())
             .arg("-sf")
             .arg(&self.scenario)
-            .args([
-                "-i",
-                &self.local.ip().to_string(),
-                "-p",
-                &self.local.port().to_string(),
-            ])
+            .args(["-i", &self.local.ip().to_string(), "-p", &self.local.port().to_string()])
             .args(["-mi", &self.local.ip().to_string()])
             .args(["-m", &self.calls.to_string(), "-r", &self.rate.to_string()])
             .args(["-l", &self.together.to_string(), "-s", &self.number])
             .args(["-t", if self.tcp { "t1" } else { "u1" }])
             // The call of a phone survives the loss of its connection.
             .args(["-reconnect_close", "false"])
-            .args([
-                "-nostdin",
-                "-trace_err",
-                "-error_file",
-                "errors",
-                "-trace_stat",
-            ])
+            .args(["-nostdin", "-trace_err", "-error_file", "errors", "-trace_stat"])
             .args(["-stf", "counts", "-fd", "1"])
             .args(["-d", &self.pause.as_millis().to_string()])
-            .args([
-                "-timeout",
-                &format!("{}s", self.timeout.as_secs()),
-                "-timeout_error",
-            ]);
+            .args(["-timeout", &format!("{}s", self.timeout.as_secs()), "-timeout_error"]);
         if self.short_messages {
             command.args(["-trace_shortmsg", "-shortmessage_file", "messages"]);
         }
@@ -210,11 +195,7 @@ impl Sipp {
             .stderr(Stdio::null())
             .spawn()
             .unwrap_or_else(|error| panic!("sipp (Debian package sip-tester): {error}"));
-        Running {
-            child,
-            folder,
-            timeout: self.timeout,
-        }
+        Running { child, folder, timeout: self.timeout }
     }
 
     /// Starts the run and waits for its end.
@@ -265,11 +246,7 @@ impl Running {
         let errors = std::fs::read_to_string(self.folder.path().join("errors"));
         Counts {
             code: status.and_then(|status| status.code()).unwrap_or(-1),
-            errors: errors
-                .unwrap_or_default()
-                .chars()
-                .take(ERRORS_MAX)
-                .collect(),
+            errors: errors.unwrap_or_default().chars().take(ERRORS_MAX).collect(),
             response_ms: self.responses().iter().map(|one| one.took_ms).collect(),
             ..self.counts()
         }
@@ -292,10 +269,7 @@ fn read_responses(folder: &Path) -> Vec<Response> {
     let texts = files.filter_map(|file| std::fs::read_to_string(file.path()).ok());
     let response = |line: &str| {
         let mut cells = line.split(';').map(|cell| cell.trim().parse().ok());
-        Some(Response {
-            at_ms: cells.next()??,
-            took_ms: cells.next()??,
-        })
+        Some(Response { at_ms: cells.next()??, took_ms: cells.next()?? })
     };
     let responses = |text: String| text.lines().filter_map(response).collect::<Vec<_>>();
     texts.flat_map(responses).collect()
@@ -303,11 +277,7 @@ fn read_responses(folder: &Path) -> Vec<Response> {
 
 /// The cumulative columns of the last line of a statistics file.
 fn read_counts(path: &Path) -> Option<Counts> {
-    let mut reader = csv::ReaderBuilder::new()
-        .delimiter(b';')
-        .flexible(true)
-        .from_path(path)
-        .ok()?;
+    let mut reader = csv::ReaderBuilder::new().delimiter(b';').flexible(true).from_path(path).ok()?;
     let names = reader.headers().ok()?.clone();
     let last = reader.records().map_while(Result::ok).last()?;
     let column = |name: &str| -> u64 {
@@ -329,10 +299,7 @@ fn read_counts(path: &Path) -> Option<Counts> {
 /// The keyword that answers a digest challenge. SIPp hex-decodes any password that starts with `0x`, as one in 1,024
 /// generated ones does, so it is always given in hex.
 pub fn authentication(user: &str, password: &str) -> String {
-    format!(
-        "[authentication username={user} password=0x{}]",
-        hex::encode(password)
-    )
+    format!("[authentication username={user} password=0x{}]", hex::encode(password))
 }
 
 #[cfg(test)]
@@ -348,17 +315,9 @@ mod tests {
             .rows((1..=20).map(|n| format!("c{n:04};0")))
             .calls(20, 40)
             .run();
-        assert_eq!(
-            (callers.code, callers.successful, callers.failed),
-            (0, 20, 0),
-            "{callers:?}"
-        );
+        assert_eq!((callers.code, callers.successful, callers.failed), (0, 20, 0), "{callers:?}");
         let answered = answering.wait();
-        assert_eq!(
-            (answered.code, answered.successful),
-            (0, 20),
-            "{answered:?}"
-        );
+        assert_eq!((answered.code, answered.successful), (0, 20), "{answered:?}");
     }
 
     #[test]

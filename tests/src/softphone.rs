@@ -65,9 +65,7 @@ impl Softphones {
             return None;
         }
         let python = String::from_utf8_lossy(&installed.stdout);
-        Some(Self {
-            python: PathBuf::from(python.trim()),
-        })
+        Some(Self { python: PathBuf::from(python.trim()) })
     }
 
     /// Starts linphone.
@@ -225,14 +223,7 @@ fn folder(line: &Line<'_>) -> TempDir {
 }
 
 fn linphone_settings(line: &Line<'_>) -> String {
-    let Line {
-        address,
-        server,
-        user,
-        password,
-        authority,
-        ..
-    } = line;
+    let Line { address, server, user, password, authority, .. } = line;
     let (transport, ports, encryption) = match authority {
         Some(authority) => (
             "tls",
@@ -242,11 +233,7 @@ fn linphone_settings(line: &Line<'_>) -> String {
                 authority.display()
             ),
         ),
-        None => (
-            "udp",
-            "sip_port=-1\nsip_tcp_port=0\nsip_tls_port=0",
-            String::new(),
-        ),
+        None => ("udp", "sip_port=-1\nsip_tcp_port=0\nsip_tls_port=0", String::new()),
     };
     // Where there is only loopback, linphone would take itself for offline, and not register. With Opus,
     // the file that it records would have another rate.
@@ -268,11 +255,7 @@ fn phases(said: &str) -> BTreeMap<u32, Phase> {
         let begun = line.split_once("assigned id ");
         if let Some(number) = begun.and_then(|(_, number)| number.trim().parse().ok()) {
             let is_incoming = line.contains("new incoming call");
-            let phase = if is_incoming {
-                Phase::Ringing
-            } else {
-                Phase::Calling
-            };
+            let phase = if is_incoming { Phase::Ringing } else { Phase::Calling };
             phases.insert(number, phase);
         }
         // A prompt may stand before these words.

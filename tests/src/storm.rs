@@ -62,33 +62,17 @@ impl Storm {
     pub fn begin(servers: &[SocketAddr], logins: &[Login], authority: Option<&Path>) -> Self {
         let (_, most) = getrlimit(Resource::RLIMIT_NOFILE).expect("the system tells it");
         setrlimit(Resource::RLIMIT_NOFILE, most, most).expect("as far as the system allows");
-        let runtime = Builder::new_multi_thread()
-            .worker_threads(2)
-            .enable_all()
-            .build()
-            .expect("threads can be started");
+        let runtime =
+            Builder::new_multi_thread().worker_threads(2).enable_all().build().expect("threads can be started");
         let connector = authority.map(connector);
-        let phones: Vec<(SocketAddr, Login)> = servers
-            .iter()
-            .copied()
-            .cycle()
-            .zip(logins.iter().cloned())
-            .collect();
+        let phones: Vec<(SocketAddr, Login)> = servers.iter().copied().cycle().zip(logins.iter().cloned()).collect();
         let storming = storm(phones, connector);
         let (took_s, refused, lines) = runtime.block_on(storming);
-        Self {
-            took_s,
-            refused,
-            _lines: lines,
-            _runtime: runtime,
-        }
+        Self { took_s, refused, _lines: lines, _runtime: runtime }
     }
 }
 
-async fn storm(
-    phones: Vec<(SocketAddr, Login)>,
-    connector: Option<TlsConnector>,
-) -> (Vec<f64>, usize, Vec<Line>) {
+async fn storm(phones: Vec<(SocketAddr, Login)>, connector: Option<TlsConnector>) -> (Vec<f64>, usize, Vec<Line>) {
     let began = Instant::now();
     let mut registering = JoinSet::new();
     for (server, login) in phones {
@@ -112,8 +96,7 @@ async fn storm(
 /// Trusts this authority alone.
 fn connector(authority: &Path) -> TlsConnector {
     let mut roots = RootCertStore::empty();
-    let certificate =
-        CertificateDer::from_pem_file(authority).expect("the exchange has written it");
+    let certificate = CertificateDer::from_pem_file(authority).expect("the exchange has written it");
     roots.add(certificate).expect("it is an authority");
     let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_safe_default_protocol_versions()
@@ -125,11 +108,7 @@ fn connector(authority: &Path) -> TlsConnector {
 
 /// Registers, however often that has to be tried. Returns the connection, and how often the phone was told to come
 /// back later.
-async fn register(
-    server: SocketAddr,
-    login: &Login,
-    connector: Option<TlsConnector>,
-) -> (Line, usize) {
+async fn register(server: SocketAddr, login: &Login, connector: Option<TlsConnector>) -> (Line, usize) {
     let mut refused = 0;
     loop {
         let pause = match Line::open(server, connector.as_ref()).await {
@@ -237,10 +216,7 @@ impl Line {
 }
 
 /// The first message of a connection that is the answer. Messages without a body follow each other.
-async fn answer_of(
-    stream: &mut TlsStream<TcpStream>,
-    is_answer: impl Fn(&Message) -> bool,
-) -> Option<Message> {
+async fn answer_of(stream: &mut TlsStream<TcpStream>, is_answer: impl Fn(&Message) -> bool) -> Option<Message> {
     let (mut read, mut buffer) = (Vec::new(), vec![0; 4_096]);
     loop {
         let length = stream.read(&mut buffer).await.ok().filter(|it| *it > 0)?;
@@ -265,10 +241,7 @@ fn request((transport, own): (&str, SocketAddr), uri: &str, login: &Login) -> Me
         _ => "",
     };
     Message::new(format!("REGISTER {uri} SIP/2.0"))
-        .with(
-            "Via",
-            format!("SIP/2.0/{transport} {own};branch=z9hG4bKs{number};rport"),
-        )
+        .with("Via", format!("SIP/2.0/{transport} {own};branch=z9hG4bKs{number};rport"))
         .with("Max-Forwards", "70")
         .with("From", format!("<{account}>;tag=s{number}"))
         .with("To", format!("<{account}>"))

@@ -86,20 +86,13 @@ impl Stream {
         self.misplaced += u64::from(leap != lost * packet.samples);
         let due = at + since;
         self.late += u64::from(now > due + JITTER_BUFFER);
-        let earliest = if now < due {
-            (packet.timestamp, now)
-        } else {
-            last.earliest
-        };
+        let earliest = if now < due { (packet.timestamp, now) } else { last.earliest };
         self.last = Some(Last { packet, earliest });
     }
 
     fn begin(&mut self, packet: Packet, now: Instant) {
         self.parts += 1;
-        self.last = Some(Last {
-            packet,
-            earliest: (packet.timestamp, now),
-        });
+        self.last = Some(Last { packet, earliest: (packet.timestamp, now) });
     }
 }
 
@@ -131,11 +124,7 @@ mod tests {
         let late = [(1, 0, 0, true), (2, 95, 20, false), (3, 96, 40, false)];
         assert_eq!(counts(&late), [1, 0, 0, 1]);
         let first_late = [(1, 50, 0, true), (2, 50, 20, false), (3, 135, 40, false)];
-        assert_eq!(
-            counts(&first_late),
-            [1, 0, 0, 1],
-            "the second sets the pace"
-        );
+        assert_eq!(counts(&first_late), [1, 0, 0, 1], "the second sets the pace");
         let lost = [(1, 0, 0, true), (3, 40, 40, false), (4, 60, 60, false)];
         assert_eq!(counts(&lost), [1, 1, 0, 0]);
         let swapped = [(1, 0, 0, true), (3, 40, 40, false), (2, 41, 20, false)];

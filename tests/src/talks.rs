@@ -27,28 +27,13 @@ impl Talks {
     /// reset.
     ///
     /// An extension may have 100 live calls. So more talks need more callers.
-    pub fn begin(
-        server: SocketAddr,
-        callers: Vec<Phone>,
-        device: Phone,
-        first: usize,
-        calls: usize,
-    ) -> Self {
+    pub fn begin(server: SocketAddr, callers: Vec<Phone>, device: Phone, first: usize, calls: usize) -> Self {
         Self::begin_over(&[server], callers, device, first, calls)
     }
 
     /// The same through several servers, which take the calls in turn.
-    pub fn begin_over(
-        servers: &[SocketAddr],
-        callers: Vec<Phone>,
-        device: Phone,
-        first: usize,
-        calls: usize,
-    ) -> Self {
-        device.set_policy(Policy::Answer {
-            after: Duration::ZERO,
-            talk: None,
-        });
+    pub fn begin_over(servers: &[SocketAddr], callers: Vec<Phone>, device: Phone, first: usize, calls: usize) -> Self {
+        device.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
         let mut ends: Vec<Call> = (0..calls)
             .map(|n| {
                 std::thread::sleep(PAUSE);
@@ -62,16 +47,10 @@ impl Talks {
         ends.extend(device.calls());
         assert_eq!(ends.len(), 2 * calls, "each call has two ends");
         for end in &ends {
-            end.wait(DEADLINE, |_| end.audio().counts().received > 50)
-                .expect("everybody is heard");
+            end.wait(DEADLINE, |_| end.audio().counts().received > 50).expect("everybody is heard");
         }
         ends.iter().for_each(|end| end.audio().reset());
-        Self {
-            calls,
-            ends,
-            _callers: callers,
-            _device: device,
-        }
+        Self { calls, ends, _callers: callers, _device: device }
     }
 
     /// The two ends of a call that still talks, the caller's first.

@@ -37,11 +37,8 @@ impl Case {
 /// All cases. Each has its own Call-ID and branch, unless that is its subject.
 pub fn cases() -> Vec<Case> {
     let drafts = [valid(), invalid(), unsupported(), ipv6()].concat();
-    let finish = |(number, (name, outcome, draft)): (usize, Row)| Case {
-        name,
-        outcome,
-        bytes: draft.into_bytes(number),
-    };
+    let finish =
+        |(number, (name, outcome, draft)): (usize, Row)| Case { name, outcome, bytes: draft.into_bytes(number) };
     drafts.into_iter().enumerate().map(finish).collect()
 }
 
@@ -255,10 +252,7 @@ fn request(method: &str) -> Draft {
         "Contact: <sip:ana@198.51.100.7>",
         "Content-Length: {length}",
     ];
-    Draft {
-        lines: lines.map(str::to_owned).into(),
-        body: Vec::new(),
-    }
+    Draft { lines: lines.map(str::to_owned).into(), body: Vec::new() }
 }
 
 fn options() -> Draft {
@@ -271,9 +265,7 @@ fn register() -> Draft {
 
 fn invite() -> Draft {
     let sdp = offer("IP4 198.51.100.7", "");
-    request("INVITE")
-        .with("Content-Type: application/sdp")
-        .body(sdp)
+    request("INVITE").with("Content-Type: application/sdp").body(sdp)
 }
 
 fn response(status: &str) -> Draft {

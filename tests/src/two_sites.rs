@@ -77,11 +77,7 @@ pub fn run(fault: Fault, outbound_calls: usize) -> Option<[Gaps; 2]> {
     browser::install()?;
     let chromium = programs::fixture("machines/niced-chromium.sh");
     let mut sites = TwoSites::start()?;
-    sites.elect(if fault == Fault::LeaderPowerCut {
-        NORTH
-    } else {
-        SOUTH
-    });
+    sites.elect(if fault == Fault::LeaderPowerCut { NORTH } else { SOUTH });
     let mut traffic = Traffic::start(&sites, &chromium, outbound_calls);
     let moves = sites.cluster.said("service address acquired");
     let unaffected = sites.calls_of(SOUTH);
@@ -95,17 +91,9 @@ pub fn run(fault: Fault, outbound_calls: usize) -> Option<[Gaps; 2]> {
     eprintln!("{fault:?}, failback: {}", failback.cells());
     traffic.assert_intact(&sites);
     for gaps in [&failover, &failback] {
-        assert_eq!(
-            gaps.moved.len() + gaps.other.len(),
-            traffic.streams(),
-            "every stream is captured"
-        );
+        assert_eq!(gaps.moved.len() + gaps.other.len(), traffic.streams(), "every stream is captured");
     }
-    assert_eq!(
-        sites.calls_of(SOUTH),
-        unaffected,
-        "the south's calls never move"
-    );
+    assert_eq!(sites.calls_of(SOUTH), unaffected, "the south's calls never move");
     traffic.finish(&sites);
     assert_eq!(
         sites.cluster.said("service address acquired"),
@@ -146,9 +134,7 @@ impl TwoSites {
             prerequisite::missing(format!("root, for network namespaces ({why})"));
             return None;
         }
-        let mut sites = Self {
-            cluster: Apart::new(&programs::folder(), WITNESS, node_address),
-        };
+        let mut sites = Self { cluster: Apart::new(&programs::folder(), WITNESS, node_address) };
         sites.network(&["up", &std::process::id().to_string()]);
         for (number, zone) in [(NORTH, "north"), (SOUTH, "south")] {
             let keys = format!(
@@ -157,13 +143,9 @@ impl TwoSites {
             );
             sites.cluster.write_node_file(number, &keys);
         }
-        sites
-            .cluster
-            .write_node_file(WITNESS, "zone = \"offsite\"\nwitness = true\n");
+        sites.cluster.write_node_file(WITNESS, "zone = \"offsite\"\nwitness = true\n");
         let site = std::fs::read_to_string(programs::fixture("machines/two-sites.toml"));
-        sites
-            .cluster
-            .bootstrap(&site.expect("a fixture"), &passwords());
+        sites.cluster.bootstrap(&site.expect("a fixture"), &passwords());
         Some(sites)
     }
 
@@ -185,11 +167,8 @@ impl TwoSites {
     /// The ID and ownership epoch of each call that a building carries.
     fn calls_of(&self, building: u8) -> BTreeSet<String> {
         let calls = eventually(DEADLINE, "the call list", || self.api().list("/v1/calls"));
-        let own = calls
-            .iter()
-            .filter(|call| node_number(&call["node"]) == Some(building.into()));
-        own.map(|call| format!("{} {}", call["id"], call["epoch"]))
-            .collect()
+        let own = calls.iter().filter(|call| node_number(&call["node"]) == Some(building.into()));
+        own.map(|call| format!("{} {}", call["id"], call["epoch"])).collect()
     }
 
     /// Runs `act` on a host of the script.
@@ -202,10 +181,7 @@ impl TwoSites {
         eventually(2 * DEADLINE, "the building leads", || {
             let nodes = self.api().list("/v1/nodes")?;
             let votes = |role: &str| ["leader", "voter"].contains(&role);
-            nodes
-                .iter()
-                .all(|node| node["state"] == "up" && node["role"].as_str().is_some_and(votes))
-                .then_some(())?;
+            nodes.iter().all(|node| node["state"] == "up" && node["role"].as_str().is_some_and(votes)).then_some(())?;
             let leader = self.cluster.leader();
             if leader != building && leader != WITNESS {
                 self.cluster.end(leader);
@@ -219,27 +195,15 @@ impl TwoSites {
     /// Waits until both routers send the north's addresses to `holder`, and the south's to the south.
     fn await_routes(&self, holder: u8) {
         for (building, holder) in [(NORTH, holder), (SOUTH, SOUTH)] {
-            for (router, address) in [
-                ("router", office_address(building)),
-                ("carrier", carrier_address(building)),
-            ] {
-                self.network(&[
-                    "await-route",
-                    router,
-                    &address.ip().to_string(),
-                    &holder.to_string(),
-                ]);
+            for (router, address) in [("router", office_address(building)), ("carrier", carrier_address(building))] {
+                self.network(&["await-route", router, &address.ip().to_string(), &holder.to_string()]);
             }
         }
     }
 
     fn inject(&mut self, fault: Fault) {
         let leads = self.cluster.leader() == NORTH;
-        assert_eq!(
-            leads,
-            fault == Fault::LeaderPowerCut,
-            "the leader is unchanged"
-        );
+        assert_eq!(leads, fault == Fault::LeaderPowerCut, "the leader is unchanged");
         let north = NORTH.to_string();
         match fault {
             Fault::LinkCut => self.network(&["link", "down"]),
@@ -282,11 +246,7 @@ impl TwoSites {
         let mut gaps = Gaps::default();
         for capture in captures {
             for stream in capture.finish(began.as_secs_f64()).into_values() {
-                let list = if north.contains(&stream.source) {
-                    &mut gaps.moved
-                } else {
-                    &mut gaps.other
-                };
+                let list = if north.contains(&stream.source) { &mut gaps.moved } else { &mut gaps.other };
                 list.push(stream.pause_ms);
             }
         }

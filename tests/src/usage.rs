@@ -42,8 +42,7 @@ pub fn switches(process: impl Display) -> BTreeMap<String, f64> {
     let threads = std::fs::read_dir(format!("/proc/{process}/task")).expect("the process runs");
     let of_thread = |thread: std::fs::DirEntry| {
         let status = std::fs::read_to_string(thread.path().join("status")).ok()?;
-        let sum = field(&status, "voluntary_ctxt_switches:")?
-            + field(&status, "nonvoluntary_ctxt_switches:")?;
+        let sum = field(&status, "voluntary_ctxt_switches:")? + field(&status, "nonvoluntary_ctxt_switches:")?;
         Some((thread.file_name().to_string_lossy().into_owned(), sum))
     };
     threads.flatten().filter_map(of_thread).collect()
@@ -63,10 +62,7 @@ pub fn descriptors(process: impl Display) -> Descriptors {
     let open = std::fs::read_dir(format!("/proc/{process}/fd")).expect("the process runs");
     let targets = open.flatten().filter_map(|one| one.path().read_link().ok());
     let (files, others): (Vec<_>, Vec<_>) = targets.partition(|target| target.starts_with("/"));
-    Descriptors {
-        files: files.len(),
-        others: others.len(),
-    }
+    Descriptors { files: files.len(), others: others.len() }
 }
 
 fn field(status: &str, name: &str) -> Option<f64> {

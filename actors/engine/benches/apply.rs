@@ -26,14 +26,8 @@ fn centre(agents: u32) -> World {
     site.agents.clear();
     for n in 0..agents {
         let extension = (2_000 + n).to_string();
-        let line = ExtensionSpec {
-            contact: None,
-            qualify_s: None,
-            calls_out: None,
-            ..ExtensionSpec::default()
-        };
-        site.extensions
-            .insert(Extension::from(extension.as_str()), line);
+        let line = ExtensionSpec { contact: None, qualify_s: None, calls_out: None, ..ExtensionSpec::default() };
+        site.extensions.insert(Extension::from(extension.as_str()), line);
         let spec = site::agent_spec(Some(&extension), &["sales"], true);
         site.agents.insert(AgentId::from(format!("agent{n}")), spec);
     }
@@ -51,12 +45,8 @@ fn life(world: &mut World) -> Vec<(EntryMeta, Vec<Proposal>)> {
     let reply = world.invite_at(1, "1001", "4009");
     let call: CallId = world.arrived.pop().unwrap_or_else(|| panic!("{reply:?}"));
     let (near, far) = (world.caller_leg(call), world.far_leg(call));
-    let steps: [Vec<Observation>; 4] = [
-        vec![answered(near)],
-        vec![answered(far)],
-        vec![ended(near, Cause::NORMAL)],
-        vec![ended(far, Cause::NORMAL)],
-    ];
+    let steps: [Vec<Observation>; 4] =
+        [vec![answered(near)], vec![answered(far)], vec![ended(near, Cause::NORMAL)], vec![ended(far, Cause::NORMAL)]];
     for observations in steps {
         world.observe(call, observations);
     }
@@ -67,24 +57,12 @@ fn row_bytes() {
     let mut world = centre(5);
     world.invite_at(1, "1001", "4009");
     let call = world.arrived[0];
-    println!(
-        "CallRow, offered:  {:>5} bytes, checkpoints left out",
-        encode_row(&world.row(call)).len()
-    );
+    println!("CallRow, offered:  {:>5} bytes, checkpoints left out", encode_row(&world.row(call)).len());
     let (near, far) = (world.caller_leg(call), world.far_leg(call));
     world.observe(call, vec![answered(near), answered(far)]);
-    println!(
-        "CallRow, bridged:  {:>5} bytes, checkpoints left out",
-        encode_row(&world.row(call)).len()
-    );
-    world.observe(
-        call,
-        vec![ended(near, Cause::NORMAL), ended(far, Cause::NORMAL)],
-    );
-    println!(
-        "CdrRow:            {:>5} bytes",
-        encode_row(&world.cdr(call)).len()
-    );
+    println!("CallRow, bridged:  {:>5} bytes, checkpoints left out", encode_row(&world.row(call)).len());
+    world.observe(call, vec![ended(near, Cause::NORMAL), ended(far, Cause::NORMAL)]);
+    println!("CdrRow:            {:>5} bytes", encode_row(&world.cdr(call)).len());
 }
 
 /// Measures an assignment with many agents and queues: the arrival that is offered at once, and the
@@ -174,26 +152,19 @@ fn lives(bench: &mut Criterion) {
         let mut world = centre(agents);
         let rows = world.copy.rows.clone();
         let entries = life(&mut world);
-        bench.bench_function(
-            &format!("life of a queued call, {agents} agents"),
-            |bench| {
-                let begin = || Copy::restored(&rows);
-                let whole = |mut copy: Copy| {
-                    for (meta, batch) in &entries {
-                        copy.apply(*meta, batch);
-                    }
-                    copy
-                };
-                bench.iter_batched(begin, whole, BatchSize::LargeInput);
-            },
-        );
+        bench.bench_function(&format!("life of a queued call, {agents} agents"), |bench| {
+            let begin = || Copy::restored(&rows);
+            let whole = |mut copy: Copy| {
+                for (meta, batch) in &entries {
+                    copy.apply(*meta, batch);
+                }
+                copy
+            };
+            bench.iter_batched(begin, whole, BatchSize::LargeInput);
+        });
     }
     let tick = vec![Proposal {
-        request: RequestId {
-            node: 9,
-            incarnation: 1,
-            sequence: 1,
-        },
+        request: RequestId { node: 9, incarnation: 1, sequence: 1 },
         command: encode_command(&Command::Tick),
     }];
     let mut world = centre(50);

@@ -32,10 +32,7 @@ impl Engine {
 
     /// The same with the rows that rules write themselves, such as campaign tasks.
     pub fn dry_run_on(&mut self, rows: &mut dyn Rows, now: TimeMs, command: Command) -> DryRun {
-        let meta = EntryMeta {
-            index: self.state.meta.index + 1,
-            stamp_ms: now.0,
-        };
+        let meta = EntryMeta { index: self.state.meta.index + 1, stamp_ms: now.0 };
         self.state.batch.is_dry_run = true;
         self.begin_entry(rows, meta);
         let reply = self.apply(rows, command);
@@ -53,12 +50,7 @@ impl Engine {
         if !self.state.unreached.is_empty() {
             self.state.unreached = Default::default();
         }
-        while self
-            .state
-            .deadlines
-            .first()
-            .is_some_and(|(_, deadline)| self.is_stale_deadline(deadline))
-        {
+        while self.state.deadlines.first().is_some_and(|(_, deadline)| self.is_stale_deadline(deadline)) {
             self.state.deadlines.pop_first();
         }
         done

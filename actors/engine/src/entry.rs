@@ -24,8 +24,7 @@ impl Engine {
     /// Writes what the entry touched and returns the wake-ups.
     pub(crate) fn flush(&mut self, rows: &mut dyn Rows) -> Vec<Wake> {
         let old = if self.state.batch.prune {
-            let has_backlog =
-                self.sweep_clients(rows) | self.expire_journals(rows) | self.sweep_jobs(rows);
+            let has_backlog = self.sweep_clients(rows) | self.expire_journals(rows) | self.sweep_jobs(rows);
             let old = self.find_expired(rows, has_backlog);
             self.preserve_jobs(rows, &old);
             old
@@ -35,12 +34,7 @@ impl Engine {
         let batch = std::mem::take(&mut self.state.batch);
         let (mut hasher, mut wakes) = (batch.written, batch.wakes);
         hasher.update(&self.state.meta.hash);
-        let mut writer = Writer {
-            rows,
-            hasher: &mut hasher,
-            wakes: &mut wakes,
-            erases: batch.erases,
-        };
+        let mut writer = Writer { rows, hasher: &mut hasher, wakes: &mut wakes, erases: batch.erases };
         if batch.compare {
             writer.put(Table::Meta, COMPARE_KEY, &self.state.compare);
         }
@@ -94,10 +88,7 @@ impl Engine {
         for (table, key) in old {
             writer.delete(table, &key);
         }
-        self.state
-            .meta
-            .hash
-            .copy_from_slice(&hasher.finalize().as_bytes()[..16]);
+        self.state.meta.hash.copy_from_slice(&hasher.finalize().as_bytes()[..16]);
         rows.put(Table::Meta, META_KEY, encode_row(&self.state.meta));
         wakes
     }
@@ -106,10 +97,7 @@ impl Engine {
         let mut state = State::default();
         if let Some(meta) = rows.get(Table::Meta, META_KEY) {
             // If not even this row can be read, a newer program wrote it.
-            state.meta = decode_row(&meta).unwrap_or(MetaRow {
-                feature_level: u32::MAX,
-                ..MetaRow::default()
-            });
+            state.meta = decode_row(&meta).unwrap_or(MetaRow { feature_level: u32::MAX, ..MetaRow::default() });
         }
         if let Some(row) = rows.get(Table::Meta, COMPARE_KEY) {
             state.compare = decode_row(&row).unwrap_or_default();
@@ -118,9 +106,7 @@ impl Engine {
             table.load(rows);
         }
         let timers = scan_all(rows, Table::Timer, Vec::new(), None);
-        state
-            .deadlines
-            .extend(timers.filter_map(|(key, _)| timer_of(&key)));
+        state.deadlines.extend(timers.filter_map(|(key, _)| timer_of(&key)));
         let mut engine = Self { state };
         engine.derive();
         engine

@@ -10,10 +10,7 @@ use crate::ExchangeMachine;
 pub fn from_environment(mut machine: ExchangeMachine) -> ExchangeMachine {
     if let Ok(kinds) = std::env::var("STROWGER_PANIC_POINT") {
         machine.set_failpoint(Some(Arc::new(move |step: &Step| {
-            assert!(
-                kinds.split(',').all(|kind| kind != step.kind),
-                "injected panic"
-            );
+            assert!(kinds.split(',').all(|kind| kind != step.kind), "injected panic");
         })));
     }
     machine

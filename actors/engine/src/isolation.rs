@@ -13,18 +13,10 @@ use strowger_state::step::{BlockedCalls, Step};
 use crate::Engine;
 
 /// Reruns an entry without its culprits until it succeeds. Fails if it panics even with every step skipped.
-pub(crate) fn isolate<T>(
-    mut rerun: impl FnMut(Trial) -> (thread::Result<T>, Trial),
-) -> thread::Result<T> {
+pub(crate) fn isolate<T>(mut rerun: impl FnMut(Trial) -> (thread::Result<T>, Trial)) -> thread::Result<T> {
     let mut culprits = Vec::new();
     loop {
-        let mut run = |limit| {
-            rerun(Trial {
-                culprits: culprits.clone(),
-                limit,
-                ..Trial::default()
-            })
-        };
+        let mut run = |limit| rerun(Trial { culprits: culprits.clone(), limit, ..Trial::default() });
         let (result, mut trial) = run(None);
         if result.is_ok() || trial.steps.is_empty() {
             return result;
@@ -44,26 +36,15 @@ pub(crate) fn isolate<T>(
 
 impl Engine {
     /// Starts a step, or returns the panics for which it is skipped. Normally `describe` is not called.
-    pub(crate) fn enter_step(
-        &mut self,
-        describe: impl FnOnce() -> Step,
-    ) -> Result<Option<Step>, Panics> {
+    pub(crate) fn enter_step(&mut self, describe: impl FnOnce() -> Step) -> Result<Option<Step>, Panics> {
         let (index, now) = (self.state.meta.index, self.state.meta.now);
         let Isolation { failpoint, trial } = &mut self.state.isolation;
-        let has_backoff = self
-            .state
-            .quarantine
-            .values()
-            .any(|row| row.total.is_active(now));
+        let has_backoff = self.state.quarantine.values().any(|row| row.total.is_active(now));
         if !has_backoff && trial.is_none() && failpoint.is_none() {
             return Ok(None);
         }
         let step = describe();
-        let row = self
-            .state
-            .quarantine
-            .get(&step.kind)
-            .filter(|row| row.total.is_active(now));
+        let row = self.state.quarantine.get(&step.kind).filter(|row| row.total.is_active(now));
         let panics = row.and_then(|row| row.subjects.get(&step.subject));
         if let Some(panics) = panics.filter(|panics| panics.is_active(now)) {
             return Err(*panics);
@@ -71,11 +52,7 @@ impl Engine {
         if let Some(trial) = trial {
             if trial.skips(&step) {
                 let count = row.map_or(1, |row| row.total.count);
-                return Err(Panics {
-                    count,
-                    index,
-                    at: now,
-                });
+                return Err(Panics { count, index, at: now });
             }
             trial.steps.push(step.clone());
             trial.is_in_step = true;
@@ -101,14 +78,11 @@ impl Engine {
             return stuck;
         };
         for step in &trial.culprits {
-            let row = self
-                .state
-                .quarantine
-                .get_or_insert_with(&step.kind, || QuarantineRow {
-                    kind: step.kind.clone(),
-                    since: self.state.meta.now,
-                    ..QuarantineRow::default()
-                });
+            let row = self.state.quarantine.get_or_insert_with(&step.kind, || QuarantineRow {
+                kind: step.kind.clone(),
+                since: self.state.meta.now,
+                ..QuarantineRow::default()
+            });
             let count = row.add_panic(step.subject, self.state.meta.index, self.state.meta.now);
             if let Some(blocked) = step.blocks
                 && count >= limits::QUARANTINE_TEARDOWN_PANICS

@@ -7,12 +7,8 @@ use std::sync::Arc;
 
 use ref_cast::RefCast;
 use strowger_model::call::{CallRow, Cause, Disposition};
-use strowger_model::command::codec::{
-    created_id, decode_command, decode_reply, encode_reply, raised_to,
-};
-use strowger_model::command::{
-    Action, AuthoredCommand, Command, DelayedObservation, Rejection, Reply,
-};
+use strowger_model::command::codec::{created_id, decode_command, decode_reply, encode_reply, raised_to};
+use strowger_model::command::{Action, AuthoredCommand, Command, DelayedObservation, Rejection, Reply};
 use strowger_model::crm::DataSubject;
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{AgentId, CallId, Extension, NodeId, TenantKey};
@@ -20,8 +16,7 @@ use strowger_model::limits;
 use strowger_model::operations::event::EventRow;
 use strowger_model::ports::time::LogTime;
 use strowger_model::ports::{
-    EntryMeta, FEATURE_LEVEL, IncarnationNumber, Machine, NodeNumber, Proposal, Rows, RowsRead,
-    Table,
+    EntryMeta, FEATURE_LEVEL, IncarnationNumber, Machine, NodeNumber, Proposal, Rows, RowsRead, Table,
 };
 use strowger_model::security::access::{AuditRow, Author};
 use strowger_model::statistics::tally::Subject;
@@ -125,9 +120,7 @@ impl ExchangeMachine {
     }
 
     fn active_observer(&self) -> Option<&Arc<dyn Observer>> {
-        self.observer
-            .as_ref()
-            .filter(|observer| observer.is_active())
+        self.observer.as_ref().filter(|observer| observer.is_active())
     }
 
     #[must_use]
@@ -169,10 +162,7 @@ impl ExchangeMachine {
                 }
                 engine.state.isolation.trial = Some(trial);
                 let result = self.attempt(engine, rows, meta, batch);
-                (
-                    result,
-                    engine.state.isolation.trial.take().unwrap_or_default(),
-                )
+                (result, engine.state.isolation.trial.take().unwrap_or_default())
             });
             panic = match result {
                 Ok(applied) => return applied,
@@ -196,29 +186,17 @@ impl ExchangeMachine {
             for (call, is_forced) in engine.quarantine_culprits() {
                 engine.tear_down(rows, call, is_forced);
             }
-            let replies = batch
-                .iter()
-                .map(|one| self.reply_to(engine, rows, one))
-                .collect();
+            let replies = batch.iter().map(|one| self.reply_to(engine, rows, one)).collect();
             let changes = self.active_observer().map(|_| engine.entry_changes());
             let wakes = engine.finish(rows);
             if let Some(failpoint) = &self.failpoint {
                 failpoint(&Step::new(ENTRY_FINISH, &()));
             }
-            Applied {
-                replies,
-                wakes,
-                changes,
-            }
+            Applied { replies, wakes, changes }
         }))
     }
 
-    fn reply_to(
-        &mut self,
-        engine: &mut Engine,
-        rows: &mut dyn Rows,
-        proposal: &Proposal,
-    ) -> Vec<u8> {
+    fn reply_to(&mut self, engine: &mut Engine, rows: &mut dyn Rows, proposal: &Proposal) -> Vec<u8> {
         if let Some(reply) = self.repeated(proposal) {
             return reply;
         }
@@ -255,10 +233,7 @@ impl ExchangeMachine {
                 };
                 let window = self.windows.entry(node).or_default();
                 if incarnation > window.incarnation {
-                    *window = Window {
-                        incarnation,
-                        replies: BTreeMap::new(),
-                    };
+                    *window = Window { incarnation, replies: BTreeMap::new() };
                 }
                 window.replies.insert(sequence, reply);
             }
@@ -279,8 +254,7 @@ impl ExchangeMachine {
         }
         let full = window.replies.len() >= limits::REPLIES_PER_PROPOSER;
         let oldest = window.replies.keys().next().copied().unwrap_or(0);
-        (full && proposal.request.sequence < oldest)
-            .then(|| encode_reply(&Reply::Refused(Rejection::Forgotten)))
+        (full && proposal.request.sequence < oldest).then(|| encode_reply(&Reply::Refused(Rejection::Forgotten)))
     }
 
     /// Keeps a reply, in memory and as a row.
@@ -289,15 +263,9 @@ impl ExchangeMachine {
         let window = self.windows.entry(request.node).or_default();
         if request.incarnation > window.incarnation {
             for sequence in window.replies.keys() {
-                rows.delete(
-                    Table::Reply,
-                    &reply_key(request.node, window.incarnation, *sequence),
-                );
+                rows.delete(Table::Reply, &reply_key(request.node, window.incarnation, *sequence));
             }
-            *window = Window {
-                incarnation: request.incarnation,
-                replies: BTreeMap::new(),
-            };
+            *window = Window { incarnation: request.incarnation, replies: BTreeMap::new() };
         }
         let key = reply_key(request.node, request.incarnation, request.sequence);
         rows.put_new(Table::Reply, &key, reply.to_vec());
@@ -305,20 +273,14 @@ impl ExchangeMachine {
         if window.replies.len() > limits::REPLIES_PER_PROPOSER
             && let Some((sequence, _)) = window.replies.pop_first()
         {
-            rows.delete(
-                Table::Reply,
-                &reply_key(request.node, request.incarnation, sequence),
-            );
+            rows.delete(Table::Reply, &reply_key(request.node, request.incarnation, sequence));
         }
     }
 
     /// Takes somebody who was erased out of the replies that are kept. Those requests were answered long ago.
     fn forget(&mut self, rows: &mut dyn Rows, person: &DataSubject) {
         for (node, window) in &mut self.windows {
-            let Window {
-                incarnation,
-                replies,
-            } = window;
+            let Window { incarnation, replies } = window;
             for (sequence, kept) in replies.iter_mut() {
                 if decode_reply(kept).is_some_and(|reply| reply.mentions(person)) {
                     *kept = encode_reply(&Reply::Done);
@@ -334,20 +296,14 @@ impl Machine for ExchangeMachine {
     fn unsupported_level(&self, batch: &[Proposal]) -> Option<u32> {
         let raised = batch.iter().filter_map(|one| raised_to(&one.command));
         let level = self.state.read().meta.feature_level;
-        raised
-            .chain([level])
-            .max()
-            .filter(|level| *level > self.level)
+        raised.chain([level]).max().filter(|level| *level > self.level)
     }
 
     fn apply(&mut self, rows: &mut dyn Rows, meta: EntryMeta, batch: &[Proposal]) -> Vec<Vec<u8>> {
         let shared = self.state.clone();
         let mut state = shared.write();
-        let Applied {
-            replies,
-            wakes,
-            changes,
-        } = self.apply_isolated(Engine::ref_cast_mut(&mut state), rows, meta, batch);
+        let Applied { replies, wakes, changes } =
+            self.apply_isolated(Engine::ref_cast_mut(&mut state), rows, meta, batch);
         if let Some((changes, observer)) = changes.zip(self.observer.as_deref()) {
             changes.report(observer, &state);
         }
@@ -369,10 +325,7 @@ impl Machine for ExchangeMachine {
 
     fn is_private(&self, table: Table) -> bool {
         // All that the refresh of a registration writes.
-        matches!(
-            table,
-            Table::Meta | Table::Registration | Table::Timer | Table::Reply
-        )
+        matches!(table, Table::Meta | Table::Registration | Table::Timer | Table::Reply)
     }
 
     fn restore(&mut self, rows: &dyn RowsRead) {
@@ -419,11 +372,7 @@ impl Engine {
     }
 
     fn entry_changes(&mut self) -> ChangedKeys {
-        let extensions = self
-            .state
-            .registrations
-            .changed()
-            .chain(self.state.forwarding.changed());
+        let extensions = self.state.registrations.changed().chain(self.state.forwarding.changed());
         ChangedKeys {
             calls: self.state.calls.changed().copied().collect(),
             closed: std::mem::take(&mut self.state.batch.closed_calls),
@@ -433,12 +382,7 @@ impl Engine {
             user_events: std::mem::take(&mut self.state.batch.user_events),
             has_site: self.state.sites.changed().next().is_some(),
             has_tokens: self.state.tokens.changed().next().is_some()
-                || self
-                    .state
-                    .batch
-                    .events
-                    .iter()
-                    .any(|event| event.kind.starts_with("token.")),
+                || self.state.batch.events.iter().any(|event| event.kind.starts_with("token.")),
         }
     }
 
@@ -468,12 +412,7 @@ impl Engine {
         for key in self.state.registrations.changed() {
             let agents = self.state.stations.get(key).into_iter().flatten();
             wakes.extend(agents.map(|agent| Wake::Agent((key.0.clone(), agent.clone()))));
-            let mut bindings = self
-                .state
-                .registrations
-                .get(key)
-                .into_iter()
-                .flat_map(|row| &row.bindings);
+            let mut bindings = self.state.registrations.get(key).into_iter().flat_map(|row| &row.bindings);
             if bindings.any(|binding| binding.is_silent) || self.has_qualify(key) {
                 wakes.push(Wake::Phone(key.clone()));
             }
@@ -525,17 +464,13 @@ impl Engine {
             Err(panics) => {
                 return match decoded {
                     // These need no follow-up rules, and must fence a node on which those always panic.
-                    Ok(Some(command @ (Command::Compare | Command::HashTold { .. }))) => {
-                        self.execute(rows, command)
-                    }
+                    Ok(Some(command @ (Command::Compare | Command::HashTold { .. }))) => self.execute(rows, command),
                     _ => Reply::Refused(Rejection::Quarantined(panics.index)),
                 };
             }
         };
         let reply = match decoded {
-            Ok(Some(command)) if command.is_allowed_at(self.state.meta.feature_level) => {
-                self.apply(rows, command)
-            }
+            Ok(Some(command)) if command.is_allowed_at(self.state.meta.feature_level) => self.apply(rows, command),
             Ok(_) => Reply::Refused(Rejection::Unreadable),
             Err(panic) => resume_unwind(panic),
         };
@@ -610,14 +545,9 @@ impl Engine {
                 self.expire();
                 Reply::Done
             }
-            Command::NodeUp {
-                node,
-                incarnation,
-                address,
-                version,
-                level,
-                witness,
-            } => self.node_up(node, incarnation, address, (version, level, witness)),
+            Command::NodeUp { node, incarnation, address, version, level, witness } => {
+                self.node_up(node, incarnation, address, (version, level, witness))
+            }
             Command::NodeDown { node, incarnation } => self.node_down(node, incarnation),
             Command::SiteApply(site) => self.apply_site(rows, site, RemovalMode::Forgotten, None),
             Command::SiteDelta(delta) => match delta.into_site_apply(&self.state.sites) {
@@ -625,141 +555,71 @@ impl Engine {
                 Err(rejection) => Reply::Refused(rejection),
             },
             Command::SiteReturned(site) => self.apply_site(rows, site, RemovalMode::Kept, None),
-            Command::SiteRollback { site, version } => {
-                self.apply_site(rows, site, RemovalMode::Kept, Some(version))
-            }
-            Command::AgentLoan {
-                tenant,
-                agent,
-                queue,
-                for_ms,
-            } => self.lend_agent(&(tenant, agent), queue, for_ms),
+            Command::SiteRollback { site, version } => self.apply_site(rows, site, RemovalMode::Kept, Some(version)),
+            Command::AgentLoan { tenant, agent, queue, for_ms } => self.lend_agent(&(tenant, agent), queue, for_ms),
             Command::Register(register) => self.register(&register),
             Command::CallArrived(arrived) => self.call_arrived(rows, arrived),
-            Command::CallObserved {
-                call,
-                epoch,
-                observations,
-            } => {
-                let late = |observation| DelayedObservation {
-                    age_ms: 0,
-                    observation,
-                };
+            Command::CallObserved { call, epoch, observations } => {
+                let late = |observation| DelayedObservation { age_ms: 0, observation };
                 self.call_observed(call, epoch, observations.into_iter().map(late).collect())
             }
-            Command::CallObservedLate {
-                call,
-                epoch,
-                observations,
-            } => self.call_observed(call, epoch, observations),
+            Command::CallObservedLate { call, epoch, observations } => self.call_observed(call, epoch, observations),
             Command::Act { id, tenant, action } => self.apply_action(rows, id, &tenant, action),
             Command::Crm { id, tenant, change } => self.change_crm(rows, id, &tenant, change),
-            Command::Conversation { tenant, change } => self
-                .change_conversation(rows, tenant, *change)
-                .map_or_else(Reply::Refused, Reply::Conversation),
+            Command::Conversation { tenant, change } => {
+                self.change_conversation(rows, tenant, *change).map_or_else(Reply::Refused, Reply::Conversation)
+            }
             Command::Released { legs } => self.orphaned_legs_released(&legs),
             Command::Compare => self.start_hash_comparison(),
             Command::NodeRepair { node } => self.node_repair(node),
-            Command::HashTold {
-                node,
-                incarnation,
-                index,
-                hash,
-            } => self.record_hash(node, incarnation, index, hash),
+            Command::HashTold { node, incarnation, index, hash } => self.record_hash(node, incarnation, index, hash),
             Command::PhoneSeen(seen) => self.update_phone_reachability(seen),
-            Command::HoursSet {
-                tenant,
-                site_version,
-                times,
-            } => self.extend_open_times(&tenant, site_version, times),
+            Command::HoursSet { tenant, site_version, times } => self.extend_open_times(&tenant, site_version, times),
             Command::Refounded => {
                 self.mark_outboxes_unknown(rows);
                 self.reset_after_restore(rows)
             }
             Command::RestoreHold(change) => self.change_restore_hold(change),
-            Command::AddressBarred {
-                node,
-                incarnation,
-                address,
-                why,
-            } => self.address_barred((node, incarnation), address, why),
-            Command::AddressFree {
-                node,
-                incarnation,
-                address,
-            } => self.address_unbarred((node, incarnation), address),
-            Command::HostTold {
-                node,
-                incarnation,
-                host,
-            } => self.host_reported((node, incarnation), host),
+            Command::AddressBarred { node, incarnation, address, why } => {
+                self.address_barred((node, incarnation), address, why)
+            }
+            Command::AddressFree { node, incarnation, address } => self.address_unbarred((node, incarnation), address),
+            Command::HostTold { node, incarnation, host } => self.host_reported((node, incarnation), host),
             Command::ClockStep(step) => self.step_clock(rows, step),
-            Command::SipPasswordReset {
-                tenant,
-                extension,
-                sealed,
-                former,
-            } => self.reset_sip_password(&(tenant, extension), sealed, former),
+            Command::SipPasswordReset { tenant, extension, sealed, former } => {
+                self.reset_sip_password(&(tenant, extension), sealed, former)
+            }
             Command::ConfirmDate(seen) => self.confirm_date(seen),
             Command::Raise { level } => self.raise_level(level),
-            Command::Conditions {
-                node,
-                incarnation,
-                conditions,
-            } => self.node_alarms_reported(node, incarnation, conditions),
+            Command::Conditions { node, incarnation, conditions } => {
+                self.node_alarms_reported(node, incarnation, conditions)
+            }
             Command::BotRecovered(tenant, bot) => self.bot_recovered(tenant, bot),
             Command::DestinationSeen(seen) => self.record_destination_probe(seen),
             Command::LoginsFailed { node, failed } => self.logins_failed(node, &failed),
             Command::RegistrarSeen(seen) => self.update_trunk_registration(seen),
             Command::Given(given) => self.given(rows, given),
             Command::CompleteRequest(done) => self.complete_keyed_request(rows, *done),
-            Command::TokenCreate {
-                spec,
-                lasts_ms,
-                options,
-            } => self.create_token(spec, lasts_ms, options),
+            Command::TokenCreate { spec, lasts_ms, options } => self.create_token(spec, lasts_ms, options),
             Command::TokenRevoke { token } => self.revoke_token(token),
             Command::AdminRenew => self.rotate_admin_token(),
             Command::UserAdd(new) => self.add_user(*new),
-            Command::UserChange {
-                name,
-                revision,
-                change,
-            } => self.change_user(rows, &name, revision, change),
+            Command::UserChange { name, revision, change } => self.change_user(rows, &name, revision, change),
             Command::PhonesAdd { phones, replace } => self.add_phones(phones, replace),
             Command::PhoneRemove { phone } => self.remove_phone(phone),
             Command::PhoneRenew { phone } => self.renew_phone_password(phone),
-            Command::PhoneFetch {
-                phone,
-                from,
-                secret,
-            } => self.provision_phone(rows, phone, from, secret),
+            Command::PhoneFetch { phone, from, secret } => self.provision_phone(rows, phone, from, secret),
             Command::Subscribe(subscribe) => self.subscribe(subscribe),
-            Command::SubscriptionLost {
-                tenant,
-                by,
-                tag,
-                renewed,
-            } => self.subscription_lost(&(tenant, by, tag), renewed),
+            Command::SubscriptionLost { tenant, by, tag, renewed } => {
+                self.subscription_lost(&(tenant, by, tag), renewed)
+            }
             Command::Dial { id, tenant, wish } => self.dial(rows, id, tenant, wish),
-            Command::Recording {
-                tenant,
-                recording,
-                change,
-            } => self.change_recording(rows, &tenant, recording, change),
+            Command::Recording { tenant, recording, change } => self.change_recording(rows, &tenant, recording, change),
             Command::RecordingKeys { keys } => self.set_recording_keys(rows, keys),
             Command::RecordingCopies { node, copies } => self.record_replicas(rows, node, &copies),
-            Command::Message {
-                tenant,
-                message,
-                change,
-            } => self.change_voicemail_by_id(&tenant, message, change),
-            Command::VoicemailPinReset { tenant, extension } => {
-                self.reset_voicemail_pin(&(tenant, extension))
-            }
-            Command::VoicemailScreened { message, is_silent } => {
-                self.voicemail_screened(rows, message, is_silent)
-            }
+            Command::Message { tenant, message, change } => self.change_voicemail_by_id(&tenant, message, change),
+            Command::VoicemailPinReset { tenant, extension } => self.reset_voicemail_pin(&(tenant, extension)),
+            Command::VoicemailScreened { message, is_silent } => self.voicemail_screened(rows, message, is_silent),
             Command::Progress(row) => self.advance_job(rows, row),
             Command::Suspects { node, suspects } => self.ban_suspects(node, suspects),
             Command::BanAdd(new) => self.add_ban(new),
@@ -772,32 +632,20 @@ impl Engine {
             Command::OutageEnd(id) => self.end_outage(&id),
             Command::Target(tenant, name, change) => self.change_target((tenant, name), *change),
             Command::SyntheticDay(day) => self.load_synthetic_day(rows, *day),
-            Command::Fax(tenant, change) => self
-                .change_fax(rows, tenant, change)
-                .unwrap_or_else(Reply::Refused),
+            Command::Fax(tenant, change) => self.change_fax(rows, tenant, change).unwrap_or_else(Reply::Refused),
             Command::Statement(row) => self.store_statement(rows, &row),
             Command::Review(change) => self.change_review(rows, change),
-            Command::RecordingArchived { recording, object } => {
-                self.archive_recording(rows, recording, object)
+            Command::RecordingArchived { recording, object } => self.archive_recording(rows, recording, object),
+            Command::Transcript(recording, change) => {
+                self.change_transcript(rows, recording, change).unwrap_or_else(Reply::Refused)
             }
-            Command::Transcript(recording, change) => self
-                .change_transcript(rows, recording, change)
-                .unwrap_or_else(Reply::Refused),
-            Command::TrainingCall(tenant, agent, scenario) => self
-                .start_training(rows, (tenant, agent), scenario)
-                .unwrap_or_else(Reply::Refused),
+            Command::TrainingCall(tenant, agent, scenario) => {
+                self.start_training(rows, (tenant, agent), scenario).unwrap_or_else(Reply::Refused)
+            }
             Command::ArchivePurged(names) => self.archive_purged(rows, &names),
-            Command::Alarms {
-                node,
-                raised,
-                cleared,
-            } => self.change_alarms(node, raised, &cleared),
+            Command::Alarms { node, raised, cleared } => self.change_alarms(node, raised, &cleared),
             Command::Acknowledge(row) => self.acknowledge_alarms(row),
-            Command::SecretSet {
-                tenant,
-                name,
-                sealed,
-            } => {
+            Command::SecretSet { tenant, name, sealed } => {
                 self.state.batch.secrets.push(((tenant, name), sealed));
                 Reply::Done
             }
@@ -817,10 +665,7 @@ impl Engine {
             let Some((due, deadline)) = self.state.deadlines.pop_first() else {
                 break;
             };
-            self.state
-                .batch
-                .deadlines
-                .push((due, deadline.clone(), false));
+            self.state.batch.deadlines.push((due, deadline.clone(), false));
             match self.enter_step(|| Step::for_deadline(&deadline)) {
                 Ok(step) => {
                     self.fire_deadline(deadline);
@@ -846,9 +691,7 @@ impl Engine {
             Deadline::SmsParts(id) => self.expire_sms_parts(id),
             Deadline::ConversationRouting => self.mark_lanes_dirty(),
             Deadline::ConversationRetention => self.state.batch.conversations.prune = true,
-            Deadline::EmailIndex(tenant) => {
-                self.state.batch.conversations.backfill.extend([tenant])
-            }
+            Deadline::EmailIndex(tenant) => self.state.batch.conversations.backfill.extend([tenant]),
             Deadline::Wait(call) => self.wait_due(call),
             Deadline::Clearing(call) => self.clearing_due(call),
             // The flush that removes them knows when to look again.
@@ -921,11 +764,7 @@ impl Engine {
                 Reply::Refused(refusal) => Some(truncate_for_audit(refusal.to_string())),
                 _ => None,
             };
-            let on = if given.on.is_empty() {
-                created_id(&reply)
-            } else {
-                given.on
-            };
+            let on = if given.on.is_empty() { created_id(&reply) } else { given.on };
             let row = AuditRow {
                 at: self.state.meta.now,
                 by,
@@ -950,9 +789,7 @@ fn reply_key(node: NodeNumber, incarnation: IncarnationNumber, sequence: u64) ->
 }
 
 fn read_reply_key(key: &[u8]) -> Option<(NodeNumber, IncarnationNumber, u64)> {
-    let mut parts = key
-        .chunks_exact(8)
-        .map(|part| part.try_into().map(u64::from_be_bytes));
+    let mut parts = key.chunks_exact(8).map(|part| part.try_into().map(u64::from_be_bytes));
     let mut next = || parts.next()?.ok();
     Some((next()?, next()?, next()?))
 }

@@ -75,15 +75,12 @@ impl<'r> Attribution<'r> {
 
     /// True if it was routed to a queue whose owner is not its client.
     pub fn is_shared(self, site: &Site) -> bool {
-        self.routed_queues()
-            .any(|queue| site.client_of_queue(queue) != self.client)
+        self.routed_queues().any(|queue| site.client_of_queue(queue) != self.client)
     }
 
     /// The client for which the part in `queue` is handled.
     pub fn client_in(self, site: &'r Site, queue: Option<&QueueName>) -> Option<&'r ClientName> {
-        queue
-            .and_then(|queue| site.client_of_queue(queue))
-            .or(self.client)
+        queue.and_then(|queue| site.client_of_queue(queue)).or(self.client)
     }
 
     /// The agents who placed or answered it, or received it by transfer or conference; the latest last.
@@ -100,40 +97,28 @@ impl<'r> Attribution<'r> {
     pub fn queue_of(self, agent: &AgentId) -> Option<&'r QueueName> {
         let answers = self.answers().rev();
         let mut earlier = answers.skip_while(|answer| answer.agent.as_ref() != Some(agent));
-        earlier
-            .find_map(|answer| answer.queue.as_ref())
-            .or(self.campaign_queue)
+        earlier.find_map(|answer| answer.queue.as_ref()).or(self.campaign_queue)
     }
 
     /// True if an agent had placed or answered the call before `at`.
     pub(crate) fn joined_before(self, agent: &AgentId, at: TimeMs) -> bool {
         self.placed_by == Some(agent)
-            || self
-                .answers()
-                .any(|answer| answer.agent.as_ref() == Some(agent) && answer.at < at)
+            || self.answers().any(|answer| answer.agent.as_ref() == Some(agent) && answer.at < at)
     }
 
     /// The agents whom the row names outside its counted facts.
     pub(crate) fn primary_agents(self) -> impl Iterator<Item = &'r AgentId> {
         let earlier = self.talks().filter_map(|talk| talk.agent.as_ref());
         let listed = self.listed_agents.into_iter().flatten();
-        self.placed_by
-            .into_iter()
-            .chain(earlier)
-            .chain(listed)
-            .chain(self.agent)
+        self.placed_by.into_iter().chain(earlier).chain(listed).chain(self.agent)
     }
 
     fn talks(self) -> impl DoubleEndedIterator<Item = &'r Talk> {
-        self.transfers
-            .iter()
-            .filter_map(|transfer| transfer.talk.as_ref())
+        self.transfers.iter().filter_map(|transfer| transfer.talk.as_ref())
     }
 
     fn answers(self) -> impl DoubleEndedIterator<Item = &'r CountedFact> {
-        self.counted
-            .iter()
-            .filter(|counted| matches!(counted.fact, Fact::Answered { .. }))
+        self.counted.iter().filter(|counted| matches!(counted.fact, Fact::Answered { .. }))
     }
 }
 
@@ -159,20 +144,13 @@ impl CallRow {
     /// The queue that is responsible for the call now. A transfer to somebody who is no agent leaves only the campaign's.
     pub fn current_queue(&self) -> Option<&QueueName> {
         let attribution = self.attribution();
-        if self.visit.is_some() || self.agent.is_some() {
-            attribution.queue()
-        } else {
-            attribution.campaign_queue
-        }
+        if self.visit.is_some() || self.agent.is_some() { attribution.queue() } else { attribution.campaign_queue }
     }
 }
 
 impl CdrRow {
     pub fn attribution(&self) -> Attribution<'_> {
-        let outbound = self
-            .counted
-            .iter()
-            .find(|counted| matches!(counted.fact, Fact::Outbound { .. }));
+        let outbound = self.counted.iter().find(|counted| matches!(counted.fact, Fact::Outbound { .. }));
         let outage = self.outage.as_ref().filter(|_| self.queue.is_none());
         Attribution {
             client: self.client.as_ref(),
@@ -193,10 +171,7 @@ impl CdrRow {
 impl RecordingRow {
     /// Whom the recording belongs to. Its handling queues are those that can be heard in it.
     pub fn attribution(&self) -> Attribution<'_> {
-        let last = self
-            .queue
-            .as_ref()
-            .filter(|_| self.queue != self.campaign_queue);
+        let last = self.queue.as_ref().filter(|_| self.queue != self.campaign_queue);
         Attribution {
             client: self.client.as_ref(),
             campaign_queue: self.campaign_queue.as_ref(),

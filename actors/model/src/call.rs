@@ -46,8 +46,7 @@ pub use crate::codec::Codec;
 use crate::crm::ScreenPop;
 use crate::desktop::notes::WrapUpSummary;
 use crate::ids::{
-    AgentId, BlobId, CallId, CaseId, ClientName, CustomerId, Extension, LegId, NodeId, TenantId,
-    TrunkName,
+    AgentId, BlobId, CallId, CaseId, ClientName, CustomerId, Extension, LegId, NodeId, TenantId, TrunkName,
 };
 use crate::ivr::flow::MenuVisit;
 use crate::outbound::task::CallTask;
@@ -306,12 +305,7 @@ pub struct Emergency {
 impl LegRow {
     /// A leg that has yet to ring.
     pub fn new(id: LegId, role: LegRole, started_at: TimeMs) -> Self {
-        Self {
-            id,
-            role,
-            started_at,
-            ..Self::default()
-        }
+        Self { id, role, started_at, ..Self::default() }
     }
 
     /// True until its end was seen.
@@ -572,8 +566,7 @@ impl CallRow {
     /// The legs at the other end for `leg`: everybody its far end talks with.
     pub fn peers(&self, leg: LegId) -> impl Iterator<Item = &LegRow> {
         let talks = self.connected_legs().any(|one| one.id == leg);
-        self.connected_legs()
-            .filter(move |one| talks && one.id != leg)
+        self.connected_legs().filter(move |one| talks && one.id != leg)
     }
 
     /// The leg of the agent who is to hear an announcement about the caller, and the announcement.
@@ -655,10 +648,7 @@ impl CallRow {
 
     /// True while the exchange itself calls first: for a callback, a campaign, or an extension that is to call.
     pub fn is_switch_originated(&self) -> bool {
-        let is_callback = matches!(
-            self.stage,
-            Stage::Dialling(_) | Stage::Offering(_) | Stage::VoicemailPreview(_)
-        );
+        let is_callback = matches!(self.stage, Stage::Dialling(_) | Stage::Offering(_) | Stage::VoicemailPreview(_));
         is_callback || self.is_ringing_first_party() || self.is_unattended() || self.sends_fax
     }
 
@@ -742,9 +732,7 @@ impl CallRow {
         match &leg.role {
             role if self.callback.is_some() => *role == LegRole::Caller,
             LegRole::Extension(extension) => extension.as_str() == self.to,
-            LegRole::Trunk(..) => {
-                leg.forwarded.is_none() && leg.external.is_none() && leg.epochs == 0
-            }
+            LegRole::Trunk(..) => leg.forwarded.is_none() && leg.external.is_none() && leg.epochs == 0,
             LegRole::Agent(_) => self.last_effective_transfer().is_none(),
             LegRole::Caller | LegRole::Supervisor(_) => false,
         }

@@ -11,11 +11,7 @@ pub(crate) fn push_bounded<T>(list: &mut Vec<T>, max: usize, item: T) {
 }
 
 /// Changes an entry, and removes it if `change` reports that it is now empty.
-pub(crate) fn shrink<K: Ord, V>(
-    map: &mut BTreeMap<K, V>,
-    key: &K,
-    change: impl FnOnce(&mut V) -> bool,
-) {
+pub(crate) fn shrink<K: Ord, V>(map: &mut BTreeMap<K, V>, key: &K, change: impl FnOnce(&mut V) -> bool) {
     if map.get_mut(key).is_some_and(change) {
         map.remove(key);
     }

@@ -18,9 +18,7 @@ use smart_default::SmartDefault;
 
 pub use self::action::{Action, Dial, LegAction, RecordingChange, VoicemailChange};
 pub use self::import::{ImportBatch, SyncUpdate};
-pub use self::list::{
-    LeadAction, LeadBatch, LeadsImported, ListChange, ListExpiry, ListSettings, NewLead,
-};
+pub use self::list::{LeadAction, LeadBatch, LeadsImported, ListChange, ListExpiry, ListSettings, NewLead};
 pub use self::observation::{DelayedObservation, Observation};
 pub use self::site_delta::SiteDelta;
 pub use self::task::{NewOptOut, PacingPlan, TaskBatch, TaskChange, TaskReply};
@@ -36,14 +34,12 @@ use crate::conversation::{ConversationChange, ConversationReply};
 use crate::crm::case::CaseChange;
 use crate::crm::lead::LeadInput;
 use crate::crm::segmentation::SegmentationStep;
-use crate::crm::{
-    DataSubject, EraseBatch, EraseRequest, ImportRow, Profile, RecordContent, ScreenPopResponse,
-};
+use crate::crm::{DataSubject, EraseBatch, EraseRequest, ImportRow, Profile, RecordContent, ScreenPopResponse};
 use crate::demo::SyntheticDay;
 use crate::desktop::session::WrapUpDraft;
 use crate::ids::{
-    AgentId, CallId, CaseId, CopyName, CrmName, CustomerId, ErasureId, Extension, KindName, LegId,
-    Mac, NodeId, RecordId, RecordingId, TenantId, TokenId, TrunkName,
+    AgentId, CallId, CaseId, CopyName, CrmName, CustomerId, ErasureId, Extension, KindName, LegId, Mac, NodeId,
+    RecordId, RecordingId, TenantId, TokenId, TrunkName,
 };
 use crate::number::E164;
 use crate::operations::alarm::AcknowledgementRow;
@@ -420,11 +416,7 @@ pub enum Command {
 impl Command {
     /// A CRM change without an outcome event.
     pub fn crm(tenant: TenantId, change: CrmChange) -> Self {
-        Self::Crm {
-            id: String::new(),
-            tenant,
-            change,
-        }
+        Self::Crm { id: String::new(), tenant, change }
     }
 }
 
@@ -475,11 +467,7 @@ pub enum CrmChange {
     ImportWithDnc(Box<ImportBatch>, Vec<E164>),
     UndoImport(crate::ids::ImportRunId),
     /// Completes the case action with this job item, and stores these fields on its case.
-    CaseJob(
-        crate::operations::job::QueueId,
-        String,
-        crate::call::data::Variables,
-    ),
+    CaseJob(crate::operations::job::QueueId, String, crate::call::data::Variables),
     /// Says which customer a live call is with.
     Attach {
         call: CallId,
@@ -671,23 +659,8 @@ pub struct CallArrived {
 
 impl CallArrived {
     /// An arrival without SIP details, as for a call that the cluster originates.
-    pub fn new(
-        tenant: TenantId,
-        address: IpAddr,
-        node: NodeId,
-        epoch: u32,
-        from: Caller,
-        to: String,
-    ) -> Self {
-        Self {
-            tenant,
-            address,
-            node,
-            epoch,
-            from,
-            to,
-            ..Self::default()
-        }
+    pub fn new(tenant: TenantId, address: IpAddr, node: NodeId, epoch: u32, from: Caller, to: String) -> Self {
+        Self { tenant, address, node, epoch, from, to, ..Self::default() }
     }
 }
 
@@ -820,9 +793,7 @@ pub enum Rejection {
     #[error("{0}")]
     DialHeld(DialHold),
     /// A bot's caller cannot be transferred to this destination.
-    #[error(
-        "{0} is not an extension, queue or number of the site, nor in the bot step's `handover`"
-    )]
+    #[error("{0} is not an extension, queue or number of the site, nor in the bot step's `handover`")]
     NoBotDestination(String),
     /// A call cannot be originated, redirected or sent DTMF.
     #[error("{0}")]
@@ -844,12 +815,8 @@ impl Reply {
         match self {
             Self::Customer { id, .. } => person.is_customer(Some(id)),
             Self::Refused(refusal) => person.is_named_in(&refusal.to_string()),
-            Self::Task(TaskReply::Listed { refused, .. }) => {
-                refused.iter().any(|(_, why)| person.is_named_in(why))
-            }
-            Self::Task(TaskReply::Imported(done)) => {
-                done.refused.iter().any(|(_, why)| person.is_named_in(why))
-            }
+            Self::Task(TaskReply::Listed { refused, .. }) => refused.iter().any(|(_, why)| person.is_named_in(why)),
+            Self::Task(TaskReply::Imported(done)) => done.refused.iter().any(|(_, why)| person.is_named_in(why)),
             _ => false,
         }
     }

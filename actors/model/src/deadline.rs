@@ -6,8 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::crm::case::CaseOwner;
 use crate::ids::{
-    AgentId, CallId, CustomerId, Extension, HoursName, InteractionId, KindName, LegId, QueueName,
-    TenantId, TokenId,
+    AgentId, CallId, CustomerId, Extension, HoursName, InteractionId, KindName, LegId, QueueName, TenantId, TokenId,
 };
 
 /// The reasons for deadlines, with the row each is about.

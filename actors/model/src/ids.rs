@@ -39,10 +39,7 @@ fn write_base32(value: u64, out: &mut fmt::Formatter<'_>) -> fmt::Result {
     let mut text = [0; WIDTH];
     for (place, byte) in text.iter_mut().rev().enumerate() {
         let digit = (value >> (place * 5)) & 31;
-        *byte = ALPHABET
-            .get(usize::try_from(digit).unwrap_or(0))
-            .copied()
-            .unwrap_or(b'0');
+        *byte = ALPHABET.get(usize::try_from(digit).unwrap_or(0)).copied().unwrap_or(b'0');
     }
     out.write_str(str::from_utf8(&text).map_err(|_| fmt::Error)?)
 }
@@ -52,12 +49,8 @@ fn read_base32(text: &str) -> Option<u64> {
         return None;
     }
     text.bytes().try_fold(0u64, |value, byte| {
-        let digit = ALPHABET
-            .iter()
-            .position(|&known| known == byte.to_ascii_uppercase())?;
-        value
-            .checked_mul(32)?
-            .checked_add(u64::try_from(digit).ok()?)
+        let digit = ALPHABET.iter().position(|&known| known == byte.to_ascii_uppercase())?;
+        value.checked_mul(32)?.checked_add(u64::try_from(digit).ok()?)
     })
 }
 
@@ -71,9 +64,7 @@ pub fn mint(index: u64, n: u16) -> u64 {
 macro_rules! minted_id {
     ($name:ident, $prefix:literal, $wanted:literal, $doc:literal) => {
         #[doc = $doc]
-        #[derive(
-            Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
-        )]
+        #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
         #[serde(transparent)]
         pub struct $name(pub u64);
 
@@ -120,51 +111,23 @@ macro_rules! minted_id {
                 text.strip_prefix($prefix)
                     .and_then(read_base32)
                     .map(Self)
-                    .ok_or_else(|| ParseIdError {
-                        text: text.to_owned(),
-                        wanted: $wanted,
-                    })
+                    .ok_or_else(|| ParseIdError { text: text.to_owned(), wanted: $wanted })
             }
         }
     };
 }
 
-minted_id!(
-    CallId,
-    "call_",
-    "a call id such as call_0000000001A40",
-    "A call: legs that belong together."
-);
-minted_id!(
-    LegId,
-    "leg_",
-    "a leg id such as leg_0000000001A41",
-    "One SIP dialog of ours with one phone or trunk."
-);
-minted_id!(
-    CdrId,
-    "cdr_",
-    "a CDR id such as cdr_0000000001A42",
-    "A call detail record."
-);
+minted_id!(CallId, "call_", "a call id such as call_0000000001A40", "A call: legs that belong together.");
+minted_id!(LegId, "leg_", "a leg id such as leg_0000000001A41", "One SIP dialog of ours with one phone or trunk.");
+minted_id!(CdrId, "cdr_", "a CDR id such as cdr_0000000001A42", "A call detail record.");
 minted_id!(
     InteractionId,
     "int_",
     "an interaction id such as int_0000000001A43",
     "One contact with a customer over any channel, such as a call."
 );
-minted_id!(
-    AttachmentId,
-    "att_",
-    "an attachment id such as att_0000000001A43",
-    "An attachment of a message."
-);
-minted_id!(
-    TokenId,
-    "tok_",
-    "a token id such as tok_0000000001A44",
-    "An access token of the HTTP interface."
-);
+minted_id!(AttachmentId, "att_", "an attachment id such as att_0000000001A43", "An attachment of a message.");
+minted_id!(TokenId, "tok_", "a token id such as tok_0000000001A44", "An access token of the HTTP interface.");
 
 minted_id!(
     RecordingId,
@@ -172,12 +135,7 @@ minted_id!(
     "a recording id such as rec_0000000001A45",
     "The recording of a call, or a message or greeting in a mailbox."
 );
-minted_id!(
-    ReviewId,
-    "rev_",
-    "a review id such as rev_0000000001A46",
-    "A quality review."
-);
+minted_id!(ReviewId, "rev_", "a review id such as rev_0000000001A46", "A quality review.");
 minted_id!(
     CaseId,
     "case_",
@@ -185,19 +143,9 @@ minted_id!(
     "A case: something that a customer waits for, such as the answer to a complaint."
 );
 
-minted_id!(
-    ListId,
-    "list_",
-    "a list id such as list_0000000001A46",
-    "A lead list."
-);
+minted_id!(ListId, "list_", "a list id such as list_0000000001A46", "A lead list.");
 
-minted_id!(
-    TaskId,
-    "task_",
-    "a task id such as task_0000000001A46",
-    "A call that agents have to make for a campaign."
-);
+minted_id!(TaskId, "task_", "a task id such as task_0000000001A46", "A call that agents have to make for a campaign.");
 
 minted_id!(
     ImportRunId,
@@ -246,10 +194,7 @@ impl FromStr for NodeId {
             .ok()
             .filter(|number| *number > 0)
             .map(Self)
-            .ok_or_else(|| ParseIdError {
-                text: text.to_owned(),
-                wanted: "a node such as node_2 or 2",
-            })
+            .ok_or_else(|| ParseIdError { text: text.to_owned(), wanted: "a node such as node_2 or 2" })
     }
 }
 
@@ -292,28 +237,16 @@ macro_rules! name {
     };
 }
 
-name!(
-    TenantId,
-    "A company with an exchange, by the name in its site file."
-);
+name!(TenantId, "A company with an exchange, by the name in its site file.");
 name!(AgentId, "An agent, by the id in the site file.");
 name!(AccountId, "A channel account, such as `email:support`.");
 name!(QueueName, "A queue, by the name in the site file.");
 name!(Extension, "The number of an internal line, as dialled.");
 name!(TrunkName, "A trunk, by the name in the site file.");
-name!(
-    CustomerId,
-    "A customer, by the id in the company's own system, or else by one that `apply` mints."
-);
+name!(CustomerId, "A customer, by the id in the company's own system, or else by one that `apply` mints.");
 
-name!(
-    KindName,
-    "A kind of record, by the name in the site file, such as `purchase`."
-);
-name!(
-    RecordId,
-    "A record of a kind, by the id in the company's own system, or else by one that `apply` mints."
-);
+name!(KindName, "A kind of record, by the name in the site file, such as `purchase`.");
+name!(RecordId, "A record of a kind, by the id in the company's own system, or else by one that `apply` mints.");
 
 /// A name for something that has none in the company's own system, such as `cust_0000000001A45`.
 fn minted_name(prefix: &str, value: u64) -> String {
@@ -348,47 +281,20 @@ impl RecordId {
     }
 }
 
-name!(
-    SkillName,
-    "A skill, by the name in the site file. Agents have it at a level from 1 to 10."
-);
+name!(SkillName, "A skill, by the name in the site file. Agents have it at a level from 1 to 10.");
 name!(HoursName, "Opening hours, by the name in the site file.");
 name!(TeamName, "A team of agents, by the name in the site file.");
 name!(GroupName, "A ring group, by the name in the site file.");
 name!(MenuName, "A menu, by the name in the site file.");
 name!(FlowName, "A flow of steps, by the name in the site file.");
-name!(
-    LookUpName,
-    "A place where flows look something up, by the name in the site file."
-);
-name!(
-    CopyName,
-    "A table of customers that the exchange copies by itself, by the name in the site file."
-);
-name!(
-    ClientName,
-    "A company for which calls are answered, by the name in the site file."
-);
-name!(
-    ReportName,
-    "A report that the exchange writes by itself, by the name in the site file."
-);
-name!(
-    WebhookName,
-    "An address to which events are sent, by the name in the site file."
-);
-name!(
-    CrmName,
-    "A company's own system that keeps customers, by the name in the site file."
-);
-name!(
-    CampaignName,
-    "A list of calls that agents make, by the name in the site file."
-);
-name!(
-    MailboxName,
-    "A mailbox, by the extension or the queue that has it."
-);
+name!(LookUpName, "A place where flows look something up, by the name in the site file.");
+name!(CopyName, "A table of customers that the exchange copies by itself, by the name in the site file.");
+name!(ClientName, "A company for which calls are answered, by the name in the site file.");
+name!(ReportName, "A report that the exchange writes by itself, by the name in the site file.");
+name!(WebhookName, "An address to which events are sent, by the name in the site file.");
+name!(CrmName, "A company's own system that keeps customers, by the name in the site file.");
+name!(CampaignName, "A list of calls that agents make, by the name in the site file.");
+name!(MailboxName, "A mailbox, by the extension or the queue that has it.");
 
 /// The content address of a blob: BLAKE3 of its bytes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -413,16 +319,9 @@ impl FromStr for BlobId {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let wanted = "a blob id: blob_ and 64 hexadecimal digits";
-        let refused = || ParseIdError {
-            text: text.to_owned(),
-            wanted,
-        };
-        let digits = text
-            .strip_prefix("blob_")
-            .filter(|digits| digits.len() == 64);
-        let digits = digits
-            .filter(|digits| digits.is_ascii())
-            .ok_or_else(refused)?;
+        let refused = || ParseIdError { text: text.to_owned(), wanted };
+        let digits = text.strip_prefix("blob_").filter(|digits| digits.len() == 64);
+        let digits = digits.filter(|digits| digits.is_ascii()).ok_or_else(refused)?;
         let mut bytes = [0u8; 32];
         for (place, byte) in bytes.iter_mut().enumerate() {
             let pair = digits.get(place * 2..place * 2 + 2).ok_or_else(refused)?;
@@ -460,10 +359,7 @@ impl FromStr for Mac {
     /// Reads the digits with or without `:`, `-` or `.` between them, as labels and web pages of
     /// phones show them. An address of several devices is refused.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let refused = || ParseIdError {
-            text: text.to_owned(),
-            wanted: "a MAC address such as 00:15:65:12:34:56",
-        };
+        let refused = || ParseIdError { text: text.to_owned(), wanted: "a MAC address such as 00:15:65:12:34:56" };
         let mut digits = text.chars().filter(|one| !matches!(one, ':' | '-' | '.'));
         let mut digit = || digits.next()?.to_digit(16);
         let mut bytes = [0u8; 6];
@@ -472,9 +368,7 @@ impl FromStr for Mac {
             *byte = u8::try_from(pair.0 << 4 | pair.1).map_err(|_| refused())?;
         }
         let is_one_device = bytes[0] & 1 == 0 && bytes != [0; 6];
-        (digits.next().is_none() && is_one_device)
-            .then_some(Self(bytes))
-            .ok_or_else(refused)
+        (digits.next().is_none() && is_one_device).then_some(Self(bytes)).ok_or_else(refused)
     }
 }
 
@@ -512,13 +406,7 @@ mod tests {
     #[test]
     fn a_mac_is_read_as_labels_show_it() {
         let mac = Mac([0x00, 0x15, 0x65, 0xab, 0xcd, 0xef]);
-        for text in [
-            "001565abcdef",
-            "001565ABCDEF",
-            "00:15:65:ab:cd:ef",
-            "00-15-65-AB-CD-EF",
-            "0015.65ab.cdef",
-        ] {
+        for text in ["001565abcdef", "001565ABCDEF", "00:15:65:ab:cd:ef", "00-15-65-AB-CD-EF", "0015.65ab.cdef"] {
             assert_eq!(text.parse(), Ok(mac), "{text}");
         }
         assert_eq!(mac.to_string(), "001565abcdef");

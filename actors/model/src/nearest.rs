@@ -33,9 +33,7 @@ fn distance(left: &str, right: &str) -> usize {
         let mut next = Vec::with_capacity(row.len());
         next.push(line + 1);
         for (column, other) in right.iter().enumerate() {
-            let replaced = row
-                .get(column)
-                .map_or(0, |above| above + usize::from(letter != *other));
+            let replaced = row.get(column).map_or(0, |above| above + usize::from(letter != *other));
             let removed = row.get(column + 1).map_or(0, |above| above + 1);
             let added = next.last().map_or(0, |left| left + 1);
             next.push(replaced.min(removed).min(added));

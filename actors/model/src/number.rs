@@ -24,8 +24,7 @@ impl E164 {
     /// number.
     pub fn from_digits(digits: &str) -> Option<Self> {
         let length = (DIGITS_MIN..=DIGITS_MAX).contains(&digits.len());
-        let fits =
-            length && !digits.starts_with('0') && digits.bytes().all(|byte| byte.is_ascii_digit());
+        let fits = length && !digits.starts_with('0') && digits.bytes().all(|byte| byte.is_ascii_digit());
         digits.parse().ok().filter(|_| fits).map(Self)
     }
 
@@ -55,9 +54,7 @@ impl FromStr for E164 {
     type Err = ParseNumberError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        text.strip_prefix('+')
-            .and_then(Self::from_digits)
-            .ok_or_else(|| ParseNumberError(text.to_owned()))
+        text.strip_prefix('+').and_then(Self::from_digits).ok_or_else(|| ParseNumberError(text.to_owned()))
     }
 }
 
@@ -71,18 +68,8 @@ mod tests {
             let number: E164 = text.parse().expect(text);
             assert_eq!(number.to_string(), text);
         }
-        let wrong = [
-            "",
-            "+",
-            "861062345678",
-            "+0861062345",
-            "+123456",
-            "+12345678x",
-        ];
-        for text in wrong
-            .iter()
-            .chain(&["+1234567890123456", "+１２３４５６７８"])
-        {
+        let wrong = ["", "+", "861062345678", "+0861062345", "+123456", "+12345678x"];
+        for text in wrong.iter().chain(&["+1234567890123456", "+１２３４５６７８"]) {
             assert!(text.parse::<E164>().is_err(), "{text}");
         }
     }

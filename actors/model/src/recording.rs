@@ -15,9 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::call::reconcile::{Audio, CallObserved, LegPhase};
 use crate::call::{CallRow, LegRole, LegRow};
-use crate::ids::{
-    AgentId, BlobId, CallId, ClientName, LegId, NodeId, QueueName, RecordingId, TenantId,
-};
+use crate::ids::{AgentId, BlobId, CallId, ClientName, LegId, NodeId, QueueName, RecordingId, TenantId};
 use crate::limits;
 use crate::recording::archive::ArchiveObject;
 use crate::site::RecordRule;
@@ -152,11 +150,7 @@ pub struct RecordingRow {
     pub review: Option<Review>,
     /// The key of its sound, itself sealed with a key of the cluster. Empty before the first sound is
     /// written.
-    #[serde(
-        default,
-        skip_serializing_if = "crate::encoding::is_default",
-        with = "crate::encoding::bytes"
-    )]
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default", with = "crate::encoding::bytes")]
     pub key: Vec<u8>,
     /// The nodes that have noted that all of its sound is on their disks. Nodes that were removed since
     /// may be among them: `State::replica_nodes` leaves these out.
@@ -202,13 +196,7 @@ pub struct AudioReplica {
 
 impl RecordingRow {
     pub fn empty(id: RecordingId, call: CallId, tenant: TenantId, began_at: TimeMs) -> Self {
-        Self {
-            id,
-            call,
-            tenant,
-            began_at,
-            ..Self::default()
-        }
+        Self { id, call, tenant, began_at, ..Self::default() }
     }
 
     /// Its object in the archive, once that is verified.
@@ -238,8 +226,7 @@ impl RecordingRow {
         let id = call.recording.id?;
         let attribution = call.attribution();
         let campaign_queue = attribution.campaign_queue.filter(|queue| {
-            call.recording.queues.contains(*queue)
-                && attribution.routed_queues().all(|routed| routed != *queue)
+            call.recording.queues.contains(*queue) && attribution.routed_queues().all(|routed| routed != *queue)
         });
         let (from, to) = call.calling_and_called();
         Some(Self {
@@ -286,8 +273,8 @@ impl CallRow {
     /// while one of two holds the other.
     pub fn is_recordable(&self) -> bool {
         let is_up = |leg: &&LegRow| leg.is_live() && leg.answered_at.is_some();
-        let talks = self.connected_legs().filter(is_up).count() > 1
-            && self.moderation().is_none_or(|room| !room.is_waiting);
+        let talks =
+            self.connected_legs().filter(is_up).count() > 1 && self.moderation().is_none_or(|room| !room.is_waiting);
         talks && self.whisper_leg().is_none() && !self.is_held() && !self.is_private()
     }
 
@@ -302,12 +289,7 @@ impl CallRow {
     /// The announcement that this leg is to hear now, instead of `own`, because the call is to be
     /// recorded. A caller hears it while waiting for an agent. In a talk, each party hears it that does not
     /// know, and so do those who could talk with nobody else meanwhile.
-    pub(crate) fn recording_notice_for(
-        &self,
-        leg: &LegRow,
-        own: &Audio,
-        observed: &CallObserved,
-    ) -> Option<BlobId> {
+    pub(crate) fn recording_notice_for(&self, leg: &LegRow, own: &Audio, observed: &CallObserved) -> Option<BlobId> {
         let is_off = self.recording.is_refused || self.recording.is_over;
         let notice = self.recording.notice.filter(|_| !is_off)?;
         let knows = |one: &LegRow| self.knows_of_recording(one, observed);
@@ -387,8 +369,7 @@ impl CallRow {
         let heard = talk.into_iter().filter(is_heard).map(|leg| leg.id);
         let has_listener = heard.clone().count() > 1;
         let heard = heard.filter(|leg| self.moderation().is_none_or(|room| room.is_audible(*leg)));
-        let (customers, others): (BTreeSet<LegId>, BTreeSet<LegId>) =
-            heard.partition(|leg| customers.contains(leg));
+        let (customers, others): (BTreeSet<LegId>, BTreeSet<LegId>) = heard.partition(|leg| customers.contains(leg));
         (has_listener && customers.len() + others.len() > 0).then_some(RecordedLegs {
             recording,
             epoch: self.epoch,

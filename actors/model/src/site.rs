@@ -65,16 +65,15 @@ pub use self::connectors::{ConnectorSpec, EmailRule, EmailSpec};
 pub use self::crm_connector::{CallLogTarget, CrmSpec};
 pub use self::crm_sync::{SyncSource, SyncSpec};
 pub use self::desktop::{
-    AgentScriptChoice, AgentScriptSpec, AgentScriptStep, DesktopSpec, FaqEntry, FaqFile,
-    OutcomeRule,
+    AgentScriptChoice, AgentScriptSpec, AgentScriptStep, DesktopSpec, FaqEntry, FaqFile, OutcomeRule,
 };
 pub use self::dialer::DialerSpec;
 pub use self::encryption::EncryptionPolicy;
 pub use self::fax::FaxSpec;
 pub use self::feature_codes::FeatureCodes;
 pub use self::ivr::{
-    Attribute, CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, LookupStep, MenuSpec, Prompt,
-    RecordStep, RecordingOwner, Script, find_routing_loop,
+    Attribute, CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, LookupStep, MenuSpec, Prompt, RecordStep,
+    RecordingOwner, Script, find_routing_loop,
 };
 pub use self::kinds::RecordsSpec;
 pub(crate) use self::limit::is_unambiguous;
@@ -85,9 +84,7 @@ pub use self::network::{CredentialSpec, JsonSource, TurnSpec, Web};
 pub use self::pbx::PageSpec;
 pub use self::privacy::{Privacy, PrivacyLevel};
 pub use self::recording::{RecordRule, Recordings};
-pub use self::report::{
-    ReportBy, ReportChart, ReportEvery, ReportFormat, ReportOf, ReportSpec, SavedReportSpec,
-};
+pub use self::report::{ReportBy, ReportChart, ReportEvery, ReportFormat, ReportOf, ReportSpec, SavedReportSpec};
 pub use self::ring_group::{GroupMember, RingGroupSpec, RingOrder, find_group_loop};
 pub use self::ringing::{Alerting, OutsidePhone};
 pub use self::route::RouteSpec;
@@ -97,8 +94,7 @@ pub use self::sms::{ReceiptIds, SmsAlphabet, SmsProtocol, SmsSpec};
 pub use self::stream::{BotStep, StreamSpec};
 pub use self::transcription::{KeywordSpec, ScenarioSpec, TranscriptionSpec};
 pub use self::trunk::{
-    Account, CallerId, DialFormat, FromUserMode, TrunkAuth, TrunkDtmfMode, TrunkSpec,
-    WeightedEntry, uri_at,
+    Account, CallerId, DialFormat, FromUserMode, TrunkAuth, TrunkDtmfMode, TrunkSpec, WeightedEntry, uri_at,
 };
 pub use self::voice_network::NetworkSpec;
 pub use self::voicemail::{MailboxOwner, MailboxSpec, Mailboxes};
@@ -106,9 +102,8 @@ pub use self::webhook::WebhookSpec;
 use crate::acd::skill::SkillRule;
 use crate::conversation::Medium;
 use crate::ids::{
-    AccountId, AgentId, BlobId, ClientName, CopyName, CrmName, Extension, FlowName, GroupName,
-    HoursName, LookUpName, MenuName, QueueName, ReportName, SkillName, SpeechId, TeamName,
-    TenantId, TrunkName, WebhookName,
+    AccountId, AgentId, BlobId, ClientName, CopyName, CrmName, Extension, FlowName, GroupName, HoursName, LookUpName,
+    MenuName, QueueName, ReportName, SkillName, SpeechId, TeamName, TenantId, TrunkName, WebhookName,
 };
 use crate::ivr::speech::{DtmfDigit, Language};
 use crate::limits;
@@ -267,14 +262,7 @@ pub struct NumberSpec {
 impl NumberSpec {
     /// An internal number that routes straight to its target.
     pub fn new(target: Target) -> Self {
-        Self {
-            target,
-            public: false,
-            greeting: None,
-            hours: None,
-            alerting: Alerting::default(),
-            record: None,
-        }
+        Self { target, public: false, greeting: None, hours: None, alerting: Alerting::default(), record: None }
     }
 }
 
@@ -404,31 +392,18 @@ pub struct QueueThresholds {
 impl QueueSpec {
     /// A queue without skills, priorities or announcements.
     pub fn basic(strategy: Strategy, ring_ms: u64, wrap_ms: u64, missed_max: u32) -> Self {
-        Self {
-            strategy,
-            ring_ms,
-            wrap_ms,
-            missed_max,
-            treatment: Treatment::default(),
-            ..Self::default()
-        }
+        Self { strategy, ring_ms, wrap_ms, missed_max, treatment: Treatment::default(), ..Self::default() }
     }
 
     /// The rule in force after `step` steps of [`QueueSpec::relax`]: the last one given.
     pub fn skills_at(&self, step: usize) -> &SkillRule {
         let given = self.relax.iter().take(step).rev();
-        given
-            .filter_map(|step| step.skills.as_ref())
-            .next()
-            .unwrap_or(&self.skills)
+        given.filter_map(|step| step.skills.as_ref()).next().unwrap_or(&self.skills)
     }
 
     /// Steps passed after a wait of `waited_ms`.
     pub fn step_at(&self, waited_ms: u64) -> usize {
-        self.relax
-            .iter()
-            .take_while(|step| step.after_ms <= waited_ms)
-            .count()
+        self.relax.iter().take_while(|step| step.after_ms <= waited_ms).count()
     }
 
     /// True when an agent may serve after `step` steps: because the agent serves this queue, or a
@@ -436,10 +411,7 @@ impl QueueSpec {
     pub fn admits_agent(&self, own: &QueueName, agent: &AgentSpec, step: usize) -> bool {
         let added = |step: &RelaxStep| {
             step.queues.iter().any(|queue| agent.queues.contains(queue))
-                || agent
-                    .team
-                    .as_ref()
-                    .is_some_and(|team| step.teams.contains(team))
+                || agent.team.as_ref().is_some_and(|team| step.teams.contains(team))
         };
         agent.queues.contains(own) || self.relax.iter().take(step).any(added)
     }
@@ -756,9 +728,7 @@ pub struct Site {
 impl Site {
     /// True for a service address that moves by a routing protocol or hook.
     pub fn is_routed(&self, address: IpAddr) -> bool {
-        self.routed_networks
-            .iter()
-            .any(|network| network.contains(&address))
+        self.routed_networks.iter().any(|network| network.contains(&address))
     }
 
     /// Music for a party on hold in a call of this queue, or of none.

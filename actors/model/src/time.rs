@@ -119,9 +119,6 @@ mod tests {
     #[test]
     fn prints_utc_with_milliseconds() {
         assert_eq!(TimeMs(0).rfc3339(), "1970-01-01T00:00:00.000Z");
-        assert_eq!(
-            TimeMs(1_790_000_000_042).rfc3339(),
-            "2026-09-21T14:13:20.042Z"
-        );
+        assert_eq!(TimeMs(1_790_000_000_042).rfc3339(), "2026-09-21T14:13:20.042Z");
     }
 }

@@ -24,11 +24,7 @@ impl Actor for CallActor {
     type State = CallState;
     type Arguments = CallStart;
 
-    async fn pre_start(
-        &self,
-        myself: ActorRef<Self::Msg>,
-        start: CallStart,
-    ) -> Result<CallState, ActorProcessingErr> {
+    async fn pre_start(&self, myself: ActorRef<Self::Msg>, start: CallStart) -> Result<CallState, ActorProcessingErr> {
         // Do nothing yet. `CallRegistry` sends the first `Look` after it has registered this actor;
         // before that, events of its legs would not find it.
         let mut observed = CallObserved::default();
@@ -77,12 +73,7 @@ impl Actor for CallActor {
         if let Err(panic) = catch_unwind(AssertUnwindSafe(|| handle(&myself, message, state))) {
             // A fresh history: one broken call does not make the node unhealthy.
             let backoff = Crashes::default().record("call-actor");
-            let restarts = *self
-                .restarts
-                .lock()
-                .entry(state.call)
-                .and_modify(|count| *count += 1)
-                .or_insert(1);
+            let restarts = *self.restarts.lock().entry(state.call).and_modify(|count| *count += 1).or_insert(1);
             if restarts > limits::CALL_RESTARTS_MAX {
                 resume_unwind(panic);
             }
@@ -91,11 +82,7 @@ impl Actor for CallActor {
         Ok(())
     }
 
-    async fn post_stop(
-        &self,
-        _myself: ActorRef<Self::Msg>,
-        state: &mut CallState,
-    ) -> Result<(), ActorProcessingErr> {
+    async fn post_stop(&self, _myself: ActorRef<Self::Msg>, state: &mut CallState) -> Result<(), ActorProcessingErr> {
         state.looks.abort();
         state.set_recorded_legs(None);
         for leg in state.observed.legs.keys() {

@@ -25,17 +25,12 @@ pub(super) enum Admission {
 
 impl CallState {
     /// Confirms a call that keeps ringing. A committed answer confirms it too.
-    pub(super) fn confirm_admission(
-        &mut self,
-        row: Option<&CallRow>,
-        myself: &ActorRef<CallMessage>,
-    ) {
+    pub(super) fn confirm_admission(&mut self, row: Option<&CallRow>, myself: &ActorRef<CallMessage>) {
         let Some((row, (caller, _))) = row.zip(row.and_then(unconfirmed_caller)) else {
             return;
         };
         let seen = self.observed.legs.get(&caller.id);
-        let is_held =
-            seen.is_some_and(|seen| seen.phase < LegPhase::Ending && (seen.known || !row.moved));
+        let is_held = seen.is_some_and(|seen| seen.phase < LegPhase::Ending && (seen.known || !row.moved));
         if !is_held || caller.want != DesiredLegState::Alert || !self.outbox.is_empty() {
             return;
         }
@@ -64,16 +59,12 @@ impl CallState {
 
     /// True if `leg` is an unconfirmed caller whom the previous owner has had time to reject.
     pub(super) fn may_be_rejected(&self, row: &CallRow, leg: LegId) -> bool {
-        let Some((_, received_at)) = unconfirmed_caller(row).filter(|(caller, _)| caller.id == leg)
-        else {
+        let Some((_, received_at)) = unconfirmed_caller(row).filter(|(caller, _)| caller.id == leg) else {
             return false;
         };
         let (now, up_since) = {
             let state = self.context.state.read();
-            (
-                state.meta.now,
-                state.nodes.get(&self.context.node).map(|node| node.since),
-            )
+            (state.meta.now, state.nodes.get(&self.context.node).map(|node| node.since))
         };
         // After a stop of all nodes, cluster time may lack the downtime.
         if up_since >= Some(row.started_at) {
@@ -89,8 +80,6 @@ impl CallState {
 /// An emergency call always goes on: dialling it twice is better than dropping it.
 fn unconfirmed_caller(row: &CallRow) -> Option<(&LegRow, TimeMs)> {
     let received_at = row.unconfirmed_since.filter(|_| row.emergency.is_none())?;
-    let caller = row
-        .caller()
-        .filter(|leg| leg.seen == ObservedLegState::Fresh)?;
+    let caller = row.caller().filter(|leg| leg.seen == ObservedLegState::Fresh)?;
     Some((caller, received_at))
 }

@@ -9,19 +9,12 @@ use super::{CallMessage, CallState};
 impl CallState {
     pub(super) fn advert_requests(&self) -> u32 {
         let state = self.context.state.read();
-        let visit = state
-            .calls
-            .get(&self.call)
-            .and_then(|row| row.visit.as_ref());
+        let visit = state.calls.get(&self.call).and_then(|row| row.visit.as_ref());
         visit.map_or(0, |visit| visit.adverts)
     }
 
     /// Starts the timer of the next queue announcement, if one is due and no timer runs.
-    pub(super) fn schedule_announcement(
-        &mut self,
-        pause_ms: Option<u64>,
-        myself: &ActorRef<CallMessage>,
-    ) {
+    pub(super) fn schedule_announcement(&mut self, pause_ms: Option<u64>, myself: &ActorRef<CallMessage>) {
         if let Some(pause_ms) = pause_ms
             && !self.announcing
             && self.observed.say.is_none()

@@ -47,13 +47,7 @@ pub(super) struct DigitBuffer {
 
 impl DigitBuffer {
     /// Takes in a key. Returns all that was dialled, if that is complete.
-    fn take(
-        &mut self,
-        leg: LegId,
-        key: DtmfDigit,
-        meaning: &InCallDtmfMode,
-        now: Instant,
-    ) -> Option<String> {
+    fn take(&mut self, leg: LegId, key: DtmfDigit, meaning: &InCallDtmfMode, now: Instant) -> Option<String> {
         let key = key.as_char();
         // A code counts only after a pause: the keys may be for a menu at the other end.
         let is_old = |at: Instant| now.saturating_duration_since(at) >= limits::DIALLING_PAUSE;
@@ -72,10 +66,7 @@ impl DigitBuffer {
             InCallDtmfMode::Number | InCallDtmfMode::AgentPin(_) => false,
             InCallDtmfMode::Codes(codes) => codes.contains(&self.keys),
             InCallDtmfMode::Pin(pin) => self.keys.len() >= pin.len(),
-            InCallDtmfMode::RoomPins {
-                participant,
-                moderator,
-            } => [participant, moderator].contains(&&self.keys),
+            InCallDtmfMode::RoomPins { participant, moderator } => [participant, moderator].contains(&&self.keys),
         };
         is_complete.then(|| std::mem::take(&mut self.keys))
     }
@@ -94,12 +85,7 @@ impl CallState {
         state.in_call_dial_mode(row, leg)
     }
 
-    pub(super) fn handle_in_call_dtmf(
-        &mut self,
-        leg: LegId,
-        key: DtmfDigit,
-        myself: &ActorRef<CallMessage>,
-    ) {
+    pub(super) fn handle_in_call_dtmf(&mut self, leg: LegId, key: DtmfDigit, myself: &ActorRef<CallMessage>) {
         if self.typed.open_at != leg {
             self.settle_keys(DtmfRecipient::OtherParty);
             self.typed.open_at = leg;
@@ -198,11 +184,7 @@ mod tests {
     use super::*;
 
     /// Presses these keys, each after so many seconds, and returns what was dialled.
-    fn press(
-        typed: &mut DigitBuffer,
-        keys: &[(u64, char)],
-        meaning: &InCallDtmfMode,
-    ) -> Vec<String> {
+    fn press(typed: &mut DigitBuffer, keys: &[(u64, char)], meaning: &InCallDtmfMode) -> Vec<String> {
         let mut now = typed.at.unwrap_or_else(Instant::now);
         let mut dialled = Vec::new();
         for (pause_s, key) in keys {
@@ -234,15 +216,9 @@ mod tests {
 
     #[test]
     fn the_pins_of_a_moderated_room_may_differ_in_length() {
-        let pins = InCallDtmfMode::RoomPins {
-            participant: "12".into(),
-            moderator: "987".into(),
-        };
+        let pins = InCallDtmfMode::RoomPins { participant: "12".into(), moderator: "987".into() };
         let keys: Vec<_> = "987125555#".chars().map(|key| (0, key)).collect();
-        assert_eq!(
-            press(&mut DigitBuffer::default(), &keys, &pins),
-            ["987", "12", "5555"]
-        );
+        assert_eq!(press(&mut DigitBuffer::default(), &keys, &pins), ["987", "12", "5555"]);
     }
 
     #[test]
@@ -250,11 +226,7 @@ mod tests {
         let mut typed = DigitBuffer::default();
         let keys = [(0, '1'), (1, '0'), (0, '0'), (1, '3'), (1, '#'), (0, '#')];
         let dialled = press(&mut typed, &keys, &InCallDtmfMode::Number);
-        assert_eq!(
-            dialled,
-            ["1003", ""],
-            "an empty number takes the caller back"
-        );
+        assert_eq!(dialled, ["1003", ""], "an empty number takes the caller back");
         let endless = [(0, '7'); 100];
         assert!(press(&mut typed, &endless, &InCallDtmfMode::Number).is_empty());
         assert_eq!(typed.keys.len(), limits::DIALLED_MAX);

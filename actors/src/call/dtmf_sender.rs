@@ -34,21 +34,16 @@ impl CallState {
         for queued in &row.dtmf {
             if queued.serial > sender.serial && queued.epoch == row.epoch {
                 sender.serial = queued.serial;
-                sender
-                    .pending
-                    .extend(queued.sequence.steps().map(|(digit, ms)| Step {
-                        leg: queued.leg,
-                        digit: DtmfDigit::parse(digit),
-                        duration_ms: queued.sequence.duration_ms,
-                        is_received: queued.sequence.is_received,
-                        interval: Duration::from_millis(ms),
-                    }));
+                sender.pending.extend(queued.sequence.steps().map(|(digit, ms)| Step {
+                    leg: queued.leg,
+                    digit: DtmfDigit::parse(digit),
+                    duration_ms: queued.sequence.duration_ms,
+                    is_received: queued.sequence.is_received,
+                    interval: Duration::from_millis(ms),
+                }));
             }
         }
-        if sender
-            .busy_until
-            .is_some_and(|until| Instant::now() < until)
-        {
+        if sender.busy_until.is_some_and(|until| Instant::now() < until) {
             return;
         }
         let Some(step) = sender.pending.pop_front() else {
@@ -56,8 +51,7 @@ impl CallState {
         };
         sender.busy_until = Some(Instant::now() + step.interval);
         myself.send_after(step.interval, || CallMessage::Look);
-        let is_open =
-            row.secure_dtmf_requester().is_none() && self.observed.legs.contains_key(&step.leg);
+        let is_open = row.secure_dtmf_requester().is_none() && self.observed.legs.contains_key(&step.leg);
         let legs = &self.context.legs;
         match step.digit.filter(|_| is_open) {
             Some(digit) if step.is_received => legs.inject_dtmf(step.leg, digit, step.duration_ms),

@@ -29,12 +29,7 @@ impl CallState {
     /// caller who has not been connected to the agent yet goes on waiting; the peer of a
     /// dead phone; a caller whose agent has hung up may be asked about the talk; a party that has just been passed
     /// on; and a party with another call may be connecting the two.
-    pub(super) fn end_peer_leg(
-        &mut self,
-        gone: LegId,
-        cause: Cause,
-        myself: &ActorRef<CallMessage>,
-    ) {
+    pub(super) fn end_peer_leg(&mut self, gone: LegId, cause: Cause, myself: &ActorRef<CallMessage>) {
         // It has passed the other party on and hung up at once.
         if self.outbox.has_pending_transfer(gone) {
             return;
@@ -51,8 +46,7 @@ impl CallState {
             let row = row.filter(|row| row.transfers.iter().all(|one| one.leg != gone));
             // After a timeout, `apply` decides between a requeue, failure treatment and a BYE.
             let row = row.filter(|_| cause != Cause::SILENCE);
-            let row =
-                row.filter(|row| row.leg(gone).is_none_or(|leg| leg.recovery_until.is_none()));
+            let row = row.filter(|row| row.leg(gone).is_none_or(|leg| leg.recovery_until.is_none()));
             let row = row.filter(|row| state.survey_after(row, gone, cause).is_none());
             // The far end may have connected the other party with the one in its other call.
             let row = row.filter(|row| !state.is_in_other_call(row, gone));
@@ -108,17 +102,14 @@ impl CallState {
     /// True for an outgoing leg that was cancelled before its INVITE was sent.
     pub(super) fn is_unsent(&self, row: Option<&CallRow>, leg: LegId) -> bool {
         let own = row.and_then(|row| row.leg(leg));
-        let fresh =
-            own.is_some_and(|leg| leg.target.is_some() && leg.seen == ObservedLegState::Fresh);
+        let fresh = own.is_some_and(|leg| leg.target.is_some() && leg.seen == ObservedLegState::Fresh);
         fresh && !self.observed.legs.contains_key(&leg)
     }
 
     /// The legs of this actor that have joined another call, and whether this node owns that one.
     pub(super) fn moved_legs(&self, state: &State) -> Vec<(LegId, bool)> {
         let legs = self.observed.legs.keys().filter_map(|leg| {
-            let other = state
-                .joined_call(*leg)
-                .filter(|other| *other != self.call)?;
+            let other = state.joined_call(*leg).filter(|other| *other != self.call)?;
             let owner = state.calls.get(&other).map(|call| call.owner);
             Some((*leg, owner == Some(self.context.node)))
         });

@@ -40,13 +40,9 @@ impl CallState {
     /// Proposes the start of playback, if the row waits for that of its abandon message.
     pub(super) fn report_abandon_message(&mut self, leg: LegId) {
         if self.row_matches(|_, row| row.abandon_wait_start().is_some()) {
-            let waited = self
-                .callee_ready_at
-                .map(|at| at.elapsed())
-                .unwrap_or_default();
+            let waited = self.callee_ready_at.map(|at| at.elapsed()).unwrap_or_default();
             let waited_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
-            self.outbox
-                .push(Observation::AbandonMessageStarted { leg, waited_ms });
+            self.outbox.push(Observation::AbandonMessageStarted { leg, waited_ms });
         }
     }
 

@@ -79,11 +79,7 @@ impl IvrInputState {
 impl CallState {
     /// Notes which prompt of a menu, flow or mailbox the caller hears by the row, and answers it with keys
     /// that came early.
-    pub(super) fn sync_ivr_prompt(
-        &mut self,
-        row: Option<&CallRow>,
-        myself: &ActorRef<CallMessage>,
-    ) {
+    pub(super) fn sync_ivr_prompt(&mut self, row: Option<&CallRow>, myself: &ActorRef<CallMessage>) {
         self.follow_sound(row);
         let asked = row.and_then(|row| {
             let (prompt, wait_ms) = row.prompt()?;
@@ -147,9 +143,7 @@ impl CallState {
     fn check_secret(&mut self, digits: &SecretDigits, myself: &ActorRef<CallMessage>) {
         if let Some((ExpectedInput::Pin(entry), asked)) = self.expects().zip(self.prompted.asked) {
             self.observed.answering = Some(asked.prompt);
-            return self
-                .outbox
-                .push(entry.observation(asked.leg, asked.prompt, digits));
+            return self.outbox.push(entry.observation(asked.leg, asked.prompt, digits));
         }
         let Some(ExpectedInput::Secret(asked)) = self.expects() else {
             // The site has changed just now, and does not know the question any more.
@@ -167,9 +161,7 @@ impl CallState {
         };
         if let Some(tenant) = tenant {
             let answer = self.context.legs.verify_secure_dtmf(&tenant, &question);
-            self.await_answer(answer, question.timeout_ms, myself, move |answer| {
-                asked.filter_response(answer)
-            });
+            self.await_answer(answer, question.timeout_ms, myself, move |answer| asked.filter_response(answer));
         }
     }
 
@@ -181,12 +173,7 @@ impl CallState {
 
     /// Takes in a key that is one of the secret digits of a talk, or follows them without a pause. Nobody else gets
     /// it. False for any other key.
-    pub(super) fn capture_secure_dtmf(
-        &mut self,
-        leg: LegId,
-        key: DtmfDigit,
-        myself: &ActorRef<CallMessage>,
-    ) -> bool {
+    pub(super) fn capture_secure_dtmf(&mut self, leg: LegId, key: DtmfDigit, myself: &ActorRef<CallMessage>) -> bool {
         let asked = self.prompted.asked.filter(|asked| asked.is_secret);
         let is_asked = asked.is_some_and(|asked| asked.leg == leg);
         if !is_asked && self.types_secret() != Some(leg) {
@@ -194,9 +181,7 @@ impl CallState {
         }
         self.prompted.secret = Some((leg, Instant::now()));
         let keys = key.as_char().to_string();
-        self.context
-            .legs
-            .route_dtmf(leg, &keys, DtmfRecipient::Exchange);
+        self.context.legs.route_dtmf(leg, &keys, DtmfRecipient::Exchange);
         // If no further key has come by then, the two may hear each other.
         myself.send_after(limits::SECRET_REST, || CallMessage::Look);
         if is_asked {
@@ -207,10 +192,7 @@ impl CallState {
 
     /// True for an effect that has to wait, because others would hear the rest of secret digits.
     pub(super) fn is_deferred_by_secure_dtmf(&self, effect: &Effect) -> bool {
-        let connects = matches!(
-            effect,
-            Effect::Hear(_, Audio::Bridge(_) | Audio::Mix(_)) | Effect::Record(Some(_))
-        );
+        let connects = matches!(effect, Effect::Hear(_, Audio::Bridge(_) | Audio::Mix(_)) | Effect::Record(Some(_)));
         connects && self.types_secret().is_some()
     }
 
@@ -227,12 +209,7 @@ impl CallState {
         }
     }
 
-    pub(super) fn handle_ivr_dtmf(
-        &mut self,
-        leg: LegId,
-        key: DtmfDigit,
-        myself: &ActorRef<CallMessage>,
-    ) {
+    pub(super) fn handle_ivr_dtmf(&mut self, leg: LegId, key: DtmfDigit, myself: &ActorRef<CallMessage>) {
         if self.prompted.asked.is_some_and(|asked| asked.leg == leg) {
             let expects = self.expects();
             let answer = self.prompted.keys.push_digit(key, expects.as_ref());
@@ -320,22 +297,14 @@ impl CallState {
         };
         if let Some((asked, digits)) = asked.zip(digits) {
             self.prompted.committed += 1;
-            self.outbox.push(Observation::DigitsTyped {
-                leg: asked.leg,
-                prompt: asked.prompt,
-                digits,
-            });
+            self.outbox.push(Observation::DigitsTyped { leg: asked.leg, prompt: asked.prompt, digits });
         }
     }
 
     fn propose_answer(&mut self, answer: MenuAnswer) {
         if let Some(asked) = self.prompted.asked {
             self.observed.answering = Some(asked.prompt);
-            self.outbox.push(Observation::MenuAnswered {
-                leg: asked.leg,
-                prompt: asked.prompt,
-                answer,
-            });
+            self.outbox.push(Observation::MenuAnswered { leg: asked.leg, prompt: asked.prompt, answer });
         }
     }
 }

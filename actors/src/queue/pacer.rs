@@ -26,23 +26,15 @@ const DEFER_COMMANDS: usize = 10;
 const SLOT_WAIT_MS: u64 = 450;
 
 /// The campaigns that a queue's actor paces or blends, in the order of the site file.
-pub(super) fn campaigns(
-    state: &State,
-    (tenant, queue): &TenantKey<QueueName>,
-) -> Vec<TenantKey<CampaignName>> {
-    let all = state
-        .site(tenant)
-        .into_iter()
-        .flat_map(|site| &site.records.campaigns);
+pub(super) fn campaigns(state: &State, (tenant, queue): &TenantKey<QueueName>) -> Vec<TenantKey<CampaignName>> {
+    let all = state.site(tenant).into_iter().flat_map(|site| &site.records.campaigns);
     let own = all.filter(|(_, spec)| {
         spec.queue.as_ref() == Some(queue)
             && (spec.pace == DiallingMode::Predictive || spec.dialer.blend_below_percent.is_some())
     });
     let mut own: Vec<_> = own.collect();
     own.sort_by_key(|(_, spec)| spec.place);
-    own.into_iter()
-        .map(|(name, _)| (tenant.clone(), name.clone()))
-        .collect()
+    own.into_iter().map(|(name, _)| (tenant.clone(), name.clone())).collect()
 }
 
 /// Runs a round on every tick while there is work.
@@ -53,11 +45,7 @@ pub(super) async fn run(
 ) {
     context.until_dnc_checked().await;
     let mut applied = context.effects.applied();
-    let pacers = campaigns.into_iter().map(|campaign| Pacer {
-        campaign,
-        last: None,
-        ready: 0,
-    });
+    let pacers = campaigns.into_iter().map(|campaign| Pacer { campaign, last: None, ready: 0 });
     let mut pacers: Vec<Pacer> = pacers.collect();
     loop {
         applied.mark_unchanged();
@@ -92,11 +80,7 @@ struct Pacer {
 impl Pacer {
     fn is_dialling(&self, state: &State, now: TimeMs) -> bool {
         state.campaigns.get(&self.campaign).is_some_and(|row| {
-            row.counts.dialling > 0
-                || row
-                    .hold
-                    .as_ref()
-                    .is_some_and(|hold| now.since(hold.until) < 1_000)
+            row.counts.dialling > 0 || row.hold.as_ref().is_some_and(|hold| now.since(hold.until) < 1_000)
         })
     }
 
@@ -107,29 +91,14 @@ impl Pacer {
             .campaign_spec(&self.campaign)
             .is_some_and(|spec| spec.dialer.blend_below_percent.is_some());
         // After a failover, a window that is still loading would look like a queue without callers.
-        if !blends
-            || context
-                .windows
-                .current(queue, context.effects.now())
-                .is_none()
-        {
+        if !blends || context.windows.current(queue, context.effects.now()).is_none() {
             return;
         }
         let sl_permille = context.effects.service_level(&context.windows, queue);
-        let crosses = context
-            .state
-            .read()
-            .crosses_blend_threshold(&self.campaign, sl_permille);
+        let crosses = context.state.read().crosses_blend_threshold(&self.campaign, sl_permille);
         if crosses {
             let campaign = self.campaign.1.clone();
-            self.propose(
-                context,
-                TaskChange::Blend {
-                    campaign,
-                    sl_permille,
-                },
-            )
-            .await;
+            self.propose(context, TaskChange::Blend { campaign, sl_permille }).await;
         }
     }
 
@@ -145,11 +114,7 @@ impl Pacer {
             let plan = context.state.read().plan_pace(&self.campaign, now);
             let Some(plan) = plan else { return };
             // The same plan may succeed now, if it waited for an agent to reserve.
-            let ready = context
-                .state
-                .read()
-                .ready_for_campaign(&self.campaign)
-                .len();
+            let ready = context.state.read().ready_for_campaign(&self.campaign).len();
             if std::mem::replace(&mut self.ready, ready) < ready {
                 self.last = None;
             }
@@ -194,10 +159,7 @@ impl Pacer {
             agents.extend(state.ready_for_campaign(&self.campaign));
         }
         for agent in agents {
-            let due = context
-                .effects
-                .next_task_due(agent, vec![name.clone()])
-                .await;
+            let due = context.effects.next_task_due(agent, vec![name.clone()]).await;
             if due.is_some_and(|due| due <= context.effects.now()) {
                 return true;
             }
@@ -207,10 +169,6 @@ impl Pacer {
 
     async fn propose(&self, context: &ActorContext, change: TaskChange) -> Option<Reply> {
         let command = Command::crm(self.campaign.0.clone(), CrmChange::Task(change));
-        context
-            .commands
-            .propose(&command, limits::PROPOSE)
-            .await
-            .ok()
+        context.commands.propose(&command, limits::PROPOSE).await.ok()
     }
 }

@@ -60,18 +60,14 @@ counters!(
 impl Counters {
     /// The running totals of a queue.
     pub fn for_queue(state: &State, (tenant, name): &TenantKey<QueueName>) -> Self {
-        let row = state
-            .figures
-            .get(&(tenant.clone(), Subject::Queue(name.clone())));
+        let row = state.figures.get(&(tenant.clone(), Subject::Queue(name.clone())));
         row.map(|row| Self::of(&row.tally)).unwrap_or_default()
     }
 
     /// The saturating difference.
     #[must_use]
     pub fn minus(self, other: Self) -> Self {
-        Self(std::array::from_fn(|field| {
-            self.0[field].saturating_sub(other.0[field])
-        }))
+        Self(std::array::from_fn(|field| self.0[field].saturating_sub(other.0[field])))
     }
 }
 
@@ -119,12 +115,8 @@ impl Window {
         match span {
             Span::Today => (now < self.day.end).then_some((self.day.start, self.midnight)),
             Span::HalfHour => {
-                let old = self
-                    .samples
-                    .iter()
-                    .rfind(|sample| now.since(sample.at) >= HALF_HOUR_MS);
-                old.or(self.samples.front())
-                    .map(|sample| (sample.at, sample.counters))
+                let old = self.samples.iter().rfind(|sample| now.since(sample.at) >= HALF_HOUR_MS);
+                old.or(self.samples.front()).map(|sample| (sample.at, sample.counters))
             }
         }
     }
@@ -146,20 +138,13 @@ impl Window {
     pub(super) fn push(&mut self, sample: Sample) {
         self.updated_at = sample.at;
         self.samples.push_back(sample);
-        self.samples
-            .drain(..self.samples.len().saturating_sub(SAMPLES_MAX));
+        self.samples.drain(..self.samples.len().saturating_sub(SAMPLES_MAX));
     }
 
     /// True if this is a new peak of the current minute.
     pub(super) fn raise_peak(&mut self, waiting: u64) -> bool {
-        let gauges = self
-            .samples
-            .back_mut()
-            .and_then(|sample| sample.gauges.as_mut());
-        gauges
-            .filter(|gauges| gauges.waiting < waiting)
-            .map(|gauges| gauges.waiting = waiting)
-            .is_some()
+        let gauges = self.samples.back_mut().and_then(|sample| sample.gauges.as_mut());
+        gauges.filter(|gauges| gauges.waiting < waiting).map(|gauges| gauges.waiting = waiting).is_some()
     }
 }
 
@@ -175,10 +160,7 @@ impl Windows {
 
     /// A queue's window, unless it has to be rebuilt.
     pub fn current(&self, queue: &TenantKey<QueueName>, now: TimeMs) -> Option<Window> {
-        self.lock()
-            .get(queue)
-            .filter(|window| window.is_fresh(now) && now < window.day.end)
-            .cloned()
+        self.lock().get(queue).filter(|window| window.is_fresh(now) && now < window.day.end).cloned()
     }
 
     /// Stores a rebuilt window. Fresh samples outlast midnight.
@@ -191,26 +173,14 @@ impl Windows {
     ) {
         let mut windows = self.lock();
         let kept = windows.remove(&queue).filter(|window| window.is_fresh(now));
-        let (samples, updated_at) = kept.map_or((samples.into(), now), |window| {
-            (window.samples, window.updated_at)
-        });
-        windows.insert(
-            queue,
-            Window {
-                day,
-                midnight,
-                samples,
-                updated_at,
-            },
-        );
+        let (samples, updated_at) = kept.map_or((samples.into(), now), |window| (window.samples, window.updated_at));
+        windows.insert(queue, Window { day, midnight, samples, updated_at });
     }
 
     /// Stores a published window. During a handover both actors publish, and the longer history wins.
     pub(crate) fn accept(&self, queue: TenantKey<QueueName>, window: Window) {
         let mut windows = self.lock();
-        let is_better = |own: &Window| {
-            own.is_fresh(window.updated_at) && own.trend().count() > window.trend().count()
-        };
+        let is_better = |own: &Window| own.is_fresh(window.updated_at) && own.trend().count() > window.trend().count();
         if !windows.get(&queue).is_some_and(is_better) {
             windows.insert(queue, window);
         }
@@ -233,11 +203,7 @@ mod tests {
             updated_at: minute(0),
         };
         for n in minutes {
-            window.push(Sample {
-                at: minute(n),
-                counters: Counters([n; 13]),
-                gauges: Some(Gauges::default()),
-            });
+            window.push(Sample { at: minute(n), counters: Counters([n; 13]), gauges: Some(Gauges::default()) });
         }
         window
     }
@@ -253,41 +219,25 @@ mod tests {
             (0..60, Span::Today, 60, None),
         ] {
             let baseline = window(minutes).baseline(span, minute(now));
-            assert_eq!(
-                baseline.map(|(_, counters)| counters.tally().entered),
-                start,
-                "{span:?} {now}"
-            );
+            assert_eq!(baseline.map(|(_, counters)| counters.tally().entered), start, "{span:?} {now}");
         }
     }
 
     #[test]
     fn trend_has_the_peak_of_each_minute() {
         let mut window = window(0..2);
-        assert_eq!(
-            [1, 27, 2].map(|waiting| window.raise_peak(waiting)),
-            [true, true, false]
-        );
+        assert_eq!([1, 27, 2].map(|waiting| window.raise_peak(waiting)), [true, true, false]);
         assert!(window.trend().map(|point| point.waiting).eq([0, 27]));
     }
 
     #[test]
     fn history_survives_handover_and_midnight() {
         let (windows, queue) = (Windows::default(), ("acme".into(), "main".into()));
-        let points = |now| {
-            windows
-                .current(&queue, minute(now))
-                .map(|window| window.trend().count())
-        };
+        let points = |now| windows.current(&queue, minute(now)).map(|window| window.trend().count());
         windows.accept(queue.clone(), window(50..60));
         windows.accept(queue.clone(), window(59..60));
         assert_eq!((points(59), points(60)), (Some(10), None));
-        windows.rebuild(
-            queue.clone(),
-            (minute(60)..minute(120), Counters::default()),
-            Vec::new(),
-            minute(60),
-        );
+        windows.rebuild(queue.clone(), (minute(60)..minute(120), Counters::default()), Vec::new(), minute(60));
         assert_eq!((points(60), points(63)), (Some(10), None));
     }
 }

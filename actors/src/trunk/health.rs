@@ -69,18 +69,12 @@ impl Health {
 
     /// Drops old observations, and returns when the next one expires.
     pub fn expire(&mut self, now: Instant) -> Option<Instant> {
-        if self
-            .response
-            .take_if(|(_, expiry)| *expiry <= now)
-            .is_some()
-        {
+        if self.response.take_if(|(_, expiry)| *expiry <= now).is_some() {
             self.rejected.clear();
         }
         self.quality.retain(|_, (_, expiry)| *expiry > now);
         let expiries = self.quality.values().map(|(_, expiry)| *expiry);
-        expiries
-            .chain(self.response.as_ref().map(|(_, expiry)| *expiry))
-            .min()
+        expiries.chain(self.response.as_ref().map(|(_, expiry)| *expiry)).min()
     }
 
     pub fn rejection_alarm(&self) -> Option<Alarm> {
@@ -107,27 +101,14 @@ mod tests {
     fn three_consecutive_rejected_calls_raise_the_alarm() {
         let (mut health, now) = (Health::default(), Instant::now());
         let rejected = |call| Hint::CallRejected(CallId(call), "403 Account closed".to_owned());
-        for hint in [
-            rejected(1),
-            rejected(2),
-            rejected(1),
-            Hint::CallAccepted,
-            rejected(3),
-            rejected(4),
-        ] {
+        for hint in [rejected(1), rejected(2), rejected(1), Hint::CallAccepted, rejected(3), rejected(4)] {
             health.observe(hint, now);
             assert_eq!(health.rejection_alarm(), None);
         }
         health.observe(rejected(5), now);
-        assert_eq!(
-            health.rejection_alarm(),
-            Some(Alarm::TrunkRejects("403 Account closed".to_owned()))
-        );
+        assert_eq!(health.rejection_alarm(), Some(Alarm::TrunkRejects("403 Account closed".to_owned())));
         let expiry = health.expire(now).expect("it expires");
-        assert_eq!(
-            (health.expire(expiry), health.rejection_alarm()),
-            (None, None)
-        );
+        assert_eq!((health.expire(expiry), health.rejection_alarm()), (None, None));
     }
 
     #[test]
@@ -143,26 +124,10 @@ mod tests {
             (3, 5, None),
             (3, 10, None),
         ] {
-            health.observe(
-                Hint::Quality(
-                    NodeId(node),
-                    QualitySample {
-                        legs: 1,
-                        intervals: 10,
-                        poor,
-                    },
-                ),
-                now,
-            );
-            assert_eq!(
-                health.quality_alarm(is_raised),
-                percent.map(Alarm::TrunkQuality)
-            );
+            health.observe(Hint::Quality(NodeId(node), QualitySample { legs: 1, intervals: 10, poor }), now);
+            assert_eq!(health.quality_alarm(is_raised), percent.map(Alarm::TrunkQuality));
             is_raised = percent.is_some();
         }
-        assert_eq!(
-            (health.expire(now + QUALITY_TTL), health.quality_alarm(true)),
-            (None, None)
-        );
+        assert_eq!((health.expire(now + QUALITY_TTL), health.quality_alarm(true)), (None, None));
     }
 }

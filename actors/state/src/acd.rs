@@ -87,30 +87,22 @@ impl State {
     pub fn check_signed_in(&self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
         let agent = self.known_agent(key)?;
         if !agent.signed_in {
-            return Err(Rejection::Conflict(format!(
-                "agent {} is signed out",
-                key.1
-            )));
+            return Err(Rejection::Conflict(format!("agent {} is signed out", key.1)));
         }
         Ok(())
     }
 
     /// Where an extension is rung: its bindings, best first, or its fixed contact.
     pub fn extension_targets(&self, key: &TenantKey<Extension>) -> Vec<LegTarget> {
-        let fixed = self
-            .site(&key.0)
-            .and_then(|site| site.extensions.get(&key.1))
-            .and_then(|spec| spec.contact.clone());
+        let fixed =
+            self.site(&key.0).and_then(|site| site.extensions.get(&key.1)).and_then(|spec| spec.contact.clone());
         if let Some(uri) = fixed {
             return vec![LegTarget { uri, flow: None }];
         }
         let now = self.meta.now;
         let row = self.registrations.get(key);
-        let mut bindings: Vec<_> = row
-            .into_iter()
-            .flat_map(|row| &row.bindings)
-            .filter(|binding| binding.expires_at > now)
-            .collect();
+        let mut bindings: Vec<_> =
+            row.into_iter().flat_map(|row| &row.bindings).filter(|binding| binding.expires_at > now).collect();
         bindings.sort_by_key(|binding| std::cmp::Reverse(binding.q));
         let targets = bindings.into_iter().map(|binding| binding.target());
         targets.take(limits::FORKS_PER_CALL).collect()
@@ -123,11 +115,7 @@ impl State {
     }
 
     /// The agent who holds the caller of a queue for longer than the queue allows, and since when.
-    pub fn overdue_hold<'c>(
-        &self,
-        call: &'c CallRow,
-        now: TimeMs,
-    ) -> Option<(&'c AgentId, TimeMs)> {
+    pub fn overdue_hold<'c>(&self, call: &'c CallRow, now: TimeMs) -> Option<(&'c AgentId, TimeMs)> {
         let held = call.agent_hold()?;
         let max_ms = self.rules_of_queue(call)?.hold_max_ms;
         let max_ms = max_ms.unwrap_or(limits::HOLD_MAX_MS);
@@ -151,11 +139,7 @@ impl State {
     }
 
     /// True if an extension has as many calls in queues as it may, `but` for one.
-    pub(crate) fn is_at_queued_call_limit(
-        &self,
-        key: &TenantKey<Extension>,
-        but: Option<CallId>,
-    ) -> bool {
+    pub(crate) fn is_at_queued_call_limit(&self, key: &TenantKey<Extension>, but: Option<CallId>) -> bool {
         let is_own = |call: &&CallRow| {
             let is_served = call.visit.is_some() && !call.is_over() && Some(call.id) != but;
             is_served && self.served_party(call).extension.as_ref() == Some(&key.1)
@@ -191,20 +175,12 @@ impl State {
 
     /// The first day whose shifts are retained, in days since 1970.
     pub fn first_shift_day(&self) -> u64 {
-        ShiftRow::first_retained_day(
-            self.retention_now()
-                .before(SHIFT.retention_ms(self, None, None)),
-        )
+        ShiftRow::first_retained_day(self.retention_now().before(SHIFT.retention_ms(self, None, None)))
     }
 
     /// The queue whose caller is asked about the talk when this leg of an agent ends with `cause`, and the flow
     /// with the questions. `None` if no questions follow.
-    pub fn survey_after(
-        &self,
-        call: &CallRow,
-        leg: LegId,
-        cause: Cause,
-    ) -> Option<(QueueName, Script)> {
+    pub fn survey_after(&self, call: &CallRow, leg: LegId, cause: Cause) -> Option<(QueueName, Script)> {
         let has_hung_up = cause.status == Cause::NORMAL.status;
         if call.survey.is_some() || !has_hung_up {
             return None;

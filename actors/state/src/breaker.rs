@@ -11,23 +11,17 @@ use crate::State;
 
 impl State {
     pub fn has_healthy_route(&self, site: &Site) -> bool {
-        site.routes
-            .iter()
-            .filter(|route| route.permits(None))
-            .flat_map(|route| &route.trunks)
-            .any(|choice| {
-                let trunk = (site.tenant.clone(), choice.what.clone());
-                self.trunk_outage(&trunk).is_none()
-                    && self.trunks.get(&trunk).is_some_and(|row| !row.is_off)
-            })
+        site.routes.iter().filter(|route| route.permits(None)).flat_map(|route| &route.trunks).any(|choice| {
+            let trunk = (site.tenant.clone(), choice.what.clone());
+            self.trunk_outage(&trunk).is_none() && self.trunks.get(&trunk).is_some_and(|row| !row.is_off)
+        })
     }
 
     /// The outage of a bot that a campaign's flows lead to, unless a trial call is due.
     pub fn bot_hold(&self, site: &Site, content: &ContentSpec) -> Option<DialHold> {
         self.breakers.values().find_map(|row| {
             let open = row.open.as_ref()?;
-            let is_held =
-                guards(row, site, content) && (!open.is_half_open || self.has_trial_call(row));
+            let is_held = guards(row, site, content) && (!open.is_half_open || self.has_trial_call(row));
             is_held.then(|| DialHold {
                 provider: row.provider.clone(),
                 cause: HoldCause::Open(open.reason.clone()),
@@ -39,8 +33,7 @@ impl State {
     /// True while a call that began after the last failed one may still test the bot.
     fn has_trial_call(&self, row: &BreakerRow) -> bool {
         self.calls.values().any(|call| {
-            row.outage_leg
-                .is_none_or(|leg| call.id.index() > leg.index())
+            row.outage_leg.is_none_or(|leg| call.id.index() > leg.index())
                 && call.answered_at.is_none()
                 && self.may_meet_bot(call, row)
         })
@@ -48,18 +41,15 @@ impl State {
 
     pub fn may_meet_bot(&self, call: &CallRow, row: &BreakerRow) -> bool {
         let task = call.task.as_ref().filter(|_| !call.is_over());
-        task.zip(self.site(&call.tenant))
-            .is_some_and(|(task, site)| {
-                site.campaign(&task.campaign)
-                    .is_some_and(|spec| guards(row, site, &spec.content))
-            })
+        task.zip(self.site(&call.tenant)).is_some_and(|(task, site)| {
+            site.campaign(&task.campaign).is_some_and(|spec| guards(row, site, &spec.content))
+        })
     }
 }
 
 /// True for the breaker of a bot that a campaign's flows lead to.
 fn guards(row: &BreakerRow, site: &Site, content: &ContentSpec) -> bool {
-    row.tenant == site.tenant
-        && matches!(&row.provider, CallProvider::Bot(name) if site.leads_to_bot(content, name))
+    row.tenant == site.tenant && matches!(&row.provider, CallProvider::Bot(name) if site.leads_to_bot(content, name))
 }
 
 pub type BreakerKey = TenantKey<CallProvider>;

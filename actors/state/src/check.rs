@@ -22,9 +22,10 @@ impl State {
                 broken.push(format!("agent {} is at {call}, which is over", agent.id));
                 continue;
             };
-            let at_him = row.legs.iter().any(|leg| {
-                leg.is_live() && leg.role == strowger_model::call::LegRole::Agent(agent.id.clone())
-            });
+            let at_him = row
+                .legs
+                .iter()
+                .any(|leg| leg.is_live() && leg.role == strowger_model::call::LegRole::Agent(agent.id.clone()));
             let dials = matches!(row.stage, Stage::Dialling { .. });
             if !at_him && !dials {
                 broken.push(format!("agent {} is at {call} without a leg", agent.id));
@@ -36,20 +37,12 @@ impl State {
         broken.extend(self.check_stats());
         for call in self.calls.values() {
             if !self.nodes.get(&call.owner).is_some_and(|node| node.up) {
-                broken.push(format!(
-                    "{} belongs to {}, which is down",
-                    call.id, call.owner
-                ));
+                broken.push(format!("{} belongs to {}, which is down", call.id, call.owner));
             }
             let row = self.addresses.get(&call.address);
-            let anchored = row.is_some_and(|row| {
-                row.holder == Some(call.owner) && row.epoch == call.address_epoch
-            });
+            let anchored = row.is_some_and(|row| row.holder == Some(call.owner) && row.epoch == call.address_epoch);
             if !anchored {
-                broken.push(format!(
-                    "{} is at an address its owner does not hold",
-                    call.id
-                ));
+                broken.push(format!("{} is at an address its owner does not hold", call.id));
             }
             // A call that a program began may find no phone to ring after a takeover. It ends at its deadline.
             let had_caller = call.legs.iter().any(|leg| leg.role == LegRole::Caller);
@@ -60,10 +53,8 @@ impl State {
             if let Some(who) = call.stage.view().missing_party(call) {
                 broken.push(format!("{} goes on without its {who}", call.id));
             }
-            let is_leaving =
-                |leg: &strowger_model::call::LegRow| !leg.is_live() || leg.has_answered_late();
-            if call.recorded && !(call.stage == Stage::Clearing && call.legs.iter().all(is_leaving))
-            {
+            let is_leaving = |leg: &strowger_model::call::LegRow| !leg.is_live() || leg.has_answered_late();
+            if call.recorded && !(call.stage == Stage::Clearing && call.legs.iter().all(is_leaving)) {
                 broken.push(format!("{} is recorded and goes on", call.id));
             }
             if matches!(call.stage, Stage::Waiting) != self.queue_position(call).is_some() {
@@ -71,10 +62,7 @@ impl State {
             }
         }
         for row in self.addresses.values() {
-            if row
-                .holder
-                .is_some_and(|holder| row.barred.contains_key(&holder))
-            {
+            if row.holder.is_some_and(|holder| row.barred.contains_key(&holder)) {
                 broken.push(format!("{} is held by a node that cannot", row.address));
             }
             if let Some(lead) = row.follows
@@ -155,10 +143,8 @@ impl State {
             if (begun || offering) != own || begun && call.attempt == 0 {
                 broken.push(format!("{} dials for no callback", call.id));
             }
-            let customers = call
-                .legs
-                .iter()
-                .filter(|leg| matches!(leg.role, LegRole::Extension(_) | LegRole::Trunk(..)));
+            let customers =
+                call.legs.iter().filter(|leg| matches!(leg.role, LegRole::Extension(_) | LegRole::Trunk(..)));
             if offering && (call.attempt > 0 || customers.count() > 0) {
                 broken.push(format!("{} dials before the agent has answered", call.id));
             }

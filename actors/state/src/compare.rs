@@ -52,17 +52,10 @@ impl State {
     }
 
     /// Takes in the hash that a node reports of its copy, and judges.
-    pub fn record_hash(
-        &mut self,
-        node: NodeId,
-        incarnation: u64,
-        index: u64,
-        hash: [u8; 16],
-    ) -> Reply {
+    pub fn record_hash(&mut self, node: NodeId, incarnation: u64, index: u64, hash: [u8; 16]) -> Reply {
         let known = self.nodes.get(&node);
         // If only this node has quarantined a peer's `NodeUp`, it needs that peer's report to find out.
-        let is_current =
-            |known: u64| known == incarnation || known < incarnation && !self.quarantine.is_empty();
+        let is_current = |known: u64| known == incarnation || known < incarnation && !self.quarantine.is_empty();
         let Some(row) = known.filter(|row| is_current(row.incarnation)) else {
             return Reply::Refused(Rejection::Stale);
         };
@@ -106,10 +99,7 @@ impl State {
             return;
         };
         let told = self.compare.told.iter();
-        let wrong: Vec<NodeId> = told
-            .filter(|(_, hash)| **hash != right)
-            .map(|(node, _)| *node)
-            .collect();
+        let wrong: Vec<NodeId> = told.filter(|(_, hash)| **hash != right).map(|(node, _)| *node).collect();
         let index = self.compare.index;
         for node in wrong {
             if self.diverged_at(node).is_some() {

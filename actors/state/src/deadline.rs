@@ -28,9 +28,7 @@ impl State {
     /// True for a deadline of a call that is over.
     pub fn is_stale_deadline(&self, deadline: &Deadline) -> bool {
         match deadline {
-            Deadline::Call(call) | Deadline::Clearing(call) | Deadline::Wait(call) => {
-                !self.calls.contains_key(call)
-            }
+            Deadline::Call(call) | Deadline::Clearing(call) | Deadline::Wait(call) => !self.calls.contains_key(call),
             Deadline::Agent(..)
             | Deadline::Registration(..)
             | Deadline::Events

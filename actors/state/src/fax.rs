@@ -16,9 +16,7 @@ impl State {
 
     /// True if a number leads straight to a fax line with T.38.
     pub fn answers_t38(&self, tenant: &TenantId, from: &Caller, to: &str) -> bool {
-        let destination = self
-            .site(tenant)
-            .map(|site| route(site, |hours| self.is_open(tenant, hours), from, to));
+        let destination = self.site(tenant).map(|site| route(site, |hours| self.is_open(tenant, hours), from, to));
         let Some(Destination::Script(Script::Fax(line))) = destination else {
             return false;
         };
@@ -28,20 +26,10 @@ impl State {
     /// The sender of an inbound fax. A guest's number is only a claim, and a withheld one is not stored.
     pub fn fax_sender(&self, call: &CallRow) -> ConversationParty {
         let caller = self.served_party(call);
-        let claimed = if caller.hidden {
-            String::new()
-        } else {
-            caller.number.clone()
-        };
+        let claimed = if caller.hidden { String::new() } else { caller.number.clone() };
         match lookup_number(caller) {
-            Some(address) => ConversationParty {
-                address,
-                ..ConversationParty::default()
-            },
-            None => ConversationParty {
-                claimed,
-                ..ConversationParty::default()
-            },
+            Some(address) => ConversationParty { address, ..ConversationParty::default() },
+            None => ConversationParty { claimed, ..ConversationParty::default() },
         }
     }
 }

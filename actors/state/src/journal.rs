@@ -37,10 +37,7 @@ impl<K> Journal<K> {
 
 impl<K> Default for Journal<K> {
     fn default() -> Self {
-        Self {
-            keys: VecDeque::new(),
-            position: 0,
-        }
+        Self { keys: VecDeque::new(), position: 0 }
     }
 }
 
@@ -53,8 +50,7 @@ mod tests {
         let mut journal = Journal::default();
         (0..=CAPACITY).for_each(|key| journal.push(key));
         let end = journal.position();
-        let counts =
-            [0, 1, end, end + 1].map(|position| journal.since(position).map(Iterator::count));
+        let counts = [0, 1, end, end + 1].map(|position| journal.since(position).map(Iterator::count));
         assert_eq!(counts, [None, Some(CAPACITY), Some(0), None]);
     }
 }

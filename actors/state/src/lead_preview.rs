@@ -17,8 +17,7 @@ const INDEX_GAP: u64 = 1 << 32;
 type Writes = BTreeMap<(Table, Vec<u8>), Option<Vec<u8>>>;
 
 /// The rule that imports leads. The composition root supplies it, because the engine lies above this crate.
-pub type ImportLeads =
-    fn(&mut State, &mut dyn Rows, &TenantId, LeadBatch) -> Result<LeadsImported, Rejection>;
+pub type ImportLeads = fn(&mut State, &mut dyn Rows, &TenantId, LeadBatch) -> Result<LeadsImported, Rejection>;
 
 /// A sequence of imports that stores nothing.
 #[derive(Debug)]
@@ -44,11 +43,7 @@ impl LeadPreview {
         for list in live.lists_of(&tenant, campaign) {
             state.lead_lists.insert(list.clone());
         }
-        Self {
-            tenant,
-            state,
-            writes: Writes::new(),
-        }
+        Self { tenant, state, writes: Writes::new() }
     }
 
     /// The result of a batch that follows the earlier ones.
@@ -60,10 +55,7 @@ impl LeadPreview {
     ) -> Result<LeadsImported, Rejection> {
         self.state.meta.index += 1;
         self.state.batch = Default::default();
-        let mut rows = Overlay {
-            stored,
-            writes: &mut self.writes,
-        };
+        let mut rows = Overlay { stored, writes: &mut self.writes };
         import(&mut self.state, &mut rows, &self.tenant, batch)
     }
 }
@@ -93,17 +85,10 @@ impl RowsRead for Overlay<'_> {
             deleted += usize::from(value.is_none());
             merged.insert(key.clone(), value.clone());
         }
-        for (key, value) in self
-            .stored
-            .scan(table, prefix, after, limit.saturating_add(deleted))
-        {
+        for (key, value) in self.stored.scan(table, prefix, after, limit.saturating_add(deleted)) {
             merged.entry(key).or_insert(Some(value));
         }
-        merged
-            .into_iter()
-            .filter_map(|(key, value)| Some((key, value?)))
-            .take(limit)
-            .collect()
+        merged.into_iter().filter_map(|(key, value)| Some((key, value?))).take(limit).collect()
     }
 }
 

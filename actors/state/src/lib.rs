@@ -65,8 +65,7 @@ use strowger_model::crm::case_sum::CaseSumRow;
 use strowger_model::deadline::Deadline;
 use strowger_model::fax::FaxMailRow;
 use strowger_model::ids::{
-    AgentId, BlobId, CallId, Extension, HoursName, LegId, NodeId, QueueName, TenantId, TenantKey,
-    TrunkName, mint,
+    AgentId, BlobId, CallId, Extension, HoursName, LegId, NodeId, QueueName, TenantId, TenantKey, TrunkName, mint,
 };
 use strowger_model::operations::alarm::AcknowledgementRow;
 use strowger_model::operations::condition::NodeAlarm;
@@ -387,16 +386,12 @@ impl State {
     /// The date as far as running time or an operator has proven it. Nothing is deleted by any other time.
     pub fn retention_now(&self) -> TimeMs {
         let clock = &self.meta.clock;
-        self.meta
-            .now
-            .before(clock.lag_ms)
-            .before(clock.unconfirmed_ms)
+        self.meta.now.before(clock.lag_ms).before(clock.unconfirmed_ms)
     }
 
     /// The proven age of a row dated `at`, in ms. `id` is given if it was minted at that time.
     pub fn retention_age(&self, id: Option<u64>, at: TimeMs) -> u64 {
-        self.retention_now()
-            .since(self.meta.clock.written_at(id, at))
+        self.retention_now().since(self.meta.clock.written_at(id, at))
     }
 
     /// The site of the first tenant, for callers that have no tenant of their own.
@@ -412,8 +407,7 @@ impl State {
     ///
     /// [`Rejection::NotFound`] if the tenant has no site.
     pub fn known_site(&self, tenant: &TenantId) -> Result<&Arc<Site>, Rejection> {
-        self.site(tenant)
-            .ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))
+        self.site(tenant).ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))
     }
 
     /// The sites of all tenants, for use after the borrow of the state has ended.
@@ -424,13 +418,8 @@ impl State {
 
     /// The blobs that every node and every backup needs.
     pub fn needed_blobs(&self) -> BTreeSet<BlobId> {
-        let of_sites = self
-            .sites
-            .values()
-            .flat_map(|row| row.site.blobs.keys().copied());
-        of_sites
-            .chain(self.outages.values().map(|row| row.notice))
-            .collect()
+        let of_sites = self.sites.values().flat_map(|row| row.site.blobs.keys().copied());
+        of_sites.chain(self.outages.values().map(|row| row.notice)).collect()
     }
 
     pub fn holder(&self, address: IpAddr) -> Option<NodeId> {
@@ -452,11 +441,7 @@ impl State {
 
     /// Calls that wait in a queue, by arrival.
     pub fn waiting_calls(&self, queue: &TenantKey<QueueName>) -> impl Iterator<Item = &CallRow> {
-        let places = self
-            .waiting
-            .get(queue)
-            .into_iter()
-            .flat_map(BTreeMap::values);
+        let places = self.waiting.get(queue).into_iter().flat_map(BTreeMap::values);
         let calls = places.filter_map(|call| self.calls.get(call));
         calls.filter(|call| call.is_waiting())
     }

@@ -15,18 +15,12 @@ use crate::State;
 impl State {
     /// False if the receiver has left the site, or now serves another client.
     pub fn can_resend(&self, row: &DeadLetterRow) -> bool {
-        self.site(&row.tenant)
-            .is_some_and(|site| match &row.delivery {
-                Delivery::Event {
-                    webhook, client, ..
-                } => site
-                    .webhooks
-                    .get(webhook)
-                    .is_some_and(|spec| spec.client == *client),
-                Delivery::Call { crm, .. } => {
-                    site.crms.get(crm).is_some_and(|spec| spec.calls.is_some())
-                }
-            })
+        self.site(&row.tenant).is_some_and(|site| match &row.delivery {
+            Delivery::Event { webhook, client, .. } => {
+                site.webhooks.get(webhook).is_some_and(|spec| spec.client == *client)
+            }
+            Delivery::Call { crm, .. } => site.crms.get(crm).is_some_and(|spec| spec.calls.is_some()),
+        })
     }
 }
 
@@ -38,20 +32,13 @@ impl State {
 /// The e-mail connector recognises erased senders by the marks in `Table::Erasure` and `Table::Erased`. A restore must
 /// therefore keep the marks of all later erasures and their key, even of people who are not in the restored data.
 pub fn restore_commands(now: TimeMs) -> [Command; 3] {
-    [
-        Command::Refounded,
-        Command::Raise {
-            level: FEATURE_LEVEL,
-        },
-        Command::RestoreHold(RestoreHoldChange::Begin(now)),
-    ]
+    [Command::Refounded, Command::Raise { level: FEATURE_LEVEL }, Command::RestoreHold(RestoreHoldChange::Begin(now))]
 }
 
 impl State {
     pub fn held_callbacks(&self) -> Vec<CallId> {
         let (hold, ids) = (&self.meta.restore_hold, self.callbacks.keys().copied());
-        ids.filter(|id| hold.covers(&HeldWork::Callbacks, id.index()))
-            .collect()
+        ids.filter(|id| hold.covers(&HeldWork::Callbacks, id.index())).collect()
     }
 
     /// The number of voicemails and faxes from before the restore that have not been e-mailed.
@@ -59,8 +46,7 @@ impl State {
         let voicemail = self.messages.values().filter(|row| row.is_to_mail);
         let faxes = self.fax_mail.values().map(|row| row.id.index());
         let all = voicemail.map(|row| row.id.index()).chain(faxes);
-        all.filter(|index| *index <= self.meta.restore_hold.index)
-            .count()
+        all.filter(|index| *index <= self.meta.restore_hold.index).count()
     }
 }
 

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use strowger_model::acd::saved_position::SavedPositionKey;
 use strowger_model::breaker::CallProvider;
 use strowger_model::ids::{
-    AccountId, AgentId, CallId, CampaignName, ErasureId, Extension, HoursName, InteractionId,
-    KindName, LegId, Mac, NodeId, TenantId, TenantKey, TokenId, TrunkName,
+    AccountId, AgentId, CallId, CampaignName, ErasureId, Extension, HoursName, InteractionId, KindName, LegId, Mac,
+    NodeId, TenantId, TenantKey, TokenId, TrunkName,
 };
 use strowger_model::keys::{site_key, tenant_key};
 use strowger_model::operations::progress::ClusterJob;

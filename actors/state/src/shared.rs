@@ -24,10 +24,7 @@ pub struct StateGuard<'s> {
 impl SharedState {
     /// An empty state on which every nested read panics in a debug build, so that tests need not hit the race.
     pub fn checked() -> Self {
-        Self {
-            is_checked: cfg!(debug_assertions),
-            ..Self::default()
-        }
+        Self { is_checked: cfg!(debug_assertions), ..Self::default() }
     }
 
     /// Reads the state. Hold it briefly: `apply` waits for it.

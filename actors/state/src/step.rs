@@ -41,11 +41,7 @@ pub enum BlockedCalls {
 
 impl Step {
     pub fn new(kind: &str, subject: &impl Serialize) -> Self {
-        Self {
-            kind: kind.to_owned(),
-            subject: fingerprint(&encode_row(subject)),
-            blocks: None,
-        }
+        Self { kind: kind.to_owned(), subject: fingerprint(&encode_row(subject)), blocks: None }
     }
 
     /// `command` is `None` if `bytes` cannot be decoded.
@@ -53,26 +49,16 @@ impl Step {
         let kind = format!("command {}", variant_path(&command));
         match command {
             Some(Command::CallObserved { call, .. } | Command::CallObservedLate { call, .. }) => {
-                Self {
-                    blocks: Some(BlockedCalls::Call(*call)),
-                    ..Self::new("command CallObserved", call)
-                }
+                Self { blocks: Some(BlockedCalls::Call(*call)), ..Self::new("command CallObserved", call) }
             }
-            Some(Command::NodeDown { node, .. }) => Self {
-                blocks: Some(BlockedCalls::Node(*node)),
-                ..Self::new(&kind, node)
-            },
+            Some(Command::NodeDown { node, .. }) => {
+                Self { blocks: Some(BlockedCalls::Node(*node)), ..Self::new(&kind, node) }
+            }
             Some(Command::CallArrived(call)) => Self::new(&kind, &(&call.from.number, &call.to)),
             Some(Command::Register(register)) => Self::new(&kind, &register.extension),
             Some(Command::HashTold { .. }) => Self::new(&kind, &()),
-            Some(Command::Given(given)) if given.idempotency.is_some() => {
-                Self::new(&kind, &given.command)
-            }
-            Some(_) => Self {
-                kind,
-                subject: fingerprint(bytes),
-                blocks: None,
-            },
+            Some(Command::Given(given)) if given.idempotency.is_some() => Self::new(&kind, &given.command),
+            Some(_) => Self { kind, subject: fingerprint(bytes), blocks: None },
             None => Self::new("command decoding", &()),
         }
     }
@@ -88,10 +74,7 @@ impl Step {
             _ => None,
         };
         let kind = format!("deadline {}", variant_path(deadline));
-        Self {
-            blocks,
-            ..Self::new(&kind, deadline)
-        }
+        Self { blocks, ..Self::new(&kind, deadline) }
     }
 }
 
@@ -99,8 +82,7 @@ impl Step {
 fn variant_path(value: &impl Serialize) -> String {
     let mut path = Vec::new();
     visit_names(value, &mut |name| {
-        let is_operation = matches!(name.owner, "Command" | "Deadline" | "Action")
-            || name.owner.ends_with("Change");
+        let is_operation = matches!(name.owner, "Command" | "Deadline" | "Action") || name.owner.ends_with("Change");
         if is_operation && name.field.is_none() && path.len() < 2 {
             path.extend(name.variant.filter(|variant| *variant != "Given"));
         }

@@ -103,8 +103,7 @@ pub struct Batch {
     pub cases: PendingCaseWork,
     pub case_actions: crate::crm::TriggeredActions,
     /// Talks whose required customer fields the command being applied has to check.
-    pub required_fields:
-        BTreeMap<(TenantKey<AgentId>, CallId), strowger_model::desktop::session::LastTalk>,
+    pub required_fields: BTreeMap<(TenantKey<AgentId>, CallId), strowger_model::desktop::session::LastTalk>,
     /// Customers to whom something has happened, and how the numbers of their standings have changed.
     pub touched: DirtyCustomers,
     /// Waiting calls of which a deadline has passed: those of silent strangers are looked at.
@@ -181,9 +180,7 @@ impl Writer<'_> {
             && let Some(row) = self.read::<RecordingRow>(table, key)
         {
             self.count_storage(&row, u64::saturating_sub);
-            if let Some(mut call) =
-                strowger_model::training::TrainingRow::read(&*self.rows, row.call)
-            {
+            if let Some(mut call) = strowger_model::training::TrainingRow::read(&*self.rows, row.call) {
                 (_, call.final_score) = call.review(&*self.rows);
                 self.put(Table::Training, &row.call.0.to_be_bytes(), &call);
             }
@@ -217,11 +214,7 @@ impl Writer<'_> {
     }
 
     /// Adds a recording to its client's storage use, or subtracts it.
-    pub(crate) fn count_storage(
-        &mut self,
-        recording: &RecordingRow,
-        operation: fn(u64, u64) -> u64,
-    ) {
+    pub(crate) fn count_storage(&mut self, recording: &RecordingRow, operation: fn(u64, u64) -> u64) {
         self.update_storage(recording, |row| {
             if recording.id.0 <= row.counted_to {
                 row.bytes = operation(row.bytes, recording.quota_bytes());
@@ -230,11 +223,7 @@ impl Writer<'_> {
     }
 
     /// Changes the storage row of a recording's client, if it has one.
-    pub fn update_storage(
-        &mut self,
-        recording: &RecordingRow,
-        change: impl FnOnce(&mut ClientStorageRow),
-    ) {
+    pub fn update_storage(&mut self, recording: &RecordingRow, change: impl FnOnce(&mut ClientStorageRow)) {
         let Some(client) = &recording.client else {
             return;
         };
@@ -281,9 +270,7 @@ impl State {
     ) {
         let entity = entity.to_string();
         // Receivers count `call.*` events as production traffic.
-        let is_training = |id: strowger_model::ids::CallId| {
-            self.calls.get(&id).is_some_and(|call| call.is_training())
-        };
+        let is_training = |id: strowger_model::ids::CallId| self.calls.get(&id).is_some_and(|call| call.is_training());
         if kind.starts_with("call.") && entity.parse().is_ok_and(is_training) {
             return;
         }
@@ -293,22 +280,13 @@ impl State {
             at: self.meta.now,
             kind: kind.to_owned(),
             entity,
-            fields: fields
-                .into_iter()
-                .chain(author)
-                .map(|(name, value)| (name.to_owned(), value))
-                .collect(),
+            fields: fields.into_iter().chain(author).map(|(name, value)| (name.to_owned(), value)).collect(),
         });
     }
 
     /// Writes rows at once, not at the end of the entry.
     pub fn writer<'a>(&'a mut self, rows: &'a mut dyn Rows) -> Writer<'a> {
-        Writer {
-            rows,
-            hasher: &mut self.batch.written,
-            wakes: &mut self.batch.wakes,
-            erases: self.batch.erases,
-        }
+        Writer { rows, hasher: &mut self.batch.written, wakes: &mut self.batch.wakes, erases: self.batch.erases }
     }
 }
 

@@ -92,12 +92,7 @@ impl<R: StateRow> RowTable<R> {
 
     /// The rows for which `is_meant` holds, to be changed.
     pub fn iter_mut_if(&mut self, is_meant: impl Fn(&R) -> bool) -> impl Iterator<Item = &mut R> {
-        let Self {
-            rows,
-            changed,
-            fresh,
-            ..
-        } = self;
+        let Self { rows, changed, fresh, .. } = self;
         let meant = rows.iter_mut().filter(move |(_, row)| is_meant(row));
         meant.map(move |(key, row)| {
             note(changed, key);
@@ -172,8 +167,7 @@ fn note<K: Clone + Ord>(changed: &mut BTreeSet<K>, key: &K) {
 
 impl<R: StateRow> StoredTable for RowTable<R> {
     fn load(&mut self, rows: &dyn RowsRead) {
-        let stored = scan_all(rows, R::TABLE, Vec::new(), None)
-            .filter_map(|(_, value)| decode_row::<R>(&value));
+        let stored = scan_all(rows, R::TABLE, Vec::new(), None).filter_map(|(_, value)| decode_row::<R>(&value));
         self.rows.extend(stored.map(|row| (row.key(), row)));
     }
 
@@ -221,12 +215,7 @@ impl<'t, R: StateRow> IntoIterator for &'t RowTable<R> {
 
 impl<R: StateRow> Default for RowTable<R> {
     fn default() -> Self {
-        Self {
-            rows: BTreeMap::new(),
-            changed: BTreeSet::new(),
-            fresh: BTreeSet::new(),
-            journal: Journal::default(),
-        }
+        Self { rows: BTreeMap::new(), changed: BTreeSet::new(), fresh: BTreeSet::new(), journal: Journal::default() }
     }
 }
 

@@ -2,9 +2,7 @@
 
 use strowger_model::call::CallRow;
 use strowger_model::conversation::WakeTopic;
-use strowger_model::ids::{
-    AgentId, CallId, Extension, QueueName, RecordingId, TenantId, TenantKey, TrunkName,
-};
+use strowger_model::ids::{AgentId, CallId, Extension, QueueName, RecordingId, TenantId, TenantKey, TrunkName};
 use strowger_model::operations::event::EventRow;
 
 use crate::State;

@@ -72,11 +72,7 @@ impl Crashes {
     /// Records a panic under `name`, and returns the restart delay.
     pub fn record(&mut self, name: &str) -> Duration {
         let now = Instant::now();
-        if self
-            .last
-            .replace(now)
-            .is_some_and(|last| now - last >= STABLE)
-        {
+        if self.last.replace(now).is_some_and(|last| now - last >= STABLE) {
             self.consecutive = 0;
         }
         let backoff = BACKOFF.delay(self.consecutive);
@@ -112,11 +108,7 @@ pub fn run_blocking(name: &str, mut work: impl FnMut()) {
 }
 
 /// Spawns a task on the current runtime. Each start gets a clone of `context`. The handle is only needed to abort it.
-pub fn spawn<C, F>(
-    name: &str,
-    context: &C,
-    start: impl Fn(C) -> F + Send + 'static,
-) -> JoinHandle<()>
+pub fn spawn<C, F>(name: &str, context: &C, start: impl Fn(C) -> F + Send + 'static) -> JoinHandle<()>
 where
     C: Clone + Send + 'static,
     F: Future<Output = ()> + Send + 'static,
@@ -125,10 +117,7 @@ where
     spawn_erased(name, Box::new(move || Box::pin(start(context.clone()))))
 }
 
-fn spawn_erased(
-    name: &str,
-    start: Box<dyn Fn() -> BoxFuture<'static, ()> + Send>,
-) -> JoinHandle<()> {
+fn spawn_erased(name: &str, start: Box<dyn Fn() -> BoxFuture<'static, ()> + Send>) -> JoinHandle<()> {
     task::spawn(run(name.to_owned(), start))
 }
 
@@ -143,11 +132,7 @@ pub fn spawn_consumer<C, R, F>(
     R: Send + 'static,
     F: Future<Output = ()> + Send + 'static,
 {
-    let parts = (
-        context.clone(),
-        Arc::new(tokio::sync::Mutex::new(queue)),
-        start,
-    );
+    let parts = (context.clone(), Arc::new(tokio::sync::Mutex::new(queue)), start);
     spawn(name, &parts, |(context, queue, start)| async move {
         let inbox = queue.lock_owned().await;
         start(context, inbox).await;
@@ -187,20 +172,14 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn crashing_consumer_keeps_its_queue_and_recovers() {
-        let ((input, queue), (output, mut handled)) =
-            (mpsc::unbounded_channel::<bool>(), mpsc::unbounded_channel());
+        let ((input, queue), (output, mut handled)) = (mpsc::unbounded_channel::<bool>(), mpsc::unbounded_channel());
         spawn_consumer("blf", &output, queue, |output, mut queue| async move {
             while let Some(is_valid) = queue.recv().await {
                 assert!(is_valid);
                 output.send(()).expect("the test listens");
             }
         });
-        let health = || {
-            (
-                tasks()["blf"].recovers_at().is_some(),
-                tasks()["blf"].is_down(),
-            )
-        };
+        let health = || (tasks()["blf"].recovers_at().is_some(), tasks()["blf"].is_down());
         for (panics, is_down) in [(1, false), (DOWN_AFTER - 1, true)] {
             (0..=panics).for_each(|index| input.send(index == panics).expect("the queue survives"));
             handled.recv().await.expect("it was restarted");
@@ -209,11 +188,7 @@ mod tests {
         tokio::time::sleep(STABLE).await;
         assert_eq!(health(), (false, false));
         drop((input, output));
-        assert_eq!(
-            handled.recv().await,
-            None,
-            "a task that returns stays finished"
-        );
+        assert_eq!(handled.recv().await, None, "a task that returns stays finished");
         assert_eq!(tasks()["blf"].restarts, u64::from(DOWN_AFTER));
     }
 

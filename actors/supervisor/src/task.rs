@@ -19,13 +19,8 @@ pub fn spawn<T: Send + 'static>(future: impl Future<Output = T> + Send + 'static
 }
 
 /// Like [`tokio::task::spawn_blocking`].
-pub fn spawn_blocking<T: Send + 'static>(
-    work: impl FnOnce() -> T + Send + 'static,
-) -> BlockingTask<T> {
-    BlockingTask {
-        handle: spawn_erased(Box::new(move || Box::new(work()))),
-        output: PhantomData,
-    }
+pub fn spawn_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> BlockingTask<T> {
+    BlockingTask { handle: spawn_erased(Box::new(move || Box::new(work()))), output: PhantomData }
 }
 
 fn spawn_erased(work: Box<dyn FnOnce() -> Output + Send>) -> JoinHandle<Output> {

@@ -29,9 +29,7 @@ use strowger_model::command::{Action, CallArrived, Command, Reply, SiteApply};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{AgentId, BlobId, CallId, Extension, LegId, NodeId, QueueName};
 use strowger_model::ivr::speech::DtmfDigit;
-use strowger_model::ports::{
-    EntryMeta, Outcome, Proposal, ProposeFuture, Proposer, RequestId, RowsRead, Table,
-};
+use strowger_model::ports::{EntryMeta, Outcome, Proposal, ProposeFuture, Proposer, RequestId, RowsRead, Table};
 use strowger_model::time::TimeMs;
 use strowger_state::{SharedState, Wake, WakeSink};
 use tokio::sync::mpsc;
@@ -47,42 +45,24 @@ struct Exchange {
 
 impl Exchange {
     fn commit(&self, command: Vec<u8>) -> Vec<u8> {
-        let mut guard = self
-            .copy
-            .lock()
-            .expect("no test panics while it holds this");
+        let mut guard = self.copy.lock().expect("no test panics while it holds this");
         let (copy, index) = &mut *guard;
         *index += 1;
-        let request = RequestId {
-            node: 1,
-            incarnation: 1,
-            sequence: *index,
-        };
-        let meta = EntryMeta {
-            index: *index,
-            stamp_ms: 1_000_000 + *index * 10,
-        };
+        let request = RequestId { node: 1, incarnation: 1, sequence: *index };
+        let meta = EntryMeta { index: *index, stamp_ms: 1_000_000 + *index * 10 };
         let mut replies = copy.apply(meta, &[Proposal { request, command }]);
         replies.pop().expect("one proposal has one reply")
     }
 
     fn state(&self) -> SharedState {
-        let guard = self
-            .copy
-            .lock()
-            .expect("no test panics while it holds this");
+        let guard = self.copy.lock().expect("no test panics while it holds this");
         guard.0.state.clone()
     }
 
     fn records(&self) -> Vec<CdrRow> {
-        let guard = self
-            .copy
-            .lock()
-            .expect("no test panics while it holds this");
+        let guard = self.copy.lock().expect("no test panics while it holds this");
         let rows = guard.0.rows.scan(Table::Cdr, &[], None, 10);
-        rows.iter()
-            .filter_map(|(_, value)| decode_row(value))
-            .collect()
+        rows.iter().filter_map(|(_, value)| decode_row(value)).collect()
     }
 }
 
@@ -99,12 +79,7 @@ impl Proposer for Door {
         })
     }
 
-    fn retry_proposal(
-        &self,
-        _request: RequestId,
-        command: Vec<u8>,
-        deadline: Duration,
-    ) -> ProposeFuture<'_> {
+    fn retry_proposal(&self, _request: RequestId, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
         // A command is committed at once here, or not at all.
         self.propose(command, deadline)
     }
@@ -136,16 +111,9 @@ impl Bench {
             legs: Arc::new(Told(sender)),
             node: NodeId(1),
         };
-        let call_registry = CallRegistry::start(NodeId(1), context)
-            .await
-            .expect("an actor system without a name clash starts");
-        let bench = Self {
-            exchange,
-            call_registry,
-            told,
-            limiter: CallLimiter::new(4),
-            received_at: None,
-        };
+        let call_registry =
+            CallRegistry::start(NodeId(1), context).await.expect("an actor system without a name clash starts");
+        let bench = Self { exchange, call_registry, told, limiter: CallLimiter::new(4), received_at: None };
         bench.begin_life(1);
         bench.commit(&Command::SiteApply(SiteApply {
             site: Arc::new(site),
@@ -216,10 +184,7 @@ impl Bench {
         self.commit(&Command::Act {
             id: String::new(),
             tenant: site::tenant(),
-            action: Action::SignIn {
-                agent: AgentId::from(agent),
-                extension: None,
-            },
+            action: Action::SignIn { agent: AgentId::from(agent), extension: None },
         });
     }
 
@@ -229,11 +194,9 @@ impl Bench {
         let (call, caller) = self.call("4008").await;
         let far = self.far_leg(call);
         let (c, f) = (caller.n(), far.n());
-        self.expect(&[&format!("build_answer {c}"), &format!("invite {f}")])
-            .await;
+        self.expect(&[&format!("build_answer {c}"), &format!("invite {f}")]).await;
         self.event(call, caller, answer());
-        self.expect(&[&format!("answer {c}"), &format!("hear {c} prompt")])
-            .await;
+        self.expect(&[&format!("answer {c}"), &format!("hear {c} prompt")]).await;
         self.event(call, far, LegEvent::Alerting { early_media: false });
         (call, caller, far)
     }
@@ -247,12 +210,8 @@ impl Bench {
         self.event(call, far, answer());
         self.expect(&[&format!("build_answer {c}")]).await;
         self.event(call, caller, answer());
-        let wanted = [
-            format!("confirm {f}"),
-            format!("answer {c}"),
-            format!("hear {f} bridge"),
-            format!("hear {c} bridge"),
-        ];
+        let wanted =
+            [format!("confirm {f}"), format!("answer {c}"), format!("hear {f} bridge"), format!("hear {c} bridge")];
         self.expect(&wanted.each_ref().map(String::as_str)).await;
         (call, caller, far)
     }
@@ -275,10 +234,7 @@ impl Bench {
     }
 
     fn event(&self, call: CallId, leg: LegId, event: LegEvent) {
-        assert!(
-            self.call_registry.send_leg_event(call, leg, event),
-            "the call has an actor"
-        );
+        assert!(self.call_registry.send_leg_event(call, leg, event), "the call has an actor");
     }
 
     /// The next requests to the legs, in any order within the list.
@@ -330,13 +286,7 @@ fn answer() -> LegEvent {
 }
 
 fn ended(cause: Cause) -> LegEvent {
-    LegEvent::Ended {
-        sip_call_id: String::from("x"),
-        cause,
-        forward: Vec::new(),
-        other_than: None,
-        quality: None,
-    }
+    LegEvent::Ended { sip_call_id: String::from("x"), cause, forward: Vec::new(), other_than: None, quality: None }
 }
 
 #[tokio::test]
@@ -352,12 +302,8 @@ async fn a_call_to_a_fixed_device_from_ringing_to_its_record() {
     bench.expect(&[&format!("build_answer {c}")]).await;
     let before = bench.commits();
     bench.event(call, caller, answer());
-    let wanted = [
-        format!("confirm {f}"),
-        format!("answer {c}"),
-        format!("hear {f} bridge"),
-        format!("hear {c} bridge"),
-    ];
+    let wanted =
+        [format!("confirm {f}"), format!("answer {c}"), format!("hear {f} bridge"), format!("hear {c} bridge")];
     bench.expect(&wanted.each_ref().map(String::as_str)).await;
     assert_eq!(bench.commits(), before + 1, "both answers are one commit");
     bench.event(call, caller, ended(Cause::NORMAL));
@@ -385,17 +331,10 @@ async fn without_a_majority_nothing_is_confirmed_and_nothing_is_lost() {
     bench.event(call, caller, answer());
     // Long enough for the proposal to have failed more than once.
     tokio::time::sleep(strowger_actors::limits::RETRY * 3).await;
-    assert!(
-        bench.told.try_recv().is_err(),
-        "an answer was confirmed without its commit"
-    );
+    assert!(bench.told.try_recv().is_err(), "an answer was confirmed without its commit");
     bench.exchange.cut_off.store(false, Ordering::Release);
-    let wanted = [
-        format!("confirm {f}"),
-        format!("answer {c}"),
-        format!("hear {f} bridge"),
-        format!("hear {c} bridge"),
-    ];
+    let wanted =
+        [format!("confirm {f}"), format!("answer {c}"), format!("hear {f} bridge"), format!("hear {c} bridge")];
     bench.expect(&wanted.each_ref().map(String::as_str)).await;
 }
 
@@ -421,11 +360,7 @@ async fn leg_that_joins_another_call_goes_to_its_actor() {
     let (call, caller, far) = bench.bridged().await;
     let (other, leg, asked) = bench.bridged().await;
     let (c, f, a) = (caller.n(), far.n(), asked.n());
-    let referred = LegEvent::Referred {
-        request: 5,
-        to: String::new(),
-        joins: Some(OtherLeg { call: other, leg }),
-    };
+    let referred = LegEvent::Referred { request: 5, to: String::new(), joins: Some(OtherLeg { call: other, leg }) };
     bench.event(call, caller, referred);
     let wanted = [
         format!("hear {f} bridge"),
@@ -487,9 +422,7 @@ async fn caller_leaving_during_answer_leaves_one_record() {
     bench.expect(&[&format!("build_answer {c}")]).await;
     // The caller leaves while the answer is under way.
     bench.event(call, caller, ended(Cause::CANCELLED));
-    bench
-        .expect(&[&format!("forget {c}"), &format!("end {f} 200")])
-        .await;
+    bench.expect(&[&format!("forget {c}"), &format!("end {f} 200")]).await;
     bench.event(call, far, ended(Cause::NORMAL));
     bench.expect(&[&format!("forget {f}")]).await;
     bench.over(call).await;
@@ -504,22 +437,12 @@ async fn legs_of_call_lost_with_node_are_dropped_silently() {
     let (call, caller) = bench.call("1090").await;
     let far = bench.far_leg(call);
     bench.expect(&[&format!("invite {}", far.n())]).await;
-    bench.commit(&Command::NodeDown {
-        node: NodeId(1),
-        incarnation: 1,
-    });
+    bench.commit(&Command::NodeDown { node: NodeId(1), incarnation: 1 });
     bench.call_registry.wake(&Wake::Call(call));
     // The holder of the address signals for these legs: a message from here could contradict it.
     let let_go = [caller, far].map(|leg| format!("forget {}", leg.n()));
     bench.expect(&let_go.each_ref().map(String::as_str)).await;
-    let left: Vec<LegId> = bench
-        .exchange
-        .state()
-        .read()
-        .orphaned_legs
-        .keys()
-        .copied()
-        .collect();
+    let left: Vec<LegId> = bench.exchange.state().read().orphaned_legs.keys().copied().collect();
     assert_eq!(left, [caller, far], "the state has them ended");
     let records = bench.exchange.records();
     assert_eq!(records.len(), 1);
@@ -531,15 +454,8 @@ async fn caller_is_refused_when_call_ends_before_actor_looks() {
     let mut bench = Bench::new().await;
     let address = site::address(1);
     let (call, caller) = bench.arrive("1090");
-    bench.commit(&Command::Act {
-        id: String::new(),
-        tenant: site::tenant(),
-        action: Action::Hangup { call },
-    });
-    bench.commit(&Command::NodeDown {
-        node: NodeId(1),
-        incarnation: 1,
-    });
+    bench.commit(&Command::Act { id: String::new(), tenant: site::tenant(), action: Action::Hangup { call } });
+    bench.commit(&Command::NodeDown { node: NodeId(1), incarnation: 1 });
     assert_eq!(bench.exchange.state().read().holder(address), None);
     let permit = bench.limiter.try_acquire().expect("no call is there");
     bench.call_registry.admit(call, caller, permit).await;
@@ -553,10 +469,7 @@ async fn call_of_refused_caller_rings_nobody() {
     let mut bench = Bench::new().await;
     let (call, caller) = bench.arrive("1090");
     // `WakeDispatcher::sweep` has found the call without an actor.
-    bench
-        .call_registry
-        .ensure_actor(call, bench.limiter.try_acquire())
-        .await;
+    bench.call_registry.ensure_actor(call, bench.limiter.try_acquire()).await;
     bench.expect(&[&format!("end {} 503", caller.n())]).await;
     bench.over(call).await;
     let records = bench.exchange.records();
@@ -573,21 +486,12 @@ async fn bridge_under_new_epoch_is_dropped_silently_and_resumed() {
     let (call, caller, far) = bench.bridged().await;
     let (c, f) = (caller.n(), far.n());
     bench.live_anew(call);
-    bench
-        .expect(&[&format!("forget {c}"), &format!("forget {f}")])
-        .await;
-    let again = [
-        format!("resume {c}"),
-        format!("resume {f}"),
-        format!("hear {c} bridge"),
-        format!("hear {f} bridge"),
-    ];
+    bench.expect(&[&format!("forget {c}"), &format!("forget {f}")]).await;
+    let again = [format!("resume {c}"), format!("resume {f}"), format!("hear {c} bridge"), format!("hear {f} bridge")];
     let again: Vec<&str> = again.iter().map(String::as_str).collect();
     bench.expect(&again).await;
     bench.event(call, far, ended(Cause::NORMAL));
-    bench
-        .expect(&[&format!("forget {f}"), &format!("end {c} 200")])
-        .await;
+    bench.expect(&[&format!("forget {f}"), &format!("end {c} 200")]).await;
     bench.event(call, caller, ended(Cause::NORMAL));
     bench.expect(&[&format!("forget {c}")]).await;
     bench.over(call).await;
@@ -614,17 +518,11 @@ async fn unannounced_incarnation_resumes_no_older_call() {
     // Entries still to come may give the second incarnation's calls to another node.
     wakes.wake(vec![Wake::Call(call)]);
     tokio::time::sleep(Duration::from_secs(10)).await;
-    assert!(
-        !bench.call_registry.contains(call),
-        "sweeps have passed it by"
-    );
+    assert!(!bench.call_registry.contains(call), "sweeps have passed it by");
     bench.begin_life(3);
     wakes.wake(vec![Wake::Call(call)]);
     let far = bench.far_leg(call);
-    let taken = [
-        format!("resume {}", caller.n()),
-        format!("invite {}", far.n()),
-    ];
+    let taken = [format!("resume {}", caller.n()), format!("invite {}", far.n())];
     bench.expect(&taken.each_ref().map(String::as_str)).await;
 }
 
@@ -657,18 +555,10 @@ async fn former_owner_repeats_leg_end_until_committed() {
     let again = tokio::time::timeout(Duration::from_secs(10), again).await;
     again.expect("what he saw is proposed again");
     bench.exchange.cut_off.store(false, Ordering::Release);
-    let clearing = [
-        format!("hear {c} silence"),
-        format!("end {f} 200"),
-        format!("hear {f} silence"),
-    ];
+    let clearing = [format!("hear {c} silence"), format!("end {f} 200"), format!("hear {f} silence")];
     bench.expect(&clearing.each_ref().map(String::as_str)).await;
     bench.event(call, far, ended(Cause::NORMAL));
-    let over = [
-        format!("forget {f}"),
-        format!("end {c} 200"),
-        format!("forget {f}"),
-    ];
+    let over = [format!("forget {f}"), format!("end {c} 200"), format!("forget {f}")];
     bench.expect(&over.each_ref().map(String::as_str)).await;
     bench.event(call, caller, ended(Cause::NORMAL));
     bench.expect(&[&format!("forget {c}")]).await;
@@ -681,19 +571,11 @@ async fn a_change_of_session_is_agreed_after_its_commit() {
     let (call, _) = bench.call("1090").await;
     let far = bench.far_leg(call);
     bench.expect(&[&format!("invite {}", far.n())]).await;
-    let change = LegEvent::Changed {
-        held: true,
-        codec: None,
-        checkpoint: vec![2],
-    };
+    let change = LegEvent::Changed { held: true, codec: None, checkpoint: vec![2] };
     bench.event(call, far, change);
     bench.expect(&[&format!("agree {} true", far.n())]).await;
     let state = bench.exchange.state();
-    assert!(
-        state.read().calls[&call]
-            .leg(far)
-            .is_some_and(|leg| leg.held)
-    );
+    assert!(state.read().calls[&call].leg(far).is_some_and(|leg| leg.held));
 }
 
 #[tokio::test]
@@ -703,9 +585,7 @@ async fn phones_are_cancelled_before_callers_end_is_committed() {
     let (c, f) = (caller.n(), far.n());
     bench.exchange.cut_off.store(true, Ordering::Release);
     bench.event(call, caller, ended(Cause::NORMAL));
-    bench
-        .expect(&[&format!("forget {c}"), &format!("end {f} 200")])
-        .await;
+    bench.expect(&[&format!("forget {c}"), &format!("end {f} 200")]).await;
     // The phone answers at that very moment.
     bench.event(call, far, answer());
     bench.exchange.cut_off.store(false, Ordering::Release);
@@ -713,9 +593,7 @@ async fn phones_are_cancelled_before_callers_end_is_committed() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     let state = bench.exchange.state();
-    let dialog = state.read().calls[&call]
-        .leg(far)
-        .map(|leg| leg.checkpoint.clone());
+    let dialog = state.read().calls[&call].leg(far).map(|leg| leg.checkpoint.clone());
     assert_eq!(dialog, Some(Some(vec![1])), "an heir can end her leg");
     bench.event(call, far, ended(Cause::NORMAL));
     bench.expect(&[&format!("forget {f}")]).await;
@@ -738,27 +616,15 @@ async fn an_agent_hears_the_announcement_and_then_both_are_bridged() {
         let (call, caller, far) = bench.queued().await;
         let (c, f) = (caller.n(), far.n());
         bench.event(call, far, answer());
-        bench
-            .expect(&[&format!("confirm {f}"), &format!("hear {f} whisper")])
-            .await;
+        bench.expect(&[&format!("confirm {f}"), &format!("hear {f} whisper")]).await;
         // The greeting is over: the caller hears music, not yet the agent.
-        bench.event(
-            call,
-            caller,
-            LegEvent::Played(Audio::Prompt(BlobId([1; 32]))),
-        );
+        bench.event(call, caller, LegEvent::Played(Audio::Prompt(BlobId([1; 32]))));
         bench.expect(&[&format!("hear {c} music")]).await;
         let before = bench.commits();
         let key = DtmfDigit::parse('#').expect("a key");
-        let over = if by_key {
-            LegEvent::Key(key)
-        } else {
-            LegEvent::Played(Audio::Whisper(blob))
-        };
+        let over = if by_key { LegEvent::Key(key) } else { LegEvent::Played(Audio::Whisper(blob)) };
         bench.event(call, far, over);
-        bench
-            .expect(&[&format!("hear {f} bridge"), &format!("hear {c} bridge")])
-            .await;
+        bench.expect(&[&format!("hear {f} bridge"), &format!("hear {c} bridge")]).await;
         // The bridge has not waited for the commit that says so.
         while bench.commits() == before {
             tokio::time::sleep(Duration::from_millis(1)).await;
@@ -775,22 +641,15 @@ async fn agent_offered_leaving_caller_is_not_rung_and_is_free() {
     let c = caller.n();
     bench.expect(&[&format!("build_answer {c}")]).await;
     bench.event(call, caller, answer());
-    bench
-        .expect(&[&format!("answer {c}"), &format!("hear {c} prompt")])
-        .await;
+    bench.expect(&[&format!("answer {c}"), &format!("hear {c} prompt")]).await;
     // The offer is committed, and the caller leaves before the actor looks at it.
     bench.sign_in("eve");
     let far = bench.far_leg(call);
     assert_ne!(far, caller);
     bench.event(call, caller, ended(Cause::NORMAL));
-    bench
-        .expect(&[&format!("forget {c}"), &format!("end {} 200", far.n())])
-        .await;
+    bench.expect(&[&format!("forget {c}"), &format!("end {} 200", far.n())]).await;
     bench.over(call).await;
-    assert_eq!(
-        bench.exchange.records()[0].disposition,
-        Disposition::Abandoned
-    );
+    assert_eq!(bench.exchange.records()[0].disposition, Disposition::Abandoned);
     let state = bench.exchange.state();
     let eve = (site::tenant(), AgentId::from("eve"));
     assert_eq!(state.read().agents[&eve].missed, 0);

@@ -22,15 +22,8 @@ impl Log {
         let mut guard = self.0.lock().expect("no test panics while it holds this");
         let (copy, index) = &mut *guard;
         *index += 1;
-        let request = RequestId {
-            node: 1,
-            incarnation: 1,
-            sequence: *index,
-        };
-        let meta = EntryMeta {
-            index: *index,
-            stamp_ms: 1_000_000 + *index,
-        };
+        let request = RequestId { node: 1, incarnation: 1, sequence: *index };
+        let meta = EntryMeta { index: *index, stamp_ms: 1_000_000 + *index };
         let mut replies = copy.apply(meta, &[Proposal { request, command }]);
         replies.pop().expect("one proposal has one reply")
     }
@@ -60,12 +53,7 @@ impl Proposer for Door {
         Box::pin(async move { Outcome::Committed(self.0.commit(command)) })
     }
 
-    fn retry_proposal(
-        &self,
-        _request: RequestId,
-        command: Vec<u8>,
-        deadline: Duration,
-    ) -> ProposeFuture<'_> {
+    fn retry_proposal(&self, _request: RequestId, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
         // A command is committed at once here, or not at all.
         self.propose(command, deadline)
     }
@@ -171,10 +159,7 @@ async fn new_leader_applies_earlier_entries_before_it_declares() {
     let log = log();
     log.begin_life(1, 2);
     log.begin_life(2, 1);
-    let cluster = Arc::new(Alone {
-        over: 0,
-        up_to_date: AtomicBool::new(false),
-    });
+    let cluster = Arc::new(Alone { over: 0, up_to_date: AtomicBool::new(false) });
     let cluster_duties = cluster_duties_as(&log, Arc::clone(&cluster));
     cluster_duties.declare_dead_nodes().await;
     assert!(log.is_up(2), "node 1 may be down itself by now");

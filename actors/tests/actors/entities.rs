@@ -53,17 +53,11 @@ impl Node {
 
 impl Proposer for Node {
     fn propose(&self, command: Vec<u8>, _: Duration) -> ProposeFuture<'_> {
-        let reply =
-            self.change(|world| world.propose(decode_command(&command).expect("a command")));
+        let reply = self.change(|world| world.propose(decode_command(&command).expect("a command")));
         Box::pin(async move { Outcome::Committed(encode_row(&reply)) })
     }
 
-    fn retry_proposal(
-        &self,
-        _: RequestId,
-        command: Vec<u8>,
-        deadline: Duration,
-    ) -> ProposeFuture<'_> {
+    fn retry_proposal(&self, _: RequestId, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
         self.propose(command, deadline)
     }
 }
@@ -92,11 +86,7 @@ impl Effects for Node {
     fn register(&self, _: Registration, unregister: CancellationToken) -> BoxFuture<'_, ()> {
         Box::pin(unregister.cancelled_owned())
     }
-    fn next_task_due(
-        &self,
-        _: TenantKey<AgentId>,
-        _: Vec<CampaignName>,
-    ) -> BoxFuture<'_, Option<TimeMs>> {
+    fn next_task_due(&self, _: TenantKey<AgentId>, _: Vec<CampaignName>) -> BoxFuture<'_, Option<TimeMs>> {
         Box::pin(async { None })
     }
     fn load_windows(&self, _: Windows) -> BoxFuture<'_, ()> {
@@ -117,23 +107,14 @@ impl Bench {
     /// Amy is signed in at a registered phone with the default probe interval.
     async fn start() -> Self {
         let (mut world, mut site) = (World::empty(), site());
-        site.extensions
-            .values_mut()
-            .for_each(|spec| spec.qualify_s = None);
+        site.extensions.values_mut().for_each(|spec| spec.qualify_s = None);
         world.node_up(1, 1);
         world.apply_site(site, 0);
         world.register("1001", "desk", 3_600);
         world.sign_in("amy");
-        let (state, wakes, (sender, probes)) = (
-            world.copy.state.clone(),
-            WakeHub::default(),
-            mpsc::unbounded_channel(),
-        );
-        let node = Arc::new(Node {
-            world: Mutex::new(world),
-            wakes: wakes.clone(),
-            probes: sender,
-        });
+        let (state, wakes, (sender, probes)) =
+            (world.copy.state.clone(), WakeHub::default(), mpsc::unbounded_channel());
+        let node = Arc::new(Node { world: Mutex::new(world), wakes: wakes.clone(), probes: sender });
         let commands = CommandClient::new(node.clone());
         let calls = CallContext {
             state: state.clone(),
@@ -141,28 +122,15 @@ impl Bench {
             legs: Arc::new(Told(mpsc::unbounded_channel().0)),
             node: NodeId(1),
         };
-        let calls = CallRegistry::start(NodeId(1), calls)
-            .await
-            .expect("it starts");
-        let context = ActorContext::new(
-            NodeId(1),
-            Mode::Replicated(1),
-            state,
-            commands,
-            wakes,
-            node.clone(),
-        );
+        let calls = CallRegistry::start(NodeId(1), calls).await.expect("it starts");
+        let context = ActorContext::new(NodeId(1), Mode::Replicated(1), state, commands, wakes, node.clone());
         let host = ActorHost::start(context, calls).await.expect("it starts");
         tokio::spawn(Arc::clone(&host).run());
         Self { node, host, probes }
     }
 
     async fn probe(&mut self) -> oneshot::Sender<u16> {
-        timeout(10 * SECOND, self.probes.recv())
-            .await
-            .ok()
-            .flatten()
-            .expect("a probe")
+        timeout(10 * SECOND, self.probes.recv()).await.ok().flatten().expect("a probe")
     }
 
     /// Responds to the next probe, and returns Amy's state afterwards.
@@ -176,14 +144,9 @@ impl Bench {
 #[tokio::test(start_paused = true)]
 async fn failed_phone_is_probed_at_once_when_it_registers() {
     let mut bench = Bench::start().await;
-    assert_eq!(
-        [bench.respond(408).await, bench.respond(408).await],
-        [AgentState::Ready, AgentState::NoPhone]
-    );
+    assert_eq!([bench.respond(408).await, bench.respond(408).await], [AgentState::Ready, AgentState::NoPhone]);
     let (outdated, registered) = (bench.probe().await, Instant::now());
-    bench
-        .node
-        .change(|world| world.register("1001", "desk", 3_600));
+    bench.node.change(|world| world.register("1001", "desk", 3_600));
     assert_eq!(bench.respond(200).await, AgentState::Ready);
     assert!(outdated.is_closed() && registered.elapsed() < SECOND);
 }
@@ -192,9 +155,7 @@ async fn failed_phone_is_probed_at_once_when_it_registers() {
 async fn timeout_from_before_a_registration_does_not_count() {
     let mut bench = Bench::start().await;
     let outdated = bench.probe().await;
-    bench
-        .node
-        .change(|world| world.register("1001", "desk", 3_600));
+    bench.node.change(|world| world.register("1001", "desk", 3_600));
     outdated.send(408).expect("it waits");
     assert_eq!(bench.respond(408).await, AgentState::Ready);
 }
@@ -224,24 +185,14 @@ async fn desktop_presence_follows_the_reports() {
         is_client_admin: false,
         extension: None,
     };
-    bench.node.change(|world| {
-        world.propose(Command::TokenCreate {
-            spec,
-            lasts_ms: None,
-            options: Default::default(),
-        })
-    });
-    for (is_reported, seconds, expected) in [
-        (false, 1, true),
-        (false, 20, false),
-        (true, 10, true),
-        (true, 10, true),
-        (false, 10, false),
-    ] {
+    bench
+        .node
+        .change(|world| world.propose(Command::TokenCreate { spec, lasts_ms: None, options: Default::default() }));
+    for (is_reported, seconds, expected) in
+        [(false, 1, true), (false, 20, false), (true, 10, true), (true, 10, true), (false, 10, false)]
+    {
         if is_reported {
-            bench
-                .host
-                .hint(ActorId::Agent(amy.clone()), Hint::DesktopSeen);
+            bench.host.hint(ActorId::Agent(amy.clone()), Hint::DesktopSeen);
         }
         sleep(seconds * SECOND).await;
         assert_eq!(bench.host.context.may_have_desktop(&amy), expected);
@@ -251,9 +202,7 @@ async fn desktop_presence_follows_the_reports() {
 #[tokio::test(start_paused = true)]
 async fn queue_signals_when_a_wait_exceeds_its_target() {
     let bench = Bench::start().await;
-    bench
-        .node
-        .change(|world| ["1007", "1008"].map(|from| world.call(from, "4008")));
+    bench.node.change(|world| ["1007", "1008"].map(|from| world.call(from, "4008")));
     let exceeded = || timeout(5 * SECOND, bench.host.context.threshold_exceeded.notified());
     assert!(exceeded().await.is_err());
     bench.node.world.lock().now += 60_000;

@@ -17,9 +17,7 @@ use strowger_model::command::codec::decode_reply;
 use strowger_model::command::{CallArrived, Command, Reply, SiteApply};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{CallId, Extension, NodeId};
-use strowger_model::ports::{
-    EntryMeta, Outcome, Proposal, ProposeFuture, Proposer, RequestId, RowsRead, Table,
-};
+use strowger_model::ports::{EntryMeta, Outcome, Proposal, ProposeFuture, Proposer, RequestId, RowsRead, Table};
 use strowger_state::SharedState;
 
 /// The exchange, and the commands on their way into its log.
@@ -36,10 +34,7 @@ struct Written {
 impl Written {
     fn write(&mut self, proposal: Proposal) -> Vec<u8> {
         self.index += 1;
-        let meta = EntryMeta {
-            index: self.index,
-            stamp_ms: 1_000_000 + self.index * 10,
-        };
+        let meta = EntryMeta { index: self.index, stamp_ms: 1_000_000 + self.index * 10 };
         let mut replies = self.copy.apply(meta, &[proposal]);
         replies.pop().expect("one proposal has one reply")
     }
@@ -90,22 +85,13 @@ impl Proposer for Door {
         Box::pin(async move {
             self.0.with(|log| {
                 log.sequence += 1;
-                let request = RequestId {
-                    node: 1,
-                    incarnation: 1,
-                    sequence: log.sequence,
-                };
+                let request = RequestId { node: 1, incarnation: 1, sequence: log.sequence };
                 log.propose(Proposal { request, command })
             })
         })
     }
 
-    fn retry_proposal(
-        &self,
-        request: RequestId,
-        command: Vec<u8>,
-        _deadline: Duration,
-    ) -> ProposeFuture<'_> {
+    fn retry_proposal(&self, request: RequestId, command: Vec<u8>, _deadline: Duration) -> ProposeFuture<'_> {
         let proposal = Proposal { request, command };
         Box::pin(async move { self.0.with(|log| log.propose(proposal)) })
     }
@@ -116,20 +102,11 @@ struct Unheard;
 
 impl Proposer for Unheard {
     fn propose(&self, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
-        let request = RequestId {
-            node: 1,
-            incarnation: 1,
-            sequence: 1,
-        };
+        let request = RequestId { node: 1, incarnation: 1, sequence: 1 };
         self.retry_proposal(request, command, deadline)
     }
 
-    fn retry_proposal(
-        &self,
-        request: RequestId,
-        _command: Vec<u8>,
-        deadline: Duration,
-    ) -> ProposeFuture<'_> {
+    fn retry_proposal(&self, request: RequestId, _command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
         Box::pin(async move {
             tokio::time::sleep(deadline).await;
             Outcome::Unknown(request)
@@ -142,22 +119,14 @@ async fn two_proposals_take_no_longer_than_one_may() {
     let begun = tokio::time::Instant::now();
     let commands = CommandClient::new(Arc::new(Unheard));
     let outcome = commands.propose_with_retry(&Command::Tick, ARRIVAL).await;
-    assert!(
-        matches!(outcome, Err(CommandError::Unknown(_))),
-        "{outcome:?}"
-    );
+    assert!(matches!(outcome, Err(CommandError::Unknown(_))), "{outcome:?}");
     // Timers count whole milliseconds.
     assert!(begun.elapsed() < ARRIVAL + Duration::from_millis(5));
 }
 
 /// An exchange with a site, and a call from 1001 whose outcome is unknown.
 async fn refused() -> (Arc<Log>, Withdrawal, CallLimiter) {
-    let log = Arc::new(Log(Mutex::new(Written {
-        copy: Copy::new(),
-        index: 0,
-        sequence: 0,
-        late: None,
-    })));
+    let log = Arc::new(Log(Mutex::new(Written { copy: Copy::new(), index: 0, sequence: 0, late: None })));
     let commands = CommandClient::new(Arc::new(Door(Arc::clone(&log))));
     let up = Command::NodeUp {
         node: NodeId(1),
@@ -175,10 +144,7 @@ async fn refused() -> (Arc<Log>, Withdrawal, CallLimiter) {
         secrets: Vec::new(),
     });
     for command in [up, apply] {
-        commands
-            .propose(&command, ARRIVAL)
-            .await
-            .expect("it is taken");
+        commands.propose(&command, ARRIVAL).await.expect("it is taken");
     }
     let address = site::address(1);
     let arrived = Command::CallArrived(CallArrived {
@@ -228,9 +194,7 @@ fn is_ending(log: &Log, call: Option<CallId>) {
     let state = state.read();
     let row = call.and_then(|call| state.calls.get(&call));
     let row = row.expect("its owner has still to end the other leg");
-    let over = |leg: &LegRow| {
-        leg.seen == ObservedLegState::Ended || matches!(leg.want, DesiredLegState::End(_))
-    };
+    let over = |leg: &LegRow| leg.seen == ObservedLegState::Ended || matches!(leg.want, DesiredLegState::End(_));
     assert!(row.legs.iter().all(over), "{row:?}");
 }
 
@@ -266,10 +230,7 @@ async fn a_call_that_was_not_made_yet_is_never_made() {
 async fn moved(known: bool) {
     let (log, withdrawal, _limiter) = refused().await;
     log.arrive();
-    let down = Command::NodeDown {
-        node: NodeId(1),
-        incarnation: 1,
-    };
+    let down = Command::NodeDown { node: NodeId(1), incarnation: 1 };
     let other = Command::NodeUp {
         node: NodeId(2),
         incarnation: 1,

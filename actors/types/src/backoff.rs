@@ -23,9 +23,7 @@ impl Backoff {
 
     /// The delay after `retries` earlier retries: 0 gives the first.
     pub fn delay(self, retries: u32) -> Duration {
-        self.first
-            .saturating_mul(2_u32.saturating_pow(retries))
-            .min(self.max)
+        self.first.saturating_mul(2_u32.saturating_pow(retries)).min(self.max)
     }
 
     pub fn delay_ms(self, retries: u32) -> u64 {
@@ -46,10 +44,7 @@ mod tests {
     #[test]
     fn delay_doubles_up_to_the_limit() {
         let backoff = Backoff::from_secs(1, 60);
-        assert_eq!(
-            [0, 1, 5, 6, u32::MAX].map(|retries| backoff.delay(retries).as_secs()),
-            [1, 2, 32, 60, 60]
-        );
+        assert_eq!([0, 1, 5, 6, u32::MAX].map(|retries| backoff.delay(retries).as_secs()), [1, 2, 32, 60, 60]);
         assert_eq!(backoff.jittered(6, u32::MAX).as_secs(), 45);
     }
 }

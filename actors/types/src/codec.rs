@@ -36,9 +36,7 @@ impl Codec {
     pub const fn is_relay_compatible(self, other: Self) -> bool {
         matches!(
             (self, other),
-            (Self::Pcmu | Self::Pcma, Self::Pcmu | Self::Pcma)
-                | (Self::G722, Self::G722)
-                | (Self::Opus, Self::Opus)
+            (Self::Pcmu | Self::Pcma, Self::Pcmu | Self::Pcma) | (Self::G722, Self::G722) | (Self::Opus, Self::Opus)
         )
     }
 

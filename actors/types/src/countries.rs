@@ -191,8 +191,8 @@ mod tests {
             let texts = [country.code, country.trunk, country.abroad];
             let mut texts = texts.iter().chain(country.services);
             assert!(texts.all(|text| digits(text)), "{country:?}");
-            let (LocalNumberLength::Local { shortest, longest }
-            | LocalNumberLength::Whole { shortest, longest }) = country.dialled;
+            let (LocalNumberLength::Local { shortest, longest } | LocalNumberLength::Whole { shortest, longest }) =
+                country.dialled;
             assert!(shortest <= longest, "{country:?}");
         }
     }

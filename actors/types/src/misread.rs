@@ -19,9 +19,7 @@ pub fn explain_toml_error(text: &str, offset: Option<usize>, message: &str) -> S
     let key: String = key.trim().chars().take(TOLD).collect();
     if message == "duplicate key" {
         return match key.starts_with('[') {
-            true => format!(
-                "duplicate table {key}: move its keys to the first one and remove this header"
-            ),
+            true => format!("duplicate table {key}: move its keys to the first one and remove this header"),
             false => format!("duplicate key `{key}`: remove one of them"),
         };
     }

@@ -144,12 +144,9 @@ mod tests {
 
     #[test]
     fn a_key_has_the_length_of_its_suite_and_hides_itself() {
-        for (suite, key, salt) in [
-            (Suite::Gcm256, 32, 12),
-            (Suite::Gcm128, 16, 12),
-            (Suite::Counter80, 16, 14),
-            (Suite::Counter32, 16, 14),
-        ] {
+        for (suite, key, salt) in
+            [(Suite::Gcm256, 32, 12), (Suite::Gcm128, 16, 12), (Suite::Counter80, 16, 14), (Suite::Counter32, 16, 14)]
+        {
             let bytes: Vec<u8> = (1..).take(key + salt).collect();
             let master = MasterKey::new(suite, &bytes).expect("its length");
             assert_eq!(master.as_bytes(), bytes);

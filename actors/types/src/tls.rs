@@ -10,9 +10,7 @@ macro_rules! tls_signature_checks {
 
         fn supported_verify_schemes(&self) -> Vec<rustls::SignatureScheme> {
             let provider = rustls::crypto::ring::default_provider();
-            provider
-                .signature_verification_algorithms
-                .supported_schemes()
+            provider.signature_verification_algorithms.supported_schemes()
         }
     };
     ($verify:ident) => {

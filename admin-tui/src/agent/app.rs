@@ -14,9 +14,7 @@ use crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 use jiff::tz::TimeZone;
 use ratatui::layout::{Position, Rect};
 use smart_default::SmartDefault;
-use strowger_api::{
-    Action, Case, CaseRequest, Desk, DeskCall, DeskMessage, DeskProduct, Faq, FieldSkipRequest,
-};
+use strowger_api::{Action, Case, CaseRequest, Desk, DeskCall, DeskMessage, DeskProduct, Faq, FieldSkipRequest};
 
 use super::cases::Cases;
 use super::desk::{DeskStage, ScriptProgress, child_outcomes};
@@ -241,9 +239,7 @@ impl App {
         }
         self.defer_required_answer(now);
         let late = self.late.extract_if(.., |(due, _)| *due <= now);
-        let typed = late
-            .map(|(_, action)| action)
-            .chain(self.talk.autosave(now));
+        let typed = late.map(|(_, action)| action).chain(self.talk.autosave(now));
         effects.extend(typed.map(|action| Effect::Give(vec![action])));
         effects.extend(self.retry_script_path(now));
         let is_due = self.is_due || now - self.looked_at >= LOOK_MS;
@@ -303,12 +299,7 @@ impl App {
             }
             Mode::Choice(AgentKeyAction::Pause) => self.desk.pauses.clone(),
             Mode::Choice(act) => self.choices_for_customer(act),
-            Mode::Keys
-            | Mode::Note
-            | Mode::Case
-            | Mode::Missing
-            | Mode::Over
-            | Mode::Typing(..) => Vec::new(),
+            Mode::Keys | Mode::Note | Mode::Case | Mode::Missing | Mode::Over | Mode::Typing(..) => Vec::new(),
         }
     }
 
@@ -318,11 +309,7 @@ impl App {
 
     fn tell(&mut self, text: String, is_bad: bool, now: i64) {
         let until = now + NOTICE_MS;
-        self.notice = Some(Notice {
-            text,
-            is_bad,
-            until,
-        });
+        self.notice = Some(Notice { text, is_bad, until });
     }
 
     fn show_failure(&mut self, failure: &Failure, now: i64) {
@@ -384,10 +371,7 @@ impl App {
         self.desk = desk;
         self.prompt_for_required_field();
         self.cases.merge_into(&mut self.desk);
-        let is_typing = matches!(
-            self.mode,
-            Mode::Case | Mode::Missing | Mode::Choice(AgentKeyAction::Fill)
-        );
+        let is_typing = matches!(self.mode, Mode::Case | Mode::Missing | Mode::Choice(AgentKeyAction::Fill));
         let last = self.talk.sync_from(&self.desk, is_typing, self.looked_at);
         let last = last.into_iter().map(|action| Effect::Give(vec![action]));
         last.chain(self.begin_note()).collect()
@@ -414,11 +398,7 @@ impl App {
         let called = called.filter(|call| call.id == vain.call && call.direction == "out");
         let stage = DeskStage::from_desk(&self.desk);
         let called = called.filter(|_| matches!(stage, DeskStage::Rings | DeskStage::Dials));
-        let card = self
-            .desk
-            .card
-            .as_ref()
-            .and_then(|card| card.customer.as_ref());
+        let card = self.desk.card.as_ref().and_then(|card| card.customer.as_ref());
         let name = called.map(|call| match (card, &call.with) {
             (Some(customer), _) => &customer.name,
             (None, Some(with)) => with,
@@ -437,12 +417,9 @@ impl App {
         }
         self.is_due = true;
         let fault = outcome.as_ref().err();
-        let is_silence = fault.is_some_and(|fault| {
-            matches!(fault, Failure::NoNode { .. } | Failure::NoAnswer { .. })
-        });
+        let is_silence = fault.is_some_and(|fault| matches!(fault, Failure::NoNode { .. } | Failure::NoAnswer { .. }));
         for action in actions {
-            self.talk
-                .on_response(action, outcome.is_ok(), is_silence, now);
+            self.talk.on_response(action, outcome.is_ok(), is_silence, now);
             self.script_path_sent(action, outcome.is_ok(), is_silence, now);
         }
         // Words that nobody wants are not sent again and again. During the call, the exchange may still take them.
@@ -461,22 +438,14 @@ impl App {
         let again = now + NOTE_AGAIN_MS;
         self.lead_failed(actions, is_silence, again);
         match actions {
-            [Action::Note { call, .. }]
-            | [
-                ..,
-                Action::EndTalk {
-                    call,
-                    note: Some(_),
-                    ..
-                },
-            ] if *call == self.note.call && !is_refused => {
+            [Action::Note { call, .. }] | [.., Action::EndTalk { call, note: Some(_), .. }]
+                if *call == self.note.call && !is_refused =>
+            {
                 self.note.due = self.note.due.or(Some(again));
             }
             [
                 ..,
-                words @ (Action::Note { call, .. }
-                | Action::EndTalk { call, .. }
-                | Action::KeyField { call, .. }),
+                words @ (Action::Note { call, .. } | Action::EndTalk { call, .. } | Action::KeyField { call, .. }),
             ] if is_silence && *call != self.note.call => {
                 self.late.push((again, words.clone()));
             }
@@ -585,10 +554,7 @@ impl App {
 
     /// Pauses for the reason at this place.
     fn pause_at(&self, place: usize) -> Option<Action> {
-        Some(Action::AgentPause {
-            agent: self.desk.agent.clone(),
-            reason: self.desk.pauses.get(place)?.clone(),
-        })
+        Some(Action::AgentPause { agent: self.desk.agent.clone(), reason: self.desk.pauses.get(place)?.clone() })
     }
 
     /// Says with which of several customers the call is.
@@ -659,16 +625,10 @@ impl App {
             }
             AgentKeyAction::Done => Action::WrapUpDone { agent },
             AgentKeyAction::Ready => Action::AgentReady { agent },
-            AgentKeyAction::SignIn => Action::AgentSignIn {
-                agent,
-                extension: None,
-            },
+            AgentKeyAction::SignIn => Action::AgentSignIn { agent, extension: None },
             AgentKeyAction::SignOut => Action::AgentSignOut { agent },
             AgentKeyAction::Help => Action::Help { agent, text: None },
-            AgentKeyAction::Pause if self.desk.pauses.is_empty() => Action::AgentPause {
-                agent,
-                reason: String::new(),
-            },
+            AgentKeyAction::Pause if self.desk.pauses.is_empty() => Action::AgentPause { agent, reason: String::new() },
             AgentKeyAction::Pause | AgentKeyAction::Who => {
                 self.mode = Mode::Choice(act);
                 return Vec::new();
@@ -707,12 +667,9 @@ impl App {
             AgentKeyAction::Search => return vec![Effect::Search(text)],
             _ if act.takes_text() => return self.typed_for_customer(act, text, now),
             AgentKeyAction::Add => joined(call, Some(text)),
-            AgentKeyAction::Transfer | AgentKeyAction::Consult => Action::CallTransfer {
-                call,
-                to: text,
-                by: None,
-                consult: act == AgentKeyAction::Consult,
-            },
+            AgentKeyAction::Transfer | AgentKeyAction::Consult => {
+                Action::CallTransfer { call, to: text, by: None, consult: act == AgentKeyAction::Consult }
+            }
             _ => Action::CallDial {
                 extension: self.desk.extension.clone().unwrap_or_default(),
                 to: text,

@@ -90,8 +90,5 @@ pub fn current_step<'d>(desk: &'d Desk, followed: &ScriptProgress) -> Option<&'d
 
 /// The customer fields that must be set or skipped before wrap-up ends.
 pub fn required_fields(desk: &Desk) -> &[strowger_api::RequiredField] {
-    desk.wrap_up
-        .as_ref()
-        .map(|one| one.missing_fields.as_slice())
-        .unwrap_or_default()
+    desk.wrap_up.as_ref().map(|one| one.missing_fields.as_slice()).unwrap_or_default()
 }

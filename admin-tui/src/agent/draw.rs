@@ -59,8 +59,7 @@ impl AgentTheme {
 
     /// A line that must not be overlooked.
     fn loud(self) -> Style {
-        self.of(Color::Yellow)
-            .add_modifier(Modifier::BOLD | Modifier::REVERSED)
+        self.of(Color::Yellow).add_modifier(Modifier::BOLD | Modifier::REVERSED)
     }
 }
 
@@ -97,9 +96,7 @@ pub fn draw(frame: &mut Frame<'_>, app: &App, look: AgentTheme, now: i64) -> Vec
     let space = height.saturating_sub(rows.len() + work.len());
     // One line would be the heading alone.
     if space > 1 {
-        let records = customer::lead_columns(app, columns)
-            .into_iter()
-            .chain(customer::records(app, columns));
+        let records = customer::lead_columns(app, columns).into_iter().chain(customer::records(app, columns));
         let contacts = contacts(app, columns, look).into_iter();
         let reviews = reviews::rows(app, columns, look).into_iter();
         rows.extend(records.chain(contacts).chain(reviews).take(space));
@@ -208,10 +205,7 @@ fn title(app: &App, columns: usize, now: i64) -> String {
         return fit(" Strowger", columns);
     }
     let stage = DeskStage::from_desk(desk);
-    let begun = desk
-        .call
-        .as_ref()
-        .map_or(&desk.since_at, |call| &call.since_at);
+    let begun = desk.call.as_ref().map_or(&desk.since_at, |call| &call.since_at);
     // The agent may call somebody before the time after a call is over.
     let time = match desk.wrap_up.as_ref().filter(|_| stage == DeskStage::WrapUp) {
         Some(wrap_up) => {
@@ -263,17 +257,9 @@ fn card(app: &App, look: AgentTheme) -> Vec<Row> {
     let none = DeskCard::default();
     let card = desk.card.as_ref().unwrap_or(&none);
     let customer = card.customer.as_ref();
-    let mut rows =
-        Vec::from_iter(colleague(call, language).map(|text| Row::Line(text, look.loud())));
-    let lead = desk
-        .tasks
-        .lead
-        .as_ref()
-        .and_then(|lead| lead.name.as_deref());
-    rows.push(Row::Line(
-        heading(call, lead, customer, language),
-        look.strong(),
-    ));
+    let mut rows = Vec::from_iter(colleague(call, language).map(|text| Row::Line(text, look.loud())));
+    let lead = desk.tasks.lead.as_ref().and_then(|lead| lead.name.as_deref());
+    rows.push(Row::Line(heading(call, lead, customer, language), look.strong()));
     rows.push(Row::Line(facts(app, call, card), Style::new()));
     if !call.call_data.is_empty() {
         rows.push(Row::Line(pairs(&call.call_data), look.strong()));
@@ -294,10 +280,7 @@ fn card(app: &App, look: AgentTheme) -> Vec<Row> {
         let text = note.text.lines().collect::<Vec<_>>().join(" ");
         Row::Line(format!(" ! {who}: {text}"), look.strong())
     }));
-    let noted = card
-        .contacts
-        .iter()
-        .find_map(|contact| contact.note.as_ref());
+    let noted = card.contacts.iter().find_map(|contact| contact.note.as_ref());
     if let Some(note) = noted {
         rows.push(Row::Line(format!(" ! {note}"), look.strong()));
     }
@@ -305,10 +288,7 @@ fn card(app: &App, look: AgentTheme) -> Vec<Row> {
 }
 
 fn pairs(values: &BTreeMap<String, String>) -> String {
-    let pairs: Vec<String> = values
-        .iter()
-        .map(|(name, value)| format!("{name}: {value}"))
-        .collect();
+    let pairs: Vec<String> = values.iter().map(|(name, value)| format!("{name}: {value}")).collect();
     format!(" {}", pairs.join("   "))
 }
 
@@ -336,8 +316,7 @@ fn script(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
     let said = folded(&step.say, columns.saturating_sub(3)).into_iter();
     let said = said.map(|line| Row::Line(format!(" │ {line}"), look.strong()));
     let labels = step.choices.iter().map(|choice| choice.label.as_str());
-    said.chain(flow(numbered(labels.collect()), columns))
-        .collect()
+    said.chain(flow(numbered(labels.collect()), columns)).collect()
 }
 
 /// The answers to a question: the best one whole, and the others in a line each.
@@ -371,12 +350,7 @@ fn rule(heading: &str, columns: usize, look: AgentTheme) -> Row {
     Row::Line(words + &rest, look.dim())
 }
 
-fn heading(
-    call: &DeskCall,
-    lead: Option<&str>,
-    customer: Option<&Customer>,
-    language: Language,
-) -> String {
+fn heading(call: &DeskCall, lead: Option<&str>, customer: Option<&Customer>, language: Language) -> String {
     let number = Some(number(call)).filter(|number| !number.is_empty());
     let tier = customer.and_then(|customer| customer.tier.as_ref());
     let tier = tier.map(|tier| format!("★ {tier}  ")).unwrap_or_default();
@@ -436,9 +410,7 @@ fn day(at: &str, zone: &TimeZone) -> Option<jiff::civil::Date> {
 
 fn contacts(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
     let all = app.desk.card.iter().flat_map(|card| &card.contacts);
-    let mut rows: Vec<Row> = all
-        .map(|contact| Row::Line(earlier(app, contact, columns), Style::new()))
-        .collect();
+    let mut rows: Vec<Row> = all.map(|contact| Row::Line(earlier(app, contact, columns), Style::new())).collect();
     if !rows.is_empty() {
         let heading = Text::LastContacts.say(app.language);
         rows.insert(0, rule(heading, columns, look));
@@ -467,9 +439,7 @@ fn age(app: &App, card: &DeskCard) -> Option<String> {
     let now: Timestamp = app.desk.at.parse().ok()?;
     let is_old = now.duration_since(at).as_secs() > OLD_S;
     let words = Text::AsOf.say(app.language);
-    moment(app, fetched)
-        .filter(|_| is_old)
-        .map(|when| format!("{words} {when}"))
+    moment(app, fetched).filter(|_| is_old).map(|when| format!("{words} {when}"))
 }
 
 /// An earlier contact: when, what, how long, and with whom.
@@ -498,10 +468,7 @@ fn earlier(app: &App, contact: &DeskContact, columns: usize) -> String {
         true => contact.waited_ms.unwrap_or(0),
         false => contact.talk_ms,
     };
-    let agent = contact
-        .agent
-        .as_ref()
-        .map(|id| app.desk.agent_names.get(id).unwrap_or(id));
+    let agent = contact.agent.as_ref().map(|id| app.desk.agent_names.get(id).unwrap_or(id));
     let who = agent.or(contact.queue.as_ref());
     let who = sanitise(who.map_or("", String::as_str));
     let what_columns = columns.saturating_sub(1 + 14 + 8 + 2 + 16);
@@ -525,10 +492,7 @@ fn key_rows(app: &App, columns: usize) -> Vec<Row> {
     let (desk, language) = (&app.desk, app.language);
     if matches!(app.mode, Mode::Choice(_)) {
         let names = app.choices();
-        return flow(
-            numbered(names.iter().map(String::as_str).collect()),
-            columns,
-        );
+        return flow(numbered(names.iter().map(String::as_str).collect()), columns);
     }
     if !app.is_loaded() {
         return Vec::new();
@@ -639,10 +603,7 @@ fn end(text: &str) -> String {
     const LETTERS: usize = 24;
     let all = text.chars().count();
     match all > LETTERS {
-        true => "…"
-            .chars()
-            .chain(text.chars().skip(all - LETTERS))
-            .collect(),
+        true => "…".chars().chain(text.chars().skip(all - LETTERS)).collect(),
         false => text.to_owned(),
     }
 }

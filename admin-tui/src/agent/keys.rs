@@ -101,21 +101,13 @@ impl AgentKeyAction {
     pub fn takes_text(self) -> bool {
         matches!(
             self,
-            Self::CaseNote
-                | Self::CaseField
-                | Self::CallAgain
-                | Self::LeadProduct
-                | Self::LeadNote
-                | Self::LeadNext
+            Self::CaseNote | Self::CaseField | Self::CallAgain | Self::LeadProduct | Self::LeadNote | Self::LeadNext
         )
     }
 
     /// True for a key that stands beside the thing that it is about, and not among the others.
     pub fn is_inline(self) -> bool {
-        matches!(
-            self,
-            Self::Taken | Self::Declined | Self::Confirm | Self::Fill | Self::Records | Self::Note
-        )
+        matches!(self, Self::Taken | Self::Declined | Self::Confirm | Self::Fill | Self::Records | Self::Note)
     }
 }
 
@@ -143,9 +135,7 @@ macro_rules! keys {
     };
 }
 
-use DeskStage::{
-    Consulting, Dials, Free, Held, NoPhone, Paused, Rings, SignedOut, Talking, WrapUp,
-};
+use DeskStage::{Consulting, Dials, Free, Held, NoPhone, Paused, Rings, SignedOut, Talking, WrapUp};
 
 const RINGS: &[DeskStage] = &[Rings];
 const TALKING: &[DeskStage] = &[Talking];
@@ -162,15 +152,11 @@ const AT_REST: &[DeskStage] = &[Free, Paused, NoPhone];
 /// The line of the note is there with every call, and so is its key.
 const NOTES: &[DeskStage] = &[Rings, Dials, Talking, Held, Consulting, WrapUp];
 const BETWEEN_CALLS: &[DeskStage] = &[Free, Paused, NoPhone, WrapUp];
-const AT_WORK: &[DeskStage] = &[
-    Free, Paused, NoPhone, Rings, Dials, Talking, Held, Consulting, WrapUp,
-];
+const AT_WORK: &[DeskStage] = &[Free, Paused, NoPhone, Rings, Dials, Talking, Held, Consulting, WrapUp];
 /// The customer is on the line, or has just been.
 const WITH_CUSTOMER: &[DeskStage] = &[Talking, Held, Consulting, WrapUp];
 const CALLS_NEXT: &[DeskStage] = &[Free, WrapUp];
-const ALWAYS: &[DeskStage] = &[
-    SignedOut, Free, Paused, NoPhone, Rings, Dials, Talking, Held, Consulting, WrapUp,
-];
+const ALWAYS: &[DeskStage] = &[SignedOut, Free, Paused, NoPhone, Rings, Dials, Talking, Held, Consulting, WrapUp];
 
 /// Every key, in the order of the screen. The blank is the first letter of answering, and the second of
 /// hanging up.
@@ -246,9 +232,7 @@ pub fn available_keys(desk: &Desk) -> impl Iterator<Item = &'static AgentKeyBind
         }
         AgentKeyAction::SkipFields => !required_fields(desk).is_empty(),
         AgentKeyAction::CloseToo => existing_case(desk).is_some(),
-        AgentKeyAction::CallBack | AgentKeyAction::CloseCase | AgentKeyAction::CaseNote => {
-            !desk.cases.is_empty()
-        }
+        AgentKeyAction::CallBack | AgentKeyAction::CloseCase | AgentKeyAction::CaseNote => !desk.cases.is_empty(),
         AgentKeyAction::Step => desk.cases.iter().any(|case| case.step.is_some()),
         _ => true,
     };

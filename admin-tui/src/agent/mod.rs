@@ -54,11 +54,7 @@ pub fn run(client: Client) -> Result<(), Failure> {
     // A command takes as long as the nodes need to agree, and a note may wait behind the one before.
     let commands = client.fork(limits::ANSWER_TIMEOUT)?;
     let broken = |error: io::Error| Failure::terminal(error.to_string());
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(1)
-        .enable_all()
-        .build()
-        .map_err(broken)?;
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().map_err(broken)?;
     let ended = runtime.block_on(work(client, commands)).map_err(broken);
     runtime.shutdown_background();
     ended
@@ -79,9 +75,7 @@ async fn work(client: Client, commands: Client) -> io::Result<()> {
     tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
     tokio::spawn(feed::stream_events(client.clone(), false, told));
     tokio::spawn(feed::run_discovery(client.clone()));
-    let spawn = |client: &Client, effect| {
-        feed::spawn_request(client, &to, |client| perform(&client, effect))
-    };
+    let spawn = |client: &Client, effect| feed::spawn_request(client, &to, |client| perform(&client, effect));
     let (mut drawn, mut giving) = (0, None);
     loop {
         let msg = tokio::select! {
@@ -173,15 +167,10 @@ fn perform(client: &Client, effect: Effect) -> Msg {
             let read = client.call(ops::agent_desk());
             Msg::Read(client.endpoint(client.attached()).host, Box::new(read))
         }
-        Effect::Search(question) => {
-            Msg::Found(client.call(ops::faq_list().param("limit", 5).param("q", &question)))
-        }
+        Effect::Search(question) => Msg::Found(client.call(ops::faq_list().param("limit", 5).param("q", &question))),
         Effect::Products(call, words) => {
             // A digit chooses one.
-            let request = ops::product_search()
-                .param("limit", 9)
-                .param("call", &call)
-                .param("q", &words);
+            let request = ops::product_search().param("limit", 9).param("call", &call).param("q", &words);
             Msg::Products(call, words, client.call(request))
         }
         Effect::Open(case) => Msg::Opened(Box::new(client.call(ops::case_show(&case)))),
@@ -189,17 +178,13 @@ fn perform(client: &Client, effect: Effect) -> Msg {
             let page = client.call(ops::case_list().param("mine", true).param("limit", 50));
             Msg::Listed(page.map(|page: CasePage| page.cases))
         }
-        Effect::Change(case, wish) => {
-            Msg::Opened(Box::new(client.send(ops::case_edit(&case), &*wish)))
-        }
+        Effect::Change(case, wish) => Msg::Opened(Box::new(client.send(ops::case_edit(&case), &*wish))),
         Effect::SkipFields(agent, skip) => {
             let result = client.send(ops::agent_skip_fields(&agent), &skip);
             Msg::Given(Vec::new(), result.map(drop))
         }
         Effect::Give(actions) => {
-            let outcome = actions
-                .iter()
-                .try_for_each(|action| client.command(action.clone()).map(drop));
+            let outcome = actions.iter().try_for_each(|action| client.command(action.clone()).map(drop));
             Msg::Given(actions, outcome)
         }
         Effect::Quit => Msg::End,

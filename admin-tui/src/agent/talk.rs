@@ -3,9 +3,7 @@
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use strowger_api::{
-    Action, Case, CaseRequest, Desk, DeskDraft, DeskProduct, MissingField, NextCall,
-};
+use strowger_api::{Action, Case, CaseRequest, Desk, DeskDraft, DeskProduct, MissingField, NextCall};
 
 use super::words::{Language, Text};
 use crate::text;
@@ -31,20 +29,11 @@ pub struct FieldPrompt {
 impl FieldPrompt {
     /// The question for a field, with what is known so far. Nothing is saved before a letter was typed.
     pub fn for_field(field: MissingField) -> Self {
-        Self {
-            text: field.value.clone().unwrap_or_default(),
-            field,
-            ..Self::default()
-        }
+        Self { text: field.value.clone().unwrap_or_default(), field, ..Self::default() }
     }
 
     pub fn new(field: MissingField, text: String, now: i64) -> Self {
-        Self {
-            due: (!text.is_empty()).then_some(now),
-            is_saved: false,
-            field,
-            text,
-        }
+        Self { due: (!text.is_empty()).then_some(now), is_saved: false, field, text }
     }
 }
 
@@ -78,10 +67,7 @@ impl WrapUpEditor {
         self.asked.take_if(|asked| asked.is_saved && !is_typing);
         if call != self.call {
             last = self.flush();
-            *self = Self {
-                call: call.to_owned(),
-                ..Self::default()
-            };
+            *self = Self { call: call.to_owned(), ..Self::default() };
         } else if is_typing || self.due.is_some() || began < self.settled_at {
             return last;
         }
@@ -318,17 +304,11 @@ pub fn existing_case(desk: &Desk) -> Option<String> {
 pub fn case_choices(desk: &Desk, language: Language) -> Vec<(String, CaseRequest)> {
     let new = Text::New.say(language);
     let kinds = desk.case_kinds.iter().map(|kind| {
-        let wish = CaseRequest {
-            kind: Some(kind.name.clone()),
-            ..CaseRequest::default()
-        };
+        let wish = CaseRequest { kind: Some(kind.name.clone()), ..CaseRequest::default() };
         (format!("{new} {}", kind.title), wish)
     });
     let open = open_cases(desk).into_iter().map(|case| {
-        let wish = CaseRequest {
-            case: Some(case.id.to_string()),
-            ..CaseRequest::default()
-        };
+        let wish = CaseRequest { case: Some(case.id.to_string()), ..CaseRequest::default() };
         (case_label(case), wish)
     });
     kinds.chain(open).collect()

@@ -76,9 +76,7 @@ fn ringing() -> Value {
 fn with(changes: Value) -> Value {
     let mut desk = ringing();
     let (desk_fields, changes) = (desk.as_object_mut(), changes.as_object().cloned());
-    desk_fields
-        .expect("an object")
-        .extend(changes.expect("an object"));
+    desk_fields.expect("an object").extend(changes.expect("an object"));
     desk
 }
 
@@ -154,10 +152,7 @@ impl Station {
         });
         let codes: Vec<KeyCode> = codes.collect();
         let press = |code| Msg::Key(KeyEvent::new(code, KeyModifiers::NONE));
-        codes
-            .into_iter()
-            .flat_map(|code| self.commands(press(code)))
-            .collect()
+        codes.into_iter().flat_map(|code| self.commands(press(code))).collect()
     }
 
     fn commands(&mut self, msg: Msg) -> Vec<Action> {
@@ -182,9 +177,7 @@ impl Station {
         let (app, now) = (&self.app, self.now);
         let look = AgentTheme { has_color: false };
         let mut hits = Vec::new();
-        terminal
-            .draw(|frame| hits = draw::draw(frame, app, look, now))
-            .expect("drawing into memory");
+        terminal.draw(|frame| hits = draw::draw(frame, app, look, now)).expect("drawing into memory");
         self.app.hits = hits;
         let buffer = terminal.backend().buffer();
         let line = |y: u16| {
@@ -202,11 +195,7 @@ impl Station {
 
 #[test]
 fn a_talk_in_the_clear_says_so_where_others_are_encrypted() {
-    for (encrypted, wanted) in [
-        (None, [false, false]),
-        (Some(true), [true, false]),
-        (Some(false), [false, true]),
-    ] {
+    for (encrypted, wanted) in [(None, [false, false]), (Some(true), [true, false]), (Some(false), [false, true])] {
         let mut desk = in_call("talking");
         desk["call"]["encrypted"] = json!(encrypted);
         let screen = Station::at(desk).screen(60, 12).join("\n");
@@ -219,30 +208,12 @@ fn a_talk_in_the_clear_says_so_where_others_are_encrypted() {
 fn card_and_keys_are_there_at_every_size() {
     for (columns, rows) in [(60, 12), (80, 24), (120, 30)] {
         for (desk, wanted) in [
-            (
-                ringing(),
-                ["王伟", "上次投诉发货延迟", "[ Space ANSWER ]", "d decline"],
-            ),
-            (
-                in_call("talking"),
-                ["王伟", "h hold", "t transfer", "x hang up"],
-            ),
-            (
-                in_call("consulting"),
-                ["王伟", "t complete transfer", "b back", "c merge"],
-            ),
-            (
-                wrap_up(),
-                ["WRAP-UP 0:08", "1 order", "2 complaint", "+ extend 1 min"],
-            ),
-            (
-                at_rest("ready"),
-                ["READY", "p not ready", "l redial", "23 calls"],
-            ),
-            (
-                at_rest("signed_out"),
-                ["SIGNED OUT", "i sign in", "23 calls", "q quit"],
-            ),
+            (ringing(), ["王伟", "上次投诉发货延迟", "[ Space ANSWER ]", "d decline"]),
+            (in_call("talking"), ["王伟", "h hold", "t transfer", "x hang up"]),
+            (in_call("consulting"), ["王伟", "t complete transfer", "b back", "c merge"]),
+            (wrap_up(), ["WRAP-UP 0:08", "1 order", "2 complaint", "+ extend 1 min"]),
+            (at_rest("ready"), ["READY", "p not ready", "l redial", "23 calls"]),
+            (at_rest("signed_out"), ["SIGNED OUT", "i sign in", "23 calls", "q quit"]),
         ] {
             let mut station = Station::at(desk);
             let screen = station.screen(columns, rows).join("\n");
@@ -296,16 +267,8 @@ fn the_screen_at_three_sizes() {
 fn keys_give_the_commands_of_their_stage() {
     let call = || "call_1".to_owned();
     let agent = || "a1".to_owned();
-    let transfer = |consult| Action::CallTransfer {
-        call: call(),
-        to: "1003".to_owned(),
-        by: None,
-        consult,
-    };
-    let pause = Action::AgentPause {
-        agent: agent(),
-        reason: "training".to_owned(),
-    };
+    let transfer = |consult| Action::CallTransfer { call: call(), to: "1003".to_owned(), by: None, consult };
+    let pause = Action::AgentPause { agent: agent(), reason: "training".to_owned() };
     let dial = Action::CallDial {
         extension: "1007".to_owned(),
         to: "01062345678".to_owned(),
@@ -326,11 +289,7 @@ fn keys_give_the_commands_of_their_stage() {
         (in_call("talking"), "t1003\n", vec![transfer(false)]),
         (in_call("talking"), "a1003\n", vec![transfer(true)]),
         (in_call("talking"), "t1003\u{1b}", vec![]),
-        (
-            in_call("talking"),
-            "x",
-            vec![Action::CallHangup { call: call() }],
-        ),
+        (in_call("talking"), "x", vec![Action::CallHangup { call: call() }]),
         (in_call("consulting"), "x ", vec![]),
         (recorded(None), "*", vec![record(true)]),
         (recorded(Some("on")), "*", vec![record(false)]),
@@ -339,14 +298,7 @@ fn keys_give_the_commands_of_their_stage() {
         (wrap_up(), "r", vec![]),
         (at_rest("ready"), "p2", vec![pause]),
         (at_rest("ready"), "l\n", vec![dial]),
-        (
-            at_rest("signed_out"),
-            "i",
-            vec![Action::AgentSignIn {
-                agent: agent(),
-                extension: None,
-            }],
-        ),
+        (at_rest("signed_out"), "i", vec![Action::AgentSignIn { agent: agent(), extension: None }]),
     ] {
         assert_eq!(Station::at(desk).keys(keys), wanted, "{keys:?}");
     }
@@ -357,10 +309,7 @@ fn consult_names_the_colleague() {
     let mut desk = in_call("talking");
     desk["call"]["consult"] = json!({"incoming": true, "with": "Nina Park", "answered": true});
     let screen = Station::at(desk).screen(80, 24).join("\n");
-    assert!(
-        screen.contains("Consult from Nina Park, about:"),
-        "{screen}"
-    );
+    assert!(screen.contains("Consult from Nina Park, about:"), "{screen}");
 }
 
 #[test]
@@ -429,10 +378,7 @@ fn note_can_be_begun_while_it_rings() {
     assert!(station.keys("ndear d").is_empty());
     assert_eq!(station.app.note.text, "dear d");
     let call = "call_1".to_owned();
-    let note = Action::Note {
-        call: call.clone(),
-        text: "dear d".to_owned(),
-    };
+    let note = Action::Note { call: call.clone(), text: "dear d".to_owned() };
     assert_eq!(station.keys("\n "), [note, Action::Answer { call }]);
 }
 
@@ -480,10 +426,7 @@ fn note_is_sent_when_typing_pauses_and_when_it_is_left() {
     let mut station = Station::at(in_call("talking"));
     assert!(station.keys("nhot").is_empty(), "letters are text");
     station.now += 1_000;
-    let note = |text: &str| Action::Note {
-        call: "call_1".to_owned(),
-        text: text.to_owned(),
-    };
+    let note = |text: &str| Action::Note { call: "call_1".to_owned(), text: text.to_owned() };
     assert_eq!(station.commands(Msg::Tick), [note("hot")]);
     assert!(station.commands(Msg::Tick).is_empty(), "once");
     assert!(station.keys(" tea").is_empty());
@@ -529,9 +472,7 @@ fn digits_lead_through_the_script() {
     assert!(screen.contains("Your number?"), "{screen}");
 
     // An answer that is lost with its node is sent again.
-    let lost = Failure::NoNode {
-        tried: String::new(),
-    };
+    let lost = Failure::NoNode { tried: String::new() };
     let lost = Msg::Given(vec![way(&["new"])], Err(lost));
     assert!(station.commands(lost).is_empty());
     station.now += 3_000;
@@ -552,16 +493,12 @@ fn digits_lead_through_the_script() {
 #[test]
 fn one_of_several_customers_is_chosen_by_a_digit() {
     let mut desk = ringing();
-    desk["card"]["candidates"] =
-        json!([{"id": "c1", "name": "王伟", "tier": "VIP"}, {"id": "c2", "name": "王芳"}]);
+    desk["card"]["candidates"] = json!([{"id": "c1", "name": "王伟", "tier": "VIP"}, {"id": "c2", "name": "王芳"}]);
     let mut station = Station::at(desk);
     assert!(station.keys("w").is_empty());
     let screen = station.screen(80, 24).join("\n");
     assert!(screen.contains("2 王芳"), "{screen}");
-    let chosen = Action::CallCustomer {
-        call: "call_1".to_owned(),
-        customer: Some("c2".to_owned()),
-    };
+    let chosen = Action::CallCustomer { call: "call_1".to_owned(), customer: Some("c2".to_owned()) };
     assert_eq!(station.keys("2"), [chosen]);
 }
 
@@ -571,10 +508,7 @@ fn answers_to_a_question_stay_until_they_are_closed() {
     assert!(station.keys("f保修").is_empty());
     let enter = Msg::Key(KeyEvent::new(KeyCode::Enter, KeyModifiers::NONE));
     let effects = station.app.handle(enter, station.now);
-    assert!(
-        effects.contains(&Effect::Search("保修".to_owned())),
-        "{effects:?}"
-    );
+    assert!(effects.contains(&Effect::Search("保修".to_owned())), "{effects:?}");
     let found = Faq {
         client: None,
         question: "保修期多长？".to_owned(),
@@ -599,10 +533,7 @@ fn mouse_presses_what_is_under_it() {
     let row = lines.iter().position(|line| line.contains("ANSWER"));
     let row = u16::try_from(row.expect("the key is there")).expect("a small screen");
     let call = "call_1".to_owned();
-    assert_eq!(
-        station.commands(Msg::Click(5, row)),
-        [Action::Answer { call }]
-    );
+    assert_eq!(station.commands(Msg::Click(5, row)), [Action::Answer { call }]);
     assert!(station.commands(Msg::Click(79, row)).is_empty());
 }
 
@@ -612,9 +543,7 @@ fn another_node_is_named_and_silence_is_told() {
     station.read("127.0.0.2", in_call("talking"));
     let last = station.screen(80, 24).pop().expect("a line");
     assert!(last.contains("127.0.0.2 connected"), "{last}");
-    let silent = Failure::NoNode {
-        tried: String::new(),
-    };
+    let silent = Failure::NoNode { tried: String::new() };
     station.now += 9_000;
     let read = Msg::Read("127.0.0.2".to_owned(), Box::new(Err(silent)));
     station.commands(read);

@@ -33,9 +33,9 @@ pub fn script(shell: Shell) -> io::Result<String> {
     let script = String::from_utf8_lossy(&script);
     Ok(match shell {
         // zsh autoloads the file as the function `_strowger`, whose first call must complete too.
-        Shell::Zsh => format!(
-            "#compdef strowger strowgerd\n{script}\n[[ $funcstack[1] != _strowger ]] || $_comps[$service]\n"
-        ),
+        Shell::Zsh => {
+            format!("#compdef strowger strowgerd\n{script}\n[[ $funcstack[1] != _strowger ]] || $_comps[$service]\n")
+        }
         _ => script.into_owned(),
     })
 }

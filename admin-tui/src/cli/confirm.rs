@@ -27,33 +27,23 @@ pub fn deletion(yes: bool, question: &str) -> Result<(), Failure> {
     if yes || is_interactive() && prompt_yes_no(question)? {
         return Ok(());
     }
-    Err(Failure::usage(
-        "the deletion was not confirmed",
-        "add --yes",
-    ))
+    Err(Failure::usage("the deletion was not confirmed", "add --yes"))
 }
 
 /// The customer with an id, or those with a number, as somebody recognises them.
-pub fn describe_customers(
-    session: &Session,
-    customer: Option<&str>,
-    number: Option<&str>,
-) -> Result<String, Failure> {
+pub fn describe_customers(session: &Session, customer: Option<&str>, number: Option<&str>) -> Result<String, Failure> {
     let found: Vec<Value> = match customer {
         Some(id) => vec![session.client.call(ops::customer_show(id).json())?],
         None => {
             let query = [("number", number.map(str::to_owned))];
-            session
-                .client
-                .call(ops::customer_list().params(&query).json_items())?
+            session.client.call(ops::customer_list().params(&query).json_items())?
         }
     };
     if found.is_empty() {
         return Ok("no customer has this number".to_owned());
     }
     let person = |one: &Value| {
-        let [id, name, numbers] =
-            ["id", "name", "numbers"].map(|part| render::cell("", &one[part]));
+        let [id, name, numbers] = ["id", "name", "numbers"].map(|part| render::cell("", &one[part]));
         format!("{id}: {name}, {numbers}")
     };
     let people: Vec<String> = found.iter().map(person).collect();

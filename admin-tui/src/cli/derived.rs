@@ -51,17 +51,7 @@ const fn verb(
     print: Print,
 ) -> DerivedVerb {
     assert!(args.len() == operation.parameters.len());
-    DerivedVerb {
-        family,
-        name,
-        about,
-        operation,
-        args,
-        print,
-        alias: None,
-        visible_alias: None,
-        after: None,
-    }
+    DerivedVerb { family, name, about, operation, args, print, alias: None, visible_alias: None, after: None }
 }
 
 impl DerivedVerb {
@@ -89,10 +79,7 @@ impl DerivedVerb {
         for &(name, help) in self.args {
             command = command.arg(Arg::new(name).value_name(name).help(help).required(true));
         }
-        command
-            .about(self.about)
-            .aliases(self.alias)
-            .visible_aliases(self.visible_alias)
+        command.about(self.about).aliases(self.alias).visible_aliases(self.visible_alias)
     }
 
     fn parse(&'static self, matches: &ArgMatches) -> Result<Invocation, clap::Error> {
@@ -106,11 +93,7 @@ impl DerivedVerb {
         } else {
             GenericListArgs::default()
         };
-        Ok(Invocation {
-            verb: self,
-            path,
-            list,
-        })
+        Ok(Invocation { verb: self, path, list })
     }
 }
 
@@ -124,11 +107,7 @@ pub struct Invocation {
 impl Invocation {
     pub fn run(&self, session: &Session) -> Result<Exit, Failure> {
         let (operation, path, body) = (self.verb.operation, &self.path, Some(&json!({})));
-        let send = || {
-            session
-                .client
-                .request::<Value>(operation.method, path, body)
-        };
+        let send = || session.client.request::<Value>(operation.method, path, body);
         match self.verb.print {
             Print::Filtered(shape) => listing::list_generic(session, (path, shape), &self.list),
             Print::Shaped(shape) if matches!(operation.response, Content::List(_)) => {
@@ -182,9 +161,7 @@ fn add_verbs(mut family: Command) -> Command {
     let mut index = 0;
     for verb in VERBS.iter().filter(|verb| verb.family == noun) {
         if let Some(after) = verb.after {
-            let found = family
-                .get_subcommands()
-                .position(|one| one.get_name() == after);
+            let found = family.get_subcommands().position(|one| one.get_name() == after);
             index = found.expect("`after` names a verb of the family") + 1;
         }
         // Clap can only append, so the new verb is carried to its position and the later ones move down.
@@ -193,9 +170,7 @@ fn add_verbs(mut family: Command) -> Command {
         for (order, slot) in family.get_subcommands_mut().enumerate().skip(index) {
             carried = std::mem::replace(slot, carried.display_order(order));
         }
-        family = family
-            .subcommand_required(true)
-            .arg_required_else_help(true);
+        family = family.subcommand_required(true).arg_required_else_help(true);
         index += 1;
     }
     family
@@ -209,9 +184,7 @@ mod tests {
     fn every_row_is_a_subcommand() {
         let root = crate::cli::help::command();
         for DerivedVerb { family, name, .. } in VERBS {
-            let found = root
-                .find_subcommand(family)
-                .and_then(|family| family.find_subcommand(name));
+            let found = root.find_subcommand(family).and_then(|family| family.find_subcommand(name));
             assert!(found.is_some(), "{family} {name}");
         }
     }

@@ -95,48 +95,25 @@ thread_local! {
 }
 
 /// Runs an import to its end. Rejected rows are not a failure.
-pub fn run(
-    client: &Client,
-    import: ImportRun,
-    on_event: impl Fn(ImportEvent) + 'static,
-) -> Result<(), Failure> {
-    let session = Session {
-        client: client.clone(),
-        output: Output::Json,
-    };
-    OBSERVER.set(Some(Observer {
-        on_event: Box::new(on_event),
-        cancel: import.cancel,
-        digest: import.digest,
-    }));
+pub fn run(client: &Client, import: ImportRun, on_event: impl Fn(ImportEvent) + 'static) -> Result<(), Failure> {
+    let session = Session { client: client.clone(), output: Output::Json };
+    OBSERVER.set(Some(Observer { on_event: Box::new(on_event), cancel: import.cancel, digest: import.digest }));
     let result = match import.kind {
-        ImportKind::Leads => {
-            parse(&import.arguments).and_then(|verb| outbound::list::run(&session, verb))
-        }
-        ImportKind::Customers => {
-            parse(&import.arguments).and_then(|verb| crm::customer::run(&session, verb))
-        }
+        ImportKind::Leads => parse(&import.arguments).and_then(|verb| outbound::list::run(&session, verb)),
+        ImportKind::Customers => parse(&import.arguments).and_then(|verb| crm::customer::run(&session, verb)),
     };
     OBSERVER.set(None);
     result.map(drop)
 }
 
 fn parse<V: clap::Subcommand>(arguments: &[String]) -> Result<V, Failure> {
-    let line = ["strowger", "import"]
-        .into_iter()
-        .chain(arguments.iter().map(String::as_str));
+    let line = ["strowger", "import"].into_iter().chain(arguments.iter().map(String::as_str));
     V::augment_subcommands(clap::Command::new("strowger"))
         .try_get_matches_from(line)
         .and_then(|matches| V::from_arg_matches(&matches))
         .map_err(|error| {
             let text = error.to_string();
-            Failure::usage(
-                text.lines()
-                    .next()
-                    .unwrap_or_default()
-                    .trim_start_matches("error: "),
-                "correct the field",
-            )
+            Failure::usage(text.lines().next().unwrap_or_default().trim_start_matches("error: "), "correct the field")
         })
 }
 
@@ -159,49 +136,28 @@ pub(super) fn print_note(text: String) {
 pub(super) fn begin_pass(table: &Table) {
     emit(|| {
         let rows: Vec<_> = table.rows().take(SAMPLE_ROWS).flatten().collect();
-        let columns = table
-            .columns
-            .iter()
-            .enumerate()
-            .map(|(index, column)| ColumnPreview {
-                heading: column.heading.clone(),
-                field: column.field.clone(),
-                sample: rows
-                    .iter()
-                    .filter_map(|row| row.cells.get(index).cloned())
-                    .collect(),
-            });
+        let columns = table.columns.iter().enumerate().map(|(index, column)| ColumnPreview {
+            heading: column.heading.clone(),
+            field: column.field.clone(),
+            sample: rows.iter().filter_map(|row| row.cells.get(index).cloned()).collect(),
+        });
         ImportEvent::Pass(columns.collect(), table.row_count)
     });
 }
 
 pub(super) fn check_cancelled() -> Result<(), Failure> {
-    if OBSERVER.with_borrow(|observer| {
-        observer
-            .as_ref()
-            .is_some_and(|observer| observer.cancel.is_set())
-    }) {
-        return Err(Failure::usage(
-            "the import was stopped",
-            "import the file again to complete it",
-        ));
+    if OBSERVER.with_borrow(|observer| observer.as_ref().is_some_and(|observer| observer.cancel.is_set())) {
+        return Err(Failure::usage("the import was stopped", "import the file again to complete it"));
     }
     Ok(())
 }
 
 /// Refuses a file that differs from the previewed one.
 pub(super) fn check_unchanged(source: Source) -> Result<Source, Error> {
-    if let Some(digest) =
-        OBSERVER.with_borrow(|observer| observer.as_ref().map(|one| Arc::clone(&one.digest)))
-    {
-        let hash = blake3::Hasher::new()
-            .update_reader(source.reader())?
-            .finalize();
+    if let Some(digest) = OBSERVER.with_borrow(|observer| observer.as_ref().map(|one| Arc::clone(&one.digest))) {
+        let hash = blake3::Hasher::new().update_reader(source.reader())?.finalize();
         if *digest.get_or_init(|| hash) != hash {
-            return Err(Error::new(
-                "the file has changed since its preview",
-                "press Enter to preview it again",
-            ));
+            return Err(Error::new("the file has changed since its preview", "press Enter to preview it again"));
         }
     }
     Ok(source)
@@ -215,10 +171,7 @@ mod tests {
     #[test]
     fn a_file_that_changed_after_its_preview_is_refused() {
         let folder = tempfile::tempdir().expect("a folder");
-        let table = TableArgs {
-            file: folder.path().join("leads.csv"),
-            ..TableArgs::default()
-        };
+        let table = TableArgs { file: folder.path().join("leads.csv"), ..TableArgs::default() };
         OBSERVER.set(Some(Observer {
             on_event: Box::new(drop),
             cancel: CancelFlag::default(),

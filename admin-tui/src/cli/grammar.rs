@@ -13,22 +13,14 @@ const SYNONYMS: [(&str, &str); 3] = [("add", "create"), ("set", "edit"), ("remov
 /// Applies the rules to a command, and to the subtrees of the subcommands that `is_needed` selects.
 pub fn apply(command: Command, is_needed: &dyn Fn(&Command) -> bool) -> Command {
     let has_limit = option(&command, "limit").is_some();
-    let free: Vec<_> = SYNONYMS
-        .into_iter()
-        .filter(|(_, synonym)| command.find_subcommand(synonym).is_none())
-        .collect();
+    let free: Vec<_> = SYNONYMS.into_iter().filter(|(_, synonym)| command.find_subcommand(synonym).is_none()).collect();
     let noun = command.get_name().to_owned();
     period::add_options(command.mut_args(|arg| respell(arg, has_limit))).mut_subcommands(|verb| {
         if !is_needed(&verb) {
             return verb;
         }
         let synonym = free.iter().find(|(name, _)| verb.get_name() == *name);
-        reason::add_option(
-            &noun,
-            apply(verb.aliases(synonym.map(|(_, synonym)| *synonym)), &|_| {
-                true
-            }),
-        )
+        reason::add_option(&noun, apply(verb.aliases(synonym.map(|(_, synonym)| *synonym)), &|_| true))
     })
 }
 
@@ -44,14 +36,9 @@ fn respell(arg: Arg, has_limit: bool) -> Arg {
 }
 
 fn option<'c>(command: &'c Command, long: &str) -> Option<&'c Arg> {
-    command
-        .get_arguments()
-        .find(|arg| arg.get_long() == Some(long))
+    command.get_arguments().find(|arg| arg.get_long() == Some(long))
 }
 
 fn takes_time(arg: &Arg) -> bool {
-    arg.get_value_names()
-        .unwrap_or_default()
-        .iter()
-        .any(|name| name.as_str() == "TIME")
+    arg.get_value_names().unwrap_or_default().iter().any(|name| name.as_str() == "TIME")
 }

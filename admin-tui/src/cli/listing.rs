@@ -49,10 +49,7 @@ pub struct TimeRange {
 impl TimeRange {
     pub fn query(&self) -> [(&'static str, Option<String>); 2] {
         let time = |text: &str| super::call::cdr::resolve_time(text, jiff::Timestamp::now());
-        [
-            ("from", self.from.as_deref().map(time)),
-            ("to", self.to.as_deref().map(time)),
-        ]
+        [("from", self.from.as_deref().map(time)), ("to", self.to.as_deref().map(time))]
     }
 }
 
@@ -99,9 +96,7 @@ fn call_state(typed: &str) -> Result<StateFilter, String> {
 /// The states that somebody means, also by the words of the screens and with other signs between them.
 fn states(all: &[(&'static str, &'static str)], typed: &str) -> Result<StateFilter, String> {
     let wanted = typed.trim().to_lowercase().replace(['-', ' '], "_");
-    let meant = all
-        .iter()
-        .filter(|(word, shown)| *word == wanted || *shown == wanted);
+    let meant = all.iter().filter(|(word, shown)| *word == wanted || *shown == wanted);
     let meant: Vec<&str> = meant.map(|(word, _)| *word).collect();
     if meant.is_empty() || wanted.is_empty() {
         let words: Vec<&str> = all.iter().map(|(word, _)| *word).collect();
@@ -113,9 +108,7 @@ fn states(all: &[(&'static str, &'static str)], typed: &str) -> Result<StateFilt
 impl StateFilter {
     /// True for an item in one of these states.
     fn has(&self, item: &Value) -> bool {
-        item["state"]
-            .as_str()
-            .is_some_and(|own| self.0.contains(&own))
+        item["state"].as_str().is_some_and(|own| self.0.contains(&own))
     }
 }
 
@@ -160,10 +153,7 @@ pub struct CallListArgs {
 pub fn agents(session: &Session, asked: &AgentListArgs) -> Result<Exit, Failure> {
     let is_meant = |one: &Value| {
         let team = one["team"].as_str().unwrap_or_default();
-        asked
-            .team
-            .as_ref()
-            .is_none_or(|name| name.eq_ignore_ascii_case(team))
+        asked.team.as_ref().is_none_or(|name| name.eq_ignore_ascii_case(team))
             && asked.state.as_ref().is_none_or(|state| state.has(one))
     };
     let mut order = asked.order.clone();
@@ -185,25 +175,12 @@ pub fn calls(session: &Session, asked: &CallListArgs) -> Result<Exit, Failure> {
         is_in && asked.number.as_ref().is_none_or(has)
     };
     // The exchange knows what people mean by a name.
-    let query = [
-        ("queue", asked.queue.clone()),
-        ("agent", asked.agent.clone()),
-        ("client", asked.client.clone()),
-    ];
-    list(
-        session,
-        (ops::call_list().params(&query).target(), &shape::CALL),
-        &asked.order,
-        is_meant,
-    )
+    let query = [("queue", asked.queue.clone()), ("agent", asked.agent.clone()), ("client", asked.client.clone())];
+    list(session, (ops::call_list().params(&query).target(), &shape::CALL), &asked.order, is_meant)
 }
 
 /// Lists what is at a path.
-pub fn list_generic(
-    session: &Session,
-    list_at: (&str, &Shape),
-    asked: &GenericListArgs,
-) -> Result<Exit, Failure> {
+pub fn list_generic(session: &Session, list_at: (&str, &Shape), asked: &GenericListArgs) -> Result<Exit, Failure> {
     let wanted = asked.find.as_ref().map(|text| text.to_lowercase());
     let is_meant = |one: &Value| wanted.as_ref().is_none_or(|text| stands_in(one, text));
     list(session, list_at, &asked.order, is_meant)
@@ -226,11 +203,7 @@ pub fn print_paged(session: &Session, list: PagedList<'_>, shape: &Shape) -> Res
     let most = list.limit.unwrap_or(limits::RECORDS_USUAL);
     let cursor = |rows: &[Value]| {
         let field = &rows.last()?[list.cursor];
-        Some(
-            field
-                .as_str()
-                .map_or_else(|| field.to_string(), str::to_owned),
-        )
+        Some(field.as_str().map_or_else(|| field.to_string(), str::to_owned))
     };
     let mut rows: Vec<Value> = Vec::new();
     let has_more = loop {
@@ -250,10 +223,7 @@ pub fn print_paged(session: &Session, list: PagedList<'_>, shape: &Shape) -> Res
     session.localise(shape, &mut rows);
     let exit = session.rows(shape, &rows);
     if let Some(next) = next {
-        let next = format!(
-            "next page: --after {}; use --limit N for more",
-            sanitise(&next)
-        );
+        let next = format!("next page: --after {}; use --limit N for more", sanitise(&next));
         warn_truncated(session.output, list.limit, &next);
     }
     exit
@@ -289,10 +259,7 @@ fn stands_in(value: &Value, text: &str) -> bool {
 /// True if two numbers may be the same, one of them written without the codes before it.
 fn same(one: &str, other: &str) -> bool {
     let bare = |number: &str| {
-        let digits: String = number
-            .chars()
-            .filter(|one| !" -/()".contains(*one))
-            .collect();
+        let digits: String = number.chars().filter(|one| !" -/()".contains(*one)).collect();
         digits.trim_start_matches(['+', '0']).to_owned()
     };
     let (one, other) = (bare(one), bare(other));
@@ -319,10 +286,7 @@ pub(crate) fn list(
 /// A list as text. Where people often look for something else, an empty one says where that is.
 fn text_of(output: render::Output, (path, shape): (&str, &Shape), items: &[Value]) -> String {
     let text = render::list(output, shape, items);
-    if path == ops::phone_list::OPERATION.path
-        && items.is_empty()
-        && output == render::Output::Table
-    {
+    if path == ops::phone_list::OPERATION.path && items.is_empty() && output == render::Output::Table {
         return format!(
             "{text}only provisioned phones are listed; `strowger registration list` shows all registered phones\n"
         );
@@ -382,10 +346,7 @@ impl ListDisplayArgs {
         };
         let heads: Vec<&str> = shape.table.iter().map(|(head, _)| *head).collect();
         Err(Failure::usage(
-            format!(
-                "unknown sort column \"{}\"",
-                self.sort.as_deref().unwrap_or_default()
-            ),
+            format!("unknown sort column \"{}\"", self.sort.as_deref().unwrap_or_default()),
             format!("use one of {}", heads.join(", ")),
         ))
     }
@@ -398,11 +359,7 @@ impl ListDisplayArgs {
         items.sort_by(|one, other| {
             let (one, other) = (&one[field], &other[field]);
             let order = compare(one, other);
-            one.is_null().cmp(&other.is_null()).then(if is_reverse {
-                order.reverse()
-            } else {
-                order
-            })
+            one.is_null().cmp(&other.is_null()).then(if is_reverse { order.reverse() } else { order })
         });
     }
 }
@@ -440,21 +397,9 @@ mod tests {
     fn tables_list_names_in_natural_order() {
         let rows = |names: [&str; 3]| names.map(|name| json!({"name": name}));
         for (output, before, after) in [
-            (
-                render::Output::Table,
-                ["q1", "q10", "q2"],
-                ["q1", "q2", "q10"],
-            ),
-            (
-                render::Output::Table,
-                ["q2", "q10", "q1"],
-                ["q2", "q10", "q1"],
-            ),
-            (
-                render::Output::Json,
-                ["q1", "q10", "q2"],
-                ["q1", "q10", "q2"],
-            ),
+            (render::Output::Table, ["q1", "q10", "q2"], ["q1", "q2", "q10"]),
+            (render::Output::Table, ["q2", "q10", "q1"], ["q2", "q10", "q1"]),
+            (render::Output::Json, ["q1", "q10", "q2"], ["q1", "q10", "q2"]),
         ] {
             let mut items = rows(before);
             sort_names(output, &shape::QUEUE, &mut items);
@@ -466,39 +411,22 @@ mod tests {
     fn lists_are_sorted_by_the_column_that_people_see() {
         let queues = [("a", json!(3)), ("b", json!(null)), ("c", json!(20))];
         let queues = queues.map(|(name, wait)| json!({"name": name, "longest_wait_ms": wait}));
-        for (sort, wanted) in [
-            ("longest", "acb"),
-            ("-LONGEST", "cab"),
-            ("longest_wait_ms", "acb"),
-            ("-queue", "cba"),
-        ] {
-            let order = ListDisplayArgs {
-                sort: Some(sort.to_owned()),
-                watch: false,
-            };
+        for (sort, wanted) in [("longest", "acb"), ("-LONGEST", "cab"), ("longest_wait_ms", "acb"), ("-queue", "cba")] {
+            let order = ListDisplayArgs { sort: Some(sort.to_owned()), watch: false };
             order.check(&shape::QUEUE).expect("a column");
             let mut items = queues.to_vec();
             order.apply(&shape::QUEUE, &mut items);
-            let names: Vec<&str> = items
-                .iter()
-                .filter_map(|one| one["name"].as_str())
-                .collect();
+            let names: Vec<&str> = items.iter().filter_map(|one| one["name"].as_str()).collect();
             assert_eq!(names.concat(), wanted, "{sort}");
         }
-        let order = ListDisplayArgs {
-            sort: Some("colour".to_owned()),
-            watch: false,
-        };
+        let order = ListDisplayArgs { sort: Some("colour".to_owned()), watch: false };
         assert!(order.check(&shape::QUEUE).is_err());
     }
 
     #[test]
     fn sort_accepts_heading_aliases() {
         for sort in ["POSITION", "PLACE"] {
-            let order = ListDisplayArgs {
-                sort: Some(sort.to_owned()),
-                watch: false,
-            };
+            let order = ListDisplayArgs { sort: Some(sort.to_owned()), watch: false };
             assert_eq!(order.field(&shape::CALL), Some((Some("position"), false)));
         }
     }

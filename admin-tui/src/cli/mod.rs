@@ -75,9 +75,7 @@ pub struct Session {
 
 /// Runs the command line; prints its answer or its failure.
 pub fn main(line: impl Iterator<Item = OsString>) -> Exit {
-    clap_complete::CompleteEnv::with_factory(help::command)
-        .var(completions::VARIABLE)
-        .complete();
+    clap_complete::CompleteEnv::with_factory(help::command).var(completions::VARIABLE).complete();
     let line: Vec<OsString> = line.collect();
     let (mut args, matches) = match parse(&line) {
         Ok(parsed) => parsed,
@@ -85,11 +83,7 @@ pub fn main(line: impl Iterator<Item = OsString>) -> Exit {
             return printed(render::print(&error.to_string()));
         }
         Err(error) => {
-            let output = if wants_json(&line) {
-                Output::Json
-            } else {
-                Output::Table
-            };
+            let output = if wants_json(&line) { Output::Json } else { Output::Table };
             return failed(output, &misused(&error));
         }
     };
@@ -114,10 +108,7 @@ fn run(mut args: Args, line: &[OsString], matches: &ArgMatches) -> Result<Exit, 
     }
     let (api, output) = (args.api, args.output);
     let timeout = patience(&args.verb.0);
-    let given = CredentialFiles {
-        token: args.token_file,
-        ca: args.ca_file,
-    };
+    let given = CredentialFiles { token: args.token_file, ca: args.ca_file };
     let today = || {
         let zone = session(&api, &given, (output, timeout))?.try_zone()?;
         Ok(jiff::Timestamp::now().to_zoned(zone).date())
@@ -154,9 +145,9 @@ fn carry_out(
         Verb::Events { from, limit } => operations::events::run(&session()?, &from, limit),
         Verb::Explain { code } => operations::error_page::run(output, &code),
         Verb::Completions { shell } => print(&completions::script(shell).map_err(unwritable)?),
-        Verb::Manual { directory } => clap_mangen::generate_to(help::command(), directory)
-            .map(|()| Exit::Done)
-            .map_err(unwritable),
+        Verb::Manual { directory } => {
+            clap_mangen::generate_to(help::command(), directory).map(|()| Exit::Done).map_err(unwritable)
+        }
         Verb::Number { verb } => site::section::run(&session()?, "number", None, verb),
         Verb::Doctor => operations::doctor::run(&session()?),
         Verb::Node { verb } => cluster::node::run(&session()?, verb),
@@ -224,11 +215,7 @@ fn carry_out(
 }
 
 /// Finds token and certificate, and prepares the way to the nodes at `api`.
-fn session(
-    api: &[String],
-    given: &CredentialFiles,
-    (output, timeout): (Output, Duration),
-) -> Result<Session, Failure> {
+fn session(api: &[String], given: &CredentialFiles, (output, timeout): (Output, Duration)) -> Result<Session, Failure> {
     let files = given.clone().with_defaults(api);
     let access = Access::read(api, files.token.as_deref(), files.ca.as_deref())?;
     let client = Client::new(access, timeout)?;
@@ -239,54 +226,22 @@ fn session(
 /// How long a command waits for an answer.
 fn patience(verb: &Verb) -> Duration {
     match verb {
-        Verb::Site {
-            verb: SiteVerb::Apply { .. } | SiteVerb::Check { .. },
-        }
-        | Verb::Customer {
-            verb: CustomerVerb::Import(_),
-        }
-        | Verb::Record {
-            verb: RecordVerb::Import { .. },
-        }
-        | Verb::Extension {
-            verb: ExtensionVerb::Import { .. },
-        }
-        | Verb::Phone {
-            verb: PhoneVerb::Import { .. },
-        }
-        | Verb::Campaign {
-            verb: CampaignVerb::Try { .. },
-        }
-        | Verb::List {
-            verb: LeadListVerb::Import { .. } | LeadListVerb::Export { .. },
-        }
-        | Verb::Task {
-            verb: TaskVerb::Import { .. } | TaskVerb::Export { .. },
-        }
-        | Verb::Optout {
-            verb: OptOutVerb::Import { .. },
-            ..
-        } => limits::APPLY_TIMEOUT,
-        Verb::Recording {
-            verb: RecordingVerb::Export { .. },
-        }
-        | Verb::Interaction {
-            verb: conversation::InteractionVerb::Download { .. },
-        }
-        | Verb::Report {
-            verb: statistics::report::ReportVerb::Html(_),
-        }
-        | Verb::Mailbox {
-            verb: MailboxVerb::Export { .. },
-        }
-        | Verb::Customer {
-            verb: CustomerVerb::Data { .. },
-        } => limits::SOUND_TIMEOUT,
+        Verb::Site { verb: SiteVerb::Apply { .. } | SiteVerb::Check { .. } }
+        | Verb::Customer { verb: CustomerVerb::Import(_) }
+        | Verb::Record { verb: RecordVerb::Import { .. } }
+        | Verb::Extension { verb: ExtensionVerb::Import { .. } }
+        | Verb::Phone { verb: PhoneVerb::Import { .. } }
+        | Verb::Campaign { verb: CampaignVerb::Try { .. } }
+        | Verb::List { verb: LeadListVerb::Import { .. } | LeadListVerb::Export { .. } }
+        | Verb::Task { verb: TaskVerb::Import { .. } | TaskVerb::Export { .. } }
+        | Verb::Optout { verb: OptOutVerb::Import { .. }, .. } => limits::APPLY_TIMEOUT,
+        Verb::Recording { verb: RecordingVerb::Export { .. } }
+        | Verb::Interaction { verb: conversation::InteractionVerb::Download { .. } }
+        | Verb::Report { verb: statistics::report::ReportVerb::Html(_) }
+        | Verb::Mailbox { verb: MailboxVerb::Export { .. } }
+        | Verb::Customer { verb: CustomerVerb::Data { .. } } => limits::SOUND_TIMEOUT,
         Verb::Say(_) | Verb::Outage { .. } | Verb::Statement { .. } => limits::APPLY_TIMEOUT,
-        Verb::Query(_)
-        | Verb::Report {
-            verb: statistics::report::ReportVerb::Run { .. },
-        } => limits::QUERY_TIMEOUT,
+        Verb::Query(_) | Verb::Report { verb: statistics::report::ReportVerb::Run { .. } } => limits::QUERY_TIMEOUT,
         Verb::Figures(asked) if asked.file.is_some() => limits::APPLY_TIMEOUT,
         Verb::Forecast(_) | Verb::Shift { .. } => limits::APPLY_TIMEOUT,
         Verb::Console(_) | Verb::Agent { verb: None } => limits::CONSOLE_TIMEOUT,
@@ -321,9 +276,7 @@ impl Session {
             return;
         }
         let zone = self.zone();
-        items
-            .iter_mut()
-            .for_each(|item| render::localise(item, &zone));
+        items.iter_mut().for_each(|item| render::localise(item, &zone));
     }
 
     /// The time zone of the site. Without an answer times stay in UTC, and say so.
@@ -334,9 +287,7 @@ impl Session {
     fn try_zone(&self) -> Result<TimeZone, Failure> {
         let response = match self.client.call(ops::cluster_show().json()) {
             // Agents may not read the cluster.
-            Err(failure) if failure.status() == Some(403) => {
-                self.client.call(ops::session_show().json())
-            }
+            Err(failure) if failure.status() == Some(403) => self.client.call(ops::session_show().json()),
             other => other,
         };
         let body = response?;
@@ -366,11 +317,7 @@ impl Session {
     }
 
     /// Sends a request, and confirms it in every output format.
-    fn submit<R: DeserializeOwned, B: Serialize>(
-        &self,
-        request: Request<R, B>,
-        body: &B,
-    ) -> Result<Exit, Failure> {
+    fn submit<R: DeserializeOwned, B: Serialize>(&self, request: Request<R, B>, body: &B) -> Result<Exit, Failure> {
         self.client.send(request, body)?;
         self.print("done\n")
     }
@@ -485,11 +432,8 @@ fn own_usage(usage: &str) -> String {
 /// True if the command line asks for JSON. It is searched word by word, because it cannot be
 /// parsed.
 fn wants_json(line: &[OsString]) -> bool {
-    line.iter()
-        .any(|word| word == "--output=json" || word == "-ojson" || word == "--json")
-        || line
-            .windows(2)
-            .any(|pair| (pair[0] == "--output" || pair[0] == "-o") && pair[1] == "json")
+    line.iter().any(|word| word == "--output=json" || word == "-ojson" || word == "--json")
+        || line.windows(2).any(|pair| (pair[0] == "--output" || pair[0] == "-o") && pair[1] == "json")
 }
 
 #[cfg(test)]
@@ -499,18 +443,9 @@ mod tests {
     #[test]
     fn usage_names_what_the_command_needs() {
         for (usage, wanted) in [
-            (
-                "Usage: strowger call hangup --api <URL,…> --token-file <FILE> <ID>",
-                "Usage: strowger call hangup <ID>",
-            ),
-            (
-                "Usage: strowger call hangup --json <ID>",
-                "Usage: strowger call hangup <ID>",
-            ),
-            (
-                "Usage: strowger call hangup [OPTIONS] <ID>",
-                "Usage: strowger call hangup [OPTIONS] <ID>",
-            ),
+            ("Usage: strowger call hangup --api <URL,…> --token-file <FILE> <ID>", "Usage: strowger call hangup <ID>"),
+            ("Usage: strowger call hangup --json <ID>", "Usage: strowger call hangup <ID>"),
+            ("Usage: strowger call hangup [OPTIONS] <ID>", "Usage: strowger call hangup [OPTIONS] <ID>"),
         ] {
             assert_eq!(own_usage(usage), wanted);
         }

@@ -38,18 +38,10 @@ impl Rejects {
         }
         path.push(".rejected.csv");
         Self {
-            path: (!args.dry_run && args.file.is_file() && !args.file.starts_with("/dev"))
-                .then(|| path.into()),
+            path: (!args.dry_run && args.file.is_file() && !args.file.starts_with("/dev")).then(|| path.into()),
             writer: None,
-            headings: table
-                .columns
-                .iter()
-                .map(|column| column.heading.clone())
-                .collect(),
-            separator: table
-                .separator()
-                .and_then(|char| u8::try_from(char).ok())
-                .unwrap_or(b','),
+            headings: table.columns.iter().map(|column| column.heading.clone()).collect(),
+            separator: table.separator().and_then(|char| u8::try_from(char).ok()).unwrap_or(b','),
             count: 0,
         }
     }
@@ -81,11 +73,7 @@ impl Rejects {
 
     /// Rejects those of `rows` whose lines are listed, each once.
     pub fn add_listed(&mut self, rows: &[Row], listed: &[CustomerReject]) {
-        let reasons: BTreeMap<u64, &str> = listed
-            .iter()
-            .rev()
-            .map(|one| (one.line, one.reason.as_str()))
-            .collect();
+        let reasons: BTreeMap<u64, &str> = listed.iter().rev().map(|one| (one.line, one.reason.as_str())).collect();
         for row in rows {
             if let Some(reason) = reasons.get(&row.line) {
                 self.add(row, reason);
@@ -94,32 +82,20 @@ impl Rejects {
     }
 
     fn write(&mut self, row: &Row, reason: &str) -> io::Result<()> {
-        let guard =
-            |text: &str| format!("{}{text}", if cell::needs_guard(text) { "'" } else { "" });
+        let guard = |text: &str| format!("{}{text}", if cell::needs_guard(text) { "'" } else { "" });
         let writer = match (&self.path, &mut self.writer) {
             (None, _) => return Ok(()),
             (_, Some(writer)) => writer,
             (Some(path), empty) => {
                 // Rows hold personal data or passwords.
-                let mut file = File::options()
-                    .write(true)
-                    .create(true)
-                    .truncate(true)
-                    .mode(0o600)
-                    .open(path)?;
+                let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(path)?;
                 file.write_all("\u{feff}".as_bytes())?;
                 let mut writer = csv::WriterBuilder::new()
                     .delimiter(self.separator)
                     .terminator(csv::Terminator::CRLF)
                     .flexible(true)
                     .from_writer(file);
-                writer.write_record(
-                    self.headings
-                        .iter()
-                        .map(String::as_str)
-                        .chain(REJECT_COLUMNS)
-                        .map(guard),
-                )?;
+                writer.write_record(self.headings.iter().map(String::as_str).chain(REJECT_COLUMNS).map(guard))?;
                 empty.insert(writer)
             }
         };
@@ -133,16 +109,13 @@ impl Rejects {
     /// Names the reject file, or removes that of an earlier run. Any rejected row makes the exit code 1.
     pub fn finish(self) -> Result<Exit, Failure> {
         match (&self.path, self.count) {
-            (Some(path), 0) if path.exists() => {
-                fs::remove_file(path).map_err(|error| Failure::CustomerFile {
-                    what: format!("cannot remove the previous reject file: {error}"),
-                    place: path.display().to_string(),
-                })?
+            (Some(path), 0) if path.exists() => fs::remove_file(path).map_err(|error| Failure::CustomerFile {
+                what: format!("cannot remove the previous reject file: {error}"),
+                place: path.display().to_string(),
+            })?,
+            (Some(path), count @ 1..) => {
+                note!("rejected rows: {count}, see {}: correct and import that file", path.display())
             }
-            (Some(path), count @ 1..) => note!(
-                "rejected rows: {count}, see {}: correct and import that file",
-                path.display()
-            ),
             _ => {}
         }
         Ok(Exit::refused_if(self.count > 0))

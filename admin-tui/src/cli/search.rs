@@ -51,9 +51,7 @@ pub fn run(session: &Session, args: SearchArgs) -> Result<Exit, Failure> {
     let wanted = last.unwrap_or(limits::RECORDS_USUAL);
     let (mut rows, mut before, mut warning) = (Vec::<Value>::new(), None, None);
     while rows.len() < wanted {
-        let request = ops::history_search()
-            .params(&filters)
-            .param("last", wanted - rows.len());
+        let request = ops::history_search().params(&filters).param("last", wanted - rows.len());
         let page = session.client.call(request.params(&[("before", before)]))?;
         rows.extend(page.hits.iter().map(|hit| json!(hit)));
         (before, warning) = (page.cursor, warning.or(page.warning));
@@ -67,11 +65,7 @@ pub fn run(session: &Session, args: SearchArgs) -> Result<Exit, Failure> {
         (None, _) => {}
     }
     if before.is_some() {
-        listing::warn_truncated(
-            session.output,
-            last,
-            "for older results, raise --limit or use --to",
-        );
+        listing::warn_truncated(session.output, last, "for older results, raise --limit or use --to");
     }
     session.localise(&shape::SEARCH_HIT, &mut rows);
     session.rows(&shape::SEARCH_HIT, &rows)

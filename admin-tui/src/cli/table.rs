@@ -60,21 +60,16 @@ pub fn parse_mapping(text: &str) -> Result<(String, String), &'static str> {
 
 impl TableArgs {
     /// The reader's options, with the site's locale.
-    pub(super) fn options(
-        &self,
-        session: &Session,
-        notation: &NotationArgs,
-    ) -> Result<Options, Failure> {
+    pub(super) fn options(&self, session: &Session, notation: &NotationArgs) -> Result<Options, Failure> {
         let site: Value = match session.client.call(ops::cluster_show().json()) {
             // An agent may import cases, but not read this. On older nodes, the session has no locale.
-            Err(failure) if failure.status() == Some(403) => session
-                .client
-                .call(ops::session_show().json())
-                .unwrap_or_default(),
+            Err(failure) if failure.status() == Some(403) => {
+                session.client.call(ops::session_show().json()).unwrap_or_default()
+            }
             answer => answer?,
         };
-        let [country, timezone] = ["country", "timezone"]
-            .map(|field| site[field].as_str().unwrap_or_default().to_owned());
+        let [country, timezone] =
+            ["country", "timezone"].map(|field| site[field].as_str().unwrap_or_default().to_owned());
         Ok(self.options_in(Locale { country, timezone }, notation))
     }
 
@@ -89,17 +84,12 @@ impl TableArgs {
                 "mdy" => DateOrder::MonthFirst,
                 _ => DateOrder::YearFirst,
             }),
-            decimal_mark: notation
-                .decimal
-                .as_ref()
-                .map(|mark| if mark == "comma" { ',' } else { '.' }),
+            decimal_mark: notation.decimal.as_ref().map(|mark| if mark == "comma" { ',' } else { '.' }),
         }
     }
 
     pub fn source(&self) -> Result<Source, Failure> {
-        Source::open(&self.file)
-            .and_then(embedded_import::check_unchanged)
-            .map_err(|error| self.failure(error))
+        Source::open(&self.file).and_then(embedded_import::check_unchanged).map_err(|error| self.failure(error))
     }
 
     /// Opens and scans the table.
@@ -119,11 +109,7 @@ impl TableArgs {
     ) -> Result<(), Failure> {
         let (began, mut shown) = (Instant::now(), Instant::now());
         let (mut batch, mut bytes, mut done) = (Vec::new(), 0, 0_u64);
-        let headings: usize = table
-            .columns
-            .iter()
-            .map(|column| column.heading.len())
-            .sum();
+        let headings: usize = table.columns.iter().map(|column| column.heading.len()).sum();
         embedded_import::begin_pass(table);
         for row in table.rows() {
             let row = row.map_err(|error| self.failure(error))?;
@@ -131,9 +117,7 @@ impl TableArgs {
                 embedded_import::check_cancelled()?;
                 import(&std::mem::take(&mut batch))?;
                 bytes = 0;
-                if !embedded_import::emit(|| ImportEvent::Rows(done))
-                    && shown.elapsed() > Duration::from_secs(1)
-                {
+                if !embedded_import::emit(|| ImportEvent::Rows(done)) && shown.elapsed() > Duration::from_secs(1) {
                     shown = Instant::now();
                     let rate = u128::from(done) * 1_000 / began.elapsed().as_millis();
                     note!("{done} of {} rows, {rate} rows/s", table.row_count);
@@ -144,10 +128,7 @@ impl TableArgs {
             batch.push(row);
         }
         if done != table.row_count {
-            return Err(self.failure(Error::new(
-                "the file changed during the import",
-                "import it again",
-            )));
+            return Err(self.failure(Error::new("the file changed during the import", "import it again")));
         }
         embedded_import::check_cancelled()?;
         import(&batch)
@@ -162,11 +143,7 @@ pub fn failure(code: &str, file: &Path, error: Error) -> Failure {
         what: error.what,
         next: Some(error.next),
     };
-    Failure::Answered {
-        exit: Exit::InvalidFile,
-        status: None,
-        problem,
-    }
+    Failure::Answered { exit: Exit::InvalidFile, status: None, problem }
 }
 
 /// Prints how the table was understood.
@@ -235,11 +212,7 @@ pub(super) fn print_result(
     session.one(shape, &result)
 }
 
-pub(super) fn end_dry_run(
-    session: &Session,
-    table: &Table,
-    rejects: Rejects,
-) -> Result<Exit, Failure> {
+pub(super) fn end_dry_run(session: &Session, table: &Table, rejects: Rejects) -> Result<Exit, Failure> {
     end_dry_run_with(session, table, rejects, json!({}))
 }
 
@@ -257,9 +230,9 @@ pub(super) fn end_dry_run_with(
         result[field] = json!(count);
     }
     match session.output {
-        Output::Table => session.print(&format!(
-            "dry run, nothing changed: {rows} rows, {valid} valid, {rejected} rejected\n"
-        )),
+        Output::Table => {
+            session.print(&format!("dry run, nothing changed: {rows} rows, {valid} valid, {rejected} rejected\n"))
+        }
         Output::Json | Output::Csv => print_result(session, table, &shape::DRY_RUN, result),
     }?;
     rejects.finish()

@@ -53,8 +53,7 @@ impl Client {
     /// exists from that level on.
     pub(crate) fn require_level_3(&self, options: &str) -> Result<(), Failure> {
         let path = ops::node_addresses::OPERATION.path;
-        let window =
-            self.download_with_header(path, &mut std::io::sink(), IDEMPOTENCY_WINDOW_HEADER)?;
+        let window = self.download_with_header(path, &mut std::io::sink(), IDEMPOTENCY_WINDOW_HEADER)?;
         if window.is_some() {
             return Ok(());
         }
@@ -64,24 +63,13 @@ impl Client {
 
     /// How far back the cluster knows keys, which is zero before feature level 3. `None` if the node is unavailable.
     fn idempotency_window(&self, endpoint: &Endpoint) -> Option<Duration> {
-        let mut request = self
-            .agent
-            .get(&endpoint.url(ops::node_addresses::OPERATION.path));
+        let mut request = self.agent.get(&endpoint.url(ops::node_addresses::OPERATION.path));
         if let Some(token) = &self.access.token {
             request = request.header("Authorization", token.header());
         }
-        let request = request
-            .config()
-            .timeout_global(Some(limits::RETRY_PROBE_TIMEOUT))
-            .build();
-        let response = request
-            .call()
-            .ok()
-            .filter(|response| !response.status().is_server_error())?;
-        let ms = response
-            .headers()
-            .get(IDEMPOTENCY_WINDOW_HEADER)
-            .and_then(|value| value.to_str().ok()?.parse().ok());
+        let request = request.config().timeout_global(Some(limits::RETRY_PROBE_TIMEOUT)).build();
+        let response = request.call().ok().filter(|response| !response.status().is_server_error())?;
+        let ms = response.headers().get(IDEMPOTENCY_WINDOW_HEADER).and_then(|value| value.to_str().ok()?.parse().ok());
         Some(Duration::from_millis(ms.unwrap_or(0)))
     }
 }

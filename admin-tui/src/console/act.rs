@@ -22,10 +22,7 @@ use strowger_api::ops::{self, Request};
 use strowger_api::{Action, Agent};
 
 use super::app::{App, Effect, Mode};
-use super::ask::{
-    CustomerAction, InputPrompt, PhoneAction, PromptChoice, PromptInputMode, PromptPurpose,
-    PromptReply,
-};
+use super::ask::{CustomerAction, InputPrompt, PhoneAction, PromptChoice, PromptInputMode, PromptPurpose, PromptReply};
 use super::keys::{ConsoleKeyAction, Verb};
 use super::resource::invocation::{Invocation, OperationRequest};
 use super::target::{Target, TargetKind};
@@ -98,11 +95,7 @@ pub(super) enum Plan {
 
 impl Plan {
     fn confirm_if(needs_confirmation: bool, action: UserAction) -> Self {
-        if needs_confirmation {
-            Self::Sure(action)
-        } else {
-            Self::Now(action)
-        }
+        if needs_confirmation { Self::Sure(action) } else { Self::Now(action) }
     }
 }
 
@@ -116,9 +109,7 @@ fn is_harmful(order: &WriteRequest) -> bool {
     matches!(
         order,
         WriteRequest::Command(
-            Action::AgentSignOut { .. }
-                | Action::NodeDrain { .. }
-                | Action::TrunkUse { on: false, .. }
+            Action::AgentSignOut { .. } | Action::NodeDrain { .. } | Action::TrunkUse { on: false, .. }
         )
     )
 }
@@ -229,12 +220,7 @@ impl App {
         self.follow(Plan::Now(undoing))
     }
 
-    pub(super) fn show_result(
-        &mut self,
-        deed: UserAction,
-        outcome: Result<(), Failure>,
-        now: Instant,
-    ) {
+    pub(super) fn show_result(&mut self, deed: UserAction, outcome: Result<(), Failure>, now: Instant) {
         match outcome {
             Ok(()) => (self.last, self.done_at, self.marks.undo) = (Some(deed), Some(now), None),
             Err(failure) => self.show_error(format!("{}: {}", deed.what, failure.summary())),
@@ -244,18 +230,12 @@ impl App {
     fn plan(&self, verb: Verb, target: &Target) -> Plan {
         match target.kind {
             _ if verb == Verb::Acknowledge => self.plan_to_acknowledge(target),
-            _ if matches!(verb, Verb::Edit | Verb::Lend | Verb::Invite) => {
-                self.plan_config(verb, target)
-            }
+            _ if matches!(verb, Verb::Edit | Verb::Lend | Verb::Invite) => self.plan_config(verb, target),
             TargetKind::Agent => self.plan_for_agent(verb, target),
             TargetKind::Call => self.plan_for_call(verb, target),
             TargetKind::Customer if verb == Verb::List => self.plan_add_to_campaign(target),
-            TargetKind::Unreached | TargetKind::Customer | TargetKind::Callback => {
-                self.plan_for_customer(verb, target)
-            }
-            TargetKind::Talk if verb == Verb::Hear => {
-                self.at_phone(PhoneAction::Recording(target.id.clone()))
-            }
+            TargetKind::Unreached | TargetKind::Customer | TargetKind::Callback => self.plan_for_customer(verb, target),
+            TargetKind::Talk if verb == Verb::Hear => self.at_phone(PhoneAction::Recording(target.id.clone())),
             TargetKind::Talk if verb == Verb::Mark => self.plan_rating_prompt(target),
             TargetKind::Talk if verb == Verb::Link => Plan::Link(target.id.clone()),
             TargetKind::Talk if verb == Verb::Review => self.plan_review(target),
@@ -271,9 +251,7 @@ impl App {
             TargetKind::Phone | TargetKind::Node | TargetKind::Trunk | TargetKind::Hours => {
                 self.plan_for_machine(verb, target)
             }
-            TargetKind::Conversation | TargetKind::MessageProblem => {
-                self.plan_for_conversation(verb, target)
-            }
+            TargetKind::Conversation | TargetKind::MessageProblem => self.plan_for_conversation(verb, target),
             TargetKind::Resource
             | TargetKind::Channel
             | TargetKind::Alarm
@@ -315,34 +293,16 @@ impl App {
                 let waits = self.model.board.callers.iter().find(|one| one.call == call);
                 let known = self.model.call(&call).and_then(|one| one.priority);
                 let weight = waits.map(|one| one.priority).or(known);
-                let back = weight.map(|weight| Action::CallPrioritize {
-                    call: call.clone(),
-                    weight,
-                });
+                let back = weight.map(|weight| Action::CallPrioritize { call: call.clone(), weight });
                 let what = with("prioritise {call}");
-                Plan::Now(deed(
-                    what,
-                    Action::CallPrioritize {
-                        call,
-                        weight: FIRST,
-                    },
-                    back,
-                ))
+                Plan::Now(deed(what, Action::CallPrioritize { call, weight: FIRST }, back))
             }
             Verb::Prefer => {
                 let text = with("reserve {call} for which agent?");
                 let items = self.agents(|one| one.state != "signed_out", |one| one.id.clone());
-                Plan::Ask(InputPrompt::choice(
-                    text,
-                    PromptPurpose::Prefer(call),
-                    items,
-                ))
+                Plan::Ask(InputPrompt::choice(text, PromptPurpose::Prefer(call), items))
             }
-            Verb::HangUp => Plan::Sure(deed(
-                with("hang up {call}"),
-                Action::CallHangup { call },
-                None,
-            )),
+            Verb::HangUp => Plan::Sure(deed(with("hang up {call}"), Action::CallHangup { call }, None)),
             Verb::Listen | Verb::Whisper | Verb::Barge | Verb::TakeOver => {
                 let mode = match verb {
                     Verb::Whisper => "whisper",
@@ -380,24 +340,13 @@ impl App {
             }
             Verb::Park => {
                 let (place, by) = (None, None);
-                Plan::Sure(deed(
-                    with("park {call}"),
-                    Action::CallPark { call, place, by },
-                    None,
-                ))
+                Plan::Sure(deed(with("park {call}"), Action::CallPark { call, place, by }, None))
             }
             Verb::Record => {
                 let known = self.model.call(&call);
                 let is_on = known.is_some_and(|one| one.recording.as_deref() == Some("on"));
-                let what = if is_on {
-                    with("pause recording of {call}")
-                } else {
-                    with("record {call}")
-                };
-                let record = |on| Action::CallRecord {
-                    call: call.clone(),
-                    on,
-                };
+                let what = if is_on { with("pause recording of {call}") } else { with("record {call}") };
+                let record = |on| Action::CallRecord { call: call.clone(), on };
                 Plan::Now(deed(what, record(!is_on), Some(record(is_on))))
             }
             _ => self.no_plan(),
@@ -421,40 +370,27 @@ impl App {
                 };
                 let who = name(TargetKind::Call, &call);
                 let what = words.format(text, &[("at", at.as_str()), ("call", who.as_str())]);
-                let action = Action::CallListen {
-                    call,
-                    at,
-                    mode: Some(mode.to_owned()),
-                    whisper_to: None,
-                };
+                let action = Action::CallListen { call, at, mode: Some(mode.to_owned()), whisper_to: None };
                 // The agent is let go, and the customer may hear the user.
                 let is_heard = matches!(mode, "join" | "take_over");
                 Plan::confirm_if(is_heard, deed(what, action, None))
             }
             PhoneAction::Recording(call) => {
                 let who = name(TargetKind::Call, &call);
-                let what = words.format(
-                    "play recording of {call} on {at}",
-                    &[("call", who.as_str()), ("at", at.as_str())],
-                );
+                let what =
+                    words.format("play recording of {call} on {at}", &[("call", who.as_str()), ("at", at.as_str())]);
                 Plan::Now(play(what, ops::recording_play(&call), &at))
             }
             PhoneAction::Message(id) => {
                 let who = breadcrumb(&self.model, words, &Target::new(TargetKind::Message, &id));
-                let what = words.format(
-                    "play {message} on {at}",
-                    &[("message", who.as_str()), ("at", at.as_str())],
-                );
+                let what = words.format("play {message} on {at}", &[("message", who.as_str()), ("at", at.as_str())]);
                 Plan::Now(play(what, ops::mailbox_play(&id), &at))
             }
         }
     }
 
     fn phone_question(&self, wanted: Option<PhoneAction>) -> InputPrompt {
-        let text = self
-            .translations()
-            .translate("what is your extension?")
-            .to_owned();
+        let text = self.translations().translate("what is your extension?").to_owned();
         InputPrompt::free_text(text, PromptPurpose::Phone(wanted))
     }
 
@@ -472,16 +408,12 @@ impl App {
                 if let Some(no) = self.check_callback(&id, &who) {
                     return no;
                 }
-                let back = Action::CallbackCancel {
-                    callback: id.clone(),
-                };
+                let back = Action::CallbackCancel { callback: id.clone() };
                 let action = Action::CallbackTake { caller: id };
                 let what = with("queue a callback to {who}");
                 Plan::Now(deed(what, action, Some(back)))
             }
-            (TargetKind::Customer, Verb::Dial) if self.model.customer(&id).is_none() => {
-                self.plan_to_know(target)
-            }
+            (TargetKind::Customer, Verb::Dial) if self.model.customer(&id).is_none() => self.plan_to_know(target),
             (kind, Verb::Dial) => {
                 let unreached = self.model.unreached.iter().find(|one| one.id == id);
                 let to = match kind {
@@ -512,12 +444,7 @@ impl App {
         );
         let text = with("call {who} from which extension? It rings first");
         let then = PromptPurpose::Dial(to);
-        Plan::Ask(InputPrompt::new(
-            text,
-            then,
-            items,
-            PromptInputMode::FirstOrNumber,
-        ))
+        Plan::Ask(InputPrompt::new(text, then, items, PromptInputMode::FirstOrNumber))
     }
 
     fn number_of_customer(&self, id: &str) -> Option<String> {
@@ -545,10 +472,7 @@ impl App {
                     let owner = agents.find(|one| one.extension.as_ref() == Some(&mailbox.name));
                     let owner = owner.map(|one| agent_label(one.name.as_deref(), &one.id));
                     let owner = owner.unwrap_or_default();
-                    item(
-                        &mailbox.name,
-                        format!("{} {owner}", mailbox.name).trim_end(),
-                    )
+                    item(&mailbox.name, format!("{} {owner}", mailbox.name).trim_end())
                 });
                 let then = PromptPurpose::Give(id.to_owned());
                 Plan::Ask(InputPrompt::choice(text, then, items.collect()))
@@ -573,16 +497,9 @@ impl App {
                 Plan::Ask(InputPrompt::free_text(text, PromptPurpose::Forward(who)))
             }
             (TargetKind::Phone, Verb::Silence | Verb::Ring) => {
-                let silent = |on| Action::ExtensionDnd {
-                    extension: who.clone(),
-                    on,
-                };
+                let silent = |on| Action::ExtensionDnd { extension: who.clone(), on };
                 let on = verb == Verb::Silence;
-                let what = if on {
-                    with("enable DND for {who}")
-                } else {
-                    with("disable DND for {who}")
-                };
+                let what = if on { with("enable DND for {who}") } else { with("disable DND for {who}") };
                 Plan::Now(deed(what, silent(on), Some(silent(!on))))
             }
             (TargetKind::Node, Verb::TakeOut) => {
@@ -596,16 +513,9 @@ impl App {
                 Plan::Now(deed(what, Action::NodeUndrain { node: id }, Some(back)))
             }
             (TargetKind::Trunk, Verb::TakeOut | Verb::PutBack) => {
-                let using = |on| Action::TrunkUse {
-                    trunk: id.clone(),
-                    on,
-                };
+                let using = |on| Action::TrunkUse { trunk: id.clone(), on };
                 if verb == Verb::PutBack {
-                    return Plan::Now(deed(
-                        with("return {who} to service"),
-                        using(true),
-                        Some(using(false)),
-                    ));
+                    return Plan::Now(deed(with("return {who} to service"), using(true), Some(using(false))));
                 }
                 let what = with("disable outbound calls on {who}");
                 Plan::Sure(deed(what, using(false), Some(using(true))))
@@ -643,39 +553,22 @@ impl App {
             PromptPurpose::Prefer(call) => {
                 let who = name(TargetKind::Call, &call);
                 let agent = name(TargetKind::Agent, &answer);
-                let what = words.format(
-                    "reserve {call} for {agent}",
-                    &[("call", who.as_str()), ("agent", agent.as_str())],
-                );
-                let action = Action::CallPrefer {
-                    call,
-                    agent: answer,
-                };
+                let what =
+                    words.format("reserve {call} for {agent}", &[("call", who.as_str()), ("agent", agent.as_str())]);
+                let action = Action::CallPrefer { call, agent: answer };
                 Plan::Now(deed(what, action, None))
             }
             PromptPurpose::PassOn { call, consult } => {
                 let who = name(TargetKind::Call, &call);
-                let text = if consult {
-                    english("consult {to} on {call}")
-                } else {
-                    english("transfer {call} to {to}")
-                };
+                let text = if consult { english("consult {to} on {call}") } else { english("transfer {call} to {to}") };
                 let what = words.format(text, &[("call", who.as_str()), ("to", answer.as_str())]);
-                let action = Action::CallTransfer {
-                    call,
-                    to: answer,
-                    by: None,
-                    consult,
-                };
+                let action = Action::CallTransfer { call, to: answer, by: None, consult };
                 Plan::Now(deed(what, action, None))
             }
             PromptPurpose::Forward(extension) => {
                 let number = Some(answer).filter(|number| !number.is_empty());
                 let to = number.clone().unwrap_or_else(|| "-".to_owned());
-                let what = words.format(
-                    "forward {who} to {to}",
-                    &[("who", extension.as_str()), ("to", to.as_str())],
-                );
+                let what = words.format("forward {who} to {to}", &[("who", extension.as_str()), ("to", to.as_str())]);
                 let ends_all = number.is_none();
                 let action = Action::ExtensionForward {
                     extension,
@@ -691,17 +584,12 @@ impl App {
             }
             PromptPurpose::Give(message) => {
                 let who = name(TargetKind::Message, &message);
-                let what = words.format(
-                    "assign {message} to {to}",
-                    &[("message", who.as_str()), ("to", answer.as_str())],
-                );
-                let order =
-                    WriteRequest::send(ops::mailbox_forward(&message), json!({ "to": answer }));
+                let what =
+                    words.format("assign {message} to {to}", &[("message", who.as_str()), ("to", answer.as_str())]);
+                let order = WriteRequest::send(ops::mailbox_forward(&message), json!({ "to": answer }));
                 Plan::Now(UserAction::new(&what, order, None))
             }
-            PromptPurpose::Message(_) if answer.trim().is_empty() => {
-                self.refuse(english("no text entered"))
-            }
+            PromptPurpose::Message(_) if answer.trim().is_empty() => self.refuse(english("no text entered")),
             PromptPurpose::Message(agent) => {
                 let who = name(TargetKind::Agent, &agent);
                 let what = words.format("send message to {who}", &[("who", who)]);
@@ -711,10 +599,7 @@ impl App {
             PromptPurpose::TransferConversation(id) => self.transfer_conversation(&id, &answer),
             PromptPurpose::Mark(call) => self.plan_rating(&call, &answer),
             PromptPurpose::Dial(to) => {
-                let what = words.format(
-                    "call {to} from {at}",
-                    &[("to", to.as_str()), ("at", answer.as_str())],
-                );
+                let what = words.format("call {to} from {at}", &[("to", to.as_str()), ("at", answer.as_str())]);
                 let action = Action::CallDial {
                     extension: answer,
                     to,
@@ -729,53 +614,34 @@ impl App {
             PromptPurpose::Hours { hours, open } => match text::duration_s(&answer) {
                 Err(_) => self.refuse(english("invalid duration: use e.g. 30m, 2h or 1d")),
                 Ok(seconds) => {
-                    let text = if open {
-                        english("open {hours} for {time}")
-                    } else {
-                        english("close {hours} for {time}")
-                    };
-                    let what = words.format(
-                        text,
-                        &[("hours", hours.as_str()), ("time", answer.as_str())],
-                    );
+                    let text =
+                        if open { english("open {hours} for {time}") } else { english("close {hours} for {time}") };
+                    let what = words.format(text, &[("hours", hours.as_str()), ("time", answer.as_str())]);
                     let mut known = self.model.hours.iter();
                     let known = known.find(|one| one.name == hours);
                     let by_site = known.is_some_and(|one| one.overridden_until_at.is_none());
                     let back = by_site.then(|| follow_site(hours.clone()));
-                    let action = Action::HoursOverride {
-                        hours,
-                        open: Some(open),
-                        for_s: Some(seconds),
-                    };
+                    let action = Action::HoursOverride { hours, open: Some(open), for_s: Some(seconds) };
                     Plan::Now(deed(what, action, back))
                 }
             },
             PromptPurpose::Config(choice) => self.plan_choice(choice, answer),
             PromptPurpose::Serve(service) => self.plan_customer_action(service, &answer),
-            PromptPurpose::Team
-            | PromptPurpose::Time(_)
-            | PromptPurpose::Phone(_)
-            | PromptPurpose::Command(_) => self.no_plan(),
+            PromptPurpose::Team | PromptPurpose::Time(_) | PromptPurpose::Phone(_) | PromptPurpose::Command(_) => {
+                self.no_plan()
+            }
         }
     }
 
     /// Agents as answers, those first who have been in their state for the longest time.
-    fn agents(
-        &self,
-        is_meant: impl Fn(&Agent) -> bool,
-        value: impl Fn(&Agent) -> String,
-    ) -> Vec<PromptChoice> {
+    fn agents(&self, is_meant: impl Fn(&Agent) -> bool, value: impl Fn(&Agent) -> String) -> Vec<PromptChoice> {
         let agents = self.model.agents.iter().filter(|one| is_meant(one));
         let mut agents: Vec<_> = agents.collect();
         agents.sort_by(|one, other| one.since_at.cmp(&other.since_at));
         let items = agents.into_iter().map(|one| {
             let value = value(one);
             let who = agent_label(one.name.as_deref(), &one.id);
-            let label = if value == one.id {
-                who
-            } else {
-                format!("{value} {who}")
-            };
+            let label = if value == one.id { who } else { format!("{value} {who}") };
             item(&value, &label)
         });
         items.filter(|item| !item.value.is_empty()).collect()
@@ -783,10 +649,7 @@ impl App {
 }
 
 fn item(value: &str, label: &str) -> PromptChoice {
-    PromptChoice {
-        value: value.to_owned(),
-        label: text::sanitise(label).into_owned(),
-    }
+    PromptChoice { value: value.to_owned(), label: text::sanitise(label).into_owned() }
 }
 
 fn extension_of(agent: &Agent) -> String {
@@ -794,11 +657,7 @@ fn extension_of(agent: &Agent) -> String {
 }
 
 fn follow_site(hours: String) -> Action {
-    Action::HoursOverride {
-        hours,
-        open: None,
-        for_s: None,
-    }
+    Action::HoursOverride { hours, open: None, for_s: None }
 }
 
 fn play(what: String, request: Request<Value, ops::PlaybackTarget>, at: &str) -> UserAction {

@@ -196,11 +196,7 @@ pub struct App {
 impl App {
     /// The console in a language, perhaps for somebody who sits at a phone.
     pub fn new(languages: Languages, phone: Option<String>) -> Self {
-        Self {
-            languages,
-            phone,
-            ..Self::default()
-        }
+        Self { languages, phone, ..Self::default() }
     }
 
     pub fn translations(&self) -> &Translations {
@@ -208,11 +204,7 @@ impl App {
     }
 
     pub fn view_context(&self, now: Instant) -> ViewContext<'_> {
-        ViewContext {
-            model: &self.model,
-            words: self.translations(),
-            now,
-        }
+        ViewContext { model: &self.model, words: self.translations(), now }
     }
 
     /// Handles a message; the caller carries out the effects in order.
@@ -228,8 +220,7 @@ impl App {
                 Vec::new()
             }
             Msg::Answered(answer, node) => {
-                let is_other =
-                    self.link.node.as_ref() != Some(&node) || self.link.trouble.is_some();
+                let is_other = self.link.node.as_ref() != Some(&node) || self.link.trouble.is_some();
                 self.link.trouble = None;
                 self.link.node = Some(node);
                 let is_other = self.refusals.remove(&answer.topic()).is_some() || is_other;
@@ -266,11 +257,7 @@ impl App {
             Msg::Linked(made) => self.on_link_created(made),
             Msg::Attached(node) => {
                 self.mark_transfers_unknown();
-                self.link = ClusterConnection {
-                    node: Some(node),
-                    stream: true,
-                    trouble: None,
-                };
+                self.link = ClusterConnection { node: Some(node), stream: true, trouble: None };
                 self.model.books.invalidate(&[]);
                 Vec::new()
             }
@@ -342,11 +329,7 @@ impl App {
             return self.listing().is_none_or(|listing| listing.is_loaded());
         }
         if self.view == View::History {
-            return self
-                .model
-                .history
-                .for_path(&super::paths::history(self.filter()))
-                .is_some();
+            return self.model.history.for_path(&super::paths::history(self.filter())).is_some();
         }
         self.model.books.age(self.view.topic(), now).is_some() || self.view == View::Anyone
     }
@@ -373,11 +356,8 @@ impl App {
     /// A list, filtered and sorted as the user wants it.
     pub fn grid(&self, part: Pane, now: Instant) -> Arc<Grid> {
         let (filter, sort) = (self.filter(), self.sort(part));
-        let made = GridCacheKey {
-            filter: filter.to_owned(),
-            sort,
-            second: self.model.clock_ms(now).map(|ms| ms / 1_000),
-        };
+        let made =
+            GridCacheKey { filter: filter.to_owned(), sort, second: self.model.clock_ms(now).map(|ms| ms / 1_000) };
         let make = || views::grid(part, &self.view_context(now), filter).sorted(sort);
         self.grids.get(part, made, make)
     }
@@ -393,9 +373,7 @@ impl App {
 
     pub fn selected_index(&self, part: Pane, grid: &Grid) -> Option<usize> {
         let selection = self.selections.get(&part);
-        selection.map_or((!grid.rows.is_empty()).then_some(0), |one| {
-            one.index(&grid.rows)
-        })
+        selection.map_or((!grid.rows.is_empty()).then_some(0), |one| one.index(&grid.rows))
     }
 
     /// The lines of the thing that is open, and the index of the selected one.
@@ -449,10 +427,7 @@ impl App {
     }
 
     /// The commands that the user may give on a row of this kind.
-    pub(super) fn bindings_for(
-        &self,
-        kind: Option<TargetKind>,
-    ) -> impl Iterator<Item = &'static Binding> {
+    pub(super) fn bindings_for(&self, kind: Option<TargetKind>) -> impl Iterator<Item = &'static Binding> {
         let may_change = !self.is_read_only;
         let all = BINDINGS.iter().filter(|one| self.fits_view(one.act));
         all.filter(move |one| one.applies_to(kind) && (may_change || !one.act.is_mutating()))
@@ -588,8 +563,7 @@ impl App {
             return Some(words.translate("read-only mode: press R to allow changes"));
         }
         let kind = self.intended_target(now).map(|target| target.kind);
-        (!self.permits(act, kind))
-            .then(|| words.translate("not available here, or not permitted for your role"))
+        (!self.permits(act, kind)).then(|| words.translate("not available here, or not permitted for your role"))
     }
 
     pub(super) fn dispatch(&mut self, act: ConsoleKeyAction, now: Instant) -> Vec<Effect> {
@@ -681,8 +655,7 @@ impl App {
     /// Shows the agents of a team.
     pub(super) fn show_team(&mut self, team: &str) {
         self.show_view(View::Agents);
-        self.filters
-            .insert(View::Agents, format!("team:{}", team.replace(' ', "_")));
+        self.filters.insert(View::Agents, format!("team:{}", team.replace(' ', "_")));
     }
 
     /// Goes on by a part of the first screen, or by a view.
@@ -690,9 +663,7 @@ impl App {
         if self.view != View::Now || !self.opened.is_empty() {
             let all = View::ALL.len();
             let step = if by > 0 { 1 } else { all - 1 };
-            let next = (1..all)
-                .map(|count| self.view.cycle(count * step))
-                .find(|view| self.permits_view(*view));
+            let next = (1..all).map(|count| self.view.cycle(count * step)).find(|view| self.permits_view(*view));
             return self.show_view(next.unwrap_or(View::Now));
         }
         let parts = &self.drawn.parts;
@@ -718,8 +689,8 @@ impl App {
             TargetKind::Past => return self.open_past_row(&target.id),
             TargetKind::List => {
                 let view = View::ALL.into_iter().find(|view| view.title() == target.id);
-                if let Some(list) = catalogue::list(&target.id)
-                    .filter(|_| view.is_none() || self.view == View::Resources)
+                if let Some(list) =
+                    catalogue::list(&target.id).filter(|_| view.is_none() || self.view == View::Resources)
                 {
                     // Opening a list has no effects; its subscription fetches it.
                     self.invoke(Invocation::new(list));
@@ -738,10 +709,7 @@ impl App {
             }
             _ => {}
         }
-        self.opened.push(DetailPage {
-            target,
-            selection: Selection::default(),
-        });
+        self.opened.push(DetailPage { target, selection: Selection::default() });
         self.ask_anew();
     }
 

@@ -105,13 +105,9 @@ impl PromptChoice {
     fn rank(&self, wanted: &str) -> (bool, bool) {
         // Both start with the title, translated or in English, and two spaces.
         let is_title = |text: &str| text.to_lowercase().split("  ").next() == Some(wanted);
-        let is_exact = self.value.starts_with(char::is_uppercase)
-            && (is_title(&self.label) || is_title(&self.value));
+        let is_exact = self.value.starts_with(char::is_uppercase) && (is_title(&self.label) || is_title(&self.value));
         let words = format!(" {} {}", self.label, self.value).to_lowercase();
-        (
-            !is_exact,
-            wanted.is_ascii() && !words.contains(&format!(" {wanted}")),
-        )
+        (!is_exact, wanted.is_ascii() && !words.contains(&format!(" {wanted}")))
     }
 }
 
@@ -153,21 +149,8 @@ pub enum PromptReply {
 
 impl InputPrompt {
     /// A question with answers to choose from.
-    pub fn new(
-        text: String,
-        then: PromptPurpose,
-        items: Vec<PromptChoice>,
-        freedom: PromptInputMode,
-    ) -> Self {
-        Self {
-            text,
-            then,
-            typed: String::new(),
-            items,
-            freedom,
-            place: 0,
-            has_moved: false,
-        }
+    pub fn new(text: String, then: PromptPurpose, items: Vec<PromptChoice>, freedom: PromptInputMode) -> Self {
+        Self { text, then, typed: String::new(), items, freedom, place: 0, has_moved: false }
     }
 
     pub fn free_text(text: String, then: PromptPurpose) -> Self {
@@ -212,9 +195,9 @@ impl InputPrompt {
 
     pub fn push_char(&mut self, letter: char) {
         let most = match self.then {
-            PromptPurpose::Message(_)
-            | PromptPurpose::Mark(_)
-            | PromptPurpose::Bulk(Verb::Message) => limits::MESSAGE_CHARS_MAX,
+            PromptPurpose::Message(_) | PromptPurpose::Mark(_) | PromptPurpose::Bulk(Verb::Message) => {
+                limits::MESSAGE_CHARS_MAX
+            }
             PromptPurpose::Serve(CustomerAction::Note(_) | CustomerAction::Settle(_))
             | PromptPurpose::Bulk(Verb::Note | Verb::Settle) => limits::NOTE_CHARS_MAX,
             _ => limits::FILTER_CHARS_MAX,
@@ -273,9 +256,7 @@ impl InputPrompt {
         let typed = self.typed.trim();
         match self.freedom {
             PromptInputMode::None => PromptReply::NotYet,
-            PromptInputMode::Number | PromptInputMode::FirstOrNumber if typed.is_empty() => {
-                PromptReply::NotYet
-            }
+            PromptInputMode::Number | PromptInputMode::FirstOrNumber if typed.is_empty() => PromptReply::NotYet,
             PromptInputMode::Number | PromptInputMode::FirstOrNumber | PromptInputMode::Text => {
                 PromptReply::Given(typed.to_owned(), None)
             }
@@ -289,16 +270,8 @@ mod tests {
 
     fn question(freedom: PromptInputMode) -> InputPrompt {
         let items = [("1001", "1001 王小明"), ("1002", "1002 李娜")];
-        let items = items.map(|(value, label)| PromptChoice {
-            value: value.to_owned(),
-            label: label.to_owned(),
-        });
-        InputPrompt::new(
-            String::new(),
-            PromptPurpose::Phone(None),
-            items.to_vec(),
-            freedom,
-        )
+        let items = items.map(|(value, label)| PromptChoice { value: value.to_owned(), label: label.to_owned() });
+        InputPrompt::new(String::new(), PromptPurpose::Phone(None), items.to_vec(), freedom)
     }
 
     #[test]
@@ -330,9 +303,6 @@ mod tests {
             let got = question.handle_key(KeyCode::Enter, 10);
             assert_eq!(got, reply, "{freedom:?} {keys}");
         }
-        assert_eq!(
-            question(Text).handle_key(KeyCode::Esc, 10),
-            PromptReply::Nothing
-        );
+        assert_eq!(question(Text).handle_key(KeyCode::Esc, 10), PromptReply::Nothing);
     }
 }

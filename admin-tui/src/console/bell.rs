@@ -24,14 +24,10 @@ impl Bell {
         let mut is_new = false;
         for queue in queues {
             for threshold in &queue.breaches {
-                is_new |= self
-                    .breached
-                    .insert((queue.name.clone(), threshold.clone()), now)
-                    .is_none();
+                is_new |= self.breached.insert((queue.name.clone(), threshold.clone()), now).is_none();
             }
         }
-        self.breached
-            .retain(|_, seen| now.saturating_duration_since(*seen) < REARM_AFTER);
+        self.breached.retain(|_, seen| now.saturating_duration_since(*seen) < REARM_AFTER);
         is_new && !self.is_muted
     }
 }
@@ -43,10 +39,7 @@ impl App {
             true => self.translations().translate("bell off"),
             false => self.translations().translate("bell on"),
         };
-        self.notice = Some(Notice {
-            text: text.to_owned(),
-            is_bad: false,
-        });
+        self.notice = Some(Notice { text: text.to_owned(), is_bad: false });
     }
 }
 
@@ -66,16 +59,9 @@ mod tests {
             (62, "billing", true, false),
         ] {
             bell.is_muted = is_muted;
-            let queue = BoardQueue {
-                name: name.to_owned(),
-                breaches: vec!["wait".to_owned()],
-                ..BoardQueue::default()
-            };
-            assert_eq!(
-                bell.observe(&[queue], start + Duration::from_secs(second)),
-                rings,
-                "{second}"
-            );
+            let queue =
+                BoardQueue { name: name.to_owned(), breaches: vec!["wait".to_owned()], ..BoardQueue::default() };
+            assert_eq!(bell.observe(&[queue], start + Duration::from_secs(second)), rings, "{second}");
         }
     }
 }

@@ -228,9 +228,7 @@ mod tests {
             let (topic, path) = (Topic::Cases, "/v1/cases".to_owned());
             let ask = FetchRequest { topic, path };
             let freshness = Freshness::News;
-            !books
-                .take_due(vec![TopicSubscription { ask, freshness }], now)
-                .is_empty()
+            !books.take_due(vec![TopicSubscription { ask, freshness }], now).is_empty()
         };
         assert!(is_due(&mut books, start));
         books.on_response(Topic::Cases, start);

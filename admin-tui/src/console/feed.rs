@@ -13,9 +13,7 @@ use super::act::{UserAction, WriteRequest};
 use super::app::Msg;
 use super::due::FetchRequest;
 use super::mirror::Mirrors;
-use super::model::{
-    CaseCauses, CustomerRecords, FunnelData, PathResponse, Topic, TopicResponse, Transcript,
-};
+use super::model::{CaseCauses, CustomerRecords, FunnelData, PathResponse, Topic, TopicResponse, Transcript};
 use super::resource::permissions::Permissions;
 use super::trial::DryRunPage;
 use crate::client::Client;
@@ -51,13 +49,8 @@ pub fn spawn_fetch(client: &Client, mirrors: &Arc<Mirrors>, ask: FetchRequest, t
 /// Parked conversations must not crowd out older ones that need an agent.
 fn conversations(client: &Client, path: &str) -> Result<Vec<api::Conversation>, Failure> {
     let mut all: Vec<api::Conversation> = client.get(path)?;
-    let has_parked = all
-        .iter()
-        .any(|one| matches!(one.state.as_str(), "pending" | "snoozed"));
-    if let Some(last) = all
-        .get(limits::CONVERSATIONS_SHOWN - 1)
-        .filter(|_| has_parked)
-    {
+    let has_parked = all.iter().any(|one| matches!(one.state.as_str(), "pending" | "snoozed"));
+    if let Some(last) = all.get(limits::CONVERSATIONS_SHOWN - 1).filter(|_| has_parked) {
         let older = ops::interaction_list()
             .param("state", "unparked")
             .param("before", &last.id)
@@ -77,11 +70,8 @@ fn transcript(client: &Client, path: &str) -> Result<Transcript, Failure> {
     };
     let mut messages: Vec<api::ConversationMessage> = Vec::new();
     while after < conversation.messages {
-        let page = client.call(
-            ops::interaction_transcript(&conversation.id)
-                .param("after", after)
-                .param("limit", 40),
-        )?;
+        let page =
+            client.call(ops::interaction_transcript(&conversation.id).param("after", after).param("limit", 40))?;
         after = page.last().map_or(u32::MAX, |message| message.seq);
         messages.extend(page);
     }
@@ -92,9 +82,7 @@ fn transcript(client: &Client, path: &str) -> Result<Transcript, Failure> {
     Ok(Transcript {
         messages: messages.split_off(messages.len().saturating_sub(shown)),
         // Not every role may read routing decisions.
-        offers: client
-            .call(ops::call_why(&conversation.id))
-            .unwrap_or_default(),
+        offers: client.call(ops::call_why(&conversation.id)).unwrap_or_default(),
         conversation,
     })
 }
@@ -132,9 +120,7 @@ fn fetch(client: &Client, ask: &FetchRequest) -> Result<TopicResponse, Failure> 
         Topic::Hours => TopicResponse::Hours(client.get(path)?),
         Topic::Customers => TopicResponse::Customers(client.get(path)?),
         Topic::Card => TopicResponse::Card(client.get(path)?),
-        Topic::Belongings => {
-            TopicResponse::Belongings(PathResponse::new(path, belongings(client, path)?))
-        }
+        Topic::Belongings => TopicResponse::Belongings(PathResponse::new(path, belongings(client, path)?)),
         Topic::OwnCases => TopicResponse::OwnCases(PathResponse::new(path, client.get(path)?)),
         Topic::Versions => TopicResponse::Versions(PathResponse::new(path, client.get(path)?)),
         Topic::Talk => TopicResponse::Talk(client.get(path)?),
@@ -167,9 +153,7 @@ fn fetch(client: &Client, ask: &FetchRequest) -> Result<TopicResponse, Failure> 
         Topic::Members => TopicResponse::Members(PathResponse::new(path, client.get(path)?)),
         Topic::Permissions => TopicResponse::Permissions(Permissions::fetch(client)?),
         Topic::Unwritten => TopicResponse::Unwritten(client.get(path)?),
-        Topic::Targets => {
-            TopicResponse::Targets((client.get(path)?, client.call(ops::canary_list())?))
-        }
+        Topic::Targets => TopicResponse::Targets((client.get(path)?, client.call(ops::canary_list())?)),
         Topic::Past | Topic::PastDetail => super::past::fetch(client, ask.topic, path)?,
         Topic::History => TopicResponse::History(PathResponse::new(path, client.get(path)?)),
         Topic::Recordings => TopicResponse::Recordings(client.get(path)?),
@@ -182,9 +166,7 @@ fn belongings(client: &Client, customer: &str) -> Result<Vec<CustomerRecords>, F
     let mut found = Vec::new();
     // The first kind has the fields of customers.
     for kind in kinds.into_iter().skip(1) {
-        let request = ops::record_list(&kind.name)
-            .param("customer", customer)
-            .param("limit", limits::BELONGINGS_SHOWN);
+        let request = ops::record_list(&kind.name).param("customer", customer).param("limit", limits::BELONGINGS_SHOWN);
         let records = client.call(request)?;
         found.push(CustomerRecords { kind, records });
     }
@@ -197,11 +179,7 @@ pub fn spawn_action(client: &Client, deed: Box<UserAction>, to: &Sender<Msg>) {
     tokio::task::spawn_blocking(move || {
         // A configuration change revalidates the whole site, which outlasts the console's timeout.
         let is_slow = matches!(&deed.order, WriteRequest::Request(_, path, _) if path.starts_with(ops::site_show::OPERATION.path));
-        let client = if is_slow {
-            client.fork(limits::APPLY_TIMEOUT).unwrap_or(client)
-        } else {
-            client
-        };
+        let client = if is_slow { client.fork(limits::APPLY_TIMEOUT).unwrap_or(client) } else { client };
         let outcome = match &deed.order {
             WriteRequest::Command(action) => client.command(action.clone()),
             WriteRequest::Request(method, path, body) => client.request(method, path, Some(body)),
@@ -211,12 +189,7 @@ pub fn spawn_action(client: &Client, deed: Box<UserAction>, to: &Sender<Msg>) {
                 return;
             }
         };
-        if is_slow
-            && let Some(version) = outcome
-                .as_ref()
-                .ok()
-                .and_then(|change| change["version"].as_u64())
-        {
+        if is_slow && let Some(version) = outcome.as_ref().ok().and_then(|change| change["version"].as_u64()) {
             let _ = to.blocking_send(Msg::SiteVersion(version));
         }
         let _ = to.blocking_send(Msg::Outcome(deed, outcome.map(drop)));
@@ -249,10 +222,7 @@ pub async fn run_discovery(client: Client) {
 
 /// Keeps an event stream to the attached node open, without end. With `coalesce`, routine events may be omitted.
 pub async fn stream_events(client: Client, coalesce: bool, to: Sender<Msg>) {
-    let path = ops::events()
-        .param("from", "now")
-        .param("coalesce", coalesce)
-        .to_string();
+    let path = ops::events().param("from", "now").param("coalesce", coalesce).to_string();
     // The nodes whose streams have ended or were refused since the last pause.
     let mut failed = Vec::new();
     loop {

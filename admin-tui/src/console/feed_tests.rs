@@ -37,15 +37,10 @@ impl TinyNode {
     }
 
     fn start_at(address: &str, calls: u64) -> Self {
-        let runtime = tokio::runtime::Builder::new_multi_thread()
-            .worker_threads(1)
-            .enable_all()
-            .build()
-            .expect("a runtime");
+        let runtime =
+            tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("a runtime");
         let listener = std::net::TcpListener::bind(address).expect("a free port");
-        listener
-            .set_nonblocking(true)
-            .expect("a socket that does not block");
+        listener.set_nonblocking(true).expect("a socket that does not block");
         let url = format!("http://{}", listener.local_addr().expect("a bound address"));
         let (silent, silence) = watch::channel(false);
         let (events, count) = watch::channel(0);
@@ -55,12 +50,7 @@ impl TinyNode {
                 tokio::spawn(serve(socket, calls, silence.clone(), count.clone()));
             }
         });
-        Self {
-            runtime: Some(runtime),
-            url,
-            silent,
-            events,
-        }
+        Self { runtime: Some(runtime), url, silent, events }
     }
 
     fn kill(&mut self) {
@@ -126,15 +116,8 @@ async fn serve(
         };
         let body = body.to_string();
         // Like a node of the previous release.
-        let status = if request.starts_with(b"GET /v1/live") {
-            "404 Not Found"
-        } else {
-            "200 OK"
-        };
-        let answer = format!(
-            "HTTP/1.1 {status}\r\nContent-Length: {}\r\n\r\n{body}",
-            body.len()
-        );
+        let status = if request.starts_with(b"GET /v1/live") { "404 Not Found" } else { "200 OK" };
+        let answer = format!("HTTP/1.1 {status}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
         if socket.write_all(answer.as_bytes()).await.is_err() {
             return;
         }
@@ -157,13 +140,7 @@ impl Board {
         let client = Client::new(access, limits::CONSOLE_TIMEOUT).expect("a client");
         let (to, messages) = mpsc::channel(limits::MESSAGES_MAX);
         tokio::spawn(feed::stream_events(client.clone(), true, to.clone()));
-        Self {
-            app: App::default(),
-            client,
-            mirrors: Arc::default(),
-            to,
-            messages,
-        }
+        Self { app: App::default(), client, mirrors: Arc::default(), to, messages }
     }
 
     /// Runs until `done`. Returns the time it took.
@@ -178,9 +155,7 @@ impl Board {
             };
             for effect in self.app.handle(msg, Instant::now()) {
                 match effect {
-                    Effect::Ask(ask) => {
-                        feed::spawn_fetch(&self.client, &self.mirrors, ask, &self.to)
-                    }
+                    Effect::Ask(ask) => feed::spawn_fetch(&self.client, &self.mirrors, ask, &self.to),
                     other => panic!("nobody asked for {other:?}"),
                 }
             }
@@ -190,12 +165,7 @@ impl Board {
 }
 
 fn attached_to(app: &App, url: &str) -> bool {
-    app.link.stream
-        && app
-            .link
-            .node
-            .as_ref()
-            .is_some_and(|node| node.to_string() == url)
+    app.link.stream && app.link.node.as_ref().is_some_and(|node| node.to_string() == url)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
@@ -203,14 +173,10 @@ async fn console_fails_over_when_its_node_dies() {
     let (mut first, second) = (TinyNode::start(11), TinyNode::start(22));
     let mut board = Board::open(&[first.url.clone(), second.url.clone()]);
     let url = first.url.clone();
-    board
-        .run_until(|app| attached_to(app, &url) && app.model.board.calls == 11)
-        .await;
+    board.run_until(|app| attached_to(app, &url) && app.model.board.calls == 11).await;
     first.kill();
     let url = second.url.clone();
-    let took = board
-        .run_until(|app| attached_to(app, &url) && app.model.board.calls == 22)
-        .await;
+    let took = board.run_until(|app| attached_to(app, &url) && app.model.board.calls == 22).await;
     latency::record("failover", took, Duration::from_secs(1));
 }
 
@@ -222,14 +188,10 @@ async fn console_turns_to_a_node_that_nobody_has_named() {
     let client = board.client.clone();
     tokio::spawn(feed::run_discovery(client.clone()));
     let url = first.url.clone();
-    board
-        .run_until(|app| attached_to(app, &url) && client.nodes().len() == 2)
-        .await;
+    board.run_until(|app| attached_to(app, &url) && client.nodes().len() == 2).await;
     first.kill();
     let url = second.url.clone();
-    let took = board
-        .run_until(|app| attached_to(app, &url) && app.model.board.calls == 22)
-        .await;
+    let took = board.run_until(|app| attached_to(app, &url) && app.model.board.calls == 22).await;
     latency::record("failover", took, Duration::from_secs(1));
 }
 
@@ -238,14 +200,10 @@ async fn a_node_that_falls_silent_is_left_too() {
     let (first, second) = (TinyNode::start(11), TinyNode::start(22));
     let mut board = Board::open(&[first.url.clone(), second.url.clone()]);
     let url = first.url.clone();
-    board
-        .run_until(|app| attached_to(app, &url) && app.model.board.calls == 11)
-        .await;
+    board.run_until(|app| attached_to(app, &url) && app.model.board.calls == 11).await;
     first.silent.send_replace(true);
     let url = second.url.clone();
-    let took = board
-        .run_until(|app| attached_to(app, &url) && app.model.board.calls == 22)
-        .await;
+    let took = board.run_until(|app| attached_to(app, &url) && app.model.board.calls == 22).await;
     // The poll interval plus the timeout for an answer.
     latency::record("failover", took, Duration::from_secs(2));
 }
@@ -255,9 +213,7 @@ async fn an_event_reaches_the_console_at_once() {
     let node = TinyNode::start(11);
     let mut board = Board::open(std::slice::from_ref(&node.url));
     let url = node.url.clone();
-    board
-        .run_until(|app| attached_to(app, &url) && app.model.board.calls == 11)
-        .await;
+    board.run_until(|app| attached_to(app, &url) && app.model.board.calls == 11).await;
     let sent = Instant::now();
     node.events.send_replace(1);
     let kind = loop {

@@ -48,40 +48,22 @@ pub struct Form {
 impl Form {
     /// A form with the focus on its first field.
     pub fn new(title: String, fields: Vec<Field>, purpose: Purpose) -> Self {
-        Self {
-            title,
-            purpose,
-            fields,
-            focus: 0,
-            error: None,
-            is_saving: false,
-        }
+        Self { title, purpose, fields, focus: 0, error: None, is_saving: false }
     }
 
     /// The configuration object that it edits, if any.
     pub fn site(&self) -> Option<&SiteForm> {
-        if let Purpose::Site(site) = &self.purpose {
-            Some(site)
-        } else {
-            None
-        }
+        if let Purpose::Site(site) = &self.purpose { Some(site) } else { None }
     }
 
     /// The input of a field.
     pub fn value(&self, key: &str) -> &str {
-        self.fields
-            .iter()
-            .find(|field| field.key == key)
-            .map_or("", |field| field.text.trim())
+        self.fields.iter().find(|field| field.key == key).map_or("", |field| field.text.trim())
     }
 
     /// The values of the non-empty fields.
     pub fn values(&self) -> Map<String, Value> {
-        nested(
-            self.fields
-                .iter()
-                .filter(|field| !field.text.trim().is_empty()),
-        )
+        nested(self.fields.iter().filter(|field| !field.text.trim().is_empty()))
     }
 
     /// The values of the changed fields; a cleared one is `null`.
@@ -108,24 +90,12 @@ impl Form {
     /// Shows a failed submission, and focuses the field that it names.
     pub fn fail(&mut self, failure: &Failure, words: &Translations) {
         let problem = failure.problem();
-        let prefix = self
-            .site()
-            .map(|site| format!("{}.", site.section.name))
-            .unwrap_or_default();
-        let place = problem
-            .place
-            .as_deref()
-            .and_then(|place| place.strip_prefix(&prefix));
+        let prefix = self.site().map(|site| format!("{}.", site.section.name)).unwrap_or_default();
+        let place = problem.place.as_deref().and_then(|place| place.strip_prefix(&prefix));
         let key = place.or_else(|| problem.what.split('`').nth(1));
-        let index = self
-            .fields
-            .iter()
-            .position(|field| Some(field.key.as_str()) == key);
+        let index = self.fields.iter().position(|field| Some(field.key.as_str()) == key);
         let why = failure.summary();
-        self.show_error(
-            index.unwrap_or(self.focus),
-            words.format("not saved: {why}", &[("why", &why)]),
-        );
+        self.show_error(index.unwrap_or(self.focus), words.format("not saved: {why}", &[("why", &why)]));
     }
 
     /// Shows an error at a field.
@@ -154,29 +124,21 @@ impl Form {
 
 /// An English label for a key: `sl_s` becomes `SL (s)`.
 pub fn label(key: &str) -> String {
-    let words = key
-        .split(['_', '.'])
-        .enumerate()
-        .map(|(index, word)| match word {
-            "s" | "ms" => format!("({word})"),
-            "mb" => "(MB)".to_owned(),
-            "urls" => "URLs".to_owned(),
-            "ids" => "IDs".to_owned(),
-            _ if ACRONYMS.split(' ').any(|acronym| acronym == word) => word.to_uppercase(),
-            _ if index == 0 => capitalised(word),
-            _ => word.to_owned(),
-        });
+    let words = key.split(['_', '.']).enumerate().map(|(index, word)| match word {
+        "s" | "ms" => format!("({word})"),
+        "mb" => "(MB)".to_owned(),
+        "urls" => "URLs".to_owned(),
+        "ids" => "IDs".to_owned(),
+        _ if ACRONYMS.split(' ').any(|acronym| acronym == word) => word.to_uppercase(),
+        _ if index == 0 => capitalised(word),
+        _ => word.to_owned(),
+    });
     words.collect::<Vec<_>>().join(" ")
 }
 
 fn capitalised(text: &str) -> String {
     let mut letters = text.chars();
-    letters
-        .next()
-        .into_iter()
-        .flat_map(char::to_uppercase)
-        .chain(letters)
-        .collect()
+    letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
 }
 
 fn nested<'f>(fields: impl Iterator<Item = &'f Field>) -> Map<String, Value> {

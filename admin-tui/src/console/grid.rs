@@ -42,11 +42,7 @@ pub struct Cell {
 
 /// A cell with text from the exchange or a peer.
 pub fn text_cell(text: &str) -> Cell {
-    Cell {
-        text: text::sanitise(text).into_owned(),
-        tone: Tone::Plain,
-        rank: None,
-    }
+    Cell { text: text::sanitise(text).into_owned(), tone: Tone::Plain, rank: None }
 }
 
 pub fn optional_text_cell(text: Option<&str>) -> Cell {
@@ -84,10 +80,7 @@ impl Cell {
 
     /// The cell with a place of its own when the list is sorted.
     pub fn with_sort_key(self, rank: u64) -> Self {
-        Self {
-            rank: Some(rank),
-            ..self
-        }
+        Self { rank: Some(rank), ..self }
     }
 }
 
@@ -105,28 +98,17 @@ pub struct Column {
 
 /// A column of words at least `min` wide.
 pub const fn left(head: &'static str, min: usize) -> Column {
-    Column {
-        head,
-        min,
-        align: Align::Left,
-        is_vital: false,
-    }
+    Column { head, min, align: Align::Left, is_vital: false }
 }
 
 /// The same for what matters most in the list, such as the reason why somebody should look.
 pub const fn priority_column(head: &'static str, min: usize) -> Column {
-    Column {
-        is_vital: true,
-        ..left(head, min)
-    }
+    Column { is_vital: true, ..left(head, min) }
 }
 
 /// A column of numbers at least `min` wide.
 pub const fn right(head: &'static str, min: usize) -> Column {
-    Column {
-        align: Align::Right,
-        ..left(head, min)
-    }
+    Column { align: Align::Right, ..left(head, min) }
 }
 
 #[derive(Clone, Debug)]
@@ -141,12 +123,7 @@ pub struct Row {
 }
 
 pub fn row(kind: TargetKind, id: &str, cells: Vec<Cell>) -> Row {
-    Row {
-        target: Target::new(kind, id),
-        is_urgent: false,
-        cells,
-        also: None,
-    }
+    Row { target: Target::new(kind, id), is_urgent: false, cells, also: None }
 }
 
 impl Row {
@@ -179,10 +156,7 @@ impl Sort {
     /// By a column: numbers begin with the greatest, words with the first letter.
     pub fn by(column: usize, columns: &[Column]) -> Self {
         let align = columns.get(column).map(|column| column.align);
-        Self {
-            column,
-            is_down: align == Some(Align::Right),
-        }
+        Self { column, is_down: align == Some(Align::Right) }
     }
 }
 
@@ -207,9 +181,7 @@ pub struct Grid {
 impl Grid {
     /// A list with all its rows, in their order.
     pub fn new(columns: &'static [Column], rows: Vec<Row>, words: &Translations) -> Self {
-        let heads = columns
-            .iter()
-            .map(|column| words.translate(column.head).to_owned());
+        let heads = columns.iter().map(|column| words.translate(column.head).to_owned());
         Self {
             columns,
             heads: heads.collect(),
@@ -225,10 +197,7 @@ impl Grid {
     /// The list, which is only the beginning of one with so many rows.
     pub fn with_total(self, count: u64) -> Self {
         let count = usize::try_from(count).unwrap_or(usize::MAX);
-        Self {
-            unsent: count.saturating_sub(self.rows.len()),
-            ..self
-        }
+        Self { unsent: count.saturating_sub(self.rows.len()), ..self }
     }
 
     /// The list, which is only the beginning of a longer one if `has_more` is true.
@@ -247,27 +216,18 @@ impl Grid {
         if wanted.trim().is_empty() {
             return self;
         }
-        let terms: Vec<_> = wanted
-            .split_whitespace()
-            .map(|word| self.term(word))
-            .collect();
+        let terms: Vec<_> = wanted.split_whitespace().map(|word| self.term(word)).collect();
         self.rows.retain(|row| {
             let fits = terms.iter().all(|&(column, word)| match column {
                 Some(column) => row.cells.get(column).is_some_and(|cell| {
                     let text = cell.text.to_lowercase();
                     // Only a list of queues has several values.
-                    let is_list = self
-                        .columns
-                        .get(column)
-                        .is_some_and(|one| one.head == "QUEUES");
-                    text.replace(' ', "_") == word
-                        || is_list && text.split(' ').any(|one| one == word)
+                    let is_list = self.columns.get(column).is_some_and(|one| one.head == "QUEUES");
+                    text.replace(' ', "_") == word || is_list && text.split(' ').any(|one| one == word)
                 }),
                 None => {
                     let cells = row.cells.iter().map(|one| one.text.as_str());
-                    cells
-                        .chain(row.also.as_deref())
-                        .any(|text| text.to_lowercase().contains(word))
+                    cells.chain(row.also.as_deref()).any(|text| text.to_lowercase().contains(word))
                 }
             });
             fits != is_inverse
@@ -280,8 +240,7 @@ impl Grid {
         let Some((name, value)) = word.split_once(':') else {
             return (None, word);
         };
-        let is_named =
-            |head: &str| !name.is_empty() && head.to_lowercase().replace(' ', "_") == name;
+        let is_named = |head: &str| !name.is_empty() && head.to_lowercase().replace(' ', "_") == name;
         let mut columns = self.columns.iter().zip(&self.heads);
         match columns.position(|(column, head)| is_named(column.head) || is_named(head)) {
             Some(column) => (Some(column), value),
@@ -294,10 +253,7 @@ impl Grid {
         let Some(sort) = sort else { return self };
         let key = |row: &Row| {
             let cell = row.cells.get(sort.column)?;
-            Some((
-                cell.rank,
-                cell.rank.is_none().then(|| text::natural_key(&cell.text)),
-            ))
+            Some((cell.rank, cell.rank.is_none().then(|| text::natural_key(&cell.text))))
         };
         if sort.is_down {
             self.rows.sort_by_cached_key(|row| Reverse(key(row)));
@@ -351,8 +307,7 @@ impl Selection {
         let last = rows.len().checked_sub(1)?;
         let is_near = rows.get(self.place).map(HasTarget::target) == Some(self.target.as_ref());
         let found = self.target.as_ref().filter(|_| !is_near);
-        let found =
-            found.and_then(|target| rows.iter().position(|row| row.target() == Some(target)));
+        let found = found.and_then(|target| rows.iter().position(|row| row.target() == Some(target)));
         Some(found.unwrap_or(self.place.min(last)))
     }
 
@@ -418,11 +373,7 @@ mod tests {
     fn reason_is_cut_after_everything_else() {
         static REASONS: [Column; 2] = [left("AGENT", 5), priority_column("WHY", 3)];
         let cells = vec![text_cell("Lisa Berg-Meier"), text_cell("no answer 3 times")];
-        let grid = Grid::new(
-            &REASONS,
-            vec![row(TargetKind::Agent, "a", cells)],
-            &Translations::default(),
-        );
+        let grid = Grid::new(&REASONS, vec![row(TargetKind::Agent, "a", cells)], &Translations::default());
         assert_eq!(grid.layout(26).widths, [7, 17]);
         assert_eq!(grid.layout(20).widths, [5, 13]);
     }

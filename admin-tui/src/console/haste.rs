@@ -50,9 +50,7 @@ impl App {
             return false;
         };
         let is_key = match &self.mode {
-            Mode::Browse => {
-                find_binding(code, self.intended_target(now).map(|target| target.kind)).is_some()
-            }
+            Mode::Browse => find_binding(code, self.intended_target(now).map(|target| target.kind)).is_some(),
             // Cancelling does no harm.
             Mode::Confirm(_) | Mode::Bulk(_) if "nN:".contains(letter) => return false,
             Mode::Confirm(_) => "yY".contains(letter),
@@ -61,29 +59,20 @@ impl App {
                 use ConsoleKeyAction::{Command, Go, Language, Quit, Show};
                 let act = find_binding(code, None).map(|binding| binding.act);
                 matches!(act, Some(Command | Go(_) | Language | Quit | Show(_)))
-                    || page
-                        .keys(self.is_read_only)
-                        .iter()
-                        .any(|((_, key), _)| *key == code)
+                    || page.keys(self.is_read_only).iter().any(|((_, key), _)| *key == code)
             }
-            Mode::Filter
-            | Mode::Help
-            | Mode::Ask(_)
-            | Mode::Link(_)
-            | Mode::Form(_)
-            | Mode::Credentials(_) => return false,
+            Mode::Filter | Mode::Help | Mode::Ask(_) | Mode::Link(_) | Mode::Form(_) | Mode::Credentials(_) => {
+                return false;
+            }
         };
         let is_soon = |at: Instant| now.saturating_duration_since(at) < TYPING;
-        let is_text =
-            (letter.is_alphabetic() || letter == ' ') && self.haste.typed_at.is_some_and(is_soon);
+        let is_text = (letter.is_alphabetic() || letter == ' ') && self.haste.typed_at.is_some_and(is_soon);
         if is_key && !is_text {
             return false;
         }
         self.haste.typed_at = Some(now);
         if is_text {
-            let text = self
-                .translations()
-                .translate("typing detected: wait a second, then press the key again");
+            let text = self.translations().translate("typing detected: wait a second, then press the key again");
             self.show_error(text.to_owned());
         }
         true

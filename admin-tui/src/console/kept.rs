@@ -42,8 +42,7 @@ impl GridCache {
 /// True for a key that moves the selection. It repeats quickly and changes no row, so the cache outlives it.
 pub fn is_cursor_key(msg: &Msg) -> bool {
     let Msg::Key(key) = msg else { return false };
-    find_binding(key.code, None)
-        .is_some_and(|binding| matches!(binding.act, ConsoleKeyAction::Go(_)))
+    find_binding(key.code, None).is_some_and(|binding| matches!(binding.act, ConsoleKeyAction::Go(_)))
 }
 
 #[cfg(test)]
@@ -52,11 +51,7 @@ mod tests {
     use crate::console::words::Translations;
 
     fn get(kept: &GridCache, filter: &str, second: i64) -> Arc<Grid> {
-        let made = GridCacheKey {
-            filter: filter.to_owned(),
-            sort: None,
-            second: Some(second),
-        };
+        let made = GridCacheKey { filter: filter.to_owned(), sort: None, second: Some(second) };
         let make = || Grid::new(&[], Vec::new(), &Translations::default());
         kept.get(Pane::Agents, made, make)
     }

@@ -205,8 +205,7 @@ macro_rules! bindings {
 use ConsoleKeyAction::Do;
 use KeyCode::{BackTab, Char, Down, End, Enter, Esc, Home, Left, PageDown, PageUp, Right, Tab, Up};
 use TargetKind::{
-    Agent, Call, Callback, Campaign, Case, Customer, Hours, Message, Node, Phone, Talk, Task,
-    Trunk, Unreached,
+    Agent, Call, Callback, Campaign, Case, Customer, Hours, Message, Node, Phone, Talk, Task, Trunk, Unreached,
 };
 
 /// Every command, in the order of the key bar. Sections of the help begin where the things change.
@@ -362,9 +361,7 @@ mod tests {
             let is_for = |one: &Binding, kind| one.applies_to(Some(kind));
             let mut kinds = [a.on, b.on].concat();
             kinds.push(TargetKind::Queue);
-            kinds
-                .iter()
-                .any(|kind| is_for(a, *kind) && is_for(b, *kind))
+            kinds.iter().any(|kind| is_for(a, *kind) && is_for(b, *kind))
         };
         for (i, a) in BINDINGS.iter().enumerate() {
             for b in &BINDINGS[i + 1..] {

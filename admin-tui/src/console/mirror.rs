@@ -24,11 +24,7 @@ pub struct Mirrors {
 
 impl Mirrors {
     /// Updates a list; `None` if the topic has to be fetched whole.
-    pub fn fetch(
-        &self,
-        client: &Client,
-        ask: &FetchRequest,
-    ) -> Option<Result<TopicResponse, Failure>> {
+    pub fn fetch(&self, client: &Client, ask: &FetchRequest) -> Option<Result<TopicResponse, Failure>> {
         let (list, mirror) = match ask.topic {
             Topic::Board => ("board", &self.board),
             Topic::Agents => ("agents", &self.agents),
@@ -36,16 +32,10 @@ impl Mirrors {
             _ => return None,
         };
         let mut mirror = mirror.lock().unwrap_or_else(PoisonError::into_inner);
-        if mirror
-            .refused_at
-            .is_some_and(|at| at.elapsed() < limits::SELDOM_INTERVAL)
-        {
+        if mirror.refused_at.is_some_and(|at| at.elapsed() < limits::SELDOM_INTERVAL) {
             return None;
         }
-        let mut path = ops::live()
-            .param("list", list)
-            .param("since", &mirror.cursor)
-            .to_string();
+        let mut path = ops::live().param("list", list).param("since", &mirror.cursor).to_string();
         if let Some((_, query)) = ask.path.split_once('?') {
             path.extend(["&", query]);
         }
@@ -90,29 +80,14 @@ impl Mirror {
             self.agents.remove(&row.id);
             self.calls.remove(&row.id);
         }
-        self.queues.extend(
-            changes
-                .queues
-                .into_iter()
-                .map(|row| (row.name.clone(), row)),
-        );
-        self.agents
-            .extend(changes.agents.into_iter().map(|row| (row.id.clone(), row)));
-        self.calls.extend(
-            changes
-                .calls
-                .into_iter()
-                .map(|row| (row.id.to_string(), row)),
-        );
+        self.queues.extend(changes.queues.into_iter().map(|row| (row.name.clone(), row)));
+        self.agents.extend(changes.agents.into_iter().map(|row| (row.id.clone(), row)));
+        self.calls.extend(changes.calls.into_iter().map(|row| (row.id.to_string(), row)));
         let whole = match topic {
             Topic::Agents => TopicResponse::Agents(self.agents.values().cloned().collect()),
             Topic::Calls => TopicResponse::Calls(self.calls.values().cloned().collect()),
             _ => {
-                let ranked: BTreeMap<u32, &BoardQueue> = changes
-                    .ranks
-                    .into_iter()
-                    .zip(self.queues.values())
-                    .collect();
+                let ranked: BTreeMap<u32, &BoardQueue> = changes.ranks.into_iter().zip(self.queues.values()).collect();
                 let mut board = changes.board.unwrap_or_default();
                 board.queues = ranked.into_values().cloned().collect();
                 TopicResponse::Board(Box::new(board))
@@ -143,26 +118,14 @@ mod tests {
             let changes = LiveChanges {
                 is_full,
                 queues: queues.collect(),
-                removed: removed
-                    .iter()
-                    .map(|&id| RemovedRow { id: id.to_owned() })
-                    .collect(),
+                removed: removed.iter().map(|&id| RemovedRow { id: id.to_owned() }).collect(),
                 ranks: ranks.to_vec(),
                 ..LiveChanges::default()
             };
-            let TopicResponse::Board(board) = mirror.apply(Topic::Board, changes) else {
-                panic!("not a board")
-            };
-            board
-                .queues
-                .iter()
-                .map(|queue| format!("{}{}", queue.name, queue.waiting))
-                .collect::<Vec<_>>()
+            let TopicResponse::Board(board) = mirror.apply(Topic::Board, changes) else { panic!("not a board") };
+            board.queues.iter().map(|queue| format!("{}{}", queue.name, queue.waiting)).collect::<Vec<_>>()
         };
-        assert_eq!(
-            apply(true, &[("a", 1), ("b", 0), ("c", 2)], &[], &[1, 2, 0]),
-            ["c2", "a1", "b0"]
-        );
+        assert_eq!(apply(true, &[("a", 1), ("b", 0), ("c", 2)], &[], &[1, 2, 0]), ["c2", "a1", "b0"]);
         assert_eq!(apply(false, &[("b", 5)], &["c"], &[1, 0]), ["b5", "a1"]);
         assert_eq!(apply(true, &[("d", 0)], &[], &[0]), ["d0"]);
     }

@@ -108,10 +108,7 @@ pub fn run(client: Client, wanted: &ConsoleArgs) -> Result<(), Failure> {
         return Err(Failure::terminal("stdin or stdout is not a TTY"));
     }
     // With a second thread, each event would wake both.
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .map_err(broken)?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(broken)?;
     let watching = watch(client, app, !wanted.no_mouse);
     let ended = runtime.block_on(watching).map_err(broken);
     // Unfinished requests are not needed any more.
@@ -160,10 +157,7 @@ async fn watch(client: Client, mut app: App, with_mouse: bool) -> io::Result<()>
         if matches!(msg, Msg::Attached(_)) {
             form::job::spawn(&client, form::job::Job::Sections, &to);
         }
-        let is_of_user = matches!(
-            msg,
-            Msg::Key(_) | Msg::Mouse(_) | Msg::Paste(_) | Msg::Resize
-        );
+        let is_of_user = matches!(msg, Msg::Key(_) | Msg::Mouse(_) | Msg::Paste(_) | Msg::Resize);
         let now = Instant::now();
         for effect in app.handle(msg, now) {
             match effect {
@@ -190,9 +184,7 @@ async fn watch(client: Client, mut app: App, with_mouse: bool) -> io::Result<()>
         // Several messages in a row are drawn once, after the last of them. Keys never wait for data.
         if (is_of_user && keys.is_empty()) || (is_due && is_whole && messages.is_empty()) {
             let mut shown = None;
-            screen
-                .terminal
-                .draw(|frame| shown = Some(draw::draw(frame, &app, theme, now)))?;
+            screen.terminal.draw(|frame| shown = Some(draw::draw(frame, &app, theme, now)))?;
             app.drawn = shown.unwrap_or_default();
             app.is_dirty = false;
             if app.bell.observe(&app.model.board.queues, now) {

@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 
 use jiff::tz::TimeZone;
 use strowger_api::{
-    self as api, AbandonedCaller, Agent, Board, Call, CallStats, Callback, Campaign, Case,
-    CaseKind, CasePage, Cdr, Cluster, Customer, CustomerCard, Hours, Mailbox, Node, PastVersion,
-    PendingWriteBack, Recording, Registration, Task, TaskPage, Trunk, VoicemailMessage,
+    self as api, AbandonedCaller, Agent, Board, Call, CallStats, Callback, Campaign, Case, CaseKind, CasePage, Cdr,
+    Cluster, Customer, CustomerCard, Hours, Mailbox, Node, PastVersion, PendingWriteBack, Recording, Registration,
+    Task, TaskPage, Trunk, VoicemailMessage,
 };
 use strowger_api::{Canary, KpiTarget};
 
@@ -353,21 +353,9 @@ pub fn affected_topics(event: &str) -> &'static [Topic] {
         "callback" => &[Topic::Board, Topic::Callbacks, Topic::Unreached],
         "mailbox" => &[Topic::Mailboxes, Topic::Messages],
         "target" | "canary" => &[Topic::Targets],
-        "interaction" => &[
-            Topic::Board,
-            Topic::Conversations,
-            Topic::MessageProblems,
-            Topic::Transcript,
-            Topic::Card,
-        ],
+        "interaction" => &[Topic::Board, Topic::Conversations, Topic::MessageProblems, Topic::Transcript, Topic::Card],
         "trunk" => &[Topic::Board, Topic::Trunks],
-        "customer" => &[
-            Topic::Customers,
-            Topic::Card,
-            Topic::Versions,
-            Topic::Steps,
-            Topic::Members,
-        ],
+        "customer" => &[Topic::Customers, Topic::Card, Topic::Versions, Topic::Steps, Topic::Members],
         "record" => &[Topic::Belongings],
         "review" => &[Topic::Reviews, Topic::Review],
         "case" => &[Topic::Cases, Topic::Case, Topic::OwnCases, Topic::Versions],
@@ -562,19 +550,12 @@ impl Model {
     /// A finished call that is open or in the history.
     pub fn cdr(&self, call: &str) -> Option<&Cdr> {
         let listed = self.history.value.iter().flat_map(|page| &page.records);
-        self.talk
-            .as_deref()
-            .into_iter()
-            .chain(listed)
-            .find(|cdr| cdr.call == call)
+        self.talk.as_deref().into_iter().chain(listed).find(|cdr| cdr.call == call)
     }
 
     pub fn agent(&self, id: &str) -> Option<&Agent> {
         // Nodes send them sorted, but the API does not promise it.
-        match self
-            .agents
-            .binary_search_by(|agent| agent.id.as_str().cmp(id))
-        {
+        match self.agents.binary_search_by(|agent| agent.id.as_str().cmp(id)) {
             Ok(index) => self.agents.get(index),
             Err(_) => self.agents.iter().find(|agent| agent.id == id),
         }
@@ -598,9 +579,7 @@ impl Model {
     /// A lead list by `CAMPAIGN/LIST`.
     pub fn lead_list(&self, id: &str) -> Option<&api::LeadList> {
         let (campaign, name) = id.split_once('/')?;
-        self.lead_lists
-            .iter()
-            .find(|list| list.campaign == campaign && list.name == name)
+        self.lead_lists.iter().find(|list| list.campaign == campaign && list.name == name)
     }
 
     /// A task as it was shown last.
@@ -636,9 +615,7 @@ impl Model {
             let parts = address.rsplit_once(':');
             parts.map_or(address, |(host, _)| host).to_owned()
         };
-        self.nodes
-            .iter()
-            .find(|node| node.address == host || host_of(&node.address) == host)
+        self.nodes.iter().find(|node| node.address == host || host_of(&node.address) == host)
     }
 }
 
@@ -647,11 +624,7 @@ mod tests {
     use super::*;
 
     fn board(at: &str, calls: u64) -> TopicResponse {
-        TopicResponse::Board(Box::new(Board {
-            at: at.into(),
-            calls,
-            ..Board::default()
-        }))
+        TopicResponse::Board(Box::new(Board { at: at.into(), calls, ..Board::default() }))
     }
 
     #[test]
@@ -659,10 +632,7 @@ mod tests {
         let (start, mut model) = (Instant::now(), Model::default());
         model.update(board("2026-11-22T01:00:10.000Z", 0), start);
         let later = start + Duration::from_millis(1_500);
-        for (time, passed) in [
-            ("2026-11-22T01:00:00.000Z", 11_500),
-            ("2026-11-22T02:00:00.000Z", 0),
-        ] {
+        for (time, passed) in [("2026-11-22T01:00:00.000Z", 11_500), ("2026-11-22T02:00:00.000Z", 0)] {
             assert_eq!(model.since_ms(time, later), Some(passed));
         }
     }

@@ -58,9 +58,7 @@ impl App {
                 return self.on_reply(reply, now);
             }
             (ClickAction::Answer(index), Mode::Form(form)) => form.focus = index,
-            (ClickAction::Answer(index), Mode::Page(super::page::Page::History(page))) => {
-                page.selected = index
-            }
+            (ClickAction::Answer(index), Mode::Page(super::page::Page::History(page))) => page.selected = index,
             // Nothing behind a question or the help can be clicked.
             (
                 _,
@@ -92,19 +90,12 @@ impl App {
     }
 
     fn wheel(&mut self, hit: Option<ClickAction>, step: CursorMove, now: Instant) -> Vec<Effect> {
-        let code = if step == CursorMove::Down {
-            KeyCode::Down
-        } else {
-            KeyCode::Up
-        };
-        if let (Some(ClickAction::Row(part, _) | ClickAction::Head(part, _)), Mode::Browse) =
-            (hit, &self.mode)
+        let code = if step == CursorMove::Down { KeyCode::Down } else { KeyCode::Up };
+        if let (Some(ClickAction::Row(part, _) | ClickAction::Head(part, _)), Mode::Browse) = (hit, &self.mode)
             && self.view == View::Now
         {
             self.part = part;
         }
-        (0..WHEEL_ROWS)
-            .flat_map(|_| self.handle_key(code, now))
-            .collect()
+        (0..WHEEL_ROWS).flat_map(|_| self.handle_key(code, now)).collect()
     }
 }

@@ -10,13 +10,9 @@ use super::target::{Target, TargetKind};
 /// The place of a command on the key line, the lowest first; `None` if it makes no sense for the thing now.
 pub fn key_priority(model: &Model, verb: Verb, target: &Target) -> Option<u8> {
     match target.kind {
-        _ if verb == Verb::Acknowledge => super::views::unacknowledged(model, target).map(|_| {
-            if target.kind == TargetKind::Alarm {
-                0
-            } else {
-                8
-            }
-        }),
+        _ if verb == Verb::Acknowledge => {
+            super::views::unacknowledged(model, target).map(|_| if target.kind == TargetKind::Alarm { 0 } else { 8 })
+        }
         TargetKind::Agent => of_agent(model, verb, &target.id),
         TargetKind::Call => of_call(model, verb, &target.id),
         TargetKind::Node => {
@@ -39,11 +35,7 @@ pub fn key_priority(model: &Model, verb: Verb, target: &Target) -> Option<u8> {
         }
         TargetKind::LeadList => {
             let state = model.lead_list(&target.id)?.state.as_str();
-            matches!(
-                (verb, state),
-                (Verb::Halt, "active") | (Verb::Resume, "paused")
-            )
-            .then_some(0)
+            matches!((verb, state), (Verb::Halt, "active") | (Verb::Resume, "paused")).then_some(0)
         }
         TargetKind::Unreached => {
             let mut callers = model.unreached.iter();
@@ -86,23 +78,11 @@ pub fn key_priority(model: &Model, verb: Verb, target: &Target) -> Option<u8> {
 /// The operation that a verb needs permission for; `None` if a generic list has none.
 pub fn operation(model: &Model, verb: Verb, kind: TargetKind) -> Option<&'static Operation> {
     let command = |tag: &str| ops::COMMANDS.iter().find(|one| one.command == Some(tag));
-    let generic = |method: &str| {
-        Some(
-            model
-                .resources
-                .stack
-                .last()?
-                .entry
-                .item_action(method)?
-                .operation,
-        )
-    };
+    let generic = |method: &str| Some(model.resources.stack.last()?.entry.item_action(method)?.operation);
     Some(match (verb, kind) {
         (Verb::Edit, TargetKind::Resource) => generic("PATCH")?,
         (_, TargetKind::Resource) => generic("DELETE")?,
-        (Verb::Retry | Verb::Dismiss, _) | (_, TargetKind::Conversation) => {
-            ops::interaction_command::OPERATION
-        }
+        (Verb::Retry | Verb::Dismiss, _) | (_, TargetKind::Conversation) => ops::interaction_command::OPERATION,
         (Verb::Edit, TargetKind::Customer) => ops::customer_edit::OPERATION,
         (Verb::Edit | Verb::Move, _) => ops::site_edit::OPERATION,
         (Verb::Pause, _) => command("agent_pause")?,
@@ -140,15 +120,12 @@ pub fn operation(model: &Model, verb: Verb, kind: TargetKind) -> Option<&'static
         (Verb::TakeOut, TargetKind::Node) => command("node_drain")?,
         (Verb::PutBack, TargetKind::Node) => command("node_undrain")?,
         (Verb::TakeOut | Verb::PutBack, _) => command("trunk_use")?,
-        (Verb::Open | Verb::Close | Verb::Follow | Verb::NightMode, _) => {
-            command("hours_override")?
-        }
+        (Verb::Open | Verb::Close | Verb::Follow | Verb::NightMode, _) => command("hours_override")?,
         (Verb::List, _) => ops::task_add::OPERATION,
         (Verb::Date, TargetKind::Task) => ops::task_edit::OPERATION,
-        (
-            Verb::Assign | Verb::Note | Verb::Advance | Verb::Date | Verb::Settle | Verb::Reopen,
-            _,
-        ) => ops::case_edit::OPERATION,
+        (Verb::Assign | Verb::Note | Verb::Advance | Verb::Date | Verb::Settle | Verb::Reopen, _) => {
+            ops::case_edit::OPERATION
+        }
         (Verb::Halt | Verb::Resume, TargetKind::LeadList) => ops::list_set::OPERATION,
         (Verb::Halt, _) => ops::campaign_pause::OPERATION,
         (Verb::Resume, _) => ops::campaign_resume::OPERATION,
@@ -215,8 +192,7 @@ fn of_call(model: &Model, verb: Verb, id: &str) -> Option<u8> {
     let board = &model.board;
     let known = model.call(id);
     let state = known.map_or("", |call| call.state.as_str());
-    let waits =
-        board.callers.iter().any(|one| one.call == id) || matches!(state, "queued" | "offered");
+    let waits = board.callers.iter().any(|one| one.call == id) || matches!(state, "queued" | "offered");
     let mut stuck = board.stuck.iter().filter(|one| one.call == id);
     let is_silent = stuck.any(|one| one.why.starts_with("no_sound"))
         || known.is_some_and(|call| {
@@ -260,10 +236,8 @@ mod tests {
         let first = |call: &str| {
             let target = Target::new(TargetKind::Call, call);
             let verbs = [Verb::First, Verb::Whisper, Verb::HangUp, Verb::Listen];
-            let mut verbs: Vec<(u8, Verb)> = verbs
-                .into_iter()
-                .filter_map(|verb| Some((key_priority(&model, verb, &target)?, verb)))
-                .collect();
+            let mut verbs: Vec<(u8, Verb)> =
+                verbs.into_iter().filter_map(|verb| Some((key_priority(&model, verb, &target)?, verb))).collect();
             verbs.sort_by_key(|(place, _)| *place);
             verbs.into_iter().map(|(_, verb)| verb).collect::<Vec<_>>()
         };

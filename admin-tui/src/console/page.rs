@@ -17,10 +17,7 @@ pub const ESC: (&str, KeyCode) = ("Esc", KeyCode::Esc);
 const YES: (&str, KeyCode) = ("y", KeyCode::Char('y'));
 pub const BACK: PageKey = (ESC, english("back"));
 pub const CANCEL: PageKey = (ESC, english("cancel"));
-pub const CONFIRM_KEYS: [PageKey; 2] = [
-    (YES, english("yes")),
-    (("n", KeyCode::Char('n')), english("no")),
-];
+pub const CONFIRM_KEYS: [PageKey; 2] = [(YES, english("yes")), (("n", KeyCode::Char('n')), english("no"))];
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Page {

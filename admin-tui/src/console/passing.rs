@@ -26,8 +26,7 @@ impl App {
             };
             if let WriteRequest::Command(action) = &deed.order {
                 let is_taken_back = |one: Transfer| one.is_cancelled_by(action);
-                self.passing
-                    .retain(|begun| !transfer_of(begun).is_some_and(is_taken_back));
+                self.passing.retain(|begun| !transfer_of(begun).is_some_and(is_taken_back));
             }
             if transfer_of(deed).is_some() {
                 self.passing.push(UserAction::clone(deed));
@@ -37,12 +36,7 @@ impl App {
     }
 
     /// Takes in the answer to a deed. A transfer that was accepted has only begun.
-    pub(super) fn on_action_response(
-        &mut self,
-        deed: UserAction,
-        outcome: Result<(), Failure>,
-        now: Instant,
-    ) {
+    pub(super) fn on_action_response(&mut self, deed: UserAction, outcome: Result<(), Failure>, now: Instant) {
         if transfer_of(&deed).is_some() {
             if outcome.is_ok() {
                 return;
@@ -78,9 +72,7 @@ impl App {
     pub(super) fn mark_transfers_unknown(&mut self) {
         if let Some(deed) = std::mem::take(&mut self.passing).pop() {
             let values = [("deed", deed.what.as_str())];
-            let text = self
-                .translations()
-                .format("result unknown, check the Calls view: {deed}", &values);
+            let text = self.translations().format("result unknown, check the Calls view: {deed}", &values);
             self.show_error(text);
         }
     }

@@ -17,11 +17,7 @@ pub fn versions(target: &Target) -> String {
 /// The cases of a customer, those that are closed as well.
 pub fn customer_cases(customer: &str) -> String {
     let limit = limits::BELONGINGS_SHOWN;
-    ops::case_list()
-        .param("customer", customer)
-        .param("state", "all")
-        .param("limit", limit)
-        .to_string()
+    ops::case_list().param("customer", customer).param("state", "all").param("limit", limit).to_string()
 }
 
 /// The tasks of a campaign, perhaps only those in one state.
@@ -31,11 +27,7 @@ pub fn tasks(target: &Target) -> String {
         Some((state, campaign)) if target.kind == TargetKind::Tasks => (state, campaign),
         _ => ("", target.id.as_str()),
     };
-    ops::task_list()
-        .param("campaign", campaign)
-        .param("state", state)
-        .param("limit", limit)
-        .to_string()
+    ops::task_list().param("campaign", campaign).param("state", state).param("limit", limit).to_string()
 }
 
 /// Today's figures of a queue or an agent, with the outcomes of the talks; `None` for other things.
@@ -65,11 +57,7 @@ pub fn outcome_calls(target: &Target) -> String {
     let request = match (of, from) {
         ("target" | "canary", "") => calls.param(of, name),
         ("canary", guard) => calls.param(of, name).param("target", guard),
-        _ => calls
-            .param("counted", "outcomes")
-            .param(of, name)
-            .param("from", from)
-            .param("outcome", outcome),
+        _ => calls.param("counted", "outcomes").param(of, name).param("from", from).param("outcome", outcome),
     };
     request.to_string()
 }
@@ -77,18 +65,12 @@ pub fn outcome_calls(target: &Target) -> String {
 /// The latest finished calls that match a search.
 pub fn history(search: &str) -> String {
     let (search, limit) = (search.trim(), limits::TALKS_SHOWN);
-    ops::cdr_page()
-        .param("last", limit)
-        .param("search", search)
-        .to_string()
+    ops::cdr_page().param("last", limit).param("search", search).to_string()
 }
 
 pub fn members(name: &str) -> String {
     let limit = limits::MEMBERS_SHOWN;
-    ops::customer_list()
-        .param("segment", name)
-        .param("limit", limit)
-        .to_string()
+    ops::customer_list().param("segment", name).param("limit", limit).to_string()
 }
 
 #[cfg(test)]

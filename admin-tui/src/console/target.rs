@@ -63,10 +63,7 @@ pub struct Target {
 
 impl Target {
     pub fn new(kind: TargetKind, id: &str) -> Self {
-        Self {
-            kind,
-            id: id.to_owned(),
-        }
+        Self { kind, id: id.to_owned() }
     }
 }
 

@@ -112,11 +112,9 @@ fn board(waiting: u64) -> Board {
 }
 
 fn agent(id: &str, name: &str, state: &str, call: Option<&str>) -> Agent {
-    made(
-        json!({ "id": id, "name": name, "extension": format!("1{}", &id[id.len() - 3..]),
+    made(json!({ "id": id, "name": name, "extension": format!("1{}", &id[id.len() - 3..]),
         "state": state, "reason": (state == "paused").then_some("午餐"), "since_at": ago(90),
-        "calls": 17, "call": call, "queues": ["客户服务"] }),
-    )
+        "calls": 17, "call": call, "queues": ["客户服务"] }))
 }
 
 fn call(n: u64, from: &str, state: &str) -> Call {
@@ -125,14 +123,12 @@ fn call(n: u64, from: &str, state: &str) -> Call {
             "direction": way, "party": party, "remote": "sip:x@127.0.0.9:5062", "codec": "PCMA",
             "media": "rtp", "state": "answered", "started_at": ago(60), "answered_at": ago(57) })
     };
-    made(
-        json!({ "id": format!("call_{n}"), "state": state, "from": from, "to": "4008",
+    made(json!({ "id": format!("call_{n}"), "state": state, "from": from, "to": "4008",
         "started_at": ago(60), "queue": "客户服务", "wait_ms": 42_000, "node": "node_1",
         "customer": (n == 1).then_some("c1"), "from_name": (n == 1).then_some("王伟"),
         "tier": (n == 1).then_some("VIP"),
         "agent": (state == "bridged").then_some("agent001"), "address": "127.0.0.1", "epoch": 1,
-        "legs": [leg(1, from, "in"), leg(2, "agent001", "out")] }),
-    )
+        "legs": [leg(1, from, "in"), leg(2, "agent001", "out")] }))
 }
 
 fn node(id: &str, role: &str, state: &str) -> Value {
@@ -170,42 +166,29 @@ fn answers() -> Vec<TopicResponse> {
             leaves,
             agent("evil\u{1b}[2J", "", "signed_out", None),
         ]),
-        TopicResponse::Calls(vec![
-            call(1, "01062345700", "bridged"),
-            call(2, "01062345761", "queued"),
-        ]),
-        TopicResponse::Unreached(made(
-            json!([{ "id": "call_9", "queue": queue, "from": "01062345799",
+        TopicResponse::Calls(vec![call(1, "01062345700", "bridged"), call(2, "01062345761", "queued")]),
+        TopicResponse::Unreached(made(json!([{ "id": "call_9", "queue": queue, "from": "01062345799",
             "name": "北京食品", "times": 2, "waited_ms": 145_000, "since_at": ago(3_600),
-            "last_at": ago(600), "dial": "01062345799" }]),
-        )),
-        TopicResponse::Callbacks(made(
-            json!([{ "id": "call_8", "queue": queue, "number": "01062345765",
+            "last_at": ago(600), "dial": "01062345799" }]))),
+        TopicResponse::Callbacks(made(json!([{ "id": "call_8", "queue": queue, "number": "01062345765",
             "to": "4008", "state": "waiting", "taken_at": ago(300), "since": ago(300),
-            "attempts": 1 }]),
-        )),
+            "attempts": 1 }]))),
         TopicResponse::Mailboxes(made(json!([
             { "name": "1002", "of": "extension", "new": 0, "heard": 4, "greeting": "rec_9" },
             { "name": queue, "of": "queue", "new": 2, "heard": 1 },
         ]))),
-        TopicResponse::Messages(made(
-            json!([{ "id": "rec_1", "mailbox": queue, "from": "01062345762",
-            "to": "4008", "call": "call_7", "left_at": ago(700), "length_ms": 31_000 }]),
-        )),
-        TopicResponse::Phones(made(
-            json!([{ "extension": "1001", "contact": "sip:佐藤@127.0.0.9:5064",
-            "transport": "udp", "node": "node_1", "expires_at": ago(-1_800) }]),
-        )),
+        TopicResponse::Messages(made(json!([{ "id": "rec_1", "mailbox": queue, "from": "01062345762",
+            "to": "4008", "call": "call_7", "left_at": ago(700), "length_ms": 31_000 }]))),
+        TopicResponse::Phones(made(json!([{ "extension": "1001", "contact": "sip:佐藤@127.0.0.9:5064",
+            "transport": "udp", "node": "node_1", "expires_at": ago(-1_800) }]))),
         TopicResponse::Nodes(made(json!([
             node("node_1", "leader", "up"),
             node("node_2", "voter", "up"),
             node("node_3", "voter", "down"),
         ]))),
-        TopicResponse::Cluster(made(
-            json!({ "name": "demo", "id": "c1", "leader": "node_1", "term": 7,
+        TopicResponse::Cluster(made(json!({ "name": "demo", "id": "c1", "leader": "node_1", "term": 7,
             "applied": 9, "nodes": 3, "nodes_up": 2, "feature_level": 1,
-            "timezone": "Asia/Shanghai", "service_addresses": [] }),
-        )),
+            "timezone": "Asia/Shanghai", "service_addresses": [] }))),
         TopicResponse::Trunks(vec![Trunk {
             name: "peer".to_owned(),
             state: "up".to_owned(),
@@ -213,10 +196,8 @@ fn answers() -> Vec<TopicResponse> {
             in_use: 60,
             ..Trunk::default()
         }]),
-        TopicResponse::Hours(made(
-            json!([{ "name": "office", "state": "open", "numbers": ["4008"],
-            "timezone": "Asia/Shanghai" }]),
-        )),
+        TopicResponse::Hours(made(json!([{ "name": "office", "state": "open", "numbers": ["4008"],
+            "timezone": "Asia/Shanghai" }]))),
         TopicResponse::Customers(vec![made(known)]),
         TopicResponse::Card(made(card)),
     ]
@@ -230,10 +211,7 @@ struct Desk {
 
 impl Desk {
     fn new() -> Self {
-        let mut desk = Self {
-            app: App::default(),
-            now: Instant::now(),
-        };
+        let mut desk = Self { app: App::default(), now: Instant::now() };
         desk.send(Msg::Attached(endpoint("127.0.0.1")));
         for answer in answers().into_iter().chain(service::answers()) {
             desk.answer(answer);
@@ -272,9 +250,7 @@ impl Desk {
         let mut terminal = Terminal::new(TestBackend::new(width, height)).expect("a test screen");
         let (app, now, theme) = (&self.app, self.now, Theme::new(has_colours));
         let mut drawn = None;
-        terminal
-            .draw(|frame| drawn = Some(draw::draw(frame, app, theme, now)))
-            .expect("drawing into memory");
+        terminal.draw(|frame| drawn = Some(draw::draw(frame, app, theme, now))).expect("drawing into memory");
         self.app.drawn = drawn.expect("it was drawn");
         terminal.backend().buffer().clone()
     }
@@ -395,40 +371,15 @@ fn every_list_shows_what_matters() {
 #[test]
 fn everything_can_be_opened() {
     for (name, keys, words) in [
-        (
-            "queue",
-            "2\n",
-            &["★王伟", "Lisa Berg agent002", "› 客户服务"][..],
-        ),
-        (
-            "agent",
-            "3\n",
-            &["王小明 agent001", "on call", "01062345700"],
-        ),
-        (
-            "call",
-            "4\n",
-            &[
-                "★王伟  VIP",
-                "Recent contacts",
-                "Technical details",
-                "14:31:07+08",
-            ],
-        ),
+        ("queue", "2\n", &["★王伟", "Lisa Berg agent002", "› 客户服务"][..]),
+        ("agent", "3\n", &["王小明 agent001", "on call", "01062345700"]),
+        ("call", "4\n", &["★王伟  VIP", "Recent contacts", "Technical details", "14:31:07+08"]),
         ("node", "6\n", &["leader", "Service addresses"]),
-        (
-            "problem",
-            "7\n",
-            &["42 busy; 2 on pause", "its log says why it ended"],
-        ),
+        ("problem", "7\n", &["42 busy; 2 on pause", "its log says why it ended"]),
         ("trunk", "8\n", &["60", "Destinations"]),
         ("caller", "9\n", &["total wait", "2:25"]),
         ("mailbox", "0\n", &["● 01062345762", "0:31"]),
-        (
-            "customer",
-            "/王伟\n↓↓\n",
-            &["北京", "agent002", "abandoned"],
-        ),
+        ("customer", "/王伟\n↓↓\n", &["北京", "agent002", "abandoned"]),
     ] {
         let mut desk = Desk::new();
         desk.keys(keys);
@@ -489,11 +440,7 @@ fn problems_name_people_and_leave_no_line_empty() {
     let mut paused = alarm("SW0613", "agent011", "赵强 has paused too long for 午餐");
     paused["next"] = json!("ask the agent; `strowger agent ready` ends the pause");
     paused["names"] = json!(["赵强"]);
-    let board = Board {
-        alarms: made(json!([paused])),
-        unreached: 0,
-        ..board(0)
-    };
+    let board = Board { alarms: made(json!([paused])), unreached: 0, ..board(0) };
     desk.answer(TopicResponse::Board(Box::new(board)));
     let screen = desk.screen(SIZES[1]);
     let lines: Vec<&str> = screen.lines().collect();
@@ -517,15 +464,10 @@ fn every_problem_can_be_read_to_its_end() {
     let mut desk = Desk::new();
     desk.answer(TopicResponse::Mailboxes(Vec::new()));
     let last = "queue main: 18 waiting for up to 1:44, nobody free; 42 busy; 2 on pause";
-    let mut alarms: Vec<Value> = (1..9)
-        .map(|n| alarm("SW0617", &n.to_string(), &format!("trunk {n} is down")))
-        .collect();
+    let mut alarms: Vec<Value> =
+        (1..9).map(|n| alarm("SW0617", &n.to_string(), &format!("trunk {n} is down"))).collect();
     alarms.push(alarm("SW0619", "main", last));
-    let board = Board {
-        alarms: made(json!(alarms)),
-        unreached: 0,
-        ..within_goal(board(18))
-    };
+    let board = Board { alarms: made(json!(alarms)), unreached: 0, ..within_goal(board(18)) };
     desk.answer(TopicResponse::Board(Box::new(board)));
     let screen = desk.screen((80, 24));
     assert!(screen.contains("5 more: press 7 for all"), "{screen}");
@@ -540,15 +482,8 @@ fn every_problem_can_be_read_to_its_end() {
 fn nothing_is_well_while_callers_wait_and_nobody_is_free() {
     let mut desk = Desk::new();
     desk.answer(TopicResponse::Mailboxes(Vec::new()));
-    for (waiting, text) in [
-        (3, "3 waiting, no agent available yet"),
-        (0, "no active alarms"),
-    ] {
-        let board = Board {
-            alarms: Vec::new(),
-            unreached: 0,
-            ..within_goal(board(waiting))
-        };
+    for (waiting, text) in [(3, "3 waiting, no agent available yet"), (0, "no active alarms")] {
+        let board = Board { alarms: Vec::new(), unreached: 0, ..within_goal(board(waiting)) };
         desk.answer(TopicResponse::Board(Box::new(board)));
         let screen = desk.screen(SIZES[0]);
         assert!(screen.contains(text), "{screen}");
@@ -569,15 +504,9 @@ fn large_screen_is_filled_with_agents_and_callers() {
 #[test]
 fn top_line_says_what_too_few_nodes_mean() {
     let mut desk = Desk::new();
-    let board = Board {
-        alarms: made(json!([alarm("SW0605", "", "node_1 reaches no majority")])),
-        ..board(0)
-    };
+    let board = Board { alarms: made(json!([alarm("SW0605", "", "node_1 reaches no majority")])), ..board(0) };
     desk.answer(TopicResponse::Board(Box::new(board)));
-    for (size, text) in [
-        (SIZES[0], "NO NEW CALLS: quorum lost"),
-        (SIZES[2], "NO NEW CALLS"),
-    ] {
+    for (size, text) in [(SIZES[0], "NO NEW CALLS: quorum lost"), (SIZES[2], "NO NEW CALLS")] {
         let screen = desk.screen(size);
         let first = screen.lines().next().expect("a line");
         assert!(first.contains(text) && !first.contains("live"), "{first}");
@@ -611,22 +540,14 @@ fn customer_has_outcomes_and_notes_of_earlier_calls() {
 #[test]
 fn each_size_and_language_can_be_drawn_everywhere() {
     let places = [
-        "1", "2", "3", "4", "5", "6", "7", "8", "9", "0", "?", "3p", "4x", "2\n", "4\n", ":", "/x",
-        "C", "W", "M", "V", "C\n", "M\n", "V\n", "Mw", "Cn",
+        "1", "2", "3", "4", "5", "6", "7", "8", "9", "0", "?", "3p", "4x", "2\n", "4\n", ":", "/x", "C", "W", "M", "V",
+        "C\n", "M\n", "V\n", "Mw", "Cn",
     ];
     for keys in places {
         let mut desk = Desk::new();
         for _ in 0..2 {
             desk.keys(keys);
-            for size in [
-                (1, 1),
-                (10, 3),
-                (59, 30),
-                (60, 12),
-                (110, 12),
-                (200, 12),
-                (300, 80),
-            ] {
+            for size in [(1, 1), (10, 3), (59, 30), (60, 12), (110, 12), (200, 12), (300, 80)] {
                 let screen = desk.screen(size);
                 let is_clean = !screen.chars().any(|c| c.is_control() && c != '\n');
                 assert!(is_clean, "{keys} {size:?}: {screen:?}");
@@ -659,8 +580,7 @@ fn selection_shows_without_colours() {
     let mut desk = Desk::new();
     desk.keys("3");
     let buffer = desk.draw((80, 24), false);
-    let is_plain =
-        |cell: &ratatui::buffer::Cell| (cell.fg, cell.bg) == (Color::Reset, Color::Reset);
+    let is_plain = |cell: &ratatui::buffer::Cell| (cell.fg, cell.bg) == (Color::Reset, Color::Reset);
     assert!(buffer.content.iter().all(is_plain));
     // Title, figures, lists and headings are above the first row.
     let (first, second) = (&buffer[(3, 4)], &buffer[(3, 5)]);
@@ -692,18 +612,12 @@ fn a_failure_is_shown_whole_until_the_next_key() {
     let Some(Effect::Do(deed)) = desk.keys("3↓r").pop() else {
         panic!("an agent is made ready at once");
     };
-    let failure = Failure::NoAnswer {
-        url: "http://127.0.0.1:8080".to_owned(),
-        why: "timed out".to_owned(),
-    };
+    let failure = Failure::NoAnswer { url: "http://127.0.0.1:8080".to_owned(), why: "timed out".to_owned() };
     desk.send(Msg::Outcome(deed, Err(failure)));
     desk.now += Duration::from_secs(1);
     let screen = desk.screen((80, 24));
     let words: Vec<&str> = screen.split_whitespace().collect();
-    for part in [
-        "set Lisa Berg agent002 to Ready: SW0903 no response from the node",
-        "before retrying",
-    ] {
+    for part in ["set Lisa Berg agent002 to Ready: SW0903 no response from the node", "before retrying"] {
         assert!(words.join(" ").contains(part), "{part} in {screen}");
     }
     desk.keys("j");
@@ -715,11 +629,7 @@ fn a_list_that_is_refused_says_why() {
     let mut desk = Desk::new();
     desk.answer(TopicResponse::Trunks(Vec::new()));
     let problem = json!({ "code": "SW0650", "what": "this token may not read trunks" });
-    let failure = Failure::Answered {
-        exit: Exit::Refused,
-        status: Some(403),
-        problem: made(problem),
-    };
+    let failure = Failure::Answered { exit: Exit::Refused, status: Some(403), problem: made(problem) };
     desk.send(Msg::Missed(Topic::Trunks, failure));
     desk.keys("8");
     let screen = desk.screen((80, 24));
@@ -735,8 +645,7 @@ fn only_news_is_drawn_and_events_bring_it() {
     assert!(!desk.app.is_dirty, "nothing has changed");
     desk.now += crate::limits::COALESCE_INTERVAL;
     let asked = desk.send(event("call.arrived", "call_1"));
-    let is_board =
-        |effect: &Effect| matches!(effect, Effect::Ask(ask) if ask.topic == Topic::Board);
+    let is_board = |effect: &Effect| matches!(effect, Effect::Ask(ask) if ask.topic == Topic::Board);
     assert!(asked.iter().any(is_board), "{asked:?}");
     let again = desk.send(event("call.arrived", "call_1"));
     assert!(again.is_empty(), "the requests are under way: {again:?}");

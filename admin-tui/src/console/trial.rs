@@ -24,10 +24,7 @@ pub struct DryRunProgress {
 
 impl DryRunProgress {
     pub fn for_campaign(campaign: &str) -> Self {
-        let mut trial = Self {
-            campaign: campaign.to_owned(),
-            ..Self::default()
-        };
+        let mut trial = Self { campaign: campaign.to_owned(), ..Self::default() };
         trial.next = Some(trial.path(None));
         trial
     }
@@ -57,10 +54,7 @@ impl DryRunProgress {
 
     fn path(&self, after: Option<&str>) -> String {
         let limit = limits::PEOPLE_NAMED.saturating_sub(self.sum.people.len());
-        let query = [
-            ("limit", Some(limit.to_string())),
-            ("after", after.map(str::to_owned)),
-        ];
+        let query = [("limit", Some(limit.to_string())), ("after", after.map(str::to_owned))];
         ops::campaign_try(&self.campaign).params(&query).to_string()
     }
 }
@@ -81,10 +75,7 @@ mod tests {
                 next: next.map(str::to_owned),
                 ..CampaignDryRun::default()
             };
-            assert!(trial.add(DryRunPage {
-                path: path.clone(),
-                part: part.clone(),
-            }));
+            assert!(trial.add(DryRunPage { path: path.clone(), part: part.clone() }));
             assert!(!trial.add(DryRunPage { path, part }), "it came twice");
         };
         answer(&mut trial, Some("4b31"));

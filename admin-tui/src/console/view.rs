@@ -121,11 +121,9 @@ impl View {
             Self::History => Topic::History,
             Self::Resources => Topic::Resource,
             Self::Adherence => Topic::Adherence,
-            Self::Replay
-            | Self::QueueStatistics
-            | Self::AgentStatistics
-            | Self::Staffing
-            | Self::FullText => Topic::Past,
+            Self::Replay | Self::QueueStatistics | Self::AgentStatistics | Self::Staffing | Self::FullText => {
+                Topic::Past
+            }
             Self::Anyone => Topic::Customers,
         }
     }
@@ -150,11 +148,5 @@ pub enum Pane {
 
 impl Pane {
     /// The parts of the first screen, in the order in which they are drawn.
-    pub const FIRST: [Self; 5] = [
-        Self::Alarms,
-        Self::Queues,
-        Self::Callers,
-        Self::Agents,
-        Self::Stuck,
-    ];
+    pub const FIRST: [Self; 5] = [Self::Alarms, Self::Queues, Self::Callers, Self::Agents, Self::Stuck];
 }

@@ -14,13 +14,7 @@ use crate::limits;
 const NUMBER_DIGITS: usize = 7;
 
 /// Data that is shown in a corner, or that questions need: they list agents and mailboxes.
-const BESIDE: [Topic; 5] = [
-    Topic::Nodes,
-    Topic::Cluster,
-    Topic::Trunks,
-    Topic::Agents,
-    Topic::Mailboxes,
-];
+const BESIDE: [Topic; 5] = [Topic::Nodes, Topic::Cluster, Topic::Trunks, Topic::Agents, Topic::Mailboxes];
 
 impl App {
     /// The data that the screen shows. Of a topic that is wished for twice, the first wish counts.
@@ -32,18 +26,12 @@ impl App {
             _ => (topic, topic.freshness()),
         });
         let own = self.view.topic();
-        let freshness = self
-            .listing()
-            .map_or(own.freshness(), |listing| listing.freshness());
+        let freshness = self.listing().map_or(own.freshness(), |listing| listing.freshness());
         let shown = std::iter::once((own, freshness)).chain(further);
         let beside = BESIDE.map(|topic| (topic, Freshness::Rare));
         let mut wishes: Vec<TopicSubscription> = Vec::new();
         let board = std::iter::once((Topic::Board, Freshness::Live));
-        for (topic, freshness) in board
-            .chain(shown)
-            .chain(beside)
-            .chain([(Topic::Permissions, Freshness::Seldom)])
-        {
+        for (topic, freshness) in board.chain(shown).chain(beside).chain([(Topic::Permissions, Freshness::Seldom)]) {
             let is_new = wishes.iter().all(|wish| wish.ask.topic != topic);
             if let Some(path) = self.path(topic).filter(|_| is_new) {
                 let ask = FetchRequest { topic, path };
@@ -57,33 +45,19 @@ impl App {
     fn opened_topics(&self) -> &'static [Topic] {
         let open = self.opened.last().map(|page| page.target.kind);
         match (open, self.view) {
-            (Some(TargetKind::Queue | TargetKind::Agent), _) => {
-                &[Topic::Calls, Topic::Agents, Topic::Outcomes]
-            }
+            (Some(TargetKind::Queue | TargetKind::Agent), _) => &[Topic::Calls, Topic::Agents, Topic::Outcomes],
             (Some(TargetKind::Call), _) => &[Topic::Calls, Topic::Agents, Topic::Card],
-            (Some(TargetKind::Conversation | TargetKind::MessageProblem), _) => {
-                &[Topic::Transcript]
-            }
+            (Some(TargetKind::Conversation | TargetKind::MessageProblem), _) => &[Topic::Transcript],
             (Some(TargetKind::Channel), _) => &[Topic::Conversations],
             (None, View::Conversations) => &[Topic::MessageProblems],
             (Some(TargetKind::Mailbox), _) => &[Topic::Messages],
-            (Some(TargetKind::Customer), _) => &[
-                Topic::Card,
-                Topic::OwnCases,
-                Topic::Belongings,
-                Topic::Versions,
-                Topic::Campaigns,
-                Topic::CaseKinds,
-            ],
+            (Some(TargetKind::Customer), _) => {
+                &[Topic::Card, Topic::OwnCases, Topic::Belongings, Topic::Versions, Topic::Campaigns, Topic::CaseKinds]
+            }
             (Some(TargetKind::Talk), _) => &[Topic::Talk, Topic::Calls],
             (Some(TargetKind::Review), _) => &[Topic::Review],
             (Some(TargetKind::Talks), _) => &[Topic::Talks, Topic::Agents],
-            (Some(TargetKind::Case), _) => &[
-                Topic::Case,
-                Topic::Versions,
-                Topic::CaseKinds,
-                Topic::Campaigns,
-            ],
+            (Some(TargetKind::Case), _) => &[Topic::Case, Topic::Versions, Topic::CaseKinds, Topic::Campaigns],
             (Some(TargetKind::Campaign), _) => &[Topic::Campaigns, Topic::LeadLists, Topic::Tasks],
             (Some(TargetKind::LeadList), _) => &[Topic::LeadLists],
             (Some(TargetKind::Tasks), _) => &[Topic::Tasks],
@@ -91,21 +65,15 @@ impl App {
             (Some(TargetKind::Trial), _) => &[Topic::Trial],
             (Some(TargetKind::Step), _) => &[Topic::Steps],
             (Some(TargetKind::Segment), _) => &[Topic::Steps, Topic::Members],
-            (Some(TargetKind::Ladder), _)
-            | (None, View::QueueStatistics | View::AgentStatistics) => &[Topic::PastDetail],
+            (Some(TargetKind::Ladder), _) | (None, View::QueueStatistics | View::AgentStatistics) => {
+                &[Topic::PastDetail]
+            }
             (Some(_), _) => &[],
             (None, View::Agents | View::Adherence) => &[Topic::Agents, Topic::Calls],
             // Questions about a customer name campaigns, and those about a case its steps as well.
-            (None, View::Anyone) => &[
-                Topic::Agents,
-                Topic::Calls,
-                Topic::Campaigns,
-                Topic::History,
-            ],
+            (None, View::Anyone) => &[Topic::Agents, Topic::Calls, Topic::Campaigns, Topic::History],
             (None, View::Cases) => &[Topic::CaseKinds, Topic::Campaigns],
-            (None, View::Now | View::Alarms) if views::has_call_alarms(&self.model) => {
-                &[Topic::Calls]
-            }
+            (None, View::Now | View::Alarms) if views::has_call_alarms(&self.model) => &[Topic::Calls],
             (None, _) => &[],
         }
     }
@@ -129,20 +97,16 @@ impl App {
             Topic::Nodes => ops::node_list().to_string(),
             Topic::Cluster => ops::cluster_show().to_string(),
             Topic::Trunks => ops::trunk_list().to_string(),
-            Topic::Conversations => ops::interaction_list()
-                .param("limit", limits::CONVERSATIONS_SHOWN)
-                .to_string(),
-            Topic::MessageProblems => ops::interaction_problems()
-                .param("limit", limits::CONVERSATIONS_SHOWN)
-                .to_string(),
+            Topic::Conversations => ops::interaction_list().param("limit", limits::CONVERSATIONS_SHOWN).to_string(),
+            Topic::MessageProblems => {
+                ops::interaction_problems().param("limit", limits::CONVERSATIONS_SHOWN).to_string()
+            }
             Topic::Transcript => ops::interaction_show(id.split('.').next()?).to_string(),
             Topic::Resource => self.listing()?.path(),
             Topic::Adherence => ops::shift_adherence().to_string(),
             Topic::Hours => ops::hours_list().to_string(),
             Topic::Customers => return self.customers_path(),
-            Topic::Card => ops::customer_show(self.customer_open()?)
-                .param("limit", 50)
-                .to_string(),
+            Topic::Card => ops::customer_show(self.customer_open()?).param("limit", 50).to_string(),
             // It takes a request per record kind, so the customer is the key.
             Topic::Belongings => id.to_owned(),
             Topic::OwnCases => paths::customer_cases(id),
@@ -157,9 +121,7 @@ impl App {
             Topic::CaseKinds => ops::case_kinds().to_string(),
             Topic::Causes => ops::case_count().to_string(),
             Topic::Campaigns => ops::campaign_list().to_string(),
-            Topic::LeadLists => ops::list_list()
-                .param("campaign", id.split('/').next()?)
-                .to_string(),
+            Topic::LeadLists => ops::list_list().param("campaign", id.split('/').next()?).to_string(),
             Topic::Tasks => paths::tasks(open?),
             Topic::Task => ops::task_show(id).to_string(),
             Topic::Trial => return self.model.trial.next_path().map(str::to_owned),
@@ -174,9 +136,7 @@ impl App {
                 return None;
             }
             Topic::History => paths::history(self.filter()),
-            Topic::Recordings => ops::recording_list()
-                .param("last", limits::RECORDINGS_SHOWN)
-                .to_string(),
+            Topic::Recordings => ops::recording_list().param("last", limits::RECORDINGS_SHOWN).to_string(),
         })
     }
 
@@ -192,11 +152,7 @@ impl App {
     /// The path of the open cases with the earliest dates: of more, if a filter looks among them.
     fn cases_path(&self) -> String {
         let is_filtered = self.view == View::Cases && !self.filter().trim().is_empty();
-        let limit = if is_filtered {
-            limits::CASES_FILTERED
-        } else {
-            limits::CASES_SHOWN
-        };
+        let limit = if is_filtered { limits::CASES_FILTERED } else { limits::CASES_SHOWN };
         ops::case_list().param("limit", limit).to_string()
     }
 
@@ -207,11 +163,7 @@ impl App {
         let is_number = wanted.starts_with(|first: char| first == '+' || first.is_ascii_digit());
         let is_number = is_number && wanted.chars().count() >= NUMBER_DIGITS;
         let by = if is_number { "number" } else { "name" };
-        let path = ops::customer_list()
-            .param(by, wanted)
-            .param("loose", true)
-            .param("limit", 50)
-            .to_string();
+        let path = ops::customer_list().param(by, wanted).param("loose", true).param("limit", 50).to_string();
         (!wanted.is_empty()).then_some(path)
     }
 

@@ -11,11 +11,7 @@ use crate::error::Failure;
 /// The languages that come with the program: short name and translation.
 const KNOWN: [(&str, &str); 1] = [(
     "zh",
-    concat!(
-        include_str!("words/zh.toml"),
-        include_str!("words/zh-site.toml"),
-        include_str!("words/zh-api.toml")
-    ),
+    concat!(include_str!("words/zh.toml"), include_str!("words/zh-site.toml"), include_str!("words/zh-api.toml")),
 )];
 
 /// A translation with all texts.
@@ -26,8 +22,7 @@ const VARIABLES: [&str; 3] = ["LC_ALL", "LC_MESSAGES", "LANG"];
 
 /// Pairs of old and current keys, which keep existing translation files and `:` names working.
 static RENAMED: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
-    let table: BTreeMap<String, toml::Value> =
-        toml::from_str(include_str!("words/renamed.toml")).unwrap_or_default();
+    let table: BTreeMap<String, toml::Value> = toml::from_str(include_str!("words/renamed.toml")).unwrap_or_default();
     let mut pairs = Vec::new();
     for (old, value) in table {
         let keys = match value {
@@ -63,8 +58,7 @@ pub struct Translations {
 impl Translations {
     /// Reads a translation: TOML with the English text as key. An old key applies unless its current key is present.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let mut texts: BTreeMap<String, String> =
-            toml::from_str(text).map_err(|error| error.to_string())?;
+        let mut texts: BTreeMap<String, String> = toml::from_str(text).map_err(|error| error.to_string())?;
         for (old, new) in RENAMED.iter() {
             if let Some(translation) = texts.get(old).cloned() {
                 texts.entry(new.clone()).or_insert(translation);
@@ -109,13 +103,8 @@ pub struct Languages {
 
 impl Default for Languages {
     fn default() -> Self {
-        let known = KNOWN
-            .iter()
-            .filter_map(|(_, text)| Translations::parse(text).ok());
-        Self {
-            all: [Translations::default()].into_iter().chain(known).collect(),
-            present: 0,
-        }
+        let known = KNOWN.iter().filter_map(|(_, text)| Translations::parse(text).ok());
+        Self { all: [Translations::default()].into_iter().chain(known).collect(), present: 0 }
     }
 }
 
@@ -160,13 +149,12 @@ fn place_of(name: &str) -> Option<usize> {
 
 fn read_file(path: &Path) -> Result<Translations, Failure> {
     let text = std::fs::read_to_string(path).map_err(|error| error.to_string());
-    text.and_then(|text| Translations::parse(&text))
-        .map_err(|why| {
-            Failure::usage(
-                format!("cannot load language {}: {why}", path.display()),
-                "use en, zh or a translation file; see docs/supervisors/console.md",
-            )
-        })
+    text.and_then(|text| Translations::parse(&text)).map_err(|why| {
+        Failure::usage(
+            format!("cannot load language {}: {why}", path.display()),
+            "use en, zh or a translation file; see docs/supervisors/console.md",
+        )
+    })
 }
 
 #[cfg(test)]
@@ -196,10 +184,7 @@ mod tests {
                 said(&path, found);
             } else if path.extension().is_some_and(|ending| ending == "rs") {
                 let source = std::fs::read_to_string(&path).expect("a source");
-                let source = source
-                    .split("#[cfg(test)]\nmod tests {")
-                    .next()
-                    .unwrap_or_default();
+                let source = source.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
                 for call in ["translate(", "format(", "look.field(", "with(", "english("] {
                     found.extend(texts_of(source, call));
                 }
@@ -215,10 +200,7 @@ mod tests {
     #[test]
     fn every_text_has_a_translation_with_the_same_values() {
         let mut texts = BTreeSet::new();
-        said(
-            &Path::new(env!("CARGO_MANIFEST_DIR")).join("src/console"),
-            &mut texts,
-        );
+        said(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src/console"), &mut texts);
         assert!(texts.len() > 50, "{texts:?}");
         let bindings = super::super::keys::BINDINGS.iter();
         let bindings = bindings.flat_map(|one| [one.word, one.help]);
@@ -227,11 +209,7 @@ mod tests {
         texts.extend(views.map(|view| view.title().to_owned()));
         texts.extend(super::super::views::all_headings().map(str::to_owned));
         let reasons = (300..700).map(crate::transfer::reason);
-        texts.extend(
-            reasons
-                .chain([crate::transfer::CALL_OVER])
-                .map(str::to_owned),
-        );
+        texts.extend(reasons.chain([crate::transfer::CALL_OVER]).map(str::to_owned));
         for (name, text) in KNOWN {
             let words = Translations::parse(text).expect("a translation");
             let missing = texts.iter().filter(|text| words.find(text).is_none());
@@ -269,8 +247,7 @@ mod tests {
 
     #[test]
     fn values_are_filled_in_once() {
-        let words =
-            Translations::parse("\"{a} calls {b}\" = \"{b} 接到 {a}\"").expect("a translation");
+        let words = Translations::parse("\"{a} calls {b}\" = \"{b} 接到 {a}\"").expect("a translation");
         let filled = words.format("{a} calls {b}", &[("a", "{b}"), ("b", "王伟")]);
         assert_eq!(filled, "王伟 接到 {b}");
         assert_eq!(words.translate("unknown"), "unknown");

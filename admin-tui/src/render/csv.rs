@@ -12,9 +12,7 @@ use crate::text;
 
 /// A header line, then one line for each item.
 pub fn list(shape: &Shape, items: &[Value]) -> String {
-    let rows = items
-        .iter()
-        .map(|item| shape.csv.iter().map(move |field| &item[*field]));
+    let rows = items.iter().map(|item| shape.csv.iter().map(move |field| &item[*field]));
     records(shape.csv, rows)
 }
 
@@ -25,21 +23,13 @@ pub fn records<'v>(
 ) -> String {
     let guarded = |value: &Value| {
         let text = cell(value);
-        if !value.is_number() && is_formula(&text) {
-            format!("'{text}")
-        } else {
-            text
-        }
+        if !value.is_number() && is_formula(&text) { format!("'{text}") } else { text }
     };
-    let mut writer = csv::WriterBuilder::new()
-        .flexible(true)
-        .from_writer(Vec::new());
+    let mut writer = csv::WriterBuilder::new().flexible(true).from_writer(Vec::new());
     let header = header.iter().map(|name| guarded(&name.as_ref().into()));
     writer.write_record(header).expect("writing into memory");
     for row in rows {
-        writer
-            .write_record(row.into_iter().map(guarded))
-            .expect("writing into memory");
+        writer.write_record(row.into_iter().map(guarded)).expect("writing into memory");
     }
     let bytes = writer.into_inner().expect("flushing into memory");
     String::from_utf8(bytes).expect("CSV of strings is a string")
@@ -56,8 +46,7 @@ fn cell(value: &Value) -> String {
         Value::Array(items) => items.len().to_string(),
         Value::Object(fields) => {
             let fields = fields.iter();
-            let fields =
-                fields.map(|(name, value)| format!("{}={}", text::sanitise(name), cell(value)));
+            let fields = fields.map(|(name, value)| format!("{}={}", text::sanitise(name), cell(value)));
             fields.collect::<Vec<_>>().join("; ")
         }
     }

@@ -19,31 +19,13 @@ pub fn result_set(output: Output, columns: &[String], rows: &[Vec<Value>]) -> St
 
 fn aligned(columns: &[String], rows: &[Vec<Value>]) -> String {
     let align = |column: usize| {
-        let has_number = rows
-            .iter()
-            .any(|row| row.get(column).is_some_and(Value::is_number));
-        if has_number {
-            Align::Right
-        } else {
-            Align::Left
-        }
+        let has_number = rows.iter().any(|row| row.get(column).is_some_and(Value::is_number));
+        if has_number { Align::Right } else { Align::Left }
     };
     let aligns: Vec<Align> = (0..columns.len()).map(align).collect();
-    let mut lines: Vec<Vec<String>> = vec![
-        columns
-            .iter()
-            .map(|name| text::sanitise(name).into_owned())
-            .collect(),
-    ];
-    lines.extend(
-        rows.iter()
-            .map(|row| row.iter().map(|value| table::cell("", value)).collect()),
-    );
-    if lines
-        .iter()
-        .flatten()
-        .any(|cell| cell.len() > ALIGNED_BYTES_MAX)
-    {
+    let mut lines: Vec<Vec<String>> = vec![columns.iter().map(|name| text::sanitise(name).into_owned()).collect()];
+    lines.extend(rows.iter().map(|row| row.iter().map(|value| table::cell("", value)).collect()));
+    if lines.iter().flatten().any(|cell| cell.len() > ALIGNED_BYTES_MAX) {
         return lines.iter().map(|line| line.join("  ") + "\n").collect();
     }
     table::layout(&lines, &aligns)
@@ -52,10 +34,7 @@ fn aligned(columns: &[String], rows: &[Vec<Value>]) -> String {
 /// Written by hand, because a JSON map would sort the columns.
 fn objects(columns: &[String], rows: &[Vec<Value>]) -> String {
     let object = |row: &Vec<Value>| {
-        let fields = columns
-            .iter()
-            .zip(row)
-            .map(|(name, value)| format!("{}: {value}", Value::from(name.as_str())));
+        let fields = columns.iter().zip(row).map(|(name, value)| format!("{}: {value}", Value::from(name.as_str())));
         format!("\n  {{{}}}", fields.collect::<Vec<_>>().join(", "))
     };
     let body = rows.iter().map(object).collect::<Vec<_>>().join(",");
@@ -76,10 +55,7 @@ mod tests {
         let text = |output| result_set(output, &columns, &rows);
         assert_eq!(text(Output::Table), "wait_ms  name  a\n  61000  =王   -\n");
         assert_eq!(text(Output::Csv), "wait_ms,name,a\n61000,'=王,\n");
-        assert_eq!(
-            text(Output::Json),
-            "[\n  {\"wait_ms\": 61000, \"name\": \"=王\", \"a\": null}\n]\n"
-        );
+        assert_eq!(text(Output::Json), "[\n  {\"wait_ms\": 61000, \"name\": \"=王\", \"a\": null}\n]\n");
         assert_eq!(result_set(Output::Json, &columns, &[]), "[]\n");
     }
 }

@@ -13,15 +13,9 @@ pub struct Shape {
 impl Shape {
     /// True if an object of this shape has times. `show` also prints fields that are not among the columns.
     pub fn has_times(&self, item: &serde_json::Value) -> bool {
-        let set = item
-            .as_object()
-            .into_iter()
-            .flatten()
-            .filter(|(_, value)| value.is_string());
+        let set = item.as_object().into_iter().flatten().filter(|(_, value)| value.is_string());
         self.csv.iter().any(|field| super::table::is_time(field))
-            || set
-                .map(|(field, _)| field.as_str())
-                .any(super::table::is_time)
+            || set.map(|(field, _)| field.as_str()).any(super::table::is_time)
     }
 }
 

@@ -41,9 +41,8 @@ pub fn list(shape: &Shape, items: &[Value]) -> String {
         return "none\n".to_owned();
     }
     // A site that uses no encryption or teams is not told so in each line.
-    let is_needless = |field: &str| {
-        matches!(field, "encrypted" | "team") && items.iter().all(|item| item[field].is_null())
-    };
+    let is_needless =
+        |field: &str| matches!(field, "encrypted" | "team") && items.iter().all(|item| item[field].is_null());
     let columns = shape.table.iter().filter(|(_, field)| !is_needless(field));
     let columns: Vec<_> = columns.collect();
     let heads: Vec<String> = columns.iter().map(|(head, _)| (*head).to_owned()).collect();
@@ -82,19 +81,10 @@ pub fn one(shape: &Shape, item: &Value) -> String {
     let Some(fields) = item.as_object() else {
         return format!("{}\n", cell("", item));
     };
-    let known = shape
-        .csv
-        .iter()
-        .filter_map(|field| fields.get_key_value(*field));
-    let further = fields
-        .iter()
-        .filter(|(field, _)| !shape.csv.contains(&field.as_str()));
+    let known = shape.csv.iter().filter_map(|field| fields.get_key_value(*field));
+    let further = fields.iter().filter(|(field, _)| !shape.csv.contains(&field.as_str()));
     let width = terminal::width();
-    let label = |field: &str| {
-        width
-            .and(terminal::label(field))
-            .map_or_else(|| label(field), str::to_owned)
-    };
+    let label = |field: &str| width.and(terminal::label(field)).map_or_else(|| label(field), str::to_owned);
     let mut lines = Vec::new();
     let mut parts = String::new();
     for (field, value) in known.chain(further) {
@@ -157,9 +147,7 @@ fn label(field: &str) -> String {
         "took_ms" => "duration",
         other => other,
     };
-    let bare = ["_ms", "_permille"]
-        .iter()
-        .find_map(|unit| field.strip_suffix(unit));
+    let bare = ["_ms", "_permille"].iter().find_map(|unit| field.strip_suffix(unit));
     bare.unwrap_or(field).replace('_', " ")
 }
 
@@ -183,11 +171,7 @@ pub fn cell(field: &str, value: &Value) -> String {
         }
         Value::String(words) => text::sanitise(words).into_owned(),
         Value::Array(items) if items.is_empty() => "-".to_owned(),
-        Value::Array(items) => items
-            .iter()
-            .map(|item| cell("", item))
-            .collect::<Vec<_>>()
-            .join(" "),
+        Value::Array(items) => items.iter().map(|item| cell("", item)).collect::<Vec<_>>().join(" "),
         // Users name these variables, so they may resemble any of the objects below.
         Value::Object(variables) if field == "call_data" && !variables.is_empty() => variables
             .iter()
@@ -239,15 +223,8 @@ fn is_plain(value: &Value) -> bool {
 /// Aligns rows in columns with two blanks between them. The last column is not padded.
 pub(super) fn layout(rows: &[Vec<String>], aligns: &[Align]) -> String {
     let columns = rows.iter().map(Vec::len).max().unwrap_or(0);
-    let width = |column: usize| {
-        rows.iter()
-            .filter_map(|row| row.get(column))
-            .map(|cell| text::width(cell))
-            .max()
-    };
-    let widths: Vec<usize> = (0..columns)
-        .map(|column| width(column).unwrap_or(0))
-        .collect();
+    let width = |column: usize| rows.iter().filter_map(|row| row.get(column)).map(|cell| text::width(cell)).max();
+    let widths: Vec<usize> = (0..columns).map(|column| width(column).unwrap_or(0)).collect();
     let mut out = String::new();
     for row in rows {
         let mut line = String::new();

@@ -12,15 +12,7 @@ const WRAP_MIN: usize = 25;
 /// Fields that are never hidden: they identify the row, or are shown only once.
 const ESSENTIAL: [&str; 6] = ["id", "password", "secret", "pin", "link", "url"];
 /// Fields that are hidden last.
-const MAJOR: [&str; 7] = [
-    "sl_permille",
-    "outcome",
-    "state",
-    "disposition",
-    "what",
-    "from",
-    "to",
-];
+const MAJOR: [&str; 7] = ["sl_permille", "outcome", "state", "disposition", "what", "from", "to"];
 /// Fields that are hidden first.
 const MINOR: [&str; 12] = [
     "to_at",
@@ -48,22 +40,10 @@ struct Compact {
 /// CDRs and the audit log.
 const COMPACT: [Compact; 2] = [
     Compact {
-        columns: &[
-            "started_at",
-            "from",
-            "disposition",
-            "wait_ms",
-            "talk_ms",
-            "queue",
-            "agent",
-            "to",
-        ],
+        columns: &["started_at", "from", "disposition", "wait_ms", "talk_ms", "queue", "agent", "to"],
         details: &["call"],
     },
-    Compact {
-        columns: &["at", "outcome", "by", "what", "on"],
-        details: &["reason", "error"],
-    },
+    Compact { columns: &["at", "outcome", "by", "what", "on"], details: &["reason", "error"] },
 ];
 
 /// The width of stdout, if it is a terminal.
@@ -77,14 +57,11 @@ pub fn width() -> Option<usize> {
 
 /// Fits a table whose first row holds the headings, and names the columns that it hides.
 pub fn list(fields: &[&str], rows: &[Vec<String>], aligns: &[Align], space: usize) -> String {
-    let compact = COMPACT.iter().find(|one| {
-        one.columns.first() == fields.first()
-            && one.columns.iter().all(|field| fields.contains(field))
-    });
+    let compact = COMPACT
+        .iter()
+        .find(|one| one.columns.first() == fields.first() && one.columns.iter().all(|field| fields.contains(field)));
     let is_detail = |column: &usize| {
-        compact.is_some_and(|one| {
-            one.details.contains(&fields[*column]) || one.columns.contains(&fields[*column])
-        })
+        compact.is_some_and(|one| one.details.contains(&fields[*column]) || one.columns.contains(&fields[*column]))
     };
     let (mut rows, mut notes) = (rows.to_vec(), Vec::new());
     let (mut shown, mut hidden) = select(fields, &rows, compact, space);
@@ -97,10 +74,7 @@ pub fn list(fields: &[&str], rows: &[Vec<String>], aligns: &[Align], space: usiz
     let grid = layout(&wrap(&rows, &shown), &aligns);
     let (mut grid, mut lines) = (grid.lines().map(str::to_owned), Vec::new());
     for (index, row) in rows.iter().enumerate() {
-        lines.extend(
-            grid.by_ref()
-                .take(wrap(std::slice::from_ref(row), &shown).len()),
-        );
+        lines.extend(grid.by_ref().take(wrap(std::slice::from_ref(row), &shown).len()));
         let values: Vec<String> = details
             .iter()
             .filter(|column| index > 0 && row[**column] != "-")
@@ -112,14 +86,8 @@ pub fn list(fields: &[&str], rows: &[Vec<String>], aligns: &[Align], space: usiz
         }
     }
     if !hidden.is_empty() {
-        let heads: Vec<&str> = hidden
-            .iter()
-            .map(|column| rows[0][*column].as_str())
-            .collect();
-        notes.push(format!(
-            "hidden: {}; pipe to `less -S` for all columns",
-            heads.join(", ")
-        ));
+        let heads: Vec<&str> = hidden.iter().map(|column| rows[0][*column].as_str()).collect();
+        notes.push(format!("hidden: {}; pipe to `less -S` for all columns", heads.join(", ")));
     }
     lines.extend(notes.iter().flat_map(|note| text::wrap(note, space)));
     lines.join("\n") + "\n"
@@ -131,21 +99,13 @@ fn shorten_times(rows: &mut [Vec<String>]) -> Option<String> {
     let rows = rows.get_mut(1..)?;
     let first = rows.first()?[0].clone();
     let offset = first.get(OFFSET..)?;
-    let start = ["2026-11-22 ".len(), "2026-".len()]
-        .into_iter()
-        .find(|start| {
-            rows.iter().all(|row| {
-                row[0].get(..*start) == first.get(..*start) && row[0].get(OFFSET..) == Some(offset)
-            })
-        })?;
+    let start = ["2026-11-22 ".len(), "2026-".len()].into_iter().find(|start| {
+        rows.iter().all(|row| row[0].get(..*start) == first.get(..*start) && row[0].get(OFFSET..) == Some(offset))
+    })?;
     for row in rows {
         row[0] = row[0].get(start..OFFSET)?.to_owned();
     }
-    Some(format!(
-        "times: {}, UTC{}",
-        first.get(..start - 1)?,
-        offset.trim_start_matches('Z')
-    ))
+    Some(format!("times: {}, UTC{}", first.get(..start - 1)?, offset.trim_start_matches('Z')))
 }
 
 /// The columns to show, with their widths, and those with data that do not fit.
@@ -155,18 +115,10 @@ fn select(
     compact: Option<&Compact>,
     space: usize,
 ) -> (Vec<(usize, usize)>, Vec<usize>) {
-    let priority = |field: &str| {
-        compact.and_then(|one| {
-            one.columns
-                .iter()
-                .chain(one.details)
-                .position(|own| *own == field)
-        })
-    };
+    let priority =
+        |field: &str| compact.and_then(|one| one.columns.iter().chain(one.details).position(|own| *own == field));
     let cells = |column: usize| rows.iter().map(move |row| row[column].as_str());
-    let needs: Vec<usize> = (0..fields.len())
-        .map(|column| cells(column).map(text::width).max().unwrap_or(0))
-        .collect();
+    let needs: Vec<usize> = (0..fields.len()).map(|column| cells(column).map(text::width).max().unwrap_or(0)).collect();
     let mut order: Vec<(u8, usize, usize)> = fields
         .iter()
         .enumerate()
@@ -188,20 +140,10 @@ fn select(
     order.sort_unstable();
     let (mut shown, mut hidden, mut free) = (Vec::new(), Vec::new(), space + 2);
     for (rank, _, column) in order {
-        let word = cells(column)
-            .flat_map(|cell| cell.split(' '))
-            .filter(|word| word.is_ascii())
-            .map(str::len)
-            .max();
+        let word = cells(column).flat_map(|cell| cell.split(' ')).filter(|word| word.is_ascii()).map(str::len).max();
         let least = needs[column].min(word.unwrap_or(0).max(WRAP_MIN));
-        let is_wrapped = || {
-            shown
-                .iter()
-                .any(|&(column, width): &(usize, usize)| width < needs[column])
-        };
-        let is_crowded = rank == 4
-            && is_wrapped()
-            && needs.iter().map(|need| need + 2).sum::<usize>() > space + 2;
+        let is_wrapped = || shown.iter().any(|&(column, width): &(usize, usize)| width < needs[column]);
+        let is_crowded = rank == 4 && is_wrapped() && needs.iter().map(|need| need + 2).sum::<usize>() > space + 2;
         if rank == 0 || least + 2 <= free && !is_crowded {
             free = free.saturating_sub(least + 2);
             shown.push((column, least));
@@ -210,9 +152,7 @@ fn select(
         }
     }
     for _ in 0..free {
-        let wrapped = shown
-            .iter_mut()
-            .filter(|(column, width)| *width < needs[*column]);
+        let wrapped = shown.iter_mut().filter(|(column, width)| *width < needs[*column]);
         if let Some((_, width)) = wrapped.min_by_key(|(_, width)| *width) {
             *width += 1;
         }
@@ -223,18 +163,8 @@ fn select(
 
 /// Wraps the values of label and value pairs.
 pub fn pairs(rows: &[Vec<String>], space: usize) -> Vec<Vec<String>> {
-    let labels = rows
-        .iter()
-        .map(|row| text::width(&row[0]))
-        .max()
-        .unwrap_or(0);
-    wrap(
-        rows,
-        &[
-            (0, labels),
-            (1, space.saturating_sub(labels + 2).max(WRAP_MIN)),
-        ],
-    )
+    let labels = rows.iter().map(|row| text::width(&row[0])).max().unwrap_or(0);
+    wrap(rows, &[(0, labels), (1, space.saturating_sub(labels + 2).max(WRAP_MIN))])
 }
 
 /// Selects columns by index and width, and continues long cells on further lines.
@@ -243,23 +173,12 @@ fn wrap(rows: &[Vec<String>], columns: &[(usize, usize)]) -> Vec<Vec<String>> {
     for row in rows {
         let cells = columns.iter().map(|&(column, width)| {
             let cell = &row[column];
-            let has_long_token = cell
-                .split(' ')
-                .any(|word| word.is_ascii() && word.len() > width);
-            if text::width(cell) <= width || has_long_token {
-                vec![cell.clone()]
-            } else {
-                text::wrap(cell, width)
-            }
+            let has_long_token = cell.split(' ').any(|word| word.is_ascii() && word.len() > width);
+            if text::width(cell) <= width || has_long_token { vec![cell.clone()] } else { text::wrap(cell, width) }
         });
         let cells: Vec<Vec<String>> = cells.collect();
         for line in 0..cells.iter().map(Vec::len).max().unwrap_or(0) {
-            lines.push(
-                cells
-                    .iter()
-                    .map(|cell| cell.get(line).cloned().unwrap_or_default())
-                    .collect(),
-            );
+            lines.push(cells.iter().map(|cell| cell.get(line).cloned().unwrap_or_default()).collect());
         }
     }
     lines
@@ -323,10 +242,8 @@ mod tests {
         ] {
             let fields: Vec<&str> = fields.split(' ').collect();
             let cells = ["2026-11-22 09:00:00+01"].into_iter().chain(row.split('|'));
-            let rows: [Vec<String>; 2] = [
-                fields.iter().map(|field| field.to_uppercase()).collect(),
-                cells.map(str::to_owned).collect(),
-            ];
+            let rows: [Vec<String>; 2] =
+                [fields.iter().map(|field| field.to_uppercase()).collect(), cells.map(str::to_owned).collect()];
             let table = list(&fields, &rows, &[Align::Left; 9], 80);
             assert!(table.lines().all(|line| line.len() <= 80), "{table}");
             assert!(row.split('|').all(|cell| table.contains(cell)), "{table}");
@@ -339,29 +256,17 @@ mod tests {
         let fields = ["code", "node", "what", "agent", "call"];
         let rows = [
             ["CODE", "NODE", "DESCRIPTION", "AGENT", "CALL"],
-            [
-                "SW0619",
-                "node_1",
-                "queue 客户服务 has 18 callers and no ready agent",
-                "-",
-                "call_0000000001A2B",
-            ],
+            ["SW0619", "node_1", "queue 客户服务 has 18 callers and no ready agent", "-", "call_0000000001A2B"],
         ];
         let rows = rows.map(|row| row.map(str::to_owned).to_vec());
         let aligns = [Align::Left; 5];
         assert_eq!(list(&fields, &rows, &aligns, 200), layout(&rows, &aligns));
         for space in 30..100 {
             let table = list(&fields, &rows, &aligns, space);
-            assert!(
-                table.lines().all(|line| text::width(line) <= space),
-                "{table}"
-            );
+            assert!(table.lines().all(|line| text::width(line) <= space), "{table}");
             assert!(table.contains("call_0000000001A2B"), "{table}");
         }
         let table = list(&fields, &rows, &aligns, 56);
-        assert!(
-            table.contains("ready agent") && table.contains("hidden: NODE;"),
-            "{table}"
-        );
+        assert!(table.contains("ready agent") && table.contains("hidden: NODE;"), "{table}");
     }
 }

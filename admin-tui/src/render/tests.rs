@@ -33,10 +33,7 @@ fn json_is_one_array_and_keeps_unknown_fields() {
     let text = list(Output::Json, &shape::CALL, &calls());
     let back: Value = serde_json::from_str(&text).expect("valid JSON");
     assert_eq!(back, Value::Array(calls()));
-    assert!(
-        !text.chars().any(|c| c.is_control() && c != '\n'),
-        "{text:?}"
-    );
+    assert!(!text.chars().any(|c| c.is_control() && c != '\n'), "{text:?}");
     assert_eq!(list(Output::Json, &shape::CALL, &[]), "[]\n");
 }
 
@@ -79,26 +76,18 @@ fn sound_is_told_in_milliseconds_and_per_cent() {
 
 #[test]
 fn table_of_calls_names_the_parties_that_are_there_now() {
-    let passed = [
-        json!({"from": "1001", "from_name": "Anna", "to": "1002", "now_to": null,
-        "now_from": {"number": "1003", "name": null, "talks": true}}),
-    ];
+    let passed = [json!({"from": "1001", "from_name": "Anna", "to": "1002", "now_to": null,
+        "now_from": {"number": "1003", "name": null, "talks": true}})];
     let table = list(Output::Table, &shape::CALL, &passed);
     assert!(table.contains("1003") && table.contains("1002"), "{table}");
-    assert!(
-        !table.contains("1001") && !table.contains("Anna"),
-        "{table}"
-    );
+    assert!(!table.contains("1001") && !table.contains("Anna"), "{table}");
     assert!(list(Output::Csv, &shape::CALL, &passed).contains("1001"));
 }
 
 #[test]
 fn call_data_is_listed_whatever_its_variables_are_called() {
     let data = json!({"account": "42", "segment": "gold"});
-    assert_eq!(
-        super::table::cell("call_data", &data),
-        "account=42, segment=gold"
-    );
+    assert_eq!(super::table::cell("call_data", &data), "account=42, segment=gold");
 }
 
 #[test]

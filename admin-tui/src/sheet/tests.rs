@@ -62,12 +62,7 @@ fn a_german_file_has_semicolons_and_local_times() {
     assert!(text.starts_with("\u{feff}Started;From;To;"), "{text}");
     let row = "\r\n2026-07-02 00:30:00;'=cmd|' /C calc'!A0;'0301234567;answered;1;61;main;a1;;";
     assert!(text.contains(row), "{text}");
-    assert!(
-        text.ends_with(
-            ";call_1;order;acme;order: new → by post;out;telco;person;;0301234567, 1001\r\n"
-        ),
-        "{text}"
-    );
+    assert!(text.ends_with(";call_1;order;acme;order: new → by post;out;telco;person;;0301234567, 1001\r\n"), "{text}");
     for (name, separator) in [
         ("Europe/London", Separator::Comma),
         ("Asia/Shanghai", Separator::Comma),
@@ -107,16 +102,8 @@ fn decimal_numbers_are_written_as_excel_reads_them() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let path = folder.path().join("a.csv");
     for (name, wanted) in [("Europe/Berlin", "12,5"), ("Asia/Shanghai", "12.5")] {
-        let column = Column {
-            heading: "=price".to_owned(),
-            width: 9,
-            field: "price".to_owned(),
-            kind: Kind::Decimal,
-        };
-        let layout = Layout {
-            name: "a".to_owned(),
-            columns: vec![column],
-        };
+        let column = Column { heading: "=price".to_owned(), width: 9, field: "price".to_owned(), kind: Kind::Decimal };
+        let layout = Layout { name: "a".to_owned(), columns: vec![column] };
         let mut sheet = Sheet::with_layout(&path, None, &zone(name), layout).expect("begun");
         for price in ["12.5", "cheap"] {
             sheet.add(&json!({ "price": price })).expect("added");
@@ -143,11 +130,7 @@ fn a_broken_export_leaves_no_file() {
 fn memory_kb() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").expect("Linux");
     let line = status.lines().find(|line| line.starts_with("VmHWM:"));
-    let digits: String = line
-        .expect("told")
-        .chars()
-        .filter(char::is_ascii_digit)
-        .collect();
+    let digits: String = line.expect("told").chars().filter(char::is_ascii_digit).collect();
     digits.parse().expect("a number")
 }
 
@@ -173,15 +156,7 @@ fn more_rows_than_a_sheet_holds_need_little_memory() {
 
 #[test]
 fn imported_numbers_are_exported_unchanged() {
-    for (text, wanted) in [
-        ("-5.00", "-5.00"),
-        ("01234", "01234"),
-        ("2123000005", "2123000005"),
-        ("-5+1", "'-5+1"),
-    ] {
-        assert_eq!(
-            csv_text(Cell::of(&text.into(), Kind::Imported, &TimeZone::UTC)),
-            wanted
-        );
+    for (text, wanted) in [("-5.00", "-5.00"), ("01234", "01234"), ("2123000005", "2123000005"), ("-5+1", "'-5+1")] {
+        assert_eq!(csv_text(Cell::of(&text.into(), Kind::Imported, &TimeZone::UTC)), wanted);
     }
 }

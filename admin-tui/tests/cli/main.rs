@@ -23,10 +23,7 @@ impl TinyNode {
     fn start(answers: &[(&'static str, u16, &'static str)]) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port on loopback");
         let url = format!("http://{}", listener.local_addr().expect("a bound address"));
-        let answers: Answers = answers
-            .iter()
-            .map(|(request, status, body)| (*request, (*status, *body)))
-            .collect();
+        let answers: Answers = answers.iter().map(|(request, status, body)| (*request, (*status, *body))).collect();
         let asked = Arc::new(Mutex::new(Vec::new()));
         let book = Arc::clone(&asked);
         std::thread::spawn(move || {
@@ -66,17 +63,13 @@ fn serve(socket: TcpStream, answers: &Answers, book: &Mutex<Vec<String>>) {
         let header = |name: &str| {
             head.iter().find_map(|line| {
                 let (found, value) = line.split_once(':')?;
-                found
-                    .eq_ignore_ascii_case(name)
-                    .then(|| value.trim().to_owned())
+                found.eq_ignore_ascii_case(name).then(|| value.trim().to_owned())
             })
         };
         let body = if header("transfer-encoding").is_some() {
             read_chunks(&mut reader)
         } else {
-            let length = header("content-length")
-                .and_then(|n| n.parse().ok())
-                .unwrap_or(0);
+            let length = header("content-length").and_then(|n| n.parse().ok()).unwrap_or(0);
             let mut body = vec![0; length];
             reader.read_exact(&mut body).expect("the body follows");
             body
@@ -84,9 +77,7 @@ fn serve(socket: TcpStream, answers: &Answers, book: &Mutex<Vec<String>>) {
         let request = head[0].trim_end_matches(" HTTP/1.1").to_owned();
         let token = header("authorization").unwrap_or_default();
         let body = String::from_utf8_lossy(&body).into_owned();
-        book.lock()
-            .expect("nobody panicked")
-            .push(format!("{request} {token} {body}"));
+        book.lock().expect("nobody panicked").push(format!("{request} {token} {body}"));
         let (status, answer) = answers.get(request.as_str()).copied().unwrap_or((404, ""));
         let length = answer.len();
         let text = format!("HTTP/1.1 {status} X\r\nContent-Length: {length}\r\n\r\n{answer}");
@@ -200,11 +191,7 @@ fn each_outcome_has_its_exit_code() {
     ]);
     for (words, expected, text) in [
         (&["agent", "list"][..], 0, ""),
-        (
-            &["agent", "pause", "a1"],
-            1,
-            "SW0310 agent a1 is not signed in; agent a1; sign the",
-        ),
+        (&["agent", "pause", "a1"], 1, "SW0310 agent a1 is not signed in; agent a1; sign the"),
         (&["queue", "list"], 1, "SW0911 "),
         (&["call", "list"], 1, "SW0907 "),
         (&["agent", "dance"], 2, "SW0901 "),
@@ -212,30 +199,14 @@ fn each_outcome_has_its_exit_code() {
         (&["call", "show", "call_1"], 3, "SW0911 "),
         (&["trunk", "list"], 4, "SW0911 "),
         (&["site", "apply", "/no/such/site.toml"], 5, "SW0904 "),
-        (
-            &["--token-file", "/no/such/token", "agent", "list"],
-            5,
-            "SW0906 ",
-        ),
-        (
-            &["--api", "http://192.0.2.1:80", "agent", "list"],
-            2,
-            "SW0910 ",
-        ),
+        (&["--token-file", "/no/such/token", "agent", "list"], 5, "SW0906 "),
+        (&["--api", "http://192.0.2.1:80", "agent", "list"], 2, "SW0910 "),
         (&["console"], 2, "SW0909 "),
     ] {
         let output = node.run(words);
         assert_eq!(code(&output), expected, "{words:?}: {}", stderr(&output));
-        assert!(
-            stderr(&output).starts_with(text),
-            "{words:?}: {}",
-            stderr(&output)
-        );
-        assert!(
-            stderr(&output).lines().count() <= 1,
-            "{words:?}: {}",
-            stderr(&output)
-        );
+        assert!(stderr(&output).starts_with(text), "{words:?}: {}", stderr(&output));
+        assert!(stderr(&output).lines().count() <= 1, "{words:?}: {}", stderr(&output));
     }
 }
 
@@ -272,10 +243,7 @@ fn a_refused_export_leaves_the_file_that_was_there() {
 
 #[test]
 fn the_next_node_is_asked_when_one_is_dead() {
-    let node = TinyNode::start(&[
-        ("GET /v1/agents", 200, "[]"),
-        ("POST /v1/commands", 200, "{}"),
-    ]);
+    let node = TinyNode::start(&[("GET /v1/agents", 200, "[]"), ("POST /v1/commands", 200, "{}")]);
     let api = format!("{},{}", dead_url(), node.url);
     assert_eq!(code(&run(&api, &["agent", "list"])), 0);
     let output = run(&api, &["agent", "ready", "a1"]);
@@ -294,30 +262,18 @@ fn commands_and_the_token_go_over_the_wire_as_agreed() {
             &["agent", "sign-in", "a1", "--extension", "1002"][..],
             r#""type":"agent_sign_in","agent":"a1","extension":"1002"}"#,
         ),
-        (
-            &["agent", "pause", "a1", "--reason", "lunch"],
-            r#""type":"agent_pause","agent":"a1","reason":"lunch"}"#,
-        ),
-        (
-            &["call", "hangup", "call_1"],
-            r#""type":"call_hangup","call":"call_1"}"#,
-        ),
+        (&["agent", "pause", "a1", "--reason", "lunch"], r#""type":"agent_pause","agent":"a1","reason":"lunch"}"#),
+        (&["call", "hangup", "call_1"], r#""type":"call_hangup","call":"call_1"}"#),
         (
             &["call", "take-over", "call_1", "--at", "1007"],
             r#""type":"call_listen","call":"call_1","at":"1007","mode":"take_over"}"#,
         ),
-        (
-            &["node", "undrain", "2"],
-            r#""type":"node_undrain","node":"node_2"}"#,
-        ),
+        (&["node", "undrain", "2"], r#""type":"node_undrain","node":"node_2"}"#),
     ] {
         let words = [&["--token-file", token], words].concat();
         assert_eq!(code(&node.run(&words)), 0);
         let asked = node.asked().pop().expect("it was asked");
-        assert!(
-            asked.starts_with("POST /v1/commands Bearer s3cret {\"id\":\"cmd_"),
-            "{asked}"
-        );
+        assert!(asked.starts_with("POST /v1/commands Bearer s3cret {\"id\":\"cmd_"), "{asked}");
         assert!(asked.ends_with(fields), "{asked}");
     }
     let output = node.run(&["call", "hangup", "call_1", "-o", "json"]);
@@ -329,10 +285,7 @@ fn commands_and_the_token_go_over_the_wire_as_agreed() {
 fn link_made_at_the_exchange_works_elsewhere_too() {
     let link = r#"{"path":"/listen/rec_1.x","expires_at":"2026-11-22T02:00:00.000Z"}"#;
     let nodes = r#"[{"id":"node_1","address":"192.0.2.11","state":"up"}]"#;
-    let node = TinyNode::start(&[
-        ("POST /v1/recordings/rec_1/link", 200, link),
-        ("GET /v1/nodes", 200, nodes),
-    ]);
+    let node = TinyNode::start(&[("POST /v1/recordings/rec_1/link", 200, link), ("GET /v1/nodes", 200, nodes)]);
     let link = stdout(&node.run(&["recording", "link", "rec_1"]));
     assert!(link.starts_with("https://192.0.2.11:"), "{link}");
     assert!(link.ends_with("/listen/rec_1.x\n"), "{link}");
@@ -342,14 +295,7 @@ fn link_made_at_the_exchange_works_elsewhere_too() {
 fn a_new_phone_is_answered_with_the_address_to_enter() {
     let url = r#"{"mac":"001565abcdef","url":"http://192.0.2.10:8088/"}"#;
     let node = TinyNode::start(&[("POST /v1/phones", 200, url)]);
-    let words = [
-        "phone",
-        "add",
-        "00:15:65:AB:CD:EF",
-        "1007",
-        "--model",
-        "yealink-t4x",
-    ];
+    let words = ["phone", "add", "00:15:65:AB:CD:EF", "1007", "--model", "yealink-t4x"];
     let output = node.run(&words);
     let told = "provisioning URL for the phone: http://192.0.2.10:8088/\n";
     assert_eq!((code(&output), stdout(&output).as_str()), (0, told));
@@ -369,17 +315,11 @@ fn tokens_are_printed_once_and_the_file_in_use_is_renewed() {
     std::fs::write(&file, "old\n").expect("written");
     let made = r#"{"token":"tok_1.secret","id":"tok_1","expires_at":null}"#;
     let renewed = r#"{"token":"new","was_used":true}"#;
-    let node = TinyNode::start(&[
-        ("POST /v1/tokens", 200, made),
-        ("POST /v1/tokens/renew-admin", 200, renewed),
-    ]);
+    let node = TinyNode::start(&[("POST /v1/tokens", 200, made), ("POST /v1/tokens/renew-admin", 200, renewed)]);
     let file = file.to_str().expect("plain ASCII");
     let words = ["--token-file", file, "token", "create", "--role", "reader"];
     let output = node.run(&words);
-    assert_eq!(
-        (code(&output), stdout(&output)),
-        (0, "tok_1.secret\n".into())
-    );
+    assert_eq!((code(&output), stdout(&output)), (0, "tok_1.secret\n".into()));
     let output = node.run(&[&words[..3], &["renew-admin"]].concat());
     assert_eq!((code(&output), stdout(&output)), (0, "done\n".into()));
     assert_eq!(std::fs::read_to_string(file).expect("there"), "new\n");
@@ -397,10 +337,7 @@ fn draining_waits_until_no_call_is_left_and_says_how_many_are() {
     assert_eq!((code(&output), stdout(&output)), (0, "done\n".to_owned()));
     assert_eq!(stderr(&output), "node_2 has 0 calls\n");
     let asked = empty.asked();
-    assert!(
-        asked[0].ends_with(r#""type":"node_drain","node":"node_2"}"#),
-        "{asked:?}"
-    );
+    assert!(asked[0].ends_with(r#""type":"node_drain","node":"node_2"}"#), "{asked:?}");
     let output = empty.run(&["node", "drain", "2", "-o", "json"]);
     let outcome: serde_json::Value = serde_json::from_str(&stdout(&output)).expect("JSON");
     assert_eq!(outcome["outcome"], "done");
@@ -428,11 +365,7 @@ fn a_site_is_sent_with_its_files_and_the_change_is_shown() {
     let words = ["site", "apply", site.to_str().expect("UTF-8")];
     let missing = node.run(&words);
     assert_eq!(code(&missing), 5);
-    assert!(
-        stderr(&missing).contains("site.toml:3"),
-        "{}",
-        stderr(&missing)
-    );
+    assert!(stderr(&missing).contains("site.toml:3"), "{}", stderr(&missing));
     std::fs::write(folder.path().join("hold.wav"), "RIFF").expect("written");
     let applied = node.run(&words);
     assert_eq!(
@@ -447,10 +380,7 @@ fn a_site_is_sent_with_its_files_and_the_change_is_shown() {
     let node = TinyNode::start(&[("POST /v1/site", 422, wrong)]);
     let refused = node.run(&words);
     assert_eq!(code(&refused), 5);
-    assert_eq!(
-        stderr(&refused),
-        "SW0120 unknown key rings; site.toml:3; did you mean ring_s?\n"
-    );
+    assert_eq!(stderr(&refused), "SW0120 unknown key rings; site.toml:3; did you mean ring_s?\n");
 }
 
 const RECORDS: &str = r#"{"records":[{"id":"cdr_2","cursor":"0000000000000002","call":"call_1",
@@ -465,21 +395,9 @@ fn records_come_page_by_page_and_by_the_clock_of_the_site() {
     let node = TinyNode::start(&[
         ("GET /v1/cdrs/page?last=1&gave_up=true", 200, RECORDS),
         ("GET /v1/cdrs/page?last=100", 200, RECORDS),
-        (
-            "GET /v1/cdrs/page?last=99&before=0000000000000002",
-            200,
-            NO_RECORDS,
-        ),
-        (
-            "GET /v1/cdrs/page?limit=100&after=0000000000000001",
-            200,
-            RECORDS,
-        ),
-        (
-            "GET /v1/cdrs/page?limit=99&after=0000000000000002",
-            200,
-            NO_RECORDS,
-        ),
+        ("GET /v1/cdrs/page?last=99&before=0000000000000002", 200, NO_RECORDS),
+        ("GET /v1/cdrs/page?limit=100&after=0000000000000001", 200, RECORDS),
+        ("GET /v1/cdrs/page?limit=99&after=0000000000000002", 200, NO_RECORDS),
     ]);
     let cut = node.run(&["cdr", "list", "--last", "1", "--gave-up"]);
     let line = "2026-11-22 09:38:35+08  in         +4930123450  4008  -         abandoned";
@@ -490,10 +408,7 @@ fn records_come_page_by_page_and_by_the_clock_of_the_site() {
     let records: serde_json::Value = serde_json::from_str(&stdout(&json)).expect("JSON");
     assert_eq!(records[0]["started_at"], "2026-11-22T01:38:35.123Z");
     assert_eq!(records[0]["started"], serde_json::Value::Null);
-    assert_eq!(
-        (records.as_array().map(Vec::len), stderr(&json)),
-        (Some(1), String::new())
-    );
+    assert_eq!((records.as_array().map(Vec::len), stderr(&json)), (Some(1), String::new()));
     let forward = node.run(&["cdr", "list", "--after", "0000000000000001", "-o", "json"]);
     assert_eq!(stdout(&forward), stdout(&json));
 }
@@ -504,11 +419,7 @@ fn a_figure_leads_to_its_calls() {
         "to_at":"2026-11-22T02:00:00Z","offered":1,"answered":0,"abandoned":1,"sl_formula":"SL-D",
         "sl_words":"answered within 0:20, divided by all offered","sl_permille":0}]"#;
     let node = TinyNode::start(&[
-        (
-            "GET /v1/figures/intervals?of=queue&name=main&by=whole&from=today",
-            200,
-            figures,
-        ),
+        ("GET /v1/figures/intervals?of=queue&name=main&by=whole&from=today", 200, figures),
         (
             "GET /v1/cdrs/page?last=1000&from=2026-11-21T16%3A00%3A00Z&to=2026-11-22T02%3A00%3A00Z\
              &queue=main&counted=abandoned",
@@ -528,15 +439,7 @@ fn a_figure_leads_to_its_calls() {
 fn lists_are_filtered_and_sorted() {
     let queues = r#"[{"name":"a","waiting":0},{"name":"b","waiting":2},{"name":"c","waiting":7}]"#;
     let node = TinyNode::start(&[("GET /v1/queues", 200, queues)]);
-    let words = [
-        "queue",
-        "list",
-        "--waiting",
-        "--sort",
-        "-WAITING",
-        "-o",
-        "csv",
-    ];
+    let words = ["queue", "list", "--waiting", "--sort", "-WAITING", "-o", "csv"];
     let names = |output: &Output| {
         let lines = stdout(output);
         let lines = lines.lines().skip(1);
@@ -553,10 +456,7 @@ fn lists_are_filtered_and_sorted() {
 fn one_record_is_shown_and_tells_why_no_agent_was_chosen() {
     let record = r#"{"id":"cdr_2","call":"call_1","from":"1001","to":"1999","queue":null,
         "agent":null,"disposition":"rejected","sip_status":404,"q850":1,"exits":[],"segments":[]}"#;
-    let node = TinyNode::start(&[
-        ("GET /v1/cdrs/call_1", 200, record),
-        ("GET /v1/calls/call_1/why", 200, "[]"),
-    ]);
+    let node = TinyNode::start(&[("GET /v1/cdrs/call_1", 200, record), ("GET /v1/calls/call_1/why", 200, "[]")]);
     let json = node.run(&["cdr", "show", "call_1", "--json"]);
     let shown: serde_json::Value = serde_json::from_str(&stdout(&json)).expect("JSON");
     assert_eq!(shown["sip_status"], 404);
@@ -573,55 +473,33 @@ fn one_record_is_shown_and_tells_why_no_agent_was_chosen() {
 fn records_are_exported_for_excel() {
     let node = TinyNode::start(&[
         ("GET /v1/cdrs/page?limit=1000", 200, RECORDS),
-        (
-            "GET /v1/cdrs/page?limit=1000&after=0000000000000002",
-            200,
-            NO_RECORDS,
-        ),
+        ("GET /v1/cdrs/page?limit=1000&after=0000000000000002", 200, NO_RECORDS),
     ]);
     let folder = tempfile::tempdir().expect("a temporary folder");
     let path = |name: &str| folder.path().join(name).display().to_string();
     let csv = node.run(&["cdr", "export", &path("calls.csv")]);
     assert_eq!(code(&csv), 0, "{}", stderr(&csv));
-    assert!(
-        stdout(&csv).starts_with("exported 1 calls to "),
-        "{}",
-        stdout(&csv)
-    );
+    assert!(stdout(&csv).starts_with("exported 1 calls to "), "{}", stdout(&csv));
     let text = std::fs::read_to_string(path("calls.csv")).expect("written");
     let lines: Vec<&str> = text.split("\r\n").collect();
-    assert!(
-        lines[0].starts_with("\u{feff}Started,From,To,Result,"),
-        "{text}"
-    );
-    assert!(
-        lines[1].starts_with("2026-11-22 09:38:35,'+4930123450,4008,abandoned,29,0,客服,,"),
-        "{text}"
-    );
+    assert!(lines[0].starts_with("\u{feff}Started,From,To,Result,"), "{text}");
+    assert!(lines[1].starts_with("2026-11-22 09:38:35,'+4930123450,4008,abandoned,29,0,客服,,"), "{text}");
     let excel = node.run(&["cdr", "export", &path("calls.xlsx"), "-o", "json"]);
     let told: serde_json::Value = serde_json::from_str(&stdout(&excel)).expect("JSON");
-    assert_eq!(
-        (&told["records"], &told["timezone"]),
-        (&1.into(), &"Asia/Shanghai".into())
-    );
+    assert_eq!((&told["records"], &told["timezone"]), (&1.into(), &"Asia/Shanghai".into()));
     let bytes = std::fs::read(path("calls.xlsx")).expect("written");
     assert!(bytes.starts_with(b"PK"), "a workbook is a ZIP file");
     let names = std::fs::read_dir(folder.path()).expect("there").count();
     assert_eq!(names, 2, "no other file is left");
     assert_eq!(code(&node.run(&["cdr", "export", &path("calls.txt")])), 2);
-    assert_eq!(
-        code(&node.run(&["cdr", "export", "/no/such/folder/calls.csv"])),
-        1
-    );
+    assert_eq!(code(&node.run(&["cdr", "export", "/no/such/folder/calls.csv"])), 1);
 }
 
 #[test]
 fn a_file_is_kept_if_a_text_cannot_be_spoken() {
     let refusal = r#"{"error":{"code":"SW0230","what":"it is not installed","next":"install it"}}"#;
-    let node = TinyNode::start(&[
-        ("GET /v1/say?text=Hello", 200, "RIFF"),
-        ("GET /v1/say?text=Hello&voice=xx", 422, refusal),
-    ]);
+    let node =
+        TinyNode::start(&[("GET /v1/say?text=Hello", 200, "RIFF"), ("GET /v1/say?text=Hello&voice=xx", 422, refusal)]);
     let folder = tempfile::tempdir().expect("a temporary folder");
     let file = folder.path().join("menu.wav");
     let path = file.display().to_string();
@@ -672,11 +550,7 @@ fn a_site_is_begun_and_explained_without_a_cluster() {
     let site = folder.path().join("site.toml").display().to_string();
     let new = run(&dead_url(), &["site", "new", &site, "--name", "example"]);
     assert_eq!(code(&new), 0, "{}", stderr(&new));
-    assert!(
-        stdout(&new).contains("strowger site apply"),
-        "{}",
-        stdout(&new)
-    );
+    assert!(stdout(&new).contains("strowger site apply"), "{}", stdout(&new));
     let again = run(&dead_url(), &["site", "new", &site, "--name", "example"]);
     assert_eq!(code(&again), 1);
     assert!(stderr(&again).starts_with("SW0921 "), "{}", stderr(&again));
@@ -684,11 +558,7 @@ fn a_site_is_begun_and_explained_without_a_cluster() {
     assert!(stdout(&key).contains("1 to 600"), "{}", stdout(&key));
     let unknown = run(&dead_url(), &["site", "explain", "rings"]);
     assert_eq!(code(&unknown), 3);
-    assert!(
-        stderr(&unknown).contains("queue.ring_s"),
-        "{}",
-        stderr(&unknown)
-    );
+    assert!(stderr(&unknown).contains("queue.ring_s"), "{}", stderr(&unknown));
 }
 
 #[test]
@@ -728,16 +598,8 @@ fn doctor_says_what_is_wrong() {
     ]);
     let output = wrong.run(&["doctor"]);
     assert_eq!(code(&output), 1);
-    assert!(
-        stdout(&output).contains("t main: offered 3, sum 2"),
-        "{}",
-        stdout(&output)
-    );
-    assert!(
-        stderr(&output).starts_with("SW0908 1 of 21 checks failed"),
-        "{}",
-        stderr(&output)
-    );
+    assert!(stdout(&output).contains("t main: offered 3, sum 2"), "{}", stdout(&output));
+    assert!(stderr(&output).starts_with("SW0908 1 of 21 checks failed"), "{}", stderr(&output));
 }
 
 #[test]
@@ -767,9 +629,6 @@ fn help_offers_every_verb() {
         "console",
         "login",
     ] {
-        assert!(
-            help.lines().any(|line| line.trim().starts_with(verb)),
-            "{verb}: {help}"
-        );
+        assert!(help.lines().any(|line| line.trim().starts_with(verb)), "{verb}: {help}");
     }
 }

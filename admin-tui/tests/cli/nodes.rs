@@ -25,10 +25,7 @@ fn run_as_user(folder: &Path, words: &[&str], typed: &str) -> Output {
 #[test]
 fn after_a_login_commands_need_no_flags() {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let node = TinyNode::start(&[
-        ("GET /v1/nodes/addresses", 200, "[]"),
-        ("GET /v1/agents", 200, AGENTS),
-    ]);
+    let node = TinyNode::start(&[("GET /v1/nodes/addresses", 200, "[]"), ("GET /v1/agents", 200, AGENTS)]);
     let refused = run_as_user(folder.path(), &["login", &node.url], "two words");
     assert_eq!(code(&refused), 2, "{}", stderr(&refused));
     let own = folder.path().join("strowger");
@@ -57,12 +54,7 @@ fn learned_node_is_asked_when_the_only_one_named_is_dead() {
     let dead = dead_url();
     let learned = format!("{dead}\n{}\n", node.url);
     std::fs::write(folder.path().join("my.token.nodes"), learned).expect("written");
-    let words = [
-        "--token-file",
-        token.to_str().expect("UTF-8"),
-        "agent",
-        "list",
-    ];
+    let words = ["--token-file", token.to_str().expect("UTF-8"), "agent", "list"];
     let output = run(&dead, &words);
     assert_eq!(code(&output), 0, "{}", stderr(&output));
     // That one belongs to no cluster which the token has seen.
@@ -72,19 +64,13 @@ fn learned_node_is_asked_when_the_only_one_named_is_dead() {
 #[test]
 fn learned_node_that_is_down_is_not_forgotten() {
     let addresses = r#"["127.0.0.1","127.0.0.2","127.0.0.3"]"#;
-    let node = TinyNode::start(&[
-        ("GET /v1/agents", 200, "[]"),
-        ("GET /v1/nodes/addresses", 200, addresses),
-    ]);
+    let node = TinyNode::start(&[("GET /v1/agents", 200, "[]"), ("GET /v1/nodes/addresses", 200, addresses)]);
     let folder = tempfile::tempdir().expect("a temporary folder");
     let token = folder.path().join("my.token");
     let known = folder.path().join("my.token.nodes");
     let down = node.url.replace("127.0.0.1", "127.0.0.2");
     let long_ago = SystemTime::now() - Duration::from_secs(3_600);
-    for (path, text) in [
-        (&token, "s3cret\n".to_owned()),
-        (&known, format!("{}\n{down}\n", node.url)),
-    ] {
+    for (path, text) in [(&token, "s3cret\n".to_owned()), (&known, format!("{}\n{down}\n", node.url))] {
         let mut file = std::fs::File::create(path).expect("made");
         file.write_all(text.as_bytes()).expect("written");
         file.set_modified(long_ago).expect("it is ours");

@@ -12,10 +12,7 @@ fn after_a_lost_response(header: &'static str, command: &str) -> (i32, Vec<Strin
         for mut socket in listener.incoming().flatten() {
             let lines = BufReader::new(&socket).lines().map_while(Result::ok);
             let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
-            if let Some(key) = head
-                .into_iter()
-                .find(|line| line.starts_with("idempotency-key"))
-            {
+            if let Some(key) = head.into_iter().find(|line| line.starts_with("idempotency-key")) {
                 sender.send(key).expect("the test waits");
                 if std::mem::take(&mut is_first) {
                     continue;
@@ -31,18 +28,12 @@ fn after_a_lost_response(header: &'static str, command: &str) -> (i32, Vec<Strin
             let _ = socket.read_to_end(&mut Vec::new());
         }
     });
-    (
-        code(&run(&url, &Vec::from_iter(command.split(' ')))),
-        keys.try_iter().collect(),
-    )
+    (code(&run(&url, &Vec::from_iter(command.split(' ')))), keys.try_iter().collect())
 }
 
 #[test]
 fn lost_write_is_retried_with_the_same_key() {
-    let (code, keys) = after_a_lost_response(
-        "Strowger-Idempotency-Window-Ms: 86400000\r\n",
-        "call hangup call_1",
-    );
+    let (code, keys) = after_a_lost_response("Strowger-Idempotency-Window-Ms: 86400000\r\n", "call hangup call_1");
     assert_eq!((code, keys.len()), (0, 2));
     assert_eq!(keys[0], keys[1]);
 }
@@ -63,10 +54,7 @@ fn options_that_an_older_node_would_ignore_are_not_sent() {
         "token add --role supervisor --ami",
         "token add --role supervisor --team north",
     ] {
-        for (header, expected) in [
-            ("", (1, 0)),
-            ("Strowger-Idempotency-Window-Ms: 86400000\r\n", (0, 2)),
-        ] {
+        for (header, expected) in [("", (1, 0)), ("Strowger-Idempotency-Window-Ms: 86400000\r\n", (0, 2))] {
             let (code, keys) = after_a_lost_response(header, command);
             assert_eq!((code, keys.len()), expected, "{command}");
         }

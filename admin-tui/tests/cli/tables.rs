@@ -91,9 +91,7 @@ fn lists_that_are_cut_say_so_in_each_format() {
         (
             "GET /v1/tasks?campaign=check&limit=100",
             200,
-            serde_json::json!({"tasks": tasks, "next": "00"})
-                .to_string()
-                .leak(),
+            serde_json::json!({"tasks": tasks, "next": "00"}).to_string().leak(),
         ),
     ]);
     for (words, next) in [
@@ -120,11 +118,7 @@ fn long_list_is_read_in_pages_and_a_whole_one_is_silent() {
     let node = TinyNode::start(&[
         ("GET /v1/customers?limit=101", 200, rows(1..=100)),
         ("GET /v1/customers?limit=1000", 200, rows(1..=1000)),
-        (
-            "GET /v1/customers?after=1000&limit=501",
-            200,
-            rows(1001..=1200),
-        ),
+        ("GET /v1/customers?after=1000&limit=501", 200, rows(1001..=1200)),
     ]);
     assert_eq!(stderr(&node.run(&["customer", "list"])), "");
     let long = node.run(&["customer", "list", "--limit", "1500", "--output", "csv"]);
@@ -134,16 +128,10 @@ fn long_list_is_read_in_pages_and_a_whole_one_is_silent() {
 #[test]
 fn part_of_a_name_changes_nothing_and_names_who_fits() {
     let missing = r#"{"error":{"code":"SW0301","what":"no such agent An"}}"#;
-    let node = TinyNode::start(&[
-        ("POST /v1/commands", 404, missing),
-        ("GET /v1/agents", 200, AGENTS),
-    ]);
+    let node = TinyNode::start(&[("POST /v1/commands", 404, missing), ("GET /v1/agents", 200, AGENTS)]);
     let told = stderr(&node.run(&["agent", "pause", "An"]));
     assert!(told.contains("Anna (a1)"), "{told}");
-    let given = node
-        .asked()
-        .into_iter()
-        .filter(|one| one.starts_with("POST"));
+    let given = node.asked().into_iter().filter(|one| one.starts_with("POST"));
     assert_eq!(given.count(), 1);
 }
 
@@ -242,10 +230,7 @@ fn case_import_undo_keeps_changed_cases() {
     let path = folder.path().join("open.csv").display().to_string();
     std::fs::write(&path, "Kind,Subject,Ticket ID\nrepair,Router,T1\n").expect("written");
     let page = r#"{"cases":[{"id":"case_1","kind":"repair","external_id":"T1"}]}"#;
-    for (case, is_deleted) in [
-        (r#"{"id":"case_1","version":1}"#, true),
-        (r#"{"id":"case_1","version":2}"#, false),
-    ] {
+    for (case, is_deleted) in [(r#"{"id":"case_1","version":1}"#, true), (r#"{"id":"case_1","version":2}"#, false)] {
         let node = TinyNode::start(&[
             ("GET /v1/cases/kinds", 200, "[]"),
             ("GET /v1/cluster", 200, "{}"),

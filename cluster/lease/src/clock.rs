@@ -118,34 +118,18 @@ impl ClusterClock {
             state.is_synced = true;
             return None;
         }
-        let fresh = Steering {
-            since: now,
-            last: now,
-            error: None,
-        };
-        let before = state
-            .steering
-            .filter(|known| now.since(known.last) < READING_AGE_MAX)
-            .unwrap_or(fresh);
+        let fresh = Steering { since: now, last: now, error: None };
+        let before = state.steering.filter(|known| now.since(known.last) < READING_AGE_MAX).unwrap_or(fresh);
         let (poll, date) = (state.poll(voters, now), state.date(now));
         let error = poll.target(date, system_ms.cast_signed()) - date;
-        let lasting = before
-            .error
-            .filter(|(known, _)| agrees(*known, error))
-            .unwrap_or((error, now));
-        state.steering = Some(Steering {
-            since: before.since,
-            last: now,
-            error: Some(lasting),
-        });
+        let lasting = before.error.filter(|(known, _)| agrees(*known, error)).unwrap_or((error, now));
+        state.steering = Some(Steering { since: before.since, last: now, error: Some(lasting) });
         if !state.is_synced {
             let is_decided = poll.is_complete || poll.confirms(date + error);
             if !is_decided && now.since(before.since) < START_WAIT {
                 return None;
             }
-            let step = (error > 0 || !agrees(error, 0))
-                .then(|| state.step(error, StepCause::Start, now))
-                .flatten();
+            let step = (error > 0 || !agrees(error, 0)).then(|| state.step(error, StepCause::Start, now)).flatten();
             state.is_synced = step.is_none();
             return step;
         }
@@ -155,14 +139,8 @@ impl ClusterClock {
             state.base_us += (error * 1_000).clamp(-most_us, most_us);
             return None;
         }
-        let cause = if state.was_confirmed {
-            StepCause::Jump
-        } else {
-            StepCause::LateMajority
-        };
-        (now.since(lasting.1) >= STEP_DELAY)
-            .then(|| state.step(error, cause, now))
-            .flatten()
+        let cause = if state.was_confirmed { StepCause::Jump } else { StepCause::LateMajority };
+        (now.since(lasting.1) >= STEP_DELAY).then(|| state.step(error, cause, now)).flatten()
     }
 
     /// This leader's step is committed and applied.
@@ -178,9 +156,7 @@ impl ClusterClock {
 
 impl State {
     fn stamp(&self, now: BootTime) -> i64 {
-        self.base_us
-            .saturating_add(micros(now.since(BootTime::default())))
-            / 1_000
+        self.base_us.saturating_add(micros(now.since(BootTime::default()))) / 1_000
     }
 
     fn set_stamp(&mut self, stamp: i64, now: BootTime) {
@@ -208,19 +184,12 @@ impl State {
             .iter()
             .filter_map(|voter| self.readings.get(voter))
             .filter(|(_, at)| now.since(*at) < READING_AGE_MAX)
-            .map(|(ms, at)| {
-                ms.cast_signed()
-                    .saturating_add(micros(now.since(*at)) / 1_000)
-            })
+            .map(|(ms, at)| ms.cast_signed().saturating_add(micros(now.since(*at)) / 1_000))
             .collect();
         let is_complete = clocks.len() == voters.len();
         clocks.retain(|clock| *clock >= EARLIEST_DATE_MS);
         clocks.sort_unstable();
-        Poll {
-            clocks,
-            majority: voters.len() / 2 + 1,
-            is_complete,
-        }
+        Poll { clocks, majority: voters.len() / 2 + 1, is_complete }
     }
 }
 
@@ -240,19 +209,11 @@ impl Poll {
             return date;
         };
         let target = date.max(*earliest).min(*latest);
-        if (own - target).abs() <= OWN_CLOCK_MARGIN_MS {
-            own
-        } else {
-            target
-        }
+        if (own - target).abs() <= OWN_CLOCK_MARGIN_MS { own } else { target }
     }
 
     fn confirms(&self, date: i64) -> bool {
-        self.clocks
-            .iter()
-            .filter(|clock| agrees(**clock, date))
-            .count()
-            >= self.majority
+        self.clocks.iter().filter(|clock| agrees(**clock, date)).count() >= self.majority
     }
 }
 

@@ -91,13 +91,8 @@ struct State {
 impl Leases {
     /// Leases that last for `length` when this node is the leader.
     pub fn new(length: Duration) -> Self {
-        let state = State {
-            length,
-            ..State::default()
-        };
-        Self {
-            state: Mutex::new(state),
-        }
+        let state = State { length, ..State::default() };
+        Self { state: Mutex::new(state) }
     }
 
     pub fn length(&self) -> Duration {
@@ -260,9 +255,7 @@ impl Leases {
         }
         // An earlier leader could grant leases until it lost its quorum, at the latest when this
         // leader took over. A living node asks this leader soon.
-        let last = state
-            .last_confirmation
-            .map_or(since, |last| last.min(since));
+        let last = state.last_confirmation.map_or(since, |last| last.min(since));
         let come_forward = since.plus(limits::COME_FORWARD);
         // A leader that had lost its quorum could grant nothing, so give the others time to ask
         // again.
@@ -283,23 +276,14 @@ impl Leases {
     /// is wrong.
     pub fn offsets_from_median(&self, leader: NodeNumber) -> Vec<(NodeNumber, i64)> {
         let state = self.state.lock();
-        let mut clocks: Vec<(NodeNumber, i64)> = state
-            .offsets
-            .iter()
-            .map(|(node, offset)| (*node, *offset))
-            .collect();
+        let mut clocks: Vec<(NodeNumber, i64)> = state.offsets.iter().map(|(node, offset)| (*node, *offset)).collect();
         clocks.push((leader, 0));
         if clocks.len() < 3 {
             return Vec::new();
         }
         clocks.sort_by_key(|(_, offset)| *offset);
-        let median = clocks
-            .get(clocks.len() / 2)
-            .map_or(0, |(_, offset)| *offset);
-        clocks
-            .into_iter()
-            .map(|(node, offset)| (node, offset - median))
-            .collect()
+        let median = clocks.get(clocks.len() / 2).map_or(0, |(_, offset)| *offset);
+        clocks.into_iter().map(|(node, offset)| (node, offset - median)).collect()
     }
 }
 
@@ -328,9 +312,7 @@ mod tests {
     use super::*;
 
     fn at(ms: u64) -> BootTime {
-        BootTime::now()
-            .minus(Duration::from_secs(10))
-            .plus(Duration::from_millis(ms))
+        BootTime::now().minus(Duration::from_secs(10)).plus(Duration::from_millis(ms))
     }
 
     #[test]
@@ -338,15 +320,9 @@ mod tests {
         let start = at(0);
         let ms = |ms| start.plus(Duration::from_millis(ms));
         let leader = Leases::new(Duration::from_millis(500));
-        assert!(
-            leader.grant(2, 0, ms(0)).is_zero(),
-            "no leader grants nothing"
-        );
+        assert!(leader.grant(2, 0, ms(0)).is_zero(), "no leader grants nothing");
         leader.set_leading(true, ms(0));
-        assert!(
-            leader.grant(2, 0, ms(0)).is_zero(),
-            "an unconfirmed leader grants nothing"
-        );
+        assert!(leader.grant(2, 0, ms(0)).is_zero(), "an unconfirmed leader grants nothing");
         leader.confirm(ms(100));
         let remaining = leader.grant(2, 0, ms(300));
         assert_eq!(remaining, Duration::from_millis(300));
@@ -355,10 +331,7 @@ mod tests {
         assert!(node.is_valid(ms(589)));
         assert_eq!(node.time_left(ms(580)), Duration::from_millis(10));
         assert!(!node.is_valid(ms(590)));
-        assert!(
-            !leader.is_valid(ms(600)),
-            "the leader's own right ends with its quorum"
-        );
+        assert!(!leader.is_valid(ms(600)), "the leader's own right ends with its quorum");
     }
 
     #[test]
@@ -410,20 +383,14 @@ mod tests {
         leader.observe_length(Duration::from_millis(500));
         leader.set_leading(true, ms(0));
         leader.confirm(ms(540));
-        assert!(
-            !leader.has_expired(2, ms(545)),
-            "an earlier leader's lease may run"
-        );
+        assert!(!leader.has_expired(2, ms(545)), "an earlier leader's lease may run");
         assert!(leader.has_expired(2, ms(551)));
         leader.grant(2, 0, ms(560));
         leader.confirm(ms(1_000));
         leader.confirm(ms(1_080));
         assert!(!leader.has_expired(2, ms(1_090)));
         assert!(leader.has_expired(2, ms(1_091)));
-        assert!(
-            !leader.has_expired(2, ms(1_600)),
-            "a leader without quorum declares nobody"
-        );
+        assert!(!leader.has_expired(2, ms(1_600)), "a leader without quorum declares nobody");
     }
 
     #[test]
@@ -464,20 +431,11 @@ mod tests {
         };
         let leader = leads(true);
         assert!(leader.should_poll_voters(ms(2_001)));
-        assert!(
-            !leader.has_expired(3, ms(2_060)),
-            "the voters were not asked"
-        );
+        assert!(!leader.has_expired(3, ms(2_060)), "the voters were not asked");
         leader.bound_previous_leases(1, ms(900));
         assert!(!leader.should_poll_voters(ms(2_002)));
-        assert!(
-            !leader.has_expired(3, ms(2_350)),
-            "who lives has not come forward yet"
-        );
-        assert!(
-            leader.has_expired(3, ms(2_351)),
-            "it heard of the leader 3 itself, last"
-        );
+        assert!(!leader.has_expired(3, ms(2_350)), "who lives has not come forward yet");
+        assert!(leader.has_expired(3, ms(2_351)), "it heard of the leader 3 itself, last");
         leader.grant(3, 0, ms(2_400));
         assert!(!leader.has_expired(3, ms(2_451)), "it granted itself");
         let leader = leads(true);
@@ -486,25 +444,16 @@ mod tests {
         assert!(leader.has_expired(3, ms(2_551)));
         let leader = leads(true);
         leader.bound_previous_leases(1, ms(2_300));
-        assert!(
-            !leader.has_expired(3, ms(2_800)),
-            "no longer than from its election"
-        );
+        assert!(!leader.has_expired(3, ms(2_800)), "no longer than from its election");
         leader.confirm(ms(2_800));
         assert!(leader.has_expired(3, ms(3_051)));
         leader.confirm(ms(3_400));
-        assert!(
-            !leader.has_expired(3, ms(3_850)),
-            "its quorum was lost, and the others may not have found it again"
-        );
+        assert!(!leader.has_expired(3, ms(3_850)), "its quorum was lost, and the others may not have found it again");
         leader.confirm(ms(3_800));
         assert!(leader.has_expired(3, ms(3_951)));
         let leader = leads(false);
         leader.bound_previous_leases(1, ms(900));
-        assert!(
-            !leader.has_expired(3, ms(2_800)),
-            "it does not know its own past"
-        );
+        assert!(!leader.has_expired(3, ms(2_800)), "it does not know its own past");
     }
 
     #[test]
@@ -513,11 +462,7 @@ mod tests {
         let ms = |ms| start.plus(Duration::from_millis(ms));
         let voter = Leases::new(Duration::from_millis(500));
         voter.observe_leader(1, ms(100));
-        assert_eq!(
-            voter.since_other_leader(2, ms(900)),
-            None,
-            "its past is unknown"
-        );
+        assert_eq!(voter.since_other_leader(2, ms(900)), None, "its past is unknown");
         voter.set_uncertain_until(ms(50));
         let since = |asker, now| voter.since_other_leader(asker, ms(now));
         assert_eq!(since(2, 900), Some(Duration::from_millis(800)));

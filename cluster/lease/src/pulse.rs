@@ -110,10 +110,7 @@ impl HeartbeatTracker {
             checks: 0,
             factor: 1,
         };
-        Self {
-            own,
-            state: Mutex::new(state),
-        }
+        Self { own, state: Mutex::new(state) }
     }
 
     /// Multiplies [`limits::ECHO_LEASE`] and the silence after which a peer is reported.
@@ -124,12 +121,7 @@ impl HeartbeatTracker {
     }
 
     /// The next pulse for this incarnation of `node`.
-    pub fn next_heartbeat(
-        &self,
-        node: NodeNumber,
-        incarnation: IncarnationNumber,
-        now: BootTime,
-    ) -> Heartbeat {
+    pub fn next_heartbeat(&self, node: NodeNumber, incarnation: IncarnationNumber, now: BootTime) -> Heartbeat {
         let state = self.state.lock();
         let peer = state.peers.get(&node);
         // Times of another process may be those of another clock.
@@ -138,11 +130,7 @@ impl HeartbeatTracker {
             sent: now,
             echo: same.map(|peer| peer.last.sent),
             permit: same.and_then(|peer| peer.permit),
-            voters: state
-                .voters
-                .as_ref()
-                .map(VotersHash::from_voters)
-                .unwrap_or_default(),
+            voters: state.voters.as_ref().map(VotersHash::from_voters).unwrap_or_default(),
             reports: peer.map_or(0, |peer| peer.reports),
             is_urgent: !same.is_some_and(|peer| is_prompt(&peer.last, now, state.factor)),
         }
@@ -173,10 +161,7 @@ impl HeartbeatTracker {
         }
         let mut state = self.state.lock();
         let (permitted, factor) = (state.started, state.factor);
-        let peer = state.peers.entry(node).or_insert_with(|| Peer {
-            permitted,
-            ..Peer::default()
-        });
+        let peer = state.peers.entry(node).or_insert_with(|| Peer { permitted, ..Peer::default() });
         let is_same = peer.incarnation == Some(incarnation);
         if !is_same || pulse.reports != peer.last.reports {
             peer.reported_us = now.min(permit_end(peer.permitted));
@@ -215,12 +200,7 @@ impl HeartbeatTracker {
 
     /// This node has applied the log of a leader that a quorum confirmed at `confirmed`, and that log
     /// names these `voters`.
-    pub fn on_revalidated(
-        &self,
-        confirmed: BootTime,
-        voters: &BTreeSet<NodeNumber>,
-        now: BootTime,
-    ) {
+    pub fn on_revalidated(&self, confirmed: BootTime, voters: &BTreeSet<NodeNumber>, now: BootTime) {
         let mut state = self.state.lock();
         state.checked = state.checked.max(confirmed);
         state.checks += 1;
@@ -247,9 +227,7 @@ impl HeartbeatTracker {
     pub fn is_overdue(&self, node: NodeNumber, now: BootTime) -> bool {
         let state = self.state.lock();
         let peer = state.peers.get(&node);
-        peer.is_some_and(|peer| {
-            peer.may_report(now) && now.since(peer.heard) >= limits::MISSED * state.factor
-        })
+        peer.is_some_and(|peer| peer.may_report(now) && now.since(peer.heard) >= limits::MISSED * state.factor)
     }
 
     /// True if the machine of `node` is to be probed now; the probe then counts as sent.
@@ -272,10 +250,7 @@ impl HeartbeatTracker {
     /// True if this node would report `node`.
     pub fn is_silent(&self, node: NodeNumber, now: BootTime) -> bool {
         let state = self.state.lock();
-        state
-            .peers
-            .get(&node)
-            .is_some_and(|peer| peer.is_silent(now, state.factor))
+        state.peers.get(&node).is_some_and(|peer| peer.is_silent(now, state.factor))
     }
 
     /// True if this node will report `node` within [`limits::FORESIGHT`], unless it hears of it meanwhile.
@@ -283,10 +258,8 @@ impl HeartbeatTracker {
         let (state, then) = (self.state.lock(), now.plus(limits::FORESIGHT));
         let fades = |peer: &Peer| {
             // The first probe may not have been answered yet.
-            let vanishes = then.since(peer.machine_heard) >= limits::VANISHED * state.factor
-                && peer.probes > 1;
-            peer.may_report(now)
-                && (vanishes || then.since(peer.heard) >= limits::HANGS * state.factor)
+            let vanishes = then.since(peer.machine_heard) >= limits::VANISHED * state.factor && peer.probes > 1;
+            peer.may_report(now) && (vanishes || then.since(peer.heard) >= limits::HANGS * state.factor)
         };
         state.peers.get(&node).is_some_and(fades)
     }
@@ -295,8 +268,7 @@ impl HeartbeatTracker {
     pub fn report_if_silent(&self, node: NodeNumber, voters: VotersHash, now: BootTime) -> bool {
         let mut state = self.state.lock();
         let factor = state.factor;
-        let is_reported =
-            |peer: &&mut Peer| peer.is_silent(now, factor) && peer.last.voters == voters;
+        let is_reported = |peer: &&mut Peer| peer.is_silent(now, factor) && peer.last.voters == voters;
         let Some(peer) = state.peers.get_mut(&node).filter(is_reported) else {
             return false;
         };
@@ -328,9 +300,7 @@ impl State {
         let peer = self.peers.get(&voter);
         let relied_on = peer.filter(|peer| self.checked >= peer.reported_us);
         let echo = relied_on.and_then(|peer| peer.last.echo);
-        echo.map_or(Duration::ZERO, |echo| {
-            echo.plus(limits::ECHO_LEASE * self.factor).since(now)
-        })
+        echo.map_or(Duration::ZERO, |echo| echo.plus(limits::ECHO_LEASE * self.factor).since(now))
     }
 }
 
@@ -344,8 +314,7 @@ impl Peer {
         let has_vanished = now.since(self.machine_heard) >= limits::VANISHED * factor
             && self.probes >= limits::PROBES_MIN
             && self.probed.since(self.machine_heard) >= limits::LAST_PROBE;
-        let hangs =
-            now.since(self.heard) >= limits::HANGS * factor && self.turns >= limits::TURNS_MIN;
+        let hangs = now.since(self.heard) >= limits::HANGS * factor && self.turns >= limits::TURNS_MIN;
         self.may_report(now) && (has_vanished || hangs)
     }
 }

@@ -451,12 +451,7 @@ pub trait Proposer: Send + Sync + 'static {
     /// commands under one id only the first to be committed counts, and all are answered with its
     /// reply. The outcome is never [`Outcome::NoQuorum`], since the earlier one may have been
     /// appended.
-    fn retry_proposal(
-        &self,
-        request: RequestId,
-        command: Vec<u8>,
-        deadline: Duration,
-    ) -> ProposeFuture<'_>;
+    fn retry_proposal(&self, request: RequestId, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_>;
 }
 
 pub type SharedProposer = Arc<dyn Proposer>;

@@ -63,27 +63,16 @@ pub enum CaStep {
 impl CaSet {
     /// The set of a cluster that has never rotated its CA.
     pub(super) fn founding(active: Ca) -> Self {
-        Self {
-            version: 0,
-            active,
-            next: None,
-            previous: None,
-            admin_keys: Vec::new(),
-        }
+        Self { version: 0, active, next: None, previous: None, admin_keys: Vec::new() }
     }
 
     /// All of them, the active one first.
     pub fn trusted(&self) -> impl Iterator<Item = &Ca> {
-        std::iter::once(&self.active)
-            .chain(&self.next)
-            .chain(&self.previous)
+        std::iter::once(&self.active).chain(&self.next).chain(&self.previous)
     }
 
     pub(super) fn admin_key(&self, renewals: u64) -> Option<(u64, [u8; 32])> {
-        self.admin_keys
-            .iter()
-            .copied()
-            .rfind(|(first, _)| *first <= renewals)
+        self.admin_keys.iter().copied().rfind(|(first, _)| *first <= renewals)
     }
 }
 
@@ -93,19 +82,11 @@ impl Identity {
         let mut set = self.cas();
         set.version += 1;
         match (step, set.next.take(), set.previous.take()) {
-            (
-                CaStep::Stage {
-                    days,
-                    admin_renewals,
-                },
-                None,
-                None,
-            ) => {
+            (CaStep::Stage { days, admin_renewals }, None, None) => {
                 if !limits::CA_DAYS.contains(&days) {
                     return Err(CaError::Lifetime(days));
                 }
-                let next =
-                    certificate::generate_ca(self.cluster, &self.name, set.version, now_ms, days);
+                let next = certificate::generate_ca(self.cluster, &self.name, set.version, now_ms, days);
                 set.next = Some(next.map_err(|error| CaError::Failed(error.to_string()))?);
                 set.admin_keys = set.admin_key(admin_renewals).into_iter().collect();
                 set.admin_keys.push((admin_renewals + 1, rand::random()));
@@ -138,10 +119,7 @@ mod tests {
     const DAY_MS: u64 = 86_400_000;
 
     fn stage(admin_renewals: u64) -> CaStep {
-        CaStep::Stage {
-            days: 2,
-            admin_renewals,
-        }
+        CaStep::Stage { days: 2, admin_renewals }
     }
 
     fn founder() -> Identity {
@@ -150,9 +128,9 @@ mod tests {
 
     /// The steps happen in 1970, so the new CAs have long expired.
     fn after(identity: &Identity, steps: &[CaStep]) -> Identity {
-        steps.iter().fold(identity.clone(), |identity, step| {
-            identity.with_cas(identity.cas_after(*step, 0).expect("allowed"))
-        })
+        steps
+            .iter()
+            .fold(identity.clone(), |identity, step| identity.with_cas(identity.cas_after(*step, 0).expect("allowed")))
     }
 
     fn accepts(verifier: &Identity, peer: &Identity) -> bool {
@@ -164,20 +142,9 @@ mod tests {
     fn nodes_one_step_apart_accept_each_other_even_after_expiry() {
         let first = founder();
         let mut behind = first.clone();
-        for step in [
-            stage(0),
-            Activate,
-            Rollback,
-            Cancel,
-            stage(0),
-            Activate,
-            Retire,
-        ] {
+        for step in [stage(0), Activate, Rollback, Cancel, stage(0), Activate, Retire] {
             let ahead = after(&behind, &[step]);
-            assert!(
-                accepts(&ahead, &behind) && accepts(&behind, &ahead),
-                "{step:?}"
-            );
+            assert!(accepts(&ahead, &behind) && accepts(&behind, &ahead), "{step:?}");
             behind = ahead;
         }
         assert!(!accepts(&behind, &first), "the old CA is retired");
@@ -199,16 +166,12 @@ mod tests {
                 assert_eq!(identity.cas_after(step, 0).err(), Some(error.clone()));
             }
         }
-        assert_eq!(
-            staged.cas_after(Activate, 2 * DAY_MS).err(),
-            Some(CaError::Expired)
-        );
+        assert_eq!(staged.cas_after(Activate, 2 * DAY_MS).err(), Some(CaError::Expired));
     }
 
     #[test]
     fn only_later_admin_tokens_get_a_new_key() {
-        let key =
-            |identity: &Identity, renewals| Keyring::from(identity.clone()).admin_key(renewals);
+        let key = |identity: &Identity, renewals| Keyring::from(identity.clone()).admin_key(renewals);
         let once = after(&founder(), &[stage(3), Activate, Retire]);
         assert!(key(&once, 3).is_none() && key(&once, 4).is_some());
         let twice = after(&once, &[stage(5)]);

@@ -5,8 +5,8 @@ use std::ops::Range;
 use std::time::Duration;
 
 use rcgen::{
-    BasicConstraints, CertificateParams, CertificateSigningRequestParams, DnType,
-    ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose, SanType,
+    BasicConstraints, CertificateParams, CertificateSigningRequestParams, DnType, ExtendedKeyUsagePurpose, IsCa,
+    Issuer, KeyPair, KeyUsagePurpose, SanType,
 };
 use rustls_pki_types::{CertificateDer, CertificateSigningRequestDer, PrivatePkcs8KeyDer};
 use strowger_port::NodeNumber;
@@ -31,14 +31,10 @@ pub fn name_of(node: NodeNumber, cluster: ClusterId) -> String {
 pub fn subject_of(certificate: &[u8]) -> Option<(NodeNumber, ClusterId)> {
     let (_, certificate) = X509Certificate::from_der(certificate).ok()?;
     let names = certificate.subject_alternative_name().ok()??;
-    names
-        .value
-        .general_names
-        .iter()
-        .find_map(|name| match name {
-            GeneralName::DNSName(name) => parse_name(name),
-            _ => None,
-        })
+    names.value.general_names.iter().find_map(|name| match name {
+        GeneralName::DNSName(name) => parse_name(name),
+        _ => None,
+    })
 }
 
 fn parse_name(name: &str) -> Option<(NodeNumber, ClusterId)> {
@@ -60,9 +56,7 @@ fn failed(error: rcgen::Error) -> IdentityError {
 
 fn set_validity(params: &mut CertificateParams, valid: &Range<u64>) {
     // No date is later, whatever the machine's clock says.
-    let date = |seconds: u64| {
-        rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(seconds.min(ENDLESS.end))
-    };
+    let date = |seconds: u64| rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(seconds.min(ENDLESS.end));
     params.not_before = date(valid.start);
     params.not_after = date(valid.end);
 }
@@ -76,30 +70,16 @@ pub fn expires_ms(certificate: &[u8]) -> Option<u64> {
 
 /// Generates a CA that expires `days` after `now_ms`. It is valid from 1970, for clients whose clock is behind.
 /// `version` makes its subject unique, because many trust stores hold one certificate per subject.
-pub fn generate_ca(
-    cluster: ClusterId,
-    name: &str,
-    version: u64,
-    now_ms: u64,
-    days: u32,
-) -> Result<Ca, IdentityError> {
+pub fn generate_ca(cluster: ClusterId, name: &str, version: u64, now_ms: u64, days: u32) -> Result<Ca, IdentityError> {
     let key = KeyPair::generate().map_err(failed)?;
     let mut params = CertificateParams::default();
     set_validity(&mut params, &(0..now_ms / 1_000 + u64::from(days) * 86_400));
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    params
-        .distinguished_name
-        .push(DnType::OrganizationName, name);
-    params.distinguished_name.push(
-        DnType::CommonName,
-        format!("ca{version}.{cluster}.{SUFFIX}"),
-    );
+    params.distinguished_name.push(DnType::OrganizationName, name);
+    params.distinguished_name.push(DnType::CommonName, format!("ca{version}.{cluster}.{SUFFIX}"));
     let certificate = params.self_signed(&key).map_err(failed)?;
-    Ok(Ca {
-        certificate: certificate.der().to_vec(),
-        key: key.serialize_der(),
-    })
+    Ok(Ca { certificate: certificate.der().to_vec(), key: key.serialize_der() })
 }
 
 /// A key that a node makes for itself; it never leaves the node.
@@ -113,11 +93,7 @@ impl NodeKey {
     /// A signing request (DER). The signer ignores the name in it and chooses another.
     pub fn csr(&self, cluster: ClusterId) -> Result<Vec<u8>, IdentityError> {
         let params = CertificateParams::new(vec![name_of(0, cluster)]).map_err(failed)?;
-        Ok(params
-            .serialize_request(&self.0)
-            .map_err(failed)?
-            .der()
-            .to_vec())
+        Ok(params.serialize_request(&self.0).map_err(failed)?.der().to_vec())
     }
 
     /// The key, PKCS #8 DER.
@@ -142,9 +118,7 @@ pub enum SanFormat {
 fn as_names(addresses: &[String]) -> Result<Vec<SanType>, rcgen::Error> {
     let addresses = addresses.iter();
     let addresses = addresses.filter(|address| address.parse::<Ipv4Addr>().is_ok());
-    addresses
-        .map(|address| Ok(SanType::DnsName(address.as_str().try_into()?)))
-        .collect()
+    addresses.map(|address| Ok(SanType::DnsName(address.as_str().try_into()?))).collect()
 }
 
 /// Signs `request` (DER) for `node`, whose clients may also use these addresses and host names. Only
@@ -161,23 +135,16 @@ pub fn sign(
     let request = CertificateSigningRequestDer::from(request.to_vec());
     // Parsing also checks the signature, which proves that the sender holds the key.
     let mut request = CertificateSigningRequestParams::from_der(&request).map_err(failed)?;
-    let own: Vec<String> = std::iter::once(name_of(node, cluster))
-        .chain(names.iter().cloned())
-        .collect();
+    let own: Vec<String> = std::iter::once(name_of(node, cluster)).chain(names.iter().cloned()).collect();
     let mut params = CertificateParams::new(own).map_err(failed)?;
     if addresses == SanFormat::AlsoAsNames {
         let written = as_names(names).map_err(failed)?;
         params.subject_alt_names.extend(written);
     }
     set_validity(&mut params, valid);
-    params
-        .distinguished_name
-        .push(DnType::CommonName, name_of(node, cluster));
+    params.distinguished_name.push(DnType::CommonName, name_of(node, cluster));
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-    params.extended_key_usages = vec![
-        ExtendedKeyUsagePurpose::ServerAuth,
-        ExtendedKeyUsagePurpose::ClientAuth,
-    ];
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     // RFC 5280 §4.2.1.1 requires it, and Python 3.13 enforces that.
     params.use_authority_key_identifier_extension = true;
     request.params = params;
@@ -199,9 +166,8 @@ mod tests {
         let ca = generate_ca(cluster, "lab", 0, 0, 1).expect("made");
         let request = NodeKey::generate().and_then(|key| key.csr(cluster));
         let request = request.expect("made");
-        let signed = |valid: &Range<u64>| {
-            sign(&ca, cluster, 1, &request, &[], SanFormat::Usual, valid).expect("signed")
-        };
+        let signed =
+            |valid: &Range<u64>| sign(&ca, cluster, 1, &request, &[], SanFormat::Usual, valid).expect("signed");
         let holds = |certificate: &[u8], at: i64| {
             let (_, certificate) = X509Certificate::from_der(certificate).expect("ours");
             let at = ASN1Time::from_timestamp(at).expect("a time");
@@ -219,13 +185,7 @@ mod tests {
     fn only_our_names_are_read() {
         let cluster = ClusterId([7; 16]);
         assert_eq!(parse_name(&name_of(42, cluster)), Some((42, cluster)));
-        for name in [
-            "n1.strowger",
-            "x1.00.strowger",
-            "n1.zz.strowger",
-            "",
-            "n-1.07.strowger",
-        ] {
+        for name in ["n1.strowger", "x1.00.strowger", "n1.zz.strowger", "", "n-1.07.strowger"] {
             assert_eq!(parse_name(name), None, "{name}");
         }
     }

@@ -92,10 +92,8 @@ pub fn join_as(
     if super::file(data_dir).exists() {
         return Err(IdentityError::Exists(data_dir.to_owned()).into());
     }
-    let asked =
-        std::thread::scope(|scope| scope.spawn(|| ask_members(&token, node, address)).join());
-    let (key, welcome) =
-        asked.map_err(|_| JoinError::Refused("the join thread failed".to_owned()))??;
+    let asked = std::thread::scope(|scope| scope.spawn(|| ask_members(&token, node, address)).join());
+    let (key, welcome) = asked.map_err(|_| JoinError::Refused("the join thread failed".to_owned()))??;
     let clock_offset_ms = match welcome.now_ms {
         0 => 0,
         theirs => wall_clock_ms().cast_signed() - theirs.cast_signed(),
@@ -113,10 +111,7 @@ pub fn join_as(
         rotated: welcome.rotated,
     };
     identity.store(data_dir)?;
-    Ok(JoinedNode {
-        identity,
-        clock_offset_ms,
-    })
+    Ok(JoinedNode { identity, clock_offset_ms })
 }
 
 /// Asks one member after another until one answers. All requests use the same key, so that a lost
@@ -127,12 +122,8 @@ fn ask_members(
     address: SocketAddr,
 ) -> Result<(NodeKey, JoinGrant), JoinError> {
     let key = NodeKey::generate()?;
-    let request = BootstrapRequest {
-        secret: token.secret,
-        request: key.csr(token.cluster)?,
-        address: address.to_string(),
-        node,
-    };
+    let request =
+        BootstrapRequest { secret: token.secret, request: key.csr(token.cluster)?, address: address.to_string(), node };
     let body = encode(&request);
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -159,9 +150,7 @@ fn outcome(reply: BootstrapReply, token: &JoinToken) -> Result<JoinGrant, JoinEr
         BootstrapReply::Admitted(welcome) => {
             let named = subject_of(&welcome.certificate);
             let has_pinned_ca = match &welcome.rotated {
-                Some(set) => set
-                    .trusted()
-                    .any(|ca| fingerprint(&ca.certificate) == token.authority_hash),
+                Some(set) => set.trusted().any(|ca| fingerprint(&ca.certificate) == token.authority_hash),
                 None => fingerprint(&welcome.authority) == token.authority_hash,
             };
             if !has_pinned_ca || named != Some((welcome.node, token.cluster)) {
@@ -193,25 +182,16 @@ async fn ask_member(
         SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
         SocketAddr::V6(_) => std::net::Ipv6Addr::UNSPECIFIED.into(),
     };
-    let endpoint = Endpoint::client(SocketAddr::new(local, 0))
-        .map_err(|error| unreachable(error.to_string()))?;
-    let config = tls::join_client(token.authority_hash)
-        .map_err(|error| JoinError::Refused(error.to_string()))?;
+    let endpoint = Endpoint::client(SocketAddr::new(local, 0)).map_err(|error| unreachable(error.to_string()))?;
+    let config = tls::join_client(token.authority_hash).map_err(|error| JoinError::Refused(error.to_string()))?;
     let name = name_of(node, token.cluster);
     let exchange = async {
-        let connecting = endpoint
-            .connect_with(config, socket, &name)
-            .map_err(|error| unreachable(error.to_string()))?;
+        let connecting =
+            endpoint.connect_with(config, socket, &name).map_err(|error| unreachable(error.to_string()))?;
         let connection = connecting.await.map_err(|error| refusal(address, &error))?;
-        let (mut send, mut receive) = connection
-            .open_bi()
-            .await
-            .map_err(|error| unreachable(error.to_string()))?;
-        send.write_all(body)
-            .await
-            .map_err(|error| unreachable(error.to_string()))?;
-        send.finish()
-            .map_err(|error| unreachable(error.to_string()))?;
+        let (mut send, mut receive) = connection.open_bi().await.map_err(|error| unreachable(error.to_string()))?;
+        send.write_all(body).await.map_err(|error| unreachable(error.to_string()))?;
+        send.finish().map_err(|error| unreachable(error.to_string()))?;
         let answer = receive.read_to_end(limits::JOIN_BYTES_MAX).await;
         let answer = answer.map_err(|error| unreachable(error.to_string()))?;
         connection.close(wire::CLOSE_GONE, b"done");
@@ -237,10 +217,7 @@ fn refusal(address: &str, error: &ConnectionError) -> JoinError {
     let address = address.to_owned();
     match error {
         ConnectionError::TransportError(inner) if CRYPTO.contains(&u64::from(inner.code)) => {
-            JoinError::Foreign {
-                address,
-                why: inner.reason.clone(),
-            }
+            JoinError::Foreign { address, why: inner.reason.clone() }
         }
         error => JoinError::Unreachable(format!("{address}: {error}")),
     }
@@ -249,11 +226,7 @@ fn refusal(address: &str, error: &ConnectionError) -> JoinError {
 impl Identity {
     /// A token for one newcomer, and the hash of its secret. The cluster accepts the token once
     /// that hash is committed.
-    pub(crate) fn issue_token(
-        &self,
-        members: Vec<(NodeNumber, String)>,
-        expires_ms: u64,
-    ) -> (JoinToken, [u8; 32]) {
+    pub(crate) fn issue_token(&self, members: Vec<(NodeNumber, String)>, expires_ms: u64) -> (JoinToken, [u8; 32]) {
         // Pinning a staged CA lets the token outlive the rotation.
         let cas = self.cas();
         let newest = cas.next.unwrap_or(cas.active);

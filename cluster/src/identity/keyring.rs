@@ -36,15 +36,10 @@ impl Keyring {
     /// The key of the admin token after so many renewals; `None` for a token that predates all CA rotations.
     pub fn admin_key(&self, renewals: u64) -> Option<[u8; 32]> {
         let identity = self.identity();
-        identity
-            .rotated
-            .as_ref()?
-            .admin_key(renewals)
-            .map(|(_, key)| key)
+        identity.rotated.as_ref()?.admin_key(renewals).map(|(_, key)| key)
     }
 
     pub(crate) fn publish(&self, identity: Identity) {
-        self.0
-            .send_modify(|current| *current = (current.0 + 1, Arc::new(identity)));
+        self.0.send_modify(|current| *current = (current.0 + 1, Arc::new(identity)));
     }
 }

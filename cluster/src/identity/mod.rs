@@ -75,11 +75,7 @@ pub struct Identity {
 
 impl fmt::Debug for Identity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "Identity {{ node: {}, cluster: {} }}",
-            self.node, self.cluster
-        )
+        write!(f, "Identity {{ node: {}, cluster: {} }}", self.node, self.cluster)
     }
 }
 
@@ -93,14 +89,9 @@ pub const POSTCARD_VERSION: u8 = 1;
 
 impl Identity {
     pub fn load(data_dir: &Path) -> Result<Self, IdentityError> {
-        let damaged = |why: String| IdentityError::Damaged {
-            path: file(data_dir),
-            why,
-        };
+        let damaged = |why: String| IdentityError::Damaged { path: file(data_dir), why };
         match read_encoded(data_dir)? {
-            (VERSION, body) => {
-                strowger_port::encoding::decode(&body).map_err(|error| damaged(error.to_string()))
-            }
+            (VERSION, body) => strowger_port::encoding::decode(&body).map_err(|error| damaged(error.to_string())),
             (POSTCARD_VERSION, _) => Err(IdentityError::Postcard(data_dir.to_owned())),
             _ => Err(damaged("written by another version".to_owned())),
         }
@@ -117,16 +108,9 @@ impl Identity {
     /// Writes the identity atomically, and syncs it.
     pub(crate) fn replace(&self, data_dir: &Path) -> Result<(), IdentityError> {
         let path = file(data_dir);
-        let at = |source| IdentityError::File {
-            path: path.clone(),
-            source,
-        };
+        let at = |source| IdentityError::File { path: path.clone(), source };
         let dir = path.parent().unwrap_or(data_dir);
-        fs::DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(dir)
-            .map_err(at)?;
+        fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(at)?;
         let mut body = vec![VERSION];
         body.extend(crate::store::encode(self));
         let mut bytes = blake3::hash(&body).as_bytes().to_vec();
@@ -135,13 +119,9 @@ impl Identity {
         let mut options = fs::OpenOptions::new();
         options.write(true).create(true).truncate(true).mode(0o600);
         let mut out = options.open(&draft).map_err(at)?;
-        out.write_all(&bytes)
-            .and_then(|()| out.sync_all())
-            .map_err(at)?;
+        out.write_all(&bytes).and_then(|()| out.sync_all()).map_err(at)?;
         fs::rename(&draft, &path).map_err(at)?;
-        fs::File::open(dir)
-            .and_then(|dir| dir.sync_all())
-            .map_err(at)
+        fs::File::open(dir).and_then(|dir| dir.sync_all()).map_err(at)
     }
 }
 
@@ -154,10 +134,7 @@ fn file(data_dir: &Path) -> PathBuf {
 pub(crate) fn incarnations(data_dir: &Path) -> Result<u64, IdentityError> {
     let path = data_dir.join(FILE).join(INCARNATIONS);
     match fs::read_to_string(&path) {
-        Ok(text) => text.trim().parse().map_err(|_| IdentityError::Damaged {
-            path,
-            why: "not a number".to_owned(),
-        }),
+        Ok(text) => text.trim().parse().map_err(|_| IdentityError::Damaged { path, why: "not a number".to_owned() }),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(0),
         Err(source) => Err(IdentityError::File { path, source }),
     }
@@ -175,10 +152,7 @@ pub(crate) fn record_incarnation(data_dir: &Path, incarnation: u64) -> Result<()
         fs::rename(&draft, &path)?;
         fs::File::open(&dir)?.sync_all()
     };
-    written().map_err(|source| IdentityError::File {
-        path: path.clone(),
-        source,
-    })
+    written().map_err(|source| IdentityError::File { path: path.clone(), source })
 }
 
 /// Founds a cluster: makes its authority and the certificate of its first node. That node has the
@@ -210,13 +184,8 @@ pub fn read_encoded(data_dir: &Path) -> Result<(u8, Vec<u8>), IdentityError> {
         }
         Err(source) => return Err(IdentityError::File { path, source }),
     };
-    let damaged = |why: &str| IdentityError::Damaged {
-        path: path.clone(),
-        why: why.into(),
-    };
-    let (sum, rest) = bytes
-        .split_first_chunk::<32>()
-        .ok_or_else(|| damaged("too short"))?;
+    let damaged = |why: &str| IdentityError::Damaged { path: path.clone(), why: why.into() };
+    let (sum, rest) = bytes.split_first_chunk::<32>().ok_or_else(|| damaged("too short"))?;
     if blake3::hash(rest) != *sum {
         return Err(damaged("checksum mismatch"));
     }
@@ -225,15 +194,9 @@ pub fn read_encoded(data_dir: &Path) -> Result<(u8, Vec<u8>), IdentityError> {
 }
 
 /// The identity of the first node of a new cluster. Nothing is written.
-pub fn new(
-    name: &str,
-    node: NodeNumber,
-    address: std::net::SocketAddr,
-) -> Result<Identity, IdentityError> {
+pub fn new(name: &str, node: NodeNumber, address: std::net::SocketAddr) -> Result<Identity, IdentityError> {
     if name.is_empty() || name.len() > 64 {
-        return Err(IdentityError::Invalid(
-            "the cluster name must be 1 to 64 characters long".into(),
-        ));
+        return Err(IdentityError::Invalid("the cluster name must be 1 to 64 characters long".into()));
     }
     if node == 0 {
         return Err(IdentityError::Invalid("node IDs start at 1".into()));
@@ -242,15 +205,8 @@ pub fn new(
     let now_ms = crate::raft::wall_clock_ms().max(EARLIEST_FOUNDING_MS);
     let ca = certificate::generate_ca(cluster, name, 0, now_ms, crate::limits::CA_DAYS_DEFAULT)?;
     let key = NodeKey::generate()?;
-    let certificate = certificate::sign(
-        &ca,
-        cluster,
-        node,
-        &key.csr(cluster)?,
-        &[],
-        SanFormat::Usual,
-        &certificate::ENDLESS,
-    )?;
+    let certificate =
+        certificate::sign(&ca, cluster, node, &key.csr(cluster)?, &[], SanFormat::Usual, &certificate::ENDLESS)?;
     let identity = Identity {
         cluster,
         name: name.to_owned(),
@@ -283,26 +239,17 @@ impl Identity {
 
     /// Certificates of all trusted CAs, DER, the active one first.
     pub fn ca_bundle(&self) -> Vec<Vec<u8>> {
-        self.cas()
-            .trusted()
-            .map(|ca| ca.certificate.clone())
-            .collect()
+        self.cas().trusted().map(|ca| ca.certificate.clone()).collect()
     }
 
     pub fn cas(&self) -> CaSet {
         self.rotated.clone().unwrap_or_else(|| {
-            CaSet::founding(Ca {
-                certificate: self.authority.clone(),
-                key: self.authority_key.clone(),
-            })
+            CaSet::founding(Ca { certificate: self.authority.clone(), key: self.authority_key.clone() })
         })
     }
 
     pub(crate) fn with_cas(&self, set: CaSet) -> Self {
-        Self {
-            rotated: Some(set),
-            ..self.clone()
-        }
+        Self { rotated: Some(set), ..self.clone() }
     }
 
     /// The name in this node's certificate, which clients may expect.
@@ -352,16 +299,10 @@ mod tests {
     #[test]
     fn an_identity_survives_the_disk_and_damage_is_named() {
         let dir = tempfile::tempdir().expect("temporary directory");
-        assert!(matches!(
-            Identity::load(dir.path()),
-            Err(IdentityError::Missing(_))
-        ));
+        assert!(matches!(Identity::load(dir.path()), Err(IdentityError::Missing(_))));
         let address = "127.0.0.1:7000".parse().expect("address");
         let made = init(dir.path(), "lab", 1, address).expect("init");
-        assert!(matches!(
-            init(dir.path(), "lab", 1, address),
-            Err(IdentityError::Exists(_))
-        ));
+        assert!(matches!(init(dir.path(), "lab", 1, address), Err(IdentityError::Exists(_))));
         let read = Identity::load(dir.path()).expect("load");
         assert_eq!((read.node, read.cluster), (1, made.cluster));
         assert_eq!(subject_of(&read.certificate), Some((1, made.cluster)));
@@ -369,9 +310,6 @@ mod tests {
         let mut bytes = fs::read(&path).expect("read");
         bytes[100] ^= 4;
         fs::write(&path, bytes).expect("write");
-        assert!(matches!(
-            Identity::load(dir.path()),
-            Err(IdentityError::Damaged { .. })
-        ));
+        assert!(matches!(Identity::load(dir.path()), Err(IdentityError::Damaged { .. })));
     }
 }

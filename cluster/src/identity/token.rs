@@ -37,11 +37,7 @@ pub struct JoinToken {
 
 impl fmt::Debug for JoinToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "Token {{ cluster: {}, expires_ms: {} }}",
-            self.cluster, self.expires_ms
-        )
+        write!(f, "Token {{ cluster: {}, expires_ms: {} }}", self.cluster, self.expires_ms)
     }
 }
 
@@ -60,15 +56,9 @@ impl FromStr for JoinToken {
     fn from_str(text: &str) -> Result<Self, JoinError> {
         let malformed = |why: &str| JoinError::Malformed(why.to_owned());
         let text = text.trim();
-        let body = text
-            .strip_prefix(PREFIX)
-            .ok_or_else(|| malformed("expected the prefix swj1."))?;
-        let sealed = URL_SAFE_NO_PAD
-            .decode(body)
-            .map_err(|_| malformed("invalid base64"))?;
-        let (sum, bytes) = sealed
-            .split_first_chunk::<4>()
-            .ok_or_else(|| malformed("too short"))?;
+        let body = text.strip_prefix(PREFIX).ok_or_else(|| malformed("expected the prefix swj1."))?;
+        let sealed = URL_SAFE_NO_PAD.decode(body).map_err(|_| malformed("invalid base64"))?;
+        let (sum, bytes) = sealed.split_first_chunk::<4>().ok_or_else(|| malformed("too short"))?;
         if blake3::hash(bytes).as_bytes()[..4] != *sum {
             return Err(malformed("checksum mismatch; copy the entire token"));
         }
@@ -90,21 +80,9 @@ mod tests {
             expires_ms: 4,
         };
         let text = token.to_string();
-        assert_eq!(
-            format!(" {text}\n").parse::<JoinToken>().expect("parse"),
-            token
-        );
-        for bad in [
-            "",
-            "swj1.",
-            "swj1.!!",
-            &text[..text.len() - 2],
-            &text.replacen('A', "B", 1),
-        ] {
-            assert!(
-                matches!(bad.parse::<JoinToken>(), Err(JoinError::Malformed(_))),
-                "{bad}"
-            );
+        assert_eq!(format!(" {text}\n").parse::<JoinToken>().expect("parse"), token);
+        for bad in ["", "swj1.", "swj1.!!", &text[..text.len() - 2], &text.replacen('A', "B", 1)] {
+            assert!(matches!(bad.parse::<JoinToken>(), Err(JoinError::Malformed(_))), "{bad}");
         }
     }
 }

@@ -35,10 +35,7 @@ pub struct Position {
 
 impl Position {
     fn of(id: Option<LogId>) -> Self {
-        id.map_or_else(Self::default, |id| Self {
-            index: id.index,
-            leader: (id.leader_id.term, id.leader_id.node_id),
-        })
+        id.map_or_else(Self::default, |id| Self { index: id.index, leader: (id.leader_id.term, id.leader_id.node_id) })
     }
 }
 
@@ -134,11 +131,7 @@ impl Record {
 /// Deletes the records with changes up to `upto`, whose keys may name an erased person.
 pub(crate) fn wipe(store: &Store, upto: u64) -> Result<(), StoreError> {
     let snapshot = store.db().snapshot();
-    let nearest = |direction| {
-        records(store, &snapshot, upto, direction)
-            .next()
-            .transpose()
-    };
+    let nearest = |direction| records(store, &snapshot, upto, direction).next().transpose();
     let last = match nearest(Direction::Forward)? {
         Some(record) if record.previous < upto => Some(record),
         _ => nearest(Direction::Reverse)?,
@@ -171,10 +164,8 @@ fn records<'a>(
     items.map(|item| {
         let (key, sealed) = item?;
         let value = verify_checksum(Family::Local, &key, sealed.into_vec())?;
-        Record::parse(&key, &value).ok_or_else(|| StoreError::Format {
-            what: "a journal record",
-            why: "it is truncated".to_owned(),
-        })
+        Record::parse(&key, &value)
+            .ok_or_else(|| StoreError::Format { what: "a journal record", why: "it is truncated".to_owned() })
     })
 }
 

@@ -29,12 +29,7 @@ impl Node {
     fn new() -> Self {
         let dir = tempfile::tempdir().expect("a directory");
         let store = Store::open(dir.path()).expect("opened");
-        Self {
-            writer: start(&store, Table::Cdr, None),
-            store,
-            applied: AppliedPosition::default(),
-            _dir: dir,
-        }
+        Self { writer: start(&store, Table::Cdr, None), store, applied: AppliedPosition::default(), _dir: dir }
     }
 
     /// Writes a batch that creates and deletes a row, so that the store never sees it.
@@ -49,8 +44,7 @@ impl Node {
         self.writer.on_applied(id);
         self.writer.append(&mut batch, &overlay, index);
         let key = keys::internal_row(GroupId::FIRST, APPLIED);
-        self.store
-            .put(&mut batch, Family::State, &key, &encode(&self.applied));
+        self.store.put(&mut batch, Family::State, &key, &encode(&self.applied));
         self.store.write(batch, false).expect("writable");
         Position::of(Some(id))
     }
@@ -76,8 +70,7 @@ impl Node {
 #[test]
 fn cursor_or_wipe_within_a_batch_covers_the_whole_batch() {
     let mut node = Node::new();
-    let [first, second, _] =
-        [(2, b"a"), (5, b"b"), (9, b"c")].map(|(index, key)| node.write(1, index, key));
+    let [first, second, _] = [(2, b"a"), (5, b"b"), (9, b"c")].map(|(index, key)| node.write(1, index, key));
     assert_eq!(node.changes(0, 2), (b"ab".to_vec(), 5));
     assert_eq!(node.changes(3, 9), (b"bc".to_vec(), 9));
     wipe(&node.store, 3).expect("writable");
@@ -118,9 +111,6 @@ fn oldest_segment_is_dropped_across_restarts() {
         node.restart(Table::Cdr);
         node.write(1, index, &vec![0; half])
     });
-    assert_eq!(
-        written.map(|at| node.continues(at)),
-        [false, true, true, true]
-    );
+    assert_eq!(written.map(|at| node.continues(at)), [false, true, true, true]);
     assert_eq!(node.view().changes(0, 1).1, 3);
 }

@@ -38,13 +38,9 @@ impl<'a> JournalView<'a> {
             failure: Cell::new(None),
         };
         if view.read(Family::Local, keys::INSTALLING)?.is_some() {
-            return Err(StoreError::Format {
-                what: "the rows",
-                why: "a snapshot is being installed".to_owned(),
-            });
+            return Err(StoreError::Format { what: "the rows", why: "a snapshot is being installed".to_owned() });
         }
-        let applied: AppliedPosition =
-            view.decoded(Family::State, &keys::internal_row(group, APPLIED))?;
+        let applied: AppliedPosition = view.decoded(Family::State, &keys::internal_row(group, APPLIED))?;
         view.position = Position::of(applied.log_id);
         view.header = view.decoded(Family::Local, HEADER)?;
         view.header.floor = view.header.floor.max(view.decoded(Family::Local, WIPED)?);
@@ -108,11 +104,7 @@ impl<'a> JournalView<'a> {
         }
     }
 
-    fn decoded<T: DeserializeOwned + Default>(
-        &self,
-        family: Family,
-        key: &[u8],
-    ) -> Result<T, StoreError> {
+    fn decoded<T: DeserializeOwned + Default>(&self, family: Family, key: &[u8]) -> Result<T, StoreError> {
         match self.read(family, key)? {
             Some(value) => decode("the journal's position", &value),
             None => Ok(T::default()),
@@ -121,9 +113,7 @@ impl<'a> JournalView<'a> {
 
     fn read(&self, family: Family, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
         let sealed = self.snapshot.get_cf(self.store.family(family), key)?;
-        sealed
-            .map(|sealed| verify_checksum(family, key, sealed))
-            .transpose()
+        sealed.map(|sealed| verify_checksum(family, key, sealed)).transpose()
     }
 }
 

@@ -45,17 +45,10 @@ impl JournalWriter {
         let incarnation = self.header.incarnation;
         let mut batch = WriteBatch::default();
         match stored {
-            Some(header)
-                if header.incarnation + 1 >= incarnation && header.tables == self.header.tables =>
-            {
+            Some(header) if header.incarnation + 1 >= incarnation && header.tables == self.header.tables => {
                 self.written = Position::of(applied).index;
-                (self.head, self.offset) = self
-                    .last_record()?
-                    .map_or(header.boundary, |last| (last.index, last.end()));
-                self.header = Header {
-                    incarnation,
-                    ..header
-                };
+                (self.head, self.offset) = self.last_record()?.map_or(header.boundary, |last| (last.index, last.end()));
+                self.header = Header { incarnation, ..header };
                 self.put_header(&mut batch);
             }
             _ => self.reset(&mut batch, applied),
@@ -100,8 +93,7 @@ impl JournalWriter {
             }
         }
         if !record.body.is_empty() {
-            self.store
-                .put(batch, Family::Local, &Record::key(index), &record.value());
+            self.store.put(batch, Family::Local, &Record::key(index), &record.value());
             (self.head, self.offset) = (index, record.end());
         }
         let (boundary, offset) = self.header.boundary;
@@ -128,8 +120,7 @@ impl JournalWriter {
     }
 
     fn put_header(&mut self, batch: &mut WriteBatch) {
-        self.store
-            .put(batch, Family::Local, HEADER, &encode(&self.header));
+        self.store.put(batch, Family::Local, HEADER, &encode(&self.header));
         self.is_header_dirty = false;
     }
 }

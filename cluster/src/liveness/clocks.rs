@@ -36,10 +36,7 @@ impl ClockConverter {
     /// Starts with the present moment.
     pub fn new() -> Self {
         let now = Moment::now();
-        Self {
-            older: now,
-            newer: now,
-        }
+        Self { older: now, newer: now }
     }
 
     /// Call this often. After a suspension it takes two calls, a lease apart, until times before
@@ -75,10 +72,7 @@ mod tests {
             runs: start.runs.plus(ms(stops + suspended)),
             stops: start.stops + ms(stops),
         };
-        let mut clocks = ClockConverter {
-            older: start,
-            newer: start,
-        };
+        let mut clocks = ClockConverter { older: start, newer: start };
         let after = |clocks: &ClockConverter, stops: u64| {
             let found = clocks.to_boot_time(start.stops + ms(stops))?;
             Some(found.since(start.runs))

@@ -134,16 +134,8 @@ impl WatchIdentity {
             Side::Watcher => (Side::Watched, self.ours.node < peer.node),
             Side::Watched => (Side::Watcher, peer.node < self.ours.node),
         };
-        let ends = HeartbeatEndpoints {
-            peer,
-            our_key: key(ours),
-            their_key: key(theirs),
-        };
-        Greeted {
-            stream,
-            ends,
-            has_pulses,
-        }
+        let ends = HeartbeatEndpoints { peer, our_key: key(ours), their_key: key(theirs) };
+        Greeted { stream, ends, has_pulses }
     }
 
     fn proof(&self, side: Side, word: &Word, greeting: &[u8; GREETING]) -> blake3::Hash {
@@ -196,19 +188,12 @@ pub fn spawn_thread(threads: &Threads, stop: CancellationToken) -> Result<Handle
 }
 
 /// Answers watchers until the process ends.
-pub async fn serve_watchers(
-    listener: std::net::TcpListener,
-    member: WatchIdentity,
-    stop: CancellationToken,
-) {
+pub async fn serve_watchers(listener: std::net::TcpListener, member: WatchIdentity, stop: CancellationToken) {
     let listener = match TcpListener::from_std(listener) {
         Ok(listener) => listener,
         Err(error) => return tracing::error!(%error, "crash detector cannot listen"),
     };
-    strowger_supervisor::run("watch-listener".to_owned(), || {
-        accept(&listener, &member, &stop)
-    })
-    .await;
+    strowger_supervisor::run("watch-listener".to_owned(), || accept(&listener, &member, &stop)).await;
 }
 
 async fn accept(listener: &TcpListener, member: &WatchIdentity, stop: &CancellationToken) {
@@ -376,10 +361,7 @@ impl Watcher {
                 }
             };
             strangers = 0;
-            if self
-                .peers
-                .is_in_hold_down(node, greeted.ends.peer.incarnation)
-            {
+            if self.peers.is_in_hold_down(node, greeted.ends.peer.incarnation) {
                 // Only a later greeting can withdraw the verdict.
                 tokio::time::sleep(limits::DEATH_REDIAL).await;
                 continue;
@@ -405,9 +387,7 @@ impl Watcher {
             Ok(Ok(greeted)) if self.is(node, &greeted) => Found::Node(address, greeted),
             Ok(Ok(_)) => Found::Stranger,
             Ok(Err(error)) if error.kind() == io::ErrorKind::PermissionDenied => Found::Stranger,
-            Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => {
-                Found::Refused(address)
-            }
+            Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => Found::Refused(address),
             Ok(Err(_)) | Err(_) => Found::Nobody,
         }
     }
@@ -419,12 +399,7 @@ impl Watcher {
     }
 
     /// Holds the connection to one incarnation of `node` until that is dead or out of reach.
-    async fn follow(
-        &self,
-        node: NodeNumber,
-        address: SocketAddr,
-        mut greeted: Greeted,
-    ) -> Option<Unconfirmed> {
+    async fn follow(&self, node: NodeNumber, address: SocketAddr, mut greeted: Greeted) -> Option<Unconfirmed> {
         let incarnation = greeted.ends.peer.incarnation;
         loop {
             greeted.hold(&self.member).await;
@@ -436,11 +411,7 @@ impl Watcher {
                 }
                 Probe::Unclear => {
                     self.peers.mark_suspect(node);
-                    return Some(Unconfirmed {
-                        address,
-                        incarnation,
-                        since: Instant::now(),
-                    });
+                    return Some(Unconfirmed { address, incarnation, since: Instant::now() });
                 }
             }
         }
@@ -490,19 +461,10 @@ mod tests {
     use crate::event::{ClusterEvent, Liveness};
 
     fn member(node: NodeNumber, key: u8) -> WatchIdentity {
-        let ours = Greeting {
-            cluster: ClusterId([9; 16]),
-            node,
-            incarnation: 7,
-        };
+        let ours = Greeting { cluster: ClusterId([9; 16]), node, incarnation: 7 };
         let key = [key; 32];
         let pulses = Arc::new(HeartbeatTracker::new(node, strowger_lease::BootTime::now()));
-        WatchIdentity {
-            ours,
-            key,
-            pulses,
-            ended: watch::Sender::new(()),
-        }
+        WatchIdentity { ours, key, pulses, ended: watch::Sender::new(()) }
     }
 
     /// Node 1, which can be watched until the token is cancelled.
@@ -593,20 +555,16 @@ mod tests {
             silent: tokio::sync::mpsc::channel(1).0,
         };
         tokio::spawn(async move { watcher.run(1).await });
-        let mut next =
-            async || match tokio::time::timeout(Duration::from_secs(20), received.recv()).await {
-                Ok(Ok(ClusterEvent::Liveness { liveness, .. })) => liveness,
-                other => panic!("{other:?}"),
-            };
+        let mut next = async || match tokio::time::timeout(Duration::from_secs(20), received.recv()).await {
+            Ok(Ok(ClusterEvent::Liveness { liveness, .. })) => liveness,
+            other => panic!("{other:?}"),
+        };
 
         while next().await != (Liveness::Alive { incarnation: 7 }) {}
         crash.cancel();
         assert!(matches!(next().await, Liveness::Suspect { .. }));
         drop(lingering);
-        let dead = Liveness::Dead {
-            incarnation: 7,
-            certain: true,
-        };
+        let dead = Liveness::Dead { incarnation: 7, certain: true };
         assert_eq!(next().await, dead);
     }
 

@@ -55,9 +55,7 @@ pub(super) async fn candidacy(core: &Core, dead: NodeNumber) -> Option<Candidacy
     let mine = core.log.last();
     let timeout = limits::POSITION_TIMEOUT + core.round_trip();
     let count = voters.len();
-    let others = voters
-        .into_iter()
-        .filter(|voter| *voter != dead && *voter != core.node);
+    let others = voters.into_iter().filter(|voter| *voter != dead && *voter != core.node);
     let ahead = join_all(others.map(|voter| {
         let transport = core.transport.clone();
         async move {
@@ -90,11 +88,7 @@ pub(super) async fn stand(core: &Core, Candidacy { vote, turn }: Candidacy) {
     if core.raft.metrics().borrow_watched().vote != vote {
         return;
     }
-    tracing::info!(
-        dead = vote.leader_id.node_id,
-        turn,
-        "leader failed or unresponsive; starting an election"
-    );
+    tracing::info!(dead = vote.leader_id.node_id, turn, "leader failed or unresponsive; starting an election");
     core.forced_elections.fetch_add(1, Ordering::Relaxed);
     let request = TransferLeaderRequest::new(vote, core.node, core.log.last());
     match core.raft.handle_transfer_leader(request).await {

@@ -99,9 +99,7 @@ impl Peers {
             }
             *last = incarnation;
         }
-        self.set(node, Liveness::Alive { incarnation }, |old| {
-            !self.stands(old, node, incarnation)
-        });
+        self.set(node, Liveness::Alive { incarnation }, |old| !self.stands(old, node, incarnation));
     }
 
     /// True while signs of life are ignored, because a dead process's last messages may still arrive.
@@ -109,29 +107,16 @@ impl Peers {
         self.stands(self.liveness(node), node, incarnation)
     }
 
-    fn stands(
-        &self,
-        verdict: Option<Liveness>,
-        node: NodeNumber,
-        incarnation: IncarnationNumber,
-    ) -> bool {
+    fn stands(&self, verdict: Option<Liveness>, node: NodeNumber, incarnation: IncarnationNumber) -> bool {
         let is_recent = |since: &Instant| since.elapsed() < limits::VERDICT_HOLD;
-        verdict
-            == Some(Liveness::Dead {
-                incarnation,
-                certain: true,
-            })
+        verdict == Some(Liveness::Dead { incarnation, certain: true })
             && self.dead_since.lock().get(&node).is_some_and(is_recent)
     }
 
     /// `node` stopped answering.
     pub fn mark_suspect(&self, node: NodeNumber) {
-        let liveness = Liveness::Suspect {
-            since: Instant::now(),
-        };
-        self.set(node, liveness, |old| {
-            matches!(old, None | Some(Liveness::Alive { .. }))
-        });
+        let liveness = Liveness::Suspect { since: Instant::now() };
+        self.set(node, liveness, |old| matches!(old, None | Some(Liveness::Alive { .. })));
     }
 
     /// The pulses of `node` have been missing for almost too long.
@@ -146,14 +131,7 @@ impl Peers {
             return;
         }
         self.dead_since.lock().insert(node, Instant::now());
-        self.set(
-            node,
-            Liveness::Dead {
-                incarnation,
-                certain: true,
-            },
-            |_| true,
-        );
+        self.set(node, Liveness::Dead { incarnation, certain: true }, |_| true);
     }
 
     pub fn mark_lease_expired(&self, node: NodeNumber) {
@@ -165,9 +143,7 @@ impl Peers {
         if !matches!(self.liveness(node), Some(Liveness::Dead { .. })) {
             self.over_since.lock().insert(node, Instant::now());
         }
-        self.set(node, liveness, |old| {
-            !matches!(old, Some(Liveness::Dead { .. }))
-        });
+        self.set(node, liveness, |old| !matches!(old, Some(Liveness::Dead { .. })));
     }
 
     /// A majority has reported `node` as silent, in answer to a question of this leader at `asked`. That
@@ -200,10 +176,7 @@ impl Peers {
         grant: impl FnOnce() -> T,
     ) -> Option<T> {
         let declaring = self.declaring.lock();
-        if declaring.contains(&node)
-            || self.is_being_declared(node)
-            || self.is_in_hold_down(node, incarnation)
-        {
+        if declaring.contains(&node) || self.is_being_declared(node) || self.is_in_hold_down(node, incarnation) {
             return None;
         }
         let granted = grant();
@@ -215,10 +188,7 @@ impl Peers {
     /// True while `node` is being declared down because its lease ran out.
     fn is_being_declared(&self, node: NodeNumber) -> bool {
         let since = self.over_since.lock().get(&node).copied();
-        let still = matches!(
-            self.liveness(node),
-            Some(Liveness::Dead { certain: false, .. })
-        );
+        let still = matches!(self.liveness(node), Some(Liveness::Dead { certain: false, .. }));
         still && since.is_some_and(|since| since.elapsed() < limits::DECLARING)
     }
 
@@ -227,21 +197,16 @@ impl Peers {
     pub fn clear_lease_verdicts(&self) {
         let concluded: Vec<(NodeNumber, Liveness)> = {
             let known = self.known.lock();
-            let dead =
-                |liveness: &Liveness| matches!(liveness, Liveness::Dead { certain: false, .. });
+            let dead = |liveness: &Liveness| matches!(liveness, Liveness::Dead { certain: false, .. });
             let dead = known.iter().filter(|(_, liveness)| dead(liveness));
             dead.map(|(node, liveness)| (*node, *liveness)).collect()
         };
         for (node, verdict) in concluded {
             let watched = self.watched.lock().contains(&node);
             let liveness = if watched {
-                Liveness::Alive {
-                    incarnation: self.incarnation(node),
-                }
+                Liveness::Alive { incarnation: self.incarnation(node) }
             } else {
-                Liveness::Suspect {
-                    since: Instant::now(),
-                }
+                Liveness::Suspect { since: Instant::now() }
             };
             self.set(node, liveness, |old| old == Some(verdict));
         }
@@ -253,12 +218,7 @@ impl Peers {
         self.granted.lock().remove(&node);
     }
 
-    fn set(
-        &self,
-        node: NodeNumber,
-        liveness: Liveness,
-        may_replace: impl FnOnce(Option<Liveness>) -> bool,
-    ) {
+    fn set(&self, node: NodeNumber, liveness: Liveness, may_replace: impl FnOnce(Option<Liveness>) -> bool) {
         let mut known = self.known.lock();
         let old = known.get(&node).copied();
         if old == Some(liveness) || !may_replace(old) {
@@ -292,10 +252,7 @@ mod tests {
         peers.clear_lease_verdicts();
         assert_eq!(peers.liveness(2), Some(Liveness::Alive { incarnation: 5 }));
         assert!(matches!(peers.liveness(3), Some(Liveness::Suspect { .. })));
-        let dead = Liveness::Dead {
-            incarnation: 1,
-            certain: true,
-        };
+        let dead = Liveness::Dead { incarnation: 1, certain: true };
         assert_eq!(peers.liveness(4), Some(dead));
     }
 
@@ -305,10 +262,7 @@ mod tests {
         peers.mark_alive(2, 5);
         peers.mark_dead(2, 5);
         assert!(peers.unless_declaring_down(2, 5, || ()).is_none());
-        peers
-            .dead_since
-            .lock()
-            .insert(2, Instant::now() - limits::VERDICT_HOLD);
+        peers.dead_since.lock().insert(2, Instant::now() - limits::VERDICT_HOLD);
         assert!(peers.unless_declaring_down(2, 5, || ()).is_some());
         assert_eq!(peers.liveness(2), Some(Liveness::Alive { incarnation: 5 }));
     }
@@ -349,10 +303,7 @@ mod tests {
         peers.mark_alive(2, 5);
         assert!(!peers.is_being_declared(2));
         peers.mark_dead(2, 5);
-        assert!(
-            !peers.is_being_declared(2),
-            "a new incarnation is not kept waiting"
-        );
+        assert!(!peers.is_being_declared(2), "a new incarnation is not kept waiting");
     }
 
     #[test]
@@ -362,24 +313,13 @@ mod tests {
         peers.mark_dead(2, 4);
         assert_eq!(peers.liveness(2), Some(Liveness::Alive { incarnation: 5 }));
         peers.mark_dead(2, 5);
-        let dead = Liveness::Dead {
-            incarnation: 5,
-            certain: true,
-        };
+        let dead = Liveness::Dead { incarnation: 5, certain: true };
         assert_eq!(peers.liveness(2), Some(dead));
         peers.mark_suspect(2);
         peers.mark_lease_expired(2);
-        assert_eq!(
-            peers.liveness(2),
-            Some(dead),
-            "suspicion never weakens certainty"
-        );
+        assert_eq!(peers.liveness(2), Some(dead), "suspicion never weakens certainty");
         peers.mark_alive(2, 4);
-        assert_eq!(
-            peers.liveness(2),
-            Some(dead),
-            "a late message of an old incarnation is no sign of life"
-        );
+        assert_eq!(peers.liveness(2), Some(dead), "a late message of an old incarnation is no sign of life");
         peers.mark_alive(2, 6);
         assert_eq!(peers.liveness(2), Some(Liveness::Alive { incarnation: 6 }));
     }

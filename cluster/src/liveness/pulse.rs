@@ -106,8 +106,7 @@ fn hear(
     let mut is_urgent = false;
     for frame in frames {
         let pulse = decode(frame, &ends.their_key);
-        let pulse =
-            pulse.ok_or_else(|| io::Error::other("heartbeat is not from a cluster member"))?;
+        let pulse = pulse.ok_or_else(|| io::Error::other("heartbeat is not from a cluster member"))?;
         pulses.on_heartbeat(node, incarnation, pulse, waited, BootTime::now());
         is_urgent |= pulse.is_urgent;
     }
@@ -140,8 +139,7 @@ fn decode(frame: &[u8; FRAME], key: &[u8; 32]) -> Option<Heartbeat> {
     }
     let numbers: [[u8; 8]; 5] = body.as_chunks::<8>().0.try_into().ok()?;
     let [sent, echo, permit, voters, last] = numbers.map(u64::from_be_bytes);
-    let time =
-        |micros: u64| (micros > 0).then(|| BootTime::from_uptime(Duration::from_micros(micros)));
+    let time = |micros: u64| (micros > 0).then(|| BootTime::from_uptime(Duration::from_micros(micros)));
     Some(Heartbeat {
         sent: time(sent)?,
         echo: time(echo),
@@ -210,10 +208,7 @@ async fn probe(address: SocketAddr) -> bool {
     use io::ErrorKind::{HostUnreachable, NetworkDown, NetworkUnreachable};
     match tokio::time::timeout(limits::PROBE_WAIT, TcpStream::connect(address)).await {
         Ok(Ok(_)) => true,
-        Ok(Err(error)) => !matches!(
-            error.kind(),
-            HostUnreachable | NetworkUnreachable | NetworkDown
-        ),
+        Ok(Err(error)) => !matches!(error.kind(), HostUnreachable | NetworkUnreachable | NetworkDown),
         Err(_) => false,
     }
 }

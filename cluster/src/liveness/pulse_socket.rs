@@ -30,11 +30,7 @@ impl HeartbeatSocket {
         let stream = stream.into_std()?;
         // Without this option, bytes count as arrived when they are read.
         let _ = setsockopt(&stream, sockopt::ReceiveTimestampns, &true);
-        Ok(Self {
-            stream,
-            alarm: None,
-            control: nix::cmsg_space!(TimeSpec),
-        })
+        Ok(Self { stream, alarm: None, control: nix::cmsg_space!(TimeSpec) })
     }
 
     /// Lets [`HeartbeatSocket::readable`] end from now on. Without a free descriptor this does nothing.
@@ -56,8 +52,7 @@ impl HeartbeatSocket {
         };
         alarm.readable().await?;
         // This makes the runtime wait for the next bytes.
-        let _: io::Result<()> =
-            alarm.try_io(Interest::READABLE, || Err(io::ErrorKind::WouldBlock.into()));
+        let _: io::Result<()> = alarm.try_io(Interest::READABLE, || Err(io::ErrorKind::WouldBlock.into()));
         Ok(())
     }
 

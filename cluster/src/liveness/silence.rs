@@ -51,8 +51,7 @@ impl Core {
 
     /// True if this node has to catch up with a leader before it relies on the echoes of all voters.
     pub fn needs_revalidation(&self) -> bool {
-        self.pulses
-            .needs_revalidation(&self.voter_set(), BootTime::now())
+        self.pulses.needs_revalidation(&self.voter_set(), BootTime::now())
     }
 
     /// On a leader: its own log is the one that counts, so it checks itself.
@@ -61,8 +60,7 @@ impl Core {
             && self.is_caught_up_leader()
             && let Some(confirmed) = self.leases.confirmed_at()
         {
-            self.pulses
-                .on_revalidated(confirmed, &self.voter_set(), BootTime::now());
+            self.pulses.on_revalidated(confirmed, &self.voter_set(), BootTime::now());
         }
     }
 }
@@ -70,9 +68,7 @@ impl Core {
 /// Waits until this node has applied the log of `leader`, which has just granted it a lease and was
 /// confirmed by a quorum at `confirmed` or later. If that fails, the next grant starts it again.
 pub async fn revalidate(core: Arc<Core>, leader: NodeNumber, confirmed: BootTime) {
-    let asked =
-        core.transport
-            .rpc::<_, Position>(leader, StreamKind::Position, &(), limits::CHECK_WAIT);
+    let asked = core.transport.rpc::<_, Position>(leader, StreamKind::Position, &(), limits::CHECK_WAIT);
     let Ok(Position(end)) = asked.await else {
         return;
     };
@@ -83,8 +79,7 @@ pub async fn revalidate(core: Arc<Core>, leader: NodeNumber, confirmed: BootTime
         () = core.wait_leader_change(leader) => false,
     };
     if caught_up {
-        core.pulses
-            .on_revalidated(confirmed, &core.voter_set(), BootTime::now());
+        core.pulses.on_revalidated(confirmed, &core.voter_set(), BootTime::now());
     }
 }
 
@@ -94,14 +89,8 @@ pub async fn handle_silence(core: Arc<Core>, node: NodeNumber) {
     while is_open() && core.pulses.is_silent(node, BootTime::now()) {
         let (term, asked) = (core.term_led(), BootTime::now());
         if term.is_some() {
-            if is_reported(&core, node).await
-                && core.term_led() == term
-                && core.peers.mark_reported(node, asked)
-            {
-                return tracing::warn!(
-                    node,
-                    "a majority of voters report missed heartbeats from a node"
-                );
+            if is_reported(&core, node).await && core.term_led() == term && core.peers.mark_reported(node, asked) {
+                return tracing::warn!(node, "a majority of voters report missed heartbeats from a node");
             }
         } else if core.leader() == Some(node) {
             // Concurrently, which saves a round trip.
@@ -117,10 +106,7 @@ pub async fn handle_silence(core: Arc<Core>, node: NodeNumber) {
 /// True if a majority of the voters reports `node`.
 async fn is_reported(core: &Core, node: NodeNumber) -> bool {
     let voters = core.voter_set();
-    let question = SilenceQuery {
-        node,
-        voters: VotersHash::from_voters(&voters),
-    };
+    let question = SilenceQuery { node, voters: VotersHash::from_voters(&voters) };
     let ask = |voter: NodeNumber| async move {
         if voter == core.node {
             return core.handle_silence_query(&question);

@@ -58,9 +58,7 @@ pub async fn poll_voters(core: &Core) {
     let asked = others.map(|voter| {
         let timeout = limits::POSITION_TIMEOUT + core.round_trip();
         let kind = StreamKind::OtherLeader;
-        let asked = core
-            .transport
-            .rpc::<_, SinceOtherLeader>(*voter, kind, &vote, timeout);
+        let asked = core.transport.rpc::<_, SinceOtherLeader>(*voter, kind, &vote, timeout);
         async move {
             let SinceOtherLeader(since) = asked.await.ok()?;
             // Counting from the arrival of the answer gives a later time than the true one, never

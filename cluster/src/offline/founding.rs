@@ -21,8 +21,7 @@ use crate::raft::log::{COMMITTED, PURGED, VOTE, last_entry};
 use crate::raft::machine::{APPLIED, AppliedPosition};
 use crate::raft::snapshot::SnapshotReader;
 use crate::raft::{
-    Entry, EntryData, InternalCommand, LeaderId, LogId, Payload, Peer, StoredMembership, Vote,
-    wall_clock_ms,
+    Entry, EntryData, InternalCommand, LeaderId, LogId, Payload, Peer, StoredMembership, Vote, wall_clock_ms,
 };
 use crate::store::keys::{self, GroupId};
 use crate::store::{Family, Store, StoredRows, decode, encode, verify_checksum};
@@ -85,26 +84,15 @@ pub fn bootstrap_from(
         }
     }
     let own = founding.identity.node;
-    let leader_id = LeaderId {
-        term: founding.taken.term,
-        node_id: founding.taken.leader,
-    };
+    let leader_id = LeaderId { term: founding.taken.term, node_id: founding.taken.leader };
     let last = LogId::new(leader_id, founding.taken.index);
     let seeds = founding.identity.seeds.iter();
     let peers = seeds.map(|(node, address)| (*node, address.clone()));
     let membership = membership_of(peers.collect())?;
-    let applied = AppliedPosition {
-        log_id: Some(last),
-        membership: StoredMembership::new(Some(last), membership),
-    };
+    let applied = AppliedPosition { log_id: Some(last), membership: StoredMembership::new(Some(last), membership) };
     let mut batch = WriteBatch::default();
     for (table, (key, value)) in founding.added {
-        store.put(
-            &mut batch,
-            keys::family_of(*table),
-            &keys::row(group, *table, key),
-            value,
-        );
+        store.put(&mut batch, keys::family_of(*table), &keys::row(group, *table, key), value);
     }
     let single = |which| keys::log_meta(group, which);
     let key = keys::internal_row(group, APPLIED);
@@ -160,10 +148,7 @@ pub fn preview_recovery(data_dir: &Path) -> Result<Recovery, OpenError> {
 ///
 /// # Errors
 /// As for [`preview_recovery`]; then nothing is changed.
-pub fn recover(
-    data_dir: &Path,
-    commands: impl FnOnce(&Recovery) -> Vec<Vec<u8>>,
-) -> Result<Recovery, OpenError> {
+pub fn recover(data_dir: &Path, commands: impl FnOnce(&Recovery) -> Vec<Vec<u8>>) -> Result<Recovery, OpenError> {
     let identity = Identity::load(data_dir)?;
     let _lock = lock(data_dir)?;
     let group = GroupId::FIRST;
@@ -188,10 +173,7 @@ pub fn recover(
         let stamp_ms = wall_clock_ms();
         let command = InternalCommand::Remove { node: *node };
         let payload = Payload::Own { stamp_ms, command };
-        tail.entry(
-            &mut batch,
-            EntryPayload::Normal(EntryData(Arc::new(payload))),
-        );
+        tail.entry(&mut batch, EntryPayload::Normal(EntryData(Arc::new(payload))));
     }
     let own = BTreeMap::from([(identity.node, stopped.address)]);
     tail.entry(&mut batch, EntryPayload::Membership(membership_of(own)?));
@@ -218,19 +200,13 @@ impl StoppedNode {
         let group = GroupId::FIRST;
         let refused = |why: &str| OpenError::Agreement(why.to_owned());
         if store.read(Family::Local, keys::INSTALLING)?.is_some() {
-            return Err(refused(
-                "snapshot installation was interrupted: the state is incomplete",
-            ));
+            return Err(refused("snapshot installation was interrupted: the state is incomplete"));
         }
         let meta = |which| keys::log_meta(group, which);
         let vote: Option<Vote> = store.load(Family::Raft, &meta(VOTE), "vote")?;
-        let committed: Option<LogId> = store
-            .load(Family::Raft, &meta(COMMITTED), "committed position")?
-            .flatten();
+        let committed: Option<LogId> = store.load(Family::Raft, &meta(COMMITTED), "committed position")?.flatten();
         let key = keys::internal_row(group, APPLIED);
-        let applied: AppliedPosition = store
-            .load(Family::State, &key, "applied position")?
-            .unwrap_or_default();
+        let applied: AppliedPosition = store.load(Family::State, &key, "applied position")?.unwrap_or_default();
         let purged: Option<LogId> = store.load(Family::Raft, &meta(PURGED), "purged position")?;
         let mut last = purged.max(applied.log_id);
         let mut membership = applied.membership.membership().clone();
@@ -279,14 +255,9 @@ impl StoppedNode {
     }
 }
 
-fn membership_of(
-    peers: BTreeMap<NodeNumber, String>,
-) -> Result<Membership<NodeNumber, Peer>, OpenError> {
+fn membership_of(peers: BTreeMap<NodeNumber, String>) -> Result<Membership<NodeNumber, Peer>, OpenError> {
     let voters: BTreeSet<NodeNumber> = peers.keys().copied().collect();
-    let peers: BTreeMap<NodeNumber, Peer> = peers
-        .into_iter()
-        .map(|(node, address)| (node, Peer { address }))
-        .collect();
+    let peers: BTreeMap<NodeNumber, Peer> = peers.into_iter().map(|(node, address)| (node, Peer { address })).collect();
     Membership::new(vec![voters], peers).map_err(|error| OpenError::Agreement(error.to_string()))
 }
 
@@ -300,22 +271,10 @@ struct Tail<'a> {
 
 impl<'a> Tail<'a> {
     fn after(store: &'a Store, group: GroupId, last: LogId, node: NodeNumber, term: u64) -> Self {
-        Self {
-            store,
-            group,
-            leader: LeaderId {
-                term: term + 1,
-                node_id: node,
-            },
-            next: last.index + 1,
-        }
+        Self { store, group, leader: LeaderId { term: term + 1, node_id: node }, next: last.index + 1 }
     }
 
-    fn entry(
-        &mut self,
-        batch: &mut WriteBatch,
-        payload: EntryPayload<EntryData, Membership<NodeNumber, Peer>>,
-    ) {
+    fn entry(&mut self, batch: &mut WriteBatch, payload: EntryPayload<EntryData, Membership<NodeNumber, Peer>>) {
         let entry = Entry::new(LogId::new(self.leader, self.next), payload);
         let key = keys::log(self.group, self.next);
         self.store.put(batch, Family::Raft, &key, &encode(&entry));
@@ -328,11 +287,7 @@ impl<'a> Tail<'a> {
             return;
         }
         let proposals = (1..).zip(commands).map(|(sequence, command)| Proposal {
-            request: RequestId {
-                node: NO_NODE,
-                incarnation: self.next,
-                sequence,
-            },
+            request: RequestId { node: NO_NODE, incarnation: self.next, sequence },
             command,
         });
         let payload = Payload::Batch {

@@ -32,18 +32,11 @@ impl RawStore {
         }
         let store = Store::open_read_only(&data_dir.join(STORE_DIR))?;
         for (marker, why) in [
-            (
-                keys::INSTALLING,
-                "the node stopped while installing a snapshot",
-            ),
+            (keys::INSTALLING, "the node stopped while installing a snapshot"),
             (keys::FORGOT, "the node had lost acknowledged data"),
         ] {
             if store.read(Family::Local, marker)?.is_some() {
-                return Err(StoreError::Format {
-                    what: "the rows",
-                    why: why.to_owned(),
-                }
-                .into());
+                return Err(StoreError::Format { what: "the rows", why: why.to_owned() }.into());
             }
         }
         Ok(Self { store, _lock: lock })
@@ -54,9 +47,7 @@ impl RawStore {
     /// # Errors
     /// [`StoreError`] if it is damaged, or nothing was applied.
     pub fn applied(&self) -> Result<Vec<u8>, StoreError> {
-        let applied = self
-            .store
-            .read(Family::State, &keys::internal_row(GroupId::FIRST, APPLIED))?;
+        let applied = self.store.read(Family::State, &keys::internal_row(GroupId::FIRST, APPLIED))?;
         applied.ok_or_else(|| StoreError::Format {
             what: "the applied position",
             why: "no log entry has been applied yet".to_owned(),
@@ -73,18 +64,11 @@ impl RawStore {
 
     /// All replicated rows, with their stored keys: see [`split_key`].
     pub fn rows(&self) -> impl Iterator<Item = Result<Row, StoreError>> {
-        Family::REPLICATED
-            .into_iter()
-            .flat_map(|family| self.scan(family, &[]))
+        Family::REPLICATED.into_iter().flat_map(|family| self.scan(family, &[]))
     }
 
-    fn scan<'a>(
-        &'a self,
-        family: Family,
-        from: &[u8],
-    ) -> impl Iterator<Item = Result<Row, StoreError>> + use<'a> {
-        self.store
-            .scan(family, ReadOptions::default(), from, Direction::Forward)
+    fn scan<'a>(&'a self, family: Family, from: &[u8]) -> impl Iterator<Item = Result<Row, StoreError>> + use<'a> {
+        self.store.scan(family, ReadOptions::default(), from, Direction::Forward)
     }
 }
 

@@ -50,11 +50,7 @@ impl Replay {
     }
 
     fn on(stored: StoredRows, machine: Box<dyn Machine>) -> Self {
-        Self {
-            machine,
-            overlay: Overlay::new(stored.clone()),
-            stored,
-        }
+        Self { machine, overlay: Overlay::new(stored.clone()), stored }
     }
 
     /// Stores the result of [`crate::copy::CopiedRows::encoded`].
@@ -64,9 +60,7 @@ impl Replay {
         for (key, value) in &chunk.rows {
             store.put(&mut batch, chunk.family, key, value);
         }
-        store
-            .write_unlogged(batch)
-            .map_err(|error| error.to_string())
+        store.write_unlogged(batch).map_err(|error| error.to_string())
     }
 
     /// Discards the pending writes, and loads the machine from the stored rows.
@@ -77,9 +71,7 @@ impl Replay {
         self.overlay = Overlay::new(self.stored.clone());
         self.machine.restore(&self.stored);
         self.check_reads()?;
-        self.machine
-            .unsupported_level(&[])
-            .map_or(Ok(()), |level| Err(StoreError::Beyond(level).to_string()))
+        self.machine.unsupported_level(&[]).map_or(Ok(()), |level| Err(StoreError::Beyond(level).to_string()))
     }
 
     /// Applies an entry. Its writes stay pending.
@@ -90,14 +82,8 @@ impl Replay {
         if let Some(level) = self.machine.unsupported_level(&entry.proposals) {
             return Err(StoreError::Beyond(level).to_string());
         }
-        let meta = EntryMeta {
-            index: entry.index,
-            stamp_ms: entry.stamp_ms,
-        };
-        let applying = AssertUnwindSafe(|| {
-            self.machine
-                .apply(&mut self.overlay, meta, &entry.proposals)
-        });
+        let meta = EntryMeta { index: entry.index, stamp_ms: entry.stamp_ms };
+        let applying = AssertUnwindSafe(|| self.machine.apply(&mut self.overlay, meta, &entry.proposals));
         catch_unwind(applying).map_err(|_| format!("log entry {} panics", entry.index))?;
         self.machine.on_published(entry.index);
         self.check_reads()
@@ -107,10 +93,7 @@ impl Replay {
     pub fn commit(&mut self) -> Result<(), String> {
         let mut batch = WriteBatch::default();
         self.overlay.drain_into(&mut batch);
-        self.stored
-            .store()
-            .write_unlogged(batch)
-            .map_err(|error| error.to_string())
+        self.stored.store().write_unlogged(batch).map_err(|error| error.to_string())
     }
 
     /// The rows. A read error is reported by the next [`Replay::for_each`].
@@ -135,19 +118,14 @@ impl Replay {
                 self.check_reads()?;
                 let Some((last, _)) = page.last() else { break };
                 after = Some(last.clone());
-                page.into_iter()
-                    .try_for_each(|(key, value)| visit(table, &key, value))?;
+                page.into_iter().try_for_each(|(key, value)| visit(table, &key, value))?;
             }
         }
         Ok(())
     }
 
     fn check_reads(&self) -> Result<(), String> {
-        self.stored
-            .store()
-            .error_latch()
-            .message()
-            .map_or(Ok(()), Err)
+        self.stored.store().error_latch().message().map_or(Ok(()), Err)
     }
 }
 
@@ -158,14 +136,9 @@ impl RawStore {
     /// # Errors
     /// [`StoreError`] if the log is corrupt, has a gap or is in an older format.
     pub fn unapplied(&self) -> Result<Vec<LogEntry>, StoreError> {
-        let invalid = |why: String| StoreError::Format {
-            what: "the log",
-            why,
-        };
+        let invalid = |why: String| StoreError::Format { what: "the log", why };
         let applied: AppliedPosition = decode("applied position", &self.applied()?)?;
-        let last = applied
-            .log_id
-            .ok_or_else(|| invalid("no entry has been applied yet".to_owned()))?;
+        let last = applied.log_id.ok_or_else(|| invalid("no entry has been applied yet".to_owned()))?;
         let mut entries = Vec::new();
         for (index, bytes) in (last.index + 1..).zip(self.entries_after(last.index)) {
             let entry: Entry = decode("log entry", &bytes?)?;

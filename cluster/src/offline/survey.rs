@@ -89,10 +89,7 @@ impl StoreInspection {
     pub fn add_finding(&mut self, place: impl Into<String>, what: impl Into<String>) {
         self.wrong += 1;
         if self.findings.len() < FINDINGS_MAX {
-            self.findings.push(Finding {
-                place: place.into(),
-                what: what.into(),
-            });
+            self.findings.push(Finding { place: place.into(), what: what.into() });
         }
     }
 }
@@ -168,10 +165,7 @@ impl Surveyor<'_> {
     /// fault becomes a finding.
     fn walk(&mut self, family: Family, mut each: impl FnMut(&mut Self, RawRow)) {
         let store = self.store.clone();
-        for item in store
-            .db()
-            .iterator_cf(store.family(family), IteratorMode::Start)
-        {
+        for item in store.db().iterator_cf(store.family(family), IteratorMode::Start) {
             match item {
                 Ok(row) => each(self, row),
                 Err(error) => {
@@ -183,12 +177,7 @@ impl Surveyor<'_> {
     }
 
     /// The value at `key`, checked and decoded. A damaged value becomes a finding.
-    fn single<T: serde::de::DeserializeOwned>(
-        &mut self,
-        family: Family,
-        key: &[u8],
-        what: &'static str,
-    ) -> Option<T> {
+    fn single<T: serde::de::DeserializeOwned>(&mut self, family: Family, key: &[u8], what: &'static str) -> Option<T> {
         self.store.load(family, key, what).unwrap_or_else(|error| {
             self.survey.add_finding(what, error.to_string());
             None
@@ -200,17 +189,12 @@ impl Surveyor<'_> {
     fn local(&mut self) {
         let incarnations = self.single(Family::Local, keys::INCARNATION, "incarnation");
         self.survey.incarnation = incarnations.unwrap_or(0);
-        let installing = self.single::<InstallMarker>(
-            Family::Local,
-            keys::INSTALLING,
-            "snapshot installation marker",
-        );
+        let installing = self.single::<InstallMarker>(Family::Local, keys::INSTALLING, "snapshot installation marker");
         if let Some(marker) = installing {
             let path = self.data_dir.join(&marker.file);
             if let Err(error) = SnapshotReader::verify(&path) {
-                let what = format!(
-                    "cannot resume an interrupted snapshot installation: {error}; the state is incomplete"
-                );
+                let what =
+                    format!("cannot resume an interrupted snapshot installation: {error}; the state is incomplete");
                 self.survey.add_finding(path.display().to_string(), what);
             }
         }
@@ -222,8 +206,7 @@ impl Surveyor<'_> {
         let (vote, purged, committed) = (single(VOTE), single(PURGED), single(COMMITTED));
         let vote: Option<Vote> = self.single(Family::Raft, &vote, "vote");
         let purged: Option<LogId> = self.single(Family::Raft, &purged, "purged position");
-        let committed: Option<Option<LogId>> =
-            self.single(Family::Raft, &committed, "committed position");
+        let committed: Option<Option<LogId>> = self.single(Family::Raft, &committed, "committed position");
         self.survey.vote = vote.map(|vote| (vote.leader_id.term, vote.leader_id.node_id));
         self.survey.purged = purged.map(|id| id.index);
         self.survey.committed = committed.flatten().map(|id| id.index);
@@ -244,19 +227,12 @@ impl Surveyor<'_> {
                 (Some((_, before)), _) => before + 1,
             };
             if index != expected {
-                let what = format!(
-                    "entries {expected} to {} are missing",
-                    index.wrapping_sub(1)
-                );
+                let what = format!("entries {expected} to {} are missing", index.wrapping_sub(1));
                 own.survey.add_finding(place.clone(), what);
             }
             own.survey.log = Some((first, index));
             let size = sealed.len().saturating_sub(8);
-            own.survey
-                .tables
-                .entry("log")
-                .or_default()
-                .count(key.len() - prefix.len(), size);
+            own.survey.tables.entry("log").or_default().count(key.len() - prefix.len(), size);
             let entry = verify_checksum(Family::Raft, &key, sealed.into_vec())
                 .and_then(|bytes| decode::<Entry>("log entry", &bytes));
             match entry {
@@ -264,14 +240,10 @@ impl Surveyor<'_> {
                 Ok(entry) => {
                     let id = entry.log_id();
                     if id.index != index {
-                        own.survey.add_finding(
-                            place.clone(),
-                            format!("index mismatch: contains entry {}", id.index),
-                        );
+                        own.survey.add_finding(place.clone(), format!("index mismatch: contains entry {}", id.index));
                     }
                     if last.is_some_and(|last| last.leader_id > id.leader_id) {
-                        own.survey
-                            .add_finding(place, "term is lower than that of the previous entry");
+                        own.survey.add_finding(place, "term is lower than that of the previous entry");
                     }
                     last = Some(id);
                     if let Some(membership) = entry.get_membership() {
@@ -298,9 +270,7 @@ impl Surveyor<'_> {
             let place = || format!("{} key {}", family.name(), hex::encode(&key));
             let parts = key.strip_prefix(&group).and_then(<[u8]>::split_first);
             let Some((&number, row)) = parts else {
-                return own
-                    .survey
-                    .add_finding(place(), "key belongs to no Raft group");
+                return own.survey.add_finding(place(), "key belongs to no Raft group");
             };
             let value = match verify_checksum(family, &key, sealed.into_vec()) {
                 Ok(value) => value,
@@ -315,9 +285,7 @@ impl Surveyor<'_> {
             }
             let name = match Table::from_number(number) {
                 Some(table) if keys::family_of(table) != family => {
-                    return own
-                        .survey
-                        .add_finding(place(), "key is in the wrong column family");
+                    return own.survey.add_finding(place(), "key is in the wrong column family");
                 }
                 Some(table) => {
                     if !is_readable(table, row, &value) {
@@ -345,10 +313,7 @@ impl Surveyor<'_> {
         self.survey.applied = applied.log_id.map(|id| id.index);
         self.survey.voters = applied.membership.voter_ids().collect();
         let at = self.survey.applied.unwrap_or(0);
-        let (purged, last) = (
-            self.survey.purged.unwrap_or(0),
-            self.survey.log.map(|(_, last)| last),
-        );
+        let (purged, last) = (self.survey.purged.unwrap_or(0), self.survey.log.map(|(_, last)| last));
         let last = last.unwrap_or(purged);
         if at > last {
             let what = format!("entries up to {at} are applied, but the log ends at {last}");
@@ -361,8 +326,7 @@ impl Surveyor<'_> {
         if let Some(committed) = self.survey.committed
             && committed > last
         {
-            let what =
-                format!("entries up to {committed} are committed, but the log ends at {last}");
+            let what = format!("entries up to {committed} are committed, but the log ends at {last}");
             self.survey.add_finding("committed position", what);
         }
     }

@@ -91,12 +91,7 @@ impl Backlog {
             leader_commit: None,
             entries: Vec::new(),
         };
-        let mut backlog = Self {
-            request: empty,
-            since,
-            uncommitted_since: None,
-            bytes: 0,
-        };
+        let mut backlog = Self { request: empty, since, uncommitted_since: None, bytes: 0 };
         backlog.add(request, now);
         backlog
     }

@@ -69,19 +69,13 @@ where
     where
         S: Stream<Item = Request> + Send + Unpin + 'static,
     {
-        Box::pin(futures_util::stream::unfold(
-            (self, requests.fuse()),
-            |(mut news, mut requests)| async move {
-                let request = news.next(&mut requests).await?;
-                Some((request, (news, requests)))
-            },
-        ))
+        Box::pin(futures_util::stream::unfold((self, requests.fuse()), |(mut news, mut requests)| async move {
+            let request = news.next(&mut requests).await?;
+            Some((request, (news, requests)))
+        }))
     }
 
-    async fn next<S: Stream<Item = Request> + Unpin>(
-        &mut self,
-        requests: &mut S,
-    ) -> Option<Request> {
+    async fn next<S: Stream<Item = Request> + Unpin>(&mut self, requests: &mut S) -> Option<Request> {
         loop {
             let next = match self.deadline() {
                 None => Ok(requests.next().await),
@@ -103,11 +97,7 @@ where
 
     /// When the commit or the entries that are held back have to be sent.
     fn deadline(&self) -> Option<Instant> {
-        let patience = if self.is_busy() {
-            limits::NEWS_LATE_BUSY
-        } else {
-            limits::NEWS_LATE
-        };
+        let patience = if self.is_busy() { limits::NEWS_LATE_BUSY } else { limits::NEWS_LATE };
         let held = self.held.as_ref().map(|(since, _)| *since + patience);
         held.or_else(|| self.backlog.as_ref().map(Backlog::deadline))
     }
@@ -137,9 +127,7 @@ where
         if !entries.is_empty() {
             let last = self.last_entry.replace(now);
             self.in_a_row = match last {
-                Some(last) if now < last + limits::NEWS_LATE_BUSY => {
-                    self.in_a_row.saturating_add(1)
-                }
+                Some(last) if now < last + limits::NEWS_LATE_BUSY => self.in_a_row.saturating_add(1),
                 _ => 0,
             };
         }
@@ -198,10 +186,7 @@ mod tests {
     use super::*;
 
     fn id(index: u64) -> LogId {
-        let leader = LeaderId {
-            term: 1,
-            node_id: 1,
-        };
+        let leader = LeaderId { term: 1, node_id: 1 };
         LogId::new(leader, index)
     }
 
@@ -209,9 +194,7 @@ mod tests {
         Request {
             vote: Vote::new_committed(1, 1),
             prev_log_id: Some(id(entries.start - 1)),
-            entries: entries
-                .map(|index| Entry::new(id(index), EntryPayload::Blank))
-                .collect(),
+            entries: entries.map(|index| Entry::new(id(index), EntryPayload::Blank)).collect(),
             leader_commit: Some(id(committed)),
         }
     }
@@ -233,10 +216,7 @@ mod tests {
         let tell = move |request: &Request| telling.lock().expect("alone").push(index(request));
         let concerns = move |entry: &Entry| concerns(entry.index());
         let spare = SpareFlag::default();
-        (
-            told,
-            CommitNotifier::new(Box::new(concerns), Box::new(tell), spare),
-        )
+        (told, CommitNotifier::new(Box::new(concerns), Box::new(tell), spare))
     }
 
     /// For a spare follower that has all entries up to 19 of a busy log, and knows of their commit. It has
@@ -265,20 +245,14 @@ mod tests {
         let table = [
             (vec![request(22..22, 21)], [19, 2, 21], late, "committed"),
             (vec![], [19, 2, 20], limits::SPARE_AWAITED, "not committed"),
-            (
-                vec![request(22..31, 21)],
-                [19, 11, 21],
-                Duration::ZERO,
-                "it has to act",
-            ),
+            (vec![request(22..31, 21)], [19, 11, 21], Duration::ZERO, "it has to act"),
         ];
         for (further, sent, after, what) in table {
             tokio::time::advance(limits::NEWS_EAGER).await;
             let began = Instant::now();
             let mut news = spare_follower(began);
             let all = [first.clone(), second.clone()].into_iter().chain(further);
-            let mut requests =
-                futures_util::stream::iter(all).chain(futures_util::stream::pending());
+            let mut requests = futures_util::stream::iter(all).chain(futures_util::stream::pending());
             let request = news.next(&mut requests).await.expect("a request");
             assert_eq!((shape(&request), began.elapsed()), (sent, after), "{what}");
         }
@@ -302,22 +276,13 @@ mod tests {
         needed.spare.on_ack(19, 18, false);
         assert!(needed.pass(request(20..21, 19), now).is_some());
         let later = now + limits::NEWS_LATE_BUSY;
-        assert!(
-            spare_follower(now)
-                .pass(request(20..21, 19), later)
-                .is_some()
-        );
+        assert!(spare_follower(now).pass(request(20..21, 19), later).is_some());
     }
 
     #[tokio::test]
     async fn only_news_of_commits_needs_no_answer() {
         let (told, news) = news(|_| true);
-        let requests = [
-            request(5..5, 4),
-            request(5..6, 4),
-            request(6..6, 5),
-            request(6..8, 5),
-        ];
+        let requests = [request(5..5, 4), request(5..6, 4), request(6..6, 5), request(6..8, 5)];
         let left = news.filter(futures_util::stream::iter(requests));
         let left: Vec<usize> = left.map(|request| request.entries.len()).collect().await;
         assert_eq!(left, [0, 1, 2]);

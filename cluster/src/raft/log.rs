@@ -75,8 +75,7 @@ impl Cache {
     fn trim(&mut self, flushed: u64) {
         while let Some(oldest) = self.entries.first_entry()
             && *oldest.key() <= flushed
-            && (self.bytes > limits::LOG_CACHE_BYTES_MAX
-                || self.entries.len() > limits::LOG_CACHE_ENTRIES_MAX)
+            && (self.bytes > limits::LOG_CACHE_BYTES_MAX || self.entries.len() > limits::LOG_CACHE_ENTRIES_MAX)
         {
             self.pop_first();
         }
@@ -131,25 +130,12 @@ impl Operation {
 impl LogStore {
     /// Opens the log of `group` and starts its thread, which ends when the last handle
     /// is dropped. `syncs` counts synced writes.
-    pub fn open(
-        store: Arc<Store>,
-        group: GroupId,
-        syncs: Arc<AtomicU64>,
-    ) -> Result<Self, StoreError> {
+    pub fn open(store: Arc<Store>, group: GroupId, syncs: Arc<AtomicU64>) -> Result<Self, StoreError> {
         let vote = store.load(Family::Raft, &keys::log_meta(group, VOTE), "vote")?;
-        let committed: Option<Option<LogId>> = store.load(
-            Family::Raft,
-            &keys::log_meta(group, COMMITTED),
-            "committed position",
-        )?;
-        let purged = store.load(
-            Family::Raft,
-            &keys::log_meta(group, PURGED),
-            "purged position",
-        )?;
-        let last = last_entry(&store, group)?
-            .map(|entry| entry.log_id())
-            .max(purged);
+        let committed: Option<Option<LogId>> =
+            store.load(Family::Raft, &keys::log_meta(group, COMMITTED), "committed position")?;
+        let purged = store.load(Family::Raft, &keys::log_meta(group, PURGED), "purged position")?;
+        let last = last_entry(&store, group)?.map(|entry| entry.log_id()).max(purged);
         let bytes = store.live_bytes(Family::Raft);
         let state = State {
             vote,
@@ -158,18 +144,9 @@ impl LogStore {
             last,
             cache: Cache::default(),
             flushed: last.map_or(0, |id| id.index),
-            size: LogSize::new(
-                purged.map_or(0, |id: LogId| id.index),
-                last.map_or(0, |id| id.index),
-                bytes,
-            ),
+            size: LogSize::new(purged.map_or(0, |id: LogId| id.index), last.map_or(0, |id| id.index), bytes),
         };
-        let shared = Arc::new(Shared {
-            store,
-            group,
-            syncs,
-            state: Mutex::new(state),
-        });
+        let shared = Arc::new(Shared { store, group, syncs, state: Mutex::new(state) });
         let (queue, operations) = mpsc::channel(limits::LOG_QUEUE_MAX);
         let writer = shared.clone();
         let threads = shared.store.threads();
@@ -225,13 +202,8 @@ impl LogStore {
         F: FnOnce(oneshot::Sender<io::Result<()>>) -> Operation,
     {
         let (done, answer) = oneshot::channel();
-        self.queue
-            .send(operation(done))
-            .await
-            .map_err(|_| io::Error::other(StoreError::Closed))?;
-        answer
-            .await
-            .map_err(|_| io::Error::other(StoreError::Closed))?
+        self.queue.send(operation(done)).await.map_err(|_| io::Error::other(StoreError::Closed))?;
+        answer.await.map_err(|_| io::Error::other(StoreError::Closed))?
     }
 }
 
@@ -269,9 +241,7 @@ impl Shared {
         for operation in operations {
             match operation {
                 Operation::Append { callback, .. } => callback.io_completed(answer()),
-                Operation::Vote { done, .. }
-                | Operation::Truncate { done, .. }
-                | Operation::Purge { done, .. } => {
+                Operation::Vote { done, .. } | Operation::Truncate { done, .. } | Operation::Purge { done, .. } => {
                     // The caller may be gone by now.
                     let _ = done.send(answer());
                 }
@@ -284,9 +254,7 @@ impl Shared {
         let single = |which| keys::log_meta(self.group, which);
         let store = &self.store;
         match operation {
-            Operation::Append {
-                entries, committed, ..
-            } => {
+            Operation::Append { entries, committed, .. } => {
                 for (index, bytes) in entries {
                     store.put(batch, Family::Raft, &keys::log(self.group, *index), bytes);
                     *flushed = *index;
@@ -346,10 +314,7 @@ impl Shared {
             let mut options = ReadOptions::default();
             options.set_iterate_upper_bound(keys::log(self.group, on_disk_end));
             let from = keys::log(self.group, start);
-            for row in self
-                .store
-                .scan(Family::Raft, options, &from, Direction::Forward)
-            {
+            for row in self.store.scan(Family::Raft, options, &from, Direction::Forward) {
                 let (_, bytes) = row?;
                 if !fits(bytes.len(), entries.is_empty()) {
                     return Ok(entries);
@@ -374,9 +339,7 @@ pub(crate) fn last_entry(store: &Store, group: GroupId) -> Result<Option<Entry>,
     let mut options = ReadOptions::default();
     options.set_iterate_lower_bound(keys::log(group, 0));
     let from = keys::log(group, u64::MAX);
-    let last = store
-        .scan(Family::Raft, options, &from, Direction::Reverse)
-        .next();
+    let last = store.scan(Family::Raft, options, &from, Direction::Reverse).next();
     last.map(|row| decode("log entry", &row?.1)).transpose()
 }
 
@@ -403,13 +366,8 @@ impl RaftLogReader<Types> for LogStore {
         self.read(start, end, usize::MAX).map_err(io::Error::other)
     }
 
-    async fn limited_get_log_entries(
-        &mut self,
-        start: u64,
-        end: u64,
-    ) -> Result<Vec<Entry>, io::Error> {
-        self.read(start, end, limits::APPEND_BYTES_MAX)
-            .map_err(io::Error::other)
+    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, io::Error> {
+        self.read(start, end, limits::APPEND_BYTES_MAX).map_err(io::Error::other)
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
@@ -422,10 +380,7 @@ impl RaftLogStorage<Types> for LogStore {
 
     async fn get_log_state(&mut self) -> Result<LogState<Types>, io::Error> {
         let state = self.shared.state.lock();
-        Ok(LogState {
-            last_purged_log_id: state.purged,
-            last_log_id: state.last,
-        })
+        Ok(LogState { last_purged_log_id: state.purged, last_log_id: state.last })
     }
 
     async fn get_log_reader(&mut self) -> Self {
@@ -469,14 +424,7 @@ impl RaftLogStorage<Types> for LogStore {
             }
             state.committed
         };
-        let sent = self
-            .queue
-            .send(Operation::Append {
-                entries: encoded,
-                committed,
-                callback,
-            })
-            .await;
+        let sent = self.queue.send(Operation::Append { entries: encoded, committed, callback }).await;
         sent.map_err(|_| io::Error::other(StoreError::Closed))
     }
 

@@ -24,9 +24,7 @@ use strowger_port::{EntryMeta, Machine, Proposal, Table};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::snapshot::{Chunk, PinnedView, SnapshotReader, SnapshotRows};
-use super::{
-    Entry, LeaderId, LogId, Payload, Replies, Snapshot, SnapshotMeta, StoredMembership, Types,
-};
+use super::{Entry, LeaderId, LogId, Payload, Replies, Snapshot, SnapshotMeta, StoredMembership, Types};
 use crate::admission;
 use crate::error::StoreError;
 use crate::journal::JournalWriter;
@@ -47,10 +45,7 @@ pub struct AppliedPosition {
 impl AppliedPosition {
     /// Converts this into the description of a snapshot.
     pub fn meta(self) -> SnapshotMeta {
-        SnapshotMeta {
-            last_log_id: self.log_id,
-            last_membership: self.membership,
-        }
+        SnapshotMeta { last_log_id: self.log_id, last_membership: self.membership }
     }
 }
 
@@ -132,10 +127,7 @@ impl Applier {
     ) -> Result<Self, StoreError> {
         let rows = StoredRows::new(store.clone(), group);
         let tables = journal_tables.iter().copied();
-        let journal = JournalWriter::new(
-            store.clone(),
-            tables.filter(|table| !machine.is_private(*table)),
-        )?;
+        let journal = JournalWriter::new(store.clone(), tables.filter(|table| !machine.is_private(*table)))?;
         let mut worker = Worker {
             store: store.clone(),
             group,
@@ -180,10 +172,7 @@ impl Applier {
             self.store.error_latch().raise(&error);
             io::Error::other(error)
         })?;
-        Ok(Snapshot {
-            meta,
-            snapshot: SnapshotRows::Pinned(pin),
-        })
+        Ok(Snapshot { meta, snapshot: SnapshotRows::Pinned(pin) })
     }
 }
 
@@ -234,10 +223,7 @@ impl Worker {
 
     fn load(&mut self) -> Result<(), StoreError> {
         let key = keys::internal_row(self.group, APPLIED);
-        self.applied = self
-            .store
-            .load(Family::State, &key, "applied position")?
-            .unwrap_or_default();
+        self.applied = self.store.load(Family::State, &key, "applied position")?.unwrap_or_default();
         self.overlay = Overlay::new(self.rows.clone());
         self.held = 0;
         self.journal.resume(self.applied.log_id)?;
@@ -249,25 +235,19 @@ impl Worker {
     }
 
     fn tell_applied(&self) {
-        self.outputs
-            .clock
-            .on_applied(self.machine.time(), BootTime::now());
+        self.outputs.clock.on_applied(self.machine.time(), BootTime::now());
         let last = self.applied.log_id;
         *self.outputs.last_applied_leader.lock() = last.map(|id| id.leader_id);
         let index = last.map_or(0, |id| id.index);
         let head = self.journal.head();
-        self.outputs
-            .journal_head
-            .send_if_modified(|known| std::mem::replace(known, head) != head);
+        self.outputs.journal_head.send_if_modified(|known| std::mem::replace(known, head) != head);
         self.outputs.applied.send_replace(index);
     }
 
     /// Ends applying before proposals that this program does not support.
     fn check_level(&self, proposals: &[Proposal]) -> Result<(), StoreError> {
         match self.machine.unsupported_level(proposals) {
-            Some(level) => Err(StoreError::Beyond(
-                *self.outputs.beyond.get_or_init(|| level),
-            )),
+            Some(level) => Err(StoreError::Beyond(*self.outputs.beyond.get_or_init(|| level))),
             None => Ok(()),
         }
     }
@@ -283,10 +263,7 @@ impl Worker {
 
     fn check_fault(&self) -> Result<(), StoreError> {
         match self.store.error_latch().fence_reason() {
-            Some(why) => Err(StoreError::Format {
-                what: "a row",
-                why: why.to_string(),
-            }),
+            Some(why) => Err(StoreError::Format { what: "a row", why: why.to_string() }),
             None => Ok(()),
         }
     }
@@ -328,10 +305,7 @@ impl Worker {
             self.write(batch)?;
         }
         let index = self.applied.log_id.map_or(0, |id| id.index);
-        self.outputs
-            .figures
-            .entries
-            .fetch_add(count, Ordering::Relaxed);
+        self.outputs.figures.entries.fetch_add(count, Ordering::Relaxed);
         self.tell_applied();
         self.machine.on_published(index);
         *written = answers;
@@ -370,8 +344,7 @@ impl Worker {
         self.journal.append(&mut batch, &self.overlay, index);
         self.overlay.drain_into(&mut batch);
         let key = keys::internal_row(self.group, APPLIED);
-        self.store
-            .put(&mut batch, Family::State, &key, &encode(&self.applied));
+        self.store.put(&mut batch, Family::State, &key, &encode(&self.applied));
         self.held = 0;
         self.store.write(batch, false)?;
         if has_secrets {
@@ -380,11 +353,7 @@ impl Worker {
         Ok(())
     }
 
-    fn apply_entry(
-        &mut self,
-        entry: &Entry,
-        batch: &mut WriteBatch,
-    ) -> Result<Replies, StoreError> {
+    fn apply_entry(&mut self, entry: &Entry, batch: &mut WriteBatch) -> Result<Replies, StoreError> {
         if let Some(membership) = entry.payload.get_membership() {
             self.applied.membership = StoredMembership::new(Some(entry.log_id()), membership);
         }
@@ -392,38 +361,21 @@ impl Worker {
             return Ok(Replies::default());
         };
         match &*data.0 {
-            Payload::Batch {
-                stamp_ms,
-                proposals,
-            } => {
-                let meta = EntryMeta {
-                    index: entry.index(),
-                    stamp_ms: *stamp_ms,
-                };
+            Payload::Batch { stamp_ms, proposals } => {
+                let meta = EntryMeta { index: entry.index(), stamp_ms: *stamp_ms };
                 self.check_level(proposals)?;
                 let replies = self.machine.apply(&mut self.overlay, meta, proposals);
                 let figures = &self.outputs.figures;
-                figures
-                    .proposals
-                    .fetch_add(proposals.len() as u64, Ordering::Relaxed);
+                figures.proposals.fetch_add(proposals.len() as u64, Ordering::Relaxed);
                 Ok(Replies { replies, own: None })
             }
             Payload::Own { stamp_ms, command } => {
                 // Commands of the cluster itself are rare. Each reads rows that earlier entries
                 // of this batch wrote, so write those first.
                 self.store.write(std::mem::take(batch), false)?;
-                let members = self
-                    .applied
-                    .membership
-                    .nodes()
-                    .map(|(node, _)| *node)
-                    .collect();
-                let reply =
-                    admission::apply(&self.store, self.group, batch, *stamp_ms, command, &members)?;
-                Ok(Replies {
-                    replies: Vec::new(),
-                    own: Some(reply),
-                })
+                let members = self.applied.membership.nodes().map(|(node, _)| *node).collect();
+                let reply = admission::apply(&self.store, self.group, batch, *stamp_ms, command, &members)?;
+                Ok(Replies { replies: Vec::new(), own: Some(reply) })
             }
         }
     }
@@ -436,8 +388,7 @@ impl Worker {
         let file = match rows {
             SnapshotRows::Staged(file) => file,
             SnapshotRows::Pinned(mut pin) => {
-                let mut staging =
-                    super::snapshot::SnapshotWriter::start(&self.data_dir).map_err(at)?;
+                let mut staging = super::snapshot::SnapshotWriter::start(&self.data_dir).map_err(at)?;
                 while let Some(chunk) = pin.next_blocking()? {
                     staging.add(&encode(&chunk)).map_err(at)?;
                 }
@@ -449,17 +400,12 @@ impl Worker {
             membership: meta.last_membership,
             file: file.file_name().map(PathBuf::from).unwrap_or_default(),
         };
-        self.store
-            .write_local(keys::INSTALLING, &encode(&marker), true)?;
+        self.store.write_local(keys::INSTALLING, &encode(&marker), true)?;
         self.outputs.figures.begun.fetch_add(1, Ordering::Relaxed);
         self.install(marker)?;
         self.load()?;
-        self.outputs
-            .figures
-            .installed
-            .fetch_add(1, Ordering::Relaxed);
-        self.machine
-            .on_published(self.applied.log_id.map_or(0, |id| id.index));
+        self.outputs.figures.installed.fetch_add(1, Ordering::Relaxed);
+        self.machine.on_published(self.applied.log_id.map_or(0, |id| id.index));
         Ok(())
     }
 
@@ -500,14 +446,10 @@ impl Worker {
                 crash_point("install");
             }
         }
-        let applied = AppliedPosition {
-            log_id: marker.log_id,
-            membership: marker.membership,
-        };
+        let applied = AppliedPosition { log_id: marker.log_id, membership: marker.membership };
         let mut batch = WriteBatch::default();
         let key = keys::internal_row(self.group, APPLIED);
-        self.store
-            .put(&mut batch, Family::State, &key, &encode(&applied));
+        self.store.put(&mut batch, Family::State, &key, &encode(&applied));
         for family in [Family::Crm, Family::CrmIdx] {
             // The rows from before cannot be read any more, but they are still on the disk.
             let noted = keys::wipe_marker(family, &[]);
@@ -530,9 +472,7 @@ fn is_of_machine(entry: &Entry) -> bool {
 
 /// Ends the process at a named step if a test asks for it through the environment. Debug builds only.
 fn crash_point(name: &str) {
-    if cfg!(debug_assertions)
-        && std::env::var("STROWGER_CRASH_POINT").is_ok_and(|wanted| wanted == name)
-    {
+    if cfg!(debug_assertions) && std::env::var("STROWGER_CRASH_POINT").is_ok_and(|wanted| wanted == name) {
         tracing::error!(name, "aborting at a crash point");
         std::process::abort();
     }
@@ -575,10 +515,7 @@ impl RaftStateMachine<Types> for Applier {
                 }
             }
             if !gathered.is_empty() {
-                let applying = self.ask(|done| Ask::Apply {
-                    entries: gathered,
-                    done,
-                });
+                let applying = self.ask(|done| Ask::Apply { entries: gathered, done });
                 let (answers, result) = applying.await?;
                 for (responder, replies) in answers {
                     responder.send(replies);
@@ -593,18 +530,9 @@ impl RaftStateMachine<Types> for Applier {
         Builder(self.clone())
     }
 
-    async fn install_snapshot(
-        &mut self,
-        meta: &SnapshotMeta,
-        snapshot: SnapshotRows,
-    ) -> Result<(), io::Error> {
+    async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: SnapshotRows) -> Result<(), io::Error> {
         let meta = meta.clone();
-        self.ask(|done| Ask::Install {
-            meta,
-            rows: snapshot,
-            done,
-        })
-        .await?
+        self.ask(|done| Ask::Install { meta, rows: snapshot, done }).await?
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, io::Error> {

@@ -108,9 +108,7 @@ pub enum InternalCommand {
 impl fmt::Debug for InternalCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Invite {
-                node, expires_ms, ..
-            } => {
+            Self::Invite { node, expires_ms, .. } => {
                 write!(f, "Invite {{ node: {node:?}, expires_ms: {expires_ms} }}")
             }
             Self::Admit { .. } => write!(f, "Admit"),
@@ -163,9 +161,7 @@ fn weight(entry: &Entry) -> usize {
 /// # Errors
 /// A sentence when the timings contradict each other.
 pub fn settings(config: &ClusterConfig) -> Result<Arc<openraft::Config>, String> {
-    let ms = |duration: std::time::Duration| {
-        u64::try_from(duration.as_millis()).expect("configured times are short")
-    };
+    let ms = |duration: std::time::Duration| u64::try_from(duration.as_millis()).expect("configured times are short");
     let settings = openraft::Config {
         cluster_name: "strowger".to_owned(),
         election_timeout_min: ms(config.timing.election_min),
@@ -186,17 +182,12 @@ pub fn settings(config: &ClusterConfig) -> Result<Arc<openraft::Config>, String>
         backoff: Some("50ms 100ms 200ms ...500ms".to_owned()),
         ..openraft::Config::default()
     };
-    settings
-        .validate()
-        .map(Arc::new)
-        .map_err(|error| error.to_string())
+    settings.validate().map(Arc::new).map_err(|error| error.to_string())
 }
 
 /// Milliseconds since 1970 UTC.
 pub fn wall_clock_ms() -> u64 {
     std::time::SystemTime::now()
         .duration_since(std::time::UNIX_EPOCH)
-        .map_or(0, |since| {
-            u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
-        })
+        .map_or(0, |since| u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
 }

@@ -8,13 +8,11 @@ use std::time::Duration;
 use futures_util::Stream;
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::entry::RaftEntry;
-use openraft::errors::{
-    NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable,
-};
+use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft::network::{RPCOption, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendError, AppendResult, ConflictHint, SnapshotResponse,
-    TransferLeaderError, TransferLeaderRequest, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, ConflictHint, SnapshotResponse, TransferLeaderError,
+    TransferLeaderRequest, VoteRequest, VoteResponse,
 };
 use openraft::{EntryPayload, OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
 use serde::de::DeserializeOwned;
@@ -71,11 +69,7 @@ impl RaftNetworkFactory<Types> for Network {
         self.transport.set_address(target, &peer.address);
         // Another leader may have replaced entries that it had.
         self.answers.record(target, 0);
-        PeerClient {
-            network: self.clone(),
-            target,
-            spare: SpareFlag::default(),
-        }
+        PeerClient { network: self.clone(), target, spare: SpareFlag::default() }
     }
 }
 
@@ -87,19 +81,9 @@ impl PeerClient {
         deadline: Duration,
         action: RPCTypes,
     ) -> Result<A, RPCError<Types>> {
-        let answer = self
-            .network
-            .transport
-            .rpc(self.target, kind, question, deadline)
-            .await;
+        let answer = self.network.transport.rpc(self.target, kind, question, deadline).await;
         answer.map_err(|error| match error {
-            CallError::Timeout(target) => Timeout {
-                action,
-                id: self.network.node,
-                target,
-                timeout: deadline,
-            }
-            .into(),
+            CallError::Timeout(target) => Timeout { action, id: self.network.node, target, timeout: deadline }.into(),
             CallError::Refused { .. } => RPCError::Network(NetworkError::new(&error)),
             error => RPCError::Unreachable(Unreachable::new(&error)),
         })
@@ -108,39 +92,21 @@ impl PeerClient {
     /// The end of the follower's log. Without it openraft bisects the whole log, at one round trip per probe, and
     /// between distant sites that would dominate a failover.
     async fn conflict_hint(&self, deadline: Duration) -> Option<ConflictHint<Types>> {
-        let position = self
-            .network
-            .transport
-            .rpc(self.target, StreamKind::Position, &(), deadline);
+        let position = self.network.transport.rpc(self.target, StreamKind::Position, &(), deadline);
         let Position(last) = position.await.ok()?;
         Some(ConflictHint::new(last.into_iter().collect()))
     }
 
-    async fn stream_snapshot(
-        &self,
-        vote: Vote,
-        snapshot: Snapshot,
-    ) -> Result<SnapshotResponse<Types>, CallError> {
-        let broken = |error: &dyn std::fmt::Display| CallError::Unreachable {
-            node: self.target,
-            why: error.to_string(),
-        };
+    async fn stream_snapshot(&self, vote: Vote, snapshot: Snapshot) -> Result<SnapshotResponse<Types>, CallError> {
+        let broken =
+            |error: &dyn std::fmt::Display| CallError::Unreachable { node: self.target, why: error.to_string() };
         let idle = |_| CallError::Timeout(self.target);
         let SnapshotRows::Pinned(mut pin) = snapshot.snapshot else {
             return Err(broken(&"only a pinned snapshot can be sent"));
         };
-        let (mut send, mut receive) = self
-            .network
-            .transport
-            .stream(self.target, StreamKind::Snapshot)
-            .await?;
-        let header = crate::store::encode(&SnapshotHeader {
-            vote,
-            meta: snapshot.meta,
-        });
-        wire::send_frame(&mut send, &header)
-            .await
-            .map_err(|error| broken(&error))?;
+        let (mut send, mut receive) = self.network.transport.stream(self.target, StreamKind::Snapshot).await?;
+        let header = crate::store::encode(&SnapshotHeader { vote, meta: snapshot.meta });
+        wire::send_frame(&mut send, &header).await.map_err(|error| broken(&error))?;
         let mut hasher = blake3::Hasher::new();
         while let Some(chunk) = pin.next().await.map_err(|error| broken(&error))? {
             // On Raft's only thread, this could delay heartbeats until an election cancels the transfer.
@@ -151,19 +117,13 @@ impl PeerClient {
             let sent = tokio::time::timeout(limits::SNAPSHOT_IDLE_MAX, sending).await;
             sent.map_err(idle)?.map_err(|error| broken(&error))?;
         }
-        wire::send_frame(&mut send, &[])
-            .await
-            .map_err(|error| broken(&error))?;
+        wire::send_frame(&mut send, &[]).await.map_err(|error| broken(&error))?;
         let hash = *hasher.finalize().as_bytes();
-        wire::send_frame(&mut send, &hash)
-            .await
-            .map_err(|error| broken(&error))?;
+        wire::send_frame(&mut send, &hash).await.map_err(|error| broken(&error))?;
         send.finish().map_err(|error| broken(&error))?;
         // Installing takes longer the more rows there are. If the peer dies, the idle timeout of
         // the connection ends this wait.
-        let answer = wire::read_response(&mut receive)
-            .await
-            .map_err(|error| broken(&error))?;
+        let answer = wire::read_response(&mut receive).await.map_err(|error| broken(&error))?;
         strowger_port::encoding::decode(&answer).map_err(|error| broken(&error))
     }
 }
@@ -174,9 +134,9 @@ fn concerns(entry: &Entry, node: NodeNumber, is_own_affair: fn(&[u8]) -> bool) -
         return true;
     };
     match &**payload {
-        Payload::Batch { proposals, .. } => proposals
-            .iter()
-            .any(|one| one.request.node == node || !is_own_affair(&one.command)),
+        Payload::Batch { proposals, .. } => {
+            proposals.iter().any(|one| one.request.node == node || !is_own_affair(&one.command))
+        }
         Payload::Own { .. } => true,
     }
 }
@@ -219,11 +179,8 @@ impl RaftNetworkV2<Types> for PeerClient {
         let asked = self.ask(StreamKind::Append, &rpc, deadline, RPCTypes::AppendEntries);
         let answer = asked.await?;
         if let Some(last) = rpc.entries.last().map(RaftEntry::index) {
-            self.network
-                .answers
-                .record(self.network.node, self.network.log.flushed());
-            let is_late =
-                self.network.log.committed() >= last || self.network.answers.has_majority(last);
+            self.network.answers.record(self.network.node, self.network.log.flushed());
+            let is_late = self.network.log.committed() >= last || self.network.answers.has_majority(last);
             self.spare.on_ack(last, before, is_late);
             if matches!(answer, AppendEntriesResponse::Success) {
                 self.network.answers.record(self.target, last);
@@ -235,16 +192,10 @@ impl RaftNetworkV2<Types> for PeerClient {
             AppendEntriesResponse::HigherVote(vote) => Err(AppendError::HigherVote(vote)),
             AppendEntriesResponse::Conflict => {
                 let log_id = rpc.prev_log_id.ok_or_else(|| {
-                    NetworkError::from_string(
-                        "the follower reported a conflict at the start of the log",
-                    )
+                    NetworkError::from_string("the follower reported a conflict at the start of the log")
                 })?;
                 // openraft ignores the hint of a heartbeat.
-                let hint = if rpc.entries.is_empty() {
-                    None
-                } else {
-                    self.conflict_hint(deadline).await
-                };
+                let hint = if rpc.entries.is_empty() { None } else { self.conflict_hint(deadline).await };
                 Err(AppendError::Conflict { log_id, hint })
             }
         })
@@ -256,8 +207,7 @@ impl RaftNetworkV2<Types> for PeerClient {
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         let rpc = messages::VoteRequest::from(rpc);
-        self.ask(StreamKind::Vote, &rpc, option.hard_ttl(), RPCTypes::Vote)
-            .await
+        self.ask(StreamKind::Vote, &rpc, option.hard_ttl(), RPCTypes::Vote).await
     }
 
     async fn pre_vote(
@@ -266,8 +216,7 @@ impl RaftNetworkV2<Types> for PeerClient {
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         let rpc = messages::VoteRequest::from(rpc);
-        self.ask(StreamKind::PreVote, &rpc, option.hard_ttl(), RPCTypes::Vote)
-            .await
+        self.ask(StreamKind::PreVote, &rpc, option.hard_ttl(), RPCTypes::Vote).await
     }
 
     async fn full_snapshot(
@@ -291,12 +240,6 @@ impl RaftNetworkV2<Types> for PeerClient {
         request: TransferLeaderRequest<Types>,
         option: RPCOption,
     ) -> Result<Result<(), TransferLeaderError<Types>>, RPCError<Types>> {
-        self.ask(
-            StreamKind::Transfer,
-            &request,
-            option.hard_ttl(),
-            RPCTypes::TransferLeader,
-        )
-        .await
+        self.ask(StreamKind::Transfer, &request, option.hard_ttl(), RPCTypes::TransferLeader).await
     }
 }

@@ -26,11 +26,7 @@ impl LogSize {
         let entries = u128::from(last.saturating_sub(purged));
         let newest = entries * u128::from(kept) / u128::from(bytes.max(1));
         let cut = last.saturating_sub(u64::try_from(newest).unwrap_or(last));
-        Self {
-            written: bytes,
-            deleted: 0,
-            marks: VecDeque::from([(cut, bytes - kept), (last, bytes)]),
-        }
+        Self { written: bytes, deleted: 0, marks: VecDeque::from([(cut, bytes - kept), (last, bytes)]) }
     }
 
     pub fn add(&mut self, index: u64, bytes: usize) {

@@ -51,10 +51,7 @@ type Ask = oneshot::Sender<Result<Option<Chunk>, StoreError>>;
 
 impl PinnedView {
     /// Fixes a view of the present rows and reads their position.
-    pub async fn take(
-        store: Arc<Store>,
-        group: GroupId,
-    ) -> Result<(SnapshotMeta, Self), StoreError> {
+    pub async fn take(store: Arc<Store>, group: GroupId) -> Result<(SnapshotMeta, Self), StoreError> {
         let (asks, inbox) = mpsc::channel(1);
         let (tell, covered) = oneshot::channel();
         let threads = store.threads().clone();
@@ -73,9 +70,7 @@ impl PinnedView {
     /// Like [`PinnedView::next`], for a thread that may block.
     pub fn next_blocking(&mut self) -> Result<Option<Chunk>, StoreError> {
         let (tell, answer) = oneshot::channel();
-        self.asks
-            .blocking_send(tell)
-            .map_err(|_| StoreError::Closed)?;
+        self.asks.blocking_send(tell).map_err(|_| StoreError::Closed)?;
         answer.blocking_recv().map_err(|_| StoreError::Closed)?
     }
 }
@@ -83,42 +78,26 @@ impl PinnedView {
 type Covered = Result<SnapshotMeta, StoreError>;
 
 /// Holds a RocksDB snapshot on its stack and answers requests for rows.
-fn hold(
-    store: &Store,
-    group: GroupId,
-    tell: oneshot::Sender<Covered>,
-    mut inbox: mpsc::Receiver<Ask>,
-) {
+fn hold(store: &Store, group: GroupId, tell: oneshot::Sender<Covered>, mut inbox: mpsc::Receiver<Ask>) {
     let view = store.db().snapshot();
     let key = keys::internal_row(group, super::machine::APPLIED);
     let covered = || -> Covered {
         // The mark is deleted together with the last change. As long as it exists, the rows are a
         // mixture of two positions.
-        if view
-            .get_cf(store.family(Family::Local), keys::INSTALLING)?
-            .is_some()
-        {
-            return Err(StoreError::Format {
-                what: "the rows",
-                why: "a snapshot is being installed".to_owned(),
-            });
+        if view.get_cf(store.family(Family::Local), keys::INSTALLING)?.is_some() {
+            return Err(StoreError::Format { what: "the rows", why: "a snapshot is being installed".to_owned() });
         }
         let Some(sealed) = view.get_cf(store.family(Family::State), &key)? else {
             return Ok(SnapshotMeta::default());
         };
-        let applied: AppliedPosition = decode(
-            "applied position",
-            &verify_checksum(Family::State, &key, sealed)?,
-        )?;
+        let applied: AppliedPosition = decode("applied position", &verify_checksum(Family::State, &key, sealed)?)?;
         Ok(applied.meta())
     };
     if tell.send(covered()).is_err() {
         return;
     }
     let mut families = Family::REPLICATED.into_iter();
-    let mut at = families
-        .next()
-        .map(|family| (family, group.0.to_be_bytes().to_vec()));
+    let mut at = families.next().map(|family| (family, group.0.to_be_bytes().to_vec()));
     let end = group.0.checked_add(1).map(u32::to_be_bytes);
     while let Some(tell) = inbox.blocking_recv() {
         let answer = loop {
@@ -129,16 +108,11 @@ fn hold(
             if let Some(end) = end {
                 options.set_iterate_upper_bound(end);
             }
-            let walk = view.iterator_cf_opt(
-                store.family(family),
-                options,
-                IteratorMode::From(&from, Direction::Forward),
-            );
+            let walk =
+                view.iterator_cf_opt(store.family(family), options, IteratorMode::From(&from, Direction::Forward));
             match gather(family, walk) {
                 Ok(rows) if rows.is_empty() => {
-                    at = families
-                        .next()
-                        .map(|family| (family, group.0.to_be_bytes().to_vec()));
+                    at = families.next().map(|family| (family, group.0.to_be_bytes().to_vec()));
                 }
                 Ok(rows) => {
                     at = rows.last().map(|(key, _)| {
@@ -195,11 +169,7 @@ impl SnapshotWriter {
     }
 
     pub fn from_file(path: PathBuf, file: File) -> Self {
-        Self {
-            path,
-            file: BufWriter::new(file),
-            hasher: blake3::Hasher::new(),
-        }
+        Self { path, file: BufWriter::new(file), hasher: blake3::Hasher::new() }
     }
 
     /// Adds one encoded chunk.
@@ -237,10 +207,7 @@ fn damaged() -> io::Error {
 
 impl SnapshotReader {
     pub fn open(path: &Path) -> io::Result<Self> {
-        Ok(Self {
-            file: BufReader::new(File::open(path)?),
-            hasher: blake3::Hasher::new(),
-        })
+        Ok(Self { file: BufReader::new(File::open(path)?), hasher: blake3::Hasher::new() })
     }
 
     /// The next chunk; `None` at the end.
@@ -248,8 +215,7 @@ impl SnapshotReader {
     /// # Errors
     /// The system's error, or `InvalidData` when the file is damaged.
     pub fn next(&mut self) -> io::Result<Option<Chunk>> {
-        let decode =
-            |bytes: Vec<u8>| strowger_port::encoding::decode(&bytes).map_err(|_| damaged());
+        let decode = |bytes: Vec<u8>| strowger_port::encoding::decode(&bytes).map_err(|_| damaged());
         self.next_encoded()?.map(decode).transpose()
     }
 
@@ -261,11 +227,7 @@ impl SnapshotReader {
         if length == 0 {
             let mut hash = [0; 32];
             self.file.read_exact(&mut hash)?;
-            return if self.hasher.finalize() == hash {
-                Ok(None)
-            } else {
-                Err(damaged())
-            };
+            return if self.hasher.finalize() == hash { Ok(None) } else { Err(damaged()) };
         }
         if length > limits::RPC_BYTES_MAX {
             return Err(damaged());

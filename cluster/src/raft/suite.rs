@@ -57,11 +57,10 @@ impl StoreBuilder<Types, LogStore, Applier, tempfile::TempDir> for Builder {
         let store = Store::open(&dir.path().join("store")).map_err(|error| failed(&error))?;
         self.0.lock().push(store.threads().clone());
         let group = GroupId::FIRST;
-        let log =
-            LogStore::open(store.clone(), group, Arc::default()).map_err(|error| failed(&error))?;
+        let log = LogStore::open(store.clone(), group, Arc::default()).map_err(|error| failed(&error))?;
         let outputs = ApplyOutputs::default();
-        let applier = Applier::start(store, group, Box::new(Mute), dir.path(), outputs, &[])
-            .map_err(|error| failed(&error))?;
+        let applier =
+            Applier::start(store, group, Box::new(Mute), dir.path(), outputs, &[]).map_err(|error| failed(&error))?;
         Ok((dir, log, applier))
     }
 }
@@ -72,10 +71,7 @@ impl StoreBuilder<Types, LogStore, Applier, tempfile::TempDir> for Builder {
 async fn replaced_entries_are_not_reported_as_on_disk() {
     let builder = Builder::default();
     let (dir, mut log, applier) = builder.build().await.expect("a store");
-    let leader = LeaderId {
-        term: 1,
-        node_id: 1,
-    };
+    let leader = LeaderId { term: 1, node_id: 1 };
     let id = |index| LogId::new(leader, index);
     let entries = (0..=5).map(|index| Entry::new(id(index), EntryPayload::Blank));
     log.blocking_append(entries).await.expect("written");
@@ -93,8 +89,6 @@ async fn replaced_entries_are_not_reported_as_on_disk() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_store_passes_the_suite_of_the_library() {
     let builder = Builder::default();
-    Suite::test_store(&builder)
-        .await
-        .expect("every test of the suite holds");
+    Suite::test_store(&builder).await.expect("every test of the suite holds");
     tokio::task::block_in_place(|| builder.closed());
 }

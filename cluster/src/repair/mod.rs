@@ -21,10 +21,7 @@ use strowger_port::{IncarnationNumber, NodeNumber, RowsRead};
 
 use crate::raft::Vote;
 use crate::raft::snapshot::Chunk;
-use crate::{
-    CallError, ClusterConfig, FenceReason, OpenError, StoreError, Unavailable, cluster, identity,
-    limits,
-};
+use crate::{CallError, ClusterConfig, FenceReason, OpenError, StoreError, Unavailable, cluster, identity, limits};
 use peers::{Peers, Probes};
 use source::{RepairRequest, RepairSnapshot};
 pub(crate) use stores::discard;
@@ -109,17 +106,10 @@ impl Repair<'_> {
         let mut store = match resume(data_dir, peers).await {
             Some(store) => store,
             None => {
-                let begun = peers
-                    .request(leader, &RepairRequest::Begin(self.barrier.clone()))
-                    .await;
-                let snapshot: RepairSnapshot =
-                    begun.map_err(|error| RepairError::NoSource(error.to_string()))?;
+                let begun = peers.request(leader, &RepairRequest::Begin(self.barrier.clone())).await;
+                let snapshot: RepairSnapshot = begun.map_err(|error| RepairError::NoSource(error.to_string()))?;
                 let starts = identity::incarnations(data_dir).map_err(OpenError::from)?;
-                let voters = snapshot
-                    .applied
-                    .membership
-                    .voter_ids()
-                    .filter(|voter| *voter != peers.node);
+                let voters = snapshot.applied.membership.voter_ids().filter(|voter| *voter != peers.node);
                 let promises = promises(&peers.probe().await, voters, salvage, starts)?;
                 NewStore::create(data_dir, leader, snapshot, promises)?
             }
@@ -155,10 +145,7 @@ impl Repair<'_> {
 pub async fn report_failed_start(config: &ClusterConfig, error: &OpenError) {
     let is_damage = matches!(
         error,
-        OpenError::StillFenced(_)
-            | OpenError::Store(_)
-            | OpenError::Unrepairable { .. }
-            | OpenError::Outdated { .. }
+        OpenError::StillFenced(_) | OpenError::Store(_) | OpenError::Unrepairable { .. } | OpenError::Outdated { .. }
     );
     if is_damage
         && let Ok(_lock) = cluster::lock(&config.data_dir)
@@ -188,10 +175,7 @@ async fn find_leader(peers: &Peers) -> Result<NodeNumber, RepairError> {
         if peers.removed.is_cancelled() {
             return Err(OpenError::FencedOff(FenceReason::Removed).into());
         }
-        if let Some((leader, _)) = probes
-            .iter()
-            .find(|(_, probe)| probe.as_ref().is_ok_and(|peer| peer.leads))
-        {
+        if let Some((leader, _)) = probes.iter().find(|(_, probe)| probe.as_ref().is_ok_and(|peer| peer.leads)) {
             return Ok(*leader);
         }
         if Instant::now() >= until {
@@ -200,9 +184,7 @@ async fn find_leader(peers: &Peers) -> Result<NodeNumber, RepairError> {
                 Err(error) => error.to_string(),
             });
             let states = states.reduce(|all, one| format!("{all}, {one}"));
-            return Err(RepairError::NoSource(
-                states.unwrap_or_else(|| "none was found".to_owned()),
-            ));
+            return Err(RepairError::NoSource(states.unwrap_or_else(|| "none was found".to_owned())));
         }
         tokio::time::sleep(RETRY).await;
     }
@@ -216,10 +198,7 @@ async fn resume(data_dir: &Path, peers: &Peers) -> Option<NewStore> {
 }
 
 async fn fetch(peers: &Peers, checkpoint: &Checkpoint) -> Result<Option<Chunk>, CallError> {
-    let request = RepairRequest::Fetch {
-        session: checkpoint.snapshot.session,
-        chunk: checkpoint.chunks,
-    };
+    let request = RepairRequest::Fetch { session: checkpoint.snapshot.session, chunk: checkpoint.chunks };
     peers.request(checkpoint.source, &request).await
 }
 
@@ -231,9 +210,7 @@ fn promises(
     starts: IncarnationNumber,
 ) -> Result<(IncarnationNumber, Vote), RepairError> {
     let peers = || probes.values().flatten();
-    let incarnation = peers()
-        .map(|peer| peer.incarnation)
-        .fold(starts.max(salvage.incarnation), u64::max);
+    let incarnation = peers().map(|peer| peer.incarnation).fold(starts.max(salvage.incarnation), u64::max);
     // An older copy of the store may lack a vote.
     let own = salvage.vote.filter(|_| salvage.incarnation == incarnation);
     if own.is_none()
@@ -243,14 +220,9 @@ fn promises(
             "this node has lost its vote, so node {silent} must be started or removed first"
         )));
     }
-    let votes = peers()
-        .flat_map(|peer| peer.votes.iter().copied())
-        .chain(own);
+    let votes = peers().flat_map(|peer| peer.votes.iter().copied()).chain(own);
     let highest = votes.reduce(|highest, vote| if vote > highest { vote } else { highest });
-    Ok((
-        incarnation,
-        highest.ok_or_else(|| RepairError::NoSource("no peer responds".to_owned()))?,
-    ))
+    Ok((incarnation, highest.ok_or_else(|| RepairError::NoSource("no peer responds".to_owned()))?))
 }
 
 #[cfg(test)]
@@ -261,31 +233,14 @@ mod tests {
     #[test]
     fn lost_vote_needs_every_other_voter() {
         let peer = |term| {
-            Ok(RepairPeer {
-                leads: false,
-                members: Vec::new(),
-                votes: vec![Vote::new(term, 2)],
-                incarnation: 4,
-            })
+            Ok(RepairPeer { leads: false, members: Vec::new(), votes: vec![Vote::new(term, 2)], incarnation: 4 })
         };
-        let probes = Probes::from([
-            (2, peer(7)),
-            (3, peer(8)),
-            (4, peer(7)),
-            (5, Err(CallError::Timeout(5))),
-        ]);
+        let probes = Probes::from([(2, peer(7)), (3, peer(8)), (4, peer(7)), (5, Err(CallError::Timeout(5)))]);
         // The last voter; the incarnation and term in the old store; the resulting term.
-        for (last, incarnation, term, expected) in [
-            (4, 0, None, Some(8)),
-            (5, 0, None, None),
-            (5, 3, Some(6), None),
-            (5, 4, Some(9), Some(9)),
-        ] {
-            let salvage = Salvage {
-                members: Vec::new(),
-                vote: term.map(|term| Vote::new(term, 2)),
-                incarnation,
-            };
+        for (last, incarnation, term, expected) in
+            [(4, 0, None, Some(8)), (5, 0, None, None), (5, 3, Some(6), None), (5, 4, Some(9), Some(9))]
+        {
+            let salvage = Salvage { members: Vec::new(), vote: term.map(|term| Vote::new(term, 2)), incarnation };
             let found = promises(&probes, 2..=last, &salvage, 3).ok();
             assert_eq!(found, expected.map(|term| (4, Vote::new(term, 2))));
         }

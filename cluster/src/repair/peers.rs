@@ -32,10 +32,7 @@ pub struct Peers {
 
 impl Peers {
     /// Binds the cluster port. A node that has lost the list of members learns of them when they dial it.
-    pub fn bind(
-        config: &ClusterConfig,
-        members: &[(NodeNumber, String)],
-    ) -> Result<Arc<Self>, OpenError> {
+    pub fn bind(config: &ClusterConfig, members: &[(NodeNumber, String)]) -> Result<Arc<Self>, OpenError> {
         let identity = Arc::new(Identity::load(&config.data_dir)?);
         let peers = Arc::new(Self {
             transport: Transport::bind(
@@ -49,11 +46,7 @@ impl Peers {
             build: config.build.clone(),
             known: Mutex::default(),
         });
-        peers.add(if members.is_empty() {
-            &identity.seeds
-        } else {
-            members
-        });
+        peers.add(if members.is_empty() { &identity.seeds } else { members });
         peers.transport.start(peers.clone());
         Ok(peers)
     }
@@ -73,12 +66,7 @@ impl Peers {
     pub async fn probe(&self) -> Probes {
         let probes = self.known().into_iter().map(|node| async move {
             let timeout = 2 * limits::DIAL_TIMEOUT;
-            (
-                node,
-                self.transport
-                    .rpc(node, StreamKind::Repair, &RepairRequest::Probe, timeout)
-                    .await,
-            )
+            (node, self.transport.rpc(node, StreamKind::Repair, &RepairRequest::Probe, timeout).await)
         });
         let probes: Probes = join_all(probes).await.into_iter().collect();
         for peer in probes.values().flatten() {
@@ -92,9 +80,7 @@ impl Peers {
         node: NodeNumber,
         request: &RepairRequest,
     ) -> Result<T, CallError> {
-        self.transport
-            .rpc(node, StreamKind::Repair, request, limits::REPAIR_TIMEOUT)
-            .await
+        self.transport.rpc(node, StreamKind::Repair, request, limits::REPAIR_TIMEOUT).await
     }
 
     pub async fn report(self: Arc<Self>, state: Unavailable) {
@@ -120,11 +106,7 @@ impl Serve for Peers {
         self.refuse(from)
     }
 
-    fn snapshot(
-        self: Arc<Self>,
-        from: NodeNumber,
-        _: RecvStream,
-    ) -> ServeFuture<'static, Result<Vec<u8>, String>> {
+    fn snapshot(self: Arc<Self>, from: NodeNumber, _: RecvStream) -> ServeFuture<'static, Result<Vec<u8>, String>> {
         self.refuse(from)
     }
 
@@ -135,10 +117,7 @@ impl Serve for Peers {
     }
 
     fn announcement(&self) -> BuildAnnouncement {
-        BuildAnnouncement {
-            build: self.build.clone(),
-            has_lease: false,
-        }
+        BuildAnnouncement { build: self.build.clone(), has_lease: false }
     }
 
     fn on_removed(self: Arc<Self>) {

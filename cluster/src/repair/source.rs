@@ -57,19 +57,13 @@ type Fetch = (u64, oneshot::Sender<Vec<u8>>);
 pub struct Sessions(Mutex<BTreeMap<NodeNumber, (u64, mpsc::Sender<Fetch>)>>);
 
 impl Core {
-    pub(crate) async fn serve_repair(
-        &self,
-        from: NodeNumber,
-        request: RepairRequest,
-    ) -> Result<Vec<u8>, String> {
+    pub(crate) async fn serve_repair(&self, from: NodeNumber, request: RepairRequest) -> Result<Vec<u8>, String> {
         match request {
             RepairRequest::Probe => {
                 let seen = amnesia::last_seen(&self.store, from);
                 let (incarnation, vote) = seen.map_err(|error| error.to_string())?;
                 Ok(encode(&RepairPeer {
-                    leads: self.is_caught_up_leader()
-                        && self.lease_valid()
-                        && self.clock.is_synced(),
+                    leads: self.is_caught_up_leader() && self.lease_valid() && self.clock.is_synced(),
                     members: self.member_addresses(),
                     votes: vote.into_iter().chain(self.log.positions().0).collect(),
                     incarnation,
@@ -78,9 +72,8 @@ impl Core {
             RepairRequest::Begin(barrier) => Ok(encode(&self.begin_repair(from, barrier).await?)),
             RepairRequest::Fetch { session, chunk } => {
                 let held = self.repairs.0.lock().get(&from).cloned();
-                let (_, fetches) = held
-                    .filter(|(id, _)| *id == session && self.fence_reason().is_none())
-                    .ok_or(EXPIRED)?;
+                let (_, fetches) =
+                    held.filter(|(id, _)| *id == session && self.fence_reason().is_none()).ok_or(EXPIRED)?;
                 let (reply, response) = oneshot::channel();
                 fetches.send((chunk, reply)).await.map_err(|_| EXPIRED)?;
                 response.await.map_err(|_| EXPIRED.to_owned())
@@ -88,35 +81,21 @@ impl Core {
         }
     }
 
-    async fn begin_repair(
-        &self,
-        node: NodeNumber,
-        barrier: Vec<u8>,
-    ) -> Result<RepairSnapshot, String> {
+    async fn begin_repair(&self, node: NodeNumber, barrier: Vec<u8>) -> Result<RepairSnapshot, String> {
         // An urgent proposal is not forwarded, so it has been applied here when it returns.
-        let (outcome, _) = self
-            .propose(barrier, ProposalOrigin::Urgent, limits::REPAIR_TIMEOUT / 2)
-            .await;
+        let (outcome, _) = self.propose(barrier, ProposalOrigin::Urgent, limits::REPAIR_TIMEOUT / 2).await;
         if !matches!(outcome, Outcome::Committed(_)) {
             return Err("no quorum".to_owned());
         }
-        let (meta, pin) = self
-            .applier
-            .view()
-            .await
-            .map_err(|error| error.to_string())?;
+        let (meta, pin) = self.applier.view().await.map_err(|error| error.to_string())?;
         let (session, (fetches, inbox)) = (rand::random(), mpsc::channel(1));
         self.repairs.0.lock().insert(node, (session, fetches));
         task::spawn(send_chunks(pin, inbox));
         tracing::info!(node, "sending a snapshot to repair a node");
-        let rows = Family::REPLICATED
-            .map(|family| self.store.property(family, "rocksdb.estimate-num-keys"));
+        let rows = Family::REPLICATED.map(|family| self.store.property(family, "rocksdb.estimate-num-keys"));
         Ok(RepairSnapshot {
             session,
-            applied: AppliedPosition {
-                log_id: meta.last_log_id,
-                membership: meta.last_membership,
-            },
+            applied: AppliedPosition { log_id: meta.last_log_id, membership: meta.last_membership },
             rows: rows.iter().sum(),
         })
     }

@@ -64,16 +64,9 @@ impl Salvage {
         let Ok(store) = Store::open_read_only(&data_dir.join(STORE_DIR)) else {
             return Self::default();
         };
-        let applied: AppliedPosition = read(
-            &store,
-            Family::State,
-            &keys::internal_row(GroupId::FIRST, APPLIED),
-        )
-        .unwrap_or_default();
-        let members = applied
-            .membership
-            .nodes()
-            .map(|(node, peer)| (*node, peer.address.clone()));
+        let applied: AppliedPosition =
+            read(&store, Family::State, &keys::internal_row(GroupId::FIRST, APPLIED)).unwrap_or_default();
+        let members = applied.membership.nodes().map(|(node, peer)| (*node, peer.address.clone()));
         let vote = read(&store, Family::Raft, &keys::log_meta(GroupId::FIRST, VOTE));
         Self {
             members: members.collect(),
@@ -111,39 +104,18 @@ impl NewStore {
         let mut batch = WriteBatch::default();
         let last = encode(&snapshot.applied.log_id);
         for (which, value) in [(VOTE, &encode(&vote)), (PURGED, &last), (COMMITTED, &last)] {
-            store.put(
-                &mut batch,
-                Family::Raft,
-                &keys::log_meta(GroupId::FIRST, which),
-                value,
-            );
+            store.put(&mut batch, Family::Raft, &keys::log_meta(GroupId::FIRST, which), value);
         }
-        store.put(
-            &mut batch,
-            Family::Local,
-            keys::INCARNATION,
-            &encode(&incarnation),
-        );
+        store.put(&mut batch, Family::Local, keys::INCARNATION, &encode(&incarnation));
         store.write(batch, true)?;
-        Ok(Self {
-            store,
-            checkpoint: Checkpoint {
-                source,
-                snapshot,
-                chunks: 0,
-                rows: 0,
-            },
-        })
+        Ok(Self { store, checkpoint: Checkpoint { source, snapshot, chunks: 0, rows: 0 } })
     }
 
     /// Opens the store of an interrupted repair.
     pub fn resume(data_dir: &Path) -> Option<Self> {
         let path = Some(staging_dir(data_dir).join(STORE_DIR)).filter(|path| path.exists())?;
         let store = Store::open(&path).ok()?;
-        Some(Self {
-            checkpoint: read(&store, Family::Local, CHECKPOINT)?,
-            store,
-        })
+        Some(Self { checkpoint: read(&store, Family::Local, CHECKPOINT)?, store })
     }
 
     pub fn add(&mut self, chunk: &Chunk) -> Result<(), StoreError> {
@@ -153,12 +125,7 @@ impl NewStore {
         }
         self.checkpoint.chunks += 1;
         self.checkpoint.rows += chunk.rows.len() as u64;
-        self.store.put(
-            &mut batch,
-            Family::Local,
-            CHECKPOINT,
-            &encode(&self.checkpoint),
-        );
+        self.store.put(&mut batch, Family::Local, CHECKPOINT, &encode(&self.checkpoint));
         self.store.write(batch, true)
     }
 

@@ -28,15 +28,8 @@ impl Checksummer {
 }
 
 /// Removes and compares the checksum of `sealed`.
-pub fn verify_checksum(
-    family: Family,
-    key: &[u8],
-    mut sealed: Vec<u8>,
-) -> Result<Vec<u8>, StoreError> {
-    let corrupt = || StoreError::Corrupt {
-        family: family.name(),
-        key: hex::encode(key),
-    };
+pub fn verify_checksum(family: Family, key: &[u8], mut sealed: Vec<u8>) -> Result<Vec<u8>, StoreError> {
+    let corrupt = || StoreError::Corrupt { family: family.name(), key: hex::encode(key) };
     let length = sealed.len().checked_sub(SUM).ok_or_else(corrupt)?;
     if sealed != Checksummer::default().append_checksum(family, key, &sealed[..length]) {
         return Err(corrupt());
@@ -51,22 +44,14 @@ mod tests {
 
     #[test]
     fn every_flipped_bit_is_noticed() {
-        let sealed = Checksummer::default()
-            .append_checksum(Family::State, b"key", b"value")
-            .to_vec();
+        let sealed = Checksummer::default().append_checksum(Family::State, b"key", b"value").to_vec();
         let covered = blake3::hash(b"state\0\0\0\0\0\0\0\x03keyvalue");
         assert_eq!(sealed, [b"value", &covered.as_bytes()[..SUM]].concat());
-        assert_eq!(
-            verify_checksum(Family::State, b"key", sealed.clone()).expect("intact"),
-            b"value"
-        );
+        assert_eq!(verify_checksum(Family::State, b"key", sealed.clone()).expect("intact"), b"value");
         for bit in 0..sealed.len() * 8 {
             let mut rotten = sealed.clone();
             rotten[bit / 8] ^= 1 << (bit % 8);
-            assert!(
-                verify_checksum(Family::State, b"key", rotten).is_err(),
-                "bit {bit}"
-            );
+            assert!(verify_checksum(Family::State, b"key", rotten).is_err(), "bit {bit}");
         }
         assert!(verify_checksum(Family::State, b"kez", sealed.clone()).is_err());
         assert!(verify_checksum(Family::Crm, b"key", sealed).is_err());

@@ -29,11 +29,8 @@ pub struct ErrorLatch {
 impl ErrorLatch {
     /// Reports `error`; only the first one is kept.
     pub fn raise(&self, error: &StoreError) {
-        let why = if error.is_io() {
-            FenceReason::Disk(error.to_string())
-        } else {
-            FenceReason::Store(error.to_string())
-        };
+        let why =
+            if error.is_io() { FenceReason::Disk(error.to_string()) } else { FenceReason::Store(error.to_string()) };
         self.first.send_if_modified(|slot| {
             if slot.is_some() {
                 return false;
@@ -89,9 +86,7 @@ pub(crate) fn check_marker(data_dir: &Path) -> Result<(), OpenError> {
     if !path.exists() {
         return Ok(());
     }
-    let cause = std::fs::read_to_string(path)
-        .ok()
-        .filter(|text| text.starts_with("SW"));
+    let cause = std::fs::read_to_string(path).ok().filter(|text| text.starts_with("SW"));
     let unknown = || FenceReason::Store("see the log of the previous run".to_owned()).to_string();
     Err(OpenError::StillFenced(cause.unwrap_or_else(unknown)))
 }
@@ -100,9 +95,7 @@ pub(crate) fn check_marker(data_dir: &Path) -> Result<(), OpenError> {
 pub(crate) fn remove_marker(data_dir: &Path) -> Result<(), StoreError> {
     let path = data_dir.join(MARKER_FILE);
     match std::fs::remove_file(&path) {
-        Err(source) if source.kind() != io::ErrorKind::NotFound => {
-            Err(StoreError::File { path, source })
-        }
+        Err(source) if source.kind() != io::ErrorKind::NotFound => Err(StoreError::File { path, source }),
         _ => Ok(()),
     }
 }
@@ -113,14 +106,8 @@ mod tests {
 
     #[test]
     fn only_corruption_outlives_the_process() {
-        let full = StoreError::File {
-            path: "store".into(),
-            source: io::ErrorKind::StorageFull.into(),
-        };
-        let corrupt = StoreError::Corrupt {
-            family: "crm",
-            key: "00".to_owned(),
-        };
+        let full = StoreError::File { path: "store".into(), source: io::ErrorKind::StorageFull.into() };
+        let corrupt = StoreError::Corrupt { family: "crm", key: "00".to_owned() };
         for (error, persists) in [(full, false), (StoreError::Closed, false), (corrupt, true)] {
             let dir = tempfile::tempdir().expect("a directory");
             let fault = ErrorLatch::default();

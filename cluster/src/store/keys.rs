@@ -150,10 +150,7 @@ mod tests {
     fn a_note_about_remains_names_family_and_row() {
         for family in Family::ALL {
             let noted = wipe_marker(family, b"crm/k");
-            assert_eq!(
-                parse_wipe_marker(&noted),
-                Some((family, b"crm/k".as_slice()))
-            );
+            assert_eq!(parse_wipe_marker(&noted), Some((family, b"crm/k".as_slice())));
         }
         assert_eq!(parse_wipe_marker(INCARNATION), None);
     }

@@ -23,8 +23,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
 use rocksdb::{
-    BlockBasedOptions, ColumnFamily, ColumnFamilyDescriptor, DB, DBRecoveryMode, Direction,
-    IteratorMode, LogLevel, Options, ReadOptions, WriteBatch, WriteOptions,
+    BlockBasedOptions, ColumnFamily, ColumnFamilyDescriptor, DB, DBRecoveryMode, Direction, IteratorMode, LogLevel,
+    Options, ReadOptions, WriteBatch, WriteOptions,
 };
 use strowger_port::Row;
 
@@ -53,13 +53,7 @@ pub enum Family {
 }
 
 impl Family {
-    pub const ALL: [Self; 5] = [
-        Self::Raft,
-        Self::State,
-        Self::Crm,
-        Self::CrmIdx,
-        Self::Local,
-    ];
+    pub const ALL: [Self; 5] = [Self::Raft, Self::State, Self::Crm, Self::CrmIdx, Self::Local];
 
     /// The families that a snapshot contains.
     pub const REPLICATED: [Self; 3] = [Self::State, Self::Crm, Self::CrmIdx];
@@ -140,11 +134,8 @@ impl Store {
     /// Memory of the engine's write buffers, block caches and table readers, in bytes. A value
     /// that the engine does not report counts as 0.
     pub fn memory(&self) -> u64 {
-        let properties = [
-            "rocksdb.size-all-mem-tables",
-            "rocksdb.block-cache-usage",
-            "rocksdb.estimate-table-readers-mem",
-        ];
+        let properties =
+            ["rocksdb.size-all-mem-tables", "rocksdb.block-cache-usage", "rocksdb.estimate-table-readers-mem"];
         let of_family = |family| properties.map(|name| self.property(family, name));
         Family::ALL.into_iter().flat_map(of_family).sum()
     }
@@ -176,9 +167,7 @@ impl Store {
     }
 
     pub(crate) fn family(&self, family: Family) -> &ColumnFamily {
-        self.db
-            .cf_handle(family.name())
-            .expect("open() creates every family")
+        self.db.cf_handle(family.name()).expect("open() creates every family")
     }
 
     /// The value at `key`, after comparing its checksum.
@@ -196,9 +185,7 @@ impl Store {
         key: &[u8],
         what: &'static str,
     ) -> Result<Option<T>, StoreError> {
-        self.read(family, key)?
-            .map(|value| decode(what, &value))
-            .transpose()
+        self.read(family, key)?.map(|value| decode(what, &value)).transpose()
     }
 
     /// Iterates from the key `from`, and verifies the checksum of each row.
@@ -219,12 +206,7 @@ impl Store {
     }
 
     /// Writes one value to `local`; with `sync` it is on disk when this returns.
-    pub(crate) fn write_local(
-        &self,
-        key: &[u8],
-        value: &[u8],
-        sync: bool,
-    ) -> Result<(), StoreError> {
+    pub(crate) fn write_local(&self, key: &[u8], value: &[u8], sync: bool) -> Result<(), StoreError> {
         let mut batch = WriteBatch::default();
         self.put(&mut batch, Family::Local, key, value);
         self.write(batch, sync)
@@ -232,11 +214,7 @@ impl Store {
 
     /// Adds a value with its checksum to `batch`.
     pub(crate) fn put(&self, batch: &mut WriteBatch, family: Family, key: &[u8], value: &[u8]) {
-        batch.put_cf(
-            self.family(family),
-            key,
-            Checksummer::default().append_checksum(family, key, value),
-        );
+        batch.put_cf(self.family(family), key, Checksummer::default().append_checksum(family, key, value));
     }
 
     /// Writes `batch`; with `sync` it is on disk when this returns.
@@ -298,9 +276,7 @@ impl Store {
 
     /// How many incarnations of this node the store has counted.
     pub fn incarnations(&self) -> Result<u64, StoreError> {
-        Ok(self
-            .load(Family::Local, keys::INCARNATION, "incarnation")?
-            .unwrap_or(0))
+        Ok(self.load(Family::Local, keys::INCARNATION, "incarnation")?.unwrap_or(0))
     }
 
     /// Increments and stores the counter of this node's incarnations; returns the new value.
@@ -342,10 +318,7 @@ fn families() -> [ColumnFamilyDescriptor; Family::ALL.len()] {
         let mut options = Options::default();
         if family == Family::State {
             // Most tables there are written near the place of their last write, so the engine remembers that place.
-            let hints = format!(
-                "memtable_insert_with_hint_prefix_extractor=capped:{}",
-                keys::ROW_PREFIX
-            );
+            let hints = format!("memtable_insert_with_hint_prefix_extractor=capped:{}", keys::ROW_PREFIX);
             options = options.get_options_from_string(hints).unwrap_or_default();
         }
         options.set_compression_type(match family {
@@ -363,14 +336,8 @@ fn families() -> [ColumnFamilyDescriptor; Family::ALL.len()] {
     })
 }
 
-pub(crate) fn decode<T: serde::de::DeserializeOwned>(
-    what: &'static str,
-    value: &[u8],
-) -> Result<T, StoreError> {
-    strowger_port::encoding::decode(value).map_err(|error| StoreError::Format {
-        what,
-        why: error.to_string(),
-    })
+pub(crate) fn decode<T: serde::de::DeserializeOwned>(what: &'static str, value: &[u8]) -> Result<T, StoreError> {
+    strowger_port::encoding::decode(value).map_err(|error| StoreError::Format { what, why: error.to_string() })
 }
 
 #[cfg(test)]

@@ -94,9 +94,7 @@ impl Overlay {
             let (_, handle) = *last.get_or_insert_with(|| (family, store.family(family)));
             keys::row_into(self.stored.group(), table, &key, &mut full);
             match value {
-                Some(value) => {
-                    batch.put_cf(handle, &full, sealer.append_checksum(family, &full, &value))
-                }
+                Some(value) => batch.put_cf(handle, &full, sealer.append_checksum(family, &full, &value)),
                 None => batch.delete_cf(handle, &full),
             }
         }
@@ -132,11 +130,7 @@ impl Overlay {
             self.tables.push(table);
         }
         let savepoint = self.savepoint;
-        let mut row = Written {
-            value,
-            is_new,
-            savepoint,
-        };
+        let mut row = Written { value, is_new, savepoint };
         match self.written.entry((table, key.to_vec())) {
             Entry::Vacant(place) => drop(place.insert(row)),
             Entry::Occupied(mut place) => {
@@ -222,8 +216,7 @@ impl Rows for Overlay {
 
     fn rollback(&mut self) -> bool {
         // `tables` and `remains` keep their additions, which only cause an earlier write or a compaction.
-        self.written
-            .retain(|_, row| row.savepoint != self.savepoint);
+        self.written.retain(|_, row| row.savepoint != self.savepoint);
         self.written.extend(self.undo.drain(..));
         true
     }
@@ -254,10 +247,7 @@ mod tests {
         overlay.put(Table::Call, b"a25", b"new".to_vec());
         let row = |key: &str, value: &str| (key.as_bytes().to_vec(), value.as_bytes().to_vec());
         let scan = |after: Option<&[u8]>, limit| overlay.scan(Table::Call, b"a", after, limit);
-        assert_eq!(
-            scan(None, 9),
-            [row("a2", "new"), row("a25", "new"), row("a3", "old")]
-        );
+        assert_eq!(scan(None, 9), [row("a2", "new"), row("a25", "new"), row("a3", "old")]);
         assert_eq!(scan(Some(b"a2"), 1), [row("a25", "new")]);
         assert_eq!(overlay.get(Table::Call, b"a1"), None);
         assert_eq!(overlay.get(Table::Call, b"b1"), Some(b"old".to_vec()));

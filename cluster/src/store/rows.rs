@@ -44,26 +44,17 @@ impl StoredRows {
         prefix: &[u8],
         after: Option<&[u8]>,
     ) -> impl Iterator<Item = Result<Row, StoreError>> + '_ {
-        walk_rows(
-            &self.store,
-            self.group,
-            ReadOptions::default(),
-            table,
-            prefix,
-            after,
-        )
+        walk_rows(&self.store, self.group, ReadOptions::default(), table, prefix, after)
     }
 }
 
 impl RowsRead for StoredRows {
     fn get(&self, table: Table, key: &[u8]) -> Option<Vec<u8>> {
         let full = keys::row(self.group, table, key);
-        self.store
-            .read(keys::family_of(table), &full)
-            .unwrap_or_else(|error| {
-                self.fail(&error);
-                None
-            })
+        self.store.read(keys::family_of(table), &full).unwrap_or_else(|error| {
+            self.fail(&error);
+            None
+        })
     }
 
     fn scan(&self, table: Table, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
@@ -101,13 +92,8 @@ pub fn walk_rows<'a>(
     if let Some(end) = keys::after_prefix(&full) {
         options.set_iterate_upper_bound(end);
     }
-    store
-        .scan(family, options, &start, Direction::Forward)
-        .map(|row| {
-            let (key, value) = row?;
-            Ok((
-                key.get(keys::ROW_PREFIX..).unwrap_or_default().to_vec(),
-                value,
-            ))
-        })
+    store.scan(family, options, &start, Direction::Forward).map(|row| {
+        let (key, value) = row?;
+        Ok((key.get(keys::ROW_PREFIX..).unwrap_or_default().to_vec(), value))
+    })
 }

@@ -23,21 +23,14 @@ struct Holder {
 
 impl Threads {
     /// Starts a thread that holds the store.
-    pub fn spawn(
-        &self,
-        name: &'static str,
-        run: impl FnOnce() + Send + 'static,
-    ) -> Result<(), StoreError> {
+    pub fn spawn(&self, name: &'static str, run: impl FnOnce() + Send + 'static) -> Result<(), StoreError> {
         let (holds, held) = mpsc::channel();
         let named = std::thread::Builder::new().name(name.to_owned());
         let spawned = named.spawn(move || {
             let _holds: Sender<()> = holds;
             run();
         });
-        let thread = spawned.map_err(|source| StoreError::File {
-            path: name.into(),
-            source,
-        })?;
+        let thread = spawned.map_err(|source| StoreError::File { path: name.into(), source })?;
         let mut threads = self.0.lock();
         let ended = threads.extract_if(.., |holder| holder.thread.is_finished());
         ended.for_each(Holder::end);

@@ -27,9 +27,7 @@ pub fn truncate_torn_tail(dir: &Path) -> io::Result<bool> {
     for entry in std::fs::read_dir(dir)? {
         let entry = entry?;
         let name = entry.file_name();
-        let number = name
-            .to_str()
-            .and_then(|name| name.strip_suffix(".log")?.parse::<u64>().ok());
+        let number = name.to_str().and_then(|name| name.strip_suffix(".log")?.parse::<u64>().ok());
         if number.is_some() && entry.metadata()?.len() > 0 {
             logs.push((number, entry.path()));
         }
@@ -61,16 +59,11 @@ fn torn_tail(log: &[u8]) -> Option<usize> {
     let &[.., low, high, _] = log.get(offset..)?.first_chunk::<HEADER>()?;
     let end = offset + HEADER + usize::from(u16::from_le_bytes([low, high]));
     let record = log.get(offset..end)?;
-    let ends_unwritten =
-        record.ends_with(&[0; ZEROS_MIN]) || is_zero(log.get(offset + HEADER - 1..)?);
-    let sectors = log
-        .get(offset.next_multiple_of(SECTOR)..end)
-        .unwrap_or_default();
+    let ends_unwritten = record.ends_with(&[0; ZEROS_MIN]) || is_zero(log.get(offset + HEADER - 1..)?);
+    let sectors = log.get(offset.next_multiple_of(SECTOR)..end).unwrap_or_default();
     let has_hole = sectors.chunks_exact(SECTOR).any(is_zero);
     let starts_write = |at: usize| {
-        log.get(at + HEADER - 1)
-            .is_some_and(|kind| STARTS.contains(kind))
-            && valid_record(log, at).is_some()
+        log.get(at + HEADER - 1).is_some_and(|kind| STARTS.contains(kind)) && valid_record(log, at).is_some()
     };
     ((ends_unwritten || has_hole) && !(offset..log.len()).any(starts_write)).then_some(offset)
 }
@@ -81,13 +74,8 @@ fn valid_record(log: &[u8], offset: usize) -> Option<usize> {
     let (length, rest) = rest.split_first_chunk::<2>()?;
     let length = usize::from(u16::from_le_bytes(*length));
     // The checksum covers the type and the payload.
-    let covered = rest
-        .get(..=length)
-        .filter(|_| offset % BLOCK + HEADER + length <= BLOCK)?;
-    let masked = CRC
-        .checksum(covered)
-        .rotate_right(15)
-        .wrapping_add(CRC_MASK_DELTA);
+    let covered = rest.get(..=length).filter(|_| offset % BLOCK + HEADER + length <= BLOCK)?;
+    let masked = CRC.checksum(covered).rotate_right(15).wrapping_add(CRC_MASK_DELTA);
     (masked == u32::from_le_bytes(*stored)).then_some(offset + HEADER + length)
 }
 
@@ -108,19 +96,13 @@ mod tests {
         }
         drop(store);
         let mut files = std::fs::read_dir(dir.path()).expect("a folder").flatten();
-        let path = files
-            .find(|file| file.path().extension().is_some_and(|end| end == "log"))
-            .expect("a log")
-            .path();
+        let path = files.find(|file| file.path().extension().is_some_and(|end| end == "log")).expect("a log").path();
         let mut log = std::fs::read(&path).expect("readable");
         let middle_of_last = log.len() - size / 2;
         damage(&mut log, middle_of_last);
         std::fs::write(&path, &log).expect("writable");
         let Ok(store) = Store::open(dir.path()) else {
-            assert!(
-                std::fs::read(&path).expect("readable") == log,
-                "it is left as it was"
-            );
+            assert!(std::fs::read(&path).expect("readable") == log, "it is left as it was");
             return None;
         };
         Some([0, 1, 2].map(|key| store.read(Family::Raft, &[key]).expect("intact").is_some()))
@@ -129,25 +111,15 @@ mod tests {
     #[test]
     fn only_the_torn_write_is_dropped() {
         for size in [100, 4_000, 100_000] {
-            assert_eq!(
-                reopen_after(size, |log, at| log[at..].fill(0)),
-                Some([true, true, false]),
-                "{size}"
-            );
+            assert_eq!(reopen_after(size, |log, at| log[at..].fill(0)), Some([true, true, false]), "{size}");
         }
-        assert_eq!(
-            reopen_after(100_000, |log, at| log[at..at + 4_096].fill(0)),
-            Some([true, true, false])
-        );
+        assert_eq!(reopen_after(100_000, |log, at| log[at..at + 4_096].fill(0)), Some([true, true, false]));
     }
 
     #[test]
     fn damage_to_acknowledged_writes_is_refused() {
         assert_eq!(reopen_after(4_000, |log, at| log[at] ^= 1), None);
-        assert_eq!(
-            reopen_after(4_000, |log, _| log[1_024..2_048].fill(0)),
-            None
-        );
+        assert_eq!(reopen_after(4_000, |log, _| log[1_024..2_048].fill(0)), None);
         let flipped_before_torn = |log: &mut [u8], at: usize| {
             log[at - 4_000] ^= 1;
             log[at..].fill(0);

@@ -25,10 +25,7 @@ impl Transport {
     /// The peers whose last connection was refused for their build.
     pub fn incompatible(&self) -> BTreeMap<NodeNumber, BuildAnnouncement> {
         let peers = self.peers.lock();
-        peers
-            .iter()
-            .filter_map(|(node, peer)| Some((*node, peer.state.lock().incompatible.clone()?)))
-            .collect()
+        peers.iter().filter_map(|(node, peer)| Some((*node, peer.state.lock().incompatible.clone()?))).collect()
     }
 
     /// The dialling side. An error also says whether it was a refusal.
@@ -40,10 +37,7 @@ impl Transport {
         if !tls::has_alpn(connection, tls::ALPN) {
             return Ok(());
         }
-        let exchange = async {
-            self.compare_builds(node, connection.open_bi().await.ok()?)
-                .await
-        };
+        let exchange = async { self.compare_builds(node, connection.open_bi().await.ok()?).await };
         match timeout(limits::DIAL_TIMEOUT, exchange).await {
             Ok(Some(true)) => Ok(()),
             Ok(Some(false)) => {
@@ -67,10 +61,7 @@ impl Transport {
         if !tls::has_alpn(connection, tls::ALPN) {
             return true;
         }
-        let exchange = async {
-            self.compare_builds(node, connection.accept_bi().await.ok()?)
-                .await
-        };
+        let exchange = async { self.compare_builds(node, connection.accept_bi().await.ok()?).await };
         let is_compatible = timeout(limits::PROOF_WAIT, exchange).await == Ok(Some(true));
         if !is_compatible {
             // Closing first would discard our announcement, which the peer needs for its error.
@@ -93,10 +84,7 @@ impl Transport {
         if ours.build.is_compatible(&theirs.build) {
             return Some(true);
         }
-        if self
-            .told
-            .should_log(&node.to_string(), &theirs.build.version)
-        {
+        if self.told.should_log(&node.to_string(), &theirs.build.version) {
             tracing::error!(
                 node, theirs = %theirs.build, ours = %ours.build,
                 "SW0428: rejected a peer with an incompatible build"

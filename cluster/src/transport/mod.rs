@@ -23,9 +23,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use quinn::{
-    Connection, ConnectionError, Endpoint, EndpointConfig, RecvStream, SendStream, TokioRuntime,
-};
+use quinn::{Connection, ConnectionError, Endpoint, EndpointConfig, RecvStream, SendStream, TokioRuntime};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use strowger_port::NodeNumber;
@@ -52,11 +50,8 @@ pub trait Serve: Send + Sync + 'static {
         body: Vec<u8>,
     ) -> ServeFuture<'static, Result<Vec<u8>, String>>;
 
-    fn snapshot(
-        self: Arc<Self>,
-        from: NodeNumber,
-        stream: RecvStream,
-    ) -> ServeFuture<'static, Result<Vec<u8>, String>>;
+    fn snapshot(self: Arc<Self>, from: NodeNumber, stream: RecvStream)
+    -> ServeFuture<'static, Result<Vec<u8>, String>>;
 
     /// Handles a one-way message.
     fn message(&self, from: NodeNumber, body: Vec<u8>);
@@ -183,18 +178,14 @@ impl Transport {
         moved: BTreeMap<IpAddr, IpAddr>,
         stop: CancellationToken,
     ) -> Result<Arc<Self>, OpenError> {
-        let tls =
-            |error: Box<dyn std::error::Error + Send + Sync>| OpenError::Tls(error.to_string());
+        let tls = |error: Box<dyn std::error::Error + Send + Sync>| OpenError::Tls(error.to_string());
         let server = tls::server(&identity).map_err(tls)?;
         let client = tls::client(&identity).map_err(tls)?;
         let endpoint = socket::Socket::bind(listen).and_then(|socket| {
             let (settings, runtime) = (EndpointConfig::default(), Arc::new(TokioRuntime));
             Endpoint::new_with_abstract_socket(settings, Some(server), Arc::new(socket), runtime)
         });
-        let endpoint = endpoint.map_err(|source| OpenError::Bind {
-            address: listen,
-            source,
-        })?;
+        let endpoint = endpoint.map_err(|source| OpenError::Bind { address: listen, source })?;
         let peers = Mutex::default();
         let server = std::sync::OnceLock::new();
         Ok(Arc::new(Self {
@@ -280,23 +271,14 @@ impl Transport {
 
     /// The highest smoothed RTT of the live connections.
     pub fn worst_rtt(&self) -> Option<Duration> {
-        let live: Vec<Connection> = self
-            .peers
-            .lock()
-            .values()
-            .filter_map(|peer| peer.live())
-            .collect();
+        let live: Vec<Connection> = self.peers.lock().values().filter_map(|peer| peer.live()).collect();
         live.iter().map(Connection::rtt).max()
     }
 
     /// Closes the connections to removed nodes and tells them the reason.
     pub fn close_removed(&self, removed: impl Fn(NodeNumber) -> bool) {
-        let live: Vec<(NodeNumber, Connection)> = self
-            .peers
-            .lock()
-            .iter()
-            .filter_map(|(node, peer)| Some((*node, peer.live()?)))
-            .collect();
+        let live: Vec<(NodeNumber, Connection)> =
+            self.peers.lock().iter().filter_map(|(node, peer)| Some((*node, peer.live()?))).collect();
         for (node, connection) in live {
             if removed(node) {
                 connection.close(wire::CLOSE_REFUSED, REMOVED);
@@ -330,22 +312,12 @@ impl Transport {
         let mut sent = false;
         let exchange = async {
             let connection = self.connect(node).await?;
-            let unreachable = |error: WireError| CallError::Unreachable {
-                node,
-                why: error.to_string(),
-            };
-            let (send, mut receive) = connection
-                .open_bi()
-                .await
-                .map_err(|error| unreachable(WireError::stream(error)))?;
+            let unreachable = |error: WireError| CallError::Unreachable { node, why: error.to_string() };
+            let (send, mut receive) =
+                connection.open_bi().await.map_err(|error| unreachable(WireError::stream(error)))?;
             sent = true;
-            let mut asking = Asking {
-                send,
-                answered: false,
-            };
-            wire::send_request(&mut asking.send, kind, body)
-                .await
-                .map_err(|_| CallError::Timeout(node))?;
+            let mut asking = Asking { send, answered: false };
+            wire::send_request(&mut asking.send, kind, body).await.map_err(|_| CallError::Timeout(node))?;
             let answer = wire::read_response(&mut receive).await;
             asking.answered = true;
             match answer {
@@ -358,10 +330,7 @@ impl Transport {
         match tokio::time::timeout(deadline, exchange).await {
             Ok(result) => result,
             Err(_) if sent => Err(CallError::Timeout(node)),
-            Err(_) => Err(CallError::Unreachable {
-                node,
-                why: "connection timed out".into(),
-            }),
+            Err(_) => Err(CallError::Unreachable { node, why: "connection timed out".into() }),
         }
     }
 
@@ -376,13 +345,8 @@ impl Transport {
         question: &Q,
         deadline: Duration,
     ) -> Result<A, CallError> {
-        let answer = self
-            .request(node, kind, &crate::store::encode(question), deadline)
-            .await?;
-        strowger_port::encoding::decode(&answer).map_err(|error| CallError::Refused {
-            node,
-            why: error.to_string(),
-        })
+        let answer = self.request(node, kind, &crate::store::encode(question), deadline).await?;
+        strowger_port::encoding::decode(&answer).map_err(|error| CallError::Refused { node, why: error.to_string() })
     }
 
     /// Sends a request that needs no answer, if there is a connection to `node`. It may be lost.
@@ -401,15 +365,9 @@ impl Transport {
     ) -> Result<(SendStream, RecvStream), CallError> {
         let unreachable = |why: String| CallError::Unreachable { node, why };
         let connection = self.connect(node).await?;
-        let (mut send, receive) = connection
-            .open_bi()
-            .await
-            .map_err(|error| unreachable(error.to_string()))?;
-        send.set_priority(kind.priority())
-            .map_err(|error| unreachable(error.to_string()))?;
-        send.write_all(&[kind as u8])
-            .await
-            .map_err(|error| unreachable(error.to_string()))?;
+        let (mut send, receive) = connection.open_bi().await.map_err(|error| unreachable(error.to_string()))?;
+        send.set_priority(kind.priority()).map_err(|error| unreachable(error.to_string()))?;
+        send.write_all(&[kind as u8]).await.map_err(|error| unreachable(error.to_string()))?;
         Ok((send, receive))
     }
 
@@ -425,12 +383,9 @@ impl Transport {
         }
         let queue = state.messages.get_or_insert_with(|| {
             let (queue, messages) = mpsc::channel(limits::MESSAGES_QUEUED_MAX);
-            strowger_supervisor::spawn_consumer(
-                "peer-sender",
-                self,
-                messages,
-                move |transport, messages| transport.deliver(node, messages),
-            );
+            strowger_supervisor::spawn_consumer("peer-sender", self, messages, move |transport, messages| {
+                transport.deliver(node, messages)
+            });
             queue
         });
         queue.try_send(body).map_err(|error| match error {
@@ -484,10 +439,7 @@ impl Transport {
         let ended = peer.ended.notified();
         tokio::pin!(ended);
         ended.as_mut().enable();
-        let gone = || CallError::Unreachable {
-            node,
-            why: "peer process exited".to_owned(),
-        };
+        let gone = || CallError::Unreachable { node, why: "peer process exited".to_owned() };
         let address = {
             let state = peer.state.lock();
             if state.gone.is_some_and(|at| at.elapsed() < limits::GONE_MAX) {
@@ -525,10 +477,8 @@ impl Transport {
         let socket = resolve(address).await.map_err(|why| (why, false))?;
         let name = name_of(node, self.cluster);
         let client = self.client.lock().clone();
-        let connecting = self
-            .endpoint
-            .connect_with(client, socket, &name)
-            .map_err(|error| (error.to_string(), false))?;
+        let connecting =
+            self.endpoint.connect_with(client, socket, &name).map_err(|error| (error.to_string(), false))?;
         match tokio::time::timeout(limits::DIAL_TIMEOUT, connecting).await {
             Ok(Ok(connection)) => {
                 self.start_handshake(node, &connection).await?;
@@ -587,10 +537,7 @@ impl Transport {
                 }
             }
             _ => {
-                if self
-                    .told
-                    .should_log(&remote.ip().to_string(), "no certificate")
-                {
+                if self.told.should_log(&remote.ip().to_string(), "no certificate") {
                     tracing::error!(
                         %remote,
                         "SW0442: rejected a peer without a cluster certificate"
@@ -625,8 +572,7 @@ impl Transport {
             Some(server.bootstrap(body).await)
         };
         let answer = tokio::time::timeout(limits::JOIN_WAIT, answer);
-        let Some(Ok(Some(answer))) = self.lobby.acquire(source).run_until_evicted(answer).await
-        else {
+        let Some(Ok(Some(answer))) = self.lobby.acquire(source).run_until_evicted(answer).await else {
             return connection.close(wire::CLOSE_REFUSED, CROWDED);
         };
         let told = async {
@@ -695,11 +641,7 @@ impl PeerState {
 impl Peer {
     fn live(&self) -> Option<Connection> {
         let state = self.state.lock();
-        state
-            .connection
-            .as_ref()
-            .filter(|live| live.close_reason().is_none())
-            .cloned()
+        state.connection.as_ref().filter(|live| live.close_reason().is_none()).cloned()
     }
 }
 
@@ -708,20 +650,11 @@ pub async fn resolve(address: &str) -> Result<SocketAddr, String> {
     if let Ok(socket) = address.parse() {
         return Ok(socket);
     }
-    let mut found = tokio::net::lookup_host(address)
-        .await
-        .map_err(|error| error.to_string())?;
-    found
-        .next()
-        .ok_or_else(|| format!("cannot resolve {address}"))
+    let mut found = tokio::net::lookup_host(address).await.map_err(|error| error.to_string())?;
+    found.next().ok_or_else(|| format!("cannot resolve {address}"))
 }
 
-async fn serve_stream(
-    server: Arc<dyn Serve>,
-    node: NodeNumber,
-    mut send: SendStream,
-    mut receive: RecvStream,
-) {
+async fn serve_stream(server: Arc<dyn Serve>, node: NodeNumber, mut send: SendStream, mut receive: RecvStream) {
     let Some(kind) = wire::read_kind(&mut receive).await else {
         return;
     };
@@ -770,17 +703,11 @@ mod tests {
         for at in 1..40_u32 {
             let pause = pause(true).expect("noted");
             let whole = Duration::from_millis(100 * (1 << at.min(6))).min(REFUSED_PAUSE_MAX);
-            assert!(
-                pause <= whole && pause >= whole.mul_f64(0.79),
-                "{at}: {pause:?}"
-            );
+            assert!(pause <= whole && pause >= whole.mul_f64(0.79), "{at}: {pause:?}");
             longest = longest.max(pause);
         }
         assert!(longest > Duration::from_secs(4));
         assert_eq!(pause(false), Some(REDIAL_PAUSE));
-        assert!(
-            pause(true) < Some(Duration::from_millis(201)),
-            "from the start"
-        );
+        assert!(pause(true) < Some(Duration::from_millis(201)), "from the start");
     }
 }

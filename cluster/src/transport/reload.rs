@@ -18,10 +18,7 @@ impl Transport {
 
     /// Uses `identity` with new keys from now on. The TLS session caches go too, because a resumed session would skip
     /// certificate verification.
-    pub fn reload(
-        &self,
-        identity: Identity,
-    ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+    pub fn reload(&self, identity: Identity) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
         let (server, client) = (tls::server(&identity)?, tls::client(&identity)?);
         self.endpoint.set_server_config(Some(server));
         *self.client.lock() = client;
@@ -31,11 +28,7 @@ impl Transport {
 
     /// Replaces `connection` once the CA of the peer's certificate is no longer trusted. The new connection comes
     /// first, so that Raft and leases notice nothing.
-    pub(super) async fn close_when_untrusted(
-        self: Arc<Self>,
-        node: NodeNumber,
-        connection: Connection,
-    ) {
+    pub(super) async fn close_when_untrusted(self: Arc<Self>, node: NodeNumber, connection: Connection) {
         // Until the first reload, the handshake has verified the certificate against the current CAs.
         let mut generation = 0;
         loop {
@@ -58,9 +51,7 @@ impl Transport {
     async fn redial_if_untrusted(self: &Arc<Self>, node: NodeNumber) {
         let peer = self.peer(node);
         let _turn = peer.dialling.lock().await;
-        if peer
-            .live()
-            .is_some_and(|current| !self.is_trusted(&current))
+        if peer.live().is_some_and(|current| !self.is_trusted(&current))
             && let Some(address) = self.address(node)
             && let Ok(connection) = self.dial(node, &address).await
         {
@@ -69,15 +60,11 @@ impl Transport {
     }
 
     fn is_trusted(&self, connection: &Connection) -> bool {
-        peer_certificate(connection)
-            .is_some_and(|leaf| tls::is_trusted(&self.keyring.identity(), &leaf))
+        peer_certificate(connection).is_some_and(|leaf| tls::is_trusted(&self.keyring.identity(), &leaf))
     }
 }
 
 pub(super) fn peer_certificate(connection: &Connection) -> Option<CertificateDer<'static>> {
-    let chain = connection
-        .peer_identity()?
-        .downcast::<Vec<CertificateDer<'static>>>()
-        .ok()?;
+    let chain = connection.peer_identity()?.downcast::<Vec<CertificateDer<'static>>>().ok()?;
     chain.first().cloned()
 }

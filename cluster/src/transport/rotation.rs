@@ -64,11 +64,7 @@ fn issue(identity: &Identity, issuer: usize) -> Result<Arc<CertifiedKey>, Failed
     // A joining node compares the CA certificate with the hash in its token.
     let chain = vec![certificate.into(), ca.certificate.clone().into()];
     let provider = rustls::crypto::ring::default_provider();
-    Ok(Arc::new(CertifiedKey::from_der(
-        chain,
-        PrivatePkcs8KeyDer::from(key).into(),
-        &provider,
-    )?))
+    Ok(Arc::new(CertifiedKey::from_der(chain, PrivatePkcs8KeyDer::from(key).into(), &provider)?))
 }
 
 /// A certificate from each trusted CA with that CA's hash, the active one first.
@@ -80,10 +76,7 @@ impl ServerCertificates {
     pub fn new(identity: &Identity) -> Result<Arc<Self>, Failed> {
         let mut all = Vec::new();
         for (issuer, ca) in identity.cas().trusted().enumerate() {
-            all.push((
-                fingerprint(&ca.certificate),
-                RotatingCertificate::with_issuer(identity, issuer)?,
-            ));
+            all.push((fingerprint(&ca.certificate), RotatingCertificate::with_issuer(identity, issuer)?));
         }
         Ok(Arc::new(Self(all)))
     }
@@ -93,22 +86,13 @@ impl ResolvesServerCert for ServerCertificates {
     /// A joining node offers the hash in its token as an ALPN protocol, since that CA may not be the active one.
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         let offered: Vec<&[u8]> = hello.alpn().into_iter().flatten().collect();
-        let pinned = self
-            .0
-            .iter()
-            .find(|(hash, _)| offered.contains(&hash.as_slice()));
-        pinned
-            .or(self.0.first())
-            .map(|(_, certificate)| certificate.key())
+        let pinned = self.0.iter().find(|(hash, _)| offered.contains(&hash.as_slice()));
+        pinned.or(self.0.first()).map(|(_, certificate)| certificate.key())
     }
 }
 
 impl ResolvesClientCert for RotatingCertificate {
-    fn resolve(
-        &self,
-        _issuers: &[&[u8]],
-        _schemes: &[SignatureScheme],
-    ) -> Option<Arc<CertifiedKey>> {
+    fn resolve(&self, _issuers: &[&[u8]], _schemes: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
         Some(self.key())
     }
 

@@ -40,29 +40,17 @@ fn roots(cas: Vec<Vec<u8>>) -> Result<Arc<RootCertStore>, Failed> {
 
 /// True if one of the CAs of `identity` has signed a member's certificate.
 pub fn is_trusted(identity: &Identity, leaf: &CertificateDer<'_>) -> bool {
-    let (Ok(roots), Ok(leaf)) = (
-        roots(identity.ca_bundle()),
-        ParsedCertificate::try_from(leaf),
-    ) else {
+    let (Ok(roots), Ok(leaf)) = (roots(identity.ca_bundle()), ParsedCertificate::try_from(leaf)) else {
         return false;
     };
     let algorithms = provider().signature_verification_algorithms.all;
-    rustls::client::verify_server_cert_signed_by_trust_anchor(
-        &leaf,
-        &roots,
-        &[],
-        UnixTime::now(),
-        algorithms,
-    )
-    .is_ok()
+    rustls::client::verify_server_cert_signed_by_trust_anchor(&leaf, &roots, &[], UnixTime::now(), algorithms).is_ok()
 }
 
 /// Settings shared by all connections.
 pub fn transport_settings() -> Arc<quinn::TransportConfig> {
     let mut settings = quinn::TransportConfig::default();
-    let idle = limits::IDLE_TIMEOUT
-        .try_into()
-        .expect("the idle timeout fits");
+    let idle = limits::IDLE_TIMEOUT.try_into().expect("the idle timeout fits");
     settings.max_idle_timeout(Some(idle));
     settings.keep_alive_interval(Some(limits::KEEP_ALIVE));
     // Only members may open more streams. The accepting side raises the limit once it knows the
@@ -81,15 +69,10 @@ pub fn transport_settings() -> Arc<quinn::TransportConfig> {
 
 /// For accepting connections: members show a certificate of the authority, newcomers show none.
 pub fn server(identity: &Identity) -> Result<quinn::ServerConfig, Failed> {
-    let inner =
-        WebPkiClientVerifier::builder_with_provider(roots(identity.ca_bundle())?, provider())
-            .allow_unauthenticated()
-            .build()?;
-    let verifier = MemberVerifier {
-        inner,
-        cluster: identity.cluster,
-        told: RejectionLog::default(),
-    };
+    let inner = WebPkiClientVerifier::builder_with_provider(roots(identity.ca_bundle())?, provider())
+        .allow_unauthenticated()
+        .build()?;
+    let verifier = MemberVerifier { inner, cluster: identity.cluster, told: RejectionLog::default() };
     let mut tls = rustls::ServerConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&rustls::version::TLS13])?
         .with_client_cert_verifier(Arc::new(verifier))
@@ -102,14 +85,8 @@ pub fn server(identity: &Identity) -> Result<quinn::ServerConfig, Failed> {
 
 /// For dialling another member.
 pub fn client(identity: &Identity) -> Result<quinn::ClientConfig, Failed> {
-    let inner =
-        WebPkiServerVerifier::builder_with_provider(roots(identity.ca_bundle())?, provider())
-            .build()?;
-    let verifier = PeerVerifier {
-        inner,
-        cluster: identity.cluster,
-        told: RejectionLog::default(),
-    };
+    let inner = WebPkiServerVerifier::builder_with_provider(roots(identity.ca_bundle())?, provider()).build()?;
+    let verifier = PeerVerifier { inner, cluster: identity.cluster, told: RejectionLog::default() };
     let tls = rustls::ClientConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&rustls::version::TLS13])?
         .dangerous()
@@ -121,10 +98,7 @@ pub fn client(identity: &Identity) -> Result<quinn::ClientConfig, Failed> {
 /// For dialling a member without a certificate of our own. The peer is pinned by the hash in a
 /// join token.
 pub fn join_client(authority_hash: [u8; 32]) -> Result<quinn::ClientConfig, Failed> {
-    let verifier = PinVerifier {
-        authority_hash,
-        provider: provider(),
-    };
+    let verifier = PinVerifier { authority_hash, provider: provider() };
     let tls = rustls::ClientConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&rustls::version::TLS13])?
         .dangerous()
@@ -133,10 +107,7 @@ pub fn join_client(authority_hash: [u8; 32]) -> Result<quinn::ClientConfig, Fail
     finish_client(tls, &[ALPN_JOIN, authority_hash.as_slice()])
 }
 
-fn finish_client(
-    mut tls: rustls::ClientConfig,
-    protocols: &[&[u8]],
-) -> Result<quinn::ClientConfig, Failed> {
+fn finish_client(mut tls: rustls::ClientConfig, protocols: &[&[u8]]) -> Result<quinn::ClientConfig, Failed> {
     tls.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
     let mut config = quinn::ClientConfig::new(Arc::new(QuicClientConfig::try_from(tls)?));
     config.transport_config(transport_settings());
@@ -242,8 +213,7 @@ struct PinVerifier {
 
 impl PinVerifier {
     fn inner(&self, authority: &[u8]) -> Result<Arc<WebPkiServerVerifier>, Error> {
-        let roots =
-            roots(vec![authority.to_vec()]).map_err(|error| Error::General(error.to_string()))?;
+        let roots = roots(vec![authority.to_vec()]).map_err(|error| Error::General(error.to_string()))?;
         WebPkiServerVerifier::builder_with_provider(roots, self.provider.clone())
             .build()
             .map_err(|error| Error::General(error.to_string()))
@@ -263,13 +233,7 @@ impl ServerCertVerifier for PinVerifier {
             .iter()
             .find(|certificate| fingerprint(certificate) == self.authority_hash)
             .ok_or(Error::InvalidCertificate(CertificateError::UnknownIssuer))?;
-        self.inner(authority)?.verify_server_cert(
-            end_entity,
-            intermediates,
-            server_name,
-            ocsp_response,
-            now,
-        )
+        self.inner(authority)?.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now)
     }
 
     strowger_types::tls_signature_checks!();

@@ -125,34 +125,20 @@ pub fn frame(first: u8, body: &[u8]) -> Vec<u8> {
 }
 
 /// Sends a whole request and closes our side of the stream.
-pub async fn send_request(
-    stream: &mut SendStream,
-    kind: StreamKind,
-    body: &[u8],
-) -> Result<(), WireError> {
-    stream
-        .set_priority(kind.priority())
-        .map_err(WireError::stream)?;
-    stream
-        .write_chunk(frame(kind as u8, body).into())
-        .await
-        .map_err(WireError::stream)?;
+pub async fn send_request(stream: &mut SendStream, kind: StreamKind, body: &[u8]) -> Result<(), WireError> {
+    stream.set_priority(kind.priority()).map_err(WireError::stream)?;
+    stream.write_chunk(frame(kind as u8, body).into()).await.map_err(WireError::stream)?;
     stream.finish().map_err(WireError::stream)
 }
 
 pub async fn read_response(stream: &mut RecvStream) -> Result<Vec<u8>, WireError> {
-    let mut frame = stream
-        .read_to_end(limits::RPC_BYTES_MAX)
-        .await
-        .map_err(WireError::stream)?;
+    let mut frame = stream.read_to_end(limits::RPC_BYTES_MAX).await.map_err(WireError::stream)?;
     match frame.first() {
         Some(&OK) => {
             frame.remove(0);
             Ok(frame)
         }
-        Some(&REFUSED) => Err(WireError::Refused(
-            String::from_utf8_lossy(&frame[1..]).into_owned(),
-        )),
+        Some(&REFUSED) => Err(WireError::Refused(String::from_utf8_lossy(&frame[1..]).into_owned())),
         _ => Err(WireError::Stream("unknown response format".to_owned())),
     }
 }
@@ -179,31 +165,20 @@ pub async fn read_kind(stream: &mut RecvStream) -> Option<StreamKind> {
 /// Sends one frame of a longer stream: length, then bytes.
 pub async fn send_frame(stream: &mut SendStream, body: &[u8]) -> Result<(), WireError> {
     let length = u32::try_from(body.len()).map_err(WireError::stream)?;
-    stream
-        .write_all(&length.to_be_bytes())
-        .await
-        .map_err(WireError::stream)?;
+    stream.write_all(&length.to_be_bytes()).await.map_err(WireError::stream)?;
     stream.write_all(body).await.map_err(WireError::stream)
 }
 
 /// Reads one frame of a longer stream, `max` bytes at most.
 pub async fn read_frame(stream: &mut RecvStream, max: usize) -> Result<Vec<u8>, WireError> {
     let mut length = [0; 4];
-    stream
-        .read_exact(&mut length)
-        .await
-        .map_err(WireError::stream)?;
+    stream.read_exact(&mut length).await.map_err(WireError::stream)?;
     let length = u32::from_be_bytes(length) as usize;
     if length > max {
-        return Err(WireError::Stream(format!(
-            "invalid frame length: {length} bytes"
-        )));
+        return Err(WireError::Stream(format!("invalid frame length: {length} bytes")));
     }
     let mut body = vec![0; length];
-    stream
-        .read_exact(&mut body)
-        .await
-        .map_err(WireError::stream)?;
+    stream.read_exact(&mut body).await.map_err(WireError::stream)?;
     Ok(body)
 }
 

@@ -4,9 +4,7 @@ use std::time::Duration;
 
 use strowger_cluster::{Cluster, FenceReason, JoinError, MemberError, OpenError, Role, identity};
 use strowger_kit::cluster as common;
-use strowger_kit::cluster::{
-    block, cluster_of, config, founder, free_address, joiner, voters, wait, write,
-};
+use strowger_kit::cluster::{block, cluster_of, config, founder, free_address, joiner, voters, wait, write};
 
 #[test]
 fn a_token_works_once_and_every_refusal_has_its_reason() {
@@ -21,19 +19,12 @@ fn a_token_works_once_and_every_refusal_has_its_reason() {
 
     assert!(matches!(join("nonsense"), Err(JoinError::Malformed(_))));
 
-    let token = block(member.invite(Some(7), minute))
-        .expect("invite")
-        .to_string();
+    let token = block(member.invite(Some(7), minute)).expect("invite").to_string();
     assert_eq!(join(&token).expect("join"), 7);
     assert!(matches!(join(&token), Err(JoinError::Used)));
     let taken = block(member.invite(Some(7), minute));
-    assert!(
-        matches!(taken, Err(MemberError::Refused(_))),
-        "a number is given once"
-    );
-    let next = block(member.invite(None, minute))
-        .expect("invite")
-        .to_string();
+    assert!(matches!(taken, Err(MemberError::Refused(_))), "a number is given once");
+    let next = block(member.invite(None, minute)).expect("invite").to_string();
     assert_eq!(join(&next).expect("join"), 2, "the next free number");
 
     let wished = block(member.invite(Some(9), minute)).expect("invite");
@@ -45,24 +36,17 @@ fn a_token_works_once_and_every_refusal_has_its_reason() {
     assert!(matches!(join_as(Some(8)), Err(JoinError::OtherNode(9))));
     assert_eq!(join_as(Some(9)).expect("the token is good still"), 9);
 
-    let short = block(member.invite(None, Duration::from_millis(1)))
-        .expect("invite")
-        .to_string();
+    let short = block(member.invite(None, Duration::from_millis(1))).expect("invite").to_string();
     std::thread::sleep(Duration::from_millis(5));
     assert!(matches!(join(&short), Err(JoinError::Expired)));
 
     // A token of a cluster whose data was deleted and that was founded anew at the same address.
     let mut other = founder(|_| {});
-    let stale = block(other.cluster().invite(None, minute))
-        .expect("invite")
-        .to_string();
+    let stale = block(other.cluster().invite(None, minute)).expect("invite").to_string();
     other.close();
     let fresh = dir();
     identity::init(fresh.path(), "lab", 1, other.address).expect("init");
-    let again = Cluster::open(
-        config(fresh.path(), other.address),
-        common::Counter::default(),
-    );
+    let again = Cluster::open(config(fresh.path(), other.address), common::Counter::default());
     let again = again.expect("open");
     assert!(matches!(join(&stale), Err(JoinError::Foreign { .. })));
     again.close();
@@ -75,9 +59,7 @@ fn admitted_node_is_awaited_until_it_starts() {
     let mut second = joiner(node.cluster());
     assert_eq!(node.cluster().pending_joins(), [2]);
     second.open(|_| {});
-    wait("it has started", || {
-        node.cluster().pending_joins().is_empty()
-    });
+    wait("it has started", || node.cluster().pending_joins().is_empty());
 }
 
 #[test]
@@ -112,23 +94,14 @@ fn used_tokens_are_remembered_over_restarts() {
 #[test]
 fn a_second_daemon_on_the_same_data_is_refused() {
     let node = founder(|_| {});
-    let second = Cluster::open(
-        config(node.dir.path(), free_address()),
-        common::Counter::default(),
-    );
+    let second = Cluster::open(config(node.dir.path(), free_address()), common::Counter::default());
     assert!(matches!(second.err(), Some(OpenError::Locked(_))));
     let empty = tempfile::tempdir().expect("directory");
-    let nobody = Cluster::open(
-        config(empty.path(), free_address()),
-        common::Counter::default(),
-    );
+    let nobody = Cluster::open(config(empty.path(), free_address()), common::Counter::default());
     assert!(matches!(nobody.err(), Some(OpenError::Identity(_))));
     let stranger = tempfile::tempdir().expect("directory");
     identity::init(stranger.path(), "lab", 1, node.address).expect("init");
-    let taken = Cluster::open(
-        config(stranger.path(), node.address),
-        common::Counter::default(),
-    );
+    let taken = Cluster::open(config(stranger.path(), node.address), common::Counter::default());
     assert!(matches!(taken.err(), Some(OpenError::Bind { .. })));
     write(node.cluster(), "undisturbed");
 }
@@ -157,11 +130,7 @@ fn a_certificate_of_another_cluster_is_refused() {
             if why.contains("certificate")),
         "{refused:?}"
     );
-    assert_eq!(
-        moved.cluster().members().len(),
-        1,
-        "the stranger did not become a member"
-    );
+    assert_eq!(moved.cluster().members().len(), 1, "the stranger did not become a member");
 }
 
 #[test]
@@ -172,23 +141,15 @@ fn a_removed_node_is_gone_for_good_and_five_vote_at_most() {
     wait("two voters remain", || voters(nodes[1].cluster()) == 2);
     write(nodes[1].cluster(), "still-here");
     nodes[2].open(|_| {});
-    wait("the removed node learns it", || {
-        nodes[2].cluster().fence_reason() == Some(FenceReason::Removed)
-    });
+    wait("the removed node learns it", || nodes[2].cluster().fence_reason() == Some(FenceReason::Removed));
     assert_eq!(nodes[0].cluster().members().len(), 2);
     let unknown = block(nodes[1].cluster().remove(9));
     assert!(unknown.is_err());
     let mut late = joiner(nodes[1].cluster());
-    assert_eq!(
-        late.dir.path().join("identity").exists().then_some(()),
-        Some(()),
-        "any member admits"
-    );
+    assert_eq!(late.dir.path().join("identity").exists().then_some(()), Some(()), "any member admits");
     late.open(|_| {});
     wait("the newcomer votes", || {
         let members = late.cluster().members();
-        members
-            .iter()
-            .any(|member| member.node == 4 && member.role == Role::Voter)
+        members.iter().any(|member| member.node == 4 && member.role == Role::Voter)
     });
 }

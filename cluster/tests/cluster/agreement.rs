@@ -14,24 +14,15 @@ fn three_nodes_agree_from_whichever_node_proposes() {
     let nodes = cluster_of(3, |_| {});
     for turn in 0..60 {
         let node = &nodes[turn % 3];
-        assert!(
-            write(node.cluster(), &format!("call-{turn:03}=x"))
-                .starts_with(&format!("{}@", turn + 1))
-        );
+        assert!(write(node.cluster(), &format!("call-{turn:03}=x")).starts_with(&format!("{}@", turn + 1)));
     }
-    wait("every node has applied all", || {
-        nodes.iter().all(|node| rows(node.cluster()).len() == 60)
-    });
-    let hashes: Vec<_> = nodes
-        .iter()
-        .map(|node| block(node.cluster().state_hash()).expect("hash").1)
-        .collect();
+    wait("every node has applied all", || nodes.iter().all(|node| rows(node.cluster()).len() == 60));
+    let hashes: Vec<_> = nodes.iter().map(|node| block(node.cluster().state_hash()).expect("hash").1).collect();
     assert!(hashes.windows(2).all(|pair| pair[0] == pair[1]));
     wait("every node holds a lease and sees the others", || {
         nodes.iter().all(|node| {
             node.cluster().lease_valid()
-                && (1..=3)
-                    .all(|peer| matches!(node.cluster().liveness(peer), Liveness::Alive { .. }))
+                && (1..=3).all(|peer| matches!(node.cluster().liveness(peer), Liveness::Alive { .. }))
         })
     });
 }
@@ -43,9 +34,7 @@ fn a_learner_beside_the_only_voter_is_never_declared_dead() {
     let mut learner = common::joiner(node.cluster());
     learner.open(learners);
     let alive = |peer| matches!(node.cluster().liveness(peer), Liveness::Alive { .. });
-    wait("the learner is seen", || {
-        alive(2) && learner.cluster().lease_valid()
-    });
+    wait("the learner is seen", || alive(2) && learner.cluster().lease_valid());
     // Longer than the time for which a lease of an earlier leader would protect it.
     let until = std::time::Instant::now() + Duration::from_millis(1_500);
     while std::time::Instant::now() < until {
@@ -53,9 +42,7 @@ fn a_learner_beside_the_only_voter_is_never_declared_dead() {
         std::thread::sleep(Duration::from_millis(2));
     }
     learner.close();
-    wait("a dead learner is found out", || {
-        matches!(node.cluster().liveness(2), Liveness::Dead { .. })
-    });
+    wait("a dead learner is found out", || matches!(node.cluster().liveness(2), Liveness::Dead { .. }));
 }
 
 #[test]
@@ -66,20 +53,12 @@ fn restarted_node_keeps_its_data_and_may_move() {
     node.close();
     node.address = common::free_address();
     node.open(|_| {});
-    assert_eq!(
-        rows(node.cluster()).get("kept").map(String::as_str),
-        Some("1")
-    );
+    assert_eq!(rows(node.cluster()).get("kept").map(String::as_str), Some("1"));
     assert_eq!(node.cluster().incarnation(), incarnation + 1);
     assert_eq!(node.cluster().cluster_id(), id);
-    assert!(
-        write(node.cluster(), "next=2").starts_with("2@"),
-        "the machine was restored"
-    );
+    assert!(write(node.cluster(), "next=2").starts_with("2@"), "the machine was restored");
     let address = node.address.to_string();
-    wait("the new address is committed", || {
-        node.cluster().members()[0].address == address
-    });
+    wait("the new address is committed", || node.cluster().members()[0].address == address);
 }
 
 #[test]
@@ -104,9 +83,7 @@ fn nodes_that_all_moved_at_once_find_each_other_when_told() {
     let addresses: Vec<String> = nodes.iter().map(|node| node.address.to_string()).collect();
     wait("all new addresses are committed", || {
         let members = nodes[0].cluster().members();
-        members
-            .iter()
-            .all(|member| addresses.contains(&member.address))
+        members.iter().all(|member| addresses.contains(&member.address))
     });
     assert_eq!(rows(nodes[0].cluster())["kept"], "1");
 }
@@ -121,9 +98,7 @@ fn a_restarted_follower_catches_up() {
         write(nodes[writer].cluster(), &format!("while-away-{turn}"));
     }
     nodes[follower].open(|_| {});
-    wait("it has caught up", || {
-        rows(nodes[follower].cluster()).len() == 20
-    });
+    wait("it has caught up", || rows(nodes[follower].cluster()).len() == 20);
     write(nodes[follower].cluster(), "back");
 }
 
@@ -134,15 +109,11 @@ fn without_quorum_new_work_is_refused_and_leases_run_out() {
     let (one, two) = ((leader + 1) % 3, (leader + 2) % 3);
     write(nodes[leader].cluster(), "before");
     // Otherwise the first confirmation by the new voters could come after the lease seems to have run out.
-    wait("the leader has its lease", || {
-        nodes[leader].cluster().lease_valid()
-    });
+    wait("the leader has its lease", || nodes[leader].cluster().lease_valid());
     nodes[one].close();
     nodes[two].close();
     let alone = nodes[leader].cluster();
-    wait("the lease of a leader without quorum runs out", || {
-        !alone.lease_valid()
-    });
+    wait("the lease of a leader without quorum runs out", || !alone.lease_valid());
     let outcome = block(alone.propose(b"lost".to_vec(), Duration::from_millis(500)));
     assert_eq!(outcome, Outcome::NoQuorum, "surely not appended");
     // The answer is just as sure when the time ends in the middle of an attempt.
@@ -172,9 +143,7 @@ impl PeerHandler for Echo {
             match (&*body, lane) {
                 (b"refuse", _) => Err("not today".to_owned()),
                 (b"hang", _) => std::future::pending().await,
-                (_, RequestPriority::Control) => {
-                    Ok([format!("{from}:").into_bytes(), body].concat())
-                }
+                (_, RequestPriority::Control) => Ok([format!("{from}:").into_bytes(), body].concat()),
                 (_, RequestPriority::Bulk) => Ok(body),
             }
         })
@@ -192,38 +161,16 @@ static TOLD: std::sync::Mutex<Vec<(u64, Vec<u8>)>> = std::sync::Mutex::new(Vec::
 fn daemons_reach_each_other_with_deadlines() {
     let nodes = cluster_of(2, |_| {});
     let (one, two) = (nodes[0].cluster(), nodes[1].cluster());
-    let ask = |body: &[u8], lane, ms| {
-        block(one.call(two.node(), lane, body.to_vec(), Duration::from_millis(ms)))
-    };
-    assert!(matches!(
-        ask(b"early", RequestPriority::Control, 2_000),
-        Err(CallError::Refused { .. })
-    ));
+    let ask = |body: &[u8], lane, ms| block(one.call(two.node(), lane, body.to_vec(), Duration::from_millis(ms)));
+    assert!(matches!(ask(b"early", RequestPriority::Control, 2_000), Err(CallError::Refused { .. })));
     two.set_handler(Arc::new(Echo));
-    assert_eq!(
-        ask(b"hi", RequestPriority::Control, 2_000),
-        Ok(b"1:hi".to_vec())
-    );
+    assert_eq!(ask(b"hi", RequestPriority::Control, 2_000), Ok(b"1:hi".to_vec()));
     let large = vec![7; 8 << 20];
     assert_eq!(ask(&large, RequestPriority::Bulk, 10_000), Ok(large));
-    let refused = CallError::Refused {
-        node: 2,
-        why: "not today".to_owned(),
-    };
-    assert_eq!(
-        ask(b"refuse", RequestPriority::Control, 2_000),
-        Err(refused)
-    );
-    assert_eq!(
-        ask(b"hang", RequestPriority::Control, 100),
-        Err(CallError::Timeout(2))
-    );
-    let nobody = block(one.call(
-        9,
-        RequestPriority::Control,
-        Vec::new(),
-        Duration::from_secs(1),
-    ));
+    let refused = CallError::Refused { node: 2, why: "not today".to_owned() };
+    assert_eq!(ask(b"refuse", RequestPriority::Control, 2_000), Err(refused));
+    assert_eq!(ask(b"hang", RequestPriority::Control, 100), Err(CallError::Timeout(2)));
+    let nobody = block(one.call(9, RequestPriority::Control, Vec::new(), Duration::from_secs(1)));
     assert_eq!(nobody, Err(CallError::Unknown(9)));
     for turn in 0..100_u8 {
         one.send(2, vec![turn]).expect("queued");
@@ -239,18 +186,11 @@ fn a_repeated_request_is_answered_and_not_repeated() {
     let nodes = cluster_of(3, |_| {});
     let follower = nodes[(leader_of(&nodes) + 1) % 3].cluster();
     let first = write(follower, "once");
-    let request = RequestId {
-        node: follower.node(),
-        incarnation: follower.incarnation(),
-        sequence: 1,
-    };
+    let request = RequestId { node: follower.node(), incarnation: follower.incarnation(), sequence: 1 };
     let second = Duration::from_secs(5);
     let again = block(follower.retry_proposal(request, b"once".to_vec(), second));
     assert_eq!(again, Outcome::Committed(first.into_bytes()));
-    assert!(
-        write(follower, "twice").starts_with("2@"),
-        "the retry counted nothing"
-    );
+    assert!(write(follower, "twice").starts_with("2@"), "the retry counted nothing");
 }
 
 #[test]
@@ -258,23 +198,13 @@ fn many_writers_share_entries() {
     let nodes = cluster_of(3, |_| {});
     let follower = nodes[(leader_of(&nodes) + 1) % 3].cluster();
     let replies: Vec<_> = block(async {
-        let all = (0..2_000).map(|turn| {
-            follower.propose(format!("key-{turn}").into_bytes(), Duration::from_secs(10))
-        });
+        let all = (0..2_000).map(|turn| follower.propose(format!("key-{turn}").into_bytes(), Duration::from_secs(10)));
         futures_util::future::join_all(all).await
     });
-    assert!(
-        replies
-            .iter()
-            .all(|reply| matches!(reply, Outcome::Committed(_)))
-    );
+    assert!(replies.iter().all(|reply| matches!(reply, Outcome::Committed(_))));
     wait("it is applied here", || rows(follower).len() == 2_000);
     let figures = follower.stats();
-    assert!(
-        figures.entries < 500,
-        "2000 proposals took {} entries",
-        figures.entries
-    );
+    assert!(figures.entries < 500, "2000 proposals took {} entries", figures.entries);
 }
 
 #[test]
@@ -297,15 +227,11 @@ fn busy_log_loses_nothing_with_a_spare_follower() {
         let ended = nodes[ending].cluster().node();
         nodes[ending].close();
         let left = nodes[(ending + 1) % nodes.len()].cluster();
-        wait("a survivor leads", || {
-            left.leader().is_some_and(|leader| leader != ended)
-        });
+        wait("a survivor leads", || left.leader().is_some_and(|leader| leader != ended));
         let written = write_for(&nodes, limits::NEWS_LATE_BUSY);
         nodes[ending].open(tune);
         for node in &nodes {
-            wait("each node has each row", || {
-                rows(node.cluster()).len() == written
-            });
+            wait("each node has each row", || rows(node.cluster()).len() == written);
         }
     }
 }

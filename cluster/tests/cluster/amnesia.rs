@@ -23,11 +23,7 @@ fn copy(from: &Path, to: &Path) {
 fn put_back(copied: &Path, dir: &Path) {
     for entry in std::fs::read_dir(dir).expect("listed").flatten() {
         let path = entry.path();
-        let removed = if path.is_dir() {
-            std::fs::remove_dir_all(path)
-        } else {
-            std::fs::remove_file(path)
-        };
+        let removed = if path.is_dir() { std::fs::remove_dir_all(path) } else { std::fs::remove_file(path) };
         removed.expect("removed");
     }
     copy(copied, dir);
@@ -50,26 +46,19 @@ fn an_old_copy_put_back_gives_no_majority_to_anybody() {
     // Only the leader and this node acknowledge this entry.
     nodes[other].close();
     write(nodes[leader].cluster(), "acknowledged");
-    wait("it has it", || {
-        rows(nodes[old].cluster()).contains_key("acknowledged")
-    });
+    wait("it has it", || rows(nodes[old].cluster()).contains_key("acknowledged"));
     nodes[old].close();
     put_back(copied.path(), nodes[old].dir.path());
     nodes[old].open(|_| {});
     wait("it fences itself off", || forgot(nodes[old].cluster()));
     let number = nodes[old].cluster().node();
-    wait("the leader tells", || {
-        nodes[leader].cluster().amnesiac_nodes() == [number]
-    });
+    wait("the leader tells", || nodes[leader].cluster().amnesiac_nodes() == [number]);
     // Restarting it does not help, although each start raises its incarnation.
     nodes[old].close();
     for _ in 0..3 {
         let config = common::config(nodes[old].dir.path(), nodes[old].address);
         let error = Cluster::open(config, Counter::default()).err();
-        let forgot = matches!(
-            error,
-            Some(OpenError::FencedOff(FenceReason::Forgot { .. }))
-        );
+        let forgot = matches!(error, Some(OpenError::FencedOff(FenceReason::Forgot { .. })));
         assert!(forgot, "{error:?}");
     }
     // The node that lacks the entry cannot get a majority with it.
@@ -81,9 +70,7 @@ fn an_old_copy_put_back_gives_no_majority_to_anybody() {
     // When the leader is back, all data is there and work continues.
     nodes[leader].open(|_| {});
     write(nodes[other].cluster(), "after");
-    wait("nothing is lost", || {
-        rows(nodes[other].cluster()).contains_key("acknowledged")
-    });
+    wait("nothing is lost", || rows(nodes[other].cluster()).contains_key("acknowledged"));
 }
 
 #[test]
@@ -135,16 +122,7 @@ fn lost_store_is_not_replaced_by_an_empty_one() {
     let config = common::config(nodes[victim].dir.path(), nodes[victim].address);
     let opened = Cluster::open(config, Counter::default());
     let error = opened.err().expect("refused");
-    assert!(
-        matches!(
-            error,
-            OpenError::Outdated {
-                store: 0,
-                incarnations: 1
-            }
-        ),
-        "{error}"
-    );
+    assert!(matches!(error, OpenError::Outdated { store: 0, incarnations: 1 }), "{error}");
     assert!(!nodes[victim].dir.path().join("store").exists());
     write(nodes[(victim + 1) % 3].cluster(), "goes-on");
 }
@@ -165,13 +143,7 @@ fn old_store_is_refused_at_every_start() {
     for _ in 0..4 {
         let config = common::config(node.dir.path(), node.address);
         let error = Cluster::open(config, Counter::default()).err();
-        let outdated = matches!(
-            error,
-            Some(OpenError::Outdated {
-                store: 1,
-                incarnations: 3
-            })
-        );
+        let outdated = matches!(error, Some(OpenError::Outdated { store: 1, incarnations: 3 }));
         assert!(outdated, "{error:?}");
     }
 }
@@ -203,9 +175,7 @@ fn node_returns_after_all_its_peers_were_replaced() {
     }
     write(nodes[3].cluster(), "meanwhile");
     nodes[2].open(|_| {});
-    wait("it catches up", || {
-        rows(nodes[2].cluster()).contains_key("meanwhile")
-    });
+    wait("it catches up", || rows(nodes[2].cluster()).contains_key("meanwhile"));
 }
 
 #[test]

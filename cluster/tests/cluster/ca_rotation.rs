@@ -6,23 +6,16 @@ use std::time::Duration;
 
 use strowger_cluster::identity::{self, CaStep};
 use strowger_cluster::{CaError, JoinError};
-use strowger_kit::cluster::{
-    Node, block, cluster_of, founder, free_address, joiner, voters, wait, write,
-};
+use strowger_kit::cluster::{Node, block, cluster_of, founder, free_address, joiner, voters, wait, write};
 
-const STAGE: CaStep = CaStep::Stage {
-    days: 365,
-    admin_renewals: 0,
-};
+const STAGE: CaStep = CaStep::Stage { days: 365, admin_renewals: 0 };
 
 /// Takes a step as soon as all members respond.
 fn step(node: &Node, step: CaStep) {
-    wait("all members respond", || {
-        match block(node.cluster().rotate_ca(step, false)) {
-            Ok(()) => true,
-            Err(CaError::Waiting(_)) => false,
-            Err(error) => panic!("{step:?}: {error}"),
-        }
+    wait("all members respond", || match block(node.cluster().rotate_ca(step, false)) {
+        Ok(()) => true,
+        Err(CaError::Waiting(_)) => false,
+        Err(error) => panic!("{step:?}: {error}"),
     });
 }
 
@@ -44,9 +37,7 @@ fn rotation_resumes_after_a_crash_and_then_refuses_the_old_ca() {
     assert_eq!(refused, Err(CaError::Waiting(vec![3])));
     nodes.iter_mut().for_each(Node::close);
     nodes.iter_mut().for_each(|node| node.open(|_| {}));
-    wait("node 3 catches up", || {
-        nodes[2].cluster().keyring().identity().cas().version == 2
-    });
+    wait("node 3 catches up", || nodes[2].cluster().keyring().identity().cas().version == 2);
     step(&nodes[2], CaStep::Retire);
     write(nodes[2].cluster(), "rotated");
 
@@ -84,14 +75,9 @@ fn nodes_join_during_a_rotation() {
     step(&second, CaStep::Activate);
 
     join(&before[0]).expect("the previous CA is still trusted");
-    wait("the forced step", || {
-        block(first.cluster().rotate_ca(CaStep::Retire, true)).is_ok()
-    });
+    wait("the forced step", || block(first.cluster().rotate_ca(CaStep::Retire, true)).is_ok());
     assert!(matches!(join(&before[1]), Err(JoinError::Foreign { .. })));
     let joined = join(&during).expect("it pins the new CA");
     assert_eq!(joined.derive_key("secrets"), key);
-    assert_eq!(
-        joined.ca_bundle(),
-        second.cluster().keyring().identity().ca_bundle()
-    );
+    assert_eq!(joined.ca_bundle(), second.cluster().keyring().identity().ca_bundle());
 }

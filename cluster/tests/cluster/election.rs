@@ -28,11 +28,7 @@ fn child_leads(nodes: &[Node]) {
     });
     // A survivor can stand at once only if it has an entry of the dead leader.
     write(nodes[0].cluster(), "led-by-the-child");
-    wait("the survivors watch the child", || {
-        nodes
-            .iter()
-            .all(|node| node.cluster().stats().watched.contains(&1))
-    });
+    wait("the survivors watch the child", || nodes.iter().all(|node| node.cluster().stats().watched.contains(&1)));
 }
 
 #[test]
@@ -84,10 +80,7 @@ fn a_killed_leader_is_replaced_long_before_its_lease_ends() {
         child_leads(&nodes);
         let term = nodes[0].cluster().stats().term;
         let mut events = nodes[0].cluster().events();
-        let forced: u64 = nodes
-            .iter()
-            .map(|node| node.cluster().stats().forced_elections)
-            .sum();
+        let forced: u64 = nodes.iter().map(|node| node.cluster().stats().forced_elections).sum();
 
         let killed = Instant::now();
         process.kill().expect("kill");
@@ -97,24 +90,12 @@ fn a_killed_leader_is_replaced_long_before_its_lease_ends() {
 
         let figures = nodes[0].cluster().stats();
         assert_eq!(figures.term, term + 1, "one election settled it");
-        let now: u64 = nodes
-            .iter()
-            .map(|node| node.cluster().stats().forced_elections)
-            .sum();
-        assert!(
-            now > forced,
-            "a survivor stood without waiting for the lease"
-        );
+        let now: u64 = nodes.iter().map(|node| node.cluster().stats().forced_elections).sum();
+        assert!(now > forced, "a survivor stood without waiting for the lease");
         // Another survivor may have noticed the death first and stood for election.
         wait("the death was certain here as well", || {
             std::iter::from_fn(|| events.try_recv().ok()).any(|event| {
-                matches!(
-                    event,
-                    ClusterEvent::Liveness {
-                        node: 1,
-                        liveness: Liveness::Dead { certain: true, .. }
-                    }
-                )
+                matches!(event, ClusterEvent::Liveness { node: 1, liveness: Liveness::Dead { certain: true, .. } })
             })
         });
         println!("round {round}: committed {took:?} after the kill");
@@ -139,7 +120,5 @@ fn new_leader_of_a_long_log_reaches_current_and_lagging_followers() {
     });
     write(nodes[old].cluster(), "last");
     nodes[2].open(|_| {});
-    wait("the lagging follower catches up", || {
-        common::rows(nodes[2].cluster()) == common::rows(nodes[old].cluster())
-    });
+    wait("the lagging follower catches up", || common::rows(nodes[2].cluster()) == common::rows(nodes[old].cluster()));
 }

@@ -53,9 +53,7 @@ fn older_program_stops_and_newer_one_continues() {
     is_refused(&mut nodes[old]);
     is_refused(&mut nodes[old]);
     reopen(&mut nodes[old], 2).expect("level 2 is read");
-    wait("it has everything", || {
-        rows(nodes[old].cluster()) == rows(nodes[other].cluster())
-    });
+    wait("it has everything", || rows(nodes[old].cluster()) == rows(nodes[other].cluster()));
     // Its rows have level 2 now, so the older program does not even start with them.
     let refused = reopen(&mut nodes[old], 1).expect_err("its rows are of level 2");
     let too_old = matches!(refused, OpenError::FencedOff(FenceReason::TooOld(2)));
@@ -83,9 +81,7 @@ fn older_program_refuses_a_newer_snapshot() {
     reopen(&mut nodes[old], 1).expect("its rows are of level 1");
     wait("it fences itself off", || is_too_old(&nodes[old]));
     reopen(&mut nodes[old], 2).expect("level 2 is read");
-    wait("it has everything", || {
-        rows(nodes[old].cluster()) == rows(nodes[other].cluster())
-    });
+    wait("it has everything", || rows(nodes[old].cluster()) == rows(nodes[other].cluster()));
 }
 
 fn fingerprint(name: &'static str) -> impl Fn(&mut ClusterConfig) {
@@ -96,10 +92,7 @@ fn fingerprint(name: &'static str) -> impl Fn(&mut ClusterConfig) {
 }
 
 fn is_incompatible(node: &Node) -> bool {
-    matches!(
-        node.cluster().fence_reason(),
-        Some(FenceReason::Incompatible { .. })
-    )
+    matches!(node.cluster().fence_reason(), Some(FenceReason::Incompatible { .. }))
 }
 
 #[test]
@@ -119,9 +112,7 @@ fn another_open_level_gets_no_entry_and_may_return_with_the_right_build() {
     assert!(!rows(nodes[odd].cluster()).contains_key("meanwhile"));
     nodes[odd].close();
     nodes[odd].open(fingerprint("a"));
-    wait("it catches up", || {
-        rows(nodes[odd].cluster()).contains_key("after")
-    });
+    wait("it catches up", || rows(nodes[odd].cluster()).contains_key("after"));
     assert_eq!(nodes[leader].cluster().incompatible_nodes(), []);
 }
 
@@ -133,9 +124,7 @@ fn after_a_full_stop_the_build_of_the_majority_wins() {
     for (node, name) in nodes.iter_mut().zip(["a", "b", "b"]) {
         node.open(fingerprint(name));
     }
-    wait("the forgotten node is refused", || {
-        is_incompatible(&nodes[0])
-    });
+    wait("the forgotten node is refused", || is_incompatible(&nodes[0]));
     wait("the others serve", || nodes[1].cluster().lease_valid());
     write(nodes[1].cluster(), "after");
     assert!(rows(nodes[1].cluster()).contains_key("before"));

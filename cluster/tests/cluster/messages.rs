@@ -33,12 +33,7 @@ fn first_message_to_a_restarted_node_arrives() {
         nodes[2].cluster().set_handler(Arc::new(Inbox(inbox)));
         let sender = nodes[0].cluster();
         wait("the receiver answers", || {
-            let call = sender.call(
-                receiver,
-                RequestPriority::Control,
-                Vec::new(),
-                Duration::from_secs(1),
-            );
+            let call = sender.call(receiver, RequestPriority::Control, Vec::new(), Duration::from_secs(1));
             block(call).is_ok()
         });
         for number in 0..2 {

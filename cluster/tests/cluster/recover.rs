@@ -29,9 +29,7 @@ fn recovered(entries_lost: usize) {
     for key in keys {
         write(nodes[0].cluster(), key);
     }
-    wait("the other has them", || {
-        rows(nodes[1].cluster()).len() == keys.len()
-    });
+    wait("the other has them", || rows(nodes[1].cluster()).len() == keys.len());
     for node in &mut nodes {
         node.close();
     }
@@ -49,9 +47,7 @@ fn recovered(entries_lost: usize) {
             config.log_kept = 2;
         });
         let cluster = survivor.cluster();
-        wait("it leads alone", || {
-            voters(cluster) == 1 && cluster.lease_valid()
-        });
+        wait("it leads alone", || voters(cluster) == 1 && cluster.lease_valid());
         let kept = rows(cluster);
         assert!(keys.iter().all(|key| kept.contains_key(*key)), "{kept:?}");
         for turn in 0..12 {

@@ -9,27 +9,18 @@ use strowger_kit::cluster::{Counter, Node, block, cluster_of, config, rows, wait
 use crate::rot::{flip, scrub};
 
 fn repair(node: &Node, progress: &dyn Fn(Progress)) -> Result<Progress, RepairError> {
-    let repair = Repair {
-        barrier: b"barrier".to_vec(),
-        check: &|_| Ok(()),
-        progress,
-    };
+    let repair = Repair { barrier: b"barrier".to_vec(), check: &|_| Ok(()), progress };
     block(repair.run(&config(node.dir.path(), node.address)))
 }
 
 /// Starts the first node, and shows that it has all rows and counts for the quorum.
 fn assert_repaired(nodes: &mut [Node]) {
-    assert!(
-        !staging_dir(nodes[0].dir.path()).exists(),
-        "no copy is left"
-    );
+    assert!(!staging_dir(nodes[0].dir.path()).exists(), "no copy is left");
     nodes[0].open(|_| {});
     write(nodes[0].cluster(), "back");
     nodes[1].close();
     write(nodes[2].cluster(), "needs-its-vote");
-    wait("it has all rows", || {
-        rows(nodes[0].cluster()) == rows(nodes[2].cluster())
-    });
+    wait("it has all rows", || rows(nodes[0].cluster()) == rows(nodes[2].cluster()));
     scrub(nodes[0].cluster()).expect("intact");
     assert!(nodes[2].cluster().unavailable_nodes().is_empty());
 }
@@ -44,9 +35,7 @@ fn interrupted_repair_resumes() {
     nodes[0].close();
     flip(nodes[0].dir.path(), "crm", b"row-20");
     nodes[0].open(|_| {});
-    wait("the scrub fences it", || {
-        scrub(nodes[0].cluster()).is_err() && nodes[0].cluster().fence_reason().is_some()
-    });
+    wait("the scrub fences it", || scrub(nodes[0].cluster()).is_err() && nodes[0].cluster().fence_reason().is_some());
     nodes[0].close();
 
     let seen = RefCell::new(Vec::new());
@@ -55,10 +44,7 @@ fn interrupted_repair_resumes() {
         assert_ne!(seen.borrow().len(), 2, "the interruption");
     };
     assert!(catch_unwind(AssertUnwindSafe(|| repair(&nodes[0], &progress))).is_err());
-    assert!(
-        nodes[0].try_open(|_| {}, Counter::default()).is_err(),
-        "still fenced"
-    );
+    assert!(nodes[0].try_open(|_| {}, Counter::default()).is_err(), "still fenced");
     write(nodes[1].cluster(), "meanwhile");
     let done = repair(&nodes[0], &progress).expect("repaired");
     let seen: Vec<Progress> = seen.take();
@@ -76,10 +62,7 @@ fn founder_without_a_store_is_repaired_only_by_a_quorum() {
     nodes[0].close();
     std::fs::remove_dir_all(nodes[0].dir.path().join("store")).expect("removed");
     let refused = repair(&nodes[0], &|_| {});
-    assert!(
-        matches!(refused, Err(RepairError::NoSource(_))),
-        "{refused:?}"
-    );
+    assert!(matches!(refused, Err(RepairError::NoSource(_))), "{refused:?}");
     assert!(nodes[0].try_open(|_| {}, Counter::default()).is_err());
     nodes[2].open(|_| {});
     repair(&nodes[0], &|_| {}).expect("repaired");

@@ -47,23 +47,15 @@ fn a_node_far_behind_gets_a_snapshot() {
     let other = (late + 1) % 3;
     let guard = nodes[late].cluster().read_guard();
     let is_before_snapshot = nodes[late].cluster().stats().snapshots_begun == 0;
-    wait("it has the same rows", || {
-        rows(nodes[late].cluster()) == rows(nodes[other].cluster())
-    });
+    wait("it has the same rows", || rows(nodes[late].cluster()) == rows(nodes[other].cluster()));
     // One snapshot is enough. If the leader purges more of its log meanwhile, a second one
     // follows. A snapshot is counted after its rows can be read.
-    wait("a snapshot was installed", || {
-        nodes[late].cluster().stats().snapshots_installed > 0
-    });
+    wait("a snapshot was installed", || nodes[late].cluster().stats().snapshots_installed > 0);
     let figures = nodes[late].cluster().stats();
     assert!(figures.snapshots_begun >= figures.snapshots_installed);
-    assert!(
-        guard.is_cancelled() || !is_before_snapshot,
-        "reads that overlap the installation are void"
-    );
+    assert!(guard.is_cancelled() || !is_before_snapshot, "reads that overlap the installation are void");
     wait("it is available again", || {
-        nodes[late].cluster().unavailable().is_none()
-            && !nodes[late].cluster().read_guard().is_cancelled()
+        nodes[late].cluster().unavailable().is_none() && !nodes[late].cluster().read_guard().is_cancelled()
     });
     let secrets = |node: usize| nodes[node].cluster().rows().secrets_version();
     assert!(secrets(late) > Some(0), "a snapshot may have other secrets");
@@ -71,9 +63,7 @@ fn a_node_far_behind_gets_a_snapshot() {
     write(nodes[late].cluster(), "goes-on");
     nodes[late].close();
     nodes[late].open(small_log);
-    wait("it goes on after a restart", || {
-        rows(nodes[late].cluster()).contains_key("goes-on")
-    });
+    wait("it goes on after a restart", || rows(nodes[late].cluster()).contains_key("goes-on"));
 }
 
 #[test]
@@ -86,14 +76,9 @@ fn killed_installation_is_finished_at_next_start() {
     let status = process.wait().expect("wait");
     assert!(!status.success(), "the child died at the crash point");
     nodes[late].open(small_log);
-    assert!(
-        rows(nodes[late].cluster()).contains_key("gone-later"),
-        "the rows were complete before the node was open"
-    );
+    assert!(rows(nodes[late].cluster()).contains_key("gone-later"), "the rows were complete before the node was open");
     let other = (late + 1) % 3;
-    wait("it has the same rows", || {
-        rows(nodes[late].cluster()) == rows(nodes[other].cluster())
-    });
+    wait("it has the same rows", || rows(nodes[late].cluster()) == rows(nodes[other].cluster()));
     write(nodes[late].cluster(), "goes-on");
 }
 
@@ -110,9 +95,6 @@ fn lost_snapshot_file_is_reported_at_start() {
     small_log(&mut config);
     let opened = strowger_cluster::Cluster::open(config, common::Counter::default());
     let error = opened.err().expect("refused");
-    assert!(
-        matches!(error, strowger_cluster::OpenError::Unrepairable { .. }),
-        "{error}"
-    );
+    assert!(matches!(error, strowger_cluster::OpenError::Unrepairable { .. }), "{error}");
     drop(nodes);
 }

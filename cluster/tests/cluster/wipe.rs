@@ -34,14 +34,10 @@ fn telling(folder: &Path) -> Vec<PathBuf> {
 
 fn wipes(node: &Node, upto: u64) {
     let cluster = node.cluster();
-    wait("it is wiped", || {
-        block(cluster.wipe(upto)).expect("the disk is whole")
-    });
+    wait("it is wiped", || block(cluster.wipe(upto)).expect("the disk is whole"));
     assert!(cluster.wiped_index() >= upto);
     // The engine deletes the files that it has replaced a moment later.
-    wait("nothing tells of it", || {
-        telling(node.dir.path()).is_empty()
-    });
+    wait("nothing tells of it", || telling(node.dir.path()).is_empty());
 }
 
 #[test]
@@ -53,19 +49,13 @@ fn deleted_data_leaves_the_disk_of_every_node() {
         all.all(|node| rows(node.cluster()).contains_key(KEY))
     });
     let late = (leader_of(&nodes) + 1) % 3;
-    let before = nodes[late]
-        .cluster()
-        .journal()
-        .expect("readable")
-        .position();
+    let before = nodes[late].cluster().journal().expect("readable").position();
     nodes[late].close();
     let reply = write(nodes[(late + 1) % 3].cluster(), &format!("wipe {KEY}"));
     let index = reply.split_once('@').expect("count and index").1;
     let index: u64 = index.parse().expect("a number");
     for node in nodes.iter().filter(|node| node.cluster.is_some()) {
-        wait("it is deleted", || {
-            *node.cluster().applied().borrow() >= index
-        });
+        wait("it is deleted", || *node.cluster().applied().borrow() >= index);
         assert!(!telling(node.dir.path()).is_empty());
         let cluster = node.cluster();
         assert!(cluster.has_pending_wipe().expect("readable"));
@@ -77,10 +67,7 @@ fn deleted_data_leaves_the_disk_of_every_node() {
     let cluster = nodes[late].cluster();
     wait("it is deleted", || *cluster.applied().borrow() >= index);
     assert!(!telling(nodes[late].dir.path()).is_empty());
-    let continues = cluster
-        .journal()
-        .expect("readable")
-        .continues(before.index, before);
+    let continues = cluster.journal().expect("readable").continues(before.index, before);
     assert!(!continues, "a snapshot starts a new journal");
     wipes(&nodes[late], index);
     nodes[late].close();

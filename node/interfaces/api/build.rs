@@ -6,8 +6,6 @@ fn main() {
     println!("cargo::rerun-if-changed=build.rs");
     strowger_types::wire::NAMES
         .iter()
-        .fold(Config::new(), |config, name| {
-            config.alias_for(name, "String")
-        })
+        .fold(Config::new(), |config, name| config.alias_for(name, "String"))
         .write_to_file();
 }

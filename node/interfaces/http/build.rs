@@ -23,10 +23,7 @@ fn bundle() -> io::Result<()> {
     // Work on a copy: a build must not write into the checkout.
     let work = out.join("npm");
     fs::create_dir_all(&work)?;
-    for name in ENTRY_POINTS
-        .iter()
-        .chain(&["package.json", "package-lock.json"])
-    {
+    for name in ENTRY_POINTS.iter().chain(&["package.json", "package-lock.json"]) {
         fs::copy(Path::new(VENDOR).join(name), work.join(name))?;
     }
     let modules = match env::var_os(OFFLINE).filter(|path| !path.is_empty()) {
@@ -58,9 +55,7 @@ fn install(work: &Path) -> io::Result<PathBuf> {
             io::ErrorKind::NotFound => "npm is missing. Install it (apt install npm)".to_owned(),
             _ => format!("{error}. Check the connection to the npm registry"),
         };
-        io::Error::other(format!(
-            "{cause}, or set {OFFLINE} as docs/getting-started/installation.md describes"
-        ))
+        io::Error::other(format!("{cause}, or set {OFFLINE} as docs/getting-started/installation.md describes"))
     })?;
     Ok(work.join("node_modules"))
 }
@@ -71,10 +66,7 @@ fn verified(modules: PathBuf, work: &Path) -> io::Result<PathBuf> {
     let installed = fs::read_to_string(modules.join(".package-lock.json")).unwrap_or_default();
     let hashes = installed.lines().filter(|line| line.contains("integrity"));
     let hashes: Vec<&str> = hashes.filter_map(|line| line.split('"').nth(3)).collect();
-    if modules.is_absolute()
-        && !hashes.is_empty()
-        && hashes.iter().all(|hash| locked.contains(hash))
-    {
+    if modules.is_absolute() && !hashes.is_empty() && hashes.iter().all(|hash| locked.contains(hash)) {
         return Ok(modules);
     }
     Err(io::Error::other(format!(
@@ -92,8 +84,5 @@ fn run(command: &mut Command) -> io::Result<()> {
     // Cargo shows only one line of an error.
     let stderr = String::from_utf8_lossy(&output.stderr).replace('\n', " ");
     let program = command.get_program().display();
-    Err(io::Error::other(format!(
-        "{program} failed: {}",
-        stderr.trim()
-    )))
+    Err(io::Error::other(format!("{program} failed: {}", stderr.trim())))
 }

@@ -134,23 +134,13 @@ impl Bench {
     /// Reports what a node has seen of a call.
     pub(super) async fn observe(&self, call: CallId, observations: Vec<Observation>) {
         let epoch = self.context.state.read().calls[&call].epoch;
-        let observed = Command::CallObserved {
-            call,
-            epoch,
-            observations,
-        };
+        let observed = Command::CallObserved { call, epoch, observations };
         let reply = self.context.commands.propose(&observed, DEADLINE).await;
         assert_eq!(reply, Ok(Reply::Done));
     }
 
     /// The status and the error code that a token gets.
-    pub(super) async fn status(
-        &self,
-        token: &str,
-        method: &str,
-        path: &str,
-        body: &Value,
-    ) -> (u16, String) {
+    pub(super) async fn status(&self, token: &str, method: &str, path: &str, body: &Value) -> (u16, String) {
         let answer = self.ask_as(Some(token), method, path, Some(body)).await;
         (answer.0, text_at(&answer.1, "/error/code").to_owned())
     }
@@ -177,10 +167,7 @@ fn request(values: &Values, operation: &'static Operation) -> (String, Value) {
     let body = operation.command.map_or(json!({}), |_| request.body);
     // Without its query it names no further objects. A workbook is no text.
     let path = request.path.split('?').next().unwrap_or_default();
-    (
-        path.replace("/figures/file", "/figures/file?format=csv"),
-        body,
-    )
+    (path.replace("/figures/file", "/figures/file?format=csv"), body)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -188,40 +175,21 @@ async fn every_role_may_use_what_the_table_says() {
     let bench = Bench::with_site().await;
     let limited = AccessScope::Queues([QueueName::from("main")].into(), std::sync::Arc::default());
     let tokens = [
-        (
-            json!({"role": "supervisor"}),
-            Role::Supervisor,
-            AccessScope::Everything,
-        ),
-        (
-            json!({"role": "supervisor", "queues": ["main"]}),
-            Role::Supervisor,
-            limited.clone(),
-        ),
-        (
-            json!({"role": "reader"}),
-            Role::Reader,
-            AccessScope::Everything,
-        ),
-        (
-            json!({"role": "reader", "queues": ["main"]}),
-            Role::Reader,
-            limited,
-        ),
+        (json!({"role": "supervisor"}), Role::Supervisor, AccessScope::Everything),
+        (json!({"role": "supervisor", "queues": ["main"]}), Role::Supervisor, limited.clone()),
+        (json!({"role": "reader"}), Role::Reader, AccessScope::Everything),
+        (json!({"role": "reader", "queues": ["main"]}), Role::Reader, limited),
         (
             json!({"role": "agent", "agent": "a1"}),
             Role::Agent,
             AccessScope::Agent("a1".into(), std::sync::Arc::default()),
         ),
         // Last, since it renews the admin token.
-        (
-            json!({"role": "admin"}),
-            Role::Admin,
-            AccessScope::Everything,
-        ),
+        (json!({"role": "admin"}), Role::Admin, AccessScope::Everything),
     ];
     let values = Values::new(|name| {
-        let known = json!({"agent": "a1", "queue": "main", "extension": "1001", "lent_agent": "a1", "spare_queue": "main"});
+        let known =
+            json!({"agent": "a1", "queue": "main", "extension": "1001", "lent_agent": "a1", "spare_queue": "main"});
         known[name].as_str().unwrap_or("nothing").to_owned()
     });
     let mut refused = 0;
@@ -232,8 +200,8 @@ async fn every_role_may_use_what_the_table_says() {
         for operation in permissions::all().filter(is_text) {
             // Metrics are open on this machine, and the customer is none of a live call.
             let is_open = operation.path == "/metrics";
-            let is_hidden = ["customer show", "customer visit"].contains(&operation.name)
-                && scope != AccessScope::Everything;
+            let is_hidden =
+                ["customer show", "customer visit"].contains(&operation.name) && scope != AccessScope::Everything;
             let (path, body) = request(&values, operation);
             let (status, code) = bench.status(&token, operation.method, &path, &body).await;
             let permitted = is_open || (operation.permits(role, &scope) && !is_hidden);
@@ -267,10 +235,7 @@ fn only_agents_have_grants_of_their_own() {
             assert_ne!(one.grant(role), Grant::Own, "{one:?}");
         }
         let agent = one.grant(Role::Agent);
-        assert!(
-            [Grant::No, Grant::Yes, Grant::Own].contains(&agent),
-            "{one:?}"
-        );
+        assert!([Grant::No, Grant::Yes, Grant::Own].contains(&agent), "{one:?}");
     }
 }
 
@@ -289,10 +254,7 @@ async fn limited_tokens_see_and_change_only_their_part() {
         assert_eq!(names(&agents, "/id"), [own]);
         for (who, wanted) in [(own, 200), (other, 403)] {
             let path = format!("/v1/agents/{who}");
-            assert_eq!(
-                bench.status(token, "GET", &path, &Value::Null).await.0,
-                wanted
-            );
+            assert_eq!(bench.status(token, "GET", &path, &Value::Null).await.0, wanted);
             let sign_in = json!({"id": "x", "type": "agent_sign_in", "agent": who});
             let given = bench.status(token, "POST", "/v1/commands", &sign_in).await;
             assert_eq!(given.0, wanted, "{who}");
@@ -300,9 +262,7 @@ async fn limited_tokens_see_and_change_only_their_part() {
     }
     let (_, queues, _) = bench.ask_as(Some(&leader), "GET", "/v1/queues", None).await;
     assert_eq!(names(&queues, "/name"), ["sales"]);
-    let (_, overview, _) = bench
-        .ask_as(Some(&leader), "GET", "/v1/overview", None)
-        .await;
+    let (_, overview, _) = bench.ask_as(Some(&leader), "GET", "/v1/overview", None).await;
     assert_eq!(names(&overview["figures"], "/name"), ["sales"]);
     let agents = overview["agents"].as_object().expect("by state").values();
     assert_eq!(agents.filter_map(Value::as_u64).sum::<u64>(), 1);
@@ -319,35 +279,19 @@ async fn calls_and_customers_are_seen_by_those_concerned() {
     let stranger = bench.token(wish("sales")).await;
     let call = bench.call().await;
     let known = json!({"name": "Ann"});
-    assert_eq!(
-        bench.ask("PUT", "/v1/customers/C1", Some(&known)).await.0,
-        200
-    );
+    assert_eq!(bench.ask("PUT", "/v1/customers/C1", Some(&known)).await.0, 200);
     let with = json!({"id": "x", "type": "call_customer", "call": call.to_string(),
         "customer": "C1"});
     assert_eq!(bench.ask("POST", "/v1/commands", Some(&with)).await.0, 200);
 
     let null = Value::Null;
     let card = "/v1/customers/C1";
-    assert_eq!(
-        bench.status(&own, "GET", card, &null).await.0,
-        403,
-        "it rings"
-    );
+    assert_eq!(bench.status(&own, "GET", card, &null).await.0, 403, "it rings");
     bench.agent_answers(call).await;
     let hang_up = json!({"id": "x", "type": "call_hangup", "call": call.to_string()});
-    for (token, sees) in [
-        (&other, false),
-        (&stranger, false),
-        (&leader, true),
-        (&own, true),
-    ] {
+    for (token, sees) in [(&other, false), (&stranger, false), (&leader, true), (&own, true)] {
         let (_, calls, text) = bench.ask_as(Some(token), "GET", "/v1/calls", None).await;
-        assert_eq!(
-            calls.as_array().map(Vec::len),
-            Some(usize::from(sees)),
-            "{text}"
-        );
+        assert_eq!(calls.as_array().map(Vec::len), Some(usize::from(sees)), "{text}");
         let wanted = if sees { 200 } else { 403 };
         let path = format!("/v1/calls/{call}");
         assert_eq!(bench.status(token, "GET", &path, &null).await.0, wanted);
@@ -375,9 +319,7 @@ async fn mailboxes_are_open_to_those_who_may_hear_them() {
         (json!({"role": "admin"}), vec!["1001", "main"]),
     ] {
         let token = bench.token(wish.clone()).await;
-        let (_, listed, text) = bench
-            .ask_as(Some(&token), "GET", "/v1/mailboxes", None)
-            .await;
+        let (_, listed, text) = bench.ask_as(Some(&token), "GET", "/v1/mailboxes", None).await;
         let listed = listed.as_array().expect("a list").iter();
         let names: Vec<&str> = listed.map(|one| text_at(one, "/name")).collect();
         assert_eq!(names, wanted, "{wish}: {text}");
@@ -400,10 +342,7 @@ async fn a_record_is_shown_to_those_concerned() {
     let call = bench.call().await;
     let path = format!("/v1/cdrs/{call}");
     let (status, _, text) = bench.ask("GET", &path, None).await;
-    assert!(
-        status == 404 && text.contains("the call is in progress"),
-        "{text}"
-    );
+    assert!(status == 404 && text.contains("the call is in progress"), "{text}");
     bench.caller_leaves(call).await;
 
     let (status, record, text) = bench.ask_as(Some(&reader), "GET", &path, None).await;
@@ -427,10 +366,7 @@ async fn agents_take_back_only_callers_whom_they_hold() {
     bench.agent_answers(call).await;
     let caller = bench.leg(call, |role| *role == LegRole::Caller);
     let agent = bench.leg(call, |role| matches!(role, LegRole::Agent(_)));
-    let dials = |leg: LegId, digits: &str| Observation::Dialled {
-        leg,
-        digits: digits.to_owned(),
-    };
+    let dials = |leg: LegId, digits: &str| Observation::Dialled { leg, digits: digits.to_owned() };
     let back = json!({"id": "x", "type": "call_reconnect", "call": call.to_string()});
     // The caller puts the agent on hold, and then it is the other way round.
     let first = vec![answered(caller), dials(caller, "*2")];
@@ -441,9 +377,7 @@ async fn agents_take_back_only_callers_whom_they_hold() {
         (second, "no consult is in progress"),
     ] {
         bench.observe(call, seen).await;
-        let (status, _, text) = bench
-            .ask_as(Some(&own), "POST", "/v1/commands", Some(&back))
-            .await;
+        let (status, _, text) = bench.ask_as(Some(&own), "POST", "/v1/commands", Some(&back)).await;
         assert!(status == 409 && text.contains(why), "{text}");
     }
     bench.context.stop.cancel();
@@ -477,11 +411,7 @@ async fn supervisors_listen_only_in_their_queues() {
         let path = format!("/v1/calls/{call}");
         for (token, sees) in [(&leader, true), (&own, is_shown)] {
             let (_, seen, text) = bench.ask_as(Some(token), "GET", &path, None).await;
-            assert_eq!(
-                text_at(&seen, "/listeners/0/mode") == "whisper",
-                sees,
-                "{text}"
-            );
+            assert_eq!(text_at(&seen, "/listeners/0/mode") == "whisper", sees, "{text}");
             assert_eq!(text.contains("1050"), sees, "{text}");
         }
         bench.context.stop.cancel();
@@ -512,11 +442,7 @@ async fn only_administrators_let_phones_of_others_answer() {
         assert_eq!(is_asked(LegRole::Supervisor(at.into())), wanted, "{at}");
     }
     // The site says that agent a1 works at 1001. Somebody else may sit at another phone.
-    for (token, at, wanted) in [
-        (&leader, "1002", false),
-        (&leader, "1001", true),
-        (&bench.token, "1002", true),
-    ] {
+    for (token, at, wanted) in [(&leader, "1002", false), (&leader, "1001", true), (&bench.token, "1002", true)] {
         let sign_in = json!({"id": "x", "type": "agent_sign_in", "agent": "a1", "extension": at});
         let given = bench.status(token, "POST", "/v1/commands", &sign_in).await;
         assert_eq!(given.0, 200, "{given:?}");
@@ -528,31 +454,17 @@ async fn only_administrators_let_phones_of_others_answer() {
 #[tokio::test(flavor = "multi_thread")]
 async fn revoked_token_is_refused_and_its_stream_closed() {
     let bench = Bench::with_site().await;
-    let token = bench
-        .token(json!({"role": "agent", "agent": "a1", "name": "amy"}))
-        .await;
+    let token = bench.token(json!({"role": "agent", "agent": "a1", "name": "amy"})).await;
     let mut events = bench.events_as(&token, "now").await;
     let pause = json!({"id": "own", "type": "agent_sign_in", "agent": "a1"});
-    assert_eq!(
-        bench.status(&token, "POST", "/v1/commands", &pause).await.0,
-        200
-    );
+    assert_eq!(bench.status(&token, "POST", "/v1/commands", &pause).await.0, 200);
     let outcome = events.until("command.outcome").await;
     assert_eq!(text_at(&outcome, "/author"), "amy");
     let listed = bench.get("/v1/tokens").await;
     assert_eq!(text_at(&listed, "/0/name"), "amy");
-    assert!(
-        !listed.to_string().contains(&token),
-        "the list shows no secret"
-    );
+    assert!(!listed.to_string().contains(&token), "the list shows no secret");
     assert_eq!(bench.ask("DELETE", "/v1/tokens/amy", None).await.0, 200);
-    assert_eq!(
-        bench
-            .status(&token, "GET", "/v1/agents", &Value::Null)
-            .await
-            .0,
-        401
-    );
+    assert_eq!(bench.status(&token, "GET", "/v1/agents", &Value::Null).await.0, 401);
     assert_eq!(events.closed().await, 4001);
     assert_eq!(bench.ask("DELETE", "/v1/tokens/amy", None).await.0, 404);
 
@@ -578,21 +490,10 @@ async fn revoked_token_is_refused_and_its_stream_closed() {
 async fn a_token_and_its_stream_end_in_time() {
     let bench = Bench::with_site().await;
     let token = bench.token(json!({"role": "reader", "days": 1})).await;
-    let mut rows: Vec<_> = bench
-        .context
-        .state
-        .read()
-        .tokens
-        .values()
-        .cloned()
-        .collect();
+    let mut rows: Vec<_> = bench.context.state.read().tokens.values().cloned().collect();
     let mut spec = rows.pop().expect("just made").spec;
     spec.name = "short".to_owned();
-    let create = Command::TokenCreate {
-        spec,
-        lasts_ms: Some(700),
-        options: Default::default(),
-    };
+    let create = Command::TokenCreate { spec, lasts_ms: Some(700), options: Default::default() };
     let given = Command::Given(AuthoredCommand {
         author: Author::Admin { renewals: 0 },
         what: String::new(),
@@ -609,28 +510,10 @@ async fn a_token_and_its_stream_end_in_time() {
     let secret = token.split_once('.').expect("id and secret").1;
     let short = format!("{id}.{secret}");
     let mut events = bench.events_as(&short, "now").await;
-    assert_eq!(
-        bench
-            .status(&short, "GET", "/v1/agents", &Value::Null)
-            .await
-            .0,
-        200
-    );
+    assert_eq!(bench.status(&short, "GET", "/v1/agents", &Value::Null).await.0, 200);
     assert_eq!(events.closed().await, 4001);
-    assert_eq!(
-        bench
-            .status(&short, "GET", "/v1/agents", &Value::Null)
-            .await
-            .0,
-        401
-    );
-    assert_eq!(
-        bench
-            .status(&token, "GET", "/v1/agents", &Value::Null)
-            .await
-            .0,
-        200
-    );
+    assert_eq!(bench.status(&short, "GET", "/v1/agents", &Value::Null).await.0, 401);
+    assert_eq!(bench.status(&token, "GET", "/v1/agents", &Value::Null).await.0, 200);
     bench.context.stop.cancel();
 }
 
@@ -653,10 +536,7 @@ async fn wishes_for_tokens_are_checked() {
     assert_eq!((status, &new["was_used"]), (200, &json!(true)), "{text}");
     assert_eq!(bench.ask("GET", "/v1/tokens", None).await.0, 401);
     let new = text_at(&new, "/token");
-    assert_eq!(
-        bench.status(new, "GET", "/v1/tokens", &Value::Null).await.0,
-        200
-    );
+    assert_eq!(bench.status(new, "GET", "/v1/tokens", &Value::Null).await.0, 200);
     bench.context.stop.cancel();
 }
 

@@ -23,9 +23,7 @@ async fn one_of_two_concurrent_bookings_gets_the_last_place() {
     let site = upload(&format!("{SITE}{STATION}"), &[], false);
     let (status, _, text) = bench.ask("POST", "/v1/site", Some(&site)).await;
     assert_eq!(status, 200, "{text}");
-    bench
-        .ask("PUT", "/v1/customers/C1", Some(&json!({"name": "Ann"})))
-        .await;
+    bench.ask("PUT", "/v1/customers/C1", Some(&json!({"name": "Ann"}))).await;
     let mut paths = Vec::new();
     for _ in 0..2 {
         let repair = json!({"kind": "repair", "customer": "C1"});
@@ -38,24 +36,13 @@ async fn one_of_two_concurrent_bookings_gets_the_last_place() {
     let (status, _, text) = bench.ask("POST", &paths[0], Some(&off_grid)).await;
     assert!(status == 409 && text.contains("SW1293"), "{text}");
 
-    let (local, utc) = (
-        at(slot["local_start"].clone()),
-        at(slot["start_at"].clone()),
-    );
-    let (one, other) = tokio::join!(
-        bench.ask("POST", &paths[0], Some(&local)),
-        bench.ask("POST", &paths[1], Some(&utc))
-    );
-    let (won, lost) = if one.0 == 200 {
-        (one, other)
-    } else {
-        (other, one)
-    };
+    let (local, utc) = (at(slot["local_start"].clone()), at(slot["start_at"].clone()));
+    let (one, other) =
+        tokio::join!(bench.ask("POST", &paths[0], Some(&local)), bench.ask("POST", &paths[1], Some(&utc)));
+    let (won, lost) = if one.0 == 200 { (one, other) } else { (other, one) };
     assert_eq!(text_at(&won.1, "/fields/station"), "north", "{}", won.2);
     assert!(lost.0 == 409 && lost.2.contains("SW1293"), "{}", lost.2);
-    let page = bench
-        .get("/v1/appointments?station=north&state=booked")
-        .await;
+    let page = bench.get("/v1/appointments?station=north&state=booked").await;
     assert_eq!(page["appointments"], won.1["appointments"]);
 
     let path = format!("/v1/cases/{}/appointment", text_at(&won.1, "/id"));
@@ -64,9 +51,7 @@ async fn one_of_two_concurrent_bookings_gets_the_last_place() {
         assert_eq!(status, 200, "{text}");
     }
     let visit = json!({"at": "yesterday", "minutes": 20, "direction": "out", "note": "换了密封圈"});
-    let (status, _, text) = bench
-        .ask("POST", "/v1/customers/C1/visits", Some(&visit))
-        .await;
+    let (status, _, text) = bench.ask("POST", "/v1/customers/C1/visits", Some(&visit)).await;
     assert_eq!(status, 200, "{text}");
     let card = bench.get("/v1/customers/C1").await;
     assert_eq!(text_at(&card, "/interactions/0/channel"), "visit", "{card}");

@@ -34,14 +34,8 @@ async fn talking() -> (Bench, String) {
     assert_eq!(status, 200, "{text}");
     for (path, body) in [
         ("/v1/customers/C1", json!({"name": "Ann"})),
-        (
-            "/v1/records/product/WM-7",
-            json!({"fields": {"model": "Washing machine 7", "warranty_months": "24"}}),
-        ),
-        (
-            "/v1/records/purchase/P1",
-            json!({"customer": "C1", "fields": {"product": "WM-7", "date": "2026-01-22"}}),
-        ),
+        ("/v1/records/product/WM-7", json!({"fields": {"model": "Washing machine 7", "warranty_months": "24"}})),
+        ("/v1/records/purchase/P1", json!({"customer": "C1", "fields": {"product": "WM-7", "date": "2026-01-22"}})),
     ] {
         let (status, _, text) = bench.ask("PUT", path, Some(&body)).await;
         assert_eq!(status, 200, "{path}: {text}");
@@ -58,10 +52,7 @@ async fn talking() -> (Bench, String) {
 /// Gives a command, and returns the status of the answer.
 async fn give(bench: &Bench, token: &str, mut command: Value) -> u16 {
     command["id"] = json!("x");
-    bench
-        .status(token, "POST", "/v1/commands", &command)
-        .await
-        .0
+    bench.status(token, "POST", "/v1/commands", &command).await.0
 }
 
 async fn desk(bench: &Bench, token: &str) -> Value {
@@ -93,11 +84,7 @@ async fn agent_fills_in_a_key_field_and_no_other() {
         (&own, answer("region", "no"), 400),
         (&own, answer("region", "North"), 200),
     ] {
-        assert_eq!(
-            give(&bench, token, command.clone()).await,
-            wanted,
-            "{command}"
-        );
+        assert_eq!(give(&bench, token, command.clone()).await, wanted, "{command}");
     }
     let ann = bench.get("/v1/customers/C1").await;
     assert_eq!(text_at(&ann, "/fields/region"), "north", "{ann}");
@@ -107,11 +94,7 @@ async fn agent_fills_in_a_key_field_and_no_other() {
     let shown = desk(&bench, &own).await;
     let standing = &shown["card"]["standing"];
     let open = (&standing["missing"], &standing["unconfirmed"]);
-    assert_eq!(
-        open,
-        (&json!([]), &json!([])),
-        "the agent has asked: {shown}"
-    );
+    assert_eq!(open, (&json!([]), &json!([])), "the agent has asked: {shown}");
 
     // A program writes something else, and the agent asks again.
     let written = json!({"name": "Ann", "fields": {"region": "south"}});

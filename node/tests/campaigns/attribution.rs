@@ -60,14 +60,9 @@ async fn a_campaign_call_reaches_its_supervisors_and_client() {
     let bench = exchange_with(CLIENTS).await;
     let (call, legs) = connect(&bench).await;
 
-    let supervisor = bench
-        .token(json!({"role": "supervisor", "name": "main", "queues": ["main"]}))
-        .await;
-    let outcome =
-        json!({"id": "2", "type": "outcome", "call": call.to_string(), "outcome": "appointment"});
-    let (status, code) = bench
-        .status(&supervisor, "POST", "/v1/commands", &outcome)
-        .await;
+    let supervisor = bench.token(json!({"role": "supervisor", "name": "main", "queues": ["main"]})).await;
+    let outcome = json!({"id": "2", "type": "outcome", "call": call.to_string(), "outcome": "appointment"});
+    let (status, code) = bench.status(&supervisor, "POST", "/v1/commands", &outcome).await;
     assert_eq!(status, 200, "{code}");
     hang_up(&bench, call, legs).await;
 
@@ -81,18 +76,12 @@ async fn a_campaign_call_reaches_its_supervisors_and_client() {
         let token = bench.token(scope.clone()).await;
         for path in ["/v1/cdrs", "/v1/recordings"] {
             let (status, _, text) = bench.ask_as(Some(&token), "GET", path, None).await;
-            assert_eq!(
-                (status, text.contains(&call.to_string())),
-                (200, is_seen),
-                "{scope} {path}: {text}"
-            );
+            assert_eq!((status, text.contains(&call.to_string())), (200, is_seen), "{scope} {path}: {text}");
         }
     }
-    for path in [
-        "/v1/cdrs?queue=main",
-        "/v1/cdrs?client=acme&counted=outcomes",
-        "/v1/figures/intervals?of=client&name=acme",
-    ] {
+    for path in
+        ["/v1/cdrs?queue=main", "/v1/cdrs?client=acme&counted=outcomes", "/v1/figures/intervals?of=client&name=acme"]
+    {
         let (_, _, found) = bench.ask("GET", path, None).await;
         assert!(found.contains("appointment"), "{path}: {found}");
     }
@@ -101,11 +90,13 @@ async fn a_campaign_call_reaches_its_supervisors_and_client() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_outbound_report_is_scoped_and_agrees_with_the_statement() {
-    let priced = CLIENTS.replace("name = \"acme\"\n", "name = \"acme\"\nprice = [{per = \"dial\", amount = \"0.05\"}, {per = \"agent_hour\", amount = \"30\"}]\n");
+    let priced = CLIENTS.replace(
+        "name = \"acme\"\n",
+        "name = \"acme\"\nprice = [{per = \"dial\", amount = \"0.05\"}, {per = \"agent_hour\", amount = \"30\"}]\n",
+    );
     let bench = exchange_with(&format!("conversion = [\"appointment\"]\n{priced}")).await;
     let (call, legs) = connect(&bench).await;
-    let outcome =
-        json!({"id": "2", "type": "outcome", "call": call.to_string(), "outcome": "appointment"});
+    let outcome = json!({"id": "2", "type": "outcome", "call": call.to_string(), "outcome": "appointment"});
     let (status, _, text) = bench.ask("POST", "/v1/commands", Some(&outcome)).await;
     assert_eq!(status, 200, "{text}");
     hang_up(&bench, call, legs).await;
@@ -117,32 +108,18 @@ async fn the_outbound_report_is_scoped_and_agrees_with_the_statement() {
     ] {
         scope["role"] = json!("supervisor");
         let token = bench.token(scope.clone()).await;
-        let (status, _, html) = bench
-            .ask_as(
-                Some(&token),
-                "GET",
-                "/v1/reports/html?period=2d&language=en",
-                None,
-            )
-            .await;
+        let (status, _, html) = bench.ask_as(Some(&token), "GET", "/v1/reports/html?period=2d&language=en", None).await;
         assert_eq!(status, 200, "{html}");
-        for part in [
-            "<dt>Dials</dt><dd>1<",
-            "<dt>Conversions</dt><dd>1<",
-            "Contact rate by hour",
-            "autumn",
-            "heat-pump-check",
-        ] {
+        for part in
+            ["<dt>Dials</dt><dd>1<", "<dt>Conversions</dt><dd>1<", "Contact rate by hour", "autumn", "heat-pump-check"]
+        {
             assert_eq!(html.contains(part), is_seen, "{scope} {part}: {html}");
         }
         assert_eq!(html.contains("<dt>Answered</dt>"), !is_seen, "{scope}");
     }
     let statement = bench.get("/v1/clients/acme/statements/now").await;
     assert_eq!(text_at(&statement, "/prices/0/sum"), "0.05", "{statement}");
-    assert!(
-        text_at(&statement, "/prices/1/hours").starts_with("0.0"),
-        "{statement}"
-    );
+    assert!(text_at(&statement, "/prices/1/hours").starts_with("0.0"), "{statement}");
     bench.context.stop.cancel();
 }
 
@@ -162,24 +139,15 @@ async fn a_receivers_history_shows_the_customers_number() {
     let bench = exchange_with(COLLEAGUE).await;
     let (call, [customer, agent]) = connect(&bench).await;
     let caller = bench.token(json!({"role": "agent", "agent": "d1"})).await;
-    let transfer =
-        json!({"id": "2", "type": "call_transfer", "call": call.to_string(), "to": "1051"});
-    let (status, code) = bench
-        .status(&caller, "POST", "/v1/commands", &transfer)
-        .await;
+    let transfer = json!({"id": "2", "type": "call_transfer", "call": call.to_string(), "to": "1051"});
+    let (status, code) = bench.status(&caller, "POST", "/v1/commands", &transfer).await;
     assert_eq!(status, 200, "{code}");
-    let leg = bench.leg(call, |role| {
-        *role == LegRole::Extension("1051".into()) || *role == LegRole::Agent("d2".into())
-    });
+    let leg =
+        bench.leg(call, |role| *role == LegRole::Extension("1051".into()) || *role == LegRole::Agent("d2".into()));
     bench.observe(call, vec![answered(leg)]).await;
     hang_up(&bench, call, [agent, customer, leg]).await;
     let receiver = bench.token(json!({"role": "agent", "agent": "d2"})).await;
-    let (_, history, text) = bench
-        .ask_as(Some(&receiver), "GET", "/v1/desk/history", None)
-        .await;
-    assert!(
-        text_at(&history, "/calls/0/number").ends_with("5600"),
-        "{text}"
-    );
+    let (_, history, text) = bench.ask_as(Some(&receiver), "GET", "/v1/desk/history", None).await;
+    assert!(text_at(&history, "/calls/0/number").ends_with("5600"), "{text}");
     bench.context.stop.cancel();
 }

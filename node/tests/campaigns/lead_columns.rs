@@ -22,8 +22,7 @@ name = "zeta"
 "#;
 
 fn lead() -> Value {
-    let columns =
-        json!({"First Name": "Ann & {plan}", "phone": "30.123.456.00", "plan": "gold\nplus"});
+    let columns = json!({"First Name": "Ann & {plan}", "phone": "30.123.456.00", "plan": "gold\nplus"});
     json!({"campaign": "heat-pump-check", "number": "+493012345600",
         "lead": {"name": "Ann Lee", "external_id": "V/7", "columns": columns}})
 }
@@ -41,13 +40,8 @@ async fn columns_are_escaped_and_masked() {
     let (call, legs) = connect_to(&bench, &lead()).await;
     let shown = desk(&bench, &token).await;
     assert_eq!(
-        [
-            "/tasks/lead/name",
-            "/tasks/lead/columns/0/title",
-            "/script/steps/0/say",
-            "/pop"
-        ]
-        .map(|at| text_at(&shown, at)),
+        ["/tasks/lead/name", "/tasks/lead/columns/0/title", "/script/steps/0/say", "/pop"]
+            .map(|at| text_at(&shown, at)),
         [
             "Ann Lee",
             "plan",
@@ -78,25 +72,14 @@ async fn a_transfer_keeps_the_lead_within_its_client() {
         .await;
         let (call, _) = connect_to(&bench, &lead()).await;
         let opener = bench.token(json!({"role": "agent", "agent": "d1"})).await;
-        let transfer =
-            json!({"id": "t", "type": "call_transfer", "call": call.to_string(), "to": "4077"});
-        let (status, _, text) = bench
-            .ask_as(Some(&opener), "POST", "/v1/commands", Some(&transfer))
-            .await;
+        let transfer = json!({"id": "t", "type": "call_transfer", "call": call.to_string(), "to": "4077"});
+        let (status, _, text) = bench.ask_as(Some(&opener), "POST", "/v1/commands", Some(&transfer)).await;
         assert_eq!(status, 200, "{text}");
         let leg = bench.leg(call, |role| *role == LegRole::Agent("d2".into()));
         bench.observe(call, vec![answered(leg)]).await;
-        let shown = desk(
-            &bench,
-            &bench.token(json!({"role": "agent", "agent": "d2"})).await,
-        )
-        .await;
+        let shown = desk(&bench, &bench.token(json!({"role": "agent", "agent": "d2"})).await).await;
         assert_eq!(text_at(&shown, "/call/queue"), "closers");
-        assert_eq!(
-            shown.to_string().contains("Ann Lee"),
-            client == "acme",
-            "{shown}"
-        );
+        assert_eq!(shown.to_string().contains("Ann Lee"), client == "acme", "{shown}");
         bench.context.stop.cancel();
     }
 }

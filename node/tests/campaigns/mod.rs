@@ -49,9 +49,7 @@ async fn exchange() -> Bench {
 /// The same, with `more` appended to the campaign's section.
 async fn exchange_with(more: &str) -> Bench {
     let bench = bench().await;
-    let (_, example) = PAGE
-        .split_once("```toml\n")
-        .expect("the page has an example");
+    let (_, example) = PAGE.split_once("```toml\n").expect("the page has an example");
     let (example, _) = example.split_once("```").expect("it has an end");
     assert!(example.contains(SEASON), "{example}");
     // Its customers live in Germany.
@@ -61,22 +59,16 @@ async fn exchange_with(more: &str) -> Bench {
     let (status, _, text) = bench.ask("POST", "/v1/site", Some(&applied)).await;
     assert_eq!(status, 200, "{text}");
     let day = jiff::Zoned::now().date() - jiff::Span::new().days(800);
-    for (customer, number, product, model) in [
-        ("C1", NUMBER, "HP-9", "Heat pump 9"),
-        ("C2", "+493012345679", "WM-7", "Washing machine 7"),
-    ] {
+    for (customer, number, product, model) in
+        [("C1", NUMBER, "HP-9", "Heat pump 9"), ("C2", "+493012345679", "WM-7", "Washing machine 7")]
+    {
         let person = json!({"name": "Ann", "numbers": [number]});
         put(&bench, &format!("/v1/customers/{customer}"), person).await;
         let thing = json!({"fields": {"model": model}});
         put(&bench, &format!("/v1/records/product/{product}"), thing).await;
         let bought = json!({"customer": customer,
             "fields": {"product": product, "date": day.to_string()}});
-        put(
-            &bench,
-            &format!("/v1/records/purchase/P-{customer}"),
-            bought,
-        )
-        .await;
+        put(&bench, &format!("/v1/records/purchase/P-{customer}"), bought).await;
     }
     let open = json!({"id": "h", "type": "hours_override", "hours": "calls", "open": true,
         "for_s": 3_600});
@@ -188,10 +180,7 @@ async fn a_customer_is_listed_called_and_says_no() {
     assert_eq!(tried["callable"], json!(0), "{tried}");
     let wish = json!({"campaign": "heat-pump-check", "customer": "C1"});
     let (status, _, text) = bench.ask("POST", "/v1/tasks", Some(&wish)).await;
-    assert!(
-        status == 409 && text.contains("is on the do-not-call list"),
-        "{text}"
-    );
+    assert!(status == 409 && text.contains("is on the do-not-call list"), "{text}");
     call_for_case(&bench, &own).await;
     make_tomorrow_now(&bench).await;
     bench.context.stop.cancel();
@@ -228,31 +217,16 @@ async fn impossible_dnc_entry_blocks_the_real_number_and_raises_an_alarm() {
     use strowger_model::command::{CrmChange, NewOptOut, TaskChange};
 
     let bench = exchange().await;
-    let stored = NewOptOut {
-        number: "+4903012345678".parse().expect("digits"),
-        why: String::new(),
-        call: None,
-    };
+    let stored = NewOptOut { number: "+4903012345678".parse().expect("digits"), why: String::new(), call: None };
     let change = CrmChange::Task(TaskChange::OptOut(vec![stored]));
-    assert!(
-        strowger_service::crm::customers::propose(&bench.context, None, change)
-            .await
-            .is_ok()
-    );
-    tokio::spawn(strowger_background::outbound::number_audit::run(
-        bench.context.clone(),
-    ));
+    assert!(strowger_service::crm::customers::propose(&bench.context, None, change).await.is_ok());
+    tokio::spawn(strowger_background::outbound::number_audit::run(bench.context.clone()));
     let alarmed = async {
         while !bench.get("/v1/alarms").await.to_string().contains("SW0703") {
             tokio::time::sleep(std::time::Duration::from_millis(50)).await;
         }
     };
-    tokio::time::timeout(std::time::Duration::from_secs(30), alarmed)
-        .await
-        .expect("the entry is reported");
+    tokio::time::timeout(std::time::Duration::from_secs(30), alarmed).await.expect("the entry is reported");
     assert!(bench.get("/v1/optouts").await.to_string().contains(NUMBER));
-    assert_eq!(
-        bench.get(&format!("{CAMPAIGN}/try")).await["callable"],
-        json!(0)
-    );
+    assert_eq!(bench.get(&format!("{CAMPAIGN}/try")).await["callable"], json!(0));
 }

@@ -37,9 +37,7 @@ async fn complaint_is_kept_from_the_talk_until_it_is_closed() {
             "subject": "It leaks", "fields": {"product": "WM-7"}, "call_back": "2 hours"}});
     let given = bench.status(&other, "POST", "/v1/commands", &end).await;
     assert_eq!(given.0, 403, "it is not the talk of that agent");
-    let (status, _, text) = bench
-        .ask_as(Some(&own), "POST", "/v1/commands", Some(&end))
-        .await;
+    let (status, _, text) = bench.ask_as(Some(&own), "POST", "/v1/commands", Some(&end)).await;
     assert_eq!(status, 200, "{text}");
 
     let page = bench.get("/v1/cases?customer=ann").await;
@@ -55,34 +53,21 @@ async fn complaint_is_kept_from_the_talk_until_it_is_closed() {
         assert_eq!(text_at(&page, place), wanted, "{place}: {page}");
     }
     let (_, desk, text) = bench.ask_as(Some(&own), "GET", "/v1/desk", None).await;
-    assert_eq!(
-        text_at(&desk, "/card/cases/0/subject"),
-        "It leaks",
-        "{text}"
-    );
+    assert_eq!(text_at(&desk, "/card/cases/0/subject"), "It leaks", "{text}");
     assert_eq!(text_at(&desk, "/cases/0/subject"), "It leaks", "{text}");
 
     let path = format!("/v1/cases/{}", text_at(&page, "/cases/0/id"));
-    assert_eq!(
-        bench.status(&other, "GET", &path, &Value::Null).await.0,
-        404
-    );
+    assert_eq!(bench.status(&other, "GET", &path, &Value::Null).await.0, 404);
     let given = json!({"owner": "a1", "note": "ask the workshop"});
     let (status, case, text) = bench.ask_as(Some(&own), "PATCH", &path, Some(&given)).await;
     assert_eq!(status, 200, "{text}");
     assert_eq!(text_at(&case, "/notes/0/text"), "ask the workshop");
-    let (_, mine, text) = bench
-        .ask_as(Some(&other), "GET", "/v1/cases?mine=true", None)
-        .await;
+    let (_, mine, text) = bench.ask_as(Some(&other), "GET", "/v1/cases?mine=true", None).await;
     assert_eq!(text_at(&mine, "/cases/0/subject"), "It leaks", "{text}");
 
     let closed = json!({"state": "closed"});
     let (status, case, text) = bench.ask("PATCH", &path, Some(&closed)).await;
-    assert_eq!(
-        (status, text_at(&case, "/state")),
-        (200, "closed"),
-        "{text}"
-    );
+    assert_eq!((status, text_at(&case, "/state")), (200, "closed"), "{text}");
     assert_eq!(bench.get("/v1/cases").await["cases"], json!([]));
     let all = bench.get("/v1/cases?state=all&kind=complaint").await;
     assert_eq!(text_at(&all, "/cases/0/owner"), "agent:a1", "{all}");
@@ -103,26 +88,10 @@ async fn mistakes_about_a_case_are_told_and_change_nothing() {
     for (wish, wanted, told) in [
         (json!({}), 400, "missing case type"),
         (json!({"kind": "complant"}), 400, "complaint"),
-        (
-            json!({"kind": "repair", "due": "soon"}),
-            400,
-            "invalid time",
-        ),
-        (
-            json!({"kind": "repair", "due": "2001-01-01"}),
-            409,
-            "is in the past",
-        ),
-        (
-            json!({"kind": "repair", "owner": "zoe"}),
-            400,
-            "invalid owner",
-        ),
-        (
-            json!({"kind": "repair", "fields": {"colour": "red"}}),
-            400,
-            "colour",
-        ),
+        (json!({"kind": "repair", "due": "soon"}), 400, "invalid time"),
+        (json!({"kind": "repair", "due": "2001-01-01"}), 409, "is in the past"),
+        (json!({"kind": "repair", "owner": "zoe"}), 400, "invalid owner"),
+        (json!({"kind": "repair", "fields": {"colour": "red"}}), 400, "colour"),
         (json!({"kind": "repair", "customer": "C9"}), 400, "C9"),
     ] {
         let (status, _, text) = bench.ask("POST", "/v1/cases", Some(&wish)).await;
@@ -153,9 +122,7 @@ async fn opening_runs_actions_unless_the_request_skips_them() {
 #[tokio::test(flavor = "multi_thread")]
 async fn external_id_admits_an_overdue_case_once() {
     let bench = bench().await;
-    bench
-        .ask("POST", "/v1/site", Some(&upload(SITE, &[], false)))
-        .await;
+    bench.ask("POST", "/v1/site", Some(&upload(SITE, &[], false))).await;
     for (id, expected) in [("T-1", 200), ("T-1", 409), ("T-10", 200), ("", 409)] {
         let request = json!({"kind": "repair", "external_id": id, "due": "2020-01-01"});
         let (status, _, text) = bench.ask("POST", "/v1/cases", Some(&request)).await;

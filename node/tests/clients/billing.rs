@@ -31,10 +31,7 @@ async fn post(bench: &Bench, token: &str, path: &str, body: Value) -> Value {
 async fn handle_conversation(bench: &Bench, agent: &str, id: usize) {
     let message = json!({"id": id.to_string(), "from": format!("user{id}"), "text": "hello"});
     let received = post(bench, SECRET, "/connectors/shop/messages", message).await;
-    let path = format!(
-        "/v1/interactions/{}/commands",
-        text_at(&received, "/interaction")
-    );
+    let path = format!("/v1/interactions/{}/commands", text_at(&received, "/interaction"));
     for command in ["accept", "close"] {
         post(bench, agent, &path, json!({"type": command})).await;
     }
@@ -42,54 +39,30 @@ async fn handle_conversation(bench: &Bench, agent: &str, id: usize) {
 
 async fn assert_handled(bench: &Bench, expected: [u64; 2]) {
     for (client, expected) in ["acme", "zeta"].into_iter().zip(expected) {
-        let statement = bench
-            .get(&format!("/v1/clients/{client}/statements/now"))
-            .await;
+        let statement = bench.get(&format!("/v1/clients/{client}/statements/now")).await;
         let mut figures = statement["figures"].as_array().expect("a list").iter();
         let handled = figures.find(|one| one["name"] == "connector_handled");
-        assert_eq!(
-            handled.and_then(|one| one["value"].as_u64()).unwrap_or(0),
-            expected,
-            "{client}"
-        );
+        assert_eq!(handled.and_then(|one| one["value"].as_u64()).unwrap_or(0), expected, "{client}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_interval_is_split_exactly_between_the_owners_of_a_queue() {
     let endpoint = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
-    let more = MORE.replace(
-        "ADDRESS",
-        &endpoint.local_addr().expect("bound").to_string(),
-    );
+    let more = MORE.replace("ADDRESS", &endpoint.local_addr().expect("bound").to_string());
     let bench = Bench::for_two(&more, FILES).await;
     let agent = bench.token(json!({"role": "agent", "agent": "g1"})).await;
-    let (to_acme, rename) = (
-        ("client = \"zeta\"", "client = \"acme\""),
-        ("zeta-sales", "renamed"),
-    );
+    let (to_acme, rename) = (("client = \"zeta\"", "client = \"acme\""), ("zeta-sales", "renamed"));
     let mut expected = [0, 1];
     handle_conversation(&bench, &agent, 0).await;
     for (id, ((old, new), owner)) in (1..).zip([(to_acme, 0), (rename, 1), (to_acme, 0)]) {
         let text = format!("{}{more}", site()).replace(old, new);
-        post(
-            &bench,
-            &bench.token,
-            "/v1/site",
-            upload(&text, FILES, false),
-        )
-        .await;
+        post(&bench, &bench.token, "/v1/site", upload(&text, FILES, false)).await;
         assert_handled(&bench, expected).await;
         handle_conversation(&bench, &agent, id).await;
         expected[owner] += 1;
     }
-    post(
-        &bench,
-        &bench.token,
-        "/v1/site/rollback",
-        json!({"version": 1}),
-    )
-    .await;
+    post(&bench, &bench.token, "/v1/site/rollback", json!({"version": 1})).await;
     handle_conversation(&bench, &agent, 4).await;
     assert_handled(&bench, [2, 3]).await;
     bench.context.stop.cancel();

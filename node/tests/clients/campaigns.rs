@@ -68,65 +68,33 @@ delete brief |";
 async fn edit(bench: &Bench, token: &str, line: &str) -> (u16, String) {
     let mut words = line.split_whitespace();
     let (op, name) = (words.next(), words.next());
-    let required = ["queue=main", "hours=calls"]
-        .into_iter()
-        .filter(|_| op == Some("create"));
-    let pairs = required
-        .chain(words)
-        .filter_map(|word| word.split_once('='));
-    let values: Map<String, Value> = pairs
-        .map(|(key, value)| (key.to_owned(), value.into()))
-        .collect();
-    let body =
-        json!({"edits": [{"op": op, "section": "campaign", "name": name, "values": values}]});
-    let (status, _, text) = bench
-        .ask_as(Some(token), "POST", "/v1/site/edits", Some(&body))
-        .await;
+    let required = ["queue=main", "hours=calls"].into_iter().filter(|_| op == Some("create"));
+    let pairs = required.chain(words).filter_map(|word| word.split_once('='));
+    let values: Map<String, Value> = pairs.map(|(key, value)| (key.to_owned(), value.into())).collect();
+    let body = json!({"edits": [{"op": op, "section": "campaign", "name": name, "values": values}]});
+    let (status, _, text) = bench.ask_as(Some(token), "POST", "/v1/site/edits", Some(&body)).await;
     (status, text)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_delegated_campaign_stays_within_scope_and_limits() {
-    for scope in [
-        json!({"role": "admin", "client": "acme"}),
-        json!({"role": "supervisor", "queues": ["main"]}),
-    ] {
+    for scope in [json!({"role": "admin", "client": "acme"}), json!({"role": "supervisor", "queues": ["main"]})] {
         let bench = Bench::for_two(MORE, &[]).await;
         let token = bench.token(scope).await;
         for (line, error) in EDITS.lines().filter_map(|line| line.split_once('|')) {
             let (status, text) = edit(&bench, &token, line).await;
-            assert!(
-                (status == 200) == error.is_empty() && text.contains(error.trim()),
-                "{line}: {text}"
-            );
+            assert!((status == 200) == error.is_empty() && text.contains(error.trim()), "{line}: {text}");
         }
         let site = bench.context.site().expect("applied");
         let new = site.campaign(&"new".into()).expect("created");
-        assert_eq!(
-            (
-                new.dialer.abandon_max_percent,
-                new.calls_per_day,
-                new.attempts
-            ),
-            (2, Some(50), 5)
-        );
+        assert_eq!((new.dialer.abandon_max_percent, new.calls_per_day, new.attempts), (2, Some(50), 5));
         assert!(new.dialer.local_hours);
         assert_eq!(new.trunk, Some("out".into()));
 
-        let rollback = async || {
-            bench
-                .status(&token, "POST", "/v1/site/rollback", &json!({}))
-                .await
-                .0
-        };
+        let rollback = async || bench.status(&token, "POST", "/v1/site/rollback", &json!({})).await.0;
         assert_eq!(rollback().await, 200);
         assert_eq!(bench.get("/v1/campaigns/brief").await["calls_per_day"], 5);
-        assert_eq!(
-            edit(&bench, &bench.token, "update brief calls_per_day=10")
-                .await
-                .0,
-            200
-        );
+        assert_eq!(edit(&bench, &bench.token, "update brief calls_per_day=10").await.0, 200);
         assert_eq!(rollback().await, 403, "it would restore a higher limit");
         assert_eq!(bench.get("/v1/campaigns/brief").await["calls_per_day"], 10);
         bench.context.stop.cancel();
@@ -140,25 +108,14 @@ async fn a_reused_name_does_not_inherit_another_clients_leads() {
     let (status, _, text) = bench.ask("POST", "/v1/tasks", Some(&lead)).await;
     assert_eq!(status, 200, "{text}");
     assert_eq!(edit(&bench, &bench.token, "delete theirs").await.0, 200);
-    let token = bench
-        .token(json!({"role": "admin", "client": "acme"}))
-        .await;
+    let token = bench.token(json!({"role": "admin", "client": "acme"})).await;
     let (_, text) = edit(&bench, &token, "create theirs").await;
     assert!(text.contains("SW0490"), "{text}");
 
-    let owner = bench
-        .token(json!({"name": "owner", "role": "admin", "client": "zeta"}))
-        .await;
+    let owner = bench.token(json!({"name": "owner", "role": "admin", "client": "zeta"})).await;
     let (_, text) = edit(&bench, &owner, "create theirs queue=zeta-sales").await;
     assert!(text.contains("resumes the 1 open lead"), "{text}");
-    let paused = bench
-        .status(
-            &owner,
-            "PATCH",
-            "/v1/campaigns/theirs/lists/secret",
-            &json!({"paused": true}),
-        )
-        .await;
+    let paused = bench.status(&owner, "PATCH", "/v1/campaigns/theirs/lists/secret", &json!({"paused": true})).await;
     assert_eq!(paused.0, 200, "{}", paused.1);
     bench.context.stop.cancel();
 }
@@ -167,9 +124,7 @@ async fn a_reused_name_does_not_inherit_another_clients_leads() {
 async fn an_import_preview_equals_the_import_and_stores_nothing() {
     let bench = Bench::for_two(MORE, &[]).await;
     let post = async |path: &str, body: &Value| {
-        let (status, result, text) = bench
-            .ask("POST", &format!("/v1/campaigns/strict/{path}"), Some(body))
-            .await;
+        let (status, result, text) = bench.ask("POST", &format!("/v1/campaigns/strict/{path}"), Some(body)).await;
         assert_eq!(status, 200, "{text}");
         result
     };
@@ -179,20 +134,9 @@ async fn an_import_preview_equals_the_import_and_stores_nothing() {
     };
     post("lists/old/leads", &upload("finished", &[1])).await;
     post("lists/old/leads", &upload("dial", &[2, 3])).await;
-    let uploads = [
-        upload("dnc", &[3]),
-        upload("dial", &[1, 2, 3, 4, 4]),
-        upload("dial", &[4]),
-    ];
-    let preview = post(
-        "import-preview",
-        &json!({"list": "new", "uploads": uploads}),
-    )
-    .await;
-    assert_eq!(
-        ["reached", "known", "dnc", "made"].map(|count| preview[1][count].clone()),
-        [1, 2, 1, 1]
-    );
+    let uploads = [upload("dnc", &[3]), upload("dial", &[1, 2, 3, 4, 4]), upload("dial", &[4])];
+    let preview = post("import-preview", &json!({"list": "new", "uploads": uploads})).await;
+    assert_eq!(["reached", "known", "dnc", "made"].map(|count| preview[1][count].clone()), [1, 2, 1, 1]);
     for (index, upload) in uploads.iter().enumerate() {
         assert_eq!(post("lists/new/leads", upload).await, preview[index]);
     }

@@ -97,13 +97,7 @@ struct Run {
 }
 
 fn read(text: &str) -> Option<(Arc<Site>, String)> {
-    let read = strowger_site::read_with_imports(
-        "site.toml",
-        text,
-        &Files::new(),
-        &ImportedExtensions::new(),
-    )
-    .ok()?;
+    let read = strowger_site::read_with_imports("site.toml", text, &Files::new(), &ImportedExtensions::new()).ok()?;
     Some((Arc::new(read.site), read.text))
 }
 
@@ -115,14 +109,7 @@ impl Run {
         let call = world.call("1002", "1011");
         let (prompt, _) = world.row(call).prompt().expect("the greeting");
         let leg = world.caller_leg(call);
-        world.observe(
-            call,
-            vec![Observation::MenuAnswered {
-                leg,
-                prompt,
-                answer: MenuAnswer::Silence,
-            }],
-        );
+        world.observe(call, vec![Observation::MenuAnswered { leg, prompt, answer: MenuAnswer::Silence }]);
         world.run();
         world.advance(5_000);
         world.leaves(call);
@@ -140,19 +127,12 @@ impl Run {
             is_client_admin: false,
             extension: None,
         };
-        let Reply::Token { token, .. } = world.propose(Command::TokenCreate {
-            spec: scope.clone(),
-            lasts_ms: None,
-            options: Default::default(),
-        }) else {
+        let Reply::Token { token, .. } =
+            world.propose(Command::TokenCreate { spec: scope.clone(), lasts_ms: None, options: Default::default() })
+        else {
             panic!("the token is refused");
         };
-        Self {
-            world,
-            scope,
-            author: Author::Token(token),
-            versions: vec![first],
-        }
+        Self { world, scope, author: Author::Token(token), versions: vec![first] }
     }
 
     fn is_scoped(&self) -> bool {
@@ -163,31 +143,17 @@ impl Run {
     fn take(&mut self, step: &str, dice: &mut Dice) -> Option<()> {
         let words: Vec<&str> = step.split(' ').collect();
         if words[0] == "forward" {
-            let change = ForwardChange {
-                when: ForwardWhen::Always,
-                to: words.get(2).map(ToString::to_string),
-            };
-            let wish = ForwardRequest {
-                changes: vec![change],
-                ..ForwardRequest::default()
-            };
-            return (self.world.act(Action::Forward {
-                extension: words[1].into(),
-                wish,
-            }) == Reply::Done)
-                .then_some(());
+            let change = ForwardChange { when: ForwardWhen::Always, to: words.get(2).map(ToString::to_string) };
+            let wish = ForwardRequest { changes: vec![change], ..ForwardRequest::default() };
+            return (self.world.act(Action::Forward { extension: words[1].into(), wish }) == Reply::Done).then_some(());
         }
         let editor = Editor {
             queues: self.is_scoped().then(|| ["main".into()].into()),
             client: self.scope.client.clone(),
             ..self.world.state(Editor::from_state)
         };
-        let open =
-            |(site, text): &(Arc<Site>, String)| Draft::new(Arc::clone(site), text).expect("TOML");
-        let (mut draft, base) = (
-            open(self.versions.last()?),
-            u64::try_from(self.versions.len()).ok()?,
-        );
+        let open = |(site, text): &(Arc<Site>, String)| Draft::new(Arc::clone(site), text).expect("TOML");
+        let (mut draft, base) = (open(self.versions.last()?), u64::try_from(self.versions.len()).ok()?);
         let rollback = (step == "rollback").then(|| dice.between(1, base));
         let (site, text) = if let Some(version) = rollback {
             let earlier = &self.versions[usize::try_from(version - 1).ok()?];
@@ -195,28 +161,13 @@ impl Run {
             earlier.clone()
         } else {
             let pairs = words.iter().filter_map(|word| word.split_once('='));
-            let values: Values = pairs
-                .map(|(key, value)| (key.to_owned(), value.into()))
-                .collect();
-            let edit =
-                json!({"op": words[0], "section": words[1], "name": words[2], "values": values});
-            editor
-                .edit(
-                    &mut draft,
-                    &[serde_json::from_value(edit).expect("an edit")],
-                    &Files::new(),
-                )
-                .ok()?;
+            let values: Values = pairs.map(|(key, value)| (key.to_owned(), value.into())).collect();
+            let edit = json!({"op": words[0], "section": words[1], "name": words[2], "values": values});
+            editor.edit(&mut draft, &[serde_json::from_value(edit).expect("an edit")], &Files::new()).ok()?;
             read(&draft.text())?
         };
         self.versions.push((Arc::clone(&site), text.clone()));
-        let site = SiteApply {
-            site,
-            text,
-            base,
-            secrets: Vec::new(),
-            times: Vec::new(),
-        };
+        let site = SiteApply { site, text, base, secrets: Vec::new(), times: Vec::new() };
         let command = Box::new(match rollback {
             Some(version) => Command::SiteRollback { site, version },
             None => Command::SiteApply(site),
@@ -229,10 +180,7 @@ impl Run {
             reason: None,
             idempotency: None,
         };
-        assert_eq!(
-            self.world.propose(Command::Given(given)),
-            Reply::Site { version: base + 1 }
-        );
+        assert_eq!(self.world.propose(Command::Given(given)), Reply::Site { version: base + 1 });
         Some(())
     }
 
@@ -246,47 +194,24 @@ impl Run {
         if self.world.is_live(call) {
             self.world.leaves(call);
         }
-        row.legs
-            .iter()
-            .any(|leg| matches!(leg.role, LegRole::Trunk(..)))
-            || self.is_scoped()
-                && row
-                    .visit
-                    .is_some_and(|visit| visit.queue.as_str() == "other")
+        row.legs.iter().any(|leg| matches!(leg.role, LegRole::Trunk(..)))
+            || self.is_scoped() && row.visit.is_some_and(|visit| visit.queue.as_str() == "other")
     }
 
     /// A right that the supervisor did not have at the start.
     fn gained_right(&mut self) -> Option<&'static str> {
-        let (site, mailbox) = (
-            Arc::clone(&self.versions.last()?.0),
-            (tenant(), "1011".into()),
-        );
-        let own = || {
-            site.agents
-                .values()
-                .filter(|agent| agent.queues.contains(&"main".into()))
-        };
+        let (site, mailbox) = (Arc::clone(&self.versions.last()?.0), (tenant(), "1011".into()));
+        let own = || site.agents.values().filter(|agent| agent.queues.contains(&"main".into()));
         let has_agent_at = |number: &str| own().any(|agent| agent.extension == Some(number.into()));
-        let is_queues = site
-            .mailboxes
-            .all
-            .values()
-            .any(|spec| matches!(spec.owner, MailboxOwner::Queue(_)));
-        if (has_agent_at("1011") || is_queues)
-            && self
-                .world
-                .state(|state| state.voicemail_counts(&mailbox).new > 0)
-        {
+        let is_queues = site.mailboxes.all.values().any(|spec| matches!(spec.owner, MailboxOwner::Queue(_)));
+        if (has_agent_at("1011") || is_queues) && self.world.state(|state| state.voicemail_counts(&mailbox).new > 0) {
             Some("private voicemail")
         } else if self.is_scoped()
-            && (has_agent_at("1003")
-                || has_agent_at("1011")
-                || own().any(|agent| agent.queues.len() > 1))
+            && (has_agent_at("1003") || has_agent_at("1011") || own().any(|agent| agent.queues.len() > 1))
         {
             Some("someone else's extension or queue")
         } else {
-            self.escapes("4008")
-                .then_some("an external or foreign destination")
+            self.escapes("4008").then_some("an external or foreign destination")
         }
     }
 }

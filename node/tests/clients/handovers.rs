@@ -59,20 +59,12 @@ impl Centre {
         let bench = Bench::for_two(MORE, &[]).await;
         let call = recorded_call(&bench).await;
         let recording = text_at(&bench.get("/v1/recordings").await, "/0/id").to_owned();
-        let ids = vec![
-            call.to_string(),
-            scored_review(&bench, call).await,
-            recording,
-        ];
+        let ids = vec![call.to_string(), scored_review(&bench, call).await, recording];
         let mut centre = Self { bench, ids };
-        let case =
-            json!({"kind": "complaint", "subject": "late", "client": "zeta", "owner": "agent:g1"});
+        let case = json!({"kind": "complaint", "subject": "late", "client": "zeta", "owner": "agent:g1"});
         let case = text_at(&centre.post("/v1/cases", case).await, "/id").to_owned();
         let closed = json!({"state": "closed"});
-        let (status, _, text) = centre
-            .bench
-            .ask("PATCH", &format!("/v1/cases/{case}"), Some(&closed))
-            .await;
+        let (status, _, text) = centre.bench.ask("PATCH", &format!("/v1/cases/{case}"), Some(&closed)).await;
         assert_eq!(status, 200, "{text}");
         centre.ids.push(case);
         centre
@@ -106,52 +98,26 @@ impl Centre {
     }
 
     async fn enrol(&self, inviter: &str, user: Value) -> String {
-        let (_, invited, text) = self
-            .bench
-            .ask_as(Some(inviter), "POST", "/v1/users", Some(&user))
-            .await;
+        let (_, invited, text) = self.bench.ask_as(Some(inviter), "POST", "/v1/users", Some(&user)).await;
         let (_, secret) = text_at(&invited, "/link").split_once('#').expect(&text);
-        let session = self
-            .post(
-                "/v1/login/invitation",
-                json!({"invitation": secret, "password": PASSWORD}),
-            )
-            .await;
+        let session = self.post("/v1/login/invitation", json!({"invitation": secret, "password": PASSWORD})).await;
         text_at(&session, "/token").to_owned()
     }
 
     /// The read operations and events that show a token something of g1's work.
     async fn traces(&self, token: &str) -> Vec<String> {
         let reads = ops::all().filter(|one| one.method == "GET" && one.path.starts_with("/v1"));
-        let mut paths: Vec<String> = reads
-            .flat_map(|one| self.ids.iter().map(move |id| one.path.replace("{id}", id)))
-            .collect();
+        let mut paths: Vec<String> =
+            reads.flat_map(|one| self.ids.iter().map(move |id| one.path.replace("{id}", id))).collect();
         // Binary downloads are authorised by the same rows.
-        paths.retain(|path| {
-            !["{", "openapi", "/file", "/sound", "/audio"]
-                .iter()
-                .any(|part| path.contains(part))
-        });
+        paths.retain(|path| !["{", "openapi", "/file", "/sound", "/audio"].iter().any(|part| path.contains(part)));
         paths.dedup();
         for of in ["agent", "client"] {
-            paths.extend([
-                format!("/v1/figures?of={of}"),
-                format!("/v1/figures/intervals?of={of}"),
-            ]);
+            paths.extend([format!("/v1/figures?of={of}"), format!("/v1/figures/intervals?of={of}")]);
         }
-        let counts = [
-            "\"answered\":1",
-            "\"calls\":1",
-            "reviews\":1",
-            "\"last_caller\":{",
-        ];
-        let has_trace = |text: &str| {
-            self.ids
-                .iter()
-                .map(String::as_str)
-                .chain(counts)
-                .any(|trace| text.contains(trace))
-        };
+        let counts = ["\"answered\":1", "\"calls\":1", "reviews\":1", "\"last_caller\":{"];
+        let has_trace =
+            |text: &str| self.ids.iter().map(String::as_str).chain(counts).any(|trace| text.contains(trace));
         let mut found = Vec::new();
         for path in paths {
             let (status, _, text) = self.bench.ask_as(Some(token), "GET", &path, None).await;
@@ -170,8 +136,7 @@ impl Centre {
             if event["type"] == "command.outcome" {
                 return found;
             }
-            found
-                .extend(has_trace(&event.to_string()).then(|| text_at(&event, "/type").to_owned()));
+            found.extend(has_trace(&event.to_string()).then(|| text_at(&event, "/type").to_owned()));
         }
     }
 
@@ -186,11 +151,7 @@ impl Centre {
         assert_eq!(status, 200, "{report}");
         for (route, index) in [("cdrs", 0), ("reviews", 1), ("cases", 3)] {
             let id = &self.ids[index];
-            assert_eq!(
-                report.contains(id),
-                get(&format!("/v1/{route}/{id}")).await.0 == 200,
-                "{id}"
-            );
+            assert_eq!(report.contains(id), get(&format!("/v1/{route}/{id}")).await.0 == 200, "{id}");
         }
     }
 
@@ -200,20 +161,8 @@ impl Centre {
 
     async fn assert_history(&self, token: &str, paths: &[&str]) {
         let traces = self.traces(token).await;
-        for path in [
-            "/v1/cdrs/page",
-            "/v1/recordings",
-            "/v1/reviews",
-            "/v1/cases/case",
-            "call.",
-        ]
-        .iter()
-        .chain(paths)
-        {
-            assert!(
-                traces.iter().any(|trace| trace.starts_with(path)),
-                "{path}: {traces:?}"
-            );
+        for path in ["/v1/cdrs/page", "/v1/recordings", "/v1/reviews", "/v1/cases/case", "call."].iter().chain(paths) {
+            assert!(traces.iter().any(|trace| trace.starts_with(path)), "{path}: {traces:?}");
         }
     }
 
@@ -243,22 +192,10 @@ async fn recorded_call(bench: &Bench) -> CallId {
 }
 
 async fn scored_review(bench: &Bench, call: CallId) -> String {
-    let (_, review, text) = bench
-        .ask(
-            "POST",
-            "/v1/reviews",
-            Some(&json!({"contact": call.to_string()})),
-        )
-        .await;
+    let (_, review, text) = bench.ask("POST", "/v1/reviews", Some(&json!({"contact": call.to_string()}))).await;
     let id = review["id"].as_str().expect(&text);
     let score = json!({"answers": {"zeta-criterion": 1}});
-    let (status, _, text) = bench
-        .ask(
-            "POST",
-            &format!("/v1/reviews/{id}/evaluations"),
-            Some(&score),
-        )
-        .await;
+    let (status, _, text) = bench.ask("POST", &format!("/v1/reviews/{id}/evaluations"), Some(&score)).await;
     assert_eq!(status, 200, "{text}");
     id.to_owned()
 }
@@ -272,44 +209,25 @@ fn edited(old: &str, new: &str) -> Value {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reused_agent_id_has_no_history_until_a_rollback() {
     let centre = Centre::new().await;
-    let original = centre
-        .bench
-        .token(json!({"role": "agent", "agent": "g1"}))
-        .await;
+    let original = centre.bench.token(json!({"role": "agent", "agent": "g1"})).await;
     centre.apply("\"g1\"", "\"g2\"").await;
     let acme = centre.supervisor(json!({"client": "acme"})).await;
     let agent = json!({"name": "g1", "values": {"extension": "1050", "queues": ["main"]}});
-    assert_eq!(
-        centre
-            .try_post(&acme, "/v1/site/objects/agent", agent)
-            .await
-            .0,
-        200
-    );
-    let successor = centre
-        .bench
-        .token(json!({"role": "agent", "agent": "g1"}))
-        .await;
+    assert_eq!(centre.try_post(&acme, "/v1/site/objects/agent", agent).await.0, 200);
+    let successor = centre.bench.token(json!({"role": "agent", "agent": "g1"})).await;
     for token in [&centre.invite(&acme).await, &acme, &successor] {
         centre.assert_blank(token).await;
     }
     assert!(centre.bench.context.authenticate(&original).is_none());
-    centre
-        .post("/v1/site/rollback", json!({"version": 1}))
-        .await;
+    centre.post("/v1/site/rollback", json!({"version": 1})).await;
     assert!(centre.bench.context.authenticate(&successor).is_none());
-    centre
-        .assert_history(&original, &["/v1/desk/history"])
-        .await;
+    centre.assert_history(&original, &["/v1/desk/history"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_queue_and_its_agents_move_to_another_client_without_their_history() {
     let centre = Centre::new().await;
-    let witness = centre
-        .bench
-        .token(json!({"role": "agent", "agent": "g1"}))
-        .await;
+    let witness = centre.bench.token(json!({"role": "agent", "agent": "g1"})).await;
     centre.apply("client = \"zeta\"", "client = \"acme\"").await;
     let acme = centre.supervisor(json!({"client": "acme"})).await;
     let newcomer = centre.supervisor(json!({"queues": ["zeta-sales"]})).await;
@@ -325,19 +243,10 @@ async fn the_tokens_of_a_reused_queue_name_see_only_their_own_queue() {
     let original = centre.supervisor(json!({"queues": ["zeta-sales"]})).await;
     centre.apply("zeta-sales", "interim").await;
     let change = centre.apply("ring_s = 600", "ring_s = 60").await;
-    for (name, key, value) in [
-        ("new", "queues", json!(["zeta-sales"])),
-        ("own", "client", json!("zeta")),
-    ] {
-        centre
-            .assert_saved_report_agrees(&centre.supervisor(json!({"name": name, key: value})).await)
-            .await;
+    for (name, key, value) in [("new", "queues", json!(["zeta-sales"])), ("own", "client", json!("zeta"))] {
+        centre.assert_saved_report_agrees(&centre.supervisor(json!({"name": name, key: value})).await).await;
     }
-    assert!(
-        change["warnings"]
-            .to_string()
-            .contains("queue zeta-sales does not inherit")
-    );
+    assert!(change["warnings"].to_string().contains("queue zeta-sales does not inherit"));
     let successor = centre.supervisor(json!({"queues": ["zeta-sales"]})).await;
     // The agent is the same person, and keeps their own statistics and cases, which the saved report lists.
     let traces = centre.traces(&successor).await;
@@ -353,18 +262,10 @@ async fn the_tokens_of_a_reused_queue_name_see_only_their_own_queue() {
     centre.bench.caller_leaves(call).await;
     let path = format!("/v1/cdrs/{call}");
     let status = async |token: &str| centre.bench.ask_as(Some(token), "GET", &path, None).await.0;
-    assert_eq!(
-        [status(&original).await, status(&successor).await],
-        [404, 200]
-    );
-    let (_, figures, _) = centre
-        .bench
-        .ask_as(Some(&successor), "GET", "/v1/figures", None)
-        .await;
+    assert_eq!([status(&original).await, status(&successor).await], [404, 200]);
+    let (_, figures, _) = centre.bench.ask_as(Some(&successor), "GET", "/v1/figures", None).await;
     assert_eq!(figures[0]["offered"], 1);
-    centre
-        .post("/v1/site/rollback", json!({"version": 1}))
-        .await;
+    centre.post("/v1/site/rollback", json!({"version": 1})).await;
     assert_eq!(status(&original).await, 404);
     centre.assert_history(&original, &["/v1/overview"]).await;
 }
@@ -372,33 +273,14 @@ async fn the_tokens_of_a_reused_queue_name_see_only_their_own_queue() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_invitation_opens_no_calls_beyond_the_inviters_queues() {
     let centre = Centre::new().await;
-    centre
-        .apply("queues = [\"zeta-sales\"]\nrecord", "record")
-        .await;
-    centre
-        .post(
-            "/v1/site/objects/queue",
-            json!({"name": "desk", "values": {}}),
-        )
-        .await;
+    centre.apply("queues = [\"zeta-sales\"]\nrecord", "record").await;
+    centre.post("/v1/site/objects/queue", json!({"name": "desk", "values": {}})).await;
     let supervisor = centre.supervisor(json!({"queues": ["desk"]})).await;
     let claim = json!({"queues": ["desk"]});
-    assert_eq!(
-        centre
-            .bench
-            .status(&supervisor, "PATCH", "/v1/site/objects/agent/g1", &claim)
-            .await
-            .0,
-        200
-    );
+    assert_eq!(centre.bench.status(&supervisor, "PATCH", "/v1/site/objects/agent/g1", &claim).await.0, 200);
     // These have the agent's totals, which the supervisor sees too.
     let traces = centre.traces(&centre.invite(&supervisor).await).await;
-    assert!(
-        traces
-            .iter()
-            .all(|trace| trace == "/v1/desk" || trace == "/v1/agents"),
-        "{traces:?}"
-    );
+    assert!(traces.iter().all(|trace| trace == "/v1/desk" || trace == "/v1/agents"), "{traces:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -408,42 +290,21 @@ async fn a_client_or_campaign_name_with_data_is_not_given_to_another() {
     let campaign = |queue: &str| {
         edited(
             "[[hours]]",
-            &format!(
-                "[[campaign]]\nname = \"spring\"\nqueue = \"{queue}\"\nhours = \"office\"\n[[hours]]"
-            ),
+            &format!("[[campaign]]\nname = \"spring\"\nqueue = \"{queue}\"\nhours = \"office\"\n[[hours]]"),
         )
     };
     centre.post("/v1/site", campaign("zeta-sales")).await;
-    centre
-        .post(
-            "/v1/tasks",
-            json!({"campaign": "spring", "number": "+494099449944"}),
-        )
-        .await;
-    assert_eq!(
-        centre.try_post(admin, "/v1/site", campaign("main")).await,
-        refused
-    );
+    centre.post("/v1/tasks", json!({"campaign": "spring", "number": "+494099449944"})).await;
+    assert_eq!(centre.try_post(admin, "/v1/site", campaign("main")).await, refused);
     centre.apply("\"acme\"", "\"other\"").await;
-    assert_eq!(
-        centre.try_post(admin, "/v1/site", campaign("main")).await,
-        refused
-    );
+    assert_eq!(centre.try_post(admin, "/v1/site", campaign("main")).await, refused);
     // Acme has no data, and the campaign returns to its own queue.
     centre.post("/v1/site", campaign("zeta-sales")).await;
     let zeta = centre.supervisor(json!({"client": "zeta"})).await;
-    let (_, _, tasks) = centre
-        .bench
-        .ask_as(Some(&zeta), "GET", "/v1/tasks?campaign=spring", None)
-        .await;
+    let (_, _, tasks) = centre.bench.ask_as(Some(&zeta), "GET", "/v1/tasks?campaign=spring", None).await;
     assert!(tasks.contains("99449944"), "{tasks}");
     centre.apply("\"zeta\"", "\"other\"").await;
-    assert_eq!(
-        centre
-            .try_post(admin, "/v1/site", edited("ring_s = 600", "ring_s = 60"))
-            .await,
-        refused
-    );
+    assert_eq!(centre.try_post(admin, "/v1/site", edited("ring_s = 600", "ring_s = 60")).await, refused);
     centre.post("/v1/site/rollback", json!({})).await;
     centre.assert_history(&zeta, &[]).await;
 }
@@ -457,22 +318,9 @@ async fn a_supervisor_cannot_combine_overflow_and_external_forwarding() {
         centre.try_post(&acme, "/v1/commands", command).await.0
     };
     let target = json!({"no_agents": "extension:1001"});
-    let overflow = async || {
-        centre
-            .bench
-            .status(&acme, "PATCH", "/v1/site/objects/queue/main", &target)
-            .await
-            .0
-    };
+    let overflow = async || centre.bench.status(&acme, "PATCH", "/v1/site/objects/queue/main", &target).await.0;
     assert_eq!([forward("0151234567").await, overflow().await], [200, 403]);
-    assert_eq!(
-        [
-            forward("").await,
-            overflow().await,
-            forward("0151234567").await
-        ],
-        [200, 200, 403]
-    );
+    assert_eq!([forward("").await, overflow().await, forward("0151234567").await], [200, 200, 403]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -484,10 +332,7 @@ async fn disabling_a_user_closes_its_stream_and_refuses_logins() {
     while !events.next().await.is_close() {}
     assert_eq!(centre.bench.get("/v1/users").await[0]["disabled"], true);
     let login = json!({"user": "gil", "password": PASSWORD});
-    assert_eq!(
-        centre.try_post("", "/v1/login", login.clone()).await,
-        (403, "SW0491".to_owned())
-    );
+    assert_eq!(centre.try_post("", "/v1/login", login.clone()).await, (403, "SW0491".to_owned()));
     centre.post("/v1/users/gil/enable", json!({})).await;
     centre.post("/v1/login", login).await;
     assert!(centre.bench.context.authenticate(&session).is_none());
@@ -497,55 +342,31 @@ async fn disabling_a_user_closes_its_stream_and_refuses_logins() {
 async fn a_rollback_neither_undoes_a_sip_password_reset_nor_passes_a_password_on() {
     let centre = Centre::new().await;
     centre.apply("1001-1003", "1001-1004").await;
-    let reset = centre
-        .post("/v1/extensions/1001/reset-password", json!({}))
-        .await;
+    let reset = centre.post("/v1/extensions/1001/reset-password", json!({})).await;
     centre.post("/v1/site/rollback", json!({})).await;
     let change = centre.apply("1001-1003", "1001-1005").await;
     assert_eq!(text_at(&change, "/generated/0/extension"), "1004");
     let (context, tenant, extension) = (&centre.bench.context, "demo".into(), "1001".into());
     let rows = context.cluster.rows();
     let wanted = Credentials::from_password("1001", "demo.invalid", text_at(&reset, "/password"));
-    assert!(
-        context
-            .vault
-            .credentials(&*rows, &tenant, &extension)
-            .is_some_and(|stored| *stored == wanted)
-    );
-    assert_eq!(
-        context
-            .vault
-            .former_credentials(&*rows, &tenant, &extension)
-            .len(),
-        1
-    );
+    assert!(context.vault.credentials(&*rows, &tenant, &extension).is_some_and(|stored| *stored == wanted));
+    assert_eq!(context.vault.former_credentials(&*rows, &tenant, &extension).len(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_late_review_does_not_count_for_the_next_holder_of_an_agent_id() {
     let bench = Bench::for_two(MORE, &[]).await;
     let call = recorded_call(&bench).await;
-    let centre = Centre {
-        bench,
-        ids: Vec::new(),
-    };
+    let centre = Centre { bench, ids: Vec::new() };
     let agent = json!({"role": "agent", "agent": "g1"});
     let original = centre.bench.token(agent.clone()).await;
     centre.apply("\"g1\"", "\"g2\"").await;
     centre.apply("ring_s = 600", "ring_s = 60").await;
     scored_review(&centre.bench, call).await;
     let successor = centre.bench.token(agent).await;
-    assert_eq!(
-        centre.get(&successor, "/v1/quality/scores").await,
-        json!([])
-    );
-    centre
-        .post("/v1/site/rollback", json!({"version": 1}))
-        .await;
-    assert_eq!(
-        centre.get(&original, "/v1/quality/scores").await[0]["reviews"],
-        1
-    );
+    assert_eq!(centre.get(&successor, "/v1/quality/scores").await, json!([]));
+    centre.post("/v1/site/rollback", json!({"version": 1})).await;
+    assert_eq!(centre.get(&original, "/v1/quality/scores").await[0]["reviews"], 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -559,9 +380,7 @@ async fn targets_hide_the_previous_holder_of_a_queue_name() {
              owner = 'Sales'\nqueues = ['zeta-sales']\n"
         )
     });
-    centre
-        .apply("[[hours]]", &(targets.concat() + "[[hours]]"))
-        .await;
+    centre.apply("[[hours]]", &(targets.concat() + "[[hours]]")).await;
     let successor = centre.supervisor(json!({"queues": ["zeta-sales"]})).await;
     for name in metrics {
         for (token, has_sample) in [(&centre.bench.token, true), (&successor, false)] {
@@ -583,13 +402,8 @@ async fn a_clients_agent_cannot_hand_a_case_to_another_client() {
         ("zeta", "agent:zorro", 200),
         ("zeta", "queue:zeta-sales", 200),
     ] {
-        let case =
-            json!({"kind": "complaint", "subject": "late", "client": client, "owner": owner});
-        assert_eq!(
-            centre.try_post(&agent, "/v1/cases", case).await.0,
-            status,
-            "{client} {owner}"
-        );
+        let case = json!({"kind": "complaint", "subject": "late", "client": client, "owner": owner});
+        assert_eq!(centre.try_post(&agent, "/v1/cases", case).await.0, status, "{client} {owner}");
     }
 }
 
@@ -636,17 +450,10 @@ impl Centre {
 async fn statistics_stay_with_the_client_that_owned_the_queue() {
     let centre = Centre::new().await;
     let logins = [
-        centre
-            .supervisor(json!({"name": "a", "client": "acme"}))
-            .await,
-        centre
-            .supervisor(json!({"name": "z", "client": "zeta"}))
-            .await,
+        centre.supervisor(json!({"name": "a", "client": "acme"})).await,
+        centre.supervisor(json!({"name": "z", "client": "zeta"})).await,
     ];
-    let (to_acme, rename) = (
-        ("client = \"zeta\"", "client = \"acme\""),
-        ("zeta-sales", "renamed"),
-    );
+    let (to_acme, rename) = (("client = \"zeta\"", "client = \"acme\""), ("zeta-sales", "renamed"));
     let mut expected = [0, 1];
     // More changes than a name has terms. After the rename, the move reuses the name.
     for ((old, new), owner) in [(to_acme, 0), (rename, 1), (to_acme, 0)].repeat(6) {
@@ -655,9 +462,7 @@ async fn statistics_stay_with_the_client_that_owned_the_queue() {
         expected[owner] += 1;
         centre.assert_answered(&logins, expected).await;
         if expected[0] % 2 == 0 {
-            centre
-                .post("/v1/site/rollback", json!({"version": 1}))
-                .await;
+            centre.post("/v1/site/rollback", json!({"version": 1})).await;
             centre.assert_answered(&logins, expected).await;
         }
     }
@@ -667,17 +472,10 @@ async fn statistics_stay_with_the_client_that_owned_the_queue() {
 async fn a_users_new_role_and_queues_apply_from_the_next_login() {
     let centre = Centre::new().await;
     let (bench, admin) = (&centre.bench, &centre.bench.token);
-    let session = centre
-        .enrol(
-            admin,
-            json!({"name": "sue", "role": "supervisor", "queues": ["main"]}),
-        )
-        .await;
+    let session = centre.enrol(admin, json!({"name": "sue", "role": "supervisor", "queues": ["main"]})).await;
     centre.invite(admin).await;
     let version = bench.get("/v1/users/sue").await["version"].clone();
-    let acme = bench
-        .token(json!({"role": "admin", "client": "acme"}))
-        .await;
+    let acme = bench.token(json!({"role": "admin", "client": "acme"})).await;
     centre.apply("zeta-sales", "interim").await;
     centre.apply("ring_s = 600", "ring_s = 60").await;
     let pinned = format!("sue?version={version}");
@@ -686,38 +484,20 @@ async fn a_users_new_role_and_queues_apply_from_the_next_login() {
         (&acme, "sue", json!({"role": "admin"}), 404),
         (admin, "gil", json!({"queues": ["main"]}), 400),
         (admin, "sue", json!({"queues": ["none"]}), 404),
-        (
-            admin,
-            pinned.as_str(),
-            json!({"queues": ["zeta-sales"]}),
-            200,
-        ),
+        (admin, pinned.as_str(), json!({"queues": ["zeta-sales"]}), 200),
         (admin, pinned.as_str(), json!({"role": "admin"}), 409),
         (admin, "sue", json!({"role": "reader"}), 200),
     ] {
-        let found = bench
-            .status(token, "PATCH", &format!("/v1/users/{user}"), &edit)
-            .await;
+        let found = bench.status(token, "PATCH", &format!("/v1/users/{user}"), &edit).await;
         assert_eq!(found.0, status, "{edit}");
     }
-    assert_eq!(
-        bench
-            .ask("DELETE", &format!("/v1/users/sue?version={version}"), None)
-            .await
-            .0,
-        409
-    );
+    assert_eq!(bench.ask("DELETE", &format!("/v1/users/sue?version={version}"), None).await.0, 409);
     assert!(bench.context.authenticate(&session).is_none());
-    let login = centre
-        .post("/v1/login", json!({"user": "sue", "password": PASSWORD}))
-        .await;
+    let login = centre.post("/v1/login", json!({"user": "sue", "password": PASSWORD})).await;
     let session = text_at(&login, "/token");
     assert_eq!(centre.get(session, "/v1/session").await["role"], "reader");
     let queues = centre.get(session, "/v1/queues").await;
-    assert!(
-        queues[0]["name"] == "zeta-sales" && queues[1].is_null(),
-        "{queues}"
-    );
+    assert!(queues[0]["name"] == "zeta-sales" && queues[1].is_null(), "{queues}");
     let (status, _, cdrs) = bench.ask_as(Some(session), "GET", "/v1/cdrs", None).await;
     assert!(status == 200 && !cdrs.contains(&centre.ids[0]), "{cdrs}");
 }
@@ -728,37 +508,20 @@ async fn a_replay_does_not_mistake_an_agent_for_the_next_holder_of_the_id() {
     let context = &centre.bench.context;
     let path = format!("/v1/replay?at={}", context.now().rfc3339());
     let replayed = async |token: &str| {
-        context
-            .analytics
-            .catch_up(std::time::Duration::from_secs(60))
-            .expect("the feed");
+        context.analytics.catch_up(std::time::Duration::from_secs(60)).expect("the feed");
         let floor = centre.get(token, &path).await;
-        let agent = floor["agents"]
-            .as_array()?
-            .iter()
-            .find(|one| one["id"] == "g1")?;
+        let agent = floor["agents"].as_array()?.iter().find(|one| one["id"] == "g1")?;
         Some(json!([agent["former"], agent["name"], agent["queues"]]))
     };
     let before = replayed(&centre.bench.token).await;
     assert_eq!(before, Some(json!([false, null, ["zeta-sales"]])));
     centre.apply("\"g1\"", "\"g2\"").await;
-    let values =
-        json!({"name": "Successor", "extension": "1050", "queues": ["main"], "signed_in": true});
-    centre
-        .post(
-            "/v1/site/objects/agent",
-            json!({"name": "g1", "values": values}),
-        )
-        .await;
-    assert_eq!(
-        replayed(&centre.bench.token).await,
-        Some(json!([true, null, []]))
-    );
+    let values = json!({"name": "Successor", "extension": "1050", "queues": ["main"], "signed_in": true});
+    centre.post("/v1/site/objects/agent", json!({"name": "g1", "values": values})).await;
+    assert_eq!(replayed(&centre.bench.token).await, Some(json!([true, null, []])));
     for scope in [json!({"client": "acme"}), json!({"queues": ["main"]})] {
         assert_eq!(replayed(&centre.supervisor(scope).await).await, None);
     }
-    centre
-        .post("/v1/site/rollback", json!({"version": 1}))
-        .await;
+    centre.post("/v1/site/rollback", json!({"version": 1})).await;
     assert_eq!(replayed(&centre.bench.token).await, before);
 }

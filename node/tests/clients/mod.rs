@@ -57,17 +57,9 @@ impl Bench {
         let answer = async |path: &str, name: &str| {
             let path = path.replace("NAME", name);
             let (status, answer, _) = self.ask_as(Some(token), "GET", &path, None).await;
-            (
-                status,
-                text_at(&answer, "/error/what").replace(name, "NAME"),
-            )
+            (status, text_at(&answer, "/error/what").replace(name, "NAME"))
         };
-        for path in [
-            "/v1/calls/NAME",
-            "/v1/calls/NAME/why",
-            "/v1/calls/NAME/sentence",
-            "/v1/cdrs/NAME",
-        ] {
+        for path in ["/v1/calls/NAME", "/v1/calls/NAME/why", "/v1/calls/NAME/sentence", "/v1/cdrs/NAME"] {
             let wanted = answer(path, &CallId(u64::MAX).to_string()).await;
             assert_eq!(wanted.0, 404, "{path}");
             for call in foreign {
@@ -85,11 +77,7 @@ impl Bench {
         let ask = async |path: &str| self.ask_as(Some(token), "GET", path, None).await;
         let path = "/v1/clients/acme/statements/now";
         let (status, statement, text) = ask(path).await;
-        assert_eq!(
-            (status, &statement["is_over"]),
-            (200, &json!(false)),
-            "{text}"
-        );
+        assert_eq!((status, &statement["is_over"]), (200, &json!(false)), "{text}");
         assert_eq!(statement["costs"], json!([]), "that is not for the company");
         let wallboard = self.token(json!({"role": "reader"})).await;
         let (_, seen, text) = self.ask_as(Some(&wallboard), "GET", path, None).await;
@@ -103,11 +91,7 @@ impl Bench {
         // The same list comes here in one piece. The token is a reader's, to whom other answers hide numbers.
         let calls = text_at(abandoned, "/calls").replace("/cdrs?", "/cdrs/page?");
         let (_, behind, text) = ask(&calls).await;
-        assert_eq!(
-            text_at(&behind, "/records/0/call"),
-            over.to_string(),
-            "{text}"
-        );
+        assert_eq!(text_at(&behind, "/records/0/call"), over.to_string(), "{text}");
         assert_eq!(behind["records"].as_array().map(Vec::len), Some(1));
 
         let month = {
@@ -117,10 +101,7 @@ impl Bench {
         let month = month.expect("there is a site");
         let sent = async || {
             let sending = statements::finalise(&self.context, month.clone()).await;
-            let reader = StatementAudience {
-                language: Language::En,
-                sees_costs: false,
-            };
+            let reader = StatementAudience { language: Language::En, sees_costs: false };
             sending.expect("kept").view(reader)
         };
         let first = sent().await;
@@ -154,9 +135,7 @@ impl Bench {
 async fn another_clients_calls_look_nonexistent() {
     let bench = Bench::for_two("", &[]).await;
     let [foreign, _] = bench.calls_of_two().await;
-    let token = bench
-        .token(json!({"role": "reader", "client": "acme"}))
-        .await;
+    let token = bench.token(json!({"role": "reader", "client": "acme"})).await;
     bench.hides(&token, foreign).await;
     bench.context.stop.cancel();
 }
@@ -165,9 +144,7 @@ async fn another_clients_calls_look_nonexistent() {
 async fn a_client_sees_its_own_figures_calls_and_records() {
     let bench = Bench::for_two("", &[]).await;
     let [_, [live, over]] = bench.calls_of_two().await;
-    let token = bench
-        .token(json!({"role": "reader", "client": "acme"}))
-        .await;
+    let token = bench.token(json!({"role": "reader", "client": "acme"})).await;
     let list = async |path: &str| {
         let (status, list, text) = bench.ask_as(Some(&token), "GET", path, None).await;
         assert_eq!(status, 200, "{path}: {text}");
@@ -192,10 +169,7 @@ async fn a_client_sees_its_own_figures_calls_and_records() {
         }
     }
     let behind = "/v1/cdrs/page?queue=main&counted=abandoned";
-    assert_eq!(
-        text_at(&list(behind).await, "/records/0/call"),
-        over.to_string()
-    );
+    assert_eq!(text_at(&list(behind).await, "/records/0/call"), over.to_string());
     bench.tells_the_month(&token, [live, over]).await;
     bench.context.stop.cancel();
 }

@@ -25,62 +25,31 @@ async fn enrol(bench: &Bench, user: Value) -> String {
 }
 
 async fn set(bench: &Bench, token: &str, name: &str, edit: Value) -> u16 {
-    bench
-        .status(token, "PATCH", &format!("/v1/users/{name}"), &edit)
-        .await
-        .0
+    bench.status(token, "PATCH", &format!("/v1/users/{name}"), &edit).await.0
 }
 
 /// The queues that sue sees after a new login.
 async fn queues(bench: &Bench) -> Vec<Value> {
-    let sue = session(
-        bench,
-        "/v1/login",
-        json!({"user": "sue", "password": PASSWORD}),
-    )
-    .await;
+    let sue = session(bench, "/v1/login", json!({"user": "sue", "password": PASSWORD})).await;
     let (_, list, text) = bench.ask_as(Some(&sue), "GET", "/v1/queues", None).await;
-    list.as_array()
-        .expect(&text)
-        .iter()
-        .map(|one| one["name"].clone())
-        .collect()
+    list.as_array().expect(&text).iter().map(|one| one["name"].clone()).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_scope_ends_sessions_and_keeps_the_password() {
     let bench = &Bench::for_two("", &[]).await;
     let admin = &bench.token;
-    let sue = enrol(
-        bench,
-        json!({"name": "sue", "role": "supervisor", "queues": ["main"]}),
-    )
-    .await;
+    let sue = enrol(bench, json!({"name": "sue", "role": "supervisor", "queues": ["main"]})).await;
     let mut events = bench.events_as(&sue, "now").await;
-    assert_eq!(
-        set(bench, admin, "sue", json!({"queues": ["none"]})).await,
-        404
-    );
-    assert_eq!(
-        set(bench, admin, "sue", json!({"queues": ["main"]})).await,
-        200
-    );
+    assert_eq!(set(bench, admin, "sue", json!({"queues": ["none"]})).await, 404);
+    assert_eq!(set(bench, admin, "sue", json!({"queues": ["main"]})).await, 200);
     assert_eq!(set(bench, &sue, "sue", json!({"queues": []})).await, 403);
-    assert_eq!(
-        set(bench, admin, "Sue", json!({"role": "reader"})).await,
-        200
-    );
+    assert_eq!(set(bench, admin, "Sue", json!({"role": "reader"})).await, 200);
     while !events.next().await.is_close() {}
     assert!(bench.context.authenticate(&sue).is_none());
-    assert_eq!(
-        bench.get("/v1/audit").await[0]["on"],
-        "sue (reader queue:main; was supervisor queue:main)"
-    );
+    assert_eq!(bench.get("/v1/audit").await[0]["on"], "sue (reader queue:main; was supervisor queue:main)");
     assert_eq!(queues(bench).await, ["main"]);
-    assert_eq!(
-        set(bench, admin, "sue", json!({"client": "zeta"})).await,
-        200
-    );
+    assert_eq!(set(bench, admin, "sue", json!({"client": "zeta"})).await, 200);
     assert_eq!(queues(bench).await, ["zeta-sales"]);
     bench.context.stop.cancel();
 }
@@ -89,24 +58,14 @@ async fn a_new_scope_ends_sessions_and_keeps_the_password() {
 async fn a_reused_queue_name_needs_an_explicit_grant() {
     let spare = "[[queue]]\nname = \"spare\"\n";
     let bench = &Bench::for_two(spare, &[]).await;
-    enrol(
-        bench,
-        json!({"name": "sue", "role": "reader", "queues": ["spare"]}),
-    )
-    .await;
+    enrol(bench, json!({"name": "sue", "role": "reader", "queues": ["spare"]})).await;
     for more in ["", spare] {
         let body = upload(&format!("{}{more}", site()), &[], false);
         assert_eq!(bench.ask("POST", "/v1/site", Some(&body)).await.0, 200);
     }
-    assert_eq!(
-        set(bench, &bench.token, "sue", json!({"role": "supervisor"})).await,
-        409
-    );
+    assert_eq!(set(bench, &bench.token, "sue", json!({"role": "supervisor"})).await, 409);
     assert!(queues(bench).await.is_empty());
-    assert_eq!(
-        set(bench, &bench.token, "sue", json!({"queues": ["spare"]})).await,
-        200
-    );
+    assert_eq!(set(bench, &bench.token, "sue", json!({"queues": ["spare"]})).await, 200);
     assert_eq!(queues(bench).await, ["spare"]);
     bench.context.stop.cancel();
 }
@@ -114,16 +73,8 @@ async fn a_reused_queue_name_needs_an_explicit_grant() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_edit_neither_escalates_nor_crosses_clients() {
     let bench = &Bench::for_two("", &[]).await;
-    let ada = enrol(
-        bench,
-        json!({"name": "ada", "role": "admin", "client": "acme"}),
-    )
-    .await;
-    invite(
-        bench,
-        json!({"name": "bob", "role": "reader", "client": "acme"}),
-    )
-    .await;
+    let ada = enrol(bench, json!({"name": "ada", "role": "admin", "client": "acme"})).await;
+    invite(bench, json!({"name": "bob", "role": "reader", "client": "acme"})).await;
     let link = invite(bench, json!({"name": "zelda", "role": "agent"})).await;
     for (name, edit, status) in [
         ("zelda", json!({"client": "acme"}), 404),
@@ -136,17 +87,8 @@ async fn an_edit_neither_escalates_nor_crosses_clients() {
         assert_eq!(set(bench, &ada, name, edit.clone()).await, status, "{edit}");
     }
     assert_eq!(bench.get("/v1/users/bob").await["client"], "acme");
-    assert_eq!(
-        set(bench, &bench.token, "zelda", json!({"role": "admin"})).await,
-        200
-    );
-    assert_eq!(
-        bench
-            .ask("POST", "/v1/login/invitation", Some(&link))
-            .await
-            .0,
-        404
-    );
+    assert_eq!(set(bench, &bench.token, "zelda", json!({"role": "admin"})).await, 200);
+    assert_eq!(bench.ask("POST", "/v1/login/invitation", Some(&link)).await.0, 404);
     bench.context.stop.cancel();
 }
 
@@ -162,10 +104,7 @@ async fn the_last_administrator_and_a_namesake_are_protected() {
         let path = format!("/v1/users/sue{verb}");
         assert_eq!(bench.status(&sue, method, &path, &edit).await.1, "SW1266");
         let path = format!("{path}?version={version}");
-        assert_eq!(
-            bench.status(&bench.token, method, &path, &edit).await.1,
-            "SW1265"
-        );
+        assert_eq!(bench.status(&bench.token, method, &path, &edit).await.1, "SW1265");
     }
     enrol(bench, json!({"name": "ada", "role": "admin"})).await;
     assert_eq!(set(bench, &sue, "sue", edit).await, 200);

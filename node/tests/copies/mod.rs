@@ -44,8 +44,7 @@ impl Web {
                 let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
                 let head = head.join("\n").to_ascii_lowercase();
                 let (status, state, file) = *own.file.lock().expect("nobody panicked");
-                let is_known =
-                    status == 200 && head.contains(&format!("if-none-match: \"{state}\""));
+                let is_known = status == 200 && head.contains(&format!("if-none-match: \"{state}\""));
                 let (status, file) = if is_known { (304, "") } else { (status, file) };
                 own.asked.lock().expect("nobody panicked").push(head);
                 let length = file.len();
@@ -69,9 +68,7 @@ impl Bench {
     /// Puts a site in force that has a table copied.
     async fn copies(&self, from: &str, files: &[(&str, &[u8])]) {
         let site = format!("{SITE}[[copy]]\nname = \"people\"\n{from}\n");
-        let (status, _, text) = self
-            .ask("POST", "/v1/site", Some(&upload(&site, files, false)))
-            .await;
+        let (status, _, text) = self.ask("POST", "/v1/site", Some(&upload(&site, files, false))).await;
         assert_eq!(status, 200, "{text}");
     }
 
@@ -98,73 +95,39 @@ fn counts(copy: &Value) -> [u64; 4] {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_table_on_a_web_server_is_copied_when_it_changes() {
     let (bench, web, told) = (bench().await, Web::start(), &mut BTreeSet::new());
-    bench
-        .copies(&format!("url = \"http://{}/c.csv\"", web.address), &[])
-        .await;
-    web.has(
-        200,
-        "a",
-        "id,name,number,city\nC1,Li,+861062345678,Xian\nC2,Wu,soon,\nC3,Ma,,Wuhan\n",
-    );
+    bench.copies(&format!("url = \"http://{}/c.csv\"", web.address), &[]).await;
+    web.has(200, "a", "id,name,number,city\nC1,Li,+861062345678,Xian\nC2,Wu,soon,\nC3,Ma,,Wuhan\n");
     let copy = bench.copied(0, told).await;
-    assert_eq!(
-        (text_at(&copy, "/state"), counts(&copy)),
-        ("ended", [3, 2, 0, 1]),
-        "{copy}"
-    );
+    assert_eq!((text_at(&copy, "/state"), counts(&copy)), ("ended", [3, 2, 0, 1]), "{copy}");
     let refused = bench.get("/v1/imports/copy%3Apeople/rejects").await;
     assert_eq!(refused.pointer("/0/line"), Some(&json!(3)));
     assert!(text_at(&refused, "/0/reason").contains("C2"), "{refused}");
 
     let patch = json!({"fields": {"city": "Beijing", "note": "kind"}});
-    assert_eq!(
-        bench.ask("PATCH", "/v1/customers/C1", Some(&patch)).await.0,
-        200
-    );
+    assert_eq!(bench.ask("PATCH", "/v1/customers/C1", Some(&patch)).await.0, 200);
     let copy = bench.copied(0, told).await;
     assert_eq!(counts(&copy), [3, 2, 0, 1], "it is not due yet");
-    web.has(
-        200,
-        "b",
-        "id,name,number,city\nC1,Li,+861062345678,Xian\nC2,Wu,,\n",
-    );
+    web.has(200, "b", "id,name,number,city\nC1,Li,+861062345678,Xian\nC2,Wu,,\n");
     let copy = bench.copied(1, told).await;
     assert_eq!(counts(&copy), [2, 1, 0, 0], "{copy}");
-    assert_eq!(
-        bench.city("C1").await,
-        "Beijing",
-        "its row is the same as before"
-    );
+    assert_eq!(bench.city("C1").await, "Beijing", "its row is the same as before");
     assert_eq!(bench.city("C3").await, "Wuhan", "nobody is removed");
-    assert_eq!(
-        counts(&bench.copied(2, told).await),
-        [0; 4],
-        "the file is the same"
-    );
+    assert_eq!(counts(&bench.copied(2, told).await), [0; 4], "the file is the same");
     web.has(200, "c", "id,city\nC1,Lhasa\n");
     assert_eq!(counts(&bench.copied(3, told).await), [1, 0, 1, 0]);
     let card = bench.get("/v1/customers/C1").await;
     let kept = ["/name", "/fields/city", "/fields/note"].map(|field| text_at(&card, field));
     assert_eq!(kept, ["Li", "Lhasa", "kind"], "other columns stay");
     let asked = web.asked.lock().expect("nobody panicked").clone();
-    let is_conditional: Vec<bool> = asked
-        .iter()
-        .map(|head| head.contains("if-none-match"))
-        .collect();
-    assert_eq!(
-        is_conditional,
-        [false, false, true, true],
-        "not while a row is refused"
-    );
+    let is_conditional: Vec<bool> = asked.iter().map(|head| head.contains("if-none-match")).collect();
+    assert_eq!(is_conditional, [false, false, true, true], "not while a row is refused");
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_table_that_cannot_be_copied_harms_nothing_and_is_told() {
     let (bench, web, told) = (bench().await, Web::start(), &mut BTreeSet::new());
-    bench
-        .copies(&format!("url = \"http://{}/c.csv\"", web.address), &[])
-        .await;
+    bench.copies(&format!("url = \"http://{}/c.csv\"", web.address), &[]).await;
     web.has(200, "a", "id,city\nC1,Xian\n");
     assert_eq!(counts(&bench.copied(0, told).await), [1, 1, 0, 0]);
     for (days, status, file, words) in [
@@ -184,11 +147,7 @@ async fn a_table_that_cannot_be_copied_harms_nothing_and_is_told() {
     assert_eq!(bench.city("C1").await, "Xian");
     bench.has_room.store(true, Ordering::Relaxed);
     let copy = bench.copied(5, told).await;
-    assert_eq!(
-        (text_at(&copy, "/state"), counts(&copy)),
-        ("ended", [1, 0, 1, 0]),
-        "{copy}"
-    );
+    assert_eq!((text_at(&copy, "/state"), counts(&copy)), ("ended", [1, 0, 1, 0]), "{copy}");
     let alarms = || {
         let conditions = bench.context.conditions.list();
         conditions.iter().filter(|one| one.code == "SW0662").count()
@@ -205,20 +164,13 @@ pub(super) struct Program(Child);
 impl Program {
     /// Starts it in a folder, with sections for what it answers. It listens at this address when this returns.
     pub(super) async fn start(folder: &Path, address: SocketAddr, sections: &str) -> Self {
-        let config =
-            format!("[strowger-sql]\nlisten = {address}\nsecret_file = own.secret\n{sections}");
+        let config = format!("[strowger-sql]\nlisten = {address}\nsecret_file = own.secret\n{sections}");
         for (name, text) in [("sql.ini", config.as_str()), ("own.secret", "geheim\n")] {
             std::fs::write(folder.join(name), text).expect("it is writable");
         }
-        let program = concat!(
-            env!("CARGO_MANIFEST_DIR"),
-            "/../packaging/dist/sql/strowger-sql"
-        );
+        let program = concat!(env!("CARGO_MANIFEST_DIR"), "/../packaging/dist/sql/strowger-sql");
         let mut python = Command::new("python3");
-        let started = python
-            .current_dir(folder)
-            .args([program, "sql.ini"])
-            .spawn();
+        let started = python.current_dir(folder).args([program, "sql.ini"]).spawn();
         let program = Self(started.expect("it runs"));
         for _ in 0..500 {
             if tokio::net::TcpStream::connect(address).await.is_ok() {
@@ -241,10 +193,7 @@ impl Drop for Program {
 /// Changes the database of a folder.
 pub(super) fn sql(folder: &Path, text: &str) {
     let script = "import sqlite3, sys; sqlite3.connect('crm.db').executescript(sys.argv[1])";
-    let done = Command::new("python3")
-        .current_dir(folder)
-        .args(["-c", script, text])
-        .status();
+    let done = Command::new("python3").current_dir(folder).args(["-c", script, text]).status();
     assert!(done.expect("tests need python3").success(), "{text}");
 }
 
@@ -262,14 +211,9 @@ async fn a_table_of_a_database_is_copied_with_what_has_changed() {
                    copy = SELECT id, city, seen FROM people WHERE seen >= {since}\n";
     let _program = Program::start(folder.path(), address, section).await;
     let from = format!("line = \"{address}\"\nsecret_file = \"own.secret\"");
-    bench
-        .copies(&from, &[("own.secret", b"geheim\n".as_slice())])
-        .await;
+    bench.copies(&from, &[("own.secret", b"geheim\n".as_slice())]).await;
     let first = bench.copied(0, told).await;
-    sql(
-        folder.path(),
-        "INSERT INTO people VALUES ('C3', 'Lhasa', '2026-01-03')",
-    );
+    sql(folder.path(), "INSERT INTO people VALUES ('C3', 'Lhasa', '2026-01-03')");
     let second = bench.copied(1, told).await;
     assert_eq!(counts(&first), [2, 2, 0, 0], "{first}");
     assert_eq!(counts(&second), [2, 1, 0, 0], "{second}");

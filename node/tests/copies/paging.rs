@@ -9,30 +9,14 @@ use crate::{bench, text_at};
 
 /// The expected target, the status and the body of each request.
 const SCRIPT: [(&str, u16, &str); 9] = [
-    (
-        "/c",
-        200,
-        r#"{"results": [{"id": "1"}], "paging": {"next": {"after": "1"}}}"#,
-    ),
+    ("/c", 200, r#"{"results": [{"id": "1"}], "paging": {"next": {"after": "1"}}}"#),
     ("/c?after=1", 502, ""),
     ("/c?after=1", 204, ""),
-    (
-        "/c?after=1",
-        200,
-        r#"{"results": [{"id": "2"}], "paging": {"next": {"after": "2"}}}"#,
-    ),
+    ("/c?after=1", 200, r#"{"results": [{"id": "2"}], "paging": {"next": {"after": "2"}}}"#),
     ("/c?after=2", 200, r#"{"results": [{"#),
-    (
-        "/c?after=2",
-        200,
-        r#"{"results": [{"id": "3"}], "total": 3}"#,
-    ),
+    ("/c?after=2", 200, r#"{"results": [{"id": "3"}], "total": 3}"#),
     ("/c", 200, r#"{"results": [{"id": "1"}], "has_more": true}"#),
-    (
-        "/c",
-        200,
-        r#"{"results": [{"id": "1"}], "meta": {"nextCursor": "x"}}"#,
-    ),
+    ("/c", 200, r#"{"results": [{"id": "1"}], "meta": {"nextCursor": "x"}}"#),
     ("/c", 200, r#"{"results": [{"id": "1"}], "total": 3}"#),
 ];
 
@@ -47,22 +31,14 @@ async fn a_sync_retries_pages_and_never_succeeds_on_a_part() {
             let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
             assert_eq!(head.first(), Some(&format!("GET {target} HTTP/1.1")));
             let response = format!("HTTP/1.1 {status} X\r\nConnection: close\r\n\r\n{body}");
-            stream
-                .write_all(response.as_bytes())
-                .expect("the client reads");
+            stream.write_all(response.as_bytes()).expect("the client reads");
         }
     });
     let (bench, told) = (bench().await, &mut BTreeSet::new());
-    let keys = format!(
-        "url = 'http://{address}/c'\nitems = 'results'\nfields = {{id = 'id', name = 'id'}}"
-    );
+    let keys = format!("url = 'http://{address}/c'\nitems = 'results'\nfields = {{id = 'id', name = 'id'}}");
     bench.copies(&keys, &[]).await;
     let copy = bench.copied(0, told).await;
-    assert_eq!(
-        (text_at(&copy, "/state"), counts(&copy)),
-        ("ended", [3, 3, 0, 0]),
-        "{copy}"
-    );
+    assert_eq!((text_at(&copy, "/state"), counts(&copy)), ("ended", [3, 3, 0, 0]), "{copy}");
     for (days, field) in [(1, "has_more"), (2, "nextCursor"), (3, "total")] {
         let copy = bench.copied(days, told).await;
         assert_eq!(text_at(&copy, "/state"), "failed", "{copy}");

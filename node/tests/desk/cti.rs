@@ -34,8 +34,7 @@ trunk = "carrier"
 /// The bench and Ann's token.
 async fn start() -> (Bench, String) {
     let bench = bench().await;
-    let site =
-        format!("{SITE}{CTI}").replace("[tenant]\n", "[tenant]\ncountry = \"49\"\narea = \"30\"\n");
+    let site = format!("{SITE}{CTI}").replace("[tenant]\n", "[tenant]\ncountry = \"49\"\narea = \"30\"\n");
     let applied = upload(&site, &[], false);
     let (status, _, text) = bench.ask("POST", "/v1/site", Some(&applied)).await;
     assert_eq!(status, 200, "{text}");
@@ -44,11 +43,7 @@ async fn start() -> (Bench, String) {
 }
 
 async fn answer_last(bench: &Bench, call: CallId) {
-    let leg = bench.context.state.read().calls[&call]
-        .legs
-        .last()
-        .expect("a leg")
-        .id;
+    let leg = bench.context.state.read().calls[&call].legs.last().expect("a leg").id;
     bench.observe(call, vec![answered(leg)]).await;
 }
 
@@ -66,23 +61,12 @@ async fn connect(bench: &Bench, from: &str, customer_first: bool) -> CallId {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_pause_without_a_queue_stays_in_scope() {
     let (bench, ann) = start().await;
-    let scoped = bench
-        .token(json!({"role": "supervisor", "queues": ["main"]}))
-        .await;
-    for (token, paused, expected) in [
-        (&scoped, true, [0, 1]),
-        (&ann, true, [0, 0]),
-        (&scoped, false, [1, 0]),
-    ] {
+    let scoped = bench.token(json!({"role": "supervisor", "queues": ["main"]})).await;
+    for (token, paused, expected) in [(&scoped, true, [0, 1]), (&ann, true, [0, 0]), (&scoped, false, [1, 0])] {
         let pause = json!({"type": "queue_pause", "agent": "ann", "paused": paused});
         assert_eq!(give(&bench, token, pause).await, 200);
-        let ready = ["main", "other"].map(|queue| {
-            bench
-                .context
-                .state
-                .read()
-                .free_agents(&("demo".into(), queue.into()))
-        });
+        let ready =
+            ["main", "other"].map(|queue| bench.context.state.read().free_agents(&("demo".into(), queue.into())));
         assert_eq!(ready, expected);
     }
     bench.context.stop.cancel();
@@ -96,21 +80,16 @@ async fn sent_dtmf_is_not_in_the_audit_log_or_the_call() {
     assert_eq!(give(&bench, &ann, dtmf).await, 200);
     for path in ["/v1/audit", "/v1/calls"] {
         let text = bench.get(path).await.to_string();
-        assert!(
-            text.contains(&call.to_string()) && !text.contains("47*11"),
-            "{text}"
-        );
+        assert!(text.contains(&call.to_string()) && !text.contains("47*11"), "{text}");
     }
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_desk_names_a_dialled_customer() {
-    for (from, field, shown) in [
-        ("1900", "/call/to", "9040555777"),
-        ("1901", "/call/from", "+4940555777"),
-        ("4008", "/call/to", "+4940555777"),
-    ] {
+    for (from, field, shown) in
+        [("1900", "/call/to", "9040555777"), ("1901", "/call/from", "+4940555777"), ("4008", "/call/to", "+4940555777")]
+    {
         let (bench, ann) = start().await;
         let call = connect(&bench, from, from == "4008").await;
         if from == "1901" {
@@ -138,16 +117,8 @@ async fn the_desk_lists_a_waiting_call() {
     let own = bench.leg(second, |role| matches!(role, LegRole::Extension(_)));
     bench.observe(second, vec![answered(own)]).await;
     let desk = read(&bench, &ann, "/v1/desk").await;
-    assert!(
-        desk["calls"][0]["answered_at"].is_string() && desk["calls"][1]["answered_at"].is_string(),
-        "{desk}"
-    );
-    let scoped = bench
-        .token(json!({"role": "supervisor", "queues": ["main"]}))
-        .await;
-    assert_eq!(
-        read(&bench, &scoped, "/v1/desk?agent=ann").await["calls"],
-        json!([])
-    );
+    assert!(desk["calls"][0]["answered_at"].is_string() && desk["calls"][1]["answered_at"].is_string(), "{desk}");
+    let scoped = bench.token(json!({"role": "supervisor", "queues": ["main"]})).await;
+    assert_eq!(read(&bench, &scoped, "/v1/desk?agent=ann").await["calls"], json!([]));
     bench.context.stop.cancel();
 }

@@ -29,29 +29,16 @@ queues = ["billing"]
 /// Agent c1 on a call for the client acme, with the tokens of c1 and jw.
 async fn on_call() -> (Bench, CallId, String, String) {
     let bench = bench().await;
-    let site = format!("{SITE}{AT_WORK}{MORE}")
-        .replace("name = \"main\"\n", "name = \"main\"\nclient = \"acme\"\n");
-    let (status, _, text) = bench
-        .ask("POST", "/v1/site", Some(&upload(&site, &[], false)))
-        .await;
+    let site = format!("{SITE}{AT_WORK}{MORE}").replace("name = \"main\"\n", "name = \"main\"\nclient = \"acme\"\n");
+    let (status, _, text) = bench.ask("POST", "/v1/site", Some(&upload(&site, &[], false))).await;
     assert_eq!(status, 200, "{text}");
     let own = bench.token(json!({"role": "agent", "agent": "c1"})).await;
     let colleague = bench.token(json!({"role": "agent", "agent": "jw"})).await;
-    assert_eq!(
-        give(
-            &bench,
-            &colleague,
-            json!({"type": "agent_sign_in", "agent": "jw"})
-        )
-        .await,
-        200
-    );
+    assert_eq!(give(&bench, &colleague, json!({"type": "agent_sign_in", "agent": "jw"})).await, 200);
     let id = bench.call().await;
     let agent = bench.leg(id, |role| matches!(role, LegRole::Agent(_)));
     let caller = bench.leg(id, |role| *role == LegRole::Caller);
-    bench
-        .observe(id, vec![answered(agent), answered(caller)])
-        .await;
+    bench.observe(id, vec![answered(agent), answered(caller)]).await;
     (bench, id, own, colleague)
 }
 
@@ -65,9 +52,7 @@ async fn customer_search_is_audited_and_limited_to_the_client() {
     let (bench, id, own, colleague) = on_call().await;
     for (id, client) in [("C1", Some("acme")), ("C2", Some("zeta")), ("C3", None)] {
         let profile = json!({"name": "Ann Lee", "client": client});
-        let put = bench
-            .ask("PUT", &format!("/v1/customers/{id}"), Some(&profile))
-            .await;
+        let put = bench.ask("PUT", &format!("/v1/customers/{id}"), Some(&profile)).await;
         assert_eq!(put.0, 200, "{}", put.2);
     }
     let path = "/v1/desk/customers?q=lee";
@@ -81,16 +66,10 @@ async fn customer_search_is_audited_and_limited_to_the_client() {
     let loan = json!({"queue": "main", "agent": "jw", "for_s": 600});
     let (status, _, text) = bench.ask("POST", "/v1/loans", Some(&loan)).await;
     assert_eq!(status, 200, "{text}");
-    assert_eq!(
-        ids(&read(&bench, &colleague, path).await),
-        ["C1", "C2", "C3"]
-    );
+    assert_eq!(ids(&read(&bench, &colleague, path).await), ["C1", "C2", "C3"]);
 
     let signed_out = bench.token(json!({"role": "agent", "agent": "a1"})).await;
-    assert_eq!(
-        bench.ask_as(Some(&signed_out), "GET", path, None).await.0,
-        403
-    );
+    assert_eq!(bench.ask_as(Some(&signed_out), "GET", path, None).await.0, 403);
     for text in ["a".to_owned(), "a".repeat(101)] {
         let path = format!("/v1/desk/customers?q={text}");
         assert_eq!(bench.ask_as(Some(&own), "GET", &path, None).await.0, 400);
@@ -99,10 +78,7 @@ async fn customer_search_is_audited_and_limited_to_the_client() {
         let attach = json!({"type": "call_customer", "call": id.to_string(), "customer": customer});
         assert_eq!(give(&bench, &own, attach).await, status, "{customer}");
     }
-    assert_eq!(
-        read(&bench, &own, "/v1/desk").await["card"]["customer"]["id"],
-        "C1"
-    );
+    assert_eq!(read(&bench, &own, "/v1/desk").await["card"]["customer"]["id"], "C1");
     bench.context.stop.cancel();
 }
 
@@ -117,42 +93,25 @@ async fn consult_is_shown_until_the_transfer_completes() {
     let consult = json!({"type": "call_transfer", "call": call, "to": to, "consult": true});
     assert_eq!(give(&bench, &own, consult).await, 200);
     let desk = read(&bench, &colleague, "/v1/desk").await;
-    assert_eq!(
-        desk["call"]["consult"],
-        json!({"incoming": true, "with": "c1", "answered": false})
-    );
+    assert_eq!(desk["call"]["consult"], json!({"incoming": true, "with": "c1", "answered": false}));
 
     let first = bench.leg(id, |role| matches!(role, LegRole::Agent(_)));
     let second = bench.leg(id, |role| matches!(role, LegRole::Extension(_)));
     bench.observe(id, vec![answered(second)]).await;
     let desk = read(&bench, &own, "/v1/desk").await;
-    assert_eq!(
-        desk["call"]["consult"],
-        json!({"incoming": false, "with": "Jürgen Weiß", "answered": true})
-    );
+    assert_eq!(desk["call"]["consult"], json!({"incoming": false, "with": "Jürgen Weiß", "answered": true}));
     assert_eq!(desk["call"]["with"], "1003");
-    assert_eq!(
-        read(&bench, &own, directory).await["entries"][0]["presence"],
-        "talking"
-    );
+    assert_eq!(read(&bench, &own, directory).await["entries"][0]["presence"], "talking");
 
-    assert_eq!(
-        give(&bench, &own, json!({"type": "call_complete", "call": call})).await,
-        200
-    );
+    assert_eq!(give(&bench, &own, json!({"type": "call_complete", "call": call})).await, 200);
     let desk = read(&bench, &colleague, "/v1/desk").await;
     assert_eq!(desk["call"]["consult"], Value::Null);
     assert_eq!(desk["call"]["transferred_by"], "c1");
 
     let caller = bench.leg(id, |role| *role == LegRole::Caller);
-    bench
-        .observe(id, vec![ended(first), ended(caller), ended(second)])
-        .await;
+    bench.observe(id, vec![ended(first), ended(caller), ended(second)]).await;
     let stranger = bench.token(json!({"role": "agent", "agent": "a1"})).await;
-    assert_eq!(
-        read(&bench, &stranger, "/v1/desk/history").await["calls"],
-        json!([])
-    );
+    assert_eq!(read(&bench, &stranger, "/v1/desk/history").await["calls"], json!([]));
     for token in [&own, &colleague] {
         let history = read(&bench, token, "/v1/desk/history").await;
         assert_eq!(history["calls"][0]["kind"], "in", "{history}");

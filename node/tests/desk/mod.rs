@@ -135,9 +135,7 @@ async fn a_desk_goes_with_the_call_from_ring_to_outcome() {
     };
     let caller = bench.leg(id, |role| *role == LegRole::Caller);
     bench.observe(id, vec![ended(rings)]).await;
-    bench
-        .observe(id, vec![answered(anew), answered(caller)])
-        .await;
+    bench.observe(id, vec![answered(anew), answered(caller)]).await;
     let desk = read(&bench, &own, "/v1/desk").await;
     assert_eq!(text_at(&desk, "/call/state"), "talking", "{desk}");
     pause_waits(&bench, &own).await;
@@ -192,8 +190,7 @@ async fn a_desk_names_the_party_to_whom_its_agent_is_passed_on() {
     let caller = bench.leg(id, |role| *role == LegRole::Caller);
     let both = vec![answered(agent), answered(caller)];
     bench.observe(id, both).await;
-    let pass_on =
-        json!({"type": "call_transfer", "call": id.to_string(), "to": "1900", "by": "1003"});
+    let pass_on = json!({"type": "call_transfer", "call": id.to_string(), "to": "1900", "by": "1003"});
     assert_eq!(give(&bench, &bench.token, pass_on).await, 200);
     let third = bench.leg(id, |role| matches!(role, LegRole::Extension(_)));
     bench.observe(id, vec![answered(third)]).await;
@@ -212,9 +209,7 @@ async fn a_call_for_help_stands_until_somebody_reacts() {
     assert_eq!(give(&bench, &own, help).await, 200);
     let calls_for_help = |alarms: &Value| {
         let mut alarms = alarms.as_array().into_iter().flatten();
-        alarms.any(|alarm| {
-            text_at(alarm, "/code") == "SW0670" && text_at(alarm, "/what").contains("please come")
-        })
+        alarms.any(|alarm| text_at(alarm, "/code") == "SW0670" && text_at(alarm, "/what").contains("please come"))
     };
     let alarms = read(&bench, &leader, "/v1/alarms").await;
     assert!(calls_for_help(&alarms), "{alarms}");
@@ -234,15 +229,9 @@ async fn a_call_for_help_stands_until_somebody_reacts() {
 #[tokio::test(flavor = "multi_thread")]
 async fn customers_are_found_by_any_word_of_their_name() {
     let bench = exchange().await;
-    for (id, name) in [
-        ("C1", "Anna Meyer"),
-        ("C2", "Meyer Meyer"),
-        ("C3", "李娜娜"),
-    ] {
+    for (id, name) in [("C1", "Anna Meyer"), ("C2", "Meyer Meyer"), ("C3", "李娜娜")] {
         let path = format!("/v1/customers/{id}");
-        let put = bench
-            .ask("PUT", &path, Some(&json!({ "name": name })))
-            .await;
+        let put = bench.ask("PUT", &path, Some(&json!({ "name": name }))).await;
         assert_eq!(put.0, 200, "{}", put.2);
     }
     // 娜娜
@@ -269,21 +258,16 @@ async fn usual_questions_are_found_in_every_writing() {
     // 保修
     for (words, wanted) in [
         // The company has written its own number there: it is for callers.
-        (
-            "guarantee&numbers=last4",
-            "Two years: call +49 30 12345678.",
-        ),
+        ("guarantee&numbers=last4", "Two years: call +49 30 12345678."),
         ("%E4%BF%9D%E4%BF%AE", "两年。"),
     ] {
         let found = read(&bench, &own, &format!("/v1/faq?q={words}")).await;
         assert_eq!(text_at(&found, "/0/answer"), wanted, "{found}");
     }
     let opened = |question: &str| json!({"type": "faq_opened", "question": question});
-    for (question, wanted) in [
-        ("How long is the guarantee?", 200),
-        ("How long is the guarantee?", 200),
-        ("How long is it?", 400),
-    ] {
+    for (question, wanted) in
+        [("How long is the guarantee?", 200), ("How long is the guarantee?", 200), ("How long is it?", 400)]
+    {
         assert_eq!(give(&bench, &own, opened(question)).await, wanted);
     }
     let first = read(&bench, &own, "/v1/faq?limit=1").await;

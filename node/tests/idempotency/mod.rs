@@ -9,33 +9,17 @@ use strowger_state::step::Step;
 
 use super::{Bench, SITE, bench_with, text_at, upload};
 
-const DEVICE: &str =
-    "[[extension]]\nrange = \"2001\"\ncontact = \"sip:2001@127.0.0.60:5080\"\nqualify_s = 0\n";
+const DEVICE: &str = "[[extension]]\nrange = \"2001\"\ncontact = \"sip:2001@127.0.0.60:5080\"\nqualify_s = 0\n";
 
 /// Commands of the kind `failing` are not applied, as if the node had died before them.
 async fn started(failing: &'static str) -> Bench {
-    let bench = bench_with(Some(Arc::new(move |step: &Step| {
-        assert_ne!(step.kind, failing)
-    })))
-    .await;
-    let (status, _, text) = bench
-        .ask(
-            "POST",
-            "/v1/site",
-            Some(&upload(&format!("{SITE}{DEVICE}"), &[], false)),
-        )
-        .await;
+    let bench = bench_with(Some(Arc::new(move |step: &Step| assert_ne!(step.kind, failing)))).await;
+    let (status, _, text) = bench.ask("POST", "/v1/site", Some(&upload(&format!("{SITE}{DEVICE}"), &[], false))).await;
     assert_eq!(status, 200, "{text}");
     bench
 }
 
-async fn send_as(
-    bench: &Bench,
-    token: &str,
-    key: &str,
-    request: &str,
-    body: &Value,
-) -> (u16, Value, String) {
+async fn send_as(bench: &Bench, token: &str, key: &str, request: &str, body: &Value) -> (u16, Value, String) {
     let (method, path) = request.split_once(' ').expect("a method and path");
     let headers = format!("{token}\r\nIdempotency-Key: {key}");
     bench.ask_as(Some(&headers), method, path, Some(body)).await
@@ -46,10 +30,7 @@ async fn repeated(bench: &Bench, request: &str, body: Value) -> Value {
     let send = || send_as(bench, &bench.token, request, request, &body);
     let concurrent = join_all([send(), send(), send()]).await;
     let (status, last, text) = send().await;
-    assert!(
-        status == 200 && text.contains("idempotent-replayed: true"),
-        "{request}: {text}"
-    );
+    assert!(status == 200 && text.contains("idempotent-replayed: true"), "{request}: {text}");
     for (_, response, _) in concurrent {
         assert_eq!(response, last, "{request}");
     }
@@ -63,43 +44,17 @@ fn dial(extension: &str) -> Value {
 async fn writes_run_once(bench: &Bench) {
     let customers = async {
         repeated(bench, "POST /v1/customers", json!({"name": "Ann"})).await;
-        let rows: Vec<_> = (0..450)
-            .map(|n| json!({"line": n + 2, "id": format!("c{n}"), "name": "Bo"}))
-            .collect();
+        let rows: Vec<_> = (0..450).map(|n| json!({"line": n + 2, "id": format!("c{n}"), "name": "Bo"})).collect();
         let file = json!({"import": "i", "offset": 0, "restart": true, "last": true, "rows": rows});
-        assert_eq!(
-            repeated(bench, "POST /v1/customers/import", file).await["created"],
-            450
-        );
-        assert_eq!(
-            bench
-                .context
-                .cluster
-                .rows()
-                .scan(Table::Customer, &[], None, 999)
-                .len(),
-            451
-        );
+        assert_eq!(repeated(bench, "POST /v1/customers/import", file).await["created"], 450);
+        assert_eq!(bench.context.cluster.rows().scan(Table::Customer, &[], None, 999).len(), 451);
     };
     let tokens = async {
-        let created = repeated(
-            bench,
-            "POST /v1/tokens",
-            json!({"role": "reader", "name": "crm"}),
-        )
-        .await;
+        let created = repeated(bench, "POST /v1/tokens", json!({"role": "reader", "name": "crm"})).await;
         let token = text_at(&created, "/token");
-        assert_eq!(
-            bench.ask_as(Some(token), "GET", "/v1/queues", None).await.0,
-            200
-        );
+        assert_eq!(bench.ask_as(Some(token), "GET", "/v1/queues", None).await.0, 200);
         let (_, secret) = token.split_once('.').expect("an id and secret");
-        for (_, row) in bench
-            .context
-            .cluster
-            .rows()
-            .scan(Table::Idempotency, &[], None, 99)
-        {
+        for (_, row) in bench.context.cluster.rows().scan(Table::Idempotency, &[], None, 99) {
             assert!(!String::from_utf8_lossy(&row).contains(secret));
         }
         repeated(bench, "DELETE /v1/tokens/crm", json!({})).await;
@@ -108,11 +63,7 @@ async fn writes_run_once(bench: &Bench) {
         let change = repeated(
             bench,
             "POST /v1/site",
-            upload(
-                &format!("{SITE}{DEVICE}[[extension]]\nrange = \"1004\"\n"),
-                &[],
-                false,
-            ),
+            upload(&format!("{SITE}{DEVICE}[[extension]]\nrange = \"1004\"\n"), &[], false),
         )
         .await;
         assert_eq!(text_at(&change, "/generated/0/extension"), "1004");
@@ -140,9 +91,7 @@ async fn repeats_resume_when_no_response_was_stored() {
 #[tokio::test(flavor = "multi_thread")]
 async fn key_belongs_to_one_token_and_one_request() {
     let bench = started("").await;
-    let (_, other, _) = bench
-        .ask("POST", "/v1/tokens", Some(&json!({"role": "admin"})))
-        .await;
+    let (_, other, _) = bench.ask("POST", "/v1/tokens", Some(&json!({"role": "admin"}))).await;
     let (admin, long) = (bench.token.as_str(), "k".repeat(256));
     for (token, key, body, expected) in [
         (admin, "a", json!({}), (400, false)),
@@ -156,11 +105,7 @@ async fn key_belongs_to_one_token_and_one_request() {
         (admin, long.as_str(), dial("2001"), (400, false)),
     ] {
         let (status, _, text) = send_as(&bench, token, key, "POST /v1/commands", &body).await;
-        assert_eq!(
-            (status, text.contains("idempotent-replayed")),
-            expected,
-            "{key} {body}: {text}"
-        );
+        assert_eq!((status, text.contains("idempotent-replayed")), expected, "{key} {body}: {text}");
         assert!(text.contains("strowger-idempotency-window-ms"));
     }
     assert_eq!(bench.context.state.read().calls.len(), 2);

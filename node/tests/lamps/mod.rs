@@ -14,9 +14,7 @@ use strowger_platform::disk::DiskWatch;
 use strowger_sip::credentials::Credentials;
 use strowger_sip::endpoint::EndpointConfig;
 use strowger_sip::leg::{LegEvent, channel_sink};
-use strowger_sip::message::{
-    HeaderName, Message, Method, Request, Response, Uri, new_request, parse, response_to,
-};
+use strowger_sip::message::{HeaderName, Message, Method, Request, Response, Uri, new_request, parse, response_to};
 use strowger_sip::phone::{Phone, PhoneConfig};
 use strowger_sip::transport::Protocol;
 use strowger_telephony::{SipPorts, Telephony, TelephonyDeps};
@@ -67,16 +65,8 @@ async fn telephony(bench: &Bench, port: u16) -> Telephony {
         sounds: Arc::new(AudioCache::new(Arc::clone(&context.blobs) as _)),
         voices: context.gauges.tts(),
         sip: EndpointConfig::new(context.vault.sip_key()),
-        media: EngineConfig {
-            ports: 31_000..=31_099,
-            pairs_max: 50,
-            ..EngineConfig::default()
-        },
-        ports: SipPorts {
-            udp: port,
-            tcp: port,
-            ..SipPorts::default()
-        },
+        media: EngineConfig { ports: 31_000..=31_099, pairs_max: 50, ..EngineConfig::default() },
+        ports: SipPorts { udp: port, tcp: port, ..SipPorts::default() },
         shown: None,
         disk: Arc::new(DiskWatch::new(bench._folder.path())),
         name_servers: Vec::new(),
@@ -91,9 +81,7 @@ async fn telephony(bench: &Bench, port: u16) -> Telephony {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    timeout(DEADLINE, serves)
-        .await
-        .expect("the address is bound");
+    timeout(DEADLINE, serves).await.expect("the address is bound");
     telephony
 }
 
@@ -105,13 +93,7 @@ impl Exchange {
         text_at(own, "/password").to_owned()
     }
 
-    async fn phone(
-        &self,
-        user: &str,
-    ) -> (
-        Phone,
-        mpsc::Receiver<strowger_sip::endpoint::IncomingInvite>,
-    ) {
+    async fn phone(&self, user: &str) -> (Phone, mpsc::Receiver<strowger_sip::endpoint::IncomingInvite>) {
         let phone = Phone::start(PhoneConfig {
             ip: Ipv4Addr::LOCALHOST.into(),
             port: 0,
@@ -148,11 +130,7 @@ impl Lamp {
         let socket = UdpSocket::bind("127.0.0.1:0").await.expect("a port");
         Self {
             socket,
-            account: Credentials {
-                user: user.to_owned(),
-                password: exchange.password(user),
-                realms: Vec::new(),
-            },
+            account: Credentials { user: user.to_owned(), password: exchange.password(user), realms: Vec::new() },
             server: exchange.server,
             last: None,
             cseq: 0,
@@ -167,23 +145,13 @@ impl Lamp {
         let mut to = format!("<{watched}>");
         let mut target = watched;
         if let Some((_, response)) = &self.last {
-            response
-                .headers
-                .get(&HeaderName::To)
-                .unwrap_or_default()
-                .clone_into(&mut to);
-            target = response
-                .headers
-                .contact_uri()
-                .expect("it names the exchange");
+            response.headers.get(&HeaderName::To).unwrap_or_default().clone_into(&mut to);
+            target = response.headers.contact_uri().expect("it names the exchange");
         }
         let mut request = new_request(Method::Subscribe, target);
         let user = &self.account.user;
         for (name, value) in [
-            (
-                HeaderName::From,
-                format!("<sip:{user}@demo.invalid>;tag=lamp"),
-            ),
+            (HeaderName::From, format!("<sip:{user}@demo.invalid>;tag=lamp")),
             (HeaderName::To, to),
             (HeaderName::CallId, format!("lamp-{}", local.port())),
             (HeaderName::Contact, format!("<sip:{user}@{local}>")),
@@ -196,9 +164,7 @@ impl Lamp {
             self.cseq += 1;
             let via = format!("SIP/2.0/UDP {local};rport;branch=z9hG4bKlamp{}", self.cseq);
             request.headers.set(HeaderName::Via, via);
-            request
-                .headers
-                .set(HeaderName::CSeq, format!("{} SUBSCRIBE", self.cseq));
+            request.headers.set(HeaderName::CSeq, format!("{} SUBSCRIBE", self.cseq));
             let sent = self.socket.send_to(&request.to_bytes(), self.server).await;
             sent.expect("sent");
             let response = loop {
@@ -219,10 +185,8 @@ impl Lamp {
     /// The next message; a request is answered.
     async fn receive(&self) -> Message {
         let mut buffer = vec![0; 65_535];
-        let (length, from) = timeout(DEADLINE, self.socket.recv_from(&mut buffer))
-            .await
-            .expect("a message in time")
-            .expect("received");
+        let (length, from) =
+            timeout(DEADLINE, self.socket.recv_from(&mut buffer)).await.expect("a message in time").expect("received");
         let message = parse(&buffer[..length]).expect("well-formed");
         if let Message::Request(request) = &message {
             assert_eq!(request.method, Method::Notify);
@@ -253,8 +217,7 @@ impl Lamp {
 async fn a_lamp_follows_the_calls_of_a_colleague() {
     let mut exchange = exchange().await;
     refuses(&exchange).await;
-    let ((caller, _), (called, mut calls)) =
-        (exchange.phone("1001").await, exchange.phone("1002").await);
+    let ((caller, _), (called, mut calls)) = (exchange.phone("1001").await, exchange.phone("1002").await);
     let mut lamp = Lamp::of(&exchange, "1003").await;
     let granted = lamp.subscribe("1002", "dialog", 600).await;
     assert_eq!(granted.status, 200);
@@ -270,10 +233,7 @@ async fn a_lamp_follows_the_calls_of_a_colleague() {
     let invite = invite.expect("the phone rings");
     let (second, _, rings) = lamp.told().await;
     assert!(rings.contains("<state>early</state>"), "{rings}");
-    assert!(
-        !rings.contains("sip:1001@"),
-        "who calls is private: {rings}"
-    );
+    assert!(!rings.contains("sip:1001@"), "who calls is private: {rings}");
 
     let (answers, _kept) = mpsc::unbounded_channel();
     let leg = called.accept(invite, channel_sink(answers));
@@ -287,10 +247,7 @@ async fn a_lamp_follows_the_calls_of_a_colleague() {
     }
     let (third, _, talks) = lamp.told().await;
     assert!(talks.contains("<state>confirmed</state>"), "{talks}");
-    assert!(
-        !talks.contains("sip:1001@"),
-        "with whom is private: {talks}"
-    );
+    assert!(!talks.contains("sip:1001@"), "with whom is private: {talks}");
     call.bye(None).expect("hung up");
     let (fourth, _, free) = lamp.told().await;
     assert!(free.contains("<state>terminated</state>"), "{free}");
@@ -298,11 +255,7 @@ async fn a_lamp_follows_the_calls_of_a_colleague() {
 
     // As another node that takes over, it knows only the rows. A takeover is an entry of the log.
     exchange.telephony.stop().await;
-    let entry = exchange
-        .bench
-        .context
-        .commands
-        .propose(&Command::Tick, DEADLINE);
+    let entry = exchange.bench.context.commands.propose(&Command::Tick, DEADLINE);
     entry.await.expect("committed");
     exchange.telephony = telephony(&exchange.bench, exchange.server.port()).await;
     let again = timeout(Duration::from_secs(2), lamp.told()).await;

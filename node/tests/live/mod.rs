@@ -18,11 +18,7 @@ struct Follower {
 
 impl Follower {
     fn new(token: &str, list: &'static str) -> Self {
-        Self {
-            token: token.to_owned(),
-            list,
-            ..Self::default()
-        }
+        Self { token: token.to_owned(), list, ..Self::default() }
     }
 
     async fn get(&self, bench: &Bench, path: &str) -> Value {
@@ -40,16 +36,9 @@ impl Follower {
         let (began, mut received) = (Instant::now(), Vec::new());
         loop {
             let waited = began.elapsed();
-            let changes = self
-                .get(
-                    bench,
-                    &format!("/v1/live?list={}&since={}", self.list, self.cursor),
-                )
-                .await;
-            let typed: strowger_api::LiveChanges =
-                serde_json::from_value(changes.clone()).expect("the declared type");
-            self.rows
-                .retain(|id, _| !typed.is_full && typed.removed.iter().all(|row| row.id != *id));
+            let changes = self.get(bench, &format!("/v1/live?list={}&since={}", self.list, self.cursor)).await;
+            let typed: strowger_api::LiveChanges = serde_json::from_value(changes.clone()).expect("the declared type");
+            self.rows.retain(|id, _| !typed.is_full && typed.removed.iter().all(|row| row.id != *id));
             let rows = by_key(&changes[field], key);
             received.extend(typed.removed.into_iter().map(|row| row.id));
             received.extend(rows.keys().cloned());
@@ -97,35 +86,17 @@ async fn apply(bench: &Bench, last_agent: &str) {
 async fn agents_follow_commands_loans_and_site_changes_within_the_scope() {
     let bench = bench().await;
     apply(&bench, "s600").await;
-    let token = bench
-        .token(json!({"role": "supervisor", "queues": ["main"]}))
-        .await;
-    let (mut all, mut own) = (
-        Follower::new(&bench.token, "agents"),
-        Follower::new(&token, "agents"),
-    );
+    let token = bench.token(json!({"role": "supervisor", "queues": ["main"]})).await;
+    let (mut all, mut own) = (Follower::new(&bench.token, "agents"), Follower::new(&token, "agents"));
     assert_eq!(all.catch_up(&bench).await.len(), 601);
     own.cursor.clone_from(&all.cursor);
     assert_eq!(own.catch_up(&bench).await, ["a1"]);
-    post(
-        &bench,
-        "/v1/commands",
-        json!({"id": "c1", "type": "agent_sign_in", "agent": "s590"}),
-    )
-    .await;
+    post(&bench, "/v1/commands", json!({"id": "c1", "type": "agent_sign_in", "agent": "s590"})).await;
     assert_eq!(all.catch_up(&bench).await, ["s590"]);
     assert!(own.catch_up(&bench).await.is_empty());
-    post(
-        &bench,
-        "/v1/loans",
-        json!({"queue": "main", "agent": "s590", "for_s": 600}),
-    )
-    .await;
+    post(&bench, "/v1/loans", json!({"queue": "main", "agent": "s590", "for_s": 600})).await;
     assert_eq!(own.catch_up(&bench).await, ["s590"]);
-    assert_eq!(
-        bench.ask("DELETE", "/v1/loans/main/s590", None).await.0,
-        200
-    );
+    assert_eq!(bench.ask("DELETE", "/v1/loans/main/s590", None).await.0, 200);
     assert_eq!(own.catch_up(&bench).await, ["s590"]);
     assert_eq!(own.rows.len(), 1);
     apply(&bench, "s599").await;
@@ -137,16 +108,9 @@ async fn agents_follow_commands_loans_and_site_changes_within_the_scope() {
 async fn a_call_updates_only_its_queue_and_its_scope() {
     let bench = bench().await;
     apply(&bench, "s002").await;
-    let token = bench
-        .token(json!({"role": "supervisor", "queues": ["sales"]}))
-        .await;
-    let mut followers = [
-        (&bench.token, "calls"),
-        (&bench.token, "board"),
-        (&token, "calls"),
-        (&token, "board"),
-    ]
-    .map(|(token, list)| Follower::new(token, list));
+    let token = bench.token(json!({"role": "supervisor", "queues": ["sales"]})).await;
+    let mut followers = [(&bench.token, "calls"), (&bench.token, "board"), (&token, "calls"), (&token, "board")]
+        .map(|(token, list)| Follower::new(token, list));
     for follower in &mut followers {
         follower.catch_up(&bench).await;
     }

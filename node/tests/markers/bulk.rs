@@ -18,20 +18,8 @@ async fn a_bulk_request_changes_only_conversations_in_scope() {
     ]});
     let (status, results) = send(fixture, token, "POST /v1/interaction-commands", items).await;
     assert_eq!(status, 200, "{results}");
-    assert_eq!(
-        [
-            &results[0]["code"],
-            &results[1]["code"],
-            &results[2]["state"]
-        ],
-        ["SW0602", "SW0602", "pending"]
-    );
-    let inbox = get(
-        fixture,
-        token,
-        &format!("/v1/agents/{}/inbox", own.get("agent")),
-    )
-    .await;
+    assert_eq!([&results[0]["code"], &results[1]["code"], &results[2]["state"]], ["SW0602", "SW0602", "pending"]);
+    let inbox = get(fixture, token, &format!("/v1/agents/{}/inbox", own.get("agent"))).await;
     assert_eq!(inbox["owned"][0]["id"], json!(id));
     let desk = format!("/v1/desk?agent={}", own.get("agent"));
     assert_eq!(get(fixture, token, &desk).await["voice_only"], false);

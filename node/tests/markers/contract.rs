@@ -36,10 +36,7 @@ fn check_enums(document: &Value, schema: &Value, value: &Value, faults: &mut Vec
     }
     if let Some(name) = schema["$ref"].as_str() {
         let target = document.pointer(&name[1..]).expect(name);
-        if target["enum"]
-            .as_array()
-            .is_some_and(|all| !all.contains(value))
-        {
+        if target["enum"].as_array().is_some_and(|all| !all.contains(value)) {
             faults.push(format!("{name} lacks {value}"));
         }
         check_enums(document, target, value, faults);
@@ -66,19 +63,11 @@ async fn every_operation_refuses_unknown_inputs_and_keeps_to_its_enums() {
         if operation.path.starts_with("/reports") {
             continue;
         }
-        if operation.method == "GET"
-            && matches!(operation.response, Content::Json(_) | Content::List(_))
-        {
+        if operation.method == "GET" && matches!(operation.response, Content::Json(_) | Content::List(_)) {
             let token = template.setting("$token").as_str().unwrap_or(&bench.token);
-            let body =
-                serde_json::from_str(&fixture.send(token, &request).await.1).unwrap_or_default();
+            let body = serde_json::from_str(&fixture.send(token, &request).await.1).unwrap_or_default();
             let content = &document["paths"][operation.path]["get"]["responses"]["200"]["content"];
-            check_enums(
-                &document,
-                &content["application/json"]["schema"],
-                &body,
-                &mut faults,
-            );
+            check_enums(&document, &content["application/json"]["schema"], &body, &mut faults);
         }
         let separator = if request.path.contains('?') { "&" } else { "?" };
         request.path.extend([separator, "typo=1"]);
@@ -115,9 +104,7 @@ async fn every_operation_refuses_unknown_inputs_and_keeps_to_its_enums() {
 async fn configured() -> Bench {
     let bench = bench().await;
     let site = SITE.replace("[tenant]", "[privacy]\nsupervisor = 'last 4'\n[tenant]");
-    let (status, _, text) = bench
-        .ask("POST", "/v1/site", Some(&upload(&site, &[], false)))
-        .await;
+    let (status, _, text) = bench.ask("POST", "/v1/site", Some(&upload(&site, &[], false))).await;
     assert_eq!(status, 200, "{text}");
     bench
 }
@@ -125,53 +112,32 @@ async fn configured() -> Bench {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unknown_field_stops_only_a_strict_write() {
     let bench = configured().await;
-    let mut request = Request::new(
-        "PUT",
-        "/v1/customers/c1",
-        json!({"name": "Ann", "teir": "gold"}),
-    );
+    let mut request = Request::new("PUT", "/v1/customers/c1", json!({"name": "Ann", "teir": "gold"}));
     let refused = send_strict(&bench, &request).await;
     assert!(refused.starts_with("HTTP/1.0 400"), "{refused}");
     assert_eq!(bench.get("/v1/customers").await, json!([]));
     let (status, _, text) = bench.ask("PUT", &request.path, Some(&request.body)).await;
-    assert!(
-        status == 200 && text.contains("strowger-unknown-inputs: body.teir\r"),
-        "{text}"
-    );
+    assert!(status == 200 && text.contains("strowger-unknown-inputs: body.teir\r"), "{text}");
     request.body = json!({"name": "Bea"});
     let text = send_strict(&bench, &request).await;
-    assert!(
-        text.contains("preference-applied: handling=strict") && text.contains("Bea"),
-        "{text}"
-    );
+    assert!(text.contains("preference-applied: handling=strict") && text.contains("Bea"), "{text}");
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_renamed_path_is_the_same_operation() {
     let bench = configured().await;
-    let agent = bench
-        .token(json!({"role": "agent", "agent": "a1", "name": "a1"}))
-        .await;
+    let agent = bench.token(json!({"role": "agent", "agent": "a1", "name": "a1"})).await;
     let document = bench.get("/v1/openapi.json").await;
     for (path, is_old) in [("/v1/figures", true), ("/v1/statistics", false)] {
         let (_, body, text) = bench.ask("GET", &format!("{path}?of=agent"), None).await;
         assert_eq!(body[0]["name"], "a1", "{text}");
         assert_eq!(text.contains("deprecation: @"), is_old);
         assert_eq!(text.contains("link: </v1/statistics>"), is_old);
-        assert_eq!(
-            document["paths"][path]["get"]["deprecated"].is_boolean(),
-            is_old
-        );
+        assert_eq!(document["paths"][path]["get"]["deprecated"].is_boolean(), is_old);
         assert_eq!(bench.ask_as(Some(&agent), "GET", path, None).await.0, 403);
     }
-    assert_eq!(
-        bench
-            .ask_as(Some(&agent), "GET", "/v1/record-types", None)
-            .await
-            .0,
-        200
-    );
+    assert_eq!(bench.ask_as(Some(&agent), "GET", "/v1/record-types", None).await.0, 200);
     bench.context.stop.cancel();
 }
 
@@ -184,14 +150,10 @@ async fn customers_are_found_by_phone_and_email() {
         ("c3", "Cem Kaya", "+4930111208", "work_email"),
     ] {
         let body = json!({"name": name, "numbers": [number], "fields": {field: "Shop@a.example"}});
-        let (status, _, text) = bench
-            .ask("PUT", &format!("/v1/customers/{id}"), Some(&body))
-            .await;
+        let (status, _, text) = bench.ask("PUT", &format!("/v1/customers/{id}"), Some(&body)).await;
         assert_eq!(status, 200, "{text}");
     }
-    let masked = bench
-        .token(json!({"role": "supervisor", "name": "masked"}))
-        .await;
+    let masked = bench.token(json!({"role": "supervisor", "name": "masked"})).await;
     for (query, expected) in [
         ("phone=%2B4930111207", "c1 c2"),
         ("phone=+4930111207&after=c1", "c2"),
@@ -209,17 +171,8 @@ async fn customers_are_found_by_phone_and_email() {
         assert_eq!(ids.join(" "), expected, "{query}");
         assert_eq!(bench.ask_as(Some(&masked), "GET", &path, None).await.0, 403);
     }
-    for invalid in [
-        "customers?phone=",
-        "customers?phone=anonymous",
-        "customers?email=",
-        "cdrs?disposition=lost",
-    ] {
-        assert_eq!(
-            bench.ask("GET", &format!("/v1/{invalid}"), None).await.0,
-            400,
-            "{invalid}"
-        );
+    for invalid in ["customers?phone=", "customers?phone=anonymous", "customers?email=", "cdrs?disposition=lost"] {
+        assert_eq!(bench.ask("GET", &format!("/v1/{invalid}"), None).await.0, 400, "{invalid}");
     }
     bench.context.stop.cancel();
 }

@@ -30,11 +30,7 @@ pub(super) async fn replay(fixture: &Fixture, token: &str, agent: &str) -> Vec<V
 
 /// No event type shows the second client an entity or an author of the first.
 pub(super) async fn assert_catalogue_is_scoped(fixture: &Fixture) {
-    let (bench, foreign, agent) = (
-        &fixture.bench,
-        &fixture.variables[0],
-        fixture.variables[2].get("agent"),
-    );
+    let (bench, foreign, agent) = (&fixture.bench, &fixture.variables[0], fixture.variables[2].get("agent"));
     let all = json!(replay(fixture, &bench.token, &agent).await).to_string();
     for marker in ["zeta1-outcome", SUBJECT.marker, THIRD_PARTY.number] {
         assert!(all.contains(marker), "the administrator sees {marker}");
@@ -46,37 +42,21 @@ pub(super) async fn assert_catalogue_is_scoped(fixture: &Fixture) {
         fields,
     };
     for role in ["admin", "supervisor", "reader", "agent"] {
-        let access =
-            json!({"role": role, "client": "acme", "agent": (role == "agent").then_some(&agent)});
-        let bearer = bench
-            .context
-            .authenticate(&bench.token(access).await)
-            .expect("a valid token");
+        let access = json!({"role": role, "client": "acme", "agent": (role == "agent").then_some(&agent)});
+        let bearer = bench.context.authenticate(&bench.token(access).await).expect("a valid token");
         let mut watch = EventScopeFilter::new(bearer.scope, bearer.name.clone(), false);
         let state = bench.context.state.read();
         for (kind, _, list) in EVENT_TYPES {
             for entity in foreign.values() {
-                let fields = fields(list).map(|(name, _)| {
-                    (
-                        name.to_owned(),
-                        foreign.find(name).unwrap_or(SUBJECT.client).into(),
-                    )
-                });
+                let fields = fields(list)
+                    .map(|(name, _)| (name.to_owned(), foreign.find(name).unwrap_or(SUBJECT.client).into()));
                 let event = event(kind, entity, fields.collect());
                 assert!(!watch.sees(&state, u64::MAX, &event), "{role}: {event:?}");
             }
         }
         for (author, shown) in [("zeta1-token", 0), ("admin", 1), (bearer.name.as_str(), 1)] {
-            let event = event(
-                "agent.state",
-                &agent,
-                vec![("author".to_owned(), author.into())],
-            );
-            assert_eq!(
-                watch.without_foreign_author(&state, event).fields.len(),
-                shown,
-                "{role}: {author}"
-            );
+            let event = event("agent.state", &agent, vec![("author".to_owned(), author.into())]);
+            assert_eq!(watch.without_foreign_author(&state, event).fields.len(), shown, "{role}: {author}");
         }
     }
 }

@@ -29,46 +29,20 @@ pub(super) fn assert_expiry(fixture: &Fixture) {
         let Some(period) = declared.period() else {
             continue;
         };
-        let (table, due) = (
-            declared.table(),
-            fixture.started_at + period.ms(Some(&planted.site), None),
-        );
-        checkpoints
-            .entry(due - HOUR_MS)
-            .or_default()
-            .push((table, true));
-        checkpoints
-            .entry(due + granularity_ms(table))
-            .or_default()
-            .push((table, false));
+        let (table, due) = (declared.table(), fixture.started_at + period.ms(Some(&planted.site), None));
+        checkpoints.entry(due - HOUR_MS).or_default().push((table, true));
+        checkpoints.entry(due + granularity_ms(table)).or_default().push((table, false));
     }
     let (mut current, mut faults) = (fixture.snapshot(), Vec::new());
     for (at, expectations) in checkpoints {
-        current = current
-            .after((0..SWEEPS).map(|sweep| (at + sweep * EVENTS_PRUNE_EVERY_MS, Command::Tick)));
+        current = current.after((0..SWEEPS).map(|sweep| (at + sweep * EVENTS_PRUNE_EVERY_MS, Command::Tick)));
         for (table, is_kept) in expectations {
-            let rows: Vec<_> = planted
-                .rows(table)
-                .filter(|row| is_ageing(&planted, row))
-                .collect();
+            let rows: Vec<_> = planted.rows(table).filter(|row| is_ageing(&planted, row)).collect();
             if rows.is_empty() {
-                faults.push(format!(
-                    "{table:?} has no row that expires: extend plant.txt"
-                ));
+                faults.push(format!("{table:?} has no row that expires: extend plant.txt"));
             }
-            let wrong = rows
-                .iter()
-                .find(|row| current.get(table, row.key).is_some() != is_kept);
-            faults.extend(wrong.map(|row| {
-                format!(
-                    "{}: {row}",
-                    if is_kept {
-                        "deleted early"
-                    } else {
-                        "not expired"
-                    }
-                )
-            }));
+            let wrong = rows.iter().find(|row| current.get(table, row.key).is_some() != is_kept);
+            faults.extend(wrong.map(|row| format!("{}: {row}", if is_kept { "deleted early" } else { "not expired" })));
         }
     }
     faults.extend(orphans(&planted, &current));
@@ -94,9 +68,7 @@ fn is_ageing(planted: &Snapshot, row: &RawRow<'_>) -> bool {
             .rows(Table::HistoryByAge)
             .any(|index| keys::parse_by_age(index.key).is_some_and(|aged| aged.2 == row.key)),
         // Voicemail audio has the mailbox's period.
-        Table::Recording => RECORDING
-            .decode(row.key, row.value)
-            .is_some_and(|row| !row.is_message),
+        Table::Recording => RECORDING.decode(row.key, row.value).is_some_and(|row| !row.is_message),
         // An import's totals stay.
         Table::CustomerImport => row.identifies(&SUBJECT),
         _ => true,
@@ -105,11 +77,7 @@ fn is_ageing(planted: &Snapshot, row: &RawRow<'_>) -> bool {
 
 /// The rows that have outlived a parent with which they should have been deleted.
 pub(super) fn orphans(before: &Snapshot, after: &Snapshot) -> Vec<String> {
-    let mut search = OrphanSearch {
-        before,
-        after,
-        faults: Vec::new(),
-    };
+    let mut search = OrphanSearch { before, after, faults: Vec::new() };
     tables::visit(&mut search);
     search.faults
 }
@@ -121,31 +89,16 @@ struct OrphanSearch<'a> {
 }
 
 impl Visitor for OrphanSearch<'_> {
-    fn table<R: Serialize + DeserializeOwned, K: RowKey>(
-        &mut self,
-        declared: &'static Declaration<R, K>,
-    ) {
-        if !matches!(
-            declared.retention,
-            Retention::Cascade(_) | Retention::WithParent
-        ) {
+    fn table<R: Serialize + DeserializeOwned, K: RowKey>(&mut self, declared: &'static Declaration<R, K>) {
+        if !matches!(declared.retention, Retention::Cascade(_) | Retention::WithParent) {
             return;
         }
         let parent = |row: &RawRow<'_>| {
-            let (table, key) =
-                declared.parent_of(&row.context(), &declared.decode(row.key, row.value)?)?;
+            let (table, key) = declared.parent_of(&row.context(), &declared.decode(row.key, row.value)?)?;
             row.context().rows.get(table, &key)
         };
-        for row in self
-            .after
-            .rows(declared.table)
-            .filter(|row| parent(row).is_none())
-        {
-            if self
-                .before
-                .rows(row.table)
-                .any(|old| old.key == row.key && parent(&old).is_some())
-            {
+        for row in self.after.rows(declared.table).filter(|row| parent(row).is_none()) {
+            if self.before.rows(row.table).any(|old| old.key == row.key && parent(&old).is_some()) {
                 self.faults.push(format!("orphaned: {row}"));
             }
         }

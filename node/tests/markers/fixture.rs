@@ -28,11 +28,7 @@ impl Variables {
     /// `#name` gives an ID or phone number as it is stored.
     pub fn get(&self, name: &str) -> String {
         let Some(name) = name.strip_prefix('#') else {
-            return self
-                .0
-                .get(name)
-                .unwrap_or_else(|| panic!("plant.txt does not set <{name}>"))
-                .clone();
+            return self.0.get(name).unwrap_or_else(|| panic!("plant.txt does not set <{name}>")).clone();
         };
         let value = self.get(name);
         numeric_id(&value).map_or_else(|| value.replace('+', ""), |id| id.to_string())
@@ -48,12 +44,7 @@ impl Variables {
 }
 
 fn numeric_id(text: &str) -> Option<u64> {
-    Some(
-        format!("call_{}", text.split_once('_')?.1)
-            .parse::<CallId>()
-            .ok()?
-            .0,
-    )
+    Some(format!("call_{}", text.split_once('_')?.1).parse::<CallId>().ok()?.0)
 }
 
 pub(super) struct Fixture {
@@ -88,31 +79,15 @@ impl Fixture {
         });
         let variables: Vec<_> = variables.collect();
         let mut site = expand(&data_file("site.toml"), |name| variables[0].get(name)) + sections;
-        site.extend(
-            variables
-                .iter()
-                .map(|own| expand(&data_file("unit.toml"), |name| own.get(name))),
-        );
-        let mut fixture = Self {
-            bench,
-            variables,
-            site,
-            started_at: now.0,
-        };
+        site.extend(variables.iter().map(|own| expand(&data_file("unit.toml"), |name| own.get(name))));
+        let mut fixture = Self { bench, variables, site, started_at: now.0 };
         fixture.apply(&fixture.site).await;
         fixture.run_script().await;
         // A job raises the alarms of help requests.
         let raised = fixture.bench.context.until(|state| {
-            PEOPLE.iter().all(|person| {
-                state
-                    .alarms
-                    .values()
-                    .any(|alarm| alarm.what.contains(person.mention))
-            })
+            PEOPLE.iter().all(|person| state.alarms.values().any(|alarm| alarm.what.contains(person.mention)))
         });
-        tokio::time::timeout(Duration::from_secs(60), raised)
-            .await
-            .expect("the alarms are raised");
+        tokio::time::timeout(Duration::from_secs(60), raised).await.expect("the alarms are raised");
         fixture
     }
 
@@ -124,10 +99,7 @@ impl Fixture {
             ("sms.secret", b"password"),
             ("prompt.wav", &wav),
         ];
-        let (status, _, text) = self
-            .bench
-            .ask("POST", "/v1/site", Some(&upload(site, &files, false)))
-            .await;
+        let (status, _, text) = self.bench.ask("POST", "/v1/site", Some(&upload(site, &files, false))).await;
         assert_eq!(status, 200, "{text}");
     }
 
@@ -135,10 +107,7 @@ impl Fixture {
     async fn run_script(&mut self) {
         let mut faults = Vec::new();
         for line in super::statements(&data_file("plant.txt")) {
-            let (only, line) = line
-                .strip_prefix('@')
-                .and_then(|rest| rest.split_once(' '))
-                .unwrap_or(("", line));
+            let (only, line) = line.strip_prefix('@').and_then(|rest| rest.split_once(' ')).unwrap_or(("", line));
             let (line, capture) = line.split_once(" => ").unwrap_or((line, ""));
             let (name, pointer) = capture.split_once(' ').unwrap_or((capture, "/id"));
             for (index, person) in PEOPLE.iter().enumerate() {
@@ -147,25 +116,13 @@ impl Fixture {
                 }
                 let own = &self.variables[index];
                 let line = expand(line, |name| own.get(name));
-                let result =
-                    self.step(own, &line)
-                        .await
-                        .and_then(|result| match result.pointer(pointer) {
-                            _ if name.is_empty() => Ok(String::new()),
-                            Some(value) => Ok(value
-                                .as_str()
-                                .map_or_else(|| value.to_string(), str::to_owned)),
-                            None => Err(format!("no {pointer} in {result}")),
-                        });
-                faults.extend(
-                    result
-                        .as_ref()
-                        .err()
-                        .map(|error| format!("{line}: {error}")),
-                );
-                self.variables[index]
-                    .0
-                    .insert(name.to_owned(), result.unwrap_or_default());
+                let result = self.step(own, &line).await.and_then(|result| match result.pointer(pointer) {
+                    _ if name.is_empty() => Ok(String::new()),
+                    Some(value) => Ok(value.as_str().map_or_else(|| value.to_string(), str::to_owned)),
+                    None => Err(format!("no {pointer} in {result}")),
+                });
+                faults.extend(result.as_ref().err().map(|error| format!("{line}: {error}")));
+                self.variables[index].0.insert(name.to_owned(), result.unwrap_or_default());
             }
         }
         assert_none(faults);
@@ -179,15 +136,8 @@ impl Fixture {
             "LET" => return Ok(json!({"id": rest})),
             "ITEM" => return Ok(json!({"id": rest.rsplit('/').next()})),
             "SLEEP" => tokio::time::sleep(Duration::from_millis(target.parse().expect("ms"))).await,
-            "AUDIO" => {
-                bench
-                    .store_audio(target.parse().map_err(|_| "no recording")?)
-                    .await
-            }
-            "PIN" => {
-                self.change_voicemail_pin(target.parse().map_err(|_| "no call")?)
-                    .await
-            }
+            "AUDIO" => bench.store_audio(target.parse().map_err(|_| "no recording")?).await,
+            "PIN" => self.change_voicemail_pin(target.parse().map_err(|_| "no call")?).await,
             "SPEECH" => {
                 let message = bench
                     .context
@@ -198,23 +148,14 @@ impl Fixture {
                     .find(|row| row.call.to_string() == target)
                     .map(|row| row.id)
                     .ok_or("no voicemail")?;
-                proposed(
-                    bench,
-                    strowger_model::command::Command::VoicemailScreened {
-                        message,
-                        is_silent: false,
-                    },
-                )
-                .await;
+                proposed(bench, strowger_model::command::Command::VoicemailScreened { message, is_silent: false })
+                    .await;
             }
             "STATEMENT" => {
                 let now = bench.context.now();
                 let month =
-                    BillingMonth::containing(&bench.context.state.read(), &target.into(), now)
-                        .expect("a client");
-                strowger_background::reporting::statements::finalise(&bench.context, month)
-                    .await
-                    .expect("stored");
+                    BillingMonth::containing(&bench.context.state.read(), &target.into(), now).expect("a client");
+                strowger_background::reporting::statements::finalise(&bench.context, month).await.expect("stored");
             }
             "PROPOSE" => {
                 let command = serde_json::from_str(rest).map_err(|error| error.to_string())?;
@@ -225,10 +166,7 @@ impl Fixture {
             "CALL" | "DIAL" => {
                 let from = match verb {
                     "DIAL" => Caller::from_extension(body.into()),
-                    _ => Caller {
-                        display: body.to_owned(),
-                        ..strowger_kit::world::caller(&own.get("number"))
-                    },
+                    _ => Caller { display: body.to_owned(), ..strowger_kit::world::caller(&own.get("number")) },
                 };
                 return Ok(match arrives(bench, from, target).await {
                     Reply::Call { call, .. } => json!({"id": call.to_string()}),
@@ -236,46 +174,28 @@ impl Fixture {
                 });
             }
             "ANSWER" | "HANGUP" | "DTMF" | "PLAYED" => {
-                self.signal(target.parse().map_err(|_| "no call")?, verb, body)
-                    .await;
+                self.signal(target.parse().map_err(|_| "no call")?, verb, body).await;
             }
             _ => return self.http_step(own, verb, target, body).await,
         }
         Ok(Value::Null)
     }
 
-    async fn http_step(
-        &self,
-        own: &Variables,
-        verb: &str,
-        target: &str,
-        body: &str,
-    ) -> Result<Value, String> {
+    async fn http_step(&self, own: &Variables, verb: &str, target: &str, body: &str) -> Result<Value, String> {
         let (mut method, mut path) = (verb, target);
         let mut body = serde_json::from_str(body).unwrap_or_else(|_| json!(body));
         if verb == "COMMAND" {
             (body["id"], body["type"]) = (json!("plant"), json!(target));
             (method, path) = ("POST", "/v1/commands");
         }
-        let token = own
-            .0
-            .get("bearer")
-            .filter(|token| *token != "admin")
-            .unwrap_or(&self.bench.token);
+        let token = own.0.get("bearer").filter(|token| *token != "admin").unwrap_or(&self.bench.token);
         let (status, text) = self.send(token, &Request::new(method, path, body)).await;
-        let is_own = |item: &Value| {
-            ["m", "unit"]
-                .iter()
-                .any(|name| item.to_string().contains(&own.get(name)))
-        };
+        let is_own = |item: &Value| ["m", "unit"].iter().any(|name| item.to_string().contains(&own.get(name)));
         match serde_json::from_str(&text).unwrap_or_default() {
             _ if status >= 300 => Err(text),
-            Value::Array(list) => Ok(list
-                .iter()
-                .find(|item| is_own(item))
-                .or(list.first())
-                .cloned()
-                .unwrap_or_default()),
+            Value::Array(list) => {
+                Ok(list.iter().find(|item| is_own(item)).or(list.first()).cloned().unwrap_or_default())
+            }
             value => Ok(value),
         }
     }
@@ -285,28 +205,17 @@ impl Fixture {
         let Some(row) = self.bench.context.state.read().calls.get(&call).cloned() else {
             return;
         };
-        let observations = row
-            .legs
-            .iter()
-            .filter(|leg| leg.is_live())
-            .filter_map(|party| {
-                let leg = party.id;
-                match (verb, row.prompt()) {
-                    ("ANSWER", _) => party.answered_at.is_none().then(|| answered(leg)),
-                    ("HANGUP", _) => Some(ended(leg, Cause::NORMAL)),
-                    ("DTMF", _) => Some(Observation::KeyPressed {
-                        leg,
-                        key: DtmfDigit::parse(digit.parse().ok()?)?,
-                    }),
-                    _ if party.role != LegRole::Caller => Some(Observation::Introduced { leg }),
-                    (_, Some((prompt, _))) => Some(Observation::MenuAnswered {
-                        leg,
-                        prompt,
-                        answer: MenuAnswer::Silence,
-                    }),
-                    (_, None) => Some(Observation::Confirmed { leg }),
-                }
-            });
+        let observations = row.legs.iter().filter(|leg| leg.is_live()).filter_map(|party| {
+            let leg = party.id;
+            match (verb, row.prompt()) {
+                ("ANSWER", _) => party.answered_at.is_none().then(|| answered(leg)),
+                ("HANGUP", _) => Some(ended(leg, Cause::NORMAL)),
+                ("DTMF", _) => Some(Observation::KeyPressed { leg, key: DtmfDigit::parse(digit.parse().ok()?)? }),
+                _ if party.role != LegRole::Caller => Some(Observation::Introduced { leg }),
+                (_, Some((prompt, _))) => Some(Observation::MenuAnswered { leg, prompt, answer: MenuAnswer::Silence }),
+                (_, None) => Some(Observation::Confirmed { leg }),
+            }
+        });
         self.bench.observe(call, observations.collect()).await;
     }
 
@@ -314,35 +223,19 @@ impl Fixture {
     async fn change_voicemail_pin(&self, call: CallId) {
         let row = self.bench.context.state.read().calls[&call].clone();
         let (leg, first) = (row.legs[0].id, row.prompts);
-        let answer = |prompt, answer| Observation::MenuAnswered {
-            leg,
-            prompt,
-            answer,
-        };
+        let answer = |prompt, answer| Observation::MenuAnswered { leg, prompt, answer };
         let key = |digit| MenuAnswer::Key(DtmfDigit::parse(digit).expect("a digit"));
         let inputs = vec![
             answer(first, key('0')),
             answer(first + 1, key('5')),
-            Observation::NewPin {
-                leg,
-                prompt: first + 2,
-                hash: PinHash::new("4711", [1; 32]),
-            },
+            Observation::NewPin { leg, prompt: first + 2, hash: PinHash::new("4711", [1; 32]) },
             answer(first + 3, MenuAnswer::Code { is_right: true }),
         ];
         self.bench.observe(call, inputs).await;
     }
 
     pub async fn end_live_calls(&self) {
-        let calls: Vec<_> = self
-            .bench
-            .context
-            .state
-            .read()
-            .calls
-            .keys()
-            .copied()
-            .collect();
+        let calls: Vec<_> = self.bench.context.state.read().calls.keys().copied().collect();
         for call in calls.into_iter().rev() {
             self.signal(call, "HANGUP", "").await;
         }
@@ -350,10 +243,7 @@ impl Fixture {
 
     /// What occurs only in the first client's data: its names, its customers' markers, and the IDs of its rows.
     pub fn first_client_markers(&self) -> Vec<String> {
-        let ids = self.variables[..2]
-            .iter()
-            .flat_map(Variables::values)
-            .filter(|value| numeric_id(value).is_some());
+        let ids = self.variables[..2].iter().flat_map(Variables::values).filter(|value| numeric_id(value).is_some());
         let texts = [
             SUBJECT.client,
             SUBJECT.marker,
@@ -362,53 +252,33 @@ impl Fixture {
             THIRD_PARTY.mention,
             THIRD_PARTY.subscriber_number(),
         ];
-        texts
-            .map(str::to_owned)
-            .into_iter()
-            .chain(ids.cloned())
-            .collect()
+        texts.map(str::to_owned).into_iter().chain(ids.cloned()).collect()
     }
 
     /// The status and body of a response. Archives and workbooks are unpacked.
     pub async fn send(&self, token: &str, request: &Request) -> (u16, String) {
-        let Request {
-            method, path, body, ..
-        } = request;
-        let body = body
-            .as_str()
-            .map_or_else(|| body.to_string(), str::to_owned);
+        let Request { method, path, body, .. } = request;
+        let body = body.as_str().map_or_else(|| body.to_string(), str::to_owned);
         // With HTTP/1.0 the body is not chunked. With a host name, metrics need a token.
         let message = format!(
             "{method} {path} HTTP/1.0\r\nHost: pbx.invalid\r\nAuthorization: Bearer {token}\r\n\
              Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
             body.len()
         );
-        let mut stream = TcpStream::connect(self.bench.address)
-            .await
-            .expect("connected");
+        let mut stream = TcpStream::connect(self.bench.address).await.expect("connected");
         stream.write_all(message.as_bytes()).await.expect("sent");
         let mut head = Vec::new();
         stream.read_to_end(&mut head).await.expect(path);
-        let end = head
-            .windows(4)
-            .position(|part| part == b"\r\n\r\n")
-            .expect(path);
+        let end = head.windows(4).position(|part| part == b"\r\n\r\n").expect(path);
         let mut body = head.split_off(end + 4);
         if body.starts_with(b"PK") {
-            let mut archive =
-                zip::ZipArchive::new(Cursor::new(std::mem::take(&mut body))).expect(path);
+            let mut archive = zip::ZipArchive::new(Cursor::new(std::mem::take(&mut body))).expect(path);
             for index in 0..archive.len() {
-                archive
-                    .by_index(index)
-                    .expect(path)
-                    .read_to_end(&mut body)
-                    .expect(path);
+                archive.by_index(index).expect(path).read_to_end(&mut body).expect(path);
                 body.push(b'\n');
             }
         }
-        let status = String::from_utf8_lossy(&head[9..12])
-            .parse()
-            .expect("a status");
+        let status = String::from_utf8_lossy(&head[9..12]).parse().expect("a status");
         (status, String::from_utf8_lossy(&body).into_owned())
     }
 }

@@ -23,17 +23,12 @@ async fn every_table_holds_what_it_declares() {
     let fixture = Fixture::plant("").await;
     let (planted, context) = (fixture.snapshot(), &fixture.bench.context);
     // Some rows exist only during a failover or an erasure, or after a retention sweep.
-    let down = Command::NodeDown {
-        node: NodeId(1),
-        incarnation: context.cluster.incarnation(),
-    };
+    let down = Command::NodeDown { node: NodeId(1), incarnation: context.cluster.incarnation() };
     let failed_over = planted.after([(context.now().0, down)]);
     let swept = planted.after([(context.now().0 + EVENTS_PRUNE_EVERY_MS, Command::Tick)]);
     start_erasure(&fixture).await;
-    let subject = crm::DataSubject {
-        customer: Some(fixture.variables[0].get("customer").as_str().into()),
-        ..Default::default()
-    };
+    let subject =
+        crm::DataSubject { customer: Some(fixture.variables[0].get("customer").as_str().into()), ..Default::default() };
     let site = Arc::clone(&planted.site);
     let traces = SubjectScanner::new(&site.tenant, &site, &subject);
     let snapshots = [planted, failed_over, swept, fixture.snapshot()];
@@ -43,35 +38,23 @@ async fn every_table_holds_what_it_declares() {
         let rows = || snapshots.iter().flat_map(|snapshot| snapshot.rows(table));
         let has_client = rows().any(|row| row.is_of(SUBJECT.client));
         if declared.has_client() && !has_client {
-            faults.push(format!(
-                "{table:?} has no row of the client: extend plant.txt"
-            ));
+            faults.push(format!("{table:?} has no row of the client: extend plant.txt"));
         }
-        match (
-            declared.personal_data(),
-            rows().find(|row| row.identifies(&SUBJECT)),
-        ) {
-            (PersonalData::None, Some(row)) => {
-                faults.push(format!("undeclared personal data in {row}"))
-            }
+        match (declared.personal_data(), rows().find(|row| row.identifies(&SUBJECT))) {
+            (PersonalData::None, Some(row)) => faults.push(format!("undeclared personal data in {row}")),
             (PersonalData::None, None) | (_, Some(_)) => {}
             // A row of IDs or hashes has no room for a marker, but leads to a planted parent.
             (PersonalData::Derived, None) if has_client => {}
             // Encrypted; the idempotency tests erase it.
             (PersonalData::Derived, None) if table == Table::Idempotency => {}
             // These hashes span clients and outlive their tasks, so they have no parent.
-            (PersonalData::Derived, None)
-                if table == Table::AttemptLog && rows().next().is_some() => {}
-            (_, None)
-                if rows().any(|row| declared.belongs_to(&traces, &row.context(), row.value)) => {}
+            (PersonalData::Derived, None) if table == Table::AttemptLog && rows().next().is_some() => {}
+            (_, None) if rows().any(|row| declared.belongs_to(&traces, &row.context(), row.value)) => {}
             (_, None) => faults.push(format!("{table:?} has no marked row: extend plant.txt")),
         }
         for (person, other) in [(SUBJECT, NUMBER_TWIN), (NUMBER_TWIN, SUBJECT)] {
-            let crossed =
-                rows().find(|row| row.text().contains(person.marker) && row.is_of(other.client));
-            faults.extend(
-                crossed.map(|row| format!("{} is in {}'s {row}", person.marker, other.client)),
-            );
+            let crossed = rows().find(|row| row.text().contains(person.marker) && row.is_of(other.client));
+            faults.extend(crossed.map(|row| format!("{} is in {}'s {row}", person.marker, other.client)));
         }
     }
     assert_none(faults);
@@ -94,10 +77,7 @@ async fn erasure_and_merge_reach_the_reporting_database() {
     assert_exact(context, copy, "planted");
     fixture.end_live_calls().await;
     let [customer, unit] = ["customer", "unit"].map(|name| fixture.variables[2].get(name));
-    let (path, body) = (
-        format!("/v1/customers/{customer}/merge"),
-        json!({"into": format!("{unit}-other")}),
-    );
+    let (path, body) = (format!("/v1/customers/{customer}/merge"), json!({"into": format!("{unit}-other")}));
     let (status, _, text) = fixture.bench.ask("POST", &path, Some(&body)).await;
     assert_eq!(status, 200, "{text}");
     assert_exact(context, copy, "merged");
@@ -112,22 +92,12 @@ async fn erasure_and_merge_reach_the_reporting_database() {
 /// The export has all of the subject's markers, and nobody else's.
 async fn assert_export(fixture: &Fixture) {
     let stored = fixture.snapshot();
-    let path = format!(
-        "/v1/person/data?customer={}",
-        fixture.variables[0].get("customer")
-    );
-    let (status, export) = fixture
-        .send(
-            &fixture.bench.token,
-            &Request::new("GET", &path, Value::Null),
-        )
-        .await;
+    let path = format!("/v1/person/data?customer={}", fixture.variables[0].get("customer"));
+    let (status, export) = fixture.send(&fixture.bench.token, &Request::new("GET", &path, Value::Null)).await;
     assert_eq!(status, 200, "{export}");
     let mut faults = Vec::new();
     for row in stored.all() {
-        let missing = markers(&row.text(), &SUBJECT)
-            .into_iter()
-            .filter(|marker| !export.contains(marker));
+        let missing = markers(&row.text(), &SUBJECT).into_iter().filter(|marker| !export.contains(marker));
         faults.extend(missing.map(|marker| format!("the export lacks {marker} of {row}")));
     }
     let foreign = [
@@ -144,16 +114,9 @@ async fn assert_export(fixture: &Fixture) {
     }
     // Rows that have only the number cannot be told apart by a marker.
     let start = export.find("{\"made_at\"").expect("data.json");
-    let data: Value = serde_json::Deserializer::from_str(&export[start..])
-        .into_iter()
-        .next()
-        .expect("a value")
-        .expect("JSON");
-    let empty = data
-        .as_object()
-        .expect("sections")
-        .iter()
-        .filter(|(_, section)| **section == json!([]));
+    let data: Value =
+        serde_json::Deserializer::from_str(&export[start..]).into_iter().next().expect("a value").expect("JSON");
+    let empty = data.as_object().expect("sections").iter().filter(|(_, section)| **section == json!([]));
     faults.extend(empty.map(|(name, _)| format!("the export's section `{name}` is empty")));
     assert_none(faults);
 }
@@ -164,29 +127,20 @@ async fn assert_erasure(fixture: &Fixture) {
     erase(fixture).await;
     let (receipts, after) = (fixture.bench.get("/v1/erasures").await, fixture.snapshot());
 
-    let is_retained =
-        |row: &RawRow<'_>| tables::declaration(row.table).personal_data() == PersonalData::Retained;
+    let is_retained = |row: &RawRow<'_>| tables::declaration(row.table).personal_data() == PersonalData::Retained;
     let is_twins = |row: &RawRow<'_>| {
         !row.text().contains(SUBJECT.marker)
             && (row.is_of(NUMBER_TWIN.client) || row.text().contains(NUMBER_TWIN.client))
     };
-    let left = after
-        .all()
-        .filter(|row| row.identifies(&SUBJECT) && !is_retained(row) && !is_twins(row));
+    let left = after.all().filter(|row| row.identifies(&SUBJECT) && !is_retained(row) && !is_twins(row));
     let mut faults: Vec<_> = left.map(|row| format!("not erased: {row}")).collect();
     // The reply cache drops its oldest rows with every command.
-    for table in Table::ALL
-        .into_iter()
-        .filter(|table| *table != Table::Reply)
-    {
+    for table in Table::ALL.into_iter().filter(|table| *table != Table::Reply) {
         for row in before.difference(&after, table) {
             let new = after.rows(table).find(|new| new.key == row.key);
             let text = new.map(|new| new.text()).unwrap_or_default();
-            let lost_marker = PEOPLE[1..]
-                .iter()
-                .any(|other| markers(&row.text(), other) != markers(&text, other));
-            let count =
-                |text: &str, person: &Person| text.matches(person.subscriber_number()).count();
+            let lost_marker = PEOPLE[1..].iter().any(|other| markers(&row.text(), other) != markers(&text, other));
+            let count = |text: &str, person: &Person| text.matches(person.subscriber_number()).count();
             let lost_number = |person| {
                 count(&text, person) < count(&row.text(), person)
                     || row.identifies(person) && !new.is_some_and(|new| new.identifies(person))
@@ -210,37 +164,28 @@ pub(super) async fn erase(fixture: &Fixture) {
     start_erasure(fixture).await;
     let job = tokio::spawn(strowger_background::gdpr::search::run(Arc::clone(context)));
     let done = context.until(|state| state.erasures.values().all(|row| row.gone_at.is_some()));
-    tokio::time::timeout(Duration::from_secs(60), done)
-        .await
-        .expect("the erasure ends");
+    tokio::time::timeout(Duration::from_secs(60), done).await.expect("the erasure ends");
     job.abort();
     crate::privacy::proposed(&fixture.bench, Command::Tick).await;
 }
 
 async fn start_erasure(fixture: &Fixture) {
     let request = json!({"customer": fixture.variables[0].get("customer"), "sure": true});
-    let (status, _, text) = fixture
-        .bench
-        .ask("POST", "/v1/erasures", Some(&request))
-        .await;
+    let (status, _, text) = fixture.bench.ask("POST", "/v1/erasures", Some(&request)).await;
     assert_eq!(status, 200, "{text}");
 }
 
 /// The tables for which a receipt differs from the rows that changed.
 fn miscounts(receipt: &Value, before: &Snapshot, after: &Snapshot) -> Vec<String> {
-    let counted = tables::all().filter(|one| {
-        matches!(
-            one.personal_data(),
-            PersonalData::Owned | PersonalData::Mentioned
-        )
-    });
+    let counted =
+        tables::all().filter(|one| matches!(one.personal_data(), PersonalData::Owned | PersonalData::Mentioned));
     let wrong = counted.filter_map(|declared| {
         let (table, mut changed) = (declared.table(), [0, 0]);
         for row in before.difference(after, table) {
             match after.get(table, row.key) {
                 // Unrelated alarms may clear meanwhile.
-None if table == Table::Alarm && !row.identifies(&SUBJECT) => {}
-None => changed[0] += 1,
+                None if table == Table::Alarm && !row.identifies(&SUBJECT) => {}
+                None => changed[0] += 1,
                 // Counters change too, but are no personal data.
                 Some(_) => changed[1] += u64::from(row.identifies(&SUBJECT)),
             }
@@ -250,16 +195,15 @@ None => changed[0] += 1,
         // The erasure also redacts the events and audit entries that it causes.
         let added = after.rows(table).filter(|row| before.get(table, row.key).is_none()).count() as u64;
         let is_right = stated[0] == changed[0] && (changed[1]..=changed[1] + added).contains(&stated[1]);
-        (!is_right).then(|| format!("{table:?}: {changed:?} rows were deleted and redacted, but the receipt says {stated:?}"))
+        (!is_right)
+            .then(|| format!("{table:?}: {changed:?} rows were deleted and redacted, but the receipt says {stated:?}"))
     });
     wrong.collect()
 }
 
 /// A person's markers in a text, such as `quill-note-x`. The suffix separates them from the bytes that follow.
 fn markers(text: &str, person: &Person) -> BTreeSet<String> {
-    let starts = text
-        .match_indices(person.marker)
-        .chain(text.match_indices(person.mention));
+    let starts = text.match_indices(person.marker).chain(text.match_indices(person.mention));
     let found = starts.filter_map(|(start, _)| text[start..].split(' ').next()?.split_once("-x"));
     found.map(|(marker, _)| format!("{marker}-x")).collect()
 }

@@ -29,26 +29,11 @@ struct Person {
 }
 
 /// The data subject.
-const SUBJECT: Person = Person {
-    marker: "quill",
-    mention: "aboutq",
-    number: "+493099449944",
-    client: "zeta",
-};
+const SUBJECT: Person = Person { marker: "quill", mention: "aboutq", number: "+493099449944", client: "zeta" };
 /// Another customer of the same client.
-const THIRD_PARTY: Person = Person {
-    marker: "tansy",
-    mention: "aboutt",
-    number: "+493077337733",
-    client: "zeta",
-};
+const THIRD_PARTY: Person = Person { marker: "tansy", mention: "aboutt", number: "+493077337733", client: "zeta" };
 /// Calls the second client from the subject's number.
-const NUMBER_TWIN: Person = Person {
-    marker: "orrin",
-    mention: "abouto",
-    number: SUBJECT.number,
-    client: "acme",
-};
+const NUMBER_TWIN: Person = Person { marker: "orrin", mention: "abouto", number: SUBJECT.number, client: "acme" };
 const PEOPLE: [Person; 3] = [SUBJECT, THIRD_PARTY, NUMBER_TWIN];
 
 impl Person {
@@ -59,14 +44,12 @@ impl Person {
 }
 
 fn data_file(name: &str) -> String {
-    std::fs::read_to_string(format!("tests/markers/{name}"))
-        .expect("tests run in their crate's directory")
+    std::fs::read_to_string(format!("tests/markers/{name}")).expect("tests run in their crate's directory")
 }
 
 /// The lines of a data file, without comments.
 fn statements(text: &str) -> impl Iterator<Item = &str> {
-    text.lines()
-        .filter(|line| !line.is_empty() && !line.starts_with('#'))
+    text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'))
 }
 
 /// Replaces each `<name>`.
@@ -83,10 +66,5 @@ fn expand(template: &str, lookup: impl Fn(&str) -> String) -> String {
 #[track_caller]
 fn assert_none(mut faults: Vec<String>) {
     faults.dedup();
-    assert!(
-        faults.is_empty(),
-        "{} faults:\n{}",
-        faults.len(),
-        faults.join("\n")
-    );
+    assert!(faults.is_empty(), "{} faults:\n{}", faults.len(), faults.join("\n"));
 }

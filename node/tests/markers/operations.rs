@@ -19,20 +19,14 @@ const SHARED_AGENT: &str = "zorro";
 #[tokio::test(flavor = "multi_thread")]
 async fn every_request_is_valid_for_an_administrator() {
     let fixture = Fixture::plant("").await;
-    let admin = fixture
-        .bench
-        .token(json!({"role": "admin", "name": "root"}))
-        .await;
+    let admin = fixture.bench.token(json!({"role": "admin", "name": "root"})).await;
     let mut faults = Vec::new();
     for template in templates(&fixture, 0) {
         let token = template.setting("$token").as_str().unwrap_or(&admin);
         let (mut is_reached, mut first) = (false, None);
         for request in template.requests() {
             let (status, response) = fixture.send(token, &request).await;
-            let is_expected = template
-                .setting("$error")
-                .as_str()
-                .is_some_and(|error| response.contains(error));
+            let is_expected = template.setting("$error").as_str().is_some_and(|error| response.contains(error));
             // A conflict with an object's state comes after validation and lookup.
             is_reached |= status < 300 || status == 409 || is_expected;
             let outcome = format!("{request}: {status} {response:.300}");
@@ -41,11 +35,7 @@ async fn every_request_is_valid_for_an_administrator() {
             }
             first.get_or_insert(outcome);
         }
-        faults.extend(
-            first
-                .filter(|_| !is_reached)
-                .map(|outcome| format!("fix requests.txt for {outcome}")),
-        );
+        faults.extend(first.filter(|_| !is_reached).map(|outcome| format!("fix requests.txt for {outcome}")));
     }
     assert_none(faults);
 }
@@ -56,10 +46,7 @@ async fn no_operation_crosses_clients() {
     super::events::assert_catalogue_is_scoped(&fixture).await;
     let mut principals = ["reader", "agent", "supervisor", "admin"].map(|role| {
         let agent = (role == "agent").then(|| fixture.variables[2].get("agent"));
-        Principal::outsider(
-            &fixture,
-            json!({"role": role, "client": "acme", "agent": agent}),
-        )
+        Principal::outsider(&fixture, json!({"role": role, "client": "acme", "agent": agent}))
     });
     for principal in &mut principals {
         principal.hidden.push(SHARED_AGENT.to_owned());
@@ -78,38 +65,20 @@ async fn no_operation_exceeds_a_queue_agent_or_extension_scope() {
         json!({"role": "team_lead", "teams": [format!("{agent}-team")]}),
         json!({"role": "supervisor", "queues": [queue]}),
     ];
-    assert_none(
-        walk(
-            &fixture,
-            &mut scopes.map(|access| Principal::outsider(&fixture, access)),
-        )
-        .await,
-    );
+    assert_none(walk(&fixture, &mut scopes.map(|access| Principal::outsider(&fixture, access))).await);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_operation_gives_a_reused_agent_id_its_history() {
     let fixture = Fixture::plant("").await;
     fixture.end_live_calls().await;
-    let (agent, queue) = (
-        fixture.variables[0].get("agent"),
-        fixture.variables[2].get("queue"),
-    );
+    let (agent, queue) = (fixture.variables[0].get("agent"), fixture.variables[2].get("queue"));
     let without = fixture.site.replace(&agent, "zeta1-replacement");
     fixture.apply(&without).await;
-    fixture
-        .apply(&format!(
-            "{without}[[agent]]\nid = '{agent}'\nextension = '1900'\nqueues = ['{queue}']\n"
-        ))
-        .await;
-    let scopes = [
-        json!({"role": "agent", "agent": agent}),
-        json!({"role": "supervisor", "client": "acme"}),
-    ];
-    let mut principals = scopes.map(|access| Principal {
-        agent: agent.clone(),
-        ..Principal::outsider(&fixture, access)
-    });
+    fixture.apply(&format!("{without}[[agent]]\nid = '{agent}'\nextension = '1900'\nqueues = ['{queue}']\n")).await;
+    let scopes = [json!({"role": "agent", "agent": agent}), json!({"role": "supervisor", "client": "acme"})];
+    let mut principals =
+        scopes.map(|access| Principal { agent: agent.clone(), ..Principal::outsider(&fixture, access) });
     // One after the other, because the supervisor may remove the agent.
     for principal in principals.chunks_mut(1) {
         assert_none(walk(&fixture, principal).await);
@@ -126,14 +95,8 @@ async fn no_operation_reveals_what_is_masked() {
         why: BanReason::Guesses,
         count: 5,
     };
-    let ban = Command::Suspects {
-        node: NodeId(1),
-        suspects: vec![suspect],
-    };
-    assert_eq!(
-        crate::privacy::proposed(&fixture.bench, ban).await,
-        Reply::Done
-    );
+    let ban = Command::Suspects { node: NodeId(1), suspects: vec![suspect] };
+    assert_eq!(crate::privacy::proposed(&fixture.bench, ban).await, Reply::Done);
     let agent = fixture.variables[0].get("agent");
     let scopes = [
         json!({"role": "reader"}),
@@ -157,16 +120,10 @@ async fn no_operation_reveals_what_is_masked() {
         is_outsider: false,
     });
     // A wallboard shows neither names nor content.
-    principals[0]
-        .hidden
-        .extend(PEOPLE.map(|person| person.marker.to_owned()));
+    principals[0].hidden.extend(PEOPLE.map(|person| person.marker.to_owned()));
     assert_none(walk(&fixture, &mut principals).await);
     for principal in principals {
-        assert!(
-            principal.masked_responses >= 10,
-            "{} saw too little to judge",
-            principal.access
-        );
+        assert!(principal.masked_responses >= 10, "{} saw too little to judge", principal.access);
     }
 }
 
@@ -204,27 +161,16 @@ impl Principal {
     /// The first word of a text that has a hidden marker and is not excused, with what precedes it.
     fn leak(&self, text: &str, is_excused: impl Fn(&str) -> bool) -> Option<String> {
         let is_word = |letter: char| letter.is_ascii_alphanumeric() || "-_".contains(letter);
-        occurrences(text, &self.hidden)
-            .into_iter()
-            .find_map(|(start, marker)| {
-                let end = text.len()
-                    - text[start + marker.len()..]
-                        .trim_start_matches(is_word)
-                        .len();
-                let word = &text[start..end];
-                (!word.starts_with(&self.agent) && !is_excused(word)).then(|| {
-                    text[text.floor_char_boundary(start.saturating_sub(80))..end].to_owned()
-                })
-            })
+        occurrences(text, &self.hidden).into_iter().find_map(|(start, marker)| {
+            let end = text.len() - text[start + marker.len()..].trim_start_matches(is_word).len();
+            let word = &text[start..end];
+            (!word.starts_with(&self.agent) && !is_excused(word))
+                .then(|| text[text.floor_char_boundary(start.saturating_sub(80))..end].to_owned())
+        })
     }
 
     /// What is wrong with the response to a request.
-    async fn check(
-        &mut self,
-        fixture: &Fixture,
-        template: &Template,
-        request: &Request,
-    ) -> Option<String> {
+    async fn check(&mut self, fixture: &Fixture, template: &Template, request: &Request) -> Option<String> {
         let (mut status, mut response) = fixture.send(&self.token, request).await;
         if response.contains("exceeded the command rate limit") {
             self.renew_token(fixture).await;
@@ -241,21 +187,12 @@ impl Principal {
         // Errors and search forms repeat the request.
         let may_echo = status >= 400 || !request.path.starts_with("/v1");
         let sent = request.to_string();
-        if let Some(leak) = self.leak(&response, |word| {
-            is_visible(word) || may_echo && sent.contains(word)
-        }) {
+        if let Some(leak) = self.leak(&response, |word| is_visible(word) || may_echo && sent.contains(word)) {
             return Some(format!("{status} reveals `{leak}`"));
         }
-        let target = if template.operation.command.is_some() {
-            &sent
-        } else {
-            request.path.split('?').next()?
-        };
+        let target = if template.operation.command.is_some() { &sent } else { request.path.split('?').next()? };
         let is_foreign = self.is_outsider && self.leak(target, is_visible).is_some();
-        let is_expected = template
-            .setting("$error")
-            .as_str()
-            .is_some_and(|error| response.contains(error));
+        let is_expected = template.setting("$error").as_str().is_some_and(|error| response.contains(error));
         // A conflict would show that the request got past authorisation.
         let is_wrong = match self.is_granted(fixture, template) {
             false => status != 403,
@@ -270,14 +207,9 @@ impl Principal {
     }
 
     fn is_granted(&self, fixture: &Fixture, template: &Template) -> bool {
-        let bearer = fixture
-            .bench
-            .context
-            .authenticate(&self.token)
-            .expect("a valid token");
+        let bearer = fixture.bench.context.authenticate(&self.token).expect("a valid token");
         let needs_unmasked = template.operation.path == ops::sql_query::OPERATION.path;
-        template.operation.permits(bearer.role, &bearer.scope)
-            && (!needs_unmasked || bearer.mask.shows_numbers())
+        template.operation.permits(bearer.role, &bearer.scope) && (!needs_unmasked || bearer.mask.shows_numbers())
     }
 
     /// A change outside its scope.
@@ -289,18 +221,10 @@ impl Principal {
             // Any new version recomputes all business hours.
             ignored.extend([Table::Hours, Table::Timer]);
         }
-        let tables = Table::ALL
-            .into_iter()
-            .filter(|table| !ignored.contains(table));
-        for row in tables.flat_map(|table| {
-            after
-                .difference(before, table)
-                .chain(before.difference(after, table))
-        }) {
+        let tables = Table::ALL.into_iter().filter(|table| !ignored.contains(table));
+        for row in tables.flat_map(|table| after.difference(before, table).chain(before.difference(after, table))) {
             let text = row.text();
-            if ["command.outcome", "alarm.raised", "alarm.cleared"]
-                .iter()
-                .any(|kind| text.contains(kind))
+            if ["command.outcome", "alarm.raised", "alarm.cleared"].iter().any(|kind| text.contains(kind))
                 || !row.is_of(SUBJECT.client) && self.leak(&text, |_| false).is_none()
             {
                 continue;
@@ -310,9 +234,7 @@ impl Principal {
             let idle = idle.get_or_insert_with(|| before.after([(now.0, Command::Tick)]));
             let is_timers = match before.get(row.table, row.key) {
                 // The key of a new row may depend on its position in the log.
-                None => idle
-                    .difference(before, row.table)
-                    .any(|new| before.get(new.table, new.key).is_none()),
+                None => idle.difference(before, row.table).any(|new| before.get(new.table, new.key).is_none()),
                 old => idle.get(row.table, row.key) != old,
             };
             if !is_timers {
@@ -345,9 +267,7 @@ fn occurrences<'m>(text: &str, markers: &'m [String]) -> Vec<(usize, &'m str)> {
     let (bytes, mut found) = (text.as_bytes(), Vec::new());
     for end in 2..bytes.len() + 1 {
         if is_suffix[usize::from(bytes[end - 2])][usize::from(bytes[end - 1])] {
-            let ending = markers
-                .iter()
-                .filter(|marker| bytes[..end].ends_with(marker.as_bytes()));
+            let ending = markers.iter().filter(|marker| bytes[..end].ends_with(marker.as_bytes()));
             found.extend(ending.map(|marker| (end - marker.len(), marker.as_str())));
         }
     }
@@ -357,26 +277,15 @@ fn occurrences<'m>(text: &str, markers: &'m [String]) -> Vec<(usize, &'m str)> {
 #[test]
 fn markers_are_found_anywhere_in_a_text() {
     let markers = ["ab", "cab"].map(str::to_owned);
-    assert_eq!(
-        occurrences("ab é cab", &markers),
-        [(0, "ab"), (7, "ab"), (6, "cab")]
-    );
+    assert_eq!(occurrences("ab é cab", &markers), [(0, "ab"), (7, "ab"), (6, "cab")]);
 }
 
 /// Every operation with a person's IDs: reads first, and last what removes the objects of others.
 pub(super) fn templates(fixture: &Fixture, person: usize) -> Vec<Template> {
     let values = Values::new(|name| fixture.variables[person].get(name));
-    let operations =
-        permissions::all().chain(ops::all().filter(|one| one.access == Access::Public));
-    let mut templates: Vec<_> = operations
-        .flat_map(|operation| values.templates(operation))
-        .collect();
-    templates.sort_by_key(|one| {
-        (
-            one.operation.method != "GET",
-            one.setting("$order").as_i64().unwrap_or(0),
-        )
-    });
+    let operations = permissions::all().chain(ops::all().filter(|one| one.access == Access::Public));
+    let mut templates: Vec<_> = operations.flat_map(|operation| values.templates(operation)).collect();
+    templates.sort_by_key(|one| (one.operation.method != "GET", one.setting("$order").as_i64().unwrap_or(0)));
     templates
 }
 
@@ -407,8 +316,7 @@ async fn walk(fixture: &Fixture, principals: &mut [Principal]) -> Vec<String> {
         let mut requests = foreign.requests();
         if principals[0].is_outsider {
             let is_allowed = |input: &str| {
-                principals[0].access["client"].is_null()
-                    && items(own.setting("$handover")).any(|one| one == input)
+                principals[0].access["client"].is_null() && items(own.setting("$handover")).any(|one| one == input)
             };
             let reads = own.requests().into_iter().filter(|one| one.method == "GET");
             for request in own.mixed_with(foreign, is_allowed).into_iter().chain(reads) {
@@ -418,28 +326,18 @@ async fn walk(fixture: &Fixture, principals: &mut [Principal]) -> Vec<String> {
             }
         }
         for principal in &mut *principals {
-            let count = if principal.is_granted(fixture, foreign) {
-                requests.len()
-            } else {
-                1
-            };
+            let count = if principal.is_granted(fixture, foreign) { requests.len() } else { 1 };
             for request in &requests[..count] {
                 let mut found = Vec::from_iter(principal.check(fixture, foreign, request).await);
                 if principal.is_outsider && log_index(fixture) != index {
                     let after = fixture.snapshot();
                     found.extend(principal.trespass(fixture, &before, &after));
-                    if before.site != after.site
-                        && principal.foreign_sections(fixture).await != sections
-                    {
+                    if before.site != after.site && principal.foreign_sections(fixture).await != sections {
                         found.push("changes the site outside its scope".to_owned());
                     }
                     (index, before) = (log_index(fixture), after);
                 }
-                faults.extend(
-                    found
-                        .iter()
-                        .map(|fault| format!("{} {request}: {fault}", principal.access)),
-                );
+                faults.extend(found.iter().map(|fault| format!("{} {request}: {fault}", principal.access)));
             }
         }
     }

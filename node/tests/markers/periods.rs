@@ -10,36 +10,22 @@ async fn a_time_splits_version_histories_and_tasks() {
     let (bench, own) = (&fixture.bench, &fixture.variables[0]);
     for (path, field) in [
         ("/v1/site/history?".to_owned(), "applied_at"),
-        (
-            format!("/v1/customers/{}/history?", own.get("customer")),
-            "from_at",
-        ),
+        (format!("/v1/customers/{}/history?", own.get("customer")), "from_at"),
         (format!("/v1/cases/{}/history?", own.get("case")), "from_at"),
-        (
-            format!("/v1/tasks?campaign={}&", own.get("campaign")),
-            "made_at",
-        ),
+        (format!("/v1/tasks?campaign={}&", own.get("campaign")), "made_at"),
     ] {
         let times = async |query: &str| -> Vec<String> {
             let body = bench.get(&format!("{path}{query}")).await;
             let rows = body.get("tasks").unwrap_or(&body).as_array().expect("rows");
-            rows.iter()
-                .map(|row: &Value| row[field].as_str().expect("a time").to_owned())
-                .collect()
+            rows.iter().map(|row: &Value| row[field].as_str().expect("a time").to_owned()).collect()
         };
         let all = times("").await;
-        assert!(
-            !all.is_empty() && times("from=2999-01-01").await.is_empty(),
-            "{path}"
-        );
+        assert!(!all.is_empty() && times("from=2999-01-01").await.is_empty(), "{path}");
         for at in &all {
             let older = Vec::from_iter(all.iter().filter(|time| *time < at).cloned());
             assert_eq!(times(&format!("to={at}")).await, older, "{path}");
             assert!(times(&format!("from={at}")).await.contains(at), "{path}");
         }
-        assert_eq!(
-            bench.ask("GET", &format!("{path}from=soon"), None).await.0,
-            400
-        );
+        assert_eq!(bench.ask("GET", &format!("{path}from=soon"), None).await.0, 400);
     }
 }

@@ -44,10 +44,7 @@ async fn place(fixture: &Fixture, from: Caller, to: &str) -> CallId {
 async fn a_portal_user_is_confined_to_the_own_tenure_of_one_extension() {
     let fixture = &Fixture::plant("[[mailbox]]\nextension = '1903'\n").await;
     let access = |name: &str| json!({"name": name, "role": "user", "extension": "1903"});
-    let forward = format!(
-        "POST /v1/messages/{}/forward",
-        fixture.variables[0].get("message")
-    );
+    let forward = format!("POST /v1/messages/{}/forward", fixture.variables[0].get("message"));
     administer(fixture, &forward, json!({"to": "1903"})).await;
     administer(fixture, "POST /v1/users", access("anna")).await;
     let anna = &fixture.bench.token(access("anna")).await;
@@ -55,16 +52,10 @@ async fn a_portal_user_is_confined_to_the_own_tenure_of_one_extension() {
     assert_eq!(message["from"], SUBJECT.number);
     assert!(message["customer"].is_null());
 
-    let withheld = Caller {
-        hidden: true,
-        ..caller("+493055510000")
-    };
+    let withheld = Caller { hidden: true, ..caller("+493055510000") };
     let call = place(fixture, withheld, "1903").await;
     let live = get(fixture, anna, "/v1/portal").await["calls"][0].take();
-    assert_eq!(
-        (&live["state"], &live["number"]),
-        (&json!("talking"), &Value::Null)
-    );
+    assert_eq!((&live["state"], &live["number"]), (&json!("talking"), &Value::Null));
     let other = fixture.bench.get(&format!("/v1/calls/{call}")).await["legs"][0]["id"].take();
     for (leg, status) in [(&other, 403), (&live["leg"], 200)] {
         let hold = json!({"id": "h", "type": "call_leg", "call": live["id"], "leg": leg, "action": "hold"});
@@ -72,35 +63,20 @@ async fn a_portal_user_is_confined_to_the_own_tenure_of_one_extension() {
         assert_eq!(code, status, "{body}");
     }
     // An outside caller presents Anna's number.
-    let spoofed = Caller {
-        number: "1903".to_owned(),
-        ..caller("+493055510000")
-    };
+    let spoofed = Caller { number: "1903".to_owned(), ..caller("+493055510000") };
     place(fixture, spoofed, "4012").await;
     fixture.end_live_calls().await;
     let history = get(fixture, anna, "/v1/desk/history").await["calls"].take();
     assert_eq!(history.as_array().map(Vec::len), Some(1), "{history}");
-    assert_eq!(
-        (&history[0]["kind"], &history[0]["number"]),
-        (&json!("in"), &Value::Null)
-    );
+    assert_eq!((&history[0]["kind"], &history[0]["number"]), (&json!("in"), &Value::Null));
 
     administer(fixture, "DELETE /v1/users/anna", Value::Null).await;
-    assert_eq!(
-        send(fixture, anna, "GET /v1/portal", Value::Null).await.0,
-        401
-    );
+    assert_eq!(send(fixture, anna, "GET /v1/portal", Value::Null).await.0, 401);
     assert!(administer(fixture, "POST /v1/users", access("ben")).await["warning"].is_string());
     let ben = &fixture.bench.token(access("ben")).await;
-    assert_eq!(
-        get(fixture, ben, "/v1/desk/history").await["calls"],
-        json!([])
-    );
+    assert_eq!(get(fixture, ben, "/v1/desk/history").await["calls"], json!([]));
     assert_eq!(get(fixture, ben, "/v1/mailboxes/1903").await, json!([]));
-    assert_eq!(
-        get(fixture, ben, "/v1/portal").await["mailboxes"][0]["new"],
-        0
-    );
+    assert_eq!(get(fixture, ben, "/v1/portal").await["mailboxes"][0]["new"], 0);
     let audio = format!("GET /v1/messages/{}/sound", crate::text_at(&message, "/id"));
     assert_eq!(send(fixture, ben, &audio, Value::Null).await.0, 404);
 }

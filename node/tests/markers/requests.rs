@@ -17,11 +17,7 @@ pub(crate) struct Request {
 
 impl Request {
     pub fn new(method: &str, path: &str, body: Value) -> Self {
-        Self {
-            method: method.to_owned(),
-            path: path.to_owned(),
-            body,
-        }
+        Self { method: method.to_owned(), path: path.to_owned(), body }
     }
 }
 
@@ -38,10 +34,7 @@ impl Values {
     pub fn new(lookup: impl Fn(&str) -> String) -> Self {
         let parse = |line: &str| {
             let (selectors, values) = line.split_once(" = ").expect(line);
-            (
-                selectors.to_owned(),
-                serde_json::from_str(&expand(values, &lookup)).expect(line),
-            )
+            (selectors.to_owned(), serde_json::from_str(&expand(values, &lookup)).expect(line))
         };
         Self(statements(&data_file("requests.txt")).map(parse).collect())
     }
@@ -51,10 +44,7 @@ impl Values {
         let template = self.template(operation, operation.command);
         match template.tags.as_slice() {
             [] => vec![template],
-            tags => tags
-                .iter()
-                .map(|tag| self.template(operation, Some(tag)))
-                .collect(),
+            tags => tags.iter().map(|tag| self.template(operation, Some(tag))).collect(),
         }
     }
 
@@ -64,38 +54,20 @@ impl Values {
             true => route.contains(selector),
             false => tag == Some(selector),
         };
-        let lines = self
-            .0
-            .iter()
-            .filter(|(selectors, _)| selectors.split(", ").any(selects));
+        let lines = self.0.iter().filter(|(selectors, _)| selectors.split(", ").any(selects));
         let settings: Map<_, _> = lines.flat_map(|(_, values)| values.clone()).collect();
-        let mut template = Template {
-            operation,
-            settings,
-            inputs: Vec::new(),
-            tags: Vec::new(),
-            schemas: Map::new(),
-        };
+        let mut template = Template { operation, settings, inputs: Vec::new(), tags: Vec::new(), schemas: Map::new() };
         for (name, ..) in operation.parameters {
             template.add(Location::Path, name, &Value::Null, true);
         }
         for parameter in operation.query.iter().flat_map(|query| query()) {
             let described = json!(parameter);
-            template.add(
-                Location::Query,
-                &parameter.name,
-                &described["schema"],
-                described["required"] == true,
-            );
+            template.add(Location::Query, &parameter.name, &described["schema"], described["required"] == true);
         }
         if let Content::Json(schema) = operation.body {
             let mut components = Vec::new();
             let schema = schema(&mut components);
-            template.schemas.extend(
-                components
-                    .into_iter()
-                    .map(|(name, schema)| (name, json!(schema))),
-            );
+            template.schemas.extend(components.into_iter().map(|(name, schema)| (name, json!(schema))));
             template.add_body(&schema, tag);
         }
         template
@@ -149,16 +121,9 @@ impl Template {
 
     /// The minimal request with one input at a time taken from another person's template.
     pub fn mixed_with(&self, other: &Self, is_skipped: impl Fn(&str) -> bool) -> Vec<Request> {
-        let pairs = self
-            .inputs
-            .iter()
-            .zip(&other.inputs)
-            .filter(|(own, _)| !is_skipped(&own.name));
+        let pairs = self.inputs.iter().zip(&other.inputs).filter(|(own, _)| !is_skipped(&own.name));
         let mixed = pairs.flat_map(|(own, other)| {
-            let foreign = other
-                .values
-                .iter()
-                .filter(|value| !own.values.contains(value));
+            let foreign = other.values.iter().filter(|value| !own.values.contains(value));
             foreign.map(move |value| self.request(Some((own, value))))
         });
         mixed.collect()
@@ -173,25 +138,16 @@ impl Template {
                 _ if input.is_required => &input.values[0],
                 _ => continue,
             };
-            let text = percent_encode(
-                &value
-                    .as_str()
-                    .map_or_else(|| value.to_string(), str::to_owned),
-            );
+            let text = percent_encode(&value.as_str().map_or_else(|| value.to_string(), str::to_owned));
             let (name, path) = (&input.name, &request.path);
             match input.location {
                 // A value with a slash also fills the next parameter, whose own value is empty.
                 Location::Path => {
-                    request.path = path
-                        .replace(&format!("{{{name}}}"), &text.replace("%2F", "/"))
-                        .trim_end_matches('/')
-                        .to_owned()
+                    request.path =
+                        path.replace(&format!("{{{name}}}"), &text.replace("%2F", "/")).trim_end_matches('/').to_owned()
                 }
                 Location::Query => {
-                    request.path = format!(
-                        "{path}{}{name}={text}",
-                        if path.contains('?') { '&' } else { '?' }
-                    )
+                    request.path = format!("{path}{}{name}={text}", if path.contains('?') { '&' } else { '?' })
                 }
                 Location::Body => request.body[name] = value.clone(),
             }
@@ -200,11 +156,8 @@ impl Template {
     }
 
     fn resolve<'a>(&'a self, schema: &'a Value) -> &'a Value {
-        let name = schema["$ref"]
-            .as_str()
-            .and_then(|path| path.rsplit('/').next());
-        name.and_then(|name| self.schemas.get(name))
-            .unwrap_or(schema)
+        let name = schema["$ref"].as_str().and_then(|path| path.rsplit('/').next());
+        name.and_then(|name| self.schemas.get(name)).unwrap_or(schema)
     }
 
     fn add_body(&mut self, schema: &Value, tag: Option<&str>) {
@@ -221,22 +174,14 @@ impl Template {
             }
         }
         for (name, property) in schema["properties"].as_object().into_iter().flatten() {
-            self.add(
-                Location::Body,
-                name,
-                property,
-                items(&schema["required"]).any(|one| one == name),
-            );
+            self.add(Location::Body, name, property, items(&schema["required"]).any(|one| one == name));
         }
     }
 
     fn add(&mut self, location: Location, name: &str, schema: &Value, is_required: bool) {
         let is_required = is_required || items(self.setting("$with")).any(|one| one == name);
         let schema = self.resolve(schema);
-        let in_path = self
-            .settings
-            .get(&format!("{{{name}}}"))
-            .filter(|_| location == Location::Path);
+        let in_path = self.settings.get(&format!("{{{name}}}")).filter(|_| location == Location::Path);
         let values = match in_path.unwrap_or(self.setting(name)) {
             Value::String(text) => text.split('|').map(Value::from).collect(),
             Value::Null if schema["enum"].is_array() => items(&schema["enum"]).cloned().collect(),
@@ -250,12 +195,7 @@ impl Template {
             }],
             value => vec![value.clone()],
         };
-        self.inputs.push(Input {
-            location,
-            name: name.to_owned(),
-            values,
-            is_required,
-        });
+        self.inputs.push(Input { location, name: name.to_owned(), values, is_required });
     }
 }
 

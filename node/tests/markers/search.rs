@@ -32,11 +32,7 @@ use super::{SUBJECT, THIRD_PARTY};
 async fn the_index_agrees_with_the_store() {
     let fixture = Fixture::plant("[privacy]\nsupervisor = 'last 4'\n").await;
     fixture.end_live_calls().await;
-    let fed = fixture
-        .bench
-        .context
-        .analytics
-        .catch_up(Duration::from_secs(60));
+    let fed = fixture.bench.context.analytics.catch_up(Duration::from_secs(60));
     assert!(fed.expect("the feed").is_complete());
     assert_kinds_and_masking(&fixture).await;
     assert_paging_and_fresh_writes(&fixture).await;
@@ -49,9 +45,7 @@ async fn the_index_agrees_with_the_store() {
 
 async fn search(fixture: &Fixture, token: &str, text: &str, options: &str) -> (u16, Value) {
     let path = format!("/v1/search?q={}{options}", percent_encode(text));
-    let (status, body) = fixture
-        .send(token, &Request::new("GET", &path, Value::Null))
-        .await;
+    let (status, body) = fixture.send(token, &Request::new("GET", &path, Value::Null)).await;
     (status, serde_json::from_str(&body).expect("JSON"))
 }
 
@@ -66,18 +60,9 @@ async fn kinds(fixture: &Fixture, token: &str, text: &str) -> String {
 
 async fn assert_kinds_and_masking(fixture: &Fixture) {
     let admin = &fixture.bench.token;
-    let masked = &fixture
-        .bench
-        .token(json!({"role": "supervisor", "name": "masked"}))
-        .await;
-    let wallboard = &fixture
-        .bench
-        .token(json!({"role": "reader", "name": "wall"}))
-        .await;
-    let outsider = &fixture
-        .bench
-        .token(json!({"role": "admin", "name": "other", "client": "acme"}))
-        .await;
+    let masked = &fixture.bench.token(json!({"role": "supervisor", "name": "masked"})).await;
+    let wallboard = &fixture.bench.token(json!({"role": "reader", "name": "wall"})).await;
+    let outsider = &fixture.bench.token(json!({"role": "admin", "name": "other", "client": "acme"})).await;
     let everywhere = "call case conversation note transcript";
     for (token, text, wanted) in [
         (admin, "quill-note-x", "note"),
@@ -107,11 +92,7 @@ async fn assert_kinds_and_masking(fixture: &Fixture) {
         (admin, "a", "&before=1", 400),
         (wallboard, "a", "&kind=case", 403),
     ] {
-        assert_eq!(
-            search(fixture, token, text, options).await.0,
-            status,
-            "{text}{options}"
-        );
+        assert_eq!(search(fixture, token, text, options).await.0, status, "{text}{options}");
     }
 }
 
@@ -125,62 +106,43 @@ async fn assert_paging_and_fresh_writes(fixture: &Fixture) {
         cursor = page["cursor"].as_str().map(str::to_owned);
     }
     assert_eq!(json!(hits), whole["hits"]);
-    assert!(
-        hits.len() > 6 && hits.is_sorted_by(|new, old| new["at"].as_str() >= old["at"].as_str()),
-        "{whole}"
-    );
+    assert!(hits.len() > 6 && hits.is_sorted_by(|new, old| new["at"].as_str() >= old["at"].as_str()), "{whole}");
 
     let path = format!("/v1/cases/{}", fixture.variables[0].get("case"));
     let note = Request::new("PATCH", &path, json!({"note": "客户要求退款"}));
     assert_eq!(fixture.send(admin, &note).await.0, 200);
-    for (text, wanted) in [
-        ("退", "case"),
-        ("退款", "case"),
-        ("要求退款", "case"),
-        ("款退", ""),
-    ] {
+    for (text, wanted) in [("退", "case"), ("退款", "case"), ("要求退款", "case"), ("款退", "")] {
         assert_eq!(kinds(fixture, admin, text).await, wanted, "{text}");
     }
-    assert_eq!(
-        search(fixture, admin, "退款", "").await.1["hits"][0]["snippet"],
-        "客户要求退款"
-    );
-    assert_eq!(
-        search(fixture, admin, "退款", "&to=yesterday").await.1["hits"],
-        json!([])
-    );
+    assert_eq!(search(fixture, admin, "退款", "").await.1["hits"][0]["snippet"], "客户要求退款");
+    assert_eq!(search(fixture, admin, "退款", "&to=yesterday").await.1["hits"], json!([]));
 }
 
 fn assert_call_filters(fixture: &Fixture, stored: &Snapshot) {
     let index = SearchIndex::new(&fixture.bench.context.analytics);
-    let compare =
-        |set: &dyn Fn(&mut CdrSearchFilter, &mut Facets)| {
-            let [indexed, scanned] =
-                [&index, &SearchIndex::default()].map(|index| {
-                    let (mut filter, mut facets) = (
-                        CdrSearchFilter::default(),
-                        Facets::new(stored.site.clone(), true),
-                    );
-                    set(&mut filter, &mut facets);
-                    filter.facets = Some(facets);
-                    let found = CdrScan::begin(filter, Order::OldestFirst(None), stored)
-                        .next_indexed(stored, index, Query::Everything, 1_000);
-                    Vec::from_iter(found.into_iter().map(|(_, row)| row.call))
-                });
-            assert_eq!(indexed, scanned);
-            !scanned.is_empty()
-        };
+    let compare = |set: &dyn Fn(&mut CdrSearchFilter, &mut Facets)| {
+        let [indexed, scanned] = [&index, &SearchIndex::default()].map(|index| {
+            let (mut filter, mut facets) = (CdrSearchFilter::default(), Facets::new(stored.site.clone(), true));
+            set(&mut filter, &mut facets);
+            filter.facets = Some(facets);
+            let found = CdrScan::begin(filter, Order::OldestFirst(None), stored).next_indexed(
+                stored,
+                index,
+                Query::Everything,
+                1_000,
+            );
+            Vec::from_iter(found.into_iter().map(|(_, row)| row.call))
+        });
+        assert_eq!(indexed, scanned);
+        !scanned.is_empty()
+    };
     let planted = |name| Some(fixture.variables[0].get(name));
     assert!(compare(&|filter, _| filter.queue = planted("queue")));
     assert!(compare(&|filter, _| filter.agent = planted("agent")));
-    assert!(compare(
-        &|filter, _| filter.customer = planted("customer").map(Into::into)
-    ));
+    assert!(compare(&|filter, _| filter.customer = planted("customer").map(Into::into)));
     assert!(compare(&|filter, _| filter.client = planted("client")));
     assert!(compare(&|filter, _| filter.trunk = Some("out".into())));
-    assert!(compare(
-        &|filter, _| filter.outcome = Some("zeta1-outcome".into())
-    ));
+    assert!(compare(&|filter, _| filter.outcome = Some("zeta1-outcome".into())));
     let answered = Some(strowger_model::call::Disposition::Answered);
     assert!(compare(&|filter, _| filter.disposition = answered));
     assert!(compare(&|filter, _| filter.gave_up = true));
@@ -188,20 +150,8 @@ fn assert_call_filters(fixture: &Fixture, stored: &Snapshot) {
     for figure in DrillDownStat::ALL {
         compare(&|filter, _| (filter.counted, filter.queue) = (Some(figure), planted("queue")));
     }
-    for word in [
-        "ill-na",
-        "an",
-        "a1-sal",
-        "outc",
-        "aband",
-        "733",
-        "03077337733",
-        &fixture.variables[0].get("ended"),
-    ] {
-        assert!(
-            compare(&|_, facets| facets.terms = terms(&[word], &stored.site, &Mask::default())),
-            "{word}"
-        );
+    for word in ["ill-na", "an", "a1-sal", "outc", "aband", "733", "03077337733", &fixture.variables[0].get("ended")] {
+        assert!(compare(&|_, facets| facets.terms = terms(&[word], &stored.site, &Mask::default())), "{word}");
     }
     assert!(index.is_available());
 }
@@ -223,23 +173,15 @@ fn scrambled(stored: &Snapshot, seed: u64) -> MemRows {
         let mut value = row.value.to_vec();
         if seed != 0 && declared.is_searched() {
             let changed = rewrite_strings(&value, |field, _| {
-                let is_text = [
-                    "text", "note", "on", "why", "subject", "from", "serial", "claimed",
-                ]
-                .contains(&field);
+                let is_text = ["text", "note", "on", "why", "subject", "from", "serial", "claimed"].contains(&field);
                 (is_text && random.random_bool(0.3))
                     .then(|| MENTIONS[random.random_range(0..MENTIONS.len())].to_owned())
             });
-            value = changed
-                .filter(|new| declared.is_readable(row.key, new))
-                .unwrap_or(value);
+            value = changed.filter(|new| declared.is_readable(row.key, new)).unwrap_or(value);
             match (row.table, random.random_range(0..4)) {
                 (Table::Cdr, 0) => continue,
                 (Table::Cdr, 1) => {
-                    value = encode_row(&CdrRow {
-                        is_erased: true,
-                        ..decode_row(&value).expect("a CDR")
-                    })
+                    value = encode_row(&CdrRow { is_erased: true, ..decode_row(&value).expect("a CDR") })
                 }
                 _ => {}
             }
@@ -253,12 +195,8 @@ fn scrambled(stored: &Snapshot, seed: u64) -> MemRows {
 fn assert_subjects(stored: &Snapshot, seed: u64) {
     let (rows, site) = (scrambled(stored, seed), &*stored.site);
     let db = Rc::new(backfill(&rows, site).expect("a copy"));
-    let mut customers = stored
-        .rows(Table::Customer)
-        .filter_map(|row| decode_row::<Customer>(row.value));
-    let customer = customers
-        .find(|one| one.profile.name.contains(SUBJECT.marker))
-        .expect("the subject");
+    let mut customers = stored.rows(Table::Customer).filter_map(|row| decode_row::<Customer>(row.value));
+    let customer = customers.find(|one| one.profile.name.contains(SUBJECT.marker)).expect("the subject");
     for person in [
         DataSubject::scoped(&rows, &customer, Default::default()),
         DataSubject::from_number(THIRD_PARTY.number.parse().expect("a number")),
@@ -266,31 +204,18 @@ fn assert_subjects(stored: &Snapshot, seed: u64) {
         DataSubject::unlinked("orrin-address-x@a.example", None),
     ] {
         let scanner = SubjectScanner::new(&site.tenant, site, &person);
-        let narrowed = SubjectRows::new(
-            &rows,
-            SearchIndex::from_connection(Rc::clone(&db)),
-            &site.tenant,
-            &person,
-        );
+        let narrowed = SubjectRows::new(&rows, SearchIndex::from_connection(Rc::clone(&db)), &site.tenant, &person);
         let mut skipped = 0;
         for declared in tables::all() {
             let table = declared.table();
             let candidates = narrowed.scan(table, &[], None, usize::MAX);
             for (key, value) in scan_all(&rows, table, Vec::new(), None) {
-                if candidates
-                    .binary_search_by(|(own, _)| own.cmp(&key))
-                    .is_ok()
-                {
+                if candidates.binary_search_by(|(own, _)| own.cmp(&key)).is_ok() {
                     continue;
                 }
-                let is_theirs =
-                    declared.belongs_to(&scanner, &scanner.context(&rows, &key), &value)
-                        || scanner.action_for(&rows, table, &key, &value) != ErasureAction::Stays;
-                assert!(
-                    !is_theirs,
-                    "seed {seed}: {person:?} misses {table:?} {}",
-                    String::from_utf8_lossy(&value)
-                );
+                let is_theirs = declared.belongs_to(&scanner, &scanner.context(&rows, &key), &value)
+                    || scanner.action_for(&rows, table, &key, &value) != ErasureAction::Stays;
+                assert!(!is_theirs, "seed {seed}: {person:?} misses {table:?} {}", String::from_utf8_lossy(&value));
                 skipped += 1;
             }
         }

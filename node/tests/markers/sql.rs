@@ -40,37 +40,14 @@ fn team_lead(fixture: &Fixture, person: usize) -> Value {
 async fn assert_same_rows(fixture: &Fixture, token: &str) -> usize {
     let context = &fixture.bench.context;
     let bearer = context.authenticate(token).expect("a valid token");
-    let reader = with_principal(bearer, AuditedAction::default(), async {
-        Reader::new(context.clone())
-    });
+    let reader = with_principal(bearer, AuditedAction::default(), async { Reader::new(context.clone()) });
     let reader = reader.await.expect("a principal");
     let mut ids = BTreeSet::new();
-    ids.extend(
-        reader
-            .scan(vec![], None)
-            .map(|row: CdrRow| row.call.to_string()),
-    );
-    ids.extend(
-        reader
-            .scan(vec![], None)
-            .chain(reader.list())
-            .map(|row: ConversationRow| row.id.to_string()),
-    );
-    ids.extend(
-        reader
-            .scan(vec![], None)
-            .map(|row: Case| row.id.to_string()),
-    );
-    ids.extend(
-        reader
-            .scan(vec![], None)
-            .map(|row: Task| row.id.to_string()),
-    );
-    ids.extend(
-        reader
-            .scan(vec![], None)
-            .map(|row: ScoreRow| row.review.to_string()),
-    );
+    ids.extend(reader.scan(vec![], None).map(|row: CdrRow| row.call.to_string()));
+    ids.extend(reader.scan(vec![], None).chain(reader.list()).map(|row: ConversationRow| row.id.to_string()));
+    ids.extend(reader.scan(vec![], None).map(|row: Case| row.id.to_string()));
+    ids.extend(reader.scan(vec![], None).map(|row: Task| row.id.to_string()));
+    ids.extend(reader.scan(vec![], None).map(|row: ScoreRow| row.review.to_string()));
     assert_eq!(BTreeSet::from_iter(run(fixture, token, "ids").await), ids);
     ids.len()
 }
@@ -78,19 +55,13 @@ async fn assert_same_rows(fixture: &Fixture, token: &str) -> usize {
 /// Every value that a login sees. The SQL disguises nines, to get numbers past the response filter.
 async fn dump(fixture: &Fixture, access: Value) -> String {
     let token = fixture.bench.token(access).await;
-    run(fixture, &token, "dump")
-        .await
-        .join("\n")
-        .replace('九', "9")
+    run(fixture, &token, "dump").await.join("\n").replace('九', "9")
 }
 
 /// The HTML report would silently fall back to the CDRs if it could not read these.
 fn assert_digests_match_cdrs(fixture: &Fixture) {
     let context = &fixture.bench.context;
-    let (db, rows) = (
-        context.analytics.read().expect("open"),
-        context.cluster.rows(),
-    );
+    let (db, rows) = (context.analytics.read().expect("open"), context.cluster.rows());
     let mut calls = 0;
     digest::scan(&db, TimeMs(0)..context.now(), |stored| {
         let cdr = read_cdr(&*rows, CallId(stored.call)).expect("a CDR");
@@ -109,42 +80,27 @@ fn assert_digests_match_cdrs(fixture: &Fixture) {
 async fn saved_reports_obey_scope_and_masking() {
     let selects = tables().map(|table| {
         let names: Vec<_> = columns(table).map(|column| column.name).collect();
-        format!(
-            "SELECT replace(concat_ws('|', [{}]), '9', '九') FROM {}",
-            names.join("], ["),
-            table.name
-        )
+        format!("SELECT replace(concat_ws('|', [{}]), '9', '九') FROM {}", names.join("], ["), table.name)
     });
     let all = selects.collect::<Vec<_>>().join(" UNION ALL ");
-    let site = format!(
-        "[[saved_report]]\nname = 'ids'\nsql = '{IDS}'\n[[saved_report]]\nname = 'dump'\nsql = \"{all}\"\n"
-    );
+    let site =
+        format!("[[saved_report]]\nname = 'ids'\nsql = '{IDS}'\n[[saved_report]]\nname = 'dump'\nsql = \"{all}\"\n");
     let fixture = Fixture::plant(&site).await;
     fixture.end_live_calls().await;
-    fixture
-        .bench
-        .context
-        .analytics
-        .catch_up(Duration::from_secs(60))
-        .expect("fed");
+    fixture.bench.context.analytics.catch_up(Duration::from_secs(60)).expect("fed");
     assert_digests_match_cdrs(&fixture);
     let [own, other] = [0, 2].map(|person| fixture.variables[person].get("queue"));
 
     let full = dump(&fixture, json!({"role": "supervisor"})).await;
     let masked = dump(&fixture, json!({"role": "reader"})).await;
-    for secret in PEOPLE
-        .iter()
-        .flat_map(|person| [person.marker, person.subscriber_number()])
-    {
+    for secret in PEOPLE.iter().flat_map(|person| [person.marker, person.subscriber_number()]) {
         assert!(full.contains(secret), "{secret}");
         assert_eq!(masked.lines().find(|line| line.contains(secret)), None);
     }
     let supervisor = |name: &str, key: &str, value: Value| json!({"role": "supervisor", "name": name, key: value});
-    for access in [
-        supervisor("a", "client", json!("acme")),
-        supervisor("b", "queues", json!([other])),
-        team_lead(&fixture, 2),
-    ] {
+    for access in
+        [supervisor("a", "client", json!("acme")), supervisor("b", "queues", json!([other])), team_lead(&fixture, 2)]
+    {
         let seen = dump(&fixture, access).await;
         assert!(seen.contains(&other));
         for marker in fixture.first_client_markers() {
@@ -153,11 +109,9 @@ async fn saved_reports_obey_scope_and_masking() {
     }
 
     let mut tokens = Vec::new();
-    for access in [
-        supervisor("c", "client", json!("zeta")),
-        supervisor("d", "queues", json!([own])),
-        team_lead(&fixture, 0),
-    ] {
+    for access in
+        [supervisor("c", "client", json!("zeta")), supervisor("d", "queues", json!([own])), team_lead(&fixture, 0)]
+    {
         let token = fixture.bench.token(access).await;
         assert!(assert_same_rows(&fixture, &token).await >= 5);
         tokens.push(token);
@@ -165,17 +119,8 @@ async fn saved_reports_obey_scope_and_masking() {
     let agent = fixture.variables[0].get("agent");
     let without = fixture.site.replace(&agent, "zeta1-replacement");
     fixture.apply(&without).await;
-    fixture
-        .apply(&format!(
-            "{without}[[agent]]\nid = '{agent}'\nextension = '1900'\nqueues = ['{other}']\n"
-        ))
-        .await;
-    tokens.push(
-        fixture
-            .bench
-            .token(supervisor("e", "queues", json!([other])))
-            .await,
-    );
+    fixture.apply(&format!("{without}[[agent]]\nid = '{agent}'\nextension = '1900'\nqueues = ['{other}']\n")).await;
+    tokens.push(fixture.bench.token(supervisor("e", "queues", json!([other]))).await);
     for token in &tokens {
         assert_same_rows(&fixture, token).await;
     }

@@ -13,14 +13,8 @@ async fn exchange() -> Bench {
     let (status, _, text) = bench.ask("POST", "/v1/site", Some(&applied)).await;
     assert_eq!(status, 200, "{text}");
     for (path, body) in [
-        (
-            "/v1/customers/A",
-            json!({"name": "Ann", "numbers": ["+8613800138000"], "fields": {"city": "Xi'an"}}),
-        ),
-        (
-            "/v1/customers/B",
-            json!({"name": "Ann", "numbers": ["+8613800138001"], "fields": {"city": "Wuhan"}}),
-        ),
+        ("/v1/customers/A", json!({"name": "Ann", "numbers": ["+8613800138000"], "fields": {"city": "Xi'an"}})),
+        ("/v1/customers/B", json!({"name": "Ann", "numbers": ["+8613800138001"], "fields": {"city": "Wuhan"}})),
         ("/v1/customers/C", json!({"name": "Ann", "client": "acme"})),
         ("/v1/records/purchase/P1", json!({"customer": "A"})),
     ] {

@@ -76,10 +76,7 @@ impl Crm {
             (404, String::new())
         };
         let length = answer.len();
-        write!(
-            stream,
-            "HTTP/1.1 {status} X\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{answer}"
-        )
+        write!(stream, "HTTP/1.1 {status} X\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{answer}")
     }
 
     /// The calls that came, by their ids.
@@ -116,15 +113,7 @@ impl Bench {
 
     /// Waits for the write-back alarm, and returns its text.
     async fn write_back_alarm(&self) -> String {
-        loop_until(async || {
-            self.context
-                .conditions
-                .list()
-                .into_iter()
-                .find(|one| one.code == "SW0665")
-        })
-        .await
-        .what
+        loop_until(async || self.context.conditions.list().into_iter().find(|one| one.code == "SW0665")).await.what
     }
 
     /// Waits until it is known which customer a call is with.
@@ -178,10 +167,7 @@ async fn a_card_is_fetched_and_calls_are_written_in_order() {
     tokio::spawn(write_back::run(Arc::clone(&bench.context)));
     let told = bench.write_back_alarm().await;
     assert!(told.ends_with("CRM own: HTTP 503"), "{told}");
-    assert!(
-        !crm.calls().contains(&calls[1]),
-        "the second one has to wait"
-    );
+    assert!(!crm.calls().contains(&calls[1]), "the second one has to wait");
     let waiting = bench.get("/v1/unwritten").await;
     let number = text_at(&waiting, "/0/number");
     assert!(number.ends_with("13800138000"), "{waiting}");
@@ -190,14 +176,7 @@ async fn a_card_is_fetched_and_calls_are_written_in_order() {
     *crm.status.lock().expect("nobody panicked") = 204;
     bench.until_jobs("", 0).await;
     assert!(crm.calls().ends_with(&calls));
-    assert!(
-        bench
-            .context
-            .conditions
-            .list()
-            .iter()
-            .all(|one| one.code != "SW0665")
-    );
+    assert!(bench.context.conditions.list().iter().all(|one| one.code != "SW0665"));
     let got = crm.got.lock().expect("nobody panicked").pop();
     let (id, call) = got.expect("a request");
     assert_eq!(text_at(&call, "/id"), id);
@@ -243,10 +222,7 @@ async fn an_old_host_gets_calls_in_a_table_or_a_file() {
     tokio::spawn(write_back::run(Arc::clone(&bench.context)));
     let told = bench.write_back_alarm().await;
     assert!(told.ends_with("unable to open database file"), "{told}");
-    sql(
-        folder.path(),
-        "CREATE TABLE calls (id TEXT PRIMARY KEY, number TEXT)",
-    );
+    sql(folder.path(), "CREATE TABLE calls (id TEXT PRIMARY KEY, number TEXT)");
     bench.change_jobs("retry", json!({"kind": "crm"})).await;
     bench.until_jobs("", 0).await;
     let row = format!("('{}', '+8613800138000')", calls[0]);
@@ -265,8 +241,7 @@ async fn unique_violation_is_a_dead_letter_but_a_repeat_is_not() {
     let address = SocketAddr::from(([127, 0, 0, 1], free_port()));
     let section = "[table]\nsqlite = crm.db\nwrite = INSERT INTO calls VALUES ({call}, {number})\n";
     let _program = Program::start(folder.path(), address, section).await;
-    let site =
-        format!("[[crm]]\nname = \"table\"\ncalls = \"{address}\"\nsecret_file = \"own.secret\"\n");
+    let site = format!("[[crm]]\nname = \"table\"\ncalls = \"{address}\"\nsecret_file = \"own.secret\"\n");
     let bench = Bench::with_crm(&site).await;
     let mut calls = Vec::new();
     for _ in 0..3 {
@@ -274,36 +249,18 @@ async fn unique_violation_is_a_dead_letter_but_a_repeat_is_not() {
         bench.caller_leaves(call).await;
         calls.push(call.to_string());
     }
-    sql(
-        folder.path(),
-        "CREATE TABLE calls (id TEXT PRIMARY KEY, number TEXT UNIQUE)",
-    );
-    sql(
-        folder.path(),
-        &format!("INSERT INTO calls VALUES ('{}', NULL)", calls[0]),
-    );
+    sql(folder.path(), "CREATE TABLE calls (id TEXT PRIMARY KEY, number TEXT UNIQUE)");
+    sql(folder.path(), &format!("INSERT INTO calls VALUES ('{}', NULL)", calls[0]));
     tokio::spawn(write_back::run(Arc::clone(&bench.context)));
     bench.until_jobs("state=failed", 1).await;
     let listed = bench.get("/v1/dead-letters").await;
     assert_eq!(text_at(&listed, "/0/entity"), calls[2], "{listed}");
-    assert_eq!(
-        text_at(&listed, "/0/reason"),
-        "UNIQUE constraint failed: calls.number"
-    );
-    assert!(
-        bench
-            .get("/v1/alarms")
-            .await
-            .to_string()
-            .contains("rejected by crm table: 1")
-    );
+    assert_eq!(text_at(&listed, "/0/reason"), "UNIQUE constraint failed: calls.number");
+    assert!(bench.get("/v1/alarms").await.to_string().contains("rejected by crm table: 1"));
 
     sql(folder.path(), "DELETE FROM calls");
     let resend = || bench.ask("POST", "/v1/dead-letters/table/resend", None);
-    assert_eq!(
-        (resend().await.1["count"].as_u64(), resend().await.0),
-        (Some(1), 404)
-    );
+    assert_eq!((resend().await.1["count"].as_u64(), resend().await.0), (Some(1), 404));
     bench.until_jobs("", 0).await;
     assert!(stored(folder.path()).contains(&calls[2]));
     assert!(!bench.get("/v1/alarms").await.to_string().contains("SW0666"));

@@ -13,9 +13,7 @@ const PAGE: &str = include_str!("../../../docs/getting-started/crm.md");
 /// The lines for the site file, a text for each step.
 fn steps() -> Vec<&'static str> {
     let blocks = PAGE.split("```toml\n").skip(1);
-    blocks
-        .filter_map(|block| block.split("```").next())
-        .collect()
+    blocks.filter_map(|block| block.split("```").next()).collect()
 }
 
 /// The rows of the table that begins like this, with its heading.
@@ -24,19 +22,14 @@ fn table(beginning: &str) -> Vec<Vec<&'static str>> {
     let lines = lines.skip_while(|line| !line.starts_with(beginning));
     let rows = lines.take_while(|line| line.starts_with('|'));
     let rows = rows.filter(|line| !line.starts_with("|---"));
-    rows.map(|line| line.trim_matches('|').split('|').map(str::trim).collect())
-        .collect()
+    rows.map(|line| line.trim_matches('|').split('|').map(str::trim).collect()).collect()
 }
 
 /// The rows of a table as the CLI uploads them.
 fn lines(kind: &Kind, table: &[Vec<&str>]) -> Vec<Value> {
     let text: String = table.iter().map(|row| row.join("\t") + "\n").collect();
     let is_customer = kind.name == "customer";
-    let schema = if is_customer {
-        crm::customer_schema(kind)
-    } else {
-        crm::record_schema(kind)
-    };
+    let schema = if is_customer { crm::customer_schema(kind) } else { crm::record_schema(kind) };
     let options = Options::default();
     let table = Table::open(&text.as_bytes().into(), &schema, &options).expect("a table");
     let columns = crm::CustomerColumns::from_table(&table, &options.locale);
@@ -86,29 +79,16 @@ async fn the_page_for_owners_leads_to_a_working_loop() {
     apply(&bench, 1).await;
     let (customers, purchases) = (table("| id | name |"), table("| id | customer |"));
     import(&bench, "customer", "/v1/customers/import", &customers).await;
-    import(
-        &bench,
-        "purchase",
-        "/v1/records/purchase/import",
-        &purchases,
-    )
-    .await;
+    import(&bench, "purchase", "/v1/records/purchase/import", &purchases).await;
     let known = bench.get("/v1/steps").await;
     let counts = ["customers", "effective"].map(|name| known[name].as_u64());
-    assert_eq!(
-        counts,
-        [Some(5), Some(4)],
-        "of one the city is missing: {known}"
-    );
+    assert_eq!(counts, [Some(5), Some(4)], "of one the city is missing: {known}");
 
     apply(&bench, 2).await;
     assert_eq!(members(&bench, "best").await, ["1002"]);
     let dormant = members(&bench, "dormant").await;
     assert!(dormant.contains(&"1001".to_owned()), "{dormant:?}");
-    assert!(
-        !dormant.contains(&"1005".to_owned()),
-        "she has bought nothing yet"
-    );
+    assert!(!dormant.contains(&"1005".to_owned()), "she has bought nothing yet");
 
     apply(&bench, 3).await;
     let tried = bench.get("/v1/campaigns/old-machines/try").await;
@@ -119,15 +99,8 @@ async fn the_page_for_owners_leads_to_a_working_loop() {
     assert_eq!(status, 200, "{text}");
     assert_eq!(members(&bench, "unresolved").await, ["1001"]);
     let promised = bench.get("/v1/tasks?campaign=callbacks").await;
-    assert_eq!(
-        text_at(&promised, "/tasks/0/customer"),
-        "1001",
-        "{promised}"
-    );
-    let (path, now) = (
-        format!("/v1/cases/{}", text_at(&opened, "/id")),
-        json!({"call_back": "now"}),
-    );
+    assert_eq!(text_at(&promised, "/tasks/0/customer"), "1001", "{promised}");
+    let (path, now) = (format!("/v1/cases/{}", text_at(&opened, "/id")), json!({"call_back": "now"}));
     let (status, edited, text) = bench.ask("PATCH", &path, Some(&now)).await;
     assert_eq!(status, 200, "{text}");
     let at = |case: &Value| text_at(case, "/call_back_at").to_owned();

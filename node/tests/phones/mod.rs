@@ -25,18 +25,11 @@ const OUTSIDE: u8 = 9;
 /// An exchange that serves phones at this port.
 async fn exchange() -> (Bench, u16) {
     let bench = bench().await;
-    let site = upload(
-        &format!("{SITE}{PHONES}"),
-        &[("own.cfg", TEMPLATE.as_bytes())],
-        false,
-    );
+    let site = upload(&format!("{SITE}{PHONES}"), &[("own.cfg", TEMPLATE.as_bytes())], false);
     let (status, _, text) = bench.ask("POST", "/v1/site", Some(&site)).await;
     assert_eq!(status, 200, "{text}");
     let files = free_port();
-    bench.context.phone_files.set_ports(Ports {
-        files,
-        ..Ports::default()
-    });
+    bench.context.phone_files.set_ports(Ports { files, ..Ports::default() });
     let own = IpAddr::V4(Ipv4Addr::LOCALHOST);
     tokio::spawn(provisioning::serve(Arc::clone(&bench.context), own));
     (bench, files)
@@ -60,10 +53,7 @@ async fn ask(port: u16, from: u8, method: &str, path: &str) -> (u16, String) {
     let mut answer = String::new();
     stream.read_to_string(&mut answer).await.expect("answered");
     let (head, body) = answer.split_once("\r\n\r\n").expect("a head");
-    let status = head
-        .split(' ')
-        .nth(1)
-        .and_then(|status| status.parse().ok());
+    let status = head.split(' ').nth(1).and_then(|status| status.parse().ok());
     (status.expect("a status"), body.to_owned())
 }
 
@@ -94,16 +84,9 @@ async fn a_phone_gets_its_password_once() {
     assert_eq!(ask(port, PHONE, "GET", "/001565abcdef.boot").await.0, 404);
     let (_, first) = ask(port, PHONE, "GET", path).await;
     let secret = password(&first).expect("the first file has it");
-    assert!(
-        first.contains("linekey.2.value = 4008\n"),
-        "a lamp: {first}"
-    );
+    assert!(first.contains("linekey.2.value = 4008\n"), "a lamp: {first}");
     let (_, again) = ask(port, PHONE, "GET", path).await;
-    assert_eq!(
-        password(&again),
-        Some(secret),
-        "the answer may have been lost"
-    );
+    assert_eq!(password(&again), Some(secret), "the answer may have been lost");
     let (status, other) = ask(port, OTHER, "GET", path).await;
     assert_eq!((status, password(&other)), (200, None));
 
@@ -148,10 +131,7 @@ async fn a_table_of_phones_is_imported_whole() {
     let (_, own) = ask(port, PHONE, "GET", "/001565000001.cfg").await;
     let lines: Vec<&str> = own.lines().collect();
     assert_eq!(lines.first(), Some(&"user=phone-001565000001"));
-    assert!(
-        lines.get(1).is_some_and(|line| line.starts_with("secret=")),
-        "{own}"
-    );
+    assert!(lines.get(1).is_some_and(|line| line.starts_with("secret=")), "{own}");
     let (_, snom) = ask(port, PHONE, "GET", "/snomD785-000413000002.htm").await;
     assert!(snom.contains("<user_pass idx=\"1\""), "{snom}");
     bench.context.stop.cancel();
@@ -182,32 +162,17 @@ async fn the_phonebook_is_guarded_like_the_configuration() {
     let (bench, port) = exchange().await;
     let linked = "/001565abcdef/phonebook.xml";
     for (mac, model, path, wanted) in [
-        (
-            "001565abcdef",
-            "yealink-t4x",
-            linked,
-            "<Name>Sales &amp; Service<",
-        ),
-        (
-            "0004f2abcdef",
-            "poly-vvx",
-            "/0004f2abcdef-directory.xml",
-            "<ct>4008<",
-        ),
+        ("001565abcdef", "yealink-t4x", linked, "<Name>Sales &amp; Service<"),
+        ("0004f2abcdef", "poly-vvx", "/0004f2abcdef-directory.xml", "<ct>4008<"),
     ] {
         assert_eq!(ask(port, PHONE, "GET", path).await.0, 404);
-        bench
-            .ask("POST", "/v1/phones", Some(&wish(mac, model)))
-            .await;
+        bench.ask("POST", "/v1/phones", Some(&wish(mac, model))).await;
         assert_eq!(ask(port, OUTSIDE, "GET", path).await.0, 403);
         let (_, text) = ask(port, OTHER, "GET", path).await;
         assert!(text.contains(wanted), "{text}");
     }
     let (_, file) = ask(port, PHONE, "GET", "/001565abcdef.cfg").await;
     assert!(file.contains(&format!("= http://127.0.0.1:{port}{linked}\n")));
-    assert!(
-        password(&file).is_some(),
-        "the phonebook uses up no password"
-    );
+    assert!(password(&file).is_some(), "the phonebook uses up no password");
     bench.context.stop.cancel();
 }

@@ -52,10 +52,7 @@ signed_in = true
 "#;
 
 pub(super) async fn proposed(bench: &Bench, command: Command) -> Reply {
-    let reply = bench
-        .context
-        .commands
-        .propose(&command, Duration::from_secs(5));
+    let reply = bench.context.commands.propose(&command, Duration::from_secs(5));
     reply.await.expect("committed")
 }
 
@@ -125,9 +122,7 @@ async fn exchange() -> (Bench, [CallId; 2]) {
     let live = call(&bench).await;
     let caller = bench.leg(live, |role| *role == LegRole::Caller);
     let agent = bench.leg(live, |role| matches!(role, LegRole::Agent(_)));
-    bench
-        .observe(live, vec![answered(caller), answered(agent)])
-        .await;
+    bench.observe(live, vec![answered(caller), answered(agent)]).await;
     let over = call(&bench).await;
     bench.caller_leaves(over).await;
     let note = json!({"id": "x", "type": "note", "call": live.to_string(),
@@ -183,11 +178,7 @@ async fn searches_and_stories_tell_nothing_hidden() {
         assert!(told.contains("****8000"), "{path}: {told}");
         assert!(!told.contains("Ann"), "{path}: {told}");
     }
-    for (number, is_found) in [
-        ("****8000", true),
-        ("13999998000", true),
-        ("13800138001", false),
-    ] {
+    for (number, is_found) in [("****8000", true), ("13999998000", true), ("13800138001", false)] {
         let path = format!("/v1/cdrs/page?number={number}");
         let (_, page, text) = bench.ask_as(Some(&reader), "GET", &path, None).await;
         let found = page["records"].as_array().expect("a list");
@@ -220,10 +211,7 @@ async fn what_somebody_could_not_see_is_not_lost() {
     (row["line"], row["name"]) = (json!(2), json!("Ann Li"));
     let file = json!({"import": "x", "offset": 0, "last": true, "rows": [row]});
     let import = "/v1/customers/import";
-    for (method, to, body, name) in [
-        ("PUT", path, shown, "Ann Lee"),
-        ("POST", import, file, "Ann Li"),
-    ] {
+    for (method, to, body, name) in [("PUT", path, shown, "Ann Lee"), ("POST", import, file, "Ann Li")] {
         let put = bench.ask_as(Some(&leader), method, to, Some(&body)).await;
         assert_eq!(put.0, 200, "{}", put.2);
         let kept: Value = bench.get(path).await;
@@ -246,10 +234,8 @@ async fn phone_that_calls_the_last_caller_again_hides_the_number() {
     let (status, _, text) = bench.ask("POST", "/v1/site", Some(&applied)).await;
     assert_eq!(status, 200, "{text}");
     let id = call(&bench).await;
-    let legs = [
-        bench.leg(id, |role| matches!(role, LegRole::Agent(_))),
-        bench.leg(id, |role| *role == LegRole::Caller),
-    ];
+    let legs =
+        [bench.leg(id, |role| matches!(role, LegRole::Agent(_))), bench.leg(id, |role| *role == LegRole::Caller)];
     bench.observe(id, legs.map(answered).to_vec()).await;
     let mut row = bench.context.state.read().calls[&id].clone();
     bench.observe(id, legs.map(ended).to_vec()).await;
@@ -269,13 +255,7 @@ async fn phone_that_calls_the_last_caller_again_hides_the_number() {
 async fn agent_never_sees_a_withheld_number() {
     let bench = bench().await;
     let site = format!("{SITE}{AT_WORK}{MORE}").replace("agent = \"last 4\"\n", "");
-    assert_eq!(
-        bench
-            .ask("POST", "/v1/site", Some(&upload(&site, &[], false)))
-            .await
-            .0,
-        200
-    );
+    assert_eq!(bench.ask("POST", "/v1/site", Some(&upload(&site, &[], false))).await.0, 200);
     let token = bench.token(json!({"role": "agent", "agent": "c1"})).await;
     let from = Caller {
         number: NUMBER.to_owned(),
@@ -285,20 +265,14 @@ async fn agent_never_sees_a_withheld_number() {
         e164: NUMBER.parse().ok(),
         hidden: true,
     };
-    let Reply::Call { call, .. } = arrives(&bench, from, "4008").await else {
-        panic!("not admitted")
-    };
+    let Reply::Call { call, .. } = arrives(&bench, from, "4008").await else { panic!("not admitted") };
     let mut events = bench.events_as(&token, "0").await;
-    let legs = [
-        bench.leg(call, |role| *role == LegRole::Caller),
-        bench.leg(call, |role| matches!(role, LegRole::Agent(_))),
-    ];
+    let legs =
+        [bench.leg(call, |role| *role == LegRole::Caller), bench.leg(call, |role| matches!(role, LegRole::Agent(_)))];
     let mut redacted = 0;
     for step in [legs.map(answered), legs.map(ended)] {
         bench.observe(call, step.into()).await;
-        for operation in
-            permissions::all().filter(|one| one.method == "GET" && one.path != "/v1/events")
-        {
+        for operation in permissions::all().filter(|one| one.method == "GET" && one.path != "/v1/events") {
             let path = path_to(operation.path, [call; 2]);
             let (.., text) = bench.ask_as(Some(&token), "GET", &path, None).await;
             assert!(!text.contains(HIDDEN[0]), "{path}: {text}");

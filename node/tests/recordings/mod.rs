@@ -40,10 +40,7 @@ impl Bench {
             let card = (format!("/v1/customers/{id}"), json!({ "name": name }));
             let with = json!({"id": "x", "type": "call_customer", "call": call.to_string(),
                 "customer": id});
-            for (method, path, body) in [
-                ("PUT", card.0.as_str(), &card.1),
-                ("POST", "/v1/commands", &with),
-            ] {
+            for (method, path, body) in [("PUT", card.0.as_str(), &card.1), ("POST", "/v1/commands", &with)] {
                 let (status, _, text) = self.ask(method, path, Some(body)).await;
                 assert_eq!(status, 200, "{text}");
             }
@@ -76,11 +73,7 @@ impl Bench {
         let recordings = Recordings::new(Arc::new(DiskWatch::new(self._folder.path())), false);
         let sound = chunk::seal(&key, id, 1, 0, &[chunk::SILENCE; 8_000]);
         recordings.store().add(id, &sound).expect("a folder");
-        let service = PeerService::new(
-            &context.cluster,
-            Arc::clone(&context.blobs),
-            Certificates::default(),
-        );
+        let service = PeerService::new(&context.cluster, Arc::clone(&context.blobs), Certificates::default());
         service.set_recordings(recordings);
         context.cluster.set_handler(service);
     }
@@ -105,10 +98,7 @@ impl Bench {
     /// A whole file.
     async fn file(&self, path: &str) -> Vec<u8> {
         // With HTTP/1.0 the body ends with the connection.
-        let request = format!(
-            "GET {path} HTTP/1.0\r\nAuthorization: Bearer {}\r\n\r\n",
-            self.token
-        );
+        let request = format!("GET {path} HTTP/1.0\r\nAuthorization: Bearer {}\r\n\r\n", self.token);
         let mut stream = TcpStream::connect(self.address).await.expect("connected");
         stream.write_all(request.as_bytes()).await.expect("sent");
         let mut answer = Vec::new();
@@ -247,9 +237,7 @@ async fn sound_is_sealed_and_its_key_goes_with_the_row() {
         Table::ALL.into_iter().filter(with_key).collect::<Vec<_>>()
     };
     assert_eq!(places(), [Table::Recording]);
-    let sound = catalog
-        .key(id)
-        .and_then(|key| chunk::open(&key, id, &stored));
+    let sound = catalog.key(id).and_then(|key| chunk::open(&key, id, &stored));
     assert_eq!(sound, Some(vec![chunk::SILENCE; 8_000]));
 
     let path = format!("/v1/recordings/{id}");
@@ -265,18 +253,10 @@ async fn an_agent_reads_the_mark_on_a_talk_and_hears_nothing() {
     let bench = bench().await;
     let id = bench.recorded().await;
     let agent = |name: &str| json!({"role": "agent", "agent": name});
-    let (own, other) = (
-        bench.token(agent("c1")).await,
-        bench.token(agent("a1")).await,
-    );
+    let (own, other) = (bench.token(agent("c1")).await, bench.token(agent("a1")).await);
     let path = format!("/v1/recordings/{id}");
     let wish = json!({"mark": 4, "text": "Well explained"});
-    for (method, part) in [
-        ("PUT", "/review"),
-        ("GET", "/sound"),
-        ("POST", "/link"),
-        ("POST", "/play"),
-    ] {
+    for (method, part) in [("PUT", "/review"), ("GET", "/sound"), ("POST", "/link"), ("POST", "/play")] {
         let path = format!("{path}{part}");
         let (status, ..) = bench.ask_as(Some(&own), method, &path, Some(&wish)).await;
         assert_eq!(status, 403, "{method} {path}");

@@ -27,11 +27,7 @@ async fn a_record_is_kept_in_one_form_with_its_history() {
         "fields": {"product": "WM-7", "price": "¥1,299.90", "date": "2026/1/2"}});
     let (status, made, text) = bench.ask("PUT", path, Some(&wish)).await;
     assert_eq!(status, 200, "{text}");
-    for (place, wanted) in [
-        ("/customer", "C1"),
-        ("/fields/price", "1299.9"),
-        ("/fields/date", "2026-01-02"),
-    ] {
+    for (place, wanted) in [("/customer", "C1"), ("/fields/price", "1299.9"), ("/fields/date", "2026-01-02")] {
         assert_eq!(text_at(&made, place), wanted, "{text}");
     }
     for (path, body, wanted, told) in [
@@ -61,10 +57,7 @@ async fn a_record_is_kept_in_one_form_with_its_history() {
     assert_eq!(then, json!([all[0].clone()]));
     let early = format!("{history}?at=2001-01-01");
     let (status, _, text) = bench.ask("GET", &early, None).await;
-    assert!(
-        status == 404 && text.contains("did not exist at that time"),
-        "{text}"
-    );
+    assert!(status == 404 && text.contains("did not exist at that time"), "{text}");
     bench.context.stop.cancel();
 }
 
@@ -78,10 +71,7 @@ async fn rows_without_their_customer_are_told_by_line() {
     let path = "/v1/records/purchase/import";
     let (status, taken, text) = bench.ask("POST", path, Some(&rows)).await;
     assert_eq!(status, 200, "{text}");
-    assert_eq!(
-        (&taken["created"], &taken["rejected"]),
-        (&json!(2), &json!(1))
-    );
+    assert_eq!((&taken["created"], &taken["rejected"]), (&json!(2), &json!(1)));
     assert_eq!(taken["doubts"][0]["line"], json!(4), "it is nobody's");
     let rejects = bench.get("/v1/imports/i1/rejects").await;
     assert_eq!(rejects[0]["line"], json!(3), "{rejects}");
@@ -163,19 +153,13 @@ async fn agents_see_records_of_their_customer_and_of_nobody() {
     let bench = exchange().await;
     for (path, wish) in [
         ("/v1/records/purchase/P1", json!({"customer": "C1"})),
-        (
-            "/v1/records/product/WM-7",
-            json!({"fields": {"model": "7"}}),
-        ),
+        ("/v1/records/product/WM-7", json!({"fields": {"model": "7"}})),
     ] {
         let (status, _, text) = bench.ask("PUT", path, Some(&wish)).await;
         assert_eq!(status, 200, "{text}");
     }
     let own = bench.token(json!({"role": "agent", "agent": "c1"})).await;
-    let of_customer = [
-        "/v1/records/purchase/P1",
-        "/v1/records/purchase?customer=C1",
-    ];
+    let of_customer = ["/v1/records/purchase/P1", "/v1/records/purchase?customer=C1"];
     let is_shown = async |path: &str, wanted: u16| {
         let (status, _) = bench.status(&own, "GET", path, &Value::Null).await;
         assert_eq!(status, wanted, "{path}");

@@ -19,14 +19,10 @@ use super::{Bench, SITE, bench, upload};
 fn dump(db: &Connection) -> BTreeSet<(String, usize)> {
     let mut all = BTreeSet::new();
     for table in tables::ALL {
-        let mut select = db
-            .prepare(&format!("SELECT * FROM \"{}\"", table.name))
-            .expect("a table");
+        let mut select = db.prepare(&format!("SELECT * FROM \"{}\"", table.name)).expect("a table");
         let mut rows = select.query(()).expect("readable");
         while let Some(row) = rows.next().expect("readable") {
-            let cells: Vec<rusqlite::types::Value> = (0..=table.columns.len())
-                .map(|at| row.get_unwrap(at))
-                .collect();
+            let cells: Vec<rusqlite::types::Value> = (0..=table.columns.len()).map(|at| row.get_unwrap(at)).collect();
             let mut number = 0;
             while !all.insert((format!("{} {cells:?}", table.name), number)) {
                 number += 1;
@@ -45,27 +41,16 @@ pub fn assert_exact(context: &NodeContext, copy: &Analytics, when: &str) {
             break (view, dump(&copy.read().expect("readable")));
         }
     };
-    let site = context
-        .state
-        .read()
-        .sites
-        .values()
-        .next()
-        .cloned()
-        .expect("a site");
+    let site = context.state.read().sites.values().next().cloned().expect("a site");
     let fresh = dump(&sqlite::backfill(&view, &site.site).expect("built"));
     let (stale, missing) = (&fed - &fresh, &fresh - &fed);
-    assert!(
-        !fresh.is_empty() && fed == fresh,
-        "{when}: stale {stale:#?}, missing {missing:#?}"
-    );
+    assert!(!fresh.is_empty() && fed == fresh, "{when}: stale {stale:#?}, missing {missing:#?}");
 }
 
 pub fn is_on_disk(copy: &Analytics, text: &str) -> bool {
     // Closing the files in this process would release SQLite's locks.
     let mut grep = std::process::Command::new("grep");
-    grep.args(["-rqiF", text])
-        .arg(copy.path().parent().expect("a directory"));
+    grep.args(["-rqiF", text]).arg(copy.path().parent().expect("a directory"));
     grep.status().expect("grep runs").success()
 }
 
@@ -81,7 +66,8 @@ async fn with_customers(count: usize) -> Bench {
     for offset in (0..count).step_by(100) {
         let row = |id| json!({"line": id + 2, "id": format!("C{id:04}"), "name": "Ann", "tags": [], "fields": {}, "numbers": [format!("+861380013{id:04}")]});
         let rows: Vec<Value> = (offset..count).take(100).map(row).collect();
-        let file = json!({"import": "file", "offset": offset, "last": offset + 100 >= count, "rows": rows, "rejects": []});
+        let file =
+            json!({"import": "file", "offset": offset, "last": offset + 100 >= count, "rows": rows, "rejects": []});
         send(&bench, "POST", "/v1/customers/import", file).await;
     }
     bench
@@ -99,16 +85,9 @@ async fn fed_copy_equals_a_fresh_backfill() {
         let mut rng = StdRng::seed_from_u64(seed);
         for step in 0..12 {
             let [id, other] = [(); 2].map(|()| format!("C{:04}", rng.random_range(0..12)));
-            let (customer, record) = (
-                format!("/v1/customers/{id}"),
-                format!("/v1/records/purchase/P{id}"),
-            );
+            let (customer, record) = (format!("/v1/customers/{id}"), format!("/v1/records/purchase/P{id}"));
             let (method, path, body) = match rng.random_range(0..12) {
-                0..4 => (
-                    "PUT",
-                    customer,
-                    json!({"name": format!("王 {seed} {step}")}),
-                ),
+                0..4 => ("PUT", customer, json!({"name": format!("王 {seed} {step}")})),
                 4..8 => ("PUT", record, json!({"customer": other})),
                 8 => ("POST", format!("{customer}/merge"), json!({"into": other})),
                 9 => ("DELETE", customer, json!({})),
@@ -116,11 +95,7 @@ async fn fed_copy_equals_a_fresh_backfill() {
                 _ => (
                     "POST",
                     "/v1/site".to_owned(),
-                    upload(
-                        &format!("{SITE}[[queue]]\nname = 'q{step}x{seed}'\n"),
-                        &[],
-                        false,
-                    ),
+                    upload(&format!("{SITE}[[queue]]\nname = 'q{step}x{seed}'\n"), &[], false),
                 ),
             };
             accepted += usize::from(bench.ask(method, &path, Some(&body)).await.0 == 200);
@@ -140,18 +115,9 @@ async fn fed_copy_equals_a_fresh_backfill() {
 async fn backfill_resumes_and_follows_changes_on_both_sides() {
     let bench = with_customers(1_200).await;
     let first = restart(&bench).catch_up(Duration::ZERO).expect("fed");
-    assert!(
-        first.pending.contains(&"customer") && !first.is_complete(),
-        "{first:?}"
-    );
+    assert!(first.pending.contains(&"customer") && !first.is_complete(), "{first:?}");
     for (method, id) in [("DELETE", 1), ("PUT", 2), ("DELETE", 1_198), ("PUT", 1_199)] {
-        send(
-            &bench,
-            method,
-            &format!("/v1/customers/C{id:04}"),
-            json!({"name": "Bob"}),
-        )
-        .await;
+        send(&bench, method, &format!("/v1/customers/C{id:04}"), json!({"name": "Bob"})).await;
     }
     let copy = restart(&bench);
     let second = copy.catch_up(Duration::ZERO).expect("fed");
@@ -186,17 +152,11 @@ async fn lost_or_damaged_file_is_rebuilt() {
     assert_exact(context, &context.analytics, "after a gap");
 
     let started = send(&bench, "POST", "/v1/reporting/rebuild", json!({})).await;
-    assert!(
-        started[0]["state"] == "backfilling" && !path.exists(),
-        "{started}"
-    );
+    assert!(started[0]["state"] == "backfilling" && !path.exists(), "{started}");
     assert_exact(context, &context.analytics, "rebuilt");
     assert_eq!(bench.get("/v1/reporting").await[0]["state"], "current");
     for file in [path.to_owned(), path.with_extension("db-wal")] {
-        assert_eq!(
-            file.metadata().expect("a file").permissions().mode() & 0o077,
-            0
-        );
+        assert_eq!(file.metadata().expect("a file").permissions().mode() & 0o077, 0);
     }
     context.stop.cancel();
 }

@@ -9,9 +9,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use strowger_background::gdpr::search;
 use strowger_model::command::{Command, Reply};
-use strowger_model::conversation::{
-    ConversationChange, ConversationParty, InboundMessage, MessageContent, read,
-};
+use strowger_model::conversation::{ConversationChange, ConversationParty, InboundMessage, MessageContent, read};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use zip::ZipArchive;
@@ -22,9 +20,7 @@ impl Bench {
     /// The file with all data of customer C1.
     async fn data(&self, token: &str) -> ZipArchive<Cursor<Vec<u8>>> {
         // With HTTP/1.0 the body ends with the connection.
-        let request = format!(
-            "GET /v1/person/data?customer=C1 HTTP/1.0\r\nAuthorization: Bearer {token}\r\n\r\n"
-        );
+        let request = format!("GET /v1/person/data?customer=C1 HTTP/1.0\r\nAuthorization: Bearer {token}\r\n\r\n");
         let mut stream = TcpStream::connect(self.address).await.expect("connected");
         stream.write_all(request.as_bytes()).await.expect("sent");
         let mut answer = Vec::new();
@@ -49,16 +45,7 @@ async fn a_customer_gets_everything_and_is_then_forgotten() {
     let recording = bench.recorded_with(Some(("C1", "Ann Quill"))).await;
     let leader = json!({"role": "supervisor", "name": "sue"});
     let leader = bench.token(leader).await;
-    let agent = bench
-        .context
-        .state
-        .read()
-        .agents
-        .values()
-        .find(|row| row.signed_in)
-        .expect("at work")
-        .id
-        .to_string();
+    let agent = bench.context.state.read().agents.values().find(|row| row.signed_in).expect("at work").id.to_string();
     let help = json!({"id": "h", "type": "help", "agent": agent, "text": "Ann Quill is shouting"});
     let (status, _, text) = bench.ask("POST", "/v1/commands", Some(&help)).await;
     assert_eq!(status, 200, "{text}");
@@ -72,11 +59,7 @@ async fn a_customer_gets_everything_and_is_then_forgotten() {
     let page = String::from_utf8(part(&mut file, "index.html")).expect("text");
     assert!(page.contains("Ann Quill") && page.contains(sound));
 
-    assert!(
-        data["other"].to_string().contains("Ann Quill is shouting"),
-        "{}",
-        data["other"]
-    );
+    assert!(data["other"].to_string().contains("Ann Quill is shouting"), "{}", data["other"]);
     let preview = bench.get("/v1/erasures/preview?customer=C1").await;
 
     let wish = json!({"customer": "C1"});
@@ -96,21 +79,10 @@ async fn a_customer_gets_everything_and_is_then_forgotten() {
         tokio::time::sleep(Duration::from_millis(10)).await;
     };
     erasing.abort();
-    for (table, deleted, redacted) in [
-        ("customer", 1, 0),
-        ("recording", 1, 0),
-        ("cdr", 0, 1),
-        ("agent", 0, 1),
-    ] {
+    for (table, deleted, redacted) in [("customer", 1, 0), ("recording", 1, 0), ("cdr", 0, 1), ("agent", 0, 1)] {
         let counts = json!({"table": table, "deleted": deleted, "redacted": redacted});
         for answer in [&preview, &shown[0]] {
-            assert!(
-                answer["tables"]
-                    .as_array()
-                    .expect("a list")
-                    .contains(&counts),
-                "{counts}: {answer}"
-            );
+            assert!(answer["tables"].as_array().expect("a list").contains(&counts), "{counts}: {answer}");
         }
     }
     assert!(!bench.get("/v1/board").await.to_string().contains("Quill"));
@@ -135,81 +107,41 @@ async fn export_and_removal_leave_out_other_peoples_mail() {
     );
     let fields = json!({"email": "own@a.example", "email2": "family@a.example", "dealer_email": "dealer@a.example"});
     for (method, path, body) in [
-        (
-            "POST",
-            "/v1/site",
-            upload(&site, &[("s", &[b'7'; 48])], false),
-        ),
-        (
-            "PUT",
-            "/v1/customers/C1",
-            json!({"name": "Ann", "fields": fields}),
-        ),
-        (
-            "PUT",
-            "/v1/customers/C2",
-            json!({"name": "Ben", "fields": {"email": "family@a.example"}}),
-        ),
+        ("POST", "/v1/site", upload(&site, &[("s", &[b'7'; 48])], false)),
+        ("PUT", "/v1/customers/C1", json!({"name": "Ann", "fields": fields})),
+        ("PUT", "/v1/customers/C2", json!({"name": "Ben", "fields": {"email": "family@a.example"}})),
     ] {
         let (status, _, text) = bench.ask(method, path, Some(&body)).await;
         assert_eq!(status, 200, "{text}");
     }
-    let tenant = bench
-        .context
-        .state
-        .read()
-        .sites
-        .keys()
-        .next()
-        .cloned()
-        .expect("a site");
+    let tenant = bench.context.state.read().sites.keys().next().cloned().expect("a site");
     let mut ids = Vec::new();
     for sender in ["own", "family", "dealer"] {
         let change = Box::new(ConversationChange::Receive(InboundMessage {
             account: "connector:mail".into(),
-            from: ConversationParty {
-                address: format!("{sender}@a.example"),
-                ..ConversationParty::default()
-            },
+            from: ConversationParty { address: format!("{sender}@a.example"), ..ConversationParty::default() },
             content: MessageContent::text(format!("letter of {sender}").as_str()),
             ..InboundMessage::default()
         }));
-        let command = Command::Conversation {
-            tenant: tenant.clone(),
-            change,
-        };
-        match bench
-            .context
-            .commands
-            .propose(&command, Duration::from_secs(10))
-            .await
-        {
+        let command = Command::Conversation { tenant: tenant.clone(), change };
+        match bench.context.commands.propose(&command, Duration::from_secs(10)).await {
             Ok(Reply::Conversation(reply)) => ids.push(reply.message.conversation),
             other => panic!("{other:?}"),
         }
     }
-    let token = bench
-        .token(json!({"role": "supervisor", "name": "sue"}))
-        .await;
+    let token = bench.token(json!({"role": "supervisor", "name": "sue"})).await;
     let data = String::from_utf8(part(&mut bench.data(&token).await, "data.json")).expect("text");
     assert!(
-        data.contains("letter of own")
-            && data.matches("letter of").count() == data.matches("letter of own").count(),
+        data.contains("letter of own") && data.matches("letter of").count() == data.matches("letter of own").count(),
         "{data}"
     );
-    let dealer = bench
-        .get("/v1/erasures/preview?number=dealer@a.example")
-        .await;
+    let dealer = bench.get("/v1/erasures/preview?number=dealer@a.example").await;
     assert_eq!(dealer["open"], json!([format!("{} is open", ids[2])]));
 
-    let (status, _, text) = bench
-        .ask_as(Some(&token), "DELETE", "/v1/customers/C1", None)
-        .await;
+    let (status, _, text) = bench.ask_as(Some(&token), "DELETE", "/v1/customers/C1", None).await;
     assert_eq!(status, 200, "{text}");
     let rows = bench.context.cluster.rows();
-    let remain = ids
-        .iter()
-        .map(|id| read::conversation(&*rows, *id).is_some());
+    let remain = ids.iter().map(|id| read::conversation(&*rows, *id).is_some());
     assert_eq!(Vec::from_iter(remain), [false, true, true]);
     bench.context.stop.cancel();
 }
@@ -223,11 +155,7 @@ async fn unlinked_rows_of_a_customers_address_can_be_erased() {
     );
     let relative = json!({"name": "Rel", "fields": {"email": "family@a.example"}});
     for (method, path, body) in [
-        (
-            "POST",
-            "/v1/site",
-            upload(&site, &[("s", &[b'7'; 48])], false),
-        ),
+        ("POST", "/v1/site", upload(&site, &[("s", &[b'7'; 48])], false)),
         ("PUT", "/v1/customers/C1", relative.clone()),
         ("PUT", "/v1/customers/C2", relative),
     ] {
@@ -236,10 +164,7 @@ async fn unlinked_rows_of_a_customers_address_can_be_erased() {
     }
     let change = Box::new(ConversationChange::Receive(InboundMessage {
         account: "connector:mail".into(),
-        from: ConversationParty {
-            address: "family@a.example".to_owned(),
-            ..ConversationParty::default()
-        },
+        from: ConversationParty { address: "family@a.example".to_owned(), ..ConversationParty::default() },
         content: MessageContent::text("letter"),
         ..InboundMessage::default()
     }));
@@ -248,48 +173,17 @@ async fn unlinked_rows_of_a_customers_address_can_be_erased() {
     let address = "Family@a.example";
     for (request, expected, hint, remaining) in [
         (json!({"number": address}), 400, "--unlinked", 1),
-        (
-            json!({"number": address, "client": "x"}),
-            400,
-            "requires",
-            1,
-        ),
-        (
-            json!({"customer": "C1", "unlinked": true}),
-            400,
-            "requires",
-            1,
-        ),
-        (
-            json!({"number": address, "unlinked": true, "client": "x"}),
-            404,
-            "client",
-            1,
-        ),
-        (
-            json!({"customer": "C1"}),
-            200,
-            "--email family@a.example --unlinked",
-            1,
-        ),
-        (
-            json!({"number": address, "unlinked": true, "sure": true}),
-            200,
-            "conversation",
-            0,
-        ),
+        (json!({"number": address, "client": "x"}), 400, "requires", 1),
+        (json!({"customer": "C1", "unlinked": true}), 400, "requires", 1),
+        (json!({"number": address, "unlinked": true, "client": "x"}), 404, "client", 1),
+        (json!({"customer": "C1"}), 200, "--email family@a.example --unlinked", 1),
+        (json!({"number": address, "unlinked": true, "sure": true}), 200, "conversation", 0),
     ] {
         let (status, _, text) = bench.ask("POST", "/v1/erasures", Some(&request)).await;
-        assert!(
-            status == expected && text.contains(hint),
-            "{request}: {text}"
-        );
+        assert!(status == expected && text.contains(hint), "{request}: {text}");
         assert_eq!(bench.context.state.read().conversations.len(), remaining);
     }
     let receipts = bench.get("/v1/erasures").await.to_string();
-    assert!(
-        receipts.contains("--unlinked") && !receipts.contains("family"),
-        "{receipts}"
-    );
+    assert!(receipts.contains("--unlinked") && !receipts.contains("family"), "{receipts}");
     bench.context.stop.cancel();
 }

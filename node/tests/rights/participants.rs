@@ -22,10 +22,7 @@ async fn ok(bench: &Bench, method: &str, path: &str, body: Value) -> Value {
 #[tokio::test(flavor = "multi_thread")]
 async fn participants_are_masked_and_exported_apart() {
     let bench = bench().await;
-    let site = format!(
-        "{SITE}{}",
-        ACCOUNT.replace("SERVER", &bench.address.to_string())
-    );
+    let site = format!("{SITE}{}", ACCOUNT.replace("SERVER", &bench.address.to_string()));
     ok(&bench, "POST", "/v1/site", upload(&site, &[], false)).await;
     let copied = json!(["ben@b.example", "cleo@b.example"]);
     let mail = json!({"account": "email:help", "to": "anna@a.example", "cc": copied, "text": "your debts"});
@@ -33,10 +30,7 @@ async fn participants_are_masked_and_exported_apart() {
     let id = text_at(&first, "/interaction");
     let change = Box::new(ConversationChange::Receive(InboundMessage {
         account: "email:help".into(),
-        from: ConversationParty {
-            address: "ben@b.example".to_owned(),
-            ..ConversationParty::default()
-        },
+        from: ConversationParty { address: "ben@b.example".to_owned(), ..ConversationParty::default() },
         content: MessageContent::text("in confidence\n> To: anna@a.example\n> your debts"),
         conversation: id.parse().ok(),
         ..InboundMessage::default()
@@ -44,51 +38,30 @@ async fn participants_are_masked_and_exported_apart() {
     let tenant = bench.context.tenant();
     crate::privacy::proposed(&bench, Command::Conversation { tenant, change }).await;
 
-    let token = bench
-        .token(json!({"role": "supervisor", "name": "sue"}))
-        .await;
-    let [messages, draft] =
-        ["messages", "draft"].map(|rest| format!("/v1/interactions/{id}/{rest}"));
+    let token = bench.token(json!({"role": "supervisor", "name": "sue"})).await;
+    let [messages, draft] = ["messages", "draft"].map(|rest| format!("/v1/interactions/{id}/{rest}"));
     let reply = |cc: &[&str]| Some(json!({"text": "Hello", "cc": cc}));
     for (method, path, body, expected) in [
         ("POST", &messages, reply(&["****@b.example"; 2]), 200),
         ("POST", &messages, reply(&["****@b.example"]), 400),
-        (
-            "POST",
-            &messages,
-            reply(&["x@c.example\r\nBcc: y@c.example"]),
-            400,
-        ),
+        ("POST", &messages, reply(&["x@c.example\r\nBcc: y@c.example"]), 400),
         ("GET", &messages, None, 200),
         ("GET", &draft, None, 200),
         ("GET", &"/v1/search?q=confidence".to_owned(), None, 200),
     ] {
-        let (status, _, text) = bench
-            .ask_as(Some(&token), method, path, body.as_ref())
-            .await;
-        assert!(
-            status == expected && !text.contains("ben@") && !text.contains("anna@a"),
-            "{status} {text}"
-        );
+        let (status, _, text) = bench.ask_as(Some(&token), method, path, body.as_ref()).await;
+        assert!(status == expected && !text.contains("ben@") && !text.contains("anna@a"), "{status} {text}");
     }
     assert_eq!(bench.get(&messages).await[2]["cc"], copied);
     ok(&bench, "PUT", &draft, json!({"to": ["par"], "forward": 1})).await;
     let saved = bench.get(&draft).await;
     assert_eq!(json!([saved["to"], saved["forward"]]), json!([["par"], 1]));
 
-    for (address, own, foreign) in [
-        ("ben@b.example", "in confidence", "your debts"),
-        ("anna@a.example", "your debts", "in confidence"),
-    ] {
-        ok(
-            &bench,
-            "PUT",
-            "/v1/customers/C1",
-            json!({"name": "Berg", "fields": {"email": address}}),
-        )
-        .await;
-        let data = String::from_utf8(part(&mut bench.data(&bench.token).await, "data.json"))
-            .expect("text");
+    for (address, own, foreign) in
+        [("ben@b.example", "in confidence", "your debts"), ("anna@a.example", "your debts", "in confidence")]
+    {
+        ok(&bench, "PUT", "/v1/customers/C1", json!({"name": "Berg", "fields": {"email": address}})).await;
+        let data = String::from_utf8(part(&mut bench.data(&bench.token).await, "data.json")).expect("text");
         assert!(data.contains(own) && !data.contains(foreign), "{data}");
     }
     bench.context.stop.cancel();
@@ -98,20 +71,12 @@ async fn participants_are_masked_and_exported_apart() {
 async fn an_agent_gets_the_name_of_a_conversations_owner() {
     let bench = bench().await;
     let account = ACCOUNT.replace("SERVER", &bench.address.to_string());
-    let site = format!(
-        "{SITE}[[agent]]\nid = 'a2'\nname = 'Ada'\nextension = '1002'\nqueues = ['main']\n{account}"
-    );
+    let site = format!("{SITE}[[agent]]\nid = 'a2'\nname = 'Ada'\nextension = '1002'\nqueues = ['main']\n{account}");
     ok(&bench, "POST", "/v1/site", upload(&site, &[], false)).await;
     let mail = json!({"account": "email:help", "to": "anna@a.example", "text": "Hello"});
     let first = ok(&bench, "POST", "/v1/interactions", mail).await;
     let path = format!("/v1/interactions/{}", text_at(&first, "/interaction"));
-    ok(
-        &bench,
-        "POST",
-        &format!("{path}/commands"),
-        json!({"type": "assign", "agent": "a2"}),
-    )
-    .await;
+    ok(&bench, "POST", &format!("{path}/commands"), json!({"type": "assign", "agent": "a2"})).await;
     let token = bench.token(json!({"role": "agent", "agent": "a1"})).await;
     let (_, shown, text) = bench.ask_as(Some(&token), "GET", &path, None).await;
     assert_eq!(shown["owner_name"], "Ada", "{text}");
@@ -121,18 +86,12 @@ async fn an_agent_gets_the_name_of_a_conversations_owner() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_merge_lowers_the_figures_but_no_metric() {
     let bench = bench().await;
-    let site = format!(
-        "{SITE}{}",
-        ACCOUNT.replace("SERVER", &bench.address.to_string())
-    );
+    let site = format!("{SITE}{}", ACCOUNT.replace("SERVER", &bench.address.to_string()));
     ok(&bench, "POST", "/v1/site", upload(&site, &[], false)).await;
     for text in ["one", "two"] {
         let change = Box::new(ConversationChange::Receive(InboundMessage {
             account: "email:help".into(),
-            from: ConversationParty {
-                address: "anna@a.example".to_owned(),
-                ..ConversationParty::default()
-            },
+            from: ConversationParty { address: "anna@a.example".to_owned(), ..ConversationParty::default() },
             content: MessageContent::text(text),
             ..InboundMessage::default()
         }));
@@ -146,22 +105,11 @@ async fn a_merge_lowers_the_figures_but_no_metric() {
         (&target, json!({"type": "pending"})),
         (&target, json!({"type": "resume"})),
     ] {
-        ok(
-            &bench,
-            "POST",
-            &format!("/v1/interactions/{id}/commands"),
-            command,
-        )
-        .await;
+        ok(&bench, "POST", &format!("/v1/interactions/{id}/commands"), command).await;
         assert_eq!(bench.get("/v1/figures?of=channel").await[0]["offered"], 1);
         let metrics = bench.ask("GET", "/metrics", None).await.2;
-        let offered = metrics
-            .lines()
-            .find(|line| line.starts_with("strowger_conversations_offered_total"));
-        assert!(
-            offered.is_some_and(|line| line.ends_with(" 2")),
-            "{offered:?}"
-        );
+        let offered = metrics.lines().find(|line| line.starts_with("strowger_conversations_offered_total"));
+        assert!(offered.is_some_and(|line| line.ends_with(" 2")), "{offered:?}");
     }
 }
 
@@ -169,23 +117,11 @@ async fn a_merge_lowers_the_figures_but_no_metric() {
 async fn a_masked_agent_of_a_rules_queue_writes_reads_and_closes() {
     let bench = bench().await;
     let account = ACCOUNT
-        .replace(
-            "smtp =",
-            "imap = 'imap://SERVER'\npassword_file = 'mail.secret'\nsmtp =",
-        )
+        .replace("smtp =", "imap = 'imap://SERVER'\npassword_file = 'mail.secret'\nsmtp =")
         .replace("SERVER", &bench.address.to_string())
-        .replace(
-            "queue = 'main'",
-            "queue = 'other'\nrules = [{subject = 'bill', queue = 'main'}]",
-        );
+        .replace("queue = 'main'", "queue = 'other'\nrules = [{subject = 'bill', queue = 'main'}]");
     let site = format!("{SITE}[[queue]]\nname = 'other'\n{account}agent = 'last 4'\n");
-    ok(
-        &bench,
-        "POST",
-        "/v1/site",
-        upload(&site, &[("mail.secret", b"s3cret".as_slice())], false),
-    )
-    .await;
+    ok(&bench, "POST", "/v1/site", upload(&site, &[("mail.secret", b"s3cret".as_slice())], false)).await;
     let customer = json!({"name": "Berg", "fields": {"email": "anna@a.example"}});
     ok(&bench, "PUT", "/v1/customers/C1", customer).await;
     let token = bench.token(json!({"role": "agent", "agent": "a1"})).await;
@@ -194,19 +130,14 @@ async fn a_masked_agent_of_a_rules_queue_writes_reads_and_closes() {
     assert!(status == 200 && !text.contains('*'), "{text}");
 
     let mail = json!({"account": "email:help", "to": "anna@a.example", "text": "Hello"});
-    let (status, first, text) = bench
-        .ask_as(agent, "POST", "/v1/interactions", Some(&mail))
-        .await;
+    let (status, first, text) = bench.ask_as(agent, "POST", "/v1/interactions", Some(&mail)).await;
     assert_eq!(status, 200, "{text}");
     let id = text_at(&first, "/interaction");
     let path = format!("/v1/interactions/{id}");
     assert_eq!(bench.get(&path).await["queue"], "main");
     let change = Box::new(ConversationChange::Receive(InboundMessage {
         account: "email:help".into(),
-        from: ConversationParty {
-            address: "anna@a.example".to_owned(),
-            ..ConversationParty::default()
-        },
+        from: ConversationParty { address: "anna@a.example".to_owned(), ..ConversationParty::default() },
         content: MessageContent::text("One more thing"),
         conversation: id.parse().ok(),
         ..InboundMessage::default()
@@ -217,20 +148,11 @@ async fn a_masked_agent_of_a_rules_queue_writes_reads_and_closes() {
     for command in [link, json!({"type": "assign", "agent": "a1"})] {
         ok(&bench, "POST", &format!("{path}/commands"), command).await;
     }
-    let (_, desk, text) = bench
-        .ask_as(agent, "GET", &format!("{path}/desk"), None)
-        .await;
-    assert_eq!(
-        text_at(&desk, "/card/customer/fields/email"),
-        "****@a.example",
-        "{text}"
-    );
+    let (_, desk, text) = bench.ask_as(agent, "GET", &format!("{path}/desk"), None).await;
+    assert_eq!(text_at(&desk, "/card/customer/fields/email"), "****@a.example", "{text}");
 
     for (seen, expected) in [(1, 409), (2, 200)] {
-        let (path, close) = (
-            format!("{path}/commands?seen={seen}"),
-            json!({"type": "close"}),
-        );
+        let (path, close) = (format!("{path}/commands?seen={seen}"), json!({"type": "close"}));
         let (status, _, text) = bench.ask_as(agent, "POST", &path, Some(&close)).await;
         assert_eq!(status, expected, "{text}");
     }

@@ -24,12 +24,8 @@ async fn read(bench: &Bench, token: &str, path: &str) -> String {
 async fn team_lead_supervises_only_the_team_in_a_shared_queue() {
     let bench = bench().await;
     apply_teams(&bench, "day", "night").await;
-    let day = bench
-        .token(json!({"role": "team_lead", "teams": ["day"]}))
-        .await;
-    let night = bench
-        .token(json!({"role": "team_lead", "teams": ["night"]}))
-        .await;
+    let day = bench.token(json!({"role": "team_lead", "teams": ["day"]})).await;
+    let night = bench.token(json!({"role": "team_lead", "teams": ["night"]})).await;
     let call = bench.call().await;
     bench.agent_answers(call).await;
     let repair = json!({"kind": "repair", "owner": "agent:c1"});
@@ -40,44 +36,23 @@ async fn team_lead_supervises_only_the_team_in_a_shared_queue() {
     }
     for (token, talking) in [(&day, 0), (&night, 1)] {
         let (_, board, _) = bench.ask_as(Some(token), "GET", "/v1/board", None).await;
-        assert_eq!(
-            board["agents"]["talking"].as_u64().unwrap_or(0),
-            talking,
-            "{board}"
-        );
+        assert_eq!(board["agents"]["talking"].as_u64().unwrap_or(0), talking, "{board}");
     }
-    for path in [
-        "/v1/queues",
-        "/v1/queues/main",
-        "/v1/board",
-        "/v1/reports/html",
-    ] {
+    for path in ["/v1/queues", "/v1/queues/main", "/v1/board", "/v1/reports/html"] {
         let text = read(&bench, &day, path).await;
-        assert!(
-            text.contains("main") && !text.contains("\"c1\"") && !text.contains(">c1<"),
-            "{path}: {text}"
-        );
+        assert!(text.contains("main") && !text.contains("\"c1\"") && !text.contains(">c1<"), "{path}: {text}");
     }
     let enquiry = json!({"kind": "enquiry"});
-    let (_, case, text) = bench
-        .ask_as(Some(&day), "POST", "/v1/cases", Some(&enquiry))
-        .await;
+    let (_, case, text) = bench.ask_as(Some(&day), "POST", "/v1/cases", Some(&enquiry)).await;
     assert_eq!(case["owner"], "team:day", "{text}");
     let pause = json!({"id": "x", "type": "agent_pause", "agent": "c1", "reason": ""});
     for (token, expected) in [(&day, 403), (&night, 200)] {
-        assert_eq!(
-            bench.status(token, "POST", "/v1/commands", &pause).await.0,
-            expected
-        );
+        assert_eq!(bench.status(token, "POST", "/v1/commands", &pause).await.0, expected);
     }
     apply_teams(&bench, "day", "day").await;
     assert!(read(&bench, &day, "/v1/agents").await.contains("c1\""));
     apply_teams(&bench, "day", "night").await;
-    assert_eq!(
-        read(&bench, &night, "/v1/agents").await,
-        "[]",
-        "the name was reused"
-    );
+    assert_eq!(read(&bench, &night, "/v1/agents").await, "[]", "the name was reused");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -95,20 +70,9 @@ async fn auditor_reads_without_secrets_and_changes_nothing() {
         ("/v1/customers/C1", "Ann"),
     ] {
         let text = read(&bench, &auditor, path).await;
-        assert!(
-            text.contains(expected) && !text.contains("739152"),
-            "{path}: {text}"
-        );
+        assert!(text.contains(expected) && !text.contains("739152"), "{path}: {text}");
     }
-    for (method, path) in [
-        ("PUT", "/v1/customers/C1"),
-        ("POST", "/v1/commands"),
-        ("GET", "/v1/backup"),
-    ] {
-        assert_eq!(
-            bench.status(&auditor, method, path, &ann).await.0,
-            403,
-            "{path}"
-        );
+    for (method, path) in [("PUT", "/v1/customers/C1"), ("POST", "/v1/commands"), ("GET", "/v1/backup")] {
+        assert_eq!(bench.status(&auditor, method, path, &ann).await.0, 403, "{path}");
     }
 }

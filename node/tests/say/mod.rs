@@ -21,21 +21,14 @@ pub(super) fn install(bench: &Bench) {
     let sound = Clip::from_pcm(tone.collect()).to_wav();
     fs::write(folder.join("tone.wav"), sound).expect("written");
     let (said, tone) = (folder.join("said"), folder.join("tone.wav"));
-    let script = format!(
-        "echo \"$1: $(cat)\" >> {}\ncat {}\n",
-        said.display(),
-        tone.display()
-    );
+    let script = format!("echo \"$1: $(cat)\" >> {}\ncat {}\n", said.display(), tone.display());
     fs::write(folder.join("speaks"), script).expect("written");
 }
 
 /// The voices and texts so far.
 fn said(bench: &Bench) -> Vec<String> {
     let said = fs::read_to_string(bench._folder.path().join("said"));
-    said.unwrap_or_default()
-        .lines()
-        .map(str::to_owned)
-        .collect()
+    said.unwrap_or_default().lines().map(str::to_owned).collect()
 }
 
 async fn apply(bench: &Bench, text: &str) -> (u16, Value, String) {
@@ -48,18 +41,11 @@ async fn texts_are_spoken_once_when_a_site_is_applied() {
     let bench = bench().await;
     let site = format!("{SITE}{MENU}");
     let (status, refused, text) = apply(&bench, &site).await;
-    assert_eq!(
-        (status, text_at(&refused, "/error/code")),
-        (422, "SW0230"),
-        "{text}"
-    );
+    assert_eq!((status, text_at(&refused, "/error/code")), (422, "SW0230"), "{text}");
     let place = text_at(&refused, "/error/where");
     let line = site.lines().position(|line| line.starts_with("say = "));
     assert_eq!(place, format!("site.toml:{}", line.expect("written") + 1));
-    assert!(
-        text_at(&refused, "/error/what").contains("TTS failed for"),
-        "{text}"
-    );
+    assert!(text_at(&refused, "/error/what").contains("TTS failed for"), "{text}");
 
     install(&bench);
     let (status, _, text) = apply(&bench, &site).await;

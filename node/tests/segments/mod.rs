@@ -97,15 +97,10 @@ async fn another_site_sorts_customers_and_they_are_counted() {
         let why = text_at(&found, "/customers/0/why/0");
         assert!(why.ends_with(": yes"), "{found}");
     }
-    let (status, fault, _) = bench
-        .ask("GET", "/v1/segments/try?when=mony%20%3E%201", None)
-        .await;
+    let (status, fault, _) = bench.ask("GET", "/v1/segments/try?when=mony%20%3E%201", None).await;
     assert_eq!(status, 400);
     let told = text_at(&fault, "/error/what");
-    assert!(
-        told.contains("character 1") && told.contains("`money`"),
-        "{told}"
-    );
+    assert!(told.contains("character 1") && told.contains("`money`"), "{told}");
     bench.context.stop.cancel();
 }
 
@@ -121,10 +116,7 @@ async fn an_agent_sees_the_offer_and_notes_the_answer() {
     for (place, wanted) in [
         ("/card/standing/offer/text", "Offer the warranty"),
         ("/card/standing/segments/0/title", "Regular customers"),
-        (
-            "/card/standing/missing/0/ask",
-            "In which region do you live?",
-        ),
+        ("/card/standing/missing/0/ask", "In which region do you live?"),
         ("/card/standing/tier", "vip"),
     ] {
         assert_eq!(text_at(&desk, place), wanted, "{place}: {desk}");

@@ -15,24 +15,14 @@ async fn crash_loop_shows_in_health_alarms_and_metrics() {
             std::future::pending::<()>().await;
         }
     });
-    starts
-        .wait_for(|count| *count == 9)
-        .await
-        .expect("it is restarted");
+    starts.wait_for(|count| *count == 9).await.expect("it is restarted");
     for (path, status, expected) in [
         ("/health/live", 503, "task faulty keeps crashing"),
         ("/v1/alarms", 200, "SW0130"),
-        (
-            "/metrics",
-            200,
-            "strowger_task_restarts_total{task=\"faulty\"} 8",
-        ),
+        ("/metrics", 200, "strowger_task_restarts_total{task=\"faulty\"} 8"),
     ] {
         let (actual, _, text) = bench.ask("GET", path, None).await;
-        assert!(
-            actual == status && text.contains(expected),
-            "{path}: {text}"
-        );
+        assert!(actual == status && text.contains(expected), "{path}: {text}");
     }
     bench.context.stop.cancel();
 }

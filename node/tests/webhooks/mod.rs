@@ -83,10 +83,7 @@ async fn next(got: &mut mpsc::UnboundedReceiver<Got>) -> Got {
 /// Waits until all nodes know that this event needs no more sending.
 async fn until_noted(bench: &Bench, cursor: &str) {
     let (index, part) = cursor.split_once('.').expect("a cursor");
-    let wanted: (u64, u32) = (
-        index.parse().expect("a number"),
-        part.parse().expect("a number"),
-    );
+    let wanted: (u64, u32) = (index.parse().expect("a number"), part.parse().expect("a number"));
     let key = (TenantId::from("demo"), ClusterJob::Webhook("shop".into()));
     let mut applied = bench.context.cluster.applied();
     let noting = async {
@@ -155,19 +152,10 @@ async fn rejected_event_is_listed_and_resent_with_its_id() {
         sent.push(next(&mut got).await);
     }
     let listed = bench.get("/v1/dead-letters").await;
-    assert_eq!(
-        ["/0/reason", "/1/reason"].map(|at| text_at(&listed, at)),
-        ["HTTP 400", "HTTP 422"]
-    );
+    assert_eq!(["/0/reason", "/1/reason"].map(|at| text_at(&listed, at)), ["HTTP 400", "HTTP 422"]);
     let first = format!("/v1/dead-letters/{}", text_at(&listed, "/0/id"));
     assert_eq!(bench.ask("DELETE", &first, None).await.1["count"], 1);
-    assert_eq!(
-        bench
-            .ask("POST", "/v1/dead-letters/shop/resend", None)
-            .await
-            .1["count"],
-        1
-    );
+    assert_eq!(bench.ask("POST", "/v1/dead-letters/shop/resend", None).await.1["count"], 1);
     let again = next(&mut got).await;
     assert_eq!((&again.id, &again.event), (&sent[1].id, &sent[1].event));
     call().await;
@@ -188,10 +176,7 @@ async fn delayed_call_holds_back_only_its_own_events() {
     let mut expect = async |call: String, kinds: &[&str]| {
         for kind in kinds {
             let event = next(&mut got).await.event;
-            assert_eq!(
-                (text_at(&event, "/entity"), text_at(&event, "/type")),
-                (call.as_str(), *kind)
-            );
+            assert_eq!((text_at(&event, "/entity"), text_at(&event, "/type")), (call.as_str(), *kind));
         }
     };
     let first = bench.call_to("4008").await;
@@ -201,10 +186,7 @@ async fn delayed_call_holds_back_only_its_own_events() {
     bench.caller_leaves(second).await;
     expect(second.to_string(), &["call.arrived", "call.ended"]).await;
     bench.until_jobs("state=retrying", 1).await;
-    assert_eq!(
-        bench.change_jobs("retry", json!({"target": "shop"})).await,
-        1
-    );
+    assert_eq!(bench.change_jobs("retry", json!({"target": "shop"})).await, 1);
     expect(first.to_string(), &["call.arrived", "call.ended"]).await;
     bench.until_jobs("", 0).await;
     bench.context.stop.cancel();

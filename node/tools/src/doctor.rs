@@ -33,16 +33,11 @@ struct BlobsFound {
 /// # Errors
 /// [`code::DATA_UNWELL`] if anything is wrong; other codes if a daemon uses the folder, or
 /// there is nothing to examine.
-pub fn run(
-    data: &Path,
-    output: Output,
-    has_attachment: impl Fn(&AttachmentFile) -> bool,
-) -> Result<(), OperatorError> {
+pub fn run(data: &Path, output: Output, has_attachment: impl Fn(&AttachmentFile) -> bool) -> Result<(), OperatorError> {
     let (state, mut machine) = crate::offline_machine();
     let surveyed = offline::inspect_store(data, &mut machine, is_readable);
-    let mut survey = surveyed.map_err(|error| {
-        OperatorError::from_error(code::DATA_FOLDER, &error, REJOIN).at(data.display().to_string())
-    })?;
+    let mut survey = surveyed
+        .map_err(|error| OperatorError::from_error(code::DATA_FOLDER, &error, REJOIN).at(data.display().to_string()))?;
     // A damaged store would only be reported twice.
     if survey.restored
         && survey.wrong == 0
@@ -83,10 +78,7 @@ fn examine_state(survey: &mut StoreInspection, state: &SharedState, data: &Path)
         if let Some(applied) = survey.applied
             && state.meta.index > applied
         {
-            let what = format!(
-                "the state is at entry {}, ahead of applied index {applied}",
-                state.meta.index
-            );
+            let what = format!("the state is at entry {}, ahead of applied index {applied}", state.meta.index);
             survey.add_finding("state", what);
         }
     }
@@ -140,32 +132,21 @@ fn or_none(index: Option<u64>) -> String {
 
 fn table(survey: &StoreInspection, state: &SharedState, blobs: &BlobsFound) -> String {
     let mut lines = vec![
-        format!(
-            "node {} cluster {} incarnation {}",
-            survey.node, survey.cluster, survey.incarnation
-        ),
+        format!("node {} cluster {} incarnation {}", survey.node, survey.cluster, survey.incarnation),
         format!(
             "log {} purged {} committed {} applied {} vote {}",
-            survey.log.map_or_else(
-                || "empty".to_owned(),
-                |(first, last)| format!("{first}-{last}")
-            ),
+            survey.log.map_or_else(|| "empty".to_owned(), |(first, last)| format!("{first}-{last}")),
             or_none(survey.purged),
             or_none(survey.committed),
             or_none(survey.applied),
-            survey.vote.map_or_else(
-                || "none".to_owned(),
-                |(term, node)| format!("{term}/{node}")
-            ),
+            survey.vote.map_or_else(|| "none".to_owned(), |(term, node)| format!("{term}/{node}")),
         ),
     ];
     if survey.restored {
         let meta = &state.read().meta;
         let (hash, level) = (hex::encode(meta.hash), meta.feature_level);
         let (index, rows) = (meta.index, hex::encode(survey.rows_hash));
-        lines.push(format!(
-            "state hash {hash} entry {index} level {level} rows {rows}"
-        ));
+        lines.push(format!("state hash {hash} entry {index} level {level} rows {rows}"));
     }
     for (name, size) in &survey.tables {
         lines.push(format!(

@@ -51,20 +51,14 @@ pub fn run(file: &Path, force: bool) -> Result<(), OperatorError> {
         others.map(|node| (node.id, node.incarnation)).collect()
     };
     let done = offline::recover(&config.data, |_| {
-        let down = lives
-            .into_iter()
-            .map(|(node, incarnation)| encode_command(&Command::NodeDown { node, incarnation }));
+        let down =
+            lives.into_iter().map(|(node, incarnation)| encode_command(&Command::NodeDown { node, incarnation }));
         down.collect()
     });
     let done = done.map_err(|error| failed(&error))?;
     let owner = Owner::for_daemon(&config, None)?;
     owner.map_or(Ok(()), |owner| owner.chown_files(&config))?;
-    println!(
-        "recovered node={} lost={} entry={}",
-        done.node,
-        list(&done.lost),
-        done.last
-    );
+    println!("recovered node={} lost={} entry={}", done.node, list(&done.lost), done.last);
     Ok(())
 }
 

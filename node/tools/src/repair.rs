@@ -28,18 +28,10 @@ pub fn run(file: &Path, settings: fn(&NodeConfig) -> ClusterConfig) -> Result<()
     Owner::switch_to_owner(&config.data)?;
     let node = NodeId(config.id);
     let next_line = Cell::new(Instant::now());
-    let progress = |Progress {
-                        source,
-                        rows,
-                        total,
-                        ..
-                    }: Progress| {
+    let progress = |Progress { source, rows, total, .. }: Progress| {
         if Instant::now() >= next_line.get() {
             next_line.set(Instant::now() + PROGRESS_INTERVAL);
-            eprintln!(
-                "copied {rows} of about {total} rows from {}",
-                NodeId(source)
-            );
+            eprintln!("copied {rows} of about {total} rows from {}", NodeId(source));
         }
     };
     let repair = Repair {
@@ -50,20 +42,11 @@ pub fn run(file: &Path, settings: fn(&NodeConfig) -> ClusterConfig) -> Result<()
     eprintln!("repairing {node} from its peers");
     runtime::run(async {
         let done = repair.run(&settings(&config)).await.map_err(|error| {
-            OperatorError::from_error(
-                code::DATA_FOLDER,
-                &error,
-                "run `strowger explain` with this code",
-            )
-            .with_node_paths(&config.file, &config.data)
+            OperatorError::from_error(code::DATA_FOLDER, &error, "run `strowger explain` with this code")
+                .with_node_paths(&config.file, &config.data)
         })?;
-        println!(
-            "repaired node={} from={} entry={} rows={}",
-            config.id, done.source, done.index, done.rows
-        );
-        eprintln!(
-            "the old store was deleted; start the node, unless its service manager restarts it"
-        );
+        println!("repaired node={} from={} entry={} rows={}", config.id, done.source, done.index, done.rows);
+        eprintln!("the old store was deleted; start the node, unless its service manager restarts it");
         Ok(())
     })
 }
@@ -73,18 +56,14 @@ fn check(rows: &dyn RowsRead, node: NodeId) -> Result<(), String> {
     let (state, mut machine) = crate::offline_machine();
     machine.restore(rows);
     if let Some(level) = machine.unsupported_level(&[]) {
-        return Err(format!(
-            "they are at feature level {level}, so upgrade this node first"
-        ));
+        return Err(format!("they are at feature level {level}, so upgrade this node first"));
     }
     let state = state.read();
     if state.compare.undecided {
         return Err("their states differ, and none has a majority (SW0406)".to_owned());
     }
     if state.diverged_at(node).is_some() {
-        return Err(
-            "below feature level 3, a diverged node must be removed and rejoined".to_owned(),
-        );
+        return Err("below feature level 3, a diverged node must be removed and rejoined".to_owned());
     }
     Ok(())
 }

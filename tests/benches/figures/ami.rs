@@ -17,9 +17,8 @@ const CLIENTS: usize = 50;
 /// Measures and writes the table.
 pub fn measure(text: &mut String) {
     let calls = (350.0 * scale_factor()) as u32;
-    let cluster = Cluster::start_in("queue_figures.toml", |_| {
-        vec![("STROWGER__LISTEN__AMI".to_owned(), "5038".to_owned())]
-    });
+    let cluster =
+        Cluster::start_in("queue_figures.toml", |_| vec![("STROWGER__LISTEN__AMI".to_owned(), "5038".to_owned())]);
     let _agents = Sipp::new("answer", SocketAddr::from(([127, 0, 0, 60], 6060)))
         .pause(Duration::from_millis(200))
         .calls(calls * 2 * (EFFECT_ROUNDS as u32 + 1), 10)
@@ -48,9 +47,7 @@ pub fn measure(text: &mut String) {
 /// CPU per call, in ms.
 fn round(cluster: &Cluster, calls: u32, clients: usize) -> f64 {
     let hosts = cluster.sip().iter().cycle().take(clients);
-    let readers: Vec<_> = hosts
-        .map(|host| read_events(host.ip(), cluster.token(), calls))
-        .collect();
+    let readers: Vec<_> = hosts.map(|host| read_events(host.ip(), cluster.token(), calls)).collect();
     let before = cluster.cpu_ms();
     let counts = Sipp::new("call", SocketAddr::from(([127, 0, 0, 1], 6092)))
         .to(cluster.service(0), "4008")
@@ -68,17 +65,12 @@ fn round(cluster: &Cluster, calls: u32, clients: usize) -> f64 {
 /// Logs in, and reads until both channels of every call have hung up.
 fn read_events(host: IpAddr, token: &str, calls: u32) -> JoinHandle<()> {
     let mut stream = TcpStream::connect((host, 5038)).expect("AMI listens");
-    stream
-        .set_read_timeout(Some(Duration::from_secs(30)))
-        .expect("a socket");
+    stream.set_read_timeout(Some(Duration::from_secs(30))).expect("a socket");
     write!(stream, "Action: Login\r\nSecret: {token}\r\n\r\n").expect("connected");
     let (mut reader, mut line) = (BufReader::with_capacity(1 << 16, stream), Vec::<u8>::new());
     let mut read_to = move |wanted: &[u8]| loop {
         line.clear();
-        assert!(
-            reader.read_until(b'\n', &mut line).expect("events") > 0,
-            "disconnected"
-        );
+        assert!(reader.read_until(b'\n', &mut line).expect("events") > 0, "disconnected");
         if line == wanted {
             break;
         }

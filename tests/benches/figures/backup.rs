@@ -26,18 +26,11 @@ pub fn measure(text: &mut String) {
     let [archive, key, node] = ["archive", "key", "node"].map(|name| folder.path().join(name));
     std::fs::create_dir(&archive).expect("writable");
     let [without, with] = std::thread::scope(|scope| {
-        let runs = [None, Some(archive.as_path())]
-            .map(|archive| scope.spawn(move || cpu_per_call(calls, archive)));
+        let runs = [None, Some(archive.as_path())].map(|archive| scope.spawn(move || cpu_per_call(calls, archive)));
         runs.map(|run| run.join().expect("all calls succeed"))
     });
     let (_network, file) = (Network::own(), node_file(&node, 1));
-    let (_, took) = timed(
-        strowgerd(&["restore"], &file)
-            .arg("--from")
-            .arg(&archive)
-            .arg("--key")
-            .arg(key),
-    );
+    let (_, took) = timed(strowgerd(&["restore"], &file).arg("--from").arg(&archive).arg("--key").arg(key));
     let restored = Daemon::run(&file, 1).api().cdrs().expect("CDRs").len();
     assert_eq!(restored, (WARM_UP_CALLS + ROUNDS * calls) as usize);
     let _ = writeln!(
@@ -58,12 +51,7 @@ pub fn measure(text: &mut String) {
 
 /// In ms, for each round. The backup key is saved beside the archive.
 fn cpu_per_call(calls: u32, archive: Option<&Path>) -> [f64; EFFECT_ROUNDS] {
-    let setting = archive.map(|path| {
-        (
-            "STROWGER__BACKUP__DIRECTORY".to_owned(),
-            path.display().to_string(),
-        )
-    });
+    let setting = archive.map(|path| ("STROWGER__BACKUP__DIRECTORY".to_owned(), path.display().to_string()));
     let cluster = Cluster::start_in("queue_figures.toml", |_| Vec::from_iter(setting));
     let timeout = Duration::from_secs(u64::from(120 + ROUNDS * calls / CALL_RATE));
     let _agents = Sipp::new("answer", SocketAddr::from(([127, 0, 0, 60], 6060)))
@@ -75,11 +63,7 @@ fn cpu_per_call(calls: u32, archive: Option<&Path>) -> [f64; EFFECT_ROUNDS] {
         let callers = Sipp::new("call", SocketAddr::from(([127, 0, 0, 1], 6092)))
             .to(cluster.service(0), "4008")
             .rows((1..=calls).map(|n| format!("c{n:05};0")));
-        checked(
-            "queue calls",
-            &callers.calls(calls, CALL_RATE).timeout(timeout).run(),
-            calls,
-        );
+        checked("queue calls", &callers.calls(calls, CALL_RATE).timeout(timeout).run(), calls);
     };
     place(WARM_UP_CALLS);
     let rounds = std::array::from_fn(|_| {

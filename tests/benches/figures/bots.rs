@@ -41,10 +41,7 @@ pub fn measure(text: &mut String) {
         let site = include_str!("../../sites/figures.toml").to_owned() + SITE;
         std::fs::write(directory.join("figures.toml"), site).expect("a temporary directory");
     });
-    let (server, light) = (
-        TcpListener::bind("127.0.0.1:8765").expect("a free port"),
-        Light::start(),
-    );
+    let (server, light) = (TcpListener::bind("127.0.0.1:8765").expect("a free port"), Light::start());
     let (mut calls, mut sockets, mut bots) = (Vec::new(), Vec::new(), Vec::new());
     for user in (0..).map(extension).take(count) {
         let phone = Phone::new(CALLERS, &user, &format!("p{user}"), 440).served_by(&light);
@@ -54,55 +51,30 @@ pub fn measure(text: &mut String) {
         let bot = Bot::accept(incoming(&server));
         bots.push(spawn(move || reply(bot)));
         let socket = UdpSocket::bind((CALLERS, 0)).expect("a free port");
-        socket
-            .connect(call.view().peer_audio.expect("an SDP answer"))
-            .expect("loopback");
+        socket.connect(call.view().peer_audio.expect("an SDP answer")).expect("loopback");
         sockets.push(socket);
         calls.push((phone, call));
     }
-    let copies = sockets
-        .iter()
-        .map(|socket| socket.try_clone().expect("a descriptor"));
-    let callers: Vec<_> = copies
-        .map(|socket| spawn(move || listen(&socket)))
-        .collect();
+    let copies = sockets.iter().map(|socket| socket.try_clone().expect("a descriptor"));
+    let callers: Vec<_> = copies.map(|socket| spawn(move || listen(&socket))).collect();
     let (cpu_ms, began) = (cluster.cpu_ms(), Instant::now());
     talk(&sockets);
     let percent = (cluster.cpu_ms() - cpu_ms) / began.elapsed().as_secs_f64() / 10.0;
     sleep(Duration::from_secs(1));
     calls.iter().for_each(|(_, call)| call.hang_up());
     let _ = writeln!(text, "## Voice bots\n\n{count} {METHOD}");
-    let inbound: Vec<f64> = bots
-        .into_iter()
-        .flat_map(|bot| bot.join().expect("no panic"))
-        .collect();
-    let outbound: Vec<f64> = callers
-        .into_iter()
-        .flat_map(|caller| caller.join().expect("no panic"))
-        .collect();
-    for (name, ms, per_turn) in [
-        ("Caller to bot", inbound, TURN),
-        ("Bot to caller", outbound, REPLY),
-    ] {
-        let (sent, p50, p99) = (
-            count * TURNS * per_turn,
-            percentile(&ms, 50),
-            percentile(&ms, 99),
-        );
-        let _ = writeln!(
-            text,
-            "| {name} | {p50:.1} | {p99:.1} | {sent} | {} |",
-            sent - ms.len()
-        );
+    let inbound: Vec<f64> = bots.into_iter().flat_map(|bot| bot.join().expect("no panic")).collect();
+    let outbound: Vec<f64> = callers.into_iter().flat_map(|caller| caller.join().expect("no panic")).collect();
+    for (name, ms, per_turn) in [("Caller to bot", inbound, TURN), ("Bot to caller", outbound, REPLY)] {
+        let (sent, p50, p99) = (count * TURNS * per_turn, percentile(&ms, 50), percentile(&ms, 99));
+        let _ = writeln!(text, "| {name} | {p50:.1} | {p99:.1} | {sent} | {} |", sent - ms.len());
     }
     let _ = writeln!(text, "\nThe nodes use {percent:.0} % of a core.\n");
 }
 
 /// A frame whose samples spell the time.
 fn stamped() -> Vec<u8> {
-    format!("{:016}", EPOCH.elapsed().as_micros())
-        .repeat(10)
-        .into_bytes()
+    format!("{:016}", EPOCH.elapsed().as_micros()).repeat(10).into_bytes()
 }
 
 /// The age of an intact frame.
@@ -119,19 +91,9 @@ fn talk(sockets: &[UdpSocket]) {
         for socket in sockets {
             due += PTIME / sockets.len() as u32;
             sleep(due.saturating_duration_since(Instant::now()));
-            let frame = if n < WARM_UP {
-                vec![0xff; 160]
-            } else {
-                stamped()
-            };
-            let packet = [
-                &[0x80, 0][..],
-                &n.to_be_bytes(),
-                &(u32::from(n) * 160).to_be_bytes(),
-                &[7; 4],
-                &frame,
-            ]
-            .concat();
+            let frame = if n < WARM_UP { vec![0xff; 160] } else { stamped() };
+            let packet =
+                [&[0x80, 0][..], &n.to_be_bytes(), &(u32::from(n) * 160).to_be_bytes(), &[7; 4], &frame].concat();
             socket.send(&packet).expect("the call is up");
         }
     }
@@ -139,9 +101,7 @@ fn talk(sockets: &[UdpSocket]) {
 
 /// The delay of each frame.
 fn listen(socket: &UdpSocket) -> Vec<f64> {
-    socket
-        .set_read_timeout(Some(Duration::from_secs(3)))
-        .expect("a socket");
+    socket.set_read_timeout(Some(Duration::from_secs(3))).expect("a socket");
     let (mut packet, mut delays) = ([0; 1_500], Vec::new());
     while let Ok(length) = socket.recv(&mut packet) {
         delays.extend(age_ms(&packet[12..length]));

@@ -31,36 +31,22 @@ pub fn measure(text: &mut String) {
         let site = site(QUEUES).replace("[[queue]]\n", "[[queue]]\nrecord = 'always'\n");
         fs::write(directory.join("large.toml"), site).expect("a temporary directory");
     });
-    let read =
-        || RAFT_THREADS.map(|name| [1, 2, 3].map(|node| thread_cpu_ms(&cluster, node, name)));
+    let read = || RAFT_THREADS.map(|name| [1, 2, 3].map(|node| thread_cpu_ms(&cluster, node, name)));
     let before = read();
     place_calls(&cluster, calls);
     let after = read();
-    let raft_ms = [0, 1, 2].map(|thread| {
-        maximum(&[0, 1, 2].map(|node| after[thread][node] - before[thread][node]))
-            / f64::from(calls)
-    });
+    let raft_ms = [0, 1, 2]
+        .map(|thread| maximum(&[0, 1, 2].map(|node| after[thread][node] - before[thread][node])) / f64::from(calls));
     let data = cluster.node_file(1).with_file_name("data");
-    eventually(
-        Duration::from_secs(120),
-        "the reporting database has every call",
-        || {
-            std::thread::sleep(Duration::from_secs(1));
-            (query(&data, "SELECT count(*) FROM calls")? == f64::from(calls)).then_some(())
-        },
-    );
+    eventually(Duration::from_secs(120), "the reporting database has every call", || {
+        std::thread::sleep(Duration::from_secs(1));
+        (query(&data, "SELECT count(*) FROM calls")? == f64::from(calls)).then_some(())
+    });
     let recordings = cluster.api(1).list("/v1/recordings?limit=1");
-    assert!(
-        recordings.is_some_and(|list| !list.is_empty()),
-        "calls are recorded"
-    );
+    assert!(recordings.is_some_and(|list| !list.is_empty()), "calls are recorded");
     cluster.end(1);
-    let reporting = query(
-        &data,
-        "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size",
-    );
-    let [store, reporting] =
-        [history_bytes(&data), reporting.expect("a size")].map(|bytes| bytes / f64::from(calls));
+    let reporting = query(&data, "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size");
+    let [store, reporting] = [history_bytes(&data), reporting.expect("a size")].map(|bytes| bytes / f64::from(calls));
     record(Figure::CallDiskBytes, store + reporting);
     record(Figure::CallRaftMs, maximum(&raft_ms));
     let [replication, log, apply] = raft_ms;
@@ -88,13 +74,7 @@ fn place_calls(cluster: &Cluster, calls: u32) {
         .timeout(timeout)
         .start();
     // Scattered numbers, because consecutive ones compress too well.
-    let row = |n: u32| {
-        format!(
-            "+49171{:07};4{:03}",
-            u64::from(n) * 7_654_321 % 10_000_000,
-            n % QUEUES + 1
-        )
-    };
+    let row = |n: u32| format!("+49171{:07};4{:03}", u64::from(n) * 7_654_321 % 10_000_000, n % QUEUES + 1);
     let callers = Sipp::new("call_numbers", SocketAddr::from(([127, 0, 0, 61], 6061)))
         .to(cluster.service(0), "unused")
         .rows((0..calls).map(row))
@@ -106,13 +86,9 @@ fn place_calls(cluster: &Cluster, calls: u32) {
 /// A runtime's blocking pool shares the name of its worker, which is the busiest of them.
 fn thread_cpu_ms(cluster: &Cluster, node: u64, name: &str) -> f64 {
     let tasks = format!("{}/task", cluster.pid(node));
-    let threads = fs::read_dir(format!("/proc/{tasks}"))
-        .expect("the node runs")
-        .flatten();
+    let threads = fs::read_dir(format!("/proc/{tasks}")).expect("the node runs").flatten();
     threads
-        .filter(|thread| {
-            fs::read_to_string(thread.path().join("comm")).is_ok_and(|comm| comm.trim() == name)
-        })
+        .filter(|thread| fs::read_to_string(thread.path().join("comm")).is_ok_and(|comm| comm.trim() == name))
         .map(|thread| cpu_ms(format!("{tasks}/{}", thread.file_name().display())))
         .reduce(f64::max)
         .unwrap_or_else(|| panic!("node {node} has no thread named {name}"))
@@ -120,10 +96,7 @@ fn thread_cpu_ms(cluster: &Cluster, node: u64, name: &str) -> f64 {
 
 fn query(data: &Path, sql: &str) -> Option<f64> {
     let database = data.join("reporting/reporting.db");
-    let (_, value, error) = run(Command::new("sqlite3")
-        .arg("-readonly")
-        .arg(database)
-        .arg(sql));
+    let (_, value, error) = run(Command::new("sqlite3").arg("-readonly").arg(database).arg(sql));
     eprint!("{error}");
     value.trim().parse().ok()
 }

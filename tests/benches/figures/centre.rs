@@ -45,10 +45,7 @@ impl Run {
     }
 
     fn load(&self) -> Load {
-        Load::Fixed {
-            busy: self.used.busy,
-            dropped: self.dropped_audio(),
-        }
+        Load::Fixed { busy: self.used.busy, dropped: self.dropped_audio() }
     }
 
     fn row(&self, server: &str) -> String {
@@ -67,9 +64,7 @@ impl Run {
 
 /// Measures and writes the section.
 pub fn measure(text: &mut String) {
-    let package = includes("asterisk")
-        .then(|| Unpacked::new("asterisk"))
-        .flatten();
+    let package = includes("asterisk").then(|| Unpacked::new("asterisk")).flatten();
     let _ = writeln!(
         text,
         "## Contact centre\n\nOn a voice-only site, known customers call a queue over a trunk, and talk for {} s. Calls are evenly staggered, \
@@ -92,11 +87,7 @@ pub fn measure(text: &mut String) {
         withhold("no comparison with an unsaturated Asterisk");
         return text.push('\n');
     };
-    let own = if peer.agents == full.agents {
-        full
-    } else {
-        strowger(text, peer.agents)
-    };
+    let own = if peer.agents == full.agents { full } else { strowger(text, peer.agents) };
     let ratio = ratio(own.used.cpu_ms, peer.used.cpu_ms, peer.load());
     record(Figure::CentreComparedCalls, own.calls);
     record(Figure::CentreCpuRatio, ratio);
@@ -112,9 +103,7 @@ pub fn measure(text: &mut String) {
 fn strowger(text: &mut String, agents: u32) -> Run {
     let run = run(Centre::strowger(agents), agents);
     if run.dropped_audio() {
-        withhold(format!(
-            "Strowger dropped audio with {agents} agents, which understates its CPU"
-        ));
+        withhold(format!("Strowger dropped audio with {agents} agents, which understates its CPU"));
     }
     eprint!("{}", run.row("Strowger"));
     text.push_str(&run.row("Strowger"));
@@ -145,11 +134,7 @@ fn probe_limit(mut centre: Centre, agents: u32) -> u32 {
             let before = centre.server.reading();
             sleep(PROBE);
             let busy = centre.server.reading().since(&before, 1.0).busy;
-            Load::Fixed {
-                busy,
-                dropped: false,
-            }
-            .is_overloaded()
+            Load::Fixed { busy, dropped: false }.is_overloaded()
         };
         if (0..2).all(is_saturated) {
             return sustained;

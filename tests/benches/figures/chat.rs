@@ -46,36 +46,18 @@ const OBSERVE: &str = "window.latencies = [];
 pub fn measure(text: &mut String) {
     let (chromium, scale) = (browser::install(), scale_factor());
     let [open, stored] = [OPEN as f64, STORED].map(|count| (count * scale.min(1.0)) as usize);
-    let (mut cluster, began) = (
-        Cluster::start_with("figures.toml", write_site),
-        Instant::now(),
-    );
+    let (mut cluster, began) = (Cluster::start_with("figures.toml", write_site), Instant::now());
     let entries = seed::closed_chats(&mut cluster, stored);
     assert!(entries <= AGENTS as usize, "each token commits one entry");
     eprintln!("{stored} chats seeded in {:.0?}", began.elapsed());
     let (apis, pids) = (cluster.apis(), [1, 2, 3].map(|node| cluster.pid(node)));
-    let token = |n| {
-        cluster
-            .command(&[
-                "token",
-                "create",
-                "--role",
-                "agent",
-                "--agent",
-                &format!("a{n}"),
-            ])
-            .1
-            .trim()
-            .to_owned()
-    };
+    let token =
+        |n| cluster.command(&["token", "create", "--role", "agent", "--agent", &format!("a{n}")]).1.trim().to_owned();
     let tokens: Vec<String> = (0..AGENTS).map(token).collect();
     let server = Server::Strowger(cluster);
     checked(
         "registrations",
-        &registering(&server, EXTENSIONS / 2)
-            .calls(EXTENSIONS / 2, 500)
-            .together(50)
-            .run(),
+        &registering(&server, EXTENSIONS / 2).calls(EXTENSIONS / 2, 500).together(50).run(),
         EXTENSIONS / 2,
     );
     let _phones = answering();
@@ -87,29 +69,15 @@ pub fn measure(text: &mut String) {
     let (mut probe, mut visitors) = open_chats(&apis, open);
     let is_running = &AtomicBool::new(true);
     let (loaded, on_screen, fetched) = scope(|threads| {
-        let desktops = tokens
-            .iter()
-            .enumerate()
-            .skip(1)
-            .map(|(n, token)| (n, Api::new(apis[n % 3].base(), token)));
-        let desktops: Vec<_> = desktops
-            .map(|(n, api)| threads.spawn(move || follow(&api, n, is_running)))
-            .collect();
-        threads.spawn(|| {
-            send(&mut visitors, INTERVAL / open as u32, |_| {
-                is_running.load(Ordering::Relaxed)
-            })
-        });
+        let desktops = tokens.iter().enumerate().skip(1).map(|(n, token)| (n, Api::new(apis[n % 3].base(), token)));
+        let desktops: Vec<_> = desktops.map(|(n, api)| threads.spawn(move || follow(&api, n, is_running))).collect();
+        threads.spawn(|| send(&mut visitors, INTERVAL / open as u32, |_| is_running.load(Ordering::Relaxed)));
         let url = format!("{}/agent#token={}", apis[1].base(), tokens[0]);
         let _stop = Stop(is_running);
         let loaded = rounds();
-        let on_screen =
-            chromium.map(|chromium| watch(&chromium, &url, &mut probe, (SAMPLES * scale) as u32));
+        let on_screen = chromium.map(|chromium| watch(&chromium, &url, &mut probe, (SAMPLES * scale) as u32));
         is_running.store(false, Ordering::Relaxed);
-        let fetched: Vec<f64> = desktops
-            .into_iter()
-            .flat_map(|desktop| desktop.join().expect("no panic"))
-            .collect();
+        let fetched: Vec<f64> = desktops.into_iter().flat_map(|desktop| desktop.join().expect("no panic")).collect();
         (loaded, on_screen, fetched)
     });
     let memory_mb = pids.map(resident_kib).into_iter().fold(0.0, f64::max) * 1.024e-3;
@@ -129,17 +97,11 @@ pub fn measure(text: &mut String) {
         ("Call setup with them", &loaded),
     ] {
         let [p50, p99] = [50, 99].map(|percent| median_percentile(rounds, percent));
-        let _ = writeln!(
-            text,
-            "| {name} | {p50:.1} | {p99:.1} | {} |",
-            rounds.concat().len()
-        );
+        let _ = writeln!(text, "| {name} | {p50:.1} | {p99:.1} | {} |", rounds.concat().len());
     }
     let ratio = p99_effect(&loaded, &alone);
-    let _ = writeln!(
-        text,
-        "\nRatio of the call setup p99: {ratio}. The largest node has {memory_mb:.0} MB resident.\n"
-    );
+    let _ =
+        writeln!(text, "\nRatio of the call setup p99: {ratio}. The largest node has {memory_mb:.0} MB resident.\n");
 }
 
 /// Ends the load threads if a measurement panics.
@@ -171,31 +133,22 @@ fn write_site(directory: &Path) {
 
 /// The times from the authenticated INVITE to its 200, ms.
 fn call_setup(server: &Server, calls: u32) -> Vec<f64> {
-    let counts = callers(server, "0")
-        .calls(calls, CALL_RATE)
-        .response_times()
-        .run();
+    let counts = callers(server, "0").calls(calls, CALL_RATE).response_times().run();
     checked("calls", &counts, calls);
     counts.response_ms
 }
 
 /// Opens the chats. Returns the visitor of the first chat in a0's inbox, with its long transcript, and the others.
 fn open_chats(apis: &[Api], count: usize) -> (Visitor, Vec<Visitor>) {
-    let mut visitors: Vec<Visitor> = (0..count)
-        .map(|n| Visitor::new(apis[n % 3].base(), n))
-        .collect();
+    let mut visitors: Vec<Visitor> = (0..count).map(|n| Visitor::new(apis[n % 3].base(), n)).collect();
     visitors.iter_mut().for_each(|visitor| visitor.say("hello"));
     let inbox = apis[0].get("/v1/agents/a0/inbox").expect("an inbox").json;
-    let first = inbox["interactions"][0]["id"]
-        .as_str()
-        .expect("a0 has chats");
+    let first = inbox["interactions"][0]["id"].as_str().expect("a0 has chats");
     let position = visitors.iter().position(|one| one.path().ends_with(first));
     let mut probe = visitors.remove(position.expect("its visitor"));
     probe.connect(apis[0].base()).expect("node 1 is up");
     for n in 2..=TRANSCRIPT {
-        probe.say(&format!(
-            "Message {n}: the parcel was due on Monday, and is not here."
-        ));
+        probe.say(&format!("Message {n}: the parcel was due on Monday, and is not here."));
     }
     (probe, visitors)
 }
@@ -209,11 +162,8 @@ fn send(visitors: &mut [Visitor], interval: Duration, continues: impl Fn(u32) ->
     let (began, count) = (Instant::now(), visitors.len());
     for n in (0..u32::MAX).take_while(|n| continues(*n)) {
         sleep((interval * n).saturating_sub(began.elapsed()));
-        let message =
-            json!({"type": "message", "id": n.to_string(), "text": format!("<{:x}>", now_ms())});
-        visitors[n as usize % count]
-            .write(&message)
-            .expect("the chat is open");
+        let message = json!({"type": "message", "id": n.to_string(), "text": format!("<{:x}>", now_ms())});
+        visitors[n as usize % count].write(&message).expect("the chat is open");
     }
 }
 
@@ -225,28 +175,17 @@ fn follow(api: &Api, agent: usize, is_running: &AtomicBool) -> Vec<f64> {
         let Ok(inbox) = api.get(&format!("/v1/agents/a{agent}/inbox?after={version}")) else {
             continue;
         };
-        inbox.json["version"]
-            .as_str()
-            .expect("a version")
-            .clone_into(&mut version);
+        inbox.json["version"].as_str().expect("a version").clone_into(&mut version);
         for row in inbox.json["interactions"].as_array().expect("a list") {
             let id = row["id"].as_str().expect("an id");
             let after = cursors.entry(id.to_owned()).or_insert(1_u64);
             if row["messages"] == *after {
                 continue;
             }
-            for message in api
-                .list(&format!("/v1/interactions/{id}/messages?after={after}"))
-                .expect("messages")
-            {
-                let sent_ms = u128::from_str_radix(
-                    message["text"]
-                        .as_str()
-                        .expect("a text")
-                        .trim_matches(['<', '>']),
-                    16,
-                )
-                .expect("a time");
+            for message in api.list(&format!("/v1/interactions/{id}/messages?after={after}")).expect("messages") {
+                let sent_ms =
+                    u128::from_str_radix(message["text"].as_str().expect("a text").trim_matches(['<', '>']), 16)
+                        .expect("a time");
                 latencies.push((now_ms() - sent_ms) as f64);
                 *after += 1;
             }
@@ -260,16 +199,12 @@ fn watch(chromium: &Path, url: &str, visitor: &mut Visitor, count: u32) -> Vec<f
     let mut page = Browser::start(chromium, (1366, 768));
     page.open(url);
     page.shows_in(TIMEOUT, "#transcript", &format!("Message {TRANSCRIPT}:"));
-    eventually(TIMEOUT, "the whole transcript is loaded", || {
-        (page.run(LOAD_EARLIER) == TRANSCRIPT).then_some(())
-    });
+    eventually(TIMEOUT, "the whole transcript is loaded", || (page.run(LOAD_EARLIER) == TRANSCRIPT).then_some(()));
     // Chromium's start-up would compete with the nodes.
     sleep(Duration::from_secs(3));
     page.run(OBSERVE);
     send(std::slice::from_mut(visitor), PROBE_INTERVAL, |n| n < count);
     eventually(TIMEOUT, "every message is shown once", || {
-        serde_json::from_value::<Vec<f64>>(page.run("latencies"))
-            .ok()
-            .filter(|all| all.len() == count as usize)
+        serde_json::from_value::<Vec<f64>>(page.run("latencies")).ok().filter(|all| all.len() == count as usize)
     })
 }

@@ -77,10 +77,7 @@ fn phase(cluster: &Cluster, factor: u32, samples: &mut Samples) {
         std::thread::sleep(Duration::from_secs(1) / RATE / u32::from(CLIENTS));
         let rate = if client == 0 { RATE * factor } else { RATE };
         Sipp::new("call", SocketAddr::from(([127, 0, 0, 50], 5100 + client)))
-            .to(
-                cluster.service(usize::from(client) % 3),
-                &format!("50{client:02}"),
-            )
+            .to(cluster.service(usize::from(client) % 3), &format!("50{client:02}"))
             .rows((0..rate * phase_s()).map(|n| format!("+49305{client:02}{n:04};0")))
             .calls(rate * phase_s(), rate)
             .together(1_000)
@@ -90,9 +87,7 @@ fn phase(cluster: &Cluster, factor: u32, samples: &mut Samples) {
     let callers: Vec<Running> = (0..CLIENTS).map(start).collect();
     let mut setup_ms = Vec::new();
     for (client, caller) in callers.into_iter().enumerate() {
-        eventually(Duration::from_secs(60), "SIPp finishes", || {
-            (!caller.runs()).then_some(())
-        });
+        eventually(Duration::from_secs(60), "SIPp finishes", || (!caller.runs()).then_some(()));
         let times = setup_times(&caller.messages());
         let counts = caller.wait();
         if client == 0 {

@@ -74,9 +74,7 @@ pub fn measure(text: &mut String) {
     let own = ("Strowger".to_owned(), programs::folder());
     let builds = std::iter::once(own).chain(baseline().filter(|_| includes("from")));
     let builds = builds.map(|(name, directory)| Column::new(name, Subject::Strowger(directory)));
-    let peers = Subject::peers()
-        .into_iter()
-        .map(|(name, peer)| Column::new(name.to_owned(), peer));
+    let peers = Subject::peers().into_iter().map(|(name, peer)| Column::new(name.to_owned(), peer));
     let mut columns: Vec<Column> = builds.chain(peers).collect();
     let count = columns.len();
     for round in 0..rounds {
@@ -86,9 +84,7 @@ pub fn measure(text: &mut String) {
                 let label = format!("{}, {}", column.name, title(workload));
                 // A new server each time, so that no workload inherits the memory and timers of another.
                 let cost = match workload {
-                    Workload::Register | Workload::Saturation => {
-                        saturated(&column.subject, workload, &label)
-                    }
+                    Workload::Register | Workload::Saturation => saturated(&column.subject, workload, &label),
                     Workload::Steady(rate) => steady(&column.subject.start(), rate, &label),
                     Workload::Relay => relayed(&column.subject.start(), &label),
                 };
@@ -105,20 +101,11 @@ fn saturated(subject: &Subject, workload: Workload, label: &str) -> Cost {
     assert!(cores.keep_to(0), "the machine has a core");
     let server = subject.start();
     assert!(cores.keep_to(1), "the machine has two cores");
-    let flood = |sipp: Sipp, count| {
-        sipp.calls(count, RATE_MAX)
-            .together(TOGETHER)
-            .response_times()
-            .run()
-    };
+    let flood = |sipp: Sipp, count| sipp.calls(count, RATE_MAX).together(TOGETHER).response_times().run();
     let (phones, count, _callees) = if workload == Workload::Register {
         (registering(&server, 0), REGISTERS, None)
     } else {
-        checked(
-            "registrations",
-            &flood(registering(&server, 0), EXTENSIONS),
-            EXTENSIONS,
-        );
+        checked("registrations", &flood(registering(&server, 0), EXTENSIONS), EXTENSIONS);
         (callers(&server, "0"), CALLS, Some(answering()))
     };
     sleep(SETTLES);
@@ -139,12 +126,7 @@ fn steady(server: &Server, rate: u32, label: &str) -> Cost {
     let pairs = pairs(server, 0, EXTENSIONS / 2);
     LightTalks::start(Options::default()).register(&pairs);
     let mut pairs = pairs.into_iter().cycle();
-    let mut calls = |seconds| -> Vec<Pair> {
-        pairs
-            .by_ref()
-            .take((scaled(seconds) * rate) as usize)
-            .collect()
-    };
+    let mut calls = |seconds| -> Vec<Pair> { pairs.by_ref().take((scaled(seconds) * rate) as usize).collect() };
     timed::run(&calls(WARM_UP_S), rate, STEADY_TALK);
     let (calls, before) = (calls(STEADY_S), server.start_measurement(label));
     let setups = timed::run(&calls, rate, STEADY_TALK);
@@ -176,11 +158,7 @@ fn relayed(server: &Server, label: &str) -> Cost {
 
 /// `count` extensions from `first` on call the next `count`.
 fn pairs(server: &Server, first: u32, count: u32) -> Vec<Pair> {
-    let pair = |n| Pair {
-        server: server.address(),
-        caller: login(n),
-        called: login(n + count),
-    };
+    let pair = |n| Pair { server: server.address(), caller: login(n), called: login(n + count) };
     (first..first + count).map(pair).collect()
 }
 

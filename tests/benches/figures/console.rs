@@ -25,26 +25,13 @@ const OVERVIEW: Step = ("1", "worst first");
 const QUEUES: Step = ("2", "AHT");
 const AGENTS: Step = ("3", "TEAM");
 const CALLS: Step = ("4", "POS");
-const VIEWS: [Step; 10] = [
-    OVERVIEW, OVERVIEW, OVERVIEW, OVERVIEW, QUEUES, AGENTS, AGENTS, AGENTS, CALLS, CALLS,
-];
-const KEYS: [Step; 6] = [
-    AGENTS,
-    ("G", "zz-last"),
-    ("g", "a001x01"),
-    QUEUES,
-    CALLS,
-    OVERVIEW,
-];
+const VIEWS: [Step; 10] = [OVERVIEW, OVERVIEW, OVERVIEW, OVERVIEW, QUEUES, AGENTS, AGENTS, AGENTS, CALLS, CALLS];
+const KEYS: [Step; 6] = [AGENTS, ("G", "zz-last"), ("g", "a001x01"), QUEUES, CALLS, OVERVIEW];
 
 /// Measures and writes the table. `SCALE` shrinks the site, the call rate and the duration.
 pub fn measure(text: &mut String) {
     let scaled = |full: u32| (f64::from(full) * scale_factor()).ceil() as u32;
-    let (queues, rate, rounds) = (
-        scaled(30) * 10,
-        scaled(CALL_RATE),
-        size("ROUNDS", EFFECT_ROUNDS),
-    );
+    let (queues, rate, rounds) = (scaled(30) * 10, scaled(CALL_RATE), size("ROUNDS", EFFECT_ROUNDS));
     let window = Duration::from_secs(scaled(30).max(5).into());
     let cluster = Cluster::start_with("large.toml", |folder| {
         std::fs::write(folder.join("large.toml"), site(queues)).expect("a temporary folder");
@@ -63,20 +50,10 @@ pub fn measure(text: &mut String) {
     let mut windows: [(Vec<f64>, Vec<f64>); 2] = Default::default();
     for _ in 0..rounds {
         for (group, (with, without)) in groups.iter().zip(&mut windows) {
-            let consoles: Vec<Terminal> = group
-                .iter()
-                .zip(VIEWS)
-                .map(|(command, view)| open(command, view))
-                .collect();
+            let consoles: Vec<Terminal> = group.iter().zip(VIEWS).map(|(command, view)| open(command, view)).collect();
             with.push(cpu_per_call());
             for console in consoles {
-                assert!(
-                    console
-                        .wait(TIMEOUT, |text| !text.contains("STALE"))
-                        .is_some(),
-                    "{}",
-                    console.text()
-                );
+                assert!(console.wait(TIMEOUT, |text| !text.contains("STALE")).is_some(), "{}", console.text());
             }
             let after = cpu_per_call();
             without.push(f64::midpoint(before, after));
@@ -97,17 +74,8 @@ pub fn measure(text: &mut String) {
         TALK.as_secs(),
         window.as_secs(),
     );
-    for (name, (with, without)) in ["unscoped", "each scoped to a tenth of the queues"]
-        .iter()
-        .zip(&windows)
-    {
-        let _ = writeln!(
-            text,
-            "| {name} | {:.2} | {:.2} | {} |",
-            median(without),
-            median(with),
-            effect(with, without)
-        );
+    for (name, (with, without)) in ["unscoped", "each scoped to a tenth of the queues"].iter().zip(&windows) {
+        let _ = writeln!(text, "| {name} | {:.2} | {:.2} | {} |", median(without), median(with), effect(with, without));
     }
     let _ = writeln!(
         text,
@@ -120,11 +88,8 @@ pub fn measure(text: &mut String) {
 }
 
 pub fn site(queues: u32) -> String {
-    let (common, _) = include_str!("../../sites/queue_figures.toml")
-        .split_once("[[number]]")
-        .expect("a number");
-    let mut site =
-        format!("{common}[[agent]]\nid = 'zz-last'\nextension = '1001'\nqueues = ['q001']\n");
+    let (common, _) = include_str!("../../sites/queue_figures.toml").split_once("[[number]]").expect("a number");
+    let mut site = format!("{common}[[agent]]\nid = 'zz-last'\nextension = '1001'\nqueues = ['q001']\n");
     for n in 1..=queues {
         let next = n % queues + 1;
         let _ = write!(
@@ -142,9 +107,7 @@ pub fn site(queues: u32) -> String {
 /// The console commands of ten supervisors with `own` queues each, or with all for 0.
 fn supervisors(cluster: &Cluster, own: u32) -> Vec<Command> {
     let supervisor = |index: u32| {
-        let queues: Vec<String> = (1..=own)
-            .map(|n| format!("--queue=q{:03}", index * own + n))
-            .collect();
+        let queues: Vec<String> = (1..=own).map(|n| format!("--queue=q{:03}", index * own + n)).collect();
         let mut options = vec!["--role=supervisor"];
         options.extend(queues.iter().map(String::as_str));
         let mut command = cluster.client_as(&format!("s{own}-{index}"), &options);
@@ -158,22 +121,13 @@ fn supervisors(cluster: &Cluster, own: u32) -> Vec<Command> {
 fn start_calls(cluster: &Cluster, queues: u32, rate: u32) -> (Running, Running) {
     const RUN_S: u32 = 3_600;
     let address = |text: &str| -> SocketAddr { text.parse().expect("an address") };
-    let start = |sipp: Sipp| {
-        sipp.calls(rate * RUN_S, rate)
-            .together(2_000)
-            .timeout(Duration::from_secs(RUN_S.into()))
-            .start()
-    };
+    let start =
+        |sipp: Sipp| sipp.calls(rate * RUN_S, rate).together(2_000).timeout(Duration::from_secs(RUN_S.into())).start();
     let agents = start(Sipp::new("answer", address("127.0.0.60:6060")).pause(TALK));
     let rows = (0..queues * 100).map(|n| format!("c{n:05};4{:03}", n % queues + 1));
-    let callers = start(
-        Sipp::new("call_numbers", address("127.0.0.61:6061"))
-            .to(cluster.service(0), "unused")
-            .rows(rows),
-    );
-    eventually(TIMEOUT, "calls complete", || {
-        (callers.counts().successful >= u64::from(5 * rate)).then_some(())
-    });
+    let callers =
+        start(Sipp::new("call_numbers", address("127.0.0.61:6061")).to(cluster.service(0), "unused").rows(rows));
+    eventually(TIMEOUT, "calls complete", || (callers.counts().successful >= u64::from(5 * rate)).then_some(()));
     (agents, callers)
 }
 
@@ -187,16 +141,9 @@ fn set_session_niceness(nice: i8) {
 /// The nodes' CPU per call in ms, and the call rate. SIPp reports only once a second, so its count is used only if it
 /// shows an overload.
 fn measure_window(cluster: &Cluster, callers: &Running, rate: u32, window: Duration) -> (f64, f64) {
-    let (calls, cpu_ms, began) = (
-        callers.counts().successful,
-        cluster.cpu_ms(),
-        Instant::now(),
-    );
+    let (calls, cpu_ms, began) = (callers.counts().successful, cluster.cpu_ms(), Instant::now());
     sleep(window);
-    let (used_ms, offered) = (
-        cluster.cpu_ms() - cpu_ms,
-        began.elapsed().as_secs_f64() * f64::from(rate),
-    );
+    let (used_ms, offered) = (cluster.cpu_ms() - cpu_ms, began.elapsed().as_secs_f64() * f64::from(rate));
     let completed = (callers.counts().successful - calls) as f64;
     let is_overloaded = completed < offered - f64::from(3 * rate);
     let handled = if is_overloaded { completed } else { offered };
@@ -207,13 +154,7 @@ fn open(command: &Command, (key, text): Step) -> Terminal {
     let mut console = Terminal::start(command, 45, 160);
     for (key, text) in [("", OVERVIEW.1), (key, text)] {
         console.send(key);
-        assert!(
-            console
-                .wait(TIMEOUT, |screen| screen.contains(text))
-                .is_some(),
-            "no {text}:\n{}",
-            console.text()
-        );
+        assert!(console.wait(TIMEOUT, |screen| screen.contains(text)).is_some(), "no {text}:\n{}", console.text());
     }
     console
 }
@@ -225,20 +166,11 @@ fn key_latencies(command: &Command, count: u32) -> Vec<f64> {
     for (key, text) in KEYS.into_iter().cycle().take(KEYS.len() + count as usize) {
         // Out of step with the console's timers.
         sleep(Duration::from_millis(73));
-        assert!(
-            console
-                .wait(TIMEOUT, |screen| !screen.contains(text))
-                .is_some(),
-            "{text} precedes its key"
-        );
+        assert!(console.wait(TIMEOUT, |screen| !screen.contains(text)).is_some(), "{text} precedes its key");
         let pressed = Instant::now();
         console.send(key);
         while !console.text().contains(text) {
-            assert!(
-                pressed.elapsed() < TIMEOUT,
-                "no {text}:\n{}",
-                console.text()
-            );
+            assert!(pressed.elapsed() < TIMEOUT, "no {text}:\n{}", console.text());
             sleep(Duration::from_millis(1));
         }
         latencies.push(pressed.elapsed().as_secs_f64() * 1_000.0);

@@ -12,9 +12,7 @@ use strowger_tests::apart::site::{Site, Takeover, passwords, secret};
 use strowger_tests::apart::{Apart, moving, phones, phones_at, service};
 use strowger_tests::audio_gap::{RtpCapture, Stream};
 use strowger_tests::baresip::{Account, Baresip};
-use strowger_tests::bench::{
-    Figure, Guarded, maximum, median, percentile, record, setting, size, withhold,
-};
+use strowger_tests::bench::{Figure, Guarded, maximum, median, percentile, record, setting, size, withhold};
 use strowger_tests::cluster::node_number;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
@@ -133,10 +131,9 @@ pub fn measure(text: &mut String) {
         "---|".repeat(14),
     );
     let mut headlines = Vec::new();
-    for (media_name, media, repetitions) in [
-        ("recorded SRTP", Media::RecordedSrtp, REPETITIONS),
-        ("plain", Media::Plain, 1),
-    ] {
+    for (media_name, media, repetitions) in
+        [("recorded SRTP", Media::RecordedSrtp, REPETITIONS), ("plain", Media::Plain, 1)]
+    {
         for (mode_name, mode) in [("address", Mode::Address), ("reinvite", Mode::Reinvite)] {
             for (fault_name, victim, fault) in ROUNDS {
                 let name = format!("{media_name} | {mode_name} | {fault_name}");
@@ -146,15 +143,10 @@ pub fn measure(text: &mut String) {
                 let Some(mut cluster) = Apart::start(site(mode, media).text(), &passwords()) else {
                     return;
                 };
-                let rounds = (0..size("PAIRS", repetitions))
-                    .map(|_| round(&mut cluster, mode, media, victim, fault));
+                let rounds = (0..size("PAIRS", repetitions)).map(|_| round(&mut cluster, mode, media, victim, fault));
                 let p99 = write_row(text, &name, &rounds.collect::<Vec<_>>());
                 if (media, fault) == (Media::RecordedSrtp, Fault::Killed) {
-                    check_target(
-                        &format!("audio gap p99, {mode_name} failover, {fault_name}, ms"),
-                        p99,
-                        100.0,
-                    );
+                    check_target(&format!("audio gap p99, {mode_name} failover, {fault_name}, ms"), p99, 100.0);
                 }
                 if (media, mode) == (Media::RecordedSrtp, Mode::Address) {
                     headlines.push((fault, p99));
@@ -172,10 +164,7 @@ pub fn measure(text: &mut String) {
 
 fn record_figures(p99s: &[(Fault, Guarded)]) {
     record(Figure::FailoverCalls, calls() as f64);
-    for (figure, fault) in [
-        (Figure::KillGapP99Ms, Fault::Killed),
-        (Figure::PowerLossGapP99Ms, Fault::NoPower),
-    ] {
+    for (figure, fault) in [(Figure::KillGapP99Ms, Fault::Killed), (Figure::PowerLossGapP99Ms, Fault::NoPower)] {
         let rows = p99s.iter().filter(|row| row.0 == fault).map(|row| row.1);
         let worst = rows.reduce(|one, other| one.zip_with(other, f64::max));
         record(figure, worst.unwrap_or(Guarded::Undefined));
@@ -191,10 +180,7 @@ fn write_row(text: &mut String, name: &str, rounds: &[Round]) -> Guarded {
     let [p50, p90, p99] = [50, 90, 99].map(|percent| percentile(&gaps, percent));
     let busy: Vec<f64> = rounds.iter().map(|round| round.busy_percent).collect();
     let moments = [0, 1, 2, 3].map(|index| {
-        let times: Vec<f64> = rounds
-            .iter()
-            .filter_map(|round| round.moments[index])
-            .collect();
+        let times: Vec<f64> = rounds.iter().filter_map(|round| round.moments[index]).collect();
         format!("{:.0}", Guarded::from(median(&times)))
     });
     let _ = writeln!(
@@ -259,21 +245,12 @@ fn round(cluster: &mut Apart, mode: Mode, media: Media, victim: Victim, fault: F
     assert!(streams.len() >= 2 * calls(), "{} streams", streams.len());
     for (one, other) in &mut pairs {
         one.hang_up();
-        assert!(
-            other.wait_for("CALL_CLOSED", DEADLINE),
-            "the other baresip is told"
-        );
+        assert!(other.wait_for("CALL_CLOSED", DEADLINE), "the other baresip is told");
     }
     talks.gaps();
-    let corrupt: u64 = talks
-        .ends
-        .iter()
-        .map(|end| end.audio().counts().corrupt)
-        .sum();
+    let corrupt: u64 = talks.ends.iter().map(|end| end.audio().counts().corrupt).sum();
     if corrupt > 0 {
-        withhold(format!(
-            "{corrupt} SRTP packets were corrupt, so the capture understates the gap"
-        ));
+        withhold(format!("{corrupt} SRTP packets were corrupt, so the capture understates the gap"));
     }
     assert_recording(cluster, victim % 3 + 1, recorded);
     talks.end();
@@ -285,32 +262,21 @@ fn round(cluster: &mut Apart, mode: Mode, media: Media, victim: Victim, fault: F
     });
     assert_eq!(rows.len(), records + made, "one record for each call");
     assert!(rows.iter().all(|row| row["disposition"] == "answered"));
-    Round {
-        busy_percent,
-        streams: streams.into_values().collect(),
-        moments,
-    }
+    Round { busy_percent, streams: streams.into_values().collect(), moments }
 }
 
 fn start_calls(server: SocketAddr, light: &Light) -> Talks {
-    let callers = ["1001", "1002", "1003"]
-        .map(|user| Phone::new(phones(), user, &secret(user), 440).served_by(light));
+    let callers = ["1001", "1002", "1003"].map(|user| Phone::new(phones(), user, &secret(user), 440).served_by(light));
     let device = Phone::at((phones(), DEVICE_PORT).into(), "all", "", 620).served_by(light);
     Talks::begin(server, callers.into(), device, 3_001, calls())
 }
 
 fn assert_recording(cluster: &Apart, node: u8, calls: usize) {
-    eventually(
-        DEADLINE,
-        &format!("{calls} calls are being recorded"),
-        || {
-            let recordings = cluster
-                .api(node)
-                .list(&format!("/v1/recordings?last={CALLS}"))?;
-            let running = recordings.iter().filter(|one| one["ended_at"].is_null());
-            (running.count() == calls).then_some(())
-        },
-    );
+    eventually(DEADLINE, &format!("{calls} calls are being recorded"), || {
+        let recordings = cluster.api(node).list(&format!("/v1/recordings?last={CALLS}"))?;
+        let running = recordings.iter().filter(|one| one["ended_at"].is_null());
+        (running.count() == calls).then_some(())
+    });
 }
 
 /// Two baresip phones that talk through `server`.
@@ -329,20 +295,14 @@ fn talk(server: std::net::SocketAddr, pair: u8) -> (Baresip, Baresip) {
     let secrets = users.clone().map(|user| secret(&user));
     let mut ends = [0_u8, 1].map(|end| {
         let password = secrets[usize::from(end)].as_str();
-        let mut phone = Baresip::start(&Account {
-            password,
-            ..account(end)
-        });
+        let mut phone = Baresip::start(&Account { password, ..account(end) });
         // The API would also list the stale binding of the previous round.
         assert!(phone.registers(DEADLINE), "baresip is registered");
         phone
     });
     ends[0].dial(&format!("sip:{}@{}", users[1], server.ip()));
     for end in &mut ends {
-        assert!(
-            end.wait_for("CALL_ESTABLISHED", DEADLINE),
-            "two baresip phones talk"
-        );
+        assert!(end.wait_for("CALL_ESTABLISHED", DEADLINE), "two baresip phones talk");
     }
     let [one, other] = ends;
     (one, other)

@@ -78,26 +78,15 @@ pub fn measure(text: &mut String) {
 
 fn cpu(build: &str, programs: &Path) -> [Row; 2] {
     let server = Server::Strowger(Cluster::start_from(programs, "idle.toml", |_| Vec::new()));
-    let device = Phone::at(
-        SocketAddr::from(([127, 0, 0, 60], 6_060)),
-        "agents",
-        "",
-        440,
-    );
+    let device = Phone::at(SocketAddr::from(([127, 0, 0, 60], 6_060)), "agents", "", 440);
     sleep(scaled_seconds(WARM_UP_S));
     let (before, probes) = (server.start_measurement(build), device.options_seen());
     let window = scaled_seconds(MEASURED_S);
     sleep(window);
     let seconds = window.as_secs_f64();
     [
-        (
-            "CPU, % of a core",
-            server.reading().since(&before, seconds).cpu_ms / 10.0,
-        ),
-        (
-            "OPTIONS probes per second",
-            (device.options_seen() - probes) as f64 / seconds,
-        ),
+        ("CPU, % of a core", server.reading().since(&before, seconds).cpu_ms / 10.0),
+        ("OPTIONS probes per second", (device.options_seen() - probes) as f64 / seconds),
     ]
 }
 
@@ -123,27 +112,17 @@ fn detection(programs: &Path) -> Vec<Row> {
     let wait_for_ready = |count: usize| {
         eventually(TIMEOUT, &format!("{count} agents are ready"), || {
             let agents = cluster.any_api().list("/v1/agents")?;
-            (agents
-                .iter()
-                .filter(|agent| agent["state"] == "ready")
-                .count()
-                == count)
-                .then_some(())
+            (agents.iter().filter(|agent| agent["state"] == "ready").count() == count).then_some(())
         });
     };
     sleep(QUIET);
     wait_for_ready(AGENTS);
     drop(device);
     // An unplugged phone sends no ICMP error, unlike a closed port.
-    let _silent = eventually(TIMEOUT, "the phone is closed", || {
-        UdpSocket::bind(address).ok()
-    });
+    let _silent = eventually(TIMEOUT, "the phone is closed", || UdpSocket::bind(address).ok());
     let unplugged = Instant::now();
     wait_for_ready(0);
-    rows.push((
-        "Unplugged phones detected, s",
-        unplugged.elapsed().as_secs_f64(),
-    ));
+    rows.push(("Unplugged phones detected, s", unplugged.elapsed().as_secs_f64()));
     rows
 }
 
@@ -152,18 +131,10 @@ fn node_detection_ms(cluster: &mut Apart, fault: Fault) -> f64 {
     let (api, victim) = (cluster.api(leader), leader % 3 + 1);
     sleep(QUIET);
     let failed = fault.inject(cluster, victim);
-    let is_down = |node: &serde_json::Value| {
-        node_number(&node["id"]) == Some(victim.into()) && node["state"] == "down"
-    };
+    let is_down = |node: &serde_json::Value| node_number(&node["id"]) == Some(victim.into()) && node["state"] == "down";
     // `eventually` polls too coarsely.
-    while !api
-        .list("/v1/nodes")
-        .is_some_and(|nodes| nodes.iter().any(is_down))
-    {
-        assert!(
-            failed.elapsed() < TIMEOUT,
-            "node {victim} is not declared down"
-        );
+    while !api.list("/v1/nodes").is_some_and(|nodes| nodes.iter().any(is_down)) {
+        assert!(failed.elapsed() < TIMEOUT, "node {victim} is not declared down");
         sleep(Duration::from_millis(2));
     }
     let elapsed = failed.elapsed();

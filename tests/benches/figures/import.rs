@@ -23,29 +23,16 @@ fn run(text: &mut String, rows: u64) {
     let mut csv = "id,name,phone,email,city\n".to_owned();
     for row in 0..rows {
         let n = row * 7_654_321 % 10_000_000;
-        let _ = writeln!(
-            csv,
-            "C{n},Anna{} Meyer{},+49171{n:07},c{n}@example.com,Berlin",
-            n % 997,
-            n % 9_973
-        );
+        let _ = writeln!(csv, "C{n},Anna{} Meyer{},+49171{n:07},c{n}@example.com,Berlin", n % 997, n % 9_973);
     }
     let path = cluster.dir().join("customers.csv");
     std::fs::write(&path, csv).expect("a temporary directory");
     let (mut command, began) = (cluster.client(), Instant::now());
-    command
-        .args(["customer", "import"])
-        .arg(path)
-        .stdout(Stdio::null())
-        .stderr(Stdio::null());
+    command.args(["customer", "import"]).arg(path).stdout(Stdio::null()).stderr(Stdio::null());
     let peak_kib = peak_kib(&mut command);
     let seconds = began.elapsed().as_secs_f64();
     let per_row = seconds * 1e6 / rows as f64;
-    let _ = writeln!(
-        text,
-        "| {rows} | {seconds:.1} | {per_row:.0} | {} |",
-        peak_kib / 1_024
-    );
+    let _ = writeln!(text, "| {rows} | {seconds:.1} | {per_row:.0} | {} |", peak_kib / 1_024);
 }
 
 /// Runs a command, and samples its peak memory.
@@ -53,17 +40,11 @@ pub fn peak_kib(command: &mut Command) -> u64 {
     let mut peak_kib = 0_u64;
     let mut child = command.spawn().expect("the program starts");
     while child.try_wait().expect("our child").is_none() {
-        let status =
-            std::fs::read_to_string(format!("/proc/{}/status", child.id())).unwrap_or_default();
-        let peak = status
-            .split_once("VmHWM:")
-            .and_then(|(_, rest)| rest.split_whitespace().next()?.parse().ok());
+        let status = std::fs::read_to_string(format!("/proc/{}/status", child.id())).unwrap_or_default();
+        let peak = status.split_once("VmHWM:").and_then(|(_, rest)| rest.split_whitespace().next()?.parse().ok());
         peak_kib = peak.unwrap_or(peak_kib);
         std::thread::sleep(Duration::from_millis(10));
     }
-    assert!(
-        child.wait().expect("our child").success(),
-        "{command:?} failed"
-    );
+    assert!(child.wait().expect("our child").success(), "{command:?} failed");
     peak_kib
 }

@@ -54,11 +54,7 @@ fn delay(text: &mut String) {
     let callers = Sipp::new("call", SocketAddr::from(([127, 0, 0, 1], 6092)))
         .to(cluster.service(0), "4008")
         .rows((1..=calls).map(|n| format!("c{n:05};0")));
-    checked(
-        "queue calls",
-        &callers.calls(calls, CALL_RATE).timeout(timeout).run(),
-        calls,
-    );
+    checked("queue calls", &callers.calls(calls, CALL_RATE).timeout(timeout).run(), calls);
     sleep(TAIL);
     let _ = writeln!(
         text,
@@ -70,10 +66,7 @@ fn delay(text: &mut String) {
     for (limit, receiver) in CONCURRENCY.into_iter().zip(receivers) {
         let arrivals: Vec<_> = receiver.try_iter().collect();
         assert_ordered(&arrivals, limit == 1);
-        let ended = arrivals
-            .iter()
-            .filter(|(_, event)| event["type"] == "call.ended")
-            .count();
+        let ended = arrivals.iter().filter(|(_, event)| event["type"] == "call.ended").count();
         let delay = |(arrived, event): &(Timestamp, Value)| {
             let at: Timestamp = event["at"].as_str()?.parse().ok()?;
             (at >= began).then(|| arrived.duration_since(at).as_secs_f64())
@@ -82,11 +75,7 @@ fn delay(text: &mut String) {
         assert!(!delays.is_empty(), "events arrive");
         let [median, p99] = [50, 99].map(|percent| percentile(&delays, percent));
         let max = maximum(&delays);
-        let _ = writeln!(
-            text,
-            "| {limit} | {} | {ended} | {median:.2} | {p99:.2} | {max:.2} |",
-            delays.len()
-        );
+        let _ = writeln!(text, "| {limit} | {} | {ended} | {median:.2} | {p99:.2} | {max:.2} |", delays.len());
     }
 }
 
@@ -106,10 +95,7 @@ fn assert_ordered(arrivals: &[(Timestamp, Value)], is_total: bool) {
         let parts = event["cursor"].as_str().expect("a cursor").split('.');
         let cursor: Vec<u64> = parts.map(|part| part.parse().expect("a number")).collect();
         let lane = event["entity"].as_str().filter(|_| !is_total);
-        assert!(
-            latest.insert(lane, cursor.clone()) < Some(cursor),
-            "out of order: {event}"
-        );
+        assert!(latest.insert(lane, cursor.clone()) < Some(cursor), "out of order: {event}");
     }
 }
 
@@ -121,44 +107,27 @@ fn backlog(text: &mut String) {
          after. The growth includes RocksDB's buffers for the data itself: DNC entries with their events, or one \
          conversation per message.\n\n| Backlog | Before, MB | After, MB | Added, MB |\n|---|---|---|---|"
     );
-    let mut row =
-        |name: &str, section: &str, requests: u32, request: fn(u32) -> (&'static str, Value)| {
-            let cluster = start(1, &format!("{section}\nname = 'down'\n{ENDPOINT}"));
-            let resident_mb = || {
-                sleep(TAIL);
-                resident_kib(cluster.pid(1)) * 1_024.0 / 1e6
-            };
-            let before = resident_mb();
-            post_all(&cluster, requests, request);
-            let after = resident_mb();
-            let queues = cluster.command_list(&["job", "status"]);
-            assert_eq!(queues[0]["pending"], jobs, "{queues:?}");
-            let _ = writeln!(
-                text,
-                "| {name} | {before:.0} | {after:.0} | {:.0} |",
-                after - before
-            );
+    let mut row = |name: &str, section: &str, requests: u32, request: fn(u32) -> (&'static str, Value)| {
+        let cluster = start(1, &format!("{section}\nname = 'down'\n{ENDPOINT}"));
+        let resident_mb = || {
+            sleep(TAIL);
+            resident_kib(cluster.pid(1)) * 1_024.0 / 1e6
         };
-    row(
-        "Webhook events",
-        "[[webhook]]\nevents = ['optout.added']\nconcurrency = 64",
-        jobs / 100,
-        |batch| {
-            let numbers: Vec<_> = (0..100)
-                .map(|n| format!("+49171{:07}", 1_000_000 + batch * 100 + n))
-                .collect();
-            ("/v1/optouts", json!({"numbers": numbers}))
-        },
-    );
-    row(
-        "Outbox messages",
-        "[[connector]]\nqueue = 'main'",
-        jobs,
-        |n| {
-            let message = json!({"id": format!("m-{n}"), "account": "connector:down", "to": format!("user-{n}"), "text": "It ships today."});
-            ("/v1/interactions", message)
-        },
-    );
+        let before = resident_mb();
+        post_all(&cluster, requests, request);
+        let after = resident_mb();
+        let queues = cluster.command_list(&["job", "status"]);
+        assert_eq!(queues[0]["pending"], jobs, "{queues:?}");
+        let _ = writeln!(text, "| {name} | {before:.0} | {after:.0} | {:.0} |", after - before);
+    };
+    row("Webhook events", "[[webhook]]\nevents = ['optout.added']\nconcurrency = 64", jobs / 100, |batch| {
+        let numbers: Vec<_> = (0..100).map(|n| format!("+49171{:07}", 1_000_000 + batch * 100 + n)).collect();
+        ("/v1/optouts", json!({"numbers": numbers}))
+    });
+    row("Outbox messages", "[[connector]]\nqueue = 'main'", jobs, |n| {
+        let message = json!({"id": format!("m-{n}"), "account": "connector:down", "to": format!("user-{n}"), "text": "It ships today."});
+        ("/v1/interactions", message)
+    });
     text.push('\n');
 }
 
@@ -170,9 +139,7 @@ fn post_all(cluster: &Cluster, requests: u32, request: fn(u32) -> (&'static str,
             scope.spawn(move || {
                 for (path, body) in (writer..requests).step_by(WRITERS as usize).map(request) {
                     let response = eventually(Duration::from_secs(60), path, || {
-                        api.post(path, &body)
-                            .ok()
-                            .filter(|response| !matches!(response.status, 429 | 503 | 504))
+                        api.post(path, &body).ok().filter(|response| !matches!(response.status, 429 | 503 | 504))
                     });
                     assert!(response.status < 300, "{path}: {}", response.text);
                 }
@@ -185,7 +152,6 @@ fn start(nodes: u8, sections: &str) -> Cluster {
     Cluster::sized_with(nodes, SITE, |directory| {
         let site = std::fs::read_to_string(directory.join(SITE)).expect("the fixture");
         std::fs::write(directory.join(SITE), site + sections).expect("writable");
-        std::fs::write(directory.join("secret"), "0123456789abcdef0123456789abcdef")
-            .expect("writable");
+        std::fs::write(directory.join("secret"), "0123456789abcdef0123456789abcdef").expect("writable");
     })
 }

@@ -33,11 +33,7 @@ pub fn measure(text: &mut String) {
          | Leads | Import, s | Until idle, s | CPU per dial, ms | Memory, MB |\n|---|---|---|---|---|"
     );
     let [small, large] = sizes.map(|leads| run(text, leads, dials));
-    let _ = writeln!(
-        text,
-        "\nRatio of the CPU per dial: {}.\n",
-        effect(&large, &small)
-    );
+    let _ = writeln!(text, "\nRatio of the CPU per dial: {}.\n", effect(&large, &small));
 }
 
 /// Returns the CPU per dial of each window, in ms.
@@ -47,20 +43,15 @@ fn run(text: &mut String, leads: u32, dials: u32) -> [f64; EFFECT_ROUNDS] {
     std::fs::write(&file, lead_file(leads)).expect("a temporary directory");
     command(&cluster, &["campaign", "pause", "offer"]);
     let began = Instant::now();
-    command(
-        &cluster,
-        &["list", "import", "offer", &file.to_string_lossy()],
-    );
+    command(&cluster, &["list", "import", "offer", &file.to_string_lossy()]);
     let import_s = began.elapsed().as_secs_f64();
     wait_until_idle(&cluster);
     let idle_s = began.elapsed().as_secs_f64();
     assert_eq!(count(&cluster, "all"), leads);
 
     let timeout = Duration::from_secs(u64::from(60 + dials));
-    let _carrier = Sipp::new("carrier", SocketAddr::from(([127, 0, 0, 52], 5_070)))
-        .calls(leads, 10)
-        .timeout(timeout)
-        .start();
+    let _carrier =
+        Sipp::new("carrier", SocketAddr::from(([127, 0, 0, 52], 5_070))).calls(leads, 10).timeout(timeout).start();
     command(&cluster, &["campaign", "resume", "offer"]);
     let deadline = Instant::now() + timeout;
     let (mut done, _) = dial_until(&cluster, dials / 10, deadline);
@@ -73,10 +64,7 @@ fn run(text: &mut String, leads: u32, dials: u32) -> [f64; EFFECT_ROUNDS] {
     });
     let per_dial = median(&windows);
     assert_eq!(count(&cluster, "again"), 0, "some calls failed");
-    let _ = writeln!(
-        text,
-        "| {leads} | {import_s:.0} | {idle_s:.0} | {per_dial:.2} | {memory_mb:.0} |"
-    );
+    let _ = writeln!(text, "| {leads} | {import_s:.0} | {idle_s:.0} | {per_dial:.2} | {memory_mb:.0} |");
     windows
 }
 
@@ -84,12 +72,7 @@ fn lead_file(leads: u32) -> String {
     let mut csv = "vendor_lead_code,first_name,last_name,phone_number,alt_phone,city\n".to_owned();
     for row in 0..u64::from(leads) {
         let n = row * 7_654_321 % 10_000_000;
-        let _ = writeln!(
-            csv,
-            "L{n},Anna{},Meyer{},+49171{n:07},+49172{n:07},Berlin",
-            n % 997,
-            n % 9_973
-        );
+        let _ = writeln!(csv, "L{n},Anna{},Meyer{},+49171{n:07},+49172{n:07},Berlin", n % 997, n % 9_973);
     }
     csv
 }
@@ -103,10 +86,7 @@ fn wait_until_idle(cluster: &Cluster) {
         if cluster.cpu_ms() - before < IDLE_CPU_MS {
             return;
         }
-        assert!(
-            began.elapsed() < SETTLE_TIMEOUT,
-            "the node stays busy after the import"
-        );
+        assert!(began.elapsed() < SETTLE_TIMEOUT, "the node stays busy after the import");
     }
 }
 
@@ -120,23 +100,13 @@ fn dial_until(cluster: &Cluster, target: u32, deadline: Instant) -> (u32, f64) {
         if done >= target {
             return (done, peak_mb);
         }
-        assert!(
-            Instant::now() < deadline,
-            "only {done} of {target} leads were completed"
-        );
+        assert!(Instant::now() < deadline, "only {done} of {target} leads were completed");
     }
 }
 
 fn count(cluster: &Cluster, field: &str) -> u32 {
-    let campaign = cluster
-        .api(1)
-        .get("/v1/campaigns/offer")
-        .expect("the node responds")
-        .json;
-    campaign[field]
-        .as_u64()
-        .and_then(|count| count.try_into().ok())
-        .expect("a count")
+    let campaign = cluster.api(1).get("/v1/campaigns/offer").expect("the node responds").json;
+    campaign[field].as_u64().and_then(|count| count.try_into().ok()).expect("a count")
 }
 
 fn command(cluster: &Cluster, arguments: &[&str]) {

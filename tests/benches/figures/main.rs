@@ -102,9 +102,7 @@ fn media(text: &mut String) {
 }
 
 fn audio(text: &mut String) {
-    let (code, out, err) = run(&mut nested_build(
-        repository().join("packaging/dev/bench-audio.sh"),
-    ));
+    let (code, out, err) = run(&mut nested_build(repository().join("packaging/dev/bench-audio.sh")));
     assert_eq!(code, 0, "the audio benchmark failed:\n{out}\n{err}");
     let _ = writeln!(text, "## Audio quality\n\n{}\n", out.trim());
 }
@@ -125,9 +123,7 @@ fn checked(what: &str, counts: &Counts, wanted: u32) {
 
 /// Writes the extensions of the site into its folder.
 fn write_users(folder: &Path) {
-    let rows: String = (0..REGISTRATIONS)
-        .map(|n| format!("{0},p{0}\n", extension(n)))
-        .collect();
+    let rows: String = (0..REGISTRATIONS).map(|n| format!("{0},p{0}\n", extension(n))).collect();
     let text = format!("extension,password\n{rows}");
     std::fs::write(folder.join("users.csv"), text).expect("a temporary folder");
 }

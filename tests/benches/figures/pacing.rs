@@ -12,10 +12,7 @@ const TEAMS: [(u32, f64); 4] = [(5, 74.0), (10, 80.9), (20, 85.2), (50, 90.8)];
 
 pub fn measure(text: &mut String) {
     let scale = scale_factor();
-    let (hours, seeds) = (
-        (24.0 * scale).ceil() as u64,
-        (200.0 * scale.min(1.0)).ceil() as u64,
-    );
+    let (hours, seeds) = ((24.0 * scale).ceil() as u64, (200.0 * scale.min(1.0)).ceil() as u64);
     let disturbed = std::thread::spawn(move || disturbed(seeds));
     let _ = writeln!(
         text,

@@ -11,11 +11,8 @@ use strowger_tests::rehearsal::{Rehearsal, estimate};
 const DAY: [u32; 8] = [800, 1_200, 1_300, 1_200, 1_000, 1_150, 1_100, 850];
 
 /// Erlang A for 50 agents, 48 erlangs, 60 s of talk and 120 s of patience, as pyworkforce 0.5.4 computes it.
-const ERLANG_A: [(&str, f64); 3] = [
-    ("wait_probability", 0.467_774),
-    ("abandon_rate", 0.030_912),
-    ("mean_wait_s", 3.709),
-];
+const ERLANG_A: [(&str, f64); 3] =
+    [("wait_probability", 0.467_774), ("abandon_rate", 0.030_912), ("mean_wait_s", 3.709)];
 
 /// Measures and writes the section.
 pub fn measure(text: &mut String) {
@@ -38,30 +35,19 @@ pub fn measure(text: &mut String) {
     let totals = &report["scenarios"][0]["totals"];
     for (name, expected) in ERLANG_A {
         let [value, margin] = estimate(&totals[name]);
-        let _ = writeln!(
-            text,
-            "| `{name}` | {expected:.4} | {value:.4} ± {margin:.4} |"
-        );
+        let _ = writeln!(text, "| `{name}` | {expected:.4} | {value:.4} ± {margin:.4} |");
     }
     text.push('\n');
 }
 
 /// Returns the seconds taken.
 fn run(text: &mut String, days: usize, scale: f64) -> f64 {
-    let hours = [[0; 8], DAY, [0; 8]]
-        .concat()
-        .repeat(days)
-        .into_iter()
-        .map(|calls| f64::from(calls) * scale);
+    let hours = [[0; 8], DAY, [0; 8]].concat().repeat(days).into_iter().map(|calls| f64::from(calls) * scale);
     let calls: f64 = hours.clone().sum();
     let files = Rehearsal::of_queue(200, 30, hours);
     let began = Instant::now();
     let peak_kib = crate::import::peak_kib(files.command("--talk 510s").stdout(Stdio::null()));
     let seconds = began.elapsed().as_secs_f64();
-    let _ = writeln!(
-        text,
-        "| {days} | {calls:.0} | {seconds:.2} | {} |",
-        peak_kib / 1_024
-    );
+    let _ = writeln!(text, "| {days} | {calls:.0} | {seconds:.2} | {} |", peak_kib / 1_024);
     seconds
 }

@@ -24,35 +24,20 @@ pub fn run(only: &[&str]) -> Result<(), String> {
     let names: Vec<&str> = PARTS.iter().map(|part| part.0).collect();
     let (build, is_full) = (Build::inspect(repository()), only.is_empty());
     if !build.objections.is_empty() {
-        let message = format!(
-            "this run cannot be published:\n- {}",
-            build.objections.join("\n- ")
-        );
+        let message = format!("this run cannot be published:\n- {}", build.objections.join("\n- "));
         if is_full {
             return Err(format!("{message}\nUse ONLY=NAME to measure anyway."));
         }
         eprintln!("bench: {message}");
     }
     let store = Store::new(&repository().join(RESULTS), &build);
-    let chosen = if is_full {
-        store.missing(&names)
-    } else {
-        only.to_vec()
-    };
+    let chosen = if is_full { store.missing(&names) } else { only.to_vec() };
     if is_full && let Some(name) = chosen.iter().find(|name| lacks_baseline(name)) {
         return Err(format!("{name} needs a baseline: set FROM=COMMIT"));
     }
-    let parts = chosen
-        .into_iter()
-        .map(find)
-        .collect::<Result<Vec<_>, _>>()?;
+    let parts = chosen.into_iter().map(find).collect::<Result<Vec<_>, _>>()?;
     let minutes: u64 = parts.iter().map(|part| part.1).sum();
-    eprintln!(
-        "bench: {}, {} of {} sections, about {minutes} min",
-        build.key,
-        parts.len(),
-        names.len()
-    );
+    eprintln!("bench: {}, {} of {} sections, about {minutes} min", build.key, parts.len(), names.len());
     let mut failures = Vec::new();
     for part in parts {
         let (name, began) = (part.0, Instant::now());
@@ -67,10 +52,7 @@ pub fn run(only: &[&str]) -> Result<(), String> {
             Err(reason) => Err(reason),
         };
         let (Ok(status) | Err(status)) = &outcome;
-        eprintln!(
-            "bench: {name}, after {} s: {status}",
-            began.elapsed().as_secs()
-        );
+        eprintln!("bench: {name}, after {} s: {status}", began.elapsed().as_secs());
         failures.extend(outcome.err().map(|reason| format!("\n- {name}: {reason}")));
     }
     if !failures.is_empty() {
@@ -82,15 +64,9 @@ pub fn run(only: &[&str]) -> Result<(), String> {
     if build.objections.is_empty() {
         if let Some(sections) = store.complete(&names) {
             publish(repository(), &build, &sections)?;
-            eprintln!(
-                "bench: wrote {} from the stored sections",
-                GENERATED.join(", ")
-            );
+            eprintln!("bench: wrote {} from the stored sections", GENERATED.join(", "));
         } else {
-            eprintln!(
-                "bench: still to measure: {}",
-                store.missing(&names).join(" ")
-            );
+            eprintln!("bench: still to measure: {}", store.missing(&names).join(" "));
         }
     }
     Ok(())
@@ -101,14 +77,10 @@ fn lacks_baseline(name: &str) -> bool {
 }
 
 fn find(name: &str) -> Result<Part, String> {
-    PARTS
-        .iter()
-        .copied()
-        .find(|part| part.0 == name)
-        .ok_or_else(|| {
-            let names: Vec<&str> = PARTS.iter().map(|part| part.0).collect();
-            format!("unknown section {name}: choose from {}", names.join(" "))
-        })
+    PARTS.iter().copied().find(|part| part.0 == name).ok_or_else(|| {
+        let names: Vec<&str> = PARTS.iter().map(|part| part.0).collect();
+        format!("unknown section {name}: choose from {}", names.join(" "))
+    })
 }
 
 fn attempt(part: Part, build: &Build, needs_idle: bool) -> Result<Section, String> {
@@ -122,10 +94,7 @@ fn attempt(part: Part, build: &Build, needs_idle: bool) -> Result<Section, Strin
             "skipped, because other work takes {background_percent:.0} % of a core (limit {IDLE_PERCENT} %)"
         ));
     }
-    Ok(Section {
-        background_percent,
-        ..spawn(part)?
-    })
+    Ok(Section { background_percent, ..spawn(part)? })
 }
 
 /// A process per section, so that its threads, memory and CPU affinity cannot affect the next one.
@@ -136,12 +105,7 @@ fn spawn((name, minutes, _): Part) -> Result<Section, String> {
     fs::write(&skipped, "").expect("a temporary directory");
     let timeout = 3 * minutes + TIMEOUT_MARGIN_MINUTES;
     let status = Command::new("setpriv")
-        .args([
-            "--pdeathsig=TERM",
-            "timeout",
-            "--foreground",
-            &format!("{timeout}m"),
-        ])
+        .args(["--pdeathsig=TERM", "timeout", "--foreground", &format!("{timeout}m")])
         .arg(std::env::current_exe().expect("a running program has a path"))
         .args(["--section", name])
         .arg(&result)
@@ -154,10 +118,7 @@ fn spawn((name, minutes, _): Part) -> Result<Section, String> {
     })?;
     let skipped = fs::read_to_string(skipped).expect("a temporary directory");
     eprint!("{skipped}");
-    section
-        .notes
-        .objections
-        .extend(skipped.lines().map(str::to_owned));
+    section.notes.objections.extend(skipped.lines().map(str::to_owned));
     Ok(section)
 }
 
@@ -169,12 +130,6 @@ pub fn measure(name: &str, result: &Path) -> Result<(), String> {
     let outcome = std::thread::scope(|scope| scope.spawn(|| measure(&mut text)).join());
     print!("{text}");
     outcome.map_err(|_| format!("{name} panicked"))?;
-    Section {
-        name: name.to_owned(),
-        text,
-        notes: recorded(),
-        ..Section::default()
-    }
-    .write(result);
+    Section { name: name.to_owned(), text, notes: recorded(), ..Section::default() }.write(result);
     Ok(())
 }

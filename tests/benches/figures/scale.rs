@@ -36,31 +36,13 @@ struct Site {
     qualifies: bool,
 }
 
-const SMALL: Site = Site {
-    queues: 30,
-    qualifies: false,
-};
-const LARGE: Site = Site {
-    queues: 300,
-    qualifies: false,
-};
+const SMALL: Site = Site { queues: 30, qualifies: false };
+const LARGE: Site = Site { queues: 300, qualifies: false };
 const SITES: [(&str, Site); 4] = [
     ("small", SMALL),
     ("large", LARGE),
-    (
-        "small-qualify",
-        Site {
-            qualifies: true,
-            ..SMALL
-        },
-    ),
-    (
-        "large-qualify",
-        Site {
-            qualifies: true,
-            ..LARGE
-        },
-    ),
+    ("small-qualify", Site { qualifies: true, ..SMALL }),
+    ("large-qualify", Site { qualifies: true, ..LARGE }),
 ];
 
 #[derive(Default)]
@@ -100,10 +82,7 @@ pub fn measure(text: &mut String) {
         "---|".repeat(11)
     );
     for (site, samples) in &results {
-        let tenth = Site {
-            queues: site.queues / 10,
-            ..*site
-        };
+        let tenth = Site { queues: site.queues / 10, ..*site };
         let tenth = results.iter().find(|(other, _)| *other == tenth);
         write_row(text, *site, samples, tenth.map(|(_, samples)| samples));
     }
@@ -111,19 +90,13 @@ pub fn measure(text: &mut String) {
 }
 
 fn write_row(text: &mut String, site: Site, samples: &Samples, tenth: Option<&Samples>) {
-    let (agents, qualify) = (
-        site.queues * AGENTS_PER_QUEUE,
-        if site.qualifies { "default" } else { "off" },
-    );
+    let (agents, qualify) = (site.queues * AGENTS_PER_QUEUE, if site.qualifies { "default" } else { "off" });
     let (cpu_ms, memory_mib) = (median(&samples.cpu_ms), median(&samples.memory_mib));
     let ratio = tenth.map(|tenth| cpu_ms / median(&tenth.cpu_ms));
     let setup = percentile(&samples.setup_ms, 50);
-    let [queue_delay, agent_delay, control] = [
-        &samples.setup_during_queue_edit_ms,
-        &samples.setup_during_agent_edit_ms,
-        &samples.control_setup_ms,
-    ]
-    .map(|times| setup.zip_with(maximum(times).into(), |usual, longest| longest - usual));
+    let [queue_delay, agent_delay, control] =
+        [&samples.setup_during_queue_edit_ms, &samples.setup_during_agent_edit_ms, &samples.control_setup_ms]
+            .map(|times| setup.zip_with(maximum(times).into(), |usual, longest| longest - usual));
     let _ = writeln!(
         text,
         "| {agents} | {} | {qualify} | {cpu_ms:.2} | {} | {memory_mib:.0} | {setup:.1} | {:.0} | \
@@ -133,17 +106,9 @@ fn write_row(text: &mut String, site: Site, samples: &Samples, tenth: Option<&Sa
         median(&samples.edit_ms)
     );
     if site.queues == LARGE.queues {
-        check_target(
-            &format!("CPU per call, qualify {qualify}, ratio to a tenth"),
-            ratio.unwrap_or(f64::NAN),
-            1.2,
-        );
+        check_target(&format!("CPU per call, qualify {qualify}, ratio to a tenth"), ratio.unwrap_or(f64::NAN), 1.2);
         for (section, delay) in [("queue", queue_delay), ("agent", agent_delay)] {
-            check_target(
-                &format!("delay by `site set` ({section}), qualify {qualify}, ms"),
-                delay,
-                50.0,
-            );
+            check_target(&format!("delay by `site set` ({section}), qualify {qualify}, ms"), delay, 50.0);
         }
     }
     if site == LARGE {
@@ -154,8 +119,7 @@ fn write_row(text: &mut String, site: Site, samples: &Samples, tenth: Option<&Sa
 
 fn run(site: Site, samples: &mut Samples) {
     let cluster = Cluster::start_with("scale.toml", |directory| {
-        std::fs::write(directory.join("scale.toml"), site_file(site))
-            .expect("a temporary directory");
+        std::fs::write(directory.join("scale.toml"), site_file(site)).expect("a temporary directory");
     });
     let edit = |setting: String| {
         let mut command = cluster.client();
@@ -163,10 +127,7 @@ fn run(site: Site, samples: &mut Samples) {
         (command, setting.starts_with("agent."))
     };
     let settings = (0..scaled(EDITS)).map(|n| format!("queue.q001.ring_s={}", 31 + n % 2));
-    let edits: Vec<_> = settings
-        .chain(["agent.a1x0.team=t2".to_owned()])
-        .map(edit)
-        .collect();
+    let edits: Vec<_> = settings.chain(["agent.a1x0.team=t2".to_owned()]).map(edit).collect();
     let server = Server::Strowger(cluster);
     let mut callers = (0..).map(|n| Pair {
         server: server.balanced_address(n),
@@ -174,10 +135,7 @@ fn run(site: Site, samples: &mut Samples) {
         called: Login::new(&format!("4{:03}", n % site.queues + 1), ""),
     });
     let mut call_for = |seconds: u32| {
-        let pairs: Vec<Pair> = callers
-            .by_ref()
-            .take((seconds * CALL_RATE) as usize)
-            .collect();
+        let pairs: Vec<Pair> = callers.by_ref().take((seconds * CALL_RATE) as usize).collect();
         let setups = timed::run(&pairs, CALL_RATE, TALK);
         (pairs.len() - setups.len(), setups)
     };
@@ -196,14 +154,8 @@ fn run(site: Site, samples: &mut Samples) {
         let (failed, setups) = call_for(EDIT_INTERVAL_S);
         assert_eq!(failed, 0, "calls failed during `site set`");
         let Range { start, end } = editing.join().expect("the edit succeeds");
-        assert!(
-            setups.iter().any(|call| call.invited > end + AFTERMATH),
-            "`site set` outlasted the calls"
-        );
-        for call in setups
-            .iter()
-            .filter(|call| call.connected >= start && call.invited <= end + AFTERMATH)
-        {
+        assert!(setups.iter().any(|call| call.invited > end + AFTERMATH), "`site set` outlasted the calls");
+        for call in setups.iter().filter(|call| call.connected >= start && call.invited <= end + AFTERMATH) {
             if is_agent_edit {
                 samples.setup_during_agent_edit_ms.push(call.ms());
             } else {
@@ -225,9 +177,7 @@ fn run_edit(mut command: std::process::Command) -> Range<Instant> {
 }
 
 fn site_file(site: Site) -> String {
-    let (common, _) = include_str!("../../sites/queue_figures.toml")
-        .split_once("[[number]]")
-        .expect("a number");
+    let (common, _) = include_str!("../../sites/queue_figures.toml").split_once("[[number]]").expect("a number");
     let mut text = format!("{common}{}", trunk());
     let qualify = if site.qualifies { "" } else { "qualify_s = 0" };
     for n in 1..=site.queues {

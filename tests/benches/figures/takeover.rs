@@ -44,10 +44,7 @@ pub fn measure(text: &mut String) {
         cluster.restart(leader);
         eventually(DEADLINE, "the cluster is whole", || {
             let nodes = cluster.any_api().list("/v1/nodes")?;
-            let applied: Vec<_> = nodes
-                .iter()
-                .filter_map(|node| node["applied"].as_u64())
-                .collect();
+            let applied: Vec<_> = nodes.iter().filter_map(|node| node["applied"].as_u64()).collect();
             let close = applied.iter().max()? - applied.iter().min()? < 50;
             (close && nodes.iter().all(|node| node["state"] == "up")).then_some(())
         });

@@ -12,11 +12,7 @@ use strowger_tests::rtp::{Decrypt, Srtp};
 
 use crate::extension;
 
-pub const SRTP: Srtp = Srtp {
-    key: "a2V5a2V5a2V5a2V5a2V5a2V5a2V5a2V5a2V5a2V5",
-    sender,
-    receiver,
-};
+pub const SRTP: Srtp = Srtp { key: "a2V5a2V5a2V5a2V5a2V5a2V5a2V5a2V5a2V5a2V5", sender, receiver };
 
 /// The choices that a comma-separated variable names, or all of them without it.
 pub fn selected<T: Copy>(variable: &str, choices: &[(&str, T)]) -> Vec<T> {
@@ -83,9 +79,7 @@ fn master_key(base64: &str) -> MasterKey {
 fn sender() -> Encrypt {
     let mut stream = SrtpSender::new(&master_key(SRTP.key));
     Box::new(move |buffer, length| {
-        stream
-            .protect_rtp(buffer, length)
-            .expect("a new RTP packet");
+        stream.protect_rtp(buffer, length).expect("a new RTP packet");
     })
 }
 

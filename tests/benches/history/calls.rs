@@ -35,31 +35,16 @@ fn rate() -> u32 {
 pub fn place(calls: u32) -> Vec<f64> {
     let timeout = Duration::from_secs(u64::from(60 + calls / rate()));
     let agents = Sipp::new("answer", ([127, 0, 0, 60], AGENT_PORT).into());
-    let _agents = agents
-        .pause(Duration::from_millis(200))
-        .calls(2 * calls, 10)
-        .timeout(timeout)
-        .start();
+    let _agents = agents.pause(Duration::from_millis(200)).calls(2 * calls, 10).timeout(timeout).start();
     // An INVITE that arrives before SIPp listens would be retransmitted, and decide the p99.
     eventually(timeout, "the agents listen", || {
         let sockets = std::fs::read_to_string("/proc/thread-self/net/udp").ok()?;
-        sockets
-            .contains(&format!(":{AGENT_PORT:04X} "))
-            .then_some(())
+        sockets.contains(&format!(":{AGENT_PORT:04X} ")).then_some(())
     });
     let callers = Sipp::new("call", ([127, 0, 0, 50], 5070).into())
         .to(([127, 0, 0, 1], 5060).into(), "4001")
-        .rows((0..calls).map(|n| {
-            format!(
-                "{};0",
-                people::number(crate::periods::LATEST, people::draw(n, 100_000))
-            )
-        }));
-    let running = callers
-        .calls(calls, rate())
-        .short_messages()
-        .timeout(timeout)
-        .start();
+        .rows((0..calls).map(|n| format!("{};0", people::number(crate::periods::LATEST, people::draw(n, 100_000)))));
+    let running = callers.calls(calls, rate()).short_messages().timeout(timeout).start();
     while running.runs() {
         std::thread::sleep(Duration::from_millis(50));
     }
@@ -84,9 +69,7 @@ pub fn p99_beside(interval: Duration, mut work: impl FnMut() + Send) -> [f64; 2]
                 loop {
                     let began = Instant::now();
                     work();
-                    if stop.recv_timeout(interval.saturating_sub(began.elapsed()))
-                        != Err(RecvTimeoutError::Timeout)
-                    {
+                    if stop.recv_timeout(interval.saturating_sub(began.elapsed())) != Err(RecvTimeoutError::Timeout) {
                         break;
                     }
                 }
@@ -101,9 +84,7 @@ pub fn p99_beside(interval: Duration, mut work: impl FnMut() + Send) -> [f64; 2]
 fn setup_times(messages: &str) -> Vec<f64> {
     let (mut invited, mut answered) = (BTreeMap::new(), BTreeMap::new());
     for line in messages.lines() {
-        if let [_, _, seconds, direction, call, _, first_line] =
-            line.split('\t').collect::<Vec<_>>()[..]
-        {
+        if let [_, _, seconds, direction, call, _, first_line] = line.split('\t').collect::<Vec<_>>()[..] {
             let at: f64 = seconds.parse().expect("a timestamp");
             let began = *invited.entry(call).or_insert(at);
             if direction == "R" && first_line.starts_with("SIP/2.0 200") {

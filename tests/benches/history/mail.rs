@@ -36,12 +36,7 @@ pub fn measure() -> [f64; 2] {
     });
     let directory = tempfile::tempdir().expect("a directory");
     let (home, template) = (directory.path(), programs::fixture("fixtures/dovecot.conf"));
-    timed(
-        Command::new("sh")
-            .args(["-ec", PREPARE])
-            .arg(template)
-            .current_dir(home),
-    );
+    timed(Command::new("sh").args(["-ec", PREPARE]).arg(template).current_dir(home));
     let mut dovecot = Command::new("/usr/sbin/dovecot");
     dovecot.args(["-F", "-c"]).arg(home.join("dovecot.conf"));
     let mut dovecot = Process::spawn(&dovecot);
@@ -50,26 +45,15 @@ pub fn measure() -> [f64; 2] {
     let (root, mut delivered) = (cluster.dir(), 0);
     let replicas = |node: u64| {
         let files = fs::read_dir(root.join(format!("n{node}/data/attachments/00000000")));
-        files
-            .into_iter()
-            .flatten()
-            .flatten()
-            .filter(|file| file.path().extension().is_none())
-            .count()
+        files.into_iter().flatten().flatten().filter(|file| file.path().extension().is_none()).count()
     };
     let mut deliver = || {
         delivered += 1;
         let name = format!("Maildir/new/{}.bench", 1_000_000_000 + delivered);
         fs::hard_link(home.join("message"), home.join(name)).expect("a Maildir");
-        eventually(
-            TIMEOUT,
-            "every node has the attachment and the original",
-            || {
-                (1..=3)
-                    .all(|node| replicas(node) == 2 * delivered)
-                    .then_some(())
-            },
-        );
+        eventually(TIMEOUT, "every node has the attachment and the original", || {
+            (1..=3).all(|node| replicas(node) == 2 * delivered).then_some(())
+        });
     };
     deliver();
     calls::place(calls::count().div_ceil(4));
@@ -82,10 +66,7 @@ pub fn measure() -> [f64; 2] {
 fn message() -> String {
     let mut content = vec![0; BYTES];
     blake3::Hasher::new().finalize_xof().fill(&mut content);
-    let lines: Vec<String> = content
-        .chunks(57)
-        .map(|line| STANDARD.encode(line))
-        .collect();
+    let lines: Vec<String> = content.chunks(57).map(|line| STANDARD.encode(line)).collect();
     format!(
         "From: anna@example.org\r\nSubject: Scan\r\nMIME-Version: 1.0\r\nContent-Type: application/pdf\r\n\
          Content-Disposition: attachment; filename=scan.pdf\r\nContent-Transfer-Encoding: base64\r\n\r\n{}\r\n",

@@ -50,22 +50,12 @@ fn main() -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let baseline = std::env::var_os("STROWGER_FROM_DIR").filter(|path| !path.is_empty());
-    let mut run = Run {
-        parts: setting("ONLY", PARTS.join(",")),
-        baseline: baseline.map(PathBuf::from),
-        misses: 0,
-    };
+    let mut run = Run { parts: setting("ONLY", PARTS.join(",")), baseline: baseline.map(PathBuf::from), misses: 0 };
     for part in run.parts.split(',') {
-        assert!(
-            PARTS.contains(&part),
-            "unknown part {part}: choose from {PARTS:?}"
-        );
+        assert!(PARTS.contains(&part), "unknown part {part}: choose from {PARTS:?}");
     }
     let (small, large): (u64, u64) = (setting("SMALL", 300_000), setting("LARGE", 3_000_000));
-    assert!(
-        (1_000..=large).contains(&small),
-        "SMALL must be between 1000 and LARGE"
-    );
+    assert!((1_000..=large).contains(&small), "SMALL must be between 1000 and LARGE");
     if run.baseline.is_none() {
         eprintln!("no FROM or FROM_DIR: the comparisons with a baseline are skipped");
     }
@@ -75,11 +65,7 @@ fn main() -> ExitCode {
         let prepare = |cdrs: u64| {
             let plain = store::cached(&stores, cdrs);
             let backfilled = Node::backfill(&plain);
-            Store {
-                cdrs,
-                plain,
-                backfilled,
-            }
+            Store { cdrs, plain, backfilled }
         };
         let (small, large) = (prepare(small), prepare(large));
         if run.has("lookups") || run.has("report") {
@@ -109,13 +95,8 @@ impl Run {
             Some(scan_ms(&Node::start(binaries, &store.plain)))
         };
         let (old_small, old_large) = (old_ms(small), old_ms(large));
-        let small_ms = self.has("lookups").then(|| {
-            self.lookups(
-                &Node::start_backfilled(&small.backfilled),
-                "small",
-                old_small,
-            )
-        });
+        let small_ms =
+            self.has("lookups").then(|| self.lookups(&Node::start_backfilled(&small.backfilled), "small", old_small));
         let node = Node::start_backfilled(&large.backfilled);
         if let Some(small_ms) = small_ms {
             let large_ms = self.lookups(&node, "large", old_large);
@@ -126,22 +107,19 @@ impl Run {
         }
         if self.has("report") {
             // It would include the saved report, so it runs first.
-            let times = [requests::html_report, requests::html_aggregates_in_sqlite3]
-                .map(|run| median_ms(|_| run(&node)));
+            let times =
+                [requests::html_report, requests::html_aggregates_in_sqlite3].map(|run| median_ms(|_| run(&node)));
             self.ratio("HTML report / `sqlite3`, ms", times, ..=2.0);
             let report = MonthReport::install(&node);
-            let times = [
-                median_ms(|_| drop(MonthReport::run(&node))),
-                median_ms(|_| drop(report.run_in_sqlite3(&node))),
-            ];
+            let times =
+                [median_ms(|_| drop(MonthReport::run(&node))), median_ms(|_| drop(report.run_in_sqlite3(&node)))];
             self.ratio("Saved report / `sqlite3`, ms", times, ..=2.0);
         }
     }
 
     fn live_calls(&mut self, store: &Store) {
         let baseline = self.baseline.as_ref().filter(|_| self.has("feed"));
-        let old_usage =
-            baseline.map(|binaries| Node::start(binaries, &store.plain).measure_usage());
+        let old_usage = baseline.map(|binaries| Node::start(binaries, &store.plain).measure_usage());
         let node = Node::start_backfilled(&store.backfilled);
         if self.has("feed") {
             self.feed(&node.measure_usage(), old_usage);
@@ -154,26 +132,13 @@ impl Run {
         calls::place(calls::count().div_ceil(4));
         for (name, read) in READS {
             let mut subjects = subjects.clone().cycle();
-            let p99 = calls::p99_beside(READ_INTERVAL, || {
-                read(&node, subjects.next().expect("endless"))
-            });
+            let p99 = calls::p99_beside(READ_INTERVAL, || read(&node, subjects.next().expect("endless")));
             self.setup_ratio(name, p99);
         }
-        self.setup_ratio(
-            "HTML report",
-            calls::p99_beside(READ_INTERVAL, || requests::html_report(&node)),
-        );
-        self.setup_ratio(
-            "saved report",
-            calls::p99_beside(READ_INTERVAL, || drop(MonthReport::run(&node))),
-        );
+        self.setup_ratio("HTML report", calls::p99_beside(READ_INTERVAL, || requests::html_report(&node)));
+        self.setup_ratio("saved report", calls::p99_beside(READ_INTERVAL, || drop(MonthReport::run(&node))));
         // Erasures come last: they remove subjects, and start a purge ten minutes later.
-        let erase = || {
-            requests::erase(
-                &node,
-                subjects.next().expect("a subject is left: lower DURATION"),
-            )
-        };
+        let erase = || requests::erase(&node, subjects.next().expect("a subject is left: lower DURATION"));
         self.setup_ratio("erasure", calls::p99_beside(ERASURE_INTERVAL, erase));
     }
 
@@ -181,9 +146,7 @@ impl Run {
     fn lookups(&mut self, node: &Node, size: &str, old_ms: Option<f64>) -> Vec<f64> {
         let mut times: Vec<f64> = (0..)
             .zip(READS)
-            .map(|(at, (_, read)): (u64, _)| {
-                median_ms(|sample| read(node, Subject(at * SAMPLES + sample)))
-            })
+            .map(|(at, (_, read)): (u64, _)| median_ms(|sample| read(node, Subject(at * SAMPLES + sample))))
             .collect();
         if let Some(old_ms) = old_ms {
             self.ratio(
@@ -197,27 +160,16 @@ impl Run {
     }
 
     fn feed(&mut self, usage: &Usage, old: Option<Usage>) {
-        assert!(
-            usage.feed_ms > 0.0,
-            "the feed's thread used no CPU: raise DURATION"
-        );
+        assert!(usage.feed_ms > 0.0, "the feed's thread used no CPU: raise DURATION");
         self.ratio(
             "CPU per call with / without the feed's thread, ms",
             [usage.cpu_ms, usage.cpu_ms - usage.feed_ms],
             ..=1.15,
         );
         if let Some(old) = old {
-            self.ratio(
-                "CPU per call, this build / baseline, ms",
-                [usage.cpu_ms, old.cpu_ms],
-                ..,
-            );
+            self.ratio("CPU per call, this build / baseline, ms", [usage.cpu_ms, old.cpu_ms], ..);
             let [a, b] = [usage.resident_mb, old.resident_mb];
-            self.row(
-                "Resident memory, this build − baseline, MB",
-                [a, b, a - b],
-                ..=100.0,
-            );
+            self.row("Resident memory, this build − baseline, MB", [a, b, a - b], ..=100.0);
         }
     }
 
@@ -268,9 +220,7 @@ fn erasure_ms(node: &Node) -> f64 {
 }
 
 fn median_ms(work: impl Fn(u64)) -> f64 {
-    let times: Vec<f64> = (0..SAMPLES)
-        .map(|sample| elapsed_ms(|| work(sample)))
-        .collect();
+    let times: Vec<f64> = (0..SAMPLES).map(|sample| elapsed_ms(|| work(sample))).collect();
     quantile(&times, 0.5)
 }
 
@@ -283,8 +233,5 @@ fn elapsed_ms(work: impl FnOnce()) -> f64 {
 /// An environment variable, or its default.
 fn setting<T: FromStr>(name: &str, default: T) -> T {
     let text = std::env::var(name).ok().filter(|text| !text.is_empty());
-    text.map_or(default, |text| {
-        text.parse()
-            .unwrap_or_else(|_| panic!("invalid {name}: {text}"))
-    })
+    text.map_or(default, |text| text.parse().unwrap_or_else(|_| panic!("invalid {name}: {text}")))
 }

@@ -66,16 +66,9 @@ impl Node {
         let (node, began) = (Self::run(&programs::folder(), home, None), Instant::now());
         node.wait_backfilled();
         let data = node.data();
-        let (sizes, _) = timed(
-            Command::new("du")
-                .args(["-smc", "store", "reporting"])
-                .current_dir(&data),
-        );
+        let (sizes, _) = timed(Command::new("du").args(["-smc", "store", "reporting"]).current_dir(&data));
         let peak_mib = node.daemon.memory_kib("VmHWM").expect("it runs") / 1_024;
-        eprintln!(
-            "backfilled in {:.0?}, peak memory {peak_mib} MiB; on disk, MiB:\n{sizes}",
-            began.elapsed()
-        );
+        eprintln!("backfilled in {:.0?}, peak memory {peak_mib} MiB; on disk, MiB:\n{sizes}", began.elapsed());
         node.daemon.end();
         data
     }
@@ -86,13 +79,7 @@ impl Node {
         let daemon = Daemon::run_by(command, &node_file(&home, 1), 1);
         let token = fs::read_to_string(home.join("data/admin.token")).expect("a token");
         let api = Api::with_timeout(daemon.api().base(), token.trim(), TIMEOUT);
-        Self {
-            api,
-            daemon,
-            home,
-            _copy,
-            _network,
-        }
+        Self { api, daemon, home, _copy, _network }
     }
 
     pub fn data(&self) -> PathBuf {
@@ -112,24 +99,18 @@ impl Node {
             if status[0]["state"] == "current" {
                 break;
             }
-            assert!(
-                status[0]["state"] != "failed" && began.elapsed() < TIMEOUT,
-                "{status}"
-            );
+            assert!(status[0]["state"] != "failed" && began.elapsed() < TIMEOUT, "{status}");
             std::thread::sleep(Duration::from_secs(1));
         }
     }
 
     /// Adds sections to the site.
     pub fn configure(&self, sections: &str) {
-        let site =
-            fs::read_to_string(programs::fixture("sites").join(crate::SITE)).expect("the fixture");
+        let site = fs::read_to_string(programs::fixture("sites").join(crate::SITE)).expect("the fixture");
         let file = self.home.join("site.toml");
         fs::write(&file, site + sections).expect("writable");
         let mut command = programs::strowger();
-        command
-            .env("STROWGER_API", self.api.base())
-            .env("STROWGER_TOKEN_FILE", self.data().join("admin.token"));
+        command.env("STROWGER_API", self.api.base()).env("STROWGER_TOKEN_FILE", self.data().join("admin.token"));
         timed(command.args(["site", "apply"]).arg(file));
     }
 
@@ -141,29 +122,18 @@ impl Node {
             (usage::cpu_ms(pid), self.feed_cpu_ms())
         };
         let (before, after) = (after_calls(count.div_ceil(4)), after_calls(count));
-        let feed = after
-            .1
-            .iter()
-            .map(|(thread, ms)| ms - before.1.get(thread).unwrap_or(&0.0));
-        let [cpu_ms, feed_ms] =
-            [after.0 - before.0, feed.sum()].map(|ms: f64| ms / f64::from(count));
-        Usage {
-            cpu_ms,
-            feed_ms,
-            resident_mb: usage::resident_kib(pid) * 1_024.0 / 1e6,
-        }
+        let feed = after.1.iter().map(|(thread, ms)| ms - before.1.get(thread).unwrap_or(&0.0));
+        let [cpu_ms, feed_ms] = [after.0 - before.0, feed.sum()].map(|ms: f64| ms / f64::from(count));
+        Usage { cpu_ms, feed_ms, resident_mb: usage::resident_kib(pid) * 1_024.0 / 1e6 }
     }
 
     /// By thread, because an idle one may exit with the backfill's time.
     fn feed_cpu_ms(&self) -> BTreeMap<String, f64> {
         let pid = self.daemon.pid();
-        let threads = fs::read_dir(format!("/proc/{pid}/task"))
-            .expect("it runs")
-            .flatten();
+        let threads = fs::read_dir(format!("/proc/{pid}/task")).expect("it runs").flatten();
         threads
             .filter(|thread| {
-                fs::read_to_string(thread.path().join("comm"))
-                    .is_ok_and(|name| name.trim() == FEED_THREAD)
+                fs::read_to_string(thread.path().join("comm")).is_ok_and(|name| name.trim() == FEED_THREAD)
             })
             .map(|thread| format!("{pid}/task/{}", thread.file_name().display()))
             .map(|thread| (thread.clone(), usage::cpu_ms(thread)))
@@ -183,9 +153,7 @@ fn copy_store(from: &Path, to: &Path) {
         } else if from.is_file() {
             fs::copy(from, &to).expect("writable");
             // Writeback during a measurement would delay the Raft log.
-            fs::File::open(to)
-                .and_then(|file| file.sync_all())
-                .expect("disk space");
+            fs::File::open(to).and_then(|file| file.sync_all()).expect("disk space");
         }
     }
 }

@@ -58,9 +58,7 @@ pub fn number(period: u8, caller: u64) -> String {
 /// A sentence with a skewed word distribution and a ticket number.
 pub fn sentence(seed: u64, length: u64) -> String {
     let vocabulary: Vec<&str> = WORDS.split(' ').collect();
-    let word = |at: u64| {
-        vocabulary[draw((at, seed, 0), 1 + draw((seed, at), vocabulary.len() as u64)) as usize]
-    };
+    let word = |at: u64| vocabulary[draw((at, seed, 0), 1 + draw((seed, at), vocabulary.len() as u64)) as usize];
     let words: Vec<&str> = (0..length).map(word).collect();
     format!("{}, ticket T{}.", words.join(" "), draw(seed, 1_000_000))
 }

@@ -16,25 +16,16 @@ type Request = fn(&Node, Subject);
 pub const READS: [(&str, Request); 6] = [
     ("calls of a number", calls_of_number),
     ("calls by part of a number", |node, subject| {
-        assert_eq!(
-            count_calls(node, &format!("search={}", subject.digits())),
-            CALLS_PER_SUBJECT
-        );
+        assert_eq!(count_calls(node, &format!("search={}", subject.digits())), CALLS_PER_SUBJECT);
     }),
     ("abandoned calls of a queue", |node, _| {
-        assert_eq!(
-            count_calls(node, "gave_up=true&queue=billing"),
-            BILLING_ABANDONERS * CALLS_PER_SUBJECT
-        );
+        assert_eq!(count_calls(node, "gave_up=true&queue=billing"), BILLING_ABANDONERS * CALLS_PER_SUBJECT);
     }),
     ("search for a rare word", |node, subject| {
         assert_eq!(count_hits(node, &subject.rare_word(), "conversation"), 1);
     }),
     ("search for part of a number", |node, subject| {
-        assert_eq!(
-            count_hits(node, &subject.digits(), "call"),
-            CALLS_PER_SUBJECT
-        );
+        assert_eq!(count_hits(node, &subject.digits(), "call"), CALLS_PER_SUBJECT);
     }),
     ("access request", access_request),
 ];
@@ -45,16 +36,10 @@ pub fn calls_of_number(node: &Node, subject: Subject) {
 
 /// Returns when the person's rows are gone.
 pub fn erase(node: &Node, subject: Subject) {
-    let response = node.api.post(
-        "/v1/erasures",
-        &json!({"number": subject.number(), "sure": true}),
-    );
+    let response = node.api.post("/v1/erasures", &json!({"number": subject.number(), "sure": true}));
     let (mut erasure, began) = (response.expect("a response").json, Instant::now());
     while erasure["gone_at"].is_null() {
-        assert!(
-            erasure["id"].is_string() && began.elapsed() < TIMEOUT,
-            "{erasure}"
-        );
+        assert!(erasure["id"].is_string() && began.elapsed() < TIMEOUT, "{erasure}");
         std::thread::sleep(Duration::from_millis(20));
         erasure = node.get("/v1/erasures")[0].take();
     }
@@ -66,19 +51,14 @@ pub struct MonthReport(String);
 
 impl MonthReport {
     pub fn install(node: &Node) -> Self {
-        let [from, to] = [30, 0].map(|days| {
-            (Timestamp::now() - SignedDuration::from_hours(24 * days))
-                .strftime("%F %T")
-                .to_string()
-        });
+        let [from, to] = [30, 0]
+            .map(|days| (Timestamp::now() - SignedDuration::from_hours(24 * days)).strftime("%F %T").to_string());
         let sql = format!(
             "SELECT local_date, queue, count(*) AS offered, sum(disposition = 'abandoned') AS abandoned, \
              sum(wait_s <= 20) AS in_target, CAST(avg(talk_s) AS INTEGER) AS mean_talk_s, count(DISTINCT agent) AS agents \
              FROM calls WHERE started_at >= '{from}' AND started_at < '{to}' GROUP BY +local_date, queue ORDER BY 1, 2"
         );
-        node.configure(&format!(
-            "[[saved_report]]\nname = 'month'\nsql = \"{sql}\"\n"
-        ));
+        node.configure(&format!("[[saved_report]]\nname = 'month'\nsql = \"{sql}\"\n"));
         let report = Self(sql);
         let (ours, theirs) = (Self::run(node), report.run_in_sqlite3(node));
         let line = |row: &Value| row.to_string().replace(['[', ']', '"'], "");
@@ -119,29 +99,16 @@ pub fn html_aggregates_in_sqlite3(node: &Node) {
 
 fn sqlite3(node: &Node, sql: &str) -> String {
     let file = node.data().join("reporting/reporting.db");
-    timed(
-        Command::new("sqlite3")
-            .args(["-readonly", "-csv"])
-            .arg(file)
-            .arg(sql),
-    )
-    .0
+    timed(Command::new("sqlite3").args(["-readonly", "-csv"]).arg(file).arg(sql)).0
 }
 
 fn access_request(node: &Node, subject: Subject) {
-    let archive = node
-        .api
-        .download(&format!("/v1/person/data?{}", number_query(subject)));
-    let mut archive = zip::ZipArchive::new(std::io::Cursor::new(archive.expect("an export")))
-        .expect("a ZIP file");
-    let data =
-        std::io::read_to_string(archive.by_name("data.json").expect("the data")).expect("UTF-8");
+    let archive = node.api.download(&format!("/v1/person/data?{}", number_query(subject)));
+    let mut archive = zip::ZipArchive::new(std::io::Cursor::new(archive.expect("an export"))).expect("a ZIP file");
+    let data = std::io::read_to_string(archive.by_name("data.json").expect("the data")).expect("UTF-8");
     assert!(data.contains(&subject.rare_word()), "{data}");
     let data: Value = serde_json::from_str(&data).expect("JSON");
-    assert_eq!(
-        data["calls"].as_array().map(Vec::len),
-        Some(CALLS_PER_SUBJECT as usize)
-    );
+    assert_eq!(data["calls"].as_array().map(Vec::len), Some(CALLS_PER_SUBJECT as usize));
 }
 
 fn number_query(subject: Subject) -> String {
@@ -164,10 +131,5 @@ fn count_calls(node: &Node, filter: &str) -> u64 {
 fn count_hits(node: &Node, words: &str, kind: &str) -> u64 {
     let result = node.get(&format!("/v1/search?q={words}"));
     assert_eq!(result["indexed"], true, "{result}");
-    result["hits"]
-        .as_array()
-        .expect("hits")
-        .iter()
-        .filter(|hit| hit["kind"] == kind)
-        .count() as u64
+    result["hits"].as_array().expect("hits").iter().filter(|hit| hit["kind"] == kind).count() as u64
 }

@@ -28,10 +28,7 @@ const ENTRIES_PER_WRITE: u64 = 64;
 pub fn cached(stores: &Path, cdrs: u64) -> PathBuf {
     let data = stores.join(cdrs.to_string());
     // The identity is written last.
-    let built = data
-        .join("identity")
-        .metadata()
-        .and_then(|file| file.modified());
+    let built = data.join("identity").metadata().and_then(|file| file.modified());
     if !built.is_ok_and(|at| at.elapsed().is_ok_and(|age| age < CACHED_FOR)) {
         for stale in [&backfilled(&data), &data] {
             if stale.exists() {
@@ -54,29 +51,17 @@ pub fn backfilled(store: &Path) -> PathBuf {
 fn compile_site() -> SiteApply {
     let mut cluster = Cluster::single(SITE);
     cluster.stop();
-    let store =
-        RawStore::open(&cluster.node_file(1).with_file_name("data")).expect("a stopped node");
+    let store = RawStore::open(&cluster.node_file(1).with_file_name("data")).expect("a stopped node");
     let state = SharedState::default();
     let machine = ExchangeMachine::new(state.clone(), Box::new(NoWakes));
-    Replay::stopped(&store, Box::new(machine))
-        .load()
-        .expect("readable");
+    Replay::stopped(&store, Box::new(machine)).load().expect("readable");
     let row = state.read().first_site().cloned().expect("a site");
-    SiteApply {
-        site: Arc::clone(&row.site),
-        text: row.text.clone(),
-        base: 0,
-        secrets: Vec::new(),
-        times: Vec::new(),
-    }
+    SiteApply { site: Arc::clone(&row.site), text: row.text.clone(), base: 0, secrets: Vec::new(), times: Vec::new() }
 }
 
 fn build(data: &Path, site: SiteApply, cdrs: u64) {
     std::fs::create_dir_all(data).expect("writable");
-    let (state, now) = (
-        SharedState::default(),
-        jiff::Timestamp::now().as_millisecond() as u64,
-    );
+    let (state, now) = (SharedState::default(), jiff::Timestamp::now().as_millisecond() as u64);
     let machine = HistoryMachine {
         machine: ExchangeMachine::new(state.clone(), Box::new(NoWakes)),
         events_from: now - EVENTS_MS,
@@ -92,26 +77,14 @@ fn build(data: &Path, site: SiteApply, cdrs: u64) {
     };
     traffic::run(&mut log, site, cdrs);
     log.replay.commit().expect("disk space");
-    let taken = CopyPosition {
-        term: 1,
-        leader: 1,
-        index: log.index,
-    };
+    let taken = CopyPosition { term: 1, leader: 1, index: log.index };
     drop(log);
     // The rows are in place, so restoring an empty file adds only the Raft state and the identity.
     let rows = data.join("rows");
-    RowsWriter::create(&rows)
-        .and_then(RowsWriter::finish)
-        .expect("writable");
+    RowsWriter::create(&rows).and_then(RowsWriter::finish).expect("writable");
     let identity = identity::new("history", 1, ([127, 0, 0, 1], 7400).into()).expect("valid");
     let first = [encode_command(&Command::Refounded)];
-    let source = BootstrapSource {
-        identity: &identity,
-        rows: &rows,
-        taken,
-        added: &[],
-        first: &first,
-    };
+    let source = BootstrapSource { identity: &identity, rows: &rows, taken, added: &[], first: &first };
     offline::bootstrap_from(data, &source, |_, _, value| Some(value), |_| Ok(())).expect("founded");
     std::fs::remove_file(rows).expect("writable");
 }
@@ -132,28 +105,15 @@ impl Log {
         let propose = |command: Command| {
             self.sequence += 1;
             // Not the daemon's node number, whose requests would count as repeats.
-            let request = RequestId {
-                node: 2,
-                incarnation: 1,
-                sequence: self.sequence,
-            };
-            Proposal {
-                request,
-                command: encode_command(&command),
-            }
+            let request = RequestId { node: 2, incarnation: 1, sequence: self.sequence };
+            Proposal { request, command: encode_command(&command) }
         };
         let proposals: Vec<Proposal> = commands.into_iter().map(propose).collect();
         if proposals.is_empty() {
             return;
         }
         self.index += 1;
-        self.replay
-            .apply(&LogEntry {
-                index: self.index,
-                stamp_ms: self.now,
-                proposals,
-            })
-            .expect("applied");
+        self.replay.apply(&LogEntry { index: self.index, stamp_ms: self.now, proposals }).expect("applied");
         if self.index.is_multiple_of(ENTRIES_PER_WRITE) {
             self.replay.commit().expect("disk space");
         }
@@ -174,15 +134,11 @@ struct HistoryMachine {
 
 impl Machine for HistoryMachine {
     fn apply(&mut self, rows: &mut dyn Rows, meta: EntryMeta, batch: &[Proposal]) -> Vec<Vec<u8>> {
-        let mut rows = HistoryRows {
-            rows,
-            keeps_events: meta.stamp_ms >= self.events_from,
-            earlier: self.earlier.clone(),
-        };
+        let mut rows =
+            HistoryRows { rows, keeps_events: meta.stamp_ms >= self.events_from, earlier: self.earlier.clone() };
         let replies = self.machine.apply(&mut rows, meta, batch);
         for (reply, proposal) in replies.iter().zip(batch) {
-            if let Some(refused @ (Reply::Refused(_) | Reply::CallRefused(_))) = decode_reply(reply)
-            {
+            if let Some(refused @ (Reply::Refused(_) | Reply::CallRefused(_))) = decode_reply(reply) {
                 panic!("{refused:?}: {:?}", decode_command(&proposal.command));
             }
         }

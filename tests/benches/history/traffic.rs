@@ -5,12 +5,10 @@ use std::ops::Range;
 
 use strowger_kit::world::{answered, ended};
 use strowger_model::call::{CallRow, Caller, Cause};
-use strowger_model::command::{
-    Action, CallArrived, Command, CrmChange, ImportBatch, Observation, SiteApply,
-};
+use strowger_model::command::{Action, CallArrived, Command, CrmChange, ImportBatch, Observation, SiteApply};
 use strowger_model::conversation::{
-    ConversationAction, ConversationChange, ConversationParty, ConversationRow, InboundMessage,
-    MessageContent, MessageSender,
+    ConversationAction, ConversationChange, ConversationParty, ConversationRow, InboundMessage, MessageContent,
+    MessageSender,
 };
 use strowger_model::crm::Profile;
 use strowger_model::ids::NodeId;
@@ -88,35 +86,18 @@ fn import_customers(log: &mut Log, period: u8, total: u64) {
             rows: (offset..offset + count).map(profile).collect(),
             ..ImportBatch::default()
         });
-        log.commit([Command::Crm {
-            id: String::new(),
-            tenant: TENANT.into(),
-            change,
-        }]);
+        log.commit([Command::Crm { id: String::new(), tenant: TENANT.into(), change }]);
     }
 }
 
 fn calls(log: &mut Log, wave: Range<u64>, cdrs: u64) {
-    let epoch = log
-        .state
-        .read()
-        .addresses
-        .get(&ADDRESS)
-        .expect("a service address")
-        .epoch;
+    let epoch = log.state.read().addresses.get(&ADDRESS).expect("a service address").epoch;
     let mut abandons = Vec::new();
     log.commit(wave.clone().map(|n| {
         let subject = Subject::at(n, cdrs, CALLS_PER_SUBJECT, cdrs);
-        let from = subject.map_or_else(
-            || people::number(LATEST, draw((n, "caller"), cdrs / 3)),
-            Subject::number,
-        );
+        let from = subject.map_or_else(|| people::number(LATEST, draw((n, "caller"), cdrs / 3)), Subject::number);
         let is_planted = subject.is_some_and(|subject| subject.0 < BILLING_ABANDONERS);
-        let to = if is_planted {
-            BILLING
-        } else {
-            NUMBERS[draw((n, "queue"), 4) as usize]
-        };
+        let to = if is_planted { BILLING } else { NUMBERS[draw((n, "queue"), 4) as usize] };
         abandons.push(is_planted || to != BILLING && draw((n, "abandons"), 12) == 0);
         arrival(n, &from, to, epoch)
     }));
@@ -127,10 +108,7 @@ fn calls(log: &mut Log, wave: Range<u64>, cdrs: u64) {
             return Some(hangup(call, Cause::CANCELLED));
         }
         // The agent answers first.
-        Some(observed(
-            call,
-            call.legs.iter().rev().map(|leg| answered(leg.id)),
-        ))
+        Some(observed(call, call.legs.iter().rev().map(|leg| answered(leg.id))))
     });
     log.now += 30_000 + draw((wave.start, "talk"), 240_000);
     for_each_call(log, |call| {
@@ -141,11 +119,7 @@ fn calls(log: &mut Log, wave: Range<u64>, cdrs: u64) {
             outcome: (*OUTCOMES.get(choice as usize)?).to_owned(),
             note: (choice == 1).then(|| sentence(call.id.0, 12)),
         };
-        Some(Command::Act {
-            id: String::new(),
-            tenant: TENANT.into(),
-            action,
-        })
+        Some(Command::Act { id: String::new(), tenant: TENANT.into(), action })
     });
     for_each_call(log, |call| Some(hangup(call, Cause::NORMAL)));
 }
@@ -180,13 +154,7 @@ fn arrival(n: u64, from: &str, to: &str, epoch: u32) -> Command {
 }
 
 fn for_each_call(log: &mut Log, command: impl FnMut(&CallRow) -> Option<Command>) {
-    let commands: Vec<Command> = log
-        .state
-        .read()
-        .calls
-        .values()
-        .filter_map(command)
-        .collect();
+    let commands: Vec<Command> = log.state.read().calls.values().filter_map(command).collect();
     log.commit(commands);
 }
 
@@ -195,11 +163,7 @@ fn hangup(call: &CallRow, cause: Cause) -> Command {
 }
 
 fn observed(call: &CallRow, observations: impl Iterator<Item = Observation>) -> Command {
-    Command::CallObserved {
-        call: call.id,
-        epoch: call.epoch,
-        observations: observations.collect(),
-    }
+    Command::CallObserved { call: call.id, epoch: call.epoch, observations: observations.collect() }
 }
 
 fn chats(log: &mut Log, wave: Range<u64>, cdrs: u64) {
@@ -211,23 +175,15 @@ fn chats(log: &mut Log, wave: Range<u64>, cdrs: u64) {
             from: ConversationParty {
                 address: format!("visitor-{:016x}", draw(n, u64::MAX)),
                 name: format!("Ben{}", n % 997),
-                claimed: subject.map_or_else(
-                    || people::number(LATEST, draw((n, "visitor"), cdrs / 3)),
-                    Subject::number,
-                ),
+                claimed: subject
+                    .map_or_else(|| people::number(LATEST, draw((n, "visitor"), cdrs / 3)), Subject::number),
             },
             content: MessageContent::text(format!("{} {rare_word}", sentence(n, 30))),
             ..InboundMessage::default()
         }))
     }));
     log.now += 10_000;
-    let commands: Vec<Command> = log
-        .state
-        .read()
-        .conversations
-        .values()
-        .flat_map(handle_chat)
-        .collect();
+    let commands: Vec<Command> = log.state.read().conversations.values().flat_map(handle_chat).collect();
     log.commit(commands);
 }
 
@@ -238,22 +194,12 @@ fn handle_chat(row: &ConversationRow) -> [Command; 3] {
         content: MessageContent::text(sentence(row.id.0, 20)),
         dedup: None,
     };
-    let close = ConversationAction::Close {
-        outcome: Some(OUTCOMES[draw(row.id, 3) as usize].to_owned()),
-        note: String::new(),
-    };
-    [ConversationAction::Accept, reply, close].map(|action| {
-        conversation(ConversationChange::Act {
-            id: row.id,
-            agent: Some(agent.clone()),
-            action,
-        })
-    })
+    let close =
+        ConversationAction::Close { outcome: Some(OUTCOMES[draw(row.id, 3) as usize].to_owned()), note: String::new() };
+    [ConversationAction::Accept, reply, close]
+        .map(|action| conversation(ConversationChange::Act { id: row.id, agent: Some(agent.clone()), action }))
 }
 
 fn conversation(change: ConversationChange) -> Command {
-    Command::Conversation {
-        tenant: TENANT.into(),
-        change: Box::new(change),
-    }
+    Command::Conversation { tenant: TENANT.into(), change: Box::new(change) }
 }

@@ -11,8 +11,7 @@ use self::message::{Message, Request, decode};
 pub fn requests(input: &[u8]) {
     assert_eq!(decode_all(input, 7), decode_all(input, usize::MAX));
     let mut written = String::new();
-    Message::new(&mut written, "Event", "Newchannel")
-        .put("CallerIDName", String::from_utf8_lossy(input));
+    Message::new(&mut written, "Event", "Newchannel").put("CallerIDName", String::from_utf8_lossy(input));
     assert_eq!(written.matches(['\r', '\n']).count(), 6, "{written:?}");
 }
 

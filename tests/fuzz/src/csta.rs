@@ -30,17 +30,9 @@ pub fn document(input: &[u8]) {
         black_box(request.value("callingDevice"));
     }
     let text = String::from_utf8_lossy(input);
-    let written = Element::leaf("value", &text)
-        .with(Element::comment(&text))
-        .document();
+    let written = Element::leaf("value", &text).with(Element::comment(&text)).document();
     let parsed = Element::parse(written.as_bytes()).expect("well-formed");
     assert!(parsed.children.is_empty(), "{written:?}");
     assert_eq!(parsed.text.chars().count(), text.chars().count());
-    assert!(
-        parsed
-            .text
-            .chars()
-            .zip(text.chars())
-            .all(|(read, given)| read == given || read == '\u{fffd}')
-    );
+    assert!(parsed.text.chars().zip(text.chars()).all(|(read, given)| read == given || read == '\u{fffd}'));
 }

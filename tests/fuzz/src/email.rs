@@ -38,10 +38,7 @@ pub fn message(input: &[u8]) {
         // A forwarded message and a damaged `winmail.dat` in it are kept beside their content.
         assert!(files.iter().map(|file| file.bytes.len()).sum::<usize>() <= 3 * input.len());
         for label in files.iter().flat_map(|file| [&file.name, &file.media_type]) {
-            assert!(
-                (1..=limits::LABEL_BYTES).contains(&label.len()),
-                "{label:?}"
-            );
+            assert!((1..=limits::LABEL_BYTES).contains(&label.len()), "{label:?}");
             assert!(!label.contains(char::is_control), "{label:?}");
         }
     }
@@ -59,11 +56,8 @@ fn decode(raw: &[u8]) -> Result<(Body, Vec<File>), String> {
 
 /// Attaches the input in the transfer encoding that its length selects.
 fn round_trip(input: &[u8]) {
-    let lines = |encode: fn(&[u8]) -> String, end: &str| {
-        Vec::from_iter(input.chunks(24).map(encode))
-            .join(end)
-            .into_bytes()
-    };
+    let lines =
+        |encode: fn(&[u8]) -> String, end: &str| Vec::from_iter(input.chunks(24).map(encode)).join(end).into_bytes();
     let has_boundary = input.windows(4).any(|bytes| bytes == b"--=_");
     let (encoding, encoded) = match input.len() % 3 {
         0 if !has_boundary => ("binary", input.to_vec()),
@@ -76,10 +70,7 @@ fn round_trip(input: &[u8]) {
     );
     let raw = [head.as_bytes(), &encoded, b"\r\n--=_--\r\n"].concat();
     let (_, files) = decode(&raw).expect("well-formed");
-    assert!(
-        matches!(&files[..], [file] if file.bytes == input),
-        "{encoding}: {files:?}"
-    );
+    assert!(matches!(&files[..], [file] if file.bytes == input), "{encoding}: {files:?}");
 }
 
 fn quoted_printable(line: &[u8]) -> String {
@@ -110,15 +101,8 @@ fn check_body(body: &Body, input_bytes: usize) {
         } else if let Some(link) = tag.strip_prefix("a href=\"") {
             let (url, rest) = link.split_once('"').expect("a quoted URL");
             assert_eq!(rest, r#" target="_blank" rel="noopener noreferrer""#);
-            let scheme = url
-                .split_once(':')
-                .expect("an absolute URL")
-                .0
-                .to_ascii_lowercase();
-            assert!(
-                ["http", "https", "mailto", "tel"].contains(&scheme.as_str()),
-                "{url:?}"
-            );
+            let scheme = url.split_once(':').expect("an absolute URL").0.to_ascii_lowercase();
+            assert!(["http", "https", "mailto", "tel"].contains(&scheme.as_str()), "{url:?}");
             open.push("a");
         } else if !["br", "hr"].contains(&tag) {
             assert!(INERT.split(' ').any(|name| name == tag), "{html:?}");

@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 use std::hint::black_box;
 
-use strowger_model::crm::formula::{
-    Date, Formula, FormulaSchema, FormulaSource, Number, Type, Value, ZonedClock,
-};
+use strowger_model::crm::formula::{Date, Formula, FormulaSchema, FormulaSource, Number, Type, Value, ZonedClock};
 use strowger_model::time::TimeMs;
 
 /// A customer, and also each of its two purchases.
@@ -16,15 +14,8 @@ pub fn evaluation(input: &[u8]) {
         return;
     };
     let clock = ZonedClock::utc(TimeMs(1_800_000_000_000));
-    black_box((
-        formula.check_condition(&Sample),
-        formula.references(),
-        formula.explain(&Sample, &clock),
-    ));
-    assert_eq!(
-        formula.matches(&Sample, &clock),
-        formula.eval(&Sample, &clock) == Value::YesNo(true)
-    );
+    black_box((formula.check_condition(&Sample), formula.references(), formula.explain(&Sample, &clock)));
+    assert_eq!(formula.matches(&Sample, &clock), formula.eval(&Sample, &clock) == Value::YesNo(true));
 }
 
 impl FormulaSource for Sample {
@@ -48,12 +39,7 @@ impl FormulaSource for Sample {
 
 impl FormulaSchema for Sample {
     fn fields(&self, _kind: Option<&str>) -> Option<BTreeMap<String, Type>> {
-        let fields = [
-            ("price", Type::Number),
-            ("name", Type::Text),
-            ("day", Type::Date),
-            ("tags", Type::Texts),
-        ];
+        let fields = [("price", Type::Number), ("name", Type::Text), ("day", Type::Date), ("tags", Type::Texts)];
         Some(fields.map(|(name, kind)| (name.to_owned(), kind)).into())
     }
 

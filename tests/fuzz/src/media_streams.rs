@@ -14,10 +14,7 @@ pub fn message(input: &[u8]) {
         Request::Mark(name) => writer.mark(name),
         Request::Data(data) => {
             for text in data.values().cloned().filter_map(variable) {
-                assert!(
-                    text.len() <= TEXT_BYTES && !text.contains(char::is_control),
-                    "{text:?}"
-                );
+                assert!(text.len() <= TEXT_BYTES && !text.contains(char::is_control), "{text:?}");
             }
             return;
         }

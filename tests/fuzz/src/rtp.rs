@@ -22,16 +22,10 @@ thread_local! {
 }
 
 pub fn stream(input: &[u8]) {
-    ENGINE
-        .with_borrow_mut(|(media, now)| call(media, now, input))
-        .expect("the engine keeps working");
+    ENGINE.with_borrow_mut(|(media, now)| call(media, now, input)).expect("the engine keeps working");
 }
 
-fn call(
-    media: &mut SimulatedEngine,
-    now: &mut Instant,
-    input: &[u8],
-) -> Result<(), Box<dyn Error>> {
+fn call(media: &mut SimulatedEngine, now: &mut Instant, input: &[u8]) -> Result<(), Box<dyn Error>> {
     let Some((&mode, mut rest)) = input.split_first() else {
         return Ok(());
     };
@@ -40,10 +34,7 @@ fn call(
     let ports = media.engine.open(a, host.into())?;
     media.engine.open(b, host.into())?;
     for (leg, codec) in [(a, mode & 3), (b, mode >> 2 & 3)] {
-        media.engine.configure(
-            leg,
-            LegMedia::new(phone.local_addr()?, CODECS[usize::from(codec)]),
-        )?;
+        media.engine.configure(leg, LegMedia::new(phone.local_addr()?, CODECS[usize::from(codec)]))?;
     }
     match mode & 16 {
         0 => media.engine.bridge(a, b)?,

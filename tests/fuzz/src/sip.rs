@@ -3,9 +3,7 @@
 use std::hint::black_box;
 
 use strowger_sip::message::{Message, NameAddr, Replaces, Via, parse, parse_length, split_list};
-use strowger_sip::sdp::{
-    self, Codec, Direction, LocalMedia, LocalSrtpKeys, SrtpPolicy, T38Params, WebRtcAttributes,
-};
+use strowger_sip::sdp::{self, Codec, Direction, LocalMedia, LocalSrtpKeys, SrtpPolicy, T38Params, WebRtcAttributes};
 
 pub fn message(input: &[u8]) {
     let _ = parse_length(input);
@@ -22,20 +20,10 @@ pub fn message(input: &[u8]) {
     for value in headers.iter().flat_map(|(_, value)| split_list(value)) {
         black_box((Via::parse(value), Replaces::parse(value)));
         if let Some(address) = NameAddr::parse(value) {
-            black_box((
-                address.uri.user_text(),
-                address.uri.socket_address(),
-                address.tag(),
-            ));
+            black_box((address.uri.user_text(), address.uri.socket_address(), address.tag()));
             let written = address.to_string();
-            assert!(
-                !written.contains(['\r', '\n']),
-                "header injection: {written:?}"
-            );
-            assert!(
-                NameAddr::parse(&written).is_some(),
-                "{value:?} became {written:?}"
-            );
+            assert!(!written.contains(['\r', '\n']), "header injection: {written:?}");
+            assert!(NameAddr::parse(&written).is_some(), "{value:?} became {written:?}");
         }
     }
     black_box(match &message {
@@ -62,18 +50,9 @@ pub fn negotiation(input: &[u8]) {
     };
     let browser = WebRtcAttributes::new("name".to_owned(), "p".repeat(22), [1; 32]);
     for mut local in [
-        LocalMedia {
-            protection: SrtpPolicy::Wanted(LocalSrtpKeys::draw()),
-            ..plain.clone()
-        },
-        LocalMedia {
-            fax: Some(T38Params::default()),
-            ..plain.clone()
-        },
-        LocalMedia {
-            web: Some(browser),
-            ..plain.clone()
-        },
+        LocalMedia { protection: SrtpPolicy::Wanted(LocalSrtpKeys::draw()), ..plain.clone() },
+        LocalMedia { fax: Some(T38Params::default()), ..plain.clone() },
+        LocalMedia { web: Some(browser), ..plain.clone() },
         plain,
     ] {
         if let Ok(answered) = sdp::answer(&text, &local) {

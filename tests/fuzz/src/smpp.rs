@@ -61,12 +61,7 @@ fn read(stream: &mut &[u8]) -> Option<Pdu> {
 }
 
 fn parse(command: u32, body: Vec<u8>) -> Option<Delivery> {
-    Delivery::parse(&Pdu {
-        command,
-        status: pdu::OK,
-        sequence: 1,
-        body,
-    })
+    Delivery::parse(&Pdu { command, status: pdu::OK, sequence: 1, body })
 }
 
 fn check_delivery(delivery: &Delivery, charset: SmsAlphabet) {
@@ -94,29 +89,12 @@ fn round_trip(text: &str, charset: SmsAlphabet) {
     for (number, part) in (1..=total).zip(&parts) {
         let bits = part.len() * if coding == alphabet::UCS2 { 8 } else { 7 };
         assert!(bits.div_ceil(8) <= if total > 1 { 134 } else { 140 });
-        let segment = Segment {
-            reference: 7,
-            total,
-            number,
-        };
-        let body = pdu::submit(
-            "+49305550100",
-            "Acme",
-            coding,
-            segment,
-            part,
-            Some(limits::VALIDITY),
-        );
+        let segment = Segment { reference: 7, total, number };
+        let body = pdu::submit("+49305550100", "Acme", coding, segment, part, Some(limits::VALIDITY));
         let delivery = parse(pdu::DELIVER_SM, body).expect("well-formed");
-        assert_eq!(
-            (delivery.coding, delivery.segment),
-            (coding, (total > 1).then_some(segment))
-        );
+        assert_eq!((delivery.coding, delivery.segment), (coding, (total > 1).then_some(segment)));
         received.extend(delivery.data);
     }
     let without_bom = text.strip_prefix('\u{feff}').unwrap_or(text);
-    assert_eq!(
-        alphabet::decode(&received, coding, charset).as_deref(),
-        Some(without_bom)
-    );
+    assert_eq!(alphabet::decode(&received, coding, charset).as_deref(), Some(without_bom));
 }

@@ -16,11 +16,8 @@ pub fn datagrams(input: &[u8]) {
     let Some((&[high, low, redundancy], mut rest)) = input.split_first_chunk() else {
         return;
     };
-    let parameters = T38 {
-        datagram_bytes: u16::from_be_bytes([high, low]),
-        bit_rate: 14_400,
-        redundancy: redundancy & 1 == 1,
-    };
+    let parameters =
+        T38 { datagram_bytes: u16::from_be_bytes([high, low]), bit_rate: 14_400, redundancy: redundancy & 1 == 1 };
     let (mut receiver, mut records) = (Udptl::new(parameters), Vec::new());
     while let [loss, length, tail @ ..] = rest {
         let (data, after) = tail.split_at(tail.len().min(usize::from(*length)));
@@ -36,17 +33,9 @@ fn receive(receiver: &mut Udptl, datagram: &[u8]) {
         return;
     };
     let primary = u16::from_be_bytes([datagram[0], datagram[1]]);
-    let ages = packets
-        .iter()
-        .map(|(sequence, _)| primary.wrapping_sub(*sequence));
+    let ages = packets.iter().map(|(sequence, _)| primary.wrapping_sub(*sequence));
     assert!(ages.is_sorted_by(|older, newer| older > newer));
-    assert!(
-        packets
-            .iter()
-            .map(|(_, packet)| packet.len() + 1)
-            .sum::<usize>()
-            < datagram.len()
-    );
+    assert!(packets.iter().map(|(_, packet)| packet.len() + 1).sum::<usize>() < datagram.len());
     assert_eq!(receiver.decode(datagram), None, "a duplicate");
 }
 
@@ -64,9 +53,7 @@ fn round_trip(parameters: T38, records: &[(bool, &[u8])]) {
         }
         if !is_lost {
             let received = receiver.decode(&datagram).expect("well-formed");
-            let missed = pending
-                .strip_suffix(&received[..])
-                .expect("the latest packets");
+            let missed = pending.strip_suffix(&received[..]).expect("the latest packets");
             assert!(missed.iter().all(|(lost, _)| sequence - lost > recoverable));
             pending.clear();
         }

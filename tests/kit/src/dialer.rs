@@ -7,9 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_model::call::reconcile::Audio;
 use strowger_model::call::{CallRow, Cause, DesiredLegState, LegRole, LegRow};
-use strowger_model::command::{
-    Action, Command, CrmChange, Reply, SiteApply, TaskBatch, TaskChange,
-};
+use strowger_model::command::{Action, Command, CrmChange, Reply, SiteApply, TaskBatch, TaskChange};
 use strowger_model::ids::{AgentId, CallId, CampaignName, LegId, NodeId, TenantKey};
 use strowger_model::limits::{DAY_MS, TASKS_PER_COMMAND};
 use strowger_model::number::E164;
@@ -88,8 +86,7 @@ impl Simulation {
                 ..ExtensionSpec::default()
             };
             site.extensions.insert(extension.as_str().into(), phone);
-            site.agents
-                .insert(agent(n), agent_spec(Some(&extension), &["support"], true));
+            site.agents.insert(agent(n), agent_spec(Some(&extension), &["support"], true));
         }
         for trunk in site.trunks.values_mut() {
             trunk.channels = 10 * agents;
@@ -105,15 +102,9 @@ impl Simulation {
         };
         spec.dialer.abandon_max_percent = limit_percent;
         if let Some((pace, weight)) = second {
-            site.records.campaigns.insert(
-                "second".into(),
-                CampaignSpec {
-                    pace,
-                    weight: Some(weight),
-                    place: 1,
-                    ..spec.clone()
-                },
-            );
+            site.records
+                .campaigns
+                .insert("second".into(), CampaignSpec { pace, weight: Some(weight), place: 1, ..spec.clone() });
         }
         site.records.campaigns.insert(campaign().1, spec);
         let campaigns = site.records.campaigns.keys().cloned().collect();
@@ -126,11 +117,7 @@ impl Simulation {
             text: String::new(),
             base: 1,
             secrets: Vec::new(),
-            times: vec![OpenTimes {
-                name: "always".into(),
-                until,
-                open: vec![(TimeMs(BEGIN), until)],
-            }],
+            times: vec![OpenTimes { name: "always".into(), until, open: vec![(TimeMs(BEGIN), until)] }],
         }));
         assert_eq!(reply, Reply::Site { version: 2 });
         Self {
@@ -160,16 +147,10 @@ impl Simulation {
             }
             self.world.log.clear();
             if minute.is_multiple_of(60) {
-                self.world
-                    .copy
-                    .rows
-                    .truncate(&[Table::Cdr, Table::CdrByCall, Table::Event]);
+                self.world.copy.rows.truncate(&[Table::Cdr, Table::CdrByCall, Table::Event]);
             }
         }
-        assert_eq!(
-            self.world.state(State::check_invariants),
-            Vec::<String>::new()
-        );
+        assert_eq!(self.world.state(State::check_invariants), Vec::<String>::new());
     }
 
     /// Dials with a disturbance every minute. The period ends after three quarters of the time.
@@ -182,14 +163,12 @@ impl Simulation {
         for _ in 0..minutes {
             self.disturb();
             self.run(1);
-            for day in read_compliance(&self.world.copy.rows, &campaign())
-                .chunk_by(|one, next| one.period == next.period)
+            for day in
+                read_compliance(&self.world.copy.rows, &campaign()).chunk_by(|one, next| one.period == next.period)
             {
                 let answered: u64 = day.iter().map(|day| day.answered).sum();
                 let abandoned: u64 = day.iter().map(|day| day.abandoned).sum();
-                self.peak_percent = self
-                    .peak_percent
-                    .max(100.0 * abandoned as f64 / answered.max(1) as f64);
+                self.peak_percent = self.peak_percent.max(100.0 * abandoned as f64 / answered.max(1) as f64);
             }
         }
     }
@@ -203,8 +182,7 @@ impl Simulation {
 
     /// Today's dials of each campaign.
     pub fn dials(&self) -> Vec<u32> {
-        self.world
-            .state(|state| state.campaigns.values().map(|row| row.calls).collect())
+        self.world.state(|state| state.campaigns.values().map(|row| row.calls).collect())
     }
 
     /// Answered and abandoned calls, as callees experienced them.
@@ -223,15 +201,11 @@ impl Simulation {
         let kind = (self.uniform() * 12.0) as u32;
         for n in 0..self.agents {
             let key = (tenant(), agent(n));
-            let is_away = self.world.state(|state| {
-                !state.agents[&key].signed_in || state.agents[&key].paused.is_some()
-            });
+            let is_away =
+                self.world.state(|state| !state.agents[&key].signed_in || state.agents[&key].paused.is_some());
             let agent = key.1;
             match kind {
-                0 => self.world.act(Action::Pause {
-                    agent,
-                    reason: String::new(),
-                }),
+                0 => self.world.act(Action::Pause { agent, reason: String::new() }),
                 1 => self.world.act(Action::SignOut { agent }),
                 _ if is_away => self.world.sign_in(agent.as_str()),
                 2 if n < 5 => self.world.invite_at(1, "+4930123456", "4008"),
@@ -244,9 +218,7 @@ impl Simulation {
             6 => self.pickup_ms = 4_000,
             7 => {
                 let node = 1 + (self.uniform() * 3.0) as u64;
-                let incarnation = self
-                    .world
-                    .state(|state| state.nodes[&NodeId(node)].incarnation);
+                let incarnation = self.world.state(|state| state.nodes[&NodeId(node)].incarnation);
                 self.world.node_down(node, incarnation);
                 self.world.node_up(node, incarnation + 1);
             }
@@ -255,18 +227,9 @@ impl Simulation {
     }
 
     fn pace(&mut self) {
-        let keys: Vec<_> = self
-            .campaigns
-            .iter()
-            .map(|name| (tenant(), name.clone()))
-            .collect();
+        let keys: Vec<_> = self.campaigns.iter().map(|name| (tenant(), name.clone())).collect();
         for key in &keys {
-            if self.world.state(|state| {
-                state
-                    .campaigns
-                    .get(key)
-                    .is_none_or(|row| row.counts.due < 100)
-            }) {
+            if self.world.state(|state| state.campaigns.get(key).is_none_or(|row| row.counts.due < 100)) {
                 self.add_leads(&key.1);
             }
         }
@@ -298,30 +261,18 @@ impl Simulation {
         };
         let tasks = (self.leads..).take(TASKS_PER_COMMAND).map(lead).collect();
         self.leads += TASKS_PER_COMMAND as u64;
-        self.propose(TaskChange::List(TaskBatch {
-            campaign: name.clone(),
-            tasks,
-            round: None,
-            skip_reached: false,
-        }));
+        self.propose(TaskChange::List(TaskBatch { campaign: name.clone(), tasks, round: None, skip_reached: false }));
     }
 
     fn propose(&mut self, change: TaskChange) {
-        self.world.propose(Command::Crm {
-            id: String::new(),
-            tenant: tenant(),
-            change: CrmChange::Task(change),
-        });
+        self.world.propose(Command::Crm { id: String::new(), tenant: tenant(), change: CrmChange::Task(change) });
     }
 
     fn advance(&mut self, ms: u64) {
         let end = self.world.now + ms;
         loop {
             self.react();
-            let tick = self
-                .world
-                .state(State::next_tick)
-                .map_or(u64::MAX, |due| due.0);
+            let tick = self.world.state(State::next_tick).map_or(u64::MAX, |due| due.0);
             let event = self.events.first().map_or(u64::MAX, |event| event.0);
             self.world.now = self.world.now.max(tick.min(event).min(end));
             if tick.min(event) > end {
@@ -348,15 +299,12 @@ impl Simulation {
                 let need = match leg.want {
                     DesiredLegState::End(_) => Event::Release,
                     _ if leg.answered_at.is_none() => Event::Answer,
-                    _ if call.answered_at.is_some() && State::trunk_of(call, leg).is_some() => {
-                        Event::Talk
-                    }
+                    _ if call.answered_at.is_some() && State::trunk_of(call, leg).is_some() => Event::Talk,
                     _ => continue,
                 };
                 if self.handled.entry(id).or_default().insert((leg.id, need)) {
                     let (after_ms, event) = self.reaction(call, leg, need);
-                    self.events
-                        .insert((self.world.now + after_ms, id, leg.id, event));
+                    self.events.insert((self.world.now + after_ms, id, leg.id, event));
                 }
             }
         }
@@ -366,10 +314,7 @@ impl Simulation {
         match (need, &leg.role) {
             (Event::Answer, LegRole::Trunk(..)) => {
                 let task = call.task.as_ref().expect("a campaign call");
-                assert!(
-                    task.has_agent() || !self.abandoned_numbers.contains(&task.number),
-                    "a redial needs an agent"
-                );
+                assert!(task.has_agent() || !self.abandoned_numbers.contains(&task.number), "a redial needs an agent");
                 if self.uniform() < self.answer_rate {
                     (5_000 + (self.uniform() * 15_000.0) as u64, Event::Answer)
                 } else {
@@ -380,12 +325,9 @@ impl Simulation {
             (Event::Talk, _) => {
                 // Lognormal, with mean and standard deviation 120 s.
                 let variance = 2f64.ln();
-                let normal = (-2.0 * self.uniform().ln()).sqrt()
-                    * (std::f64::consts::TAU * self.uniform()).cos();
-                let talk_ms =
-                    (120_000.0 * (normal * variance.sqrt() - variance / 2.0).exp()) as u64;
-                self.work
-                    .push((self.world.now, self.world.now + talk_ms + WRAP_MS));
+                let normal = (-2.0 * self.uniform().ln()).sqrt() * (std::f64::consts::TAU * self.uniform()).cos();
+                let talk_ms = (120_000.0 * (normal * variance.sqrt() - variance / 2.0).exp()) as u64;
+                self.work.push((self.world.now, self.world.now + talk_ms + WRAP_MS));
                 (talk_ms.max(2_000), Event::End(200))
             }
             _ => (PHONE_MS, Event::Release),
@@ -393,17 +335,8 @@ impl Simulation {
     }
 
     fn fire(&mut self, id: CallId, leg: LegId, event: Event) {
-        let role = self.world.state(|state| {
-            Some(
-                state
-                    .calls
-                    .get(&id)?
-                    .leg(leg)
-                    .filter(|leg| leg.is_live())?
-                    .role
-                    .clone(),
-            )
-        });
+        let role =
+            self.world.state(|state| Some(state.calls.get(&id)?.leg(leg).filter(|leg| leg.is_live())?.role.clone()));
         let observation = match event {
             Event::Judge => return self.judge(id, leg),
             _ if role.is_none() => return,
@@ -412,8 +345,7 @@ impl Simulation {
             Event::Release | Event::Talk => ended(leg, Cause::NORMAL),
         };
         if event == Event::Answer && matches!(role, Some(LegRole::Trunk(..))) {
-            self.events
-                .insert((self.world.now + 2_000, id, leg, Event::Judge));
+            self.events.insert((self.world.now + 2_000, id, leg, Event::Judge));
         }
         self.world.observe(id, vec![observation]);
     }
@@ -426,13 +358,9 @@ impl Simulation {
         if !matches!(audio, Audio::Bridge(_)) {
             assert!(matches!(audio, Audio::Say(..)), "{id} hears {audio:?}");
             period.1 += 1;
-            self.peak_percent = self
-                .peak_percent
-                .max(100.0 * f64::from(period.1) / f64::from(period.0));
-            self.abandoned_numbers
-                .extend(call.task.map(|task| task.number));
-            self.events
-                .insert((self.world.now + 8_000, id, leg, Event::End(200)));
+            self.peak_percent = self.peak_percent.max(100.0 * f64::from(period.1) / f64::from(period.0));
+            self.abandoned_numbers.extend(call.task.map(|task| task.number));
+            self.events.insert((self.world.now + 8_000, id, leg, Event::End(200)));
         }
     }
 

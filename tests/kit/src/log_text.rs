@@ -15,27 +15,16 @@ pub(crate) fn capture(meta: EntryMeta, batch: &[Proposal]) {
         return;
     };
     let path = Path::new(&directory).join(std::thread::current().name().unwrap_or("unnamed"));
-    if path
-        .metadata()
-        .is_ok_and(|file| file.len() > CAPTURE_BYTES_MAX)
-    {
+    if path.metadata().is_ok_and(|file| file.len() > CAPTURE_BYTES_MAX) {
         return;
     }
     let mut line = format!("entry {} {}", meta.index, meta.stamp_ms);
     for Proposal { request, command } in batch {
-        let RequestId {
-            node,
-            incarnation,
-            sequence,
-        } = request;
+        let RequestId { node, incarnation, sequence } = request;
         line += &format!(" {node}/{incarnation}/{sequence} {}", hex::encode(command));
     }
-    let file = std::fs::File::options()
-        .create(true)
-        .append(true)
-        .open(path);
-    file.and_then(|mut file| writeln!(file, "{line}"))
-        .expect("a writable directory");
+    let file = std::fs::File::options().create(true).append(true).open(path);
+    file.and_then(|mut file| writeln!(file, "{line}")).expect("a writable directory");
 }
 
 pub fn parse(line: &str) -> (EntryMeta, Vec<Proposal>) {
@@ -47,19 +36,9 @@ pub fn parse(line: &str) -> (EntryMeta, Vec<Proposal>) {
     let batch = proposals.chunks(2).map(|pair| {
         let id: Vec<u64> = pair[0].split('/').map(number).collect();
         Proposal {
-            request: RequestId {
-                node: id[0],
-                incarnation: id[1],
-                sequence: id[2],
-            },
+            request: RequestId { node: id[0], incarnation: id[1], sequence: id[2] },
             command: hex::decode(pair[1]).expect("hexadecimal digits"),
         }
     });
-    (
-        EntryMeta {
-            index: number(index),
-            stamp_ms: number(stamp),
-        },
-        batch.collect(),
-    )
+    (EntryMeta { index: number(index), stamp_ms: number(stamp) }, batch.collect())
 }

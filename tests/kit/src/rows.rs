@@ -66,18 +66,11 @@ impl RowsRead for Overlay<'_> {
 
     fn scan(&self, table: Table, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
         // As many rows again as this entry may have deleted.
-        let base = self.base.scan(
-            table,
-            prefix,
-            after,
-            limit.saturating_add(self.writes.len()),
-        );
+        let base = self.base.scan(table, prefix, after, limit.saturating_add(self.writes.len()));
         let mut merged: BTreeMap<Vec<u8>, Vec<u8>> = base.into_iter().collect();
         let from = (table, after.unwrap_or(prefix).to_vec());
         for ((of, key), value) in self.writes.range(from..) {
-            let wanted = *of == table
-                && key.starts_with(prefix)
-                && after.is_none_or(|after| key.as_slice() > after);
+            let wanted = *of == table && key.starts_with(prefix) && after.is_none_or(|after| key.as_slice() > after);
             match value {
                 _ if !wanted => {}
                 Some(value) => drop(merged.insert(key.clone(), value.clone())),
@@ -93,10 +86,7 @@ impl Rows for Overlay<'_> {
         if table == Table::Event
             && let Some(event) = decode_row(&value)
         {
-            assert!(
-                event_types::describes(&event),
-                "update EVENT_TYPES: {event:?}"
-            );
+            assert!(event_types::describes(&event), "update EVENT_TYPES: {event:?}");
         }
         self.writes.insert((table, key.to_vec()), Some(value));
     }
@@ -148,12 +138,7 @@ impl Copy {
         let (state, wakes) = (SharedState::default(), Recorder::default());
         let machine = ExchangeMachine::new(state.clone(), Box::new(wakes.clone()));
         let rows = MemRows::default();
-        Self {
-            machine,
-            state,
-            rows,
-            wakes,
-        }
+        Self { machine, state, rows, wakes }
     }
 
     /// A copy that starts from these rows, as after a restart or a snapshot.
@@ -173,11 +158,8 @@ impl Copy {
 
     /// Applies one entry and commits its rows.
     pub fn apply_unpublished(&mut self, meta: EntryMeta, batch: &[Proposal]) -> Vec<Vec<u8>> {
-        let mut overlay = Overlay {
-            base: &self.rows,
-            writes: BTreeMap::new(),
-            can_roll_back: self.machine.has_failpoint(),
-        };
+        let mut overlay =
+            Overlay { base: &self.rows, writes: BTreeMap::new(), can_roll_back: self.machine.has_failpoint() };
         let replies = self.machine.apply(&mut overlay, meta, batch);
         for (key, value) in overlay.writes {
             match value {

@@ -6,9 +6,8 @@ use std::net::IpAddr;
 use strowger_model::ids::{AgentId, BlobId, Extension, QueueName, TenantId};
 use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::site::{
-    AgentSpec, Callback, CallbackOrder, CallerId, DigestAlgorithm, ExtensionSpec, FailoverMode,
-    NumberSpec, Numbering, QueueSpec, RouteSpec, Site, Strategy, Target, Treatment, TrunkSpec,
-    WeightedEntry,
+    AgentSpec, Callback, CallbackOrder, CallerId, DigestAlgorithm, ExtensionSpec, FailoverMode, NumberSpec, Numbering,
+    QueueSpec, RouteSpec, Site, Strategy, Target, Treatment, TrunkSpec, WeightedEntry,
 };
 
 pub fn tenant() -> TenantId {
@@ -88,12 +87,7 @@ pub fn site() -> Site {
     let extensions = lines.chain([fixed]).map(|(number, contact)| {
         (
             Extension::from(number),
-            ExtensionSpec {
-                contact,
-                qualify_s: Some(0),
-                calls_out: None,
-                ..ExtensionSpec::default()
-            },
+            ExtensionSpec { contact, qualify_s: Some(0), calls_out: None, ..ExtensionSpec::default() },
         )
     });
     let queue = |name: &str| Target::Queue(QueueName::from(name));
@@ -116,32 +110,17 @@ pub fn site() -> Site {
         numbers: BTreeMap::from([
             ("4008".into(), number(queue("support"), true, Some(1))),
             ("4009".into(), number(queue("sales"), false, None)),
-            (
-                "4010".into(),
-                number(Target::Extension(Extension::from("1008")), true, None),
-            ),
+            ("4010".into(), number(Target::Extension(Extension::from("1008")), true, None)),
         ]),
         queues: BTreeMap::from([
             (QueueName::from("support"), queue_spec(15_000, 10_000, 2)),
             (QueueName::from("sales"), queue_spec(10_000, 0, 0)),
         ]),
         agents: BTreeMap::from([
-            (
-                AgentId::from("amy"),
-                agent_spec(Some("1001"), &["support", "sales"], false),
-            ),
-            (
-                AgentId::from("bob"),
-                agent_spec(Some("1002"), &["support"], false),
-            ),
-            (
-                AgentId::from("cat"),
-                agent_spec(Some("1003"), &["support", "sales"], false),
-            ),
-            (
-                AgentId::from("dan"),
-                agent_spec(Some("1004"), &["sales"], false),
-            ),
+            (AgentId::from("amy"), agent_spec(Some("1001"), &["support", "sales"], false)),
+            (AgentId::from("bob"), agent_spec(Some("1002"), &["support"], false)),
+            (AgentId::from("cat"), agent_spec(Some("1003"), &["support", "sales"], false)),
+            (AgentId::from("dan"), agent_spec(Some("1004"), &["sales"], false)),
             (AgentId::from("eve"), eve),
         ]),
         pauses: Vec::new(),

@@ -32,9 +32,7 @@ pub struct SimEffects {
 impl Effects for SimEffects {
     fn has_lease(&self) -> bool {
         let (mut world, node) = (self.lived.sim.world(), self.lived.node);
-        world.life(node, self.lived.life).is_some()
-            && !world.is_frozen(node)
-            && world.has_lease(node)
+        world.life(node, self.lived.life).is_some() && !world.is_frozen(node) && world.has_lease(node)
     }
 
     fn now(&self) -> TimeMs {
@@ -55,10 +53,7 @@ impl Effects for SimEffects {
     }
 
     fn set_alarm(&self, name: &str, alarm: &Alarm, is_active: bool) {
-        self.lived
-            .sim
-            .world()
-            .note(&format!("alarm {alarm:?} of {name}: {is_active}"));
+        self.lived.sim.world().note(&format!("alarm {alarm:?} of {name}: {is_active}"));
     }
 
     /// While there are faults, one probe in ten is lost.
@@ -68,11 +63,7 @@ impl Effects for SimEffects {
         _: Option<TenantKey<strowger_model::ids::TrunkName>>,
     ) -> BoxFuture<'_, u16> {
         let mut world = self.lived.sim.world();
-        let (status, ms) = if !world.calm && world.chance.once_in(100) {
-            (408, 1_500)
-        } else {
-            (200, 5)
-        };
+        let (status, ms) = if !world.calm && world.chance.once_in(100) { (408, 1_500) } else { (200, 5) };
         Box::pin(async move {
             tokio::time::sleep(Duration::from_millis(ms)).await;
             status
@@ -84,17 +75,11 @@ impl Effects for SimEffects {
         Box::pin(unregister.cancelled_owned())
     }
 
-    fn next_task_due(
-        &self,
-        agent: TenantKey<AgentId>,
-        campaigns: Vec<CampaignName>,
-    ) -> BoxFuture<'_, Option<TimeMs>> {
+    fn next_task_due(&self, agent: TenantKey<AgentId>, campaigns: Vec<CampaignName>) -> BoxFuture<'_, Option<TimeMs>> {
         let world = self.lived.sim.world();
         // A run must come to rest.
         let node = world.nodes.get(&self.lived.node).filter(|_| !world.calm);
-        Box::pin(std::future::ready(
-            node.and_then(|node| next_task_due(&node.disk, &agent, &campaigns)),
-        ))
+        Box::pin(std::future::ready(node.and_then(|node| next_task_due(&node.disk, &agent, &campaigns))))
     }
 
     fn load_windows(&self, windows: Windows) -> BoxFuture<'_, ()> {
@@ -102,12 +87,7 @@ impl Effects for SimEffects {
             let now = self.now();
             for id in ActorId::entities(&self.state.read()) {
                 if let ActorId::Queue(queue) = id {
-                    windows.rebuild(
-                        queue,
-                        (now..now.plus(DAY_MS), Counters::default()),
-                        Vec::new(),
-                        now,
-                    );
+                    windows.rebuild(queue, (now..now.plus(DAY_MS), Counters::default()), Vec::new(), now);
                 }
             }
         })
@@ -142,10 +122,7 @@ impl World {
         for (number, node) in &self.nodes {
             let host = node.life.as_ref()?.actors.as_ref()?;
             let running: Vec<ActorId> = host.list().into_iter().map(|(id, _)| id).collect();
-            if !running.iter().eq(entities
-                .iter()
-                .filter(|id| id.node(state) == Some(NodeId(*number))))
-            {
+            if !running.iter().eq(entities.iter().filter(|id| id.node(state) == Some(NodeId(*number)))) {
                 return Some(format!("node {number} runs {running:?}"));
             }
             let is_done = |id: &ActorId| match id {
@@ -155,18 +132,13 @@ impl World {
                     .current(queue, state.meta.now)
                     .is_some_and(|window| window.trend().next().is_some()),
                 ActorId::Trunk(trunk) => state.trunks.get(trunk).is_none_or(|row| {
-                    row.destinations
-                        .values()
-                        .all(|to| !to.checked || to.reach == TrunkReachability::Up)
+                    row.destinations.values().all(|to| !to.checked || to.reach == TrunkReachability::Up)
                 }),
                 ActorId::Agent(_) => state.failing.is_empty(),
                 ActorId::Connector(account) => {
                     let connected = self.providers.connected_nodes(&account.1);
                     connected.into_iter().map(NodeId).eq(id.node(state))
-                        && state
-                            .accounts
-                            .get(account)
-                            .is_none_or(|row| row.outbox == 0 && row.next_due.is_none())
+                        && state.accounts.get(account).is_none_or(|row| row.outbox == 0 && row.next_due.is_none())
                 }
                 ActorId::Call(_) => true,
             };

@@ -43,11 +43,7 @@ pub fn begin(sim: &Sim) {
         let Some((node, life, far)) = next else {
             return;
         };
-        let lived = Lived {
-            sim: sim.clone(),
-            node,
-            life,
-        };
+        let lived = Lived { sim: sim.clone(), node, life };
         tokio::spawn(admit(lived, far));
     }
 }
@@ -78,9 +74,7 @@ async fn admit(lived: Lived, far: u64) {
     // Only customers call with a whole number.
     let number: Option<E164> = caller.phone.parse().ok();
     let now = TimeMs(lived.sim.world().clock(lived.node));
-    let received_at = lived
-        .with(|life| life.state.read().has_level(3).then_some(now))
-        .flatten();
+    let received_at = lived.with(|life| life.state.read().has_level(3).then_some(now)).flatten();
     let command = Command::CallArrived(CallArrived {
         tenant: site::tenant(),
         address: caller.address,
@@ -153,13 +147,7 @@ async fn admit(lived: Lived, far: u64) {
             refuse_noting(&lived, far, 503, Arc::clone(&refusal_known));
             let own = lived.with(|life| (life.state.clone(), life.limiter.clone()));
             let Some((state, limiter)) = own else { return };
-            let withdrawal = Withdrawal {
-                commands: commands.clone(),
-                state,
-                request,
-                refusal_known,
-                permit,
-            };
+            let withdrawal = Withdrawal { commands: commands.clone(), state, request, refusal_known, permit };
             if let Some(call) = withdrawal.run().await {
                 board.ensure_actor(call, limiter.try_acquire()).await;
             }

@@ -190,8 +190,7 @@ impl Agreement {
     /// Drops the end of the log that the new leader does not have.
     fn truncate(&mut self, last: u64) {
         let keep = last.saturating_sub(self.base);
-        self.log
-            .truncate(usize::try_from(keep).unwrap_or(usize::MAX));
+        self.log.truncate(usize::try_from(keep).unwrap_or(usize::MAX));
         for member in self.members.values_mut() {
             member.have = member.have.min(last);
         }
@@ -201,9 +200,7 @@ impl Agreement {
 impl World {
     /// True while a node's process runs.
     pub fn is_alive(&self, node: u64) -> bool {
-        self.nodes
-            .get(&node)
-            .is_some_and(|node| node.life.is_some())
+        self.nodes.get(&node).is_some_and(|node| node.life.is_some())
     }
 
     /// True while a node's process is stopped.
@@ -257,12 +254,7 @@ impl World {
             }
             Message::Answered(origin, answer) => self.attempt_over(origin, answer),
             Message::Append(term) => self.append(node, term),
-            Message::Entries {
-                from,
-                term,
-                upto,
-                commit,
-            } => self.entries(node, from, term, (upto, commit)),
+            Message::Entries { from, term, upto, commit } => self.entries(node, from, term, (upto, commit)),
             Message::Synced { life, term, upto } => self.synced(node, life, term, upto),
             Message::Acknowledged { from, term, upto } => {
                 self.acknowledged(node, from, term, upto);
@@ -280,11 +272,7 @@ impl World {
                     self.with_leases(node, |leases| leases.bound_previous_leases(node, at));
                 }
             }
-            Message::Granted {
-                sent,
-                remaining,
-                length,
-            } => self.with_leases(node, |leases| {
+            Message::Granted { sent, remaining, length } => self.with_leases(node, |leases| {
                 let span = Duration::from_millis;
                 leases.on_granted(boot_time(sent), span(remaining), 0);
                 leases.observe_length(span(length));
@@ -325,9 +313,7 @@ impl World {
     fn take_in(&mut self, node: u64, origin: Origin, proposal: Proposal) {
         let now = self.boot_time();
         let life = self.nodes.get(&node).and_then(|node| node.life.as_ref());
-        let may = life.is_some_and(|life| {
-            life.clock.is_synced() && !life.leases.confirmed_remaining(now).is_zero()
-        });
+        let may = life.is_some_and(|life| life.clock.is_synced() && !life.leases.confirmed_remaining(now).is_zero());
         if !may {
             return self.answer(node, origin, Answer::NotAppended);
         }
@@ -378,11 +364,7 @@ impl World {
             return;
         };
         let slow = own.slow_until > self.now();
-        let took = if slow {
-            self.chance.within(50, 900)
-        } else {
-            self.chance.within(1, 4)
-        };
+        let took = if slow { self.chance.within(50, 900) } else { self.chance.within(1, 4) };
         let message = Message::Synced { life, term, upto };
         self.after(took, Event::Agreement(node, message));
     }
@@ -441,11 +423,7 @@ impl World {
 
     fn acknowledge(&mut self, node: u64, leader: u64, term: u64, upto: u64) {
         if self.is_open(node, leader) {
-            let message = Message::Acknowledged {
-                from: node,
-                term,
-                upto,
-            };
+            let message = Message::Acknowledged { from: node, term, upto };
             let travel = self.travel();
             self.after(travel, Event::Agreement(leader, message));
         }
@@ -478,10 +456,7 @@ impl World {
         *known = (*known).max(upto);
         let mut matched: Vec<u64> = self.agreement.matched.values().copied().collect();
         matched.sort_unstable_by(|a, b| b.cmp(a));
-        let safe = matched
-            .get(self.agreement.majority() - 1)
-            .copied()
-            .unwrap_or(0);
+        let safe = matched.get(self.agreement.majority() - 1).copied().unwrap_or(0);
         let own_term = self.agreement.entry(safe).map(|entry| entry.term) == Some(term);
         if safe > self.agreement.commit && own_term {
             self.agreement.commit = safe;
@@ -511,13 +486,9 @@ impl World {
     }
 
     fn apply_entry(&mut self, number: u64, index: u64, entry: &Entry) {
-        let meta = EntryMeta {
-            index,
-            stamp_ms: entry.stamp_ms,
-        };
+        let meta = EntryMeta { index, stamp_ms: entry.stamp_ms };
         let first = !self.agreement.hashes.contains_key(&index);
-        let Some((replies, writes)) = self.apply_with_faults(number, (meta, &entry.batch), first)
-        else {
+        let Some((replies, writes)) = self.apply_with_faults(number, (meta, &entry.batch), first) else {
             return;
         };
         let Some(node) = self.nodes.get_mut(&number) else {
@@ -527,19 +498,14 @@ impl World {
             return;
         };
         let records = writes.iter().filter(|((table, _), _)| *table == Table::Cdr);
-        let records: Vec<CdrRow> = records
-            .filter_map(|(_, value)| decode_row(value.as_ref()?))
-            .collect();
+        let records: Vec<CdrRow> = records.filter_map(|(_, value)| decode_row(value.as_ref()?)).collect();
         node.disk.write(index, writes);
         life.machine.on_published(index);
         let hash = life.machine.state_hash();
         let state = life.state.clone();
         let is_sound = !self.apply_faults.is_damaged(number);
         if is_sound && *self.agreement.hashes.entry(index).or_insert(hash) != hash {
-            self.broken(
-                "state-hash",
-                format!("node {number} differs at entry {index}"),
-            );
+            self.broken("state-hash", format!("node {number} differs at entry {index}"));
         }
         self.clock_applied(number);
         if first && is_sound {
@@ -559,19 +525,10 @@ impl World {
     }
 
     /// An entry was applied for the first time: note its commands and check the resulting state.
-    fn applied_first(
-        &mut self,
-        index: u64,
-        entry: &Entry,
-        replies: &[Vec<u8>],
-        state: &strowger_state::SharedState,
-    ) {
+    fn applied_first(&mut self, index: u64, entry: &Entry, replies: &[Vec<u8>], state: &strowger_state::SharedState) {
         let hash = state.read().meta.hash;
         if self.plan.whole_log {
-            let meta = EntryMeta {
-                index,
-                stamp_ms: entry.stamp_ms,
-            };
+            let meta = EntryMeta { index, stamp_ms: entry.stamp_ms };
             self.log.push((meta, entry.batch.clone()));
         }
         for (proposal, reply) in entry.batch.iter().zip(replies) {
@@ -597,10 +554,7 @@ impl World {
                 self.arrived.insert(call, index);
             }
         }
-        self.note(&format!(
-            "entry {index} leaves {:02x}{:02x}",
-            hash[0], hash[1]
-        ));
+        self.note(&format!("entry {index} leaves {:02x}{:02x}", hash[0], hash[1]));
         self.check_state(index, &state.read());
         let kept = self.agreement.hashes.len();
         if kept > 20_000 {
@@ -633,10 +587,7 @@ impl World {
         if source.applied < self.agreement.cut {
             return;
         }
-        self.note(&format!(
-            "node {number} installs a snapshot at {}",
-            source.applied
-        ));
+        self.note(&format!("node {number} installs a snapshot at {}", source.applied));
         if let Some(node) = self.nodes.get_mut(&number)
             && let Some(life) = node.life.as_mut()
         {
@@ -668,9 +619,7 @@ impl World {
         if linked.len() >= self.agreement.majority() {
             // Each voter remembers when it confirmed a leader.
             for voter in linked.iter().filter(|voter| **voter != leader) {
-                self.with_leases(*voter, |leases| {
-                    leases.observe_leader(leader, boot_time(now))
-                });
+                self.with_leases(*voter, |leases| leases.observe_leader(leader, boot_time(now)));
             }
             let message = Message::Confirmed(term, now);
             let travel = self.travel() + self.travel();
@@ -725,9 +674,8 @@ impl World {
     /// Replaces a leader that cannot lead.
     fn elect(&mut self) {
         let leader = self.agreement.leader;
-        let leads = leader.is_some_and(|leader| {
-            self.is_well(leader) && self.reached_by(leader).len() >= self.agreement.majority()
-        });
+        let leads = leader
+            .is_some_and(|leader| self.is_well(leader) && self.reached_by(leader).len() >= self.agreement.majority());
         if leads {
             self.agreement.sick_since = None;
             return;
@@ -737,18 +685,12 @@ impl World {
             None => {
                 self.agreement.sick_since = Some(now);
                 let certain = leader.is_none_or(|leader| !self.is_alive(leader));
-                self.agreement.patience = if certain {
-                    self.chance.within(30, 120)
-                } else {
-                    self.chance.within(600, 1_300)
-                };
+                self.agreement.patience =
+                    if certain { self.chance.within(30, 120) } else { self.chance.within(600, 1_300) };
             }
             Some(since) if now >= since + self.agreement.patience || self.is_leader_reported() => {
                 let all: Vec<u64> = self.agreement.members.keys().copied().collect();
-                let able: Vec<u64> = all
-                    .into_iter()
-                    .filter(|node| self.is_electable(*node))
-                    .collect();
+                let able: Vec<u64> = all.into_iter().filter(|node| self.is_electable(*node)).collect();
                 if let Some(heir) = self.chance.pick(&able).copied() {
                     self.lead(heir);
                 }
@@ -762,11 +704,7 @@ impl World {
         let has = |node: &u64| self.agreement.members.get(node).map_or(0, |m| m.have);
         let voters = self.reached_by(node);
         self.is_well(node)
-            && voters
-                .iter()
-                .filter(|voter| has(voter) <= has(&node))
-                .count()
-                >= self.agreement.majority()
+            && voters.iter().filter(|voter| has(voter) <= has(&node)).count() >= self.agreement.majority()
     }
 
     /// From now on, a node leads.
@@ -780,9 +718,7 @@ impl World {
         self.agreement.gathered.clear();
         self.agreement.matched.clear();
         let term = self.agreement.term;
-        self.note(&format!(
-            "node {heir} leads in term {term} from entry {have}"
-        ));
+        self.note(&format!("node {heir} leads in term {term} from entry {have}"));
         if let Some(member) = self.agreement.members.get_mut(&heir) {
             member.term = term;
             member.leader = Some(heir);

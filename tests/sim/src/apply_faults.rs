@@ -27,15 +27,8 @@ const ARMED_MS_MAX: u64 = 2_000;
 const RETRY_MS: u64 = 2_000;
 
 /// Prefixes of the kinds of step that panic.
-const KINDS: [&str; 7] = [
-    "command",
-    "command CallArrived",
-    "command CallObserved",
-    "command Tick",
-    "command Co",
-    "deadline",
-    ENTRY_START,
-];
+const KINDS: [&str; 7] =
+    ["command", "command CallArrived", "command CallObserved", "command Tick", "command Co", "deadline", ENTRY_START];
 
 /// A bug that hits about half of the subjects of some kinds.
 #[derive(Clone, Copy, Debug)]
@@ -96,9 +89,7 @@ impl ApplyFaults {
     }
 
     fn phase(&self, node: u64) -> Option<Phase> {
-        self.victim
-            .filter(|one| one.node == node)
-            .map(|one| one.phase)
+        self.victim.filter(|one| one.node == node).map(|one| one.phase)
     }
 }
 
@@ -136,9 +127,7 @@ pub fn step(sim: &Sim) {
     let age = world.now() - since;
     let row = state.and_then(|state| state.read().nodes.get(&NodeId(node)).cloned());
     match (phase, row) {
-        (Phase::WillPanic(_) | Phase::WillFailRead, _) if age > ARMED_MS_MAX => {
-            world.apply_faults.victim = None
-        }
+        (Phase::WillPanic(_) | Phase::WillFailRead, _) if age > ARMED_MS_MAX => world.apply_faults.victim = None,
         (Phase::Diverged, _) if age > FENCE_MS_MAX => {
             world.broken("fence", format!("node {node} has diverged for {age} ms"))
         }
@@ -161,10 +150,7 @@ impl World {
     ) -> Option<(Vec<Vec<u8>>, Writes)> {
         let (now, index) = (self.now(), meta.index);
         let faults = &mut self.apply_faults;
-        if let Some((poison, _)) = faults
-            .outbreak
-            .filter(|(_, until)| is_first && now < *until)
-        {
+        if let Some((poison, _)) = faults.outbreak.filter(|(_, until)| is_first && now < *until) {
             faults.poisoned.insert(index, poison);
         }
         let phase = faults.phase(number);
@@ -175,8 +161,7 @@ impl World {
         let node = self.nodes.get_mut(&number)?;
         let life = node.life.as_mut()?;
         let hits = Arc::<Mutex<Vec<Step>>>::default();
-        life.machine
-            .set_failpoint(poison.map(|poison| poison.failpoint(Arc::clone(&hits))));
+        life.machine.set_failpoint(poison.map(|poison| poison.failpoint(Arc::clone(&hits))));
         let mut overlay = node.disk.overlay();
         // Any other panic is a real bug, and ends the run.
         overlay.can_roll_back = poison.is_some();
@@ -205,10 +190,7 @@ impl World {
     /// The comparison of hashes has found a node wrong.
     pub fn fence_diverged(&mut self, node: u64, index: u64) {
         if !self.apply_faults.is_damaged(node) {
-            return self.broken(
-                "state-hash",
-                format!("node {node} was told that it is wrong at {index}"),
-            );
+            return self.broken("state-hash", format!("node {node} was told that it is wrong at {index}"));
         }
         self.count("lone panics fenced");
         self.fence(node);
@@ -218,38 +200,20 @@ impl World {
     fn check_quarantine(&mut self, state: &State, hits: &[Step]) {
         let index = state.meta.index;
         if state.last_panic_index() != index {
-            self.broken(
-                "quarantine",
-                format!("entry {index} panicked without a quarantine"),
-            );
+            self.broken("quarantine", format!("entry {index} panicked without a quarantine"));
         }
         for (kind, row) in &state.quarantine {
             for (subject, panics) in row.subjects.iter().filter(|(_, one)| one.index == index) {
-                let Some(step) = hits
-                    .iter()
-                    .find(|hit| hit.kind == *kind && hit.subject == *subject)
-                else {
-                    return self.broken(
-                        "quarantine",
-                        format!("entry {index}: {kind} was not poisoned"),
-                    );
+                let Some(step) = hits.iter().find(|hit| hit.kind == *kind && hit.subject == *subject) else {
+                    return self.broken("quarantine", format!("entry {index}: {kind} was not poisoned"));
                 };
-                self.count(if kind.starts_with("deadline") {
-                    "deadline panics"
-                } else {
-                    "command panics"
-                });
+                self.count(if kind.starts_with("deadline") { "deadline panics" } else { "command panics" });
                 let until = self.now() + panics.retry_at().since(panics.at) + RETRY_MS;
                 self.apply_faults.backoff_until = self.apply_faults.backoff_until.max(until);
                 let hung_up = &mut self.checks.talks.hung_up;
-                match step
-                    .blocks
-                    .filter(|_| panics.count >= strowger_model::limits::QUARANTINE_TEARDOWN_PANICS)
-                {
+                match step.blocks.filter(|_| panics.count >= strowger_model::limits::QUARANTINE_TEARDOWN_PANICS) {
                     Some(BlockedCalls::Call(call)) => hung_up.extend([call]),
-                    Some(BlockedCalls::Node(node)) => {
-                        hung_up.extend(state.calls_of(node).map(|call| call.id))
-                    }
+                    Some(BlockedCalls::Node(node)) => hung_up.extend(state.calls_of(node).map(|call| call.id)),
                     Some(BlockedCalls::Bill(_)) | None => {}
                 }
             }
@@ -266,8 +230,7 @@ impl World {
                 is_up && !node.frozen && node.slow_until + 1_000 < now
             });
         let faults = &mut self.apply_faults;
-        let is_busy =
-            now < faults.backoff_until || faults.outbreak.is_some_and(|(_, until)| now < until);
+        let is_busy = now < faults.backoff_until || faults.outbreak.is_some_and(|(_, until)| now < until);
         let chance = &mut faults.chance;
         if is_busy || !state.has_level(3) || !chance.once_in(50) {
             return;
@@ -302,10 +265,7 @@ impl World {
 
     /// Replaces a fenced node's rows with the leader's, and starts it.
     fn repair(&mut self, number: u64) {
-        let leader = self
-            .agreement
-            .leader
-            .and_then(|leader| self.nodes.get(&leader));
+        let leader = self.agreement.leader.and_then(|leader| self.nodes.get(&leader));
         if let Some(source) = leader.map(|leader| leader.disk.clone())
             && let Some(node) = self.nodes.get_mut(&number)
             && let Some(member) = self.agreement.members.get_mut(&number)

@@ -3,8 +3,7 @@
 use strowger_model::ids::{BlobId, Extension};
 use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::site::{
-    DirectoryStep, FlowSpec, FlowStep, IvrTarget, MenuSpec, NamePart, NumberSpec, Script, Site,
-    Target,
+    DirectoryStep, FlowSpec, FlowStep, IvrTarget, MenuSpec, NamePart, NumberSpec, Script, Site, Target,
 };
 
 use crate::site::TEMP_EXTENSION;
@@ -15,10 +14,7 @@ pub const NUMBER: &str = "4060";
 /// Adds it to a site.
 pub fn extend(site: &mut Site) {
     let operator = Extension::from("1003");
-    site.extensions
-        .entry(operator.clone())
-        .or_default()
-        .directory_name = Some("Smith".into());
+    site.extensions.entry(operator.clone()).or_default().directory_name = Some("Smith".into());
     let otherwise = IvrTarget::To(Target::Extension(operator));
     let directory = FlowStep::Directory(DirectoryStep {
         part: NamePart::Both,
@@ -26,18 +22,12 @@ pub fn extend(site: &mut Site) {
         tries: 2,
         otherwise: otherwise.clone(),
     });
-    site.flows
-        .insert("names".into(), FlowSpec::new(vec![directory]));
-    let mut menu = MenuSpec {
-        tries: 2,
-        otherwise,
-        ..MenuSpec::default()
-    };
+    site.flows.insert("names".into(), FlowSpec::new(vec![directory]));
+    let mut menu = MenuSpec { tries: 2, otherwise, ..MenuSpec::default() };
     menu.prompt.sound = BlobId([1; 32]);
     menu.attendant.direct_dial = true;
     let names = IvrTarget::To(Target::Script(Script::Flow("names".into())));
-    menu.keys
-        .extend(DtmfDigit::parse('3').map(|key| (key, names)));
+    menu.keys.extend(DtmfDigit::parse('3').map(|key| (key, names)));
     site.menus.insert("front".into(), menu);
     let mut number = NumberSpec::new(Target::Script(Script::Menu("front".into())));
     number.public = true;

@@ -65,39 +65,26 @@ impl World {
             };
             self.books.carrier.dialled.insert(call.id);
             let applied_at = state.sites.get(&trunk.0).map(|row| row.applied_at);
-            recent += u32::from(
-                state.meta.now.since(leg.started_at) < 1_000 && Some(leg.started_at) > applied_at,
-            );
+            recent += u32::from(state.meta.now.since(leg.started_at) < 1_000 && Some(leg.started_at) > applied_at);
             if was_open && is_open && dial.probe.is_none() && !before.contains(&call.id) {
-                self.broken(
-                    "breaker",
-                    format!("{} was dialled through an open breaker", call.id),
-                );
+                self.broken("breaker", format!("{} was dialled through an open breaker", call.id));
             }
         }
-        let limit = state
-            .site(&trunk.0)
-            .and_then(|site| site.trunks.get(&trunk.1));
+        let limit = state.site(&trunk.0).and_then(|site| site.trunks.get(&trunk.1));
         if limit.is_some_and(|spec| spec.cps_out > 0 && recent > spec.cps_out) {
-            self.broken(
-                "cps-out",
-                format!("{recent} automatic calls began within a second"),
-            );
+            self.broken("cps-out", format!("{recent} automatic calls began within a second"));
         }
     }
 }
 
 fn trunk_legs(legs: &[LegRow]) -> impl Iterator<Item = &LegRow> {
-    legs.iter()
-        .filter(|leg| matches!(leg.role, LegRole::Trunk(..)))
+    legs.iter().filter(|leg| matches!(leg.role, LegRole::Trunk(..)))
 }
 
 /// The final status of a call's last trunk leg, if that was not answered.
 fn rejection(record: &CdrRow) -> Option<u16> {
     let last = trunk_legs(&record.legs).max_by_key(|leg| leg.id)?;
-    last.cause
-        .filter(|_| last.answered_at.is_none())
-        .map(|cause| cause.status)
+    last.cause.filter(|_| last.answered_at.is_none()).map(|cause| cause.status)
 }
 
 /// True for a call that a carrier or a node may have failed.
@@ -108,10 +95,7 @@ pub fn is_refundable(record: &CdrRow) -> bool {
 }
 
 /// A call that an outage rejected is no attempt, unless its task had failed twice before, as a bad number would.
-pub fn check_refunds<'r>(
-    tasks: &[Task],
-    records: impl Iterator<Item = &'r CdrRow>,
-) -> Result<(), String> {
+pub fn check_refunds<'r>(tasks: &[Task], records: impl Iterator<Item = &'r CdrRow>) -> Result<(), String> {
     let mut failures = BTreeMap::<TaskId, u32>::new();
     for record in records.filter(|record| is_refundable(record)) {
         // Only calls of level 3 have their campaign's queue.
@@ -122,21 +106,14 @@ pub fn check_refunds<'r>(
         *count += 1;
         let is_spent = tasks.iter().any(|task| {
             task.state.as_str() != "never"
-                && task
-                    .attempts
-                    .iter()
-                    .any(|one| one.call == record.call && one.outcome.is_none())
+                && task.attempts.iter().any(|one| one.call == record.call && one.outcome.is_none())
         });
         if is_spent
             && *count <= 2
             && record.cause.status == OUTAGE_STATUS
-            && trunk_legs(&record.legs)
-                .all(|leg| leg.cause.is_some_and(|cause| cause.status == OUTAGE_STATUS))
+            && trunk_legs(&record.legs).all(|leg| leg.cause.is_some_and(|cause| cause.status == OUTAGE_STATUS))
         {
-            return Err(format!(
-                "{} spent an attempt on {} during an outage",
-                own.id, record.call
-            ));
+            return Err(format!("{} spent an attempt on {} during an outage", own.id, record.call));
         }
     }
     Ok(())

@@ -159,9 +159,7 @@ impl World {
         let node = self.nodes.get(&leader)?;
         let life = node.life.as_ref().filter(|_| !node.frozen)?;
         let state = life.state.clone();
-        let led = self.leads(leader)
-            && self.is_electable(leader)
-            && !self.apply_faults.is_damaged(leader);
+        let led = self.leads(leader) && self.is_electable(leader) && !self.apply_faults.is_damaged(leader);
         (led && node.disk.applied == self.agreement.commit).then_some(state)
     }
 
@@ -184,8 +182,7 @@ impl World {
             self.look_at_call(call, &mut found);
         }
         for agent in state.agents.values() {
-            let (AgentActivity::Offered(call) | AgentActivity::Talking(call)) = &agent.activity
-            else {
+            let (AgentActivity::Offered(call) | AgentActivity::Talking(call)) = &agent.activity else {
                 continue;
             };
             let Some(call) = state.calls.get(call) else {
@@ -212,20 +209,12 @@ impl World {
             .calls
             .values()
             .flat_map(|call| {
-                call.legs
-                    .iter()
-                    .filter(move |leg| call.transfers.iter().any(|one| leg.id > one.leg))
-                    .map(|leg| leg.id)
+                call.legs.iter().filter(move |leg| call.transfers.iter().any(|one| leg.id > one.leg)).map(|leg| leg.id)
             })
             .collect();
         self.look_at_phones(&live, &second_lines, &mut found);
         if let Some(due) = state.next_deadline()
-            && due.0 + 1_000
-                < state
-                    .meta
-                    .now
-                    .0
-                    .max(self.clock(self.agreement.leader.unwrap_or(0)))
+            && due.0 + 1_000 < state.meta.now.0.max(self.clock(self.agreement.leader.unwrap_or(0)))
         {
             found.put("overdue", due.to_string());
         }
@@ -258,8 +247,7 @@ impl World {
         let own = self.nodes.get(&node).filter(|node| !node.frozen);
         let lives = own.and_then(|node| node.life.as_ref());
         let leader = self.agreement.leader.unwrap_or(0);
-        lives.is_some_and(|own| own.incarnation == life)
-            && (node == leader || self.is_linked(node, leader))
+        lives.is_some_and(|own| own.incarnation == life) && (node == leader || self.is_linked(node, leader))
     }
 
     fn look_at_call(&self, call: &CallRow, found: &mut Found) {
@@ -271,9 +259,7 @@ impl World {
         }
         // A caller who has left must not be served any more.
         let left = call.caller().is_some_and(|leg| {
-            leg.role == LegRole::Caller
-                && leg.seen != ObservedLegState::Ended
-                && !self.is_at_phone(leg.id)
+            leg.role == LegRole::Caller && leg.seen != ObservedLegState::Ended && !self.is_at_phone(leg.id)
         });
         if left && call.is_waiting() {
             let caller = call.caller().map(|leg| leg.id);
@@ -283,12 +269,7 @@ impl World {
         }
     }
 
-    fn look_at_phones(
-        &self,
-        live: &BTreeSet<LegId>,
-        second_lines: &BTreeSet<LegId>,
-        found: &mut Found,
-    ) {
+    fn look_at_phones(&self, live: &BTreeSet<LegId>, second_lines: &BTreeSet<LegId>, found: &mut Found) {
         let mut at: BTreeMap<&str, BTreeSet<LegId>> = BTreeMap::new();
         for (number, far) in self.fars.iter().filter(|(_, far)| far.is_live()) {
             let known = far.leg.is_some_and(|leg| live.contains(&leg));
@@ -392,22 +373,14 @@ impl World {
         let fars = self.fars.iter().filter(|(_, far)| far.is_live());
         let fars: Vec<_> = fars.map(|(n, far)| (n, &far.phone, far.progress)).collect();
         let calls: Vec<_> = state.calls.values().map(|c| (c.id, &c.stage)).collect();
-        let agents: Vec<_> = state
-            .agents
-            .values()
-            .map(|agent| (&agent.id, &agent.activity, &agent.paused))
-            .collect();
+        let agents: Vec<_> = state.agents.values().map(|agent| (&agent.id, &agent.activity, &agent.paused)).collect();
         let open = state.conversations.values();
         let conversations: Vec<_> = open.map(|row| (row.id, row.state())).collect();
         let (accounts, erasures) = (&state.accounts, &state.erasures);
         format!(
             "conversations {conversations:?}, accounts {accounts:?}, erasures {erasures:?}, \
              calls {calls:?}, callbacks {:?}, orphaned legs {}, places {}, far ends {fars:?}, agents {agents:?}",
-            state
-                .callbacks
-                .values()
-                .map(|row| &row.state)
-                .collect::<Vec<_>>(),
+            state.callbacks.values().map(|row| &row.state).collect::<Vec<_>>(),
             state.orphaned_legs.len(),
             state.places.len()
         )
@@ -430,10 +403,7 @@ impl World {
             return;
         };
         let disk = first.disk.clone();
-        let differs = self
-            .nodes
-            .iter()
-            .find(|(_, node)| !node.disk.has_same_rows(&disk));
+        let differs = self.nodes.iter().find(|(_, node)| !node.disk.has_same_rows(&disk));
         if let Some((number, _)) = differs {
             let why = format!("rows of node {number} differ from those of node 1");
             return self.broken("rows-equal", why);
@@ -478,9 +448,7 @@ impl World {
         let timers = disk.scan(Table::Timer, &[], None, usize::MAX);
         // Cases and opening hours have dates that lie ahead.
         let has_dates = self.plan.customers > 0;
-        let timers = timers
-            .iter()
-            .filter(|(key, _)| !has_dates || accounts::is_for_a_call(key));
+        let timers = timers.iter().filter(|(key, _)| !has_dates || accounts::is_for_a_call(key));
         // A key begins with the time.
         let timers: Vec<Option<Deadline>> = timers
             .map(|(key, _)| key.get(8..).and_then(decode_row))

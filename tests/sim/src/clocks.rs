@@ -34,9 +34,7 @@ pub struct Clocks {
 impl World {
     /// A node's view of cluster time, in ms since 1970.
     pub fn clock(&self, node: u64) -> u64 {
-        let date = self
-            .cluster_clock(node)
-            .and_then(|clock| clock.date_ms(self.boot_time()));
+        let date = self.cluster_clock(node).and_then(|clock| clock.date_ms(self.boot_time()));
         date.unwrap_or_else(|| self.system_clock(node))
     }
 
@@ -47,11 +45,7 @@ impl World {
 
     fn system_clock(&self, node: u64) -> u64 {
         let skew = self.nodes.get(&node).map_or(0, |node| node.clock_offset_ms);
-        let odd = self
-            .clocks
-            .odd
-            .filter(|(odd, _)| *odd == node)
-            .map_or(0, |(_, ms)| ms);
+        let odd = self.clocks.odd.filter(|(odd, _)| *odd == node).map_or(0, |(_, ms)| ms);
         (self.plan.start_ms + self.now()).saturating_add_signed(skew + odd + self.clocks.common_ms)
     }
 
@@ -63,28 +57,18 @@ impl World {
             0..=1 => self.clocks.odd = Some((self.clocks.odd.map_or(node, |(odd, _)| odd), step)),
             2 if self.clocks.common_ms != 0 => self.clocks.common_ms = 0,
             2 if self.level_in_force() >= 3 => {
-                self.clocks.common_ms = if self.plan.customers > 0 {
-                    STEP_WITH_CUSTOMERS
-                } else {
-                    step
-                };
+                self.clocks.common_ms = if self.plan.customers > 0 { STEP_WITH_CUSTOMERS } else { step };
                 self.clocks.was_majority_wrong = true;
             }
             _ => return,
         }
         self.count("clock steps");
-        self.note(&format!(
-            "clocks are off by {} ms, and {:?}",
-            self.clocks.common_ms, self.clocks.odd
-        ));
+        self.note(&format!("clocks are off by {} ms, and {:?}", self.clocks.common_ms, self.clocks.odd));
     }
 
     fn level_in_force(&self) -> u32 {
         let lives = self.nodes.values().filter_map(|node| node.life.as_ref());
-        lives
-            .map(|life| life.state.read().meta.feature_level)
-            .max()
-            .unwrap_or(0)
+        lives.map(|life| life.state.read().meta.feature_level).max().unwrap_or(0)
     }
 
     /// Corrects all clocks.
@@ -116,15 +100,8 @@ impl World {
 
     /// Lets the leader compare the clocks, and append a step.
     pub fn steer_clock(&mut self, leader: u64) {
-        let (now, term, own) = (
-            self.boot_time(),
-            self.agreement.term,
-            (leader, self.system_clock(leader)),
-        );
-        let (voters, is_current) = (
-            Vec::from_iter(1..=self.plan.nodes),
-            self.leads_up_to_date(leader),
-        );
+        let (now, term, own) = (self.boot_time(), self.agreement.term, (leader, self.system_clock(leader)));
+        let (voters, is_current) = (Vec::from_iter(1..=self.plan.nodes), self.leads_up_to_date(leader));
         let Some(node) = self.nodes.get_mut(&leader) else {
             return;
         };
@@ -142,19 +119,8 @@ impl World {
         self.clocks.pending = None;
         if let Some(step) = life.clock.steer(own, &voters, now) {
             life.sequence += 1;
-            let request = RequestId {
-                node: leader,
-                incarnation: life.incarnation,
-                sequence: life.sequence,
-            };
-            self.push_entry(
-                leader,
-                vec![Proposal {
-                    request,
-                    command: encode_step(step),
-                }],
-                Vec::new(),
-            );
+            let request = RequestId { node: leader, incarnation: life.incarnation, sequence: life.sequence };
+            self.push_entry(leader, vec![Proposal { request, command: encode_step(step) }], Vec::new());
             self.clocks.pending = Some((term, self.agreement.last()));
         }
     }
@@ -164,28 +130,17 @@ impl World {
         let (real, date) = (self.plan.start_ms + self.now(), state.meta.now.0);
         let before = std::mem::replace(&mut self.clocks.date_ms, date);
         if !self.clocks.was_majority_wrong && (date > real + SLACK_MS || date + SLACK_MS < before) {
-            self.broken(
-                "cluster-time",
-                format!("a minority moved the date from {before} to {date} at {real}"),
-            );
+            self.broken("cluster-time", format!("a minority moved the date from {before} to {date} at {real}"));
         }
         // Catching up with what passed for an outage takes as long as the outage.
         if state.retention_now().0 > real + self.now() + SLACK_MS {
-            self.broken(
-                "early-retention",
-                format!("data expires by {} at {real}", state.retention_now()),
-            );
+            self.broken("early-retention", format!("data expires by {} at {real}", state.retention_now()));
         }
         for cdr in cdrs {
-            if cdr.ended_at < cdr.started_at
-                || cdr.ended_at.since(cdr.started_at) > self.now() + HOUR.unsigned_abs()
-            {
+            if cdr.ended_at < cdr.started_at || cdr.ended_at.since(cdr.started_at) > self.now() + HOUR.unsigned_abs() {
                 self.broken(
                     "call-duration",
-                    format!(
-                        "{} lasted from {} to {}",
-                        cdr.call, cdr.started_at, cdr.ended_at
-                    ),
+                    format!("{} lasted from {} to {}", cdr.call, cdr.started_at, cdr.ended_at),
                 );
             }
         }

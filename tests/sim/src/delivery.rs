@@ -6,9 +6,7 @@
 use std::collections::BTreeMap;
 
 use strowger_model::command::{Command, CrmChange, Reply, TaskChange, TaskReply};
-use strowger_model::conversation::{
-    ConversationAction, ConversationChange as Change, Medium, MessageId, read,
-};
+use strowger_model::conversation::{ConversationAction, ConversationChange as Change, Medium, MessageId, read};
 use strowger_model::crm::Record;
 use strowger_model::ids::{InteractionId, TaskId};
 use strowger_model::outbound::task::{TaskState, read_task};
@@ -49,26 +47,15 @@ impl World {
                 if reply.duplicate && matches!(**change, Change::Receive(_)) {
                     self.count("redeliveries");
                 }
-                let length = self
-                    .ledger
-                    .lengths
-                    .entry(reply.message.conversation)
-                    .or_default();
+                let length = self.ledger.lengths.entry(reply.message.conversation).or_default();
                 *length = reply.message.seq.max(*length);
-                if let Change::Act {
-                    action: ConversationAction::Merge(into),
-                    ..
-                } = **change
+                if let Change::Act { action: ConversationAction::Merge(into), .. } = **change
                     && !reply.duplicate
                 {
                     self.track_merge(reply.message, into);
                 }
-                if !reply.duplicate
-                    && matches!(&**change, Change::Receive(new) if new.routing.is_unrouted())
-                {
-                    self.ledger
-                        .handled
-                        .insert(reply.message.conversation, reply.message.seq);
+                if !reply.duplicate && matches!(&**change, Change::Receive(new) if new.routing.is_unrouted()) {
+                    self.ledger.handled.insert(reply.message.conversation, reply.message.seq);
                 }
                 self.track_message(change, reply.message)
             }
@@ -80,10 +67,7 @@ impl World {
         };
         let before = self.ledger.items.insert(text.clone(), item);
         if before.is_some_and(|before| before != item) && !self.is_released(text) {
-            self.broken(
-                "delivery",
-                format!("`{text}` is stored twice: {before:?}, {item:?}"),
-            );
+            self.broken("delivery", format!("`{text}` is stored twice: {before:?}, {item:?}"));
         }
     }
 
@@ -92,9 +76,7 @@ impl World {
         let ledger = &mut self.ledger;
         let offset = ledger.lengths.get(&into).copied().unwrap_or(0);
         ledger.lengths.insert(into, offset + last.seq);
-        if ledger.handled.get(&last.conversation) >= Some(&last.seq)
-            && ledger.handled.get(&into) >= Some(&offset)
-        {
+        if ledger.handled.get(&last.conversation) >= Some(&last.seq) && ledger.handled.get(&into) >= Some(&offset) {
             ledger.handled.insert(into, offset + last.seq);
         }
         for item in ledger.items.values_mut() {
@@ -102,44 +84,25 @@ impl World {
                 && id.conversation == last.conversation
             {
                 let copies = self.providers.delivered.remove(id);
-                *id = MessageId {
-                    conversation: into,
-                    seq: offset + id.seq,
-                };
-                self.providers
-                    .delivered
-                    .extend(copies.map(|copies| (*id, copies)));
+                *id = MessageId { conversation: into, seq: offset + id.seq };
+                self.providers.delivered.extend(copies.map(|copies| (*id, copies)));
             }
         }
         self.count("conversation merges");
     }
 
-    fn track_message<'c>(
-        &mut self,
-        change: &'c Change,
-        id: MessageId,
-    ) -> Option<(&'c String, Item)> {
+    fn track_message<'c>(&mut self, change: &'c Change, id: MessageId) -> Option<(&'c String, Item)> {
         match change {
             Change::Receive(new) => return Some((&new.content.text, Item::Inbound(id))),
             Change::Start(new) => return Some((&new.content.text, Item::Outbound(id))),
-            Change::Act {
-                action: ConversationAction::Send { content, .. },
-                ..
-            } => {
+            Change::Act { action: ConversationAction::Send { content, .. }, .. } => {
                 return Some((&content.text, Item::Outbound(id)));
             }
-            Change::Act {
-                action: ConversationAction::Close { .. },
-                ..
-            } => {
+            Change::Act { action: ConversationAction::Close { .. }, .. } => {
                 self.ledger.handled.insert(id.conversation, id.seq);
             }
             // A bounce counts from its commit: the simulated providers do not redeliver receipts.
-            Change::Receipt {
-                part,
-                error: Some(_),
-                ..
-            } => {
+            Change::Receipt { part, error: Some(_), .. } => {
                 for copies in self.providers.delivered.values_mut() {
                     copies.remove(part);
                 }
@@ -180,9 +143,7 @@ impl World {
             Item::Inbound(id) => {
                 stored(id)?;
                 let is_handled = self.ledger.handled.get(&id.conversation) >= Some(&id.seq);
-                is_handled
-                    .then_some("messages handled")
-                    .or_else(|| failed(id))
+                is_handled.then_some("messages handled").or_else(|| failed(id))
             }
             Item::Outbound(id) => {
                 stored(id)?;
@@ -192,17 +153,11 @@ impl World {
                 }
                 let copies = self.providers.delivered.get(&id);
                 let is_delivered = copies.is_some_and(|copies| !copies.is_empty());
-                is_delivered
-                    .then_some("outbox deliveries")
-                    .or_else(|| failed(id))
+                is_delivered.then_some("outbox deliveries").or_else(|| failed(id))
             }
             Item::CampaignLead(id) => {
                 let task = read_task(disk, &tenant(), id)?;
-                if task
-                    .attempts
-                    .iter()
-                    .any(|attempt| self.books.dialled.contains_key(&attempt.call))
-                {
+                if task.attempts.iter().any(|attempt| self.books.dialled.contains_key(&attempt.call)) {
                     return Some("leads dialled");
                 }
                 match task.state {
@@ -215,9 +170,7 @@ impl World {
             }
             Item::SalesLead => {
                 let records = accounts::all::<Record>(disk, Table::Record);
-                let mut notes = records
-                    .iter()
-                    .filter_map(|one| one.content.fields.get("note"));
+                let mut notes = records.iter().filter_map(|one| one.content.fields.get("note"));
                 notes.any(|note| note == text).then_some("sales leads")
             }
         }

@@ -28,12 +28,7 @@ pub struct Disk {
 impl Disk {
     /// The rows, with a layer above them for the writes of one entry.
     pub fn overlay(&self) -> Overlay<'_> {
-        Overlay {
-            base: self,
-            writes: BTreeMap::new(),
-            can_roll_back: false,
-            fails_next_read: Cell::new(false),
-        }
+        Overlay { base: self, writes: BTreeMap::new(), can_roll_back: false, fails_next_read: Cell::new(false) }
     }
 
     /// Writes the rows of the entry at `index`.
@@ -55,9 +50,7 @@ impl Disk {
 
     /// Rows up to this entry survive a power cut.
     pub fn synced(&self) -> u64 {
-        self.undo
-            .front()
-            .map_or(self.applied, |(before, _)| *before)
+        self.undo.front().map_or(self.applied, |(before, _)| *before)
     }
 
     /// Entries that a power failure may delete.
@@ -83,9 +76,7 @@ impl Disk {
 
     /// Every row, with its table and key.
     pub fn rows(&self) -> impl Iterator<Item = (Table, &[u8], &[u8])> {
-        self.rows
-            .iter()
-            .map(|((table, key), value)| (*table, key.as_slice(), value.as_slice()))
+        self.rows.iter().map(|((table, key), value)| (*table, key.as_slice(), value.as_slice()))
     }
 
     /// True when both hold the same rows, replies kept for repeated requests included.

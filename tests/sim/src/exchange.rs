@@ -137,13 +137,7 @@ pub fn far_of(checkpoint: &[u8]) -> Option<u64> {
 }
 
 fn ended(cause: Cause) -> LegEvent {
-    LegEvent::Ended {
-        sip_call_id: String::new(),
-        cause,
-        forward: Vec::new(),
-        other_than: None,
-        quality: None,
-    }
+    LegEvent::Ended { sip_call_id: String::new(), cause, forward: Vec::new(), other_than: None, quality: None }
 }
 
 /// Pause in ms before a message is repeated; `None` when it is given up (RFC 3261 §17.1.2.2,
@@ -172,9 +166,7 @@ impl SimLegs {
 
 impl Legs for SimLegs {
     fn resume(&self, call: &CallRow, leg: LegId, patient: bool) -> bool {
-        self.act(true, |world, node, life| {
-            world.resume(node, life, call, leg, patient)
-        })
+        self.act(true, |world, node, life| world.resume(node, life, call, leg, patient))
     }
 
     fn invite(&self, call: &CallRow, leg: LegId) {
@@ -202,9 +194,7 @@ impl Legs for SimLegs {
                 Some(entry) => LegEvent::Answered(entry.facts()),
                 // The caller's leg was lost when its admission was interrupted.
                 None => {
-                    own.legs
-                        .entry(leg)
-                        .or_insert_with(|| Entry::new(call.id, None, call.epoch, true));
+                    own.legs.entry(leg).or_insert_with(|| Entry::new(call.id, None, call.epoch, true));
                     ended(Cause::FAILURE)
                 }
             };
@@ -312,24 +302,13 @@ impl Legs for SimLegs {
 }
 
 impl World {
-    fn with_leg<T>(
-        &mut self,
-        node: u64,
-        life: u64,
-        leg: LegId,
-        act: impl FnOnce(&mut Entry) -> T,
-    ) -> Option<T> {
+    fn with_leg<T>(&mut self, node: u64, life: u64, leg: LegId, act: impl FnOnce(&mut Entry) -> T) -> Option<T> {
         self.life(node, life)?.legs.get_mut(&leg).map(act)
     }
 
     fn sender(&mut self, node: u64, life: u64, leg: LegId) -> Option<Sender> {
         let far = self.with_leg(node, life, leg, |entry| entry.far)??;
-        Some(Sender {
-            node,
-            life,
-            leg,
-            far,
-        })
+        Some(Sender { node, life, leg, far })
     }
 
     /// Sends a message about a leg.
@@ -405,11 +384,7 @@ impl World {
         let far = row.checkpoint.as_deref().and_then(far_of);
         let answered = row.seen == ObservedLegState::Answered;
         // The caller's INVITE was repeated before this and has become another call.
-        let taken = !answered
-            && own
-                .legs
-                .values()
-                .any(|entry| entry.far == far && !entry.ended);
+        let taken = !answered && own.legs.values().any(|entry| entry.far == far && !entry.ended);
         let mut entry = Entry::new(call.id, far.filter(|_| !taken), call.epoch, incoming);
         (entry.answered, entry.held) = (answered, row.held);
         entry.acked = answered;
@@ -418,10 +393,7 @@ impl World {
         let recent = now.since(row.answered_at.unwrap_or_default()) < PATIENCE;
         let is_recoverable = own.state.read().has_level(3)
             && answered
-            && matches!(
-                row.transport_role(),
-                LegRole::Agent(_) | LegRole::Extension(_)
-            );
+            && matches!(row.transport_role(), LegRole::Agent(_) | LegRole::Extension(_));
         own.legs.insert(leg, entry);
         let Some(far) = far.filter(|_| !taken) else {
             self.report(node, life, leg, ended(Cause::FAILURE));
@@ -440,11 +412,8 @@ impl World {
         }
         if is_recoverable && self.plan.loses_dialogs {
             self.report(node, life, leg, LegEvent::DialogLost);
-            let delay = if self.chance.once_in(500) {
-                2 * LEG_RECOVERY_MS
-            } else {
-                self.chance.span(100, LEG_RECOVERY_MS)
-            };
+            let delay =
+                if self.chance.once_in(500) { 2 * LEG_RECOVERY_MS } else { self.chance.span(100, LEG_RECOVERY_MS) };
             self.duty_after(delay, (node, life), leg, Duty::Recovered);
         }
         true
@@ -456,9 +425,7 @@ impl World {
             return;
         };
         let epoch = row.continued_epoch().unwrap_or(call.epoch);
-        let far = self
-            .invited_callee(leg, epoch)
-            .or_else(|| self.new_callee(&target.uri, call.address, (leg, epoch)));
+        let far = self.invited_callee(leg, epoch).or_else(|| self.new_callee(&target.uri, call.address, (leg, epoch)));
         let failover = {
             let Some(own) = self.life(node, life) else {
                 return;
@@ -511,11 +478,7 @@ impl World {
         let patience = if trunk { ENDING_TRUNK } else { ENDING };
         self.duty_after(patience, (node, life), leg, Duty::Force);
         if entry.incoming && !entry.answered {
-            let status = if (300..700).contains(&cause.status) {
-                cause.status
-            } else {
-                480
-            };
+            let status = if (300..700).contains(&cause.status) { cause.status } else { 480 };
             self.say(node, life, leg, FromExchange::Final(status));
             self.report(node, life, leg, ended(cause));
         } else if entry.answered {
@@ -553,10 +516,7 @@ impl World {
         };
         let state = own.state.read();
         let mut calls = state.calls.values();
-        calls.any(|call| {
-            call.leg(leg)
-                .is_some_and(|leg| matches!(leg.role, LegRole::Agent(_)))
-        })
+        calls.any(|call| call.leg(leg).is_some_and(|leg| matches!(leg.role, LegRole::Agent(_))))
     }
 
     /// A message leaves its node, unless the incarnation is over, stopped or without a lease, or
@@ -575,8 +535,8 @@ impl World {
             return;
         }
         // A CANCEL waits for the first response to its INVITE (RFC 3261 §9.1).
-        let early = matches!(message, FromExchange::Cancel(_))
-            && self.fars.get(&sender.far).is_some_and(|far| !far.is_rung());
+        let early =
+            matches!(message, FromExchange::Cancel(_)) && self.fars.get(&sender.far).is_some_and(|far| !far.is_rung());
         if early {
             if let Some(pause) = repeat_after(attempt) {
                 let pause = pause / 10;
@@ -595,20 +555,14 @@ impl World {
         let lost = !self.calm && self.chance.once_in(self.plan.lost);
         if !quiet {
             let fate = if lost { ", lost" } else { "" };
-            self.note(&format!(
-                "node {} -> far end {} of {}: {message:?}{fate}",
-                sender.node, sender.far, sender.leg
-            ));
+            self.note(&format!("node {} -> far end {} of {}: {message:?}{fate}", sender.node, sender.far, sender.leg));
         }
         if !quiet && !lost {
             let travel = self.chance.within(1, 20);
             return self.after(travel, Event::ToPhone(sender.far, message));
         }
         // If the ACK of a refusal is lost, the phone repeats the refusal and gets another ACK.
-        let once = matches!(
-            message,
-            FromExchange::Trying | FromExchange::Ringing | FromExchange::AckRefusal
-        );
+        let once = matches!(message, FromExchange::Trying | FromExchange::Ringing | FromExchange::AckRefusal);
         if let Some(pause) = repeat_after(attempt).filter(|_| !once) {
             self.after(pause, Event::Leave(sender, message, attempt + 1));
         }
@@ -678,11 +632,7 @@ impl World {
             }
             FromPhone::Change(held) if entry.answered && entry.ending.is_none() => {
                 self.with_leg(node, life, leg, |entry| entry.held = *held);
-                let event = LegEvent::Changed {
-                    held: *held,
-                    codec: None,
-                    checkpoint: entry.facts().checkpoint,
-                };
+                let event = LegEvent::Changed { held: *held, codec: None, checkpoint: entry.facts().checkpoint };
                 self.report(node, life, leg, event);
             }
             // The session of a leg that has ended is not refreshed.
@@ -727,12 +677,7 @@ impl World {
     fn answer_redial(&mut self, sender: Sender, entry: &Entry) {
         if entry.ending.is_none() {
             self.count("recovered legs");
-            self.report(
-                sender.node,
-                sender.life,
-                sender.leg,
-                LegEvent::Answered(entry.facts()),
-            );
+            self.report(sender.node, sender.life, sender.leg, LegEvent::Answered(entry.facts()));
         }
     }
 

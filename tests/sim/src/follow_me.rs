@@ -17,19 +17,13 @@ pub fn change(world: &mut World) -> Option<Command> {
         delay_ms: Some(world.chance.within(0, 1) * 3_000),
         ..FollowMeChange::default()
     };
-    act(Action::FollowMe {
-        extension: "1001".into(),
-        change,
-    })
+    act(Action::FollowMe { extension: "1001".into(), change })
 }
 
 impl World {
     /// A mobile that has answered may press a digit.
     pub fn may_confirm(&mut self, far: u64) {
-        let number = self
-            .fars
-            .get(&far)
-            .and_then(|far| far.phone.strip_prefix("beyond "));
+        let number = self.fars.get(&far).and_then(|far| far.phone.strip_prefix("beyond "));
         if number.is_some_and(|number| MOBILES.contains(&number))
             && let Some(digit) = self.chance.pick(&['1', '1', '2', '#']).copied()
         {

@@ -4,9 +4,7 @@ use std::collections::BTreeSet;
 
 use strowger_model::command::{AuthoredCommand, Command};
 use strowger_model::encoding::decode_row;
-use strowger_model::operations::idempotency::{
-    IdempotencyRow, KeyedRequest, KeyedResponse, KeyedStep,
-};
+use strowger_model::operations::idempotency::{IdempotencyRow, KeyedRequest, KeyedResponse, KeyedStep};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::security::access::{AuditRow, Author};
 
@@ -25,24 +23,16 @@ pub fn retry(world: &mut World) -> Command {
         execution: world.chance.within(0, 3) / 3,
     };
     match world.chance.within(0, 2) {
-        2 => Command::CompleteRequest(Box::new(KeyedResponse {
-            author,
-            request,
-            steps: 1,
-            status: 200,
-            response: None,
-        })),
+        2 => {
+            Command::CompleteRequest(Box::new(KeyedResponse { author, request, steps: 1, status: 200, response: None }))
+        }
         id => Command::Given(AuthoredCommand {
             author,
             what: OPERATION.to_owned(),
             on: label(request, id),
             command: Box::new(Command::Tick),
             reason: None,
-            idempotency: Some(Box::new(KeyedStep {
-                request,
-                id,
-                checkpoint: None,
-            })),
+            idempotency: Some(Box::new(KeyedStep { request, id, checkpoint: None })),
         }),
     }
 }
@@ -54,30 +44,18 @@ fn label(request: KeyedRequest, step: u64) -> String {
 impl World {
     /// No step ran twice or after the response, and every journalled step ran.
     pub fn check_idempotency(&mut self, disk: &impl RowsRead) {
-        let values = |table| {
-            disk.scan(table, &[], None, usize::MAX)
-                .into_iter()
-                .map(|(_, value)| value)
-        };
+        let values = |table| disk.scan(table, &[], None, usize::MAX).into_iter().map(|(_, value)| value);
         let mut effects = BTreeSet::new();
         for entry in values(Table::Audit).filter_map(|value| decode_row::<AuditRow>(&value)) {
             if entry.what == OPERATION && !effects.insert(entry.on.clone()) {
                 self.broken("idempotency", format!("{} ran twice", entry.on));
             }
         }
-        for row in
-            values(Table::Idempotency).filter_map(|value| decode_row::<IdempotencyRow>(&value))
-        {
+        for row in values(Table::Idempotency).filter_map(|value| decode_row::<IdempotencyRow>(&value)) {
             self.count("idempotency keys");
-            let is_lost = row
-                .steps
-                .iter()
-                .any(|step| !effects.contains(&label(row.request, step.id)));
+            let is_lost = row.steps.iter().any(|step| !effects.contains(&label(row.request, step.id)));
             if is_lost || row.status.is_some() && row.steps.len() > 1 {
-                self.broken(
-                    "idempotency",
-                    format!("the journal contradicts the effects: {row:?}"),
-                );
+                self.broken("idempotency", format!("the journal contradicts the effects: {row:?}"));
             }
         }
     }

@@ -1,9 +1,7 @@
 //! Runners and operators that race over a few job rows, from any node.
 
 use strowger_model::command::Command;
-use strowger_model::operations::job::{
-    Job, JobChange, JobKind, JobState, JobStatus, MAIL_TARGET, QueueId,
-};
+use strowger_model::operations::job::{Job, JobChange, JobKind, JobState, JobStatus, MAIL_TARGET, QueueId};
 use strowger_model::ports::RowsRead;
 use strowger_state::State;
 
@@ -20,11 +18,7 @@ pub fn change(world: &mut World) -> Option<Command> {
         0 => JobChange::Done(job.item),
         1 => JobChange::Retry(vec![job]),
         2 => JobChange::Discard(vec![job]),
-        _ => JobChange::Record(JobStatus::new(
-            job,
-            *world.chance.pick(&JobState::ALL)?,
-            "550",
-        )),
+        _ => JobChange::Record(JobStatus::new(job, *world.chance.pick(&JobState::ALL)?, "550")),
     };
     Some(Command::Jobs(queue(), change))
 }
@@ -39,15 +33,9 @@ impl World {
                 self.broken("jobs", format!("job {} has two rows", row.status.job.item));
             }
         }
-        let counted = state
-            .job_queues
-            .get(&queue)
-            .map_or(0, |row| row.dead_letters);
+        let counted = state.job_queues.get(&queue).map_or(0, |row| row.dead_letters);
         if counted != stored {
-            self.broken(
-                "jobs",
-                format!("{counted} dead letters counted, {stored} stored"),
-            );
+            self.broken("jobs", format!("{counted} dead letters counted, {stored} stored"));
         }
     }
 }

@@ -191,12 +191,7 @@ async fn play(plan: Plan) -> Outcome {
     sim.play(QUIET_START + plan.busy_ms).await;
     sim.world().calm_down();
     let mut until = QUIET_START + plan.busy_ms;
-    let phones = sim
-        .world()
-        .fars
-        .values()
-        .filter(|far| far.is_live())
-        .count();
+    let phones = sim.world().fars.values().filter(|far| far.is_live()).count();
     let last = until + REST_MAX + REST_PER_PHONE * phones as u64;
     loop {
         until += 5_000;

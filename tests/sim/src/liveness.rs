@@ -30,9 +30,7 @@ impl World {
     pub fn has_lease(&self, node: u64) -> bool {
         let life = self.nodes.get(&node).and_then(|node| node.life.as_ref());
         let now = self.boot_time();
-        life.is_some_and(|life| {
-            life.leases.is_valid(now) && !life.pulses.lease_remaining(now).is_zero()
-        })
+        life.is_some_and(|life| life.leases.is_valid(now) && !life.pulses.lease_remaining(now).is_zero())
     }
 
     /// The incarnation of `node` that has surely ended, as `observer` knows.
@@ -59,11 +57,7 @@ impl World {
         };
         let verdict = (life.incarnation, self.now());
         self.note(&format!("a firewall rejects connections to node {node}"));
-        for observer in self
-            .reached_by(node)
-            .into_iter()
-            .filter(|other| *other != node)
-        {
+        for observer in self.reached_by(node).into_iter().filter(|other| *other != node) {
             self.wrong_verdicts.insert((observer, node), verdict);
         }
     }
@@ -73,10 +67,7 @@ impl World {
         let mut verdicts = std::mem::take(&mut self.wrong_verdicts);
         verdicts.retain(|(observer, node), (incarnation, at)| {
             let is_held = Duration::from_millis(self.now() - *at) < limits::VERDICT_HOLD;
-            let is_same = self
-                .nodes
-                .get(node)
-                .is_some_and(|node| node.incarnation == *incarnation);
+            let is_same = self.nodes.get(node).is_some_and(|node| node.incarnation == *incarnation);
             is_same && (is_held || !self.is_linked(*observer, *node))
         });
         self.wrong_verdicts = verdicts;
@@ -84,11 +75,7 @@ impl World {
 
     /// True if some node learns from most voters that the leader is silent.
     pub fn is_leader_reported(&self) -> bool {
-        let is_reported = |leader| {
-            self.nodes
-                .keys()
-                .any(|node| self.is_reported(*node, leader))
-        };
+        let is_reported = |leader| self.nodes.keys().any(|node| self.is_reported(*node, leader));
         self.agreement.leader.is_some_and(is_reported)
     }
 
@@ -187,11 +174,7 @@ impl World {
         if let Some(confirmed) = confirmed
             && let Some(own) = self.nodes.get_mut(&node).and_then(|own| own.life.as_mut())
         {
-            own.check.get_or_insert(Check {
-                term,
-                confirmed,
-                end,
-            });
+            own.check.get_or_insert(Check { term, confirmed, end });
         }
         let travel = self.travel() + self.travel();
         self.after(travel, Event::Agreement(node, message));

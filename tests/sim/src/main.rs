@@ -33,11 +33,7 @@ struct Wanted {
 }
 
 fn wanted() -> Result<Wanted, String> {
-    let mut wanted = Wanted {
-        seeds: 100,
-        from: 1,
-        ..Wanted::default()
-    };
+    let mut wanted = Wanted { seeds: 100, from: 1, ..Wanted::default() };
     let mut words = std::env::args().skip(1);
     while let Some(word) = words.next() {
         match word.as_str() {
@@ -47,10 +43,7 @@ fn wanted() -> Result<Wanted, String> {
             "--channels" => wanted.channels = true,
             _ => {}
         }
-        if matches!(
-            word.as_str(),
-            "--trace" | "--first" | "--customers" | "--channels"
-        ) {
+        if matches!(word.as_str(), "--trace" | "--first" | "--customers" | "--channels") {
             continue;
         }
         let value = words.next().ok_or(format!("{word} wants a value"))?;
@@ -63,9 +56,7 @@ fn wanted() -> Result<Wanted, String> {
             *path = Some(PathBuf::from(value));
             continue;
         }
-        let number: u64 = value
-            .parse()
-            .map_err(|_| format!("not a number: {value}"))?;
+        let number: u64 = value.parse().map_err(|_| format!("not a number: {value}"))?;
         match word.as_str() {
             "--seeds" => wanted.seeds = number,
             "--from" => wanted.from = number,
@@ -84,18 +75,11 @@ fn plan(wanted: &Wanted, seed: u64) -> Plan {
         0 => Plan::short(seed),
         hours => Plan::long(seed, hours),
     };
-    Plan {
-        whole_trace: wanted.trace,
-        ..plan
-    }
+    Plan { whole_trace: wanted.trace, ..plan }
 }
 
 fn describe(outcome: &Outcome) -> String {
-    let longest: Vec<String> = outcome
-        .longest
-        .iter()
-        .map(|(property, ms)| format!("{property} {ms}"))
-        .collect();
+    let longest: Vec<String> = outcome.longest.iter().map(|(property, ms)| format!("{property} {ms}")).collect();
     format!(
         "seed {}: {} s simulated, {} calls, {} talked, {} for campaigns, {} cases, {} events, \
          {} entries, {} faults, {} elections, {:?}, trace {}; longest, ms: {}",
@@ -121,11 +105,7 @@ fn one(wanted: &Wanted, seed: u64) -> bool {
     if wanted.trace || outcome.broken.is_some() {
         print!("{}", outcome.trace);
     }
-    println!(
-        "{} ({:.1} s)",
-        describe(&outcome),
-        began.elapsed().as_secs_f64()
-    );
+    println!("{} ({:.1} s)", describe(&outcome), began.elapsed().as_secs_f64());
     if let Some((property, why)) = &outcome.broken {
         println!("seed {seed} breaks {property}: {why}");
     }
@@ -160,8 +140,7 @@ fn many(wanted: &Wanted) -> bool {
                             *most = (*most).max((ms, seed));
                         }
                     }
-                    if let (Some((property, why)), Ok(mut broken)) = (outcome.broken, broken.lock())
-                    {
+                    if let (Some((property, why)), Ok(mut broken)) = (outcome.broken, broken.lock()) {
                         println!("seed {seed} breaks {property}: {why}");
                         broken.push((seed, property));
                         if wanted.first {
@@ -220,10 +199,7 @@ fn record(wanted: &Wanted, folder: &Path) -> std::io::Result<()> {
     let seeds: Vec<u64> = (wanted.from..wanted.from + wanted.seeds).collect();
     let failed = Mutex::new(None);
     on_all_processors(&seeds, |seed| {
-        let plan = Plan {
-            whole_log: true,
-            ..plan(wanted, *seed)
-        };
+        let plan = Plan { whole_log: true, ..plan(wanted, *seed) };
         let record = decisions::record(&run(plan).log);
         let written = std::fs::write(folder.join(format!("seed-{seed}.jsonl")), record);
         if let (Err(error), Ok(mut failed)) = (written, failed.lock()) {
@@ -286,9 +262,5 @@ fn main() -> ExitCode {
         None if wanted.hours > 0 || wanted.customers => one(&wanted, wanted.from),
         None => many(&wanted),
     };
-    if fine {
-        ExitCode::SUCCESS
-    } else {
-        ExitCode::FAILURE
-    }
+    if fine { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

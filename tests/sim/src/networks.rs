@@ -26,13 +26,7 @@ pub fn extend(site: &mut Site, version: u64) {
     };
     let addresses: Vec<IpAddr> = hosts.iter().copied().map(carrier).collect();
     site.service_addresses.extend(&addresses);
-    site.networks.insert(
-        "carrier".into(),
-        NetworkSpec {
-            addresses,
-            peers: Vec::new(),
-        },
-    );
+    site.networks.insert("carrier".into(), NetworkSpec { addresses, peers: Vec::new() });
 }
 
 impl World {
@@ -46,16 +40,10 @@ impl World {
             for leg in call.legs.iter().filter(|leg| leg.is_live()) {
                 let new = || state.address_on_network(call.address, carrier(1), carrier(99));
                 let address = before.get(&(call.id, leg.id)).copied().unwrap_or_else(new);
-                if let Some(address) = address.filter(|one| state.holder(*one) != Some(call.owner))
-                {
-                    self.broken(
-                        "networks",
-                        format!("{} has lost its address {address}", leg.id),
-                    );
+                if let Some(address) = address.filter(|one| state.holder(*one) != Some(call.owner)) {
+                    self.broken("networks", format!("{} has lost its address {address}", leg.id));
                 }
-                self.books
-                    .carrier_addresses
-                    .insert((call.id, leg.id), address);
+                self.books.carrier_addresses.insert((call.id, leg.id), address);
             }
         }
     }

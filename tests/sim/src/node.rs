@@ -181,15 +181,8 @@ impl World {
     /// well.
     pub fn kill(&mut self, number: u64, power: bool, silent: bool) {
         let now = self.now();
-        let unsynced = self
-            .nodes
-            .get(&number)
-            .map_or(0, |node| node.disk.unsynced());
-        let lost = if power {
-            self.chance.within(0, u64::try_from(unsynced).unwrap_or(0))
-        } else {
-            0
-        };
+        let unsynced = self.nodes.get(&number).map_or(0, |node| node.disk.unsynced());
+        let lost = if power { self.chance.within(0, u64::try_from(unsynced).unwrap_or(0)) } else { 0 };
         let Some(node) = self.nodes.get_mut(&number) else {
             return;
         };
@@ -241,10 +234,7 @@ impl World {
             return;
         }
         let held = std::mem::take(&mut node.held);
-        self.note(&format!(
-            "node {number} goes on with {} waiting",
-            held.len()
-        ));
+        self.note(&format!("node {number} goes on with {} waiting", held.len()));
         for event in held {
             self.after(0, event);
         }
@@ -268,11 +258,7 @@ impl Door {
             let (tell, answer) = oneshot::channel();
             let life = world.life(self.0.node, self.0.life)?;
             life.tokens += 1;
-            let origin = Origin {
-                node: self.0.node,
-                life: self.0.life,
-                token: life.tokens,
-            };
+            let origin = Origin { node: self.0.node, life: self.0.life, token: life.tokens };
             life.waits.insert(origin.token, tell);
             let message = Message::Propose(origin, proposal);
             world.after(0, Event::Agreement(self.0.node, message));
@@ -299,11 +285,7 @@ impl Door {
                 None => perhaps = true,
             }
             if Instant::now() + RETRY_PAUSE >= until {
-                return if perhaps {
-                    Outcome::Unknown(request)
-                } else {
-                    Outcome::NoQuorum
-                };
+                return if perhaps { Outcome::Unknown(request) } else { Outcome::NoQuorum };
             }
             tokio::time::sleep(RETRY_PAUSE).await;
         }
@@ -320,28 +302,15 @@ impl Proposer for Door {
             let Some(sequence) = sequence else {
                 return std::future::pending().await;
             };
-            let request = RequestId {
-                node: self.0.node,
-                incarnation: self.0.life,
-                sequence,
-            };
+            let request = RequestId { node: self.0.node, incarnation: self.0.life, sequence };
             let command = self.0.sim.world().announce_own_level(self.0.node, command);
-            self.propose_as(Proposal { request, command }, deadline)
-                .await
+            self.propose_as(Proposal { request, command }, deadline).await
         })
     }
 
-    fn retry_proposal(
-        &self,
-        request: RequestId,
-        command: Vec<u8>,
-        deadline: Duration,
-    ) -> ProposeFuture<'_> {
+    fn retry_proposal(&self, request: RequestId, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
         Box::pin(async move {
-            match self
-                .propose_as(Proposal { request, command }, deadline)
-                .await
-            {
+            match self.propose_as(Proposal { request, command }, deadline).await {
                 Outcome::NoQuorum => Outcome::Unknown(request),
                 outcome => outcome,
             }
@@ -416,11 +385,7 @@ pub async fn start(sim: &Sim, number: u64) {
         }
         node.incarnation += 1;
         node.died_at = now;
-        let lived = Lived {
-            sim: sim.clone(),
-            node: number,
-            life: node.incarnation,
-        };
+        let lived = Lived { sim: sim.clone(), node: number, life: node.incarnation };
         let (state, wakes) = (SharedState::default(), WakeHub::default());
         let machine = ExchangeMachine::new(state.clone(), Box::new(wakes.clone()));
         let mut machine = machine.for_node(NodeId(number));
@@ -467,11 +432,7 @@ pub async fn start(sim: &Sim, number: u64) {
     let Ok(call_registry) = CallRegistry::start(NodeId(number), context).await else {
         return;
     };
-    let effects = Arc::new(SimEffects {
-        lived: lived.clone(),
-        state: state.clone(),
-        wakes: wakes.clone(),
-    });
+    let effects = Arc::new(SimEffects { lived: lived.clone(), state: state.clone(), wakes: wakes.clone() });
     let context = ActorContext::new(
         NodeId(number),
         Mode::Replicated(lived.life),
@@ -480,9 +441,7 @@ pub async fn start(sim: &Sim, number: u64) {
         wakes.clone(),
         effects,
     );
-    context
-        .connector_driver
-        .send_replace(Some(channels::connector::driver(lived.clone())));
+    context.connector_driver.send_replace(Some(channels::connector::driver(lived.clone())));
     let Ok(host) = ActorHost::start(context, call_registry.clone()).await else {
         return;
     };
@@ -564,21 +523,15 @@ async fn release(lived: Lived) {
         tokio::time::sleep(Duration::from_millis(50)).await;
         let waiting = lived.with(|life| {
             let state = life.state.read();
-            life.released
-                .retain(|leg| state.orphaned_legs.contains_key(leg));
-            (
-                life.released.iter().copied().collect::<Vec<_>>(),
-                life.commands.clone(),
-            )
+            life.released.retain(|leg| state.orphaned_legs.contains_key(leg));
+            (life.released.iter().copied().collect::<Vec<_>>(), life.commands.clone())
         });
         let Some((legs, commands)) = waiting else {
             return;
         };
         if !legs.is_empty() {
             // It is tried again until the rows are gone.
-            let _ = commands
-                .propose(&Command::Released { legs }, Duration::from_secs(1))
-                .await;
+            let _ = commands.propose(&Command::Released { legs }, Duration::from_secs(1)).await;
         }
     }
 }
@@ -593,9 +546,7 @@ impl World {
             let node = state.nodes.get(&NodeId(number));
             let up = node.is_some_and(|node| node.up && node.incarnation == life);
             let rows = state.addresses.values();
-            rows.filter(|row| up && row.holder == Some(NodeId(number)))
-                .map(|row| row.address)
-                .collect()
+            rows.filter(|row| up && row.holder == Some(NodeId(number))).map(|row| row.address).collect()
         };
         let before = std::mem::replace(&mut own.bound, held.clone());
         for address in before.difference(&held) {

@@ -22,21 +22,15 @@ pub const WAIT: Duration = Duration::from_secs(3);
 impl World {
     /// Any running node, whose commands are used.
     pub fn any_node(&mut self) -> Option<(u64, u64)> {
-        let alive: Vec<(u64, u64)> = self
-            .nodes
-            .iter()
-            .filter_map(|(n, node)| Some((*n, node.life.as_ref()?.incarnation)))
-            .collect();
+        let alive: Vec<(u64, u64)> =
+            self.nodes.iter().filter_map(|(n, node)| Some((*n, node.life.as_ref()?.incarnation))).collect();
         self.chance.pick(&alive).copied()
     }
 }
 
 impl Sim {
     /// Proposes the command that `choose` derives from the state of a random node. A failure is not retried.
-    pub fn propose_at_any_node(
-        &self,
-        choose: impl FnOnce(&mut World, u64, &State) -> Option<Command>,
-    ) {
+    pub fn propose_at_any_node(&self, choose: impl FnOnce(&mut World, u64, &State) -> Option<Command>) {
         let mut world = self.world();
         let Some((node, life)) = world.any_node() else {
             return;
@@ -66,11 +60,7 @@ pub fn operate(sim: &Sim) {
 
 /// An action as a command.
 pub fn act(action: Action) -> Option<Command> {
-    Some(Command::Act {
-        id: String::new(),
-        tenant: site::tenant(),
-        action,
-    })
+    Some(Command::Act { id: String::new(), tenant: site::tenant(), action })
 }
 
 fn choose(world: &mut World, state: &State) -> Option<Command> {
@@ -85,19 +75,14 @@ fn choose(world: &mut World, state: &State) -> Option<Command> {
     if agent.paused.is_some() || agent.manual_wrap_up.is_some() || !agent.signed_in {
         let agent = agent.id;
         let extension = None;
-        return act(
-            match state.agents[&(site::tenant(), agent.clone())].signed_in {
-                true => Action::Ready { agent },
-                false => Action::SignIn { agent, extension },
-            },
-        );
+        return act(match state.agents[&(site::tenant(), agent.clone())].signed_in {
+            true => Action::Ready { agent },
+            false => Action::SignIn { agent, extension },
+        });
     }
     if world.calm && agent.memberships.values().any(|member| !member.is_active()) {
         // Signing in again rejoins every queue.
-        return act(Action::SignIn {
-            agent: agent.id,
-            extension: None,
-        });
+        return act(Action::SignIn { agent: agent.id, extension: None });
     }
     if world.calm {
         // No node stays drained for ever.
@@ -123,13 +108,8 @@ fn choose(world: &mut World, state: &State) -> Option<Command> {
             act(Action::Membership(agent.id, change))
         }
         0..=9 => act(Action::SignOut { agent: agent.id }),
-        19 if state.has_level(3) && world.plan.customers == 0 => {
-            act(Action::StartWrapUp { agent: agent.id })
-        }
-        10..=19 => act(Action::Pause {
-            agent: agent.id,
-            reason: String::from("tea"),
-        }),
+        19 if state.has_level(3) && world.plan.customers == 0 => act(Action::StartWrapUp { agent: agent.id }),
+        10..=19 => act(Action::Pause { agent: agent.id, reason: String::from("tea") }),
         20..=24 => {
             let calls: Vec<_> = state.calls.keys().copied().collect();
             let call = *world.chance.pick(&calls)?;
@@ -154,12 +134,8 @@ fn choose(world: &mut World, state: &State) -> Option<Command> {
             act(Action::Drain { node, on })
         }
         // The campaign checks take every trunk leg for a customer.
-        46..=54 if state.has_level(3) && world.plan.customers == 0 => {
-            crate::follow_me::change(world)
-        }
-        55..=64 if state.has_level(3) && world.plan.customers == 0 => {
-            crate::call_control::command(world, state)
-        }
+        46..=54 if state.has_level(3) && world.plan.customers == 0 => crate::follow_me::change(world),
+        55..=64 if state.has_level(3) && world.plan.customers == 0 => crate::call_control::command(world, state),
         42..=44 => change_site(world, state),
         45 if state.has_level(3) => Some(Command::SipPasswordReset {
             tenant: site::tenant(),
@@ -204,17 +180,9 @@ pub async fn establish(sim: Sim) {
             })
         };
         if let Some((commands, site, times)) = first {
-            let command = Command::SiteApply(SiteApply {
-                site,
-                text: String::new(),
-                base: 0,
-                secrets: Vec::new(),
-                times,
-            });
-            if matches!(
-                commands.propose(&command, WAIT).await,
-                Ok(Reply::Site { .. })
-            ) {
+            let command =
+                Command::SiteApply(SiteApply { site, text: String::new(), base: 0, secrets: Vec::new(), times });
+            if matches!(commands.propose(&command, WAIT).await, Ok(Reply::Site { .. })) {
                 return customers::work::take_in(&sim).await;
             }
         }

@@ -46,10 +46,7 @@ pub enum FromPhone {
 impl FromPhone {
     /// True for messages that show that this end is over.
     pub fn is_end(&self) -> bool {
-        matches!(
-            self,
-            Self::Cancel | Self::AckRefusal | Self::Final(_) | Self::Bye | Self::Done | Self::Gone
-        )
+        matches!(self, Self::Cancel | Self::AckRefusal | Self::Final(_) | Self::Bye | Self::Done | Self::Gone)
     }
 
     /// True for messages that a phone repeats by itself: its requests until they are answered, and
@@ -58,13 +55,7 @@ impl FromPhone {
     fn is_repeated(&self) -> bool {
         matches!(
             self,
-            Self::Invite
-                | Self::Cancel
-                | Self::Answer
-                | Self::Final(_)
-                | Self::Bye
-                | Self::Change(_)
-                | Self::Refresh
+            Self::Invite | Self::Cancel | Self::Answer | Self::Final(_) | Self::Bye | Self::Change(_) | Self::Refresh
         )
     }
 }
@@ -256,17 +247,7 @@ impl World {
         }
         if to == crate::voicemail::NUMBER {
             let (at, zeroes_out) = (self.chance.span(500, 10_000), self.chance.once_in(300));
-            self.after(
-                at,
-                Event::Habit(
-                    far,
-                    if zeroes_out {
-                        Habit::Key('0')
-                    } else {
-                        Habit::HangUp
-                    },
-                ),
-            );
+            self.after(at, Event::Habit(far, if zeroes_out { Habit::Key('0') } else { Habit::HangUp }));
         }
         self.may_hold(far);
     }
@@ -287,22 +268,10 @@ impl World {
     }
 
     /// The far end of a leg that is to ring; `None` if no phone has that address.
-    pub fn new_callee(
-        &mut self,
-        uri: &str,
-        address: IpAddr,
-        (leg, epoch): (LegId, u32),
-    ) -> Option<u64> {
+    pub fn new_callee(&mut self, uri: &str, address: IpAddr, (leg, epoch): (LegId, u32)) -> Option<u64> {
         // There is a phone for each number behind the trunk.
-        let (name, host) = uri
-            .strip_prefix("sip:")?
-            .rsplit_once('@')
-            .unwrap_or(("", ""));
-        let phone = if host.starts_with("127.0.4.") {
-            format!("beyond {name}")
-        } else {
-            uri.to_owned()
-        };
+        let (name, host) = uri.strip_prefix("sip:")?.rsplit_once('@').unwrap_or(("", ""));
+        let phone = if host.starts_with("127.0.4.") { format!("beyond {name}") } else { uri.to_owned() };
         let far = self.add_far(&phone, false, address, "");
         if let Some(far) = self.fars.get_mut(&far) {
             (far.leg, far.invited_under, far.epoch) = (Some(leg), epoch, epoch);
@@ -521,18 +490,11 @@ impl World {
         if name.starts_with("beyond ") && self.is_carrier_down() {
             return self.after(5, Event::Habit(number, Habit::Refuse(OUTAGE_STATUS)));
         }
-        if name
-            .strip_prefix("beyond ")
-            .is_some_and(crate::customers::leads::is_dead)
-        {
+        if name.strip_prefix("beyond ").is_some_and(crate::customers::leads::is_dead) {
             return self.after(5, Event::Habit(number, Habit::Refuse(404)));
         }
         let agent = name.contains("agent");
-        let draw = if self.calm {
-            0
-        } else {
-            self.chance.within(0, 99)
-        };
+        let draw = if self.calm { 0 } else { self.chance.within(0, 99) };
         if draw >= 97 || name.ends_with(site::DEAD) {
             // No phone is there, and nothing answers.
             if let Some(far) = self.fars.get_mut(&number) {
@@ -597,8 +559,7 @@ impl World {
                 self.over(number);
                 self.send(number, FromPhone::Final(status), 0);
             }
-            (Habit::HangUp, Progress::Up)
-                if is_patient && far.incoming && !UNQUEUED.contains(&far.to.as_str()) => {}
+            (Habit::HangUp, Progress::Up) if is_patient && far.incoming && !UNQUEUED.contains(&far.to.as_str()) => {}
             (Habit::HangUp, Progress::Up) => {
                 self.over(number);
                 self.send(number, FromPhone::Bye, 0);
@@ -642,10 +603,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_refusal_is_repeated_until_its_ack_and_ringing_is_not() {
-        let sim = Sim::new(Plan {
-            lost: 1_000,
-            ..Plan::short(1)
-        });
+        let sim = Sim::new(Plan { lost: 1_000, ..Plan::short(1) });
         let far = {
             let mut world = sim.world();
             let address = IpAddr::from([127, 0, 1, 1]);

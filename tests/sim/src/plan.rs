@@ -52,11 +52,7 @@ pub struct Plan {
 impl Plan {
     /// The short run of a seed: some two minutes with faults, then without. Every eighth seed has channels.
     pub fn short(seed: u64) -> Self {
-        if seed.is_multiple_of(8) {
-            Self::with_channels(seed)
-        } else {
-            Self::voice(seed)
-        }
+        if seed.is_multiple_of(8) { Self::with_channels(seed) } else { Self::voice(seed) }
     }
 
     /// A short run with conversations, a predictive campaign and erasures.

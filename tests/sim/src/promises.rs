@@ -59,16 +59,13 @@ impl World {
         }
         for (call, legs) in before {
             let row = state.calls.get(&call);
-            let is_lost = row.and_then(|row| row.leg(legs.1)).is_some_and(|leg| {
-                leg.recovery_until.is_some() && leg.cause == Some(Cause::SILENCE)
-            });
+            let is_lost = row
+                .and_then(|row| row.leg(legs.1))
+                .is_some_and(|leg| leg.recovery_until.is_some() && leg.cause == Some(Cause::SILENCE));
             match after.get(&call) {
                 Some(now) if *now == legs => {}
-                _ if is_lost && row.is_some_and(|row| !row.is_over()) => {
-                    self.count("rescued callers")
-                }
-                _ if transferred.contains(&call)
-                    && state.calls.get(&call).is_some_and(|row| !row.is_over()) => {}
+                _ if is_lost && row.is_some_and(|row| !row.is_over()) => self.count("rescued callers"),
+                _ if transferred.contains(&call) && state.calls.get(&call).is_some_and(|row| !row.is_over()) => {}
                 Some((_, far)) => {
                     let why = format!("entry {index}: {call} talks to {far} after {}", legs.1);
                     self.broken("one-agent", why);

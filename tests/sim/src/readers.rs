@@ -38,15 +38,8 @@ pub struct Readers {
 impl Readers {
     /// The readers of the run of this seed.
     pub fn new(seed: u64) -> Self {
-        let reader = |n| Reader {
-            chance: Chance::new(seed ^ (0xE7E7 + n)),
-            node: 1,
-            seen: Vec::new(),
-        };
-        Self {
-            all: (0..READERS).map(reader).collect(),
-            redacted: BTreeSet::new(),
-        }
+        let reader = |n| Reader { chance: Chance::new(seed ^ (0xE7E7 + n)), node: 1, seen: Vec::new() };
+        Self { all: (0..READERS).map(reader).collect(), redacted: BTreeSet::new() }
     }
 
     /// An erasure rewrites these rows.
@@ -70,8 +63,7 @@ impl Reader {
             let page = disk.scan(Table::Event, &[], last, PAGE);
             let whole = page.len() < PAGE;
             let rows = page.into_iter();
-            self.seen
-                .extend(rows.map(|(key, value)| (key, hash(&value))));
+            self.seen.extend(rows.map(|(key, value)| (key, hash(&value))));
             if whole {
                 return;
             }
@@ -87,8 +79,7 @@ impl Reader {
         if let Some((told, seen)) = told.iter().zip(seen).find(|(told, seen)| told != seen) {
             return Some(format!("{:?} was read where {:?} is told", seen.0, told.0));
         }
-        (told.len() != seen.len())
-            .then(|| format!("{} were read where {} are told", seen.len(), told.len()))
+        (told.len() != seen.len()).then(|| format!("{} were read where {} are told", seen.len(), told.len()))
     }
 }
 
@@ -118,10 +109,7 @@ impl World {
     pub fn check_events(&mut self) {
         let mut wrong = None;
         for (number, node) in &self.nodes {
-            let rows = node
-                .disk
-                .scan(Table::Event, &[], None, usize::MAX)
-                .into_iter();
+            let rows = node.disk.scan(Table::Event, &[], None, usize::MAX).into_iter();
             let told: Vec<_> = rows.map(|(key, value)| (key, hash(&value))).collect();
             for (n, reader) in self.readers.all.iter_mut().enumerate() {
                 reader.read(&node.disk);
@@ -150,17 +138,10 @@ mod tests {
 
     #[test]
     fn missing_doubled_and_different_events_are_found() {
-        let mut reader = Reader {
-            chance: Chance::new(1),
-            node: 1,
-            seen: told(0..9),
-        };
+        let mut reader = Reader { chance: Chance::new(1), node: 1, seen: told(0..9) };
         assert_eq!(reader.differs(&told(0..9)), None);
         assert_eq!(reader.differs(&told(4..9)), None, "older ones are gone");
-        assert!(
-            reader.differs(&told(0..10)).is_some(),
-            "the last is missing"
-        );
+        assert!(reader.differs(&told(0..10)).is_some(), "the last is missing");
         assert!(reader.differs(&told(0..8)).is_some(), "one too many");
         reader.seen[5].1 = 77;
         assert!(reader.differs(&told(0..9)).is_some(), "another was told");

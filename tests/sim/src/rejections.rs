@@ -39,10 +39,7 @@ impl World {
             && arrived.received_at.is_some()
             && let Some(far) = arrived.checkpoint.as_deref().and_then(far_of)
         {
-            self.checks
-                .rejections
-                .invites
-                .insert(*call, (far, proposer));
+            self.checks.rejections.invites.insert(*call, (far, proposer));
         }
     }
 
@@ -60,15 +57,9 @@ impl World {
     pub fn check_not_rejected(&mut self, call: &CallRow) {
         let all = &self.checks.rejections;
         if let Some(at) = all.rejected_at(call.id)
-            && all
-                .resumed
-                .get(&call.id)
-                .is_none_or(|resumed| *resumed > at + SKEW_MS)
+            && all.resumed.get(&call.id).is_none_or(|resumed| *resumed > at + SKEW_MS)
         {
-            self.broken(
-                "rejected-call",
-                format!("{} goes on after its rejection at {at} ms", call.id),
-            );
+            self.broken("rejected-call", format!("{} goes on after its rejection at {at} ms", call.id));
         }
     }
 }

@@ -71,10 +71,7 @@ impl World {
             return;
         };
         if let Some(leg) = leg
-            && own
-                .legs
-                .get(&leg)
-                .is_some_and(|entry| entry.far == Some(far))
+            && own.legs.get(&leg).is_some_and(|entry| entry.far == Some(far))
         {
             self.heard_end(far, (node, life), message);
             return self.signal(node, life, leg, message);
@@ -132,12 +129,7 @@ impl World {
             None if leg.index() <= applied => self.nowhere(node, life, (leg, far), message),
             // The leg is being resumed here, or this node has not applied its call yet.
             _ if looks < LOOKS => {
-                let sender = Sender {
-                    node,
-                    life,
-                    leg,
-                    far,
-                };
+                let sender = Sender { node, life, leg, far };
                 let seek = Duty::Seek(message.clone(), looks + 1);
                 self.after(LOOK_AGAIN, Event::Duty(sender, seek));
             }
@@ -147,12 +139,7 @@ impl World {
 
     /// A response for which there is no leg here.
     pub fn reply(&mut self, node: u64, life: u64, far: u64, message: FromExchange) {
-        let sender = Sender {
-            node,
-            life,
-            leg: LegId::default(),
-            far,
-        };
+        let sender = Sender { node, life, leg: LegId::default(), far };
         self.leave(sender, message, 0);
     }
 
@@ -205,8 +192,7 @@ impl World {
                     && !own.told.contains(&row.leg)
             });
             let far = |bytes: &Option<Vec<u8>>| bytes.as_deref().and_then(far_of);
-            mine.map(|row| (row.leg, row.epoch, far(&row.checkpoint), row.address))
-                .collect()
+            mine.map(|row| (row.leg, row.epoch, far(&row.checkpoint), row.address)).collect()
         };
         own.told.extend(rows.iter().map(|row| row.0));
         for (leg, epoch, dialog, _) in rows {
@@ -215,9 +201,7 @@ impl World {
                 None => FromExchange::Cancel(epoch),
             };
             let far = dialog.or_else(|| self.far_of.get(&leg).copied());
-            self.note(&format!(
-                "node {node} tells {far:?} that {leg} is left over"
-            ));
+            self.note(&format!("node {node} tells {far:?} that {leg} is left over"));
             if let Some(far) = far {
                 self.reply(node, life, far, message);
             }

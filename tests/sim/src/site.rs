@@ -7,9 +7,8 @@ use std::net::IpAddr;
 use strowger_model::ids::{AgentId, BlobId, Extension, QueueName, TenantId};
 use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::site::{
-    AgentSpec, Callback, CallbackOrder, CallerId, DigestAlgorithm, ExtensionSpec, FailoverMode,
-    NumberSpec, Numbering, QueueSpec, RouteSpec, Site, Strategy, Target, Treatment, TrunkSpec,
-    WeightedEntry,
+    AgentSpec, Callback, CallbackOrder, CallerId, DigestAlgorithm, ExtensionSpec, FailoverMode, NumberSpec, Numbering,
+    QueueSpec, RouteSpec, Site, Strategy, Target, Treatment, TrunkSpec, WeightedEntry,
 };
 
 use crate::plan::Plan;
@@ -124,16 +123,9 @@ pub fn site(plan: &Plan, version: u64, level: u32) -> Site {
     // An agent ID and an extension that are removed and reused.
     if level >= 3 && version % 2 == 1 {
         let extension = Extension::from(TEMP_EXTENSION);
-        site.extensions
-            .insert(extension.clone(), ExtensionSpec::default());
-        site.agents.insert(
-            "temp".into(),
-            AgentSpec {
-                extension: Some(extension),
-                qualify_s: 0,
-                ..AgentSpec::default()
-            },
-        );
+        site.extensions.insert(extension.clone(), ExtensionSpec::default());
+        site.agents
+            .insert("temp".into(), AgentSpec { extension: Some(extension), qualify_s: 0, ..AgentSpec::default() });
     }
     site
 }
@@ -197,18 +189,9 @@ fn centre(plan: &Plan, version: u64) -> Site {
         };
         (agent_id(n), spec)
     });
-    let mut sales = queue(
-        Strategy::RoundRobin,
-        12_000 + version * 1_000,
-        0,
-        CallbackOrder::Agent,
-    );
+    let mut sales = queue(Strategy::RoundRobin, 12_000 + version * 1_000, 0, CallbackOrder::Agent);
     sales.agent_announcement = Some(BlobId([3; 32]));
-    let strategy = if version.is_multiple_of(2) {
-        Strategy::LongestIdle
-    } else {
-        Strategy::FewestCalls
-    };
+    let strategy = if version.is_multiple_of(2) { Strategy::LongestIdle } else { Strategy::FewestCalls };
     Site {
         tenant: tenant(),
         domain: "acme.example".to_string(),
@@ -240,15 +223,9 @@ fn centre(plan: &Plan, version: u64) -> Site {
             ),
         ]),
         queues: BTreeMap::from([
-            (
-                QueueName::from("support"),
-                queue(strategy, 15_000, 3_000, CallbackOrder::Customer),
-            ),
+            (QueueName::from("support"), queue(strategy, 15_000, 3_000, CallbackOrder::Customer)),
             (QueueName::from("sales"), sales),
-            (
-                QueueName::from("all"),
-                queue(Strategy::RingAll, 10_000, 1_000, CallbackOrder::Customer),
-            ),
+            (QueueName::from("all"), queue(Strategy::RingAll, 10_000, 1_000, CallbackOrder::Customer)),
         ]),
         agents: agents.collect(),
         pauses: Vec::new(),
@@ -256,9 +233,7 @@ fn centre(plan: &Plan, version: u64) -> Site {
         trunks: BTreeMap::from([(
             "out".into(),
             TrunkSpec {
-                destinations: TRUNK
-                    .map(|uri| WeightedEntry::unweighted(uri.to_string()))
-                    .to_vec(),
+                destinations: TRUNK.map(|uri| WeightedEntry::unweighted(uri.to_string())).to_vec(),
                 sources: Vec::new(),
                 channels: 5,
                 cps: 0,

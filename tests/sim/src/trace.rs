@@ -17,10 +17,7 @@ pub struct Trace {
 impl Trace {
     /// An empty trace that keeps every line (`whole`), or the last ones.
     pub fn new(whole: bool) -> Self {
-        Self {
-            whole,
-            ..Self::default()
-        }
+        Self { whole, ..Self::default() }
     }
 
     /// Adds a line.

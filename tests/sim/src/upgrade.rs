@@ -12,11 +12,7 @@ use crate::world::{Event, World};
 impl World {
     /// Schedules the upgrade of a node. All are upgraded within the first half of the faults.
     pub fn schedule_upgrade(&mut self, number: u64) {
-        if self
-            .nodes
-            .get(&number)
-            .is_some_and(|node| node.level < FEATURE_LEVEL)
-        {
+        if self.nodes.get(&number).is_some_and(|node| node.level < FEATURE_LEVEL) {
             let slot = self.plan.busy_ms / 2 / self.plan.nodes;
             let pause = self.chance.within(slot / 2, slot);
             self.after(pause, Event::Upgrade(number));
@@ -37,10 +33,7 @@ impl World {
 
     /// Replaces the level in an old node's `NodeUp`, which the cluster duties take from the build.
     pub fn announce_own_level(&self, number: u64, encoded: Vec<u8>) -> Vec<u8> {
-        if let Some(node) = self
-            .nodes
-            .get(&number)
-            .filter(|node| node.level < FEATURE_LEVEL)
+        if let Some(node) = self.nodes.get(&number).filter(|node| node.level < FEATURE_LEVEL)
             && let Some(mut command) = decode_command(&encoded)
             && let Command::NodeUp { level, .. } = &mut command
         {

@@ -19,10 +19,7 @@ pub fn extend(site: &mut Site) {
         ..MailboxSpec::for_owner(MailboxOwner::Extension(OWNER.into()))
     };
     site.mailboxes.all.insert(OWNER.into(), spec);
-    let number = NumberSpec {
-        target: Target::Script(Script::Mailbox(OWNER.into())),
-        ..site.numbers["4002"].clone()
-    };
+    let number = NumberSpec { target: Target::Script(Script::Mailbox(OWNER.into())), ..site.numbers["4002"].clone() };
     site.numbers.insert(NUMBER.into(), number);
 }
 
@@ -31,18 +28,8 @@ pub fn change(world: &mut World, state: &State) -> Option<Command> {
     let row = state.messages.values().next_back()?;
     let (tenant, message) = (tenant(), row.id);
     Some(match world.chance.within(0, 5) {
-        0 => Command::VoicemailPinReset {
-            tenant,
-            extension: OWNER.into(),
-        },
-        1 => Command::Message {
-            tenant,
-            message,
-            change: VoicemailChange::Keep(!row.is_kept),
-        },
-        draw => Command::VoicemailScreened {
-            message,
-            is_silent: draw > 3,
-        },
+        0 => Command::VoicemailPinReset { tenant, extension: OWNER.into() },
+        1 => Command::Message { tenant, message, change: VoicemailChange::Keep(!row.is_kept) },
+        draw => Command::VoicemailScreened { message, is_silent: draw > 3 },
     })
 }

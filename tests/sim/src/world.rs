@@ -191,9 +191,7 @@ impl Sim {
             chance: Chance::new(plan.seed),
             trace: Trace::new(plan.whole_trace),
             agreement: Agreement::new(plan.nodes),
-            nodes: (1..=plan.nodes)
-                .map(|n| (n, Node::new(plan.first_level)))
-                .collect(),
+            nodes: (1..=plan.nodes).map(|n| (n, Node::new(plan.first_level))).collect(),
             cuts: BTreeMap::new(),
             clocks: crate::clocks::Clocks::default(),
             wrong_verdicts: BTreeMap::new(),
@@ -217,10 +215,7 @@ impl Sim {
             sequence: 0,
             plan,
         };
-        Self {
-            world: Arc::new(Mutex::new(world)),
-            stirred: Arc::new(Notify::new()),
-        }
+        Self { world: Arc::new(Mutex::new(world)), stirred: Arc::new(Notify::new()) }
     }
 
     /// The world. The lock is never held across an await.
@@ -329,10 +324,6 @@ impl World {
 
     /// How long a message between nodes takes, in ms. Jitter ends with the faults, which saves timer wake-ups.
     pub fn travel(&mut self) -> u64 {
-        if self.calm {
-            1
-        } else {
-            self.chance.within(1, 3)
-        }
+        if self.calm { 1 } else { self.chance.within(1, 3) }
     }
 }

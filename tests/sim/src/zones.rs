@@ -28,39 +28,23 @@ pub struct Placements {
 /// Four addresses prefer a building. Load balancing places the others.
 pub fn extend(site: &mut Site) {
     let zones = BUILDINGS.into_iter().cycle().map(str::to_owned);
-    site.preferred_zones = site
-        .service_addresses
-        .iter()
-        .copied()
-        .zip(zones)
-        .take(4)
-        .collect();
+    site.preferred_zones = site.service_addresses.iter().copied().zip(zones).take(4).collect();
     site.failback_ms = Some(FAILBACK_MS);
 }
 
 /// The report of a node whose zone is not known yet.
 pub fn report(plan: &Plan, state: &State) -> Option<Command> {
-    let node = state
-        .nodes
-        .values()
-        .find(|node| node.up && node.zone().is_none())?;
+    let node = state.nodes.values().find(|node| node.up && node.zone().is_none())?;
     (plan.zones && state.has_level(3)).then(|| Command::HostTold {
         node: node.id,
         incarnation: node.incarnation,
-        host: HostReport {
-            zone: Some(zone_of(plan, node.id.0).to_owned()),
-            ..node.host.clone()
-        },
+        host: HostReport { zone: Some(zone_of(plan, node.id.0).to_owned()), ..node.host.clone() },
     })
 }
 
 /// The last node breaks the tie between the buildings.
 fn zone_of(plan: &Plan, node: u64) -> &'static str {
-    if node == plan.nodes {
-        "third"
-    } else {
-        BUILDINGS[usize::from(node.is_multiple_of(2))]
-    }
+    if node == plan.nodes { "third" } else { BUILDINGS[usize::from(node.is_multiple_of(2))] }
 }
 
 impl World {
@@ -80,8 +64,7 @@ impl World {
                 self.after(lasts + boot, Event::Start(node));
             } else {
                 for other in &outside {
-                    self.cuts
-                        .extend([((node, *other), until), ((*other, node), until)]);
+                    self.cuts.extend([((node, *other), until), ((*other, node), until)]);
                 }
             }
         }
@@ -93,35 +76,21 @@ impl World {
         if !self.plan.zones || state.addresses.values().any(|row| row.membership.is_some()) {
             return;
         }
-        let holders = state
-            .addresses
-            .values()
-            .filter_map(|row| Some((row.address, row.holder?)));
-        let current = Placements {
-            nodes: (*state.nodes).clone(),
-            holders: holders.collect(),
-        };
+        let holders = state.addresses.values().filter_map(|row| Some((row.address, row.holder?)));
+        let current = Placements { nodes: (*state.nodes).clone(), holders: holders.collect() };
         let before = std::mem::replace(&mut self.checks.placements, current);
-        let is_steady = |node: &NodeRow| {
-            node.up && !node.is_leaving() && before.nodes.get(&node.id) == Some(node)
-        };
-        let has_intact_zone = state.serving_zones().into_iter().any(|zone| {
-            state
-                .nodes
-                .values()
-                .filter(|node| node.zone() == Some(zone))
-                .all(is_steady)
-        });
+        let is_steady = |node: &NodeRow| node.up && !node.is_leaving() && before.nodes.get(&node.id) == Some(node);
+        let has_intact_zone = state
+            .serving_zones()
+            .into_iter()
+            .any(|zone| state.nodes.values().filter(|node| node.zone() == Some(zone)).all(is_steady));
         for (address, from) in &before.holders {
             let Some(to) = state.holder(*address).filter(|to| to != from) else {
                 continue;
             };
             let (from, to) = (&state.nodes[from], &state.nodes[&to]);
             let preferred = state.placement().preferred_zone(&state.addresses[address]);
-            let why = format!(
-                "entry {index}: {address} moved from {} to {}",
-                from.id, to.id
-            );
+            let why = format!("entry {index}: {address} moved from {} to {}", from.id, to.id);
             if from.zone() == to.zone() {
                 let was_zoned = before.nodes[&from.id].zone().is_some();
                 if !from.up && was_zoned && is_steady(to) && has_intact_zone {

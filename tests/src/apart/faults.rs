@@ -140,8 +140,7 @@ impl Apart {
 
     fn nft(&self, number: u8, script: &str) {
         let mut command = std::process::Command::new("ip");
-        let (code, _, err) =
-            run(command.args(["netns", "exec", &self.namespace(number), "nft", script]));
+        let (code, _, err) = run(command.args(["netns", "exec", &self.namespace(number), "nft", script]));
         assert_eq!(code, 0, "nft: {err}");
     }
 
@@ -152,9 +151,6 @@ impl Apart {
 
     /// Ends a node with SIGTERM and waits until it is gone.
     pub fn end(&mut self, number: u8) {
-        self.nodes[at(number)]
-            .take()
-            .expect("the node runs")
-            .terminate();
+        self.nodes[at(number)].take().expect("the node runs").terminate();
     }
 }

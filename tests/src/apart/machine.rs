@@ -23,9 +23,7 @@ impl Disk {
         std::fs::create_dir_all(folder).expect("a temporary folder is writable");
         let mut mount = Command::new("mount");
         let size = format!("size={megabytes}m");
-        mount
-            .args(["-t", "tmpfs", "-o", &size, "tmpfs"])
-            .arg(folder);
+        mount.args(["-t", "tmpfs", "-o", &size, "tmpfs"]).arg(folder);
         if mount.status().is_ok_and(|status| status.success()) {
             return Some(Self(folder.to_owned()));
         }
@@ -37,10 +35,7 @@ impl Disk {
     /// frees room.
     pub fn fill(&self) {
         let mut options = File::options();
-        let file = options
-            .create(true)
-            .append(true)
-            .open(self.0.join("ballast"));
+        let file = options.create(true).append(true).open(self.0.join("ballast"));
         let mut file = file.expect("there is room for a name");
         let filled = std::io::copy(&mut std::io::repeat(0), &mut file);
         assert!(filled.is_err(), "the disk has an end");

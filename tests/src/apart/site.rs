@@ -50,9 +50,7 @@ impl Site {
 
     /// One device takes the calls of all these extensions (`3001-3099`).
     pub fn device(self, range: &str, at: SocketAddr) -> Self {
-        self.and(&format!(
-            "[[extension]]\nrange = \"{range}\"\ncontact = \"sip:{{id}}@{at}\"\nqualify_s = 0\n"
-        ))
+        self.and(&format!("[[extension]]\nrange = \"{range}\"\ncontact = \"sip:{{id}}@{at}\"\nqualify_s = 0\n"))
     }
 
     /// A queue with music. Its agents have `wrap_s` seconds of wrap-up, and are paused after this
@@ -74,9 +72,7 @@ impl Site {
 
     /// An agent of the queue at an extension.
     pub fn agent(self, id: &str, extension: &str, queue: &str) -> Self {
-        self.and(&format!(
-            "[[agent]]\nid = \"{id}\"\nextension = \"{extension}\"\nqueues = [\"{queue}\"]\n"
-        ))
+        self.and(&format!("[[agent]]\nid = \"{id}\"\nextension = \"{extension}\"\nqueues = [\"{queue}\"]\n"))
     }
 
     /// Agents of the queue (`s001-s006`) at one device.
@@ -89,9 +85,7 @@ impl Site {
 
     /// Callers of 4008 wait in `main` for agent a1 at extension 1001.
     pub fn with_one_agent(self) -> Self {
-        self.number("4008", "main")
-            .queue("main", 1, 3)
-            .agent("a1", "1001", "main")
+        self.number("4008", "main").queue("main", 1, 3).agent("a1", "1001", "main")
     }
 
     /// The file.
@@ -107,9 +101,6 @@ pub fn secret(extension: &str) -> String {
 
 /// The passwords of all extensions that register, for `strowger extension import`.
 pub fn passwords() -> String {
-    let rows = (1_001..=1_040)
-        .map(|extension: u32| format!("{extension},{}\n", secret(&extension.to_string())));
-    std::iter::once("extension,password\n".to_owned())
-        .chain(rows)
-        .collect()
+    let rows = (1_001..=1_040).map(|extension: u32| format!("{extension},{}\n", secret(&extension.to_string())));
+    std::iter::once("extension,password\n".to_owned()).chain(rows).collect()
 }

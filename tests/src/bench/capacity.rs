@@ -76,11 +76,7 @@ impl Costs {
             self.measured_calls
         );
         let max = self.max_agents();
-        for agents in AGENTS
-            .into_iter()
-            .filter(|agents| *agents < max)
-            .chain([max])
-        {
+        for agents in AGENTS.into_iter().filter(|agents| *agents < max).chain([max]) {
             let calls_per_year = agents * CALLS_PER_AGENT_DAY * WORKING_DAYS;
             let [threads, memory, network, databases, recordings] = [
                 agents * self.call_cpu_percent / MEDIA_LIMIT_PERCENT,
@@ -91,10 +87,7 @@ impl Costs {
             ]
             .map(f64::ceil);
             let cores = threads * CORES_PER_MEDIA_THREAD;
-            let _ = writeln!(
-                text,
-                "| {agents} | {cores} | {memory} | {network} | {databases} | {recordings} |"
-            );
+            let _ = writeln!(text, "| {agents} | {cores} | {memory} | {network} | {databases} | {recordings} |");
         }
         text
     }

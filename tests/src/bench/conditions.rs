@@ -52,10 +52,7 @@ impl Build {
         let hardware = hardware();
         let (_, compiler, _) = run(Command::new("rustc").arg("--version"));
         let tuned = variable("TUNED").map_or("", |_| " with PGO, unlike the baseline");
-        let description = format!(
-            "commit {commit:.8} (release build{tuned}), {}",
-            compiler.trim()
-        );
+        let description = format!("commit {commit:.8} (release build{tuned}), {}", compiler.trim());
         let binaries = BINARIES.map(|name| checksum(fs::read(programs::path(name)).expect(name)));
         Self {
             key: key(&commit, &description, &hardware),
@@ -83,13 +80,7 @@ pub(super) fn measured_commit(root: &Path) -> Option<String> {
 /// Ignores what `make bench` itself writes.
 pub(super) fn uncommitted(root: &Path) -> Option<String> {
     let (code, changes, error) = run(Command::new("git")
-        .args([
-            "status",
-            "--porcelain",
-            "--untracked-files=normal",
-            "--",
-            ".",
-        ])
+        .args(["status", "--porcelain", "--untracked-files=normal", "--", "."])
         .args(GENERATED.map(|path| format!(":!{path}")))
         .arg(format!(":!{RESULTS}"))
         .current_dir(root));
@@ -120,10 +111,7 @@ fn not_a_release_build(root: &Path, commit: &str) -> Vec<String> {
     for directory in directories.chain(variable("CARGO_HOME").map(PathBuf::from)) {
         let path = directory.join("config.toml");
         let text = fs::read_to_string(&path).unwrap_or_default();
-        if ["profile.release", "profile.bench", "rustflags"]
-            .iter()
-            .any(|key| text.contains(key))
-        {
+        if ["profile.release", "profile.bench", "rustflags"].iter().any(|key| text.contains(key)) {
             objections.push(format!("{} changes the release build", path.display()));
         }
     }
@@ -139,14 +127,10 @@ pub(super) fn is_override(name: &str) -> bool {
 fn hardware() -> String {
     let field = |path: &str, name: &str| {
         let text = fs::read_to_string(path).ok()?;
-        let (_, value) = text
-            .lines()
-            .find(|line| line.starts_with(name))?
-            .split_once(':')?;
+        let (_, value) = text.lines().find(|line| line.starts_with(name))?.split_once(':')?;
         Some(value.trim().trim_end_matches(" kB").to_owned())
     };
-    let model =
-        field("/proc/cpuinfo", "model name").unwrap_or_else(|| std::env::consts::ARCH.to_owned());
+    let model = field("/proc/cpuinfo", "model name").unwrap_or_else(|| std::env::consts::ARCH.to_owned());
     let kib = field("/proc/meminfo", "MemTotal").and_then(|kib| kib.parse::<f64>().ok());
     let gib = kib.expect("Linux reports it") / 1_048_576.0;
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
@@ -169,12 +153,7 @@ pub fn wait_until_idle(timeout: Duration) -> f64 {
 /// The larger of two readings: process times miss other containers, and some virtual
 /// machines only sample `/proc/stat`.
 fn background_percent() -> f64 {
-    let read = || {
-        [
-            machine_cpu_ms(),
-            busy_ms(&fs::read_to_string("/proc/stat").expect("Linux has it")),
-        ]
-    };
+    let read = || [machine_cpu_ms(), busy_ms(&fs::read_to_string("/proc/stat").expect("Linux has it"))];
     let before = read();
     std::thread::sleep(IDLE_WINDOW);
     let after = read();
@@ -186,6 +165,5 @@ pub(super) fn busy_ms(stat: &str) -> f64 {
     const IDLE_COLUMN: usize = 3;
     let columns = stat.split_whitespace().skip(1).take(8).enumerate();
     let busy = columns.filter(|(column, _)| *column != IDLE_COLUMN);
-    busy.map(|(_, ticks)| ticks.parse::<f64>().expect("a number") * 10.0)
-        .sum()
+    busy.map(|(_, ticks)| ticks.parse::<f64>().expect("a number") * 10.0).sum()
 }

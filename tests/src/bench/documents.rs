@@ -11,11 +11,7 @@ use super::store::Section;
 use super::{Figure, capacity, checksum};
 
 /// The files with a generated block.
-pub const GENERATED: [&str; 3] = [
-    "docs/reference/benchmarks.md",
-    "README.md",
-    "docs/operators/capacity.md",
-];
+pub const GENERATED: [&str; 3] = ["docs/reference/benchmarks.md", "README.md", "docs/operators/capacity.md"];
 const BEGIN: &str = "<!-- make bench overwrites this block. -->\n";
 const END: &str = "<!-- End of block. ";
 
@@ -25,13 +21,8 @@ pub(super) struct Figures<'s>(pub &'s [Section]);
 impl Figures<'_> {
     pub fn get(&self, figure: Figure) -> Result<f64, String> {
         let name = format!("{figure:?}");
-        let found = self
-            .0
-            .iter()
-            .find_map(|section| section.notes.figures.get(&name));
-        found
-            .copied()
-            .ok_or_else(|| format!("no section recorded the figure {name}"))
+        let found = self.0.iter().find_map(|section| section.notes.figures.get(&name));
+        found.copied().ok_or_else(|| format!("no section recorded the figure {name}"))
     }
 }
 
@@ -44,26 +35,18 @@ pub fn publish(root: &Path, build: &Build, sections: &[Section]) -> Result<(), S
         return Err(build.objections.join("; "));
     }
     let figures = Figures(sections);
-    let blocks = [
-        page(build, sections),
-        headlines(build, &figures)?,
-        capacity::render(&build.hardware, &figures)?,
-    ];
+    let blocks = [page(build, sections), headlines(build, &figures)?, capacity::render(&build.hardware, &figures)?];
     let mut documents = Vec::new();
     for (path, block) in GENERATED.into_iter().zip(blocks) {
-        let old =
-            fs::read_to_string(root.join(path)).map_err(|error| format!("{path}: {error}"))?;
-        let [before, _, _, after] = split(&old)
-            .ok_or_else(|| format!("{path} has lost the markers of its generated block"))?;
+        let old = fs::read_to_string(root.join(path)).map_err(|error| format!("{path}: {error}"))?;
+        let [before, _, _, after] =
+            split(&old).ok_or_else(|| format!("{path} has lost the markers of its generated block"))?;
         let block = format!("\n{}\n\n", block.trim());
-        documents.push((
-            path,
-            format!("{before}{BEGIN}{block}{END}{} -->{after}", checksum(&block)),
-        ));
+        documents.push((path, format!("{before}{BEGIN}{block}{END}{} -->{after}", checksum(&block))));
     }
-    documents.into_iter().try_for_each(|(path, text)| {
-        fs::write(root.join(path), text).map_err(|error| format!("{path}: {error}"))
-    })
+    documents
+        .into_iter()
+        .try_for_each(|(path, text)| fs::write(root.join(path), text).map_err(|error| format!("{path}: {error}")))
 }
 
 /// Whether a document has a generated block that matches its checksum, if it has one.
@@ -120,18 +103,10 @@ fn resumption(sections: &[Section]) -> String {
     let builds: BTreeSet<_> = sections.iter().map(|section| &section.binaries).collect();
     let mut text = String::new();
     if boots.len() > 1 {
-        let _ = write!(
-            text,
-            " The run spans {} boots, on one or more machines of that specification.",
-            boots.len()
-        );
+        let _ = write!(text, " The run spans {} boots, on one or more machines of that specification.", boots.len());
     }
     if builds.len() > 1 {
-        let _ = write!(
-            text,
-            " It used {} builds of that commit, whose binaries are not byte-identical.",
-            builds.len()
-        );
+        let _ = write!(text, " It used {} builds of that commit, whose binaries are not byte-identical.", builds.len());
     }
     text
 }

@@ -54,10 +54,7 @@ pub struct Notes {
 }
 
 /// Global because each section has its own process.
-static NOTES: Mutex<Notes> = Mutex::new(Notes {
-    figures: BTreeMap::new(),
-    objections: BTreeSet::new(),
-});
+static NOTES: Mutex<Notes> = Mutex::new(Notes { figures: BTreeMap::new(), objections: BTreeSet::new() });
 
 pub(super) fn notes() -> MutexGuard<'static, Notes> {
     NOTES.lock().unwrap_or_else(PoisonError::into_inner)

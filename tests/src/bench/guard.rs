@@ -40,11 +40,7 @@ impl Guarded {
 
 impl From<f64> for Guarded {
     fn from(value: f64) -> Self {
-        if value.is_finite() {
-            Self::Value(value)
-        } else {
-            Self::Undefined
-        }
+        if value.is_finite() { Self::Value(value) } else { Self::Undefined }
     }
 }
 
@@ -130,10 +126,7 @@ pub fn effect(with: &[f64], without: &[f64]) -> String {
     if ratios.len() < EFFECT_ROUNDS.max(with.len()) {
         return format!("n/a ({} valid rounds)", ratios.len());
     }
-    let (low, high) = (
-        ratios.iter().copied().fold(f64::NAN, f64::min),
-        maximum(&ratios),
-    );
+    let (low, high) = (ratios.iter().copied().fold(f64::NAN, f64::min), maximum(&ratios));
     if (low..=high).contains(&1.0) {
         return format!("within noise ({low:.2}–{high:.2})");
     }

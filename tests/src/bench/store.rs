@@ -98,27 +98,14 @@ impl<'b> Store<'b> {
     /// Why the section must not be published. An earlier result is kept.
     pub fn insert(&self, mut section: Section, after: &Build) -> Result<(), String> {
         let mut objections = section.notes.objections.clone();
-        objections.extend(
-            self.build
-                .objections
-                .iter()
-                .chain(&after.objections)
-                .cloned(),
-        );
+        objections.extend(self.build.objections.iter().chain(&after.objections).cloned());
         if after.key != self.build.key || after.binaries != self.build.binaries {
             objections.insert("the commit or the binaries changed during the run".to_owned());
         }
         if section.background_percent > IDLE_PERCENT {
-            objections.insert(format!(
-                "the machine was not idle ({:.0} % of a core)",
-                section.background_percent
-            ));
+            objections.insert(format!("the machine was not idle ({:.0} % of a core)", section.background_percent));
         }
-        if section
-            .text
-            .split(|c: char| !c.is_alphabetic())
-            .any(|word| matches!(word, "NaN" | "inf"))
-        {
+        if section.text.split(|c: char| !c.is_alphabetic()).any(|word| matches!(word, "NaN" | "inf")) {
             objections.insert("a result is not a finite number".to_owned());
         }
         if !objections.is_empty() {

@@ -24,11 +24,7 @@ fn build(key: &str) -> Build {
 }
 
 fn section(name: &str) -> Section {
-    Section {
-        name: name.into(),
-        text: format!("## {name}\n\nResult.\n"),
-        ..Section::default()
-    }
+    Section { name: name.into(), text: format!("## {name}\n\nResult.\n"), ..Section::default() }
 }
 
 fn full_run(changed: &[(Figure, f64)]) -> [Section; 1] {
@@ -53,9 +49,7 @@ fn full_run(changed: &[(Figure, f64)]) -> [Section; 1] {
     ];
     let mut all = section("all");
     let figures = figures.iter().chain(changed);
-    all.notes
-        .figures
-        .extend(figures.map(|(figure, value)| (format!("{figure:?}"), *value)));
+    all.notes.figures.extend(figures.map(|(figure, value)| (format!("{figure:?}"), *value)));
     [all]
 }
 
@@ -83,10 +77,7 @@ fn read_documents(root: &Path) -> [String; 3] {
 fn percentiles_need_ten_samples_in_the_tail() {
     for (percent, needed) in [(50, 20), (90, 100), (99, 1_000)] {
         let samples: Vec<f64> = (1..=needed).rev().map(f64::from).collect();
-        assert_eq!(
-            percentile(&samples, percent).value(),
-            Some(f64::from(needed - 10))
-        );
+        assert_eq!(percentile(&samples, percent).value(), Some(f64::from(needed - 10)));
         assert_eq!(percentile(&samples[1..], percent).value(), None);
     }
     assert_eq!(format!("{:.1}", percentile(&[], 99)), "n/a (0 samples)");
@@ -99,10 +90,7 @@ fn ratios_refuse_an_overloaded_peer() {
     for load in [fixed(0.69, false), Load::Saturation] {
         assert_eq!(ratio(1.0, 4.0, load), Guarded::Value(0.25));
         assert_eq!(ratio(1.0, 0.0, load), Guarded::Undefined);
-        assert_eq!(
-            ratio(1.0, percentile(&[1.0], 50), load),
-            Guarded::TooFewSamples(1)
-        );
+        assert_eq!(ratio(1.0, percentile(&[1.0], 50), load), Guarded::TooFewSamples(1));
     }
     for load in [fixed(0.7, false), fixed(0.1, true), fixed(f64::NAN, false)] {
         assert_eq!(ratio(1.0, 4.0, load), Guarded::Saturated);
@@ -112,18 +100,9 @@ fn ratios_refuse_an_overloaded_peer() {
 #[test]
 fn an_effect_needs_all_rounds_to_agree() {
     let without = [10.0; 5];
-    assert_eq!(
-        effect(&[11.0, 15.0, 12.0, 13.0, 11.0], &without),
-        "1.20 (1.10–1.50)"
-    );
-    assert_eq!(
-        effect(&[6.0, 6.0, 7.0, 13.0, 6.0], &without),
-        "within noise (0.60–1.30)"
-    );
-    assert_eq!(
-        effect(&[6.0, 6.0, 7.0, f64::NAN, 6.0], &without),
-        "n/a (4 valid rounds)"
-    );
+    assert_eq!(effect(&[11.0, 15.0, 12.0, 13.0, 11.0], &without), "1.20 (1.10–1.50)");
+    assert_eq!(effect(&[6.0, 6.0, 7.0, 13.0, 6.0], &without), "within noise (0.60–1.30)");
+    assert_eq!(effect(&[6.0, 6.0, 7.0, f64::NAN, 6.0], &without), "n/a (4 valid rounds)");
     assert_eq!(effect(&[6.0], &[10.0]), "n/a (1 valid rounds)");
 }
 
@@ -151,11 +130,7 @@ fn overrides_and_refused_figures_withhold_the_section() {
 
 #[test]
 fn a_run_resumes_only_with_the_same_key() {
-    let (parent, first, second) = (
-        tempdir().expect("a directory"),
-        build("first"),
-        build("second"),
-    );
+    let (parent, first, second) = (tempdir().expect("a directory"), build("first"), build("second"));
     let (store, names) = (Store::new(parent.path(), &first), ["all", "gap"]);
     let [all] = full_run(&[]);
     store.insert(all.clone(), &first).expect("publishable");
@@ -165,30 +140,15 @@ fn a_run_resumes_only_with_the_same_key() {
     assert_eq!(store.complete(&names), None);
     for replaced in 0..2 {
         store.insert(section("gap"), &first).expect("publishable");
-        assert_eq!(
-            store.complete(&names),
-            Some(vec![
-                all.clone(),
-                Section {
-                    replaced,
-                    ..section("gap")
-                }
-            ])
-        );
+        assert_eq!(store.complete(&names), Some(vec![all.clone(), Section { replaced, ..section("gap") }]));
     }
 }
 
 #[test]
 fn an_unpublishable_result_keeps_the_stored_one() {
     let (parent, clean) = (tempdir().expect("a directory"), build("key"));
-    let dirty = Build {
-        objections: vec!["uncommitted".into()],
-        ..build("key")
-    };
-    let rebuilt = Build {
-        binaries: "other".into(),
-        ..build("key")
-    };
+    let dirty = Build { objections: vec!["uncommitted".into()], ..build("key") };
+    let rebuilt = Build { binaries: "other".into(), ..build("key") };
     let store = Store::new(parent.path(), &clean);
     store.insert(section("gap"), &clean).expect("publishable");
     let [mut busy, mut scaled, mut undefined] = ["gap"; 3].map(section);
@@ -202,10 +162,7 @@ fn an_unpublishable_result_keeps_the_stored_one() {
         (store.insert(section("gap"), &dirty), "uncommitted"),
         (store.insert(section("gap"), &build("other")), "changed"),
         (store.insert(section("gap"), &rebuilt), "changed"),
-        (
-            Store::new(parent.path(), &dirty).insert(section("gap"), &clean),
-            "uncommitted",
-        ),
+        (Store::new(parent.path(), &dirty).insert(section("gap"), &clean), "uncommitted"),
     ] {
         assert!(result.expect_err(reason).contains(reason));
     }
@@ -226,33 +183,20 @@ fn the_key_covers_commit_compiler_and_hardware() {
 
 #[test]
 fn the_page_discloses_another_machine_or_build() {
-    let (parent, root, first) = (
-        tempdir().expect("a directory"),
-        copy_documents(),
-        build("key"),
-    );
+    let (parent, root, first) = (tempdir().expect("a directory"), copy_documents(), build("key"));
     let [all] = full_run(&[]);
     let stored = Store::new(parent.path(), &first).insert(all, &first);
     stored.expect("publishable");
-    for (boot, binaries, expected) in [
-        ("", "", [false, false]),
-        ("other", "", [true, false]),
-        ("other", "other", [true, true]),
-    ] {
-        let resumed = Build {
-            boot: boot.into(),
-            binaries: binaries.into(),
-            ..build("key")
-        };
+    for (boot, binaries, expected) in
+        [("", "", [false, false]), ("other", "", [true, false]), ("other", "other", [true, true])]
+    {
+        let resumed = Build { boot: boot.into(), binaries: binaries.into(), ..build("key") };
         let store = Store::new(parent.path(), &resumed);
         store.insert(section("gap"), &resumed).expect("publishable");
         let sections = store.complete(&["all", "gap"]).expect("both are stored");
         publish(root.path(), &resumed, &sections).expect("complete");
         let [page, ..] = read_documents(root.path());
-        assert_eq!(
-            ["2 boots", "2 builds"].map(|words| page.contains(words)),
-            expected
-        );
+        assert_eq!(["2 boots", "2 builds"].map(|words| page.contains(words)), expected);
     }
 }
 
@@ -297,12 +241,7 @@ fn only_results_and_generated_documents_may_be_uncommitted() {
 
 #[test]
 fn build_and_node_overrides_are_detected() {
-    for name in [
-        "CARGO_PROFILE_RELEASE_OPT_LEVEL",
-        "RUSTFLAGS",
-        "STROWGER__LISTEN__RTP",
-        "STROWGER_BENCH_CALLS",
-    ] {
+    for name in ["CARGO_PROFILE_RELEASE_OPT_LEVEL", "RUSTFLAGS", "STROWGER__LISTEN__RTP", "STROWGER_BENCH_CALLS"] {
         assert!(conditions::is_override(name), "{name}");
     }
     for name in ["CARGO_TARGET_DIR", "STROWGER_BIN_DIR", "STROWGER_FROM_DIR"] {
@@ -312,22 +251,13 @@ fn build_and_node_overrides_are_detected() {
 
 #[test]
 fn io_wait_and_steal_count_as_background_load() {
-    assert_eq!(
-        conditions::busy_ms("cpu  1 2 4 9000 8 16 32 64 1 1\ncpu0 1"),
-        1_270.0
-    );
+    assert_eq!(conditions::busy_ms("cpu  1 2 4 9000 8 16 32 64 1 1\ncpu0 1"), 1_270.0);
 }
 
 #[test]
 fn publishing_writes_all_documents_or_none() {
     let (root, clean) = (copy_documents(), build("key"));
-    let (root, dirty) = (
-        root.path(),
-        Build {
-            objections: vec!["uncommitted".into()],
-            ..build("key")
-        },
-    );
+    let (root, dirty) = (root.path(), Build { objections: vec!["uncommitted".into()], ..build("key") });
     let before = read_documents(root);
     assert!(publish(root, &dirty, &full_run(&[])).is_err());
     assert!(publish(root, &clean, &[section("gap")]).is_err());
@@ -351,24 +281,16 @@ fn publishing_writes_all_documents_or_none() {
 
 #[test]
 fn the_capacity_table_ends_at_the_lowest_limit() {
-    let render = |changed: &[_]| {
-        capacity::render("2 cores", &Figures(&full_run(changed))).expect("complete")
-    };
+    let render = |changed: &[_]| capacity::render("2 cores", &Figures(&full_run(changed))).expect("complete");
     let text = render(&[]);
-    assert!(
-        text.contains("| 1000 | 8 | 5 | 311 | 100 | 48000 |"),
-        "{text}"
-    );
+    assert!(text.contains("| 1000 | 8 | 5 | 311 | 100 | 48000 |"), "{text}");
     assert!(text.contains("250 calls/s, or 45000 agents"), "{text}");
     for (text, agents) in [
         (text, 3_000),
         (render(&[(Figure::CentreCpuPercent, 1.0)]), 1_200),
         (render(&[(Figure::CallRaftMs, 100.0)]), 900),
     ] {
-        let last = text
-            .lines()
-            .rfind(|line| line.starts_with('|'))
-            .expect("a table");
+        let last = text.lines().rfind(|line| line.starts_with('|')).expect("a table");
         assert!(last.starts_with(&format!("| {agents} |")), "{text}");
         assert!(text.contains(&format!("**{agents} agents**")), "{text}");
     }
@@ -378,16 +300,10 @@ fn the_capacity_table_ends_at_the_lowest_limit() {
 fn generated_text_is_not_edited_by_hand() {
     let documents = read_documents(repository());
     for (name, text) in GENERATED.iter().zip(&documents) {
-        assert!(
-            is_intact(text),
-            "{name}: change the generator, and run `make bench`"
-        );
+        assert!(is_intact(text), "{name}: change the generator, and run `make bench`");
     }
     let page = &documents[0];
-    assert!(
-        page.starts_with("# Benchmarks\n\n<!--") && page.ends_with("-->\n"),
-        "the whole page is generated"
-    );
+    assert!(page.starts_with("# Benchmarks\n\n<!--") && page.ends_with("-->\n"), "the whole page is generated");
 }
 
 #[test]
@@ -400,11 +316,7 @@ fn sections_use_the_guards() {
         }
         let source = fs::read_to_string(&path).expect("a source file");
         for (unguarded, guarded) in [("quantile(", "percentile"), ("env::var", "setting")] {
-            assert!(
-                !source.contains(unguarded),
-                "{}: use bench::{guarded}",
-                path.display()
-            );
+            assert!(!source.contains(unguarded), "{}: use bench::{guarded}", path.display());
         }
     }
 }

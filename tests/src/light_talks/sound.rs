@@ -77,10 +77,7 @@ struct Sound {
 }
 
 /// Starts the thread, with its socket at this address.
-pub(super) fn start(
-    address: SocketAddr,
-    cipher: Option<fn() -> Encrypt>,
-) -> (Sender<Order>, JoinHandle<()>) {
+pub(super) fn start(address: SocketAddr, cipher: Option<fn() -> Encrypt>) -> (Sender<Order>, JoinHandle<()>) {
     let socket = UdpSocket::bind(address).expect("the port is free");
     socket.set_nonblocking(true).expect("any socket can");
     // Only root may exceed the limit of the machine.
@@ -164,8 +161,7 @@ impl Sound {
             let mut encrypted = [0; 256];
             encrypted[..packet.len()].copy_from_slice(packet);
             encrypt(&mut encrypted, packet.len());
-            self.socket
-                .send_to(&encrypted[..packet.len() + SRTP_TAG], end.to)
+            self.socket.send_to(&encrypted[..packet.len() + SRTP_TAG], end.to)
         } else {
             self.socket.send_to(packet, end.to)
         };
@@ -180,10 +176,7 @@ impl Sound {
             let (index, number) = match self.cipher {
                 None if length == plain && word(0) == OURS => (Some(word(2) as usize), word(4)),
                 Some(_) if length == plain + SRTP_TAG => (
-                    self.by_address
-                        .get(&from)
-                        .or_else(|| self.by_port.get(&from.port()))
-                        .copied(),
+                    self.by_address.get(&from).or_else(|| self.by_port.get(&from.port())).copied(),
                     u16::from_be_bytes([bytes[2], bytes[3]]),
                 ),
                 _ => continue,
@@ -210,9 +203,6 @@ impl Sound {
 
     fn report(&mut self) -> Heard {
         let pauses = self.ends.iter_mut().filter_map(|end| end.pause_ms.take());
-        Heard {
-            pauses_ms: pauses.map(|pause| pause as f64).collect(),
-            ..std::mem::take(&mut self.heard)
-        }
+        Heard { pauses_ms: pauses.map(|pause| pause as f64).collect(), ..std::mem::take(&mut self.heard) }
     }
 }

@@ -9,9 +9,7 @@ use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use super::{
-    Options, Pair, Request, SIP, T1, accept, acknowledgement, in_dialog, prove, set, unique_invite,
-};
+use super::{Options, Pair, Request, SIP, T1, accept, acknowledgement, in_dialog, prove, set, unique_invite};
 use crate::arrival;
 use crate::phone::message::{Message, response_to};
 use crate::poll::DEADLINE;
@@ -55,9 +53,7 @@ struct Callers<'p> {
 pub fn run(pairs: &[Pair], rate: u32, talk: Duration) -> Vec<Setup> {
     let socket = Arc::new(UdpSocket::bind(SIP).expect("the port is free"));
     arrival::note_times(&socket);
-    socket
-        .set_read_timeout(Some(Duration::from_millis(100)))
-        .expect("it is not zero");
+    socket.set_read_timeout(Some(Duration::from_millis(100))).expect("it is not zero");
     let (sender, received) = channel();
     let weak = Arc::downgrade(&socket);
     let responder = std::thread::spawn(move || respond(&weak, &sender));
@@ -94,23 +90,15 @@ impl<'p> Callers<'p> {
     fn dial(&mut self, pair: &'p Pair) {
         self.offers.remove(&pair.caller.name);
         let (request, now) = (unique_invite(pair, Options::default()), Instant::now());
-        let call = Call {
-            request,
-            due: now,
-            invited: now,
-            answered: None,
-        };
+        let call = Call { request, due: now, invited: now, answered: None };
         self.calls.insert(call.request.message.call_id(), call);
     }
 
     fn send_due(&mut self) {
         let now = Instant::now();
-        self.calls
-            .retain(|_, call| now < call.invited + self.talk + DEADLINE);
+        self.calls.retain(|_, call| now < call.invited + self.talk + DEADLINE);
         for call in self.calls.values_mut().filter(|call| call.due <= now) {
-            let sent = self
-                .socket
-                .send_to(&call.request.message.bytes(), call.request.server);
+            let sent = self.socket.send_to(&call.request.message.bytes(), call.request.server);
             sent.expect("loopback takes it");
             call.due = now + T1;
         }
@@ -138,10 +126,8 @@ impl<'p> Callers<'p> {
             }
             (200, _, Some(answered)) => {
                 let offered = self.offers.remove(&message.user("From"));
-                self.completed.extend(offered.map(|offered| Setup {
-                    invited: call.invited,
-                    connected: answered.max(offered),
-                }));
+                self.completed
+                    .extend(offered.map(|offered| Setup { invited: call.invited, connected: answered.max(offered) }));
                 self.calls.remove(&id);
             }
             _ => {
@@ -169,13 +155,8 @@ fn respond(socket: &Weak<UdpSocket>, callers: &Sender<(Message, Instant)>) {
             (Some(_), _) => {}
             (None, Some((_, "INVITE"))) if message.tag("To").is_none() => {
                 let answer = accept(&message, Options::default());
-                let mut ringing =
-                    response_to(&message, 180).with("Contact", format!("<sip:{SIP}>"));
-                set(
-                    &mut ringing,
-                    "To",
-                    answer.header("To").unwrap_or_default().to_owned(),
-                );
+                let mut ringing = response_to(&message, 180).with("Contact", format!("<sip:{SIP}>"));
+                set(&mut ringing, "To", answer.header("To").unwrap_or_default().to_owned());
                 send(ringing);
                 send(answer);
             }
@@ -199,9 +180,7 @@ mod tests {
         const DELAY: Duration = Duration::from_millis(30);
         let _network = Network::own();
         let proxy = UdpSocket::bind("127.0.0.1:0").expect("a free port");
-        proxy
-            .set_read_timeout(Some(DEADLINE))
-            .expect("it is not zero");
+        proxy.set_read_timeout(Some(DEADLINE)).expect("it is not zero");
         let server = proxy.local_addr().expect("bound");
         std::thread::spawn(move || {
             let mut buffer = [0; 8_192];
@@ -212,9 +191,7 @@ mod tests {
                     (Some("INVITE"), _) => std::thread::sleep(DELAY),
                     _ => {}
                 }
-                proxy
-                    .send_to(&message.bytes(), SIP)
-                    .expect("loopback takes it");
+                proxy.send_to(&message.bytes(), SIP).expect("loopback takes it");
             }
         });
         let pairs = ["1001", "barred", "1003"].map(|caller| Pair {

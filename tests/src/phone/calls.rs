@@ -114,12 +114,7 @@ const T2: Duration = Duration::from_secs(4);
 impl Repeat {
     /// The first repetition is due after T1.
     pub fn new(bytes: Vec<u8>, to: SocketAddr) -> Self {
-        Self {
-            bytes,
-            to,
-            at: Instant::now() + T1,
-            interval: T1,
-        }
+        Self { bytes, to, at: Instant::now() + T1, interval: T1 }
     }
 
     /// The bytes to send when due.
@@ -138,11 +133,7 @@ impl Record {
     pub fn new(audio: Arc<Audio>, server: SocketAddr, peer: String, incoming: bool) -> Self {
         Self {
             view: View {
-                phase: if incoming {
-                    Phase::Ringing
-                } else {
-                    Phase::Calling
-                },
+                phase: if incoming { Phase::Ringing } else { Phase::Calling },
                 incoming,
                 peer,
                 history: Vec::new(),
@@ -226,10 +217,7 @@ impl Record {
         if response.body.is_empty() {
             return;
         }
-        let of = (
-            response.cseq().map(|(number, _)| number),
-            response.tag("To"),
-        );
+        let of = (response.cseq().map(|(number, _)| number), response.tag("To"));
         if self.heard.as_ref() != Some(&of) {
             self.heard = Some(of);
             self.hear(response);
@@ -239,8 +227,7 @@ impl Record {
     /// Sends audio if both ends want that.
     pub fn connect_audio(&self) {
         self.audio.set_remote(self.view.peer_audio);
-        let wanted = matches!(self.view.peer_direction, "sendrecv" | "recvonly")
-            && self.direction == "sendrecv";
+        let wanted = matches!(self.view.peer_direction, "sendrecv" | "recvonly") && self.direction == "sendrecv";
         self.audio.set_sending(wanted);
     }
 

@@ -76,17 +76,11 @@ impl Carrier {
         let service = Arc::new(Service {
             address,
             login: Mutex::new(Login::new(user, password)),
-            state: Mutex::new(State {
-                expires_s,
-                ..State::default()
-            }),
+            state: Mutex::new(State { expires_s, ..State::default() }),
         });
         let (phone, own) = (Phone::at(address, "carrier", "", 440), Arc::clone(&service));
         phone.set_script(move |request| own.respond(request));
-        Self {
-            _phone: phone,
-            service,
-        }
+        Self { _phone: phone, service }
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -131,22 +125,12 @@ impl Carrier {
     /// answered. Returns the final status, `None` without one.
     pub fn call(&self, from: IpAddr, number: &str, within: Duration) -> Option<u16> {
         let (contact, domain) = (self.contacts().pop()?, self.service.address);
-        let (caller, called) = (
-            format!("<sip:+4930555001@{domain}>;tag=c"),
-            format!("<sip:{number}@{domain}>"),
-        );
+        let (caller, called) = (format!("<sip:+4930555001@{domain}>;tag=c"), format!("<sip:{number}@{domain}>"));
         let border = Phone::new(from, "carrier", "", 440);
         let headers = [("From", caller.as_str()), ("To", called.as_str())];
-        let call_id = border
-            .core
-            .invite_uri(address_of(&contact)?, contact, number, &headers);
-        let call = Call {
-            core: Arc::clone(&border.core),
-            call_id,
-        };
-        let view = call.wait(within, |view| {
-            matches!(view.phase, Phase::Up | Phase::Ended)
-        })?;
+        let call_id = border.core.invite_uri(address_of(&contact)?, contact, number, &headers);
+        let call = Call { core: Arc::clone(&border.core), call_id };
+        let view = call.wait(within, |view| matches!(view.phase, Phase::Up | Phase::Ended))?;
         if view.phase == Phase::Up {
             let (bye, server) = border.core.in_dialog(call.id(), "BYE")?;
             border.core.exchange(bye, server, within)?;
@@ -205,9 +189,7 @@ impl Service {
             let parts = given.trim_start_matches("Digest ").split(',');
             let mut pairs = parts.filter_map(|part| part.split_once('='));
             let found = pairs.find(|(own, _)| own.trim() == name);
-            found.map_or(String::new(), |(_, value)| {
-                value.trim().trim_matches('"').to_owned()
-            })
+            found.map_or(String::new(), |(_, value)| value.trim().trim_matches('"').to_owned())
         };
         let hash = |text: String| hex::encode(Md5::digest(text));
         let Login { name, password } = lock(&self.login).clone();
@@ -238,14 +220,11 @@ impl Service {
         }
         state.registered += 1;
         state.registered_at = Some(Instant::now());
-        state
-            .contacts
-            .iter()
-            .fold(answer(request, 200), |response, contact| {
-                let left = contact.until.saturating_duration_since(Instant::now());
-                let left = left.as_secs_f64().ceil();
-                response.with("Contact", format!("<{}>;expires={left}", contact.uri))
-            })
+        state.contacts.iter().fold(answer(request, 200), |response, contact| {
+            let left = contact.until.saturating_duration_since(Instant::now());
+            let left = left.as_secs_f64().ceil();
+            response.with("Contact", format!("<{}>;expires={left}", contact.uri))
+        })
     }
 
     fn take_call(&self, request: &Message) -> Message {
@@ -258,9 +237,12 @@ impl Service {
             ended: false,
         };
         self.lock().calls.entry(request.call_id()).or_insert(taken);
-        answer(request, 200)
-            .with("Contact", format!("<sip:carrier@{}>", self.address))
-            .with_sdp(description(self.address.ip(), 40_000, "sendrecv", 1))
+        answer(request, 200).with("Contact", format!("<sip:carrier@{}>", self.address)).with_sdp(description(
+            self.address.ip(),
+            40_000,
+            "sendrecv",
+            1,
+        ))
     }
 }
 

@@ -11,9 +11,7 @@ use std::time::{Duration, Instant};
 
 use super::calls::{Phase, Record, Repeat, View};
 use super::link::{Connection, Link, TICK, lock};
-use super::message::{
-    Algorithm, Login, Message, address_of, authorization, response_to, same_transaction, uri_of,
-};
+use super::message::{Algorithm, Login, Message, address_of, authorization, response_to, same_transaction, uri_of};
 use crate::poll::{DEADLINE, within_time};
 use crate::rtp::{Audio, Light};
 
@@ -173,8 +171,7 @@ impl Core {
         let mut buffer = vec![0u8; DATAGRAM_MAX];
         loop {
             let received = socket.recv_from(&mut buffer).ok();
-            let received = received
-                .and_then(|(length, from)| Some((Message::parse(&buffer[..length])?, from)));
+            let received = received.and_then(|(length, from)| Some((Message::parse(&buffer[..length])?, from)));
             if !self.step(received) {
                 return;
             }
@@ -192,9 +189,7 @@ impl Core {
                     *lock(writer) = Some(stream);
                     let own = Arc::clone(&self);
                     std::thread::spawn(move || {
-                        let status = own
-                            .register(server, 600, DEADLINE)
-                            .and_then(|response| response.status());
+                        let status = own.register(server, 600, DEADLINE).and_then(|response| response.status());
                         own.lock().registrations += usize::from(status == Some(200));
                     });
                     while let Ok(message) = connection.receive()
@@ -202,9 +197,7 @@ impl Core {
                     {}
                     *lock(writer) = None;
                 }
-                Err(error) if error.kind() == ErrorKind::ConnectionRefused => {
-                    std::thread::sleep(REFUSED_BACKOFF)
-                }
+                Err(error) if error.kind() == ErrorKind::ConnectionRefused => std::thread::sleep(REFUSED_BACKOFF),
                 // For example, no node has the address.
                 Err(_) => std::thread::sleep(10 * TICK),
             }
@@ -237,9 +230,7 @@ impl Core {
     /// A number that is unique within the phone, for tags, branches and Call-IDs.
     fn unique(&self) -> String {
         let serial = self.serial.fetch_add(1, Ordering::Relaxed);
-        let nanos = std::time::UNIX_EPOCH
-            .elapsed()
-            .map_or(0, |since| since.as_nanos());
+        let nanos = std::time::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_nanos());
         format!("{}{:x}{nanos:x}", self.local.port(), serial)
     }
 
@@ -278,14 +269,7 @@ impl Core {
             .with("Via", self.via())
             .with("Max-Forwards", "70")
             .with("From", format!("{own};tag={}", self.unique()))
-            .with(
-                "To",
-                if method == "REGISTER" {
-                    own
-                } else {
-                    format!("<{uri}>")
-                },
-            )
+            .with("To", if method == "REGISTER" { own } else { format!("<{uri}>") })
             .with("Call-ID", self.unique())
             .with("CSeq", format!("1 {method}"))
             .with("Contact", self.contact())
@@ -307,12 +291,7 @@ impl Core {
         })
     }
 
-    pub fn register(
-        &self,
-        server: SocketAddr,
-        expires_s: u32,
-        within: Duration,
-    ) -> Option<Message> {
+    pub fn register(&self, server: SocketAddr, expires_s: u32, within: Duration) -> Option<Message> {
         let (contact, expires_s) = (self.contact(), expires_s.to_string());
         let headers = [("Contact", &*contact), ("Expires", &*expires_s)];
         self.register_as(server, &headers, within)
@@ -324,9 +303,7 @@ impl Core {
             407 => ("Proxy-Authenticate", "Proxy-Authorization"),
             _ => ("WWW-Authenticate", "Authorization"),
         };
-        let (cseq, method) = request
-            .cseq()
-            .map(|(cseq, method)| (cseq, method.to_owned()))?;
+        let (cseq, method) = request.cseq().map(|(cseq, method)| (cseq, method.to_owned()))?;
         let uri = request.start.split(' ').nth(1)?.to_owned();
         let known: &[Algorithm] = if self.md5_only.load(Ordering::Relaxed) {
             &[Algorithm::Md5]
@@ -349,22 +326,11 @@ impl Core {
 
     /// Starts a call with extra headers. Returns its Call-ID.
     pub fn invite(&self, server: SocketAddr, number: &str, headers: &[(&str, &str)]) -> String {
-        self.invite_uri(
-            server,
-            format!("sip:{number}@{}", self.host(server)),
-            number,
-            headers,
-        )
+        self.invite_uri(server, format!("sip:{number}@{}", self.host(server)), number, headers)
     }
 
     /// The same with any Request-URI.
-    pub fn invite_uri(
-        &self,
-        server: SocketAddr,
-        uri: String,
-        number: &str,
-        headers: &[(&str, &str)],
-    ) -> String {
+    pub fn invite_uri(&self, server: SocketAddr, uri: String, number: &str, headers: &[(&str, &str)]) -> String {
         let audio = self.audio_at(self.local.ip());
         let mut record = Record::new(audio, server, number.to_owned(), false);
         let request = self.request("INVITE", &uri, server).overriding(headers);
@@ -394,12 +360,7 @@ impl Core {
         Some(self.dialog_request(record, call_id, method))
     }
 
-    fn dialog_request(
-        &self,
-        record: &mut Record,
-        call_id: &str,
-        method: &str,
-    ) -> (Message, SocketAddr) {
+    fn dialog_request(&self, record: &mut Record, call_id: &str, method: &str) -> (Message, SocketAddr) {
         record.cseq += 1;
         let to = address_of(&record.target).unwrap_or(record.server);
         let request = Message::new(format!("{method} {} SIP/2.0", record.target))
@@ -416,10 +377,7 @@ impl Core {
     pub fn refuse(&self, call_id: &str, status: u16) {
         let mut state = self.lock();
         if let Some(record) = state.calls.get_mut(call_id)
-            && matches!(
-                (record.view.phase, record.view.incoming),
-                (Phase::Ringing, true)
-            )
+            && matches!((record.view.phase, record.view.incoming), (Phase::Ringing, true))
         {
             self.respond_invite(record, status);
         }
@@ -487,9 +445,7 @@ impl Core {
         }
         response = response.with("Contact", self.contact());
         if matches!(status, 183 | 200) {
-            let sdp = record
-                .audio
-                .description(record.direction, record.sdp_version);
+            let sdp = record.audio.description(record.direction, record.sdp_version);
             response = response.with_sdp(sdp);
         }
         let bytes = response.bytes();
@@ -531,9 +487,7 @@ impl Core {
 
     fn handle_response(&self, response: Message, status: u16) {
         let mut state = self.lock();
-        let method = response
-            .cseq()
-            .map_or(String::new(), |(_, method)| method.to_owned());
+        let method = response.cseq().map_or(String::new(), |(_, method)| method.to_owned());
         let call_id = response.call_id();
         match method.as_str() {
             "INVITE" => {
@@ -641,23 +595,12 @@ impl Core {
         // The ACK for a 2xx is a transaction of its own and goes to the Contact (§13.2.2.4). For
         // other responses it belongs to the INVITE's transaction (§17.1.1.3).
         let (uri, via, to) = if status < 300 {
-            let target = response
-                .header("Contact")
-                .map_or(record.target.clone(), uri_of);
+            let target = response.header("Contact").map_or(record.target.clone(), uri_of);
             let to = address_of(&target).unwrap_or(record.server);
             (target, self.via(), to)
         } else {
-            let uri = invite
-                .start
-                .split(' ')
-                .nth(1)
-                .unwrap_or_default()
-                .to_owned();
-            (
-                uri,
-                invite.header("Via").unwrap_or_default().to_owned(),
-                record.server,
-            )
+            let uri = invite.start.split(' ').nth(1).unwrap_or_default().to_owned();
+            (uri, invite.header("Via").unwrap_or_default().to_owned(), record.server)
         };
         let ack = Message::new(format!("ACK {uri} SIP/2.0"))
             .with("Via", via)
@@ -714,12 +657,7 @@ impl Core {
                 state.calls.insert(call_id, record);
             }
             "INVITE" if known => {
-                let State {
-                    calls,
-                    changes,
-                    changes_seen,
-                    ..
-                } = &mut *state;
+                let State { calls, changes, changes_seen, .. } = &mut *state;
                 if matches!(changes, Changes::Unheard) {
                     return;
                 }
@@ -735,10 +673,7 @@ impl Core {
                 self.send(&response_to(request, 200).bytes(), from);
                 let record = state.calls.get_mut(&call_id).expect("known");
                 (record.repeat, record.farewell) = (None, None);
-                if request
-                    .branch()
-                    .is_some_and(|branch| record.byes.insert(branch))
-                {
+                if request.branch().is_some_and(|branch| record.byes.insert(branch)) {
                     record.view.byes_from.push((Instant::now(), from));
                 }
                 record.view.byes = record.byes.len();
@@ -853,31 +788,14 @@ impl Core {
     }
 
     pub fn view(&self, call_id: &str) -> View {
-        self.lock()
-            .calls
-            .get(call_id)
-            .expect("calls are kept")
-            .view
-            .clone()
+        self.lock().calls.get(call_id).expect("calls are kept").view.clone()
     }
 
     pub fn audio(&self, call_id: &str) -> Arc<Audio> {
-        Arc::clone(
-            &self
-                .lock()
-                .calls
-                .get(call_id)
-                .expect("calls are kept")
-                .audio,
-        )
+        Arc::clone(&self.lock().calls.get(call_id).expect("calls are kept").audio)
     }
 
     pub fn peer_message(&self, call_id: &str) -> Message {
-        self.lock()
-            .calls
-            .get(call_id)
-            .expect("calls are kept")
-            .peer_message
-            .clone()
+        self.lock().calls.get(call_id).expect("calls are kept").peer_message.clone()
     }
 }

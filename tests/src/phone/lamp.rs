@@ -47,56 +47,33 @@ impl Lamp {
     /// A phone of an extension at `address`, to be served by `server`.
     pub fn new(address: IpAddr, login: Login, server: SocketAddr) -> Self {
         let phone = Phone::with_login(address, &login.name.clone(), login);
-        let inbox = Arc::new(Mutex::new(Inbox {
-            reports: Vec::new(),
-            status: 200,
-        }));
+        let inbox = Arc::new(Mutex::new(Inbox { reports: Vec::new(), status: 200 }));
         let own = Arc::clone(&inbox);
         phone.set_script(move |notify| {
             let mut inbox = lock(&own);
             let is_same = |known: &Report| known.message.branch() == notify.branch();
             if !inbox.reports.iter().any(is_same) {
-                inbox.reports.push(Report {
-                    at: Instant::now(),
-                    message: notify.clone(),
-                });
+                inbox.reports.push(Report { at: Instant::now(), message: notify.clone() });
             }
             Some(response_to(notify, inbox.status))
         });
-        Self {
-            phone,
-            server,
-            request: Message::default(),
-            inbox,
-        }
+        Self { phone, server, request: Message::default(), inbox }
     }
 
     /// Subscribes to an extension. Returns the final response.
     pub fn subscribe(&mut self, extension: &str, event: &str, expires_s: u32) -> Message {
         let uri = format!("sip:{extension}@{}", self.server.ip());
-        self.request = self
-            .phone
-            .core
-            .request("SUBSCRIBE", &uri, self.server)
-            .with("Event", event);
+        self.request = self.phone.core.request("SUBSCRIBE", &uri, self.server).with("Event", event);
         self.renew(expires_s)
     }
 
     /// Renews the subscription, or ends it with 0 s. Returns the final response.
     pub fn renew(&mut self, expires_s: u32) -> Message {
         let core = &self.phone.core;
-        let request = self
-            .request
-            .clone()
-            .overriding(&[("Via", &core.via()), ("Expires", &expires_s.to_string())]);
-        let response = core
-            .transact(request, self.server, DEADLINE)
-            .expect("a response to SUBSCRIBE");
+        let request = self.request.clone().overriding(&[("Via", &core.via()), ("Expires", &expires_s.to_string())]);
+        let response = core.transact(request, self.server, DEADLINE).expect("a response to SUBSCRIBE");
         let (number, _) = response.cseq().expect("a response has a CSeq");
-        let mut next = self
-            .request
-            .clone()
-            .overriding(&[("CSeq", &format!("{} SUBSCRIBE", number + 1))]);
+        let mut next = self.request.clone().overriding(&[("CSeq", &format!("{} SUBSCRIBE", number + 1))]);
         if response.status() == Some(200) {
             let header = |name| response.header(name).unwrap_or_default();
             next = next.overriding(&[("To", header("To"))]);
@@ -121,36 +98,19 @@ impl Lamp {
         for [Report { message: last, .. }, Report { message, .. }] in reports.array_windows() {
             assert_eq!(message.method(), Some("NOTIFY"), "{}", message.start);
             let is_same_dialog = last.tag("From") == message.tag("From");
-            assert!(
-                !is_same_dialog || numbers(message) > numbers(last),
-                "{message:?} after {last:?}"
-            );
+            assert!(!is_same_dialog || numbers(message) > numbers(last), "{message:?} after {last:?}");
         }
         reports
     }
 
     /// Waits for a report that satisfies `fits`, skipping the first `from`.
-    pub fn wait(
-        &self,
-        from: usize,
-        within: Duration,
-        fits: impl Fn(&Message) -> bool,
-    ) -> Option<Report> {
-        within_time(within, || {
-            self.reports()
-                .into_iter()
-                .skip(from)
-                .find(|report| fits(&report.message))
-        })
+    pub fn wait(&self, from: usize, within: Duration, fits: impl Fn(&Message) -> bool) -> Option<Report> {
+        within_time(within, || self.reports().into_iter().skip(from).find(|report| fits(&report.message)))
     }
 
     /// Waits until the lamp shows this. Returns the report that said so.
     pub fn shows(&self, wanted: Light, within: Duration) -> Option<Report> {
-        within_time(within, || {
-            self.reports()
-                .pop()
-                .filter(|last| light(&last.message) == wanted)
-        })
+        within_time(within, || self.reports().pop().filter(|last| light(&last.message) == wanted))
     }
 }
 

@@ -22,12 +22,8 @@ pub(super) enum Link {
 impl Link {
     pub fn udp(address: SocketAddr) -> (Self, SocketAddr) {
         // An earlier phone releases its address a moment after it was dropped.
-        let socket = eventually(DEADLINE, "the phone's address is free", || {
-            UdpSocket::bind(address).ok()
-        });
-        socket
-            .set_read_timeout(Some(TICK))
-            .expect("the timeout is not zero");
+        let socket = eventually(DEADLINE, "the phone's address is free", || UdpSocket::bind(address).ok());
+        socket.set_read_timeout(Some(TICK)).expect("the timeout is not zero");
         let local = socket.local_addr().expect("bound");
         (Self::Udp(socket), local)
     }
@@ -79,11 +75,7 @@ impl Connection {
     }
 
     fn take_message(&mut self) -> Option<Message> {
-        let end = self
-            .buffer
-            .windows(4)
-            .position(|four| four == b"\r\n\r\n")?
-            + 4;
+        let end = self.buffer.windows(4).position(|four| four == b"\r\n\r\n")? + 4;
         let head = Message::parse(&self.buffer[..end])?;
         let body: usize = head.header("Content-Length")?.parse().ok()?;
         let message = Message::parse(self.buffer.get(..end + body)?)?;

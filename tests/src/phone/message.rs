@@ -24,10 +24,7 @@ impl Message {
         let text = std::str::from_utf8(bytes).ok()?;
         let (head, body) = text.split_once("\r\n\r\n")?;
         let mut lines = head.split("\r\n");
-        let start = lines
-            .next()
-            .filter(|line| line.contains("SIP/2.0"))?
-            .to_owned();
+        let start = lines.next().filter(|line| line.contains("SIP/2.0"))?.to_owned();
         let mut headers: Vec<(String, String)> = Vec::new();
         for line in lines {
             if line.starts_with([' ', '\t']) {
@@ -39,19 +36,12 @@ impl Message {
             let (name, value) = line.split_once(':')?;
             headers.push((long_name(name.trim()).to_owned(), value.trim().to_owned()));
         }
-        Some(Self {
-            start,
-            headers,
-            body: body.to_owned(),
-        })
+        Some(Self { start, headers, body: body.to_owned() })
     }
 
     /// A message that has only a start line.
     pub fn new(start: String) -> Self {
-        Self {
-            start,
-            ..Self::default()
-        }
+        Self { start, ..Self::default() }
     }
 
     /// Adds a header.
@@ -63,11 +53,8 @@ impl Message {
     /// Adds these headers, in place of any with the same names.
     #[must_use]
     pub fn overriding(mut self, headers: &[(&str, &str)]) -> Self {
-        self.headers
-            .retain(|(name, _)| headers.iter().all(|(given, _)| given != name));
-        headers
-            .iter()
-            .fold(self, |message, (name, value)| message.with(name, *value))
+        self.headers.retain(|(name, _)| headers.iter().all(|(given, _)| given != name));
+        headers.iter().fold(self, |message, (name, value)| message.with(name, *value))
     }
 
     /// Sets the body as SDP.
@@ -81,19 +68,13 @@ impl Message {
 
     /// The first value of a header.
     pub fn header(&self, name: &str) -> Option<&str> {
-        let mut fitting = self
-            .headers
-            .iter()
-            .filter(|(own, _)| own.eq_ignore_ascii_case(name));
+        let mut fitting = self.headers.iter().filter(|(own, _)| own.eq_ignore_ascii_case(name));
         fitting.next().map(|(_, value)| value.as_str())
     }
 
     /// All values of a header.
     pub fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
-        self.headers
-            .iter()
-            .filter(move |(own, _)| own.eq_ignore_ascii_case(name))
-            .map(|(_, value)| value.as_str())
+        self.headers.iter().filter(move |(own, _)| own.eq_ignore_ascii_case(name)).map(|(_, value)| value.as_str())
     }
 
     /// The status of a response.
@@ -103,9 +84,7 @@ impl Message {
 
     /// The method of a request.
     pub fn method(&self) -> Option<&str> {
-        self.status()
-            .is_none()
-            .then(|| self.start.split(' ').next())?
+        self.status().is_none().then(|| self.start.split(' ').next())?
     }
 
     /// The number and method of CSeq.
@@ -127,18 +106,14 @@ impl Message {
     /// The tag of From or To.
     pub fn tag(&self, header: &str) -> Option<String> {
         let value = self.header(header)?;
-        parameter(
-            value.rsplit_once('>').map_or(value, |(_, rest)| rest),
-            "tag",
-        )
+        parameter(value.rsplit_once('>').map_or(value, |(_, rest)| rest), "tag")
     }
 
     /// The user part of the address in From or To.
     pub fn user(&self, header: &str) -> String {
         let uri = uri_of(self.header(header).unwrap_or_default());
         let bare = uri.split_once(':').map_or("", |(_, rest)| rest);
-        bare.split_once('@')
-            .map_or(String::new(), |(user, _)| user.to_owned())
+        bare.split_once('@').map_or(String::new(), |(user, _)| user.to_owned())
     }
 
     /// The bytes to send.
@@ -147,11 +122,7 @@ impl Message {
         for (name, value) in &self.headers {
             text.push_str(&format!("{name}: {value}\r\n"));
         }
-        text.push_str(&format!(
-            "Content-Length: {}\r\n\r\n{}",
-            self.body.len(),
-            self.body
-        ));
+        text.push_str(&format!("Content-Length: {}\r\n\r\n{}", self.body.len(), self.body));
         text.into_bytes()
     }
 }
@@ -171,17 +142,9 @@ fn long_name(name: &str) -> &str {
 
 /// The URI within `Name <sip:…>;params` or `sip:…;params`.
 pub fn uri_of(value: &str) -> String {
-    match value
-        .split_once('<')
-        .and_then(|(_, rest)| rest.split_once('>'))
-    {
+    match value.split_once('<').and_then(|(_, rest)| rest.split_once('>')) {
         Some((uri, _)) => uri.to_owned(),
-        None => value
-            .split(';')
-            .next()
-            .unwrap_or_default()
-            .trim()
-            .to_owned(),
+        None => value.split(';').next().unwrap_or_default().trim().to_owned(),
     }
 }
 
@@ -189,9 +152,7 @@ pub fn uri_of(value: &str) -> String {
 pub fn parameter(value: &str, name: &str) -> Option<String> {
     value.split(';').skip(1).find_map(|part| {
         let (own, text) = part.split_once('=')?;
-        own.trim()
-            .eq_ignore_ascii_case(name)
-            .then(|| text.trim().to_owned())
+        own.trim().eq_ignore_ascii_case(name).then(|| text.trim().to_owned())
     })
 }
 
@@ -200,9 +161,7 @@ pub fn address_of(uri: &str) -> Option<SocketAddr> {
     let rest = uri.split_once(':')?.1;
     let host = rest.rsplit_once('@').map_or(rest, |(_, host)| host);
     let host = host.split([';', '?']).next()?;
-    host.parse()
-        .ok()
-        .or_else(|| format!("{host}:5060").parse().ok())
+    host.parse().ok().or_else(|| format!("{host}:5060").parse().ok())
 }
 
 /// The kind of an address, as SDP names it.
@@ -299,10 +258,7 @@ pub struct Login {
 impl Login {
     /// A login.
     pub fn new(name: &str, password: &str) -> Self {
-        Self {
-            name: name.to_owned(),
-            password: password.to_owned(),
-        }
+        Self { name: name.to_owned(), password: password.to_owned() }
     }
 
     /// Both, as [`authorization`] takes them.
@@ -327,9 +283,7 @@ pub fn authorization(
         })
     };
     let asked = field("algorithm").unwrap_or_else(|| "MD5".to_owned());
-    let algorithm = *known
-        .iter()
-        .find(|one| asked.eq_ignore_ascii_case(one.name()))?;
+    let algorithm = *known.iter().find(|one| asked.eq_ignore_ascii_case(one.name()))?;
     let (realm, nonce) = (field("realm")?, field("nonce")?);
     let hash = |text: String| algorithm.hash(&text);
     let ha1 = hash(format!("{user}:{realm}:{password}"));
@@ -345,14 +299,9 @@ pub fn authorization(
     // The quoted list of qop values may contain commas, so search the whole text.
     if challenge.contains("qop=") {
         let response = hash(format!("{ha1}:{nonce}:00000001:0a4f113b:auth:{ha2}"));
-        value.push_str(&format!(
-            ", qop=auth, nc=00000001, cnonce=\"0a4f113b\", response=\"{response}\""
-        ));
+        value.push_str(&format!(", qop=auth, nc=00000001, cnonce=\"0a4f113b\", response=\"{response}\""));
     } else {
-        value.push_str(&format!(
-            ", response=\"{}\"",
-            hash(format!("{ha1}:{nonce}:{ha2}"))
-        ));
+        value.push_str(&format!(", response=\"{}\"", hash(format!("{ha1}:{nonce}:{ha2}"))));
     }
     Some(value)
 }
@@ -396,32 +345,21 @@ mod tests {
             .with("Via", "SIP/2.0/UDP 127.0.0.1:5060;branch=z9hG4bKx;rport")
             .with("From", "\"A; b\" <sip:1001@127.0.0.1;user=phone>;tag=t1")
             .with("CSeq", "7 INVITE")
-            .with_sdp(
-                "v=0\r\nc=IN IP4 127.0.0.9\r\nm=audio 4000 RTP/AVP 0\r\na=sendonly\r\n".into(),
-            );
+            .with_sdp("v=0\r\nc=IN IP4 127.0.0.9\r\nm=audio 4000 RTP/AVP 0\r\na=sendonly\r\n".into());
         let again = Message::parse(&message.bytes()).expect("our own text");
         assert_eq!(again.branch().as_deref(), Some("z9hG4bKx"));
         assert_eq!(again.tag("From").as_deref(), Some("t1"));
         assert_eq!(again.user("From"), "1001");
         assert_eq!(again.cseq(), Some((7, "INVITE")));
         let audio = audio_of(&again.body).expect("has audio");
-        assert_eq!(
-            audio,
-            ("127.0.0.9:4000".parse().expect("an address"), "sendonly")
-        );
+        assert_eq!(audio, ("127.0.0.9:4000".parse().expect("an address"), "sendonly"));
     }
 
     #[test]
     fn addresses_in_uris() {
         let address = |text: &str| address_of(text).map(|address| address.to_string());
-        assert_eq!(
-            address("sip:a@127.0.0.3;x=y").as_deref(),
-            Some("127.0.0.3:5060")
-        );
-        assert_eq!(
-            address("sip:127.0.0.3:5080").as_deref(),
-            Some("127.0.0.3:5080")
-        );
+        assert_eq!(address("sip:a@127.0.0.3;x=y").as_deref(), Some("127.0.0.3:5060"));
+        assert_eq!(address("sip:127.0.0.3:5080").as_deref(), Some("127.0.0.3:5080"));
         assert_eq!(address("sip:a@[::1]:5080").as_deref(), Some("[::1]:5080"));
         assert_eq!(address("sip:[::1];x=y").as_deref(), Some("[::1]:5060"));
         assert_eq!(address("sip:a@demo.invalid"), None);
@@ -450,18 +388,12 @@ mod tests {
             ("Mufasa", "Circle Of Life"),
         )
         .expect("MD5 is spoken");
-        assert!(
-            value.contains("response=\"670fd8c2df070c60b045671b8b24ff02\""),
-            "{value}"
-        );
+        assert!(value.contains("response=\"670fd8c2df070c60b045671b8b24ff02\""), "{value}");
         let other = "Digest algorithm=SHA-256, realm=\"a\", nonce=\"n\", qop=\"auth\"";
         let answer = |known: &[Algorithm]| authorization(other, known, ("M", "u"), ("a", "b"));
         assert_eq!(answer(&[Algorithm::Md5]), None);
         let value = answer(&[Algorithm::Md5, Algorithm::Sha256]).expect("SHA-256 is spoken");
-        let response = value
-            .split("response=\"")
-            .nth(1)
-            .and_then(|rest| rest.find('"'));
+        let response = value.split("response=\"").nth(1).and_then(|rest| rest.find('"'));
         assert_eq!(response, Some(64), "{value}");
     }
 }

@@ -44,18 +44,12 @@ impl Light {
     pub fn start() -> Self {
         let (new, added) = channel();
         std::thread::spawn(move || run(&added));
-        Self {
-            ends: new,
-            srtp: None,
-        }
+        Self { ends: new, srtp: None }
     }
 
     /// The same for calls that require SRTP. Every received packet is decrypted and checked.
     pub fn with_srtp(srtp: Srtp) -> Self {
-        Self {
-            srtp: Some(srtp),
-            ..Self::start()
-        }
+        Self { srtp: Some(srtp), ..Self::start() }
     }
 
     pub(super) fn serve(&self, socket: UdpSocket, shared: Arc<Mutex<Shared>>) {
@@ -118,10 +112,7 @@ impl End {
         self.packet[2..4].copy_from_slice(&self.sequence.to_be_bytes());
         self.packet[4..8].copy_from_slice(&self.timestamp.to_be_bytes());
         if let Some(remote) = state.remote.filter(|_| state.sending && !state.muted)
-            && self
-                .socket
-                .send_to(protect(&self.packet, &mut self.encrypt, buffer), remote)
-                .is_ok()
+            && self.socket.send_to(protect(&self.packet, &mut self.encrypt, buffer), remote).is_ok()
         {
             state.counts.sent += 1;
         }
@@ -134,9 +125,7 @@ impl End {
                 }
                 let is_intact = state.srtp.as_mut().is_none_or(|srtp| {
                     let length = srtp.decrypt(&mut buffer[..length]);
-                    length.is_some_and(|length| {
-                        buffer[HEADER_BYTES..length] == self.packet[HEADER_BYTES..]
-                    })
+                    length.is_some_and(|length| buffer[HEADER_BYTES..length] == self.packet[HEADER_BYTES..])
                 });
                 state.counts.received += u64::from(is_intact);
                 state.counts.corrupt += u64::from(!is_intact);

@@ -29,17 +29,12 @@ pub(super) struct Session {
 
 impl Session {
     pub(super) fn new(srtp: Srtp) -> Self {
-        Self {
-            srtp,
-            peer_sdp: None,
-            receivers: Vec::new(),
-        }
+        Self { srtp, peer_sdp: None, receivers: Vec::new() }
     }
 
     pub(super) fn set_peer_sdp(&mut self, sdp: &str) {
         let key = crypto_line(sdp).1.split([':', '|', ' ']).nth(2);
-        self.receivers
-            .push((self.srtp.receiver)(key.expect("an inline key")));
+        self.receivers.push((self.srtp.receiver)(key.expect("an inline key")));
         self.peer_sdp = Some(sdp.to_owned());
     }
 
@@ -48,9 +43,7 @@ impl Session {
     }
 
     pub(super) fn decrypt(&mut self, packet: &mut [u8]) -> Option<usize> {
-        self.receivers
-            .iter_mut()
-            .find_map(|decrypt| decrypt(packet))
+        self.receivers.iter_mut().find_map(|decrypt| decrypt(packet))
     }
 }
 

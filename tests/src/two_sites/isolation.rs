@@ -19,15 +19,9 @@ pub fn call_emergency_service() {
     };
     sites.await_routes(NORTH);
     let office = office_address(NORTH);
-    let desk = sites.on("desk", || {
-        Phone::new(DESK, "1002", &secret("1002"), PHONE_HZ)
-    });
-    let service = sites.on("sbc", || {
-        Phone::at((SBC, 5060).into(), "030555010", "", CALLER_HZ)
-    });
-    eventually(DEADLINE, "the phone registers", || {
-        (desk.register(office, 600) == Some(200)).then_some(())
-    });
+    let desk = sites.on("desk", || Phone::new(DESK, "1002", &secret("1002"), PHONE_HZ));
+    let service = sites.on("sbc", || Phone::at((SBC, 5060).into(), "030555010", "", CALLER_HZ));
+    eventually(DEADLINE, "the phone registers", || (desk.register(office, 600) == Some(200)).then_some(()));
 
     sites.network(&["north-uplink", "down"]);
     sites.network(&["north-witness", "down"]);
@@ -62,9 +56,7 @@ pub fn call_emergency_service() {
     sites.network(&["await-route", "router", &office.ip().to_string(), "1"]);
     let before = service.calls().len();
     let call = sites.on("desk", || desk.call(office, "112"));
-    let received = service
-        .incoming(before, DEADLINE)
-        .expect("the second emergency call");
+    let received = service.incoming(before, DEADLINE).expect("the second emergency call");
     received.answer();
     assert_audio_and_hang_up(&call, &received);
 

@@ -22,11 +22,7 @@ pub(super) const CALLER_HZ: u32 = 440;
 pub(super) const PHONE_HZ: u32 = 620;
 const QUEUE: &str = "4008";
 /// An extension, the building where it registers, and the building that receives its call.
-const TLS_CALLS: [(&str, u8, u8); 3] = [
-    ("1031", NORTH, NORTH),
-    ("1032", SOUTH, SOUTH),
-    ("1033", NORTH, SOUTH),
-];
+const TLS_CALLS: [(&str, u8, u8); 3] = [("1031", NORTH, NORTH), ("1032", SOUTH, SOUTH), ("1033", NORTH, SOUTH)];
 /// Registers in the north, and is called during the outage.
 const IDLE_EXTENSION: &str = "1034";
 
@@ -53,14 +49,10 @@ impl Traffic {
             call
         });
         let light = Light::start();
-        let callers = ["1002", "1003"]
-            .map(|user| Phone::new(PHONES, user, &secret(user), PHONE_HZ).served_by(&light));
-        let gateway = sites.on("sbc", || {
-            Phone::at((SBC, 5060).into(), "gateway", "", CALLER_HZ).served_by(&light)
-        });
+        let callers = ["1002", "1003"].map(|user| Phone::new(PHONES, user, &secret(user), PHONE_HZ).served_by(&light));
+        let gateway = sites.on("sbc", || Phone::at((SBC, 5060).into(), "gateway", "", CALLER_HZ).served_by(&light));
         let servers = [NORTH, SOUTH].map(office_address);
-        let outbound =
-            Talks::begin_over(&servers, callers.into(), gateway, 9_555_000, outbound_calls);
+        let outbound = Talks::begin_over(&servers, callers.into(), gateway, 9_555_000, outbound_calls);
         let idle = tls_phone(IDLE_EXTENSION, NORTH);
         let tls = TLS_CALLS.map(|(extension, registrar, building)| {
             let phone = tls_phone(extension, registrar);
@@ -70,16 +62,8 @@ impl Traffic {
         });
         let positions = positions(sites);
         assert_eq!(positions.values().flatten().count(), queued.len());
-        let mut traffic = Self {
-            outbound,
-            carrier,
-            tls: tls.into(),
-            idle,
-            desktop,
-            agent_call,
-            queued: queued.into(),
-            positions,
-        };
+        let mut traffic =
+            Self { outbound, carrier, tls: tls.into(), idle, desktop, agent_call, queued: queued.into(), positions };
         traffic.assert_intact(sites);
         traffic
     }
@@ -106,10 +90,7 @@ impl Traffic {
     pub(super) fn call_idle_phone(&mut self, sites: &TwoSites) {
         let call = dial(sites, &self.carrier, NORTH, &format!("5{IDLE_EXTENSION}"));
         assert!(call.answered(DEADLINE), "{:?}", call.view());
-        eprintln!(
-            "a call during the outage was answered after {:?}",
-            call.view().began.elapsed()
-        );
+        eprintln!("a call during the outage was answered after {:?}", call.view().began.elapsed());
         assert_two_way_audio(&call, &self.idle);
         call.hang_up();
         assert!(self.idle.wait_for("CALL_CLOSED", DEADLINE));
@@ -119,39 +100,23 @@ impl Traffic {
     pub(super) fn finish(mut self, sites: &TwoSites) {
         for (call, phone) in &mut self.tls {
             call.hang_up();
-            assert!(
-                phone.wait_for("CALL_CLOSED", DEADLINE),
-                "the TLS phone gets the BYE"
-            );
+            assert!(phone.wait_for("CALL_CLOSED", DEADLINE), "the TLS phone gets the BYE");
         }
         self.outbound.end();
         self.agent_call.hang_up();
         for call in &self.queued {
             answer(&mut self.desktop);
-            eventually(DEADLINE, "the next caller's music stops", || {
-                (!call.audio().hears(MUSIC_HZ)).then_some(())
-            });
+            eventually(DEADLINE, "the next caller's music stops", || (!call.audio().hears(MUSIC_HZ)).then_some(()));
             assert_agent_audio(call, &mut self.desktop);
             call.hang_up();
         }
-        let (api, calls) = (
-            sites.api(),
-            self.outbound.calls + self.carrier.calls().len(),
-        );
-        let cdrs = eventually(DEADLINE, "every call has a CDR", || {
-            api.cdrs().filter(|cdrs| cdrs.len() >= calls)
-        });
+        let (api, calls) = (sites.api(), self.outbound.calls + self.carrier.calls().len());
+        let cdrs = eventually(DEADLINE, "every call has a CDR", || api.cdrs().filter(|cdrs| cdrs.len() >= calls));
         assert_eq!(cdrs.len(), calls);
         for id in self.positions.keys() {
-            let cdr = cdrs
-                .iter()
-                .find(|cdr| cdr["call"] == id.as_str())
-                .expect("the call has a CDR");
+            let cdr = cdrs.iter().find(|cdr| cdr["call"] == id.as_str()).expect("the call has a CDR");
             assert_eq!(cdr["disposition"], "answered", "{cdr}");
-            let path = format!(
-                "/v1/recordings/{}",
-                cdr["recordings"][0].as_str().expect("a recording")
-            );
+            let path = format!("/v1/recordings/{}", cdr["recordings"][0].as_str().expect("a recording"));
             let recording = eventually(2 * DEADLINE, "both buildings have the recording", || {
                 Some(api.get(&path).ok()?.json).filter(|recording| recording["copies"] == 2)
             });
@@ -165,15 +130,7 @@ impl Traffic {
 /// The queue position of each live call, by its ID.
 fn positions(sites: &TwoSites) -> BTreeMap<String, Option<u64>> {
     let calls = eventually(DEADLINE, "the call list", || sites.api().list("/v1/calls"));
-    calls
-        .iter()
-        .map(|call| {
-            (
-                call["id"].as_str().expect("an ID").to_owned(),
-                call["position"].as_u64(),
-            )
-        })
-        .collect()
+    calls.iter().map(|call| (call["id"].as_str().expect("an ID").to_owned(), call["position"].as_u64())).collect()
 }
 
 fn dial(sites: &TwoSites, carrier: &Phone, building: u8, number: &str) -> Call {
@@ -197,16 +154,10 @@ fn tls_phone(extension: &str, building: u8) -> Baresip {
 
 /// Opens the desktop from the north. Its softphone registers there too, at the first service address.
 fn sign_in(sites: &TwoSites, chromium: &Path) -> Browser {
-    let (code, token, error) = sites
-        .cluster
-        .command(&["token", "create", "--role", "agent", "--agent", "a1"]);
+    let (code, token, error) = sites.cluster.command(&["token", "create", "--role", "agent", "--agent", "a1"]);
     assert_eq!(code, 0, "{error}");
     let mut desktop = Browser::start(chromium, (1024, 700));
-    desktop.open(&format!(
-        "{}/agent#token={}",
-        sites.cluster.api(NORTH).base(),
-        token.trim()
-    ));
+    desktop.open(&format!("{}/agent#token={}", sites.cluster.api(NORTH).base(), token.trim()));
     desktop.shows(DEADLINE, "Signed out");
     desktop.disable_audio_processing();
     desktop.click("#phone-on");
@@ -234,9 +185,7 @@ pub(super) fn assert_hears(call: &Call, hz: u32) {
 fn assert_two_way_audio(call: &Call, phone: &Baresip) {
     let before = phone.loud_tenths();
     assert_hears(call, PHONE_HZ);
-    eventually(DEADLINE, "the TLS phone hears the caller", || {
-        (phone.loud_tenths() >= before + 3).then_some(())
-    });
+    eventually(DEADLINE, "the TLS phone hears the caller", || (phone.loud_tenths() >= before + 3).then_some(()));
 }
 
 fn assert_agent_audio(call: &Call, desktop: &mut Browser) {

@@ -28,15 +28,8 @@ const TIERS: &[&[&str]] = &[
 /// The code that stands for "any code" in explanations.
 const EXAMPLE_CODE: &str = "SW0123";
 /// Calls that would let a replica decide differently from the others.
-const BANNED_IN_CORE: &[&str] = &[
-    "Instant::now",
-    "SystemTime::now",
-    "HashMap",
-    "HashSet",
-    "thread_rng",
-    "rand::",
-    "tokio::",
-];
+const BANNED_IN_CORE: &[&str] =
+    &["Instant::now", "SystemTime::now", "HashMap", "HashSet", "thread_rng", "rand::", "tokio::"];
 
 /// Only these name the variants of `Stage`: the files of the stages, the row, their queries and the invariants.
 /// Everybody else asks the row or the stage, so that a new stage touches few files.
@@ -75,21 +68,14 @@ fn files() -> Vec<PathBuf> {
 }
 
 fn relative(path: &Path) -> String {
-    path.strip_prefix(repository())
-        .expect("found below the root")
-        .display()
-        .to_string()
+    path.strip_prefix(repository()).expect("found below the root").display().to_string()
 }
 
 /// Files whose name ends in one of `endings`, with their text.
 fn texts(endings: &[&str]) -> Vec<(String, String)> {
     files()
         .into_iter()
-        .filter(|path| {
-            endings
-                .iter()
-                .any(|ending| relative(path).ends_with(ending))
-        })
+        .filter(|path| endings.iter().any(|ending| relative(path).ends_with(ending)))
         .filter_map(|path| Some((relative(&path), std::fs::read_to_string(&path).ok()?)))
         .collect()
 }
@@ -107,10 +93,7 @@ fn crates_depend_downward_only() {
         .expect("cargo describes the workspace");
     let tier = |name: &str| {
         let short = name.strip_prefix("strowger-").unwrap_or(name);
-        TIERS
-            .iter()
-            .position(|tier| tier.contains(&short))
-            .unwrap_or_else(|| panic!("{name} is in no tier"))
+        TIERS.iter().position(|tier| tier.contains(&short)).unwrap_or_else(|| panic!("{name} is in no tier"))
     };
     for package in &metadata.packages {
         let own = package.dependencies.iter().filter(|dependency| {
@@ -131,21 +114,12 @@ fn crates_depend_downward_only() {
 fn deciding_code_has_no_clock_randomness_or_hash_order() {
     let mut wrong = Vec::new();
     for (path, text) in texts(&[".rs"]) {
-        let deterministic = [
-            "actors/engine/src/",
-            "actors/model/src/",
-            "actors/state/src/",
-            "actors/types/src/",
-            "cluster/port/src/",
-        ];
+        let deterministic =
+            ["actors/engine/src/", "actors/model/src/", "actors/state/src/", "actors/types/src/", "cluster/port/src/"];
         if !deterministic.iter().any(|folder| path.starts_with(folder)) {
             continue;
         }
-        for (number, line) in text
-            .lines()
-            .enumerate()
-            .filter(|(_, line)| !is_comment(line))
-        {
+        for (number, line) in text.lines().enumerate().filter(|(_, line)| !is_comment(line)) {
             if let Some(banned) = BANNED_IN_CORE.iter().find(|banned| line.contains(**banned)) {
                 wrong.push(format!("{path}:{}: {banned}", number + 1));
             }
@@ -209,10 +183,7 @@ fn rules_that_follow_from_changes_run_from_one_place() {
 #[test]
 fn files_begin_with_their_purpose() {
     for (path, text) in texts(&[".rs"]) {
-        assert!(
-            text.trim_start().starts_with("//!"),
-            "{path} does not open with //!"
-        );
+        assert!(text.trim_start().starts_with("//!"), "{path} does not open with //!");
     }
 }
 
@@ -220,10 +191,7 @@ fn files_begin_with_their_purpose() {
 fn only_listed_modules_bypass_the_scope() {
     let (_, page) = texts(&["docs/internals/extending.md"]).remove(0);
     let table = page.lines().filter(|line| line.starts_with("| `api/"));
-    let listed: BTreeSet<&str> = table
-        .flat_map(quoted)
-        .filter(|name| name.starts_with("api/"))
-        .collect();
+    let listed: BTreeSet<&str> = table.flat_map(quoted).filter(|name| name.starts_with("api/")).collect();
     let mut used = BTreeSet::new();
     for (path, text) in texts(&[".rs"]) {
         let Some(file) = path.strip_prefix("node/interfaces/http/src/") else {
@@ -231,31 +199,18 @@ fn only_listed_modules_bypass_the_scope() {
         };
         let bypasses = words(&text).contains("Bypass") || text.contains(": State<");
         if bypasses && file != "api/binding.rs" {
-            let covers = |name: &&str| {
-                file == format!("{name}.rs") || name.ends_with('/') && file.starts_with(name)
-            };
+            let covers = |name: &&str| file == format!("{name}.rs") || name.ends_with('/') && file.starts_with(name);
             let entry = listed.iter().copied().find(covers);
-            used.insert(entry.unwrap_or_else(|| {
-                panic!("{path}: use a Reader, or give the reason in extending.md")
-            }));
+            used.insert(entry.unwrap_or_else(|| panic!("{path}: use a Reader, or give the reason in extending.md")));
         }
     }
-    assert_eq!(
-        used, listed,
-        "extending.md lists a module that needs no bypass"
-    );
+    assert_eq!(used, listed, "extending.md lists a module that needs no bypass");
 }
 
 #[test]
 fn nothing_is_left_unfinished() {
     // Split, so that this file does not find itself.
-    let marks = [
-        "TO\u{44}O",
-        "FIX\u{4d}E",
-        "db\u{67}!(",
-        "unimplemente\u{64}!(",
-        "tod\u{6f}!(",
-    ];
+    let marks = ["TO\u{44}O", "FIX\u{4d}E", "db\u{67}!(", "unimplemente\u{64}!(", "tod\u{6f}!("];
     let mut wrong = Vec::new();
     for (path, text) in texts(&[".rs", ".sh", "Makefile", ".toml"]) {
         for (number, line) in text.lines().enumerate() {
@@ -291,25 +246,13 @@ fn every_error_code_has_a_page_and_every_page_a_code() {
     let pages: BTreeSet<String> = files()
         .iter()
         .map(|path| relative(path))
-        .filter_map(|path| {
-            Some(
-                path.strip_prefix("docs/errors/")?
-                    .strip_suffix(".md")?
-                    .to_owned(),
-            )
-        })
+        .filter_map(|path| Some(path.strip_prefix("docs/errors/")?.strip_suffix(".md")?.to_owned()))
         .filter(|name| name.starts_with("SW"))
         .collect();
     let without_page: Vec<_> = used.difference(&pages).collect();
     let without_use: Vec<_> = pages.difference(&used).collect();
-    assert!(
-        without_page.is_empty(),
-        "codes without a page in docs/errors: {without_page:?}"
-    );
-    assert!(
-        without_use.is_empty(),
-        "pages whose code nothing can show: {without_use:?}"
-    );
+    assert!(without_page.is_empty(), "codes without a page in docs/errors: {without_page:?}");
+    assert!(without_use.is_empty(), "pages whose code nothing can show: {without_use:?}");
 }
 
 #[test]
@@ -353,11 +296,8 @@ fn no_file_names_a_folder_of_one_machine() {
 #[test]
 fn documents_name_make_targets_that_exist() {
     let makefile = std::fs::read_to_string(repository().join("Makefile")).expect("there is one");
-    let targets: BTreeSet<&str> = makefile
-        .lines()
-        .filter_map(|line| line.strip_prefix(".PHONY:"))
-        .flat_map(str::split_whitespace)
-        .collect();
+    let targets: BTreeSet<&str> =
+        makefile.lines().filter_map(|line| line.strip_prefix(".PHONY:")).flat_map(str::split_whitespace).collect();
     let listed = makefile.lines().filter(|line| line.contains(" ## "));
     let listed = listed.filter(|line| !line.starts_with('\t')).count();
     assert!(
@@ -365,18 +305,12 @@ fn documents_name_make_targets_that_exist() {
         "`make help` lists every other target, and at most 16: add an option instead"
     );
     for target in ["build", "demo", "test", "package", "install", "help"] {
-        assert!(
-            targets.contains(target),
-            "the interface promises `make {target}`"
-        );
+        assert!(targets.contains(target), "the interface promises `make {target}`");
     }
     let mut wrong = Vec::new();
     for (path, text) in texts(&[".md"]) {
         for (at, found) in text.match_indices("`make ") {
-            let rest = text[at + found.len()..]
-                .split('`')
-                .next()
-                .unwrap_or_default();
+            let rest = text[at + found.len()..].split('`').next().unwrap_or_default();
             let target = rest.split_whitespace().next().unwrap_or_default();
             if !targets.contains(target) {
                 wrong.push(format!("{path}: make {target}"));
@@ -397,10 +331,7 @@ fn every_ignored_test_names_the_make_target_that_runs_it() {
     let mut wrong = Vec::new();
     for (path, text) in texts(&[".rs"]) {
         let lines: Vec<&str> = text.lines().map(str::trim).collect();
-        for pair in lines
-            .windows(2)
-            .filter(|pair| pair[0].starts_with("#[ignore"))
-        {
+        for pair in lines.windows(2).filter(|pair| pair[0].starts_with("#[ignore")) {
             let command = pair[0].split(['"', ';', ',']).nth(1).unwrap_or_default();
             let signature = pair[1].split_once("fn ").map_or("", |(_, rest)| rest);
             let test = signature.split('(').next().unwrap_or_default();
@@ -414,10 +345,7 @@ fn every_ignored_test_names_the_make_target_that_runs_it() {
             }
         }
     }
-    assert!(
-        wrong.is_empty(),
-        "write \"make test-long PART=NAME\" above the function: {wrong:#?}"
-    );
+    assert!(wrong.is_empty(), "write \"make test-long PART=NAME\" above the function: {wrong:#?}");
 }
 
 /// Real-process tests take most of the time of `make test`. Raise the cap only after making them cheaper.
@@ -427,9 +355,7 @@ fn real_process_tests_stay_within_their_cap() {
     let suite = texts(&[".rs"])
         .into_iter()
         .filter(|(path, _)| path.starts_with("tests/tests/e2e/") && !path.ends_with("/tidy.rs"));
-    let count: usize = suite
-        .map(|(_, text)| text.matches("#[test]\nfn ").count())
-        .sum();
+    let count: usize = suite.map(|(_, text)| text.matches("#[test]\nfn ").count()).sum();
     assert!(
         (1..=CAP).contains(&count),
         "`make test` has {count} real-process tests, and the cap is {CAP}: test at a cheaper level, or use a long part"
@@ -443,9 +369,7 @@ fn every_demonstration_is_a_test() {
     let lines: Vec<&str> = list.lines().filter(|line| !line.starts_with('#')).collect();
     assert!((1..=12).contains(&lines.len()), "keep a dozen at most");
     for line in lines {
-        let [_, path, _] = line.split('|').collect::<Vec<_>>()[..] else {
-            panic!("not name|test|description: {line}")
-        };
+        let [_, path, _] = line.split('|').collect::<Vec<_>>()[..] else { panic!("not name|test|description: {line}") };
         let (module, test) = path.rsplit_once("::").expect("a module and a function");
         let file = format!("tests/tests/e2e/{}.rs", module.replace("::", "/"));
         let is_defined = read(&file).contains(&format!("fn {test}("));
@@ -460,8 +384,7 @@ fn quoted(cell: &str) -> impl Iterator<Item = &str> {
 
 /// The words of a source text.
 fn words(text: &str) -> BTreeSet<&str> {
-    text.split(|c: char| !c.is_alphanumeric() && c != '_')
-        .collect()
+    text.split(|c: char| !c.is_alphanumeric() && c != '_').collect()
 }
 
 #[test]

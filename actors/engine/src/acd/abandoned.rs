@@ -44,8 +44,7 @@ impl Engine {
             let is_told = call.from.is_authenticated() || !row.from.is_authenticated();
             row.tenant == call.tenant
                 && row.is_resolved_by(cdr.client.as_ref(), cdr.queue.as_ref())
-                && (row.matches_caller(customer, &numbers)
-                    || is_told && row.matches_caller(None, &claimed))
+                && (row.matches_caller(customer, &numbers) || is_told && row.matches_caller(None, &claimed))
         });
     }
 
@@ -59,9 +58,7 @@ impl Engine {
         let waited_ms = cdr.wait_ms().unwrap_or(0);
         let numbers = numbers_of(&from);
         let is_known = |row: &&AbandonedCallerRow| {
-            row.tenant == call.tenant
-                && row.client == cdr.client
-                && row.matches_caller(customer.as_ref(), &numbers)
+            row.tenant == call.tenant && row.client == cdr.client && row.matches_caller(customer.as_ref(), &numbers)
         };
         let known = self.state.unreached.values().find(is_known);
         let known = known.map(|row| row.id);
@@ -69,8 +66,7 @@ impl Engine {
             let last_call = self.has_level(3).then_some(call.id);
             // Somebody who only claims the number changes nothing about its owner.
             let row = self.state.unreached.get(&id);
-            let is_claim =
-                row.is_some_and(|row| row.from.is_authenticated() && !from.is_authenticated());
+            let is_claim = row.is_some_and(|row| row.from.is_authenticated() && !from.is_authenticated());
             if !is_claim && let Some(row) = self.state.unreached.get_mut(&id) {
                 row.times = row.times.saturating_add(1);
                 row.waited_ms = row.waited_ms.saturating_add(waited_ms);
@@ -103,11 +99,7 @@ impl Engine {
             return self.state.unreached.len() < limits::UNREACHED / 2;
         }
         if self.state.unreached.len() >= limits::UNREACHED {
-            let oldest = self
-                .state
-                .unreached
-                .values()
-                .min_by_key(|row| (row.last_at, row.id));
+            let oldest = self.state.unreached.values().min_by_key(|row| (row.last_at, row.id));
             if let Some(id) = oldest.map(|row| row.id) {
                 self.state.unreached.remove(&id);
             }
@@ -116,25 +108,14 @@ impl Engine {
     }
 
     pub(crate) fn remove_abandoned(&mut self, tenant: &TenantId, customer: &CustomerId) {
-        self.state
-            .unreached
-            .remove_if(|_, row| row.tenant == *tenant && row.customer.as_ref() == Some(customer));
+        self.state.unreached.remove_if(|_, row| row.tenant == *tenant && row.customer.as_ref() == Some(customer));
     }
 
     /// Puts a caller who gave up among the callbacks of the queue, behind those who wait there.
-    pub(crate) fn call_back_abandoned(
-        &mut self,
-        tenant: &TenantId,
-        id: CallId,
-    ) -> Result<(), Rejection> {
-        let row = self
-            .state
-            .unreached
-            .get(&id)
-            .filter(|row| row.tenant == *tenant);
+    pub(crate) fn call_back_abandoned(&mut self, tenant: &TenantId, id: CallId) -> Result<(), Rejection> {
+        let row = self.state.unreached.get(&id).filter(|row| row.tenant == *tenant);
         let row = row.cloned();
-        let row =
-            row.ok_or_else(|| Rejection::NotFound(AbandonedCallerRow::not_found_message(id)))?;
+        let row = row.ok_or_else(|| Rejection::NotFound(AbandonedCallerRow::not_found_message(id)))?;
         let (queue, number) = (&row.queue, &row.from.number);
         let spec = self.queue_spec(&(tenant.clone(), queue.clone()));
         let rule = spec.and_then(|spec| spec.treatment.callback.as_ref());
@@ -147,14 +128,10 @@ impl Engine {
             return Err(Rejection::Conflict(what));
         }
         if self.callback_of_abandoned(&row).is_some() || self.state.callbacks.contains_key(&id) {
-            return Err(Rejection::Conflict(format!(
-                "{number} is called back anyway"
-            )));
+            return Err(Rejection::Conflict(format!("{number} is called back anyway")));
         }
         if self.state.callbacks.len() >= limits::CALLBACKS {
-            return Err(Rejection::Conflict(
-                "there are too many callbacks".to_owned(),
-            ));
+            return Err(Rejection::Conflict("there are too many callbacks".to_owned()));
         }
         self.emit_callback_taken(id, queue, number);
         let (now, order) = (self.state.meta.now, self.mint_id());

@@ -18,10 +18,8 @@ impl Engine {
             return;
         };
         let activity = self.state.agents.get(&key).map(|agent| &agent.activity);
-        if !matches!(
-            activity,
-            Some(AgentActivity::Idle | AgentActivity::WrapUp(_))
-        ) || self.has_level(3) && self.has_other_campaign_call(&key, id)
+        if !matches!(activity, Some(AgentActivity::Idle | AgentActivity::WrapUp(_)))
+            || self.has_level(3) && self.has_other_campaign_call(&key, id)
         {
             self.add_receiver(id, far);
             return;
@@ -52,11 +50,7 @@ impl Engine {
     }
 
     /// The agent who receives the caller at this leg, and the queue from which the caller came.
-    fn takes_over(
-        &self,
-        id: CallId,
-        far: LegId,
-    ) -> Option<(TenantKey<AgentId>, Option<QueueName>)> {
+    fn takes_over(&self, id: CallId, far: LegId) -> Option<(TenantKey<AgentId>, Option<QueueName>)> {
         let call = self.state.calls.get(&id)?;
         let is_served = call.visit.is_some() || call.agent.is_some();
         // Of several, the caller may have left, and colleagues talk on.
@@ -70,12 +64,7 @@ impl Engine {
         }
         let key = (call.tenant.clone(), self.agent_of_leg(call, leg)?);
         let spec = self.agent_spec(&key)?;
-        let is_member = self
-            .state
-            .agents
-            .get(&key)?
-            .queues(Some(spec))
-            .any(|own| Some(own) == queue);
+        let is_member = self.state.agents.get(&key)?.queues(Some(spec)).any(|own| Some(own) == queue);
         (is_member || self.has_level(3)).then(|| (key, queue.cloned()))
     }
 }

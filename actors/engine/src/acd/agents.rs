@@ -17,11 +17,7 @@ use crate::Engine;
 
 impl Engine {
     /// Signs an agent in at the given extension, else at the site's.
-    pub(crate) fn sign_in(
-        &mut self,
-        key: &TenantKey<AgentId>,
-        extension: Option<Extension>,
-    ) -> Result<(), Rejection> {
+    pub(crate) fn sign_in(&mut self, key: &TenantKey<AgentId>, extension: Option<Extension>) -> Result<(), Rejection> {
         let site = self.site(&key.0).cloned();
         let spec = site.as_ref().and_then(|site| site.agents.get(&key.1));
         let spec = spec.ok_or_else(|| Rejection::NotFound(format!("agent {}", key.1)))?;
@@ -31,9 +27,7 @@ impl Engine {
                 return Err(Rejection::NotFound(format!("extension {wanted}")));
             }
             if let Some(other) = self.other_at(&(key.0.clone(), wanted.clone()), &key.1) {
-                return Err(Rejection::Conflict(format!(
-                    "agent {other} is signed in at extension {wanted}"
-                )));
+                return Err(Rejection::Conflict(format!("agent {other} is signed in at extension {wanted}")));
             }
         }
         let now = self.state.meta.now;
@@ -52,9 +46,7 @@ impl Engine {
             }
             agent.paused = None;
             agent.unreachable_until = None;
-            agent
-                .hot_desk
-                .take_if(|desk| station.as_ref() != Some(&*desk));
+            agent.hot_desk.take_if(|desk| station.as_ref() != Some(&*desk));
             if agent.extension != station {
                 for member in agent.memberships.values_mut() {
                     (member.labels.interface, member.labels.state_interface) = (None, None);
@@ -77,19 +69,10 @@ impl Engine {
 
     /// Another agent who is signed in at this extension.
     fn other_at(&self, station: &TenantKey<Extension>, agent: &AgentId) -> Option<&AgentId> {
-        self.state
-            .stations
-            .get(station)
-            .into_iter()
-            .flatten()
-            .find(|other| {
-                *other != agent
-                    && self
-                        .state
-                        .agents
-                        .get(&(station.0.clone(), (*other).clone()))
-                        .is_some_and(|row| row.signed_in)
-            })
+        self.state.stations.get(station).into_iter().flatten().find(|other| {
+            *other != agent
+                && self.state.agents.get(&(station.0.clone(), (*other).clone())).is_some_and(|row| row.signed_in)
+        })
     }
 
     /// Signs an agent out and back to the site's extension, where the next sign-in by
@@ -120,11 +103,7 @@ impl Engine {
 
     /// Pauses an agent; takes effect after a live call. If the site lists reasons, it must be one
     /// of them.
-    pub(crate) fn pause(
-        &mut self,
-        key: &TenantKey<AgentId>,
-        reason: String,
-    ) -> Result<(), Rejection> {
+    pub(crate) fn pause(&mut self, key: &TenantKey<AgentId>, reason: String) -> Result<(), Rejection> {
         self.check_signed_in(key)?;
         let reason = self.pause_code(&key.0, reason)?;
         let now = self.state.meta.now;
@@ -142,11 +121,7 @@ impl Engine {
     }
 
     /// Validates a reason code, or supplies the default.
-    pub(crate) fn pause_code(
-        &self,
-        tenant: &TenantId,
-        reason: String,
-    ) -> Result<String, Rejection> {
+    pub(crate) fn pause_code(&self, tenant: &TenantId, reason: String) -> Result<String, Rejection> {
         let listed = self.site(tenant).map(|site| site.pauses.as_slice());
         let listed = listed.unwrap_or_default();
         // No reason given means the first one listed, as with the feature code.
@@ -183,18 +158,13 @@ impl Engine {
             return;
         };
         let reason = self.not_ready_reason(agent);
-        let reason = reason
-            .as_ref()
-            .filter(|_| agent.shown == AgentState::Paused);
+        let reason = reason.as_ref().filter(|_| agent.shown == AgentState::Paused);
         let spec = reason.and_then(|reason| self.site(&key.0)?.pause(reason));
         let counted = reason.and_then(|reason| self.pause_category(key, reason));
         let productive = spec.is_some_and(|pause| pause.productive);
-        let until = spec
-            .and_then(|pause| pause.limit_ms)
-            .map(|limit| now.plus(limit));
+        let until = spec.and_then(|pause| pause.limit_ms).map(|limit| now.plus(limit));
         if let Some(until) = until {
-            self.state
-                .set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+            self.state.set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
         }
         if let Some(agent) = self.state.agents.get_mut(key) {
             agent.pause_until = until;
@@ -205,11 +175,7 @@ impl Engine {
     }
 
     /// Lengthens the wrap-up under way.
-    pub(crate) fn extend_wrap_up(
-        &mut self,
-        key: &TenantKey<AgentId>,
-        by_ms: u64,
-    ) -> Result<(), Rejection> {
+    pub(crate) fn extend_wrap_up(&mut self, key: &TenantKey<AgentId>, by_ms: u64) -> Result<(), Rejection> {
         let latest = self.state.meta.now.plus(limits::WRAP_MAX_MS);
         let agent = self.state.known_agent(key)?;
         let AgentActivity::WrapUp(until) = agent.activity else {
@@ -225,17 +191,11 @@ impl Engine {
                 last.wraps_until = wraps_until.min(latest);
             }
         }
-        self.state
-            .set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+        self.state.set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
         Ok(())
     }
 
-    pub(crate) fn prioritize(
-        &mut self,
-        tenant: &TenantId,
-        call: CallId,
-        weight: i64,
-    ) -> Result<(), Rejection> {
+    pub(crate) fn prioritize(&mut self, tenant: &TenantId, call: CallId, weight: i64) -> Result<(), Rejection> {
         self.check_waits(tenant, call)?;
         self.set_queue_priority(call, weight);
         let visit = self.state.calls.visit(call);
@@ -278,11 +238,7 @@ impl Engine {
         if let Some(visit) = self.queue_entry_mut(call) {
             visit.preferred = Some(agent.clone());
         }
-        self.event(
-            "call.preferred",
-            call,
-            [("agent", Value::from(agent.as_str()))],
-        );
+        self.event("call.preferred", call, [("agent", Value::from(agent.as_str()))]);
         Ok(())
     }
 
@@ -302,10 +258,7 @@ impl Engine {
         let agent = self.state.agents.get_mut(key);
         let agent = agent.ok_or_else(|| unknown_agent(key))?;
         if agent.inbox.away {
-            self.state
-                .batch
-                .wakes
-                .push(Wake::Conversation(WakeTopic::Inbox(key.1.clone())));
+            self.state.batch.wakes.push(Wake::Conversation(WakeTopic::Inbox(key.1.clone())));
         }
         agent.inbox.mark_present();
         agent.manual_wrap_up = None;
@@ -324,9 +277,7 @@ impl Engine {
         let Some(agent) = self.state.agents.get_mut(key) else {
             return;
         };
-        if agent.activity == AgentActivity::Idle
-            || matches!(agent.activity, AgentActivity::WrapUp(_))
-        {
+        if agent.activity == AgentActivity::Idle || matches!(agent.activity, AgentActivity::WrapUp(_)) {
             if matches!(agent.activity, AgentActivity::WrapUp(until) if until <= now) {
                 agent.activity = AgentActivity::Idle;
                 agent.idle_since = now;
@@ -348,10 +299,7 @@ impl Engine {
         let now = self.state.meta.now;
         let talk = call.talk_of(&key.1, now);
         // An agent who took the caller over from a colleague wraps up for the same queue.
-        let queue = talk
-            .queue
-            .as_ref()
-            .or_else(|| call.transferred_from_queue());
+        let queue = talk.queue.as_ref().or_else(|| call.transferred_from_queue());
         let wrap_ms = self.wrap_up_ms(key, call, queue);
         let last = self.build_last_talk(key, call, (queue, wrap_ms));
         let Some(agent) = self.state.agents.get_mut(key) else {
@@ -364,9 +312,7 @@ impl Engine {
             // The customer of a callback never answered, or the caller had hung up before the two could
             // hear each other: there is nothing to wrap up, and the agent's turn for the next caller
             // stays as it was.
-            AgentActivity::Talking(at)
-                if at == call.id && (talk.answered_at.is_none() || left_unheard(call)) =>
-            {
+            AgentActivity::Talking(at) if at == call.id && (talk.answered_at.is_none() || left_unheard(call)) => {
                 agent.activity = AgentActivity::Idle;
             }
             AgentActivity::Talking(at) if at == call.id => {
@@ -374,8 +320,7 @@ impl Engine {
                 agent.workplace.last = Some(last);
                 if until > now && agent.signed_in {
                     agent.activity = AgentActivity::WrapUp(until);
-                    self.state
-                        .set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+                    self.state.set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
                     self.mark_fields_pending(key);
                 } else {
                     agent.activity = AgentActivity::Idle;
@@ -398,11 +343,7 @@ impl Engine {
             let missed = agent.missed;
             agent.paused = Some(format!("{MISSED}{missed}"));
             agent.missed = 0;
-            self.event(
-                "agent.missed",
-                &key.1,
-                [("missed", Value::from(u64::from(missed)))],
-            );
+            self.event("agent.missed", &key.1, [("missed", Value::from(u64::from(missed)))]);
         }
     }
 
@@ -410,11 +351,7 @@ impl Engine {
         let Some(station) = self.state.agent_station(key) else {
             return;
         };
-        self.state
-            .stations
-            .entry(station)
-            .or_default()
-            .insert(key.1.clone());
+        self.state.stations.entry(station).or_default().insert(key.1.clone());
     }
 
     pub(crate) fn leave_station(&mut self, key: &TenantKey<AgentId>) {
@@ -446,10 +383,7 @@ impl Engine {
                 _ => None,
             };
             self.turn_agent(&key, state);
-            let fields = [
-                ("state", state.as_str().into()),
-                ("reason", Value::from(reason)),
-            ];
+            let fields = [("state", state.as_str().into()), ("reason", Value::from(reason))];
             self.event("agent.state", &key.1, fields);
         }
         // A state that is shown changes nothing for the rules.

@@ -42,18 +42,14 @@ impl Engine {
     fn search_later(&mut self, searches: &[AgentSearch]) {
         let now = self.state.meta.now;
         for search in searches {
-            let next = self
-                .state
-                .dispatch
-                .next_caller(search, PoolCursor::Start, self.pool_scan());
+            let next = self.state.dispatch.next_caller(search, PoolCursor::Start, self.pool_scan());
             let Some((_, caller, _)) = next else { continue };
             let deadline = if self.queued_callback(caller).is_some() {
                 Deadline::Callback(caller)
             } else {
                 Deadline::Call(caller)
             };
-            self.state
-                .set_deadline(now.plus(limits::ASSIGN_AGAIN_MS), deadline);
+            self.state.set_deadline(now.plus(limits::ASSIGN_AGAIN_MS), deadline);
         }
     }
 
@@ -81,9 +77,7 @@ impl Engine {
     fn place_agent(&mut self, key: &TenantKey<AgentId>) {
         let presence = self.presence_of(key);
         let working = presence.as_ref().is_some_and(|one| one.working);
-        let serves_all = presence
-            .as_ref()
-            .is_some_and(|one| one.overrides.excluded.is_empty());
+        let serves_all = presence.as_ref().is_some_and(|one| one.overrides.excluded.is_empty());
         self.state.dispatch.update_agent(key, presence);
         self.update_agent_lanes(key);
         if working && serves_all {
@@ -102,14 +96,8 @@ impl Engine {
 
     fn place_call(&mut self, call: CallId) {
         let callback = self.state.callbacks.get(&call);
-        let seeker =
-            callback.and_then(|row| self.callback_routing_request(row, &self.state.dispatch));
-        let caller = || {
-            self.state
-                .calls
-                .get(&call)
-                .and_then(|row| self.seeker_of(row))
-        };
+        let seeker = callback.and_then(|row| self.callback_routing_request(row, &self.state.dispatch));
+        let caller = || self.state.calls.get(&call).and_then(|row| self.seeker_of(row));
         // A caller who took a callback has left the queue; the id then stands for the callback.
         let seeker = seeker.or_else(caller);
         self.state.dispatch.update_request(call, seeker);
@@ -117,13 +105,7 @@ impl Engine {
 
     /// A site has been put in force: pools are made anew, and everybody is looked at.
     pub(crate) fn rebuild_dispatch(&mut self) {
-        let waiting: Vec<CallId> = self
-            .state
-            .waiting
-            .values()
-            .flat_map(BTreeMap::values)
-            .copied()
-            .collect();
+        let waiting: Vec<CallId> = self.state.waiting.values().flat_map(BTreeMap::values).copied().collect();
         for call in &waiting {
             self.advance_rule_steps(*call);
         }
@@ -172,9 +154,7 @@ impl Engine {
                     self.offer_call(call, &search, &agents);
                 }
                 let is_undialled = tenant.as_ref().is_some_and(|tenant| {
-                    agents
-                        .iter()
-                        .all(|agent| self.is_undiallable(&(tenant.clone(), agent.clone())))
+                    agents.iter().all(|agent| self.is_undiallable(&(tenant.clone(), agent.clone())))
                 });
                 for agent in agents {
                     if let Some(tenant) = tenant.clone() {
@@ -189,11 +169,7 @@ impl Engine {
                 }
             }
             let more = match &search {
-                AgentSearch::Pool(id) => self
-                    .state
-                    .dispatch
-                    .pool(*id)
-                    .is_some_and(|pool| !pool.ready.is_empty()),
+                AgentSearch::Pool(id) => self.state.dispatch.pool(*id).is_some_and(|pool| !pool.ready.is_empty()),
                 // The agent is busy now or cannot be reached: the other callers kept for
                 // this agent go on waiting.
                 AgentSearch::Agent(_) => false,
@@ -205,10 +181,7 @@ impl Engine {
     }
 
     pub(crate) fn pool_scan(&self) -> PoolScan {
-        PoolScan {
-            now: self.state.meta.now,
-            ranks_late_aged: self.has_level(3),
-        }
+        PoolScan { now: self.state.meta.now, ranks_late_aged: self.has_level(3) }
     }
 
     fn push_head(
@@ -217,10 +190,7 @@ impl Engine {
         search: AgentSearch,
         cursor: PoolCursor,
     ) {
-        let next = self
-            .state
-            .dispatch
-            .next_caller(&search, cursor, self.pool_scan());
+        let next = self.state.dispatch.next_caller(&search, cursor, self.pool_scan());
         if let Some((precedence, call, cursor)) = next {
             heads.insert((precedence, call), (search, cursor));
         }
@@ -234,11 +204,7 @@ impl Engine {
         }
         match search {
             AgentSearch::Agent(key) => {
-                let ready = self
-                    .state
-                    .dispatch
-                    .presence(key)
-                    .is_some_and(|one| one.ready.is_some());
+                let ready = self.state.dispatch.presence(key).is_some_and(|one| one.ready.is_some());
                 let fits = ready && self.is_ready_now(key);
                 fits.then(|| key.1.clone()).into_iter().collect()
             }
@@ -250,17 +216,10 @@ impl Engine {
                     Strategy::RingAll if !callback => limits::RING_ALL_AGENTS,
                     _ => 1,
                 };
-                let mut agents: Vec<AgentId> = self
-                    .eligible_agents(pool, call)
-                    .take(most)
-                    .cloned()
-                    .collect();
+                let mut agents: Vec<AgentId> = self.eligible_agents(pool, call).take(most).cloned().collect();
                 if agents.len() > 1 {
                     let penalty = |agent: &AgentId| {
-                        let presence = self
-                            .state
-                            .dispatch
-                            .presence(&(pool.queue.0.clone(), agent.clone()));
+                        let presence = self.state.dispatch.presence(&(pool.queue.0.clone(), agent.clone()));
                         presence.map(|one| one.penalty_in(pool))
                     };
                     let lowest = agents.first().and_then(penalty);

@@ -27,9 +27,7 @@ impl Engine {
         if let Some(outside) = &call.outside {
             return outside.clone();
         }
-        let row = call
-            .callback
-            .and_then(|origin| self.state.callbacks.get(&origin));
+        let row = call.callback.and_then(|origin| self.state.callbacks.get(&origin));
         let Some(row) = row else {
             return call.to.clone();
         };
@@ -49,11 +47,7 @@ impl Engine {
     }
 
     /// Turn and priority of the callback that a caller has in a queue.
-    pub(crate) fn callback_position(
-        &self,
-        id: CallId,
-        queue: &QueueName,
-    ) -> Option<(u64, TimeMs, i64)> {
+    pub(crate) fn callback_position(&self, id: CallId, queue: &QueueName) -> Option<(u64, TimeMs, i64)> {
         let call = self.state.calls.get(&id)?;
         let origin = self.callback_of_caller(&call.tenant, queue, &self.served_party(call))?;
         let row = self.state.callbacks.get(&origin)?;
@@ -114,11 +108,7 @@ impl Engine {
         let mut rows = self.state.messages.range(at(0)..=at(u64::MAX));
         let found = rows.find(|(_, row)| {
             let is_own = owner_key(tenant, queue, &row.from).as_ref() == Some(&owner);
-            is_own
-                && row.removal.is_none()
-                && row.is_message()
-                && row.heard_at.is_none()
-                && !row.is_lost
+            is_own && row.removal.is_none() && row.is_message() && row.heard_at.is_none() && !row.is_lost
         });
         found.map(|(_, row)| row.id)
     }
@@ -191,28 +181,16 @@ impl Engine {
             if let Some(kept) = self.state.callbacks.get_mut(&row.id) {
                 (kept.attempts, kept.refunds) = (row.attempts.saturating_sub(1), refund.refunds);
             }
-            let fields = [
-                ("call", Value::from(id.to_string())),
-                ("reason", refund.reason.into()),
-            ];
+            let fields = [("call", Value::from(id.to_string())), ("reason", refund.reason.into())];
             self.event("callback.refunded", row.id, fields);
-            return self.rest_callback(
-                row.id,
-                self.state
-                    .meta
-                    .now
-                    .plus(refund.delay_ms.unwrap_or(pause_ms)),
-            );
+            return self.rest_callback(row.id, self.state.meta.now.plus(refund.delay_ms.unwrap_or(pause_ms)));
         }
         // If the customer has left another message meanwhile, the attempts begin anew for that.
         let has_message = self.unheard_voicemail(&row).is_some();
         let attempts = if has_message { 0 } else { row.attempts };
         let next = rule.filter(|rule| attempts < rule.attempts);
         let next = next.map(|rule| self.state.meta.now.plus(rule.pause_ms));
-        let fields = [
-            ("call", Value::from(id.to_string())),
-            ("attempt", u64::from(row.attempts).into()),
-        ];
+        let fields = [("call", Value::from(id.to_string())), ("attempt", u64::from(row.attempts).into())];
         match next {
             Some(until) => {
                 self.event("callback.missed", row.id, fields);
@@ -233,12 +211,7 @@ impl Engine {
 
     pub(crate) fn callback_due(&mut self, id: CallId) {
         let now = self.state.meta.now;
-        let is_live = |id: CallId| {
-            self.state
-                .calls
-                .get(&id)
-                .is_some_and(|call| !call.is_over())
-        };
+        let is_live = |id: CallId| self.state.calls.get(&id).is_some_and(|call| !call.is_over());
         let came_in = self.state.callbacks.get(&id).and_then(|row| row.came_in);
         let is_here = is_live(id) || came_in.is_some_and(is_live);
         let Some(row) = self.state.callbacks.get_mut(&id) else {
@@ -255,11 +228,7 @@ impl Engine {
             // The caller has left the message in a flow, and is still in that call, or has called again.
             return self.back_off_callback(id);
         }
-        let is_held = self
-            .state
-            .meta
-            .restore_hold
-            .covers(&HeldWork::Callbacks, id.index());
+        let is_held = self.state.meta.restore_hold.covers(&HeldWork::Callbacks, id.index());
         if !is_held && matches!(row.state, CallbackState::Resting { until } if until <= now) {
             row.state = CallbackState::Waiting;
         }
@@ -277,10 +246,7 @@ impl Engine {
             return;
         };
         row.passed_over.retain(|passed| passed.agent != *agent);
-        row.passed_over.push(SkippedAgent {
-            agent: agent.clone(),
-            until: Some(until),
-        });
+        row.passed_over.push(SkippedAgent { agent: agent.clone(), until: Some(until) });
         self.state.set_deadline(until, Deadline::Callback(origin));
         self.index_callback(origin);
     }

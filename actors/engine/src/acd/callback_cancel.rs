@@ -14,11 +14,7 @@ use strowger_model::operations::event::Value;
 use crate::Engine;
 
 impl Engine {
-    pub(crate) fn cancel_callback_by_command(
-        &mut self,
-        tenant: &TenantId,
-        id: CallId,
-    ) -> Result<(), Rejection> {
+    pub(crate) fn cancel_callback_by_command(&mut self, tenant: &TenantId, id: CallId) -> Result<(), Rejection> {
         // The answer is the same as for a callback that never existed.
         let row = self.state.callbacks.get(&id);
         if row.is_none_or(|row| row.tenant != *tenant) {

@@ -28,11 +28,7 @@ impl Engine {
         // A customer whom an extension has called and passed on knows the number of that extension.
         let is_outside = |first: &LegRow| matches!(first.role, LegRole::Trunk(..));
         let was_called = call.from.extension.is_some() && call.caller().is_some_and(is_outside);
-        let known = if was_called {
-            &call.from.number
-        } else {
-            &call.to
-        };
+        let known = if was_called { &call.from.number } else { &call.to };
         let row = CallbackRow {
             order: visit.order,
             since: visit.since,
@@ -121,15 +117,9 @@ impl Engine {
                 || matches!(row.state, CallbackState::Dialling { .. })
         };
         let is_suspended = |row: &CallbackRow| matches!(row.state, CallbackState::Suspended { .. });
-        let rows = self
-            .state
-            .callbacks
-            .values()
-            .filter(|row| row.tenant == site.tenant);
+        let rows = self.state.callbacks.values().filter(|row| row.tenant == site.tenant);
         let changed = rows.filter(|row| stands(row) == is_suspended(row));
-        let changed: Vec<_> = changed
-            .map(|row| (row.id, stands(row), row.state.call()))
-            .collect();
+        let changed: Vec<_> = changed.map(|row| (row.id, stands(row), row.state.call())).collect();
         for (id, resumes, offer) in changed {
             if resumes {
                 self.back_off_callback(id);

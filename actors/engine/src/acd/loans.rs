@@ -9,17 +9,12 @@ use crate::Engine;
 
 impl Engine {
     /// Starts or renews a loan, or ends it if `for_ms` is `None`.
-    pub(crate) fn lend_agent(
-        &mut self,
-        key: &TenantKey<AgentId>,
-        queue: QueueName,
-        for_ms: Option<u64>,
-    ) -> Reply {
+    pub(crate) fn lend_agent(&mut self, key: &TenantKey<AgentId>, queue: QueueName, for_ms: Option<u64>) -> Reply {
         let result = match for_ms {
             Some(for_ms) => self.start_loan(key, queue, for_ms),
-            None => self.end_loan(key, &queue).ok_or_else(|| {
-                Rejection::NotFound(format!("loan of agent {} to queue {queue}", key.1))
-            }),
+            None => self
+                .end_loan(key, &queue)
+                .ok_or_else(|| Rejection::NotFound(format!("loan of agent {} to queue {queue}", key.1))),
         };
         if let Err(refusal) = result {
             return Reply::Refused(refusal);
@@ -34,9 +29,8 @@ impl Engine {
         for (key, agent) in &self.state.agents {
             for (queue, until) in &agent.loans {
                 let site = self.site(&key.0);
-                let exists = site.is_some_and(|site| {
-                    site.queues.contains_key(queue) && site.agents.contains_key(&key.1)
-                });
+                let exists =
+                    site.is_some_and(|site| site.queues.contains_key(queue) && site.agents.contains_key(&key.1));
                 if *until <= self.state.meta.now || !exists {
                     expired.push((key.clone(), queue.clone()));
                 }
@@ -63,22 +57,12 @@ impl Engine {
         let spec = site.and_then(|site| site.queues.get(&queue));
         let spec = spec.ok_or_else(|| Rejection::NotFound(format!("queue {queue}")))?;
         if agent.queues.contains(&queue) && spec.skills.matches(&agent.skills) {
-            return Err(Rejection::Conflict(format!(
-                "agent {id} is already a permanent member of queue {queue}"
-            )));
+            return Err(Rejection::Conflict(format!("agent {id} is already a permanent member of queue {queue}")));
         }
         let until = self.state.meta.now.plus(for_ms);
-        let fields = [
-            ("queue", Value::from(queue.as_str())),
-            ("until_at", until.rfc3339().into()),
-        ];
+        let fields = [("queue", Value::from(queue.as_str())), ("until_at", until.rfc3339().into())];
         self.event("agent.lent", id, fields);
-        if self
-            .state
-            .agents
-            .get(key)
-            .is_some_and(|agent| agent.has_left(&queue))
-        {
+        if self.state.agents.get(key).is_some_and(|agent| agent.has_left(&queue)) {
             self.update_membership(key, &queue, |member| member.has_left = false);
         }
         if let Some(agent) = self.state.agents.get_mut(key) {
@@ -94,11 +78,7 @@ impl Engine {
         if !spec.is_some_and(|spec| spec.queues.contains(queue)) {
             self.state.agents.get_mut(key)?.memberships.remove(queue);
         }
-        self.event(
-            "agent.loan_ended",
-            &key.1,
-            [("queue", Value::from(queue.as_str()))],
-        );
+        self.event("agent.loan_ended", &key.1, [("queue", Value::from(queue.as_str()))]);
         Some(())
     }
 }

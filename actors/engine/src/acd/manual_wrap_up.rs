@@ -21,12 +21,7 @@ impl Engine {
 
     /// Starts or ends the manual wrap-up of an agent whose row has changed. It runs before calls are assigned.
     pub(crate) fn advance_manual_wrap_up(&mut self, key: &TenantKey<AgentId>) {
-        let Some(agent) = self
-            .state
-            .agents
-            .get(key)
-            .filter(|agent| agent.manual_wrap_up.is_some())
-        else {
+        let Some(agent) = self.state.agents.get(key).filter(|agent| agent.manual_wrap_up.is_some()) else {
             return;
         };
         let is_pending = agent.manual_wrap_up == Some(ManualWrapUp::Pending);
@@ -35,10 +30,7 @@ impl Engine {
             // It cannot fail: the agent exists, and owes no outcome or field.
             let _ = self.end_wrap_up(key);
         } else if is_pending && agent.signed_in {
-            if !matches!(
-                state,
-                AgentState::Offered | AgentState::Talking | AgentState::Held
-            ) {
+            if !matches!(state, AgentState::Offered | AgentState::Talking | AgentState::Held) {
                 self.start_manual_wrap_up(key);
             }
             return;
@@ -65,7 +57,6 @@ impl Engine {
         }
         agent.activity = AgentActivity::WrapUp(until);
         agent.manual_wrap_up = Some(ManualWrapUp::Active);
-        self.state
-            .set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+        self.state.set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
     }
 }

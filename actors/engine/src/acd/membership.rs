@@ -34,49 +34,28 @@ impl Engine {
         matches: fn(&QueueMembership) -> bool,
         update: fn(&mut QueueMembership),
     ) {
-        let members = self
-            .state
-            .agents
-            .get(key)
-            .into_iter()
-            .flat_map(|agent| &agent.memberships);
-        let queues: Vec<QueueName> = members
-            .filter(|(_, member)| matches(member))
-            .map(|(queue, _)| queue.clone())
-            .collect();
+        let members = self.state.agents.get(key).into_iter().flat_map(|agent| &agent.memberships);
+        let queues: Vec<QueueName> =
+            members.filter(|(_, member)| matches(member)).map(|(queue, _)| queue.clone()).collect();
         for queue in &queues {
             self.update_membership(key, queue, update);
         }
     }
 
     pub(crate) fn clear_queue_pauses(&mut self, key: &TenantKey<AgentId>) {
-        self.update_memberships(
-            key,
-            |member| member.paused.is_some(),
-            |member| member.paused = None,
-        );
+        self.update_memberships(key, |member| member.paused.is_some(), |member| member.paused = None);
     }
 
     /// Ends Not ready in every queue. An agent who is only paused in some of them stays so.
     pub(crate) fn end_not_ready(&mut self, key: &TenantKey<AgentId>) {
-        if self
-            .state
-            .agents
-            .get_mut(key)
-            .and_then(|agent| agent.paused.take())
-            .is_some()
-        {
+        if self.state.agents.get_mut(key).and_then(|agent| agent.paused.take()).is_some() {
             self.clear_queue_pauses(key);
         }
     }
 
     pub(crate) fn count_member_call(&mut self, key: &TenantKey<AgentId>, queue: &QueueName) {
         if self.has_level(3)
-            && let Some(agent) = self
-                .state
-                .agents
-                .get_mut(key)
-                .filter(|agent| agent.signed_in)
+            && let Some(agent) = self.state.agents.get_mut(key).filter(|agent| agent.signed_in)
         {
             agent.memberships.entry(queue.clone()).or_default().calls += 1;
         }

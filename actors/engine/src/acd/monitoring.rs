@@ -11,9 +11,7 @@
 use std::collections::BTreeSet;
 
 use strowger_model::acd::monitoring::{CallMonitor, MonitorMode};
-use strowger_model::call::{
-    CallRow, Cause, DesiredLegState, LegRole, LegRow, LegTarget, ObservedLegState,
-};
+use strowger_model::call::{CallRow, Cause, DesiredLegState, LegRole, LegRow, LegTarget, ObservedLegState};
 use strowger_model::command::Rejection;
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, Extension, LegId, QueueName, TenantId, TokenId};
@@ -43,9 +41,7 @@ impl Engine {
             return Err(Rejection::Conflict(why));
         }
         if let Some(target) = whisper_to
-            && !call
-                .leg(target)
-                .is_some_and(|leg| leg.is_live() && call.is_staff(leg))
+            && !call.leg(target).is_some_and(|leg| leg.is_live() && call.is_staff(leg))
         {
             let why = format!("cannot whisper to {target}: it is a customer's leg, or not in {id}");
             return Err(Rejection::Conflict(why));
@@ -95,8 +91,7 @@ impl Engine {
     /// The reason why no further supervisor can listen to a call at this extension, if there is one.
     fn has_no_place(&self, call: &CallRow, at: &Extension) -> Option<String> {
         let (id, count) = (call.id, call.listeners.len());
-        let is_there =
-            |leg: &LegRow| leg.is_live() && self.party_at(call, leg).extension.as_ref() == Some(at);
+        let is_there = |leg: &LegRow| leg.is_live() && self.party_at(call, leg).extension.as_ref() == Some(at);
         if call.legs.iter().any(is_there) {
             Some(format!("{at} takes part in {id} already"))
         } else if count >= limits::LISTENERS_PER_CALL {
@@ -146,10 +141,8 @@ impl Engine {
     fn may_follow(&self, one: &CallMonitor, to: CallId) -> bool {
         let call = self.state.calls.get(&to);
         call.is_some_and(|call| {
-            let is_open = call.emergency.is_none()
-                && call
-                    .closed_to(&one.queues, self.monitoring_queue(call))
-                    .is_none();
+            let is_open =
+                call.emergency.is_none() && call.closed_to(&one.queues, self.monitoring_queue(call)).is_none();
             let has_room = call.legs.len() < limits::LEGS_PER_CALL;
             is_open && has_room && self.has_no_place(call, &one.at).is_none()
         })
@@ -166,11 +159,7 @@ impl Engine {
         let up = own.iter().find(|leg| leg.listens()).map(|leg| leg.id);
         let is_rung = own.iter().any(|leg| is_ringing_leg(leg));
         let tenant = call.tenant.clone();
-        let mut listener = CallMonitor {
-            since: None,
-            heard: BTreeSet::new(),
-            ..one.clone()
-        };
+        let mut listener = CallMonitor { since: None, heard: BTreeSet::new(), ..one.clone() };
         let Some(leg) = up else {
             let targets = self.extension_targets(&(tenant, one.at.clone()));
             let goes_on = is_rung && !targets.is_empty();
@@ -194,26 +183,15 @@ impl Engine {
     /// because it has gone on elsewhere.
     pub(crate) fn update_monitors(&mut self, id: CallId) {
         self.note_heard(id);
-        let fallback = self
-            .state
-            .calls
-            .get(&id)
-            .and_then(|call| self.monitoring_queue(call))
-            .cloned();
-        self.let_listeners_go(id, |call, one| {
-            call.closed_to(&one.queues, fallback.as_ref()).is_some()
-        });
+        let fallback = self.state.calls.get(&id).and_then(|call| self.monitoring_queue(call)).cloned();
+        self.let_listeners_go(id, |call, one| call.closed_to(&one.queues, fallback.as_ref()).is_some());
     }
 
     /// Lets supervisors go who only listen with this token, `None` for the admin token: it is not valid any
     /// more.
     pub(crate) fn revoke_monitoring(&mut self, token: Option<TokenId>) {
         let is_own = |one: &CallMonitor| one.token == token && !one.by.is_empty();
-        for id in self
-            .state
-            .calls
-            .keys_if(|_, call| call.listeners.iter().any(is_own))
-        {
+        for id in self.state.calls.keys_if(|_, call| call.listeners.iter().any(is_own)) {
             self.let_listeners_go(id, |_, one| is_own(one));
         }
     }
@@ -265,11 +243,7 @@ impl Engine {
     }
 
     fn tell_listening(&mut self, id: CallId, at: &Extension, mode: MonitorMode) {
-        let agent = self
-            .state
-            .calls
-            .get(&id)
-            .and_then(|call| call.agent.as_ref());
+        let agent = self.state.calls.get(&id).and_then(|call| call.agent.as_ref());
         let fields = [
             ("at", Value::from(at.as_str())),
             ("agent", agent.map(ToString::to_string).into()),
@@ -278,12 +252,7 @@ impl Engine {
         self.event("call.listened", id, fields);
     }
 
-    fn change_listening(
-        &mut self,
-        id: CallId,
-        at: &Extension,
-        mode: MonitorMode,
-    ) -> Result<(), String> {
+    fn change_listening(&mut self, id: CallId, at: &Extension, mode: MonitorMode) -> Result<(), String> {
         let Some(call) = self.state.calls.get(&id) else {
             return Ok(());
         };
@@ -347,11 +316,7 @@ impl Engine {
 
     /// If a supervisor takes over, the agent's phone is let go.
     fn let_agent_go(&mut self, id: CallId, by: LegId, mode: MonitorMode) {
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|_| mode == MonitorMode::TakesOver);
+        let call = self.state.calls.get(&id).filter(|_| mode == MonitorMode::TakesOver);
         let Some(call) = call else {
             return;
         };

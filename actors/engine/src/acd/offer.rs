@@ -7,12 +7,9 @@ use strowger_model::acd::agent::{AgentActivity, AgentState};
 use strowger_model::acd::assignment::PriorityFactors;
 use strowger_model::acd::callback::CallbackRow;
 use strowger_model::acd::dispatch::{AgentPool, AgentSearch};
-use strowger_model::acd::explanation::{
-    CandidateAgent, CandidateCounts, Exclusion, RoutingExplanation,
-};
+use strowger_model::acd::explanation::{CandidateAgent, CandidateCounts, Exclusion, RoutingExplanation};
 use strowger_model::call::{
-    CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, LegTarget, ObservedLegState,
-    Offer, SkippedAgent,
+    CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, LegTarget, ObservedLegState, Offer, SkippedAgent,
 };
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{AgentId, BlobId, CallId, LegId, QueueName, TenantKey};
@@ -45,9 +42,7 @@ impl Engine {
         };
         let tenant = explanation.tenant.clone();
         let queue = (tenant.clone(), explanation.queue.clone());
-        let ring_ms = self
-            .queue_spec(&queue)
-            .map_or(limits::EXTENSION_RING_MS, |queue| queue.ring_ms);
+        let ring_ms = self.queue_spec(&queue).map_or(limits::EXTENSION_RING_MS, |queue| queue.ring_ms);
         let until = self.state.meta.now.plus(ring_ms);
         let mut first: Option<LegId> = None;
         for agent in agents {
@@ -67,11 +62,7 @@ impl Engine {
             self.event("call.offered", call, fields);
         }
         let Some(first) = first else {
-            if agents
-                .iter()
-                .all(|agent| self.is_undiallable(&(tenant.clone(), agent.clone())))
-                && !agents.is_empty()
-            {
+            if agents.iter().all(|agent| self.is_undiallable(&(tenant.clone(), agent.clone()))) && !agents.is_empty() {
                 return;
             }
             // The row is full of legs that are still to end.
@@ -121,21 +112,10 @@ impl Engine {
 
     /// True for an agent who is skipped because no trunk took the call to the outside number.
     pub(crate) fn is_undiallable(&self, key: &TenantKey<AgentId>) -> bool {
-        self.has_outside_phone(key)
-            && self
-                .state
-                .agents
-                .get(key)
-                .is_some_and(|agent| agent.unreachable_until.is_some())
+        self.has_outside_phone(key) && self.state.agents.get(key).is_some_and(|agent| agent.unreachable_until.is_some())
     }
 
-    pub(crate) fn record_offer(
-        &mut self,
-        call: CallId,
-        key: &TenantKey<AgentId>,
-        queue: &QueueName,
-        first: LegId,
-    ) {
+    pub(crate) fn record_offer(&mut self, call: CallId, key: &TenantKey<AgentId>, queue: &QueueName, first: LegId) {
         self.count_agent_time(key);
         self.count_queue(&key.0, queue, Fact::Offered);
         self.count_agent(key, Fact::Offered);
@@ -154,10 +134,8 @@ impl Engine {
         };
         let mut excess = (row.legs.len() + wanted).saturating_sub(limits::LEGS_PER_CALL);
         row.legs.retain(|leg| {
-            let in_vain = excess > 0
-                && matches!(leg.role, LegRole::Agent(_))
-                && leg.seen == ObservedLegState::Ended
-                && !leg.late;
+            let in_vain =
+                excess > 0 && matches!(leg.role, LegRole::Agent(_)) && leg.seen == ObservedLegState::Ended && !leg.late;
             excess -= usize::from(in_vain);
             !in_vain
         });
@@ -175,20 +153,12 @@ impl Engine {
         let fixed = spec.and_then(|spec| spec.contact.as_ref());
         let fixed = fixed.filter(|_| targets.is_empty()).into_iter();
         let further = spec.into_iter().flat_map(|spec| &spec.devices);
-        targets.extend(fixed.chain(further).map(|uri| LegTarget {
-            uri: uri.clone(),
-            flow: None,
-        }));
+        targets.extend(fixed.chain(further).map(|uri| LegTarget { uri: uri.clone(), flow: None }));
         targets.truncate(limits::FORKS_PER_CALL);
         targets
     }
 
-    fn explain_call(
-        &self,
-        call: CallId,
-        search: &AgentSearch,
-        agents: &[AgentId],
-    ) -> Option<RoutingExplanation> {
+    fn explain_call(&self, call: CallId, search: &AgentSearch, agents: &[AgentId]) -> Option<RoutingExplanation> {
         let row = self.state.calls.get(&call)?;
         let visit = row.visit.as_ref()?;
         let queue = (row.tenant.clone(), visit.queue.clone());
@@ -246,15 +216,10 @@ impl Engine {
         let suitable: Vec<&AgentId> = if meant || self.state.batch.is_dry_run {
             agents.iter().collect()
         } else {
-            self.eligible_agents(pool, wish.seeker)
-                .take(CANDIDATES)
-                .collect()
+            self.eligible_agents(pool, wish.seeker).take(CANDIDATES).collect()
         };
         let considered = suitable.iter().filter_map(|id| {
-            let agent = self
-                .state
-                .agents
-                .get(&(wish.queue.0.clone(), (*id).clone()))?;
+            let agent = self.state.agents.get(&(wish.queue.0.clone(), (*id).clone()))?;
             Some(CandidateAgent {
                 agent: (*id).clone(),
                 idle_ms: now.since(agent.idle_since),
@@ -266,15 +231,8 @@ impl Engine {
         let passed_over = self.skipped_agents(wish.seeker);
         let missed = |agent: &AgentId| passed_over.iter().any(|one| one.agent == *agent);
         let ready = pool.ready.iter().map(|(_, agent)| agent);
-        let passed = ready
-            .filter(|agent| missed(agent))
-            .take(passed_over.len())
-            .count();
-        let passed = if suitable.iter().any(|agent| missed(agent)) {
-            0
-        } else {
-            passed
-        };
+        let passed = ready.filter(|agent| missed(agent)).take(passed_over.len()).count();
+        let passed = if suitable.iter().any(|agent| missed(agent)) { 0 } else { passed };
         let candidates = if meant { 1 } else { pool.ready.len() - passed };
         let mut explanation = RoutingExplanation {
             index: self.state.meta.index,
@@ -364,12 +322,7 @@ impl Engine {
 
     /// No phone of an agent takes the caller: either the phones failed, or the agent did not
     /// want to.
-    pub(crate) fn offer_rejected(
-        &mut self,
-        call: &CallRow,
-        key: &TenantKey<AgentId>,
-        cause: Cause,
-    ) {
+    pub(crate) fn offer_rejected(&mut self, call: &CallRow, key: &TenantKey<AgentId>, cause: Cause) {
         if is_device_failure(cause) {
             self.phone_failed(key, cause);
         } else {
@@ -401,9 +354,7 @@ impl Engine {
         };
         visit.offers.retain(|offer| offer.agent != *agent);
         let role = LegRole::Agent(agent.clone());
-        let rings = |leg: &&mut LegRow| {
-            leg.role == role && leg.is_live() && leg.want == DesiredLegState::Alert
-        };
+        let rings = |leg: &&mut LegRow| leg.role == role && leg.is_live() && leg.want == DesiredLegState::Alert;
         for leg in call.legs.iter_mut().filter(rings) {
             leg.want = DesiredLegState::End(Cause::NO_ANSWER);
         }
@@ -414,19 +365,11 @@ impl Engine {
         let until = self.state.meta.now.plus(limits::MISSED_SKIP_MS);
         if let Some(visit) = self.queue_entry_mut(call.id) {
             visit.passed_over.retain(|passed| passed.agent != key.1);
-            visit.passed_over.push(SkippedAgent {
-                agent: key.1.clone(),
-                until: Some(until),
-            });
+            visit.passed_over.push(SkippedAgent { agent: key.1.clone(), until: Some(until) });
         }
         self.state.set_deadline(until, Deadline::Call(call.id));
-        let queue = call
-            .visit
-            .as_ref()
-            .map(|visit| (key.0.clone(), visit.queue.clone()));
-        let max = queue
-            .and_then(|queue| self.queue_spec(&queue))
-            .map_or(0, |queue| queue.missed_max);
+        let queue = call.visit.as_ref().map(|visit| (key.0.clone(), visit.queue.clone()));
+        let max = queue.and_then(|queue| self.queue_spec(&queue)).map_or(0, |queue| queue.missed_max);
         if let Some(visit) = &call.visit {
             self.count_queue(&key.0, &visit.queue, Fact::Missed);
         }
@@ -473,12 +416,9 @@ pub(crate) fn rejection_cause(call: &CallRow, agent: &AgentId, last: Cause) -> C
     let legs = || call.legs.iter().filter(is_own);
     // The phones of one offer are rung in one commit.
     let began = legs().map(|leg| leg.started_at).max();
-    let own =
-        legs().filter(|leg| Some(leg.started_at) == began && leg.want == DesiredLegState::Alert);
+    let own = legs().filter(|leg| Some(leg.started_at) == began && leg.want == DesiredLegState::Alert);
     let mut causes = own.filter_map(|leg| leg.cause);
-    causes
-        .find(|cause| !is_device_failure(*cause))
-        .unwrap_or(last)
+    causes.find(|cause| !is_device_failure(*cause)).unwrap_or(last)
 }
 
 fn count(number: usize) -> u32 {

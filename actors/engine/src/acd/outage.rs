@@ -25,13 +25,8 @@ impl Engine {
             let why = format!("{} outages are active; end one first", limits::OUTAGES);
             return Reply::Refused(Rejection::Conflict(why));
         }
-        self.state
-            .set_deadline(row.until, Deadline::Outage(row.id.clone()));
-        self.event(
-            "outage.started",
-            &row.id,
-            [("until", Value::from(row.until.rfc3339()))],
-        );
+        self.state.set_deadline(row.until, Deadline::Outage(row.id.clone()));
+        self.event("outage.started", &row.id, [("until", Value::from(row.until.rfc3339()))]);
         self.state.outages.insert(row);
         Reply::Done
     }
@@ -54,14 +49,9 @@ impl Engine {
                 destination,
                 self.state.meta.now,
             )?;
-            Some(OutageEncounter {
-                id: row.id.clone(),
-                queue,
-            })
+            Some(OutageEncounter { id: row.id.clone(), queue })
         });
-        found
-            .and_then(|heard| self.play_outage(id, heard, None))
-            .is_some()
+        found.and_then(|heard| self.play_outage(id, heard, None)).is_some()
     }
 
     /// True if a call hears a notice or an offer before it enters a queue.
@@ -69,10 +59,7 @@ impl Engine {
         let call = self.state.calls.get(&id).filter(|call| {
             call.transfers.is_empty()
                 && call.callback.is_none()
-                && call
-                    .outage
-                    .as_ref()
-                    .is_none_or(|heard| heard.queue.is_none())
+                && call.outage.as_ref().is_none_or(|heard| heard.queue.is_none())
         });
         let found = call.and_then(|call| {
             let row = self.matching_outage(
@@ -81,43 +68,22 @@ impl Engine {
                 (Some(&next.queue), true),
                 self.state.meta.now,
             )?;
-            Some(OutageEncounter {
-                id: row.id.clone(),
-                queue: Some(next.queue.clone()),
-            })
+            Some(OutageEncounter { id: row.id.clone(), queue: Some(next.queue.clone()) })
         });
-        found
-            .and_then(|heard| self.play_outage(id, heard, Some(next.clone())))
-            .is_some()
+        found.and_then(|heard| self.play_outage(id, heard, Some(next.clone()))).is_some()
     }
 
     /// `None` if there is nothing left to play.
-    fn play_outage(
-        &mut self,
-        id: CallId,
-        heard: OutageEncounter,
-        next: Option<AwaitingAck>,
-    ) -> Option<()> {
-        let (call, row) = (
-            self.state.calls.get(&id)?,
-            self.state.outages.get(&heard.id)?,
-        );
-        let is_new = call
-            .outage
-            .as_ref()
-            .is_none_or(|before| before.id != heard.id);
+    fn play_outage(&mut self, id: CallId, heard: OutageEncounter, next: Option<AwaitingAck>) -> Option<()> {
+        let (call, row) = (self.state.calls.get(&id)?, self.state.outages.get(&heard.id)?);
+        let is_new = call.outage.as_ref().is_none_or(|before| before.id != heard.id);
         let notice = is_new.then_some(row.notice);
         let queue = heard.queue.as_ref();
         let offer = queue.and_then(|queue| self.outage_callback_language(row, &call.from, queue));
-        let client = queue
-            .and_then(|queue| self.site(&call.tenant)?.client_of_queue(queue))
-            .cloned();
+        let client = queue.and_then(|queue| self.site(&call.tenant)?.client_of_queue(queue)).cloned();
         let timeout_ms = if is_new {
             self.state.outages.get_mut(&heard.id)?.calls += 1;
-            let fields = [
-                ("outage", Value::from(heard.id.as_str())),
-                ("queue", queue.map(QueueName::as_str).into()),
-            ];
+            let fields = [("outage", Value::from(heard.id.as_str())), ("queue", queue.map(QueueName::as_str).into())];
             self.event("call.outage", id, fields);
             // After a failover the notice starts again.
             2 * limits::OUTAGE_NOTICE_MS
@@ -129,12 +95,7 @@ impl Engine {
         call.legs.first_mut()?.want = DesiredLegState::Answer;
         call.client = call.client.take().or(client);
         call.outage = Some(heard);
-        call.enter_outage(OutageNotice {
-            notice,
-            offer,
-            until,
-            next,
-        });
+        call.enter_outage(OutageNotice { notice, offer, until, next });
         self.state.set_deadline(until, Deadline::Call(id));
         Some(())
     }

@@ -61,25 +61,14 @@ impl Engine {
     }
 
     /// Restarts the counters that AMI shows for a queue and its members. Statistics are unaffected.
-    pub(crate) fn reset_queue_counters(
-        &mut self,
-        queue: &TenantKey<QueueName>,
-    ) -> Result<(), Rejection> {
+    pub(crate) fn reset_queue_counters(&mut self, queue: &TenantKey<QueueName>) -> Result<(), Rejection> {
         let pool = self.pool_at(queue, 0);
         let pool = pool.ok_or_else(|| Rejection::NotFound(format!("queue {}", queue.1)))?;
         let agents: Vec<AgentId> = pool.members.union(&pool.unfit).cloned().collect();
         for agent in agents {
             let key = (queue.0.clone(), agent);
-            if self
-                .state
-                .agents
-                .get(&key)
-                .is_some_and(|row| row.memberships.contains_key(&queue.1))
-                && let Some(member) = self
-                    .state
-                    .agents
-                    .get_mut(&key)
-                    .and_then(|row| row.memberships.get_mut(&queue.1))
+            if self.state.agents.get(&key).is_some_and(|row| row.memberships.contains_key(&queue.1))
+                && let Some(member) = self.state.agents.get_mut(&key).and_then(|row| row.memberships.get_mut(&queue.1))
             {
                 member.calls = 0;
             }
@@ -97,32 +86,19 @@ impl Engine {
     ) -> Result<(), Rejection> {
         let agent = self.state.known_agent(key)?;
         let spec = self.agent_spec(key);
-        let (is_signed_in, needs_loan) =
-            (agent.signed_in, !agent.queues(spec).any(|own| own == queue));
-        if needs_loan
-            && (!login.may_lend || self.queue_spec(&(key.0.clone(), queue.clone())).is_none())
-        {
+        let (is_signed_in, needs_loan) = (agent.signed_in, !agent.queues(spec).any(|own| own == queue));
+        if needs_loan && (!login.may_lend || self.queue_spec(&(key.0.clone(), queue.clone())).is_none()) {
             return Err(Rejection::NotFound(format!("queue {queue}")));
         }
         if self.queues_joined_by(key).contains(queue) {
-            return Err(Rejection::Conflict(format!(
-                "agent {} is already logged in to queue {queue}",
-                key.1
-            )));
+            return Err(Rejection::Conflict(format!("agent {} is already logged in to queue {queue}", key.1)));
         }
-        let paused = login
-            .paused
-            .map(|reason| self.pause_code(&key.0, reason))
-            .transpose()?;
+        let paused = login.paused.map(|reason| self.pause_code(&key.0, reason)).transpose()?;
         // Not ready ends only if it results from per-queue pauses: an agent on a break stays there.
         let becomes_ready = paused.is_none() && self.pause_in_every_queue(key).is_some();
         if !is_signed_in {
             self.sign_in(key, None)?;
-            for other in self
-                .queues_joined_by(key)
-                .iter()
-                .filter(|other| *other != queue)
-            {
+            for other in self.queues_joined_by(key).iter().filter(|other| *other != queue) {
                 self.update_membership(key, other, |member| member.has_left = true);
             }
         }
@@ -144,17 +120,10 @@ impl Engine {
         Ok(())
     }
 
-    fn log_out_of_queue(
-        &mut self,
-        key: &TenantKey<AgentId>,
-        queue: &QueueName,
-    ) -> Result<(), Rejection> {
+    fn log_out_of_queue(&mut self, key: &TenantKey<AgentId>, queue: &QueueName) -> Result<(), Rejection> {
         self.selected_queues(key, Some(queue))?;
         self.update_membership(key, queue, |member| {
-            *member = QueueMembership {
-                has_left: true,
-                ..QueueMembership::default()
-            };
+            *member = QueueMembership { has_left: true, ..QueueMembership::default() };
         });
         if self.end_loan(key, queue).is_some() {
             self.rebuild_dispatch();
@@ -173,27 +142,13 @@ impl Engine {
     }
 
     /// An agent who was Not ready stays paused in the other queues.
-    fn unpause_in_queues(
-        &mut self,
-        key: &TenantKey<AgentId>,
-        only: Option<&QueueName>,
-    ) -> Result<(), Rejection> {
+    fn unpause_in_queues(&mut self, key: &TenantKey<AgentId>, only: Option<&QueueName>) -> Result<(), Rejection> {
         let selected = self.selected_queues(key, only)?;
-        let not_ready = self
-            .state
-            .agents
-            .get(key)
-            .and_then(|agent| agent.paused.clone());
+        let not_ready = self.state.agents.get(key).and_then(|agent| agent.paused.clone());
         for queue in self.queues_joined_by(key) {
-            let is_paused = self
-                .state
-                .agents
-                .get(key)
-                .is_some_and(|agent| agent.queue_pause(&queue).is_some());
+            let is_paused = self.state.agents.get(key).is_some_and(|agent| agent.queue_pause(&queue).is_some());
             match (selected.contains(&queue), is_paused, &not_ready) {
-                (true, true, _) => {
-                    self.update_membership(key, &queue, |member| member.paused = None)
-                }
+                (true, true, _) => self.update_membership(key, &queue, |member| member.paused = None),
                 (false, false, Some(reason)) => self.pause_in_queue(key, &queue, reason),
                 _ => {}
             }
@@ -203,11 +158,7 @@ impl Engine {
 
     /// Unlike Ready, it leaves per-queue pauses and wrap-up in place.
     fn lift_not_ready(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
-        let agent = self
-            .state
-            .agents
-            .get_mut(key)
-            .ok_or_else(|| unknown_agent(key))?;
+        let agent = self.state.agents.get_mut(key).ok_or_else(|| unknown_agent(key))?;
         agent.paused = None;
         if agent.activity == AgentActivity::Idle {
             self.set_ready(key)?;
@@ -225,30 +176,19 @@ impl Engine {
         reason.cloned()
     }
 
-    fn selected_queues(
-        &self,
-        key: &TenantKey<AgentId>,
-        only: Option<&QueueName>,
-    ) -> Result<Vec<QueueName>, Rejection> {
+    fn selected_queues(&self, key: &TenantKey<AgentId>, only: Option<&QueueName>) -> Result<Vec<QueueName>, Rejection> {
         self.check_signed_in(key)?;
         let joined = self.queues_joined_by(key);
         match only {
             None => Ok(joined),
             Some(queue) if joined.contains(queue) => Ok(vec![queue.clone()]),
-            Some(queue) => Err(Rejection::Conflict(format!(
-                "agent {} is not logged in to queue {queue}",
-                key.1
-            ))),
+            Some(queue) => Err(Rejection::Conflict(format!("agent {} is not logged in to queue {queue}", key.1))),
         }
     }
 
     fn queues_joined_by(&self, key: &TenantKey<AgentId>) -> Vec<QueueName> {
         let spec = self.agent_spec(key);
         let agent = self.state.agents.get(key).filter(|agent| agent.signed_in);
-        agent
-            .into_iter()
-            .flat_map(|agent| agent.joined_queues(spec))
-            .cloned()
-            .collect()
+        agent.into_iter().flat_map(|agent| agent.joined_queues(spec)).cloned().collect()
     }
 }

@@ -9,25 +9,15 @@ use crate::Engine;
 impl Engine {
     /// True for a waiting call, unless the extension or its agent works only for other clients.
     pub(crate) fn may_pick_up_queued(&self, call: &CallRow, by: &Extension) -> bool {
-        let site = self
-            .site(&call.tenant)
-            .filter(|_| self.has_level(3) && call.is_waiting());
+        let site = self.site(&call.tenant).filter(|_| self.has_level(3) && call.is_waiting());
         let Some((site, visit)) = site.zip(call.visit.as_ref()) else {
             return false;
         };
         let client = site.client_of_queue(&visit.queue);
-        let agent = self
-            .agent_at(&(call.tenant.clone(), by.clone()))
-            .and_then(|key| self.state.agents.get(&key));
-        let queues = agent
-            .into_iter()
-            .flat_map(|agent| agent.queues(site.agents.get(&agent.id)));
+        let agent = self.agent_at(&(call.tenant.clone(), by.clone())).and_then(|key| self.state.agents.get(&key));
+        let queues = agent.into_iter().flat_map(|agent| agent.queues(site.agents.get(&agent.id)));
         let mut served = queues.map(|queue| site.client_of_queue(queue)).peekable();
-        match site
-            .extensions
-            .get(by)
-            .and_then(|spec| spec.client.as_ref())
-        {
+        match site.extensions.get(by).and_then(|spec| spec.client.as_ref()) {
             Some(own) => client == Some(own),
             None => served.peek().is_none() || served.any(|own| own.is_none() || own == client),
         }
@@ -41,19 +31,13 @@ impl Engine {
         id: CallId,
         station: &TenantKey<Extension>,
     ) -> Option<()> {
-        let agent = self
-            .signed_in_at(station)
-            .map(|agent| (station.0.clone(), agent));
+        let agent = self.signed_in_at(station).map(|agent| (station.0.clone(), agent));
         let agent = agent.filter(|key| {
-            let is_free = self
-                .state
-                .agents
-                .get(key)
-                .is_some_and(|row| match row.activity {
-                    AgentActivity::Idle | AgentActivity::WrapUp(_) => true,
-                    AgentActivity::Offered(call) => call == id,
-                    AgentActivity::Talking(_) => false,
-                });
+            let is_free = self.state.agents.get(key).is_some_and(|row| match row.activity {
+                AgentActivity::Idle | AgentActivity::WrapUp(_) => true,
+                AgentActivity::Offered(call) => call == id,
+                AgentActivity::Talking(_) => false,
+            });
             is_free && !self.has_other_campaign_call(key, id)
         });
         let role = match &agent {

@@ -14,11 +14,7 @@ impl Engine {
     /// By how much the priority of a caller is lowered in a queue. It is as much as callers gain there until they
     /// are overtaken by nobody: until then, all others of the same priority are served before a stranger.
     pub(crate) fn guest_priority_penalty(&self, id: CallId, queue: &QueueName) -> i64 {
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| call.stranger.is_some());
+        let call = self.state.calls.get(&id).filter(|call| call.stranger.is_some());
         let spec = call.and_then(|call| self.queue_spec(&(call.tenant.clone(), queue.clone())));
         spec.map_or(0, |spec| {
             let age_max_ms = i64::try_from(spec.age_max_ms).unwrap_or(i64::MAX);
@@ -39,21 +35,13 @@ impl Engine {
             let most = usize::try_from(*most).unwrap_or(usize::MAX);
             most.div_ceil(2).min(limits::STRANGERS_PER_QUEUE)
         });
-        let strangers = self
-            .waiting_calls(queue)
-            .filter(|call| call.stranger.is_some());
+        let strangers = self.waiting_calls(queue).filter(|call| call.stranger.is_some());
         strangers.count() <= part
     }
 
     /// A caller waits in a queue: sets when it is looked whether anything has come, if that is a silent stranger.
     pub(crate) fn arm_guest_media_timer(&mut self, id: CallId) {
-        if self
-            .state
-            .calls
-            .get(&id)
-            .and_then(CallRow::silent_guest_leg)
-            .is_some()
-        {
+        if self.state.calls.get(&id).and_then(CallRow::silent_guest_leg).is_some() {
             for wait_ms in [limits::SILENT_LOOK_MS, limits::UNHEARD_MS] {
                 self.set_deadline_in(wait_ms, Deadline::Call(id));
             }

@@ -19,19 +19,13 @@ impl Engine {
         let Some(row) = self.state.calls.get(&call) else {
             return;
         };
-        let Some(visit) = row
-            .visit
-            .as_ref()
-            .filter(|visit| visit.meant_until.is_some())
-        else {
+        let Some(visit) = row.visit.as_ref().filter(|visit| visit.meant_until.is_some()) else {
             return;
         };
         let queue = (row.tenant.clone(), visit.queue.clone());
         let pool = self.pool_at(&queue, visit.step);
-        let serves = visit
-            .preferred
-            .as_ref()
-            .is_some_and(|agent| pool.is_some_and(|pool| pool.working.contains(agent)));
+        let serves =
+            visit.preferred.as_ref().is_some_and(|agent| pool.is_some_and(|pool| pool.working.contains(agent)));
         if serves {
             return;
         }
@@ -52,10 +46,7 @@ impl Engine {
             return;
         };
         let step = spec.step_at(now.since(visit.since));
-        let next = spec
-            .relax
-            .get(step)
-            .map(|step| visit.since.plus(step.after_ms));
+        let next = spec.relax.get(step).map(|step| visit.since.plus(step.after_ms));
         let rule = spec.skills_at(step).to_string();
         let changed = step != visit.step;
         if let Some(due) = next {
@@ -88,11 +79,7 @@ impl Engine {
     }
 
     /// Releases a queued call to the queue's agents.
-    pub(crate) fn end_route_wait(
-        &mut self,
-        tenant: &TenantId,
-        call: CallId,
-    ) -> Result<(), Rejection> {
+    pub(crate) fn end_route_wait(&mut self, tenant: &TenantId, call: CallId) -> Result<(), Rejection> {
         self.check_waits(tenant, call)?;
         if let Some(visit) = self.queue_entry_mut(call) {
             visit.route_until = None;

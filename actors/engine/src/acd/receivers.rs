@@ -40,43 +40,22 @@ impl Engine {
             agent.calls += 1;
             agent.missed = 0;
         }
-        let fact = Fact::Answered {
-            wait_ms: 0,
-            in_target: true,
-        };
+        let fact = Fact::Answered { wait_ms: 0, in_target: true };
         self.count_agent(key, fact);
         self.attach_fact(id, None, Some(&key.1), fact);
     }
 
     /// Removes the receiver at this leg, if there is one, and counts the talk time up to `until`.
-    pub(crate) fn remove_receiver(
-        &mut self,
-        id: CallId,
-        leg: LegId,
-        until: TimeMs,
-    ) -> Option<ReceivingAgent> {
-        let index = self
-            .state
-            .calls
-            .get(&id)?
-            .receivers
-            .iter()
-            .position(|receiver| receiver.leg == leg)?;
+    pub(crate) fn remove_receiver(&mut self, id: CallId, leg: LegId, until: TimeMs) -> Option<ReceivingAgent> {
+        let index = self.state.calls.get(&id)?.receivers.iter().position(|receiver| receiver.leg == leg)?;
         let call = self.state.calls.get_mut(&id)?;
         let receiver = call.receivers.remove(index);
         let key = (call.tenant.clone(), receiver.agent.clone());
-        let talk_ms = call
-            .talk_ended_at
-            .unwrap_or(until)
-            .min(until)
-            .since(receiver.since);
+        let talk_ms = call.talk_ended_at.unwrap_or(until).min(until).since(receiver.since);
         if let Some(agent) = self.state.agents.get_mut(&key) {
             agent.talk_ms += talk_ms;
         }
-        let fact = Fact::Talked {
-            talk_ms,
-            hold_ms: 0,
-        };
+        let fact = Fact::Talked { talk_ms, hold_ms: 0 };
         self.count_agent(&key, fact);
         self.attach_fact(id, None, Some(&key.1), fact);
         Some(receiver)
@@ -92,9 +71,7 @@ impl Engine {
                     let has_talked = call.answered_at.is_some() || !call.transfers.is_empty();
                     self.has_level(3) && leg.role == LegRole::Caller && has_talked
                 });
-                let key = call.and_then(|call| {
-                    Some((call.tenant.clone(), call.task.as_ref()?.agent.clone()))
-                });
+                let key = call.and_then(|call| Some((call.tenant.clone(), call.task.as_ref()?.agent.clone())));
                 if let Some(key) = key {
                     self.interrupt_wrap_up(&key, id);
                 }
@@ -108,17 +85,12 @@ impl Engine {
         let station = self.state.agent_station(key);
         let calls = station.and_then(|station| self.state.occupied.get(&station));
         let others = calls.into_iter().flatten().filter(|other| **other != id);
-        others
-            .filter_map(|other| self.state.calls.get(other)?.task.as_ref())
-            .any(|task| task.agent == key.1)
+        others.filter_map(|other| self.state.calls.get(other)?.task.as_ref()).any(|task| task.agent == key.1)
     }
 
     /// Ends an agent's wrap-up, if there is one, because that of the call `id` begins.
     fn interrupt_wrap_up(&mut self, key: &TenantKey<AgentId>, id: CallId) -> Option<()> {
-        if !matches!(
-            self.state.agents.get(key)?.activity,
-            AgentActivity::WrapUp(_)
-        ) {
+        if !matches!(self.state.agents.get(key)?.activity, AgentActivity::WrapUp(_)) {
             return None;
         }
         self.count_agent_time(key);
@@ -133,12 +105,8 @@ impl Engine {
 
     fn wrap_up_receiver(&mut self, id: CallId, receiver: &ReceivingAgent) -> Option<()> {
         let call = self.state.calls.get(&id)?;
-        let (key, queue) = (
-            (call.tenant.clone(), receiver.agent.clone()),
-            receiver.queue.as_ref(),
-        );
-        let mut last =
-            self.build_last_talk(&key, call, (queue, self.wrap_up_ms(&key, call, queue)));
+        let (key, queue) = ((call.tenant.clone(), receiver.agent.clone()), receiver.queue.as_ref());
+        let mut last = self.build_last_talk(&key, call, (queue, self.wrap_up_ms(&key, call, queue)));
         self.interrupt_wrap_up(&key, id);
         let agent = self.state.agents.get_mut(&key)?;
         if agent.activity == AgentActivity::Idle {

@@ -21,15 +21,11 @@ impl Engine {
         let Some(call) = self.state.calls.get(&id) else {
             return;
         };
-        let (Some(visit), Some(number)) = (&call.visit, redial_number(&self.served_party(call)))
-        else {
+        let (Some(visit), Some(number)) = (&call.visit, redial_number(&self.served_party(call))) else {
             return;
         };
         let spec = self.queue_spec(&(call.tenant.clone(), visit.queue.clone()));
-        let Some(kept_ms) = spec
-            .map(|spec| spec.treatment.redial_ms)
-            .filter(|ms| *ms > 0)
-        else {
+        let Some(kept_ms) = spec.map(|spec| spec.treatment.redial_ms).filter(|ms| *ms > 0) else {
             return;
         };
         let mut row = SavedPositionRow {
@@ -55,25 +51,14 @@ impl Engine {
     }
 
     /// Removes the place kept for this call and returns it, with the time from which the wait counts.
-    pub(crate) fn take_saved_position(
-        &mut self,
-        id: CallId,
-        queue: &QueueName,
-    ) -> Option<(u64, TimeMs)> {
+    pub(crate) fn take_saved_position(&mut self, id: CallId, queue: &QueueName) -> Option<(u64, TimeMs)> {
         let call = self.state.calls.get(&id)?;
-        let key = (
-            call.tenant.clone(),
-            queue.clone(),
-            redial_number(&self.served_party(call))?,
-        );
+        let key = (call.tenant.clone(), queue.clone(), redial_number(&self.served_party(call))?);
         let row = self.state.places.remove(&key)?;
         if row.until <= self.state.meta.now {
             return None;
         }
-        let fields = [
-            ("queue", Value::from(queue.as_str())),
-            ("since", Value::from(row.since.0)),
-        ];
+        let fields = [("queue", Value::from(queue.as_str())), ("since", Value::from(row.since.0))];
         self.event("call.place_resumed", id, fields);
         Some((row.order, row.since))
     }

@@ -64,9 +64,7 @@ impl Engine {
         visit: &QueueEntry,
         queue: &TenantKey<QueueName>,
     ) -> Option<(AgentSearch, Vec<AgentId>)> {
-        let silent = self
-            .waiting_calls(queue)
-            .filter(|call| call.silent_guest_leg().is_some());
+        let silent = self.waiting_calls(queue).filter(|call| call.silent_guest_leg().is_some());
         let mut unrung = silent.filter(|call| {
             let visit = call.visit.as_ref();
             visit.is_some_and(|visit| visit.offers.is_empty())
@@ -80,15 +78,10 @@ impl Engine {
     /// True while a silent stranger of a queue rings at an agent or talks with one.
     fn serves_silent(&self, queue: &TenantKey<QueueName>) -> bool {
         self.state.agents.values().any(|agent| {
-            let (AgentActivity::Offered(call) | AgentActivity::Talking(call)) = &agent.activity
-            else {
+            let (AgentActivity::Offered(call) | AgentActivity::Talking(call)) = &agent.activity else {
                 return false;
             };
-            let call = self
-                .state
-                .calls
-                .get(call)
-                .filter(|call| call.tenant == queue.0);
+            let call = self.state.calls.get(call).filter(|call| call.tenant == queue.0);
             let silent = call.filter(|call| call.silent_guest_leg().is_some());
             let visit = silent.and_then(|call| call.visit.as_ref());
             visit.is_some_and(|visit| visit.queue == queue.1)

@@ -24,18 +24,8 @@ impl Engine {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return false;
         };
-        call.survey = Some(Survey {
-            queue,
-            agent: agent.clone(),
-            answers: Default::default(),
-            is_over: false,
-        });
-        call.transfers.push(Transfer::new(
-            leg.id,
-            agent.to_string(),
-            script.to_string(),
-            now,
-        ));
+        call.survey = Some(Survey { queue, agent: agent.clone(), answers: Default::default(), is_over: false });
+        call.transfers.push(Transfer::new(leg.id, agent.to_string(), script.to_string(), now));
         self.release_transferor(id);
         if let Some(ending) = self.enter_ivr(id, script) {
             self.fail_call(id, ending);

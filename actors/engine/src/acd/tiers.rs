@@ -20,11 +20,7 @@ impl Engine {
 
     /// The client's greeting, for a caller who reaches its queue through an IVR or a ring group.
     pub(crate) fn client_greeting(&self, id: CallId, queue: &QueueName) -> Option<BlobId> {
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| call.transfers.is_empty() && call.exits.is_empty())?;
+        let call = self.state.calls.get(&id).filter(|call| call.transfers.is_empty() && call.exits.is_empty())?;
         let site = self.site(&call.tenant).filter(|_| self.has_level(2))?;
         site.clients.get(site.client_of_queue(queue)?)?.greeting
     }
@@ -76,9 +72,9 @@ impl Engine {
         let queue = (row.tenant.clone(), visit.queue.clone());
         let of_queue = || self.queue_spec(&queue).map_or(0, |spec| spec.sticky_ms);
         let sticky_ms = self.preferred_agent_wait_ms(row).unwrap_or_else(of_queue);
-        let serves = self.pool_at(&queue, visit.step).is_some_and(|pool| {
-            pool.working.contains(agent) && self.skill_filter(pool, call)(agent)
-        });
+        let serves = self
+            .pool_at(&queue, visit.step)
+            .is_some_and(|pool| pool.working.contains(agent) && self.skill_filter(pool, call)(agent));
         if sticky_ms == 0 || !serves || visit.missed_by(agent).is_some() {
             return false;
         }

@@ -21,34 +21,19 @@ use crate::Engine;
 
 impl Engine {
     /// Queues the callback. A number that already has one keeps it, which also makes retries safe.
-    pub(crate) fn request_web_callback(
-        &mut self,
-        rows: &mut dyn Rows,
-        request: &WebCallback,
-    ) -> Reply {
+    pub(crate) fn request_web_callback(&mut self, rows: &mut dyn Rows, request: &WebCallback) -> Reply {
         match self.admit_web_callback(rows, request) {
             Ok(()) => Reply::Done,
             Err(why) => Reply::Refused(Rejection::Conflict(why.to_owned())),
         }
     }
 
-    fn admit_web_callback(
-        &mut self,
-        rows: &mut dyn Rows,
-        request: &WebCallback,
-    ) -> Result<(), &'static str> {
-        let WebCallback {
-            tenant,
-            account,
-            number,
-        } = request;
+    fn admit_web_callback(&mut self, rows: &mut dyn Rows, request: &WebCallback) -> Result<(), &'static str> {
+        let WebCallback { tenant, account, number } = request;
         let site = self.site(tenant).cloned().ok_or("no site is configured")?;
         let spec = site.accounts.get(account).ok_or("the chat was removed")?;
         let from = self.web_caller(&site, spec, *number)?;
-        if self
-            .callback_of_caller(tenant, &spec.queue, &from)
-            .is_some()
-        {
+        if self.callback_of_caller(tenant, &spec.queue, &from).is_some() {
             return Ok(());
         }
         self.count_web_callback(rows, request, spec.chat.callbacks_per_day)?;
@@ -59,38 +44,18 @@ impl Engine {
         self.emit_callback_taken(id, &spec.queue, &from.number);
         self.state.callbacks.insert(CallbackRow {
             customer: customer.map(|one| one.profile.id),
-            ..CallbackRow::new(
-                id,
-                tenant.clone(),
-                spec.queue.clone(),
-                from,
-                spec.chat.callback_caller_id.clone(),
-                now,
-            )
+            ..CallbackRow::new(id, tenant.clone(), spec.queue.clone(), from, spec.chat.callback_caller_id.clone(), now)
         });
         self.index_callback(id);
         Ok(())
     }
 
     /// The party to dial, if the number may be called.
-    fn web_caller(
-        &self,
-        site: &Site,
-        spec: &AccountSpec,
-        number: E164,
-    ) -> Result<Caller, &'static str> {
-        let rule = site
-            .queues
-            .get(&spec.queue)
-            .and_then(|queue| queue.treatment.callback.as_ref());
+    fn web_caller(&self, site: &Site, spec: &AccountSpec, number: E164) -> Result<Caller, &'static str> {
+        let rule = site.queues.get(&spec.queue).and_then(|queue| queue.treatment.callback.as_ref());
         let rule = rule.ok_or("the queue has no callbacks")?;
         let e164 = number.to_string();
-        if !spec
-            .chat
-            .callback_numbers
-            .iter()
-            .any(|prefix| e164.starts_with(prefix.as_str()))
-        {
+        if !spec.chat.callback_numbers.iter().any(|prefix| e164.starts_with(prefix.as_str())) {
             return Err("the number is not in `callback_numbers`");
         }
         // A dial prefix is put before the number in national format.
@@ -107,11 +72,8 @@ impl Engine {
             e164: Some(number),
             ..Caller::default()
         };
-        let is_allowed =
-            State::can_call_back(site, &e164) && self.is_caller_dialable(&site.tenant, &from, rule);
-        is_allowed
-            .then_some(from)
-            .ok_or("the number is barred or has no outbound route")
+        let is_allowed = State::can_call_back(site, &e164) && self.is_caller_dialable(&site.tenant, &from, rule);
+        is_allowed.then_some(from).ok_or("the number is barred or has no outbound route")
     }
 
     fn count_web_callback(
@@ -120,25 +82,15 @@ impl Engine {
         request: &WebCallback,
         per_day: usize,
     ) -> Result<(), &'static str> {
-        let (key, now) = (
-            tenant_key(&request.tenant, request.account.as_str()),
-            self.state.meta.now,
-        );
+        let (key, now) = (tenant_key(&request.tenant, request.account.as_str()), self.state.meta.now);
         let mut log: WebCallbackLog = read_row(rows, Table::WebCallback, &key).unwrap_or_default();
-        log.requests
-            .retain(|(at, _)| now.since(*at) < limits::DAY_MS);
+        log.requests.retain(|(at, _)| now.since(*at) < limits::DAY_MS);
         let [high, low, ..] = *blake3::hash(request.number.to_string().as_bytes()).as_bytes();
         let digest = u16::from_be_bytes([high, low]);
         if log.requests.len() >= per_day || self.state.callbacks.len() >= limits::CALLBACKS {
             return Err("`callbacks_per_day` or the limit of pending callbacks is reached");
         }
-        if log
-            .requests
-            .iter()
-            .filter(|(_, other)| *other == digest)
-            .count()
-            >= limits::WEB_CALLBACKS_PER_NUMBER
-        {
+        if log.requests.iter().filter(|(_, other)| *other == digest).count() >= limits::WEB_CALLBACKS_PER_NUMBER {
             return Err("the daily limit of this number is reached");
         }
         log.requests.push((now, digest));

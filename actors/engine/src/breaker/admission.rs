@@ -30,56 +30,29 @@ pub(crate) struct DialTarget<'a> {
 impl Engine {
     pub(crate) fn dial_hold(&self, site: &Site, target: DialTarget<'_>) -> Option<DialHold> {
         let trunks = self.candidate_trunks(site, target, 0);
-        let holds = trunks
-            .iter()
-            .map(|trunk| self.trunk_hold(site, trunk, target.refunds));
+        let holds = trunks.iter().map(|trunk| self.trunk_hold(site, trunk, target.refunds));
         let holds: Vec<DialHold> = holds.collect::<Option<_>>()?;
-        holds
-            .into_iter()
-            .min_by_key(|hold| (hold.cause != HoldCause::Paced, hold.until))
+        holds.into_iter().min_by_key(|hold| (hold.cause != HoldCause::Paced, hold.until))
     }
 
     /// Marks a new call as automatic, and reserves its slot or probe.
-    pub(crate) fn begin_auto_dial(
-        &mut self,
-        id: CallId,
-        item: u64,
-        target: DialTarget<'_>,
-    ) -> Option<()> {
+    pub(crate) fn begin_auto_dial(&mut self, id: CallId, item: u64, target: DialTarget<'_>) -> Option<()> {
         let now = self.state.meta.now;
-        let site = self
-            .site(&self.state.calls.get(&id)?.tenant)
-            .filter(|_| self.has_level(3))?
-            .clone();
-        self.state.calls.get_mut(&id)?.auto_dial = Some(Box::new(AutoDial {
-            item,
-            refunds: target.refunds,
-            ..AutoDial::default()
-        }));
+        let site = self.site(&self.state.calls.get(&id)?.tenant).filter(|_| self.has_level(3))?.clone();
+        self.state.calls.get_mut(&id)?.auto_dial =
+            Some(Box::new(AutoDial { item, refunds: target.refunds, ..AutoDial::default() }));
         let mut trunks = self.candidate_trunks(&site, target, id.0).into_iter();
         let trunk = trunks.find(|trunk| self.trunk_hold(&site, trunk, target.refunds).is_none())?;
         let (key, cps_out) = (trunk_key(&trunk), self.cps_out(&trunk));
-        if self
-            .state
-            .breakers
-            .get(&key)
-            .map_or(cps_out, |row| row.automatic_rate(cps_out, now))
-            .is_some()
-        {
+        if self.state.breakers.get(&key).map_or(cps_out, |row| row.automatic_rate(cps_out, now)).is_some() {
             take_slot(&mut self.breaker_mut(&key).admitted, now, now);
         }
         self.claim_probe(id, &trunk)
     }
 
     /// The trunks that `dial_out` would consider, in its order.
-    fn candidate_trunks(
-        &self,
-        site: &Site,
-        target: DialTarget<'_>,
-        seed: u64,
-    ) -> Vec<TenantKey<TrunkName>> {
-        let Some((route, number)) = outbound_route(site, target.to).filter(|_| self.has_level(3))
-        else {
+    fn candidate_trunks(&self, site: &Site, target: DialTarget<'_>, seed: u64) -> Vec<TenantKey<TrunkName>> {
+        let Some((route, number)) = outbound_route(site, target.to).filter(|_| self.has_level(3)) else {
             return Vec::new();
         };
         weighted_order(&route.trunks, seed)
@@ -90,12 +63,7 @@ impl Engine {
             .collect()
     }
 
-    fn trunk_hold(
-        &self,
-        site: &Site,
-        trunk: &TenantKey<TrunkName>,
-        refunds: Refunds,
-    ) -> Option<DialHold> {
+    fn trunk_hold(&self, site: &Site, trunk: &TenantKey<TrunkName>, refunds: Refunds) -> Option<DialHold> {
         let now = self.state.meta.now;
         let recheck = now.plus(limits::DIAL_RECHECK_MS);
         let rotation = ROTATION_MS * u64::from(refunds.count.min(ROTATION_STEPS));
@@ -104,10 +72,7 @@ impl Engine {
         } else if let Some(open) = self.trunk_outage(trunk)
             && open.probe_at.plus(rotation) > now
         {
-            (
-                HoldCause::Open(open.reason.clone()),
-                open.probe_at.plus(rotation),
-            )
+            (HoldCause::Open(open.reason.clone()), open.probe_at.plus(rotation))
         } else if !self.has_trunk_capacity(site, trunk) {
             (HoldCause::Full, now.plus(limits::CPS_OUT_WINDOW_MS))
         } else {
@@ -116,47 +81,22 @@ impl Engine {
             let slot = next_slot(&row.admitted, rate, now).max(next_slot(&row.dialled, rate, now));
             (HoldCause::Paced, slot?)
         };
-        Some(DialHold {
-            provider: CallProvider::Trunk(trunk.1.clone()),
-            cause,
-            until: until.min(recheck),
-        })
+        Some(DialHold { provider: CallProvider::Trunk(trunk.1.clone()), cause, until: until.min(recheck) })
     }
 
     /// Lets a callback rest while no trunk can take it. `None` if it may start.
     pub(crate) fn hold_callback(&mut self, origin: CallId) -> Option<()> {
-        let row = self
-            .state
-            .callbacks
-            .get(&origin)
-            .filter(|row| row.from.extension.is_none())?;
+        let row = self.state.callbacks.get(&origin).filter(|row| row.from.extension.is_none())?;
         let site = self.site(&row.tenant)?;
         let to = self.callback_number(site, row, &row.from);
-        let hold = self.dial_hold(
-            site,
-            DialTarget {
-                to: &to,
-                trunk: None,
-                refunds: row.refunds,
-            },
-        )?;
+        let hold = self.dial_hold(site, DialTarget { to: &to, trunk: None, refunds: row.refunds })?;
         self.rest_callback(origin, hold.until);
         Some(())
     }
 
     pub(crate) fn admit_callback_call(&mut self, id: CallId, row: &CallbackRow) -> Option<()> {
-        let site = self
-            .site(&row.tenant)
-            .filter(|_| row.from.extension.is_none())?;
+        let site = self.site(&row.tenant).filter(|_| row.from.extension.is_none())?;
         let to = self.callback_number(site, row, &row.from);
-        self.begin_auto_dial(
-            id,
-            row.id.0,
-            DialTarget {
-                to: &to,
-                trunk: None,
-                refunds: row.refunds,
-            },
-        )
+        self.begin_auto_dial(id, row.id.0, DialTarget { to: &to, trunk: None, refunds: row.refunds })
     }
 }

@@ -28,12 +28,7 @@ enum SessionFault {
 impl Engine {
     pub(crate) fn bot_recovered(&mut self, tenant: TenantId, bot: String) -> Reply {
         let key = (tenant, CallProvider::Bot(bot));
-        if let Some(open) = self
-            .state
-            .breakers
-            .get_mut(&key)
-            .and_then(|row| row.open.as_mut())
-        {
+        if let Some(open) = self.state.breakers.get_mut(&key).and_then(|row| row.open.as_mut()) {
             open.is_half_open = true;
         }
         Reply::Done
@@ -47,61 +42,35 @@ impl Engine {
     }
 
     /// Judges the next status of a call's bot session. `Connecting` stands for the end of the call.
-    pub(crate) fn judge_bot_session(
-        &mut self,
-        id: CallId,
-        status: &BotStatus,
-        error: &str,
-    ) -> Option<()> {
+    pub(crate) fn judge_bot_session(&mut self, id: CallId, status: &BotStatus, error: &str) -> Option<()> {
         use BotFailure::{Disconnected, Idle, InvalidMessage, MaxDuration, Timeout, Unreachable};
         let call = self.state.calls.get(&id).filter(|_| self.has_level(3))?;
-        let session = call.bot_session().filter(|session| {
-            matches!(session.status, BotStatus::Connecting | BotStatus::Active)
-        })?;
-        self.site(&call.tenant)
-            .filter(|site| site.is_campaign_bot(&session.bot))?;
+        let session =
+            call.bot_session().filter(|session| matches!(session.status, BotStatus::Connecting | BotStatus::Active))?;
+        self.site(&call.tenant).filter(|site| site.is_campaign_bot(&session.bot))?;
         let key = (call.tenant.clone(), CallProvider::Bot(session.bot.clone()));
-        let (dialled, now) = (
-            call.caller().map(|leg| (leg.id, leg.started_at))?,
-            self.state.meta.now,
-        );
+        let (dialled, now) = (call.caller().map(|leg| (leg.id, leg.started_at))?, self.state.meta.now);
         let fault = match (status, session.status == BotStatus::Active) {
             (BotStatus::Active, true) => return None,
             (BotStatus::Active, false) => {
-                if self
-                    .state
-                    .breakers
-                    .get(&key)
-                    .is_some_and(BreakerRow::is_cleared_by_progress)
-                {
+                if self.state.breakers.get(&key).is_some_and(BreakerRow::is_cleared_by_progress) {
                     self.accept_leg(&key, dialled);
                 }
-                let dial = self
-                    .auto_dial_mut(id)
-                    .filter(|dial| dial.bot_served != Some(true))?;
+                let dial = self.auto_dial_mut(id).filter(|dial| dial.bot_served != Some(true))?;
                 (dial.bot_served, dial.bot_active_at, dial.refund) = (Some(true), Some(now), None);
-                self.state
-                    .set_deadline(now.plus(limits::BOT_PROOF_MS), Deadline::Call(id));
+                self.state.set_deadline(now.plus(limits::BOT_PROOF_MS), Deadline::Call(id));
                 return Some(());
             }
             (BotStatus::Connecting, false) => SessionFault::Hangup,
             (BotStatus::Failed(Timeout | Idle | MaxDuration), false) => SessionFault::Silent,
-            (BotStatus::Failed(Unreachable | Disconnected | InvalidMessage), false) => {
-                SessionFault::Refused
-            }
+            (BotStatus::Failed(Unreachable | Disconnected | InvalidMessage), false) => SessionFault::Refused,
             (BotStatus::Failed(Unreachable | Disconnected | InvalidMessage | Timeout), true) => {
                 let dial = self.auto_dial_mut(id)?;
                 dial.bot_active_at.take()?;
                 dial.bot_served = None;
                 SessionFault::Aborted
             }
-            (
-                BotStatus::Connecting
-                | BotStatus::Completed
-                | BotStatus::Handover(_)
-                | BotStatus::Failed(_),
-                _,
-            ) => {
+            (BotStatus::Connecting | BotStatus::Completed | BotStatus::Handover(_) | BotStatus::Failed(_), _) => {
                 self.accept_leg(&key, dialled);
                 let dial = self.auto_dial_mut(id)?;
                 (dial.bot_served, dial.bot_active_at, dial.refund) = (Some(true), None, None);
@@ -119,29 +88,18 @@ impl Engine {
         self.fail_bot_session(&key, id, fault, &reason)
     }
 
-    fn fail_bot_session(
-        &mut self,
-        key: &BreakerKey,
-        id: CallId,
-        fault: SessionFault,
-        reason: &str,
-    ) -> Option<()> {
+    fn fail_bot_session(&mut self, key: &BreakerKey, id: CallId, fault: SessionFault, reason: &str) -> Option<()> {
         let call = self.state.calls.get(&id)?;
-        let task = call
-            .task
-            .as_ref()
-            .filter(|_| call.is_unattended() && call.answered_at.is_none());
+        let task = call.task.as_ref().filter(|_| call.is_unattended() && call.answered_at.is_none());
         let (task, leg) = (task.map(|task| task.id), call.caller()?.id);
         if fault == SessionFault::Hangup && task.is_none() {
             return None;
         }
-        let was_refunded = self
-            .auto_dial_of(id)
-            .is_some_and(|dial| dial.refunds.rung > 0);
+        let was_refunded = self.auto_dial_of(id).is_some_and(|dial| dial.refunds.rung > 0);
         let row = self.breaker_mut(key);
         // A bot that works for others and fails the same task again rejects that task.
-        let is_charged = matches!(fault, SessionFault::Hangup | SessionFault::Aborted)
-            || was_refunded && row.open.is_none();
+        let is_charged =
+            matches!(fault, SessionFault::Hangup | SessionFault::Aborted) || was_refunded && row.open.is_none();
         row.add_failure(FailedItem {
             item: id.0,
             leg,
@@ -150,9 +108,8 @@ impl Engine {
             is_late: fault == SessionFault::Aborted,
             charged: task.filter(|_| is_charged).map(|task| (task, id)),
         });
-        let is_open = row.open.is_some()
-            || fault == SessionFault::Refused && !is_charged
-            || self.has_bot_streak(key, id);
+        let is_open =
+            row.open.is_some() || fault == SessionFault::Refused && !is_charged || self.has_bot_streak(key, id);
         if is_open {
             let open = self.open_breaker(key, reason);
             open.needs_audio |= matches!(fault, SessionFault::Silent | SessionFault::Hangup);
@@ -160,9 +117,7 @@ impl Engine {
                 open.probes = open.probes.saturating_add(1);
             }
         }
-        let dial = self
-            .auto_dial_mut(id)
-            .filter(|dial| task.is_some() && dial.bot_served != Some(true))?;
+        let dial = self.auto_dial_mut(id).filter(|dial| task.is_some() && dial.bot_served != Some(true))?;
         dial.bot_served = Some(false);
         if is_open || !is_charged {
             dial.refund = dial.refunds.rung_refund(format!("{}: {reason}", key.1));
@@ -172,22 +127,14 @@ impl Engine {
 
     /// True if enough sessions have failed, and no working one lies between them.
     fn has_bot_streak(&self, key: &BreakerKey, failed: CallId) -> bool {
-        let legs = self
-            .state
-            .breakers
-            .get(key)
-            .and_then(BreakerRow::tripping_legs);
+        let legs = self.state.breakers.get(key).and_then(BreakerRow::tripping_legs);
         let (Some((first, last)), CallProvider::Bot(bot)) = (legs, &key.1) else {
             return false;
         };
         !self.state.calls.values().any(|call| {
             call.id != failed
-                && call
-                    .caller()
-                    .is_some_and(|leg| (first..last).contains(&leg.id))
-                && call.bot_session().is_some_and(|session| {
-                    session.bot == *bot && session.status == BotStatus::Active
-                })
+                && call.caller().is_some_and(|leg| (first..last).contains(&leg.id))
+                && call.bot_session().is_some_and(|session| session.bot == *bot && session.status == BotStatus::Active)
         })
     }
 
@@ -195,18 +142,16 @@ impl Engine {
     pub(crate) fn refund_calls_to_failed_bots(&mut self) -> Vec<CallId> {
         let failed_bot = |call: &CallRow| {
             call.auto_dialling()?;
-            let row = self.state.breakers.values().find(|row| {
-                row.open.as_ref().is_some_and(|open| !open.is_half_open)
-                    && self.may_meet_bot(call, row)
-            })?;
+            let row =
+                self.state.breakers.values().find(|row| {
+                    row.open.as_ref().is_some_and(|open| !open.is_half_open) && self.may_meet_bot(call, row)
+                })?;
             Some((call.id, row.provider.clone()))
         };
         let held: Vec<_> = self.state.calls.values().filter_map(failed_bot).collect();
         for (id, bot) in &held {
             if let Some(dial) = self.auto_dial_mut(*id) {
-                dial.refund = dial
-                    .refunds
-                    .rung_refund(format!("cancelled because {bot} failed"));
+                dial.refund = dial.refunds.rung_refund(format!("cancelled because {bot} failed"));
             }
         }
         held.into_iter().map(|(id, _)| id).collect()

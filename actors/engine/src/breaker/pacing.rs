@@ -17,55 +17,25 @@ impl Engine {
     }
 
     pub(crate) fn is_barred_by_breaker(&self, id: CallId, trunk: &TenantKey<TrunkName>) -> bool {
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| !call.has_tried(&trunk.1));
+        let call = self.state.calls.get(&id).filter(|call| !call.has_tried(&trunk.1));
         call.and_then(CallRow::auto_dialling).is_some_and(|dial| {
             dial.probe.as_ref() != Some(&trunk.1)
-                && self
-                    .trunk_outage(trunk)
-                    .is_some_and(|open| open.probe_at > self.state.meta.now)
+                && self.trunk_outage(trunk).is_some_and(|open| open.probe_at > self.state.meta.now)
         })
     }
 
     /// When `cps_out` lets this call use the trunk; `None` = now. A manual call that cannot wait always passes.
-    pub(crate) fn next_dial_slot(
-        &self,
-        id: CallId,
-        trunk: &TenantKey<TrunkName>,
-    ) -> Option<TimeMs> {
+    pub(crate) fn next_dial_slot(&self, id: CallId, trunk: &TenantKey<TrunkName>) -> Option<TimeMs> {
         let rate = self.cps_out(trunk)?;
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| !call.has_tried(&trunk.1))?;
-        let slot = next_slot(
-            &self.state.breakers.get(&trunk_key(trunk))?.dialled,
-            Some(rate),
-            self.state.meta.now,
-        );
-        slot.filter(|_| {
-            call.auto_dialling().is_some() || call.can_wait_for_slot() || call.is_ringing_customer()
-        })
+        let call = self.state.calls.get(&id).filter(|call| !call.has_tried(&trunk.1))?;
+        let slot = next_slot(&self.state.breakers.get(&trunk_key(trunk))?.dialled, Some(rate), self.state.meta.now);
+        slot.filter(|_| call.auto_dialling().is_some() || call.can_wait_for_slot() || call.is_ringing_customer())
     }
 
     /// Lets a call wait for a slot, ahead of new automatic calls. False if it cannot wait.
-    pub(crate) fn wait_for_slot(
-        &mut self,
-        id: CallId,
-        trunk: &TenantKey<TrunkName>,
-        slot: TimeMs,
-    ) -> bool {
+    pub(crate) fn wait_for_slot(&mut self, id: CallId, trunk: &TenantKey<TrunkName>, slot: TimeMs) -> bool {
         let now = self.state.meta.now;
-        let Some(call) = self
-            .state
-            .calls
-            .get_mut(&id)
-            .filter(|call| call.can_wait_for_slot())
-        else {
+        let Some(call) = self.state.calls.get_mut(&id).filter(|call| call.can_wait_for_slot()) else {
             return false;
         };
         if slot.since(*call.paced_since.get_or_insert(now)) > limits::CPS_OUT_WAIT_MS {
@@ -77,12 +47,7 @@ impl Engine {
     }
 
     /// Counts a new outbound leg for `cps_out`, and makes it the current leg of an automatic call.
-    pub(crate) fn record_trunk_dial(
-        &mut self,
-        id: CallId,
-        trunk: &TenantKey<TrunkName>,
-        leg: LegId,
-    ) {
+    pub(crate) fn record_trunk_dial(&mut self, id: CallId, trunk: &TenantKey<TrunkName>, leg: LegId) {
         let now = self.state.meta.now;
         if self.cps_out(trunk).is_some() {
             take_slot(&mut self.breaker_mut(&trunk_key(trunk)).dialled, now, now);
@@ -94,15 +59,8 @@ impl Engine {
             return;
         }
         call.paced_since = None;
-        if let Some(dial) = call
-            .auto_dial
-            .as_deref_mut()
-            .filter(|dial| !dial.progress.is_answered)
-        {
-            dial.progress = DialProgress {
-                leg,
-                ..DialProgress::default()
-            };
+        if let Some(dial) = call.auto_dial.as_deref_mut().filter(|dial| !dial.progress.is_answered) {
+            dial.progress = DialProgress { leg, ..DialProgress::default() };
             dial.refund = None;
             self.claim_probe(id, trunk);
         }
@@ -110,21 +68,15 @@ impl Engine {
 
     pub(super) fn claim_probe(&mut self, id: CallId, trunk: &TenantKey<TrunkName>) -> Option<()> {
         let now = self.state.meta.now;
-        self.trunk_outage(trunk)
-            .filter(|open| open.probe_at <= now)?;
+        self.trunk_outage(trunk).filter(|open| open.probe_at <= now)?;
         self.auto_dial_mut(id)?.probe = Some(trunk.1.clone());
-        self.breaker_mut(&trunk_key(trunk)).open.as_mut()?.probe_at =
-            now.plus(limits::PROBE_TIMEOUT_MS);
+        self.breaker_mut(&trunk_key(trunk)).open.as_mut()?.probe_at = now.plus(limits::PROBE_TIMEOUT_MS);
         Some(())
     }
 
     /// Refunds an automatic call that found no trunk available, unless a carrier's response has already decided it.
     pub(crate) fn refund_undialled(&mut self, id: CallId) -> Option<()> {
-        self.state
-            .calls
-            .get(&id)?
-            .auto_dialling()
-            .filter(|dial| !dial.progress.has_failed)?;
+        self.state.calls.get(&id)?.auto_dialling().filter(|dial| !dial.progress.has_failed)?;
         let dial = self.auto_dial_mut(id)?;
         dial.refund = Some(Refund {
             refunds: dial.refunds,

@@ -16,23 +16,12 @@ pub(super) const NO_ANSWER: u16 = 0;
 
 impl Engine {
     /// An answer clears the trunk of every failure that was dialled before it.
-    pub(super) fn record_trunk_answer(
-        &mut self,
-        key: &BreakerKey,
-        dialled: (LegId, TimeMs),
-    ) -> Option<()> {
+    pub(super) fn record_trunk_answer(&mut self, key: &BreakerKey, dialled: (LegId, TimeMs)) -> Option<()> {
         self.accept_leg(key, dialled);
         let (results, leg) = (&mut self.state.breakers.get_mut(key)?.results, dialled.0);
         if !is_answered_since(results, leg) {
             results.retain(|one| one.leg > leg);
-            results.insert(
-                0,
-                CalleeResult {
-                    leg,
-                    status: None,
-                    charged: None,
-                },
-            );
+            results.insert(0, CalleeResult { leg, status: None, charged: None });
         }
         Some(())
     }
@@ -45,18 +34,10 @@ impl Engine {
         dialled: (LegId, TimeMs),
         (status, reason): (u16, &str),
     ) -> Option<Refund> {
-        let (call, now, status) = (
-            self.state.calls.get(&id)?,
-            self.state.meta.now,
-            Some(status),
-        );
+        let (call, now, status) = (self.state.calls.get(&id)?, self.state.meta.now, Some(status));
         let dial = call.auto_dialling()?;
         let (refunds, probe) = (dial.refunds, dial.probe.clone().map(CallProvider::Trunk));
-        let result = CalleeResult {
-            leg: dialled.0,
-            status,
-            charged: call.task.as_ref().map(|task| (task.id, id)),
-        };
+        let result = CalleeResult { leg: dialled.0, status, charged: call.task.as_ref().map(|task| (task.id, id)) };
         if self.breaker_mut(key).run_status() != status {
             self.accept_leg(key, dialled);
             // The second pass over a list may consist of its dead numbers alone.
@@ -66,11 +47,7 @@ impl Engine {
             let run = self.extend_run(key, result)?;
             let charged = run.into_iter().filter_map(|one| one.charged);
             let earlier = charged.filter(|(_, call)| *call != id);
-            self.state
-                .batch
-                .tasks
-                .refunds
-                .extend(earlier.map(|(task, call)| (key.clone(), task, call)));
+            self.state.batch.tasks.refunds.extend(earlier.map(|(task, call)| (key.clone(), task, call)));
         }
         let reason = format!("{reason} on every call");
         let open = self.open_breaker(key, &reason);
@@ -78,10 +55,7 @@ impl Engine {
         if probe.as_ref() == Some(&key.1) {
             open.back_off(now);
         }
-        let refunds = Refunds {
-            known_status: status,
-            ..refunds
-        };
+        let refunds = Refunds { known_status: status, ..refunds };
         refunds.rung_refund(format!("{}: {reason}", key.1))
     }
 
@@ -96,11 +70,7 @@ impl Engine {
             results.remove(0);
         }
         results.insert(results.partition_point(|one| one.leg < leg), result);
-        let length = if status == Some(NO_ANSWER) {
-            limits::IDENTICAL_NO_ANSWERS
-        } else {
-            limits::IDENTICAL_RESULTS
-        };
+        let length = if status == Some(NO_ANSWER) { limits::IDENTICAL_NO_ANSWERS } else { limits::IDENTICAL_RESULTS };
         let results = &self.state.breakers.get(key)?.results;
         let run = results
             .chunk_by(|one, next| one.status == next.status)
@@ -116,7 +86,5 @@ impl Engine {
 }
 
 fn is_answered_since(results: &[CalleeResult], leg: LegId) -> bool {
-    results
-        .first()
-        .is_some_and(|first| first.status.is_none() && first.leg >= leg)
+    results.first().is_some_and(|first| first.status.is_none() && first.leg >= leg)
 }

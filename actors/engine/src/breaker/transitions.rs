@@ -22,19 +22,8 @@ pub(super) fn breaker_of(call: &CallRow, leg: &LegRow) -> Option<BreakerKey> {
 impl Engine {
     /// The automatic state of a call that is live, or ended in this entry.
     pub(crate) fn auto_dial_of(&self, id: CallId) -> Option<&AutoDial> {
-        let closed = || {
-            self.state
-                .batch
-                .closed_calls
-                .iter()
-                .rfind(|call| call.id == id)
-        };
-        self.state
-            .calls
-            .get(&id)
-            .or_else(closed)?
-            .auto_dial
-            .as_deref()
+        let closed = || self.state.batch.closed_calls.iter().rfind(|call| call.id == id);
+        self.state.calls.get(&id).or_else(closed)?.auto_dial.as_deref()
     }
 
     /// The refund for a call that ends like this, if it costs no attempt.
@@ -43,17 +32,11 @@ impl Engine {
     }
 
     pub(super) fn auto_dial_mut(&mut self, id: CallId) -> Option<&mut AutoDial> {
-        self.state
-            .calls
-            .get_mut_quietly(&id)?
-            .auto_dial
-            .as_deref_mut()
+        self.state.calls.get_mut_quietly(&id)?.auto_dial.as_deref_mut()
     }
 
     pub(super) fn breaker_mut(&mut self, key: &BreakerKey) -> &mut BreakerRow {
-        self.state
-            .breakers
-            .get_or_insert_with(key, || BreakerRow::new(key.0.clone(), key.1.clone()))
+        self.state.breakers.get_or_insert_with(key, || BreakerRow::new(key.0.clone(), key.1.clone()))
     }
 
     /// Opens a breaker or updates its reason, and refunds the attempts of its streak.
@@ -62,9 +45,7 @@ impl Engine {
         let row = self.breaker_mut(key);
         row.outage_leg = row.streak.last().map(|last| last.leg);
         let charged = row.streak.iter_mut().filter_map(|one| one.charged.take());
-        let charged: Vec<_> = charged
-            .map(|(task, call)| (key.clone(), task, call))
-            .collect();
+        let charged: Vec<_> = charged.map(|(task, call)| (key.clone(), task, call)).collect();
         self.state.batch.tasks.refunds.extend(charged);
         self.wake_breaker(key);
         let open = self.breaker_mut(key).open.get_or_insert(OpenBreaker {
@@ -80,10 +61,7 @@ impl Engine {
         open
     }
 
-    pub(super) fn automatic_legs<'a>(
-        &'a self,
-        key: &'a BreakerKey,
-    ) -> impl Iterator<Item = LegId> + 'a {
+    pub(super) fn automatic_legs<'a>(&'a self, key: &'a BreakerKey) -> impl Iterator<Item = LegId> + 'a {
         self.state.calls.values().filter_map(move |call| {
             let leg = call.leg(call.auto_dial.as_ref()?.progress.leg)?;
             (leg.is_live() && breaker_of(call, leg)? == *key).then_some(leg.id)
@@ -92,10 +70,7 @@ impl Engine {
 
     /// Forgets the failures that were dialled before a successful leg, and closes the breaker if none remain.
     pub(super) fn accept_leg(&mut self, key: &BreakerKey, accepted: (LegId, TimeMs)) -> Option<()> {
-        self.state
-            .breakers
-            .get(key)
-            .filter(|row| row.accepted < Some(accepted))?;
+        self.state.breakers.get(key).filter(|row| row.accepted < Some(accepted))?;
         let row = self.breaker_mut(key);
         row.accepted = Some(accepted);
         row.streak.retain(|failed| failed.leg > accepted.0);
@@ -131,12 +106,7 @@ impl Engine {
     /// Allows a probe at once, because the trunk may have been repaired.
     pub(crate) fn expedite_probe(&mut self, trunk: &TenantKey<TrunkName>) {
         let (now, key) = (self.state.meta.now, trunk_key(trunk));
-        if let Some(open) = self
-            .state
-            .breakers
-            .get_mut(&key)
-            .and_then(|row| row.open.as_mut())
-        {
+        if let Some(open) = self.state.breakers.get_mut(&key).and_then(|row| row.open.as_mut()) {
             (open.probe_at, open.probes) = (now, 0);
         }
     }

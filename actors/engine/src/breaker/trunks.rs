@@ -51,18 +51,11 @@ enum Evidence {
 
 impl Engine {
     /// Notes a response on the current leg of an automatic call.
-    pub(crate) fn carrier_responded(
-        &mut self,
-        id: CallId,
-        leg: LegId,
-        response: CarrierResponse,
-    ) -> Option<()> {
+    pub(crate) fn carrier_responded(&mut self, id: CallId, leg: LegId, response: CarrierResponse) -> Option<()> {
         let now = self.state.meta.now;
         let call = self.state.calls.get(&id)?;
         let key = breaker_of(call, call.leg(leg).filter(|leg| leg.is_live())?)?;
-        let dial = self
-            .auto_dial_mut(id)
-            .filter(|dial| dial.progress.leg == leg)?;
+        let dial = self.auto_dial_mut(id).filter(|dial| dial.progress.leg == leg)?;
         if let CarrierResponse::Final(mut text, retry_after_s) = response {
             text.truncate(text.floor_char_boundary(limits::CARRIER_TEXT_BYTES));
             dial.progress.response = Some((text, retry_after_s));
@@ -73,8 +66,7 @@ impl Engine {
         if response == CarrierResponse::Ringing {
             let since = *dial.progress.ringing_at.get_or_insert(now);
             if self.state.breakers.contains_key(&key) {
-                self.state
-                    .set_deadline(since.plus(limits::RINGING_PROOF_MS), Deadline::Call(id));
+                self.state.set_deadline(since.plus(limits::RINGING_PROOF_MS), Deadline::Call(id));
             }
         }
         Some(())
@@ -84,24 +76,14 @@ impl Engine {
     pub(crate) fn confirm_ringing(&mut self, id: CallId) -> Option<()> {
         let call = self.state.calls.get(&id)?;
         let progress = &call.auto_dialling()?.progress;
-        let leg = call
-            .leg(progress.leg)
-            .filter(|leg| leg.is_live() && has_rung(progress, self.state.meta.now))?;
+        let leg = call.leg(progress.leg).filter(|leg| leg.is_live() && has_rung(progress, self.state.meta.now))?;
         let (key, accepted) = (breaker_of(call, leg)?, (leg.id, leg.started_at));
-        self.state
-            .breakers
-            .get(&key)
-            .filter(|row| row.is_cleared_by_progress())?;
+        self.state.breakers.get(&key).filter(|row| row.is_cleared_by_progress())?;
         self.accept_leg(&key, accepted)
     }
 
     /// Judges the answer (`None`) or the failure of a call's last leg on a trunk.
-    pub(crate) fn judge_trunk_leg(
-        &mut self,
-        id: CallId,
-        leg: LegId,
-        cause: Option<Cause>,
-    ) -> Option<()> {
+    pub(crate) fn judge_trunk_leg(&mut self, id: CallId, leg: LegId, cause: Option<Cause>) -> Option<()> {
         let call = self.state.calls.get(&id)?;
         let row = call.leg(leg)?;
         let (key, dialled_at) = (breaker_of(call, row)?, row.started_at);
@@ -121,22 +103,14 @@ impl Engine {
         let progress = Some(&dial.progress).filter(|progress| progress.leg == leg);
         let progress = progress.cloned().unwrap_or_default();
         let ended_at = row.ended_at.unwrap_or(self.state.meta.now);
-        let Diagnosis {
-            scope,
-            status,
-            reason,
-        } = diagnose(row, &progress, cause, ended_at)?;
+        let Diagnosis { scope, status, reason } = diagnose(row, &progress, cause, ended_at)?;
         // Some gateways ring the phone without sending an 18x.
         let may_have_rung = scope == SipScope::Callee
-            || scope == SipScope::Ambiguous
-                && ended_at.since(dialled_at) >= limits::INSTANT_REJECTION_MS;
+            || scope == SipScope::Ambiguous && ended_at.since(dialled_at) >= limits::INSTANT_REJECTION_MS;
         let refund = if scope == SipScope::Callee {
             self.judge_callee_result(&key, id, (leg, dialled_at), (status, &reason))
         } else {
-            let seconds = progress
-                .response
-                .and_then(|(_, seconds)| seconds)
-                .filter(|_| scope != SipScope::Ambiguous);
+            let seconds = progress.response.and_then(|(_, seconds)| seconds).filter(|_| scope != SipScope::Ambiguous);
             let failure = Failure {
                 call: id,
                 task: call.task.as_ref().map(|task| task.id),
@@ -146,14 +120,11 @@ impl Engine {
                 scope,
                 status,
                 reason,
-                retry_after_ms: (u64::from(seconds.unwrap_or(0)) * 1_000)
-                    .min(limits::CARRIER_RETRY_AFTER_MAX_MS),
+                retry_after_ms: (u64::from(seconds.unwrap_or(0)) * 1_000).min(limits::CARRIER_RETRY_AFTER_MAX_MS),
             };
             self.assign_blame(&key, &failure)
         };
-        let dial = self
-            .auto_dial_mut(id)
-            .filter(|dial| dial.progress.leg == leg)?;
+        let dial = self.auto_dial_mut(id).filter(|dial| dial.progress.leg == leg)?;
         dial.may_have_rung |= may_have_rung;
         dial.progress.status = Some(status);
         dial.progress.has_failed = scope != SipScope::Callee || refund.is_some();
@@ -171,13 +142,9 @@ impl Engine {
         {
             return None;
         }
-        let evidence = self
-            .evidence_against(key, failure)
-            .unwrap_or(Evidence::None);
+        let evidence = self.evidence_against(key, failure).unwrap_or(Evidence::None);
         let strikes_max = match (evidence, scope) {
-            (Evidence::None | Evidence::Inconclusive, _) | (Evidence::Weak, SipScope::Account) => {
-                None
-            }
+            (Evidence::None | Evidence::Inconclusive, _) | (Evidence::Weak, SipScope::Account) => None,
             _ if *scope == SipScope::Ambiguous || dial.may_have_rung => Some(1),
             (Evidence::Weak, _) => Some(limits::STRIKES_AFTER_OUTAGE),
             (Evidence::Strong, _) => Some(limits::STRIKES),
@@ -189,11 +156,8 @@ impl Engine {
             ..dial.refunds
         };
         let streak = &mut self.breaker_mut(key).streak;
-        let is_alone =
-            *scope != SipScope::Account && streak.iter().all(|one| one.item == dial.item);
-        if strikes_max.is_some_and(|max| refunds.strikes >= max)
-            || is_alone && refunds.count > limits::LONE_REFUNDS
-        {
+        let is_alone = *scope != SipScope::Account && streak.iter().all(|one| one.item == dial.item);
+        if strikes_max.is_some_and(|max| refunds.strikes >= max) || is_alone && refunds.count > limits::LONE_REFUNDS {
             streak.retain(|one| one.item != dial.item);
             if streak.is_empty() {
                 self.close_breaker(key);
@@ -206,16 +170,10 @@ impl Engine {
         let is_open = self.state.breakers.get(key)?.open.is_some();
         // A task is charged now, and refunded if the streak grows. A callback or fax may be gone by then, so it gets
         // its first refund in advance.
-        let is_charged = *scope == SipScope::Ambiguous
-            && !is_open
-            && (failure.task.is_some() || refunds.count > 1);
+        let is_charged = *scope == SipScope::Ambiguous && !is_open && (failure.task.is_some() || refunds.count > 1);
         (!is_charged).then(|| Refund {
             refunds,
-            delay_ms: Some(if is_open {
-                1
-            } else {
-                limits::REFUND_BACKOFF.delay_ms(dial.refunds.count)
-            }),
+            delay_ms: Some(if is_open { 1 } else { limits::REFUND_BACKOFF.delay_ms(dial.refunds.count) }),
             reason: format!("{}: {}", key.1, failure.reason),
             has_rung: false,
         })
@@ -223,29 +181,17 @@ impl Engine {
 
     fn evidence_against(&self, key: &BreakerKey, failure: &Failure) -> Option<Evidence> {
         let (row, first) = (self.state.breakers.get(key)?, failure.dial.refunds.first?);
-        let (_, accepted_at) = row
-            .accepted
-            .filter(|(leg, _)| leg.index() >= first.index())?;
+        let (_, accepted_at) = row.accepted.filter(|(leg, _)| leg.index() >= first.index())?;
         // The carrier may limit calls per second, or concurrent calls.
-        let may_throttle = failure.dialled_at.since(accepted_at) < 1_000
-            || self.automatic_legs(key).any(|leg| leg < failure.leg);
-        Some(
-            if may_throttle
-                || row
-                    .streak
-                    .iter()
-                    .any(|one| !one.is_suspect && one.item != failure.dial.item)
-            {
-                Evidence::Inconclusive
-            } else if row
-                .outage_leg
-                .is_some_and(|leg| leg.index() >= first.index())
-            {
-                Evidence::Weak
-            } else {
-                Evidence::Strong
-            },
-        )
+        let may_throttle =
+            failure.dialled_at.since(accepted_at) < 1_000 || self.automatic_legs(key).any(|leg| leg < failure.leg);
+        Some(if may_throttle || row.streak.iter().any(|one| !one.is_suspect && one.item != failure.dial.item) {
+            Evidence::Inconclusive
+        } else if row.outage_leg.is_some_and(|leg| leg.index() >= first.index()) {
+            Evidence::Weak
+        } else {
+            Evidence::Strong
+        })
     }
 
     /// Adds a failure to the streak, which may open the breaker or delay its next probe.
@@ -261,24 +207,17 @@ impl Engine {
             certain: usize::from(!is_ambiguous && !is_suspect),
             is_suspect,
             is_late: failure.dial.progress.ringing_at.is_some(),
-            charged: failure
-                .task
-                .filter(|_| is_ambiguous)
-                .map(|task| (task, failure.call)),
+            charged: failure.task.filter(|_| is_ambiguous).map(|task| (task, failure.call)),
         });
         let (was_open, legs) = (row.open.is_some(), row.tripping_legs());
         // A call in between that has no result yet may still break the streak.
-        let is_tripped = legs.is_some_and(|(first, last)| {
-            !self
-                .automatic_legs(key)
-                .any(|leg| first < leg && leg < last)
-        });
+        let is_tripped =
+            legs.is_some_and(|(first, last)| !self.automatic_legs(key).any(|leg| first < leg && leg < last));
         if !was_open && !is_tripped && failure.retry_after_ms == 0 {
             return;
         }
         let open = self.open_breaker(key, &failure.reason);
-        if was_open && failure.dial.probe.clone().map(CallProvider::Trunk).as_ref() == Some(&key.1)
-        {
+        if was_open && failure.dial.probe.clone().map(CallProvider::Trunk).as_ref() == Some(&key.1) {
             open.back_off(now);
         }
         open.probe_at = open.probe_at.max(now.plus(failure.retry_after_ms));
@@ -286,20 +225,14 @@ impl Engine {
 }
 
 fn has_rung(progress: &DialProgress, now: TimeMs) -> bool {
-    progress
-        .ringing_at
-        .is_some_and(|at| now.since(at) >= limits::RINGING_PROOF_MS)
+    progress.ringing_at.is_some_and(|at| now.since(at) >= limits::RINGING_PROOF_MS)
 }
 
 /// `None` if the leg's end says nothing about the trunk.
 fn diagnose(leg: &LegRow, progress: &DialProgress, cause: Cause, at: TimeMs) -> Option<Diagnosis> {
     let (age_ms, response) = (at.since(leg.started_at), progress.response.as_ref());
     let has_timed_out = age_ms >= limits::NO_PROGRESS_MS;
-    let timeout = |scope, reason: &str| Diagnosis {
-        scope,
-        status: NO_ANSWER,
-        reason: reason.to_owned(),
-    };
+    let timeout = |scope, reason: &str| Diagnosis { scope, status: NO_ANSWER, reason: reason.to_owned() };
     // A carrier may end its own announcement with 487.
     let is_terminated = cause.status == 487 && (response.is_none() || has_timed_out);
     if leg.want != DesiredLegState::Alert || is_terminated {
@@ -326,16 +259,10 @@ fn diagnose(leg: &LegRow, progress: &DialProgress, cause: Cause, at: TimeMs) -> 
     };
     let scope = match response {
         // The cause is our own, and the carrier had taken the call.
-        None if has_rung(progress, at) || progress.has_progress && cause.status == 408 => {
-            SipScope::Callee
-        }
+        None if has_rung(progress, at) || progress.has_progress && cause.status == 408 => SipScope::Callee,
         None if cause == UNREACHABLE => SipScope::Account,
         Some(_) if progress.has_progress && cause == Cause::SILENCE => SipScope::Callee,
-        _ => classify(
-            cause,
-            phase,
-            response.is_some_and(|(_, seconds)| seconds.is_some()),
-        ),
+        _ => classify(cause, phase, response.is_some_and(|(_, seconds)| seconds.is_some())),
     };
     let reason = match (response, cause) {
         (Some((text, _)), _) => text.clone(),
@@ -344,14 +271,6 @@ fn diagnose(leg: &LegRow, progress: &DialProgress, cause: Cause, at: TimeMs) -> 
         (None, _) => format!("SIP {}, Q.850 cause {}", cause.status, cause.q850),
     };
     let is_unanswered = scope == SipScope::Callee && has_timed_out;
-    let status = if is_unanswered {
-        NO_ANSWER
-    } else {
-        cause.status
-    };
-    Some(Diagnosis {
-        scope,
-        status,
-        reason,
-    })
+    let status = if is_unanswered { NO_ANSWER } else { cause.status };
+    Some(Diagnosis { scope, status, reason })
 }

@@ -79,17 +79,10 @@ impl Engine {
             })
         })?;
         self.handle_refer(id, (leg, 0), to.clone(), asks);
-        let last = self
-            .state
-            .calls
-            .get(&id)
-            .and_then(|call| call.transfers.last());
+        let last = self.state.calls.get(&id).and_then(|call| call.transfers.last());
         match last.map(|last| last.progress) {
             Some(TransferProgress::Over(cause)) if cause != Cause::NORMAL => {
-                Err(Rejection::Conflict(format!(
-                    "{to} does not take {id}: {}",
-                    words(cause, PASSES_ON)
-                )))
+                Err(Rejection::Conflict(format!("{to} does not take {id}: {}", words(cause, PASSES_ON))))
             }
             _ => Ok(()),
         }
@@ -102,31 +95,14 @@ impl Engine {
         by: &Extension,
     ) -> Result<(), Rejection> {
         // A room is always the transfer target.
-        let is_room = self
-            .state
-            .calls
-            .get(&id)
-            .is_some_and(|call| self.transfer_room(call).is_some());
-        let (id, consult) = if is_room {
-            (consult, id)
-        } else {
-            (id, consult)
-        };
+        let is_room = self.state.calls.get(&id).is_some_and(|call| self.transfer_room(call).is_some());
+        let (id, consult) = if is_room { (consult, id) } else { (id, consult) };
         let (row, _) = self.call_and_agent(tenant, consult, None)?;
         let mut live = row.legs.iter().filter(|leg| leg.is_live());
         let own = live.find(|leg| self.party_at(row, leg).extension.as_ref() == Some(by));
-        let own =
-            own.ok_or_else(|| Rejection::Conflict(format!("{by} is not a party of {consult}")))?;
-        let other = OtherLeg {
-            call: consult,
-            leg: own.id,
-        };
-        self.transfer(
-            tenant,
-            id,
-            (self.consulted_number(other), TransferMode::There(other)),
-            Some(by),
-        )
+        let own = own.ok_or_else(|| Rejection::Conflict(format!("{by} is not a party of {consult}")))?;
+        let other = OtherLeg { call: consult, leg: own.id };
+        self.transfer(tenant, id, (self.consulted_number(other), TransferMode::There(other)), Some(by))
     }
 
     /// Parks a party of a talk: at this place, or at the first that is free.
@@ -158,25 +134,15 @@ impl Engine {
     /// The leg of the party that asks a third one in this call, and has dialled its number.
     fn asks_there(&self, tenant: &TenantId, id: CallId) -> Result<LegId, Rejection> {
         let call = self.state.calls.of_tenant(tenant, id)?;
-        let asks = call
-            .consulting_leg()
-            .filter(|leg| !call.is_dialling_consult(*leg));
+        let asks = call.consulting_leg().filter(|leg| !call.is_dialling_consult(*leg));
         asks.ok_or_else(|| Rejection::Conflict(format!("nobody is being asked in {id}")))
     }
 
     /// Connects the party on hold with the one that was asked, and lets go the one that asked. While
     /// it still rings there, the party on hold is passed on as if nobody had asked.
-    pub(crate) fn complete_transfer(
-        &mut self,
-        tenant: &TenantId,
-        id: CallId,
-    ) -> Result<(), Rejection> {
+    pub(crate) fn complete_transfer(&mut self, tenant: &TenantId, id: CallId) -> Result<(), Rejection> {
         let leg = self.asks_there(tenant, id)?;
-        let asked = self
-            .state
-            .calls
-            .get(&id)
-            .and_then(|call| call.consult_peer(leg));
+        let asked = self.state.calls.get(&id).and_then(|call| call.consult_peer(leg));
         match asked.map(|asked| asked.id) {
             Some(asked) => self.complete_attended_transfer(id, asked),
             None => self.mark_ending(id, leg, Cause::NORMAL),
@@ -210,10 +176,7 @@ impl Engine {
         let Some(to) = to else {
             self.asks_there(tenant, id)?;
             let what = format!("nobody has answered yet who is asked in {id}");
-            return self
-                .conference_consulted(id)
-                .then_some(())
-                .ok_or(Rejection::Conflict(what));
+            return self.conference_consulted(id).then_some(()).ok_or(Rejection::Conflict(what));
         };
         let call = self.state.calls.of_tenant(tenant, id)?;
         if let Some(room) = call.dial_in_instructions() {
@@ -232,23 +195,13 @@ impl Engine {
             })
         })?;
         let added = self.add_party(id, &by, &to);
-        added.map_err(|cause| {
-            Rejection::Conflict(format!("{to} does not join {id}: {}", words(cause, ADDS)))
-        })
+        added.map_err(|cause| Rejection::Conflict(format!("{to} does not join {id}: {}", words(cause, ADDS))))
     }
 
     /// Ends the question: the party that asked talks with the one on hold again, or with the one that was to type
     /// secret digits.
-    pub(crate) fn reconnect_by_command(
-        &mut self,
-        tenant: &TenantId,
-        id: CallId,
-    ) -> Result<(), Rejection> {
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| call.tenant == *tenant);
+    pub(crate) fn reconnect_by_command(&mut self, tenant: &TenantId, id: CallId) -> Result<(), Rejection> {
+        let call = self.state.calls.get(&id).filter(|call| call.tenant == *tenant);
         if call.is_some_and(|call| call.secure_dtmf_requester().is_some()) {
             self.end_secure_dtmf(id);
             return Ok(());
@@ -258,13 +211,7 @@ impl Engine {
         Ok(())
     }
 
-    pub(crate) fn apply_action(
-        &mut self,
-        rows: &dyn Rows,
-        id: String,
-        tenant: &TenantId,
-        action: Action,
-    ) -> Reply {
+    pub(crate) fn apply_action(&mut self, rows: &dyn Rows, id: String, tenant: &TenantId, action: Action) -> Reply {
         let permitted = self.check_action_call(rows, tenant, &action);
         let offered = match &action {
             Action::Offer { call, .. } => self.check_call_has_offer(rows, *call),
@@ -287,19 +234,10 @@ impl Engine {
         }
     }
 
-    fn act_inner(
-        &mut self,
-        tenant: &TenantId,
-        client: Option<&ClientName>,
-        action: Action,
-    ) -> Result<(), Rejection> {
+    fn act_inner(&mut self, tenant: &TenantId, client: Option<&ClientName>, action: Action) -> Result<(), Rejection> {
         match action {
-            Action::SignIn { agent, extension } => {
-                self.sign_in(&(tenant.clone(), agent), extension)
-            }
-            Action::Membership(agent, change) => {
-                self.change_membership(&(tenant.clone(), agent), change)
-            }
+            Action::SignIn { agent, extension } => self.sign_in(&(tenant.clone(), agent), extension),
+            Action::Membership(agent, change) => self.change_membership(&(tenant.clone(), agent), change),
             Action::ResetQueue(queue) => self.reset_queue_counters(&(tenant.clone(), queue)),
             Action::UserEvent(headers) => {
                 self.state.batch.user_events.push(headers);
@@ -316,99 +254,51 @@ impl Engine {
             Action::SetData { call, data } => self.set_call_data(tenant, call, data),
             Action::StartWrapUp { agent } => self.request_wrap_up(&(tenant.clone(), agent)),
             Action::Distribute { call } => self.end_route_wait(tenant, call),
-            Action::ExtendWrapUp { agent, by_ms } => {
-                self.extend_wrap_up(&(tenant.clone(), agent), by_ms)
-            }
-            Action::Override { hours, open, until } => {
-                self.override_hours(tenant, hours, open, until)
-            }
+            Action::ExtendWrapUp { agent, by_ms } => self.extend_wrap_up(&(tenant.clone(), agent), by_ms),
+            Action::Override { hours, open, until } => self.override_hours(tenant, hours, open, until),
             Action::Withdraw { callback } => self.cancel_callback_by_command(tenant, callback),
             Action::CallBack { caller } => self.call_back_abandoned(tenant, caller),
             Action::UseTrunk { trunk, on } => self.set_trunk_enabled(&(tenant.clone(), trunk), on),
-            Action::Forward { extension, wish } => {
-                self.set_forwards(&(tenant.clone(), extension), wish)
-            }
-            Action::FollowMe { extension, change } => {
-                self.set_follow_me(&(tenant.clone(), extension), change)
-            }
-            Action::DoNotDisturb { extension, on } => {
-                self.set_do_not_disturb(&(tenant.clone(), extension), on)
-            }
-            Action::Transfer { call, to, by } => {
-                self.transfer(tenant, call, (to, TransferMode::Nobody), by.as_ref())
-            }
-            Action::Consult { call, to, by } => {
-                self.transfer(tenant, call, (to, TransferMode::Here), by.as_ref())
-            }
-            Action::Connect { call, consult, by } => {
-                self.connect_by_command(tenant, (call, consult), &by)
-            }
+            Action::Forward { extension, wish } => self.set_forwards(&(tenant.clone(), extension), wish),
+            Action::FollowMe { extension, change } => self.set_follow_me(&(tenant.clone(), extension), change),
+            Action::DoNotDisturb { extension, on } => self.set_do_not_disturb(&(tenant.clone(), extension), on),
+            Action::Transfer { call, to, by } => self.transfer(tenant, call, (to, TransferMode::Nobody), by.as_ref()),
+            Action::Consult { call, to, by } => self.transfer(tenant, call, (to, TransferMode::Here), by.as_ref()),
+            Action::Connect { call, consult, by } => self.connect_by_command(tenant, (call, consult), &by),
             Action::Redirect { call, to } => {
                 let (row, _) = self.call_and_agent(tenant, call, None)?;
                 if self.passes_on(row, None).is_some() || row.bot_session().is_some() {
                     return self.transfer(tenant, call, (to, TransferMode::Nobody), None);
                 }
-                self.redirect_call(call, &to)
-                    .map_err(Rejection::CallControl)
+                self.redirect_call(call, &to).map_err(Rejection::CallControl)
             }
-            Action::SendDtmf {
-                call,
-                leg,
-                sequence,
-                agent,
-            } => self.queue_dtmf(tenant, (call, leg), sequence, agent.as_ref()),
+            Action::SendDtmf { call, leg, sequence, agent } => {
+                self.queue_dtmf(tenant, (call, leg), sequence, agent.as_ref())
+            }
             Action::Complete { call } => self.complete_transfer(tenant, call),
             Action::Reconnect { call } => self.reconnect_by_command(tenant, call),
-            Action::Join { call, to, by } => {
-                self.conference_by_command(tenant, call, to, by.as_ref())
+            Action::Join { call, to, by } => self.conference_by_command(tenant, call, to, by.as_ref()),
+            Action::Listen { call, at, mode, whisper_to } => {
+                self.start_monitoring(tenant, call, at, (mode, whisper_to))
             }
-            Action::Listen {
-                call,
-                at,
-                mode,
-                whisper_to,
-            } => self.start_monitoring(tenant, call, at, (mode, whisper_to)),
-            Action::Park { call, place, by } => {
-                self.park_by_command(tenant, call, place, by.as_ref())
-            }
+            Action::Park { call, place, by } => self.park_by_command(tenant, call, place, by.as_ref()),
             Action::Record { call, on } => self.record_by_command(tenant, call, on),
             Action::Answer { call, agent } => self.answer_by_command(tenant, call, agent.as_ref()),
-            Action::Decline { call, agent } => {
-                self.decline_by_command(tenant, call, agent.as_ref())
+            Action::Decline { call, agent } => self.decline_by_command(tenant, call, agent.as_ref()),
+            Action::Hold { call, on, agent } => self.hold_by_command(tenant, call, (on, agent.as_ref())),
+            Action::AskForSecret { call, secret, agent } => {
+                self.secure_dtmf_by_command(tenant, call, (secret, agent.as_ref()))
             }
-            Action::Hold { call, on, agent } => {
-                self.hold_by_command(tenant, call, (on, agent.as_ref()))
-            }
-            Action::AskForSecret {
-                call,
-                secret,
-                agent,
-            } => self.secure_dtmf_by_command(tenant, call, (secret, agent.as_ref())),
-            Action::Leg {
-                call,
-                leg,
-                action,
-                agent,
-            } => self.control_leg(tenant, (call, leg), action, agent.as_ref()),
+            Action::Leg { call, leg, action, agent } => self.control_leg(tenant, (call, leg), action, agent.as_ref()),
             Action::Leave { call, agent } => self.leave_by_command(tenant, call, &agent),
-            Action::Outcome {
-                call,
-                agent,
-                outcome,
-                note,
-            } => self.choose_outcome(tenant, (call, agent), client, (outcome, note)),
+            Action::Outcome { call, agent, outcome, note } => {
+                self.choose_outcome(tenant, (call, agent), client, (outcome, note))
+            }
             Action::Note { call, agent, text } => self.write_note(tenant, (call, agent), text),
-            Action::Offer {
-                call,
-                agent,
-                result,
-            } => self.record_offer_result(tenant, (call, agent), result),
-            Action::Guide {
-                call,
-                agent,
-                guide,
-                answers,
-            } => self.record_script_path(tenant, (call, agent), client, (guide, answers)),
+            Action::Offer { call, agent, result } => self.record_offer_result(tenant, (call, agent), result),
+            Action::Guide { call, agent, guide, answers } => {
+                self.record_script_path(tenant, (call, agent), client, (guide, answers))
+            }
             Action::EndWrapUp { agent } => self.end_wrap_up(&(tenant.clone(), agent)),
             Action::Help { agent, text } => self.request_help(&(tenant.clone(), agent), text),
             Action::HelpSeen { agent } => self.clear_help_request(&(tenant.clone(), agent)),

@@ -23,16 +23,8 @@ impl Engine {
     }
 
     /// Accepts or declines the call. `None` if the digit does neither.
-    pub(crate) fn handle_confirmation_digit(
-        &mut self,
-        id: CallId,
-        leg: LegId,
-        digit: DtmfDigit,
-    ) -> Option<()> {
-        self.state
-            .calls
-            .leg(id, leg)
-            .filter(|row| row.is_confirmation_digit(digit))?;
+    pub(crate) fn handle_confirmation_digit(&mut self, id: CallId, leg: LegId, digit: DtmfDigit) -> Option<()> {
+        self.state.calls.leg(id, leg).filter(|row| row.is_confirmation_digit(digit))?;
         if digit.as_char() == ACCEPT {
             let now = self.state.meta.now;
             let call = self.state.calls.get_mut(&id)?;

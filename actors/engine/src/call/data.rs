@@ -27,25 +27,14 @@ impl Engine {
                 self.text_caller(id, account, text);
             }
         }
-        let Some(call) = self
-            .state
-            .calls
-            .get_mut(&id)
-            .filter(|call| !call.is_in_survey())
-        else {
+        let Some(call) = self.state.calls.get_mut(&id).filter(|call| !call.is_in_survey()) else {
             return;
         };
         call.data.variables.clone_from(&run.values);
-        call.data
-            .variables
-            .retain(|name, _| name != CALLER && !is_private(name));
+        call.data.variables.retain(|name, _| name != CALLER && !is_private(name));
         for attribute in assigned {
             match attribute {
-                Attribute::Customer(customer) => self
-                    .state
-                    .batch
-                    .identified
-                    .push((id, CustomerId::from(customer))),
+                Attribute::Customer(customer) => self.state.batch.identified.push((id, CustomerId::from(customer))),
                 Attribute::Sms(..) => {}
                 Attribute::Skill(rule) => call.data.skill = rule,
                 Attribute::Priority(priority) => {
@@ -59,30 +48,17 @@ impl Engine {
     /// Sends a flow's SMS, once per call even if the caller repeats the flow. An untrusted caller ID gets none: it may be
     /// somebody else's.
     fn text_caller(&mut self, id: CallId, account: &AccountId, text: &str) -> Option<()> {
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| !failed_verification(&call.data.variables))?;
+        let call = self.state.calls.get(&id).filter(|call| !failed_verification(&call.data.variables))?;
         let party = self.served_party(call);
-        let number = party
-            .e164
-            .filter(|_| party.is_authenticated() && !party.hidden)?;
+        let number = party.e164.filter(|_| party.is_authenticated() && !party.hidden)?;
         let outbound = OutboundMessage {
             account: account.clone(),
-            to: ConversationParty {
-                address: number.to_string(),
-                ..ConversationParty::default()
-            },
+            to: ConversationParty { address: number.to_string(), ..ConversationParty::default() },
             content: MessageContent::text(text),
             dedup: Some(format!("{id} {}", blake3::hash(text.as_bytes()))),
             ..OutboundMessage::default()
         };
-        self.state
-            .batch
-            .conversations
-            .outbound
-            .push((call.tenant.clone(), outbound));
+        self.state.batch.conversations.outbound.push((call.tenant.clone(), outbound));
         Some(())
     }
 
@@ -94,19 +70,10 @@ impl Engine {
         }
     }
 
-    fn identify_customer(
-        &mut self,
-        rows: &dyn Rows,
-        id: CallId,
-        customer: CustomerId,
-    ) -> Option<()> {
+    fn identify_customer(&mut self, rows: &dyn Rows, id: CallId, customer: CustomerId) -> Option<()> {
         let call = self.state.calls.get(&id).filter(|call| !call.recorded)?;
         let site = self.site(&call.tenant)?.clone();
-        let customer = read_customer(
-            rows,
-            &call.tenant,
-            &canonical_id(rows, &call.tenant, customer),
-        )?;
+        let customer = read_customer(rows, &call.tenant, &canonical_id(rows, &call.tenant, customer))?;
         if customer.is_visible_to(call.client.as_ref()) {
             self.state.calls.get_mut(&id)?.data.is_identified = true;
             self.pin_customer(id);
@@ -118,8 +85,7 @@ impl Engine {
     /// A party moves to another call, and takes its variables along, unless that call belongs to another
     /// customer or client: erasure and client scope would not cover them there.
     pub(crate) fn inherit_data(&mut self, from: CallId, to: CallId) {
-        let Some((source, target)) = self.state.calls.get(&from).zip(self.state.calls.get(&to))
-        else {
+        let Some((source, target)) = self.state.calls.get(&from).zip(self.state.calls.get(&to)) else {
             return;
         };
         let is_foreign = source.customer.is_some() && source.customer != target.customer
@@ -135,17 +101,8 @@ impl Engine {
     }
 
     /// Sets variables of a live call, and removes those with an empty value.
-    pub(crate) fn set_call_data(
-        &mut self,
-        tenant: &TenantId,
-        id: CallId,
-        data: Variables,
-    ) -> Result<(), Rejection> {
-        let call = self
-            .state
-            .calls
-            .get_mut_quietly(&id)
-            .filter(|call| call.tenant == *tenant && !call.recorded);
+    pub(crate) fn set_call_data(&mut self, tenant: &TenantId, id: CallId, data: Variables) -> Result<(), Rejection> {
+        let call = self.state.calls.get_mut_quietly(&id).filter(|call| call.tenant == *tenant && !call.recorded);
         let call = call.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         let merge = |variables: &mut Variables| {
             for (name, value) in &data {
@@ -158,10 +115,7 @@ impl Engine {
         let mut variables = call.data.variables.clone();
         merge(&mut variables);
         if variables.len() > limits::CALL_VARIABLES.max(call.data.variables.len()) {
-            return Err(Rejection::Conflict(format!(
-                "{id} would have more than {} variables",
-                limits::CALL_VARIABLES
-            )));
+            return Err(Rejection::Conflict(format!("{id} would have more than {} variables", limits::CALL_VARIABLES)));
         }
         call.data.variables = variables;
         // The next step of a flow replaces the call's variables with its own.

@@ -17,8 +17,7 @@ use crate::call::stages::handler;
 impl Engine {
     pub(crate) fn arm_duration(&mut self, id: CallId, leg: LegId) {
         if let Some((warn_at, _)) = self.duration_times(id, leg) {
-            self.state
-                .set_deadline(warn_at, Deadline::DurationWarning(id, leg));
+            self.state.set_deadline(warn_at, Deadline::DurationWarning(id, leg));
         }
     }
 
@@ -38,27 +37,16 @@ impl Engine {
             return self.arm_duration(id, leg);
         }
         // The tone would interrupt a whole conference once for each party.
-        if let Some(call) = self
-            .state
-            .calls
-            .get_mut(&id)
-            .filter(|call| !call.is_multiparty())
-        {
+        if let Some(call) = self.state.calls.get_mut(&id).filter(|call| !call.is_multiparty()) {
             call.last_minute.get_or_insert(leg);
         }
-        self.state.set_deadline(
-            now.plus(limits::LAST_MINUTE_TONE_MS),
-            Deadline::Duration(id, leg),
-        );
+        self.state.set_deadline(now.plus(limits::LAST_MINUTE_TONE_MS), Deadline::Duration(id, leg));
     }
 
     pub(crate) fn duration_due(&mut self, id: CallId, leg: LegId) {
         self.end_last_minute_tone(id, leg);
         let id = self.joined_call(leg).unwrap_or(id);
-        let Some(((_, end_at), call)) = self
-            .enforced_duration(id, leg)
-            .zip(self.state.calls.get(&id))
-        else {
+        let Some(((_, end_at), call)) = self.enforced_duration(id, leg).zip(self.state.calls.get(&id)) else {
             return;
         };
         if end_at > self.state.meta.now {
@@ -80,10 +68,7 @@ impl Engine {
         let call = self.state.calls.get(&id)?;
         let max_ms = Some(self.site(&call.tenant)?.max_call_ms).filter(|ms| *ms > 0)?;
         let end_at = call.leg(leg)?.answered_at?.plus(max_ms);
-        Some((
-            end_at.before(limits::DURATION_WARNING_MS.min(max_ms / 2)),
-            end_at,
-        ))
+        Some((end_at.before(limits::DURATION_WARNING_MS.min(max_ms / 2)), end_at))
     }
 
     fn enforced_duration(&self, id: CallId, leg: LegId) -> Option<(TimeMs, TimeMs)> {
@@ -94,12 +79,10 @@ impl Engine {
 
     fn has_no_time_limit(&self, call: &CallRow) -> bool {
         let is_emergency = call.emergency.is_some()
-            || self
-                .site(&call.tenant)
-                .is_some_and(|site| emergency_service(site, &call.to).is_some());
+            || self.site(&call.tenant).is_some_and(|site| emergency_service(site, &call.to).is_some());
         let mut inbound = call.legs.iter().filter(|leg| {
-            let is_external = matches!(leg.role, LegRole::Trunk(..))
-                || leg.role == LegRole::Caller && call.from.trunk.is_some();
+            let is_external =
+                matches!(leg.role, LegRole::Trunk(..)) || leg.role == LegRole::Caller && call.from.trunk.is_some();
             is_external && leg.target.is_none()
         });
         is_emergency || inbound.any(|leg| self.expects_emergency_callback(leg.started_at))

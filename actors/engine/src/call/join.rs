@@ -12,8 +12,7 @@
 use strowger_model::call::join::{Moves, OtherLeg};
 use strowger_model::call::stage::Stage;
 use strowger_model::call::{
-    CallRow, Cause, DesiredLegState, Disposition, ForwardInfo, ForwardReason, LegRole, LegRow,
-    ObservedLegState,
+    CallRow, Cause, DesiredLegState, Disposition, ForwardInfo, ForwardReason, LegRole, LegRow, ObservedLegState,
 };
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, LegId};
@@ -27,20 +26,13 @@ use crate::call::legs::{host_part, is_conference_invite, make_fork_room};
 use crate::pbx::transfer::TransferMode;
 
 /// These two parties cannot be connected.
-const DECLINED: Cause = Cause {
-    status: 603,
-    q850: 21,
-};
+const DECLINED: Cause = Cause { status: 603, q850: 21 };
 
 impl Engine {
     /// True when two legs of two calls lead to the same party: to one extension, or to two lines of
     /// one phone. A phone can write any host into its Contact, so the two lines must also have
     /// registered from one host.
-    pub(crate) fn is_same_party(
-        &self,
-        (call, leg): (&CallRow, &LegRow),
-        (other, own): (&CallRow, &LegRow),
-    ) -> bool {
+    pub(crate) fn is_same_party(&self, (call, leg): (&CallRow, &LegRow), (other, own): (&CallRow, &LegRow)) -> bool {
         let one = self.party_at(call, leg).extension;
         let two = self.party_at(other, own).extension;
         let Some((one, two)) = one.zip(two) else {
@@ -85,56 +77,33 @@ impl Engine {
     /// The far end of `leg`, which has just asked for this transfer, connects the party it talks with
     /// and the one in its other call. If nobody has answered there yet, the party is passed on to
     /// the number dialled there.
-    pub(crate) fn join_calls(
-        &mut self,
-        id: CallId,
-        leg: LegId,
-        other: OtherLeg,
-    ) -> Result<(), Cause> {
+    pub(crate) fn join_calls(&mut self, id: CallId, leg: LegId, other: OtherLeg) -> Result<(), Cause> {
         let call = self.state.calls.get(&id).ok_or(Cause::NO_DIALOG)?;
         let consult = self.state.calls.get(&other.call);
         let consult = consult.filter(|one| one.tenant == call.tenant && one.id != id);
-        let consult = consult
-            .filter(|one| !one.is_over())
-            .ok_or(Cause::NO_DIALOG)?;
+        let consult = consult.filter(|one| !one.is_over()).ok_or(Cause::NO_DIALOG)?;
         let own = consult.leg(other.leg).filter(|leg| leg.is_live());
-        let (asks, own) = (
-            call.leg(leg).ok_or(Cause::NO_DIALOG)?,
-            own.ok_or(Cause::NO_DIALOG)?,
-        );
+        let (asks, own) = (call.leg(leg).ok_or(Cause::NO_DIALOG)?, own.ok_or(Cause::NO_DIALOG)?);
         if !self.is_same_party((call, asks), (consult, own)) {
             return Err(DECLINED);
         }
         if let Some(last) = self.last_transfer(id) {
             last.consult = Some(other.call);
         }
-        let (Some(call), Some(consult)) =
-            (self.state.calls.get(&id), self.state.calls.get(&other.call))
-        else {
+        let (Some(call), Some(consult)) = (self.state.calls.get(&id), self.state.calls.get(&other.call)) else {
             return Err(Cause::NO_DIALOG);
         };
         if self.transfer_room(consult).is_some() {
             return self.transfer_into_room((id, leg), (other.call, other.leg));
         }
         if !self.can_transfer(consult, other.leg) {
-            let calls = consult
-                .caller()
-                .is_some_and(|caller| caller.id == other.leg);
+            let calls = consult.caller().is_some_and(|caller| caller.id == other.leg);
             let is_free = consult.emergency.is_none() && consult.consulting_leg().is_none();
-            let talks = consult
-                .connected_legs()
-                .chain(consult.secure_dtmf_legs())
-                .next()
-                .is_some();
+            let talks = consult.connected_legs().chain(consult.secure_dtmf_legs()).next().is_some();
             let rings = is_free && !talks;
-            return if calls && rings {
-                self.pass_on_to_dialled(id, leg, other.call)
-            } else {
-                Err(DECLINED)
-            };
+            return if calls && rings { self.pass_on_to_dialled(id, leg, other.call) } else { Err(DECLINED) };
         }
-        let (Some(one), Some(two)) = (call.peers(leg).next(), consult.peers(other.leg).next())
-        else {
+        let (Some(one), Some(two)) = (call.peers(leg).next(), consult.peers(other.leg).next()) else {
             return Err(Cause::NO_DIALOG);
         };
         let moves = |call: &CallRow, leg: &LegRow| {
@@ -160,28 +129,20 @@ impl Engine {
 
     /// As `State::join_calls`, where the other call is the one that goes on. The phone that asked is
     /// told here, and is then let go.
-    fn connect_there(
-        &mut self,
-        (id, leg): (CallId, LegId),
-        other: OtherLeg,
-        (one, two): (LegId, LegId),
-    ) {
+    fn connect_there(&mut self, (id, leg): (CallId, LegId), other: OtherLeg, (one, two): (LegId, LegId)) {
         let now = self.state.meta.now;
         let to = self.consulted_number(OtherLeg { call: id, leg });
         let by = self.last_transfer(id).map(|last| last.by.clone());
         self.set_transfer_progress(id, TransferProgress::Over(Cause::NORMAL));
         if let Some(call) = self.state.calls.get_mut(&other.call) {
-            call.transfers.push(Transfer {
-                consult: Some(id),
-                ..Transfer::new(other.leg, by.unwrap_or_default(), to, now)
-            });
+            call.transfers
+                .push(Transfer { consult: Some(id), ..Transfer::new(other.leg, by.unwrap_or_default(), to, now) });
         }
         self.bring_together((other.call, two), (id, one));
         if let Some(leg) = self.state.calls.leg_mut(id, leg) {
             leg.want = DesiredLegState::Answer;
         }
-        self.state
-            .set_deadline(now.plus(limits::TRANSFER_LEFT_MS), Deadline::Call(id));
+        self.state.set_deadline(now.plus(limits::TRANSFER_LEFT_MS), Deadline::Call(id));
     }
 
     /// The party of a call that talks on there, and one of another call, talk with each other. The
@@ -239,24 +200,16 @@ impl Engine {
             self.record_join(other, None);
             return Err(cause);
         }
-        let waits = self
-            .state
-            .calls
-            .get(&other)
-            .is_some_and(CallRow::is_waiting);
-        let ending = if waits {
-            (Disposition::Overflowed, Cause::NORMAL)
-        } else {
-            (Disposition::Abandoned, Cause::CANCELLED)
-        };
+        let waits = self.state.calls.get(&other).is_some_and(CallRow::is_waiting);
+        let ending =
+            if waits { (Disposition::Overflowed, Cause::NORMAL) } else { (Disposition::Abandoned, Cause::CANCELLED) };
         self.leave_for(other, id, ending);
         Ok(())
     }
 
     /// The legs that ring in the call `other`, if all of them can ring on in the call `id`; else none.
     fn legs_that_ring_on(&self, id: CallId, other: CallId) -> Vec<LegRow> {
-        let (Some(call), Some(consult)) = (self.state.calls.get(&id), self.state.calls.get(&other))
-        else {
+        let (Some(call), Some(consult)) = (self.state.calls.get(&id), self.state.calls.get(&other)) else {
             return Vec::new();
         };
         let is_plain = consult.is_ringing() && consult.task.is_none() && consult.callback.is_none();
@@ -274,11 +227,7 @@ impl Engine {
             is_party && !is_loop && leg.seen == ObservedLegState::Fresh && leg.epochs == 0
         };
         let has_room = call.legs.len() + rung.len() <= limits::LEGS_PER_CALL;
-        if has_room && rung.iter().all(can_move) {
-            rung
-        } else {
-            Vec::new()
-        }
+        if has_room && rung.iter().all(can_move) { rung } else { Vec::new() }
     }
 
     /// Legs that ring in the call `other` ring on in the call `id`, as if its transfer had led to them.
@@ -300,8 +249,7 @@ impl Engine {
             self.move_leg((other, old.id), id, old.role.clone());
             // If a trunk refuses, the next attempt dials the number that this names.
             let payer = State::payer(&consult, old);
-            let paid =
-                payer.map(|(_, by)| ForwardInfo::new(&by, dialled, ForwardReason::Transfer, None));
+            let paid = payer.map(|(_, by)| ForwardInfo::new(&by, dialled, ForwardReason::Transfer, None));
             if let Some(leg) = self.state.calls.leg_mut(id, old.id) {
                 (leg.want, leg.started_at) = (DesiredLegState::Alert, now);
                 leg.forwarded = old.forwarded.clone().or(paid);
@@ -324,11 +272,7 @@ impl Engine {
     /// the other dialog does not exist.
     fn refer_from_room(&mut self, seat: OtherLeg, other: OtherLeg) -> Option<Cause> {
         let room = self.state.calls.get(&seat.call)?;
-        let call = self
-            .state
-            .calls
-            .get(&other.call)
-            .filter(|call| call.tenant == room.tenant && !call.is_over())?;
+        let call = self.state.calls.get(&other.call).filter(|call| call.tenant == room.tenant && !call.is_over())?;
         let own = call.leg(other.leg).filter(|leg| leg.is_live())?;
         let may = call.room().is_none()
             && self.can_transfer(call, other.leg)
@@ -336,12 +280,7 @@ impl Engine {
         if !may {
             return Some(DECLINED);
         }
-        self.handle_refer(
-            other.call,
-            (other.leg, 0),
-            String::new(),
-            TransferMode::There(seat),
-        );
+        self.handle_refer(other.call, (other.leg, 0), String::new(), TransferMode::There(seat));
         match self.transfer_progress(other.call)? {
             TransferProgress::Over(cause) | TransferProgress::Returns(cause) => Some(cause),
             TransferProgress::Rings => None,
@@ -351,13 +290,7 @@ impl Engine {
     /// The far end of a leg passes on the party it talks with: to a number, or to the party that it
     /// has asked in another call. A request that cannot be carried out is kept as well, so that its
     /// sender is told.
-    pub(crate) fn handle_refer(
-        &mut self,
-        id: CallId,
-        (leg, request): (LegId, u32),
-        to: String,
-        asks: TransferMode,
-    ) {
+    pub(crate) fn handle_refer(&mut self, id: CallId, (leg, request): (LegId, u32), to: String, asks: TransferMode) {
         let now = self.state.meta.now;
         let call = self.state.calls.get(&id);
         let Some((call, row)) = call.and_then(|call| Some((call, call.leg(leg)?))) else {
@@ -373,9 +306,7 @@ impl Engine {
         {
             let seat = OtherLeg { call: id, leg };
             let to = self.consulted_number(seat);
-            let outcome = self
-                .refer_from_room(seat, other)
-                .unwrap_or(Cause::NO_DIALOG);
+            let outcome = self.refer_from_room(seat, other).unwrap_or(Cause::NO_DIALOG);
             if let Some(room) = self.state.calls.get_mut(&id) {
                 room.record_room_refer(Transfer {
                     request,

@@ -1,9 +1,7 @@
 //! A leg that is up goes on in another call. The owner of that call takes the leg as it is, or from its checkpoint
 //! if another node had it. Within one node a leg that still rings can move too (`join`).
 
-use strowger_model::call::{
-    Cause, DesiredLegState, ForwardInfo, ForwardReason, LegRole, LegRow, ObservedLegState,
-};
+use strowger_model::call::{Cause, DesiredLegState, ForwardInfo, ForwardReason, LegRole, LegRow, ObservedLegState};
 use strowger_model::ids::{CallId, LegId};
 use strowger_state::State;
 
@@ -12,12 +10,7 @@ use crate::Engine;
 impl Engine {
     /// Lets a leg that is up go on in the call `to`, as this party. A copy stays behind for the
     /// record. Returns the leg as it is now.
-    pub(crate) fn move_leg(
-        &mut self,
-        (from, leg): (CallId, LegId),
-        to: CallId,
-        role: LegRole,
-    ) -> Option<LegRow> {
+    pub(crate) fn move_leg(&mut self, (from, leg): (CallId, LegId), to: CallId, role: LegRole) -> Option<LegRow> {
         let now = self.state.meta.now;
         let source = self.state.calls.get(&from)?;
         let old = source.leg(leg)?.clone();
@@ -40,11 +33,7 @@ impl Engine {
         let copy = self.state.calls.leg_mut(from, leg)?;
         (copy.seen, copy.want) = (ObservedLegState::Ended, DesiredLegState::End(Cause::NORMAL));
         let still_rings = old.target.is_some() && old.seen == ObservedLegState::Fresh;
-        let cause = if still_rings {
-            Cause::ELSEWHERE
-        } else {
-            Cause::NORMAL
-        };
+        let cause = if still_rings { Cause::ELSEWHERE } else { Cause::NORMAL };
         (copy.ended_at, copy.cause) = (Some(now), Some(cause));
         (copy.held, copy.held_here, copy.checkpoint) = (false, false, None);
         let moved = LegRow {

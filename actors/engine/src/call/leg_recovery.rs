@@ -15,11 +15,7 @@ impl Engine {
     pub(super) fn begin_leg_recovery(&mut self, id: CallId, leg: LegId) -> Option<()> {
         let now = self.state.meta.now;
         let until = now.plus(limits::LEG_RECOVERY_MS);
-        let row = self
-            .state
-            .calls
-            .leg_mut(id, leg)
-            .filter(|row| row.is_established())?;
+        let row = self.state.calls.leg_mut(id, leg).filter(|row| row.is_established())?;
         row.recovery_until = Some(until);
         let was_held = std::mem::replace(&mut row.held, true);
         self.state.set_deadline(until, Deadline::Call(id));
@@ -55,15 +51,9 @@ impl Engine {
     }
 
     /// Turns the end of an expired or unresumable recovery into that of a dead phone, and returns the cause for it.
-    pub(super) fn fail_leg_recovery(
-        &mut self,
-        id: CallId,
-        leg: LegId,
-        cause: Cause,
-    ) -> Option<Cause> {
+    pub(super) fn fail_leg_recovery(&mut self, id: CallId, leg: LegId, cause: Cause) -> Option<Cause> {
         let row = self.state.calls.leg(id, leg)?;
-        let has_expired =
-            row.recovery_until.is_some() && row.want == DesiredLegState::End(Cause::SILENCE);
+        let has_expired = row.recovery_until.is_some() && row.want == DesiredLegState::End(Cause::SILENCE);
         if !(has_expired || row.is_recovering() && cause.status != Cause::NORMAL.status) {
             return None;
         }

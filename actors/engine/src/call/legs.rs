@@ -1,9 +1,7 @@
 //! The rows of new calls, and the legs of calls: new ones are added, others are to end, and a hold is noted.
 
 use strowger_model::call::stage::Stage;
-use strowger_model::call::{
-    CallRow, Cause, DesiredLegState, LegRole, LegRow, LegTarget, ObservedLegState,
-};
+use strowger_model::call::{CallRow, Cause, DesiredLegState, LegRole, LegRow, LegTarget, ObservedLegState};
 use strowger_model::command::CallArrived;
 use strowger_model::ids::{AgentId, CallId, LegId};
 use strowger_model::limits;
@@ -33,8 +31,7 @@ impl Engine {
         let client = site.and_then(|site| site.client_of_number(&arrived.to));
         let client = client.cloned();
         let station = arrived.from.extension.clone().filter(|_| self.has_level(2));
-        let placed_by =
-            station.and_then(|station| self.signed_in_at(&(arrived.tenant.clone(), station)));
+        let placed_by = station.and_then(|station| self.signed_in_at(&(arrived.tenant.clone(), station)));
         let leg = LegRow {
             sip_call_id: std::mem::take(&mut arrived.sip_call_id),
             remote: arrived.remote.take(),
@@ -42,13 +39,7 @@ impl Engine {
             ..LegRow::new(LegId(self.mint_id()), LegRole::Caller, now)
         };
         let stage = Stage::ringing(now.plus(limits::EXTENSION_RING_MS));
-        CallRow {
-            legs: vec![leg],
-            hold_music,
-            client,
-            placed_by,
-            ..CallRow::new(id, arrived, now, stage)
-        }
+        CallRow { legs: vec![leg], hold_music, client, placed_by, ..CallRow::new(id, arrived, now, stage) }
     }
 
     pub(crate) fn set_stage(&mut self, id: CallId, stage: Stage) {
@@ -110,12 +101,7 @@ impl Engine {
         }
     }
 
-    pub(crate) fn end_legs(
-        &mut self,
-        id: CallId,
-        cause: Cause,
-        predicate: impl Fn(&LegRow) -> bool,
-    ) {
+    pub(crate) fn end_legs(&mut self, id: CallId, cause: Cause, predicate: impl Fn(&LegRow) -> bool) {
         for leg in self.state.calls.legs_mut(id).filter(|leg| predicate(leg)) {
             leg.want = DesiredLegState::End(cause);
         }
@@ -129,9 +115,7 @@ impl Engine {
 
     pub(crate) fn has_live_agent_leg(row: &CallRow, agent: &AgentId) -> bool {
         let role = LegRole::Agent(agent.clone());
-        row.legs
-            .iter()
-            .any(|leg| leg.role == role && leg.seen != ObservedLegState::Ended)
+        row.legs.iter().any(|leg| leg.role == role && leg.seen != ObservedLegState::Ended)
     }
 
     /// An agent who has put the others on hold by command asks somebody, or passes them on: the phone would

@@ -3,9 +3,7 @@
 use strowger_model::call::hangup_prompt::HangupPrompt;
 use strowger_model::call::quality::LegQuality;
 use strowger_model::call::stage::Stage;
-use strowger_model::call::{
-    CallRow, Cause, Codec, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState,
-};
+use strowger_model::call::{CallRow, Cause, Codec, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState};
 use strowger_model::command::{CallArrived, DelayedObservation, Observation, Rejection, Reply};
 use strowger_model::ids::{CallId, HoursName, LegId};
 use strowger_model::ivr::speech::DtmfDigit;
@@ -42,8 +40,7 @@ impl Answered {
 impl Engine {
     pub(crate) fn call_arrived(&mut self, rows: &dyn Rows, arrived: CallArrived) -> Reply {
         let current = self.state.addresses.get(&arrived.address);
-        let entitled = current
-            .is_some_and(|row| row.holder == Some(arrived.node) && row.epoch == arrived.epoch);
+        let entitled = current.is_some_and(|row| row.holder == Some(arrived.node) && row.epoch == arrived.epoch);
         if !entitled {
             return Reply::Refused(Rejection::Stale);
         }
@@ -66,9 +63,7 @@ impl Engine {
         }
         let destination = self.route_arrival(&site, &arrived);
         let destination = self.or_follow_me_code(&site, &arrived.from, &arrived.to, destination);
-        if let Some(cause) =
-            self.unlogged_limit_rejection(&arrived.tenant, &arrived.from, &destination)
-        {
+        if let Some(cause) = self.unlogged_limit_rejection(&arrived.tenant, &arrived.from, &destination) {
             return Reply::CallRefused(cause);
         }
         if let Some(pattern) = blocked {
@@ -76,9 +71,7 @@ impl Engine {
         }
         if self.exceeds_channel_quota(&site, &arrived)
             && !matches!(destination, Destination::Emergency { .. })
-            && self
-                .emergency_caller_at(&site, &arrived.to, self.state.meta.now)
-                .is_none()
+            && self.emergency_caller_at(&site, &arrived.to, self.state.meta.now).is_none()
         {
             return self.reject_over_quota(arrived);
         }
@@ -100,18 +93,10 @@ impl Engine {
     /// An emergency caller ID needs no `[[number]]`: its callback reaches the extension that presented it.
     fn route_arrival(&self, site: &Site, arrived: &CallArrived) -> Destination {
         let is_open = |hours: &HoursName| self.is_open(&arrived.tenant, hours);
-        let destination = route(
-            site,
-            is_open,
-            &arrived.from,
-            self.without_agent_number(&arrived.to),
-        );
+        let destination = route(site, is_open, &arrived.from, self.without_agent_number(&arrived.to));
         let destination = self.or_direct_voicemail(site, &arrived.from, &arrived.to, destination);
         if arrived.from.trunk.is_some()
-            && matches!(
-                destination,
-                Destination::Refused(_) | Destination::Closed(_)
-            )
+            && matches!(destination, Destination::Refused(_) | Destination::Closed(_))
             && let Some(row) = self.emergency_caller_at(site, &arrived.to, self.state.meta.now)
         {
             return Destination::Extension(row.extension.clone());
@@ -131,20 +116,10 @@ impl Engine {
     }
 
     fn emit_arrival(&mut self, call: &CallRow) {
-        self.event(
-            "call.arrived",
-            call.id,
-            endpoints(&call.from.number, &call.to),
-        );
+        self.event("call.arrived", call.id, endpoints(&call.from.number, &call.to));
     }
 
-    fn admit_call(
-        &mut self,
-        rows: &dyn Rows,
-        site: &Site,
-        arrived: CallArrived,
-        destination: Destination,
-    ) -> Reply {
+    fn admit_call(&mut self, rows: &dyn Rows, site: &Site, arrived: CallArrived, destination: Destination) -> Reply {
         let replaces = arrived.replaces;
         let is_emergency = matches!(destination, Destination::Emergency { .. });
         let is_closed = replaces.is_none() && self.is_after_hours(site, &arrived.to, &destination);
@@ -152,10 +127,7 @@ impl Engine {
         let party = self.match_customer(rows, &arrived);
         let called = arrived.called;
         let mut call = self.new_call(arrived);
-        let (id, leg) = (
-            call.id,
-            call.legs.first().map(|leg| leg.id).unwrap_or_default(),
-        );
+        let (id, leg) = (call.id, call.legs.first().map(|leg| leg.id).unwrap_or_default());
         self.emit_arrival(&call);
         if let Some(party) = party {
             self.attach_matched_customer(&mut call, site, party);
@@ -193,12 +165,7 @@ impl Engine {
 
     /// Merges observations of the owner; of those of a former owner, only the ones that still hold.
     /// Those of a leg that has joined another call are merged there.
-    pub(crate) fn call_observed(
-        &mut self,
-        id: CallId,
-        epoch: u32,
-        observations: Vec<DelayedObservation>,
-    ) -> Reply {
+    pub(crate) fn call_observed(&mut self, id: CallId, epoch: u32, observations: Vec<DelayedObservation>) -> Reply {
         let current = self.state.calls.get(&id).map(|call| call.epoch);
         let is_stale = current.is_some_and(|current| current != epoch);
         let mut is_out_of_date = is_stale;
@@ -216,42 +183,17 @@ impl Engine {
             }
             let seen_at = self.state.meta.now.before(one.age_ms);
             match one.observation {
-                Observation::LegAnswered {
-                    leg,
-                    sip_call_id,
-                    remote,
-                    codec,
-                    checkpoint,
-                    is_secure,
-                } => {
-                    let answered = Answered {
-                        sip_call_id,
-                        remote,
-                        codec,
-                        checkpoint,
-                        is_secure,
-                    };
+                Observation::LegAnswered { leg, sip_call_id, remote, codec, checkpoint, is_secure } => {
+                    let answered = Answered { sip_call_id, remote, codec, checkpoint, is_secure };
                     self.leg_answered(id, leg, answered);
                 }
-                Observation::LegEnded {
-                    leg,
-                    sip_call_id,
-                    cause,
-                    forward,
-                    other_than,
-                    quality,
-                } => {
+                Observation::LegEnded { leg, sip_call_id, cause, forward, other_than, quality } => {
                     self.record_redirect(id, leg, forward);
                     self.record_failed_address(id, leg, other_than);
                     self.note_quality(id, leg, quality);
                     self.leg_ended(id, leg, (seen_at, sip_call_id), cause);
                 }
-                Observation::LegHeld {
-                    leg,
-                    held,
-                    codec,
-                    checkpoint,
-                } => {
+                Observation::LegHeld { leg, held, codec, checkpoint } => {
                     self.leg_held(id, leg, (seen_at, held), (codec, checkpoint));
                 }
                 Observation::Confirmed { leg } => {
@@ -273,9 +215,7 @@ impl Engine {
                 Observation::Carrier { leg, response } => {
                     self.carrier_responded(id, leg, response);
                 }
-                Observation::HungUpDuring { leg, prompt } => {
-                    self.note_hangup_prompt(id, leg, prompt)
-                }
+                Observation::HungUpDuring { leg, prompt } => self.note_hangup_prompt(id, leg, prompt),
                 Observation::AbandonMessageStarted { waited_ms, .. } => {
                     self.abandon_message_started(id, seen_at, waited_ms);
                 }
@@ -290,47 +230,23 @@ impl Engine {
                         handler(&stage).on_caller_confirmed(self, id);
                     }
                 }
-                Observation::Referred {
-                    leg,
-                    request,
-                    to,
-                    joins,
-                } => {
+                Observation::Referred { leg, request, to, joins } => {
                     let asks = joins.map_or(TransferMode::Nobody, TransferMode::There);
                     self.handle_refer(id, (leg, request), to, asks);
                 }
                 Observation::Dialled { leg, digits } => self.handle_in_call_digits(id, leg, digits),
                 Observation::ModeratorPinTyped { leg } => self.moderator_pin_entered(id, leg),
                 Observation::PinTyped { leg, is_right } => self.room_pin_entered(id, leg, is_right),
-                Observation::MenuAnswered {
-                    leg,
-                    prompt,
-                    answer,
-                } => self.handle_menu_input(id, (leg, prompt), &answer),
-                Observation::Bot {
-                    leg,
-                    prompt,
-                    report,
-                } => {
+                Observation::MenuAnswered { leg, prompt, answer } => self.handle_menu_input(id, (leg, prompt), &answer),
+                Observation::Bot { leg, prompt, report } => {
                     self.bot_reported(id, (leg, prompt), report);
                 }
-                Observation::DigitsTyped {
-                    leg,
-                    prompt,
-                    digits,
-                } => self.save_partial_digits(id, (leg, prompt), digits),
+                Observation::DigitsTyped { leg, prompt, digits } => self.save_partial_digits(id, (leg, prompt), digits),
                 Observation::NewPin { prompt, hash, .. } => self.new_pin_entered(id, prompt, hash),
-                Observation::SoundKept {
-                    recording,
-                    is_safe,
-                    is_silent,
-                    ..
-                } => self.audio_replicated(id, recording, (is_safe, is_silent)),
-                Observation::SoundMissing {
-                    leg,
-                    sound,
-                    is_lost,
-                } => self.audio_missing(id, leg, (sound, is_lost)),
+                Observation::SoundKept { recording, is_safe, is_silent, .. } => {
+                    self.audio_replicated(id, recording, (is_safe, is_silent))
+                }
+                Observation::SoundMissing { leg, sound, is_lost } => self.audio_missing(id, leg, (sound, is_lost)),
             }
         }
         if current.is_some() {
@@ -357,12 +273,7 @@ impl Engine {
 
     fn note_hangup_prompt(&mut self, id: CallId, leg: LegId, prompt: HangupPrompt) {
         // An agent's answer may have been committed first.
-        if let Some(call) = self
-            .state
-            .calls
-            .get_mut_quietly(&id)
-            .filter(|call| call.records_hangup_prompt(leg))
-        {
+        if let Some(call) = self.state.calls.get_mut_quietly(&id).filter(|call| call.records_hangup_prompt(leg)) {
             call.hangup_prompt = Some(prompt);
         }
     }
@@ -421,24 +332,13 @@ impl Engine {
         }
     }
 
-    fn leg_ended(
-        &mut self,
-        id: CallId,
-        leg_id: LegId,
-        (seen_at, sip_call_id): (TimeMs, String),
-        cause: Cause,
-    ) {
+    fn leg_ended(&mut self, id: CallId, leg_id: LegId, (seen_at, sip_call_id): (TimeMs, String), cause: Cause) {
         if !self.is_leg_live(id, leg_id) {
             return;
         }
         let cause = self.fail_leg_recovery(id, leg_id, cause).unwrap_or(cause);
         self.extend_recall_window(id, leg_id, cause);
-        let is_campaign = self.has_level(3)
-            && self
-                .state
-                .calls
-                .get(&id)
-                .is_some_and(|call| call.task.is_some());
+        let is_campaign = self.has_level(3) && self.state.calls.get(&id).is_some_and(|call| call.task.is_some());
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
@@ -454,10 +354,8 @@ impl Engine {
         leg.checkpoint = None;
         if leg.sip_call_id.is_empty() {
             // A failover ends unanswered legs itself, so this report is from the node that would have sent the INVITE.
-            leg.is_unsent = is_campaign
-                && leg.is_outside_party()
-                && leg.answered_at.is_none()
-                && sip_call_id.is_empty();
+            leg.is_unsent =
+                is_campaign && leg.is_outside_party() && leg.answered_at.is_none() && sip_call_id.is_empty();
             leg.sip_call_id = sip_call_id;
         }
         let leg = leg.clone();
@@ -484,10 +382,7 @@ impl Engine {
             self.close_bill(leg_id, ended_at);
         }
         self.fail_over_external(id, &leg);
-        match handler(&stage)
-            .caller_hangup_ending(cause)
-            .filter(|_| is_served)
-        {
+        match handler(&stage).caller_hangup_ending(cause).filter(|_| is_served) {
             Some(ending) => self.clear_call(id, ending),
             // The talk goes on as if nobody had listened.
             None if leg.is_monitor() => {}

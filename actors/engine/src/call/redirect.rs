@@ -1,9 +1,7 @@
 //! Redirects a queued, ringing or IVR caller by command. A destination that is known to fail leaves the call as it was.
 
 use strowger_model::call::control::ControlError;
-use strowger_model::call::{
-    CallRow, Caller, Cause, ExitCause, ForwardInfo, ForwardReason, LegRole,
-};
+use strowger_model::call::{CallRow, Caller, Cause, ExitCause, ForwardInfo, ForwardReason, LegRole};
 use strowger_model::ids::{CallId, Extension, LegId};
 use strowger_model::ivr::flow::IvrAction;
 use strowger_model::operations::event::Value;
@@ -18,11 +16,7 @@ use crate::ivr::stages::bot::internal_target;
 impl Engine {
     pub(crate) fn redirect_call(&mut self, id: CallId, to: &str) -> Result<(), ControlError> {
         let now = self.state.meta.now;
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| is_redirectable(call) && self.can_enter_ivr(id));
+        let call = self.state.calls.get(&id).filter(|call| is_redirectable(call) && self.can_enter_ivr(id));
         let call = call.ok_or(ControlError::NotRedirectable)?;
         let Some(target) = self.redirect_target(call, to) else {
             return self.deflect_outside(id, to);
@@ -63,19 +57,13 @@ impl Engine {
         })
     }
 
-    fn check_redirect_target(
-        &self,
-        call: &CallRow,
-        target: &Target,
-        to: &str,
-    ) -> Result<(), ControlError> {
+    fn check_redirect_target(&self, call: &CallRow, target: &Target, to: &str) -> Result<(), ControlError> {
         let (is_there, is_unavailable) = match target {
             Target::Queue(queue) => (self.is_waiting_in(call.id, queue), false),
             Target::Extension(extension) => (
                 self.served_party(call).extension.as_ref() == Some(extension)
                     || call.may_forward() && ringing_extension(call) == Some(extension),
-                self.extension_rejection(&(call.tenant.clone(), extension.clone()))
-                    .is_some(),
+                self.extension_rejection(&(call.tenant.clone(), extension.clone())).is_some(),
             ),
             Target::Group(_) | Target::Outside(_) | Target::Script(_) => (false, false),
         };
@@ -107,20 +95,16 @@ impl Engine {
 }
 
 fn is_redirectable(call: &CallRow) -> bool {
-    let is_ringing =
-        call.is_ringing() && call.consulting_leg().is_none() && !call.is_dialling_task();
+    let is_ringing = call.is_ringing() && call.consulting_leg().is_none() && !call.is_dialling_task();
     let is_in_ivr = call.ivr().is_some_and(|ivr| ivr.spoken.is_none()) && !call.is_in_survey();
     call.emergency.is_none() && (call.is_waiting() || is_ringing || is_in_ivr)
 }
 
 fn ringing_extension(call: &CallRow) -> Option<&Extension> {
-    call.legs
-        .iter()
-        .filter(|leg| is_ringing_leg(leg))
-        .find_map(|leg| {
-            let LegRole::Extension(extension) = &leg.role else {
-                return None;
-            };
-            Some(extension)
-        })
+    call.legs.iter().filter(|leg| is_ringing_leg(leg)).find_map(|leg| {
+        let LegRole::Extension(extension) = &leg.role else {
+            return None;
+        };
+        Some(extension)
+    })
 }

@@ -14,10 +14,7 @@ impl Engine {
         let Some(segments) = call.and_then(|call| call.updated_segments(now)) else {
             return;
         };
-        for leg in call
-            .map(|call| newly_ringing(call, &segments))
-            .unwrap_or_default()
-        {
+        for leg in call.map(|call| newly_ringing(call, &segments)).unwrap_or_default() {
             self.emit_party_event("call.ringing", id, leg);
         }
         if let Some(call) = self.state.calls.get_mut_quietly(&id) {
@@ -31,13 +28,7 @@ fn newly_ringing(call: &CallRow, updated: &[Segment]) -> Vec<LegId> {
     let is_ringing = |one: &Segment| one.kind == SegmentKind::Ring && one.to.is_none();
     updated
         .iter()
-        .filter(|new| {
-            is_ringing(new)
-                && !call
-                    .segments
-                    .iter()
-                    .any(|old| is_ringing(old) && old.party == new.party)
-        })
+        .filter(|new| is_ringing(new) && !call.segments.iter().any(|old| is_ringing(old) && old.party == new.party))
         .filter_map(|new| call.legs.iter().rfind(|leg| leg.role == new.party))
         .map(|leg| leg.id)
         .collect()

@@ -28,14 +28,9 @@ impl Engine {
         // The consulted party, else an external one, else the one that was called last.
         let consulted = call.consulting_leg().and_then(|leg| call.consult_peer(leg));
         let remote = candidates.max_by_key(|row| {
-            (
-                consulted.is_some_and(|one| one.id == row.id),
-                self.party_at(call, row).extension.is_none(),
-            )
+            (consulted.is_some_and(|one| one.id == row.id), self.party_at(call, row).extension.is_none())
         });
-        let leg = remote
-            .ok_or(Rejection::CallControl(ControlError::NoDtmfLeg))?
-            .id;
+        let leg = remote.ok_or(Rejection::CallControl(ControlError::NoDtmfLeg))?.id;
         let epoch = call.epoch;
         let last = call.dtmf.last().filter(|last| last.epoch == epoch);
         let start = last.map_or(now, |last| last.until.max(now));
@@ -45,15 +40,8 @@ impl Engine {
         }
         let serial = self.mint_id();
         if let Some(call) = self.state.calls.get_mut(&id) {
-            call.dtmf
-                .retain(|one| one.until.plus(limits::DTMF_KEPT_MS) > now);
-            call.dtmf.push(QueuedDtmf {
-                serial,
-                epoch,
-                leg,
-                sequence,
-                until,
-            });
+            call.dtmf.retain(|one| one.until.plus(limits::DTMF_KEPT_MS) > now);
+            call.dtmf.push(QueuedDtmf { serial, epoch, leg, sequence, until });
         }
         Ok(())
     }
@@ -68,7 +56,5 @@ fn takes_dtmf(call: &CallRow, leg: &LegRow) -> bool {
 }
 
 fn is_peer(call: &CallRow, own: LegId, other: LegId) -> bool {
-    call.peers(own)
-        .chain(call.consult_peer(own))
-        .any(|peer| peer.id == other)
+    call.peers(own).chain(call.consult_peer(own)).any(|peer| peer.id == other)
 }

@@ -29,32 +29,21 @@ impl Engine {
         let sites = self.state.all_sites();
         let (mut backlogs, mut alerts) = (0, BTreeMap::new());
         for site in &sites {
-            for (name, spec) in site
-                .clients
-                .iter()
-                .filter(|(_, spec)| spec.has_storage_rules())
-            {
+            for (name, spec) in site.clients.iter().filter(|(_, spec)| spec.has_storage_rules()) {
                 let client = (&site.tenant, name);
                 if backlogs < limits::CLIENT_SWEEPS_PER_TICK {
                     let examined = [
                         spec.records_days.map(|_| self.expire_cdrs(rows, client)),
                         spec.records_days.map(|_| self.expire_tasks(rows, client)),
-                        spec.recordings_days
-                            .map(|_| self.expire_recordings(rows, client)),
-                        spec.quotas
-                            .storage_mb
-                            .map(|_| self.count_recordings(rows, client)),
+                        spec.recordings_days.map(|_| self.expire_recordings(rows, client)),
+                        spec.quotas.storage_mb.map(|_| self.count_recordings(rows, client)),
                     ];
                     backlogs += usize::from(examined.contains(&Some(PAGE)));
                 }
                 let bytes = self.storage_bytes(rows, site, name);
-                let percent = spec
-                    .quotas
-                    .storage_mb
-                    .and_then(|quota| bytes.checked_div(quota.saturating_mul(MB / 100)));
-                if let Some(percent) =
-                    percent.filter(|used| *used >= limits::STORAGE_WARNING_PERCENT)
-                {
+                let percent =
+                    spec.quotas.storage_mb.and_then(|quota| bytes.checked_div(quota.saturating_mul(MB / 100)));
+                if let Some(percent) = percent.filter(|used| *used >= limits::STORAGE_WARNING_PERCENT) {
                     alerts.insert(name.clone(), percent);
                 }
             }
@@ -72,11 +61,7 @@ impl Engine {
         let cutoff = self.retention_now().before(kept_ms);
         let mut storage = read_storage(rows, client.0, client.1);
         let old = page_after(rows, Table::Cdr, storage.cdrs_swept_to, |cdr: &CdrRow| {
-            self.state
-                .meta
-                .clock
-                .written_at(Some(cdr.id.0), cdr.ended_at)
-                < cutoff
+            self.state.meta.clock.written_at(Some(cdr.id.0), cdr.ended_at) < cutoff
         });
         for cdr in &old {
             storage.cdrs_swept_to = cdr.id.0;
@@ -84,8 +69,7 @@ impl Engine {
                 continue;
             }
             storage.records_deleted_to = storage.records_deleted_to.max(cdr.ended_at.min(cutoff));
-            self.writer(rows)
-                .delete(Table::Cdr, &cdr.id.0.to_be_bytes());
+            self.writer(rows).delete(Table::Cdr, &cdr.id.0.to_be_bytes());
         }
         self.save_storage(rows, client, &storage);
         old.len()
@@ -99,19 +83,14 @@ impl Engine {
         let (ended, after) = (keys::ended(client.0), storage.tasks_swept_to.as_deref());
         let mut old = rows.scan(Table::TaskIndex, &ended, after, PAGE);
         let is_old = |at: TimeMs| self.state.meta.clock.written_at(None, at) < cutoff;
-        let expired = old
-            .iter()
-            .take_while(|(key, _)| keys::time_of(key).is_some_and(is_old))
-            .count();
+        let expired = old.iter().take_while(|(key, _)| keys::time_of(key).is_some_and(is_old)).count();
         old.truncate(expired);
         for (key, _) in &old {
             storage.tasks_swept_to = Some(key.clone());
             let Some(task) = keys::id_of(key).and_then(|id| read_task(rows, client.0, id)) else {
                 continue;
             };
-            let owner = self
-                .site(client.0)
-                .and_then(|site| site.client_of_campaign(site.campaign(&task.campaign)?));
+            let owner = self.site(client.0).and_then(|site| site.client_of_campaign(site.campaign(&task.campaign)?));
             if owner == Some(client.1) && !self.retain_suppression(rows, &task, kept_ms) {
                 self.remove_task(rows, task);
             }
@@ -124,18 +103,9 @@ impl Engine {
         let kept_ms = RECORDING.retention_ms(self, Some(client.0), Some(client.1));
         let cutoff = self.retention_now().before(kept_ms);
         let mut storage = read_storage(rows, client.0, client.1);
-        let old = page_after(
-            rows,
-            Table::Recording,
-            storage.recordings_swept_to,
-            |row: &RecordingRow| {
-                self.state
-                    .meta
-                    .clock
-                    .written_at(Some(row.id.0), row.began_at)
-                    < cutoff
-            },
-        );
+        let old = page_after(rows, Table::Recording, storage.recordings_swept_to, |row: &RecordingRow| {
+            self.state.meta.clock.written_at(Some(row.id.0), row.began_at) < cutoff
+        });
         if let Some(last) = old.last() {
             storage.recordings_swept_to = last.id.0;
         }
@@ -145,8 +115,7 @@ impl Engine {
             if row.client.as_ref() == Some(client.1) && !row.is_held && !row.is_message {
                 self.release_flow_recording_quota(row.spoken_ms());
                 self.note_untranscribed(rows, row.id);
-                self.writer(rows)
-                    .delete(Table::Recording, &row.id.0.to_be_bytes());
+                self.writer(rows).delete(Table::Recording, &row.id.0.to_be_bytes());
             }
         }
         old.len()
@@ -155,44 +124,23 @@ impl Engine {
     /// Counts the recordings that predate the quota. Later ones are counted as they are written.
     fn count_recordings(&mut self, rows: &mut dyn Rows, client: Client<'_>) -> usize {
         let mut storage = read_storage(rows, client.0, client.1);
-        let page = page_after(
-            rows,
-            Table::Recording,
-            storage.counted_to,
-            |_: &RecordingRow| true,
-        );
-        let own = page
-            .iter()
-            .filter(|row| row.client.as_ref() == Some(client.1));
+        let page = page_after(rows, Table::Recording, storage.counted_to, |_: &RecordingRow| true);
+        let own = page.iter().filter(|row| row.client.as_ref() == Some(client.1));
         storage.bytes += own.map(RecordingRow::quota_bytes).sum::<u64>();
         storage.counted_to = page.get(PAGE - 1).map_or(u64::MAX, |last| last.id.0);
         self.save_storage(rows, client, &storage);
         page.len()
     }
 
-    fn save_storage(
-        &mut self,
-        rows: &mut dyn Rows,
-        (tenant, client): Client<'_>,
-        row: &ClientStorageRow,
-    ) {
+    fn save_storage(&mut self, rows: &mut dyn Rows, (tenant, client): Client<'_>, row: &ClientStorageRow) {
         if read_storage(rows, tenant, client) != *row {
-            self.writer(rows)
-                .put(Table::ClientStorage, &storage_key(tenant, client), row);
+            self.writer(rows).put(Table::ClientStorage, &storage_key(tenant, client), row);
         }
     }
 }
 
 /// Up to a page of rows after an id, ending before the first that is not due.
-fn page_after<T: DeserializeOwned>(
-    rows: &dyn Rows,
-    table: Table,
-    id: u64,
-    is_due: impl Fn(&T) -> bool,
-) -> Vec<T> {
+fn page_after<T: DeserializeOwned>(rows: &dyn Rows, table: Table, id: u64, is_due: impl Fn(&T) -> bool) -> Vec<T> {
     let page = rows.scan(table, &[], Some(id.to_be_bytes().as_slice()), PAGE);
-    page.iter()
-        .filter_map(|(_, value)| decode_row(value))
-        .take_while(is_due)
-        .collect()
+    page.iter().filter_map(|(_, value)| decode_row(value)).take_while(is_due).collect()
 }

@@ -22,21 +22,12 @@ impl Engine {
             let row = self.state.addresses.get(&address)?;
             if let Some(lead) = row.follows {
                 let holder = row.membership.and(self.holder(lead))?;
-                let stays =
-                    row.barred.get(&holder)?.is_outage() && !self.has_group_standby(row, holder);
+                let stays = row.barred.get(&holder)?.is_outage() && !self.has_group_standby(row, holder);
                 return stays.then_some(holder);
             }
-            let mut serving = self
-                .state
-                .nodes
-                .values()
-                .filter(|node| node.is_serving())
-                .map(|node| node.id);
+            let mut serving = self.state.nodes.values().filter(|node| node.is_serving()).map(|node| node.id);
             serving.find(|node| {
-                matches!(
-                    row.barred.get(node),
-                    Some(AddressBarReason::NoBgpSession | AddressBarReason::HookFailed)
-                )
+                matches!(row.barred.get(node), Some(AddressBarReason::NoBgpSession | AddressBarReason::HookFailed))
             })
         })
     }
@@ -44,25 +35,21 @@ impl Engine {
     pub(crate) fn has_group_standby(&self, row: &AddressRow, holder: NodeId) -> bool {
         row.membership.is_some()
             && !self.is_pinned(row.address)
-            && self.state.nodes.values().any(|node| {
-                node.id != holder && node.is_serving() && self.can_hold_group(node.id, row.lead())
-            })
+            && self
+                .state
+                .nodes
+                .values()
+                .any(|node| node.id != holder && node.is_serving() && self.can_hold_group(node.id, row.lead()))
     }
 
     pub(crate) fn can_hold_group(&self, node: NodeId, lead: IpAddr) -> bool {
-        let mut members = self
-            .state
-            .addresses
-            .values()
-            .filter(|row| row.is_member_of(lead));
+        let mut members = self.state.addresses.values().filter(|row| row.is_member_of(lead));
         members.all(|row| !row.barred.contains_key(&node))
     }
 
     /// True if the holder of an address carries an emergency call there that no other node knows of.
     pub(crate) fn is_pinned(&self, address: IpAddr) -> bool {
-        let holder = self
-            .holder(address)
-            .and_then(|holder| self.state.nodes.get(&holder));
+        let holder = self.holder(address).and_then(|holder| self.state.nodes.get(&holder));
         let mut pinned = holder.into_iter().flat_map(|node| &node.host.pinned);
         pinned.any(|one| self.placement_lead(*one) == self.placement_lead(address))
     }
@@ -78,10 +65,7 @@ impl Engine {
         row.epoch += 1;
         if let Some(now_s) = now_s {
             // A date beyond 2106 is a clock fault, and must not exhaust the range.
-            row.serial = row
-                .serial
-                .saturating_add(1)
-                .max(u32::try_from(now_s).unwrap_or(0));
+            row.serial = row.serial.saturating_add(1).max(u32::try_from(now_s).unwrap_or(0));
         }
         let epoch = u64::from(row.epoch);
         let fields = [("node", holder.to_string().into()), ("epoch", epoch.into())];

@@ -50,10 +50,7 @@ impl Engine {
         self.state.meta.clock.offset_ms = self.state.meta.clock.offset_ms.saturating_add(by_ms);
         self.state.meta.now = to;
         self.state.batch.wakes.push(Wake::Deadline);
-        let mut shift = TimeShift {
-            by_ms,
-            after: TimeMs(0),
-        };
+        let mut shift = TimeShift { by_ms, after: TimeMs(0) };
         let is_downtime = to > from
             && match step.cause {
                 StepCause::Start => true,
@@ -86,10 +83,7 @@ impl Engine {
         self.reindex_times();
         self.recheck_all_hours();
         self.state.batch.wakes.push(Wake::All);
-        let fields = [
-            ("before", from.rfc3339().into()),
-            ("after", to.rfc3339().into()),
-        ];
+        let fields = [("before", from.rfc3339().into()), ("after", to.rfc3339().into())];
         self.event("cluster.clock_stepped", "", fields);
         Reply::Done
     }
@@ -99,20 +93,12 @@ impl Engine {
         if self.state.meta.now.distance(seen) > MINUTE_MS {
             return Reply::Refused(Rejection::Stale);
         }
-        (
-            self.state.meta.clock.lag_ms,
-            self.state.meta.clock.unconfirmed_ms,
-        ) = (0, 0);
+        (self.state.meta.clock.lag_ms, self.state.meta.clock.unconfirmed_ms) = (0, 0);
         // Each sweep schedules the next, so the pending one is moved.
-        let pending = self
-            .state
-            .deadlines
-            .iter()
-            .find(|(_, deadline)| *deadline == Deadline::Events);
+        let pending = self.state.deadlines.iter().find(|(_, deadline)| *deadline == Deadline::Events);
         if let Some(due) = pending.map(|(due, _)| *due) {
             self.cancel_deadline(due, Deadline::Events);
-            self.state
-                .set_deadline(self.state.meta.now, Deadline::Events);
+            self.state.set_deadline(self.state.meta.now, Deadline::Events);
         }
         // Campaigns have been waiting.
         self.state.batch.wakes.push(Wake::All);
@@ -123,30 +109,12 @@ impl Engine {
     /// Moves back a page of the campaign tasks or cases that were scheduled under a date in the future.
     pub(crate) fn redate_rows(&mut self, rows: &mut dyn Rows) {
         let now = self.state.meta.now;
-        let Some(mut sweep) = self
-            .state
-            .meta
-            .clock
-            .sweep
-            .take_if(|sweep| sweep.next_at <= now)
-        else {
+        let Some(mut sweep) = self.state.meta.clock.sweep.take_if(|sweep| sweep.next_at <= now) else {
             return;
         };
-        let shift = TimeShift {
-            by_ms: -sweep.by_ms.cast_signed(),
-            after: now,
-        };
-        let table = if sweep.is_at_cases {
-            Table::Case
-        } else {
-            Table::Task
-        };
-        let mut page = rows.scan(
-            table,
-            &[],
-            Some(&sweep.after),
-            limits::RECORDS_PRUNED_PER_TICK,
-        );
+        let shift = TimeShift { by_ms: -sweep.by_ms.cast_signed(), after: now };
+        let table = if sweep.is_at_cases { Table::Case } else { Table::Task };
+        let mut page = rows.scan(table, &[], Some(&sweep.after), limits::RECORDS_PRUNED_PER_TICK);
         for (_, row) in &page {
             if sweep.is_at_cases {
                 self.redate_case(rows, row, shift);
@@ -160,8 +128,7 @@ impl Engine {
             None => (sweep.is_at_cases, sweep.after) = (true, Vec::new()),
         }
         sweep.next_at = now.plus(limits::RECORDS_PRUNE_AGAIN_MS);
-        self.state
-            .set_deadline(sweep.next_at, Deadline::RedateSweep);
+        self.state.set_deadline(sweep.next_at, Deadline::RedateSweep);
         self.state.meta.clock.sweep = Some(sweep);
     }
 
@@ -171,10 +138,7 @@ impl Engine {
         };
         let is_misdated = self.state.meta.now < task.changed_at && task.changed_at <= task.due;
         if is_misdated && task.state.is_open() && task.agreed.is_none() && task.case.is_none() {
-            let moved = Task {
-                due: shift.instant(task.due),
-                ..task.clone()
-            };
+            let moved = Task { due: shift.instant(task.due), ..task.clone() };
             self.write_task(rows, Some(&task), moved);
         }
     }
@@ -185,15 +149,9 @@ impl Engine {
         if let Some(case) = decode_row::<Case>(row).filter(|case| case.told_to > now) {
             let moved = if case.opened_at > now {
                 // A shifted appointment would leave its slot, and could overbook another.
-                Case {
-                    appointments: case.appointments.clone(),
-                    ..shift.row(&case)
-                }
+                Case { appointments: case.appointments.clone(), ..shift.row(&case) }
             } else {
-                Case {
-                    told_to: now,
-                    ..case.clone()
-                }
+                Case { told_to: now, ..case.clone() }
             };
             self.replace_case(rows, Some(&case), Some(&moved));
         }
@@ -210,11 +168,7 @@ impl Engine {
             }
             // A sign-in from before a wrong date has not moved, but the states since have counted the jump.
             let current = agent.at_work_since.map_or(0, |since| now.since(since));
-            agent.at_work_ms = agent
-                .times_at(now)
-                .iter()
-                .sum::<u64>()
-                .saturating_sub(current);
+            agent.at_work_ms = agent.times_at(now).iter().sum::<u64>().saturating_sub(current);
         }
     }
 
@@ -232,11 +186,7 @@ impl Engine {
         self.state.failing.shift_times(shift);
         self.state.sms_parts.shift_times(shift);
         self.state.addresses.shift_times(shift);
-        for row in self
-            .state
-            .messages
-            .iter_mut_if(|row| row.ended_at.is_none())
-        {
+        for row in self.state.messages.iter_mut_if(|row| row.ended_at.is_none()) {
             row.left_at = shift.instant(row.left_at);
         }
         for row in self.state.spending.iter_mut_if(|row| !row.begun.is_empty()) {
@@ -256,11 +206,7 @@ impl Engine {
 
     fn shift_lasting(&mut self, rows: &mut dyn Rows, shift: TimeShift) {
         self.state.conversations.shift_times(shift);
-        for row in self
-            .state
-            .hours
-            .iter_mut_if(|row| row.closed.since.is_some())
-        {
+        for row in self.state.hours.iter_mut_if(|row| row.closed.since.is_some()) {
             row.closed = shift.row(&row.closed);
         }
         self.state.callbacks.shift_times(shift);
@@ -271,11 +217,7 @@ impl Engine {
         for session in self.state.tokens.iter_mut_if(|row| row.is_session) {
             *session = shift.row(&*session);
         }
-        let expiries = self
-            .state
-            .tokens
-            .values()
-            .filter_map(|row| Some((row.ends_at?, row.id)));
+        let expiries = self.state.tokens.values().filter_map(|row| Some((row.ends_at?, row.id)));
         for (end, token) in expiries.collect::<Vec<_>>() {
             self.state.set_deadline(end, Deadline::Token(token));
         }
@@ -284,11 +226,7 @@ impl Engine {
     }
 
     fn shift_deadlines(&mut self, shift: TimeShift, scale: Timescale) {
-        let moved = self
-            .state
-            .deadlines
-            .iter()
-            .filter(|(_, deadline)| timescale(deadline) == scale);
+        let moved = self.state.deadlines.iter().filter(|(_, deadline)| timescale(deadline) == scale);
         let moved: Vec<_> = moved.cloned().collect();
         for (due, deadline) in &moved {
             self.cancel_deadline(*due, deadline.clone());
@@ -303,11 +241,7 @@ impl Engine {
         self.state.pruned = PruneCursors::default();
         self.state.meta.clock.has_stale_hours = !self.state.hours.is_empty();
         let now = self.state.meta.now;
-        for list in self
-            .state
-            .lead_lists
-            .iter_mut_if(|list| !list.lanes.is_empty())
-        {
+        for list in self.state.lead_lists.iter_mut_if(|list| !list.lanes.is_empty()) {
             for lane in &mut list.lanes {
                 lane.closed_until = TimeMs(0);
             }
@@ -320,22 +254,15 @@ impl Engine {
     /// Takes back what was scheduled under a date that was `by_ms` ahead.
     fn rewind_schedules(&mut self, by_ms: u64) {
         let now = self.state.meta.now;
-        for row in self
-            .state
-            .progress
-            .iter_mut_if(|row| matches!(row.duty, ClusterJob::Report(_)) && row.done > now.0)
+        for row in self.state.progress.iter_mut_if(|row| matches!(row.duty, ClusterJob::Report(_)) && row.done > now.0)
         {
             (row.done, row.part) = (now.0, 0);
         }
         for row in self.state.targets.iter_mut_if(|row| row.checked_to > now) {
             row.checked_to = now;
         }
-        self.state.meta.clock.sweep = Some(RedateSweep {
-            by_ms,
-            is_at_cases: false,
-            after: Vec::new(),
-            next_at: TimeMs(0),
-        });
+        self.state.meta.clock.sweep =
+            Some(RedateSweep { by_ms, is_at_cases: false, after: Vec::new(), next_at: TimeMs(0) });
     }
 }
 
@@ -366,11 +293,9 @@ fn timescale(deadline: &Deadline) -> Timescale {
         | Deadline::SmsParts(_)
         | Deadline::Failback
         | Deadline::RedateSweep => Timescale::Live,
-        Deadline::Conversation(_)
-        | Deadline::Outage(_)
-        | Deadline::Callback(_)
-        | Deadline::Ban(..)
-        | Deadline::Fax => Timescale::Lasting,
+        Deadline::Conversation(_) | Deadline::Outage(_) | Deadline::Callback(_) | Deadline::Ban(..) | Deadline::Fax => {
+            Timescale::Lasting
+        }
         Deadline::Hours(..) | Deadline::Token(_) | Deadline::Case(..) => Timescale::Calendar,
     }
 }

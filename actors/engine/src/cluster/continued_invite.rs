@@ -14,11 +14,9 @@ use crate::Engine;
 impl Engine {
     /// The trunk leg of an originated call that keeps ringing if the call moves with its service address.
     pub(crate) fn continuable_leg(&self, call: &CallRow) -> Option<LegId> {
-        let site = self
-            .site(&call.tenant)
-            .filter(|site| self.has_level(3) && site.takeover != FailoverMode::Reinvite)?;
-        let has_originator =
-            call.was_originated() && call.caller().is_some_and(LegRow::is_resumable);
+        let site =
+            self.site(&call.tenant).filter(|site| self.has_level(3) && site.takeover != FailoverMode::Reinvite)?;
+        let has_originator = call.was_originated() && call.caller().is_some_and(LegRow::is_resumable);
         let until = match call.ringing() {
             Some(stage) if has_originator && !stage.is_list() => stage.until,
             _ => call.outdial_until()?,
@@ -26,9 +24,8 @@ impl Engine {
         if until <= self.state.meta.now || call.task.is_some() || call.emergency.is_some() {
             return None;
         }
-        let mut ringing = call.legs.iter().filter(|leg| {
-            leg.seen == ObservedLegState::Fresh && leg.want == DesiredLegState::Alert
-        });
+        let mut ringing =
+            call.legs.iter().filter(|leg| leg.seen == ObservedLegState::Fresh && leg.want == DesiredLegState::Alert);
         let (Some(leg), None) = (ringing.next(), ringing.next()) else {
             return None;
         };
@@ -36,13 +33,9 @@ impl Engine {
             return None;
         };
         let trunk = site.trunks.get(name)?;
-        let next_hop = trunk
-            .outbound_proxy
-            .as_ref()
-            .unwrap_or(&leg.target.as_ref()?.uri);
-        let is_repeatable = trunk.account.is_none()
-            && trunk.secure == EncryptionPolicy::Off
-            && is_udp_address(next_hop);
+        let next_hop = trunk.outbound_proxy.as_ref().unwrap_or(&leg.target.as_ref()?.uri);
+        let is_repeatable =
+            trunk.account.is_none() && trunk.secure == EncryptionPolicy::Off && is_udp_address(next_hop);
         (is_repeatable && leg.is_outside_party() && leg.epochs == 0).then_some(leg.id)
     }
 }
@@ -51,17 +44,9 @@ fn is_udp_address(uri: &str) -> bool {
     let Some(rest) = uri.strip_prefix("sip:") else {
         return false;
     };
-    let mut parts = rest
-        .rsplit_once('@')
-        .map_or(rest, |(_, host)| host)
-        .split(';');
+    let mut parts = rest.rsplit_once('@').map_or(rest, |(_, host)| host).split(';');
     let host = parts.next().unwrap_or_default();
-    let is_address = host.parse::<SocketAddr>().is_ok()
-        || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
+    let is_address = host.parse::<SocketAddr>().is_ok() || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
     is_address
-        && parts.all(|part| {
-            ["lr", "user=phone", "transport=udp"]
-                .iter()
-                .any(|known| part.eq_ignore_ascii_case(known))
-        })
+        && parts.all(|part| ["lr", "user=phone", "transport=udp"].iter().any(|known| part.eq_ignore_ascii_case(known)))
 }

@@ -27,15 +27,12 @@ const DIALER_PAUSE_MS: Range<u64> = RINGING_WAIT_MS..RINGING_WAIT_MS + 120_000;
 impl Engine {
     /// Starts and cancels hold-downs, and moves the addresses that are due.
     pub(crate) fn fail_back(&mut self) {
-        if self.placement().preferred_zones.is_none()
-            && self.state.meta.failbacks.pending.is_empty()
-        {
+        if self.placement().preferred_zones.is_none() && self.state.meta.failbacks.pending.is_empty() {
             return;
         }
         let rows = self.state.addresses.values();
-        let timers: Vec<(IpAddr, Failback)> = rows
-            .filter_map(|row| Some((row.address, self.failback_timer(row)?)))
-            .collect();
+        let timers: Vec<(IpAddr, Failback)> =
+            rows.filter_map(|row| Some((row.address, self.failback_timer(row)?))).collect();
         let mut pending = BTreeMap::new();
         for (address, mut timer) in timers {
             if timer.check_at > self.state.meta.now || !self.try_failback(address, &mut timer) {
@@ -55,14 +52,11 @@ impl Engine {
         let hold_down_ms = self.first_site()?.site.failback_ms.unwrap_or(HOLD_DOWN_MS);
         if let Some(timer) = self.state.meta.failbacks.pending.get(&row.address)
             && timer.hold_down_ms == hold_down_ms
-            && targets
-                .iter()
-                .any(|one| (one.id, one.incarnation) == (timer.node, timer.incarnation))
+            && targets.iter().any(|one| (one.id, one.incarnation) == (timer.node, timer.incarnation))
         {
             return Some(*timer);
         }
-        let wait_ms =
-            hold_down_ms.saturating_mul(self.state.meta.failbacks.backoff(row.address, now));
+        let wait_ms = hold_down_ms.saturating_mul(self.state.meta.failbacks.backoff(row.address, now));
         let suspect_ms = placement.suspect_since(node).map_or(0, |_| SUSPECT_MS);
         let due = now.plus(wait_ms.max(suspect_ms));
         Some(Failback {
@@ -88,15 +82,11 @@ impl Engine {
             self.move_calls(from);
             return true;
         }
-        let is_alternative = |row: &AddressRow| {
-            row.address != address && row.follows.is_none() && row.holder.is_some()
-        };
+        let is_alternative = |row: &AddressRow| row.address != address && row.follows.is_none() && row.holder.is_some();
         timer.pauses_dialer = !is_pinned
             && DIALER_PAUSE_MS.contains(&(waited_ms % OVERDUE_MS))
             && !self.state.addresses.values().any(is_alternative)
-            && self
-                .failback_blockers(address)
-                .all(|call| call.task.is_some());
+            && self.failback_blockers(address).all(|call| call.task.is_some());
         timer.check_at = self.state.meta.now.plus(CHECK_MS);
         false
     }
@@ -106,13 +96,9 @@ impl Engine {
     fn failback_move(&self, address: IpAddr, timer: &Failback) -> Option<(NodeId, NodeId)> {
         let (placement, row) = (self.placement(), self.state.addresses.get(&address)?);
         let is_stable = |node: &&NodeRow| {
-            node.id == timer.node
-                || self.state.meta.now.distance(node.since) >= timer.hold_down_ms / 2
+            node.id == timer.node || self.state.meta.now.distance(node.since) >= timer.hold_down_ms / 2
         };
-        let targets = placement
-            .failback_targets(row)
-            .into_iter()
-            .filter(is_stable);
+        let targets = placement.failback_targets(row).into_iter().filter(is_stable);
         let target = targets.min_by_key(|node| placement.load(node.id))?;
         Some((row.holder?, target.id))
     }

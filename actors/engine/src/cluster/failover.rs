@@ -69,16 +69,9 @@ impl Engine {
     /// that nobody else could go on with stays until that is over, and one that no other node
     /// can have stays altogether.
     pub(crate) fn evacuate_draining_nodes(&mut self) {
-        for node in self
-            .state
-            .nodes
-            .keys_if(|_, node| node.up && node.is_leaving())
-        {
+        for node in self.state.nodes.keys_if(|_, node| node.up && node.is_leaving()) {
             self.evacuate_calls(node, None);
-            let held = self
-                .state
-                .addresses
-                .keys_if(|_, row| row.holder == Some(node) && !self.is_pinned(row.address));
+            let held = self.state.addresses.keys_if(|_, row| row.holder == Some(node) && !self.is_pinned(row.address));
             let mut moved = false;
             for address in held {
                 // A call being cleared has its outcome already, and the next holder of the address
@@ -107,8 +100,7 @@ impl Engine {
     /// Where a call goes on; `None` when nobody can go on with it.
     fn successor(&self, id: CallId) -> Option<Anchor> {
         // A drain waits for a ringing customer-first call, so `can_go_on` excludes it.
-        let survives =
-            |call: &&CallRow| self.can_go_on(call) || self.continuable_leg(call).is_some();
+        let survives = |call: &&CallRow| self.can_go_on(call) || self.continuable_leg(call).is_some();
         let call = self.state.calls.get(&id).filter(survives)?;
         let row = self.state.addresses.get(&call.address);
         let anchor = row.and_then(|row| Some((row.address, row.epoch, row.holder?)));
@@ -160,9 +152,8 @@ impl Engine {
     /// that rang. The `continued` leg is left alone.
     fn ring_no_more(&mut self, id: CallId, continued: Option<LegId>) -> Vec<Rung> {
         let now = self.state.meta.now;
-        let ours = |leg: &&LegRow| {
-            leg.target.is_some() && leg.seen == ObservedLegState::Fresh && Some(leg.id) != continued
-        };
+        let ours =
+            |leg: &&LegRow| leg.target.is_some() && leg.seen == ObservedLegState::Fresh && Some(leg.id) != continued;
         let has_any = |call: &&CallRow| call.legs.iter().any(|leg| ours(&leg));
         let Some(call) = self.state.calls.get(&id).filter(has_any).cloned() else {
             return Vec::new();
@@ -185,8 +176,7 @@ impl Engine {
             self.vacate_leg(id, &leg.role);
             if leg.external.is_some() && matches!(leg.role, LegRole::Trunk(..)) {
                 if leg.want == DesiredLegState::Alert
-                    && let Some(ringing) =
-                        self.state.calls.get_mut(&id).and_then(CallRow::ringing_mut)
+                    && let Some(ringing) = self.state.calls.get_mut(&id).and_then(CallRow::ringing_mut)
                 {
                     ringing.redial.push(leg.id);
                 }
@@ -202,11 +192,7 @@ impl Engine {
                 continue;
             };
             let key: TenantKey<AgentId> = (call.tenant.clone(), agent.clone());
-            let talks = self
-                .state
-                .calls
-                .get(&id)
-                .is_some_and(|row| Self::has_live_agent_leg(row, agent));
+            let talks = self.state.calls.get(&id).is_some_and(|row| Self::has_live_agent_leg(row, agent));
             if !talks {
                 self.release_agent(&key, &call);
             }
@@ -238,9 +224,7 @@ impl Engine {
                             return self.requeue_forward(id, forwarded.as_ref());
                         }
                         Err(DialOutError::Tried) => Some((Disposition::Failed, Cause::CONGESTION)),
-                        Err(DialOutError::Limited(limit)) => {
-                            Some((Disposition::Rejected, limit.cause()))
-                        }
+                        Err(DialOutError::Limited(limit)) => Some((Disposition::Rejected, limit.cause())),
                     }
                 }
                 LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => None,
@@ -256,33 +240,17 @@ impl Engine {
     /// The carrier has released a leg, so its phone is no longer busy with it. `None` unless it awaits a redial.
     fn redial_released_leg(&mut self, id: CallId, leg: LegId) -> Option<()> {
         let call = self.state.calls.get(&id)?;
-        let index = call
-            .ringing()?
-            .redial
-            .iter()
-            .position(|lost| *lost == leg)?;
+        let index = call.ringing()?.redial.iter().position(|lost| *lost == leg)?;
         let lost = call.leg(leg).cloned();
-        self.state
-            .calls
-            .get_mut(&id)?
-            .ringing_mut()?
-            .redial
-            .remove(index);
-        if lost
-            .and_then(|lost| self.redial_external(id, &lost))
-            .is_none()
-        {
+        self.state.calls.get_mut(&id)?.ringing_mut()?.redial.remove(index);
+        if lost.and_then(|lost| self.redial_external(id, &lost)).is_none() {
             self.callee_legs_failed(id);
         }
         Some(())
     }
 
     pub(crate) fn retry_trunk(&mut self, id: CallId) {
-        let waits = self
-            .state
-            .calls
-            .get(&id)
-            .is_some_and(|call| call.is_ringing() && !rings(call));
+        let waits = self.state.calls.get(&id).is_some_and(|call| call.is_ringing() && !rings(call));
         let is_free = waits && !self.state.emergencies.contains(&id);
         if is_free && !self.follow_forward(id) && self.dial_out(id, None).is_err() {
             self.end_or_recall(id, (Disposition::Failed, Cause::CONGESTION));
@@ -293,8 +261,7 @@ impl Engine {
     /// destination may be tried again.
     fn forget_lost_attempt(&mut self, id: CallId) {
         if let Some(call) = self.state.calls.get_mut(&id) {
-            call.legs
-                .retain(|leg| !(leg.is_outside_party() && leg.cause == Some(Cause::NODE_LOST)));
+            call.legs.retain(|leg| !(leg.is_outside_party() && leg.cause == Some(Cause::NODE_LOST)));
         }
     }
 
@@ -332,18 +299,8 @@ impl Engine {
     }
 
     pub(crate) fn colocate_paired_addresses(&mut self) {
-        let rows = self
-            .state
-            .addresses
-            .values()
-            .filter(|row| row.follows.is_some());
-        let rows = rows.map(|row| {
-            (
-                row.address,
-                row.holder,
-                self.holder_or_last_resort(row.address),
-            )
-        });
+        let rows = self.state.addresses.values().filter(|row| row.follows.is_some());
+        let rows = rows.map(|row| (row.address, row.holder, self.holder_or_last_resort(row.address)));
         let astray: Vec<_> = rows.filter(|(_, now, next)| now != next).collect();
         for (address, before, next) in astray {
             if let Some(holder) = next {

@@ -28,20 +28,14 @@ impl Engine {
         if !self.has_groups() && plan.values().all(|member| member.network == 0) {
             return;
         }
-        let retired = self
-            .state
-            .addresses
-            .values()
-            .filter(|row| !plan.contains_key(&row.address));
+        let retired = self.state.addresses.values().filter(|row| !plan.contains_key(&row.address));
         let retired = retired.map(|row| {
             // An address that cannot move must not join another machine's group.
-            let near = || {
-                plan.iter()
-                    .find(|(address, _)| self.holder(**address) == row.holder)
-            };
-            let heir = plan.get_key_value(&row.lead()).or_else(near).or(plan
-                .first_key_value()
-                .filter(|_| site.site.takeover == FailoverMode::Address));
+            let near = || plan.iter().find(|(address, _)| self.holder(**address) == row.holder);
+            let heir = plan
+                .get_key_value(&row.lead())
+                .or_else(near)
+                .or(plan.first_key_value().filter(|_| site.site.takeover == FailoverMode::Address));
             let membership = GroupMembership {
                 lead: heir.map(|(address, member)| member.lead.unwrap_or(*address)),
                 is_retired: true,
@@ -52,17 +46,13 @@ impl Engine {
         let retired: Vec<_> = retired.collect();
         plan.extend(retired);
         let undated = |member: GroupMembership| GroupMembership { since: 0, ..member };
-        let is_current = |row: &AddressRow| {
-            row.membership.map(undated) == plan.get(&row.address).copied().map(undated)
-        };
+        let is_current = |row: &AddressRow| row.membership.map(undated) == plan.get(&row.address).copied().map(undated);
         if self.state.addresses.values().all(is_current) {
             return;
         }
         let since = self.state.meta.index;
         for row in self.state.addresses.iter_mut_if(|_| true) {
-            row.membership = plan
-                .get(&row.address)
-                .map(|member| GroupMembership { since, ..*member });
+            row.membership = plan.get(&row.address).map(|member| GroupMembership { since, ..*member });
         }
         self.state.batch.wakes.push(Wake::Cluster);
     }
@@ -71,24 +61,15 @@ impl Engine {
     /// dissolve the groups.
     pub(crate) fn replan_groups(&mut self) {
         let hosts = HostSubnets::new(&self.state.nodes);
-        if self
-            .first_site()
-            .is_some_and(|row| hosts.infer_networks(&row.site).is_some())
-        {
+        if self.first_site().is_some_and(|row| hosts.infer_networks(&row.site).is_some()) {
             self.plan_groups();
         }
     }
 
     /// Assigns new leads before their members, which would otherwise start on other nodes and move at once.
     pub(crate) fn assign_new_groups(&mut self) {
-        let new = self
-            .state
-            .addresses
-            .values()
-            .filter(|row| row.epoch == 0 && row.membership.is_some());
-        let mut new: Vec<_> = new
-            .map(|row| (row.place, row.address, row.lead()))
-            .collect();
+        let new = self.state.addresses.values().filter(|row| row.epoch == 0 && row.membership.is_some());
+        let mut new: Vec<_> = new.map(|row| (row.place, row.address, row.lead())).collect();
         new.sort_unstable();
         for (_, address, lead) in new {
             if address == lead
@@ -102,29 +83,20 @@ impl Engine {
 
     /// Brings the placement in line with the plan, as far as live calls and barred nodes allow.
     pub(crate) fn settle_groups(&mut self) {
-        let is_settled = |row: &AddressRow| {
-            row.membership
-                .is_none_or(|member| row.follows == member.lead && row.holder.is_some())
-        };
+        let is_settled =
+            |row: &AddressRow| row.membership.is_none_or(|member| row.follows == member.lead && row.holder.is_some());
         if self.state.addresses.values().all(is_settled) {
             return;
         }
         self.hand_over_partial_groups();
         let placement = self.next_placement();
-        let follows = |row: &AddressRow| {
-            placement
-                .get(&row.address)
-                .copied()
-                .filter(|lead| *lead != row.address)
-        };
+        let follows = |row: &AddressRow| placement.get(&row.address).copied().filter(|lead| *lead != row.address);
         let changes = |row: &AddressRow| row.follows != follows(row);
         if !self.state.addresses.values().any(changes) {
             return;
         }
         let is_safe = self.is_lossless(&placement);
-        let is_due = |row: &AddressRow| {
-            changes(row) && (is_safe || (row.holder.is_none() && follows(row).is_none()))
-        };
+        let is_due = |row: &AddressRow| changes(row) && (is_safe || (row.holder.is_none() && follows(row).is_none()));
         if self.state.addresses.values().any(is_due) {
             for row in self.state.addresses.iter_mut_if(is_due) {
                 row.follows = follows(row);
@@ -136,23 +108,13 @@ impl Engine {
 
     /// Moves each group whose holder is barred from a member to a node that can hold all of it.
     fn hand_over_partial_groups(&mut self) {
-        let leads = self
-            .state
-            .addresses
-            .values()
-            .filter(|row| row.follows.is_none() && row.lead() == row.address);
-        let leads: Vec<_> = leads
-            .filter_map(|row| Some((row.address, row.holder?)))
-            .collect();
+        let leads = self.state.addresses.values().filter(|row| row.follows.is_none() && row.lead() == row.address);
+        let leads: Vec<_> = leads.filter_map(|row| Some((row.address, row.holder?))).collect();
         for (lead, holder) in leads {
-            if self.can_hold_group(holder, lead) || self.may_be_barred(lead) || self.is_pinned(lead)
-            {
+            if self.can_hold_group(holder, lead) || self.may_be_barred(lead) || self.is_pinned(lead) {
                 continue;
             }
-            if let Some(next) = self
-                .next_holder(lead)
-                .filter(|next| self.can_hold_group(*next, lead))
-            {
+            if let Some(next) = self.next_holder(lead).filter(|next| self.can_hold_group(*next, lead)) {
                 self.move_address(lead, next);
                 self.assign_addresses();
                 self.move_calls(holder);
@@ -161,31 +123,17 @@ impl Engine {
     }
 
     fn next_placement(&self) -> Leads {
-        let planned = self
-            .state
-            .addresses
-            .values()
-            .map(|row| (row.address, row.lead()));
+        let planned = self.state.addresses.values().map(|row| (row.address, row.lead()));
         let planned: Leads = planned.collect();
         let merged = self.merge_with_current(planned.clone());
-        let mut placement = if merged != planned && self.has_legs_of_earlier_plan() {
-            merged
-        } else {
-            planned
-        };
+        let mut placement = if merged != planned && self.has_legs_of_earlier_plan() { merged } else { planned };
         // Serving an address apart from its group beats not serving it: the networks may be routed to each other.
         for row in self.state.addresses.values() {
-            let holder = placement
-                .get(&row.address)
-                .and_then(|lead| self.holder(*lead));
+            let holder = placement.get(&row.address).and_then(|lead| self.holder(*lead));
             let may_hold = |node: NodeId| !row.barred.contains_key(&node);
             if !holder.is_some_and(may_hold)
                 && !self.may_be_barred(row.address)
-                && self
-                    .state
-                    .nodes
-                    .values()
-                    .any(|node| node.is_serving() && may_hold(node.id))
+                && self.state.nodes.values().any(|node| node.is_serving() && may_hold(node.id))
             {
                 placement.insert(row.address, row.address);
             }
@@ -195,12 +143,7 @@ impl Engine {
 
     /// Joins the planned groups that share a current one, so that no call is split between two nodes.
     fn merge_with_current(&self, mut placement: Leads) -> Leads {
-        for row in self
-            .state
-            .addresses
-            .values()
-            .filter(|row| row.holder.is_some())
-        {
+        for row in self.state.addresses.values().filter(|row| row.holder.is_some()) {
             let current = row.follows.and_then(|lead| placement.get(&lead).copied());
             let Some((one, other)) = current.zip(placement.get(&row.address).copied()) else {
                 continue;
@@ -222,9 +165,7 @@ impl Engine {
 
     /// True if every call survives the moves that this placement needs.
     fn is_lossless(&self, placement: &Leads) -> bool {
-        let moving = placement
-            .iter()
-            .filter(|(address, lead)| self.holder(**address) != self.holder(**lead));
+        let moving = placement.iter().filter(|(address, lead)| self.holder(**address) != self.holder(**lead));
         let moving: BTreeSet<IpAddr> = moving.map(|(address, _)| *address).collect();
         moving.iter().all(|address| {
             let survives = |call: &CallRow| {
@@ -233,12 +174,7 @@ impl Engine {
                     && (call.is_over() || self.can_go_on(call))
             };
             !self.is_pinned(*address)
-                && self
-                    .state
-                    .calls
-                    .values()
-                    .filter(|call| call.uses_address(*address))
-                    .all(survives)
+                && self.state.calls.values().filter(|call| call.uses_address(*address)).all(survives)
         })
     }
 }

@@ -20,12 +20,7 @@ impl Engine {
     /// A node cannot have a service address. If it was to hold the address, the next node gets it.
     /// If no node can have it, it has no holder until one comes up that may, or reports that it
     /// can.
-    pub(crate) fn address_barred(
-        &mut self,
-        incarnation: Incarnation,
-        address: IpAddr,
-        why: AddressBarReason,
-    ) -> Reply {
+    pub(crate) fn address_barred(&mut self, incarnation: Incarnation, address: IpAddr, why: AddressBarReason) -> Reply {
         let id = incarnation.0;
         if !self.lives(incarnation) {
             return Reply::Refused(Rejection::Stale);
@@ -51,20 +46,14 @@ impl Engine {
         }
         if held && self.placement().is_in_preferred_zone(&row) {
             let primary = row.follows.unwrap_or(address);
-            self.state
-                .meta
-                .failbacks
-                .record_refusal(primary, self.state.meta.now);
+            self.state.meta.failbacks.record_refusal(primary, self.state.meta.now);
         }
         if held {
             row.holder = None;
         }
         self.state.addresses.insert(row);
         if before.is_none() {
-            let fields = [
-                ("node", id.to_string().into()),
-                ("why", why.to_string().into()),
-            ];
+            let fields = [("node", id.to_string().into()), ("why", why.to_string().into())];
             self.event("address.barred", address, fields);
         }
         if held {
@@ -99,11 +88,7 @@ impl Engine {
         Reply::Done
     }
 
-    pub(crate) fn host_reported(
-        &mut self,
-        incarnation: Incarnation,
-        mut host: HostReport,
-    ) -> Reply {
+    pub(crate) fn host_reported(&mut self, incarnation: Incarnation, mut host: HostReport) -> Reply {
         if !self.lives(incarnation) {
             return Reply::Refused(Rejection::Stale);
         }

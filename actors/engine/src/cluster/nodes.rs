@@ -57,9 +57,7 @@ impl Engine {
             Some(known) if known.incarnation > incarnation => {
                 return Reply::Refused(Rejection::Stale);
             }
-            Some(known)
-                if known.incarnation == incarnation && known.up && known.witness == witness =>
-            {
+            Some(known) if known.incarnation == incarnation && known.up && known.witness == witness => {
                 return Reply::Done;
             }
             Some(known) if known.incarnation == incarnation => {
@@ -106,11 +104,7 @@ impl Engine {
             row.barred.remove(&id);
         }
         if witness {
-            for row in self
-                .state
-                .addresses
-                .iter_mut_if(|row| row.holder == Some(id))
-            {
+            for row in self.state.addresses.iter_mut_if(|row| row.holder == Some(id)) {
                 row.holder = None;
             }
             self.evacuate_calls(id, None);
@@ -118,13 +112,8 @@ impl Engine {
         // An older incarnation that was never declared down still holds addresses. The new one
         // holds them with a higher epoch, so late messages of the older one about them are out of
         // date.
-        let held: Vec<IpAddr> = self
-            .state
-            .addresses
-            .values()
-            .filter(|row| row.holder == Some(id))
-            .map(|row| row.address)
-            .collect();
+        let held: Vec<IpAddr> =
+            self.state.addresses.values().filter(|row| row.holder == Some(id)).map(|row| row.address).collect();
         for address in held {
             self.move_address(address, id);
         }
@@ -142,10 +131,7 @@ impl Engine {
             return Reply::Done;
         }
         // A restored cluster has no nodes yet. Raising it to level 2 stays refused, which is a sealed decision.
-        if self
-            .supported_level()
-            .map_or(level < 3, |read| read < level)
-        {
+        if self.supported_level().map_or(level < 3, |read| read < level) {
             let why = format!("a node does not read feature level {level}");
             return Reply::Refused(Rejection::Conflict(why));
         }
@@ -288,11 +274,7 @@ impl Engine {
             .min_by_key(|row| {
                 // A node prefers the places it had at the start.
                 let count = u32::try_from(self.state.nodes.len()).unwrap_or(1).max(1);
-                let home = self
-                    .state
-                    .nodes
-                    .keys()
-                    .nth(usize::try_from(row.place % count).unwrap_or(0));
+                let home = self.state.nodes.keys().nth(usize::try_from(row.place % count).unwrap_or(0));
                 (home != Some(&to), row.place)
             })
             .map(|row| row.address);
@@ -332,11 +314,7 @@ impl Engine {
             },
             delegated_routes: self.delegated_routes_after(&site),
         };
-        let before = self
-            .state
-            .sites
-            .get(&tenant)
-            .map(|row| Arc::clone(&row.site));
+        let before = self.state.sites.get(&tenant).map(|row| Arc::clone(&row.site));
         let gone = before.iter().flat_map(|site| site.extensions.keys());
         let gone = gone.filter(|one| !site.extensions.contains_key(one));
         for extension in gone.filter(|_| leaving == RemovalMode::Forgotten) {
@@ -347,22 +325,12 @@ impl Engine {
         self.reconcile_trunk_accounts(before.as_deref(), &site, leaving);
         self.reconcile_lookup_secrets(before.as_deref(), &site, leaving);
         for (extension, secret) in apply.secrets {
-            self.state
-                .batch
-                .secrets
-                .push(((tenant.clone(), extension), Some(secret)));
+            self.state.batch.secrets.push(((tenant.clone(), extension), Some(secret)));
         }
         self.state.sites.insert(Arc::new(row));
-        let removal = Removal {
-            version,
-            at: self.state.meta.now,
-        };
+        let removal = Removal { version, at: self.state.meta.now };
         // The next holder of a name that a rollback has freed inherits no data either.
-        let data = if rollback.is_some() && self.has_level(3) {
-            RemovalMode::Forgotten
-        } else {
-            leaving
-        };
+        let data = if rollback.is_some() && self.has_level(3) { RemovalMode::Forgotten } else { leaving };
         self.retire_predecessors(rows, &site, removal, data);
         if let Some(version) = rollback {
             self.restore_removed(&site, version);
@@ -375,9 +343,7 @@ impl Engine {
         // A rollback can give an unchanged agent's name to another holder.
         let keeps_pools = self.has_level(3)
             && leaving == RemovalMode::Forgotten
-            && before
-                .as_deref()
-                .is_some_and(|old| has_same_pools(old, &site));
+            && before.as_deref().is_some_and(|old| has_same_pools(old, &site));
         if keeps_pools {
             self.remove_unlisted_agents(&tenant, &site);
             self.reset_signed_out_stations(&site);
@@ -411,10 +377,7 @@ impl Engine {
             }
         }
         self.event("site.applied", &tenant, [("version", Value::from(version))]);
-        self.state
-            .batch
-            .wakes
-            .extend([Wake::Site(tenant), Wake::Cluster]);
+        self.state.batch.wakes.extend([Wake::Site(tenant), Wake::Cluster]);
         if keeps_pools {
             self.refresh_routing_requests();
         } else {
@@ -427,13 +390,7 @@ impl Engine {
     }
 
     /// Retains the rows of removed objects. An object whose name passes to another holder is removed first.
-    fn retire_predecessors(
-        &mut self,
-        rows: &dyn Rows,
-        site: &Site,
-        removal: Removal,
-        leaving: RemovalMode,
-    ) {
+    fn retire_predecessors(&mut self, rows: &dyn Rows, site: &Site, removal: Removal, leaving: RemovalMode) {
         let tenures = self.tenures(&site.tenant);
         let mut remaining = Cow::Borrowed(site);
         for handover in tenures.name_handovers(removal.version) {
@@ -477,20 +434,11 @@ impl Engine {
     }
 
     fn site_addresses(&mut self, site: &Site) {
-        let in_use: BTreeSet<IpAddr> = self
-            .state
-            .calls
-            .values()
-            .map(|call| self.placement_lead(call.address))
-            .collect();
+        let in_use: BTreeSet<IpAddr> =
+            self.state.calls.values().map(|call| self.placement_lead(call.address)).collect();
         // Addresses belong to the cluster: another tenant's site may name them too.
-        let named: BTreeSet<IpAddr> = self
-            .state
-            .sites
-            .values()
-            .flat_map(|row| &row.site.service_addresses)
-            .copied()
-            .collect();
+        let named: BTreeSet<IpAddr> =
+            self.state.sites.values().flat_map(|row| &row.site.service_addresses).copied().collect();
         // A party of a call at an IPv4 address may be at the IPv6 address that accompanies it.
         let is_free = |row: &&AddressRow| {
             let mut used = std::iter::once(row.address).chain(row.follows);
@@ -524,18 +472,13 @@ impl Engine {
             row.routed = site.is_routed(*address);
             if site.takeover == FailoverMode::Address {
                 // Such addresses follow their holder, whichever machine had them before.
-                row.barred
-                    .retain(|_, why| *why != AddressBarReason::NotHere);
+                row.barred.retain(|_, why| *why != AddressBarReason::NotHere);
             }
         }
         self.plan_groups();
         let leads: BTreeMap<IpAddr, IpAddr> = dual_stack_pairs(&site.service_addresses).collect();
         let is_named = |row: &AddressRow| site.service_addresses.contains(&row.address);
-        for row in self
-            .state
-            .addresses
-            .iter_mut_if(|row| is_named(row) && row.membership.is_none())
-        {
+        for row in self.state.addresses.iter_mut_if(|row| is_named(row) && row.membership.is_none()) {
             row.follows = leads.get(&row.address).copied();
         }
         self.assign_new_groups();
@@ -543,18 +486,14 @@ impl Engine {
     }
 
     fn remove_unlisted_agents(&mut self, tenant: &TenantId, site: &Site) {
-        let unlisted = self
-            .state
-            .agents
-            .keys_if(|(of, id), _| of == tenant && !site.agents.contains_key(id));
+        let unlisted = self.state.agents.keys_if(|(of, id), _| of == tenant && !site.agents.contains_key(id));
         for key in unlisted {
             // An agent in a call stays until it ends and leaves with the next change.
-            let idle = self.state.agents.get(&key).is_some_and(|agent| {
-                matches!(
-                    agent.activity,
-                    AgentActivity::Idle | AgentActivity::WrapUp(_)
-                )
-            });
+            let idle = self
+                .state
+                .agents
+                .get(&key)
+                .is_some_and(|agent| matches!(agent.activity, AgentActivity::Idle | AgentActivity::WrapUp(_)));
             if idle {
                 self.count_agent_time(&key);
                 self.leave_station(&key);
@@ -595,13 +534,7 @@ impl Engine {
         let key = (tenant.clone(), id.clone());
         let now = self.state.meta.now;
         let is_new = !self.state.agents.contains_key(&key);
-        if !is_new
-            && self
-                .state
-                .agents
-                .get(&key)
-                .is_some_and(|agent| agent.signed_in)
-        {
+        if !is_new && self.state.agents.get(&key).is_some_and(|agent| agent.signed_in) {
             // The agent is signed in: the station chosen at sign-in stays until sign-out.
             return;
         }
@@ -616,8 +549,8 @@ impl Engine {
     }
 
     fn site_registrations(&mut self, tenant: &TenantId, site: &Site) {
-        self.state.registrations.remove_if(|(of, extension), _| {
-            of == tenant && !site.extensions.contains_key(extension)
-        });
+        self.state
+            .registrations
+            .remove_if(|(of, extension), _| of == tenant && !site.extensions.contains_key(extension));
     }
 }

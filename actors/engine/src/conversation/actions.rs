@@ -3,17 +3,14 @@
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::conversation::keys::{self, AliasKind};
 use strowger_model::conversation::{
-    CloseReason, ConversationAction as Action, ConversationChange as Change, ConversationPhase,
-    ConversationReply, ConversationRow, Medium, MessageContent, MessageId, MessageSender,
-    MessageStatus, read,
+    CloseReason, ConversationAction as Action, ConversationChange as Change, ConversationPhase, ConversationReply,
+    ConversationRow, Medium, MessageContent, MessageId, MessageSender, MessageStatus, read,
 };
 use strowger_model::crm::case::{CaseChange, NewCase, read_case};
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::merge::canonical_id;
 use strowger_model::desktop::notes::AgentScriptPath;
-use strowger_model::ids::{
-    AgentId, CaseId, CustomerId, InteractionId, KindName, QueueName, TenantId,
-};
+use strowger_model::ids::{AgentId, CaseId, CustomerId, InteractionId, KindName, QueueName, TenantId};
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::ports::{Rows, Table};
@@ -36,79 +33,43 @@ impl Engine {
         let mut reply = self.message_reply(MessageId::default(), false);
         match change {
             // A connector may start before its node has applied the hold.
-            Change::Receive(strowger_model::conversation::InboundMessage {
-                account,
-                cursor: Some(_),
-                ..
-            })
+            Change::Receive(strowger_model::conversation::InboundMessage { account, cursor: Some(_), .. })
             | Change::Cursor(account, _)
-                if self
-                    .state
-                    .meta
-                    .restore_hold
-                    .covers_account(&tenant, &account) =>
+                if self.state.meta.restore_hold.covers_account(&tenant, &account) =>
             {
                 return Err(Rejection::Stale);
             }
-            Change::Receive(new) if new.routing.is_unrouted() => {
-                reply = self.receive_unrouted(rows, &tenant, &new)?
-            }
+            Change::Receive(new) if new.routing.is_unrouted() => reply = self.receive_unrouted(rows, &tenant, &new)?,
             Change::MailImport(account, new) => self.set_mail_import(&tenant, &account, *new)?,
             Change::Receive(mut new) => {
                 self.unsubscribe_sender(rows, &tenant, &mut new);
                 reply = self.receive_message(rows, &tenant, new)?;
             }
             Change::Start(new) => reply = self.start_conversation(rows, &tenant, new)?,
-            Change::Act { id, agent, action } => {
-                reply = self.act_on_conversation(rows, (tenant, id), agent, action)?
-            }
+            Change::Act { id, agent, action } => reply = self.act_on_conversation(rows, (tenant, id), agent, action)?,
             Change::Sms(change) => self.change_sms(rows, tenant, change)?,
             Change::Cursor(account, cursor) => {
                 let row = self.account_row(&tenant, &account);
                 (row.cursor, row.is_rewound) = (Some(cursor), false);
             }
-            Change::Claim {
-                account,
-                max,
-                lease_ms,
-                resend,
-            } => {
-                reply.claimed =
-                    self.claim_messages(rows, &(tenant, account), max, (lease_ms, resend))
+            Change::Claim { account, max, lease_ms, resend } => {
+                reply.claimed = self.claim_messages(rows, &(tenant, account), max, (lease_ms, resend))
             }
-            Change::Settle(account, id, result) => {
-                self.settle_message(rows, &(tenant, account), id, result)?
-            }
+            Change::Settle(account, id, result) => self.settle_message(rows, &(tenant, account), id, result)?,
             Change::Rejected(account, id, ids, failed) => {
                 self.record_rejected(rows, &(tenant, account), id, (ids, failed))?
             }
-            Change::Bounced(account, id, failed) => {
-                self.record_bounced(rows, &(tenant, account), id, failed)?
+            Change::Bounced(account, id, failed) => self.record_bounced(rows, &(tenant, account), id, failed)?,
+            Change::Receipt { account, part, error } => {
+                reply.message = self.record_receipt(rows, &(tenant, account), part, error).unwrap_or_default()
             }
-            Change::Receipt {
-                account,
-                part,
-                error,
-            } => {
-                reply.message = self
-                    .record_receipt(rows, &(tenant, account), part, error)
-                    .unwrap_or_default()
-            }
-            Change::Upload {
-                file,
-                conversation,
-                offset,
-                bytes,
-            } => {
-                reply.attachment =
-                    self.upload_attachment(rows, (file, conversation), offset, &bytes)?
+            Change::Upload { file, conversation, offset, bytes } => {
+                reply.attachment = self.upload_attachment(rows, (file, conversation), offset, &bytes)?
             }
             Change::ReserveUpload(bytes) => reply.attachment = self.reserve_upload(rows, bytes),
-            Change::CompleteUpload {
-                file,
-                conversation,
-                hash,
-            } => reply.attachment = self.complete_upload(rows, (file, conversation), hash)?,
+            Change::CompleteUpload { file, conversation, hash } => {
+                reply.attachment = self.complete_upload(rows, (file, conversation), hash)?
+            }
             Change::AbortUpload(id) => self.abort_upload(rows, id),
             Change::Presence(changes) => self.record_presence(rows, &tenant, changes),
         }
@@ -122,21 +83,14 @@ impl Engine {
         agent: Option<AgentId>,
         action: Action,
     ) -> Result<ConversationReply, Rejection> {
-        let row = self
-            .load_conversation(rows, id)
-            .filter(|row| row.tenant == tenant);
+        let row = self.load_conversation(rows, id).filter(|row| row.tenant == tenant);
         let mut row = row.ok_or_else(|| Rejection::NotFound(format!("interaction {id}")))?;
         if let Some(known) = repeated(rows, &row, agent.as_ref(), &action) {
             return Ok(self.message_reply(known, true));
         }
         check_phase(&row, &action)?;
         self.check_actor(&row, agent.as_ref(), &action)?;
-        if agent.is_some()
-            && matches!(
-                action,
-                Action::Close { .. } | Action::Pending | Action::Snooze(_)
-            )
-        {
+        if agent.is_some() && matches!(action, Action::Close { .. } | Action::Pending | Action::Snooze(_)) {
             self.check_bounce_seen(rows, &row)?;
         }
         let is_saved = !matches!(action, Action::Delete);
@@ -145,12 +99,7 @@ impl Engine {
         if let Some(key) = key.as_ref().filter(|_| row.is_live_chat()) {
             self.end_assumed_inbox(key);
         }
-        let key = key.filter(|key| {
-            self.state
-                .agents
-                .get(key)
-                .is_some_and(|agent| agent.inbox.missed > 0)
-        });
+        let key = key.filter(|key| self.state.agents.get(key).is_some_and(|agent| agent.inbox.missed > 0));
         if let Some(agent) = key.and_then(|key| self.state.agents.get_mut(&key)) {
             agent.inbox.mark_present();
         }
@@ -174,18 +123,12 @@ impl Engine {
                 self.activate_conversation(rows, row, agent);
             }
             Action::Decline => self.decline_conversation(row)?,
-            Action::Send {
-                sender,
-                content,
-                dedup,
-            } => self.send_reply(rows, row, (sender, content), dedup)?,
+            Action::Send { sender, content, dedup } => self.send_reply(rows, row, (sender, content), dedup)?,
             Action::Draft(content) => self.save_reply_draft(rows, row, &content)?,
             Action::ToQueue(queue) => self.transfer_conversation(rows, row, queue)?,
             Action::ToAgent(agent) => self.assign_conversation(rows, row, agent)?,
             Action::Link { customer, case } => self.link_conversation(rows, row, customer, case)?,
-            Action::Close { outcome, note } => {
-                self.resolve_conversation(rows, row, (outcome, note), agent)?
-            }
+            Action::Close { outcome, note } => self.resolve_conversation(rows, row, (outcome, note), agent)?,
             Action::Pending => self.park_conversation(row, None)?,
             Action::Snooze(until) => self.park_conversation(row, Some(until))?,
             Action::Resume => self.resume_conversation(rows, row, agent)?,
@@ -195,13 +138,9 @@ impl Engine {
             Action::Spam => self.mark_spam(rows, row, agent),
             Action::Script(name, answers) => self.answer_script(row, name, answers)?,
             Action::Leave => self.leave_conversation(rows, row),
-            Action::Rate(score @ 1..=5) if row.survey_pending => {
-                self.score_conversation(rows, row, score)
-            }
+            Action::Rate(score @ 1..=5) if row.survey_pending => self.score_conversation(rows, row, score),
             Action::Rate(_) => {
-                return Err(Rejection::Conflict(
-                    "a rating needs a pending survey and a score from 1 to 5".to_owned(),
-                ));
+                return Err(Rejection::Conflict("a rating needs a pending survey and a score from 1 to 5".to_owned()));
             }
             Action::Retry(seq) => self.resolve_problem(rows, row, seq, true)?,
             Action::Readdress { seq, replaces, to } => {
@@ -218,21 +157,14 @@ impl Engine {
         Ok(())
     }
 
-    fn check_actor(
-        &self,
-        row: &ConversationRow,
-        agent: Option<&AgentId>,
-        action: &Action,
-    ) -> Result<(), Rejection> {
+    fn check_actor(&self, row: &ConversationRow, agent: Option<&AgentId>, action: &Action) -> Result<(), Rejection> {
         let Some(agent) = agent else { return Ok(()) };
         let is_last = self.last_agent_of(row) == Some(agent);
         let was_last = row.closed().is_some() && is_last;
         let is_owner = row.closed().is_none() && row.owner_id() == Some(agent);
         let is_allowed = match action {
             Action::Accept | Action::Decline => row.assignee() == Some(agent),
-            Action::Retry(_) | Action::Readdress { .. } | Action::Dismiss(_) => {
-                is_owner || row.agents.contains(agent)
-            }
+            Action::Retry(_) | Action::Readdress { .. } | Action::Dismiss(_) => is_owner || row.agents.contains(agent),
             Action::Close { .. } | Action::Resume | Action::Assign(_) if was_last => true,
             Action::Spam => was_last || row.is_held_by(agent),
             // The merge checks both conversations.
@@ -244,11 +176,9 @@ impl Engine {
         };
         match is_allowed {
             true => Ok(()),
-            false => Err(Rejection::Conflict(format!(
-                "agent {agent} is not handling {}, which is {}",
-                row.id,
-                row.state()
-            ))),
+            false => {
+                Err(Rejection::Conflict(format!("agent {agent} is not handling {}, which is {}", row.id, row.state())))
+            }
         }
     }
 
@@ -256,11 +186,7 @@ impl Engine {
         let agent = offered_agent(row)?;
         self.count_queue_fact(row, Some(&agent), Fact::Missed);
         row.owner.take_if(|owner| owner.agent == agent);
-        self.conversation_event(
-            "interaction.missed",
-            row,
-            [("cause", Value::from("declined"))],
-        );
+        self.conversation_event("interaction.missed", row, [("cause", Value::from("declined"))]);
         self.skip_agent(row, agent);
         // Its maximum wait may have passed during the offer.
         self.state.batch.conversations.review.insert(row.id);
@@ -280,24 +206,17 @@ impl Engine {
         let is_note = matches!(sender, MessageSender::Note(_));
         match row.medium() {
             Medium::Fax if !is_note => {
-                return Err(Rejection::Conflict(
-                    "a fax cannot be answered with a text message".to_owned(),
-                ));
+                return Err(Rejection::Conflict("a fax cannot be answered with a text message".to_owned()));
             }
             Medium::Sms if !is_note && !content.attachments.is_empty() => {
-                return Err(Rejection::Conflict(
-                    "an SMS cannot have attachments".to_owned(),
-                ));
+                return Err(Rejection::Conflict("an SMS cannot have attachments".to_owned()));
             }
             Medium::Chat if !is_note && row.closed().is_some() => {
                 return Err(Rejection::Conflict(format!("{} is closed", row.id)));
             }
             _ => {}
         }
-        let holder = sender
-            .author()
-            .map(AgentId::from)
-            .filter(|agent| row.is_held_by(agent));
+        let holder = sender.author().map(AgentId::from).filter(|agent| row.is_held_by(agent));
         let sent = self.append_message(rows, row, sender, content)?;
         if let Some(key) = dedup {
             self.put_alias(rows, &reply_alias(row, &key), sent.id);
@@ -325,10 +244,7 @@ impl Engine {
         self.bind_attachments(rows, row, content)?;
         match content.is_blank() {
             true => self.discard_draft(rows, row),
-            false => {
-                self.writer(rows)
-                    .put(Table::ConversationDraft, &row.id.0.to_be_bytes(), content)
-            }
+            false => self.writer(rows).put(Table::ConversationDraft, &row.id.0.to_be_bytes(), content),
         }
         // The idle timeout must not close a conversation while its agent is typing.
         row.updated_at = self.state.meta.now;
@@ -341,10 +257,7 @@ impl Engine {
         row: &mut ConversationRow,
         queue: QueueName,
     ) -> Result<(), Rejection> {
-        if self
-            .queue_spec(&(row.tenant.clone(), queue.clone()))
-            .is_none()
-        {
+        if self.queue_spec(&(row.tenant.clone(), queue.clone())).is_none() {
             return Err(Rejection::NotFound(format!("queue {queue}")));
         }
         let from = row.agent.clone().filter(|_| row.is_active());
@@ -382,8 +295,7 @@ impl Engine {
             .and_then(|site| site.agents.get(&id))
             .map_or(0, |spec| spec.capacity_for(row.medium()));
         let is_available = self.state.agents.get(&key).is_some_and(|agent| {
-            agent.inbox.load(row.medium()) < capacity
-                && (!row.is_blocking() || self.takes_conversations(agent))
+            agent.inbox.load(row.medium()) < capacity && (!row.is_blocking() || self.takes_conversations(agent))
         });
         if !is_available && row.assignee() != Some(&id) {
             if can_wait {
@@ -401,9 +313,7 @@ impl Engine {
 
     fn note_conversation_transfer(&mut self, row: &mut ConversationRow, to: String) {
         if row.is_active() {
-            self.count_conversation(row, row.agent.as_ref(), |tally| {
-                tally.record(Fact::Transferred)
-            });
+            self.count_conversation(row, row.agent.as_ref(), |tally| tally.record(Fact::Transferred));
         }
         // The next agent owes a reply, so the idle timeout must not close it.
         row.unanswered_since.get_or_insert(self.state.meta.now);
@@ -448,25 +358,17 @@ impl Engine {
         check_text("the note", &note, limits::NOTE_BYTES)?;
         let site = self.site(&row.tenant).cloned().ok_or(Rejection::Stale)?;
         let client = site.client_of_queue(&row.queue);
-        let is_forced = site
-            .queues
-            .get(&row.queue)
-            .is_some_and(|spec| spec.outcome == OutcomeRule::Forced);
+        let is_forced = site.queues.get(&row.queue).is_some_and(|spec| spec.outcome == OutcomeRule::Forced);
         if let Some(name) = &outcome {
             self.check_outcome_exists(&row.tenant, client, name)?;
         } else if agent.is_some() && is_forced && site.outcomes_for(client).next().is_some() {
-            return Err(Rejection::Conflict(format!(
-                "queue {} requires an outcome",
-                row.queue
-            )));
+            return Err(Rejection::Conflict(format!("queue {} requires an outcome", row.queue)));
         }
         if !note.is_empty() {
             row.note = note;
         }
-        if let Some(kind) = outcome
-            .as_ref()
-            .and_then(|name| site.outcome_case(client, name))
-            .filter(|_| row.case.is_none())
+        if let Some(kind) =
+            outcome.as_ref().and_then(|name| site.outcome_case(client, name)).filter(|_| row.case.is_none())
         {
             self.open_conversation_case(rows, row, kind.clone())?;
         }
@@ -474,20 +376,12 @@ impl Engine {
             self.take_up_conversation(rows, row, owner.clone());
         }
         if let Some(question) = self.survey_question(row) {
-            row.survey_pending = self
-                .append_message(
-                    rows,
-                    row,
-                    MessageSender::Automatic,
-                    MessageContent::text(question),
-                )
-                .is_ok();
+            row.survey_pending =
+                self.append_message(rows, row, MessageSender::Automatic, MessageContent::text(question)).is_ok();
             row.survey_sent = row.survey_pending && self.has_level(3);
         }
         // The idle timeout may have been faster than the agent's wrap-up.
-        let reason = row
-            .closed()
-            .map_or(CloseReason::Resolved, |(_, reason)| reason);
+        let reason = row.closed().map_or(CloseReason::Resolved, |(_, reason)| reason);
         self.close_conversation(rows, row, reason, outcome);
         Ok(())
     }
@@ -499,10 +393,7 @@ impl Engine {
             && row.score.is_none()
             && !row.survey_pending
             && !row.survey_sent;
-        self.account_spec(&row.tenant, &row.account)
-            .filter(|_| is_due)?
-            .survey
-            .clone()
+        self.account_spec(&row.tenant, &row.account).filter(|_| is_due)?.survey.clone()
     }
 
     fn open_conversation_case(
@@ -514,22 +405,14 @@ impl Engine {
         let subject = row.subject.replace(char::is_control, " ");
         let new = NewCase {
             subject: subject[..subject.floor_char_boundary(limits::CASE_SUBJECT_BYTES)].to_owned(),
-            customer: row
-                .customer
-                .clone()
-                .filter(|id| read_customer(rows, &row.tenant, id).is_some()),
-            client: self
-                .site(&row.tenant)
-                .and_then(|site| site.client_of_queue(&row.queue))
-                .cloned(),
+            customer: row.customer.clone().filter(|id| read_customer(rows, &row.tenant, id).is_some()),
+            client: self.site(&row.tenant).and_then(|site| site.client_of_queue(&row.queue)).cloned(),
             number: read::phone_number(&row.party.address),
             note: row.note.clone(),
             agent: row.agent.clone(),
             ..NewCase::new(kind)
         };
-        if let Reply::Case { id, .. } =
-            self.change_case(rows, &row.tenant, CaseChange::Open(new))?
-        {
+        if let Reply::Case { id, .. } = self.change_case(rows, &row.tenant, CaseChange::Open(new))? {
             (row.case, row.opened_case) = (Some(id), true);
         }
         Ok(())
@@ -553,23 +436,15 @@ impl Engine {
         retry: bool,
     ) -> Result<(), Rejection> {
         let (id, now) = (message_id(row.id, seq), self.state.meta.now);
-        let message =
-            read::message(rows, id).ok_or_else(|| Rejection::NotFound(format!("message {id}")))?;
+        let message = read::message(rows, id).ok_or_else(|| Rejection::NotFound(format!("message {id}")))?;
         let resend = match message.status {
-            MessageStatus::Failed | MessageStatus::Unknown
-                if retry && !row.medium().has_outbox() =>
-            {
-                return Err(Rejection::Conflict(format!(
-                    "message {id} cannot be retried; send it again"
-                )));
+            MessageStatus::Failed | MessageStatus::Unknown if retry && !row.medium().has_outbox() => {
+                return Err(Rejection::Conflict(format!("message {id} cannot be retried; send it again")));
             }
             MessageStatus::Failed | MessageStatus::Unknown => retry,
             MessageStatus::SetAside => false,
             status => {
-                return Err(Rejection::Conflict(format!(
-                    "message {id} is {}",
-                    status.as_str()
-                )));
+                return Err(Rejection::Conflict(format!("message {id} is {}", status.as_str())));
             }
         };
         if resend {
@@ -585,19 +460,13 @@ impl Engine {
         self.update_message(rows, row, message, |message| {
             message.dismissed = !resend;
             if resend {
-                (message.status, message.due, message.attempts) =
-                    (MessageStatus::Queued, Some(now), 0);
+                (message.status, message.due, message.attempts) = (MessageStatus::Queued, Some(now), 0);
             }
         });
         Ok(())
     }
 
-    fn answer_script(
-        &self,
-        row: &mut ConversationRow,
-        name: String,
-        answers: Vec<String>,
-    ) -> Result<(), Rejection> {
+    fn answer_script(&self, row: &mut ConversationRow, name: String, answers: Vec<String>) -> Result<(), Rejection> {
         if row.closed().is_some() {
             return Err(Rejection::Conflict(format!("{} is closed", row.id)));
         }
@@ -615,20 +484,11 @@ impl Engine {
 }
 
 fn reply_alias(row: &ConversationRow, key: &str) -> Vec<u8> {
-    keys::alias(
-        AliasKind::Outbound,
-        (&row.tenant, &row.account, &row.id.to_string()),
-        key,
-    )
+    keys::alias(AliasKind::Outbound, (&row.tenant, &row.account, &row.id.to_string()), key)
 }
 
 /// Recognises the retry of an operation whose response was lost.
-fn repeated(
-    rows: &dyn Rows,
-    row: &ConversationRow,
-    agent: Option<&AgentId>,
-    action: &Action,
-) -> Option<MessageId> {
+fn repeated(rows: &dyn Rows, row: &ConversationRow, agent: Option<&AgentId>, action: &Action) -> Option<MessageId> {
     let is_own = agent.is_none_or(|agent| row.agent.as_ref() == Some(agent));
     let is_done = match action {
         Action::Send { dedup, .. } => {
@@ -637,12 +497,9 @@ fn repeated(
         Action::Accept => is_own && row.is_active(),
         Action::Assign(to) if row.is_parked() => row.owner_id() == Some(to),
         Action::ToAgent(to) | Action::Assign(to) => {
-            row.is_active() && row.agent.as_ref() == Some(to)
-                || row.is_assigned() && row.owner_id() == Some(to)
+            row.is_active() && row.agent.as_ref() == Some(to) || row.is_assigned() && row.owner_id() == Some(to)
         }
-        Action::ToQueue(to) => {
-            row.queue_entry().is_some() && row.queue == *to && row.owner.is_none()
-        }
+        Action::ToQueue(to) => row.queue_entry().is_some() && row.queue == *to && row.owner.is_none(),
         Action::Snooze(until) => row.snoozed_until() == Some(*until),
         Action::Resume => is_own && row.is_active() || agent.is_none() && is_queued(row),
         Action::Merge(into) => row.merged_into == Some(*into),
@@ -665,38 +522,20 @@ fn has_unrelated_draft(rows: &dyn Rows, row: &ConversationRow, sent: &MessageCon
         return false;
     };
     let parent = draft.envelope.parent.and_then(|id| read::message(rows, id));
-    let is_side =
-        draft.envelope.is_forward || parent.is_some_and(|one| one.content.envelope.is_side);
+    let is_side = draft.envelope.is_forward || parent.is_some_and(|one| one.content.envelope.is_side);
     is_side != (sent.envelope.is_forward || sent.envelope.is_side)
 }
 
 fn is_queued(row: &ConversationRow) -> bool {
-    matches!(
-        row.phase,
-        ConversationPhase::Deferred | ConversationPhase::Waiting(_)
-    )
+    matches!(row.phase, ConversationPhase::Deferred | ConversationPhase::Waiting(_))
 }
 
 fn check_phase(row: &ConversationRow, action: &Action) -> Result<(), Rejection> {
     if let Some(target) = row.merged_into.filter(|_| *action != Action::Delete) {
-        return Err(Rejection::Conflict(format!(
-            "{} was merged into {target}; continue there",
-            row.id
-        )));
+        return Err(Rejection::Conflict(format!("{} was merged into {target}; continue there", row.id)));
     }
-    if matches!(
-        action,
-        Action::Close {
-            outcome: Some(_),
-            ..
-        }
-    ) && row.closed().is_some()
-        && row.outcome.is_some()
-    {
-        return Err(Rejection::Conflict(format!(
-            "{} is closed and already has an outcome",
-            row.id
-        )));
+    if matches!(action, Action::Close { outcome: Some(_), .. }) && row.closed().is_some() && row.outcome.is_some() {
+        return Err(Rejection::Conflict(format!("{} is closed and already has an outcome", row.id)));
     }
     Ok(())
 }

@@ -2,8 +2,7 @@
 
 use strowger_model::command::Rejection;
 use strowger_model::conversation::{
-    ConversationRow, MailEnvelope, Medium, MessageContent, MessageSender, is_same_address,
-    participants, read,
+    ConversationRow, MailEnvelope, Medium, MessageContent, MessageSender, is_same_address, participants, read,
 };
 use strowger_model::ports::Rows;
 
@@ -18,9 +17,7 @@ impl Engine {
         sender: &MessageSender,
         content: &mut MessageContent,
     ) -> Result<(), Rejection> {
-        let site = self
-            .site(&row.tenant)
-            .filter(|_| self.has_level(3) && row.medium() == Medium::Email);
+        let site = self.site(&row.tenant).filter(|_| self.has_level(3) && row.medium() == Medium::Email);
         let (MessageSender::Agent(author), Some(site), Some(spec)) =
             (sender, site, self.account_spec(&row.tenant, &row.account))
         else {
@@ -60,25 +57,18 @@ impl Engine {
         }
         envelope.parent = Some(parent.id);
         if envelope.is_forward {
-            content
-                .attachments
-                .retain(|file| !parent.content.attachments.contains(file));
+            content.attachments.retain(|file| !parent.content.attachments.contains(file));
             content.attachments.extend(parent.content.attachments);
         }
         content.check().map_err(Rejection::Conflict)
     }
 
     /// A copy to the account itself would come back as a new message.
-    pub(crate) fn check_recipients(
-        &self,
-        row: &ConversationRow,
-        envelope: &MailEnvelope,
-    ) -> Result<(), Rejection> {
+    pub(crate) fn check_recipients(&self, row: &ConversationRow, envelope: &MailEnvelope) -> Result<(), Rejection> {
         let spec = self.account_spec(&row.tenant, &row.account);
-        let own = envelope.recipients().find(|one| {
-            !is_same_address(one, &row.party.address)
-                && spec.is_some_and(|spec| spec.email.receives(one))
-        });
+        let own = envelope
+            .recipients()
+            .find(|one| !is_same_address(one, &row.party.address) && spec.is_some_and(|spec| spec.email.receives(one)));
         match own {
             Some(own) => Err(Rejection::Conflict(format!(
                 "{own} is an address of {} itself; remove it from the recipients",

@@ -18,9 +18,7 @@ impl Engine {
         row: &mut ConversationRow,
         agent: AgentId,
     ) -> Result<(), Rejection> {
-        let spec = self
-            .site(&row.tenant)
-            .and_then(|site| site.agents.get(&agent));
+        let spec = self.site(&row.tenant).and_then(|site| site.agents.get(&agent));
         let spec = spec.ok_or_else(|| Rejection::NotFound(format!("agent {agent}")))?;
         if spec.capacity_for(row.medium()) == 0 {
             return Err(Rejection::Conflict(format!(
@@ -30,9 +28,7 @@ impl Engine {
         }
         row.owner = self.ownership_for(row, &agent);
         if row.is_active() {
-            self.count_conversation(row, row.agent.as_ref(), |tally| {
-                tally.record(Fact::Transferred)
-            });
+            self.count_conversation(row, row.agent.as_ref(), |tally| tally.record(Fact::Transferred));
         }
         let to = Value::from(format!("agent:{agent}"));
         self.conversation_event("interaction.transferred", row, [("to", to)]);
@@ -43,20 +39,13 @@ impl Engine {
         row.unanswered_since.get_or_insert(self.state.meta.now);
         let hold_ms = self.conversation_settings(row).assign_ms;
         let presence = self.lane_presence(&(row.tenant.clone(), agent.clone()), row.medium());
-        if presence.is_some_and(|presence| presence.ready.is_some())
-            || row.assignee() == Some(&agent)
-        {
+        if presence.is_some_and(|presence| presence.ready.is_some()) || row.assignee() == Some(&agent) {
             self.take_up_conversation(rows, row, agent);
         } else if let ConversationPhase::Waiting(visit) = &mut row.phase {
             visit.offers.clear();
             visit.passed_over.clear();
             visit.preferred = Some(agent);
-            visit.meant_until = Some(
-                self.state
-                    .meta
-                    .now
-                    .plus(hold_ms.unwrap_or(limits::ASSIGNMENT_MS)),
-            );
+            visit.meant_until = Some(self.state.meta.now.plus(hold_ms.unwrap_or(limits::ASSIGNMENT_MS)));
         } else {
             self.requeue_conversation(rows, row);
         }
@@ -64,12 +53,7 @@ impl Engine {
     }
 
     /// Gives a conversation to an agent without an offer. One that has never been in its queue counts there now.
-    pub(crate) fn take_up_conversation(
-        &mut self,
-        rows: &dyn Rows,
-        row: &mut ConversationRow,
-        agent: AgentId,
-    ) {
+    pub(crate) fn take_up_conversation(&mut self, rows: &dyn Rows, row: &mut ConversationRow, agent: AgentId) {
         self.backfill_counts(row);
         if self.has_level(3) && row.counts.queues.is_empty() {
             self.count_queue_entry(row);
@@ -86,10 +70,7 @@ impl Engine {
         row: &mut ConversationRow,
         agent: Option<&AgentId>,
     ) -> Result<(), Rejection> {
-        if matches!(
-            row.closed(),
-            Some((_, CloseReason::Spam | CloseReason::SetAside))
-        ) {
+        if matches!(row.closed(), Some((_, CloseReason::Spam | CloseReason::SetAside))) {
             row.unanswered_since = Some(self.state.meta.now);
         }
         let Some(agent) = agent else {
@@ -98,11 +79,7 @@ impl Engine {
         };
         let key = (row.tenant.clone(), agent.clone());
         self.check_signed_in(&key)?;
-        let load = self
-            .state
-            .agents
-            .get(&key)
-            .map_or(0, |one| one.inbox.load(row.medium()));
+        let load = self.state.agents.get(&key).map_or(0, |one| one.inbox.load(row.medium()));
         if load >= usize::from(limits::CAPACITY_MAX) {
             return Err(Rejection::Conflict(format!(
                 "agent {agent} has {load} active conversations; close some first"
@@ -113,12 +90,7 @@ impl Engine {
         Ok(())
     }
 
-    pub(crate) fn mark_spam(
-        &mut self,
-        rows: &mut dyn Rows,
-        row: &mut ConversationRow,
-        agent: Option<&AgentId>,
-    ) {
+    pub(crate) fn mark_spam(&mut self, rows: &mut dyn Rows, row: &mut ConversationRow, agent: Option<&AgentId>) {
         // An agent who was only offered it must still see it, to undo this.
         if let Some(agent) = agent {
             row.agents.insert(agent.clone());

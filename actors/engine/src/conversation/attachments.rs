@@ -1,9 +1,7 @@
 //! Attachments are uploaded before the message that names them, and belong to one conversation.
 
 use strowger_model::command::Rejection;
-use strowger_model::conversation::{
-    Attachment, AttachmentRow, ConversationRow, MessageContent, keys, read,
-};
+use strowger_model::conversation::{Attachment, AttachmentRow, ConversationRow, MessageContent, keys, read};
 use strowger_model::ids::{AttachmentId, BlobId, InteractionId};
 use strowger_model::limits;
 use strowger_model::ports::{Rows, Table};
@@ -16,11 +14,7 @@ impl Engine {
     pub(crate) fn reserve_upload(&mut self, rows: &mut dyn Rows, bytes: u64) -> AttachmentId {
         let id = AttachmentId(self.mint_id());
         let reserved = AttachmentRow {
-            file: Attachment {
-                id,
-                bytes,
-                ..Attachment::default()
-            },
+            file: Attachment { id, bytes, ..Attachment::default() },
             stored: 0,
             at: self.state.meta.now,
             uploader: self.state.batch.author.clone(),
@@ -29,11 +23,7 @@ impl Engine {
         };
         let mut writer = self.writer(rows);
         writer.put(Table::Attachment, &id.0.to_be_bytes(), &reserved);
-        writer.put_bytes(
-            Table::ConversationIndex,
-            &keys::attachment_entry(None, id),
-            Vec::new(),
-        );
+        writer.put_bytes(Table::ConversationIndex, &keys::attachment_entry(None, id), Vec::new());
         id
     }
 
@@ -44,20 +34,12 @@ impl Engine {
         hash: BlobId,
     ) -> Result<AttachmentId, Rejection> {
         let id = file.id;
-        let reserved = self
-            .upload_reservation(rows, id)
-            .filter(|row| row.file.bytes == file.bytes);
-        let mut stored = AttachmentRow {
-            stored: file.bytes,
-            file,
-            hash: Some(hash),
-            ..reserved.ok_or(Rejection::Stale)?
-        };
+        let reserved = self.upload_reservation(rows, id).filter(|row| row.file.bytes == file.bytes);
+        let mut stored =
+            AttachmentRow { stored: file.bytes, file, hash: Some(hash), ..reserved.ok_or(Rejection::Stale)? };
         match conversation {
             Some(conversation) => self.bind_upload(rows, conversation, &mut stored)?,
-            None => self
-                .writer(rows)
-                .put(Table::Attachment, &id.0.to_be_bytes(), &stored),
+            None => self.writer(rows).put(Table::Attachment, &id.0.to_be_bytes(), &stored),
         }
         self.state.batch.wakes.push(Wake::Attachment(id));
         Ok(id)
@@ -70,8 +52,7 @@ impl Engine {
     }
 
     fn upload_reservation(&self, rows: &dyn Rows, id: AttachmentId) -> Option<AttachmentRow> {
-        read::attachment(rows, id)
-            .filter(|row| row.is_reserved() && row.uploader == self.state.batch.author)
+        read::attachment(rows, id).filter(|row| row.is_reserved() && row.uploader == self.state.batch.author)
     }
 
     pub(crate) fn upload_attachment(
@@ -92,13 +73,9 @@ impl Engine {
                 hash: None,
             }
         } else {
-            read::attachment(rows, file.id)
-                .ok_or_else(|| Rejection::NotFound(format!("attachment {}", file.id)))?
+            read::attachment(rows, file.id).ok_or_else(|| Rejection::NotFound(format!("attachment {}", file.id)))?
         };
-        let (id, expected) = (
-            stored.file.id,
-            (stored.file.bytes - stored.stored).min(limits::UPLOAD_BYTES as u64),
-        );
+        let (id, expected) = (stored.file.id, (stored.file.bytes - stored.stored).min(limits::UPLOAD_BYTES as u64));
         if offset != stored.stored || bytes.len() as u64 != expected {
             return Err(Rejection::Stale);
         }
@@ -108,20 +85,9 @@ impl Engine {
         }
         let mut writer = self.writer(rows);
         writer.put(Table::Attachment, &id.0.to_be_bytes(), &stored);
-        writer.put_bytes(
-            Table::ConversationIndex,
-            &keys::attachment_entry(stored.conversation, id),
-            Vec::new(),
-        );
-        for (offset, chunk) in (offset..)
-            .step_by(limits::CHUNK_BYTES)
-            .zip(bytes.chunks(limits::CHUNK_BYTES))
-        {
-            writer.put_bytes(
-                Table::AttachmentChunk,
-                &keys::chunk(id, offset),
-                chunk.to_vec(),
-            );
+        writer.put_bytes(Table::ConversationIndex, &keys::attachment_entry(stored.conversation, id), Vec::new());
+        for (offset, chunk) in (offset..).step_by(limits::CHUNK_BYTES).zip(bytes.chunks(limits::CHUNK_BYTES)) {
+            writer.put_bytes(Table::AttachmentChunk, &keys::chunk(id, offset), chunk.to_vec());
         }
         Ok(id)
     }
@@ -136,15 +102,10 @@ impl Engine {
         let mut unbound = Vec::new();
         for file in content.files() {
             let stored = read::attachment(rows, file.id).filter(|stored| {
-                let is_own = stored
-                    .conversation
-                    .map_or(stored.uploader == self.state.batch.author, |id| {
-                        id == row.id
-                    });
+                let is_own = stored.conversation.map_or(stored.uploader == self.state.batch.author, |id| id == row.id);
                 is_own && stored.file == *file && stored.stored == file.bytes
             });
-            let stored =
-                stored.ok_or_else(|| Rejection::NotFound(format!("attachment {}", file.id)))?;
+            let stored = stored.ok_or_else(|| Rejection::NotFound(format!("attachment {}", file.id)))?;
             if stored.conversation.is_none() && !unbound.contains(&stored) {
                 unbound.push(stored);
             }
@@ -163,20 +124,14 @@ impl Engine {
         stored: &mut AttachmentRow,
     ) -> Result<(), Rejection> {
         let row = self.load_conversation(rows, conversation);
-        let mut row =
-            row.ok_or_else(|| Rejection::NotFound(format!("interaction {conversation}")))?;
+        let mut row = row.ok_or_else(|| Rejection::NotFound(format!("interaction {conversation}")))?;
         check_total(&row, stored.file.bytes)?;
         self.bind_attachment(rows, &mut row, stored);
         self.save_conversation(rows, row);
         Ok(())
     }
 
-    fn bind_attachment(
-        &mut self,
-        rows: &mut dyn Rows,
-        row: &mut ConversationRow,
-        stored: &mut AttachmentRow,
-    ) {
+    fn bind_attachment(&mut self, rows: &mut dyn Rows, row: &mut ConversationRow, stored: &mut AttachmentRow) {
         let id = stored.file.id;
         stored.conversation = Some(row.id);
         row.attachment_bytes += stored.file.bytes;
@@ -184,11 +139,7 @@ impl Engine {
         let mut writer = self.writer(rows);
         writer.put(Table::Attachment, &id.0.to_be_bytes(), &*stored);
         writer.delete(Table::ConversationIndex, &keys::attachment_entry(None, id));
-        writer.put_bytes(
-            Table::ConversationIndex,
-            &keys::attachment_entry(Some(row.id), id),
-            Vec::new(),
-        );
+        writer.put_bytes(Table::ConversationIndex, &keys::attachment_entry(Some(row.id), id), Vec::new());
     }
 
     pub(crate) fn discard_uploads(&mut self, rows: &mut dyn Rows, content: &MessageContent) {
@@ -205,10 +156,7 @@ impl Engine {
     pub(crate) fn delete_attachment(&mut self, rows: &mut dyn Rows, stored: &AttachmentRow) {
         let (id, mut writer) = (stored.file.id, self.writer(rows));
         writer.delete(Table::Attachment, &id.0.to_be_bytes());
-        writer.delete(
-            Table::ConversationIndex,
-            &keys::attachment_entry(stored.conversation, id),
-        );
+        writer.delete(Table::ConversationIndex, &keys::attachment_entry(stored.conversation, id));
         if stored.hash.is_some() || stored.is_reserved() {
             writer.wakes.push(Wake::Attachment(id));
             return;

@@ -16,11 +16,7 @@ impl Engine {
     /// Infers what was counted of a conversation that began below level 3. Call it before the phase changes.
     pub(crate) fn backfill_counts(&self, row: &mut ConversationRow) {
         let counts = &row.counts;
-        if !self.has_level(3)
-            || counts.is_accepted
-            || counts.is_revisit
-            || !counts.queues.is_empty()
-        {
+        if !self.has_level(3) || counts.is_accepted || counts.is_revisit || !counts.queues.is_empty() {
             return;
         }
         let is_accepted = row.is_active() || row.handle_ms > 0;
@@ -47,20 +43,13 @@ impl Engine {
     }
 
     /// Counts a fact of the current queue entry. A revisit counts only for an agent who is new to the conversation.
-    pub(crate) fn count_queue_fact(
-        &mut self,
-        row: &mut ConversationRow,
-        agent: Option<&AgentId>,
-        fact: Fact,
-    ) {
+    pub(crate) fn count_queue_fact(&mut self, row: &mut ConversationRow, agent: Option<&AgentId>, fact: Fact) {
         let subjects = if !row.counts.is_revisit {
             self.count_conversation(row, agent, |tally| tally.record(fact));
             self.subjects_with_shares(row, agent)
         } else if let Some(agent) = agent.filter(|agent| !row.agents.contains(*agent)) {
             let subject = Subject::ChannelAgent(row.medium(), agent.clone());
-            self.count_with((row.tenant.clone(), subject.clone()), |tally| {
-                tally.record(fact)
-            });
+            self.count_with((row.tenant.clone(), subject.clone()), |tally| tally.record(fact));
             vec![subject]
         } else {
             return;
@@ -68,30 +57,18 @@ impl Engine {
         // Offers to agents are unbounded, and are never retracted.
         if self.has_level(3) && !matches!(fact, Fact::Offered | Fact::Missed) {
             let now = self.state.meta.now.0;
-            row.counts
-                .facts
-                .extend(subjects.into_iter().map(|subject| (now, subject, fact)));
+            row.counts.facts.extend(subjects.into_iter().map(|subject| (now, subject, fact)));
         }
     }
 
-    pub(crate) fn count_closing(
-        &mut self,
-        row: &mut ConversationRow,
-        reason: CloseReason,
-        outcome: Option<&str>,
-    ) {
+    pub(crate) fn count_closing(&mut self, row: &mut ConversationRow, reason: CloseReason, outcome: Option<&str>) {
         let was_worked = row.is_active() || row.counts.is_accepted;
         let agent = row.agent.clone().filter(|_| was_worked);
-        let is_void = matches!(
-            reason,
-            CloseReason::Spam | CloseReason::Merged | CloseReason::Abandoned
-        );
+        let is_void = matches!(reason, CloseReason::Spam | CloseReason::Merged | CloseReason::Abandoned);
         if agent.is_some() && !is_void && !row.counts.is_handled {
             row.counts.is_handled = self.has_level(3);
             let subjects = self.subjects_with_shares(row, agent.as_ref());
-            row.counts.handled = self
-                .has_level(3)
-                .then_some((self.state.meta.now.0, subjects));
+            row.counts.handled = self.has_level(3).then_some((self.state.meta.now.0, subjects));
             self.count_conversation(row, agent.as_ref(), |tally| tally.handled += 1);
         }
         let is_repeated = self.has_level(3) && outcome == row.outcome.as_deref();
@@ -119,11 +96,7 @@ impl Engine {
     }
 
     /// Leaves `target` with the counts of one conversation: the older one that has been taken up, or else its own.
-    pub(crate) fn merge_counts(
-        &mut self,
-        source: &mut ConversationRow,
-        target: &mut ConversationRow,
-    ) {
+    pub(crate) fn merge_counts(&mut self, source: &mut ConversationRow, target: &mut ConversationRow) {
         self.backfill_counts(source);
         self.backfill_counts(target);
         let is_taken_up = |row: &ConversationRow| {
@@ -140,8 +113,7 @@ impl Engine {
             target.counts.queues.insert(target.queue.clone());
         }
         if target.outcome.is_none() {
-            (target.outcome, target.counts.outcome) =
-                (source.outcome.take(), source.counts.outcome.take());
+            (target.outcome, target.counts.outcome) = (source.outcome.take(), source.counts.outcome.take());
         }
         self.retract_outcome(source);
 
@@ -164,9 +136,7 @@ impl Engine {
                 row.counts.facts.push((at, subject, fact));
                 continue;
             }
-            self.retract_count((row.tenant.clone(), subject), TimeMs(at), |tally| {
-                tally.record(fact)
-            });
+            self.retract_count((row.tenant.clone(), subject), TimeMs(at), |tally| tally.record(fact));
             if fact == Fact::Entered {
                 row.counts.queues.clear();
             }
@@ -176,9 +146,7 @@ impl Engine {
 
     fn retract_handled(&mut self, tenant: &TenantId, (at, subjects): (u64, Vec<Subject>)) {
         for subject in subjects {
-            self.retract_count((tenant.clone(), subject), TimeMs(at), |tally| {
-                tally.handled += 1
-            });
+            self.retract_count((tenant.clone(), subject), TimeMs(at), |tally| tally.handled += 1);
         }
     }
 
@@ -202,14 +170,10 @@ impl Engine {
     /// The time since the customer wrote, without closed hours, ms.
     pub(crate) fn first_response_time(&self, row: &ConversationRow, since: TimeMs) -> u64 {
         let now = self.state.meta.now;
-        let closed_ms = row
-            .counts
-            .closed_baseline
-            .as_ref()
-            .and_then(|(name, baseline)| {
-                let hours = self.state.hours.get(&(row.tenant.clone(), name.clone()))?;
-                hours.closed.total_at(now).checked_sub(*baseline)
-            });
+        let closed_ms = row.counts.closed_baseline.as_ref().and_then(|(name, baseline)| {
+            let hours = self.state.hours.get(&(row.tenant.clone(), name.clone()))?;
+            hours.closed.total_at(now).checked_sub(*baseline)
+        });
         now.since(since).saturating_sub(closed_ms.unwrap_or(0))
     }
 }

@@ -9,9 +9,8 @@ use strowger_model::conversation::keys::{self, AliasKind};
 use strowger_model::conversation::participants::SenderRole;
 use strowger_model::conversation::read::resolve_alias;
 use strowger_model::conversation::{
-    CloseReason, ConversationParty, ConversationPhase, ConversationReply, ConversationRow,
-    InboundMessage, InboundRouting, Medium, Message, MessageContent, MessageSender, MessageStatus,
-    OutboundMessage,
+    CloseReason, ConversationParty, ConversationPhase, ConversationReply, ConversationRow, InboundMessage,
+    InboundRouting, Medium, Message, MessageContent, MessageSender, MessageStatus, OutboundMessage,
 };
 use strowger_model::crm::Direction;
 use strowger_model::ids::{AccountId, AgentId, InteractionId, QueueName, TenantId};
@@ -30,15 +29,9 @@ impl Engine {
         mut new: InboundMessage,
     ) -> Result<ConversationReply, Rejection> {
         let (account, cursor) = (new.account.clone(), new.cursor.take());
-        let dedup = new.dedup.as_ref().map(|id| {
-            keys::alias(
-                AliasKind::Inbound,
-                (tenant, &account, &new.from.address),
-                id,
-            )
-        });
-        let reply = if let Some(known) = dedup.as_ref().and_then(|alias| resolve_alias(rows, alias))
-        {
+        let dedup =
+            new.dedup.as_ref().map(|id| keys::alias(AliasKind::Inbound, (tenant, &account, &new.from.address), id));
+        let reply = if let Some(known) = dedup.as_ref().and_then(|alias| resolve_alias(rows, alias)) {
             self.discard_uploads(rows, &new.content);
             self.message_reply(known, true)
         } else {
@@ -61,16 +54,10 @@ impl Engine {
             Some(found) => found,
             None => {
                 let heading = (new.from.clone(), take(&mut new.subject));
-                (
-                    self.new_conversation(tenant, &new.account, new.queue.take(), heading)?,
-                    SenderRole::Customer,
-                )
+                (self.new_conversation(tenant, &new.account, new.queue.take(), heading)?, SenderRole::Customer)
             }
         };
-        let (is_new, answer) = (
-            row.messages == 0,
-            self.survey_answer(rows, (&row, role), &new.content),
-        );
+        let (is_new, answer) = (row.messages == 0, self.survey_answer(rows, (&row, role), &new.content));
         let needs_agent = matches!(new.routing, InboundRouting::Queue | InboundRouting::Offline)
             && answer.is_none_or(|answer| answer.says_more);
         let opens = needs_agent && (is_new || row.closed().is_some());
@@ -83,16 +70,8 @@ impl Engine {
         }
         self.attribute_inbound((&row, role), &mut new);
         let threads = self.thread_aliases(rows, tenant, &new);
-        let message = self.append_inbound(
-            rows,
-            &mut row,
-            take(&mut new.content),
-            is_new && needs_agent,
-        )?;
-        let (id, party) = (
-            message.id,
-            (tenant, &new.account, new.from.address.as_str()),
-        );
+        let message = self.append_inbound(rows, &mut row, take(&mut new.content), is_new && needs_agent)?;
+        let (id, party) = (message.id, (tenant, &new.account, new.from.address.as_str()));
         let mut aliases: Vec<Vec<u8>> = dedup.into_iter().collect();
         if is_new {
             row.priority = new.priority;
@@ -134,11 +113,7 @@ impl Engine {
         content: MessageContent,
         needs_context: bool,
     ) -> Result<Message, Rejection> {
-        let texts = if needs_context {
-            self.unanswered_texts(rows, row)
-        } else {
-            Vec::new()
-        };
+        let texts = if needs_context { self.unanswered_texts(rows, row) } else { Vec::new() };
         // They are written once the message can no longer be refused.
         row.messages += u32::try_from(texts.len()).unwrap_or(0);
         let message = self.append_message(rows, row, MessageSender::Customer, content)?;
@@ -147,29 +122,16 @@ impl Engine {
     }
 
     /// Routes a conversation after an inbound message, and acknowledges a new one.
-    fn request_agent(
-        &mut self,
-        rows: &mut dyn Rows,
-        row: &mut ConversationRow,
-        new: &InboundMessage,
-        is_new: bool,
-    ) {
+    fn request_agent(&mut self, rows: &mut dyn Rows, row: &mut ConversationRow, new: &InboundMessage, is_new: bool) {
         row.unanswered_since.get_or_insert(self.state.meta.now);
         row.customer_left = false;
         row.offline |= new.routing == InboundRouting::Offline;
         row.blocks_calls &= !row.offline;
         self.route_inbound(rows, row, is_new);
-        let spec = self
-            .account_spec(&row.tenant, &row.account)
-            .filter(|_| is_new && new.acknowledge);
+        let spec = self.account_spec(&row.tenant, &row.account).filter(|_| is_new && new.acknowledge);
         if let Some(text) = spec.and_then(|spec| spec.email.auto_reply.clone()) {
             // A full outbox must not refuse inbound mail.
-            let _ = self.append_message(
-                rows,
-                row,
-                MessageSender::Automatic,
-                MessageContent::text(text),
-            );
+            let _ = self.append_message(rows, row, MessageSender::Automatic, MessageContent::text(text));
         }
     }
 
@@ -192,49 +154,37 @@ impl Engine {
         let medium = new.account.medium();
         if medium == Medium::Chat || new.to.address.is_empty() || new.content.is_empty() {
             return Err(Rejection::Conflict(
-                "an outbound message needs a recipient, a body, and a channel other than chat"
-                    .to_owned(),
+                "an outbound message needs a recipient, a body, and a channel other than chat".to_owned(),
             ));
         }
         let party = (tenant, &new.account, new.to.address.as_str());
         let (address, dedup) = (
             keys::alias(AliasKind::Address, party, ""),
-            new.dedup
-                .map(|id| keys::alias(AliasKind::Outbound, party, &id)),
+            new.dedup.map(|id| keys::alias(AliasKind::Outbound, party, &id)),
         );
         if let Some(known) = dedup.as_ref().and_then(|alias| resolve_alias(rows, alias)) {
             return Ok(self.message_reply(known, true));
         }
-        let open = resolve_alias(rows, &address)
-            .and_then(|id| self.state.conversations.get(&id.conversation));
+        let open = resolve_alias(rows, &address).and_then(|id| self.state.conversations.get(&id.conversation));
         let is_threaded = !self.is_third_party_notice(&new.content);
         let mut row = match open
-            .filter(|row| {
-                is_threaded && medium.threads_by_address() && has_room_for(row, &new.content)
-            })
+            .filter(|row| is_threaded && medium.threads_by_address() && has_room_for(row, &new.content))
             .cloned()
         {
             Some(row) => row,
-            None => {
-                self.new_conversation(tenant, &new.account, new.queue, (new.to, new.subject))?
-            }
+            None => self.new_conversation(tenant, &new.account, new.queue, (new.to, new.subject))?,
         };
         row.customer = row.customer.take().or(new.customer);
         row.opened_case &= new.case.is_none() || new.case == row.case;
         row.case = new.case.or(row.case);
-        let id = self
-            .append_message(rows, &mut row, new.sender.clone(), new.content)?
-            .id;
+        let id = self.append_message(rows, &mut row, new.sender.clone(), new.content)?.id;
         if let Some(alias) = dedup {
             self.put_alias(rows, &alias, id);
         }
         if id.seq == 1 {
             if let MessageSender::Agent(name) = new.sender {
-                row.agent = Some(AgentId::from(name)).filter(|agent| {
-                    self.state
-                        .agents
-                        .contains_key(&(tenant.clone(), agent.clone()))
-                });
+                row.agent = Some(AgentId::from(name))
+                    .filter(|agent| self.state.agents.contains_key(&(tenant.clone(), agent.clone())));
                 row.agents.extend(row.agent.clone());
             }
             (row.direction, row.campaign) = (Direction::Out, new.campaign);
@@ -264,11 +214,7 @@ impl Engine {
             .or_else(|| Some(spec?.queue.clone()))
             .or_else(|| self.site(tenant)?.faxes.get(account.name())?.queue.clone())
             .unwrap_or_else(|| QueueName::from(""));
-        if !self
-            .state
-            .accounts
-            .contains_key(&(tenant.clone(), account.clone()))
-        {
+        if !self.state.accounts.contains_key(&(tenant.clone(), account.clone())) {
             self.account_row(tenant, account);
         }
         Ok(ConversationRow {
@@ -279,10 +225,7 @@ impl Engine {
             party,
             subject,
             phase: ConversationPhase::Deferred,
-            client: self
-                .site(tenant)
-                .and_then(|site| site.client_of_queue(&queue))
-                .cloned(),
+            client: self.site(tenant).and_then(|site| site.client_of_queue(&queue)).cloned(),
             queues: BTreeSet::from([queue.clone()]),
             queue,
             agent: None,
@@ -323,10 +266,7 @@ impl Engine {
 }
 
 fn update_party(party: &mut ConversationParty, from: &ConversationParty) {
-    for (known, given) in [
-        (&mut party.name, &from.name),
-        (&mut party.claimed, &from.claimed),
-    ] {
+    for (known, given) in [(&mut party.name, &from.name), (&mut party.claimed, &from.claimed)] {
         if !given.is_empty() {
             known.clone_from(given);
         }

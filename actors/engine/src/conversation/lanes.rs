@@ -25,10 +25,7 @@ impl Engine {
         let mut lanes = std::mem::take(&mut self.state.conversation_index.lanes);
         for (medium, lane) in &mut lanes {
             let presence = self.lane_presence(key, *medium);
-            if presence
-                .as_ref()
-                .is_none_or(|one| !one.overrides.excluded.is_empty())
-            {
+            if presence.as_ref().is_none_or(|one| !one.overrides.excluded.is_empty()) {
                 self.state
                     .batch
                     .conversations
@@ -38,17 +35,8 @@ impl Engine {
             lane.update_agent(key, presence);
         }
         self.state.conversation_index.lanes = lanes;
-        if let Some(agent) = self
-            .state
-            .agents
-            .get(key)
-            .filter(|agent| !self.takes_conversations(agent))
-        {
-            self.state
-                .batch
-                .conversations
-                .review
-                .extend(agent.inbox.slots.keys());
+        if let Some(agent) = self.state.agents.get(key).filter(|agent| !self.takes_conversations(agent)) {
+            self.state.batch.conversations.review.extend(agent.inbox.slots.keys());
         }
     }
 
@@ -78,20 +66,11 @@ impl Engine {
     }
 
     pub(crate) fn mark_lanes_dirty(&mut self) {
-        self.state
-            .conversation_index
-            .lanes
-            .values_mut()
-            .for_each(Dispatch::mark_all_dirty);
+        self.state.conversation_index.lanes.values_mut().for_each(Dispatch::mark_all_dirty);
     }
 
     /// The searches of a lane in which a match may have become possible.
     pub(crate) fn take_lane_searches(&mut self, medium: Medium) -> Vec<AgentSearch> {
-        self.state
-            .conversation_index
-            .lanes
-            .get_mut(&medium)
-            .map(Dispatch::take_dirty)
-            .unwrap_or_default()
+        self.state.conversation_index.lanes.get_mut(&medium).map(Dispatch::take_dirty).unwrap_or_default()
     }
 }

@@ -21,11 +21,7 @@ use crate::Engine;
 
 impl Engine {
     /// Links the customer with the party's address, unless several have it. A chat visitor is never matched.
-    pub(crate) fn identify_party(
-        &self,
-        rows: &dyn Rows,
-        row: &mut ConversationRow,
-    ) -> Option<Customer> {
+    pub(crate) fn identify_party(&self, rows: &dyn Rows, row: &mut ConversationRow) -> Option<Customer> {
         let customer = match &row.customer {
             Some(id) => read_customer(rows, &row.tenant, id)?,
             None if row.medium() == Medium::Chat => return None,
@@ -44,23 +40,13 @@ impl Engine {
     pub(crate) fn admitting_queue(&self, row: &ConversationRow) -> Option<QueueName> {
         // Business hours gate new work, not transfers.
         let is_new = is_new_work(row) && !awaits_owner(row);
-        let site = self
-            .site(&row.tenant)
-            .filter(|_| !is_new || self.account_is_open(&row.tenant, &row.account))?;
+        let site = self.site(&row.tenant).filter(|_| !is_new || self.account_is_open(&row.tenant, &row.account))?;
         let fallback = site.accounts.get(&row.account).map(|spec| &spec.queue);
-        std::iter::once(&row.queue)
-            .chain(fallback)
-            .find(|queue| site.queues.contains_key(*queue))
-            .cloned()
+        std::iter::once(&row.queue).chain(fallback).find(|queue| site.queues.contains_key(*queue)).cloned()
     }
 
     /// Ends the current phase, and puts the conversation into a queue or defers it.
-    pub(crate) fn enqueue_conversation(
-        &mut self,
-        rows: &dyn Rows,
-        row: &mut ConversationRow,
-        queue: QueueName,
-    ) {
+    pub(crate) fn enqueue_conversation(&mut self, rows: &dyn Rows, row: &mut ConversationRow, queue: QueueName) {
         self.end_conversation_phase(row, Fact::Overflowed);
         self.drop_departed_owner(row);
         let now = self.state.meta.now;
@@ -68,9 +54,7 @@ impl Engine {
         let is_reopened = row.closed().is_some() && row.owner.is_none();
         (row.queue, row.survey_pending) = (queue, false);
         row.queues.insert(row.queue.clone());
-        let (Some(queue), Some(site)) =
-            (self.admitting_queue(row), self.site(&row.tenant).cloned())
-        else {
+        let (Some(queue), Some(site)) = (self.admitting_queue(row), self.site(&row.tenant).cloned()) else {
             row.phase = ConversationPhase::Deferred;
             return self.conversation_event("interaction.deferred", row, []);
         };
@@ -78,15 +62,9 @@ impl Engine {
         row.queue = queue.clone();
         let customer = self.identify_party(rows, row);
         // The pools need `order` to rise with `since`. A requeued conversation keeps its seniority.
-        let (order, since) = if is_reopened {
-            (self.mint_id(), now)
-        } else {
-            (row.id.0, row.started_at)
-        };
+        let (order, since) = if is_reopened { (self.mint_id(), now) } else { (row.id.0, row.started_at) };
         let spec = site.queues.get(&queue);
-        let (preferred, sticky_ms) = self
-            .conversation_reservation(row, customer.as_ref())
-            .unzip();
+        let (preferred, sticky_ms) = self.conversation_reservation(row, customer.as_ref()).unzip();
         row.phase = ConversationPhase::Waiting(Box::new(QueueEntry {
             priority: row
                 .tier
@@ -114,11 +92,7 @@ impl Engine {
     }
 
     /// The agent for whom a conversation is reserved as it enters its queue, and for how many ms.
-    fn conversation_reservation(
-        &self,
-        row: &ConversationRow,
-        customer: Option<&Customer>,
-    ) -> Option<(AgentId, u64)> {
+    fn conversation_reservation(&self, row: &ConversationRow, customer: Option<&Customer>) -> Option<(AgentId, u64)> {
         let (site, settings) = (self.site(&row.tenant)?, self.conversation_settings(row));
         if awaits_owner(row) {
             let hold_ms = settings.assign_ms.unwrap_or(limits::ASSIGNMENT_MS);
@@ -148,71 +122,39 @@ impl Engine {
     }
 
     /// An agent as the owner of a conversation; `None` if it can have none, or the agent was removed.
-    pub(crate) fn ownership_for(
-        &self,
-        row: &ConversationRow,
-        agent: &AgentId,
-    ) -> Option<ConversationOwner> {
+    pub(crate) fn ownership_for(&self, row: &ConversationRow, agent: &AgentId) -> Option<ConversationOwner> {
         let exists = self.site(&row.tenant)?.agents.contains_key(agent);
         (exists && self.has_level(3) && !row.is_live_chat()).then(|| ConversationOwner {
             agent: agent.clone(),
-            custody: self
-                .tenures(&row.tenant)
-                .custody_of(NameKind::Agent, agent.as_str()),
+            custody: self.tenures(&row.tenant).custody_of(NameKind::Agent, agent.as_str()),
         })
     }
 
     /// Clears an owner who was removed, replaced, or moved to another client. True if it did.
     pub(crate) fn drop_departed_owner(&self, row: &mut ConversationRow) -> bool {
-        let current = row
-            .owner_id()
-            .and_then(|agent| self.ownership_for(row, agent));
-        row.owner
-            .take_if(|owner| Some(&*owner) != current.as_ref())
-            .is_some()
+        let current = row.owner_id().and_then(|agent| self.ownership_for(row, agent));
+        row.owner.take_if(|owner| Some(&*owner) != current.as_ref()).is_some()
     }
 
     /// The queue that a waiting conversation overflows to. Other targets take only calls, and no queue is entered twice.
-    pub(crate) fn conversation_overflow(
-        &self,
-        row: &ConversationRow,
-        is_entering: bool,
-    ) -> Option<QueueName> {
-        let visit = row
-            .queue_entry()
-            .filter(|visit| visit.offers.is_empty() && !row.is_assigned())?;
+    pub(crate) fn conversation_overflow(&self, row: &ConversationRow, is_entering: bool) -> Option<QueueName> {
+        let visit = row.queue_entry().filter(|visit| visit.offers.is_empty() && !row.is_assigned())?;
         let queue = (row.tenant.clone(), row.queue.clone());
         let rules = &self.queue_spec(&queue)?.treatment;
-        let unstaffed = rules
-            .unstaffed
+        let unstaffed = rules.unstaffed.as_ref().filter(|_| is_entering && !self.lane_is_staffed(&queue, row.medium()));
+        let full = rules
+            .max_length
             .as_ref()
-            .filter(|_| is_entering && !self.lane_is_staffed(&queue, row.medium()));
-        let full = rules.max_length.as_ref().filter(|(max, _)| {
-            is_entering && self.conversations_waiting(&queue, row.medium()) >= *max as usize
-        });
-        let late = rules
-            .max_wait
-            .as_ref()
-            .filter(|(ms, _)| self.state.meta.now.since(visit.entered_at) >= *ms);
-        [
-            unstaffed,
-            full.map(|rule| &rule.1),
-            late.map(|rule| &rule.1),
-        ]
-        .into_iter()
-        .find_map(|target| match target {
+            .filter(|(max, _)| is_entering && self.conversations_waiting(&queue, row.medium()) >= *max as usize);
+        let late = rules.max_wait.as_ref().filter(|(ms, _)| self.state.meta.now.since(visit.entered_at) >= *ms);
+        [unstaffed, full.map(|rule| &rule.1), late.map(|rule| &rule.1)].into_iter().find_map(|target| match target {
             Some(Target::Queue(queue)) if !row.queues.contains(queue) => Some(queue.clone()),
             _ => None,
         })
     }
 
     /// Ends the current phase, and gives the conversation to an agent.
-    pub(crate) fn activate_conversation(
-        &mut self,
-        rows: &dyn Rows,
-        row: &mut ConversationRow,
-        agent: AgentId,
-    ) {
+    pub(crate) fn activate_conversation(&mut self, rows: &dyn Rows, row: &mut ConversationRow, agent: AgentId) {
         self.backfill_counts(row);
         if let Some(visit) = row.queue_entry() {
             row.wait_ms += self.state.meta.now.since(visit.entered_at);
@@ -221,34 +163,22 @@ impl Engine {
         }
         let is_return = row.counts.is_accepted && row.agents.contains(&agent);
         self.end_handling(row);
-        if let Some(agent) = self
-            .state
-            .agents
-            .get_mut(&(row.tenant.clone(), agent.clone()))
-        {
+        if let Some(agent) = self.state.agents.get_mut(&(row.tenant.clone(), agent.clone())) {
             agent.inbox.accepted += u64::from(!is_return);
         }
         self.identify_party(rows, row);
         row.agents.insert(agent.clone());
         row.owner = self.ownership_for(row, &agent);
         row.counts.is_accepted = self.has_level(3);
-        (row.agent, row.phase, row.updated_at) = (
-            Some(agent),
-            ConversationPhase::Active(self.state.meta.now),
-            self.state.meta.now,
-        );
+        (row.agent, row.phase, row.updated_at) =
+            (Some(agent), ConversationPhase::Active(self.state.meta.now), self.state.meta.now);
         self.conversation_event("interaction.accepted", row, []);
     }
 
     /// The departure of a waiting conversation that somebody takes up.
     pub(crate) fn answered_now(&self, row: &ConversationRow) -> Fact {
-        let wait_ms = row
-            .queue_entry()
-            .map_or(0, |visit| self.state.meta.now.since(visit.entered_at));
-        Fact::Answered {
-            wait_ms,
-            in_target: wait_ms <= self.conversation_settings(row).sl_ms,
-        }
+        let wait_ms = row.queue_entry().map_or(0, |visit| self.state.meta.now.since(visit.entered_at));
+        Fact::Answered { wait_ms, in_target: wait_ms <= self.conversation_settings(row).sl_ms }
     }
 
     /// Counts the time in a queue, which ends as `departure`, or with an agent.
@@ -262,18 +192,12 @@ impl Engine {
     }
 
     fn end_handling(&mut self, row: &mut ConversationRow) {
-        let (ConversationPhase::Active(since), Some(agent)) = (&row.phase, row.agent.clone())
-        else {
+        let (ConversationPhase::Active(since), Some(agent)) = (&row.phase, row.agent.clone()) else {
             return;
         };
         let talk_ms = self.state.meta.now.since(*since);
         row.handle_ms += talk_ms;
-        self.count_conversation(row, Some(&agent), |tally| {
-            tally.record(Fact::Talked {
-                talk_ms,
-                hold_ms: 0,
-            })
-        });
+        self.count_conversation(row, Some(&agent), |tally| tally.record(Fact::Talked { talk_ms, hold_ms: 0 }));
         if let Some(agent) = self.state.agents.get_mut(&(row.tenant.clone(), agent)) {
             agent.inbox.handle_ms += talk_ms;
         }
@@ -287,13 +211,10 @@ impl Engine {
         outcome: Option<String>,
     ) {
         let now = self.state.meta.now;
-        let wait_ms = row
-            .queue_entry()
-            .map_or(0, |visit| now.since(visit.entered_at));
+        let wait_ms = row.queue_entry().map_or(0, |visit| now.since(visit.entered_at));
         let in_target = wait_ms <= self.conversation_settings(row).sl_ms;
-        let short_ms = self
-            .queue_spec(&(row.tenant.clone(), row.queue.clone()))
-            .map_or(0, |spec| spec.short_abandon_ms);
+        let short_ms =
+            self.queue_spec(&(row.tenant.clone(), row.queue.clone())).map_or(0, |spec| spec.short_abandon_ms);
         // What a supervisor closes in the queue does not count against the service level.
         let short = reason != CloseReason::Abandoned || wait_ms < short_ms;
         let departure = match reason == CloseReason::Merged {
@@ -303,10 +224,7 @@ impl Engine {
         self.end_conversation_phase(row, departure);
         self.count_closing(row, reason, outcome.as_deref());
         if reason == CloseReason::Automatic && row.owner.is_none() {
-            row.owner = row
-                .agent
-                .as_ref()
-                .and_then(|agent| self.ownership_for(row, agent));
+            row.owner = row.agent.as_ref().and_then(|agent| self.ownership_for(row, agent));
         }
         row.reopened = None;
         row.outcome = outcome.or(row.outcome.take());
@@ -318,60 +236,31 @@ impl Engine {
             row.survey_pending = false;
             self.remove_from_timeline(rows, row);
         } else {
-            self.state
-                .batch
-                .reviews
-                .finished
-                .insert(Contact::Conversation(row.id));
+            self.state.batch.reviews.finished.insert(Contact::Conversation(row.id));
             self.write_timeline(rows, row);
         }
-        let fields = [
-            ("reason", Value::from(reason.as_str())),
-            ("outcome", row.outcome.clone().into()),
-        ];
+        let fields = [("reason", Value::from(reason.as_str())), ("outcome", row.outcome.clone().into())];
         self.conversation_event("interaction.closed", row, fields);
     }
 
     pub(crate) fn discard_draft(&mut self, rows: &mut dyn Rows, row: &ConversationRow) {
-        if rows
-            .get(Table::ConversationDraft, &row.id.0.to_be_bytes())
-            .is_some()
-        {
-            self.writer(rows)
-                .delete(Table::ConversationDraft, &row.id.0.to_be_bytes());
+        if rows.get(Table::ConversationDraft, &row.id.0.to_be_bytes()).is_some() {
+            self.writer(rows).delete(Table::ConversationDraft, &row.id.0.to_be_bytes());
         }
     }
 
-    pub(crate) fn score_conversation(
-        &mut self,
-        rows: &mut dyn Rows,
-        row: &mut ConversationRow,
-        score: u8,
-    ) {
+    pub(crate) fn score_conversation(&mut self, rows: &mut dyn Rows, row: &mut ConversationRow, score: u8) {
         (row.score, row.survey_pending) = (Some(score), false);
-        self.state
-            .batch
-            .reviews
-            .finished
-            .insert(Contact::Conversation(row.id));
+        self.state.batch.reviews.finished.insert(Contact::Conversation(row.id));
         self.count_conversation(row, row.agent.as_ref(), |tally| {
-            tally.record(Fact::Surveyed {
-                satisfied: score >= SATISFIED,
-            })
+            tally.record(Fact::Surveyed { satisfied: score >= SATISFIED })
         });
         self.write_timeline(rows, row);
-        self.conversation_event(
-            "interaction.surveyed",
-            row,
-            [("score", Value::from(u64::from(score)))],
-        );
+        self.conversation_event("interaction.surveyed", row, [("score", Value::from(u64::from(score)))]);
     }
 
     pub(crate) fn write_timeline(&mut self, rows: &mut dyn Rows, row: &ConversationRow) {
-        let customer = row
-            .customer
-            .as_ref()
-            .and_then(|id| read_customer(rows, &row.tenant, id));
+        let customer = row.customer.as_ref().and_then(|id| read_customer(rows, &row.tenant, id));
         let (Some(mut customer), Some((closed_at, reason))) = (customer, row.closed()) else {
             return;
         };
@@ -387,9 +276,7 @@ impl Engine {
             queue: Some(row.queue.clone()).filter(|queue| !queue.as_str().is_empty()),
             agent: row.agent.clone(),
             disposition: match reason {
-                CloseReason::Resolved | CloseReason::Idle | CloseReason::Imported => {
-                    Disposition::Answered
-                }
+                CloseReason::Resolved | CloseReason::Idle | CloseReason::Imported => Disposition::Answered,
                 CloseReason::Abandoned => Disposition::Abandoned,
                 CloseReason::Automatic => Disposition::SelfService,
                 CloseReason::SetAside => Disposition::Failed,
@@ -397,11 +284,7 @@ impl Engine {
             },
             wait_ms: row.wait_ms,
             talk_ms: row.handle_ms,
-            survey: row
-                .score
-                .iter()
-                .map(|score| (SCORE.to_owned(), score.to_string()))
-                .collect(),
+            survey: row.score.iter().map(|score| (SCORE.to_owned(), score.to_string())).collect(),
             outcome: row.outcome.clone(),
             note: row.note.clone(),
             offer: None,
@@ -414,21 +297,15 @@ impl Engine {
             customer.last_agent = row.agent.clone().or(customer.last_agent.take());
         }
         let mut writer = self.writer(rows);
-        writer.put(
-            Table::Interaction,
-            &keys::interaction(tenant, &id, row.started_at, row.id),
-            &entry,
-        );
+        writer.put(Table::Interaction, &keys::interaction(tenant, &id, row.started_at, row.id), &entry);
         writer.put(Table::Customer, &keys::customer(tenant, &id), &customer);
         self.mark_customer_dirty(tenant, &id);
     }
 
     pub(crate) fn remove_from_timeline(&mut self, rows: &mut dyn Rows, row: &ConversationRow) {
         if let Some(customer) = &row.customer {
-            self.writer(rows).delete(
-                Table::Interaction,
-                &keys::interaction(&row.tenant, customer, row.started_at, row.id),
-            );
+            self.writer(rows)
+                .delete(Table::Interaction, &keys::interaction(&row.tenant, customer, row.started_at, row.id));
             self.mark_customer_dirty(&row.tenant, customer);
         }
     }

@@ -6,8 +6,8 @@ use std::mem::take;
 
 use strowger_model::command::Rejection;
 use strowger_model::conversation::{
-    CloseReason, ConversationPhase, ConversationRow, Medium, Message, MessageContent, MessageId,
-    MessageStatus, ReopenCause, keys, read,
+    CloseReason, ConversationPhase, ConversationRow, Medium, Message, MessageContent, MessageId, MessageStatus,
+    ReopenCause, keys, read,
 };
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::ownership::third_parties;
@@ -29,23 +29,17 @@ impl Engine {
         into: InteractionId,
         agent: Option<&AgentId>,
     ) -> Result<(), Rejection> {
-        let target = self
-            .load_conversation(rows, into)
-            .filter(|row| row.tenant == source.tenant);
-        let mut target =
-            target.ok_or_else(|| Rejection::NotFound(format!("interaction {into}")))?;
+        let target = self.load_conversation(rows, into).filter(|row| row.tenant == source.tenant);
+        let mut target = target.ok_or_else(|| Rejection::NotFound(format!("interaction {into}")))?;
         let id = source.id;
-        let refusal =
-            |reason: &str| Rejection::Conflict(format!("cannot merge {id} into {into}: {reason}"));
-        self.check_mergeable(source, &target, agent)
-            .map_err(refusal)?;
+        let refusal = |reason: &str| Rejection::Conflict(format!("cannot merge {id} into {into}: {reason}"));
+        self.check_mergeable(source, &target, agent).map_err(refusal)?;
         check_same_person(rows, source, &target).map_err(refusal)?;
         let messages = movable_messages(rows, source, &target).map_err(refusal)?;
         let draft = joined_draft(rows, source, &target).map_err(refusal)?;
 
         if let Some(draft) = draft {
-            self.writer(rows)
-                .put(Table::ConversationDraft, &into.0.to_be_bytes(), &draft);
+            self.writer(rows).put(Table::ConversationDraft, &into.0.to_be_bytes(), &draft);
             self.discard_draft(rows, source);
         }
         self.move_aliases(rows, id, &target);
@@ -61,11 +55,7 @@ impl Engine {
         absorb(&mut target, source);
         target.updated_at = self.state.meta.now;
         self.continue_merged(rows, source, &mut target);
-        self.conversation_event(
-            "interaction.merged",
-            source,
-            [("into", Value::from(into.to_string()))],
-        );
+        self.conversation_event("interaction.merged", source, [("into", Value::from(into.to_string()))]);
         self.close_conversation(rows, source, CloseReason::Merged, None);
         target.counts.facts.append(&mut source.counts.facts);
         self.conversation_event("interaction.updated", &target, []);
@@ -82,13 +72,10 @@ impl Engine {
         let site = self.site(&source.tenant);
         let clients = |row: &ConversationRow| {
             let queues = row.queues.iter();
-            queues
-                .map(|queue| site?.client_of_queue(queue).cloned())
-                .collect::<BTreeSet<_>>()
+            queues.map(|queue| site?.client_of_queue(queue).cloned()).collect::<BTreeSet<_>>()
         };
-        let is_permitted = |agent: &AgentId| {
-            source.is_held_by(agent) || target.is_held_by(agent) && !source.is_active()
-        };
+        let is_permitted =
+            |agent: &AgentId| source.is_held_by(agent) || target.is_held_by(agent) && !source.is_active();
         if source.id == target.id {
             Err("choose another conversation")
         } else if source.client != target.client || clients(source) != clients(target) {
@@ -97,10 +84,7 @@ impl Engine {
             Err("they belong to different accounts; link both to one case instead")
         } else if matches!(source.medium(), Medium::Chat | Medium::Fax) {
             Err("chats and faxes cannot be merged; link both to one case instead")
-        } else if matches!(
-            target.closed(),
-            Some((_, CloseReason::Merged | CloseReason::Spam))
-        ) {
+        } else if matches!(target.closed(), Some((_, CloseReason::Merged | CloseReason::Spam))) {
             Err("the target is spam or has been merged itself")
         } else if !agent.is_none_or(is_permitted) {
             Err("an agent must hold one of them, and cannot take the source from a colleague")
@@ -110,12 +94,7 @@ impl Engine {
     }
 
     /// Work that the source needed is not lost in a parked or closed target.
-    fn continue_merged(
-        &mut self,
-        rows: &mut dyn Rows,
-        source: &ConversationRow,
-        target: &mut ConversationRow,
-    ) {
+    fn continue_merged(&mut self, rows: &mut dyn Rows, source: &ConversationRow, target: &mut ConversationRow) {
         let is_closed = target.closed().is_some();
         if is_closed && source.closed().is_none() {
             target.queue = source.queue.clone();
@@ -130,9 +109,8 @@ impl Engine {
                 self.take_up_conversation(rows, target, agent);
             }
         } else if source.is_parked() {
-            let is_sooner = source
-                .snoozed_until()
-                .is_some_and(|until| target.snoozed_until().is_none_or(|own| until < own));
+            let is_sooner =
+                source.snoozed_until().is_some_and(|until| target.snoozed_until().is_none_or(|own| until < own));
             if is_closed {
                 (target.owner, target.survey_pending) = (source.owner.clone(), false);
             }
@@ -168,30 +146,18 @@ impl Engine {
     }
 
     /// Replies, redeliveries and bounces then find the moved messages.
-    fn move_aliases(
-        &mut self,
-        rows: &mut dyn Rows,
-        source: InteractionId,
-        target: &ConversationRow,
-    ) {
+    fn move_aliases(&mut self, rows: &mut dyn Rows, source: InteractionId, target: &ConversationRow) {
         let prefix = keys::aliases_of(source);
         for (entry, _) in rows.scan(Table::ConversationIndex, &prefix, None, usize::MAX) {
             let alias = entry.get(prefix.len()..).unwrap_or_default();
-            if let Some(id) =
-                read::resolve_alias(rows, alias).filter(|id| id.conversation == source)
-            {
+            if let Some(id) = read::resolve_alias(rows, alias).filter(|id| id.conversation == source) {
                 self.put_alias(rows, alias, renumbered(id, target));
             }
             self.writer(rows).delete(Table::ConversationIndex, &entry);
         }
     }
 
-    fn move_attachments(
-        &mut self,
-        rows: &mut dyn Rows,
-        source: InteractionId,
-        target: InteractionId,
-    ) {
+    fn move_attachments(&mut self, rows: &mut dyn Rows, source: InteractionId, target: InteractionId) {
         let prefix = keys::attachments_of(source);
         for (entry, _) in rows.scan(Table::ConversationIndex, &prefix, None, usize::MAX) {
             let id = AttachmentId(keys::trailing_id(&entry));
@@ -202,11 +168,7 @@ impl Engine {
             let mut writer = self.writer(rows);
             writer.put(Table::Attachment, &id.0.to_be_bytes(), &stored);
             writer.delete(Table::ConversationIndex, &entry);
-            writer.put_bytes(
-                Table::ConversationIndex,
-                &keys::attachment_entry(Some(target), id),
-                Vec::new(),
-            );
+            writer.put_bytes(Table::ConversationIndex, &keys::attachment_entry(Some(target), id), Vec::new());
         }
     }
 }
@@ -215,11 +177,7 @@ fn renumbered(id: MessageId, target: &ConversationRow) -> MessageId {
     message_id(target.id, target.messages + id.seq)
 }
 
-fn renumber_parent(
-    content: &mut MessageContent,
-    source: &ConversationRow,
-    target: &ConversationRow,
-) {
+fn renumber_parent(content: &mut MessageContent, source: &ConversationRow, target: &ConversationRow) {
     if let Some(parent) = &mut content.envelope.parent
         && parent.conversation == source.id
     {
@@ -237,11 +195,7 @@ fn has_same_address(source: &ConversationRow, target: &ConversationRow) -> bool 
 }
 
 /// An access request discloses a whole conversation, and an erasure deletes it, so it must be one person's.
-fn check_same_person(
-    rows: &dyn Rows,
-    source: &ConversationRow,
-    target: &ConversationRow,
-) -> Result<(), &'static str> {
+fn check_same_person(rows: &dyn Rows, source: &ConversationRow, target: &ConversationRow) -> Result<(), &'static str> {
     let linked = source.customer.as_ref().zip(target.customer.as_ref());
     if linked.is_some_and(|(one, other)| one != other) {
         return Err("they are linked to different customers");
@@ -256,10 +210,7 @@ fn check_same_person(
         .and_then(|(id, _)| read_customer(rows, &source.tenant, id))
         .ok_or("their addresses differ; link both to the same customer first")?;
     let others = third_parties(&customer.profile);
-    match [source, target]
-        .iter()
-        .any(|row| others.contains(&row.party.address.to_lowercase()))
-    {
+    match [source, target].iter().any(|row| others.contains(&row.party.address.to_lowercase())) {
         true => Err("one is a third party's; link both to one case instead"),
         false => Ok(()),
     }
@@ -283,9 +234,7 @@ fn movable_messages(
     // A connector settles a claimed message under its old ID, and a campaign task refers to it.
     let can_move = |message: &Message| {
         message.due.is_none()
-            || message.status == MessageStatus::Queued
-                && task_id(message).is_none()
-                && has_same_address(source, target)
+            || message.status == MessageStatus::Queued && task_id(message).is_none() && has_same_address(source, target)
     };
     match messages.iter().all(can_move) {
         true => Ok(messages),
@@ -321,9 +270,7 @@ fn absorb(target: &mut ConversationRow, source: &mut ConversationRow) {
     target.messages += source.messages;
     target.attachment_bytes += take(&mut source.attachment_bytes);
     target.merged.append(&mut source.merged);
-    target
-        .merged
-        .insert(source.id, source.party.address.clone());
+    target.merged.insert(source.id, source.party.address.clone());
     source.merged_into = Some(target.id);
     target.queues.extend(source.queues.iter().cloned());
     target.agents.extend(source.agents.iter().cloned());
@@ -334,10 +281,7 @@ fn absorb(target: &mut ConversationRow, source: &mut ConversationRow) {
     target.script = target.script.take().or_else(|| source.script.clone());
     target.priority = target.priority.max(source.priority);
     target.first_response_ms = target.first_response_ms.or(source.first_response_ms);
-    if source
-        .unanswered_since
-        .is_some_and(|since| target.unanswered_since.is_none_or(|own| since < own))
-    {
+    if source.unanswered_since.is_some_and(|since| target.unanswered_since.is_none_or(|own| since < own)) {
         target.unanswered_since = source.unanswered_since;
         target.counts.closed_baseline = source.counts.closed_baseline.take();
     }

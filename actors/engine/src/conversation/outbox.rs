@@ -9,8 +9,7 @@ use strowger_model::command::Rejection;
 use strowger_model::conversation::change::check_envelope;
 use strowger_model::conversation::keys::{self, AliasKind};
 use strowger_model::conversation::{
-    ConversationRow, Medium, Message, MessageContent, MessageId, MessageSender, MessageStatus,
-    SendResult, read,
+    ConversationRow, Medium, Message, MessageContent, MessageId, MessageSender, MessageStatus, SendResult, read,
 };
 use strowger_model::ids::{AccountId, TenantKey};
 use strowger_model::limits;
@@ -31,15 +30,10 @@ impl Engine {
         sender: MessageSender,
         mut content: MessageContent,
     ) -> Result<Message, Rejection> {
-        let (now, is_outbound) = (
-            self.state.meta.now,
-            matches!(sender, MessageSender::Agent(_) | MessageSender::Automatic),
-        );
+        let (now, is_outbound) =
+            (self.state.meta.now, matches!(sender, MessageSender::Agent(_) | MessageSender::Automatic));
         if row.messages >= limits::CONVERSATION_MESSAGES {
-            return Err(Rejection::Conflict(format!(
-                "{} has reached the limit of {} messages",
-                row.id, row.messages
-            )));
+            return Err(Rejection::Conflict(format!("{} has reached the limit of {} messages", row.id, row.messages)));
         }
         if is_outbound {
             self.check_outbox(row)?;
@@ -72,10 +66,7 @@ impl Engine {
             });
         }
         (row.messages, row.updated_at) = (row.messages + 1, now);
-        let fields = [
-            ("seq", Value::from(u64::from(row.messages))),
-            ("sender", sender.as_str().into()),
-        ];
+        let fields = [("seq", Value::from(u64::from(row.messages))), ("sender", sender.as_str().into())];
         self.conversation_event("interaction.message", row, fields);
         let id = message_id(row.id, row.messages);
         let message = new_message(id, now, sender, content, status);
@@ -87,19 +78,11 @@ impl Engine {
     pub(crate) fn check_outbox(&self, row: &ConversationRow) -> Result<(), Rejection> {
         let account = &row.account;
         if row.medium() != Medium::Fax && self.account_spec(&row.tenant, account).is_none() {
-            return Err(Rejection::Conflict(format!(
-                "account {account} is not in the site configuration"
-            )));
+            return Err(Rejection::Conflict(format!("account {account} is not in the site configuration")));
         }
-        let queued = self
-            .state
-            .accounts
-            .get(&(row.tenant.clone(), account.clone()))
-            .map_or(0, |row| row.outbox);
+        let queued = self.state.accounts.get(&(row.tenant.clone(), account.clone())).map_or(0, |row| row.outbox);
         if queued >= limits::OUTBOX_MESSAGES {
-            return Err(Rejection::Conflict(format!(
-                "the outbox of {account} is full, with {queued} messages"
-            )));
+            return Err(Rejection::Conflict(format!("the outbox of {account} is full, with {queued} messages")));
         }
         Ok(())
     }
@@ -119,10 +102,7 @@ impl Engine {
         self.store_message(rows, &message);
         self.index_message(rows, row, &message, true);
         if message.status != before && message.due.is_none() {
-            let fields = [
-                ("seq", Value::from(u64::from(message.id.seq))),
-                ("status", message.status.as_str().into()),
-            ];
+            let fields = [("seq", Value::from(u64::from(message.id.seq))), ("status", message.status.as_str().into())];
             self.conversation_event("interaction.delivery", row, fields);
             if message.status == MessageStatus::Failed {
                 self.note_failed_message(row, &message.sender);
@@ -137,16 +117,8 @@ impl Engine {
     }
 
     /// Makes the message due that has waited for `finished`.
-    fn release_successor(
-        &mut self,
-        rows: &mut dyn Rows,
-        row: &ConversationRow,
-        finished: &Message,
-    ) -> Option<()> {
-        let (now, next) = (
-            self.state.meta.now,
-            self.sequence_head(rows, row, finished)?,
-        );
+    fn release_successor(&mut self, rows: &mut dyn Rows, row: &ConversationRow, finished: &Message) -> Option<()> {
+        let (now, next) = (self.state.meta.now, self.sequence_head(rows, row, finished)?);
         if next.id > finished.id && next.status == MessageStatus::Queued && next.due > Some(now) {
             let row = self.load_conversation(rows, next.id.conversation)?;
             self.update_message(rows, &row, next, |next| next.due = Some(now));
@@ -155,13 +127,7 @@ impl Engine {
     }
 
     /// Adds a message to the outbox or the problem list, as its status requires, or removes it.
-    pub(crate) fn index_message(
-        &mut self,
-        rows: &mut dyn Rows,
-        row: &ConversationRow,
-        message: &Message,
-        add: bool,
-    ) {
+    pub(crate) fn index_message(&mut self, rows: &mut dyn Rows, row: &ConversationRow, message: &Message, add: bool) {
         let key = match message.due {
             Some(due) => keys::outbox_entry(row, due, message.id),
             None if message.is_problem() => keys::problem(message.id),
@@ -169,20 +135,14 @@ impl Engine {
         };
         for key in std::iter::once(key).chain(self.ordering_keys(row, message)) {
             match add {
-                true => self
-                    .writer(rows)
-                    .put(Table::ConversationIndex, &key, &message.id),
+                true => self.writer(rows).put(Table::ConversationIndex, &key, &message.id),
                 false => self.writer(rows).delete(Table::ConversationIndex, &key),
             }
         }
         if let Some(due) = message.due.filter(|_| add && row.medium() == Medium::Fax) {
-            self.state
-                .set_deadline(due, strowger_model::deadline::Deadline::Fax);
+            self.state.set_deadline(due, strowger_model::deadline::Deadline::Fax);
         }
-        let (account, change) = (
-            self.account_row(&row.tenant, &row.account),
-            if add { 1 } else { -1 },
-        );
+        let (account, change) = (self.account_row(&row.tenant, &row.account), if add { 1 } else { -1 });
         let Some(due) = message.due else {
             account.problems = account.problems.saturating_add_signed(change);
             return;
@@ -192,9 +152,7 @@ impl Engine {
         account.next_due = match account.outbox {
             0 => None,
             _ if add || from < due => Some(from),
-            _ => read::outbox(rows, (&row.tenant, &row.account), from, 1)
-                .first()
-                .map(|(due, _)| *due),
+            _ => read::outbox(rows, (&row.tenant, &row.account), from, 1).first().map(|(due, _)| *due),
         };
     }
 
@@ -216,12 +174,7 @@ impl Engine {
             true => limits::CONVERSATION_BATCH,
             false => max,
         };
-        page.extend(read::outbox(
-            rows,
-            (&account.0, &account.1),
-            from,
-            considered,
-        ));
+        page.extend(read::outbox(rows, (&account.0, &account.1), from, considered));
         page.retain(|(due, _)| *due <= now);
         let mut visited = BTreeSet::new();
         page.retain(|(_, id)| visited.insert(*id));
@@ -250,11 +203,9 @@ impl Engine {
                     (message.status, message.due) = (MessageStatus::Unknown, None);
                     message.error = Some("the connector was interrupted while sending".to_owned());
                 } else if refusal.is_some() {
-                    (message.status, message.due, message.error) =
-                        (MessageStatus::Failed, None, refusal);
+                    (message.status, message.due, message.error) = (MessageStatus::Failed, None, refusal);
                 } else {
-                    (message.status, message.due) =
-                        (MessageStatus::Sending, Some(now.plus(lease_ms)));
+                    (message.status, message.due) = (MessageStatus::Sending, Some(now.plus(lease_ms)));
                     message.attempts += 1;
                     claimed.push(id);
                 }
@@ -265,12 +216,7 @@ impl Engine {
     }
 
     /// Applies any correction that a campaign has had since its message was queued.
-    fn refresh_content(
-        &self,
-        rows: &dyn Rows,
-        row: &mut ConversationRow,
-        message: &mut Message,
-    ) -> Result<(), String> {
+    fn refresh_content(&self, rows: &dyn Rows, row: &mut ConversationRow, message: &mut Message) -> Result<(), String> {
         if let Some(current) = self.recompose_message(rows, row, message).transpose()? {
             check_envelope(&row.party, &current.subject, &current.content)?;
             message.content = current.content;
@@ -285,10 +231,7 @@ impl Engine {
     pub(crate) fn mark_outboxes_unknown(&mut self, rows: &mut dyn Rows) {
         for account in self.state.accounts.keys().cloned().collect::<Vec<_>>() {
             // Newest first, so that the head of the outbox is searched for only at the end.
-            for (_, id) in read::outbox(rows, (&account.0, &account.1), TimeMs(0), usize::MAX)
-                .into_iter()
-                .rev()
-            {
+            for (_, id) in read::outbox(rows, (&account.0, &account.1), TimeMs(0), usize::MAX).into_iter().rev() {
                 let Ok((row, message)) = self.load_message(rows, &account, id) else {
                     continue;
                 };
@@ -309,14 +252,8 @@ impl Engine {
         result: SendResult,
     ) -> Result<(), Rejection> {
         let (row, message) = self.load_message(rows, account, id)?;
-        let is_late_success =
-            message.status == MessageStatus::Queued && matches!(result, SendResult::Sent(_));
-        if !is_late_success
-            && !matches!(
-                message.status,
-                MessageStatus::Sending | MessageStatus::Unknown
-            )
-        {
+        let is_late_success = message.status == MessageStatus::Queued && matches!(result, SendResult::Sent(_));
+        if !is_late_success && !matches!(message.status, MessageStatus::Sending | MessageStatus::Unknown) {
             return Ok(());
         }
         let is_released = matches!(result, SendResult::Released { .. });
@@ -325,12 +262,9 @@ impl Engine {
         }
         let (status, due, error, parts) = match result {
             SendResult::Sent(parts) => (MessageStatus::Sent, None, None, parts),
-            SendResult::Retry { after_ms, error } | SendResult::Released { after_ms, error } => (
-                MessageStatus::Queued,
-                Some(self.state.meta.now.plus(after_ms)),
-                Some(error),
-                Vec::new(),
-            ),
+            SendResult::Retry { after_ms, error } | SendResult::Released { after_ms, error } => {
+                (MessageStatus::Queued, Some(self.state.meta.now.plus(after_ms)), Some(error), Vec::new())
+            }
             SendResult::Failed(error) => (MessageStatus::Failed, None, Some(error), Vec::new()),
             SendResult::Unknown(error) => (MessageStatus::Unknown, None, Some(error), Vec::new()),
         };
@@ -364,10 +298,7 @@ impl Engine {
         part: String,
         error: Option<String>,
     ) -> Option<MessageId> {
-        let id = read::resolve_alias(
-            rows,
-            &keys::alias(AliasKind::Part, (&account.0, &account.1, ""), &part),
-        )?;
+        let id = read::resolve_alias(rows, &keys::alias(AliasKind::Part, (&account.0, &account.1, ""), &part))?;
         let (row, message) = self.load_message(rows, account, id).ok()?;
         // Otherwise it is a repetition, or belongs to an earlier attempt.
         let is_sent = message.status == MessageStatus::Sent;
@@ -375,8 +306,7 @@ impl Engine {
             self.update_message(rows, &row, message, |message| {
                 message.parts.insert(part, true);
                 if error.is_some() {
-                    (message.status, message.error, message.dismissed) =
-                        (MessageStatus::Failed, error, false);
+                    (message.status, message.error, message.dismissed) = (MessageStatus::Failed, error, false);
                     // With a part lost, a retry starts over.
                     (message.due, message.accepted) = (None, Vec::new());
                 } else if is_sent && message.parts.values().all(|confirmed| *confirmed) {
@@ -394,9 +324,7 @@ impl Engine {
             let outbox = read::outbox(rows, (&account.0, &account.1), TimeMs(0), usize::MAX);
             for (_, id) in outbox.into_iter().rev() {
                 if let Ok((row, message)) = self.load_message(rows, &account, id) {
-                    self.update_message(rows, &row, message, |message| {
-                        *message = shift.row(&*message)
-                    });
+                    self.update_message(rows, &row, message, |message| *message = shift.row(&*message));
                 }
             }
         }
@@ -411,7 +339,6 @@ impl Engine {
         let row = self
             .load_conversation(rows, id.conversation)
             .filter(|row| row.tenant == account.0 && row.account == account.1);
-        row.zip(read::message(rows, id))
-            .ok_or_else(|| Rejection::NotFound(format!("message {id}")))
+        row.zip(read::message(rows, id)).ok_or_else(|| Rejection::NotFound(format!("message {id}")))
     }
 }

@@ -3,9 +3,7 @@
 //! The messages of a *sequence* leave one after the other: an e-mail conversation, or all texts to one address.
 //! Campaign messages belong to none, since they may be withheld for hours, and they yield to all other messages.
 
-use strowger_model::conversation::{
-    ConversationRow, Medium, Message, MessageId, MessageStatus, keys, read,
-};
+use strowger_model::conversation::{ConversationRow, Medium, Message, MessageId, MessageStatus, keys, read};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{AccountId, TenantKey};
 use strowger_model::limits;
@@ -22,10 +20,7 @@ impl Engine {
         };
         let id = keys::message_key(message.id);
         let priority = keys::priority_outbox(&row.tenant, &row.account);
-        vec![
-            [priority, due.0.to_be_bytes().to_vec(), id.clone()].concat(),
-            [keys::sequence(row), id].concat(),
-        ]
+        vec![[priority, due.0.to_be_bytes().to_vec(), id.clone()].concat(), [keys::sequence(row), id].concat()]
     }
 
     /// The messages that a claim considers before the rest of the outbox.
@@ -36,12 +31,7 @@ impl Engine {
         from: TimeMs,
     ) -> Vec<(TimeMs, MessageId)> {
         // Probes rotate through the whole outbox, so that a poison reply cannot hold the breaker open.
-        if self
-            .state
-            .accounts
-            .get(account)
-            .is_none_or(|row| row.is_probing)
-        {
+        if self.state.accounts.get(account).is_none_or(|row| row.is_probing) {
             return Vec::new();
         }
         let prefix = keys::priority_outbox(&account.0, &account.1);
@@ -49,39 +39,21 @@ impl Engine {
     }
 
     /// If a queued message must wait for an earlier one, when that is due.
-    pub(crate) fn predecessor_due(
-        &self,
-        rows: &dyn Rows,
-        row: &ConversationRow,
-        message: &Message,
-    ) -> Option<TimeMs> {
+    pub(crate) fn predecessor_due(&self, rows: &dyn Rows, row: &ConversationRow, message: &Message) -> Option<TimeMs> {
         let head = self.sequence_head(rows, row, message)?;
-        head.due
-            .filter(|_| head.id < message.id && message.status == MessageStatus::Queued)
+        head.due.filter(|_| head.id < message.id && message.status == MessageStatus::Queued)
     }
 
     /// The first unsent message of the sequence that `message` belongs to.
-    pub(crate) fn sequence_head(
-        &self,
-        rows: &dyn Rows,
-        row: &ConversationRow,
-        message: &Message,
-    ) -> Option<Message> {
-        let prefix = self
-            .is_sequenced(row, message)
-            .then(|| keys::sequence(row))?;
-        let (_, id) = rows
-            .scan(Table::ConversationIndex, &prefix, None, 1)
-            .pop()?;
+    pub(crate) fn sequence_head(&self, rows: &dyn Rows, row: &ConversationRow, message: &Message) -> Option<Message> {
+        let prefix = self.is_sequenced(row, message).then(|| keys::sequence(row))?;
+        let (_, id) = rows.scan(Table::ConversationIndex, &prefix, None, 1).pop()?;
         read::message(rows, decode_row(&id)?)
     }
 
     fn is_sequenced(&self, row: &ConversationRow, message: &Message) -> bool {
         // A third party's mail server must not hold up replies to the customer.
         let is_independent = message.content.envelope.is_side || !message.undelivered.is_empty();
-        self.has_level(3)
-            && !is_independent
-            && row.medium() != Medium::Fax
-            && task_id(message).is_none()
+        self.has_level(3) && !is_independent && row.medium() != Medium::Fax && task_id(message).is_none()
     }
 }

@@ -4,8 +4,7 @@
 
 use strowger_model::command::Rejection;
 use strowger_model::conversation::{
-    CloseReason, ConversationPhase, ConversationRow, Medium, MessageSender, ReopenCause,
-    participants, read,
+    CloseReason, ConversationPhase, ConversationRow, Medium, MessageSender, ReopenCause, participants, read,
 };
 use strowger_model::ids::InteractionId;
 use strowger_model::limits;
@@ -31,18 +30,13 @@ impl Engine {
         }
         // It may have been accepted below level 3.
         if row.is_active() && row.owner.is_none() {
-            row.owner = self
-                .last_agent_of(row)
-                .and_then(|agent| self.ownership_for(row, agent));
+            row.owner = self.last_agent_of(row).and_then(|agent| self.ownership_for(row, agent));
         }
         let departure = self.answered_now(row);
         self.end_conversation_phase(row, departure);
         row.phase = until.map_or(ConversationPhase::Pending(now), ConversationPhase::Snoozed);
         row.reopened = None;
-        let fields = [
-            ("state", Value::from(row.state())),
-            ("until", until.map(TimeMs::rfc3339).into()),
-        ];
+        let fields = [("state", Value::from(row.state())), ("until", until.map(TimeMs::rfc3339).into())];
         self.conversation_event("interaction.parked", row, fields);
         Ok(())
     }
@@ -55,27 +49,17 @@ impl Engine {
             Some(format!("{id} is a live chat; transfer or close it instead"))
         } else if row.closed().is_some() {
             Some(format!("{id} is closed; resume it first"))
-        } else if until
-            .is_some_and(|until| until <= now || until.since(now) > limits::SNOOZE_MS_MAX)
-        {
+        } else if until.is_some_and(|until| until <= now || until.since(now) > limits::SNOOZE_MS_MAX) {
             Some("a snooze must end in the future, within a year".to_owned())
         } else if !row.is_parked() && parked.is_some_and(|count| *count >= max) {
-            Some(format!(
-                "{} has {max} pending and snoozed conversations; close some",
-                row.account
-            ))
+            Some(format!("{} has {max} pending and snoozed conversations; close some", row.account))
         } else {
             None
         }
     }
 
     /// Frees the capacity of an answered conversation that is idle, or whose agent has left.
-    pub(crate) fn release_answered(
-        &mut self,
-        rows: &mut dyn Rows,
-        row: &mut ConversationRow,
-        is_idle: bool,
-    ) {
+    pub(crate) fn release_answered(&mut self, rows: &mut dyn Rows, row: &mut ConversationRow, is_idle: bool) {
         let has_draft = read::draft(rows, row.id).is_some();
         let stays_open = !is_idle || row.medium() == Medium::Email || has_draft;
         if stays_open && self.park_conversation(row, None).is_ok() {
@@ -88,15 +72,8 @@ impl Engine {
     }
 
     /// Ends a snooze or pending state that is due. Unfinished work also returns when its owner was just removed.
-    pub(crate) fn review_parked(
-        &mut self,
-        rows: &mut dyn Rows,
-        row: &mut ConversationRow,
-        is_orphaned: bool,
-    ) {
-        let is_due = self
-            .conversation_deadline(row)
-            .is_some_and(|due| due <= self.state.meta.now);
+    pub(crate) fn review_parked(&mut self, rows: &mut dyn Rows, row: &mut ConversationRow, is_orphaned: bool) {
+        let is_due = self.conversation_deadline(row).is_some_and(|due| due <= self.state.meta.now);
         if row.snoozed_until().is_some() {
             if is_due {
                 self.reopen_conversation(rows, row, Some(ReopenCause::Snooze));
@@ -119,22 +96,13 @@ impl Engine {
     ) {
         row.reopened = cause.filter(|_| self.has_level(3));
         if let Some(cause) = row.reopened {
-            self.conversation_event(
-                "interaction.reopened",
-                row,
-                [("cause", Value::from(cause.as_str()))],
-            );
+            self.conversation_event("interaction.reopened", row, [("cause", Value::from(cause.as_str()))]);
         }
         self.requeue_conversation(rows, row);
     }
 
     /// Routes a conversation after an inbound message that needs an agent.
-    pub(crate) fn route_inbound(
-        &mut self,
-        rows: &dyn Rows,
-        row: &mut ConversationRow,
-        is_new: bool,
-    ) {
+    pub(crate) fn route_inbound(&mut self, rows: &dyn Rows, row: &mut ConversationRow, is_new: bool) {
         if is_new {
             self.requeue_conversation(rows, row);
         } else if row.is_parked() || row.closed().is_some() {
@@ -142,11 +110,7 @@ impl Engine {
         } else if row.is_assigned() {
             // The review ends the reservation unless the owner is at work.
             row.reopened = Some(ReopenCause::Reply);
-            let until = self
-                .state
-                .meta
-                .now
-                .plus(self.conversation_settings(row).accept_ms);
+            let until = self.state.meta.now.plus(self.conversation_settings(row).accept_ms);
             if let ConversationPhase::Waiting(visit) = &mut row.phase {
                 visit.meant_until = Some(until);
             }
@@ -155,11 +119,7 @@ impl Engine {
     }
 
     /// The conversation that continues a thread, which is another one after a merge.
-    pub(crate) fn load_thread(
-        &self,
-        rows: &dyn Rows,
-        id: InteractionId,
-    ) -> Option<ConversationRow> {
+    pub(crate) fn load_thread(&self, rows: &dyn Rows, id: InteractionId) -> Option<ConversationRow> {
         let row = self.load_conversation(rows, id)?;
         match row.merged_into {
             Some(target) => self.load_conversation(rows, target),
@@ -170,8 +130,7 @@ impl Engine {
     /// Has a conversation reopened at the end of the command, if a person wrote the message that has failed.
     pub(crate) fn note_failed_message(&mut self, row: &ConversationRow, sender: &MessageSender) {
         // A notification that an integration has sent is nobody's work.
-        let is_worked =
-            row.agent.is_some() || row.first_response_ms.is_some() || row.closed().is_none();
+        let is_worked = row.agent.is_some() || row.first_response_ms.is_some() || row.closed().is_none();
         let is_reply = matches!(sender, MessageSender::Agent(_)) && row.medium() != Medium::Fax;
         if is_reply && is_worked && self.has_level(3) {
             self.state.batch.conversations.bounced.insert(row.id);
@@ -181,9 +140,7 @@ impl Engine {
     pub(crate) fn reopen_bounced(&mut self, rows: &mut dyn Rows) {
         for id in std::mem::take(&mut self.state.batch.conversations.bounced) {
             let row = self.load_conversation(rows, id);
-            let Some(mut row) =
-                row.filter(|row| !matches!(row.closed(), Some((_, CloseReason::Spam))))
-            else {
+            let Some(mut row) = row.filter(|row| !matches!(row.closed(), Some((_, CloseReason::Spam)))) else {
                 continue;
             };
             row.unanswered_since.get_or_insert(self.state.meta.now);
@@ -198,24 +155,17 @@ impl Engine {
     }
 
     /// A rejection can arrive between an agent's Send and Close, which would then bury it.
-    pub(crate) fn check_bounce_seen(
-        &self,
-        rows: &dyn Rows,
-        row: &ConversationRow,
-    ) -> Result<(), Rejection> {
-        let (ConversationPhase::Active(accepted), Some(ReopenCause::Bounce)) =
-            (&row.phase, row.reopened)
-        else {
+    pub(crate) fn check_bounce_seen(&self, rows: &dyn Rows, row: &ConversationRow) -> Result<(), Rejection> {
+        let (ConversationPhase::Active(accepted), Some(ReopenCause::Bounce)) = (&row.phase, row.reopened) else {
             return Ok(());
         };
-        let is_recent = row
-            .unanswered_since
-            .is_some_and(|at| at > *accepted && self.state.meta.now.since(at) < BOUNCE_NOTICE_MS);
+        let is_recent =
+            row.unanswered_since.is_some_and(|at| at > *accepted && self.state.meta.now.since(at) < BOUNCE_NOTICE_MS);
         let start = message_id(row.id, 0);
         match read::problems(rows, Some(start), 1).pop() {
-            Some(id) if is_recent && id.conversation == row.id => Err(Rejection::Conflict(
-                format!("message {id} has just failed; retry or dismiss it first"),
-            )),
+            Some(id) if is_recent && id.conversation == row.id => {
+                Err(Rejection::Conflict(format!("message {id} has just failed; retry or dismiss it first")))
+            }
             _ => Ok(()),
         }
     }
@@ -225,15 +175,13 @@ impl Engine {
         if row.reopened != Some(ReopenCause::Bounce) {
             return;
         }
-        let latest = participants::recent(rows, row)
-            .find(|one| one.id.seq == seq || one.sender == MessageSender::Customer);
-        if latest.is_some_and(|one| one.id.seq == seq)
-            && (row.is_active() || self.park_conversation(row, None).is_ok())
+        let latest =
+            participants::recent(rows, row).find(|one| one.id.seq == seq || one.sender == MessageSender::Customer);
+        if latest.is_some_and(|one| one.id.seq == seq) && (row.is_active() || self.park_conversation(row, None).is_ok())
         {
             // A resent forward answers nobody.
-            let last = participants::recent(rows, row).find(|one| {
-                one.sender != MessageSender::Automatic && !one.content.envelope.is_side
-            });
+            let last = participants::recent(rows, row)
+                .find(|one| one.sender != MessageSender::Automatic && !one.content.envelope.is_side);
             if last.is_some_and(|one| one.sender != MessageSender::Customer) {
                 row.unanswered_since = None;
             }

@@ -45,8 +45,7 @@ impl Engine {
             }
             if let Some(mut draft) = read::draft(rows, row.id) {
                 draft.attachments.retain(|file| !is_erased(file));
-                self.writer(rows)
-                    .put(Table::ConversationDraft, &row.id.0.to_be_bytes(), &draft);
+                self.writer(rows).put(Table::ConversationDraft, &row.id.0.to_be_bytes(), &draft);
             }
         }
         self.save_redacted_conversation(rows, row);

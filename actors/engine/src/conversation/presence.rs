@@ -19,10 +19,7 @@ impl Engine {
         if row.offline || agent.is_none_or(|agent| self.has_inbox_for(agent, row.medium())) {
             return Ok(());
         }
-        Err(Rejection::Conflict(format!(
-            "agent {} cannot take a chat: their inbox is not connected",
-            key.1
-        )))
+        Err(Rejection::Conflict(format!("agent {} cannot take a chat: their inbox is not connected", key.1)))
     }
 
     pub(crate) fn record_presence(
@@ -33,9 +30,7 @@ impl Engine {
     ) {
         for (participant, is_connected) in changes {
             match participant {
-                Participant::Agent(id) => {
-                    self.set_inbox_connected(&(tenant.clone(), id), is_connected)
-                }
+                Participant::Agent(id) => self.set_inbox_connected(&(tenant.clone(), id), is_connected),
                 Participant::Visitor(id) => self.set_visitor_connected(rows, id, is_connected),
             }
         }
@@ -44,19 +39,11 @@ impl Engine {
     /// Keeps chat online when level 3 is activated. Only the inboxes of agents who never took a chat can then time out.
     pub(crate) fn presume_inboxes_connected(&mut self) {
         let agents = self.state.agents.iter().filter(|_| self.uses_chat());
-        let agents: Vec<_> = agents
-            .map(|(key, agent)| (key.clone(), agent.signed_in))
-            .collect();
+        let agents: Vec<_> = agents.map(|(key, agent)| (key.clone(), agent.signed_in)).collect();
         for (key, is_signed_in) in agents {
-            let chats = (
-                key.0.clone(),
-                Subject::ChannelAgent(Medium::Chat, key.1.clone()),
-            );
-            let took_chats = self
-                .state
-                .figures
-                .get(&chats)
-                .is_some_and(|row| row.tally.answered + row.tally.messages_out > 0);
+            let chats = (key.0.clone(), Subject::ChannelAgent(Medium::Chat, key.1.clone()));
+            let took_chats =
+                self.state.figures.get(&chats).is_some_and(|row| row.tally.answered + row.tally.messages_out > 0);
             if took_chats && let Some(agent) = self.state.agents.get_mut(&key) {
                 agent.inbox.is_assumed = true;
             } else if is_signed_in {
@@ -79,25 +66,17 @@ impl Engine {
         if let Some(agent) = self.state.agents.get_mut(key) {
             agent.inbox.is_connected = is_connected;
             // The review withdraws offers that nobody would see.
-            self.state
-                .batch
-                .conversations
-                .review
-                .extend(agent.inbox.slots.keys());
+            self.state.batch.conversations.review.extend(agent.inbox.slots.keys());
         }
         self.update_agent_lanes(key);
     }
 
-    fn set_visitor_connected(
-        &mut self,
-        rows: &mut dyn Rows,
-        id: InteractionId,
-        is_connected: bool,
-    ) {
-        let changed =
-            self.state.conversations.get(&id).filter(|row| {
-                row.medium() == Medium::Chat && row.gone_at.is_none() != is_connected
-            });
+    fn set_visitor_connected(&mut self, rows: &mut dyn Rows, id: InteractionId, is_connected: bool) {
+        let changed = self
+            .state
+            .conversations
+            .get(&id)
+            .filter(|row| row.medium() == Medium::Chat && row.gone_at.is_none() != is_connected);
         if let Some(mut row) = changed.cloned() {
             row.gone_at = (!is_connected).then_some(self.state.meta.now);
             self.conversation_event("interaction.updated", &row, []);

@@ -41,28 +41,17 @@ impl Engine {
             }
             self.writer(rows).delete(Table::ConversationIndex, &entry);
         }
-        for (entry, _) in rows.scan(
-            Table::ConversationIndex,
-            &keys::attachments_of(id),
-            None,
-            usize::MAX,
-        ) {
+        for (entry, _) in rows.scan(Table::ConversationIndex, &keys::attachments_of(id), None, usize::MAX) {
             if let Some(stored) = read::attachment(rows, AttachmentId(keys::trailing_id(&entry))) {
                 self.delete_attachment(rows, &stored);
             }
         }
         // Sealed levels hash these before the other children.
-        self.writer(rows)
-            .delete_children(Table::Conversation, &key, Some(Table::Explanation));
+        self.writer(rows).delete_children(Table::Conversation, &key, Some(Table::Explanation));
         let account = self.account_row(&row.tenant, &row.account);
-        account.attachment_bytes = account
-            .attachment_bytes
-            .saturating_sub(row.attachment_bytes);
+        account.attachment_bytes = account.attachment_bytes.saturating_sub(row.attachment_bytes);
         if row.queue_entry().is_some() && !row.counts.is_revisit {
-            let fact = Fact::Abandoned {
-                in_target: false,
-                short: true,
-            };
+            let fact = Fact::Abandoned { in_target: false, short: true };
             self.count_conversation(row, None, |tally| tally.record(fact));
         }
         for merged in row.merged.keys() {
@@ -92,30 +81,17 @@ impl Engine {
     }
 
     /// Deletes a person's open conversations. The erasure's search finds the closed ones.
-    pub(crate) fn erase_open_conversations(
-        &mut self,
-        rows: &mut dyn Rows,
-        tenant: &TenantId,
-        person: &DataSubject,
-    ) {
+    pub(crate) fn erase_open_conversations(&mut self, rows: &mut dyn Rows, tenant: &TenantId, person: &DataSubject) {
         let Some(site) = self.site(tenant).cloned() else {
             return;
         };
         let traces = SubjectScanner::new(tenant, &site, person);
-        let theirs = self
-            .state
-            .conversations
-            .values()
-            .filter(|row| traces.owns(&*rows, &CONVERSATION, row));
+        let theirs = self.state.conversations.values().filter(|row| traces.owns(&*rows, &CONVERSATION, row));
         for row in theirs.cloned().collect::<Vec<_>>() {
             self.erase_conversation(rows, &row);
             self.conversation_event("interaction.deleted", &row, []);
         }
-        let unlinked = self
-            .state
-            .conversations
-            .values()
-            .filter_map(|row| traces.unlinked(row));
+        let unlinked = self.state.conversations.values().filter_map(|row| traces.unlinked(row));
         for row in unlinked.collect::<Vec<_>>() {
             self.save_conversation(rows, row);
             self.count_erased(Table::Conversation).redacted += 1;
@@ -127,19 +103,13 @@ impl Engine {
         let (now, chunk) = (self.state.meta.now, limits::CHUNK_BYTES as u64);
         let (mut pruned, mut after) = (0, None::<Vec<u8>>);
         while pruned < PRUNED_ROWS
-            && let Some((key, _)) = rows
-                .scan(Table::ConversationIndex, keys::EXPIRY, after.as_deref(), 1)
-                .pop()
+            && let Some((key, _)) = rows.scan(Table::ConversationIndex, keys::EXPIRY, after.as_deref(), 1).pop()
         {
             let row = read::closed_conversation(rows, InteractionId(keys::trailing_id(&key)));
             after = Some(key);
             let Some(row) = row else { continue };
-            let kept_ms =
-                CLOSED_CONVERSATION.retention_ms(self, Some(&row.tenant), row.client.as_ref());
-            if row
-                .closed()
-                .is_some_and(|(at, _)| self.retention_age(None, at) > kept_ms)
-            {
+            let kept_ms = CLOSED_CONVERSATION.retention_ms(self, Some(&row.tenant), row.client.as_ref());
+            if row.closed().is_some_and(|(at, _)| self.retention_age(None, at) > kept_ms) {
                 // No message leaves the outbox without a status.
                 let messages = read::messages(rows, row.id, 0, row.messages as usize);
                 if messages.iter().any(|message| message.due.is_some()) {
@@ -153,9 +123,7 @@ impl Engine {
             }
         }
         while pruned < PRUNED_ROWS
-            && let Some((key, _)) = rows
-                .scan(Table::ConversationIndex, keys::UPLOADS, None, 1)
-                .pop()
+            && let Some((key, _)) = rows.scan(Table::ConversationIndex, keys::UPLOADS, None, 1).pop()
             && let Some(stored) = read::attachment(rows, AttachmentId(keys::trailing_id(&key)))
             && self.retention_age(Some(stored.file.id.0), stored.at) > limits::DAY_MS
         {
@@ -163,10 +131,7 @@ impl Engine {
             pruned += 1 + stored.stored / chunk;
         }
         if pruned >= PRUNED_ROWS {
-            self.state.set_deadline(
-                now.plus(limits::RECORDS_PRUNE_AGAIN_MS),
-                Deadline::ConversationRetention,
-            );
+            self.state.set_deadline(now.plus(limits::RECORDS_PRUNE_AGAIN_MS), Deadline::ConversationRetention);
         }
     }
 }

@@ -9,9 +9,7 @@ use strowger_model::acd::assignment::Precedence;
 use strowger_model::acd::dispatch::{AgentSearch, PoolCursor};
 use strowger_model::acd::explanation::{Exclusion, RoutingExplanation};
 use strowger_model::call::{Offer, SkippedAgent};
-use strowger_model::conversation::{
-    CloseReason, ConversationPhase, ConversationRow, Medium, ReopenCause,
-};
+use strowger_model::conversation::{CloseReason, ConversationPhase, ConversationRow, Medium, ReopenCause};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{AgentId, InteractionId, LegId};
 use strowger_model::limits;
@@ -50,9 +48,7 @@ impl Engine {
                 self.review_parked(rows, &mut row, is_orphaned);
             }
             self.review_waiting(rows, &mut row);
-            let is_sooner = self
-                .conversation_deadline(&row)
-                .is_some_and(|due| row.due.is_none_or(|set| due < set));
+            let is_sooner = self.conversation_deadline(&row).is_some_and(|due| row.due.is_none_or(|set| due < set));
             if is_sooner || self.state.conversations.get(id) != Some(&row) {
                 self.save_conversation(rows, row);
             }
@@ -64,23 +60,15 @@ impl Engine {
         let Some(agent) = row.agent.clone().filter(|_| row.is_active()) else {
             return;
         };
-        let is_present = self
-            .state
-            .agents
-            .get(&(row.tenant.clone(), agent.clone()))
-            .is_some_and(|agent| agent.signed_in)
-            && self
-                .site(&row.tenant)
-                .is_some_and(|site| site.agents.contains_key(&agent));
-        let is_due = self
-            .conversation_deadline(row)
-            .is_some_and(|due| due <= self.state.meta.now);
+        let is_present =
+            self.state.agents.get(&(row.tenant.clone(), agent.clone())).is_some_and(|agent| agent.signed_in)
+                && self.site(&row.tenant).is_some_and(|site| site.agents.contains_key(&agent));
+        let is_due = self.conversation_deadline(row).is_some_and(|due| due <= self.state.meta.now);
         let queue = row.queue.clone();
         let is_answered = row.awaiting_reply_since().is_none();
         let can_park = self.has_level(3) && !row.is_live_chat() && !row.customer_left;
         if is_due || !is_present {
-            row.reopened
-                .take_if(|cause| *cause == ReopenCause::Assigned);
+            row.reopened.take_if(|cause| *cause == ReopenCause::Assigned);
         }
         if is_answered && can_park && (is_due || !is_present) {
             self.release_answered(rows, row, is_due);
@@ -104,10 +92,7 @@ impl Engine {
             return self.requeue_conversation(rows, row);
         };
         let step = spec.step_at(now.since(visit.entered_at));
-        let is_working = |agent: &AgentId| {
-            self.conversation_pool(row)
-                .is_some_and(|pool| pool.working.contains(agent))
-        };
+        let is_working = |agent: &AgentId| self.conversation_pool(row).is_some_and(|pool| pool.working.contains(agent));
         let is_kept = match row.is_assigned() {
             true => row.owner.is_some(),
             false => visit.preferred.as_ref().is_some_and(is_working),
@@ -118,9 +103,7 @@ impl Engine {
             self.state
                 .agents
                 .get(&(row.tenant.clone(), offer.agent.clone()))
-                .is_some_and(|agent| {
-                    self.takes_conversations(agent) && self.has_inbox_for(agent, row.medium())
-                })
+                .is_some_and(|agent| self.takes_conversations(agent) && self.has_inbox_for(agent, row.medium()))
         });
         if let ConversationPhase::Waiting(visit) = &mut row.phase {
             visit.step = step;
@@ -146,14 +129,8 @@ impl Engine {
     /// Unlike missed calls, timeouts do not make an agent Not ready: one who has no desktop must still get calls.
     fn count_timeout(&mut self, row: &ConversationRow, agent: &AgentId, cause: &str) {
         self.conversation_event("interaction.missed", row, [("cause", Value::from(cause))]);
-        let max = self
-            .queue_spec(&(row.tenant.clone(), row.queue.clone()))
-            .map_or(0, |spec| spec.missed_max);
-        if let Some(agent) = self
-            .state
-            .agents
-            .get_mut(&(row.tenant.clone(), agent.clone()))
-        {
+        let max = self.queue_spec(&(row.tenant.clone(), row.queue.clone())).map_or(0, |spec| spec.missed_max);
+        if let Some(agent) = self.state.agents.get_mut(&(row.tenant.clone(), agent.clone())) {
             agent.inbox.missed += 1;
             agent.inbox.away |= max > 0 && agent.inbox.missed >= max;
         }
@@ -165,14 +142,10 @@ impl Engine {
             visit.offers.clear();
             if self.has_level(3) {
                 visit.meant_until = None;
-                row.reopened
-                    .take_if(|cause| *cause == ReopenCause::Assigned);
+                row.reopened.take_if(|cause| *cause == ReopenCause::Assigned);
             }
             visit.passed_over.retain(|passed| passed.agent != agent);
-            visit.passed_over.push(SkippedAgent {
-                agent,
-                until: Some(self.state.meta.now.plus(limits::REOFFER_MS)),
-            });
+            visit.passed_over.push(SkippedAgent { agent, until: Some(self.state.meta.now.plus(limits::REOFFER_MS)) });
         }
     }
 
@@ -208,24 +181,15 @@ impl Engine {
 
     /// Rounding merges the deadlines of many commands into one.
     fn route_later(&mut self, within_ms: u64) {
-        self.state.set_deadline(
-            TimeMs((self.state.meta.now.0 / within_ms + 1) * within_ms),
-            Deadline::ConversationRouting,
-        );
+        self.state
+            .set_deadline(TimeMs((self.state.meta.now.0 / within_ms + 1) * within_ms), Deadline::ConversationRouting);
     }
 
     fn release_deferred(&mut self, rows: &mut dyn Rows) {
         let groups = self.state.conversation_index.deferred.values();
-        let admitted = groups.filter(|ids| {
-            ids.first()
-                .and_then(|id| self.admitting_queue(self.state.conversations.get(id)?))
-                .is_some()
-        });
-        let ids: Vec<InteractionId> = admitted
-            .flatten()
-            .take(limits::CONVERSATION_BATCH)
-            .copied()
-            .collect();
+        let admitted = groups
+            .filter(|ids| ids.first().and_then(|id| self.admitting_queue(self.state.conversations.get(id)?)).is_some());
+        let ids: Vec<InteractionId> = admitted.flatten().take(limits::CONVERSATION_BATCH).copied().collect();
         if ids.len() == limits::CONVERSATION_BATCH {
             self.route_later(limits::CONVERSATION_BATCH_MS);
         }
@@ -239,16 +203,8 @@ impl Engine {
     }
 
     /// The first conversation of a search that an agent can take.
-    fn next_match(
-        &self,
-        medium: Medium,
-        search: &AgentSearch,
-        yielded: &mut bool,
-    ) -> Option<Match> {
-        let (lane, scan) = (
-            self.state.conversation_index.lanes.get(&medium)?,
-            self.pool_scan(),
-        );
+    fn next_match(&self, medium: Medium, search: &AgentSearch, yielded: &mut bool) -> Option<Match> {
+        let (lane, scan) = (self.state.conversation_index.lanes.get(&medium)?, self.pool_scan());
         let mut cursor = PoolCursor::Start;
         loop {
             let (precedence, seeker, next) = lane.next_caller(search, cursor, scan)?;
@@ -257,10 +213,7 @@ impl Engine {
             // Overlapping chats would otherwise keep an agent from a waiting call for ever.
             let mut is_free = |agent: &&AgentId| {
                 let yields = row.is_blocking()
-                    && self
-                        .state
-                        .dispatch
-                        .top_precedence_for(&(row.tenant.clone(), (*agent).clone()), scan)
+                    && self.state.dispatch.top_precedence_for(&(row.tenant.clone(), (*agent).clone()), scan)
                         > Some(precedence);
                 waits_for_call |= yields;
                 !yields
@@ -270,19 +223,11 @@ impl Engine {
                     Some(lane.presence(key)?.ready.as_ref().map(|_| &key.1)?).filter(&mut is_free)
                 }
                 AgentSearch::Pool(id) => self
-                    .eligible_agents(
-                        lane.pool(*id).filter(|pool| !pool.ready.is_empty())?,
-                        seeker,
-                    )
+                    .eligible_agents(lane.pool(*id).filter(|pool| !pool.ready.is_empty())?, seeker)
                     .find(&mut is_free),
             };
             if let Some(agent) = agent {
-                return Some(Match {
-                    precedence,
-                    id: row.id,
-                    search: search.clone(),
-                    agent: agent.clone(),
-                });
+                return Some(Match { precedence, id: row.id, search: search.clone(), agent: agent.clone() });
             }
             if waits_for_call {
                 *yielded = true;
@@ -299,14 +244,9 @@ impl Engine {
         let (now, number) = (self.state.meta.now, self.mint_id());
         if let Some(mut explanation) = self.explain_match(&row, &found) {
             explanation.leg = LegId(number);
-            self.writer(rows)
-                .put(Table::Explanation, &explanation.key(), &explanation);
+            self.writer(rows).put(Table::Explanation, &explanation.key(), &explanation);
         }
-        if let Some(agent) = self
-            .state
-            .agents
-            .get_mut(&(row.tenant.clone(), found.agent.clone()))
-        {
+        if let Some(agent) = self.state.agents.get_mut(&(row.tenant.clone(), found.agent.clone())) {
             (agent.inbox.offered_at, agent.inbox.last_offer) = (now, number);
         }
         let (accept_ms, auto_accept) = {
@@ -318,10 +258,7 @@ impl Engine {
             if row.reopened != Some(ReopenCause::Assigned) {
                 visit.meant_until = None;
             }
-            visit.offers.push(Offer {
-                agent: found.agent.clone(),
-                until: now.plus(accept_ms),
-            });
+            visit.offers.push(Offer { agent: found.agent.clone(), until: now.plus(accept_ms) });
         }
         self.count_queue_fact(&mut row, Some(&found.agent), Fact::Offered);
         self.conversation_event("interaction.offered", &row, []);
@@ -333,11 +270,8 @@ impl Engine {
 
     /// The ACD's explanation, with the figures and exclusions of this channel.
     fn explain_match(&self, row: &ConversationRow, found: &Match) -> Option<RoutingExplanation> {
-        let (visit, queue, pool) = (
-            row.queue_entry()?,
-            (row.tenant.clone(), row.queue.clone()),
-            self.conversation_pool(row)?,
-        );
+        let (visit, queue, pool) =
+            (row.queue_entry()?, (row.tenant.clone(), row.queue.clone()), self.conversation_pool(row)?);
         let wish = OfferSubject {
             seeker: row.routing_id(),
             claim: priority_factors(visit, self.queue_spec(&queue)?),
@@ -345,27 +279,17 @@ impl Engine {
             step: visit.step,
             priority: visit.priority,
         };
-        let mut why = self.explain_assignment(
-            pool,
-            row.routing_id(),
-            &wish,
-            &found.search,
-            std::slice::from_ref(&found.agent),
-        )?;
+        let mut why =
+            self.explain_assignment(pool, row.routing_id(), &wish, &found.search, std::slice::from_ref(&found.agent))?;
         for candidate in &mut why.candidates {
-            let inbox = &self
-                .state
-                .agents
-                .get(&(row.tenant.clone(), candidate.agent.clone()))?
-                .inbox;
+            let inbox = &self.state.agents.get(&(row.tenant.clone(), candidate.agent.clone()))?.inbox;
             if inbox.last_offer > 0 {
                 candidate.idle_ms = self.state.meta.now.since(inbox.offered_at);
             }
             (candidate.calls, candidate.talk_ms, candidate.last_offer) =
                 (inbox.accepted, inbox.handle_ms, inbox.last_offer);
         }
-        why.excluded
-            .retain(|(_, reason)| matches!(reason, Exclusion::Missed | Exclusion::Skills));
+        why.excluded.retain(|(_, reason)| matches!(reason, Exclusion::Missed | Exclusion::Skills));
         for id in pool
             .members
             .iter()
@@ -374,15 +298,10 @@ impl Engine {
         {
             let key = (row.tenant.clone(), id.clone());
             let agent = self.state.agents.get(&key)?;
-            let reason = match self
-                .lane_presence(&key, row.medium())
-                .and_then(|presence| presence.ready)
-            {
+            let reason = match self.lane_presence(&key, row.medium()).and_then(|presence| presence.ready) {
                 Some(_) if why.meant => Exclusion::Meant,
                 Some(_) => continue,
-                None if agent.signed_in && !self.has_inbox_for(agent, row.medium()) => {
-                    Exclusion::NoInbox
-                }
+                None if agent.signed_in && !self.has_inbox_for(agent, row.medium()) => Exclusion::NoInbox,
                 None if self.takes_conversations(agent) => Exclusion::Capacity,
                 None if agent.signed_in && agent.inbox.away => Exclusion::Away,
                 None => Exclusion::State(self.agent_state(agent)),
@@ -398,11 +317,7 @@ impl Engine {
         for (tenant, outbound) in take(&mut self.state.batch.conversations.outbound) {
             let account = outbound.account.clone();
             if let Err(refusal) = self.start_conversation(rows, &tenant, outbound) {
-                self.event(
-                    "interaction.rejected",
-                    account,
-                    [("why", Value::from(refusal.to_string()))],
-                );
+                self.event("interaction.rejected", account, [("why", Value::from(refusal.to_string()))]);
             }
         }
         self.reopen_bounced(rows);

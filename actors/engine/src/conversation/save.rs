@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use strowger_model::conversation::keys::AliasKind;
 use strowger_model::conversation::read::closed_conversation;
 use strowger_model::conversation::{
-    AccountRow, ConversationPhase, ConversationReply, ConversationRow, InboxSlot, Message,
-    MessageContent, MessageId, MessageSender, MessageStatus, WakeTopic, keys,
+    AccountRow, ConversationPhase, ConversationReply, ConversationRow, InboxSlot, Message, MessageContent, MessageId,
+    MessageSender, MessageStatus, WakeTopic, keys,
 };
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{AccountId, AgentId, InteractionId, TenantId};
@@ -21,16 +21,8 @@ use crate::Engine;
 
 impl Engine {
     /// A copy of an open or closed conversation.
-    pub(crate) fn load_conversation(
-        &self,
-        rows: &dyn Rows,
-        id: InteractionId,
-    ) -> Option<ConversationRow> {
-        self.state
-            .conversations
-            .get(&id)
-            .cloned()
-            .or_else(|| closed_conversation(rows, id))
+    pub(crate) fn load_conversation(&self, rows: &dyn Rows, id: InteractionId) -> Option<ConversationRow> {
+        self.state.conversations.get(&id).cloned().or_else(|| closed_conversation(rows, id))
     }
 
     pub(crate) fn save_conversation(&mut self, rows: &mut dyn Rows, mut row: ConversationRow) {
@@ -38,19 +30,14 @@ impl Engine {
         self.set_closed_baseline(&mut row);
         // A deadline that moves later stays, and is renewed when it fires. So most messages write no timer.
         let pending = row.due.filter(|due| *due > self.state.meta.now);
-        row.due = self
-            .conversation_deadline(&row)
-            .map(|due| pending.map_or(due, |pending| pending.min(due)));
+        row.due = self.conversation_deadline(&row).map(|due| pending.map_or(due, |pending| pending.min(due)));
         self.replace_conversation(rows, row.id, Some(row));
     }
 
     /// Overwrites a closed row in place, because an erasure's receipt counts every deleted row.
     pub(crate) fn save_redacted_conversation(&mut self, rows: &mut dyn Rows, row: ConversationRow) {
         match row.closed() {
-            Some(_) => {
-                self.writer(rows)
-                    .put(Table::ClosedConversation, &keys::closed(row.id), &row)
-            }
+            Some(_) => self.writer(rows).put(Table::ClosedConversation, &keys::closed(row.id), &row),
             None => self.save_conversation(rows, row),
         }
     }
@@ -71,10 +58,7 @@ impl Engine {
             writer.delete(Table::ClosedConversation, &keys::closed(id));
             writer.delete(Table::ConversationIndex, &keys::expiry(&closed, at));
         }
-        let (before, after) = (
-            old.as_ref().and_then(|row| row.due),
-            new.as_ref().and_then(|row| row.due),
-        );
+        let (before, after) = (old.as_ref().and_then(|row| row.due), new.as_ref().and_then(|row| row.due));
         if let Some(due) = before.filter(|_| before != after) {
             self.cancel_deadline(due, Deadline::Conversation(id));
         }
@@ -83,10 +67,7 @@ impl Engine {
         }
         if let Some(row) = new.as_ref().or(old.as_ref()) {
             let lane = self.state.conversation_index.lanes.get(&row.medium());
-            let seeker = new
-                .as_ref()
-                .zip(lane)
-                .and_then(|(new, lane)| self.lane_routing_request(new, lane));
+            let seeker = new.as_ref().zip(lane).and_then(|(new, lane)| self.lane_routing_request(new, lane));
             if let Some(lane) = self.state.conversation_index.lanes.get_mut(&row.medium()) {
                 lane.update_request(row.routing_id(), seeker);
             }
@@ -99,19 +80,12 @@ impl Engine {
             let topic = WakeTopic::Inbox(owner.clone());
             self.state.batch.wakes.push(Wake::Conversation(topic));
         }
-        self.state
-            .batch
-            .wakes
-            .push(Wake::Conversation(WakeTopic::Conversation(id)));
+        self.state.batch.wakes.push(Wake::Conversation(WakeTopic::Conversation(id)));
         let Some(row) = new else { return };
         if let Some((at, _)) = row.closed() {
             let mut writer = self.writer(rows);
             writer.put(Table::ClosedConversation, &keys::closed(id), &row);
-            writer.put_bytes(
-                Table::ConversationIndex,
-                &keys::expiry(&row, at),
-                Vec::new(),
-            );
+            writer.put_bytes(Table::ConversationIndex, &keys::expiry(&row, at), Vec::new());
         } else {
             self.state.conversation_index.insert(&row);
             self.state.conversations.insert(row);
@@ -124,36 +98,16 @@ impl Engine {
         } else if row.counts.closed_baseline.is_none() && self.has_level(3) {
             row.counts.closed_baseline = self
                 .account_spec(&row.tenant, &row.account)
-                .and_then(|spec| {
-                    self.state
-                        .hours
-                        .get(&(row.tenant.clone(), spec.hours.clone()?))
-                })
-                .map(|hours| {
-                    (
-                        hours.times.name.clone(),
-                        hours.closed.total_at(self.state.meta.now),
-                    )
-                });
+                .and_then(|spec| self.state.hours.get(&(row.tenant.clone(), spec.hours.clone()?)))
+                .map(|hours| (hours.times.name.clone(), hours.closed.total_at(self.state.meta.now)));
         }
     }
 
     fn set_inbox_slot(&mut self, row: &ConversationRow, agent: &AgentId, holds: bool) {
-        self.state
-            .batch
-            .wakes
-            .push(Wake::Conversation(WakeTopic::Inbox(agent.clone())));
+        self.state.batch.wakes.push(Wake::Conversation(WakeTopic::Inbox(agent.clone())));
         let key = (row.tenant.clone(), agent.clone());
-        let slot = holds.then_some(InboxSlot {
-            medium: row.medium(),
-            blocks_calls: row.is_blocking(),
-        });
-        if self
-            .state
-            .agents
-            .get(&key)
-            .is_none_or(|agent| agent.inbox.slots.get(&row.id) == slot.as_ref())
-        {
+        let slot = holds.then_some(InboxSlot { medium: row.medium(), blocks_calls: row.is_blocking() });
+        if self.state.agents.get(&key).is_none_or(|agent| agent.inbox.slots.get(&row.id) == slot.as_ref()) {
             return;
         }
         if let Some(agent) = self.state.agents.get_mut(&key) {
@@ -171,11 +125,7 @@ impl Engine {
             ConversationPhase::Snoozed(until) => Some(*until),
             ConversationPhase::Pending(since) => {
                 let timeout = self.conversation_settings(row).pending_ms;
-                Some(
-                    row.updated_at
-                        .max(*since)
-                        .plus(timeout.unwrap_or(limits::PENDING_MS)),
-                )
+                Some(row.updated_at.max(*since).plus(timeout.unwrap_or(limits::PENDING_MS)))
             }
             ConversationPhase::Active(accepted) => {
                 let settings = self.conversation_settings(row);
@@ -193,16 +143,12 @@ impl Engine {
                     .map(|step| step.after_ms)
                     .chain(spec.treatment.max_wait.as_ref().map(|(ms, _)| *ms));
                 // A threshold in the past counts until its review, which clears `row.due`.
-                let waits = waits.map(|ms| visit.entered_at.plus(ms)).filter(|due| {
-                    *due > self.state.meta.now || row.due.is_some_and(|set| set <= *due)
-                });
+                let waits = waits
+                    .map(|ms| visit.entered_at.plus(ms))
+                    .filter(|due| *due > self.state.meta.now || row.due.is_some_and(|set| set <= *due));
                 let offers = visit.offers.iter().map(|offer| offer.until);
                 let passed = visit.passed_over.iter().filter_map(|passed| passed.until);
-                waits
-                    .chain(offers)
-                    .chain(passed)
-                    .chain(visit.meant_until)
-                    .min()
+                waits.chain(offers).chain(passed).chain(visit.meant_until).min()
             }
         }
     }
@@ -222,12 +168,7 @@ impl Engine {
             problems: 0,
             attachment_bytes: 0,
         };
-        if !self
-            .state
-            .conversation_index
-            .lanes
-            .contains_key(&id.medium())
-        {
+        if !self.state.conversation_index.lanes.contains_key(&id.medium()) {
             self.state.accounts.get_or_insert_with(&key, new);
             self.rebuild_lanes();
         }
@@ -245,16 +186,11 @@ impl Engine {
     }
 
     pub(super) fn store_message(&mut self, rows: &mut dyn Rows, message: &Message) {
-        self.writer(rows).put(
-            Table::ConversationMessage,
-            &keys::message_key(message.id),
-            message,
-        );
+        self.writer(rows).put(Table::ConversationMessage, &keys::message_key(message.id), message);
     }
 
     pub(super) fn delete_message(&mut self, rows: &mut dyn Rows, id: MessageId) {
-        self.writer(rows)
-            .delete(Table::ConversationMessage, &keys::message_key(id));
+        self.writer(rows).delete(Table::ConversationMessage, &keys::message_key(id));
     }
 
     /// Lets receipts and bounces find a message by the ids that its provider gave its parts.
@@ -272,12 +208,7 @@ impl Engine {
     }
 
     pub(crate) fn message_reply(&self, message: MessageId, duplicate: bool) -> ConversationReply {
-        ConversationReply {
-            index: self.state.meta.index,
-            message,
-            duplicate,
-            ..ConversationReply::default()
-        }
+        ConversationReply { index: self.state.meta.index, message, duplicate, ..ConversationReply::default() }
     }
 
     /// Events carry no text or address, so they need neither masking nor erasure.
@@ -287,22 +218,14 @@ impl Engine {
         row: &ConversationRow,
         more: impl IntoIterator<Item = (&'static str, Value)>,
     ) {
-        let owner = row
-            .owner_id()
-            .filter(|_| row.is_parked() || row.is_assigned());
-        let agent = row
-            .assignee()
-            .or(owner)
-            .or(row.closed().and(row.agent.as_ref()));
+        let owner = row.owner_id().filter(|_| row.is_parked() || row.is_assigned());
+        let agent = row.assignee().or(owner).or(row.closed().and(row.agent.as_ref()));
         let fields = [
             ("channel", Value::from(row.medium().as_str())),
             ("account", row.account.as_str().into()),
             ("queue", row.queue.as_str().into()),
             ("agent", agent.map(AgentId::as_str).into()),
-            (
-                "client",
-                row.client.as_ref().map(|client| client.as_str()).into(),
-            ),
+            ("client", row.client.as_ref().map(|client| client.as_str()).into()),
         ];
         self.event(kind, row.id, fields.into_iter().chain(more));
     }
@@ -320,12 +243,8 @@ impl Engine {
 }
 
 pub(super) fn stats_subjects(row: &ConversationRow, agent: Option<&AgentId>) -> Vec<Subject> {
-    let queue = (!row.queue.as_str().is_empty())
-        .then(|| Subject::ChannelQueue(row.medium(), row.queue.clone()));
-    queue
-        .into_iter()
-        .chain(agent.map(|agent| Subject::ChannelAgent(row.medium(), agent.clone())))
-        .collect()
+    let queue = (!row.queue.as_str().is_empty()).then(|| Subject::ChannelQueue(row.medium(), row.queue.clone()));
+    queue.into_iter().chain(agent.map(|agent| Subject::ChannelAgent(row.medium(), agent.clone()))).collect()
 }
 
 pub(super) fn message_id(conversation: InteractionId, seq: u32) -> MessageId {

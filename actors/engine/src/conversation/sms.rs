@@ -20,9 +20,7 @@ impl Engine {
         change: SmsChange,
     ) -> Result<(), Rejection> {
         match change {
-            SmsChange::Part(envelope, number, part) => {
-                self.store_sms_part(tenant, envelope, number, part)?
-            }
+            SmsChange::Part(envelope, number, part) => self.store_sms_part(tenant, envelope, number, part)?,
             SmsChange::Finished(id) => {
                 if let Some(row) = self.state.sms_parts.get_mut(&id) {
                     (row.state, row.at) = (Reassembly::Finished, self.state.meta.now);
@@ -63,20 +61,12 @@ impl Engine {
         number: u8,
         part: SmsPart,
     ) -> Result<(), Rejection> {
-        let related = self
-            .state
-            .sms_parts
-            .values()
-            .filter(|row| row.envelope == envelope && row.tenant == tenant);
+        let related = self.state.sms_parts.values().filter(|row| row.envelope == envelope && row.tenant == tenant);
         let (finished, open): (Vec<&SmsPartsRow>, Vec<&SmsPartsRow>) =
             related.partition(|row| row.state == Reassembly::Finished);
-        let is_repeat = finished
-            .iter()
-            .any(|row| row.parts.get(&number) == Some(&part));
+        let is_repeat = finished.iter().any(|row| row.parts.get(&number) == Some(&part));
         // Other content under the same number is the next text with this reference.
-        let fitting = open
-            .into_iter()
-            .rfind(|row| row.parts.get(&number).is_none_or(|known| *known == part));
+        let fitting = open.into_iter().rfind(|row| row.parts.get(&number).is_none_or(|known| *known == part));
         let mut row = match fitting.cloned() {
             Some(row) => row,
             None => self.begin_reassembly(tenant, envelope)?,
@@ -86,45 +76,22 @@ impl Engine {
         }
         row.at = self.state.meta.now;
         row.parts.insert(number, part);
-        if row.state == Reassembly::Duplicate && row.parts.len() == usize::from(row.envelope.total)
-        {
+        if row.state == Reassembly::Duplicate && row.parts.len() == usize::from(row.envelope.total) {
             row.state = Reassembly::Finished;
         }
         self.state.sms_parts.insert(row);
         Ok(())
     }
 
-    fn begin_reassembly(
-        &mut self,
-        tenant: TenantId,
-        envelope: SmsEnvelope,
-    ) -> Result<SmsPartsRow, Rejection> {
+    fn begin_reassembly(&mut self, tenant: TenantId, envelope: SmsEnvelope) -> Result<SmsPartsRow, Rejection> {
         if self.state.sms_parts.len() >= limits::SMS_REASSEMBLIES {
-            let oldest = self
-                .state
-                .sms_parts
-                .values()
-                .find(|row| row.state != Reassembly::Pending)
-                .map(|row| row.id);
-            let full = || {
-                Rejection::Conflict(format!(
-                    "{} long texts are incomplete",
-                    limits::SMS_REASSEMBLIES
-                ))
-            };
+            let oldest = self.state.sms_parts.values().find(|row| row.state != Reassembly::Pending).map(|row| row.id);
+            let full = || Rejection::Conflict(format!("{} long texts are incomplete", limits::SMS_REASSEMBLIES));
             self.state.sms_parts.remove(&oldest.ok_or_else(full)?);
         }
         let (id, at) = (self.mint_id(), self.state.meta.now);
-        self.state
-            .set_deadline(at.plus(limits::SMS_REDELIVERY_MS), Deadline::SmsParts(id));
-        Ok(SmsPartsRow {
-            id,
-            tenant,
-            envelope,
-            parts: BTreeMap::new(),
-            at,
-            state: Reassembly::Duplicate,
-        })
+        self.state.set_deadline(at.plus(limits::SMS_REDELIVERY_MS), Deadline::SmsParts(id));
+        Ok(SmsPartsRow { id, tenant, envelope, parts: BTreeMap::new(), at, state: Reassembly::Duplicate })
     }
 
     /// A pending text waits for its connector for as long as the account exists.
@@ -132,15 +99,9 @@ impl Engine {
         let Some(row) = self.state.sms_parts.get(&id) else {
             return;
         };
-        let is_needed = row.state == Reassembly::Pending
-            && self
-                .account_spec(&row.tenant, &row.envelope.account)
-                .is_some();
-        let since = if is_needed {
-            self.state.meta.now
-        } else {
-            row.at
-        };
+        let is_needed =
+            row.state == Reassembly::Pending && self.account_spec(&row.tenant, &row.envelope.account).is_some();
+        let since = if is_needed { self.state.meta.now } else { row.at };
         let due = since.plus(limits::SMS_REDELIVERY_MS);
         if due > self.state.meta.now {
             self.state.set_deadline(due, Deadline::SmsParts(id));

@@ -13,17 +13,10 @@ use strowger_state::store::read_row;
 use crate::Engine;
 
 impl Engine {
-    pub(crate) fn stop_sms(
-        &mut self,
-        rows: &mut dyn Rows,
-        tenant: &TenantId,
-        account: AccountId,
-        number: E164,
-    ) {
-        let list = self.site(tenant).and_then(|site| {
-            site.dnc_list(site.client_of_queue(&site.accounts.get(&account)?.queue))
-                .cloned()
-        });
+    pub(crate) fn stop_sms(&mut self, rows: &mut dyn Rows, tenant: &TenantId, account: AccountId, number: E164) {
+        let list = self
+            .site(tenant)
+            .and_then(|site| site.dnc_list(site.client_of_queue(&site.accounts.get(&account)?.queue)).cloned());
         let key = keys::dnc_entry(tenant, list.as_ref(), number);
         let earlier = match read_row::<OptOut>(rows, Table::OptOut, &key) {
             Some(entry) => entry.is_from_sms().then_some(entry.sms_stops),
@@ -47,10 +40,8 @@ impl Engine {
         account: &AccountId,
         number: E164,
     ) -> Result<(), Rejection> {
-        let client = self.site(tenant).and_then(|site| {
-            site.client_of_queue(&site.accounts.get(account)?.queue)
-                .cloned()
-        });
+        let client =
+            self.site(tenant).and_then(|site| site.client_of_queue(&site.accounts.get(account)?.queue).cloned());
         for mut entry in dnc_entries(rows, tenant, number) {
             // The account may have belonged to another client at the time of the STOP.
             let is_own = entry.client.is_none() || entry.client == client;

@@ -21,43 +21,24 @@ impl Engine {
         sender: &MessageSender,
         content: &MessageContent,
     ) -> Option<String> {
-        let site = self
-            .site(&row.tenant)
-            .filter(|_| row.medium() == Medium::Sms)?;
+        let site = self.site(&row.tenant).filter(|_| row.medium() == Medium::Sms)?;
         let (spec, to) = (site.accounts.get(&row.account)?, row.party.address.as_str());
         let (length, prefixes) = (content.text.chars().count(), &spec.sms.destinations);
         if length > limits::SMS_CHARACTERS {
-            return Some(format!(
-                "the SMS has {length} characters; the limit is {}",
-                limits::SMS_CHARACTERS
-            ));
+            return Some(format!("the SMS has {length} characters; the limit is {}", limits::SMS_CHARACTERS));
         }
-        if !to
-            .trim_start_matches('+')
-            .bytes()
-            .all(|byte| byte.is_ascii_digit())
-        {
+        if !to.trim_start_matches('+').bytes().all(|byte| byte.is_ascii_digit()) {
             return Some("an alphanumeric sender cannot receive SMS".to_owned());
         }
-        if !prefixes.is_empty()
-            && !prefixes
-                .iter()
-                .any(|prefix| to.starts_with(prefix.as_str()))
-        {
-            return Some(format!(
-                "the recipient is outside the `destinations` of {}",
-                row.account
-            ));
+        if !prefixes.is_empty() && !prefixes.iter().any(|prefix| to.starts_with(prefix.as_str())) {
+            return Some(format!("the recipient is outside the `destinations` of {}", row.account));
         }
         let number = read::phone_number(to)?;
-        let lists = [None, site.client_of_queue(&spec.queue)]
-            .map(|list| keys::dnc_entry(&row.tenant, list, number));
-        let listed_at = lists
-            .iter()
-            .filter_map(|key| Some(decode_row::<OptOut>(&rows.get(Table::OptOut, key)?)?.at))
-            .max()?;
-        let is_invited = matches!(sender, MessageSender::Agent(_))
-            && invited_at(rows, row, &spec.sms) > Some(listed_at);
+        let lists = [None, site.client_of_queue(&spec.queue)].map(|list| keys::dnc_entry(&row.tenant, list, number));
+        let listed_at =
+            lists.iter().filter_map(|key| Some(decode_row::<OptOut>(&rows.get(Table::OptOut, key)?)?.at)).max()?;
+        let is_invited =
+            matches!(sender, MessageSender::Agent(_)) && invited_at(rows, row, &spec.sms) > Some(listed_at);
         (!is_invited).then(|| "the recipient is on the do-not-call list".to_owned())
     }
 }

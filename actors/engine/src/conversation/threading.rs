@@ -7,8 +7,7 @@ use strowger_model::conversation::keywords::SurveyAnswer;
 use strowger_model::conversation::participants::{self, SenderRole};
 use strowger_model::conversation::read::{self, resolve_alias};
 use strowger_model::conversation::{
-    ConversationRow, InboundMessage, InboundRouting, Medium, Message, MessageContent,
-    MessageSender, MessageStatus,
+    ConversationRow, InboundMessage, InboundRouting, Medium, Message, MessageContent, MessageSender, MessageStatus,
 };
 use strowger_model::ids::TenantId;
 use strowger_model::limits;
@@ -28,41 +27,23 @@ impl Engine {
         if matches!(new.routing, InboundRouting::SetAside(_)) {
             return None;
         }
-        let (party, anybody) = (
-            (tenant, &new.account, new.from.address.as_str()),
-            (tenant, &new.account, ""),
-        );
-        let (address, has_participants) = (
-            keys::alias(AliasKind::Address, party, ""),
-            self.has_participants(new),
-        );
-        let by_key = new.thread.iter().flat_map(|key| {
-            [
-                keys::alias(AliasKind::Thread, party, key),
-                keys::alias(AliasKind::Part, anybody, key),
-            ]
-        });
-        let by_copy = new
+        let (party, anybody) = ((tenant, &new.account, new.from.address.as_str()), (tenant, &new.account, ""));
+        let (address, has_participants) = (keys::alias(AliasKind::Address, party, ""), self.has_participants(new));
+        let by_key = new
             .thread
             .iter()
-            .filter(|_| has_participants)
-            .map(|key| keys::alias(AliasKind::Thread, anybody, key));
-        let by_address = (new.thread.is_empty() && new.account.medium().threads_by_address())
-            .then(|| address.clone());
-        let ids = by_key
-            .chain(by_copy)
-            .chain(by_address)
-            .filter_map(|alias| Some(resolve_alias(rows, &alias)?.conversation));
+            .flat_map(|key| [keys::alias(AliasKind::Thread, party, key), keys::alias(AliasKind::Part, anybody, key)]);
+        let by_copy =
+            new.thread.iter().filter(|_| has_participants).map(|key| keys::alias(AliasKind::Thread, anybody, key));
+        let by_address = (new.thread.is_empty() && new.account.medium().threads_by_address()).then(|| address.clone());
+        let ids =
+            by_key.chain(by_copy).chain(by_address).filter_map(|alias| Some(resolve_alias(rows, &alias)?.conversation));
         let mut visited = BTreeSet::new();
         new.conversation
             .into_iter()
             .chain(ids)
             .filter(|id| visited.insert(*id))
-            .take(if has_participants {
-                limits::THREAD_CANDIDATES
-            } else {
-                usize::MAX
-            })
+            .take(if has_participants { limits::THREAD_CANDIDATES } else { usize::MAX })
             .filter_map(|id| self.load_thread(rows, id))
             .filter(|row| {
                 row.tenant == *tenant
@@ -71,11 +52,7 @@ impl Engine {
                     && !self.starts_with_notice(rows, row)
             })
             .find_map(|row| {
-                let own = keys::alias(
-                    AliasKind::Address,
-                    (tenant, &row.account, &row.party.address),
-                    "",
-                );
+                let own = keys::alias(AliasKind::Address, (tenant, &row.account, &row.party.address), "");
                 let role = match has_participants {
                     true => participants::sender_role(rows, &row, &new.from)?,
                     false => (own == address).then_some(SenderRole::Customer)?,
@@ -86,27 +63,21 @@ impl Engine {
                     Some(_) => limits::SURVEY_ANSWER_MS,
                     None => reopen_ms,
                 };
-                let is_recent = row
-                    .closed()
-                    .is_none_or(|(at, _)| self.state.meta.now.since(at) < window_ms);
+                let is_recent = row.closed().is_none_or(|(at, _)| self.state.meta.now.since(at) < window_ms);
                 is_recent.then_some((row, role))
             })
     }
 
     /// See [`MessageContent::THIRD_PARTY_HEADER`].
     pub(super) fn is_third_party_notice(&self, content: &MessageContent) -> bool {
-        self.has_level(3)
-            && content
-                .headers
-                .contains_key(MessageContent::THIRD_PARTY_HEADER)
+        self.has_level(3) && content.headers.contains_key(MessageContent::THIRD_PARTY_HEADER)
     }
 
     fn starts_with_notice(&self, rows: &dyn Rows, row: &ConversationRow) -> bool {
         let first = message_id(row.id, 1);
         row.case.is_some()
             && row.messages == 1
-            && read::message(rows, first)
-                .is_some_and(|one| self.is_third_party_notice(&one.content))
+            && read::message(rows, first).is_some_and(|one| self.is_third_party_notice(&one.content))
     }
 
     fn has_participants(&self, new: &InboundMessage) -> bool {
@@ -114,43 +85,22 @@ impl Engine {
     }
 
     /// The threading keys that will lead to an inbound message.
-    pub(crate) fn thread_aliases(
-        &self,
-        rows: &dyn Rows,
-        tenant: &TenantId,
-        new: &InboundMessage,
-    ) -> Vec<Vec<u8>> {
-        let alias = |address: &str, key: &str| {
-            keys::alias(AliasKind::Thread, (tenant, &new.account, address), key)
-        };
+    pub(crate) fn thread_aliases(&self, rows: &dyn Rows, tenant: &TenantId, new: &InboundMessage) -> Vec<Vec<u8>> {
+        let alias = |address: &str, key: &str| keys::alias(AliasKind::Thread, (tenant, &new.account, address), key);
         let is_free = |alias: &Vec<u8>| resolve_alias(rows, alias).is_none();
-        let mut aliases: Vec<Vec<u8>> = new
-            .thread
-            .iter()
-            .map(|key| alias(&new.from.address, key))
-            .collect();
+        let mut aliases: Vec<Vec<u8>> = new.thread.iter().map(|key| alias(&new.from.address, key)).collect();
         if self.has_participants(new) {
             // Naming somebody in `Reply-To` must not take over their threads.
             aliases.retain(|alias| new.from.claimed.is_empty() || is_free(alias));
             // Those in copy may answer this message before they have one of ours.
             let has_copies = new.content.envelope.recipients().nth(1).is_some();
-            aliases.extend(
-                new.thread
-                    .first()
-                    .filter(|_| has_copies)
-                    .map(|id| alias("", id))
-                    .filter(is_free),
-            );
+            aliases.extend(new.thread.first().filter(|_| has_copies).map(|id| alias("", id)).filter(is_free));
         }
         aliases
     }
 
     /// Records who wrote an inbound e-mail, and whether the customer has it.
-    pub(crate) fn attribute_inbound(
-        &self,
-        (row, role): (&ConversationRow, SenderRole),
-        new: &mut InboundMessage,
-    ) {
+    pub(crate) fn attribute_inbound(&self, (row, role): (&ConversationRow, SenderRole), new: &mut InboundMessage) {
         if !self.has_participants(new) {
             return;
         }
@@ -191,23 +141,15 @@ impl Engine {
     /// Our unanswered texts to the sender of a late SMS reply, oldest first.
     pub(crate) fn unanswered_texts(&self, rows: &dyn Rows, row: &ConversationRow) -> Vec<Message> {
         let is_wanted = self.has_level(3) && row.medium() == Medium::Sms;
-        let earlier = is_wanted
-            .then(|| read::latest(rows, &row.tenant, &row.account, &row.party.address))
-            .flatten();
+        let earlier = is_wanted.then(|| read::latest(rows, &row.tenant, &row.account, &row.party.address)).flatten();
         let Some(earlier) = earlier.filter(|earlier| earlier.client == row.client) else {
             return Vec::new();
         };
         let mut texts: Vec<Message> = participants::recent(rows, &earlier)
             .take_while(|one| {
-                one.sender != MessageSender::Customer
-                    && self.state.meta.now.since(one.at) < limits::SMS_CONTEXT_MS
+                one.sender != MessageSender::Customer && self.state.meta.now.since(one.at) < limits::SMS_CONTEXT_MS
             })
-            .filter(|one| {
-                matches!(
-                    one.status,
-                    MessageStatus::Sent | MessageStatus::Delivered | MessageStatus::Unknown
-                )
-            })
+            .filter(|one| matches!(one.status, MessageStatus::Sent | MessageStatus::Delivered | MessageStatus::Unknown))
             .take(limits::SMS_CONTEXT_MESSAGES)
             .collect();
         texts.reverse();
@@ -215,12 +157,7 @@ impl Engine {
     }
 
     /// Stores copies of sent texts as a conversation's first messages. They are neither sent nor counted again.
-    pub(crate) fn copy_texts(
-        &mut self,
-        rows: &mut dyn Rows,
-        row: &ConversationRow,
-        texts: Vec<Message>,
-    ) {
+    pub(crate) fn copy_texts(&mut self, rows: &mut dyn Rows, row: &ConversationRow, texts: Vec<Message>) {
         for (seq, mut text) in (1..).zip(texts) {
             text.content.headers = BTreeMap::from([("copy-of".to_owned(), text.id.to_string())]);
             (text.id, text.dismissed) = (message_id(row.id, seq), true);
@@ -232,6 +169,5 @@ impl Engine {
 
 pub(super) fn has_room_for(row: &ConversationRow, content: &MessageContent) -> bool {
     let bytes: u64 = content.files().map(|file| file.bytes).sum();
-    row.messages < limits::CONVERSATION_MESSAGES
-        && row.attachment_bytes + bytes <= limits::CONVERSATION_BYTES
+    row.messages < limits::CONVERSATION_MESSAGES && row.attachment_bytes + bytes <= limits::CONVERSATION_BYTES
 }

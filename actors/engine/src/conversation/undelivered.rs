@@ -3,8 +3,7 @@
 use strowger_model::command::Rejection;
 use strowger_model::conversation::keys::{self, AliasKind};
 use strowger_model::conversation::{
-    ConversationRow, FailedRecipient, Medium, MessageId, MessageStatus, is_same_address,
-    participants, read,
+    ConversationRow, FailedRecipient, Medium, MessageId, MessageStatus, is_same_address, participants, read,
 };
 use strowger_model::crm::Direction;
 use strowger_model::ids::{AccountId, TenantKey};
@@ -31,9 +30,7 @@ impl Engine {
         if message.undelivered.is_empty() {
             self.count_conversation(&row, None, |tally| tally.message_parts += 1);
         }
-        self.update_message(rows, &row, message, |message| {
-            message.undelivered = rejected
-        });
+        self.update_message(rows, &row, message, |message| message.undelivered = rejected);
         self.save_conversation(rows, row);
         Ok(())
     }
@@ -48,18 +45,9 @@ impl Engine {
     ) -> Result<(), Rejection> {
         let (row, message) = self.load_message(rows, account, id)?;
         let known = &message.undelivered;
-        bounced.retain(|new| {
-            !known
-                .iter()
-                .any(|one| is_same_address(&one.address, &new.address))
-        });
+        bounced.retain(|new| !known.iter().any(|one| is_same_address(&one.address, &new.address)));
         bounced.truncate(limits::MAIL_RECIPIENTS.saturating_sub(known.len()));
-        if bounced.is_empty()
-            || matches!(
-                message.status,
-                MessageStatus::Received | MessageStatus::SetAside
-            )
-        {
+        if bounced.is_empty() || matches!(message.status, MessageStatus::Received | MessageStatus::SetAside) {
             return Ok(());
         }
         self.update_message(rows, &row, message, |message| {
@@ -80,15 +68,9 @@ impl Engine {
         (replaces, to): (Option<String>, String),
     ) -> Result<(), Rejection> {
         let id = message_id(row.id, seq);
-        let message =
-            read::message(rows, id).ok_or_else(|| Rejection::NotFound(format!("message {id}")))?;
+        let message = read::message(rows, id).ok_or_else(|| Rejection::NotFound(format!("message {id}")))?;
         let refusal = |why: &str| Rejection::Conflict(format!("message {id} {why}"));
-        if row.medium() != Medium::Email
-            || !matches!(
-                message.status,
-                MessageStatus::Failed | MessageStatus::Unknown
-            )
-        {
+        if row.medium() != Medium::Email || !matches!(message.status, MessageStatus::Failed | MessageStatus::Unknown) {
             return Err(refusal("is not a failed e-mail"));
         }
         self.check_outbox(row)?;
@@ -97,31 +79,18 @@ impl Engine {
         if failed.is_empty() {
             failed.extend(envelope.recipients());
         }
-        failed.retain(|one| {
-            replaces
-                .as_ref()
-                .is_none_or(|old| is_same_address(one, old))
-        });
+        failed.retain(|one| replaces.as_ref().is_none_or(|old| is_same_address(one, old)));
         let old = match failed.as_slice() {
             [old] => String::clone(old),
             [] => return Err(refusal("has no such undelivered recipient")),
             _ => {
-                return Err(refusal(
-                    "has several undelivered recipients; name one in `replaces`",
-                ));
+                return Err(refusal("has several undelivered recipients; name one in `replaces`"));
             }
         };
         if envelope.is_side && row.is_customer_address(&to) {
-            return Err(refusal(
-                "belongs to a side thread, and cannot be resent to the customer",
-            ));
+            return Err(refusal("belongs to a side thread, and cannot be resent to the customer"));
         }
-        for one in envelope
-            .to
-            .iter_mut()
-            .chain(&mut envelope.cc)
-            .filter(|one| is_same_address(one, &old))
-        {
+        for one in envelope.to.iter_mut().chain(&mut envelope.cc).filter(|one| is_same_address(one, &old)) {
             one.clone_from(&to);
         }
         // A bounce may name a recipient's forwarding target instead of the recipient.
@@ -134,21 +103,13 @@ impl Engine {
                 row.party.claimed.clone_from(&old);
             }
             row.party.address.clone_from(&to);
-            self.put_alias(
-                rows,
-                &keys::alias(AliasKind::Address, (&row.tenant, &row.account, &to), ""),
-                id,
-            );
+            self.put_alias(rows, &keys::alias(AliasKind::Address, (&row.tenant, &row.account, &to), ""), id);
             self.identify_party(rows, row);
             self.conversation_event("interaction.updated", row, []);
         }
         self.update_message(rows, row, message, |message| {
             *message.content.envelope = envelope;
-            for one in message
-                .undelivered
-                .iter_mut()
-                .filter(|one| one.address == old)
-            {
+            for one in message.undelivered.iter_mut().filter(|one| one.address == old) {
                 one.address.clone_from(&to);
             }
         });

@@ -3,8 +3,8 @@
 use strowger_model::command::Rejection;
 use strowger_model::conversation::keys::{self, AliasKind};
 use strowger_model::conversation::{
-    CloseReason, ConversationPhase, ConversationReply, ConversationRow, InboundMessage,
-    InboundRouting, MailImport, MessageId, MessageSender, MessageStatus, read,
+    CloseReason, ConversationPhase, ConversationReply, ConversationRow, InboundMessage, InboundRouting, MailImport,
+    MessageId, MessageSender, MessageStatus, read,
 };
 use strowger_model::crm::Direction;
 use strowger_model::ids::{AccountId, TenantId};
@@ -23,9 +23,7 @@ impl Engine {
         let row = self.state.accounts.get(&(tenant.clone(), account.clone()));
         let old = row.and_then(|row| row.mail_import.as_ref());
         let (revision, imported) = old.map_or((0, 0), |old| (old.revision, old.imported));
-        if new.revision != revision + 1
-            || self.state.meta.restore_hold.covers_account(tenant, account)
-        {
+        if new.revision != revision + 1 || self.state.meta.restore_hold.covers_account(tenant, account) {
             return Err(Rejection::Stale);
         }
         self.account_row(tenant, account).mail_import = Some(MailImport { imported, ..new });
@@ -40,13 +38,8 @@ impl Engine {
         new: &InboundMessage,
     ) -> Result<ConversationReply, Rejection> {
         let party = (tenant, &new.account, new.from.address.as_str());
-        let dedup = new
-            .dedup
-            .as_ref()
-            .map(|id| keys::alias(AliasKind::Inbound, party, id));
-        let known = dedup
-            .as_ref()
-            .and_then(|alias| read::resolve_alias(rows, alias));
+        let dedup = new.dedup.as_ref().map(|id| keys::alias(AliasKind::Inbound, party, id));
+        let known = dedup.as_ref().and_then(|alias| read::resolve_alias(rows, alias));
         let id = match known {
             Some(id) => id,
             None => self.store_unrouted(rows, tenant, new)?,
@@ -57,9 +50,7 @@ impl Engine {
             self.put_alias(rows, &alias, id);
         }
         if new.cursor.is_some() {
-            self.account_row(tenant, &new.account)
-                .cursor
-                .clone_from(&new.cursor);
+            self.account_row(tenant, &new.account).cursor.clone_from(&new.cursor);
         }
         Ok(self.message_reply(id, known.is_some()))
     }
@@ -76,17 +67,10 @@ impl Engine {
             (CloseReason::Spam, self.state.meta.now, false)
         };
         let is_history = reason == CloseReason::Imported;
-        let mut row = match is_history
-            .then(|| imported_thread(rows, tenant, new))
-            .flatten()
-        {
+        let mut row = match is_history.then(|| imported_thread(rows, tenant, new)).flatten() {
             Some(row) => row,
             None => ConversationRow {
-                direction: if is_sent {
-                    Direction::Out
-                } else {
-                    Direction::In
-                },
+                direction: if is_sent { Direction::Out } else { Direction::In },
                 priority: new.priority,
                 updated_at: at,
                 ..self.new_conversation(
@@ -104,10 +88,7 @@ impl Engine {
         row.phase = ConversationPhase::Closed(row.updated_at, reason);
         row.messages += 1;
         let (sender, status) = match is_sent {
-            true => (
-                MessageSender::Agent(new.account.to_string()),
-                MessageStatus::Sent,
-            ),
+            true => (MessageSender::Agent(new.account.to_string()), MessageStatus::Sent),
             false => (MessageSender::Customer, MessageStatus::Received),
         };
         let id = message_id(row.id, row.messages);
@@ -123,13 +104,7 @@ impl Engine {
     }
 
     /// Lets later mail find the thread, without taking a key from a live conversation.
-    fn index_history(
-        &mut self,
-        rows: &mut dyn Rows,
-        tenant: &TenantId,
-        new: &InboundMessage,
-        id: MessageId,
-    ) {
+    fn index_history(&mut self, rows: &mut dyn Rows, tenant: &TenantId, new: &InboundMessage, id: MessageId) {
         let party = (tenant, &new.account, new.from.address.as_str());
         for key in &new.thread {
             for kind in [AliasKind::History, AliasKind::Thread] {
@@ -146,11 +121,7 @@ impl Engine {
 }
 
 /// The imported conversation that a message continues, unless it has been reopened.
-fn imported_thread(
-    rows: &dyn Rows,
-    tenant: &TenantId,
-    new: &InboundMessage,
-) -> Option<ConversationRow> {
+fn imported_thread(rows: &dyn Rows, tenant: &TenantId, new: &InboundMessage) -> Option<ConversationRow> {
     let party = (tenant, &new.account, new.from.address.as_str());
     new.thread
         .iter()

@@ -4,8 +4,8 @@
 
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::case::appointment::{
-    Appointment, AppointmentChange, AppointmentError, AppointmentSlot, AppointmentState,
-    STATION_FIELD, station_bookings,
+    Appointment, AppointmentChange, AppointmentError, AppointmentSlot, AppointmentState, STATION_FIELD,
+    station_bookings,
 };
 use strowger_model::crm::case::{Case, CaseTrigger, read_case};
 use strowger_model::crm::interaction::OnSiteVisit;
@@ -37,14 +37,12 @@ impl Engine {
         by: WrittenBy,
     ) -> Result<Reply, Rejection> {
         let now = self.state.meta.now;
-        let before =
-            read_case(rows, tenant, id).ok_or_else(|| Rejection::NotFound(id.to_string()))?;
+        let before = read_case(rows, tenant, id).ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         let (mut after, booking) = (before.clone(), before.booking());
         match change {
             // A repeated request changes nothing.
             AppointmentChange::Book(slot) | AppointmentChange::Reschedule(slot)
-                if booking
-                    .is_some_and(|one| one.station == slot.station && one.start == slot.start) => {}
+                if booking.is_some_and(|one| one.station == slot.station && one.start == slot.start) => {}
             AppointmentChange::Book(slot) => {
                 refuse_if(booking.is_some(), AppointmentError::AlreadyBooked)?;
                 let is_full = before.appointments.len() >= limits::CASE_APPOINTMENTS;
@@ -57,10 +55,7 @@ impl Engine {
             }
             AppointmentChange::Cancel => end_booking(&mut after, AppointmentState::Cancelled)?,
             AppointmentChange::NoShow => {
-                refuse_if(
-                    booking.is_some_and(|one| one.start > now),
-                    AppointmentError::NotStarted,
-                )?;
+                refuse_if(booking.is_some_and(|one| one.start > now), AppointmentError::NotStarted)?;
                 end_booking(&mut after, AppointmentState::NoShow)?;
             }
             AppointmentChange::Complete => {
@@ -81,12 +76,7 @@ impl Engine {
     }
 
     /// Adds a booking to a case, in place of the one it has.
-    fn book_appointment(
-        &self,
-        rows: &dyn Rows,
-        case: &mut Case,
-        slot: AppointmentSlot,
-    ) -> Result<(), Rejection> {
+    fn book_appointment(&self, rows: &dyn Rows, case: &mut Case, slot: AppointmentSlot) -> Result<(), Rejection> {
         let (now, site) = (self.state.meta.now, self.site(&case.tenant));
         let spec = site
             .and_then(|site| site.records.stations.get(&slot.station))
@@ -107,14 +97,10 @@ impl Engine {
             .and_then(|kind| field::find_spec(&kind.fields, STATION_FIELD))
             .is_some_and(|one| one.form.parse(&slot.station).is_some());
         if has_field {
-            case.content
-                .fields
-                .insert(STATION_FIELD.to_owned(), slot.station.clone());
+            case.content.fields.insert(STATION_FIELD.to_owned(), slot.station.clone());
             case.content.check().map_err(Rejection::Conflict)?;
         }
-        let moved = case
-            .booking()
-            .map(|one| (one.booked_at, one.rescheduled.saturating_add(1)));
+        let moved = case.booking().map(|one| (one.booked_at, one.rescheduled.saturating_add(1)));
         let (booked_at, rescheduled) = moved.unwrap_or((now, 0));
         case.appointments.retain(|one| !one.is_booked());
         case.appointments.push(Appointment {
@@ -125,10 +111,7 @@ impl Engine {
             state: AppointmentState::Booked,
             booked_at,
             rescheduled,
-            remind_at: spec
-                .remind
-                .map(|lead| start.before(lead.as_ms()))
-                .filter(|at| *at > now),
+            remind_at: spec.remind.map(|lead| start.before(lead.as_ms())).filter(|at| *at > now),
             no_show_at: spec.no_show_after.map(|grace| end.plus(grace.as_ms())),
         });
         Ok(())
@@ -147,8 +130,7 @@ impl Engine {
             self.case_event("case.appointment_reminder", case, case.appointment_fields());
         }
         // A wrong date must not free every slot, and a restore may have lost the real outcome.
-        let is_doubtful = self.state.meta.clock.is_unconfirmed()
-            || booking.no_show_at <= self.state.meta.restored_at;
+        let is_doubtful = self.state.meta.clock.is_unconfirmed() || booking.no_show_at <= self.state.meta.restored_at;
         if is_due(booking.no_show_at) && !is_doubtful {
             let change = (case.id, AppointmentChange::NoShow);
             // It cannot fail: the appointment is booked, and has started.
@@ -159,12 +141,10 @@ impl Engine {
 
 fn end_booking(case: &mut Case, state: AppointmentState) -> Result<(), Rejection> {
     let last = case.appointments.last_mut().filter(|last| {
-        let is_late_arrival =
-            last.state == AppointmentState::NoShow && state == AppointmentState::Completed;
+        let is_late_arrival = last.state == AppointmentState::NoShow && state == AppointmentState::Completed;
         last.is_booked() || last.state == state || is_late_arrival
     });
-    last.ok_or(Rejection::Appointment(AppointmentError::NotBooked))?
-        .state = state;
+    last.ok_or(Rejection::Appointment(AppointmentError::NotBooked))?.state = state;
     Ok(())
 }
 

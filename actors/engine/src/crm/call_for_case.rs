@@ -34,13 +34,10 @@ impl Engine {
         if self.has_other_call(&(tenant.clone(), extension.clone()), None) {
             return Err(Rejection::Conflict(format!("agent {agent} has a call")));
         }
-        let case =
-            read_case(rows, tenant, id).ok_or_else(|| Rejection::NotFound(id.to_string()))?;
+        let case = read_case(rows, tenant, id).ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         let customer = case.content.customer.as_ref();
         let customer = customer.and_then(|customer| read_customer(rows, tenant, customer));
-        let main = customer
-            .as_ref()
-            .and_then(|customer| customer.profile.numbers.first().copied());
+        let main = customer.as_ref().and_then(|customer| customer.profile.numbers.first().copied());
         let number = case.content.number.or(main).ok_or_else(|| {
             let what = format!("no number is known of the customer who waits for {id}");
             Rejection::Conflict(what)
@@ -52,11 +49,7 @@ impl Engine {
         };
         let (call, leg) = self.begin_dial(rows, tenant.clone(), wish, self.pick_anchor())?;
         let site = self.site(tenant).cloned();
-        let known = self
-            .state
-            .calls
-            .get(&call)
-            .and_then(|row| row.customer.clone());
+        let known = self.state.calls.get(&call).and_then(|row| row.customer.clone());
         if let Some(customer) = customer.as_ref().map(|one| &one.profile.id)
             && known.as_ref() != Some(customer)
         {
@@ -74,11 +67,7 @@ impl Engine {
             }
             row.case = Some(id);
         }
-        let noted = CaseEdit {
-            case: id,
-            call: Some(call),
-            ..CaseEdit::default()
-        };
+        let noted = CaseEdit { case: id, call: Some(call), ..CaseEdit::default() };
         // The call has begun, so nothing is refused any more.
         if let Ok(planned) = self.plan_case(rows, tenant, CaseChange::Edit(noted)) {
             self.store_case(rows, planned, self.written_by());
@@ -88,11 +77,7 @@ impl Engine {
 
     /// The number as a phone of the house dials it.
     fn way_outside(&self, tenant: &TenantId, number: E164) -> Result<String, Rejection> {
-        let party = Caller {
-            number: number.to_string(),
-            e164: Some(number),
-            ..Caller::default()
-        };
+        let party = Caller { number: number.to_string(), e164: Some(number), ..Caller::default() };
         let way = self.callback_dial_string(tenant, &party);
         way.ok_or_else(|| {
             let what = format!("no route of the site leads to {number}, or it is closed");

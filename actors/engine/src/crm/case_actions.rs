@@ -43,10 +43,7 @@ impl Engine {
         let (queue, mut case) = (action.effect.queue(), before.clone());
         let once_key = self.once_key(rows, before, action);
         let is_repeat = once_key.is_some()
-            && before
-                .actions
-                .iter()
-                .any(|run| run.action == action.name && run.once_key == once_key);
+            && before.actions.iter().any(|run| run.action == action.name && run.once_key == once_key);
         let run = ActionRun {
             id: self.mint_id(),
             action: action.name.clone(),
@@ -57,32 +54,18 @@ impl Engine {
         };
         let job = Job::new(run.item(), case.id).in_lane(case.id.0);
         if case.actions.len() >= limits::CASE_ACTION_LOG {
-            let finished = case
-                .actions
-                .iter()
-                .position(|run| run.result.is_some() && run.once_key.is_none());
+            let finished = case.actions.iter().position(|run| run.result.is_some() && run.once_key.is_none());
             case.actions.remove(finished.unwrap_or(0));
         }
         case.actions.push(run);
         self.replace_case(rows, Some(before), Some(&case));
         if is_repeat {
-            let fields = [
-                ("action", Value::from(action.name.as_str())),
-                ("result", Value::from("skipped")),
-            ];
+            let fields = [("action", Value::from(action.name.as_str())), ("result", Value::from("skipped"))];
             self.case_event("case.action", &case, fields);
             return;
         }
-        let withheld = self
-            .state
-            .batch
-            .case_actions
-            .withheld
-            .get(&case.id)
-            .copied();
-        let is_foreign = self
-            .site(&case.tenant)
-            .is_some_and(|site| site.is_foreign_action(action, &case));
+        let withheld = self.state.batch.case_actions.withheld.get(&case.id).copied();
+        let is_foreign = self.site(&case.tenant).is_some_and(|site| site.is_foreign_action(action, &case));
         if let Some(reason) = withheld
             && !is_foreign
             && !action.effect.is_edit()
@@ -91,9 +74,7 @@ impl Engine {
         } else if action.effect.is_remote() && !is_foreign {
             let row = self.job_row(rows, &queue, JobStatus::new(job, JobState::Pending, ""));
             self.enqueue_detached_job(rows, &queue, row);
-        } else if let Err(error) =
-            self.finish_case_action(rows, &case, (action, &job.item), Variables::new())
-        {
+        } else if let Err(error) = self.finish_case_action(rows, &case, (action, &job.item), Variables::new()) {
             self.set_job_status(rows, &queue, JobStatus::new(job, JobState::Failed, &error));
         }
     }
@@ -124,23 +105,16 @@ impl Engine {
         fields: Variables,
     ) -> Result<Reply, Rejection> {
         // A former leader's response still settles a job that has become unknown.
-        let row = queue
-            .row(&*rows, item)
-            .filter(|row| row.status.state != JobState::Discarded);
+        let row = queue.row(&*rows, item).filter(|row| row.status.state != JobState::Discarded);
         let job = row.ok_or(Rejection::Stale)?.status.job;
         let id = job.entity.parse::<CaseId>().ok();
-        let case = id
-            .and_then(|id| read_case(&*rows, tenant, id))
-            .ok_or(Rejection::Stale)?;
+        let case = id.and_then(|id| read_case(&*rows, tenant, id)).ok_or(Rejection::Stale)?;
         let action = self
             .site(tenant)
             .and_then(|site| site.case_kind(&case.content.kind)?.action_of(queue, &job))
             .cloned()
-            .ok_or_else(|| {
-                Rejection::NotFound("the action in the site configuration".to_owned())
-            })?;
-        self.finish_case_action(rows, &case, (&action, item), fields)
-            .map_err(Rejection::Conflict)?;
+            .ok_or_else(|| Rejection::NotFound("the action in the site configuration".to_owned()))?;
+        self.finish_case_action(rows, &case, (&action, item), fields).map_err(Rejection::Conflict)?;
         self.delete_job(rows, queue, item);
         Ok(Reply::Done)
     }
@@ -168,10 +142,7 @@ impl Engine {
         self.replace_case(rows, Some(&before), Some(&after));
         let fields = [
             ("action", Value::from(action.name.as_str())),
-            (
-                "result",
-                Value::from(if is_done { "done" } else { "skipped" }),
-            ),
+            ("result", Value::from(if is_done { "done" } else { "skipped" })),
         ];
         self.case_event("case.action", &after, fields);
         if is_done {

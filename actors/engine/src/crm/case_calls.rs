@@ -34,12 +34,7 @@ impl Engine {
     }
 
     /// Brings the task of a case in line with the case, which is new or has changed.
-    pub(crate) fn sync_case_task(
-        &mut self,
-        rows: &mut dyn Rows,
-        before: Option<&Case>,
-        after: &Case,
-    ) {
+    pub(crate) fn sync_case_task(&mut self, rows: &mut dyn Rows, before: Option<&Case>, after: &Case) {
         if let Some(before) = before {
             self.end_outdated_tasks(rows, before, after);
         }
@@ -52,11 +47,7 @@ impl Engine {
         let party = |wish: &NewTask| (wish.campaign.clone(), wish.customer.clone(), wish.number);
         let is_withdrawn = old.is_some() && old.as_ref().map(party) != new.as_ref().map(party);
         if is_closed || is_withdrawn {
-            let why = if is_closed {
-                "the case is closed"
-            } else {
-                "the case does not promise this call any more"
-            };
+            let why = if is_closed { "the case is closed" } else { "the case does not promise this call any more" };
             let list = keys::by_case(&after.tenant, after.id);
             for task in tasks_by_index(rows, &after.tenant, (&list, None), limits::TASKS_OF_ONE) {
                 if is_closed || !self.is_action_task(&task) {
@@ -75,22 +66,16 @@ impl Engine {
         use CaseTrigger::{AppointmentReminder, Booked, Cancelled, Closed, NoShow, Waiting};
 
         let (old, new) = (&before.content, &after.content);
-        let is_moved =
-            before.appointment().is_some() && before.appointment() != after.appointment();
+        let is_moved = before.appointment().is_some() && before.appointment() != after.appointment();
         let is_reassigned = old.customer.is_some() && old.customer != new.customer;
         if !self.has_level(3) || !(is_moved || is_reassigned || old.state != new.state) {
             return;
         }
         let list = keys::by_case(&after.tenant, after.id);
         for task in tasks_by_index(rows, &after.tenant, (&list, None), limits::TASKS_OF_ONE) {
-            let trigger = self
-                .site(&after.tenant)
-                .and_then(|site| site.case_kind(&new.kind)?.root_trigger(&task.why));
+            let trigger = self.site(&after.tenant).and_then(|site| site.case_kind(&new.kind)?.root_trigger(&task.why));
             let is_for_appointment = task.data.appointment.is_some()
-                || matches!(
-                    trigger,
-                    Some(Booked | AppointmentReminder | Cancelled | NoShow)
-                );
+                || matches!(trigger, Some(Booked | AppointmentReminder | Cancelled | NoShow));
             let why = match trigger {
                 _ if is_moved && is_for_appointment => "the appointment has changed",
                 Some(_) if is_reassigned => "the case has another customer",
@@ -116,8 +101,7 @@ impl Engine {
     pub(crate) fn is_action_task(&self, task: &Task) -> bool {
         self.site(&task.tenant).is_some_and(|site| {
             let effect = CaseEffect::Task(task.campaign.clone());
-            site.case_actions()
-                .any(|action| action.effect == effect && action.name == task.why)
+            site.case_actions().any(|action| action.effect == effect && action.name == task.why)
         })
     }
 }

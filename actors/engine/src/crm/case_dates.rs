@@ -7,8 +7,8 @@
 use std::collections::BTreeSet;
 
 use strowger_model::crm::case::{
-    Case, CaseChange, CaseEdit, CaseList, CaseOwner, CaseSearch, CaseSpec, CaseTrigger, NewCase,
-    cases_of_call, due_cases, find_cases, read_case,
+    Case, CaseChange, CaseEdit, CaseList, CaseOwner, CaseSearch, CaseSpec, CaseTrigger, NewCase, cases_of_call,
+    due_cases, find_cases, read_case,
 };
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::{HistorySubject, WrittenBy};
@@ -25,12 +25,7 @@ use crate::Engine;
 use crate::crm::cases::first_cases;
 
 impl Engine {
-    pub(crate) fn link_cases_to_customer(
-        &mut self,
-        tenant: &TenantId,
-        call: CallId,
-        customer: &CustomerId,
-    ) {
+    pub(crate) fn link_cases_to_customer(&mut self, tenant: &TenantId, call: CallId, customer: &CustomerId) {
         let introduced = (tenant.clone(), call, customer.clone());
         self.state.batch.cases.introduced.push(introduced);
     }
@@ -44,9 +39,7 @@ impl Engine {
             let teams = site.agents.values().filter_map(|spec| spec.team.as_ref());
             teams.collect::<BTreeSet<_>>()
         });
-        let teams = old_teams
-            .difference(&teams)
-            .map(|&team| CaseOwner::Team(team.clone()));
+        let teams = old_teams.difference(&teams).map(|&team| CaseOwner::Team(team.clone()));
         let agents = before.agents.keys().cloned().map(CaseOwner::Agent);
         let queues = before.queues.keys().cloned().map(CaseOwner::Queue);
         let left = agents.chain(queues).filter(|owner| !site.has_owner(owner));
@@ -76,11 +69,7 @@ impl Engine {
             cases.extend(cases_of_numbers(rows, &tenant, &customer));
             for case in cases {
                 if case.content.customer.is_none() {
-                    let edit = CaseEdit {
-                        case: case.id,
-                        customer: Some(customer.clone()),
-                        ..CaseEdit::default()
-                    };
+                    let edit = CaseEdit { case: case.id, customer: Some(customer.clone()), ..CaseEdit::default() };
                     self.write_following(rows, &tenant, CaseChange::Edit(edit), self.written_by());
                 }
             }
@@ -91,22 +80,12 @@ impl Engine {
         for (tenant, kind) in noted.due {
             let now = self.state.meta.now;
             for case in due_cases(rows, &tenant, &kind, (now, limits::CASES_AT_ONCE)) {
-                if self.state.meta.restored_at.is_some()
-                    && case.next_date() <= self.state.meta.restored_at
-                {
+                if self.state.meta.restored_at.is_some() && case.next_date() <= self.state.meta.restored_at {
                     let reason = "its deadline passed between the backup and the restore";
-                    self.state
-                        .batch
-                        .case_actions
-                        .withheld
-                        .insert(case.id, reason);
+                    self.state.batch.case_actions.withheld.insert(case.id, reason);
                 } else if self.state.meta.clock.is_unconfirmed() {
                     let reason = "its deadline passed while the cluster's date was unconfirmed";
-                    self.state
-                        .batch
-                        .case_actions
-                        .withheld
-                        .insert(case.id, reason);
+                    self.state.batch.case_actions.withheld.insert(case.id, reason);
                 }
                 self.tell_dates(rows, &case);
                 self.run_appointment_timers(rows, &case);
@@ -115,13 +94,7 @@ impl Engine {
     }
 
     /// Writes a change that follows from another one. It is left out if it makes no sense any more.
-    fn write_following(
-        &mut self,
-        rows: &mut dyn Rows,
-        tenant: &TenantId,
-        change: CaseChange,
-        by: WrittenBy,
-    ) {
+    fn write_following(&mut self, rows: &mut dyn Rows, tenant: &TenantId, change: CaseChange, by: WrittenBy) {
         if let Ok(planned) = self.plan_case(rows, tenant, change) {
             self.write_case(rows, planned, by);
         }
@@ -146,38 +119,22 @@ impl Engine {
             (by, _) => by,
         };
         if let Some(open) = self.open_case_of_party(rows, tenant, call, &kind) {
-            let edit = CaseEdit {
-                case: open.id,
-                call: Some(call),
-                ..CaseEdit::default()
-            };
+            let edit = CaseEdit { case: open.id, call: Some(call), ..CaseEdit::default() };
             if let Ok(planned) = self.plan_case(rows, tenant, CaseChange::Edit(edit)) {
                 self.write_case(rows, planned, by);
                 self.case_event("case.changed", &open, []);
                 return;
             }
         }
-        let new = NewCase {
-            call: Some(call),
-            agent,
-            ..NewCase::new(kind)
-        };
+        let new = NewCase { call: Some(call), agent, ..NewCase::new(kind) };
         self.write_following(rows, tenant, CaseChange::Open(new), by);
     }
 
     /// The newest open case of a kind that the other party of a call has with the same client company. Somebody who is
     /// no customer is known by a proven number.
-    fn open_case_of_party(
-        &self,
-        rows: &dyn Rows,
-        tenant: &TenantId,
-        call: CallId,
-        kind: &KindName,
-    ) -> Option<Case> {
+    fn open_case_of_party(&self, rows: &dyn Rows, tenant: &TenantId, call: CallId, kind: &KindName) -> Option<Case> {
         let facts = self.case_call_context(rows, tenant, call).ok()?;
-        let customer = facts
-            .customer
-            .and_then(|id| read_customer(rows, tenant, &id));
+        let customer = facts.customer.and_then(|id| read_customer(rows, tenant, &id));
         let list = match &customer {
             Some(customer) => CaseList::Customer(customer.profile.id.clone()),
             None => CaseList::Number(facts.number.filter(|_| facts.is_proven)?),
@@ -212,10 +169,7 @@ impl Engine {
             self.archive_version(rows, tenant, &of, (&before).into());
             self.replace_case(rows, Some(&before), Some(&after));
             self.mark_case_customer_dirty(&after);
-            let fields = [
-                ("from", Value::from(owner.to_string())),
-                ("why", "the owner has left the site".into()),
-            ];
+            let fields = [("from", Value::from(owner.to_string())), ("why", "the owner has left the site".into())];
             self.case_event("case.assigned", &after, fields);
             self.fire_case_trigger(&after, CaseTrigger::Assigned);
             self.sync_case_task(rows, Some(&before), &after);
@@ -229,8 +183,7 @@ impl Engine {
     /// Tells the owner of a case of the dates that have come since the last time.
     fn tell_dates(&mut self, rows: &mut dyn Rows, before: &Case) {
         let now = self.state.meta.now;
-        let has_come =
-            |date: Option<TimeMs>| date.is_some_and(|date| before.told_to < date && date <= now);
+        let has_come = |date: Option<TimeMs>| date.is_some_and(|date| before.told_to < date && date <= now);
         let content = &before.content;
         let dates = [
             ("case.reminder", before.remind_at),
@@ -271,22 +224,13 @@ impl Engine {
 
     /// An agent has talked with the customer in a call for a case. A promise to call that is older than the talk is
     /// kept now; a later one was made in it.
-    fn customer_called(
-        &mut self,
-        rows: &mut dyn Rows,
-        tenant: &TenantId,
-        (id, since): (CaseId, TimeMs),
-    ) {
+    fn customer_called(&mut self, rows: &mut dyn Rows, tenant: &TenantId, (id, since): (CaseId, TimeMs)) {
         let case = read_case(rows, tenant, id);
         let is_kept = case.is_some_and(|case| {
             let promised = case.content.call_back;
             promised.is_some_and(|at| at <= self.state.meta.now || case.updated_at <= since)
         });
-        let kept = CaseEdit {
-            case: id,
-            call_back: Some(TimeMs(0)),
-            ..CaseEdit::default()
-        };
+        let kept = CaseEdit { case: id, call_back: Some(TimeMs(0)), ..CaseEdit::default() };
         if is_kept {
             self.write_following(rows, tenant, CaseChange::Edit(kept), self.written_by());
         }
@@ -294,11 +238,7 @@ impl Engine {
 }
 
 /// Cases that were opened for the numbers of a customer when nobody knew yet whose they are.
-fn cases_of_numbers(
-    rows: &(impl RowsRead + ?Sized),
-    tenant: &TenantId,
-    id: &CustomerId,
-) -> Vec<Case> {
+fn cases_of_numbers(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, id: &CustomerId) -> Vec<Case> {
     let Some(customer) = read_customer(rows, tenant, id) else {
         return Vec::new();
     };
@@ -314,9 +254,5 @@ fn cases_of_numbers(
 }
 
 fn open_cases_of_caller(list: CaseList) -> CaseSearch {
-    CaseSearch {
-        is_over: Some(false),
-        look_at: limits::CASES_OF_CALLER,
-        ..first_cases(list, limits::CASES_OF_CALLER)
-    }
+    CaseSearch { is_over: Some(false), look_at: limits::CASES_OF_CALLER, ..first_cases(list, limits::CASES_OF_CALLER) }
 }

@@ -5,9 +5,7 @@ use strowger_model::conversation::{ConversationParty, Medium, MessageContent, Ou
 use strowger_model::crm::WrittenBy;
 use strowger_model::crm::case::action::{case_variables, render_case_template};
 use strowger_model::crm::case::appointment::BOOKING_HEADER;
-use strowger_model::crm::case::{
-    ActionResult, Case, CaseAction, CaseChange, CaseEdit, CaseEffect, CaseStepTarget,
-};
+use strowger_model::crm::case::{ActionResult, Case, CaseAction, CaseChange, CaseEdit, CaseEffect, CaseStepTarget};
 use strowger_model::crm::customer::read_customer;
 use strowger_model::ids::{AccountId, CampaignName};
 use strowger_model::limits;
@@ -33,22 +31,12 @@ const MOBILE_PREFIXES: &str = "+316 +3245 +3246 +3247 +3248 +3249 +336 +337 +346
 
 /// The first mobile among the case's and its customer's numbers, or else the first of them.
 fn sms_number(rows: &dyn Rows, case: &Case) -> Option<E164> {
-    let customer = case
-        .content
-        .customer
-        .as_ref()
-        .and_then(|id| read_customer(rows, &case.tenant, id));
+    let customer = case.content.customer.as_ref().and_then(|id| read_customer(rows, &case.tenant, id));
     let known = customer.into_iter().flat_map(|one| one.profile.numbers);
-    case.content
-        .number
-        .into_iter()
-        .chain(known)
-        .min_by_key(|number| {
-            let text = number.to_string();
-            !MOBILE_PREFIXES
-                .split(' ')
-                .any(|prefix| text.starts_with(prefix))
-        })
+    case.content.number.into_iter().chain(known).min_by_key(|number| {
+        let text = number.to_string();
+        !MOBILE_PREFIXES.split(' ').any(|prefix| text.starts_with(prefix))
+    })
 }
 
 fn skipped(reason: &str) -> ActionResult {
@@ -56,8 +44,7 @@ fn skipped(reason: &str) -> ActionResult {
 }
 
 fn announces_booking(site: &Site, case: &Case, action: &CaseAction) -> bool {
-    site.case_kind(&case.content.kind)
-        .is_some_and(|spec| spec.announces_booking(&action.name))
+    site.case_kind(&case.content.kind).is_some_and(|spec| spec.announces_booking(&action.name))
 }
 
 impl Engine {
@@ -69,21 +56,14 @@ impl Engine {
         action: &CaseAction,
         fields: Variables,
     ) -> Result<ActionResult, String> {
-        let site = self
-            .site(&case.tenant)
-            .cloned()
-            .ok_or("no site is configured")?;
+        let site = self.site(&case.tenant).cloned().ok_or("no site is configured")?;
         if site.is_foreign_action(action, case) {
             return Ok(skipped("its target belongs to another client"));
         }
-        let mut edit = CaseEdit {
-            case: case.id,
-            ..CaseEdit::default()
-        };
+        let mut edit = CaseEdit { case: case.id, ..CaseEdit::default() };
         match &action.effect {
             CaseEffect::Message(_) | CaseEffect::Task(_)
-                if announces_booking(&site, case, action)
-                    && case.booking_tag(self.state.meta.now).is_none() =>
+                if announces_booking(&site, case, action) && case.booking_tag(self.state.meta.now).is_none() =>
             {
                 return Ok(skipped("the appointment is no longer upcoming"));
             }
@@ -104,9 +84,7 @@ impl Engine {
             CaseEffect::Assign(owner) => edit.owner = Some(owner.clone()),
             CaseEffect::Lookup(_) | CaseEffect::Webhook(_) => edit.fields = fields,
         }
-        let planned = self
-            .plan_case(rows, &case.tenant, CaseChange::Edit(edit))
-            .map_err(|error| error.to_string())?;
+        let planned = self.plan_case(rows, &case.tenant, CaseChange::Edit(edit)).map_err(|error| error.to_string())?;
         self.write_case(rows, planned, WrittenBy::Action(action.name.clone()));
         Ok(ActionResult::Done(String::new()))
     }
@@ -118,15 +96,9 @@ impl Engine {
         action: &CaseAction,
         account: &AccountId,
     ) -> Result<ActionResult, String> {
-        let (values, is_email) = (
-            case_variables(&*rows, site, case),
-            account.medium() == Medium::Email,
-        );
-        let own = if is_email {
-            values.get(EMAIL).cloned()
-        } else {
-            sms_number(rows, case).map(|number| number.to_string())
-        };
+        let (values, is_email) = (case_variables(&*rows, site, case), account.medium() == Medium::Email);
+        let own =
+            if is_email { values.get(EMAIL).cloned() } else { sms_number(rows, case).map(|number| number.to_string()) };
         let address = match (&action.to, &own) {
             (Some(to), _) => render_case_template(to, &values)?,
             (None, Some(own)) => own.clone(),
@@ -135,21 +107,13 @@ impl Engine {
         if is_email {
             address_key(&address).ok_or("the recipient is not an e-mail address")?;
         } else {
-            let number = address
-                .parse::<E164>()
-                .ok()
-                .ok_or("the recipient is not an E.164 number")?;
-            let lists = [None, case.content.client.as_ref()]
-                .map(|list| keys::dnc_entry(&case.tenant, list, number));
-            if lists
-                .iter()
-                .any(|key| rows.get(Table::OptOut, key).is_some())
-            {
+            let number = address.parse::<E164>().ok().ok_or("the recipient is not an E.164 number")?;
+            let lists = [None, case.content.client.as_ref()].map(|list| keys::dnc_entry(&case.tenant, list, number));
+            if lists.iter().any(|key| rows.get(Table::OptOut, key).is_some()) {
                 return Ok(skipped(OPTED_OUT));
             }
         }
-        let mut subject =
-            render_case_template(&action.subject, &values)?.replace(char::is_control, " ");
+        let mut subject = render_case_template(&action.subject, &values)?.replace(char::is_control, " ");
         subject.truncate(subject.floor_char_boundary(limits::LABEL_BYTES));
         let mut content = MessageContent::text(render_case_template(&action.text, &values)?);
         if announces_booking(site, case, action)
@@ -157,25 +121,15 @@ impl Engine {
         {
             content.headers.insert(BOOKING_HEADER.to_owned(), tag);
         }
-        let is_own = own
-            .iter()
-            .chain(values.get("number"))
-            .any(|own| own.eq_ignore_ascii_case(address.trim()));
+        let is_own = own.iter().chain(values.get("number")).any(|own| own.eq_ignore_ascii_case(address.trim()));
         if !is_own {
-            content.headers.insert(
-                MessageContent::THIRD_PARTY_HEADER.to_owned(),
-                "yes".to_owned(),
-            );
+            content.headers.insert(MessageContent::THIRD_PARTY_HEADER.to_owned(), "yes".to_owned());
         }
         let message = OutboundMessage {
             account: account.clone(),
             to: ConversationParty {
                 address: address.trim().to_lowercase(),
-                name: values
-                    .get(NAME)
-                    .filter(|_| action.to.is_none())
-                    .cloned()
-                    .unwrap_or_default(),
+                name: values.get(NAME).filter(|_| action.to.is_none()).cloned().unwrap_or_default(),
                 claimed: String::new(),
             },
             subject,
@@ -185,9 +139,7 @@ impl Engine {
             case: Some(case.id),
             ..OutboundMessage::default()
         };
-        let reply = self
-            .start_conversation(rows, &case.tenant, message)
-            .map_err(|error| error.to_string())?;
+        let reply = self.start_conversation(rows, &case.tenant, message).map_err(|error| error.to_string())?;
         Ok(ActionResult::Done(reply.message.to_string()))
     }
 
@@ -198,10 +150,7 @@ impl Engine {
         action: &CaseAction,
         campaign: &CampaignName,
     ) -> Result<ActionResult, String> {
-        let content = &site
-            .campaign(campaign)
-            .ok_or("the campaign was removed")?
-            .content;
+        let content = &site.campaign(campaign).ok_or("the campaign was removed")?.content;
         let mut values = case_variables(&*rows, site, case);
         let number = match content.medium() {
             Some(Medium::Sms) => sms_number(rows, case),
@@ -211,9 +160,7 @@ impl Engine {
         let recipient = if content.medium() == Some(Medium::Email) {
             values.get(EMAIL).and_then(|address| address_key(address))
         } else {
-            values
-                .get("number")
-                .and_then(|number| number.parse::<E164>().ok())
+            values.get("number").and_then(|number| number.parse::<E164>().ok())
         };
         match recipient {
             None => return Ok(skipped(NO_ADDRESS)),
@@ -224,28 +171,18 @@ impl Engine {
         }
         let columns = content.list_columns();
         values.retain(|name, value| columns.contains(&name.as_str()) && !value.is_empty());
-        let appointment = content
-            .remind_ms
-            .and(case.appointment())
-            .map(|one| one.start);
+        let appointment = content.remind_ms.and(case.appointment()).map(|one| one.start);
         let task = NewTask {
             campaign: campaign.clone(),
             customer: case.content.customer.clone(),
             number,
-            due: action
-                .delay
-                .map(|delay| self.state.meta.now.plus(delay.as_ms())),
+            due: action.delay.map(|delay| self.state.meta.now.plus(delay.as_ms())),
             case: Some(case.id),
             agent: None,
             why: action.name.clone(),
-            data: TaskData {
-                appointment,
-                values,
-            },
+            data: TaskData { appointment, values },
         };
-        let added = self
-            .add_task(rows, &case.tenant, task)
-            .map_err(|error| error.to_string())?;
+        let added = self.add_task(rows, &case.tenant, task).map_err(|error| error.to_string())?;
         Ok(ActionResult::Done(added.id.to_string()))
     }
 }

@@ -15,30 +15,17 @@ impl Engine {
             && after.actions.iter().any(|run| run.result.is_none())
             && old.is_some_and(|old| old.fields != new.fields)
         {
-            self.state
-                .batch
-                .case_actions
-                .corrected
-                .push((after.tenant.clone(), after.id));
+            self.state.batch.case_actions.corrected.push((after.tenant.clone(), after.id));
         }
         let left = old.map(|old| old.state).filter(|state| *state != new.state);
         let entered = |state: CaseState| left.is_some() && new.state == state;
         let triggers = [
             (CaseTrigger::Opened, old.is_none()),
             (CaseTrigger::Reopened, left == Some(CaseState::Closed)),
-            (
-                CaseTrigger::Step,
-                old.map_or("", |old| old.step.as_str()) != new.step.as_str(),
-            ),
-            (
-                CaseTrigger::Assigned,
-                old.is_some_and(|old| old.owner != new.owner),
-            ),
+            (CaseTrigger::Step, old.map_or("", |old| old.step.as_str()) != new.step.as_str()),
+            (CaseTrigger::Assigned, old.is_some_and(|old| old.owner != new.owner)),
             (CaseTrigger::Waiting, entered(CaseState::Waiting)),
-            (
-                CaseTrigger::Resumed,
-                left == Some(CaseState::Waiting) && entered(CaseState::Open),
-            ),
+            (CaseTrigger::Resumed, left == Some(CaseState::Waiting) && entered(CaseState::Open)),
             (CaseTrigger::Closed, entered(CaseState::Closed)),
         ];
         for (trigger, _) in triggers.into_iter().filter(|(_, fires)| *fires) {
@@ -46,14 +33,8 @@ impl Engine {
         }
     }
 
-    pub(crate) fn queue_case_actions(
-        &mut self,
-        case: &Case,
-        is_triggered: impl Fn(&CaseAction) -> bool,
-    ) {
-        let spec = self
-            .site(&case.tenant)
-            .and_then(|site| site.case_kind(&case.content.kind));
+    pub(crate) fn queue_case_actions(&mut self, case: &Case, is_triggered: impl Fn(&CaseAction) -> bool) {
+        let spec = self.site(&case.tenant).and_then(|site| site.case_kind(&case.content.kind));
         let triggered: Vec<_> = spec
             .into_iter()
             .flat_map(|spec| &spec.actions)

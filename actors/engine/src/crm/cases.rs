@@ -6,18 +6,16 @@
 
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::case::{
-    Case, CaseChange, CaseContent, CaseEdit, CaseList, CaseNote, CaseOwner, CaseProgress,
-    CaseSearch, CaseSpec, CaseState, CaseStep, CaseStepTarget, NOBODY, NewCase, SlaDuration,
-    case_key, find_cases, first_due, index_rows, next_timer, read_case,
+    Case, CaseChange, CaseContent, CaseEdit, CaseList, CaseNote, CaseOwner, CaseProgress, CaseSearch, CaseSpec,
+    CaseState, CaseStep, CaseStepTarget, NOBODY, NewCase, SlaDuration, case_key, find_cases, first_due, index_rows,
+    next_timer, read_case,
 };
 use strowger_model::crm::case_sum::CaseSumRow;
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::merge::canonical_id;
 use strowger_model::crm::{Customer, Direction, HistorySubject, WrittenBy, field};
 use strowger_model::deadline::Deadline;
-use strowger_model::ids::{
-    AgentId, CallId, CaseId, ClientName, CustomerId, HoursName, QueueName, TenantId,
-};
+use strowger_model::ids::{AgentId, CallId, CaseId, ClientName, CustomerId, HoursName, QueueName, TenantId};
 use strowger_model::limits;
 use strowger_model::number::E164;
 use strowger_model::operations::event::Value;
@@ -83,23 +81,13 @@ fn check_external_id(rows: &dyn Rows, new: &Case) -> Result<(), Rejection> {
         return Ok(());
     };
     if id.len() > limits::LABEL_BYTES || id.contains(char::is_control) {
-        let what = format!(
-            "the external ID must be one line of at most {} bytes",
-            limits::LABEL_BYTES
-        );
+        let what = format!("the external ID must be one line of at most {} bytes", limits::LABEL_BYTES);
         return Err(Rejection::Conflict(what));
     }
     let search = first_cases(CaseList::External(id.clone()), 1);
-    let is_same = |old: &Case| {
-        old.content.kind == new.content.kind && old.content.client == new.content.client
-    };
+    let is_same = |old: &Case| old.content.kind == new.content.kind && old.content.client == new.content.client;
     let found = find_cases(rows, &new.tenant, &search, is_same).cases;
-    found.first().map_or(Ok(()), |old| {
-        Err(Rejection::Conflict(format!(
-            "already imported as {}",
-            old.id
-        )))
-    })
+    found.first().map_or(Ok(()), |old| Err(Rejection::Conflict(format!("already imported as {}", old.id))))
 }
 
 impl Engine {
@@ -114,11 +102,7 @@ impl Engine {
         let is_history = planned.before.is_none() && !planned.after.is_open();
         let (id, version) = self.write_case(rows, planned, self.written_by());
         if skips_actions || is_history {
-            self.state
-                .batch
-                .case_actions
-                .queue
-                .retain(|(_, case, _)| *case != id);
+            self.state.batch.case_actions.queue.retain(|(_, case, _)| *case != id);
         }
         Ok(Reply::Case { id, version })
     }
@@ -156,16 +140,8 @@ impl Engine {
     }
 
     /// Removes cases of a customer with their history, in portions. True if some may be left.
-    pub(crate) fn remove_cases_of(
-        &mut self,
-        rows: &mut dyn Rows,
-        tenant: &TenantId,
-        customer: &CustomerId,
-    ) -> bool {
-        let search = first_cases(
-            CaseList::Customer(customer.clone()),
-            limits::RECORDS_REMOVED,
-        );
+    pub(crate) fn remove_cases_of(&mut self, rows: &mut dyn Rows, tenant: &TenantId, customer: &CustomerId) -> bool {
+        let search = first_cases(CaseList::Customer(customer.clone()), limits::RECORDS_REMOVED);
         let found = find_cases(rows, tenant, &search, |_| true);
         for case in &found.cases {
             self.remove_case(rows, case);
@@ -191,12 +167,7 @@ impl Engine {
         }
     }
 
-    fn plan_new(
-        &self,
-        rows: &dyn Rows,
-        site: &Site,
-        new: NewCase,
-    ) -> Result<PlannedCase, Rejection> {
+    fn plan_new(&self, rows: &dyn Rows, site: &Site, new: NewCase) -> Result<PlannedCase, Rejection> {
         let (now, tenant) = (self.state.meta.now, &site.tenant);
         let spec = site.case_kind(&new.kind);
         let spec = spec.ok_or_else(|| Rejection::NotFound(format!("kind of case {}", new.kind)))?;
@@ -207,9 +178,7 @@ impl Engine {
         let customer = match &new.customer {
             Some(id) => Some(known_customer(rows, tenant, id)?),
             // This one may have been removed since.
-            None => of_call
-                .customer
-                .and_then(|id| read_customer(rows, tenant, &id)),
+            None => of_call.customer.and_then(|id| read_customer(rows, tenant, &id)),
         };
         let of_customer = customer.as_ref().and_then(|one| one.profile.client.clone());
         let unknown = |client: &&ClientName| !site.clients.contains_key(*client);
@@ -229,11 +198,7 @@ impl Engine {
                 })
                 .or_else(|| initial_owner(site, spec, new.agent.as_ref(), of_call.queue.as_ref())),
         };
-        ahead(
-            "the date",
-            new.due.filter(|_| new.external_id.is_none()),
-            now,
-        )?;
+        ahead("the date", new.due.filter(|_| new.external_id.is_none()), now)?;
         ahead("the time of the call back", new.call_back, now)?;
         let step = spec.steps.first();
         let content = CaseContent {
@@ -277,10 +242,7 @@ impl Engine {
             self.restore_progress(&mut case, (site, spec), *progress)?;
         }
         self.add_note(&mut case, new.note)?;
-        Ok(PlannedCase {
-            before: None,
-            after: case,
-        })
+        Ok(PlannedCase { before: None, after: case })
     }
 
     /// Gives an imported case its step, state and dates.
@@ -296,29 +258,17 @@ impl Engine {
             case.content.step.clone_from(&step.title);
             case.step_due = self.term_end(site, spec, step.due);
         }
-        if let Some(state) = progress
-            .state
-            .or(progress.closed_at.map(|_| CaseState::Closed))
-        {
+        if let Some(state) = progress.state.or(progress.closed_at.map(|_| CaseState::Closed)) {
             self.turn(case, (site, spec), state);
         }
-        case.opened_at = progress
-            .opened_at
-            .into_iter()
-            .chain(progress.closed_at)
-            .fold(now, Ord::min);
+        case.opened_at = progress.opened_at.into_iter().chain(progress.closed_at).fold(now, Ord::min);
         if !case.is_open() {
             case.closed_at = Some(progress.closed_at.unwrap_or(case.opened_at).min(now));
         }
         Ok(())
     }
 
-    fn plan_edit(
-        &self,
-        rows: &dyn Rows,
-        site: &Site,
-        edit: CaseEdit,
-    ) -> Result<PlannedCase, Rejection> {
+    fn plan_edit(&self, rows: &dyn Rows, site: &Site, edit: CaseEdit) -> Result<PlannedCase, Rejection> {
         let (now, tenant, id) = (self.state.meta.now, &site.tenant, edit.case);
         let before = read_case(rows, tenant, id);
         let before = before.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
@@ -366,16 +316,10 @@ impl Engine {
         }
         if let Some(customer) = edit.customer {
             let customer = known_customer(rows, tenant, &customer)?;
-            let is_replaced = case
-                .content
-                .customer
-                .as_ref()
-                .is_some_and(|old| *old != customer.profile.id);
+            let is_replaced = case.content.customer.as_ref().is_some_and(|old| *old != customer.profile.id);
             if is_replaced && self.has_level(3) {
                 // The number would still reach the former customer.
-                case.content
-                    .number
-                    .take_if(|number| !customer.profile.numbers.contains(number));
+                case.content.number.take_if(|number| !customer.profile.numbers.contains(number));
             }
             case.content.customer = Some(customer.profile.id);
         }
@@ -392,10 +336,7 @@ impl Engine {
             case.add_call(call);
         }
         self.add_note(&mut case, edit.note)?;
-        Ok(PlannedCase {
-            before: Some(before),
-            after: case,
-        })
+        Ok(PlannedCase { before: Some(before), after: case })
     }
 
     /// The first owner of a call's case, skipping an agent or queue that serves only other clients and cannot see it.
@@ -406,12 +347,9 @@ impl Engine {
         (call, agent): (CallId, Option<&AgentId>),
         client: &ClientName,
     ) -> Option<CaseOwner> {
-        let serves =
-            |queue: &QueueName| site.client_of_queue(queue).is_none_or(|own| own == client);
+        let serves = |queue: &QueueName| site.client_of_queue(queue).is_none_or(|own| own == client);
         let agent = agent.filter(|id| {
-            site.agents
-                .get(*id)
-                .is_some_and(|one| one.queues.is_empty() || one.queues.iter().any(serves))
+            site.agents.get(*id).is_some_and(|one| one.queues.is_empty() || one.queues.iter().any(serves))
         });
         let cdr = self.ended_call_cdr(rows, call);
         let attribution = match &cdr {
@@ -456,10 +394,7 @@ impl Engine {
     fn term_end(&self, site: &Site, spec: &CaseSpec, term: Option<SlaDuration>) -> Option<TimeMs> {
         let now = self.state.meta.now;
         let key = |hours: &HoursName| (site.tenant.clone(), hours.clone());
-        let hours = spec
-            .hours
-            .as_ref()
-            .and_then(|one| self.state.hours.get(&key(one)));
+        let hours = spec.hours.as_ref().and_then(|one| self.state.hours.get(&key(one)));
         let open = hours.map(|hours| &hours.times);
         Some(term?.deadline(now, open, &site.clock(now)))
     }
@@ -474,11 +409,7 @@ impl Engine {
             let what = "the notes of this case are full: open another one for what follows";
             return Err(Rejection::Conflict(what.to_owned()));
         }
-        case.notes.push(CaseNote {
-            at: self.state.meta.now,
-            by: self.state.batch.author.clone(),
-            text,
-        });
+        case.notes.push(CaseNote { at: self.state.meta.now, by: self.state.batch.author.clone(), text });
         Ok(())
     }
 
@@ -520,12 +451,7 @@ impl Engine {
     }
 
     /// Writes a case that was planned, and what follows for the calls that were promised. Returns its id and version.
-    pub(crate) fn write_case(
-        &mut self,
-        rows: &mut dyn Rows,
-        planned: PlannedCase,
-        by: WrittenBy,
-    ) -> (CaseId, u64) {
+    pub(crate) fn write_case(&mut self, rows: &mut dyn Rows, planned: PlannedCase, by: WrittenBy) -> (CaseId, u64) {
         let before = planned.before.clone();
         let after = self.store_case(rows, planned, by);
         self.sync_case_task(rows, before.as_ref(), &after);
@@ -583,11 +509,7 @@ impl Engine {
         let (old, new) = (&before.content, &after.content);
         self.fire_case_changes(Some(before), after);
         if before.is_open() != after.is_open() {
-            let word = if after.is_open() {
-                "case.reopened"
-            } else {
-                "case.closed"
-            };
+            let word = if after.is_open() { "case.reopened" } else { "case.closed" };
             self.case_event(word, after, []);
         }
         if old.owner != new.owner {
@@ -648,12 +570,7 @@ impl Engine {
     }
 
     /// Writes a case in the place of another one, with the rows that lead to it, and counts it.
-    pub(crate) fn replace_case(
-        &mut self,
-        rows: &mut dyn Rows,
-        before: Option<&Case>,
-        after: Option<&Case>,
-    ) {
+    pub(crate) fn replace_case(&mut self, rows: &mut dyn Rows, before: Option<&Case>, after: Option<&Case>) {
         let Some(one) = after.or(before) else {
             return;
         };
@@ -670,12 +587,7 @@ impl Engine {
     }
 
     /// Brings the sum of a kind in line with a case that has changed, and sets the deadline for the next date.
-    fn count_case(
-        &mut self,
-        rows: &dyn Rows,
-        one: &Case,
-        (before, after): (Option<&Case>, Option<&Case>),
-    ) {
+    fn count_case(&mut self, rows: &dyn Rows, one: &Case, (before, after): (Option<&Case>, Option<&Case>)) {
         let (tenant, kind) = (&one.tenant, &one.content.kind);
         let key = (tenant.clone(), kind.clone());
         let known = self.state.case_sums.get(&key).cloned();
@@ -715,12 +627,7 @@ impl Engine {
         } else {
             task.is_reached.then_some(TimeMs(0))
         };
-        let edit = CaseEdit {
-            case,
-            call: Some(last.call),
-            call_back,
-            ..CaseEdit::default()
-        };
+        let edit = CaseEdit { case, call: Some(last.call), call_back, ..CaseEdit::default() };
         // The case may have been closed or removed.
         if let Ok(planned) = self.plan_case(rows, &task.tenant, CaseChange::Edit(edit)) {
             self.store_case(rows, planned, self.written_by());
@@ -753,21 +660,13 @@ fn known_owner(site: &Site, owner: CaseOwner) -> Result<CaseOwner, Rejection> {
     Err(Rejection::NotFound(format!("owner {owner} in the site")))
 }
 
-fn known_customer(
-    rows: &dyn Rows,
-    tenant: &TenantId,
-    id: &CustomerId,
-) -> Result<Customer, Rejection> {
+fn known_customer(rows: &dyn Rows, tenant: &TenantId, id: &CustomerId) -> Result<Customer, Rejection> {
     // A screen or a file may still have the id of somebody who was merged.
     let customer = read_customer(rows, tenant, &canonical_id(rows, tenant, id.clone()));
     customer.ok_or_else(|| Rejection::NotFound(format!("customer {id}")))
 }
 
-fn step_to<'s>(
-    spec: &'s CaseSpec,
-    case: &Case,
-    to: CaseStepTarget,
-) -> Result<&'s CaseStep, Rejection> {
+fn step_to<'s>(spec: &'s CaseSpec, case: &Case, to: CaseStepTarget) -> Result<&'s CaseStep, Rejection> {
     let kind = &case.content.kind;
     match to {
         CaseStepTarget::Named(title) => {
@@ -792,10 +691,5 @@ fn remind(case: &mut Case, spec: &CaseSpec, now: TimeMs) {
 /// A search for the first cases of a list. Its scan is unlimited: an index row that leads nowhere would otherwise be
 /// found again and again.
 pub(crate) fn first_cases(list: CaseList, most: usize) -> CaseSearch {
-    CaseSearch {
-        lists: vec![list],
-        most,
-        look_at: usize::MAX,
-        ..CaseSearch::default()
-    }
+    CaseSearch { lists: vec![list], most, look_at: usize::MAX, ..CaseSearch::default() }
 }

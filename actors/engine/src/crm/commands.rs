@@ -11,11 +11,7 @@ use crate::outbound::dialer::TaskRequest;
 
 impl Engine {
     pub(crate) fn record_command_outcome(&mut self, id: &str, rejection: Option<&Rejection>) {
-        let outcome = if rejection.is_some() {
-            "refused"
-        } else {
-            "done"
-        };
+        let outcome = if rejection.is_some() { "refused" } else { "done" };
         let error = rejection.map(ToString::to_string);
         let fields = [("outcome", outcome.into()), ("error", Value::from(error))];
         self.event("command.outcome", id, fields);
@@ -28,13 +24,7 @@ impl Engine {
         tenant: &TenantId,
         change: CrmChange,
     ) -> Reply {
-        if matches!(
-            change,
-            CrmChange::Put { .. }
-                | CrmChange::Import(_)
-                | CrmChange::Merge(..)
-                | CrmChange::Lead(_)
-        ) {
+        if matches!(change, CrmChange::Put { .. } | CrmChange::Import(_) | CrmChange::Merge(..) | CrmChange::Lead(_)) {
             self.recheck_required_fields();
         }
         let result = self.execute_crm_change(rows, tenant, change);
@@ -51,52 +41,32 @@ impl Engine {
         change: CrmChange,
     ) -> Result<Reply, Rejection> {
         match change {
-            CrmChange::Put { profile, expected } => {
-                self.put_customer(rows, tenant, profile, expected)
-            }
+            CrmChange::Put { profile, expected } => self.put_customer(rows, tenant, profile, expected),
             CrmChange::Delete { customer } => self.delete_customer(rows, tenant, &customer),
             CrmChange::Import(batch) => self.import_batch(rows, tenant, batch).map(Reply::Import),
-            CrmChange::ImportWithDnc(batch, numbers) => {
-                self.import_with_dnc(rows, tenant, *batch, numbers)
-            }
-            CrmChange::CaseJob(queue, item, fields) => {
-                self.complete_case_job(rows, tenant, (&queue, &item), fields)
-            }
+            CrmChange::ImportWithDnc(batch, numbers) => self.import_with_dnc(rows, tenant, *batch, numbers),
+            CrmChange::CaseJob(queue, item, fields) => self.complete_case_job(rows, tenant, (&queue, &item), fields),
             CrmChange::UndoImport(run) => self.undo_import(rows, tenant, run),
-            CrmChange::Attach { call, customer } => {
-                self.attach_customer(rows, tenant, call, customer)
-            }
+            CrmChange::Attach { call, customer } => self.attach_customer(rows, tenant, call, customer),
             CrmChange::Copy { copy, note } => self.record_sync_status(rows, tenant, &copy, note),
             CrmChange::Card(answer) => self.apply_screen_pop(rows, tenant, answer),
             CrmChange::Written { crm, calls } => self.ack_write_backs(rows, tenant, &crm, calls),
-            CrmChange::PutRecord { content, expected } => {
-                self.put_record(rows, tenant, content, expected)
-            }
+            CrmChange::PutRecord { content, expected } => self.put_record(rows, tenant, content, expected),
             CrmChange::DeleteRecord { kind, id } => self.delete_record(rows, tenant, &kind, &id),
             CrmChange::Case(change) => self.change_case(rows, tenant, *change),
             CrmChange::DeleteCase { case } => self.delete_case(rows, tenant, case),
             CrmChange::EndTalk(end) => self.submit_wrap_up(rows, tenant, *end),
-            CrmChange::Sort { site_version, step } => {
-                self.apply_segmentation_step(rows, tenant, (site_version, step))
-            }
+            CrmChange::Sort { site_version, step } => self.apply_segmentation_step(rows, tenant, (site_version, step)),
             CrmChange::Task(change) => self.change_tasks(rows, tenant, change),
-            CrmChange::Erase(wish) => self.with_receipt(rows, None, |state, rows| {
-                state.begin_erasure(rows, tenant, wish)
-            }),
+            CrmChange::Erase(wish) => {
+                self.with_receipt(rows, None, |state, rows| state.begin_erasure(rows, tenant, wish))
+            }
             CrmChange::EraseOn(portion) => {
-                self.with_receipt(rows, Some(portion.erasure), |state, rows| {
-                    state.erase_batch(rows, tenant, portion)
-                })
+                self.with_receipt(rows, Some(portion.erasure), |state, rows| state.erase_batch(rows, tenant, portion))
             }
-            CrmChange::Draft(agent, draft) => {
-                self.save_wrap_up_draft(rows, &(tenant.clone(), agent), *draft)
-            }
-            CrmChange::CallFor(agent, case) => {
-                self.call_for_case(rows, &(tenant.clone(), agent), case)
-            }
-            CrmChange::Meet { call, profile } => {
-                self.create_customer_for_call(rows, tenant, (call, profile))
-            }
+            CrmChange::Draft(agent, draft) => self.save_wrap_up_draft(rows, &(tenant.clone(), agent), *draft),
+            CrmChange::CallFor(agent, case) => self.call_for_case(rows, &(tenant.clone(), agent), case),
+            CrmChange::Meet { call, profile } => self.create_customer_for_call(rows, tenant, (call, profile)),
             CrmChange::Merge(from, into) => self.merge_customers(rows, tenant, (from, into)),
             CrmChange::Lead(lead) => self.write_lead(rows, tenant, *lead),
             CrmChange::Appointment(case, change) => {
@@ -107,24 +77,13 @@ impl Engine {
                 self.skip_required_fields(&(tenant.clone(), agent), call, reason)
             }
             CrmChange::FaqOpened(question) => Ok(self.faq_opened(rows, tenant, &question)),
-            CrmChange::Confirm(customer, field) => {
-                self.confirm_field(rows, tenant, (customer, field))
-            }
+            CrmChange::Confirm(customer, field) => self.confirm_field(rows, tenant, (customer, field)),
         }
     }
 
-    fn change_tasks(
-        &mut self,
-        rows: &mut dyn Rows,
-        tenant: &TenantId,
-        change: TaskChange,
-    ) -> Result<Reply, Rejection> {
+    fn change_tasks(&mut self, rows: &mut dyn Rows, tenant: &TenantId, change: TaskChange) -> Result<Reply, Rejection> {
         match change {
-            TaskChange::Next {
-                agent,
-                campaign,
-                is_paced,
-            } => {
+            TaskChange::Next { agent, campaign, is_paced } => {
                 let key = (tenant.clone(), agent);
                 let request = match is_paced {
                     true => TaskRequest::Paced,
@@ -132,11 +91,7 @@ impl Engine {
                 };
                 return self.take_next_task(rows, &key, campaign.as_ref(), request);
             }
-            TaskChange::Preview {
-                agent,
-                campaign,
-                confirm,
-            } => {
+            TaskChange::Preview { agent, campaign, confirm } => {
                 let key = (tenant.clone(), agent);
                 let request = match confirm {
                     true => TaskRequest::Preview,
@@ -145,10 +100,9 @@ impl Engine {
                 return self.take_next_task(rows, &key, campaign.as_ref(), request);
             }
             TaskChange::Pace(pace) => self.pace_campaign(rows, tenant, &pace)?,
-            TaskChange::Blend {
-                campaign,
-                sl_permille,
-            } => self.blend_campaign(&(tenant.clone(), campaign), sl_permille),
+            TaskChange::Blend { campaign, sl_permille } => {
+                self.blend_campaign(&(tenant.clone(), campaign), sl_permille)
+            }
             TaskChange::Add(wish) => {
                 let AddedTask { id, is_new } = self.add_task(rows, tenant, wish)?;
                 return Ok(Reply::Task(TaskReply::Made { task: id, is_new }));
@@ -159,20 +113,12 @@ impl Engine {
                 self.cancel_withdrawn_previews(rows);
                 return Ok(Reply::Task(TaskReply::Imported(Box::new(imported))));
             }
-            TaskChange::ChangeList {
-                campaign,
-                list,
-                change,
-            } => {
+            TaskChange::ChangeList { campaign, list, change } => {
                 self.change_list(&(tenant.clone(), campaign, list), change)?;
                 self.cancel_withdrawn_previews(rows);
             }
-            TaskChange::Agentless(campaign) => {
-                self.run_agentless(rows, &(tenant.clone(), campaign))?
-            }
-            TaskChange::Convert { task, converted } => {
-                self.report_conversion(rows, tenant, task, converted)?
-            }
+            TaskChange::Agentless(campaign) => self.run_agentless(rows, &(tenant.clone(), campaign))?,
+            TaskChange::Convert { task, converted } => self.report_conversion(rows, tenant, task, converted)?,
             TaskChange::Drop { task, why } => {
                 self.drop_task(rows, tenant, task, why)?;
                 self.cancel_previews(|call| call.task.as_ref().is_some_and(|own| own.id == task));

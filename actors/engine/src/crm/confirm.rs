@@ -6,9 +6,7 @@ use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::confirm::updated_confirmations;
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::merge::canonical_id;
-use strowger_model::crm::{
-    Customer, FieldConfirmation, FieldConfirmations, Profile, WrittenBy, field,
-};
+use strowger_model::crm::{Customer, FieldConfirmation, FieldConfirmations, Profile, WrittenBy, field};
 use strowger_model::ids::{CustomerId, TenantId};
 use strowger_model::operations::event::Value;
 use strowger_model::ports::Rows;
@@ -27,10 +25,9 @@ impl Engine {
     ) -> FieldConfirmations {
         let is_persons = matches!(self.state.batch.role, Some(Role::Agent | Role::Supervisor));
         let by = match by {
-            WrittenBy::Token(name) if is_persons => Some(FieldConfirmation {
-                at: self.state.meta.now,
-                by: name.clone(),
-            }),
+            WrittenBy::Token(name) if is_persons => {
+                Some(FieldConfirmation { at: self.state.meta.now, by: name.clone() })
+            }
             WrittenBy::Token(_)
             | WrittenBy::Exchange
             | WrittenBy::Import(_)
@@ -59,10 +56,8 @@ impl Engine {
             let what = format!("{name} of customer {id} is not known: write it down first");
             return Err(Rejection::Conflict(what));
         }
-        let confirmation = FieldConfirmation {
-            at: self.state.meta.now,
-            by: self.state.batch.author.clone().unwrap_or_default(),
-        };
+        let confirmation =
+            FieldConfirmation { at: self.state.meta.now, by: self.state.batch.author.clone().unwrap_or_default() };
         known.confirmed.insert(name.clone(), confirmation);
         self.store_customer(rows, tenant, &id, &known);
         self.mark_customer_dirty(tenant, &id);

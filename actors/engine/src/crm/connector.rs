@@ -11,9 +11,7 @@ use strowger_model::call::data::failed_verification;
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::customer::{customers_by_number, read_customer};
 use strowger_model::crm::merge::{read_merged, restore_merged_numbers};
-use strowger_model::crm::{
-    Customer, ExternalContact, FetchOrigin, ScreenPop, ScreenPopResponse, WrittenBy,
-};
+use strowger_model::crm::{Customer, ExternalContact, FetchOrigin, ScreenPop, ScreenPopResponse, WrittenBy};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, CrmName, TenantId};
 use strowger_model::limits;
@@ -43,8 +41,7 @@ impl Engine {
         // Somebody who hides the number does not want to be looked up. A caller who awaits the ACK is, in the queue.
         let is_open = call.from.is_authenticated() && !call.from.hidden && call.emergency.is_none();
         let is_open = is_open && call.leg_awaiting_ack().is_none();
-        let is_open =
-            is_open && !call.data.is_identified && !failed_verification(&call.data.variables);
+        let is_open = is_open && !call.data.is_identified && !failed_verification(&call.data.variables);
         let number = call.from.e164.or(called).filter(|_| is_open);
         let (Some(number), Some(site)) = (number, self.site(&call.tenant).cloned()) else {
             return;
@@ -65,19 +62,12 @@ impl Engine {
             let copy = one.fetched.as_ref();
             copy.is_some_and(|copy| now.since(copy.at) < spec.cache_ms)
         });
-        let is_met = own
-            .iter()
-            .any(|one| Some(&one.profile.id) == present.as_ref());
+        let is_met = own.iter().any(|one| Some(&one.profile.id) == present.as_ref());
         let last = own.into_iter().max_by_key(|one| one.last_contact_at);
         let holds = !is_new && waits && spec.wait_ms > 0 && present.is_none() && last.is_none();
         let until = holds.then(|| now.plus(spec.wait_ms));
         if let Some(call) = self.state.calls.get_mut(&id) {
-            call.card = Some(ScreenPop {
-                from: name.clone(),
-                number,
-                is_wanted: !is_new,
-                until,
-            });
+            call.card = Some(ScreenPop { from: name.clone(), number, is_wanted: !is_new, until });
         }
         if let Some(until) = until {
             self.state.set_deadline(until, Deadline::Call(id));
@@ -93,11 +83,7 @@ impl Engine {
 
     pub(crate) fn screen_pop_due(&mut self, id: CallId) {
         let now = self.state.meta.now;
-        let card = self
-            .state
-            .calls
-            .get(&id)
-            .and_then(|call| call.card.as_ref());
+        let card = self.state.calls.get(&id).and_then(|call| call.card.as_ref());
         let until = card.and_then(|card| card.until);
         if until.is_some_and(|until| until <= now) {
             self.end_screen_pop_wait(id);
@@ -121,19 +107,14 @@ impl Engine {
             self.pin_customer(answer.call);
         }
         let number = answer.number;
-        let stored = answer
-            .card
-            .and_then(|card| self.store_card(rows, tenant, (&answer.crm, number), card));
+        let stored = answer.card.and_then(|card| self.store_card(rows, tenant, (&answer.crm, number), card));
         let Some(customer) = stored else {
             return Ok(Reply::Done);
         };
         if is_wanted {
             self.customer_identified(rows, answer.call, &site, &customer);
         }
-        Ok(Reply::Customer {
-            id: customer.profile.id,
-            version: customer.version,
-        })
+        Ok(Reply::Customer { id: customer.profile.id, version: customer.version })
     }
 
     /// Keeps a customer as a company's own system has it. What that does not know stays as it is here. `None` if
@@ -173,21 +154,11 @@ impl Engine {
         let by = WrittenBy::Crm(crm.clone());
         self.write_profile(rows, tenant, known.as_ref(), profile, None, by);
         let mut customer = read_customer(rows, tenant, &id)?;
-        customer.fetched = Some(FetchOrigin {
-            from: crm.clone(),
-            at: self.state.meta.now,
-        });
+        customer.fetched = Some(FetchOrigin { from: crm.clone(), at: self.state.meta.now });
         self.store_customer(rows, tenant, &id, &customer);
         if before != Some(customer.version) {
-            let kind = if is_new {
-                "customer.created"
-            } else {
-                "customer.changed"
-            };
-            let fields = [
-                ("version", Value::from(customer.version)),
-                ("crm", crm.as_str().into()),
-            ];
+            let kind = if is_new { "customer.created" } else { "customer.changed" };
+            let fields = [("version", Value::from(customer.version)), ("crm", crm.as_str().into())];
             self.event(kind, &id, fields);
         }
         Some(customer)
@@ -195,13 +166,7 @@ impl Engine {
 
     /// It is known now which customer a call is with. Tier, open cases and owner count from now on, if the caller
     /// still waits and nobody has given another priority or agent by hand.
-    pub(crate) fn customer_identified(
-        &mut self,
-        rows: &dyn Rows,
-        id: CallId,
-        site: &Site,
-        customer: &Customer,
-    ) {
+    pub(crate) fn customer_identified(&mut self, rows: &dyn Rows, id: CallId, site: &Site, customer: &Customer) {
         let (tenant, own) = (&site.tenant, &customer.profile.id);
         let of_cases = self.case_priority(rows, tenant, own);
         self.link_cases_to_customer(tenant, id, own);

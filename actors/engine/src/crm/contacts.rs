@@ -61,12 +61,7 @@ impl Engine {
     }
 
     /// It is known now who the other party of a call was that is over: record and timeline say so as well.
-    pub(crate) fn link_cdr_to_customer(
-        &mut self,
-        rows: &mut dyn Rows,
-        call: CallId,
-        customer: &CustomerId,
-    ) {
+    pub(crate) fn link_cdr_to_customer(&mut self, rows: &mut dyn Rows, call: CallId, customer: &CustomerId) {
         let mut new = self.state.batch.cdrs.iter_mut();
         let record = match new.find(|cdr| cdr.call == call) {
             Some(cdr) => {

@@ -14,8 +14,7 @@ use strowger_model::crm::from_file::FileColumns;
 use strowger_model::crm::journal::{self, ImportedChange, ImportedContact};
 use strowger_model::crm::merge::{canonical_id, read_merged, restore_merged_numbers};
 use strowger_model::crm::{
-    Customer, DerivedProfile, HistorySubject, ImportRow, Interaction, PastContact, Profile,
-    WrittenBy, field, keys,
+    Customer, DerivedProfile, HistorySubject, ImportRow, Interaction, PastContact, Profile, WrittenBy, field, keys,
 };
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{CallId, ClientName, CopyName, CustomerId, TenantId};
@@ -48,19 +47,13 @@ impl Engine {
     /// recently in contact, else the first by id. A number that the caller has not proved finds nobody, because
     /// priority and preferred agent are for the real customer only. An extension that calls nobody outside is known
     /// by its own numbers.
-    pub(crate) fn match_customer(
-        &self,
-        rows: &dyn Rows,
-        arrived: &CallArrived,
-    ) -> Option<CustomerMatch> {
+    pub(crate) fn match_customer(&self, rows: &dyn Rows, arrived: &CallArrived) -> Option<CustomerMatch> {
         if !arrived.from.is_authenticated() || failed_verification(&arrived.data) {
             return None;
         }
         let number = arrived.from.e164.or(arrived.called);
         let known_as = arrived.known_as.iter().take(limits::KNOWN_AS).copied();
-        let mut numbers = number
-            .into_iter()
-            .chain(known_as.filter(|_| number.is_none()));
+        let mut numbers = number.into_iter().chain(known_as.filter(|_| number.is_none()));
         let client = self.client_meant(arrived);
         let mut found = numbers.find_map(|number| {
             let mut found = customers_by_number(rows, &arrived.tenant, number);
@@ -76,11 +69,7 @@ impl Engine {
         let customer = found.next()?;
         let others = found.map(|other| other.profile.id).collect();
         let priority = self.case_priority(rows, &arrived.tenant, &customer.profile.id);
-        Some(CustomerMatch {
-            customer,
-            others,
-            priority,
-        })
+        Some(CustomerMatch { customer, others, priority })
     }
 
     /// The client company for which a new call is: that of the dialled number or of the queue to which it leads,
@@ -93,12 +82,7 @@ impl Engine {
         of_number.or_else(|| caller?.client.as_ref())
     }
 
-    pub(crate) fn attach_matched_customer(
-        &mut self,
-        call: &mut CallRow,
-        site: &Site,
-        party: CustomerMatch,
-    ) {
+    pub(crate) fn attach_matched_customer(&mut self, call: &mut CallRow, site: &Site, party: CustomerMatch) {
         set_call_customer(call, site, &party.customer);
         call.priority += party.priority;
         if party.others.is_empty() {
@@ -140,8 +124,7 @@ impl Engine {
             return Err(Rejection::Conflict(what));
         }
         let before = known.as_ref().map(|known| &known.profile.fields);
-        field::check_values(&site.records.customer_fields, before, &profile.fields)
-            .map_err(Rejection::Conflict)?;
+        field::check_values(&site.records.customer_fields, before, &profile.fields).map_err(Rejection::Conflict)?;
         let former = self.reuse_merged_id(rows, tenant, (&id, known.is_some(), expected))?;
         let by = self.written_by();
         let taken = self.write_profile(rows, tenant, known.as_ref(), profile, None, by);
@@ -194,12 +177,7 @@ impl Engine {
     }
 
     /// Removes a customer to whom nothing belongs any more, with the history and the index rows.
-    pub(crate) fn remove_customer_row(
-        &mut self,
-        rows: &mut dyn Rows,
-        tenant: &TenantId,
-        known: &Customer,
-    ) {
+    pub(crate) fn remove_customer_row(&mut self, rows: &mut dyn Rows, tenant: &TenantId, known: &Customer) {
         let id = &known.profile.id;
         self.delete_versions(rows, tenant, &HistorySubject::Customer(id.clone()));
         self.delete_customer_row(rows, tenant, known);
@@ -207,12 +185,7 @@ impl Engine {
     }
 
     /// Deletes a customer's row and its index rows, but not the history.
-    pub(super) fn delete_customer_row(
-        &mut self,
-        rows: &mut dyn Rows,
-        tenant: &TenantId,
-        known: &Customer,
-    ) {
+    pub(super) fn delete_customer_row(&mut self, rows: &mut dyn Rows, tenant: &TenantId, known: &Customer) {
         let mut writer = self.writer(rows);
         writer.delete(Table::Customer, &keys::customer(tenant, &known.profile.id));
         for (table, key) in index_rows(tenant, &known.profile) {
@@ -223,15 +196,8 @@ impl Engine {
     }
 
     /// Writes a customer's row, without its index rows or history.
-    pub(super) fn store_customer(
-        &mut self,
-        rows: &mut dyn Rows,
-        tenant: &TenantId,
-        id: &CustomerId,
-        row: &Customer,
-    ) {
-        self.writer(rows)
-            .put(Table::Customer, &keys::customer(tenant, id), row);
+    pub(super) fn store_customer(&mut self, rows: &mut dyn Rows, tenant: &TenantId, id: &CustomerId, row: &Customer) {
+        self.writer(rows).put(Table::Customer, &keys::customer(tenant, id), row);
     }
 
     pub(crate) fn create_customer_for_call(
@@ -308,9 +274,7 @@ impl Engine {
         batch: ImportBatch,
     ) -> Result<ImportRow, Rejection> {
         if !is_valid(&batch) {
-            return Err(Rejection::Conflict(
-                "the batch is not a valid one".to_owned(),
-            ));
+            return Err(Rejection::Conflict("the batch is not a valid one".to_owned()));
         }
         let site = self.known_site(tenant)?;
         let mut kinds = batch.records.iter().map(|record| &record.kind);
@@ -350,8 +314,7 @@ impl Engine {
             progress.mark = mark;
             (progress.failures, progress.failure) = (0, String::new());
         }
-        self.writer(rows)
-            .put(Table::CustomerImport, &key, &progress);
+        self.writer(rows).put(Table::CustomerImport, &key, &progress);
         let fields = [
             ("rows", Value::from(progress.next)),
             ("created", progress.created.into()),
@@ -365,22 +328,13 @@ impl Engine {
 
     /// Writes the rows of an import, and counts what became of them. The rules by which customers are sorted are worked
     /// out once for all of them.
-    fn take_rows(
-        &mut self,
-        rows: &mut dyn Rows,
-        tenant: &TenantId,
-        batch: ImportBatch,
-        progress: &mut ImportRow,
-    ) {
+    fn take_rows(&mut self, rows: &mut dyn Rows, tenant: &TenantId, batch: ImportBatch, progress: &mut ImportRow) {
         self.state.batch.touched.by_import = true;
         // The next run of a CRM sync would repeat whatever was undone.
         let is_journalled = self.has_level(3) && !CopyName::is_import_id(&progress.id);
         self.state.batch.imported = is_journalled.then(Vec::new);
         let by = || WrittenBy::Import(progress.id.clone());
-        let file = FileColumns {
-            names: &batch.columns,
-            overwrites: batch.overwrites,
-        };
+        let file = FileColumns { names: &batch.columns, overwrites: batch.overwrites };
         let is_copy = CopyName::is_import_id(&progress.id) && !batch.columns.is_empty();
         let order = self.segmentation_inputs(rows, tenant);
         let sorting = order.as_ref().map(SegmentationInputs::segmenter);
@@ -433,19 +387,10 @@ impl Engine {
     }
 
     /// Puts a contact from a file on its customer's timeline. `None` if the customer was removed since the row was read.
-    fn take_contact(
-        &mut self,
-        rows: &mut dyn Rows,
-        tenant: &TenantId,
-        past: PastContact,
-    ) -> Option<UpsertResult> {
+    fn take_contact(&mut self, rows: &mut dyn Rows, tenant: &TenantId, past: PastContact) -> Option<UpsertResult> {
         let id = canonical_id(rows, tenant, past.contact.customer.clone());
         let mut customer = read_customer(rows, tenant, &id)?;
-        let contact = Interaction {
-            tenant: tenant.clone(),
-            customer: id.clone(),
-            ..past.contact
-        };
+        let contact = Interaction { tenant: tenant.clone(), customer: id.clone(), ..past.contact };
         let key_at = |at| keys::interaction(tenant, &id, at, contact.id);
         let old_key = key_at(past.moved_from.unwrap_or(contact.at));
         let known = read_row::<Interaction>(rows, Table::Interaction, &old_key);
@@ -471,9 +416,7 @@ impl Engine {
         // The time that the last contact had may just have been corrected.
         let kept = before.filter(|at| Some(*at) != past.moved_from);
         let newest = rows.scan(Table::Interaction, &keys::timeline(tenant, &id), None, 1);
-        let newest = newest
-            .first()
-            .and_then(|(_, row)| decode_row::<Interaction>(row));
+        let newest = newest.first().and_then(|(_, row)| decode_row::<Interaction>(row));
         customer.last_contact_at = kept.max(newest.map(|newest| newest.at));
         if customer.last_contact_at != before {
             self.store_customer(rows, tenant, &id, &customer);
@@ -525,9 +468,7 @@ impl Engine {
         if page.len() < limits::IMPORTS_KEPT {
             return;
         }
-        let known = page
-            .iter()
-            .filter_map(|(_, row)| decode_row::<ImportRow>(row));
+        let known = page.iter().filter_map(|(_, row)| decode_row::<ImportRow>(row));
         let oldest = known.min_by(|a, b| (a.updated_at, &a.id).cmp(&(b.updated_at, &b.id)));
         if let Some(oldest) = oldest {
             self.delete_rejected_rows(rows, tenant, &oldest.id);
@@ -536,12 +477,7 @@ impl Engine {
         }
     }
 
-    pub(crate) fn delete_rejected_rows(
-        &mut self,
-        rows: &mut dyn Rows,
-        tenant: &TenantId,
-        import: &str,
-    ) {
+    pub(crate) fn delete_rejected_rows(&mut self, rows: &mut dyn Rows, tenant: &TenantId, import: &str) {
         let most = usize::try_from(limits::IMPORT_REJECTS).unwrap_or(usize::MAX);
         let prefix = keys::rejects(tenant, import);
         let page = rows.scan(Table::CustomerImport, &prefix, None, most);
@@ -565,13 +501,7 @@ impl Engine {
         }
         if file.names.is_empty() {
             let written = (profile, None);
-            return self.write_segmented_profile(
-                rows,
-                sorting,
-                (tenant, known.as_ref()),
-                written,
-                by,
-            );
+            return self.write_segmented_profile(rows, sorting, (tenant, known.as_ref()), written, by);
         }
         let (mut whole, copied) = file.merge_customer(known.as_ref(), profile);
         if let Some(known) = known.as_ref().filter(|_| !file.overwrites) {
@@ -641,13 +571,7 @@ impl Engine {
     ) -> UpsertResult {
         let order = self.segmentation_inputs(rows, tenant);
         let sorting = order.as_ref().map(SegmentationInputs::segmenter);
-        self.write_segmented_profile(
-            rows,
-            sorting.as_ref(),
-            (tenant, known),
-            (profile, copied),
-            by,
-        )
+        self.write_segmented_profile(rows, sorting.as_ref(), (tenant, known), (profile, copied), by)
     }
 
     /// The same for one of many customers, who are all sorted by these rules.
@@ -663,10 +587,7 @@ impl Engine {
         let copied = copied.or_else(before).unwrap_or_default();
         if let Some(same) = known.filter(|known| known.profile == profile) {
             if same.copied != copied {
-                let row = Customer {
-                    copied,
-                    ..same.clone()
-                };
+                let row = Customer { copied, ..same.clone() };
                 self.store_customer(rows, tenant, &row.profile.id, &row);
             }
             return UpsertResult::Unchanged;
@@ -708,12 +629,7 @@ impl Engine {
         }
         let key = keys::customer(tenant, &customer.profile.id);
         writer.put(Table::Customer, &key, &customer);
-        self.index_emails(
-            rows,
-            tenant,
-            known.map(|known| &known.profile),
-            Some(&customer.profile),
-        );
+        self.index_emails(rows, tenant, known.map(|known| &known.profile), Some(&customer.profile));
         self.index_derived_profile(rows, known, Some(&customer));
         self.journal_import_change(|| ImportedChange::for_customer(known, &customer));
         match known {
@@ -723,11 +639,7 @@ impl Engine {
     }
 
     pub(crate) fn end_screen_pop_wait(&mut self, id: CallId) {
-        let card = self
-            .state
-            .calls
-            .get_mut(&id)
-            .and_then(|call| call.card.as_mut());
+        let card = self.state.calls.get_mut(&id).and_then(|call| call.card.as_mut());
         if card.is_some_and(|card| card.until.take().is_some()) {
             self.state.batch.own_crm.released.push(id);
         }
@@ -735,20 +647,11 @@ impl Engine {
 
     /// A person has said which customer a call is with. An answer that comes later changes nothing about that.
     pub(crate) fn pin_customer(&mut self, id: CallId) {
-        if self
-            .state
-            .calls
-            .get(&id)
-            .is_none_or(|call| call.card.is_none())
-        {
+        if self.state.calls.get(&id).is_none_or(|call| call.card.is_none()) {
             return;
         }
         self.end_screen_pop_wait(id);
-        let card = self
-            .state
-            .calls
-            .get_mut(&id)
-            .and_then(|call| call.card.as_mut());
+        let card = self.state.calls.get_mut(&id).and_then(|call| call.card.as_mut());
         if let Some(card) = card {
             card.is_wanted = false;
         }
@@ -765,23 +668,14 @@ fn is_valid(batch: &ImportBatch) -> bool {
         && (1..=limits::IMPORT_TEXT_BYTES).contains(&batch.import.len())
         && !batch.import.chars().any(char::is_control)
         && batch.contacts.iter().all(|row| row.check().is_ok())
-        && batch
-            .rows
-            .iter()
-            .all(|row| !row.id.as_str().is_empty() && row.check().is_ok())
-        && batch
-            .records
-            .iter()
-            .all(|row| !row.id.as_str().is_empty() && row.check().is_ok())
+        && batch.rows.iter().all(|row| !row.id.as_str().is_empty() && row.check().is_ok())
+        && batch.records.iter().all(|row| !row.id.as_str().is_empty() && row.check().is_ok())
 }
 
 pub(crate) fn set_call_customer(call: &mut CallRow, site: &Site, customer: &Customer) {
     let tier = customer.tier();
     call.customer = Some(customer.profile.id.clone());
-    call.priority = tier
-        .and_then(|tier| site.tiers.get(tier))
-        .copied()
-        .unwrap_or(0);
+    call.priority = tier.and_then(|tier| site.tiers.get(tier)).copied().unwrap_or(0);
     call.priority += call.data.priority;
     call.tier = tier.map(str::to_owned);
     let strategy = &customer.standing.strategy;

@@ -16,11 +16,7 @@ impl Engine {
         id: Option<ErasureId>,
         step: impl FnOnce(&mut Self, &mut dyn Rows) -> Result<Reply, Rejection>,
     ) -> Result<Reply, Rejection> {
-        let mut counting = CountingRows {
-            rows,
-            deleted: Vec::new(),
-            tombstones: Vec::new(),
-        };
+        let mut counting = CountingRows { rows, deleted: Vec::new(), tombstones: Vec::new() };
         let reply = step(self, &mut counting);
         for table in counting.deleted {
             self.count_erased(table).deleted += 1;
@@ -67,17 +63,14 @@ impl RowsRead for CountingRows<'_> {
 impl Rows for CountingRows<'_> {
     fn put(&mut self, table: Table, key: &[u8], value: Vec<u8>) {
         if table == Table::Tombstone {
-            self.tombstones
-                .push(String::from_utf8_lossy(key).into_owned());
+            self.tombstones.push(String::from_utf8_lossy(key).into_owned());
         }
         self.rows.put(table, key, value);
     }
 
     fn delete(&mut self, table: Table, key: &[u8]) {
         let data = tables::declaration(table).personal_data();
-        if matches!(data, PersonalData::Owned | PersonalData::Mentioned)
-            && self.get(table, key).is_some()
-        {
+        if matches!(data, PersonalData::Owned | PersonalData::Mentioned) && self.get(table, key).is_some() {
             self.deleted.push(table);
         }
         self.rows.delete(table, key);

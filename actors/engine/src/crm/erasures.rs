@@ -16,9 +16,7 @@ use strowger_model::crm::customer::{customers_by_number, index_rows, read_custom
 use strowger_model::crm::erasure::{ErasedCounts, ErasureTableCounts, ManualAction};
 use strowger_model::crm::ownership::PersonScope;
 use strowger_model::crm::sharing::shared_addresses;
-use strowger_model::crm::{
-    Case, Customer, DataSubject, EraseBatch, EraseRequest, ErasureMatch, ErasureRow, keys,
-};
+use strowger_model::crm::{Case, Customer, DataSubject, EraseBatch, EraseRequest, ErasureMatch, ErasureRow, keys};
 use strowger_model::deadline::Deadline;
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{ErasureId, RecordingId, TenantId};
@@ -57,50 +55,31 @@ fn wanted(
                 known.profile.client.clone_from(&original.client);
                 DataSubject::scoped(rows, &known, wish.shared.clone())
             }
-            None => DataSubject::scoped(
-                rows,
-                &known,
-                shared_addresses(rows, site, &known, wish.shared.clone()),
-            ),
+            None => DataSubject::scoped(rows, &known, shared_addresses(rows, site, &known, wish.shared.clone())),
         });
     }
     if wish.is_unlinked
-        && let Some(address) = wish
-            .email
-            .clone()
-            .or_else(|| Some(wish.number?.to_string()))
+        && let Some(address) = wish.email.clone().or_else(|| Some(wish.number?.to_string()))
     {
         return Ok(DataSubject::unlinked(&address, wish.client.clone()));
     }
     let scope = is_scoped.then(|| PersonScope {
-        client: wish
-            .original
-            .as_ref()
-            .and_then(|original| original.client.clone()),
+        client: wish.original.as_ref().and_then(|original| original.client.clone()),
         ..PersonScope::default()
     });
     if let Some(address) = &wish.email {
-        return Ok(DataSubject {
-            scope,
-            ..DataSubject::from_email(address)
-        });
+        return Ok(DataSubject { scope, ..DataSubject::from_email(address) });
     }
     let number = wish.number;
     let number = number.ok_or_else(|| Rejection::Conflict("nobody is named".to_owned()))?;
     // A restore may bring back a holder whom an earlier erasure is about to delete again.
-    match customers_by_number(rows, tenant, number)
-        .first()
-        .filter(|_| wish.original.is_none())
-    {
+    match customers_by_number(rows, tenant, number).first().filter(|_| wish.original.is_none()) {
         Some(owner) => {
             let id = &owner.profile.id;
             let what = format!("{number} belongs to the customer {id}: erase that one");
             Err(Rejection::Conflict(what))
         }
-        None => Ok(DataSubject {
-            scope,
-            ..DataSubject::from_number(number)
-        }),
+        None => Ok(DataSubject { scope, ..DataSubject::from_number(number) }),
     }
 }
 
@@ -114,9 +93,7 @@ impl Engine {
     ) -> Result<Reply, Rejection> {
         let site = self.known_site(tenant)?.clone();
         if !(1..=limits::ERASURE_MARKS).contains(&wish.marks.len()) {
-            return Err(Rejection::Conflict(
-                "the marks are no valid ones".to_owned(),
-            ));
+            return Err(Rejection::Conflict("the marks are no valid ones".to_owned()));
         }
         let secret = secret_key(tenant, &tombstone_secret());
         let has_key = rows.get(Table::Secret, &secret).is_some();
@@ -139,31 +116,22 @@ impl Engine {
             same.former.clone_from(&one.former);
             *one == same && person.former.iter().all(|id| one.former.contains(id))
         };
-        let is_same =
-            |row: &&ErasureRow| row.tenant == *tenant && row.person.as_ref().is_some_and(is_one);
+        let is_same = |row: &&ErasureRow| row.tenant == *tenant && row.person.as_ref().is_some_and(is_one);
         if let Some(row) = self.state.erasures.values().find(is_same) {
             return Ok(Reply::Erasure { id: row.id });
         }
         if self.state.erasures.len() >= limits::ERASURES {
             let most = limits::ERASURES;
-            let what = format!(
-                "{most} erasures still have to leave the disks: wait, and start or remove nodes that are down"
-            );
+            let what =
+                format!("{most} erasures still have to leave the disks: wait, and start or remove nodes that are down");
             return Err(Rejection::Conflict(what));
         }
         self.state.batch.erases = true;
         self.erase_open_conversations(rows, tenant, &person);
-        let (id, messages) = (
-            ErasureId(self.mint_id()),
-            self.forget_in_memory(rows, tenant, &person),
-        );
+        let (id, messages) = (ErasureId(self.mint_id()), self.forget_in_memory(rows, tenant, &person));
         let (original_id, asked_at, by) = match wish.original {
             Some(original) => (Some(original.id), original.asked_at, original.by),
-            None => (
-                None,
-                self.state.meta.now,
-                self.state.batch.author.clone().unwrap_or_default(),
-            ),
+            None => (None, self.state.meta.now, self.state.batch.author.clone().unwrap_or_default()),
         };
         self.state.erasures.insert(ErasureRow {
             id,
@@ -179,10 +147,7 @@ impl Engine {
             person: Some(person),
             is_card_gone: false,
             searched: None,
-            counts: ErasedCounts {
-                messages,
-                ..ErasedCounts::default()
-            },
+            counts: ErasedCounts { messages, ..ErasedCounts::default() },
             held: Vec::new(),
             gone_at: None,
             index: 0,
@@ -204,11 +169,7 @@ impl Engine {
             let most = limits::ERASED_AT_ONCE;
             return Err(Rejection::Conflict(format!("at most {most} rows at once")));
         }
-        let row = self
-            .state
-            .erasures
-            .get(&id)
-            .filter(|row| row.tenant == *tenant);
+        let row = self.state.erasures.get(&id).filter(|row| row.tenant == *tenant);
         let row = row.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         let Some(person) = row.person.clone() else {
             return Ok(Reply::Done);
@@ -222,8 +183,7 @@ impl Engine {
         if !is_card_gone {
             return self.erase_card(rows, tenant, id, &person);
         }
-        let (mut counts, held) =
-            self.erase_rows(rows, tenant, (&person, portion.found.as_slice()))?;
+        let (mut counts, held) = self.erase_rows(rows, tenant, (&person, portion.found.as_slice()))?;
         let is_last = portion.next.is_none();
         if is_last {
             // A call has ended since, for example.
@@ -300,8 +260,7 @@ impl Engine {
             .chain(person.claimed().filter_map(|address| address.parse().ok()))
             .map(|number| task_keys::by_number(tenant, number));
         let tasks = lists.flat_map(|list| tasks_by_index(&*rows, tenant, (&list, None), most));
-        let found =
-            tasks.map(|task| ErasureMatch::new(Table::Task, task_keys::task(tenant, task.id)));
+        let found = tasks.map(|task| ErasureMatch::new(Table::Task, task_keys::task(tenant, task.id)));
         let found: Vec<ErasureMatch> = found.take(most).collect();
         let (counts, _) = self.erase_rows(rows, tenant, (person, &found))?;
         let messages = self.forget_in_memory(rows, tenant, person);
@@ -323,14 +282,11 @@ impl Engine {
         let names: Vec<String> = numbers.chain(customers).collect();
         for period in 0..PERIODS {
             let at = self.state.meta.now.before(period * limits::RESOLVED_MS);
-            for queue in site
-                .queues
-                .keys()
-                .filter(|queue| person.covers_client(|| site.client_of_queue(queue).cloned()))
+            for queue in
+                site.queues.keys().filter(|queue| person.covers_client(|| site.client_of_queue(queue).cloned()))
             {
-                let claimed = person
-                    .claimed()
-                    .filter(|address| !person.is_ambiguous(address, site.client_of_queue(queue)));
+                let claimed =
+                    person.claimed().filter(|address| !person.is_ambiguous(address, site.client_of_queue(queue)));
                 for name in names.iter().chain(claimed) {
                     let key = contact_key(at, tenant, queue, name);
                     if rows.get(Table::Contact, &key).is_some() {
@@ -391,11 +347,7 @@ impl Engine {
                         continue;
                     };
                     counts.calls += 1;
-                    self.writer(rows).delete_children(
-                        Table::CdrByCall,
-                        &record.call.0.to_be_bytes(),
-                        None,
-                    );
+                    self.writer(rows).delete_children(Table::CdrByCall, &record.call.0.to_be_bytes(), None);
                     let recording = record.recording;
                     let is_gone = recording.and_then(|id| self.erase_recording(rows, id));
                     counts.recordings += u64::from(is_gone == Some(true));
@@ -446,18 +398,12 @@ impl Engine {
 
     /// Another person's lead has lost an alternate number, with the attempts to it.
     fn reindex_lead(&mut self, rows: &mut dyn Rows, before: &[u8], after: &[u8]) {
-        let Some((before, after)) = decode_row::<Task>(before).zip(decode_row::<Task>(after))
-        else {
+        let Some((before, after)) = decode_row::<Task>(before).zip(decode_row::<Task>(after)) else {
             return;
         };
         let kept = after.known_numbers();
-        for number in before
-            .known_numbers()
-            .into_iter()
-            .filter(|number| !kept.contains(number))
-        {
-            let key =
-                task_keys::newest_first(task_keys::by_number(&before.tenant, number), before.id);
+        for number in before.known_numbers().into_iter().filter(|number| !kept.contains(number)) {
+            let key = task_keys::newest_first(task_keys::by_number(&before.tenant, number), before.id);
             self.writer(rows).delete(Table::TaskIndex, &key);
         }
         self.recount_lead(rows, Some(&before), Some(&after));
@@ -487,18 +433,12 @@ impl Engine {
     }
 
     /// Erases a person from the tables in memory, except conversations. Returns the number of voicemails deleted.
-    fn forget_in_memory(
-        &mut self,
-        rows: &dyn Rows,
-        tenant: &TenantId,
-        person: &DataSubject,
-    ) -> u64 {
+    fn forget_in_memory(&mut self, rows: &dyn Rows, tenant: &TenantId, person: &DataSubject) -> u64 {
         let Some(site) = self.site(tenant).cloned() else {
             return 0;
         };
         let (traces, mut messages) = (SubjectScanner::new(tenant, &site, person), 0);
-        for declared in tables::starting_with(&[Table::Unreached, Table::Callback, Table::Message])
-        {
+        for declared in tables::starting_with(&[Table::Unreached, Table::Callback, Table::Message]) {
             let table = declared.table();
             match table {
                 Table::Conversation => continue,
@@ -534,22 +474,12 @@ impl Engine {
     }
 
     /// Cancels the deadlines of saved queue positions, which name the number.
-    fn forget_places(
-        &mut self,
-        tenant: &TenantId,
-        person: &DataSubject,
-        traces: &SubjectScanner<'_>,
-    ) {
-        let is_theirs = |of: &TenantId, number: &str| {
-            of == tenant && (person.owns_number(number) || traces.matches_number(number))
-        };
+    fn forget_places(&mut self, tenant: &TenantId, person: &DataSubject, traces: &SubjectScanner<'_>) {
+        let is_theirs =
+            |of: &TenantId, number: &str| of == tenant && (person.owns_number(number) || traces.matches_number(number));
         let is_place = |deadline: &Deadline| match deadline {
             Deadline::Place(of, queue, number) => {
-                is_theirs(of, number)
-                    && !self
-                        .state
-                        .places
-                        .contains_key(&(of.clone(), queue.clone(), number.clone()))
+                is_theirs(of, number) && !self.state.places.contains_key(&(of.clone(), queue.clone(), number.clone()))
             }
             _ => false,
         };
@@ -562,21 +492,13 @@ impl Engine {
 
     /// Ends erasures that all nodes have confirmed. A node that was removed is not asked any more.
     pub(crate) fn confirm_erasures(&mut self, rows: &mut dyn Rows) {
-        if self.state.erasures.is_empty()
-            || self
-                .state
-                .nodes
-                .values()
-                .any(|node| node.host.awaits_postgres)
-        {
+        if self.state.erasures.is_empty() || self.state.nodes.values().any(|node| node.host.awaits_postgres) {
             return;
         }
         let wiped = self.state.nodes.values().map(|node| node.host.wiped);
         let wiped = wiped.min().unwrap_or(0);
-        let over = self
-            .state
-            .erasures
-            .keys_if(|_, row| (1..=wiped).contains(&row.index) && row.archive_objects.is_empty());
+        let over =
+            self.state.erasures.keys_if(|_, row| (1..=wiped).contains(&row.index) && row.archive_objects.is_empty());
         for id in over {
             let Some(mut row) = self.state.erasures.remove(&id) else {
                 continue;

@@ -38,20 +38,12 @@ impl Engine {
                 && let Some(entry) = read_opt_out(rows, tenant, number)
             {
                 added.push(ImportedChange::Dnc(number, entry.at));
-                let entry = OptOut {
-                    by: by.clone(),
-                    ..entry
-                };
-                self.writer(rows)
-                    .put(Table::OptOut, &task_keys::opt_out(tenant, number), &entry);
+                let entry = OptOut { by: by.clone(), ..entry };
+                self.writer(rows).put(Table::OptOut, &task_keys::opt_out(tenant, number), &entry);
             }
         }
         self.append_to_journal(rows, &mut progress, added);
-        self.writer(rows).put(
-            Table::CustomerImport,
-            &keys::import(tenant, &progress.id),
-            &progress,
-        );
+        self.writer(rows).put(Table::CustomerImport, &keys::import(tenant, &progress.id), &progress);
         Ok(Reply::Import(progress))
     }
 }

@@ -30,37 +30,22 @@ impl Engine {
             return;
         }
         let tenant = &progress.tenant;
-        let known = progress
-            .run
-            .and_then(|id| ImportRun::read(rows, tenant, id));
-        let mut run = known
-            .filter(|run| run.undo.is_none())
-            .unwrap_or_else(|| ImportRun {
-                id: ImportRunId(self.mint_id()),
-                import: progress.id.clone(),
-                by: self.state.batch.author.clone().unwrap_or_default(),
-                began_at: self.state.meta.now,
-                ..ImportRun::default()
-            });
+        let known = progress.run.and_then(|id| ImportRun::read(rows, tenant, id));
+        let mut run = known.filter(|run| run.undo.is_none()).unwrap_or_else(|| ImportRun {
+            id: ImportRunId(self.mint_id()),
+            import: progress.id.clone(),
+            by: self.state.batch.author.clone().unwrap_or_default(),
+            began_at: self.state.meta.now,
+            ..ImportRun::default()
+        });
         let mut writer = self.writer(rows);
         for change in changes {
             run.changed.add(&change);
             let key = keys::journal_entry(tenant, run.id, run.entries);
-            writer.put(
-                Table::CustomerImport,
-                &key,
-                &JournalEntry {
-                    change,
-                    spared: None,
-                },
-            );
+            writer.put(Table::CustomerImport, &key, &JournalEntry { change, spared: None });
             run.entries += 1;
         }
-        writer.put(
-            Table::CustomerImport,
-            &keys::import_run(tenant, run.id),
-            &run,
-        );
+        writer.put(Table::CustomerImport, &keys::import_run(tenant, run.id), &run);
         progress.run = Some(run.id);
     }
 
@@ -71,19 +56,10 @@ impl Engine {
         let mut has_backlog = false;
         for tenant in tenants {
             has_backlog |= self.has_level(3) && self.expire_rejects(rows, &tenant, kept_ms);
-            let page = rows.scan(
-                Table::CustomerImport,
-                &keys::import_runs(&tenant),
-                None,
-                limits::IMPORTS_KEPT,
-            );
-            let mut runs = page
-                .iter()
-                .filter_map(|(_, row)| decode_row::<ImportRun>(row));
+            let page = rows.scan(Table::CustomerImport, &keys::import_runs(&tenant), None, limits::IMPORTS_KEPT);
+            let mut runs = page.iter().filter_map(|(_, row)| decode_row::<ImportRun>(row));
             let is_old = |run: &ImportRun| {
-                run.is_expired
-                    || (self.retention_age(Some(run.id.0), run.began_at) > kept_ms
-                        && !run.is_undoing())
+                run.is_expired || (self.retention_age(Some(run.id.0), run.began_at) > kept_ms && !run.is_undoing())
             };
             let Some(mut run) = runs.find(is_old) else {
                 continue;
@@ -91,10 +67,7 @@ impl Engine {
             let mut writer = self.writer(rows);
             let kept = run.entries.saturating_sub(limits::JOURNAL_PRUNED_PER_TICK);
             for seq in kept..run.entries {
-                writer.delete(
-                    Table::CustomerImport,
-                    &keys::journal_entry(&tenant, run.id, seq),
-                );
+                writer.delete(Table::CustomerImport, &keys::journal_entry(&tenant, run.id, seq));
             }
             (run.entries, run.is_expired, has_backlog) = (kept, true, true);
             let key = keys::import_run(&tenant, run.id);

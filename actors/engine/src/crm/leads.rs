@@ -24,11 +24,7 @@ impl Engine {
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        LeadInput {
-            call,
-            agent,
-            fields,
-        }: LeadInput,
+        LeadInput { call, agent, fields }: LeadInput,
     ) -> Result<Reply, Rejection> {
         self.check_can_annotate(tenant, (call, agent.as_ref()))?;
         let site = self.known_site(tenant)?.clone();
@@ -146,7 +142,5 @@ fn beginning(site: &Site) -> BTreeMap<String, String> {
     };
     let texts = [("source", "call"), ("stage", "new")].into_iter();
     let texts = texts.filter(fits);
-    texts
-        .map(|(name, text)| (name.to_owned(), text.to_owned()))
-        .collect()
+    texts.map(|(name, text)| (name.to_owned(), text.to_owned())).collect()
 }

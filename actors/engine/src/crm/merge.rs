@@ -32,10 +32,7 @@ impl Engine {
     ) -> Result<Reply, Rejection> {
         if let Some(merged) = read_merged(rows, tenant, &from).filter(|row| row.into == into) {
             let version = read_customer(rows, tenant, &into).map_or(0, |known| known.version);
-            return Ok(Reply::Customer {
-                id: merged.into,
-                version,
-            });
+            return Ok(Reply::Customer { id: merged.into, version });
         }
         let old = known(rows, tenant, &from)?;
         let new = known(rows, tenant, &into)?;
@@ -53,10 +50,7 @@ impl Engine {
             (former.into, former.taken_with) = (into.clone(), version);
             self.store_merged(rows, &former);
         }
-        let fields = [
-            ("customer", Value::from(into.as_str())),
-            ("version", version.into()),
-        ];
+        let fields = [("customer", Value::from(into.as_str())), ("version", version.into())];
         self.event("customer.merged", &from, fields);
         let row = MergedRow {
             tenant: tenant.clone(),
@@ -76,11 +70,7 @@ impl Engine {
     /// Refuses to merge somebody who is being erased, or more than can be told apart later.
     fn may_merge(&self, rows: &dyn Rows, old: &Customer, new: &Customer) -> Result<(), Rejection> {
         let ids = [&old.profile.id, &new.profile.id];
-        let mut erased = self
-            .state
-            .erasures
-            .values()
-            .filter(|row| row.tenant == old.tenant);
+        let mut erased = self.state.erasures.values().filter(|row| row.tenant == old.tenant);
         let is_erased = erased.any(|row| {
             let person = row.person.as_ref();
             person.is_some_and(|person| ids.iter().any(|id| person.is_customer(Some(*id))))
@@ -101,12 +91,7 @@ impl Engine {
     /// Removes the card of a customer, whose last version becomes a former one.
     fn remove_card(&mut self, rows: &mut dyn Rows, old: &Customer) {
         let (tenant, id) = (&old.tenant, &old.profile.id);
-        self.archive_version(
-            rows,
-            tenant,
-            &HistorySubject::Customer(id.clone()),
-            old.into(),
-        );
+        self.archive_version(rows, tenant, &HistorySubject::Customer(id.clone()), old.into());
         self.delete_customer_row(rows, tenant, old);
     }
 
@@ -131,20 +116,14 @@ impl Engine {
     fn refuse_alike(&mut self, rows: &mut dyn Rows, tenant: &TenantId, id: &CustomerId) {
         let customer = read_customer(rows, tenant, id);
         let numbers = customer.map_or_else(Vec::new, |customer| customer.profile.numbers);
-        let entries = numbers
-            .iter()
-            .flat_map(|number| dnc_entries(rows, tenant, *number));
+        let entries = numbers.iter().flat_map(|number| dnc_entries(rows, tenant, *number));
         for entry in entries.collect::<Vec<_>>() {
             for &number in &numbers {
-                if dnc_entries(rows, tenant, number).iter().all(|known| {
-                    known.client != entry.client || known.is_from_sms() && !entry.is_from_sms()
-                }) {
-                    self.add_to_dnc(
-                        rows,
-                        (tenant, entry.client.as_ref()),
-                        number,
-                        (entry.why.clone(), entry.call),
-                    );
+                if dnc_entries(rows, tenant, number)
+                    .iter()
+                    .all(|known| known.client != entry.client || known.is_from_sms() && !entry.is_from_sms())
+                {
+                    self.add_to_dnc(rows, (tenant, entry.client.as_ref()), number, (entry.why.clone(), entry.call));
                 }
             }
         }
@@ -152,27 +131,14 @@ impl Engine {
 
     /// Everything in memory that names the customer names the other one from now on.
     fn rename_in_memory(&mut self, tenant: &TenantId, from: &CustomerId, into: &CustomerId) {
-        let is_theirs =
-            |of: &TenantId, id: &Option<CustomerId>| of == tenant && id.as_ref() == Some(from);
-        let calls = self
-            .state
-            .calls
-            .iter_mut_if(|row| is_theirs(&row.tenant, &row.customer));
+        let is_theirs = |of: &TenantId, id: &Option<CustomerId>| of == tenant && id.as_ref() == Some(from);
+        let calls = self.state.calls.iter_mut_if(|row| is_theirs(&row.tenant, &row.customer));
         calls.for_each(|row| row.customer = Some(into.clone()));
-        let conversations = self
-            .state
-            .conversations
-            .iter_mut_if(|row| is_theirs(&row.tenant, &row.customer));
+        let conversations = self.state.conversations.iter_mut_if(|row| is_theirs(&row.tenant, &row.customer));
         conversations.for_each(|row| row.customer = Some(into.clone()));
-        let callbacks = self
-            .state
-            .callbacks
-            .iter_mut_if(|row| is_theirs(&row.tenant, &row.customer));
+        let callbacks = self.state.callbacks.iter_mut_if(|row| is_theirs(&row.tenant, &row.customer));
         callbacks.for_each(|row| row.customer = Some(into.clone()));
-        let messages = self
-            .state
-            .messages
-            .iter_mut_if(|row| is_theirs(&row.tenant, &row.customer));
+        let messages = self.state.messages.iter_mut_if(|row| is_theirs(&row.tenant, &row.customer));
         messages.for_each(|row| row.customer = Some(into.clone()));
         let records = self.state.batch.cdrs.iter_mut();
         let records = records.filter(|row| is_theirs(&row.tenant, &row.customer));
@@ -186,10 +152,7 @@ impl Engine {
 
     /// There is one row for each customer and client company among those who gave up.
     fn rename_unreached(&mut self, tenant: &TenantId, from: &CustomerId, into: &CustomerId) {
-        let own = self
-            .state
-            .unreached
-            .keys_if(|_, row| row.tenant == *tenant && row.customer.as_ref() == Some(from));
+        let own = self.state.unreached.keys_if(|_, row| row.tenant == *tenant && row.customer.as_ref() == Some(from));
         for id in own {
             let Some(mut row) = self.state.unreached.remove(&id) else {
                 continue;
@@ -200,12 +163,7 @@ impl Engine {
                 let is_theirs = other.tenant == *tenant && other.client == row.client;
                 is_theirs && other.customer == row.customer
             };
-            let other = self
-                .state
-                .unreached
-                .values()
-                .find(is_same)
-                .map(|other| other.id);
+            let other = self.state.unreached.values().find(is_same).map(|other| other.id);
             let Some(other) = other.and_then(|other| self.state.unreached.get_mut(&other)) else {
                 self.state.unreached.insert(row);
                 continue;

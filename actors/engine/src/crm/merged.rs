@@ -31,8 +31,7 @@ impl Engine {
             self.move_merge_batch(rows, row);
         }
         for (tenant, from) in due {
-            self.state
-                .set_deadline(self.state.meta.now, Deadline::Merge(tenant, from));
+            self.state.set_deadline(self.state.meta.now, Deadline::Merge(tenant, from));
         }
     }
 
@@ -79,8 +78,8 @@ impl Engine {
         let prefix = keys::customer_records(&row.tenant, &row.from);
         let page = rows.scan(Table::RecordByCustomer, &prefix, None, most);
         for (key, _) in &page {
-            let known = keys::parse_customer_record(key)
-                .and_then(|(kind, id)| read_record(rows, &row.tenant, &kind, &id));
+            let known =
+                keys::parse_customer_record(key).and_then(|(kind, id)| read_record(rows, &row.tenant, &kind, &id));
             let known = known.filter(|one| one.content.customer.as_ref() == Some(&row.from));
             let Some(known) = known else {
                 // The row leads nowhere, and would be found again and again.
@@ -137,9 +136,7 @@ impl Engine {
         let is_free = |task: &Task| task.case.is_none() && !task.is_in_progress();
         let is_promised = |task: &Task| task.agent.is_some() || task.agreed.is_some();
         let spare = match other {
-            Some(other) if is_free(&other) && is_promised(task) && !is_promised(&other) => {
-                Some(other)
-            }
+            Some(other) if is_free(&other) && is_promised(task) && !is_promised(&other) => Some(other),
             Some(_) if is_free(task) => Some(task.clone()),
             other => other.filter(is_free),
         };
@@ -176,11 +173,7 @@ impl Engine {
         tenant: &TenantId,
         (id, is_known, expected): (&CustomerId, bool, Option<u64>),
     ) -> Result<Option<u64>, Rejection> {
-        let merged = if is_known {
-            None
-        } else {
-            read_merged(rows, tenant, id)
-        };
+        let merged = if is_known { None } else { read_merged(rows, tenant, id) };
         let Some(row) = merged else {
             return Ok(None);
         };
@@ -211,12 +204,7 @@ impl Engine {
     }
 
     /// Forgets one of those who were merged into a customer who is being removed. True if it did: others may be left.
-    pub(crate) fn remove_next_merged(
-        &mut self,
-        rows: &mut dyn Rows,
-        tenant: &TenantId,
-        id: &CustomerId,
-    ) -> bool {
+    pub(crate) fn remove_next_merged(&mut self, rows: &mut dyn Rows, tenant: &TenantId, id: &CustomerId) -> bool {
         let Some(row) = merged_into(rows, tenant, id).into_iter().next() else {
             return false;
         };
@@ -270,7 +258,5 @@ impl Engine {
 
 pub(crate) fn merged_rejection(row: &MergedRow) -> Rejection {
     let (from, into) = (&row.from, &row.into);
-    Rejection::Conflict(format!(
-        "customer {from} was merged into {into}: change that one"
-    ))
+    Rejection::Conflict(format!("customer {from} was merged into {into}: change that one"))
 }

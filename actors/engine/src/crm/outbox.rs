@@ -24,11 +24,7 @@ impl Engine {
         let mut over: BTreeSet<CallId> = new.map(|cdr| cdr.call).collect();
         batch.own_crm.records = batch.cdrs.len();
         over.extend(std::mem::take(&mut batch.own_crm.wrapped_up));
-        let mut crms = self
-            .state
-            .sites
-            .values()
-            .flat_map(|row| row.site.crms.values());
+        let mut crms = self.state.sites.values().flat_map(|row| row.site.crms.values());
         if over.is_empty() || !crms.any(|spec| spec.calls.is_some()) {
             return;
         }
@@ -40,8 +36,7 @@ impl Engine {
     fn owe(&mut self, rows: &mut dyn Rows, call: CallId) {
         let wraps_up = |agent: &AgentRow| {
             let last = agent.workplace.last.as_ref();
-            matches!(agent.activity, AgentActivity::WrapUp(_))
-                && last.is_some_and(|last| last.call == call)
+            matches!(agent.activity, AgentActivity::WrapUp(_)) && last.is_some_and(|last| last.call == call)
         };
         let goes_on = self.state.calls.get(&call).is_some_and(|row| !row.recorded);
         if goes_on || self.state.agents.values().any(wraps_up) {
@@ -64,11 +59,7 @@ impl Engine {
     }
 
     pub(crate) fn queue_crm_write(&mut self, rows: &mut dyn Rows, crm: &CrmName, cdr: &CdrRow) {
-        let row = WriteBack {
-            call: cdr.call,
-            party: cdr.party(),
-            since: self.state.meta.now,
-        };
+        let row = WriteBack { call: cdr.call, party: cdr.party(), since: self.state.meta.now };
         let key = keys::write_back(&cdr.tenant, crm, self.mint_id());
         self.writer(rows).put(Table::Owed, &key, &row);
     }

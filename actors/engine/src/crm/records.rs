@@ -67,11 +67,7 @@ impl Engine {
             UpsertResult::Updated => ("record.changed", version + 1),
             UpsertResult::Unchanged => return Ok(Reply::Record { id, version }),
         };
-        let fields = [
-            ("kind", Value::from(kind.as_str())),
-            ("customer", customer.into()),
-            ("version", version.into()),
-        ];
+        let fields = [("kind", Value::from(kind.as_str())), ("customer", customer.into()), ("version", version.into())];
         self.event(event, &id, fields);
         Ok(Reply::Record { id, version })
     }
@@ -95,16 +91,8 @@ impl Engine {
     }
 
     /// Removes records of a customer with their history, in portions. True if some may be left.
-    pub(crate) fn remove_records_of(
-        &mut self,
-        rows: &mut dyn Rows,
-        tenant: &TenantId,
-        customer: &CustomerId,
-    ) -> bool {
-        let (prefix, most) = (
-            keys::customer_records(tenant, customer),
-            limits::RECORDS_REMOVED,
-        );
+    pub(crate) fn remove_records_of(&mut self, rows: &mut dyn Rows, tenant: &TenantId, customer: &CustomerId) -> bool {
+        let (prefix, most) = (keys::customer_records(tenant, customer), limits::RECORDS_REMOVED);
         let page = rows.scan(Table::RecordByCustomer, &prefix, None, most);
         for (key, _) in &page {
             let found = match keys::parse_customer_record(key) {
@@ -166,10 +154,7 @@ impl Engine {
         let copied = copied.or_else(before).unwrap_or_default();
         if let Some(same) = known.filter(|known| known.content == content) {
             if same.copied != copied {
-                let row = Record {
-                    copied,
-                    ..same.clone()
-                };
+                let row = Record { copied, ..same.clone() };
                 let key = keys::record(tenant, &row.content.kind, &row.content.id);
                 self.writer(rows).put(Table::Record, &key, &row);
             }
@@ -237,12 +222,7 @@ impl Engine {
     }
 
     /// Removes the history of a thing that is being removed.
-    pub(crate) fn delete_versions(
-        &mut self,
-        rows: &mut dyn Rows,
-        tenant: &TenantId,
-        of: &HistorySubject,
-    ) {
+    pub(crate) fn delete_versions(&mut self, rows: &mut dyn Rows, tenant: &TenantId, of: &HistorySubject) {
         let most = usize::try_from(limits::VERSIONS_KEPT).unwrap_or(usize::MAX);
         let page = rows.scan(Table::History, &keys::history(tenant, of), None, most);
         for (key, row) in &page {
@@ -264,12 +244,7 @@ impl Engine {
 fn index_rows(record: &Record) -> Vec<Vec<u8>> {
     let (content, made_at) = (&record.content, record.created_at);
     let (kind, id) = (&content.kind, &content.id);
-    let of_customer = content
-        .customer
-        .as_ref()
-        .map(|customer| keys::customer_record(&record.tenant, customer, kind, made_at, id));
-    of_customer
-        .into_iter()
-        .chain(owner_index_key(record))
-        .collect()
+    let of_customer =
+        content.customer.as_ref().map(|customer| keys::customer_record(&record.tenant, customer, kind, made_at, id));
+    of_customer.into_iter().chain(owner_index_key(record)).collect()
 }

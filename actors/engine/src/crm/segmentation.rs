@@ -11,9 +11,8 @@ use strowger_model::call::cdr::CdrRow;
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::segmentation::{
-    ProfileCounts, SegmentationBatch, SegmentationRound, SegmentationRow, SegmentationRules,
-    SegmentationStep, SegmentedCustomer, Thresholds, counts_key, read_segmentation, segment_key,
-    segmentation_key,
+    ProfileCounts, SegmentationBatch, SegmentationRound, SegmentationRow, SegmentationRules, SegmentationStep,
+    SegmentedCustomer, Thresholds, counts_key, read_segmentation, segment_key, segmentation_key,
 };
 use strowger_model::crm::{Customer, DerivedProfile, LastOffer, OfferResult};
 use strowger_model::desktop::notes::WrapUpSummary;
@@ -50,12 +49,7 @@ impl SegmentationInputs {
 
 impl Segmenter<'_> {
     /// A customer with the standing of this time.
-    pub(crate) fn segmented(
-        &self,
-        rows: &dyn Rows,
-        (customer, is_new): (Customer, bool),
-        now: TimeMs,
-    ) -> Customer {
+    pub(crate) fn segmented(&self, rows: &dyn Rows, (customer, is_new): (Customer, bool), now: TimeMs) -> Customer {
         let rules = if is_new { &self.new } else { &self.known };
         rules.segmented(rows, customer, now)
     }
@@ -88,20 +82,14 @@ impl Engine {
             return;
         };
         self.mark_customer_dirty(&record.tenant, id);
-        let WrapUpSummary {
-            strategy, answer, ..
-        } = &record.summary;
+        let WrapUpSummary { strategy, answer, .. } = &record.summary;
         let (Some(segment), Some(answer)) = (strategy, answer) else {
             return;
         };
         if before == Some(answer.result) {
             return;
         }
-        let offered = LastOffer {
-            segment: segment.clone(),
-            result: answer.result,
-            at: answer.at,
-        };
+        let offered = LastOffer { segment: segment.clone(), result: answer.result, at: answer.at };
         let key = (record.tenant.clone(), id.clone());
         let answers = self.state.batch.touched.customers.entry(key).or_default();
         answers.push(Answered { offered, before });
@@ -155,8 +143,7 @@ impl Engine {
     pub(crate) fn enrich_callback_calls(&mut self, rows: &dyn Rows) {
         for id in std::mem::take(&mut self.state.batch.touched.called_back) {
             let call = self.state.calls.get(&id);
-            let known =
-                call.and_then(|call| read_customer(rows, &call.tenant, call.customer.as_ref()?));
+            let known = call.and_then(|call| read_customer(rows, &call.tenant, call.customer.as_ref()?));
             if let Some((known, call)) = known.zip(self.state.calls.get_mut_quietly(&id)) {
                 call.tier = known.tier().map(str::to_owned);
                 call.summary.strategy = known.standing.strategy;
@@ -165,12 +152,7 @@ impl Engine {
     }
 
     /// Notes on a customer how offers were answered, and counts that.
-    fn note_answers(
-        &mut self,
-        rows: &mut dyn Rows,
-        (tenant, id): (&TenantId, &CustomerId),
-        answers: Vec<Answered>,
-    ) {
+    fn note_answers(&mut self, rows: &mut dyn Rows, (tenant, id): (&TenantId, &CustomerId), answers: Vec<Answered>) {
         let Some(mut customer) = read_customer(rows, tenant, id) else {
             return;
         };
@@ -178,15 +160,9 @@ impl Engine {
         let counts = self.state.batch.touched.counts.entry(client).or_default();
         for Answered { offered, before } in answers {
             if let Some(before) = before {
-                counts.add(
-                    &ProfileCounts::for_offer_result(&offered.segment, before),
-                    -1,
-                );
+                counts.add(&ProfileCounts::for_offer_result(&offered.segment, before), -1);
             }
-            counts.add(
-                &ProfileCounts::for_offer_result(&offered.segment, offered.result),
-                1,
-            );
+            counts.add(&ProfileCounts::for_offer_result(&offered.segment, offered.result), 1);
             customer.offered = Some(offered);
         }
         self.store_customer(rows, tenant, id, &customer);
@@ -214,11 +190,7 @@ impl Engine {
         }
     }
 
-    pub(crate) fn segmentation_inputs(
-        &self,
-        rows: &dyn Rows,
-        tenant: &TenantId,
-    ) -> Option<SegmentationInputs> {
+    pub(crate) fn segmentation_inputs(&self, rows: &dyn Rows, tenant: &TenantId) -> Option<SegmentationInputs> {
         let site = Arc::clone(self.site(tenant)?);
         let mut segments = site.standing.segments.iter();
         let row = match segments.any(|one| one.top_percent.is_some()) {
@@ -273,9 +245,7 @@ impl Engine {
 
     pub(crate) fn emit_profile_change(&mut self, before: &DerivedProfile, customer: &Customer) {
         let now = &customer.standing;
-        let is_same = before.segments == now.segments
-            && before.tier == now.tier
-            && before.strategy == now.strategy;
+        let is_same = before.segments == now.segments && before.tier == now.tier && before.strategy == now.strategy;
         if is_same {
             return;
         }
@@ -301,9 +271,7 @@ impl Engine {
             return Err(Rejection::Stale);
         }
         match step {
-            SegmentationStep::Begin { round, thresholds } => {
-                self.begin_sorting(rows, tenant, (round, thresholds))
-            }
+            SegmentationStep::Begin { round, thresholds } => self.begin_sorting(rows, tenant, (round, thresholds)),
             SegmentationStep::Portion(portion) => self.take_portion(rows, tenant, portion),
         }
     }
@@ -359,11 +327,7 @@ impl Engine {
             if is_newer || (before.touched > 0 && before.standing == standing) {
                 continue;
             }
-            let after = Customer {
-                standing,
-                touched: before.touched.max(1),
-                ..before.clone()
-            };
+            let after = Customer { standing, touched: before.touched.max(1), ..before.clone() };
             self.store_sorted(rows, &before, &after);
             row.changed += 1;
         }
@@ -375,20 +339,13 @@ impl Engine {
         let key = segmentation_key(tenant);
         self.writer(rows).put(Table::Standing, &key, &row);
         if portion.is_last {
-            let fields = [
-                ("looked", Value::from(row.looked)),
-                ("changed", row.changed.into()),
-            ];
+            let fields = [("looked", Value::from(row.looked)), ("changed", row.changed.into())];
             self.event("customer.all_sorted", tenant, fields);
         }
         Ok(Reply::Done)
     }
 
-    pub(crate) fn check_call_has_offer(
-        &self,
-        rows: &dyn Rows,
-        call: CallId,
-    ) -> Result<(), Rejection> {
+    pub(crate) fn check_call_has_offer(&self, rows: &dyn Rows, call: CallId) -> Result<(), Rejection> {
         if self.strategy_in(rows, call).is_some() {
             return Ok(());
         }

@@ -8,14 +8,11 @@ use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::case::{CaseList, find_cases};
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::journal::{
-    ImportRun, ImportedChange, ImportedContact, ImportedVersion, JournalEntry, UndoSkipReason,
-    digest,
+    ImportRun, ImportedChange, ImportedContact, ImportedVersion, JournalEntry, UndoSkipReason, digest,
 };
 use strowger_model::crm::merge::{canonical_id, merged_into, read_merged};
 use strowger_model::crm::record::read_record;
-use strowger_model::crm::{
-    Customer, ImportRow, Interaction, Record, VersionContent, WrittenBy, keys,
-};
+use strowger_model::crm::{Customer, ImportRow, Interaction, Record, VersionContent, WrittenBy, keys};
 use strowger_model::deadline::Deadline;
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{CustomerId, ImportRunId, TenantId};
@@ -47,10 +44,7 @@ impl Engine {
     ) -> Result<Reply, Rejection> {
         let run = ImportRun::read(rows, tenant, id);
         let mut run = run.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
-        if run
-            .undo
-            .is_none_or(|undo| undo.remaining == 0 && undo.spared > 0)
-        {
+        if run.undo.is_none_or(|undo| undo.remaining == 0 && undo.spared > 0) {
             let undo = run.undo.get_or_insert_default();
             (undo.remaining, undo.spared) = (run.entries, 0);
         }
@@ -58,33 +52,21 @@ impl Engine {
         writer.put(Table::CustomerImport, &keys::import_run(tenant, id), &run);
         // Further batches are then refused, and `--resume` starts from the first row.
         let key = keys::import(tenant, &run.import);
-        if writer
-            .read::<ImportRow>(Table::CustomerImport, &key)
-            .is_some_and(|row| row.run == Some(id))
-        {
+        if writer.read::<ImportRow>(Table::CustomerImport, &key).is_some_and(|row| row.run == Some(id)) {
             writer.delete(Table::CustomerImport, &key);
             self.delete_rejected_rows(rows, tenant, &run.import);
         }
         let deadline = Deadline::ImportUndo(tenant.clone(), id);
-        if run.is_undoing()
-            && !self
-                .state
-                .deadlines
-                .iter()
-                .any(|(_, pending)| *pending == deadline)
-        {
+        if run.is_undoing() && !self.state.deadlines.iter().any(|(_, pending)| *pending == deadline) {
             self.state.set_deadline(self.state.meta.now, deadline);
         }
-        Ok(Reply::UndoStarted {
-            index: self.state.meta.index,
-        })
+        Ok(Reply::UndoStarted { index: self.state.meta.index })
     }
 
     /// Runs a batch of each undo whose deadline has passed.
     pub(crate) fn continue_undos(&mut self, rows: &mut dyn Rows) {
         for (tenant, id) in std::mem::take(&mut self.state.batch.undos) {
-            let Some(mut run) = ImportRun::read(rows, &tenant, id).filter(ImportRun::is_undoing)
-            else {
+            let Some(mut run) = ImportRun::read(rows, &tenant, id).filter(ImportRun::is_undoing) else {
                 continue;
             };
             let mut pause_ms = limits::UNDO_ERASURE_WAIT_MS;
@@ -104,12 +86,7 @@ impl Engine {
         let calls = self.state.calls.values().map(|row| &row.customer);
         let conversations = self.state.conversations.values().map(|row| &row.customer);
         let callbacks = self.state.callbacks.values().map(|row| &row.customer);
-        let in_contact = calls
-            .chain(conversations)
-            .chain(callbacks)
-            .flatten()
-            .cloned()
-            .collect();
+        let in_contact = calls.chain(conversations).chain(callbacks).flatten().cloned().collect();
         let order = self.segmentation_inputs(rows, tenant);
         let batch = UndoBatch {
             tenant,
@@ -125,8 +102,7 @@ impl Engine {
         let rest = undo.remaining.saturating_sub(size);
         for seq in (rest..undo.remaining).rev() {
             let key = keys::journal_entry(tenant, run.id, seq);
-            let Some(mut entry) = read_row::<JournalEntry>(rows, Table::CustomerImport, &key)
-            else {
+            let Some(mut entry) = read_row::<JournalEntry>(rows, Table::CustomerImport, &key) else {
                 continue;
             };
             if entry.spared != Some(UndoSkipReason::Erased) {
@@ -142,11 +118,7 @@ impl Engine {
         }
         undo.remaining = rest;
         run.undo = Some(undo);
-        self.writer(rows).put(
-            Table::CustomerImport,
-            &keys::import_run(tenant, run.id),
-            &*run,
-        );
+        self.writer(rows).put(Table::CustomerImport, &keys::import_run(tenant, run.id), &*run);
         if rest == 0 {
             let fields = [
                 ("removed", Value::from(undo.reverted.created)),
@@ -174,27 +146,21 @@ impl Engine {
                 None if version.replaced.is_some() => Err(UndoSkipReason::Deleted),
                 None => Ok(()),
             },
-            ImportedChange::Record(kind, id, _, version) => {
-                match read_record(rows, tenant, kind, id) {
-                    Some(row) => self.revert_record(rows, batch, &row, (version, old)),
-                    None if version.replaced.is_some() => Err(UndoSkipReason::Deleted),
-                    None => Ok(()),
-                }
-            }
-            ImportedChange::Contact(contact) => {
-                match read_customer(rows, tenant, &contact.customer) {
-                    Some(row) => self.revert_contact(rows, row, contact),
-                    None if read_merged(rows, tenant, &contact.customer).is_some() => {
-                        Err(UndoSkipReason::Merged)
-                    }
-                    None if contact.replaced.is_some() => Err(UndoSkipReason::Deleted),
-                    None => Ok(()),
-                }
-            }
+            ImportedChange::Record(kind, id, _, version) => match read_record(rows, tenant, kind, id) {
+                Some(row) => self.revert_record(rows, batch, &row, (version, old)),
+                None if version.replaced.is_some() => Err(UndoSkipReason::Deleted),
+                None => Ok(()),
+            },
+            ImportedChange::Contact(contact) => match read_customer(rows, tenant, &contact.customer) {
+                Some(row) => self.revert_contact(rows, row, contact),
+                None if read_merged(rows, tenant, &contact.customer).is_some() => Err(UndoSkipReason::Merged),
+                None if contact.replaced.is_some() => Err(UndoSkipReason::Deleted),
+                None => Ok(()),
+            },
             ImportedChange::Dnc(number, at) => match read_opt_out(rows, tenant, *number) {
-                Some(entry) if entry.is_from_import() && entry.at == *at => self
-                    .opt_in(rows, (tenant, None), *number)
-                    .map_err(|_| UndoSkipReason::Deleted),
+                Some(entry) if entry.is_from_import() && entry.at == *at => {
+                    self.opt_in(rows, (tenant, None), *number).map_err(|_| UndoSkipReason::Deleted)
+                }
                 Some(_) => Err(UndoSkipReason::Confirmed),
                 None => Ok(()),
             },
@@ -227,13 +193,7 @@ impl Engine {
             return Err(UndoSkipReason::HistoryExpired);
         };
         let written = (profile, Some(replaced.copied.clone()));
-        self.write_segmented_profile(
-            rows,
-            batch.sorting.as_ref(),
-            (tenant, Some(row)),
-            written,
-            batch.by.clone(),
-        );
+        self.write_segmented_profile(rows, batch.sorting.as_ref(), (tenant, Some(row)), written, batch.by.clone());
         if !replaced.confirmed.is_empty()
             && let Some(mut row) = read_customer(rows, tenant, id)
         {
@@ -268,21 +228,10 @@ impl Engine {
             return Err(UndoSkipReason::HistoryExpired);
         };
         content.customer = content.customer.map(|id| canonical_id(rows, tenant, id));
-        if content
-            .customer
-            .as_ref()
-            .is_some_and(|id| read_customer(rows, tenant, id).is_none())
-        {
+        if content.customer.as_ref().is_some_and(|id| read_customer(rows, tenant, id).is_none()) {
             return Err(UndoSkipReason::Deleted);
         }
-        self.write_record(
-            rows,
-            tenant,
-            Some(row),
-            content,
-            Some(replaced.copied.clone()),
-            batch.by.clone(),
-        );
+        self.write_record(rows, tenant, Some(row), content, Some(replaced.copied.clone()), batch.by.clone());
         Ok(())
     }
 
@@ -304,9 +253,7 @@ impl Engine {
             writer.put(Table::Interaction, &key_at(old.at), old);
         }
         let newest = rows.scan(Table::Interaction, &keys::timeline(&tenant, id), None, 1);
-        let newest = newest
-            .first()
-            .and_then(|(_, row)| decode_row::<Interaction>(row));
+        let newest = newest.first().and_then(|(_, row)| decode_row::<Interaction>(row));
         if customer.last_contact_at == Some(contact.at) {
             customer.last_contact_at = contact.last_contact_at;
         }
@@ -322,12 +269,7 @@ impl Engine {
 fn has_dependants(rows: &dyn Rows, tenant: &TenantId, id: &CustomerId) -> bool {
     let has_any = |table, prefix: Vec<u8>| !rows.scan(table, &prefix, None, 1).is_empty();
     let cases = first_cases(CaseList::Customer(id.clone()), 1);
-    let tasks = tasks_by_index(
-        rows,
-        tenant,
-        (&task_keys::by_customer(tenant, id), None),
-        limits::TASKS_OF_ONE,
-    );
+    let tasks = tasks_by_index(rows, tenant, (&task_keys::by_customer(tenant, id), None), limits::TASKS_OF_ONE);
     let was_tried = |task: &Task| !task.attempts.is_empty() || task.response.message.is_some();
     has_any(Table::Interaction, keys::timeline(tenant, id))
         || has_any(Table::RecordByCustomer, keys::customer_records(tenant, id))

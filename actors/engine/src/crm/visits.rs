@@ -25,23 +25,15 @@ impl Engine {
         visit: OnSiteVisit,
     ) -> Result<Reply, Rejection> {
         let who = canonical_id(rows, tenant, visit.customer);
-        let mut customer = read_customer(rows, tenant, &who)
-            .ok_or_else(|| Rejection::NotFound(format!("customer {who}")))?;
+        let mut customer =
+            read_customer(rows, tenant, &who).ok_or_else(|| Rejection::NotFound(format!("customer {who}")))?;
         let (id, at) = (PastContact::id(&visit.reference), visit.at);
         let known = rows
-            .scan(
-                Table::Interaction,
-                &keys::timeline(tenant, &who),
-                None,
-                limits::FACTS,
-            )
+            .scan(Table::Interaction, &keys::timeline(tenant, &who), None, limits::FACTS)
             .iter()
             .filter_map(|(_, row)| decode_row::<Interaction>(row))
             .find(|one| one.id == id);
-        if known
-            .as_ref()
-            .is_some_and(|one| one.channel != Channel::Visit)
-        {
+        if known.as_ref().is_some_and(|one| one.channel != Channel::Visit) {
             let what = "the reference belongs to an imported contact that is not a visit";
             return Err(Rejection::Conflict(what.to_owned()));
         }
@@ -73,24 +65,13 @@ impl Engine {
         customer.last_contact_at = customer.last_contact_at.max(Some(at));
         let mut writer = self.writer(rows);
         if let Some(old) = past.moved_from {
-            writer.delete(
-                Table::Interaction,
-                &keys::interaction(tenant, &who, old, id),
-            );
+            writer.delete(Table::Interaction, &keys::interaction(tenant, &who, old, id));
         }
-        writer.put(
-            Table::Interaction,
-            &keys::interaction(tenant, &who, at, id),
-            &past.contact,
-        );
+        writer.put(Table::Interaction, &keys::interaction(tenant, &who, at, id), &past.contact);
         writer.put(Table::Customer, &keys::customer(tenant, &who), &customer);
         self.mark_customer_dirty(tenant, &who);
         if known.is_none() {
-            self.event(
-                "customer.visit",
-                &who,
-                [("interaction", Value::from(id.to_string()))],
-            );
+            self.event("customer.visit", &who, [("interaction", Value::from(id.to_string()))]);
         }
         Ok(Reply::Done)
     }

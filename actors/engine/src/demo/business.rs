@@ -23,10 +23,7 @@ impl Engine {
         let case = Case {
             id: CaseId(self.mint_id()),
             tenant: tenant.clone(),
-            content: CaseContent {
-                state: CaseState::Closed,
-                ..content
-            },
+            content: CaseContent { state: CaseState::Closed, ..content },
             version: 1,
             opened_at,
             updated_at: closed_at,
@@ -34,11 +31,7 @@ impl Engine {
             reopened: 0,
             actions: Vec::new(),
             external_id: None,
-            calls: calls
-                .iter()
-                .filter(|call| call.ended_at() == closed_at)
-                .map(SyntheticCall::call_id)
-                .collect(),
+            calls: calls.iter().filter(|call| call.ended_at() == closed_at).map(SyntheticCall::call_id).collect(),
             queue: Some(queue.clone()),
             is_proven: false,
             notes: Vec::new(),
@@ -61,23 +54,16 @@ impl Engine {
     ) -> Vec<(CallId, CallTask)> {
         let number = lead.number.to_string();
         let dialled_at = |at| calls.iter().find(|call| call.at == at && call.to == number);
-        let attempts = lead
-            .attempts
-            .into_iter()
-            .map(|(at, agent, outcome)| Attempt {
-                call: dialled_at(at).map_or_else(|| CallId(self.mint_id()), SyntheticCall::call_id),
-                at,
-                number: lead.number,
-                agent,
-                is_abandoned: false,
-                disposition: Some(if outcome.is_some() {
-                    Disposition::Answered
-                } else {
-                    Disposition::NoAnswer
-                }),
-                result: None,
-                outcome,
-            });
+        let attempts = lead.attempts.into_iter().map(|(at, agent, outcome)| Attempt {
+            call: dialled_at(at).map_or_else(|| CallId(self.mint_id()), SyntheticCall::call_id),
+            at,
+            number: lead.number,
+            agent,
+            is_abandoned: false,
+            disposition: Some(if outcome.is_some() { Disposition::Answered } else { Disposition::NoAnswer }),
+            result: None,
+            outcome,
+        });
         let attempts: Vec<Attempt> = attempts.collect();
         let task = Task {
             id: TaskId(self.mint_id()),
@@ -102,19 +88,12 @@ impl Engine {
             is_last: false,
             note: "synthetic".to_owned(),
             data: Default::default(),
-            response: TaskResponse {
-                is_reported: lead.is_converted,
-                ..TaskResponse::default()
-            },
+            response: TaskResponse { is_reported: lead.is_converted, ..TaskResponse::default() },
             refunds: Default::default(),
             disputed: None,
             lead: Default::default(),
         };
-        let dials = task
-            .attempts
-            .iter()
-            .map(|one| (one.call, call_task(&task, one)))
-            .collect();
+        let dials = task.attempts.iter().map(|one| (one.call, call_task(&task, one))).collect();
         self.write_task(rows, None, task);
         dials
     }

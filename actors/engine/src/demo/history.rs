@@ -26,28 +26,18 @@ use crate::Engine;
 impl Engine {
     pub(crate) fn load_synthetic_day(&mut self, rows: &mut dyn Rows, day: SyntheticDay) -> Reply {
         let refuse = |why: &str| Reply::Refused(Rejection::Conflict(why.to_owned()));
-        let site = self
-            .state
-            .sites
-            .values()
-            .map(|row| row.site.clone())
-            .find(|site| site.domain == DOMAIN);
-        let Some((site, spec)) = site
-            .as_deref()
-            .and_then(|site| Some((site, site.queues.get(&day.queue)?)))
-        else {
+        let site = self.state.sites.values().map(|row| row.site.clone()).find(|site| site.domain == DOMAIN);
+        let Some((site, spec)) = site.as_deref().and_then(|site| Some((site, site.queues.get(&day.queue)?))) else {
             return refuse("only a queue of the demo site accepts synthetic history");
         };
-        if day.calls.iter().any(|call| {
-            call.ended_at() > self.state.meta.now || read_cdr(&*rows, call.call_id()).is_some()
-        }) {
+        if day
+            .calls
+            .iter()
+            .any(|call| call.ended_at() > self.state.meta.now || read_cdr(&*rows, call.call_id()).is_some())
+        {
             return refuse("these calls are loaded already, or end in the future");
         }
-        if let Some(lead) = day
-            .leads
-            .iter()
-            .find(|lead| site.campaign(&lead.campaign).is_none())
-        {
+        if let Some(lead) = day.leads.iter().find(|lead| site.campaign(&lead.campaign).is_none()) {
             return Reply::Refused(Rejection::NotFound(format!("campaign {}", lead.campaign)));
         }
         self.load_synthetic_statistics(site, &day);
@@ -60,21 +50,13 @@ impl Engine {
         }
         for call in day.calls {
             if call.training.is_none() {
-                self.load_synthetic_cdr(
-                    rows,
-                    site,
-                    (&day.queue, spec),
-                    &call,
-                    dials.remove(&call.call_id()),
-                );
+                self.load_synthetic_cdr(rows, site, (&day.queue, spec), &call, dials.remove(&call.call_id()));
             }
             self.load_synthetic_recording(rows, site, &day.queue, &call);
             self.load_synthetic_review(rows, call);
         }
         for name in site.targets.keys().filter(|_| day.is_last) {
-            self.state
-                .targets
-                .remove(&(site.tenant.clone(), name.clone()));
+            self.state.targets.remove(&(site.tenant.clone(), name.clone()));
         }
         Reply::Done
     }
@@ -83,33 +65,17 @@ impl Engine {
         for (agent, at, busy_ms) in &day.staffing {
             let busy = u64::from(busy_ms.unwrap_or(0)).min(QUARTER_MS);
             for (ms, busy) in [(busy, true), (QUARTER_MS - busy, false)] {
-                let fact = Fact::Staffed {
-                    ms,
-                    paused: busy_ms.is_none(),
-                    busy,
-                };
-                self.count_in_interval(
-                    (site.tenant.clone(), Subject::Agent(agent.clone())),
-                    *at,
-                    fact,
-                );
+                let fact = Fact::Staffed { ms, paused: busy_ms.is_none(), busy };
+                self.count_in_interval((site.tenant.clone(), Subject::Agent(agent.clone())), *at, fact);
             }
         }
         for (subject, at, tally) in &day.tallies {
             let subject = (site.tenant.clone(), subject.clone());
             self.figure_row(&subject);
-            self.state
-                .intervals
-                .tallies
-                .entry((subject, quarter_of(*at)))
-                .or_default()
-                .add(tally);
+            self.state.intervals.tallies.entry((subject, quarter_of(*at))).or_default().add(tally);
         }
         // A higher id could overwrite a real span.
-        let states = day
-            .states
-            .iter()
-            .filter(|span| span.id <= u64::from(u16::MAX));
+        let states = day.states.iter().filter(|span| span.id <= u64::from(u16::MAX));
         self.state.batch.agent_spans.extend(states.cloned());
     }
 
@@ -136,40 +102,27 @@ impl Engine {
         call: &SyntheticCall,
         task: Option<CallTask>,
     ) {
-        let ivr = call
-            .details
-            .as_ref()
-            .and_then(|details| details.ivr.as_ref());
+        let ivr = call.details.as_ref().and_then(|details| details.ivr.as_ref());
         let mut cdr = abandoned_cdr(site, call);
         cdr.canaries.extend(self.synthetic_mark(site, call));
-        if matches!(call.canary, Some((_, true)))
-            && cdr.canaries.iter().any(|mark| mark.is_candidate)
-        {
+        if matches!(call.canary, Some((_, true))) && cdr.canaries.iter().any(|mark| mark.is_candidate) {
             cdr.started_at = cdr.ended_at.before(8_000);
         } else if let Some(task) = task {
             call.make_outbound(&mut cdr, queue, task);
         } else if ivr.is_some_and(|visit| visit.to == Some(cdr.ended_at)) {
             (cdr.disposition, cdr.cause) = (Disposition::SelfService, Cause::NORMAL);
         } else {
-            (cdr.queue, cdr.queued_at, cdr.counted) =
-                (Some(queue.clone()), Some(call.at), facts(queue, spec, call));
+            (cdr.queue, cdr.queued_at, cdr.counted) = (Some(queue.clone()), Some(call.at), facts(queue, spec, call));
             if call.agent.is_some() {
-                (cdr.agent, cdr.answered_at, cdr.talk_ms) = (
-                    call.agent.clone(),
-                    Some(call.left_at()),
-                    call.talk_ms.into(),
-                );
+                (cdr.agent, cdr.answered_at, cdr.talk_ms) =
+                    (call.agent.clone(), Some(call.left_at()), call.talk_ms.into());
                 (cdr.disposition, cdr.cause) = (Disposition::Answered, Cause::NORMAL);
             }
         }
         if let Some(details) = call.details.clone() {
-            let canary = call
-                .canary
-                .as_ref()
-                .and_then(|(name, _)| site.canaries.get(name));
-            cdr.hangup_prompt = canary
-                .filter(|_| cdr.queue.is_none())
-                .map(|spec| HangupPrompt::Ivr(spec.candidate.clone(), 0));
+            let canary = call.canary.as_ref().and_then(|(name, _)| site.canaries.get(name));
+            cdr.hangup_prompt =
+                canary.filter(|_| cdr.queue.is_none()).map(|spec| HangupPrompt::Ivr(spec.candidate.clone(), 0));
             details.add_to(&mut cdr);
             self.count_outcome(&cdr, &[]);
         }
@@ -182,10 +135,7 @@ impl Engine {
 
     fn synthetic_mark(&mut self, site: &Site, call: &SyntheticCall) -> Option<CanaryMark> {
         let (name, spec) = site.canaries.get_key_value(&call.canary.as_ref()?.0)?;
-        let row = self
-            .state
-            .canaries
-            .get_mut(&(site.tenant.clone(), name.clone()))?;
+        let row = self.state.canaries.get_mut(&(site.tenant.clone(), name.clone()))?;
         let mark = row.mark(spec, row.takes_next(spec, Some(&call.from)));
         row.started_at = row.started_at.min(call.at);
         row.cohort_mut(mark.is_candidate).calls += u64::from(mark.run.is_some());
@@ -205,17 +155,14 @@ impl Engine {
             agent: agent.clone(),
             queues: [queue.clone()].into(),
         });
-        self.state
-            .batch
-            .training
-            .extend(training.clone().map(|training| TrainingRow {
-                call: call.call_id(),
-                training,
-                started_at: call.at,
-                duration_ms: call.talk_ms.into(),
-                recording: Some(id),
-                final_score: None,
-            }));
+        self.state.batch.training.extend(training.clone().map(|training| TrainingRow {
+            call: call.call_id(),
+            training,
+            started_at: call.at,
+            duration_ms: call.talk_ms.into(),
+            recording: Some(id),
+            final_score: None,
+        }));
         let queue = training.is_none().then(|| queue.clone());
         let recording = RecordingRow {
             from: call.from.clone(),
@@ -227,11 +174,8 @@ impl Engine {
             training: training.map(Box::new),
             ..RecordingRow::empty(id, call.call_id(), site.tenant.clone(), call.left_at())
         };
-        let transcript = TranscriptRow {
-            recording: id,
-            utterances: call.transcript.clone(),
-            ..TranscriptRow::default()
-        };
+        let transcript =
+            TranscriptRow { recording: id, utterances: call.transcript.clone(), ..TranscriptRow::default() };
         let mut writer = self.writer(rows);
         writer.put(Table::Recording, &id.0.to_be_bytes(), &recording);
         writer.put(Table::Transcript, &id.0.to_be_bytes(), &transcript);
@@ -244,11 +188,8 @@ impl Engine {
         let Some((request, actions)) = call.review else {
             return;
         };
-        let (now, author, events) = (
-            self.state.meta.now,
-            self.state.batch.author.take(),
-            self.state.batch.events.len(),
-        );
+        let (now, author, events) =
+            (self.state.meta.now, self.state.batch.author.take(), self.state.batch.events.len());
         self.state.meta.now = at;
         if let Reply::Review(id) = self.change_review(rows, ReviewChange::Open(request)) {
             for (by, action) in actions {
@@ -262,43 +203,19 @@ impl Engine {
 }
 
 fn facts(queue: &QueueName, spec: &QueueSpec, call: &SyntheticCall) -> Vec<CountedFact> {
-    let counted = |at, agent, fact| CountedFact {
-        at,
-        queue: Some(queue.clone()),
-        agent,
-        fact,
-    };
+    let counted = |at, agent, fact| CountedFact { at, queue: Some(queue.clone()), agent, fact };
     let wait_ms = u64::from(call.wait_ms);
     let in_target = wait_ms <= spec.sl_ms;
     let mut all = vec![counted(call.at, None, Fact::Entered)];
-    all.extend(
-        call.is_repeat
-            .then(|| counted(call.at, None, Fact::CalledAgain)),
-    );
+    all.extend(call.is_repeat.then(|| counted(call.at, None, Fact::CalledAgain)));
     if call.agent.is_none() {
-        all.push(counted(
-            call.left_at(),
-            None,
-            Fact::Abandoned {
-                in_target,
-                short: wait_ms < spec.short_abandon_ms,
-            },
-        ));
+        all.push(counted(call.left_at(), None, Fact::Abandoned { in_target, short: wait_ms < spec.short_abandon_ms }));
         return all;
     }
     let answer = [Fact::Offered, Fact::Answered { wait_ms, in_target }];
     all.extend(answer.map(|fact| counted(call.left_at(), call.agent.clone(), fact)));
-    let end = [
-        Fact::Talked {
-            talk_ms: call.talk_ms.into(),
-            hold_ms: 0,
-        },
-        Fact::Wrapped(spec.wrap_ms),
-    ];
-    let end = end.into_iter().chain(
-        call.is_satisfied
-            .map(|satisfied| Fact::Surveyed { satisfied }),
-    );
+    let end = [Fact::Talked { talk_ms: call.talk_ms.into(), hold_ms: 0 }, Fact::Wrapped(spec.wrap_ms)];
+    let end = end.into_iter().chain(call.is_satisfied.map(|satisfied| Fact::Surveyed { satisfied }));
     all.extend(end.map(|fact| counted(call.ended_at(), call.agent.clone(), fact)));
     all
 }

@@ -9,9 +9,7 @@
 //! itself has begun is ended there.
 
 use strowger_model::acd::agent::AgentRow;
-use strowger_model::call::{
-    CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState,
-};
+use strowger_model::call::{CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState};
 use strowger_model::command::{LegAction, Rejection};
 use strowger_model::ids::{AgentId, CallId, LegId, TenantId};
 use strowger_model::ivr::flow::bot::BotStatus;
@@ -61,15 +59,10 @@ impl Engine {
     ) -> Result<(), Rejection> {
         let (call, row) = self.call_and_agent(tenant, id, agent)?;
         if call.is_preview() && row.is_none_or(|row| self.live_agent_leg(call, row).is_some()) {
-            let rings = call.is_originating()
-                && !call.requests_auto_answer()
-                && !row.is_some_and(|row| row.seated_by_other);
+            let rings =
+                call.is_originating() && !call.requests_auto_answer() && !row.is_some_and(|row| row.seated_by_other);
             self.dial_preview(id);
-            return if rings {
-                self.answer_by_command(tenant, id, agent)
-            } else {
-                Ok(())
-            };
+            return if rings { self.answer_by_command(tenant, id, agent) } else { Ok(()) };
         }
         if row.is_some_and(|row| row.seated_by_other) {
             let what = "a supervisor has chosen this phone, so it is answered by hand";
@@ -121,30 +114,16 @@ impl Engine {
             Some(row) => self.is_agent_leg(call, leg, row),
             None => call.is_extension_or_agent(&leg.role),
         };
-        let leg = call
-            .connected_legs()
-            .filter(is_meant)
-            .last()
-            .map(|leg| leg.id);
+        let leg = call.connected_legs().filter(is_meant).last().map(|leg| leg.id);
         self.hold_leg(tenant, id, leg, on)
     }
 
-    fn hold_leg(
-        &mut self,
-        tenant: &TenantId,
-        id: CallId,
-        leg: Option<LegId>,
-        on: bool,
-    ) -> Result<(), Rejection> {
+    fn hold_leg(&mut self, tenant: &TenantId, id: CallId, leg: Option<LegId>, on: bool) -> Result<(), Rejection> {
         let (call, _) = self.call_and_agent(tenant, id, None)?;
-        let is_up = call.whisper_leg().is_none()
-            && call.connected_legs().all(|leg| leg.answered_at.is_some());
-        let holds = call
-            .connected_legs()
-            .find(|one| is_up && Some(one.id) == leg);
-        let holds = holds.ok_or_else(|| {
-            Rejection::Conflict(format!("nobody talks in {id} who can hold the others"))
-        })?;
+        let is_up = call.whisper_leg().is_none() && call.connected_legs().all(|leg| leg.answered_at.is_some());
+        let holds = call.connected_legs().find(|one| is_up && Some(one.id) == leg);
+        let holds =
+            holds.ok_or_else(|| Rejection::Conflict(format!("nobody talks in {id} who can hold the others")))?;
         if holds.is_recovering() {
             let what = "the phone is reconnecting after a failover; try again in a few seconds";
             return Err(Rejection::Conflict(what.to_owned()));
@@ -177,12 +156,7 @@ impl Engine {
         self.decline_phones(tenant, id, &rung)
     }
 
-    fn decline_phones(
-        &mut self,
-        tenant: &TenantId,
-        id: CallId,
-        rung: &[LegRow],
-    ) -> Result<(), Rejection> {
+    fn decline_phones(&mut self, tenant: &TenantId, id: CallId, rung: &[LegRow]) -> Result<(), Rejection> {
         let (call, _) = self.call_and_agent(tenant, id, None)?;
         let first = rung.first().cloned();
         let first = first.ok_or_else(|| Rejection::Conflict(format!("no phone rings for {id}")))?;
@@ -207,19 +181,13 @@ impl Engine {
 
     /// Hangs up the phone of an agent. The others go on as if that had been done by hand: they talk with
     /// each other, hear the questions of the queue, or hang up as well. A phone that rings declines.
-    pub(crate) fn leave_by_command(
-        &mut self,
-        tenant: &TenantId,
-        id: CallId,
-        agent: &AgentId,
-    ) -> Result<(), Rejection> {
+    pub(crate) fn leave_by_command(&mut self, tenant: &TenantId, id: CallId, agent: &AgentId) -> Result<(), Rejection> {
         let (call, row) = self.call_and_agent(tenant, id, Some(agent))?;
         if call.is_ringing_customer() && call.placed_by.as_ref() == Some(agent) {
             return self.hang_up(tenant, id);
         }
         let own = row.and_then(|row| self.live_agent_leg(call, row));
-        let own =
-            own.ok_or_else(|| Rejection::Conflict(format!("agent {agent} is not in {id}")))?;
+        let own = own.ok_or_else(|| Rejection::Conflict(format!("agent {agent} is not in {id}")))?;
         if own.answered_at.is_some() {
             let stays = (own.want == DesiredLegState::Answer).then_some(own.id);
             if let Some(leg) = stays {
@@ -248,47 +216,31 @@ impl Engine {
         agent: Option<&AgentId>,
     ) -> Result<(), Rejection> {
         let (call, agent_row) = self.call_and_agent(tenant, id, agent)?;
-        let is_active =
-            |row: &&LegRow| row.is_live() && !matches!(row.want, DesiredLegState::End(_));
-        let row = call
-            .leg(leg)
-            .filter(|row| !row.is_monitor())
-            .filter(is_active);
+        let is_active = |row: &&LegRow| row.is_live() && !matches!(row.want, DesiredLegState::End(_));
+        let row = call.leg(leg).filter(|row| !row.is_monitor()).filter(is_active);
         let row = row.ok_or_else(|| Rejection::NotFound(leg.to_string()))?;
         if agent_row.is_some_and(|agent| !self.is_agent_leg(call, row, agent)) {
             return Err(Rejection::Conflict(format!("{leg} is another party's leg")));
         }
         let is_phone = matches!(row.role, LegRole::Agent(_) | LegRole::Extension(_));
         let is_ringing = |one: &&LegRow| {
-            is_phone
-                && one.role == row.role
-                && is_ringing_leg(one)
-                && one.seen == ObservedLegState::Fresh
+            is_phone && one.role == row.role && is_ringing_leg(one) && one.seen == ObservedLegState::Fresh
         };
         let rung: Vec<LegRow> = call.legs.iter().filter(is_ringing).cloned().collect();
         let has_peer = call.peers(leg).next().is_some() || call.consulting_leg().is_some();
         match action {
-            LegAction::Answer if agent.is_some() || call.is_preview() => {
-                self.answer_by_command(tenant, id, agent)
-            }
+            LegAction::Answer if agent.is_some() || call.is_preview() => self.answer_by_command(tenant, id, agent),
             LegAction::Answer => self.answer_phones(id, rung),
             LegAction::Hold | LegAction::Resume => {
                 let is_internal = is_phone || self.party_at(call, row).extension.is_some();
-                self.hold_leg(
-                    tenant,
-                    id,
-                    is_internal.then_some(leg),
-                    action == LegAction::Hold,
-                )
+                self.hold_leg(tenant, id, is_internal.then_some(leg), action == LegAction::Hold)
             }
             LegAction::Hangup if call.is_originating() => {
                 self.task_offer_missed(id);
                 self.hang_up(tenant, id)
             }
             LegAction::Hangup if !rung.is_empty() => self.decline_phones(tenant, id, &rung),
-            LegAction::Hangup
-                if call.is_caller_leg(row) && (!has_peer || row.answered_at.is_none()) =>
-            {
+            LegAction::Hangup if call.is_caller_leg(row) && (!has_peer || row.answered_at.is_none()) => {
                 self.hang_up(tenant, id)
             }
             LegAction::Hangup => {
@@ -301,14 +253,11 @@ impl Engine {
 
     pub(crate) fn hang_up(&mut self, tenant: &TenantId, call: CallId) -> Result<(), Rejection> {
         let row = self.state.calls.of_tenant(tenant, call)?;
-        let has_bot_spoken = self.has_level(3)
-            && row
-                .bot_session()
-                .is_some_and(|session| session.status == BotStatus::Active);
+        let has_bot_spoken =
+            self.has_level(3) && row.bot_session().is_some_and(|session| session.status == BotStatus::Active);
         // As if the calling extension had hung up.
         let is_cancel = self.has_level(3)
-            && (row.is_ringing_first_party() && row.task.is_none()
-                || row.is_ringing() && row.from.extension.is_some());
+            && (row.is_ringing_first_party() && row.task.is_none() || row.is_ringing() && row.from.extension.is_some());
         let ending = match (&row.ending, row.answered_at) {
             (Some(ending), _) => *ending,
             (None, Some(_)) => (Disposition::Answered, Cause::NORMAL),

@@ -14,12 +14,7 @@ use strowger_state::tables::acd::FAQ;
 use crate::Engine;
 
 impl Engine {
-    pub(crate) fn faq_opened(
-        &mut self,
-        rows: &mut dyn Rows,
-        tenant: &TenantId,
-        question: &str,
-    ) -> Reply {
+    pub(crate) fn faq_opened(&mut self, rows: &mut dyn Rows, tenant: &TenantId, question: &str) -> Reply {
         let mut row = read_faq_usage(rows, tenant, question);
         let key = faq_key(tenant, question);
         if row.opened == 0 {
@@ -37,12 +32,7 @@ impl Engine {
     /// their turn.
     fn forget_questions(&mut self, rows: &mut dyn Rows, tenant: &TenantId, new: &[u8]) {
         let (now, kept_ms) = (self.retention_now(), FAQ.retention_ms(self, None, None));
-        let page = rows.scan(
-            Table::Faq,
-            &faq_prefix(tenant),
-            Some(new),
-            limits::FAQS_LOOKED,
-        );
+        let page = rows.scan(Table::Faq, &faq_prefix(tenant), Some(new), limits::FAQS_LOOKED);
         let is_old = |row: &[u8]| {
             let row = decode_row::<FaqRow>(row);
             row.is_none_or(|row| now.since(row.last_at) > kept_ms)

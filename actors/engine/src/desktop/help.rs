@@ -14,11 +14,7 @@ use crate::desktop::outcomes::check_text;
 
 impl Engine {
     /// An agent calls for a supervisor. Another sentence takes the place of the one before.
-    pub(crate) fn request_help(
-        &mut self,
-        key: &TenantKey<AgentId>,
-        text: String,
-    ) -> Result<(), Rejection> {
+    pub(crate) fn request_help(&mut self, key: &TenantKey<AgentId>, text: String) -> Result<(), Rejection> {
         check_text("the sentence", &text, limits::MEMO_BYTES)?;
         self.check_signed_in(key)?;
         let now = self.state.meta.now;
@@ -27,15 +23,8 @@ impl Engine {
         let is_busy = agent.activity != AgentActivity::Idle;
         let queue = agent.serving.clone().filter(|_| is_busy);
         let since = agent.workplace.help.as_ref().map(|before| before.at);
-        let fields = [
-            ("text", Value::from(text.as_str())),
-            ("queue", queue.as_ref().map(ToString::to_string).into()),
-        ];
-        agent.workplace.help = Some(HelpRequest {
-            at: since.unwrap_or(now),
-            text,
-            queue,
-        });
+        let fields = [("text", Value::from(text.as_str())), ("queue", queue.as_ref().map(ToString::to_string).into())];
+        agent.workplace.help = Some(HelpRequest { at: since.unwrap_or(now), text, queue });
         self.event("agent.help", &key.1, fields);
         Ok(())
     }
@@ -53,11 +42,7 @@ impl Engine {
     }
 
     /// Sends an agent a message. It answers a call for help.
-    pub(crate) fn send_memo(
-        &mut self,
-        key: &TenantKey<AgentId>,
-        text: String,
-    ) -> Result<(), Rejection> {
+    pub(crate) fn send_memo(&mut self, key: &TenantKey<AgentId>, text: String) -> Result<(), Rejection> {
         check_text("the message", &text, limits::MEMO_BYTES)?;
         if text.trim().is_empty() {
             return Err(Rejection::Conflict("the message is empty".to_owned()));
@@ -66,21 +51,14 @@ impl Engine {
         self.check_signed_in(key)?;
         let now = self.state.meta.now;
         let from = self.state.batch.author.clone().unwrap_or_default();
-        let fields = [
-            ("from", Value::from(from.as_str())),
-            ("text", text.as_str().into()),
-        ];
+        let fields = [("from", Value::from(from.as_str())), ("text", text.as_str().into())];
         let agent = self.state.agents.get_mut_quietly(key);
         let agent = agent.ok_or_else(|| unknown_agent(key))?;
         let messages = &mut agent.workplace.messages;
         if messages.len() >= limits::MEMOS_PER_AGENT {
             messages.remove(0);
         }
-        messages.push(Memo {
-            at: now,
-            from,
-            text,
-        });
+        messages.push(Memo { at: now, from, text });
         self.event("agent.message", &key.1, fields);
         self.clear_help_request(key)
     }

@@ -13,9 +13,7 @@ use strowger_model::call::{CallRow, LegRole, LegRow};
 use strowger_model::command::{Action, Rejection};
 use strowger_model::crm::{Interaction, OfferResult, keys};
 use strowger_model::deadline::Deadline;
-use strowger_model::desktop::notes::{
-    AgentScriptPath, ChosenOutcome, NONE_GIVEN, OfferAnswer, SummaryEntry, TalkNote,
-};
+use strowger_model::desktop::notes::{AgentScriptPath, ChosenOutcome, NONE_GIVEN, OfferAnswer, SummaryEntry, TalkNote};
 use strowger_model::desktop::session::LastTalk;
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{AgentId, CallId, ClientName, QueueName, TenantId, TenantKey};
@@ -50,21 +48,15 @@ impl Engine {
         let site = self.site(&key.0);
         let spec = queue.and_then(|queue| site?.queues.get(queue));
         let client = self.client_in_queue(call, queue).filter(|client| {
-            site.and_then(|site| site.clients.get(client))
-                .is_some_and(ClientSpec::has_desktop_content)
+            site.and_then(|site| site.clients.get(client)).is_some_and(ClientSpec::has_desktop_content)
         });
-        let has_outcomes =
-            site.is_some_and(|site| site.outcomes_for(client.as_ref()).next().is_some());
+        let has_outcomes = site.is_some_and(|site| site.outcomes_for(client.as_ref()).next().is_some());
         let task = self.task_handled_by(call, &key.1, queue);
         let campaign = task.and_then(|task| site?.campaign(&task.campaign));
-        let rule = campaign
-            .map(|spec| spec.outcome)
-            .or(spec.map(|spec| spec.outcome));
+        let rule = campaign.map(|spec| spec.outcome).or(spec.map(|spec| spec.outcome));
         let is_forced = rule == Some(OutcomeRule::Forced);
         // The customer is on disk, so `settle_required_fields` removes those that are set.
-        let required = campaign
-            .map(|spec| &spec.required_fields)
-            .or(spec.map(|spec| &spec.required_fields));
+        let required = campaign.map(|spec| &spec.required_fields).or(spec.map(|spec| &spec.required_fields));
         // Somebody who asked not to be shown is not shown here either.
         let other = Some(self.served_party(call)).filter(|other| !other.hidden);
         let number = other.as_ref().map(|other| match other.e164 {
@@ -97,9 +89,7 @@ impl Engine {
         };
         let is_up = |one: &LegRow| one.answered_at.is_some() && !one.is_monitor();
         let mut others = call.legs.iter().filter(|other| other.id != leg.id);
-        let is_page = self
-            .site(&call.tenant)
-            .is_some_and(|site| site.pages.contains_key(&call.to));
+        let is_page = self.site(&call.tenant).is_some_and(|site| site.pages.contains_key(&call.to));
         let has_talked = is_up(leg) && others.any(is_up) && !is_page
             // An agent who answers a surplus call too late has not heard the callee.
  && !(call.is_unattended() && call.answered_at.is_none() && call.transfers.is_empty());
@@ -140,29 +130,15 @@ impl Engine {
     }
 
     /// The wrap-up time: the agent's own, else that of the queue or campaign.
-    pub(crate) fn wrap_up_ms(
-        &self,
-        key: &TenantKey<AgentId>,
-        call: &CallRow,
-        queue: Option<&QueueName>,
-    ) -> u64 {
-        if self
-            .state
-            .agents
-            .get(key)
-            .is_some_and(|agent| agent.manual_wrap_up.is_some())
-        {
+    pub(crate) fn wrap_up_ms(&self, key: &TenantKey<AgentId>, call: &CallRow, queue: Option<&QueueName>) -> u64 {
+        if self.state.agents.get(key).is_some_and(|agent| agent.manual_wrap_up.is_some()) {
             return limits::WRAP_MAX_MS;
         }
         let site = self.site(&key.0);
         let own = site.and_then(|site| site.agents.get(&key.1)?.wrap_ms);
         let inherited = || match queue {
             Some(queue) => Some(site?.queues.get(queue)?.wrap_ms),
-            None => Some(
-                site?
-                    .campaign(&self.task_handled_by(call, &key.1, None)?.campaign)?
-                    .wrap_ms,
-            ),
+            None => Some(site?.campaign(&self.task_handled_by(call, &key.1, None)?.campaign)?.wrap_ms),
         };
         own.or_else(inherited).unwrap_or(0)
     }
@@ -179,8 +155,7 @@ impl Engine {
         agent.workplace.last = Some(last);
         if until > self.state.meta.now && agent.signed_in {
             agent.activity = AgentActivity::WrapUp(until);
-            self.state
-                .set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+            self.state.set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
             self.mark_fields_pending(key);
         } else {
             self.record_missing_outcome(key);
@@ -191,10 +166,7 @@ impl Engine {
     pub(crate) fn mark_fields_pending(&mut self, key: &TenantKey<AgentId>) {
         let last = self.last_talk_of(key);
         if let Some(last) = last.filter(|last| !last.missing_fields.is_empty()) {
-            self.state
-                .batch
-                .required_fields
-                .insert((key.clone(), last.call), last.clone());
+            self.state.batch.required_fields.insert((key.clone(), last.call), last.clone());
         }
     }
 
@@ -225,10 +197,8 @@ impl Engine {
         let Some(last) = last.filter(|last| last.awaits_outcome).cloned() else {
             return;
         };
-        let fields = [
-            ("call", Value::from(last.call.to_string())),
-            ("queue", last.queue.map(|queue| queue.to_string()).into()),
-        ];
+        let fields =
+            [("call", Value::from(last.call.to_string())), ("queue", last.queue.map(|queue| queue.to_string()).into())];
         self.event("agent.outcome_missing", &key.1, fields);
         self.note_outcome(key, last.call, NONE_GIVEN);
         let outcome = ChosenOutcome {
@@ -238,11 +208,8 @@ impl Engine {
             at: self.state.meta.now,
             credited_to: None,
         };
-        let entry = if self.has_level(3) {
-            SummaryEntry::MissingOutcome(outcome)
-        } else {
-            SummaryEntry::Outcome(outcome)
-        };
+        let entry =
+            if self.has_level(3) { SummaryEntry::MissingOutcome(outcome) } else { SummaryEntry::Outcome(outcome) };
         self.write_about(last.call, entry);
     }
 
@@ -285,8 +252,7 @@ impl Engine {
         };
         if until > now {
             agent.activity = AgentActivity::WrapUp(until);
-            self.state
-                .set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+            self.state.set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
         } else {
             agent.activity = AgentActivity::Idle;
             agent.idle_since = now;
@@ -329,22 +295,11 @@ impl Engine {
     }
 
     /// Refuses a call that the tenant never had, or whose record is deleted.
-    pub(crate) fn check_call_exists(
-        &self,
-        rows: &dyn Rows,
-        tenant: &TenantId,
-        call: CallId,
-    ) -> Result<(), Rejection> {
+    pub(crate) fn check_call_exists(&self, rows: &dyn Rows, tenant: &TenantId, call: CallId) -> Result<(), Rejection> {
         let live = self.state.calls.get(&call).map(|row| row.tenant == *tenant);
-        let is_theirs = live.unwrap_or_else(|| {
-            self.ended_call_cdr(rows, call)
-                .is_some_and(|cdr| cdr.tenant == *tenant)
-        });
-        if is_theirs {
-            Ok(())
-        } else {
-            Err(Rejection::NotFound(call.to_string()))
-        }
+        let is_theirs =
+            live.unwrap_or_else(|| self.ended_call_cdr(rows, call).is_some_and(|cdr| cdr.tenant == *tenant));
+        if is_theirs { Ok(()) } else { Err(Rejection::NotFound(call.to_string())) }
     }
 
     /// Refuses an agent who would write about the talk of somebody else. Others were asked for in
@@ -372,9 +327,7 @@ impl Engine {
         if site.is_some_and(|site| site.outcomes_for(client).any(|one| one == name)) {
             return Ok(());
         }
-        Err(Rejection::NotFound(format!(
-            "outcome \"{name}\" in the site"
-        )))
+        Err(Rejection::NotFound(format!("outcome \"{name}\" in the site")))
     }
 
     /// The same for a call. A campaign call also has the built-in outcome for an answering machine.
@@ -387,9 +340,7 @@ impl Engine {
     ) -> Result<(), Rejection> {
         let is_campaign_call = || match self.state.calls.get(&id) {
             Some(call) => call.task.is_some(),
-            None => self
-                .ended_call_cdr(rows, id)
-                .is_some_and(|cdr| cdr.task.is_some()),
+            None => self.ended_call_cdr(rows, id).is_some_and(|cdr| cdr.task.is_some()),
         };
         if self.is_machine_outcome(name) && is_campaign_call() {
             return Ok(());
@@ -431,13 +382,7 @@ impl Engine {
         let queue = queue.or_else(|| last.filter(|last| last.call == id)?.queue.as_ref());
         let call = self.state.calls.get(&id).filter(|_| self.has_level(3));
         let queue = queue
-            .or_else(|| {
-                last.filter(|last| last.call == id)?
-                    .task
-                    .as_ref()?
-                    .queue
-                    .as_ref()
-            })
+            .or_else(|| last.filter(|last| last.call == id)?.task.as_ref()?.queue.as_ref())
             .or_else(|| call?.attribution().queue());
         let credited_to = call
             .filter(|_| agent.is_none())
@@ -454,13 +399,8 @@ impl Engine {
             self.note_outcome(key, id, &name);
         }
         let note = note.map(|text| self.note_of_writer(agent.clone(), text));
-        let outcome = ChosenOutcome {
-            name,
-            by: self.writer_name(agent.as_ref()),
-            agent,
-            at: self.state.meta.now,
-            credited_to,
-        };
+        let outcome =
+            ChosenOutcome { name, by: self.writer_name(agent.as_ref()), agent, at: self.state.meta.now, credited_to };
         self.write_about(id, SummaryEntry::Outcome(outcome));
         if let Some(note) = note {
             self.write_about(id, note);
@@ -469,14 +409,9 @@ impl Engine {
     }
 
     /// Notes the outcome that an agent has dialled: of the present talk, or else of the last one.
-    pub(crate) fn dial_outcome(
-        &mut self,
-        key: &TenantKey<AgentId>,
-        place: usize,
-    ) -> Result<(), Rejection> {
-        let (client, outcome) = self
-            .outcome_at(key, place)
-            .ok_or_else(|| Rejection::NotFound(format!("outcome {place}")))?;
+    pub(crate) fn dial_outcome(&mut self, key: &TenantKey<AgentId>, place: usize) -> Result<(), Rejection> {
+        let (client, outcome) =
+            self.outcome_at(key, place).ok_or_else(|| Rejection::NotFound(format!("outcome {place}")))?;
         let agent = self.state.known_agent(key)?;
         let call = match &agent.activity {
             AgentActivity::Talking(call) => Some(*call),
@@ -485,37 +420,20 @@ impl Engine {
             }
         };
         let call = call.ok_or_else(|| Rejection::NotFound(String::from("talk yet")))?;
-        self.choose_outcome(
-            &key.0,
-            (call, Some(key.1.clone())),
-            client.as_ref(),
-            (outcome, None),
-        )
+        self.choose_outcome(&key.0, (call, Some(key.1.clone())), client.as_ref(), (outcome, None))
     }
 
     /// The outcome at a 1-based position in the list for an agent's current or last call, with that call's client.
-    pub(crate) fn outcome_at(
-        &self,
-        key: &TenantKey<AgentId>,
-        place: usize,
-    ) -> Option<(Option<ClientName>, String)> {
-        let client = self
-            .state
-            .agents
-            .get(key)
-            .and_then(|agent| match &agent.activity {
-                AgentActivity::Talking(call) => self.served_client(self.state.calls.get(call)?),
-                AgentActivity::Idle | AgentActivity::Offered(_) | AgentActivity::WrapUp(_) => {
-                    self.last_client(&key.0, agent.workplace.last.as_ref()?)
-                }
-            });
+    pub(crate) fn outcome_at(&self, key: &TenantKey<AgentId>, place: usize) -> Option<(Option<ClientName>, String)> {
+        let client = self.state.agents.get(key).and_then(|agent| match &agent.activity {
+            AgentActivity::Talking(call) => self.served_client(self.state.calls.get(call)?),
+            AgentActivity::Idle | AgentActivity::Offered(_) | AgentActivity::WrapUp(_) => {
+                self.last_client(&key.0, agent.workplace.last.as_ref()?)
+            }
+        });
         let is_after_campaign_call = self.state.agents.get(key).is_some_and(|agent| {
             !matches!(agent.activity, AgentActivity::Talking(_))
-                && agent
-                    .workplace
-                    .last
-                    .as_ref()
-                    .is_some_and(|last| last.task.is_some())
+                && agent.workplace.last.as_ref().is_some_and(|last| last.task.is_some())
         });
         let outcome = self
             .site(&key.0)?
@@ -528,12 +446,7 @@ impl Engine {
     }
 
     fn note_of_writer(&self, agent: Option<AgentId>, text: String) -> SummaryEntry {
-        SummaryEntry::Note(TalkNote {
-            by: self.writer_name(agent.as_ref()),
-            agent,
-            at: self.state.meta.now,
-            text,
-        })
+        SummaryEntry::Note(TalkNote { by: self.writer_name(agent.as_ref()), agent, at: self.state.meta.now, text })
     }
 
     /// Writes the note of an agent on a call. The notes of others stay.
@@ -568,17 +481,10 @@ impl Engine {
         result: OfferResult,
     ) -> Result<(), Rejection> {
         self.check_can_annotate(tenant, (id, agent.as_ref()))?;
-        let fields = [
-            ("result", Value::from(result.as_str())),
-            ("agent", agent.as_ref().map(ToString::to_string).into()),
-        ];
+        let fields =
+            [("result", Value::from(result.as_str())), ("agent", agent.as_ref().map(ToString::to_string).into())];
         self.event("call.offer", id, fields);
-        let answer = OfferAnswer {
-            result,
-            by: self.writer_name(agent.as_ref()),
-            agent,
-            at: self.state.meta.now,
-        };
+        let answer = OfferAnswer { result, by: self.writer_name(agent.as_ref()), agent, at: self.state.meta.now };
         self.write_about(id, SummaryEntry::Answer(answer));
         Ok(())
     }
@@ -595,15 +501,9 @@ impl Engine {
         self.check_script_path(tenant, client, &guide, &answers)?;
         let live = self.state.calls.get(&id);
         // The trail has the first answer, and not each further one.
-        self.state.batch.is_continued =
-            live.is_some_and(|call| call.summary.has_script_path(agent.as_ref(), &guide));
-        let way = AgentScriptPath {
-            guide,
-            answers,
-            by: self.writer_name(agent.as_ref()),
-            agent,
-            at: self.state.meta.now,
-        };
+        self.state.batch.is_continued = live.is_some_and(|call| call.summary.has_script_path(agent.as_ref(), &guide));
+        let way =
+            AgentScriptPath { guide, answers, by: self.writer_name(agent.as_ref()), agent, at: self.state.meta.now };
         self.write_about(id, SummaryEntry::Guide(way));
         Ok(())
     }
@@ -618,16 +518,12 @@ impl Engine {
     ) -> Result<(), Rejection> {
         if answers.len() > limits::GUIDE_ANSWERS {
             let (given, most) = (answers.len(), limits::GUIDE_ANSWERS);
-            let why =
-                format!("{given} answers in a script, and {most} are kept: leave out the last");
+            let why = format!("{given} answers in a script, and {most} are kept: leave out the last");
             return Err(Rejection::Conflict(why));
         }
-        let spec = self
-            .site(tenant)
-            .filter(|site| site.can_use_script(client, guide));
+        let spec = self.site(tenant).filter(|site| site.can_use_script(client, guide));
         let spec = spec.and_then(|site| site.workplace.guides.get(guide));
-        let spec =
-            spec.ok_or_else(|| Rejection::NotFound(format!("script \"{guide}\" in the site")))?;
+        let spec = spec.ok_or_else(|| Rejection::NotFound(format!("script \"{guide}\" in the site")))?;
         if !spec.is_valid_path(answers) {
             let why = format!("the script \"{guide}\" has no way with these answers");
             return Err(Rejection::Conflict(why));
@@ -697,9 +593,7 @@ pub(crate) fn check_text(what: &str, text: &str, most: usize) -> Result<(), Reje
     }
     let is_odd = |letter: char| letter.is_control() && !matches!(letter, '\n' | '\t');
     if text.chars().any(is_odd) {
-        return Err(Rejection::Conflict(format!(
-            "{what} has control characters"
-        )));
+        return Err(Rejection::Conflict(format!("{what} has control characters")));
     }
     Ok(())
 }

@@ -15,21 +15,13 @@ use strowger_model::ports::Rows;
 use crate::Engine;
 
 fn talk_in(agent: &AgentRow, call: CallId) -> Option<&LastTalk> {
-    agent
-        .workplace
-        .last
-        .as_ref()
-        .filter(|last| last.call == call)
+    agent.workplace.last.as_ref().filter(|last| last.call == call)
 }
 
 impl Engine {
     /// A customer may change with this command, so the agents who await fields are checked again.
     pub(crate) fn recheck_required_fields(&mut self) {
-        for key in self
-            .state
-            .agents
-            .keys_if(|_, agent| !agent.missing_fields().is_empty())
-        {
+        for key in self.state.agents.keys_if(|_, agent| !agent.missing_fields().is_empty()) {
             self.mark_fields_pending(&key);
         }
     }
@@ -41,8 +33,7 @@ impl Engine {
             let agent = self.state.agents.get(key);
             let current = agent.and_then(|agent| talk_in(agent, *call));
             let mut missing = self.unset_fields(rows, &key.0, current.unwrap_or(copy));
-            let is_waiting =
-                current.is_some() && agent.is_some_and(|agent| !agent.missing_fields().is_empty());
+            let is_waiting = current.is_some() && agent.is_some_and(|agent| !agent.missing_fields().is_empty());
             if !is_waiting {
                 let fields = std::mem::take(&mut missing);
                 self.record_skipped_fields(&key.1, *call, fields, FieldSkipReason::NoneGiven);
@@ -59,11 +50,7 @@ impl Engine {
         call: CallId,
         reason: FieldSkipReason,
     ) -> Result<Reply, Rejection> {
-        let last = self
-            .state
-            .agents
-            .get(key)
-            .and_then(|agent| talk_in(agent, call));
+        let last = self.state.agents.get(key).and_then(|agent| talk_in(agent, call));
         let last = last.ok_or_else(|| Rejection::NotFound(format!("wrap-up of {call}")))?;
         let fields = last.missing_fields.clone();
         self.record_skipped_fields(&key.1, call, fields, reason);
@@ -72,10 +59,7 @@ impl Engine {
     }
 
     /// Skips the fields for an agent who wraps up by feature code, since a phone cannot enter them.
-    pub(crate) fn waive_required_fields(
-        &mut self,
-        key: &TenantKey<AgentId>,
-    ) -> Result<(), Rejection> {
+    pub(crate) fn waive_required_fields(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
         let call = self
             .state
             .agents
@@ -91,49 +75,27 @@ impl Engine {
 
     /// An unidentified caller has none of the fields. A field that has left the site is no longer required.
     fn unset_fields(&self, rows: &dyn Rows, tenant: &TenantId, talk: &LastTalk) -> Vec<String> {
-        let customer = talk
-            .customer
-            .as_ref()
-            .and_then(|id| read_customer(rows, tenant, id));
+        let customer = talk.customer.as_ref().and_then(|id| read_customer(rows, tenant, id));
         talk.missing_fields
             .iter()
             .filter_map(|name| find_spec(&self.site(tenant)?.records.customer_fields, name))
-            .filter(|spec| {
-                customer
-                    .as_ref()
-                    .is_none_or(|one| !one.profile.has_field(spec))
-            })
+            .filter(|spec| customer.as_ref().is_none_or(|one| !one.profile.has_field(spec)))
             .map(|spec| spec.name.clone())
             .collect()
     }
 
     fn set_missing_fields(&mut self, key: &TenantKey<AgentId>, call: CallId, missing: Vec<String>) {
-        let last = self
-            .state
-            .agents
-            .get(key)
-            .and_then(|agent| talk_in(agent, call));
+        let last = self.state.agents.get(key).and_then(|agent| talk_in(agent, call));
         if last.is_none_or(|last| last.missing_fields == missing) {
             return;
         }
-        if let Some(last) = self
-            .state
-            .agents
-            .get_mut(key)
-            .and_then(|agent| agent.workplace.last.as_mut())
-        {
+        if let Some(last) = self.state.agents.get_mut(key).and_then(|agent| agent.workplace.last.as_mut()) {
             last.missing_fields = missing;
         }
         self.resume_wrap_up_timer(key);
     }
 
-    fn record_skipped_fields(
-        &mut self,
-        agent: &AgentId,
-        call: CallId,
-        fields: Vec<String>,
-        reason: FieldSkipReason,
-    ) {
+    fn record_skipped_fields(&mut self, agent: &AgentId, call: CallId, fields: Vec<String>, reason: FieldSkipReason) {
         if fields.is_empty() {
             return;
         }
@@ -144,13 +106,6 @@ impl Engine {
         ];
         self.event("agent.fields_skipped", agent, details);
         let agent = agent.clone();
-        self.write_about(
-            call,
-            SummaryEntry::Skipped(SkippedFields {
-                agent,
-                fields,
-                reason,
-            }),
-        );
+        self.write_about(call, SummaryEntry::Skipped(SkippedFields { agent, fields, reason }));
     }
 }

@@ -46,18 +46,13 @@ impl Engine {
         };
         let key = call.leg(leg).and_then(|leg| match &leg.role {
             LegRole::Agent(agent) => Some((call.tenant.clone(), agent.clone())),
-            LegRole::Caller
-            | LegRole::Extension(_)
-            | LegRole::Trunk(..)
-            | LegRole::Supervisor(_) => self.agent_at(&State::station_of(call, &leg.role)?),
+            LegRole::Caller | LegRole::Extension(_) | LegRole::Trunk(..) | LegRole::Supervisor(_) => {
+                self.agent_at(&State::station_of(call, &leg.role)?)
+            }
         });
         let at = self.state.meta.now;
         if let Some(agent) = key.and_then(|key| self.state.agents.get_mut_quietly(&key)) {
-            agent.workplace.unanswered = Some(UnansweredCall {
-                call: id,
-                cause,
-                at,
-            });
+            agent.workplace.unanswered = Some(UnansweredCall { call: id, cause, at });
         }
     }
 }

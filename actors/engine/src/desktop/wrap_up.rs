@@ -68,12 +68,7 @@ impl Engine {
         Ok(reply)
     }
 
-    fn check_talk_end(
-        &self,
-        rows: &dyn Rows,
-        tenant: &TenantId,
-        end: &WrapUpSubmission,
-    ) -> Result<(), Rejection> {
+    fn check_talk_end(&self, rows: &dyn Rows, tenant: &TenantId, end: &WrapUpSubmission) -> Result<(), Rejection> {
         match &end.agent {
             Some(agent) => self.check_can_annotate(tenant, (end.call, Some(agent)))?,
             None => self.check_call_exists(rows, tenant, end.call)?,
@@ -115,15 +110,8 @@ impl Engine {
             {
                 outcome.credited_to = cdr.attribution().agents().last().cloned();
             }
-            let result =
-                |summary: &WrapUpSummary| summary.answer.as_ref().map(|answer| answer.result);
-            let told = |cdr: &CdrRow| {
-                (
-                    result(&cdr.summary),
-                    cdr.counted_outcomes(),
-                    cdr.is_marked_machine(),
-                )
-            };
+            let result = |summary: &WrapUpSummary| summary.answer.as_ref().map(|answer| answer.result);
+            let told = |cdr: &CdrRow| (result(&cdr.summary), cdr.counted_outcomes(), cdr.is_marked_machine());
             let mut new = self.state.batch.cdrs.iter_mut();
             let (record, before, is_other) = match new.find(|cdr| cdr.call == id) {
                 Some(cdr) => {
@@ -133,8 +121,7 @@ impl Engine {
                 }
                 None => {
                     // The person was erased while the agent was writing about the call.
-                    let is_personal =
-                        matches!(entry, SummaryEntry::Note(_) | SummaryEntry::Guide(_));
+                    let is_personal = matches!(entry, SummaryEntry::Note(_) | SummaryEntry::Guide(_));
                     let is_too_late = |cdr: &CdrRow| cdr.is_erased && is_personal;
                     let cdr = read_cdr(rows, id).filter(|cdr| !is_too_late(cdr));
                     let Some(mut cdr) = cdr else { continue };
@@ -155,11 +142,7 @@ impl Engine {
                 self.update_interaction(rows, &record);
                 self.contact_written(&record, answer);
                 self.apply_task_outcome(rows, &record);
-                self.state
-                    .batch
-                    .reviews
-                    .finished
-                    .insert(strowger_model::quality::Contact::Call(id));
+                self.state.batch.reviews.finished.insert(strowger_model::quality::Contact::Call(id));
             }
         }
     }

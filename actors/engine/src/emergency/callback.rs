@@ -22,11 +22,7 @@ impl Engine {
         }
         if let Some(call) = self.state.calls.get_mut(&id) {
             call.stage = Stage::ringing(until);
-            call.emergency = Some(Emergency {
-                number,
-                cleared_at: None,
-                again_at: TimeMs::default(),
-            });
+            call.emergency = Some(Emergency { number, cleared_at: None, again_at: TimeMs::default() });
         }
         self.state.emergencies.insert(id);
         self.state.undialled.insert(id);
@@ -58,11 +54,7 @@ impl Engine {
 
     /// True for a call that may be that of the service: one from outside.
     pub(crate) fn may_be_emergency_callback(&self, id: CallId, key: &TenantKey<Extension>) -> bool {
-        let party = self
-            .state
-            .calls
-            .get(&id)
-            .map(|call| self.served_party(call));
+        let party = self.state.calls.get(&id).map(|call| self.served_party(call));
         let is_outside = party.is_some_and(|party| party.trunk.is_some());
         is_outside && self.awaits_emergency_callback(key)
     }

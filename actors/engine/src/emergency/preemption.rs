@@ -20,9 +20,7 @@
 //! After every command the state looks at the emergency calls that have to be dialled, so one place
 //! decides what is done next, whatever happened to their legs.
 
-use strowger_model::call::{
-    CallRow, Cause, Disposition, LegRole, LegRow, LegTarget, ObservedLegState,
-};
+use strowger_model::call::{CallRow, Cause, Disposition, LegRole, LegRow, LegTarget, ObservedLegState};
 use strowger_model::deadline::Deadline;
 use strowger_model::emergency::trunk_rank::TrunkRank;
 use strowger_model::ids::{CallId, Extension, TenantKey, TrunkName};
@@ -56,13 +54,7 @@ impl Engine {
         }
         let now = self.state.meta.now;
         for id in self.state.undialled.clone() {
-            let undialled = |engine: &Self| {
-                engine
-                    .state
-                    .calls
-                    .get(&id)
-                    .is_some_and(CallRow::needs_emergency_dial)
-            };
+            let undialled = |engine: &Self| engine.state.calls.get(&id).is_some_and(CallRow::needs_emergency_dial);
             let call = self.state.calls.get(&id);
             let again_at = call.and_then(|call| call.emergency.as_ref().map(|one| one.again_at));
             if undialled(self) && again_at.is_some_and(|at| at <= now) {
@@ -83,8 +75,7 @@ impl Engine {
         if self.waits_for_own(call) {
             return self.dial_again(id, now.plus(limits::EMERGENCY_AGAIN_MS));
         }
-        let (Some(emergency), Some(site)) = (&call.emergency, self.site(&call.tenant).cloned())
-        else {
+        let (Some(emergency), Some(site)) = (&call.emergency, self.site(&call.tenant).cloned()) else {
             return;
         };
         let (number, cleared_at) = (emergency.number.clone(), emergency.cleared_at);
@@ -105,8 +96,7 @@ impl Engine {
             return self.callee_legs_failed(id);
         };
         // Room that was made is used at once.
-        let begins_again =
-            least > 0 && cleared_at.is_none() && ways.iter().all(|way| way.tries == least);
+        let begins_again = least > 0 && cleared_at.is_none() && ways.iter().all(|way| way.tries == least);
         let again = last.map(|last| last.plus(pause_after(least)));
         if let Some(again) = again.filter(|again| begins_again && *again > now) {
             // Every way has failed: the next round begins a little later.
@@ -131,10 +121,7 @@ impl Engine {
                 _ => {}
             }
         }
-        let target = LegTarget {
-            uri: way.uri.clone(),
-            flow: None,
-        };
+        let target = LegTarget { uri: way.uri.clone(), flow: None };
         self.forget_attempts(id);
         let leg = self.add_leg(id, LegRole::Trunk(trunk.1.clone(), number), target);
         let call = self.state.calls.get_mut(&id);
@@ -156,10 +143,7 @@ impl Engine {
             let rank = |way: &Way| site.emergency_rank(&way.trunk, by, &call.to, number);
             ways.sort_by_cached_key(rank);
             // Preempting on a full carrier is better than a free channel to another site.
-            if ways
-                .iter()
-                .any(|way| rank(way) != TrunkRank::Tie && !is_down(way))
-            {
+            if ways.iter().any(|way| rank(way) != TrunkRank::Tie && !is_down(way)) {
                 ways.retain(|way| rank(way) != TrunkRank::Tie);
             }
         }
@@ -256,17 +240,13 @@ impl Engine {
         };
         // A leg that is not answered may have no ports either.
         let ports = |call: &CallRow| {
-            let legs = call
-                .legs
-                .iter()
-                .filter(|leg| leg.seen == ObservedLegState::Answered);
+            let legs = call.legs.iter().filter(|leg| leg.seen == ObservedLegState::Answered);
             legs.count()
         };
         let mut freed = 0;
         while freed < PORTS_OF_CALL {
             let has_ports = |call: &CallRow| call.address == address && ports(call) > 0;
-            let Some(ended) = self.end_youngest(id, ("address", address.to_string()), has_ports)
-            else {
+            let Some(ended) = self.end_youngest(id, ("address", address.to_string()), has_ports) else {
                 break;
             };
             freed += self.state.calls.get(&ended).map_or(PORTS_OF_CALL, ports);
@@ -302,18 +282,11 @@ impl Engine {
             calls.filter(move |call| call.id != id && !call.is_over() && is_meant(call))
         };
         let ordinary = others().find(|call| call.emergency.is_none());
-        let may_end =
-            |call: &&CallRow| call.answered_at.is_none() && !self.has_emergency_precedence(call);
+        let may_end = |call: &&CallRow| call.answered_at.is_none() && !self.has_emergency_precedence(call);
         let youngest = ordinary.or_else(|| others().find(may_end));
         let youngest = youngest.map(|call| (call.id, call.answered_at))?;
         let ending = match youngest.1 {
-            Some(_) => (
-                Disposition::Answered,
-                Cause {
-                    status: 200,
-                    ..Cause::PREEMPTED
-                },
-            ),
+            Some(_) => (Disposition::Answered, Cause { status: 200, ..Cause::PREEMPTED }),
             None => (Disposition::Failed, Cause::PREEMPTED),
         };
         let fields = [(what, Value::from(name)), ("by", id.to_string().into())];
@@ -324,8 +297,7 @@ impl Engine {
             emergency.cleared_at = Some(now);
         }
         self.state.undialled.insert(id);
-        self.state
-            .set_deadline(now.plus(limits::EMERGENCY_WAIT_MS), Deadline::Call(id));
+        self.state.set_deadline(now.plus(limits::EMERGENCY_WAIT_MS), Deadline::Call(id));
         Some(youngest.0)
     }
 }

@@ -22,16 +22,9 @@ impl Engine {
             return Reply::Done;
         }
         (cdr.id, cdr.committed_at) = (CdrId(self.mint_id()), Some(self.state.meta.now));
-        self.event(
-            "call.arrived",
-            call,
-            endpoints(cdr.from.as_str(), cdr.to.as_str()),
-        );
+        self.event("call.arrived", call, endpoints(cdr.from.as_str(), cdr.to.as_str()));
         let site = self.site(&cdr.tenant).cloned();
-        if let Some(service) = site
-            .as_ref()
-            .and_then(|site| emergency_service(site, &cdr.to))
-        {
+        if let Some(service) = site.as_ref().and_then(|site| emergency_service(site, &cdr.to)) {
             self.event("call.emergency", call, [("service", Value::from(service))]);
             if cdr.direction == Direction::Out {
                 self.open_emergency_window(&(cdr.tenant.clone(), cdr.from.as_str().into()));
@@ -44,15 +37,10 @@ impl Engine {
     /// Returns pinned addresses to their nodes. They may have moved before the node could report them.
     pub(crate) fn return_pinned_addresses(&mut self) {
         let nodes = self.state.nodes.values().filter(|node| node.is_serving());
-        let pins =
-            nodes.flat_map(|node| node.host.pinned.iter().map(|address| (*address, node.id)));
+        let pins = nodes.flat_map(|node| node.host.pinned.iter().map(|address| (*address, node.id)));
         for (address, node) in pins.collect::<Vec<_>>() {
             let address = self.placement_lead(address);
-            let row = self
-                .state
-                .addresses
-                .get(&address)
-                .filter(|row| !row.barred.contains_key(&node));
+            let row = self.state.addresses.get(&address).filter(|row| !row.barred.contains_key(&node));
             if let Some(holder) = row.and_then(|row| row.holder)
                 && !self.is_pinned(address)
             {

@@ -6,8 +6,7 @@ use strowger_model::call::stage::Stage;
 use strowger_model::call::{Caller, Cause, Disposition};
 use strowger_model::command::{CallArrived, Rejection, Reply};
 use strowger_model::conversation::{
-    ConversationRow, InboundMessage, InboundRouting, Medium, Message, MessageId, MessageStatus,
-    read,
+    ConversationRow, InboundMessage, InboundRouting, Medium, Message, MessageId, MessageStatus, read,
 };
 use strowger_model::deadline::Deadline;
 use strowger_model::fax::{FaxAttempt, FaxCall, FaxChange, FaxMailRow, header};
@@ -32,11 +31,7 @@ impl Engine {
     ) -> Result<Reply, Rejection> {
         match change {
             FaxChange::Received(new) => self.store_fax(rows, tenant, *new)?,
-            FaxChange::Transmitted {
-                attempt,
-                details,
-                error,
-            } => self.fax_transmitted(rows, attempt, details, error),
+            FaxChange::Transmitted { attempt, details, error } => self.fax_transmitted(rows, attempt, details, error),
             FaxChange::Mailed(id) => drop(self.state.fax_mail.remove(&id.0)),
         }
         Ok(Reply::Done)
@@ -48,20 +43,9 @@ impl Engine {
             return;
         }
         self.settle_fax_calls(rows);
-        let lines = self
-            .state
-            .accounts
-            .values()
-            .filter(|account| account.id.medium() == Medium::Fax);
-        let lines: Vec<_> = lines
-            .filter_map(|account| {
-                Some((
-                    account.tenant.clone(),
-                    account.id.clone(),
-                    account.next_due?,
-                ))
-            })
-            .collect();
+        let lines = self.state.accounts.values().filter(|account| account.id.medium() == Medium::Fax);
+        let lines: Vec<_> =
+            lines.filter_map(|account| Some((account.tenant.clone(), account.id.clone(), account.next_due?))).collect();
         for (tenant, account, from) in lines {
             self.dispatch_fax_line(rows, (&tenant, &account), from);
         }
@@ -69,26 +53,13 @@ impl Engine {
         self.settle_fax_calls(rows);
     }
 
-    fn store_fax(
-        &mut self,
-        rows: &mut dyn Rows,
-        tenant: TenantId,
-        mut new: InboundMessage,
-    ) -> Result<(), Rejection> {
+    fn store_fax(&mut self, rows: &mut dyn Rows, tenant: TenantId, mut new: InboundMessage) -> Result<(), Rejection> {
         let line = new.account.name().to_owned();
         let spec = self.fax_line(&tenant, &line).cloned().unwrap_or_default();
-        new.routing = if spec.queue.is_some() {
-            InboundRouting::Queue
-        } else {
-            InboundRouting::Store
-        };
+        new.routing = if spec.queue.is_some() { InboundRouting::Queue } else { InboundRouting::Store };
         let stored = self.receive_message(rows, &tenant, new)?;
         if !stored.duplicate && !spec.email.is_empty() {
-            self.state.fax_mail.insert(FaxMailRow {
-                id: stored.message.conversation,
-                tenant,
-                line,
-            });
+            self.state.fax_mail.insert(FaxMailRow { id: stored.message.conversation, tenant, line });
         }
         Ok(())
     }
@@ -108,10 +79,7 @@ impl Engine {
             // However late it comes, success ends the retries.
             None => self.set_fax_status(rows, fax, (MessageStatus::Sent, None), None),
             Some(error) if is_current(&fax.1, attempt) => {
-                fax.1.content.headers.insert(
-                    header::FAILURES.to_owned(),
-                    (attempt.failures + 1).to_string(),
-                );
+                fax.1.content.headers.insert(header::FAILURES.to_owned(), (attempt.failures + 1).to_string());
                 self.retry_fax(rows, fax, error);
             }
             Some(_) => {}
@@ -120,10 +88,7 @@ impl Engine {
 
     fn settle_fax_calls(&mut self, rows: &mut dyn Rows) {
         for (call, attempt, unanswered) in std::mem::take(&mut self.state.batch.fax_ends) {
-            let Some(mut fax) = self
-                .load_fax(rows, attempt.message)
-                .filter(|fax| is_current(&fax.1, attempt))
-            else {
+            let Some(mut fax) = self.load_fax(rows, attempt.message).filter(|fax| is_current(&fax.1, attempt)) else {
                 continue;
             };
             if let Some(refund) = unanswered.and_then(|(how, _)| self.refund_of(call, how)) {
@@ -132,24 +97,9 @@ impl Engine {
             }
             fax.1.content.headers.remove(header::REFUNDS);
             match unanswered {
-                None => self.set_fax_status(
-                    rows,
-                    fax,
-                    (MessageStatus::Sending, Some(limits::FAX_RESULT_MS)),
-                    None,
-                ),
-                Some((
-                    _,
-                    Cause {
-                        status: status @ (404 | 410 | 484 | 604),
-                        ..
-                    },
-                )) => {
-                    self.abandon_fax(
-                        rows,
-                        fax,
-                        format!("the number does not exist (SIP {status})"),
-                    );
+                None => self.set_fax_status(rows, fax, (MessageStatus::Sending, Some(limits::FAX_RESULT_MS)), None),
+                Some((_, Cause { status: status @ (404 | 410 | 484 | 604), .. })) => {
+                    self.abandon_fax(rows, fax, format!("the number does not exist (SIP {status})"));
                 }
                 Some((disposition, cause)) => {
                     let error = format!(
@@ -164,21 +114,11 @@ impl Engine {
         }
     }
 
-    fn dispatch_fax_line(
-        &mut self,
-        rows: &mut dyn Rows,
-        (tenant, account): (&TenantId, &AccountId),
-        from: TimeMs,
-    ) {
+    fn dispatch_fax_line(&mut self, rows: &mut dyn Rows, (tenant, account): (&TenantId, &AccountId), from: TimeMs) {
         let now = self.state.meta.now;
-        let channels = self
-            .fax_line(tenant, account.name())
-            .map(|spec| spec.channels as usize);
-        let calls = self
-            .state
-            .calls
-            .values()
-            .filter_map(|call| call.fax().filter(|fax| fax.line == account.name())?.attempt);
+        let channels = self.fax_line(tenant, account.name()).map(|spec| spec.channels as usize);
+        let calls =
+            self.state.calls.values().filter_map(|call| call.fax().filter(|fax| fax.line == account.name())?.attempt);
         let mut live: Vec<MessageId> = calls.map(|attempt| attempt.message).collect();
         for (_, id) in read::outbox(rows, (tenant, account), from, limits::CONVERSATION_BATCH)
             .into_iter()
@@ -187,32 +127,15 @@ impl Engine {
             let Some(mut fax) = self.load_fax(rows, id) else {
                 continue;
             };
-            match (
-                fax.1.status == MessageStatus::Sending,
-                live.contains(&id),
-                channels,
-                self.pick_anchor(),
-            ) {
-                (true, true, ..) => self.set_fax_status(
-                    rows,
-                    fax,
-                    (MessageStatus::Sending, Some(limits::FAX_LEASE_MS)),
-                    None,
-                ),
+            match (fax.1.status == MessageStatus::Sending, live.contains(&id), channels, self.pick_anchor()) {
+                (true, true, ..) => {
+                    self.set_fax_status(rows, fax, (MessageStatus::Sending, Some(limits::FAX_LEASE_MS)), None)
+                }
                 (true, false, ..) => {
-                    fax.1
-                        .content
-                        .headers
-                        .insert(header::UNCONFIRMED.to_owned(), "true".to_owned());
-                    self.retry_fax(
-                        rows,
-                        fax,
-                        "the call was interrupted and left no result".to_owned(),
-                    );
+                    fax.1.content.headers.insert(header::UNCONFIRMED.to_owned(), "true".to_owned());
+                    self.retry_fax(rows, fax, "the call was interrupted and left no result".to_owned());
                 }
-                (false, false, None, _) => {
-                    self.abandon_fax(rows, fax, "the fax line was removed".to_owned())
-                }
+                (false, false, None, _) => self.abandon_fax(rows, fax, "the fax line was removed".to_owned()),
                 (false, false, Some(channels), Some(anchor)) if live.len() < channels => {
                     if let Some(until) = self.fax_held_until(&fax) {
                         self.state.set_deadline(until, Deadline::Fax);
@@ -230,51 +153,20 @@ impl Engine {
         }
     }
 
-    fn dial_fax(
-        &mut self,
-        rows: &mut dyn Rows,
-        (row, mut message): Fax,
-        (address, epoch, node): Anchor,
-    ) {
+    fn dial_fax(&mut self, rows: &mut dyn Rows, (row, mut message): Fax, (address, epoch, node): Anchor) {
         let headers = &mut message.content.headers;
         let to = headers.get(header::DIAL).cloned().unwrap_or_default();
-        let failures = headers
-            .get(header::FAILURES)
-            .and_then(|count| count.parse().ok())
-            .unwrap_or(0);
+        let failures = headers.get(header::FAILURES).and_then(|count| count.parse().ok()).unwrap_or(0);
         let line = row.account.name().to_owned();
-        let number = self
-            .site(&row.tenant)
-            .and_then(|site| site.fax_number(&line))
-            .unwrap_or(&line)
-            .clone();
+        let number = self.site(&row.tenant).and_then(|site| site.fax_number(&line)).unwrap_or(&line).clone();
         let fields = endpoints(number.as_str(), to.as_str());
-        let from = Caller {
-            number,
-            ..Caller::default()
-        };
-        let mut call = self.new_call(CallArrived::new(
-            row.tenant.clone(),
-            address,
-            node,
-            epoch,
-            from,
-            to.clone(),
-        ));
+        let from = Caller { number, ..Caller::default() };
+        let mut call = self.new_call(CallArrived::new(row.tenant.clone(), address, node, epoch, from, to.clone()));
         let (id, until) = (call.id, self.state.meta.now.plus(limits::FAX_RING_MS));
         headers.insert(header::CALL.to_owned(), id.to_string());
         message.attempts += 1;
-        let attempt = Some(FaxAttempt {
-            message: message.id,
-            number: message.attempts,
-            failures,
-        });
-        call.stage = Stage::from(FaxCall {
-            line,
-            attempt,
-            leg: None,
-            until,
-        });
+        let attempt = Some(FaxAttempt { message: message.id, number: message.attempts, failures });
+        call.stage = Stage::from(FaxCall { line, attempt, leg: None, until });
         call.legs.clear();
         call.sends_fax = true;
         call.client.clone_from(&row.client);
@@ -284,26 +176,13 @@ impl Engine {
         if let Err(cause) = self.ring_fax_recipient(id, &row.tenant, &message) {
             self.close_call(id, (Disposition::Failed, cause));
         }
-        self.set_fax_status(
-            rows,
-            (row, message),
-            (MessageStatus::Sending, Some(limits::FAX_LEASE_MS)),
-            None,
-        );
+        self.set_fax_status(rows, (row, message), (MessageStatus::Sending, Some(limits::FAX_LEASE_MS)), None);
     }
 
-    fn ring_fax_recipient(
-        &mut self,
-        id: CallId,
-        tenant: &TenantId,
-        message: &Message,
-    ) -> Result<(), Cause> {
+    fn ring_fax_recipient(&mut self, id: CallId, tenant: &TenantId, message: &Message) -> Result<(), Cause> {
         let target = dial_target(message);
         let extension = (tenant.clone(), target.to.into());
-        if !self
-            .site(tenant)
-            .is_some_and(|site| site.extensions.contains_key(&extension.1))
-        {
+        if !self.site(tenant).is_some_and(|site| site.extensions.contains_key(&extension.1)) {
             self.begin_auto_dial(id, message.id.conversation.0, target);
             return self.dial_out(id, None).map_err(DialOutError::cause);
         }
@@ -312,56 +191,31 @@ impl Engine {
 
     fn fax_held_until(&self, (row, message): &Fax) -> Option<TimeMs> {
         let target = dial_target(message);
-        let site = self
-            .site(&row.tenant)
-            .filter(|site| !site.extensions.contains_key(&Extension::from(target.to)))?;
+        let site = self.site(&row.tenant).filter(|site| !site.extensions.contains_key(&Extension::from(target.to)))?;
         let until = self.dial_hold(site, target)?.until;
         // Rounded up, so that repeated checks share their deadlines.
         Some(TimeMs(until.0.next_multiple_of(500)))
     }
 
     fn refund_fax(&mut self, rows: &mut dyn Rows, mut fax: Fax, refund: Refund) {
-        let Refunds {
-            first,
-            count,
-            strikes,
-            rung,
-            ..
-        } = refund.refunds;
+        let Refunds { first, count, strikes, rung, .. } = refund.refunds;
         let line = self.fax_line(&fax.0.tenant, fax.0.account.name());
         let pause_ms = line.map_or(limits::LOST_REDIAL_MS, |line| line.retry_ms);
-        let text = format!(
-            "{} {count} {strikes} {rung}",
-            first.map_or(0, |call| call.0)
-        );
-        fax.1
-            .content
-            .headers
-            .insert(header::REFUNDS.to_owned(), text);
+        let text = format!("{} {count} {strikes} {rung}", first.map_or(0, |call| call.0));
+        fax.1.content.headers.insert(header::REFUNDS.to_owned(), text);
         fax.1.attempts = fax.1.attempts.saturating_sub(1);
         self.set_fax_status(
             rows,
             fax,
-            (
-                MessageStatus::Queued,
-                Some(refund.delay_ms.unwrap_or(pause_ms)),
-            ),
+            (MessageStatus::Queued, Some(refund.delay_ms.unwrap_or(pause_ms))),
             Some(refund.reason),
         );
     }
 
     fn retry_fax(&mut self, rows: &mut dyn Rows, fax: Fax, error: String) {
         let spec = self.fax_line(&fax.0.tenant, fax.0.account.name());
-        match spec
-            .filter(|spec| fax.1.attempts < spec.attempts)
-            .map(|spec| spec.retry_ms)
-        {
-            Some(pause_ms) => self.set_fax_status(
-                rows,
-                fax,
-                (MessageStatus::Queued, Some(pause_ms)),
-                Some(error),
-            ),
+        match spec.filter(|spec| fax.1.attempts < spec.attempts).map(|spec| spec.retry_ms) {
+            Some(pause_ms) => self.set_fax_status(rows, fax, (MessageStatus::Queued, Some(pause_ms)), Some(error)),
             None => self.abandon_fax(rows, fax, error),
         }
     }
@@ -390,8 +244,7 @@ impl Engine {
     }
 
     fn load_fax(&self, rows: &dyn Rows, id: MessageId) -> Option<Fax> {
-        self.load_conversation(rows, id.conversation)
-            .zip(read::message(rows, id))
+        self.load_conversation(rows, id.conversation).zip(read::message(rows, id))
     }
 }
 
@@ -403,12 +256,7 @@ fn dial_target(message: &Message) -> DialTarget<'_> {
     let value = |name: &str| message.content.headers.get(name).map_or("", String::as_str);
     let mut numbers = value(header::REFUNDS).split(' ');
     let first = numbers.next().and_then(|id| id.parse::<u64>().ok());
-    let mut next = || {
-        numbers
-            .next()
-            .and_then(|count| count.parse().ok())
-            .unwrap_or(0)
-    };
+    let mut next = || numbers.next().and_then(|count| count.parse().ok()).unwrap_or(0);
     DialTarget {
         to: value(header::DIAL),
         trunk: None,

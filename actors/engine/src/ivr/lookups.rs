@@ -8,12 +8,7 @@ use crate::cluster::nodes::RemovalMode;
 
 impl Engine {
     /// Forgets the secrets for hosts that leave with a change of the site.
-    pub(crate) fn reconcile_lookup_secrets(
-        &mut self,
-        before: Option<&Site>,
-        site: &Site,
-        leaving: RemovalMode,
-    ) {
+    pub(crate) fn reconcile_lookup_secrets(&mut self, before: Option<&Site>, site: &Site, leaving: RemovalMode) {
         let before = before.map(Site::hosts_with_secret).unwrap_or_default();
         let hosts = site.hosts_with_secret();
         for (name, old) in &before {

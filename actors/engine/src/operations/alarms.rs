@@ -12,12 +12,7 @@ use crate::Engine;
 
 impl Engine {
     /// A node has reported its conditions. A condition that it reported before keeps its time.
-    pub(crate) fn node_alarms_reported(
-        &mut self,
-        id: NodeId,
-        incarnation: u64,
-        told: Vec<NodeAlarm>,
-    ) -> Reply {
+    pub(crate) fn node_alarms_reported(&mut self, id: NodeId, incarnation: u64, told: Vec<NodeAlarm>) -> Reply {
         let now = self.state.meta.now;
         let Some(node) = self.state.nodes.get(&id) else {
             return Reply::Refused(Rejection::NotFound(id.to_string()));
@@ -42,13 +37,10 @@ impl Engine {
         if let Some(node) = self.state.nodes.get_mut(&id) {
             node.conditions.clone_from(&after);
         }
-        let is_in =
-            |list: &[NodeAlarm], one: &NodeAlarm| list.iter().any(|it| it.has_same_key(one));
+        let is_in = |list: &[NodeAlarm], one: &NodeAlarm| list.iter().any(|it| it.has_same_key(one));
         let reports_severity = self.has_level(2);
         let is_known = |one: &NodeAlarm| {
-            before.iter().any(|it| {
-                it.has_same_key(one) && (it.severity == one.severity || !reports_severity)
-            })
+            before.iter().any(|it| it.has_same_key(one) && (it.severity == one.severity || !reports_severity))
         };
         for one in after.iter().filter(|one| !is_known(one)) {
             self.condition_event("alarm.raised", id, one);
@@ -67,10 +59,7 @@ impl Engine {
         cleared: &[(String, String)],
     ) -> Reply {
         for alarm in raised.into_iter().map(NodeAlarm::truncated) {
-            let known = self
-                .state
-                .alarms
-                .get(&(alarm.code.clone(), alarm.key.clone()));
+            let known = self.state.alarms.get(&(alarm.code.clone(), alarm.key.clone()));
             if known.is_none_or(|known| known.severity != alarm.severity) {
                 self.condition_event("alarm.raised", node, &alarm);
                 self.state.alarms.insert(alarm);
@@ -86,10 +75,7 @@ impl Engine {
 
     pub(crate) fn acknowledge_alarms(&mut self, mut row: AcknowledgementRow) -> Reply {
         row.by = self.state.batch.author.clone().unwrap_or_default();
-        let fields = [
-            ("code", row.code.as_str().into()),
-            ("by", row.by.as_str().into()),
-        ];
+        let fields = [("code", row.code.as_str().into()), ("by", row.by.as_str().into())];
         self.event("alarm.acknowledged", &row.code, fields);
         if row.code == QUARANTINE_ALARM {
             self.clear_quarantine();
@@ -108,10 +94,7 @@ impl Engine {
             return self.event(kind, id, fields);
         }
         let [code, severity, what] = fields;
-        let (cause, since) = (
-            ("cause", one.key.as_str().into()),
-            ("since_at", one.since.rfc3339().into()),
-        );
+        let (cause, since) = (("cause", one.key.as_str().into()), ("since_at", one.since.rfc3339().into()));
         self.event(kind, id, [code, severity, what, cause, since]);
     }
 }

@@ -3,74 +3,42 @@
 use strowger_model::call::cdr::read_cdr;
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::ids::TenantId;
-use strowger_model::operations::dead_letter::{
-    DEAD_LETTERS_MAX, DeadLetterChange, DeadLetterRow, Delivery,
-};
+use strowger_model::operations::dead_letter::{DEAD_LETTERS_MAX, DeadLetterChange, DeadLetterRow, Delivery};
 use strowger_model::ports::Rows;
 use strowger_state::store::truncate_for_audit;
 
 use crate::Engine;
 
 impl Engine {
-    pub(crate) fn change_dead_letters(
-        &mut self,
-        rows: &mut dyn Rows,
-        change: DeadLetterChange,
-    ) -> Reply {
+    pub(crate) fn change_dead_letters(&mut self, rows: &mut dyn Rows, change: DeadLetterChange) -> Reply {
         match change {
             DeadLetterChange::Rejected(tenant, delivery, reason) => {
                 return self.add_dead_letter(tenant, *delivery, truncate_for_audit(reason));
             }
-            DeadLetterChange::Resend(ids) => ids
-                .into_iter()
-                .for_each(|id| self.resend_dead_letter(rows, id)),
-            DeadLetterChange::Remove(ids) => ids
-                .iter()
-                .for_each(|id| drop(self.state.dead_letters.remove(id))),
+            DeadLetterChange::Resend(ids) => ids.into_iter().for_each(|id| self.resend_dead_letter(rows, id)),
+            DeadLetterChange::Remove(ids) => ids.iter().for_each(|id| drop(self.state.dead_letters.remove(id))),
         }
         Reply::Done
     }
 
     fn add_dead_letter(&mut self, tenant: TenantId, delivery: Delivery, reason: String) -> Reply {
         let all = self.state.dead_letters.values();
-        let listed = all
-            .filter(|row| row.tenant == tenant && row.delivery.receiver() == delivery.receiver());
-        let known = listed
-            .clone()
-            .find(|row| row.delivery == delivery)
-            .map(|row| (row.id, row.at));
+        let listed = all.filter(|row| row.tenant == tenant && row.delivery.receiver() == delivery.receiver());
+        let known = listed.clone().find(|row| row.delivery == delivery).map(|row| (row.id, row.at));
         if known.is_none() && listed.count() >= DEAD_LETTERS_MAX {
-            return Reply::Refused(Rejection::Conflict(
-                "its dead-letter list is full".to_owned(),
-            ));
+            return Reply::Refused(Rejection::Conflict("its dead-letter list is full".to_owned()));
         }
         let (id, at) = known.unwrap_or_else(|| (self.mint_id(), self.state.meta.now));
-        self.state.dead_letters.insert(DeadLetterRow {
-            id,
-            tenant,
-            delivery,
-            reason,
-            at,
-            is_resending: false,
-        });
+        self.state.dead_letters.insert(DeadLetterRow { id, tenant, delivery, reason, at, is_resending: false });
         Reply::Done
     }
 
     fn resend_dead_letter(&mut self, rows: &mut dyn Rows, id: u64) {
-        let Some(row) = self
-            .state
-            .dead_letters
-            .get(&id)
-            .filter(|row| self.can_resend(row))
-            .cloned()
-        else {
+        let Some(row) = self.state.dead_letters.get(&id).filter(|row| self.can_resend(row)).cloned() else {
             return;
         };
         match &row.delivery {
-            Delivery::Event { .. } => self.state.dead_letters.insert(DeadLetterRow {
-                is_resending: true,
-                ..row
-            }),
+            Delivery::Event { .. } => self.state.dead_letters.insert(DeadLetterRow { is_resending: true, ..row }),
             Delivery::Call { crm, call } => {
                 self.state.dead_letters.remove(&id);
                 if let Some(cdr) = read_cdr(&*rows, *call).filter(|cdr| !cdr.is_erased) {

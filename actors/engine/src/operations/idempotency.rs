@@ -3,8 +3,7 @@
 use strowger_model::command::Reply;
 use strowger_model::limits;
 use strowger_model::operations::idempotency::{
-    IdempotencyRow, JournalledStep, KeyedRequest, KeyedResponse, KeyedStep, newest_index,
-    slot_index,
+    IdempotencyRow, JournalledStep, KeyedRequest, KeyedResponse, KeyedStep, newest_index, slot_index,
 };
 use strowger_model::ports::{Rows, RowsRead, Table};
 use strowger_model::security::access::Author;
@@ -15,9 +14,7 @@ impl Engine {
     /// The reply to a step that must not be executed.
     pub(crate) fn replay_keyed_step(&self, rows: &dyn RowsRead, step: &KeyedStep) -> Option<Reply> {
         let row = IdempotencyRow::by_key(rows, &step.request.key)?;
-        let taken = Reply::KeyTaken {
-            index: self.state.meta.index,
-        };
+        let taken = Reply::KeyTaken { index: self.state.meta.index };
         if row.request != step.request {
             return Some(taken);
         }
@@ -28,41 +25,23 @@ impl Engine {
     }
 
     /// A rejected command had no effect, and an unfinished one is meant to be repeated, so neither is journalled.
-    pub(crate) fn journal_keyed_step(
-        &mut self,
-        rows: &mut dyn Rows,
-        author: Author,
-        step: KeyedStep,
-        reply: &Reply,
-    ) {
+    pub(crate) fn journal_keyed_step(&mut self, rows: &mut dyn Rows, author: Author, step: KeyedStep, reply: &Reply) {
         if matches!(reply, Reply::Refused(_) | Reply::More) {
             return;
         }
         let mut row = self.claim_idempotency_key(rows, author, step.request);
         if row.steps.len() < limits::IDEMPOTENCY_STEPS {
-            row.steps.push(JournalledStep {
-                id: step.id,
-                reply: Some(reply.clone()),
-            });
+            row.steps.push(JournalledStep { id: step.id, reply: Some(reply.clone()) });
             row.checkpoint = step.checkpoint.or(row.checkpoint);
             self.store_idempotency_row(rows, row);
         }
     }
 
     /// Stores the first response that accounts for all steps, and fences any further step.
-    pub(crate) fn complete_keyed_request(
-        &mut self,
-        rows: &mut dyn Rows,
-        done: KeyedResponse,
-    ) -> Reply {
+    pub(crate) fn complete_keyed_request(&mut self, rows: &mut dyn Rows, done: KeyedResponse) -> Reply {
         let mut row = self.claim_idempotency_key(rows, done.author, done.request);
-        if row.request != done.request
-            || row.status.is_some()
-            || row.steps.len() as u64 > done.steps
-        {
-            return Reply::KeyTaken {
-                index: self.state.meta.index,
-            };
+        if row.request != done.request || row.status.is_some() || row.steps.len() as u64 > done.steps {
+            return Reply::KeyTaken { index: self.state.meta.index };
         }
         if done.response.is_some() {
             row.checkpoint = None;
@@ -73,12 +52,7 @@ impl Engine {
     }
 
     /// The key's row, or a new one that the caller must store.
-    fn claim_idempotency_key(
-        &mut self,
-        rows: &mut dyn Rows,
-        author: Author,
-        request: KeyedRequest,
-    ) -> IdempotencyRow {
+    fn claim_idempotency_key(&mut self, rows: &mut dyn Rows, author: Author, request: KeyedRequest) -> IdempotencyRow {
         if let Some(row) = IdempotencyRow::by_key(&*rows, &request.key) {
             return row;
         }
@@ -99,11 +73,7 @@ impl Engine {
             response: None,
         };
         for entry in row.index_entries() {
-            self.writer(rows).put_bytes(
-                Table::IdempotencyIndex,
-                &entry,
-                row.id.to_be_bytes().to_vec(),
-            );
+            self.writer(rows).put_bytes(Table::IdempotencyIndex, &entry, row.id.to_be_bytes().to_vec());
         }
         row
     }
@@ -118,7 +88,6 @@ impl Engine {
         {
             row.drop_personal_payloads();
         }
-        self.writer(rows)
-            .put(Table::Idempotency, &row.id.to_be_bytes(), &row);
+        self.writer(rows).put(Table::Idempotency, &row.id.to_be_bytes(), &row);
     }
 }

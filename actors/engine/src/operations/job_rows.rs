@@ -16,43 +16,28 @@ use crate::Engine;
 impl Engine {
     pub(crate) fn job_queue(&mut self, id: &QueueId) -> &mut JobQueueRow {
         let since = self.state.meta.now;
-        self.state
-            .job_queues
-            .get_or_insert_with(id, || JobQueueRow {
-                id: id.clone(),
-                dead_letters: 0,
-                since,
-                queued_index: 0,
-                probe_index: 0,
-                is_orphaned: false,
-                swept_to: None,
-                removed_webhook: None,
-            })
+        self.state.job_queues.get_or_insert_with(id, || JobQueueRow {
+            id: id.clone(),
+            dead_letters: 0,
+            since,
+            queued_index: 0,
+            probe_index: 0,
+            is_orphaned: false,
+            swept_to: None,
+            removed_webhook: None,
+        })
     }
 
     /// A job's row with a new status, not yet stored.
-    pub(crate) fn job_row(
-        &mut self,
-        rows: &dyn Rows,
-        queue: &QueueId,
-        mut status: JobStatus,
-    ) -> JobRow {
+    pub(crate) fn job_row(&mut self, rows: &dyn Rows, queue: &QueueId, mut status: JobStatus) -> JobRow {
         status.error = truncate_for_audit(status.error);
         let (now, is_closed) = (self.state.meta.now, !status.state.is_open());
         // A row without content gets a retention period of its own.
         let has_content = status.error != EXPIRED && status.state != JobState::Discarded;
         if let Some(row) = queue.row(rows, &status.job.item).filter(|_| has_content) {
-            return JobRow {
-                status,
-                updated_at: now,
-                is_detached: row.is_detached || is_closed,
-                ..row
-            };
+            return JobRow { status, updated_at: now, is_detached: row.is_detached || is_closed, ..row };
         }
-        let position = status
-            .job
-            .event_position()
-            .filter(|_| has_content && queue.kind == JobKind::Webhook);
+        let position = status.job.event_position().filter(|_| has_content && queue.kind == JobKind::Webhook);
         JobRow {
             id: self.mint_id(),
             queue: queue.clone(),
@@ -61,11 +46,7 @@ impl Engine {
             updated_at: now,
             is_detached: is_closed,
             event: position.and_then(|position| self.event_at(rows, position)),
-            client: self
-                .state
-                .sites
-                .values()
-                .find_map(|row| webhook_of(&row.site, queue)?.client.clone()),
+            client: self.state.sites.values().find_map(|row| webhook_of(&row.site, queue)?.client.clone()),
         }
     }
 
@@ -74,15 +55,10 @@ impl Engine {
         if let Some(value) = rows.get(Table::Event, &event_key(index, part)) {
             return decode_row(&value);
         }
-        self.state
-            .dead_letters
-            .values()
-            .find_map(|row| match &row.delivery {
-                Delivery::Event {
-                    position, event, ..
-                } if *position == (index, part) => Some(event.clone()),
-                Delivery::Event { .. } | Delivery::Call { .. } => None,
-            })
+        self.state.dead_letters.values().find_map(|row| match &row.delivery {
+            Delivery::Event { position, event, .. } if *position == (index, part) => Some(event.clone()),
+            Delivery::Event { .. } | Delivery::Call { .. } => None,
+        })
     }
 
     pub(crate) fn store_job(&mut self, rows: &mut dyn Rows, row: &JobRow) {
@@ -99,19 +75,14 @@ impl Engine {
         if let Some(row) = queue.row(&*rows, item) {
             self.writer(rows).delete(Table::Job, &row.key());
             let summary = self.job_queue(queue);
-            summary.dead_letters = summary
-                .dead_letters
-                .saturating_sub(is_dead_letter(&row).into());
+            summary.dead_letters = summary.dead_letters.saturating_sub(is_dead_letter(&row).into());
         }
     }
 
     /// Notes a recording that expires before its transcription.
     pub(crate) fn note_untranscribed(&mut self, rows: &dyn Rows, id: RecordingId) {
         if let Some(endpoint) = TranscriptRow::read(rows, id).and_then(|row| row.pending_at) {
-            self.state.batch.expired_jobs.push((
-                QueueId::new(JobKind::Transcription, &endpoint),
-                Job::new(id, id),
-            ));
+            self.state.batch.expired_jobs.push((QueueId::new(JobKind::Transcription, &endpoint), Job::new(id, id)));
         }
     }
 }

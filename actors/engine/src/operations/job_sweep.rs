@@ -7,8 +7,7 @@ use strowger_model::ids::{NodeId, RecordingId};
 use strowger_model::limits;
 use strowger_model::operations::event::{EventRow, event_key, event_position};
 use strowger_model::operations::job::{
-    EXPIRED, JOB_BATCH, Job, JobKind, JobRow, JobState, JobStatus, MAIL_TARGET, QueueId,
-    RemovedWebhook, TARGET_REMOVED,
+    EXPIRED, JOB_BATCH, Job, JobKind, JobRow, JobState, JobStatus, MAIL_TARGET, QueueId, RemovedWebhook, TARGET_REMOVED,
 };
 use strowger_model::operations::progress::ClusterJob;
 use strowger_model::ports::{Rows, Table};
@@ -21,12 +20,7 @@ use crate::Engine;
 
 impl Engine {
     /// Queues a job that has left its source, so that only `row` remembers it.
-    pub(crate) fn enqueue_detached_job(
-        &mut self,
-        rows: &mut dyn Rows,
-        queue: &QueueId,
-        mut row: JobRow,
-    ) {
+    pub(crate) fn enqueue_detached_job(&mut self, rows: &mut dyn Rows, queue: &QueueId, mut row: JobRow) {
         row.is_detached = true;
         self.store_job(rows, &row);
         self.job_queue(queue).queued_index = self.state.meta.index;
@@ -34,50 +28,28 @@ impl Engine {
 
     /// Expires rows, and closes jobs that can no longer run. True if more work is left.
     pub(crate) fn sweep_jobs(&mut self, rows: &mut dyn Rows) -> bool {
-        let Some(site) = self
-            .first_site()
-            .filter(|_| self.has_level(3))
-            .map(|row| row.site.clone())
-        else {
+        let Some(site) = self.first_site().filter(|_| self.has_level(3)).map(|row| row.site.clone()) else {
             return false;
         };
         let mut has_more = false;
         for queue in self.state.job_queues.keys().cloned().collect::<Vec<_>>() {
-            has_more |= self.drain_removed_webhook(rows, &site, &queue)
-                || self.expire_job_rows(rows, &site, &queue);
+            has_more |= self.drain_removed_webhook(rows, &site, &queue) || self.expire_job_rows(rows, &site, &queue);
         }
-        for queue in queues_on_disk(rows)
-            .into_iter()
-            .filter(|queue| queue.kind == JobKind::Crm)
-        {
+        for queue in queues_on_disk(rows).into_iter().filter(|queue| queue.kind == JobKind::Crm) {
             let prefix = keys::write_backs(&site.tenant, &queue.target.as_str().into());
             for (key, value) in rows.scan(Table::Owed, &prefix, None, JOB_BATCH) {
-                if let Some(((.., number), row)) =
-                    keys::parse_write_back(&key).zip(decode_row::<WriteBack>(&value))
+                if let Some(((.., number), row)) = keys::parse_write_back(&key).zip(decode_row::<WriteBack>(&value))
                     && self.state.batch.cdrs.iter().all(|cdr| cdr.call != row.call)
                     && read_cdr(&*rows, row.call).is_none()
                 {
-                    self.state
-                        .batch
-                        .expired_jobs
-                        .push((queue.clone(), Job::for_write_back(number, &row)));
+                    self.state.batch.expired_jobs.push((queue.clone(), Job::for_write_back(number, &row)));
                     has_more = true;
                 }
             }
         }
-        for id in self
-            .state
-            .fax_mail
-            .values()
-            .take(JOB_BATCH)
-            .map(|row| row.id)
-            .collect::<Vec<_>>()
-        {
+        for id in self.state.fax_mail.values().take(JOB_BATCH).map(|row| row.id).collect::<Vec<_>>() {
             if self.load_conversation(rows, id).is_none() {
-                self.state
-                    .batch
-                    .expired_jobs
-                    .push((QueueId::new(JobKind::Fax, MAIL_TARGET), Job::new(id, id)));
+                self.state.batch.expired_jobs.push((QueueId::new(JobKind::Fax, MAIL_TARGET), Job::new(id, id)));
             }
         }
         has_more
@@ -85,11 +57,7 @@ impl Engine {
 
     /// Records the jobs that depend on rows which are about to be deleted.
     pub(crate) fn preserve_jobs(&mut self, rows: &mut dyn Rows, expiring: &[RowRef]) {
-        let Some(site) = self
-            .first_site()
-            .filter(|_| self.has_level(3))
-            .map(|row| row.site.clone())
-        else {
+        let Some(site) = self.first_site().filter(|_| self.has_level(3)).map(|row| row.site.clone()) else {
             return;
         };
         for (table, key) in expiring {
@@ -109,23 +77,16 @@ impl Engine {
     fn preserve_event(&mut self, rows: &mut dyn Rows, site: &Site, key: &[u8]) -> Option<()> {
         let position = event_position(key)?;
         for (name, spec) in &site.webhooks {
-            let cursor = self
-                .state
-                .progress
-                .get(&(site.tenant.clone(), ClusterJob::Webhook(name.clone())));
+            let cursor = self.state.progress.get(&(site.tenant.clone(), ClusterJob::Webhook(name.clone())));
             if cursor.is_none_or(|cursor| (cursor.done, cursor.part) >= position) {
                 continue;
             }
-            let event: EventRow =
-                strowger_model::encoding::decode(&rows.get(Table::Event, key)?).ok()?;
-            let (queue, job) = (
-                QueueId::new(JobKind::Webhook, name.as_str()),
-                Job::for_event(position, &event),
-            );
+            let event: EventRow = strowger_model::encoding::decode(&rows.get(Table::Event, key)?).ok()?;
+            let (queue, job) = (QueueId::new(JobKind::Webhook, name.as_str()), Job::for_event(position, &event));
             if spec.subscribes_to(&event.kind) {
-                let row = queue.row(&*rows, &job.item).unwrap_or_else(|| {
-                    self.job_row(rows, &queue, JobStatus::new(job, JobState::Pending, ""))
-                });
+                let row = queue
+                    .row(&*rows, &job.item)
+                    .unwrap_or_else(|| self.job_row(rows, &queue, JobStatus::new(job, JobState::Pending, "")));
                 self.enqueue_detached_job(rows, &queue, row);
             }
         }
@@ -133,25 +94,13 @@ impl Engine {
     }
 
     /// Begins to turn the backlog of removed webhooks into dead letters. It must run before their cursors are deleted.
-    pub(crate) fn retire_webhooks(
-        &mut self,
-        rows: &mut dyn Rows,
-        before: Option<&Site>,
-        site: &Site,
-    ) {
+    pub(crate) fn retire_webhooks(&mut self, rows: &mut dyn Rows, before: Option<&Site>, site: &Site) {
         let Some(before) = before.filter(|_| self.has_level(3)) else {
             return;
         };
-        for (name, spec) in before
-            .webhooks
-            .iter()
-            .filter(|(name, _)| !site.webhooks.contains_key(name))
-        {
+        for (name, spec) in before.webhooks.iter().filter(|(name, _)| !site.webhooks.contains_key(name)) {
             let queue = QueueId::new(JobKind::Webhook, name.as_str());
-            let cursor = self
-                .state
-                .progress
-                .get(&(site.tenant.clone(), ClusterJob::Webhook(name.clone())));
+            let cursor = self.state.progress.get(&(site.tenant.clone(), ClusterJob::Webhook(name.clone())));
             let backlog = cursor.map(|cursor| RemovedWebhook {
                 spec: spec.clone(),
                 after: (cursor.done, cursor.part),
@@ -169,55 +118,26 @@ impl Engine {
             return false;
         };
         // After a rollback, the restored cursor covers the rest.
-        let cursor = self.state.progress.get(&(
-            site.tenant.clone(),
-            ClusterJob::Webhook(queue.target.as_str().into()),
-        ));
+        let cursor = self.state.progress.get(&(site.tenant.clone(), ClusterJob::Webhook(queue.target.as_str().into())));
         if queue.is_configured(site) && cursor.is_some_and(|cursor| cursor.done < backlog.until) {
             return false;
         }
         let after = event_key(backlog.after.0, backlog.after.1);
-        let page = rows.scan(
-            Table::Event,
-            &[],
-            Some(&after),
-            limits::EVENTS_PRUNED_PER_TICK,
-        );
+        let page = rows.scan(Table::Event, &[], Some(&after), limits::EVENTS_PRUNED_PER_TICK);
         for (key, value) in &page {
             match event_position(key) {
                 Some(position) if position.0 < backlog.until => backlog.after = position,
                 _ => return false,
             }
-            let Some(event) = decode_row::<EventRow>(value)
-                .filter(|event| backlog.spec.subscribes_to(&event.kind))
+            let Some(event) = decode_row::<EventRow>(value).filter(|event| backlog.spec.subscribes_to(&event.kind))
             else {
                 continue;
             };
-            let (job, client) = (
-                Job::for_event(backlog.after, &event),
-                backlog.spec.client.clone(),
-            );
+            let (job, client) = (Job::for_event(backlog.after, &event), backlog.spec.client.clone());
             let is_foreign = client.is_some()
-                && EVENT
-                    .client_of(
-                        &Context {
-                            site,
-                            rows: &*rows,
-                            key,
-                        },
-                        &event,
-                    )
-                    .is_some_and(|own| Some(own) != client);
-            if !is_foreign
-                && queue
-                    .row(&*rows, &job.item)
-                    .is_none_or(|row| !row.is_final())
-            {
-                let row = self.job_row(
-                    rows,
-                    queue,
-                    JobStatus::new(job, JobState::Failed, TARGET_REMOVED),
-                );
+                && EVENT.client_of(&Context { site, rows: &*rows, key }, &event).is_some_and(|own| Some(own) != client);
+            if !is_foreign && queue.row(&*rows, &job.item).is_none_or(|row| !row.is_final()) {
+                let row = self.job_row(rows, queue, JobStatus::new(job, JobState::Failed, TARGET_REMOVED));
                 self.store_job(rows, &JobRow { client, ..row });
             }
         }
@@ -236,10 +156,7 @@ impl Engine {
         }
         self.job_queue(queue).swept_to = page.get(JOB_BATCH - 1).map(|(key, _)| key.clone());
         let mut has_expired = false;
-        for row in page
-            .iter()
-            .filter_map(|(_, value)| decode_row::<JobRow>(value))
-        {
+        for row in page.iter().filter_map(|(_, value)| decode_row::<JobRow>(value)) {
             if self.is_abandoned_upload(&row) {
                 has_expired = true;
                 self.delete_job(rows, queue, &row.status.job.item);
@@ -248,12 +165,8 @@ impl Engine {
             {
                 has_expired = true;
                 self.delete_job(rows, queue, &row.status.job.item);
-                if (row.is_detached || self.is_overtaken_report(&row)) && row.status.state.is_open()
-                {
-                    self.state
-                        .batch
-                        .expired_jobs
-                        .push((queue.clone(), row.status.job));
+                if (row.is_detached || self.is_overtaken_report(&row)) && row.status.state.is_open() {
+                    self.state.batch.expired_jobs.push((queue.clone(), row.status.job));
                 }
             }
         }
@@ -265,11 +178,10 @@ impl Engine {
     fn is_abandoned_upload(&self, row: &JobRow) -> bool {
         row.queue.kind == JobKind::Archive
             && row.status.state.is_open()
-            && row.queue.target.parse::<NodeId>().is_ok_and(|id| {
-                self.state
-                    .nodes
-                    .get(&id)
-                    .is_none_or(|node| !node.up && !row.is_detached)
-            })
+            && row
+                .queue
+                .target
+                .parse::<NodeId>()
+                .is_ok_and(|id| self.state.nodes.get(&id).is_none_or(|node| !node.up && !row.is_detached))
     }
 }

@@ -17,19 +17,11 @@ use crate::Engine;
 const DISCARDED: &str = "discarded by an operator";
 
 impl Engine {
-    pub(crate) fn change_jobs(
-        &mut self,
-        rows: &mut dyn Rows,
-        queue: &QueueId,
-        change: JobChange,
-    ) -> Reply {
+    pub(crate) fn change_jobs(&mut self, rows: &mut dyn Rows, queue: &QueueId, change: JobChange) -> Reply {
         let (jobs, is_retry) = match change {
             JobChange::Record(status) => {
                 // A case action without a row is done, and a late error must not queue it again.
-                if queue
-                    .row(&*rows, &status.job.item)
-                    .map_or(queue.kind == JobKind::Case, |row| row.is_final())
-                {
+                if queue.row(&*rows, &status.job.item).map_or(queue.kind == JobKind::Case, |row| row.is_final()) {
                     return Reply::Refused(Rejection::Stale);
                 }
                 self.set_job_status(rows, queue, status);
@@ -51,17 +43,10 @@ impl Engine {
             } else if queue.kind == JobKind::Archive && queue.target == DELETIONS_TARGET {
                 // The object would outlive its retention or erasure unnoticed.
                 false
-            } else if queue
-                .row(&*rows, &job.item)
-                .is_some_and(|row| row.status.state == JobState::Running)
-            {
+            } else if queue.row(&*rows, &job.item).is_some_and(|row| row.status.state == JobState::Running) {
                 false
             } else {
-                self.set_job_status(
-                    rows,
-                    queue,
-                    JobStatus::new(job, JobState::Discarded, DISCARDED),
-                );
+                self.set_job_status(rows, queue, JobStatus::new(job, JobState::Discarded, DISCARDED));
                 true
             });
         }
@@ -73,12 +58,7 @@ impl Engine {
     }
 
     /// Stores a status. A closed job leaves its source in the same commit, unless that is a cursor.
-    pub(crate) fn set_job_status(
-        &mut self,
-        rows: &mut dyn Rows,
-        queue: &QueueId,
-        status: JobStatus,
-    ) {
+    pub(crate) fn set_job_status(&mut self, rows: &mut dyn Rows, queue: &QueueId, status: JobStatus) {
         let row = self.job_row(rows, queue, status);
         self.store_job(rows, &row);
         if !row.status.state.is_open() {
@@ -98,28 +78,21 @@ impl Engine {
                 self.writer(rows).delete(Table::Owed, &key);
             }
             JobKind::Voicemail => {
-                for message in self.state.messages.iter_mut_if(|message| {
-                    message.is_to_mail && Job::for_voicemail(message).item == job.item
-                }) {
+                for message in self
+                    .state
+                    .messages
+                    .iter_mut_if(|message| message.is_to_mail && Job::for_voicemail(message).item == job.item)
+                {
                     message.is_to_mail = false;
                 }
             }
-            JobKind::Fax => drop(
-                self.state
-                    .fax_mail
-                    .remove(&job.item.parse::<InteractionId>().ok()?.0),
-            ),
+            JobKind::Fax => drop(self.state.fax_mail.remove(&job.item.parse::<InteractionId>().ok()?.0)),
             JobKind::Transcription => {
                 let failed = TranscriptChange::Failed(row.status.error.clone());
-                self.change_transcript(rows, job.item.parse().ok()?, failed)
-                    .ok()?;
+                self.change_transcript(rows, job.item.parse().ok()?, failed).ok()?;
             }
             JobKind::Case => {
-                let case = read_case(
-                    &*rows,
-                    self.state.sites.keys().next()?,
-                    job.entity.parse().ok()?,
-                )?;
+                let case = read_case(&*rows, self.state.sites.keys().next()?, job.entity.parse().ok()?)?;
                 let fields = [
                     ("action", Value::from(job.item.split_once('.')?.1)),
                     ("result", Value::from(row.status.state.as_str())),
@@ -138,40 +111,24 @@ impl Engine {
         let Some(row) = queue.row(&*rows, &job.item) else {
             return queue.is_configured(site);
         };
-        if !row.can_retry(site)
-            || matches!(row.status.state, JobState::Running | JobState::Discarded)
-        {
+        if !row.can_retry(site) || matches!(row.status.state, JobState::Running | JobState::Discarded) {
             return false;
         }
         if queue.kind == JobKind::Transcription {
-            let is_queued = job.item.parse().is_ok_and(|id| {
-                self.change_transcript(rows, id, TranscriptChange::Request)
-                    .is_ok()
-            });
+            let is_queued =
+                job.item.parse().is_ok_and(|id| self.change_transcript(rows, id, TranscriptChange::Request).is_ok());
             if is_queued {
                 self.delete_job(rows, queue, &job.item);
             }
             return is_queued;
         }
-        let job = Job {
-            attempts: 0,
-            ..row.status.job
-        };
-        self.set_job_status(
-            rows,
-            queue,
-            JobStatus::new(job, JobState::Pending, &row.status.error),
-        );
+        let job = Job { attempts: 0, ..row.status.job };
+        self.set_job_status(rows, queue, JobStatus::new(job, JobState::Pending, &row.status.error));
         true
     }
 
     /// `None` if the message is being sent, is settled, or does not fit into the outbox.
-    fn resolve_message_job(
-        &mut self,
-        rows: &mut dyn Rows,
-        job: &Job,
-        is_retry: bool,
-    ) -> Option<()> {
+    fn resolve_message_job(&mut self, rows: &mut dyn Rows, job: &Job, is_retry: bool) -> Option<()> {
         let (id, now) = (MessageId::parse(&job.item)?, self.state.meta.now);
         let mut row = self.load_conversation(rows, id.conversation)?;
         let message = read::message(rows, id)?;
@@ -180,14 +137,12 @@ impl Engine {
                 if is_retry {
                     message.due = message.due.min(Some(now));
                 } else {
-                    (message.status, message.due, message.dismissed) =
-                        (MessageStatus::Failed, None, true);
+                    (message.status, message.due, message.dismissed) = (MessageStatus::Failed, None, true);
                     message.error = Some(DISCARDED.to_owned());
                 }
             });
         } else {
-            self.resolve_problem(rows, &mut row, id.seq, is_retry)
-                .ok()?;
+            self.resolve_problem(rows, &mut row, id.seq, is_retry).ok()?;
         }
         self.save_conversation(rows, row);
         Some(())
@@ -207,11 +162,7 @@ impl Engine {
                 .cloned(),
         );
         orphaned.retain(|id| !id.is_configured(&site));
-        for summary in self
-            .state
-            .job_queues
-            .iter_mut_if(|summary| summary.is_orphaned)
-        {
+        for summary in self.state.job_queues.iter_mut_if(|summary| summary.is_orphaned) {
             summary.is_orphaned = false;
         }
         for id in &orphaned {
@@ -223,15 +174,9 @@ impl Engine {
     pub(crate) fn close_restored_jobs(&mut self, rows: &mut dyn Rows) {
         for queue in self.state.job_queues.keys().cloned().collect::<Vec<_>>() {
             for row in queue.rows(&*rows, true).collect::<Vec<_>>() {
-                if row.is_detached
-                    || self.is_overtaken_report(&row)
-                    || row.status.state == JobState::Running
-                {
-                    let status = JobStatus::new(
-                        row.status.job,
-                        JobState::Unknown,
-                        "it was queued in the restored data",
-                    );
+                if row.is_detached || self.is_overtaken_report(&row) || row.status.state == JobState::Running {
+                    let status =
+                        JobStatus::new(row.status.job, JobState::Unknown, "it was queued in the restored data");
                     self.set_job_status(rows, &queue, status);
                 } else {
                     self.delete_job(rows, &queue, &row.status.job.item);
@@ -244,10 +189,7 @@ impl Engine {
 /// The CRMs and transcription endpoints with pending rows.
 pub(crate) fn queues_on_disk(rows: &dyn Rows) -> Vec<QueueId> {
     let mut queues = Vec::new();
-    for (kind, table) in [
-        (JobKind::Crm, Table::Owed),
-        (JobKind::Transcription, Table::TranscriptQueue),
-    ] {
+    for (kind, table) in [(JobKind::Crm, Table::Owed), (JobKind::Transcription, Table::TranscriptQueue)] {
         let mut after: Option<Vec<u8>> = None;
         // A key ends with the target, a zero byte and a 64-bit id.
         while let Some((key, _)) = rows.scan(table, &[], after.as_deref(), 1).pop()

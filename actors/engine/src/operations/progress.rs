@@ -22,18 +22,14 @@ impl Engine {
             return Reply::Refused(Rejection::NotFound(format!("duty {}", row.duty)));
         }
         let before = self.state.progress.get(&row.key());
-        let advances =
-            before.is_none_or(|before| (before.done, before.part) < (row.done, row.part));
+        let advances = before.is_none_or(|before| (before.done, before.part) < (row.done, row.part));
         // The cursor also passes dead letters, which are written later or never. Only level 3 has job rows.
         if let ClusterJob::Report(name) = &row.duty
             && QueueId::new(JobKind::Report, name.as_str())
                 .row(rows, &format!("{:013}", row.done))
                 .map_or(advances, |job| job.status.state.is_open())
         {
-            let fields = [
-                ("until", Value::from(TimeMs(row.done).rfc3339())),
-                ("node", row.node.to_string().into()),
-            ];
+            let fields = [("until", Value::from(TimeMs(row.done).rfc3339())), ("node", row.node.to_string().into())];
             self.event("report.written", name, fields);
         }
         if advances {
@@ -47,21 +43,12 @@ impl Engine {
         let report = ClusterJob::Report(row.queue.target.as_str().into());
         let end: u64 = row.status.job.item.parse().unwrap_or(u64::MAX);
         row.queue.kind == JobKind::Report
-            && self
-                .state
-                .progress
-                .values()
-                .any(|cursor| cursor.duty == report && cursor.done >= end)
+            && self.state.progress.values().any(|cursor| cursor.duty == report && cursor.done >= end)
     }
 
     /// A site is put in force. New duties begin now: no report covers the time before, and no event of
     /// the past is sent. The secrets of webhooks leave with them.
-    pub(crate) fn reconcile_jobs(
-        &mut self,
-        before: Option<&Site>,
-        site: &Site,
-        leaving: RemovalMode,
-    ) {
+    pub(crate) fn reconcile_jobs(&mut self, before: Option<&Site>, site: &Site, leaving: RemovalMode) {
         let tenant = &site.tenant;
         let left = before.into_iter().flat_map(|before| before.webhooks.keys());
         let left = left.filter(|name| !site.webhooks.contains_key(name));
@@ -69,21 +56,13 @@ impl Engine {
             let secret = (tenant.clone(), webhook_secret(webhook));
             self.state.batch.secrets.push((secret, None));
         }
-        self.state
-            .progress
-            .remove_if(|(of, duty), _| of == tenant && !site_jobs(site).any(|one| one == *duty));
+        self.state.progress.remove_if(|(of, duty), _| of == tenant && !site_jobs(site).any(|one| one == *duty));
         for duty in site_jobs(site) {
             let (done, part) = match &duty {
                 ClusterJob::Report(_) => (self.state.meta.now.0, 0),
                 ClusterJob::Webhook(_) => (self.state.meta.index, u32::MAX),
             };
-            let row = JobCursor {
-                tenant: tenant.clone(),
-                duty,
-                done,
-                part,
-                node: NodeId::default(),
-            };
+            let row = JobCursor { tenant: tenant.clone(), duty, done, part, node: NodeId::default() };
             if !self.state.progress.contains_key(&row.key()) {
                 self.state.progress.insert(row);
             }

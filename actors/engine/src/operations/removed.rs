@@ -18,108 +18,50 @@ use crate::cluster::nodes::RemovalMode;
 
 impl Engine {
     /// Retains the rows that applying `site` is about to delete.
-    pub(crate) fn retain_removed(
-        &mut self,
-        rows: &dyn Rows,
-        site: &Site,
-        removal: Removal,
-        leaving: RemovalMode,
-    ) {
+    pub(crate) fn retain_removed(&mut self, rows: &dyn Rows, site: &Site, removal: Removal, leaving: RemovalMode) {
         let tenant = &site.tenant;
-        let usage = self
-            .state
-            .usage
-            .values()
-            .filter(|row| row.tenant == *tenant);
+        let usage = self.state.usage.values().filter(|row| row.tenant == *tenant);
         let mut all: Vec<RemovedContent> = usage.cloned().map(RemovedContent::Usage).collect();
-        let progress = self
-            .state
-            .progress
-            .values()
-            .filter(|row| row.tenant == *tenant);
+        let progress = self.state.progress.values().filter(|row| row.tenant == *tenant);
         all.extend(progress.cloned().map(RemovedContent::Progress));
-        let hours = self
-            .state
-            .hours
-            .values()
-            .filter(|row| row.tenant == *tenant && row.spoken.is_some());
+        let hours = self.state.hours.values().filter(|row| row.tenant == *tenant && row.spoken.is_some());
         all.extend(hours.cloned().map(RemovedContent::Hours));
-        let users = self
-            .state
-            .users
-            .values()
-            .filter(|row| row.access.tenant == *tenant);
+        let users = self.state.users.values().filter(|row| row.access.tenant == *tenant);
         all.extend(users.cloned().map(Box::new).map(RemovedContent::User));
-        let pins = self
-            .state
-            .voicemail_pins
-            .values()
-            .filter(|row| row.tenant == *tenant);
+        let pins = self.state.voicemail_pins.values().filter(|row| row.tenant == *tenant);
         all.extend(pins.cloned().map(RemovedContent::VoicemailPin));
         if leaving == RemovalMode::Forgotten {
-            let forwarding = self
-                .state
-                .forwarding
-                .values()
-                .filter(|row| row.tenant == *tenant);
+            let forwarding = self.state.forwarding.values().filter(|row| row.tenant == *tenant);
             all.extend(forwarding.cloned().map(RemovedContent::Forwarding));
-            let tokens = self
-                .state
-                .tokens
-                .values()
-                .filter(|row| row.spec.tenant == *tenant && !row.is_session);
+            let tokens = self.state.tokens.values().filter(|row| row.spec.tenant == *tenant && !row.is_session);
             all.extend(tokens.cloned().map(RemovedContent::Token));
-            let phones = self
-                .state
-                .phones
-                .values()
-                .filter(|row| row.spec.tenant == *tenant);
+            let phones = self.state.phones.values().filter(|row| row.spec.tenant == *tenant);
             all.extend(phones.map(|row| RemovedContent::Phone(row.clone(), None)));
         }
-        for mut content in all
-            .into_iter()
-            .filter(|content| !content.has_owner_in(site))
-        {
+        for mut content in all.into_iter().filter(|content| !content.has_owner_in(site)) {
             // A phone that keeps a line keeps its password.
             if let RemovedContent::Phone(row, secret) = &mut content
-                && !row
-                    .spec
-                    .extensions
-                    .iter()
-                    .any(|line| site.extensions.contains_key(line))
+                && !row.spec.extensions.iter().any(|line| site.extensions.contains_key(line))
             {
                 *secret = self.sealed_secret(rows, &(tenant.clone(), phone_secret(row.spec.mac)));
             }
             if let RemovedContent::VoicemailPin(row) = &content {
-                self.state
-                    .voicemail_pins
-                    .remove(&(tenant.clone(), row.extension.clone()));
+                self.state.voicemail_pins.remove(&(tenant.clone(), row.extension.clone()));
             }
             self.retain_row(tenant, removal, content);
         }
     }
 
     /// Takes the voicemail, forwarding and portal logins of a name that has changed hands out of use.
-    pub(crate) fn retain_handed_over(
-        &mut self,
-        tenant: &TenantId,
-        handover: NameHandover<'_>,
-        removal: Removal,
-    ) {
-        let messages: Vec<_> = self
-            .handed_over_voicemails(tenant, handover)
-            .map(VoicemailRow::key)
-            .collect();
+    pub(crate) fn retain_handed_over(&mut self, tenant: &TenantId, handover: NameHandover<'_>, removal: Removal) {
+        let messages: Vec<_> = self.handed_over_voicemails(tenant, handover).map(VoicemailRow::key).collect();
         for key in messages {
             if let Some(row) = self.state.messages.get_mut(&key) {
                 row.removal = Some(removal);
             }
         }
         if handover.kind == NameKind::Agent
-            && let Some(agent) = self
-                .state
-                .agents
-                .get_mut(&(tenant.clone(), handover.name.into()))
+            && let Some(agent) = self.state.agents.get_mut(&(tenant.clone(), handover.name.into()))
         {
             // The agent list shows these counters to the new client.
             (agent.calls, agent.talk_ms) = (0, 0);
@@ -155,18 +97,8 @@ impl Engine {
 
     fn retain_row(&mut self, tenant: &TenantId, removal: Removal, content: RemovedContent) {
         // Not minted: one entry mints fewer ids than a large site has rows.
-        let id = self
-            .state
-            .removed
-            .keys()
-            .next_back()
-            .map_or(1, |last| last + 1);
-        self.state.removed.insert(RemovedRow {
-            id,
-            tenant: tenant.clone(),
-            removal,
-            content,
-        });
+        let id = self.state.removed.keys().next_back().map_or(1, |last| last + 1);
+        self.state.removed.insert(RemovedRow { id, tenant: tenant.clone(), removal, content });
     }
 
     /// Restores what was removed after `version`, to which the site is being rolled back.
@@ -200,12 +132,7 @@ impl Engine {
                 self.state.voicemail_pins.get_or_insert_with(&key, || row);
             }
             RemovedContent::User(row) => {
-                if self
-                    .state
-                    .users
-                    .values()
-                    .any(|other| other.collides_with(&row))
-                {
+                if self.state.users.values().any(|other| other.collides_with(&row)) {
                     self.state.batch.secrets.push((row.totp_secret(), None));
                 } else {
                     self.event("user.restored", row.name(), []);
@@ -213,28 +140,19 @@ impl Engine {
                 }
             }
             RemovedContent::Token(row) => {
-                let is_replaced = self
-                    .state
-                    .tokens
-                    .values()
-                    .any(|other| !other.is_session && other.spec.name == row.spec.name);
+                let is_replaced =
+                    self.state.tokens.values().any(|other| !other.is_session && other.spec.name == row.spec.name);
                 if is_replaced || !row.is_valid(self.state.meta.now) {
                     return;
                 }
                 if let Some(end) = row.ends_at {
                     self.state.set_deadline(end, Deadline::Token(row.id));
                 }
-                self.event(
-                    "token.restored",
-                    row.id,
-                    [("name", row.spec.name.as_str().into())],
-                );
+                self.event("token.restored", row.id, [("name", row.spec.name.as_str().into())]);
                 self.state.tokens.insert(row);
             }
             RemovedContent::Phone(row, secret) => match self.state.phones.get_mut(&row.spec.mac) {
-                Some(phone) if phone.added_at == row.added_at => {
-                    phone.spec.extensions = row.spec.extensions
-                }
+                Some(phone) if phone.added_at == row.added_at => phone.spec.extensions = row.spec.extensions,
                 None if secret.is_some() || row.is_due => {
                     let name = (row.spec.tenant.clone(), phone_secret(row.spec.mac));
                     self.state.batch.secrets.push((name, secret));

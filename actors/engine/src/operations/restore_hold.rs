@@ -13,9 +13,7 @@ impl Engine {
     pub(crate) fn change_restore_hold(&mut self, change: RestoreHoldChange) -> Reply {
         match change {
             RestoreHoldChange::Begin(at) => self.begin_restore_hold(at),
-            RestoreHoldChange::Resume(items) => {
-                items.iter().for_each(|work| self.resume_work(work))
-            }
+            RestoreHoldChange::Resume(items) => items.iter().for_each(|work| self.resume_work(work)),
             RestoreHoldChange::DiscardCallbacks => {
                 for id in self.held_callbacks() {
                     self.cancel_callback(id, None);
@@ -33,13 +31,8 @@ impl Engine {
     fn begin_restore_hold(&mut self, at: TimeMs) {
         self.state.meta.restored_at = Some(at);
         // The backup itself may have been taken during a hold.
-        let RestoreHold {
-            mut work,
-            mut paused,
-            ..
-        } = std::mem::take(&mut self.state.meta.restore_hold);
-        let mut has_mail = !self.state.fax_mail.is_empty()
-            || self.state.messages.values().any(|row| row.is_to_mail);
+        let RestoreHold { mut work, mut paused, .. } = std::mem::take(&mut self.state.meta.restore_hold);
+        let mut has_mail = !self.state.fax_mail.is_empty() || self.state.messages.values().any(|row| row.is_to_mail);
         let sites = self.state.all_sites();
         for site in &sites {
             let tenant = &site.tenant;
@@ -70,19 +63,10 @@ impl Engine {
             return;
         }
         let index = self.state.meta.index;
-        self.state.meta.restore_hold = RestoreHold {
-            at,
-            index,
-            work,
-            paused,
-        };
+        self.state.meta.restore_hold = RestoreHold { at, index, work, paused };
         // A resting callback takes no turn in its queue, and `callback_due` does not wake a held one.
         let until = self.state.meta.now;
-        for row in self
-            .state
-            .callbacks
-            .iter_mut_if(|row| row.state == CallbackState::Waiting)
-        {
+        for row in self.state.callbacks.iter_mut_if(|row| row.state == CallbackState::Waiting) {
             row.state = CallbackState::Resting { until };
         }
         for id in self.held_callbacks() {
@@ -98,11 +82,7 @@ impl Engine {
         }
         match work {
             HeldWork::Campaign(tenant, name) => {
-                if let Some(row) = self
-                    .state
-                    .campaigns
-                    .get_mut(&(tenant.clone(), name.clone()))
-                {
+                if let Some(row) = self.state.campaigns.get_mut(&(tenant.clone(), name.clone())) {
                     row.is_paused = false;
                     self.campaign_event("campaign.resumed", tenant, name, []);
                 }
@@ -117,25 +97,16 @@ impl Engine {
         if !hold.work.contains(&HeldWork::Notifications) {
             return;
         }
-        for row in self
-            .state
-            .messages
-            .iter_mut_if(|row| row.is_to_mail && row.id.index() <= hold.index)
-        {
+        for row in self.state.messages.iter_mut_if(|row| row.is_to_mail && row.id.index() <= hold.index) {
             row.is_to_mail = false;
         }
-        self.state
-            .fax_mail
-            .remove_if(|_, row| row.id.index() <= hold.index);
+        self.state.fax_mail.remove_if(|_, row| row.id.index() <= hold.index);
         let sites = &self.state.sites;
         let is_mailed = |row: &JobCursor| {
             let (ClusterJob::Report(name), Some(own)) = (&row.duty, sites.get(&row.tenant)) else {
                 return false;
             };
-            own.site
-                .reports
-                .get(name)
-                .is_some_and(|spec| !spec.email.is_empty())
+            own.site.reports.get(name).is_some_and(|spec| !spec.email.is_empty())
         };
         for row in self.state.progress.iter_mut_if(is_mailed) {
             row.done = row.done.max(hold.at.0);
@@ -143,10 +114,7 @@ impl Engine {
         for row in self.state.targets.iter_mut_if(|row| row.is_mail_due) {
             row.is_mail_due = false;
         }
-        let canaries = self
-            .state
-            .canaries
-            .iter_mut_if(|row| row.rollback.is_some());
+        let canaries = self.state.canaries.iter_mut_if(|row| row.rollback.is_some());
         for rollback in canaries.filter_map(|row| row.rollback.as_mut()) {
             rollback.is_mail_due = false;
         }

@@ -43,11 +43,7 @@ impl Engine {
     }
 
     /// Finds the expired rows on disk, and schedules the next sweep.
-    pub(crate) fn find_expired(
-        &mut self,
-        rows: &mut dyn Rows,
-        mut has_backlog: bool,
-    ) -> Vec<RowRef> {
+    pub(crate) fn find_expired(&mut self, rows: &mut dyn Rows, mut has_backlog: bool) -> Vec<RowRef> {
         let (mut old, mut next) = (Vec::new(), limits::EVENTS_PRUNE_EVERY_MS);
         for declared in tables::starting_with(SEALED_ORDER) {
             let has_more = declared.is_swept() && self.sweep_table(rows, declared, &mut old);
@@ -67,21 +63,13 @@ impl Engine {
     }
 
     /// Adds a batch of a table's expired rows. True if more may be left.
-    fn sweep_table(
-        &mut self,
-        rows: &dyn Rows,
-        declared: &dyn AnyTable,
-        old: &mut Vec<RowRef>,
-    ) -> bool {
+    fn sweep_table(&mut self, rows: &dyn Rows, declared: &dyn AnyTable, old: &mut Vec<RowRef>) -> bool {
         let table = declared.table();
         let (mut room, mut advances) = (batch_size(table), declared.is_append_only());
         let after = self.state.pruned.tables.get(&table).cloned();
         for (key, value) in scan_all(rows, table, Vec::new(), after) {
             // Only events are deleted although they are unreadable.
-            match declared
-                .age(self, &key, &value)
-                .or((table == Table::Event).then_some(Age::Expired))
-            {
+            match declared.age(self, &key, &value).or((table == Table::Event).then_some(Age::Expired)) {
                 None | Some(Age::Young) => return false,
                 Some(_) if room == 0 => return true,
                 Some(Age::Skipped) => advances = false,
@@ -90,10 +78,7 @@ impl Engine {
                         self.state.pruned.tables.insert(table, key.clone());
                     }
                     if table == Table::HistoryByAge {
-                        old.extend(
-                            keys::parse_by_age(&key)
-                                .map(|(.., key)| (Table::History, key.to_vec())),
-                        );
+                        old.extend(keys::parse_by_age(&key).map(|(.., key)| (Table::History, key.to_vec())));
                     }
                     self.release_expired(table, &value);
                     old.push((table, key));
@@ -113,24 +98,17 @@ impl Engine {
         match table {
             Table::Cdr => {
                 let cdr: CdrRow = decode_row(value)?;
-                let ended_at = self
-                    .state
-                    .meta
-                    .clock
-                    .written_at(Some(cdr.id.0), cdr.ended_at);
-                self.state.meta.records_deleted_to =
-                    self.state.meta.records_deleted_to.max(ended_at);
+                let ended_at = self.state.meta.clock.written_at(Some(cdr.id.0), cdr.ended_at);
+                self.state.meta.records_deleted_to = self.state.meta.records_deleted_to.max(ended_at);
             }
-            Table::Recording => {
-                self.release_flow_recording_quota(decode_row::<RecordingRow>(value)?.spoken_ms())
-            }
+            Table::Recording => self.release_flow_recording_quota(decode_row::<RecordingRow>(value)?.spoken_ms()),
             Table::Message => {
                 let row: VoicemailRow = decode_row(value)?;
                 if row.is_to_mail {
-                    self.state.batch.expired_jobs.push((
-                        QueueId::new(JobKind::Voicemail, MAIL_TARGET),
-                        Job::for_voicemail(&row),
-                    ));
+                    self.state
+                        .batch
+                        .expired_jobs
+                        .push((QueueId::new(JobKind::Voicemail, MAIL_TARGET), Job::for_voicemail(&row)));
                 }
                 self.delete_voicemail(&row.key());
             }
@@ -152,8 +130,7 @@ impl Engine {
             let (kept_ms, mut expired) = (TASK.retention_ms(self, Some(tenant), None), 0);
             let after = self.state.pruned.tasks.get(tenant).map(Vec::as_slice);
             for (key, _) in rows.scan(Table::TaskIndex, &task_keys::ended(tenant), after, limit) {
-                if task_keys::time_of(&key).is_none_or(|at| self.retention_age(None, at) <= kept_ms)
-                {
+                if task_keys::time_of(&key).is_none_or(|at| self.retention_age(None, at) <= kept_ms) {
                     break;
                 }
                 self.state.pruned.tasks.insert(tenant.clone(), key.clone());

@@ -15,22 +15,13 @@ use crate::Engine;
 impl Engine {
     /// Sets the fate of a predictive campaign's call. Other calls have none.
     pub(crate) fn set_pacing_result(&mut self, id: CallId, fate: PredictiveCallStatus) {
-        if let Some(task) = self
-            .state
-            .calls
-            .get_mut(&id)
-            .and_then(|call| call.task.as_mut())
-        {
+        if let Some(task) = self.state.calls.get_mut(&id).and_then(|call| call.task.as_mut()) {
             task.fate = task.fate.and(Some(fate));
         }
     }
 
     pub(crate) fn count_dial(&mut self, key: &TenantKey<CampaignName>, id: CallId, today: u32) {
-        let is_surplus = self
-            .state
-            .calls
-            .get(&id)
-            .is_some_and(CallRow::is_unattended);
+        let is_surplus = self.state.calls.get(&id).is_some_and(CallRow::is_unattended);
         let dialer = &mut self.campaign_row_mut(key).dialer;
         // A change of the site's time zone must not reopen the previous period.
         let day = today.max(dialer.period);
@@ -38,48 +29,26 @@ impl Engine {
         dialer.period = dialer.period_of(day);
         dialer.last_call = Some(id);
         dialer.surplus.extend(is_surplus.then_some(id));
-        if let Some(task) = self
-            .state
-            .calls
-            .get_mut(&id)
-            .and_then(|call| call.task.as_mut())
-        {
-            task.fate = Some(if is_surplus {
-                PredictiveCallStatus::Ringing
-            } else {
-                PredictiveCallStatus::Reserved
-            });
+        if let Some(task) = self.state.calls.get_mut(&id).and_then(|call| call.task.as_mut()) {
+            task.fate = Some(if is_surplus { PredictiveCallStatus::Ringing } else { PredictiveCallStatus::Reserved });
             task.day = day;
         }
     }
 
     /// Counts an ended call of a predictive campaign. True if it counts as abandoned.
-    pub(crate) fn count_call_end(
-        &mut self,
-        rows: &mut dyn Rows,
-        own: &CallTask,
-        cdr: &CdrRow,
-    ) -> bool {
+    pub(crate) fn count_call_end(&mut self, rows: &mut dyn Rows, own: &CallTask, cdr: &CdrRow) -> bool {
         let Some(fate) = own.fate else {
             return false;
         };
         let key = (cdr.tenant.clone(), own.campaign.clone());
-        let limit = self
-            .campaign_spec(&key)
-            .map(|spec| spec.dialer.abandon_max_percent);
+        let limit = self.campaign_spec(&key).map(|spec| spec.dialer.abandon_max_percent);
         let is_marked = self.has_level(3) && cdr.is_marked_machine();
         let dialled = if self.has_level(3) { cdr.dials() } else { 1 };
         // A call that the carrier rejected is a dial, but says nothing about how callees answer.
-        let is_rejected = self
-            .auto_dial_of(cdr.call)
-            .is_some_and(|dial| dial.progress.has_failed);
+        let is_rejected = self.auto_dial_of(cdr.call).is_some_and(|dial| dial.progress.has_failed);
         let dialer = &mut self.campaign_row_mut(&key).dialer;
         dialer.surplus.remove(&cdr.call);
-        let callees = || {
-            cdr.legs
-                .iter()
-                .filter(|leg| matches!(leg.role, LegRole::Trunk(..)) && !leg.is_unsent)
-        };
+        let callees = || cdr.legs.iter().filter(|leg| matches!(leg.role, LegRole::Trunk(..)) && !leg.is_unsent);
         let Some(dialled_at) = callees().map(|leg| leg.started_at).min() else {
             return false;
         };
@@ -87,35 +56,23 @@ impl Engine {
         let has_talked = cdr.first_answered_at().is_some();
         // Nobody knows whether the callee of a lost call picked up, so the worst is assumed.
         let is_lost = cdr.disposition == Disposition::NodeLost;
-        let is_interrupted =
-            !is_rejected && !has_talked && (is_lost || callees().any(|leg| leg.late));
+        let is_interrupted = !is_rejected && !has_talked && (is_lost || callees().any(|leg| leg.late));
         let is_abandoned = match fate {
-            PredictiveCallStatus::Reserved
-            | PredictiveCallStatus::Machine
-            | PredictiveCallStatus::Connected => false,
+            PredictiveCallStatus::Reserved | PredictiveCallStatus::Machine | PredictiveCallStatus::Connected => false,
             PredictiveCallStatus::Ringing => !is_rejected && (is_lost || answered_at.is_some()),
             PredictiveCallStatus::Waiting | PredictiveCallStatus::Abandoned => true,
         };
         // An answered surplus call was sampled at its answer.
         if matches!(
             fate,
-            PredictiveCallStatus::Reserved
-                | PredictiveCallStatus::Ringing
-                | PredictiveCallStatus::Machine
+            PredictiveCallStatus::Reserved | PredictiveCallStatus::Ringing | PredictiveCallStatus::Machine
         ) && !is_lost
             && !is_rejected
         {
-            dialer.profile.add_ring(
-                answered_at.unwrap_or(cdr.ended_at).since(dialled_at),
-                has_talked,
-            );
+            dialer.profile.add_ring(answered_at.unwrap_or(cdr.ended_at).since(dialled_at), has_talked);
         }
         if has_talked {
-            dialer.profile.add_talk(
-                cdr.transferred_talks()
-                    .next()
-                    .map_or(cdr.talk_ms, |talk| talk.talk_ms),
-            );
+            dialer.profile.add_talk(cdr.transferred_talks().next().map_or(cdr.talk_ms, |talk| talk.talk_ms));
         }
         let day_key = compliance_key(&key, own.day);
         let stored = read_row::<ComplianceRow>(rows, Table::Compliance, &day_key);

@@ -38,10 +38,7 @@ impl Engine {
                 _ => None,
             };
             started?;
-            throttle.next_at = throttle
-                .next_at
-                .max(now.before(limits::AGENTLESS_BURST_MS))
-                .plus(interval);
+            throttle.next_at = throttle.next_at.max(now.before(limits::AGENTLESS_BURST_MS)).plus(interval);
         }
         Ok(())
     }
@@ -54,13 +51,9 @@ impl Engine {
     ) -> Result<(), Rejection> {
         let found = self.next_eligible_task(rows, key, Outreach::Call)?;
         let variables = content.task_variables(rows, &found.task, self.state.meta.feature_level);
-        let id = self
-            .campaign_anchor()
-            .and_then(|anchor| self.dial_unattended(rows, found, anchor));
+        let id = self.campaign_anchor().and_then(|anchor| self.dial_unattended(rows, found, anchor));
         let call = id.and_then(|id| self.state.calls.get_mut(&id));
-        call.ok_or_else(|| Rejection::Conflict("no trunk takes the call".to_owned()))?
-            .data
-            .variables = variables;
+        call.ok_or_else(|| Rejection::Conflict("no trunk takes the call".to_owned()))?.data.variables = variables;
         Ok(())
     }
 
@@ -71,37 +64,16 @@ impl Engine {
         (site, spec): (&Site, &CampaignSpec),
         account: &AccountId,
     ) -> Result<(), Rejection> {
-        let (before, now) = (
-            self.next_eligible_task(rows, key, Outreach::Text)?.task,
-            self.state.meta.now,
-        );
-        let mut task = Task {
-            state: TaskState::Done,
-            note: String::new(),
-            ..before.clone()
-        };
+        let (before, now) = (self.next_eligible_task(rows, key, Outreach::Text)?.task, self.state.meta.now);
+        let mut task = Task { state: TaskState::Done, note: String::new(), ..before.clone() };
         // The outbox has room, so a refusal concerns only this recipient.
-        let message = compose(
-            rows,
-            &spec.content,
-            account,
-            &task,
-            self.state.meta.feature_level,
-        )
-        .map_err(Rejection::Conflict);
-        match message
-            .and_then(|message| self.start_conversation(rows, &key.0, message))
-            .map(|reply| reply.message)
-        {
+        let message =
+            compose(rows, &spec.content, account, &task, self.state.meta.feature_level).map_err(Rejection::Conflict);
+        match message.and_then(|message| self.start_conversation(rows, &key.0, message)).map(|reply| reply.message) {
             Ok(id) => {
-                task.response.message = Some(TaskMessage {
-                    id,
-                    at: now,
-                    status: MessageStatus::Queued,
-                    is_deferred: false,
-                });
-                self.campaign_row_mut(key)
-                    .count_call(site.tariff.periods(now).day);
+                task.response.message =
+                    Some(TaskMessage { id, at: now, status: MessageStatus::Queued, is_deferred: false });
+                self.campaign_row_mut(key).count_call(site.tariff.periods(now).day);
                 self.charge_message(site, spec);
                 self.log_attempt(rows, &task, task.id.0);
                 if self.has_level(3) {
@@ -121,10 +93,7 @@ impl Engine {
     pub(crate) fn play_campaign(&mut self, id: CallId) -> Option<()> {
         let content = self.campaign_content(id)?;
         let name = self.state.calls.get(&id)?.data.variables.get(VARIANT);
-        let variant = content
-            .variants
-            .iter()
-            .find(|variant| Some(&variant.name) == name);
+        let variant = content.variants.iter().find(|variant| Some(&variant.name) == name);
         let flow = content.creative_for(variant).flow?;
         self.enter_campaign_flow(id, flow);
         Some(())
@@ -148,8 +117,7 @@ impl Engine {
         let before = read_task(rows, &call.tenant, call.task.as_ref()?.id)?;
         let mut task = before.clone();
         self.collect_answers(&mut task, &call.data.variables)?;
-        let is_screened_out =
-            task.response.survey == Some(SurveyStatus::OverQuota) && call.ivr().is_some();
+        let is_screened_out = task.response.survey == Some(SurveyStatus::OverQuota) && call.ivr().is_some();
         self.task_event("task.updated", &task, Some(id));
         self.write_task(rows, Some(&before), task);
         if is_screened_out {

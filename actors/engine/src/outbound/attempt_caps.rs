@@ -28,35 +28,21 @@ pub(crate) struct PersonHistory {
 
 impl PersonHistory {
     /// Until when, and why, the campaign may not contact the person.
-    pub(crate) fn deferral(
-        &self,
-        (site, spec): (&Site, &CampaignSpec),
-        now: TimeMs,
-    ) -> Option<(TimeMs, &'static str)> {
+    pub(crate) fn deferral(&self, (site, spec): (&Site, &CampaignSpec), now: TimeMs) -> Option<(TimeMs, &'static str)> {
         if self.is_being_dialled {
-            return Some((
-                now.plus(limits::TASK_REST_MS),
-                "the customer is being called for another task",
-            ));
+            return Some((now.plus(limits::TASK_REST_MS), "the customer is being called for another task"));
         }
         let times = self.attempts.iter().map(|(at, _)| *at);
         let weekly_cap = weekly_cap(site, spec);
         // An attempt that was made under a date far ahead must not block the person until then.
-        let newest_first = times
-            .clone()
-            .rev()
-            .filter(|at| *at < now.plus(ATTEMPT_WINDOW_MS));
-        let frees_at = (1..)
-            .zip(newest_first)
-            .find(|(nth, _)| Some(*nth) == weekly_cap)
-            .map(|(_, at)| at.plus(ATTEMPT_WINDOW_MS));
+        let newest_first = times.clone().rev().filter(|at| *at < now.plus(ATTEMPT_WINDOW_MS));
+        let frees_at =
+            (1..).zip(newest_first).find(|(nth, _)| Some(*nth) == weekly_cap).map(|(_, at)| at.plus(ATTEMPT_WINDOW_MS));
         if let Some(at) = frees_at.filter(|at| *at > now) {
             return Some((at, WEEKLY_CAP_NOTE));
         }
         let day = site.tariff.periods(now).day;
-        let today = times
-            .filter(|at| site.tariff.periods(*at).day == day)
-            .count();
+        let today = times.filter(|at| site.tariff.periods(*at).day == day).count();
         (u32::try_from(today).unwrap_or(u32::MAX) >= spec.calls_per_customer)
             .then(|| (next_day(site, now), DAILY_CAP_NOTE))
     }
@@ -73,23 +59,15 @@ impl Engine {
             .map(|task| (task.id, task))
             .collect();
         let calls = tasks.values().flat_map(|task| &task.attempts);
-        let messages = tasks
-            .values()
-            .filter_map(|task| Some((task.response.message.as_ref()?.at, task.id.0)));
+        let messages = tasks.values().filter_map(|task| Some((task.response.message.as_ref()?.at, task.id.0)));
         let logged = [now.before(ATTEMPT_WINDOW_MS), now]
             .into_iter()
             .flat_map(|at| task.attempt_log_keys(at))
             .flat_map(|key| AttemptLogRow::read(rows, &key).attempts);
-        let recent = calls
-            .clone()
-            .filter(|call| now.since(call.at) < limits::RESERVED_REDIAL_MS);
+        let recent = calls.clone().filter(|call| now.since(call.at) < limits::RESERVED_REDIAL_MS);
         PersonHistory {
             was_abandoned: recent.chain(&task.attempts).any(|call| call.is_abandoned),
-            attempts: calls
-                .map(|call| (call.at, call.call.0))
-                .chain(messages)
-                .chain(logged)
-                .collect(),
+            attempts: calls.map(|call| (call.at, call.call.0)).chain(messages).chain(logged).collect(),
             is_being_dialled: tasks.values().any(|task| task.call().is_some()),
         }
     }
@@ -98,9 +76,7 @@ impl Engine {
     pub(crate) fn log_attempt(&mut self, rows: &mut dyn Rows, task: &Task, id: u64) {
         let now = self.state.meta.now;
         self.edit_attempt_log(rows, task.attempt_log_keys(now), |attempts| {
-            if u64::try_from(attempts.len())
-                .is_ok_and(|count| count >= limits::ATTEMPTS_PER_WEEK_MAX)
-            {
+            if u64::try_from(attempts.len()).is_ok_and(|count| count >= limits::ATTEMPTS_PER_WEEK_MAX) {
                 attempts.remove(0);
             }
             attempts.push((now, id));
@@ -108,24 +84,14 @@ impl Engine {
     }
 
     /// Removes an attempt that the person cannot have noticed.
-    pub(crate) fn unlog_attempt(
-        &mut self,
-        rows: &mut dyn Rows,
-        task: &Task,
-        attempt: LoggedAttempt,
-    ) {
+    pub(crate) fn unlog_attempt(&mut self, rows: &mut dyn Rows, task: &Task, attempt: LoggedAttempt) {
         self.edit_attempt_log(rows, task.attempt_log_keys(attempt.0), |attempts| {
             attempts.retain(|other| *other != attempt)
         });
     }
 
     /// Erases a person's rows. Attempts of tasks that the erasure leaves, such as another client's, still count.
-    pub(crate) fn erase_attempt_log(
-        &mut self,
-        rows: &mut dyn Rows,
-        tenant: &TenantId,
-        person: &DataSubject,
-    ) {
+    pub(crate) fn erase_attempt_log(&mut self, rows: &mut dyn Rows, tenant: &TenantId, person: &DataSubject) {
         // The third week may be waiting for the retention sweep.
         for weeks in 0..3 {
             let at = self.state.meta.now.before(weeks * ATTEMPT_WINDOW_MS);
@@ -134,12 +100,7 @@ impl Engine {
         }
     }
 
-    fn edit_attempt_log(
-        &mut self,
-        rows: &mut dyn Rows,
-        keys: Vec<Vec<u8>>,
-        edit: impl Fn(&mut Vec<LoggedAttempt>),
-    ) {
+    fn edit_attempt_log(&mut self, rows: &mut dyn Rows, keys: Vec<Vec<u8>>, edit: impl Fn(&mut Vec<LoggedAttempt>)) {
         if !self.has_level(3) {
             return;
         }
@@ -158,10 +119,7 @@ impl Engine {
 
 /// The lower of the campaign's and the tenant's cap.
 pub(super) fn weekly_cap(site: &Site, spec: &CampaignSpec) -> Option<u32> {
-    spec.attempts_per_week
-        .into_iter()
-        .chain(site.records.attempts_per_week)
-        .min()
+    spec.attempts_per_week.into_iter().chain(site.records.attempts_per_week).min()
 }
 
 /// The next midnight in the site's time zone.

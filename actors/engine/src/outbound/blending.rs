@@ -23,21 +23,13 @@ impl Engine {
     }
 
     /// Applies a service level that the queue's actor has measured.
-    pub(crate) fn blend_campaign(
-        &mut self,
-        key: &TenantKey<CampaignName>,
-        sl_permille: Option<u64>,
-    ) {
+    pub(crate) fn blend_campaign(&mut self, key: &TenantKey<CampaignName>, sl_permille: Option<u64>) {
         if !self.crosses_blend_threshold(key, sl_permille) {
             return;
         }
         let row = self.campaign_row_mut(key);
         row.is_blended = !row.is_blended;
-        let kind = if row.is_blended {
-            "campaign.agents_left"
-        } else {
-            "campaign.agents_returned"
-        };
+        let kind = if row.is_blended { "campaign.agents_left" } else { "campaign.agents_returned" };
         let level = sl_permille.map_or(Value::Absent, Value::from);
         self.campaign_event(kind, &key.0, &key.1, [("sl_permille", level)]);
     }

@@ -7,9 +7,7 @@
 use strowger_model::command::{Rejection, Reply, TaskBatch, TaskReply};
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::merge::canonical_id;
-use strowger_model::ids::{
-    AgentId, CallId, CampaignName, CaseId, CustomerId, TaskId, TenantId, TenantKey,
-};
+use strowger_model::ids::{AgentId, CallId, CampaignName, CaseId, CustomerId, TaskId, TenantId, TenantKey};
 use strowger_model::limits;
 use strowger_model::number::E164;
 use strowger_model::operations::event::Value;
@@ -79,18 +77,10 @@ impl Engine {
         check_wish(site, &wish)?;
         let address = spec
             .content
-            .check_recipient(
-                rows,
-                tenant,
-                &wish,
-                self.state.meta.now,
-                self.state.meta.feature_level,
-            )
+            .check_recipient(rows, tenant, &wish, self.state.meta.now, self.state.meta.feature_level)
             .map_err(Rejection::Conflict)?;
         if address.is_some_and(|key| is_do_not_call(rows, site, &wish.campaign, key)) {
-            return Err(Rejection::Conflict(
-                "the recipient has unsubscribed".to_owned(),
-            ));
+            return Err(Rejection::Conflict("the recipient has unsubscribed".to_owned()));
         }
         let number = number_of(rows, tenant, &wish, address)?;
         if is_do_not_call(rows, site, &wish.campaign, number) {
@@ -98,49 +88,24 @@ impl Engine {
             return Err(Rejection::Conflict(what));
         }
         let now = self.state.meta.now;
-        let reminder = wish
-            .data
-            .appointment
-            .zip(spec.content.remind_ms)
-            .map(|(at, ahead_ms)| at.before(ahead_ms));
+        let reminder = wish.data.appointment.zip(spec.content.remind_ms).map(|(at, ahead_ms)| at.before(ahead_ms));
         let due = wish.due.or(reminder).unwrap_or(now).max(now);
         if due > now.plus(limits::TASK_AHEAD_MS) {
             let what = "a task can be due in two years at most";
             return Err(Rejection::Conflict(what.to_owned()));
         }
         let key = (tenant.clone(), wish.campaign.clone());
-        let open = self
-            .state
-            .campaigns
-            .get(&key)
-            .map_or(0, |row| row.counts.remaining());
-        let limit = if self.has_level(3) {
-            limits::LEADS_PER_CAMPAIGN
-        } else {
-            limits::TASKS_PER_CAMPAIGN
-        };
+        let open = self.state.campaigns.get(&key).map_or(0, |row| row.counts.remaining());
+        let limit = if self.has_level(3) { limits::LEADS_PER_CAMPAIGN } else { limits::TASKS_PER_CAMPAIGN };
         let is_full = open >= limit;
         if is_full && open_task(rows, tenant, &wish, number).is_none() {
-            let what = format!(
-                "campaign {} has {open} open tasks, and takes no more",
-                key.1
-            );
+            let what = format!("campaign {} has {open} open tasks, and takes no more", key.1);
             return Err(Rejection::Conflict(what));
         }
-        Ok(PlannedTask {
-            consent: spec.consent.clone(),
-            wish,
-            number,
-            due,
-        })
+        Ok(PlannedTask { consent: spec.consent.clone(), wish, number, due })
     }
 
-    fn make_task(
-        &mut self,
-        rows: &mut dyn Rows,
-        tenant: &TenantId,
-        planned: PlannedTask,
-    ) -> AddedTask {
+    fn make_task(&mut self, rows: &mut dyn Rows, tenant: &TenantId, planned: PlannedTask) -> AddedTask {
         if let Some(open) = open_task(rows, tenant, &planned.wish, planned.number) {
             let id = open.id;
             self.join_task(rows, open, planned.wish);
@@ -159,12 +124,7 @@ impl Engine {
 
     /// A planned task, still without an id.
     pub(super) fn build_task(&self, tenant: &TenantId, planned: PlannedTask) -> Task {
-        let PlannedTask {
-            wish,
-            number,
-            due,
-            consent,
-        } = planned;
+        let PlannedTask { wish, number, due, consent } = planned;
         let now = self.state.meta.now;
         Task {
             id: TaskId::default(),
@@ -221,12 +181,7 @@ impl Engine {
     }
 
     /// Ends the tasks of a case. If an agent is calling, no further call follows that one.
-    pub(crate) fn end_tasks_of_case(
-        &mut self,
-        rows: &mut dyn Rows,
-        tenant: &TenantId,
-        (case, why): (CaseId, &str),
-    ) {
+    pub(crate) fn end_tasks_of_case(&mut self, rows: &mut dyn Rows, tenant: &TenantId, (case, why): (CaseId, &str)) {
         let prefix = keys::by_case(tenant, case);
         let tasks = tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE);
         for task in tasks {
@@ -309,31 +264,18 @@ impl Engine {
             ];
             self.campaign_event("campaign.listed", tenant, &batch.campaign, fields);
         }
-        Ok(Reply::Task(TaskReply::Listed {
-            made,
-            known,
-            refused,
-            reached,
-        }))
+        Ok(Reply::Task(TaskReply::Listed { made, known, refused, reached }))
     }
 
     /// True if a rule has put a customer on the list before, and may not do so again yet.
     fn is_listed(&self, rows: &dyn Rows, spec: &CampaignSpec, key: &[u8]) -> bool {
         let at = rows.get(Table::TaskIndex, key);
         let at = at.and_then(|at| <[u8; 8]>::try_from(at.as_slice()).ok());
-        at.is_some_and(|at| {
-            is_recently_listed(spec, TimeMs(u64::from_be_bytes(at)), self.state.meta.now)
-        })
+        at.is_some_and(|at| is_recently_listed(spec, TimeMs(u64::from_be_bytes(at)), self.state.meta.now))
     }
 
     /// A look at all customers has come further. One of a node that leads no more changes nothing.
-    fn note_round(
-        &mut self,
-        tenant: &TenantId,
-        campaign: &CampaignName,
-        round: ListScan,
-        made: u64,
-    ) {
+    fn note_round(&mut self, tenant: &TenantId, campaign: &CampaignName, round: ListScan, made: u64) {
         let row = self.campaign_row_mut(&(tenant.clone(), campaign.clone()));
         let place = |round: &ListScan| (round.begun_at, round.ended_at.is_some(), round.looked_at);
         let known = row.round.as_ref();
@@ -355,11 +297,7 @@ impl Engine {
         check_text("the reason", &why, limits::TASK_TEXT_BYTES)?;
         let task = read_task(rows, tenant, id);
         let task = task.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
-        let note = if why.is_empty() {
-            "taken off the list".to_owned()
-        } else {
-            why
-        };
+        let note = if why.is_empty() { "taken off the list".to_owned() } else { why };
         self.end_task(rows, task, note);
         Ok(())
     }
@@ -385,9 +323,7 @@ impl Engine {
         let before = read_task(rows, tenant, id);
         let before = before.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         if before.state == TaskState::Never
-            || self
-                .site(tenant)
-                .is_some_and(|site| is_do_not_call(rows, site, &before.campaign, before.number))
+            || self.site(tenant).is_some_and(|site| is_do_not_call(rows, site, &before.campaign, before.number))
         {
             let what = format!("{} does not want to be called again", before.number);
             return Err(Rejection::Conflict(what));
@@ -410,21 +346,11 @@ impl Engine {
         let held = HeldWork::Campaign(tenant.clone(), campaign.clone());
         self.state.meta.restore_hold.release(&held);
         let key = (tenant.clone(), campaign);
-        if self
-            .state
-            .campaigns
-            .get(&key)
-            .is_some_and(|row| row.is_paused)
-            == on
-        {
+        if self.state.campaigns.get(&key).is_some_and(|row| row.is_paused) == on {
             return Ok(());
         }
         self.campaign_row_mut(&key).is_paused = on;
-        let kind = if on {
-            "campaign.paused"
-        } else {
-            "campaign.resumed"
-        };
+        let kind = if on { "campaign.paused" } else { "campaign.resumed" };
         self.campaign_event(kind, tenant, &key.1, []);
         Ok(())
     }
@@ -436,12 +362,7 @@ impl Engine {
     }
 
     /// Writes a task with the rows by which it is found, and counts it where it belongs now.
-    pub(crate) fn write_task(
-        &mut self,
-        rows: &mut dyn Rows,
-        before: Option<&Task>,
-        mut task: Task,
-    ) {
+    pub(crate) fn write_task(&mut self, rows: &mut dyn Rows, before: Option<&Task>, mut task: Task) {
         // Retention counts from a task's end, even if its customer is merged or its list is deleted later.
         let is_given = |before: &Task| {
             !before.state.is_open()
@@ -453,9 +374,7 @@ impl Engine {
         if !before.is_some_and(is_given) {
             task.changed_at = self.state.meta.now;
         }
-        let spec = self
-            .site(&task.tenant)
-            .and_then(|site| site.campaign(&task.campaign));
+        let spec = self.site(&task.tenant).and_then(|site| site.campaign(&task.campaign));
         if let Some((spec, before)) = spec.zip(before) {
             spec.content.score_task(before, &mut task);
         }
@@ -488,16 +407,9 @@ impl Engine {
     }
 
     /// Reduces an expired lead to its suppression, if an import has renewed that within `kept_ms`. False otherwise.
-    pub(crate) fn retain_suppression(
-        &mut self,
-        rows: &mut dyn Rows,
-        task: &Task,
-        kept_ms: u64,
-    ) -> bool {
-        let renewed = task
-            .lead
-            .renewed_at
-            .filter(|at| *at > task.changed_at && self.retention_age(None, *at) <= kept_ms);
+    pub(crate) fn retain_suppression(&mut self, rows: &mut dyn Rows, task: &Task, kept_ms: u64) -> bool {
+        let renewed =
+            task.lead.renewed_at.filter(|at| *at > task.changed_at && self.retention_age(None, *at) <= kept_ms);
         if let Some(at) = renewed {
             self.store_task(rows, Some(task), &task.to_suppression(at));
         }
@@ -506,12 +418,7 @@ impl Engine {
 
     /// Removes the tasks of a customer who is deleted, in portions. The figures of campaigns stay. True if some may
     /// be left.
-    pub(crate) fn remove_tasks_of(
-        &mut self,
-        rows: &mut dyn Rows,
-        tenant: &TenantId,
-        customer: &CustomerId,
-    ) -> bool {
+    pub(crate) fn remove_tasks_of(&mut self, rows: &mut dyn Rows, tenant: &TenantId, customer: &CustomerId) -> bool {
         let most = limits::RECORDS_REMOVED;
         let prefix = keys::by_customer(tenant, customer);
         let tasks = tasks_by_index(rows, tenant, (&prefix, None), most);
@@ -519,12 +426,7 @@ impl Engine {
         for task in tasks {
             self.remove_task(rows, task);
         }
-        let listed = rows.scan(
-            Table::TaskIndex,
-            &keys::listings_by_customer(tenant, customer),
-            None,
-            most,
-        );
+        let listed = rows.scan(Table::TaskIndex, &keys::listings_by_customer(tenant, customer), None, most);
         let mut writer = self.writer(rows);
         for (key, _) in &listed {
             writer.delete(Table::TaskIndex, key);
@@ -539,8 +441,7 @@ impl Engine {
             task.state = TaskState::Done;
             self.write_task(rows, Some(&before), task.clone());
         }
-        self.writer(rows)
-            .delete(Table::Task, &keys::task(&task.tenant, task.id));
+        self.writer(rows).delete(Table::Task, &keys::task(&task.tenant, task.id));
     }
 
     /// Reports something about a task. `call` is the one in which it happened.
@@ -551,24 +452,15 @@ impl Engine {
         let fields = [
             ("agent", agent.map(ToString::to_string).into()),
             ("call", Value::from(call.map(|call| call.to_string()))),
-            (
-                "customer",
-                task.customer.as_ref().map(ToString::to_string).into(),
-            ),
+            ("customer", task.customer.as_ref().map(ToString::to_string).into()),
             ("case", task.case.map(|case| case.to_string()).into()),
             ("outcome", task.outcome().map(str::to_owned).into()),
         ];
         let mut fields = self.with_campaign(&task.tenant, &task.campaign, fields);
         if self.has_level(3) {
-            let attempt = task
-                .attempts
-                .iter()
-                .find(|attempt| Some(attempt.call) == call);
+            let attempt = task.attempts.iter().find(|attempt| Some(attempt.call) == call);
             let result = attempt.and_then(|attempt| attempt.result);
-            fields.push((
-                "result",
-                result.map(|result| result.as_str().to_owned()).into(),
-            ));
+            fields.push(("result", result.map(|result| result.as_str().to_owned()).into()));
         }
         self.event(kind, task.id, fields);
     }
@@ -605,10 +497,7 @@ impl Engine {
     }
 }
 
-pub(crate) fn campaign_of<'s>(
-    site: &'s Site,
-    name: &CampaignName,
-) -> Result<&'s CampaignSpec, Rejection> {
+pub(crate) fn campaign_of<'s>(site: &'s Site, name: &CampaignName) -> Result<&'s CampaignSpec, Rejection> {
     let spec = site.campaign(name);
     spec.ok_or_else(|| Rejection::NotFound(format!("campaign {name}")))
 }
@@ -617,9 +506,7 @@ pub(crate) fn campaign_of<'s>(
 fn check_wish(site: &Site, wish: &NewTask) -> Result<(), Rejection> {
     check_text("the reason", &wish.why, limits::TASK_TEXT_BYTES)?;
     match &wish.agent {
-        Some(agent) if !site.agents.contains_key(agent) => {
-            Err(Rejection::NotFound(format!("agent {agent}")))
-        }
+        Some(agent) if !site.agents.contains_key(agent) => Err(Rejection::NotFound(format!("agent {agent}"))),
         _ => Ok(()),
     }
 }
@@ -633,19 +520,12 @@ pub(super) fn number_of(
 ) -> Result<E164, Rejection> {
     let Some(id) = &wish.customer else {
         let what = "a task needs a customer or a number";
-        return wish
-            .number
-            .or(address)
-            .ok_or_else(|| Rejection::Conflict(what.to_owned()));
+        return wish.number.or(address).ok_or_else(|| Rejection::Conflict(what.to_owned()));
     };
     let customer = read_customer(rows, tenant, id);
     let customer = customer.ok_or_else(|| Rejection::NotFound(format!("customer {id}")))?;
-    let number = wish
-        .number
-        .or_else(|| customer.profile.numbers.first().copied());
-    number
-        .or(address)
-        .ok_or_else(|| Rejection::Conflict(format!("customer {id} has no number")))
+    let number = wish.number.or_else(|| customer.profile.numbers.first().copied());
+    number.or(address).ok_or_else(|| Rejection::Conflict(format!("customer {id} has no number")))
 }
 
 /// True if a new task would contact somebody whom its campaign has already reached.
@@ -653,9 +533,7 @@ fn is_already_reached(rows: &dyn Rows, tenant: &TenantId, planned: &PlannedTask)
     let PlannedTask { wish, number, .. } = planned;
     let tasks = tasks_of_person(rows, tenant, *number, wish.customer.as_ref());
     let has_contact = tasks.iter().any(|task| {
-        task.campaign == wish.campaign
-            && task.data.has_same_purpose(&wish.data)
-            && task.has_made_contact()
+        task.campaign == wish.campaign && task.data.has_same_purpose(&wish.data) && task.has_made_contact()
     });
     has_contact && open_task(rows, tenant, wish, *number).is_none()
 }

@@ -19,15 +19,9 @@ impl Engine {
         for (name, spec) in &site.records.campaigns {
             let is_relaxed = before.campaign(name).is_none_or(|old| {
                 old.calls_per_customer < spec.calls_per_customer
-                    || weekly_cap(before, old).unwrap_or(u32::MAX)
-                        < weekly_cap(site, spec).unwrap_or(u32::MAX)
+                    || weekly_cap(before, old).unwrap_or(u32::MAX) < weekly_cap(site, spec).unwrap_or(u32::MAX)
             });
-            if is_relaxed
-                && let Some(row) = self
-                    .state
-                    .campaigns
-                    .get_mut(&(site.tenant.clone(), name.clone()))
-            {
+            if is_relaxed && let Some(row) = self.state.campaigns.get_mut(&(site.tenant.clone(), name.clone())) {
                 row.cap_release = Some(TaskId(u64::MAX));
                 self.state.batch.tasks.sweeps_lists = true;
             }
@@ -36,21 +30,12 @@ impl Engine {
 
     /// Advances the release of the smallest campaign by one step; `None` if none is running.
     pub(crate) fn step_cap_release(&mut self, rows: &mut dyn Rows) -> Option<()> {
-        let running = self
-            .state
-            .campaigns
-            .values()
-            .filter(|row| row.cap_release.is_some());
+        let running = self.state.campaigns.values().filter(|row| row.cap_release.is_some());
         let row = running.min_by_key(|row| row.counts.total())?;
         let (key, now) = ((row.tenant.clone(), row.name.clone()), self.state.meta.now);
         let prefix = keys::by_campaign(&key.0, &key.1);
         let after = keys::newest_first(prefix.clone(), row.cap_release?);
-        let page = rows.scan(
-            Table::TaskIndex,
-            &prefix,
-            Some(&after),
-            limits::LEADS_PER_STEP,
-        );
+        let page = rows.scan(Table::TaskIndex, &prefix, Some(&after), limits::LEADS_PER_STEP);
         let mut last = None;
         for id in page.iter().filter_map(|(entry, _)| keys::id_of(entry)) {
             last = Some(id);
@@ -65,8 +50,7 @@ impl Engine {
                 self.write_task(rows, Some(&before), task);
             }
         }
-        self.campaign_row_mut(&key).cap_release =
-            last.filter(|_| page.len() == limits::LEADS_PER_STEP);
+        self.campaign_row_mut(&key).cap_release = last.filter(|_| page.len() == limits::LEADS_PER_STEP);
         Some(())
     }
 }

@@ -60,14 +60,8 @@ impl Engine {
         let has_asked = !is_paced && self.state.batch.role == Some(Role::Agent);
         let answers = has_asked || spec.is_some_and(|spec| spec.auto_answer);
         let answers = answers && !agent.seated_by_other && request != TaskRequest::RingingPreview;
-        let EligibleTask {
-            task, number, to, ..
-        } = self.find_task(rows, &taker, campaign, is_paced)?;
-        let wish = Dial {
-            called: Some(number),
-            auto_answer: answers,
-            ..Dial::new(taker.station.1.clone(), to)
-        };
+        let EligibleTask { task, number, to, .. } = self.find_task(rows, &taker, campaign, is_paced)?;
+        let wish = Dial { called: Some(number), auto_answer: answers, ..Dial::new(taker.station.1.clone(), to) };
         let (call, _) = self.begin_dial(rows, key.0.clone(), wish, self.campaign_anchor())?;
         self.end_wrap_up(key)?;
         let id = task.id;
@@ -88,9 +82,7 @@ impl Engine {
         let agent = self.agent_at(station);
         let key = agent.ok_or_else(|| Rejection::NotFound("agent".to_owned()))?;
         let taker = self.task_taker(&key, Some(id))?;
-        let EligibleTask {
-            task, number, to, ..
-        } = self.find_task(rows, &taker, None, false)?;
+        let EligibleTask { task, number, to, .. } = self.find_task(rows, &taker, None, false)?;
         self.end_wrap_up(&key)?;
         if let Some(call) = self.state.calls.get_mut(&id) {
             call.to.clone_from(&to);
@@ -139,15 +131,11 @@ impl Engine {
         own.retain(|(name, spec)| {
             let is_meant = campaign.is_none_or(|campaign| campaign == *name);
             let is_automatic = spec.pace == DiallingMode::Progressive
-                || spec.pace == DiallingMode::Predictive
-                    && (campaign.is_some() || self.has_level(3));
+                || spec.pace == DiallingMode::Predictive && (campaign.is_some() || self.has_level(3));
             is_meant && (!is_paced || is_automatic)
         });
         if own.is_empty() {
-            let of = campaign.map_or_else(
-                || "any campaign".to_owned(),
-                |one| format!("campaign {one}"),
-            );
+            let of = campaign.map_or_else(|| "any campaign".to_owned(), |one| format!("campaign {one}"));
             let what = format!("agent {agent} does not call for {of}");
             return Err(Rejection::Conflict(what));
         }
@@ -155,18 +143,11 @@ impl Engine {
         own.retain(|(name, spec)| self.is_campaign_active(site, name, spec));
         // Sealed levels take the campaigns in the order of the site, with one budget of tasks for all.
         let takes_turns = self.has_level(3);
-        let lists = own
-            .iter()
-            .filter(|_| !takes_turns)
-            .map(|(name, _)| keys::waiting(tenant, name));
+        let lists = own.iter().filter(|_| !takes_turns).map(|(name, _)| keys::waiting(tenant, name));
         let lists = std::iter::once(keys::promised(tenant, agent)).chain(lists);
         let mut left = limits::TASKS_LOOKED_AT;
         let mut refused = None;
-        let how = if is_paced {
-            Outreach::Agent(&taker.station)
-        } else {
-            Outreach::Requested(&taker.station)
-        };
+        let how = if is_paced { Outreach::Agent(&taker.station) } else { Outreach::Requested(&taker.station) };
         for (place, list) in lists.enumerate() {
             let is_promised = place == 0;
             for (key, _) in rows.scan(Table::TaskIndex, &list, None, left) {
@@ -222,10 +203,7 @@ impl Engine {
     ) {
         let now = self.state.meta.now;
         let mut task = before.clone();
-        task.state = TaskState::Dialling {
-            call: id,
-            agent: agent.clone(),
-        };
+        task.state = TaskState::Dialling { call: id, agent: agent.clone() };
         task.tries += 1;
         (task.agreed, task.is_last) = (None, false);
         task.note.clear();
@@ -255,14 +233,8 @@ impl Engine {
         let customer = customer.and_then(|id| read_customer(rows, &task.tenant, id));
         let spec = site.campaign(&task.campaign);
         let client = spec.and_then(|spec| site.client_of_campaign(spec));
-        let queue = site
-            .queue_of_campaign(&task.campaign)
-            .filter(|_| self.has_level(3));
-        let known = self
-            .state
-            .calls
-            .get(&id)
-            .and_then(|call| call.customer.clone());
+        let queue = site.queue_of_campaign(&task.campaign).filter(|_| self.has_level(3));
+        let known = self.state.calls.get(&id).and_then(|call| call.customer.clone());
         if customer.is_some() && known != task.customer {
             let name = task.customer.as_ref().map(ToString::to_string);
             self.event("call.customer", id, [("customer", Value::from(name))]);
@@ -285,17 +257,8 @@ impl Engine {
                 queue: queue.cloned(),
             });
         }
-        let to = self
-            .state
-            .calls
-            .get(&id)
-            .map(|call| call.to.clone())
-            .unwrap_or_default();
-        let target = DialTarget {
-            to: &to,
-            trunk: spec.and_then(|spec| spec.trunk.as_ref()),
-            refunds: task.refunds,
-        };
+        let to = self.state.calls.get(&id).map(|call| call.to.clone()).unwrap_or_default();
+        let target = DialTarget { to: &to, trunk: spec.and_then(|spec| spec.trunk.as_ref()), refunds: task.refunds };
         self.begin_auto_dial(id, task.id.0, target);
         self.campaign_row_mut(&key).hold = None;
         if spec.is_some_and(|spec| spec.pace == DiallingMode::Predictive) {
@@ -308,16 +271,8 @@ impl Engine {
     ///
     /// Runs with each trunk leg, so neither a wait for `cps_out` nor a trunk failover shortens the callee's ringing.
     pub(crate) fn start_campaign_ring_timeout(&mut self, id: CallId) -> Option<()> {
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| self.has_level(3) && call.is_dialling_task())?;
-        let ring_ms = self
-            .site(&call.tenant)?
-            .campaign(&call.task.as_ref()?.campaign)?
-            .dialer
-            .ring_ms;
+        let call = self.state.calls.get(&id).filter(|call| self.has_level(3) && call.is_dialling_task())?;
+        let ring_ms = self.site(&call.tenant)?.campaign(&call.task.as_ref()?.campaign)?.dialer.ring_ms;
         let until = self.state.meta.now.plus(ring_ms);
         self.state.calls.get_mut(&id)?.ringing_mut()?.until = until;
         self.state.set_deadline(until, Deadline::Call(id));

@@ -108,12 +108,7 @@ impl Engine {
                     self.write_task(rows, Some(&before), task.clone());
                 }
                 let needs_agent = spec.pace == DiallingMode::Predictive && history.was_abandoned;
-                return Ok(Some(EligibleTask {
-                    task,
-                    number,
-                    to,
-                    needs_agent,
-                }));
+                return Ok(Some(EligibleTask { task, number, to, needs_agent }));
             }
             Verdict::Later(at, why) => {
                 task.due = at;
@@ -131,15 +126,11 @@ impl Engine {
                 self.campaign_row_mut(&key).hold = Some(hold.clone());
                 let is_route_down = matches!(
                     (&hold.provider, &hold.cause),
-                    (
-                        CallProvider::Trunk(_),
-                        HoldCause::Open(_) | HoldCause::Disabled
-                    )
+                    (CallProvider::Trunk(_), HoldCause::Open(_) | HoldCause::Disabled)
                 );
                 if !(is_route_down && spec.trunk.is_none() && self.has_healthy_route(site)) {
                     let breaker = self.state.breakers.get(&(key.0, hold.provider.clone()));
-                    if task.agent.is_none() && breaker.is_some_and(|row| row.run_status().is_some())
-                    {
+                    if task.agent.is_none() && breaker.is_some_and(|row| row.run_status().is_some()) {
                         // The run may be a block of dead numbers, so the next probe skips ahead.
                         task.due = self.state.meta.now;
                         self.write_task(rows, Some(&before), task);
@@ -182,16 +173,11 @@ impl Engine {
         how: Outreach<'_>,
     ) -> (E164, Verdict) {
         let judge = |number| (number, self.verdict(campaign, (task, history), number, how));
-        let rotation = task
-            .dial_order(campaign.1)
-            .into_iter()
-            .filter(|_| !matches!(how, Outreach::Text));
-        let best = rotation
-            .map(judge)
-            .min_by_key(|(_, verdict)| match verdict {
-                Verdict::Later(at, _) => Some(*at),
-                Verdict::Call(_) | Verdict::Over(..) | Verdict::Stop(_) | Verdict::Held(_) => None,
-            });
+        let rotation = task.dial_order(campaign.1).into_iter().filter(|_| !matches!(how, Outreach::Text));
+        let best = rotation.map(judge).min_by_key(|(_, verdict)| match verdict {
+            Verdict::Later(at, _) => Some(*at),
+            Verdict::Call(_) | Verdict::Over(..) | Verdict::Stop(_) | Verdict::Held(_) => None,
+        });
         best.unwrap_or_else(|| judge(task.number))
     }
 
@@ -212,11 +198,7 @@ impl Engine {
         let (Verdict::Call(to), false) = (&verdict, matches!(how, Outreach::Text)) else {
             return verdict;
         };
-        let target = DialTarget {
-            to,
-            trunk: spec.trunk.as_ref(),
-            refunds: task.refunds,
-        };
+        let target = DialTarget { to, trunk: spec.trunk.as_ref(), refunds: task.refunds };
         self.bot_hold(site, &spec.content)
             .or_else(|| self.dial_hold(site, target))
             .filter(|hold| hold.cause != HoldCause::Paced || !matches!(how, Outreach::Requested(_)))
@@ -224,12 +206,7 @@ impl Engine {
     }
 
     /// How the agent's phone would dial the number of a task, unless a limit refuses that.
-    fn way_to_customer(
-        &self,
-        (site, spec): (&Site, &CampaignSpec),
-        number: E164,
-        how: Outreach<'_>,
-    ) -> Verdict {
+    fn way_to_customer(&self, (site, spec): (&Site, &CampaignSpec), number: E164, how: Outreach<'_>) -> Verdict {
         let station = match how {
             Outreach::Agent(station) | Outreach::Requested(station) => Some(station),
             Outreach::Call => None,
@@ -239,19 +216,12 @@ impl Engine {
             return Verdict::Stop(refusal);
         }
         let (tenant, extension) = (&site.tenant, station.map(|station| &station.1));
-        let party = Caller {
-            number: number.to_string(),
-            e164: Some(number),
-            ..Caller::default()
-        };
+        let party = Caller { number: number.to_string(), e164: Some(number), ..Caller::default() };
         let from = extension.cloned().map(Caller::from_extension);
         let way = self.callback_dial_string(tenant, &party).and_then(|to| {
-            let leads_out = from.as_ref().is_none_or(|from| {
-                matches!(
-                    self.route_dialled(tenant, from, &to),
-                    Destination::Trunk { .. }
-                )
-            });
+            let leads_out = from
+                .as_ref()
+                .is_none_or(|from| matches!(self.route_dialled(tenant, from, &to), Destination::Trunk { .. }));
             let (rule, beyond) = outbound_route(site, &to).filter(|_| leads_out)?;
             let is_named = |trunk: &TrunkName| rule.trunks.iter().any(|one| one.what == *trunk);
             let is_way = spec.trunk.as_ref().is_none_or(is_named);
@@ -259,21 +229,13 @@ impl Engine {
         });
         let later = self.state.meta.now.plus(limits::TASK_REST_MS);
         let Some((to, beyond)) = way else {
-            return Verdict::Later(
-                later,
-                "no route of the site leads to the number, or it is closed",
-            );
+            return Verdict::Later(later, "no route of the site leads to the number, or it is closed");
         };
         let client = site.client_of_campaign(spec);
         match self.predict_limit_for(tenant, (extension, client), &beyond) {
             Some((_, Limit::Numbers)) => Verdict::Later(later, "the number is closed in the site"),
-            Some((_, Limit::Price)) => {
-                Verdict::Later(later, "no [[rate]] of the site says what the call costs")
-            }
-            Some((payer, limit)) => Verdict::Stop(Rejection::Conflict(format!(
-                "{payer} {}",
-                limit.description()
-            ))),
+            Some((_, Limit::Price)) => Verdict::Later(later, "no [[rate]] of the site says what the call costs"),
+            Some((payer, limit)) => Verdict::Stop(Rejection::Conflict(format!("{payer} {}", limit.description()))),
             None => match station {
                 Some(station) if !self.is_below_outbound_limit(station) => {
                     let extension = &station.1;
@@ -289,9 +251,7 @@ impl Engine {
     fn message_verdict(&self, campaign: (&Site, &CampaignSpec), number: E164) -> Verdict {
         match self.message_limit(campaign, number) {
             None => Verdict::Call(number.to_string()),
-            Some(Limit::Numbers) => {
-                Verdict::Over(TaskState::Done, "not sent: the destination is barred")
-            }
+            Some(Limit::Numbers) => Verdict::Over(TaskState::Done, "not sent: the destination is barred"),
             Some(limit) => Verdict::Stop(Rejection::Conflict(format!(
                 "the client's `{}` allows no further message",
                 limit.as_str()
@@ -302,9 +262,8 @@ impl Engine {
     /// Holds a call back unless a trunk would take it now, so that congestion does not use up the call list.
     fn trunk_verdict(&self, (site, spec): (&Site, &CampaignSpec), to: String) -> Verdict {
         let mut is_temporary = false;
-        let (trunks, number) = outbound_route(site, &to)
-            .map(|(rule, number)| (rule.trunks.clone(), number))
-            .unwrap_or_default();
+        let (trunks, number) =
+            outbound_route(site, &to).map(|(rule, number)| (rule.trunks.clone(), number)).unwrap_or_default();
         for choice in trunks {
             if spec.trunk.as_ref().is_some_and(|only| *only != choice.what) {
                 continue;
@@ -323,9 +282,6 @@ impl Engine {
             let what = "the campaign's trunks are full, disabled or at a spending limit";
             return Verdict::Stop(Rejection::Conflict(what.to_owned()));
         }
-        Verdict::Later(
-            self.state.meta.now.plus(limits::TASK_REST_MS),
-            "the trunk's limits bar the number",
-        )
+        Verdict::Later(self.state.meta.now.plus(limits::TASK_REST_MS), "the trunk's limits bar the number")
     }
 }

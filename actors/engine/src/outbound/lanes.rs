@@ -29,14 +29,12 @@ pub(crate) struct DialCursor {
 impl Engine {
     /// True if a lead's list is paused, expired or deleted.
     pub(crate) fn is_list_inactive(&self, task: &Task) -> bool {
-        self.list_of(task)
-            .is_some_and(|list| !list.is_active(self.state.meta.now))
+        self.list_of(task).is_some_and(|list| !list.is_active(self.state.meta.now))
     }
 
     /// True if a priority lead of the campaign is due.
     pub fn has_priority_lead(&self, tenant: &TenantId, campaign: &CampaignName) -> bool {
-        self.active_lanes(tenant, campaign)
-            .any(|(_, lane)| lane.is_priority && lane.ready_at() <= self.state.meta.now)
+        self.active_lanes(tenant, campaign).any(|(_, lane)| lane.is_priority && lane.ready_at() <= self.state.meta.now)
     }
 
     /// The next due task of a campaign, whose eligibility is yet to be checked.
@@ -48,14 +46,7 @@ impl Engine {
         cursor: &mut DialCursor,
     ) -> Option<TaskId> {
         let (tenant, now) = (&site.tenant, self.state.meta.now);
-        let unlisted = rows
-            .scan(
-                Table::TaskIndex,
-                &keys::waiting(tenant, campaign),
-                cursor.after.as_deref(),
-                1,
-            )
-            .pop();
+        let unlisted = rows.scan(Table::TaskIndex, &keys::waiting(tenant, campaign), cursor.after.as_deref(), 1).pop();
         let unlisted = unlisted.and_then(|(key, _)| {
             let due = keys::time_of(&key).filter(|due| *due <= now)?;
             let rank: Rank = (Reverse((false, 0)), due, keys::id_of(&key)?);
@@ -64,26 +55,14 @@ impl Engine {
         let mut heads: Vec<(Rank, ListId)> = self
             .active_lanes(tenant, campaign)
             .filter(|(_, lane)| lane.ready_at() <= now && !cursor.tried.contains(&lane.head))
-            .map(|(list, lane)| {
-                (
-                    (
-                        Reverse((lane.is_priority, list.priority)),
-                        lane.due,
-                        lane.head,
-                    ),
-                    list.id,
-                )
-            })
+            .map(|(list, lane)| ((Reverse((lane.is_priority, list.priority)), lane.due, lane.head), list.id))
             .filter(|(rank, _)| unlisted.as_ref().is_none_or(|(other, _)| rank < other))
             .collect();
         heads.sort_unstable();
         for ((.., head), list) in heads {
             let key = (tenant.clone(), campaign.clone(), list);
             let Some(task) = read_task(rows, tenant, head) else {
-                self.state
-                    .lead_lists
-                    .get_mut(&key)?
-                    .advance_past(rows, head);
+                self.state.lead_lists.get_mut(&key)?.advance_past(rows, head);
                 continue;
             };
             // A lane from before a site change may mix calling hours, so its leads are deferred one by one.
@@ -96,8 +75,7 @@ impl Engine {
                 return Some(head);
             };
             let mut lanes = self.state.lead_lists.get_mut(&key)?.lanes.iter_mut();
-            lanes.find(|lane| lane.head == head)?.closed_until =
-                opens.min(now.plus(limits::CAMPAIGN_RECHECK_MS));
+            lanes.find(|lane| lane.head == head)?.closed_until = opens.min(now.plus(limits::CAMPAIGN_RECHECK_MS));
         }
         let ((.., id), key) = unlisted?;
         cursor.after = Some(key);
@@ -108,30 +86,16 @@ impl Engine {
     pub(super) fn preferred_list(&self, task: &Task) -> Option<ListId> {
         let shared = task.lead.memberships.iter().map(|one| one.list);
         shared.chain([task.lead.list?]).max_by_key(|id| {
-            let list =
-                self.state
-                    .lead_lists
-                    .get(&(task.tenant.clone(), task.campaign.clone(), *id))?;
-            let priority = if task.lead.is_priority {
-                0
-            } else {
-                list.priority
-            };
-            Some((
-                !list.is_deleted(),
-                !list.has_ended(self.state.meta.now),
-                !list.is_paused,
-                priority,
-            ))
+            let list = self.state.lead_lists.get(&(task.tenant.clone(), task.campaign.clone(), *id))?;
+            let priority = if task.lead.is_priority { 0 } else { list.priority };
+            Some((!list.is_deleted(), !list.has_ended(self.state.meta.now), !list.is_paused, priority))
         })
     }
 
     /// Settles the list and lane of a lead that is about to be written.
     pub(crate) fn assign_lane(&self, before: Option<&Task>, task: &mut Task) {
         let has_had_attempt = |before: &Task| {
-            before.is_in_progress()
-                && !task.is_in_progress()
-                && task.attempts.len() >= before.attempts.len()
+            before.is_in_progress() && !task.is_in_progress() && task.attempts.len() >= before.attempts.len()
         };
         if !task.state.is_open() || before.is_some_and(has_had_attempt) {
             task.lead.is_priority = false;
@@ -152,12 +116,7 @@ impl Engine {
     }
 
     /// Updates the counters and lanes of a lead's list, after its index rows were written.
-    pub(crate) fn recount_lead(
-        &mut self,
-        rows: &dyn Rows,
-        before: Option<&Task>,
-        after: Option<&Task>,
-    ) {
+    pub(crate) fn recount_lead(&mut self, rows: &dyn Rows, before: Option<&Task>, after: Option<&Task>) {
         let removed = before.map(|task| (task, false));
         for (task, is_added) in removed.into_iter().chain(after.map(|task| (task, true))) {
             for one in &task.lead.memberships {
@@ -174,16 +133,12 @@ impl Engine {
             }
         }
         if let Some(task) = before
-            && let Some(list) = task
-                .list_key()
-                .and_then(|key| self.state.lead_lists.get_mut(&key))
+            && let Some(list) = task.list_key().and_then(|key| self.state.lead_lists.get_mut(&key))
         {
             list.remove_lead(rows, task);
         }
         if let Some(task) = after
-            && let Some(list) = task
-                .list_key()
-                .and_then(|key| self.state.lead_lists.get_mut(&key))
+            && let Some(list) = task.list_key().and_then(|key| self.state.lead_lists.get_mut(&key))
         {
             list.add_lead(task);
             list.changed_at = self.state.meta.now;
@@ -193,10 +148,7 @@ impl Engine {
 
 /// A hash of what selects a lead's calling hours, and of the settings by which it was selected.
 fn zone_of(site: &Site, spec: &CampaignSpec, number: E164, zones: &[String]) -> u32 {
-    let mut parts = vec![
-        spec.international_hours(number)
-            .map_or("", |hours| hours.as_str()),
-    ];
+    let mut parts = vec![spec.international_hours(number).map_or("", |hours| hours.as_str())];
     for (prefix, hours) in &spec.abroad {
         parts.extend([prefix.as_str(), hours.as_str()]);
     }

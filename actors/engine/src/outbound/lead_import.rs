@@ -13,9 +13,7 @@ use strowger_model::outbound::lead::{Lead, LeadClosure, is_heading};
 use strowger_model::outbound::lead_id::IdMatch;
 use strowger_model::outbound::list::DEFAULT_LIST;
 use strowger_model::outbound::recipient::{EMAIL, address_key};
-use strowger_model::outbound::task::{
-    NewTask, Task, TaskState, is_do_not_call, keys, read_task, tasks_by_index,
-};
+use strowger_model::outbound::task::{NewTask, Task, TaskState, is_do_not_call, keys, read_task, tasks_by_index};
 use strowger_model::ports::Rows;
 use strowger_model::site::Site;
 
@@ -26,8 +24,7 @@ const MARKED: &str = "marked do-not-call in a lead file";
 const AMBIGUOUS: &str = "a finished lead has this ID with another number, and may be the same person; if it is not, \
     give the row another ID or none";
 const UNKNOWN_ID: &str = "no valid phone number, and no lead has this ID and name; add the number";
-const SHARED_ID: &str =
-    "no valid phone number, and several leads have this ID; add the number or the full name";
+const SHARED_ID: &str = "no valid phone number, and several leads have this ID; add the number or the full name";
 
 enum RowResult {
     Added(TaskId),
@@ -98,11 +95,7 @@ impl Engine {
     ) -> Result<RowResult, Rejection> {
         let (tenant, action, mut wish) = (&site.tenant, new.action, new.task);
         wish.customer = wish.customer.map(|id| canonical_id(rows, tenant, id));
-        let address = wish
-            .data
-            .values
-            .get(EMAIL)
-            .and_then(|text| address_key(text));
+        let address = wish.data.values.get(EMAIL).and_then(|text| address_key(text));
         if action != LeadAction::Dial
             && number_of(rows, tenant, &wish, address).is_err()
             && let Err(why) = self.complete_by_id(rows, tenant, &new.lead, &mut wish)
@@ -110,13 +103,9 @@ impl Engine {
             return Ok(RowResult::Rejected(why));
         }
         let further = new.lead.alternates.iter().chain(&new.lead.other_numbers);
-        let mut recipients = wish
-            .number
-            .into_iter()
-            .chain(address)
-            .chain(further.copied());
-        let is_open = action == LeadAction::Dial
-            && !recipients.any(|key| is_do_not_call(rows, site, &batch.campaign, key));
+        let mut recipients = wish.number.into_iter().chain(address).chain(further.copied());
+        let is_open =
+            action == LeadAction::Dial && !recipients.any(|key| is_do_not_call(rows, site, &batch.campaign, key));
         let planned = if is_open {
             self.plan_task(rows, tenant, wish)?
         } else {
@@ -130,10 +119,8 @@ impl Engine {
         let mut task = self.build_task(tenant, planned);
         task.lead = new.lead;
         let marked = task.known_numbers();
-        let (mut same, mut others): (Vec<Task>, Vec<Task>) = task
-            .related_tasks(rows)
-            .into_iter()
-            .partition(|other| task.is_same_lead(other));
+        let (mut same, mut others): (Vec<Task>, Vec<Task>) =
+            task.related_tasks(rows).into_iter().partition(|other| task.is_same_lead(other));
         drop_shared_numbers(&mut task, &others);
         let is_identified = same.iter().any(|other| task.has_same_id(other));
         others.retain(|other| {
@@ -144,10 +131,8 @@ impl Engine {
         for other in same.iter_mut().chain(&mut others) {
             self.renew_suppression(rows, other);
         }
-        notes.is_ambiguous =
-            action != LeadAction::Dial && others.iter().any(|other| other.state.is_open());
-        let forbids =
-            |other: &Task| other.state == TaskState::Never || stays_closed(other, batch.recycle);
+        notes.is_ambiguous = action != LeadAction::Dial && others.iter().any(|other| other.state.is_open());
+        let forbids = |other: &Task| other.state == TaskState::Never || stays_closed(other, batch.recycle);
         if is_open && same.is_empty() && others.iter().any(forbids) {
             return Ok(RowResult::Rejected(AMBIGUOUS));
         }
@@ -163,16 +148,8 @@ impl Engine {
             LeadAction::DoNotCall | LeadAction::Suppress => {
                 let own = same.iter().filter(|other| task.has_same_id(other));
                 let list = (tenant, batch.dnc_list.as_ref());
-                let shared = own
-                    .clone()
-                    .flat_map(|other| &other.lead.memberships)
-                    .flat_map(|one| &one.numbers);
-                for number in own
-                    .flat_map(Task::numbers)
-                    .chain(shared.copied())
-                    .chain(marked)
-                    .chain(address)
-                {
+                let shared = own.clone().flat_map(|other| &other.lead.memberships).flat_map(|one| &one.numbers);
+                for number in own.flat_map(Task::numbers).chain(shared.copied()).chain(marked).chain(address) {
                     self.add_to_dnc(rows, list, number, (MARKED.to_owned(), None));
                 }
             }
@@ -181,8 +158,7 @@ impl Engine {
             self.block_lead(rows, other.id, &task, action != LeadAction::Dial);
         }
         // A named list keeps the rows that the DNC list blocks, so that its export accounts for them.
-        let is_kept = action == LeadAction::DoNotCall
-            || action == LeadAction::Dial && batch.list != DEFAULT_LIST;
+        let is_kept = action == LeadAction::DoNotCall || action == LeadAction::Dial && batch.list != DEFAULT_LIST;
         if same.is_empty() && is_kept {
             task.state = TaskState::Never;
             self.insert_task(rows, task);
@@ -211,10 +187,7 @@ impl Engine {
 
     /// Notes that a file still names a finished lead. The retention of its calls is unaffected.
     fn renew_suppression(&mut self, rows: &mut dyn Rows, task: &mut Task) {
-        let since = task
-            .lead
-            .renewed_at
-            .map_or(task.changed_at, |at| at.max(task.changed_at));
+        let since = task.lead.renewed_at.map_or(task.changed_at, |at| at.max(task.changed_at));
         if task.is_finished() && self.retention_age(None, since) > limits::LEAD_RENEWAL_MS {
             let before = task.clone();
             task.lead.renewed_at = Some(self.state.meta.now);
@@ -234,11 +207,7 @@ impl Engine {
     ) -> RowResult {
         for other in &mut same {
             // The sweep of an ended list may not have reached it yet.
-            if other.is_waiting()
-                && self
-                    .list_of(other)
-                    .is_some_and(|list| list.has_ended(self.state.meta.now))
-            {
+            if other.is_waiting() && self.list_of(other).is_some_and(|list| list.has_ended(self.state.meta.now)) {
                 self.settle_lead(rows, other);
                 if let Some(stored) = read_task(rows, &site.tenant, other.id) {
                     *other = stored;
@@ -247,16 +216,13 @@ impl Engine {
         }
         let is_blocked = |other: &Task| {
             let mut numbers = other.known_numbers().into_iter();
-            other.state == TaskState::Never
-                && numbers.any(|number| is_do_not_call(rows, site, &task.campaign, number))
+            other.state == TaskState::Never && numbers.any(|number| is_do_not_call(rows, site, &task.campaign, number))
         };
         if same.iter().any(is_blocked) {
             return RowResult::DoNotCall;
         }
         // An appointment gets one reminder, however often it is imported.
-        let is_open = |other: &&Task| {
-            other.state.is_open() || other.data.appointment.is_some() && !other.is_last
-        };
+        let is_open = |other: &&Task| other.state.is_open() || other.data.appointment.is_some() && !other.is_last;
         let open = same.iter().filter(is_open);
         if let Some(open) = open.min_by_key(|other| !task.has_same_id(other)) {
             notes.is_updated = self.update_lead(rows, open, &task, &same);
@@ -271,13 +237,7 @@ impl Engine {
 
     /// Adds a stored lead to the row's list, or updates its row there. Only the same ID can correct its numbers.
     /// True if an existing row has changed.
-    fn update_lead(
-        &mut self,
-        rows: &mut dyn Rows,
-        before: &Task,
-        row: &Task,
-        same: &[Task],
-    ) -> bool {
+    fn update_lead(&mut self, rows: &mut dyn Rows, before: &Task, row: &Task, same: &[Task]) -> bool {
         if !self.is_current_custody(&before.tenant, &before.campaign, before.id.0) {
             return false;
         }
@@ -301,9 +261,7 @@ impl Engine {
             merge_details(&mut lead, &row.lead);
             if lead.text_bytes() <= limits::LEAD_BYTES
                 && let Some(list) = list.and_then(|key| self.state.lead_lists.get_mut(&key))
-                && list
-                    .add_columns(lead.columns.iter().map(|(heading, _)| heading))
-                    .is_ok()
+                && list.add_columns(lead.columns.iter().map(|(heading, _)| heading)).is_ok()
             {
                 task.lead = lead;
                 task.data.values.extend(row.data.values.clone());
@@ -327,16 +285,9 @@ impl Engine {
         }
         let is_status = |heading: &&String| {
             is_heading(heading, "status")
-                || row
-                    .columns
-                    .iter()
-                    .any(|(own, value)| *value == row.status && is_heading(heading, own))
+                || row.columns.iter().any(|(own, value)| *value == row.status && is_heading(heading, own))
         };
-        let shared = task
-            .lead
-            .memberships
-            .iter_mut()
-            .map(|one| (one.list, &mut one.columns));
+        let shared = task.lead.memberships.iter_mut().map(|one| (one.list, &mut one.columns));
         for (id, columns) in shared.chain(task.lead.list.zip(Some(&mut task.lead.columns))) {
             let key = (task.tenant.clone(), task.campaign.clone(), id);
             let Some(list) = self.state.lead_lists.get(&key) else {
@@ -360,8 +311,7 @@ impl Engine {
         let same: Vec<&Task> = same.iter().filter(|task| task.case.is_none()).collect();
         for before in &same {
             let is_known = before.lead.closed == Some(LeadClosure::FileStatus);
-            let is_recycled =
-                before.lead.is_status_recycled && before.lead.status == row.lead.status;
+            let is_recycled = before.lead.is_status_recycled && before.lead.status == row.lead.status;
             if is_recycled || before.state == TaskState::Never {
                 continue;
             }
@@ -407,9 +357,7 @@ impl Engine {
 
 /// An alternate number that several leads share is dialled for the first only.
 fn drop_shared_numbers(task: &mut Task, others: &[Task]) {
-    let others = others
-        .iter()
-        .filter(|other| other.data.has_same_purpose(&task.data));
+    let others = others.iter().filter(|other| other.data.has_same_purpose(&task.data));
     let taken: Vec<E164> = others.flat_map(Task::known_numbers).collect();
     for numbers in [&mut task.lead.alternates, &mut task.lead.other_numbers] {
         numbers.retain(|number| !taken.contains(number));
@@ -419,9 +367,7 @@ fn drop_shared_numbers(task: &mut Task, others: &[Task]) {
 /// Takes a row's numbers, except those of somebody else's lead. A lead that is left without any is closed.
 fn correct_numbers(task: &mut Task, row: &Task, same: &[Task]) {
     let known = task.known_numbers();
-    let others = same
-        .iter()
-        .filter(|other| other.id != task.id && !row.has_same_id(other));
+    let others = same.iter().filter(|other| other.id != task.id && !row.has_same_id(other));
     let taken: Vec<E164> = others.flat_map(Task::known_numbers).collect();
     let mut numbers = row.numbers();
     numbers.retain(|number| known.contains(number) || !taken.contains(number));
@@ -441,36 +387,21 @@ fn correct_numbers(task: &mut Task, row: &Task, same: &[Task]) {
 
 /// `recycle` does not override a status, which may be from another row of the same file.
 fn stays_closed(task: &Task, recycle: bool) -> bool {
-    task.is_finished()
-        && (!recycle
-            || task.lead.closed == Some(LeadClosure::FileStatus) && task.lead.list.is_some())
+    task.is_finished() && (!recycle || task.lead.closed == Some(LeadClosure::FileStatus) && task.lead.list.is_some())
 }
 
 /// The lead that a row without a number refers to, among those with its ID.
 fn identify<'t>(row: &Lead, found: &'t [Task]) -> Result<&'t Task, &'static str> {
-    let best = found
-        .iter()
-        .map(|one| row.id_match(&one.lead))
-        .max()
-        .filter(|best| *best != IdMatch::Different);
-    let mut candidates = found
-        .iter()
-        .filter(|one| Some(row.id_match(&one.lead)) == best);
+    let best = found.iter().map(|one| row.id_match(&one.lead)).max().filter(|best| *best != IdMatch::Different);
+    let mut candidates = found.iter().filter(|one| Some(row.id_match(&one.lead)) == best);
     let first = candidates.next().ok_or(UNKNOWN_ID)?;
-    candidates
-        .all(|one| first.has_same_id(one))
-        .then_some(first)
-        .ok_or(SHARED_ID)
+    candidates.all(|one| first.has_same_id(one)).then_some(first).ok_or(SHARED_ID)
 }
 
 /// Puts an open lead on the row's list too, without the numbers of other leads. At the limit, it leaves its oldest list.
 fn add_membership(task: &mut Task, row: &Task, same: &[Task]) {
-    let is_member = task.lead.list == row.lead.list
-        || task
-            .lead
-            .memberships
-            .iter()
-            .any(|one| Some(one.list) == row.lead.list);
+    let is_member =
+        task.lead.list == row.lead.list || task.lead.memberships.iter().any(|one| Some(one.list) == row.lead.list);
     if is_member || !task.state.is_open() {
         return;
     }
@@ -479,9 +410,7 @@ fn add_membership(task: &mut Task, row: &Task, same: &[Task]) {
     };
     let known = task.known_numbers();
     let taken: Vec<E164> = same.iter().flat_map(Task::known_numbers).collect();
-    added
-        .numbers
-        .retain(|number| known.contains(number) || !taken.contains(number));
+    added.numbers.retain(|number| known.contains(number) || !taken.contains(number));
     let lead = &mut task.lead;
     lead.memberships.sort_by_key(|one| one.list);
     if lead.memberships.len() >= limits::LEAD_MEMBERSHIPS {

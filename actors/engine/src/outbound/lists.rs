@@ -8,9 +8,7 @@ use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::outbound::dial_result::DialResult;
 use strowger_model::outbound::lead::LeadClosure;
-use strowger_model::outbound::list::{
-    LeadList, ListError, ListKey, ListSweep, RecycleFilter, SweepAction,
-};
+use strowger_model::outbound::list::{LeadList, ListError, ListKey, ListSweep, RecycleFilter, SweepAction};
 use strowger_model::outbound::recipient::EMAIL;
 use strowger_model::outbound::task::{Task, TaskState, is_do_not_call, keys, read_task};
 use strowger_model::ports::{Rows, Table};
@@ -21,25 +19,15 @@ use crate::Engine;
 
 impl Engine {
     /// Finds or creates the list of a batch, and applies the batch's settings and headings.
-    pub(crate) fn open_list(
-        &mut self,
-        tenant: &TenantId,
-        batch: &LeadBatch,
-    ) -> Result<ListId, ListError> {
+    pub(crate) fn open_list(&mut self, tenant: &TenantId, batch: &LeadBatch) -> Result<ListId, ListError> {
         let now = self.state.meta.now;
-        let known = self
-            .list_named(tenant, &batch.campaign, &batch.list)
-            .cloned();
+        let known = self.list_named(tenant, &batch.campaign, &batch.list).cloned();
         let is_new = known.is_none();
         if is_new && self.lists_of(tenant, &batch.campaign).count() >= limits::LISTS_PER_CAMPAIGN {
             return Err(ListError::TooManyLists);
         }
         let mut list = known.unwrap_or_else(|| {
-            let key = (
-                tenant.clone(),
-                batch.campaign.clone(),
-                ListId(self.mint_id()),
-            );
+            let key = (tenant.clone(), batch.campaign.clone(), ListId(self.mint_id()));
             LeadList::new(key, batch.list.clone(), now)
         });
         let is_changed = configure(&mut list, batch.settings, now);
@@ -59,25 +47,13 @@ impl Engine {
         Ok(id)
     }
 
-    pub(crate) fn change_list(
-        &mut self,
-        key: &ListKey,
-        change: ListChange,
-    ) -> Result<(), Rejection> {
+    pub(crate) fn change_list(&mut self, key: &ListKey, change: ListChange) -> Result<(), Rejection> {
         let now = self.state.meta.now;
         let list = self.state.lead_lists.get(key).cloned();
         let mut list = list.ok_or_else(|| Rejection::NotFound(key.2.to_string()))?;
         // A reassignment yields to the user's operation, and restarts afterwards.
-        list.needs_reassign |= list
-            .sweep
-            .take_if(|sweep| sweep.action == SweepAction::Reassign)
-            .is_some();
-        let start = |action| {
-            Some(ListSweep {
-                action,
-                after: None,
-            })
-        };
+        list.needs_reassign |= list.sweep.take_if(|sweep| sweep.action == SweepAction::Reassign).is_some();
+        let start = |action| Some(ListSweep { action, after: None });
         match change {
             ListChange::Delete if list.is_deleted() => {}
             ListChange::Delete => list.sweep = start(SweepAction::Delete),
@@ -105,9 +81,7 @@ impl Engine {
     }
 
     fn request_reassign(&mut self, list: &mut LeadList) {
-        list.needs_reassign = self
-            .lists_of(&list.tenant, &list.campaign)
-            .any(|one| one.shared.tasks.remaining() > 0);
+        list.needs_reassign = self.lists_of(&list.tenant, &list.campaign).any(|one| one.shared.tasks.remaining() > 0);
         self.state.batch.tasks.sweeps_lists |= list.needs_reassign;
     }
 
@@ -116,8 +90,7 @@ impl Engine {
         let previews = self.state.calls.values().filter(|call| call.is_preview());
         let withdrawn = previews.filter_map(|call| {
             let task = read_task(rows, &call.tenant, call.task.as_ref()?.id)?;
-            (task.is_last || !task.state.is_open() || self.is_list_inactive(&task))
-                .then_some(call.id)
+            (task.is_last || !task.state.is_open() || self.is_list_inactive(&task)).then_some(call.id)
         });
         let withdrawn: Vec<_> = withdrawn.collect();
         self.cancel_previews(|call| withdrawn.contains(&call.id));
@@ -128,45 +101,22 @@ impl Engine {
         if !std::mem::take(&mut self.state.batch.tasks.sweeps_lists) {
             return;
         }
-        let due = self
-            .state
-            .lead_lists
-            .iter()
-            .filter_map(|(key, list)| Some((key.clone(), self.due_sweep(list)?)));
+        let due = self.state.lead_lists.iter().filter_map(|(key, list)| Some((key.clone(), self.due_sweep(list)?)));
         for (key, action) in due.collect::<Vec<_>>() {
             if let Some(list) = self.state.lead_lists.get_mut(&key) {
                 list.needs_reassign &= action != SweepAction::Reassign;
-                list.sweep = Some(ListSweep {
-                    action,
-                    after: None,
-                });
+                list.sweep = Some(ListSweep { action, after: None });
             }
         }
-        let running = self
-            .state
-            .lead_lists
-            .values()
-            .filter(|list| list.sweep.is_some());
-        if let Some(key) = running
-            .min_by_key(|list| list.counts.tasks.total())
-            .map(LeadList::list_key)
-        {
+        let running = self.state.lead_lists.values().filter(|list| list.sweep.is_some());
+        if let Some(key) = running.min_by_key(|list| list.counts.tasks.total()).map(LeadList::list_key) {
             self.step_sweep(rows, &key);
         }
         let is_releasing = self.step_cap_release(rows).is_some();
-        if is_releasing
-            || self
-                .state
-                .lead_lists
-                .values()
-                .any(|list| list.sweep.is_some() || list.needs_reassign)
-        {
+        if is_releasing || self.state.lead_lists.values().any(|list| list.sweep.is_some() || list.needs_reassign) {
             // Aligned, so that steps from different causes share one deadline.
             let step = limits::LIST_STEP_MS;
-            self.state.set_deadline(
-                TimeMs((self.state.meta.now.0 / step + 1) * step),
-                Deadline::LeadLists,
-            );
+            self.state.set_deadline(TimeMs((self.state.meta.now.0 / step + 1) * step), Deadline::LeadLists);
         }
     }
 
@@ -192,12 +142,7 @@ impl Engine {
         let ListSweep { action, mut after } = self.state.lead_lists.get(key)?.sweep.clone()?;
         let (tenant, id) = (&key.0, key.2);
         let from = after.map(|position| keys::list_member(tenant, id, position));
-        let page = rows.scan(
-            Table::TaskIndex,
-            &keys::by_list(tenant, id),
-            from.as_deref(),
-            limits::LEADS_PER_STEP,
-        );
+        let page = rows.scan(Table::TaskIndex, &keys::by_list(tenant, id), from.as_deref(), limits::LEADS_PER_STEP);
         for position in page.iter().filter_map(|(row, _)| keys::position_of(row)) {
             after = Some(position);
             let Some(task) = read_task(rows, tenant, position.1) else {
@@ -210,12 +155,8 @@ impl Engine {
                     list.recycled += u64::from(is_reopened);
                     list.not_recycled += u64::from(!is_reopened);
                 }
-                SweepAction::Expire | SweepAction::Reassign if task.is_waiting() => {
-                    self.settle_lead(rows, &task)
-                }
-                SweepAction::Delete if task.lead.memberships.is_empty() => {
-                    self.delete_lead(rows, &task)
-                }
+                SweepAction::Expire | SweepAction::Reassign if task.is_waiting() => self.settle_lead(rows, &task),
+                SweepAction::Delete if task.lead.memberships.is_empty() => self.delete_lead(rows, &task),
                 SweepAction::Delete => self.remove_membership(rows, &task, id),
                 SweepAction::Recycle(_) | SweepAction::Expire | SweepAction::Reassign => {}
             }
@@ -239,10 +180,7 @@ impl Engine {
     /// Moves a waiting lead to the list that should dial it, or closes it if all its lists have ended.
     pub(super) fn settle_lead(&mut self, rows: &mut dyn Rows, before: &Task) {
         let task = before.clone().on_list(self.preferred_list(before));
-        if self
-            .list_of(&task)
-            .is_some_and(|list| list.has_ended(self.state.meta.now))
-        {
+        if self.list_of(&task).is_some_and(|list| list.has_ended(self.state.meta.now)) {
             self.write_task(rows, Some(before), withdrawn(before));
         } else if task.lead.list != before.lead.list {
             self.write_task(rows, Some(before), task);
@@ -269,9 +207,7 @@ impl Engine {
             let mut numbers = before.known_numbers().into_iter();
             numbers.any(|number| is_do_not_call(rows, site, &before.campaign, number))
         });
-        let supersedes = |other: &Task| {
-            before.is_same_lead(other) && (other.id > before.id || other.state.is_open())
-        };
+        let supersedes = |other: &Task| before.is_same_lead(other) && (other.id > before.id || other.state.is_open());
         if is_blocked
             || before.attempts.len() >= limits::TASK_ATTEMPTS
             || before.related_tasks(rows).iter().any(supersedes)
@@ -303,28 +239,17 @@ impl Engine {
             }
             return self.write_task(rows, Some(before), task);
         }
-        self.writer(rows)
-            .delete(Table::Task, &keys::task(&task.tenant, task.id));
+        self.writer(rows).delete(Table::Task, &keys::task(&task.tenant, task.id));
         self.recount_lead(rows, Some(before), None);
         if let Some(customer) = &task.customer {
             self.mark_customer_dirty(&task.tenant, customer);
         }
-        self.campaign_row_mut(&(task.tenant, task.campaign))
-            .counts
-            .remove(before);
+        self.campaign_row_mut(&(task.tenant, task.campaign)).counts.remove(before);
     }
 
     fn list_event(&mut self, list: &LeadList, change: &str) {
-        let fields = [
-            ("list", Value::from(list.name.as_str())),
-            ("change", Value::from(change)),
-        ];
-        self.campaign_event(
-            "campaign.list_changed",
-            &list.tenant,
-            &list.campaign,
-            fields,
-        );
+        let fields = [("list", Value::from(list.name.as_str())), ("change", Value::from(change))];
+        self.campaign_event("campaign.list_changed", &list.tenant, &list.campaign, fields);
     }
 }
 
@@ -340,8 +265,7 @@ fn configure(list: &mut LeadList, settings: ListSettings, now: TimeMs) -> bool {
         Some(ListExpiry::At(at)) => Some(at),
     };
     if !list.has_ended(now) {
-        list.sweep
-            .take_if(|sweep| sweep.action == SweepAction::Expire);
+        list.sweep.take_if(|sweep| sweep.action == SweepAction::Expire);
     }
     list.changed_at = now;
     before != (list.is_paused, list.priority, list.expires_at)
@@ -367,12 +291,9 @@ fn withdrawn(before: &Task) -> Task {
 /// converted lead.
 fn is_selected(filter: &RecycleFilter, task: &Task) -> bool {
     let awaits_retry = task.state == TaskState::Again && task.tries > 0 && task.agreed.is_none();
-    let has_result =
-        |result: &str| !task.is_converted() && filter.results.iter().any(|one| one == result);
+    let has_result = |result: &str| !task.is_converted() && filter.results.iter().any(|one| one == result);
     let has_outcome = |group: &String| {
-        let rest = task
-            .outcome()
-            .and_then(|outcome| outcome.strip_prefix(group.as_str()));
+        let rest = task.outcome().and_then(|outcome| outcome.strip_prefix(group.as_str()));
         rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     };
     let has_status = |status: &String| status.eq_ignore_ascii_case(&task.lead.status);

@@ -17,10 +17,7 @@ impl Engine {
 
     /// Moves a counted predictive call between `answered` and `machines`, after its mark was set or withdrawn.
     pub(crate) fn recount_machine(&mut self, rows: &mut dyn Rows, cdr: &CdrRow) -> Option<()> {
-        let own = cdr
-            .task
-            .as_ref()
-            .filter(|own| own.fate.is_some() && self.has_level(3))?;
+        let own = cdr.task.as_ref().filter(|own| own.fate.is_some() && self.has_level(3))?;
         let campaign = (cdr.tenant.clone(), own.campaign.clone());
         let key = compliance_key(&campaign, own.day);
         let mut day = read_row::<ComplianceRow>(rows, Table::Compliance, &key)?;

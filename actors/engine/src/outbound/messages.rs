@@ -1,16 +1,14 @@
 //! A campaign's SMS and e-mail in the outbox: content, limits, the last check before sending, and delivery status.
 
 use strowger_model::conversation::{
-    ConversationParty, ConversationRow, Medium, Message, MessageContent, MessageId, MessageStatus,
-    OutboundMessage, read,
+    ConversationParty, ConversationRow, Medium, Message, MessageContent, MessageId, MessageStatus, OutboundMessage,
+    read,
 };
 use strowger_model::crm::case::appointment::{BOOKING_HEADER, is_current_booking};
 use strowger_model::ids::AccountId;
 use strowger_model::limits;
 use strowger_model::number::E164;
-use strowger_model::outbound::recipient::{
-    EMAIL, NAME, address_key, is_address_key, render_template,
-};
+use strowger_model::outbound::recipient::{EMAIL, NAME, address_key, is_address_key, render_template};
 use strowger_model::outbound::task::{Task, TaskState, is_do_not_call, read_task};
 use strowger_model::ports::Rows;
 use strowger_model::security::spending::{Limit, Payer};
@@ -32,8 +30,7 @@ impl WithholdReason {
         match self {
             Self::Until(due) => message.due = Some(due),
             Self::Cancelled(why) => {
-                (message.status, message.due, message.dismissed) =
-                    (MessageStatus::Failed, None, true);
+                (message.status, message.due, message.dismissed) = (MessageStatus::Failed, None, true);
                 message.error = Some(why.to_owned());
             }
         }
@@ -47,88 +44,46 @@ impl Engine {
         (site, spec): (&Site, &CampaignSpec),
         task: &Task,
     ) -> Option<(TaskState, &'static str)> {
-        let values = spec.content.is_agentless().then(|| {
-            spec.content
-                .task_variables(rows, task, self.state.meta.feature_level)
-        })?;
+        let values = spec
+            .content
+            .is_agentless()
+            .then(|| spec.content.task_variables(rows, task, self.state.meta.feature_level))?;
         let address = values.get(EMAIL).and_then(|address| address_key(address));
         if address.is_some_and(|key| is_do_not_call(rows, site, &task.campaign, key)) {
             return Some((TaskState::Never, "the recipient has unsubscribed"));
         }
-        if task
-            .data
-            .appointment
-            .is_some_and(|at| at <= self.state.meta.now)
-        {
+        if task.data.appointment.is_some_and(|at| at <= self.state.meta.now) {
             return Some((TaskState::Done, "the appointment has passed"));
         }
-        let counts = &self
-            .state
-            .campaigns
-            .get(&(task.tenant.clone(), task.campaign.clone()))?
-            .responses;
-        counts
-            .is_over_quota(&spec.content, &values, &task.response)
-            .then_some((TaskState::Done, "its quota is full"))
+        let counts = &self.state.campaigns.get(&(task.tenant.clone(), task.campaign.clone()))?.responses;
+        counts.is_over_quota(&spec.content, &values, &task.response).then_some((TaskState::Done, "its quota is full"))
     }
 
-    pub(crate) fn message_limit(
-        &self,
-        (site, spec): (&Site, &CampaignSpec),
-        number: E164,
-    ) -> Option<Limit> {
-        let payer = site
-            .client_of_campaign(spec)
-            .map(|client| (site.tenant.clone(), Payer::Client(client.clone())));
+    pub(crate) fn message_limit(&self, (site, spec): (&Site, &CampaignSpec), number: E164) -> Option<Limit> {
+        let payer = site.client_of_campaign(spec).map(|client| (site.tenant.clone(), Payer::Client(client.clone())));
         let own = payer.as_ref().and_then(|payer| self.limits_of(payer));
-        let (house, to) = (
-            &site.tariff.numbers,
-            site.normalize_number(&number.to_string()),
-        );
+        let (house, to) = (&site.tariff.numbers, site.normalize_number(&number.to_string()));
         let is_open = LimitSpec::default().allows_number(house, &to, true)
             && own.is_none_or(|own| own.allows_number(house, &to, false));
         if spec.content.medium() == Some(Medium::Sms) && !is_open {
             return Some(Limit::Numbers);
         }
         let (own, spent) = (own?, self.state.spending.get(payer.as_ref()?));
-        if own
-            .hours
-            .as_ref()
-            .is_some_and(|hours| !self.is_open(&site.tenant, hours))
-        {
+        if own.hours.as_ref().is_some_and(|hours| !self.is_open(&site.tenant, hours)) {
             return Some(Limit::Hours);
         }
-        let (now, cost) = (
-            site.tariff.periods(self.state.meta.now),
-            spec.content.message_cost?,
-        );
+        let (now, cost) = (site.tariff.periods(self.state.meta.now), spec.content.message_cost?);
         let budgets = [
-            (
-                Limit::CostPerDay,
-                own.cost_per_day,
-                spent.map_or(0, |row| row.day.in_period(now.day).cost),
-            ),
-            (
-                Limit::CostPerMonth,
-                own.cost_per_month,
-                spent.map_or(0, |row| row.month.in_period(now.month).cost),
-            ),
+            (Limit::CostPerDay, own.cost_per_day, spent.map_or(0, |row| row.day.in_period(now.day).cost)),
+            (Limit::CostPerMonth, own.cost_per_month, spent.map_or(0, |row| row.month.in_period(now.month).cost)),
         ];
-        budgets
-            .into_iter()
-            .find_map(|(limit, max, spent)| (spent.saturating_add(cost) > max?).then_some(limit))
+        budgets.into_iter().find_map(|(limit, max, spent)| (spent.saturating_add(cost) > max?).then_some(limit))
     }
 
     /// Counts a message against its client's spending limits.
     pub(crate) fn charge_message(&mut self, site: &Site, spec: &CampaignSpec) -> Option<()> {
-        let (now, cost) = (
-            site.tariff.periods(self.state.meta.now),
-            spec.content.message_cost?,
-        );
-        let key = (
-            site.tenant.clone(),
-            Payer::Client(site.client_of_campaign(spec)?.clone()),
-        );
+        let (now, cost) = (site.tariff.periods(self.state.meta.now), spec.content.message_cost?);
+        let key = (site.tenant.clone(), Payer::Client(site.client_of_campaign(spec)?.clone()));
         self.limits_of(&key).filter(|limits| limits.limits_cost())?;
         let row = self.spending_row(&key);
         for (spent, period) in [(&mut row.day, now.day), (&mut row.month, now.month)] {
@@ -151,20 +106,14 @@ impl Engine {
             && let Some(tag) = message.content.headers.get(BOOKING_HEADER)
             && !is_current_booking(rows, &row.tenant, tag, self.state.meta.now)
         {
-            return Some(WithholdReason::Cancelled(
-                "the appointment has changed or begun",
-            ));
+            return Some(WithholdReason::Cancelled("the appointment has changed or begun"));
         }
         let id = task_id(message).filter(|_| message.status == MessageStatus::Queued)?;
         let (site, now): (&Site, _) = (self.site(&row.tenant)?, self.state.meta.now);
         let Some(task) = read_task(rows, &row.tenant, id).filter(|task| !task.is_last) else {
             return Some(WithholdReason::Cancelled("the task was cancelled"));
         };
-        let is_current = task
-            .response
-            .message
-            .as_ref()
-            .is_some_and(|own| own.id == message.id);
+        let is_current = task.response.message.as_ref().is_some_and(|own| own.id == message.id);
         if self.has_level(3) && (!is_current || task.state == TaskState::Due) {
             return Some(WithholdReason::Cancelled("the task was rescheduled"));
         }
@@ -176,10 +125,7 @@ impl Engine {
         if self.state.meta.clock.is_unconfirmed() {
             return Some(WithholdReason::Until(now.plus(limits::CAMPAIGN_RECHECK_MS)));
         }
-        let Some(spec) = site
-            .campaign(&task.campaign)
-            .filter(|spec| spec.is_valid_at(now))
-        else {
+        let Some(spec) = site.campaign(&task.campaign).filter(|spec| spec.is_valid_at(now)) else {
             return Some(WithholdReason::Cancelled("the campaign has ended"));
         };
         if is_do_not_call(rows, site, &task.campaign, task.number) {
@@ -192,15 +138,8 @@ impl Engine {
             return Some(WithholdReason::Cancelled("the lead's list has ended"));
         }
         let is_paused = self.is_list_inactive(&task)
-            || self
-                .state
-                .campaigns
-                .get(&(task.tenant, task.campaign))
-                .is_some_and(|row| row.is_paused);
-        let waits = is_paused
-            || self
-                .calling_hours_open_at(site, spec, task.number, &task.lead.time_zones)
-                .is_some();
+            || self.state.campaigns.get(&(task.tenant, task.campaign)).is_some_and(|row| row.is_paused);
+        let waits = is_paused || self.calling_hours_open_at(site, spec, task.number, &task.lead.time_zones).is_some();
         waits.then_some(WithholdReason::Until(now.plus(limits::CAMPAIGN_RECHECK_MS)))
     }
 
@@ -219,13 +158,7 @@ impl Engine {
         if content.medium() != Some(row.medium()) {
             return Some(Err("the campaign has changed its channel".to_owned()));
         }
-        Some(compose(
-            rows,
-            content,
-            &row.account,
-            &task,
-            self.state.meta.feature_level,
-        ))
+        Some(compose(rows, content, &row.account, &task, self.state.meta.feature_level))
     }
 
     /// Closes the task of a message that is deleted before it was sent.
@@ -243,10 +176,7 @@ impl Engine {
         if task.state == TaskState::Sending {
             (task.state, task.note) = (TaskState::Done, "the message was deleted".to_owned());
             // The cause may be an erasure that has already searched the events.
-            let anonymous = Task {
-                customer: None,
-                ..task.clone()
-            };
+            let anonymous = Task { customer: None, ..task.clone() };
             self.task_event("task.done", &anonymous, None);
         }
         self.write_task(rows, Some(&before), task);
@@ -264,8 +194,7 @@ impl Engine {
         let before = read_task(rows, &row.tenant, task_id(&message)?)?;
         let mut task = before.clone();
         let own = task.response.message.as_mut();
-        own.filter(|own| own.id == id && !own.is_deferred)?
-            .is_deferred = true;
+        own.filter(|own| own.id == id && !own.is_deferred)?.is_deferred = true;
         task.note = message.error.unwrap_or_default();
         self.task_event("task.updated", &task, None);
         self.write_task(rows, Some(&before), task);
@@ -281,16 +210,9 @@ impl Engine {
     ) -> Option<()> {
         let before = read_task(rows, &row.tenant, task_id(message)?)?;
         let mut task = before.clone();
-        let own = task
-            .response
-            .message
-            .as_mut()
-            .filter(|own| own.id == message.id)?;
+        let own = task.response.message.as_mut().filter(|own| own.id == message.id)?;
         (own.status, own.is_deferred) = (message.status, false);
-        task.is_reached = matches!(
-            message.status,
-            MessageStatus::Sent | MessageStatus::Delivered
-        );
+        task.is_reached = matches!(message.status, MessageStatus::Sent | MessageStatus::Delivered);
         task.note = message.error.clone().unwrap_or_default();
         let is_pending = message.due.is_some();
         if is_pending && task.state == TaskState::Done && !task.is_last {
@@ -313,27 +235,14 @@ pub(crate) fn compose(
     task: &Task,
     level: u32,
 ) -> Result<OutboundMessage, String> {
-    let (values, creative) = (
-        spec.task_variables(rows, task, level),
-        spec.creative_for(spec.variant_of(task)),
-    );
+    let (values, creative) = (spec.task_variables(rows, task, level), spec.creative_for(spec.variant_of(task)));
     let (address, gap) = match account.medium() == Medium::Email {
-        true => (
-            Some(render_template("{email}", &values)?)
-                .filter(|address| address_key(address).is_some()),
-            "\n\n",
-        ),
-        false => (
-            (!is_address_key(task.number)).then(|| task.number.to_string()),
-            "\n",
-        ),
+        true => (Some(render_template("{email}", &values)?).filter(|address| address_key(address).is_some()), "\n\n"),
+        false => ((!is_address_key(task.number)).then(|| task.number.to_string()), "\n"),
     };
-    let mut content = MessageContent::text(
-        render_template(&creative.text.unwrap_or_default(), &values)? + gap + &spec.footer,
-    );
-    content
-        .headers
-        .insert(TASK_HEADER.to_owned(), task.id.to_string());
+    let mut content =
+        MessageContent::text(render_template(&creative.text.unwrap_or_default(), &values)? + gap + &spec.footer);
+    content.headers.insert(TASK_HEADER.to_owned(), task.id.to_string());
     let to = ConversationParty {
         address: address.ok_or("invalid address")?,
         name: values.get(NAME).cloned().unwrap_or_default(),

@@ -22,13 +22,7 @@ impl Engine {
         pace: &PacingPlan,
     ) -> Result<(), Rejection> {
         let key = (tenant.clone(), pace.campaign.clone());
-        let last_call = |engine: &Self| {
-            engine
-                .state
-                .campaigns
-                .get(&key)
-                .and_then(|row| row.dialer.last_call)
-        };
+        let last_call = |engine: &Self| engine.state.campaigns.get(&key).and_then(|row| row.dialer.last_call);
         if self.predictive_spec(&key).is_none() || last_call(self) != pace.after {
             return Err(Rejection::Stale);
         }
@@ -53,11 +47,7 @@ impl Engine {
             }
         }
         let result = self.dial_surplus(rows, &key, surplus).and(result);
-        if last_call(self) == pace.after {
-            result
-        } else {
-            Ok(())
-        }
+        if last_call(self) == pace.after { result } else { Ok(()) }
     }
 
     fn dial_surplus(
@@ -87,9 +77,7 @@ impl Engine {
                 }
                 return result;
             }
-            let call = self
-                .campaign_anchor()
-                .and_then(|anchor| self.dial_unattended(rows, found, anchor));
+            let call = self.campaign_anchor().and_then(|anchor| self.dial_unattended(rows, found, anchor));
             call.ok_or_else(|| Rejection::Conflict("no node can call now".to_owned()))?;
         }
         Ok(())
@@ -101,8 +89,7 @@ impl Engine {
         agent: &TenantKey<AgentId>,
         campaign: &CampaignName,
     ) -> Result<(), Rejection> {
-        self.take_next_task(rows, agent, Some(campaign), TaskRequest::Paced)
-            .map(drop)
+        self.take_next_task(rows, agent, Some(campaign), TaskRequest::Paced).map(drop)
     }
 
     fn has_promised_call(
@@ -111,14 +98,7 @@ impl Engine {
         (tenant, agent): &TenantKey<AgentId>,
         campaign: &CampaignName,
     ) -> bool {
-        let promised = tasks_by_index(
-            rows,
-            tenant,
-            (&keys::promised(tenant, agent), None),
-            limits::TASKS_OF_ONE,
-        );
-        promised
-            .iter()
-            .any(|task| task.campaign == *campaign && task.due <= self.state.meta.now)
+        let promised = tasks_by_index(rows, tenant, (&keys::promised(tenant, agent), None), limits::TASKS_OF_ONE);
+        promised.iter().any(|task| task.campaign == *campaign && task.due <= self.state.meta.now)
     }
 }

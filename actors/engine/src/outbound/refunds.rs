@@ -12,30 +12,18 @@ use crate::Engine;
 
 impl Engine {
     /// Removes an attempt that the callee cannot have noticed from the task, the caps and the daily count.
-    pub(crate) fn forget_attempt(
-        &mut self,
-        rows: &mut dyn Rows,
-        task: &mut Task,
-        call: CallId,
-    ) -> Option<()> {
+    pub(crate) fn forget_attempt(&mut self, rows: &mut dyn Rows, task: &mut Task, call: CallId) -> Option<()> {
         let place = task.attempts.iter().position(|one| one.call == call)?;
         let begun_at = task.attempts.remove(place).at;
         self.unlog_attempt(rows, task, (begun_at, call.0));
         task.tries = task.tries.saturating_sub(1);
         let day = self.site(&task.tenant)?.tariff.periods(begun_at).day;
-        self.campaign_row_mut(&(task.tenant.clone(), task.campaign.clone()))
-            .uncount_call(day);
+        self.campaign_row_mut(&(task.tenant.clone(), task.campaign.clone())).uncount_call(day);
         Some(())
     }
 
     /// Refunds a task's last call, and puts the task back on the list.
-    pub(crate) fn refund_task(
-        &mut self,
-        rows: &mut dyn Rows,
-        task: &mut Task,
-        call: CallId,
-        refund: &Refund,
-    ) {
+    pub(crate) fn refund_task(&mut self, rows: &mut dyn Rows, task: &mut Task, call: CallId, refund: &Refund) {
         if refund.has_rung {
             if let Some(attempt) = task.attempt_mut(call) {
                 attempt.result = Some(DialResult::Failed);
@@ -51,16 +39,8 @@ impl Engine {
         let spec = self.campaign_spec(&(task.tenant.clone(), task.campaign.clone()));
         let pause_ms = spec.map_or(limits::TASK_REST_MS, |spec| spec.pause_ms);
         // Nobody whose phone may have rung is redialled early.
-        let delay_ms = refund
-            .delay_ms
-            .filter(|_| !refund.has_rung)
-            .map_or(pause_ms, |delay_ms| delay_ms.min(pause_ms));
-        let (due, tries) = (
-            task.agreed
-                .take()
-                .unwrap_or(self.state.meta.now.plus(delay_ms)),
-            task.tries,
-        );
+        let delay_ms = refund.delay_ms.filter(|_| !refund.has_rung).map_or(pause_ms, |delay_ms| delay_ms.min(pause_ms));
+        let (due, tries) = (task.agreed.take().unwrap_or(self.state.meta.now.plus(delay_ms)), task.tries);
         task.reschedule(due);
         (task.tries, task.refunds) = (tries, refund.refunds);
         task.note = format!("no attempt spent: {}", refund.reason);
@@ -71,11 +51,7 @@ impl Engine {
     pub(crate) fn refund_streaks(&mut self, rows: &mut dyn Rows) {
         for (breaker, task, call) in std::mem::take(&mut self.state.batch.tasks.refunds) {
             self.refund_charged(rows, &breaker, task, call);
-            if self
-                .state
-                .breakers
-                .get(&breaker)
-                .is_some_and(|row| row.run_status().is_some())
+            if self.state.breakers.get(&breaker).is_some_and(|row| row.run_status().is_some())
                 && let Some(task) = read_task(rows, &breaker.0, task)
                 && !task.rechecks_invalid_number(rows, call)
             {
@@ -85,17 +61,10 @@ impl Engine {
     }
 
     /// Withdraws an `invalid_number` that was part of an outage, although the task has gone on to another number.
-    fn revalidate_number(
-        &mut self,
-        rows: &mut dyn Rows,
-        before: &Task,
-        call: CallId,
-    ) -> Option<()> {
+    fn revalidate_number(&mut self, rows: &mut dyn Rows, before: &Task, call: CallId) -> Option<()> {
         let invalid = Some(DialResult::InvalidNumber);
         let mut task = before.clone();
-        let attempt = task
-            .attempt_mut(call)
-            .filter(|attempt| attempt.result == invalid)?;
+        let attempt = task.attempt_mut(call).filter(|attempt| attempt.result == invalid)?;
         attempt.result = Some(DialResult::Failed);
         let dialled_at = attempt.at;
         task.tries = task.tries.saturating_sub(1);
@@ -104,10 +73,7 @@ impl Engine {
             && !task.is_last
             && !task.is_superseded(rows, dialled_at)
         {
-            (task.state, task.due) = (
-                TaskState::Again,
-                self.state.meta.now.plus(limits::TASK_REST_MS),
-            );
+            (task.state, task.due) = (TaskState::Again, self.state.meta.now.plus(limits::TASK_REST_MS));
             task.note.clear();
             self.task_event("task.again", &task, Some(call));
         }
@@ -123,10 +89,7 @@ impl Engine {
         call: CallId,
     ) -> Option<()> {
         let before = read_task(rows, &breaker.0, id).filter(|task| task.tries > 0)?;
-        let last = before
-            .attempts
-            .last()
-            .filter(|last| last.call == call && last.outcome.is_none())?;
+        let last = before.attempts.last().filter(|last| last.call == call && last.outcome.is_none())?;
         let open = self.state.breakers.get(breaker)?.open.as_ref()?;
         let reason = format!("{}: {}", breaker.1, open.reason);
         let refunds = Refunds {
@@ -143,12 +106,7 @@ impl Engine {
             } else if dispute.has_rung {
                 refunds.rung_refund(reason)
             } else {
-                Some(Refund {
-                    refunds,
-                    delay_ms: Some(1),
-                    reason,
-                    has_rung: false,
-                })
+                Some(Refund { refunds, delay_ms: Some(1), reason, has_rung: false })
             }
         };
         if last.disposition.is_none() {
@@ -158,15 +116,11 @@ impl Engine {
             dial.refund.get_or_insert(refund);
             return Some(());
         }
-        if before.is_last || before.state == TaskState::Never || before.is_superseded(rows, last.at)
-        {
+        if before.is_last || before.state == TaskState::Never || before.is_superseded(rows, last.at) {
             return None;
         }
         let refund = refund_for(before.disputed?)?;
-        let mut task = Task {
-            disputed: None,
-            ..before.clone()
-        };
+        let mut task = Task { disputed: None, ..before.clone() };
         self.refund_task(rows, &mut task, call, &refund);
         self.write_task(rows, Some(&before), task);
         Some(())

@@ -22,29 +22,19 @@ use crate::Engine;
 impl Engine {
     pub(crate) fn campaign_content(&self, id: CallId) -> Option<&ContentSpec> {
         let call = self.state.calls.get(&id)?;
-        Some(
-            &self
-                .site(&call.tenant)?
-                .campaign(&call.task.as_ref()?.campaign)?
-                .content,
-        )
+        Some(&self.site(&call.tenant)?.campaign(&call.task.as_ref()?.campaign)?.content)
     }
 
     /// Notes that a flow may have collected an answer for a survey campaign.
     pub(crate) fn mark_response_pending(&mut self, id: CallId) {
-        if self
-            .campaign_content(id)
-            .is_some_and(|content| !content.questions.is_empty())
-        {
+        if self.campaign_content(id).is_some_and(|content| !content.questions.is_empty()) {
             self.state.batch.tasks.respondents.push(id);
         }
     }
 
     /// A spoken answer counts even if the respondent ends it by hanging up.
     pub(crate) fn store_spoken_response(&mut self, id: CallId, question: &str, recording: String) {
-        if self
-            .campaign_content(id)
-            .is_some_and(|content| content.questions.iter().any(|one| one == question))
+        if self.campaign_content(id).is_some_and(|content| content.questions.iter().any(|one| one == question))
             && let Some(call) = self.state.calls.get_mut(&id)
         {
             call.data.variables.insert(question.to_owned(), recording);
@@ -55,11 +45,7 @@ impl Engine {
     pub(crate) fn collect_answers(&self, task: &mut Task, values: &Variables) -> Option<()> {
         let site = self.site(&task.tenant)?;
         let content = &site.campaign(&task.campaign)?.content;
-        let counts = &self
-            .state
-            .campaigns
-            .get(&(task.tenant.clone(), task.campaign.clone()))?
-            .responses;
+        let counts = &self.state.campaigns.get(&(task.tenant.clone(), task.campaign.clone()))?.responses;
         let mut answers = values.clone();
         answers.retain(|name, _| content.questions.contains(name));
         let response = &mut task.response;
@@ -73,14 +59,8 @@ impl Engine {
         let (status, cells) = if counts.is_over_quota(content, values, response) {
             (SurveyStatus::OverQuota, BTreeSet::new())
         } else if answers.contains_key(content.questions.last()?) {
-            let chosen = answers
-                .iter()
-                .map(|(name, value)| answer_cell(site, content, name, value));
-            let capped = content
-                .quotas
-                .keys()
-                .filter(|cell| is_in_cell(values, cell))
-                .cloned();
+            let chosen = answers.iter().map(|(name, value)| answer_cell(site, content, name, value));
+            let capped = content.quotas.keys().filter(|cell| is_in_cell(values, cell)).cloned();
             (SurveyStatus::Complete, chosen.chain(capped).collect())
         } else {
             (SurveyStatus::Partial, BTreeSet::new())
@@ -92,21 +72,13 @@ impl Engine {
 
     /// Whether a campaign call has reached a person: with an agent, or in an agentless campaign's flow.
     pub(crate) fn has_reached_callee(&self, task: &Task, cdr: &CdrRow) -> bool {
-        let spec = self
-            .site(&task.tenant)
-            .and_then(|site| site.campaign(&task.campaign));
+        let spec = self.site(&task.tenant).and_then(|site| site.campaign(&task.campaign));
         // Only a call without an agent starts with the callee's leg.
-        let callee = cdr
-            .legs
-            .first()
-            .filter(|leg| matches!(leg.role, LegRole::Trunk(..)));
+        let callee = cdr.legs.first().filter(|leg| matches!(leg.role, LegRole::Trunk(..)));
         let is_served = callee.is_some_and(|leg| leg.answered_at.is_some())
-            && (!cdr.menus.is_empty()
-                || (self.has_level(3) && cdr.disposition == Disposition::Answered));
+            && (!cdr.menus.is_empty() || (self.has_level(3) && cdr.disposition == Disposition::Answered));
         let has_bot_failed = task.response.answers.is_empty()
-            && self
-                .auto_dial_of(cdr.call)
-                .is_some_and(|dial| dial.bot_served == Some(false));
+            && self.auto_dial_of(cdr.call).is_some_and(|dial| dial.bot_served == Some(false));
         (cdr.answered_at.is_some() && !(self.has_level(3) && cdr.is_marked_machine()))
             || (is_served
                 && !has_bot_failed
@@ -120,12 +92,7 @@ impl Engine {
             return false;
         }
         let is_left = cdr.disposition == Disposition::Answered;
-        task.note = if is_left {
-            "left a voicemail"
-        } else {
-            "answering machine"
-        }
-        .to_owned();
+        task.note = if is_left { "left a voicemail" } else { "answering machine" }.to_owned();
         is_left
     }
 
@@ -137,17 +104,12 @@ impl Engine {
         id: TaskId,
         converted: bool,
     ) -> Result<(), Rejection> {
-        let before =
-            read_task(rows, tenant, id).ok_or_else(|| Rejection::NotFound(id.to_string()))?;
+        let before = read_task(rows, tenant, id).ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         if converted && !before.is_reached && before.call().is_none() {
-            return Err(Rejection::Conflict(format!(
-                "{id} has not reached its recipient, so it cannot convert"
-            )));
+            return Err(Rejection::Conflict(format!("{id} has not reached its recipient, so it cannot convert")));
         }
         if !converted && before.response.meets_goal {
-            return Err(Rejection::Conflict(format!(
-                "{id} converted by its outcome or answer, not by a report"
-            )));
+            return Err(Rejection::Conflict(format!("{id} converted by its outcome or answer, not by a report")));
         }
         let mut task = before.clone();
         task.response.is_reported = converted;
@@ -161,15 +123,8 @@ impl Engine {
 fn answer_cell(site: &Site, content: &ContentSpec, question: &str, value: &str) -> String {
     let cell = format!("{question}={value}");
     let mut steps = site.flows.values().flat_map(|flow| &flow.steps);
-    let is_choice = (value.len() <= limits::CHOICE_DIGITS
-        && value.bytes().all(|byte| byte.is_ascii_digit()))
+    let is_choice = (value.len() <= limits::CHOICE_DIGITS && value.bytes().all(|byte| byte.is_ascii_digit()))
         || content.quotas.contains_key(&cell)
-        || steps.any(
-            |step| matches!(step, FlowStep::Set { name, to } if name == question && to == value),
-        );
-    if is_choice {
-        cell
-    } else {
-        format!("{question}=")
-    }
+        || steps.any(|step| matches!(step, FlowStep::Set { name, to } if name == question && to == value));
+    if is_choice { cell } else { format!("{question}=") }
 }

@@ -17,9 +17,7 @@ use strowger_model::limits;
 use strowger_model::number::E164;
 use strowger_model::operations::event::Value;
 use strowger_model::outbound::dial_result::DialResult;
-use strowger_model::outbound::task::{
-    CallTask, OptOut, Task, TaskState, keys, read_task, tasks_by_index,
-};
+use strowger_model::outbound::task::{CallTask, OptOut, Task, TaskState, keys, read_task, tasks_by_index};
 use strowger_model::ports::{Rows, Table};
 use strowger_model::site::{CampaignSpec, Retry};
 use strowger_state::store::read_row;
@@ -53,28 +51,18 @@ impl Engine {
         let mut task = before.clone();
         let is_present = before.call() == Some(cdr.call);
         let is_outside = |role: &LegRole| matches!(role, LegRole::Trunk(..));
-        let refund = self
-            .refund_of(cdr.call, cdr.disposition)
-            .filter(|_| is_present);
+        let refund = self.refund_of(cdr.call, cdr.disposition).filter(|_| is_present);
         if !cdr.legs.iter().any(|leg| is_outside(&leg.role)) {
             match refund {
-                Some(refund) => self.refund_task(
-                    rows,
-                    &mut task,
-                    cdr.call,
-                    &Refund {
-                        has_rung: false,
-                        ..refund
-                    },
-                ),
+                Some(refund) => self.refund_task(rows, &mut task, cdr.call, &Refund { has_rung: false, ..refund }),
                 None => self.not_dialled(rows, &mut task, cdr, is_present),
             }
             return self.write_task(rows, Some(&before), task);
         }
         let outcome = self.attempt_outcome(&before, cdr);
-        let confirmed_invalid = cdr.dial_result().filter(|result| {
-            *result == DialResult::InvalidNumber && before.rechecks_invalid_number(rows, cdr.call)
-        });
+        let confirmed_invalid = cdr
+            .dial_result()
+            .filter(|result| *result == DialResult::InvalidNumber && before.rechecks_invalid_number(rows, cdr.call));
         let result = confirmed_invalid.or_else(|| self.attempt_result(&before, cdr));
         if let Some(attempt) = task.attempt_mut(cdr.call) {
             attempt.result = result;
@@ -95,9 +83,7 @@ impl Engine {
         }
         if is_present {
             let dial = self.auto_dial_of(cdr.call).filter(|_| is_unsettled);
-            task.disputed = dial
-                .filter(|_| confirmed_invalid.is_none())
-                .and_then(|dial| dial.dispute(cdr.call));
+            task.disputed = dial.filter(|_| confirmed_invalid.is_none()).and_then(|dial| dial.dispute(cdr.call));
             task.refunds = Refunds {
                 rung: task.disputed.map_or(0, |_| task.refunds.rung),
                 known_status: dial.and_then(|dial| dial.progress.status),
@@ -113,17 +99,11 @@ impl Engine {
 
     /// The result to store: the CDR's, unless a provider's failure explains it.
     fn attempt_result(&self, task: &Task, cdr: &CdrRow) -> Option<DialResult> {
-        let trunk = cdr
-            .outbound_trunk()
-            .map(|name| (cdr.tenant.clone(), name.clone()));
+        let trunk = cdr.outbound_trunk().map(|name| (cdr.tenant.clone(), name.clone()));
         let outage = trunk.and_then(|trunk| self.trunk_outage(&trunk));
         Some(match cdr.dial_result().filter(|_| self.has_level(3))? {
-            DialResult::InvalidNumber if outage.is_some_and(|open| open.run_status.is_some()) => {
-                DialResult::Failed
-            }
-            DialResult::Answered
-                if cdr.first_answered_at().is_none() && !self.has_reached_callee(task, cdr) =>
-            {
+            DialResult::InvalidNumber if outage.is_some_and(|open| open.run_status.is_some()) => DialResult::Failed,
+            DialResult::Answered if cdr.first_answered_at().is_none() && !self.has_reached_callee(task, cdr) => {
                 DialResult::Failed
             }
             result => result,
@@ -135,14 +115,8 @@ impl Engine {
         let own = cdr.task.as_ref().filter(|_| self.has_level(3))?;
         let spec = self.site(&cdr.tenant)?.campaign(&own.campaign)?;
         let mut outcomes = cdr.final_outcomes().into_iter();
-        let outcome = outcomes
-            .find(|outcome| self.outcome_rule(spec, &outcome.name) == Some(Retry::Never))?;
-        self.opt_out(
-            rows,
-            &cdr.tenant,
-            own.number,
-            (outcome.name.clone(), Some(cdr.call)),
-        );
+        let outcome = outcomes.find(|outcome| self.outcome_rule(spec, &outcome.name) == Some(Retry::Never))?;
+        self.opt_out(rows, &cdr.tenant, own.number, (outcome.name.clone(), Some(cdr.call)));
         Some(())
     }
 
@@ -160,13 +134,7 @@ impl Engine {
 
     /// The agent's phone was not answered, or no line was free: the customer has noticed nothing, and this was no
     /// attempt.
-    fn not_dialled(
-        &mut self,
-        rows: &mut dyn Rows,
-        task: &mut Task,
-        cdr: &CdrRow,
-        is_present: bool,
-    ) {
+    fn not_dialled(&mut self, rows: &mut dyn Rows, task: &mut Task, cdr: &CdrRow, is_present: bool) {
         let now = self.state.meta.now;
         self.forget_attempt(rows, task, cdr.call);
         if !is_present {
@@ -209,14 +177,8 @@ impl Engine {
     /// The agent has picked up, so that earlier calls were not missed in a row with later ones.
     pub(crate) fn task_offer_answered(&mut self, id: CallId) {
         let key = self.given_to(id);
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| call.pacing_result().is_some());
-        let ring_ms = call
-            .and_then(CallRow::caller)
-            .map(|leg| self.state.meta.now.since(leg.started_at));
+        let call = self.state.calls.get(&id).filter(|call| call.pacing_result().is_some());
+        let ring_ms = call.and_then(CallRow::caller).map(|leg| self.state.meta.now.since(leg.started_at));
         if let Some(agent) = key.and_then(|key| self.state.agents.get_mut_quietly(&key)) {
             agent.missed = 0;
             if let Some(ring_ms) = ring_ms {
@@ -236,14 +198,10 @@ impl Engine {
         let now = self.state.meta.now;
         let site = self.site(&task.tenant).cloned();
         let spec = site.as_ref().and_then(|site| site.campaign(&task.campaign));
-        let retry = task
-            .outcome()
-            .and_then(|outcome| self.outcome_rule(spec?, outcome));
+        let retry = task.outcome().and_then(|outcome| self.outcome_rule(spec?, outcome));
         // A campaign that has left the site may come back with its tasks.
         let attempts = spec.map_or(u32::MAX, |spec| spec.attempts);
-        let delay_ms = spec.map_or(Some(limits::TASK_REST_MS), |spec| {
-            task.redial_delay_ms(spec)
-        });
+        let delay_ms = spec.map_or(Some(limits::TASK_REST_MS), |spec| task.redial_delay_ms(spec));
         task.note.clear();
         let is_answered = self.record_amd_result(task, cdr) || self.has_reached_callee(task, cdr);
         let due = match (retry, task.agreed) {
@@ -326,20 +284,13 @@ impl Engine {
 
     /// The outcome that decides a task's next step: the latest, unless any agent of the call has recorded an opt-out.
     fn attempt_outcome(&self, task: &Task, cdr: &CdrRow) -> Option<String> {
-        let mut names = cdr
-            .final_outcomes()
-            .into_iter()
-            .map(|outcome| outcome.name.as_str());
+        let mut names = cdr.final_outcomes().into_iter().map(|outcome| outcome.name.as_str());
         let opt_out = names.rfind(|name| self.has_level(3) && self.refuses_by(task, Some(name)));
         opt_out.or(cdr.summary.outcome()).map(str::to_owned)
     }
 
     fn outcome_rule(&self, spec: &CampaignSpec, outcome: &str) -> Option<Retry> {
-        if self.has_level(3) {
-            spec.retry_or_dnc(outcome)
-        } else {
-            spec.retry_after(outcome)
-        }
+        if self.has_level(3) { spec.retry_or_dnc(outcome) } else { spec.retry_after(outcome) }
     }
 
     fn refuses_by(&self, task: &Task, outcome: Option<&str>) -> bool {
@@ -390,27 +341,13 @@ impl Engine {
     ) {
         let mut numbers = std::collections::BTreeSet::from([number]);
         let lead = call.filter(|_| self.has_level(3)).and_then(|call| {
-            let tasks = tasks_by_index(
-                rows,
-                list.0,
-                (&keys::by_number(list.0, number), None),
-                limits::TASKS_OF_ONE,
-            );
-            tasks
-                .into_iter()
-                .find(|task| task.attempts.iter().any(|attempt| attempt.call == call))
+            let tasks = tasks_by_index(rows, list.0, (&keys::by_number(list.0, number), None), limits::TASKS_OF_ONE);
+            tasks.into_iter().find(|task| task.attempts.iter().any(|attempt| attempt.call == call))
         });
         if let Some(lead) = lead {
-            let customer = lead
-                .customer
-                .as_ref()
-                .and_then(|id| read_customer(rows, list.0, id));
+            let customer = lead.customer.as_ref().and_then(|id| read_customer(rows, list.0, id));
             numbers.extend(lead.known_numbers());
-            numbers.extend(
-                customer
-                    .into_iter()
-                    .flat_map(|customer| customer.profile.numbers),
-            );
+            numbers.extend(customer.into_iter().flat_map(|customer| customer.profile.numbers));
         }
         for number in numbers {
             self.add_dnc_entry(rows, list, number, (why.clone(), call));
@@ -440,10 +377,8 @@ impl Engine {
                 sms_stops: std::collections::BTreeSet::new(),
             };
             self.writer(rows).put(Table::OptOut, &key, &row);
-            let fields = [
-                ("number", Value::from(number.to_string())),
-                ("call", call.map(|call| call.to_string()).into()),
-            ];
+            let fields =
+                [("number", Value::from(number.to_string())), ("call", call.map(|call| call.to_string()).into())];
             let owner = client.map(|client| ("client", Value::from(client.as_str())));
             self.event("optout.added", "", fields.into_iter().chain(owner));
         } else if let Some(mut entry) = known.filter(OptOut::is_from_sms) {
@@ -454,9 +389,7 @@ impl Engine {
         let prefix = keys::by_number(tenant, number);
         let tasks = tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE);
         for before in tasks.into_iter().filter(|task| task.state.is_open()) {
-            let owner = self
-                .site(tenant)
-                .and_then(|site| site.client_of_campaign(site.campaign(&before.campaign)?));
+            let owner = self.site(tenant).and_then(|site| site.client_of_campaign(site.campaign(&before.campaign)?));
             if client.is_some() && owner != client {
                 continue;
             }

@@ -27,9 +27,7 @@ impl Engine {
         site.is_some_and(|site| {
             self.automatic_campaigns(site).into_iter().any(|(name, _)| {
                 *name != key.1
-                    && self
-                        .campaign_agents(key)
-                        .any(|(agent, _)| self.dials_for(agent, name))
+                    && self.campaign_agents(key).any(|(agent, _)| self.dials_for(agent, name))
                     && self.has_due_task(rows, &key.0, name)
             })
         })
@@ -112,17 +110,12 @@ impl Engine {
         key: &CampaignKey,
     ) -> Result<Option<u32>, Rejection> {
         let found = self.next_eligible_task(rows, key, Outreach::Call)?;
-        let is_predictive = self
-            .campaign_spec(key)
-            .is_some_and(|spec| spec.pace == DiallingMode::Predictive);
+        let is_predictive = self.campaign_spec(key).is_some_and(|spec| spec.pace == DiallingMode::Predictive);
         // The forecast holds only for a callee whom any agent of the pool can take.
         let is_covered = pool.iter().all(|agent| self.dials_for(agent, &key.1));
         if is_predictive && is_covered && !found.needs_agent && self.surplus_allowance(key) > 0 {
-            let call = self
-                .campaign_anchor()
-                .and_then(|anchor| self.dial_unattended(rows, found, anchor));
-            let call =
-                call.ok_or_else(|| Rejection::Conflict("no node can call now".to_owned()))?;
+            let call = self.campaign_anchor().and_then(|anchor| self.dial_unattended(rows, found, anchor));
+            let call = call.ok_or_else(|| Rejection::Conflict("no node can call now".to_owned()))?;
             self.campaign_row_mut(planner).dialer.last_call = Some(call);
             return Ok(Some(self.surplus_cost(key)));
         }
@@ -134,9 +127,7 @@ impl Engine {
         ready.retain(|agent| self.dials_for(agent, &key.1));
         let mut result = Ok(None);
         for agent in ready {
-            result = self
-                .dial_for_plan(rows, planner, &agent, Some(&key.1))
-                .map(|()| Some(AGENT_COST));
+            result = self.dial_for_plan(rows, planner, &agent, Some(&key.1)).map(|()| Some(AGENT_COST));
             if result.is_ok() {
                 break;
             }
@@ -148,28 +139,19 @@ impl Engine {
     fn automatic_campaigns<'s>(&self, site: &'s Site) -> Vec<(&'s CampaignName, &'s CampaignSpec)> {
         let mut campaigns: Vec<_> = site.records.campaigns.iter().collect();
         campaigns.retain(|(name, spec)| {
-            matches!(
-                spec.pace,
-                DiallingMode::Progressive | DiallingMode::Predictive
-            ) && self.is_campaign_active(site, name, spec)
+            matches!(spec.pace, DiallingMode::Progressive | DiallingMode::Predictive)
+                && self.is_campaign_active(site, name, spec)
         });
         campaigns.sort_by_key(|(_, spec)| spec.place);
         campaigns
     }
 
     fn dials_for(&self, agent: &TenantKey<AgentId>, name: &CampaignName) -> bool {
-        let both = self
-            .site(&agent.0)
-            .and_then(|site| site.campaign(name).zip(site.agents.get(&agent.1)));
-        both.is_some_and(|(spec, own)| {
-            spec.admits_agent(&agent.1, own) && !self.is_blended_out(agent, name, spec)
-        })
+        let both = self.site(&agent.0).and_then(|site| site.campaign(name).zip(site.agents.get(&agent.1)));
+        both.is_some_and(|(spec, own)| spec.admits_agent(&agent.1, own) && !self.is_blended_out(agent, name, spec))
     }
 
     fn surplus_cost(&self, key: &CampaignKey) -> u32 {
-        self.state
-            .campaigns
-            .get(key)
-            .map_or(AGENT_COST, |row| row.dialer.profile.answer_permille())
+        self.state.campaigns.get(key).map_or(AGENT_COST, |row| row.dialer.profile.answer_permille())
     }
 }

@@ -55,11 +55,7 @@ impl Engine {
             })
             .collect();
         contenders.sort_by_key(|one| {
-            let credit = self
-                .state
-                .campaigns
-                .get(&one.key)
-                .map_or(0, |row| row.credit);
+            let credit = self.state.campaigns.get(&one.key).map_or(0, |row| row.credit);
             Reverse((one.has_priority, credit, one.weight))
         });
         Turn(contenders.into())
@@ -70,10 +66,7 @@ impl Engine {
         let Some(winner) = turn.0.front() else {
             return;
         };
-        let peers = turn
-            .0
-            .iter()
-            .filter(|one| one.has_priority == winner.has_priority);
+        let peers = turn.0.iter().filter(|one| one.has_priority == winner.has_priority);
         let total: i64 = peers.clone().map(|one| one.weight).sum();
         for other in peers.skip(1) {
             let share = CALL_CREDIT * other.weight / total;
@@ -83,12 +76,7 @@ impl Engine {
     }
 
     /// True if a campaign has a task that any agent may take now.
-    pub(crate) fn has_due_task(
-        &self,
-        rows: &dyn Rows,
-        tenant: &TenantId,
-        name: &CampaignName,
-    ) -> bool {
+    pub(crate) fn has_due_task(&self, rows: &dyn Rows, tenant: &TenantId, name: &CampaignName) -> bool {
         let is_due = |at| at <= self.state.meta.now;
         self.next_lead_due(tenant, name).is_some_and(is_due)
             || rows

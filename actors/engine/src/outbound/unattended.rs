@@ -21,17 +21,12 @@ impl Engine {
     pub(crate) fn dial_unattended(
         &mut self,
         rows: &mut dyn Rows,
-        EligibleTask {
-            task, number, to, ..
-        }: EligibleTask,
+        EligibleTask { task, number, to, .. }: EligibleTask,
         (address, epoch, node): Anchor,
     ) -> Option<CallId> {
         let site = self.site(&task.tenant).cloned()?;
         let spec = site.campaign(&task.campaign)?;
-        let from = Caller {
-            number: calling_number(&site, spec),
-            ..Caller::default()
-        };
+        let from = Caller { number: calling_number(&site, spec), ..Caller::default() };
         let fields = endpoints(from.number.as_str(), to.as_str());
         let arrived = CallArrived {
             called: Some(number),
@@ -47,11 +42,7 @@ impl Engine {
         self.event("call.dialled", id, fields);
         if let Some(customer) = &known {
             set_call_customer(&mut call, &site, customer);
-            self.event(
-                "call.customer",
-                id,
-                [("customer", Value::from(customer.profile.id.as_str()))],
-            );
+            self.event("call.customer", id, [("customer", Value::from(customer.profile.id.as_str()))]);
         }
         self.state.calls.insert(call);
         self.begin_task_attempt(rows, (task, number), id, (&AgentId::from(""), true));
@@ -66,12 +57,6 @@ impl Engine {
 
 /// The campaign's caller ID, or else its callback number.
 fn calling_number(site: &Site, spec: &CampaignSpec) -> String {
-    let number = spec
-        .caller_id
-        .as_ref()
-        .or_else(|| site.campaign_callback_number(spec))
-        .cloned();
-    number
-        .or_else(|| site.extensions.keys().next().map(ToString::to_string))
-        .unwrap_or_default()
+    let number = spec.caller_id.as_ref().or_else(|| site.campaign_callback_number(spec)).cloned();
+    number.or_else(|| site.extensions.keys().next().map(ToString::to_string)).unwrap_or_default()
 }

@@ -29,22 +29,12 @@ impl Engine {
         if new.routing == InboundRouting::Queue && is_bare {
             new.routing = InboundRouting::Store;
         }
-        self.add_to_dnc(
-            rows,
-            (tenant, site.dnc_list(client)),
-            key,
-            ("unsubscribed by e-mail".to_owned(), None),
-        );
+        self.add_to_dnc(rows, (tenant, site.dnc_list(client)), key, ("unsubscribed by e-mail".to_owned(), None));
         Some(())
     }
 
     /// `None` if it is no opt-out; true if it says nothing else.
-    fn classify_opt_out(
-        &self,
-        rows: &dyn Rows,
-        tenant: &TenantId,
-        new: &InboundMessage,
-    ) -> Option<bool> {
+    fn classify_opt_out(&self, rows: &dyn Rows, tenant: &TenantId, new: &InboundMessage) -> Option<bool> {
         let in_subject = is_unsubscribe(&new.subject);
         if !in_subject && !new.content.text.lines().any(is_unsubscribe) {
             return None;
@@ -52,41 +42,29 @@ impl Engine {
         let text = reply_text::split(&new.content.text).new_text;
         let keyword = text.lines().next().filter(|line| is_unsubscribe(line));
         let thread = self.find_thread(rows, tenant, new).map(|(row, _)| row);
-        let is_with_agent = thread
-            .as_ref()
-            .is_some_and(|row| row.closed().is_none() || !row.agents.is_empty());
-        let earlier =
-            thread.or_else(|| read::latest(rows, tenant, &new.account, &new.from.address));
+        let is_with_agent = thread.as_ref().is_some_and(|row| row.closed().is_none() || !row.agents.is_empty());
+        let earlier = thread.or_else(|| read::latest(rows, tenant, &new.account, &new.from.address));
         let subject = base_subject(&new.subject);
         let has_topic = !subject.is_empty()
             && !is_unsubscribe(subject)
-            && earlier.as_ref().is_none_or(|row| {
-                row.direction == Direction::In || base_subject(&row.subject) != subject
-            });
+            && earlier
+                .as_ref()
+                .is_none_or(|row| row.direction == Direction::In || base_subject(&row.subject) != subject);
         // "STOP" under the sender's own subject, or to an agent, is about that matter.
         let is_new_topic = has_topic && subject == new.subject.trim();
-        let is_about_mail =
-            !is_new_topic && !is_with_agent || earlier.is_some_and(|row| row.campaign.is_some());
-        let in_body =
-            keyword.is_some_and(|line| is_about_mail || !reply_text::is_one_of(line, "stop"));
-        let is_bare = !has_topic
-            && !is_with_agent
-            && new.content.attachments.is_empty()
-            && is_bare_opt_out(&new.content.text);
+        let is_about_mail = !is_new_topic && !is_with_agent || earlier.is_some_and(|row| row.campaign.is_some());
+        let in_body = keyword.is_some_and(|line| is_about_mail || !reply_text::is_one_of(line, "stop"));
+        let is_bare =
+            !has_topic && !is_with_agent && new.content.attachments.is_empty() && is_bare_opt_out(&new.content.text);
         (in_subject || in_body).then_some(is_bare)
     }
 }
 
 /// The decision of feature level 2.
 fn classify_when_sealed(new: &InboundMessage) -> Option<bool> {
-    let mut lines = new
-        .content
-        .text
-        .lines()
-        .filter(|line| !line.trim().is_empty() && !line.starts_with('>'));
+    let mut lines = new.content.text.lines().filter(|line| !line.trim().is_empty() && !line.starts_with('>'));
     let in_body = lines.next().is_some_and(is_unsubscribe);
-    (in_body || is_unsubscribe(&new.subject))
-        .then(|| lines.all(|line| line.trim_end().ends_with([':', '：'])))
+    (in_body || is_unsubscribe(&new.subject)).then(|| lines.all(|line| line.trim_end().ends_with([':', '：'])))
 }
 
 /// A subject without its reply prefixes.

@@ -53,15 +53,10 @@ impl Engine {
         };
         if stands.is_none_or(|stands| until < stands) {
             let (tenant, by, tag) = key.clone();
-            self.state
-                .set_deadline(until, Deadline::Subscription(tenant, by, tag));
+            self.state.set_deadline(until, Deadline::Subscription(tenant, by, tag));
         }
         let watched = (key.0.clone(), row.watched.clone());
-        self.state
-            .watched
-            .entry(watched.clone())
-            .or_default()
-            .insert(key);
+        self.state.watched.entry(watched.clone()).or_default().insert(key);
         self.state.subscriptions.insert(row);
         self.wake_watchers(&watched);
         Reply::Done
@@ -72,9 +67,7 @@ impl Engine {
     fn admit_subscription(&mut self, wish: &Subscribe) -> Result<(), Rejection> {
         let (tenant, by) = (&wish.tenant, &wish.by);
         let site = self.site(tenant);
-        let is_there = |extension: &Extension| {
-            site.is_some_and(|site| site.extensions.contains_key(extension))
-        };
+        let is_there = |extension: &Extension| site.is_some_and(|site| site.extensions.contains_key(extension));
         if !is_there(by) || !site.is_some_and(|site| self.is_watchable(site, &wish.watched)) {
             let unknown = if is_there(by) { &wish.watched } else { by };
             return Err(Rejection::NotFound(format!("extension {unknown}")));
@@ -113,8 +106,7 @@ impl Engine {
         match self.state.subscriptions.get(&key).map(|row| row.until) {
             Some(until) if until > self.state.meta.now => {
                 let (tenant, by, tag) = key;
-                self.state
-                    .set_deadline(until, Deadline::Subscription(tenant, by, tag));
+                self.state.set_deadline(until, Deadline::Subscription(tenant, by, tag));
             }
             Some(_) => self.end_subscription(&key),
             None => {}
@@ -135,8 +127,7 @@ impl Engine {
     pub(crate) fn reconcile_subscriptions(&mut self, site: &Site) {
         let is_there = |extension: &Extension| site.extensions.contains_key(extension);
         let gone = self.state.subscriptions.keys_if(|_, row| {
-            row.tenant == site.tenant
-                && !(is_there(&row.by) && self.is_watchable(site, &row.watched))
+            row.tenant == site.tenant && !(is_there(&row.by) && self.is_watchable(site, &row.watched))
         });
         gone.iter().for_each(|key| self.end_subscription(key));
     }
@@ -154,11 +145,7 @@ impl Engine {
         if self.state.watched.is_empty() {
             return;
         }
-        let calls = self
-            .state
-            .calls
-            .changed()
-            .filter_map(|id| self.state.calls.get(id));
+        let calls = self.state.calls.changed().filter_map(|id| self.state.calls.get(id));
         let stations = calls.flat_map(|call| {
             let legs = call.legs.iter();
             legs.filter_map(|leg| State::station_of(call, &leg.role))
@@ -168,51 +155,26 @@ impl Engine {
             Some((key.0.clone(), agent.extension.clone()?))
         });
         let phones = self.state.registrations.changed().cloned();
-        let messages = self
-            .state
-            .messages
-            .changed()
-            .flat_map(|(tenant, mailbox, _)| {
-                let spec = self
-                    .site(tenant)
-                    .and_then(|site| site.mailboxes.all.get(mailbox));
-                let members = spec.into_iter().flat_map(|spec| &spec.members).cloned();
-                members
-                    .chain([Extension::from(mailbox.as_str())])
-                    .map(move |extension| (tenant.clone(), extension))
-            });
-        let calls = self
-            .state
-            .calls
-            .changed()
-            .filter_map(|id| self.state.calls.get(id));
-        let slots = calls.filter_map(|call| {
-            Some((
-                call.tenant.clone(),
-                Extension::from(call.transfers.last()?.to.as_str()),
-            ))
+        let messages = self.state.messages.changed().flat_map(|(tenant, mailbox, _)| {
+            let spec = self.site(tenant).and_then(|site| site.mailboxes.all.get(mailbox));
+            let members = spec.into_iter().flat_map(|spec| &spec.members).cloned();
+            members.chain([Extension::from(mailbox.as_str())]).map(move |extension| (tenant.clone(), extension))
         });
+        let calls = self.state.calls.changed().filter_map(|id| self.state.calls.get(id));
+        let slots =
+            calls.filter_map(|call| Some((call.tenant.clone(), Extension::from(call.transfers.last()?.to.as_str()))));
         let toggled = agents.chain(self.state.forwarding.changed().cloned());
         let toggled = toggled.flat_map(|(tenant, extension)| {
-            let keys = self.site(&tenant).map(|site| {
-                BlfToggle::ALL
-                    .map(|toggle| Extension::from(toggle.number(site, extension.as_str())))
-            });
-            keys.into_iter()
-                .flatten()
-                .chain([extension])
-                .map(move |number| (tenant.clone(), number))
+            let keys = self
+                .site(&tenant)
+                .map(|site| BlfToggle::ALL.map(|toggle| Extension::from(toggle.number(site, extension.as_str()))));
+            keys.into_iter().flatten().chain([extension]).map(move |number| (tenant.clone(), number))
         });
         let night_keys = self.state.hours.changed().filter_map(|(tenant, hours)| {
             let code = &self.site(tenant)?.hours.get(hours)?.night.code;
             Some((tenant.clone(), Extension::from(code.as_str())))
         });
-        let changed = stations
-            .chain(night_keys)
-            .chain(toggled)
-            .chain(slots)
-            .chain(phones)
-            .chain(messages);
+        let changed = stations.chain(night_keys).chain(toggled).chain(slots).chain(phones).chain(messages);
         let changed: BTreeSet<TenantKey<Extension>> = changed.collect();
         for extension in &changed {
             self.wake_watchers(extension);

@@ -11,11 +11,7 @@ use crate::Engine;
 
 impl Engine {
     pub(crate) fn count_blocked(&mut self, id: CallId, tenant: &TenantId, pattern: &str) {
-        if let Some(entry) = self
-            .state
-            .blocklist
-            .get_mut(&BlockRow::key_of(tenant, pattern))
-        {
+        if let Some(entry) = self.state.blocklist.get_mut(&BlockRow::key_of(tenant, pattern)) {
             entry.calls += 1;
         }
         self.event("call.blocked", id, []);
@@ -23,9 +19,7 @@ impl Engine {
 
     pub(crate) fn block_callers(&mut self, entries: Vec<BlockRow>) -> Reply {
         let key = |entry: &BlockRow| BlockRow::key_of(&entry.tenant, &entry.pattern);
-        let new = entries
-            .iter()
-            .filter(|entry| !self.state.blocklist.contains_key(&key(entry)));
+        let new = entries.iter().filter(|entry| !self.state.blocklist.contains_key(&key(entry)));
         if self.state.blocklist.len() + new.count() > limits::BLOCKLIST_ENTRIES {
             let why = format!(
                 "the blocklist is limited to {} entries; remove some, or use prefixes",
@@ -44,11 +38,7 @@ impl Engine {
     }
 
     pub(crate) fn unblock_caller(&mut self, tenant: &TenantId, pattern: &str) -> Reply {
-        match self
-            .state
-            .blocklist
-            .remove(&BlockRow::key_of(tenant, pattern))
-        {
+        match self.state.blocklist.remove(&BlockRow::key_of(tenant, pattern)) {
             Some(_) => Reply::Done,
             None => Reply::Refused(Rejection::NotFound("blocklist entry".into())),
         }

@@ -15,25 +15,14 @@ use crate::Engine;
 
 impl Engine {
     /// Puts the hours of a site in force. Overrides stay.
-    pub(crate) fn reconcile_hours(
-        &mut self,
-        tenant: &TenantId,
-        site: &Site,
-        times: Vec<OpenTimes>,
-    ) {
-        self.state
-            .hours
-            .remove_if(|(of, name), _| of == tenant && !site.hours.contains_key(name));
+    pub(crate) fn reconcile_hours(&mut self, tenant: &TenantId, site: &Site, times: Vec<OpenTimes>) {
+        self.state.hours.remove_if(|(of, name), _| of == tenant && !site.hours.contains_key(name));
         for name in site.hours.keys() {
             let key = (tenant.clone(), name.clone());
             let before = self.state.hours.get(&key);
             let spoken = before.and_then(|row| row.spoken);
             let noted = before.is_some_and(|row| row.noted);
-            let unknown = || OpenTimes {
-                name: name.clone(),
-                until: TimeMs(0),
-                open: Vec::new(),
-            };
+            let unknown = || OpenTimes { name: name.clone(), until: TimeMs(0), open: Vec::new() };
             let found = times.iter().find(|times| times.name == *name).cloned();
             let row = HoursRow {
                 tenant: tenant.clone(),
@@ -69,15 +58,11 @@ impl Engine {
             let turned = open != row.noted;
             row.noted = open;
             if counts_closures {
-                row.closed = ClosedTime {
-                    completed_ms: row.closed.total_at(now),
-                    since: (!open).then_some(now),
-                };
+                row.closed = ClosedTime { completed_ms: row.closed.total_at(now), since: (!open).then_some(now) };
             }
             row.look_at = row.next_check_at(now);
             let look_at = row.look_at;
-            self.state
-                .set_deadline(look_at, Deadline::Hours(key.0.clone(), key.1.clone()));
+            self.state.set_deadline(look_at, Deadline::Hours(key.0.clone(), key.1.clone()));
             if turned {
                 self.apply_callback_hours(&key);
             }
@@ -102,12 +87,7 @@ impl Engine {
 
     /// Takes in times that reach further. Times that were worked out from another site, or reach
     /// less far than the known ones, change nothing, unless the date has stepped back.
-    pub(crate) fn extend_open_times(
-        &mut self,
-        tenant: &TenantId,
-        site_version: u64,
-        times: Vec<OpenTimes>,
-    ) -> Reply {
+    pub(crate) fn extend_open_times(&mut self, tenant: &TenantId, site_version: u64, times: Vec<OpenTimes>) -> Reply {
         let current = self.state.sites.get(tenant).map(|row| row.version);
         if current != Some(site_version) {
             return Reply::Refused(Rejection::Stale);

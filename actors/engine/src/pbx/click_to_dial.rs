@@ -24,19 +24,12 @@ use crate::Engine;
 use crate::call::legs::endpoints;
 
 impl Engine {
-    pub(crate) fn dial(
-        &mut self,
-        rows: &dyn Rows,
-        id: String,
-        tenant: TenantId,
-        wish: Dial,
-    ) -> Reply {
+    pub(crate) fn dial(&mut self, rows: &dyn Rows, id: String, tenant: TenantId, wish: Dial) -> Reply {
         let begun = if wish.options.customer_first {
             let from = Caller::from_extension(wish.extension.clone());
-            let routes = [wish.to.as_str(), wish.extension.as_str()]
-                .map(|number| self.route_dialled(&tenant, &from, number));
-            self.dial_customer_first(rows, tenant, &wish, &routes)
-                .map_err(Rejection::CallControl)
+            let routes =
+                [wish.to.as_str(), wish.extension.as_str()].map(|number| self.route_dialled(&tenant, &from, number));
+            self.dial_customer_first(rows, tenant, &wish, &routes).map_err(Rejection::CallControl)
         } else {
             self.begin_dial(rows, tenant, wish, self.pick_anchor())
         };
@@ -45,11 +38,7 @@ impl Engine {
             Err(refusal) => ("refused", None, Some(refusal.to_string())),
         };
         if !id.is_empty() {
-            let fields = [
-                ("outcome", outcome.into()),
-                ("error", Value::from(error)),
-                ("call", call.into()),
-            ];
+            let fields = [("outcome", outcome.into()), ("error", Value::from(error)), ("call", call.into())];
             self.event("command.outcome", id, fields);
         }
         match begun {
@@ -67,9 +56,7 @@ impl Engine {
         anchor: Option<Anchor>,
     ) -> Result<(CallId, LegId), Rejection> {
         let (extension, to) = (wish.extension.clone(), wish.to.clone());
-        let site = self
-            .site(&tenant)
-            .filter(|site| site.extensions.contains_key(&extension));
+        let site = self.site(&tenant).filter(|site| site.extensions.contains_key(&extension));
         site.ok_or_else(|| Rejection::NotFound(format!("extension {extension}")))?;
         let from = Caller::from_extension(extension.clone());
         let destination = self.route_dialled(&tenant, &from, &to);
@@ -80,10 +67,7 @@ impl Engine {
         {
             return Err(Rejection::Conflict(why));
         }
-        if self
-            .reject_over_call_limit(&tenant, &from, &destination)
-            .is_some()
-        {
+        if self.reject_over_call_limit(&tenant, &from, &destination).is_some() {
             let what = format!("extension {extension} has as many live calls as it may");
             return Err(Rejection::Conflict(what));
         }
@@ -105,8 +89,7 @@ impl Engine {
             let what = format!("no phone is registered at extension {extension}");
             return Err(Rejection::Conflict(what));
         }
-        let (address, epoch, node) =
-            anchor.ok_or_else(|| Rejection::Conflict("no node can call now".to_owned()))?;
+        let (address, epoch, node) = anchor.ok_or_else(|| Rejection::Conflict("no node can call now".to_owned()))?;
         let from = Caller::from_extension(extension.clone());
         let arrived = CallArrived {
             called: wish.called,
@@ -135,19 +118,13 @@ impl Engine {
         self.state.set_deadline(until, Deadline::Call(id));
         let role = LegRole::Extension(extension);
         let legs = targets.into_iter();
-        let legs: Vec<LegId> = legs
-            .map(|target| self.add_leg(id, role.clone(), target))
-            .collect();
+        let legs: Vec<LegId> = legs.map(|target| self.add_leg(id, role.clone(), target)).collect();
         Ok((id, legs.first().copied().unwrap_or_default()))
     }
 
     /// The extension has answered, and the other side is called. Returns how the call ends if that
     /// is not possible any more.
-    pub(crate) fn dial_destination(
-        &mut self,
-        id: CallId,
-        called: Option<E164>,
-    ) -> Option<(Disposition, Cause)> {
+    pub(crate) fn dial_destination(&mut self, id: CallId, called: Option<E164>) -> Option<(Disposition, Cause)> {
         let call = self.state.calls.get(&id)?;
         if self.comes_too_late(call) {
             return Some((Disposition::Rejected, Cause::CLOSED));
@@ -172,23 +149,14 @@ impl Engine {
     pub(crate) fn comes_too_late(&self, call: &CallRow) -> bool {
         let site = self.site(&call.tenant);
         let opens = call.task.as_ref().and_then(|task| {
-            self.calling_hours_open_at(
-                site?,
-                site?.campaign(&task.campaign)?,
-                task.number,
-                &task.time_zones,
-            )
+            self.calling_hours_open_at(site?, site?.campaign(&task.campaign)?, task.number, &task.time_zones)
         });
         opens.is_some()
     }
 }
 
 /// Refuses a recording of another tenant.
-fn check_recording(
-    rows: &dyn Rows,
-    tenant: &TenantId,
-    recording: RecordingId,
-) -> Result<(), Rejection> {
+fn check_recording(rows: &dyn Rows, tenant: &TenantId, recording: RecordingId) -> Result<(), Rejection> {
     let row = read_row::<RecordingRow>(rows, Table::Recording, &recording.0.to_be_bytes());
     // The answer is the same for one that never existed.
     if row.is_none_or(|row| row.tenant != *tenant) {
@@ -209,9 +177,9 @@ fn refused(extension: &Extension, to: &str, destination: &Destination) -> Option
         | Destination::Room(_)
         | Destination::Closed(_)
         | Destination::Code(FeatureCode::PickUp(_), _) => None,
-        Destination::Emergency { .. } | Destination::Code(..) => Some(format!(
-            "{to} is an emergency number or a feature code: it is dialled at a phone"
-        )),
+        Destination::Emergency { .. } | Destination::Code(..) => {
+            Some(format!("{to} is an emergency number or a feature code: it is dialled at a phone"))
+        }
         Destination::Refused(_) => Some(format!("extension {extension} cannot call {to}")),
     }
 }

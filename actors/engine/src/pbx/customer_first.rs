@@ -35,31 +35,18 @@ impl Engine {
         let mut arrived = CallArrived {
             called: wish.called,
             data: wish.data.clone(),
-            ..CallArrived::new(
-                tenant,
-                address,
-                node,
-                epoch,
-                from,
-                wish.extension.to_string(),
-            )
+            ..CallArrived::new(tenant, address, node, epoch, from, wish.extension.to_string())
         };
         let party = self.match_customer(rows, &arrived);
-        arrived
-            .from
-            .extension
-            .take_if(|number| !site.extensions.contains_key(&*number));
+        arrived.from.extension.take_if(|number| !site.extensions.contains_key(&*number));
         let mut call = self.new_call(arrived);
         let (id, until) = (call.id, self.state.meta.now.plus(wish.options.ring_ms()));
         call.to.clone_from(&wish.to);
         call.stage = Stage::from(Outdial { until });
         call.legs.clear();
         call.caller_id = wish.options.caller_id;
-        call.customer_first = Some(Box::new(CustomerFirst {
-            number: wish.called,
-            auto_answer: wish.auto_answer,
-            answered: None,
-        }));
+        call.customer_first =
+            Some(Box::new(CustomerFirst { number: wish.called, auto_answer: wish.auto_answer, answered: None }));
         let fields = endpoints(wish.extension.as_str(), wish.to.as_str());
         self.event("call.dialled", id, fields);
         if let Some(party) = party {
@@ -75,11 +62,7 @@ impl Engine {
             });
         }
         self.state.set_deadline(until, Deadline::Call(id));
-        let leg = self
-            .state
-            .calls
-            .get(&id)
-            .and_then(|call| Some(call.caller()?.id));
+        let leg = self.state.calls.get(&id).and_then(|call| Some(call.caller()?.id));
         Ok((id, leg.unwrap_or_default()))
     }
 
@@ -108,13 +91,9 @@ impl Engine {
         if extension.is_none() && !State::can_call_back(site, number) {
             return Err(ControlError::Barred);
         }
-        let client: Option<&ClientName> = site
-            .client_of_number(wish.extension.as_str())
-            .or_else(|| extension?.client.as_ref());
-        let mut entries = wish
-            .called
-            .into_iter()
-            .flat_map(|number| dnc_entries(rows, &site.tenant, number));
+        let client: Option<&ClientName> =
+            site.client_of_number(wish.extension.as_str()).or_else(|| extension?.client.as_ref());
+        let mut entries = wish.called.into_iter().flat_map(|number| dnc_entries(rows, &site.tenant, number));
         if entries.any(|entry| entry.client.is_none() || entry.client.as_ref() == client) {
             return Err(ControlError::DoNotCall);
         }
@@ -154,11 +133,7 @@ impl Engine {
     /// Makes the originating extension the caller once it answers, so that the rest is an ordinary outbound call. `None`
     /// for any other answer.
     pub(crate) fn connect_originator(&mut self, id: CallId, own: LegId) -> Option<()> {
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| call.transfers.is_empty())?;
+        let call = self.state.calls.get(&id).filter(|call| call.transfers.is_empty())?;
         let customer = call.customer_first.as_ref()?.answered?;
         let role = LegRole::Extension(call.from.extension.clone()?);
         if call.leg(own)?.role != role || call.caller()?.id != customer {
@@ -175,9 +150,6 @@ impl Engine {
 fn is_internal(destination: &Destination) -> bool {
     matches!(
         destination,
-        Destination::Queue { .. }
-            | Destination::Group(_)
-            | Destination::Script(_)
-            | Destination::Closed(_)
+        Destination::Queue { .. } | Destination::Group(_) | Destination::Script(_) | Destination::Closed(_)
     )
 }

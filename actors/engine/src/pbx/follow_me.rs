@@ -21,15 +21,10 @@ impl Engine {
         change: FollowMeChange,
     ) -> Result<(), Rejection> {
         let mut row = self.forwarding_of(key)?;
-        let next = row
-            .follow_me
-            .with_change(change)
-            .map_err(Rejection::FollowMe)?;
+        let next = row.follow_me.with_change(change).map_err(Rejection::FollowMe)?;
         let is_valid = |to: &str| {
             let from = Caller::from_extension(key.1.clone());
-            let site = self
-                .site(&key.0)
-                .filter(|_| to.len() <= limits::FORWARD_BYTES);
+            let site = self.site(&key.0).filter(|_| to.len() <= limits::FORWARD_BYTES);
             let is_barred = |number: &str| {
                 let limit = self.predict_limit(&key.0, &from, number);
                 matches!(limit, Some((_, Limit::Numbers)))
@@ -59,11 +54,7 @@ impl Engine {
     ) -> Option<()> {
         let settings = self.follow_me_of(key)?;
         let (now, phones) = (self.state.meta.now, self.extension_targets(key));
-        let delay_ms = if phones.is_empty() {
-            0
-        } else {
-            settings.delay_ms
-        };
+        let delay_ms = if phones.is_empty() { 0 } else { settings.delay_ms };
         let until = now.plus(delay_ms + settings.ring_ms);
         let ring = FollowMeRing {
             extension: key.1.clone(),
@@ -86,49 +77,33 @@ impl Engine {
     pub(crate) fn follow_me_due(&mut self, id: CallId) -> Option<()> {
         let ringing = self.state.calls.get(&id)?.ringing()?;
         let window = ringing.follow_me.as_ref()?.dial_at?..ringing.until;
-        window
-            .contains(&self.state.meta.now)
-            .then(|| self.ring_delayed_follow_me(id))?
+        window.contains(&self.state.meta.now).then(|| self.ring_delayed_follow_me(id))?
     }
 
     /// Ends the delay. `None` if there is none, or no number can be dialled.
     pub(crate) fn ring_delayed_follow_me(&mut self, id: CallId) -> Option<()> {
-        let ring = self
-            .state
-            .calls
-            .get_mut(&id)?
-            .ringing_mut()?
-            .follow_me
-            .as_mut()?;
+        let ring = self.state.calls.get_mut(&id)?.ringing_mut()?.follow_me.as_mut()?;
         ring.dial_at.take()?;
         let ring = ring.clone();
         self.ring_follow_me_numbers(id, &ring)
     }
 
     fn ring_follow_me_numbers(&mut self, id: CallId, ring: &FollowMeRing) -> Option<()> {
-        let key = (
-            self.state.calls.get(&id)?.tenant.clone(),
-            ring.extension.clone(),
-        );
+        let key = (self.state.calls.get(&id)?.tenant.clone(), ring.extension.clone());
         let settings = self.follow_me_of(&key)?.clone();
         let mut rings = false;
         for number in &settings.numbers {
-            let forwarded =
-                ForwardInfo::new(&key.1, number, ForwardReason::FollowMe, ring.via.as_ref());
+            let forwarded = ForwardInfo::new(&key.1, number, ForwardReason::FollowMe, ring.via.as_ref());
             let destination = self.route_forward(id, &key.1, number);
             if let Destination::Extension(other) = destination {
                 let other = (key.0.clone(), other);
                 if other != key && self.can_ring_member(id, &other) {
                     let phones = self.extension_targets(&other);
-                    rings |= self
-                        .add_legs(id, &LegRole::Extension(other.1), phones, Some(&forwarded))
-                        .is_none();
+                    rings |= self.add_legs(id, &LegRole::Extension(other.1), phones, Some(&forwarded)).is_none();
                 }
             } else if let Destination::Trunk { to, .. } = &destination
                 && !self.exceeds_delegation(id, &forwarded, &destination)
-                && self
-                    .ring_outside_number(id, to, settings.confirm, Some(&forwarded))
-                    .is_some()
+                && self.ring_outside_number(id, to, settings.confirm, Some(&forwarded)).is_some()
             {
                 rings = true;
             } else {

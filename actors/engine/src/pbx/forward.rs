@@ -8,9 +8,7 @@
 //! one of them forwards.
 
 use strowger_model::call::stage::Stage;
-use strowger_model::call::{
-    Caller, Cause, ForwardInfo, ForwardReason, ForwardTargets, LegRole, LegRow,
-};
+use strowger_model::call::{Caller, Cause, ForwardInfo, ForwardReason, ForwardTargets, LegRole, LegRow};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, Extension, LegId, QueueName};
 use strowger_model::limits;
@@ -43,12 +41,7 @@ impl Engine {
             return;
         };
         let known = call.forward.take().filter(|forward| forward.by == by);
-        let mut forward = known.unwrap_or(ForwardTargets {
-            by,
-            to: Vec::new(),
-            why: ForwardReason::Phone,
-            earlier,
-        });
+        let mut forward = known.unwrap_or(ForwardTargets { by, to: Vec::new(), why: ForwardReason::Phone, earlier });
         for number in to {
             if !forward.to.contains(&number) && forward.to.len() < limits::FORWARDS_PER_CALL {
                 forward.to.push(number);
@@ -69,8 +62,7 @@ impl Engine {
         if known.len() >= limits::FORWARDS_PER_CALL || known.iter().any(is_known) {
             return;
         }
-        if let (ForwardReason::Set(_), Destination::Extension(there)) =
-            (why, self.route_forward(id, by, to))
+        if let (ForwardReason::Set(_), Destination::Extension(there)) = (why, self.route_forward(id, by, to))
             && self.is_forwarding_loop(id, &there, forwarded)
         {
             return;
@@ -79,11 +71,7 @@ impl Engine {
         if let Some(call) = self.state.calls.get_mut(&id) {
             call.not_forwarded.push(noted);
         }
-        let fields = [
-            ("by", Value::from(by.as_str())),
-            ("to", to.as_str().into()),
-            ("why", why.as_str().into()),
-        ];
+        let fields = [("by", Value::from(by.as_str())), ("to", to.as_str().into()), ("why", why.as_str().into())];
         self.event("call.not_forwarded", id, fields);
     }
 
@@ -128,19 +116,12 @@ impl Engine {
 
     /// True if a call that was forwarded like this has been at an extension before: it called,
     /// rang, or forwarded the call.
-    pub(crate) fn is_forwarding_loop(
-        &self,
-        id: CallId,
-        extension: &Extension,
-        forwarded: &ForwardInfo,
-    ) -> bool {
+    pub(crate) fn is_forwarding_loop(&self, id: CallId, extension: &Extension, forwarded: &ForwardInfo) -> bool {
         let Some(call) = self.state.calls.get(&id) else {
             return false;
         };
         let is_there = |leg: &LegRow| match &leg.role {
-            LegRole::Extension(own) => {
-                own == extension && (leg.is_live() || leg.started_at >= call.returned_at)
-            }
+            LegRole::Extension(own) => own == extension && (leg.is_live() || leg.started_at >= call.returned_at),
             _ => leg.is_live() && self.party_at(call, leg).extension.as_ref() == Some(extension),
         };
         let mut forwarders = forwarded.forwarders().into_iter();

@@ -16,24 +16,14 @@ use crate::Engine;
 use crate::cluster::nodes::RemovalMode;
 
 impl Engine {
-    pub(crate) fn set_forwards(
-        &mut self,
-        key: &TenantKey<Extension>,
-        wish: ForwardRequest,
-    ) -> Result<(), Rejection> {
+    pub(crate) fn set_forwards(&mut self, key: &TenantKey<Extension>, wish: ForwardRequest) -> Result<(), Rejection> {
         let mut row = self.forwarding_of(key)?;
-        let numbers = wish
-            .changes
-            .iter()
-            .filter_map(|change| change.to.as_deref());
+        let numbers = wish.changes.iter().filter_map(|change| change.to.as_deref());
         for to in numbers {
             self.check_forward(key, to)?;
         }
         let longest = limits::NO_ANSWER_MS_MAX;
-        if wish
-            .no_answer_ms
-            .is_some_and(|ms| !(1_000..=longest).contains(&ms))
-        {
+        if wish.no_answer_ms.is_some_and(|ms| !(1_000..=longest).contains(&ms)) {
             let what = format!("phones ring for 1 to {} s", longest / 1_000);
             return Err(Rejection::Conflict(what));
         }
@@ -42,21 +32,14 @@ impl Engine {
         Ok(())
     }
 
-    pub(crate) fn set_do_not_disturb(
-        &mut self,
-        key: &TenantKey<Extension>,
-        on: bool,
-    ) -> Result<(), Rejection> {
+    pub(crate) fn set_do_not_disturb(&mut self, key: &TenantKey<Extension>, on: bool) -> Result<(), Rejection> {
         let mut row = self.forwarding_of(key)?;
         row.do_not_disturb = on;
         self.store_forwarding(row);
         Ok(())
     }
 
-    pub(crate) fn forwarding_of(
-        &self,
-        key: &TenantKey<Extension>,
-    ) -> Result<ForwardingRow, Rejection> {
+    pub(crate) fn forwarding_of(&self, key: &TenantKey<Extension>) -> Result<ForwardingRow, Rejection> {
         let site = self.site(&key.0);
         if !site.is_some_and(|site| site.extensions.contains_key(&key.1)) {
             return Err(Rejection::NotFound(format!("extension {}", key.1)));
@@ -68,9 +51,8 @@ impl Engine {
     fn check_forward(&self, key: &TenantKey<Extension>, to: &str) -> Result<(), Rejection> {
         let extension = &key.1;
         let from = Caller::from_extension(extension.clone());
-        let leads_to = self.site(&key.0).map(|site| {
-            self.or_direct_voicemail(site, &from, to, route(site, |_| true, &from, to))
-        });
+        let leads_to =
+            self.site(&key.0).map(|site| self.or_direct_voicemail(site, &from, to, route(site, |_| true, &from, to)));
         let why = match leads_to {
             _ if to.len() > limits::FORWARD_BYTES => "the number is too long".to_owned(),
             Some(Destination::Extension(own)) if own == *extension => {
@@ -118,11 +100,7 @@ impl Engine {
             ("do_not_disturb", u64::from(row.do_not_disturb).into()),
         ];
         self.event("extension.forwarding", &row.extension, fields);
-        let before = self
-            .state
-            .forwarding
-            .get(&key)
-            .map(|known| known.follow_me.clone());
+        let before = self.state.forwarding.get(&key).map(|known| known.follow_me.clone());
         if before.unwrap_or_default() != row.follow_me {
             let fields = [("enabled", Value::from(u64::from(row.follow_me.enabled)))];
             self.event("extension.follow_me", &row.extension, fields);
@@ -137,9 +115,7 @@ impl Engine {
     /// Forgets what extensions have set that are gone with a site, unless they may come back.
     pub(crate) fn reconcile_forwarding(&mut self, site: &Site, leaving: RemovalMode) {
         if leaving == RemovalMode::Forgotten {
-            self.state
-                .forwarding
-                .remove_if(|key, _| key.0 == site.tenant && !site.extensions.contains_key(&key.1));
+            self.state.forwarding.remove_if(|key, _| key.0 == site.tenant && !site.extensions.contains_key(&key.1));
         }
     }
 }

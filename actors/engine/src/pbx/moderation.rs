@@ -26,11 +26,7 @@ impl Engine {
         if spec.moderator_pin.is_some() && conference.moderation.is_none() {
             conference.moderation = Some(Box::new(Moderation {
                 language: spec.language,
-                seats: conference
-                    .parties
-                    .iter()
-                    .map(|leg| (*leg, Seat::default()))
-                    .collect(),
+                seats: conference.parties.iter().map(|leg| (*leg, Seat::default())).collect(),
                 // A configuration change does not interrupt a running conference.
                 is_waiting: conference.parties.len() == 1,
                 ..Moderation::default()
@@ -46,14 +42,7 @@ impl Engine {
         } else {
             (room.is_all_muted && !is_moderator).then_some(Announcement::Muted)
         };
-        room.seats.insert(
-            leg,
-            Seat {
-                is_moderator,
-                prompt,
-                ..Seat::default()
-            },
-        );
+        room.seats.insert(leg, Seat { is_moderator, prompt, ..Seat::default() });
         if is_moderator {
             self.moderation_event(id, "moderator_joined", leg);
         }
@@ -87,11 +76,7 @@ impl Engine {
 
     /// Runs a keypad control; `None` if the leg has no such control.
     pub(crate) fn run_room_control(&mut self, id: CallId, leg: LegId, digits: &str) -> Option<()> {
-        self.state
-            .calls
-            .get(&id)?
-            .moderation()
-            .filter(|room| room.controls(leg).contains(&digits))?;
+        self.state.calls.get(&id)?.moderation().filter(|room| room.controls(leg).contains(&digits))?;
         let room = self.state.calls.get_mut(&id)?.moderation_mut()?;
         let (prompt, action) = match digits {
             MUTE if room.is_all_muted && !room.is_moderator(leg) => {
@@ -101,11 +86,7 @@ impl Engine {
             MUTE => {
                 let seat = room.seats.get_mut(&leg)?;
                 seat.is_muted = !seat.is_muted;
-                if seat.is_muted {
-                    (Announcement::Muted, "muted")
-                } else {
-                    (Announcement::Unmuted, "unmuted")
-                }
+                if seat.is_muted { (Announcement::Muted, "muted") } else { (Announcement::Unmuted, "unmuted") }
             }
             LOCK => {
                 room.is_locked = !room.is_locked;
@@ -140,25 +121,10 @@ impl Engine {
 
     /// A leg has heard its prompt, and returns to the conference or is disconnected.
     pub(crate) fn room_prompt_finished(&mut self, id: CallId, leg: LegId) -> Option<()> {
-        if self
-            .state
-            .calls
-            .get(&id)?
-            .moderation()?
-            .seats
-            .get(&leg)?
-            .leaves_by
-            .is_some()
-        {
+        if self.state.calls.get(&id)?.moderation()?.seats.get(&leg)?.leaves_by.is_some() {
             self.mark_ending(id, leg, Cause::NORMAL);
         } else {
-            self.state
-                .calls
-                .get_mut(&id)?
-                .moderation_mut()?
-                .seats
-                .get_mut(&leg)?
-                .prompt = None;
+            self.state.calls.get_mut(&id)?.moderation_mut()?.seats.get_mut(&leg)?.prompt = None;
         }
         Some(())
     }
@@ -167,8 +133,7 @@ impl Engine {
     pub(crate) fn seats_due(&mut self, id: CallId) {
         let room = self.state.calls.get(&id).and_then(CallRow::moderation);
         let seats = room.into_iter().flat_map(|room| &room.seats);
-        let due =
-            seats.filter(|(_, seat)| seat.leaves_by.is_some_and(|at| at <= self.state.meta.now));
+        let due = seats.filter(|(_, seat)| seat.leaves_by.is_some_and(|at| at <= self.state.meta.now));
         for leg in due.map(|(leg, _)| *leg).collect::<Vec<_>>() {
             self.mark_ending(id, leg, Cause::NORMAL);
         }
@@ -178,11 +143,7 @@ impl Engine {
         let until = self.state.meta.now.plus(limits::FINAL_PROMPT_MS);
         let call = self.state.calls.get_mut(&id)?;
         let seats = &call.moderation()?.seats;
-        let last = *call
-            .conference()?
-            .parties
-            .iter()
-            .rfind(|leg| seats.get(*leg).is_some_and(Seat::is_participant))?;
+        let last = *call.conference()?.parties.iter().rfind(|leg| seats.get(*leg).is_some_and(Seat::is_participant))?;
         let seat = call.moderation_mut()?.seats.get_mut(&last)?;
         (seat.prompt, seat.leaves_by) = (Some(Announcement::RemovedFromRoom), Some(until));
         self.state.set_deadline(until, Deadline::Call(id));
@@ -191,13 +152,6 @@ impl Engine {
     }
 
     fn moderation_event(&mut self, id: CallId, action: &str, leg: LegId) {
-        self.event(
-            "call.moderated",
-            id,
-            [
-                ("action", Value::from(action)),
-                ("leg", leg.to_string().into()),
-            ],
-        );
+        self.event("call.moderated", id, [("action", Value::from(action)), ("leg", leg.to_string().into())]);
     }
 }

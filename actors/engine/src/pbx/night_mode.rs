@@ -14,32 +14,20 @@ use crate::Engine;
 
 impl Engine {
     /// Toggles night mode if the extension may, audits the attempt, and announces the resulting state.
-    pub(crate) fn toggle_night_mode(
-        &mut self,
-        id: CallId,
-        station: &TenantKey<Extension>,
-        hours: &HoursName,
-    ) {
+    pub(crate) fn toggle_night_mode(&mut self, id: CallId, station: &TenantKey<Extension>, hours: &HoursName) {
         let (now, key) = (self.state.meta.now, (station.0.clone(), hours.clone()));
         let spec = self.site(&key.0).and_then(|site| site.hours.get(hours));
         let spec = spec.filter(|spec| spec.night.extensions.contains(&station.1));
-        let change = spec
-            .zip(self.state.hours.get(&key))
-            .map(|(spec, row)| toggled_override(row, spec.night.is_sticky, now));
+        let change =
+            spec.zip(self.state.hours.get(&key)).map(|(spec, row)| toggled_override(row, spec.night.is_sticky, now));
         let was_open = self.is_open(&key.0, hours);
         let audit = AuditRow {
             at: now,
             by: format!("extension {}", station.1),
             token: None,
-            what: String::from(if was_open {
-                "night mode on"
-            } else {
-                "night mode off"
-            }),
+            what: String::from(if was_open { "night mode on" } else { "night mode off" }),
             on: hours.to_string(),
-            refused: change
-                .is_none()
-                .then(|| String::from("not in night_extensions")),
+            refused: change.is_none().then(|| String::from("not in night_extensions")),
             reason: None,
         };
         let audit_id = self.mint_id();
@@ -47,34 +35,18 @@ impl Engine {
         let (result, mut said) = if let Some(change) = change {
             self.store_hours_override(&key, change);
             // The tick suspends or resumes callbacks.
-            self.state
-                .set_deadline(now, Deadline::Hours(key.0.clone(), hours.clone()));
+            self.state.set_deadline(now, Deadline::Hours(key.0.clone(), hours.clone()));
             (ConfirmationTone::Done, Vec::new())
         } else {
             (ConfirmationTone::Refused, vec![ReportPhrase::Refused])
         };
-        said.push(if self.is_open(&key.0, hours) {
-            ReportPhrase::NightModeOff
-        } else {
-            ReportPhrase::NightModeOn
-        });
+        said.push(if self.is_open(&key.0, hours) { ReportPhrase::NightModeOff } else { ReportPhrase::NightModeOn });
         let language = self.station_language(station);
-        self.play_feature_result(
-            id,
-            FeatureCodeReport {
-                language,
-                result,
-                said,
-            },
-        );
+        self.play_feature_result(id, FeatureCodeReport { language, result, said });
     }
 
     /// Sets or cancels an override, and makes the hours due for a check.
-    pub(crate) fn store_hours_override(
-        &mut self,
-        key: &TenantKey<HoursName>,
-        change: Option<Override>,
-    ) {
+    pub(crate) fn store_hours_override(&mut self, key: &TenantKey<HoursName>, change: Option<Override>) {
         if let Some(row) = self.state.hours.get_mut(key) {
             (row.spoken, row.look_at) = (change, self.state.meta.now);
             self.state.hours_due = Some(self.state.meta.now);
@@ -85,11 +57,7 @@ impl Engine {
             None => "as_scheduled",
         };
         let until = change.map(|change| change.until.rfc3339());
-        self.event(
-            "hours.override",
-            &key.1,
-            [("state", Value::from(state)), ("until", Value::from(until))],
-        );
+        self.event("hours.override", &key.1, [("state", Value::from(state)), ("until", Value::from(until))]);
     }
 }
 
@@ -98,19 +66,9 @@ impl Engine {
 fn toggled_override(row: &HoursRow, is_sticky: bool, now: TimeMs) -> Option<Override> {
     let (open, longest) = (!row.is_open(now), now.plus(limits::OVERRIDE_MAX_MS));
     if is_sticky && !open {
-        return Some(Override {
-            open,
-            until: longest,
-        });
+        return Some(Override { open, until: longest });
     }
-    let schedule = HoursRow {
-        spoken: None,
-        ..row.clone()
-    };
-    let until = if open {
-        schedule.next_check_at(now)
-    } else {
-        schedule.next_change(now).unwrap_or(longest)
-    };
+    let schedule = HoursRow { spoken: None, ..row.clone() };
+    let until = if open { schedule.next_check_at(now) } else { schedule.next_change(now).unwrap_or(longest) };
     (schedule.is_open(now) != open).then_some(Override { open, until })
 }

@@ -1,9 +1,7 @@
 //! An extension or ring group was rung in vain: nobody answers in time, or the phones refuse. The call goes where the
 //! extension forwards it, into its mailbox, to the next members of the group, or it ends.
 
-use strowger_model::call::{
-    CallRow, Cause, DesiredLegState, Disposition, ForwardReason, LegRole, LegRow,
-};
+use strowger_model::call::{CallRow, Cause, DesiredLegState, Disposition, ForwardReason, LegRole, LegRow};
 use strowger_model::ids::{CallId, Extension, TenantKey};
 use strowger_model::pbx::calls::is_ringing_leg;
 use strowger_model::pbx::forwarding::ForwardWhen;
@@ -43,12 +41,7 @@ impl Engine {
             let is_due = leg.started_at.plus(after_ms) <= now && !is_forwarded_by(call, extension);
             is_due.then(|| (key, leg.forwarded.clone()))
         };
-        let due: Vec<_> = call
-            .legs
-            .iter()
-            .filter(|leg| is_ringing_leg(leg))
-            .filter_map(is_due)
-            .collect();
+        let due: Vec<_> = call.legs.iter().filter(|leg| is_ringing_leg(leg)).filter_map(is_due).collect();
         for (key, via) in due {
             if self.try_forward(id, &key, ForwardWhen::NoAnswer, via.as_ref()) {
                 self.stop_phones(id, &LegRole::Extension(key.1), Cause::NO_ANSWER);
@@ -155,20 +148,13 @@ impl Engine {
     /// Follow Me has timed out, or no phone is left ringing: a remaining delay is skipped, or the call goes on.
     fn advance_follow_me(&mut self, id: CallId) -> Option<()> {
         let ringing = self.state.calls.get(&id)?.ringing()?;
-        let (ring, is_timeout) = (
-            ringing.follow_me.clone()?,
-            ringing.until <= self.state.meta.now,
-        );
+        let (ring, is_timeout) = (ringing.follow_me.clone()?, ringing.until <= self.state.meta.now);
         if !is_timeout && self.ring_delayed_follow_me(id).is_some() {
             return Some(());
         }
         let call = self.state.calls.get(&id)?;
         let key = (call.tenant.clone(), ring.extension.clone());
-        let when = if is_timeout {
-            ForwardWhen::NoAnswer
-        } else {
-            ring.failure(call)
-        };
+        let when = if is_timeout { ForwardWhen::NoAnswer } else { ring.failure(call) };
         self.cancel_ringing_legs(id);
         self.restart_ring_timeout(id);
         if !self.try_forward(id, &key, when, ring.via.as_ref()) {
@@ -229,13 +215,9 @@ impl Engine {
         let ending = match best.status {
             // A fault between the exchange and a trunk says nothing about the number, so the caller
             // may try again. Any other status is passed on as it came.
-            401 | 407 | 408 | 481 | 500..=599 if beyond => (
-                Disposition::Failed,
-                Cause {
-                    status: 503,
-                    q850: best.q850,
-                },
-            ),
+            401 | 407 | 408 | 481 | 500..=599 if beyond => {
+                (Disposition::Failed, Cause { status: 503, q850: best.q850 })
+            }
             404 | 405 if beyond => (Disposition::Rejected, best),
             // Beside a phone that sent the call to a wrong number, another one may be switched off.
             300..=399 | 408 if went_astray => (Disposition::Failed, Cause::NOT_FORWARDED),
@@ -249,24 +231,12 @@ impl Engine {
             401 | 404 | 405 | 407 | 481 => (Disposition::Failed, Cause::NOT_REGISTERED),
             400..=499 => (Disposition::Rejected, best),
             // If the caller's exchange got the 6xx, it would give up its other attempts too.
-            600..=699 => (
-                Disposition::Rejected,
-                Cause {
-                    status: 480,
-                    q850: best.q850,
-                },
-            ),
+            600..=699 => (Disposition::Rejected, Cause { status: 480, q850: best.q850 }),
             // The exchange itself had no port or leg left: trying again soon may help.
             503 if best == Cause::CONGESTION => (Disposition::Failed, best),
             // A failure at the far end, a redirection that leads nowhere, or a phone that answered and hung
             // up at once: none of these statuses tells the caller anything.
-            _ => (
-                Disposition::Failed,
-                Cause {
-                    status: 480,
-                    q850: best.q850,
-                },
-            ),
+            _ => (Disposition::Failed, Cause { status: 480, q850: best.q850 }),
         };
         self.end_or_recall(id, ending);
     }

@@ -61,12 +61,7 @@ impl Engine {
     /// Updates the BLF key of an ending call's slot: the row may be gone by the end of the entry.
     pub(crate) fn wake_slot_watchers(&mut self, id: CallId) {
         let call = self.state.calls.get(&id);
-        let slot = call.and_then(|call| {
-            Some((
-                call.tenant.clone(),
-                Extension::from(self.parking_slot(call)?),
-            ))
-        });
+        let slot = call.and_then(|call| Some((call.tenant.clone(), Extension::from(self.parking_slot(call)?))));
         if let Some(slot) = slot {
             self.wake_watchers(&slot);
         }
@@ -74,14 +69,8 @@ impl Engine {
 
     /// The slots that are occupied or reserved.
     pub(crate) fn taken_slots(&self, tenant: &TenantId) -> BTreeSet<&str> {
-        let calls = self
-            .state
-            .calls
-            .values()
-            .filter(|call| call.tenant == *tenant);
-        calls
-            .filter_map(|call| self.parking_slot(call).or(call.reserved_slot()))
-            .collect()
+        let calls = self.state.calls.values().filter(|call| call.tenant == *tenant);
+        calls.filter_map(|call| self.parking_slot(call).or(call.reserved_slot())).collect()
     }
 
     /// The slots that this party, as transfers name it, has filled or reserved.

@@ -17,34 +17,21 @@ use crate::Engine;
 
 impl Engine {
     /// Since when phones of an extension ring for this call; `None` if they do not, or if `by` cannot pick such a call up.
-    fn rings_at(
-        &self,
-        call: &CallRow,
-        station: &TenantKey<Extension>,
-        by: &Extension,
-    ) -> Option<TimeMs> {
+    fn rings_at(&self, call: &CallRow, station: &TenantKey<Extension>, by: &Extension) -> Option<TimeMs> {
         let rings = |leg: &&LegRow| {
             let is_free = match leg.role {
                 LegRole::Extension(_) => call.is_ringing() && call.emergency.is_none(),
                 LegRole::Agent(_) => self.may_pick_up_queued(call, by),
                 LegRole::Caller | LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
             };
-            is_free
-                && leg.is_live()
-                && leg.want == DesiredLegState::Alert
-                && self.is_leg_at(call, leg, station)
+            is_free && leg.is_live() && leg.want == DesiredLegState::Alert && self.is_leg_at(call, leg, station)
         };
-        call.legs
-            .iter()
-            .filter(rings)
-            .map(|leg| leg.started_at)
-            .min()
+        call.legs.iter().filter(rings).map(|leg| leg.started_at).min()
     }
 
     fn may_pick_up(&self, by: &TenantKey<Extension>, of: &Extension) -> bool {
         let site = self.site(&by.0);
-        let group =
-            |extension| site.and_then(|site| site.extensions.get(extension)?.pickup.as_ref());
+        let group = |extension| site.and_then(|site| site.extensions.get(extension)?.pickup.as_ref());
         group(of).is_none_or(|group_of| group(&by.1) == Some(group_of))
     }
 
@@ -63,18 +50,13 @@ impl Engine {
             Some(of) => of == extension,
             None => in_group(extension),
         };
-        let stations = self
-            .state
-            .occupied
-            .keys()
-            .chain(self.state.stations.keys())
-            .filter(|(tenant, extension)| {
+        let stations =
+            self.state.occupied.keys().chain(self.state.stations.keys()).filter(|(tenant, extension)| {
                 *tenant == by.0 && is_meant(extension) && self.may_pick_up(by, extension)
             });
         let rung = stations.flat_map(|station| {
             let calls = self.calls_at(station);
-            let others =
-                calls.filter(|call| self.served_party(call).extension.as_ref() != Some(&by.1));
+            let others = calls.filter(|call| self.served_party(call).extension.as_ref() != Some(&by.1));
             others.filter_map(move |call| Some((self.rings_at(call, station, &by.1)?, call.id)))
         });
         let first = rung.min().filter(|(since, _)| self.has_rung_enough(*since));
@@ -95,17 +77,10 @@ impl Engine {
 
     /// The caller has dialled a parking place. Returns how the call ends if no call is parked there, and the caller
     /// holds nobody who could be.
-    pub(crate) fn retrieve_parked(
-        &mut self,
-        id: CallId,
-        place: &str,
-    ) -> Option<(Disposition, Cause)> {
+    pub(crate) fn retrieve_parked(&mut self, id: CallId, place: &str) -> Option<(Disposition, Cause)> {
         let tenant = self.state.calls.get(&id)?.tenant.clone();
         if self.site(&tenant)?.is_parking_lot(place) {
-            return self
-                .reserve_slot(id, place)
-                .err()
-                .map(|cause| (Disposition::Rejected, cause));
+            return self.reserve_slot(id, place).err().map(|cause| (Disposition::Rejected, cause));
         }
         let call = self.parked_call(&tenant, place);
         if call.is_none() && self.has_party_on_hold(id) {
@@ -117,11 +92,7 @@ impl Engine {
 
     /// The caller wants the place of a leg of another call. Returns how the call ends if the caller
     /// may not have it.
-    pub(crate) fn pick_up_leg(
-        &mut self,
-        id: CallId,
-        other: OtherLeg,
-    ) -> Option<(Disposition, Cause)> {
+    pub(crate) fn pick_up_leg(&mut self, id: CallId, other: OtherLeg) -> Option<(Disposition, Cause)> {
         match self.replaced(id, other) {
             Ok(replaces) => self.fetch_call(id, Ok(other.call), replaces),
             Err(cause) => self.fetch_call(id, Err(cause), None),
@@ -149,22 +120,17 @@ impl Engine {
         let own = self.state.calls.get(&id).ok_or(gone)?;
         let call = self.state.calls.get(&other.call);
         let call = call.filter(|call| call.tenant == own.tenant).ok_or(gone)?;
-        let leg = call
-            .leg(other.leg)
-            .filter(|leg| leg.is_live())
-            .ok_or(gone)?;
+        let leg = call.leg(other.leg).filter(|leg| leg.is_live()).ok_or(gone)?;
         let by = own.from.extension.clone();
-        let is_called = matches!(leg.role, LegRole::Extension(_))
-            || matches!(leg.role, LegRole::Agent(_)) && self.has_level(3);
+        let is_called =
+            matches!(leg.role, LegRole::Extension(_)) || matches!(leg.role, LegRole::Agent(_)) && self.has_level(3);
         if is_called
             && let Some(rung) = &self.party_at(call, leg).extension
             && leg.want == DesiredLegState::Alert
         {
             let by = (own.tenant.clone(), by.ok_or(Cause::FORBIDDEN)?);
             let is_own = self.served_party(call).extension.as_ref() == Some(&by.1);
-            let since = self
-                .rings_at(call, &(by.0.clone(), rung.clone()), &by.1)
-                .ok_or(Cause::FORBIDDEN)?;
+            let since = self.rings_at(call, &(by.0.clone(), rung.clone()), &by.1).ok_or(Cause::FORBIDDEN)?;
             if is_own || !self.may_pick_up(&by, rung) {
                 return Err(Cause::FORBIDDEN);
             }

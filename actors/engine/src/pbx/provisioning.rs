@@ -112,13 +112,7 @@ impl Engine {
 
     /// A phone fetches its settings. It gets the new password if one is due. If the same address
     /// got it a moment ago, it gets it again: the answer may have been lost.
-    pub(crate) fn provision_phone(
-        &mut self,
-        rows: &dyn Rows,
-        phone: Mac,
-        from: IpAddr,
-        secret: Vec<u8>,
-    ) -> Reply {
+    pub(crate) fn provision_phone(&mut self, rows: &dyn Rows, phone: Mac, from: IpAddr, secret: Vec<u8>) -> Reply {
         let now = self.state.meta.now;
         let Some(row) = self.state.phones.get(&phone) else {
             return no_phone(phone);
@@ -138,17 +132,11 @@ impl Engine {
         }
         self.state.batch.secrets.push((key, Some(secret.clone())));
         self.phone_event("phone.fetched", phone, Some(from));
-        Reply::PhoneSettings {
-            secret: Some(secret),
-        }
+        Reply::PhoneSettings { secret: Some(secret) }
     }
 
     /// A sealed secret, as the entry being applied has left it so far.
-    pub(crate) fn sealed_secret(
-        &self,
-        rows: &dyn Rows,
-        key: &TenantKey<Extension>,
-    ) -> Option<Vec<u8>> {
+    pub(crate) fn sealed_secret(&self, rows: &dyn Rows, key: &TenantKey<Extension>) -> Option<Vec<u8>> {
         let mut written = self.state.batch.secrets.iter().rev();
         match written.find(|(other, _)| other == key) {
             Some((_, secret)) => secret.clone(),
@@ -164,9 +152,10 @@ impl Engine {
             return;
         }
         let is_there = |extension: &Extension| site.extensions.contains_key(extension);
-        let losing = self.state.phones.keys_if(|_, row| {
-            row.spec.tenant == site.tenant && !row.spec.extensions.iter().all(is_there)
-        });
+        let losing = self
+            .state
+            .phones
+            .keys_if(|_, row| row.spec.tenant == site.tenant && !row.spec.extensions.iter().all(is_there));
         for phone in losing {
             let left = self.state.phones.get_mut(&phone).map_or(0, |row| {
                 row.spec.extensions.retain(is_there);

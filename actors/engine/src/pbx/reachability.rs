@@ -35,13 +35,7 @@ impl Engine {
     pub(crate) fn mark_phone_reachable(&mut self, station: &TenantKey<Extension>) {
         let phone = PhoneName::Extension(station.1.clone());
         self.note_phone((station.0.clone(), phone), None);
-        for agent in self
-            .state
-            .stations
-            .get(station)
-            .cloned()
-            .unwrap_or_default()
-        {
+        for agent in self.state.stations.get(station).cloned().unwrap_or_default() {
             let key = (station.0.clone(), agent);
             let rests = |agent: &AgentRow| agent.unreachable_until.is_some();
             if self.state.agents.get(&key).is_some_and(rests)
@@ -56,12 +50,7 @@ impl Engine {
         let (known, now) = (self.state.failing.contains_key(&key), self.state.meta.now);
         match failed {
             Some(status) if !known => {
-                let row = UnreachablePhoneRow {
-                    tenant: key.0.clone(),
-                    phone: key.1.clone(),
-                    status,
-                    since: now,
-                };
+                let row = UnreachablePhoneRow { tenant: key.0.clone(), phone: key.1.clone(), status, since: now };
                 let fields = [("reason", Value::from(row.reason()))];
                 self.event("phone.failed", &key.1, fields);
                 self.state.failing.insert(row);
@@ -81,9 +70,7 @@ impl Engine {
                 self.touch_station(&(key.0.clone(), extension.clone()));
             }
             PhoneName::Agent(agent) => {
-                self.state
-                    .agents
-                    .mark_pending(&(key.0.clone(), agent.clone()));
+                self.state.agents.mark_pending(&(key.0.clone(), agent.clone()));
             }
         }
     }
@@ -114,8 +101,7 @@ impl Engine {
     }
 
     pub(crate) fn has_outside_phone(&self, key: &TenantKey<AgentId>) -> bool {
-        self.agent_spec(key)
-            .is_some_and(|spec| spec.outside.number.is_some())
+        self.agent_spec(key).is_some_and(|spec| spec.outside.number.is_some())
     }
 
     /// The best of an agent's phones that the site checks.
@@ -131,10 +117,7 @@ impl Engine {
 
     /// Forgets phones that a changed site checks no more.
     pub(crate) fn reconcile_phone_probes(&mut self, site: &Site) {
-        let gone = self
-            .state
-            .failing
-            .keys_if(|(of, phone), _| *of == site.tenant && !is_checked(site, phone));
+        let gone = self.state.failing.keys_if(|(of, phone), _| *of == site.tenant && !is_checked(site, phone));
         for key in gone {
             self.clear_phone_failure(&key);
         }
@@ -147,8 +130,7 @@ impl Engine {
             return;
         };
         agent.unreachable_until = Some(until);
-        self.state
-            .set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+        self.state.set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
     }
 
     /// Notes whether contacts of an extension have answered what was sent to them last.
@@ -173,13 +155,9 @@ impl Engine {
 
 fn is_checked(site: &Site, phone: &PhoneName) -> bool {
     match phone {
-        PhoneName::Extension(extension) => site
-            .extensions
-            .get(extension)
-            .is_some_and(|spec| spec.qualify_s != Some(0)),
-        PhoneName::Agent(agent) => site
-            .agents
-            .get(agent)
-            .is_some_and(|spec| spec.qualify_s > 0 && spec.contact.is_some()),
+        PhoneName::Extension(extension) => site.extensions.get(extension).is_some_and(|spec| spec.qualify_s != Some(0)),
+        PhoneName::Agent(agent) => {
+            site.agents.get(agent).is_some_and(|spec| spec.qualify_s > 0 && spec.contact.is_some())
+        }
     }
 }

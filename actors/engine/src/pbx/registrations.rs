@@ -10,9 +10,7 @@ use strowger_model::ids::{CallId, Extension, TenantId, TenantKey, TokenId};
 use strowger_model::keys::versioned_secret;
 use strowger_model::operations::event::Value;
 use strowger_model::pbx::phone::PhoneName;
-use strowger_model::pbx::registration::{
-    Binding, Register, RegisterRejection, RegisterResult, RegistrationRow,
-};
+use strowger_model::pbx::registration::{Binding, Register, RegisterRejection, RegisterResult, RegistrationRow};
 use strowger_model::site::Site;
 
 use crate::Engine;
@@ -22,11 +20,8 @@ impl Engine {
     pub(crate) fn register(&mut self, wish: &Register) -> Reply {
         let key = (wish.tenant.clone(), wish.extension.clone());
         let site = self.site(&wish.tenant);
-        let known = site.is_some_and(|site| {
-            site.extensions
-                .get(&wish.extension)
-                .is_some_and(|spec| spec.contact.is_none())
-        });
+        let known =
+            site.is_some_and(|site| site.extensions.get(&wish.extension).is_some_and(|spec| spec.contact.is_none()));
         if !known {
             return Reply::Refused(Rejection::NotFound(format!("extension {}", wish.extension)));
         }
@@ -63,11 +58,7 @@ impl Engine {
         }
         let bindings = row.reply_bindings();
         if (before == 0) != bindings.is_empty() {
-            let kind = if bindings.is_empty() {
-                "phone.left"
-            } else {
-                "phone.registered"
-            };
+            let kind = if bindings.is_empty() { "phone.left" } else { "phone.registered" };
             self.event(kind, &wish.extension, []);
         }
         if is_changed {
@@ -84,9 +75,7 @@ impl Engine {
     /// allow it any more, and softphones leave those that are no longer their agent's.
     pub(crate) fn reconcile_bindings(&mut self, tenant: &TenantId, site: &Site) {
         self.drop_bindings(|state, (of, extension), binding| {
-            let has_moved = binding
-                .token
-                .is_some_and(|token| !state.is_softphone_of(token, extension));
+            let has_moved = binding.token.is_some_and(|token| !state.is_softphone_of(token, extension));
             of == tenant && (has_moved || !site.allows_transport(extension, binding.flow.transport))
         });
     }
@@ -104,27 +93,19 @@ impl Engine {
         sealed: Vec<u8>,
         former: Option<Vec<u8>>,
     ) -> Reply {
-        let spec = self
-            .site(&key.0)
-            .and_then(|site| site.extensions.get(&key.1));
+        let spec = self.site(&key.0).and_then(|site| site.extensions.get(&key.1));
         if spec.is_none_or(|spec| spec.contact.is_some()) {
             return Reply::Refused(Rejection::Stale);
         }
         let aside = (key.0.clone(), versioned_secret(&key.1, 0));
-        self.state
-            .batch
-            .secrets
-            .extend([(key.clone(), Some(sealed)), (aside, former)]);
+        self.state.batch.secrets.extend([(key.clone(), Some(sealed)), (aside, former)]);
         self.event("extension.password_reset", &key.1, []);
         self.drop_bindings(|_, own, binding| own == key && binding.token.is_none());
         Reply::Done
     }
 
     /// Ends bindings before they expire.
-    pub(crate) fn drop_bindings(
-        &mut self,
-        is_void: impl Fn(&Self, &TenantKey<Extension>, &Binding) -> bool,
-    ) {
+    pub(crate) fn drop_bindings(&mut self, is_void: impl Fn(&Self, &TenantKey<Extension>, &Binding) -> bool) {
         let rows = self.state.registrations.iter();
         let rows = rows.filter(|(key, row)| row.bindings.iter().any(|one| is_void(self, key, one)));
         let rows: Vec<_> = rows.map(|(key, row)| (key.clone(), row.clone())).collect();
@@ -146,11 +127,7 @@ impl Engine {
         // A phone that we told to stop says nothing, and neither does a call that we could not send.
         let is_silent = cause == Cause::SILENCE;
         if leg.want == DesiredLegState::Alert && (is_silent || !is_device_failure(cause)) {
-            self.set_contacts_unresponsive(
-                key,
-                |binding| binding.matches_target(target),
-                is_silent,
-            );
+            self.set_contacts_unresponsive(key, |binding| binding.matches_target(target), is_silent);
         }
     }
 
@@ -202,8 +179,7 @@ impl Engine {
         if row.bindings.len() == before {
             // Refreshed meanwhile.
             if let Some(due) = row.next_expiry() {
-                self.state
-                    .set_deadline(due, Deadline::Registration(key.0.clone(), key.1.clone()));
+                self.state.set_deadline(due, Deadline::Registration(key.0.clone(), key.1.clone()));
             }
             return;
         }
@@ -223,15 +199,11 @@ impl Engine {
         if let Some(due) = row.next_expiry()
             && stands.is_none_or(|stands| due < stands)
         {
-            self.state
-                .set_deadline(due, Deadline::Registration(key.0.clone(), key.1.clone()));
+            self.state.set_deadline(due, Deadline::Registration(key.0.clone(), key.1.clone()));
         }
         // The old binding may have expired before its deadline fired: the row existed, but no phone
         // could be reached.
-        let before = (
-            self.state.registrations.contains_key(&key),
-            self.is_reachable(&key),
-        );
+        let before = (self.state.registrations.contains_key(&key), self.is_reachable(&key));
         let is_reachable = !row.bindings.is_empty();
         if is_reachable {
             self.state.registrations.insert(row);

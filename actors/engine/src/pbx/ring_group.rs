@@ -15,8 +15,7 @@ impl Engine {
     pub(crate) fn can_ring_member(&self, id: CallId, key: &TenantKey<Extension>) -> bool {
         let is_there = self.state.calls.get(&id).is_some_and(|call| {
             let is_own = |leg: &LegRow| self.party_at(call, leg).extension.as_ref() == Some(&key.1);
-            let stays =
-                |leg: &LegRow| leg.is_live() && !matches!(leg.want, DesiredLegState::End(_));
+            let stays = |leg: &LegRow| leg.is_live() && !matches!(leg.want, DesiredLegState::End(_));
             call.legs.iter().any(|leg| stays(leg) && is_own(leg))
         });
         !is_there && self.is_member_available(key, Some(id))

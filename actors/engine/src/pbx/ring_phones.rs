@@ -18,12 +18,7 @@ impl Engine {
 
     /// A caller who dials the caller's own extension wants another phone of it, so the phone that
     /// calls is taken out of the targets. True for such a call.
-    pub(crate) fn exclude_calling_phone(
-        &self,
-        id: CallId,
-        dialled: &Extension,
-        targets: &mut Vec<LegTarget>,
-    ) -> bool {
+    pub(crate) fn exclude_calling_phone(&self, id: CallId, dialled: &Extension, targets: &mut Vec<LegTarget>) -> bool {
         let call = self.state.calls.get(&id);
         let Some(call) = call.filter(|call| call.from.extension.as_ref() == Some(dialled)) else {
             return false;
@@ -57,11 +52,7 @@ impl Engine {
     }
 
     /// Rings the phones of an extension for an automatic call, which follows no forwarding.
-    pub(crate) fn ring_extension(
-        &mut self,
-        id: CallId,
-        key: &TenantKey<Extension>,
-    ) -> Result<(), Cause> {
+    pub(crate) fn ring_extension(&mut self, id: CallId, key: &TenantKey<Extension>) -> Result<(), Cause> {
         let targets = self.extension_targets(key);
         if targets.is_empty() {
             return Err(Cause::NOT_REGISTERED);
@@ -73,11 +64,7 @@ impl Engine {
     }
 
     /// How long the phones of an extension ring before this call goes on, ms; `None` if it does not.
-    pub(crate) fn no_answer_timeout_ms(
-        &self,
-        id: CallId,
-        key: &TenantKey<Extension>,
-    ) -> Option<u64> {
+    pub(crate) fn no_answer_timeout_ms(&self, id: CallId, key: &TenantKey<Extension>) -> Option<u64> {
         if self.may_be_emergency_callback(id, key) {
             return None;
         }
@@ -107,12 +94,7 @@ impl Engine {
     }
 
     /// Rings all targets at once. Returns how the call ends if there are none.
-    pub(crate) fn ring(
-        &mut self,
-        id: CallId,
-        role: &LegRole,
-        targets: Vec<LegTarget>,
-    ) -> Option<(Disposition, Cause)> {
+    pub(crate) fn ring(&mut self, id: CallId, role: &LegRole, targets: Vec<LegTarget>) -> Option<(Disposition, Cause)> {
         let refused = self.add_legs(id, role, targets, None);
         if refused.is_none() {
             self.start_ring_timeout(id);

@@ -18,19 +18,14 @@ impl Engine {
         let call = self.state.calls.get(&id).ok_or(Cause::NO_DIALOG)?;
         let inside = self.state.calls.get(&room).ok_or(Cause::NO_DIALOG)?;
         let guest = call.peers(leg).next().ok_or(Cause::NO_DIALOG)?;
-        let is_removed = inside
-            .moderation()
-            .and_then(|one| one.seats.get(&seat))
-            .is_some_and(|one| one.leaves_by.is_some());
+        let is_removed =
+            inside.moderation().and_then(|one| one.seats.get(&seat)).is_some_and(|one| one.leaves_by.is_some());
         let transferor = inside
             .connected_legs()
             .find(|one| one.id == seat && one.want == DesiredLegState::Answer && !is_removed)
             .ok_or(Cause::NO_DIALOG)?
             .clone();
-        if !matches!(
-            call.role_after_move(guest),
-            LegRole::Extension(_) | LegRole::Trunk(..)
-        ) {
+        if !matches!(call.role_after_move(guest), LegRole::Extension(_) | LegRole::Trunk(..)) {
             return Err(Cause::FORBIDDEN);
         }
         if !self.room_admits_transferee((call, guest), inside, seat) {
@@ -45,12 +40,7 @@ impl Engine {
         self.take_seat(room, guest, false);
         self.party_left_room(room, &transferor);
         self.mark_ending(room, seat, Cause::NORMAL);
-        if let Some(conference) = self
-            .state
-            .calls
-            .get_mut(&room)
-            .and_then(CallRow::conference_mut)
-        {
+        if let Some(conference) = self.state.calls.get_mut(&room).and_then(CallRow::conference_mut) {
             // Participants hear the entry tone.
             conference.last_has_gone = false;
         }
@@ -58,22 +48,13 @@ impl Engine {
     }
 
     /// Applies the lock, the seat reserved for a moderator and the limit per extension, with `seat` counted as free.
-    fn room_admits_transferee(
-        &self,
-        (call, guest): (&CallRow, &LegRow),
-        inside: &CallRow,
-        seat: LegId,
-    ) -> bool {
-        let Some(spec) = inside
-            .room()
-            .and_then(|name| self.site(&inside.tenant)?.room(name))
-        else {
+    fn room_admits_transferee(&self, (call, guest): (&CallRow, &LegRow), inside: &CallRow, seat: LegId) -> bool {
+        let Some(spec) = inside.room().and_then(|name| self.site(&inside.tenant)?.room(name)) else {
             return false;
         };
         let moderation = inside.moderation();
         let is_locked = moderation.is_some_and(|room| room.is_locked);
-        let has_moderator =
-            moderation.is_some_and(|room| inside.peers(seat).any(|one| room.is_moderator(one.id)));
+        let has_moderator = moderation.is_some_and(|room| inside.peers(seat).any(|one| room.is_moderator(one.id)));
         let reserved = usize::from(spec.wait_for_moderator && !has_moderator);
         let party = self.party_at(call, guest);
         let own = self.personal_extension(&call.tenant, &party);

@@ -26,9 +26,8 @@ impl Engine {
         let Some(station) = State::station_of(call, role) else {
             return;
         };
-        let still = call.legs.iter().any(|leg| {
-            leg.is_live() && State::station_of(call, &leg.role).as_ref() == Some(&station)
-        });
+        let still =
+            call.legs.iter().any(|leg| leg.is_live() && State::station_of(call, &leg.role).as_ref() == Some(&station));
         if still {
             return;
         }
@@ -53,18 +52,12 @@ impl Engine {
 
     pub(crate) fn touch_station(&mut self, station: &TenantKey<Extension>) {
         for agent in self.state.stations.get(station).into_iter().flatten() {
-            self.state
-                .agents
-                .mark_pending(&(station.0.clone(), agent.clone()));
+            self.state.agents.mark_pending(&(station.0.clone(), agent.clone()));
         }
     }
 
     /// The prompt language of an agent's first queue, or else of the site.
-    pub(crate) fn agent_language(
-        &self,
-        tenant: &TenantId,
-        agent: Option<&TenantKey<AgentId>>,
-    ) -> Language {
+    pub(crate) fn agent_language(&self, tenant: &TenantId, agent: Option<&TenantKey<AgentId>>) -> Language {
         let Some(site) = self.site(tenant) else {
             return Language::default();
         };
@@ -82,10 +75,7 @@ impl Engine {
     pub(crate) fn wake_watchers(&mut self, extension: &TenantKey<Extension>) {
         if self.state.watched.contains_key(extension) {
             let (tenant, extension) = extension.clone();
-            self.state
-                .batch
-                .wakes
-                .push(Wake::Watched(tenant, extension));
+            self.state.batch.wakes.push(Wake::Watched(tenant, extension));
         }
     }
 }

@@ -33,14 +33,10 @@ impl Engine {
     pub(crate) fn extend_recall_window(&mut self, id: CallId, leg: LegId, cause: Cause) {
         let now = self.state.meta.now;
         let is_left_on_hold = self.state.calls.get(&id).is_some_and(|call| {
-            let holds = call
-                .leg(leg)
-                .is_some_and(|row| row.held && row.want == DesiredLegState::Answer);
+            let holds = call.leg(leg).is_some_and(|row| row.held && row.want == DesiredLegState::Answer);
             holds
                 && call.transfers.last().is_some_and(|last| {
-                    last.leg == leg
-                        && last.had_no_effect()
-                        && call.held_since.is_some_and(|since| since <= last.since)
+                    last.leg == leg && last.had_no_effect() && call.held_since.is_some_and(|since| since <= last.since)
                 })
         });
         if is_left_on_hold
@@ -64,10 +60,7 @@ impl Engine {
         let before = std::mem::replace(&mut last.progress, progress);
         last.since = now;
         let outcome = match (before, progress) {
-            (
-                TransferProgress::Rings,
-                TransferProgress::Over(cause) | TransferProgress::Returns(cause),
-            ) => cause,
+            (TransferProgress::Rings, TransferProgress::Over(cause) | TransferProgress::Returns(cause)) => cause,
             // Until it begins, a transfer counts as forbidden.
             (TransferProgress::Over(Cause::FORBIDDEN), TransferProgress::Over(cause)) => cause,
             _ => return,
@@ -98,10 +91,7 @@ impl Engine {
         let last = call.transfers.last().and_then(|last| last.talk.as_ref());
         let agent = last.and_then(|talk| talk.agent.clone());
         if let Some((visit, agent)) = call.visit.as_mut().zip(agent) {
-            visit.passed_over.push(SkippedAgent {
-                agent,
-                until: Some(until),
-            });
+            visit.passed_over.push(SkippedAgent { agent, until: Some(until) });
             self.state.set_deadline(until, Deadline::Call(id));
         }
     }
@@ -111,9 +101,7 @@ impl Engine {
     pub(crate) fn transfer_succeeded(&mut self, id: CallId) {
         match self.transfer_progress(id) {
             None | Some(TransferProgress::Over(_)) => {}
-            Some(TransferProgress::Returns(cause)) => {
-                self.set_transfer_progress(id, TransferProgress::Over(cause))
-            }
+            Some(TransferProgress::Returns(cause)) => self.set_transfer_progress(id, TransferProgress::Over(cause)),
             Some(TransferProgress::Rings) => {
                 self.release_transferor(id);
                 let call = self.state.calls.get(&id);
@@ -193,12 +181,7 @@ impl Engine {
 
     /// The party that was passed on has left, or the call is ended by hand.
     pub(crate) fn abandon_transfer(&mut self, id: CallId) {
-        if self
-            .state
-            .calls
-            .get(&id)
-            .is_some_and(CallRow::is_transferring)
-        {
+        if self.state.calls.get(&id).is_some_and(CallRow::is_transferring) {
             self.end_transferor_talk(id);
             self.set_transfer_progress(id, TransferProgress::Over(Cause::CANCELLED));
         }

@@ -5,9 +5,7 @@
 //! [`transfer`](crate::pbx::transfer) has what the row of the call says of this.
 
 use strowger_model::call::stage::Stage;
-use strowger_model::call::{
-    Caller, Cause, DesiredLegState, Disposition, ForwardInfo, ForwardReason, LegRole, LegRow,
-};
+use strowger_model::call::{Caller, Cause, DesiredLegState, Disposition, ForwardInfo, ForwardReason, LegRole, LegRow};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{AgentId, CallId, Extension, LegId, QueueName};
 use strowger_model::limits;
@@ -34,9 +32,7 @@ impl Engine {
             return self.state.set_deadline(until, Deadline::Call(id));
         }
         if self.is_in_other_call(call, held.leg) {
-            return self
-                .state
-                .set_deadline(now.plus(limits::HOLD_AGAIN_MS), Deadline::Call(id));
+            return self.state.set_deadline(now.plus(limits::HOLD_AGAIN_MS), Deadline::Call(id));
         }
         let (leg, agent) = (held.leg, held.agent.clone());
         if let Some(queue) = call.origin_queue(leg).cloned() {
@@ -51,24 +47,16 @@ impl Engine {
     }
 
     /// Rings where the last transfer leads.
-    pub(crate) fn route_transfer(
-        &mut self,
-        id: CallId,
-        leg: LegId,
-        by: &Caller,
-    ) -> Result<(), Cause> {
+    pub(crate) fn route_transfer(&mut self, id: CallId, leg: LegId, by: &Caller) -> Result<(), Cause> {
         let call = self.state.calls.get(&id).ok_or(Cause::FAILURE)?;
         let to = call.transfers.last().map(|last| last.to.clone());
         let (to, tenant) = (to.unwrap_or_default(), call.tenant.clone());
         let site = self.site(&tenant).ok_or(Cause::FAILURE)?;
         let named = named_queue(site, &to).filter(|_| by.extension.is_some() && self.has_level(2));
-        let leads_to =
-            named.unwrap_or_else(|| route(site, |hours| self.is_open(&tenant, hours), by, &to));
+        let leads_to = named.unwrap_or_else(|| route(site, |hours| self.is_open(&tenant, hours), by, &to));
         let leads_to = self.or_direct_voicemail(site, by, &to, leads_to);
         let is_there = |leg: &LegRow| match &leads_to {
-            Destination::Extension(number) => {
-                self.party_at(call, leg).extension.as_ref() == Some(number)
-            }
+            Destination::Extension(number) => self.party_at(call, leg).extension.as_ref() == Some(number),
             Destination::Trunk { number, .. } => {
                 matches!(&leg.role, LegRole::Trunk(_, own) if own == number)
             }
@@ -100,11 +88,7 @@ impl Engine {
             Destination::Queue { .. } if self.exceeds_queued_call_limit(id) => {
                 return Err(Cause::QUEUED);
             }
-            Destination::Queue {
-                queue,
-                greeting,
-                music,
-            } => {
+            Destination::Queue { queue, greeting, music } => {
                 self.transfer_succeeded(id);
                 self.arrive_in_queue(id, queue, greeting, music);
                 self.exclude_transferor(id);
@@ -118,8 +102,7 @@ impl Engine {
                 None
             }
             Destination::Room(room) => {
-                if let Some(cause) = self.room_transfer_rejection(id, &room, by.extension.as_ref())
-                {
+                if let Some(cause) = self.room_transfer_rejection(id, &room, by.extension.as_ref()) {
                     return Err(cause);
                 }
                 self.transfer_succeeded(id);
@@ -190,9 +173,7 @@ impl Engine {
         let Some(call) = self.state.calls.get(&id) else {
             return false;
         };
-        let queue = leg
-            .cause
-            .and_then(|cause| call.requeue_target(leg.id, cause));
+        let queue = leg.cause.and_then(|cause| call.requeue_target(leg.id, cause));
         let (LegRole::Agent(agent), Some(queue)) = (&leg.role, queue.cloned()) else {
             return false;
         };
@@ -210,17 +191,8 @@ impl Engine {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        call.transfers.push(Transfer::new(
-            leg,
-            agent.to_string(),
-            format!("queue:{queue}"),
-            now,
-        ));
-        self.event(
-            "call.requeued",
-            id,
-            [("agent", Value::from(agent.as_str()))],
-        );
+        call.transfers.push(Transfer::new(leg, agent.to_string(), format!("queue:{queue}"), now));
+        self.event("call.requeued", id, [("agent", Value::from(agent.as_str()))]);
         self.release_transferor(id);
         self.enter_other_queue(id, queue);
     }
@@ -262,9 +234,7 @@ impl Engine {
         let Some((leg, talk)) = last.map(|last| (last.leg, last.talk.clone())) else {
             return false;
         };
-        let rung = |leg: &&mut LegRow| {
-            leg.is_live() && leg.want == DesiredLegState::Alert && !leg.is_monitor()
-        };
+        let rung = |leg: &&mut LegRow| leg.is_live() && leg.want == DesiredLegState::Alert && !leg.is_monitor();
         for leg in call.legs.iter_mut().skip(1).filter(rung) {
             leg.want = DesiredLegState::End(Cause::NO_ANSWER);
         }
@@ -283,9 +253,9 @@ impl Engine {
                 self.set_transfer_progress(id, TransferProgress::Over(cause));
                 let tenant = self.state.calls.get(&id).map(|call| &call.tenant);
                 let site = tenant.and_then(|tenant| self.site(tenant));
-                let queue = talk.and_then(|talk| talk.queue).filter(|queue| {
-                    !self.has_level(3) || site.is_some_and(|site| site.queues.contains_key(queue))
-                });
+                let queue = talk
+                    .and_then(|talk| talk.queue)
+                    .filter(|queue| !self.has_level(3) || site.is_some_and(|site| site.queues.contains_key(queue)));
                 let goes_on = queue.is_some();
                 if let Some(queue) = queue {
                     self.enter_other_queue(id, queue);
@@ -299,25 +269,19 @@ impl Engine {
     /// False below feature level 3.
     fn recall_failed(&mut self, id: CallId, cause: Cause) -> bool {
         let call = self.state.calls.get(&id).filter(|_| self.has_level(3));
-        let Some((call, transfer)) = call.and_then(|call| Some((call, call.transfers.last()?)))
-        else {
+        let Some((call, transfer)) = call.and_then(|call| Some((call, call.transfers.last()?))) else {
             return false;
         };
         let (tenant, caller) = (call.tenant.clone(), self.served_party(call).extension);
         let transferor = Extension::from(transfer.by.as_str());
         let mut owners = Vec::new();
         if let Destination::Extension(target) = self.route_forward(id, &transferor, &transfer.to) {
-            let when = if cause == Cause::BUSY {
-                ForwardWhen::Busy
-            } else {
-                ForwardWhen::NoAnswer
-            };
+            let when = if cause == Cause::BUSY { ForwardWhen::Busy } else { ForwardWhen::NoAnswer };
             owners.push((target, when));
         }
         owners.push((transferor, ForwardWhen::NoAnswer));
         let has_voicemail = owners.into_iter().any(|(owner, when)| {
-            caller.as_ref() != Some(&owner)
-                && self.reach_mailbox(id, &(tenant.clone(), owner), when)
+            caller.as_ref() != Some(&owner) && self.reach_mailbox(id, &(tenant.clone(), owner), when)
         });
         if !has_voicemail {
             self.announce_failure(id, (Disposition::NoAnswer, cause));

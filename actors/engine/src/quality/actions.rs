@@ -30,21 +30,14 @@ impl Engine {
         id: ReviewId,
         action: ReviewAction,
     ) -> Result<ReviewId, Rejection> {
-        let mut row =
-            read_review(&*rows, id).ok_or_else(|| Rejection::NotFound(format!("review {id}")))?;
+        let mut row = read_review(&*rows, id).ok_or_else(|| Rejection::NotFound(format!("review {id}")))?;
         let deletes = action == ReviewAction::Delete;
-        let event = self
-            .edit_review(&mut row, action)
-            .map_err(Rejection::Conflict)?;
-        let score = ScoreRow::from_review(&row).map(|score| ScoreRow {
-            contact: score.contact.filter(|_| self.has_level(3)),
-            ..score
-        });
+        let event = self.edit_review(&mut row, action).map_err(Rejection::Conflict)?;
+        let score = ScoreRow::from_review(&row)
+            .map(|score| ScoreRow { contact: score.contact.filter(|_| self.has_level(3)), ..score });
         match score {
             Some(score) if deletes => self.writer(rows).delete(Table::QualityScore, &score.key()),
-            Some(score) => self
-                .writer(rows)
-                .put(Table::QualityScore, &score.key(), &score),
+            Some(score) => self.writer(rows).put(Table::QualityScore, &score.key(), &score),
             None => {}
         }
         if deletes {
@@ -57,36 +50,14 @@ impl Engine {
     }
 
     fn edit_review(&self, row: &mut ReviewRow, action: ReviewAction) -> Outcome {
-        let (by, at) = (
-            self.state.batch.author.clone().unwrap_or_default(),
-            self.state.meta.now,
-        );
+        let (by, at) = (self.state.batch.author.clone().unwrap_or_default(), self.state.meta.now);
         let is_admin = self.state.batch.role == Some(Role::Admin);
         let agent = row.work.agent.to_string();
-        let reply = |by, state, text| ReviewReply {
-            by,
-            at,
-            state,
-            text,
-        };
+        let reply = |by, state, text| ReviewReply { by, at, state, text };
         match action {
-            ReviewAction::Score {
-                answers,
-                feedback,
-                revises,
-            } => {
+            ReviewAction::Score { answers, feedback, revises } => {
                 let grade = row.form.grade(&answers)?;
-                add_evaluation(
-                    row,
-                    Evaluation {
-                        by,
-                        at,
-                        answers,
-                        grade,
-                        feedback,
-                    },
-                    revises,
-                )
+                add_evaluation(row, Evaluation { by, at, answers, grade, feedback }, revises)
             }
             ReviewAction::Comment(position, text) => {
                 ensure_room(row.comments.len(), limits::REVIEW_COMMENTS, "comments")?;
@@ -94,17 +65,12 @@ impl Engine {
                 Ok("review.updated")
             }
             ReviewAction::DeleteComment(id) => {
-                let own = row
-                    .comments
-                    .iter()
-                    .position(|one| one.id == id && (is_admin || one.by == by));
-                row.comments
-                    .remove(own.ok_or_else(|| format!("the review has no comment {id} by {by}"))?);
+                let own = row.comments.iter().position(|one| one.id == id && (is_admin || one.by == by));
+                row.comments.remove(own.ok_or_else(|| format!("the review has no comment {id} by {by}"))?);
                 Ok("review.updated")
             }
             ReviewAction::Acknowledge(text) => {
-                add_reply(row, reply(agent, ReviewState::Acknowledged, text))
-                    .and(Ok("review.acknowledged"))
+                add_reply(row, reply(agent, ReviewState::Acknowledged, text)).and(Ok("review.acknowledged"))
             }
             ReviewAction::Dispute(text) => {
                 add_reply(row, reply(agent, ReviewState::Disputed, text)).and(Ok("review.disputed"))
@@ -123,40 +89,27 @@ impl Engine {
                 Ok("review.calibrated")
             }
             ReviewAction::Delete if is_admin || row.evaluations.is_empty() => Ok("review.deleted"),
-            ReviewAction::Delete => {
-                Err("only an administrator can delete a review that has a score".to_owned())
-            }
+            ReviewAction::Delete => Err("only an administrator can delete a review that has a score".to_owned()),
         }
     }
 }
 
 fn add_evaluation(row: &mut ReviewRow, evaluation: Evaluation, revises: bool) -> Outcome {
     if let Some(current) = row.current().filter(|_| !revises) {
-        return Err(format!(
-            "{} has already scored this review: submit a revision to replace the score",
-            current.by
-        ));
+        return Err(format!("{} has already scored this review: submit a revision to replace the score", current.by));
     }
     let event = match row.state {
         ReviewState::Calibrated => return Err("the calibration is closed".to_owned()),
         ReviewState::Calibrating => {
-            row.evaluations
-                .retain(|earlier| earlier.by != evaluation.by);
+            row.evaluations.retain(|earlier| earlier.by != evaluation.by);
             "review.updated"
         }
-        ReviewState::Pending
-        | ReviewState::Scored
-        | ReviewState::Acknowledged
-        | ReviewState::Disputed => {
+        ReviewState::Pending | ReviewState::Scored | ReviewState::Acknowledged | ReviewState::Disputed => {
             row.state = ReviewState::Scored;
             "review.scored"
         }
     };
-    ensure_room(
-        row.evaluations.len(),
-        limits::REVIEW_EVALUATIONS,
-        "evaluations",
-    )?;
+    ensure_room(row.evaluations.len(), limits::REVIEW_EVALUATIONS, "evaluations")?;
     row.evaluations.push(evaluation);
     Ok(event)
 }
@@ -168,8 +121,7 @@ fn add_reply(row: &mut ReviewRow, reply: ReviewReply) -> Result<(), String> {
     // Even a full thread can be settled: a dispute by a response, and that by an acknowledgement.
     let settles = matches!(
         (row.state, reply.state),
-        (ReviewState::Disputed, ReviewState::Scored)
-            | (ReviewState::Scored, ReviewState::Acknowledged)
+        (ReviewState::Disputed, ReviewState::Scored) | (ReviewState::Scored, ReviewState::Acknowledged)
     );
     if !settles {
         ensure_room(row.replies.len(), limits::REVIEW_REPLIES, "replies")?;
@@ -181,9 +133,7 @@ fn add_reply(row: &mut ReviewRow, reply: ReviewReply) -> Result<(), String> {
 
 fn ensure_room(count: usize, limit: usize, what: &str) -> Result<(), String> {
     if count >= limit {
-        return Err(format!(
-            "the review has reached its limit of {limit} {what}"
-        ));
+        return Err(format!("the review has reached its limit of {limit} {what}"));
     }
     Ok(())
 }

@@ -27,34 +27,22 @@ fn scorecard_for<'s>(
     let (all, client) = (&site.quality.scorecards, work.client.as_ref());
     if let Some(name) = name {
         let is_training = matches!(work.contact, Contact::Training(_));
-        let found = all
-            .get_key_value(name)
-            .filter(|(_, card)| is_training || card.applies_to(client));
-        return found.ok_or_else(|| {
-            Rejection::NotFound(format!("scorecard {name:.64} for {}", work.contact))
-        });
+        let found = all.get_key_value(name).filter(|(_, card)| is_training || card.applies_to(client));
+        return found.ok_or_else(|| Rejection::NotFound(format!("scorecard {name:.64} for {}", work.contact)));
     }
     let owners: [Option<&ClientName>; 2] = [client, None];
     for owner in owners {
-        let owned: Vec<_> = all
-            .iter()
-            .filter(|(_, card)| card.client.as_ref() == owner)
-            .collect();
+        let owned: Vec<_> = all.iter().filter(|(_, card)| card.client.as_ref() == owner).collect();
         match owned.as_slice() {
             [] => {}
             [only] => return Ok(*only),
             several => {
                 let names: Vec<&str> = several.iter().map(|(name, _)| name.as_str()).collect();
-                return Err(Rejection::Conflict(format!(
-                    "choose a scorecard: {}",
-                    names.join(", ")
-                )));
+                return Err(Rejection::Conflict(format!("choose a scorecard: {}", names.join(", "))));
             }
         }
     }
-    Err(Rejection::Conflict(
-        "no scorecard applies: add a [[scorecard]] to the site file".to_owned(),
-    ))
+    Err(Rejection::Conflict("no scorecard applies: add a [[scorecard]] to the site file".to_owned()))
 }
 
 impl Engine {
@@ -65,12 +53,7 @@ impl Engine {
             // A keyword rule may match a call without an agent, which cannot be reviewed.
             let _ = self.open_review(rows, request);
         }
-        if self
-            .state
-            .sites
-            .values()
-            .all(|row| row.site.quality.sampling.is_empty())
-        {
+        if self.state.sites.values().all(|row| row.site.quality.sampling.is_empty()) {
             return;
         }
         for contact in intake.finished {
@@ -90,35 +73,23 @@ impl Engine {
                 continue;
             }
             let key = tenant_key(&work.tenant, &format!("{name}\0{}", work.agent));
-            let mut quota: SamplingQuotaRow =
-                read_row(rows, Table::SamplingQuota, &key).unwrap_or_default();
-            quota
-                .drawn_at
-                .retain(|at| now.since(*at) < rule.days * limits::DAY_MS);
-            if rule
-                .max_per_agent
-                .is_some_and(|max| quota.drawn_at.len() >= max)
-            {
+            let mut quota: SamplingQuotaRow = read_row(rows, Table::SamplingQuota, &key).unwrap_or_default();
+            quota.drawn_at.retain(|at| now.since(*at) < rule.days * limits::DAY_MS);
+            if rule.max_per_agent.is_some_and(|max| quota.drawn_at.len() >= max) {
                 continue;
             }
             let origin = Origin::Sampling(name.clone());
-            let Ok(row) = self.review_for(&*rows, work.clone(), Some(&rule.scorecard), &origin)
-            else {
+            let Ok(row) = self.review_for(&*rows, work.clone(), Some(&rule.scorecard), &origin) else {
                 continue;
             };
-            if self.add_review_origin(rows, row, origin, Vec::new()) && rule.max_per_agent.is_some()
-            {
+            if self.add_review_origin(rows, row, origin, Vec::new()) && rule.max_per_agent.is_some() {
                 quota.drawn_at.push(now);
                 self.writer(rows).put(Table::SamplingQuota, &key, &quota);
             }
         }
     }
 
-    pub(crate) fn open_review(
-        &mut self,
-        rows: &mut dyn Rows,
-        request: ReviewRequest,
-    ) -> Result<ReviewId, Rejection> {
+    pub(crate) fn open_review(&mut self, rows: &mut dyn Rows, request: ReviewRequest) -> Result<ReviewId, Rejection> {
         let work = self.reviewed_work(&*rows, &request)?;
         let row = self.review_for(&*rows, work, request.scorecard.as_ref(), &request.origin)?;
         let id = row.id;
@@ -148,11 +119,7 @@ impl Engine {
             return Ok(row.clone());
         }
         if existing.len() >= limits::REVIEWS_PER_CONTACT {
-            return Err(Rejection::Conflict(format!(
-                "{} already has {} reviews",
-                work.contact,
-                existing.len()
-            )));
+            return Err(Rejection::Conflict(format!("{} already has {} reviews", work.contact, existing.len())));
         }
         Ok(ReviewRow {
             id: ReviewId(self.mint_id()),
@@ -161,11 +128,7 @@ impl Engine {
             opened_at: self.state.meta.now,
             scorecard: name.clone(),
             form: form.clone(),
-            state: if is_calibration {
-                ReviewState::Calibrating
-            } else {
-                ReviewState::Pending
-            },
+            state: if is_calibration { ReviewState::Calibrating } else { ReviewState::Pending },
             evaluations: Vec::new(),
             comments: Vec::new(),
             last_comment: 0,
@@ -190,20 +153,12 @@ impl Engine {
             row.push_comment(by.clone(), self.state.meta.now, Some(position), text);
         }
         self.save_review(rows, &row);
-        self.review_event(
-            if is_new {
-                "review.opened"
-            } else {
-                "review.updated"
-            },
-            &row,
-        );
+        self.review_event(if is_new { "review.opened" } else { "review.updated" }, &row);
         true
     }
 
     pub(crate) fn save_review(&mut self, rows: &mut dyn Rows, row: &ReviewRow) {
-        let old =
-            read_review(&*rows, row.id).map_or_else(Vec::new, |old| old.index_keys().to_vec());
+        let old = read_review(&*rows, row.id).map_or_else(Vec::new, |old| old.index_keys().to_vec());
         let new = row.index_keys();
         let mut writer = self.writer(rows);
         writer.update_index(Table::ReviewIndex, &old, &new);
@@ -220,10 +175,7 @@ impl Engine {
             ("queue", work.queue.as_ref().map(ToString::to_string).into()),
             ("client", client.map(ToString::to_string).into()),
             ("state", row.state.as_str().into()),
-            (
-                "score_permille",
-                row.grade().map(|grade| grade.permille).into(),
-            ),
+            ("score_permille", row.grade().map(|grade| grade.permille).into()),
         ];
         self.event(kind, row.id, fields);
     }

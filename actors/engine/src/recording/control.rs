@@ -21,11 +21,7 @@ use crate::Engine;
 impl Engine {
     /// Brings the recording of a call that has changed up to date with those who take part in it.
     pub(crate) fn update_recording(&mut self, id: CallId) {
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| call.is_open_to_recording());
+        let call = self.state.calls.get(&id).filter(|call| call.is_open_to_recording());
         let Some(call) = call else { return };
         let talks = call.is_recordable();
         if !talks && !call.has_queue_position() {
@@ -44,31 +40,20 @@ impl Engine {
         if is_changed && let Some(call) = self.state.calls.get_mut_quietly(&id) {
             call.recording.is_barred = is_barred;
         }
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| call.is_recordable() && call.recording.running().is_some());
-        let queue = call.and_then(|call| {
-            self.recorded_queue(call)
-                .filter(|queue| !call.recording.queues.contains(*queue))
-        });
+        let call = self.state.calls.get(&id).filter(|call| call.is_recordable() && call.recording.running().is_some());
+        let queue =
+            call.and_then(|call| self.recorded_queue(call).filter(|queue| !call.recording.queues.contains(*queue)));
         if let Some(queue) = queue.cloned() {
             self.note_recorded_queue(id, queue);
         }
     }
 
     fn recorded_queue<'c>(&self, call: &'c CallRow) -> Option<&'c QueueName> {
-        call.current_queue()
-            .filter(|_| call.visit.is_some() || self.has_level(3))
+        call.current_queue().filter(|_| call.visit.is_some() || self.has_level(3))
     }
 
     fn save_recording(&mut self, id: CallId, ended_at: Option<TimeMs>) {
-        let row = self
-            .state
-            .calls
-            .get(&id)
-            .and_then(|call| self.attributed_recording(call, ended_at));
+        let row = self.state.calls.get(&id).and_then(|call| self.attributed_recording(call, ended_at));
         self.state.batch.recordings.extend(row);
     }
 
@@ -105,12 +90,7 @@ impl Engine {
 
     fn begin_recording(&mut self, id: CallId) {
         let (recording, now) = (RecordingId(self.mint_id()), self.state.meta.now);
-        let queue = self
-            .state
-            .calls
-            .get(&id)
-            .and_then(|call| self.recorded_queue(call))
-            .cloned();
+        let queue = self.state.calls.get(&id).and_then(|call| self.recorded_queue(call)).cloned();
         let Some(call) = self.state.calls.get_mut_quietly(&id) else {
             return;
         };
@@ -123,12 +103,7 @@ impl Engine {
     }
 
     /// Begins, pauses or resumes the recording of a call, by command.
-    pub(crate) fn record_by_command(
-        &mut self,
-        tenant: &TenantId,
-        id: CallId,
-        on: bool,
-    ) -> Result<(), Rejection> {
+    pub(crate) fn record_by_command(&mut self, tenant: &TenantId, id: CallId, on: bool) -> Result<(), Rejection> {
         let call = self.state.calls.of_tenant(tenant, id)?;
         let has_begun = call.recording.id.is_some();
         let can_begin = call.is_recordable() || has_begun;
@@ -166,11 +141,7 @@ impl Engine {
         if let Some(call) = self.state.calls.get_mut(&id) {
             call.recording.is_paused = !on;
         }
-        let kind = if on {
-            "call.recording_resumed"
-        } else {
-            "call.recording_paused"
-        };
+        let kind = if on { "call.recording_resumed" } else { "call.recording_paused" };
         self.event(kind, id, []);
     }
 
@@ -229,10 +200,7 @@ impl Engine {
         change: RecordingChange,
     ) -> Reply {
         let key = id.0.to_be_bytes();
-        let (now, by) = (
-            self.state.meta.now,
-            self.state.batch.author.clone().unwrap_or_default(),
-        );
+        let (now, by) = (self.state.meta.now, self.state.batch.author.clone().unwrap_or_default());
         // Of somebody who was erased it stays only for as long as somebody has to keep it.
         let is_due = change == RecordingChange::Hold(false) && self.is_erased_recording(&*rows, id);
         self.state.batch.erases |= is_due;
@@ -248,12 +216,7 @@ impl Engine {
                     let what = "a mark is from 1 to 5, and its sentence at most 1,024 bytes long";
                     return Reply::Refused(Rejection::Conflict(what.to_owned()));
                 }
-                row.review = Some(Review {
-                    mark,
-                    text,
-                    by,
-                    at: now,
-                });
+                row.review = Some(Review { mark, text, by, at: now });
                 writer.put(Table::Recording, &key, &row);
                 self.show_review(&row);
                 return Reply::Done;
@@ -267,8 +230,7 @@ impl Engine {
                 row.is_held = on;
                 // Client retention may have skipped it while it was held.
                 writer.update_storage(&row, |storage| {
-                    storage.recordings_swept_to =
-                        storage.recordings_swept_to.min(id.0.saturating_sub(1));
+                    storage.recordings_swept_to = storage.recordings_swept_to.min(id.0.saturating_sub(1));
                 });
             }
             RecordingChange::Remove if row.is_held => {

@@ -18,16 +18,10 @@ impl Engine {
         };
         let (before, rule) = (source.recording.clone(), self.rule_without_agents(source));
         let inherits = self.has_level(2);
-        let Some(recording) = self
-            .state
-            .calls
-            .get_mut(&to)
-            .map(|call| &mut call.recording)
-        else {
+        let Some(recording) = self.state.calls.get_mut(&to).map(|call| &mut call.recording) else {
             return;
         };
-        recording.is_refused |=
-            before.is_refused || before.is_over || rule == Some(RecordRule::Never);
+        recording.is_refused |= before.is_refused || before.is_over || rule == Some(RecordRule::Never);
         if inherits {
             let started = before.id.map(|_| RecordRule::Always);
             recording.inherited = recording.inherited.max(rule).max(started);
@@ -52,12 +46,7 @@ impl Engine {
 
     /// The same for the calls at an agent's station, whose rule depends on who is signed in.
     pub(crate) fn recheck_station_recordings(&mut self, key: &TenantKey<AgentId>) {
-        let Some(station) = self
-            .state
-            .agents
-            .get(key)
-            .and_then(|row| row.extension.clone())
-        else {
+        let Some(station) = self.state.agents.get(key).and_then(|row| row.extension.clone()) else {
             return;
         };
         self.recheck_recordings(|call| {

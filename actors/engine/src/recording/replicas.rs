@@ -24,11 +24,7 @@ impl Engine {
     }
 
     /// Gives recordings their keys. One that has a key keeps it, because sound may be sealed with it.
-    pub(crate) fn set_recording_keys(
-        &mut self,
-        rows: &mut dyn Rows,
-        keys: Vec<SealedKey>,
-    ) -> Reply {
+    pub(crate) fn set_recording_keys(&mut self, rows: &mut dyn Rows, keys: Vec<SealedKey>) -> Reply {
         let mut writer = self.writer(rows);
         for SealedKey { recording, key } in keys {
             let at = recording.0.to_be_bytes();
@@ -41,21 +37,13 @@ impl Engine {
     }
 
     /// The latest announced upload wins, until one is verified. Every other object gets a tombstone.
-    pub(crate) fn archive_recording(
-        &mut self,
-        rows: &mut dyn Rows,
-        id: RecordingId,
-        object: ArchiveObject,
-    ) -> Reply {
+    pub(crate) fn archive_recording(&mut self, rows: &mut dyn Rows, id: RecordingId, object: ArchiveObject) -> Reply {
         let (key, name) = (id.0.to_be_bytes(), object.name.clone());
         let mut writer = self.writer(rows);
-        let is_announced =
-            |row: &RecordingRow| row.archive.as_ref().is_some_and(|known| known.name == name);
+        let is_announced = |row: &RecordingRow| row.archive.as_ref().is_some_and(|known| known.name == name);
         match writer.read::<RecordingRow>(Table::Recording, &key) {
             Some(row) if row.archived().is_some() && is_announced(&row) => {}
-            Some(mut row)
-                if row.archived().is_none() && (!object.is_verified || is_announced(&row)) =>
-            {
+            Some(mut row) if row.archived().is_none() && (!object.is_verified || is_announced(&row)) => {
                 if let Some(replaced) = row.archive.replace(object).filter(|old| old.name != name) {
                     writer.tombstone(replaced.name);
                 }
@@ -71,26 +59,15 @@ impl Engine {
 
     pub(crate) fn archive_purged(&mut self, rows: &mut dyn Rows, names: &[String]) -> Reply {
         let mut writer = self.writer(rows);
-        names
-            .iter()
-            .for_each(|name| writer.delete(Table::Tombstone, name.as_bytes()));
+        names.iter().for_each(|name| writer.delete(Table::Tombstone, name.as_bytes()));
         let is_purged = |name: &String| names.contains(name);
-        for row in self
-            .state
-            .erasures
-            .iter_mut_if(|row| row.archive_objects.iter().any(is_purged))
-        {
+        for row in self.state.erasures.iter_mut_if(|row| row.archive_objects.iter().any(is_purged)) {
             row.archive_objects.retain(|name| !is_purged(name));
         }
         Reply::Done
     }
 
-    pub(crate) fn record_replicas(
-        &mut self,
-        rows: &mut dyn Rows,
-        node: NodeId,
-        copies: &[AudioReplica],
-    ) -> Reply {
+    pub(crate) fn record_replicas(&mut self, rows: &mut dyn Rows, node: NodeId, copies: &[AudioReplica]) -> Reply {
         if !self.state.nodes.contains_key(&node) {
             return Reply::Refused(Rejection::NotFound(node.to_string()));
         }
@@ -118,11 +95,7 @@ impl Engine {
         if found.is_empty() {
             return;
         }
-        for row in self
-            .state
-            .messages
-            .iter_mut_if(|row| row.is_lost && found.contains(&row.id))
-        {
+        for row in self.state.messages.iter_mut_if(|row| row.is_lost && found.contains(&row.id)) {
             row.is_lost = false;
         }
     }

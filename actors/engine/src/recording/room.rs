@@ -11,21 +11,11 @@ impl Engine {
     pub(crate) fn prepare_room_recording(&mut self, id: CallId, name: &str) -> Option<()> {
         self.disable_recording(id);
         let call = self.state.calls.get(&id)?;
-        self.site(&call.tenant)?
-            .room(name)?
-            .record
-            .filter(|rule| *rule != RecordRule::Never)?;
-        let room = RoomRecording {
-            name: name.to_owned(),
-            earlier: call.recording.id,
-            ..RoomRecording::default()
-        };
+        self.site(&call.tenant)?.room(name)?.record.filter(|rule| *rule != RecordRule::Never)?;
+        let room = RoomRecording { name: name.to_owned(), earlier: call.recording.id, ..RoomRecording::default() };
         let is_refused = self.forbids_recording(call);
-        self.state.calls.get_mut(&id)?.recording = Recording {
-            is_refused,
-            room: Some(Box::new(room)),
-            ..Recording::default()
-        };
+        self.state.calls.get_mut(&id)?.recording =
+            Recording { is_refused, room: Some(Box::new(room)), ..Recording::default() };
         Some(())
     }
 
@@ -41,27 +31,12 @@ impl Engine {
     pub(crate) fn track_room_notices(&mut self, id: CallId) -> Option<()> {
         let call = self.state.calls.get(&id)?;
         let known = &call.recording.room.as_ref()?.notified;
-        let now = call
-            .recording
-            .running()
-            .filter(|_| call.is_recordable())
-            .map(|_| self.state.meta.now);
+        let now = call.recording.running().filter(|_| call.is_recordable()).map(|_| self.state.meta.now);
         let notified = call
             .connected_legs()
-            .filter_map(|leg| {
-                Some((
-                    leg.id,
-                    known.get(&leg.id).copied().or(now.filter(|_| !leg.held))?,
-                ))
-            })
+            .filter_map(|leg| Some((leg.id, known.get(&leg.id).copied().or(now.filter(|_| !leg.held))?)))
             .collect();
-        self.state
-            .calls
-            .get_mut_quietly(&id)?
-            .recording
-            .room
-            .as_mut()?
-            .notified = notified;
+        self.state.calls.get_mut_quietly(&id)?.recording.room.as_mut()?.notified = notified;
         Some(())
     }
 }

@@ -27,19 +27,12 @@ impl Engine {
         match reply {
             Reply::More => false,
             Reply::Done | Reply::Conversation(_) if self.state.batch.is_continued => false,
-            Reply::Import(import) => {
-                import.ended_at.is_some() || import.began_at == self.state.meta.now
-            }
+            Reply::Import(import) => import.ended_at.is_some() || import.began_at == self.state.meta.now,
             _ => true,
         }
     }
 
-    pub(crate) fn create_token(
-        &mut self,
-        spec: TokenSpec,
-        lasts_ms: Option<u64>,
-        options: TokenOptions,
-    ) -> Reply {
+    pub(crate) fn create_token(&mut self, spec: TokenSpec, lasts_ms: Option<u64>, options: TokenOptions) -> Reply {
         if let Err(refusal) = self.check_token(&spec) {
             return Reply::Refused(refusal);
         }
@@ -49,10 +42,7 @@ impl Engine {
         if let Some(end) = ends_at {
             self.state.set_deadline(end, Deadline::Token(token));
         }
-        let fields = [
-            ("name", Value::from(spec.name.as_str())),
-            ("role", spec.role_name().into()),
-        ];
+        let fields = [("name", Value::from(spec.name.as_str())), ("role", spec.role_name().into())];
         let ami = options.ami_secret.is_some();
         if ami {
             let name = (spec.tenant.clone(), spec.ami_secret_name());
@@ -83,12 +73,7 @@ impl Engine {
             let what = format!("another token is named \"{}\"", spec.name);
             return Err(Rejection::Conflict(what));
         }
-        if self
-            .state
-            .users
-            .get(&spec.name)
-            .is_some_and(|user| spec.impersonates(&user.access))
-        {
+        if self.state.users.get(&spec.name).is_some_and(|user| spec.impersonates(&user.access)) {
             let what = format!("a user with another role or agent is named {}", spec.name);
             return Err(Rejection::Conflict(what));
         }
@@ -136,25 +121,13 @@ impl Engine {
 
     pub(crate) fn token_due(&mut self, token: TokenId) {
         let now = self.state.meta.now;
-        if self
-            .state
-            .tokens
-            .get(&token)
-            .is_none_or(|row| row.is_valid(now))
-        {
+        if self.state.tokens.get(&token).is_none_or(|row| row.is_valid(now)) {
             return;
         }
         // It is refused by now, but works again if the date turns out to be wrong.
         let confirmed = now.before(self.state.meta.clock.unconfirmed_ms);
-        if self
-            .state
-            .tokens
-            .get(&token)
-            .is_some_and(|row| !row.is_session && row.is_valid(confirmed))
-        {
-            return self
-                .state
-                .set_deadline(now.plus(limits::DAY_MS), Deadline::Token(token));
+        if self.state.tokens.get(&token).is_some_and(|row| !row.is_session && row.is_valid(confirmed)) {
+            return self.state.set_deadline(now.plus(limits::DAY_MS), Deadline::Token(token));
         }
         if let Some(row) = self.state.tokens.remove(&token) {
             self.token_removed(row, "token.ended");
@@ -191,10 +164,8 @@ impl Engine {
         if leaving == RemovalMode::Kept {
             return;
         }
-        let orphans = self
-            .state
-            .tokens
-            .keys_if(|_, row| row.spec.tenant == site.tenant && !row.spec.has_owner_in(site));
+        let orphans =
+            self.state.tokens.keys_if(|_, row| row.spec.tenant == site.tenant && !row.spec.has_owner_in(site));
         for token in orphans {
             self.revoke_token(token);
         }

@@ -17,9 +17,7 @@ use strowger_model::deadline::Deadline;
 use strowger_model::ids::NodeId;
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
-use strowger_model::security::ban::{
-    BanKey, BanLevel, BanReason, BanRow, NewBan, Suspect, banned_network, source_of,
-};
+use strowger_model::security::ban::{BanKey, BanLevel, BanReason, BanRow, NewBan, Suspect, banned_network, source_of};
 use strowger_model::site::{Site, TrunkSpec};
 use strowger_state::Wake;
 
@@ -42,9 +40,7 @@ fn address_in(uri: &str) -> Option<IpAddr> {
     let host = host.strip_prefix("sips:").unwrap_or(host);
     let host = host.strip_prefix("sip:").unwrap_or(host);
     let with_port = host.parse::<SocketAddr>().map(|address| address.ip());
-    with_port
-        .or_else(|_| host.trim_matches(['[', ']']).parse())
-        .ok()
+    with_port.or_else(|_| host.trim_matches(['[', ']']).parse()).ok()
 }
 
 /// The trunk of a site that has an address in this network.
@@ -133,11 +129,7 @@ impl Engine {
     /// Why a network cannot be held back by hand; `None` if it can.
     fn may_not_ban(&self, network: &IpNet) -> Option<String> {
         let (least, least_v6) = limits::BANNED_PREFIXES;
-        let least = if network.addr().is_ipv4() {
-            least
-        } else {
-            least_v6
-        };
+        let least = if network.addr().is_ipv4() { least } else { least_v6 };
         if network.prefix_len() < least {
             let what = format!("{network} is too large: the prefix has {least} bits at least");
             return Some(what);
@@ -182,8 +174,7 @@ impl Engine {
         ];
         self.event("source.banned", row.name(), fields);
         let (source, account) = row.key();
-        self.state
-            .set_deadline(row.until, Deadline::Ban(source, account));
+        self.state.set_deadline(row.until, Deadline::Ban(source, account));
         self.state.bans.insert(row);
         self.state.batch.wakes.push(Wake::Cluster);
     }

@@ -21,11 +21,7 @@ use crate::Engine;
 impl Engine {
     /// True when an extension may begin a call over a trunk, to this number abroad or at home. The
     /// attempt is counted either way.
-    pub(crate) fn admit_outbound_call(
-        &mut self,
-        extension: &TenantKey<Extension>,
-        to: Option<E164>,
-    ) -> bool {
+    pub(crate) fn admit_outbound_call(&mut self, extension: &TenantKey<Extension>, to: Option<E164>) -> bool {
         let may = self.is_below_outbound_limit(extension);
         self.note_usage(extension, !may, to);
         may
@@ -89,14 +85,9 @@ impl Engine {
         let Some(found) = found else { return };
         let row = self.state.usage.get(key);
         let until = row.and_then(|row| row.unusual.map(|(_, until)| until));
-        self.event(
-            "extension.unusual",
-            &key.1,
-            [("what", found.description().into())],
-        );
+        self.event("extension.unusual", &key.1, [("what", found.description().into())]);
         if let Some(until) = until {
-            self.state
-                .set_deadline(until, Deadline::Usage(key.0.clone(), key.1.clone()));
+            self.state.set_deadline(until, Deadline::Usage(key.0.clone(), key.1.clone()));
         }
     }
 
@@ -108,8 +99,7 @@ impl Engine {
         };
         match row.unusual {
             Some((_, until)) if until > now => {
-                self.state
-                    .set_deadline(until, Deadline::Usage(key.0.clone(), key.1.clone()));
+                self.state.set_deadline(until, Deadline::Usage(key.0.clone(), key.1.clone()));
             }
             _ => {
                 if let Some(row) = self.state.usage.get_mut(key) {
@@ -121,9 +111,7 @@ impl Engine {
 
     /// Forgets the use of trunks by extensions that are gone, and begins to count for new limits.
     pub(crate) fn reconcile_usage(&mut self, site: &Site) {
-        self.state
-            .usage
-            .remove_if(|key, _| key.0 == site.tenant && !site.extensions.contains_key(&key.1));
+        self.state.usage.remove_if(|key, _| key.0 == site.tenant && !site.extensions.contains_key(&key.1));
         self.reconcile_spending(site);
     }
 
@@ -133,11 +121,7 @@ impl Engine {
         let Some(call) = self.state.calls.get(&id) else {
             return;
         };
-        let payers: Vec<_> = call
-            .legs
-            .iter()
-            .filter_map(|leg| State::payer(call, leg))
-            .collect();
+        let payers: Vec<_> = call.legs.iter().filter_map(|leg| State::payer(call, leg)).collect();
         for payer in payers {
             self.state.outward.entry(payer).or_default().insert(id);
         }

@@ -51,9 +51,7 @@ impl Engine {
         BillableCall {
             is_callback,
             is_free: call.emergency.is_some(),
-            replaces: before
-                .find_map(|leg| self.state.bills.get(&leg.id))
-                .cloned(),
+            replaces: before.find_map(|leg| self.state.bills.get(&leg.id)).cloned(),
             ..BillableCall::new(site, call.id, number, payers)
         }
     }
@@ -78,12 +76,7 @@ impl Engine {
     }
 
     /// As `State::enforce_spending_limits`, for barred numbers only, and another reading of the number.
-    pub(crate) fn enforce_barring(
-        &mut self,
-        site: &Site,
-        call: &BillableCall,
-        number: &str,
-    ) -> Result<(), Limit> {
+    pub(crate) fn enforce_barring(&mut self, site: &Site, call: &BillableCall, number: &str) -> Result<(), Limit> {
         let outgoing = &BillableCall {
             is_callback: call.is_callback,
             is_free: call.is_free,
@@ -97,13 +90,8 @@ impl Engine {
     }
 
     pub(crate) fn record_limit_hit(&mut self, payer: Payer, outgoing: &BillableCall, limit: Limit) {
-        let hit = LimitHit {
-            at: self.state.meta.now,
-            call: outgoing.call,
-            to: outgoing.to.clone(),
-            limit,
-            has_ended: false,
-        };
+        let hit =
+            LimitHit { at: self.state.meta.now, call: outgoing.call, to: outgoing.to.clone(), limit, has_ended: false };
         self.note_hit((outgoing.tenant.clone(), payer), hit);
     }
 
@@ -182,8 +170,7 @@ impl Engine {
             return;
         };
         if self.has_minutes(bill) {
-            self.state
-                .set_deadline(renewal(until), Deadline::Minute(leg));
+            self.state.set_deadline(renewal(until), Deadline::Minute(leg));
         }
     }
 
@@ -244,9 +231,7 @@ impl Engine {
             return self.last_minute_due(&bill, until);
         }
         if renewal(until) > now {
-            return self
-                .state
-                .set_deadline(renewal(until), Deadline::Minute(leg));
+            return self.state.set_deadline(renewal(until), Deadline::Minute(leg));
         }
         let price = bill.price;
         let refused = bill.payer_keys().find_map(|key| {
@@ -279,23 +264,14 @@ impl Engine {
             bill.is_last = true;
         }
         let call = self.call_billed(bill);
-        let hit = LimitHit {
-            at: now,
-            call: call.unwrap_or(bill.call),
-            to: bill.to.clone(),
-            limit,
-            has_ended: true,
-        };
+        let hit = LimitHit { at: now, call: call.unwrap_or(bill.call), to: bill.to.clone(), limit, has_ended: true };
         self.note_hit(key, hit);
         if let Some(id) = call
             && let Some(row) = self.state.calls.get_mut(&id)
         {
             row.last_minute = Some(bill.leg);
         }
-        self.state.set_deadline(
-            now.plus(limits::LAST_MINUTE_TONE_MS),
-            Deadline::Minute(bill.leg),
-        );
+        self.state.set_deadline(now.plus(limits::LAST_MINUTE_TONE_MS), Deadline::Minute(bill.leg));
     }
 
     /// The tone is over, or the last minute itself.
@@ -325,20 +301,22 @@ impl Engine {
 
     /// A site was put in force. Its limits hold for calls under way too, from now on.
     pub(crate) fn reconcile_spending(&mut self, site: &Site) {
-        let gone = self.state.spending.keys_if(|key, row| {
-            key.0 == site.tenant && row.calls == 0 && self.limits_of(key).is_none()
-        });
+        let gone = self
+            .state
+            .spending
+            .keys_if(|key, row| key.0 == site.tenant && row.calls == 0 && self.limits_of(key).is_none());
         for key in gone {
             self.state.spending.remove(&key);
         }
-        let calls = self.state.calls.values().filter(|call| {
-            call.tenant == site.tenant && !call.is_over() && call.emergency.is_none()
-        });
+        let calls = self
+            .state
+            .calls
+            .values()
+            .filter(|call| call.tenant == site.tenant && !call.is_over() && call.emergency.is_none());
         let legs = calls.flat_map(|call| call.legs.iter().map(move |leg| (call, leg)));
         // A leg without a target has called us.
-        let legs = legs.filter(|(_, leg)| {
-            leg.is_live() && leg.target.is_some() && !matches!(leg.want, DesiredLegState::End(_))
-        });
+        let legs = legs
+            .filter(|(_, leg)| leg.is_live() && leg.target.is_some() && !matches!(leg.want, DesiredLegState::End(_)));
         let outward = legs.filter_map(|(call, leg)| {
             let LegRole::Trunk(trunk, number) = leg.transport_role() else {
                 return None;
@@ -346,12 +324,7 @@ impl Engine {
             let extension = State::payer(call, leg).map(|(_, extension)| extension);
             let payers = payers(site, extension.as_ref(), call.client.as_ref());
             let outgoing = BillableCall::new(site, call.id, number, payers);
-            Some((
-                leg.id,
-                leg.connected_at().is_some(),
-                outgoing,
-                trunk.clone(),
-            ))
+            Some((leg.id, leg.connected_at().is_some(), outgoing, trunk.clone()))
         });
         let outward: Vec<_> = outward.collect();
         for (leg, is_up, outgoing, trunk) in outward {

@@ -11,8 +11,7 @@ use strowger_model::ports::{Rows, Table};
 use strowger_model::security::access::{AuditRow, TokenRow, TokenSpec};
 use strowger_model::security::tenure::NameKind;
 use strowger_model::security::user::{
-    Credential, INVITATION_MS, Inviter, NewUser, SESSION_MS, SESSIONS_MAX, USERS_MAX, UserChange,
-    UserRow,
+    Credential, INVITATION_MS, Inviter, NewUser, SESSION_MS, SESSIONS_MAX, USERS_MAX, UserChange, UserRow,
 };
 use strowger_model::site::Site;
 
@@ -25,25 +24,16 @@ impl Engine {
     /// A team lead's team whose name was reused after the grant.
     pub fn lapsed_team<'u>(&self, user: &'u UserRow) -> Option<&'u strowger_model::ids::TeamName> {
         let tenures = self.tenures(&user.access.tenant);
-        user.access
-            .teams
-            .iter()
-            .find(|team| !tenures.has_holder_of(NameKind::Team, team.as_str(), user.grant_id()))
+        user.access.teams.iter().find(|team| !tenures.has_holder_of(NameKind::Team, team.as_str(), user.grant_id()))
     }
 
     pub(crate) fn add_user(&mut self, new: NewUser) -> Reply {
-        let NewUser {
-            mut access,
-            agent_number,
-        } = new;
+        let NewUser { mut access, agent_number } = new;
         let id = self.mint_id();
         let user = UserRow {
             id,
             revision: id,
-            invitation: Some((
-                std::mem::take(&mut access.hash),
-                self.state.meta.now.plus(INVITATION_MS),
-            )),
+            invitation: Some((std::mem::take(&mut access.hash), self.state.meta.now.plus(INVITATION_MS))),
             agent_number: agent_number.or_else(|| self.free_agent_number(&access)),
             access,
             credential: None,
@@ -59,11 +49,7 @@ impl Engine {
             return Reply::Refused(refusal);
         }
         self.occupy_extension(&user);
-        self.event(
-            "user.added",
-            user.name(),
-            [("role", user.access.role_name().into())],
-        );
+        self.event("user.added", user.name(), [("role", user.access.role_name().into())]);
         self.state.users.insert(user);
         Reply::Done
     }
@@ -72,10 +58,7 @@ impl Engine {
     fn occupy_extension(&mut self, user: &UserRow) {
         let tenant = &user.access.tenant;
         if let Some(extension) = &user.access.extension
-            && self
-                .tenures(tenant)
-                .succession(extension, user.grant_id())
-                .is_some()
+            && self.tenures(tenant).succession(extension, user.grant_id()).is_some()
         {
             self.store_forwarding(ForwardingRow::new(tenant.clone(), extension.clone()));
             self.reset_mailbox_for_successor(&(tenant.clone(), extension.clone()));
@@ -84,13 +67,7 @@ impl Engine {
 
     /// The author of the current command, if limited to queues.
     fn scoped_inviter(&self, first_id: u64) -> Option<Inviter> {
-        let queues = self
-            .state
-            .tokens
-            .get(&self.state.batch.token?)?
-            .spec
-            .queues
-            .clone();
+        let queues = self.state.tokens.get(&self.state.batch.token?)?.spec.queues.clone();
         (self.has_level(3) && !queues.is_empty()).then_some(Inviter { first_id, queues })
     }
 
@@ -98,68 +75,44 @@ impl Engine {
         user.access.validate().map_err(Rejection::Conflict)?;
         self.check_scope(&user.access)?;
         let name = user.name();
-        let is_new = self
-            .state
-            .users
-            .get(name)
-            .is_none_or(|stored| stored.id != user.id);
-        let mut others = self
-            .state
-            .users
-            .values()
-            .filter(|other| is_new || other.name() != name);
-        let conflict =
-            match others.find(|other| other.collides_with(user)) {
-                Some(other) if other.name() == name => format!("user {name} already exists"),
-                Some(_) if user.access.extension.is_some() => return Err(Rejection::Stale),
-                Some(other) if other.access.agent == user.access.agent => {
-                    format!("the agent already has the user {}", other.name())
-                }
-                Some(_) => "the agent number is already in use".to_owned(),
-                None if is_new && self.state.users.len() >= USERS_MAX => {
-                    format!("the limit of {USERS_MAX} users is reached")
-                }
-                None if self.state.tokens.values().any(|row| {
-                    (is_new || !row.is_session) && row.spec.impersonates(&user.access)
-                }) =>
-                {
-                    format!("a token with another role or agent is named {name}")
-                }
-                None => return Ok(()),
-            };
+        let is_new = self.state.users.get(name).is_none_or(|stored| stored.id != user.id);
+        let mut others = self.state.users.values().filter(|other| is_new || other.name() != name);
+        let conflict = match others.find(|other| other.collides_with(user)) {
+            Some(other) if other.name() == name => format!("user {name} already exists"),
+            Some(_) if user.access.extension.is_some() => return Err(Rejection::Stale),
+            Some(other) if other.access.agent == user.access.agent => {
+                format!("the agent already has the user {}", other.name())
+            }
+            Some(_) => "the agent number is already in use".to_owned(),
+            None if is_new && self.state.users.len() >= USERS_MAX => {
+                format!("the limit of {USERS_MAX} users is reached")
+            }
+            None if self
+                .state
+                .tokens
+                .values()
+                .any(|row| (is_new || !row.is_session) && row.spec.impersonates(&user.access)) =>
+            {
+                format!("a token with another role or agent is named {name}")
+            }
+            None => return Ok(()),
+        };
         Err(Rejection::Conflict(conflict))
     }
 
     /// A numeric agent id, else the agent's own extension, else the lowest free number.
     fn free_agent_number(&self, access: &TokenSpec) -> Option<String> {
         let agent = access.agent.as_ref()?;
-        let home = self
-            .site(&access.tenant)?
-            .agents
-            .get(agent)?
-            .extension
-            .as_ref();
-        let taken: BTreeSet<&String> = self
-            .state
-            .users
-            .values()
-            .filter_map(|user| user.agent_number.as_ref())
-            .collect();
+        let home = self.site(&access.tenant)?.agents.get(agent)?.extension.as_ref();
+        let taken: BTreeSet<&String> =
+            self.state.users.values().filter_map(|user| user.agent_number.as_ref()).collect();
         std::iter::once(agent.to_string())
             .chain(home.map(ToString::to_string))
             .chain((0..=taken.len()).map(|offset| (FIRST_AGENT_NUMBER + offset).to_string()))
-            .find(|number| {
-                number.bytes().all(|byte| byte.is_ascii_digit()) && !taken.contains(number)
-            })
+            .find(|number| number.bytes().all(|byte| byte.is_ascii_digit()) && !taken.contains(number))
     }
 
-    pub(crate) fn change_user(
-        &mut self,
-        rows: &mut dyn Rows,
-        name: &str,
-        revision: u64,
-        change: UserChange,
-    ) -> Reply {
+    pub(crate) fn change_user(&mut self, rows: &mut dyn Rows, name: &str, revision: u64, change: UserChange) -> Reply {
         let is_current = |user: &&UserRow| user.revision == revision;
         let Some(mut user) = self.state.users.get(name).filter(is_current).cloned() else {
             return Reply::Refused(Rejection::Stale);
@@ -169,12 +122,7 @@ impl Engine {
             return Reply::Refused(Rejection::Stale);
         }
         let what = match change {
-            UserChange::Login {
-                hash,
-                source,
-                totp_step,
-                enrol,
-            } => {
+            UserChange::Login { hash, source, totp_step, enrol } => {
                 return match self.consume_proof(&mut user, totp_step, enrol) {
                     Ok(()) => self.start_session(rows, user, hash, source),
                     Err(refusal) => Reply::Refused(refusal),
@@ -242,21 +190,12 @@ impl Engine {
 
     fn change_access(&mut self, old: &UserRow, new: NewUser) -> Reply {
         let mut user = old.clone();
-        user.access = TokenSpec {
-            name: old.access.name.clone(),
-            hash: old.access.hash,
-            ..new.access
-        };
-        user.agent_number = new
-            .agent_number
-            .or_else(|| self.free_agent_number(&user.access));
+        user.access = TokenSpec { name: old.access.name.clone(), hash: old.access.hash, ..new.access };
+        user.agent_number = new.agent_number.or_else(|| self.free_agent_number(&user.access));
         if let Err(refusal) = self.check_user(&user) {
             return Reply::Refused(refusal);
         }
-        if user.access != old.access
-            || self.lapsed_queue(old).is_some()
-            || self.lapsed_team(old).is_some()
-        {
+        if user.access != old.access || self.lapsed_queue(old).is_some() || self.lapsed_team(old).is_some() {
             self.regrant_access(old, &mut user);
         }
         user.revision = self.mint_id();
@@ -277,9 +216,7 @@ impl Engine {
         user.regrant_id = Some(id);
         self.occupy_extension(user);
         // The supervisor or client administrator who issued the link may still have it.
-        if old.access.agent.is_some()
-            || old.access.client.is_some() && old.access.client != user.access.client
-        {
+        if old.access.agent.is_some() || old.access.client.is_some() && old.access.client != user.access.client {
             user.invitation = None;
         }
         if user.access.agent.is_none() {
@@ -289,9 +226,7 @@ impl Engine {
             && let Some(inviter) = &mut user.inviter
         {
             let (tenures, invited) = (self.tenures(tenant), inviter.first_id);
-            inviter
-                .queues
-                .retain(|queue| tenures.has_holder_of(NameKind::Queue, queue.as_str(), invited));
+            inviter.queues.retain(|queue| tenures.has_holder_of(NameKind::Queue, queue.as_str(), invited));
             inviter.first_id = id;
         }
     }
@@ -313,22 +248,11 @@ impl Engine {
             user.totp_step = totp_step;
         }
         if enrol.is_some() {
-            if user
-                .invitation
-                .take()
-                .is_none_or(|(_, expiry)| expiry <= self.state.meta.now)
-            {
+            if user.invitation.take().is_none_or(|(_, expiry)| expiry <= self.state.meta.now) {
                 return Err(Rejection::Stale);
             }
-            if self
-                .state
-                .users
-                .values()
-                .any(|other| other.credential == enrol)
-            {
-                return Err(Rejection::Conflict(
-                    "the single sign-on identity belongs to another user".to_owned(),
-                ));
+            if self.state.users.values().any(|other| other.credential == enrol) {
+                return Err(Rejection::Conflict("the single sign-on identity belongs to another user".to_owned()));
             }
             user.credential = enrol;
             user.revision = self.mint_id();
@@ -336,19 +260,8 @@ impl Engine {
         Ok(())
     }
 
-    fn start_session(
-        &mut self,
-        rows: &mut dyn Rows,
-        mut user: UserRow,
-        hash: [u8; 32],
-        source: String,
-    ) -> Reply {
-        for oldest in self
-            .sessions_of(user.name())
-            .into_iter()
-            .rev()
-            .skip(SESSIONS_MAX - 1)
-        {
+    fn start_session(&mut self, rows: &mut dyn Rows, mut user: UserRow, hash: [u8; 32], source: String) -> Reply {
+        for oldest in self.sessions_of(user.name()).into_iter().rev().skip(SESSIONS_MAX - 1) {
             self.revoke_token(oldest);
         }
         let (token, now) = (TokenId(self.mint_id()), self.state.meta.now);
@@ -356,10 +269,7 @@ impl Engine {
         self.state.set_deadline(expiry, Deadline::Token(token));
         self.state.tokens.insert(TokenRow {
             id: token,
-            spec: TokenSpec {
-                hash,
-                ..user.access.clone()
-            },
+            spec: TokenSpec { hash, ..user.access.clone() },
             created_at: now,
             created_by: user.name().to_owned(),
             ends_at: Some(expiry),
@@ -370,25 +280,12 @@ impl Engine {
         self.audit_login(rows, user.name(), source, Some(token));
         user.last_login_at = Some(now);
         self.state.users.insert(user);
-        Reply::Token {
-            token,
-            ends_at: Some(expiry),
-        }
+        Reply::Token { token, ends_at: Some(expiry) }
     }
 
     /// Records a login, which has failed if there is no session.
-    fn audit_login(
-        &mut self,
-        rows: &mut dyn Rows,
-        name: &str,
-        source: String,
-        session: Option<TokenId>,
-    ) {
-        let kind = if session.is_some() {
-            "user.logged_in"
-        } else {
-            "user.login_failed"
-        };
+    fn audit_login(&mut self, rows: &mut dyn Rows, name: &str, source: String, session: Option<TokenId>) {
+        let kind = if session.is_some() { "user.logged_in" } else { "user.login_failed" };
         self.event(kind, name, []);
         let row = AuditRow {
             at: self.state.meta.now,
@@ -410,11 +307,7 @@ impl Engine {
     }
 
     pub(crate) fn end_sessions(&mut self, is_affected: impl Fn(&TokenRow) -> bool) {
-        for session in self
-            .state
-            .tokens
-            .keys_if(|_, row| row.is_session && is_affected(row))
-        {
+        for session in self.state.tokens.keys_if(|_, row| row.is_session && is_affected(row)) {
             self.revoke_token(session);
         }
     }
@@ -432,22 +325,14 @@ impl Engine {
         self.revoke_extension_tokens(tenant, &extension);
         let id = self.mint_id();
         if let Some(mut row) = self.state.sites.get(tenant).cloned() {
-            Arc::make_mut(&mut Arc::make_mut(&mut row).tenures)
-                .vacated
-                .insert(extension, id);
+            Arc::make_mut(&mut Arc::make_mut(&mut row).tenures).vacated.insert(extension, id);
             self.state.sites.insert(row);
         }
     }
 
     /// Returns the revoked tokens and sessions.
-    pub(crate) fn revoke_extension_tokens(
-        &mut self,
-        tenant: &TenantId,
-        extension: &Extension,
-    ) -> Vec<TokenRow> {
-        let is_own = |row: &&TokenRow| {
-            row.spec.tenant == *tenant && row.spec.extension.as_ref() == Some(extension)
-        };
+    pub(crate) fn revoke_extension_tokens(&mut self, tenant: &TenantId, extension: &Extension) -> Vec<TokenRow> {
+        let is_own = |row: &&TokenRow| row.spec.tenant == *tenant && row.spec.extension.as_ref() == Some(extension);
         let tokens: Vec<TokenRow> = self.state.tokens.values().filter(is_own).cloned().collect();
         for row in &tokens {
             self.revoke_token(row.id);
@@ -462,14 +347,12 @@ impl Engine {
 
     /// Removes the users of agents, extensions and clients that have left the site.
     pub(crate) fn reconcile_users(&mut self, site: &Site) {
-        let orphans =
-            self.state.users.values().filter(|user| {
-                user.access.tenant == site.tenant && !user.access.has_owner_in(site)
-            });
-        for name in orphans
-            .map(|user| user.name().to_owned())
-            .collect::<Vec<_>>()
-        {
+        let orphans = self
+            .state
+            .users
+            .values()
+            .filter(|user| user.access.tenant == site.tenant && !user.access.has_owner_in(site));
+        for name in orphans.map(|user| user.name().to_owned()).collect::<Vec<_>>() {
             self.end_sessions(|row| row.spec.name == name);
             self.delete_user(&name);
         }

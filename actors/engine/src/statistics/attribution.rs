@@ -27,11 +27,9 @@ impl Engine {
             let (mut unowned, mut former) = (BTreeSet::new(), BTreeSet::new());
             for queue in cdr.attribution().queues() {
                 let (client, current) = (cdr.client.as_ref(), site.client_of_queue(queue));
-                let owner = self
-                    .owners_of_queue(&cdr.tenant, queue)
-                    .map_or(current, |owners| {
-                        owners.client_of_share(owners.share_during(cdr.call.0..=cdr.id.0, client))
-                    });
+                let owner = self.owners_of_queue(&cdr.tenant, queue).map_or(current, |owners| {
+                    owners.client_of_share(owners.share_during(cdr.call.0..=cdr.id.0, client))
+                });
                 if owner.is_none() {
                     unowned.insert(queue.clone());
                 } else if owner == client && current != client {
@@ -41,22 +39,14 @@ impl Engine {
             (cdr.unowned_queues, cdr.former_queues) = (Some(unowned), former);
         }
         let at = self.state.meta.now;
-        let counted = |agent, fact| CountedFact {
-            at,
-            queue: None,
-            agent,
-            fact,
-        };
+        let counted = |agent, fact| CountedFact { at, queue: None, agent, fact };
         let is_outbound = call.task.is_some() || call.case.is_some() || call.was_dialled_out();
         let is_outbound = is_outbound && !cdr.is_unanswered_originate();
         if is_outbound && (call.placed_by.is_some() || call.is_unattended()) {
             let fact = Fact::Outbound {
                 connected: cdr.first_answered_at().is_some()
                     || (call.is_unattended() && cdr.disposition == Disposition::Answered),
-                talk_ms: cdr
-                    .transferred_talks()
-                    .next()
-                    .map_or(cdr.talk_ms, |talk| talk.talk_ms),
+                talk_ms: cdr.transferred_talks().next().map_or(cdr.talk_ms, |talk| talk.talk_ms),
             };
             if let Some(agent) = &call.placed_by {
                 self.count_agent(&(call.tenant.clone(), agent.clone()), fact);
@@ -66,11 +56,7 @@ impl Engine {
         if let Some(entry) = ivr_entry(cdr).filter(|_| !call.is_unattended()) {
             let contained = is_self_service(cdr);
             let fact = Fact::Ivr { contained };
-            self.count(
-                (call.tenant.clone(), Subject::Ivr(entry.to_string())),
-                at,
-                fact,
-            );
+            self.count((call.tenant.clone(), Subject::Ivr(entry.to_string())), at, fact);
             cdr.counted.push(counted(None, fact));
             if contained {
                 (cdr.disposition, cdr.cause) = (Disposition::SelfService, Cause::NORMAL);
@@ -84,17 +70,16 @@ impl Engine {
     /// The agent of a call that passed no queue: the one who placed it, else the one who answered it.
     fn direct_agent(&self, call: &CallRow) -> Option<AgentId> {
         let site = self.site(&call.tenant)?;
-        if call.task.is_none()
-            && FeatureCode::for_site(site, self.without_agent_number(&call.to)).is_some()
-        {
+        if call.task.is_none() && FeatureCode::for_site(site, self.without_agent_number(&call.to)).is_some() {
             return None;
         }
         if call.to == site.codes.echo_test && call.legs.len() == 1 && self.has_level(3) {
             return None;
         }
-        let mut answered = call.legs.iter().filter(|leg| {
-            matches!(leg.role, LegRole::Extension(_)) && leg.answered_at.is_some() && !leg.late
-        });
+        let mut answered = call
+            .legs
+            .iter()
+            .filter(|leg| matches!(leg.role, LegRole::Extension(_)) && leg.answered_at.is_some() && !leg.late);
         let placed_by = call.placed_by.clone();
         placed_by.or_else(|| answered.find_map(|leg| self.agent_of_leg(call, leg)))
     }
@@ -104,26 +89,18 @@ impl Engine {
 fn ivr_entry(cdr: &CdrRow) -> Option<&Script> {
     let first = cdr.menus.first()?;
     let entered = cdr.counted.iter().find(|one| one.fact == Fact::Entered);
-    let mut others = entered
-        .map(|one| one.at)
-        .into_iter()
-        .chain(cdr.first_answered_at());
+    let mut others = entered.map(|one| one.at).into_iter().chain(cdr.first_answered_at());
     let is_first = others.all(|at| first.to.is_some_and(|left| left <= at));
     (is_first && first.script.mailbox().is_none()).then_some(&first.script)
 }
 
 /// True if the caller made a choice in the IVR, and never left it for a queue, a phone or voicemail.
 fn is_self_service(cdr: &CdrRow) -> bool {
-    let ended_normally = matches!(
-        (cdr.disposition, cdr.cause),
-        (Disposition::Answered, _) | (Disposition::Abandoned, Cause::CANCELLED)
-    );
+    let ended_normally =
+        matches!((cdr.disposition, cdr.cause), (Disposition::Answered, _) | (Disposition::Abandoned, Cause::CANCELLED));
     ended_normally
         && cdr.legs.len() == 1
         && cdr.attribution().routed_queues().next().is_none()
-        && cdr
-            .menus
-            .iter()
-            .all(|visit| visit.script.mailbox().is_none())
+        && cdr.menus.iter().all(|visit| visit.script.mailbox().is_none())
         && cdr.menus.iter().any(|visit| visit.has_input())
 }

@@ -30,17 +30,8 @@ impl Engine {
     }
 
     /// The owners of a queue that was moved or removed.
-    pub(crate) fn owners_of_queue(
-        &self,
-        tenant: &TenantId,
-        queue: &QueueName,
-    ) -> Option<&QueueOwners> {
-        self.state
-            .sites
-            .get(tenant)?
-            .tenures
-            .queue_owners
-            .get(queue)
+    pub(crate) fn owners_of_queue(&self, tenant: &TenantId, queue: &QueueName) -> Option<&QueueOwners> {
+        self.state.sites.get(tenant)?.tenures.queue_owners.get(queue)
     }
 
     /// The second subject in which a queue's facts count, unless `select` picks the first owner's share.
@@ -54,36 +45,17 @@ impl Engine {
     }
 
     /// Leaves the live tally alone, whose growth the wallboard and metrics take for current traffic.
-    pub(crate) fn count_in_interval(
-        &mut self,
-        subject: TenantKey<Subject>,
-        at: TimeMs,
-        fact: Fact,
-    ) {
-        let quarter = self
-            .state
-            .intervals
-            .tallies
-            .entry((subject, quarter_of(at)));
+    pub(crate) fn count_in_interval(&mut self, subject: TenantKey<Subject>, at: TimeMs, fact: Fact) {
+        let quarter = self.state.intervals.tallies.entry((subject, quarter_of(at)));
         quarter.or_default().record(fact);
     }
 
     /// Applies a change to the live tally and to that of the current quarter.
-    pub(crate) fn count_with(
-        &mut self,
-        subject: TenantKey<Subject>,
-        change: impl Fn(&mut StatsCounters),
-    ) {
+    pub(crate) fn count_with(&mut self, subject: TenantKey<Subject>, change: impl Fn(&mut StatsCounters)) {
         let share = self.stored_share(&subject, QueueOwners::current_share);
         for subject in share.into_iter().chain([subject]) {
             change(&mut self.figure_row(&subject).tally);
-            change(
-                self.state
-                    .intervals
-                    .tallies
-                    .entry((subject, quarter_of(self.state.meta.now)))
-                    .or_default(),
-            );
+            change(self.state.intervals.tallies.entry((subject, quarter_of(self.state.meta.now))).or_default());
         }
     }
 
@@ -100,38 +72,19 @@ impl Engine {
             row.tally.subtract(&counted);
             row.retracted.get_or_insert_default().add(&counted);
         }
-        let quarter = self
-            .state
-            .intervals
-            .retracted
-            .entry((subject, quarter_of(at)));
+        let quarter = self.state.intervals.retracted.entry((subject, quarter_of(at)));
         quarter.or_default().add(&counted);
     }
 
     /// A subject, after the current client's share of it.
     pub(crate) fn with_current_share(&self, subject: TenantKey<Subject>) -> Vec<Subject> {
         let share = self.stored_share(&subject, QueueOwners::current_share);
-        share
-            .into_iter()
-            .chain([subject])
-            .map(|key| key.1)
-            .collect()
+        share.into_iter().chain([subject]).map(|key| key.1).collect()
     }
 
     /// Changes the count of an outcome in the quarter of `at`.
-    pub(crate) fn count_outcome_at(
-        &mut self,
-        subject: TenantKey<Subject>,
-        at: TimeMs,
-        name: &str,
-        change: i64,
-    ) {
-        let changes = self
-            .state
-            .intervals
-            .outcomes
-            .entry((subject, quarter_of(at)))
-            .or_default();
+    pub(crate) fn count_outcome_at(&mut self, subject: TenantKey<Subject>, at: TimeMs, name: &str, change: i64) {
+        let changes = self.state.intervals.outcomes.entry((subject, quarter_of(at))).or_default();
         *changes.entry(name.to_owned()).or_default() += change;
     }
 
@@ -173,9 +126,8 @@ impl Engine {
                     // Lists find the subjects by these rows.
                     self.figure_row(&subject);
                 }
-                let share = self.stored_share(&subject, |owners| {
-                    owners.share_during(cdr.call.0..=cdr.id.0, cdr.client.as_ref())
-                });
+                let share = self
+                    .stored_share(&subject, |owners| owners.share_during(cdr.call.0..=cdr.id.0, cdr.client.as_ref()));
                 for subject in share.into_iter().chain([subject]) {
                     self.count_outcome_at(subject, cdr.ended_at, &outcome.name, change);
                 }
@@ -185,12 +137,7 @@ impl Engine {
 
     /// Counts how a caller left the queue after `wait_ms`. Returns the fact, to be counted also for
     /// the agent who answered, if one did.
-    pub(crate) fn count_departure(
-        &mut self,
-        key: &TenantKey<QueueName>,
-        wait_ms: u64,
-        how: Disposition,
-    ) -> Fact {
+    pub(crate) fn count_departure(&mut self, key: &TenantKey<QueueName>, wait_ms: u64, how: Disposition) -> Fact {
         let spec = self.queue_spec(key);
         let target_ms = spec.map_or(limits::SL_TARGET_MS, |spec| spec.sl_ms);
         let short_ms = spec.map_or(limits::SHORT_ABANDON_MS, |spec| spec.short_abandon_ms);
@@ -205,10 +152,7 @@ impl Engine {
             | Disposition::NoAnswer
             | Disposition::Rejected
             | Disposition::SelfService
-            | Disposition::Failed => Fact::Abandoned {
-                in_target,
-                short: wait_ms < short_ms,
-            },
+            | Disposition::Failed => Fact::Abandoned { in_target, short: wait_ms < short_ms },
         };
         if matches!(fact, Fact::Abandoned { .. } | Fact::Overflowed) {
             let subject = (key.0.clone(), Subject::Queue(key.1.clone()));
@@ -227,22 +171,14 @@ impl Engine {
             return None;
         }
         let hold_ms = call.held_ms.min(talk_ms);
-        let fact = Fact::Talked {
-            talk_ms: talk_ms - hold_ms,
-            hold_ms,
-        };
+        let fact = Fact::Talked { talk_ms: talk_ms - hold_ms, hold_ms };
         if let Some(queue) = &queue {
             self.count_queue(&call.tenant, queue, fact);
         }
         if let Some(agent) = &call.agent {
             self.count_agent(&(call.tenant.clone(), agent.clone()), fact);
         }
-        Some(CountedFact {
-            at: self.state.meta.now,
-            queue,
-            agent: call.agent.clone(),
-            fact,
-        })
+        Some(CountedFact { at: self.state.meta.now, queue, agent: call.agent.clone(), fact })
     }
 
     /// Counts that the agent of this talk has passed its caller on, and notes it on this call. Does
@@ -274,19 +210,11 @@ impl Engine {
     /// standstill. One comes at least every [`limits::EVENTS_PRUNE_EVERY_MS`]: no more than that is counted too much.
     pub(crate) fn exclude_downtime(&mut self, before: TimeMs) {
         let now = self.state.meta.now;
-        let stopped = self
-            .state
-            .deadlines
-            .first()
-            .map(|(due, _)| before.max(*due));
+        let stopped = self.state.deadlines.first().map(|(due, _)| before.max(*due));
         let Some(stopped) = stopped.filter(|at| now.since(*at) > limits::STANDSTILL_MS) else {
             return;
         };
-        for key in self
-            .state
-            .agents
-            .keys_if(|_, agent| agent.shown == AgentState::WrapUp)
-        {
+        for key in self.state.agents.keys_if(|_, agent| agent.shown == AgentState::WrapUp) {
             if let Some(agent) = self.state.agents.get_mut_quietly(&key) {
                 let from = agent.counted_to;
                 agent.exclude_interval(stopped, now);
@@ -310,15 +238,9 @@ impl Engine {
         let whole = match shown {
             AgentState::Offered => Some(Fact::Rang(ms)),
             // Manual wrap-up between calls is not handle time.
-            AgentState::WrapUp
-                if queue.is_none() && agent.workplace.last.is_none() && self.has_level(3) =>
-            {
-                None
-            }
+            AgentState::WrapUp if queue.is_none() && agent.workplace.last.is_none() && self.has_level(3) => None,
             // Only campaign calls have wrap-up without a queue.
-            AgentState::WrapUp if queue.is_none() && self.has_level(2) => {
-                Some(Fact::OutboundWrapped(ms))
-            }
+            AgentState::WrapUp if queue.is_none() && self.has_level(2) => Some(Fact::OutboundWrapped(ms)),
             AgentState::WrapUp => Some(Fact::Wrapped(ms)),
             _ => None,
         };
@@ -356,20 +278,11 @@ impl Engine {
 
     /// The name under which a pause is counted. Without a list in the site, reasons are free text, so
     /// their number is limited.
-    pub(crate) fn pause_category(
-        &self,
-        agent: &TenantKey<AgentId>,
-        reason: &str,
-    ) -> Option<String> {
+    pub(crate) fn pause_category(&self, agent: &TenantKey<AgentId>, reason: &str) -> Option<String> {
         let site = self.site(&agent.0).filter(|_| self.has_level(2))?;
-        let row = self
-            .state
-            .figures
-            .get(&(agent.0.clone(), Subject::Agent(agent.1.clone())));
+        let row = self.state.figures.get(&(agent.0.clone(), Subject::Agent(agent.1.clone())));
         let known = row.map(|row| &row.tally.pauses);
-        let fits = known.is_none_or(|known| {
-            known.contains_key(reason) || known.len() < limits::PAUSE_REASONS_COUNTED
-        });
+        let fits = known.is_none_or(|known| known.contains_key(reason) || known.len() < limits::PAUSE_REASONS_COUNTED);
         let name = match reason {
             _ if site.pause(reason).is_some() => reason,
             _ if reason.starts_with(MISSED) => MISSED.trim_end(),
@@ -381,16 +294,10 @@ impl Engine {
 
     /// Counts a fact for the client of a call, unless a queue has counted it.
     pub(crate) fn count_for_client(&mut self, cdr: &CdrRow, counted: &CountedFact) {
-        let is_outside_queues = matches!(
-            counted.fact,
-            Fact::Outbound { .. } | Fact::OutboundWrapped(_) | Fact::Ivr { .. }
-        );
+        let is_outside_queues =
+            matches!(counted.fact, Fact::Outbound { .. } | Fact::OutboundWrapped(_) | Fact::Ivr { .. });
         if let Some(client) = cdr.client.clone().filter(|_| is_outside_queues) {
-            self.count(
-                (cdr.tenant.clone(), Subject::Client(client)),
-                counted.at,
-                counted.fact,
-            );
+            self.count((cdr.tenant.clone(), Subject::Client(client)), counted.at, counted.fact);
         }
     }
 
@@ -410,24 +317,13 @@ impl Engine {
         self.count_queue(&tenant, &queue, Fact::Expected { waited_ms, off_ms });
     }
 
-    pub(crate) fn attach_fact(
-        &mut self,
-        id: CallId,
-        queue: Option<&QueueName>,
-        agent: Option<&AgentId>,
-        fact: Fact,
-    ) {
+    pub(crate) fn attach_fact(&mut self, id: CallId, queue: Option<&QueueName>, agent: Option<&AgentId>, fact: Fact) {
         let at = self.state.meta.now;
         let Some(call) = self.state.calls.get_mut_quietly(&id) else {
             return;
         };
         if call.counted.len() < limits::COUNTED_PER_CALL {
-            call.counted.push(CountedFact {
-                at,
-                queue: queue.cloned(),
-                agent: agent.cloned(),
-                fact,
-            });
+            call.counted.push(CountedFact { at, queue: queue.cloned(), agent: agent.cloned(), fact });
         }
     }
 
@@ -444,12 +340,7 @@ impl Engine {
         if is_live {
             return self.attach_fact(call, queue, Some(&key.1), fact);
         }
-        let wrapped = CountedFact {
-            at: self.state.meta.now,
-            queue: queue.cloned(),
-            agent: Some(key.1.clone()),
-            fact,
-        };
+        let wrapped = CountedFact { at: self.state.meta.now, queue: queue.cloned(), agent: Some(key.1.clone()), fact };
         self.state.batch.wrapped.push((call, wrapped));
     }
 

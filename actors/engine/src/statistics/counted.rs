@@ -50,11 +50,7 @@ impl Engine {
 
     fn hindrance_of(&self, id: CallId) -> Option<WaitReason> {
         // A call that is held back for a moment is looked at when that is over.
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| !call.awaits_screen_pop())?;
+        let call = self.state.calls.get(&id).filter(|call| !call.awaits_screen_pop())?;
         Some(match self.live_wait_reason(call)? {
             LiveWaitReason::Rings(_) | LiveWaitReason::Unheard => return None,
             LiveWaitReason::Kept(agent, _) => WaitReason::Kept(agent.clone()),
@@ -66,9 +62,7 @@ impl Engine {
                 WaitReason::Skills(names.into_iter().cloned().collect())
             }
             LiveWaitReason::NobodyAtWork => WaitReason::NobodyAtWork,
-            LiveWaitReason::NobodyFree | LiveWaitReason::Missed | LiveWaitReason::Turn => {
-                WaitReason::AllBusy
-            }
+            LiveWaitReason::NobodyFree | LiveWaitReason::Missed | LiveWaitReason::Turn => WaitReason::AllBusy,
         })
     }
 
@@ -79,23 +73,13 @@ impl Engine {
         customer.or_else(|| redial_number(&self.served_party(call)))
     }
 
-    fn note_served(
-        &mut self,
-        rows: &mut dyn Rows,
-        contact: &QueueContact,
-        caller: &str,
-        agent: &AgentId,
-    ) {
+    fn note_served(&mut self, rows: &mut dyn Rows, contact: &QueueContact, caller: &str, agent: &AgentId) {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get(&contact.call) else {
             return;
         };
         let key = contact_key(now, &call.tenant, &contact.queue, caller);
-        let row = LastContactRow {
-            at: now,
-            agent: agent.clone(),
-            call: contact.call,
-        };
+        let row = LastContactRow { at: now, agent: agent.clone(), call: contact.call };
         self.writer(rows).put(Table::Contact, &key, &row);
     }
 
@@ -107,11 +91,7 @@ impl Engine {
             return;
         };
         // A customer whom we dialled has not called again.
-        if self.has_level(3)
-            && call
-                .caller()
-                .is_some_and(|leg| leg.is_outside_party() && leg.target.is_some())
-        {
+        if self.has_level(3) && call.caller().is_some_and(|leg| leg.is_outside_party() && leg.target.is_some()) {
             return;
         }
         let (tenant, queue) = (call.tenant.clone(), &contact.queue);

@@ -19,26 +19,17 @@ use crate::Engine;
 impl Engine {
     /// True if a caller comes to a number whose hours are closed. Emergency calls and codes do not count.
     pub(crate) fn is_after_hours(&self, site: &Site, to: &str, destination: &Destination) -> bool {
-        let is_led = !matches!(
-            destination,
-            Destination::Emergency { .. } | Destination::Refused(_) | Destination::Code(..)
-        );
+        let is_led =
+            !matches!(destination, Destination::Emergency { .. } | Destination::Refused(_) | Destination::Code(..));
         let number = site.numbers.get(to).filter(|_| is_led);
         let hours = number.and_then(|number| number.hours.as_ref());
         hours.is_some_and(|(hours, _)| !self.is_open(&site.tenant, hours))
     }
 
     /// Marks the new CDR of a campaign call for billing, once its task has the call's answers.
-    pub(crate) fn classify_campaign_call(
-        &mut self,
-        rows: &mut dyn Rows,
-        cdr: &CdrRow,
-    ) -> Option<()> {
+    pub(crate) fn classify_campaign_call(&mut self, rows: &mut dyn Rows, cdr: &CdrRow) -> Option<()> {
         let own = cdr.task.as_ref().filter(|_| self.has_level(3))?;
-        let content = self
-            .site(&cdr.tenant)?
-            .campaign(&own.campaign)
-            .map(|spec| &spec.content);
+        let content = self.site(&cdr.tenant)?.campaign(&own.campaign).map(|spec| &spec.content);
         let last_question = content.and_then(|content| content.questions.last());
         let call = CampaignCall {
             result: cdr.dial_result()?,
@@ -47,12 +38,7 @@ impl Engine {
                 && read_task(rows, &cdr.tenant, own.id)
                     .is_some_and(|task| task.response.survey == Some(SurveyStatus::Complete)),
         };
-        self.state
-            .batch
-            .cdrs
-            .iter_mut()
-            .rfind(|new| new.id == cdr.id)?
-            .campaign_call = Some(call);
+        self.state.batch.cdrs.iter_mut().rfind(|new| new.id == cdr.id)?.campaign_call = Some(call);
         Some(())
     }
 

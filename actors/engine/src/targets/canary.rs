@@ -10,9 +10,7 @@ use strowger_model::security::access::AuditRow;
 use strowger_model::site::{Script, Site};
 use strowger_model::statistics::counted::CountedFact;
 use strowger_model::targets::Goal;
-use strowger_model::targets::canary::{
-    CanaryChoice, CanaryMark, CanaryRollback, CanaryRow, CanarySpec, Cohort,
-};
+use strowger_model::targets::canary::{CanaryChoice, CanaryMark, CanaryRollback, CanaryRow, CanarySpec, Cohort};
 use strowger_model::targets::metric::{Metric, Sample};
 use strowger_state::call::parties::lookup_number;
 use strowger_state::store::truncate_for_audit;
@@ -25,22 +23,18 @@ impl Engine {
         let gone = self.state.canaries.keys_if(|_, row| {
             row.tenant == site.tenant
                 && !site.canaries.contains_key(&row.name)
-                && row.rollback.as_ref().is_none_or(|rollback| {
-                    self.retention_age(None, rollback.at) > limits::REMOVED_KEPT_MS
-                })
+                && row
+                    .rollback
+                    .as_ref()
+                    .is_none_or(|rollback| self.retention_age(None, rollback.at) > limits::REMOVED_KEPT_MS)
         });
         for key in gone {
             self.state.canaries.remove(&key);
         }
         for (name, spec) in &site.canaries {
             let key = (site.tenant.clone(), name.clone());
-            let row = self
-                .state
-                .canaries
-                .get(&key)
-                .filter(|row| row.script == spec.candidate);
-            let is_unchanged =
-                before.is_some_and(|before| measures_the_same(before, site, name, spec));
+            let row = self.state.canaries.get(&key).filter(|row| row.script == spec.candidate);
+            let is_unchanged = before.is_some_and(|before| measures_the_same(before, site, name, spec));
             if !row.is_some_and(|row| row.rollback.is_some() || is_unchanged) {
                 self.start_canary(key, spec);
             }
@@ -70,11 +64,7 @@ impl Engine {
     /// The version of each canary that a call would get now. It keeps its first one unless that is rolled back.
     pub(crate) fn canary_choices(&self, id: CallId) -> Vec<CanaryChoice> {
         let choice = |row: &CanaryRow| {
-            let call = self
-                .state
-                .calls
-                .get(&id)
-                .filter(|call| call.tenant == row.tenant)?;
+            let call = self.state.calls.get(&id).filter(|call| call.tenant == row.tenant)?;
             let spec = self.site(&row.tenant)?.canaries.get(&row.name)?;
             let earlier = call.canaries.iter().find(|mark| mark.name == row.name);
             let is_candidate = match earlier {
@@ -93,21 +83,14 @@ impl Engine {
 
     /// Marks a call with the canaries that its last IVR steps reached.
     pub(crate) fn mark_canaries(&mut self, id: CallId, run: &mut ScriptRun) {
-        let reached = std::mem::take(&mut run.canaries)
-            .into_iter()
-            .filter(|choice| choice.is_reached);
+        let reached = std::mem::take(&mut run.canaries).into_iter().filter(|choice| choice.is_reached);
         for CanaryChoice { mark, .. } in reached {
             let call = self.state.calls.get_mut(&id);
-            let Some(call) =
-                call.filter(|call| call.canaries.iter().all(|one| one.name != mark.name))
-            else {
+            let Some(call) = call.filter(|call| call.canaries.iter().all(|one| one.name != mark.name)) else {
                 continue;
             };
             if mark.run.is_some()
-                && let Some(row) = self
-                    .state
-                    .canaries
-                    .get_mut(&(call.tenant.clone(), mark.name.clone()))
+                && let Some(row) = self.state.canaries.get_mut(&(call.tenant.clone(), mark.name.clone()))
             {
                 row.cohort_mut(mark.is_candidate).calls += 1;
             }
@@ -125,39 +108,22 @@ impl Engine {
     }
 
     fn count_for_canary(&mut self, cdr: &CdrRow, mark: &mut CanaryMark) -> Option<()> {
-        let (site, key) = (
-            self.site(&cdr.tenant)?.clone(),
-            (cdr.tenant.clone(), mark.name.clone()),
-        );
+        let (site, key) = (self.site(&cdr.tenant)?.clone(), (cdr.tenant.clone(), mark.name.clone()));
         let spec = site.canaries.get(&mark.name)?;
-        self.state
-            .canaries
-            .get(&key)
-            .filter(|row| mark.run == Some(row.run) && row.rollback.is_none())?;
+        self.state.canaries.get(&key).filter(|row| mark.run == Some(row.run) && row.rollback.is_none())?;
         let mut breach = None;
-        for (name, target) in spec
-            .targets
-            .iter()
-            .filter_map(|name| site.targets.get_key_value(name))
-        {
+        for (name, target) in spec.targets.iter().filter_map(|name| site.targets.get_key_value(name)) {
             let goal = &target.goal;
             let own = match goal.metric {
                 Metric::Abandonment if cdr.attribution().routed_queues().next().is_none() => {
-                    Sample {
-                        misses: u64::from(is_lost_in_ivr(cdr, &mark.script)),
-                        size: 1,
-                    }
+                    Sample { misses: u64::from(is_lost_in_ivr(cdr, &mark.script)), size: 1 }
                 }
                 _ => sample_of_facts(goal, &site, &cdr.counted),
             };
             if own.misses > 0 {
                 mark.missed.insert(name.clone());
             }
-            let cohort = self
-                .state
-                .canaries
-                .get_mut(&key)?
-                .cohort_mut(mark.is_candidate);
+            let cohort = self.state.canaries.get_mut(&key)?.cohort_mut(mark.is_candidate);
             cohort.add_sample(name, own);
             let finished = cohort.sample(name);
             let breaches = |sample| goal.is_met(goal.metric.measure(sample)) == Some(false);
@@ -170,10 +136,7 @@ impl Engine {
                 breach = Some(CanaryRollback {
                     at: cdr.ended_at,
                     target: Some(name.clone()),
-                    reason: format!(
-                        "target {name} breached: {}",
-                        goal.describe(goal.metric.measure(finished))
-                    ),
+                    reason: format!("target {name} breached: {}", goal.describe(goal.metric.measure(finished))),
                     is_mail_due: !target.email.is_empty(),
                 });
             }
@@ -185,30 +148,17 @@ impl Engine {
     /// What is known so far of the candidate's other active calls.
     fn active_sample(&self, goal: &Goal, site: &Site, run: Option<u64>, ended: CallId) -> Sample {
         let is_meant = |call: &&CallRow| {
-            call.id != ended
-                && !call.recorded
-                && call
-                    .canaries
-                    .iter()
-                    .any(|mark| mark.is_candidate && mark.run == run)
+            call.id != ended && !call.recorded && call.canaries.iter().any(|mark| mark.is_candidate && mark.run == run)
         };
-        let samples = self
-            .state
-            .calls
-            .values()
-            .filter(is_meant)
-            .map(|call| match goal.metric {
-                Metric::Abandonment => Sample { misses: 0, size: 1 },
-                _ => sample_of_facts(goal, site, &call.counted),
-            });
+        let samples = self.state.calls.values().filter(is_meant).map(|call| match goal.metric {
+            Metric::Abandonment => Sample { misses: 0, size: 1 },
+            _ => sample_of_facts(goal, site, &call.counted),
+        });
         samples.fold(Sample::default(), Sample::plus)
     }
 
     pub(crate) fn roll_back_canary(&mut self, key: &TenantKey<String>, rollback: CanaryRollback) {
-        let fields = [
-            ("target", Value::from(rollback.target.clone())),
-            ("reason", rollback.reason.as_str().into()),
-        ];
+        let fields = [("target", Value::from(rollback.target.clone())), ("reason", rollback.reason.as_str().into())];
         self.event("canary.rolled_back", &key.1, fields);
         // A manual rollback is audited like any other command.
         if rollback.target.is_some() {
@@ -237,25 +187,14 @@ fn measures_the_same(before: &Site, site: &Site, name: &str, spec: &CanarySpec) 
         Script::Flow(flow) => before.flows.get(flow) == site.flows.get(flow),
         Script::Mailbox(_) | Script::Fax(_) => true,
     };
-    let mut targets = spec
-        .targets
-        .iter()
-        .filter_map(|name| before.targets.get(name).zip(site.targets.get(name)));
+    let mut targets = spec.targets.iter().filter_map(|name| before.targets.get(name).zip(site.targets.get(name)));
     is_same_script
-        && before
-            .canaries
-            .get(name)
-            .is_some_and(|old| old.baseline == spec.baseline && old.targets == spec.targets)
-        && targets.all(|(old, new)| {
-            old.goal.metric == new.goal.metric && old.goal.queues == new.goal.queues
-        })
+        && before.canaries.get(name).is_some_and(|old| old.baseline == spec.baseline && old.targets == spec.targets)
+        && targets.all(|(old, new)| old.goal.metric == new.goal.metric && old.goal.queues == new.goal.queues)
 }
 
 fn sample_of_facts(goal: &Goal, site: &Site, facts: &[CountedFact]) -> Sample {
-    facts
-        .iter()
-        .map(|one| goal.sample_of(site, one))
-        .fold(Sample::default(), Sample::plus)
+    facts.iter().map(|one| goal.sample_of(site, one)).fold(Sample::default(), Sample::plus)
 }
 
 /// True if a call that reached no queue failed, or its caller gave up without using `script` or voicemail.
@@ -263,12 +202,10 @@ fn is_lost_in_ivr(cdr: &CdrRow, script: &Script) -> bool {
     let first = cdr.menus.iter().position(|visit| visit.script == *script);
     let mut visits = cdr.menus.iter().skip(first.unwrap_or(0));
     match cdr.disposition {
-        Disposition::Abandoned => !visits.any(|visit| {
-            visit.script.mailbox().is_some() || cdr.legs.len() <= 1 && visit.has_input()
-        }),
-        Disposition::Failed | Disposition::Rejected | Disposition::Busy | Disposition::NoAnswer => {
-            true
+        Disposition::Abandoned => {
+            !visits.any(|visit| visit.script.mailbox().is_some() || cdr.legs.len() <= 1 && visit.has_input())
         }
+        Disposition::Failed | Disposition::Rejected | Disposition::Busy | Disposition::NoAnswer => true,
         Disposition::Answered
         | Disposition::SelfService
         | Disposition::Overflowed

@@ -13,22 +13,15 @@ impl Engine {
     /// Forgets the status of targets whose goal was changed or removed.
     pub(crate) fn reconcile_targets(&mut self, before: Option<&Site>, site: &Site) {
         for (name, old) in before.iter().flat_map(|before| &before.targets) {
-            if site
-                .targets
-                .get(name)
-                .is_none_or(|new| new.goal != old.goal)
-            {
-                self.state
-                    .targets
-                    .remove(&(site.tenant.clone(), name.clone()));
+            if site.targets.get(name).is_none_or(|new| new.goal != old.goal) {
+                self.state.targets.remove(&(site.tenant.clone(), name.clone()));
             }
         }
         self.reconcile_canaries(before, site);
     }
 
     pub(crate) fn change_target(&mut self, key: TenantKey<String>, change: TargetChange) -> Reply {
-        self.try_change_target(key, change)
-            .map_or(Reply::Refused(Rejection::Stale), |()| Reply::Done)
+        self.try_change_target(key, change).map_or(Reply::Refused(Rejection::Stale), |()| Reply::Done)
     }
 
     /// `None` if the site has changed since the command was proposed.
@@ -40,22 +33,12 @@ impl Engine {
                 self.record_check(key, spec, check);
             }
             TargetChange::BreachMailed => self.state.targets.get_mut(&key)?.is_mail_due = false,
-            TargetChange::RollbackMailed => {
-                self.state
-                    .canaries
-                    .get_mut(&key)?
-                    .rollback
-                    .as_mut()?
-                    .is_mail_due = false
-            }
+            TargetChange::RollbackMailed => self.state.canaries.get_mut(&key)?.rollback.as_mut()?.is_mail_due = false,
             TargetChange::RollBack => {
                 let rollback = CanaryRollback {
                     at: self.state.meta.now,
                     target: None,
-                    reason: format!(
-                        "requested by {}",
-                        self.state.batch.author.as_deref().unwrap_or("system")
-                    ),
+                    reason: format!("requested by {}", self.state.batch.author.as_deref().unwrap_or("system")),
                     is_mail_due: false,
                 };
                 if self.state.canaries.get(&key)?.rollback.is_none() {

@@ -15,15 +15,11 @@ impl Engine {
         let ended_at = call.caller().and_then(|leg| leg.ended_at).unwrap_or(now);
         let recording = call.recording.id;
         let duration_ms = recording.map_or(0, |_| ended_at.since(call.recording.began_at));
-        let fields = [
-            ("agent", Value::from(training.agent.as_str())),
-            ("duration_ms", duration_ms.into()),
-        ];
+        let fields = [("agent", Value::from(training.agent.as_str())), ("duration_ms", duration_ms.into())];
         self.event("training.ended", call.id, fields);
         if let Some(id) = recording {
-            let scorecard = self
-                .site(&call.tenant)
-                .and_then(|site| site.training.get(&training.scenario)?.scorecard.clone());
+            let scorecard =
+                self.site(&call.tenant).and_then(|site| site.training.get(&training.scenario)?.scorecard.clone());
             self.state.batch.reviews.requested.push(ReviewRequest {
                 contact: Contact::Training(id),
                 agent: Some(training.agent.clone()),
@@ -32,10 +28,7 @@ impl Engine {
                 markers: Vec::new(),
             });
         }
-        self.state
-            .batch
-            .recordings
-            .extend(RecordingRow::for_call(call, Some(now)));
+        self.state.batch.recordings.extend(RecordingRow::for_call(call, Some(now)));
         self.state.batch.training.push(TrainingRow {
             call: call.id,
             training: training.clone(),

@@ -26,46 +26,26 @@ fn store(writer: &mut Writer<'_>, row: &mut TranscriptRow, endpoint: Option<Stri
 
 impl Engine {
     fn transcription_endpoint(&self, recording: &RecordingRow) -> Option<String> {
-        let site = self
-            .site(&recording.tenant)
-            .filter(|_| !recording.is_message)?;
-        site.transcription_for(recording, self.has_level(3))
-            .cloned()
+        let site = self.site(&recording.tenant).filter(|_| !recording.is_message)?;
+        site.transcription_for(recording, self.has_level(3)).cloned()
     }
 
     /// Queues a call recording that has just been written, if it has ended.
     pub(crate) fn queue_transcript(&self, writer: &mut Writer<'_>, recording: &RecordingRow) {
-        let (key, endpoint) = (
-            recording.id.0.to_be_bytes(),
-            self.transcription_endpoint(recording),
-        );
+        let (key, endpoint) = (recording.id.0.to_be_bytes(), self.transcription_endpoint(recording));
         if endpoint.is_some()
             && recording.ended_at.is_some()
             && recording.answers.is_none()
             && writer.rows.get(Table::Recording, &key).is_some()
             && writer.rows.get(Table::Transcript, &key).is_none()
         {
-            store(
-                writer,
-                &mut TranscriptRow {
-                    recording: recording.id,
-                    ..TranscriptRow::default()
-                },
-                endpoint,
-            );
+            store(writer, &mut TranscriptRow { recording: recording.id, ..TranscriptRow::default() }, endpoint);
         }
     }
 
     /// A training call has its review already.
-    fn review_for_keyword(
-        &mut self,
-        recording: &RecordingRow,
-        rule: String,
-        markers: Vec<(u64, String)>,
-    ) {
-        let spec = self
-            .site(&recording.tenant)
-            .and_then(|site| site.keywords.get(&rule));
+    fn review_for_keyword(&mut self, recording: &RecordingRow, rule: String, markers: Vec<(u64, String)>) {
+        let spec = self.site(&recording.tenant).and_then(|site| site.keywords.get(&rule));
         let Some(spec) = spec.filter(|_| recording.training.is_none()) else {
             return;
         };
@@ -87,43 +67,24 @@ impl Engine {
     ) -> Result<Reply, Rejection> {
         let recording = read_row::<RecordingRow>(rows, Table::Recording, &id.0.to_be_bytes());
         let recording = recording.ok_or_else(|| Rejection::NotFound(format!("recording {id}")))?;
-        let mut row = TranscriptRow {
-            recording: id,
-            error: None,
-            ..TranscriptRow::read(&*rows, id).unwrap_or_default()
-        };
+        let mut row =
+            TranscriptRow { recording: id, error: None, ..TranscriptRow::read(&*rows, id).unwrap_or_default() };
         match change {
             TranscriptChange::Request if recording.ended_at.is_none() => {
                 return Err(Rejection::Conflict(format!("{id} is still in progress")));
             }
             TranscriptChange::Request => {
-                let missing = || {
-                    Rejection::Conflict(format!(
-                        "no [[transcription]] section of the site file covers {id}"
-                    ))
-                };
-                let endpoint = self
-                    .transcription_endpoint(&recording)
-                    .ok_or_else(missing)?;
-                self.delete_job(
-                    rows,
-                    &QueueId::new(JobKind::Transcription, &endpoint),
-                    &id.to_string(),
-                );
+                let missing =
+                    || Rejection::Conflict(format!("no [[transcription]] section of the site file covers {id}"));
+                let endpoint = self.transcription_endpoint(&recording).ok_or_else(missing)?;
+                self.delete_job(rows, &QueueId::new(JobKind::Transcription, &endpoint), &id.to_string());
                 store(&mut self.writer(rows), &mut row, Some(endpoint));
                 return Ok(Reply::Done);
             }
             _ if row.pending_at.is_none() => return Err(Rejection::Stale),
-            TranscriptChange::Done {
-                utterances,
-                keywords,
-            } => {
-                let before =
-                    std::mem::replace(&mut row.keywords, keywords.keys().cloned().collect());
-                for (rule, markers) in keywords
-                    .into_iter()
-                    .filter(|(rule, _)| !before.contains(rule))
-                {
+            TranscriptChange::Done { utterances, keywords } => {
+                let before = std::mem::replace(&mut row.keywords, keywords.keys().cloned().collect());
+                for (rule, markers) in keywords.into_iter().filter(|(rule, _)| !before.contains(rule)) {
                     self.review_for_keyword(&recording, rule, markers);
                 }
                 row.utterances = utterances;

@@ -9,9 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
-use strowger_model::call::{
-    CallRow, Cause, DesiredLegState, Disposition, ForwardInfo, LegRole, LegRow, LegTarget,
-};
+use strowger_model::call::{CallRow, Cause, DesiredLegState, Disposition, ForwardInfo, LegRole, LegRow, LegTarget};
 use strowger_model::collections::remove_member;
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, Extension, LegId, TenantKey, TrunkName};
@@ -58,8 +56,7 @@ impl Engine {
     /// True if this call has trunks to `to`, and each is down, disabled or full.
     pub(crate) fn is_route_unavailable(&self, id: CallId, to: &str) -> bool {
         let call = self.state.calls.get(&id);
-        let Some((call, site)) = call.and_then(|call| Some((call, self.site(&call.tenant)?)))
-        else {
+        let Some((call, site)) = call.and_then(|call| Some((call, self.site(&call.tenant)?))) else {
             return false;
         };
         let Some(route) = site.route_for(routed_extension(call, None), to) else {
@@ -67,11 +64,7 @@ impl Engine {
         };
         let is_available = |name: &TrunkName| {
             let trunk = (call.tenant.clone(), name.clone());
-            let mut hosts = site
-                .trunks
-                .get(name)
-                .into_iter()
-                .flat_map(|spec| &spec.destinations);
+            let mut hosts = site.trunks.get(name).into_iter().flat_map(|spec| &spec.destinations);
             self.state.trunks.get(&trunk).is_none_or(|row| !row.is_off)
                 && self.has_trunk_capacity(site, &trunk)
                 && hosts.any(|host| !self.is_destination_avoided(site, &trunk, &host.what))
@@ -126,19 +119,11 @@ impl Engine {
 
     /// Reports a channel that is given back although the far end has not said that it is free
     /// there.
-    pub(crate) fn warn_unconfirmed_release(
-        &mut self,
-        trunk: &TenantKey<TrunkName>,
-        leg: LegId,
-        call: CallId,
-    ) {
+    pub(crate) fn warn_unconfirmed_release(&mut self, trunk: &TenantKey<TrunkName>, leg: LegId, call: CallId) {
         if let Some(row) = self.state.trunks.get_mut(trunk) {
             row.doubtful += 1;
         }
-        let fields = [
-            ("leg", Value::from(leg.to_string())),
-            ("call", call.to_string().into()),
-        ];
+        let fields = [("leg", Value::from(leg.to_string())), ("call", call.to_string().into())];
         self.event("trunk.doubtful", &trunk.1, fields);
     }
 
@@ -148,9 +133,7 @@ impl Engine {
             return;
         };
         let live = call.legs.iter().filter(|leg| leg.is_live());
-        let held: Vec<_> = live
-            .filter_map(|leg| Some((State::trunk_of(call, leg)?, leg.id)))
-            .collect();
+        let held: Vec<_> = live.filter_map(|leg| Some((State::trunk_of(call, leg)?, leg.id))).collect();
         for (trunk, leg) in held {
             self.warn_unconfirmed_release(&trunk, leg, id);
         }
@@ -184,19 +167,14 @@ impl Engine {
 
     /// Sends a call out over the next trunk and destination that were not tried yet. A forwarded
     /// call goes to the number that the phone named.
-    pub(crate) fn dial_out(
-        &mut self,
-        id: CallId,
-        forwarded: Option<ForwardInfo>,
-    ) -> Result<(), DialOutError> {
+    pub(crate) fn dial_out(&mut self, id: CallId, forwarded: Option<ForwardInfo>) -> Result<(), DialOutError> {
         self.dial_trunks(id, forwarded, None)
     }
 
     /// Replaces a failed or silent trunk leg with the next attempt. False if there is none.
     pub(crate) fn dial_next_trunk(&mut self, id: CallId, leg: &LegRow) -> bool {
         let external = ExternalDial::repeating(leg, leg.first_attempt());
-        self.dial_trunks(id, leg.forwarded.clone(), external)
-            .is_ok()
+        self.dial_trunks(id, leg.forwarded.clone(), external).is_ok()
     }
 
     /// As `State::dial_out`, also for an external leg. That is never an automatic call, even within a callback, so
@@ -219,35 +197,28 @@ impl Engine {
             (None, None) => self.dialled_number(&site, call),
         };
         // An outside agent or group member is reached the same way whoever calls.
-        let by = routed_extension(call, forwarded.as_ref())
-            .filter(|_| external.is_none() || forwarded.is_some());
+        let by = routed_extension(call, forwarded.as_ref()).filter(|_| external.is_none() || forwarded.is_some());
         let Some((rule, number)) = outbound_route_for(&site, by, &to) else {
             return Err(DialOutError::Tried);
         };
         let tenant = call.tenant.clone();
         let trunks = usable_trunks(&site, rule, call, &to);
         let is_emergency = call.emergency.is_some();
-        let tried = call
-            .ways_tried(external.as_ref())
-            .ok_or(DialOutError::Tried)?;
+        let tried = call.ways_tried(external.as_ref()).ok_or(DialOutError::Tried)?;
         let mut outgoing = self.billable_call(&site, call, (number.as_str(), forwarded.as_ref()));
         if forwarded.is_none() && external.as_ref().is_some_and(|dial| dial.agent.is_some()) {
             outgoing.exempt_caller();
         }
         if let Some(embedded) = rule.embedded_number(&site, &number) {
-            self.enforce_barring(&site, &outgoing, embedded)
-                .map_err(DialOutError::Limited)?;
+            self.enforce_barring(&site, &outgoing, embedded).map_err(DialOutError::Limited)?;
         }
-        self.enforce_spending_limits(&outgoing)
-            .map_err(DialOutError::Limited)?;
+        self.enforce_spending_limits(&outgoing).map_err(DialOutError::Limited)?;
         let mut limited = BTreeMap::new();
         let mut full = BTreeSet::new();
         let (mut is_barred, mut slots) = (false, BTreeSet::new());
         // Destinations that are down are tried when no other is left.
         let twice = [false, true].into_iter();
-        for (avoided, name) in
-            twice.flat_map(|avoided| trunks.iter().map(move |name| (avoided, *name)))
-        {
+        for (avoided, name) in twice.flat_map(|avoided| trunks.iter().map(move |name| (avoided, *name))) {
             let Some(spec) = site.trunks.get(name) else {
                 continue;
             };
@@ -275,10 +246,7 @@ impl Engine {
                 is_barred = true;
                 continue;
             }
-            if let Some(slot) = self
-                .next_dial_slot(id, &trunk)
-                .filter(|_| forwarded.is_none() && external.is_none())
-            {
+            if let Some(slot) = self.next_dial_slot(id, &trunk).filter(|_| forwarded.is_none() && external.is_none()) {
                 slots.insert((slot, trunk));
                 continue;
             }
@@ -328,12 +296,7 @@ impl Engine {
     }
 
     /// Notes that one address of a destination's host has not taken a call, while others are left.
-    pub(crate) fn record_failed_address(
-        &mut self,
-        id: CallId,
-        leg: LegId,
-        other_than: Option<SocketAddr>,
-    ) {
+    pub(crate) fn record_failed_address(&mut self, id: CallId, leg: LegId, other_than: Option<SocketAddr>) {
         let leg = self.state.calls.leg_mut(id, leg);
         if let Some(leg) = leg.filter(|leg| matches!(leg.transport_role(), LegRole::Trunk(..))) {
             leg.other_than = other_than.or(leg.other_than);
@@ -379,38 +342,23 @@ impl Engine {
 
     /// True if another destination or address of the same trunk follows a failed leg, and speaks for the trunk.
     fn fails_over_within_trunk(&self, id: CallId, leg: LegId, cause: Cause) -> Option<bool> {
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|_| Self::is_failover_cause(cause))?;
+        let call = self.state.calls.get(&id).filter(|_| Self::is_failover_cause(cause))?;
         let own = call.leg(leg)?;
         let LegRole::Trunk(name, number) = &own.role else {
             return None;
         };
         let tried = call.ways_tried(None)?;
-        let mut destinations = self
-            .site(&call.tenant)?
-            .trunks
-            .get(name)?
-            .destinations
-            .iter();
+        let mut destinations = self.site(&call.tenant)?.trunks.get(name)?.destinations.iter();
         Some(
-            call.legs
-                .iter()
-                .any(|next| next.id > leg && next.role == own.role)
-                || destinations
-                    .any(|to| !tried.contains(&(name.clone(), uri_at(&to.what, number)))),
+            call.legs.iter().any(|next| next.id > leg && next.role == own.role)
+                || destinations.any(|to| !tried.contains(&(name.clone(), uri_at(&to.what, number)))),
         )
     }
 
     /// Learns from the answer (`None`) or the end of a leg whether its destination answers, and
     /// counts a call that the carrier refuses.
     pub(crate) fn update_trunk_health(&mut self, call: CallId, leg: LegId, cause: Option<Cause>) {
-        if self.has_level(3)
-            && cause
-                .is_none_or(|cause| self.fails_over_within_trunk(call, leg, cause) != Some(true))
-        {
+        if self.has_level(3) && cause.is_none_or(|cause| self.fails_over_within_trunk(call, leg, cause) != Some(true)) {
             self.judge_trunk_leg(call, leg, cause);
         }
         let Some(call) = self.state.calls.get(&call) else {
@@ -478,25 +426,13 @@ impl Engine {
 }
 
 /// The extension whose routes apply. Callbacks and campaign calls are admitted for the unrestricted ones.
-fn routed_extension<'c>(
-    call: &'c CallRow,
-    forwarded: Option<&'c ForwardInfo>,
-) -> Option<&'c Extension> {
-    let caller = call
-        .from
-        .extension
-        .as_ref()
-        .filter(|_| call.callback.is_none() && call.task.is_none());
+fn routed_extension<'c>(call: &'c CallRow, forwarded: Option<&'c ForwardInfo>) -> Option<&'c Extension> {
+    let caller = call.from.extension.as_ref().filter(|_| call.callback.is_none() && call.task.is_none());
     forwarded.map(|forwarded| &forwarded.by).or(caller)
 }
 
 /// The trunks of a route that a call may use, in the order in which it tries them.
-fn usable_trunks<'r>(
-    site: &Site,
-    rule: &'r RouteSpec,
-    call: &CallRow,
-    to: &str,
-) -> Vec<&'r TrunkName> {
+fn usable_trunks<'r>(site: &Site, rule: &'r RouteSpec, call: &CallRow, to: &str) -> Vec<&'r TrunkName> {
     // The customer of a callback has dialled nothing in this call, and is called over any trunk.
     let back = hairpin_trunk(&call.from, &call.to, to).filter(|_| call.callback.is_none());
     let task = call.task.as_ref().filter(|_| call.is_dialling_task());

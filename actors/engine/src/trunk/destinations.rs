@@ -14,18 +14,10 @@ impl Engine {
     /// True when a call should try every other way before this one. A destination that is not
     /// checked gets its usual turn now and then; otherwise nobody would notice that it answers
     /// again.
-    pub(crate) fn is_destination_avoided(
-        &self,
-        site: &Site,
-        trunk: &TenantKey<TrunkName>,
-        destination: &str,
-    ) -> bool {
+    pub(crate) fn is_destination_avoided(&self, site: &Site, trunk: &TenantKey<TrunkName>, destination: &str) -> bool {
         let row = self.state.trunks.get(trunk);
         let known = row.and_then(|row| row.destinations.get(destination));
-        let checked = site
-            .trunks
-            .get(&trunk.1)
-            .is_some_and(|spec| spec.qualify_s > 0);
+        let checked = site.trunks.get(&trunk.1).is_some_and(|spec| spec.qualify_s > 0);
         let is_down = known.is_some_and(|known| {
             let rests = self.state.meta.now.since(known.failed_at) < limits::DESTINATION_REST_MS;
             known.reach == TrunkReachability::Down && (checked || rests)
@@ -53,12 +45,7 @@ impl Engine {
         Reply::Done
     }
 
-    pub(crate) fn mark_destination_up(
-        &mut self,
-        trunk: &TenantKey<TrunkName>,
-        destination: &str,
-        checked: bool,
-    ) {
+    pub(crate) fn mark_destination_up(&mut self, trunk: &TenantKey<TrunkName>, destination: &str, checked: bool) {
         let now = self.state.meta.now;
         let row = self.state.trunks.get(trunk);
         let known = row.and_then(|row| row.destinations.get(destination));
@@ -69,14 +56,7 @@ impl Engine {
         let since = known.filter(|known| known.reach == TrunkReachability::Up);
         let since = since.map_or(now, |known| known.since);
         let failed_at = known.map_or(now, |known| known.failed_at);
-        let fresh = Destination {
-            reach: TrunkReachability::Up,
-            since,
-            status: 200,
-            failures: 0,
-            failed_at,
-            checked,
-        };
+        let fresh = Destination { reach: TrunkReachability::Up, since, status: 200, failures: 0, failed_at, checked };
         let row = self.trunk_row_mut(trunk);
         row.destinations.insert(destination.to_owned(), fresh);
         if was_down {
@@ -108,8 +88,7 @@ impl Engine {
         });
         known.failures = known.failures.saturating_add(failures);
         known.failed_at = now;
-        let dies = known.reach != TrunkReachability::Down
-            && known.failures >= limits::DESTINATION_FAILURES;
+        let dies = known.reach != TrunkReachability::Down && known.failures >= limits::DESTINATION_FAILURES;
         if dies {
             known.reach = TrunkReachability::Down;
             known.since = now;
@@ -118,21 +97,14 @@ impl Engine {
         }
         let why = known.down_reason();
         if dies {
-            let fields = [
-                ("destination", Value::from(destination)),
-                ("reason", why.into()),
-            ];
+            let fields = [("destination", Value::from(destination)), ("reason", why.into())];
             self.event("trunk.down", &trunk.1, fields);
         }
     }
 
     /// Takes a trunk out of use for calls that go out, or back into use. Calls that come in over it are
     /// taken as before, and nobody is cut off.
-    pub(crate) fn set_trunk_enabled(
-        &mut self,
-        trunk: &TenantKey<TrunkName>,
-        on: bool,
-    ) -> Result<(), Rejection> {
+    pub(crate) fn set_trunk_enabled(&mut self, trunk: &TenantKey<TrunkName>, on: bool) -> Result<(), Rejection> {
         let site = self.site(&trunk.0);
         if !site.is_some_and(|site| site.trunks.contains_key(&trunk.1)) {
             return Err(Rejection::NotFound(format!("trunk {}", trunk.1)));
@@ -155,8 +127,7 @@ impl Engine {
             let spec = site.trunks.get(trunk);
             spec.is_some_and(|spec| {
                 let mut own = spec.destinations.iter();
-                own.any(|choice| choice.what == destination)
-                    && (spec.qualify_s > 0 || !known.checked)
+                own.any(|choice| choice.what == destination) && (spec.qualify_s > 0 || !known.checked)
             })
         };
         let has_gone = |row: &TrunkRow| {
@@ -164,9 +135,7 @@ impl Engine {
             row.tenant == site.tenant && all.any(|(one, known)| !stays(&row.name, one, known))
         };
         for row in self.state.trunks.iter_mut_if(has_gone) {
-            let TrunkRow {
-                name, destinations, ..
-            } = row;
+            let TrunkRow { name, destinations, .. } = row;
             destinations.retain(|destination, known| stays(name, destination, known));
         }
     }
@@ -177,7 +146,6 @@ impl Engine {
         let spec = self.trunk_spec(trunk);
         let row = self.state.trunks.get(trunk);
         let registration = row.and_then(|row| row.registration.as_ref());
-        spec.is_some_and(|spec| spec.auth == TrunkAuth::Register)
-            && registration.is_some_and(|known| !known.is_up)
+        spec.is_some_and(|spec| spec.auth == TrunkAuth::Register) && registration.is_some_and(|known| !known.is_up)
     }
 }

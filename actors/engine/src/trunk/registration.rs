@@ -19,8 +19,8 @@ impl Engine {
     pub(crate) fn update_trunk_registration(&mut self, seen: RegistrarReport) -> Reply {
         let key = (seen.tenant, seen.trunk);
         let address = self.state.addresses.get(&seen.address);
-        let is_current = address.is_some_and(|row| row.epoch == seen.epoch)
-            && self.registration_address(&key) == Some(seen.address);
+        let is_current =
+            address.is_some_and(|row| row.epoch == seen.epoch) && self.registration_address(&key) == Some(seen.address);
         if !is_current {
             return Reply::Refused(Rejection::Stale);
         }
@@ -33,9 +33,7 @@ impl Engine {
         let answer = cut(seen.answer);
         let mut route = seen.route;
         route.truncate(limits::CARRIER_ROUTES);
-        let routes_fit = route
-            .iter()
-            .all(|one| one.len() <= limits::CARRIER_ROUTE_BYTES);
+        let routes_fit = route.iter().all(|one| one.len() <= limits::CARRIER_ROUTE_BYTES);
         row.registration = Some(TrunkRegistration {
             is_up: seen.is_up,
             since: since.unwrap_or(now),
@@ -60,12 +58,7 @@ impl Engine {
     }
 
     /// Forgets registrations and passwords of accounts that leave with a change of the site.
-    pub(crate) fn reconcile_trunk_accounts(
-        &mut self,
-        before: Option<&Site>,
-        site: &Site,
-        leaving: RemovalMode,
-    ) {
+    pub(crate) fn reconcile_trunk_accounts(&mut self, before: Option<&Site>, site: &Site, leaving: RemovalMode) {
         let before = before.into_iter().flat_map(|before| &before.trunks);
         for (name, old) in before {
             let new = site.trunks.get(name);

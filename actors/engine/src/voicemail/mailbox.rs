@@ -9,9 +9,7 @@ use strowger_model::call::Caller;
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::command::{Rejection, Reply, VoicemailChange};
 use strowger_model::deadline::Deadline;
-use strowger_model::ids::{
-    CallId, Extension, MailboxName, QueueName, RecordingId, TenantId, TenantKey,
-};
+use strowger_model::ids::{CallId, Extension, MailboxName, QueueName, RecordingId, TenantId, TenantKey};
 use strowger_model::ivr::flow::MenuVisit;
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
@@ -34,12 +32,7 @@ impl Engine {
         let keys: Vec<VoicemailKey> = complete.map(VoicemailRow::key).collect();
         for key in keys {
             // `get_mut` marks the row as changed, which refreshes MWI.
-            if self
-                .state
-                .messages
-                .get_mut(&key)
-                .is_some_and(|row| row.is_greeting)
-            {
+            if self.state.messages.get_mut(&key).is_some_and(|row| row.is_greeting) {
                 self.delete_voicemail(&key);
             }
         }
@@ -47,8 +40,7 @@ impl Engine {
 
     /// The same, even before screening.
     pub(crate) fn recorded_voicemail(&self, id: RecordingId) -> Option<&VoicemailRow> {
-        self.voicemail_or_greeting(id)
-            .filter(|row| row.is_recorded_message())
+        self.voicemail_or_greeting(id).filter(|row| row.is_recorded_message())
     }
 
     /// The message that a caller has left in this call, in a mailbox or in a flow. Flows note the id among the answers.
@@ -56,9 +48,7 @@ impl Engine {
         let in_visit = |visit: &MenuVisit| match &visit.script {
             Script::Mailbox(mailbox) => {
                 let key = (cdr.tenant.clone(), mailbox.clone());
-                let left = self
-                    .rows_in(&key)
-                    .filter(|row| row.is_recorded_message() && row.call == cdr.call);
+                let left = self.rows_in(&key).filter(|row| row.is_recorded_message() && row.call == cdr.call);
                 left.last().map(|row| row.id)
             }
             Script::Fax(_) => None,
@@ -73,18 +63,11 @@ impl Engine {
 
     /// How much of a mailbox the rows that count take, or of all mailboxes together if that is more, in percent. A
     /// caller who still speaks may take all the time there is.
-    fn fullness(
-        &self,
-        key: &TenantKey<MailboxName>,
-        counts: impl Fn(&VoicemailRow) -> bool,
-    ) -> u64 {
+    fn fullness(&self, key: &TenantKey<MailboxName>, counts: impl Fn(&VoicemailRow) -> bool) -> u64 {
         let count = |rows: usize| u64::try_from(rows).unwrap_or(u64::MAX);
         let all = || self.state.messages.values().filter(|row| counts(row));
         let parts = [
-            (
-                count(self.rows_in(key).filter(|row| counts(row)).count()),
-                count(limits::MESSAGES_PER_MAILBOX),
-            ),
+            (count(self.rows_in(key).filter(|row| counts(row)).count()), count(limits::MESSAGES_PER_MAILBOX)),
             (count(all().count()), count(limits::MESSAGES)),
             (all().map(VoicemailRow::quota_ms).sum(), limits::MESSAGES_MS),
         ];
@@ -97,8 +80,7 @@ impl Engine {
     fn takes_messages(&self, key: &TenantKey<MailboxName>, from: &Caller) -> bool {
         let own = self.personal_extension(&key.0, from);
         let is_own = |row: &VoicemailRow| row.tenant == key.0 && row.from.extension == own;
-        let has_part =
-            own.is_none() || self.fullness(key, is_own) < limits::MESSAGES_OF_EXTENSION_PERCENT;
+        let has_part = own.is_none() || self.fullness(key, is_own) < limits::MESSAGES_OF_EXTENSION_PERCENT;
         has_part && self.fullness(key, |_| true) < 100
     }
 
@@ -107,10 +89,7 @@ impl Engine {
     pub(crate) fn accepts_voicemail_from(&self, id: CallId, mailbox: &MailboxName) -> bool {
         self.can_store_audio()
             && self.state.calls.get(&id).is_some_and(|call| {
-                let (key, from) = (
-                    (call.tenant.clone(), mailbox.clone()),
-                    self.served_party(call),
-                );
+                let (key, from) = ((call.tenant.clone(), mailbox.clone()), self.served_party(call));
                 if from.is_authenticated() {
                     self.takes_messages(&key, &from)
                 } else {
@@ -120,11 +99,7 @@ impl Engine {
     }
 
     /// The first of these that exists: the temporary greeting, `kind`, the unavailable greeting, the site's.
-    pub(crate) fn greeting_of(
-        &self,
-        key: &TenantKey<MailboxName>,
-        kind: GreetingKind,
-    ) -> Option<MailboxAudio> {
+    pub(crate) fn greeting_of(&self, key: &TenantKey<MailboxName>, kind: GreetingKind) -> Option<MailboxAudio> {
         let own = [GreetingKind::Temporary, kind, GreetingKind::Unavailable]
             .into_iter()
             .find_map(|kind| self.personal_greeting(key, kind).filter(|row| !row.is_lost));
@@ -135,20 +110,12 @@ impl Engine {
     /// Somebody has finished speaking. False if there is too little to be kept.
     pub(crate) fn finish_voicemail(&mut self, key: &VoicemailKey) -> bool {
         let now = self.state.meta.now;
-        let row = self
-            .state
-            .messages
-            .get(key)
-            .filter(|row| row.ended_at.is_none());
+        let row = self.state.messages.get(key).filter(|row| row.ended_at.is_none());
         let Some(lasts_ms) = row.map(|row| now.since(row.left_at)) else {
             return false;
         };
         let needs_screening = self.has_level(3) && row.is_some_and(|row| !row.is_greeting);
-        let shortest_ms = if needs_screening {
-            limits::SCREENED_MS_MIN
-        } else {
-            limits::MESSAGE_MS_MIN
-        };
+        let shortest_ms = if needs_screening { limits::SCREENED_MS_MIN } else { limits::MESSAGE_MS_MIN };
         if lasts_ms < shortest_ms {
             self.delete_voicemail(key);
             return false;
@@ -174,10 +141,7 @@ impl Engine {
         if self.mailbox_spec(&mailbox).is_none() || !self.takes_messages(&mailbox, &row.from) {
             return false;
         }
-        let row = VoicemailRow {
-            is_to_mail: self.email_of(&mailbox).is_some() && !row.is_unscreened,
-            ..row
-        };
+        let row = VoicemailRow { is_to_mail: self.email_of(&mailbox).is_some() && !row.is_unscreened, ..row };
         self.state.batch.recordings.push(row.recording());
         self.state.messages.insert(row.clone());
         self.message_came(&row);
@@ -207,9 +171,7 @@ impl Engine {
     pub(crate) fn replace_greeting(&mut self, greeting: &VoicemailKey) {
         let mailbox = (greeting.0.clone(), greeting.1.clone());
         let kind = self.state.messages.get(greeting).map(|row| row.greeting);
-        let is_old = |row: &&VoicemailRow| {
-            row.is_greeting && Some(row.greeting) == kind && row.id != greeting.2
-        };
+        let is_old = |row: &&VoicemailRow| row.is_greeting && Some(row.greeting) == kind && row.id != greeting.2;
         let old = self.rows_in(&mailbox).filter(is_old);
         let old: Vec<VoicemailKey> = old.map(VoicemailRow::key).collect();
         old.iter().for_each(|key| self.delete_voicemail(key));
@@ -236,11 +198,7 @@ impl Engine {
         // The customer may be being called back for this very message, which came from another queue.
         let is_known = self.state.callbacks.contains_key(&message.call);
         // Strangers do not keep others from being called back.
-        let most = if message.from.is_authenticated() {
-            limits::CALLBACKS
-        } else {
-            limits::CALLBACKS / 2
-        };
+        let most = if message.from.is_authenticated() { limits::CALLBACKS } else { limits::CALLBACKS / 2 };
         if rule.is_none() || is_known || self.state.callbacks.len() >= most {
             return;
         }
@@ -356,11 +314,7 @@ impl Engine {
         }
     }
 
-    pub(crate) fn change_voicemail(
-        &mut self,
-        key: &VoicemailKey,
-        change: VoicemailChange,
-    ) -> Result<(), Rejection> {
+    pub(crate) fn change_voicemail(&mut self, key: &VoicemailKey, change: VoicemailChange) -> Result<(), Rejection> {
         match change {
             VoicemailChange::Remove => self.delete_voicemail(key),
             VoicemailChange::Heard => self.mark_voicemail_heard(key),
@@ -382,9 +336,7 @@ impl Engine {
                 }
                 let row = self.state.messages.get(key);
                 let has_room = row.is_none_or(|row| self.takes_messages(&mailbox, &row.from));
-                let would_be_hidden = self
-                    .first_own_voicemail(&mailbox)
-                    .is_some_and(|first| key.2.0 < first);
+                let would_be_hidden = self.first_own_voicemail(&mailbox).is_some_and(|first| key.2.0 < first);
                 if mailbox.1 == key.1 || !has_room || would_be_hidden {
                     let what = format!("the mailbox {} does not take it", mailbox.1);
                     return Err(Rejection::Conflict(what));
@@ -392,12 +344,7 @@ impl Engine {
                 let is_to_mail = self.email_of(&mailbox).is_some();
                 if let Some(row) = self.state.messages.remove(key) {
                     self.forget_message(&row);
-                    let row = VoicemailRow {
-                        mailbox: mailbox.1,
-                        heard_at: None,
-                        is_to_mail,
-                        ..row
-                    };
+                    let row = VoicemailRow { mailbox: mailbox.1, heard_at: None, is_to_mail, ..row };
                     self.offer_message(&row);
                     self.state.messages.insert(row);
                 }
@@ -408,10 +355,7 @@ impl Engine {
 
     /// Takes the voicemail of removed mailboxes out of use: another person may get that extension.
     pub(crate) fn reconcile_mailboxes(&mut self, site: &Site, removal: Removal) {
-        let orphaned: Vec<VoicemailKey> = self
-            .orphaned_voicemails(site)
-            .map(VoicemailRow::key)
-            .collect();
+        let orphaned: Vec<VoicemailKey> = self.orphaned_voicemails(site).map(VoicemailRow::key).collect();
         for key in orphaned {
             if !self.has_level(2) {
                 self.delete_voicemail(&key);
@@ -426,14 +370,9 @@ impl Engine {
         let tenures = self.tenures(&site.tenant);
         let returns = |row: &VoicemailRow| {
             let was_there = row.removal.is_some_and(|removal| {
-                let resumes = |kind| {
-                    tenures.resumes(kind, row.mailbox.as_str(), removal.version - 1, |term| {
-                        term.custody
-                    })
-                };
-                version < removal.version
-                    && resumes(NameKind::Extension)
-                    && resumes(NameKind::Queue)
+                let resumes =
+                    |kind| tenures.resumes(kind, row.mailbox.as_str(), removal.version - 1, |term| term.custody);
+                version < removal.version && resumes(NameKind::Extension) && resumes(NameKind::Queue)
             });
             was_there && row.tenant == site.tenant && has_owner(site, row)
         };
@@ -443,10 +382,7 @@ impl Engine {
     }
 
     pub(crate) fn reset_voicemail_pin(&mut self, key: &TenantKey<Extension>) -> Reply {
-        if self
-            .mailbox_spec(&(key.0.clone(), key.1.as_str().into()))
-            .is_none()
-        {
+        if self.mailbox_spec(&(key.0.clone(), key.1.as_str().into())).is_none() {
             return Reply::Refused(Rejection::NotFound(format!("mailbox {}", key.1)));
         }
         self.state.voicemail_pins.remove(key);

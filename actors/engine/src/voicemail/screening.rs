@@ -17,19 +17,11 @@ const CONTACTS_MAX: usize = 64;
 
 impl Engine {
     fn unscreened_voicemail(&self, id: RecordingId) -> Option<&VoicemailRow> {
-        self.state
-            .messages
-            .values()
-            .find(|row| row.id == id && row.is_unscreened)
+        self.state.messages.values().find(|row| row.id == id && row.is_unscreened)
     }
 
     /// Applies a verdict that arrives after the caller has left the box.
-    pub(crate) fn voicemail_screened(
-        &mut self,
-        rows: &mut dyn Rows,
-        id: RecordingId,
-        is_silent: bool,
-    ) -> Reply {
+    pub(crate) fn voicemail_screened(&mut self, rows: &mut dyn Rows, id: RecordingId, is_silent: bool) -> Reply {
         if is_silent && let Some(call) = self.unscreened_voicemail(id).map(|row| row.call) {
             self.unlink_voicemail(rows, call, id);
         }
@@ -43,17 +35,12 @@ impl Engine {
             return;
         };
         if is_silent {
-            let fields = [
-                ("call", Value::from(row.call.to_string())),
-                ("lasts_ms", row.length_ms().into()),
-            ];
+            let fields = [("call", Value::from(row.call.to_string())), ("lasts_ms", row.length_ms().into())];
             self.event("mailbox.silent", &row.mailbox, fields);
             return self.delete_voicemail(&row.key());
         }
         row.is_unscreened = false;
-        row.is_to_mail = self
-            .email_of(&(row.tenant.clone(), row.mailbox.clone()))
-            .is_some();
+        row.is_to_mail = self.email_of(&(row.tenant.clone(), row.mailbox.clone())).is_some();
         self.state.messages.insert(row.clone());
         if row.removal.is_none() {
             self.message_came(&row);
@@ -70,13 +57,7 @@ impl Engine {
     /// The customer's timeline was written at the hangup, and already names the message.
     fn unlink_voicemail(&mut self, rows: &mut dyn Rows, call: CallId, id: RecordingId) {
         let cdr = self.ended_call_cdr(rows, call);
-        let prefix = cdr.and_then(|cdr| {
-            Some(keys::contacts_at(
-                &cdr.tenant,
-                cdr.customer.as_ref()?,
-                cdr.started_at,
-            ))
-        });
+        let prefix = cdr.and_then(|cdr| Some(keys::contacts_at(&cdr.tenant, cdr.customer.as_ref()?, cdr.started_at)));
         let Some(prefix) = prefix else {
             return;
         };

@@ -60,10 +60,7 @@ impl AbandonedCallerRow {
         // Each call that ends is compared with all rows: most of them differ in the last digits.
         may_be_same(&self.from.number, number)
             && (are_same(&self.from.number, number)
-                || self
-                    .from
-                    .e164
-                    .is_some_and(|own| are_same(&own.to_string(), number)))
+                || self.from.e164.is_some_and(|own| are_same(&own.to_string(), number)))
     }
 
     pub fn not_found_message(id: impl Display) -> String {

@@ -166,33 +166,17 @@ impl AgentRow {
     pub fn hot_desks_at(&self, extension: &str) -> bool {
         self.signed_in
             && self.hot_desk == self.extension
-            && self
-                .hot_desk
-                .as_ref()
-                .is_some_and(|desk| desk.as_str() == extension)
+            && self.hot_desk.as_ref().is_some_and(|desk| desk.as_str() == extension)
     }
 
     /// A new agent, signed out.
     pub fn new(tenant: TenantId, id: AgentId, now: TimeMs) -> Self {
-        Self {
-            tenant,
-            id,
-            idle_since: now,
-            since: now,
-            counted_to: now,
-            ..Self::default()
-        }
+        Self { tenant, id, idle_since: now, since: now, counted_to: now, ..Self::default() }
     }
 
     /// The agent's configured queues, then those of loans.
-    pub fn queues<'a>(
-        &'a self,
-        spec: Option<&'a AgentSpec>,
-    ) -> impl Iterator<Item = &'a QueueName> {
-        let lent = self
-            .loans
-            .keys()
-            .filter(move |queue| spec.is_some_and(|spec| !spec.queues.contains(*queue)));
+    pub fn queues<'a>(&'a self, spec: Option<&'a AgentSpec>) -> impl Iterator<Item = &'a QueueName> {
+        let lent = self.loans.keys().filter(move |queue| spec.is_some_and(|spec| !spec.queues.contains(*queue)));
         spec.into_iter().flat_map(|spec| &spec.queues).chain(lent)
     }
 
@@ -244,8 +228,7 @@ impl AgentRow {
     /// True while wrap-up goes on only because the agent has to choose an outcome first, or will.
     pub fn awaits_outcome(&self) -> bool {
         let last = self.workplace.last.as_ref();
-        matches!(self.activity, AgentActivity::WrapUp(_))
-            && last.is_some_and(|last| last.awaits_outcome)
+        matches!(self.activity, AgentActivity::WrapUp(_)) && last.is_some_and(|last| last.awaits_outcome)
     }
 
     /// The required customer fields that keep the agent in wrap-up.
@@ -280,9 +263,7 @@ impl AgentRow {
     /// The state to show. A conversation that calls may not interrupt counts like a call.
     pub fn state(&self, phone: PhoneState) -> AgentState {
         match self.voice_state(phone) {
-            AgentState::Ready | AgentState::NoPhone if self.inbox.blocks_calls() => {
-                AgentState::Talking
-            }
+            AgentState::Ready | AgentState::NoPhone if self.inbox.blocks_calls() => AgentState::Talking,
             state => state,
         }
     }
@@ -299,10 +280,7 @@ impl AgentRow {
             // it, and the call to the code for a pause does not put it off.
             AgentActivity::Idle if self.paused.is_some() => match phone {
                 PhoneState::Busy if self.is_shown_busy() => AgentState::Talking,
-                PhoneState::Busy
-                | PhoneState::Unreachable
-                | PhoneState::Free
-                | PhoneState::Held => AgentState::Paused,
+                PhoneState::Busy | PhoneState::Unreachable | PhoneState::Free | PhoneState::Held => AgentState::Paused,
             },
             AgentActivity::Idle if self.unreachable_until.is_some() => AgentState::NoPhone,
             AgentActivity::Idle => match phone {
@@ -314,10 +292,7 @@ impl AgentRow {
     }
 
     fn is_shown_busy(&self) -> bool {
-        matches!(
-            self.shown,
-            AgentState::Talking | AgentState::Held | AgentState::WrapUp
-        )
+        matches!(self.shown, AgentState::Talking | AgentState::Held | AgentState::WrapUp)
     }
 }
 

@@ -37,9 +37,7 @@ impl PriorityFactors {
     /// Thousandths of score at `now`.
     pub fn score(&self, now: TimeMs) -> i64 {
         let waited = i64::try_from(now.since(self.entered_at)).unwrap_or(i64::MAX);
-        self.weight
-            .saturating_mul(1_000)
-            .saturating_add(waited.saturating_mul(i64::from(self.slope)))
+        self.weight.saturating_mul(1_000).saturating_add(waited.saturating_mul(i64::from(self.slope)))
     }
 
     pub fn is_aged(&self, now: TimeMs) -> bool {
@@ -49,11 +47,7 @@ impl PriorityFactors {
     /// The turn at `now`.
     pub fn precedence(&self, now: TimeMs) -> Precedence {
         let aged = self.is_aged(now);
-        Precedence {
-            aged,
-            score: if aged { 0 } else { self.score(now) },
-            earlier: Reverse(self.order),
-        }
+        Precedence { aged, score: if aged { 0 } else { self.score(now) }, earlier: Reverse(self.order) }
     }
 
     /// Orders callers with the same slope who are not aged, lowest first. The time does not change
@@ -123,13 +117,7 @@ mod tests {
     use super::*;
 
     fn claim(order: u64, entered_at: u64, weight: i64) -> PriorityFactors {
-        PriorityFactors {
-            order,
-            entered_at: TimeMs(entered_at),
-            weight,
-            slope: 2,
-            age_max_ms: 600_000,
-        }
+        PriorityFactors { order, entered_at: TimeMs(entered_at), weight, slope: 2, age_max_ms: 600_000 }
     }
 
     #[test]
@@ -147,12 +135,7 @@ mod tests {
 
     #[test]
     fn the_rank_within_a_queue_is_the_order_of_scores() {
-        let all = [
-            claim(1, 0, 0),
-            claim(2, 1, 0),
-            claim(3, 5_000, 10),
-            claim(4, 5_000, 11),
-        ];
+        let all = [claim(1, 0, 0), claim(2, 1, 0), claim(3, 5_000, 10), claim(4, 5_000, 11)];
         for a in &all {
             for b in &all {
                 let now = TimeMs(20_000);
@@ -188,9 +171,8 @@ mod tests {
             (Strategy::Linear, "e"),
         ];
         for (strategy, wanted) in table {
-            let first = agents.iter().min_by_key(|(id, factors)| {
-                (agent_rank(strategy, &AgentId::from(*id), factors), *id)
-            });
+            let first =
+                agents.iter().min_by_key(|(id, factors)| (agent_rank(strategy, &AgentId::from(*id), factors), *id));
             assert_eq!(first.map(|(id, _)| *id), Some(wanted), "{strategy:?}");
         }
     }
@@ -204,8 +186,7 @@ mod tests {
             talk_ms: 0,
             place: 0,
         };
-        let place =
-            |idle_since| agent_rank(Strategy::Random, &AgentId::from("a"), &factors(idle_since));
+        let place = |idle_since| agent_rank(Strategy::Random, &AgentId::from("a"), &factors(idle_since));
         assert_eq!(place(7), place(7));
         assert_ne!(place(7), place(8));
         assert_ne!(random_start(1, 2), random_start(2, 2));

@@ -132,34 +132,14 @@ pub fn owner_key(tenant: &TenantId, queue: &QueueName, from: &Caller) -> Option<
 
 impl CallbackRow {
     /// A callback that waits for its first attempt.
-    pub fn new(
-        id: CallId,
-        tenant: TenantId,
-        queue: QueueName,
-        from: Caller,
-        to: String,
-        taken_at: TimeMs,
-    ) -> Self {
-        Self {
-            id,
-            tenant,
-            queue,
-            from,
-            to,
-            order: id.0,
-            since: taken_at,
-            taken_at,
-            ..Self::default()
-        }
+    pub fn new(id: CallId, tenant: TenantId, queue: QueueName, from: Caller, to: String, taken_at: TimeMs) -> Self {
+        Self { id, tenant, queue, from, to, order: id.0, since: taken_at, taken_at, ..Self::default() }
     }
 
     /// True while it seeks no agent. Its id may then stand for the caller who has left a message, and waits in
     /// a queue in the same call.
     pub fn is_dormant(&self) -> bool {
-        matches!(
-            self.state,
-            CallbackState::Resting { .. } | CallbackState::Suspended { .. }
-        )
+        matches!(self.state, CallbackState::Resting { .. } | CallbackState::Suspended { .. })
     }
 
     fn owner(&self) -> Option<CallbackOwnerKey> {

@@ -7,9 +7,7 @@ use crate::time::TimeMs;
 impl CallRow {
     /// The queue whose agent was the last to pass the caller on.
     pub fn transferred_from_queue(&self) -> Option<&QueueName> {
-        self.transferred_talks()
-            .rev()
-            .find_map(|talk| talk.queue.as_ref())
+        self.transferred_talks().rev().find_map(|talk| talk.queue.as_ref())
     }
 }
 
@@ -25,15 +23,8 @@ impl CallRow {
         let since = self.held_since.filter(|_| self.whisper_leg().is_none())?;
         let mut held = self.connected_legs().filter(|leg| leg.held);
         held.find_map(|leg| match &leg.role {
-            LegRole::Agent(agent) => Some(AgentHold {
-                leg: leg.id,
-                agent,
-                since,
-            }),
-            LegRole::Caller
-            | LegRole::Extension(_)
-            | LegRole::Trunk(..)
-            | LegRole::Supervisor(_) => None,
+            LegRole::Agent(agent) => Some(AgentHold { leg: leg.id, agent, since }),
+            LegRole::Caller | LegRole::Extension(_) | LegRole::Trunk(..) | LegRole::Supervisor(_) => None,
         })
     }
 }

@@ -56,11 +56,7 @@ pub struct PoolPresence {
 
 impl PoolPresence {
     pub fn penalty_in(&self, pool: &AgentPool) -> u32 {
-        self.overrides
-            .penalties
-            .get(&pool.queue.1)
-            .copied()
-            .unwrap_or(0)
+        self.overrides.penalties.get(&pool.queue.1).copied().unwrap_or(0)
     }
 
     fn serves_pool(&self, pool: &AgentPool) -> bool {
@@ -149,20 +145,13 @@ impl<'s> Candidates<'s> {
             }
         }
         for &(id, queue) in loans {
-            all.by_queue
-                .entry(queue)
-                .or_default()
-                .extend(site.agents.get_key_value(id));
+            all.by_queue.entry(queue).or_default().extend(site.agents.get_key_value(id));
         }
         all
     }
 
     /// A superset of the agents whom any step of the queue admits.
-    fn for_queue(
-        &self,
-        name: &QueueName,
-        steps: &[RelaxStep],
-    ) -> BTreeMap<&'s AgentId, &'s AgentSpec> {
+    fn for_queue(&self, name: &QueueName, steps: &[RelaxStep]) -> BTreeMap<&'s AgentId, &'s AgentSpec> {
         let queues = steps.iter().flat_map(|step| &step.queues).chain([name]);
         let teams = steps.iter().flat_map(|step| &step.teams);
         let members = queues.filter_map(|queue| self.by_queue.get(queue));
@@ -185,10 +174,7 @@ pub fn has_same_pools(old: &Site, new: &Site) -> bool {
 
 impl Dispatch {
     /// Empty pools for these sites. `agents` supplies the loans.
-    pub fn new<'a>(
-        sites: impl Iterator<Item = &'a Site>,
-        agents: &BTreeMap<Of<AgentId>, AgentRow>,
-    ) -> Self {
+    pub fn new<'a>(sites: impl Iterator<Item = &'a Site>, agents: &BTreeMap<Of<AgentId>, AgentRow>) -> Self {
         let mut all = Self::default();
         for site in sites {
             all.add_site(site, agents);
@@ -199,9 +185,7 @@ impl Dispatch {
 
     fn add_site(&mut self, site: &Site, agents: &BTreeMap<Of<AgentId>, AgentRow>) {
         let rows = agents.values().filter(|row| row.tenant == site.tenant);
-        let loans: BTreeSet<_> = rows
-            .flat_map(|row| row.loans.keys().map(move |queue| (&row.id, queue)))
-            .collect();
+        let loans: BTreeSet<_> = rows.flat_map(|row| row.loans.keys().map(move |queue| (&row.id, queue))).collect();
         let candidates = Candidates::new(site, &loans);
         for (name, spec) in &site.queues {
             let candidates = candidates.for_queue(name, &spec.relax);
@@ -209,12 +193,8 @@ impl Dispatch {
             self.of_queue.insert(queue.clone(), self.pools.len());
             for step in 0..=spec.relax.len() {
                 let rule = spec.skills_at(step);
-                let mut pool = AgentPool {
-                    queue: queue.clone(),
-                    step,
-                    strategy: spec.strategy,
-                    ..AgentPool::default()
-                };
+                let mut pool =
+                    AgentPool { queue: queue.clone(), step, strategy: spec.strategy, ..AgentPool::default() };
                 for (&id, &agent) in &candidates {
                     let is_lent = loans.contains(&(id, name));
                     if !is_lent && !spec.admits_agent(name, agent, step) {
@@ -236,12 +216,7 @@ impl Dispatch {
     fn find_rivals(&mut self) {
         for pools in self.of_agent.values() {
             let first = |id: &&PoolId| self.pools.get(**id).is_some_and(|pool| pool.step == 0);
-            let own: Vec<PoolId> = pools
-                .iter()
-                .filter(first)
-                .take(limits::RIVALS_PER_AGENT)
-                .copied()
-                .collect();
+            let own: Vec<PoolId> = pools.iter().filter(first).take(limits::RIVALS_PER_AGENT).copied().collect();
             for one in &own {
                 for other in own.iter().filter(|other| *other != one) {
                     let shared = self.rivals.entry(*one).or_default();
@@ -286,21 +261,13 @@ impl Dispatch {
             .of_agent
             .get(key)?
             .iter()
-            .filter(|id| {
-                self.pool(**id)
-                    .is_some_and(|pool| presence.serves_pool(pool))
-            })
+            .filter(|id| self.pool(**id).is_some_and(|pool| presence.serves_pool(pool)))
             .map(|id| AgentSearch::Pool(*id));
-        pools
-            .filter_map(|search| Some(self.next_caller(&search, PoolCursor::Start, scan)?.0))
-            .max()
+        pools.filter_map(|search| Some(self.next_caller(&search, PoolCursor::Start, scan)?.0)).max()
     }
 
     pub fn reserved_for(&self, key: &Of<AgentId>) -> impl Iterator<Item = CallId> {
-        self.meant
-            .get(key)
-            .into_iter()
-            .flat_map(|calls| calls.values().copied())
+        self.meant.get(key).into_iter().flat_map(|calls| calls.values().copied())
     }
 
     /// Notes an agent's state; `None` for one who is not at work. True when it has changed.
@@ -320,9 +287,7 @@ impl Dispatch {
             if let Some(turn) = presence.as_ref().and_then(|one| one.rank_in(pool, &key.1)) {
                 pool.ready.insert((turn, key.1.clone()));
             }
-            let working = presence
-                .as_ref()
-                .is_some_and(|one| one.working && one.serves_pool(pool));
+            let working = presence.as_ref().is_some_and(|one| one.working && one.serves_pool(pool));
             if working {
                 pool.working.insert(key.1.clone());
             } else {

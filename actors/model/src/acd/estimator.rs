@@ -55,9 +55,7 @@ impl WaitEstimator {
             }
             Fact::Wrapped(ms) => self.spent_ms = self.spent_ms.saturating_add(ms),
             Fact::Talked { talk_ms, hold_ms } => {
-                self.spent_ms = self
-                    .spent_ms
-                    .saturating_add(talk_ms.saturating_add(hold_ms));
+                self.spent_ms = self.spent_ms.saturating_add(talk_ms.saturating_add(hold_ms));
                 self.handled += 1;
                 if self.handled >= 2 * limits::ESTIMATE_CALLS {
                     (self.handled, self.spent_ms) = (self.handled / 2, self.spent_ms / 2);
@@ -113,10 +111,7 @@ impl WaitEstimator {
         let sum = (0..blocks).fold(0u128, |sum, block| {
             // Callers ahead in the middle of the block. At the last turn nobody is ahead any more.
             let waiting_milli = (turns * (2 * block + 1) / (2 * blocks)).saturating_sub(500);
-            let leaving = waiting_milli
-                .saturating_mul(gave_up)
-                .saturating_mul(cycle_ms)
-                / 1_000;
+            let leaving = waiting_milli.saturating_mul(gave_up).saturating_mul(cycle_ms) / 1_000;
             let rate = (agents * waited_ms).saturating_add(leaving);
             let turn = cycle_ms.saturating_mul(1_000).saturating_mul(waited_ms) / rate;
             sum.saturating_add(turn)
@@ -132,25 +127,14 @@ mod tests {
 
     fn call(estimator: &mut WaitEstimator, talk_ms: u64) {
         estimator.record(Fact::Rang(5_000));
-        estimator.record(Fact::Answered {
-            wait_ms: 60_000,
-            in_target: true,
-        });
-        estimator.record(Fact::Talked {
-            talk_ms,
-            hold_ms: 0,
-        });
+        estimator.record(Fact::Answered { wait_ms: 60_000, in_target: true });
+        estimator.record(Fact::Talked { talk_ms, hold_ms: 0 });
         estimator.record(Fact::Wrapped(10_000));
     }
 
     /// `turns` callers of this queue alone, with `agents` at work and none free.
     fn ahead(estimator: &WaitEstimator, turns: u64, agents: u64) -> WaitInputs {
-        WaitInputs {
-            turns_milli: turns * 1_000,
-            work_ms: turns * estimator.cycle_ms().unwrap_or(0),
-            agents,
-            ready: 0,
-        }
+        WaitInputs { turns_milli: turns * 1_000, work_ms: turns * estimator.cycle_ms().unwrap_or(0), agents, ready: 0 }
     }
 
     #[test]
@@ -166,13 +150,9 @@ mod tests {
     fn agents_share_the_turns_and_the_last_offer_has_to_ring() {
         let mut estimator = WaitEstimator::default();
         call(&mut estimator, 85_000);
-        for (turns, agents, expected) in [
-            (1, 1, 105_000),
-            (1, 10, 15_000),
-            (6, 1, 605_000),
-            (6, 10, 65_000),
-            (10_000, 100, 10_005_000),
-        ] {
+        for (turns, agents, expected) in
+            [(1, 1, 105_000), (1, 10, 15_000), (6, 1, 605_000), (6, 10, 65_000), (10_000, 100, 10_005_000)]
+        {
             let told = estimator.expected_ms(ahead(&estimator, turns, agents));
             assert_eq!(told, Some(expected), "{turns} turns, {agents} agents");
         }
@@ -199,13 +179,8 @@ mod tests {
         // One caller gives up for each 120 s of waiting, and two agents serve one caller each 50 s.
         // So the places 3, 2 and 1 take 1 / (2/100 + k/120), for k = 2, 1, 0.
         let exact = 1.0 / (0.02 + 2.0 / 120.0) + 1.0 / (0.02 + 1.0 / 120.0) + 50.0 + 5.0;
-        let told = estimator
-            .expected_ms(ahead(&estimator, 3, 2))
-            .expect("known");
-        assert!(
-            (told as f64 / 1_000.0 - exact).abs() < exact * 0.02,
-            "{told} {exact}"
-        );
+        let told = estimator.expected_ms(ahead(&estimator, 3, 2)).expect("known");
+        assert!((told as f64 / 1_000.0 - exact).abs() < exact * 0.02, "{told} {exact}");
         let without = ahead(&estimator, 3, 2).work_ms / 2;
         assert!(told < without);
     }
@@ -223,20 +198,12 @@ mod tests {
     fn the_largest_numbers_cause_no_panic() {
         let mut estimator = WaitEstimator::default();
         for _ in 0..3 {
-            estimator.record(Fact::Talked {
-                talk_ms: u64::MAX,
-                hold_ms: u64::MAX,
-            });
+            estimator.record(Fact::Talked { talk_ms: u64::MAX, hold_ms: u64::MAX });
             estimator.record(Fact::Rang(u64::MAX));
             estimator.record_abandon(u64::MAX);
         }
         for turns_milli in [1, 1_000, u64::MAX] {
-            let most = WaitInputs {
-                turns_milli,
-                work_ms: u64::MAX,
-                agents: 1,
-                ready: 0,
-            };
+            let most = WaitInputs { turns_milli, work_ms: u64::MAX, agents: 1, ready: 0 };
             // Any result will do, as long as there is no panic: it would stop every node.
             let _ = estimator.expected_ms(most);
         }

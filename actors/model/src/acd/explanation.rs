@@ -122,18 +122,12 @@ impl RoutingExplanation {
     pub fn truncate(&mut self) {
         let fixed = FIXED_BYTES + self.tenant.as_str().len() + self.queue.as_str().len();
         let mut left = limits::EXPLANATION_BYTES.saturating_sub(fixed);
-        keep(&mut self.winners, &mut left, |agent| {
-            agent.as_str().len() + WINNER_BYTES
-        });
+        keep(&mut self.winners, &mut left, |agent| agent.as_str().len() + WINNER_BYTES);
         let mut half = left / 2;
         let given = half;
-        keep(&mut self.candidates, &mut half, |one| {
-            one.agent.as_str().len() + CONSIDERED_BYTES
-        });
+        keep(&mut self.candidates, &mut half, |one| one.agent.as_str().len() + CONSIDERED_BYTES);
         left -= given - half;
-        keep(&mut self.excluded, &mut left, |(agent, _)| {
-            agent.as_str().len() + EXCLUDED_BYTES
-        });
+        keep(&mut self.excluded, &mut left, |(agent, _)| agent.as_str().len() + EXCLUDED_BYTES);
     }
 
     /// Key of the row: by call, then by log index and leg.
@@ -144,15 +138,13 @@ impl RoutingExplanation {
 
 /// Shortens a list to what fits into `left` bytes.
 fn keep<T>(list: &mut Vec<T>, left: &mut usize, bytes: impl Fn(&T) -> usize) {
-    let fits = list
-        .iter()
-        .take_while(|one| match left.checked_sub(bytes(one)) {
-            Some(rest) => {
-                *left = rest;
-                true
-            }
-            None => false,
-        });
+    let fits = list.iter().take_while(|one| match left.checked_sub(bytes(one)) {
+        Some(rest) => {
+            *left = rest;
+            true
+        }
+        None => false,
+    });
     let count = fits.count();
     list.truncate(count);
 }
@@ -193,15 +185,8 @@ mod tests {
                         last_offer: u64::MAX,
                     })
                     .collect(),
-                excluded: (0..64)
-                    .map(|n| (name(n), Exclusion::State(AgentState::NoPhone)))
-                    .collect(),
-                counts: CandidateCounts {
-                    candidates: u32::MAX,
-                    members: u32::MAX,
-                    working: u32::MAX,
-                    unfit: u32::MAX,
-                },
+                excluded: (0..64).map(|n| (name(n), Exclusion::State(AgentState::NoPhone))).collect(),
+                counts: CandidateCounts { candidates: u32::MAX, members: u32::MAX, working: u32::MAX, unfit: u32::MAX },
             };
             one.truncate();
             assert!(!one.winners.is_empty());

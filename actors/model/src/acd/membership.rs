@@ -99,26 +99,17 @@ impl QueueMembership {
 
 impl AgentRow {
     /// The agent's queues, without those that the agent has left.
-    pub fn joined_queues<'a>(
-        &'a self,
-        spec: Option<&'a AgentSpec>,
-    ) -> impl Iterator<Item = &'a QueueName> {
+    pub fn joined_queues<'a>(&'a self, spec: Option<&'a AgentSpec>) -> impl Iterator<Item = &'a QueueName> {
         self.queues(spec).filter(move |queue| !self.has_left(queue))
     }
 
     /// The queues in which the agent's overall state applies: not left, and not paused individually.
-    pub fn staffed_queues<'a>(
-        &'a self,
-        spec: Option<&'a AgentSpec>,
-    ) -> impl Iterator<Item = &'a QueueName> {
-        self.joined_queues(spec)
-            .filter(move |queue| self.paused.is_some() || self.queue_pause(queue).is_none())
+    pub fn staffed_queues<'a>(&'a self, spec: Option<&'a AgentSpec>) -> impl Iterator<Item = &'a QueueName> {
+        self.joined_queues(spec).filter(move |queue| self.paused.is_some() || self.queue_pause(queue).is_none())
     }
 
     pub fn has_left(&self, queue: &QueueName) -> bool {
-        self.memberships
-            .get(queue)
-            .is_some_and(|member| member.has_left)
+        self.memberships.get(queue).is_some_and(|member| member.has_left)
     }
 
     /// The reason for a pause in this queue, apart from Not ready.
@@ -138,9 +129,7 @@ impl AgentRow {
         }
         if !overrides.excluded.is_empty() {
             let mut active = spec.clone();
-            active
-                .queues
-                .retain(|queue| !overrides.excluded.contains(queue));
+            active.queues.retain(|queue| !overrides.excluded.contains(queue));
             for (name, queue) in &site.queues {
                 if !queue.relax.is_empty()
                     && queue.admits_agent(name, spec, usize::MAX)

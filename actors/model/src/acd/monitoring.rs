@@ -84,19 +84,13 @@ impl CallRow {
     pub fn monitor_at(&self, leg: &LegRow) -> Option<&CallMonitor> {
         match &leg.role {
             LegRole::Supervisor(at) => self.listener(at),
-            LegRole::Caller | LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Trunk(..) => {
-                None
-            }
+            LegRole::Caller | LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Trunk(..) => None,
         }
     }
 
     /// The reason why a supervisor cannot listen now whose token is limited to these queues, or to none. A
     /// conference room has a door of its own, and with a limit the call must be in one of the queues.
-    pub fn closed_to(
-        &self,
-        queues: &BTreeSet<QueueName>,
-        fallback: Option<&QueueName>,
-    ) -> Option<String> {
+    pub fn closed_to(&self, queues: &BTreeSet<QueueName>, fallback: Option<&QueueName>) -> Option<String> {
         let own = self.visit.as_ref().map(|visit| &visit.queue).or(fallback);
         let is_seen = queues.is_empty() || own.is_some_and(|own| queues.contains(own));
         let id = self.id;
@@ -156,14 +150,9 @@ impl CallRow {
     /// The legs whose far ends hear another party now. No supervisor who listens is among them.
     pub fn in_talk(&self, observed: &CallObserved) -> Vec<&LegRow> {
         let talks = |leg: &&LegRow| {
-            let is_up =
-                leg.is_live() && leg.seen == ObservedLegState::Answered && !leg.is_monitor();
+            let is_up = leg.is_live() && leg.seen == ObservedLegState::Answered && !leg.is_monitor();
             let hears = || self.stage.view().audio(self, leg, observed);
-            is_up
-                && matches!(
-                    hears(),
-                    Audio::Bridge(_) | Audio::Mix(_) | Audio::Notice(..)
-                )
+            is_up && matches!(hears(), Audio::Bridge(_) | Audio::Mix(_) | Audio::Notice(..))
         };
         self.legs.iter().filter(talks).collect()
     }
@@ -184,9 +173,7 @@ impl CallRow {
     /// True for a party that has called a queue, in this call or in one in which it was before.
     pub fn is_queue_caller(&self, leg: &LegRow) -> bool {
         let mut talks = self.transferred_talks();
-        let has_queued = self.visit.is_some()
-            || !self.exits.is_empty()
-            || talks.any(|talk| talk.queue.is_some());
+        let has_queued = self.visit.is_some() || !self.exits.is_empty() || talks.any(|talk| talk.queue.is_some());
         leg.was_served || leg.role == LegRole::Caller && has_queued
     }
 

@@ -33,10 +33,7 @@ impl SkillRule {
         if words.is_empty() {
             return Ok(Self::Anyone);
         }
-        let mut reader = Reader {
-            words: &words,
-            depth: 0,
-        };
+        let mut reader = Reader { words: &words, depth: 0 };
         let rule = reader.either()?;
         match reader.words.first() {
             None => Ok(rule),
@@ -187,11 +184,7 @@ impl Reader<'_> {
             }
             let rule = self.either()?;
             self.depth -= 1;
-            return if self.take(&Word::Close) {
-                Ok(rule)
-            } else {
-                Err(String::from("missing \")\""))
-            };
+            return if self.take(&Word::Close) { Ok(rule) } else { Err(String::from("missing \")\"")) };
         }
         let Some(skill) = self.name() else {
             return Err(match self.words.first() {
@@ -224,9 +217,7 @@ mod tests {
 
     fn levels(pairs: &[(&str, u8)]) -> BTreeMap<SkillName, u8> {
         let pairs = pairs.iter();
-        pairs
-            .map(|(name, level)| (SkillName::from(*name), *level))
-            .collect()
+        pairs.map(|(name, level)| (SkillName::from(*name), *level)).collect()
     }
 
     #[test]

@@ -55,17 +55,7 @@ mod tests {
             is_over: true,
         };
         let scores = ["0", "1", "3", "4", "5", "6", "300", "", "*"];
-        let wanted = [
-            None,
-            Some(false),
-            Some(false),
-            Some(true),
-            Some(true),
-            None,
-            None,
-            None,
-            None,
-        ];
+        let wanted = [None, Some(false), Some(false), Some(true), Some(true), None, None, None, None];
         assert_eq!(scores.map(|score| said(score).is_satisfied()), wanted);
     }
 }

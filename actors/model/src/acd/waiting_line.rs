@@ -97,21 +97,14 @@ mod tests {
                 let priority = [0, 0, 0, 7, -2, 50][(order * 7 % 6) as usize];
                 let since = TimeMs(10_000 + order / 3 * 1_000);
                 line.insert(priority, since, order);
-                let claim = PriorityFactors {
-                    order,
-                    entered_at: since,
-                    weight: 5 + priority,
-                    slope,
-                    age_max_ms: 60_000,
-                };
+                let claim =
+                    PriorityFactors { order, entered_at: since, weight: 5 + priority, slope, age_max_ms: 60_000 };
                 claims.push((priority, claim));
             }
             for now in [TimeMs(50_000), TimeMs(95_000), TimeMs(500_000)] {
                 for (priority, claim) in &claims {
                     let own = claim.precedence(now);
-                    let before = claims
-                        .iter()
-                        .filter(|(_, other)| other.precedence(now) > own);
+                    let before = claims.iter().filter(|(_, other)| other.precedence(now) > own);
                     let found = line.count_ahead(*priority, claim, now);
                     assert_eq!(found, before.count(), "slope {slope} at {now:?}: {claim:?}");
                 }

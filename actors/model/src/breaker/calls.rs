@@ -6,27 +6,18 @@ use crate::ids::TrunkName;
 impl CallRow {
     /// True if an extension or agent is on the line, and can wait for the first trunk leg.
     pub fn can_wait_for_slot(&self) -> bool {
-        let is_dialling = self.is_ringing() && self.from.extension.is_some()
-            || self.auto_dialling().is_some() && !self.is_over();
+        let is_dialling =
+            self.is_ringing() && self.from.extension.is_some() || self.auto_dialling().is_some() && !self.is_over();
         is_dialling
             && self.caller().is_some_and(LegRow::is_live)
-            && !self
-                .legs
-                .iter()
-                .skip(1)
-                .any(|leg| leg.is_live() && leg.want == DesiredLegState::Alert)
+            && !self.legs.iter().skip(1).any(|leg| leg.is_live() && leg.want == DesiredLegState::Alert)
             && self.emergency.is_none()
             && self.transfers.is_empty()
-            && !self
-                .legs
-                .iter()
-                .any(|leg| matches!(leg.role, LegRole::Trunk(..)))
+            && !self.legs.iter().any(|leg| matches!(leg.role, LegRole::Trunk(..)))
     }
 
     /// True if a further leg on this trunk is a failover between its destinations.
     pub fn has_tried(&self, trunk: &TrunkName) -> bool {
-        self.legs
-            .iter()
-            .any(|leg| matches!(&leg.role, LegRole::Trunk(name, _) if name == trunk))
+        self.legs.iter().any(|leg| matches!(&leg.role, LegRole::Trunk(name, _) if name == trunk))
     }
 }

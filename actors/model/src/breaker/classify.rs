@@ -42,9 +42,7 @@ pub fn classify(cause: Cause, phase: SetupPhase, has_retry_after: bool) -> SipSc
         (429 | 503, _) | (_, Some(34..=47)) => SipScope::Carrier,
         (500..=599, _) if has_retry_after => SipScope::Carrier,
         // No route, service unavailable or a protocol error. Carriers also send these for single dead numbers.
-        (500 | 502, _) | (_, Some(2 | 3 | 25 | 49..=87 | 95..=101 | 103..=111)) => {
-            SipScope::Ambiguous
-        }
+        (500 | 502, _) | (_, Some(2 | 3 | 25 | 49..=87 | 95..=101 | 103..=111)) => SipScope::Ambiguous,
         _ if is_alerting => SipScope::Callee,
         (480, _) if phase == SetupPhase::Instant => SipScope::Ambiguous,
         (status, _) if status == 408 || is_carrier_rejection(status) => SipScope::Ambiguous,

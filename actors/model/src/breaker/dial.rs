@@ -122,10 +122,7 @@ impl fmt::Display for DialHold {
         let provider = &self.provider;
         match &self.cause {
             HoldCause::Open(reason) => write!(out, "waiting for {provider} to recover: {reason}"),
-            HoldCause::Paced => write!(
-                out,
-                "{provider} is at its outbound call rate (`cps_out` or slow start)"
-            ),
+            HoldCause::Paced => write!(out, "{provider} is at its outbound call rate (`cps_out` or slow start)"),
             HoldCause::Full => write!(out, "{provider} is full"),
             HoldCause::Disabled => write!(out, "{provider} is disabled"),
         }
@@ -148,13 +145,8 @@ impl Refunds {
 impl AutoDial {
     pub fn refund_for(&self, how: Disposition) -> Option<Refund> {
         if how == Disposition::NodeLost && !self.progress.is_answered {
-            let refund = self
-                .refunds
-                .rung_refund("the call was lost with its node".to_owned())?;
-            return Some(Refund {
-                delay_ms: Some(limits::LOST_REDIAL_MS),
-                ..refund
-            });
+            let refund = self.refunds.rung_refund("the call was lost with its node".to_owned())?;
+            return Some(Refund { delay_ms: Some(limits::LOST_REDIAL_MS), ..refund });
         }
         let refund = self.refund.clone()?;
         if self.may_have_rung && !refund.has_rung {
@@ -177,17 +169,11 @@ impl AutoDial {
 impl CallRow {
     /// True for a campaign call whose callee was served by neither its bot nor an agent.
     pub(crate) fn is_failed_bot_call(&self) -> bool {
-        self.answered_at.is_none()
-            && self
-                .auto_dial
-                .as_ref()
-                .is_some_and(|dial| dial.bot_served == Some(false))
+        self.answered_at.is_none() && self.auto_dial.as_ref().is_some_and(|dial| dial.bot_served == Some(false))
     }
 
     /// Set while this is an automatic call that its callee has not answered.
     pub fn auto_dialling(&self) -> Option<&AutoDial> {
-        self.auto_dial
-            .as_deref()
-            .filter(|dial| !dial.progress.is_answered)
+        self.auto_dial.as_deref().filter(|dial| !dial.progress.is_answered)
     }
 }

@@ -134,9 +134,7 @@ impl BreakerRow {
 
     /// True if a 180, or a bot's first response, is more than any of the failed calls got.
     pub fn is_cleared_by_progress(&self) -> bool {
-        !self.streak.is_empty()
-            && self.streak.iter().all(|one| !one.is_late)
-            && self.run_status().is_none()
+        !self.streak.is_empty() && self.streak.iter().all(|one| !one.is_late) && self.run_status().is_none()
     }
 
     pub fn run_status(&self) -> Option<u16> {
@@ -155,12 +153,8 @@ impl BreakerRow {
 
     /// The calls per window that `cps_out` and slow start allow; `None` = unlimited.
     pub fn automatic_rate(&self, cps_out: Option<u32>, now: TimeMs) -> Option<u32> {
-        let step = self
-            .closed_at
-            .map(|at| now.since(at) / limits::SLOW_START_STEP_MS);
-        let slow = step
-            .filter(|step| *step < limits::SLOW_START_STEPS)
-            .map(|step| 1_u32 << step);
+        let step = self.closed_at.map(|at| now.since(at) / limits::SLOW_START_STEP_MS);
+        let slow = step.filter(|step| *step < limits::SLOW_START_STEPS).map(|step| 1_u32 << step);
         slow.into_iter().chain(cps_out).min()
     }
 }

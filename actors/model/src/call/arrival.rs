@@ -23,10 +23,7 @@ impl CallRow {
             to: arrived.to,
             started_at: now,
             stage,
-            data: CallData {
-                variables: arrived.data,
-                ..CallData::default()
-            },
+            data: CallData { variables: arrived.data, ..CallData::default() },
             stranger: arrived.is_stranger.then_some(GuestState::Silent),
             source: arrived.source.map(source_of),
             ack: arrived.ack,

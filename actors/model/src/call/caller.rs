@@ -24,11 +24,7 @@ pub struct Caller {
 
 impl Caller {
     pub fn from_extension(extension: Extension) -> Self {
-        Self {
-            number: extension.to_string(),
-            extension: Some(extension),
-            ..Self::default()
-        }
+        Self { number: extension.to_string(), extension: Some(extension), ..Self::default() }
     }
 
     /// True when it is known who calls: the extension answered a challenge, or the call came

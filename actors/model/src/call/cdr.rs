@@ -15,10 +15,7 @@ use crate::call::{CallRow, Cause, Disposition, ForwardInfo, LegRole, LegRow, Que
 use crate::crm::Direction;
 use crate::desktop::notes::{ChosenOutcome, NONE_GIVEN, WrapUpSummary};
 use crate::encoding::decode_row;
-use crate::ids::{
-    AgentId, CallId, CdrId, ClientName, CustomerId, NodeId, QueueName, RecordingId, TenantId,
-    TrunkName,
-};
+use crate::ids::{AgentId, CallId, CdrId, ClientName, CustomerId, NodeId, QueueName, RecordingId, TenantId, TrunkName};
 use crate::ivr::flow::MenuVisit;
 use crate::outbound::recipient::is_machine;
 use crate::outbound::task::CallTask;
@@ -196,22 +193,16 @@ impl CdrRow {
         let earlier = queued.next().or_else(|| before().next());
         let is_rescue = call.visit.as_ref().is_some_and(|visit| visit.is_rescue);
         let talk = match earlier {
-            Some(talk) if last.queue.is_none() || is_rescue && last.answered_at.is_none() => {
-                talk.clone()
-            }
+            Some(talk) if last.queue.is_none() || is_rescue && last.answered_at.is_none() => talk.clone(),
             _ => last,
         };
         // A customer who is called back becomes the caller with the answer.
         let is_reached = call.legs.iter().any(|leg| leg.role == LegRole::Caller);
         let ending = match ending.0 {
             // The customer has given up nothing.
-            Disposition::Abandoned if call.callback.is_some() && !is_reached => {
-                (Disposition::NoAnswer, ending.1)
-            }
+            Disposition::Abandoned if call.callback.is_some() && !is_reached => (Disposition::NoAnswer, ending.1),
             // The callee of an IVR campaign was not waiting for anybody.
-            Disposition::Abandoned
-                if call.is_unattended() && !call.menus.is_empty() && talk.queue.is_none() =>
-            {
+            Disposition::Abandoned if call.is_unattended() && !call.menus.is_empty() && talk.queue.is_none() => {
                 match is_machine(&call.data.variables) {
                     true => (Disposition::NoAnswer, Cause::NORMAL),
                     false => (Disposition::Answered, Cause::NORMAL),
@@ -230,10 +221,7 @@ impl CdrRow {
             _ => ending,
         };
         // An agent who calls for a campaign is the caller, and no queue has offered the call.
-        let own = call
-            .task
-            .as_ref()
-            .filter(|task| task.has_agent() && talk.answered_at.is_some());
+        let own = call.task.as_ref().filter(|task| task.has_agent() && talk.answered_at.is_some());
         let caller = own.map(|task| task.agent.clone());
         let menus = call.menus.iter().cloned().map(|mut visit| {
             visit.to.get_or_insert(now);
@@ -253,9 +241,7 @@ impl CdrRow {
             to: call.to.clone(),
             line: 0,
             direction: match call.from.extension {
-                _ if call.callback.is_some() || call.is_unattended() || call.sends_fax => {
-                    Direction::Out
-                }
+                _ if call.callback.is_some() || call.is_unattended() || call.sends_fax => Direction::Out,
                 Some(_) => Direction::Out,
                 None => Direction::In,
             },
@@ -308,8 +294,7 @@ impl CdrRow {
     pub fn is_unanswered_originate(&self) -> bool {
         let is_own = |leg: &LegRow| matches!(&leg.role, LegRole::Extension(own) if own.as_str() == self.from);
         let is_skipped = self.task.as_ref().is_some_and(|task| task.is_preview);
-        is_skipped
-            || self.answered_at.is_none() && !self.legs.is_empty() && self.legs.iter().all(is_own)
+        is_skipped || self.answered_at.is_none() && !self.legs.is_empty() && self.legs.iter().all(is_own)
     }
 
     /// True if a phone of the house has called somebody outside, or was to do so. Otherwise the customer is the caller.
@@ -333,10 +318,7 @@ impl CdrRow {
     /// The trunk over which the call went outside: the one that answered, or the last that was tried. `None` if
     /// the house has answered while phones outside only rang.
     pub fn outbound_trunk(&self) -> Option<&TrunkName> {
-        let legs = self
-            .legs
-            .iter()
-            .filter(|leg| leg.external.is_none() || leg.answered_at.is_some() && !leg.late);
+        let legs = self.legs.iter().filter(|leg| leg.external.is_none() || leg.answered_at.is_some() && !leg.late);
         let legs = legs.filter_map(|leg| Some((leg.answered_at, leg.role.trunk()?.0)));
         let last = legs.max_by_key(|(answered_at, _)| *answered_at);
         let is_answered = self.disposition == Disposition::Answered;
@@ -363,12 +345,8 @@ impl CdrRow {
         if self.first_answered_at().is_some() {
             return Some(AnsweredBy::Person);
         }
-        let is_answered = matches!(
-            self.disposition,
-            Disposition::Answered | Disposition::SelfService
-        );
-        let left =
-            |visit: &MenuVisit| matches!(visit.script, Script::Mailbox(_)) && !visit.collects;
+        let is_answered = matches!(self.disposition, Disposition::Answered | Disposition::SelfService);
+        let left = |visit: &MenuVisit| matches!(visit.script, Script::Mailbox(_)) && !visit.collects;
         is_answered.then(|| match self.menus.last() {
             Some(last) if left(last) => AnsweredBy::Mailbox,
             _ => AnsweredBy::Exchange,
@@ -399,23 +377,15 @@ impl CdrRow {
             outcomes.retain(|old| {
                 let agents = old.owner().zip(new.agent.as_ref());
                 // `none given` is listed before outcomes that are older than it.
-                let is_newer =
-                    new.credited_to.is_some() && old.name == NONE_GIVEN && old.at > new.at;
-                is_newer
-                    || self.has_outcome_per_agent && agents.is_some_and(|(old, new)| old != new)
+                let is_newer = new.credited_to.is_some() && old.name == NONE_GIVEN && old.at > new.at;
+                is_newer || self.has_outcome_per_agent && agents.is_some_and(|(old, new)| old != new)
             });
             outcomes.push(new);
         }
         // An agent who repeats the whole call's outcome only confirms it, unless the agent joined later.
-        if let Some(whole) = outcomes
-            .iter()
-            .copied()
-            .find(|one| one.credited_to.is_some())
-        {
+        if let Some(whole) = outcomes.iter().copied().find(|one| one.credited_to.is_some()) {
             let is_covered = |agent: &AgentId| self.attribution().joined_before(agent, whole.at);
-            outcomes.retain(|one| {
-                one.name != whole.name || !one.agent.as_ref().is_some_and(is_covered)
-            });
+            outcomes.retain(|one| one.name != whole.name || !one.agent.as_ref().is_some_and(is_covered));
         }
         outcomes
     }
@@ -423,16 +393,11 @@ impl CdrRow {
     /// The final outcomes, each with the agent and queue for which it counts.
     pub fn counted_outcomes(&self) -> Vec<CountedOutcome> {
         let outcomes = self.final_outcomes().into_iter();
-        outcomes
-            .filter_map(|chosen| self.counted_outcome(chosen))
-            .collect()
+        outcomes.filter_map(|chosen| self.counted_outcome(chosen)).collect()
     }
 
     pub(crate) fn counted_outcome(&self, chosen: &ChosenOutcome) -> Option<CountedOutcome> {
-        let talks = || {
-            self.transferred_talks()
-                .filter(|talk| talk.answered_at.is_some())
-        };
+        let talks = || self.transferred_talks().filter(|talk| talk.answered_at.is_some());
         let is_answered = self.answered_at.is_some();
         let agent = self.agent.as_ref().filter(|_| is_answered);
         let agent = agent.or_else(|| talks().filter_map(|talk| talk.agent.as_ref()).last());
@@ -440,15 +405,14 @@ impl CdrRow {
         let queue = queue.or_else(|| talks().filter_map(|talk| talk.queue.as_ref()).last());
         let own = chosen.owner().filter(|_| self.has_outcome_per_agent);
         let attribution = self.attribution();
-        let queue = own.map_or(queue.or(attribution.campaign_queue), |agent| {
-            attribution.queue_of(agent)
-        });
+        let queue = own.map_or(queue.or(attribution.campaign_queue), |agent| attribution.queue_of(agent));
         // Statements bill only the outcomes of connected calls.
         let is_connected = self.first_answered_at().is_some();
         let queue = queue.filter(|_| is_connected || self.campaign_queue.is_none());
-        let is_direct = self.unowned_queues.as_ref().is_some_and(|unowned| {
-            is_connected && queue.is_none_or(|queue| unowned.contains(queue))
-        });
+        let is_direct = self
+            .unowned_queues
+            .as_ref()
+            .is_some_and(|unowned| is_connected && queue.is_none_or(|queue| unowned.contains(queue)));
         Some(CountedOutcome {
             name: chosen.name.clone(),
             agent: chosen.owner().or(agent)?.clone(),
@@ -459,9 +423,7 @@ impl CdrRow {
 
     /// When the call was first answered, before any transfer.
     pub fn first_answered_at(&self) -> Option<TimeMs> {
-        self.transferred_talks()
-            .find_map(|talk| talk.answered_at)
-            .or(self.answered_at)
+        self.transferred_talks().find_map(|talk| talk.answered_at).or(self.answered_at)
     }
 
     /// The caller's wait before the first answer in a queue, or before the end.
@@ -486,34 +448,23 @@ impl CdrRow {
 
     /// The wait in all queues together, including those left by overflow, ms.
     pub fn total_wait_ms(&self) -> u64 {
-        let earlier = self
-            .transferred_talks()
-            .filter(|talk| talk.queued_at != self.queued_at);
+        let earlier = self.transferred_talks().filter(|talk| talk.queued_at != self.queued_at);
         let earlier = earlier.filter_map(|talk| Some(talk.answered_at?.since(talk.queued_at?)));
         // The last queue may be among the exits too.
-        let exits = self
-            .exits
-            .iter()
-            .filter(|exit| Some(exit.at.before(exit.waited_ms)) != self.queued_at);
-        earlier
-            .chain(exits.map(|exit| exit.waited_ms))
-            .chain(self.wait_ms())
-            .sum()
+        let exits = self.exits.iter().filter(|exit| Some(exit.at.before(exit.waited_ms)) != self.queued_at);
+        earlier.chain(exits.map(|exit| exit.waited_ms)).chain(self.wait_ms()).sum()
     }
 
     /// Milliseconds waited in the last queue, to the answer or to the end.
     pub fn wait_ms(&self) -> Option<u64> {
-        self.queued_at
-            .map(|queued| self.answered_at.unwrap_or(self.ended_at).since(queued))
+        self.queued_at.map(|queued| self.answered_at.unwrap_or(self.ended_at).since(queued))
     }
 }
 
 /// A dialled number without the digits before it that only get a line outside: the number that was called.
 pub(crate) fn strip_access_code<'t>(dialled: &'t str, legs: &[LegRow]) -> &'t str {
     let mut numbers = legs.iter().filter_map(|leg| Some(leg.role.trunk()?.1));
-    let called = numbers
-        .find(|number| dialled.ends_with(*number))
-        .map(str::len);
+    let called = numbers.find(|number| dialled.ends_with(*number)).map(str::len);
     let called = called.filter(|length| *length > 0);
     let called = called.and_then(|length| dialled.get(dialled.len().checked_sub(length)?..));
     called.unwrap_or(dialled)

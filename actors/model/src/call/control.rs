@@ -107,9 +107,7 @@ pub enum ControlError {
     AlreadyThere(String),
     #[error("only a queued, ringing, IVR or two-party call can be redirected")]
     NotRedirectable,
-    #[error(
-        "DTMF needs a connected party, and is blocked during secure capture and emergency calls"
-    )]
+    #[error("DTMF needs a connected party, and is blocked during secure capture and emergency calls")]
     NoDtmfLeg,
     /// See [`limits::DTMF_BACKLOG_MS`].
     #[error("the call would have more than a minute of DTMF queued")]
@@ -124,19 +122,13 @@ impl CallRow {
     /// True for an attempt to reach the customer of such a call.
     pub fn is_customer_leg(&self, leg: &LegRow) -> bool {
         self.customer_first.as_ref().is_some_and(|first| {
-            leg.is_outside_party()
-                && leg.epochs == 0
-                && first.answered.is_none_or(|answered| leg.id <= answered)
+            leg.is_outside_party() && leg.epochs == 0 && first.answered.is_none_or(|answered| leg.id <= answered)
         })
     }
 
     /// True until that customer answers.
     pub fn is_ringing_customer(&self) -> bool {
-        !self.is_over()
-            && self
-                .customer_first
-                .as_ref()
-                .is_some_and(|first| first.answered.is_none())
+        !self.is_over() && self.customer_first.as_ref().is_some_and(|first| first.answered.is_none())
     }
 
     /// True while the first party of an originated call rings.

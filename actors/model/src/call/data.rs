@@ -19,13 +19,7 @@ pub const VERSTAT: &str = "verstat";
 /// The STIR/SHAKEN attestation level: `A`, `B` or `C`.
 pub const ATTESTATION: &str = "attestation";
 /// The variables that come from a trunk's INVITE.
-pub const FROM_CARRIER: [&str; 5] = [
-    DIVERTED_FROM,
-    DIVERSION_REASON,
-    ORIGINALLY_CALLED,
-    VERSTAT,
-    ATTESTATION,
-];
+pub const FROM_CARRIER: [&str; 5] = [DIVERTED_FROM, DIVERSION_REASON, ORIGINALLY_CALLED, VERSTAT, ATTESTATION];
 
 /// The [`VERSTAT`] of a caller ID that is probably spoofed.
 pub const VERSTAT_FAILED: &str = "failed";
@@ -49,9 +43,7 @@ pub struct CallData {
 }
 
 pub fn failed_verification(variables: &Variables) -> bool {
-    variables
-        .get(VERSTAT)
-        .is_some_and(|result| result == VERSTAT_FAILED)
+    variables.get(VERSTAT).is_some_and(|result| result == VERSTAT_FAILED)
 }
 
 /// Whether a flow variable is dropped when the caller leaves the IVR.
@@ -64,9 +56,7 @@ pub const NAME_BYTES: usize = 64;
 
 pub fn is_valid_name(name: &str) -> bool {
     (1..=NAME_BYTES).contains(&name.len())
-        && name
-            .chars()
-            .all(|letter| letter.is_alphanumeric() || "_-.()".contains(letter))
+        && name.chars().all(|letter| letter.is_alphanumeric() || "_-.()".contains(letter))
 }
 
 /// Whether only the carrier or the IVR may set a variable.

@@ -30,34 +30,22 @@ pub struct ExternalLeg {
 impl LegRow {
     /// The role for signalling, channels and billing: the trunk for an agent on an outside number.
     pub fn transport_role(&self) -> &LegRole {
-        self.external
-            .as_ref()
-            .and_then(|external| external.trunk_role.as_ref())
-            .unwrap_or(&self.role)
+        self.external.as_ref().and_then(|external| external.trunk_role.as_ref()).unwrap_or(&self.role)
     }
 
     /// When the far end answered, with or without confirmation. Carriers charge from then on.
     pub fn connected_at(&self) -> Option<TimeMs> {
-        self.external
-            .as_ref()
-            .and_then(|external| external.connected_at)
-            .or(self.answered_at)
+        self.external.as_ref().and_then(|external| external.connected_at).or(self.answered_at)
     }
 
     /// True if it needs answer confirmation, and has not got it.
     pub fn is_unconfirmed(&self) -> bool {
-        self.answered_at.is_none()
-            && self
-                .external
-                .as_ref()
-                .is_some_and(|external| external.confirm.is_some())
+        self.answered_at.is_none() && self.external.as_ref().is_some_and(|external| external.confirm.is_some())
     }
 
     /// True while its user is asked to accept the call.
     pub fn is_confirming(&self) -> bool {
-        self.is_unconfirmed()
-            && self.seen == ObservedLegState::Answered
-            && self.want == DesiredLegState::Alert
+        self.is_unconfirmed() && self.seen == ObservedLegState::Answered && self.want == DesiredLegState::Alert
     }
 
     pub fn is_confirmation_digit(&self, digit: DtmfDigit) -> bool {

@@ -54,23 +54,14 @@ pub struct Forwarder {
 impl ForwardInfo {
     /// The call came to `by` as `via` says, or was meant for it, and goes on to `to`.
     pub fn new(by: &Extension, to: &str, why: ForwardReason, via: Option<&Self>) -> Self {
-        Self {
-            by: by.clone(),
-            to: to.to_owned(),
-            why,
-            earlier: via.map(Self::forwarders).unwrap_or_default(),
-        }
+        Self { by: by.clone(), to: to.to_owned(), why, earlier: via.map(Self::forwarders).unwrap_or_default() }
     }
 
     /// All who forwarded the call, the first one first. Somebody who passed the caller on is none.
     pub fn forwarders(&self) -> Vec<Forwarder> {
-        let last = Forwarder {
-            by: self.by.clone(),
-            why: self.why,
-        };
+        let last = Forwarder { by: self.by.clone(), why: self.why };
         let all = self.earlier.iter().cloned().chain([last]);
-        all.filter(|one| one.why != ForwardReason::Transfer)
-            .collect()
+        all.filter(|one| one.why != ForwardReason::Transfer).collect()
     }
 }
 

@@ -13,10 +13,7 @@ pub struct OtherLeg {
 
 impl OtherLeg {
     /// A consultation dialog that has ended or never existed. A transfer to it fails with 481.
-    pub const UNKNOWN: Self = Self {
-        call: CallId(0),
-        leg: LegId(0),
-    };
+    pub const UNKNOWN: Self = Self { call: CallId(0), leg: LegId(0) };
 }
 
 /// How readily a leg goes on in another call: the first of two does.
@@ -46,9 +43,7 @@ impl CallRow {
         let from = &self.from;
         match (&leg.role, &from.extension, &from.trunk) {
             (LegRole::Caller, Some(extension), _) => LegRole::Extension(extension.clone()),
-            (LegRole::Caller, None, Some(trunk)) => {
-                LegRole::Trunk(trunk.clone(), from.number.clone())
-            }
+            (LegRole::Caller, None, Some(trunk)) => LegRole::Trunk(trunk.clone(), from.number.clone()),
             (role, ..) => role.clone(),
         }
     }

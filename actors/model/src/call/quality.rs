@@ -233,11 +233,7 @@ mod tests {
     use super::*;
 
     fn stretch(packets: u32, lost: u32) -> QualityInterval {
-        QualityInterval {
-            packets,
-            lost,
-            ..QualityInterval::default()
-        }
+        QualityInterval { packets, lost, ..QualityInterval::default() }
     }
 
     #[test]
@@ -256,16 +252,10 @@ mod tests {
         ] {
             assert_eq!(stretch(packets, lost).mos(), wanted, "{lost}/{packets}");
         }
-        for (jitter_us, round_trip_us, wanted) in [
-            (5_000, Some(40_000), 438),
-            (60_000, None, 433),
-            (0, Some(600_000), 359),
-        ] {
-            let late = QualityInterval {
-                jitter_us,
-                round_trip_us,
-                ..stretch(250, 0)
-            };
+        for (jitter_us, round_trip_us, wanted) in
+            [(5_000, Some(40_000), 438), (60_000, None, 433), (0, Some(600_000), 359)]
+        {
+            let late = QualityInterval { jitter_us, round_trip_us, ..stretch(250, 0) };
             assert_eq!(late.mos(), wanted, "{late:?}");
         }
     }
@@ -274,16 +264,9 @@ mod tests {
     fn a_call_is_summed_up_by_average_and_worst() {
         let mut all = QualityAccumulator::default();
         assert!(!all.quality().is_known());
-        for (lost, jitter_us, round_trip_us) in [
-            (0, 1_000, None),
-            (10, 9_000, Some(30_000)),
-            (2, 2_000, Some(50_000)),
-        ] {
-            all.add(&QualityInterval {
-                jitter_us,
-                round_trip_us,
-                ..stretch(100, lost)
-            });
+        for (lost, jitter_us, round_trip_us) in [(0, 1_000, None), (10, 9_000, Some(30_000)), (2, 2_000, Some(50_000))]
+        {
+            all.add(&QualityInterval { jitter_us, round_trip_us, ..stretch(100, lost) });
         }
         let quality = all.quality();
         assert_eq!(quality.loss, MeanAndWorst(40, 100));

@@ -75,13 +75,7 @@ pub struct QueueEntry {
 impl QueueEntry {
     /// An entry that has not been offered to any agent.
     pub fn new(queue: QueueName, order: u64, entered_at: TimeMs, since: TimeMs) -> Self {
-        Self {
-            queue,
-            order,
-            entered_at,
-            since,
-            ..Self::default()
-        }
+        Self { queue, order, entered_at, since, ..Self::default() }
     }
 
     /// The caller's own priority, as lists show it.
@@ -95,9 +89,7 @@ impl QueueEntry {
 
     /// How this caller was missed by an agent, if so.
     pub fn missed_by(&self, agent: &AgentId) -> Option<&SkippedAgent> {
-        self.passed_over
-            .iter()
-            .find(|passed| passed.agent == *agent)
+        self.passed_over.iter().find(|passed| passed.agent == *agent)
     }
 }
 

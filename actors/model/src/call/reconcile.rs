@@ -7,9 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::call::{
-    CallRow, Cause, ConfirmationTone, DesiredLegState, LegRole, LegRow, ObservedLegState,
-};
+use crate::call::{CallRow, Cause, ConfirmationTone, DesiredLegState, LegRole, LegRow, ObservedLegState};
 use crate::ids::{BlobId, LegId, RecordingId};
 use crate::ivr::feature_code_result::FeatureCodeReport;
 use crate::ivr::speech::{Announcement, Language};
@@ -188,17 +186,14 @@ pub fn reconcile_plan(row: Option<&CallRow>, observed: &CallObserved) -> Vec<Eff
         });
     // The caller has left, which is being committed: no further phone is rung.
     let caller = row.caller().filter(|leg| row.is_served_leg(leg));
-    let left = caller
-        .and_then(|caller| observed.legs.get(&caller.id))
-        .is_some_and(|seen| seen.phase == LegPhase::Gone);
+    let left = caller.and_then(|caller| observed.legs.get(&caller.id)).is_some_and(|seen| seen.phase == LegPhase::Gone);
     for leg in &row.legs {
         let seen = observed.legs.get(&leg.id).cloned().unwrap_or_default();
         let step = leg_step(row, leg, &seen, (rings, observed.early.is_some()));
         // A phone that is let go with the party it has passed on learns first that this worked.
         let ends = matches!(step, Some(Effect::End(..)));
-        let report = row
-            .transfer_report_for(leg.id)
-            .filter(|report| seen.phase == LegPhase::Up && seen.told != Some(*report));
+        let report =
+            row.transfer_report_for(leg.id).filter(|report| seen.phase == LegPhase::Up && seen.told != Some(*report));
         let report = report.map(|report| Effect::Report(leg.id, report));
         effects.extend(report.clone().filter(|_| ends));
         let early = matches!(step, Some(Effect::Invite(_))) && (left || !taken_up);
@@ -218,12 +213,7 @@ pub fn reconcile_plan(row: Option<&CallRow>, observed: &CallObserved) -> Vec<Eff
 
 /// The next step of a leg. `rings` says whether a far end rings, `early` whether one sends audio
 /// before it answers.
-fn leg_step(
-    row: &CallRow,
-    leg: &LegRow,
-    seen: &LegObserved,
-    (rings, early): (bool, bool),
-) -> Option<Effect> {
+fn leg_step(row: &CallRow, leg: &LegRow, seen: &LegObserved, (rings, early): (bool, bool)) -> Option<Effect> {
     // A customer called back is a caller whom we have dialled, and somebody who took up a call has
     // dialled us.
     let incoming = leg.target.is_none();
@@ -235,9 +225,7 @@ fn leg_step(
             if moved
                 && !seen.known
                 && leg.is_live()
-                && (incoming
-                    || leg.seen == ObservedLegState::Answered
-                    || leg.has_inherited_invite()) =>
+                && (incoming || leg.seen == ObservedLegState::Answered || leg.has_inherited_invite()) =>
         {
             Some(Effect::Resume(leg.id))
         }
@@ -261,9 +249,7 @@ fn leg_step(
             Some(Effect::Alert(leg.id))
         }
         // The first far end that rang sent no audio, and now one does.
-        (DesiredLegState::Alert, LegPhase::Alerting)
-            if incoming && early && !seen.told_early && row.is_ringing() =>
-        {
+        (DesiredLegState::Alert, LegPhase::Alerting) if incoming && early && !seen.told_early && row.is_ringing() => {
             Some(Effect::Alert(leg.id))
         }
         (DesiredLegState::Answer, LegPhase::Fresh | LegPhase::Alerting)
@@ -271,17 +257,11 @@ fn leg_step(
         {
             Some(Effect::BuildAnswer(leg.id))
         }
-        (DesiredLegState::Alert, LegPhase::Proposed) if leg.is_confirming() => {
-            Some(Effect::Confirm(leg.id))
-        }
+        (DesiredLegState::Alert, LegPhase::Proposed) if leg.is_confirming() => Some(Effect::Confirm(leg.id)),
         // The new dialog is not committed yet.
         (_, LegPhase::Proposed) if leg.is_recovering() => None,
         (DesiredLegState::Answer, LegPhase::Proposed) if leg.seen == ObservedLegState::Answered => {
-            Some(if incoming {
-                Effect::Answer(leg.id)
-            } else {
-                Effect::Confirm(leg.id)
-            })
+            Some(if incoming { Effect::Answer(leg.id) } else { Effect::Confirm(leg.id) })
         }
         _ => None,
     }

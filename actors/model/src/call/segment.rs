@@ -59,13 +59,7 @@ struct Current<'a> {
 
 impl<'a> Current<'a> {
     fn new(kind: SegmentKind, party: &'a LegRole, with: Option<&'a LegRole>) -> Self {
-        Self {
-            kind,
-            party,
-            with,
-            queue: None,
-            forwarded_by: Vec::new(),
-        }
+        Self { kind, party, with, queue: None, forwarded_by: Vec::new() }
     }
 
     fn is(&self, segment: &Segment) -> bool {
@@ -118,10 +112,7 @@ impl CallRow {
     /// The segments, of which those that are over get their end. A talk in which the caller never
     /// got our answer was none, and is left out.
     fn closed(&self, is_over: impl Fn(&Segment) -> bool, now: TimeMs) -> Vec<Segment> {
-        let was_passed_on = self
-            .transfers
-            .last()
-            .is_some_and(|last| last.talk.is_some());
+        let was_passed_on = self.transfers.last().is_some_and(|last| last.talk.is_some());
         let was_no_talk = self.answered_at.is_none() && !was_passed_on;
         let mut segments = self.segments.clone();
         segments.retain(|one| !(one.is_talk() && was_no_talk));
@@ -143,29 +134,17 @@ impl CallRow {
                 party,
                 with: None,
                 queue,
-                forwarded_by: self
-                    .visit
-                    .as_ref()
-                    .map(|visit| visit.forwarded_by.clone())
-                    .unwrap_or_default(),
+                forwarded_by: self.visit.as_ref().map(|visit| visit.forwarded_by.clone()).unwrap_or_default(),
             });
         }
         if let Some(party) = caller.filter(|_| self.parked_slot().is_some()) {
             current.push(Current::new(SegmentKind::Park, party, None));
         }
         if let Some((party, with)) = self.both_talking() {
-            let holder = if with.held && !party.held {
-                with
-            } else {
-                party
-            };
+            let holder = if with.held && !party.held { with } else { party };
             let other = if holder.id == party.id { with } else { party };
             let is_held = party.held || with.held;
-            let kind = if is_held {
-                SegmentKind::Hold
-            } else {
-                SegmentKind::Talk
-            };
+            let kind = if is_held { SegmentKind::Hold } else { SegmentKind::Talk };
             current.push(Current::new(kind, &holder.role, Some(&other.role)));
         }
         if self.is_multiparty() {
@@ -176,11 +155,7 @@ impl CallRow {
                     roles.push(&leg.role);
                 }
             }
-            current.extend(
-                roles
-                    .into_iter()
-                    .map(|party| Current::new(SegmentKind::Conference, party, None)),
-            );
+            current.extend(roles.into_iter().map(|party| Current::new(SegmentKind::Conference, party, None)));
         }
         let asks = self.consulting_leg().and_then(|leg| self.leg(leg));
         if let Some(asks) = asks {
@@ -193,13 +168,10 @@ impl CallRow {
         let rung_for = asks.map(|leg| &leg.role).or(caller);
         let rings = |leg: &&LegRow| {
             let is_rung = leg.target.is_some() && !leg.is_monitor();
-            is_rung && leg.seen == ObservedLegState::Fresh && leg.want == DesiredLegState::Alert
-                || leg.is_confirming()
+            is_rung && leg.seen == ObservedLegState::Fresh && leg.want == DesiredLegState::Alert || leg.is_confirming()
         };
         for leg in self.legs.iter().filter(rings) {
-            let is_noted = current
-                .iter()
-                .any(|one| one.kind == SegmentKind::Ring && *one.party == leg.role);
+            let is_noted = current.iter().any(|one| one.kind == SegmentKind::Ring && *one.party == leg.role);
             if !is_noted {
                 current.push(Current {
                     kind: SegmentKind::Ring,
@@ -273,9 +245,7 @@ fn make_room(segments: &mut Vec<Segment>) {
     if segments.len() < limits::SEGMENTS_PER_CALL {
         return;
     }
-    let is_detail = |one: &Segment| {
-        one.to.is_some() && matches!(one.kind, SegmentKind::Ring | SegmentKind::Hold)
-    };
+    let is_detail = |one: &Segment| one.to.is_some() && matches!(one.kind, SegmentKind::Ring | SegmentKind::Hold);
     let oldest = segments.iter().position(is_detail).unwrap_or(0);
     segments.remove(oldest);
 }

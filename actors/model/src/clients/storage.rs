@@ -39,11 +39,7 @@ pub fn storage_key(tenant: &TenantId, client: &ClientName) -> Vec<u8> {
 }
 
 /// A client's row, or an empty one.
-pub fn read_storage(
-    rows: &(impl RowsRead + ?Sized),
-    tenant: &TenantId,
-    client: &ClientName,
-) -> ClientStorageRow {
+pub fn read_storage(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, client: &ClientName) -> ClientStorageRow {
     let row = rows.get(Table::ClientStorage, &storage_key(tenant, client));
     row.and_then(|row| decode_row(&row)).unwrap_or_default()
 }

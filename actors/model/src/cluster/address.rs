@@ -104,9 +104,7 @@ pub struct AddressRow {
 impl AddressRow {
     /// The lead of its planned group, which may be itself.
     pub fn lead(&self) -> IpAddr {
-        self.membership
-            .map_or(self.follows, |member| member.lead)
-            .unwrap_or(self.address)
+        self.membership.map_or(self.follows, |member| member.lead).unwrap_or(self.address)
     }
 
     /// The index of its network.

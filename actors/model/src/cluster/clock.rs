@@ -76,8 +76,7 @@ impl ClockRow {
     }
 
     pub fn stamp_of(&self, date: TimeMs) -> u64 {
-        date.0
-            .saturating_add_signed(self.offset_ms.saturating_neg())
+        date.0.saturating_add_signed(self.offset_ms.saturating_neg())
     }
 
     /// The time from which retention counts for a row dated `at`. `id` is given if it was minted at that time.
@@ -127,14 +126,7 @@ impl ClockRow {
         for step in &mut self.reversals {
             cancel(&mut undone, &mut step.regained_ms);
         }
-        self.reversals.push(ClockReversal {
-            first_id,
-            to,
-            by_ms,
-            lost_ms,
-            regained_ms: 0,
-            until: to,
-        });
+        self.reversals.push(ClockReversal { first_id, to, by_ms, lost_ms, regained_ms: 0, until: to });
         if self.reversals.len() > REVERSALS_MAX {
             let smallest = self.reversals.iter().copied().min_by_key(|step| step.by_ms);
             self.reversals.retain(|step| Some(*step) != smallest);

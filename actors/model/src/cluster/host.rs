@@ -138,9 +138,7 @@ impl AddressBarReason {
     pub fn remedy(&self) -> &'static str {
         match self {
             Self::NotHere => "assign this address to a host, or remove it from the site file",
-            Self::NoNetwork => {
-                "correct the address in the site file, or give the node an address in that subnet"
-            }
+            Self::NoNetwork => "correct the address in the site file, or give the node an address in that subnet",
             Self::LinkDown => "check the cable, or bring the interface up",
             Self::NoRights => {
                 "run the daemon as root, or with AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW in its unit"
@@ -148,9 +146,7 @@ impl AddressBarReason {
             Self::PortTaken => "stop the other process, or move it to another port",
             Self::Answers(_) => "choose an unused address, or remove it from the other host",
             Self::Refused => "see SW0107 in that node's log",
-            Self::NoBgpSession => {
-                "start the routing daemon on that node, and check `birdc show protocols`"
-            }
+            Self::NoBgpSession => "start the routing daemon on that node, and check `birdc show protocols`",
             Self::HookFailed => "see SW1234 in that node's log, and fix the hook",
         }
     }
@@ -169,10 +165,7 @@ impl fmt::Display for AddressBarReason {
             Self::HookFailed => "its address hook failed",
             Self::Answers(mac) => {
                 let [a, b, c, d, e, f] = mac;
-                return write!(
-                    out,
-                    "another machine answers there ({a:02x}:{b:02x}:{c:02x}:{d:02x}:{e:02x}:{f:02x})"
-                );
+                return write!(out, "another machine answers there ({a:02x}:{b:02x}:{c:02x}:{d:02x}:{e:02x}:{f:02x})");
             }
         })
     }

@@ -48,31 +48,21 @@ impl<'a> HostSubnets<'a> {
     /// The membership of each service address, without `since`.
     pub fn plan(&self, site: &Site) -> BTreeMap<IpAddr, GroupMembership> {
         let inferred = site.networks.is_empty().then(|| self.infer_networks(site));
-        let networks = inferred
-            .flatten()
-            .unwrap_or_else(|| site.addresses_by_network());
-        let families = networks
-            .iter()
-            .map(|all| all.iter().copied().partition(IpAddr::is_ipv4));
+        let networks = inferred.flatten().unwrap_or_else(|| site.addresses_by_network());
+        let families = networks.iter().map(|all| all.iter().copied().partition(IpAddr::is_ipv4));
         let families: Vec<(Vec<IpAddr>, Vec<IpAddr>)> = families.collect();
         let sizes = families.iter().map(|(v4, v6)| v4.len().max(v6.len()));
         let groups = sizes.min().unwrap_or(1).max(1);
         let (mut leads, mut plan) = (BTreeMap::new(), BTreeMap::new());
         for (network, (v4, v6)) in (0u32..).zip(families) {
-            for (position, address) in v4.into_iter().enumerate().chain(v6.into_iter().enumerate())
-            {
+            for (position, address) in v4.into_iter().enumerate().chain(v6.into_iter().enumerate()) {
                 let key = match site.takeover {
                     FailoverMode::Address => GroupKey::Position(position % groups),
-                    FailoverMode::Reinvite => self
-                        .owner(address)
-                        .map_or(GroupKey::Position(position), GroupKey::Host),
+                    FailoverMode::Reinvite => self.owner(address).map_or(GroupKey::Position(position), GroupKey::Host),
                 };
                 let lead = *leads.entry(key).or_insert(address);
-                let membership = GroupMembership {
-                    lead: (lead != address).then_some(lead),
-                    network,
-                    ..GroupMembership::default()
-                };
+                let membership =
+                    GroupMembership { lead: (lead != address).then_some(lead), network, ..GroupMembership::default() };
                 plan.insert(address, membership);
             }
         }
@@ -86,9 +76,7 @@ impl<'a> HostSubnets<'a> {
         for address in &site.service_addresses {
             let serving = hosts.entry(self.subnet(*address)?).or_default();
             match site.takeover {
-                FailoverMode::Address => {
-                    serving.extend(self.hosts_with(|own| own.contains(address)))
-                }
+                FailoverMode::Address => serving.extend(self.hosts_with(|own| own.contains(address))),
                 FailoverMode::Reinvite => serving.extend(self.owner(*address)),
             }
         }
@@ -99,8 +87,7 @@ impl<'a> HostSubnets<'a> {
             let is_separate = |other: &IpAddr| {
                 let theirs = self.subnet(*other).filter(|theirs| *theirs != subnet);
                 let theirs = theirs.and_then(|theirs| hosts.get(&theirs));
-                other.is_ipv4() == address.is_ipv4()
-                    && theirs.is_some_and(|theirs| !theirs.is_disjoint(serving))
+                other.is_ipv4() == address.is_ipv4() && theirs.is_some_and(|theirs| !theirs.is_disjoint(serving))
             };
             match networks.iter_mut().find(|all| !all.iter().any(is_separate)) {
                 Some(network) => network.push(*address),
@@ -112,9 +99,7 @@ impl<'a> HostSubnets<'a> {
 
     fn subnet(&self, address: IpAddr) -> Option<IpNet> {
         let all = self.0.iter().copied().flatten();
-        all.filter(|own| own.contains(&address))
-            .map(IpNet::trunc)
-            .max_by_key(IpNet::prefix_len)
+        all.filter(|own| own.contains(&address)).map(IpNet::trunc).max_by_key(IpNet::prefix_len)
     }
 
     /// The only host with this address on an interface. Nodes that share a machine report the same ones.
@@ -125,9 +110,6 @@ impl<'a> HostSubnets<'a> {
 
     fn hosts_with(&self, matches: impl Fn(&IpNet) -> bool) -> Vec<usize> {
         let hosts = self.0.iter().enumerate();
-        hosts
-            .filter(|(_, own)| own.iter().any(&matches))
-            .map(|(host, _)| host)
-            .collect()
+        hosts.filter(|(_, own)| own.iter().any(&matches)).map(|(host, _)| host).collect()
     }
 }

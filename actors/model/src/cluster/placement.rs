@@ -27,10 +27,7 @@ impl<'a> Placement<'a> {
     /// The preferred zone of an address's group: that of its primary address, or else of a follower.
     pub fn preferred_zone(self, row: &AddressRow) -> Option<&'a str> {
         let (zones, primary) = (self.preferred_zones?, row.follows.unwrap_or(row.address));
-        let of_follower = || {
-            self.followers(primary)
-                .find_map(|one| zones.get(&one.address))
-        };
+        let of_follower = || self.followers(primary).find_map(|one| zones.get(&one.address));
         zones.get(&primary).or_else(of_follower).map(String::as_str)
     }
 
@@ -56,17 +53,10 @@ impl<'a> Placement<'a> {
         if eligible.iter().any(|node| !node.is_leaving()) {
             eligible.retain(|node| !node.is_leaving());
         }
-        let start = usize::try_from(row.place)
-            .unwrap_or(0)
-            .checked_rem(eligible.len())?;
+        let start = usize::try_from(row.place).unwrap_or(0).checked_rem(eligible.len())?;
         eligible.rotate_left(start);
         let best = eligible.into_iter().min_by_key(|node| {
-            (
-                self.handicap(row, node),
-                self.suspect_since(node),
-                !self.is_preferred(row, node.id),
-                self.load(node.id),
-            )
+            (self.handicap(row, node), self.suspect_since(node), !self.is_preferred(row, node.id), self.load(node.id))
         });
         best.map(|node| node.id)
     }
@@ -75,14 +65,9 @@ impl<'a> Placement<'a> {
     /// most addresses to the one with the fewest. `None` when they are even or no address can move.
     pub fn imbalance(self) -> Option<(NodeId, NodeId)> {
         let count = |node: NodeId| self.load(node);
-        let takes =
-            |from: NodeId, to: NodeId| self.held(from).any(|row| self.may_rebalance(row, to));
+        let takes = |from: NodeId, to: NodeId| self.held(from).any(|row| self.may_rebalance(row, to));
         let serving = || self.nodes.values().filter(|node| node.is_serving());
-        let open = || {
-            serving()
-                .filter(|node| !node.is_leaving())
-                .map(|node| node.id)
-        };
+        let open = || serving().filter(|node| !node.is_leaving()).map(|node| node.id);
         for from in serving().filter(|node| node.is_leaving()) {
             let takers = open().filter(|to| takes(from.id, *to));
             if let Some(to) = takers.min_by_key(|to| count(*to)) {
@@ -123,17 +108,13 @@ impl<'a> Placement<'a> {
     }
 
     pub fn is_in_preferred_zone(self, row: &AddressRow) -> bool {
-        row.holder
-            .is_some_and(|holder| self.is_preferred(row, holder))
+        row.holder.is_some_and(|holder| self.is_preferred(row, holder))
     }
 
     /// When another node of its zone failed, if so recently that this one may be dead too.
     pub fn suspect_since(self, node: &NodeRow) -> Option<TimeMs> {
         let zone = node.zone()?;
-        let failed = self
-            .nodes
-            .values()
-            .filter(|other| !other.up && other.zone() == Some(zone));
+        let failed = self.nodes.values().filter(|other| !other.up && other.zone() == Some(zone));
         let times = failed.map(|other| other.since);
         times.filter(|at| self.now.distance(*at) < SUSPECT_MS).max()
     }
@@ -159,21 +140,16 @@ impl<'a> Placement<'a> {
     fn handicap(self, row: &AddressRow, node: &NodeRow) -> (bool, usize) {
         let is_barred = |one: &&AddressRow| {
             self.weighs_groups
-                && (one.barred.contains_key(&node.id)
-                    || (one.membership.is_some() && self.is_off_link(one, node)))
+                && (one.barred.contains_key(&node.id) || (one.membership.is_some() && self.is_off_link(one, node)))
         };
-        (
-            self.is_off_link(row, node),
-            self.followers(row.address).filter(is_barred).count(),
-        )
+        (self.is_off_link(row, node), self.followers(row.address).filter(is_barred).count())
     }
 
     /// True if the address is in a subnet that only other nodes have, which is common between zones.
     fn is_off_link(self, row: &AddressRow, node: &NodeRow) -> bool {
         let has_subnet = |node: &NodeRow| {
             let mut networks = node.host.networks.iter();
-            networks
-                .any(|net| net.prefix_len() < net.max_prefix_len() && net.contains(&row.address))
+            networks.any(|net| net.prefix_len() < net.max_prefix_len() && net.contains(&row.address))
         };
         (node.zone().is_some() || row.membership.is_some())
             && !row.routed
@@ -182,9 +158,7 @@ impl<'a> Placement<'a> {
     }
 
     fn followers(self, primary: IpAddr) -> impl Iterator<Item = &'a AddressRow> {
-        self.addresses
-            .values()
-            .filter(move |row| row.address != primary && row.is_member_of(primary))
+        self.addresses.values().filter(move |row| row.address != primary && row.is_member_of(primary))
     }
 
     fn held(self, node: NodeId) -> impl Iterator<Item = &'a AddressRow> {

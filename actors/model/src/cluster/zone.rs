@@ -47,26 +47,20 @@ pub struct Failbacks {
 impl Failbacks {
     /// Counts a refusal. Otherwise a node whose fault shows only once it holds the address would make it flap.
     pub fn record_refusal(&mut self, address: IpAddr, now: TimeMs) {
-        self.refusals
-            .retain(|_, (_, at)| now.since(*at) < REFUSALS_KEPT_MS);
+        self.refusals.retain(|_, (_, at)| now.since(*at) < REFUSALS_KEPT_MS);
         let (count, at) = self.refusals.entry(address).or_default();
         (*count, *at) = (count.saturating_add(1), now);
     }
 
     /// The multiplier of an address's hold-down.
     pub fn backoff(&self, address: IpAddr, now: TimeMs) -> u64 {
-        let recent = self
-            .refusals
-            .get(&address)
-            .filter(|(_, at)| now.since(*at) < REFUSALS_KEPT_MS);
+        let recent = self.refusals.get(&address).filter(|(_, at)| now.since(*at) < REFUSALS_KEPT_MS);
         1 << recent.map_or(0, |(count, _)| count.saturating_sub(1).min(DOUBLINGS_MAX))
     }
 
     /// True once the hold-down of an address is over, while calls still delay its move.
     pub fn is_due(&self, address: IpAddr, now: TimeMs) -> bool {
-        self.pending
-            .get(&address)
-            .is_some_and(|failback| failback.due <= now)
+        self.pending.get(&address).is_some_and(|failback| failback.due <= now)
     }
 
     /// True while no campaign call may start.

@@ -6,9 +6,7 @@ use crate::acd::monitoring::MonitorMode;
 use crate::call::control::{DialOptions, DtmfSequence};
 use crate::call::data::Variables;
 use crate::crm::OfferResult;
-use crate::ids::{
-    AgentId, CallId, Extension, HoursName, LegId, MailboxName, NodeId, RecordingId, TrunkName,
-};
+use crate::ids::{AgentId, CallId, Extension, HoursName, LegId, MailboxName, NodeId, RecordingId, TrunkName};
 use crate::ivr::text::SpokenText;
 use crate::number::E164;
 use crate::pbx::follow_me::FollowMeChange;
@@ -317,11 +315,7 @@ pub struct Dial {
 
 impl Dial {
     pub fn new(extension: Extension, to: String) -> Self {
-        Self {
-            extension,
-            to,
-            ..Self::default()
-        }
+        Self { extension, to, ..Self::default() }
     }
 }
 

@@ -13,19 +13,13 @@ use crate::time::TimeMs;
 #[derive(Serialize)]
 enum Frequent<'a> {
     Register(&'a Register),
-    Registered {
-        now: TimeMs,
-        bindings: &'a [Binding],
-    },
+    Registered { now: TimeMs, bindings: &'a [Binding] },
 }
 
 pub fn encode_command(command: &Command) -> Vec<u8> {
     match command {
         Command::Register(register)
-            if register
-                .contacts
-                .iter()
-                .all(|one| one.token.is_none() && one.user_agent.is_none()) =>
+            if register.contacts.iter().all(|one| one.token.is_none() && one.user_agent.is_none()) =>
         {
             encode_positional(&Frequent::Register(register))
         }
@@ -75,9 +69,7 @@ pub fn raised_to(command: &[u8]) -> Option<u32> {
 pub fn encode_reply(reply: &Reply) -> Vec<u8> {
     match reply {
         &Reply::Registered { now, ref bindings }
-            if bindings
-                .iter()
-                .all(|one| one.token.is_none() && one.user_agent.is_none()) =>
+            if bindings.iter().all(|one| one.token.is_none() && one.user_agent.is_none()) =>
         {
             encode_positional(&Frequent::Registered { now, bindings })
         }
@@ -102,9 +94,7 @@ pub fn created_id(reply: &Reply) -> String {
         Reply::Erasure { id } => id.to_string(),
         Reply::Review(id) => id.to_string(),
         Reply::Phones { added, changed } => format!("{added} added, {changed} changed"),
-        Reply::Task(TaskReply::Made { task, .. } | TaskReply::Begun { task, .. }) => {
-            task.to_string()
-        }
+        Reply::Task(TaskReply::Made { task, .. } | TaskReply::Begun { task, .. }) => task.to_string(),
         _ => String::new(),
     }
 }

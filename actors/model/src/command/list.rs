@@ -27,12 +27,7 @@ pub struct LeadBatch {
 
 impl LeadBatch {
     pub fn new(campaign: CampaignName, list: &str, leads: Vec<NewLead>) -> Self {
-        Self {
-            campaign,
-            list: list.to_owned(),
-            leads,
-            ..Self::default()
-        }
+        Self { campaign, list: list.to_owned(), leads, ..Self::default() }
     }
 }
 
@@ -49,11 +44,7 @@ pub struct NewLead {
 
 impl From<NewTask> for NewLead {
     fn from(task: NewTask) -> Self {
-        Self {
-            task,
-            lead: Lead::default(),
-            action: LeadAction::Dial,
-        }
+        Self { task, lead: Lead::default(), action: LeadAction::Dial }
     }
 }
 

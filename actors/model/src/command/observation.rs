@@ -202,14 +202,7 @@ pub enum Observation {
 impl Observation {
     /// The end of a leg of which only the cause is known.
     pub fn leg_ended(leg: LegId, cause: Cause) -> Self {
-        Self::LegEnded {
-            leg,
-            sip_call_id: String::new(),
-            cause,
-            forward: Vec::new(),
-            other_than: None,
-            quality: None,
-        }
+        Self::LegEnded { leg, sip_call_id: String::new(), cause, forward: Vec::new(), other_than: None, quality: None }
     }
 
     pub fn leg(&self) -> LegId {

@@ -12,12 +12,9 @@ impl Command {
     pub fn is_deferrable(&self) -> bool {
         match self {
             Self::Register(_) | Self::RecordingKeys { .. } | Self::RecordingCopies { .. } => true,
-            Self::CallObserved { observations, .. } => observations.iter().all(|one| {
-                matches!(
-                    one,
-                    Observation::LegEnded { .. } | Observation::DigitsTyped { .. }
-                )
-            }),
+            Self::CallObserved { observations, .. } => observations
+                .iter()
+                .all(|one| matches!(one, Observation::LegEnded { .. } | Observation::DigitsTyped { .. })),
             _ => false,
         }
     }
@@ -83,18 +80,12 @@ impl Command {
                     ),
                 ..
             } => 2,
-            Self::Crm {
-                change: super::CrmChange::Erase(wish),
-                ..
-            } if wish.email.is_some() => 2,
+            Self::Crm { change: super::CrmChange::Erase(wish), .. } if wish.email.is_some() => 2,
             Self::CallArrived(arrived) if !arrived.data.is_empty() => 2,
             Self::Dial { wish, .. } if !wish.data.is_empty() => 2,
             Self::TokenCreate { spec, .. } if spec.is_client_admin || spec.is_client_agent() => 2,
             Self::Act {
-                action:
-                    super::Action::SetData { .. }
-                    | super::Action::Leg { .. }
-                    | super::Action::Connect { .. },
+                action: super::Action::SetData { .. } | super::Action::Leg { .. } | super::Action::Connect { .. },
                 ..
             } => 2,
             Self::HostTold { host, .. } if !host.pinned.is_empty() => 2,
@@ -114,12 +105,7 @@ impl Site {
         if let Some(key) = self.level_2_client_key() {
             return Some(key);
         }
-        if self
-            .records
-            .campaigns
-            .values()
-            .any(|spec| !crate::encoding::is_default(&spec.content))
-        {
+        if self.records.campaigns.values().any(|spec| !crate::encoding::is_default(&spec.content)) {
             return Some("an agentless campaign, `amd`, `variants` or `conversion`");
         }
         if !self.quality.scorecards.is_empty() {
@@ -135,28 +121,16 @@ impl Site {
         if steps.any(|step| matches!(step, FlowStep::Assign(_))) {
             return Some("`customer`, `skill` or `priority` of a flow step");
         }
-        if self
-            .trunks
-            .values()
-            .any(|trunk| trunk.dial_as == DialFormat::E164NoPlus)
-        {
+        if self.trunks.values().any(|trunk| trunk.dial_as == DialFormat::E164NoPlus) {
             return Some("`dial_as = \"e164-no-plus\"`");
         }
-        if self
-            .trunks
-            .values()
-            .any(|trunk| trunk.forwards_original_caller)
-        {
+        if self.trunks.values().any(|trunk| trunk.forwards_original_caller) {
             return Some("`forwarded_caller_id` of a trunk");
         }
         if let Some(key) = self.level_2_pbx_key() {
             return Some(key);
         }
-        if self
-            .trunks
-            .values()
-            .any(|trunk| trunk.outbound_proxy.is_some())
-        {
+        if self.trunks.values().any(|trunk| trunk.outbound_proxy.is_some()) {
             return Some("`outbound_proxy` of a trunk");
         }
         if !self.bots.is_empty() || !self.streams.is_empty() {
@@ -168,9 +142,12 @@ impl Site {
         if let Some(key) = self.network_key() {
             return Some(key);
         }
-        if self.records.campaigns.values().any(|spec| {
-            spec.pace == DiallingMode::Predictive || spec.dialer != DialerSpec::default()
-        }) {
+        if self
+            .records
+            .campaigns
+            .values()
+            .any(|spec| spec.pace == DiallingMode::Predictive || spec.dialer != DialerSpec::default())
+        {
             return Some("predictive pacing, `preview_s`, `local_hours` or blending of a campaign");
         }
         if !self.accounts.is_empty() {

@@ -52,28 +52,16 @@ impl SiteDelta {
     }
 
     /// Rebuilds the whole site, if its base version is still active.
-    pub fn into_site_apply(
-        self,
-        active: &BTreeMap<TenantId, Arc<SiteRow>>,
-    ) -> Result<SiteApply, Rejection> {
+    pub fn into_site_apply(self, active: &BTreeMap<TenantId, Arc<SiteRow>>) -> Result<SiteApply, Rejection> {
         let mut apply = self.changed;
         let base = active.get(&apply.site.tenant);
-        let base = base
-            .filter(|row| row.version == apply.base)
-            .ok_or(Rejection::Stale)?;
-        let kept = base
-            .text
-            .get(..self.text_start)
-            .zip(base.text.get(self.text_end..));
+        let base = base.filter(|row| row.version == apply.base).ok_or(Rejection::Stale)?;
+        let kept = base.text.get(..self.text_start).zip(base.text.get(self.text_end..));
         let (prefix, suffix) = kept.ok_or(Rejection::Unreadable)?;
         apply.text = [prefix, apply.text.as_str(), suffix].concat();
         let (site, old) = (Arc::make_mut(&mut apply.site), &base.site);
         inherit(&mut site.agents, &old.agents, &self.removed_agents);
-        inherit(
-            &mut site.extensions,
-            &old.extensions,
-            &self.removed_extensions,
-        );
+        inherit(&mut site.extensions, &old.extensions, &self.removed_extensions);
         inherit(&mut site.numbers, &old.numbers, &self.removed_numbers);
         inherit(&mut site.queues, &old.queues, &self.removed_queues);
         Ok(apply)
@@ -86,25 +74,14 @@ fn common_bytes(old: impl Iterator<Item = char>, new: impl Iterator<Item = char>
 }
 
 /// Drops the entries that equal those of `base`, and returns the keys that only `base` has.
-fn subtract<K: Clone + Ord, V: PartialEq>(
-    section: &mut BTreeMap<K, V>,
-    base: &BTreeMap<K, V>,
-) -> BTreeSet<K> {
-    let removed = base
-        .keys()
-        .filter(|key| !section.contains_key(*key))
-        .cloned()
-        .collect();
+fn subtract<K: Clone + Ord, V: PartialEq>(section: &mut BTreeMap<K, V>, base: &BTreeMap<K, V>) -> BTreeSet<K> {
+    let removed = base.keys().filter(|key| !section.contains_key(*key)).cloned().collect();
     section.retain(|key, value| base.get(key) != Some(&*value));
     removed
 }
 
 /// The inverse of [`subtract`].
-fn inherit<K: Clone + Ord, V: Clone>(
-    section: &mut BTreeMap<K, V>,
-    base: &BTreeMap<K, V>,
-    removed: &BTreeSet<K>,
-) {
+fn inherit<K: Clone + Ord, V: Clone>(section: &mut BTreeMap<K, V>, base: &BTreeMap<K, V>, removed: &BTreeSet<K>) {
     let changed = std::mem::replace(section, base.clone());
     for key in removed {
         section.remove(key);

@@ -3,12 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::message::check_sizes;
-use super::{
-    Attachment, ConversationParty, FailedRecipient, MessageContent, MessageId, MessageSender,
-};
+use super::{Attachment, ConversationParty, FailedRecipient, MessageContent, MessageId, MessageSender};
 use crate::ids::{
-    AccountId, AgentId, AttachmentId, BlobId, CampaignName, CaseId, CustomerId, InteractionId,
-    QueueName,
+    AccountId, AgentId, AttachmentId, BlobId, CampaignName, CaseId, CustomerId, InteractionId, QueueName,
 };
 use crate::limits;
 use crate::time::TimeMs;
@@ -264,9 +261,7 @@ impl ConversationChange {
         match self {
             Self::Act { action, .. } => !matches!(
                 action,
-                ConversationAction::Send { .. }
-                    | ConversationAction::Draft(_)
-                    | ConversationAction::Script(..)
+                ConversationAction::Send { .. } | ConversationAction::Draft(_) | ConversationAction::Script(..)
             ),
             other => matches!(other, Self::Start(_)),
         }
@@ -284,39 +279,25 @@ impl ConversationChange {
                 check_envelope(&new.to, &new.subject, &new.content)?;
                 check_keys(0, new.dedup.iter())
             }
-            Self::Act {
-                action: ConversationAction::Send { content, dedup, .. },
-                ..
-            } => content.check().and(check_keys(0, dedup.iter())),
-            Self::Act {
-                action: ConversationAction::Draft(content),
-                ..
-            } => content.check(),
-            Self::Act {
-                action: ConversationAction::Close { note, .. },
-                ..
-            } => check_sizes(&[("bytes of note", note.len(), limits::NOTE_BYTES)]),
-            Self::Cursor(_, key) | Self::Receipt { part: key, .. } => {
-                check_keys(0, std::iter::once(key))
+            Self::Act { action: ConversationAction::Send { content, dedup, .. }, .. } => {
+                content.check().and(check_keys(0, dedup.iter()))
             }
-            Self::Settle(_, _, SendResult::Sent(parts))
-            | Self::Sms(super::sms::SmsChange::Accepted(_, _, parts)) => {
+            Self::Act { action: ConversationAction::Draft(content), .. } => content.check(),
+            Self::Act { action: ConversationAction::Close { note, .. }, .. } => {
+                check_sizes(&[("bytes of note", note.len(), limits::NOTE_BYTES)])
+            }
+            Self::Cursor(_, key) | Self::Receipt { part: key, .. } => check_keys(0, std::iter::once(key)),
+            Self::Settle(_, _, SendResult::Sent(parts)) | Self::Sms(super::sms::SmsChange::Accepted(_, _, parts)) => {
                 check_keys(parts.len(), parts.iter())
             }
             Self::MailImport(_, import) => check_keys(0, std::iter::once(&import.folder)),
-            Self::Presence(changes) => check_sizes(&[(
-                "presence changes",
-                changes.len(),
-                limits::CONVERSATION_BATCH,
-            )]),
-            Self::Rejected(_, _, _, failed) | Self::Bounced(_, _, failed) => check_keys(
-                failed.len(),
-                failed.iter().flat_map(|one| [&one.address, &one.error]),
-            ),
-            Self::Act {
-                action: ConversationAction::Readdress { to, .. },
-                ..
-            } => check_sizes(&[("bytes of address", to.len(), limits::LABEL_BYTES)]),
+            Self::Presence(changes) => check_sizes(&[("presence changes", changes.len(), limits::CONVERSATION_BATCH)]),
+            Self::Rejected(_, _, _, failed) | Self::Bounced(_, _, failed) => {
+                check_keys(failed.len(), failed.iter().flat_map(|one| [&one.address, &one.error]))
+            }
+            Self::Act { action: ConversationAction::Readdress { to, .. }, .. } => {
+                check_sizes(&[("bytes of address", to.len(), limits::LABEL_BYTES)])
+            }
             Self::ReserveUpload(bytes) => check_sizes(&[(
                 "bytes of attachment",
                 usize::try_from(*bytes).unwrap_or(usize::MAX),
@@ -324,38 +305,18 @@ impl ConversationChange {
             )]),
             Self::Upload { file, .. } | Self::CompleteUpload { file, .. } => check_sizes(&[
                 ("bytes of file name", file.name.len(), limits::LABEL_BYTES),
-                (
-                    "bytes of media type",
-                    file.media_type.len(),
-                    limits::LABEL_BYTES,
-                ),
-                (
-                    "bytes of attachment",
-                    usize::try_from(file.bytes).unwrap_or(usize::MAX),
-                    limits::ATTACHMENT_BYTES,
-                ),
+                ("bytes of media type", file.media_type.len(), limits::LABEL_BYTES),
+                ("bytes of attachment", usize::try_from(file.bytes).unwrap_or(usize::MAX), limits::ATTACHMENT_BYTES),
             ]),
-            Self::Act { .. }
-            | Self::Claim { .. }
-            | Self::Settle(..)
-            | Self::Sms(_)
-            | Self::AbortUpload(_) => Ok(()),
+            Self::Act { .. } | Self::Claim { .. } | Self::Settle(..) | Self::Sms(_) | Self::AbortUpload(_) => Ok(()),
         }
     }
 }
 
-pub fn check_envelope(
-    party: &ConversationParty,
-    subject: &str,
-    content: &MessageContent,
-) -> Result<(), String> {
+pub fn check_envelope(party: &ConversationParty, subject: &str, content: &MessageContent) -> Result<(), String> {
     content.check()?;
     check_sizes(&[
-        (
-            "bytes of address",
-            party.address.len().max(party.claimed.len()),
-            limits::LABEL_BYTES,
-        ),
+        ("bytes of address", party.address.len().max(party.claimed.len()), limits::LABEL_BYTES),
         ("bytes of name", party.name.len(), limits::LABEL_BYTES),
         ("bytes of subject", subject.len(), limits::LABEL_BYTES),
     ])
@@ -363,10 +324,7 @@ pub fn check_envelope(
 
 fn check_keys<'k>(count: usize, keys: impl Iterator<Item = &'k String>) -> Result<(), String> {
     let longest = keys.map(String::len).max().unwrap_or(0);
-    check_sizes(&[
-        ("ids", count, limits::THREAD_KEYS),
-        ("bytes of id", longest, limits::LABEL_BYTES),
-    ])
+    check_sizes(&[("ids", count, limits::THREAD_KEYS), ("bytes of id", longest, limits::LABEL_BYTES)])
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -69,10 +69,7 @@ pub struct FailedRecipient {
 impl FailedRecipient {
     /// The error of a message that these recipients lack.
     pub fn summary(failed: &[Self]) -> String {
-        let each: Vec<String> = failed
-            .iter()
-            .map(|one| format!("{} ({})", one.address, one.error))
-            .collect();
+        let each: Vec<String> = failed.iter().map(|one| format!("{} ({})", one.address, one.error)).collect();
         format!("not delivered to {}", each.join(", "))
     }
 }

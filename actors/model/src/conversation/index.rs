@@ -30,15 +30,9 @@ impl ConversationIndex {
             let key = (row.tenant.clone(), owner.clone());
             self.owned.entry(key).or_default().insert(row.id);
         }
-        *self
-            .counts_for(row)
-            .entry((row.tenant.clone(), row.account.clone()))
-            .or_default() += 1;
+        *self.counts_for(row).entry((row.tenant.clone(), row.account.clone())).or_default() += 1;
         if let Some(visit) = row.queue_entry().filter(|_| row.is_in_line()) {
-            let line = self
-                .lines
-                .entry(((row.tenant.clone(), row.queue.clone()), row.medium()))
-                .or_default();
+            let line = self.lines.entry(((row.tenant.clone(), row.queue.clone()), row.medium())).or_default();
             line.insert(visit.priority, visit.since, visit.order);
             if row.medium() == Medium::Chat {
                 self.chat_entries
@@ -57,20 +51,12 @@ impl ConversationIndex {
 
     pub fn remove(&mut self, row: &ConversationRow) {
         if let Some(owner) = row.owner_id() {
-            remove_member(
-                &mut self.owned,
-                &(row.tenant.clone(), owner.clone()),
-                &row.id,
-            );
+            remove_member(&mut self.owned, &(row.tenant.clone(), owner.clone()), &row.id);
         }
-        shrink(
-            self.counts_for(row),
-            &(row.tenant.clone(), row.account.clone()),
-            |count| {
-                *count -= 1;
-                *count == 0
-            },
-        );
+        shrink(self.counts_for(row), &(row.tenant.clone(), row.account.clone()), |count| {
+            *count -= 1;
+            *count == 0
+        });
         if let Some(visit) = row.queue_entry().filter(|_| row.is_in_line()) {
             let queue = (row.tenant.clone(), row.queue.clone());
             remove_member(&mut self.chat_entries, &queue, &(visit.entered_at, row.id));

@@ -31,29 +31,15 @@ pub enum AliasKind {
 fn digest(parts: &[&str]) -> Vec<u8> {
     let mut hasher = blake3::Hasher::new();
     for part in parts {
-        hasher
-            .update(&(part.len() as u64).to_be_bytes())
-            .update(part.as_bytes());
+        hasher.update(&(part.len() as u64).to_be_bytes()).update(part.as_bytes());
     }
     hasher.finalize().as_bytes()[..16].to_vec()
 }
 
-pub fn alias(
-    kind: AliasKind,
-    (tenant, account, address): (&TenantId, &AccountId, &str),
-    id: &str,
-) -> Vec<u8> {
+pub fn alias(kind: AliasKind, (tenant, account, address): (&TenantId, &AccountId, &str), id: &str) -> Vec<u8> {
     // The user ids of messengers are case-sensitive.
-    let address = if account.medium() == super::Medium::Email {
-        address.to_lowercase()
-    } else {
-        address.to_owned()
-    };
-    [
-        vec![b'a', kind as u8],
-        digest(&[tenant.as_str(), account.as_str(), &address, id]),
-    ]
-    .concat()
+    let address = if account.medium() == super::Medium::Email { address.to_lowercase() } else { address.to_owned() };
+    [vec![b'a', kind as u8], digest(&[tenant.as_str(), account.as_str(), &address, id])].concat()
 }
 
 /// The prefix of a conversation's aliases, by which they are deleted with it.
@@ -67,11 +53,7 @@ pub fn attachments_of(id: InteractionId) -> Vec<u8> {
 }
 
 pub fn attachment_entry(conversation: Option<InteractionId>, id: AttachmentId) -> Vec<u8> {
-    [
-        conversation.map_or_else(|| UPLOADS.to_vec(), attachments_of),
-        id.0.to_be_bytes().to_vec(),
-    ]
-    .concat()
+    [conversation.map_or_else(|| UPLOADS.to_vec(), attachments_of), id.0.to_be_bytes().to_vec()].concat()
 }
 
 pub fn chunk(id: AttachmentId, offset: u64) -> Vec<u8> {
@@ -84,11 +66,7 @@ pub fn closed(id: InteractionId) -> [u8; 8] {
 }
 
 pub fn message_key(id: MessageId) -> Vec<u8> {
-    [
-        id.conversation.0.to_be_bytes().as_slice(),
-        &id.seq.to_be_bytes(),
-    ]
-    .concat()
+    [id.conversation.0.to_be_bytes().as_slice(), &id.seq.to_be_bytes()].concat()
 }
 
 pub fn problem(id: MessageId) -> Vec<u8> {
@@ -115,26 +93,12 @@ pub fn sequence(row: &ConversationRow) -> Vec<u8> {
 }
 
 pub fn outbox_entry(row: &ConversationRow, due: TimeMs, id: MessageId) -> Vec<u8> {
-    [
-        outbox(&row.tenant, &row.account),
-        due.0.to_be_bytes().to_vec(),
-        message_key(id),
-    ]
-    .concat()
+    [outbox(&row.tenant, &row.account), due.0.to_be_bytes().to_vec(), message_key(id)].concat()
 }
 
 pub fn expiry(row: &ConversationRow, closed_at: TimeMs) -> Vec<u8> {
-    let client = digest(&[
-        row.tenant.as_str(),
-        row.client.as_ref().map_or("", |client| client.as_str()),
-    ]);
-    [
-        EXPIRY,
-        &client,
-        &closed_at.0.to_be_bytes(),
-        &row.id.0.to_be_bytes(),
-    ]
-    .concat()
+    let client = digest(&[row.tenant.as_str(), row.client.as_ref().map_or("", |client| client.as_str())]);
+    [EXPIRY, &client, &closed_at.0.to_be_bytes(), &row.id.0.to_be_bytes()].concat()
 }
 
 /// The id that ends an expiry or attachment entry.
@@ -144,11 +108,7 @@ pub fn trailing_id(key: &[u8]) -> u64 {
 
 /// The prefix of the customers with this e-mail address; the customer id follows.
 pub fn email(tenant: &TenantId, address: &str) -> Vec<u8> {
-    [
-        vec![b'e'],
-        digest(&[tenant.as_str(), &address.to_lowercase()]),
-    ]
-    .concat()
+    [vec![b'e'], digest(&[tenant.as_str(), &address.to_lowercase()])].concat()
 }
 
 /// The position of the scan that indexes existing customers.

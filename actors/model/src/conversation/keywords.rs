@@ -4,10 +4,8 @@ use super::reply_text::{is_closing, is_one_of, split};
 use super::{ConversationRow, MessageContent, MessageSender, participants};
 use crate::ports::RowsRead;
 
-const SCORE_UNITS: [&str; 13] = [
-    "/5", "/ 5", "out of 5", "of 5", "von 5", "stars", "star", "sternen", "sterne", "stern",
-    "punkte", "分", "星",
-];
+const SCORE_UNITS: [&str; 13] =
+    ["/5", "/ 5", "out of 5", "of 5", "von 5", "stars", "star", "sternen", "sterne", "stern", "punkte", "分", "星"];
 const GREETINGS: &str = "hi|hello|hallo|guten tag|你好|您好";
 /// Opt-out keywords of SMS that are also ordinary answers.
 const AMBIGUOUS_STOP_WORDS: &str = "cancel|end|quit|revoke";
@@ -28,25 +26,17 @@ impl SurveyAnswer {
     /// A score must open the reply, set off from any further text: "2 items are missing" is none.
     pub fn parse(content: &MessageContent) -> Option<Self> {
         let text = split(&content.text).new_text.to_lowercase();
-        let mut lines = text
-            .lines()
-            .map(str::trim)
-            .filter(|line| !line.is_empty() && !is_one_of(line, GREETINGS));
+        let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !is_one_of(line, GREETINGS));
         let mut letters = lines.next()?.chars();
         let digit = letters.next()?;
         let mut scores = "12345１２３４５".chars().zip((1..=5_u8).cycle());
         let score = scores.find_map(|(one, score)| (one == digit).then_some(score))?;
         let rest = SCORE_UNITS
             .iter()
-            .fold(letters.as_str().trim_start(), |rest, unit| {
-                rest.strip_prefix(*unit).unwrap_or(rest).trim_start()
-            });
+            .fold(letters.as_str().trim_start(), |rest, unit| rest.strip_prefix(*unit).unwrap_or(rest).trim_start());
         let comment = rest.trim_start_matches(|sign: char| !sign.is_alphanumeric());
-        let is_bare =
-            comment.is_empty() && !rest.contains(['?', '？', '€', '$']) || is_closing(comment);
-        let is_set_off = [",", "!", "- ", "–", "，", "。", "！"]
-            .iter()
-            .any(|sign| rest.starts_with(*sign))
+        let is_bare = comment.is_empty() && !rest.contains(['?', '？', '€', '$']) || is_closing(comment);
+        let is_set_off = [",", "!", "- ", "–", "，", "。", "！"].iter().any(|sign| rest.starts_with(*sign))
             && !comment.starts_with(char::is_numeric);
         let says_more = !is_bare || lines.next().is_some() || !content.attachments.is_empty();
         (is_bare || is_set_off).then_some(Self { score, says_more })
@@ -54,39 +44,24 @@ impl SurveyAnswer {
 
     /// Accepts only a bare digit, as in chats and at feature level 2.
     pub fn parse_digit(content: &MessageContent) -> Option<Self> {
-        let is_own = |line: &&str| {
-            !line.is_empty() && !line.starts_with('>') && !line.ends_with([':', '：'])
-        };
-        let mut lines = content
-            .text
-            .lines()
-            .map(str::trim)
-            .take_while(|line| *line != "--")
-            .filter(is_own);
+        let is_own = |line: &&str| !line.is_empty() && !line.starts_with('>') && !line.ends_with([':', '：']);
+        let mut lines = content.text.lines().map(str::trim).take_while(|line| *line != "--").filter(is_own);
         let score: u8 = lines.next()?.parse().ok()?;
         ((1..=5).contains(&score) && lines.next().is_none() && content.attachments.is_empty())
-            .then_some(Self {
-                score,
-                says_more: false,
-            })
+            .then_some(Self { score, says_more: false })
     }
 }
 
 /// True if a line or subject is an e-mail opt-out keyword.
 pub fn is_unsubscribe(line: &str) -> bool {
     let word = line.trim_matches(|letter: char| !letter.is_alphanumeric());
-    ["stop", "unsubscribe", "退订"]
-        .iter()
-        .any(|keyword| word.eq_ignore_ascii_case(keyword))
+    ["stop", "unsubscribe", "退订"].iter().any(|keyword| word.eq_ignore_ascii_case(keyword))
 }
 
 /// True if the body of an opt-out has nothing for an agent to read.
 pub fn is_bare_opt_out(text: &str) -> bool {
     let text = split(text).new_text;
-    let is_notice = !text.contains('\n')
-        && UNSUBSCRIBE_NOTICES
-            .iter()
-            .any(|notice| text.starts_with(*notice));
+    let is_notice = !text.contains('\n') && UNSUBSCRIBE_NOTICES.iter().any(|notice| text.starts_with(*notice));
     text.is_empty() || is_unsubscribe(&text) || is_notice
 }
 
@@ -97,8 +72,7 @@ pub fn is_ambiguous_stop(text: &str) -> bool {
 
 /// True if our latest text is an agent's, and either asks a question or is part of an open conversation.
 pub fn awaits_answer(rows: &dyn RowsRead, row: &ConversationRow) -> bool {
-    let ours = participants::recent(rows, row)
-        .skip_while(|message| message.sender == MessageSender::Customer);
+    let ours = participants::recent(rows, row).skip_while(|message| message.sender == MessageSender::Customer);
     // The survey follows the agent's last text.
     ours.skip(usize::from(row.survey_pending))
         .take_while(|message| matches!(message.sender, MessageSender::Agent(_)))
@@ -118,10 +92,7 @@ mod tests {
     fn a_score_is_set_off_from_other_text() {
         for (text, expected) in [
             ("5", Some((5, false))),
-            (
-                "Hello,\n\n4/5, thanks!\nSent from my iPad",
-                Some((4, false)),
-            ),
+            ("Hello,\n\n4/5, thanks!\nSent from my iPad", Some((4, false))),
             ("５分", Some((5, false))),
             ("3 von 5 Sternen.", Some((3, false))),
             ("2, but where is my refund?", Some((2, true))),
@@ -134,11 +105,7 @@ mod tests {
             ("6", None),
         ] {
             let answer = SurveyAnswer::parse(&MessageContent::text(text));
-            assert_eq!(
-                answer.map(|one| (one.score, one.says_more)),
-                expected,
-                "{text}"
-            );
+            assert_eq!(answer.map(|one| (one.score, one.says_more)), expected, "{text}");
         }
     }
 }

@@ -22,10 +22,7 @@ pub struct MailPass {
 impl MailPass {
     /// A pass over all UIDs up to `end`.
     pub fn up_to(end: u32) -> Self {
-        Self {
-            end,
-            ..Self::default()
-        }
+        Self { end, ..Self::default() }
     }
 
     pub fn is_done(&self) -> bool {

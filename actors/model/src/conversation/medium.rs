@@ -61,11 +61,7 @@ impl AccountId {
     }
 
     pub fn medium(&self) -> Medium {
-        self.as_str()
-            .split(':')
-            .next()
-            .and_then(Medium::from_name)
-            .unwrap_or_default()
+        self.as_str().split(':').next().and_then(Medium::from_name).unwrap_or_default()
     }
 
     /// Its `name` in the site file.

@@ -12,9 +12,7 @@ use crate::limits;
 use crate::time::TimeMs;
 
 /// The stable id of a message, printed as `int_….3`.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct MessageId {
     pub conversation: InteractionId,
     /// Its sequence number there, from 1.
@@ -24,10 +22,7 @@ pub struct MessageId {
 impl MessageId {
     pub fn parse(text: &str) -> Option<Self> {
         let (conversation, seq) = text.split_once('.')?;
-        Some(Self {
-            conversation: conversation.parse().ok()?,
-            seq: seq.parse().ok()?,
-        })
+        Some(Self { conversation: conversation.parse().ok()?, seq: seq.parse().ok()? })
     }
 }
 
@@ -88,20 +83,14 @@ impl Attachment {
     pub const ORIGINAL: &'static str = "original.eml";
 
     pub fn content_file(&self, hash: BlobId) -> AttachmentFile {
-        AttachmentFile {
-            id: self.id,
-            bytes: self.bytes,
-            hash,
-        }
+        AttachmentFile { id: self.id, bytes: self.bytes, hash }
     }
 }
 
 impl AttachmentFile {
     /// The file of a stored [`AttachmentRow`]. Undecodable rows are left to the scrub.
     pub fn from_row(value: &[u8]) -> Option<Self> {
-        crate::encoding::decode::<AttachmentRow>(value)
-            .ok()?
-            .content_file()
+        crate::encoding::decode::<AttachmentRow>(value).ok()?.content_file()
     }
 
     pub fn matches(&self, content: &[u8]) -> bool {
@@ -137,10 +126,7 @@ impl MessageContent {
     pub const THIRD_PARTY_HEADER: &'static str = "third-party";
 
     pub fn text(text: impl Into<String>) -> Self {
-        Self {
-            text: text.into(),
-            ..Self::default()
-        }
+        Self { text: text.into(), ..Self::default() }
     }
 
     /// The attachments and the original.
@@ -166,38 +152,15 @@ impl MessageContent {
             .map(|(name, value)| name.len() + value.len())
             .chain(self.notices.iter().map(String::len))
             .sum();
-        let files = self
-            .attachments
-            .iter()
-            .fold(0, |sum: u64, file| sum.saturating_add(file.bytes));
+        let files = self.attachments.iter().fold(0, |sum: u64, file| sum.saturating_add(file.bytes));
         check_sizes(&[
             ("bytes of text", self.text.len(), limits::BODY_BYTES),
-            (
-                "bytes of HTML",
-                self.html.as_ref().map_or(0, String::len),
-                limits::BODY_BYTES,
-            ),
+            ("bytes of HTML", self.html.as_ref().map_or(0, String::len), limits::BODY_BYTES),
             ("bytes of headers", headers, limits::HEADERS_BYTES),
-            (
-                "recipients",
-                self.envelope.recipients().count(),
-                limits::MAIL_RECIPIENTS,
-            ),
-            (
-                "bytes of address",
-                self.envelope
-                    .recipients()
-                    .map(String::len)
-                    .max()
-                    .unwrap_or(0),
-                limits::LABEL_BYTES,
-            ),
+            ("recipients", self.envelope.recipients().count(), limits::MAIL_RECIPIENTS),
+            ("bytes of address", self.envelope.recipients().map(String::len).max().unwrap_or(0), limits::LABEL_BYTES),
             ("attachments", self.attachments.len(), limits::ATTACHMENTS),
-            (
-                "bytes of attachments",
-                usize::try_from(files).unwrap_or(usize::MAX),
-                limits::ATTACHMENT_BYTES,
-            ),
+            ("bytes of attachments", usize::try_from(files).unwrap_or(usize::MAX), limits::ATTACHMENT_BYTES),
         ])
     }
 }
@@ -309,9 +272,6 @@ impl Message {
     /// True until somebody retries or dismisses a set-aside, failed or unknown message.
     pub fn is_problem(&self) -> bool {
         !self.dismissed
-            && matches!(
-                self.status,
-                MessageStatus::SetAside | MessageStatus::Failed | MessageStatus::Unknown
-            )
+            && matches!(self.status, MessageStatus::SetAside | MessageStatus::Failed | MessageStatus::Unknown)
     }
 }

@@ -19,18 +19,14 @@ mod row;
 pub mod sms;
 
 pub use self::change::{
-    ConversationAction, ConversationChange, ConversationReply, InboundMessage, InboundRouting,
-    OutboundMessage, Participant, SendResult, WakeTopic,
+    ConversationAction, ConversationChange, ConversationReply, InboundMessage, InboundRouting, OutboundMessage,
+    Participant, SendResult, WakeTopic,
 };
 pub use self::envelope::{FailedRecipient, MailEnvelope, is_same_address};
 pub use self::mail_import::{MailImport, MailPass};
 pub use self::medium::Medium;
 pub use self::message::{
-    Attachment, AttachmentFile, AttachmentRow, Message, MessageContent, MessageId, MessageSender,
-    MessageStatus,
+    Attachment, AttachmentFile, AttachmentRow, Message, MessageContent, MessageId, MessageSender, MessageStatus,
 };
 pub use self::ownership::{ConversationCounts, ConversationOwner, ReopenCause};
-pub use self::row::{
-    AccountRow, CloseReason, ConversationParty, ConversationPhase, ConversationRow, Inbox,
-    InboxSlot,
-};
+pub use self::row::{AccountRow, CloseReason, ConversationParty, ConversationPhase, ConversationRow, Inbox, InboxSlot};

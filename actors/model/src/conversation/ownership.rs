@@ -72,10 +72,7 @@ impl ConversationRow {
 
     /// True while it is pending or snoozed.
     pub fn is_parked(&self) -> bool {
-        matches!(
-            self.phase,
-            ConversationPhase::Pending(_) | ConversationPhase::Snoozed(_)
-        )
+        matches!(self.phase, ConversationPhase::Pending(_) | ConversationPhase::Snoozed(_))
     }
 
     pub fn snoozed_until(&self) -> Option<TimeMs> {
@@ -88,9 +85,7 @@ impl ConversationRow {
     /// True while it is reserved for an owner who may be busy or signed out.
     pub fn is_assigned(&self) -> bool {
         self.reopened == Some(ReopenCause::Assigned)
-            && self
-                .queue_entry()
-                .is_some_and(|visit| visit.meant_until.is_some())
+            && self.queue_entry().is_some_and(|visit| visit.meant_until.is_some())
     }
 
     /// True if it adds to its queue's length. A handover between agents does not.
@@ -107,9 +102,6 @@ impl ConversationRow {
     pub fn has_merged_address(&self, address: &str) -> bool {
         self.medium() == Medium::Email
             && address.contains('@')
-            && self
-                .merged
-                .values()
-                .any(|own| own.eq_ignore_ascii_case(address))
+            && self.merged.values().any(|own| own.eq_ignore_ascii_case(address))
     }
 }

@@ -3,8 +3,7 @@
 //! Participants are derived from the messages, so a merge or an erasure has no second list to update.
 
 use super::{
-    ConversationParty, ConversationRow, MailEnvelope, Message, MessageId, MessageSender,
-    is_same_address, read,
+    ConversationParty, ConversationRow, MailEnvelope, Message, MessageId, MessageSender, is_same_address, read,
 };
 use crate::crm::field::is_email;
 use crate::limits;
@@ -24,31 +23,15 @@ impl ConversationRow {
     }
 
     pub fn is_customer_in(&self, envelope: &MailEnvelope) -> bool {
-        envelope
-            .recipients()
-            .any(|one| self.is_customer_address(one))
+        envelope.recipients().any(|one| self.is_customer_address(one))
     }
 }
 
 /// The latest messages other than notes, newest first.
-pub fn recent<'r>(
-    rows: &'r dyn RowsRead,
-    row: &'r ConversationRow,
-) -> impl Iterator<Item = Message> + 'r {
-    let load = move |seq: u32| {
-        read::message(
-            rows,
-            MessageId {
-                conversation: row.id,
-                seq,
-            },
-        )
-    };
+pub fn recent<'r>(rows: &'r dyn RowsRead, row: &'r ConversationRow) -> impl Iterator<Item = Message> + 'r {
+    let load = move |seq: u32| read::message(rows, MessageId { conversation: row.id, seq });
     let moved = row.merged.len() * limits::MERGED_MESSAGES as usize;
-    let mut order: Vec<u32> = (1..=row.messages)
-        .rev()
-        .take(limits::PARTICIPANT_MESSAGES + moved)
-        .collect();
+    let mut order: Vec<u32> = (1..=row.messages).rev().take(limits::PARTICIPANT_MESSAGES + moved).collect();
     // A merge appends messages that may be older.
     if !row.merged.is_empty() {
         order.sort_by_cached_key(|seq| std::cmp::Reverse(load(*seq).map(|message| message.at)));
@@ -65,9 +48,7 @@ pub fn envelope_of(row: &ConversationRow, message: &Message) -> MailEnvelope {
     let mut envelope = (*message.content.envelope).clone();
     let listed = |name: &str| -> Vec<String> {
         let values = message.content.headers.get(name).into_iter();
-        let addresses = values
-            .flat_map(|value| value.split(", "))
-            .map(str::to_lowercase);
+        let addresses = values.flat_map(|value| value.split(", ")).map(str::to_lowercase);
         addresses.filter(|address| is_email(address)).collect()
     };
     let is_inbound = message.sender == MessageSender::Customer;
@@ -83,10 +64,7 @@ pub fn envelope_of(row: &ConversationRow, message: &Message) -> MailEnvelope {
 /// The customer, and everybody who wrote or received a recent message.
 pub fn addresses(rows: &dyn RowsRead, row: &ConversationRow) -> Vec<String> {
     let named = recent(rows, row).flat_map(|message| named_in(envelope_of(row, &message)));
-    let mut all: Vec<String> = named
-        .chain([row.party.address.clone()])
-        .map(|one| one.to_lowercase())
-        .collect();
+    let mut all: Vec<String> = named.chain([row.party.address.clone()]).map(|one| one.to_lowercase()).collect();
     all.sort();
     all.dedup();
     all
@@ -94,19 +72,9 @@ pub fn addresses(rows: &dyn RowsRead, row: &ConversationRow) -> Vec<String> {
 
 /// The `From` of agents' messages: with `reply_from_alias`, the alias that the first message was sent to.
 pub fn reply_address(rows: &dyn RowsRead, spec: &EmailSpec, row: &ConversationRow) -> String {
-    let id = MessageId {
-        conversation: row.id,
-        seq: 1,
-    };
-    let first = spec
-        .reply_from_alias
-        .then(|| read::message(rows, id))
-        .flatten();
-    let alias = first.and_then(|first| {
-        spec.aliases
-            .iter()
-            .find(|alias| first.content.envelope.is_addressed_to(alias))
-    });
+    let id = MessageId { conversation: row.id, seq: 1 };
+    let first = spec.reply_from_alias.then(|| read::message(rows, id)).flatten();
+    let alias = first.and_then(|first| spec.aliases.iter().find(|alias| first.content.envelope.is_addressed_to(alias)));
     alias.unwrap_or(&spec.address).clone()
 }
 
@@ -117,32 +85,19 @@ pub fn reply_recipients(
     row: &ConversationRow,
     parent: Option<&Message>,
 ) -> (Vec<String>, Vec<String>) {
-    let mut others: Vec<String> = parent
-        .iter()
-        .flat_map(|message| outsiders(site, row, message))
-        .collect();
+    let mut others: Vec<String> = parent.iter().flat_map(|message| outsiders(site, row, message)).collect();
     if parent.is_none() {
         // The latest inbound message, and whomever agents have added since.
         let mut undelivered = Vec::new();
         for message in recent(rows, row).filter(|message| !message.content.envelope.is_side) {
             others.extend(outsiders(site, row, &message));
-            let is_last =
-                message.sender == MessageSender::Customer && !message.content.envelope.is_automatic;
-            undelivered.extend(
-                message
-                    .undelivered
-                    .into_iter()
-                    .filter(|_| message.due.is_none()),
-            );
+            let is_last = message.sender == MessageSender::Customer && !message.content.envelope.is_automatic;
+            undelivered.extend(message.undelivered.into_iter().filter(|_| message.due.is_none()));
             if is_last {
                 break;
             }
         }
-        others.retain(|one| {
-            !undelivered
-                .iter()
-                .any(|failed| is_same_address(&failed.address, one))
-        });
+        others.retain(|one| !undelivered.iter().any(|failed| is_same_address(&failed.address, one)));
     }
     // That is a contact form's address, or the customer's before a correction.
     others.retain(|one| !is_same_address(one, &row.party.claimed));
@@ -159,11 +114,7 @@ pub fn reply_recipients(
 }
 
 /// The message that a reply answers unless its author chooses one. It is one that the recipient already has.
-pub fn default_parent(
-    rows: &dyn RowsRead,
-    row: &ConversationRow,
-    reply: &MailEnvelope,
-) -> Option<Message> {
+pub fn default_parent(rows: &dyn RowsRead, row: &ConversationRow, reply: &MailEnvelope) -> Option<Message> {
     let other = reply.to.first().filter(|_| !row.is_customer_in(reply));
     let mut ours = None;
     for message in recent(rows, row) {
@@ -181,23 +132,15 @@ pub fn default_parent(
 }
 
 /// `None` for a stranger. It goes by `From`, so naming a participant in `Reply-To` admits nobody.
-pub fn sender_role(
-    rows: &dyn RowsRead,
-    row: &ConversationRow,
-    from: &ConversationParty,
-) -> Option<SenderRole> {
+pub fn sender_role(rows: &dyn RowsRead, row: &ConversationRow, from: &ConversationParty) -> Option<SenderRole> {
     let (party, author) = (&row.party, author(from));
-    let is_same_form =
-        is_same_address(&from.address, &party.address) && from.claimed == party.claimed;
+    let is_same_form = is_same_address(&from.address, &party.address) && from.claimed == party.claimed;
     if is_same_form || row.is_customer_address(author) {
         return Some(SenderRole::Customer);
     }
     let mut role = None;
     for message in recent(rows, row) {
-        let (envelope, is_inbound) = (
-            envelope_of(row, &message),
-            message.sender == MessageSender::Customer,
-        );
+        let (envelope, is_inbound) = (envelope_of(row, &message), message.sender == MessageSender::Customer);
         let is_sender = is_inbound && is_same_address(&envelope.from, author);
         // The customer's address before a correction.
         if is_sender && !envelope.is_third_party {
@@ -212,34 +155,20 @@ pub fn sender_role(
 
 /// The `From` address of an e-mail.
 pub(crate) fn author(from: &ConversationParty) -> &str {
-    if from.claimed.is_empty() {
-        &from.address
-    } else {
-        &from.claimed
-    }
+    if from.claimed.is_empty() { &from.address } else { &from.claimed }
 }
 
 /// The sender and recipients of a message, without our own addresses and erased ones.
 fn outsiders(site: &Site, row: &ConversationRow, message: &Message) -> Vec<String> {
-    let is_own = |address: &String| {
-        site.accounts
-            .values()
-            .any(|spec| spec.email.receives(address))
-    };
+    let is_own = |address: &String| site.accounts.values().any(|spec| spec.email.receives(address));
     let mut envelope = envelope_of(row, message);
     if message.sender != MessageSender::Customer {
         envelope.from.clear();
     } else if !envelope.recipients().any(is_own)
-        && let Some((_, domain)) = site
-            .accounts
-            .get(&row.account)
-            .and_then(|spec| spec.email.address.rsplit_once('@'))
+        && let Some((_, domain)) = site.accounts.get(&row.account).and_then(|spec| spec.email.address.rsplit_once('@'))
     {
         // It arrived through an alias that the site does not list.
-        let is_foreign = |one: &String| {
-            one.rsplit_once('@')
-                .is_none_or(|(_, other)| !is_same_address(domain, other))
-        };
+        let is_foreign = |one: &String| one.rsplit_once('@').is_none_or(|(_, other)| !is_same_address(domain, other));
         envelope.to.retain(is_foreign);
         envelope.cc.retain(is_foreign);
     }
@@ -247,9 +176,6 @@ fn outsiders(site: &Site, row: &ConversationRow, message: &Message) -> Vec<Strin
 }
 
 fn named_in(envelope: MailEnvelope) -> impl Iterator<Item = String> {
-    let all = [envelope.from]
-        .into_iter()
-        .chain(envelope.to)
-        .chain(envelope.cc);
+    let all = [envelope.from].into_iter().chain(envelope.to).chain(envelope.cc);
     all.filter(|address| address.contains('@'))
 }

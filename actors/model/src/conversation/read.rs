@@ -21,28 +21,17 @@ use crate::time::TimeMs;
 pub fn conversation(rows: &(impl RowsRead + ?Sized), id: InteractionId) -> Option<ConversationRow> {
     let open = || decode_row(&rows.get(Table::Conversation, &id.0.to_be_bytes())?);
     // It may be reopened between the first two reads.
-    open()
-        .or_else(|| closed_conversation(rows, id))
-        .or_else(open)
+    open().or_else(|| closed_conversation(rows, id)).or_else(open)
 }
 
-pub fn closed_conversation(
-    rows: &(impl RowsRead + ?Sized),
-    id: InteractionId,
-) -> Option<ConversationRow> {
-    decode_closed(
-        rows,
-        &rows.get(Table::ClosedConversation, &keys::closed(id))?,
-    )
+pub fn closed_conversation(rows: &(impl RowsRead + ?Sized), id: InteractionId) -> Option<ConversationRow> {
+    decode_closed(rows, &rows.get(Table::ClosedConversation, &keys::closed(id))?)
 }
 
 /// A customer merge does not rewrite closed conversations.
 fn decode_closed(rows: &(impl RowsRead + ?Sized), value: &[u8]) -> Option<ConversationRow> {
     let mut row: ConversationRow = decode_row(value)?;
-    row.customer = row
-        .customer
-        .take()
-        .map(|id| canonical_id(rows, &row.tenant, id));
+    row.customer = row.customer.take().map(|id| canonical_id(rows, &row.tenant, id));
     Some(row)
 }
 
@@ -55,11 +44,7 @@ pub fn latest(
 ) -> Option<ConversationRow> {
     conversation(
         rows,
-        resolve_alias(
-            rows,
-            &keys::alias(AliasKind::Address, (tenant, account, address), ""),
-        )?
-        .conversation,
+        resolve_alias(rows, &keys::alias(AliasKind::Address, (tenant, account, address), ""))?.conversation,
     )
 }
 
@@ -68,18 +53,13 @@ pub fn resolve_alias(rows: &(impl RowsRead + ?Sized), alias: &[u8]) -> Option<Me
 }
 
 /// True if the inbound message with this deduplication id is stored.
-pub fn is_received(
-    rows: &(impl RowsRead + ?Sized),
-    party: (&TenantId, &AccountId, &str),
-    id: &str,
-) -> bool {
+pub fn is_received(rows: &(impl RowsRead + ?Sized), party: (&TenantId, &AccountId, &str), id: &str) -> bool {
     resolve_alias(rows, &keys::alias(AliasKind::Inbound, party, id)).is_some()
 }
 
 /// True while existing customers are being indexed by e-mail address.
 pub fn is_indexing_emails(rows: &(impl RowsRead + ?Sized), tenant: &TenantId) -> bool {
-    rows.get(Table::ConversationIndex, &keys::email_backfill(tenant))
-        .is_some()
+    rows.get(Table::ConversationIndex, &keys::email_backfill(tenant)).is_some()
 }
 
 pub fn message(rows: &(impl RowsRead + ?Sized), id: MessageId) -> Option<Message> {
@@ -87,36 +67,15 @@ pub fn message(rows: &(impl RowsRead + ?Sized), id: MessageId) -> Option<Message
 }
 
 /// The messages after a sequence number, oldest first.
-pub fn messages(
-    rows: &(impl RowsRead + ?Sized),
-    id: InteractionId,
-    after: u32,
-    limit: usize,
-) -> Vec<Message> {
-    let ids = (after.saturating_add(1)..u32::MAX)
-        .take(limit)
-        .map(|seq| MessageId {
-            conversation: id,
-            seq,
-        });
+pub fn messages(rows: &(impl RowsRead + ?Sized), id: InteractionId, after: u32, limit: usize) -> Vec<Message> {
+    let ids = (after.saturating_add(1)..u32::MAX).take(limit).map(|seq| MessageId { conversation: id, seq });
     ids.map_while(|id| message(rows, id)).collect()
 }
 
 /// Set-aside, failed and unknown messages, newest conversation first.
-pub fn problems(
-    rows: &(impl RowsRead + ?Sized),
-    after: Option<MessageId>,
-    limit: usize,
-) -> Vec<MessageId> {
-    let page = rows.scan(
-        Table::ConversationIndex,
-        keys::PROBLEMS,
-        after.map(keys::problem).as_deref(),
-        limit,
-    );
-    page.iter()
-        .filter_map(|(_, value)| decode_row(value))
-        .collect()
+pub fn problems(rows: &(impl RowsRead + ?Sized), after: Option<MessageId>, limit: usize) -> Vec<MessageId> {
+    let page = rows.scan(Table::ConversationIndex, keys::PROBLEMS, after.map(keys::problem).as_deref(), limit);
+    page.iter().filter_map(|(_, value)| decode_row(value)).collect()
 }
 
 /// The sent message that the provider knows by this id.
@@ -148,14 +107,8 @@ pub fn due_page(
 ) -> Vec<(TimeMs, MessageId)> {
     let after = [prefix, &from.0.to_be_bytes()].concat();
     let page = rows.scan(Table::ConversationIndex, prefix, Some(&after), limit);
-    let due = |key: &[u8]| {
-        Some(TimeMs(u64::from_be_bytes(
-            *key.get(prefix.len()..)?.first_chunk::<8>()?,
-        )))
-    };
-    page.iter()
-        .filter_map(|(key, value)| Some((due(key)?, decode_row(value)?)))
-        .collect()
+    let due = |key: &[u8]| Some(TimeMs(u64::from_be_bytes(*key.get(prefix.len()..)?.first_chunk::<8>()?)));
+    page.iter().filter_map(|(key, value)| Some((due(key)?, decode_row(value)?))).collect()
 }
 
 /// The unsent reply of a conversation.
@@ -180,10 +133,7 @@ pub fn inline_attachment(rows: &(impl RowsRead + ?Sized), id: AttachmentId) -> O
 /// A customer's e-mail addresses: every field whose value is one, in lower case.
 pub fn emails(profile: &Profile) -> BTreeSet<String> {
     let values = profile.fields.values().filter(|value| value.contains('@'));
-    values
-        .map(|value| value.trim().to_lowercase())
-        .filter(|value| is_email(value))
-        .collect()
+    values.map(|value| value.trim().to_lowercase()).filter(|value| is_email(value)).collect()
 }
 
 /// The number of an address that is written as E.164. Bare digits may be a messenger's user id.
@@ -192,24 +142,13 @@ pub fn phone_number(address: &str) -> Option<E164> {
 }
 
 /// The customers with this number or e-mail address.
-pub fn customers_at(
-    rows: &(impl RowsRead + ?Sized),
-    tenant: &TenantId,
-    address: &str,
-) -> Vec<Customer> {
+pub fn customers_at(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, address: &str) -> Vec<Customer> {
     if let Some(number) = phone_number(address) {
         return customers_by_number(rows, tenant, number);
     }
     let prefix = keys::email(tenant, address);
-    let page = rows.scan(
-        Table::ConversationIndex,
-        &prefix,
-        None,
-        limits::CUSTOMERS_PER_NUMBER,
-    );
-    page.iter()
-        .filter_map(|(key, _)| read_customer(rows, tenant, &id_after(key, prefix.len())?))
-        .collect()
+    let page = rows.scan(Table::ConversationIndex, &prefix, None, limits::CUSTOMERS_PER_NUMBER);
+    page.iter().filter_map(|(key, _)| read_customer(rows, tenant, &id_after(key, prefix.len())?)).collect()
 }
 
 /// The case that a conversation opened, if nothing else links it to a person. It has the subject and the note.

@@ -51,9 +51,7 @@ pub struct ReplyText {
 impl ReplyText {
     /// The new text with its signature.
     pub fn without_quotation(&self) -> String {
-        format!("{}\n\n{}", self.new_text, self.signature)
-            .trim()
-            .to_owned()
+        format!("{}\n\n{}", self.new_text, self.signature).trim().to_owned()
     }
 }
 
@@ -81,11 +79,7 @@ pub fn split(text: &str) -> ReplyText {
     }
     let (new_text, signature) = own.split_at(signature_start(&own));
     let join = |lines: &[&str]| lines.join("\n").trim().to_owned();
-    ReplyText {
-        new_text: join(new_text),
-        signature: join(signature),
-        quotation: join(&quoted),
-    }
+    ReplyText { new_text: join(new_text), signature: join(signature), quotation: join(&quoted) }
 }
 
 /// True for a line such as "Kind regards,".
@@ -95,9 +89,7 @@ pub(crate) fn is_closing(line: &str) -> bool {
 
 /// True if the text is one of the `|`-separated phrases, apart from case and surrounding punctuation.
 pub fn is_one_of(text: &str, phrases: &str) -> bool {
-    let text = text
-        .trim_matches(|letter: char| !letter.is_alphanumeric())
-        .to_lowercase();
+    let text = text.trim_matches(|letter: char| !letter.is_alphanumeric()).to_lowercase();
     !text.is_empty() && phrases.split('|').any(|phrase| phrase == text)
 }
 
@@ -120,9 +112,7 @@ fn is_rule(line: &str) -> bool {
 }
 
 fn is_forward_mark(line: &str) -> bool {
-    (line.starts_with("--") || line.ends_with([':', '：']))
-        && !is_quoted(line)
-        && contains_any(line, FORWARD_MARKS)
+    (line.starts_with("--") || line.ends_with([':', '：'])) && !is_quoted(line) && contains_any(line, FORWARD_MARKS)
 }
 
 /// How many of the leading lines are quotation.
@@ -146,10 +136,7 @@ fn quoted_lines(lines: &[&str]) -> usize {
 }
 
 fn next_is_quoted(lines: &[&str], skipped: usize) -> bool {
-    let next = lines
-        .iter()
-        .skip(skipped)
-        .find(|line| !line.trim().is_empty());
+    let next = lines.iter().skip(skipped).find(|line| !line.trim().is_empty());
     next.is_some_and(|line| is_quoted(line))
 }
 
@@ -165,52 +152,30 @@ fn unmarked_lines(lines: &[&str], heading: usize) -> usize {
 }
 
 fn is_header_block(lines: &[&str]) -> bool {
-    let is_field = |line: &str, names: &str| {
-        line.split_once([':', '：'])
-            .is_some_and(|(name, _)| is_one_of(name, names))
-    };
-    lines
-        .first()
-        .is_some_and(|line| is_field(line, FROM_FIELDS))
-        && lines
-            .iter()
-            .skip(1)
-            .take(6)
-            .filter(|line| is_field(line, OTHER_FIELDS))
-            .count()
-            >= 2
+    let is_field =
+        |line: &str, names: &str| line.split_once([':', '：']).is_some_and(|(name, _)| is_one_of(name, names));
+    lines.first().is_some_and(|line| is_field(line, FROM_FIELDS))
+        && lines.iter().skip(1).take(6).filter(|line| is_field(line, OTHER_FIELDS)).count() >= 2
 }
 
 /// The length of a leading "On DATE, NAME wrote:".
 fn attribution_lines(lines: &[&str]) -> Option<usize> {
-    let mut head = lines
-        .iter()
-        .take(ATTRIBUTION_LINES)
-        .map(|line| line.trim())
-        .take_while(|line| !line.is_empty());
+    let mut head = lines.iter().take(ATTRIBUTION_LINES).map(|line| line.trim()).take_while(|line| !line.is_empty());
     let count = head.position(|line| line.ends_with([':', '：']))? + 1;
     let (first, wrapped) = lines.get(..count)?.split_first()?;
-    let starts =
-        |line: &str| starts_with_any(line, ATTRIBUTION_STARTS) && line.contains(char::is_numeric);
+    let starts = |line: &str| starts_with_any(line, ATTRIBUTION_STARTS) && line.contains(char::is_numeric);
     // The sender's last line may stand directly above an attribution.
-    let is_whole = wrapped.is_empty()
-        || (starts(first) || first.contains('<')) && !wrapped.iter().any(|line| starts(line));
+    let is_whole =
+        wrapped.is_empty() || (starts(first) || first.contains('<')) && !wrapped.iter().any(|line| starts(line));
     let text = lines.get(..count)?.join(" ");
     let is_attribution = contains_any(&text, ATTRIBUTION_VERBS)
-        || text.contains('@')
-            && text.contains('<')
-            && text.contains(char::is_numeric)
-            && next_is_quoted(lines, count);
+        || text.contains('@') && text.contains('<') && text.contains(char::is_numeric) && next_is_quoted(lines, count);
     (is_whole && is_attribution).then_some(count)
 }
 
 /// The first line of the signature; the number of lines if there is none.
 fn signature_start(lines: &[&str]) -> usize {
-    let filled = lines
-        .iter()
-        .map(|line| line.trim())
-        .enumerate()
-        .filter(|(_, line)| !line.is_empty());
+    let filled = lines.iter().map(|line| line.trim()).enumerate().filter(|(_, line)| !line.is_empty());
     let first = filled.clone().next().map(|(at, _)| at);
     let (mut start, mut is_contact_block) = (lines.len(), true);
     for (at, line) in filled.rev().take(SIGNATURE_LINES) {
@@ -230,25 +195,17 @@ fn signature_start(lines: &[&str]) -> usize {
 }
 
 fn words(line: &str) -> impl Iterator<Item = &str> {
-    line.split(|letter: char| !letter.is_alphanumeric())
-        .filter(|word| !word.is_empty())
+    line.split(|letter: char| !letter.is_alphanumeric()).filter(|word| !word.is_empty())
 }
 
 fn is_app_signature(line: &str) -> bool {
     // Outlook appends a link to its download page.
-    let line = line
-        .split("<http")
-        .next()
-        .unwrap_or(line)
-        .trim()
-        .to_lowercase();
+    let line = line.split("<http").next().unwrap_or(line).trim().to_lowercase();
     if starts_with_any(&line, CHINESE_APP_STARTS) {
-        return !line.contains(['，', '。'])
-            && CHINESE_APP_ENDS.split('|').any(|end| line.ends_with(end));
+        return !line.contains(['，', '。']) && CHINESE_APP_ENDS.split('|').any(|end| line.ends_with(end));
     }
-    let is_known = |word: &str| {
-        is_one_of(word, APP_WORDS) || is_one_of(word, APP_NAMES) || word.contains(char::is_numeric)
-    };
+    let is_known =
+        |word: &str| is_one_of(word, APP_WORDS) || is_one_of(word, APP_NAMES) || word.contains(char::is_numeric);
     words(&line).count() >= 3
         && !line.starts_with(char::is_numeric)
         && words(&line).all(is_known)
@@ -260,23 +217,16 @@ fn is_request(line: &str) -> bool {
         || line.ends_with('.') && !is_contact_line(line)
         || starts_with_any(line, "p.s")
         || contains_any(line, CHINESE_REQUESTS)
-        || line
-            .split_whitespace()
-            .any(|word| is_one_of(word, REQUEST_WORDS))
+        || line.split_whitespace().any(|word| is_one_of(word, REQUEST_WORDS))
 }
 
 /// A name, job title, company, address or number.
 fn is_contact_line(line: &str) -> bool {
     let is_prose = |word: &str| match word.starts_with(char::is_lowercase) {
-        true => {
-            !word.contains(['@', ':']) && !word.starts_with("www.") && !is_one_of(word, PARTICLES)
-        }
+        true => !word.contains(['@', ':']) && !word.starts_with("www.") && !is_one_of(word, PARTICLES),
         // Chinese has no capitals, so only the length tells a name from a sentence.
         false => {
-            word.chars()
-                .filter(|letter| ('一'..='鿿').contains(letter))
-                .count()
-                > 3
+            word.chars().filter(|letter| ('一'..='鿿').contains(letter)).count() > 3
                 && !contains_any(word, "公司|经理|：")
         }
     };

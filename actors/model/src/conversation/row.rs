@@ -10,8 +10,7 @@ use crate::call::QueueEntry;
 use crate::crm::Direction;
 use crate::desktop::notes::AgentScriptPath;
 use crate::ids::{
-    AccountId, AgentId, CallId, CampaignName, CaseId, ClientName, CustomerId, InteractionId,
-    QueueName, TenantId,
+    AccountId, AgentId, CallId, CampaignName, CaseId, ClientName, CustomerId, InteractionId, QueueName, TenantId,
 };
 use crate::time::TimeMs;
 
@@ -188,14 +187,11 @@ impl ConversationRow {
     /// The agent who handles it or is offered it.
     pub fn assignee(&self) -> Option<&AgentId> {
         let offered = self.queue_entry().and_then(|visit| visit.offers.first());
-        offered
-            .map(|offer| &offer.agent)
-            .or(self.agent.as_ref().filter(|_| self.is_active()))
+        offered.map(|offer| &offer.agent).or(self.agent.as_ref().filter(|_| self.is_active()))
     }
 
     pub fn awaiting_reply_since(&self) -> Option<TimeMs> {
-        self.unanswered_since
-            .filter(|_| self.offline || !self.customer_left)
+        self.unanswered_since.filter(|_| self.offline || !self.customer_left)
     }
 
     pub fn state(&self) -> &'static str {
@@ -275,10 +271,7 @@ pub struct Inbox {
 impl Inbox {
     /// Offered and active conversations of a channel.
     pub fn load(&self, medium: Medium) -> usize {
-        self.slots
-            .values()
-            .filter(|slot| slot.medium == medium)
-            .count()
+        self.slots.values().filter(|slot| slot.medium == medium).count()
     }
 
     pub fn blocks_calls(&self) -> bool {

@@ -20,16 +20,15 @@ use strowger_types::named_enum;
 pub use self::action::{ActionResult, ActionRun, CaseAction, CaseEffect, CaseTrigger};
 pub use self::count::{CaseCount, CountBy, DayCount, count_cases};
 pub use self::index::{
-    CaseList, CaseMatches, CaseSearch, PLACE_BYTES, case_key, cases_of_call, due_cases, find_cases,
-    first_due, index_rows, next_timer, read_case,
+    CaseList, CaseMatches, CaseSearch, PLACE_BYTES, case_key, cases_of_call, due_cases, find_cases, first_due,
+    index_rows, next_timer, read_case,
 };
 pub use self::term::{SlaDuration, SlaUnit};
 use super::customer::{check_fields, check_single_line, check_total_bytes, text_of};
 use super::field::{FieldSpec, FieldType};
 use super::history::WrittenBy;
 use crate::ids::{
-    AgentId, CallId, CampaignName, CaseId, ClientName, CustomerId, HoursName, KindName, QueueName,
-    TeamName, TenantId,
+    AgentId, CallId, CampaignName, CaseId, ClientName, CustomerId, HoursName, KindName, QueueName, TeamName, TenantId,
 };
 use crate::limits;
 use crate::number::E164;
@@ -287,10 +286,7 @@ impl Case {
         let (due, call_back) = (self.content.due, self.content.call_back);
         let dates = [self.remind_at, self.step_due, call_back, due];
         let booking = self.booking().map(|one| [one.remind_at, one.no_show_at]);
-        let dates = dates
-            .into_iter()
-            .chain(booking.unwrap_or_default())
-            .flatten();
+        let dates = dates.into_iter().chain(booking.unwrap_or_default()).flatten();
         dates.filter(move |_| self.is_open())
     }
 
@@ -399,10 +395,7 @@ pub struct CaseProgress {
 
 impl NewCase {
     pub fn new(kind: KindName) -> Self {
-        Self {
-            kind,
-            ..Self::default()
-        }
+        Self { kind, ..Self::default() }
     }
 }
 
@@ -458,40 +451,16 @@ fn make_built_in() -> BTreeMap<KindName, CaseSpec> {
     let product = || FieldSpec::new("product", "Product", Link(KindName::from("product")));
     let text = |name: &str, title: &str| FieldSpec::new(name, title, Text);
     let kind = |name: &str, title: &str, (due, remind), fields| {
-        let spec = CaseSpec {
-            title: title.to_owned(),
-            due,
-            remind,
-            fields,
-            ..CaseSpec::default()
-        };
+        let spec = CaseSpec { title: title.to_owned(), due, remind, fields, ..CaseSpec::default() };
         (KindName::from(name), spec)
     };
-    let (days, hours) = (
-        |count| Some(SlaDuration::days(count)),
-        |count| Some(SlaDuration::hours(count)),
-    );
+    let (days, hours) = (|count| Some(SlaDuration::days(count)), |count| Some(SlaDuration::hours(count)));
     let (serial, place) = (text("serial", "Serial number"), text("place", "Place"));
     let day = FieldSpec::new("day", "Day", Date);
     BTreeMap::from([
-        kind(
-            "complaint",
-            "Complaint",
-            (days(2), hours(4)),
-            vec![product()],
-        ),
-        kind(
-            "repair",
-            "Repair",
-            (days(5), days(1)),
-            vec![product(), serial, text("fault", "Fault")],
-        ),
-        kind(
-            "appointment",
-            "Appointment",
-            (None, hours(1)),
-            vec![day, place],
-        ),
+        kind("complaint", "Complaint", (days(2), hours(4)), vec![product()]),
+        kind("repair", "Repair", (days(5), days(1)), vec![product(), serial, text("fault", "Fault")]),
+        kind("appointment", "Appointment", (None, hours(1)), vec![day, place]),
         kind("enquiry", "Enquiry", (days(1), hours(2)), vec![product()]),
     ])
 }
@@ -513,20 +482,10 @@ mod tests {
 
     #[test]
     fn steps_follow_in_the_order_of_the_site() {
-        let steps = ["check", "repair", "send"].map(|title| CaseStep {
-            title: title.to_owned(),
-            due: None,
-        });
-        let spec = CaseSpec {
-            steps: steps.into(),
-            ..CaseSpec::default()
-        };
+        let steps = ["check", "repair", "send"].map(|title| CaseStep { title: title.to_owned(), due: None });
+        let spec = CaseSpec { steps: steps.into(), ..CaseSpec::default() };
         let next = |title: &str| spec.next_step(title).map(|step| step.title.as_str());
-        for (from, to) in [
-            ("", Some("check")),
-            ("check", Some("repair")),
-            ("send", None),
-        ] {
+        for (from, to) in [("", Some("check")), ("check", Some("repair")), ("send", None)] {
             assert_eq!(next(from), to, "behind {from}");
         }
     }

@@ -24,10 +24,6 @@ pub struct CaseSumRow {
 
 impl CaseSumRow {
     pub fn new(tenant: TenantId, kind: KindName) -> Self {
-        Self {
-            tenant,
-            kind,
-            ..Self::default()
-        }
+        Self { tenant, kind, ..Self::default() }
     }
 }

@@ -62,19 +62,14 @@ pub fn updated_confirmations(
 
 impl Customer {
     /// The key fields that are filled in and still have to be confirmed, in the order of the site.
-    pub fn unconfirmed_fields<'f>(
-        &self,
-        fields: &'f [FieldSpec],
-        now: TimeMs,
-    ) -> Vec<&'f FieldSpec> {
+    pub fn unconfirmed_fields<'f>(&self, fields: &'f [FieldSpec], now: TimeMs) -> Vec<&'f FieldSpec> {
         let is_open = |field: &&FieldSpec| {
             let Some(days) = field.confirm_days.filter(|_| field.key) else {
                 return false;
             };
             let last = self.confirmed.get(&field.name);
-            let holds = last.is_some_and(|last| {
-                days == 0 || now.since(last.at) < u64::from(days).saturating_mul(DAY_MS)
-            });
+            let holds =
+                last.is_some_and(|last| days == 0 || now.since(last.at) < u64::from(days).saturating_mul(DAY_MS));
             !holds && self.profile.has_field(field)
         };
         fields.iter().filter(is_open).collect()

@@ -170,21 +170,9 @@ impl Profile {
             tier: if has("tier") { self.tier } else { known.tier },
             tags: if has("tags") { self.tags } else { known.tags },
             fields,
-            numbers: if has("number") {
-                self.numbers
-            } else {
-                known.numbers
-            },
-            owner: if has("owner") {
-                self.owner
-            } else {
-                known.owner
-            },
-            client: if has("client") {
-                self.client
-            } else {
-                known.client
-            },
+            numbers: if has("number") { self.numbers } else { known.numbers },
+            owner: if has("owner") { self.owner } else { known.owner },
+            client: if has("client") { self.client } else { known.client },
         }
     }
 
@@ -238,9 +226,7 @@ impl Profile {
         check_single_line("the client", client, name_max)?;
         count("numbers", self.numbers.len(), limits::CUSTOMER_NUMBERS)?;
         count("tags", self.tags.len(), limits::CUSTOMER_TAGS)?;
-        self.tags
-            .iter()
-            .try_for_each(|tag| check_single_line("a tag", tag, name_max))?;
+        self.tags.iter().try_for_each(|tag| check_single_line("a tag", tag, name_max))?;
         let of_fields = check_fields(&self.fields)?;
         let distinct: BTreeSet<E164> = self.numbers.iter().copied().collect();
         if distinct.len() < self.numbers.len() {
@@ -251,32 +237,16 @@ impl Profile {
     }
 }
 
-pub fn read_customer(
-    rows: &(impl RowsRead + ?Sized),
-    tenant: &TenantId,
-    id: &CustomerId,
-) -> Option<Customer> {
+pub fn read_customer(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, id: &CustomerId) -> Option<Customer> {
     decode_row(&rows.get(Table::Customer, &keys::customer(tenant, id))?)
 }
 
 /// The customers with this number, by id, at most [`limits::CUSTOMERS_PER_NUMBER`].
-pub fn customers_by_number(
-    rows: &(impl RowsRead + ?Sized),
-    tenant: &TenantId,
-    number: E164,
-) -> Vec<Customer> {
+pub fn customers_by_number(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, number: E164) -> Vec<Customer> {
     let prefix = keys::number(tenant, number);
-    let page = rows.scan(
-        Table::CustomerByNumber,
-        &prefix,
-        None,
-        limits::CUSTOMERS_PER_NUMBER,
-    );
-    let ids = page
-        .iter()
-        .filter_map(|(key, _)| keys::id_after(key, prefix.len()));
-    ids.filter_map(|id| read_customer(rows, tenant, &id))
-        .collect()
+    let page = rows.scan(Table::CustomerByNumber, &prefix, None, limits::CUSTOMERS_PER_NUMBER);
+    let ids = page.iter().filter_map(|(key, _)| keys::id_after(key, prefix.len()));
+    ids.filter_map(|id| read_customer(rows, tenant, &id)).collect()
 }
 
 /// The rows under which a customer is found.

@@ -36,11 +36,7 @@ pub struct EraseRequest {
     /// The marks of the id and of all numbers, at most [`crate::limits::ERASURE_MARKS`].
     pub marks: Vec<Tombstone>,
     /// The sealed key with which the marks were made, if the exchange had none yet.
-    #[serde(
-        default,
-        skip_serializing_if = "crate::encoding::is_default",
-        with = "crate::encoding::bytes"
-    )]
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default", with = "crate::encoding::bytes")]
     pub key: Vec<u8>,
     /// The customer's addresses that another customer has too. Without an e-mail index, only a scan finds them.
     /// With `original`, the list is complete: the restored customers do not change it.
@@ -112,10 +108,7 @@ pub struct ErasureMatch {
 
 impl ErasureMatch {
     pub fn new(table: Table, key: impl Into<Vec<u8>>) -> Self {
-        Self {
-            table: table as u8,
-            key: key.into(),
-        }
+        Self { table: table as u8, key: key.into() }
     }
 }
 

@@ -105,12 +105,7 @@ pub struct CustomerFacts<'s> {
 }
 
 impl<'s> CustomerFacts<'s> {
-    pub fn load(
-        rows: &(impl RowsRead + ?Sized),
-        site: &'s Site,
-        customer: Customer,
-        needs: &RequiredFacts,
-    ) -> Self {
+    pub fn load(rows: &(impl RowsRead + ?Sized), site: &'s Site, customer: Customer, needs: &RequiredFacts) -> Self {
         let mut facts = Self {
             site,
             contacts: Vec::new(),
@@ -161,10 +156,7 @@ impl<'s> CustomerFacts<'s> {
     }
 
     fn follow_links(&mut self, rows: &(impl RowsRead + ?Sized)) {
-        let own = links(
-            &self.site.records.customer_fields,
-            &self.customer.profile.fields,
-        );
+        let own = links(&self.site.records.customer_fields, &self.customer.profile.fields);
         let records = self.records.iter().flat_map(|(kind, records)| {
             let fields = fields_of(self.site, kind);
             let texts = records.iter().map(|record| &record.content.fields);
@@ -196,11 +188,7 @@ impl<'s> CustomerFacts<'s> {
             "owner" => profile.owner.as_ref().map(AgentId::as_str),
             "client" => profile.client.as_ref().map(ClientName::as_str),
             name => {
-                return field::parse_value(
-                    &self.site.records.customer_fields,
-                    &profile.fields,
-                    name,
-                );
+                return field::parse_value(&self.site.records.customer_fields, &profile.fields, name);
             }
         };
         text.filter(|text| !text.is_empty()).map(FieldValue::Text)
@@ -234,10 +222,7 @@ impl<'s> CustomerFacts<'s> {
     /// The record that a field of the customer names.
     pub fn linked_of_customer(&self, name: &str) -> Option<&Record> {
         let fields = field::find_spec(&self.site.records.customer_fields, name);
-        let key = links(
-            fields.map_or(&[], std::slice::from_ref),
-            &self.customer.profile.fields,
-        );
+        let key = links(fields.map_or(&[], std::slice::from_ref), &self.customer.profile.fields);
         self.linked.get(&key.last()?)
     }
 }

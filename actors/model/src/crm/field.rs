@@ -100,10 +100,7 @@ pub fn is_email(text: &str) -> bool {
             && !domain.ends_with('.')
             && !domain.contains(['@', '<', '>', ','])
             && !domain.bytes().any(|byte| byte.is_ascii_uppercase());
-        is_domain
-            && !user.is_empty()
-            && !user.contains(['<', '>', ','])
-            && !text.contains(is_strange)
+        is_domain && !user.is_empty() && !user.contains(['<', '>', ',']) && !text.contains(is_strange)
     })
 }
 
@@ -206,12 +203,7 @@ pub struct FieldSpec {
 
 impl FieldSpec {
     pub fn new(name: &str, title: &str, form: FieldType) -> Self {
-        Self {
-            name: name.to_owned(),
-            title: title.to_owned(),
-            form,
-            ..Self::default()
-        }
+        Self { name: name.to_owned(), title: title.to_owned(), form, ..Self::default() }
     }
 }
 
@@ -258,22 +250,11 @@ mod tests {
 
     #[test]
     fn numbers_are_kept_in_one_way_only() {
-        for text in [
-            "0",
-            "7",
-            "-7",
-            "1299.9",
-            "0.125",
-            "1.2340",
-            "1234.567",
-            "-0.000001",
-        ] {
+        for text in ["0", "7", "-7", "1299.9", "0.125", "1.2340", "1234.567", "-0.000001"] {
             let number = Decimal::parse(text).unwrap_or_else(|| panic!("{text} is kept like this"));
             assert_eq!(number.to_string(), text);
         }
-        for text in [
-            "", "-", "-0", "007", "1.50", "1.", ".5", "1,5", "1.234", "1e3", "٣",
-        ] {
+        for text in ["", "-", "-0", "007", "1.50", "1.", ".5", "1,5", "1.234", "1e3", "٣"] {
             assert_eq!(Decimal::parse(text), None, "{text}");
         }
         let most = "999999999999.999999";
@@ -298,17 +279,9 @@ mod tests {
             (FieldType::Yes, "No", None),
             (words.clone(), "north", Some(FieldValue::Text("north"))),
             (words, "east", None),
-            (
-                FieldType::Phone,
-                "+861062345678",
-                Some(FieldValue::Text("+861062345678")),
-            ),
+            (FieldType::Phone, "+861062345678", Some(FieldValue::Text("+861062345678"))),
             (FieldType::Phone, "62345678", None),
-            (
-                FieldType::Email,
-                "Li@example.com",
-                Some(FieldValue::Text("Li@example.com")),
-            ),
+            (FieldType::Email, "Li@example.com", Some(FieldValue::Text("Li@example.com"))),
             (FieldType::Email, "li@Example.com", None),
             (FieldType::Email, "Li <li@example.com>", None),
             (FieldType::Text, "", None),
@@ -322,15 +295,9 @@ mod tests {
         let texts = |age: &str| BTreeMap::from([("age".to_owned(), age.to_owned())]);
         let fields = [FieldSpec::new("age", "Age", FieldType::Number)];
         assert_eq!(check_values(&fields, None, &texts("7")), Ok(()));
-        assert_eq!(
-            check_values(&fields, Some(&texts("old")), &texts("old")),
-            Ok(())
-        );
+        assert_eq!(check_values(&fields, Some(&texts("old")), &texts("old")), Ok(()));
         let why = check_values(&fields, Some(&texts("7")), &texts("old")).expect_err("no number");
         assert!(why.contains("age is not a number"), "{why}");
-        assert_eq!(
-            check_values(&fields, Some(&texts("7")), &BTreeMap::new()),
-            Ok(())
-        );
+        assert_eq!(check_values(&fields, Some(&texts("7")), &BTreeMap::new()), Ok(()));
     }
 }

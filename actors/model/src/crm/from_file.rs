@@ -29,11 +29,7 @@ pub struct FileColumns<'c> {
 
 impl FileColumns<'_> {
     /// The profile of a customer once this row is taken, and the hashes for the next file.
-    pub fn merge_customer(
-        self,
-        known: Option<&Customer>,
-        mut row: Profile,
-    ) -> (Profile, ColumnHashes) {
+    pub fn merge_customer(self, known: Option<&Customer>, mut row: Profile) -> (Profile, ColumnHashes) {
         let said = texts(row.built_in_fields(), &row.fields);
         let Some(known) = known else {
             let mut hashes = ColumnHashes::new();
@@ -48,11 +44,7 @@ impl FileColumns<'_> {
     }
 
     /// The same for a record.
-    pub fn merge_record(
-        self,
-        known: Option<&Record>,
-        mut row: RecordContent,
-    ) -> (RecordContent, ColumnHashes) {
+    pub fn merge_record(self, known: Option<&Record>, mut row: RecordContent) -> (RecordContent, ColumnHashes) {
         let said = texts(row.built_in_fields(), &row.fields);
         let Some(known) = known else {
             let mut hashes = ColumnHashes::new();

@@ -125,11 +125,7 @@ impl From<&Case> for Version {
 
 /// The versions of a thing that are kept, newest first: the present one, and those before it. None if there is
 /// no such thing.
-pub fn versions(
-    rows: &(impl RowsRead + ?Sized),
-    tenant: &TenantId,
-    of: &HistorySubject,
-) -> Vec<Version> {
+pub fn versions(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, of: &HistorySubject) -> Vec<Version> {
     let present = match of {
         HistorySubject::Customer(id) => {
             let row = read_customer(rows, tenant, id);
@@ -153,11 +149,7 @@ pub fn versions(
 
 /// The versions before the present one that are kept, newest first. A customer who was merged into another one has
 /// them as well.
-pub fn former_versions(
-    rows: &(impl RowsRead + ?Sized),
-    tenant: &TenantId,
-    of: &HistorySubject,
-) -> Vec<Version> {
+pub fn former_versions(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, of: &HistorySubject) -> Vec<Version> {
     let most = usize::try_from(limits::VERSIONS_KEPT).unwrap_or(usize::MAX);
     let page = rows.scan(Table::History, &keys::history(tenant, of), None, most);
     page.iter().filter_map(|(_, row)| decode_row(row)).collect()
@@ -189,13 +181,7 @@ mod tests {
             }),
         };
         let versions = [version(3, 30, None), version(2, 20, Some(30))];
-        for (at, wanted) in [
-            (99, Some(3)),
-            (30, Some(3)),
-            (29, Some(2)),
-            (20, Some(2)),
-            (19, None),
-        ] {
+        for (at, wanted) in [(99, Some(3)), (30, Some(3)), (29, Some(2)), (20, Some(2)), (19, None)] {
             let found = as_of(&versions, TimeMs(at)).map(|version| version.number);
             assert_eq!(found, wanted, "at {at}");
         }

@@ -43,13 +43,7 @@ pub struct ImportRow {
 
 impl ImportRow {
     pub fn new(tenant: TenantId, id: String, now: TimeMs) -> Self {
-        Self {
-            tenant,
-            id,
-            began_at: now,
-            updated_at: now,
-            ..Self::default()
-        }
+        Self { tenant, id, began_at: now, updated_at: now, ..Self::default() }
     }
 
     /// The same import, begun anew. A periodic copy keeps the state of the source that it has taken
@@ -57,8 +51,7 @@ impl ImportRow {
     #[must_use]
     pub fn restarted(self, now: TimeMs) -> Self {
         // One undo then covers both attempts.
-        let is_retry =
-            self.ended_at.is_none() && now.since(self.updated_at) < limits::IMPORT_RETRY_MS;
+        let is_retry = self.ended_at.is_none() && now.since(self.updated_at) < limits::IMPORT_RETRY_MS;
         Self {
             run: self.run.filter(|_| is_retry),
             mark: self.mark,
@@ -73,31 +66,17 @@ impl ImportRow {
 /// count, since they come all day long.
 pub fn last_import(rows: &(impl RowsRead + ?Sized), tenant: &TenantId) -> Option<TimeMs> {
     let imports = read_imports(rows, tenant);
-    let own =
-        imports.filter(|one| !CopyName::is_import_id(&one.id) && one.created + one.updated > 0);
+    let own = imports.filter(|one| !CopyName::is_import_id(&one.id) && one.created + one.updated > 0);
     own.filter_map(|one| one.ended_at).max()
 }
 
 /// True while rows of a table come: the last ones were taken less than `recent_ms` ago, and more follow.
-pub fn is_importing(
-    rows: &(impl RowsRead + ?Sized),
-    tenant: &TenantId,
-    (now, recent_ms): (TimeMs, u64),
-) -> bool {
-    read_imports(rows, tenant)
-        .any(|one| one.ended_at.is_none() && now.since(one.updated_at) < recent_ms)
+pub fn is_importing(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, (now, recent_ms): (TimeMs, u64)) -> bool {
+    read_imports(rows, tenant).any(|one| one.ended_at.is_none() && now.since(one.updated_at) < recent_ms)
 }
 
-fn read_imports<R: RowsRead + ?Sized>(
-    rows: &R,
-    tenant: &TenantId,
-) -> impl Iterator<Item = ImportRow> {
-    let page = rows.scan(
-        Table::CustomerImport,
-        &keys::imports(tenant),
-        None,
-        limits::IMPORTS_KEPT,
-    );
+fn read_imports<R: RowsRead + ?Sized>(rows: &R, tenant: &TenantId) -> impl Iterator<Item = ImportRow> {
+    let page = rows.scan(Table::CustomerImport, &keys::imports(tenant), None, limits::IMPORTS_KEPT);
     page.into_iter().filter_map(|(_, row)| decode_row(&row))
 }
 

@@ -11,9 +11,7 @@ use crate::call::Disposition;
 use crate::call::cdr::CdrRow;
 use crate::conversation::Medium;
 use crate::desktop::notes::WrapUpSummary;
-use crate::ids::{
-    AgentId, CallId, CampaignName, CustomerId, InteractionId, QueueName, RecordingId, TenantId,
-};
+use crate::ids::{AgentId, CallId, CampaignName, CustomerId, InteractionId, QueueName, RecordingId, TenantId};
 use crate::keys::hash_u64;
 use crate::limits;
 use crate::time::TimeMs;
@@ -34,13 +32,7 @@ pub enum Channel {
 
 impl Channel {
     /// The channels other than conversations, in the order documents list them.
-    pub const ALL: [Self; 5] = [
-        Self::Call,
-        Self::Message,
-        Self::Callback,
-        Self::Campaign,
-        Self::Visit,
-    ];
+    pub const ALL: [Self; 5] = [Self::Call, Self::Message, Self::Callback, Self::Campaign, Self::Visit];
 
     pub fn as_str(self) -> &'static str {
         match self {
@@ -110,10 +102,7 @@ impl Interaction {
     /// was not called because nobody picked up at the phone that was to call. A message that was left in the call is
     /// added with [`Interaction::set_voicemail`].
     pub fn from_cdr(id: InteractionId, cdr: &CdrRow) -> Option<Self> {
-        let customer = cdr
-            .customer
-            .clone()
-            .filter(|_| !cdr.is_unanswered_originate())?;
+        let customer = cdr.customer.clone().filter(|_| !cdr.is_unanswered_originate())?;
         let survey = cdr.survey.as_ref().map(|survey| survey.answers.clone());
         let mut contact = Self {
             id,

@@ -7,10 +7,7 @@ use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
 
 use super::from_file::ColumnHashes;
-use super::{
-    Customer, FieldConfirmations, HistorySubject, Interaction, Record, Version, VersionContent,
-    keys,
-};
+use super::{Customer, FieldConfirmations, HistorySubject, Interaction, Record, Version, VersionContent, keys};
 use crate::encoding::{decode_row, encode};
 use crate::ids::{CustomerId, ImportRunId, InteractionId, KindName, RecordId, TenantId};
 use crate::keys::{append, hash_u64};
@@ -131,13 +128,8 @@ named_enum! {
 
 impl ImportRun {
     /// The run with this id, unless it has expired.
-    pub fn read(
-        rows: &(impl RowsRead + ?Sized),
-        tenant: &TenantId,
-        id: ImportRunId,
-    ) -> Option<Self> {
-        let run: Self =
-            decode_row(&rows.get(Table::CustomerImport, &keys::import_run(tenant, id))?)?;
+    pub fn read(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, id: ImportRunId) -> Option<Self> {
+        let run: Self = decode_row(&rows.get(Table::CustomerImport, &keys::import_run(tenant, id))?)?;
         (!run.is_expired).then_some(run)
     }
 
@@ -149,9 +141,7 @@ impl ImportRun {
 impl ImportCounts {
     pub fn add(&mut self, change: &ImportedChange) {
         let is_new = match change {
-            ImportedChange::Customer(_, version) | ImportedChange::Record(.., version) => {
-                version.replaced.is_none()
-            }
+            ImportedChange::Customer(_, version) | ImportedChange::Record(.., version) => version.replaced.is_none(),
             ImportedChange::Contact(contact) => contact.replaced.is_none(),
             ImportedChange::Dnc(..) => {
                 self.dnc += 1;
@@ -186,12 +176,7 @@ impl ImportedChange {
                 confirmed: FieldConfirmations::new(),
             }),
         };
-        Self::Record(
-            content.kind.clone(),
-            content.id.clone(),
-            content.customer.clone(),
-            version,
-        )
+        Self::Record(content.kind.clone(), content.id.clone(), content.customer.clone(), version)
     }
 
     pub fn customer(&self) -> Option<&CustomerId> {
@@ -204,16 +189,10 @@ impl ImportedChange {
     }
 
     /// The overwritten customer or record, if the history still has it.
-    pub fn replaced_content(
-        &self,
-        rows: &(impl RowsRead + ?Sized),
-        tenant: &TenantId,
-    ) -> Option<VersionContent> {
+    pub fn replaced_content(&self, rows: &(impl RowsRead + ?Sized), tenant: &TenantId) -> Option<VersionContent> {
         let (of, version) = match self {
             Self::Customer(id, version) => (HistorySubject::Customer(id.clone()), version),
-            Self::Record(kind, id, _, version) => {
-                (HistorySubject::Record(kind.clone(), id.clone()), version)
-            }
+            Self::Record(kind, id, _, version) => (HistorySubject::Record(kind.clone(), id.clone()), version),
             Self::Contact(_) | Self::Dnc(..) => return None,
         };
         let key = keys::version(tenant, &of, version.replaced.as_ref()?.number);

@@ -2,9 +2,7 @@
 //! contains, so that no key is the beginning of another tenant's or customer's.
 
 use super::history::HistorySubject;
-use crate::ids::{
-    CrmName, CustomerId, ErasureId, ImportRunId, InteractionId, KindName, RecordId, TenantId,
-};
+use crate::ids::{CrmName, CustomerId, ErasureId, ImportRunId, InteractionId, KindName, RecordId, TenantId};
 use crate::keys::{append, index_prefix, tagged_key, terminated};
 use crate::limits;
 use crate::number::E164;
@@ -89,12 +87,7 @@ pub fn timeline(tenant: &TenantId, customer: &CustomerId) -> Vec<u8> {
 }
 
 /// Key of a contact. Time counts down in it, so the newest comes first.
-pub fn interaction(
-    tenant: &TenantId,
-    customer: &CustomerId,
-    at: TimeMs,
-    id: InteractionId,
-) -> Vec<u8> {
+pub fn interaction(tenant: &TenantId, customer: &CustomerId, at: TimeMs, id: InteractionId) -> Vec<u8> {
     append(contacts_at(tenant, customer, at), (!id.0).to_be_bytes())
 }
 
@@ -182,11 +175,7 @@ pub fn customer_records(tenant: &TenantId, customer: &CustomerId) -> Vec<u8> {
 }
 
 /// Beginning of the index rows of a customer's records of this kind.
-pub fn customer_records_of_kind(
-    tenant: &TenantId,
-    customer: &CustomerId,
-    kind: &KindName,
-) -> Vec<u8> {
+pub fn customer_records_of_kind(tenant: &TenantId, customer: &CustomerId, kind: &KindName) -> Vec<u8> {
     terminated(&[tenant.as_str(), customer.as_str(), kind.as_str()])
 }
 
@@ -218,9 +207,7 @@ pub fn parse_customer_record(key: &[u8]) -> Option<(KindName, RecordId)> {
 pub fn history(tenant: &TenantId, of: &HistorySubject) -> Vec<u8> {
     match of {
         HistorySubject::Customer(id) => terminated(&[tenant.as_str(), "customer", id.as_str()]),
-        HistorySubject::Record(kind, id) => {
-            terminated(&[tenant.as_str(), "record", kind.as_str(), id.as_str()])
-        }
+        HistorySubject::Record(kind, id) => terminated(&[tenant.as_str(), "record", kind.as_str(), id.as_str()]),
         HistorySubject::Case(id) => terminated(&[tenant.as_str(), "case", &id.to_string()]),
     }
 }
@@ -274,10 +261,7 @@ mod tests {
     #[test]
     fn an_index_row_ends_with_its_customer() {
         let (tenant, id) = (TenantId::from("t"), CustomerId::from("7"));
-        assert_eq!(
-            id_of_name(&by_name(&tenant, "Amy Lee", &id)),
-            Some(id.clone())
-        );
+        assert_eq!(id_of_name(&by_name(&tenant, "Amy Lee", &id)), Some(id.clone()));
         let number = E164::from_digits("861062345678").expect("a number");
         let before = super::number(&tenant, number).len();
         let key = by_number(&tenant, number, &id);
@@ -290,10 +274,7 @@ mod tests {
         for (name, wanted) in [
             ("Anna Meyer", &["Anna Meyer", "Meyer"][..]),
             ("李娜娜", &["李娜娜", "娜娜", "娜"]),
-            (
-                "Meyer-Lüdenscheidt (Köln)",
-                &["Meyer-Lüdenscheidt (Köln)", "Lüdenscheidt (Köln)", "Köln)"],
-            ),
+            ("Meyer-Lüdenscheidt (Köln)", &["Meyer-Lüdenscheidt (Köln)", "Lüdenscheidt (Köln)", "Köln)"]),
             ("", &[""]),
         ] {
             assert_eq!(starts(name).collect::<Vec<_>>(), wanted);
@@ -317,9 +298,6 @@ mod tests {
         let version = super::version(&tenant, &of, 3);
         assert!(version < super::version(&tenant, &of, 2), "newest first");
         let key = by_age(TimeMs(7), &version);
-        assert_eq!(
-            parse_by_age(&key),
-            Some((tenant, TimeMs(7), version.as_slice()))
-        );
+        assert_eq!(parse_by_age(&key), Some((tenant, TimeMs(7), version.as_slice())));
     }
 }

@@ -68,9 +68,7 @@ pub struct LeadInput {
 fn next_day(lead: &Record) -> Option<i32> {
     let fields = &lead.content.fields;
     let (stage, over) = STAGE;
-    let is_over = fields
-        .get(stage)
-        .is_some_and(|word| over.contains(&word.as_str()));
+    let is_over = fields.get(stage).is_some_and(|word| over.contains(&word.as_str()));
     match Date::parse(fields.get(NEXT)?)? {
         Date::Day(day) if lead.content.kind.as_str() == KIND && !is_over => Some(day),
         Date::Day(_) | Date::Time(_) => None,
@@ -93,13 +91,7 @@ pub fn owner_index_key(lead: &Record) -> Option<Vec<u8>> {
     // Times count down in such rows, and the earliest day is to come first.
     let at = TimeMs(!day.saturating_mul(DAY_MS));
     let list = list_of(owner);
-    Some(keys::customer_record(
-        &lead.tenant,
-        &list,
-        &content.kind,
-        at,
-        &content.id,
-    ))
+    Some(keys::customer_record(&lead.tenant, &list, &content.kind, at, &content.id))
 }
 
 /// The leads with which an agent is to go on now, those with the earliest days first, at most so many.
@@ -113,13 +105,9 @@ pub fn leads_due(
     let today = site.clock(now).day(Date::Time(now));
     let prefix = keys::customer_records_of_kind(tenant, &list_of(agent.as_str()), &kind);
     let page = rows.scan(Table::RecordByCustomer, &prefix, None, most);
-    let ids = page
-        .iter()
-        .filter_map(|(key, _)| keys::parse_customer_record(key));
+    let ids = page.iter().filter_map(|(key, _)| keys::parse_customer_record(key));
     let leads = ids.filter_map(|(_, id)| read_record(rows, tenant, &kind, &id));
-    leads
-        .take_while(|lead| next_day(lead).is_some_and(|day| day <= today))
-        .collect()
+    leads.take_while(|lead| next_day(lead).is_some_and(|day| day <= today)).collect()
 }
 
 /// The lead about which a talk is: the one that was written down in it, or else one of the customer with which somebody

@@ -62,49 +62,28 @@ fn all_into(tenant: &TenantId, into: &CustomerId) -> Vec<u8> {
 }
 
 /// The row of a customer who was merged; `None` for any other id.
-pub fn read_merged(
-    rows: &(impl RowsRead + ?Sized),
-    tenant: &TenantId,
-    from: &CustomerId,
-) -> Option<MergedRow> {
+pub fn read_merged(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, from: &CustomerId) -> Option<MergedRow> {
     decode_row(&rows.get(Table::Merged, &merged_key(tenant, from))?)
 }
 
 /// The id under which a customer is known now: another one if the customer was merged.
-pub fn canonical_id(
-    rows: &(impl RowsRead + ?Sized),
-    tenant: &TenantId,
-    id: CustomerId,
-) -> CustomerId {
+pub fn canonical_id(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, id: CustomerId) -> CustomerId {
     read_merged(rows, tenant, &id).map_or(id, |merged| merged.into)
 }
 
 /// Those who were merged into a customer, by their former ids; at most [`limits::MERGED_INTO_ONE`].
-pub fn merged_into(
-    rows: &(impl RowsRead + ?Sized),
-    tenant: &TenantId,
-    into: &CustomerId,
-) -> Vec<MergedRow> {
+pub fn merged_into(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, into: &CustomerId) -> Vec<MergedRow> {
     let prefix = all_into(tenant, into);
     let page = rows.scan(Table::Merged, &prefix, None, limits::MERGED_INTO_ONE);
-    let ids = page
-        .iter()
-        .filter_map(|(key, _)| keys::id_after(key, prefix.len()));
-    ids.filter_map(|id| read_merged(rows, tenant, &id))
-        .collect()
+    let ids = page.iter().filter_map(|(key, _)| keys::id_after(key, prefix.len()));
+    ids.filter_map(|id| read_merged(rows, tenant, &id)).collect()
 }
 
 /// Puts numbers back on a new profile that `known` has from merged customers. A source that still has two customers says
 /// nothing of them for this one, and its row for the other one is not taken: nobody would be found by them any more.
-pub fn restore_merged_numbers(
-    rows: &(impl RowsRead + ?Sized),
-    known: &Customer,
-    profile: &mut Profile,
-) {
+pub fn restore_merged_numbers(rows: &(impl RowsRead + ?Sized), known: &Customer, profile: &mut Profile) {
     let numbers = known.profile.numbers.iter().copied();
-    let lost: Vec<E164> = numbers
-        .filter(|number| !profile.numbers.contains(number))
-        .collect();
+    let lost: Vec<E164> = numbers.filter(|number| !profile.numbers.contains(number)).collect();
     if lost.is_empty() {
         return;
     }
@@ -155,11 +134,7 @@ pub fn plan(from: &Customer, into: &Customer) -> Result<MergePlan, String> {
     let mut left_out = Vec::new();
     let mut leave = |name: &str, stays: &str, goes: &str| {
         if !stays.is_empty() && !goes.is_empty() && stays != goes {
-            left_out.push(MergeFieldConflict {
-                name: name.to_owned(),
-                stays: stays.to_owned(),
-                goes: goes.to_owned(),
-            });
+            left_out.push(MergeFieldConflict { name: name.to_owned(), stays: stays.to_owned(), goes: goes.to_owned() });
         }
     };
     let texts = new.built_in_fields().into_iter().zip(old.built_in_fields());
@@ -232,11 +207,7 @@ mod tests {
     #[test]
     fn the_card_that_stays_counts_and_the_other_adds_to_it() {
         let shared = "+493012345678";
-        let mut from = customer(
-            "A",
-            &["+4915111111111", shared],
-            &[("city", "Bonn"), ("size", "M"), ("note", "")],
-        );
+        let mut from = customer("A", &["+4915111111111", shared], &[("city", "Bonn"), ("size", "M"), ("note", "")]);
         from.profile.tier = Some("gold".to_owned());
         let into = customer("B", &[shared], &[("city", "Berlin"), ("size", "")]);
         let merged = plan(&from, &into).expect("the same person");

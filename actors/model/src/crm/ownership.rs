@@ -36,17 +36,10 @@ pub struct PersonScope {
 /// A customer's own addresses: those in fields such as `email` or `work_email`, but not `dealer_email`.
 pub fn own_emails(profile: &Profile) -> BTreeSet<String> {
     let is_own = |name: &str| {
-        let letters = name.to_ascii_lowercase().replace(
-            |sign: char| sign.is_ascii() && !sign.is_ascii_alphabetic(),
-            "",
-        );
-        ["mail", "courriel", "correo", "邮"]
-            .iter()
-            .any(|word| letters.contains(word))
-            && OWN_EMAIL_WORDS
-                .split(' ')
-                .fold(letters, |rest, word| rest.replace(word, ""))
-                .is_empty()
+        let letters =
+            name.to_ascii_lowercase().replace(|sign: char| sign.is_ascii() && !sign.is_ascii_alphabetic(), "");
+        ["mail", "courriel", "correo", "邮"].iter().any(|word| letters.contains(word))
+            && OWN_EMAIL_WORDS.split(' ').fold(letters, |rest, word| rest.replace(word, "")).is_empty()
     };
     let mut own = profile.clone();
     own.fields.retain(|name, _| is_own(name));
@@ -54,26 +47,18 @@ pub fn own_emails(profile: &Profile) -> BTreeSet<String> {
 }
 
 pub fn third_parties(profile: &Profile) -> Vec<String> {
-    (&emails(profile) - &own_emails(profile))
-        .into_iter()
-        .collect()
+    (&emails(profile) - &own_emails(profile)).into_iter().collect()
 }
 
 impl DataSubject {
     pub fn scoped(rows: &dyn RowsRead, customer: &Customer, shared: SharedAddresses) -> Self {
         let profile = &customer.profile;
-        let (shared_numbers, numbers) = profile
-            .numbers
-            .iter()
-            .copied()
-            .partition(|number| shared.contains_key(&number.to_string()));
+        let (shared_numbers, numbers) =
+            profile.numbers.iter().copied().partition(|number| shared.contains_key(&number.to_string()));
         Self {
             numbers,
             shared: shared_numbers,
-            emails: own_emails(profile)
-                .into_iter()
-                .filter(|address| !shared.contains_key(address))
-                .collect(),
+            emails: own_emails(profile).into_iter().filter(|address| !shared.contains_key(address)).collect(),
             scope: Some(PersonScope {
                 client: profile.client.clone(),
                 shared,
@@ -91,12 +76,7 @@ impl DataSubject {
 
     /// True for an agent's last call with the person.
     pub fn matches_last_talk(&self, site: &Site, last: &LastTalk) -> bool {
-        let client = || {
-            last.client
-                .as_ref()
-                .or_else(|| site.client_of_queue(last.queue.as_ref()?))
-                .cloned()
-        };
+        let client = || last.client.as_ref().or_else(|| site.client_of_queue(last.queue.as_ref()?)).cloned();
         self.is_customer(last.customer.as_ref())
             || self.claims(&last.number, last.customer.as_ref(), client().as_ref())
             || self.owns_number(&last.number) && self.covers_client(client)
@@ -104,8 +84,7 @@ impl DataSubject {
 
     /// False for the data of another client.
     pub fn covers_client(&self, client: impl FnOnce() -> Option<ClientName>) -> bool {
-        self.client()
-            .is_none_or(|own| client().is_none_or(|client| client == *own))
+        self.client().is_none_or(|own| client().is_none_or(|client| client == *own))
     }
 }
 
@@ -121,17 +100,11 @@ pub struct SubjectIdentity {
 
 impl SubjectIdentity {
     pub fn new(tenant: &TenantId, customer: Option<&CustomerId>) -> Self {
-        Self {
-            tenant: tenant.clone(),
-            customer: customer.cloned(),
-            numbers: Vec::new(),
-            emails: Vec::new(),
-        }
+        Self { tenant: tenant.clone(), customer: customer.cloned(), numbers: Vec::new(), emails: Vec::new() }
     }
 
     pub fn with_numbers<N: ToString>(mut self, numbers: impl IntoIterator<Item = N>) -> Self {
-        self.numbers
-            .extend(numbers.into_iter().map(|number| number.to_string()));
+        self.numbers.extend(numbers.into_iter().map(|number| number.to_string()));
         self
     }
 

@@ -75,17 +75,11 @@ impl DataSubject {
     }
 
     pub fn from_number(number: E164) -> Self {
-        Self {
-            numbers: vec![number],
-            ..Self::default()
-        }
+        Self { numbers: vec![number], ..Self::default() }
     }
 
     pub fn from_email(address: &str) -> Self {
-        Self {
-            emails: vec![address.to_lowercase()],
-            ..Self::default()
-        }
+        Self { emails: vec![address.to_lowercase()], ..Self::default() }
     }
 
     /// All ids under which rows may know the person.
@@ -108,17 +102,14 @@ impl DataSubject {
     pub fn matches_caller(&self, customer: Option<&CustomerId>, from: &Caller) -> bool {
         let e164 = from.e164.as_ref();
         let is_customer = self.is_customer(customer);
-        is_customer
-            || e164.is_some_and(|one| self.numbers.contains(one))
-            || self.owns_number(&from.number)
+        is_customer || e164.is_some_and(|one| self.numbers.contains(one)) || self.owns_number(&from.number)
     }
 
     /// True if the person takes part in a live call. The number that somebody outside has dialled is one of the house.
     pub fn is_in_call(&self, call: &CallRow) -> bool {
         let is_out = call.from.extension.is_some();
         let has = |number: &str| {
-            self.owns_number(number)
-                || self.claims(number, call.customer.as_ref(), call.client.as_ref())
+            self.owns_number(number) || self.claims(number, call.customer.as_ref(), call.client.as_ref())
         };
         let is_called = |role: &LegRole| role.trunk().is_some_and(|(_, number)| has(number));
         self.matches_caller(call.customer.as_ref(), &call.from)
@@ -138,9 +129,7 @@ impl DataSubject {
 
     /// True if a text names the customer or has a number of the person.
     pub fn is_named_in(&self, text: &str) -> bool {
-        let has_id = self
-            .ids()
-            .any(|id| redact_word(text, id.as_str()).is_some());
+        let has_id = self.ids().any(|id| redact_word(text, id.as_str()).is_some());
         has_id || self.redact(text).is_some()
     }
 }
@@ -170,9 +159,7 @@ pub fn redact_numbers(text: &str, is_meant: impl Fn(&str) -> bool) -> Option<Str
         let is_it = |end: &&usize| {
             // Most candidates are parts of IP addresses, so reject short ones without allocating.
             let candidate = &text[at..**end];
-            let significant = candidate
-                .bytes()
-                .filter(|byte| matches!(byte, b'0'..=b'9' | b'+'));
+            let significant = candidate.bytes().filter(|byte| matches!(byte, b'0'..=b'9' | b'+'));
             if significant.count() < DIGITS_MIN {
                 return false;
             }
@@ -192,11 +179,7 @@ pub fn redact_numbers(text: &str, is_meant: impl Fn(&str) -> bool) -> Option<Str
         return None;
     }
     out.push_str(&text[done..]);
-    Some(if out.trim() == TAKEN_OUT {
-        String::new()
-    } else {
-        out
-    })
+    Some(if out.trim() == TAKEN_OUT { String::new() } else { out })
 }
 
 /// A text without a word, such as an id; `None` if it is not there.
@@ -277,11 +260,7 @@ fn ends_of_groups(bytes: &[u8], at: usize) -> Vec<usize> {
 /// The digits of a number as people write it, with the `+` before them.
 fn digits(number: &str) -> String {
     // In `+49 (0)30 …` the prefix in brackets is dialled inside the country only.
-    let mut number = if number.contains('(') {
-        number.replace("(0)", "")
-    } else {
-        number.to_owned()
-    };
+    let mut number = if number.contains('(') { number.replace("(0)", "") } else { number.to_owned() };
     let mut has_plus = number.starts_with('+');
     number.retain(|letter| std::mem::take(&mut has_plus) || letter.is_ascii_digit());
     number
@@ -307,10 +286,7 @@ mod tests {
             ("9003012345678", ""),
             ("call 030 / 1234 5678 at 9 30", "call [erased] at 9 30"),
             ("+49 (0)30 12345678, or his wife", "[erased], or his wife"),
-            (
-                "sip:+493012345678@192.0.2.1:5060",
-                "sip:[erased]@192.0.2.1:5060",
-            ),
+            ("sip:+493012345678@192.0.2.1:5060", "sip:[erased]@192.0.2.1:5060"),
             ("电话03012345678。", "电话[erased]。"),
             ("tel03012345678", "tel[erased]"),
             ("0+493012345678", "0[erased]"),
@@ -335,10 +311,7 @@ mod tests {
     #[test]
     fn an_id_is_found_as_a_whole_word() {
         let without = |text: &str| redact_word(text, "C-7");
-        assert_eq!(
-            without("customer C-7").as_deref(),
-            Some("customer [erased]")
-        );
+        assert_eq!(without("customer C-7").as_deref(), Some("customer [erased]"));
         assert_eq!(without("C-7,C-8").as_deref(), Some("[erased],C-8"));
         for other in ["C-77", "AC-7", "C-7-1", "", "c-7"] {
             assert_eq!(without(other), None, "{other}");

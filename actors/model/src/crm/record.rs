@@ -8,9 +8,7 @@ use std::sync::LazyLock;
 
 use serde::{Deserialize, Serialize};
 
-use super::customer::{
-    check_fields, check_single_line, check_total_bytes, overlay_fields, text_of,
-};
+use super::customer::{check_fields, check_single_line, check_total_bytes, overlay_fields, text_of};
 use super::field::{FieldSpec, FieldType, FieldValue, find_spec};
 use super::history::WrittenBy;
 use super::{keys, lead};
@@ -73,16 +71,8 @@ impl RecordContent {
         Self {
             kind: self.kind,
             id: self.id,
-            customer: if has("customer") {
-                self.customer
-            } else {
-                known.customer.clone()
-            },
-            client: if has("client") {
-                self.client
-            } else {
-                known.client.clone()
-            },
+            customer: if has("customer") { self.customer } else { known.customer.clone() },
+            client: if has("client") { self.client } else { known.client.clone() },
             fields,
         }
     }
@@ -154,10 +144,7 @@ fn make_built_in() -> BTreeMap<KindName, KindSpec> {
     use FieldType::{Choice, Date, Link, Money, Number, Text};
     let choice = |words: &[&str]| Choice(words.iter().map(|word| (*word).to_owned()).collect());
     let product = || Link(KindName::from("product"));
-    let (interest, stage) = (
-        choice(&["cold", "warm", "hot"]),
-        choice(&["new", "contacted", "offered", "won", "lost"]),
-    );
+    let (interest, stage) = (choice(&["cold", "warm", "hot"]), choice(&["new", "contacted", "offered", "won", "lost"]));
     let kinds = [
         (
             "product",
@@ -225,11 +212,8 @@ pub fn records_of(
     };
     let after = after.map(place);
     let page = rows.scan(Table::RecordByCustomer, &prefix, after.as_deref(), most);
-    let ids = page
-        .iter()
-        .filter_map(|(key, _)| keys::parse_customer_record(key).map(|(_, id)| id));
-    ids.filter_map(|id| read_record(rows, tenant, kind, &id))
-        .collect()
+    let ids = page.iter().filter_map(|(key, _)| keys::parse_customer_record(key).map(|(_, id)| id));
+    ids.filter_map(|id| read_record(rows, tenant, kind, &id)).collect()
 }
 
 /// Records of this kind by id, at most `most`, behind the id `after`.
@@ -277,10 +261,7 @@ mod tests {
         assert_eq!(purchase.link(kind, "price"), None);
         let customer = Some(FieldValue::Text("C1"));
         assert_eq!(purchase.field(kind, "customer"), customer);
-        assert!(matches!(
-            purchase.field(kind, "price"),
-            Some(FieldValue::Number(_))
-        ));
+        assert!(matches!(purchase.field(kind, "price"), Some(FieldValue::Number(_))));
         assert_eq!(purchase.field(kind, "serial"), None);
     }
 }

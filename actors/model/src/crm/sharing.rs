@@ -31,24 +31,15 @@ pub fn unambiguous_clients(
     let others: Vec<&Customer> = candidates
         .iter()
         .filter(|other| {
-            other.profile.id != customer.profile.id
-                && own_addresses(&other.profile)
-                    .iter()
-                    .any(|own| own == address)
+            other.profile.id != customer.profile.id && own_addresses(&other.profile).iter().any(|own| own == address)
         })
         .collect();
     // An index lookup stops at this limit, so there may be more holders.
     let is_complete = candidates.len() < CUSTOMERS_PER_NUMBER;
-    let clients = site
-        .clients
-        .keys()
-        .chain(&customer.profile.client)
-        .filter(|client| {
-            let client = Some(*client);
-            is_complete
-                && customer.is_visible_to(client)
-                && !others.iter().any(|other| other.is_visible_to(client))
-        });
+    let clients = site.clients.keys().chain(&customer.profile.client).filter(|client| {
+        let client = Some(*client);
+        is_complete && customer.is_visible_to(client) && !others.iter().any(|other| other.is_visible_to(client))
+    });
     (!others.is_empty()).then(|| clients.cloned().collect())
 }
 
@@ -60,21 +51,11 @@ pub fn shared_addresses(
     mut known: SharedAddresses,
 ) -> SharedAddresses {
     let (tenant, profile) = (&customer.tenant, &customer.profile);
-    let numbers = profile.numbers.iter().map(|number| {
-        (
-            customers_by_number(rows, tenant, *number),
-            number.to_string(),
-        )
-    });
-    let emails = own_emails(profile)
-        .into_iter()
-        .map(|address| (customers_at(rows, tenant, &address), address));
+    let numbers = profile.numbers.iter().map(|number| (customers_by_number(rows, tenant, *number), number.to_string()));
+    let emails = own_emails(profile).into_iter().map(|address| (customers_at(rows, tenant, &address), address));
     for (holders, address) in numbers.chain(emails) {
         if let Some(clients) = unambiguous_clients(site, customer, &address, &holders) {
-            known
-                .entry(address)
-                .and_modify(|known| known.retain(|client| clients.contains(client)))
-                .or_insert(clients);
+            known.entry(address).and_modify(|known| known.retain(|client| clients.contains(client))).or_insert(clients);
         }
     }
     known
@@ -103,18 +84,12 @@ impl DataSubject {
     /// The shared addresses that identify the person in some unlinked rows.
     pub fn claimed(&self) -> impl Iterator<Item = &String> {
         let shared = self.scope.iter().flat_map(|scope| &scope.shared);
-        shared
-            .filter(|(_, clients)| self.is_unlinked() || !clients.is_empty())
-            .map(|(address, _)| address)
+        shared.filter(|(_, clients)| self.is_unlinked() || !clients.is_empty()).map(|(address, _)| address)
     }
 
     /// True if one of the person's addresses may be somebody else's in a row of `client`.
     pub fn is_ambiguous(&self, address: &str, client: Option<&ClientName>) -> bool {
-        match self
-            .scope
-            .as_ref()
-            .and_then(|scope| scope.shared.get(address))
-        {
+        match self.scope.as_ref().and_then(|scope| scope.shared.get(address)) {
             None => false,
             Some(_) if self.is_unlinked() => self.client().is_some_and(|own| Some(own) != client),
             Some(clients) => client.is_none_or(|client| !clients.contains(client)),
@@ -122,15 +97,10 @@ impl DataSubject {
     }
 
     /// True for a shared number that identifies the person in a call with this customer and client.
-    pub(crate) fn claims(
-        &self,
-        number: &str,
-        customer: Option<&CustomerId>,
-        client: Option<&ClientName>,
-    ) -> bool {
+    pub(crate) fn claims(&self, number: &str, customer: Option<&CustomerId>, client: Option<&ClientName>) -> bool {
         (customer.is_none() || !self.is_unlinked())
-            && self.claimed().any(|own| {
-                !own.contains('@') && is_same_number(own, number) && !self.is_ambiguous(own, client)
-            })
+            && self
+                .claimed()
+                .any(|own| !own.contains('@') && is_same_number(own, number) && !self.is_ambiguous(own, client))
     }
 }

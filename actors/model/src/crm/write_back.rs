@@ -12,11 +12,7 @@ use crate::site::Site;
 impl CdrRow {
     pub fn external_number(&self) -> &str {
         let is_out = self.direction == Direction::Out && self.callback.is_none();
-        let dialled = self
-            .legs
-            .iter()
-            .filter(|leg| leg.external.is_none())
-            .find_map(|leg| Some(leg.role.trunk()?.1));
+        let dialled = self.legs.iter().filter(|leg| leg.external.is_none()).find_map(|leg| Some(leg.role.trunk()?.1));
         match dialled {
             _ if !is_out => &self.from,
             Some(number) => number,
@@ -26,13 +22,9 @@ impl CdrRow {
 
     /// True for a call with somebody outside that was not refused at once, and for which a phone there was called.
     pub fn is_told_outside(&self) -> bool {
-        let is_outside = self.customer.is_some()
-            || self.trunk.is_some()
-            || self.legs.iter().any(LegRow::is_outside_party);
-        let is_refused = matches!(
-            self.disposition,
-            Disposition::Rejected | Disposition::Failed
-        );
+        let is_outside =
+            self.customer.is_some() || self.trunk.is_some() || self.legs.iter().any(LegRow::is_outside_party);
+        let is_refused = matches!(self.disposition, Disposition::Rejected | Disposition::Failed);
         is_outside && !self.is_unanswered_originate() && (self.queue.is_some() || !is_refused)
     }
 
@@ -47,10 +39,6 @@ impl CdrRow {
     /// A hash of the party outside.
     pub fn party(&self) -> u64 {
         let customer = self.customer.as_ref().map(|id| id.as_str());
-        hash_u64(
-            customer
-                .unwrap_or_else(|| self.external_number())
-                .as_bytes(),
-        )
+        hash_u64(customer.unwrap_or_else(|| self.external_number()).as_bytes())
     }
 }

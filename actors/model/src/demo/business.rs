@@ -3,9 +3,7 @@
 use crate::acd::survey::Survey;
 use crate::call::cdr::CdrRow;
 use crate::call::segment::{Segment, SegmentKind};
-use crate::call::{
-    Cause, DesiredLegState, Disposition, LegRole, LegRow, LegTarget, ObservedLegState,
-};
+use crate::call::{Cause, DesiredLegState, Disposition, LegRole, LegRow, LegTarget, ObservedLegState};
 use crate::crm::Direction;
 use crate::demo::{SyntheticCall, SyntheticDetails};
 use crate::desktop::notes::ChosenOutcome;
@@ -38,25 +36,17 @@ impl SyntheticCall {
         (cdr.direction, cdr.talk_ms, cdr.agent) = (Direction::Out, talk_ms, self.agent.clone());
         cdr.answered_at = connected.then(|| self.left_at());
         cdr.campaign_queue = Some(queue.clone());
-        cdr.task = Some(CallTask {
-            queue: Some(queue.clone()),
-            ..task
-        });
+        cdr.task = Some(CallTask { queue: Some(queue.clone()), ..task });
         cdr.counted.push(CountedFact {
             at: cdr.ended_at,
             queue: None,
             agent: self.agent.clone(),
             fact: Fact::Outbound { connected, talk_ms },
         });
-        cdr.legs
-            .push(whole_call_leg(cdr, LegRole::Caller, Some(self.at)));
+        cdr.legs.push(whole_call_leg(cdr, LegRole::Caller, Some(self.at)));
         if let Some(trunk) = cdr.trunk.take() {
-            let mut leg =
-                whole_call_leg(cdr, LegRole::Trunk(trunk, self.to.clone()), cdr.answered_at);
-            leg.target = Some(LegTarget {
-                uri: format!("tel:{}", self.to),
-                flow: None,
-            });
+            let mut leg = whole_call_leg(cdr, LegRole::Trunk(trunk, self.to.clone()), cdr.answered_at);
+            leg.target = Some(LegTarget { uri: format!("tel:{}", self.to), flow: None });
             cdr.legs.push(leg);
         }
     }
@@ -69,18 +59,12 @@ impl SyntheticDetails {
         cdr.data.extend(self.data);
         if let Some(visit) = self.ivr {
             let contained = cdr.disposition == Disposition::SelfService;
-            cdr.counted.push(CountedFact {
-                at: cdr.ended_at,
-                queue: None,
-                agent: None,
-                fact: Fact::Ivr { contained },
-            });
+            cdr.counted.push(CountedFact { at: cdr.ended_at, queue: None, agent: None, fact: Fact::Ivr { contained } });
             cdr.started_at = visit.from.min(cdr.started_at);
             cdr.menus.push(visit);
         }
         if cdr.direction == Direction::In {
-            cdr.legs
-                .push(whole_call_leg(cdr, LegRole::Caller, Some(cdr.started_at)));
+            cdr.legs.push(whole_call_leg(cdr, LegRole::Caller, Some(cdr.started_at)));
         }
         if let Some((name, agent)) = self.outcome.zip(cdr.agent.clone()) {
             cdr.summary.outcomes.push(ChosenOutcome {
@@ -110,10 +94,8 @@ impl SyntheticDetails {
         let Some(agent) = cdr.agent.clone() else {
             return;
         };
-        cdr.legs.push(LegRow {
-            started_at: left_at,
-            ..whole_call_leg(cdr, LegRole::Agent(agent.clone()), Some(left_at))
-        });
+        cdr.legs
+            .push(LegRow { started_at: left_at, ..whole_call_leg(cdr, LegRole::Agent(agent.clone()), Some(left_at)) });
         cdr.segments.push(Segment {
             kind: SegmentKind::Talk,
             with: Some(LegRole::Agent(agent.clone())),
@@ -123,20 +105,15 @@ impl SyntheticDetails {
             ..wait
         });
         if self.was_missed {
-            cdr.counted
-                .extend([Fact::Offered, Fact::Missed].map(|fact| CountedFact {
-                    at: queued_at,
-                    queue: Some(queue.clone()),
-                    agent: Some(agent.clone()),
-                    fact,
-                }));
+            cdr.counted.extend([Fact::Offered, Fact::Missed].map(|fact| CountedFact {
+                at: queued_at,
+                queue: Some(queue.clone()),
+                agent: Some(agent.clone()),
+                fact,
+            }));
             cdr.counted.sort_by_key(|counted| counted.at);
         }
-        cdr.survey = (!self.answers.is_empty()).then_some(Survey {
-            queue,
-            agent,
-            answers: self.answers,
-            is_over: true,
-        });
+        cdr.survey =
+            (!self.answers.is_empty()).then_some(Survey { queue, agent, answers: self.answers, is_over: true });
     }
 }

@@ -29,11 +29,7 @@ pub fn faq_key(tenant: &TenantId, question: &str) -> Vec<u8> {
     append(faq_prefix(tenant), &hash.as_bytes()[..16])
 }
 
-pub fn read_faq_usage(
-    rows: &(impl RowsRead + ?Sized),
-    tenant: &TenantId,
-    question: &str,
-) -> FaqRow {
+pub fn read_faq_usage(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, question: &str) -> FaqRow {
     let row = rows.get(Table::Faq, &faq_key(tenant, question));
     row.and_then(|row| decode_row(&row)).unwrap_or_default()
 }

@@ -200,9 +200,7 @@ impl WrapUpSummary {
         match entry {
             SummaryEntry::Outcome(outcome) => {
                 let is_same = |last: &ChosenOutcome| {
-                    last.name == outcome.name
-                        && last.agent == outcome.agent
-                        && last.credited_to == outcome.credited_to
+                    last.name == outcome.name && last.agent == outcome.agent && last.credited_to == outcome.credited_to
                 };
                 if self.outcomes.last().is_some_and(is_same) {
                     return false;
@@ -302,8 +300,7 @@ impl WrapUpSummary {
     /// of this name.
     pub fn note_by(&self, agent: Option<&AgentId>, by: &str) -> Option<&str> {
         let mut notes = self.notes.iter();
-        let own =
-            notes.find(|note| note.agent.as_ref() == agent && (agent.is_some() || note.by == by));
+        let own = notes.find(|note| note.agent.as_ref() == agent && (agent.is_some() || note.by == by));
         own.map(|note| note.text.as_str())
     }
 
@@ -317,15 +314,10 @@ impl WrapUpSummary {
     pub fn outcome_for(&self, agent: &AgentId, attribution: Attribution<'_>) -> Option<&str> {
         let covers = |outcome: &&ChosenOutcome| match (&outcome.agent, &outcome.credited_to) {
             (Some(own), _) => own == agent,
-            (None, Some(credited)) => {
-                credited == agent || attribution.joined_before(agent, outcome.at)
-            }
+            (None, Some(credited)) => credited == agent || attribution.joined_before(agent, outcome.at),
             (None, None) => true,
         };
-        self.outcomes
-            .iter()
-            .rfind(covers)
-            .map(|outcome| outcome.name.as_str())
+        self.outcomes.iter().rfind(covers).map(|outcome| outcome.name.as_str())
     }
 
     /// The outcome that an agent has chosen last for the own talk.
@@ -354,10 +346,7 @@ mod tests {
     fn last_outcome_holds_and_earlier_ones_stay() {
         let mut summary = WrapUpSummary::default();
         assert!(summary.write(chosen("order", "a1", 1)));
-        assert!(
-            !summary.write(chosen("order", "a1", 2)),
-            "it stands already"
-        );
+        assert!(!summary.write(chosen("order", "a1", 2)), "it stands already");
         assert!(summary.write(chosen("question", "b1", 3)));
         assert_eq!(summary.outcome(), Some("question"));
         assert_eq!(summary.outcome_of(&AgentId::from("a1")), Some("order"));
@@ -378,19 +367,13 @@ mod tests {
                 text: text.to_owned(),
             })
         };
-        let mut summary = WrapUpSummary {
-            note: "old".to_owned(),
-            ..WrapUpSummary::default()
-        };
+        let mut summary = WrapUpSummary { note: "old".to_owned(), ..WrapUpSummary::default() };
         assert!(summary.write(note(Some("a1"), "a1", "wants")));
         assert!(summary.write(note(Some("b1"), "b1", "gets it")));
         assert!(summary.write(note(Some("a1"), "sue", "wants tea")));
         assert!(!summary.write(note(Some("a1"), "a1", "wants tea")));
         assert!(summary.write(note(None, "sue", "well done")));
-        assert_eq!(
-            summary.joined_notes(),
-            "old\n\nwants tea\n\ngets it\n\nwell done"
-        );
+        assert_eq!(summary.joined_notes(), "old\n\nwants tea\n\ngets it\n\nwell done");
         assert_eq!(summary.note_of(&AgentId::from("b1")), Some("gets it"));
         assert_eq!(summary.note_by(None, "sue"), Some("well done"));
         assert_eq!(summary.note_by(None, "tom"), None, "it is somebody else's");
@@ -420,10 +403,7 @@ mod tests {
         assert!(summary.write(way("order", "a1", &["new", "by post"])));
         assert!(!summary.write(way("order", "a1", &["new", "by post"])));
         assert!(summary.write(way("repair", "b1", &["leaks"])));
-        assert_eq!(
-            summary.joined_script_paths(),
-            "order: new → by post; repair: leaks"
-        );
+        assert_eq!(summary.joined_script_paths(), "order: new → by post; repair: leaks");
         assert!(summary.write(way("order", "a1", &[])), "it begins anew");
         assert_eq!(summary.joined_script_paths(), "repair: leaks");
         for agent in 0..100 {

@@ -109,11 +109,7 @@ impl LastTalk {
 
     /// When wrap-up ends if the agent does nothing.
     pub fn wrap_up_ends_at(&self) -> TimeMs {
-        let extra = if self.is_incomplete() {
-            limits::OUTCOME_WAIT_MS
-        } else {
-            0
-        };
+        let extra = if self.is_incomplete() { limits::OUTCOME_WAIT_MS } else { 0 };
         self.wraps_until.plus(extra)
     }
 }

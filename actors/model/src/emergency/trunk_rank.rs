@@ -24,13 +24,7 @@ pub enum TrunkRank {
 
 impl Site {
     /// The rank of a trunk for a call to the emergency number `number`.
-    pub fn emergency_rank(
-        &self,
-        trunk: &TrunkName,
-        by: Option<&Extension>,
-        dialled: &str,
-        number: &str,
-    ) -> TrunkRank {
+    pub fn emergency_rank(&self, trunk: &TrunkName, by: Option<&Extension>, dialled: &str, number: &str) -> TrunkRank {
         let position = |route: &RouteSpec| route.trunks.iter().position(|one| one.what == *trunk);
         let uses = |route: &&RouteSpec| position(route).is_some();
         let is_internal = |route: &RouteSpec| self.is_extension_range(route, number);
@@ -63,15 +57,10 @@ impl Site {
             return digits.is_some_and(|digits| start.len() + digits <= EXTENSION_DIGITS_MAX);
         }
         let plan = &self.numbering;
-        let is_public = [
-            "+",
-            "0",
-            plan.trunk_prefix.as_str(),
-            plan.international_prefix.as_str(),
-            plan.country.as_str(),
-        ]
-        .into_iter()
-        .any(|prefix| !prefix.is_empty() && start.starts_with(prefix));
+        let is_public =
+            ["+", "0", plan.trunk_prefix.as_str(), plan.international_prefix.as_str(), plan.country.as_str()]
+                .into_iter()
+                .any(|prefix| !prefix.is_empty() && start.starts_with(prefix));
         let is_for_emergencies = start.len() > 1 && emergency.starts_with(&start);
         route.is_plain() && !start.is_empty() && !is_public && !is_for_emergencies
     }

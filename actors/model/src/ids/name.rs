@@ -27,10 +27,7 @@ impl Name {
         for (place, byte) in head.iter_mut().zip(text.bytes()) {
             *place = byte;
         }
-        Self {
-            head: u64::from_be_bytes(head),
-            text: text.into(),
-        }
+        Self { head: u64::from_be_bytes(head), text: text.into() }
     }
 
     #[inline]

@@ -26,10 +26,7 @@ impl FeatureCodeReport {
         Self {
             language,
             result: ConfirmationTone::Done,
-            said: vec![
-                ReportPhrase::ParkingSlot,
-                ReportPhrase::Digits(slot.to_owned()),
-            ],
+            said: vec![ReportPhrase::ParkingSlot, ReportPhrase::Digits(slot.to_owned())],
         }
     }
 }
@@ -100,11 +97,7 @@ pub fn report_prompts<'t>(language: impl Numerals<'t>, said: &ReportPhrase) -> V
         ReportPhrase::HelpCalled => "agent-help-called",
         ReportPhrase::NoLastCaller => "agent-no-last-caller",
         ReportPhrase::Waiting(count) => {
-            return quantity(
-                language,
-                *count,
-                ["agent-caller-waits", "agent-callers-wait"],
-            );
+            return quantity(language, *count, ["agent-caller-waits", "agent-callers-wait"]);
         }
         ReportPhrase::ForwardsTo => "forwards-to",
         ReportPhrase::ForwardEnded => "forward-ended",
@@ -120,9 +113,7 @@ pub fn report_prompts<'t>(language: impl Numerals<'t>, said: &ReportPhrase) -> V
         ReportPhrase::Digits(digits) => {
             let digits = digits.chars().filter_map(|one| one.to_digit(10));
             let digits = digits.take(DIGITS_MAX);
-            return digits
-                .flat_map(|digit| number(language, digit.into()))
-                .collect();
+            return digits.flat_map(|digit| number(language, digit.into())).collect();
         }
     };
     vec![one]
@@ -135,22 +126,10 @@ mod tests {
     #[test]
     fn names_without_a_voice_are_said_by_their_place() {
         let words = |language, said| report_prompts(language, &said).join(" ");
-        let lunch = ReportPhrase::Name {
-            text: "lunch".to_owned(),
-            place: 2,
-        };
+        let lunch = ReportPhrase::Name { text: "lunch".to_owned(), place: 2 };
         assert_eq!(words(Language::En, lunch), "2");
-        assert_eq!(
-            words(Language::Zh, ReportPhrase::Waiting(2)),
-            "two agent-callers-wait"
-        );
-        assert_eq!(
-            words(Language::En, ReportPhrase::Waiting(1)),
-            "1 agent-caller-waits"
-        );
-        assert_eq!(
-            words(Language::En, ReportPhrase::Digits("+49 30".to_owned())),
-            "4 9 3 0"
-        );
+        assert_eq!(words(Language::Zh, ReportPhrase::Waiting(2)), "two agent-callers-wait");
+        assert_eq!(words(Language::En, ReportPhrase::Waiting(1)), "1 agent-caller-waits");
+        assert_eq!(words(Language::En, ReportPhrase::Digits("+49 30".to_owned())), "4 9 3 0");
     }
 }

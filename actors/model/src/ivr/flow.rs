@@ -29,9 +29,7 @@ use crate::ids::{ClientName, HoursName};
 use crate::ivr::speech::{Announcement, CallFailure, DtmfDigit, Language};
 use crate::ivr::text::{SpokenPart, SpokenText};
 use crate::limits;
-use crate::site::{
-    Attribute, DigitRule, FlowStep, IvrTarget, MenuSpec, Prompt, Script, Site, Target,
-};
+use crate::site::{Attribute, DigitRule, FlowStep, IvrTarget, MenuSpec, Prompt, Script, Site, Target};
 use crate::targets::canary::{CanaryChoice, version_of};
 use crate::time::TimeMs;
 
@@ -98,12 +96,9 @@ impl MenuAnswer {
     pub fn key(&self) -> Option<DtmfDigit> {
         match self {
             Self::Key(key) => Some(*key),
-            Self::Silence
-            | Self::Digits(_)
-            | Self::Code { .. }
-            | Self::Found(_)
-            | Self::Unknown
-            | Self::Unchecked => None,
+            Self::Silence | Self::Digits(_) | Self::Code { .. } | Self::Found(_) | Self::Unknown | Self::Unchecked => {
+                None
+            }
         }
     }
 }
@@ -271,14 +266,11 @@ impl ScriptRun {
             compose(self.directory_prompt(site, step))
         } else {
             let (prompt, _) = self.current_prompt(site)?;
-            let file = self
-                .notice
-                .map(|_| compose(vec![SpokenPart::Sound(prompt.sound)]));
+            let file = self.notice.map(|_| compose(vec![SpokenPart::Sound(prompt.sound)]));
             prompt.tts_text(&self.values).or(file)?
         };
         if let Some(notice) = self.notice {
-            text.parts
-                .insert(0, SpokenPart::Announcement(language, notice));
+            text.parts.insert(0, SpokenPart::Announcement(language, notice));
         }
         Some(text)
     }
@@ -287,9 +279,7 @@ impl ScriptRun {
     pub fn menu_path(&self) -> Vec<Script> {
         let mut path = self.before.clone();
         path.push(self.script.clone());
-        let menu = path
-            .iter()
-            .rposition(|script| matches!(script, Script::Menu(_)));
+        let menu = path.iter().rposition(|script| matches!(script, Script::Menu(_)));
         path.truncate(menu.map_or(0, |index| index + 1));
         path
     }
@@ -326,29 +316,18 @@ impl ScriptRun {
         }
     }
 
-    pub fn handle_input(
-        &mut self,
-        site: &Site,
-        is_open: IsOpen<'_>,
-        answer: &MenuAnswer,
-    ) -> IvrTransition {
+    pub fn handle_input(&mut self, site: &Site, is_open: IsOpen<'_>, answer: &MenuAnswer) -> IvrTransition {
         self.notice = None;
         let failure = self.failure.take();
-        let transition = self
-            .handle_direct_dial(answer, (site, is_open))
-            .unwrap_or_else(|| self.answer_step(site, is_open, answer));
+        let transition =
+            self.handle_direct_dial(answer, (site, is_open)).unwrap_or_else(|| self.answer_step(site, is_open, answer));
         if transition.chosen.is_none() {
             self.failure = self.failure.or(failure);
         }
         transition
     }
 
-    fn answer_step(
-        &mut self,
-        site: &Site,
-        is_open: IsOpen<'_>,
-        answer: &MenuAnswer,
-    ) -> IvrTransition {
+    fn answer_step(&mut self, site: &Site, is_open: IsOpen<'_>, answer: &MenuAnswer) -> IvrTransition {
         let mut chosen = None;
         let next = match self.present(site) {
             None => IvrAction::Gone,
@@ -375,30 +354,20 @@ impl ScriptRun {
                         }
                         chosen.is_some()
                     }
-                    (DigitRule::Code(_) | DigitRule::Checked(_), MenuAnswer::Code { is_right }) => {
-                        *is_right
-                    }
+                    (DigitRule::Code(_) | DigitRule::Checked(_), MenuAnswer::Code { is_right }) => *is_right,
                     (DigitRule::Checked(check), MenuAnswer::Found(found)) => {
                         self.apply_secret_check(site, check, found);
                         true
                     }
                     _ => false,
                 };
-                if is_taken {
-                    self.pass(site, is_open)
-                } else {
-                    self.fail(ask.tries, &ask.otherwise, site, is_open)
-                }
+                if is_taken { self.pass(site, is_open) } else { self.fail(ask.tries, &ask.otherwise, site, is_open) }
             }
-            Some(Present::Step(FlowStep::LookUp(step))) => {
-                match self.apply_lookup_result(site, step, answer) {
-                    Some(way) => self.lead(way, By::Rule, site, is_open),
-                    None => self.pass(site, is_open),
-                }
-            }
-            Some(Present::Step(FlowStep::Record(_))) => {
-                self.handle_record_input(site, is_open, answer)
-            }
+            Some(Present::Step(FlowStep::LookUp(step))) => match self.apply_lookup_result(site, step, answer) {
+                Some(way) => self.lead(way, By::Rule, site, is_open),
+                None => self.pass(site, is_open),
+            },
+            Some(Present::Step(FlowStep::Record(_))) => self.handle_record_input(site, is_open, answer),
             Some(Present::Step(FlowStep::Directory(step))) => {
                 return self.handle_directory_input(step, answer, (site, is_open));
             }
@@ -451,10 +420,7 @@ impl ScriptRun {
         let Script::Flow(name) = &self.script else {
             return &[];
         };
-        site.flows
-            .get(name)
-            .map(|flow| flow.steps.as_slice())
-            .unwrap_or_default()
+        site.flows.get(name).map(|flow| flow.steps.as_slice()).unwrap_or_default()
     }
 
     /// This step of a flow begins, or a menu.
@@ -470,13 +436,7 @@ impl ScriptRun {
     }
 
     /// The caller has not given an answer that the menu or question takes.
-    fn fail(
-        &mut self,
-        tries: u32,
-        otherwise: &IvrTarget,
-        site: &Site,
-        is_open: IsOpen<'_>,
-    ) -> IvrAction {
+    fn fail(&mut self, tries: u32, otherwise: &IvrTarget, site: &Site, is_open: IsOpen<'_>) -> IvrAction {
         self.failed += 1;
         self.take = RecordPhase::default();
         if self.failed >= tries {
@@ -527,10 +487,7 @@ impl ScriptRun {
                 Some(Present::Step(step)) => step,
             };
             let way = match step {
-                FlowStep::Play(_)
-                | FlowStep::Ask(_)
-                | FlowStep::Record(_)
-                | FlowStep::Directory(_) => {
+                FlowStep::Play(_) | FlowStep::Ask(_) | FlowStep::Record(_) | FlowStep::Directory(_) => {
                     return self.stop(IvrAction::Hears);
                 }
                 FlowStep::Bot(_) => return self.stop(IvrAction::Bot),
@@ -543,14 +500,12 @@ impl ScriptRun {
                     Some(step.not_found_target())
                 }
                 FlowStep::Assign(Attribute::Customer(id)) => {
-                    self.assigned
-                        .extend(lookup::expand_bounded(id, &self.values).map(Attribute::Customer));
+                    self.assigned.extend(lookup::expand_bounded(id, &self.values).map(Attribute::Customer));
                     None
                 }
                 FlowStep::Assign(Attribute::Sms(account, text)) => {
                     let text = lookup::expand(text, &self.values);
-                    self.assigned
-                        .extend(text.map(|text| Attribute::Sms(account.clone(), text)));
+                    self.assigned.extend(text.map(|text| Attribute::Sms(account.clone(), text)));
                     None
                 }
                 FlowStep::Assign(attribute) => {

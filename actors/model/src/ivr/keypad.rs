@@ -33,20 +33,9 @@ pub fn spelling(name: &str) -> String {
 /// True if the digits spell the start of that part of a name. Müller matches as Muller and as Mueller.
 pub fn name_matches(name: &str, part: NamePart, digits: &str) -> bool {
     let name: String = name.nfc().flat_map(char::to_lowercase).collect();
-    let digraphs = [
-        ('ä', "ae"),
-        ('ö', "oe"),
-        ('ü', "ue"),
-        ('ø', "oe"),
-        ('å', "aa"),
-    ];
-    let transcribed = digraphs
-        .iter()
-        .fold(name.clone(), |name, (letter, digraph)| {
-            name.replace(*letter, digraph)
-        });
-    variant_matches(&name, part, digits)
-        || transcribed != name && variant_matches(&transcribed, part, digits)
+    let digraphs = [('ä', "ae"), ('ö', "oe"), ('ü', "ue"), ('ø', "oe"), ('å', "aa")];
+    let transcribed = digraphs.iter().fold(name.clone(), |name, (letter, digraph)| name.replace(*letter, digraph));
+    variant_matches(&name, part, digits) || transcribed != name && variant_matches(&transcribed, part, digits)
 }
 
 fn variant_matches(name: &str, part: NamePart, digits: &str) -> bool {
@@ -74,11 +63,8 @@ fn variant_matches(name: &str, part: NamePart, digits: &str) -> bool {
 
 /// Each word as digits.
 fn keyed_words(text: &str) -> Vec<String> {
-    let digit = |letter: char| {
-        ('2'..='9')
-            .zip(KEYPAD)
-            .find_map(|(digit, letters)| letters.contains(letter).then_some(digit))
-    };
+    let digit =
+        |letter: char| ('2'..='9').zip(KEYPAD).find_map(|(digit, letters)| letters.contains(letter).then_some(digit));
     text.split([' ', '-', '.', '_'])
         .map(|word| spelling(word).chars().filter_map(digit).collect::<String>())
         .filter(|word| !word.is_empty())
@@ -115,11 +101,7 @@ mod tests {
             ("张伟", Both, "", false),
         ] {
             let digits = keyed_words(typed).concat();
-            assert_eq!(
-                name_matches(name, part, &digits),
-                expected,
-                "{name}: {typed}"
-            );
+            assert_eq!(name_matches(name, part, &digits), expected, "{name}: {typed}");
         }
     }
 }

@@ -120,11 +120,7 @@ impl<'t> NumberRules<'t> {
 
     /// The words of a number by the rules of this name; `None` if they do not say it. [`JOINT`] may stand between them.
     pub fn spell_out(&self, set: &str, number: u64) -> Option<Vec<&'t str>> {
-        let mut saying = Saying {
-            rules: self,
-            words: Vec::new(),
-            steps: 0,
-        };
+        let mut saying = Saying { rules: self, words: Vec::new(), steps: 0 };
         saying.add(set, number, 0)?;
         Some(saying.words)
     }
@@ -180,21 +176,12 @@ impl<'t> Set<'t> {
                 let last = self.rules.last().map(|rule| rule.base);
                 let (base, radix) = match head {
                     "" => (last.map_or(0, |last| last.saturating_add(1)), 10),
-                    head => base(head).ok_or_else(|| {
-                        format!("`{head}` is not a number such as 100 or 1300/100")
-                    })?,
+                    head => base(head).ok_or_else(|| format!("`{head}` is not a number such as 100 or 1300/100"))?,
                 };
                 if let Some(last) = last.filter(|last| base <= *last) {
-                    return Err(format!(
-                        "the rule for {base} must come before the rule for {last}"
-                    ));
+                    return Err(format!("the rule for {base} must come before the rule for {last}"));
                 }
-                self.rules.push(Rule {
-                    base,
-                    divisor: divisor(base, radix),
-                    line,
-                    parts,
-                });
+                self.rules.push(Rule { base, divisor: divisor(base, radix), line, parts });
             }
         }
         Ok(())
@@ -320,12 +307,7 @@ impl<'r, 't> Saying<'r, 't> {
         self.add_parts(&rule.parts, (number, rule.divisor), depth)
     }
 
-    fn add_parts(
-        &mut self,
-        parts: &'r [Part<'t>],
-        (number, divisor): (u64, u64),
-        depth: usize,
-    ) -> Option<()> {
+    fn add_parts(&mut self, parts: &'r [Part<'t>], (number, divisor): (u64, u64), depth: usize) -> Option<()> {
         self.steps += 1 + parts.len();
         if self.steps > limits::RULE_STEPS_MAX {
             return None;
@@ -386,8 +368,7 @@ mod tests {
 
     #[test]
     fn words_that_are_written_as_one_have_a_joint() {
-        let rules =
-            "%number: 0; ein; zwei; 20: [>>+und+]zwanzig; 100/100: <<\u{ad}hundert[\u{ad}>>];";
+        let rules = "%number: 0; ein; zwei; 20: [>>+und+]zwanzig; 100/100: <<\u{ad}hundert[\u{ad}>>];";
         assert_eq!(said(rules, 21).as_deref(), Some("ein + und + zwanzig"));
         assert_eq!(said(rules, 20).as_deref(), Some("zwanzig"));
         assert_eq!(said(rules, 102).as_deref(), Some("ein + hundert + zwei"));
@@ -402,10 +383,7 @@ mod tests {
         assert_eq!(said("%number: 5: five;", 4), None);
         // Each of thirty sets says the number twice by the next one.
         let twice = (1..31).map(|next| format!("%s{}: 0: =%s{next}= =%s{next}=;\n", next - 1));
-        let rules = format!(
-            "{}%s30: 0: x;\n%number: 0: =%s0=;",
-            twice.collect::<String>()
-        );
+        let rules = format!("{}%s30: 0: x;\n%number: 0: =%s0=;", twice.collect::<String>());
         assert_eq!(said(&rules, 7), None);
     }
 

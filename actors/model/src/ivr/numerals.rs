@@ -52,11 +52,7 @@ pub fn quantity_rules(plural: &str) -> String {
 }
 
 /// A number and the noun that it counts.
-pub fn quantity<'t>(
-    language: impl Numerals<'t>,
-    n: u16,
-    [singular, plural]: [PromptToken; 2],
-) -> Vec<&'t str> {
+pub fn quantity<'t>(language: impl Numerals<'t>, n: u16, [singular, plural]: [PromptToken; 2]) -> Vec<&'t str> {
     let set = quantity_rules(plural);
     if language.rules().has_set(&set) {
         return by_rules(language, &set, n.into());
@@ -104,38 +100,14 @@ mod tests {
             (219, "2 hundred and 19", "two hundred 1 10 9"),
             (999, "9 hundred and 90 9", "9 hundred 9 10 9"),
             (1_005, "1 thousand and 5", "1 thousand 0 5"),
-            (
-                1_250,
-                "1 thousand 2 hundred and 50",
-                "1 thousand 2 hundred 5 10",
-            ),
-            (
-                2_222,
-                "2 thousand 2 hundred and 20 2",
-                "two thousand 2 hundred 2 10 2",
-            ),
+            (1_250, "1 thousand 2 hundred and 50", "1 thousand 2 hundred 5 10"),
+            (2_222, "2 thousand 2 hundred and 20 2", "two thousand 2 hundred 2 10 2"),
             (10_000, "10 thousand", "1 ten-thousand"),
             (20_000, "20 thousand", "two ten-thousand"),
-            (
-                100_500,
-                "1 hundred thousand 5 hundred",
-                "10 ten-thousand 0 5 hundred",
-            ),
-            (
-                105_000,
-                "1 hundred and 5 thousand",
-                "10 ten-thousand 5 thousand",
-            ),
-            (
-                2_000_020,
-                "2 million and 20",
-                "two hundred ten-thousand 0 2 10",
-            ),
-            (
-                100_005_000,
-                "1 hundred million 5 thousand",
-                "1 hundred-million 0 5 thousand",
-            ),
+            (100_500, "1 hundred thousand 5 hundred", "10 ten-thousand 0 5 hundred"),
+            (105_000, "1 hundred and 5 thousand", "10 ten-thousand 5 thousand"),
+            (2_000_020, "2 million and 20", "two hundred ten-thousand 0 2 10"),
+            (100_005_000, "1 hundred million 5 thousand", "1 hundred-million 0 5 thousand"),
             (2_000_000_000, "2 billion", "2 10 hundred-million"),
         ];
         for (n, en, zh) in table {

@@ -8,9 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::numerals::{Numerals, number, quantity};
 use crate::site::NamePart;
 
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Language {
     #[default]
     En,
@@ -36,11 +34,7 @@ impl Language {
     pub fn code(self) -> String {
         match self {
             Self::En | Self::Zh => self.as_str().to_owned(),
-            Self::Pack(code) => code
-                .into_iter()
-                .filter(|byte| *byte != 0)
-                .map(char::from)
-                .collect(),
+            Self::Pack(code) => code.into_iter().filter(|byte| *byte != 0).map(char::from).collect(),
         }
     }
 
@@ -54,9 +48,7 @@ impl Language {
 
     /// The built-in language with this code.
     pub fn parse(word: &str) -> Option<Self> {
-        Self::ALL
-            .into_iter()
-            .find(|language| language.as_str() == word)
+        Self::ALL.into_iter().find(|language| language.as_str() == word)
     }
 }
 
@@ -151,10 +143,7 @@ pub enum Announcement {
 impl Announcement {
     /// True if the caller is asked for a PIN. Only the PIN counts then, not the end of the question.
     pub fn is_pin_prompt(&self) -> bool {
-        matches!(
-            self,
-            Self::PinAsked | Self::ModeratorPinAsked | Self::PinWrong(_)
-        )
+        matches!(self, Self::PinAsked | Self::ModeratorPinAsked | Self::PinWrong(_))
     }
 }
 
@@ -213,10 +202,7 @@ impl QueueAnnouncement {
 /// The name of a recording.
 pub type PromptToken = &'static str;
 
-pub fn announcement_prompts<'t>(
-    language: impl Numerals<'t>,
-    announcement: &Announcement,
-) -> Vec<&'t str> {
+pub fn announcement_prompts<'t>(language: impl Numerals<'t>, announcement: &Announcement) -> Vec<&'t str> {
     match announcement {
         Announcement::Waiting(content) => waiting_words(language, content),
         Announcement::CallbackKept => vec!["callback-kept"],
@@ -271,11 +257,7 @@ fn waiting_words<'t>(language: impl Numerals<'t>, content: &QueueAnnouncement) -
             words.extend(quantity(language, minutes, ["minute", "minutes"]));
         }
     }
-    let choices = [
-        (content.callback, "for-callback"),
-        (content.advert, "for-adverts"),
-        (content.exit, "to-leave"),
-    ];
+    let choices = [(content.callback, "for-callback"), (content.advert, "for-adverts"), (content.exit, "to-leave")];
     for (key, what) in choices {
         // Keys without a digit have no recording: such a choice is left to the greeting.
         if let Some(digit) = key.and_then(DtmfDigit::digit) {
@@ -300,16 +282,9 @@ mod tests {
             advert: None,
             exit: DtmfDigit::parse('*'),
         };
-        let said =
-            |language| announcement_prompts(language, &Announcement::Waiting(content)).join(" ");
-        assert_eq!(
-            said(Language::En),
-            "position 3 in-line wait 2 minutes press 1 for-callback"
-        );
-        assert_eq!(
-            said(Language::Zh),
-            "position 3 in-line wait two minutes press 1 for-callback"
-        );
+        let said = |language| announcement_prompts(language, &Announcement::Waiting(content)).join(" ");
+        assert_eq!(said(Language::En), "position 3 in-line wait 2 minutes press 1 for-callback");
+        assert_eq!(said(Language::Zh), "position 3 in-line wait two minutes press 1 for-callback");
         let nothing = Announcement::Waiting(QueueAnnouncement::default());
         assert!(announcement_prompts(Language::En, &nothing).is_empty());
     }

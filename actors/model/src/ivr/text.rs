@@ -108,10 +108,7 @@ mod tests {
                 voice: None,
                 language,
                 own_words: None,
-                parts: vec![TextPart::Value {
-                    name: "order".to_owned(),
-                    kind: ValueKind::Text,
-                }],
+                parts: vec![TextPart::Value { name: "order".to_owned(), kind: ValueKind::Text }],
             };
             let values = BTreeMap::from([("order".to_owned(), value.to_owned())]);
             match text.render(&values).parts.pop() {

@@ -74,8 +74,8 @@ const SIGNS: [(&str, Currency); 10] = [
 ];
 
 const LETTERS: [PromptToken; 26] = [
-    "a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l", "m", "n", "o", "p", "q", "r", "s",
-    "t", "u", "v", "w", "x", "y", "z",
+    "a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l", "m", "n", "o", "p", "q", "r", "s", "t", "u", "v", "w",
+    "x", "y", "z",
 ];
 
 /// The rules for dates: the 24th of December is the number 1224.
@@ -119,11 +119,7 @@ pub fn value_prompts(language: Language, kind: ValueKind, value: &str) -> Option
 
 /// The words of a value by rules that may be anybody's, with joints between some of them. `None` for a text, for a value
 /// of another form, and for one that these rules do not say.
-pub fn spell_out<'t>(
-    rules: &NumberRules<'t>,
-    kind: ValueKind,
-    value: &str,
-) -> Option<Vec<&'t str>> {
+pub fn spell_out<'t>(rules: &NumberRules<'t>, kind: ValueKind, value: &str) -> Option<Vec<&'t str>> {
     let value = value.trim();
     match kind {
         ValueKind::Text if !value.bytes().all(|one| one.is_ascii_digit()) => None,

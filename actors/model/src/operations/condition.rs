@@ -53,12 +53,7 @@ impl NodeAlarm {
     /// The same with texts that are not longer than a row may hold.
     #[must_use]
     pub fn truncated(mut self) -> Self {
-        for text in [
-            &mut self.code,
-            &mut self.key,
-            &mut self.what,
-            &mut self.next,
-        ] {
+        for text in [&mut self.code, &mut self.key, &mut self.what, &mut self.next] {
             text.truncate(text.floor_char_boundary(limits::CONDITION_TEXT_BYTES));
         }
         self

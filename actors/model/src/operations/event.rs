@@ -68,8 +68,5 @@ pub fn event_key(index: u64, n: u32) -> [u8; 12] {
 /// The (index, n) of an event key.
 pub fn event_position(key: &[u8]) -> Option<(u64, u32)> {
     let (index, n) = key.split_at_checked(8)?;
-    Some((
-        u64::from_be_bytes(index.try_into().ok()?),
-        u32::from_be_bytes(n.try_into().ok()?),
-    ))
+    Some((u64::from_be_bytes(index.try_into().ok()?), u32::from_be_bytes(n.try_into().ok()?)))
 }

@@ -237,8 +237,7 @@ pub const EVENT_TYPES: &[(&str, &str, &str)] = &[
 
 /// The names in a field list of [`EVENT_TYPES`], each with whether it is an integer.
 pub fn fields(list: &str) -> impl Iterator<Item = (&str, bool)> {
-    list.split_whitespace()
-        .map(|field| (field.trim_start_matches('#'), field.starts_with('#')))
+    list.split_whitespace().map(|field| (field.trim_start_matches('#'), field.starts_with('#')))
 }
 
 /// True if the catalogue has the event's type and all its fields.
@@ -268,14 +267,8 @@ mod tests {
         assert!(EVENT_TYPES.is_sorted());
         let page = include_str!("../../../../docs/reference/events.md");
         for (kind, description, fields) in EVENT_TYPES {
-            let row = format!(
-                "| `{kind}` | {description} | {} |",
-                fields.replace(' ', ", ")
-            );
-            assert!(
-                page.contains(&row),
-                "add to docs/reference/events.md: {row}"
-            );
+            let row = format!("| `{kind}` | {description} | {} |", fields.replace(' ', ", "));
+            assert!(page.contains(&row), "add to docs/reference/events.md: {row}");
         }
     }
 }

@@ -93,11 +93,7 @@ impl IdempotencyRow {
     }
 
     pub fn index_entries(&self) -> [Vec<u8>; 3] {
-        [
-            request_index(&self.request.key),
-            slot_index(self.author, self.slot),
-            newest_index(self.author),
-        ]
+        [request_index(&self.request.key), slot_index(self.author, self.slot), newest_index(self.author)]
     }
 
     pub fn drop_personal_payloads(&mut self) {
@@ -108,13 +104,9 @@ impl IdempotencyRow {
 
 /// The index entries that still point to the row with this stored key.
 pub fn live_index_entries(rows: &dyn RowsRead, id: &[u8]) -> Vec<Vec<u8>> {
-    let row = rows
-        .get(Table::Idempotency, id)
-        .and_then(|row| decode_row::<IdempotencyRow>(&row));
+    let row = rows.get(Table::Idempotency, id).and_then(|row| decode_row::<IdempotencyRow>(&row));
     let entries = row.into_iter().flat_map(|row| row.index_entries());
-    entries
-        .filter(|entry| rows.get(Table::IdempotencyIndex, entry).as_deref() == Some(id))
-        .collect()
+    entries.filter(|entry| rows.get(Table::IdempotencyIndex, entry).as_deref() == Some(id)).collect()
 }
 
 fn request_index(key: &[u8; 16]) -> Vec<u8> {

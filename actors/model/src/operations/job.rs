@@ -85,10 +85,7 @@ pub struct QueueId {
 
 impl QueueId {
     pub fn new(kind: JobKind, target: &str) -> Self {
-        Self {
-            kind,
-            target: target.to_owned(),
-        }
+        Self { kind, target: target.to_owned() }
     }
 
     /// False if the site lacks its target.
@@ -96,13 +93,8 @@ impl QueueId {
         let name = self.target.as_str();
         match self.kind {
             JobKind::Webhook => site.webhooks.keys().any(|own| own.as_str() == name),
-            JobKind::Crm => site
-                .crms
-                .iter()
-                .any(|(own, spec)| own.as_str() == name && spec.calls.is_some()),
-            JobKind::Case => site
-                .case_actions()
-                .any(|action| action.effect.queue() == *self),
+            JobKind::Crm => site.crms.iter().any(|(own, spec)| own.as_str() == name && spec.calls.is_some()),
+            JobKind::Case => site.case_actions().any(|action| action.effect.queue() == *self),
             JobKind::Report => site.reports.keys().any(|own| own.as_str() == name),
             JobKind::Transcription => site.transcription.contains_key(name),
             JobKind::Voicemail | JobKind::Fax | JobKind::Archive | JobKind::Message => true,
@@ -115,13 +107,8 @@ impl QueueId {
     }
 
     /// Its open rows or its closed ones, by item.
-    pub fn rows<R: RowsRead + ?Sized>(
-        &self,
-        rows: &R,
-        is_open: bool,
-    ) -> impl Iterator<Item = JobRow> {
-        scan_all(rows, Table::Job, self.row_key(is_open, ""), None)
-            .filter_map(|(_, value)| decode_row(&value))
+    pub fn rows<R: RowsRead + ?Sized>(&self, rows: &R, is_open: bool) -> impl Iterator<Item = JobRow> {
+        scan_all(rows, Table::Job, self.row_key(is_open, ""), None).filter_map(|(_, value)| decode_row(&value))
     }
 
     pub fn prefix(&self) -> Vec<u8> {
@@ -155,35 +142,24 @@ pub struct Job {
 impl Job {
     /// A job without an order.
     pub fn new(item: impl ToString, entity: impl ToString) -> Self {
-        Self {
-            item: item.to_string(),
-            entity: entity.to_string(),
-            lane: None,
-            attempts: 0,
-        }
+        Self { item: item.to_string(), entity: entity.to_string(), lane: None, attempts: 0 }
     }
 
     #[must_use]
     pub fn in_lane(self, lane: u64) -> Self {
-        Self {
-            lane: Some(lane),
-            ..self
-        }
+        Self { lane: Some(lane), ..self }
     }
 
     /// The delivery of an event. Its lane has few bits, because the entity may identify a person.
     pub fn for_event((index, part): (u64, u32), event: &EventRow) -> Self {
         let [high, low, ..] = *blake3::hash(event.entity.as_bytes()).as_bytes();
-        Self::new(format!("{index:012x}.{part:05x}"), "")
-            .in_lane(u16::from_be_bytes([high, low]).into())
+        Self::new(format!("{index:012x}.{part:05x}"), "").in_lane(u16::from_be_bytes([high, low]).into())
     }
 
     /// The position of that event.
     pub fn event_position(&self) -> Option<(u64, u32)> {
         let (index, part) = self.item.split_once('.')?;
-        u64::from_str_radix(index, 16)
-            .ok()
-            .zip(u32::from_str_radix(part, 16).ok())
+        u64::from_str_radix(index, 16).ok().zip(u32::from_str_radix(part, 16).ok())
     }
 
     /// A CRM write-back, in the lane of its customer.
@@ -221,12 +197,7 @@ pub struct JobStatus {
 impl JobStatus {
     /// A status without a delay.
     pub fn new(job: Job, state: JobState, error: &str) -> Self {
-        Self {
-            job,
-            state,
-            error: error.to_owned(),
-            wait_ms: 0,
-        }
+        Self { job, state, error: error.to_owned(), wait_ms: 0 }
     }
 }
 
@@ -249,8 +220,7 @@ pub struct JobRow {
 
 impl JobRow {
     pub fn key(&self) -> Vec<u8> {
-        self.queue
-            .row_key(self.status.state.is_open(), &self.status.job.item)
+        self.queue.row_key(self.status.state.is_open(), &self.status.job.item)
     }
 
     /// True if only an operator may restart it. A removed webhook's events also resume after a site rollback.
@@ -268,9 +238,7 @@ impl JobRow {
 
 pub fn webhook_of<'s>(site: &'s Site, queue: &QueueId) -> Option<&'s WebhookSpec> {
     let name = crate::ids::WebhookName::from(queue.target.as_str());
-    site.webhooks
-        .get(&name)
-        .filter(|_| queue.kind == JobKind::Webhook)
+    site.webhooks.get(&name).filter(|_| queue.kind == JobKind::Webhook)
 }
 
 /// The summary of a queue's rows, which is held in memory.

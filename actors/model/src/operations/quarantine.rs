@@ -39,14 +39,9 @@ pub struct Panics {
 impl QuarantineRow {
     /// Records a panic, and returns the subject's count.
     pub fn add_panic(&mut self, subject: u64, index: u64, at: TimeMs) -> u32 {
-        let next = |before: Panics| Panics {
-            count: before.count.saturating_add(1),
-            index,
-            at,
-        };
+        let next = |before: Panics| Panics { count: before.count.saturating_add(1), index, at };
         self.total = next(self.total);
-        self.subjects
-            .retain(|_, panics| at.since(panics.at) < limits::QUARANTINE_RESET_MS);
+        self.subjects.retain(|_, panics| at.since(panics.at) < limits::QUARANTINE_RESET_MS);
         let panics = next(self.subjects.remove(&subject).unwrap_or_default());
         if self.subjects.len() >= limits::QUARANTINE_SUBJECTS_MAX
             && let Some((&oldest, _)) = self.subjects.iter().min_by_key(|(_, one)| one.index)

@@ -71,40 +71,26 @@ impl RemovedContent {
             Self::Progress(row) => site_jobs(site).any(|duty| duty == row.duty),
             Self::Hours(row) => site.hours.contains_key(&row.times.name),
             Self::VoicemailPin(row) => {
-                has(&row.extension)
-                    && site
-                        .mailboxes
-                        .all
-                        .contains_key(&row.extension.as_str().into())
+                has(&row.extension) && site.mailboxes.all.contains_key(&row.extension.as_str().into())
             }
         }
     }
 
     /// True if those objects are the ones that had their names in site `version`.
     pub fn has_holder_in(&self, tenures: &Tenures, version: u64) -> bool {
-        let resumes =
-            |kind: NameKind, name: &str| tenures.resumes(kind, name, version, |term| term.holder);
+        let resumes = |kind: NameKind, name: &str| tenures.resumes(kind, name, version, |term| term.holder);
         let has = |extension: &Extension| resumes(NameKind::Extension, extension.as_str());
         let grants = |spec: &TokenSpec| {
-            spec.extension.iter().all(|number| {
-                tenures.resumes(NameKind::Extension, number.as_str(), version, |term| {
-                    term.custody
-                })
-            }) && spec
-                .agent
+            spec.extension
                 .iter()
-                .all(|id| resumes(NameKind::Agent, id.as_str()))
-                && spec
-                    .client
-                    .iter()
-                    .all(|name| resumes(NameKind::Client, name.as_str()))
+                .all(|number| tenures.resumes(NameKind::Extension, number.as_str(), version, |term| term.custody))
+                && spec.agent.iter().all(|id| resumes(NameKind::Agent, id.as_str()))
+                && spec.client.iter().all(|name| resumes(NameKind::Client, name.as_str()))
         };
         match self {
             Self::Forwarding(ForwardingRow { extension, .. })
             | Self::VoicemailPin(VoicemailPinRow { extension, .. }) => {
-                tenures.resumes(NameKind::Extension, extension.as_str(), version, |term| {
-                    term.custody
-                })
+                tenures.resumes(NameKind::Extension, extension.as_str(), version, |term| term.custody)
             }
             Self::Usage(row) => has(&row.extension),
             Self::Phone(row, _) => row.spec.extensions.iter().all(has),

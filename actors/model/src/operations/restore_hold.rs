@@ -59,8 +59,7 @@ impl RestoreHold {
 
     /// True while this account is held.
     pub fn covers_account(&self, tenant: &TenantId, id: &AccountId) -> bool {
-        self.work
-            .contains(&HeldWork::Account(tenant.clone(), id.clone()))
+        self.work.contains(&HeldWork::Account(tenant.clone(), id.clone()))
     }
 
     /// Removes an item. False if it was not held.

@@ -25,28 +25,19 @@ pub struct AttemptLogRow {
 
 impl AttemptLogRow {
     pub fn read(rows: &(impl RowsRead + ?Sized), key: &[u8]) -> Self {
-        rows.get(Table::AttemptLog, key)
-            .and_then(|row| decode_row(&row))
-            .unwrap_or_default()
+        rows.get(Table::AttemptLog, key).and_then(|row| decode_row(&row)).unwrap_or_default()
     }
 }
 
 impl Task {
     /// The keys of its person's rows for the week of `at`.
     pub fn attempt_log_keys(&self, at: TimeMs) -> Vec<Vec<u8>> {
-        person_keys(
-            &self.tenant,
-            at,
-            self.known_numbers(),
-            self.customer.as_ref(),
-        )
+        person_keys(&self.tenant, at, self.known_numbers(), self.customer.as_ref())
     }
 }
 
 pub fn week_prefix(at: TimeMs) -> [u8; 4] {
-    u32::try_from(at.0 / ATTEMPT_WINDOW_MS)
-        .unwrap_or(u32::MAX)
-        .to_be_bytes()
+    u32::try_from(at.0 / ATTEMPT_WINDOW_MS).unwrap_or(u32::MAX).to_be_bytes()
 }
 
 /// One key per number and customer, for the week of `at`.
@@ -56,9 +47,7 @@ pub fn person_keys<'c>(
     numbers: impl IntoIterator<Item = E164>,
     customers: impl IntoIterator<Item = &'c CustomerId>,
 ) -> Vec<Vec<u8>> {
-    let numbers = numbers
-        .into_iter()
-        .map(|number| format!("{tenant}\0n{number}"));
+    let numbers = numbers.into_iter().map(|number| format!("{tenant}\0n{number}"));
     let customers = customers.into_iter().map(|id| format!("{tenant}\0c{id}"));
     let key = |name: String| {
         let mut key = week_prefix(at).to_vec();

@@ -27,13 +27,7 @@ impl CalleeZones {
 
     /// The earliest time from `now` at which `hours` are closed in any zone of a number, or `limit`. `None` if its zone
     /// is unknown.
-    pub fn next_closing(
-        &self,
-        hours: &HoursSpec,
-        number: E164,
-        now: TimeMs,
-        limit: TimeMs,
-    ) -> Option<TimeMs> {
+    pub fn next_closing(&self, hours: &HoursSpec, number: E164, now: TimeMs, limit: TimeMs) -> Option<TimeMs> {
         next_closing_in(hours, &self.rules_of(number), now, limit)
     }
 
@@ -42,32 +36,22 @@ impl CalleeZones {
         let number = number.to_string();
         let digits = number.trim_start_matches('+');
         let matches = self.0.iter().filter_map(|(rule, prefixes)| {
-            let own = prefixes
-                .split_ascii_whitespace()
-                .filter(|prefix| digits.starts_with(prefix));
+            let own = prefixes.split_ascii_whitespace().filter(|prefix| digits.starts_with(prefix));
             Some((own.map(str::len).max()?, rule))
         });
         let matches: Vec<(usize, &String)> = matches.collect();
         let longest = matches.iter().map(|(length, _)| *length).max();
-        let best = matches
-            .iter()
-            .filter(|(length, _)| Some(*length) == longest);
+        let best = matches.iter().filter(|(length, _)| Some(*length) == longest);
         best.map(|&(_, rule)| rule.as_str()).collect()
     }
 }
 
 /// [`CalleeZones::next_opening`] for the zones with these TZ rules.
-pub fn next_opening_in(
-    hours: &HoursSpec,
-    rules: &[impl AsRef<str>],
-    now: TimeMs,
-) -> Option<TimeMs> {
+pub fn next_opening_in(hours: &HoursSpec, rules: &[impl AsRef<str>], now: TimeMs) -> Option<TimeMs> {
     let zones = parse_zones(rules);
     let mut at = now;
     for _ in 0..STEPS {
-        let openings = zones
-            .iter()
-            .map(|zone| local_opening(hours, zone.to_offset(timestamp(at)), at));
+        let openings = zones.iter().map(|zone| local_opening(hours, zone.to_offset(timestamp(at)), at));
         let next = openings.max()?;
         if next == at {
             break;
@@ -78,12 +62,7 @@ pub fn next_opening_in(
 }
 
 /// [`CalleeZones::next_closing`] for the zones with these TZ rules.
-pub fn next_closing_in(
-    hours: &HoursSpec,
-    rules: &[impl AsRef<str>],
-    now: TimeMs,
-    limit: TimeMs,
-) -> Option<TimeMs> {
+pub fn next_closing_in(hours: &HoursSpec, rules: &[impl AsRef<str>], now: TimeMs, limit: TimeMs) -> Option<TimeMs> {
     let closing = |zone: &TimeZone| {
         (now.0 / MINUTE_MS..=limit.0 / MINUTE_MS)
             .map(|minute| TimeMs(minute * MINUTE_MS).max(now))
@@ -94,10 +73,7 @@ pub fn next_closing_in(
 }
 
 fn parse_zones(rules: &[impl AsRef<str>]) -> Vec<TimeZone> {
-    rules
-        .iter()
-        .filter_map(|rule| TimeZone::posix(rule.as_ref()).ok())
-        .collect()
+    rules.iter().filter_map(|rule| TimeZone::posix(rule.as_ref()).ok()).collect()
 }
 
 /// True if `hours` are open at some UTC offset.
@@ -109,20 +85,12 @@ pub fn is_open_anywhere(hours: &HoursSpec, now: TimeMs) -> bool {
 /// `at` if the hours are open then; otherwise the start of their next span on that day, or midnight.
 fn local_opening(hours: &HoursSpec, offset: Offset, at: TimeMs) -> TimeMs {
     let local = offset.to_datetime(timestamp(at));
-    let day = Day {
-        year: local.year(),
-        month: local.month(),
-        day: local.day(),
-    };
+    let day = Day { year: local.year(), month: local.month(), day: local.day() };
     let weekday = usize::from(local.weekday().to_monday_zero_offset().unsigned_abs());
     let spans = hours.holidays.get(&day).or(hours.week.get(weekday));
-    let minute =
-        u16::from(local.hour().unsigned_abs()) * 60 + u16::from(local.minute().unsigned_abs());
+    let minute = u16::from(local.hour().unsigned_abs()) * 60 + u16::from(local.minute().unsigned_abs());
     let next = spans.into_iter().flatten().find(|span| minute < span.to);
-    match next
-        .map_or(DAY_MIN, |span| span.from)
-        .saturating_sub(minute)
-    {
+    match next.map_or(DAY_MIN, |span| span.from).saturating_sub(minute) {
         0 => at,
         minutes => TimeMs((at.0 / MINUTE_MS + u64::from(minutes)) * MINUTE_MS),
     }

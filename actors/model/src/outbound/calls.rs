@@ -16,10 +16,7 @@ impl CallRow {
 
     /// True while a customer is called for a campaign and has not answered.
     pub fn is_dialling_task(&self) -> bool {
-        self.task.is_some()
-            && self.answered_at.is_none()
-            && self.transfers.is_empty()
-            && self.callee().is_none()
+        self.task.is_some() && self.answered_at.is_none() && self.transfers.is_empty() && self.callee().is_none()
     }
 
     /// True for a campaign or customer-first call in which no agent is the caller.
@@ -29,10 +26,7 @@ impl CallRow {
 
     /// The callee of such a call, once answered; also a customer who waits for the originating extension.
     pub fn callee(&self) -> Option<&LegRow> {
-        self.caller().filter(|leg| {
-            (self.is_unattended() || self.is_customer_leg(leg))
-                && leg.answered_at.is_some()
-                && !leg.late
-        })
+        self.caller()
+            .filter(|leg| (self.is_unattended() || self.is_customer_leg(leg)) && leg.answered_at.is_some() && !leg.late)
     }
 }

@@ -117,11 +117,7 @@ pub struct CampaignRow {
 
 impl CampaignRow {
     pub fn new(tenant: TenantId, name: CampaignName) -> Self {
-        Self {
-            tenant,
-            name,
-            ..Self::default()
-        }
+        Self { tenant, name, ..Self::default() }
     }
 
     pub fn calls_on(&self, day: u32) -> u32 {

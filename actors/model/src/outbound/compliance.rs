@@ -55,10 +55,8 @@ impl DialerState {
     pub fn period_of(&self, day: u32) -> u32 {
         match self.period {
             0 => day,
-            known => day.saturating_sub(
-                (day % COMPLIANCE_DAYS + COMPLIANCE_DAYS - known % COMPLIANCE_DAYS)
-                    % COMPLIANCE_DAYS,
-            ),
+            known => day
+                .saturating_sub((day % COMPLIANCE_DAYS + COMPLIANCE_DAYS - known % COMPLIANCE_DAYS) % COMPLIANCE_DAYS),
         }
     }
 
@@ -120,10 +118,7 @@ impl AddAssign for ComplianceRow {
 }
 
 /// All days of a campaign, oldest first.
-pub fn read_compliance(
-    rows: &(impl RowsRead + ?Sized),
-    campaign: &(TenantId, CampaignName),
-) -> Vec<ComplianceRow> {
+pub fn read_compliance(rows: &(impl RowsRead + ?Sized), campaign: &(TenantId, CampaignName)) -> Vec<ComplianceRow> {
     const CENTURY: usize = 36_600;
     let days = rows.scan(Table::Compliance, &campaign_prefix(campaign), None, CENTURY);
     days.iter().filter_map(|(_, row)| decode_row(row)).collect()

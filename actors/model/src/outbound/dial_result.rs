@@ -57,10 +57,7 @@ impl CdrRow {
     /// The result of a campaign call; `None` for other calls, and if the callee was not dialled.
     pub fn dial_result(&self) -> Option<DialResult> {
         let task = self.task.as_ref()?;
-        let callees = self
-            .legs
-            .iter()
-            .filter(|leg| matches!(leg.role, LegRole::Trunk(..)));
+        let callees = self.legs.iter().filter(|leg| matches!(leg.role, LegRole::Trunk(..)));
         let last = callees.clone().max_by_key(|leg| leg.id)?;
         let has_answered = callees.clone().any(|leg| leg.answered_at.is_some());
         let is_abandoned = match task.fate {
@@ -78,9 +75,7 @@ impl CdrRow {
             Disposition::Answered if has_answered => DialResult::Answered,
             Disposition::Abandoned if self.queue.is_some() => DialResult::Abandoned,
             Disposition::NodeLost => DialResult::Failed,
-            _ if last.want == DesiredLegState::Alert => {
-                DialResult::from_response(last.cause.unwrap_or(self.cause))
-            }
+            _ if last.want == DesiredLegState::Alert => DialResult::from_response(last.cause.unwrap_or(self.cause)),
             Disposition::NoAnswer => DialResult::NoAnswer,
             Disposition::Failed => DialResult::Failed,
             _ => DialResult::Cancelled,
@@ -99,10 +94,9 @@ impl Attempt {
         let approximated = match self.disposition? {
             Disposition::Failed | Disposition::NodeLost => DialResult::Failed,
             _ if self.is_abandoned => DialResult::Abandoned,
-            Disposition::Answered
-            | Disposition::SelfService
-            | Disposition::Overflowed
-            | Disposition::CallbackTaken => DialResult::Answered,
+            Disposition::Answered | Disposition::SelfService | Disposition::Overflowed | Disposition::CallbackTaken => {
+                DialResult::Answered
+            }
             Disposition::Busy => DialResult::Busy,
             Disposition::NoAnswer => DialResult::NoAnswer,
             Disposition::Abandoned => DialResult::Cancelled,
@@ -114,9 +108,7 @@ impl Attempt {
     /// The same, but a result that is not stored comes from the CDR while that is retained.
     pub fn resolve_result(&self, rows: &(impl RowsRead + ?Sized)) -> Option<DialResult> {
         let approximated = self.dial_result()?;
-        let exact = self
-            .result
-            .or_else(|| read_cdr(rows, self.call)?.dial_result());
+        let exact = self.result.or_else(|| read_cdr(rows, self.call)?.dial_result());
         Some(exact.unwrap_or(approximated))
     }
 }

@@ -9,8 +9,7 @@ const PHRASES: &str = "dnc dncl dncc dncw qdnc dnd dnclist donotcall donotcallag
     unsubscribe unsubscribed blacklist blacklisted nichtanrufen nichtmehranrufen anrufsperre robinsonliste sperrliste \
     werbesperre nepasappeler nollamar 勿扰 禁止外呼 黑名单 请勿来电 免打扰";
 /// These count only as a whole name.
-const WHOLE_NAMES: &str =
-    "never nocalls stop remove suppress suppressed tps ctps robinson gesperrt";
+const WHOLE_NAMES: &str = "never nocalls stop remove suppress suppressed tps ctps robinson gesperrt";
 /// Words before a phrase that negate it or name another channel.
 const NEGATIONS: &str = "no not non kein email mail sms fax newsletter";
 /// Words after a phrase that restrict it, as in "do not call before 5".
@@ -25,9 +24,7 @@ impl CampaignSpec {
             if let Some(retry) = self.retry.get(name) {
                 return Some(*retry);
             }
-            if name.rsplit('/').next().is_some_and(has_dnc_phrase)
-                || is_in(WHOLE_NAMES, &name.to_lowercase())
-            {
+            if name.rsplit('/').next().is_some_and(has_dnc_phrase) || is_in(WHOLE_NAMES, &name.to_lowercase()) {
                 return Some(Retry::Never);
             }
             (name, _) = name.rsplit_once('/')?;
@@ -40,20 +37,16 @@ fn is_in(list: &str, word: &str) -> bool {
 }
 
 fn has_dnc_phrase(name: &str) -> bool {
-    name.to_lowercase()
-        .split([',', ';', ':', '('])
-        .any(|clause| {
-            let words: Vec<&str> = clause
-                .split(|letter: char| !letter.is_alphanumeric())
-                .filter(|word| !word.is_empty())
-                .collect();
-            (0..words.len()).any(|start| {
-                let previous = words[..start].iter().rfind(|word| !is_in("on the a", word));
-                previous.is_none_or(|word| !is_in(NEGATIONS, word))
-                    && (start + 1..=words.len().min(start + 3)).any(|end| {
-                        is_in(PHRASES, &words[start..end].concat())
-                            && words.get(end).is_none_or(|word| !is_in(QUALIFIERS, word))
-                    })
-            })
+    name.to_lowercase().split([',', ';', ':', '(']).any(|clause| {
+        let words: Vec<&str> =
+            clause.split(|letter: char| !letter.is_alphanumeric()).filter(|word| !word.is_empty()).collect();
+        (0..words.len()).any(|start| {
+            let previous = words[..start].iter().rfind(|word| !is_in("on the a", word));
+            previous.is_none_or(|word| !is_in(NEGATIONS, word))
+                && (start + 1..=words.len().min(start + 3)).any(|end| {
+                    is_in(PHRASES, &words[start..end].concat())
+                        && words.get(end).is_none_or(|word| !is_in(QUALIFIERS, word))
+                })
         })
+    })
 }

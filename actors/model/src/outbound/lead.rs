@@ -97,12 +97,7 @@ pub struct Lead {
 
 /// The index key of an ID. Case, leading zeros and a final `.0` are ignored, since spreadsheets change them.
 pub fn id_hash(id: &str) -> u64 {
-    stable_hash(
-        &id.trim()
-            .trim_end_matches(".0")
-            .trim_start_matches('0')
-            .to_lowercase(),
-    )
+    stable_hash(&id.trim().trim_end_matches(".0").trim_start_matches('0').to_lowercase())
 }
 
 pub fn recyclable_results() -> Vec<&'static str> {
@@ -114,9 +109,7 @@ pub fn recyclable_results() -> Vec<&'static str> {
 /// True if a variable names the column with this heading. Case, spaces and punctuation are ignored.
 pub fn is_heading(heading: &str, variable: &str) -> bool {
     let fold = |text: &str| {
-        let kept = text
-            .chars()
-            .filter(|letter| *letter != ' ' && !letter.is_ascii_punctuation());
+        let kept = text.chars().filter(|letter| *letter != ' ' && !letter.is_ascii_punctuation());
         kept.collect::<String>().to_ascii_lowercase()
     };
     fold(heading) == fold(variable)
@@ -126,19 +119,13 @@ impl Lead {
     /// The value of a column, `name` or `external_id`, on one line.
     pub fn variable(&self, name: &str) -> Option<String> {
         let exact = self.columns.iter().find(|(heading, _)| heading == name);
-        let column = exact.or_else(|| {
-            self.columns
-                .iter()
-                .find(|(heading, _)| is_heading(heading, name))
-        });
+        let column = exact.or_else(|| self.columns.iter().find(|(heading, _)| is_heading(heading, name)));
         let value = match name {
             "name" => &self.name,
             "external_id" => &self.external_id,
             _ => &column?.1,
         };
-        let lines = value
-            .split(char::is_control)
-            .filter(|line| !line.is_empty());
+        let lines = value.split(char::is_control).filter(|line| !line.is_empty());
         Some(lines.collect::<Vec<_>>().join(" ")).filter(|value| !value.is_empty())
     }
 
@@ -228,9 +215,7 @@ impl Task {
         match (self.dial_result(), self.lead.closed, message) {
             _ if self.state == TaskState::Never => DNC,
             (Some(DialResult::Answered), ..) => DialResult::Answered.as_str(),
-            (_, Some(closure @ LeadClosure::FileStatus), _) | (None, Some(closure), _) => {
-                closure.as_str()
-            }
+            (_, Some(closure @ LeadClosure::FileStatus), _) | (None, Some(closure), _) => closure.as_str(),
             (_, None, _) if self.is_last && self.lead.list.is_some() => DROPPED,
             (Some(result), ..) => result.as_str(),
             (None, None, Some(MessageStatus::Failed)) => DialResult::Failed.as_str(),
@@ -247,9 +232,8 @@ impl Task {
 
     /// True if only a recycle may bring the person back.
     pub fn is_finished(&self) -> bool {
-        let was_cut_short = self.lead.closed == Some(LeadClosure::ListEnded)
-            && self.state != TaskState::Never
-            && !self.is_reached;
+        let was_cut_short =
+            self.lead.closed == Some(LeadClosure::ListEnded) && self.state != TaskState::Never && !self.is_reached;
         !self.state.is_open() && !was_cut_short
     }
 
@@ -276,18 +260,10 @@ impl Task {
             .known_numbers()
             .into_iter()
             .map(|number| keys::by_number(tenant, number))
-            .chain(
-                self.customer
-                    .as_ref()
-                    .map(|id| keys::by_customer(tenant, id)),
-            )
+            .chain(self.customer.as_ref().map(|id| keys::by_customer(tenant, id)))
             .map(|prefix| (prefix, limits::LEAD_HISTORY));
-        let by_id = self.lead.id_hash.map(|hash| {
-            (
-                keys::by_external_id(tenant, &self.campaign, hash),
-                limits::TASKS_OF_ONE,
-            )
-        });
+        let by_id =
+            self.lead.id_hash.map(|hash| (keys::by_external_id(tenant, &self.campaign, hash), limits::TASKS_OF_ONE));
         let ids: BTreeSet<TaskId> = by_person
             .chain(by_id)
             .flat_map(|(prefix, limit)| rows.scan(Table::TaskIndex, &prefix, None, limit))

@@ -24,30 +24,22 @@ fn words(name: &str) -> BTreeSet<String> {
 /// Ignores case and word order. A single word is a full name only in CJK scripts.
 pub(super) fn full_name_hash(name: &str) -> Option<u64> {
     let parts = Vec::from_iter(words(name));
-    (parts.len() > 1 || name.chars().any(|letter| letter >= '\u{2e80}'))
-        .then(|| stable_hash(&parts.join(" ")))
+    (parts.len() > 1 || name.chars().any(|letter| letter >= '\u{2e80}')).then(|| stable_hash(&parts.join(" ")))
 }
 
 /// True if each word of `short` begins a word of `long`.
 fn abbreviates(short: &BTreeSet<String>, long: &BTreeSet<String>) -> bool {
-    short
-        .iter()
-        .all(|part| long.iter().any(|word| word.starts_with(part.as_str())))
+    short.iter().all(|part| long.iter().any(|word| word.starts_with(part.as_str())))
 }
 
 impl Lead {
     /// The best match of this row with a stored lead's row on any list, disregarding numbers.
     pub fn id_match(&self, stored: &Self) -> IdMatch {
-        let shared = stored
-            .memberships
-            .iter()
-            .map(|one| (one.id_hash, Some(one.list), &one.name, None));
+        let shared = stored.memberships.iter().map(|one| (one.id_hash, Some(one.list), &one.name, None));
         shared
             .chain([(stored.id_hash, stored.list, &stored.name, stored.name_hash)])
             .filter(|(id, ..)| id.is_some() && *id == self.id_hash)
-            .map(|(_, list, name, hash)| {
-                self.name_match(name, hash, list.is_some() && list == self.list)
-            })
+            .map(|(_, list, name, hash)| self.name_match(name, hash, list.is_some() && list == self.list))
             .max()
             .unwrap_or(IdMatch::Different)
     }
@@ -56,11 +48,8 @@ impl Lead {
         let hashes = full_name_hash(&self.name).zip(full_name_hash(name).or(hash));
         let (own, other) = (words(&self.name), words(name));
         // Of a deleted name, only the hash can be compared.
-        let is_compatible = if other.is_empty() {
-            hashes.is_none()
-        } else {
-            abbreviates(&own, &other) || abbreviates(&other, &own)
-        };
+        let is_compatible =
+            if other.is_empty() { hashes.is_none() } else { abbreviates(&own, &other) || abbreviates(&other, &own) };
         if hashes.is_some_and(|(left, right)| left == right) || is_same_list && is_compatible {
             IdMatch::Same
         } else if is_compatible || is_same_list && !own.is_disjoint(&other) {
@@ -72,11 +61,7 @@ impl Lead {
 
     /// Its IDs on all its lists.
     pub(super) fn id_hashes(&self) -> BTreeSet<u64> {
-        self.memberships
-            .iter()
-            .filter_map(|one| one.id_hash)
-            .chain(self.id_hash)
-            .collect()
+        self.memberships.iter().filter_map(|one| one.id_hash).chain(self.id_hash).collect()
     }
 }
 
@@ -86,16 +71,10 @@ impl Task {
         let known = stored.known_numbers();
         match self.lead.id_match(&stored.lead) {
             IdMatch::Same => true,
-            IdMatch::Ambiguous => self
-                .known_numbers()
-                .iter()
-                .any(|number| known.contains(number)),
+            IdMatch::Ambiguous => self.known_numbers().iter().any(|number| known.contains(number)),
             IdMatch::Different => {
                 known.contains(&self.number)
-                    && self
-                        .lead
-                        .id_hash
-                        .is_some_and(|id| stored.lead.id_hashes().contains(&id))
+                    && self.lead.id_hash.is_some_and(|id| stored.lead.id_hashes().contains(&id))
             }
         }
     }

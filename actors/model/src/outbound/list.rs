@@ -134,15 +134,7 @@ pub enum ListError {
 
 impl LeadList {
     pub fn new((tenant, campaign, id): ListKey, name: String, now: TimeMs) -> Self {
-        Self {
-            id,
-            tenant,
-            campaign,
-            name,
-            created_at: now,
-            changed_at: now,
-            ..Self::default()
-        }
+        Self { id, tenant, campaign, name, created_at: now, changed_at: now, ..Self::default() }
     }
 
     pub fn list_key(&self) -> ListKey {
@@ -151,9 +143,7 @@ impl LeadList {
 
     /// True while its leads are being deleted.
     pub fn is_deleted(&self) -> bool {
-        self.sweep
-            .as_ref()
-            .is_some_and(|sweep| sweep.action == SweepAction::Delete)
+        self.sweep.as_ref().is_some_and(|sweep| sweep.action == SweepAction::Delete)
     }
 
     /// True once it has expired or was deleted.
@@ -172,10 +162,7 @@ impl LeadList {
     }
 
     /// Appends the headings that it lacks, or none of them.
-    pub fn add_columns<'h>(
-        &mut self,
-        headings: impl IntoIterator<Item = &'h String>,
-    ) -> Result<(), ListError> {
+    pub fn add_columns<'h>(&mut self, headings: impl IntoIterator<Item = &'h String>) -> Result<(), ListError> {
         let known = self.columns.len();
         for heading in headings {
             if !self.columns.contains(heading) {
@@ -200,13 +187,7 @@ impl LeadList {
         let mut lanes = self.lanes.iter_mut();
         match lanes.find(|lane| (lane.zone, lane.is_priority) == (zone, is_priority)) {
             Some(lane) => (lane.due, lane.head) = (lane.due, lane.head).min((due, head)),
-            None => self.lanes.push(Lane {
-                zone,
-                is_priority,
-                due,
-                head,
-                closed_until: TimeMs(0),
-            }),
+            None => self.lanes.push(Lane { zone, is_priority, due, head, closed_until: TimeMs(0) }),
         }
     }
 
@@ -225,9 +206,7 @@ impl LeadList {
         let prefix = self.lane_prefix(&lane);
         let after = keys::by_time(prefix.clone(), lane.due, id);
         let next = rows.scan(Table::TaskIndex, &prefix, Some(&after), 1).pop();
-        if let Some((due, head)) =
-            next.and_then(|(key, _)| keys::time_of(&key).zip(keys::id_of(&key)))
-        {
+        if let Some((due, head)) = next.and_then(|(key, _)| keys::time_of(&key).zip(keys::id_of(&key))) {
             self.lanes[index] = Lane { due, head, ..lane };
         } else {
             self.lanes.remove(index);
@@ -254,15 +233,10 @@ impl ListCounts {
     }
 
     fn adjust(&mut self, task: &Task, sign: i64) {
-        let result = self
-            .results
-            .entry(task.lead_result().to_owned())
-            .or_default();
-        for (sum, counts) in [
-            (result, true),
-            (&mut self.attempted, task.is_attempted()),
-            (&mut self.converted, task.is_converted()),
-        ] {
+        let result = self.results.entry(task.lead_result().to_owned()).or_default();
+        for (sum, counts) in
+            [(result, true), (&mut self.attempted, task.is_attempted()), (&mut self.converted, task.is_converted())]
+        {
             *sum = sum.saturating_add_signed(sign * i64::from(counts));
         }
         self.results.retain(|_, sum| *sum > 0);
@@ -277,19 +251,7 @@ impl Task {
 }
 
 /// A campaign's stored lists, oldest first.
-pub fn read_lists(
-    rows: &(impl RowsRead + ?Sized),
-    tenant: &TenantId,
-    campaign: &CampaignName,
-) -> Vec<LeadList> {
-    let stored = rows.scan(
-        Table::LeadList,
-        &keys::lists(tenant, campaign),
-        None,
-        limits::LISTS_PER_CAMPAIGN,
-    );
-    stored
-        .iter()
-        .filter_map(|(_, row)| decode_row(row))
-        .collect()
+pub fn read_lists(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, campaign: &CampaignName) -> Vec<LeadList> {
+    let stored = rows.scan(Table::LeadList, &keys::lists(tenant, campaign), None, limits::LISTS_PER_CAMPAIGN);
+    stored.iter().filter_map(|(_, row)| decode_row(row)).collect()
 }

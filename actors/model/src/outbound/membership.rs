@@ -51,12 +51,7 @@ impl Task {
     /// The lead with its row on `list` as the current one. It is unchanged without such a membership.
     #[must_use]
     pub fn on_list(mut self, list: Option<ListId>) -> Self {
-        let Some(index) = self
-            .lead
-            .memberships
-            .iter()
-            .position(|one| Some(one.list) == list)
-        else {
+        let Some(index) = self.lead.memberships.iter().position(|one| Some(one.list) == list) else {
             return self;
         };
         let row = self.lead.memberships.remove(index);

@@ -36,11 +36,7 @@ pub struct CallProfile {
 impl CallProfile {
     pub fn add_ring(&mut self, ring_ms: u64, is_answered: bool) {
         let bucket = usize::try_from(ring_ms / BUCKET_MS).unwrap_or(BUCKETS);
-        let histogram = if is_answered {
-            &mut self.answered
-        } else {
-            &mut self.unanswered
-        };
+        let histogram = if is_answered { &mut self.answered } else { &mut self.unanswered };
         if let Some(count) = histogram.get_mut(bucket.min(BUCKETS - 1)) {
             *count += 1;
         }
@@ -59,11 +55,7 @@ impl CallProfile {
     }
 
     pub fn add_talk(&mut self, talk_ms: u64) {
-        let mean = if self.talk_ms == 0 {
-            talk_ms
-        } else {
-            self.talk_ms
-        };
+        let mean = if self.talk_ms == 0 { talk_ms } else { self.talk_ms };
         self.talk_ms = (mean * (TALKS - 1) + talk_ms) / TALKS;
     }
 }
@@ -97,9 +89,7 @@ impl Model {
         match load {
             PacingLoad::WrapUp { left_ms } => f64::from(u8::from(left_ms > ahead)),
             PacingLoad::Talking { wrap_ms } if self.talk_ms == 0 || ahead <= wrap_ms => 1.0,
-            PacingLoad::Talking { wrap_ms } => {
-                float(self.talk_ms) / float(self.talk_ms + ahead - wrap_ms)
-            }
+            PacingLoad::Talking { wrap_ms } => float(self.talk_ms) / float(self.talk_ms + ahead - wrap_ms),
             PacingLoad::Ringing { age_ms } => {
                 let answers = longer_than(&self.answered, age_ms);
                 let all = answers + longer_than(&self.unanswered, age_ms);
@@ -155,9 +145,7 @@ pub fn calls_to_add(
 ) -> usize {
     let model = Model::new(profile);
     let answers = longer_than(&model.answered, 0);
-    let buckets = (0u64..)
-        .zip(profile.answered)
-        .filter(|(_, count)| *count > 0);
+    let buckets = (0u64..).zip(profile.answered).filter(|(_, count)| *count > 0);
     let forecasts = buckets.map(|(bucket, count)| {
         let ahead = bucket * BUCKET_MS + BUCKET_MS / 2;
         let mut forecast = Forecast {
@@ -177,18 +165,11 @@ pub fn calls_to_add(
     }
     let factor = (float(allowance) / ALLOWANCE_STEP).min(THRESHOLD_MAX);
     let threshold = (f64::from(limit_percent) / 100.0 * factor).min(0.5);
-    let ringing = loads
-        .iter()
-        .filter(|load| matches!(load, PacingLoad::Ringing { .. }));
+    let ringing = loads.iter().filter(|load| matches!(load, PacingLoad::Ringing { .. }));
     let most = (agents * CALLS_PER_AGENT).saturating_sub(ringing.count());
     let most = most.min(usize::try_from(allowance).unwrap_or(usize::MAX));
     for added in 0..most {
-        if forecasts
-            .iter()
-            .map(|one| one.risk(float(agents)))
-            .sum::<f64>()
-            > threshold
-        {
+        if forecasts.iter().map(|one| one.risk(float(agents))).sum::<f64>() > threshold {
             return added;
         }
         for forecast in &mut forecasts {

@@ -52,9 +52,7 @@ impl TaskData {
 pub fn address_key(address: &str) -> Option<E164> {
     let address = address.trim().to_lowercase();
     let (user, domain) = address.split_once('@')?;
-    let is_special = |letter: char| {
-        letter.is_whitespace() || letter.is_control() || "@<>,;:()[]\"\\".contains(letter)
-    };
+    let is_special = |letter: char| letter.is_whitespace() || letter.is_control() || "@<>,;:()[]\"\\".contains(letter);
     let is_plain = |part: &str| !part.contains(is_special) && !part.split('.').any(str::is_empty);
     let digits = format!("999{:012}", stable_hash(&address) % 1_000_000_000_000);
     E164::from_digits(&digits).filter(|_| is_plain(user) && is_plain(domain))
@@ -72,15 +70,12 @@ pub fn is_address_key(number: E164) -> bool {
 
 /// True for the variables of a call in which AMD found a machine.
 pub fn is_machine(values: &Variables) -> bool {
-    values
-        .get(AMD)
-        .is_some_and(|result| result == AmdResult::Machine.as_str())
+    values.get(AMD).is_some_and(|result| result == AmdResult::Machine.as_str())
 }
 
 /// Stored keys depend on it, so it must never change.
 pub fn stable_hash(text: &str) -> u64 {
-    text.bytes()
-        .fold(0, |hash, byte| splitmix64(hash ^ u64::from(byte)))
+    text.bytes().fold(0, |hash, byte| splitmix64(hash ^ u64::from(byte)))
 }
 
 /// Replaces each `{variable}`. Values are not expanded again.
@@ -110,11 +105,7 @@ impl ContentSpec {
             (self.medium() == Some(Medium::Email)).then_some(EMAIL),
             self.remind_ms.map(|_| APPOINTMENT),
         ];
-        built_in
-            .into_iter()
-            .flatten()
-            .chain(self.fields.iter().map(String::as_str))
-            .collect()
+        built_in.into_iter().flatten().chain(self.fields.iter().map(String::as_str)).collect()
     }
 
     /// The variables that its flows and texts may use.
@@ -123,15 +114,7 @@ impl ContentSpec {
         let has_offer = is_split && self.variants.iter().all(|variant| variant.offer.is_some());
         let mut names = self.list_columns();
         if self.is_agentless() {
-            names.extend(
-                [
-                    Some(TASK),
-                    is_split.then_some(VARIANT),
-                    has_offer.then_some(OFFER),
-                ]
-                .into_iter()
-                .flatten(),
-            );
+            names.extend([Some(TASK), is_split.then_some(VARIANT), has_offer.then_some(OFFER)].into_iter().flatten());
         }
         names.extend(self.amd.then_some(AMD));
         names
@@ -141,18 +124,11 @@ impl ContentSpec {
     /// the first attempt on.
     pub fn variant_of(&self, task: &Task) -> Option<&VariantSpec> {
         let mut variants = self.variants.iter();
-        if let Some(kept) = variants
-            .clone()
-            .find(|variant| Some(&variant.name) == task.response.variant.as_ref())
-        {
+        if let Some(kept) = variants.clone().find(|variant| Some(&variant.name) == task.response.variant.as_ref()) {
             return Some(kept);
         }
-        let total: u64 = variants
-            .clone()
-            .map(|variant| u64::from(variant.weight))
-            .sum();
-        let ticket =
-            stable_hash(&format!("{}{}", task.campaign, task.number)).checked_rem(total)?;
+        let total: u64 = variants.clone().map(|variant| u64::from(variant.weight)).sum();
+        let ticket = stable_hash(&format!("{}{}", task.campaign, task.number)).checked_rem(total)?;
         let mut bound = 0;
         variants.find(|variant| {
             bound += u64::from(variant.weight);
@@ -168,48 +144,25 @@ impl ContentSpec {
         data: &TaskData,
         level: u32,
     ) -> Variables {
-        let profile = customer
-            .and_then(|id| read_customer(rows, tenant, id))
-            .map(|customer| customer.profile);
+        let profile = customer.and_then(|id| read_customer(rows, tenant, id)).map(|customer| customer.profile);
         let of_customer = |name: &str| match (name, profile.as_ref()?) {
             (NAME, profile) => Some(profile.name.clone()),
             (EMAIL, profile) => campaign_email(profile, level),
             (_, profile) => profile.fields.get(name).cloned(),
         };
         let values = self.list_columns().into_iter().filter_map(|name| {
-            let value = data
-                .values
-                .get(name)
-                .cloned()
-                .or_else(|| of_customer(name))?;
+            let value = data.values.get(name).cloned().or_else(|| of_customer(name))?;
             (!value.is_empty()).then(|| (name.to_owned(), value))
         });
         values.collect()
     }
 
     /// The variables for a task's flow or text.
-    pub fn task_variables(
-        &self,
-        rows: &(impl RowsRead + ?Sized),
-        task: &Task,
-        level: u32,
-    ) -> Variables {
-        let mut values = self.list_values(
-            rows,
-            (&task.tenant, task.customer.as_ref()),
-            &task.data,
-            level,
-        );
+    pub fn task_variables(&self, rows: &(impl RowsRead + ?Sized), task: &Task, level: u32) -> Variables {
+        let mut values = self.list_values(rows, (&task.tenant, task.customer.as_ref()), &task.data, level);
         // `fields` may have grown since the import.
-        for name in self
-            .fields
-            .iter()
-            .filter(|name| !task.data.values.contains_key(*name))
-        {
-            let value = task
-                .lead
-                .variable(name)
-                .filter(|value| value.len() <= limits::TASK_VALUE_BYTES);
+        for name in self.fields.iter().filter(|name| !task.data.values.contains_key(*name)) {
+            let value = task.lead.variable(name).filter(|value| value.len() <= limits::TASK_VALUE_BYTES);
             values.extend(value.map(|value| (name.clone(), value)));
         }
         values.insert(TASK.to_owned(), task.id.to_string());
@@ -232,46 +185,31 @@ impl ContentSpec {
         let columns = self.list_columns();
         for (name, value) in &new.data.values {
             if !columns.contains(&name.as_str()) {
-                return Err(format!(
-                    "campaign {} has no variable `{name:.40}`; see its `fields`",
-                    new.campaign
-                ));
+                return Err(format!("campaign {} has no variable `{name:.40}`; see its `fields`", new.campaign));
             }
             if value.len() > limits::TASK_VALUE_BYTES || value.contains(char::is_control) {
-                return Err(format!(
-                    "`{name}` must be one line of at most {} bytes",
-                    limits::TASK_VALUE_BYTES
-                ));
+                return Err(format!("`{name}` must be one line of at most {} bytes", limits::TASK_VALUE_BYTES));
             }
         }
         if !self.is_agentless() {
             return Ok(None);
         }
         if new.agent.is_some() {
-            return Err(format!(
-                "campaign {} is agentless; remove `agent`",
-                new.campaign
-            ));
+            return Err(format!("campaign {} is agentless; remove `agent`", new.campaign));
         }
         if self.remind_ms.is_some() && new.data.appointment.is_none_or(|at| at <= now) {
             return Err("a reminder needs an `appointment` in the future".to_owned());
         }
         let values = self.list_values(rows, (tenant, new.customer.as_ref()), &new.data, level);
         let is_needed = |name: &str| {
-            let mut templates = self
-                .creatives()
-                .flat_map(|creative| creative.text.iter().chain(&creative.subject));
+            let mut templates = self.creatives().flat_map(|creative| creative.text.iter().chain(&creative.subject));
             name == EMAIL || templates.any(|template| template.contains(&format!("{{{name}}}")))
         };
-        if let Some(name) = columns
-            .into_iter()
-            .find(|name| !values.contains_key(*name) && is_needed(name))
-        {
+        if let Some(name) = columns.into_iter().find(|name| !values.contains_key(*name) && is_needed(name)) {
             return Err(no_value(name));
         }
-        let key = values
-            .get(EMAIL)
-            .map(|address| address_key(address).ok_or_else(|| "invalid e-mail address".to_owned()));
+        let key =
+            values.get(EMAIL).map(|address| address_key(address).ok_or_else(|| "invalid e-mail address".to_owned()));
         key.transpose()
     }
 }

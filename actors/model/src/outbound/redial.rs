@@ -15,9 +15,7 @@ impl CampaignSpec {
         self.redial.get(&result).copied().unwrap_or(match result {
             DialResult::InvalidNumber => Retry::Done,
             DialResult::Busy if self.has_default_delays => Retry::Again(BUSY_DELAY_MS),
-            DialResult::Machine | DialResult::Rejected if self.has_default_delays => {
-                Retry::Again(DAY_MS)
-            }
+            DialResult::Machine | DialResult::Rejected if self.has_default_delays => Retry::Again(DAY_MS),
             _ => Retry::Again(self.pause_ms),
         })
     }
@@ -43,10 +41,7 @@ impl Task {
         if let Some(last) = self.attempts.last()
             && let Some(position) = numbers.iter().position(|number| *number == last.number)
         {
-            let has_answered = matches!(
-                last.result,
-                Some(DialResult::Answered | DialResult::Abandoned)
-            );
+            let has_answered = matches!(last.result, Some(DialResult::Answered | DialResult::Abandoned));
             numbers.rotate_left(position + usize::from(!has_answered));
         }
         // Without a valid number, it is open only because somebody has rescheduled it.
@@ -58,24 +53,15 @@ impl Task {
 
     /// The number whose calling hours it waits for.
     pub fn next_number(&self, spec: &CampaignSpec) -> E164 {
-        self.dial_order(spec)
-            .first()
-            .copied()
-            .unwrap_or(self.number)
+        self.dial_order(spec).first().copied().unwrap_or(self.number)
     }
 
     pub fn has_valid_number(&self) -> bool {
-        self.numbers()
-            .into_iter()
-            .any(|number| !self.is_invalid(number))
+        self.numbers().into_iter().any(|number| !self.is_invalid(number))
     }
 
     fn is_invalid(&self, number: E164) -> bool {
-        let latest = self
-            .attempts
-            .iter()
-            .skip(self.lead.recycled_attempts)
-            .rfind(|attempt| attempt.number == number);
+        let latest = self.attempts.iter().skip(self.lead.recycled_attempts).rfind(|attempt| attempt.number == number);
         latest.is_some_and(|attempt| attempt.result == Some(DialResult::InvalidNumber))
     }
 }

@@ -102,14 +102,8 @@ impl Task {
 impl ResponseCounts {
     /// Replaces a task's contribution.
     pub fn recount(&mut self, before: Option<&Task>, after: &Task) {
-        for (task, sign) in before
-            .map(|task| (task, -1))
-            .into_iter()
-            .chain([(after, 1)])
-        {
-            let add = |sum: &mut u64, counts: bool| {
-                *sum = sum.saturating_add_signed(sign * i64::from(counts))
-            };
+        for (task, sign) in before.map(|task| (task, -1)).into_iter().chain([(after, 1)]) {
+            let add = |sum: &mut u64, counts: bool| *sum = sum.saturating_add_signed(sign * i64::from(counts));
             let tally = |sums: &mut BTreeMap<String, u64>, key: &str| {
                 add(sums.entry(key.to_owned()).or_default(), true);
                 sums.retain(|_, sum| *sum > 0);
@@ -127,10 +121,7 @@ impl ResponseCounts {
             }
             if let Some(message) = &response.message {
                 tally(&mut self.messages, message.status.as_str());
-                add(
-                    &mut self.deferred,
-                    message.is_deferred && message.status == MessageStatus::Queued,
-                );
+                add(&mut self.deferred, message.is_deferred && message.status == MessageStatus::Queued);
             }
             for cell in &response.cells {
                 tally(&mut self.cells, cell);
@@ -139,10 +130,7 @@ impl ResponseCounts {
     }
 
     pub fn completes(&self) -> u64 {
-        self.surveys
-            .get(SurveyStatus::Complete.as_str())
-            .copied()
-            .unwrap_or(0)
+        self.surveys.get(SurveyStatus::Complete.as_str()).copied().unwrap_or(0)
     }
 
     /// True once the survey has all the responses it needs.
@@ -151,26 +139,17 @@ impl ResponseCounts {
     }
 
     /// True if a respondent with these variables would exceed a quota. Places that it already holds stay its own.
-    pub fn is_over_quota(
-        &self,
-        content: &ContentSpec,
-        values: &Variables,
-        own: &TaskResponse,
-    ) -> bool {
+    pub fn is_over_quota(&self, content: &ContentSpec, values: &Variables, own: &TaskResponse) -> bool {
         let is_full = |(cell, quota): (&String, &u64)| {
-            is_in_cell(values, cell)
-                && !own.cells.contains(cell)
-                && self.cells.get(cell).unwrap_or(&0) >= quota
+            is_in_cell(values, cell) && !own.cells.contains(cell) && self.cells.get(cell).unwrap_or(&0) >= quota
         };
-        (own.survey != Some(SurveyStatus::Complete) && self.is_quota_met(content))
-            || content.quotas.iter().any(is_full)
+        (own.survey != Some(SurveyStatus::Complete) && self.is_quota_met(content)) || content.quotas.iter().any(is_full)
     }
 }
 
 /// True if the variables satisfy `variable=value`.
 pub fn is_in_cell(values: &Variables, cell: &str) -> bool {
-    cell.split_once('=')
-        .is_some_and(|(name, wanted)| values.get(name).is_some_and(|value| value == wanted))
+    cell.split_once('=').is_some_and(|(name, wanted)| values.get(name).is_some_and(|value| value == wanted))
 }
 
 impl ContentSpec {
@@ -181,24 +160,15 @@ impl ContentSpec {
             task.response.variant = self.variant_of(before).map(|variant| variant.name.clone());
         }
         if task.attempts != before.attempts || task.response.answers != before.response.answers {
-            let outcomes = task
-                .attempts
-                .iter()
-                .filter_map(|attempt| attempt.outcome.as_deref());
+            let outcomes = task.attempts.iter().filter_map(|attempt| attempt.outcome.as_deref());
             task.response.meets_goal = self.meets_goal(outcomes, &task.response.answers);
         }
     }
 
     /// True if one of the outcomes or answers is a `conversion`.
-    pub fn meets_goal<'o>(
-        &self,
-        outcomes: impl Iterator<Item = &'o str> + Clone,
-        answers: &Variables,
-    ) -> bool {
+    pub fn meets_goal<'o>(&self, outcomes: impl Iterator<Item = &'o str> + Clone, answers: &Variables) -> bool {
         self.conversion.iter().any(|goal| {
-            let mut rests = outcomes
-                .clone()
-                .filter_map(|outcome| outcome.strip_prefix(goal.as_str()));
+            let mut rests = outcomes.clone().filter_map(|outcome| outcome.strip_prefix(goal.as_str()));
             rests.any(|rest| rest.is_empty() || rest.starts_with('/')) || is_in_cell(answers, goal)
         })
     }

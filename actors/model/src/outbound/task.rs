@@ -14,9 +14,7 @@ use crate::call::cdr::{CdrRow, read_cdr};
 use crate::conversation::MessageStatus;
 use crate::crm::history::WrittenBy;
 use crate::encoding::decode_row;
-use crate::ids::{
-    AgentId, CallId, CampaignName, CaseId, ClientName, CustomerId, QueueName, TaskId, TenantId,
-};
+use crate::ids::{AgentId, CallId, CampaignName, CaseId, ClientName, CustomerId, QueueName, TaskId, TenantId};
 use crate::limits;
 use crate::number::E164;
 use crate::outbound::compliance::PredictiveCallStatus;
@@ -159,11 +157,7 @@ impl Task {
     pub fn call(&self) -> Option<CallId> {
         match &self.state {
             TaskState::Dialling { call, .. } => Some(*call),
-            TaskState::Due
-            | TaskState::Again
-            | TaskState::Done
-            | TaskState::Never
-            | TaskState::Sending => None,
+            TaskState::Due | TaskState::Again | TaskState::Done | TaskState::Never | TaskState::Sending => None,
         }
     }
 
@@ -177,10 +171,7 @@ impl Task {
         let message = self.response.message.as_ref();
         self.is_reached
             || message.is_some_and(|message| message.status == MessageStatus::Unknown)
-            || self
-                .attempts
-                .iter()
-                .any(|one| one.disposition == Some(Disposition::Answered))
+            || self.attempts.iter().any(|one| one.disposition == Some(Disposition::Answered))
     }
 
     /// True if another task for the same person and purpose was added at or after `since`.
@@ -205,11 +196,7 @@ impl Task {
 
     /// Somebody is to call again at this time, on which the customer has agreed.
     pub fn reschedule(&mut self, at: TimeMs) {
-        self.state = if self.attempts.is_empty() {
-            TaskState::Due
-        } else {
-            TaskState::Again
-        };
+        self.state = if self.attempts.is_empty() { TaskState::Due } else { TaskState::Again };
         (self.due, self.tries) = (at, 0);
         self.note.clear();
     }
@@ -321,28 +308,15 @@ pub fn read_task(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, id: TaskId)
 }
 
 /// True if the number is on the global DNC list, or on that of the campaign's client.
-pub fn is_do_not_call(
-    rows: &(impl RowsRead + ?Sized),
-    site: &Site,
-    campaign: &CampaignName,
-    number: E164,
-) -> bool {
-    let client = site
-        .campaign(campaign)
-        .and_then(|spec| site.client_of_campaign(spec));
-    let is_on = |list: Option<&ClientName>| {
-        rows.get(Table::OptOut, &keys::dnc_entry(&site.tenant, list, number))
-            .is_some()
-    };
+pub fn is_do_not_call(rows: &(impl RowsRead + ?Sized), site: &Site, campaign: &CampaignName, number: E164) -> bool {
+    let client = site.campaign(campaign).and_then(|spec| site.client_of_campaign(spec));
+    let is_on =
+        |list: Option<&ClientName>| rows.get(Table::OptOut, &keys::dnc_entry(&site.tenant, list, number)).is_some();
     is_on(None) || client.is_some() && is_on(client)
 }
 
 /// A number's entries in all DNC lists, including those of removed clients.
-pub fn dnc_entries(
-    rows: &(impl RowsRead + ?Sized),
-    tenant: &TenantId,
-    number: E164,
-) -> Vec<OptOut> {
+pub fn dnc_entries(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, number: E164) -> Vec<OptOut> {
     let mut entries = Vec::from_iter(read_opt_out(rows, tenant, number));
     let (prefix, mut after) = (keys::client_dnc_lists(tenant), None::<Vec<u8>>);
     while let Some((mut key, _)) = rows.scan(Table::OptOut, &prefix, after.as_deref(), 1).pop() {
@@ -358,11 +332,7 @@ pub fn dnc_entries(
 }
 
 /// A number's entry in the global DNC list.
-pub fn read_opt_out(
-    rows: &(impl RowsRead + ?Sized),
-    tenant: &TenantId,
-    number: E164,
-) -> Option<OptOut> {
+pub fn read_opt_out(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, number: E164) -> Option<OptOut> {
     decode_row(&rows.get(Table::OptOut, &keys::opt_out(tenant, number))?)
 }
 
@@ -395,25 +365,16 @@ impl Task {
     /// Updates an attempt's result, and whether the person counts as reached, after a change of the call's outcome.
     pub fn apply_machine_mark(&mut self, cdr: &CdrRow) -> Option<()> {
         let result = cdr.first_answered_at().and(cdr.dial_result())?;
-        self.attempt_mut(cdr.call)
-            .filter(|attempt| attempt.dial_result() != Some(result))?
-            .result = Some(result);
+        self.attempt_mut(cdr.call).filter(|attempt| attempt.dial_result() != Some(result))?.result = Some(result);
         self.is_reached = !self.response.answers.is_empty()
-            || self
-                .attempts
-                .iter()
-                .any(|attempt| attempt.dial_result() == Some(DialResult::Answered));
+            || self.attempts.iter().any(|attempt| attempt.dial_result() == Some(DialResult::Answered));
         Some(())
     }
 
     /// True if the previous call to this call's number got an `invalid_number` that was put down to an outage. A
     /// second one stands, or a list of dead numbers would keep excusing itself.
     pub fn rechecks_invalid_number(&self, rows: &dyn Rows, call: CallId) -> bool {
-        let mut attempts = self
-            .attempts
-            .iter()
-            .rev()
-            .skip_while(|one| one.call != call);
+        let mut attempts = self.attempts.iter().rev().skip_while(|one| one.call != call);
         let number = attempts.next().map(|one| one.number);
         attempts
             .find(|one| Some(one.number) == number)

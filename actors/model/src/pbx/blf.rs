@@ -34,13 +34,8 @@ impl BlfToggle {
     pub fn parse(site: &Site, number: &str) -> Option<(Self, Extension)> {
         let found = Self::ALL.into_iter().find_map(|toggle| {
             let extension = Extension::from(number.strip_prefix(toggle.codes(site).0)?);
-            site.extensions
-                .contains_key(&extension)
-                .then_some((toggle, extension))
+            site.extensions.contains_key(&extension).then_some((toggle, extension))
         });
-        found.filter(|_| {
-            !site.numbers.contains_key(number)
-                && !site.extensions.contains_key(&Extension::from(number))
-        })
+        found.filter(|_| !site.numbers.contains_key(number) && !site.extensions.contains_key(&Extension::from(number)))
     }
 }

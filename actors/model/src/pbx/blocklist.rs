@@ -39,16 +39,10 @@ impl BlockRow {
 pub fn patterns_of(site: &Site, from: &Caller) -> Vec<String> {
     let international = from.e164.map(|number| number.to_string());
     let international = international.as_deref();
-    let national = international.and_then(|number| {
-        number
-            .strip_prefix('+')?
-            .strip_prefix(site.numbering.country.as_str())
-    });
+    let national =
+        international.and_then(|number| number.strip_prefix('+')?.strip_prefix(site.numbering.country.as_str()));
     let mut patterns = Vec::new();
-    for number in [international, national, Some(from.number.as_str())]
-        .into_iter()
-        .flatten()
-    {
+    for number in [international, national, Some(from.number.as_str())].into_iter().flatten() {
         patterns.push(number.to_owned());
         let prefixes = (1..=number.len()).rev().filter_map(|end| number.get(..end));
         patterns.extend(prefixes.map(|prefix| format!("{prefix}*")));

@@ -169,11 +169,7 @@ impl OpenTimes {
     /// True when they are open at this time. Beyond the known times they repeat the week before.
     pub fn is_open(&self, now: TimeMs) -> bool {
         let beyond = now.0.saturating_sub(self.until.0);
-        let weeks = if now < self.until {
-            0
-        } else {
-            beyond / WEEK_MS + 1
-        };
+        let weeks = if now < self.until { 0 } else { beyond / WEEK_MS + 1 };
         let at = TimeMs(now.0.saturating_sub(weeks.saturating_mul(WEEK_MS)));
         // The last interval that has begun.
         let begun = self.open.partition_point(|(from, _)| *from <= at);
@@ -190,10 +186,7 @@ mod tests {
         OpenTimes {
             name: HoursName::from("office"),
             until: TimeMs(until),
-            open: open
-                .iter()
-                .map(|(from, to)| (TimeMs(*from), TimeMs(*to)))
-                .collect(),
+            open: open.iter().map(|(from, to)| (TimeMs(*from), TimeMs(*to))).collect(),
         }
     }
 
@@ -210,10 +203,7 @@ mod tests {
         for (at, wanted) in [(50, 100), (150, 150), (200, 300)] {
             assert_eq!(row(None).next_open_at(TimeMs(at)), Some(TimeMs(wanted)));
         }
-        let closed = Override {
-            open: false,
-            until: TimeMs(350),
-        };
+        let closed = Override { open: false, until: TimeMs(350) };
         let opens = row(Some(closed)).next_open_at(TimeMs(120));
         assert_eq!(opens, Some(TimeMs(350)));
     }
@@ -267,12 +257,7 @@ mod tests {
         assert_eq!(row.next_change(TimeMs(0)), Some(TimeMs(100)));
         assert_eq!(row.next_change(TimeMs(100)), Some(TimeMs(200)));
         assert_eq!(row.next_change(TimeMs(400)), None);
-        let said = |open, until| {
-            Some(Override {
-                open,
-                until: TimeMs(until),
-            })
-        };
+        let said = |open, until| Some(Override { open, until: TimeMs(until) });
         row.spoken = said(false, 150);
         assert!(!row.is_open(TimeMs(120)));
         assert_eq!(row.next_change(TimeMs(0)), Some(TimeMs(150)));

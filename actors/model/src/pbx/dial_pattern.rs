@@ -93,9 +93,7 @@ fn is_diallable(symbol: char) -> bool {
 
 fn is_valid_set(set: &str) -> bool {
     !set.is_empty()
-        && ranges(set).all(|(low, high)| {
-            is_diallable(high) && (low == high || low.is_ascii_digit() && low < high)
-        })
+        && ranges(set).all(|(low, high)| is_diallable(high) && (low == high || low.is_ascii_digit() && low < high))
 }
 
 /// The inclusive ranges of a set such as `1237-9`.
@@ -103,9 +101,7 @@ fn ranges(set: &str) -> impl Iterator<Item = (char, char)> {
     let mut chars = set.chars().peekable();
     std::iter::from_fn(move || {
         let low = chars.next()?;
-        let high = chars
-            .next_if_eq(&'-')
-            .map(|dash| chars.next().unwrap_or(dash));
+        let high = chars.next_if_eq(&'-').map(|dash| chars.next().unwrap_or(dash));
         Some((low, high.unwrap_or(low)))
     })
 }

@@ -97,8 +97,7 @@ impl FeatureCode {
             _ if digits == codes.dnd_on => Some(Self::DoNotDisturb(true)),
             _ if digits == codes.dnd_off => Some(Self::DoNotDisturb(false)),
             _ if digits == codes.next_task => Some(Self::NextTask),
-            _ => Self::from_digits(digits)
-                .or_else(|| site.night_mode_hours(digits).cloned().map(Self::NightMode)),
+            _ => Self::from_digits(digits).or_else(|| site.night_mode_hours(digits).cloned().map(Self::NightMode)),
         }
     }
 
@@ -120,10 +119,7 @@ impl FeatureCode {
                     return Some(Self::Outcome(place.parse().ok().filter(|_| is_place)?));
                 }
                 let place = digits.strip_prefix("*13")?;
-                ["1", "2", "3", "4", "5", "6", "7", "8", "9"]
-                    .iter()
-                    .position(|digit| *digit == place)
-                    .map(Self::Pause)
+                ["1", "2", "3", "4", "5", "6", "7", "8", "9"].iter().position(|digit| *digit == place).map(Self::Pause)
             }
         }
     }
@@ -165,12 +161,7 @@ pub enum Destination {
 }
 
 /// Decides where `to` leads for `from` while these hours are open.
-pub fn route(
-    site: &Site,
-    is_open: impl Fn(&HoursName) -> bool,
-    from: &Caller,
-    to: &str,
-) -> Destination {
+pub fn route(site: &Site, is_open: impl Fn(&HoursName) -> bool, from: &Caller, to: &str) -> Destination {
     if let (Some(code), Some(extension)) = (FeatureCode::for_site(site, to), &from.extension) {
         return Destination::Code(code, extension.clone());
     }
@@ -180,11 +171,7 @@ pub fn route(
     let trusted = from.is_authenticated();
     let extension = Extension::from(to);
     if site.extensions.contains_key(&extension) {
-        return if trusted {
-            Destination::Extension(extension)
-        } else {
-            Destination::Refused(Cause::FORBIDDEN)
-        };
+        return if trusted { Destination::Extension(extension) } else { Destination::Refused(Cause::FORBIDDEN) };
     }
     if site.is_parking(to) && from.extension.is_some() {
         return Destination::Parking(to.to_owned());
@@ -201,11 +188,7 @@ pub fn route(
     if let Some(number) = site.numbers.get(to) {
         return to_number(site, is_open, from, (to, number));
     }
-    let refused = Destination::Refused(if trusted {
-        Cause::UNKNOWN_NUMBER
-    } else {
-        Cause::FORBIDDEN
-    });
+    let refused = Destination::Refused(if trusted { Cause::UNKNOWN_NUMBER } else { Cause::FORBIDDEN });
     let way = can_dial_out(site, from).then(|| to_trunk(site, from, (to, to)));
     way.flatten().unwrap_or(refused)
 }
@@ -225,8 +208,7 @@ pub fn hairpin_trunk<'c>(from: &'c Caller, dialled: &str, to: &str) -> Option<&'
 
 /// True when anybody may dial `to`.
 pub fn is_public(site: &Site, to: &str) -> bool {
-    !site.extensions.contains_key(&Extension::from(to))
-        && site.numbers.get(to).is_some_and(|number| number.public)
+    !site.extensions.contains_key(&Extension::from(to)) && site.numbers.get(to).is_some_and(|number| number.public)
 }
 
 /// The emergency service that an extension reaches with `to`: its number alone, or behind the
@@ -236,12 +218,7 @@ pub fn is_public(site: &Site, to: &str) -> bool {
 /// reached, so the number is one like any other.
 ///
 /// The trunk over which somebody calls is not a way out: its far end has sent the call here.
-fn emergency(
-    site: &Site,
-    is_open: impl Fn(&HoursName) -> bool,
-    from: &Caller,
-    to: &str,
-) -> Option<String> {
+fn emergency(site: &Site, is_open: impl Fn(&HoursName) -> bool, from: &Caller, to: &str) -> Option<String> {
     if !can_dial_out(site, from) {
         return None;
     }
@@ -273,9 +250,7 @@ pub fn emergency_service<'s>(site: &'s Site, to: &str) -> Option<&'s str> {
             || removed.any(|route| route.prefix.get(..route.strip) == Some(prefix))
             || prefix == trunk.as_str() && prefix.starts_with('0')
             || !country.is_empty()
-                && [format!("+{country}"), format!("{abroad}{country}")]
-                    .iter()
-                    .any(|national| national == prefix)
+                && [format!("+{country}"), format!("{abroad}{country}")].iter().any(|national| national == prefix)
     })
 }
 
@@ -297,9 +272,7 @@ fn to_number(
         },
         Target::Group(group) => Destination::Group(group.clone()),
         Target::Script(script) => Destination::Script(script.clone()),
-        Target::Outside(to) => {
-            to_trunk(site, from, (dialled, to)).unwrap_or(Destination::Refused(Cause::NOT_HERE))
-        }
+        Target::Outside(to) => to_trunk(site, from, (dialled, to)).unwrap_or(Destination::Refused(Cause::NOT_HERE)),
     };
     match &number.hours {
         Some((hours, closed)) if !is_open(hours) => match closed {
@@ -317,11 +290,7 @@ pub fn outbound_route<'s>(site: &'s Site, to: &str) -> Option<(&'s RouteSpec, St
 }
 
 /// As [`outbound_route`], including the routes of this extension.
-pub fn outbound_route_for<'s>(
-    site: &'s Site,
-    by: Option<&Extension>,
-    to: &str,
-) -> Option<(&'s RouteSpec, String)> {
+pub fn outbound_route_for<'s>(site: &'s Site, by: Option<&Extension>, to: &str) -> Option<(&'s RouteSpec, String)> {
     let rule = site.route_for(by, to)?;
     Some((rule, rule.rewrite(to)?))
 }
@@ -334,8 +303,7 @@ fn to_trunk(site: &Site, from: &Caller, (dialled, to): (&str, &str)) -> Option<D
     let leads_out = trunks.any(|trunk| Some(&trunk.what) != back);
     // No limit may stop a number that the route rewrites into an emergency number.
     if leads_out && !rule.is_plain() && site.emergency.contains(&number) {
-        return (dialled == to && can_dial_out(site, from))
-            .then_some(Destination::Emergency { number });
+        return (dialled == to && can_dial_out(site, from)).then_some(Destination::Emergency { number });
     }
     let to = to.to_owned();
     leads_out.then_some(Destination::Trunk { to, number })

@@ -78,11 +78,7 @@ impl FollowMe {
         let mut seen = std::collections::BTreeSet::new();
         if next.numbers.len() > limits::FOLLOW_ME_NUMBERS {
             Err(FollowMeError::TooManyNumbers)
-        } else if let Some(number) = next
-            .numbers
-            .iter()
-            .find(|number| !seen.insert(String::clone(number)))
-        {
+        } else if let Some(number) = next.numbers.iter().find(|number| !seen.insert(String::clone(number))) {
             Err(FollowMeError::Duplicate(number.clone()))
         } else if next.enabled && next.numbers.is_empty() {
             Err(FollowMeError::NoNumbers)
@@ -110,18 +106,12 @@ pub struct FollowMeRing {
 impl FollowMeRing {
     /// The forwarding rule that applies when all legs have ended before the timeout.
     pub fn failure(&self, call: &CallRow) -> ForwardWhen {
-        let legs = call
-            .legs
-            .iter()
-            .filter(|leg| leg.target.is_some() && leg.started_at >= self.since);
+        let legs = call.legs.iter().filter(|leg| leg.target.is_some() && leg.started_at >= self.since);
         let mut causes = legs.filter_map(|leg| match leg.want {
             DesiredLegState::End(cause) => Some(cause),
             DesiredLegState::Alert | DesiredLegState::Answer => leg.cause,
         });
-        if causes
-            .clone()
-            .any(|cause| matches!(cause.status, 486 | 600 | 603))
-        {
+        if causes.clone().any(|cause| matches!(cause.status, 486 | 600 | 603)) {
             ForwardWhen::Busy
         } else if causes.all(|cause| matches!(cause.status, 404 | 408 | 410 | 500..=599)) {
             ForwardWhen::Unreachable

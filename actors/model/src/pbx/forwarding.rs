@@ -88,9 +88,7 @@ impl ForwardingRow {
 
     /// True if it says nothing that differs from an extension without a row.
     pub fn is_empty(&self) -> bool {
-        let forwards = ForwardWhen::ALL
-            .iter()
-            .any(|when| self.target_for(*when).is_some());
+        let forwards = ForwardWhen::ALL.iter().any(|when| self.target_for(*when).is_some());
         !forwards
             && !self.do_not_disturb
             && self.no_answer_ms == limits::NO_ANSWER_MS

@@ -50,9 +50,9 @@ impl Moderation {
 
     /// True if the others hear this leg.
     pub(crate) fn is_audible(&self, leg: LegId) -> bool {
-        self.seats.get(&leg).is_some_and(|seat| {
-            !seat.is_muted && seat.leaves_by.is_none() && (seat.is_moderator || !self.is_all_muted)
-        })
+        self.seats
+            .get(&leg)
+            .is_some_and(|seat| !seat.is_muted && seat.leaves_by.is_none() && (seat.is_moderator || !self.is_all_muted))
     }
 
     /// The keypad controls of a leg.

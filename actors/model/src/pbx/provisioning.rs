@@ -54,9 +54,7 @@ impl PhoneSpec {
         for (what, text) in texts {
             let most = limits::PHONE_TEXT_BYTES;
             if text.len() > most {
-                return Err(format!(
-                    "the {what} of phone {mac} has more than {most} bytes"
-                ));
+                return Err(format!("the {what} of phone {mac} has more than {most} bytes"));
             }
             if text.chars().any(char::is_control) || text.trim() != text {
                 let why = "has control characters or blanks around it";
@@ -70,15 +68,9 @@ impl PhoneSpec {
     pub fn unknown_reference(&self, site: &Site) -> Option<String> {
         let is_known = |one: &Extension| site.extensions.contains_key(one);
         let lamps = self.lamps.iter().filter_map(|lamp| match lamp {
-            Target::Extension(extension) => {
-                (!is_known(extension)).then(|| format!("extension {extension}"))
-            }
-            Target::Queue(queue) => {
-                (!site.queues.contains_key(queue)).then(|| format!("queue {queue}"))
-            }
-            Target::Group(group) => {
-                (!site.ring_groups.contains_key(group)).then(|| format!("ring group {group}"))
-            }
+            Target::Extension(extension) => (!is_known(extension)).then(|| format!("extension {extension}")),
+            Target::Queue(queue) => (!site.queues.contains_key(queue)).then(|| format!("queue {queue}")),
+            Target::Group(group) => (!site.ring_groups.contains_key(group)).then(|| format!("ring group {group}")),
             Target::Script(script) => {
                 let is_there = match script.mailbox() {
                     Some(mailbox) => site.mailboxes.all.contains_key(mailbox),

@@ -41,10 +41,7 @@ pub struct Binding {
 
 impl Binding {
     pub fn target(&self) -> LegTarget {
-        LegTarget {
-            uri: self.contact.clone(),
-            flow: Some(self.flow.clone()),
-        }
+        LegTarget { uri: self.contact.clone(), flow: Some(self.flow.clone()) }
     }
 
     /// True if a leg to `target` was sent to this phone.
@@ -110,9 +107,7 @@ impl ContactRequest {
     /// Its own User-Agent, or that of the binding that it refreshes.
     fn user_agent_after(&self, previous: Option<&Binding>, call_id: &str) -> Option<String> {
         let refreshed = previous.filter(|binding| binding.call_id == call_id);
-        self.user_agent
-            .clone()
-            .or_else(|| refreshed?.user_agent.clone())
+        self.user_agent.clone().or_else(|| refreshed?.user_agent.clone())
     }
 }
 
@@ -171,11 +166,7 @@ impl RegistrationRow {
     /// call first, then the least recently refreshed one of the host with the most. So a program
     /// that takes a new port at each start never locks itself out, and one that fills all places
     /// from its host displaces only its own.
-    pub fn with_register(
-        &self,
-        wish: &Register,
-        now: TimeMs,
-    ) -> Result<RegisterResult, RegisterRejection> {
+    pub fn with_register(&self, wish: &Register, now: TimeMs) -> Result<RegisterResult, RegisterRejection> {
         let mut bindings = self.bindings.clone();
         bindings.retain(|binding| binding.expires_at > now);
         let is_crowded = self.is_crowded && bindings.len() >= limits::BINDINGS_PER_EXTENSION;
@@ -187,21 +178,13 @@ impl RegistrationRow {
             bindings.clear();
         }
         for contact in wish.contacts.iter().filter(|contact| !contact.is_check) {
-            let place = bindings
-                .iter()
-                .position(|binding| binding.is_same(contact, &wish.flow));
-            if place
-                .and_then(|place| bindings.get(place))
-                .is_some_and(stale)
-            {
+            let place = bindings.iter().position(|binding| binding.is_same(contact, &wish.flow));
+            if place.and_then(|place| bindings.get(place)).is_some_and(stale) {
                 return Err(RegisterRejection::OutOfOrder);
             }
             let place = place.unwrap_or(bindings.len());
             if contact.expires_s == 0 {
-                if bindings
-                    .get(place)
-                    .is_some_and(|binding| !binding.is_checked_by(wish))
-                {
+                if bindings.get(place).is_some_and(|binding| !binding.is_checked_by(wish)) {
                     bindings.remove(place);
                 }
                 continue;
@@ -210,10 +193,7 @@ impl RegistrationRow {
             let remote = contact.listens_at.unwrap_or(wish.flow.remote);
             let binding = Binding {
                 contact: contact.contact.clone(),
-                flow: FlowRef {
-                    remote,
-                    ..wish.flow.clone()
-                },
+                flow: FlowRef { remote, ..wish.flow.clone() },
                 call_id: wish.call_id.clone(),
                 cseq: wish.cseq,
                 expires_at: now.plus(lifetime),
@@ -264,17 +244,11 @@ impl RegistrationRow {
 /// Which contact leaves for those of this REGISTER; `None` if all are its own.
 fn first_to_leave(bindings: &[Binding], wish: &Register) -> Option<usize> {
     let host = |binding: &Binding| binding.flow.remote.ip();
-    let others = bindings
-        .iter()
-        .enumerate()
-        .filter(|(_, binding)| binding.call_id != wish.call_id || binding.cseq != wish.cseq);
+    let others =
+        bindings.iter().enumerate().filter(|(_, binding)| binding.call_id != wish.call_id || binding.cseq != wish.cseq);
     let first = others.min_by_key(|(_, binding)| {
         let neighbours = bindings.iter().filter(|other| host(other) == host(binding));
-        (
-            !binding.is_silent,
-            std::cmp::Reverse(neighbours.count()),
-            binding.seen_at,
-        )
+        (!binding.is_silent, std::cmp::Reverse(neighbours.count()), binding.seen_at)
     });
     first.map(|(place, _)| place)
 }
@@ -322,11 +296,7 @@ mod tests {
     }
 
     /// Carries out a REGISTER, and returns the contact that is reported as displaced.
-    fn register(
-        row: &mut RegistrationRow,
-        wish: &Register,
-        now: TimeMs,
-    ) -> Result<Option<String>, RegisterRejection> {
+    fn register(row: &mut RegistrationRow, wish: &Register, now: TimeMs) -> Result<Option<String>, RegisterRejection> {
         let done = row.with_register(wish, now)?;
         *row = done.row;
         Ok(done.displaced)
@@ -335,20 +305,10 @@ mod tests {
     #[test]
     fn several_contacts_refresh_and_leave_on_their_own() {
         let mut row = empty();
-        assert_eq!(
-            register(
-                &mut row,
-                &wish(1, &[("sip:a@h", 60), ("sip:b@h", 120)]),
-                TimeMs(0)
-            ),
-            Ok(None)
-        );
+        assert_eq!(register(&mut row, &wish(1, &[("sip:a@h", 60), ("sip:b@h", 120)]), TimeMs(0)), Ok(None));
         assert_eq!(row.bindings.len(), 2);
         assert_eq!(row.next_expiry(), Some(TimeMs(60_000)));
-        assert_eq!(
-            register(&mut row, &wish(2, &[("sip:a@h", 0)]), TimeMs(10)),
-            Ok(None)
-        );
+        assert_eq!(register(&mut row, &wish(2, &[("sip:a@h", 0)]), TimeMs(10)), Ok(None));
         assert_eq!(row.bindings.len(), 1);
         assert_eq!(register(&mut row, &wish(3, &[]), TimeMs(200_000)), Ok(None));
         assert!(row.bindings.is_empty(), "what has ended is not listed");
@@ -398,15 +358,8 @@ mod tests {
     #[test]
     fn an_older_request_changes_nothing() {
         let mut row = empty();
-        assert_eq!(
-            register(&mut row, &wish(5, &[("sip:a@h", 60)]), TimeMs(0)),
-            Ok(None)
-        );
-        let late = register(
-            &mut row,
-            &wish(4, &[("sip:b@h", 60), ("sip:a@h", 0)]),
-            TimeMs(1),
-        );
+        assert_eq!(register(&mut row, &wish(5, &[("sip:a@h", 60)]), TimeMs(0)), Ok(None));
+        let late = register(&mut row, &wish(4, &[("sip:b@h", 60), ("sip:a@h", 0)]), TimeMs(1));
         assert_eq!(late, Err(RegisterRejection::OutOfOrder));
         assert_eq!(row.bindings.len(), 1);
     }
@@ -416,10 +369,7 @@ mod tests {
         let mut row = empty();
         let contacts: Vec<String> = (0..11).map(|n| format!("sip:{n}@h")).collect();
         let list: Vec<(&str, u32)> = contacts.iter().map(|text| (text.as_str(), 60)).collect();
-        assert_eq!(
-            register(&mut row, &wish(1, &list), TimeMs(0)),
-            Err(RegisterRejection::TooMany)
-        );
+        assert_eq!(register(&mut row, &wish(1, &list), TimeMs(0)), Err(RegisterRejection::TooMany));
         assert!(row.bindings.is_empty());
     }
 

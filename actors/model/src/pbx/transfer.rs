@@ -107,18 +107,13 @@ pub struct TransferReport {
 
 impl Transfer {
     pub fn had_no_effect(&self) -> bool {
-        let has_failed =
-            matches!(self.progress, TransferProgress::Over(cause) if cause != Cause::NORMAL);
+        let has_failed = matches!(self.progress, TransferProgress::Over(cause) if cause != Cause::NORMAL);
         has_failed && self.talk.is_none()
     }
 
     /// When the phone of the party that passed the other one on is let go.
     pub fn left_by(&self) -> TimeMs {
-        let patience = if self.request == 0 {
-            0
-        } else {
-            limits::TRANSFER_LEFT_MS
-        };
+        let patience = if self.request == 0 { 0 } else { limits::TRANSFER_LEFT_MS };
         self.since.plus(patience)
     }
 
@@ -127,10 +122,7 @@ impl Transfer {
             TransferProgress::Rings => 100,
             TransferProgress::Returns(cause) | TransferProgress::Over(cause) => cause.status,
         };
-        TransferReport {
-            request: self.request,
-            status,
-        }
+        TransferReport { request: self.request, status }
     }
 }
 
@@ -176,9 +168,7 @@ impl CallRow {
     /// passed on last.
     pub fn is_served_leg(&self, leg: &LegRow) -> bool {
         match self.caller() {
-            Some(first) if !self.transfers.is_empty() || self.callee().is_some() => {
-                first.id == leg.id
-            }
+            Some(first) if !self.transfers.is_empty() || self.callee().is_some() => first.id == leg.id,
             _ => leg.role == LegRole::Caller,
         }
     }
@@ -197,9 +187,7 @@ impl CallRow {
         let last = self.transfers.last();
         let passed_on = last.map_or(TimeMs::default(), |last| last.since);
         let added = self.conference().map(|one| one.rings_since);
-        passed_on
-            .max(added.unwrap_or_default())
-            .max(self.returned_at)
+        passed_on.max(added.unwrap_or_default()).max(self.returned_at)
     }
 
     pub(crate) fn transferred_talks(&self) -> impl DoubleEndedIterator<Item = &Talk> {
@@ -218,8 +206,7 @@ impl CallRow {
 
     /// True when an agent who talked here has passed the caller on.
     pub fn was_transferred_by(&self, agent: &AgentId) -> bool {
-        self.transferred_talks()
-            .any(|talk| talk.agent.as_ref() == Some(agent))
+        self.transferred_talks().any(|talk| talk.agent.as_ref() == Some(agent))
     }
 
     /// The queue to which the caller goes back when this leg ends with `cause`: the phone of the

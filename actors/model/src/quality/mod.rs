@@ -8,6 +8,4 @@ pub mod score;
 pub mod scorecard;
 pub mod store;
 
-pub use self::review::{
-    Contact, Origin, ReviewAction, ReviewChange, ReviewRequest, ReviewRow, ReviewState,
-};
+pub use self::review::{Contact, Origin, ReviewAction, ReviewChange, ReviewRequest, ReviewRow, ReviewState};

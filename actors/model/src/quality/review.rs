@@ -7,9 +7,7 @@ use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
 
 use super::scorecard::{CriterionRatings, Grade, Scorecard};
-use crate::ids::{
-    AgentId, CallId, ClientName, InteractionId, QueueName, RecordingId, ReviewId, TenantId,
-};
+use crate::ids::{AgentId, CallId, ClientName, InteractionId, QueueName, RecordingId, ReviewId, TenantId};
 use crate::time::TimeMs;
 
 /// The channel of calls.
@@ -189,9 +187,7 @@ pub struct ReviewRow {
 impl ReviewRow {
     /// The evaluation in force; a calibration has none.
     pub fn current(&self) -> Option<&Evaluation> {
-        self.evaluations
-            .last()
-            .filter(|_| self.state.is_published())
+        self.evaluations.last().filter(|_| self.state.is_published())
     }
 
     pub fn grade(&self) -> Option<Grade> {
@@ -200,20 +196,12 @@ impl ReviewRow {
 
     /// When it was first scored. A revision stays in that reporting period.
     pub fn scored_at(&self) -> Option<TimeMs> {
-        self.current()
-            .and(self.evaluations.first())
-            .map(|first| first.at)
+        self.current().and(self.evaluations.first()).map(|first| first.at)
     }
 
     pub fn push_comment(&mut self, by: String, at: TimeMs, position: Option<u64>, text: String) {
         self.last_comment += 1;
-        self.comments.push(ReviewComment {
-            id: self.last_comment,
-            by,
-            at,
-            position,
-            text,
-        });
+        self.comments.push(ReviewComment { id: self.last_comment, by, at, position, text });
     }
 }
 

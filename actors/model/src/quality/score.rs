@@ -38,9 +38,7 @@ impl ScoreRow {
     /// The score of a review, if it counts.
     pub fn from_review(review: &ReviewRow) -> Option<Self> {
         let work = &review.work;
-        let evaluation = review
-            .current()
-            .filter(|_| !matches!(work.contact, Contact::Training(_)))?;
+        let evaluation = review.current().filter(|_| !matches!(work.contact, Contact::Training(_)))?;
         let criteria = review.form.criteria.iter();
         Some(Self {
             review: review.id,
@@ -53,9 +51,7 @@ impl ScoreRow {
             scorecard: review.scorecard.clone(),
             reviewer: evaluation.by.clone(),
             grade: evaluation.grade,
-            criteria: criteria
-                .filter_map(|one| Some((one.name.clone(), one.result(&evaluation.answers)?)))
-                .collect(),
+            criteria: criteria.filter_map(|one| Some((one.name.clone(), one.result(&evaluation.answers)?))).collect(),
         })
     }
 
@@ -66,19 +62,10 @@ impl ScoreRow {
 }
 
 /// The scores given from `from` up to, but excluding, `to`.
-pub fn scores<R: RowsRead + ?Sized>(
-    rows: &R,
-    from: TimeMs,
-    to: TimeMs,
-) -> impl Iterator<Item = ScoreRow> {
-    scan_all(
-        rows,
-        Table::QualityScore,
-        Vec::new(),
-        Some(from.0.to_be_bytes().to_vec()),
-    )
-    .filter_map(|(_, value)| decode_row::<ScoreRow>(&value))
-    .take_while(move |score| score.at < to)
+pub fn scores<R: RowsRead + ?Sized>(rows: &R, from: TimeMs, to: TimeMs) -> impl Iterator<Item = ScoreRow> {
+    scan_all(rows, Table::QualityScore, Vec::new(), Some(from.0.to_be_bytes().to_vec()))
+        .filter_map(|(_, value)| decode_row::<ScoreRow>(&value))
+        .take_while(move |score| score.at < to)
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -78,10 +78,7 @@ impl Scorecard {
     pub fn grade(&self, answers: &CriterionRatings) -> Result<Grade, String> {
         let mut names: Vec<&str> = self.criteria.iter().map(|one| one.name.as_str()).collect();
         if let Some(unknown) = answers.keys().find(|name| !names.contains(&name.as_str())) {
-            return Err(format!(
-                "unknown criterion `{unknown:.64}`: the scorecard has {}",
-                names.join(", ")
-            ));
+            return Err(format!("unknown criterion `{unknown:.64}`: the scorecard has {}", names.join(", ")));
         }
         names.retain(|name| !answers.contains_key(*name));
         if !names.is_empty() {
@@ -89,10 +86,7 @@ impl Scorecard {
         }
         let (mut earned, mut possible, mut critical) = (0_u64, 0_u64, false);
         for criterion in &self.criteria {
-            let (weight, scale) = (
-                u64::from(criterion.weight),
-                u64::from(criterion.scale.max(1)),
-            );
+            let (weight, scale) = (u64::from(criterion.weight), u64::from(criterion.scale.max(1)));
             match criterion.rating(answers) {
                 None if criterion.optional => {}
                 Some(rating) if rating <= scale => {
@@ -101,24 +95,13 @@ impl Scorecard {
                     critical |= criterion.critical && rating == 0;
                 }
                 _ => {
-                    return Err(format!(
-                        "`{}` needs a rating from 0 to {scale}",
-                        criterion.name
-                    ));
+                    return Err(format!("`{}` needs a rating from 0 to {scale}", criterion.name));
                 }
             }
         }
-        let permille = if critical {
-            Some(0)
-        } else {
-            (earned * 1_000).checked_div(possible)
-        };
+        let permille = if critical { Some(0) } else { (earned * 1_000).checked_div(possible) };
         let permille = permille.ok_or("every weighted criterion is N/A")?;
-        Ok(Grade {
-            permille,
-            passed: !critical && permille >= self.pass_percent * 10,
-            critical,
-        })
+        Ok(Grade { permille, passed: !critical && permille >= self.pass_percent * 10, critical })
     }
 }
 

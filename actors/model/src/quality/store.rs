@@ -72,15 +72,8 @@ pub fn reviews_by_index<R: RowsRead + ?Sized>(
     index: ReviewIndex<'_>,
     after: Option<ReviewId>,
 ) -> impl Iterator<Item = ReviewRow> {
-    scan_all(
-        rows,
-        Table::ReviewIndex,
-        index.prefix(),
-        after.map(|id| index.entry(id)),
-    )
-    .filter_map(move |(key, _)| {
-        read_review(rows, ReviewId(!u64::from_be_bytes(*key.last_chunk::<8>()?)))
-    })
+    scan_all(rows, Table::ReviewIndex, index.prefix(), after.map(|id| index.entry(id)))
+        .filter_map(move |(key, _)| read_review(rows, ReviewId(!u64::from_be_bytes(*key.last_chunk::<8>()?))))
 }
 
 pub fn reviews_of(rows: &(impl RowsRead + ?Sized), contact: Contact) -> Vec<ReviewRow> {

@@ -72,11 +72,7 @@ pub struct TokenOptions {
 impl TokenRow {
     /// The name under which its commands are noted: its own, else its id.
     pub fn label(&self) -> String {
-        if self.spec.name.is_empty() {
-            self.id.to_string()
-        } else {
-            self.spec.name.clone()
-        }
+        if self.spec.name.is_empty() { self.id.to_string() } else { self.spec.name.clone() }
     }
 
     pub fn is_valid(&self, now: TimeMs) -> bool {
@@ -123,11 +119,7 @@ impl TokenSpec {
         if !self.teams.is_empty() {
             return TEAM_LEAD;
         }
-        let role = if self.is_client_admin {
-            Role::Admin
-        } else {
-            self.role
-        };
+        let role = if self.is_client_admin { Role::Admin } else { self.role };
         role.as_str()
     }
 
@@ -143,19 +135,11 @@ impl TokenSpec {
 
     /// True if `site` has its agent and client, and its extension without an agent.
     pub fn has_owner_in(&self, site: &Site) -> bool {
-        self.agent
-            .as_ref()
-            .is_none_or(|agent| site.agents.contains_key(agent))
-            && self
-                .client
-                .as_ref()
-                .is_none_or(|client| site.clients.contains_key(client))
+        self.agent.as_ref().is_none_or(|agent| site.agents.contains_key(agent))
+            && self.client.as_ref().is_none_or(|client| site.clients.contains_key(client))
             && self.extension.as_ref().is_none_or(|own| {
                 site.extensions.contains_key(own)
-                    && site
-                        .agents
-                        .values()
-                        .all(|agent| agent.extension.as_ref() != Some(own))
+                    && site.agents.values().all(|agent| agent.extension.as_ref() != Some(own))
             })
     }
 
@@ -170,9 +154,7 @@ impl TokenSpec {
     /// True if the audit log would show two different people under one name.
     pub fn impersonates(&self, other: &Self) -> bool {
         self.name == other.name
-            && (self.role != other.role
-                || self.agent != other.agent
-                || self.extension != other.extension)
+            && (self.role != other.role || self.agent != other.agent || self.extension != other.extension)
     }
 
     /// Checks what can be checked without the site.
@@ -203,18 +185,14 @@ impl TokenSpec {
         }
         let is_limited = !self.queues.is_empty() || self.client.is_some() && !with_agent;
         if is_limited && !matches!(role, Role::Supervisor | Role::Reader) {
-            let what =
-                "only tokens of supervisors and readers can be limited to queues or a client";
+            let what = "only tokens of supervisors and readers can be limited to queues or a client";
             return Err(what.into());
         }
         if !self.teams.is_empty() && (is_limited || role != Role::Supervisor) {
             return Err("a team lead is limited to teams, not to queues or a client".into());
         }
         if self.teams.len() > limits::TOKEN_QUEUES {
-            return Err(format!(
-                "a team lead has at most {} teams",
-                limits::TOKEN_QUEUES
-            ));
+            return Err(format!("a team lead has at most {} teams", limits::TOKEN_QUEUES));
         }
         if !self.queues.is_empty() && self.client.is_some() {
             return Err("a token is limited to queues or to a client, not to both".into());

@@ -29,10 +29,7 @@ impl Site {
         let mut routes = BTreeSet::new();
         let mut add = |source: RouteSource, target: &Target| {
             if let Target::Extension(extension) = target {
-                routes.insert(ExtensionRoute {
-                    source,
-                    extension: extension.clone(),
-                });
+                routes.insert(ExtensionRoute { source, extension: extension.clone() });
             }
         };
         for (number, spec) in &self.numbers {

@@ -106,9 +106,7 @@ impl Limit {
             Self::MinutesPerMonth => "has no minute left this month",
             Self::CostPerDay => "has no money left today",
             Self::CostPerMonth => "has no money left this month",
-            Self::Numbers => {
-                "may not call this number: it is abroad, at a premium, or closed by the site"
-            }
+            Self::Numbers => "may not call this number: it is abroad, at a premium, or closed by the site",
             Self::Hours => "may not call outside at this time",
             Self::Price => "has limited money, and no [[rate]] says what this number costs",
         }
@@ -162,14 +160,7 @@ pub struct Spent {
 impl Spent {
     /// As much as was spent in this period.
     pub fn in_period(self, period: u32) -> Self {
-        if self.period == period {
-            self
-        } else {
-            Self {
-                period,
-                ..Self::default()
-            }
-        }
+        if self.period == period { self } else { Self { period, ..Self::default() } }
     }
 
     fn add(&mut self, period: u32, minutes: u64, price: u64) {
@@ -241,8 +232,7 @@ impl SpendingRow {
     pub fn count_call(&mut self, now: TimeMs) {
         let minute = now.0 / MINUTE_MS;
         self.calls = self.calls.saturating_add(1);
-        self.begun
-            .retain(|(at, _)| at.saturating_add(HOUR_MIN) >= minute);
+        self.begun.retain(|(at, _)| at.saturating_add(HOUR_MIN) >= minute);
         match self.begun.last_mut() {
             Some((at, count)) if *at == minute => *count = count.saturating_add(1),
             _ => self.begun.push((minute, 1)),
@@ -396,34 +386,21 @@ mod tests {
         row.spend(at(1), 1, 30);
         row.spend(at(2), 1, 30);
         row.refund(at(1), 1, 30);
-        assert_eq!(
-            (row.day.minutes, row.day.cost),
-            (1, 30),
-            "day 2 keeps its own"
-        );
+        assert_eq!((row.day.minutes, row.day.cost), (1, 30), "day 2 keeps its own");
         assert_eq!(row.month.minutes, 1);
     }
 
     #[test]
     fn wrong_numbers_are_no_alarm_until_there_are_many() {
         let mut row = SpendingRow::new("t".into(), Payer::Extension("1001".into()));
-        let hit = |limit| LimitHit {
-            at: TimeMs(1_000),
-            call: CallId(1),
-            to: String::new(),
-            limit,
-            has_ended: false,
-        };
+        let hit = |limit| LimitHit { at: TimeMs(1_000), call: CallId(1), to: String::new(), limit, has_ended: false };
         for _ in 1..limits::UNUSUAL_REFUSED {
             row.record_hit(hit(Limit::Numbers));
             assert!(row.alarming_hits(TimeMs(2_000)).is_empty());
         }
         row.record_hit(hit(Limit::Numbers));
         assert!(!row.alarming_hits(TimeMs(2_000)).is_empty());
-        assert!(
-            row.alarming_hits(TimeMs(1_000 + limits::USAGE_WINDOW_MS))
-                .is_empty()
-        );
+        assert!(row.alarming_hits(TimeMs(1_000 + limits::USAGE_WINDOW_MS)).is_empty());
         row.hits = vec![hit(Limit::MinutesPerDay)];
         assert_eq!(row.alarming_hits(TimeMs(2_000)).len(), 1);
     }

@@ -126,20 +126,11 @@ impl NameTerm {
 
     /// The dates that its rows may carry, for rows without an id. Dates that occurred twice are included.
     pub fn date_range(&self, reversals: &[ClockReversal]) -> Range<TimeMs> {
-        let mut dates = self.from.at
-            ..self
-                .until
-                .map_or(TimeMs(u64::MAX), |until| until.at.plus(1));
-        for step in reversals
-            .iter()
-            .filter(|step| step.first_id >= self.from.first_id)
-        {
+        let mut dates = self.from.at..self.until.map_or(TimeMs(u64::MAX), |until| until.at.plus(1));
+        for step in reversals.iter().filter(|step| step.first_id >= self.from.first_id) {
             // A date that was far in the future would otherwise cover the successor's rows until it comes.
             let is_long = step.by_ms > OUTAGE_MS_MAX;
-            let reached = step
-                .to
-                .plus(if is_long { step.lost_ms } else { step.by_ms })
-                .plus(1);
+            let reached = step.to.plus(if is_long { step.lost_ms } else { step.by_ms }).plus(1);
             dates = if self.outlasts(step.first_id) {
                 dates.start.min(step.to)..dates.end.max(reached)
             } else if is_long {
@@ -185,13 +176,8 @@ impl Tenures {
     /// a removed user, or an agent. The first holder also gets what is older than the login.
     pub fn succession(&self, extension: &Extension, issued: u64) -> Option<u64> {
         let (kind, name) = (NameKind::Extension, extension.as_str());
-        let agents = self
-            .terms(kind, name)
-            .iter()
-            .filter(|term| term.ownership.has_kind(NameKind::Agent));
-        let starts = agents
-            .map(|term| term.from.first_id)
-            .filter(|start| *start < issued);
+        let agents = self.terms(kind, name).iter().filter(|term| term.ownership.has_kind(NameKind::Agent));
+        let starts = agents.map(|term| term.from.first_id).filter(|start| *start < issued);
         starts
             .chain(self.vacated.get(extension).copied())
             .filter(|id| self.has_custody_of(kind, name, *id))
@@ -201,21 +187,12 @@ impl Tenures {
 
     /// The latest holder of a client name, as the owner of a queue.
     pub fn as_queue_owner(&self, client: Option<&ClientName>) -> QueueOwner {
-        client.map(|name| {
-            (
-                name.clone(),
-                self.custody_of(NameKind::Client, name.as_str()),
-            )
-        })
+        client.map(|name| (name.clone(), self.custody_of(NameKind::Client, name.as_str())))
     }
 
     /// The names of one kind that have terms.
     pub fn names(&self, kind: NameKind) -> impl Iterator<Item = &str> {
-        self.names
-            .get(&kind)
-            .into_iter()
-            .flat_map(BTreeMap::keys)
-            .map(String::as_str)
+        self.names.get(&kind).into_iter().flat_map(BTreeMap::keys).map(String::as_str)
     }
 
     /// The terms of a name, oldest first.
@@ -232,9 +209,9 @@ impl Tenures {
 
     /// The term that includes a site version.
     pub fn term_of_version(&self, kind: NameKind, name: &str, version: u64) -> Option<&NameTerm> {
-        self.terms(kind, name).iter().find(|term| {
-            term.from.version <= version && term.until.is_none_or(|until| version < until.version)
-        })
+        self.terms(kind, name)
+            .iter()
+            .find(|term| term.from.version <= version && term.until.is_none_or(|until| version < until.version))
     }
 
     /// The latest holder of a name.
@@ -249,30 +226,18 @@ impl Tenures {
 
     /// True if the name denotes the same object as when `id` was minted.
     pub fn has_holder_of(&self, kind: NameKind, name: &str, id: u64) -> bool {
-        self.term_at(kind, name, id)
-            .is_none_or(|term| term.holder == self.holder_of(kind, name))
+        self.term_at(kind, name, id).is_none_or(|term| term.holder == self.holder_of(kind, name))
     }
 
     /// True if the name is in the same custody as when `id` was minted.
     pub fn has_custody_of(&self, kind: NameKind, name: &str, id: u64) -> bool {
-        self.term_at(kind, name, id)
-            .is_none_or(|term| term.custody == self.custody_of(kind, name))
+        self.term_at(kind, name, id).is_none_or(|term| term.custody == self.custody_of(kind, name))
     }
 
     /// True if the current term has the `identity` that the name had in a site version.
-    pub fn resumes(
-        &self,
-        kind: NameKind,
-        name: &str,
-        version: u64,
-        identity: fn(&NameTerm) -> u64,
-    ) -> bool {
-        let current = self
-            .terms(kind, name)
-            .last()
-            .filter(|term| term.until.is_none());
-        self.term_of_version(kind, name, version)
-            .is_none_or(|term| current.map(identity) == Some(identity(term)))
+    pub fn resumes(&self, kind: NameKind, name: &str, version: u64, identity: fn(&NameTerm) -> u64) -> bool {
+        let current = self.terms(kind, name).last().filter(|term| term.until.is_none());
+        self.term_of_version(kind, name, version).is_none_or(|term| current.map(identity) == Some(identity(term)))
     }
 
     /// The handovers made by the latest site version.
@@ -281,12 +246,7 @@ impl Tenures {
             names.iter().filter_map(move |(name, terms)| {
                 let [old, new] = terms.last_chunk::<2>()?;
                 let is_handover = new.from.version == version && new.custody != old.custody;
-                is_handover.then_some(NameHandover {
-                    kind: *kind,
-                    name,
-                    old,
-                    new,
-                })
+                is_handover.then_some(NameHandover { kind: *kind, name, old, new })
             })
         })
     }
@@ -295,10 +255,7 @@ impl Tenures {
     pub fn end_term(&mut self, kind: NameKind, name: &str, ownership: Ownership, bound: TermBound) {
         let terms = self.terms_mut(kind, name);
         if terms.is_empty() {
-            terms.push(NameTerm {
-                ownership,
-                ..NameTerm::default()
-            });
+            terms.push(NameTerm { ownership, ..NameTerm::default() });
         }
         if let Some(last) = terms.last_mut() {
             last.until.get_or_insert(bound);
@@ -316,19 +273,12 @@ impl Tenures {
                 first.holder = common(first.holder, second.holder);
                 first.custody = common(first.custody, second.custody);
                 first.ownership.is_shared |= first.ownership != second.ownership;
-                first
-                    .ownership
-                    .owners
-                    .retain(|owner| second.ownership.owners.contains(owner));
+                first.ownership.owners.retain(|owner| second.ownership.owners.contains(owner));
             }
         }
     }
 
     fn terms_mut(&mut self, kind: NameKind, name: &str) -> &mut Vec<NameTerm> {
-        self.names
-            .entry(kind)
-            .or_default()
-            .entry(name.to_owned())
-            .or_default()
+        self.names.entry(kind).or_default().entry(name.to_owned()).or_default()
     }
 }

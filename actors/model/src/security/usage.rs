@@ -79,12 +79,7 @@ pub struct UsageRow {
 
 impl UsageRow {
     pub fn new(tenant: TenantId, extension: Extension, now: TimeMs) -> Self {
-        Self {
-            tenant,
-            extension,
-            since: now,
-            ..Self::default()
-        }
+        Self { tenant, extension, since: now, ..Self::default() }
     }
 
     /// When the hour that is counted is over.
@@ -94,12 +89,7 @@ impl UsageRow {
 
     /// Notes a call, with its number if that is abroad. Returns a use that has become unusual by
     /// it.
-    pub fn record_call(
-        &mut self,
-        refused: bool,
-        abroad: Option<E164>,
-        now: TimeMs,
-    ) -> Option<UsageAnomaly> {
+    pub fn record_call(&mut self, refused: bool, abroad: Option<E164>, now: TimeMs) -> Option<UsageAnomaly> {
         self.begin_hour(now);
         if refused {
             self.refused = self.refused.saturating_add(1);
@@ -127,11 +117,7 @@ impl UsageRow {
 
     /// Notes a call that was refused because the extension has as many live calls as it may, in all or in queues, which
     /// is what was `found`. Returns that use if it is new.
-    pub fn record_limit_rejection(
-        &mut self,
-        found: UsageAnomaly,
-        now: TimeMs,
-    ) -> Option<UsageAnomaly> {
+    pub fn record_limit_rejection(&mut self, found: UsageAnomaly, now: TimeMs) -> Option<UsageAnomaly> {
         self.begin_hour(now);
         self.crowded = self.crowded.saturating_add(1);
         self.stands(found, now)
@@ -157,11 +143,7 @@ impl UsageRow {
 
     /// How often emergency calls of the extension have ended other calls within the hour.
     pub fn recent_preemptions(&self, now: TimeMs) -> u32 {
-        if self.window_end() <= now {
-            0
-        } else {
-            self.cleared
-        }
+        if self.window_end() <= now { 0 } else { self.cleared }
     }
 
     pub fn record_preemption(&mut self, now: TimeMs) {
@@ -171,11 +153,7 @@ impl UsageRow {
 
     /// How many wrong PINs there were within the hour.
     pub fn recent_wrong_pins(&self, now: TimeMs) -> u32 {
-        if self.window_end() <= now {
-            0
-        } else {
-            self.wrong_pins
-        }
+        if self.window_end() <= now { 0 } else { self.wrong_pins }
     }
 
     pub fn record_wrong_pin(&mut self, now: TimeMs) {
@@ -203,8 +181,8 @@ impl UsageRow {
 /// islands of the Caribbean, and some in the Atlantic and Pacific. Calls to some of them cost much,
 /// and fraud begins there.
 pub const ISLANDS: [u16; 27] = [
-    242, 246, 264, 268, 284, 340, 345, 441, 473, 649, 658, 664, 670, 671, 684, 721, 758, 767, 784,
-    787, 809, 829, 849, 868, 869, 876, 939,
+    242, 246, 264, 268, 284, 340, 345, 441, 473, 649, 658, 664, 670, 671, 684, 721, 758, 767, 784, 787, 809, 829, 849,
+    868, 869, 876, 939,
 ];
 
 /// True for a number outside the country with the code `home`; false if that is empty. The
@@ -240,20 +218,9 @@ fn country(number: E164) -> u16 {
             _ => 1,
         },
         70..=79 => 7,
-        two @ (20
-        | 27
-        | 30..=34
-        | 36
-        | 39..=41
-        | 43..=49
-        | 51..=58
-        | 60..=66
-        | 81
-        | 82
-        | 84
-        | 86
-        | 90..=95
-        | 98) => two,
+        two @ (20 | 27 | 30..=34 | 36 | 39..=41 | 43..=49 | 51..=58 | 60..=66 | 81 | 82 | 84 | 86 | 90..=95 | 98) => {
+            two
+        }
         _ => first(3),
     }
 }
@@ -275,40 +242,24 @@ mod tests {
 
     #[test]
     fn many_calls_and_new_countries_are_found_once() {
-        let countries = [
-            "+33123456789",
-            "+39061234567",
-            "+34912345678",
-            "+31201234567",
-            "+32212345678",
-            "+45321234567",
-        ];
+        let countries =
+            ["+33123456789", "+39061234567", "+34912345678", "+31201234567", "+32212345678", "+45321234567"];
         assert_eq!(found(&countries[..4]), []);
         assert_eq!(found(&countries), [UsageAnomaly::NewCountries]);
         let calls = usize::try_from(limits::UNUSUAL_CALLS).expect("small");
         assert_eq!(found(&vec!["at home"; calls - 1]), []);
-        assert_eq!(
-            found(&vec!["at home"; calls + 1]),
-            [UsageAnomaly::ManyCalls]
-        );
+        assert_eq!(found(&vec!["at home"; calls + 1]), [UsageAnomaly::ManyCalls]);
     }
 
     #[test]
     fn towns_of_one_country_are_not_new_countries() {
-        let france = [
-            "+33123456789",
-            "+33223456789",
-            "+33323456789",
-            "+33423456789",
-            "+33623456789",
-        ];
+        let france = ["+33123456789", "+33223456789", "+33323456789", "+33423456789", "+33623456789"];
         assert_eq!(found(&france), []);
     }
 
     #[test]
     fn islands_are_abroad_for_those_who_share_their_code() {
-        let is_abroad =
-            |number: &str, home: &str| super::is_international(number.parse().expect(number), home);
+        let is_abroad = |number: &str, home: &str| super::is_international(number.parse().expect(number), home);
         assert!(is_abroad("+18095550100", "1"));
         assert!(!is_abroad("+12125550100", "1"));
         assert!(is_abroad("+12125550100", "49"));

@@ -82,17 +82,12 @@ impl UserRow {
 
     /// The name of its TOTP key among the sealed secrets.
     pub fn totp_secret(&self) -> (TenantId, Extension) {
-        (
-            self.access.tenant.clone(),
-            Extension::from(format!("totp {}", self.id)),
-        )
+        (self.access.tenant.clone(), Extension::from(format!("totp {}", self.id)))
     }
 
     /// True while wrong PINs have locked hot desking.
     pub fn is_pin_locked(&self, now: TimeMs) -> bool {
-        self.pin_failures.is_some_and(|(count, last)| {
-            count >= PIN_FAILURES_MAX && now.since(last) < PIN_LOCKOUT_MS
-        })
+        self.pin_failures.is_some_and(|(count, last)| count >= PIN_FAILURES_MAX && now.since(last) < PIN_LOCKOUT_MS)
     }
 
     /// True if both users have the same name, agent, extension, agent number or single sign-on identity.

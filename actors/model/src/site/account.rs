@@ -51,11 +51,7 @@ pub struct AccountSpec {
 impl AccountSpec {
     /// Its own queue, then those of its rules.
     pub fn queues(&self) -> impl Iterator<Item = &QueueName> {
-        let routed = self
-            .email
-            .rules
-            .iter()
-            .filter_map(|rule| rule.queue.as_ref());
+        let routed = self.email.rules.iter().filter_map(|rule| rule.queue.as_ref());
         std::iter::once(&self.queue).chain(routed)
     }
 
@@ -80,11 +76,6 @@ impl AccountSpec {
 
 impl AgentSpec {
     pub fn capacity_for(&self, medium: Medium) -> usize {
-        usize::from(
-            self.capacity
-                .get(&medium)
-                .copied()
-                .unwrap_or(medium.default_capacity()),
-        )
+        usize::from(self.capacity.get(&medium).copied().unwrap_or(medium.default_capacity()))
     }
 }

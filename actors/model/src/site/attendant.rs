@@ -62,10 +62,7 @@ pub struct VariableTarget {
 
 impl FlowSpec {
     pub fn new(steps: Vec<FlowStep>) -> Self {
-        Self {
-            steps,
-            ..Self::default()
-        }
+        Self { steps, ..Self::default() }
     }
 
     /// True if callers can dial an extension at this step. Longer input, and type-ahead for it, may be an account
@@ -92,11 +89,7 @@ impl ExtensionSpec {
 
 impl Site {
     /// The extension with this number, if the client's IVR callers may select it.
-    pub(crate) fn dialable_extension(
-        &self,
-        number: &str,
-        client: Option<&ClientName>,
-    ) -> Option<Extension> {
+    pub(crate) fn dialable_extension(&self, number: &str, client: Option<&ClientName>) -> Option<Extension> {
         let extension = Extension::from(number);
         let spec = self.extensions.get(&extension)?;
         spec.is_dialable_for(client).then_some(extension)

@@ -29,10 +29,7 @@ pub struct Callback {
 impl Callback {
     /// The rule of a queue that has a mailbox and offers no callbacks.
     pub fn for_voicemail() -> Self {
-        Self {
-            messages_only: true,
-            ..Self::with_defaults(DtmfDigit::default())
-        }
+        Self { messages_only: true, ..Self::with_defaults(DtmfDigit::default()) }
     }
 
     pub fn with_defaults(key: DtmfDigit) -> Self {

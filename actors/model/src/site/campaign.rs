@@ -140,9 +140,7 @@ impl CampaignSpec {
         let serves = |queue: &QueueName| agent.queues.contains(queue);
         let is_meant = self.agents.contains(id) || self.queue.as_ref().is_some_and(serves);
         let is_open = self.agents.is_empty() && self.queue.is_none();
-        (is_meant || is_open)
-            && self.skills.matches(&agent.skills)
-            && self.pace != DiallingMode::Agentless
+        (is_meant || is_open) && self.skills.matches(&agent.skills) && self.pace != DiallingMode::Agentless
     }
 
     /// The hours in which a number may be called.
@@ -188,10 +186,10 @@ impl Site {
     /// The best number for a campaign's callees to call back: preferably its queue's, never another client's.
     pub fn campaign_callback_number(&self, spec: &CampaignSpec) -> Option<&String> {
         let client = self.client_of_campaign(spec);
-        let numbers = self.numbers.iter().filter(|(number, _)| {
-            self.client_of_number(number)
-                .is_none_or(|owner| Some(owner) == client)
-        });
+        let numbers = self
+            .numbers
+            .iter()
+            .filter(|(number, _)| self.client_of_number(number).is_none_or(|owner| Some(owner) == client));
         let best = numbers.min_by_key(|(_, number)| {
             let is_own = matches!(&number.target, super::Target::Queue(queue) if Some(queue) == spec.queue.as_ref());
             (!is_own, !number.public)
@@ -205,9 +203,7 @@ impl Site {
             return Vec::new();
         };
         let all = self.records.campaigns.iter();
-        let mut own: Vec<_> = all
-            .filter(|(_, one)| one.admits_agent(agent, spec))
-            .collect();
+        let mut own: Vec<_> = all.filter(|(_, one)| one.admits_agent(agent, spec)).collect();
         own.sort_by_key(|(_, one)| one.place);
         own
     }
@@ -235,11 +231,7 @@ mod tests {
     #[test]
     fn an_outcome_follows_its_own_rule_or_that_of_its_group() {
         let mut campaign = CampaignSpec::default();
-        let rules = [
-            ("no interest", Retry::Never),
-            ("later", Retry::Again(5)),
-            ("later/sold", Retry::Done),
-        ];
+        let rules = [("no interest", Retry::Never), ("later", Retry::Again(5)), ("later/sold", Retry::Done)];
         campaign.retry = rules.map(|(name, retry)| (name.to_owned(), retry)).into();
         for (outcome, wanted) in [
             ("later", Some(Retry::Again(5))),
@@ -254,19 +246,11 @@ mod tests {
 
     #[test]
     fn numbers_abroad_have_hours_of_their_own() {
-        let mut campaign = CampaignSpec {
-            hours: "office".into(),
-            ..CampaignSpec::default()
-        };
+        let mut campaign = CampaignSpec { hours: "office".into(), ..CampaignSpec::default() };
         let abroad = [("+1", "east"), ("+1604", "west")];
-        let abroad =
-            abroad.map(|(beginning, hours)| (beginning.to_owned(), HoursName::from(hours)));
+        let abroad = abroad.map(|(beginning, hours)| (beginning.to_owned(), HoursName::from(hours)));
         campaign.abroad = abroad.into();
-        for (number, wanted) in [
-            ("+4930123456", "office"),
-            ("+12125550100", "east"),
-            ("+16045550100", "west"),
-        ] {
+        for (number, wanted) in [("+4930123456", "office"), ("+12125550100", "east"), ("+16045550100", "west")] {
             let number: E164 = number.parse().expect("a number");
             assert_eq!(campaign.hours_of(number).as_str(), wanted);
         }
@@ -276,14 +260,8 @@ mod tests {
     fn agents_of_the_queue_may_call_if_they_have_the_skills() {
         let mut campaign = CampaignSpec::default();
         let (amy, bob) = (AgentId::from("amy"), AgentId::from("bob"));
-        let agent = AgentSpec {
-            queues: BTreeSet::from(["service".into()]),
-            ..AgentSpec::default()
-        };
-        assert!(
-            campaign.admits_agent(&amy, &agent),
-            "no rule says who may call"
-        );
+        let agent = AgentSpec { queues: BTreeSet::from(["service".into()]), ..AgentSpec::default() };
+        assert!(campaign.admits_agent(&amy, &agent), "no rule says who may call");
         campaign.queue = Some("sales".into());
         assert!(!campaign.admits_agent(&amy, &agent));
         campaign.agents.insert(amy.clone());

@@ -85,15 +85,9 @@ impl ContentSpec {
     }
 
     pub fn creative_for(&self, variant: Option<&VariantSpec>) -> Creative {
-        let own = variant
-            .map(|variant| variant.creative.clone())
-            .unwrap_or_default();
+        let own = variant.map(|variant| variant.creative.clone()).unwrap_or_default();
         let base = self.creative.clone();
-        Creative {
-            flow: own.flow.or(base.flow),
-            text: own.text.or(base.text),
-            subject: own.subject.or(base.subject),
-        }
+        Creative { flow: own.flow.or(base.flow), text: own.text.or(base.text), subject: own.subject.or(base.subject) }
     }
 
     /// The campaign's flow or text, and those of its variants.
@@ -103,9 +97,6 @@ impl ContentSpec {
 
     /// Every flow that its calls may start in.
     pub fn entry_flows(&self) -> impl Iterator<Item = &FlowName> {
-        self.creatives()
-            .filter_map(|creative| creative.flow.as_ref())
-            .chain(&self.quota_flow)
-            .chain(&self.amd_flow)
+        self.creatives().filter_map(|creative| creative.flow.as_ref()).chain(&self.quota_flow).chain(&self.amd_flow)
     }
 }

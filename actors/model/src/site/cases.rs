@@ -29,24 +29,13 @@ impl Site {
     /// True if the action would disclose the case to a client that does not own it.
     pub fn is_foreign_action(&self, action: &CaseAction, case: &Case) -> bool {
         let client = match &action.effect {
-            CaseEffect::Message(id) => self
-                .accounts
-                .get(id)
-                .and_then(|spec| self.client_of_queue(&spec.queue)),
-            CaseEffect::Task(name) => self
-                .campaign(name)
-                .and_then(|spec| self.client_of_campaign(spec)),
-            CaseEffect::Webhook(name) => self
-                .webhooks
-                .get(name)
-                .and_then(|spec| spec.client.as_ref()),
-            CaseEffect::Assign(CaseOwner::Queue(queue)) => self
-                .client_of_queue(queue)
-                .filter(|_| case.content.client.is_some()),
-            CaseEffect::Assign(_)
-            | CaseEffect::Step(_)
-            | CaseEffect::State(_)
-            | CaseEffect::Lookup(_) => None,
+            CaseEffect::Message(id) => self.accounts.get(id).and_then(|spec| self.client_of_queue(&spec.queue)),
+            CaseEffect::Task(name) => self.campaign(name).and_then(|spec| self.client_of_campaign(spec)),
+            CaseEffect::Webhook(name) => self.webhooks.get(name).and_then(|spec| spec.client.as_ref()),
+            CaseEffect::Assign(CaseOwner::Queue(queue)) => {
+                self.client_of_queue(queue).filter(|_| case.content.client.is_some())
+            }
+            CaseEffect::Assign(_) | CaseEffect::Step(_) | CaseEffect::State(_) | CaseEffect::Lookup(_) => None,
         };
         client.is_some() && client != case.content.client.as_ref()
     }
@@ -60,9 +49,7 @@ impl Site {
     }
 
     pub fn has_team(&self, team: &TeamName) -> bool {
-        self.agents
-            .values()
-            .any(|agent| agent.team.as_ref() == Some(team))
+        self.agents.values().any(|agent| agent.team.as_ref() == Some(team))
     }
 
     /// The owners for whom an agent works: the agent, the team, and each queue that the agent serves.
@@ -108,16 +95,9 @@ mod tests {
     #[test]
     fn kind_of_case_of_the_site_replaces_the_one_built_in() {
         let mut site = Site::default();
-        let own = CaseSpec {
-            title: "Grievance".to_owned(),
-            ..CaseSpec::default()
-        };
+        let own = CaseSpec { title: "Grievance".to_owned(), ..CaseSpec::default() };
         site.records.cases.insert("complaint".into(), own);
-        let names: Vec<&str> = site
-            .case_kinds()
-            .into_keys()
-            .map(KindName::as_str)
-            .collect();
+        let names: Vec<&str> = site.case_kinds().into_keys().map(KindName::as_str).collect();
         assert_eq!(names, ["appointment", "complaint", "enquiry", "repair"]);
         assert_eq!(site.case_title(&"complaint".into()), "Grievance");
         assert_eq!(site.case_title(&"gone".into()), "gone");

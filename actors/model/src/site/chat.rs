@@ -32,10 +32,7 @@ pub struct ChatSpec {
     pub callbacks_per_day: usize,
     /// Pictures that a visitor may send in one chat; 0 disables uploads.
     #[default(default_pictures())]
-    #[serde(
-        default = "default_pictures",
-        skip_serializing_if = "is_default_pictures"
-    )]
+    #[serde(default = "default_pictures", skip_serializing_if = "is_default_pictures")]
     pub pictures_per_chat: usize,
 }
 
@@ -50,13 +47,9 @@ fn is_default_pictures(count: &usize) -> bool {
 impl ChatSpec {
     /// True if a page with this Origin header may embed the chat.
     pub fn allows_origin(&self, origin: &str) -> bool {
-        self.origins
-            .iter()
-            .any(|allowed| match allowed.split_once('*') {
-                Some((scheme, domain)) => origin
-                    .strip_prefix(scheme)
-                    .is_some_and(|host| host.ends_with(domain)),
-                None => allowed == origin,
-            })
+        self.origins.iter().any(|allowed| match allowed.split_once('*') {
+            Some((scheme, domain)) => origin.strip_prefix(scheme).is_some_and(|host| host.ends_with(domain)),
+            None => allowed == origin,
+        })
     }
 }

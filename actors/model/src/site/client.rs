@@ -180,9 +180,7 @@ impl PricedUnit {
     /// True for what the house pays, and false for what the client company pays.
     pub fn is_cost(&self) -> bool {
         match self {
-            Self::AgentMinute | Self::TrunkMinute | Self::InboundMinute | Self::TrunkRental(_) => {
-                true
-            }
+            Self::AgentMinute | Self::TrunkMinute | Self::InboundMinute | Self::TrunkRental(_) => true,
             Self::Call
             | Self::Minute
             | Self::Outcome(_)
@@ -207,13 +205,8 @@ impl Site {
         &'s self,
         client: Option<&ClientName>,
     ) -> impl Iterator<Item = &'s String> + Clone + use<'s> {
-        let own = self
-            .client_spec(client)
-            .map(|spec| spec.outcomes.as_slice());
-        self.workplace
-            .outcomes
-            .iter()
-            .chain(own.unwrap_or_default())
+        let own = self.client_spec(client).map(|spec| spec.outcomes.as_slice());
+        self.workplace.outcomes.iter().chain(own.unwrap_or_default())
     }
 
     /// The shared outcomes and those of every client.
@@ -224,17 +217,13 @@ impl Site {
 
     /// The case type that an outcome opens.
     pub fn outcome_case(&self, client: Option<&ClientName>, outcome: &str) -> Option<&KindName> {
-        let own = self
-            .client_spec(client)
-            .and_then(|spec| spec.outcome_cases.get(outcome));
+        let own = self.client_spec(client).and_then(|spec| spec.outcome_cases.get(outcome));
         own.or_else(|| self.workplace.cases.get(outcome))
     }
 
     /// False if the agent script belongs to another client.
     pub fn can_use_script(&self, client: Option<&ClientName>, script: &str) -> bool {
-        self.clients
-            .iter()
-            .all(|(name, spec)| Some(name) == client || !spec.scripts.contains(script))
+        self.clients.iter().all(|(name, spec)| Some(name) == client || !spec.scripts.contains(script))
     }
 
     /// The DNC list that takes the opt-outs of a client's customers; `None` is the global one.
@@ -257,9 +246,7 @@ impl Site {
         }
         self.clients
             .values()
-            .any(|spec| {
-                spec.own_dnc || spec.has_storage_rules() || spec.quotas != Quotas::default()
-            })
+            .any(|spec| spec.own_dnc || spec.has_storage_rules() || spec.quotas != Quotas::default())
             .then_some("a client's quota, retention period or `own_dnc`")
     }
 

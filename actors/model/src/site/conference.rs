@@ -68,9 +68,7 @@ impl RoomSpec {
 impl Site {
     /// The number of the conference room to which a dialled number leads.
     pub fn room_at(&self, dialled: &str) -> Option<&String> {
-        let leads_there = |(number, room): &(&String, &RoomSpec)| {
-            *number == dialled || room.numbers.contains(dialled)
-        };
+        let leads_there = |(number, room): &(&String, &RoomSpec)| *number == dialled || room.numbers.contains(dialled);
         let mut rooms = self.rooms.iter();
         rooms.find(leads_there).map(|(number, _)| number)
     }

@@ -54,26 +54,15 @@ impl crate::site::Site {
     /// An agent's display name, or else that of their extension.
     pub fn agent_name(&self, agent: &crate::ids::AgentId) -> Option<String> {
         let spec = self.agents.get(agent)?;
-        spec.name
-            .clone()
-            .or_else(|| self.extensions.get(spec.extension.as_ref()?)?.name.clone())
+        spec.name.clone().or_else(|| self.extensions.get(spec.extension.as_ref()?)?.name.clone())
     }
 
     /// An account's signature for an agent or user. A line with only `{agent}` is dropped if they have no name.
     pub fn email_signature(&self, account: &AccountId, author: &str) -> String {
-        let template = self
-            .accounts
-            .get(account)
-            .and_then(|spec| spec.email.signature.as_deref());
+        let template = self.accounts.get(account).and_then(|spec| spec.email.signature.as_deref());
         let name = self.agent_name(&author.into()).unwrap_or_default();
-        let lines = template
-            .unwrap_or_default()
-            .lines()
-            .filter(|line| !name.is_empty() || line.trim() != "{agent}");
-        lines
-            .collect::<Vec<_>>()
-            .join("\n")
-            .replace("{agent}", &name)
+        let lines = template.unwrap_or_default().lines().filter(|line| !name.is_empty() || line.trim() != "{agent}");
+        lines.collect::<Vec<_>>().join("\n").replace("{agent}", &name)
     }
 }
 

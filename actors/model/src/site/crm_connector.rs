@@ -94,11 +94,7 @@ impl CrmName {
 
     /// The id that a customer of this system has here.
     pub fn local_id(&self, spec: &CrmSpec, own: &str) -> CustomerId {
-        if spec.is_scoped() {
-            CustomerId::from(format!("{self}:{own}"))
-        } else {
-            CustomerId::from(own)
-        }
+        if spec.is_scoped() { CustomerId::from(format!("{self}:{own}")) } else { CustomerId::from(own) }
     }
 }
 
@@ -110,11 +106,7 @@ impl Site {
 
     /// The company's own system for a call of this queue and this client company: that of the queue, or else
     /// of the client company, or else the one for everybody.
-    pub fn crm_of(
-        &self,
-        queue: Option<&QueueName>,
-        client: Option<&ClientName>,
-    ) -> Option<(&CrmName, &CrmSpec)> {
+    pub fn crm_of(&self, queue: Option<&QueueName>, client: Option<&ClientName>) -> Option<(&CrmName, &CrmSpec)> {
         let of_queue = queue.and_then(|queue| self.find_crm(|spec| spec.queues.contains(queue)));
         let of_client = || {
             let client = client?;
@@ -150,15 +142,8 @@ mod tests {
     fn site() -> Site {
         let mut site = Site::default();
         let all = CrmSpec::default();
-        let acme = CrmSpec {
-            card: Some("people".into()),
-            client: Some("acme".into()),
-            ..CrmSpec::default()
-        };
-        let sales = CrmSpec {
-            queues: [QueueName::from("sales")].into(),
-            ..CrmSpec::default()
-        };
+        let acme = CrmSpec { card: Some("people".into()), client: Some("acme".into()), ..CrmSpec::default() };
+        let sales = CrmSpec { queues: [QueueName::from("sales")].into(), ..CrmSpec::default() };
         for (name, spec) in [("all", all), ("of-acme", acme), ("of-sales", sales)] {
             site.crms.insert(name.into(), spec);
         }
@@ -199,11 +184,7 @@ mod tests {
             assert_eq!(crm.local_id(&site.crms[&crm], "7").as_str(), here);
             assert_eq!(there(name, here).as_deref(), Some("7"));
         }
-        for (name, id) in [
-            ("all", "of-acme:7"),
-            ("of-sales", "of-acme:7"),
-            ("of-acme", "7"),
-        ] {
+        for (name, id) in [("all", "of-acme:7"), ("of-sales", "of-acme:7"), ("of-acme", "7")] {
             assert_eq!(there(name, id), None, "{name} may have another {id}");
         }
         let id = there("all", "all:7");
@@ -212,10 +193,7 @@ mod tests {
 
     #[test]
     fn fields_keep_their_names_unless_the_site_gives_others() {
-        let spec = CrmSpec {
-            fields: [("tier".to_owned(), "level".to_owned())].into(),
-            ..CrmSpec::default()
-        };
+        let spec = CrmSpec { fields: [("tier".to_owned(), "level".to_owned())].into(), ..CrmSpec::default() };
         let answer = ["id", "level", "city"].map(str::to_owned);
         let columns = [("tier", "level"), ("id", "id"), ("city", "city")];
         assert_eq!(spec.columns(&answer), columns);

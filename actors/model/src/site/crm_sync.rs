@@ -82,8 +82,7 @@ impl Site {
                 let crm = crms.find(|(name, _)| name.secret() == *secret);
                 let calls = crm.and_then(|(_, spec)| spec.calls.as_ref());
                 let copy = copy.map(|(_, spec)| spec.from.host());
-                copy.or_else(|| calls.map(CallLogTarget::host))
-                    .or_else(|| self.network_secrets().remove(secret))
+                copy.or_else(|| calls.map(CallLogTarget::host)).or_else(|| self.network_secrets().remove(secret))
             }
         }
     }
@@ -96,12 +95,7 @@ impl Site {
         let copies = self.copies.iter().filter(|(_, spec)| spec.has_secret);
         let copies = copies.map(|(name, spec)| (name.secret(), spec.from.host()));
         let crms = self.crms.iter().filter(|(_, spec)| spec.has_secret);
-        let crms =
-            crms.filter_map(|(name, spec)| Some((name.secret(), spec.calls.as_ref()?.host())));
-        look_ups
-            .chain(copies)
-            .chain(crms)
-            .chain(self.network_secrets())
-            .collect()
+        let crms = crms.filter_map(|(name, spec)| Some((name.secret(), spec.calls.as_ref()?.host())));
+        look_ups.chain(copies).chain(crms).chain(self.network_secrets()).collect()
     }
 }

@@ -35,9 +35,7 @@ impl DialerSpec {
         let (Some(below), Some(level)) = (self.blend_below_percent, sl_permille) else {
             return false;
         };
-        let resume = self
-            .blend_resume_percent
-            .unwrap_or((below + HYSTERESIS).min(100));
+        let resume = self.blend_resume_percent.unwrap_or((below + HYSTERESIS).min(100));
         level < 10 * if is_blended { resume } else { below }
     }
 }

@@ -42,11 +42,7 @@ impl Site {
     /// encrypt.
     pub fn uses_encryption(&self) -> bool {
         let extensions = self.extensions.values().map(|spec| spec.secure);
-        let mut all = self
-            .trunks
-            .values()
-            .map(|spec| spec.secure)
-            .chain(extensions);
+        let mut all = self.trunks.values().map(|spec| spec.secure).chain(extensions);
         !self.origins.is_empty() || all.any(|secure| secure != EncryptionPolicy::Off)
     }
 

@@ -34,21 +34,15 @@ impl Site {
     /// The line's number if it is a public one. The trunk's caller ID rule applies to any other.
     pub fn fax_caller_id(&self, line: &str) -> Option<&String> {
         let is_set = self.faxes.get(line)?.caller_id.is_some();
-        self.fax_number(line)
-            .filter(|number| is_set || number.starts_with(['+', '0']))
+        self.fax_number(line).filter(|number| is_set || number.starts_with(['+', '0']))
     }
 
     /// The number of a fax line: its caller ID, or else the longest number that leads to it.
     pub fn fax_number(&self, line: &str) -> Option<&String> {
         self.faxes.get(line)?.caller_id.as_ref().or_else(|| {
             let target = Target::Script(Script::Fax(line.to_owned()));
-            let numbers = self
-                .numbers
-                .iter()
-                .filter(|(_, spec)| spec.target == target);
-            numbers
-                .map(|(number, _)| number)
-                .max_by_key(|number| number.len())
+            let numbers = self.numbers.iter().filter(|(_, spec)| spec.target == target);
+            numbers.map(|(number, _)| number).max_by_key(|number| number.len())
         })
     }
 }

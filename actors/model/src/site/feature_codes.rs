@@ -142,9 +142,7 @@ impl FeatureCodes {
 
     /// What follows the Follow Me code, if the digits start with it.
     pub fn parse_follow_me<'d>(&self, digits: &'d str) -> Option<&'d str> {
-        digits
-            .strip_prefix(self.follow_me.as_str())
-            .filter(|_| !self.follow_me.is_empty())
+        digits.strip_prefix(self.follow_me.as_str()).filter(|_| !self.follow_me.is_empty())
     }
 
     /// The forward that dialled digits begin with, its code, and the number behind it.

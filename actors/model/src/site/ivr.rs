@@ -11,9 +11,7 @@ use smart_default::SmartDefault;
 
 use super::{AttendantSpec, BotStep, DirectoryStep, SecureDtmfCheck, Site, Target, VariableTarget};
 use crate::acd::skill::SkillRule;
-use crate::ids::{
-    AccountId, BlobId, FlowName, HoursName, LookUpName, MailboxName, MenuName, QueueName,
-};
+use crate::ids::{AccountId, BlobId, FlowName, HoursName, LookUpName, MailboxName, MenuName, QueueName};
 use crate::ivr::speech::DtmfDigit;
 use crate::ivr::text::{SpokenText, TextSpec};
 use crate::limits;
@@ -238,10 +236,7 @@ impl CollectSpec {
             return Some(input.to_owned());
         }
         let number: u32 = input.parse().ok()?;
-        let is_offered = self
-            .accept
-            .iter()
-            .any(|(low, high)| (*low..=*high).contains(&number));
+        let is_offered = self.accept.iter().any(|(low, high)| (*low..=*high).contains(&number));
         // `05` and `5` must count in the same quota cell.
         is_offered.then(|| format!("{number:0least$}"))
     }
@@ -342,21 +337,13 @@ impl FlowStep {
             Self::Record(step) => (Some(&step.otherwise), None),
             Self::Play(_) | Self::Set { .. } | Self::Assign(_) => (None, None),
         };
-        let candidates = if let Self::GoVariable(step) = self {
-            step.candidates.as_slice()
-        } else {
-            &[]
-        };
+        let candidates = if let Self::GoVariable(step) = self { step.candidates.as_slice() } else { &[] };
         way.into_iter().chain(other).chain(candidates)
     }
 
     /// Where a bot may send the caller. Like a menu choice, that needs the caller's input.
     fn handovers(&self) -> &[IvrTarget] {
-        if let Self::Bot(step) = self {
-            &step.handover
-        } else {
-            &[]
-        }
+        if let Self::Bot(step) = self { &step.handover } else { &[] }
     }
 }
 
@@ -387,9 +374,7 @@ impl Site {
             Script::Flow(name) => {
                 let steps = self.flows.get(name).into_iter();
                 let steps = steps.flat_map(|flow| &flow.steps);
-                steps
-                    .flat_map(|step| step.ways().chain(step.handovers()))
-                    .collect()
+                steps.flat_map(|step| step.ways().chain(step.handovers())).collect()
             }
             Script::Mailbox(_) | Script::Fax(_) => Vec::new(),
         }
@@ -407,10 +392,7 @@ impl Site {
                 let steps = self.flows.get(name).into_iter();
                 for step in steps.flat_map(|flow| &flow.steps) {
                     ways.extend(step.ways());
-                    if matches!(
-                        step,
-                        FlowStep::Ask(_) | FlowStep::Record(_) | FlowStep::Bot(_) | FlowStep::Go(_)
-                    ) {
+                    if matches!(step, FlowStep::Ask(_) | FlowStep::Record(_) | FlowStep::Bot(_) | FlowStep::Go(_)) {
                         // The next step follows on an answer, or never.
                         break;
                     }

@@ -58,10 +58,7 @@ mod tests {
     #[test]
     fn kind_of_the_site_replaces_the_one_built_in() {
         let mut site = Site::default();
-        let own = KindSpec {
-            title: "Ware".to_owned(),
-            fields: Vec::new(),
-        };
+        let own = KindSpec { title: "Ware".to_owned(), fields: Vec::new() };
         site.records.kinds.insert("product".into(), own);
         let station = KindSpec::default();
         site.records.kinds.insert("station".into(), station);

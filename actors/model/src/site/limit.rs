@@ -88,19 +88,11 @@ pub struct NumberRule {
 
 impl NumberRule {
     pub fn allow(prefix: impl Into<String>) -> Self {
-        Self {
-            prefix: prefix.into(),
-            is_open: true,
-            longest: 0,
-        }
+        Self { prefix: prefix.into(), is_open: true, longest: 0 }
     }
 
     pub fn deny(prefix: impl Into<String>) -> Self {
-        Self {
-            prefix: prefix.into(),
-            is_open: false,
-            longest: 0,
-        }
+        Self { prefix: prefix.into(), is_open: false, longest: 0 }
     }
 
     pub fn matches(&self, number: &str) -> bool {
@@ -178,10 +170,7 @@ pub fn local_ms(offsets: &[(TimeMs, i32)], at: TimeMs) -> i64 {
 impl Tariff {
     /// The price of a minute to this number; `None` if no rate says it.
     pub fn price(&self, number: &str) -> Option<u64> {
-        let fits = self
-            .rates
-            .iter()
-            .filter(|rate| number.starts_with(&rate.prefix));
+        let fits = self.rates.iter().filter(|rate| number.starts_with(&rate.prefix));
         let best = fits.max_by_key(|rate| rate.prefix.len());
         best.map(|rate| rate.per_minute)
     }
@@ -193,10 +182,7 @@ impl Tariff {
             .map(|at| jiff::tz::Offset::UTC.to_datetime(at).date())
             .unwrap_or_default();
         let months = i64::from(date.year()) * 12 + i64::from(date.month());
-        Periods {
-            day: u32::try_from(local / DAY_MS).unwrap_or(u32::MAX),
-            month: u32::try_from(months).unwrap_or(0),
-        }
+        Periods { day: u32::try_from(local / DAY_MS).unwrap_or(u32::MAX), month: u32::try_from(months).unwrap_or(0) }
     }
 }
 
@@ -206,17 +192,8 @@ impl Site {
     pub fn normalize_number(&self, dialled: &str) -> String {
         // In `+49 (0)30 …` the prefix in brackets is dialled inside the country only.
         let whole = dialled_digits(&dialled.replace("(0)", ""));
-        let number = if whole.starts_with('+') || whole.starts_with("00") {
-            whole
-        } else {
-            dialled_digits(dialled)
-        };
-        let Numbering {
-            country,
-            trunk_prefix,
-            international_prefix,
-            ..
-        } = &self.numbering;
+        let number = if whole.starts_with('+') || whole.starts_with("00") { whole } else { dialled_digits(dialled) };
+        let Numbering { country, trunk_prefix, international_prefix, .. } = &self.numbering;
         let behind = |prefix: &str| {
             let rest = number.strip_prefix(prefix);
             rest.filter(|_| !prefix.is_empty())
@@ -228,10 +205,7 @@ impl Site {
             let own = abroad.strip_prefix(country.as_str());
             let own = own.filter(|_| !country.is_empty() && trunk_prefix.starts_with('0'));
             let national = own.map(|own| own.trim_start_matches(trunk_prefix.as_str()));
-            return national.map_or_else(
-                || format!("+{abroad}"),
-                |national| format!("+{country}{national}"),
-            );
+            return national.map_or_else(|| format!("+{abroad}"), |national| format!("+{country}{national}"));
         }
         if country.is_empty() {
             return number;
@@ -263,10 +237,7 @@ fn dialled_digits(text: &str) -> String {
 /// False for a number that a carrier might read in another way than [`Site::normalize_number`] does. It could reach a
 /// number that is closed, at the price of another: `0088213456789;x=+49800`, `0%30442071234567`, `09*00123456`.
 pub(crate) fn is_unambiguous(number: &str) -> bool {
-    let is_of_uri = number
-        .chars()
-        .filter_map(narrow)
-        .any(|sign| "%;".contains(sign));
+    let is_of_uri = number.chars().filter_map(narrow).any(|sign| "%;".contains(sign));
     let rest = behind_codes(number);
     let digits = rest.strip_prefix('+').unwrap_or(&rest);
     let digits = digits.trim_end_matches(['*', '#']);
@@ -363,21 +334,14 @@ mod tests {
 
     #[test]
     fn the_longest_beginning_decides() {
-        let house = [
-            NumberRule::deny("+"),
-            NumberRule::allow("+49"),
-            NumberRule::deny("+49900"),
-            NumberRule::deny("118"),
-        ];
+        let house =
+            [NumberRule::deny("+"), NumberRule::allow("+49"), NumberRule::deny("+49900"), NumberRule::deny("118")];
         let plain = LimitSpec::default();
         let opened = LimitSpec {
             numbers: vec![NumberRule::allow("+43"), NumberRule::allow("+49900123")],
             ..LimitSpec::default()
         };
-        let device = LimitSpec {
-            is_free: true,
-            ..LimitSpec::default()
-        };
+        let device = LimitSpec { is_free: true, ..LimitSpec::default() };
         for (number, own) in [
             ("+4930123450", [true, true, true]),
             ("+43123456", [false, true, true]),
@@ -387,8 +351,7 @@ mod tests {
             ("11833", [false, false, true]),
             ("5550", [true, true, true]),
         ] {
-            let found =
-                [&plain, &opened, &device].map(|one| one.allows_number(&house, number, true));
+            let found = [&plain, &opened, &device].map(|one| one.allows_number(&house, number, true));
             assert_eq!(found, own, "{number}");
         }
         // A trunk or client company has no rules of the house unless it opens something.
@@ -411,14 +374,8 @@ mod tests {
 
     #[test]
     fn the_longest_rate_is_the_price() {
-        let rate = |prefix: &str, per_minute| RateSpec {
-            prefix: prefix.to_owned(),
-            per_minute,
-        };
-        let mut tariff = Tariff {
-            rates: vec![rate("+", 90), rate("+49", 10), rate("+4917", 20)],
-            ..Tariff::default()
-        };
+        let rate = |prefix: &str, per_minute| RateSpec { prefix: prefix.to_owned(), per_minute };
+        let mut tariff = Tariff { rates: vec![rate("+", 90), rate("+49", 10), rate("+4917", 20)], ..Tariff::default() };
         let prices = ["+4930", "+49170", "+44", "5550"].map(|to| tariff.price(to));
         assert_eq!(prices, [Some(10), Some(20), Some(90), None]);
         tariff.rates.push(rate("", 5));

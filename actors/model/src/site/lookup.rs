@@ -72,11 +72,7 @@ mod tests {
             ..LookupSpec::default()
         };
         let note = "ü".repeat(limits::LOOK_UP_VALUE_BYTES);
-        let found = [
-            ("state", "sent"),
-            ("note", note.as_str()),
-            ("password", "x"),
-        ];
+        let found = [("state", "sent"), ("note", note.as_str()), ("password", "x")];
         let found = found.map(|(name, value)| (name.to_owned(), value.to_owned()));
         let values = spec.values(&BTreeMap::from(found));
         assert_eq!(values.keys().collect::<Vec<_>>(), ["note", "state"]);

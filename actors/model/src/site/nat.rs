@@ -55,8 +55,6 @@ impl Site {
 
     /// The public secure WebSocket ports, in the order of [`Site::public_ports`].
     pub fn public_wss_ports(&self) -> impl Iterator<Item = u16> {
-        self.public_ports()
-            .zip(FIRST_WSS_PORT..)
-            .map(|(_, port)| port)
+        self.public_ports().zip(FIRST_WSS_PORT..).map(|(_, port)| port)
     }
 }

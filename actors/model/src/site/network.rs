@@ -101,12 +101,7 @@ impl Site {
                 return Some(self.webhooks.get(&WebhookName::from(name))?.url.clone());
             }
             ("email" | "sms" | "connector", _) => {
-                return Some(
-                    self.accounts
-                        .get(&AccountId::from(integration))?
-                        .endpoint
-                        .clone(),
-                );
+                return Some(self.accounts.get(&AccountId::from(integration))?.endpoint.clone());
             }
             _ => return None,
         };
@@ -118,30 +113,18 @@ impl Site {
 
     /// The credential of an integration, with its name.
     pub fn credential_of(&self, integration: &str) -> Option<(&String, &CredentialSpec)> {
-        self.credentials
-            .iter()
-            .find(|(_, spec)| spec.applies_to.iter().any(|one| one == integration))
+        self.credentials.iter().find(|(_, spec)| spec.applies_to.iter().any(|one| one == integration))
     }
 
     /// The secrets of credentials, accounts and TURN servers, each bound to all its recipients, so that no edit
     /// can redirect a stored secret.
     pub(super) fn network_secrets(&self) -> BTreeMap<LookUpName, LookupSource> {
         let mut secrets = BTreeMap::new();
-        for (name, spec) in self
-            .transcription
-            .iter()
-            .filter(|(_, spec)| spec.has_secret)
-        {
-            secrets.insert(
-                super::TranscriptionSpec::secret(name),
-                LookupSource::Url(spec.url.clone()),
-            );
+        for (name, spec) in self.transcription.iter().filter(|(_, spec)| spec.has_secret) {
+            secrets.insert(super::TranscriptionSpec::secret(name), LookupSource::Url(spec.url.clone()));
         }
         for (name, spec) in &self.credentials {
-            let urls = spec
-                .applies_to
-                .iter()
-                .filter_map(|one| self.integration_url(one));
+            let urls = spec.applies_to.iter().filter_map(|one| self.integration_url(one));
             let urls = Vec::from_iter(urls.collect::<BTreeSet<_>>()).join(" ");
             let token_url = spec.token_url.as_deref().unwrap_or_default();
             let recipients = LookupSource::Url(format!("{token_url} {urls}"));
@@ -176,12 +159,8 @@ impl Site {
             (self.web.is_some(), "[web]"),
             (!self.turn.is_empty(), "[[turn]]"),
             (!self.credentials.is_empty(), "[[credential]]"),
-            (
-                self.copies.values().any(|spec| spec.json.items.is_some()),
-                "`items` of a CRM sync",
-            ),
+            (self.copies.values().any(|spec| spec.json.items.is_some()), "`items` of a CRM sync"),
         ];
-        keys.into_iter()
-            .find_map(|(is_set, key)| is_set.then_some(key))
+        keys.into_iter().find_map(|(is_set, key)| is_set.then_some(key))
     }
 }

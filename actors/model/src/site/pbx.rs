@@ -16,9 +16,7 @@ pub struct PageSpec {
 
 impl Site {
     pub fn is_parking_lot(&self, number: &str) -> bool {
-        self.parking
-            .values()
-            .any(|slot| slot.lot.as_deref() == Some(number))
+        self.parking.values().any(|slot| slot.lot.as_deref() == Some(number))
     }
 
     /// True for the number of a parking slot or lot.
@@ -42,14 +40,8 @@ impl Site {
         [
             (!self.pages.is_empty(), "[[page]]"),
             (self.max_call_ms > 0, "`max_call_s`"),
-            (
-                !self.codes.intercom.is_empty() || extensions().any(|spec| spec.no_intercom),
-                "`intercom`",
-            ),
-            (
-                extensions().any(|spec| spec.emergency_caller_id.is_some()),
-                "`emergency_caller_id`",
-            ),
+            (!self.codes.intercom.is_empty() || extensions().any(|spec| spec.no_intercom), "`intercom`"),
+            (extensions().any(|spec| spec.emergency_caller_id.is_some()), "`emergency_caller_id`"),
         ]
         .into_iter()
         .find_map(|(is_set, key)| is_set.then_some(key))

@@ -8,13 +8,10 @@ impl Site {
         let queues = self.queues.values().map(|queue| queue.treatment.language);
         let mailboxes = self.mailboxes.all.values().map(|mailbox| mailbox.language);
         let rooms = self.rooms.values().map(|room| room.language);
-        let closed = self
-            .numbers
-            .values()
-            .filter_map(|number| match number.hours.as_ref()?.1 {
-                AfterHoursAction::Told(language) => Some(language),
-                AfterHoursAction::To(_) => None,
-            });
+        let closed = self.numbers.values().filter_map(|number| match number.hours.as_ref()?.1 {
+            AfterHoursAction::Told(language) => Some(language),
+            AfterHoursAction::To(_) => None,
+        });
         let mut languages = queues.chain(mailboxes).chain(rooms).chain(closed);
         languages.any(|language| matches!(language, Language::Pack(_)))
     }

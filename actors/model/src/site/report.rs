@@ -72,34 +72,18 @@ impl Site {
     pub(crate) fn level_2_report_key(&self) -> Option<&'static str> {
         let reports = || self.reports.values();
         let keys = [
+            (reports().any(|spec| spec.format == ReportFormat::Html), "an HTML report"),
+            (reports().any(|spec| spec.every == ReportEvery::Week), "a weekly report"),
+            (reports().any(|spec| spec.of == ReportOf::Channel), "a channel report"),
             (
-                reports().any(|spec| spec.format == ReportFormat::Html),
-                "an HTML report",
-            ),
-            (
-                reports().any(|spec| spec.every == ReportEvery::Week),
-                "a weekly report",
-            ),
-            (
-                reports().any(|spec| spec.of == ReportOf::Channel),
-                "a channel report",
-            ),
-            (
-                self.clients
-                    .values()
-                    .flat_map(|spec| &spec.prices)
-                    .any(|price| price.per.is_digital()),
+                self.clients.values().flat_map(|spec| &spec.prices).any(|price| price.per.is_digital()),
                 "a price for a digital channel",
             ),
             (!self.issuer.is_empty(), "`issuer`"),
             (!self.statement_footer.is_empty(), "`statement_footer`"),
-            (
-                self.clients.values().any(|spec| !spec.address.is_empty()),
-                "`address` of a client",
-            ),
+            (self.clients.values().any(|spec| !spec.address.is_empty()), "`address` of a client"),
         ];
-        keys.into_iter()
-            .find_map(|(is_set, key)| is_set.then_some(key))
+        keys.into_iter().find_map(|(is_set, key)| is_set.then_some(key))
     }
 }
 

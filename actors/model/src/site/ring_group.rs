@@ -77,10 +77,7 @@ pub fn find_group_loop(groups: &BTreeMap<GroupName, RingGroupSpec>) -> Option<Ve
     groups.keys().find_map(|first| {
         let next = |name: &GroupName| match &groups.get(name)?.otherwise {
             Some(Target::Group(next)) => Some(next.clone()),
-            Some(
-                Target::Queue(_) | Target::Extension(_) | Target::Outside(_) | Target::Script(_),
-            )
-            | None => None,
+            Some(Target::Queue(_) | Target::Extension(_) | Target::Outside(_) | Target::Script(_)) | None => None,
         };
         let way = std::iter::successors(Some(first.clone()), next);
         let way: Vec<GroupName> = way.take(limits::RING_GROUPS_PER_CALL + 1).collect();

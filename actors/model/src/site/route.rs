@@ -49,11 +49,9 @@ impl RouteSpec {
     }
 
     pub fn matches(&self, dialled: &str) -> bool {
-        dialled.strip_prefix(&self.prefix).is_some_and(|rest| {
-            self.pattern
-                .as_ref()
-                .is_none_or(|pattern| pattern.matches(rest))
-        })
+        dialled
+            .strip_prefix(&self.prefix)
+            .is_some_and(|rest| self.pattern.as_ref().is_none_or(|pattern| pattern.matches(rest)))
     }
 
     /// True if it carries the calls of this extension, or with `None`, those of the system and of trunks.
@@ -63,11 +61,7 @@ impl RouteSpec {
 
     /// The number sent to the trunk; `None` if it is empty, or a carrier might read it as another one.
     pub fn rewrite(&self, dialled: &str) -> Option<String> {
-        let number: String = self
-            .prepend
-            .chars()
-            .chain(dialled.chars().skip(self.strip))
-            .collect();
+        let number: String = self.prepend.chars().chain(dialled.chars().skip(self.strip)).collect();
         (!number.is_empty() && super::is_unambiguous(&number)).then_some(number)
     }
 
@@ -84,20 +78,16 @@ impl RouteSpec {
     /// call barring has to check it too.
     pub fn embedded_number<'n>(&self, site: &Site, sent: &'n str) -> Option<&'n str> {
         let abroad = &site.numbering.international_prefix;
-        let is_international =
-            self.prepend.starts_with('+') || !abroad.is_empty() && self.prepend.starts_with(abroad);
+        let is_international = self.prepend.starts_with('+') || !abroad.is_empty() && self.prepend.starts_with(abroad);
         let rest = sent.strip_prefix(&self.prepend)?;
-        (!self.prepend.is_empty() && !is_international && rest.len() >= COMPLETE_DIGITS_MIN)
-            .then_some(rest)
+        (!self.prepend.is_empty() && !is_international && rest.len() >= COMPLETE_DIGITS_MIN).then_some(rest)
     }
 }
 
 impl Site {
     /// The first route that matches a number and permits the extension.
     pub fn route_for(&self, by: Option<&Extension>, dialled: &str) -> Option<&RouteSpec> {
-        self.routes
-            .iter()
-            .find(|route| route.permits(by) && route.matches(dialled))
+        self.routes.iter().find(|route| route.permits(by) && route.matches(dialled))
     }
 
     /// True if a route matches the number, whoever may use it.
@@ -106,17 +96,10 @@ impl Site {
     }
 
     /// The route whose trunks an emergency call tries first: one that matches, else that of the dialled prefix.
-    pub fn emergency_route(
-        &self,
-        by: Option<&Extension>,
-        dialled: &str,
-        number: &str,
-    ) -> Option<&RouteSpec> {
+    pub fn emergency_route(&self, by: Option<&Extension>, dialled: &str, number: &str) -> Option<&RouteSpec> {
         let routes = || self.routes.iter().filter(|route| route.permits(by));
         let matching = routes().find(|route| route.matches(dialled) || route.matches(number));
-        matching.or_else(|| {
-            routes().find(|route| !route.prefix.is_empty() && dialled.starts_with(&route.prefix))
-        })
+        matching.or_else(|| routes().find(|route| !route.prefix.is_empty() && dialled.starts_with(&route.prefix)))
     }
 
     /// What to dial so that this route sends exactly this number.
@@ -130,25 +113,15 @@ impl Site {
             format!("{}{digits}", numbering.international_prefix),
         ];
         // An open-ended pattern would pass these on as local numbers.
-        if !route.prepend.is_empty()
-            || route
-                .pattern
-                .as_ref()
-                .is_some_and(DialPattern::has_fixed_length)
-        {
+        if !route.prepend.is_empty() || route.pattern.as_ref().is_some_and(DialPattern::has_fixed_length) {
             forms.extend([national, digits].map(str::to_owned));
         }
         let stripped: String = route.prefix.chars().take(route.strip).collect();
-        forms
-            .iter()
-            .filter(|form| self.normalize_number(form) == complete)
-            .find_map(|form| {
-                let dialled = format!("{stripped}{}", form.strip_prefix(&route.prepend)?);
-                // An earlier route may match it too.
-                let sent = self
-                    .route_for(route.extensions.first(), &dialled)?
-                    .rewrite(&dialled)?;
-                (self.normalize_number(&sent) == complete).then_some(dialled)
-            })
+        forms.iter().filter(|form| self.normalize_number(form) == complete).find_map(|form| {
+            let dialled = format!("{stripped}{}", form.strip_prefix(&route.prepend)?);
+            // An earlier route may match it too.
+            let sent = self.route_for(route.extensions.first(), &dialled)?.rewrite(&dialled)?;
+            (self.normalize_number(&sent) == complete).then_some(dialled)
+        })
     }
 }

@@ -126,18 +126,8 @@ fn built_in() -> &'static [ValueSpec] {
             example: example.to_owned(),
         };
         [
-            value(
-                "recency",
-                "Last purchase",
-                ValueForm::Date,
-                ("last_purchase", "the date of the latest purchase"),
-            ),
-            value(
-                "frequency",
-                "Purchases",
-                ValueForm::Number,
-                ("count(purchase)", "3 after three purchases"),
-            ),
+            value("recency", "Last purchase", ValueForm::Date, ("last_purchase", "the date of the latest purchase")),
+            value("frequency", "Purchases", ValueForm::Number, ("count(purchase)", "3 after three purchases")),
             value(
                 "money",
                 "Money spent",
@@ -181,19 +171,13 @@ mod tests {
     #[test]
     fn values_built_in_are_right_and_can_be_replaced() {
         let mut site = Site::default();
-        let names: Vec<&str> = site
-            .computed_values()
-            .iter()
-            .map(|one| one.name.as_str())
-            .collect();
+        let names: Vec<&str> = site.computed_values().iter().map(|one| one.name.as_str()).collect();
         assert_eq!(names, ["recency", "frequency", "money"]);
         for value in site.computed_values() {
             let formula = &value.formula;
             assert!(!formula.text().is_empty(), "{} can be read", value.name);
             assert_eq!(formula.check(&BaseSchema(&site)), [], "{}", value.name);
-            let form = formula
-                .result_type(&BaseSchema(&site))
-                .and_then(|is| ValueForm::from_type(&is));
+            let form = formula.result_type(&BaseSchema(&site)).and_then(|is| ValueForm::from_type(&is));
             assert_eq!(form, Some(value.form), "{}", value.name);
         }
         site.standing.values.push(ValueSpec {
@@ -201,11 +185,7 @@ mod tests {
             title: "Turnover".to_owned(),
             ..ValueSpec::default()
         });
-        let titles: Vec<&str> = site
-            .computed_values()
-            .iter()
-            .map(|one| one.title.as_str())
-            .collect();
+        let titles: Vec<&str> = site.computed_values().iter().map(|one| one.title.as_str()).collect();
         assert_eq!(titles, ["Last purchase", "Purchases", "Turnover"]);
     }
 }

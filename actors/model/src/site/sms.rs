@@ -86,23 +86,12 @@ pub struct SmsSpec {
 
 impl SmsSpec {
     /// The placeholders of `request`.
-    pub const PLACEHOLDERS: [&'static str; 8] = [
-        "to",
-        "digits",
-        "from",
-        "text",
-        "id",
-        "user",
-        "password",
-        "receipt_url",
-    ];
+    pub const PLACEHOLDERS: [&'static str; 8] =
+        ["to", "digits", "from", "text", "id", "user", "password", "receipt_url"];
 
     /// True if the whole text is an opt-out keyword, ignoring case, spaces and punctuation.
     pub fn is_stop(&self, text: &str) -> bool {
-        let letters = |text: &str| {
-            text.replace(|letter: char| !letter.is_alphanumeric(), "")
-                .to_uppercase()
-        };
+        let letters = |text: &str| text.replace(|letter: char| !letter.is_alphanumeric(), "").to_uppercase();
         let text = letters(text);
         !text.is_empty() && self.stop_words.iter().any(|word| letters(word) == text)
     }
@@ -112,9 +101,7 @@ impl SmsSpec {
         let mut pieces = template.split('{');
         let mut text = pieces.next().unwrap_or_default().to_owned();
         for piece in pieces {
-            let expanded = piece
-                .split_once('}')
-                .and_then(|(name, rest)| Some(value(name)? + rest));
+            let expanded = piece.split_once('}').and_then(|(name, rest)| Some(value(name)? + rest));
             text.push_str(&expanded.unwrap_or_else(|| format!("{{{piece}")));
         }
         text

@@ -50,31 +50,20 @@ pub struct BotStep {
 impl Site {
     /// True if some campaign's callees can reach this bot.
     pub fn is_campaign_bot(&self, bot: &str) -> bool {
-        self.records
-            .campaigns
-            .values()
-            .any(|spec| self.leads_to_bot(&spec.content, bot))
+        self.records.campaigns.values().any(|spec| self.leads_to_bot(&spec.content, bot))
     }
 
     /// True if a campaign's flows lead to this bot, directly or through other flows and menus.
     pub fn leads_to_bot(&self, content: &ContentSpec, bot: &str) -> bool {
-        let variants = content
-            .variants
-            .iter()
-            .map(|variant| &variant.creative.flow);
-        let flows = variants
-            .chain([&content.creative.flow, &content.amd_flow])
-            .flatten();
+        let variants = content.variants.iter().map(|variant| &variant.creative.flow);
+        let flows = variants.chain([&content.creative.flow, &content.amd_flow]).flatten();
         let mut scripts: Vec<Script> = flows.cloned().map(Script::Flow).collect();
         let mut visited = 0;
         while let Some(script) = scripts.get(visited).cloned() {
             visited += 1;
             if let Script::Flow(name) = &script
                 && let Some(flow) = self.flows.get(name)
-                && flow
-                    .steps
-                    .iter()
-                    .any(|step| matches!(step, FlowStep::Bot(step) if step.bot == bot))
+                && flow.steps.iter().any(|step| matches!(step, FlowStep::Bot(step) if step.bot == bot))
             {
                 return true;
             }
@@ -90,17 +79,12 @@ impl Site {
     }
 
     /// The listen-only streams that get a call while it is recorded.
-    pub fn streams_of<'a>(
-        &'a self,
-        call: &'a CallRow,
-    ) -> impl Iterator<Item = (&'a String, &'a StreamSpec)> {
+    pub fn streams_of<'a>(&'a self, call: &'a CallRow) -> impl Iterator<Item = (&'a String, &'a StreamSpec)> {
         let attribution = call.attribution();
         // Below feature level 3, a call does not store its campaign's queue.
-        let queue = attribution
-            .queue()
-            .or_else(|| self.queue_of_campaign(attribution.campaign?));
-        self.streams.iter().filter(move |(_, spec)| {
-            spec.queues.is_empty() || queue.is_some_and(|queue| spec.queues.contains(queue))
-        })
+        let queue = attribution.queue().or_else(|| self.queue_of_campaign(attribution.campaign?));
+        self.streams
+            .iter()
+            .filter(move |(_, spec)| spec.queues.is_empty() || queue.is_some_and(|queue| spec.queues.contains(queue)))
     }
 }

@@ -80,9 +80,7 @@ impl Site {
         let all = || self.transcription.iter();
         let listed = all().find(|(_, spec)| match &recording.training {
             Some(training) => !spec.queues.is_disjoint(&training.queues),
-            None => attribution
-                .handling_queues()
-                .any(|queue| spec.queues.contains(queue)),
+            None => attribution.handling_queues().any(|queue| spec.queues.contains(queue)),
         });
         let of_client = || {
             let applies = by_client && attribution.inbound_queues().next().is_none();
@@ -90,9 +88,6 @@ impl Site {
             all().find(|(_, spec)| !spec.queues.is_disjoint(&client.queues))
         };
         let default = || all().find(|(_, spec)| spec.queues.is_empty());
-        listed
-            .or_else(of_client)
-            .or_else(default)
-            .map(|(name, _)| name)
+        listed.or_else(of_client).or_else(default).map(|(name, _)| name)
     }
 }

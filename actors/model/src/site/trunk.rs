@@ -70,12 +70,7 @@ pub enum DialFormat {
 
 impl DialFormat {
     /// All, in the order documents list them.
-    pub const ALL: [Self; 4] = [
-        Self::AsDialled,
-        Self::E164,
-        Self::E164NoPlus,
-        Self::National,
-    ];
+    pub const ALL: [Self; 4] = [Self::AsDialled, Self::E164, Self::E164NoPlus, Self::National];
 
     /// The word in the site file.
     pub fn as_str(self) -> &'static str {

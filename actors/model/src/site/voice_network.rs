@@ -24,11 +24,7 @@ impl Site {
     pub fn addresses_by_network(&self) -> Vec<Vec<IpAddr>> {
         let declared = self.networks.values();
         let mut all: Vec<Vec<IpAddr>> = declared.map(|one| one.addresses.clone()).collect();
-        all.sort_by_key(|own| {
-            self.service_addresses
-                .iter()
-                .position(|one| own.contains(one))
-        });
+        all.sort_by_key(|own| self.service_addresses.iter().position(|one| own.contains(one)));
         let mut rest = self.service_addresses.clone();
         rest.retain(|one| !all.iter().any(|own| own.contains(one)));
         if !rest.is_empty() {
@@ -47,8 +43,6 @@ impl Site {
             let prefixes = network.peers.iter().filter(|peers| peers.contains(&host));
             Some((prefixes.map(IpNet::prefix_len).max()?, network))
         });
-        matches
-            .max_by_key(|(length, _)| *length)
-            .map(|(_, network)| network)
+        matches.max_by_key(|(length, _)| *length).map(|(_, network)| network)
     }
 }

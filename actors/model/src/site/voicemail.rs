@@ -85,17 +85,15 @@ impl MailboxSpec {
 impl Mailboxes {
     /// The boxes of which an extension is a member, other than its own.
     pub fn shared_with(&self, extension: &Extension) -> Vec<MailboxName> {
-        let shared = self.all.iter().filter(|(name, spec)| {
-            spec.members.contains(extension) && name.as_str() != extension.as_str()
-        });
+        let shared = self
+            .all
+            .iter()
+            .filter(|(name, spec)| spec.members.contains(extension) && name.as_str() != extension.as_str());
         shared.map(|(name, _)| name.clone()).collect()
     }
 
     pub fn operators(&self) -> impl Iterator<Item = &Target> {
-        self.all
-            .values()
-            .filter_map(|spec| spec.operator.as_ref())
-            .chain(&self.operator)
+        self.all.values().filter_map(|spec| spec.operator.as_ref()).chain(&self.operator)
     }
 }
 

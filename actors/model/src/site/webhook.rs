@@ -26,12 +26,10 @@ pub struct WebhookSpec {
 
 impl WebhookSpec {
     pub fn subscribes_to(&self, kind: &str) -> bool {
-        self.events
-            .iter()
-            .any(|wanted| match wanted.strip_suffix('*') {
-                Some(family) => kind.starts_with(family),
-                None => kind == wanted,
-            })
+        self.events.iter().any(|wanted| match wanted.strip_suffix('*') {
+            Some(family) => kind.starts_with(family),
+            None => kind == wanted,
+        })
     }
 }
 
@@ -41,16 +39,11 @@ mod tests {
 
     #[test]
     fn a_star_stands_for_a_family() {
-        let spec = WebhookSpec {
-            events: vec!["call.ended".to_owned(), "agent.*".to_owned()],
-            ..WebhookSpec::default()
-        };
-        for (kind, is_wanted) in [
-            ("call.ended", true),
-            ("call.queued", false),
-            ("agent.state", true),
-            ("agents", false),
-        ] {
+        let spec =
+            WebhookSpec { events: vec!["call.ended".to_owned(), "agent.*".to_owned()], ..WebhookSpec::default() };
+        for (kind, is_wanted) in
+            [("call.ended", true), ("call.queued", false), ("agent.state", true), ("agents", false)]
+        {
             assert_eq!(spec.subscribes_to(kind), is_wanted, "{kind}");
         }
     }

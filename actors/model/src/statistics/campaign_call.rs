@@ -33,11 +33,7 @@ impl CdrRow {
     pub fn counted_dial_result(&self) -> Option<DialResult> {
         self.dial_result().or_else(|| {
             let stored = self.campaign_call?.result;
-            Some(if self.is_marked_machine() {
-                DialResult::Machine
-            } else {
-                stored
-            })
+            Some(if self.is_marked_machine() { DialResult::Machine } else { stored })
         })
     }
 
@@ -45,19 +41,14 @@ impl CdrRow {
     pub fn dials(&self) -> u64 {
         let answered = self.answered_callee();
         let is_dial = |leg: &LegRow| answered.is_none_or(|answered| leg.id <= answered.id);
-        self.campaign_trunk_legs()
-            .map(|leg| u64::from(is_dial(leg)))
-            .sum()
+        self.campaign_trunk_legs().map(|leg| u64::from(is_dial(leg))).sum()
     }
 
     /// The time from the answer of an agentless call to its end, or until a person takes over.
     pub fn agentless_ms(&self) -> Option<u64> {
         self.campaign_call.filter(|call| call.is_agentless)?;
         let callee = self.answered_callee()?;
-        let end = self
-            .first_answered_at()
-            .or(callee.ended_at)
-            .unwrap_or(self.ended_at);
+        let end = self.first_answered_at().or(callee.ended_at).unwrap_or(self.ended_at);
         Some(end.since(callee.answered_at?))
     }
 
@@ -70,53 +61,31 @@ impl CdrRow {
     pub fn agent_times(&self) -> impl Iterator<Item = AgentTime<'_>> {
         self.counted.iter().filter_map(move |counted| {
             let agent = counted.agent.as_ref()?;
-            let is_assigned = self.agent == counted.agent
-                || self
-                    .transferred_talks()
-                    .any(|talk| talk.agent == counted.agent);
+            let is_assigned =
+                self.agent == counted.agent || self.transferred_talks().any(|talk| talk.agent == counted.agent);
             let ms = match counted.fact {
                 Fact::Talked { talk_ms, hold_ms } if is_assigned => talk_ms.saturating_add(hold_ms),
                 Fact::Wrapped(ms) | Fact::OutboundWrapped(ms) => ms,
-                Fact::Outbound { talk_ms, .. } if self.dials() > 0 => {
-                    talk_ms.saturating_add(self.reserved_ms())
-                }
+                Fact::Outbound { talk_ms, .. } if self.dials() > 0 => talk_ms.saturating_add(self.reserved_ms()),
                 _ => return None,
             };
-            Some(AgentTime {
-                agent,
-                queue: counted.queue.as_ref(),
-                ms,
-            })
+            Some(AgentTime { agent, queue: counted.queue.as_ref(), ms })
         })
     }
 
     /// How long the agent was on the line before the callee answered.
     fn reserved_ms(&self) -> u64 {
-        let own = self
-            .legs
-            .iter()
-            .filter(|leg| !leg.is_outside_party() && !leg.late);
-        let first = own
-            .filter_map(|leg| Some((leg.answered_at?, leg.ended_at)))
-            .min();
-        first.map_or(0, |(from, to)| {
-            self.first_answered_at()
-                .or(to)
-                .unwrap_or(self.ended_at)
-                .since(from)
-        })
+        let own = self.legs.iter().filter(|leg| !leg.is_outside_party() && !leg.late);
+        let first = own.filter_map(|leg| Some((leg.answered_at?, leg.ended_at))).min();
+        first.map_or(0, |(from, to)| self.first_answered_at().or(to).unwrap_or(self.ended_at).since(from))
     }
 
     fn answered_callee(&self) -> Option<&LegRow> {
-        self.campaign_trunk_legs()
-            .filter(|leg| leg.answered_at.is_some() && !leg.late)
-            .min_by_key(|leg| leg.id)
+        self.campaign_trunk_legs().filter(|leg| leg.answered_at.is_some() && !leg.late).min_by_key(|leg| leg.id)
     }
 
     fn campaign_trunk_legs(&self) -> impl Iterator<Item = &LegRow> {
         let is_campaign = self.task.is_some() || self.campaign_call.is_some();
-        self.legs
-            .iter()
-            .filter(move |leg| is_campaign && leg.is_outside_party() && !leg.is_unsent)
+        self.legs.iter().filter(move |leg| is_campaign && leg.is_outside_party() && !leg.is_unsent)
     }
 }

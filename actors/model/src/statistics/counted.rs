@@ -58,9 +58,7 @@ impl CountedOutcome {
     pub fn subjects(&self) -> impl Iterator<Item = Subject> {
         let queue = self.queue.iter().cloned().map(Subject::Queue);
         let client = self.client.iter().cloned().map(Subject::Client);
-        std::iter::once(Subject::Agent(self.agent.clone()))
-            .chain(queue)
-            .chain(client)
+        std::iter::once(Subject::Agent(self.agent.clone())).chain(queue).chain(client)
     }
 }
 
@@ -159,13 +157,8 @@ mod tests {
         for one in DrillDownStat::ALL {
             assert_eq!(DrillDownStat::from_name(one.as_str()), Some(one));
         }
-        let late = Fact::Answered {
-            wait_ms: 30_000,
-            in_target: false,
-        };
-        let counting = DrillDownStat::ALL
-            .into_iter()
-            .filter(|one| one.counts(late));
+        let late = Fact::Answered { wait_ms: 30_000, in_target: false };
+        let counting = DrillDownStat::ALL.into_iter().filter(|one| one.counts(late));
         let names: Vec<&str> = counting.map(DrillDownStat::as_str).collect();
         assert_eq!(names, ["answered", "answered_late"]);
         assert_eq!(DrillDownStat::from_name("talk_ms"), None);

@@ -25,10 +25,7 @@ pub struct QueueOwners {
 
 impl QueueOwners {
     pub fn new(since_version: u64, first: QueueOwner) -> Self {
-        Self {
-            since_version,
-            periods: vec![(0, first)],
-        }
+        Self { since_version, periods: vec![(0, first)] }
     }
 
     pub fn transfer_to(&mut self, first_id: u64, owner: QueueOwner) {
@@ -56,12 +53,8 @@ impl QueueOwners {
         let begun = |id: u64| self.periods.partition_point(|period| period.0 <= id);
         let span = begun(*ids.start()).saturating_sub(1)..begun(*ids.end());
         let periods = self.periods.get(span).unwrap_or_default();
-        let own = periods
-            .iter()
-            .find(|period| period.1.as_ref().map(|owner| &owner.0) == client);
-        own.or(periods.last())
-            .and_then(|period| self.share_of(&period.1))
-            .unwrap_or(0)
+        let own = periods.iter().find(|period| period.1.as_ref().map(|owner| &owner.0) == client);
+        own.or(periods.last()).and_then(|period| self.share_of(&period.1)).unwrap_or(0)
     }
 
     pub fn client_of_share(&self, share: usize) -> Option<&ClientName> {

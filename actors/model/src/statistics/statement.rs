@@ -96,19 +96,8 @@ pub struct BillingTerms {
 impl BillingTerms {
     /// The terms of a site that is in force from a time on.
     pub fn new(from: TimeMs, client: ClientSpec, (numbering, tariff): (Numbering, Tariff)) -> Self {
-        let house = Site {
-            numbering,
-            tariff,
-            ..Site::default()
-        };
-        Self {
-            from,
-            version: 0,
-            client,
-            house,
-            foreign_queues: BTreeSet::new(),
-            foreign_outcomes: BTreeSet::new(),
-        }
+        let house = Site { numbering, tariff, ..Site::default() };
+        Self { from, version: 0, client, house, foreign_queues: BTreeSet::new(), foreign_outcomes: BTreeSet::new() }
     }
 
     /// Excludes the outcomes of the site's other clients.
@@ -118,8 +107,7 @@ impl BillingTerms {
             self.foreign_queues.extend(other.queues);
             self.foreign_outcomes.extend(other.outcomes);
         }
-        self.foreign_outcomes
-            .retain(|name| !self.client.outcomes.contains(name));
+        self.foreign_outcomes.retain(|name| !self.client.outcomes.contains(name));
         self
     }
 
@@ -167,10 +155,7 @@ impl BillingTerms {
 
     /// The billable minutes of a leg, if it is an answered trunk leg: outbound, or to a toll-free number.
     pub fn trunk_charge(&self, row: &CdrRow, leg: &LegRow) -> Option<Charge> {
-        let ms = leg
-            .ended_at
-            .unwrap_or(row.ended_at)
-            .since(leg.connected_at()?);
+        let ms = leg.ended_at.unwrap_or(row.ended_at).since(leg.connected_at()?);
         self.minute_charge(Self::rated_number(row, leg)?, leg.target.is_some(), ms)
     }
 
@@ -183,27 +168,16 @@ impl BillingTerms {
             _ => return None,
         };
         // A leg without a target is inbound.
-        Some(if leg.target.is_some() {
-            number
-        } else {
-            &row.to
-        })
+        Some(if leg.target.is_some() { number } else { &row.to })
     }
 
     /// The carrier's charge for a connection of `ms` with a [rated number](Self::rated_number).
     pub fn minute_charge(&self, number: &str, is_outbound: bool, ms: u64) -> Option<Charge> {
         let (per, price) = match is_outbound {
             true => (PricedUnit::TrunkMinute, self.outside(number)),
-            false => (
-                PricedUnit::InboundMinute,
-                *self.house.tariff.inbound.get(number)?,
-            ),
+            false => (PricedUnit::InboundMinute, *self.house.tariff.inbound.get(number)?),
         };
-        Some(Charge {
-            per,
-            price,
-            units: begun_minutes(ms),
-        })
+        Some(Charge { per, price, units: begun_minutes(ms) })
     }
 
     /// The price of a minute to this number, as it was dialled beyond a trunk; 0 if no rate says it.
@@ -262,10 +236,7 @@ impl StatementEntry {
             has_talked: !is_campaign_machine(row)
                 && (row.answered_at.is_some() || talks.any(|talk| talk.answered_at.is_some())),
             has_outcome: !terms.outcomes(row).is_empty(),
-            is_shared: row
-                .attribution()
-                .routed_queues()
-                .any(|queue| !terms.owns_queue(row, queue)),
+            is_shared: row.attribution().routed_queues().any(|queue| !terms.owns_queue(row, queue)),
             talk_ms: row.talk_ms,
             dials: row.dials(),
             agentless_minutes: row.agentless_ms().map_or(0, begun_minutes),
@@ -371,11 +342,7 @@ pub struct Charge {
 impl Charge {
     /// The money, in millionths.
     pub fn sum(&self) -> u64 {
-        let scale = if self.per == PricedUnit::AgentHour {
-            1_000
-        } else {
-            1
-        };
+        let scale = if self.per == PricedUnit::AgentHour { 1_000 } else { 1 };
         u64::try_from(u128::from(self.price) * u128::from(self.units) / scale).unwrap_or(u64::MAX)
     }
 }
@@ -499,11 +466,7 @@ impl StatementBuilder {
             let spent = self.agents_ms.entry(price).or_default();
             *spent = spent.saturating_add(entry.talk_ms.saturating_add(entry.wrap_ms));
         }
-        let is_clients = |one: &&CountedFact| {
-            one.queue
-                .as_ref()
-                .is_some_and(|queue| terms.owns_queue(row, queue))
-        };
+        let is_clients = |one: &&CountedFact| one.queue.as_ref().is_some_and(|queue| terms.owns_queue(row, queue));
         for one in row.counted.iter().filter(is_clients) {
             self.inbound.record(one.fact);
         }
@@ -536,12 +499,7 @@ impl StatementBuilder {
     }
 
     fn charge_if_priced(&mut self, per: &PricedUnit, units: u64, terms: &BillingTerms) {
-        if let Some(price) = terms
-            .client
-            .prices
-            .iter()
-            .find(|price| price.per == *per && units > 0)
-        {
+        if let Some(price) = terms.client.prices.iter().find(|price| price.per == *per && units > 0) {
             self.charge(per, price.amount, units);
         }
     }
@@ -552,10 +510,7 @@ impl StatementBuilder {
             return;
         };
         for time in row.agent_times() {
-            if time
-                .queue
-                .is_none_or(|queue| terms.is_billable_queue(row, queue))
-            {
+            if time.queue.is_none_or(|queue| terms.is_billable_queue(row, queue)) {
                 let sum = self.billable_ms.entry(price.amount).or_default();
                 *sum = sum.saturating_add(time.ms);
             }
@@ -571,18 +526,12 @@ impl StatementBuilder {
             let units = match &price.per {
                 PricedUnit::Call => 1,
                 PricedUnit::Minute => begun_minutes(row.talk_ms),
-                PricedUnit::Outcome(name) => outcomes
-                    .iter()
-                    .map(|one| u64::from(one.name == *name))
-                    .sum(),
+                PricedUnit::Outcome(name) => outcomes.iter().map(|one| u64::from(one.name == *name)).sum(),
                 // It is charged once, at the end.
                 PricedUnit::Month => 0,
                 PricedUnit::Conversation(_) | PricedUnit::SmsPart => 0,
                 // These need no contact.
-                PricedUnit::Dial
-                | PricedUnit::AgentlessMinute
-                | PricedUnit::Survey
-                | PricedUnit::AgentHour => 0,
+                PricedUnit::Dial | PricedUnit::AgentlessMinute | PricedUnit::Survey | PricedUnit::AgentHour => 0,
                 // These are costs, and no price of a client company.
                 PricedUnit::AgentMinute
                 | PricedUnit::TrunkMinute
@@ -640,10 +589,7 @@ impl StatementBuilder {
             charges: charges.collect(),
             agreed: last.client.agreed.clone(),
             currency: last.currency().to_owned(),
-            inbound: Some(InboundWork {
-                answered: self.inbound.answered,
-                handling_ms: self.inbound.handling_ms(),
-            }),
+            inbound: Some(InboundWork { answered: self.inbound.answered, handling_ms: self.inbound.handling_ms() }),
         }
     }
 }
@@ -668,8 +614,5 @@ impl StatementRow {
 
 /// The key of the statement of the month that begins at `from`.
 pub fn statement_key(tenant: &TenantId, client: &ClientName, from: TimeMs) -> Vec<u8> {
-    append(
-        terminated(&[tenant.as_str(), client.as_str()]),
-        from.0.to_be_bytes(),
-    )
+    append(terminated(&[tenant.as_str(), client.as_str()]), from.0.to_be_bytes())
 }

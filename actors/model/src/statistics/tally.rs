@@ -388,16 +388,10 @@ impl StatsCounters {
             *own = own.saturating_sub(by.copied().unwrap_or(0));
             *own > 0
         };
-        self.pauses
-            .retain(|reason, ms| reduce(ms, other.pauses.get(reason)));
-        self.waits
-            .retain(|class, count| reduce(count, other.waits.get(class)));
+        self.pauses.retain(|reason, ms| reduce(ms, other.pauses.get(reason)));
+        self.waits.retain(|class, count| reduce(count, other.waits.get(class)));
         if self.wait_max_ms <= other.wait_max_ms {
-            let bound = self
-                .waits
-                .keys()
-                .next_back()
-                .map_or(Some(0), |class| wait_bucket_bound_ms(*class));
+            let bound = self.waits.keys().next_back().map_or(Some(0), |class| wait_bucket_bound_ms(*class));
             self.wait_max_ms = self.wait_max_ms.min(bound.unwrap_or(u64::MAX));
         }
     }
@@ -458,14 +452,8 @@ impl StatsCounters {
     pub fn service_level_fraction(&self, formula: Formula, offered: u64) -> (u64, u64) {
         match formula {
             Formula::A => (self.answered_in_target, self.answered),
-            Formula::B => (
-                self.answered_in_target + self.abandoned_in_target,
-                self.answered + self.abandoned,
-            ),
-            Formula::C => (
-                self.answered_in_target,
-                offered.saturating_sub(self.short_abandoned),
-            ),
+            Formula::B => (self.answered_in_target + self.abandoned_in_target, self.answered + self.abandoned),
+            Formula::C => (self.answered_in_target, offered.saturating_sub(self.short_abandoned)),
             Formula::D => (self.answered_in_target, offered),
         }
     }
@@ -498,9 +486,7 @@ impl StatsCounters {
 
     /// Talk, hold and wrap-up of inbound calls, ms.
     pub fn handling_ms(&self) -> u64 {
-        self.talk_ms
-            .saturating_add(self.hold_ms)
-            .saturating_add(self.wrap_ms)
+        self.talk_ms.saturating_add(self.hold_ms).saturating_add(self.wrap_ms)
     }
 
     /// Thousandths of the time signed in and not paused that went to calls.
@@ -511,10 +497,7 @@ impl StatsCounters {
     /// Thousandths of the answered callers who have not come to the same queue again (first-call
     /// resolution). An interval may count somebody who was answered in an earlier one.
     pub fn resolved_share(&self) -> Option<u64> {
-        permille(
-            self.answered.saturating_sub(self.called_again),
-            self.answered,
-        )
+        permille(self.answered.saturating_sub(self.called_again), self.answered)
     }
 
     /// Thousandths of the callers asked about the talk who were satisfied.
@@ -580,13 +563,9 @@ impl QueueTotals {
     pub fn between(start: &Self, end: &StatsCounters) -> Self {
         Self {
             answered: end.answered.saturating_sub(start.answered),
-            answered_in_target: end
-                .answered_in_target
-                .saturating_sub(start.answered_in_target),
+            answered_in_target: end.answered_in_target.saturating_sub(start.answered_in_target),
             abandoned: end.abandoned.saturating_sub(start.abandoned),
-            abandoned_in_target: end
-                .abandoned_in_target
-                .saturating_sub(start.abandoned_in_target),
+            abandoned_in_target: end.abandoned_in_target.saturating_sub(start.abandoned_in_target),
             answered_wait_ms: end.answered_wait_ms.saturating_sub(start.answered_wait_ms),
             talk_ms: end.talk_ms.saturating_sub(start.talk_ms),
             hold_ms: end.hold_ms.saturating_sub(start.hold_ms),
@@ -596,14 +575,7 @@ impl QueueTotals {
 
 impl StatsRow {
     pub fn new(tenant: TenantId, subject: Subject) -> Self {
-        Self {
-            tenant,
-            subject,
-            tally: StatsCounters::default(),
-            pace: None,
-            retracted: None,
-            at_reset: None,
-        }
+        Self { tenant, subject, tally: StatsCounters::default(), pace: None, retracted: None, at_reset: None }
     }
 }
 
@@ -650,25 +622,10 @@ mod tests {
             (&[20_000], &[], 0, [Some(1_000); 4]),
             (&[20_001], &[], 0, [Some(0); 4]),
             // A short abandon does not change A and C, raises B, and lowers D.
-            (
-                &[1_000, 30_000],
-                &[4_999],
-                0,
-                [Some(500), Some(667), Some(500), Some(333)],
-            ),
-            (
-                &[1_000, 30_000],
-                &[5_000],
-                0,
-                [Some(500), Some(667), Some(333), Some(333)],
-            ),
+            (&[1_000, 30_000], &[4_999], 0, [Some(500), Some(667), Some(500), Some(333)]),
+            (&[1_000, 30_000], &[5_000], 0, [Some(500), Some(667), Some(333), Some(333)]),
             // Callers who still wait count in C and D only.
-            (
-                &[1_000],
-                &[25_000],
-                2,
-                [Some(1_000), Some(500), Some(250), Some(250)],
-            ),
+            (&[1_000], &[25_000], 2, [Some(1_000), Some(500), Some(250), Some(250)]),
         ];
         for (served, gone, waiting, expected) in table {
             let facts = served.iter().flat_map(|wait| answered(*wait));
@@ -683,37 +640,19 @@ mod tests {
 
     #[test]
     fn means_and_shares_by_hand() {
-        let mut facts: Vec<Fact> = [2_000, 4_000, 9_000]
-            .iter()
-            .flat_map(|w| answered(*w))
-            .collect();
+        let mut facts: Vec<Fact> = [2_000, 4_000, 9_000].iter().flat_map(|w| answered(*w)).collect();
         facts.extend([
             Fact::Offered,
             Fact::Offered,
             Fact::Offered,
             Fact::Offered,
             Fact::Missed,
-            Fact::Talked {
-                talk_ms: 100_000,
-                hold_ms: 20_000,
-            },
+            Fact::Talked { talk_ms: 100_000, hold_ms: 20_000 },
             Fact::Wrapped(30_000),
             Fact::Rang(7_000),
-            Fact::Staffed {
-                ms: 300_000,
-                paused: false,
-                busy: true,
-            },
-            Fact::Staffed {
-                ms: 300_000,
-                paused: false,
-                busy: false,
-            },
-            Fact::Staffed {
-                ms: 400_000,
-                paused: true,
-                busy: false,
-            },
+            Fact::Staffed { ms: 300_000, paused: false, busy: true },
+            Fact::Staffed { ms: 300_000, paused: false, busy: false },
+            Fact::Staffed { ms: 400_000, paused: true, busy: false },
         ]);
         let tally = tally(&facts);
         assert_eq!(tally.mean_wait_ms(), Some(5_000));
@@ -739,10 +678,7 @@ mod tests {
     fn classes_of_waits_rise_and_hold_waits_up_to_their_bound() {
         let bounds: Vec<u64> = (0..WAIT_CLASSES).filter_map(wait_bucket_bound_ms).collect();
         assert_eq!(bounds.len(), usize::from(WAIT_CLASSES) - 1);
-        assert!(
-            bounds.windows(2).all(|pair| pair[0] < pair[1]),
-            "{bounds:?}"
-        );
+        assert!(bounds.windows(2).all(|pair| pair[0] < pair[1]), "{bounds:?}");
         for (class, bound) in (0u8..).zip(&bounds) {
             assert_eq!(wait_bucket(*bound), class);
             assert_eq!(wait_bucket(bound + 1), class + 1);

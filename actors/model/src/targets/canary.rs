@@ -32,10 +32,7 @@ pub struct CanarySpec {
 impl Site {
     /// The candidate that may take the calls of a menu or flow.
     pub fn candidate_for(&self, baseline: &Script) -> Option<&Script> {
-        let canary = self
-            .canaries
-            .values()
-            .find(|spec| spec.baseline == *baseline);
+        let canary = self.canaries.values().find(|spec| spec.baseline == *baseline);
         canary.map(|spec| &spec.candidate)
     }
 }
@@ -57,21 +54,13 @@ pub struct CanaryRow {
 
 impl CanaryRow {
     pub fn cohort_mut(&mut self, is_candidate: bool) -> &mut Cohort {
-        if is_candidate {
-            &mut self.candidate
-        } else {
-            &mut self.baseline
-        }
+        if is_candidate { &mut self.candidate } else { &mut self.baseline }
     }
 
     /// The mark of a call that was drawn for one version. After a rollback, every call gets the baseline.
     pub fn mark(&self, spec: &CanarySpec, is_drawn: bool) -> CanaryMark {
         let is_candidate = is_drawn && self.rollback.is_none();
-        let script = if is_candidate {
-            &spec.candidate
-        } else {
-            &spec.baseline
-        };
+        let script = if is_candidate { &spec.candidate } else { &spec.baseline };
         CanaryMark {
             name: self.name.clone(),
             run: self.rollback.is_none().then_some(self.run),
@@ -104,9 +93,7 @@ pub struct Cohort {
 impl Cohort {
     /// The finished calls by which a target is judged.
     pub fn sample(&self, target: &str) -> Sample {
-        self.samples
-            .get(target)
-            .map_or_else(Sample::default, |(full, current)| full.plus(*current))
+        self.samples.get(target).map_or_else(Sample::default, |(full, current)| full.plus(*current))
     }
 
     pub fn add_sample(&mut self, target: &str, sample: Sample) {
@@ -151,14 +138,9 @@ pub struct CanaryChoice {
 }
 
 /// The version of `script` that a caller gets. A candidate can fall back to its own baseline.
-pub(crate) fn version_of(
-    choices: &mut [CanaryChoice],
-    from: Option<&Script>,
-    script: Script,
-) -> Script {
+pub(crate) fn version_of(choices: &mut [CanaryChoice], from: Option<&Script>, script: Script) -> Script {
     let mut choices = choices.iter_mut();
-    let Some(choice) = choices.find(|one| one.baseline == script && from != Some(&one.candidate))
-    else {
+    let Some(choice) = choices.find(|one| one.baseline == script && from != Some(&one.candidate)) else {
         return script;
     };
     choice.is_reached = true;

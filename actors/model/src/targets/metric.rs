@@ -52,15 +52,8 @@ impl Metric {
     }
 
     pub fn measure(self, Sample { misses, size }: Sample) -> Measurement {
-        let part = if self.has_ceiling() {
-            misses
-        } else {
-            size.saturating_sub(misses)
-        };
-        Measurement {
-            permille: permille(part, size),
-            sample: size,
-        }
+        let part = if self.has_ceiling() { misses } else { size.saturating_sub(misses) };
+        Measurement { permille: permille(part, size), sample: size }
     }
 }
 
@@ -76,10 +69,7 @@ pub struct Sample {
 impl Sample {
     #[must_use]
     pub fn plus(self, other: Self) -> Self {
-        Self {
-            misses: self.misses + other.misses,
-            size: self.size + other.size,
-        }
+        Self { misses: self.misses + other.misses, size: self.size + other.size }
     }
 }
 
@@ -106,14 +96,7 @@ pub enum Driver {
 }
 
 impl Driver {
-    pub const ALL: [Self; 6] = [
-        Self::Offered,
-        Self::Asa,
-        Self::Aht,
-        Self::Missed,
-        Self::Transfers,
-        Self::Overflowed,
-    ];
+    pub const ALL: [Self; 6] = [Self::Offered, Self::Asa, Self::Aht, Self::Missed, Self::Transfers, Self::Overflowed];
 
     /// The word in the site file.
     pub fn as_str(self) -> &'static str {

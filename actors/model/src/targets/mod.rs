@@ -55,26 +55,14 @@ impl Goal {
 
     /// `None` if the sample is too small to tell.
     pub fn is_met(&self, measured: Measurement) -> Option<bool> {
-        let value = measured
-            .permille
-            .filter(|_| measured.sample >= self.min_sample)?;
-        Some(if self.metric.has_ceiling() {
-            value <= self.permille
-        } else {
-            value >= self.permille
-        })
+        let value = measured.permille.filter(|_| measured.sample >= self.min_sample)?;
+        Some(if self.metric.has_ceiling() { value <= self.permille } else { value >= self.permille })
     }
 
     /// What a fact of a call adds to the sample.
     pub fn sample_of(&self, site: &Site, counted: &CountedFact) -> Sample {
-        match counted
-            .queue
-            .as_ref()
-            .filter(|queue| self.covers(Some(queue)))
-        {
-            Some(queue) => self
-                .metric
-                .sample_of_fact(counted.fact, site.sl_formula(queue)),
+        match counted.queue.as_ref().filter(|queue| self.covers(Some(queue))) {
+            Some(queue) => self.metric.sample_of_fact(counted.fact, site.sl_formula(queue)),
             None => Sample::default(),
         }
     }
@@ -88,29 +76,17 @@ impl Goal {
             Metric::Csat => ("CSAT", "survey"),
             Metric::Quality => ("quality", "review"),
         };
-        let bound = if self.metric.has_ceiling() {
-            "at most"
-        } else {
-            "at least"
-        };
-        let (value, goal) = (
-            percent_text(measured.permille.unwrap_or(0)),
-            percent_text(self.permille),
-        );
+        let bound = if self.metric.has_ceiling() { "at most" } else { "at least" };
+        let (value, goal) = (percent_text(measured.permille.unwrap_or(0)), percent_text(self.permille));
         let plural = if measured.sample == 1 { "" } else { "s" };
-        format!(
-            "{name} {value}% over {} {unit}{plural}, goal {bound} {goal}%",
-            measured.sample
-        )
+        format!("{name} {value}% over {} {unit}{plural}, goal {bound} {goal}%", measured.sample)
     }
 }
 
 impl Site {
     /// A queue's service level formula; the default for a removed queue.
     pub fn sl_formula(&self, queue: &QueueName) -> Formula {
-        self.queues
-            .get(queue)
-            .map_or(Formula::default(), |spec| spec.sl_formula)
+        self.queues.get(queue).map_or(Formula::default(), |spec| spec.sl_formula)
     }
 }
 

@@ -49,18 +49,10 @@ pub struct TrainingRow {
 impl TrainingRow {
     /// Its review, while the recording exists, and its score in permille.
     pub fn review(&self, rows: &(impl RowsRead + ?Sized)) -> (Option<ReviewId>, Option<u64>) {
-        let reviews = self
-            .recording
-            .into_iter()
-            .flat_map(|id| reviews_of(rows, Contact::Training(id)));
-        let first = reviews
-            .filter(|review| !review.state.is_calibration())
-            .min_by_key(|review| review.id);
+        let reviews = self.recording.into_iter().flat_map(|id| reviews_of(rows, Contact::Training(id)));
+        let first = reviews.filter(|review| !review.state.is_calibration()).min_by_key(|review| review.id);
         first.map_or((None, self.final_score), |review| {
-            (
-                Some(review.id),
-                review.current().map(|one| one.grade.permille),
-            )
+            (Some(review.id), review.current().map(|one| one.grade.permille))
         })
     }
 

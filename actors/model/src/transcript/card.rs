@@ -22,8 +22,7 @@ const EXPIRY: &str = "expiry,expiration,expire,expires,expired,expiring,exp,vali
 const NOT_A_CARD: &str = "contract,warranty,guarantee,subscription,membership,policy,plan,offer,quote,trial,voucher,\
     coupon,passport,licence,license,lease,合 同,合 约,保 修,保 单,套 餐,会 员,优 惠,券,护 照,证";
 /// A number shortly after one of these is no answer about the card.
-const OTHER_TOPICS: &str =
-    "order,delivery,appointment,invoice,total,born,birth,订 单,送 货,预 约,生 日";
+const OTHER_TOPICS: &str = "order,delivery,appointment,invoice,total,born,birth,订 单,送 货,预 约,生 日";
 
 const MONTHS: &str = "january february march april june july august september october november december \
     jan feb mar apr jun jul aug sep sept oct nov dec";
@@ -51,12 +50,10 @@ pub fn mask_card_data(utterances: &mut [Utterance], digits_min: usize) {
     }
     let mut masks = digit_runs(utterances, digits_min);
     let dialogue = Dialogue::new(utterances);
-    let card_numbers = dialogue.numbers.iter().filter(|number| {
-        number
-            .words
-            .iter()
-            .any(|at| masks.contains_key(&dialogue.words[*at].position()))
-    });
+    let card_numbers = dialogue
+        .numbers
+        .iter()
+        .filter(|number| number.words.iter().any(|at| masks.contains_key(&dialogue.words[*at].position())));
     for number in dialogue.card_data(card_numbers.collect()) {
         let words = number.words.iter().map(|at| &dialogue.words[*at]);
         masks.extend(words.map(|word| (word.position(), (word.bytes.end, word.digits))));
@@ -116,46 +113,28 @@ impl Dialogue {
                 {
                     last.digits = 2;
                 }
-                words.push(Word {
-                    utterance,
-                    bytes,
-                    speaker: one.speaker,
-                    text,
-                    digits,
-                });
+                words.push(Word { utterance, bytes, speaker: one.speaker, text, digits });
             }
         }
-        let mut numbers: Vec<_> = Speaker::ALL
-            .into_iter()
-            .flat_map(|speaker| spoken_numbers(&words, speaker))
-            .collect();
+        let mut numbers: Vec<_> =
+            Speaker::ALL.into_iter().flat_map(|speaker| spoken_numbers(&words, speaker)).collect();
         numbers.retain(|number| number.digits >= VALUE_DIGITS_MIN);
         numbers.sort();
         Self { words, numbers }
     }
 
     /// Adds expiry dates, security codes and their repetitions to the card numbers.
-    fn card_data<'d>(
-        &'d self,
-        mut found: BTreeSet<&'d SpokenNumber>,
-    ) -> BTreeSet<&'d SpokenNumber> {
+    fn card_data<'d>(&'d self, mut found: BTreeSet<&'d SpokenNumber>) -> BTreeSet<&'d SpokenNumber> {
         let everywhere = |phrases: &'static str| self.find(phrases, 0..self.words.len());
         let mut mentions: BTreeSet<usize> = found.iter().map(|number| number.last).collect();
-        mentions.extend(
-            everywhere(CARD)
-                .chain(everywhere(CODE))
-                .map(|cue| cue.start),
-        );
+        mentions.extend(everywhere(CARD).chain(everywhere(CODE)).map(|cue| cue.start));
         let is_near_card = |cue: &Range<usize>| {
             let around = cue.start.saturating_sub(CONTEXT_WORDS)..cue.end + CONTEXT_WORDS;
             mentions.range(around).next().is_some()
         };
         let mut expiries: BTreeSet<&SpokenNumber> = BTreeSet::new();
         for cue in everywhere(EXPIRY).filter(is_near_card) {
-            let values = self
-                .stated_before(&cue)
-                .into_iter()
-                .chain(self.answers(cue.end).next());
+            let values = self.stated_before(&cue).into_iter().chain(self.answers(cue.end).next());
             expiries.extend(values.filter(|number| {
                 let clause = cue.start.saturating_sub(NEAR_WORDS)..number.first.max(cue.end);
                 let last = |phrases| self.find(phrases, clause.clone()).map(|at| at.start).max();
@@ -165,10 +144,9 @@ impl Dialogue {
         for cue in everywhere(CODE).chain(everywhere(CODE_NEAR_CARD).filter(is_near_card)) {
             found.extend(self.stated_before(&cue));
             // One question may ask for both.
-            found
-                .extend(self.answers(cue.end).find(|number| {
-                    number.digits > EXPIRY_DIGITS_MAX || !expiries.contains(number)
-                }));
+            found.extend(
+                self.answers(cue.end).find(|number| number.digits > EXPIRY_DIGITS_MAX || !expiries.contains(number)),
+            );
         }
         found.append(&mut expiries);
         for number in &self.numbers {
@@ -181,19 +159,14 @@ impl Dialogue {
     }
 
     /// The occurrences of the phrases that start within a range of words. Digits may be attached, as in `CVV2`.
-    fn find(
-        &self,
-        phrases: &'static str,
-        starts: Range<usize>,
-    ) -> impl Iterator<Item = Range<usize>> {
+    fn find(&self, phrases: &'static str, starts: Range<usize>) -> impl Iterator<Item = Range<usize>> {
         phrases.split(',').flat_map(move |phrase| {
             let parts: Vec<&str> = phrase.split(' ').collect();
             starts.clone().filter_map(move |start| {
                 let range = start..start + parts.len();
                 let mut pairs = self.words.get(range.clone())?.iter().zip(&parts);
-                let is_match = pairs.all(|(word, part)| {
-                    word.text == *part || word.text.trim_end_matches(char::is_numeric) == *part
-                });
+                let is_match = pairs
+                    .all(|(word, part)| word.text == *part || word.text.trim_end_matches(char::is_numeric) == *part);
                 is_match.then_some(range)
             })
         })
@@ -201,21 +174,16 @@ impl Dialogue {
 
     fn numbers_from(&self, start: usize, reach: usize) -> impl Iterator<Item = &SpokenNumber> {
         let earlier = self.numbers.partition_point(|number| number.last < start);
-        self.numbers[earlier..]
-            .iter()
-            .take_while(move |number| number.first < start + reach)
+        self.numbers[earlier..].iter().take_while(move |number| number.first < start + reach)
     }
 
     /// The numbers that may answer a cue, up to a change of topic.
     fn answers(&self, cue_end: usize) -> impl Iterator<Item = &SpokenNumber> {
-        self.numbers_from(cue_end - 1, ANSWER_WORDS)
-            .take_while(move |number| {
-                let before = number.first.saturating_sub(NEAR_WORDS).max(cue_end)..number.first;
-                let utterance = self.words[number.first].utterance;
-                !self
-                    .find(OTHER_TOPICS, before)
-                    .any(|topic| self.words[topic.start].utterance == utterance)
-            })
+        self.numbers_from(cue_end - 1, ANSWER_WORDS).take_while(move |number| {
+            let before = number.first.saturating_sub(NEAR_WORDS).max(cue_end)..number.first;
+            let utterance = self.words[number.first].utterance;
+            !self.find(OTHER_TOPICS, before).any(|topic| self.words[topic.start].utterance == utterance)
+        })
     }
 
     /// The number in "737 is the security code" or "737 on the back".
@@ -230,20 +198,10 @@ impl Dialogue {
 
     /// True for a read-back or a correction.
     fn repeats(&self, number: &SpokenNumber, later: &SpokenNumber) -> bool {
-        let text = |number: &SpokenNumber| -> String {
-            number
-                .words
-                .iter()
-                .map(|at| self.words[*at].text.as_str())
-                .collect()
-        };
-        let between = self
-            .words
-            .get(number.last + 1..later.first)
-            .unwrap_or_default();
-        between
-            .iter()
-            .all(|word| word.is_filler() || is_listed(REPEAT_WORDS, &word.text))
+        let text =
+            |number: &SpokenNumber| -> String { number.words.iter().map(|at| self.words[*at].text.as_str()).collect() };
+        let between = self.words.get(number.last + 1..later.first).unwrap_or_default();
+        between.iter().all(|word| word.is_filler() || is_listed(REPEAT_WORDS, &word.text))
             || text(number).ends_with(&text(later))
     }
 }
@@ -255,12 +213,7 @@ fn spoken_numbers(words: &[Word], speaker: Speaker) -> Vec<SpokenNumber> {
         let is_own = word.speaker == speaker;
         interjected = if is_own { 0 } else { interjected + 1 };
         if is_own && word.digits > 0 {
-            let number = open.get_or_insert_with(|| SpokenNumber {
-                last: at,
-                first: at,
-                digits: 0,
-                words: Vec::new(),
-            });
+            let number = open.get_or_insert_with(|| SpokenNumber { last: at, first: at, digits: 0, words: Vec::new() });
             number.last = at;
             number.digits += word.digits;
             number.words.push(at);

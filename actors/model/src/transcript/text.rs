@@ -35,10 +35,7 @@ impl Phrase {
         if text.ends_with('*') {
             pattern.pop();
         }
-        (pattern.len() > 1).then_some(Self {
-            pattern,
-            spans_sentences: text.contains(SENTENCE_ENDS),
-        })
+        (pattern.len() > 1).then_some(Self { pattern, spans_sentences: text.contains(SENTENCE_ENDS) })
     }
 
     /// Its folded tokens.
@@ -58,9 +55,7 @@ impl Phrase {
             return None;
         }
         let words = tokens(text);
-        let mut starts = normalised
-            .match_indices(' ')
-            .zip(words.windows(self.words().count()));
+        let mut starts = normalised.match_indices(' ').zip(words.windows(self.words().count()));
         starts.find_map(|((at, _), span)| {
             let (start, end) = (span.first()?.start, span.last()?.end);
             let is_match = normalised[at..].starts_with(&self.pattern)
@@ -71,13 +66,9 @@ impl Phrase {
 
     /// The terms of a search: words, and phrases in double quotes.
     pub fn terms(query: &str) -> Vec<Self> {
-        let parts = query
-            .split(['"', '“', '”'])
-            .zip([false, true].into_iter().cycle());
+        let parts = query.split(['"', '“', '”']).zip([false, true].into_iter().cycle());
         parts
-            .flat_map(|(part, is_quoted)| {
-                part.split(move |letter: char| !is_quoted && letter.is_whitespace())
-            })
+            .flat_map(|(part, is_quoted)| part.split(move |letter: char| !is_quoted && letter.is_whitespace()))
             .filter_map(Self::new)
             .collect()
     }
@@ -96,10 +87,7 @@ impl<'u> TranscriptTokens<'u> {
     /// What one speaker said, or both.
     pub fn from_utterances(utterances: &'u [Utterance], only: Option<Speaker>) -> Self {
         let (mut text, mut ends) = (String::new(), Vec::new());
-        for speaker in Speaker::ALL
-            .into_iter()
-            .filter(|one| only.is_none_or(|only| only == *one))
-        {
+        for speaker in Speaker::ALL.into_iter().filter(|one| only.is_none_or(|only| only == *one)) {
             text.push(' ');
             for one in utterances.iter().filter(|one| one.speaker == speaker) {
                 text.push_str(&normalise(&one.text));
@@ -112,28 +100,16 @@ impl<'u> TranscriptTokens<'u> {
     /// The first utterance in which the phrase begins; the customer's before the agent's.
     pub fn find(&self, phrase: &Phrase) -> Option<&'u Utterance> {
         let start = self.text.find(&phrase.pattern)? + 1;
-        self.ends
-            .iter()
-            .find(|(end, _)| *end > start)
-            .map(|(_, one)| *one)
+        self.ends.iter().find(|(end, _)| *end > start).map(|(_, one)| *one)
     }
 }
 
-pub fn matching_rules(
-    site: &Site,
-    queues: &BTreeSet<QueueName>,
-    utterances: &[Utterance],
-) -> KeywordHits {
-    let rules = site
-        .keywords
-        .iter()
-        .filter(|(_, rule)| rule.queues.is_empty() || !rule.queues.is_disjoint(queues));
+pub fn matching_rules(site: &Site, queues: &BTreeSet<QueueName>, utterances: &[Utterance]) -> KeywordHits {
+    let rules = site.keywords.iter().filter(|(_, rule)| rule.queues.is_empty() || !rule.queues.is_disjoint(queues));
     let matching = rules.filter_map(|(name, rule)| {
         let words = TranscriptTokens::from_utterances(utterances, rule.speaker);
-        let hits = rule
-            .phrases
-            .iter()
-            .filter_map(|text| Some((words.find(&Phrase::new(text)?)?.start_ms, text.clone())));
+        let hits =
+            rule.phrases.iter().filter_map(|text| Some((words.find(&Phrase::new(text)?)?.start_ms, text.clone())));
         let hits: Vec<_> = hits.collect();
         (!hits.is_empty()).then(|| (name.clone(), hits))
     });
@@ -152,11 +128,7 @@ pub(super) fn digit_runs(utterances: &[Utterance], digits_min: usize) -> Masks {
     let mut masked = Vec::new();
     for speaker in Speaker::ALL {
         let (mut run, mut length) = (Vec::new(), 0);
-        for (index, one) in utterances
-            .iter()
-            .enumerate()
-            .filter(|(_, one)| one.speaker == speaker)
-        {
+        for (index, one) in utterances.iter().enumerate().filter(|(_, one)| one.speaker == speaker) {
             for token in tokens(&one.text) {
                 let word: String = fold(&one.text[token.clone()]).collect();
                 match digits_in(&word) {
@@ -178,9 +150,7 @@ pub(super) fn digit_runs(utterances: &[Utterance], digits_min: usize) -> Masks {
 
 pub(super) fn apply_masks(masks: Masks, utterances: &mut [Utterance]) {
     for ((index, start), (end, digits)) in masks.into_iter().rev() {
-        utterances[index]
-            .text
-            .replace_range(start..end, &"*".repeat(digits));
+        utterances[index].text.replace_range(start..end, &"*".repeat(digits));
     }
 }
 
@@ -203,10 +173,7 @@ pub(super) fn tokens(text: &str) -> Vec<Range<usize>> {
     let (mut tokens, mut is_in_word) = (Vec::<Range<usize>>::new(), false);
     for (at, letter) in text.char_indices() {
         let is_unspaced = matches!(letter, '\u{e00}'..='\u{eff}' | '\u{3000}'..='\u{9fff}' | '\u{20000}'..='\u{3ffff}');
-        let (joins, end) = (
-            letter.is_alphanumeric() && !is_unspaced,
-            at + letter.len_utf8(),
-        );
+        let (joins, end) = (letter.is_alphanumeric() && !is_unspaced, at + letter.len_utf8());
         if let Some(last) = tokens.last_mut().filter(|_| joins && is_in_word) {
             last.end = end;
         } else if letter.is_alphanumeric() {
@@ -223,18 +190,13 @@ pub(super) fn fold(word: &str) -> impl Iterator<Item = char> {
         '！'..='～' => char::from_u32(u32::from(letter) - 0xfee0).unwrap_or(letter),
         _ => letter,
     });
-    narrow
-        .flat_map(char::to_lowercase)
-        .flat_map(|letter| match letter {
-            'ß' => std::iter::repeat_n('s', 2),
-            _ => std::iter::repeat_n(letter, 1),
-        })
+    narrow.flat_map(char::to_lowercase).flat_map(|letter| match letter {
+        'ß' => std::iter::repeat_n('s', 2),
+        _ => std::iter::repeat_n(letter, 1),
+    })
 }
 
 /// The folded tokens, each followed by a space.
 pub fn normalise(text: &str) -> String {
-    tokens(text)
-        .into_iter()
-        .flat_map(|token| fold(&text[token]).chain([' ']))
-        .collect()
+    tokens(text).into_iter().flat_map(|token| fold(&text[token]).chain([' '])).collect()
 }

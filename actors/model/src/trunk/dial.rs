@@ -17,22 +17,13 @@ pub struct ExternalDial {
 impl ExternalDial {
     /// Another attempt for an external leg, which skips the destinations tried since `first`.
     pub fn repeating(row: &LegRow, first: Option<LegId>) -> Option<Self> {
-        let leg = ExternalLeg {
-            first,
-            ..row.external.as_deref()?.clone()
-        };
-        let agent = if let LegRole::Agent(agent) = &row.role {
-            Some(agent.clone())
-        } else {
-            None
-        };
+        let leg = ExternalLeg { first, ..row.external.as_deref()?.clone() };
+        let agent = if let LegRole::Agent(agent) = &row.role { Some(agent.clone()) } else { None };
         Some(Self { leg, agent })
     }
 
     pub fn mark(mut self, row: &mut LegRow) {
-        self.leg.trunk_role = self
-            .agent
-            .map(|agent| std::mem::replace(&mut row.role, LegRole::Agent(agent)));
+        self.leg.trunk_role = self.agent.map(|agent| std::mem::replace(&mut row.role, LegRole::Agent(agent)));
         row.external = Some(Box::new(self.leg));
     }
 }
@@ -51,10 +42,7 @@ impl CallRow {
 
     /// The destinations of trunks that have not taken the call since it rings; `None` if it may try no
     /// further one. Each external number has its own attempts.
-    pub fn ways_tried(
-        &self,
-        external: Option<&ExternalDial>,
-    ) -> Option<BTreeSet<(TrunkName, String)>> {
+    pub fn ways_tried(&self, external: Option<&ExternalDial>) -> Option<BTreeSet<(TrunkName, String)>> {
         let since = self.ringing_since();
         let is_attempt = |leg: &&LegRow| match external {
             Some(dial) => leg.external.is_some() && leg.first_attempt() == dial.leg.first,

@@ -141,11 +141,7 @@ impl Destination {
 
 impl TrunkRow {
     pub fn new(tenant: TenantId, name: TrunkName) -> Self {
-        Self {
-            tenant,
-            name,
-            ..Self::default()
-        }
+        Self { tenant, name, ..Self::default() }
     }
 
     /// How often emergency calls of callers over it have ended other calls within the hour.
@@ -156,8 +152,7 @@ impl TrunkRow {
     }
 
     pub fn record_preemption(&mut self, now: TimeMs) {
-        self.cleared
-            .retain(|at| now.since(*at) < limits::USAGE_WINDOW_MS);
+        self.cleared.retain(|at| now.since(*at) < limits::USAGE_WINDOW_MS);
         self.cleared.push(now);
     }
 
@@ -190,10 +185,7 @@ impl TrunkRow {
 /// answered in time, and the exchange itself notes it when the destination has not answered at all
 /// (as in [`Destination::status`]).
 pub fn is_carrier_rejection(status: u16) -> bool {
-    let tells_of_party = matches!(
-        status,
-        404 | 408 | 410 | 480 | 484 | 486 | 487 | 600 | 603 | 604 | 607
-    );
+    let tells_of_party = matches!(status, 404 | 408 | 410 | 480 | 484 | 486 | 487 | 600 | 603 | 604 | 607);
     status >= 400 && !tells_of_party
 }
 
@@ -259,10 +251,7 @@ mod tests {
     use super::*;
 
     fn choices(list: &[(&'static str, u32)]) -> Vec<WeightedEntry<&'static str>> {
-        let choice = |(what, weight): &(&'static str, u32)| WeightedEntry {
-            what: *what,
-            weight: *weight,
-        };
+        let choice = |(what, weight): &(&'static str, u32)| WeightedEntry { what: *what, weight: *weight };
         list.iter().map(choice).collect()
     }
 
@@ -316,10 +305,7 @@ mod tests {
 
     #[test]
     fn the_number_shown_follows_the_rule() {
-        let own = |strip, prepend: &str| CallerId::Own {
-            strip,
-            prepend: prepend.into(),
-        };
+        let own = |strip, prepend: &str| CallerId::Own { strip, prepend: prepend.into() };
         let table = [
             (CallerId::default(), "1001", "1001"),
             (CallerId::Fixed("4008".into()), "1001", "4008"),

@@ -92,8 +92,7 @@ impl VoicemailRow {
 
     /// How much of the time for all messages it takes, ms: while the caller speaks, as much as it may become.
     pub fn quota_ms(&self) -> u64 {
-        self.ended_at
-            .map_or(limits::MESSAGE_MS_MAX, |_| self.length_ms())
+        self.ended_at.map_or(limits::MESSAGE_MS_MAX, |_| self.length_ms())
     }
 
     pub fn recording(&self) -> RecordingRow {

@@ -43,10 +43,6 @@ impl PinEntry {
             Self::Verify(hash) => hash.matches(digits),
         };
         let answer = MenuAnswer::Code { is_right };
-        Observation::MenuAnswered {
-            leg,
-            prompt,
-            answer,
-        }
+        Observation::MenuAnswered { leg, prompt, answer }
     }
 }

@@ -71,10 +71,7 @@ pub enum VoicemailPrompt {
 }
 
 /// The names of the recordings that say this.
-pub fn voicemail_prompt_names<'t>(
-    language: impl Numerals<'t>,
-    what: &VoicemailPrompt,
-) -> Vec<&'t str> {
+pub fn voicemail_prompt_names<'t>(language: impl Numerals<'t>, what: &VoicemailPrompt) -> Vec<&'t str> {
     let one = match what {
         VoicemailPrompt::Greeting => "mail-greeting",
         VoicemailPrompt::Saved => "mail-saved",
@@ -112,17 +109,9 @@ pub fn voicemail_prompt_names<'t>(
 
 fn count_words<'t>(language: impl Numerals<'t>, new: u16, heard: u16) -> Vec<&'t str> {
     let mut words = vec!["mail-you-have"];
-    words.extend(quantity(
-        language,
-        new,
-        ["mail-new-message", "mail-new-messages"],
-    ));
+    words.extend(quantity(language, new, ["mail-new-message", "mail-new-messages"]));
     if heard > 0 {
-        words.extend(quantity(
-            language,
-            heard,
-            ["mail-old-message", "mail-old-messages"],
-        ));
+        words.extend(quantity(language, heard, ["mail-old-message", "mail-old-messages"]));
     }
     words
 }
@@ -153,16 +142,8 @@ mod tests {
         for (new, heard, wanted) in [
             (0, 0, "mail-nothing"),
             (1, 0, "mail-you-have 1 mail-new-message"),
-            (
-                0,
-                3,
-                "mail-you-have 0 mail-new-messages 3 mail-old-messages",
-            ),
-            (
-                12,
-                1,
-                "mail-you-have 12 mail-new-messages 1 mail-old-message",
-            ),
+            (0, 3, "mail-you-have 0 mail-new-messages 3 mail-old-messages"),
+            (12, 1, "mail-you-have 12 mail-new-messages 1 mail-old-message"),
         ] {
             let count = VoicemailPrompt::Count { new, heard };
             assert_eq!(said(Language::En, &count), wanted);

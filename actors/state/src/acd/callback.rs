@@ -35,10 +35,7 @@ impl State {
     }
 
     fn can_call_back_via(site: &Site, route: &RouteSpec, number: &str) -> bool {
-        let mut readings = route
-            .embedded_number(site, number)
-            .into_iter()
-            .chain([number]);
+        let mut readings = route.embedded_number(site, number).into_iter().chain([number]);
         readings.all(|number| Self::can_call_back(site, number))
     }
 
@@ -48,16 +45,10 @@ impl State {
         let spec = self.site(&call.tenant)?.queues.get(&visit.queue)?;
         let rule = spec.treatment.callback.as_ref();
         let rule = rule.filter(|rule| !rule.messages_only)?;
-        self.is_caller_dialable(&call.tenant, &self.served_party(call), rule)
-            .then_some(rule)
+        self.is_caller_dialable(&call.tenant, &self.served_party(call), rule).then_some(rule)
     }
 
-    pub fn callback_of_caller(
-        &self,
-        tenant: &TenantId,
-        queue: &QueueName,
-        from: &Caller,
-    ) -> Option<CallId> {
+    pub fn callback_of_caller(&self, tenant: &TenantId, queue: &QueueName, from: &Caller) -> Option<CallId> {
         let owner = owner_key(tenant, queue, from)?;
         self.callback_index.by_owner(&owner)
     }
@@ -72,11 +63,7 @@ impl State {
     }
 
     /// Where a callback seeks an agent, if it does.
-    pub fn callback_routing_request(
-        &self,
-        row: &CallbackRow,
-        dispatch: &Dispatch,
-    ) -> Option<RoutingRequest> {
+    pub fn callback_routing_request(&self, row: &CallbackRow, dispatch: &Dispatch) -> Option<RoutingRequest> {
         let queue = (row.tenant.clone(), row.queue.clone());
         let waits = row.state == CallbackState::Waiting;
         let spec = self.queue_spec(&queue).filter(|_| waits)?;
@@ -94,15 +81,11 @@ impl State {
     }
 
     /// The same among the nodes that `admits` accepts.
-    pub(crate) fn pick_anchor_where(
-        &self,
-        admits: impl Fn(strowger_model::ids::NodeId) -> bool,
-    ) -> Option<Anchor> {
+    pub(crate) fn pick_anchor_where(&self, admits: impl Fn(strowger_model::ids::NodeId) -> bool) -> Option<Anchor> {
         let held = self.outbound_anchors().into_iter();
         let held = held.filter_map(|row| Some((row.address, row.epoch, row.holder?)));
         let mut held: Vec<Anchor> = held.collect();
-        let drains =
-            |(.., node): &Anchor| self.nodes.get(node).is_some_and(|node| node.is_leaving());
+        let drains = |(.., node): &Anchor| self.nodes.get(node).is_some_and(|node| node.is_leaving());
         if !held.iter().all(drains) {
             // A node that calls are leaving begins none, unless there is no other.
             held.retain(|anchor| !drains(anchor));
@@ -132,11 +115,7 @@ impl State {
         let unrestricted = || site.routes.iter().filter(|route| route.permits(None));
         let as_it_came = is_routed_as_it_came(site, from).then(|| number.clone());
         let way = as_it_came
-            .or_else(|| {
-                ways_to_dial(&site.numbering, from)
-                    .into_iter()
-                    .find(takes_whole)
-            })
+            .or_else(|| ways_to_dial(&site.numbering, from).into_iter().find(takes_whole))
             .or_else(|| {
                 let mut rewriting = unrestricted().filter(|route| !route.is_plain());
                 rewriting.find_map(|route| site.dial_string_via(route, from.e164?))
@@ -147,8 +126,7 @@ impl State {
             });
         way.filter(|way| {
             let beyond = outbound_route(site, way);
-            let is_open =
-                beyond.is_none_or(|(route, number)| Self::can_call_back_via(site, route, &number));
+            let is_open = beyond.is_none_or(|(route, number)| Self::can_call_back_via(site, route, &number));
             is_number && is_open && emergency_service(site, way).is_none()
         })
     }
@@ -172,9 +150,7 @@ fn is_routed_as_it_came(site: &Site, from: &Caller) -> bool {
     };
     let is_abroad = ["+", site.numbering.international_prefix.as_str()].contains(&&*route.prefix);
     let loses_digit = route.strips_access_code() && route.strip > 0 && !is_abroad;
-    let is_another = from
-        .e164
-        .is_some_and(|own| own.to_string() != site.normalize_number(&rest));
+    let is_another = from.e164.is_some_and(|own| own.to_string() != site.normalize_number(&rest));
     !is_another || route.is_plain() && !loses_digit
 }
 

@@ -41,8 +41,7 @@ impl State {
         let at_work = agent.signed_in && agent.paused.is_none();
         Some(PoolPresence {
             working: at_work && state != AgentState::NoPhone,
-            ready: (state == AgentState::Ready && !agent.inbox.blocks_calls())
-                .then(|| turn_factors(agent, spec.place)),
+            ready: (state == AgentState::Ready && !agent.inbox.blocks_calls()).then(|| turn_factors(agent, spec.place)),
             overrides: agent.queue_overrides(self.site(&key.0)?, spec),
         })
     }
@@ -61,21 +60,16 @@ impl State {
             && row.silent_guest_leg().is_none()
             && visit.offers.is_empty()
             && row.caller().is_some_and(|leg| leg.is_live());
-        seeks
-            .then(|| self.routing_request_for(visit, queue, dispatch))
-            .flatten()
+        seeks.then(|| self.routing_request_for(visit, queue, dispatch)).flatten()
     }
 
     /// How many agents could take a caller of this queue now, after as many steps of its rule as
     /// the callers who wait have passed.
     pub fn free_agents(&self, queue: &TenantKey<QueueName>) -> usize {
-        let steps = self
-            .waiting_calls(queue)
-            .filter_map(|call| call.visit.as_ref());
+        let steps = self.waiting_calls(queue).filter_map(|call| call.visit.as_ref());
         let steps = steps.map(|visit| visit.step).max();
         let pool = self.dispatch.pool_of(queue, steps.unwrap_or(0));
-        pool.and_then(|id| self.dispatch.pool(id))
-            .map_or(0, |pool| pool.ready.len())
+        pool.and_then(|id| self.dispatch.pool(id)).map_or(0, |pool| pool.ready.len())
     }
 }
 

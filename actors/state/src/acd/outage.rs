@@ -21,9 +21,7 @@ impl State {
         destination: &Destination,
         at: TimeMs,
     ) -> Option<(&OutageRow, Option<QueueName>)> {
-        if self.outages.is_empty()
-            || matches!(destination, Destination::Refused(_) | Destination::Code(..))
-        {
+        if self.outages.is_empty() || matches!(destination, Destination::Refused(_) | Destination::Code(..)) {
             return None;
         }
         if matches!(destination, Destination::Extension(extension) if self.awaits_emergency_callback(&(site.tenant.clone(), extension.clone())))
@@ -61,24 +59,15 @@ impl State {
         });
         matching.max_by_key(|row| {
             let sizes = [row.queues.len(), row.numbers.len(), row.callers.len()];
-            (
-                sizes.iter().filter(|size| **size > 0).count(),
-                row.started_at,
-            )
+            (sizes.iter().filter(|size| **size > 0).count(), row.started_at)
         })
     }
 
     /// The language in which a caller is offered a callback; `None` if none can be offered.
-    pub fn outage_callback_language(
-        &self,
-        row: &OutageRow,
-        from: &Caller,
-        queue: &QueueName,
-    ) -> Option<Language> {
+    pub fn outage_callback_language(&self, row: &OutageRow, from: &Caller, queue: &QueueName) -> Option<Language> {
         let treatment = self.queue_treatment(&(row.tenant.clone(), queue.clone()))?;
         let rule = treatment.callback.clone().unwrap_or_else(default_callback);
-        let is_possible = self.callbacks.len() < limits::CALLBACKS
-            && self.is_caller_dialable(&row.tenant, from, &rule);
+        let is_possible = self.callbacks.len() < limits::CALLBACKS && self.is_caller_dialable(&row.tenant, from, &rule);
         (row.callback && is_possible).then_some(treatment.language)
     }
 }

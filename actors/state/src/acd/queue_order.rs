@@ -54,10 +54,7 @@ impl State {
         let call = self.calls.get(&id)?;
         let key = (call.tenant.clone(), queue.clone());
         let (mut since, mut priority) = (call.started_at, call.priority);
-        for entry in self
-            .waiting_calls(&key)
-            .filter_map(|other| other.visit.as_ref())
-        {
+        for entry in self.waiting_calls(&key).filter_map(|other| other.visit.as_ref()) {
             since = since.min(entry.since);
             // A tie goes to the earlier call.
             let lead = i64::from(!entry.is_rescue && entry.order < id.0);
@@ -107,11 +104,7 @@ impl State {
         if !pool.ready.is_empty() {
             let is_skilled = self.skill_filter(pool, call.id);
             let has_skilled = pool.ready.iter().any(|(_, agent)| is_skilled(agent));
-            return Some(if has_skilled {
-                LiveWaitReason::Missed
-            } else {
-                LiveWaitReason::Skills
-            });
+            return Some(if has_skilled { LiveWaitReason::Missed } else { LiveWaitReason::Skills });
         }
         Some(if self.has_free_unfit(pool) {
             LiveWaitReason::Skills

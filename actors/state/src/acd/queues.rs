@@ -23,12 +23,8 @@ impl State {
         let callers = ahead(self.lines.get(&queue)?);
         // Outside their hours callbacks take no turn.
         let line = self.callback_index.waiting_line(&queue);
-        let callbacks = line
-            .filter(|_| self.is_callback_window_open(&queue))
-            .map_or(0, ahead);
-        u64::try_from(callers + callbacks)
-            .ok()
-            .map(|before| before + 1)
+        let callbacks = line.filter(|_| self.is_callback_window_open(&queue)).map_or(0, ahead);
+        u64::try_from(callers + callbacks).ok().map(|before| before + 1)
     }
 
     pub fn queue_spec(&self, queue: &TenantKey<QueueName>) -> Option<&QueueSpec> {
@@ -47,10 +43,7 @@ impl State {
             (Some(agent), Some(_)) => AgentSearch::Agent((queue.0.clone(), agent.clone())),
             _ => AgentSearch::Pool(dispatch.pool_of(queue, visit.step)?),
         };
-        Some(RoutingRequest {
-            search,
-            claim: priority_factors(visit, spec),
-        })
+        Some(RoutingRequest { search, claim: priority_factors(visit, spec) })
     }
 
     /// The callback that seeks an agent under this id; `None` if that is a caller.
@@ -64,44 +57,28 @@ impl State {
             return &row.passed_over;
         }
         let visit = self.calls.get(&seeker).and_then(|row| row.visit.as_ref());
-        let visit = visit.or_else(|| {
-            self.conversations
-                .get(&InteractionId(seeker.0))?
-                .queue_entry()
-        });
+        let visit = visit.or_else(|| self.conversations.get(&InteractionId(seeker.0))?.queue_entry());
         visit.map_or(&[], |visit| &visit.passed_over)
     }
 
     /// Tests an agent for the skill that a flow set on this call or callback. The skill is waived once the queue's
     /// rule relaxes, and while nobody at work has it, so that it never strands a caller.
-    pub fn skill_filter<'s>(
-        &'s self,
-        pool: &'s AgentPool,
-        seeker: CallId,
-    ) -> impl Fn(&AgentId) -> bool + 's {
+    pub fn skill_filter<'s>(&'s self, pool: &'s AgentPool, seeker: CallId) -> impl Fn(&AgentId) -> bool + 's {
         let callback = self.queued_callback(seeker).map(|row| &row.data);
         let data = callback.or_else(|| Some(&self.calls.get(&seeker)?.data));
         let fits = move |rule: &SkillRule, agent: &AgentId| {
-            let spec = self
-                .site(&pool.queue.0)
-                .and_then(|site| site.agents.get(agent));
+            let spec = self.site(&pool.queue.0).and_then(|site| site.agents.get(agent));
             spec.is_some_and(|spec| rule.matches(&spec.skills))
         };
         let rule = data.map(|data| &data.skill).filter(|rule| {
-            **rule != SkillRule::Anyone
-                && pool.step == 0
-                && pool.working.iter().any(|agent| fits(rule, agent))
+            **rule != SkillRule::Anyone && pool.step == 0 && pool.working.iter().any(|agent| fits(rule, agent))
         });
         move |agent: &AgentId| rule.is_none_or(|rule| fits(rule, agent))
     }
 
     /// Ready members of a pool who may be offered this caller or callback, in the order of
     /// asking.
-    pub fn eligible_agents<'s>(
-        &'s self,
-        pool: &'s AgentPool,
-        seeker: CallId,
-    ) -> impl Iterator<Item = &'s AgentId> {
+    pub fn eligible_agents<'s>(&'s self, pool: &'s AgentPool, seeker: CallId) -> impl Iterator<Item = &'s AgentId> {
         let begin = match pool.strategy {
             Strategy::Random => random_start(self.meta.index, seeker.0),
             _ => AgentRank(0, 0, 0),
@@ -111,10 +88,7 @@ impl State {
         let is_skilled = self.skill_filter(pool, seeker);
         // Agents who missed the caller are asked again only when every agent at work has done so.
         let again = !passed_over.is_empty()
-            && pool
-                .working
-                .iter()
-                .all(|agent| !is_skilled(agent) || missed_by(agent).is_some());
+            && pool.working.iter().all(|agent| !is_skilled(agent) || missed_by(agent).is_some());
         // A conversation does not depend on a registration that may just have expired.
         let is_conversation = self.conversations.contains_key(&InteractionId(seeker.0));
         let bound = |rank: AgentRank| (rank, AgentId::from(""));
@@ -122,18 +96,11 @@ impl State {
             let mut rest = pool.ready.range(bound(AgentRank(least, 0, 0))..);
             rest.next().map(|(rank, _)| rank.0)
         };
-        let penalties = std::iter::successors(next_penalty(0), move |last| {
-            next_penalty(last.checked_add(1)?)
-        });
+        let penalties = std::iter::successors(next_penalty(0), move |last| next_penalty(last.checked_add(1)?));
         let turns = penalties.flat_map(move |penalty| {
             let from = bound(begin.with_penalty(penalty));
-            let wrapped = pool
-                .ready
-                .range(bound(AgentRank(penalty, 0, 0))..from.clone());
-            pool.ready
-                .range(from..)
-                .take_while(move |(rank, _)| rank.0 == penalty)
-                .chain(wrapped)
+            let wrapped = pool.ready.range(bound(AgentRank(penalty, 0, 0))..from.clone());
+            pool.ready.range(from..).take_while(move |(rank, _)| rank.0 == penalty).chain(wrapped)
         });
         turns.map(|(_, agent)| agent).filter(move |agent| {
             missed_by(agent).is_none_or(|passed| again && passed.until.is_none())
@@ -144,9 +111,7 @@ impl State {
 
     /// True when an agent is ready at this very time: bindings may have ended since.
     pub fn is_ready_now(&self, key: &TenantKey<AgentId>) -> bool {
-        self.agents
-            .get(key)
-            .is_some_and(|agent| self.agent_state(agent) == AgentState::Ready)
+        self.agents.get(key).is_some_and(|agent| self.agent_state(agent) == AgentState::Ready)
     }
 
     /// True when customers of a queue may be called back now, as far as that was noted.

@@ -35,15 +35,10 @@ impl State {
         let visit = call.visit.as_ref()?;
         let queue = (call.tenant.clone(), visit.queue.clone());
         let place = self.queue_position(call)?;
-        let wait_ms = treatment
-            .expected_wait
-            .then(|| self.estimated_wait_ms(&queue, visit.order, place))
-            .flatten();
+        let wait_ms = treatment.expected_wait.then(|| self.estimated_wait_ms(&queue, visit.order, place)).flatten();
         let minutes = wait_ms.map(|ms| (ms + 30_000) / 60_000);
         let content = QueueAnnouncement {
-            position: treatment
-                .position
-                .then(|| u16::try_from(place).unwrap_or(u16::MAX)),
+            position: treatment.position.then(|| u16::try_from(place).unwrap_or(u16::MAX)),
             wait_min: minutes.map(|minutes| u16::try_from(minutes).unwrap_or(u16::MAX)),
             callback: self.callback_offered(call),
             advert: treatment.advert.map(|(key, _)| key),
@@ -81,12 +76,7 @@ impl State {
     /// [`WaitEstimator::expected_ms`] works it out. Callers who came earlier to other queues count in
     /// proportion to the agents that serve both. `None` before the first call is over or while
     /// nobody is at work.
-    pub fn estimated_wait_ms(
-        &self,
-        queue: &TenantKey<QueueName>,
-        order: u64,
-        place: u64,
-    ) -> Option<u64> {
+    pub fn estimated_wait_ms(&self, queue: &TenantKey<QueueName>, order: u64, place: u64) -> Option<u64> {
         let estimator = self.estimator(queue)?;
         let cycle_ms = estimator.cycle_ms()?;
         let first = self.dispatch.pool_of(queue, 0)?;
@@ -106,14 +96,9 @@ impl State {
             };
             let earlier = count_ahead(places.len(), places.range(..order), places.range(order..));
             let earlier = u64::try_from(earlier).unwrap_or(u64::MAX);
-            let members = u64::try_from(other.members.len())
-                .unwrap_or(u64::MAX)
-                .max(1);
+            let members = u64::try_from(other.members.len()).unwrap_or(u64::MAX).max(1);
             let turns_milli = earlier.saturating_mul(1_000).saturating_mul(shared) / members;
-            let cycle_ms = self
-                .estimator(&other.queue)
-                .and_then(WaitEstimator::cycle_ms)
-                .unwrap_or(cycle_ms);
+            let cycle_ms = self.estimator(&other.queue).and_then(WaitEstimator::cycle_ms).unwrap_or(cycle_ms);
             ahead.turns_milli = ahead.turns_milli.saturating_add(turns_milli);
             let work_ms = turns_milli.saturating_mul(cycle_ms) / 1_000;
             ahead.work_ms = ahead.work_ms.saturating_add(work_ms);

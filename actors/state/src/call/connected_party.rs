@@ -69,11 +69,7 @@ impl State {
         PresentedParty {
             shown: self.presented_caller_id(call, role),
             customer,
-            before: format!(
-                "{back}{}{}",
-                self.client_called(call, role),
-                self.name_prefix(call, role)
-            ),
+            before: format!("{back}{}{}", self.client_called(call, role), self.name_prefix(call, role)),
         }
     }
 
@@ -152,11 +148,7 @@ impl State {
 
     /// The party of which another node has told the phone of a leg, before this node took the leg
     /// up. `None` if the phone may not know it: it talks with nobody, or has only just begun to.
-    pub fn connected_party_before_resume(
-        &self,
-        call: &CallRow,
-        leg: &LegRow,
-    ) -> Option<PresentedParty> {
+    pub fn connected_party_before_resume(&self, call: &CallRow, leg: &LegRow) -> Option<PresentedParty> {
         let is_old = |at: TimeMs| self.meta.now.since(at) >= limits::PARTY_KNOWN_MS;
         let talks = |one: &Segment| one.to.is_none() && one.is_talk() && is_old(one.from);
         // In a talk that has moved to another phone, the new phone has only just answered.
@@ -179,66 +171,38 @@ impl State {
         let forwarded = leg.forwarded.as_ref().filter(|_| is_outside);
         let last = forwarded.and_then(|forwarded| forwarded.forwarders().pop());
         match last {
-            Some(last) => Caller {
-                hidden: leg.hidden,
-                ..Caller::from_extension(last.by)
-            },
+            Some(last) => Caller { hidden: leg.hidden, ..Caller::from_extension(last.by) },
             None => self.party_at(call, leg),
         }
     }
 
     /// The external caller of a call that is forwarded or routed out over a trunk with
     /// `forwarded_caller_id = "original"`. A withheld number stays withheld.
-    pub(crate) fn original_caller(
-        &self,
-        call: &CallRow,
-        role: &LegRole,
-    ) -> Option<PresentedCallerId> {
+    pub(crate) fn original_caller(&self, call: &CallRow, role: &LegRole) -> Option<PresentedCallerId> {
         let LegRole::Trunk(name, _) = role else {
             return None;
         };
         let trunk = self.site(&call.tenant)?.trunks.get(name)?;
-        let leg = call
-            .legs
-            .iter()
-            .rev()
-            .find(|leg| leg.transport_role() == role)?;
-        let is_forwarded =
-            leg.forwarded.is_some() || leg.external.is_some() || call.outside.is_some();
-        let is_inbound =
-            call.from.trunk.is_some() && call.callback.is_none() && call.emergency.is_none();
-        if !trunk.forwards_original_caller
-            || !is_forwarded
-            || !is_inbound
-            || failed_verification(&call.data.variables)
+        let leg = call.legs.iter().rev().find(|leg| leg.transport_role() == role)?;
+        let is_forwarded = leg.forwarded.is_some() || leg.external.is_some() || call.outside.is_some();
+        let is_inbound = call.from.trunk.is_some() && call.callback.is_none() && call.emergency.is_none();
+        if !trunk.forwards_original_caller || !is_forwarded || !is_inbound || failed_verification(&call.data.variables)
         {
             return None;
         }
         let from = self.served_party(call);
-        Some(PresentedCallerId {
-            number: from.e164?.to_string(),
-            display: String::new(),
-            hidden: from.hidden,
-        })
+        Some(PresentedCallerId { number: from.e164?.to_string(), display: String::new(), hidden: from.hidden })
     }
 
     pub fn presented_caller_id(&self, call: &CallRow, role: &LegRole) -> PresentedCallerId {
         let dials = call.state() == CallState::Dialling && !matches!(role, LegRole::Agent(_));
         let beyond = matches!(role, LegRole::Trunk(..));
-        let from = if beyond {
-            self.served_party(call)
-        } else {
-            self.presented_served_party(call)
-        };
+        let from = if beyond { self.served_party(call) } else { self.presented_served_party(call) };
         // The customer of a callback sees the number that was dialled in the first call.
         let own = if dials { &call.to } else { &from.number };
         // Beyond a trunk, a forwarded call shows the extension that forwards: carriers refuse
         // numbers that are not the customer's.
-        let leg = call
-            .legs
-            .iter()
-            .rev()
-            .find(|leg| leg.transport_role() == role);
+        let leg = call.legs.iter().rev().find(|leg| leg.transport_role() == role);
         let forwarder = leg.and_then(|leg| leg.forwarded.as_ref());
         let forwarder = forwarder.map(|forwarded| forwarded.by.to_string());
         let own = forwarder.as_ref().filter(|_| beyond).unwrap_or(own);
@@ -246,26 +210,14 @@ impl State {
         let shown = dials || call.emergency.is_some() || forwarder.is_some() && beyond;
         let hidden = from.hidden && !shown;
         let LegRole::Trunk(name, _) = role else {
-            let display = if dials {
-                self.dialled_display_name(call)
-            } else {
-                self.display_name(call, &from)
-            };
-            return PresentedCallerId {
-                number: own.clone(),
-                display,
-                hidden,
-            };
+            let display = if dials { self.dialled_display_name(call) } else { self.display_name(call, &from) };
+            return PresentedCallerId { number: own.clone(), display, hidden };
         };
         let site = self.site(&call.tenant);
         if call.emergency.is_some()
-            && let Some(number) =
-                site.and_then(|site| site.emergency_caller_id(from.extension.as_ref()?))
+            && let Some(number) = site.and_then(|site| site.emergency_caller_id(from.extension.as_ref()?))
         {
-            return PresentedCallerId {
-                number: number.clone(),
-                ..PresentedCallerId::default()
-            };
+            return PresentedCallerId { number: number.clone(), ..PresentedCallerId::default() };
         }
         let trunk = site.and_then(|site| Some((site, site.trunks.get(name)?)));
         if let Some(original) = self.original_caller(call, role) {
@@ -276,15 +228,8 @@ impl State {
         let is_changed = trunk.is_some_and(|(_, spec)| spec.caller_id.rewrites_numbers());
         let is_routed = call.outside.is_some() || leg.is_some_and(|leg| leg.external.is_some());
         let is_foreign = is_routed && from.e164.is_some() && forwarder.is_none();
-        let own = if is_changed && is_foreign {
-            &call.to
-        } else {
-            own
-        };
-        let task = call
-            .task
-            .as_ref()
-            .filter(|_| call.transfers.is_empty() && forwarder.is_none());
+        let own = if is_changed && is_foreign { &call.to } else { own };
+        let task = call.task.as_ref().filter(|_| call.transfers.is_empty() && forwarder.is_none());
         let campaign = task.and_then(|task| site?.campaign(&task.campaign));
         let of_campaign = campaign.and_then(|spec| spec.caller_id.clone());
         let of_campaign = of_campaign.or_else(|| site?.fax_caller_id(&call.fax()?.line).cloned());
@@ -297,10 +242,7 @@ impl State {
         let callback = campaign
             .filter(|_| is_bare && self.has_level(3))
             .and_then(|spec| site?.campaign_callback_number(spec).cloned());
-        let chosen = call
-            .caller_id
-            .filter(|_| forwarder.is_none())
-            .map(|number| number.to_string());
+        let chosen = call.caller_id.filter(|_| forwarder.is_none()).map(|number| number.to_string());
         PresentedCallerId {
             number: chosen.or(of_campaign).or(callback).unwrap_or(normal),
             // Names stay in the house.
@@ -321,8 +263,7 @@ fn customer_as(call: &CallRow, party: &Caller) -> Option<CustomerId> {
 
 /// The party that rings for the one at this leg; `None` if several do.
 fn rung_for<'a>(call: &'a CallRow, leg: &LegRow) -> Option<&'a LegRow> {
-    let rings =
-        |one: &&LegRow| one.is_live() && one.want == DesiredLegState::Alert && one.id != leg.id;
+    let rings = |one: &&LegRow| one.is_live() && one.want == DesiredLegState::Alert && one.id != leg.id;
     let waits = match call.consulting_leg() {
         Some(asks) => asks == leg.id,
         None => call.is_served_leg(leg),

@@ -44,19 +44,12 @@ impl State {
         let is_agent = matches!(first.role, LegRole::Agent(_));
         let was_called = !call.is_origin(first) && (is_agent || call.is_dialled(first));
         let is_turned = was_called || other.is_some_and(|other| call.is_origin(other));
-        let (from, to) = if is_turned {
-            (other, Some(first))
-        } else {
-            (Some(first), other)
-        };
+        let (from, to) = if is_turned { (other, Some(first)) } else { (Some(first), other) };
         let changed = |leg: Option<&LegRow>, is_same: fn(&CallRow, &LegRow) -> bool| match leg {
             Some(leg) => (!is_same(call, leg)).then(|| self.endpoint_at(call, leg)),
             None => self.awaited_end(call),
         };
-        ChangedEndpoints {
-            from: changed(from, CallRow::is_origin),
-            to: changed(to, CallRow::is_dialled),
-        }
+        ChangedEndpoints { from: changed(from, CallRow::is_origin), to: changed(to, CallRow::is_dialled) }
     }
 
     pub fn endpoint_at(&self, call: &CallRow, leg: &LegRow) -> CallEndpoint {

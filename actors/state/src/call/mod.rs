@@ -34,8 +34,7 @@ impl State {
     /// True for the leg of an extension or agent that another party would wait for.
     pub fn can_recover_leg(&self, call: &CallRow, leg: &LegRow) -> bool {
         let is_phone = call.is_extension_or_agent(&leg.role);
-        let is_other_party =
-            |other: &LegRow| other.id != leg.id && other.is_established() && !other.is_monitor();
+        let is_other_party = |other: &LegRow| other.id != leg.id && other.is_established() && !other.is_monitor();
         let mode = self.site(&call.tenant).map(|site| site.takeover);
         self.has_level(3)
             && mode == Some(FailoverMode::Reinvite)
@@ -55,9 +54,7 @@ impl State {
     pub fn is_in_other_call(&self, call: &CallRow, leg: LegId) -> bool {
         let party = call.leg(leg).map(|leg| self.party_at(call, leg));
         let extension = party.and_then(|party| party.extension);
-        extension.is_some_and(|extension| {
-            self.has_other_call(&(call.tenant.clone(), extension), Some(call.id))
-        })
+        extension.is_some_and(|extension| self.has_other_call(&(call.tenant.clone(), extension), Some(call.id)))
     }
 }
 

@@ -18,26 +18,19 @@ impl State {
         };
         match &leg.role {
             LegRole::Caller => call.from.clone(),
-            LegRole::Extension(extension) | LegRole::Supervisor(extension) => Caller {
-                hidden: leg.hidden,
-                ..Caller::from_extension(extension.clone())
-            },
+            LegRole::Extension(extension) | LegRole::Supervisor(extension) => {
+                Caller { hidden: leg.hidden, ..Caller::from_extension(extension.clone()) }
+            }
             LegRole::Trunk(trunk, number) => {
                 // A campaign dials national numbers without their country code.
                 let is_callee = call.from.extension.is_none() && call.is_caller_leg(leg);
-                let listed = call
-                    .task
-                    .as_ref()
-                    .filter(|_| is_callee)
-                    .map(|task| task.number);
+                let listed = call.task.as_ref().filter(|_| is_callee).map(|task| task.number);
                 let party = over(number, trunk.clone());
                 Caller {
-                    e164: party.e164.or(listed).or_else(|| {
-                        call.customer_first
-                            .as_ref()?
-                            .number
-                            .filter(|_| call.is_customer_leg(leg))
-                    }),
+                    e164: party
+                        .e164
+                        .or(listed)
+                        .or_else(|| call.customer_first.as_ref()?.number.filter(|_| call.is_customer_leg(leg))),
                     ..party
                 }
             }

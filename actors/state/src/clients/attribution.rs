@@ -19,10 +19,8 @@ impl State {
     pub fn live_attribution<'s>(&'s self, call: &'s CallRow) -> Attribution<'s> {
         let mut attribution = call.attribution();
         let callback = call.callback.and_then(|id| self.callbacks.get(&id));
-        attribution.last_queue = attribution
-            .last_queue
-            .or(callback.map(|row| &row.queue))
-            .or(attribution.reached_queue);
+        attribution.last_queue =
+            attribution.last_queue.or(callback.map(|row| &row.queue)).or(attribution.reached_queue);
         let campaign = attribution.campaign.filter(|_| self.has_level(2));
         let configured = || self.site(&call.tenant)?.campaign(campaign?)?.queue.as_ref();
         attribution.campaign_queue = attribution.campaign_queue.or_else(configured);
@@ -30,11 +28,7 @@ impl State {
     }
 
     /// The row of a call's recording, with the client and the receiving agents that its CDR gets.
-    pub fn attributed_recording(
-        &self,
-        call: &CallRow,
-        ended_at: Option<TimeMs>,
-    ) -> Option<RecordingRow> {
+    pub fn attributed_recording(&self, call: &CallRow, ended_at: Option<TimeMs>) -> Option<RecordingRow> {
         let mut row = RecordingRow::for_call(call, ended_at)?;
         // The first participant's queue, agent and client must not gain access to a whole conference.
         if let Some(room) = &call.recording.room {
@@ -88,9 +82,7 @@ impl State {
     ) -> Option<ClientName> {
         let campaign_client = || match self.calls.get(&call) {
             Some(live) => live.task.as_ref().and(live.client.clone()),
-            None => self
-                .ended_call_cdr(rows, call)
-                .and_then(|cdr| cdr.task.and(cdr.client)),
+            None => self.ended_call_cdr(rows, call).and_then(|cdr| cdr.task.and(cdr.client)),
         };
         let client = self.has_level(3).then(campaign_client).flatten();
         let client = client.or_else(|| self.talk_client(rows, tenant, (call, None)));
@@ -99,9 +91,7 @@ impl State {
             Some(live) => live.client.clone(),
             None => self.ended_call_cdr(rows, call)?.client,
         };
-        billed
-            .is_none_or(|billed| billed == *list)
-            .then(|| list.clone())
+        billed.is_none_or(|billed| billed == *list).then(|| list.clone())
     }
 
     pub fn ended_call_cdr(&self, rows: &(impl RowsRead + ?Sized), id: CallId) -> Option<CdrRow> {
@@ -114,15 +104,11 @@ impl State {
     }
 
     pub fn client_in_queue(&self, call: &CallRow, queue: Option<&QueueName>) -> Option<ClientName> {
-        self.queue_client(&call.tenant, queue)
-            .or_else(|| call.client.clone())
-            .or_else(|| self.outbound_client(call))
+        self.queue_client(&call.tenant, queue).or_else(|| call.client.clone()).or_else(|| self.outbound_client(call))
     }
 
     pub fn last_client(&self, tenant: &TenantId, last: &LastTalk) -> Option<ClientName> {
-        last.client
-            .clone()
-            .or_else(|| self.queue_client(tenant, last.queue.as_ref()))
+        last.client.clone().or_else(|| self.queue_client(tenant, last.queue.as_ref()))
     }
 
     fn queue_client(&self, tenant: &TenantId, queue: Option<&QueueName>) -> Option<ClientName> {

@@ -50,11 +50,7 @@ impl State {
         }
         for address in unheld(&addresses) {
             let row = addresses.get(&address);
-            let placement = Placement {
-                nodes: &nodes,
-                addresses: &addresses,
-                ..self.placement()
-            };
+            let placement = Placement { nodes: &nodes, addresses: &addresses, ..self.placement() };
             let holder = row.and_then(|row| placement.next_holder(row));
             if let Some(row) = addresses.get_mut(&address).filter(|_| holder.is_some()) {
                 (row.holder, row.epoch) = (holder, row.epoch + 1);
@@ -73,9 +69,7 @@ impl State {
     /// True when a site says that nodes may be unable to have this address.
     pub fn may_be_barred(&self, address: IpAddr) -> bool {
         let mut sites = self.sites.values().map(|row| &row.site);
-        sites.any(|site| {
-            site.takeover == FailoverMode::Reinvite && site.service_addresses.contains(&address)
-        })
+        sites.any(|site| site.takeover == FailoverMode::Reinvite && site.service_addresses.contains(&address))
     }
 
     /// True if far ends surely reach a node at this address. Where nodes cannot have each other's
@@ -84,8 +78,7 @@ impl State {
         let row = self.addresses.get(&address);
         let row = row.filter(|row| row.holder.is_some() && row.trouble.is_none());
         row.is_some_and(|row| {
-            !self.may_be_barred(address)
-                || self.meta.now.since(row.lost_at) >= limits::ADDRESS_SETTLED_MS
+            !self.may_be_barred(address) || self.meta.now.since(row.lost_at) >= limits::ADDRESS_SETTLED_MS
         })
     }
 

@@ -59,18 +59,14 @@ impl State {
         // This can only be judged once every node that is up has reported its networks.
         let mut up = self.nodes.values().filter(|node| node.up);
         let told = up.all(|node| !node.host.networks.is_empty());
-        if !told || networks().count() == 0 || networks().any(|network| network.contains(&address))
-        {
+        if !told || networks().count() == 0 || networks().any(|network| network.contains(&address)) {
             return None;
         }
         let mut known: Vec<String> = networks().map(|one| one.trunc().to_string()).collect();
         known.sort_unstable();
         known.dedup();
         known.truncate(limits::NETWORKS_PER_NODE);
-        Some(format!(
-            "{address} lies in no network of the nodes ({})",
-            known.join(", ")
-        ))
+        Some(format!("{address} lies in no network of the nodes ({})", known.join(", ")))
     }
 
     /// Why no machine can have this address, in words: in a network of the nodes it stands for the
@@ -90,9 +86,7 @@ impl State {
                 return None;
             };
             let network = network.trunc();
-            Some(format!(
-                "{address} is {what} {network}, which no machine can have"
-            ))
+            Some(format!("{address} is {what} {network}, which no machine can have"))
         })
     }
 
@@ -105,9 +99,7 @@ impl State {
     /// Why no node may have this address as its own, in words: it is a service address, which
     /// another machine has or will have.
     pub fn node_address_conflict(&self, address: IpAddr) -> Option<String> {
-        let moves = |site: &Site| {
-            site.takeover == FailoverMode::Address && site.service_addresses.contains(&address)
-        };
+        let moves = |site: &Site| site.takeover == FailoverMode::Address && site.service_addresses.contains(&address);
         let taken = !self.is_everybodys(address) && self.sites.values().any(|row| moves(&row.site));
         taken.then(|| {
             format!(

@@ -45,10 +45,7 @@ impl State {
     pub fn failback_blockers(&self, address: IpAddr) -> impl Iterator<Item = &CallRow> {
         self.live_calls_at(address).filter(|call| {
             // A call with legs at two addresses needs both on one node; re-INVITEs would not reach every phone.
-            let is_split = call
-                .legs
-                .iter()
-                .any(|leg| leg.is_live() && leg.address.is_some());
+            let is_split = call.legs.iter().any(|leg| leg.is_live() && leg.address.is_some());
             !self.can_go_on(call) || call.emergency.is_some() || is_split
         })
     }

@@ -24,18 +24,13 @@ impl State {
             return address;
         };
         let lead = row.lead();
-        if row.membership.is_none() || self.moves_with(address, lead) {
-            lead
-        } else {
-            address
-        }
+        if row.membership.is_none() || self.moves_with(address, lead) { lead } else { address }
     }
 
     /// The address whose moves take the calls at this one along. Regrouping leaves calls anchored at followers.
     pub fn placement_lead(&self, address: IpAddr) -> IpAddr {
         let row = self.addresses.get(&address);
-        row.and_then(|row| row.membership.and(row.follows))
-            .unwrap_or(address)
+        row.and_then(|row| row.membership.and(row.follows)).unwrap_or(address)
     }
 
     /// True if moving this address affects the call.
@@ -47,9 +42,7 @@ impl State {
     pub fn moves_with(&self, one: IpAddr, other: IpAddr) -> bool {
         let placement = |address: IpAddr| {
             let row = self.addresses.get(&address);
-            row.map_or((address, None), |row| {
-                (row.follows.unwrap_or(address), row.holder)
-            })
+            row.map_or((address, None), |row| (row.follows.unwrap_or(address), row.holder))
         };
         placement(one) == placement(other)
     }
@@ -86,10 +79,7 @@ impl State {
     /// The held addresses for outbound calls and registrations: the leads of the groups with the most networks.
     pub(crate) fn outbound_anchors(&self) -> Vec<&AddressRow> {
         let rank = |row: &AddressRow| {
-            let networks: BTreeSet<u32> = self
-                .group_members(row.address)
-                .map(AddressRow::network)
-                .collect();
+            let networks: BTreeSet<u32> = self.group_members(row.address).map(AddressRow::network).collect();
             (networks.len(), row.lead() == row.address)
         };
         let mut rows: Vec<&AddressRow> = self.addresses.values().collect();

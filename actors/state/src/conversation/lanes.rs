@@ -31,26 +31,18 @@ impl State {
     }
 
     pub fn account_is_open(&self, tenant: &TenantId, account: &AccountId) -> bool {
-        let hours = self
-            .account_spec(tenant, account)
-            .and_then(|spec| spec.hours.as_ref());
+        let hours = self.account_spec(tenant, account).and_then(|spec| spec.hours.as_ref());
         hours.is_none_or(|hours| self.is_open(tenant, hours))
     }
 
     /// True if an agent is at work who could get the account's conversations.
     pub fn account_is_staffed(&self, tenant: &TenantId, account: &AccountId) -> bool {
         let spec = self.account_spec(tenant, account);
-        spec.is_some_and(|spec| {
-            self.lane_is_staffed(&(tenant.clone(), spec.queue.clone()), account.medium())
-        })
+        spec.is_some_and(|spec| self.lane_is_staffed(&(tenant.clone(), spec.queue.clone()), account.medium()))
     }
 
     pub fn open_conversations(&self, tenant: &TenantId, account: &AccountId) -> usize {
-        self.conversation_index
-            .open
-            .get(&(tenant.clone(), account.clone()))
-            .copied()
-            .unwrap_or(0)
+        self.conversation_index.open.get(&(tenant.clone(), account.clone())).copied().unwrap_or(0)
     }
 
     /// When the oldest of a queue's waiting and offered web chats entered it.
@@ -60,10 +52,7 @@ impl State {
 
     /// A queue's waiting and offered conversations of one channel.
     pub fn conversations_waiting(&self, queue: &TenantKey<QueueName>, medium: Medium) -> usize {
-        self.conversation_index
-            .lines
-            .get(&(queue.clone(), medium))
-            .map_or(0, WaitingLine::len)
+        self.conversation_index.lines.get(&(queue.clone(), medium)).map_or(0, WaitingLine::len)
     }
 
     /// The position of a conversation among them, from 1.
@@ -77,11 +66,7 @@ impl State {
     /// Why a conversation is not offered to anybody, as the API names it.
     pub fn conversation_wait_reason(&self, row: &ConversationRow) -> Option<&'static str> {
         if row.phase == ConversationPhase::Deferred {
-            return Some(if self.account_is_open(&row.tenant, &row.account) {
-                "no_queue"
-            } else {
-                "closed_hours"
-            });
+            return Some(if self.account_is_open(&row.tenant, &row.account) { "no_queue" } else { "closed_hours" });
         }
         let visit = row.queue_entry().filter(|visit| visit.offers.is_empty())?;
         let pool = self.conversation_pool(row)?;
@@ -91,21 +76,8 @@ impl State {
         };
         Some(match () {
             () if visit.meant_until.is_some() => "kept",
-            () if pool
-                .ready
-                .iter()
-                .any(|(_, agent)| visit.missed_by(agent).is_some()) =>
-            {
-                "missed"
-            }
-            () if pool
-                .unfit
-                .iter()
-                .take(strowger_model::limits::EXPLAINED_AGENTS)
-                .any(is_ready) =>
-            {
-                "skills"
-            }
+            () if pool.ready.iter().any(|(_, agent)| visit.missed_by(agent).is_some()) => "missed",
+            () if pool.unfit.iter().take(strowger_model::limits::EXPLAINED_AGENTS).any(is_ready) => "skills",
             () if pool.working.is_empty() => "nobody_at_work",
             () => "nobody_free",
         })
@@ -116,30 +88,20 @@ impl State {
         self.lane_pool(&(row.tenant.clone(), row.queue.clone()), row.medium(), step)
     }
 
-    fn lane_pool(
-        &self,
-        queue: &TenantKey<QueueName>,
-        medium: Medium,
-        step: usize,
-    ) -> Option<&AgentPool> {
+    fn lane_pool(&self, queue: &TenantKey<QueueName>, medium: Medium, step: usize) -> Option<&AgentPool> {
         let lane = self.conversation_index.lanes.get(&medium)?;
         lane.pool(lane.pool_of(queue, step)?)
     }
 
     pub fn lane_is_staffed(&self, queue: &TenantKey<QueueName>, medium: Medium) -> bool {
         let steps = self.queue_spec(queue).map_or(0, |spec| spec.relax.len());
-        (0..=steps)
-            .filter_map(|step| self.lane_pool(queue, medium, step))
-            .any(|pool| !pool.working.is_empty())
+        (0..=steps).filter_map(|step| self.lane_pool(queue, medium, step)).any(|pool| !pool.working.is_empty())
     }
 
     /// True if only capacity limits an agent's offers. Conversations need no phone.
     pub fn takes_conversations(&self, agent: &AgentRow) -> bool {
         !agent.inbox.away
-            && matches!(
-                agent.voice_state(self.stored_phone_state(agent)),
-                AgentState::Ready | AgentState::NoPhone
-            )
+            && matches!(agent.voice_state(self.stored_phone_state(agent)), AgentState::Ready | AgentState::NoPhone)
     }
 
     /// An agent as a lane sees them; `None` unless at work on that channel.
@@ -166,11 +128,7 @@ impl State {
         })
     }
 
-    pub fn lane_routing_request(
-        &self,
-        row: &ConversationRow,
-        lane: &Dispatch,
-    ) -> Option<RoutingRequest> {
+    pub fn lane_routing_request(&self, row: &ConversationRow, lane: &Dispatch) -> Option<RoutingRequest> {
         let visit = row.queue_entry().filter(|visit| visit.offers.is_empty())?;
         self.routing_request_for(visit, &(row.tenant.clone(), row.queue.clone()), lane)
     }
@@ -178,42 +136,27 @@ impl State {
     pub fn derived_conversation_index(&self) -> ConversationIndex {
         let mut index = ConversationIndex::default();
         let sites = || self.sites.values().map(|row| &*row.site);
-        let accounts = sites()
-            .flat_map(|site| site.accounts.keys())
-            .chain(self.accounts.keys().map(|key| &key.1));
+        let accounts = sites().flat_map(|site| site.accounts.keys()).chain(self.accounts.keys().map(|key| &key.1));
         for medium in accounts.map(AccountId::medium).collect::<BTreeSet<_>>() {
             let mut lane = Dispatch::new(sites(), &self.agents);
             for key in self.agents.keys() {
                 lane.update_agent(key, self.lane_presence(key, medium));
             }
-            for row in self
-                .conversations
-                .values()
-                .filter(|row| row.medium() == medium)
-            {
+            for row in self.conversations.values().filter(|row| row.medium() == medium) {
                 let seeker = self.lane_routing_request(row, &lane);
                 lane.update_request(row.routing_id(), seeker);
             }
             lane.take_dirty();
             index.lanes.insert(medium, lane);
         }
-        self.conversations
-            .values()
-            .for_each(|row| index.insert(row));
+        self.conversations.values().for_each(|row| index.insert(row));
         index
     }
 
     /// Conversations and their agents name each other, and a restart would derive the same indexes.
     pub(crate) fn check_conversations(&self, broken: &mut Vec<String>) {
-        let held: BTreeSet<_> = self
-            .conversations
-            .values()
-            .filter_map(|row| Some((row.assignee()?, row.id)))
-            .collect();
-        let slots = self
-            .agents
-            .values()
-            .flat_map(|agent| agent.inbox.slots.keys().map(move |id| (&agent.id, *id)));
+        let held: BTreeSet<_> = self.conversations.values().filter_map(|row| Some((row.assignee()?, row.id))).collect();
+        let slots = self.agents.values().flat_map(|agent| agent.inbox.slots.keys().map(move |id| (&agent.id, *id)));
         if held != slots.collect::<BTreeSet<_>>() {
             broken.push("the inboxes of agents differ from the conversations".to_owned());
         }

@@ -12,21 +12,13 @@ use crate::State;
 impl State {
     /// When the account's next message is due; `None` if there is none, or the account is held after a restore.
     pub fn next_claim_at(&self, account: &TenantKey<AccountId>) -> Option<TimeMs> {
-        let is_held = self
-            .meta
-            .restore_hold
-            .covers_account(&account.0, &account.1);
+        let is_held = self.meta.restore_hold.covers_account(&account.0, &account.1);
         self.accounts.get(account)?.next_due.filter(|_| !is_held)
     }
 
     /// The open conversations that an agent owns, oldest first.
     pub fn owned_conversations(&self, agent: &TenantKey<AgentId>) -> Vec<&ConversationRow> {
-        let ids = self
-            .conversation_index
-            .owned
-            .get(agent)
-            .into_iter()
-            .flatten();
+        let ids = self.conversation_index.owned.get(agent).into_iter().flatten();
         ids.filter_map(|id| self.conversations.get(id)).collect()
     }
 
@@ -37,37 +29,18 @@ impl State {
 
     /// Every agent and every visitor of an open chat, and whether they are recorded as connected.
     pub fn chat_participants(&self) -> impl Iterator<Item = (Participant, bool)> {
-        let agents = self.agents.values().map(|agent| {
-            (
-                Participant::Agent(agent.id.clone()),
-                agent.inbox.is_connected,
-            )
-        });
-        let chats = self
-            .conversations
-            .values()
-            .filter(|row| row.medium() == Medium::Chat);
+        let agents = self.agents.values().map(|agent| (Participant::Agent(agent.id.clone()), agent.inbox.is_connected));
+        let chats = self.conversations.values().filter(|row| row.medium() == Medium::Chat);
         agents.chain(chats.map(|row| (Participant::Visitor(row.id), row.gone_at.is_none())))
     }
 
     /// Why an account's history import must wait, so that it does not take the space of new mail and recordings.
-    pub fn history_import_pause(
-        &self,
-        tenant: &TenantId,
-        account: &AccountId,
-    ) -> Option<&'static str> {
-        if self
-            .nodes
-            .values()
-            .any(|node| node.is_serving() && node.host.disk != DiskStatus::Fine)
-        {
+    pub fn history_import_pause(&self, tenant: &TenantId, account: &AccountId) -> Option<&'static str> {
+        if self.nodes.values().any(|node| node.is_serving() && node.host.disk != DiskStatus::Fine) {
             return Some("disk");
         }
         let site = self.site(tenant)?;
         let client = site.client_of_queue(&site.accounts.get(account)?.queue)?;
-        self.meta
-            .storage_alerts
-            .contains_key(client)
-            .then_some("storage_quota")
+        self.meta.storage_alerts.contains_key(client).then_some("storage_quota")
     }
 }

@@ -21,44 +21,27 @@ pub const OTHER_CUSTOMERS: &str = "others";
 
 impl SubjectScanner<'_> {
     /// An event as the person may see it; `None` if it does not mention them, or is another customer's.
-    pub fn disclosed_event(
-        &self,
-        rows: &dyn RowsRead,
-        key: &[u8],
-        value: &[u8],
-    ) -> Option<EventRow> {
+    pub fn disclosed_event(&self, rows: &dyn RowsRead, key: &[u8], value: &[u8]) -> Option<EventRow> {
         let mut event: EventRow = decode_row(value)?;
         event.fields.retain(|(name, _)| name != OTHER_CUSTOMERS);
-        let is_mention =
-            self.action_for(rows, Table::Event, key, &encode_row(&event)) != ErasureAction::Stays;
+        let is_mention = self.action_for(rows, Table::Event, key, &encode_row(&event)) != ErasureAction::Stays;
         (is_mention && !self.is_others_event(rows, &event)).then_some(event)
     }
 
     /// True for a row that logs a contact which is linked to no other customer.
-    pub(super) fn logs_unlinked_contact(
-        &self,
-        rows: &dyn RowsRead,
-        table: Table,
-        value: &[u8],
-    ) -> bool {
+    pub(super) fn logs_unlinked_contact(&self, rows: &dyn RowsRead, table: Table, value: &[u8]) -> bool {
         match table {
             Table::Spending => true,
-            Table::Event => decode_row::<EventRow>(value)
-                .is_some_and(|event| !self.is_others_event(rows, &event)),
-            Table::DeadLetter => {
-                decode_row::<DeadLetterRow>(value).is_some_and(|row| match &row.delivery {
-                    Delivery::Event { event, .. } => !self.is_others_event(rows, event),
-                    Delivery::Call { call, .. } => self
-                        .other_customer(rows, self.call_link(rows, *call))
-                        .is_none(),
-                })
-            }
+            Table::Event => decode_row::<EventRow>(value).is_some_and(|event| !self.is_others_event(rows, &event)),
+            Table::DeadLetter => decode_row::<DeadLetterRow>(value).is_some_and(|row| match &row.delivery {
+                Delivery::Event { event, .. } => !self.is_others_event(rows, event),
+                Delivery::Call { call, .. } => self.other_customer(rows, self.call_link(rows, *call)).is_none(),
+            }),
             Table::Job => decode_row::<JobRow>(value).is_some_and(|row| match &row.event {
                 Some(event) => !self.is_others_event(rows, event),
                 None => {
                     let call = row.status.job.entity.parse().ok();
-                    self.other_customer(rows, call.and_then(|call| self.call_link(rows, call)))
-                        .is_none()
+                    self.other_customer(rows, call.and_then(|call| self.call_link(rows, call))).is_none()
                 }
             }),
             _ => false,
@@ -66,40 +49,22 @@ impl SubjectScanner<'_> {
     }
 
     /// The customer that a link leads to, unless that is the person or was deleted.
-    pub(super) fn other_customer(
-        &self,
-        rows: &dyn RowsRead,
-        link: Option<CustomerId>,
-    ) -> Option<Customer> {
+    pub(super) fn other_customer(&self, rows: &dyn RowsRead, link: Option<CustomerId>) -> Option<Customer> {
         let id = link.filter(|id| !self.person.is_customer(Some(id)))?;
         read_customer(rows, self.tenant, &canonical_id(rows, self.tenant, id))
     }
 
     fn is_others_event(&self, rows: &dyn RowsRead, event: &EventRow) -> bool {
         let entity = event.entity.as_str();
-        let call: Option<CallId> = entity
-            .parse()
-            .ok()
-            .or_else(|| event.text("call")?.parse().ok());
+        let call: Option<CallId> = entity.parse().ok().or_else(|| event.text("call")?.parse().ok());
         let links = [
             event.text("customer").map(CustomerId::from),
-            event
-                .kind
-                .starts_with("customer.")
-                .then(|| CustomerId::from(entity)),
+            event.kind.starts_with("customer.").then(|| CustomerId::from(entity)),
             call.and_then(|call| self.call_link(rows, call)),
-            entity
-                .parse()
-                .ok()
-                .and_then(|id| conversation(rows, id)?.customer),
-            entity
-                .parse()
-                .ok()
-                .and_then(|id| read_task(rows, self.tenant, id)?.customer),
+            entity.parse().ok().and_then(|id| conversation(rows, id)?.customer),
+            entity.parse().ok().and_then(|id| read_task(rows, self.tenant, id)?.customer),
         ];
-        links
-            .into_iter()
-            .any(|link| self.other_customer(rows, link).is_some())
+        links.into_iter().any(|link| self.other_customer(rows, link).is_some())
     }
 
     /// The customer of a call, unless its CDR is the person's regardless.

@@ -32,15 +32,13 @@ impl SubjectScanner<'_> {
             PersonalData::Owned | PersonalData::Retained => false,
             PersonalData::Mentioned => true,
         };
-        let found =
-            scan_all(rows, table, Vec::new(), None).filter(|(key, value)| match is_mention {
-                true => {
-                    self.action_for(rows, table, key, value) != ErasureAction::Stays
-                        && (table != Table::Event
-                            || self.disclosed_event(rows, key, value).is_some())
-                }
-                false => declared.belongs_to(self, &self.context(rows, key), value),
-            });
+        let found = scan_all(rows, table, Vec::new(), None).filter(|(key, value)| match is_mention {
+            true => {
+                self.action_for(rows, table, key, value) != ErasureAction::Stays
+                    && (table != Table::Event || self.disclosed_event(rows, key, value).is_some())
+            }
+            false => declared.belongs_to(self, &self.context(rows, key), value),
+        });
         found.map(|(key, _)| key).take(limit).collect()
     }
 
@@ -70,14 +68,9 @@ impl SubjectScanner<'_> {
                 };
                 if table == Table::ConversationMessage
                     && matches!(trace, ErasureAction::Becomes(_))
-                    && decode_row::<Message>(&value)
-                        .is_some_and(|row| row.content.original.is_some())
+                    && decode_row::<Message>(&value).is_some_and(|row| row.content.original.is_some())
                 {
-                    preview
-                        .erased
-                        .entry(Table::Attachment.name().to_owned())
-                        .or_default()
-                        .deleted += 1;
+                    preview.erased.entry(Table::Attachment.name().to_owned()).or_default().deleted += 1;
                 }
                 if trace != ErasureAction::Stays {
                     let counts = preview.erased.entry(table.name().to_owned()).or_default();
@@ -95,12 +88,7 @@ fn case_rows(rows: &dyn RowsRead, conversation: &[u8]) -> Vec<RowRef> {
     let Some(case) = decode_row(conversation).and_then(|row| anonymous_case(rows, &row)) else {
         return Vec::new();
     };
-    let versions = scan_all(
-        rows,
-        Table::History,
-        keys::history(&case.tenant, &HistorySubject::Case(case.id)),
-        None,
-    );
+    let versions = scan_all(rows, Table::History, keys::history(&case.tenant, &HistorySubject::Case(case.id)), None);
     versions
         .map(|(key, _): Row| (Table::History, key))
         .chain([(Table::Case, case_key(&case.tenant, case.id))])
@@ -108,6 +96,5 @@ fn case_rows(rows: &dyn RowsRead, conversation: &[u8]) -> Vec<RowRef> {
 }
 
 fn is_held(rows: &dyn RowsRead, table: Table, key: &[u8]) -> bool {
-    matches!(table, Table::Recording | Table::Transcript)
-        && RECORDING.read(rows, key).is_some_and(|row| row.is_held)
+    matches!(table, Table::Recording | Table::Transcript) && RECORDING.read(rows, key).is_some_and(|row| row.is_held)
 }

@@ -12,9 +12,7 @@ use strowger_model::crm::case::{CaseAction, CaseOwner};
 use strowger_model::crm::segmentation::ProfileCounts;
 use strowger_model::crm::{ErasureRow, LastOffer, OfferResult};
 use strowger_model::desktop::session::WrapUpDraft;
-use strowger_model::ids::{
-    AgentId, CallId, CaseId, ClientName, CustomerId, KindName, TenantId, TenantKey,
-};
+use strowger_model::ids::{AgentId, CallId, CaseId, ClientName, CustomerId, KindName, TenantId, TenantKey};
 use strowger_model::number::E164;
 use strowger_model::time::TimeMs;
 

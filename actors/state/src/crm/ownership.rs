@@ -24,11 +24,8 @@ impl SubjectScanner<'_> {
         let Some(scope) = &person.scope else {
             return self.is_subject_when_sealed(rows, table, row);
         };
-        let is_from = |addresses: &[String]| {
-            row.emails
-                .iter()
-                .any(|address| addresses.contains(&address.to_ascii_lowercase()))
-        };
+        let is_from =
+            |addresses: &[String]| row.emails.iter().any(|address| addresses.contains(&address.to_ascii_lowercase()));
         if row.tenant != *tenant {
             return false;
         }
@@ -36,14 +33,8 @@ impl SubjectScanner<'_> {
         if person.is_customer(row.customer.as_ref()) {
             return !is_from(&scope.third_parties);
         }
-        let numbers = self
-            .own
-            .iter()
-            .filter(|own| row.numbers.iter().any(|number| is_same_number(own, number)));
-        let emails = self
-            .emails
-            .iter()
-            .filter(|own| is_from(std::slice::from_ref(*own)));
+        let numbers = self.own.iter().filter(|own| row.numbers.iter().any(|number| is_same_number(own, number)));
+        let emails = self.emails.iter().filter(|own| is_from(std::slice::from_ref(*own)));
         let matches: Vec<&String> = numbers.chain(emails).collect();
         if matches.is_empty() {
             return false;
@@ -53,27 +44,16 @@ impl SubjectScanner<'_> {
             is_from(&third_parties(&other.profile))
                 || person.customer.is_some() && !other.is_visible_to(client.as_ref())
         };
-        matches
-            .iter()
-            .any(|own| !person.is_ambiguous(own, client.as_ref()))
-            && self
-                .other_customer(rows, row.customer.clone())
-                .is_none_or(is_mislinked)
+        matches.iter().any(|own| !person.is_ambiguous(own, client.as_ref()))
+            && self.other_customer(rows, row.customer.clone()).is_none_or(is_mislinked)
             && person.covers_client(|| client.clone())
     }
 
     /// The decision of feature levels 1 and 2.
-    fn is_subject_when_sealed(
-        &self,
-        rows: &dyn RowsRead,
-        table: Table,
-        row: &SubjectIdentity,
-    ) -> bool {
+    fn is_subject_when_sealed(&self, rows: &dyn RowsRead, table: Table, row: &SubjectIdentity) -> bool {
         let (tenant, person) = (self.tenant, self.person);
         let has_number = |number: &String| match table {
-            Table::Cdr | Table::Recording | Table::Case | Table::Task => {
-                self.matches_number(number)
-            }
+            Table::Cdr | Table::Recording | Table::Case | Table::Task => self.matches_number(number),
             _ => person.owns_number(number),
         };
         let is_other = |id: &CustomerId| match table {
@@ -84,11 +64,8 @@ impl SubjectScanner<'_> {
             }
             _ => false,
         };
-        let has_address = row.numbers.iter().any(has_number)
-            || row
-                .emails
-                .iter()
-                .any(|address| person.emails.contains(address));
+        let has_address =
+            row.numbers.iter().any(has_number) || row.emails.iter().any(|address| person.emails.contains(address));
         row.tenant == *tenant
             && (person.is_customer(row.customer.as_ref())
                 || has_address && !row.customer.as_ref().is_some_and(is_other))

@@ -25,21 +25,12 @@ impl SubjectScanner<'_> {
         let found = scan_all(rows, table, Vec::new(), None).filter_map(|(key, value)| {
             let message: Message = decode_row(&value)?;
             let narrowed = self.narrowed(table, &self.context(rows, &key), &value);
-            let own = narrowed
-                .as_ref()
-                .unwrap_or(self)
-                .participant_addresses(rows, &message);
+            let own = narrowed.as_ref().unwrap_or(self).participant_addresses(rows, &message);
             let envelope = &message.content.envelope;
             let author = own.iter().find(|one| is_same_address(one, &envelope.from));
-            let address = author
-                .or_else(|| own.iter().find(|one| envelope.is_addressed_to(one)))?
-                .clone();
+            let address = author.or_else(|| own.iter().find(|one| envelope.is_addressed_to(one)))?.clone();
             let is_author = author.is_some() && envelope.is_third_party;
-            Some(Participation {
-                message,
-                address,
-                is_author,
-            })
+            Some(Participation { message, address, is_author })
         });
         found.take(limit).collect()
     }
@@ -50,19 +41,12 @@ impl SubjectScanner<'_> {
     }
 
     pub(crate) fn scan_draft(&self, value: &[u8]) -> ErasureAction {
-        let changed = self
-            .person
-            .scope
-            .as_ref()
-            .and_then(|_| without_addresses(value, &self.emails));
+        let changed = self.person.scope.as_ref().and_then(|_| without_addresses(value, &self.emails));
         self.redact_texts(value, changed)
     }
 
     fn without_participant(&self, rows: &dyn RowsRead, value: &[u8]) -> Option<Vec<u8>> {
-        self.person
-            .scope
-            .as_ref()
-            .filter(|_| !self.emails.is_empty())?;
+        self.person.scope.as_ref().filter(|_| !self.emails.is_empty())?;
         let stored: Message = decode_row(value)?;
         let own = self.participant_addresses(rows, &stored);
         let mut message: Message = decode_row(&without_addresses(value, &own)?)?;
@@ -70,22 +54,15 @@ impl SubjectScanner<'_> {
         content.original = None;
         if content.envelope.is_third_party && content.envelope.from == TAKEN_OUT {
             content.envelope.from_name.clear();
-            *content = MessageContent {
-                envelope: content.envelope.clone(),
-                ..MessageContent::text(TAKEN_OUT)
-            };
+            *content = MessageContent { envelope: content.envelope.clone(), ..MessageContent::text(TAKEN_OUT) };
         }
         Some(encode_row(&message))
     }
 
     /// The person's addresses, except that of the conversation's customer: its row decides whose it is.
     fn participant_addresses(&self, rows: &dyn RowsRead, message: &Message) -> Vec<String> {
-        let row = read::conversation(rows, message.id.conversation)
-            .filter(|row| row.tenant == *self.tenant);
-        let is_other = |own: &&String| {
-            row.as_ref()
-                .is_some_and(|row| !row.is_customer_address(own))
-        };
+        let row = read::conversation(rows, message.id.conversation).filter(|row| row.tenant == *self.tenant);
+        let is_other = |own: &&String| row.as_ref().is_some_and(|row| !row.is_customer_address(own));
         self.emails.iter().filter(is_other).cloned().collect()
     }
 }
@@ -99,20 +76,15 @@ pub fn mentioned_addresses(text: &str) -> impl Iterator<Item = &str> {
 pub fn address_spans(text: &str) -> impl Iterator<Item = Range<usize>> {
     // Chinese sets no space around an address, unless the address is itself Chinese.
     let is_cjk = |sign: char| sign >= '\u{2e80}';
-    let splits_at_cjk = !text
-        .split_once('@')
-        .is_some_and(|(local, domain)| local.ends_with(is_cjk) || domain.starts_with(is_cjk));
-    let is_separator = move |sign: char| {
-        splits_at_cjk && is_cjk(sign) || !sign.is_alphanumeric() && !"@._%+-'".contains(sign)
-    };
+    let splits_at_cjk =
+        !text.split_once('@').is_some_and(|(local, domain)| local.ends_with(is_cjk) || domain.starts_with(is_cjk));
+    let is_separator =
+        move |sign: char| splits_at_cjk && is_cjk(sign) || !sign.is_alphanumeric() && !"@._%+-'".contains(sign);
     let mut end = 0;
     text.split_inclusive(is_separator).filter_map(move |piece| {
         end += piece.len();
         let word = piece.trim_start_matches(['\'', '.']);
-        let (start, word) = (
-            end - word.len(),
-            word.trim_end_matches(|sign: char| !sign.is_alphanumeric()),
-        );
+        let (start, word) = (end - word.len(), word.trim_end_matches(|sign: char| !sign.is_alphanumeric()));
         word.contains('@').then_some(start..start + word.len())
     })
 }

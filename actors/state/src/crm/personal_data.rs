@@ -10,9 +10,7 @@ use strowger_model::conversation::ConversationRow;
 use strowger_model::conversation::read::emails;
 use strowger_model::crm::case::{Case, CaseContent};
 use strowger_model::crm::journal::{ImportedChange, JournalEntry, UndoSkipReason};
-use strowger_model::crm::person::{
-    DataSubject, matches_number, redact_numbers, redact_word, redact_word_ignore_case,
-};
+use strowger_model::crm::person::{DataSubject, matches_number, redact_numbers, redact_word, redact_word_ignore_case};
 use strowger_model::crm::{Version, VersionContent, WriteBack};
 use strowger_model::encoding::{decode_row, encode_row, rewrite_strings};
 use strowger_model::ids::{CustomerId, Extension, TenantId};
@@ -40,9 +38,7 @@ const LAST_DIGITS: usize = 7;
 const DIGITS_GONE: usize = 4;
 /// Fields that tell which thing a row is about. They stay even if they look like the number of the person: with another
 /// id it would be another thing.
-const NAMES: [&str; 8] = [
-    "tenant", "id", "kind", "customer", "client", "owner", "agent", "queue",
-];
+const NAMES: [&str; 8] = ["tenant", "id", "kind", "customer", "client", "owner", "agent", "queue"];
 
 /// The event fields that can quote what somebody wrote.
 const FREE_TEXT: [&str; 5] = ["text", "what", "error", "why", "reason"];
@@ -114,12 +110,7 @@ impl<'a> SubjectScanner<'a> {
             texts.filter(is_outside).collect()
         };
         let (mut own, shared) = (texts(&person.numbers), texts(&person.shared));
-        own.extend(
-            person
-                .claimed()
-                .filter(|address| shared.contains(*address))
-                .cloned(),
-        );
+        own.extend(person.claimed().filter(|address| shared.contains(*address)).cloned());
         let claimed_emails = person.claimed().filter(|address| address.contains('@'));
         let end = |number: &String| {
             let from = number.len().saturating_sub(LAST_DIGITS);
@@ -134,23 +125,12 @@ impl<'a> SubjectScanner<'a> {
             parts: own.iter().map(end).chain(ids).collect(),
             all: own.iter().cloned().chain(shared).collect(),
             own,
-            emails: person
-                .emails
-                .iter()
-                .chain(claimed_emails)
-                .cloned()
-                .collect(),
+            emails: person.emails.iter().chain(claimed_emails).cloned().collect(),
             is_foreign: false,
         }
     }
 
-    pub fn action_for(
-        &self,
-        rows: &dyn RowsRead,
-        table: Table,
-        key: &[u8],
-        value: &[u8],
-    ) -> ErasureAction {
+    pub fn action_for(&self, rows: &dyn RowsRead, table: Table, key: &[u8], value: &[u8]) -> ErasureAction {
         let (declared, at) = (tables::declaration(table), self.context(rows, key));
         let mut trace = declared.trace(self, &at, value);
         if trace != ErasureAction::Stays
@@ -165,10 +145,7 @@ impl<'a> SubjectScanner<'a> {
             ErasureAction::Becomes(rest) => rest.as_slice(),
         };
         let is_conversation = matches!(table, Table::Conversation | Table::ClosedConversation);
-        match is_conversation
-            .then(|| self.unlinked(&decode_row(rest)?))
-            .flatten()
-        {
+        match is_conversation.then(|| self.unlinked(&decode_row(rest)?)).flatten() {
             Some(row) => ErasureAction::Becomes(encode_row(&row)),
             None => trace,
         }
@@ -186,12 +163,8 @@ impl<'a> SubjectScanner<'a> {
 
     /// A third party's conversation without its link to the customer.
     pub fn unlinked(&self, row: &ConversationRow) -> Option<ConversationRow> {
-        let is_linked =
-            row.tenant == *self.tenant && self.person.is_customer(row.customer.as_ref());
-        is_linked.then(|| ConversationRow {
-            customer: None,
-            ..row.clone()
-        })
+        let is_linked = row.tenant == *self.tenant && self.person.is_customer(row.customer.as_ref());
+        is_linked.then(|| ConversationRow { customer: None, ..row.clone() })
     }
 
     /// The search for mentions in a row that is not the person's; `None` if it is the same for all rows.
@@ -204,20 +177,12 @@ impl<'a> SubjectScanner<'a> {
         let is_foreign = !person.covers_client(|| client.clone())
             || person.is_unlinked() && !self.logs_unlinked_contact(at.rows, table, value);
         let unambiguous = |addresses: &[String]| -> Vec<String> {
-            addresses
-                .iter()
-                .filter(|own| !is_foreign && !person.is_ambiguous(own, client.as_ref()))
-                .cloned()
-                .collect()
+            addresses.iter().filter(|own| !is_foreign && !person.is_ambiguous(own, client.as_ref())).cloned().collect()
         };
         Some(Self {
             own: unambiguous(&self.own),
             emails: unambiguous(&self.emails),
-            all: if is_foreign {
-                Vec::new()
-            } else {
-                self.all.clone()
-            },
+            all: if is_foreign { Vec::new() } else { self.all.clone() },
             parts: self.parts.clone(),
             is_foreign,
             ..*self
@@ -229,48 +194,28 @@ impl<'a> SubjectScanner<'a> {
         self.person.scope.as_ref()?;
         let ids = self.person.ids().map(CustomerId::as_str).map(|id| {
             // A plain word or number may as well be an agent or an extension.
-            let is_ambiguous = id.bytes().all(|byte| byte.is_ascii_digit())
-                || id.bytes().all(|byte| byte.is_ascii_alphabetic());
-            if is_ambiguous {
-                format!("customer {id}")
-            } else {
-                id.to_owned()
-            }
+            let is_ambiguous =
+                id.bytes().all(|byte| byte.is_ascii_digit()) || id.bytes().all(|byte| byte.is_ascii_alphabetic());
+            if is_ambiguous { format!("customer {id}") } else { id.to_owned() }
         });
-        let names = self
-            .emails
-            .iter()
-            .chain([&self.person.name])
-            .filter(|word| !self.is_foreign && word.len() > 1);
-        names
-            .cloned()
-            .chain(ids)
-            .fold(self.without(text), |changed, word| {
-                redact_word_ignore_case(changed.as_deref().unwrap_or(text), &word).or(changed)
-            })
+        let names = self.emails.iter().chain([&self.person.name]).filter(|word| !self.is_foreign && word.len() > 1);
+        names.cloned().chain(ids).fold(self.without(text), |changed, word| {
+            redact_word_ignore_case(changed.as_deref().unwrap_or(text), &word).or(changed)
+        })
     }
 
     /// The reason for a rejection, which may quote its input.
     fn without_quote(&self, text: &str) -> Option<String> {
-        self.redact_mentions(text)
-            .or_else(|| self.without_name(text, self.without(text)))
+        self.redact_mentions(text).or_else(|| self.without_name(text, self.without(text)))
     }
 
     pub fn context<'c>(&'c self, rows: &'c dyn RowsRead, key: &'c [u8]) -> Context<'c> {
-        Context {
-            site: self.site,
-            rows,
-            key,
-        }
+        Context { site: self.site, rows, key }
     }
 
     /// False for a row that is certainly not the person's, which saves decoding millions.
     pub(crate) fn may_own(&self, table: Table, value: &[u8]) -> bool {
-        let occurs = |part: &Vec<u8>| {
-            value
-                .windows(part.len())
-                .any(|place| place == part.as_slice())
-        };
+        let occurs = |part: &Vec<u8>| value.windows(part.len()).any(|place| place == part.as_slice());
         let is_by_id = table == Table::ClosedConversation
             && self.person.numbers.is_empty()
             && self.own.is_empty()
@@ -320,23 +265,19 @@ impl<'a> SubjectScanner<'a> {
             (last.customer, last.task) = (None, None);
         }
         if let Some(help) = work.help.as_mut().filter(|help| {
-            is_named(&help.text)
-                && person.covers_client(|| self.site.client_of_queue(help.queue.as_ref()?).cloned())
+            is_named(&help.text) && person.covers_client(|| self.site.client_of_queue(help.queue.as_ref()?).cloned())
         }) {
             help.text.clear();
         }
         work.messages.retain(|memo| !is_named(&memo.text));
-        (row.tenant == *self.tenant && work != row.workplace).then(|| AgentRow {
-            workplace: work,
-            ..row.clone()
-        })
+        (row.tenant == *self.tenant && work != row.workplace).then(|| AgentRow { workplace: work, ..row.clone() })
     }
 
     pub(crate) fn redact_spending(&self, row: &SpendingRow) -> Option<SpendingRow> {
         let mut erased = row.clone();
-        erased.hits.retain(|hit| {
-            self.is_foreign || !(self.person.owns_number(&hit.to) || self.matches_number(&hit.to))
-        });
+        erased
+            .hits
+            .retain(|hit| self.is_foreign || !(self.person.owns_number(&hit.to) || self.matches_number(&hit.to)));
         (row.tenant == *self.tenant && erased.hits.len() < row.hits.len()).then_some(erased)
     }
 
@@ -358,9 +299,7 @@ impl<'a> SubjectScanner<'a> {
     /// A text that has changed already, or not, without the name of the person as well.
     fn without_name(&self, text: &str, changed: Option<String>) -> Option<String> {
         let present = changed.as_deref().unwrap_or(text);
-        redact_word(present, &self.person.name)
-            .filter(|_| !self.is_foreign)
-            .or(changed)
+        redact_word(present, &self.person.name).filter(|_| !self.is_foreign).or(changed)
     }
 
     fn is_customer(&self, id: &str) -> bool {
@@ -369,10 +308,7 @@ impl<'a> SubjectScanner<'a> {
 
     /// The record of a call: it stays for the sums, as one with nobody.
     pub(crate) fn scan_cdr(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
-        let row = CDR
-            .belongs_to(self, at, value)
-            .then(|| decode_row::<CdrRow>(value))
-            .flatten();
+        let row = CDR.belongs_to(self, at, value).then(|| decode_row::<CdrRow>(value)).flatten();
         let Some(mut row) = row else {
             // Somebody may have written the number into a note about another call.
             return in_words(value, |text| self.without(text)).into();
@@ -490,36 +426,27 @@ impl<'a> SubjectScanner<'a> {
 
     /// An import's change of the person goes. One that overwrote the person with somebody else can no longer be undone.
     /// That is read from the history, which is searched later.
-    fn in_journal(
-        &self,
-        rows: &(impl RowsRead + ?Sized),
-        mut entry: JournalEntry,
-    ) -> ErasureAction {
-        let is_their_dnc = matches!(&entry.change, ImportedChange::Dnc(number, _) if self.has_ever(&number.to_string()));
+    fn in_journal(&self, rows: &(impl RowsRead + ?Sized), mut entry: JournalEntry) -> ErasureAction {
+        let is_their_dnc =
+            matches!(&entry.change, ImportedChange::Dnc(number, _) if self.has_ever(&number.to_string()));
         if is_their_dnc || self.person.is_customer(entry.change.customer()) {
             return ErasureAction::Goes;
         }
         let is_theirs = match entry.change.replaced_content(rows, self.tenant) {
             Some(VersionContent::Customer(old)) => {
                 old.numbers.iter().any(|number| self.has_number(*number))
-                    || emails(&old)
-                        .iter()
-                        .any(|address| self.person.emails.contains(address))
+                    || emails(&old).iter().any(|address| self.person.emails.contains(address))
             }
             Some(VersionContent::Record(old)) => self.person.is_customer(old.customer.as_ref()),
             Some(VersionContent::Case(_)) | None => false,
         };
         match &mut entry.change {
-            ImportedChange::Customer(_, version) | ImportedChange::Record(.., version)
-                if is_theirs =>
-            {
+            ImportedChange::Customer(_, version) | ImportedChange::Record(.., version) if is_theirs => {
                 (version.replaced, entry.spared) = (None, Some(UndoSkipReason::Erased));
                 ErasureAction::Becomes(encode_row(&entry))
             }
             ImportedChange::Contact(_) => self.redact_texts(&encode_row(&entry), None),
-            ImportedChange::Customer(..) | ImportedChange::Record(..) | ImportedChange::Dnc(..) => {
-                ErasureAction::Stays
-            }
+            ImportedChange::Customer(..) | ImportedChange::Record(..) | ImportedChange::Dnc(..) => ErasureAction::Stays,
         }
     }
 
@@ -556,18 +483,15 @@ impl<'a> SubjectScanner<'a> {
     /// had some.
     pub(crate) fn redact_texts(&self, value: &[u8], changed: Option<Vec<u8>>) -> ErasureAction {
         let present = changed.as_deref().unwrap_or(value);
-        in_words(present, |text| self.without(text))
-            .or(changed)
-            .into()
+        in_words(present, |text| self.without(text)).or(changed).into()
     }
 
     /// The beginning of a number, as far as a rate of the site needs it.
     fn priced(&self, number: &str) -> String {
         let whole = self.site.normalize_number(number);
         let rates = self.site.tariff.rates.iter();
-        let fits = rates.filter(|rate| {
-            whole.starts_with(&rate.prefix) && rate.prefix.len() + DIGITS_GONE <= whole.len()
-        });
+        let fits =
+            rates.filter(|rate| whole.starts_with(&rate.prefix) && rate.prefix.len() + DIGITS_GONE <= whole.len());
         let best = fits.max_by_key(|rate| rate.prefix.len());
         best.map(|rate| rate.prefix.clone()).unwrap_or_default()
     }
@@ -600,9 +524,7 @@ impl<'a> SubjectScanner<'a> {
             let id = decode_row::<strowger_model::transcript::TranscriptRow>(value)?.recording;
             decode_row::<RecordingRow>(&at.rows.get(Table::Recording, &id.0.to_be_bytes())?)
         };
-        in_words(value, |text| self.without(text))
-            .filter(|_| recording().is_none_or(|row| !row.is_held))
-            .into()
+        in_words(value, |text| self.without(text)).filter(|_| recording().is_none_or(|row| !row.is_held)).into()
     }
 
     /// A dead letter without the person; `None` if it has no trace of them.
@@ -719,19 +641,11 @@ mod tests {
         site.extensions.insert(house, ExtensionSpec::default());
         let numbers = ["+493012345678", "+4930500500"];
         let numbers: [E164; 2] = numbers.map(|one| one.parse().expect("a number"));
-        let person = DataSubject {
-            name: "Anna".to_owned(),
-            numbers: numbers.into(),
-            ..DataSubject::default()
-        };
+        let person = DataSubject { name: "Anna".to_owned(), numbers: numbers.into(), ..DataSubject::default() };
         let tenant = TenantId::from("t");
         let traces = SubjectScanner::new(&tenant, &site, &person);
         let record = |serial| {
-            let texts = [
-                ("id", "03012345678"),
-                ("serial", serial),
-                ("hotline", "030500500"),
-            ];
+            let texts = [("id", "03012345678"), ("serial", serial), ("hotline", "030500500")];
             encode_row(&BTreeMap::from(texts))
         };
         assert_eq!(
@@ -749,19 +663,10 @@ mod tests {
         };
         let fate = |row: &AuditRow| traces.action_for(&NoRows, Table::Audit, &[], &encode_row(row));
         assert_eq!(fate(&deed("queue edit", "Anna")), ErasureAction::Stays);
-        let explained = |reason: &str| AuditRow {
-            reason: Some(reason.to_owned()),
-            ..deed("customer edit", "")
-        };
-        assert_eq!(
-            fate(&explained("Anna asked")),
-            ErasureAction::Becomes(encode_row(&explained("[erased] asked")))
-        );
+        let explained = |reason: &str| AuditRow { reason: Some(reason.to_owned()), ..deed("customer edit", "") };
+        assert_eq!(fate(&explained("Anna asked")), ErasureAction::Becomes(encode_row(&explained("[erased] asked"))));
         let wanted = encode_row(&deed("customer list", "[erased]"));
-        assert_eq!(
-            fate(&deed("customer list", "Anna")),
-            ErasureAction::Becomes(wanted)
-        );
+        assert_eq!(fate(&deed("customer list", "Anna")), ErasureAction::Becomes(wanted));
     }
 
     #[test]
@@ -776,19 +681,13 @@ mod tests {
         let mut site = Site::default();
         let rates = [("", 1), ("+49", 2), ("+4930", 3), ("+493012345678", 4)];
         site.tariff.rates = rates
-            .map(|(prefix, per_minute)| strowger_model::site::RateSpec {
-                prefix: prefix.to_owned(),
-                per_minute,
-            })
+            .map(|(prefix, per_minute)| strowger_model::site::RateSpec { prefix: prefix.to_owned(), per_minute })
             .to_vec();
         let (tenant, person) = (TenantId::from("t"), DataSubject::default());
         let traces = SubjectScanner::new(&tenant, &site, &person);
-        for (number, wanted) in [
-            ("+493012345678", "+4930"),
-            ("+4930123", "+49"),
-            ("+498912345678", "+49"),
-            ("+8613800138000", ""),
-        ] {
+        for (number, wanted) in
+            [("+493012345678", "+4930"), ("+4930123", "+49"), ("+498912345678", "+49"), ("+8613800138000", "")]
+        {
             assert_eq!(traces.priced(number), wanted, "{number}");
         }
     }

@@ -27,13 +27,8 @@ impl State {
 
     /// All live calls of an agent, oldest first, each with the agent's leg.
     pub fn live_calls_of(&self, agent: &AgentRow) -> Vec<(&CallRow, &LegRow)> {
-        let station = agent
-            .extension
-            .clone()
-            .map(|extension| (agent.tenant.clone(), extension));
-        let mut ids = station
-            .and_then(|station| self.occupied.get(&station).cloned())
-            .unwrap_or_default();
+        let station = agent.extension.clone().map(|extension| (agent.tenant.clone(), extension));
+        let mut ids = station.and_then(|station| self.occupied.get(&station).cloned()).unwrap_or_default();
         ids.extend(self.current_call_of(agent).map(|call| call.id));
         ids.into_iter()
             .filter_map(|id| {

@@ -17,18 +17,12 @@ impl State {
         agent: &AgentId,
         queue: Option<&QueueName>,
     ) -> Option<&'c CallTask> {
-        let has_received =
-            || self.has_level(3) && queue.is_none() && call.attribution().has_agent(agent.as_str());
-        call.task
-            .as_ref()
-            .filter(|task| task.agent == *agent || has_received())
+        let has_received = || self.has_level(3) && queue.is_none() && call.attribution().has_agent(agent.as_str());
+        call.task.as_ref().filter(|task| task.agent == *agent || has_received())
     }
 
     pub fn check_can_end_wrap_up(&self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
-        let awaits = self
-            .agents
-            .get(key)
-            .is_some_and(|agent| agent.awaits_outcome());
+        let awaits = self.agents.get(key).is_some_and(|agent| agent.awaits_outcome());
         let leads = matches!(self.batch.role, Some(Role::Supervisor | Role::Admin));
         if awaits && !leads {
             let what = "the last call has no outcome yet: choose one first";
@@ -38,11 +32,7 @@ impl State {
     }
 
     pub fn check_required_fields(&self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
-        let missing = self
-            .agents
-            .get(key)
-            .map(AgentRow::missing_fields)
-            .unwrap_or_default();
+        let missing = self.agents.get(key).map(AgentRow::missing_fields).unwrap_or_default();
         if missing.is_empty() || matches!(self.batch.role, Some(Role::Supervisor | Role::Admin)) {
             return Ok(());
         }

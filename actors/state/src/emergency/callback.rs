@@ -19,9 +19,7 @@ impl State {
     /// The extensions that an emergency service may call back at `now`.
     pub fn recent_emergency_callers(&self, now: TimeMs) -> impl Iterator<Item = &UsageRow> {
         let is_recent = move |at: TimeMs| now.since(at) < limits::EMERGENCY_CALLED_BACK_MS;
-        self.usage
-            .values()
-            .filter(move |row| row.emergency_at.is_some_and(is_recent))
+        self.usage.values().filter(move |row| row.emergency_at.is_some_and(is_recent))
     }
 
     /// True if any inbound call that arrives at this time may be an emergency callback. The service's number is
@@ -43,8 +41,6 @@ impl State {
                     own == site.normalize_number(number) || own.strip_prefix('+') == Some(number)
                 })
         };
-        self.recent_emergency_callers(now)
-            .filter(presented)
-            .max_by_key(|row| row.emergency_at)
+        self.recent_emergency_callers(now).filter(presented).max_by_key(|row| row.emergency_at)
     }
 }

@@ -32,12 +32,7 @@ impl State {
         }
         let mut rows = vec![(Table::Meta, (META_KEY.to_vec(), encode_row(&self.meta)))];
         rows.extend(self.nodes.get(&node).map(stored));
-        rows.extend(
-            self.addresses
-                .values()
-                .filter(|row| row.holder == Some(node))
-                .map(stored),
-        );
+        rows.extend(self.addresses.values().filter(|row| row.holder == Some(node)).map(stored));
         rows.extend(self.sites.values().map(|row| stored(&local_site(row))));
         rows.extend(self.registrations.values().map(stored));
         rows.extend(self.trunks.values().map(stored));
@@ -63,18 +58,10 @@ impl State {
             Some(Target::Extension(extension)) => extension.as_str(),
             _ => to,
         };
-        let waiting = || {
-            self.recent_emergency_callers(now)
-                .filter(|row| row.tenant == site.tenant)
-        };
+        let waiting = || self.recent_emergency_callers(now).filter(|row| row.tenant == site.tenant);
         let direct = waiting().find(|row| row.extension.as_str() == dialled);
-        let last = waiting()
-            .filter(|_| !trunk.caller_id.rewrites_numbers())
-            .max_by_key(|row| row.emergency_at);
-        direct
-            .or_else(|| self.emergency_caller_at(site, to, now))
-            .or(last)
-            .map(|row| row.extension.clone())
+        let last = waiting().filter(|_| !trunk.caller_id.rewrites_numbers()).max_by_key(|row| row.emergency_at);
+        direct.or_else(|| self.emergency_caller_at(site, to, now)).or(last).map(|row| row.extension.clone())
     }
 }
 

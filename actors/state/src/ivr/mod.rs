@@ -20,19 +20,13 @@ impl State {
             return Some(ExpectedInput::Only(None));
         }
         let site = self.site(&call.tenant)?;
-        Some(if guided.is_present(site) {
-            guided.run.expected_input(site)
-        } else {
-            ExpectedInput::Outdated
-        })
+        Some(if guided.is_present(site) { guided.run.expected_input(site) } else { ExpectedInput::Outdated })
     }
 
     fn mailbox_expects(&self, call: &CallRow) -> Option<ExpectedInput> {
         match &call.stage {
             Stage::VoicemailDeposit(leaving) => Some(self.deposit_expected_digits(call, leaving)),
-            Stage::VoicemailRetrieval(collecting) => {
-                Some(self.retrieval_expected_digits(call, collecting))
-            }
+            Stage::VoicemailRetrieval(collecting) => Some(self.retrieval_expected_digits(call, collecting)),
             _ => None,
         }
     }

@@ -22,9 +22,7 @@ impl State {
         let Some(spec) = self.secret_spec(call, &confiding.secret) else {
             return Some(ExpectedInput::Outdated);
         };
-        let party = call
-            .leg(confiding.types)
-            .map(|leg| self.party_at(call, leg));
+        let party = call.leg(confiding.types).map(|leg| self.party_at(call, leg));
         let number = party.and_then(lookup_number);
         let customer = call.customer.as_ref().map(ToString::to_string);
         let values = [(CALLER, number), (CUSTOMER, customer)].into_iter();
@@ -39,9 +37,7 @@ impl State {
     /// True if the far end of a leg can ask the party with whom it talks for secret digits: somebody of the house.
     pub fn can_request_secure_dtmf(&self, call: &CallRow, leg: LegId) -> bool {
         let is_talk = matches!(call.stage, Stage::Bridged(_)) && call.whisper_leg().is_none();
-        let is_ours = call
-            .leg(leg)
-            .is_some_and(|leg| call.is_extension_or_agent(&leg.role));
+        let is_ours = call.leg(leg).is_some_and(|leg| call.is_extension_or_agent(&leg.role));
         // A hold by command ends by itself, and one of a phone only there.
         let is_open = |one: &LegRow| !one.held || one.held_here && one.id == leg;
         let talks = |one: &LegRow| one.answered_at.is_some() && is_open(one);

@@ -14,49 +14,32 @@ impl State {
     }
 
     pub fn surplus_allowance(&self, key: &TenantKey<CampaignName>) -> u64 {
-        let (Some(site), Some(spec), Some(row)) = (
-            self.site(&key.0),
-            self.campaign_spec(key),
-            self.campaigns.get(key),
-        ) else {
+        let (Some(site), Some(spec), Some(row)) = (self.site(&key.0), self.campaign_spec(key), self.campaigns.get(key))
+        else {
             return 0;
         };
         let latest_end = self.meta.now.plus(limits::PERIOD_GUARD_MS);
         row.dialer.abandon_budget(
             spec.dialer.abandon_max_percent,
             site.tariff.periods(latest_end).day,
-            if self.has_level(3) {
-                self.markable_calls(key)
-            } else {
-                0
-            },
+            if self.has_level(3) { self.markable_calls(key) } else { 0 },
         )
     }
 
     /// The surplus calls, of any campaign, that may still need one of these agents.
-    pub fn surplus_calls_for<'a>(
-        &'a self,
-        agents: &'a [TenantKey<AgentId>],
-    ) -> impl Iterator<Item = &'a CallRow> {
+    pub fn surplus_calls_for<'a>(&'a self, agents: &'a [TenantKey<AgentId>]) -> impl Iterator<Item = &'a CallRow> {
         let invites = move |key: &TenantKey<CampaignName>, agent: &TenantKey<AgentId>| {
             let own = self.agent_spec(agent);
-            let both = self
-                .campaign_spec(key)
-                .zip(own)
-                .filter(|_| key.0 == agent.0);
+            let both = self.campaign_spec(key).zip(own).filter(|_| key.0 == agent.0);
             both.is_some_and(|(spec, own)| spec.admits_agent(&agent.1, own))
         };
         self.campaigns
             .iter()
-            .filter(move |(key, row)| {
-                !row.dialer.surplus.is_empty() && agents.iter().any(|agent| invites(key, agent))
-            })
+            .filter(move |(key, row)| !row.dialer.surplus.is_empty() && agents.iter().any(|agent| invites(key, agent)))
             .flat_map(|(_, row)| &row.dialer.surplus)
             .filter_map(|id| self.calls.get(id))
             .filter(|call| {
-                !call.is_over()
-                    && (call.pacing_result() == Some(PredictiveCallStatus::Ringing)
-                        || call.needs_agent())
+                !call.is_over() && (call.pacing_result() == Some(PredictiveCallStatus::Ringing) || call.needs_agent())
             })
     }
 }

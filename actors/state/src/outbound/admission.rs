@@ -24,21 +24,13 @@ impl State {
     }
 
     fn is_media_overloaded(&self, node: NodeId) -> bool {
-        let mut conditions = self
-            .nodes
-            .get(&node)
-            .into_iter()
-            .flat_map(|row| &row.conditions);
-        self.has_level(2)
-            && conditions
-                .any(|condition| condition.code == MEDIA_CPU && condition.key == MEDIA_CPU_KEY)
+        let mut conditions = self.nodes.get(&node).into_iter().flat_map(|row| &row.conditions);
+        self.has_level(2) && conditions.any(|condition| condition.code == MEDIA_CPU && condition.key == MEDIA_CPU_KEY)
     }
 
     /// True while only media load keeps campaign calls from starting.
     pub fn lacks_media_cpu(&self) -> bool {
-        self.nodes
-            .keys()
-            .any(|node| self.is_media_overloaded(*node))
+        self.nodes.keys().any(|node| self.is_media_overloaded(*node))
             && self.campaign_anchor().is_none()
             && self.pick_anchor().is_some()
     }
@@ -53,15 +45,12 @@ impl State {
 
     /// Refuses a campaign call meanwhile.
     pub fn admit_campaign_call(&self) -> Result<(), Rejection> {
-        self.dialer_pause()
-            .map_or(Ok(()), |why| Err(Rejection::Conflict(why.to_owned())))
+        self.dialer_pause().map_or(Ok(()), |why| Err(Rejection::Conflict(why.to_owned())))
     }
 
     /// True if this is an agentless campaign that may start a task at `now`.
     pub fn has_agentless_room(&self, site: &Site, name: &CampaignName, now: TimeMs) -> bool {
-        let spec = site
-            .campaign(name)
-            .filter(|spec| spec.content.is_agentless());
+        let spec = site.campaign(name).filter(|spec| spec.content.is_agentless());
         let row = self.campaigns.get(&(site.tenant.clone(), name.clone()));
         spec.zip(row).is_some_and(|(spec, row)| {
             row.counts.remaining() > row.counts.dialling
@@ -82,26 +71,19 @@ impl State {
 
     /// The trunk or bot that a voice campaign waits for. An outage of all its trunks shows even if nobody asks for a call.
     fn campaign_hold(&self, site: &Site, row: &CampaignRow) -> Option<DialHold> {
-        let spec = site
-            .campaign(&row.name)
-            .filter(|spec| spec.content.account.is_none())?;
+        let spec = site.campaign(&row.name).filter(|spec| spec.content.account.is_none())?;
         let mut routed = site.routes.iter().flat_map(|route| &route.trunks);
         let outage = routed.find_map(|choice| {
             let open = self.trunk_outage(&(site.tenant.clone(), choice.what.clone()))?;
-            let is_needed = spec.trunk.as_ref().map_or_else(
-                || !self.has_healthy_route(site),
-                |only| *only == choice.what,
-            );
+            let is_needed =
+                spec.trunk.as_ref().map_or_else(|| !self.has_healthy_route(site), |only| *only == choice.what);
             is_needed.then(|| DialHold {
                 provider: CallProvider::Trunk(choice.what.clone()),
                 cause: HoldCause::Open(open.reason.clone()),
                 until: open.probe_at,
             })
         });
-        let recent = row
-            .hold
-            .clone()
-            .filter(|hold| self.meta.now.since(hold.until) < limits::PROBE_TIMEOUT_MS);
+        let recent = row.hold.clone().filter(|hold| self.meta.now.since(hold.until) < limits::PROBE_TIMEOUT_MS);
         self.bot_hold(site, &spec.content).or(outage).or(recent)
     }
 
@@ -112,18 +94,10 @@ impl State {
         if let Some(hold) = self.campaign_hold(site, row) {
             return Some(hold.to_string());
         }
-        if let Some(alarm) = content
-            .account
-            .as_ref()
-            .and_then(|id| self.outbox_alarm(id))
-        {
+        if let Some(alarm) = content.account.as_ref().and_then(|id| self.outbox_alarm(id)) {
             return Some(format!("{} ({CONNECTOR_DOWN})", alarm.what));
         }
-        let refused = row
-            .throttle
-            .blocked
-            .as_deref()
-            .filter(|_| content.is_agentless());
+        let refused = row.throttle.blocked.as_deref().filter(|_| content.is_agentless());
         self.bottleneck(content, row).or(refused).map(str::to_owned)
     }
 
@@ -143,22 +117,14 @@ impl State {
         let Some(account) = &content.account else {
             return self.dialer_pause();
         };
-        let own = row
-            .responses
-            .messages
-            .get(MessageStatus::Queued.as_str())
-            .unwrap_or(&0);
+        let own = row.responses.messages.get(MessageStatus::Queued.as_str()).unwrap_or(&0);
         // An erased message leaves the outbox without a final status.
-        let outbox = self
-            .accounts
-            .get(&(row.tenant.clone(), account.clone()))?
-            .outbox;
+        let outbox = self.accounts.get(&(row.tenant.clone(), account.clone()))?.outbox;
         let deferred = row.responses.deferred;
         if outbox.min(deferred) >= limits::CAMPAIGN_DEFERRED {
             return Some("too many messages are deferred; see `strowger job list`");
         }
-        (outbox.min(own.saturating_sub(deferred)) >= limits::CAMPAIGN_BACKLOG
-            || outbox >= limits::OUTBOX_MESSAGES)
+        (outbox.min(own.saturating_sub(deferred)) >= limits::CAMPAIGN_BACKLOG || outbox >= limits::OUTBOX_MESSAGES)
             .then_some("the account has not sent the previous messages yet")
     }
 }

@@ -19,18 +19,12 @@ pub struct Taker {
 
 impl State {
     /// Refuses an agent who can take no task now. `call` is the one in which the agent asks, if it is one.
-    pub fn task_taker(
-        &self,
-        key: &TenantKey<AgentId>,
-        call: Option<CallId>,
-    ) -> Result<Taker, Rejection> {
+    pub fn task_taker(&self, key: &TenantKey<AgentId>, call: Option<CallId>) -> Result<Taker, Rejection> {
         self.check_signed_in(key)?;
         let agent = self.known_agent(key)?;
         let (tenant, id) = key;
         if let Some(reason) = &agent.paused {
-            return Err(Rejection::Conflict(format!(
-                "agent {id} is paused: {reason}"
-            )));
+            return Err(Rejection::Conflict(format!("agent {id} is paused: {reason}")));
         }
         let waiting = self.waiting_callers_for(key);
         if waiting > 0 {
@@ -39,15 +33,9 @@ impl State {
         self.check_can_end_wrap_up(key)?;
         let station = agent.extension.clone();
         let station = station.map(|extension| (tenant.clone(), extension));
-        let station = station.ok_or_else(|| {
-            Rejection::Conflict(format!(
-                "agent {id} works at no extension, which is needed to call"
-            ))
-        })?;
-        let is_free = matches!(
-            agent.activity,
-            AgentActivity::Idle | AgentActivity::WrapUp(_)
-        );
+        let station = station
+            .ok_or_else(|| Rejection::Conflict(format!("agent {id} works at no extension, which is needed to call")))?;
+        let is_free = matches!(agent.activity, AgentActivity::Idle | AgentActivity::WrapUp(_));
         if !is_free || self.has_other_call(&station, call) {
             return Err(Rejection::Conflict(format!("agent {id} has a call")));
         }
@@ -59,21 +47,14 @@ impl State {
     pub fn waiting_callers_for(&self, key: &TenantKey<AgentId>) -> u64 {
         let site = self.site(&key.0);
         let spec = site.and_then(|site| site.agents.get(&key.1));
-        let queues = self
-            .agents
-            .get(key)
-            .into_iter()
-            .flat_map(|agent| agent.staffed_queues(spec));
+        let queues = self.agents.get(key).into_iter().flat_map(|agent| agent.staffed_queues(spec));
         let waiting = queues.map(|queue| {
             let queue = (key.0.clone(), queue.clone());
-            let heard = self
-                .waiting_calls(&queue)
-                .filter(|call| call.silent_guest_leg().is_none());
+            let heard = self.waiting_calls(&queue).filter(|call| call.silent_guest_leg().is_none());
             let own = heard.filter(|call| {
                 let pool = call.visit.as_ref().and_then(|visit| {
                     let is_open = visit.offers.is_empty() && visit.missed_by(&key.1).is_none();
-                    let is_for =
-                        visit.meant_until.is_none() || visit.preferred.as_ref() == Some(&key.1);
+                    let is_for = visit.meant_until.is_none() || visit.preferred.as_ref() == Some(&key.1);
                     let pool = self.dispatch.pool_of(&queue, visit.step)?;
                     self.dispatch.pool(pool).filter(|_| is_open && is_for)
                 });
@@ -92,8 +73,7 @@ impl State {
     pub fn ready_for_campaign(&self, key: &TenantKey<CampaignName>) -> Vec<TenantKey<AgentId>> {
         let spec = self.campaign_spec(key);
         let ready = self.campaign_agents(key).filter(|(agent, _)| {
-            self.can_take_task(agent)
-                && spec.is_some_and(|spec| !self.is_blended_out(agent, &key.1, spec))
+            self.can_take_task(agent) && spec.is_some_and(|spec| !self.is_blended_out(agent, &key.1, spec))
         });
         let mut ready: Vec<_> = ready.collect();
         ready.sort_by_key(|(_, row)| row.idle_since);
@@ -107,21 +87,14 @@ impl State {
         self.site(tenant).into_iter().flat_map(move |site| {
             site.records.campaigns.iter().filter(move |(_, spec)| {
                 spec.pace == DiallingMode::Progressive
-                    && site
-                        .agents
-                        .get(id)
-                        .is_some_and(|agent| spec.admits_agent(id, agent))
+                    && site.agents.get(id).is_some_and(|agent| spec.admits_agent(id, agent))
             })
         })
     }
 
     /// Those of them from which the agent may be given a call now.
     pub fn dialable_campaigns(&self, agent: &TenantKey<AgentId>) -> Vec<CampaignName> {
-        let is_free = self.can_take_task(agent)
-            && self
-                .surplus_calls_for(std::slice::from_ref(agent))
-                .next()
-                .is_none();
+        let is_free = self.can_take_task(agent) && self.surplus_calls_for(std::slice::from_ref(agent)).next().is_none();
         let Some(site) = self.site(&agent.0).filter(|_| is_free) else {
             return Vec::new();
         };
@@ -140,9 +113,7 @@ pub fn next_task_due(
 ) -> Option<TimeMs> {
     let promised = keys::promised(tenant, agent);
     let promised = tasks_by_index(rows, tenant, (&promised, None), limits::TASKS_OF_ONE);
-    let promised = promised
-        .iter()
-        .filter(|task| campaigns.contains(&task.campaign));
+    let promised = promised.iter().filter(|task| campaigns.contains(&task.campaign));
     let listed = campaigns.iter().filter_map(|name| {
         let first = rows.scan(Table::TaskIndex, &keys::waiting(tenant, name), None, 1);
         keys::time_of(&first.first()?.0)

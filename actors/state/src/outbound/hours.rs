@@ -12,12 +12,7 @@ use crate::State;
 
 impl State {
     /// True while a campaign has calls left for today, and some of its hours are open.
-    pub fn is_campaign_active(
-        &self,
-        site: &Site,
-        name: &CampaignName,
-        spec: &CampaignSpec,
-    ) -> bool {
+    pub fn is_campaign_active(&self, site: &Site, name: &CampaignName, spec: &CampaignSpec) -> bool {
         let now = self.meta.now;
         let row = self.campaigns.get(&(site.tenant.clone(), name.clone()));
         let today = site.tariff.periods(now).day;
@@ -28,9 +23,7 @@ impl State {
             && !row.is_some_and(|row| row.is_paused || row.responses.is_quota_met(&spec.content))
             && spec.calls_per_day.is_none_or(|most| calls < most)
             && (hours.any(|hours| self.is_open(&site.tenant, hours))
-                || self
-                    .local_hours(site, spec)
-                    .is_some_and(|hours| is_open_anywhere(hours, now)))
+                || self.local_hours(site, spec).is_some_and(|hours| is_open_anywhere(hours, now)))
     }
 
     /// When to retry a lead that is outside the calling hours of its number or its own `zones`; `None` if it may be called now.
@@ -43,8 +36,7 @@ impl State {
     ) -> Option<TimeMs> {
         let now = self.meta.now;
         let own = local_schedule(site, spec).and_then(|hours| next_opening_in(hours, zones, now));
-        self.number_opens_at(site, spec, number)
-            .max(own.filter(|opens| *opens > now))
+        self.number_opens_at(site, spec, number).max(own.filter(|opens| *opens > now))
     }
 
     fn number_opens_at(&self, site: &Site, spec: &CampaignSpec, number: E164) -> Option<TimeMs> {
@@ -73,43 +65,29 @@ impl State {
         zones: &[String],
         limit: TimeMs,
     ) -> TimeMs {
-        let (now, limit) = (
-            self.meta.now,
-            spec.until.map_or(limit, |end| end.min(limit)),
-        );
-        let limit = local_schedule(site, spec)
-            .and_then(|hours| next_closing_in(hours, zones, now, limit))
-            .unwrap_or(limit);
+        let (now, limit) = (self.meta.now, spec.until.map_or(limit, |end| end.min(limit)));
+        let limit =
+            local_schedule(site, spec).and_then(|hours| next_closing_in(hours, zones, now, limit)).unwrap_or(limit);
         if let Some(hours) = self.local_hours(site, spec)
             && spec.international_hours(number).is_none()
-            && let Some(closes) = site
-                .records
-                .callee_zones
-                .next_closing(hours, number, now, limit)
+            && let Some(closes) = site.records.callee_zones.next_closing(hours, number, now, limit)
         {
             return closes;
         }
         self.hours
             .get(&(site.tenant.clone(), spec.hours_of(number).clone()))
             .filter(|row| row.is_open(now))
-            .map_or(now, |row| {
-                row.next_change(now)
-                    .map_or(limit, |closes| closes.min(limit))
-            })
+            .map_or(now, |row| row.next_change(now).map_or(limit, |closes| closes.min(limit)))
     }
 
     /// The schedule that applies in each callee's zone. An override can close it everywhere, but cannot open it.
     fn local_hours<'s>(&self, site: &'s Site, spec: &CampaignSpec) -> Option<&'s HoursSpec> {
         let hours = local_schedule(site, spec)?;
         let row = self.hours.get(&(site.tenant.clone(), spec.hours.clone()))?;
-        row.active_override(self.meta.now)
-            .is_none_or(|set| set.open)
-            .then_some(hours)
+        row.active_override(self.meta.now).is_none_or(|set| set.open).then_some(hours)
     }
 }
 
 fn local_schedule<'s>(site: &'s Site, spec: &CampaignSpec) -> Option<&'s HoursSpec> {
-    site.hours
-        .get(&spec.hours)
-        .filter(|_| spec.dialer.local_hours)
+    site.hours.get(&spec.hours).filter(|_| spec.dialer.local_hours)
 }

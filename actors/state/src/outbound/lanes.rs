@@ -16,36 +16,22 @@ impl State {
         campaign: &CampaignName,
     ) -> impl Iterator<Item = &'s LeadList> + use<'s> {
         let key = |id| (tenant.clone(), campaign.clone(), ListId(id));
-        self.lead_lists
-            .range(key(0)..=key(u64::MAX))
-            .map(|(_, list)| list)
+        self.lead_lists.range(key(0)..=key(u64::MAX)).map(|(_, list)| list)
     }
 
     /// The list that an import with this name extends.
-    pub fn list_named(
-        &self,
-        tenant: &TenantId,
-        campaign: &CampaignName,
-        name: &str,
-    ) -> Option<&LeadList> {
+    pub fn list_named(&self, tenant: &TenantId, campaign: &CampaignName, name: &str) -> Option<&LeadList> {
         self.lists_of(tenant, campaign).find(|list| {
-            list.name == name
-                && !list.is_deleted()
-                && self.is_current_custody(tenant, campaign, list.id.0)
+            list.name == name && !list.is_deleted() && self.is_current_custody(tenant, campaign, list.id.0)
         })
     }
 
     /// False for a list or task from when its campaign's name belonged to another client or queue.
     pub fn is_current_custody(&self, tenant: &TenantId, campaign: &CampaignName, id: u64) -> bool {
-        let term = |id| {
-            self.sites
-                .get(tenant)?
-                .tenures
-                .term_at(NameKind::Campaign, campaign.as_str(), id)
-        };
-        term(id).zip(term(u64::MAX)).is_none_or(|(then, now)| {
-            then.custody == now.custody || then.ownership == now.ownership
-        })
+        let term = |id| self.sites.get(tenant)?.tenures.term_at(NameKind::Campaign, campaign.as_str(), id);
+        term(id)
+            .zip(term(u64::MAX))
+            .is_none_or(|(then, now)| then.custody == now.custody || then.ownership == now.ownership)
     }
 
     pub fn list_of(&self, task: &Task) -> Option<&LeadList> {
@@ -64,9 +50,7 @@ impl State {
     }
 
     pub fn next_lead_due(&self, tenant: &TenantId, campaign: &CampaignName) -> Option<TimeMs> {
-        self.active_lanes(tenant, campaign)
-            .map(|(_, lane)| lane.ready_at())
-            .min()
+        self.active_lanes(tenant, campaign).map(|(_, lane)| lane.ready_at()).min()
     }
 
     /// True if leads are due, and the dialer has found all of them outside their calling hours.

@@ -21,35 +21,20 @@ use crate::State;
 
 impl State {
     /// True if this service level crosses the threshold that currently applies.
-    pub fn crosses_blend_threshold(
-        &self,
-        key: &TenantKey<CampaignName>,
-        sl_permille: Option<u64>,
-    ) -> bool {
+    pub fn crosses_blend_threshold(&self, key: &TenantKey<CampaignName>, sl_permille: Option<u64>) -> bool {
         let is_blended = self.campaigns.get(key).is_some_and(|row| row.is_blended);
-        self.campaign_spec(key)
-            .is_some_and(|spec| spec.dialer.blends(is_blended, sl_permille) != is_blended)
+        self.campaign_spec(key).is_some_and(|spec| spec.dialer.blends(is_blended, sl_permille) != is_blended)
     }
 
     /// True while an agent has left a campaign for inbound calls.
-    pub fn is_blended_out(
-        &self,
-        agent: &TenantKey<AgentId>,
-        name: &CampaignName,
-        spec: &CampaignSpec,
-    ) -> bool {
+    pub fn is_blended_out(&self, agent: &TenantKey<AgentId>, name: &CampaignName, spec: &CampaignSpec) -> bool {
         if spec.dialer.blend_below_percent.is_none() {
             return false;
         }
         let row = self.campaigns.get(&(agent.0.clone(), name.clone()));
         let own = self.agent_spec(agent);
-        let mut queues = self
-            .agents
-            .get(agent)
-            .into_iter()
-            .flat_map(|row| row.staffed_queues(own));
-        row.is_some_and(|row| row.is_blended)
-            && queues.any(|queue| Some(queue) == spec.queue.as_ref())
+        let mut queues = self.agents.get(agent).into_iter().flat_map(|row| row.staffed_queues(own));
+        row.is_some_and(|row| row.is_blended) && queues.any(|queue| Some(queue) == spec.queue.as_ref())
     }
 }
 
@@ -74,8 +59,7 @@ pub struct PendingTaskCalls {
 
 /// True if a customer who was put on a list then may not be put there again yet.
 pub fn is_recently_listed(spec: &CampaignSpec, at: TimeMs, now: TimeMs) -> bool {
-    spec.repeat_ms
-        .is_none_or(|repeat_ms| now.since(at) < repeat_ms)
+    spec.repeat_ms.is_none_or(|repeat_ms| now.since(at) < repeat_ms)
 }
 
 impl State {
@@ -85,9 +69,7 @@ impl State {
             matches!(agent.activity, AgentActivity::WrapUp(_))
                 && agent.tenant == *tenant
                 && agent.workplace.last.as_ref().is_some_and(|last| {
-                    last.task
-                        .as_ref()
-                        .is_some_and(|task| task.campaign == *campaign)
+                    last.task.as_ref().is_some_and(|task| task.campaign == *campaign)
                         && last.outcome.as_deref() != Some(MACHINE_OUTCOME)
                 })
         });
@@ -107,10 +89,7 @@ impl State {
         message: &Message,
         limit: TimeMs,
     ) -> Option<TimeMs> {
-        let (site, task) = (
-            self.site(&row.tenant)?,
-            read_task(rows, &row.tenant, task_id(message)?)?,
-        );
+        let (site, task) = (self.site(&row.tenant)?, read_task(rows, &row.tenant, task_id(message)?)?);
         let limit = task.data.appointment.map_or(limit, |at| at.min(limit));
         Some(self.calling_hours_close_at(
             site,
@@ -123,13 +102,7 @@ impl State {
 }
 
 pub fn task_id(message: &Message) -> Option<strowger_model::ids::TaskId> {
-    message
-        .content
-        .headers
-        .get(TASK_HEADER)
-        .filter(|_| message.sender == MessageSender::Automatic)?
-        .parse()
-        .ok()
+    message.content.headers.get(TASK_HEADER).filter(|_| message.sender == MessageSender::Automatic)?.parse().ok()
 }
 
 impl State {
@@ -143,11 +116,7 @@ impl State {
             row.signed_in
                 && row.paused.is_none()
                 && *tenant == key.0
-                && both.is_some_and(|(site, spec)| {
-                    site.agents
-                        .get(id)
-                        .is_some_and(|own| spec.admits_agent(id, own))
-                })
+                && both.is_some_and(|(site, spec)| site.agents.get(id).is_some_and(|own| spec.admits_agent(id, own)))
         })
     }
 }

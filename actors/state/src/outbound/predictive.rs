@@ -13,8 +13,7 @@ impl State {
     /// The calls that a predictive campaign should start at `now`, if any. Not for use in `apply`.
     pub fn plan_pace(&self, key: &TenantKey<CampaignName>, now: TimeMs) -> Option<PacingPlan> {
         let (spec, dialer) = (self.predictive_spec(key)?, &self.campaigns.get(key)?.dialer);
-        let (mut pool, mut loads, mut idle, mut reserved) =
-            (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+        let (mut pool, mut loads, mut idle, mut reserved) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
         for (agent, row) in self.campaign_agents(key) {
             if self.is_blended_out(agent, &key.1, spec) {
                 continue;
@@ -26,10 +25,7 @@ impl State {
                 }
                 (true, false) => reserved.push(agent.1.clone()),
                 (false, true) => {
-                    if let Some(load) = self
-                        .load_of(row, spec, now)
-                        .filter(|_| self.waiting_callers_for(agent) == 0)
-                    {
+                    if let Some(load) = self.load_of(row, spec, now).filter(|_| self.waiting_callers_for(agent) == 0) {
                         loads.push(load);
                         pool.push(agent.clone());
                     }
@@ -38,17 +34,10 @@ impl State {
             }
         }
         let busy = loads.len();
-        loads.extend(
-            self.surplus_calls_for(&pool)
-                .map(|call| match call.callee() {
-                    Some(_) => PacingLoad::Talking {
-                        wrap_ms: spec.wrap_ms,
-                    },
-                    None => PacingLoad::Ringing {
-                        age_ms: now.since(call.started_at),
-                    },
-                }),
-        );
+        loads.extend(self.surplus_calls_for(&pool).map(|call| match call.callee() {
+            Some(_) => PacingLoad::Talking { wrap_ms: spec.wrap_ms },
+            None => PacingLoad::Ringing { age_ms: now.since(call.started_at) },
+        }));
         let limit = (spec.dialer.abandon_max_percent, self.surplus_allowance(key));
         // One call per agent and round at most, in case calls fail at once.
         let surplus = calls_to_add(&dialer.profile, (pool.len(), &loads), limit).min(pool.len());
@@ -66,22 +55,16 @@ impl State {
     /// The configuration of a predictive campaign that is calling.
     pub fn predictive_spec(&self, key: &TenantKey<CampaignName>) -> Option<&CampaignSpec> {
         let (site, spec) = (self.site(&key.0)?, self.campaign_spec(key)?);
-        (spec.pace == DiallingMode::Predictive && self.is_campaign_active(site, &key.1, spec))
-            .then_some(spec)
+        (spec.pace == DiallingMode::Predictive && self.is_campaign_active(site, &key.1, spec)).then_some(spec)
     }
 
     /// What a busy agent is doing, if its end can be predicted.
     fn load_of(&self, agent: &AgentRow, spec: &CampaignSpec, now: TimeMs) -> Option<PacingLoad> {
         if let AgentActivity::WrapUp(until) = agent.activity {
-            return Some(PacingLoad::WrapUp {
-                left_ms: until.since(now),
-            });
+            return Some(PacingLoad::WrapUp { left_ms: until.since(now) });
         }
-        self.current_call_of(agent)
-            .filter(|call| call.task.is_some() && call.answered_at.is_some())?;
+        self.current_call_of(agent).filter(|call| call.task.is_some() && call.answered_at.is_some())?;
         let own = self.site(&agent.tenant)?.agents.get(&agent.id)?.wrap_ms;
-        Some(PacingLoad::Talking {
-            wrap_ms: own.unwrap_or(spec.wrap_ms),
-        })
+        Some(PacingLoad::Talking { wrap_ms: own.unwrap_or(spec.wrap_ms) })
     }
 }

@@ -19,8 +19,7 @@ impl State {
         site.extensions.contains_key(number)
             || site.night_mode_hours(number.as_str()).is_some()
             || self.has_level(2)
-                && (site.parking.contains_key(number.as_str())
-                    || BlfToggle::parse(site, number.as_str()).is_some())
+                && (site.parking.contains_key(number.as_str()) || BlfToggle::parse(site, number.as_str()).is_some())
     }
 
     /// True while the BLF key of a parking slot, of night mode or of a [`BlfToggle`] is lit.
@@ -34,46 +33,28 @@ impl State {
         if site.parking.contains_key(number.as_str()) {
             return self.parked_call(tenant, number.as_str()).is_some();
         }
-        BlfToggle::parse(site, number.as_str()).is_some_and(|(toggle, extension)| {
-            self.is_toggled(toggle, &(tenant.clone(), extension))
-        })
+        BlfToggle::parse(site, number.as_str())
+            .is_some_and(|(toggle, extension)| self.is_toggled(toggle, &(tenant.clone(), extension)))
     }
 
     /// True while an extension is in this state.
     pub fn is_toggled(&self, toggle: BlfToggle, extension: &TenantKey<Extension>) -> bool {
-        let agent = || {
-            self.agents
-                .get(&(extension.0.clone(), self.signed_in_at(extension)?))
-        };
+        let agent = || self.agents.get(&(extension.0.clone(), self.signed_in_at(extension)?));
         match toggle {
-            BlfToggle::Dnd => self
-                .forwarding
-                .get(extension)
-                .is_some_and(|row| row.do_not_disturb),
+            BlfToggle::Dnd => self.forwarding.get(extension).is_some_and(|row| row.do_not_disturb),
             BlfToggle::SignedIn => agent().is_some(),
             BlfToggle::NotReady => agent().is_some_and(|row| row.paused.is_some()),
         }
     }
 
     /// The feature code that an extension means by pressing one of its own BLF keys.
-    pub fn toggle_code<'s>(
-        &self,
-        site: &'s Site,
-        by: &Extension,
-        dialled: &str,
-    ) -> Option<&'s str> {
+    pub fn toggle_code<'s>(&self, site: &'s Site, by: &Extension, dialled: &str) -> Option<&'s str> {
         let (toggle, extension) = BlfToggle::parse(site, dialled)?;
         if extension != *by || FeatureCode::for_site(site, dialled).is_some() {
             return None;
         }
         let (on, off) = toggle.codes(site);
-        Some(
-            if self.is_toggled(toggle, &(site.tenant.clone(), extension)) {
-                off
-            } else {
-                on
-            },
-        )
+        Some(if self.is_toggled(toggle, &(site.tenant.clone(), extension)) { off } else { on })
     }
 
     /// The node that tells a phone, and the service address from which it does: the one at which the
@@ -92,10 +73,7 @@ impl State {
         self.watched.keys()
     }
 
-    pub fn watchers(
-        &self,
-        extension: &TenantKey<Extension>,
-    ) -> impl Iterator<Item = &SubscriptionRow> {
+    pub fn watchers(&self, extension: &TenantKey<Extension>) -> impl Iterator<Item = &SubscriptionRow> {
         let keys = self.watched.get(extension).into_iter().flatten();
         keys.filter_map(|key| self.subscriptions.get(key))
     }

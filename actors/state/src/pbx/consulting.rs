@@ -38,14 +38,9 @@ impl State {
             (&codes.join, asks),
             (&codes.record, self.can_toggle_recording(call, leg)),
         ];
-        let own = own
-            .into_iter()
-            .filter(|(code, may)| *may && !code.is_empty());
+        let own = own.into_iter().filter(|(code, may)| *may && !code.is_empty());
         let own = own.map(|(code, _)| code.clone());
-        let controls = call
-            .moderation()
-            .into_iter()
-            .flat_map(|room| room.controls(leg));
+        let controls = call.moderation().into_iter().flat_map(|room| room.controls(leg));
         let own = own.chain(controls.map(|code| (*code).to_owned()));
         let own = own.chain(self.room_opt_out_digit(call, leg));
         let own: Vec<String> = own.chain(self.secure_dtmf_codes(call, leg)).collect();

@@ -32,37 +32,21 @@ impl State {
                 let site = self.site(&call.tenant);
                 site.and_then(|site| Some((site, site.trunks.get(name)?)))
             }
-            LegRole::Caller
-            | LegRole::Extension(_)
-            | LegRole::Agent(_)
-            | LegRole::Supervisor(_) => None,
+            LegRole::Caller | LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => None,
         };
         let shown = |number: &str| match trunk {
             Some((site, trunk)) => site.outbound_caller_id(trunk, number),
             None => number.to_owned(),
         };
         let forwarders = forwarders.into_iter().flatten();
-        let diverted = forwarders.map(|one| DiversionEntry {
-            number: shown(one.by.as_str()),
-            why: one.why,
-        });
+        let diverted = forwarders.map(|one| DiversionEntry { number: shown(one.by.as_str()), why: one.why });
         let mut diverted: Vec<DiversionEntry> = diverted.collect();
         // Carriers accept a foreign caller ID only beside a number of ours.
         if diverted.is_empty() && self.original_caller(call, leg.transport_role()).is_some() {
-            let by = leg
-                .forwarded
-                .as_ref()
-                .map(|forwarded| forwarded.by.as_str());
+            let by = leg.forwarded.as_ref().map(|forwarded| forwarded.by.as_str());
             let number = by.unwrap_or(&call.to);
-            let number = if number.starts_with('+') {
-                number.to_owned()
-            } else {
-                shown(number)
-            };
-            diverted.push(DiversionEntry {
-                number,
-                why: ForwardReason::Transfer,
-            });
+            let number = if number.starts_with('+') { number.to_owned() } else { shown(number) };
+            diverted.push(DiversionEntry { number, why: ForwardReason::Transfer });
         }
         diverted
     }

@@ -27,21 +27,14 @@ use crate::pbx::forward::is_forwarded_by;
 
 impl State {
     /// The entry that rejects a call at this time.
-    pub fn blocked_by(
-        &self,
-        site: &Site,
-        (from, to): (&Caller, &str),
-        at: TimeMs,
-    ) -> Option<&BlockRow> {
+    pub fn blocked_by(&self, site: &Site, (from, to): (&Caller, &str), at: TimeMs) -> Option<&BlockRow> {
         if self.blocklist.is_empty() || from.extension.is_some() {
             return None;
         }
         let patterns = patterns_of(site, from);
-        let entry = patterns
-            .iter()
-            .find_map(|pattern| self.blocklist.get(&BlockRow::key_of(&site.tenant, pattern)))?;
-        let is_exempt = emergency_service(site, to).is_some()
-            || from.trunk.is_some() && self.expects_emergency_callback(at);
+        let entry = patterns.iter().find_map(|pattern| self.blocklist.get(&BlockRow::key_of(&site.tenant, pattern)))?;
+        let is_exempt =
+            emergency_service(site, to).is_some() || from.trunk.is_some() && self.expects_emergency_callback(at);
         (!is_exempt).then_some(entry)
     }
 
@@ -51,13 +44,7 @@ impl State {
     }
 
     /// The Follow Me feature code, where the dial plan has no other use for the number.
-    pub fn or_follow_me_code(
-        &self,
-        site: &Site,
-        from: &Caller,
-        to: &str,
-        destination: Destination,
-    ) -> Destination {
+    pub fn or_follow_me_code(&self, site: &Site, from: &Caller, to: &str, destination: Destination) -> Destination {
         if matches!(destination, Destination::Refused(_))
             && self.has_level(3)
             && let Some(extension) = &from.extension
@@ -90,8 +77,7 @@ impl State {
             row.is_some_and(|row| !row.is_over() && row.joined.is_none())
         };
         let agents = self.stations.get(key).into_iter().flatten();
-        let mut agents =
-            agents.filter_map(|agent| self.agents.get(&(key.0.clone(), agent.clone())));
+        let mut agents = agents.filter_map(|agent| self.agents.get(&(key.0.clone(), agent.clone())));
         let mut own = self.occupied.get(key).into_iter().flatten();
         own.any(is_other)
             || agents.any(|agent| match &agent.activity {
@@ -122,9 +108,8 @@ impl State {
         let row = self.forwarding.get(&key);
         let forwards = row.is_some_and(|row| row.target_for(ForwardWhen::Unreachable).is_some());
         // A party that was passed on comes back instead, and agents leave no messages.
-        let takes_message = self.has_mailbox(&key)
-            && !self.recalls_before_voicemail(call)
-            && self.can_enter_ivr(call.id);
+        let takes_message =
+            self.has_mailbox(&key) && !self.recalls_before_voicemail(call) && self.can_enter_ivr(call.id);
         call.may_forward() && !is_forwarded_by(call, extension) && (forwards || takes_message)
     }
 
@@ -150,8 +135,7 @@ impl State {
 
     /// The call at a parking place, or on its way back from there.
     pub fn parked_call(&self, tenant: &TenantId, place: &str) -> Option<CallId> {
-        let is_there =
-            |call: &&CallRow| call.tenant == *tenant && self.parking_slot(call) == Some(place);
+        let is_there = |call: &&CallRow| call.tenant == *tenant && self.parking_slot(call) == Some(place);
         self.calls.values().find(is_there).map(|call| call.id)
     }
 
@@ -178,9 +162,7 @@ impl State {
         let spec = spec.and_then(|site| site.ring_groups.get(name));
         spec.is_none_or(|spec| {
             let mut members = spec.members.iter();
-            let is_there = |member: &Extension| {
-                self.is_member_available(&(tenant.clone(), member.clone()), None)
-            };
+            let is_there = |member: &Extension| self.is_member_available(&(tenant.clone(), member.clone()), None);
             spec.otherwise.is_none() && spec.outside.is_empty() && !members.any(is_there)
         })
     }
@@ -199,10 +181,9 @@ impl State {
         let room = self.room_spec(&call.tenant, &entering.room);
         let room = room.filter(|_| may_type)?;
         match room.moderator_pin.clone() {
-            Some(moderator) => Some(InCallDtmfMode::RoomPins {
-                participant: room.pin.clone().unwrap_or_default(),
-                moderator,
-            }),
+            Some(moderator) => {
+                Some(InCallDtmfMode::RoomPins { participant: room.pin.clone().unwrap_or_default(), moderator })
+            }
             None => room.pin.clone().map(InCallDtmfMode::Pin),
         }
     }

@@ -10,38 +10,20 @@ impl State {
     ///
     /// # Errors
     /// The caller may not page, or no member is available.
-    pub fn page_members(
-        &self,
-        by: &TenantKey<Extension>,
-        number: &str,
-    ) -> Result<Vec<Extension>, Cause> {
-        let spec = self
-            .site(&by.0)
-            .and_then(|site| site.pages.get(number))
-            .ok_or(Cause::UNKNOWN_NUMBER)?;
+    pub fn page_members(&self, by: &TenantKey<Extension>, number: &str) -> Result<Vec<Extension>, Cause> {
+        let spec = self.site(&by.0).and_then(|site| site.pages.get(number)).ok_or(Cause::UNKNOWN_NUMBER)?;
         let is_open = spec.callers.is_empty() && !self.has_static_contact(by);
         if !is_open && !spec.callers.contains(&by.1) {
             return Err(Cause::FORBIDDEN);
         }
-        let members = spec
-            .members
-            .iter()
-            .filter(|member| self.auto_answer_refusal(by, member).is_none());
+        let members = spec.members.iter().filter(|member| self.auto_answer_refusal(by, member).is_none());
         let members: Vec<Extension> = members.cloned().collect();
-        if members.is_empty() {
-            Err(Cause::NO_ANSWER)
-        } else {
-            Ok(members)
-        }
+        if members.is_empty() { Err(Cause::NO_ANSWER) } else { Ok(members) }
     }
 
     /// Why an intercom call would be rejected now. Anyone can reach the keypad of a door phone.
     pub fn intercom_rejection(&self, by: &TenantKey<Extension>, to: &Extension) -> Option<Cause> {
-        if self.has_static_contact(by) {
-            Some(Cause::FORBIDDEN)
-        } else {
-            self.auto_answer_refusal(by, to)
-        }
+        if self.has_static_contact(by) { Some(Cause::FORBIDDEN) } else { self.auto_answer_refusal(by, to) }
     }
 
     fn auto_answer_refusal(&self, by: &TenantKey<Extension>, to: &Extension) -> Option<Cause> {

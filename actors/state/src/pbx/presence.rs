@@ -58,10 +58,9 @@ impl State {
             let mut legs = call.legs.iter().filter(is_there);
             // Of several phones that rang, the others may still have to stop.
             if let Some(leg) = legs.clone().find(|leg| !rings(leg)) {
-                activity.talks.get_or_insert(ExtensionCall {
-                    leg: leg.id,
-                    was_begun_there: leg.role == LegRole::Caller,
-                });
+                activity
+                    .talks
+                    .get_or_insert(ExtensionCall { leg: leg.id, was_begun_there: leg.role == LegRole::Caller });
             } else if let Some(leg) = legs.next() {
                 activity.rings.get_or_insert(leg.id);
             }
@@ -84,12 +83,7 @@ impl State {
         calls.into_iter().filter_map(|call| self.calls.get(&call))
     }
 
-    pub fn is_leg_at(
-        &self,
-        call: &CallRow,
-        leg: &LegRow,
-        extension: &TenantKey<Extension>,
-    ) -> bool {
+    pub fn is_leg_at(&self, call: &CallRow, leg: &LegRow, extension: &TenantKey<Extension>) -> bool {
         match &leg.role {
             LegRole::Agent(agent) => {
                 let there = self.stations.get(extension);
@@ -102,8 +96,6 @@ impl State {
 
 /// True while a phone that we called rings.
 fn rings(leg: &LegRow) -> bool {
-    leg.target.is_some()
-        && leg.seen == ObservedLegState::Fresh
-        && leg.want == DesiredLegState::Alert
+    leg.target.is_some() && leg.seen == ObservedLegState::Fresh && leg.want == DesiredLegState::Alert
         || leg.is_confirming()
 }

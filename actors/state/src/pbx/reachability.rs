@@ -10,9 +10,7 @@ use crate::State;
 impl State {
     /// True if the site asks for OPTIONS probes of this extension, whether or not an agent works there.
     pub fn has_qualify(&self, (tenant, extension): &TenantKey<Extension>) -> bool {
-        self.site(tenant)
-            .and_then(|site| site.extensions.get(extension)?.qualify_s)
-            > Some(0)
+        self.site(tenant).and_then(|site| site.extensions.get(extension)?.qualify_s) > Some(0)
     }
 
     pub fn is_phone_unreachable(&self, phone: &TenantKey<PhoneName>) -> bool {
@@ -53,19 +51,10 @@ impl State {
         })
     }
 
-    fn phone_state_where(
-        &self,
-        agent: &AgentRow,
-        is_reachable: impl Fn(&TenantKey<Extension>) -> bool,
-    ) -> PhoneState {
-        let spec = self
-            .site(&agent.tenant)
-            .and_then(|site| site.agents.get(&agent.id));
+    fn phone_state_where(&self, agent: &AgentRow, is_reachable: impl Fn(&TenantKey<Extension>) -> bool) -> PhoneState {
+        let spec = self.site(&agent.tenant).and_then(|site| site.agents.get(&agent.id));
         let fixed = spec.is_some_and(|spec| spec.contact.is_some() || !spec.devices.is_empty());
-        let key = agent
-            .extension
-            .clone()
-            .map(|number| (agent.tenant.clone(), number));
+        let key = agent.extension.clone().map(|number| (agent.tenant.clone(), number));
         let own_call = match &agent.activity {
             strowger_model::acd::agent::AgentActivity::Talking(call)
             | strowger_model::acd::agent::AgentActivity::Offered(call) => Some(*call),
@@ -74,21 +63,14 @@ impl State {
         if let Some(call) = own_call.and_then(|call| self.calls.get(&call)) {
             // Of several, each holds for itself alone, and so does a supervisor who listens.
             let role = LegRole::Agent(agent.id.clone());
-            let holds =
-                |leg: &LegRow| leg.role == role || !(call.is_multiparty() || leg.is_monitor());
+            let holds = |leg: &LegRow| leg.role == role || !(call.is_multiparty() || leg.is_monitor());
             let mut held = call.legs.iter().filter(|leg| leg.is_live() && leg.held);
-            return if held.any(holds) {
-                PhoneState::Held
-            } else {
-                PhoneState::Free
-            };
+            return if held.any(holds) { PhoneState::Held } else { PhoneState::Free };
         }
         let own = (agent.tenant.clone(), PhoneName::Agent(agent.id.clone()));
         match key {
             Some(key) if self.occupied.contains_key(&key) => PhoneState::Busy,
-            Some(key) if is_reachable(&key) && !self.is_station_unreachable(&key) => {
-                PhoneState::Free
-            }
+            Some(key) if is_reachable(&key) && !self.is_station_unreachable(&key) => PhoneState::Free,
             _ if spec.is_some_and(|spec| spec.outside.number.is_some()) => PhoneState::Free,
             _ if fixed && !self.is_phone_unreachable(&own) => PhoneState::Free,
             _ => PhoneState::Unreachable,
@@ -106,23 +88,15 @@ impl State {
 
     /// True if the agent's only call is a training call.
     pub fn is_in_training(&self, agent: &AgentRow) -> bool {
-        let is_idle = agent.activity == strowger_model::acd::agent::AgentActivity::Idle
-            && !agent.inbox.blocks_calls();
+        let is_idle = agent.activity == strowger_model::acd::agent::AgentActivity::Idle && !agent.inbox.blocks_calls();
         let station = agent.extension.as_ref().filter(|_| is_idle);
         let calls = station.and_then(|at| self.occupied.get(&(agent.tenant.clone(), at.clone())));
-        calls.is_some_and(|calls| {
-            calls
-                .iter()
-                .all(|id| self.calls.get(id).is_some_and(|call| call.is_training()))
-        })
+        calls.is_some_and(|calls| calls.iter().all(|id| self.calls.get(id).is_some_and(|call| call.is_training())))
     }
 
     /// The reason code of a Not ready agent.
     pub fn not_ready_reason(&self, agent: &AgentRow) -> Option<String> {
-        let training = || {
-            self.is_in_training(agent)
-                .then(|| strowger_model::training::TRAINING.to_owned())
-        };
+        let training = || self.is_in_training(agent).then(|| strowger_model::training::TRAINING.to_owned());
         agent.paused.clone().or_else(training)
     }
 }

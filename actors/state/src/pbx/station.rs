@@ -15,12 +15,7 @@ const SIGN_IN: &str = "*11";
 
 impl State {
     /// The echo test, if an extension has dialled its code and that means nothing else in the site; else `routed`.
-    pub fn or_echo_test(
-        &self,
-        site: &Site,
-        (from, to): (&Caller, &str),
-        routed: Destination,
-    ) -> Destination {
+    pub fn or_echo_test(&self, site: &Site, (from, to): (&Caller, &str), routed: Destination) -> Destination {
         let is_echo = !to.is_empty()
             && to == site.codes.echo_test
             && matches!(routed, Destination::Refused(_) | Destination::Trunk { .. })
@@ -56,19 +51,13 @@ impl State {
             let row = self.agents.get(&(station.0.clone(), (*agent).clone()));
             row.is_some_and(|row| row.signed_in)
         };
-        self.stations
-            .get(station)?
-            .iter()
-            .find(is_signed_in)
-            .cloned()
+        self.stations.get(station)?.iter().find(is_signed_in).cloned()
     }
 
     /// The user whose agent number follows the sign-in code in a dialled number.
     pub fn hot_desk_user(&self, dialled: &str) -> Option<&UserRow> {
         let number = dialled.strip_prefix(SIGN_IN)?;
-        self.users
-            .values()
-            .find(|user| user.agent_number.as_deref() == Some(number))
+        self.users.values().find(|user| user.agent_number.as_deref() == Some(number))
     }
 
     /// A dialled number as the dial plan sees it, which does not know agent numbers.
@@ -80,17 +69,11 @@ impl State {
     pub fn agent_at(&self, station: &TenantKey<Extension>) -> Option<TenantKey<AgentId>> {
         let site = self.site(&station.0)?;
         let agents = self.stations.get(station)?;
-        let mut all = agents
+        let mut all = agents.iter().filter(|agent| site.agents.contains_key(agent));
+        let signed_in = agents
             .iter()
-            .filter(|agent| site.agents.contains_key(agent));
-        let signed_in = agents.iter().find(|agent| {
-            self.agents
-                .get(&(station.0.clone(), (*agent).clone()))
-                .is_some_and(|row| row.signed_in)
-        });
-        signed_in
-            .or_else(|| all.next())
-            .map(|agent| (station.0.clone(), agent.clone()))
+            .find(|agent| self.agents.get(&(station.0.clone(), (*agent).clone())).is_some_and(|row| row.signed_in));
+        signed_in.or_else(|| all.next()).map(|agent| (station.0.clone(), agent.clone()))
     }
 
     /// True for a leg whose far end is this agent: at the phone of the own station, or wherever a queue has
@@ -101,21 +84,14 @@ impl State {
         let spec = site.and_then(|site| site.agents.get(&agent.id));
         let home = spec.and_then(|spec| spec.extension.as_ref());
         let station = agent.extension.as_ref().filter(|_| agent.signed_in);
-        let is_own_task = call
-            .task
-            .as_ref()
-            .is_some_and(|task| task.agent == agent.id);
-        let station = station.filter(|station| {
-            is_own_task || home == Some(station) || agent.hot_desks_at(station.as_str())
-        });
+        let is_own_task = call.task.as_ref().is_some_and(|task| task.agent == agent.id);
+        let station =
+            station.filter(|station| is_own_task || home == Some(station) || agent.hot_desks_at(station.as_str()));
         match &leg.role {
             LegRole::Agent(id) => *id == agent.id,
             LegRole::Extension(extension) => {
                 station == Some(extension)
-                    || call
-                        .receivers
-                        .iter()
-                        .any(|receiver| receiver.leg == leg.id && receiver.agent == agent.id)
+                    || call.receivers.iter().any(|receiver| receiver.leg == leg.id && receiver.agent == agent.id)
             }
             LegRole::Caller => station.is_some() && call.from.extension.as_ref() == station,
             LegRole::Trunk(..) | LegRole::Supervisor(_) => false,

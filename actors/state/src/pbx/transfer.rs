@@ -12,23 +12,21 @@ use crate::State;
 impl State {
     /// The number of a call's room, if that accepts attended transfers. Personal rooms do not.
     pub fn transfer_room<'c>(&self, call: &'c CallRow) -> Option<&'c str> {
-        call.room()
-            .filter(|room| self.has_level(3) && parse_personal_room(room).is_none())
+        call.room().filter(|room| self.has_level(3) && parse_personal_room(room).is_none())
     }
 
     /// True for an extension's leg in a room that accepts attended transfers.
     pub fn can_transfer_seat(&self, call: &CallRow, leg: LegId) -> bool {
         self.transfer_room(call).is_some()
-            && call.connected_legs().any(|one| {
-                one.id == leg && matches!(call.role_after_move(one), LegRole::Extension(_))
-            })
+            && call
+                .connected_legs()
+                .any(|one| one.id == leg && matches!(call.role_after_move(one), LegRole::Extension(_)))
     }
 
     /// True if a failure of the ringing target recalls the transferor instead of reaching voicemail.
     pub fn recalls_before_voicemail(&self, call: &CallRow) -> bool {
-        let prefers_voicemail = self
-            .site(&call.tenant)
-            .is_some_and(|site| site.failed_transfer == FailedTransfer::Voicemail);
+        let prefers_voicemail =
+            self.site(&call.tenant).is_some_and(|site| site.failed_transfer == FailedTransfer::Voicemail);
         let is_blind = !call.is_recalling() && call.consulting_leg().is_none();
         call.is_transferring() && !(prefers_voicemail && is_blind)
     }
@@ -37,11 +35,7 @@ impl State {
 /// The destination `queue:NAME`, by which a transfer reaches a queue that has no number.
 pub fn named_queue(site: &Site, to: &str) -> Option<Destination> {
     let queue = QueueName::from(to.strip_prefix("queue:")?);
-    Some(Destination::Queue {
-        music: site.queues.get(&queue)?.music,
-        greeting: None,
-        queue,
-    })
+    Some(Destination::Queue { music: site.queues.get(&queue)?.music, greeting: None, queue })
 }
 
 impl State {
@@ -54,9 +48,7 @@ impl State {
         }
         let mut talking = call.connected_legs();
         let talks = talking.all(|one| one.answered_at.is_some()) && call.peers(leg).count() == 1;
-        let is_ours = call
-            .leg(leg)
-            .is_some_and(|leg| call.is_extension_or_agent(&leg.role));
+        let is_ours = call.leg(leg).is_some_and(|leg| call.is_extension_or_agent(&leg.role));
         let has_room = call.transfers.len() < limits::TRANSFERS_PER_CALL;
         let is_free = call.whisper_leg().is_none() && call.emergency.is_none();
         // The phone of somebody in an own room may ask the room to call others (RFC 4579): no transfer.
@@ -67,22 +59,14 @@ impl State {
     /// True if `to`, dialled by the party at `leg`, would take over the held party at once instead of ringing.
     pub fn is_blind_only(&self, id: CallId, leg: LegId, to: &str) -> bool {
         let destination = self.calls.get(&id).and_then(|call| {
-            let (site, by) = (
-                self.site(&call.tenant)?,
-                self.party_at(call, call.leg(leg)?),
-            );
+            let (site, by) = (self.site(&call.tenant)?, self.party_at(call, call.leg(leg)?));
             let dialled = named_queue(site, to)
                 .unwrap_or_else(|| route(site, |hours| self.is_open(&call.tenant, hours), &by, to));
             Some(self.or_direct_voicemail(site, &by, to, dialled))
         });
         matches!(
             destination,
-            Some(
-                Destination::Queue { .. }
-                    | Destination::Script(_)
-                    | Destination::Parking(_)
-                    | Destination::Room(_)
-            )
+            Some(Destination::Queue { .. } | Destination::Script(_) | Destination::Parking(_) | Destination::Room(_))
         )
     }
 }

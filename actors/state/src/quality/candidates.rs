@@ -33,26 +33,16 @@ impl Candidate {
             filter.is_empty() || value.is_some_and(|value| filter.contains(value))
         }
         let work = &self.work;
-        let team = site
-            .agents
-            .get(&work.agent)
-            .and_then(|agent| agent.team.as_ref());
-        let group = self
-            .outcome
-            .as_ref()
-            .and_then(|name| Some(name.split_once('/')?.0.to_owned()));
-        self.direction
-            .is_some_and(|own| rule.direction.is_none_or(|only| only == own))
+        let team = site.agents.get(&work.agent).and_then(|agent| agent.team.as_ref());
+        let group = self.outcome.as_ref().and_then(|name| Some(name.split_once('/')?.0.to_owned()));
+        self.direction.is_some_and(|own| rule.direction.is_none_or(|only| only == own))
             && allows(&rule.queues, work.queue.as_ref())
             && allows(&rule.agents, Some(&work.agent))
             && allows(&rule.teams, team)
             && allows(&rule.channels, Some(&work.channel))
-            && (allows(&rule.outcomes, self.outcome.as_ref())
-                || allows(&rule.outcomes, group.as_ref()))
+            && (allows(&rule.outcomes, self.outcome.as_ref()) || allows(&rule.outcomes, group.as_ref()))
             && work.duration_ms >= rule.min_duration_ms
-            && rule
-                .max_survey_score
-                .is_none_or(|max| self.survey.is_some_and(|score| u16::from(score) <= max))
+            && rule.max_survey_score.is_none_or(|max| self.survey.is_some_and(|score| u16::from(score) <= max))
             && (rule.unrecorded || work.channel != VOICE || work.recording.is_some())
     }
 }
@@ -83,10 +73,7 @@ fn call_candidates(site: &Site, cdr: &CdrRow) -> Vec<Candidate> {
                 duration_ms: cdr.talk_ms,
             },
             direction: (!is_internal).then_some(cdr.direction),
-            outcome: outcomes
-                .iter()
-                .find(|one| one.agent == *agent)
-                .map(|one| one.name.clone()),
+            outcome: outcomes.iter().find(|one| one.agent == *agent).map(|one| one.name.clone()),
             survey: survey.and_then(|survey| survey.score()),
         }
     };
@@ -100,9 +87,7 @@ fn conversation_candidates(site: &Site, row: &ConversationRow) -> Vec<Candidate>
         let is_last = row.agent.as_ref() == Some(agent);
         // The row does not say in which queue an earlier agent accepted it.
         let spec = site.agents.get(agent).filter(|_| !is_last);
-        let queue = spec
-            .and_then(|spec| spec.queues.intersection(&row.queues).next())
-            .unwrap_or(&row.queue);
+        let queue = spec.and_then(|spec| spec.queues.intersection(&row.queues).next()).unwrap_or(&row.queue);
         Candidate {
             work: ReviewedWork {
                 tenant: row.tenant.clone(),
@@ -127,11 +112,7 @@ fn conversation_candidates(site: &Site, row: &ConversationRow) -> Vec<Candidate>
 
 impl State {
     /// The agents of a finished contact, the last one last. One may occur twice.
-    pub fn review_candidates(
-        &self,
-        rows: &(impl RowsRead + ?Sized),
-        contact: Contact,
-    ) -> Option<Vec<Candidate>> {
+    pub fn review_candidates(&self, rows: &(impl RowsRead + ?Sized), contact: Contact) -> Option<Vec<Candidate>> {
         Some(match contact {
             Contact::Call(id) => {
                 let cdr = self.ended_call_cdr(rows, id)?;
@@ -145,19 +126,9 @@ impl State {
         })
     }
 
-    fn training_candidate(
-        &self,
-        rows: &(impl RowsRead + ?Sized),
-        id: RecordingId,
-    ) -> Option<Candidate> {
-        let pending = self
-            .batch
-            .recordings
-            .iter()
-            .rfind(|row| row.id == id)
-            .cloned();
-        let row: RecordingRow =
-            pending.or_else(|| decode_row(&rows.get(Table::Recording, &id.0.to_be_bytes())?))?;
+    fn training_candidate(&self, rows: &(impl RowsRead + ?Sized), id: RecordingId) -> Option<Candidate> {
+        let pending = self.batch.recordings.iter().rfind(|row| row.id == id).cloned();
+        let row: RecordingRow = pending.or_else(|| decode_row(&rows.get(Table::Recording, &id.0.to_be_bytes())?))?;
         let work = ReviewedWork {
             contact: Contact::Training(id),
             channel: VOICE.to_owned(),
@@ -171,12 +142,7 @@ impl State {
             trainee_queues: row.training?.queues,
             client: None,
         };
-        Some(Candidate {
-            work,
-            direction: None,
-            outcome: None,
-            survey: None,
-        })
+        Some(Candidate { work, direction: None, outcome: None, survey: None })
     }
 
     /// The work that a request refers to.
@@ -192,14 +158,10 @@ impl State {
         let all = self
             .review_candidates(rows, contact)
             .ok_or_else(|| Rejection::Conflict(format!("{contact} has not ended")))?;
-        let found = all
-            .into_iter()
-            .rfind(|one| agent.is_none_or(|agent| *agent == one.work.agent));
+        let found = all.into_iter().rfind(|one| agent.is_none_or(|agent| *agent == one.work.agent));
         let who = agent.map_or("an agent", |agent| agent.as_str());
-        found.map(|one| one.work).ok_or_else(|| {
-            Rejection::Conflict(format!(
-                "{contact} was not handled by {who:.64}, or was erased"
-            ))
-        })
+        found
+            .map(|one| one.work)
+            .ok_or_else(|| Rejection::Conflict(format!("{contact} was not handled by {who:.64}, or was erased")))
     }
 }

@@ -31,19 +31,14 @@ impl State {
     /// moderated room a moderator, of a call that may be recorded.
     pub fn can_toggle_recording(&self, call: &CallRow, leg: LegId) -> bool {
         let leg = call.connected_legs().find(|one| one.id == leg);
-        let is_ours = leg.is_some_and(|leg| {
-            matches!(leg.role, LegRole::Agent(_)) || self.party_at(call, leg).extension.is_some()
-        });
+        let is_ours = leg
+            .is_some_and(|leg| matches!(leg.role, LegRole::Agent(_)) || self.party_at(call, leg).extension.is_some());
         let is_ours = match call.moderation().zip(leg) {
             Some((room, leg)) => room.is_moderator(leg.id),
             None => is_ours,
         };
         let is_open = is_ours && call.is_open_to_recording() && call.is_recordable();
-        let rule = if is_open {
-            self.recording_policy(call)
-        } else {
-            None
-        };
+        let rule = if is_open { self.recording_policy(call) } else { None };
         matches!(rule, Some(RecordRule::Always | RecordRule::OnDemand))
     }
 
@@ -51,9 +46,7 @@ impl State {
     /// only until a while after the announcement, and not where keys are answers.
     pub fn is_recording_opt_out_digit(&self, call: &CallRow, key: DtmfDigit) -> bool {
         let now = self.meta.now;
-        let refuses = self
-            .site(&call.tenant)
-            .and_then(|site| site.recordings.refuse_key);
+        let refuses = self.site(&call.tenant).and_then(|site| site.recordings.refuse_key);
         let notice = call.recording.notice.filter(|_| refuses == Some(key));
         let is_outside = call.from.extension.is_none() && call.is_open_to_recording();
         let may = is_outside && call.room().is_none() && !call.is_collecting_digits();

@@ -13,22 +13,12 @@ impl State {
             return None;
         }
         let site = self.site(&call.tenant)?;
-        let agents = call
-            .connected_legs()
-            .filter_map(|leg| self.agent_of_leg(call, leg));
+        let agents = call.connected_legs().filter_map(|leg| self.agent_of_leg(call, leg));
         let agents = agents.filter_map(|agent| site.agents.get(&agent)?.record);
-        let legs = call
-            .connected_legs()
-            .filter_map(|leg| self.leg_rule(site, call, leg));
-        let rule = agents
-            .chain(legs)
-            .chain(self.rule_without_agents(call))
-            .max()?;
+        let legs = call.connected_legs().filter_map(|leg| self.leg_rule(site, call, leg));
+        let rule = agents.chain(legs).chain(self.rule_without_agents(call)).max()?;
         // Checked last, because it scans all agents of the site.
-        let is_barred = || {
-            call.connected_legs()
-                .any(|leg| self.is_unrecorded_home(call, leg))
-        };
+        let is_barred = || call.connected_legs().any(|leg| self.is_unrecorded_home(call, leg));
         let is_never = rule == RecordRule::Never || is_barred();
         Some(if is_never { RecordRule::Never } else { rule })
     }
@@ -36,22 +26,14 @@ impl State {
     /// The strictest rule of a leg's extension, of those that forwarded the call to it, and of its route or ring group.
     fn leg_rule(&self, site: &Site, call: &CallRow, leg: &LegRow) -> Option<RecordRule> {
         let forwarders = leg.forwarded.iter().flat_map(ForwardInfo::forwarders);
-        let extensions = forwarders
-            .map(|one| one.by)
-            .chain(self.party_at(call, leg).extension);
-        extensions
-            .filter_map(|extension| site.extensions.get(&extension)?.record)
-            .chain(leg.record)
-            .max()
+        let extensions = forwarders.map(|one| one.by).chain(self.party_at(call, leg).extension);
+        extensions.filter_map(|extension| site.extensions.get(&extension)?.record).chain(leg.record).max()
     }
 
     pub fn rule_without_agents(&self, call: &CallRow) -> Option<RecordRule> {
         let site = self.site(&call.tenant)?;
         if let Some(room) = &call.recording.room {
-            return site
-                .room(&room.name)
-                .and_then(|spec| spec.record)
-                .or(Some(RecordRule::Never));
+            return site.room(&room.name).and_then(|spec| spec.record).or(Some(RecordRule::Never));
         }
         let queues = call.attribution().inbound_queues();
         let mut queues = queues.map(|queue| site.queues.get(queue)?.record);
@@ -60,9 +42,7 @@ impl State {
             return numbers.max(queues.next().flatten());
         }
         // A queue without a rule keeps that of the queue before it.
-        let own = numbers
-            .max(queues.flatten().next())
-            .max(campaign_rule(site, call));
+        let own = numbers.max(queues.flatten().next()).max(campaign_rule(site, call));
         let of_client = || {
             let client = self.client_in_queue(call, None)?;
             site.clients.get(&client)?.record
@@ -86,10 +66,7 @@ impl State {
 /// The strictest rule of the dialled number and of the numbers to which the call was transferred.
 fn number_rule(site: &Site, call: &CallRow) -> Option<RecordRule> {
     let completed = [Cause::NORMAL, Cause::JOINED].map(TransferProgress::Over);
-    let transfers = call
-        .transfers
-        .iter()
-        .filter(|one| completed.contains(&one.progress));
+    let transfers = call.transfers.iter().filter(|one| completed.contains(&one.progress));
     let dialled = transfers.map(|one| &one.to).chain([&call.to]);
     dialled.filter_map(|to| site.numbers.get(to)?.record).max()
 }
@@ -97,7 +74,5 @@ fn number_rule(site: &Site, call: &CallRow) -> Option<RecordRule> {
 /// The rule of the call's campaign, which defaults to that of the campaign's queue.
 fn campaign_rule(site: &Site, call: &CallRow) -> Option<RecordRule> {
     let campaign = site.campaign(call.attribution().campaign?)?;
-    campaign
-        .record
-        .or_else(|| site.queues.get(campaign.queue.as_ref()?)?.record)
+    campaign.record.or_else(|| site.queues.get(campaign.queue.as_ref()?)?.record)
 }

@@ -30,8 +30,7 @@ impl State {
         let storing = self.nodes.values().filter(|node| !node.witness);
         let wanted = limits::RECORDING_COPIES.min(storing.count());
         let holders = self.replica_nodes(recording);
-        recording.archived().is_none()
-            && (holders.len() < wanted || self.lacks_second_zone(&holders))
+        recording.archived().is_none() && (holders.len() < wanted || self.lacks_second_zone(&holders))
     }
 
     /// True if recordings can be stored in two zones, and these nodes do not span two.
@@ -40,10 +39,7 @@ impl State {
     }
 
     fn zones_of(&self, nodes: &BTreeSet<NodeId>) -> BTreeSet<&str> {
-        nodes
-            .iter()
-            .filter_map(|node| self.node_zone(*node))
-            .collect()
+        nodes.iter().filter_map(|node| self.node_zone(*node)).collect()
     }
 
     /// The node that is to make another copy of the sound of a recording, if one is missing. While no node
@@ -54,18 +50,10 @@ impl State {
             return None;
         }
         let is_fit = |node: &&NodeRow| node.accepts_replicas() && !holders.contains(&node.id);
-        let mut fit: Vec<NodeId> = self
-            .nodes
-            .values()
-            .filter(is_fit)
-            .map(|one| one.id)
-            .collect();
+        let mut fit: Vec<NodeId> = self.nodes.values().filter(is_fit).map(|one| one.id).collect();
         // While no other zone is available, a second copy in the same zone is better than none.
         let covered = self.zones_of(&holders);
-        let adds_zone = |node: &NodeId| {
-            self.node_zone(*node)
-                .is_some_and(|zone| !covered.contains(zone))
-        };
+        let adds_zone = |node: &NodeId| self.node_zone(*node).is_some_and(|zone| !covered.contains(zone));
         if holders.len() >= limits::RECORDING_COPIES || fit.iter().any(adds_zone) {
             fit.retain(adds_zone);
         }

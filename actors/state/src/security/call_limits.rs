@@ -19,18 +19,13 @@ impl State {
             call.legs.iter().filter(own)
         });
         // An attempt that has made room for the next one is about to end as well.
-        legs.filter(|leg| !matches!(leg.want, DesiredLegState::End(_)))
-            .count()
+        legs.filter(|leg| !matches!(leg.want, DesiredLegState::End(_))).count()
     }
 
     pub fn is_below_outbound_limit(&self, extension: &TenantKey<Extension>) -> bool {
-        let spec = self
-            .site(&extension.0)
-            .and_then(|site| site.extensions.get(&extension.1));
+        let spec = self.site(&extension.0).and_then(|site| site.extensions.get(&extension.1));
         let most = spec.and_then(|spec| spec.calls_out);
-        most.is_none_or(|most| {
-            self.outbound_call_count(extension) < usize::try_from(most).unwrap_or(0)
-        })
+        most.is_none_or(|most| self.outbound_call_count(extension) < usize::try_from(most).unwrap_or(0))
     }
 
     /// Live calls that an extension has begun.
@@ -57,12 +52,7 @@ impl State {
 
     /// The cause for which a call is refused without an entry in the log: the extension has as many
     /// as it may, and enough calls refused for that have left a record.
-    pub fn unlogged_limit_rejection(
-        &self,
-        tenant: &TenantId,
-        from: &Caller,
-        to: &Destination,
-    ) -> Option<Cause> {
+    pub fn unlogged_limit_rejection(&self, tenant: &TenantId, from: &Caller, to: &Destination) -> Option<Cause> {
         let key = (tenant.clone(), from.extension.clone()?);
         let usage = self.usage.get(&key);
         usage.filter(|row| row.is_cdr_suppressed(self.meta.now))?;
@@ -74,8 +64,7 @@ impl State {
         let mut found = std::collections::BTreeMap::new();
         for call in self.calls.values() {
             for payer in call.legs.iter().filter_map(|leg| Self::payer(call, leg)) {
-                let calls: &mut std::collections::BTreeSet<CallId> =
-                    found.entry(payer).or_default();
+                let calls: &mut std::collections::BTreeSet<CallId> = found.entry(payer).or_default();
                 calls.insert(call.id);
             }
         }
@@ -87,8 +76,6 @@ impl State {
     /// The live emergency calls of an extension, oldest first.
     pub fn emergency_calls_of(&self, key: &TenantKey<Extension>) -> impl Iterator<Item = &CallRow> {
         let calls = self.emergencies.iter().filter_map(|id| self.calls.get(id));
-        calls.filter(move |call| {
-            call.tenant == key.0 && call.from.extension.as_ref() == Some(&key.1)
-        })
+        calls.filter(move |call| call.tenant == key.0 && call.from.extension.as_ref() == Some(&key.1))
     }
 }

@@ -64,54 +64,33 @@ impl State {
         let author = self.batch.token.and_then(|id| self.tokens.get(&id));
         let is_delegate = author.is_some_and(|token| token.spec.role != Role::Admin);
         let (known, mut routes) = (active.site.extension_routes(), site.extension_routes());
-        routes.retain(|one| {
-            active.delegated_routes.contains(one) || is_delegate && !known.contains(one)
-        });
+        routes.retain(|one| active.delegated_routes.contains(one) || is_delegate && !known.contains(one));
         routes
     }
 
     /// True if a call came over a delegated route, and a forward would take it where no supervisor may route it.
-    pub fn exceeds_delegation(
-        &self,
-        id: CallId,
-        forwarded: &ForwardInfo,
-        to: &Destination,
-    ) -> bool {
+    pub fn exceeds_delegation(&self, id: CallId, forwarded: &ForwardInfo, to: &Destination) -> bool {
         let call = self.calls.get(&id);
-        let Some((call, active)) =
-            call.and_then(|call| Some((call, self.sites.get(&call.tenant)?)))
-        else {
+        let Some((call, active)) = call.and_then(|call| Some((call, self.sites.get(&call.tenant)?))) else {
             return false;
         };
         let is_taken = |one: &ExtensionRoute| {
             let is_from_source = match &one.source {
                 RouteSource::Number(number) => call.to == *number,
                 RouteSource::Queue(queue) => call.exits.iter().any(|exit| exit.queue == *queue),
-                RouteSource::Menu(menu) => call
-                    .menus
-                    .iter()
-                    .any(|visit| visit.script == Script::Menu(menu.clone())),
+                RouteSource::Menu(menu) => call.menus.iter().any(|visit| visit.script == Script::Menu(menu.clone())),
             };
-            is_from_source
-                && forwarded
-                    .forwarders()
-                    .iter()
-                    .any(|step| step.by == one.extension)
+            is_from_source && forwarded.forwarders().iter().any(|step| step.by == one.extension)
         };
         let is_foreign_queue = || {
             let Destination::Queue { queue, .. } = to else {
                 return false;
             };
             // A number that leads to an extension may have no client.
-            let mut members = active
-                .site
-                .agents
-                .values()
-                .filter(|spec| spec.queues.contains(queue));
+            let mut members = active.site.agents.values().filter(|spec| spec.queues.contains(queue));
             call.client.as_ref() != active.site.client_of_queue(queue)
                 && !members.any(|spec| spec.extension.as_ref() == Some(&forwarded.by))
         };
-        active.delegated_routes.iter().any(is_taken)
-            && (matches!(to, Destination::Trunk { .. }) || is_foreign_queue())
+        active.delegated_routes.iter().any(is_taken) && (matches!(to, Destination::Trunk { .. }) || is_foreign_queue())
     }
 }

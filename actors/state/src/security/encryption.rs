@@ -21,14 +21,10 @@ impl State {
             return EncryptionPolicy::Off;
         };
         let party = match leg.transport_role() {
-            LegRole::Trunk(trunk, _) => Caller {
-                trunk: Some(trunk.clone()),
-                ..Caller::default()
-            },
-            LegRole::Caller
-            | LegRole::Extension(_)
-            | LegRole::Agent(_)
-            | LegRole::Supervisor(_) => self.party_at(call, leg),
+            LegRole::Trunk(trunk, _) => Caller { trunk: Some(trunk.clone()), ..Caller::default() },
+            LegRole::Caller | LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => {
+                self.party_at(call, leg)
+            }
         };
         media_security(site, &party, self.is_emergency_call(call))
     }
@@ -49,40 +45,19 @@ mod tests {
     #[test]
     fn each_party_has_the_wish_of_its_line() {
         let mut site = Site::default();
-        let spec = ExtensionSpec {
-            secure: EncryptionPolicy::Required,
-            ..ExtensionSpec::default()
-        };
+        let spec = ExtensionSpec { secure: EncryptionPolicy::Required, ..ExtensionSpec::default() };
         site.extensions.insert("1001".into(), spec);
-        site.extensions
-            .insert("1002".into(), ExtensionSpec::default());
-        let spec = TrunkSpec {
-            secure: EncryptionPolicy::Wanted,
-            ..TrunkSpec::default()
-        };
+        site.extensions.insert("1002".into(), ExtensionSpec::default());
+        let spec = TrunkSpec { secure: EncryptionPolicy::Wanted, ..TrunkSpec::default() };
         site.trunks.insert("telco".into(), spec);
         let at = |extension: &str| Caller::from_extension(extension.into());
-        let over = |trunk: &str| Caller {
-            trunk: Some(trunk.into()),
-            ..at("1001")
-        };
-        let stranger = Caller {
-            extension: None,
-            ..at("1001")
-        };
+        let over = |trunk: &str| Caller { trunk: Some(trunk.into()), ..at("1001") };
+        let stranger = Caller { extension: None, ..at("1001") };
         for (party, usual, in_need) in [
-            (
-                at("1001"),
-                EncryptionPolicy::Required,
-                EncryptionPolicy::Wanted,
-            ),
+            (at("1001"), EncryptionPolicy::Required, EncryptionPolicy::Wanted),
             (at("1002"), EncryptionPolicy::Off, EncryptionPolicy::Off),
             (at("1003"), EncryptionPolicy::Off, EncryptionPolicy::Off),
-            (
-                over("telco"),
-                EncryptionPolicy::Wanted,
-                EncryptionPolicy::Wanted,
-            ),
+            (over("telco"), EncryptionPolicy::Wanted, EncryptionPolicy::Wanted),
             // The device of an agent without an extension.
             (over(""), EncryptionPolicy::Off, EncryptionPolicy::Off),
             (stranger, EncryptionPolicy::Off, EncryptionPolicy::Off),

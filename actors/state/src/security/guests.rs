@@ -56,8 +56,7 @@ impl State {
                 let rule = site.route_for(from.extension.as_ref(), &to)?;
                 let is_full = |choice: &WeightedEntry<TrunkName>| {
                     let trunk = (tenant.clone(), choice.what.clone());
-                    !self.has_trunk_capacity(site, &trunk)
-                        || self.trunk_limit(&trunk, &number).is_some()
+                    !self.has_trunk_capacity(site, &trunk) || self.trunk_limit(&trunk, &number).is_some()
                 };
                 rule.trunks.iter().all(is_full).then_some(Cause::CONGESTION)
             }

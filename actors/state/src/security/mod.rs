@@ -23,22 +23,17 @@ impl State {
     /// True if the agent has a valid token, which a desktop needs.
     pub fn agent_has_token(&self, (tenant, agent): &TenantKey<AgentId>) -> bool {
         self.tokens.values().any(|token| {
-            token.spec.agent.as_ref() == Some(agent)
-                && token.spec.tenant == *tenant
-                && token.is_valid(self.meta.now)
+            token.spec.agent.as_ref() == Some(agent) && token.spec.tenant == *tenant && token.is_valid(self.meta.now)
         })
     }
 
     /// The name under which an author's commands are noted; `None` if the token is not valid.
     pub fn author_name(&self, author: Author) -> Option<String> {
         match author {
-            Author::Admin { renewals } => {
-                (renewals == self.meta.admin_renewals).then(|| ADMIN.to_owned())
-            }
+            Author::Admin { renewals } => (renewals == self.meta.admin_renewals).then(|| ADMIN.to_owned()),
             Author::Token(id) => {
                 let row = self.tokens.get(&id);
-                row.filter(|row| row.is_valid(self.meta.now))
-                    .map(TokenRow::label)
+                row.filter(|row| row.is_valid(self.meta.now)).map(TokenRow::label)
             }
         }
     }
@@ -55,11 +50,7 @@ impl State {
 
     /// True if the passwords of an account for these extensions are not checked for this source now, because many
     /// accounts were tried there in vain, and none of these extensions has a phone there.
-    pub fn is_login_blocked(
-        &self,
-        source: IpAddr,
-        (tenant, extensions): (&TenantId, &[Extension]),
-    ) -> bool {
+    pub fn is_login_blocked(&self, source: IpAddr, (tenant, extensions): (&TenantId, &[Extension])) -> bool {
         let source = source_of(source);
         let row = self.bans.get(&(source, String::new()));
         if row.is_none_or(|row| row.hold != BanLevel::Logins || row.until <= self.meta.now) {

@@ -28,8 +28,7 @@ pub struct BillableCall {
 impl BillableCall {
     /// Keeps an internal caller's limits from deciding whether an agent can be reached.
     pub fn exempt_caller(&mut self) {
-        self.payers
-            .retain(|payer| !matches!(payer, Payer::Extension(_)));
+        self.payers.retain(|payer| !matches!(payer, Payer::Extension(_)));
     }
 
     pub fn new(site: &Site, call: CallId, number: &str, payers: Vec<Payer>) -> Self {
@@ -60,12 +59,7 @@ impl State {
 
     /// The limit that would refuse a call to this number outside now, and whose it is. The number is the one
     /// that is dialled beyond the trunks.
-    pub fn predict_limit(
-        &self,
-        tenant: &TenantId,
-        from: &Caller,
-        number: &str,
-    ) -> Option<(Payer, Limit)> {
+    pub fn predict_limit(&self, tenant: &TenantId, from: &Caller, number: &str) -> Option<(Payer, Limit)> {
         self.predict_limit_for(tenant, (from.extension.as_ref(), None), number)
     }
 
@@ -158,18 +152,13 @@ impl State {
         let price = price.unwrap_or(0);
         let all = [
             (Limit::MinutesPerDay, spec.minutes_per_day, day.minutes, 1),
-            (
-                Limit::MinutesPerMonth,
-                spec.minutes_per_month,
-                month.minutes,
-                1,
-            ),
+            (Limit::MinutesPerMonth, spec.minutes_per_month, month.minutes, 1),
             (Limit::CostPerDay, spec.cost_per_day, day.cost, price),
             (Limit::CostPerMonth, spec.cost_per_month, month.cost, price),
         ];
-        let mut refused = all.into_iter().filter(|(_, most, spent, more)| {
-            most.is_some_and(|most| spent.saturating_add(*more) > most)
-        });
+        let mut refused = all
+            .into_iter()
+            .filter(|(_, most, spent, more)| most.is_some_and(|most| spent.saturating_add(*more) > most));
         refused.next().map(|(limit, ..)| limit)
     }
 
@@ -209,11 +198,7 @@ impl State {
             return None;
         }
         // The caller has not dialled a party that came from another call.
-        let caller = call
-            .from
-            .extension
-            .as_ref()
-            .filter(|_| leg.epochs == 0 && !matches!(leg.role, LegRole::Agent(_)));
+        let caller = call.from.extension.as_ref().filter(|_| leg.epochs == 0 && !matches!(leg.role, LegRole::Agent(_)));
         let payer = forwarder.or(caller)?;
         Some((call.tenant.clone(), payer.clone()))
     }
@@ -221,11 +206,7 @@ impl State {
 
 /// Those who pay for a call besides the trunk. It belongs to the client company of the call, or else to that
 /// for which the extension works.
-pub fn payers(
-    site: &Site,
-    extension: Option<&Extension>,
-    client: Option<&ClientName>,
-) -> Vec<Payer> {
+pub fn payers(site: &Site, extension: Option<&Extension>, client: Option<&ClientName>) -> Vec<Payer> {
     let spec = extension.and_then(|extension| site.extensions.get(extension));
     let client = client.or(spec.and_then(|spec| spec.client.as_ref()));
     let extension = extension.cloned().map(Payer::Extension);

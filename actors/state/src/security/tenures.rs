@@ -15,10 +15,7 @@ use crate::State;
 impl State {
     /// The terms of a tenant's names.
     pub fn tenures(&self, tenant: &TenantId) -> Arc<Tenures> {
-        self.sites
-            .get(tenant)
-            .map(|row| Arc::clone(&row.tenures))
-            .unwrap_or_default()
+        self.sites.get(tenant).map(|row| Arc::clone(&row.tenures)).unwrap_or_default()
     }
 
     /// The terms once `site` is applied, as a new configuration or as a `rollback` to that version.
@@ -37,9 +34,7 @@ impl State {
             && active.site.agents == site.agents
             && active.site.extensions == site.extensions;
         for kind in NameKind::ALL {
-            if has_same_staff
-                && matches!(kind, NameKind::Agent | NameKind::Extension | NameKind::Team)
-            {
+            if has_same_staff && matches!(kind, NameKind::Agent | NameKind::Extension | NameKind::Team) {
                 continue;
             }
             let mut before = ownerships(&active.site, &active.tenures, kind);
@@ -47,25 +42,19 @@ impl State {
             for (name, ownership) in ownerships(site, &tenures, kind) {
                 let (old, terms) = (before.remove(name), active.tenures.terms(kind, name));
                 // A rollback leaves imported extensions as they are.
-                let is_imported = kind == NameKind::Extension
-                    && site.imported.contains(&name.into())
-                    && old.is_some();
+                let is_imported = kind == NameKind::Extension && site.imported.contains(&name.into()) && old.is_some();
                 let holder = active.tenures.holder_of(kind, name);
                 let restored = rollback
                     .and_then(|version| active.tenures.term_of_version(kind, name, version))
                     .filter(|term| term.custody != MIXED && (!is_imported || term.holder == holder))
                     .map(|term| (term.holder, term.custody));
                 let custody = active.tenures.custody_of(kind, name);
-                let is_unchanged = old.as_ref() == Some(&ownership)
-                    && restored.is_none_or(|ids| ids == (holder, custody));
+                let is_unchanged =
+                    old.as_ref() == Some(&ownership) && restored.is_none_or(|ids| ids == (holder, custody));
                 // A holder removed before level 3 left no term, only data.
                 let has_data = totals.contains_key(name)
-                    || kind == NameKind::Campaign
-                        && self
-                            .campaigns
-                            .contains_key(&(site.tenant.clone(), name.into()));
-                let is_first =
-                    old.is_none() && terms.is_empty() && (rollback.is_some() || !has_data);
+                    || kind == NameKind::Campaign && self.campaigns.contains_key(&(site.tenant.clone(), name.into()));
+                let is_first = old.is_none() && terms.is_empty() && (rollback.is_some() || !has_data);
                 if is_unchanged || is_first {
                     continue;
                 }
@@ -74,27 +63,16 @@ impl State {
                 let (holder, custody) = match restored {
                     Some(ids) => ids,
                     None if old.is_none() => (bound.version, bound.version),
-                    None if earlier.any(|earlier| earlier.is_foreign_to(&ownership)) => {
-                        (holder, bound.version)
-                    }
+                    None if earlier.any(|earlier| earlier.is_foreign_to(&ownership)) => (holder, bound.version),
                     None => (holder, custody),
                 };
                 let baselines = totals.get(name).into_iter().flatten();
-                let baselines = baselines
-                    .map(|&(subject, tally)| (subject.clone(), tally.clone()))
-                    .collect();
+                let baselines = baselines.map(|&(subject, tally)| (subject.clone(), tally.clone())).collect();
                 tenures.end_term(kind, name, old.unwrap_or_default(), bound);
                 tenures.start_term(
                     kind,
                     name,
-                    NameTerm {
-                        from: bound,
-                        until: None,
-                        holder,
-                        custody,
-                        ownership,
-                        baselines,
-                    },
+                    NameTerm { from: bound, until: None, holder, custody, ownership, baselines },
                 );
             }
             for (name, ownership) in before {
@@ -113,21 +91,14 @@ impl State {
         bound: TermBound,
         is_rollback: bool,
     ) {
-        let queues: BTreeSet<_> = active
-            .site
-            .queues
-            .keys()
-            .chain(site.queues.keys())
-            .collect();
+        let queues: BTreeSet<_> = active.site.queues.keys().chain(site.queues.keys()).collect();
         for queue in queues {
-            let old = active
-                .tenures
-                .as_queue_owner(active.site.client_of_queue(queue));
+            let old = active.tenures.as_queue_owner(active.site.client_of_queue(queue));
             let new = tenures.as_queue_owner(site.client_of_queue(queue));
             // A queue removed before level 3 left statistics that are no client's, unless a rollback restores it.
             let subject = (site.tenant.clone(), Subject::Queue(queue.clone()));
-            let has_history = active.site.queues.contains_key(queue)
-                || !is_rollback && self.figures.contains_key(&subject);
+            let has_history =
+                active.site.queues.contains_key(queue) || !is_rollback && self.figures.contains_key(&subject);
             if has_history && old != new || tenures.queue_owners.contains_key(queue) {
                 let owners = tenures.queue_owners.entry(queue.clone());
                 let owners = owners.or_insert_with(|| QueueOwners::new(bound.version, old));
@@ -138,18 +109,11 @@ impl State {
         }
     }
 
-    fn totals_by_name(
-        &self,
-        tenant: &TenantId,
-        kind: NameKind,
-    ) -> BTreeMap<&str, Vec<(&Subject, &StatsCounters)>> {
+    fn totals_by_name(&self, tenant: &TenantId, kind: NameKind) -> BTreeMap<&str, Vec<(&Subject, &StatsCounters)>> {
         let mut totals: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for row in self.figures.values() {
             if row.tenant == *tenant && NameKind::for_subject(&row.subject) == Some(kind) {
-                totals
-                    .entry(row.subject.name())
-                    .or_default()
-                    .push((&row.subject, &row.tally));
+                totals.entry(row.subject.name()).or_default().push((&row.subject, &row.tally));
             }
         }
         totals
@@ -157,15 +121,9 @@ impl State {
 }
 
 /// The site's objects of one kind, with their owners.
-fn ownerships<'s>(
-    site: &'s Site,
-    tenures: &Tenures,
-    kind: NameKind,
-) -> BTreeMap<&'s str, Ownership> {
-    let owner =
-        |kind: NameKind, name: &str| (kind, name.to_owned(), tenures.custody_of(kind, name));
-    let client =
-        |name: Option<&ClientName>| name.map(|name| owner(NameKind::Client, name.as_str()));
+fn ownerships<'s>(site: &'s Site, tenures: &Tenures, kind: NameKind) -> BTreeMap<&'s str, Ownership> {
+    let owner = |kind: NameKind, name: &str| (kind, name.to_owned(), tenures.custody_of(kind, name));
+    let client = |name: Option<&ClientName>| name.map(|name| owner(NameKind::Client, name.as_str()));
     let mut all: BTreeMap<&str, Ownership> = BTreeMap::new();
     let mut add = |name: &'s str, owner: Option<(NameKind, String, u64)>, is_shared: bool| {
         let ownership = all.entry(name).or_default();
@@ -192,21 +150,13 @@ fn ownerships<'s>(
             for (name, spec) in &site.records.campaigns {
                 add(name.as_str(), client(site.client_of_campaign(spec)), false);
                 let queue = spec.queue.as_ref();
-                add(
-                    name.as_str(),
-                    queue.map(|queue| owner(NameKind::Queue, queue.as_str())),
-                    false,
-                );
+                add(name.as_str(), queue.map(|queue| owner(NameKind::Queue, queue.as_str())), false);
             }
         }
         NameKind::Agent => {
             for (id, spec) in &site.agents {
                 add(id.as_str(), None, false);
-                let served: BTreeSet<_> = spec
-                    .queues
-                    .iter()
-                    .map(|queue| site.client_of_queue(queue))
-                    .collect();
+                let served: BTreeSet<_> = spec.queues.iter().map(|queue| site.client_of_queue(queue)).collect();
                 for name in &served {
                     add(id.as_str(), client(*name), served.len() > 1);
                 }
@@ -217,16 +167,8 @@ fn ownerships<'s>(
                 add(number.as_str(), client(spec.client.as_ref()), false);
             }
             for (id, spec) in &site.agents {
-                if let Some(number) = spec
-                    .extension
-                    .as_ref()
-                    .filter(|number| site.extensions.contains_key(*number))
-                {
-                    add(
-                        number.as_str(),
-                        Some(owner(NameKind::Agent, id.as_str())),
-                        false,
-                    );
+                if let Some(number) = spec.extension.as_ref().filter(|number| site.extensions.contains_key(*number)) {
+                    add(number.as_str(), Some(owner(NameKind::Agent, id.as_str())), false);
                 }
             }
         }

@@ -10,18 +10,15 @@ use crate::State;
 impl State {
     /// The sessions of a user, oldest first.
     pub fn sessions_of(&self, name: &str) -> Vec<TokenId> {
-        let own = self
-            .tokens
-            .values()
-            .filter(|row| row.is_session && row.spec.name == name);
+        let own = self.tokens.values().filter(|row| row.is_session && row.spec.name == name);
         own.map(|row| row.id).collect()
     }
 
     /// The portal user of an extension.
     pub fn extension_user(&self, tenant: &TenantId, extension: &Extension) -> Option<&UserRow> {
-        self.users.values().find(|user| {
-            user.access.tenant == *tenant && user.access.extension.as_ref() == Some(extension)
-        })
+        self.users
+            .values()
+            .find(|user| user.access.tenant == *tenant && user.access.extension.as_ref() == Some(extension))
     }
 
     /// A queue in the user's scope that was removed, or whose name was reused, after it was granted.
@@ -36,24 +33,15 @@ impl State {
 
     /// True if the last administrator of the cluster or of a client would give up that role. Any other `author` is an
     /// administrator too, and remains one.
-    pub fn is_admin_lockout(
-        &self,
-        author: Option<TokenId>,
-        user: &UserRow,
-        change: &UserChange,
-    ) -> bool {
-        let is_peer =
-            |access: &TokenSpec| access.is_administrator() && access.client == user.access.client;
+    pub fn is_admin_lockout(&self, author: Option<TokenId>, user: &UserRow, change: &UserChange) -> bool {
+        let is_peer = |access: &TokenSpec| access.is_administrator() && access.client == user.access.client;
         let resigns = matches!(change, UserChange::Remove | UserChange::Disable)
             || matches!(change, UserChange::Access(new) if !is_peer(&new.access));
         let is_own = author
             .and_then(|id| self.tokens.get(&id))
             .is_some_and(|row| row.is_session && row.spec.name == user.name());
         let is_successor = |other: &UserRow| {
-            other.id != user.id
-                && is_peer(&other.access)
-                && !other.is_disabled
-                && other.credential.is_some()
+            other.id != user.id && is_peer(&other.access) && !other.is_disabled && other.credential.is_some()
         };
         self.has_level(3)
             && resigns

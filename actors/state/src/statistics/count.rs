@@ -87,10 +87,7 @@ impl State {
 
 /// The time of an agent in a state, as counted. A productive pause is work.
 pub fn staffed(shown: AgentState, productive: bool, ms: u64) -> Fact {
-    let busy = matches!(
-        shown,
-        AgentState::Offered | AgentState::Talking | AgentState::Held | AgentState::WrapUp
-    );
+    let busy = matches!(shown, AgentState::Offered | AgentState::Talking | AgentState::Held | AgentState::WrapUp);
     let paused = shown == AgentState::Paused && !productive;
     Fact::Staffed { ms, paused, busy }
 }
@@ -139,10 +136,7 @@ mod tests {
         let moment = |ms| TimeMs(1_000 * q + ms);
         assert_eq!(spans(moment(5), moment(5)), []);
         assert_eq!(spans(moment(0), moment(q)), [(moment(0), q)]);
-        assert_eq!(
-            spans(moment(q - 10), moment(2 * q + 7)),
-            [(moment(2 * q), 7), (moment(q), q), (moment(0), 10)]
-        );
+        assert_eq!(spans(moment(q - 10), moment(2 * q + 7)), [(moment(2 * q), 7), (moment(q), q), (moment(0), 10)]);
         let long = spans(TimeMs(3), moment(0));
         assert_eq!(long.len(), limits::QUARTERS_PER_SPAN);
         let sum: u64 = long.iter().map(|(_, ms)| ms).sum();

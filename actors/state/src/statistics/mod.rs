@@ -19,11 +19,7 @@ pub struct QueueContact {
 impl State {
     /// The client company for which the caller, an extension, has called outside.
     pub fn outbound_client(&self, call: &CallRow) -> Option<ClientName> {
-        let caller = call
-            .from
-            .extension
-            .as_ref()
-            .filter(|_| call.was_dialled_out())?;
+        let caller = call.from.extension.as_ref().filter(|_| call.was_dialled_out())?;
         let spec = self.site(&call.tenant)?.extensions.get(caller)?;
         spec.client.clone()
     }

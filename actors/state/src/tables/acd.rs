@@ -73,9 +73,7 @@ pub const AGENT_SPAN: Declaration<AgentSpanRow> = Declaration {
     client: Client::None,
     subject: Subject::None,
     parent: None,
-    retention: Retention::AppendOnly(Period::Records, |age, row| {
-        age.since(Some(&row.tenant), Some(row.id), row.to)
-    }),
+    retention: Retention::AppendOnly(Period::Records, |age, row| age.since(Some(&row.tenant), Some(row.id), row.to)),
 };
 
 pub const SHIFT: Declaration<ShiftRow> = Declaration {
@@ -150,23 +148,14 @@ pub const CONTACT: Declaration<LastContactRow> = Declaration {
     }),
 };
 
-pub const OUTAGE: Declaration<OutageRow, String> = Declaration::system(
-    Table::Outage,
-    2,
-    Key::memory(|row: &OutageRow| row.id.clone()),
-);
+pub const OUTAGE: Declaration<OutageRow, String> =
+    Declaration::system(Table::Outage, 2, Key::memory(|row: &OutageRow| row.id.clone()));
 
-pub const TARGET: Declaration<TargetRow, TenantKey<String>> = Declaration::system(
-    Table::Target,
-    2,
-    Key::memory(|row: &TargetRow| (row.tenant.clone(), row.name.clone())),
-);
+pub const TARGET: Declaration<TargetRow, TenantKey<String>> =
+    Declaration::system(Table::Target, 2, Key::memory(|row: &TargetRow| (row.tenant.clone(), row.name.clone())));
 
-pub const CANARY: Declaration<CanaryRow, TenantKey<String>> = Declaration::system(
-    Table::Canary,
-    2,
-    Key::memory(|row: &CanaryRow| (row.tenant.clone(), row.name.clone())),
-);
+pub const CANARY: Declaration<CanaryRow, TenantKey<String>> =
+    Declaration::system(Table::Canary, 2, Key::memory(|row: &CanaryRow| (row.tenant.clone(), row.name.clone())));
 
 pub const FAQ: Declaration<FaqRow> = Declaration {
     table: Table::Faq,
@@ -207,10 +196,7 @@ pub const TASK: Declaration<Task> = Declaration {
     contents: "Campaign tasks and leads, from their completion: numbers, columns, customer, consent and calls",
     key: Key::Disk(|row| keys::task(&row.tenant, row.id)),
     client: Client::Own(|at, row| at.campaign_client(&row.campaign)),
-    subject: Subject::Own(
-        task_identity,
-        Erasure::Custom(|person, at, value| person.scan_task(at, value)),
-    ),
+    subject: Subject::Own(task_identity, Erasure::Custom(|person, at, value| person.scan_task(at, value))),
     parent: Some(|at, row| Some(at.customer(row.customer.as_ref()?))),
     retention: Retention::Rule(Period::Tasks),
 };
@@ -228,8 +214,7 @@ pub const TASK_INDEX: Declaration<bool> = Declaration {
         Some((Table::Task, keys::task(&at.site.tenant, id)))
     }),
     retention: Retention::Cascade(&[(Table::Task, |rows, key| {
-        TASK.read(rows, key)
-            .map_or_else(Vec::new, |task| keys::index_rows(&task))
+        TASK.read(rows, key).map_or_else(Vec::new, |task| keys::index_rows(&task))
     })]),
 };
 
@@ -239,10 +224,7 @@ pub const OPT_OUT: Declaration<OptOut> = Declaration {
     contents: "DNC entries and their reasons",
     key: Key::Disk(|row| keys::dnc_entry(&row.tenant, row.client.as_ref(), row.number)),
     client: Client::Own(|_, row| row.client.clone()),
-    subject: Subject::Own(
-        |_, row| SubjectIdentity::new(&row.tenant, None).with_numbers([&row.number]),
-        Erasure::Keep,
-    ),
+    subject: Subject::Own(|_, row| SubjectIdentity::new(&row.tenant, None).with_numbers([&row.number]), Erasure::Keep),
     parent: None,
     retention: Retention::Until("`strowger dnc remove`"),
 };
@@ -316,14 +298,9 @@ pub const STATEMENT: Declaration<StatementRow> = Declaration {
 };
 
 fn task_identity(_: &Context<'_>, row: &Task) -> SubjectIdentity {
-    let mut identity =
-        SubjectIdentity::new(&row.tenant, row.customer.as_ref()).with_numbers(row.known_numbers());
+    let mut identity = SubjectIdentity::new(&row.tenant, row.customer.as_ref()).with_numbers(row.known_numbers());
     // Another customer may share the address.
-    let address = row
-        .data
-        .values
-        .get(EMAIL)
-        .filter(|_| row.customer.is_none());
+    let address = row.data.values.get(EMAIL).filter(|_| row.customer.is_none());
     identity.emails.extend(address.cloned());
     identity.emails.extend_from_slice(&row.lead.emails);
     identity
@@ -332,10 +309,7 @@ fn task_identity(_: &Context<'_>, row: &Task) -> SubjectIdentity {
 /// The key has the tenant, the kind of subject and its name.
 fn statistics_client(at: &Context<'_>) -> Option<ClientName> {
     let (kind, name) = (at.name(1)?, at.name(2)?);
-    let is_queue = kind == "queue"
-        || Medium::ALL
-            .iter()
-            .any(|medium| medium.subject_kinds().0 == kind);
+    let is_queue = kind == "queue" || Medium::ALL.iter().any(|medium| medium.subject_kinds().0 == kind);
     match is_queue {
         true => at.queue_client(&name.into()),
         false => (kind == "client").then(|| name.into()),

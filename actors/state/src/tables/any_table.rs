@@ -6,9 +6,7 @@ use strowger_model::encoding::{decode, decode_row, encode_row};
 use strowger_model::ids::ClientName;
 use strowger_model::ports::{RowsRead, Table};
 
-use super::{
-    Age, Client, Context, Declaration, Erasure, Expiry, Key, Period, Retention, RowRef, Subject,
-};
+use super::{Age, Client, Context, Declaration, Erasure, Expiry, Key, Period, Retention, RowRef, Subject};
 use crate::State;
 use crate::crm::personal_data::{ErasureAction, SubjectScanner};
 use crate::table::RowKey;
@@ -82,9 +80,7 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> Declaration<R, K> {
         match self.client {
             Client::None => None,
             Client::Own(client) => client(at, row),
-            Client::Inherited => {
-                self.inherit(at, row, |parent, at, value| parent.client(at, value))?
-            }
+            Client::Inherited => self.inherit(at, row, |parent, at, value| parent.client(at, value))?,
         }
     }
 
@@ -92,14 +88,10 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> Declaration<R, K> {
         match self.subject {
             Subject::None | Subject::Derived | Subject::Mentioned(_) | Subject::Cached(_) => false,
             Subject::Own(identity, _) => {
-                person.is_subject(at.rows, self.table, &identity(at, row), &|| {
-                    self.client_of(at, row)
-                })
+                person.is_subject(at.rows, self.table, &identity(at, row), &|| self.client_of(at, row))
             }
             Subject::Inherited(_) => {
-                self.inherit(at, row, |parent, at, value| {
-                    parent.belongs_to(person, at, value)
-                }) == Some(true)
+                self.inherit(at, row, |parent, at, value| parent.belongs_to(person, at, value)) == Some(true)
             }
         }
     }
@@ -112,20 +104,11 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> Declaration<R, K> {
     ) -> Option<T> {
         let (table, key) = self.parent_of(at, row)?;
         let value = at.rows.get(table, &key)?;
-        Some(ask(
-            super::declaration(table),
-            &Context {
-                site: at.site,
-                rows: at.rows,
-                key: &key,
-            },
-            &value,
-        ))
+        Some(ask(super::declaration(table), &Context { site: at.site, rows: at.rows, key: &key }, &value))
     }
 
     fn age_of(&self, state: &State, key: &[u8], row: &R) -> Option<Age> {
-        let (Retention::Swept(period, age) | Retention::AppendOnly(period, age)) = self.retention
-        else {
+        let (Retention::Swept(period, age) | Retention::AppendOnly(period, age)) = self.retention else {
             return None;
         };
         Some(age(&Expiry { state, period, key }, row))
@@ -145,9 +128,7 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> AnyTable for Declaration<R, K> 
         match self.subject {
             Subject::None => PersonalData::None,
             Subject::Derived | Subject::Cached(_) => PersonalData::Derived,
-            Subject::Own(_, Erasure::Keep) | Subject::Inherited(Erasure::Keep) => {
-                PersonalData::Retained
-            }
+            Subject::Own(_, Erasure::Keep) | Subject::Inherited(Erasure::Keep) => PersonalData::Retained,
             Subject::Own(..) | Subject::Inherited(_) => PersonalData::Owned,
             Subject::Mentioned(_) => PersonalData::Mentioned,
         }
@@ -175,34 +156,25 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> AnyTable for Declaration<R, K> 
     fn belongs_to(&self, person: &SubjectScanner<'_>, at: &Context<'_>, value: &[u8]) -> bool {
         matches!(self.subject, Subject::Own(..) | Subject::Inherited(_))
             && person.may_own(self.table, value)
-            && self
-                .decode(at.key, value)
-                .is_some_and(|row| self.is_owned_by(person, at, &row))
+            && self.decode(at.key, value).is_some_and(|row| self.is_owned_by(person, at, &row))
     }
 
     fn is_searched(&self) -> bool {
-        self.is_on_disk()
-            && !matches!(
-                self.erasure(),
-                None | Some(Erasure::WithParent | Erasure::Keep)
-            )
+        self.is_on_disk() && !matches!(self.erasure(), None | Some(Erasure::WithParent | Erasure::Keep))
     }
 
     fn trace(&self, person: &SubjectScanner<'_>, at: &Context<'_>, value: &[u8]) -> ErasureAction {
         match self.erasure() {
             Some(Erasure::Delete) if self.belongs_to(person, at, value) => ErasureAction::Goes,
-            Some(Erasure::Delete | Erasure::Redact) if self.is_on_disk() => {
-                person.redact_texts(value, None)
-            }
+            Some(Erasure::Delete | Erasure::Redact) if self.is_on_disk() => person.redact_texts(value, None),
             Some(Erasure::Edit(edit)) => {
-                let edited = self
-                    .decode(at.key, value)
-                    .and_then(|row| edit(person, &row));
+                let edited = self.decode(at.key, value).and_then(|row| edit(person, &row));
                 edited.as_ref().map(encode_row).into()
             }
             Some(Erasure::Custom(trace)) => trace(person, at, value),
-            Some(Erasure::Delete | Erasure::Redact | Erasure::WithParent | Erasure::Keep)
-            | None => ErasureAction::Stays,
+            Some(Erasure::Delete | Erasure::Redact | Erasure::WithParent | Erasure::Keep) | None => {
+                ErasureAction::Stays
+            }
         }
     }
 
@@ -222,18 +194,14 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> AnyTable for Declaration<R, K> 
                 Erasure::Delete if self.is_owned_by(person, &at, row) => None,
                 Erasure::Edit(edit) => {
                     let edited = edit(person, row)?;
-                    Some(encode_row(
-                        &match person.narrowed(self.table, &at, &encode_row(row)) {
-                            Some(narrowed) => edit(&narrowed, row)?,
-                            None => edited,
-                        },
-                    ))
+                    Some(encode_row(&match person.narrowed(self.table, &at, &encode_row(row)) {
+                        Some(narrowed) => edit(&narrowed, row)?,
+                        None => edited,
+                    }))
                 }
-                Erasure::Delete
-                | Erasure::Redact
-                | Erasure::WithParent
-                | Erasure::Custom(_)
-                | Erasure::Keep => return None,
+                Erasure::Delete | Erasure::Redact | Erasure::WithParent | Erasure::Custom(_) | Erasure::Keep => {
+                    return None;
+                }
             };
             Some((encode_row(row), new))
         });
@@ -264,11 +232,7 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> AnyTable for Declaration<R, K> 
     }
 
     fn is_swept(&self) -> bool {
-        self.is_on_disk()
-            && matches!(
-                self.retention,
-                Retention::Swept(..) | Retention::AppendOnly(..)
-            )
+        self.is_on_disk() && matches!(self.retention, Retention::Swept(..) | Retention::AppendOnly(..))
     }
 
     fn is_append_only(&self) -> bool {

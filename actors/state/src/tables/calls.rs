@@ -43,11 +43,7 @@ pub const CALL: Declaration<CallRow, CallId> = Declaration {
     contents: "Live calls",
     key: Key::memory(|row: &CallRow| row.id),
     client: Client::Own(|at, row| {
-        let dialler = row
-            .from
-            .extension
-            .as_ref()
-            .filter(|_| row.was_dialled_out());
+        let dialler = row.from.extension.as_ref().filter(|_| row.was_dialled_out());
         row.client.clone().or_else(|| at.extension_client(dialler?))
     }),
     subject: Subject::Derived,
@@ -83,10 +79,7 @@ pub const CDR: Declaration<CdrRow> = Declaration {
     contents: "CDRs: numbers, times, agents, phone addresses, answers, outcomes and notes",
     key: Key::Disk(|row| row.id.0.to_be_bytes().to_vec()),
     client: Client::Own(|_, row| row.client.clone()),
-    subject: Subject::Own(
-        |_, row| cdr_identity(row),
-        Erasure::Custom(|person, at, value| person.scan_cdr(at, value)),
-    ),
+    subject: Subject::Own(|_, row| cdr_identity(row), Erasure::Custom(|person, at, value| person.scan_cdr(at, value))),
     parent: None,
     retention: Retention::AppendOnly(Period::Records, |age, row| {
         age.since(Some(&row.tenant), Some(row.id.0), row.ended_at)
@@ -112,17 +105,12 @@ pub const EXPLANATION: Declaration<RoutingExplanation> = Declaration {
     client: Client::Own(|at, row| at.queue_client(&row.queue)),
     subject: Subject::None,
     parent: Some(|at, row| {
-        [
-            at.call(row.call),
-            at.conversation(InteractionId(row.call.0)),
-        ]
-        .into_iter()
-        .find(|(table, key)| at.rows.get(*table, key).is_some())
+        [at.call(row.call), at.conversation(InteractionId(row.call.0))]
+            .into_iter()
+            .find(|(table, key)| at.rows.get(*table, key).is_some())
     }),
     retention: Retention::Cascade(&[
-        (Table::Cdr, |rows, key| {
-            call_key(rows, key).map_or_else(Vec::new, |call| explanations(rows, &call))
-        }),
+        (Table::Cdr, |rows, key| call_key(rows, key).map_or_else(Vec::new, |call| explanations(rows, &call))),
         (Table::Conversation, explanations),
     ]),
 };
@@ -133,15 +121,11 @@ pub const RECORDING: Declaration<RecordingRow> = Declaration {
     contents: "Call and IVR recordings, with marks and comments, unless on legal hold",
     key: Key::Disk(|row| row.id.0.to_be_bytes().to_vec()),
     client: Client::Own(|_, row| row.client.clone()),
-    subject: Subject::Own(
-        recording_identity,
-        Erasure::Custom(|person, at, value| person.scan_recording(at, value)),
-    ),
+    subject: Subject::Own(recording_identity, Erasure::Custom(|person, at, value| person.scan_recording(at, value))),
     parent: None,
     retention: Retention::AppendOnly(Period::Recordings, |age, row| {
         // Voicemail expires with its mailbox row.
-        age.since(Some(&row.tenant), Some(row.id.0), row.began_at)
-            .unless(row.is_held || row.is_message)
+        age.since(Some(&row.tenant), Some(row.id.0), row.began_at).unless(row.is_held || row.is_message)
     }),
 };
 
@@ -151,9 +135,7 @@ pub const TRANSCRIPT: Declaration<TranscriptRow> = Declaration {
     contents: "Transcripts of recordings",
     key: Key::Disk(|row| row.recording.0.to_be_bytes().to_vec()),
     client: Client::Inherited,
-    subject: Subject::Inherited(Erasure::Custom(|person, at, value| {
-        person.scan_transcript(at, value)
-    })),
+    subject: Subject::Inherited(Erasure::Custom(|person, at, value| person.scan_transcript(at, value))),
     parent: Some(|at, _| Some((Table::Recording, at.key.to_vec()))),
     retention: Retention::Cascade(&[(Table::Recording, |rows, key| {
         Vec::from_iter(rows.get(Table::Transcript, key).map(|_| key.to_vec()))
@@ -169,11 +151,8 @@ pub const TRANSCRIPT_QUEUE: Declaration<()> = Declaration::index(
     |at, _| Some((Table::Transcript, at.key.last_chunk::<8>()?.to_vec())),
 );
 
-pub const TOMBSTONE: Declaration<TombstoneRow> = Declaration::system(
-    Table::Tombstone,
-    2,
-    Key::Disk(|row| row.name.clone().into_bytes()),
-);
+pub const TOMBSTONE: Declaration<TombstoneRow> =
+    Declaration::system(Table::Tombstone, 2, Key::Disk(|row| row.name.clone().into_bytes()));
 
 pub const REVIEW: Declaration<ReviewRow> = Declaration {
     table: Table::Review,
@@ -190,15 +169,9 @@ pub const REVIEW: Declaration<ReviewRow> = Declaration {
         })
     }),
     retention: Retention::Cascade(&[
-        (Table::CdrByCall, |rows, key| {
-            reviews(rows, key, |id| Contact::Call(CallId(id)))
-        }),
-        (Table::Recording, |rows, key| {
-            reviews(rows, key, |id| Contact::Training(RecordingId(id)))
-        }),
-        (Table::Conversation, |rows, key| {
-            reviews(rows, key, |id| Contact::Conversation(InteractionId(id)))
-        }),
+        (Table::CdrByCall, |rows, key| reviews(rows, key, |id| Contact::Call(CallId(id)))),
+        (Table::Recording, |rows, key| reviews(rows, key, |id| Contact::Training(RecordingId(id)))),
+        (Table::Conversation, |rows, key| reviews(rows, key, |id| Contact::Conversation(InteractionId(id)))),
     ]),
 };
 
@@ -206,9 +179,7 @@ pub const REVIEW_INDEX: Declaration<()> = Declaration::index(
     Table::ReviewIndex,
     2,
     Retention::Cascade(&[(Table::Review, |rows, key| {
-        REVIEW
-            .read(rows, key)
-            .map_or_else(Vec::new, |row| row.index_keys().into())
+        REVIEW.read(rows, key).map_or_else(Vec::new, |row| row.index_keys().into())
     })]),
     |at, _| Some((Table::Review, at.key.last_chunk::<8>()?.to_vec())),
 );
@@ -224,8 +195,7 @@ pub const QUALITY_SCORE: Declaration<ScoreRow> = Declaration {
     retention: Retention::Forever,
 };
 
-pub const SAMPLING_QUOTA: Declaration<SamplingQuotaRow> =
-    Declaration::system(Table::SamplingQuota, 2, Key::External);
+pub const SAMPLING_QUOTA: Declaration<SamplingQuotaRow> = Declaration::system(Table::SamplingQuota, 2, Key::External);
 
 pub const TRAINING: Declaration<TrainingRow> = Declaration {
     table: Table::Training,
@@ -235,34 +205,25 @@ pub const TRAINING: Declaration<TrainingRow> = Declaration {
     client: Client::None,
     subject: Subject::None,
     parent: None,
-    retention: Retention::Swept(Period::Records, |age, row| {
-        age.since_level_3(Some(row.call.0), row.started_at)
-    }),
+    retention: Retention::Swept(Period::Records, |age, row| age.since_level_3(Some(row.call.0), row.started_at)),
 };
 
 fn cdr_identity(row: &CdrRow) -> SubjectIdentity {
     let dialled = row.legs.iter().filter_map(|leg| match &leg.role {
         LegRole::Trunk(_, number) => Some(number),
-        LegRole::Caller | LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => {
-            None
-        }
+        LegRole::Caller | LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => None,
     });
-    SubjectIdentity::new(&row.tenant, row.customer.as_ref())
-        .with_numbers([row.external_number()])
-        .with_numbers(dialled)
+    SubjectIdentity::new(&row.tenant, row.customer.as_ref()).with_numbers([row.external_number()]).with_numbers(dialled)
 }
 
 /// A recording can outlive its CDR.
 fn recording_identity(at: &Context<'_>, row: &RecordingRow) -> SubjectIdentity {
-    let is_external = |number: &&String| {
-        !at.site
-            .extensions
-            .contains_key(&Extension::from(number.as_str()))
-    };
+    let is_external = |number: &&String| !at.site.extensions.contains_key(&Extension::from(number.as_str()));
     match read_cdr(at.rows, row.call) {
         Some(cdr) => cdr_identity(&cdr),
-        None => SubjectIdentity::new(&row.tenant, None)
-            .with_numbers([&row.from, &row.to].into_iter().filter(is_external)),
+        None => {
+            SubjectIdentity::new(&row.tenant, None).with_numbers([&row.from, &row.to].into_iter().filter(is_external))
+        }
     }
 }
 
@@ -271,9 +232,7 @@ fn call_key(rows: &dyn RowsRead, cdr: &[u8]) -> Option<Vec<u8>> {
 }
 
 fn explanations(rows: &dyn RowsRead, call: &[u8]) -> Vec<Vec<u8>> {
-    scan_all(rows, Table::Explanation, call.to_vec(), None)
-        .map(|(key, _)| key)
-        .collect()
+    scan_all(rows, Table::Explanation, call.to_vec(), None).map(|(key, _)| key).collect()
 }
 
 fn reviews(rows: &dyn RowsRead, key: &[u8], contact: fn(u64) -> Contact) -> Vec<Vec<u8>> {

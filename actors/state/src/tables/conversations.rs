@@ -56,9 +56,7 @@ pub const CONVERSATION_MESSAGE: Declaration<Message> = Declaration {
     contents: "Messages and drafts of conversations",
     key: Key::Disk(|row| keys::message_key(row.id)),
     client: Client::Inherited,
-    subject: Subject::Inherited(Erasure::Custom(|person, at, value| {
-        person.scan_message(at, value)
-    })),
+    subject: Subject::Inherited(Erasure::Custom(|person, at, value| person.scan_message(at, value))),
     parent: Some(|at, row| Some(at.conversation(row.id.conversation))),
     retention: Retention::WithParent,
 };
@@ -153,8 +151,7 @@ pub const WEB_CALLBACK: Declaration<WebCallbackLog> = Declaration {
     parent: None,
     retention: Retention::Swept(Period::Fixed(DAY_MS), |age, log| {
         let last = log.requests.last().map(|(at, _)| *at);
-        age.since_level_3(None, last.unwrap_or_default())
-            .unordered()
+        age.since_level_3(None, last.unwrap_or_default()).unordered()
     }),
 };
 
@@ -169,8 +166,6 @@ fn identity(_: &Context<'_>, row: &ConversationRow) -> SubjectIdentity {
         }
     }
     let merged = row.merged.values().filter(|address| address.contains('@'));
-    identity
-        .emails
-        .extend(merged.map(|address| address.to_lowercase()));
+    identity.emails.extend(merged.map(|address| address.to_lowercase()));
     identity
 }

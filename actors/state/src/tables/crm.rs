@@ -7,8 +7,8 @@ use strowger_model::crm::merge::canonical_id;
 use strowger_model::crm::ownership::SubjectIdentity;
 use strowger_model::crm::segmentation::{ProfileCounts, SegmentationRow, counts_key};
 use strowger_model::crm::{
-    Case, Customer, ErasureRow, ImportRow, Interaction, MergedRow, Record, RejectedRow, Version,
-    VersionContent, WriteBack, keys,
+    Case, Customer, ErasureRow, ImportRow, Interaction, MergedRow, Record, RejectedRow, Version, VersionContent,
+    WriteBack, keys,
 };
 use strowger_model::encoding::decode;
 use strowger_model::ids::{CaseId, ErasureId, KindName, TenantKey};
@@ -44,37 +44,22 @@ pub const CUSTOMER: Declaration<Customer> = Declaration {
     contents: "Customers, including external CRM copies, with segments and values",
     key: Key::Disk(|row| keys::customer(&row.tenant, &row.profile.id)),
     client: Client::Own(|_, row| row.profile.client.clone()),
-    subject: Subject::Own(
-        |_, row| SubjectIdentity::new(&row.tenant, Some(&row.profile.id)),
-        Erasure::Redact,
-    ),
+    subject: Subject::Own(|_, row| SubjectIdentity::new(&row.tenant, Some(&row.profile.id)), Erasure::Redact),
     parent: None,
     retention: Retention::Until("`strowger customer remove`"),
 };
 
-pub const CUSTOMER_BY_NUMBER: Declaration<()> = Declaration::index(
-    Table::CustomerByNumber,
-    1,
-    Retention::WithParent,
-    |at, _| {
+pub const CUSTOMER_BY_NUMBER: Declaration<()> =
+    Declaration::index(Table::CustomerByNumber, 1, Retention::WithParent, |at, _| {
         let number_end = keys::customers(&at.site.tenant).len() + size_of::<u64>();
         Some(at.customer(&keys::id_after(at.key, number_end)?))
-    },
-);
+    });
 
-pub const CUSTOMER_BY_NAME: Declaration<()> = Declaration::index(
-    Table::CustomerByName,
-    1,
-    Retention::WithParent,
-    named_customer,
-);
+pub const CUSTOMER_BY_NAME: Declaration<()> =
+    Declaration::index(Table::CustomerByName, 1, Retention::WithParent, named_customer);
 
-pub const CUSTOMER_BY_SEGMENT: Declaration<()> = Declaration::index(
-    Table::CustomerBySegment,
-    1,
-    Retention::WithParent,
-    named_customer,
-);
+pub const CUSTOMER_BY_SEGMENT: Declaration<()> =
+    Declaration::index(Table::CustomerBySegment, 1, Retention::WithParent, named_customer);
 
 pub const MERGED: Declaration<Option<MergedRow>> = Declaration {
     table: Table::Merged,
@@ -96,10 +81,7 @@ pub const INTERACTION: Declaration<Interaction> = Declaration {
     contents: "Customers' contact history: outcomes, script answers and notes",
     key: Key::Disk(|row| keys::interaction(&row.tenant, &row.customer, row.at, row.id)),
     client: Client::Inherited,
-    subject: Subject::Own(
-        |_, row| SubjectIdentity::new(&row.tenant, Some(&row.customer)),
-        Erasure::Redact,
-    ),
+    subject: Subject::Own(|_, row| SubjectIdentity::new(&row.tenant, Some(&row.customer)), Erasure::Redact),
     parent: Some(|at, row| Some(at.customer(&row.customer))),
     retention: Retention::WithParent,
 };
@@ -110,23 +92,16 @@ pub const RECORD: Declaration<Record> = Declaration {
     contents: "CRM records and cases, including closed ones",
     key: Key::Disk(|row| keys::record(&row.tenant, &row.content.kind, &row.content.id)),
     client: Client::Own(|_, row| row.content.client.clone()),
-    subject: Subject::Own(
-        |_, row| SubjectIdentity::new(&row.tenant, row.content.customer.as_ref()),
-        Erasure::Redact,
-    ),
+    subject: Subject::Own(|_, row| SubjectIdentity::new(&row.tenant, row.content.customer.as_ref()), Erasure::Redact),
     parent: Some(|at, row| Some(at.customer(row.content.customer.as_ref()?))),
     retention: Retention::Until("deleted, or the customer is removed"),
 };
 
-pub const RECORD_BY_CUSTOMER: Declaration<()> = Declaration::index(
-    Table::RecordByCustomer,
-    1,
-    Retention::WithParent,
-    |at, _| {
+pub const RECORD_BY_CUSTOMER: Declaration<()> =
+    Declaration::index(Table::RecordByCustomer, 1, Retention::WithParent, |at, _| {
         let (kind, id) = keys::parse_customer_record(at.key)?;
         Some((Table::Record, keys::record(&at.site.tenant, &kind, &id)))
-    },
-);
+    });
 
 pub const CASE: Declaration<Case> = Declaration {
     table: Table::Case,
@@ -135,29 +110,19 @@ pub const CASE: Declaration<Case> = Declaration {
     key: Key::Disk(|row| case_key(&row.tenant, row.id)),
     client: Client::Own(|_, row| row.content.client.clone()),
     subject: Subject::Own(
-        |_, row| {
-            SubjectIdentity::new(&row.tenant, row.content.customer.as_ref())
-                .with_numbers(row.content.number)
-        },
+        |_, row| SubjectIdentity::new(&row.tenant, row.content.customer.as_ref()).with_numbers(row.content.number),
         Erasure::Custom(|person, at, value| person.scan_case(at, value)),
     ),
     parent: Some(|at, row| Some(at.customer(row.content.customer.as_ref()?))),
     retention: Retention::Until("deleted, or the customer is removed"),
 };
 
-pub const CASE_INDEX: Declaration<()> =
-    Declaration::index(Table::CaseIndex, 1, Retention::WithParent, |at, _| {
-        Some((
-            Table::Case,
-            case_key(&at.site.tenant, CaseId(at.trailing_id()?)),
-        ))
-    });
+pub const CASE_INDEX: Declaration<()> = Declaration::index(Table::CaseIndex, 1, Retention::WithParent, |at, _| {
+    Some((Table::Case, case_key(&at.site.tenant, CaseId(at.trailing_id()?))))
+});
 
-pub const CASE_SUM: Declaration<CaseSumRow, TenantKey<KindName>> = Declaration::system(
-    Table::CaseSum,
-    1,
-    Key::memory(|row: &CaseSumRow| (row.tenant.clone(), row.kind.clone())),
-);
+pub const CASE_SUM: Declaration<CaseSumRow, TenantKey<KindName>> =
+    Declaration::system(Table::CaseSum, 1, Key::memory(|row: &CaseSumRow| (row.tenant.clone(), row.kind.clone())));
 
 pub const HISTORY: Declaration<Version> = Declaration {
     table: Table::History,
@@ -165,9 +130,7 @@ pub const HISTORY: Declaration<Version> = Declaration {
     contents: "The last 50 versions of each customer, record and case, with their authors",
     key: Key::External,
     client: Client::Inherited,
-    subject: Subject::Inherited(Erasure::Custom(|person, _, value| {
-        person.scan_version(value)
-    })),
+    subject: Subject::Inherited(Erasure::Custom(|person, _, value| person.scan_version(value))),
     parent: Some(versioned),
     retention: Retention::Rule(VERSIONS),
 };
@@ -176,9 +139,7 @@ pub const HISTORY_BY_AGE: Declaration<()> = Declaration::index(
     Table::HistoryByAge,
     1,
     Retention::AppendOnly(VERSIONS, |age, _| {
-        keys::parse_by_age(age.key).map_or(Age::Young, |(tenant, until, _)| {
-            age.since(Some(&tenant), None, until)
-        })
+        keys::parse_by_age(age.key).map_or(Age::Young, |(tenant, until, _)| age.since(Some(&tenant), None, until))
     }),
     |at, _| Some((Table::History, keys::parse_by_age(at.key)?.2.to_vec())),
 );
@@ -196,9 +157,7 @@ pub const CUSTOMER_IMPORT: Declaration<()> = Declaration {
             .ok()
     }),
     client: Client::None,
-    subject: Subject::Mentioned(Erasure::Custom(|person, at, value| {
-        person.scan_import(at, value)
-    })),
+    subject: Subject::Mentioned(Erasure::Custom(|person, at, value| person.scan_import(at, value))),
     parent: None,
     retention: Retention::Rule(Period::Fixed(limits::IMPORT_UNDO_MS)),
 };
@@ -208,19 +167,12 @@ pub const STANDING: Declaration<()> = Declaration {
     level: 1,
     contents: "Segment counts, and the position of the segmentation run",
     key: Key::Raw(|_, value| {
-        (decode::<SegmentationRow>(value).is_ok() || decode::<ProfileCounts>(value).is_ok())
-            .then_some(())
+        (decode::<SegmentationRow>(value).is_ok() || decode::<ProfileCounts>(value).is_ok()).then_some(())
     }),
     client: Client::Own(|at, _| {
-        at.site
-            .clients
-            .keys()
-            .find(|name| counts_key(&at.site.tenant, Some(name)) == at.key)
-            .cloned()
+        at.site.clients.keys().find(|name| counts_key(&at.site.tenant, Some(name)) == at.key).cloned()
     }),
-    subject: Subject::Mentioned(Erasure::Custom(|person, _, value| {
-        person.scan_segmentation(value)
-    })),
+    subject: Subject::Mentioned(Erasure::Custom(|person, _, value| person.scan_segmentation(value))),
     parent: None,
     retention: Retention::Until("replaced"),
 };
@@ -231,9 +183,7 @@ pub const OWED: Declaration<WriteBack> = Declaration {
     contents: "Pending CRM write-backs",
     key: Key::External,
     client: Client::Inherited,
-    subject: Subject::Inherited(Erasure::Custom(|person, at, value| {
-        person.scan_write_back(at, value)
-    })),
+    subject: Subject::Inherited(Erasure::Custom(|person, at, value| person.scan_write_back(at, value))),
     parent: Some(|at, row| Some(at.call(row.call))),
     retention: Retention::Until("delivered, or the CDR is deleted"),
 };
@@ -270,13 +220,8 @@ fn named_customer(at: &Context<'_>, _: &()) -> Option<RowRef> {
 fn versioned(at: &Context<'_>, row: &Version) -> Option<RowRef> {
     let tenant = &at.site.tenant;
     Some(match &row.content {
-        VersionContent::Customer(profile) => {
-            at.customer(&canonical_id(at.rows, tenant, profile.id.clone()))
-        }
-        VersionContent::Record(record) => (
-            Table::Record,
-            keys::record(tenant, &record.kind, &record.id),
-        ),
+        VersionContent::Customer(profile) => at.customer(&canonical_id(at.rows, tenant, profile.id.clone())),
+        VersionContent::Record(record) => (Table::Record, keys::record(tenant, &record.kind, &record.id)),
         VersionContent::Case(_) => (Table::Case, case_key(tenant, at.name(2)?.parse().ok()?)),
     })
 }

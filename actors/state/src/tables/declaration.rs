@@ -189,15 +189,10 @@ impl Context<'_> {
     }
 
     pub(super) fn campaign_client(&self, campaign: &CampaignName) -> Option<ClientName> {
-        self.site
-            .client_of_campaign(self.site.campaign(campaign)?)
-            .cloned()
+        self.site.client_of_campaign(self.site.campaign(campaign)?).cloned()
     }
 
-    pub(super) fn account_client(
-        &self,
-        account: &strowger_model::ids::AccountId,
-    ) -> Option<ClientName> {
+    pub(super) fn account_client(&self, account: &strowger_model::ids::AccountId) -> Option<ClientName> {
         self.queue_client(&self.site.accounts.get(account)?.queue)
     }
 
@@ -235,10 +230,7 @@ impl Context<'_> {
         let key = id.0.to_be_bytes().to_vec();
         match self.rows.get(Table::Conversation, &key) {
             Some(_) => (Table::Conversation, key),
-            None => (
-                Table::ClosedConversation,
-                strowger_model::conversation::keys::closed(id).to_vec(),
-            ),
+            None => (Table::ClosedConversation, strowger_model::conversation::keys::closed(id).to_vec()),
         }
     }
 }

@@ -53,10 +53,7 @@ use crate::table::RowKey;
 /// Receives each declaration with its types.
 pub trait Visitor {
     /// Called once per table.
-    fn table<R: Serialize + DeserializeOwned, K: RowKey>(
-        &mut self,
-        table: &'static Declaration<R, K>,
-    );
+    fn table<R: Serialize + DeserializeOwned, K: RowKey>(&mut self, table: &'static Declaration<R, K>);
 }
 
 /// Visits every declaration. Cascades run in this order, so the state hash depends on it.
@@ -76,10 +73,7 @@ struct Registry {
 }
 
 impl Visitor for Registry {
-    fn table<R: Serialize + DeserializeOwned, K: RowKey>(
-        &mut self,
-        table: &'static Declaration<R, K>,
-    ) {
+    fn table<R: Serialize + DeserializeOwned, K: RowKey>(&mut self, table: &'static Declaration<R, K>) {
         self.tables[table.table as usize] = Some(table);
         if let Retention::Cascade(parents) = table.retention {
             for (parent, keys) in parents {
@@ -90,17 +84,13 @@ impl Visitor for Registry {
 }
 
 static REGISTRY: LazyLock<Registry> = LazyLock::new(|| {
-    let mut registry = Registry {
-        tables: [None; 256],
-        children: [const { Vec::new() }; 256],
-    };
+    let mut registry = Registry { tables: [None; 256], children: [const { Vec::new() }; 256] };
     visit(&mut registry);
     registry
 });
 
 pub fn declaration(table: Table) -> &'static dyn AnyTable {
-    REGISTRY.tables[table as usize]
-        .unwrap_or_else(|| panic!("declare and register {table:?} in src/tables"))
+    REGISTRY.tables[table as usize].unwrap_or_else(|| panic!("declare and register {table:?} in src/tables"))
 }
 
 /// Every declaration, in the order of [`Table::ALL`].
@@ -110,9 +100,7 @@ pub fn all() -> impl Iterator<Item = &'static dyn AnyTable> {
 
 /// Every declaration, starting with those whose order a sealed feature level fixes.
 pub fn starting_with(first: &[Table]) -> impl Iterator<Item = &'static dyn AnyTable> {
-    let rest = Table::ALL
-        .into_iter()
-        .filter(|table| !first.contains(table));
+    let rest = Table::ALL.into_iter().filter(|table| !first.contains(table));
     first.iter().copied().chain(rest).map(declaration)
 }
 

@@ -67,14 +67,10 @@ pub const META: Declaration<()> = Declaration::system(
     }),
 );
 
-pub const NODE: Declaration<NodeRow, NodeId> =
-    Declaration::system(Table::Node, 1, Key::memory(|row: &NodeRow| row.id));
+pub const NODE: Declaration<NodeRow, NodeId> = Declaration::system(Table::Node, 1, Key::memory(|row: &NodeRow| row.id));
 
-pub const ADDRESS: Declaration<AddressRow, IpAddr> = Declaration::system(
-    Table::Address,
-    1,
-    Key::memory(|row: &AddressRow| row.address),
-);
+pub const ADDRESS: Declaration<AddressRow, IpAddr> =
+    Declaration::system(Table::Address, 1, Key::memory(|row: &AddressRow| row.address));
 
 pub const BLOB: Declaration<()> = Declaration::system(Table::Blob, 1, Key::Raw(|_, _| Some(())));
 
@@ -88,26 +84,17 @@ pub const ALARM: Declaration<NodeAlarm, (String, String)> = Declaration {
     key: Key::memory(|row: &NodeAlarm| (row.code.clone(), row.key.clone())),
     client: Client::None,
     subject: Subject::Mentioned(Erasure::Edit(|person, row| {
-        Some(NodeAlarm {
-            what: person.redact_mentions(&row.what)?,
-            ..row.clone()
-        })
+        Some(NodeAlarm { what: person.redact_mentions(&row.what)?, ..row.clone() })
     })),
     parent: None,
     retention: Retention::Until("cleared"),
 };
 
-pub const ACKNOWLEDGEMENT: Declaration<AcknowledgementRow, String> = Declaration::system(
-    Table::Acknowledgement,
-    2,
-    Key::memory(|row: &AcknowledgementRow| row.code.clone()),
-);
+pub const ACKNOWLEDGEMENT: Declaration<AcknowledgementRow, String> =
+    Declaration::system(Table::Acknowledgement, 2, Key::memory(|row: &AcknowledgementRow| row.code.clone()));
 
-pub const QUARANTINE: Declaration<QuarantineRow, String> = Declaration::system(
-    Table::Quarantine,
-    3,
-    Key::memory(|row: &QuarantineRow| row.kind.clone()),
-);
+pub const QUARANTINE: Declaration<QuarantineRow, String> =
+    Declaration::system(Table::Quarantine, 3, Key::memory(|row: &QuarantineRow| row.kind.clone()));
 
 pub const SITE: Declaration<SiteRow> = Declaration {
     table: Table::Site,
@@ -161,9 +148,7 @@ pub const IDEMPOTENCY: Declaration<IdempotencyRow> = Declaration {
     contents: "Encrypted responses to requests with an idempotency key",
     key: Key::Disk(|row| row.id.to_be_bytes().to_vec()),
     client: Client::None,
-    subject: Subject::Cached(Erasure::Edit(|person, row| {
-        person.redact_keyed_request(row)
-    })),
+    subject: Subject::Cached(Erasure::Edit(|person, row| person.redact_keyed_request(row))),
     parent: None,
     retention: Retention::AppendOnly(Period::Fixed(limits::IDEMPOTENCY_MS), |age, row| {
         age.since(None, Some(row.id), row.at)
@@ -204,11 +189,7 @@ pub const AUDIT: Declaration<AuditRow> = Declaration {
     subject: Subject::Mentioned(Erasure::Custom(|person, _, value| person.scan_audit(value))),
     parent: None,
     retention: Retention::AppendOnly(Period::Records, |age, row| {
-        age.since(
-            None,
-            age.key.first_chunk().copied().map(u64::from_be_bytes),
-            row.at,
-        )
+        age.since(None, age.key.first_chunk().copied().map(u64::from_be_bytes), row.at)
     }),
 };
 
@@ -223,9 +204,7 @@ pub const DEAD_LETTER: Declaration<DeadLetterRow, u64> = Declaration {
     }),
     subject: Subject::Mentioned(Erasure::Edit(|person, row| person.redact_dead_letter(row))),
     parent: None,
-    retention: Retention::Swept(Period::Records, |age, row| {
-        age.since(Some(&row.tenant), None, row.at)
-    }),
+    retention: Retention::Swept(Period::Records, |age, row| age.since(Some(&row.tenant), None, row.at)),
 };
 
 pub const JOB: Declaration<JobRow> = Declaration {
@@ -239,11 +218,8 @@ pub const JOB: Declaration<JobRow> = Declaration {
     retention: Retention::Rule(Period::Records),
 };
 
-pub const JOB_QUEUE: Declaration<JobQueueRow, QueueId> = Declaration::system(
-    Table::JobQueue,
-    3,
-    Key::memory(|row: &JobQueueRow| row.id.clone()),
-);
+pub const JOB_QUEUE: Declaration<JobQueueRow, QueueId> =
+    Declaration::system(Table::JobQueue, 3, Key::memory(|row: &JobQueueRow| row.id.clone()));
 
 pub const CLIENT_STORAGE: Declaration<ClientStorageRow> = Declaration {
     table: Table::ClientStorage,
@@ -311,22 +287,14 @@ fn job_client(at: &Context<'_>, row: &JobRow) -> Option<ClientName> {
         .map(|id| at.call(id))
         .or_else(|_| entity.parse().map(|id| at.conversation(id)))
         .or_else(|_| entity.parse().map(recording))
-        .or_else(|_| {
-            entity
-                .parse()
-                .map(|id| (Table::Case, case_key(&at.site.tenant, id)))
-        })
+        .or_else(|_| entity.parse().map(|id| (Table::Case, case_key(&at.site.tenant, id))))
         .ok()?;
     super::declaration(table).client(at, &at.rows.get(table, &key)?)
 }
 
 fn event_client(at: &Context<'_>, row: &EventRow) -> Option<ClientName> {
     let of_call = || {
-        let call = row
-            .entity
-            .parse()
-            .ok()
-            .or_else(|| row.text("call")?.parse().ok());
+        let call = row.entity.parse().ok().or_else(|| row.text("call")?.parse().ok());
         let (table, key) = at.call(call?);
         super::declaration(table).client(at, &at.rows.get(table, &key)?)
     };

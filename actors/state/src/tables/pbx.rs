@@ -131,10 +131,7 @@ pub const BLOCKLIST: Declaration<BlockRow, (String, String)> = Declaration {
     contents: "Blocklist entries and their reasons",
     key: Key::memory(|row: &BlockRow| BlockRow::key_of(&row.tenant, &row.pattern)),
     client: Client::None,
-    subject: Subject::Own(
-        |_, row| SubjectIdentity::new(&row.tenant, None).with_numbers([&row.pattern]),
-        Erasure::Keep,
-    ),
+    subject: Subject::Own(|_, row| SubjectIdentity::new(&row.tenant, None).with_numbers([&row.pattern]), Erasure::Keep),
     parent: None,
     retention: Retention::Until("`strowger blocklist remove`"),
 };
@@ -150,17 +147,11 @@ pub const SPENDING: Declaration<SpendingRow, TenantKey<Payer>> = Declaration {
     retention: Retention::Until("replaced"),
 };
 
-pub const TRUNK: Declaration<TrunkRow, TenantKey<TrunkName>> = Declaration::system(
-    Table::Trunk,
-    1,
-    Key::memory(|row: &TrunkRow| (row.tenant.clone(), row.name.clone())),
-);
+pub const TRUNK: Declaration<TrunkRow, TenantKey<TrunkName>> =
+    Declaration::system(Table::Trunk, 1, Key::memory(|row: &TrunkRow| (row.tenant.clone(), row.name.clone())));
 
-pub const BREAKER: Declaration<BreakerRow, TenantKey<CallProvider>> = Declaration::system(
-    Table::Breaker,
-    3,
-    Key::memory(|row: &BreakerRow| (row.tenant.clone(), row.provider.clone())),
-);
+pub const BREAKER: Declaration<BreakerRow, TenantKey<CallProvider>> =
+    Declaration::system(Table::Breaker, 3, Key::memory(|row: &BreakerRow| (row.tenant.clone(), row.provider.clone())));
 
 pub const FAILING: Declaration<UnreachablePhoneRow, TenantKey<PhoneName>> = Declaration::system(
     Table::Failing,
@@ -168,8 +159,5 @@ pub const FAILING: Declaration<UnreachablePhoneRow, TenantKey<PhoneName>> = Decl
     Key::memory(|row: &UnreachablePhoneRow| (row.tenant.clone(), row.phone.clone())),
 );
 
-pub const HOURS: Declaration<HoursRow, TenantKey<HoursName>> = Declaration::system(
-    Table::Hours,
-    1,
-    Key::memory(|row: &HoursRow| (row.tenant.clone(), row.times.name.clone())),
-);
+pub const HOURS: Declaration<HoursRow, TenantKey<HoursName>> =
+    Declaration::system(Table::Hours, 1, Key::memory(|row: &HoursRow| (row.tenant.clone(), row.times.name.clone())));

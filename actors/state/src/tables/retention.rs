@@ -79,16 +79,8 @@ impl Period {
     }
 
     /// Rows without a tenant get the longest period of any.
-    fn of_tenant(
-        self,
-        state: &State,
-        tenant: Option<&TenantId>,
-        client: Option<&ClientName>,
-    ) -> u64 {
-        let sites = state
-            .sites
-            .iter()
-            .filter(|(own, _)| tenant.is_none_or(|tenant| tenant == *own));
+    fn of_tenant(self, state: &State, tenant: Option<&TenantId>, client: Option<&ClientName>) -> u64 {
+        let sites = state.sites.iter().filter(|(own, _)| tenant.is_none_or(|tenant| tenant == *own));
         let longest = sites.map(|(_, row)| self.ms(Some(&row.site), client)).max();
         longest.unwrap_or_else(|| self.ms(None, None))
     }
@@ -98,9 +90,7 @@ impl<R> Retention<R> {
     /// `None` unless rows are deleted by their own age.
     pub fn period(&self) -> Option<Period> {
         match self {
-            Self::Swept(period, _) | Self::AppendOnly(period, _) | Self::Rule(period) => {
-                Some(*period)
-            }
+            Self::Swept(period, _) | Self::AppendOnly(period, _) | Self::Rule(period) => Some(*period),
             Self::Cascade(_) | Self::WithParent | Self::Until(_) | Self::Forever => None,
         }
     }
@@ -108,66 +98,39 @@ impl<R> Retention<R> {
 
 impl<R, K> Declaration<R, K> {
     /// How long its rows are kept; `u64::MAX` if they do not expire.
-    pub fn retention_ms(
-        &self,
-        state: &State,
-        tenant: Option<&TenantId>,
-        client: Option<&ClientName>,
-    ) -> u64 {
-        self.retention
-            .period()
-            .map_or(u64::MAX, |period| period.of_tenant(state, tenant, client))
+    pub fn retention_ms(&self, state: &State, tenant: Option<&TenantId>, client: Option<&ClientName>) -> u64 {
+        self.retention.period().map_or(u64::MAX, |period| period.of_tenant(state, tenant, client))
     }
 }
 
 impl Expiry<'_> {
     /// The age of a row dated `at`. `id` is given if it was minted at that time.
     pub(super) fn since(&self, tenant: Option<&TenantId>, id: Option<u64>, at: TimeMs) -> Age {
-        Age::expired_if(
-            self.state.retention_age(id, at) > self.period.of_tenant(self.state, tenant, None),
-        )
+        Age::expired_if(self.state.retention_age(id, at) > self.period.of_tenant(self.state, tenant, None))
     }
 
     /// For rows that levels 1 and 2 keep indefinitely.
     pub(super) fn since_level_3(&self, id: Option<u64>, at: TimeMs) -> Age {
-        if self.state.has_level(3) {
-            self.since(None, id, at)
-        } else {
-            Age::Young
-        }
+        if self.state.has_level(3) { self.since(None, id, at) } else { Age::Young }
     }
 
     pub(super) fn cutoff(&self) -> TimeMs {
-        self.state
-            .retention_now()
-            .before(self.period.of_tenant(self.state, None, None))
+        self.state.retention_now().before(self.period.of_tenant(self.state, None, None))
     }
 }
 
 impl Age {
     pub(super) fn expired_if(is_expired: bool) -> Self {
-        if is_expired {
-            Self::Expired
-        } else {
-            Self::Young
-        }
+        if is_expired { Self::Expired } else { Self::Young }
     }
 
     /// For a table whose keys are not in order of age.
     pub(super) fn unordered(self) -> Self {
-        if self == Self::Young {
-            Self::Skipped
-        } else {
-            self
-        }
+        if self == Self::Young { Self::Skipped } else { self }
     }
 
     pub(super) fn unless(self, is_exempt: bool) -> Self {
-        if self == Self::Expired && is_exempt {
-            Self::Skipped
-        } else {
-            self
-        }
+        if self == Self::Expired && is_exempt { Self::Skipped } else { self }
     }
 }
 
@@ -175,18 +138,16 @@ impl Age {
 impl<R> fmt::Display for Retention<R> {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Swept(period, _) | Self::AppendOnly(period, _) | Self::Rule(period) => {
-                match period {
-                    Period::Records => write!(out, "`records_days`"),
-                    Period::Tasks => {
-                        write!(out, "`records_days`, at least {} days", limits::TASKS_DAYS)
-                    }
-                    Period::Recordings => write!(out, "`recordings_days`"),
-                    Period::Mailbox => write!(out, "`mailbox_days`"),
-                    Period::Fixed(DAY_MS) => write!(out, "one day"),
-                    Period::Fixed(ms) => write!(out, "{} days", ms.div_ceil(DAY_MS)),
+            Self::Swept(period, _) | Self::AppendOnly(period, _) | Self::Rule(period) => match period {
+                Period::Records => write!(out, "`records_days`"),
+                Period::Tasks => {
+                    write!(out, "`records_days`, at least {} days", limits::TASKS_DAYS)
                 }
-            }
+                Period::Recordings => write!(out, "`recordings_days`"),
+                Period::Mailbox => write!(out, "`mailbox_days`"),
+                Period::Fixed(DAY_MS) => write!(out, "one day"),
+                Period::Fixed(ms) => write!(out, "{} days", ms.div_ceil(DAY_MS)),
+            },
             Self::Cascade(_) | Self::WithParent => write!(out, "as long as what they belong to"),
             Self::Until(event) => write!(out, "until {event}"),
             Self::Forever => write!(out, "indefinitely"),

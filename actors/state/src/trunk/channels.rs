@@ -29,8 +29,7 @@ impl State {
     /// Channels of a trunk that only orphaned legs hold.
     pub fn channels_releasing(&self, trunk: &TenantKey<TrunkName>) -> usize {
         let held = self.channels.get(trunk).into_iter().flatten();
-        held.filter(|leg| self.orphaned_legs.contains_key(leg))
-            .count()
+        held.filter(|leg| self.orphaned_legs.contains_key(leg)).count()
     }
 
     /// How long the far end of this leg over a trunk may send nothing at all. `None` for other
@@ -43,17 +42,14 @@ impl State {
         let trunk = (call.tenant.clone(), name.clone());
         let target = leg.target.as_ref();
         let destination = target.and_then(|target| self.destination_of(&trunk, &target.uri));
-        let reach =
-            destination.map(|destination| self.destination_reachability(&trunk, &destination));
+        let reach = destination.map(|destination| self.destination_reachability(&trunk, &destination));
         let (next_ms, end_ms) = if reach == Some(TrunkReachability::Down) {
             let next_ms = spec.failover_ms.min(limits::TRUNK_DOWN_MS);
             (next_ms, limits::TRUNK_DOWN_MS)
         } else {
             (spec.failover_ms, limits::TRUNK_SILENT_MS)
         };
-        let least = leg
-            .continued_epoch()
-            .map_or(0, |_| limits::CONTINUED_INVITE_MS);
+        let least = leg.continued_epoch().map_or(0, |_| limits::CONTINUED_INVITE_MS);
         let (next_ms, end_ms) = (next_ms.max(least), end_ms.max(least));
         Some(TrunkTimeout {
             next_ms,

@@ -11,20 +11,14 @@ use crate::State;
 
 impl State {
     pub fn trunk_reachability(&self, trunk: &TenantKey<TrunkName>) -> TrunkReachability {
-        let spec = self
-            .site(&trunk.0)
-            .and_then(|site| site.trunks.get(&trunk.1));
+        let spec = self.site(&trunk.0).and_then(|site| site.trunks.get(&trunk.1));
         let reaches = spec.into_iter().flat_map(|spec| &spec.destinations);
         let reaches = reaches.map(|choice| self.destination_reachability(trunk, &choice.what));
         // Up is the highest, down the lowest: what is not known yet may still be up.
         reaches.max().unwrap_or(TrunkReachability::Unknown)
     }
 
-    pub fn destination_reachability(
-        &self,
-        trunk: &TenantKey<TrunkName>,
-        destination: &str,
-    ) -> TrunkReachability {
+    pub fn destination_reachability(&self, trunk: &TenantKey<TrunkName>, destination: &str) -> TrunkReachability {
         let row = self.trunks.get(trunk);
         let known = row.and_then(|row| row.destinations.get(destination));
         known.map_or(TrunkReachability::Unknown, |known| known.reach)

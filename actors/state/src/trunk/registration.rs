@@ -20,8 +20,7 @@ impl State {
 
     /// The address whose holder registers and probes a trunk; `None` if any node will do.
     pub fn trunk_anchor(&self, trunk: &TenantKey<TrunkName>) -> Option<IpAddr> {
-        self.trunk_spec(trunk)
-            .filter(|spec| spec.registrar().is_some() || self.has_several_networks())?;
+        self.trunk_spec(trunk).filter(|spec| spec.registrar().is_some() || self.has_several_networks())?;
         let rank = |row: &&AddressRow| {
             let text = format!("{} {} {}", row.address, trunk.0, trunk.1);
             *blake3::hash(text.as_bytes()).as_bytes()

@@ -9,19 +9,12 @@ use crate::State;
 
 impl State {
     /// The voicemail box that an extension has dialled, unless the dial plan has `routed` the number elsewhere.
-    pub fn or_direct_voicemail(
-        &self,
-        site: &Site,
-        from: &Caller,
-        to: &str,
-        routed: Destination,
-    ) -> Destination {
+    pub fn or_direct_voicemail(&self, site: &Site, from: &Caller, to: &str, routed: Destination) -> Destination {
         let named = to.strip_prefix("mailbox:");
         // The default prefix must not take a carrier's star codes away from an outbound route.
         let is_explicit = named.is_some() || site.codes.voicemail.is_some();
         let is_free = routed == Destination::Refused(Cause::UNKNOWN_NUMBER)
-            || is_explicit
-                && matches!(&routed, Destination::Trunk { to: dialled, .. } if dialled == to);
+            || is_explicit && matches!(&routed, Destination::Trunk { to: dialled, .. } if dialled == to);
         if !is_free || from.extension.is_none() || !self.has_level(3) {
             return routed;
         }
@@ -29,9 +22,7 @@ impl State {
         let name = named.or_else(|| to.strip_prefix(prefix).filter(|_| !prefix.is_empty()));
         let spec = name.and_then(|name| site.mailboxes.all.get(&MailboxName::from(name)));
         match spec.map(|spec| &spec.owner) {
-            Some(owner @ MailboxOwner::Extension(_)) => {
-                Destination::Script(Script::Mailbox(owner.mailbox()))
-            }
+            Some(owner @ MailboxOwner::Extension(_)) => Destination::Script(Script::Mailbox(owner.mailbox())),
             Some(MailboxOwner::Queue(_)) | None => routed,
         }
     }

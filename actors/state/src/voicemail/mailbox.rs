@@ -30,10 +30,7 @@ impl State {
     }
 
     /// The messages in a mailbox, oldest first.
-    pub fn voicemails_in(
-        &self,
-        key: &TenantKey<MailboxName>,
-    ) -> impl Iterator<Item = &VoicemailRow> {
+    pub fn voicemails_in(&self, key: &TenantKey<MailboxName>) -> impl Iterator<Item = &VoicemailRow> {
         self.rows_in(key).filter(|row| row.is_message())
     }
 
@@ -42,9 +39,10 @@ impl State {
         let (tenures, extension) = (self.tenures(&key.0), Extension::from(key.1.as_str()));
         // Spares most boxes the scan of all users.
         tenures.succession(&extension, u64::MAX)?;
-        let user = self.users.values().find(|user| {
-            user.access.tenant == key.0 && user.access.extension.as_ref() == Some(&extension)
-        })?;
+        let user = self
+            .users
+            .values()
+            .find(|user| user.access.tenant == key.0 && user.access.extension.as_ref() == Some(&extension))?;
         tenures.succession(&extension, user.grant_id())
     }
 
@@ -53,11 +51,7 @@ impl State {
     }
 
     /// The same, from this message id on.
-    pub(crate) fn voicemail_counts_from(
-        &self,
-        key: &TenantKey<MailboxName>,
-        first: u64,
-    ) -> VoicemailCounts {
+    pub(crate) fn voicemail_counts_from(&self, key: &TenantKey<MailboxName>, first: u64) -> VoicemailCounts {
         let (mut new, mut heard) = (0, 0);
         for row in self.voicemails_in(key).filter(|row| row.id.0 >= first) {
             match row.heard_at {
@@ -69,8 +63,7 @@ impl State {
     }
 
     pub fn voicemail(&self, id: RecordingId) -> Option<&VoicemailRow> {
-        self.voicemail_or_greeting(id)
-            .filter(|row| row.is_message())
+        self.voicemail_or_greeting(id).filter(|row| row.is_message())
     }
 
     /// The message with this id, or the greeting that the owner of a mailbox has spoken.
@@ -95,13 +88,8 @@ impl State {
         })
     }
 
-    pub fn personal_greeting(
-        &self,
-        key: &TenantKey<MailboxName>,
-        kind: GreetingKind,
-    ) -> Option<&VoicemailRow> {
-        let is_own =
-            |row: &&VoicemailRow| row.is_greeting && row.greeting == kind && row.ended_at.is_some();
+    pub fn personal_greeting(&self, key: &TenantKey<MailboxName>, kind: GreetingKind) -> Option<&VoicemailRow> {
+        let is_own = |row: &&VoicemailRow| row.is_greeting && row.greeting == kind && row.ended_at.is_some();
         self.rows_in(key).find(is_own)
     }
 
@@ -127,9 +115,7 @@ impl State {
 
 pub fn has_owner(site: &Site, row: &VoicemailRow) -> bool {
     let name = row.mailbox.as_str();
-    let is_named = || {
-        site.extensions.contains_key(&Extension::from(name))
-            || site.queues.contains_key(&QueueName::from(name))
-    };
+    let is_named =
+        || site.extensions.contains_key(&Extension::from(name)) || site.queues.contains_key(&QueueName::from(name));
     site.mailboxes.all.contains_key(&row.mailbox) || !row.is_greeting && is_named()
 }

@@ -4,9 +4,7 @@ mod direct;
 pub mod mailbox;
 
 use strowger_model::call::CallRow;
-use strowger_model::call::stage::{
-    DepositStep, RetrievalStep, VoicemailDeposit, VoicemailRetrieval,
-};
+use strowger_model::call::stage::{DepositStep, RetrievalStep, VoicemailDeposit, VoicemailRetrieval};
 use strowger_model::ids::{Extension, MailboxName, TenantKey};
 use strowger_model::ivr::flow::ExpectedInput;
 use strowger_model::limits;
@@ -27,11 +25,8 @@ impl State {
     /// The messages in an extension's own box and in those that it shares.
     pub fn mwi_counts(&self, (tenant, extension): &TenantKey<Extension>) -> VoicemailCounts {
         let own = (tenant.clone(), MailboxName::from(extension.as_str()));
-        let mut total =
-            self.voicemail_counts_from(&own, self.first_own_voicemail(&own).unwrap_or(0));
-        let shared = self
-            .site(tenant)
-            .map(|site| site.mailboxes.shared_with(extension));
+        let mut total = self.voicemail_counts_from(&own, self.first_own_voicemail(&own).unwrap_or(0));
+        let shared = self.site(tenant).map(|site| site.mailboxes.shared_with(extension));
         for mailbox in shared.unwrap_or_default() {
             let counts = self.voicemail_counts(&(tenant.clone(), mailbox));
             total.new += counts.new;
@@ -43,16 +38,10 @@ impl State {
     /// The operator, during the greeting and the recording.
     pub fn deposit_operator(&self, call: &CallRow, deposit: &VoicemailDeposit) -> Option<&Target> {
         let is_offered = deposit.step == DepositStep::Greeted || call.caller_recording().is_some();
-        self.site(&call.tenant)?
-            .voicemail_operator(&deposit.mailbox)
-            .filter(|_| is_offered)
+        self.site(&call.tenant)?.voicemail_operator(&deposit.mailbox).filter(|_| is_offered)
     }
 
-    pub(crate) fn deposit_expected_digits(
-        &self,
-        call: &CallRow,
-        deposit: &VoicemailDeposit,
-    ) -> ExpectedInput {
+    pub(crate) fn deposit_expected_digits(&self, call: &CallRow, deposit: &VoicemailDeposit) -> ExpectedInput {
         if call.caller_recording().is_some() && self.deposit_operator(call, deposit).is_some() {
             return ExpectedInput::AnyOf("0#");
         }
@@ -60,11 +49,7 @@ impl State {
     }
 
     /// The keys that answer the present prompt.
-    pub(crate) fn retrieval_expected_digits(
-        &self,
-        call: &CallRow,
-        collecting: &VoicemailRetrieval,
-    ) -> ExpectedInput {
+    pub(crate) fn retrieval_expected_digits(&self, call: &CallRow, collecting: &VoicemailRetrieval) -> ExpectedInput {
         match collecting.step {
             RetrievalStep::Pin => {
                 let key = (call.tenant.clone(), collecting.mailbox.clone());

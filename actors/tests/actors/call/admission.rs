@@ -22,10 +22,7 @@ async fn take_over(bench: &mut Bench) -> (CallId, LegId) {
     });
     let (call, caller) = bench.arrive("1090");
     bench.commit(&Command::NodeDown { node, incarnation });
-    bench
-        .call_registry
-        .ensure_actor(call, bench.limiter.try_acquire())
-        .await;
+    bench.call_registry.ensure_actor(call, bench.limiter.try_acquire()).await;
     bench.expect(&[&format!("resume {}", caller.n())]).await;
     (call, caller)
 }
@@ -34,23 +31,14 @@ async fn take_over(bench: &mut Bench) -> (CallId, LegId) {
 async fn an_unconfirmed_call_fails_without_ringing() {
     let mut bench = receiving(7_000).await;
     let (call, caller) = take_over(&mut bench).await;
-    let far = bench
-        .exchange
-        .state()
-        .read()
-        .calls
-        .get(&call)
-        .and_then(|row| row.legs.last())
-        .map(|leg| leg.id);
+    let far = bench.exchange.state().read().calls.get(&call).and_then(|row| row.legs.last()).map(|leg| leg.id);
     bench.expect(&[&format!("end {} 503", caller.n())]).await;
     tokio::time::sleep(Duration::from_secs(1)).await;
     while let Ok(request) = bench.told.try_recv() {
         assert!(!request.starts_with("invite"), "{request}");
     }
     if let Some(far) = far {
-        bench
-            .call_registry
-            .send_leg_event(call, far, ended(Cause::CANCELLED));
+        bench.call_registry.send_leg_event(call, far, ended(Cause::CANCELLED));
     }
     bench.over(call).await;
     assert_eq!(bench.exchange.records()[0].disposition, Disposition::Failed);
@@ -96,10 +84,7 @@ async fn an_unconfirmed_call_fails_after_a_restart_however_young_it_seems() {
     let mut bench = receiving(300).await;
     let (call, caller) = bench.arrive("1090");
     bench.begin_life(2);
-    bench
-        .call_registry
-        .ensure_actor(call, bench.limiter.try_acquire())
-        .await;
+    bench.call_registry.ensure_actor(call, bench.limiter.try_acquire()).await;
     bench.expect(&[&format!("resume {}", caller.n())]).await;
     bench.expect(&[&format!("end {} 503", caller.n())]).await;
 }

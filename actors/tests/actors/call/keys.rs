@@ -48,11 +48,7 @@ async fn keys_go_to_the_other_party_unless_they_are_a_code() {
 
 /// Somebody at a screen does this, and the actor sees it.
 fn act(bench: &Bench, call: CallId, action: Action) {
-    bench.commit(&Command::Act {
-        id: String::new(),
-        tenant: site::tenant(),
-        action,
-    });
+    bench.commit(&Command::Act { id: String::new(), tenant: site::tenant(), action });
     bench.call_registry.wake(&Wake::Call(call));
 }
 
@@ -60,23 +56,14 @@ fn act(bench: &Bench, call: CallId, action: Action) {
 async fn nobody_hears_the_rest_of_secret_digits() {
     let mut site = site::site();
     let card = SecureDtmfSpec {
-        check: SecureDtmfCheck {
-            least: 12,
-            most: 19,
-            has_check_digit: true,
-            look_up: None,
-        },
+        check: SecureDtmfCheck { least: 12, most: 19, has_check_digit: true, look_up: None },
         ..SecureDtmfSpec::default()
     };
     site.workplace.secrets.insert(String::from("card"), card);
     let mut bench = Bench::with(site).await;
     let (call, caller, far) = bench.bridged().await;
     let (place, c, f) = ((call, caller), caller.n(), far.n());
-    let asks = Action::AskForSecret {
-        call,
-        secret: None,
-        agent: None,
-    };
+    let asks = Action::AskForSecret { call, secret: None, agent: None };
     act(&bench, call, asks);
     let asked = [format!("hear {c} menu"), format!("hear {f} music")];
     bench.expect(&asked.each_ref().map(String::as_str)).await;
@@ -100,10 +87,7 @@ async fn nobody_hears_the_rest_of_secret_digits() {
 #[tokio::test(start_paused = true)]
 async fn caller_is_told_why_a_room_stays_closed() {
     let mut site = site::site();
-    let room = RoomSpec {
-        pin: Some(String::from("12")),
-        ..RoomSpec::default()
-    };
+    let room = RoomSpec { pin: Some(String::from("12")), ..RoomSpec::default() };
     site.rooms.insert(String::from("7000"), room);
     let mut bench = Bench::with(site).await;
     let (call, caller) = bench.call("7000").await;

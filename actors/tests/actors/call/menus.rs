@@ -9,8 +9,8 @@ use strowger_model::ids::{BlobId, CallId, Extension, FlowName};
 use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{
-    CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, LookupStep, MenuSpec, NumberSpec,
-    Prompt, Script, SecureDtmfCheck, SecureDtmfLookup, Site, Target,
+    CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, LookupStep, MenuSpec, NumberSpec, Prompt, Script,
+    SecureDtmfCheck, SecureDtmfLookup, Site, Target,
 };
 
 use super::told::{HANGS, PIN};
@@ -19,11 +19,7 @@ use super::{Bench, answer, site};
 const MENU: BlobId = BlobId([21; 32]);
 
 fn prompt(sound: BlobId) -> Prompt {
-    Prompt {
-        sound,
-        file: String::new(),
-        text: None,
-    }
+    Prompt { sound, file: String::new(), text: None }
 }
 
 /// A flow at 5001 that asks for up to four digits, and goes on to a menu.
@@ -32,11 +28,7 @@ pub fn flow() -> Site {
     let ask = CollectSpec {
         accept: Vec::new(),
         prompt: prompt(BlobId([20; 32])),
-        digits: DigitRule::Any {
-            least: 1,
-            most: 4,
-            into: String::from("order"),
-        },
+        digits: DigitRule::Any { least: 1, most: 4, into: String::from("order") },
         wait_ms: 5_000,
         tries: 2,
         otherwise: IvrTarget::HangUp,
@@ -46,11 +38,7 @@ pub fn flow() -> Site {
     site.flows.insert("order".into(), FlowSpec::new(steps));
     let device = Target::Extension(Extension::from("1090"));
     let key = DtmfDigit::parse('1').expect("a key");
-    let menu = MenuSpec {
-        prompt: prompt(MENU),
-        keys: [(key, IvrTarget::To(device))].into(),
-        ..MenuSpec::default()
-    };
+    let menu = MenuSpec { prompt: prompt(MENU), keys: [(key, IvrTarget::To(device))].into(), ..MenuSpec::default() };
     site.menus.insert("main".into(), menu);
     let number = NumberSpec {
         target: Target::Script(Script::Flow("order".into())),
@@ -133,10 +121,7 @@ async fn machine_that_types_without_end_does_not_fill_the_log() {
     let mut site = flow();
     let order = FlowName::from("order");
     let again = Target::Script(Script::Flow(order.clone()));
-    let steps = vec![
-        site.flows[&order].steps[0].clone(),
-        FlowStep::Go(IvrTarget::To(again)),
-    ];
+    let steps = vec![site.flows[&order].steps[0].clone(), FlowStep::Go(IvrTarget::To(again))];
     site.flows.insert(order, FlowSpec::new(steps));
     let mut bench = Bench::with(site).await;
     let (call, caller) = bench.call("5001").await;
@@ -169,11 +154,7 @@ async fn secret_digits_are_checked_and_never_committed() {
         least: 4,
         most: 4,
         has_check_digit: false,
-        look_up: Some(SecureDtmfLookup {
-            look_up: "pins".into(),
-            key: String::from("{digits}"),
-            timeout_ms: 800,
-        }),
+        look_up: Some(SecureDtmfLookup { look_up: "pins".into(), key: String::from("{digits}"), timeout_ms: 800 }),
     });
     let mut bench = Bench::with(site).await;
     let (call, caller) = bench.call("5001").await;
@@ -214,11 +195,7 @@ async fn look_up_that_hangs_delays_the_call_no_longer_than_allowed() {
             unknown: None,
         })
     };
-    let steps = vec![
-        look_up("{caller}"),
-        look_up(HANGS),
-        FlowStep::Go(IvrTarget::HangUp),
-    ];
+    let steps = vec![look_up("{caller}"), look_up(HANGS), FlowStep::Go(IvrTarget::HangUp)];
     site.flows.insert("order".into(), FlowSpec::new(steps));
     let mut bench = Bench::with(site).await;
     let (_, caller) = bench.call("5001").await;
@@ -252,9 +229,7 @@ async fn direct_dial_waits_only_while_the_input_is_ambiguous() {
         let c = caller.n();
         bench.expect(&[&format!("build_answer {c}")]).await;
         bench.event(call, caller, answer());
-        bench
-            .expect(&[&format!("answer {c}"), &format!("hear {c} menu")])
-            .await;
+        bench.expect(&[&format!("answer {c}"), &format!("hear {c} menu")]).await;
         for key in "4711".chars().chain(keys.chars()) {
             bench.event(call, caller, pressed(key));
         }

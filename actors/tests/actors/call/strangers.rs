@@ -11,10 +11,7 @@ use super::{Bench, answer};
 async fn agent_is_rung_as_soon_as_a_stranger_is_heard() {
     let bench = Bench::new().await;
     bench.sign_in("eve");
-    let somebody = Caller {
-        extension: None,
-        ..Caller::from_extension(Extension::from("somebody"))
-    };
+    let somebody = Caller { extension: None, ..Caller::from_extension(Extension::from("somebody")) };
     let (call, caller) = bench.arrive_from(somebody, "4008");
     let legs = || bench.exchange.state().read().calls[&call].legs.len();
     assert_eq!(legs(), 1, "nobody is rung for a silent stranger");

@@ -16,11 +16,7 @@ async fn talk(bench: &mut Bench) -> (CallId, LegId, LegId) {
     bench.event(call, caller, LegEvent::Played(greeting));
     bench.expect(&[&format!("hear {c} music")]).await;
     bench.event(call, far, answer());
-    let talk = [
-        format!("confirm {f}"),
-        format!("hear {f} bridge"),
-        format!("hear {c} bridge"),
-    ];
+    let talk = [format!("confirm {f}"), format!("hear {f} bridge"), format!("hear {c} bridge")];
     bench.expect(&talk.each_ref().map(String::as_str)).await;
     (call, caller, far)
 }
@@ -30,10 +26,7 @@ async fn caller_of_a_dead_phone_is_not_hung_up() {
     let mut bench = Bench::new().await;
     let (call, caller, far) = talk(&mut bench).await;
     bench.event(call, far, ended(Cause::SILENCE));
-    let waits = [
-        format!("forget {}", far.n()),
-        format!("hear {} music", caller.n()),
-    ];
+    let waits = [format!("forget {}", far.n()), format!("hear {} music", caller.n())];
     bench.expect(&waits.each_ref().map(String::as_str)).await;
     assert!(bench.exchange.state().read().calls[&call].is_waiting());
 }
@@ -46,10 +39,7 @@ async fn caller_hears_the_survey_when_the_agent_hangs_up() {
     let mut bench = Bench::with(site).await;
     let (call, caller, far) = talk(&mut bench).await;
     bench.event(call, far, ended(Cause::NORMAL));
-    let asked = [
-        format!("forget {}", far.n()),
-        format!("hear {} menu", caller.n()),
-    ];
+    let asked = [format!("forget {}", far.n()), format!("hear {} menu", caller.n())];
     bench.expect(&asked.each_ref().map(String::as_str)).await;
     bench.event(call, caller, ended(Cause::NORMAL));
     bench.over(call).await;

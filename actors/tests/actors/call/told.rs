@@ -114,18 +114,10 @@ impl Legs for Told {
         }
         Box::pin(std::future::ready(MenuAnswer::Found(BTreeMap::new())))
     }
-    fn verify_secure_dtmf(
-        &self,
-        _tenant: &TenantId,
-        question: &SecretCheckRequest,
-    ) -> LookupFuture {
+    fn verify_secure_dtmf(&self, _tenant: &TenantId, question: &SecretCheckRequest) -> LookupFuture {
         self.say(format!("check {}", question.look_up));
         let is_right = question.key.reveal() == PIN;
-        Box::pin(std::future::ready(if is_right {
-            MenuAnswer::Found(BTreeMap::new())
-        } else {
-            MenuAnswer::Unknown
-        }))
+        Box::pin(std::future::ready(if is_right { MenuAnswer::Found(BTreeMap::new()) } else { MenuAnswer::Unknown }))
     }
     fn relinquish(&self, leg: LegId) {
         self.discard(leg);

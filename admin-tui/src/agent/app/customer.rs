@@ -14,10 +14,7 @@ use crate::error::Failure;
 impl App {
     pub(super) fn act_for_customer(&mut self, act: AgentKeyAction, now: i64) -> Vec<Effect> {
         let call = self.call_id();
-        let answered = |result: &str| Action::Offer {
-            call: call.clone(),
-            result: result.to_owned(),
-        };
+        let answered = |result: &str| Action::Offer { call: call.clone(), result: result.to_owned() };
         match act {
             AgentKeyAction::Taken => return give(answered("taken")),
             AgentKeyAction::Declined => return give(answered("declined")),
@@ -26,11 +23,7 @@ impl App {
                 return give(Action::CallSecret { call, secret: None });
             }
             AgentKeyAction::Next => {
-                return give(Action::TaskNext {
-                    preview: false,
-                    agent: self.desk.agent.clone(),
-                    campaign: None,
-                });
+                return give(Action::TaskNext { preview: false, agent: self.desk.agent.clone(), campaign: None });
             }
             AgentKeyAction::CallBack => {
                 let case = self.cases.selected(&self.desk);
@@ -134,12 +127,7 @@ impl App {
     }
 
     /// A digit has chosen. `None` if nothing stands at this place.
-    pub(super) fn pick_for_customer(
-        &mut self,
-        act: AgentKeyAction,
-        place: usize,
-        now: i64,
-    ) -> Option<Vec<Effect>> {
+    pub(super) fn pick_for_customer(&mut self, act: AgentKeyAction, place: usize, now: i64) -> Option<Vec<Effect>> {
         let name = self.choices_for_customer(act).into_iter().nth(place)?;
         match act {
             AgentKeyAction::NewCase => {
@@ -184,10 +172,9 @@ impl App {
                 return Some(give(Action::OptOut { call }));
             }
             AgentKeyAction::CloseCase => {
-                return Some(self.change_case(CaseRequest {
-                    state: Some("closed".to_owned()),
-                    ..CaseRequest::default()
-                }));
+                return Some(
+                    self.change_case(CaseRequest { state: Some("closed".to_owned()), ..CaseRequest::default() }),
+                );
             }
             _ => return None,
         }
@@ -195,12 +182,7 @@ impl App {
     }
 
     /// A text for such a key was typed.
-    pub(super) fn typed_for_customer(
-        &mut self,
-        act: AgentKeyAction,
-        text: String,
-        now: i64,
-    ) -> Vec<Effect> {
+    pub(super) fn typed_for_customer(&mut self, act: AgentKeyAction, text: String, now: i64) -> Vec<Effect> {
         match act {
             AgentKeyAction::CallAgain => {
                 self.talk.schedule_follow_up(&self.desk, text, now);
@@ -220,10 +202,7 @@ impl App {
         }
         // It stays until the exchange has it.
         self.cases.note.clone_from(&text);
-        self.change_case(CaseRequest {
-            note: Some(text),
-            ..CaseRequest::default()
-        })
+        self.change_case(CaseRequest { note: Some(text), ..CaseRequest::default() })
     }
 
     pub(super) fn case_loaded(&mut self, read: Result<Case, Failure>, now: i64) {
@@ -252,11 +231,7 @@ impl App {
             _ => Vec::new(),
         };
         last.extend(self.talk.flush());
-        if last.is_empty() {
-            vec![Effect::Quit]
-        } else {
-            vec![Effect::Give(last), Effect::Quit]
-        }
+        if last.is_empty() { vec![Effect::Quit] } else { vec![Effect::Give(last), Effect::Quit] }
     }
 
     pub(super) fn pick_case(&mut self, place: usize) -> Vec<Effect> {

@@ -56,14 +56,8 @@ impl App {
         let lead = self.desk.call.as_ref().and_then(|call| call.lead.as_ref());
         let (next, text) = match done {
             AgentKeyAction::Lead => (AgentKeyAction::LeadProduct, None),
-            AgentKeyAction::LeadProduct => (
-                AgentKeyAction::LeadNote,
-                lead.and_then(|lead| lead.note.clone()),
-            ),
-            AgentKeyAction::LeadNote => (
-                AgentKeyAction::LeadNext,
-                lead.and_then(|lead| lead.next.clone()),
-            ),
+            AgentKeyAction::LeadProduct => (AgentKeyAction::LeadNote, lead.and_then(|lead| lead.note.clone())),
+            AgentKeyAction::LeadNote => (AgentKeyAction::LeadNext, lead.and_then(|lead| lead.next.clone())),
             _ => return,
         };
         self.mode = Mode::Typing(next, text.unwrap_or_default());
@@ -112,11 +106,7 @@ impl App {
     /// typed is saved as it is.
     pub(super) fn leave_lead(&mut self, now: i64) {
         if let Mode::Typing(AgentKeyAction::LeadNote, text) = &self.mode {
-            let lead = part(
-                self.note.call.clone(),
-                AgentKeyAction::LeadNote,
-                text.clone(),
-            );
+            let lead = part(self.note.call.clone(), AgentKeyAction::LeadNote, text.clone());
             self.late.push((now, lead));
         }
         if let Mode::Typing(act, _) | Mode::Choice(act) = &self.mode

@@ -17,10 +17,7 @@ pub(super) const SKIP_REASONS: [(&str, Text); 4] = [
 impl App {
     /// Moves the first required field to the front of the screen pop's questions.
     pub(super) fn prompt_for_required_field(&mut self) {
-        let required = required_fields(&self.desk)
-            .iter()
-            .find(|one| one.editable)
-            .cloned();
+        let required = required_fields(&self.desk).iter().find(|one| one.editable).cloned();
         if DeskStage::from_desk(&self.desk) == DeskStage::WrapUp
             && let Some(required) = required
             && let Some(card) = &mut self.desk.card

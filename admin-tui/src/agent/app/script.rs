@@ -19,39 +19,21 @@ impl App {
         };
         let mut answers = script_answers(desk, &self.followed).to_vec();
         answers.push(choice.label.clone());
-        self.followed = ScriptProgress {
-            call: call.id.to_string(),
-            script: script.name.clone(),
-            answers,
-        };
+        self.followed = ScriptProgress { call: call.id.to_string(), script: script.name.clone(), answers };
         self.way_due = None;
         vec![Effect::Give(vec![self.way()])]
     }
 
     /// The command with all answers so far.
     fn way(&self) -> Action {
-        let ScriptProgress {
-            call,
-            script,
-            mut answers,
-        } = self.followed.clone();
+        let ScriptProgress { call, script, mut answers } = self.followed.clone();
         answers.truncate(ANSWERS_MAX);
-        Action::Script {
-            call,
-            script,
-            answers,
-        }
+        Action::Script { call, script, answers }
     }
 
     /// Takes in what came of a command. One with fewer answers may have overtaken the last one, and a command can be
     /// lost with its node. Then all answers are sent once more.
-    pub(super) fn script_path_sent(
-        &mut self,
-        given: &Action,
-        is_taken: bool,
-        is_silence: bool,
-        now: i64,
-    ) {
+    pub(super) fn script_path_sent(&mut self, given: &Action, is_taken: bool, is_silence: bool, now: i64) {
         if !matches!(given, Action::Script { call, .. } if *call == self.followed.call) {
             return;
         }

@@ -6,8 +6,7 @@ use super::super::keys::{self, AgentKeyAction};
 use super::super::talk;
 use super::super::words::Text;
 use super::{
-    App, Effect, Mode, NOTE_LETTERS, NOTE_PAUSE_MS, NUMBER_LETTERS, Note, QUESTION_LETTERS,
-    TWICE_MS, TYPING_MS, place,
+    App, Effect, Mode, NOTE_LETTERS, NOTE_PAUSE_MS, NUMBER_LETTERS, Note, QUESTION_LETTERS, TWICE_MS, TYPING_MS, place,
 };
 
 impl App {
@@ -47,8 +46,7 @@ impl App {
         match &self.mode {
             Mode::Note => {}
             // These do not depend on a call.
-            Mode::Typing(AgentKeyAction::CaseNote | AgentKeyAction::Search, typed)
-                if !typed.is_empty() => {}
+            Mode::Typing(AgentKeyAction::CaseNote | AgentKeyAction::Search, typed) if !typed.is_empty() => {}
             _ => self.cancel_input(),
         }
     }
@@ -71,11 +69,7 @@ impl App {
         }
         self.expire_input();
         let last = self.send_note();
-        self.note = Note {
-            call: call.id.into(),
-            text: call.note.unwrap_or_default(),
-            due: None,
-        };
+        self.note = Note { call: call.id.into(), text: call.note.unwrap_or_default(), due: None };
         last
     }
 
@@ -131,8 +125,7 @@ impl App {
 
     /// True for a letter that does something by itself now.
     fn is_key(&self, letter: char, now: i64) -> bool {
-        let is_there =
-            |wanted: char| keys::available_keys(&self.desk).any(|key| key.letter == wanted);
+        let is_there = |wanted: char| keys::available_keys(&self.desk).any(|key| key.letter == wanted);
         match (letter, place(letter)) {
             (_, Some(place)) => self.has_choice(place),
             ('m', _) if self.message(now).is_some() => true,
@@ -162,12 +155,8 @@ impl App {
                     self.note.due = Some(now + NOTE_PAUSE_MS);
                 }
             }
-            Mode::Case => self
-                .talk
-                .edit_case_text(|text| talk::push_char(text, letter), now),
-            Mode::Missing => self
-                .talk
-                .edit_answer(|text| talk::push_char(text, letter), now),
+            Mode::Case => self.talk.edit_case_text(|text| talk::push_char(text, letter), now),
+            Mode::Missing => self.talk.edit_answer(|text| talk::push_char(text, letter), now),
             Mode::Typing(act, typed) if act.takes_text() => talk::push_char(typed, letter),
             Mode::Typing(AgentKeyAction::Search, typed) => {
                 if !letter.is_control() && typed.chars().count() < QUESTION_LETTERS {

@@ -57,11 +57,7 @@ pub(super) fn rows(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
     let known = standing.and_then(|standing| standing.unconfirmed.first());
     if let Some(known) = known.filter(|_| !is_asking) {
         let (value, right) = (known.value.as_deref(), Text::StillRight.say(app.language));
-        let text = format!(
-            " ? {}: {}   {right}",
-            known.title,
-            value.unwrap_or_default()
-        );
+        let text = format!(" ? {}: {}   {right}", known.title, value.unwrap_or_default());
         // With a missing field above it, the key for answers belongs to that.
         let acts = match missing {
             Some(_) => &[AgentKeyAction::Confirm][..],
@@ -84,15 +80,8 @@ pub(super) fn rows(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
 }
 
 pub(super) fn required(app: &App) -> Option<Row> {
-    let titles: Vec<&str> = required_fields(&app.desk)
-        .iter()
-        .map(|one| one.title.as_str())
-        .collect();
-    let text = format!(
-        " {}: {}",
-        Text::Required.say(app.language),
-        titles.join(", ")
-    );
+    let titles: Vec<&str> = required_fields(&app.desk).iter().map(|one| one.title.as_str()).collect();
+    let text = format!(" {}: {}", Text::Required.say(app.language), titles.join(", "));
     (!titles.is_empty()).then(|| Row::Told(text, Vec::new()))
 }
 
@@ -144,12 +133,7 @@ fn worth(value: &ComputedValue) -> Option<String> {
 fn campaign(app: &App, task: &DeskTask) -> String {
     let title = non_empty(&task.title).unwrap_or(&task.campaign);
     let again = task.again_at.as_ref().map(|at| will_be_called(app, at));
-    let parts = [
-        Some(title.to_owned()),
-        task.offer.clone(),
-        Some(task.why.clone()),
-        again,
-    ];
+    let parts = [Some(title.to_owned()), task.offer.clone(), Some(task.why.clone()), again];
     let parts = parts.into_iter().flatten().filter(|part| !part.is_empty());
     format!(" ☎ {}", parts.collect::<Vec<_>>().join("   "))
 }
@@ -226,16 +210,11 @@ pub(super) fn lead_columns(app: &App, columns: usize) -> Vec<Row> {
         let value = field.value.lines().collect::<Vec<_>>().join(" ");
         let text = sanitise(&format!("{}: {value}", field.title)).into_owned();
         match lines.last_mut() {
-            Some(line) if width(line) + width(&text) + 3 < columns => {
-                line.extend(["   ", text.as_str()])
-            }
+            Some(line) if width(line) + width(&text) + 3 < columns => line.extend(["   ", text.as_str()]),
             _ => lines.extend(super::folded(&text, columns.saturating_sub(1))),
         }
     }
-    lines
-        .iter()
-        .map(|line| Row::Line(format!(" {line}"), Style::new()))
-        .collect()
+    lines.iter().map(|line| Row::Line(format!(" {line}"), Style::new())).collect()
 }
 
 /// The newest things that belong to the customer: a line each, or with all fields.
@@ -243,14 +222,10 @@ pub(super) fn records(app: &App, columns: usize) -> Vec<Row> {
     let records = app.desk.card.iter().flat_map(|card| &card.records);
     let line = |record: &DeskRecord| {
         let most = if app.is_whole { usize::MAX } else { 3 };
-        let fields = record
-            .fields
-            .iter()
-            .take(most)
-            .map(|field| match app.is_whole {
-                true => format!("{}: {}", field.title, field.value),
-                false => field.value.clone(),
-            });
+        let fields = record.fields.iter().take(most).map(|field| match app.is_whole {
+            true => format!("{}: {}", field.title, field.value),
+            false => field.value.clone(),
+        });
         let fields: Vec<String> = fields.collect();
         let (day, title) = (&record.day, &record.title);
         format!(" {day} {title}   {}", fields.join("   "))

@@ -18,10 +18,7 @@ pub(super) fn rows(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
     let marks = desk.reviews.iter().filter_map(|one| told(app, one));
     let title = Text::UnreadReviews.say(app.language);
     let unread = unread.map(|count| format!("{title}: {count} (strowger review list)"));
-    let lines = unread
-        .into_iter()
-        .chain(marks)
-        .flat_map(|text| folded(&text, columns.saturating_sub(1)));
+    let lines = unread.into_iter().chain(marks).flat_map(|text| folded(&text, columns.saturating_sub(1)));
     let lines = lines.map(|line| Row::Line(format!(" {line}"), Style::new()));
     [heading].into_iter().chain(lines).collect()
 }
@@ -31,8 +28,5 @@ fn told(app: &App, recording: &Recording) -> Option<String> {
     let review = recording.review.as_ref()?;
     let when = moment(app, &recording.began_at).unwrap_or_default();
     let sentence = review.text.lines().collect::<Vec<_>>().join(" ");
-    Some(format!(
-        "{}/5  {sentence}  ({when}, {}; {})",
-        review.mark, recording.from, review.by
-    ))
+    Some(format!("{}/5  {sentence}  ({when}, {}; {})", review.mark, recording.from, review.by))
 }

@@ -42,11 +42,7 @@ fn known(mut desk: Value) -> Value {
 
 /// The wish for a new complaint.
 fn complaint(subject: &str) -> CaseRequest {
-    CaseRequest {
-        kind: Some("complaint".to_owned()),
-        subject: Some(subject.to_owned()),
-        ..CaseRequest::default()
-    }
+    CaseRequest { kind: Some("complaint".to_owned()), subject: Some(subject.to_owned()), ..CaseRequest::default() }
 }
 
 fn draft(case: Option<CaseRequest>, next: Option<NextCall>) -> Action {
@@ -80,10 +76,7 @@ fn card_says_what_to_offer_and_to_ask() {
     assert!(!screen.contains("Visits"), "it tells nothing:\n{screen}");
     let small = station.screen(60, 12).join("\n");
     assert!(small.contains("Say sorry first"), "{small}");
-    let taken = Action::Offer {
-        call: "call_1".to_owned(),
-        result: "taken".to_owned(),
-    };
+    let taken = Action::Offer { call: "call_1".to_owned(), result: "taken".to_owned() };
     assert_eq!(station.keys("y"), [taken]);
 }
 
@@ -93,10 +86,8 @@ fn secret_digits_are_asked_for_and_only_their_result_is_shown() {
     let can = CAN.into_iter().chain(["call_secret"]);
     desk["can"] = can.collect();
     desk["secrets"] = json!([{"name": "card", "title": "Card number"}]);
-    let asked = |secret: Option<&str>| Action::CallSecret {
-        call: "call_1".to_owned(),
-        secret: secret.map(str::to_owned),
-    };
+    let asked =
+        |secret: Option<&str>| Action::CallSecret { call: "call_1".to_owned(), secret: secret.map(str::to_owned) };
     assert_eq!(Station::at(desk.clone()).keys("d"), [asked(None)]);
     desk["secrets"] = json!([
         {"name": "card", "title": "Card number"},
@@ -141,12 +132,7 @@ fn case_is_saved_as_typed_and_ends_with_the_outcome() {
     let refused = Failure::Answered {
         exit: Exit::Refused,
         status: Some(409),
-        problem: Problem {
-            code: "SW0123".to_owned(),
-            what: "the date is missing".to_owned(),
-            place: None,
-            next: None,
-        },
+        problem: Problem { code: "SW0123".to_owned(), what: "the date is missing".to_owned(), place: None, next: None },
     };
     let again = station.commands(Msg::Given(vec![end], Err(refused)));
     let kept = draft(Some(complaint("It leaks again")), None);
@@ -172,20 +158,14 @@ fn fields_of_a_new_case_follow_its_subject() {
     station.now += 1_000;
     let fields = [("product", "WM-7"), ("serial", "A7")];
     let fields = fields.map(|(name, text)| (name.to_owned(), Some(text.to_owned())));
-    let case = CaseRequest {
-        fields: fields.into(),
-        ..complaint("It leaks")
-    };
+    let case = CaseRequest { fields: fields.into(), ..complaint("It leaks") };
     assert_eq!(station.commands(Msg::Tick), [draft(Some(case), None)]);
 }
 
 #[test]
 fn time_for_a_call_follows_the_case_without_delay() {
     let mut station = Station::at(known(wrap_up()));
-    let promised = CaseRequest {
-        call_back: Some("2026-12-24T07:32:07Z".to_owned()),
-        ..complaint("It leaks")
-    };
+    let promised = CaseRequest { call_back: Some("2026-12-24T07:32:07Z".to_owned()), ..complaint("It leaks") };
     // The digit chooses the time, and not an outcome.
     let wanted = [complaint("It leaks"), promised].map(|case| draft(Some(case), None));
     assert_eq!(station.keys("k1It leaks\u{1b}l1"), wanted);
@@ -217,11 +197,8 @@ fn outcome_closes_the_open_case_as_well() {
     let mut desk = known(wrap_up());
     desk["call"]["cases"] = json!([case("case_1", "It leaks", "2026-12-24T06:00:00.000Z")]);
     let mut station = Station::at(desk);
-    let closed = CaseRequest {
-        case: Some("case_1".to_owned()),
-        state: Some("closed".to_owned()),
-        ..CaseRequest::default()
-    };
+    let closed =
+        CaseRequest { case: Some("case_1".to_owned()), state: Some("closed".to_owned()), ..CaseRequest::default() };
     assert_eq!(station.keys("c"), [draft(Some(closed.clone()), None)]);
     assert_eq!(station.keys("1"), [ended("order", Some(closed))]);
 }
@@ -272,18 +249,11 @@ fn lead_is_saved_with_two_keys_and_can_be_gone_on_with() {
     let effects = station.app.handle(enter, station.now);
     let search = Effect::Products("call_1".to_owned(), "dryer".to_owned());
     assert!(effects.contains(&search), "{effects:?}");
-    let product = |id: &str, name: &str| DeskProduct {
-        id: id.to_owned(),
-        name: name.to_owned(),
-    };
+    let product = |id: &str, name: &str| DeskProduct { id: id.to_owned(), name: name.to_owned() };
     let found = vec![product("D7", "Dryer 7"), product("D9", "Dryer 9")];
-    let answered =
-        |call: &str, found| Msg::Products(call.to_owned(), "dryer".to_owned(), Ok(found));
+    let answered = |call: &str, found| Msg::Products(call.to_owned(), "dryer".to_owned(), Ok(found));
     let of_other = answered("call_0", vec![product("D7", "Dryer 7")]);
-    assert!(
-        station.commands(of_other).is_empty(),
-        "of the caller before"
-    );
+    assert!(station.commands(of_other).is_empty(), "of the caller before");
     station.commands(answered("call_1", found));
     assert_eq!(station.keys("2"), [lead(None, Some("D9"), None)]);
     let note = lead(None, None, Some("in May"));
@@ -315,17 +285,13 @@ fn lead_on_the_list_is_called_by_its_digit() {
 fn known_field_is_confirmed_with_one_key_or_corrected() {
     let mut desk = known(in_call("talking"));
     desk["card"]["standing"]["missing"] = json!([]);
-    desk["card"]["standing"]["unconfirmed"] =
-        json!([{"name": "city", "title": "City", "value": "Berlin"}]);
+    desk["card"]["standing"]["unconfirmed"] = json!([{"name": "city", "title": "City", "value": "Berlin"}]);
     desk["can"] = json!(["key_field", "confirm"]);
     let mut station = Station::at(desk);
     let screen = station.screen(80, 24).join("\n");
     assert!(screen.contains("City: Berlin   still correct?"), "{screen}");
     let (call, field) = ("call_1".to_owned(), "city".to_owned());
-    let confirm = Action::Confirm {
-        call: call.clone(),
-        field: field.clone(),
-    };
+    let confirm = Action::Confirm { call: call.clone(), field: field.clone() };
     assert_eq!(station.keys("j"), [confirm]);
     let value = "Berlin-Mitte".to_owned();
     let corrected = Action::KeyField { call, field, value };
@@ -340,9 +306,7 @@ fn note_on_a_lead_is_not_lost_with_its_node_or_the_next_call() {
     let note = lead(None, None, Some("in May"));
     let note = [note];
     assert_eq!(station.keys("i\nin May\n"), note);
-    let silent = Failure::NoNode {
-        tried: String::new(),
-    };
+    let silent = Failure::NoNode { tried: String::new() };
     station.commands(Msg::Given(note.to_vec(), Err(silent)));
     station.now += 3_000;
     assert_eq!(station.commands(Msg::Tick), note, "once more");
@@ -360,10 +324,7 @@ fn customer_of_a_campaign_is_called_again_at_a_time() {
     let mut desk = known(in_call("talking"));
     desk["tasks"] = json!({"task": {"id": "task_1", "campaign": "check", "title": "Check"}});
     let mut station = Station::at(desk);
-    let at = |at: &str| NextCall {
-        at: at.to_owned(),
-        ..NextCall::default()
-    };
+    let at = |at: &str| NextCall { at: at.to_owned(), ..NextCall::default() };
     let tomorrow = draft(None, Some(at("2026-12-25 09:00")));
     assert_eq!(station.keys("l3"), [tomorrow]);
     let call = "call_1".to_owned();
@@ -384,27 +345,17 @@ fn own_cases_stand_with_the_most_urgent_first() {
     let first = screen.iter().find(|line| line.contains("▸1"));
     let first = first.expect("one is at hand");
     assert!(first.contains("! overdue   Complaint: It leaks"), "{first}");
-    let call = |case: &str| Action::CaseCall {
-        case: case.to_owned(),
-    };
+    let call = |case: &str| Action::CaseCall { case: case.to_owned() };
     assert_eq!(station.keys("b"), [call("case_1")]);
     station.keys("2");
     assert_eq!(station.keys("b"), [call("case_2")]);
 
     let press = |letter| Msg::Key(KeyEvent::new(KeyCode::Char(letter), KeyModifiers::NONE));
     let step = station.app.handle(press('s'), NOW);
-    let wish = CaseRequest {
-        step: Some(String::new()),
-        version: Some(3),
-        ..CaseRequest::default()
-    };
+    let wish = CaseRequest { step: Some(String::new()), version: Some(3), ..CaseRequest::default() };
     let change = Effect::Change("case_2".to_owned(), Box::new(wish));
     assert!(step.contains(&change), "{step:?}");
-    let closed = Case {
-        id: "case_2".into(),
-        state: "closed".to_owned(),
-        ..Case::default()
-    };
+    let closed = Case { id: "case_2".into(), state: "closed".to_owned(), ..Case::default() };
     station.commands(Msg::Opened(Box::new(Ok(closed))));
     let screen = station.screen(80, 24).join("\n");
     assert!(!screen.contains("loud"), "{screen}");
@@ -422,10 +373,7 @@ fn note_goes_to_the_case_for_which_it_was_begun() {
     station.read("127.0.0.1", desk);
     let enter = Msg::Key(KeyEvent::new(KeyCode::Enter, KeyModifiers::NONE));
     let effects = station.app.handle(enter, NOW);
-    let wish = CaseRequest {
-        note: Some("called".to_owned()),
-        ..CaseRequest::default()
-    };
+    let wish = CaseRequest { note: Some("called".to_owned()), ..CaseRequest::default() };
     let change = Effect::Change("case_1".to_owned(), Box::new(wish));
     assert!(effects.contains(&change), "{effects:?}");
 }
@@ -439,18 +387,11 @@ fn screen_says_why_there_is_no_next_call() {
     let mut station = Station::at(desk.clone());
     let screen = station.screen(80, 24).join("\n");
     assert!(screen.contains("Check: 12 to call"), "{screen}");
-    let next = Action::TaskNext {
-        preview: false,
-        agent: "a1".to_owned(),
-        campaign: None,
-    };
+    let next = Action::TaskNext { preview: false, agent: "a1".to_owned(), campaign: None };
     assert_eq!(station.keys("g"), [next]);
     desk["tasks"]["callers_first"] = json!(3);
     let screen = Station::at(desk).screen(80, 24).join("\n");
-    assert!(
-        screen.contains("3 waiting: inbound calls take priority"),
-        "{screen}"
-    );
+    assert!(screen.contains("3 waiting: inbound calls take priority"), "{screen}");
 }
 
 #[test]
@@ -472,35 +413,19 @@ fn a_leads_name_and_columns_are_shown_escaped() {
     let columns = json!([{"title": "city", "value": "Reno\nNV"}, {"title": "plan", "value": "gold\u{1b}[2J"}]);
     desk["tasks"] = json!({"lead": {"name": "Ann Lee", "columns": columns}});
     let screen = Station::at(desk).screen(80, 24).join("\n");
-    assert!(
-        screen.contains("Ann Lee") && screen.contains("city: Reno NV   plan: gold"),
-        "{screen}"
-    );
+    assert!(screen.contains("Ann Lee") && screen.contains("city: Reno NV   plan: gold"), "{screen}");
     assert!(!screen.contains('\u{1b}'));
 }
 
 #[test]
 fn required_field_is_saved_on_enter_or_skipped_with_a_reason() {
     let mut desk = known(wrap_up());
-    desk["wrap_up"]["missing_fields"] =
-        json!([{"name": "city", "title": "City", "editable": true}]);
+    desk["wrap_up"]["missing_fields"] = json!([{"name": "city", "title": "City", "editable": true}]);
     let mut station = Station::at(desk);
     let screen = station.screen(80, 24).concat();
-    assert!(
-        screen.contains("Required: City") && screen.contains("z skip"),
-        "{screen}"
-    );
+    assert!(screen.contains("Required: City") && screen.contains("z skip"), "{screen}");
     let sent = station.keys("1");
-    assert!(
-        matches!(
-            sent[..],
-            [Action::EndTalk {
-                done: Some(false),
-                ..
-            }]
-        ),
-        "{sent:?}"
-    );
+    assert!(matches!(sent[..], [Action::EndTalk { done: Some(false), .. }]), "{sent:?}");
 
     station.keys("eBo");
     station.now += 5_000;
@@ -514,8 +439,5 @@ fn required_field_is_saved_on_enter_or_skipped_with_a_reason() {
     station.keys("z");
     let digit = KeyEvent::new(KeyCode::Char('3'), KeyModifiers::NONE);
     let effects = station.app.handle(Msg::Key(digit), station.now);
-    assert!(
-        matches!(&effects[..], [Effect::SkipFields(_, skip), ..] if skip.reason == "disconnected"),
-        "{effects:?}"
-    );
+    assert!(matches!(&effects[..], [Effect::SkipFields(_, skip), ..] if skip.reason == "disconnected"), "{effects:?}");
 }

@@ -20,14 +20,7 @@ fn dials() -> Value {
 
 #[test]
 fn letters_behind_the_key_of_the_note_press_no_key() {
-    let stages = [
-        ringing(),
-        dials(),
-        in_call("talking"),
-        in_call("held"),
-        in_call("consulting"),
-        wrap_up(),
-    ];
+    let stages = [ringing(), dials(), in_call("talking"), in_call("held"), in_call("consulting"), wrap_up()];
     for desk in stages {
         let mut station = Station::at(desk);
         assert!(station.screen(80, 24).join("\n").contains("[n note]"));
@@ -94,12 +87,7 @@ fn text_keeps_its_place_when_the_call_is_over() {
     station.read("127.0.0.1", at_rest("ready"));
     station.now += 5_000;
     assert!(station.keys("aks, so").is_empty(), "however slowly");
-    assert!(
-        station
-            .screen(80, 24)
-            .join("\n")
-            .contains("Enter to continue")
-    );
+    assert!(station.screen(80, 24).join("\n").contains("Enter to continue"));
     station.keys("\n");
     assert_eq!(station.app.mode, Mode::Keys);
 }
@@ -147,8 +135,7 @@ fn pause_in_a_text_does_not_make_keys_of_its_letters() {
         for letter in [" ", "d", "r"] {
             station.now += 4_000;
             let given = station.keys(letter);
-            let is_note =
-                |one: &Action| matches!(one, Action::Note { call, .. } if call == "call_1");
+            let is_note = |one: &Action| matches!(one, Action::Note { call, .. } if call == "call_1");
             assert!(given.iter().all(is_note), "{begun}: {given:?}");
         }
         station.keys("\n");

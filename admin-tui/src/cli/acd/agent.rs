@@ -108,30 +108,23 @@ pub fn run(session: &Session, verb: AgentVerb) -> Result<Exit, Failure> {
         AgentVerb::Show { id } => run_for_agent(session, &id, NameMatchMode::Beginning, |agent| {
             session.show(ops::agent_show(agent), &shape::AGENT)
         }),
-        AgentVerb::SignIn { id, extension } => act(id, &|agent| Action::AgentSignIn {
-            agent,
-            extension: extension.clone(),
-        }),
+        AgentVerb::SignIn { id, extension } => {
+            act(id, &|agent| Action::AgentSignIn { agent, extension: extension.clone() })
+        }
         AgentVerb::SignOut { id } => act(id, &|agent| Action::AgentSignOut { agent }),
-        AgentVerb::Pause { id, reason } => act(id, &|agent| Action::AgentPause {
-            agent,
-            reason: reason.clone().unwrap_or_default(),
-        }),
+        AgentVerb::Pause { id, reason } => {
+            act(id, &|agent| Action::AgentPause { agent, reason: reason.clone().unwrap_or_default() })
+        }
         AgentVerb::Ready { id } => act(id, &|agent| Action::AgentReady { agent }),
         AgentVerb::WrapUp { id } => act(id, &|agent| Action::AgentWrapUp { agent }),
-        AgentVerb::Extend { id, by_s } => {
-            act(id, &|agent| Action::AgentExtendWrapUp { agent, by_s })
-        }
+        AgentVerb::Extend { id, by_s } => act(id, &|agent| Action::AgentExtendWrapUp { agent, by_s }),
         AgentVerb::SkipFields { id, reason } => {
             let request = strowger_api::FieldSkipRequest { reason, call: None };
             run_for_agent(session, &id, NameMatchMode::Name, |agent| {
                 session.submit(ops::agent_skip_fields(agent), &request)
             })
         }
-        AgentVerb::Message { id, text } => act(id, &|agent| Action::Message {
-            agent,
-            text: text.join(" "),
-        }),
+        AgentVerb::Message { id, text } => act(id, &|agent| Action::Message { agent, text: text.join(" ") }),
         AgentVerb::HelpSeen { id } => act(id, &|agent| Action::HelpSeen { agent }),
     }
 }
@@ -146,10 +139,7 @@ pub(crate) fn run_for_agent(
     match run(wanted) {
         // Somebody who does not see all agents is refused instead.
         Err(failure) if matches!(failure.exit(), Exit::NotFound | Exit::Refused) => {
-            let agents = session
-                .client
-                .call(ops::agent_list().json_items())
-                .unwrap_or_default();
+            let agents = session.client.call(ops::agent_list().json_items()).unwrap_or_default();
             match named(&agents, wanted, fits)? {
                 Some(id) => run(&id),
                 None => Err(with_fitting(failure, &agents, wanted)),
@@ -173,16 +163,8 @@ fn with_fitting(mut failure: Failure, agents: &[Value], wanted: &str) -> Failure
         NameMatch::Several(fitting) => fitting,
         NameMatch::One(_) | NameMatch::Nothing => return failure,
     };
-    if let Failure::Answered {
-        exit: Exit::NotFound,
-        problem,
-        ..
-    } = &mut failure
-    {
-        problem.next = Some(format!(
-            "use the full name or the ID: {}",
-            sanitise(&format_candidates(&fitting))
-        ));
+    if let Failure::Answered { exit: Exit::NotFound, problem, .. } = &mut failure {
+        problem.next = Some(format!("use the full name or the ID: {}", sanitise(&format_candidates(&fitting))));
     }
     failure
 }
@@ -222,13 +204,7 @@ mod tests {
             json!({"id": "Eva", "name": "a9", "extension": "1004"}),
             json!({"id": "a5", "name": "Eva", "extension": null}),
         ];
-        for (wanted, id) in [
-            ("刘洋", Some("a1")),
-            ("a1", None),
-            ("Eva", None),
-            ("Bob", None),
-            ("刘", None),
-        ] {
+        for (wanted, id) in [("刘洋", Some("a1")), ("a1", None), ("Eva", None), ("Bob", None), ("刘", None)] {
             let found = named(&agents, wanted, NameMatchMode::Name).expect("no doubt");
             assert_eq!(found.as_deref(), id, "{wanted}");
         }

@@ -62,11 +62,7 @@ pub struct StartArgs {
 pub fn run(session: &Session, verb: OutageVerb) -> Result<Exit, Failure> {
     let outage = match verb {
         OutageVerb::List(asked) => {
-            return listing::list_generic(
-                session,
-                (ops::outage_list().target(), &shape::OUTAGE),
-                &asked,
-            );
+            return listing::list_generic(session, (ops::outage_list().target(), &shape::OUTAGE), &asked);
         }
         OutageVerb::Start(args) => {
             let new = NewOutage {
@@ -92,14 +88,10 @@ pub fn run(session: &Session, verb: OutageVerb) -> Result<Exit, Failure> {
 fn only_outage(session: &Session) -> Result<String, Failure> {
     match session.client.call(ops::outage_list())?.as_slice() {
         [only] => Ok(only.id.clone()),
-        [] => Err(Failure::usage(
-            "no outage is active",
-            "it may have expired; see `strowger outage list`",
-        )),
-        all => Err(Failure::usage(
-            format!("{} outages are active", all.len()),
-            "give an ID from `strowger outage list`",
-        )),
+        [] => Err(Failure::usage("no outage is active", "it may have expired; see `strowger outage list`")),
+        all => {
+            Err(Failure::usage(format!("{} outages are active", all.len()), "give an ID from `strowger outage list`"))
+        }
     }
 }
 
@@ -107,20 +99,11 @@ fn only_outage(session: &Session) -> Result<String, Failure> {
 fn read(path: &Path) -> Result<OutageFile, Failure> {
     let limit = u64::try_from(OUTAGE_FILE_BYTES_MAX + 1).unwrap_or(u64::MAX);
     let mut bytes = Vec::new();
-    File::open(path)
-        .and_then(|file| file.take(limit).read_to_end(&mut bytes))
-        .map_err(|error| {
-            Failure::usage(
-                format!("cannot read {}: {error}", path.display()),
-                "give --file the path of an audio file",
-            )
-        })?;
+    File::open(path).and_then(|file| file.take(limit).read_to_end(&mut bytes)).map_err(|error| {
+        Failure::usage(format!("cannot read {}: {error}", path.display()), "give --file the path of an audio file")
+    })?;
     Ok(OutageFile {
-        name: path
-            .file_name()
-            .unwrap_or_default()
-            .to_string_lossy()
-            .into_owned(),
+        name: path.file_name().unwrap_or_default().to_string_lossy().into_owned(),
         base64: STANDARD.encode(bytes),
     })
 }

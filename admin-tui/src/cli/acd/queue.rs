@@ -76,22 +76,13 @@ pub struct MemberArgs {
 }
 
 impl MemberArgs {
-    fn act(
-        &self,
-        session: &Session,
-        action: impl Fn(String, String) -> Action,
-    ) -> Result<Exit, Failure> {
+    fn act(&self, session: &Session, action: impl Fn(String, String) -> Action) -> Result<Exit, Failure> {
         run_for_agent(session, &self.agent, NameMatchMode::Name, |agent| {
             session.act(action(agent.to_owned(), self.queue.clone()))
         })
     }
 
-    fn pause(
-        &self,
-        session: &Session,
-        paused: bool,
-        reason: Option<&str>,
-    ) -> Result<Exit, Failure> {
+    fn pause(&self, session: &Session, paused: bool, reason: Option<&str>) -> Result<Exit, Failure> {
         self.act(session, |agent, queue| Action::QueuePause {
             agent,
             queue: Some(queue),
@@ -104,26 +95,14 @@ impl MemberArgs {
 pub fn queue(session: &Session, verb: QueueVerb) -> Result<Exit, Failure> {
     match verb {
         QueueVerb::List { waiting, order } => {
-            let is_meant =
-                |one: &Value| !waiting || one["waiting"].as_u64().is_some_and(|count| count > 0);
-            list(
-                session,
-                (ops::queue_list().target(), &shape::QUEUE),
-                &order,
-                is_meant,
-            )
+            let is_meant = |one: &Value| !waiting || one["waiting"].as_u64().is_some_and(|count| count > 0);
+            list(session, (ops::queue_list().target(), &shape::QUEUE), &order, is_meant)
         }
-        QueueVerb::AddAgent {
-            queue,
-            agent,
-            for_s,
-        } => run_for_agent(session, &agent, NameMatchMode::Name, |agent| {
-            edit::add_agent(session, &queue, agent, for_s)
-        }),
+        QueueVerb::AddAgent { queue, agent, for_s } => {
+            run_for_agent(session, &agent, NameMatchMode::Name, |agent| edit::add_agent(session, &queue, agent, for_s))
+        }
         QueueVerb::RemoveAgent { queue, agent } => {
-            run_for_agent(session, &agent, NameMatchMode::Name, |agent| {
-                edit::remove_agent(session, &queue, agent)
-            })
+            run_for_agent(session, &agent, NameMatchMode::Name, |agent| edit::remove_agent(session, &queue, agent))
         }
         QueueVerb::Join(member) => member.act(session, |agent, queue| Action::QueueJoin {
             agent,
@@ -135,17 +114,11 @@ pub fn queue(session: &Session, verb: QueueVerb) -> Result<Exit, Failure> {
             state_interface: None,
             member_name: None,
         }),
-        QueueVerb::Leave(member) => {
-            member.act(session, |agent, queue| Action::QueueLeave { agent, queue })
-        }
+        QueueVerb::Leave(member) => member.act(session, |agent, queue| Action::QueueLeave { agent, queue }),
         QueueVerb::Pause { member, reason } => member.pause(session, true, reason.as_deref()),
         QueueVerb::Unpause(member) => member.pause(session, false, None),
         QueueVerb::Penalty { member, penalty } => {
-            member.act(session, |agent, queue| Action::QueuePenalty {
-                agent,
-                queue: Some(queue),
-                penalty,
-            })
+            member.act(session, |agent, queue| Action::QueuePenalty { agent, queue: Some(queue), penalty })
         }
         QueueVerb::Log(args) => queue_log::run(session, args),
         QueueVerb::Edit(verb) => edit::run_in(session, "queue", verb),

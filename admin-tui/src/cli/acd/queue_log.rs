@@ -39,12 +39,8 @@ pub fn run(session: &Session, mut args: LogArgs) -> Result<Exit, Failure> {
                 if !print(&log)? || !args.follow {
                     return Ok(Exit::Done);
                 }
-                args.from = until.ok_or_else(|| {
-                    Failure::usage(
-                        "the node does not support --follow",
-                        "upgrade all nodes first",
-                    )
-                })?;
+                args.from = until
+                    .ok_or_else(|| Failure::usage("the node does not support --follow", "upgrade all nodes first"))?;
                 is_reconnecting = false;
             }
             Err(failure) if Failure::exit(&failure) == Exit::Unreachable => {
@@ -68,10 +64,7 @@ fn fetch(session: &Session, args: &LogArgs) -> Result<(Vec<u8>, Option<String>),
         ("whole_calls", flag(args.whole_calls)),
     ]);
     let mut log = Vec::new();
-    let until =
-        session
-            .client
-            .download_with_header(request.target(), &mut log, LogPeriod::UNTIL_HEADER)?;
+    let until = session.client.download_with_header(request.target(), &mut log, LogPeriod::UNTIL_HEADER)?;
     Ok((log, until))
 }
 

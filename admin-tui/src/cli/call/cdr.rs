@@ -182,18 +182,9 @@ impl<'c> Pages<'c> {
             ("canary", selection.canary.clone()),
             ("month", selection.month.clone()),
             ("statement", selection.statement.clone()),
-            (
-                "numbers",
-                selection.hide_numbers.then(|| "last4".to_owned()),
-            ),
+            ("numbers", selection.hide_numbers.then(|| "last4".to_owned())),
         ];
-        Self {
-            client,
-            conditions,
-            newest_first,
-            next: Some(from.to_owned()),
-            zone: TimeZone::UTC,
-        }
+        Self { client, conditions, newest_first, next: Some(from.to_owned()), zone: TimeZone::UTC }
     }
 
     /// At most `most` further records; `None` at the end. An empty page may be followed by others.
@@ -201,11 +192,7 @@ impl<'c> Pages<'c> {
         let Some(at) = &self.next else {
             return Ok(None);
         };
-        let (count, cursor) = if self.newest_first {
-            ("last", "before")
-        } else {
-            ("limit", "after")
-        };
+        let (count, cursor) = if self.newest_first { ("last", "before") } else { ("limit", "after") };
         let most = most.min(limits::RECORDS_PAGE);
         let mut request = ops::cdr_page().param(count, most).params(&self.conditions);
         if !at.is_empty() {
@@ -213,8 +200,7 @@ impl<'c> Pages<'c> {
         }
         let mut page: Page = self.client.call(request.cast())?;
         // An older node ignores `disposition`.
-        if let Some((name, Some(value))) = self.conditions.iter().find(|one| one.0 == "disposition")
-        {
+        if let Some((name, Some(value))) = self.conditions.iter().find(|one| one.0 == "disposition") {
             page.records.retain(|cdr| cdr[*name] == value.as_str());
         }
         self.next = page.next;
@@ -335,11 +321,7 @@ fn mark_encrypted(records: &mut [Value]) {
         let answered = legs.filter(|leg| !leg["answered_at"].is_null());
         answered.map(|leg| leg["media"] == "srtp")
     }
-    if !records
-        .iter()
-        .flat_map(legs)
-        .any(|is_encrypted| is_encrypted)
-    {
+    if !records.iter().flat_map(legs).any(|is_encrypted| is_encrypted) {
         return;
     }
     for record in records {
@@ -418,11 +400,7 @@ fn reason(status: u64, q850: u64) -> &'static str {
 /// Says on stderr that there are more records and how to read them. Programs that asked for a
 /// number of records know that there may be more, and find the cursor in the last one.
 fn tell_of_more(output: Output, newest_first: bool, is_cut: bool, next: &str) {
-    let (which, option) = if newest_first {
-        ("older", "--before")
-    } else {
-        ("newer", "--after")
-    };
+    let (which, option) = if newest_first { ("older", "--before") } else { ("newer", "--after") };
     match output {
         Output::Json if is_cut => {
             let more = json!({ "more": { "records": which, "next": format!("{option} {next}") } });
@@ -441,12 +419,7 @@ fn export(session: &Session, asked: &ExportArgs) -> Result<Exit, Failure> {
     // The first page tells the time zone.
     let mut page = pages.next(wanted)?;
     let mut sheet = if asked.selection.month.is_some() {
-        Sheet::with_layout(
-            &asked.file,
-            asked.separator,
-            &pages.zone,
-            Layout::for_statement(),
-        )?
+        Sheet::with_layout(&asked.file, asked.separator, &pages.zone, Layout::for_statement())?
     } else {
         Sheet::create(&asked.file, asked.separator, &pages.zone)?
     };
@@ -460,20 +433,14 @@ fn export(session: &Session, asked: &ExportArgs) -> Result<Exit, Failure> {
             told = count;
             eprintln!("{count} calls …");
         }
-        page = if count < wanted {
-            pages.next(wanted - count)?
-        } else {
-            None
-        };
+        page = if count < wanted { pages.next(wanted - count)? } else { None };
     }
     sheet.finish()?;
     let file = asked.file.display().to_string();
     let zone = pages.zone.iana_name().unwrap_or("UTC");
     if session.output == Output::Table {
         let file = text::sanitise(&file);
-        return session.print(&format!(
-            "exported {count} calls to {file} (time zone {zone})\n"
-        ));
+        return session.print(&format!("exported {count} calls to {file} (time zone {zone})\n"));
     }
     let done = json!({ "file": file, "records": count, "timezone": zone });
     session.one(&shape::EXPORTED, &done)
@@ -571,11 +538,7 @@ mod tests {
     fn lists_tell_of_encryption_only_where_there_is_some() {
         let leg = |media| json!({"media": media, "answered_at": "2026-11-22T01:00:05.000Z"});
         let record = |one, two| json!({"legs": [leg(one), leg(two), {"media": null}]});
-        let mut records = [
-            record("rtp", "rtp"),
-            record("srtp", "rtp"),
-            record("srtp", "srtp"),
-        ];
+        let mut records = [record("rtp", "rtp"), record("srtp", "rtp"), record("srtp", "srtp")];
         for (count, is_told) in [(1, false), (3, true)] {
             mark_encrypted(&mut records[..count]);
             let text = render::list(Output::Table, &shape::CDR, &records[..count]);

@@ -44,11 +44,7 @@ pub fn run(session: &Session, asked: &LadderArgs) -> Result<Exit, Failure> {
 }
 
 /// Shows a SIP trace, or writes it as pcap.
-pub fn show(
-    session: &Session,
-    mut request: Request<SipTrace>,
-    asked: &TraceArgs,
-) -> Result<Exit, Failure> {
+pub fn show(session: &Session, mut request: Request<SipTrace>, asked: &TraceArgs) -> Result<Exit, Failure> {
     if asked.hide_numbers {
         request = request.param("numbers", "last4");
     }
@@ -138,12 +134,9 @@ fn captured(steps: &[LadderStep]) -> Vec<u8> {
     }
     for step in steps {
         let address = |end: &Option<String>| end.as_ref()?.parse::<SocketAddr>().ok();
-        let (Some(text), Some(from), Some(to), Ok(at)) = (
-            &step.text,
-            address(&step.from),
-            address(&step.to),
-            step.at.parse::<Timestamp>(),
-        ) else {
+        let (Some(text), Some(from), Some(to), Ok(at)) =
+            (&step.text, address(&step.from), address(&step.to), step.at.parse::<Timestamp>())
+        else {
             continue;
         };
         let packet = packet(from, to, text.as_bytes());
@@ -250,10 +243,7 @@ mod tests {
         let zone = TimeZone::get("Asia/Shanghai").expect("a zone");
         let text = drawn(&steps(), &zone, false);
         let lines: Vec<&str> = text.lines().skip(1).collect();
-        assert!(
-            lines[0].starts_with("09:38:35.123  192.0.2.20:5060  -->"),
-            "{text}"
-        );
+        assert!(lines[0].starts_with("09:38:35.123  192.0.2.20:5060  -->"), "{text}");
         assert!(lines[1].ends_with("call.queued  queue main"), "{text}");
         let full = drawn(&steps(), &zone, true);
         assert!(full.contains("\n    Call-ID: x\n"), "{full}");
@@ -267,11 +257,7 @@ mod tests {
         let length = u32::from_le_bytes([head[32], head[33], head[34], head[35]]);
         assert_eq!(usize::try_from(length), Ok(packet.len()));
         let (ip, datagram) = packet.split_at(20);
-        assert_eq!(
-            checksum(&[ip]),
-            0,
-            "the sum over a header with its sum is 0"
-        );
+        assert_eq!(checksum(&[ip]), 0, "the sum over a header with its sum is 0");
         let length = u16::try_from(datagram.len()).expect("short").to_be_bytes();
         let pseudo = [&ip[12..20], &[0, 17], &length[..]].concat();
         assert_eq!(checksum(&[&pseudo, datagram]), 0);

@@ -227,17 +227,9 @@ pub fn run(session: &Session, verb: CallVerb) -> Result<Exit, Failure> {
     match verb {
         CallVerb::List(asked) => listing::calls(session, &asked),
         CallVerb::Ladder(asked) => ladder::run(session, &asked),
-        CallVerb::Dial {
-            from,
-            to,
-            auto_answer,
-            caller_id,
-            customer_first,
-        } => {
+        CallVerb::Dial { from, to, auto_answer, caller_id, customer_first } => {
             if customer_first || caller_id.is_some() {
-                session
-                    .client
-                    .require_level_3("--caller-id and --customer-first")?;
+                session.client.require_level_3("--caller-id and --customer-first")?;
             }
             let outcome = session.send(Action::CallDial {
                 extension: from,
@@ -249,45 +241,19 @@ pub fn run(session: &Session, verb: CallVerb) -> Result<Exit, Failure> {
                 timeout_ms: None,
             })?;
             match outcome.get("call").and_then(Value::as_str) {
-                Some(call) if session.output == Output::Table => {
-                    session.print(&format!("{call}\n"))
-                }
+                Some(call) if session.output == Output::Table => session.print(&format!("{call}\n")),
                 _ => session.outcome(&outcome),
             }
         }
         CallVerb::Redirect { id, to } => session.act(Action::CallRedirect { call: id, to }),
-        CallVerb::Dtmf {
-            id,
-            digits,
-            leg,
-            receive,
-        } => session.act(Action::CallDtmf {
-            call: id,
-            digits,
-            leg,
-            duration_ms: None,
-            receive,
-        }),
-        CallVerb::Hangup { id } => session.act(Action::CallHangup { call: id }),
-        CallVerb::Transfer {
-            id,
-            to,
-            by,
-            consult,
-            wait,
-        } => transfer::run(
-            session,
-            Action::CallTransfer {
-                call: id,
-                to,
-                by,
-                consult,
-            },
-            wait,
-        ),
-        CallVerb::Complete { id, wait } => {
-            transfer::run(session, Action::CallComplete { call: id }, wait)
+        CallVerb::Dtmf { id, digits, leg, receive } => {
+            session.act(Action::CallDtmf { call: id, digits, leg, duration_ms: None, receive })
         }
+        CallVerb::Hangup { id } => session.act(Action::CallHangup { call: id }),
+        CallVerb::Transfer { id, to, by, consult, wait } => {
+            transfer::run(session, Action::CallTransfer { call: id, to, by, consult }, wait)
+        }
+        CallVerb::Complete { id, wait } => transfer::run(session, Action::CallComplete { call: id }, wait),
         CallVerb::Reconnect { id } => session.act(Action::CallReconnect { call: id }),
         CallVerb::Secret { id, secret } => session.act(Action::CallSecret { call: id, secret }),
         CallVerb::Join { id, to, by } => session.act(Action::CallJoin { call: id, to, by }),
@@ -299,32 +265,13 @@ pub fn run(session: &Session, verb: CallVerb) -> Result<Exit, Failure> {
         CallVerb::Barge(to) => listen(session, to, Some("join")),
         CallVerb::TakeOver(to) => listen(session, to, Some("take_over")),
         CallVerb::Park { id, at, by } => park(session, id, at, by),
-        CallVerb::Record { id } | CallVerb::Resume { id } => {
-            session.act(Action::CallRecord { call: id, on: true })
-        }
-        CallVerb::Pause { id } => session.act(Action::CallRecord {
-            call: id,
-            on: false,
-        }),
-        CallVerb::Prioritize { id, weight } => {
-            session.act(Action::CallPrioritize { call: id, weight })
-        }
+        CallVerb::Record { id } | CallVerb::Resume { id } => session.act(Action::CallRecord { call: id, on: true }),
+        CallVerb::Pause { id } => session.act(Action::CallRecord { call: id, on: false }),
+        CallVerb::Prioritize { id, weight } => session.act(Action::CallPrioritize { call: id, weight }),
         CallVerb::Offer { id, result } => session.act(Action::Offer { call: id, result }),
-        CallVerb::Lead {
-            id,
-            interest,
-            product,
-            note,
-            next,
-            owner,
-        } => session.act(Action::Lead {
-            call: id,
-            interest,
-            product,
-            note,
-            next,
-            owner,
-        }),
+        CallVerb::Lead { id, interest, product, note, next, owner } => {
+            session.act(Action::Lead { call: id, interest, product, note, next, owner })
+        }
         CallVerb::Distribute { id } => session.act(Action::CallDistribute { call: id }),
         CallVerb::Prefer { id, agent } => session.act(Action::CallPrefer { call: id, agent }),
     }
@@ -341,21 +288,11 @@ fn mode(args: &MonitorArgs) -> Option<&'static str> {
 }
 
 fn listen(session: &Session, to: MonitorTargetArgs, mode: Option<&str>) -> Result<Exit, Failure> {
-    session.act(Action::CallListen {
-        call: to.id,
-        at: to.at,
-        mode: mode.map(str::to_owned),
-        whisper_to: None,
-    })
+    session.act(Action::CallListen { call: to.id, at: to.at, mode: mode.map(str::to_owned), whisper_to: None })
 }
 
 /// Parks a party and says where, because the exchange may have chosen the place.
-fn park(
-    session: &Session,
-    call: String,
-    place: Option<String>,
-    by: Option<String>,
-) -> Result<Exit, Failure> {
+fn park(session: &Session, call: String, place: Option<String>, by: Option<String>) -> Result<Exit, Failure> {
     let request = ops::call_show(&call);
     let outcome = session.send(Action::CallPark { call, place, by })?;
     if session.output != Output::Table {

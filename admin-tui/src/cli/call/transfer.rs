@@ -33,11 +33,7 @@ pub fn run(session: &Session, action: Action, wait: bool) -> Result<Exit, Failur
     // Before the command, since a busy phone refuses at once.
     let stream = runtime.block_on(EventStream::open(client.access(), &node, "now"));
     let mut outcome = session.send(action)?;
-    let patience = if wait {
-        limits::TRANSFER_AWAITED
-    } else {
-        limits::TRANSFER_GLANCE
-    };
+    let patience = if wait { limits::TRANSFER_AWAITED } else { limits::TRANSFER_GLANCE };
     let known = match stream {
         Ok(stream) => runtime.block_on(follow(stream, &transfer, patience)),
         Err(_) => Known::Nothing,
@@ -46,10 +42,7 @@ pub fn run(session: &Session, action: Action, wait: bool) -> Result<Exit, Failur
         Known::Ended(TransferResult::Failed(why)) => return Err(failed(why)),
         Known::Ended(TransferResult::Taken) => ("taken", "done\n"),
         Known::Rings => ("rings", "transfer started: no answer yet\n"),
-        Known::Nothing => (
-            "unknown",
-            "transfer started: result unknown; see `strowger call list`\n",
-        ),
+        Known::Nothing => ("unknown", "transfer started: result unknown; see `strowger call list`\n"),
     };
     if session.output == Output::Table {
         session.print(text)?;
@@ -59,11 +52,7 @@ pub fn run(session: &Session, action: Action, wait: bool) -> Result<Exit, Failur
         }
         session.outcome(&outcome)?;
     }
-    Ok(if wait && word != "taken" {
-        Exit::Unreachable
-    } else {
-        Exit::Done
-    })
+    Ok(if wait && word != "taken" { Exit::Unreachable } else { Exit::Done })
 }
 
 async fn follow(mut stream: EventStream, transfer: &Transfer, patience: Duration) -> Known {

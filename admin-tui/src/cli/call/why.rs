@@ -81,9 +81,7 @@ fn of_ended(record: &Value) -> String {
             Some("redirect") => "on a redirect",
             _ => "under an overflow rule",
         };
-        format!(
-            "no agent in queue {queue} was offered the call: the caller left the queue {why}; {end}"
-        )
+        format!("no agent in queue {queue} was offered the call: the caller left the queue {why}; {end}")
     } else if record["callback"].is_string() {
         format!("this was a callback with no agent assigned yet: {end}")
     } else {
@@ -141,9 +139,7 @@ fn end(record: &Value, segments: &[Value]) -> String {
 
 /// The party with which the caller talked first.
 fn answered_by<'r>(record: &'r Value, segments: &'r [Value]) -> Option<&'r str> {
-    let mut talks = segments
-        .iter()
-        .filter(|one| one["kind"] == "talk" || one["kind"] == "hold");
+    let mut talks = segments.iter().filter(|one| one["kind"] == "talk" || one["kind"] == "hold");
     let first = talks.next()?;
     let mut parties = [&first["party"], &first["with"]].into_iter();
     let other = parties.find(|party| party.is_string() && **party != record["from"]);
@@ -171,28 +167,16 @@ mod tests {
     fn calls_in_no_queue_needed_no_agent() {
         let talk = |with: &str| json!({"kind": "talk", "party": "1001", "with": with});
         for (record, end) in [
-            (
-                record("answered", 200, json!([ring("1002"), talk("1002")])),
-                "1002 answered it",
-            ),
-            (
-                record("answered", 200, json!([talk("030123450")])),
-                "030123450 answered it",
-            ),
+            (record("answered", 200, json!([ring("1002"), talk("1002")])), "1002 answered it"),
+            (record("answered", 200, json!([talk("030123450")])), "030123450 answered it"),
             // A feature code.
             (record("answered", 200, json!([])), "the PBX answered it"),
             (
                 record("abandoned", 487, json!([ring("1002"), ring("1003")])),
                 "it rang 1002, 1003, and the caller hung up before it was answered",
             ),
-            (
-                record("busy", 486, json!([ring("1002")])),
-                "it rang 1002, and ended with 486 busy",
-            ),
-            (
-                record("rejected", 404, json!([])),
-                "it was not connected (404 unknown number)",
-            ),
+            (record("busy", 486, json!([ring("1002")])), "it rang 1002, and ended with 486 busy"),
+            (record("rejected", 404, json!([])), "it was not connected (404 unknown number)"),
         ] {
             let words = format!("the call was not queued, so no agent was selected: {end}");
             assert_eq!(of_ended(&record), words);

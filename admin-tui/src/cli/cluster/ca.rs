@@ -84,10 +84,7 @@ fn print_status(session: &Session, json: &Value) -> Result<Exit, Failure> {
     if session.output == Output::Table {
         let nodes: Vec<Value> = status.nodes.iter().map(|node| json!(node)).collect();
         sections.push(render::list(session.output, &shape::CA_NODE, &nodes));
-        let next = status
-            .next
-            .as_deref()
-            .unwrap_or("no rotation is in progress");
+        let next = status.next.as_deref().unwrap_or("no rotation is in progress");
         let line = format!("{}: {next}", status.stage);
         sections.push(format!("{}\n", text::sanitise(&line)));
     }

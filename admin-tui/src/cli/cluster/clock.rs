@@ -19,8 +19,6 @@ pub enum ClockVerb {
 
 pub fn run(session: &Session, verb: ClockVerb) -> Result<Exit, Failure> {
     let ClockVerb::Confirm { date } = verb;
-    let clock = session
-        .client
-        .send(ops::clock_confirm().json(), &DateConfirmation { date })?;
+    let clock = session.client.send(ops::clock_confirm().json(), &DateConfirmation { date })?;
     session.one(&shape::CLOCK, &clock)
 }

@@ -56,9 +56,7 @@ pub fn run(session: &Session, verb: NodeVerb) -> Result<Exit, Failure> {
             // Print only the token, for use in `strowgerd join --token "$(…)"`.
             session.field(&shape::INVITATION, &invitation, "token")
         }
-        NodeVerb::Drain { id, within_s } => {
-            drain(session, &node_id(&id), Duration::from_secs(within_s))
-        }
+        NodeVerb::Drain { id, within_s } => drain(session, &node_id(&id), Duration::from_secs(within_s)),
         NodeVerb::Undrain { id } => session.act(Action::NodeUndrain { node: node_id(&id) }),
         NodeVerb::Remove { id, force } => remove(session, &node_id(&id), force),
     }
@@ -68,29 +66,20 @@ pub fn run(session: &Session, verb: NodeVerb) -> Result<Exit, Failure> {
 /// continues.
 fn drain(session: &Session, id: &str, within: Duration) -> Result<Exit, Failure> {
     let until = Instant::now() + within;
-    let outcome = session.send(Action::NodeDrain {
-        node: id.to_owned(),
-    })?;
+    let outcome = session.send(Action::NodeDrain { node: id.to_owned() })?;
     let mut shown = None;
     loop {
         let node = session.client.call(ops::node_show(id))?;
         // Scripts that ask for JSON expect one object or nothing on standard error.
         let changed = shown.replace(node.calls) != Some(node.calls);
         if changed && session.output == Output::Table {
-            eprintln!(
-                "{} has {} calls",
-                crate::text::sanitise(&node.id),
-                node.calls
-            );
+            eprintln!("{} has {} calls", crate::text::sanitise(&node.id), node.calls);
         }
         if node.calls == 0 {
             return session.outcome(&outcome);
         }
         if Instant::now() >= until {
-            return Err(Failure::Draining {
-                node: node.id.into(),
-                calls: node.calls,
-            });
+            return Err(Failure::Draining { node: node.id.into(), calls: node.calls });
         }
         std::thread::sleep(limits::DRAIN_LOOK);
     }
@@ -105,17 +94,10 @@ fn remove(session: &Session, id: &str, force: bool) -> Result<Exit, Failure> {
             "drain it first, or add --force",
         ));
     }
-    session.act(Action::NodeRemove {
-        node: id.to_owned(),
-        force,
-    })
+    session.act(Action::NodeRemove { node: id.to_owned(), force })
 }
 
 /// Accepts `2` and `node_2` for the same node.
 fn node_id(id: &str) -> String {
-    if !id.is_empty() && id.chars().all(|c| c.is_ascii_digit()) {
-        format!("node_{id}")
-    } else {
-        id.to_owned()
-    }
+    if !id.is_empty() && id.chars().all(|c| c.is_ascii_digit()) { format!("node_{id}") } else { id.to_owned() }
 }

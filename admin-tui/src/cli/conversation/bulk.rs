@@ -1,9 +1,7 @@
 //! Commands on several conversations or problem messages, selected by ID or by filter.
 
 use serde_json::Value;
-use strowger_api::{
-    ConversationBulk, ConversationBulkItem, ConversationCommand, MessageProblem, ops,
-};
+use strowger_api::{ConversationBulk, ConversationBulkItem, ConversationCommand, MessageProblem, ops};
 
 use super::{CHANNELS, PAGE, STATES, send_command};
 use crate::cli::{Session, confirm};
@@ -14,11 +12,7 @@ use crate::render::{self, Output, shape};
 #[derive(Debug, clap::Args)]
 pub struct Selection {
     /// Interaction IDs
-    #[arg(
-        value_name = "ID",
-        required_unless_present = "filters",
-        conflicts_with = "filters"
-    )]
+    #[arg(value_name = "ID", required_unless_present = "filters", conflicts_with = "filters")]
     ids: Vec<String>,
     #[command(flatten)]
     filter: SelectionFilter,
@@ -77,25 +71,13 @@ pub struct ProblemSelection {
 }
 
 impl Selection {
-    pub(super) fn apply(
-        self,
-        session: &Session,
-        command: &ConversationCommand,
-    ) -> Result<Exit, Failure> {
+    pub(super) fn apply(self, session: &Session, command: &ConversationCommand) -> Result<Exit, Failure> {
         let ids = match self.ids.as_slice() {
             [id] => return send_command(session, id, command),
-            [] => confirmed(
-                self.filter.matching_ids(session)?,
-                "conversations",
-                self.yes,
-            )?,
+            [] => confirmed(self.filter.matching_ids(session)?, "conversations", self.yes)?,
             ids => ids.to_vec(),
         };
-        let items = ids.into_iter().map(|id| ConversationBulkItem {
-            id,
-            command: command.clone(),
-            seen: None,
-        });
+        let items = ids.into_iter().map(|id| ConversationBulkItem { id, command: command.clone(), seen: None });
         send_items(session, &items.collect::<Vec<_>>())
     }
 }
@@ -113,24 +95,15 @@ impl SelectionFilter {
             ("limit", Some(PAGE.to_string())),
         ];
         // An unset shell variable must not select everything.
-        let has_blank = query
-            .iter()
-            .map(|(_, value)| value)
-            .chain([&self.subject])
-            .flatten()
-            .any(|value| value.trim().is_empty());
+        let has_blank =
+            query.iter().map(|(_, value)| value).chain([&self.subject]).flatten().any(|value| value.trim().is_empty());
         if has_blank {
-            return Err(Failure::usage(
-                "a filter is empty",
-                "give it a value, or omit it",
-            ));
+            return Err(Failure::usage("a filter is empty", "give it a value, or omit it"));
         }
         let subject = self.subject.as_deref().unwrap_or_default().to_lowercase();
         let mut ids = Vec::new();
         loop {
-            let page = session
-                .client
-                .call(ops::interaction_list().params(&query))?;
+            let page = session.client.call(ops::interaction_list().params(&query))?;
             let selected = page.iter().filter(|one| {
                 one.subject.to_lowercase().contains(&subject)
                     && self.queue.as_ref().is_none_or(|queue| *queue == one.queue)
@@ -160,24 +133,14 @@ impl ProblemSelection {
             self.account.as_ref().is_none_or(|own| *own == one.account)
                 && self.status.as_ref().is_none_or(|own| *own == one.status)
         });
-        let item = |id: &str, seq: u32| ConversationBulkItem {
-            id: id.to_owned(),
-            command: command(seq),
-            seen: None,
-        };
+        let item = |id: &str, seq: u32| ConversationBulkItem { id: id.to_owned(), command: command(seq), seen: None };
         let mut items = Vec::new();
         for (id, seq) in &named {
-            let own = listed
-                .iter()
-                .filter(|one| one.interaction.eq_ignore_ascii_case(id));
-            let seqs: Vec<u32> =
-                seq.map_or_else(|| own.map(|one| one.seq).collect(), |seq| vec![seq]);
+            let own = listed.iter().filter(|one| one.interaction.eq_ignore_ascii_case(id));
+            let seqs: Vec<u32> = seq.map_or_else(|| own.map(|one| one.seq).collect(), |seq| vec![seq]);
             if seqs.is_empty() {
                 let what = format!("{id} has no problem message");
-                return Err(Failure::usage(
-                    what,
-                    "list them with `strowger interaction problems`",
-                ));
+                return Err(Failure::usage(what, "list them with `strowger interaction problems`"));
             }
             items.extend(seqs.into_iter().map(|seq| item(id, seq)));
         }
@@ -209,13 +172,9 @@ fn parse_messages(words: &[String]) -> Vec<(&str, Option<u32>)> {
 fn problems(session: &Session) -> Result<Vec<MessageProblem>, Failure> {
     let mut all: Vec<MessageProblem> = Vec::new();
     loop {
-        let after = all
-            .last()
-            .map(|one| format!("{}.{}", one.interaction, one.seq));
+        let after = all.last().map(|one| format!("{}.{}", one.interaction, one.seq));
         let query = [("after", after), ("limit", Some(PAGE.to_string()))];
-        let page = session
-            .client
-            .call(ops::interaction_problems().params(&query))?;
+        let page = session.client.call(ops::interaction_problems().params(&query))?;
         // An older node ignores `after`.
         if page.is_empty() || page.first() == all.first() {
             return Ok(all);
@@ -226,49 +185,27 @@ fn problems(session: &Session) -> Result<Vec<MessageProblem>, Failure> {
 
 fn confirmed<T>(selected: Vec<T>, noun: &str, yes: bool) -> Result<Vec<T>, Failure> {
     let what = format!("matching {noun}: {}", selected.len());
-    if yes
-        || selected.is_empty()
-        || confirm::is_interactive() && confirm::prompt_yes_no(&format!("{what}. Continue?"))?
+    if yes || selected.is_empty() || confirm::is_interactive() && confirm::prompt_yes_no(&format!("{what}. Continue?"))?
     {
         return Ok(selected);
     }
-    Err(Failure::usage(
-        format!("{what}; nothing was changed"),
-        "add --yes",
-    ))
+    Err(Failure::usage(format!("{what}; nothing was changed"), "add --yes"))
 }
 
 /// A table lists only the failures.
 fn send_items(session: &Session, items: &[ConversationBulkItem]) -> Result<Exit, Failure> {
     let mut results: Vec<Value> = Vec::new();
     for chunk in items.chunks(ConversationBulk::ITEMS_MAX) {
-        let request = ConversationBulk {
-            items: chunk.to_vec(),
-        };
-        let response = session
-            .client
-            .send(ops::interaction_bulk().json_items(), &request);
+        let request = ConversationBulk { items: chunk.to_vec() };
+        let response = session.client.send(ops::interaction_bulk().json_items(), &request);
         let done = results.len();
-        results.extend(
-            response
-                .inspect_err(|_| eprintln!("stopped after at least {done} of {}", items.len()))?,
-        );
+        results.extend(response.inspect_err(|_| eprintln!("stopped after at least {done} of {}", items.len()))?);
     }
-    let failed: Vec<Value> = results
-        .iter()
-        .filter(|one| !one["error"].is_null())
-        .cloned()
-        .collect();
-    let summary = format!(
-        "{} done, {} failed\n",
-        results.len() - failed.len(),
-        failed.len()
-    );
+    let failed: Vec<Value> = results.iter().filter(|one| !one["error"].is_null()).cloned().collect();
+    let summary = format!("{} done, {} failed\n", results.len() - failed.len(), failed.len());
     session.print(&match session.output {
         Output::Table if failed.is_empty() => summary,
-        Output::Table => {
-            render::list(Output::Table, &shape::CONVERSATION_RESULT, &failed) + &summary
-        }
+        Output::Table => render::list(Output::Table, &shape::CONVERSATION_RESULT, &failed) + &summary,
         output => render::list(output, &shape::CONVERSATION_RESULT, &results),
     })?;
     Ok(Exit::refused_if(!failed.is_empty()))
@@ -281,12 +218,7 @@ mod tests {
     #[test]
     fn message_numbers_follow_their_interaction() {
         let words = ["int_1", "3", "4", "int_2", "int_3.7"].map(str::to_owned);
-        let expected = [
-            ("int_1", Some(3)),
-            ("int_1", Some(4)),
-            ("int_2", None),
-            ("int_3", Some(7)),
-        ];
+        let expected = [("int_1", Some(3)), ("int_1", Some(4)), ("int_2", None), ("int_3", Some(7))];
         assert_eq!(parse_messages(&words), expected);
     }
 }

@@ -98,12 +98,7 @@ pub(super) fn send(session: &Session, outbound: Outbound) -> Result<Exit, Failur
         customer: outbound.customer,
         case: outbound.case,
     };
-    stored(
-        session,
-        session
-            .client
-            .send(ops::interaction_send().json(), &request)?,
-    )
+    stored(session, session.client.send(ops::interaction_send().json(), &request)?)
 }
 
 pub(super) fn reply(session: &Session, reply: Reply) -> Result<Exit, Failure> {
@@ -129,48 +124,29 @@ pub(super) fn forward(session: &Session, forward: Forward) -> Result<Exit, Failu
     post(session, &forward.id, message, forward.extras)
 }
 
-fn post(
-    session: &Session,
-    id: &str,
-    message: NewConversationMessage,
-    extras: Extras,
-) -> Result<Exit, Failure> {
+fn post(session: &Session, id: &str, message: NewConversationMessage, extras: Extras) -> Result<Exit, Failure> {
     let message = NewConversationMessage {
         id: Some(command_id()),
         attachments: extras.upload(session, Some(id))?,
         cc: extras.cc,
         ..message
     };
-    stored(
-        session,
-        session
-            .client
-            .send(ops::interaction_reply(id).json(), &message)?,
-    )
+    stored(session, session.client.send(ops::interaction_reply(id).json(), &message)?)
 }
 
 impl Extras {
     /// Returns the attachments' IDs.
-    fn upload(
-        &self,
-        session: &Session,
-        conversation: Option<&str>,
-    ) -> Result<Vec<String>, Failure> {
+    fn upload(&self, session: &Session, conversation: Option<&str>) -> Result<Vec<String>, Failure> {
         let mut ids = Vec::new();
         for path in &self.attach {
             let bytes = std::fs::read(path).map_err(|error| {
-                Failure::usage(
-                    format!("cannot read {}: {error}", path.display()),
-                    "check the path in --attach",
-                )
+                Failure::usage(format!("cannot read {}: {error}", path.display()), "check the path in --attach")
             })?;
             let request = match conversation {
                 Some(id) => ops::interaction_upload(id),
                 None => ops::attachment_upload(),
             };
-            let name = path
-                .file_name()
-                .map(|name| name.to_string_lossy().into_owned());
+            let name = path.file_name().map(|name| name.to_string_lossy().into_owned());
             let uploader = session.client.fork(UPLOAD_TIMEOUT)?;
             let json = uploader.upload(request.params(&[("name", name)]).json(), &bytes)?;
             let file: MessageAttachment = uploader.decode(&json)?;

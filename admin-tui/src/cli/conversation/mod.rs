@@ -19,8 +19,8 @@ use crate::text;
 /// The digital channels.
 pub const CHANNELS: [&str; 5] = ["chat", "email", "sms", "connector", "fax"];
 const STATES: [&str; 12] = [
-    "open", "deferred", "waiting", "assigned", "offered", "active", "pending", "snoozed",
-    "unparked", "closed", "spam", "all",
+    "open", "deferred", "waiting", "assigned", "offered", "active", "pending", "snoozed", "unparked", "closed", "spam",
+    "all",
 ];
 /// Conversations per request.
 const PAGE: usize = 200;
@@ -148,10 +148,7 @@ pub enum InteractionVerb {
 pub struct Filter {
     /// Filter by state; with a period, the default is all
     #[arg(long, default_value = "open", value_parser = STATES)]
-    #[arg(
-        default_value_if("from", IsPresent, "all"),
-        default_value_if("to", IsPresent, "all")
-    )]
+    #[arg(default_value_if("from", IsPresent, "all"), default_value_if("to", IsPresent, "all"))]
     state: String,
     #[command(flatten)]
     range: listing::TimeRange,
@@ -197,95 +194,54 @@ pub fn run(session: &Session, verb: InteractionVerb) -> Result<Exit, Failure> {
     use ConversationCommand as Command;
     match verb {
         InteractionVerb::List(filter) => {
-            let order = listing::ListDisplayArgs {
-                sort: None,
-                watch: filter.watch,
-            };
+            let order = listing::ListDisplayArgs { sort: None, watch: filter.watch };
             listing::print_or_watch(&order, || list(session, &filter))
         }
         InteractionVerb::Show { id } => show(session, &id),
         InteractionVerb::Send(outbound) => compose::send(session, *outbound),
         InteractionVerb::Reply(reply) => compose::reply(session, *reply),
         InteractionVerb::Forward(forward) => compose::forward(session, *forward),
-        InteractionVerb::Readdress {
-            id,
-            message: seq,
-            to,
-            replaces,
-        } => send_command(
-            session,
-            &id,
-            &Command::Retry {
-                seq,
-                to: Some(to),
-                replaces,
-            },
-        ),
-        InteractionVerb::Download {
-            id,
-            attachment,
-            file,
-        } => recording::download_audio(
-            session,
-            ops::interaction_attachment(&id, &attachment).target(),
-            &file,
-        ),
+        InteractionVerb::Readdress { id, message: seq, to, replaces } => {
+            send_command(session, &id, &Command::Retry { seq, to: Some(to), replaces })
+        }
+        InteractionVerb::Download { id, attachment, file } => {
+            recording::download_audio(session, ops::interaction_attachment(&id, &attachment).target(), &file)
+        }
         InteractionVerb::Problems(options) => listing::list_generic(
             session,
-            (
-                ops::interaction_problems().param("limit", 1000).target(),
-                &shape::MESSAGE_PROBLEM,
-            ),
+            (ops::interaction_problems().param("limit", 1000).target(), &shape::MESSAGE_PROBLEM),
             &options,
         ),
         InteractionVerb::Delete { id, yes } => delete(session, &id, yes),
         InteractionVerb::Transfer { id, queue, agent } => {
             send_command(session, &id, &Command::Transfer { queue, agent })
         }
-        InteractionVerb::Link { id, customer, case } => {
-            send_command(session, &id, &Command::Link { customer, case })
-        }
+        InteractionVerb::Link { id, customer, case } => send_command(session, &id, &Command::Link { customer, case }),
         InteractionVerb::Merge { id, into } => send_command(session, &id, &Command::Merge { into }),
-        InteractionVerb::Assign { selection, agent } => {
-            selection.apply(session, &Command::Assign { agent })
-        }
+        InteractionVerb::Assign { selection, agent } => selection.apply(session, &Command::Assign { agent }),
         InteractionVerb::Pending(selection) => selection.apply(session, &Command::Pending),
         InteractionVerb::Snooze { selection, until } => selection.apply(session, &snooze(until)),
         InteractionVerb::Resume(selection) => selection.apply(session, &Command::Resume),
         InteractionVerb::Spam(selection) => selection.apply(session, &Command::Spam),
-        InteractionVerb::Close {
-            selection,
-            outcome,
-            note,
-        } => selection.apply(session, &Command::Close { outcome, note }),
-        InteractionVerb::Retry(messages) => messages.apply(session, |seq| Command::Retry {
-            seq,
-            to: None,
-            replaces: None,
-        }),
-        InteractionVerb::Dismiss(messages) => {
-            messages.apply(session, |seq| Command::Dismiss { seq })
+        InteractionVerb::Close { selection, outcome, note } => {
+            selection.apply(session, &Command::Close { outcome, note })
         }
+        InteractionVerb::Retry(messages) => {
+            messages.apply(session, |seq| Command::Retry { seq, to: None, replaces: None })
+        }
+        InteractionVerb::Dismiss(messages) => messages.apply(session, |seq| Command::Dismiss { seq }),
     }
 }
 
 /// The node parses a time, in the site's time zone.
 fn snooze(until: String) -> ConversationCommand {
-    let end = text::duration_s(&until).ok().and_then(|seconds| {
-        jiff::Timestamp::now()
-            .checked_add(std::time::Duration::from_secs(seconds))
-            .ok()
-    });
-    ConversationCommand::Snooze {
-        until: end.map_or(until, |end| end.to_string()),
-    }
+    let end = text::duration_s(&until)
+        .ok()
+        .and_then(|seconds| jiff::Timestamp::now().checked_add(std::time::Duration::from_secs(seconds)).ok());
+    ConversationCommand::Snooze { until: end.map_or(until, |end| end.to_string()) }
 }
 
-fn send_command(
-    session: &Session,
-    id: &str,
-    command: &ConversationCommand,
-) -> Result<Exit, Failure> {
+fn send_command(session: &Session, id: &str, command: &ConversationCommand) -> Result<Exit, Failure> {
     let request = ops::interaction_command(id).json();
     changed(session, &session.client.send(request, command)?)
 }
@@ -296,11 +252,7 @@ fn changed(session: &Session, conversation: &Value) -> Result<Exit, Failure> {
 
 fn stored(session: &Session, message: Value) -> Result<Exit, Failure> {
     if session.output == Output::Table {
-        return session.print(&render::list(
-            Output::Table,
-            &shape::CONVERSATION_MESSAGE,
-            &[message],
-        ));
+        return session.print(&render::list(Output::Table, &shape::CONVERSATION_MESSAGE, &[message]));
     }
     session.one(&shape::CONVERSATION_MESSAGE, &message)
 }
@@ -323,12 +275,8 @@ fn list(session: &Session, filter: &Filter) -> Result<String, Failure> {
             ("before", last_id(&items).or_else(|| filter.before.clone())),
             ("limit", Some(PAGE.to_string())),
         ];
-        let page = session.client.call(
-            ops::interaction_list()
-                .params(&query)
-                .params(&filter.range.query())
-                .json_items(),
-        )?;
+        let page =
+            session.client.call(ops::interaction_list().params(&query).params(&filter.range.query()).json_items())?;
         let is_last = page.len() < PAGE;
         items.extend(page);
         if is_last {
@@ -346,17 +294,12 @@ fn list(session: &Session, filter: &Filter) -> Result<String, Failure> {
 }
 
 fn show(session: &Session, id: &str) -> Result<Exit, Failure> {
-    let mut fields: serde_json::Map<String, Value> =
-        session.client.call(ops::interaction_show(id).cast())?;
+    let mut fields: serde_json::Map<String, Value> = session.client.call(ops::interaction_show(id).cast())?;
     let mut messages: Vec<ConversationMessage> = Vec::new();
     loop {
         let after = messages.last().map_or(0, |message| message.seq);
         // Forty messages of the maximum size still fit into a response.
-        let page = session.client.call(
-            ops::interaction_transcript(id)
-                .param("after", after)
-                .param("limit", 40),
-        )?;
+        let page = session.client.call(ops::interaction_transcript(id).param("after", after).param("limit", 40))?;
         if page.is_empty() {
             break;
         }
@@ -372,11 +315,7 @@ fn show(session: &Session, id: &str) -> Result<Exit, Failure> {
         }
         Output::Csv => {
             let rows: Vec<Value> = messages.iter().map(|message| json!(message)).collect();
-            session.print(&render::list(
-                Output::Csv,
-                &shape::CONVERSATION_MESSAGE,
-                &rows,
-            ))
+            session.print(&render::list(Output::Csv, &shape::CONVERSATION_MESSAGE, &rows))
         }
         Output::Table => {
             fields.retain(|name, value| name != "revision" && !value.is_null() && *value != "");
@@ -385,41 +324,18 @@ fn show(session: &Session, id: &str) -> Result<Exit, Failure> {
             }
             session.one(&shape::CONVERSATION, &fields.into())?;
             let zone = session.zone();
-            session.print(
-                &messages
-                    .iter()
-                    .map(|message| transcript_entry(message, &zone))
-                    .collect::<String>(),
-            )
+            session.print(&messages.iter().map(|message| transcript_entry(message, &zone)).collect::<String>())
         }
     }
 }
 
 /// The body is quoted, so that it cannot imitate the header of another message.
 fn transcript_entry(message: &ConversationMessage, zone: &jiff::tz::TimeZone) -> String {
-    let ConversationMessage {
-        seq,
-        sender,
-        status,
-        ..
-    } = message;
-    let sender = if message.third_party {
-        "participant"
-    } else {
-        sender.as_str()
-    };
-    let author = message
-        .author
-        .as_ref()
-        .map(|author| format!(" {author}"))
-        .unwrap_or_default();
-    let mut lines = vec![
-        String::new(),
-        format!(
-            "#{seq}  {}  {sender}{author}  {status}",
-            text::local(&message.at, zone)
-        ),
-    ];
+    let ConversationMessage { seq, sender, status, .. } = message;
+    let sender = if message.third_party { "participant" } else { sender.as_str() };
+    let author = message.author.as_ref().map(|author| format!(" {author}")).unwrap_or_default();
+    let mut lines =
+        vec![String::new(), format!("#{seq}  {}  {sender}{author}  {status}", text::local(&message.at, zone))];
     for (name, addresses) in [
         ("from", message.from.as_slice()),
         ("to", message.to.as_slice()),
@@ -429,31 +345,18 @@ fn transcript_entry(message: &ConversationMessage, zone: &jiff::tz::TimeZone) ->
         lines.extend((!addresses.is_empty()).then(|| format!("{name}: {}", addresses.join(", "))));
     }
     lines.extend(message.forward.map(|seq| format!("forwards #{seq}")));
-    lines.extend(
-        message
-            .forwarded
-            .then(|| "side thread, without the customer".to_owned()),
-    );
+    lines.extend(message.forwarded.then(|| "side thread, without the customer".to_owned()));
     lines.extend(message.error.iter().map(|error| format!("reason: {error}")));
     lines.extend(message.text.lines().map(|line| format!("> {line}")));
     lines.extend(message.notices.iter().map(|text| format!("notice: {text}")));
     lines.extend(message.original.iter().map(|id| format!("original {id}")));
-    lines.extend(message.attachments.iter().map(|file| {
-        format!(
-            "attachment {}: {} ({} bytes)",
-            file.id, file.name, file.bytes
-        )
-    }));
-    lines
-        .iter()
-        .map(|line| text::sanitise(line).into_owned() + "\n")
-        .collect()
+    lines.extend(
+        message.attachments.iter().map(|file| format!("attachment {}: {} ({} bytes)", file.id, file.name, file.bytes)),
+    );
+    lines.iter().map(|line| text::sanitise(line).into_owned() + "\n").collect()
 }
 
 fn delete(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
     confirm::deletion(yes, &format!("Permanently delete {}?", text::sanitise(id)))?;
-    changed(
-        session,
-        &session.client.call(ops::interaction_delete(id).json())?,
-    )
+    changed(session, &session.client.call(ops::interaction_delete(id).json())?)
 }

@@ -80,53 +80,28 @@ pub struct AppointmentFilter {
 pub fn run(session: &Session, verb: AppointmentVerb) -> Result<Exit, Failure> {
     let client = &session.client;
     let set_state = |case: &str, state: &str| {
-        let edit = AppointmentEdit {
-            state: Some(state.to_owned()),
-            ..AppointmentEdit::default()
-        };
+        let edit = AppointmentEdit { state: Some(state.to_owned()), ..AppointmentEdit::default() };
         client.send(ops::appointment_edit(case).json(), &edit)
     };
     let case: Value = match verb {
         AppointmentVerb::List(filter) => return list(session, &filter),
-        AppointmentVerb::Slots {
-            station,
-            from,
-            days,
-        } => {
-            let request = ops::station_slots(&station)
-                .param("days", days)
-                .params(&[("from", from)]);
+        AppointmentVerb::Slots { station, from, days } => {
+            let request = ops::station_slots(&station).param("days", days).params(&[("from", from)]);
             let slots: Vec<Value> = client.call(request.json_items())?;
             return session.rows(&shape::SLOT, &slots);
         }
-        AppointmentVerb::Book {
-            case,
-            station,
-            start,
-        } => client.send(
-            ops::appointment_book(&case).json(),
-            &NewAppointment { station, start },
-        )?,
-        AppointmentVerb::Reschedule {
-            case,
-            start,
-            station,
-        } => {
-            let edit = AppointmentEdit {
-                start: Some(start),
-                station,
-                state: None,
-            };
+        AppointmentVerb::Book { case, station, start } => {
+            client.send(ops::appointment_book(&case).json(), &NewAppointment { station, start })?
+        }
+        AppointmentVerb::Reschedule { case, start, station } => {
+            let edit = AppointmentEdit { start: Some(start), station, state: None };
             client.send(ops::appointment_edit(&case).json(), &edit)?
         }
         AppointmentVerb::Cancel { case } => set_state(&case, "cancelled")?,
         AppointmentVerb::Complete { case } => set_state(&case, "completed")?,
         AppointmentVerb::NoShow { case } => set_state(&case, "no_show")?,
     };
-    session.one(
-        &shape::APPOINTMENT,
-        appointments_in(&case).last().unwrap_or(&Value::Null),
-    )
+    session.one(&shape::APPOINTMENT, appointments_in(&case).last().unwrap_or(&Value::Null))
 }
 
 fn list(session: &Session, filter: &AppointmentFilter) -> Result<Exit, Failure> {
@@ -135,11 +110,7 @@ fn list(session: &Session, filter: &AppointmentFilter) -> Result<Exit, Failure> 
     while rows.len() < most {
         let request = ops::appointment_list()
             .params(&filter.period.query())
-            .params(&[
-                ("station", filter.station.clone()),
-                ("state", filter.state.clone()),
-                ("after", after),
-            ])
+            .params(&[("station", filter.station.clone()), ("state", filter.state.clone()), ("after", after)])
             .param("limit", (most - rows.len()).min(limits::RECORDS_PAGE));
         let page: Value = session.client.call(request.json())?;
         rows.extend_from_slice(appointments_in(&page));
@@ -155,9 +126,5 @@ fn list(session: &Session, filter: &AppointmentFilter) -> Result<Exit, Failure> 
 }
 
 fn appointments_in(response: &Value) -> &[Value] {
-    response
-        .get("appointments")
-        .and_then(Value::as_array)
-        .map(Vec::as_slice)
-        .unwrap_or_default()
+    response.get("appointments").and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default()
 }

@@ -210,21 +210,14 @@ pub struct CountArgs {
 }
 
 pub fn run(session: &Session, verb: CaseVerb) -> Result<Exit, Failure> {
-    let wish = || CaseRequest {
-        command: Some(command_id()),
-        ..CaseRequest::default()
-    };
+    let wish = || CaseRequest { command: Some(command_id()), ..CaseRequest::default() };
     let change = |id: &str, wish: &CaseRequest| {
         let case = session.client.send(ops::case_edit(id).json(), wish)?;
         one(session, case)
     };
     let set_state = |id: &str, state: &str, note| {
         let state = Some(state.to_owned());
-        let wish = CaseRequest {
-            state,
-            note,
-            ..wish()
-        };
+        let wish = CaseRequest { state, note, ..wish() };
         change(id, &wish)
     };
     match verb {
@@ -245,17 +238,11 @@ pub fn run(session: &Session, verb: CaseVerb) -> Result<Exit, Failure> {
             let note = Some(text.join(" "));
             change(&id, &CaseRequest { note, ..wish() })
         }
-        CaseVerb::Edit {
-            id,
-            version,
-            changes,
-        } => {
+        CaseVerb::Edit { id, version, changes } => {
             let wish = CaseRequest { version, ..wish() };
             change(&id, &edited(wish, &changes)?)
         }
-        CaseVerb::History { id, at, period } => {
-            history(session, ops::case_history(&id).params(&period.query()), at)
-        }
+        CaseVerb::History { id, at, period } => history(session, ops::case_history(&id).params(&period.query()), at),
         CaseVerb::Count(asked) => count(session, asked),
         CaseVerb::Import(asked) => case_import::run(session, &asked),
         CaseVerb::Export { asked, wanted } => export(session, &asked, &wanted),
@@ -302,10 +289,7 @@ fn open(session: &Session, asked: OpenArgs, wish: CaseRequest) -> Result<Exit, F
         let (key, text) = assignment(field, "product=WM-7")?;
         wish.fields.insert(key.to_owned(), Some(text.to_owned()));
     }
-    one(
-        session,
-        session.client.send(ops::case_open().json(), &wish)?,
-    )
+    one(session, session.client.send(ops::case_open().json(), &wish)?)
 }
 
 /// Prints a case. In table output, its notes and actions follow as tables.
@@ -315,17 +299,12 @@ pub fn one(session: &Session, mut case: Value) -> Result<Exit, Failure> {
         && session.output == Output::Table
     {
         fields.retain(|_, value| value.as_array().is_none_or(|all| !all.is_empty()));
-        for (name, shape) in [
-            ("notes", &shape::CASE_NOTE),
-            ("appointments", &shape::APPOINTMENT),
-            ("actions", &shape::CASE_ACTION),
-        ] {
+        for (name, shape) in
+            [("notes", &shape::CASE_NOTE), ("appointments", &shape::APPOINTMENT), ("actions", &shape::CASE_ACTION)]
+        {
             if let Some(Value::Array(mut rows)) = fields.remove(name) {
                 session.localise(shape, &mut rows);
-                tables.push(format!(
-                    "\n{name}\n{}",
-                    render::list(session.output, shape, &rows)
-                ));
+                tables.push(format!("\n{name}\n{}", render::list(session.output, shape, &rows)));
             }
         }
     }
@@ -421,10 +400,7 @@ fn layout(kinds: &[CaseKind]) -> Layout {
             columns.push(Column::new((&field.title, 18, &name, form)));
         }
     }
-    Layout {
-        name: "Cases".to_owned(),
-        columns,
-    }
+    Layout { name: "Cases".to_owned(), columns }
 }
 
 /// The place of a field of a kind in a row. Cases have names of their own beside it.
@@ -445,11 +421,7 @@ fn flat(mut case: Value) -> Value {
 
 fn count(session: &Session, asked: CountArgs) -> Result<Exit, Failure> {
     let time = |text: Option<String>| text.map(|text| resolve_time(&text, jiff::Timestamp::now()));
-    let query = [
-        ("by", Some(asked.by)),
-        ("from", time(asked.from)),
-        ("to", time(asked.to)),
-    ];
+    let query = [("by", Some(asked.by)), ("from", time(asked.from)), ("to", time(asked.to))];
     let counts = session.client.call(ops::case_count().params(&query))?;
     if session.output == Output::Json {
         return session.print(&render::json(&json!(counts)));
@@ -483,11 +455,7 @@ fn kinds(session: &Session) -> Result<Exit, Failure> {
     }
     let rows = kinds.iter().map(|kind| {
         let steps: Vec<&str> = kind.steps.iter().map(|step| step.title.as_str()).collect();
-        let fields: Vec<&str> = kind
-            .fields
-            .iter()
-            .map(|field| field.name.as_str())
-            .collect();
+        let fields: Vec<&str> = kind.fields.iter().map(|field| field.name.as_str()).collect();
         json!({"name": kind.name, "title": kind.title, "due": kind.due, "owner": kind.owner,
             "steps": steps.join(", "), "fields": fields.join(", ")})
     });

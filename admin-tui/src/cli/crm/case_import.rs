@@ -35,9 +35,7 @@ pub fn run(session: &Session, args: &CaseImportArgs) -> Result<Exit, Failure> {
     let kinds = session.client.call(ops::case_kinds())?;
     let file = &args.table;
     let table = file.open(&schema(&kinds), &file.options(session, &args.notation)?)?;
-    table
-        .require(&["subject", "customer", "number", "note"])
-        .map_err(|error| file.failure(error))?;
+    table.require(&["subject", "customer", "number", "note"]).map_err(|error| file.failure(error))?;
     table::report(&table);
     if args.undo {
         return undo(session, args, &table, &kinds);
@@ -50,13 +48,7 @@ pub fn run(session: &Session, args: &CaseImportArgs) -> Result<Exit, Failure> {
             let reason = if row.error.is_some() {
                 row.error.clone()
             } else if file.dry_run {
-                let mut invalid = table::check(
-                    session,
-                    &ImportCheck {
-                        cases: vec![wish],
-                        ..ImportCheck::default()
-                    },
-                )?;
+                let mut invalid = table::check(session, &ImportCheck { cases: vec![wish], ..ImportCheck::default() })?;
                 invalid.pop().map(|reject| reject.reason)
             } else if is_unreachable {
                 Some("not sent".to_owned())
@@ -64,9 +56,7 @@ pub fn run(session: &Session, args: &CaseImportArgs) -> Result<Exit, Failure> {
                 send(session, &wish).err().map(|failure| {
                     is_unreachable = failure.exit() == Exit::Unreachable;
                     match failure {
-                        Failure::NoAnswer { .. } => {
-                            "no response: check whether the case was created".to_owned()
-                        }
+                        Failure::NoAnswer { .. } => "no response: check whether the case was created".to_owned(),
                         failure => failure.to_string(),
                     }
                 })
@@ -84,20 +74,11 @@ pub fn run(session: &Session, args: &CaseImportArgs) -> Result<Exit, Failure> {
     let result = json!({"opened": table.row_count - rejects.count(), "refused": rejects.count(), "file": path});
     table::print_result(session, &table, &shape::CASES_TAKEN, result)?;
     let exit = rejects.finish()?;
-    Ok(if is_unreachable {
-        Exit::Unreachable
-    } else {
-        exit
-    })
+    Ok(if is_unreachable { Exit::Unreachable } else { exit })
 }
 
 /// Deletes the table's cases on which nobody has worked.
-fn undo(
-    session: &Session,
-    args: &CaseImportArgs,
-    table: &Table,
-    kinds: &[CaseKind],
-) -> Result<Exit, Failure> {
+fn undo(session: &Session, args: &CaseImportArgs, table: &Table, kinds: &[CaseKind]) -> Result<Exit, Failure> {
     let (mut deleted, mut kept) = (0_u64, 0_u64);
     args.table.each_batch(table, |rows| {
         for row in rows {
@@ -105,10 +86,7 @@ fn undo(
             let Some(case) = imported_case(session, &wish)? else {
                 continue;
             };
-            if case.version > 1
-                || !case.calls.is_empty()
-                || case.notes.len() > usize::from(wish.note.is_some())
-            {
+            if case.version > 1 || !case.calls.is_empty() || case.notes.len() > usize::from(wish.note.is_some()) {
                 kept += 1;
                 continue;
             }
@@ -127,9 +105,7 @@ fn undo(
 /// The case of a row, unless several clients have one with its ID.
 fn imported_case(session: &Session, wish: &CaseRequest) -> Result<Option<Case>, Failure> {
     let id = wish.external_id.as_deref().unwrap_or_default();
-    let request = ops::case_list()
-        .param("state", "all")
-        .param("external_id", id);
+    let request = ops::case_list().param("state", "all").param("external_id", id);
     let mut cases = session.client.call(request)?.cases;
     // An older node ignores the filter.
     cases.retain(|case| {
@@ -165,11 +141,7 @@ fn schema(kinds: &[CaseKind]) -> Schema {
 
 /// The case that a row wishes for.
 fn wish(table: &Table, row: &Row, kinds: &[CaseKind], args: &CaseImportArgs) -> CaseRequest {
-    let mut wish = CaseRequest {
-        command: Some(command_id()),
-        kind: args.kind.clone(),
-        ..CaseRequest::default()
-    };
+    let mut wish = CaseRequest { command: Some(command_id()), kind: args.kind.clone(), ..CaseRequest::default() };
     let filled = table
         .columns
         .iter()
@@ -180,10 +152,7 @@ fn wish(table: &Table, row: &Row, kinds: &[CaseKind], args: &CaseImportArgs) -> 
     for (column, text) in filled {
         cells.insert(column, text);
         // A case type may have its own field with one of these names.
-        let is_built_in = !kinds
-            .iter()
-            .flat_map(|kind| &kind.fields)
-            .any(|field| field.name == *column);
+        let is_built_in = !kinds.iter().flat_map(|kind| &kind.fields).any(|field| field.name == *column);
         let own = match column.as_str() {
             "external_id" if is_built_in => &mut wish.external_id,
             "kind" => &mut wish.kind,
@@ -207,14 +176,11 @@ fn wish(table: &Table, row: &Row, kinds: &[CaseKind], args: &CaseImportArgs) -> 
         *own = Some(text.clone());
     }
     let hash = blake3::hash(json!(cells).to_string().as_bytes()).to_hex();
-    wish.external_id
-        .get_or_insert_with(|| format!("row_{:.20}", hash.as_str()));
+    wish.external_id.get_or_insert_with(|| format!("row_{:.20}", hash.as_str()));
     // People write the title of the kind.
     if let Some(kind) = &mut wish.kind {
         let lower = kind.to_lowercase();
-        let known = kinds
-            .iter()
-            .find(|known| known.title.to_lowercase() == lower);
+        let known = kinds.iter().find(|known| known.title.to_lowercase() == lower);
         if let Some(known) = known {
             kind.clone_from(&known.name);
         }

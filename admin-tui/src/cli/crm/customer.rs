@@ -156,14 +156,7 @@ pub enum CustomerVerb {
 
 pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
     match verb {
-        CustomerVerb::List {
-            number,
-            email,
-            name,
-            segment,
-            after,
-            limit,
-        } => {
+        CustomerVerb::List { number, email, name, segment, after, limit } => {
             let list = PagedList {
                 request: list_request(session, email)?
                     .params(&[("number", number), ("name", name), ("segment", segment)])
@@ -178,34 +171,17 @@ pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
         CustomerVerb::Fetch { number, crm } => fetch(session, number, crm),
         CustomerVerb::Show { id } => by_name(session, &id, |id| show(session, id)),
         CustomerVerb::Add { id, changes } => edit(session, &id, true, None, &changes),
-        CustomerVerb::Edit {
-            id,
-            new,
-            version,
-            changes,
-        } => edit(session, &id, new, version, &changes),
+        CustomerVerb::Edit { id, new, version, changes } => edit(session, &id, new, version, &changes),
         CustomerVerb::Remove { id, yes } => super::customer_remove::run(session, &id, yes),
         CustomerVerb::Visit(args) => super::visit::run(session, args),
         CustomerVerb::Merge(asked) => merge::run(session, &asked),
-        CustomerVerb::Import(asked) => {
-            import::run(session, &fetch_kind(session, CUSTOMER)?, &asked)
+        CustomerVerb::Import(asked) => import::run(session, &fetch_kind(session, CUSTOMER)?, &asked),
+        CustomerVerb::Export(asked) => export::run(session, &fetch_kind(session, CUSTOMER)?, &asked),
+        CustomerVerb::History { id, at, period } => {
+            by_name(session, &id, |id| history(session, ops::customer_history(id).params(&period.query()), at.clone()))
         }
-        CustomerVerb::Export(asked) => {
-            export::run(session, &fetch_kind(session, CUSTOMER)?, &asked)
-        }
-        CustomerVerb::History { id, at, period } => by_name(session, &id, |id| {
-            history(
-                session,
-                ops::customer_history(id).params(&period.query()),
-                at.clone(),
-            )
-        }),
         CustomerVerb::Data { person, file } => gdpr::export_data(session, person, &file),
-        CustomerVerb::Erase {
-            person,
-            dry_run: true,
-            ..
-        } => gdpr::preview(session, person),
+        CustomerVerb::Erase { person, dry_run: true, .. } => gdpr::preview(session, person),
         CustomerVerb::Erase { person, yes, .. } => gdpr::erase(session, person, yes),
         CustomerVerb::Erasures => gdpr::erasures(session),
         CustomerVerb::Refused { name, after } => {
@@ -234,10 +210,7 @@ fn list_request(
     let found = session.client.call(request.clone())?;
     match found.iter().all(|one| one.fields.values().any(is_match)) {
         true => Ok(request),
-        false => Err(Failure::usage(
-            "the node does not support --email",
-            "upgrade all nodes first",
-        )),
+        false => Err(Failure::usage("the node does not support --email", "upgrade all nodes first")),
     }
 }
 
@@ -245,9 +218,7 @@ fn list_request(
 fn fetch(session: &Session, number: String, crm: Option<String>) -> Result<Exit, Failure> {
     let request = ops::customer_fetch().params(&[("number", Some(number)), ("crm", crm)]);
     let (test, mut tested) = session.client.call_with_json(request)?;
-    let doubts = tested
-        .as_object_mut()
-        .filter(|_| session.output == Output::Table);
+    let doubts = tested.as_object_mut().filter(|_| session.output == Output::Table);
     let doubts = doubts.and_then(|tested| tested.remove("doubts"));
     session.one(&shape::CARD_TEST, &tested)?;
     if let Some(Value::Array(doubts)) = doubts {
@@ -265,20 +236,13 @@ fn fetch(session: &Session, number: String, crm: Option<String>) -> Result<Exit,
 
 /// Runs a command for the customer with this id. If the exchange knows none, the word is taken for a name, or for the
 /// beginning of one that only one customer has.
-fn by_name(
-    session: &Session,
-    wanted: &str,
-    run: impl Fn(&str) -> Result<Exit, Failure>,
-) -> Result<Exit, Failure> {
+fn by_name(session: &Session, wanted: &str, run: impl Fn(&str) -> Result<Exit, Failure>) -> Result<Exit, Failure> {
     let failure = match run(wanted) {
         Err(failure) if failure.exit() == Exit::NotFound => failure,
         other => return other,
     };
     let request = ops::customer_list().params(&[("name", Some(wanted.to_owned()))]);
-    let found = session
-        .client
-        .call(request.json_items())
-        .unwrap_or_default();
+    let found = session.client.call(request.json_items()).unwrap_or_default();
     match named(&found, wanted)? {
         Some(id) => run(&id),
         None => Err(failure),
@@ -308,9 +272,7 @@ fn named(customers: &[Value], wanted: &str) -> Result<Option<String>, Failure> {
 }
 
 fn show(session: &Session, id: &str) -> Result<Exit, Failure> {
-    let mut card = session
-        .client
-        .call(ops::customer_show(id).param("limit", 20).json())?;
+    let mut card = session.client.call(ops::customer_show(id).param("limit", 20).json())?;
     if session.output != Output::Table {
         return session.one(&shape::CUSTOMER, &card);
     }
@@ -340,9 +302,7 @@ fn things(records: &[DeskRecord]) -> String {
             told.push_str("\nlatest purchases, leads and other records\n");
         }
         let fields = record.fields.iter();
-        let fields: Vec<String> = fields
-            .map(|field| format!("{}: {}", field.title, field.value))
-            .collect();
+        let fields: Vec<String> = fields.map(|field| format!("{}: {}", field.title, field.value)).collect();
         let DeskRecord { day, title, id, .. } = record;
         let line = format!("{day}  {title} {id}  {}", fields.join("; "));
         told.push_str(&render::cell("", &line.into()));
@@ -351,27 +311,15 @@ fn things(records: &[DeskRecord]) -> String {
     told
 }
 
-fn edit(
-    session: &Session,
-    id: &str,
-    new: bool,
-    version: Option<u64>,
-    changes: &[String],
-) -> Result<Exit, Failure> {
-    let mut patch = CustomerPatch {
-        command: Some(command_id()),
-        version,
-        ..CustomerPatch::default()
-    };
+fn edit(session: &Session, id: &str, new: bool, version: Option<u64>, changes: &[String]) -> Result<Exit, Failure> {
+    let mut patch = CustomerPatch { command: Some(command_id()), version, ..CustomerPatch::default() };
     for change in changes {
         let (key, text) = assignment(change, "tier=vip")?;
         patch.set(key, text);
     }
     let customer = if new {
         let body = made(patch);
-        session
-            .client
-            .send(ops::customer_replace(id).json(), &body)?
+        session.client.send(ops::customer_replace(id).json(), &body)?
     } else {
         session.client.send(ops::customer_edit(id).json(), &patch)?
     };
@@ -381,9 +329,7 @@ fn edit(
 /// A new customer, made from the given changes only.
 fn made(patch: CustomerPatch) -> CustomerProfile {
     let fields = patch.fields.into_iter();
-    let fields: BTreeMap<String, String> = fields
-        .filter_map(|(name, text)| Some((name, text?)))
-        .collect();
+    let fields: BTreeMap<String, String> = fields.filter_map(|(name, text)| Some((name, text?))).collect();
     CustomerProfile {
         command: patch.command,
         name: patch.name.unwrap_or_default(),

@@ -38,19 +38,11 @@ pub fn run(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
 
 /// One line per open case; `None` without any.
 fn open_cases(session: &Session, id: &str) -> Result<Option<String>, Failure> {
-    let page = session
-        .client
-        .call(ops::case_list().params(&[("customer", Some(id.to_owned()))]))?;
-    let lines = page.cases.iter().map(|case| {
-        format!(
-            "  {} ({}) {}",
-            sanitise(&case.id),
-            sanitise(&case.kind),
-            sanitise(&case.subject)
-        )
-    });
-    let lines: Vec<String> = lines
-        .chain(page.next.as_ref().map(|_| "  and more".to_owned()))
-        .collect();
+    let page = session.client.call(ops::case_list().params(&[("customer", Some(id.to_owned()))]))?;
+    let lines = page
+        .cases
+        .iter()
+        .map(|case| format!("  {} ({}) {}", sanitise(&case.id), sanitise(&case.kind), sanitise(&case.subject)));
+    let lines: Vec<String> = lines.chain(page.next.as_ref().map(|_| "  and more".to_owned())).collect();
     Ok((!lines.is_empty()).then(|| lines.join("\n")))
 }

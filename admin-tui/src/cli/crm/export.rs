@@ -46,18 +46,10 @@ pub fn run(session: &Session, kind: &Kind, asked: &ExportArgs) -> Result<Exit, F
     print_summary(session, &asked.file, count, &zone)
 }
 
-pub fn print_summary(
-    session: &Session,
-    file: &Path,
-    count: u64,
-    zone: &TimeZone,
-) -> Result<Exit, Failure> {
+pub fn print_summary(session: &Session, file: &Path, count: u64, zone: &TimeZone) -> Result<Exit, Failure> {
     let file = file.display().to_string();
     if session.output == Output::Table {
-        return session.print(&format!(
-            "exported {count} rows to {}\n",
-            text::sanitise(&file)
-        ));
+        return session.print(&format!("exported {count} rows to {}\n", text::sanitise(&file)));
     }
     let zone = zone.iana_name().unwrap_or("UTC");
     let done = json!({ "file": file, "records": count, "timezone": zone });
@@ -65,11 +57,7 @@ pub fn print_summary(
 }
 
 /// Reads all of them, a page at a time.
-fn each(
-    session: &Session,
-    kind: &Kind,
-    mut take: impl FnMut(&Value) -> Result<(), Failure>,
-) -> Result<(), Failure> {
+fn each(session: &Session, kind: &Kind, mut take: impl FnMut(&Value) -> Result<(), Failure>) -> Result<(), Failure> {
     let request = match kind.name.as_str() {
         CUSTOMER => ops::customer_list().json_items(),
         kind => ops::record_list(kind).json_items(),
@@ -113,36 +101,24 @@ fn layout(kind: &Kind, further: &[String]) -> Layout {
     let heading = |field: &KindField| {
         // A title that several fields have would not lead back to this one.
         let leads_back = headings.get(&field.title.to_lowercase()) == Some(&field.name);
-        let heading = if leads_back {
-            &field.title
-        } else {
-            &field.name
-        };
+        let heading = if leads_back { &field.title } else { &field.name };
         heading.clone()
     };
     let column = |name: &str| {
         let declared = kind.fields.iter().find(|field| field.name == name);
-        let is_number =
-            declared.is_some_and(|field| ["number", "money"].contains(&field.form.as_str()));
+        let is_number = declared.is_some_and(|field| ["number", "money"].contains(&field.form.as_str()));
         Column {
             heading: declared.map_or_else(|| name.to_owned(), heading),
             width: 18,
             field: name.to_owned(),
-            kind: if is_number && !own.contains(&name) {
-                Form::Decimal
-            } else {
-                Form::Lines
-            },
+            kind: if is_number && !own.contains(&name) { Form::Decimal } else { Form::Lines },
         }
     };
     let declared = kind.fields.iter().map(|field| field.name.as_str());
     let declared = declared.filter(|name| !own.contains(name));
     let names = own.iter().copied().chain(declared);
     let names = names.chain(further.iter().map(String::as_str));
-    Layout {
-        name: kind.name.chars().take(SHEET_LETTERS).collect(),
-        columns: names.map(column).collect(),
-    }
+    Layout { name: kind.name.chars().take(SHEET_LETTERS).collect(), columns: names.map(column).collect() }
 }
 
 /// A customer or record as a row: its fields beside what it has anyway.
@@ -185,19 +161,11 @@ mod tests {
             ],
         };
         let layout = layout(&kind, &["note".to_owned()]);
-        let headings: Vec<&str> = layout
-            .columns
-            .iter()
-            .map(|one| one.heading.as_str())
-            .collect();
+        let headings: Vec<&str> = layout.columns.iter().map(|one| one.heading.as_str()).collect();
         let all = kind.headings();
         for column in &layout.columns {
             let back = all.get(&column.heading.to_lowercase());
-            assert_eq!(
-                back.unwrap_or(&column.heading),
-                &column.field,
-                "{headings:?}"
-            );
+            assert_eq!(back.unwrap_or(&column.heading), &column.field, "{headings:?}");
         }
         assert!(headings.contains(&"Telefon") && headings.contains(&"Schulden"));
         let debt = layout.columns.iter().find(|column| column.field == "debt");

@@ -59,11 +59,7 @@ pub fn erase(session: &Session, person: PersonArgs, sure: bool) -> Result<Exit, 
         let people = match &person.number {
             Some(address) if person.unlinked => {
                 let clients = person.client.as_deref().unwrap_or("all clients");
-                format!(
-                    "{}: unlinked rows of {}",
-                    sanitise(address),
-                    sanitise(clients)
-                )
+                format!("{}: unlinked rows of {}", sanitise(address), sanitise(clients))
             }
             Some(address) if address.contains('@') => sanitise(address).to_string(),
             _ => describe_customers(session, person.id.as_deref(), person.number.as_deref())?,
@@ -76,10 +72,7 @@ pub fn erase(session: &Session, person: PersonArgs, sure: bool) -> Result<Exit, 
     }
     if person.client.is_some() {
         // A node of the last release would ignore the client and erase in all. It has no preview, so this fails first.
-        let client = session
-            .client
-            .clone()
-            .with_read_timeout(limits::FULL_SCAN_TIMEOUT);
+        let client = session.client.clone().with_read_timeout(limits::FULL_SCAN_TIMEOUT);
         client.call(ops::customer_erasure_preview().params(&person.clone().query()))?;
     }
     let wish = ErasureRequest {
@@ -95,10 +88,7 @@ pub fn erase(session: &Session, person: PersonArgs, sure: bool) -> Result<Exit, 
 
 pub fn preview(session: &Session, person: PersonArgs) -> Result<Exit, Failure> {
     let query = person.query();
-    let client = session
-        .client
-        .clone()
-        .with_read_timeout(limits::FULL_SCAN_TIMEOUT);
+    let client = session.client.clone().with_read_timeout(limits::FULL_SCAN_TIMEOUT);
     let request = ops::customer_erasure_preview().params(&query);
     if session.output != Output::Table {
         let preview: Value = client.call(request.json())?;
@@ -111,43 +101,19 @@ pub fn preview(session: &Session, person: PersonArgs) -> Result<Exit, Failure> {
     }
     let preview = client.call(request)?;
     let mut lines = vec!["dry run: nothing was erased".to_owned()];
-    lines.extend(
-        preview
-            .tables
-            .iter()
-            .map(|table| row_counts(table, "would be ")),
-    );
-    lines.extend(
-        preview
-            .retained
-            .iter()
-            .map(|(table, rows)| format!("    {table}: {rows} would be retained")),
-    );
+    lines.extend(preview.tables.iter().map(|table| row_counts(table, "would be ")));
+    lines.extend(preview.retained.iter().map(|(table, rows)| format!("    {table}: {rows} would be retained")));
     if lines.len() == 1 {
         lines.push("  no data found".to_owned());
     }
-    lines.extend(
-        preview
-            .open
-            .iter()
-            .map(|what| format!("  open item: {what}")),
-    );
-    lines.extend(
-        preview
-            .elsewhere
-            .iter()
-            .map(|what| format!("  manual action required: {what}")),
-    );
+    lines.extend(preview.open.iter().map(|what| format!("  open item: {what}")));
+    lines.extend(preview.elsewhere.iter().map(|what| format!("  manual action required: {what}")));
     session.print(&clean_lines(&lines.join("\n")))
 }
 
 fn row_counts(table: &ErasedTable, tense: &str) -> String {
-    let counts = [(table.deleted, "deleted"), (table.redacted, "redacted")]
-        .into_iter()
-        .filter(|(rows, _)| *rows > 0);
-    let counts: Vec<String> = counts
-        .map(|(rows, what)| format!("{rows} {tense}{what}"))
-        .collect();
+    let counts = [(table.deleted, "deleted"), (table.redacted, "redacted")].into_iter().filter(|(rows, _)| *rows > 0);
+    let counts: Vec<String> = counts.map(|(rows, what)| format!("{rows} {tense}{what}")).collect();
     format!("    {}: {}", table.table, counts.join(", "))
 }
 
@@ -181,17 +147,12 @@ fn show(session: &Session, mut all: Vec<Value>) -> Result<Exit, Failure> {
 
 /// The text without signs that a terminal would obey. Folders of backups may have any names.
 fn clean_lines(text: &str) -> String {
-    text.lines()
-        .map(|line| format!("{}\n", sanitise(line)))
-        .collect()
+    text.lines().map(|line| format!("{}\n", sanitise(line))).collect()
 }
 
 /// An erasure in words, one line for each thing that somebody may have to answer or to do.
 fn words(one: &Erasure) -> String {
-    let mut lines = vec![format!(
-        "{}, requested {} by {}",
-        one.id, one.asked_at, one.by
-    )];
+    let mut lines = vec![format!("{}, requested {} by {}", one.id, one.asked_at, one.by)];
     let gone = one.gone_at.as_deref().unwrap_or_default();
     lines.push(match one.state.as_str() {
         "waits" => "  database: pending until the person's call ends".to_owned(),
@@ -202,11 +163,7 @@ fn words(one: &Erasure) -> String {
         ),
     });
     lines.extend(one.tables.iter().map(|table| row_counts(table, "")));
-    lines.extend(
-        one.original_id
-            .iter()
-            .map(|id| format!("  reapplied after a restore; originally {id}")),
-    );
+    lines.extend(one.original_id.iter().map(|id| format!("  reapplied after a restore; originally {id}")));
     match &one.confirmed_at {
         Some(at) => lines.push(format!("  logs and disks: purged on all nodes {at}")),
         None => lines.push(format!("  logs and disks: {}", disks(one))),
@@ -226,10 +183,7 @@ fn words(one: &Erasure) -> String {
         let (node, place, taken) = (&backup.node, &backup.place, &backup.taken_at);
         lines.push(format!("  backup of {taken} on {node}, {place}: {end}"));
     }
-    let elsewhere = one
-        .elsewhere
-        .iter()
-        .map(|what| format!("  manual action required: {what}"));
+    let elsewhere = one.elsewhere.iter().map(|what| format!("  manual action required: {what}"));
     lines.extend(elsewhere);
     lines.join("\n") + "\n"
 }
@@ -245,9 +199,7 @@ fn disks(one: &Erasure) -> String {
     for node in left() {
         if let Some(since) = &node.down_since_at {
             let node = &node.node;
-            text.push_str(&format!(
-                "; {node} has been down since {since} and will purge when it rejoins"
-            ));
+            text.push_str(&format!("; {node} has been down since {since} and will purge when it rejoins"));
         }
     }
     text
@@ -278,10 +230,7 @@ mod tests {
             gone_at: Some("noon".into()),
             calls: 3,
             held: vec!["rec_1".to_owned()],
-            nodes: vec![
-                node("node_1", true, None),
-                node("node_3", false, Some("sunday")),
-            ],
+            nodes: vec![node("node_1", true, None), node("node_3", false, Some("sunday"))],
             backups: vec![backup("/a", Some("friday")), backup("/b", None)],
             ..Erasure::default()
         };

@@ -45,11 +45,7 @@ pub fn run(session: &Session, kind: &Kind, args: &ImportArgs) -> Result<Exit, Fa
     let failed = |error| file.failure(error);
     let (source, options) = (file.source()?, file.options(session, &args.notation)?);
     let table = Table::open(&source, &schema(kind), &options).map_err(failed)?;
-    let needed: &[&str] = if is_customer {
-        &["id", "name", "number"]
-    } else {
-        &["id", "customer"]
-    };
+    let needed: &[&str] = if is_customer { &["id", "name", "number"] } else { &["id", "customer"] };
     table.require(needed).map_err(failed)?;
     table::report(&table);
     if !table.has("id") {
@@ -68,11 +64,7 @@ pub fn run(session: &Session, kind: &Kind, args: &ImportArgs) -> Result<Exit, Fa
         hasher: RandomState::new(),
         warnings: 0,
     };
-    if file.dry_run {
-        import.dry_run(file, kind)
-    } else {
-        import.store(args, kind, &id)
-    }
+    if file.dry_run { import.dry_run(file, kind) } else { import.store(args, kind, &id) }
 }
 
 fn schema(kind: &Kind) -> Schema {
@@ -81,10 +73,7 @@ fn schema(kind: &Kind) -> Schema {
     }
     let mut schema = crm::record_schema(kind);
     if kind.name == Kind::for_contacts().name {
-        let dates = schema
-            .fields
-            .iter_mut()
-            .filter(|field| field.name == "date");
+        let dates = schema.fields.iter_mut().filter(|field| field.name == "date");
         dates.for_each(|field| field.form = CellFormat::Date);
     }
     schema
@@ -106,11 +95,7 @@ struct Import<'i> {
 
 impl Import<'_> {
     fn dry_run(mut self, file: &TableArgs, kind: &Kind) -> Result<Exit, Failure> {
-        let list = if self.customers.is_some() {
-            "customers"
-        } else {
-            "records"
-        };
+        let list = if self.customers.is_some() { "customers" } else { "records" };
         file.each_batch(self.table, |rows| {
             let (upload, mut rejects) = self.batch(rows);
             let check = json!({"target": kind.name, list: upload});
@@ -131,24 +116,15 @@ impl Import<'_> {
         };
         let mut progress = match known(session, id)? {
             Some(known) if args.resume => known,
-            _ => table::send(
-                session,
-                &request,
-                &json!({"import": id, "offset": 0, "rows": [], "restart": true}),
-            )?,
+            _ => table::send(session, &request, &json!({"import": id, "offset": 0, "rows": [], "restart": true}))?,
         };
         if progress.rows > 0 {
             note!("resuming after {} rows", progress.rows);
         }
-        let earlier = if progress.rejected > 0 {
-            refused(session, id)?
-        } else {
-            Vec::new()
-        };
+        let earlier = if progress.rejected > 0 { refused(session, id)? } else { Vec::new() };
         let mut offset = 0;
         args.table.each_batch(self.table, |rows| {
-            let stored =
-                usize::try_from(progress.rows.saturating_sub(offset)).unwrap_or(usize::MAX);
+            let stored = usize::try_from(progress.rows.saturating_sub(offset)).unwrap_or(usize::MAX);
             let (stored, new) = rows.split_at(stored.min(rows.len()));
             // Rows that are already stored still count for duplicate IDs.
             self.batch(stored);
@@ -175,23 +151,14 @@ impl Import<'_> {
         })?;
         self.count_warnings();
         if let missing @ 1.. = progress.rejected.saturating_sub(self.rejects.count()) {
-            note!(
-                "{missing} further rejected rows are not listed; import the file again without --resume"
-            );
+            note!("{missing} further rejected rows are not listed; import the file again without --resume");
         }
         table::print_result(session, self.table, &shape::IMPORT, json!(progress))?;
         if let Some(run) = &progress.run {
-            note!(
-                "to undo this import: strowger import undo {}",
-                sanitise(run)
-            );
+            note!("to undo this import: strowger import undo {}", sanitise(run));
         }
         let exit = self.rejects.finish()?;
-        Ok(if progress.rejected > 0 {
-            Exit::Refused
-        } else {
-            exit
-        })
+        Ok(if progress.rejected > 0 { Exit::Refused } else { exit })
     }
 
     /// The upload of these rows, and those that are rejected before it.
@@ -200,10 +167,7 @@ impl Import<'_> {
         for row in rows {
             match self.line(row) {
                 Ok(line) => lines.push(line),
-                Err(reason) => rejects.push(CustomerReject {
-                    line: row.line,
-                    reason,
-                }),
+                Err(reason) => rejects.push(CustomerReject { line: row.line, reason }),
             }
         }
         let mut upload = self.upload.clone();
@@ -219,18 +183,8 @@ impl Import<'_> {
                 customer.id = customer_id(&customer);
             }
             self.check_unique(&customer.id, row.line)?;
-            for number in customer
-                .numbers
-                .iter()
-                .filter(|text| cell::contains_phone(text) && !cell::is_phone(text))
-            {
-                self.warn(
-                    row.line,
-                    &format!(
-                        "only the main number of \"{}\" is stored",
-                        cell::excerpt(number)
-                    ),
-                );
+            for number in customer.numbers.iter().filter(|text| cell::contains_phone(text) && !cell::is_phone(text)) {
+                self.warn(row.line, &format!("only the main number of \"{}\" is stored", cell::excerpt(number)));
             }
             return Ok(json!(customer));
         }
@@ -251,13 +205,10 @@ impl Import<'_> {
     fn check_unique(&mut self, id: &str, line: u64) -> Result<(), String> {
         match *self.seen.entry(self.hasher.hash_one(id)).or_insert(line) {
             first if first == line || id.is_empty() => Ok(()),
-            first if self.table.has("id") => Err(format!(
-                "duplicate id {}, first seen on line {first}",
-                cell::excerpt(id)
-            )),
-            first => Err(format!(
-                "same name and first number or e-mail address as line {first}"
-            )),
+            first if self.table.has("id") => {
+                Err(format!("duplicate id {}, first seen on line {first}", cell::excerpt(id)))
+            }
+            first => Err(format!("same name and first number or e-mail address as line {first}")),
         }
     }
 
@@ -277,14 +228,8 @@ impl Import<'_> {
 
 /// The same on every import of this contact, however its number is formatted.
 fn customer_id(customer: &CustomerLine) -> String {
-    let digits = customer.numbers.first().map(|number| {
-        number
-            .chars()
-            .rev()
-            .filter(|char| char.is_numeric())
-            .take(9)
-            .collect()
-    });
+    let digits =
+        customer.numbers.first().map(|number| number.chars().rev().filter(|char| char.is_numeric()).take(9).collect());
     let contact: Option<String> = digits.or_else(|| customer.fields.get("email").cloned());
     derived_id(&json!([customer.name, contact, customer.client]).to_string())
 }
@@ -292,11 +237,7 @@ fn customer_id(customer: &CustomerLine) -> String {
 /// Letters only, so that neither a spreadsheet nor number masking changes it.
 fn derived_id(content: &str) -> String {
     let hash = blake3::hash(content.as_bytes());
-    hash.as_bytes()
-        .iter()
-        .take(14)
-        .map(|byte| char::from(b'a' + byte % 26))
-        .collect()
+    hash.as_bytes().iter().take(14).map(|byte| char::from(b'a' + byte % 26)).collect()
 }
 
 /// The exchange's progress with this import; `None` when it does not know the import.
@@ -312,13 +253,8 @@ fn known(session: &Session, id: &str) -> Result<Option<CustomerImport>, Failure>
 fn refused(session: &Session, id: &str) -> Result<Vec<CustomerReject>, Failure> {
     let mut all: Vec<CustomerReject> = Vec::new();
     loop {
-        let query = [
-            ("after", all.last().map(|last| last.line.to_string())),
-            ("limit", Some("1000".to_owned())),
-        ];
-        let page = session
-            .client
-            .call(ops::import_rejects(id).params(&query))?;
+        let query = [("after", all.last().map(|last| last.line.to_string())), ("limit", Some("1000".to_owned()))];
+        let page = session.client.call(ops::import_rejects(id).params(&query))?;
         if page.is_empty() {
             return Ok(all);
         }
@@ -337,9 +273,7 @@ fn identity(source: &Source, path: &Path, subject: &str) -> Result<String, Error
         reader.consume(length);
     }
     let stem = path.file_stem().unwrap_or_default().to_string_lossy();
-    let stem = stem
-        .chars()
-        .filter(|char| char.is_alphanumeric() || "-_.".contains(*char));
+    let stem = stem.chars().filter(|char| char.is_alphanumeric() || "-_.".contains(*char));
     Ok(format!("{}-{hash:016x}", stem.take(40).collect::<String>()))
 }
 
@@ -350,8 +284,7 @@ mod tests {
     #[test]
     fn another_content_is_another_import() {
         let id = |text: &str, kind| {
-            identity(&text.as_bytes().into(), Path::new("my customers.csv"), kind)
-                .expect("readable")
+            identity(&text.as_bytes().into(), Path::new("my customers.csv"), kind).expect("readable")
         };
         let first = id("id\n1\n", CUSTOMER);
         assert!(first.starts_with("mycustomers-"), "{first}");

@@ -39,22 +39,13 @@ pub enum ImportVerb {
 
 pub fn run(session: &Session, verb: ImportVerb) -> Result<Exit, Failure> {
     let list = |request, cursor, shape| {
-        let all = PagedList {
-            request,
-            cursor,
-            after: None,
-            limit: Some(usize::MAX),
-        };
+        let all = PagedList { request, cursor, after: None, limit: Some(usize::MAX) };
         print_paged(session, all, shape)
     };
     match verb {
         ImportVerb::List => list(ops::import_list().json_items(), "id", &shape::IMPORT_RUN),
         ImportVerb::Undo { id, yes } => undo(session, &id, yes),
-        ImportVerb::Spared { id } => list(
-            ops::import_spared(&id).json_items(),
-            "cursor",
-            &shape::SPARED_ROW,
-        ),
+        ImportVerb::Spared { id } => list(ops::import_spared(&id).json_items(), "cursor", &shape::SPARED_ROW),
     }
 }
 
@@ -68,13 +59,8 @@ fn undo(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
         session.print("nothing was undone\n")?;
         return Ok(Exit::Refused);
     }
-    let run = await_end(
-        session,
-        table::send(session, &ops::import_undo(&run.id), &())?,
-    )?;
-    let spared = session
-        .client
-        .call(ops::import_spared(&run.id).json_items())?;
+    let run = await_end(session, table::send(session, &ops::import_undo(&run.id), &())?)?;
+    let spared = session.client.call(ops::import_spared(&run.id).json_items())?;
     if session.output == Output::Table {
         session.print(&format!(
             "{} rows removed, {} restored, {} DNC entries removed, {} spared\n",
@@ -88,16 +74,9 @@ fn undo(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
         result["spared_rows"] = json!(spared);
         session.one(&shape::IMPORT_RUN, &result)?;
     }
-    let shown = if session.output == Output::Csv {
-        0
-    } else {
-        spared.len() as u64
-    };
+    let shown = if session.output == Output::Csv { 0 } else { spared.len() as u64 };
     if run.spared > shown {
-        eprintln!(
-            "to list all spared rows: strowger import spared {}",
-            sanitise(&run.id)
-        );
+        eprintln!("to list all spared rows: strowger import spared {}", sanitise(&run.id));
     }
     Ok(Exit::Done)
 }

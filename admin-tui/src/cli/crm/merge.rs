@@ -50,11 +50,7 @@ pub fn run(session: &Session, asked: &MergeArgs) -> Result<Exit, Failure> {
 }
 
 fn merge(session: &Session, asked: &MergeArgs, dry_run: bool) -> Result<CustomerMerge, Failure> {
-    let wish = MergeRequest {
-        command: (!dry_run).then(command_id),
-        into: asked.into.clone(),
-        dry_run,
-    };
+    let wish = MergeRequest { command: (!dry_run).then(command_id), into: asked.into.clone(), dry_run };
     session.client.send(ops::customer_merge(&asked.from), &wish)
 }
 

@@ -3,9 +3,7 @@
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 use strowger_api::ops::{self, Request};
-use strowger_api::{
-    Kind, PastChange, PastVersion, Record, RecordPatch, RecordRequest, record_warning,
-};
+use strowger_api::{Kind, PastChange, PastVersion, Record, RecordPatch, RecordRequest, record_warning};
 
 use super::customer::CUSTOMER;
 use super::export::{self, ExportArgs};
@@ -83,44 +81,21 @@ pub enum RecordVerb {
 pub fn run(session: &Session, verb: RecordVerb) -> Result<Exit, Failure> {
     match verb {
         RecordVerb::Kinds => kinds(session),
-        RecordVerb::List {
-            kind,
-            customer,
-            after,
-            limit,
-        } => {
+        RecordVerb::List { kind, customer, after, limit } => {
             let list = PagedList {
-                request: ops::record_list(&kind)
-                    .params(&[("customer", customer)])
-                    .json_items(),
+                request: ops::record_list(&kind).params(&[("customer", customer)]).json_items(),
                 cursor: "id",
                 after,
                 limit,
             };
             print_paged(session, list, &shape::RECORD)
         }
-        RecordVerb::Set {
-            kind,
-            id,
-            version,
-            changes,
-        } => set(session, (&kind, &id), version, &changes),
-        RecordVerb::History {
-            kind,
-            id,
-            at,
-            period,
-        } => history(
-            session,
-            ops::record_history(&kind, &id).params(&period.query()),
-            at,
-        ),
-        RecordVerb::Import { kind, asked } => {
-            import::run(session, &kind_of_file(session, &kind)?, &asked)
+        RecordVerb::Set { kind, id, version, changes } => set(session, (&kind, &id), version, &changes),
+        RecordVerb::History { kind, id, at, period } => {
+            history(session, ops::record_history(&kind, &id).params(&period.query()), at)
         }
-        RecordVerb::Export { kind, asked } => {
-            export::run(session, &kind_of_file(session, &kind)?, &asked)
-        }
+        RecordVerb::Import { kind, asked } => import::run(session, &kind_of_file(session, &kind)?, &asked),
+        RecordVerb::Export { kind, asked } => export::run(session, &kind_of_file(session, &kind)?, &asked),
     }
 }
 
@@ -139,13 +114,8 @@ pub fn fetch_kind(session: &Session, name: &str) -> Result<Kind, Failure> {
         return Ok(kind);
     }
     // The exchange says which kinds there are.
-    session
-        .client
-        .call(ops::record_list(name).param("limit", 1).json_items())?;
-    Ok(Kind {
-        name: name.to_owned(),
-        ..Kind::default()
-    })
+    session.client.call(ops::record_list(name).param("limit", 1).json_items())?;
+    Ok(Kind { name: name.to_owned(), ..Kind::default() })
 }
 
 fn kinds(session: &Session) -> Result<Exit, Failure> {
@@ -178,17 +148,8 @@ pub fn assignment<'a>(change: &'a str, example: &str) -> Result<(&'a str, &'a st
 }
 
 /// Changes a record, or makes it if it is not there.
-fn set(
-    session: &Session,
-    (kind, id): (&str, &str),
-    version: Option<u64>,
-    changes: &[String],
-) -> Result<Exit, Failure> {
-    let mut patch = RecordPatch {
-        command: Some(command_id()),
-        version,
-        ..RecordPatch::default()
-    };
+fn set(session: &Session, (kind, id): (&str, &str), version: Option<u64>, changes: &[String]) -> Result<Exit, Failure> {
+    let mut patch = RecordPatch { command: Some(command_id()), version, ..RecordPatch::default() };
     for change in changes {
         let (key, text) = assignment(change, "price=499")?;
         let filled = Some(text.to_owned()).filter(|text| !text.is_empty());
@@ -200,19 +161,14 @@ fn set(
     }
     let changed = match version {
         Some(0) => None,
-        _ => match session
-            .client
-            .send(ops::record_set(kind, id).json(), &patch)
-        {
+        _ => match session.client.send(ops::record_set(kind, id).json(), &patch) {
             Err(failure) if failure.exit() == Exit::NotFound && version.is_none() => None,
             changed => Some(changed?),
         },
     };
     let record = match changed {
         Some(record) => record,
-        None => session
-            .client
-            .send(ops::record_replace(kind, id).json(), &made(patch))?,
+        None => session.client.send(ops::record_replace(kind, id).json(), &made(patch))?,
     };
     if let Ok(written) = serde_json::from_value::<Record>(record.clone()) {
         tell_doubt(session, &written);
@@ -222,12 +178,7 @@ fn set(
 
 /// Says if a record is probably not meant as it was written.
 fn tell_doubt(session: &Session, record: &Record) {
-    let Record {
-        kind,
-        customer,
-        fields,
-        ..
-    } = record;
+    let Record { kind, customer, fields, .. } = record;
     let zone = match fields.contains_key("date") {
         true => session.zone(),
         false => TimeZone::UTC,
@@ -245,19 +196,13 @@ fn made(patch: RecordPatch) -> RecordRequest {
         command: patch.command,
         customer: patch.customer,
         client: patch.client,
-        fields: fields
-            .filter_map(|(name, text)| Some((name, text?)))
-            .collect(),
+        fields: fields.filter_map(|(name, text)| Some((name, text?))).collect(),
         version: Some(0),
     }
 }
 
 /// Shows the history of the customer or record at `path`, or the version that held at a time.
-pub fn history(
-    session: &Session,
-    request: Request<Vec<PastVersion>>,
-    at: Option<String>,
-) -> Result<Exit, Failure> {
+pub fn history(session: &Session, request: Request<Vec<PastVersion>>, at: Option<String>) -> Result<Exit, Failure> {
     let at = at.map(|at| resolve_time(&at, jiff::Timestamp::now()));
     let is_one = at.is_some();
     let versions = session.client.call(request.params(&[("at", at)]))?;
@@ -303,7 +248,6 @@ pub fn history(
 }
 
 fn difference(change: &PastChange) -> String {
-    let [before, since] =
-        [&change.before, &change.since].map(|text| text.as_deref().unwrap_or("-"));
+    let [before, since] = [&change.before, &change.since].map(|text| text.as_deref().unwrap_or("-"));
     format!("{} {before} → {since}", change.name)
 }

@@ -48,10 +48,7 @@ pub fn run(session: &Session, verb: SegmentVerb) -> Result<Exit, Failure> {
             let mut segments = segments.into_iter().flatten();
             match segments.find(|one| one["name"] == name) {
                 Some(one) => session.one(&shape::CUSTOMER_SEGMENT, one),
-                None => Err(Failure::usage(
-                    format!("unknown segment {name}"),
-                    "see `strowger segment list`",
-                )),
+                None => Err(Failure::usage(format!("unknown segment {name}"), "see `strowger segment list`")),
             }
         }
         SegmentVerb::Values => {
@@ -82,9 +79,7 @@ fn progress(sorting: &SegmentationRun, customers: u64) -> String {
     let (looked, changed) = (grouped(sorting.looked), grouped(sorting.changed));
     match sorting.state.as_str() {
         "running" => format!("segmented {looked} of {}", grouped(customers)),
-        "waiting" => {
-            "segmentation with these rules starts in a few seconds; check again shortly".to_owned()
-        }
+        "waiting" => "segmentation with these rules starts in a few seconds; check again shortly".to_owned(),
         _ => format!("segmented all {looked} customers, {changed} changed"),
     }
 }
@@ -102,12 +97,7 @@ fn grouped(number: u64) -> String {
     out
 }
 
-fn try_out(
-    session: &Session,
-    what: &str,
-    client: Option<String>,
-    show: usize,
-) -> Result<Exit, Failure> {
+fn try_out(session: &Session, what: &str, client: Option<String>, show: usize) -> Result<Exit, Failure> {
     let known = session.client.call(ops::segment_list())?;
     let is_name = known.segments.iter().any(|one| one.name == what);
     let key = if is_name { "name" } else { "when" };
@@ -144,11 +134,7 @@ fn tried(sum: &SegmentPreview) -> String {
     let (found, looked) = (grouped(sum.found), grouped(sum.looked));
     let mut out = format!("{found} of {looked} customers\n");
     for one in &sum.customers {
-        out.push_str(&format!(
-            "\n{}  {}\n",
-            text::sanitise(&one.id),
-            text::sanitise(&one.name)
-        ));
+        out.push_str(&format!("\n{}  {}\n", text::sanitise(&one.id), text::sanitise(&one.name)));
         for line in &one.why {
             out.push_str(&format!("  {}\n", text::sanitise(line)));
         }
@@ -169,16 +155,11 @@ pub fn print_funnel(session: &Session, client: Option<String>) -> Result<Exit, F
         return session.one(&shape::CUSTOMER_STEPS, &json!(steps));
     }
     let missing = steps.missing.iter().take(3);
-    let missing =
-        missing.map(|one| format!("{} is missing for {}", one.title, grouped(one.customers)));
+    let missing = missing.map(|one| format!("{} is missing for {}", one.title, grouped(one.customers)));
     let known = steps.unconfirmed.iter().take(3);
     let known = known.map(|one| format!("{} is stale for {}", one.title, grouped(one.customers)));
     let missing: Vec<String> = missing.chain(known).collect();
-    let answers = format!(
-        "accepted {} times, declined {} times",
-        grouped(steps.taken),
-        grouped(steps.declined)
-    );
+    let answers = format!("accepted {} times, declined {} times", grouped(steps.taken), grouped(steps.declined));
     let lines = [
         ("all customers", steps.customers, String::new()),
         ("1 key fields complete", steps.effective, missing.join(", ")),

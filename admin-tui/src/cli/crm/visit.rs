@@ -45,8 +45,6 @@ pub fn run(session: &Session, args: VisitArgs) -> Result<Exit, Failure> {
         outcome: args.outcome,
         note: args.note,
     };
-    let contact = session
-        .client
-        .send(ops::customer_visit(&args.id).json(), &visit)?;
+    let contact = session.client.send(ops::customer_visit(&args.id).json(), &visit)?;
     session.one(&shape::INTERACTION, &contact)
 }

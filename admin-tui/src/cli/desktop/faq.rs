@@ -91,10 +91,7 @@ fn export(session: &Session, file: PathBuf, client: Option<&String>) -> Result<E
     }
     let zone = session.zone();
     let columns = COLUMNS.map(|(name, width, kind)| Column::new((name, width, name, kind)));
-    let layout = Layout {
-        name: "Questions".to_owned(),
-        columns: columns.into(),
-    };
+    let layout = Layout { name: "Questions".to_owned(), columns: columns.into() };
     let mut sheet = Sheet::with_layout(&file, None, &zone, layout)?;
     for one in &all {
         sheet.add(&row(one))?;
@@ -111,10 +108,7 @@ fn check(file: &Path) -> Result<(), Failure> {
         return Ok(());
     }
     Err(Failure::usage(
-        format!(
-            "unsupported file type {}: the FAQ format is CSV",
-            file.display()
-        ),
+        format!("unsupported file type {}: the FAQ format is CSV", file.display()),
         "use a file name such as faq.csv",
     ))
 }

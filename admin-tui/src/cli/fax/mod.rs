@@ -55,12 +55,7 @@ pub enum FaxVerb {
 
 pub fn run(session: &Session, verb: FaxVerb) -> Result<Exit, Failure> {
     match verb {
-        FaxVerb::Send {
-            number,
-            file,
-            line,
-            wait,
-        } => {
+        FaxVerb::Send { number, file, line, wait } => {
             let request = ops::fax_send().params(&[("to", Some(number)), ("line", line)]);
             let uploader = session.client.fork(UPLOAD_TIMEOUT)?;
             let mut json = uploader.upload(request.json(), &read(&file)?)?;
@@ -70,22 +65,11 @@ pub fn run(session: &Session, verb: FaxVerb) -> Result<Exit, Failure> {
                 (fax, json) = session.client.call_with_json(ops::fax_show(&fax.id))?;
             }
             session.one(&shape::FAX, &json)?;
-            Ok(Exit::refused_if(
-                fax.state == "failed" || fax.state == "unknown",
-            ))
+            Ok(Exit::refused_if(fax.state == "failed" || fax.state == "unknown"))
         }
-        FaxVerb::List {
-            range,
-            after,
-            limit,
-        } => listing::print_paged(
+        FaxVerb::List { range, after, limit } => listing::print_paged(
             session,
-            PagedList {
-                request: ops::fax_list().params(&range.query()).json_items(),
-                cursor: "id",
-                after,
-                limit,
-            },
+            PagedList { request: ops::fax_list().params(&range.query()).json_items(), cursor: "id", after, limit },
             &shape::FAX,
         ),
         FaxVerb::Save { id, file } => {
@@ -97,17 +81,12 @@ pub fn run(session: &Session, verb: FaxVerb) -> Result<Exit, Failure> {
 
 fn read(path: &Path) -> Result<Vec<u8>, Failure> {
     let mut bytes = Vec::new();
-    let what = match File::open(path).and_then(|file| {
-        file.take(FAX_FILE_BYTES_MAX as u64 + 1)
-            .read_to_end(&mut bytes)
-    }) {
+    let what = match File::open(path).and_then(|file| file.take(FAX_FILE_BYTES_MAX as u64 + 1).read_to_end(&mut bytes))
+    {
         Ok(..=FAX_FILE_BYTES_MAX) => return Ok(bytes),
         Ok(_) => format!("{} is too large", path.display()),
         Err(error) => format!("cannot read {}: {error}", path.display()),
     };
-    let next = format!(
-        "give the number, then a PDF or TIFF file of at most {} MB",
-        FAX_FILE_BYTES_MAX >> 20
-    );
+    let next = format!("give the number, then a PDF or TIFF file of at most {} MB", FAX_FILE_BYTES_MAX >> 20);
     Err(Failure::Usage { what, next })
 }

@@ -17,41 +17,22 @@ const TO: &str = "added_to";
 
 /// Adds the options that a historical command lacks.
 pub(super) fn add_options(command: Command) -> Command {
-    let declared = [
-        "from",
-        "to",
-        "period",
-        "month",
-        "today",
-        "yesterday",
-        "findings",
-    ];
-    let declared = declared
-        .into_iter()
-        .filter_map(|long| option(&command, long));
+    let declared = ["from", "to", "period", "month", "today", "yesterday", "findings"];
+    let declared = declared.into_iter().filter_map(|long| option(&command, long));
     let declared: Vec<clap::Id> = declared.map(|arg| arg.get_id().clone()).collect();
     let added = |id: &'static str, long: &'static str, value: &'static str| {
-        Arg::new(id)
-            .long(long)
-            .value_name(value)
-            .conflicts_with_all(declared.clone())
+        Arg::new(id).long(long).value_name(value).conflicts_with_all(declared.clone())
     };
     let period = added(PERIOD, "period", "PERIOD");
     let range = [
         added(FROM, "from", "DATE").help("First day, such as yesterday or 2026-11-01"),
-        added(TO, "to", "DATE")
-            .requires(FROM)
-            .help("End day (exclusive); by default, today is included"),
+        added(TO, "to", "DATE").requires(FROM).help("End day (exclusive); by default, today is included"),
     ];
     let has = |long| option(&command, long).is_some();
-    match (
-        option(&command, "from").is_some_and(takes_time),
-        has("period"),
-        has("month"),
-    ) {
-        (true, false, _) => command.arg(period.help(
-            "Whole days: today, yesterday, last-week, 7d, 2026-11-22, 2026-11 or a range A..B",
-        )),
+    match (option(&command, "from").is_some_and(takes_time), has("period"), has("month")) {
+        (true, false, _) => {
+            command.arg(period.help("Whole days: today, yesterday, last-week, 7d, 2026-11-22, 2026-11 or a range A..B"))
+        }
         (false, true, _) if !has("from") => command.args(range),
         (false, false, true) => command
             .mut_arg("month", |month| month.hide(true))
@@ -80,12 +61,8 @@ pub fn translate(
     };
     let today = today()?;
     let days = |text: &str| {
-        period::parse(text, today).ok_or_else(|| {
-            Failure::usage(
-                format!("invalid period {text:?}"),
-                format!("use whole days: {FORMS}"),
-            )
-        })
+        period::parse(text, today)
+            .ok_or_else(|| Failure::usage(format!("invalid period {text:?}"), format!("use whole days: {FORMS}")))
     };
     let (first, mut end) = days(text)?;
     if let Some(to) = value(TO) {
@@ -94,17 +71,11 @@ pub fn translate(
         end = end.max(days("today")?.1);
     }
     let last = end.yesterday().ok().filter(|last| first <= *last);
-    let last = last.ok_or_else(|| {
-        Failure::usage(
-            "the period is empty",
-            "--to is exclusive: set it to a day after --from",
-        )
-    })?;
+    let last =
+        last.ok_or_else(|| Failure::usage("the period is empty", "--to is exclusive: set it to a day after --from"))?;
     // Only monthly commands give `--month` a default.
     let declared = if value("month").is_some() {
-        if first.day() != 1
-            || !(last == first.last_of_month() || last == today && first == today.first_of_month())
-        {
+        if first.day() != 1 || !(last == first.last_of_month() || last == today && first == today.first_of_month()) {
             return Err(Failure::usage(
                 format!("{first}..{last} is not a calendar month"),
                 "use a period such as last-month or 2026-11",

@@ -21,12 +21,7 @@ pub(super) fn add_option(noun: &str, verb: Command) -> Command {
     if !is_mutating || option(&verb, "reason").is_some() {
         return verb;
     }
-    verb.arg(
-        Arg::new(ID)
-            .long("reason")
-            .value_name("TEXT")
-            .help("Reason for the audit log"),
-    )
+    verb.arg(Arg::new(ID).long("reason").value_name("TEXT").help("Reason for the audit log"))
 }
 
 /// The value of the added option.

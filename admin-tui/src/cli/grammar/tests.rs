@@ -23,27 +23,11 @@ fn walk(command: &Command, path: &str, visit: &mut impl FnMut(&str, &Command)) {
 
 /// The parsed command on Monday, 30 March 2026.
 fn parse(line: &str) -> Result<String, String> {
-    let line: Vec<OsString> = format!("strowger {line}")
-        .split(' ')
-        .map(OsString::from)
-        .collect();
-    let matches = |line: &[OsString]| {
-        help::command()
-            .try_get_matches_from(line)
-            .map_err(|error| error.to_string())
-    };
-    let translated = period::translate(&line, &matches(&line)?, || {
-        Ok(jiff::civil::date(2026, 3, 30))
-    });
-    let line = translated
-        .map_err(|failure| failure.to_string())?
-        .unwrap_or(line);
-    Ok(format!(
-        "{:?}",
-        Args::from_arg_matches(&matches(&line)?)
-            .expect("arguments")
-            .verb
-    ))
+    let line: Vec<OsString> = format!("strowger {line}").split(' ').map(OsString::from).collect();
+    let matches = |line: &[OsString]| help::command().try_get_matches_from(line).map_err(|error| error.to_string());
+    let translated = period::translate(&line, &matches(&line)?, || Ok(jiff::civil::date(2026, 3, 30)));
+    let line = translated.map_err(|failure| failure.to_string())?.unwrap_or(line);
+    Ok(format!("{:?}", Args::from_arg_matches(&matches(&line)?).expect("arguments").verb))
 }
 
 #[test]
@@ -52,24 +36,11 @@ fn every_command_follows_the_grammar() {
     let mut historical: Vec<&str> = HISTORICAL.split(", ").collect();
     walk(&help::command(), "", &mut |path, command| {
         for name in command.get_name_and_visible_aliases() {
-            let synonyms = [
-                "create", "delete", "drop", "edit", "lift", "ls", "rm", "take", "update",
-            ];
-            assert!(
-                !synonyms.contains(&name),
-                "{path}: use list, show, add, set or remove"
-            );
+            let synonyms = ["create", "delete", "drop", "edit", "lift", "ls", "rm", "take", "update"];
+            assert!(!synonyms.contains(&name), "{path}: use list, show, add, set or remove");
         }
         let shows = |long| option(command, long).is_some_and(|arg| !arg.is_hide_set());
-        for long in [
-            "why",
-            "last",
-            "today",
-            "yesterday",
-            "since",
-            "new",
-            "gave-up",
-        ] {
+        for long in ["why", "last", "today", "yesterday", "since", "new", "gave-up"] {
             assert!(!shows(long), "{path} --{long}");
         }
         if historical.contains(&path) || shows("period") || shows("from") && shows("to") {
@@ -97,30 +68,12 @@ fn new_and_released_spellings_are_equivalent() {
         ("ban remove 192.0.2.1", "ban lift 192.0.2.1"),
         ("audit --limit 5", "audit --last 5"),
         ("cdr list --abandoned", "cdr list --gave-up"),
-        (
-            "cdr list --period yesterday",
-            "cdr list --from 2026-03-29 --to 2026-03-30",
-        ),
-        (
-            "stats --queue --period=7d",
-            "stats --queue --from 2026-03-24",
-        ),
-        (
-            "search --period today -- --to",
-            "search --from 2026-03-30 -- --to",
-        ),
-        (
-            "report html --from yesterday --to today f",
-            "report html f --period 2026-03-29..2026-03-29",
-        ),
-        (
-            "review list --from 2026-03-01",
-            "review list --period 2026-03-01..2026-03-30",
-        ),
-        (
-            "statement show a --period last-month",
-            "statement show a --month 2026-02",
-        ),
+        ("cdr list --period yesterday", "cdr list --from 2026-03-29 --to 2026-03-30"),
+        ("stats --queue --period=7d", "stats --queue --from 2026-03-24"),
+        ("search --period today -- --to", "search --from 2026-03-30 -- --to"),
+        ("report html --from yesterday --to today f", "report html f --period 2026-03-29..2026-03-29"),
+        ("review list --from 2026-03-01", "review list --period 2026-03-01..2026-03-30"),
+        ("statement show a --period last-month", "statement show a --month 2026-02"),
     ] {
         assert_eq!(parse(new).expect(new), parse(old).expect(old));
     }
@@ -152,10 +105,6 @@ fn changes_take_an_audit_reason() {
     ] {
         let line = format!("strowger {line} --reason x");
         let matches = help::command().try_get_matches_from(line.split(' ')).ok();
-        assert_eq!(
-            matches.map(|one| reason::value(&one) == Some("x")),
-            expected,
-            "{line}"
-        );
+        assert_eq!(matches.map(|one| reason::value(&one) == Some("x")), expected, "{line}");
     }
 }

@@ -53,15 +53,7 @@ pub enum LookupVerb {
 /// Shows what a caller hears in a menu or flow.
 pub fn flow(session: &Session, verb: FlowVerb) -> Result<Exit, Failure> {
     let (name, keys, at, from, silent, bot, bot_data) = match verb {
-        FlowVerb::Test {
-            name,
-            keys,
-            at,
-            from,
-            silent,
-            bot,
-            bot_data,
-        } => (name, keys, at, from, silent, bot, bot_data),
+        FlowVerb::Test { name, keys, at, from, silent, bot, bot_data } => (name, keys, at, from, silent, bot, bot_data),
         FlowVerb::Section(verb) => return section::run(session, "menu", Some("flow"), verb),
     };
     let bot_data = (!bot_data.is_empty()).then(|| bot_data.join(","));

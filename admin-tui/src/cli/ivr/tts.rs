@@ -28,12 +28,7 @@ pub struct SayArgs {
 
 /// Has a text spoken.
 pub fn run(session: &Session, wanted: SayArgs) -> Result<Exit, Failure> {
-    let SayArgs {
-        text,
-        voice,
-        out,
-        at,
-    } = wanted;
+    let SayArgs { text, voice, out, at } = wanted;
     let file = match (out, &at) {
         (None, None) => Some(PathBuf::from(FILE)),
         (out, _) => out,

@@ -17,9 +17,7 @@ use jiff::tz::TimeZone;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use strowger_api::ops::{self, Request};
-use strowger_api::{
-    Alarm, CallAudioQuality, CallStats, Cluster, ExtensionInfo, Node, Overview, Trunk,
-};
+use strowger_api::{Alarm, CallAudioQuality, CallStats, Cluster, ExtensionInfo, Node, Overview, Trunk};
 
 use crate::cli::Session;
 use crate::error::{Exit, Failure};
@@ -72,11 +70,7 @@ impl Check {
         let silent: Vec<&str> = silent.map(|node| node.id.as_str()).collect();
         if self.outcome == Outcome::Fine && !silent.is_empty() {
             self.outcome = Outcome::Unknown;
-            self.detail = format!(
-                "no response from {}; other nodes: {}",
-                silent.join(", "),
-                self.detail
-            );
+            self.detail = format!("no response from {}; other nodes: {}", silent.join(", "), self.detail);
         }
         self
     }
@@ -104,24 +98,16 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
         one_leader(&nodes),
         lag_is_small(&nodes).needs_all(&nodes),
         one_version(&nodes).needs_all(&nodes),
-        clocks_agree(&overview.alarms)
-            .needs_quorum(&overview.alarms)
-            .needs_all(&nodes),
+        clocks_agree(&overview.alarms).needs_quorum(&overview.alarms).needs_all(&nodes),
         certificates_last(&nodes, jiff::Timestamp::now(), &zone).needs_all(&nodes),
-        addresses_are_held(&cluster, &nodes)
-            .needs_leader(&nodes)
-            .needs_quorum(&overview.alarms),
+        addresses_are_held(&cluster, &nodes).needs_leader(&nodes).needs_quorum(&overview.alarms),
         figures_add_up(&figures),
         invariants_hold(&overview),
         reachability::check_registrations(&overview.alarms).needs_quorum(&overview.alarms),
         reachability::check_call_audio(&overview.alarms, &calls).needs_quorum(&overview.alarms),
         reachability::check_inbound_calls(&overview.alarms),
-        recordings_are_doubled(cluster.nodes, &overview.alarms)
-            .needs_quorum(&overview.alarms)
-            .needs_all(&nodes),
-        audio::check_recording_audio(&cluster)
-            .needs_quorum(&overview.alarms)
-            .needs_all(&nodes),
+        recordings_are_doubled(cluster.nodes, &overview.alarms).needs_quorum(&overview.alarms).needs_all(&nodes),
+        audio::check_recording_audio(&cluster).needs_quorum(&overview.alarms).needs_all(&nodes),
         scrub::last_completed(&nodes, &overview.alarms, jiff::Timestamp::now(), &zone),
         backup_is_new(&cluster, &overview.alarms, &zone),
     ];
@@ -139,16 +125,8 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
     checks.extend(reporting::run(session));
     checks.extend(connectors::run(session, &overview.alarms)?);
     // Older nodes lack this route.
-    if session
-        .client
-        .call(ops::fax_lines().json_items())
-        .is_ok_and(|lines| !lines.is_empty())
-    {
-        checks.push(
-            fax_works(&overview.alarms)
-                .needs_quorum(&overview.alarms)
-                .needs_all(&nodes),
-        );
+    if session.client.call(ops::fax_lines().json_items()).is_ok_and(|lines| !lines.is_empty()) {
+        checks.push(fax_works(&overview.alarms).needs_quorum(&overview.alarms).needs_all(&nodes));
     }
     for _ in 1..limits::HASH_ROUNDS {
         if applied_differs(&nodes) {
@@ -162,10 +140,7 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
 }
 
 /// The list at `path`; `None` for tokens for some queues only, which may not see it.
-fn visible<T: DeserializeOwned>(
-    session: &Session,
-    request: Request<Vec<T>>,
-) -> Result<Option<Vec<T>>, Failure> {
+fn visible<T: DeserializeOwned>(session: &Session, request: Request<Vec<T>>) -> Result<Option<Vec<T>>, Failure> {
     match session.client.call(request) {
         Ok(list) => Ok(Some(list)),
         Err(failure) if failure.status() == Some(403) => Ok(None),
@@ -193,32 +168,19 @@ fn report(session: &Session, checks: &[Check]) -> Result<Exit, Failure> {
         output @ (Output::Table | Output::Csv) => render::list(output, &shape::CHECK, &rows),
     };
     session.print(&text)?;
-    let wrong = checks
-        .iter()
-        .filter(|check| check.outcome == Outcome::Wrong);
+    let wrong = checks.iter().filter(|check| check.outcome == Outcome::Wrong);
     match wrong.count() {
         0 => Ok(Exit::Done),
-        wrong => Err(Failure::Unwell {
-            wrong,
-            checks: checks.len(),
-        }),
+        wrong => Err(Failure::Unwell { wrong, checks: checks.len() }),
     }
 }
 
 /// A check that fails when the list `wrong` is not empty.
 fn check(name: &'static str, wrong: &[String], fine: String) -> Check {
-    let detail = if wrong.is_empty() {
-        fine
-    } else {
-        wrong.join(", ")
-    };
+    let detail = if wrong.is_empty() { fine } else { wrong.join(", ") };
     Check {
         name,
-        outcome: if wrong.is_empty() {
-            Outcome::Fine
-        } else {
-            Outcome::Wrong
-        },
+        outcome: if wrong.is_empty() { Outcome::Fine } else { Outcome::Wrong },
         detail: text::sanitise(&detail).into_owned(),
     }
 }
@@ -228,12 +190,7 @@ fn urls_answer(session: &Session) -> Check {
     let silent: Vec<Failure> = endpoints
         .iter()
         .enumerate()
-        .filter_map(|(index, _)| {
-            session
-                .client
-                .get_from::<Cluster>(index, ops::cluster_show().target())
-                .err()
-        })
+        .filter_map(|(index, _)| session.client.get_from::<Cluster>(index, ops::cluster_show().target()).err())
         .collect();
     some_urls_answer(endpoints.len(), &silent)
 }
@@ -254,13 +211,7 @@ fn nodes_answer(nodes: &[Node]) -> Check {
     let wrong: Vec<String> = nodes
         .iter()
         .filter(|node| !matches!(node.state.as_str(), "up" | "draining") || node.applied.is_none())
-        .map(|node| {
-            format!(
-                "{} is {}",
-                node.id,
-                node.detail.as_ref().unwrap_or(&node.state)
-            )
-        })
+        .map(|node| format!("{} is {}", node.id, node.detail.as_ref().unwrap_or(&node.state)))
         .collect();
     let name = "nodes are up and answer";
     if wrong.is_empty() && nodes.len() == 2 {
@@ -271,14 +222,8 @@ fn nodes_answer(nodes: &[Node]) -> Check {
 }
 
 fn clocks_agree(alarms: &[Alarm]) -> Check {
-    let faults = ["SW0450", "SW0611"]
-        .map(|code| with_remedy(alarms, code))
-        .concat();
-    check(
-        "clocks",
-        &faults,
-        "all within 500 ms of cluster time".to_owned(),
-    )
+    let faults = ["SW0450", "SW0611"].map(|code| with_remedy(alarms, code)).concat();
+    check("clocks", &faults, "all within 500 ms of cluster time".to_owned())
 }
 
 const PARTITIONED: &str = "this node reaches a majority but no leader: it is partitioned from the leader, or an \
@@ -290,18 +235,11 @@ fn reaches_majority(nodes: &[Node]) -> bool {
 }
 
 fn one_leader(nodes: &[Node]) -> Check {
-    let leaders: Vec<&str> = nodes
-        .iter()
-        .filter(|node| node.role == "leader")
-        .map(|node| node.id.as_str())
-        .collect();
+    let leaders: Vec<&str> = nodes.iter().filter(|node| node.role == "leader").map(|node| node.id.as_str()).collect();
     let wrong = match leaders.len() {
         1 => Vec::new(),
         0 if reaches_majority(nodes) => vec![PARTITIONED.to_owned()],
-        0 => vec![
-            "no leader: quorum is lost or this node is partitioned, so it rejects new calls"
-                .to_owned(),
-        ],
+        0 => vec!["no leader: quorum is lost or this node is partitioned, so it rejects new calls".to_owned()],
         _ => vec![leaders.join(" and ")],
     };
     check("one leader", &wrong, leaders.join(""))
@@ -310,19 +248,11 @@ fn one_leader(nodes: &[Node]) -> Check {
 fn lag_is_small(nodes: &[Node]) -> Check {
     let wrong: Vec<String> = nodes
         .iter()
-        .filter_map(|node| {
-            node.lag
-                .filter(|lag| *lag > limits::LAG_MAX)
-                .map(|lag| (node, lag))
-        })
+        .filter_map(|node| node.lag.filter(|lag| *lag > limits::LAG_MAX).map(|lag| (node, lag)))
         .map(|(node, lag)| format!("{} is {lag} entries behind", node.id))
         .collect();
     let most = nodes.iter().filter_map(|node| node.lag).max().unwrap_or(0);
-    check(
-        "nodes keep up",
-        &wrong,
-        format!("at most {most} entries behind"),
-    )
+    check("nodes keep up", &wrong, format!("at most {most} entries behind"))
 }
 
 fn one_version(nodes: &[Node]) -> Check {
@@ -332,15 +262,8 @@ fn one_version(nodes: &[Node]) -> Check {
             versions.entry(version).or_default().push(&node.id);
         }
     }
-    let each: Vec<String> = versions
-        .iter()
-        .map(|(version, ids)| format!("{version} on {}", ids.join(" ")))
-        .collect();
-    let wrong = if each.len() > 1 {
-        each.clone()
-    } else {
-        Vec::new()
-    };
+    let each: Vec<String> = versions.iter().map(|(version, ids)| format!("{version} on {}", ids.join(" "))).collect();
+    let wrong = if each.len() > 1 { each.clone() } else { Vec::new() };
     check("one program version", &wrong, each.join(""))
 }
 
@@ -351,21 +274,10 @@ fn certificates_last(nodes: &[Node], now: jiff::Timestamp, zone: &TimeZone) -> C
     let (mut wrong, mut ends) = (Vec::new(), Vec::new());
     for node in nodes {
         for (name, end, margin) in [
-            (
-                "the certificate",
-                &node.certificate_ends_at,
-                limits::CERTIFICATE_LEFT_MIN,
-            ),
-            (
-                "the SIP certificate",
-                &node.sip_certificate_ends_at,
-                limits::SIP_CERTIFICATE_LEFT_MIN,
-            ),
+            ("the certificate", &node.certificate_ends_at, limits::CERTIFICATE_LEFT_MIN),
+            ("the SIP certificate", &node.sip_certificate_ends_at, limits::SIP_CERTIFICATE_LEFT_MIN),
         ] {
-            let Some(end) = end
-                .as_ref()
-                .and_then(|end| end.parse::<jiff::Timestamp>().ok())
-            else {
+            let Some(end) = end.as_ref().and_then(|end| end.parse::<jiff::Timestamp>().ok()) else {
                 continue;
             };
             if end < now + margin {
@@ -390,34 +302,21 @@ fn addresses_are_held(cluster: &Cluster, nodes: &[Node]) -> Check {
         let none = "no site configuration yet: create one and run `strowger site apply FILE`";
         return check(HELD, &[none.to_owned()], String::new());
     }
-    let up = |id: &str| {
-        nodes
-            .iter()
-            .any(|node| node.id == id && node.state != "down")
-    };
+    let up = |id: &str| nodes.iter().any(|node| node.id == id && node.state != "down");
     let wrong: Vec<String> = cluster
         .service_addresses
         .iter()
         .filter_map(|address| match &address.node {
-            None if address.refused_by.is_empty() => {
-                Some(format!("{} is unassigned", address.address))
-            }
+            None if address.refused_by.is_empty() => Some(format!("{} is unassigned", address.address)),
             None => {
                 let why = address.refused_by.join("; ");
                 Some(format!("{} is unassigned ({why})", address.address))
             }
-            Some(node) if !up(node) => Some(format!(
-                "{} is assigned to {node}, which is down",
-                address.address
-            )),
+            Some(node) if !up(node) => Some(format!("{} is assigned to {node}, which is down", address.address)),
             Some(_) => None,
         })
         .collect();
-    check(
-        HELD,
-        &wrong,
-        format!("{} of {0}", cluster.service_addresses.len()),
-    )
+    check(HELD, &wrong, format!("{} of {0}", cluster.service_addresses.len()))
 }
 
 /// Finds trunks that calls cannot use, also where only the alarm about refused calls says so. The alarm
@@ -438,11 +337,7 @@ fn trunks_work(trunks: &[Trunk], alarms: &[Alarm]) -> Check {
         let down = down.map(|to| format!("{} is down", to.uri));
         let why: Vec<String> = answer.chain(down).collect();
         let (name, state) = (&trunk.name, &trunk.state);
-        if why.is_empty() {
-            format!("{name} is {state}")
-        } else {
-            format!("{name} is {state} ({})", why.join("; "))
-        }
+        if why.is_empty() { format!("{name} is {state}") } else { format!("{name} is {state} ({})", why.join("; ")) }
     };
     let is_down = |trunk: &&Trunk| trunk.state == "down";
     let refusing = alarms.iter().filter(|alarm| alarm.code == "SW0634");
@@ -486,35 +381,20 @@ fn figures_add_up(figures: &[CallStats]) -> Check {
     let wrong: Vec<String> = figures
         .iter()
         .filter_map(|f| {
-            let sum = [
-                f.answered,
-                f.abandoned,
-                f.overflowed,
-                f.callback_taken,
-                f.node_lost,
-                f.waiting,
-            ]
-            .iter()
-            .fold(0_u64, |sum, part| sum.saturating_add(*part));
-            (f.offered != sum)
-                .then(|| format!("{} {}: offered {}, sum {sum}", f.tenant, f.name, f.offered))
+            let sum = [f.answered, f.abandoned, f.overflowed, f.callback_taken, f.node_lost, f.waiting]
+                .iter()
+                .fold(0_u64, |sum, part| sum.saturating_add(*part));
+            (f.offered != sum).then(|| format!("{} {}: offered {}, sum {sum}", f.tenant, f.name, f.offered))
         })
         .collect();
-    check(
-        "offered is the sum of its parts",
-        &wrong,
-        format!("{} queues", figures.len()),
-    )
+    check("offered is the sum of its parts", &wrong, format!("{} queues", figures.len()))
 }
 
 /// Each node checks its state every second. A violation is reported as an alarm by the node that
 /// answers.
 fn invariants_hold(overview: &Overview) -> Check {
     let alarms = overview.alarms.iter();
-    let wrong: Vec<String> = alarms
-        .filter(|alarm| alarm.code == "SW0406")
-        .map(|alarm| alarm.what.clone())
-        .collect();
+    let wrong: Vec<String> = alarms.filter(|alarm| alarm.code == "SW0406").map(|alarm| alarm.what.clone()).collect();
     check("invariants hold", &wrong, "checked every second".to_owned())
 }
 
@@ -535,18 +415,9 @@ fn recordings_are_doubled(nodes: u64, alarms: &[Alarm]) -> Check {
 
 /// Each node probes its modem, and raises an alarm if that fails.
 fn fax_works(alarms: &[Alarm]) -> Check {
-    let lacks_modem = alarms
-        .iter()
-        .any(|alarm| alarm.code == "SW0840" && alarm.severity != "warning");
-    let problems = ["SW0840", "SW0842", "SW0843"]
-        .map(|code| with_remedy(alarms, code))
-        .concat();
-    check(
-        "fax",
-        &problems,
-        "libspandsp and Ghostscript are installed".to_owned(),
-    )
-    .counts_as(if lacks_modem {
+    let lacks_modem = alarms.iter().any(|alarm| alarm.code == "SW0840" && alarm.severity != "warning");
+    let problems = ["SW0840", "SW0842", "SW0843"].map(|code| with_remedy(alarms, code)).concat();
+    check("fax", &problems, "libspandsp and Ghostscript are installed".to_owned()).counts_as(if lacks_modem {
         Outcome::Wrong
     } else {
         Outcome::Warning
@@ -561,7 +432,8 @@ fn backup_is_new(cluster: &Cluster, alarms: &[Alarm], zone: &TimeZone) -> Check 
         return check(name, &late, String::new()).counts_as(Outcome::Warning);
     }
     let Some(newest) = &cluster.backup_at else {
-        let none = "no backup yet: run `strowgerd backup --to DIR` on a node; the package also schedules a nightly backup";
+        let none =
+            "no backup yet: run `strowgerd backup --to DIR` on a node; the package also schedules a nightly backup";
         return check(name, &[none.to_owned()], String::new()).counts_as(Outcome::Note);
     };
     let newest = text::local(newest, zone);
@@ -593,12 +465,7 @@ fn states_are_equal(nodes: &[Node]) -> Check {
     let mut hashes: BTreeMap<u64, BTreeMap<&str, Vec<&str>>> = BTreeMap::new();
     for node in nodes {
         if let (Some(applied), Some(hash)) = (node.applied, &node.state_hash) {
-            hashes
-                .entry(applied)
-                .or_default()
-                .entry(hash)
-                .or_default()
-                .push(&node.id);
+            hashes.entry(applied).or_default().entry(hash).or_default().push(&node.id);
         }
     }
     let wrong: Vec<String> = hashes
@@ -609,12 +476,7 @@ fn states_are_equal(nodes: &[Node]) -> Check {
             format!("at entry {applied}: {}", sides.join(" differs from "))
         })
         .collect();
-    let most = hashes
-        .values()
-        .flat_map(BTreeMap::values)
-        .map(Vec::len)
-        .max()
-        .unwrap_or(0);
+    let most = hashes.values().flat_map(BTreeMap::values).map(Vec::len).max().unwrap_or(0);
     if wrong.is_empty() && most < nodes.len().min(2) {
         let why = "no two nodes were at the same log entry".to_owned();
         return check("states are equal", &[why], String::new()).counts_as(Outcome::Unknown);
@@ -628,10 +490,7 @@ fn no_alarms(overview: &Overview) -> Check {
         None => format!("{} {}", alarm.code, alarm.what),
     };
     let alarms: Vec<String> = overview.alarms.iter().map(describe).collect();
-    let open = overview
-        .alarms
-        .iter()
-        .filter(|alarm| alarm.acknowledged_by.is_none());
+    let open = overview.alarms.iter().filter(|alarm| alarm.acknowledged_by.is_none());
     let outcome = match open.map(|alarm| alarm.severity != "warning").max() {
         Some(true) => Outcome::Wrong,
         Some(false) => Outcome::Warning,

@@ -19,10 +19,7 @@ pub fn run(output: Output, code: &str) -> Result<Exit, Failure> {
             code: "SW0602".to_owned(),
             what: format!("unknown error code {code}"),
             place: None,
-            next: Some(
-                "use a code such as SW0605; for site file keys, use `strowger site explain`"
-                    .to_owned(),
-            ),
+            next: Some("use a code such as SW0605; for site file keys, use `strowger site explain`".to_owned()),
         },
     })?;
     print(&match output {
@@ -33,23 +30,14 @@ pub fn run(output: Output, code: &str) -> Result<Exit, Failure> {
 
 /// Code, title and plain text.
 fn page(code: &str) -> Option<(String, &'static str, String)> {
-    let code = format!(
-        "SW{:0>4}",
-        code.to_ascii_uppercase().trim_start_matches("SW")
-    );
-    let page = PAGES
-        .split('\0')
-        .find_map(|page| page.strip_prefix(&format!("# {code}: ")))?;
+    let code = format!("SW{:0>4}", code.to_ascii_uppercase().trim_start_matches("SW"));
+    let page = PAGES.split('\0').find_map(|page| page.strip_prefix(&format!("# {code}: ")))?;
     let (title, mut rest) = page.split_once('\n')?;
     let mut text = String::new();
     while let Some((before, after)) = rest.split_once("](") {
         let ((before, label), (target, after)) = (before.rsplit_once('[')?, after.split_once(')')?);
         text.extend([before, label]);
-        text.extend(
-            target
-                .strip_prefix("../")
-                .map(|path| format!(" (docs/{path})")),
-        );
+        text.extend(target.strip_prefix("../").map(|path| format!(" (docs/{path})")));
         rest = after;
     }
     Some((code, title, (text + rest).trim().replace("**", "")))

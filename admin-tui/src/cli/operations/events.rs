@@ -25,12 +25,7 @@ pub fn run(session: &Session, from: &str, limit: Option<u64>) -> Result<Exit, Fa
     runtime.block_on(follow(session, from, limit, &zone))
 }
 
-async fn follow(
-    session: &Session,
-    from: &str,
-    limit: Option<u64>,
-    zone: &TimeZone,
-) -> Result<Exit, Failure> {
+async fn follow(session: &Session, from: &str, limit: Option<u64>, zone: &TimeZone) -> Result<Exit, Failure> {
     let mut cursor = from.to_owned();
     let mut left = limit.unwrap_or(u64::MAX);
     let mut first = 0;
@@ -62,11 +57,7 @@ async fn follow(
 
 /// Opens the stream on the first node that accepts it, trying all nodes three times from `first`
 /// on. Also returns the index of that node.
-async fn open_any(
-    session: &Session,
-    first: usize,
-    cursor: &str,
-) -> Result<(usize, EventStream), Failure> {
+async fn open_any(session: &Session, first: usize, cursor: &str) -> Result<(usize, EventStream), Failure> {
     let access = session.client.access();
     let nodes = session.client.nodes();
     let mut tried = Vec::new();
@@ -87,9 +78,7 @@ async fn open_any(
             }
         }
     }
-    Err(Failure::NoNode {
-        tried: tried.join(", "),
-    })
+    Err(Failure::NoNode { tried: tried.join(", ") })
 }
 
 fn line(output: Output, zone: &TimeZone, event: &Event, value: &Value) -> String {
@@ -102,10 +91,7 @@ fn line(output: Output, zone: &TimeZone, event: &Event, value: &Value) -> String
             let kind = text::fit(&text::sanitise(&event.kind), 20);
             let entity = text::sanitise(&event.entity);
             let fields = fields(&further);
-            format!("{time}  {kind}  {entity}  {fields}")
-                .trim_end()
-                .to_owned()
-                + "\n"
+            format!("{time}  {kind}  {entity}  {fields}").trim_end().to_owned() + "\n"
         }
         Output::Csv => {
             let mut row = value.clone();
@@ -113,10 +99,7 @@ fn line(output: Output, zone: &TimeZone, event: &Event, value: &Value) -> String
                 object.insert("fields".to_owned(), Value::String(fields(&further)));
             }
             let csv = render::list(Output::Csv, &shape::EVENT, &[row]);
-            csv.lines()
-                .skip(1)
-                .map(|line| format!("{line}\n"))
-                .collect()
+            csv.lines().skip(1).map(|line| format!("{line}\n")).collect()
         }
     }
 }
@@ -146,16 +129,10 @@ mod tests {
             line(output, &zone, &event, &value)
         };
         let rest = "  agent.state           a1  note=x\\u{a}y state=ready\n";
-        for (zone, time) in [
-            ("UTC", "2026-11-22 01:00:00Z"),
-            ("Asia/Shanghai", "2026-11-22 09:00:00+08"),
-        ] {
+        for (zone, time) in [("UTC", "2026-11-22 01:00:00Z"), ("Asia/Shanghai", "2026-11-22 09:00:00+08")] {
             assert_eq!(line(Output::Table, zone), format!("{time}{rest}"));
         }
-        assert_eq!(
-            line(Output::Csv, "UTC"),
-            "9.1,2026-11-22T01:00:00.250Z,agent.state,a1,note=x\\u{a}y state=ready\n"
-        );
+        assert_eq!(line(Output::Csv, "UTC"), "9.1,2026-11-22T01:00:00.250Z,agent.state,a1,note=x\\u{a}y state=ready\n");
         let json: Value = serde_json::from_str(&line(Output::Json, "UTC")).expect("valid JSON");
         assert_eq!(json, value);
     }

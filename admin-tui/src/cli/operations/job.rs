@@ -92,17 +92,13 @@ pub fn run(session: &Session, verb: JobVerb) -> Result<Exit, Failure> {
         JobVerb::Retry(args) => (ops::job_retry(), args, "queued"),
         JobVerb::Discard(args) => (ops::job_discard(), args, "discarded"),
     };
-    let changed = session
-        .client
-        .fork(CHANGE_TIMEOUT)?
-        .send(request, &args.filter.into_filter(args.all))?;
+    let changed = session.client.fork(CHANGE_TIMEOUT)?.send(request, &args.filter.into_filter(args.all))?;
     session.print(&match changed.skipped {
         _ if session.output == Output::Json => render::json(&json!(changed)),
         0 => format!("{} {done}\n", changed.count),
-        skipped => format!(
-            "{} {done}; {skipped} skipped: being sent, expired, target removed or outbox full\n",
-            changed.count
-        ),
+        skipped => {
+            format!("{} {done}; {skipped} skipped: being sent, expired, target removed or outbox full\n", changed.count)
+        }
     })?;
     Ok(Exit::refused_if(changed.skipped > 0))
 }
@@ -126,11 +122,7 @@ fn list(session: &Session, filter: JobFilter) -> Result<Exit, Failure> {
     session.localise(&shape::JOB, &mut jobs);
     let exit = session.rows(&shape::JOB, &jobs);
     if is_cut {
-        listing::warn_truncated(
-            session.output,
-            None,
-            "use --limit N for more, or `strowger job status` for totals",
-        );
+        listing::warn_truncated(session.output, None, "use --limit N for more, or `strowger job status` for totals");
     }
     exit
 }

@@ -26,18 +26,8 @@ pub enum ReportingVerb {
 }
 
 pub fn run(session: &Session, verb: ReportingVerb) -> Result<Exit, Failure> {
-    let ReportingVerb::Rebuild {
-        node,
-        postgres,
-        take_over,
-    } = verb;
-    let body = ReportingRebuild {
-        node,
-        postgres,
-        take_over,
-    };
-    let copies: Vec<Value> = session
-        .client
-        .send(ops::reporting_rebuild().json_items(), &body)?;
+    let ReportingVerb::Rebuild { node, postgres, take_over } = verb;
+    let body = ReportingRebuild { node, postgres, take_over };
+    let copies: Vec<Value> = session.client.send(ops::reporting_rebuild().json_items(), &body)?;
     session.rows(&shape::REPORTING_COPY, &copies)
 }

@@ -28,10 +28,7 @@ pub fn run(session: &Session, verb: RestoreVerb) -> Result<Exit, Failure> {
         RestoreVerb::Discard { item } => (ops::restore_discard(&item), "discarded"),
     };
     let items = &session.client.call(request.json_items())?;
-    let names: Vec<String> = items
-        .iter()
-        .map(|item| render::cell("", &item["id"]))
-        .collect();
+    let names: Vec<String> = items.iter().map(|item| render::cell("", &item["id"])).collect();
     session.print(&match session.output {
         Output::Table if names.is_empty() => "nothing is held\n".to_owned(),
         Output::Table => format!("{done} {}\n", names.join(", ")),

@@ -45,10 +45,9 @@ pub fn run(session: &Session, verb: CampaignVerb) -> Result<Exit, Failure> {
     match verb {
         CampaignVerb::Edit(verb) => edit::run_in(session, "campaign", verb),
         CampaignVerb::Try { name, limit } => trial(session, &name, limit.unwrap_or(NAMED)),
-        CampaignVerb::Compliance { name, daily } => session.list(
-            ops::campaign_compliance(&name).param("daily", daily),
-            &shape::COMPLIANCE,
-        ),
+        CampaignVerb::Compliance { name, daily } => {
+            session.list(ops::campaign_compliance(&name).param("daily", daily), &shape::COMPLIANCE)
+        }
         CampaignVerb::Results { name } => {
             let campaign = session.client.call(ops::campaign_show(&name))?;
             super::campaign_results::print(session, &campaign)
@@ -57,10 +56,7 @@ pub fn run(session: &Session, verb: CampaignVerb) -> Result<Exit, Failure> {
 }
 
 pub fn show(session: &Session, mut campaign: Value) -> Result<Exit, Failure> {
-    if let Some(fields) = campaign
-        .as_object_mut()
-        .filter(|_| session.output != Output::Json)
-    {
+    if let Some(fields) = campaign.as_object_mut().filter(|_| session.output != Output::Json) {
         fields.retain(|name, _| name != "results");
     }
     // In a table, each nested field gets a line of its own.
@@ -69,11 +65,7 @@ pub fn show(session: &Session, mut campaign: Value) -> Result<Exit, Failure> {
             && let Some(fields) = campaign.as_object_mut()
             && let Some(Value::Object(nested)) = fields.remove(field)
         {
-            fields.extend(
-                nested
-                    .into_iter()
-                    .map(|(name, value)| (format!("{prefix}{name}"), value)),
-            );
+            fields.extend(nested.into_iter().map(|(name, value)| (format!("{prefix}{name}"), value)));
         }
     }
     session.one(&shape::CAMPAIGN, &campaign)
@@ -85,9 +77,7 @@ fn trial(session: &Session, name: &str, limit: usize) -> Result<Exit, Failure> {
     loop {
         let wanted = limit.saturating_sub(all.people.len()).to_string();
         let query = [("after", all.next.take()), ("limit", Some(wanted))];
-        let part = session
-            .client
-            .call(ops::campaign_try(name).params(&query))?;
+        let part = session.client.call(ops::campaign_try(name).params(&query))?;
         all.customers += part.customers;
         all.found += part.found;
         all.callable += part.callable;
@@ -105,9 +95,7 @@ fn trial(session: &Session, name: &str, limit: usize) -> Result<Exit, Failure> {
         return session.one(&shape::CAMPAIGN_TRIAL, &all);
     }
     let (customers, found, callable) = (all.customers, all.found, all.callable);
-    session.print(&format!(
-        "{found} of {customers} customers match, {callable} would be called\n\n"
-    ))?;
+    session.print(&format!("{found} of {customers} customers match, {callable} would be called\n\n"))?;
     let people: Vec<Value> = all.people.iter().map(person).collect();
     let mut text = render::list(session.output, &shape::CAMPAIGN_PERSON, &people);
     let more = found.saturating_sub(u64::try_from(people.len()).unwrap_or(u64::MAX));

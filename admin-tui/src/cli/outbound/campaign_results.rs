@@ -18,14 +18,9 @@ pub(crate) fn print(session: &Session, campaign: &Campaign) -> Result<Exit, Fail
         row["answer"] = one.answer.as_deref().unwrap_or("(free answer)").into();
         row
     });
-    let tables = [
-        (&shape::CAMPAIGN_ANSWER, answers.collect()),
-        (&shape::CAMPAIGN_VARIANT, variants),
-    ];
-    let mut tables = tables
-        .iter()
-        .filter(|(_, rows)| !rows.is_empty())
-        .map(|(shape, rows)| render::list(output, shape, rows));
+    let tables = [(&shape::CAMPAIGN_ANSWER, answers.collect()), (&shape::CAMPAIGN_VARIANT, variants)];
+    let mut tables =
+        tables.iter().filter(|(_, rows)| !rows.is_empty()).map(|(shape, rows)| render::list(output, shape, rows));
     match output {
         Output::Json => return session.print(&format!("{:#}\n", json!(results))),
         Output::Csv => return session.print(&tables.next().unwrap_or_default()),
@@ -47,10 +42,7 @@ fn counts(title: &str, counts: &BTreeMap<String, u64>) -> String {
     if counts.is_empty() {
         return String::new();
     }
-    let parts: Vec<String> = counts
-        .iter()
-        .map(|(name, count)| format!("{count} {}", name.replace('_', " ")))
-        .collect();
+    let parts: Vec<String> = counts.iter().map(|(name, count)| format!("{count} {}", name.replace('_', " "))).collect();
     format!("{title:11}{}\n", parts.join(", "))
 }
 

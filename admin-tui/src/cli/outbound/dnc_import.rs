@@ -18,14 +18,12 @@ use crate::render::{Output, shape};
 
 /// Parts of headings whose columns have long numbers that are not phone numbers.
 const NOT_PHONES: [&str; 14] = [
-    "account", "customer", "kunde", "konto", "order", "invoice", "ticket", "iban", "zip", "post",
-    "date", "datum", "time", "编号",
+    "account", "customer", "kunde", "konto", "order", "invoice", "ticket", "iban", "zip", "post", "date", "datum",
+    "time", "编号",
 ];
 
 /// Parts of headings that outweigh those.
-const PHONE_HINTS: [&str; 8] = [
-    "phone", "tel", "mobil", "cell", "fax", "contact", "daytime", "ruf",
-];
+const PHONE_HINTS: [&str; 8] = ["phone", "tel", "mobil", "cell", "fax", "contact", "daytime", "ruf"];
 
 /// Imports the file into the list at `path`, with `why` as the reason of every entry.
 pub fn run(
@@ -35,23 +33,16 @@ pub fn run(
     why: Option<&str>,
 ) -> Result<Exit, Failure> {
     let options = args.options(session, &NotationArgs::default())?;
-    let number = Field {
-        synonyms: vec!["fax".to_owned()],
-        ..crm::phone_field()
-    };
+    let number = Field { synonyms: vec!["fax".to_owned()], ..crm::phone_field() };
     let schema = Schema::new([number].into_iter().chain(crm::prefix_fields()));
-    let tables =
-        Table::open_all(&args.source()?, &schema, &options).map_err(|error| args.failure(error))?;
+    let tables = Table::open_all(&args.source()?, &schema, &options).map_err(|error| args.failure(error))?;
     let (mut stored, mut rows, mut rejected) = (0, 0, 0);
     for (sheet, mut table) in (1..).zip(tables) {
         find_numbers(&mut table);
         table::report(&table);
         let mut rejects = Rejects::numbered(args, &table, sheet);
-        for title in table
-            .titles
-            .iter()
-            .chain(&table.header)
-            .filter(|row| row.non_empty_cells().any(cell::contains_phone))
+        for title in
+            table.titles.iter().chain(&table.header).filter(|row| row.non_empty_cells().any(cell::contains_phone))
         {
             rejects.add(title, "this title or header row may contain a phone number");
         }
@@ -60,10 +51,7 @@ pub fn run(
             for row in batch {
                 let (numbers, problem) = numbers(&table, row, &options.locale);
                 found.extend(numbers.into_iter().map(|number| (row.line, number)));
-                failed.extend(problem.map(|reason| CustomerReject {
-                    line: row.line,
-                    reason,
-                }));
+                failed.extend(problem.map(|reason| CustomerReject { line: row.line, reason }));
             }
             for part in found.chunks(limits::IMPORT_ROWS) {
                 stored += store(session, part, request, why, args.dry_run, &mut failed)?;
@@ -74,15 +62,14 @@ pub fn run(
         (rows, rejected) = (rows + table.row_count, rejected + rejects.count());
         rejects.finish()?;
     }
-    let dry_run = if args.dry_run {
-        "dry run, nothing changed: "
-    } else {
-        ""
-    };
+    let dry_run = if args.dry_run { "dry run, nothing changed: " } else { "" };
     eprintln!("{rows} rows, {rejected} rejected");
     match session.output {
         Output::Table => session.print(&format!("{dry_run}{stored} numbers\n")),
-        Output::Json | Output::Csv => session.one(&shape::DNC_IMPORTED, &json!({"numbers": stored, "rows": rows, "rejected": rejected, "dry_run": args.dry_run})),
+        Output::Json | Output::Csv => session.one(
+            &shape::DNC_IMPORTED,
+            &json!({"numbers": stored, "rows": rows, "rejected": rejected, "dry_run": args.dry_run}),
+        ),
     }?;
     Ok(Exit::refused_if(rejected > 0))
 }
@@ -97,38 +84,19 @@ fn store(
     failed: &mut Vec<CustomerReject>,
 ) -> Result<usize, Failure> {
     let numbers = found.iter().map(|(_, number)| number.clone()).collect();
-    let invalid = table::check(
-        session,
-        &ImportCheck {
-            numbers,
-            ..ImportCheck::default()
-        },
-    )?;
-    let mut invalid: BTreeMap<u64, String> = invalid
-        .into_iter()
-        .map(|one| (one.line, one.reason))
-        .collect();
+    let invalid = table::check(session, &ImportCheck { numbers, ..ImportCheck::default() })?;
+    let mut invalid: BTreeMap<u64, String> = invalid.into_iter().map(|one| (one.line, one.reason)).collect();
     let mut numbers = Vec::new();
     for (index, (line, number)) in (0..).zip(found) {
         if let Some(reason) = invalid.remove(&index) {
-            failed.push(CustomerReject {
-                line: *line,
-                reason,
-            });
+            failed.push(CustomerReject { line: *line, reason });
         } else {
             numbers.push(number.clone());
         }
     }
     let count = numbers.len();
     if !is_dry_run && count > 0 {
-        table::send(
-            session,
-            request,
-            &OptOutRequest {
-                numbers,
-                why: why.map(str::to_owned),
-            },
-        )?;
+        table::send(session, request, &OptOutRequest { numbers, why: why.map(str::to_owned) })?;
     }
     Ok(count)
 }
@@ -136,8 +104,7 @@ fn store(
 fn is_other_number(heading: &str) -> bool {
     let heading = fold(heading);
     let has_any = |words: &[&str]| words.iter().any(|word| heading.contains(word));
-    (heading.ends_with("id") && heading != "callerid")
-        || (has_any(&NOT_PHONES) && !has_any(&PHONE_HINTS))
+    (heading.ends_with("id") && heading != "callerid") || (has_any(&NOT_PHONES) && !has_any(&PHONE_HINTS))
 }
 
 /// Whether a number is written as only phone numbers are.
@@ -147,38 +114,23 @@ fn is_formatted(text: &str) -> bool {
 
 /// Assigns the columns whose headings are unknown by the content of the first rows.
 fn find_numbers(table: &mut Table) {
-    let sample: Vec<Row> = table
-        .rows()
-        .map_while(Result::ok)
-        .take(limits::IMPORT_ROWS)
-        .collect();
+    let sample: Vec<Row> = table.rows().map_while(Result::ok).take(limits::IMPORT_ROWS).collect();
     let mostly = |index: usize, fits: &dyn Fn(&str) -> bool| {
-        let cells = sample
-            .iter()
-            .filter_map(|row| row.cells.get(index))
-            .filter(|text| !cell::is_placeholder(text));
+        let cells = sample.iter().filter_map(|row| row.cells.get(index)).filter(|text| !cell::is_placeholder(text));
         let matching = cells.clone().filter(|text| fits(text)).count();
         matching > 0 && 2 * matching >= cells.count()
     };
-    let is_bare =
-        |length| move |text: &str| text.len() == length && cell::count_digits(text) == length;
+    let is_bare = |length| move |text: &str| text.len() == length && cell::count_digits(text) == length;
     let is_unknown = !table.has("number");
     // The US National Do Not Call Registry writes `202,5550101`.
-    if is_unknown && mostly(0, &is_bare(3)) && mostly(1, &is_bare(7)) && !table.columns[0].is_mapped
-    {
+    if is_unknown && mostly(0, &is_bare(3)) && mostly(1, &is_bare(7)) && !table.columns[0].is_mapped {
         table.columns[0].field = Some("area_code".to_owned());
     }
-    let takes_bare =
-        is_unknown && !(0..table.columns.len()).any(|index| mostly(index, &is_formatted));
+    let takes_bare = is_unknown && !(0..table.columns.len()).any(|index| mostly(index, &is_formatted));
     let is_only = table.columns.len() == 1;
     for (index, column) in table.columns.iter_mut().enumerate() {
-        let is_free =
-            column.field.is_none() && !column.is_mapped && !is_other_number(&column.heading);
-        if is_free
-            && (is_only
-                || mostly(index, &is_formatted)
-                || (takes_bare && mostly(index, &cell::is_phone)))
-        {
+        let is_free = column.field.is_none() && !column.is_mapped && !is_other_number(&column.heading);
+        if is_free && (is_only || mostly(index, &is_formatted) || (takes_bare && mostly(index, &cell::is_phone))) {
             column.field = Some("number".to_owned());
         }
     }
@@ -186,22 +138,16 @@ fn find_numbers(table: &mut Table) {
 
 /// The numbers of a row, and why it is rejected nonetheless.
 fn numbers(table: &Table, row: &Row, locale: &Locale) -> (Vec<String>, Option<String>) {
-    let (country, area) = (
-        table.value(row, "country_code"),
-        table.value(row, "area_code"),
-    );
+    let (country, area) = (table.value(row, "country_code"), table.value(row, "area_code"));
     // Every cell is searched, so other defects of the row cannot hide a number.
     let is_too_wide = row.cells.len() > table.columns.len();
     let (mut numbers, mut problem) = (Vec::new(), row.error.clone().filter(|_| is_too_wide));
     for (column, text) in table.columns.iter().zip(&row.cells) {
-        let is_excused =
-            column.is_mapped || (is_other_number(&column.heading) && !is_formatted(text));
+        let is_excused = column.is_mapped || (is_other_number(&column.heading) && !is_formatted(text));
         // In a row that is too wide, cells may have shifted.
         if column.field.as_deref() == Some("number") && !is_too_wide {
             numbers.extend(
-                cell::split_phones(text)
-                    .iter()
-                    .map(|number| crm::with_prefixes(number, country, area, locale)),
+                cell::split_phones(text).iter().map(|number| crm::with_prefixes(number, country, area, locale)),
             );
         } else if !is_excused && cell::contains_phone(text) {
             problem.get_or_insert_with(|| {

@@ -74,23 +74,12 @@ impl LeadFile {
     }
 
     /// The workbook's other sheets, which are searched for DNC marks.
-    pub(super) fn other_sheets(
-        &self,
-        source: &Source,
-        options: &Options,
-    ) -> Result<Vec<Self>, Error> {
+    pub(super) fn other_sheets(&self, source: &Source, options: &Options) -> Result<Vec<Self>, Error> {
         if self.table.sheet.is_none() {
             return Ok(Vec::new());
         }
-        let options = Options {
-            sheet: None,
-            map: Vec::new(),
-            ..options.clone()
-        };
-        let lenient = schema(&[])
-            .fields
-            .into_iter()
-            .map(|field| field.repeated().with_format(CellFormat::Text));
+        let options = Options { sheet: None, map: Vec::new(), ..options.clone() };
+        let lenient = schema(&[]).fields.into_iter().map(|field| field.repeated().with_format(CellFormat::Text));
         let mut tables = Table::open_all(source, &Schema::new(lenient), &options)?;
         tables.retain(|table| table.sheet != self.table.sheet);
         for column in tables.iter_mut().flat_map(|table| &mut table.columns) {
@@ -99,10 +88,7 @@ impl LeadFile {
                 (column.field, column.is_mapped) = (mapped.field.clone(), true);
             }
         }
-        Ok(tables
-            .into_iter()
-            .map(|table| Self::new(table, &self.locale, Vec::new()))
-            .collect())
+        Ok(tables.into_iter().map(|table| Self::new(table, &self.locale, Vec::new())).collect())
     }
 
     fn new(mut table: Table, locale: &Locale, variables: Vec<String>) -> Self {
@@ -124,48 +110,23 @@ impl LeadFile {
             {
                 role.clone_from(&field.name);
             }
-            let heading = unique_heading(&column.heading, |name| {
-                columns.iter().any(|other| other.heading == name)
-            });
-            let is_alternate = ["alt", "second", "other"]
-                .iter()
-                .any(|word| fold(&heading).contains(word));
-            columns.push(LeadColumn {
-                index,
-                heading,
-                role,
-                dnc,
-                is_alternate,
-            });
+            let heading = unique_heading(&column.heading, |name| columns.iter().any(|other| other.heading == name));
+            let is_alternate = ["alt", "second", "other"].iter().any(|word| fold(&heading).contains(word));
+            columns.push(LeadColumn { index, heading, role, dnc, is_alternate });
         }
-        Self {
-            table,
-            locale: locale.clone(),
-            variables,
-            columns,
-            id_columns: Vec::new(),
-            shared_ids: HashSet::new(),
-        }
+        Self { table, locale: locale.clone(), variables, columns, id_columns: Vec::new(), shared_ids: HashSet::new() }
     }
 
     /// Chooses the ID columns, and finds the values that many people share.
     fn find_ids(&mut self) -> Result<(), Error> {
-        let mut candidates: Vec<&LeadColumn> = self
-            .columns
-            .iter()
-            .filter(|column| ["external_id", "id"].contains(&column.role.as_str()))
-            .collect();
+        let mut candidates: Vec<&LeadColumn> =
+            self.columns.iter().filter(|column| ["external_id", "id"].contains(&column.role.as_str())).collect();
         if candidates.is_empty() {
             return Ok(());
         }
         candidates.sort_by_key(|column| {
-            let rank = EXTERNAL_ID
-                .split(' ')
-                .position(|name| name == fold(&column.heading));
-            (
-                !self.table.columns[column.index].is_mapped,
-                rank.unwrap_or(usize::MAX),
-            )
+            let rank = EXTERNAL_ID.split(' ').position(|name| name == fold(&column.heading));
+            (!self.table.columns[column.index].is_mapped, rank.unwrap_or(usize::MAX))
         });
         let mut seen = HashMap::<u64, (u64, u8)>::new();
         for row in self.table.rows() {
@@ -174,9 +135,7 @@ impl LeadFile {
             candidates.retain(|column| {
                 let text = cell_at(&row, column.index);
                 if !text.is_empty() {
-                    let (last, count) = seen
-                        .entry(hash((column.index, text)))
-                        .or_insert((number, 1));
+                    let (last, count) = seen.entry(hash((column.index, text))).or_insert((number, 1));
                     *count = count.saturating_add(u8::from(*last != number));
                     *last = number;
                 }
@@ -187,51 +146,36 @@ impl LeadFile {
         seen.retain(|_, (_, count)| *count >= SHARED_ID_NUMBERS);
         self.shared_ids = seen.into_keys().collect();
         if self.id_columns.is_empty() {
-            let note = "the IDs look like row numbers; if they identify leads across files, use --map COLUMN=external_id";
+            let note =
+                "the IDs look like row numbers; if they identify leads across files, use --map COLUMN=external_id";
             self.table.notes.push(note.to_owned());
         } else if !self.shared_ids.is_empty() {
             let count = self.shared_ids.len();
-            self.table.notes.push(format!(
-                "IDs that many leads share are not used to match them (such IDs: {count})"
-            ));
+            self.table.notes.push(format!("IDs that many leads share are not used to match them (such IDs: {count})"));
         }
         Ok(())
     }
 
     /// The headings of the stored columns.
     pub(super) fn headings(&self) -> Vec<String> {
-        self.columns
-            .iter()
-            .map(|column| column.heading.clone())
-            .collect()
+        self.columns.iter().map(|column| column.heading.clone()).collect()
     }
 
     /// What a row's strictest mark or status asks for, with that status. The error is an unknown status.
-    pub(super) fn treatment<'r>(
-        &self,
-        row: &'r Row,
-        rules: &StatusRules,
-    ) -> Result<(LeadTreatment, &'r str), &'r str> {
+    pub(super) fn treatment<'r>(&self, row: &'r Row, rules: &StatusRules) -> Result<(LeadTreatment, &'r str), &'r str> {
         let (mut strictest, mut unknown) = ((LeadTreatment::Dial, ""), None);
         for status in self.values(row, "status") {
             let folded = fold(status);
             let rule = rules.get(&folded).copied().filter(|_| !folded.is_empty());
-            match rule
-                .or_else(|| treatment_of(status))
-                .or_else(|| rules.get("").copied())
-            {
-                Some(found) if found > strictest.0 || strictest.1.is_empty() => {
-                    strictest = (found, status)
-                }
+            match rule.or_else(|| treatment_of(status)).or_else(|| rules.get("").copied()) {
+                Some(found) if found > strictest.0 || strictest.1.is_empty() => strictest = (found, status),
                 Some(_) => {}
                 None => unknown = unknown.or(Some(status)),
             }
         }
         let is_marked = match self.is_shifted(row) {
             true => row.non_empty_cells().any(mentions_dnc),
-            false => self
-                .cells(row)
-                .any(|(column, text)| column.dnc.is_marked(text)),
+            false => self.cells(row).any(|(column, text)| column.dnc.is_marked(text)),
         };
         match unknown {
             _ if is_marked => Ok((LeadTreatment::Dnc, strictest.1)),
@@ -260,17 +204,13 @@ impl LeadFile {
     pub(super) fn line(&self, row: &Row, (treatment, status): (LeadTreatment, &str)) -> TaskLine {
         let owned = |role| self.values(row, role).next().map(str::to_owned);
         let mut numbers = self.numbers(row, treatment).into_iter();
-        let name =
-            Some(self.name(row).replace(char::is_control, " ")).filter(|name| !name.is_empty());
+        let name = Some(self.name(row).replace(char::is_control, " ")).filter(|name| !name.is_empty());
         let variable = |field: &String| {
             let own = self.table.value(row, field).map(str::to_owned);
-            Some((
-                field.clone(),
-                name.clone().filter(|_| field == "name").or(own)?,
-            ))
+            Some((field.clone(), name.clone().filter(|_| field == "name").or(own)?))
         };
-        let has_address = self.table.has("number")
-            || self.table.has("email") && self.variables.iter().any(|one| one == "email");
+        let has_address =
+            self.table.has("number") || self.table.has("email") && self.variables.iter().any(|one| one == "email");
         TaskLine {
             line: row.line,
             // Beside a phone column, `id` may be a row number, and must never choose whom to call.
@@ -303,10 +243,7 @@ impl LeadFile {
     }
 
     fn numbers(&self, row: &Row, treatment: LeadTreatment) -> Vec<String> {
-        let mut cells: Vec<_> = self
-            .cells(row)
-            .filter(|(column, _)| column.role == "number")
-            .collect();
+        let mut cells: Vec<_> = self.cells(row).filter(|(column, _)| column.role == "number").collect();
         cells.sort_by_key(|(column, _)| column.is_alternate);
         let mut texts: Vec<&str> = cells.into_iter().map(|(_, text)| text).collect();
         if treatment >= LeadTreatment::Dnc {
@@ -317,50 +254,28 @@ impl LeadFile {
                     .trim_end_matches(['(', ' ']);
             }
         }
-        if self.is_shifted(row) || treatment == LeadTreatment::Suppress && !self.table.has("number")
-        {
-            texts = row
-                .non_empty_cells()
-                .filter(|text| cell::is_phone(text))
-                .collect();
+        if self.is_shifted(row) || treatment == LeadTreatment::Suppress && !self.table.has("number") {
+            texts = row.non_empty_cells().filter(|text| cell::is_phone(text)).collect();
         }
         // VICIdial has the calling code in `phone_code`, and a country's letters in `country_code`.
-        let country = self
-            .values(row, "country_code")
-            .find(|code| code.parse::<u16>().is_ok());
+        let country = self.values(row, "country_code").find(|code| code.parse::<u16>().is_ok());
         let area = self.values(row, "area_code").next();
         let numbers = texts.into_iter().flat_map(cell::split_phones);
-        numbers
-            .map(|number| crm::with_prefixes(&number, country, area, &self.locale))
-            .collect()
+        numbers.map(|number| crm::with_prefixes(&number, country, area, &self.locale)).collect()
     }
 
     fn name(&self, row: &Row) -> String {
         let part = |role| self.values(row, role).next();
         // In VICIdial's call export, `full_name` is the agent's.
-        let is_agents = self
-            .columns
-            .iter()
-            .any(|column| column.heading == "user_group");
+        let is_agents = self.columns.iter().any(|column| column.heading == "user_group");
         let last = part("last_name").or_else(|| part("name").filter(|_| !is_agents));
-        crm::full_name(
-            part("first_name").unwrap_or_default(),
-            "",
-            last.unwrap_or_default(),
-        )
+        crm::full_name(part("first_name").unwrap_or_default(), "", last.unwrap_or_default())
     }
 
     fn external_id<'r>(&self, row: &'r Row) -> Option<&'r str> {
-        let mut ids = self
-            .id_columns
-            .iter()
-            .map(|index| (*index, cell_at(row, *index)));
-        let found = ids.find(|id| {
-            id.1 != "0" && !cell::is_placeholder(id.1) && !self.shared_ids.contains(&hash(id))
-        });
-        found
-            .map(|(_, text)| text)
-            .filter(|_| !self.is_shifted(row))
+        let mut ids = self.id_columns.iter().map(|index| (*index, cell_at(row, *index)));
+        let found = ids.find(|id| id.1 != "0" && !cell::is_placeholder(id.1) && !self.shared_ids.contains(&hash(id)));
+        found.map(|(_, text)| text).filter(|_| !self.is_shifted(row))
     }
 
     fn is_shifted(&self, row: &Row) -> bool {
@@ -368,17 +283,12 @@ impl LeadFile {
     }
 
     fn cells<'s, 'r>(&'s self, row: &'r Row) -> impl Iterator<Item = (&'s LeadColumn, &'r str)> {
-        let cells = self
-            .columns
-            .iter()
-            .map(move |column| (column, cell_at(row, column.index)));
+        let cells = self.columns.iter().map(move |column| (column, cell_at(row, column.index)));
         cells.filter(|(_, text)| !text.is_empty())
     }
 
     fn values<'r>(&self, row: &'r Row, role: &'static str) -> impl Iterator<Item = &'r str> {
-        self.cells(row)
-            .filter(move |(column, _)| column.role == role)
-            .map(|(_, text)| text)
+        self.cells(row).filter(move |(column, _)| column.role == role).map(|(_, text)| text)
     }
 }
 
@@ -408,9 +318,7 @@ fn schema(variables: &[String]) -> Schema {
     let variables = variables.iter().map(|variable| match variable.as_str() {
         "name" => name.clone(),
         "email" => email.clone(),
-        "appointment" => {
-            Field::new(variable, "appointmenttime termin 预约时间").with_format(CellFormat::Date)
-        }
+        "appointment" => Field::new(variable, "appointmenttime termin 预约时间").with_format(CellFormat::Date),
         _ => Field::new(variable, ""),
     });
     let single = [
@@ -434,10 +342,7 @@ fn schema(variables: &[String]) -> Schema {
              result callresult lastresult outcome calloutcome ergebnis 状态 结果",
         ),
     ];
-    let repeated = repeated
-        .into_iter()
-        .chain(crm::prefix_fields())
-        .map(Field::repeated);
+    let repeated = repeated.into_iter().chain(crm::prefix_fields()).map(Field::repeated);
     Schema::new(variables.chain(single).chain(repeated))
 }
 
@@ -446,22 +351,12 @@ fn find_status(table: &mut Table) {
     if table.has("status") {
         return;
     }
-    let sample: Vec<Row> = table
-        .rows()
-        .map_while(Result::ok)
-        .take(limits::IMPORT_ROWS)
-        .collect();
+    let sample: Vec<Row> = table.rows().map_while(Result::ok).take(limits::IMPORT_ROWS).collect();
     let is_free = |(_, column): &(usize, &mut Column)| column.field.is_none() && !column.is_mapped;
     for (index, column) in table.columns.iter_mut().enumerate().filter(is_free) {
-        let cells: Vec<&str> = sample
-            .iter()
-            .map(|row| cell_at(row, index))
-            .filter(|text| !text.is_empty())
-            .collect();
+        let cells: Vec<&str> = sample.iter().map(|row| cell_at(row, index)).filter(|text| !text.is_empty()).collect();
         if cells.iter().any(|text| ["NEW", "SALE"].contains(text))
-            && cells
-                .iter()
-                .any(|text| treatment_of(text) == Some(LeadTreatment::Finished))
+            && cells.iter().any(|text| treatment_of(text) == Some(LeadTreatment::Finished))
             && 2 * cells.iter().filter_map(|text| treatment_of(text)).count() > cells.len()
         {
             column.field = Some("status".to_owned());
@@ -474,30 +369,16 @@ fn find_numbers(table: &mut Table) -> Result<(), Error> {
     if !table.has("number") {
         // One of VICIdial's call exports has no other number.
         let mut columns = table.columns.iter_mut();
-        if let Some(column) =
-            columns.find(|column| !column.is_mapped && column.heading == "phone_number_dialed")
-        {
+        if let Some(column) = columns.find(|column| !column.is_mapped && column.heading == "phone_number_dialed") {
             column.field = Some("number".to_owned());
         }
     }
-    if !table.has("number")
-        && table
-            .columns
-            .iter()
-            .all(|column| column.heading.starts_with("column "))
-    {
+    if !table.has("number") && table.columns.iter().all(|column| column.heading.starts_with("column ")) {
         let mut has_phones = vec![table.columns.len() == 1; table.columns.len()];
         for row in table.rows() {
-            has_phones
-                .iter_mut()
-                .zip(&row?.cells)
-                .for_each(|(found, text)| *found |= cell::is_phone(text));
+            has_phones.iter_mut().zip(&row?.cells).for_each(|(found, text)| *found |= cell::is_phone(text));
         }
-        let candidates = table
-            .columns
-            .iter_mut()
-            .zip(has_phones)
-            .filter(|(column, found)| *found && !column.is_mapped);
+        let candidates = table.columns.iter_mut().zip(has_phones).filter(|(column, found)| *found && !column.is_mapped);
         if let [(only, _)] = &mut candidates.collect::<Vec<_>>()[..] {
             only.field = Some("number".to_owned());
         }

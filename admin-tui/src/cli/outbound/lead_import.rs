@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 use strowger_api::{
-    Campaign, CustomerReject, ImportCheck, LeadListEdit, LeadTreatment, OptOutRequest, TaskLine,
-    TaskPreview, TaskUpload, TasksImported, ops,
+    Campaign, CustomerReject, ImportCheck, LeadListEdit, LeadTreatment, OptOutRequest, TaskLine, TaskPreview,
+    TaskUpload, TasksImported, ops,
 };
 use strowger_formats::table::lead_status::treatment_of;
 use strowger_formats::table::{Row, cell, fold};
@@ -57,9 +57,7 @@ fn parse_treatment(text: &str) -> Result<LeadTreatment, &'static str> {
 }
 
 fn status_rule(text: &str) -> Result<(String, LeadTreatment), &'static str> {
-    let (status, treatment) = text
-        .rsplit_once('=')
-        .ok_or("expected STATUS=dial, STATUS=finished or STATUS=dnc")?;
+    let (status, treatment) = text.rsplit_once('=').ok_or("expected STATUS=dial, STATUS=finished or STATUS=dnc")?;
     let treatment = parse_treatment(treatment)?;
     if treatment_of(status) == Some(LeadTreatment::Dnc) && treatment != LeadTreatment::Dnc {
         return Err("a do-not-call status cannot be overridden");
@@ -101,20 +99,11 @@ struct Import<'a> {
 }
 
 /// Imports the file into a list with these settings, or else into the default list.
-pub(super) fn run(
-    session: &Session,
-    args: &ImportArgs,
-    list: Option<(&str, LeadListEdit)>,
-) -> Result<Exit, Failure> {
+pub(super) fn run(session: &Session, args: &ImportArgs, list: Option<(&str, LeadListEdit)>) -> Result<Exit, Failure> {
     let options = args.table.options(session, &args.notation)?;
     let Campaign { fields, .. } = session.client.call(ops::campaign_show(&args.campaign))?;
-    let has_lists = match session
-        .client
-        .call(ops::list_list().params(&[("campaign", Some(args.campaign.clone()))]))
-    {
-        Err(failure) if list.is_none() && matches!(failure.status(), Some(403 | 404 | 409)) => {
-            false
-        }
+    let has_lists = match session.client.call(ops::list_list().params(&[("campaign", Some(args.campaign.clone()))])) {
+        Err(failure) if list.is_none() && matches!(failure.status(), Some(403 | 404 | 409)) => false,
         answer => answer.map(|_| true)?,
     };
     let (source, unreadable) = (args.table.source()?, |error| args.table.failure(error));
@@ -154,10 +143,8 @@ pub(super) fn run(
     for sheet in &other_sheets {
         import.send_marks_of(sheet)?;
     }
-    args.table
-        .each_batch(&file.table, |rows| import.send_rows(rows, true))?;
-    args.table
-        .each_batch(&file.table, |rows| import.send_rows(rows, false))?;
+    args.table.each_batch(&file.table, |rows| import.send_rows(rows, true))?;
+    args.table.each_batch(&file.table, |rows| import.send_rows(rows, false))?;
     import.flush_preview()?;
     import.finish()
 }
@@ -169,23 +156,13 @@ impl Import<'_> {
         args.table.each_batch(&sheet.table, |rows| {
             let lines: Vec<TaskLine> = rows
                 .iter()
-                .filter(|row| {
-                    is_dnc_sheet
-                        || matches!(
-                            sheet.treatment(row, &self.rules),
-                            Ok((LeadTreatment::Dnc, _))
-                        )
-                })
+                .filter(|row| is_dnc_sheet || matches!(sheet.treatment(row, &self.rules), Ok((LeadTreatment::Dnc, _))))
                 .map(|row| sheet.line(row, (LeadTreatment::Suppress, "")))
                 .filter(|line| line.number.is_some())
                 .collect();
             let invalid = self.check(lines.clone())?;
             for reject in &invalid {
-                note!(
-                    "sheet \"{name}\", line {}: cannot block the number: {}",
-                    reject.line,
-                    sanitise(&reject.reason)
-                );
+                note!("sheet \"{name}\", line {}: cannot block the number: {}", reject.line, sanitise(&reject.reason));
             }
             count += lines.len().saturating_sub(invalid.len());
             self.lost_marks += invalid.len();
@@ -211,12 +188,8 @@ impl Import<'_> {
             {
                 let Some(chosen) = self.args.doubtful else {
                     if !is_first_pass {
-                        let reason =
-                            format!("{doubt}; settle it with --doubtful dial, finished or dnc");
-                        failed.push(CustomerReject {
-                            line: row.line,
-                            reason,
-                        });
+                        let reason = format!("{doubt}; settle it with --doubtful dial, finished or dnc");
+                        failed.push(CustomerReject { line: row.line, reason });
                     }
                     continue;
                 };
@@ -234,20 +207,13 @@ impl Import<'_> {
                 Err(status) if row.error.is_none() => Some(self.count_unknown(status)),
                 _ => None,
             };
-            failed.extend(row.error.clone().or(reason).map(|reason| CustomerReject {
-                line: row.line,
-                reason,
-            }));
+            failed.extend(row.error.clone().or(reason).map(|reason| CustomerReject { line: row.line, reason }));
         }
         if self.preview.is_some() {
             // A malformed row may be sent for its mark, but is rejected only once.
             self.rejects.add_listed(rows, &failed);
-            let is_sent = |row: &&Row| {
-                row.error.is_none()
-                    && lines
-                        .binary_search_by_key(&row.line, |sent| sent.line)
-                        .is_ok()
-            };
+            let is_sent =
+                |row: &&Row| row.error.is_none() && lines.binary_search_by_key(&row.line, |sent| sent.line).is_ok();
             let sources = rows.iter().filter(is_sent).cloned().collect();
             return self.queue_preview(lines, Some(sources));
         }
@@ -256,11 +222,7 @@ impl Import<'_> {
         Ok(())
     }
 
-    fn queue_preview(
-        &mut self,
-        rows: Vec<TaskLine>,
-        sources: Option<Vec<Row>>,
-    ) -> Result<(), Failure> {
+    fn queue_preview(&mut self, rows: Vec<TaskLine>, sources: Option<Vec<Row>>) -> Result<(), Failure> {
         if rows.is_empty() {
             return Ok(());
         }
@@ -293,15 +255,10 @@ impl Import<'_> {
         };
         (preview.bytes, preview.requests) = (0, preview.requests + 1);
         if preview.requests == 2 {
-            note!(
-                "warning: this file is previewed in parts; a duplicate of a row in another part counts as new"
-            );
+            note!("warning: this file is previewed in parts; a duplicate of a row in another part counts as new");
         }
         let sources = std::mem::take(&mut preview.sources);
-        let body = TaskPreview {
-            list: self.list.map(str::to_owned),
-            uploads: std::mem::take(&mut preview.uploads),
-        };
+        let body = TaskPreview { list: self.list.map(str::to_owned), uploads: std::mem::take(&mut preview.uploads) };
         let results = table::send(self.session, &ops::task_preview(&self.args.campaign), &body)?;
         for (rows, done) in sources.into_iter().zip(results) {
             if let Some(rows) = rows {
@@ -323,11 +280,7 @@ impl Import<'_> {
         for warning in done.warnings {
             self.warnings += 1;
             if self.warnings <= limits::DOUBTS_TOLD {
-                note!(
-                    "warning: line {}: {}",
-                    warning.line,
-                    sanitise(&warning.reason)
-                );
+                note!("warning: line {}: {}", warning.line, sanitise(&warning.reason));
                 total.warnings.push(warning);
             }
         }
@@ -341,12 +294,8 @@ impl Import<'_> {
     /// A rejected do-not-call row becomes no lead, unless its ID has to be remembered.
     fn line(&self, row: &Row, found: (LeadTreatment, &str)) -> TaskLine {
         let line = self.file.line(row, found);
-        let has_id = line
-            .lead
-            .as_ref()
-            .is_some_and(|lead| lead.external_id.is_some());
-        if found.0 == LeadTreatment::Dnc && !has_id && (self.list.is_none() || row.error.is_some())
-        {
+        let has_id = line.lead.as_ref().is_some_and(|lead| lead.external_id.is_some());
+        if found.0 == LeadTreatment::Dnc && !has_id && (self.list.is_none() || row.error.is_some()) {
             return self.file.line(row, (LeadTreatment::Suppress, found.1));
         }
         line
@@ -363,46 +312,22 @@ impl Import<'_> {
 
     fn check(&self, tasks: Vec<TaskLine>) -> Result<Vec<CustomerReject>, Failure> {
         let target = self.args.campaign.clone();
-        table::check(
-            self.session,
-            &ImportCheck {
-                target,
-                tasks,
-                ..ImportCheck::default()
-            },
-        )
+        table::check(self.session, &ImportCheck { target, tasks, ..ImportCheck::default() })
     }
 
-    fn send(
-        &self,
-        mut rows: Vec<TaskLine>,
-        settings: Option<LeadListEdit>,
-    ) -> Result<TasksImported, Failure> {
+    fn send(&self, mut rows: Vec<TaskLine>, settings: Option<LeadListEdit>) -> Result<TasksImported, Failure> {
         if rows.is_empty() && settings.is_none() {
             return Ok(TasksImported::default());
         }
         if self.args.table.dry_run {
-            let count = |wanted: &[LeadTreatment]| {
-                rows.iter()
-                    .filter(|row| wanted.contains(&treatment_in(row)))
-                    .count() as u64
-            };
-            let (finished, dnc) = (
-                count(&[LeadTreatment::Finished]),
-                count(&[LeadTreatment::Dnc, LeadTreatment::Suppress]),
-            );
-            return Ok(TasksImported {
-                finished,
-                dnc,
-                rejects: self.check(rows)?,
-                ..TasksImported::default()
-            });
+            let count =
+                |wanted: &[LeadTreatment]| rows.iter().filter(|row| wanted.contains(&treatment_in(row))).count() as u64;
+            let (finished, dnc) =
+                (count(&[LeadTreatment::Finished]), count(&[LeadTreatment::Dnc, LeadTreatment::Suppress]));
+            return Ok(TasksImported { finished, dnc, rejects: self.check(rows)?, ..TasksImported::default() });
         }
         if !self.has_lists {
-            if rows
-                .iter()
-                .any(|row| treatment_in(row) != LeadTreatment::Dial)
-            {
+            if rows.iter().any(|row| treatment_in(row) != LeadTreatment::Dial) {
                 return self.send_marks_without_lists(rows);
             }
             rows.iter_mut().for_each(|row| row.lead = None);
@@ -411,12 +336,7 @@ impl Import<'_> {
             Some(list) => ops::list_import(&self.args.campaign, list),
             None => ops::task_import(&self.args.campaign),
         };
-        let upload = TaskUpload {
-            rows,
-            recycle: self.args.recycle,
-            columns: self.file.headings(),
-            settings,
-        };
+        let upload = TaskUpload { rows, recycle: self.args.recycle, columns: self.file.headings(), settings };
         table::send(self.session, &request, &upload)
     }
 
@@ -429,27 +349,13 @@ impl Import<'_> {
                 continue;
             }
             done.dnc += 1;
-            done.rejects.push(CustomerReject {
-                line: row.line,
-                reason: "the row is marked do-not-call".to_owned(),
-            });
-            numbers.extend(
-                row.number
-                    .into_iter()
-                    .chain(row.lead.unwrap_or_default().alternates),
-            );
+            done.rejects.push(CustomerReject { line: row.line, reason: "the row is marked do-not-call".to_owned() });
+            numbers.extend(row.number.into_iter().chain(row.lead.unwrap_or_default().alternates));
         }
         for part in numbers.chunks(limits::IMPORT_ROWS) {
-            let invalid = table::check(
-                self.session,
-                &ImportCheck {
-                    numbers: part.to_vec(),
-                    ..ImportCheck::default()
-                },
-            )?;
-            let valid = (0u64..)
-                .zip(part)
-                .filter(|(index, _)| invalid.iter().all(|reject| reject.line != *index));
+            let invalid =
+                table::check(self.session, &ImportCheck { numbers: part.to_vec(), ..ImportCheck::default() })?;
+            let valid = (0u64..).zip(part).filter(|(index, _)| invalid.iter().all(|reject| reject.line != *index));
             let request = OptOutRequest {
                 numbers: valid.map(|(_, number)| number.clone()).collect(),
                 why: Some("marked do-not-call in a lead file".to_owned()),
@@ -460,9 +366,7 @@ impl Import<'_> {
     }
 
     fn warn(&self) {
-        let TasksImported {
-            reached, elsewhere, ..
-        } = self.total;
+        let TasksImported { reached, elsewhere, .. } = self.total;
         if self.warnings > limits::DOUBTS_TOLD {
             note!("warning: {} rows have such warnings", self.warnings);
         }
@@ -477,11 +381,7 @@ impl Import<'_> {
             );
         }
         if !self.unknown.is_empty() {
-            let listed: Vec<String> = self
-                .unknown
-                .iter()
-                .map(|(status, rows)| format!("{status} ({rows})"))
-                .collect();
+            let listed: Vec<String> = self.unknown.iter().map(|(status, rows)| format!("{status} ({rows})")).collect();
             note!(
                 "unknown statuses, not imported: {}; settle each with --status STATUS=dial, =finished or =dnc",
                 sanitise(&listed.join(", "))
@@ -491,15 +391,7 @@ impl Import<'_> {
 
     fn finish(mut self) -> Result<Exit, Failure> {
         self.warn();
-        let TasksImported {
-            made,
-            known,
-            updated,
-            reached,
-            finished,
-            dnc,
-            ..
-        } = self.total;
+        let TasksImported { made, known, updated, reached, finished, dnc, .. } = self.total;
         let closed = format!("{finished} finished by status, {dnc} do-not-call");
         if self.args.table.dry_run {
             let mut counts = json!({});
@@ -508,9 +400,7 @@ impl Import<'_> {
             } else if self.session.output == Output::Json {
                 counts = json!({"made": made, "known": known, "reached": reached, "finished": finished, "dnc": dnc, "updated": updated});
             } else {
-                note!(
-                    "{made} new leads, {known} duplicates, {reached} already finished, {closed}, {updated} updated"
-                );
+                note!("{made} new leads, {known} duplicates, {reached} already finished, {closed}, {updated} updated");
             }
             return table::end_dry_run_with(self.session, &self.file.table, self.rejects, counts);
         }
@@ -530,17 +420,10 @@ impl Import<'_> {
             table::print_result(self.session, &self.file.table, &shape::TASKS_TAKEN, result)?;
         }
         let exit = self.rejects.finish()?;
-        Ok(if self.lost_marks > 0 {
-            Exit::Refused
-        } else {
-            exit
-        })
+        Ok(if self.lost_marks > 0 { Exit::Refused } else { exit })
     }
 }
 
 fn treatment_in(row: &TaskLine) -> LeadTreatment {
-    row.lead
-        .as_ref()
-        .and_then(|lead| lead.treatment)
-        .unwrap_or(LeadTreatment::Dial)
+    row.lead.as_ref().and_then(|lead| lead.treatment).unwrap_or(LeadTreatment::Dial)
 }

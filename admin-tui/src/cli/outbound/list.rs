@@ -108,11 +108,7 @@ pub struct ListSettingsArgs {
 
 impl ListSettingsArgs {
     fn edit(self, paused: Option<bool>) -> LeadListEdit {
-        LeadListEdit {
-            paused,
-            priority: self.priority,
-            expires: self.expires,
-        }
+        LeadListEdit { paused, priority: self.priority, expires: self.expires }
     }
 }
 
@@ -122,45 +118,20 @@ pub fn run(session: &Session, verb: LeadListVerb) -> Result<Exit, Failure> {
         session.one(&shape::LEAD_LIST, &session.client.send(request, &edit)?)
     };
     match verb {
-        LeadListVerb::List { campaign } => session.list(
-            ops::list_list().params(&[("campaign", campaign)]),
-            &shape::LEAD_LIST,
-        ),
-        LeadListVerb::Import {
-            file,
-            name,
-            paused,
-            settings,
-        } => {
+        LeadListVerb::List { campaign } => {
+            session.list(ops::list_list().params(&[("campaign", campaign)]), &shape::LEAD_LIST)
+        }
+        LeadListVerb::Import { file, name, paused, settings } => {
             let name = name.unwrap_or_else(|| name_of(&file.table.file));
-            lead_import::run(
-                session,
-                &file,
-                Some((name.as_str(), settings.edit(paused.then_some(true)))),
-            )
+            lead_import::run(session, &file, Some((name.as_str(), settings.edit(paused.then_some(true)))))
         }
         LeadListVerb::Pause(target) => set(target, ListSettingsArgs::default().edit(Some(true))),
         LeadListVerb::Resume(target) => set(target, ListSettingsArgs::default().edit(Some(false))),
         LeadListVerb::Set { target, settings } => set(target, settings.edit(None)),
-        LeadListVerb::Recycle {
-            target,
-            result,
-            outcome,
-            status,
-        } => recycle(
-            session,
-            &target,
-            &RecycleRequest {
-                results: result,
-                outcomes: outcome,
-                statuses: status,
-            },
-        ),
-        LeadListVerb::Export {
-            target,
-            file,
-            separator,
-        } => list_export::run(session, &target, &file, separator),
+        LeadListVerb::Recycle { target, result, outcome, status } => {
+            recycle(session, &target, &RecycleRequest { results: result, outcomes: outcome, statuses: status })
+        }
+        LeadListVerb::Export { target, file, separator } => list_export::run(session, &target, &file, separator),
         LeadListVerb::Delete { target, yes } => delete(session, &target, yes),
     }
 }
@@ -171,28 +142,15 @@ fn name_of(file: &Path) -> String {
     let original = name.trim_end_matches(".rejected.csv");
     let stem = original.rsplit_once('.').map_or(original, |(stem, _)| stem);
     let words = stem.split(|char: char| !char.is_alphanumeric() && !"_.".contains(char));
-    words
-        .filter(|word| !word.is_empty())
-        .collect::<Vec<_>>()
-        .join("-")
+    words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-")
 }
 
-fn recycle(
-    session: &Session,
-    target: &ListRef,
-    selection: &RecycleRequest,
-) -> Result<Exit, Failure> {
+fn recycle(session: &Session, target: &ListRef, selection: &RecycleRequest) -> Result<Exit, Failure> {
     let ListRef { campaign, list } = target;
-    let mut shown = session
-        .client
-        .send(ops::list_recycle(campaign, list).json(), selection)?;
+    let mut shown = session.client.send(ops::list_recycle(campaign, list).json(), selection)?;
     while shown["operation"] == "recycle" {
         std::thread::sleep(POLL);
-        shown = table::send(
-            session,
-            &ops::list_show(campaign, list).cast::<Value, Value>(),
-            &json!({}),
-        )?;
+        shown = table::send(session, &ops::list_show(campaign, list).cast::<Value, Value>(), &json!({}))?;
     }
     if shown["not_recycled"] != 0 {
         eprintln!(
@@ -200,24 +158,14 @@ fn recycle(
             shown["not_recycled"]
         );
     }
-    session.summary(
-        &shape::LEAD_LIST,
-        &shown,
-        &format!("{} leads recycled\n", shown["recycled"]),
-    )
+    session.summary(&shape::LEAD_LIST, &shown, &format!("{} leads recycled\n", shown["recycled"]))
 }
 
-fn delete(
-    session: &Session,
-    ListRef { campaign, list }: &ListRef,
-    yes: bool,
-) -> Result<Exit, Failure> {
+fn delete(session: &Session, ListRef { campaign, list }: &ListRef, yes: bool) -> Result<Exit, Failure> {
     let leads = session.client.call(ops::list_show(campaign, list))?.leads;
     let question = format!("Delete list {} with its {leads} leads?", sanitise(list));
     confirm::deletion(yes, &question)?;
-    let deleted = session
-        .client
-        .call(ops::list_delete(campaign, list).json())?;
+    let deleted = session.client.call(ops::list_delete(campaign, list).json())?;
     eprintln!(
         "note: finished statuses and DNC marks from this list stay in force. If they were wrong, import those rows again with \
          --recycle, reopen other lists' leads with `strowger list recycle` and --status, and review `strowger dnc list`"

@@ -44,13 +44,8 @@ pub(super) fn run(
     let mut sheet = Sheet::with_layout(file, separator, &zone, layout(&headings, &questions))?;
     let (mut after, mut count) = (None, 0);
     loop {
-        let query = [
-            ("after", after),
-            ("limit", Some(limits::RECORDS_PAGE.to_string())),
-        ];
-        let request = ops::list_export(campaign, list)
-            .params(&query)
-            .cast::<TaskPage, Value>();
+        let query = [("after", after), ("limit", Some(limits::RECORDS_PAGE.to_string()))];
+        let request = ops::list_export(campaign, list).params(&query).cast::<TaskPage, Value>();
         let page = table::send(session, &request, &json!({}))?;
         count += page.tasks.len();
         for task in page.tasks {
@@ -67,46 +62,23 @@ pub(super) fn run(
         return session.print(&format!("exported {count} leads to {}\n", sanitise(&name)));
     }
     let zone = zone.iana_name().unwrap_or("UTC");
-    session.one(
-        &shape::EXPORTED,
-        &json!({ "file": name, "records": count, "timezone": zone }),
-    )
+    session.one(&shape::EXPORTED, &json!({ "file": name, "records": count, "timezone": zone }))
 }
 
 fn layout(headings: &[String], questions: &[String]) -> Layout {
-    let own = headings
-        .iter()
-        .map(|name| (name.as_str(), format!("column {name}"), Kind::Imported));
+    let own = headings.iter().map(|name| (name.as_str(), format!("column {name}"), Kind::Imported));
     let results = RESULT_COLUMNS.map(|(name, kind)| (name, name.to_owned(), kind));
-    let answers = questions
-        .iter()
-        .map(|name| (name.as_str(), format!("answer {name}"), Kind::Text));
+    let answers = questions.iter().map(|name| (name.as_str(), format!("answer {name}"), Kind::Text));
     let mut columns: Vec<Column> = Vec::new();
     for (name, field, kind) in own.chain(results).chain(answers) {
-        let heading = unique_heading(name, |name| {
-            columns
-                .iter()
-                .any(|other| other.heading.eq_ignore_ascii_case(name))
-        });
-        columns.push(Column {
-            heading,
-            width: 19,
-            field,
-            kind,
-        });
+        let heading = unique_heading(name, |name| columns.iter().any(|other| other.heading.eq_ignore_ascii_case(name)));
+        columns.push(Column { heading, width: 19, field, kind });
     }
-    Layout {
-        name: "Leads".to_owned(),
-        columns,
-    }
+    Layout { name: "Leads".to_owned(), columns }
 }
 
 fn row(task: Task) -> Value {
-    let (lead, last, response) = (
-        task.lead.unwrap_or_default(),
-        task.attempts.last(),
-        task.response,
-    );
+    let (lead, last, response) = (task.lead.unwrap_or_default(), task.attempts.last(), task.response);
     let mut row = json!({
         "external_id": lead.external_id.trim_start(),
         "result": task.result,

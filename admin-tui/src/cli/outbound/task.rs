@@ -6,9 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::Subcommand;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
-use strowger_api::{
-    Action, Campaign, CreateTaskRequest, LeadRequest, OptOutRequest, Task, TaskConversion, ops,
-};
+use strowger_api::{Action, Campaign, CreateTaskRequest, LeadRequest, OptOutRequest, Task, TaskConversion, ops};
 
 use super::dnc_import;
 use super::lead_import::{self, ImportArgs};
@@ -210,29 +208,15 @@ pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
             }
             exit
         }
-        TaskVerb::Next {
-            agent,
-            campaign,
-            preview,
-        } => session.act(Action::TaskNext {
-            preview,
-            agent,
-            campaign,
-        }),
+        TaskVerb::Next { agent, campaign, preview } => session.act(Action::TaskNext { preview, agent, campaign }),
         TaskVerb::Add(args) => add(session, *args),
         TaskVerb::Set { id, due } => {
-            let answer = session
-                .client
-                .send(ops::task_edit(&id), &strowger_api::TaskEdit { due })?;
+            let answer = session.client.send(ops::task_edit(&id), &strowger_api::TaskEdit { due })?;
             crate::cli::security::user::print_done(session, answer)
         }
-        TaskVerb::Convert { id, undo } => {
-            session.submit(ops::task_convert(&id), &TaskConversion { converted: !undo })
-        }
+        TaskVerb::Convert { id, undo } => session.submit(ops::task_convert(&id), &TaskConversion { converted: !undo }),
         TaskVerb::Drop { id, why } => {
-            session
-                .client
-                .call(ops::task_drop(&id).params(&[("why", why)]))?;
+            session.client.call(ops::task_drop(&id).params(&[("why", why)]))?;
             session.print("done\n")
         }
         TaskVerb::Import(args) => lead_import::run(session, &args, None),
@@ -262,22 +246,14 @@ fn add(session: &Session, args: AddArgs) -> Result<Exit, Failure> {
     };
     if request.priority || request.list.is_some() || request.lead.is_some() {
         // A node without lead lists would ignore these fields.
-        session
-            .client
-            .call(ops::list_list().params(&[("campaign", Some(request.campaign.clone()))]))?;
+        session.client.call(ops::list_list().params(&[("campaign", Some(request.campaign.clone()))]))?;
     }
-    print_task(
-        session,
-        session.client.send(ops::task_add().json(), &request)?,
-    )
+    print_task(session, session.client.send(ops::task_add().json(), &request)?)
 }
 
 /// In a table, each part of the response and the lead that is set gets its own line.
 pub fn print_task(session: &Session, mut task: Value) -> Result<Exit, Failure> {
-    if let Some(fields) = task
-        .as_object_mut()
-        .filter(|_| session.output == Output::Table)
-    {
+    if let Some(fields) = task.as_object_mut().filter(|_| session.output == Output::Table) {
         let unset = [Value::Null, json!(false), json!(""), json!([])];
         for part in ["response", "lead"] {
             if let Some(Value::Object(part)) = fields.remove(part) {
@@ -289,23 +265,13 @@ pub fn print_task(session: &Session, mut task: Value) -> Result<Exit, Failure> {
     session.one(&shape::TASK, &task)
 }
 
-pub fn opt_out(
-    session: &Session,
-    verb: OptOutVerb,
-    client: Option<String>,
-) -> Result<Exit, Failure> {
+pub fn opt_out(session: &Session, verb: OptOutVerb, client: Option<String>) -> Result<Exit, Failure> {
     let selection = [("client", client.clone())];
     let add = ops::dnc_add().params(&selection);
     match verb {
-        OptOutVerb::List {
-            number,
-            after,
-            limit,
-        } => {
+        OptOutVerb::List { number, after, limit } => {
             let list = PagedList {
-                request: ops::dnc_list()
-                    .params(&[("number", number), ("client", client)])
-                    .json_items(),
+                request: ops::dnc_list().params(&[("number", number), ("client", client)]).json_items(),
                 cursor: "number",
                 after,
                 limit,
@@ -314,9 +280,7 @@ pub fn opt_out(
         }
         OptOutVerb::Add { numbers, why } => session.submit(add, &OptOutRequest { numbers, why }),
         OptOutVerb::Remove { number } => {
-            session
-                .client
-                .call(ops::dnc_remove(&number).params(&selection))?;
+            session.client.call(ops::dnc_remove(&number).params(&selection))?;
             session.print("done\n")
         }
         OptOutVerb::Import { table, why } => dnc_import::run(session, &table, &add, why.as_deref()),
@@ -340,9 +304,7 @@ fn each(
             ("after", after),
             ("limit", Some(left.min(limits::RECORDS_PAGE).to_string())),
         ];
-        let page = session
-            .client
-            .call(ops::task_list().params(&query).params(&period))?;
+        let page = session.client.call(ops::task_list().params(&query).params(&period))?;
         left = left.saturating_sub(page.tasks.len());
         page.tasks.into_iter().try_for_each(&mut take)?;
         after = page.next;
@@ -377,30 +339,19 @@ const COLUMNS: [(&str, u8, &str, Form); 16] = [
 fn export(session: &Session, file: &Path, wanted: &TaskFilterArgs) -> Result<Exit, Failure> {
     let zone: TimeZone = session.zone();
     let columns = COLUMNS.into_iter().map(Column::new);
-    let layout = Layout {
-        name: "Calls".to_owned(),
-        columns: columns.chain(response_columns(session, wanted)?).collect(),
-    };
+    let layout =
+        Layout { name: "Calls".to_owned(), columns: columns.chain(response_columns(session, wanted)?).collect() };
     let mut sheet = Sheet::with_layout(file, None, &zone, layout)?;
     let is_proof = wanted.number.is_some() || wanted.customer.is_some();
     let mut count = 0u64;
-    each(
-        session,
-        wanted,
-        wanted.limit.unwrap_or(usize::MAX),
-        |task| {
-            let task: Task = if is_proof {
-                session.client.call(ops::task_show(&task.id))?
-            } else {
-                task
-            };
-            for row in calls(&task) {
-                count += 1;
-                sheet.add(&row)?;
-            }
-            Ok(())
-        },
-    )?;
+    each(session, wanted, wanted.limit.unwrap_or(usize::MAX), |task| {
+        let task: Task = if is_proof { session.client.call(ops::task_show(&task.id))? } else { task };
+        for row in calls(&task) {
+            count += 1;
+            sheet.add(&row)?;
+        }
+        Ok(())
+    })?;
     sheet.finish()?;
     print_summary(session, file, count, &zone)
 }
@@ -410,31 +361,15 @@ fn response_columns(session: &Session, wanted: &TaskFilterArgs) -> Result<Vec<Co
     let Some(name) = &wanted.campaign else {
         return Ok(Vec::new());
     };
-    let Campaign {
-        fields, results, ..
-    } = session.client.call(ops::campaign_show(name))?;
+    let Campaign { fields, results, .. } = session.client.call(ops::campaign_show(name))?;
     let fixed = [
         (!results.variants.is_empty()).then_some("Variant"),
         results.conversion.map(|_| "Converted"),
         (!results.questions.is_empty()).then_some("Survey"),
     ];
-    let fixed = fixed
-        .into_iter()
-        .flatten()
-        .map(|heading| (heading.to_lowercase(), heading.to_owned()));
-    let own = fields
-        .into_iter()
-        .chain(results.questions)
-        .map(|name| (format!("data_{name}"), name));
-    Ok(fixed
-        .chain(own)
-        .map(|(field, heading)| Column {
-            heading,
-            width: 16,
-            field,
-            kind: Form::Text,
-        })
-        .collect())
+    let fixed = fixed.into_iter().flatten().map(|heading| (heading.to_lowercase(), heading.to_owned()));
+    let own = fields.into_iter().chain(results.questions).map(|name| (format!("data_{name}"), name));
+    Ok(fixed.chain(own).map(|(field, heading)| Column { heading, width: 16, field, kind: Form::Text }).collect())
 }
 
 /// The rows of a task.
@@ -482,19 +417,11 @@ mod tests {
             ..Task::default()
         };
         assert_eq!(calls(&task).len(), 1, "nobody has called yet");
-        let attempt = |call: &str| strowger_api::TaskAttempt {
-            call: call.into(),
-            ..Default::default()
-        };
+        let attempt = |call: &str| strowger_api::TaskAttempt { call: call.into(), ..Default::default() };
         task.attempts = vec![attempt("call_1"), attempt("call_2")];
         let rows = calls(&task);
-        let told = rows
-            .iter()
-            .map(|row| (row["call"].as_str(), row["consent"].as_str()));
-        let wanted = [
-            (Some("call_1"), Some("box 3")),
-            (Some("call_2"), Some("box 3")),
-        ];
+        let told = rows.iter().map(|row| (row["call"].as_str(), row["consent"].as_str()));
+        let wanted = [(Some("call_1"), Some("box 3")), (Some("call_2"), Some("box 3"))];
         assert_eq!(told.collect::<Vec<_>>(), wanted);
     }
 }

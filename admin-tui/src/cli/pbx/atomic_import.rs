@@ -33,23 +33,12 @@ impl AtomicImport {
         let rows = rows(&table).map_err(failure)?;
         let unreadable = |row: &Row| {
             let is_empty = cells(&table, row).all(str::is_empty);
-            let reason = row
-                .error
-                .clone()
-                .or_else(|| is_empty.then(|| "the extension is missing".to_owned()));
+            let reason = row.error.clone().or_else(|| is_empty.then(|| "the extension is missing".to_owned()));
             Some((row.line, reason?))
         };
         let mut reasons: BTreeMap<u64, String> = rows.iter().filter_map(unreadable).collect();
-        let readable: Vec<&Row> = rows
-            .iter()
-            .filter(|row| !reasons.contains_key(&row.line))
-            .collect();
-        let mut text = record(
-            table
-                .columns
-                .iter()
-                .filter_map(|column| column.field.as_deref()),
-        );
+        let readable: Vec<&Row> = rows.iter().filter(|row| !reasons.contains_key(&row.line)).collect();
+        let mut text = record(table.columns.iter().filter_map(|column| column.field.as_deref()));
         text.extend(readable.iter().map(|row| record(cells(&table, row))));
         let lines: Vec<u64> = readable.iter().map(|row| row.line).collect();
         let mut request = json!({
@@ -62,10 +51,7 @@ impl AtomicImport {
         if self.replace && reasons.is_empty() {
             request["replace"] = Value::Bool(true);
         }
-        let answer = session
-            .client
-            .send(self.request.clone(), &request)
-            .map_err(invalid)?;
+        let answer = session.client.send(self.request.clone(), &request).map_err(invalid)?;
         for row in answer["rejected"].as_array().into_iter().flatten() {
             reasons.insert(
                 row["line"].as_u64().unwrap_or_default(),
@@ -77,32 +63,19 @@ impl AtomicImport {
             let next = self.reject(&mut rejects, &rows, &reasons);
             return Err(failure(Error::new(reason, next).at(*line)));
         }
-        for warning in answer["warnings"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .filter_map(Value::as_str)
-        {
+        for warning in answer["warnings"].as_array().into_iter().flatten().filter_map(Value::as_str) {
             eprintln!("warning: {}", sanitise(warning));
         }
         // The import is committed, and generated passwords must still be printed.
         if let Err(failure) = rejects.finish() {
-            eprintln!(
-                "warning: {}",
-                crate::error::format_problem(&failure.problem())
-            );
+            eprintln!("warning: {}", crate::error::format_problem(&failure.problem()));
         }
         Ok(answer)
     }
 
     /// Writes the reject file, and returns what to do next. It has the valid rows too: they were not stored, and
     /// `--replace` would remove their extensions.
-    fn reject(
-        &self,
-        rejects: &mut Rejects,
-        rows: &[Row],
-        reasons: &BTreeMap<u64, String>,
-    ) -> String {
+    fn reject(&self, rejects: &mut Rejects, rows: &[Row], reasons: &BTreeMap<u64, String>) -> String {
         for row in rows {
             let reason = reasons.get(&row.line);
             rejects.add_quietly(row, reason.map_or("valid", String::as_str));
@@ -110,10 +83,9 @@ impl AtomicImport {
                 eprintln!("line {} rejected: {}", row.line, sanitise(reason));
             }
         }
-        let file = rejects.file().map_or_else(
-            || "the file".to_owned(),
-            |file| format!("{}, which has all rows,", file.display()),
-        );
+        let file = rejects
+            .file()
+            .map_or_else(|| "the file".to_owned(), |file| format!("{}, which has all rows,", file.display()));
         let flag = if self.replace { " with --replace" } else { "" };
         format!("nothing was imported: correct {file} and import it{flag}")
     }
@@ -132,32 +104,21 @@ pub(crate) fn rows(table: &Table) -> Result<Vec<Row>, Error> {
     let limit = limits::NEW_EXTENSIONS_MAX;
     let rows: Vec<Row> = table.rows().take(limit + 1).collect::<Result<_, _>>()?;
     match rows.get(limit) {
-        Some(row) => Err(Error::new(
-            format!("more than {limit} rows"),
-            "import the rest from another file",
-        )
-        .at(row.line)),
+        Some(row) => {
+            Err(Error::new(format!("more than {limit} rows"), "import the rest from another file").at(row.line))
+        }
         None => Ok(rows),
     }
 }
 
 /// The cells of the columns that are not ignored.
 fn cells<'r>(table: &Table, row: &'r Row) -> impl Iterator<Item = &'r str> {
-    let columns = table
-        .columns
-        .iter()
-        .enumerate()
-        .filter(|(_, column)| column.field.is_some());
+    let columns = table.columns.iter().enumerate().filter(|(_, column)| column.field.is_some());
     columns.map(move |(index, _)| row.cells.get(index).map_or("", String::as_str))
 }
 
 /// Exactly one CSV line. A line break becomes a tab, which likewise separates list items and is invalid in a password.
 fn record<'c>(cells: impl Iterator<Item = &'c str>) -> String {
-    let cells = cells.map(|text| {
-        format!(
-            "\"{}\"",
-            text.replace('"', "\"\"").replace(['\r', '\n'], "\t")
-        )
-    });
+    let cells = cells.map(|text| format!("\"{}\"", text.replace('"', "\"\"").replace(['\r', '\n'], "\t")));
     cells.collect::<Vec<_>>().join(",") + "\n"
 }

@@ -23,9 +23,7 @@ pub enum BlocklistVerb {
 
 pub fn run(session: &Session, verb: BlocklistVerb) -> Result<Exit, Failure> {
     let BlocklistVerb::Add { callers, reason } = verb;
-    let added = session
-        .client
-        .send(ops::blocklist_add().json(), &NewBlock { callers, reason })?;
+    let added = session.client.send(ops::blocklist_add().json(), &NewBlock { callers, reason })?;
     let mut entries = added.as_array().cloned().unwrap_or_default();
     session.localise(&shape::BLOCKED_CALLER, &mut entries);
     session.rows(&shape::BLOCKED_CALLER, &entries)

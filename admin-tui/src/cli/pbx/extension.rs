@@ -89,10 +89,9 @@ pub fn run(session: &Session, verb: ExtensionVerb) -> Result<Exit, Failure> {
         }
         ExtensionVerb::Forward(wish) => forward(session, wish),
         ExtensionVerb::FollowMe(args) => super::follow_me::run(session, args),
-        ExtensionVerb::Dnd { name, state } => session.act(Action::ExtensionDnd {
-            extension: name,
-            on: state == OnOff::On,
-        }),
+        ExtensionVerb::Dnd { name, state } => {
+            session.act(Action::ExtensionDnd { extension: name, on: state == OnOff::On })
+        }
     }
 }
 
@@ -123,13 +122,10 @@ fn import(session: &Session, args: &TableArgs, replace: bool) -> Result<Exit, Fa
     };
     let answer = import.run(session, args)?;
     let result: ExtensionsImported = session.client.decode(&answer)?;
-    let passwords = result.generated.iter().map(|one| {
-        format!(
-            "generated password for {}: {}\n",
-            sanitise(&one.extension),
-            sanitise(&one.password)
-        )
-    });
+    let passwords = result
+        .generated
+        .iter()
+        .map(|one| format!("generated password for {}: {}\n", sanitise(&one.extension), sanitise(&one.password)));
     let passwords: String = passwords.collect();
     match session.output {
         Output::Table => return session.print(&(text(&result) + &passwords)),
@@ -140,11 +136,7 @@ fn import(session: &Session, args: &TableArgs, replace: bool) -> Result<Exit, Fa
 }
 
 fn text(result: &ExtensionsImported) -> String {
-    let what = if result.dry_run {
-        "dry run, nothing changed; active:"
-    } else {
-        "active:"
-    };
+    let what = if result.dry_run { "dry run, nothing changed; active:" } else { "active:" };
     let disabled = match result.disabled {
         0 => String::new(),
         count => format!(", {count} disabled and skipped"),

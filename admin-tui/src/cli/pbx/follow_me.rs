@@ -30,13 +30,8 @@ pub struct FollowMeArgs {
 
 /// Changes the settings, or shows them if none is given.
 pub fn run(session: &Session, args: FollowMeArgs) -> Result<Exit, Failure> {
-    if args.to.is_none()
-        && args.state.or(args.confirm).is_none()
-        && args.delay_s.or(args.ring_s).is_none()
-    {
-        let extension = session
-            .client
-            .call(ops::extension_show(&args.name).json())?;
+    if args.to.is_none() && args.state.or(args.confirm).is_none() && args.delay_s.or(args.ring_s).is_none() {
+        let extension = session.client.call(ops::extension_show(&args.name).json())?;
         return match &extension["follow_me"] {
             serde_json::Value::Null if matches!(session.output, Output::Table) => {
                 session.print("Follow Me is not set\n")
@@ -47,9 +42,7 @@ pub fn run(session: &Session, args: FollowMeArgs) -> Result<Exit, Failure> {
     session.act(Action::ExtensionFollowMe {
         extension: args.name,
         enabled: args.state.map(|state| state == OnOff::On),
-        numbers: args
-            .to
-            .map(|to| to.into_iter().filter(|number| !number.is_empty()).collect()),
+        numbers: args.to.map(|to| to.into_iter().filter(|number| !number.is_empty()).collect()),
         delay_s: args.delay_s,
         ring_s: args.ring_s,
         confirm: args.confirm.map(|state| state == OnOff::On),

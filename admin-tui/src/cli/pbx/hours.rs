@@ -53,10 +53,7 @@ pub fn run(session: &Session, verb: HoursVerb) -> Result<Exit, Failure> {
     match verb {
         HoursVerb::Edit(verb) => crate::cli::site::edit::run_in(session, "hours", verb),
         HoursVerb::Show { name, date: None } => session.show(ops::hours_show(&name), &shape::HOURS),
-        HoursVerb::Show {
-            name,
-            date: Some(date),
-        } => session.show(ops::hours_day(&name, &date), &shape::HOURS_DAY),
+        HoursVerb::Show { name, date: Some(date) } => session.show(ops::hours_day(&name, &date), &shape::HOURS_DAY),
         HoursVerb::Open { name, for_s } => by_hand(name, Some(true), Some(for_s)),
         HoursVerb::Close { name, for_s } => by_hand(name, Some(false), Some(for_s)),
         HoursVerb::Follow { name } => by_hand(name, None, None),

@@ -42,22 +42,8 @@ pub enum PhoneVerb {
 
 pub fn run(session: &Session, verb: PhoneVerb) -> Result<Exit, Failure> {
     match verb {
-        PhoneVerb::Add {
-            mac,
-            extensions,
-            model,
-            label,
-            lamps,
-            auto_answer,
-        } => {
-            let wish = PhoneRequest {
-                mac,
-                extensions,
-                model,
-                label: label.unwrap_or_default(),
-                lamps,
-                auto_answer,
-            };
+        PhoneVerb::Add { mac, extensions, model, label, lamps, auto_answer } => {
+            let wish = PhoneRequest { mac, extensions, model, label: label.unwrap_or_default(), lamps, auto_answer };
             let phone = session.client.send(ops::phone_add().json(), &wish)?;
             session.summary(&shape::PHONE, &phone, &to_enter("the phone", &phone))
         }
@@ -77,12 +63,7 @@ fn import(session: &Session, args: &TableArgs) -> Result<Exit, Failure> {
         return session.one(&shape::PHONES_IMPORTED, &answer);
     }
     let count = |field: &str| answer.get(field).and_then(Value::as_u64).unwrap_or(0);
-    let counts = format!(
-        "{} added, {} changed, {} unchanged\n",
-        count("added"),
-        count("changed"),
-        count("unchanged")
-    );
+    let counts = format!("{} added, {} changed, {} unchanged\n", count("added"), count("changed"), count("unchanged"));
     if args.dry_run {
         return session.print(&format!("dry run, nothing changed; {counts}"));
     }
@@ -94,7 +75,6 @@ fn import(session: &Session, args: &TableArgs) -> Result<Exit, Failure> {
 fn to_enter(where_to: &str, answer: &Value) -> String {
     match answer.get("url").and_then(Value::as_str) {
         Some(url) => format!("provisioning URL for {where_to}: {}\n", sanitise(url)),
-        None => "provisioning is disabled: add the phones' networks under [provisioning] in the site file\n"
-            .to_owned(),
+        None => "provisioning is disabled: add the phones' networks under [provisioning] in the site file\n".to_owned(),
     }
 }

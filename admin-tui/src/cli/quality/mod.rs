@@ -6,8 +6,7 @@ use std::fmt::Write as _;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use strowger_api::{
-    NewEvaluation, NewReview, NewReviewComment, NewReviewReply, ReviewComment, ReviewDetail,
-    ScorecardCriterion, ops,
+    NewEvaluation, NewReview, NewReviewComment, NewReviewReply, ReviewComment, ReviewDetail, ScorecardCriterion, ops,
 };
 
 use super::Session;
@@ -152,21 +151,8 @@ impl ReviewFilterArgs {
 
 pub(super) fn run(session: &Session, verb: ReviewVerb) -> Result<Exit, Failure> {
     let client = &session.client;
-    let open = |AddArgs {
-                    contact,
-                    agent,
-                    scorecard,
-                },
-                calibration| {
-        client.send(
-            ops::review_add().json(),
-            &NewReview {
-                contact,
-                agent,
-                scorecard,
-                calibration,
-            },
-        )
+    let open = |AddArgs { contact, agent, scorecard }, calibration| {
+        client.send(ops::review_add().json(), &NewReview { contact, agent, scorecard, calibration })
     };
     let review = match verb {
         ReviewVerb::List(args) => return list(session, args),
@@ -186,30 +172,14 @@ pub(super) fn run(session: &Session, verb: ReviewVerb) -> Result<Exit, Failure> 
         ReviewVerb::Calibrate(args) => open(args, true)?,
         ReviewVerb::Score(args) => {
             let review = client.call(ops::review_show(&args.id))?;
-            client.send(
-                ops::review_score(&args.id).json(),
-                &evaluation(&review, &args)?,
-            )?
+            client.send(ops::review_score(&args.id).json(), &evaluation(&review, &args)?)?
         }
-        ReviewVerb::Comment {
-            id,
-            text,
-            at: at_ms,
-            message,
-        } => client.send(
-            ops::review_comment(&id).json(),
-            &NewReviewComment {
-                text,
-                at_ms,
-                message,
-            },
-        )?,
+        ReviewVerb::Comment { id, text, at: at_ms, message } => {
+            client.send(ops::review_comment(&id).json(), &NewReviewComment { text, at_ms, message })?
+        }
         ReviewVerb::Reply { id, text, dispute } => {
             let text = text.unwrap_or_default();
-            client.send(
-                ops::review_reply(&id).json(),
-                &NewReviewReply { text, dispute },
-            )?
+            client.send(ops::review_reply(&id).json(), &NewReviewReply { text, dispute })?
         }
     };
     show(session, review)
@@ -255,12 +225,7 @@ fn evaluation(review: &ReviewDetail, args: &ScoreArgs) -> Result<NewEvaluation, 
             return Err(invalid("duplicate"));
         }
     }
-    let mut base = review
-        .evaluations
-        .last()
-        .filter(|_| args.revise)
-        .cloned()
-        .unwrap_or_default();
+    let mut base = review.evaluations.last().filter(|_| args.revise).cloned().unwrap_or_default();
     base.answers.extend(given);
     Ok(NewEvaluation {
         answers: base.answers,
@@ -271,12 +236,8 @@ fn evaluation(review: &ReviewDetail, args: &ScoreArgs) -> Result<NewEvaluation, 
 
 fn position_ms(text: &str) -> Result<u64, String> {
     let mut parts = text.trim_end_matches('s').splitn(3, ':');
-    let seconds = parts.try_fold(0, |sum: u64, part| {
-        part.parse::<u32>().map(|n| sum * 60 + u64::from(n))
-    });
-    seconds
-        .map(|seconds| seconds * 1_000)
-        .map_err(|_| "use a time such as 1:05, or whole seconds".to_owned())
+    let seconds = parts.try_fold(0, |sum: u64, part| part.parse::<u32>().map(|n| sum * 60 + u64::from(n)));
+    seconds.map(|seconds| seconds * 1_000).map_err(|_| "use a time such as 1:05, or whole seconds".to_owned())
 }
 
 pub fn show(session: &Session, value: Value) -> Result<Exit, Failure> {
@@ -290,35 +251,18 @@ pub fn show(session: &Session, value: Value) -> Result<Exit, Failure> {
         row["ratings"] = ratings(&review, criterion).into();
         row
     });
-    let mut out = format!(
-        "\n{}\n",
-        render::list(
-            Output::Table,
-            &shape::CRITERION,
-            &criteria.collect::<Vec<_>>()
-        )
-    );
+    let mut out = format!("\n{}\n", render::list(Output::Table, &shape::CRITERION, &criteria.collect::<Vec<_>>()));
     let mut line = |words: String| {
         let _ = writeln!(out, "{}", render::cell("", &words.trim_end().into()));
     };
     for one in &review.evaluations {
-        let deviation = review
-            .calibration
-            .as_ref()
-            .and_then(|result| result.deviations_permille.get(&one.by));
-        let deviation = deviation
-            .map(|permille| format!(" ({:+.1} points)", *permille as f64 / 10.0))
-            .unwrap_or_default();
-        line(format!(
-            "{} scored {}{deviation}  {}",
-            one.by,
-            text::format_percent(one.score_permille),
-            one.feedback
-        ));
+        let deviation = review.calibration.as_ref().and_then(|result| result.deviations_permille.get(&one.by));
+        let deviation =
+            deviation.map(|permille| format!(" ({:+.1} points)", *permille as f64 / 10.0)).unwrap_or_default();
+        line(format!("{} scored {}{deviation}  {}", one.by, text::format_percent(one.score_permille), one.feedback));
     }
     if let Some(result) = &review.calibration {
-        let [median, spread] =
-            [result.median_permille, result.spread_permille].map(text::format_percent);
+        let [median, spread] = [result.median_permille, result.spread_permille].map(text::format_percent);
         line(format!(
             "median {median}, spread {spread}, disagreements: {}",
             render::cell("", &json!(result.disagreements))
@@ -335,29 +279,16 @@ pub fn show(session: &Session, value: Value) -> Result<Exit, Failure> {
 
 /// A criterion's rating in each evaluation, oldest first.
 pub fn ratings(review: &ReviewDetail, criterion: &ScorecardCriterion) -> String {
-    let all = review
-        .evaluations
-        .iter()
-        .map(|one| match one.answers.get(&criterion.name) {
-            Some(Some(rating)) => format!("{rating}/{}", criterion.scale),
-            Some(None) | None => "N/A".to_owned(),
-        });
-    all.collect::<Vec<_>>()
-        .join(if review.calibration.is_some() {
-            ", "
-        } else {
-            " → "
-        })
+    let all = review.evaluations.iter().map(|one| match one.answers.get(&criterion.name) {
+        Some(Some(rating)) => format!("{rating}/{}", criterion.scale),
+        Some(None) | None => "N/A".to_owned(),
+    });
+    all.collect::<Vec<_>>().join(if review.calibration.is_some() { ", " } else { " → " })
 }
 
 /// A comment with its position and author.
 pub fn comment_line(comment: &ReviewComment) -> String {
-    let position = comment
-        .at_ms
-        .map(text::duration)
-        .or(comment.message.map(|seq| format!("#{seq}")));
-    let position = position
-        .map(|position| format!("[{position}] "))
-        .unwrap_or_default();
+    let position = comment.at_ms.map(text::duration).or(comment.message.map(|seq| format!("#{seq}")));
+    let position = position.map(|position| format!("[{position}] ")).unwrap_or_default();
     format!("{position}{} ({})", comment.text, comment.by)
 }

@@ -93,16 +93,7 @@ pub enum RecordingVerb {
 pub fn run(session: &Session, verb: RecordingVerb) -> Result<Exit, Failure> {
     let client = &session.client;
     match verb {
-        RecordingVerb::List {
-            last,
-            before,
-            queue,
-            agent,
-            from,
-            to,
-            number,
-            order,
-        } => {
+        RecordingVerb::List { last, before, queue, agent, from, to, number, order } => {
             let time = |text: String| super::call::cdr::resolve_time(&text, jiff::Timestamp::now());
             let query = [
                 ("last", last.map(|last| last.to_string())),
@@ -116,9 +107,7 @@ pub fn run(session: &Session, verb: RecordingVerb) -> Result<Exit, Failure> {
             order.check(&shape::RECORDING)?;
             listing::print_or_watch(&order, || {
                 let mut rows = client.call(ops::recording_list().params(&query).json_items())?;
-                let most = last
-                    .unwrap_or(limits::RECORDS_USUAL)
-                    .min(limits::RECORDS_PAGE);
+                let most = last.unwrap_or(limits::RECORDS_USUAL).min(limits::RECORDS_PAGE);
                 let oldest = rows.last().filter(|_| rows.len() >= most && !order.watch);
                 if let Some(cursor) = oldest.and_then(|row| row["cursor"].as_str()) {
                     let next = format!("for older recordings, use --before {}", sanitise(cursor));
@@ -133,9 +122,7 @@ pub fn run(session: &Session, verb: RecordingVerb) -> Result<Exit, Failure> {
             let file = file.unwrap_or_else(|| PathBuf::from(format!("{id}.wav")));
             export(session, &id, &file)
         }
-        RecordingVerb::Play { id, at } => {
-            session.submit(ops::recording_play(&id), &ops::PlaybackTarget { at })
-        }
+        RecordingVerb::Play { id, at } => session.submit(ops::recording_play(&id), &ops::PlaybackTarget { at }),
         RecordingVerb::Link { id } => link(session, &id),
         RecordingVerb::Mark { id, mark, text } => {
             let wish = RecordingReviewRequest { mark, text };
@@ -153,9 +140,7 @@ fn hold(session: &Session, id: &str, on: bool) -> Result<Exit, Failure> {
 /// The part of the interface that gives the sound as the name of a file says.
 fn audio_request(id: &str, file: &Path) -> Request<ops::FileBody> {
     let ending = file.extension().unwrap_or_default();
-    let is_opus = ["opus", "ogg"]
-        .iter()
-        .any(|one| ending.eq_ignore_ascii_case(one));
+    let is_opus = ["opus", "ogg"].iter().any(|one| ending.eq_ignore_ascii_case(one));
     ops::recording_export(id).params(&[("format", is_opus.then(|| "opus".to_owned()))])
 }
 
@@ -165,21 +150,13 @@ fn export(session: &Session, id: &str, file: &Path) -> Result<Exit, Failure> {
 
 /// Writes the sound at a path of the interface into a file. It gets its name when all has come, so that a
 /// refusal costs no file that was there.
-pub(super) fn download_audio(
-    session: &Session,
-    wanted: &str,
-    file: &Path,
-) -> Result<Exit, Failure> {
+pub(super) fn download_audio(session: &Session, wanted: &str, file: &Path) -> Result<Exit, Failure> {
     let unwritten = |error: std::io::Error| Failure::unwritten(file, error);
     let mut part = file.as_os_str().to_owned();
     part.push(".part");
     let mut sound = std::fs::File::create(&part).map_err(unwritten)?;
     let copied = session.client.download(wanted, &mut sound);
-    let named = copied.and_then(|damaged_ms| {
-        std::fs::rename(&part, file)
-            .map(|()| damaged_ms)
-            .map_err(unwritten)
-    });
+    let named = copied.and_then(|damaged_ms| std::fs::rename(&part, file).map(|()| damaged_ms).map_err(unwritten));
     if named.is_err() {
         let _ = std::fs::remove_file(&part);
     }
@@ -197,10 +174,7 @@ pub(super) fn download_audio(
 /// Makes a link to a recording, or to that of a call, as others reach it. Returns it with the time when it ends.
 pub fn create_recording_link(client: &Client, id: &str) -> Result<(String, String), Failure> {
     let made = client.call(ops::recording_link(id))?;
-    Ok((
-        external_endpoint(client).url(&made.path),
-        made.expires_at.into(),
-    ))
+    Ok((external_endpoint(client).url(&made.path), made.expires_at.into()))
 }
 
 fn link(session: &Session, id: &str) -> Result<Exit, Failure> {
@@ -217,20 +191,14 @@ pub fn external_endpoint(client: &Client) -> Endpoint {
     if !own.is_loopback() {
         return own;
     }
-    let nodes = client
-        .call(ops::node_list().json_items())
-        .unwrap_or_default();
+    let nodes = client.call(ops::node_list().json_items()).unwrap_or_default();
     let mut up = nodes.iter().filter(|node| node["state"] == "up");
     let address = up.find_map(|node| {
         let address: IpAddr = node["address"].as_str()?.parse().ok()?;
         (!address.is_loopback()).then_some(address)
     });
     match address {
-        Some(address) => Endpoint {
-            tls: true,
-            host: address.to_string(),
-            ..own
-        },
+        Some(address) => Endpoint { tls: true, host: address.to_string(), ..own },
         None => own,
     }
 }

@@ -24,12 +24,7 @@ pub enum CertificateVerb {
 
 pub fn run(session: &Session, verb: CertificateVerb) -> Result<Exit, Failure> {
     let CertificateVerb::Install { certificate, key } = verb;
-    let upload = CertificateUpload {
-        certificate: read_small(&certificate)?,
-        key: read_small(&key)?,
-    };
-    session
-        .client
-        .send(ops::certificate_install().json(), &upload)?;
+    let upload = CertificateUpload { certificate: read_small(&certificate)?, key: read_small(&key)? };
+    session.client.send(ops::certificate_install().json(), &upload)?;
     session.show(ops::certificate_show(), &shape::CERTIFICATE)
 }

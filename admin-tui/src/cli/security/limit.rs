@@ -33,20 +33,10 @@ pub fn print_report(session: &Session, mut report: Value) -> Result<Exit, Failur
 }
 
 pub fn ban(session: &Session, verb: BanVerb) -> Result<Exit, Failure> {
-    let BanVerb::Add {
-        source,
-        for_s,
-        reason,
-    } = verb;
-    let wish = NewBan {
-        source,
-        for_s: Some(for_s),
-        reason,
-    };
+    let BanVerb::Add { source, for_s, reason } = verb;
+    let wish = NewBan { source, for_s: Some(for_s), reason };
     match session.client.send(ops::ban_add(), &wish)?.phones {
         0 => session.print("done\n"),
-        phones => session.print(&format!(
-            "done; phones already registered from this source are exempt: {phones}\n"
-        )),
+        phones => session.print(&format!("done; phones already registered from this source are exempt: {phones}\n")),
     }
 }

@@ -47,12 +47,7 @@ pub fn run(output: Output, given: &CredentialFiles, login: &LoginArgs) -> Result
         None => vec![trusted(&endpoint, login.fingerprint.as_deref())?],
     };
     let connect = |token| {
-        let access = Access {
-            endpoints: vec![endpoint.clone()],
-            token,
-            token_file: None,
-            roots: roots.clone(),
-        };
+        let access = Access { endpoints: vec![endpoint.clone()], token, token_file: None, roots: roots.clone() };
         Client::new(access, limits::ANSWER_TIMEOUT)
     };
     let mut user = login.user.clone();
@@ -77,15 +72,10 @@ pub fn run(output: Output, given: &CredentialFiles, login: &LoginArgs) -> Result
     let folder = folder.display();
     let answer = match output {
         Output::Table => {
-            let line = format!(
-                "logged in to {}; credentials saved in {folder}",
-                urls.join(", ")
-            );
+            let line = format!("logged in to {}; credentials saved in {folder}", urls.join(", "));
             format!("{}\n", text::sanitise(&line))
         }
-        Output::Json | Output::Csv => {
-            render::json(&json!({ "api": urls, "folder": folder.to_string() }))
-        }
+        Output::Json | Output::Csv => render::json(&json!({ "api": urls, "folder": folder.to_string() })),
     };
     crate::cli::print(&answer)
 }
@@ -93,10 +83,7 @@ pub fn run(output: Output, given: &CredentialFiles, login: &LoginArgs) -> Result
 /// Ends the session in use, and deletes it if `strowger login` saved it.
 pub fn logout(session: &Session) -> Result<Exit, Failure> {
     match session.client.call(ops::logout()) {
-        Ok(_)
-        | Err(Failure::Answered {
-            status: Some(401), ..
-        }) => {}
+        Ok(_) | Err(Failure::Answered { status: Some(401), .. }) => {}
         Err(failure) => return Err(failure),
     }
     files::delete_login(session.client.access().token_file.as_deref())?;
@@ -104,11 +91,7 @@ pub fn logout(session: &Session) -> Result<Exit, Failure> {
 }
 
 fn start_session(client: &Client, user: &str) -> Result<Token, Failure> {
-    let mut request = LoginRequest {
-        user: user.to_owned(),
-        password: ask_secret("Password")?,
-        code: None,
-    };
+    let mut request = LoginRequest { user: user.to_owned(), password: ask_secret("Password")?, code: None };
     let answer = match client.send(ops::login(), &request) {
         Err(Failure::Answered { problem, .. }) if problem.code == TOTP_REQUIRED => {
             request.code = Some(ask_secret("TOTP code")?).filter(|code| !code.is_empty());
@@ -116,10 +99,8 @@ fn start_session(client: &Client, user: &str) -> Result<Token, Failure> {
         }
         other => other?,
     };
-    Token::parse(&answer.token.unwrap_or_default()).map_err(|why| Failure::Garbled {
-        url: client.endpoint(0).to_string(),
-        why: format!("invalid token: {why}"),
-    })
+    Token::parse(&answer.token.unwrap_or_default())
+        .map_err(|why| Failure::Garbled { url: client.endpoint(0).to_string(), why: format!("invalid token: {why}") })
 }
 
 /// Prompts without echo, or reads a line from a pipe.
@@ -132,10 +113,7 @@ fn ask_secret(prompt: &str) -> Result<String, Failure> {
 
 fn read_line() -> Result<String, Failure> {
     let mut line = String::new();
-    let read = io::stdin()
-        .lock()
-        .take(limits::SECRET_BYTES_MAX)
-        .read_line(&mut line);
+    let read = io::stdin().lock().take(limits::SECRET_BYTES_MAX).read_line(&mut line);
     read.map_err(|error| unanswered(&error))?;
     Ok(line.trim_end_matches(['\r', '\n']).to_owned())
 }
@@ -150,9 +128,7 @@ fn trusted(endpoint: &Endpoint, known: Option<&str>) -> Result<CertificateDer<'s
         None if io::stdin().is_terminal() => agreed(endpoint, &found)?,
         None => {
             return Err(Failure::usage(
-                format!(
-                    "cannot confirm the CA fingerprint of {endpoint} without a terminal: {found}"
-                ),
+                format!("cannot confirm the CA fingerprint of {endpoint} without a terminal: {found}"),
                 "pass the expected value with --fingerprint, or ca.pem with --ca-file",
             ));
         }

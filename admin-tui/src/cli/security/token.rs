@@ -81,22 +81,9 @@ pub struct AuditArgs {
 
 pub fn run(session: &Session, verb: TokenVerb) -> Result<Exit, Failure> {
     match verb {
-        TokenVerb::Create {
-            role,
-            name,
-            agent,
-            extension,
-            queues,
-            teams,
-            client,
-            days,
-            ami,
-            auto_answer,
-        } => {
+        TokenVerb::Create { role, name, agent, extension, queues, teams, client, days, ami, auto_answer } => {
             if ami || auto_answer || extension.is_some() || !teams.is_empty() {
-                session
-                    .client
-                    .require_level_3("--ami, --auto-answer, --extension and --team")?;
+                session.client.require_level_3("--ami, --auto-answer, --extension and --team")?;
             }
             let wish = TokenRequest {
                 role,
@@ -139,10 +126,7 @@ fn renew(session: &Session) -> Result<Exit, Failure> {
         Ok(()) => session.print("done\n"),
         Err((file, error)) => {
             let file = file.display().to_string();
-            eprintln!(
-                "cannot write {} ({error}); save this token there manually:",
-                crate::text::sanitise(&file)
-            );
+            eprintln!("cannot write {} ({error}); save this token there manually:", crate::text::sanitise(&file));
             session.print(&format!("{}\n", crate::text::sanitise(&new.token)))
         }
     }
@@ -181,9 +165,7 @@ pub fn audit(session: &Session, asked: &AuditArgs) -> Result<Exit, Failure> {
             ("to", time(&asked.to)),
             ("by", asked.by.clone()),
         ];
-        let found = session
-            .client
-            .call(ops::audit().params(&query).json_items())?;
+        let found = session.client.call(ops::audit().params(&query).json_items())?;
         more = found.len() == page;
         before = found.last().map(|last| text_field(last, "cursor"));
         entries.extend(found);
@@ -192,9 +174,7 @@ pub fn audit(session: &Session, asked: &AuditArgs) -> Result<Exit, Failure> {
     // Programs that asked for a number know that there may be more.
     if more && asked.last.is_none() {
         match session.output {
-            Output::Json => {
-                crate::cli::listing::warn_truncated(Output::Json, None, "use --limit N for more")
-            }
+            Output::Json => crate::cli::listing::warn_truncated(Output::Json, None, "use --limit N for more"),
             Output::Table | Output::Csv => {
                 eprintln!("showing the latest {wanted}; use --limit N for more")
             }

@@ -99,31 +99,10 @@ pub fn run(session: &Session, verb: UserVerb) -> Result<Exit, Failure> {
                 client: changes.no_client.then(String::new).or(changes.client),
                 agent_number: changes.number,
             };
-            session.one(
-                &shape::USER,
-                &client.send(ops::user_set(&name).json(), &edit)?,
-            )
+            session.one(&shape::USER, &client.send(ops::user_set(&name).json(), &edit)?)
         }
-        UserVerb::Add {
-            name,
-            role,
-            agent,
-            extension,
-            number,
-            queues,
-            teams,
-            client: company,
-        } => {
-            let user = NewUser {
-                name,
-                role,
-                agent,
-                extension,
-                queues,
-                teams,
-                client: company,
-                agent_number: number,
-            };
+        UserVerb::Add { name, role, agent, extension, number, queues, teams, client: company } => {
+            let user = NewUser { name, role, agent, extension, queues, teams, client: company, agent_number: number };
             print_invitation(session, client.send(ops::user_add().json(), &user)?)
         }
         UserVerb::Pin { name } => {
@@ -146,8 +125,7 @@ pub fn print_invitation(session: &Session, invitation: Value) -> Result<Exit, Fa
     if session.output != Output::Table {
         return session.one(&shape::USER_INVITATION, &invitation);
     }
-    let [user, expiry, number] =
-        ["user", "expires_at", "agent_number"].map(|field| text_field(&invitation, field));
+    let [user, expiry, number] = ["user", "expires_at", "agent_number"].map(|field| text_field(&invitation, field));
     if !number.is_empty() {
         eprintln!("Agent number for hot desking: {number}");
     }

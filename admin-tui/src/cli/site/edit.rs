@@ -118,12 +118,7 @@ fn setting(text: &str) -> Result<SiteEdit, String> {
             return Err("expected SECTION.NAME.KEY=VALUE, such as queue.main.ring_s=20".to_owned());
         }
     };
-    Ok(edit(
-        EditOp::Update,
-        section,
-        &name.join("."),
-        vec![(key, value)],
-    ))
+    Ok(edit(EditOp::Update, section, &name.join("."), vec![(key, value)]))
 }
 
 fn edit(op: EditOp, section: &str, name: &str, values: Vec<(String, String)>) -> SiteEdit {
@@ -131,10 +126,7 @@ fn edit(op: EditOp, section: &str, name: &str, values: Vec<(String, String)>) ->
         op,
         section: section.to_owned(),
         name: name.to_owned(),
-        values: values
-            .into_iter()
-            .map(|(key, value)| (key, value.into()))
-            .collect(),
+        values: values.into_iter().map(|(key, value)| (key, value.into())).collect(),
     }
 }
 
@@ -143,11 +135,7 @@ pub(crate) fn run(session: &Session, verb: EditVerb) -> Result<Exit, Failure> {
         EditVerb::Get { section, name } => get(session, &section, name.as_deref()),
         EditVerb::Set { settings, options } => send(session, settings, options),
         EditVerb::Add { section, object } => run_in(session, &section, ObjectVerb::Add(object)),
-        EditVerb::Remove {
-            section,
-            name,
-            options,
-        } => run_in(session, &section, ObjectVerb::Remove { name, options }),
+        EditVerb::Remove { section, name, options } => run_in(session, &section, ObjectVerb::Remove { name, options }),
     }
 }
 
@@ -161,56 +149,28 @@ pub(crate) fn run_in(session: &Session, section: &str, verb: ObjectVerb) -> Resu
             ));
         }
         ObjectVerb::Set(object) => (EditOp::Update, object),
-        ObjectVerb::Remove { name, options } => (
-            EditOp::Delete,
-            ObjectArgs {
-                name,
-                values: Vec::new(),
-                options,
-            },
-        ),
+        ObjectVerb::Remove { name, options } => (EditOp::Delete, ObjectArgs { name, values: Vec::new(), options }),
     };
-    send(
-        session,
-        vec![edit(op, section, &object.name, object.values)],
-        object.options,
-    )
+    send(session, vec![edit(op, section, &object.name, object.values)], object.options)
 }
 
-pub(crate) fn add_agent(
-    session: &Session,
-    queue: &str,
-    agent: &str,
-    for_s: Option<u64>,
-) -> Result<Exit, Failure> {
+pub(crate) fn add_agent(session: &Session, queue: &str, agent: &str, for_s: Option<u64>) -> Result<Exit, Failure> {
     let Some(for_s) = for_s else {
         return change_membership(session, EditOp::AddItems, queue, agent);
     };
-    let loan = NewLoan {
-        queue: queue.to_owned(),
-        agent: agent.to_owned(),
-        for_s,
-    };
-    print_loan(
-        session,
-        &session.client.send(ops::queue_add_agent().json(), &loan)?,
-    )
+    let loan = NewLoan { queue: queue.to_owned(), agent: agent.to_owned(), for_s };
+    print_loan(session, &session.client.send(ops::queue_add_agent().json(), &loan)?)
 }
 
 /// Ends a loan, a permanent membership, or both.
 pub(crate) fn remove_agent(session: &Session, queue: &str, agent: &str) -> Result<Exit, Failure> {
     let fetch = || session.client.call(ops::agent_show(agent));
     if fetch()?.loans.contains_key(queue) {
-        let answer = session
-            .client
-            .call(ops::queue_remove_agent(queue, agent).json())?;
+        let answer = session.client.call(ops::queue_remove_agent(queue, agent).json())?;
         match fetch() {
             Ok(agent) if agent.queues.iter().any(|own| own == queue) => {}
             // A borrowed agent leaves the token's scope with the loan.
-            Ok(_)
-            | Err(Failure::Answered {
-                status: Some(403), ..
-            }) => return print_loan(session, &answer),
+            Ok(_) | Err(Failure::Answered { status: Some(403), .. }) => return print_loan(session, &answer),
             Err(failure) => return Err(failure),
         }
     }
@@ -221,25 +181,12 @@ fn print_loan(session: &Session, queue: &Value) -> Result<Exit, Failure> {
     session.summary(&shape::QUEUE, queue, "done\n")
 }
 
-fn change_membership(
-    session: &Session,
-    op: EditOp,
-    queue: &str,
-    agent: &str,
-) -> Result<Exit, Failure> {
+fn change_membership(session: &Session, op: EditOp, queue: &str, agent: &str) -> Result<Exit, Failure> {
     let values = vec![("queues".to_owned(), queue.to_owned())];
-    send(
-        session,
-        vec![edit(op, "agent", agent, values)],
-        ChangeOptions::default(),
-    )
+    send(session, vec![edit(op, "agent", agent, values)], ChangeOptions::default())
 }
 
-fn send(
-    session: &Session,
-    edits: Vec<SiteEdit>,
-    mut options: ChangeOptions,
-) -> Result<Exit, Failure> {
+fn send(session: &Session, edits: Vec<SiteEdit>, mut options: ChangeOptions) -> Result<Exit, Failure> {
     options.yes |= edits.iter().all(|edit| edit.op != EditOp::Delete);
     let client = session.client.fork(limits::APPLY_TIMEOUT)?;
     let mut request = edit_request(edits)?;
@@ -256,9 +203,7 @@ pub fn edit_request(edits: Vec<SiteEdit>) -> Result<SiteEdits, Failure> {
         let path = value.as_str().unwrap_or_default().trim();
         let paths = match key.as_str() {
             "words" if Path::new(path).is_dir() => super::prompt_sets::files(Path::new(""), path),
-            key if SITE_FILE_KEYS.contains(&key) && Path::new(path).is_file() => {
-                [path.to_owned()].into()
-            }
+            key if SITE_FILE_KEYS.contains(&key) && Path::new(path).is_file() => [path.to_owned()].into(),
             _ => continue,
         };
         for path in &paths {
@@ -267,45 +212,29 @@ pub fn edit_request(edits: Vec<SiteEdit>) -> Result<SiteEdits, Failure> {
                 what: format!("cannot read {path}: {why}"),
                 place: key.clone(),
             })?;
-            attachments.insert(
-                path.to_owned(),
-                base64::engine::general_purpose::STANDARD.encode(bytes),
-            );
+            attachments.insert(path.to_owned(), base64::engine::general_purpose::STANDARD.encode(bytes));
         }
     }
-    Ok(SiteEdits {
-        edits,
-        attachments,
-        ..SiteEdits::default()
-    })
+    Ok(SiteEdits { edits, attachments, ..SiteEdits::default() })
 }
 
 /// The API path of a section, or of one of its objects.
 pub fn objects_request(section: &str, name: Option<&str>) -> Request<SiteObjects> {
-    name.map_or_else(
-        || ops::site_list(section),
-        |name| ops::site_get(section, name),
-    )
+    name.map_or_else(|| ops::site_list(section), |name| ops::site_get(section, name))
 }
 
 /// A value as it is entered on the command line and in forms.
 pub fn setting_text(value: &Value) -> String {
     let nested = |item: &Value| {
-        if item.is_object() {
-            item.to_string()
-        } else {
-            setting_text(item)
-        }
+        if item.is_object() { item.to_string() } else { setting_text(item) }
     };
     match value {
         Value::Null => String::new(),
         Value::String(value) => text::sanitise(value).into_owned(),
         Value::Array(items) => items.iter().map(nested).collect::<Vec<_>>().join(", "),
-        Value::Object(table) => table
-            .iter()
-            .map(|(key, item)| format!("{key}={}", nested(item)))
-            .collect::<Vec<_>>()
-            .join(", "),
+        Value::Object(table) => {
+            table.iter().map(|(key, item)| format!("{key}={}", nested(item))).collect::<Vec<_>>().join(", ")
+        }
         Value::Bool(_) | Value::Number(_) => value.to_string(),
     }
 }
@@ -340,10 +269,7 @@ mod tests {
             ("tenant.timezone=UTC", "", "timezone", "UTC"),
         ] {
             let edit = setting(text).expect("valid");
-            assert_eq!(
-                (edit.name.as_str(), &edit.values[key]),
-                (name, &json!(value))
-            );
+            assert_eq!((edit.name.as_str(), &edit.values[key]), (name, &json!(value)));
         }
         assert!(setting("ring_s=20").is_err());
     }

@@ -41,9 +41,7 @@ pub fn run(output: Output, wanted: &str) -> Result<Exit, Failure> {
     if is_section || output != Output::Table {
         return print(&render::list(output, &shape::SITE_KEY, &named));
     }
-    let parts = named
-        .iter()
-        .map(|item| render::one(output, &shape::SITE_KEY, item));
+    let parts = named.iter().map(|item| render::one(output, &shape::SITE_KEY, item));
     print(&parts.collect::<Vec<_>>().join("\n"))
 }
 
@@ -149,9 +147,7 @@ fn unknown(wanted: &str, keys: &[Key<'_>]) -> Failure {
     let stem = name.trim_end_matches("_s").trim_end_matches('s');
     let is_near = |key: &&Key<'_>| !stem.is_empty() && key.name.contains(stem);
     let near = keys.iter().filter(is_near).take(5);
-    let near: Vec<String> = near
-        .map(|key| format!("{}.{}", key.section, key.name))
-        .collect();
+    let near: Vec<String> = near.map(|key| format!("{}.{}", key.section, key.name)).collect();
     let next = if near.is_empty() {
         "specify a section, such as queue, to list its keys".to_owned()
     } else {
@@ -175,9 +171,7 @@ mod tests {
 
     fn item(section: &str, name: &str) -> Value {
         let keys = keys();
-        let mut found = keys
-            .iter()
-            .filter(|key| (key.section, key.name) == (section, name));
+        let mut found = keys.iter().filter(|key| (key.section, key.name) == (section, name));
         found.next().expect(name).item()
     }
 
@@ -235,11 +229,7 @@ mod tests {
             assert!(own.len() > 5, "{section}");
             assert!(own.iter().all(|key| key.section == section), "{section}");
         }
-        assert_eq!(
-            meant(&keys, "ring_s").len(),
-            3,
-            "of queues, ring groups and campaigns"
-        );
+        assert_eq!(meant(&keys, "ring_s").len(), 3, "of queues, ring groups and campaigns");
         assert_eq!(meant(&keys, "queue.ring_s").len(), 1);
     }
 

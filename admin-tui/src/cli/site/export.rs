@@ -27,11 +27,7 @@ pub(crate) fn write(session: &Session, folder: &Path) -> Result<Exit, Failure> {
     named.retain(|one| shown.files.contains(&one.path) || !strowger_api::is_sentence(&one.path));
     let mut places = places(&named);
     let words = prompt_sets::stored_files(&site, &shown.files).into_iter();
-    places.extend(
-        words
-            .filter(|file| is_inside(file))
-            .map(|file| (file.clone(), file.clone())),
-    );
+    places.extend(words.filter(|file| is_inside(file)).map(|file| (file.clone(), file.clone())));
     let unwritten = |error: std::io::Error| Failure::Unwritten {
         what: folder.display().to_string(),
         why: error.to_string(),
@@ -49,10 +45,7 @@ pub(crate) fn write(session: &Session, folder: &Path) -> Result<Exit, Failure> {
         let content = part.content.unwrap_or_default();
         let bytes = base64::engine::general_purpose::STANDARD.decode(content);
         let bytes = bytes.map_err(|error| Failure::Garbled {
-            url: session
-                .client
-                .endpoint(session.client.attached())
-                .to_string(),
+            url: session.client.endpoint(session.client.attached()).to_string(),
             why: error.to_string(),
         })?;
         put(&folder.join(place), &bytes).map_err(unwritten)?;
@@ -64,10 +57,7 @@ pub(crate) fn write(session: &Session, folder: &Path) -> Result<Exit, Failure> {
         eprintln!("{path} is not stored in the cluster: copy it into the directory manually");
     }
     if crate::cli::confirm::is_interactive() {
-        eprintln!(
-            "apply it with --base {} to protect changes made in the meantime",
-            shown.version
-        );
+        eprintln!("apply it with --base {} to protect changes made in the meantime", shown.version);
     }
     session.print(&format!("{}\n", file.display()))
 }
@@ -84,13 +74,8 @@ fn put(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
 fn places(named: &[ReferencedFile]) -> BTreeMap<String, String> {
     let mut places = BTreeMap::new();
     let mut taken: BTreeSet<String> = BTreeSet::from(["site.toml".to_owned()]);
-    let files: BTreeSet<&String> = named
-        .iter()
-        .filter(|one| !one.is_secret)
-        .map(|one| &one.path)
-        .collect();
-    let (inside, outside): (Vec<&String>, Vec<&String>) =
-        files.into_iter().partition(|path| is_inside(path));
+    let files: BTreeSet<&String> = named.iter().filter(|one| !one.is_secret).map(|one| &one.path).collect();
+    let (inside, outside): (Vec<&String>, Vec<&String>) = files.into_iter().partition(|path| is_inside(path));
     for path in inside.into_iter().chain(outside) {
         let mut place = path.clone();
         if !is_inside(path) {
@@ -140,10 +125,7 @@ mod tests {
             [[queue]]\nmusic = \"../hold.wav\"\n[[trunk]]\npassword_file = \"/etc/telco.secret\"\n";
         let named = referenced_files(site);
         let places = places(&named);
-        let told: Vec<(&str, &str)> = places
-            .iter()
-            .map(|(path, place)| (path.as_str(), place.as_str()))
-            .collect();
+        let told: Vec<(&str, &str)> = places.iter().map(|(path, place)| (path.as_str(), place.as_str())).collect();
         let wanted = [
             ("../hold.wav", "elsewhere/hold.wav"),
             ("/srv/hold.wav", "elsewhere/elsewhere/hold.wav"),
@@ -151,9 +133,8 @@ mod tests {
         ];
         assert_eq!(told, wanted);
         let text = moved(site, &named, &places);
-        let wanted = site
-            .replace("/srv/hold.wav", "elsewhere/elsewhere/hold.wav")
-            .replace("../hold.wav", "elsewhere/hold.wav");
+        let wanted =
+            site.replace("/srv/hold.wav", "elsewhere/elsewhere/hold.wav").replace("../hold.wav", "elsewhere/hold.wav");
         assert_eq!(text, wanted);
     }
 }

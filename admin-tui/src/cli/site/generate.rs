@@ -173,9 +173,7 @@ pub fn run(output: Output, wanted: &NewSite, session: Option<&Session>) -> Resul
     for (name, carrier) in carrier::with_trunk_names(&plan.trunks) {
         if let Some(account) = &carrier.account {
             let (account, secret) = (sanitise(account), carrier::secret_file(&name));
-            eprintln!(
-                "save the password for {account} as the only content of {secret}, next to the site file"
-            );
+            eprintln!("save the password for {account} as the only content of {secret}, next to the site file");
         }
     }
     print(&format!(
@@ -192,9 +190,7 @@ impl Known {
         let text = site.as_ref().and_then(|site| site.text.as_deref());
         let nodes = client.call(ops::node_list()).unwrap_or_default();
         Self {
-            site: text
-                .and_then(|text| toml::from_str(text).ok())
-                .unwrap_or_default(),
+            site: text.and_then(|text| toml::from_str(text).ok()).unwrap_or_default(),
             nodes: nodes.into_iter().map(|node| node.address).collect(),
         }
     }
@@ -217,24 +213,14 @@ impl Known {
             let addresses = cluster.get("service_addresses")?.as_array()?;
             let takeover = cluster.get("takeover").and_then(toml::Value::as_str);
             Some(Place {
-                addresses: addresses
-                    .iter()
-                    .filter_map(|address| address.as_str().map(str::to_owned))
-                    .collect(),
+                addresses: addresses.iter().filter_map(|address| address.as_str().map(str::to_owned)).collect(),
                 takeover: takeover.unwrap_or("address").to_owned(),
             })
         };
         let own = || {
-            if self.nodes.is_empty() {
-                vec![own_address()]
-            } else {
-                self.nodes.clone()
-            }
+            if self.nodes.is_empty() { vec![own_address()] } else { self.nodes.clone() }
         };
-        of_site().unwrap_or_else(|| Place {
-            addresses: own(),
-            takeover: "reinvite".to_owned(),
-        })
+        of_site().unwrap_or_else(|| Place { addresses: own(), takeover: "reinvite".to_owned() })
     }
 }
 
@@ -250,13 +236,7 @@ fn own_address() -> String {
 
 impl NewSite {
     fn is_bare(&self) -> bool {
-        let said = [
-            &self.name,
-            &self.country,
-            &self.domain,
-            &self.number,
-            &self.queue,
-        ];
+        let said = [&self.name, &self.country, &self.domain, &self.number, &self.queue];
         said.into_iter().all(Option::is_none)
             && self.extensions.is_empty()
             && self.extensions_file.is_none()
@@ -269,10 +249,7 @@ impl NewSite {
     fn table_options(&self) -> Result<Options, Failure> {
         let country = self.country.as_deref().map(Country::parse).transpose()?;
         Ok(Options {
-            locale: Locale {
-                country: country.map(|country| country.code).unwrap_or_default(),
-                ..Locale::default()
-            },
+            locale: Locale { country: country.map(|country| country.code).unwrap_or_default(), ..Locale::default() },
             map: self.map.clone(),
             sheet: self.sheet.clone(),
             encoding: self.encoding.clone(),
@@ -292,9 +269,7 @@ impl NewSite {
         self.country = terminal.ask_for_one(question, Country::parse)?;
         let question = "Extensions, or a CSV file with the columns extension, name, secret";
         let options = self.table_options()?;
-        let extensions = terminal.ask(question, USUAL_EXTENSIONS, |answer| {
-            ExtensionRoster::parse(answer, &options)
-        })?;
+        let extensions = terminal.ask(question, USUAL_EXTENSIONS, |answer| ExtensionRoster::parse(answer, &options))?;
         let people = ExtensionRoster::parse(&extensions, &options)?;
         self.extensions = parts(&extensions);
         let question = "Main DID, in the format the carrier sends";
@@ -340,10 +315,7 @@ impl Questions<'_> {
             let mut answer = String::new();
             let read = self.input.read_line(&mut answer);
             if !matches!(read, Ok(length) if length > 0) {
-                return Err(Failure::usage(
-                    "input ended before setup was complete",
-                    "pass the values as flags",
-                ));
+                return Err(Failure::usage("input ended before setup was complete", "pass the values as flags"));
             }
             let answer = answer.trim();
             let answer = if answer.is_empty() { usual } else { answer };
@@ -394,9 +366,7 @@ impl Plan {
         let options = wanted.table_options()?;
         let mut people = match &wanted.extensions_file {
             Some(table) => ExtensionRoster::read(table, &options)?,
-            None if wanted.extensions.is_empty() => {
-                ExtensionRoster::parse(USUAL_EXTENSIONS, &options)?
-            }
+            None if wanted.extensions.is_empty() => ExtensionRoster::parse(USUAL_EXTENSIONS, &options)?,
             None => ExtensionRoster::parse(&wanted.extensions.join(","), &options)?,
         };
         let number = number(wanted.number.as_deref(), &people)?;
@@ -460,9 +430,7 @@ fn checked_domain(domain: &str) -> Result<(), Failure> {
 }
 
 fn usual_domain(name: &str) -> String {
-    let letters = name
-        .chars()
-        .filter(|one| one.is_ascii_alphanumeric() || *one == '-');
+    let letters = name.chars().filter(|one| one.is_ascii_alphanumeric() || *one == '-');
     let name: String = letters.collect::<String>().to_ascii_lowercase();
     let name = name.trim_matches('-');
     let name = if name.is_empty() { "company" } else { name };
@@ -471,10 +439,7 @@ fn usual_domain(name: &str) -> String {
 
 fn file_name(path: &Path) -> String {
     let name = path.file_name().map(|name| name.to_string_lossy());
-    name.map_or_else(
-        || "site.toml".to_owned(),
-        |name| sanitise(&name).into_owned(),
-    )
+    name.map_or_else(|| "site.toml".to_owned(), |name| sanitise(&name).into_owned())
 }
 
 fn beside(path: &Path, name: &str) -> PathBuf {
@@ -484,21 +449,13 @@ fn beside(path: &Path, name: &str) -> PathBuf {
 /// The company's number without the signs between its digits.
 fn number(wanted: Option<&str>, people: &ExtensionRoster) -> Result<String, Failure> {
     let Some(wanted) = wanted else {
-        let mut free = USUAL_NUMBERS
-            .iter()
-            .filter(|number| !people.contains(number));
+        let mut free = USUAL_NUMBERS.iter().filter(|number| !people.contains(number));
         let free = free.next().copied();
         return free.map(str::to_owned).ok_or_else(|| {
-            Failure::usage(
-                "all default main numbers are in use as extensions",
-                "choose one with --number",
-            )
+            Failure::usage("all default main numbers are in use as extensions", "choose one with --number")
         });
     };
-    let number: String = wanted
-        .chars()
-        .filter(|one| !" -/().".contains(*one))
-        .collect();
+    let number: String = wanted.chars().filter(|one| !" -/().".contains(*one)).collect();
     let digits = number.strip_prefix('+').unwrap_or(&number);
     let is_number = digits.bytes().all(|byte| byte.is_ascii_digit());
     if digits.is_empty() || digits.len() > 32 || !is_number {
@@ -507,10 +464,7 @@ fn number(wanted: Option<&str>, people: &ExtensionRoster) -> Result<String, Fail
     }
     if people.contains(&number) {
         let what = format!("{number} is already an extension");
-        return Err(Failure::usage(
-            what,
-            "choose another number or other extensions",
-        ));
+        return Err(Failure::usage(what, "choose another number or other extensions"));
     }
     Ok(number)
 }
@@ -523,26 +477,14 @@ fn place(wanted: &[String], known: &Known) -> Result<Place, Failure> {
     for address in wanted {
         let Ok(parsed) = address.trim().parse::<std::net::Ipv4Addr>() else {
             let what = format!("invalid IPv4 address \"{address}\"");
-            return Err(Failure::usage(
-                what,
-                "use the form --address 192.0.2.10,192.0.2.20",
-            ));
+            return Err(Failure::usage(what, "use the form --address 192.0.2.10,192.0.2.20"));
         };
         addresses.push(parsed);
     }
     // Addresses that machines have of their own cannot move.
-    let is_own = |address: &std::net::Ipv4Addr| {
-        !address.is_loopback() && known.nodes.contains(&address.to_string())
-    };
-    let takeover = if addresses.iter().any(is_own) {
-        "reinvite"
-    } else {
-        "address"
-    };
-    Ok(Place {
-        addresses: addresses.iter().map(ToString::to_string).collect(),
-        takeover: takeover.to_owned(),
-    })
+    let is_own = |address: &std::net::Ipv4Addr| !address.is_loopback() && known.nodes.contains(&address.to_string());
+    let takeover = if addresses.iter().any(is_own) { "reinvite" } else { "address" };
+    Ok(Place { addresses: addresses.iter().map(ToString::to_string).collect(), takeover: takeover.to_owned() })
 }
 
 fn exists(file: &Path) -> Failure {
@@ -561,9 +503,7 @@ fn write(path: &Path, text: &str, force: bool, mode: u32) -> Result<(), Failure>
         // A file that exists would keep its mode.
         let _ = std::fs::remove_file(path);
     }
-    let written = options
-        .open(path)
-        .and_then(|mut file| file.write_all(text.as_bytes()));
+    let written = options.open(path).and_then(|mut file| file.write_all(text.as_bytes()));
     written.map_err(|error| match error.kind() {
         ErrorKind::AlreadyExists => exists(path),
         _ => Failure::Unwritten {

@@ -38,9 +38,7 @@ pub(super) fn run(session: &Session, args: &HistoryArgs) -> Result<Exit, Failure
     if session.output != Output::Table || !io::stdout().is_terminal() {
         return session.list(request, &shape::SITE_VERSION);
     }
-    let mut versions: Vec<Value> = session
-        .client
-        .call(request.param("diff", true).json_items())?;
+    let mut versions: Vec<Value> = session.client.call(request.param("diff", true).json_items())?;
     for version in &mut versions {
         let first = version["diff"][0].as_str().unwrap_or_default();
         let first = text::fit(first, 60).trim_end().to_owned();
@@ -51,10 +49,7 @@ pub(super) fn run(session: &Session, args: &HistoryArgs) -> Result<Exit, Failure
     }
     session.localise(&shape::SITE_VERSION, &mut versions);
     session.rows(&shape::SITE_VERSION_CHANGE, &versions)?;
-    if let Some(oldest @ 2..) = versions
-        .last()
-        .and_then(|version| version["version"].as_u64())
-    {
+    if let Some(oldest @ 2..) = versions.last().and_then(|version| version["version"].as_u64()) {
         eprintln!("older versions: strowger site history --before {oldest}");
     }
     Ok(Exit::Done)
@@ -67,29 +62,18 @@ fn show(session: &Session, number: u64, base: Option<u64>) -> Result<Exit, Failu
         .param("before", number.saturating_add(1))
         .params(&[("base", base.map(|version| version.to_string()))]);
     let versions: Vec<SiteVersion> = session.client.call(request)?;
-    let Some(version) = versions
-        .into_iter()
-        .find(|version| version.version == number)
-    else {
-        return Err(Failure::usage(
-            format!("no such site version {number}"),
-            "list them with `strowger site history`",
-        ));
+    let Some(version) = versions.into_iter().find(|version| version.version == number) else {
+        return Err(Failure::usage(format!("no such site version {number}"), "list them with `strowger site history`"));
     };
     if session.output != Output::Table {
         return session.one(&shape::SITE_VERSION, &serde_json::json!(version));
     }
-    let mut heading = vec![
-        format!("version {number}"),
-        text::local(&version.applied_at, &session.zone()),
-    ];
+    let mut heading = vec![format!("version {number}"), text::local(&version.applied_at, &session.zone())];
     heading.extend(version.author.into_iter().chain(version.operation));
     let mut lines = vec![heading.join(", ")];
     match version.diff {
         None => lines.push("diff unavailable on this node".to_owned()),
-        Some(diff) if diff.is_empty() => {
-            lines.push("no changes to settings that you may read".to_owned())
-        }
+        Some(diff) if diff.is_empty() => lines.push("no changes to settings that you may read".to_owned()),
         Some(diff) => lines.extend(diff),
     }
     let lines: Vec<_> = lines.iter().map(|line| text::sanitise(line)).collect();

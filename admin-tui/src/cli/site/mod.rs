@@ -20,9 +20,7 @@ use std::path::{Path, PathBuf};
 use base64::Engine;
 use clap::Subcommand;
 use serde_json::Value;
-use strowger_api::{
-    SITE_FILE_KEYS, SITE_SECRET_KEYS, SITE_SPOKEN, SiteChange, SiteReport, SiteUpload, ops,
-};
+use strowger_api::{SITE_FILE_KEYS, SITE_SECRET_KEYS, SITE_SPOKEN, SiteChange, SiteReport, SiteUpload, ops};
 use strowger_types::misread;
 use toml::de::{DeTable, DeValue};
 
@@ -117,20 +115,13 @@ pub(super) fn change(
     mut post: impl FnMut(bool, Option<u64>) -> Result<Value, Failure>,
 ) -> Result<Exit, Failure> {
     let mut send = |dry_run: bool, base: Option<u64>| {
-        until_spoken(
-            || post(dry_run, base),
-            |left| eprintln!("{}", text::sanitise(left)),
-        )
-        .map_err(invalid)
+        until_spoken(|| post(dry_run, base), |left| eprintln!("{}", text::sanitise(left))).map_err(invalid)
     };
     if !options.dry_run && !options.yes && confirm::is_interactive() {
         let preview: SiteChange = session.client.decode(&send(true, options.base)?)?;
         options.base = Some(preview.version);
         if preview.diff.iter().any(|line| is_removal(line)) {
-            let warnings = preview
-                .warnings
-                .iter()
-                .map(|warning| format!("warning: {warning}"));
+            let warnings = preview.warnings.iter().map(|warning| format!("warning: {warning}"));
             for line in fold(&preview.diff).into_iter().chain(warnings) {
                 eprintln!("{}", text::sanitise(&line));
             }
@@ -149,13 +140,10 @@ pub(super) fn change(
 
 /// True for a diff line that removes an object, a value or a list item, or that stands for omitted lines.
 fn is_removal(line: &str) -> bool {
-    let mut changes = line
-        .split(", ")
-        .filter_map(|change| change.split_once(" → "));
+    let mut changes = line.split(", ").filter_map(|change| change.split_once(" → "));
     line.starts_with(['-', '…'])
-        || changes.any(|(old, new)| {
-            matches!(new, "none" | "off") || old.matches(',').count() > new.matches(',').count()
-        })
+        || changes
+            .any(|(old, new)| matches!(new, "none" | "off") || old.matches(',').count() > new.matches(',').count())
 }
 
 /// Sends a site again as long as texts of it are left, because the exchange has no time for many in one request. `tell`
@@ -167,9 +155,7 @@ fn until_spoken(
     let mut told: Vec<String> = Vec::new();
     loop {
         match send() {
-            Err(Failure::Answered { problem, .. })
-                if problem.code == TEXTS_LEFT && !told.contains(&problem.what) =>
-            {
+            Err(Failure::Answered { problem, .. }) if problem.code == TEXTS_LEFT && !told.contains(&problem.what) => {
                 tell(&problem.what);
                 told.push(problem.what);
             }
@@ -184,10 +170,7 @@ fn show(session: &Session) -> Result<Exit, Failure> {
     if session.output != Output::Table {
         return session.one(&shape::SITE_VERSION, &version);
     }
-    let site = version
-        .get("text")
-        .and_then(Value::as_str)
-        .unwrap_or_default();
+    let site = version.get("text").and_then(Value::as_str).unwrap_or_default();
     let lines = site.lines().map(|line| format!("{}\n", clean_line(line)));
     session.print(&lines.collect::<String>())
 }
@@ -195,24 +178,15 @@ fn show(session: &Session) -> Result<Exit, Failure> {
 /// Maps a site refused by the exchange to the exit code for an invalid file.
 pub(super) fn invalid(failure: Failure) -> Failure {
     match failure {
-        Failure::Answered {
-            status: status @ Some(400 | 413 | 422),
-            problem,
-            ..
-        } => Failure::Answered {
-            exit: Exit::InvalidFile,
-            status,
-            problem,
-        },
+        Failure::Answered { status: status @ Some(400 | 413 | 422), problem, .. } => {
+            Failure::Answered { exit: Exit::InvalidFile, status, problem }
+        }
         other => other,
     }
 }
 
 fn clean_line(line: &str) -> String {
-    line.split('\t')
-        .map(text::sanitise)
-        .collect::<Vec<_>>()
-        .join("\t")
+    line.split('\t').map(text::sanitise).collect::<Vec<_>>().join("\t")
 }
 
 /// Prints what a site file does. Mistakes go to stderr, one on each line.
@@ -231,18 +205,13 @@ fn check(session: &Session, file: &Path) -> Result<Exit, Failure> {
             eprintln!("{}", error::format_problem(mistake));
         }
     }
-    Ok(if is_valid {
-        Exit::Done
-    } else {
-        Exit::InvalidFile
-    })
+    Ok(if is_valid { Exit::Done } else { Exit::InvalidFile })
 }
 
 fn report_text(report: &SiteReport) -> String {
     let topics = report.topics.iter();
-    let mut parts: Vec<(&str, &[String])> = topics
-        .map(|topic| (topic.title.as_str(), topic.lines.as_slice()))
-        .collect();
+    let mut parts: Vec<(&str, &[String])> =
+        topics.map(|topic| (topic.title.as_str(), topic.lines.as_slice())).collect();
     if !report.missing.is_empty() {
         parts.push(("Not configured (optional)", &report.missing));
     }
@@ -273,10 +242,7 @@ fn read(path: &Path, dry_run: bool, missing: Missing) -> Result<SiteUpload, Fail
     let file = path.display().to_string();
     let text = read_limited(path, limits::SITE_BYTES_MAX)
         .and_then(|bytes| String::from_utf8(bytes).map_err(|_| "invalid UTF-8".to_owned()))
-        .map_err(|why| Failure::Site {
-            what: format!("cannot read the site file: {why}"),
-            place: file.clone(),
-        })?;
+        .map_err(|why| Failure::Site { what: format!("cannot read the site file: {why}"), place: file.clone() })?;
     let mut named = named_files(&file, &text)?;
     let folder = path.parent().unwrap_or(Path::new(""));
     for (words, line) in prompt_sets::prompt_dirs(&text) {
@@ -295,8 +261,7 @@ fn read(path: &Path, dry_run: bool, missing: Missing) -> Result<SiteUpload, Fail
         let left = limits::ATTACHMENTS_BYTES_MAX.saturating_sub(total);
         let path = folder.join(&name);
         // For a missing secret, the cluster uses the stored one or reports the file.
-        let is_optional =
-            is_secret || strowger_api::is_sentence(&name) || missing == Missing::LeftOut;
+        let is_optional = is_secret || strowger_api::is_sentence(&name) || missing == Missing::LeftOut;
         let bytes = match read_limited(&path, left) {
             Ok(bytes) => bytes,
             Err(_) if is_optional && !path.exists() => continue,
@@ -306,21 +271,11 @@ fn read(path: &Path, dry_run: bool, missing: Missing) -> Result<SiteUpload, Fail
         let encoded = base64::engine::general_purpose::STANDARD.encode(bytes);
         attachments.insert(name, encoded);
     }
-    Ok(SiteUpload {
-        file,
-        text,
-        attachments,
-        dry_run,
-        base: None,
-    })
+    Ok(SiteUpload { file, text, attachments, dry_run, base: None })
 }
 
 /// Rejects an oversized upload before reading it, and names its largest file.
-fn check_sizes(
-    file: &str,
-    folder: &Path,
-    named: &BTreeMap<String, Written>,
-) -> Result<(), Failure> {
+fn check_sizes(file: &str, folder: &Path, named: &BTreeMap<String, Written>) -> Result<(), Failure> {
     let sizes = named.iter().map(|(name, written)| {
         let size = folder.join(name).metadata().map_or(0, |found| found.len());
         (size, name, written.line)
@@ -328,8 +283,7 @@ fn check_sizes(
     let total = sizes.clone().map(|one| one.0).fold(0, u64::saturating_add);
     match sizes.max() {
         Some((size, name, line)) if total > limits::ATTACHMENTS_BYTES_MAX => {
-            let [size, total, max] =
-                [size, total, limits::ATTACHMENTS_BYTES_MAX].map(|bytes| bytes.div_ceil(1 << 20));
+            let [size, total, max] = [size, total, limits::ATTACHMENTS_BYTES_MAX].map(|bytes| bytes.div_ceil(1 << 20));
             let command = strowger_api::ffmpeg_command(name);
             let what = format!(
                 "{name} is too large ({size} MiB): the site's files total {total} MiB, over the \
@@ -368,19 +322,9 @@ pub(super) fn referenced_files(text: &str) -> Vec<ReferencedFile> {
 
 /// The files named in a site file.
 fn named_files(file: &str, text: &str) -> Result<BTreeMap<String, Written>, Failure> {
-    let line_at = |offset: usize| {
-        text.bytes()
-            .take(offset)
-            .filter(|byte| *byte == b'\n')
-            .count()
-            + 1
-    };
+    let line_at = |offset: usize| text.bytes().take(offset).filter(|byte| *byte == b'\n').count() + 1;
     let table = DeTable::parse(text).map_err(|error| Failure::Site {
-        what: misread::explain_toml_error(
-            text,
-            error.span().map(|span| span.start),
-            error.message(),
-        ),
+        what: misread::explain_toml_error(text, error.span().map(|span| span.start), error.message()),
         place: match error.span() {
             Some(span) => format!("{file}:{}", line_at(span.start)),
             None => file.to_owned(),
@@ -400,9 +344,7 @@ fn collect(table: &DeTable<'_>, found: &mut Vec<ReferencedFile>) {
     for (key, value) in table {
         let key: &str = key.get_ref().as_ref();
         match value.get_ref() {
-            DeValue::String(name)
-                if SITE_FILE_KEYS.contains(&key) && !name.starts_with(SITE_SPOKEN) =>
-            {
+            DeValue::String(name) if SITE_FILE_KEYS.contains(&key) && !name.starts_with(SITE_SPOKEN) => {
                 found.push(ReferencedFile {
                     path: name.to_string(),
                     span: value.span(),
@@ -430,9 +372,7 @@ fn collect(table: &DeTable<'_>, found: &mut Vec<ReferencedFile>) {
 pub(super) fn read_limited(path: &Path, limit: u64) -> Result<Vec<u8>, String> {
     let file = File::open(path).map_err(|error| error::describe_read_error(&error))?;
     let mut bytes = Vec::new();
-    file.take(limit + 1)
-        .read_to_end(&mut bytes)
-        .map_err(|error| error::describe_read_error(&error))?;
+    file.take(limit + 1).read_to_end(&mut bytes).map_err(|error| error::describe_read_error(&error))?;
     if bytes.len() as u64 > limit {
         return Err(format!("file exceeds {limit} bytes"));
     }
@@ -444,11 +384,7 @@ fn print_change(session: &Session, change: &Value) -> Result<Exit, Failure> {
         Output::Json => render::json(change),
         Output::Csv => {
             let secrets = change.get("generated").and_then(Value::as_array);
-            render::list(
-                Output::Csv,
-                &shape::SECRET,
-                secrets.map_or(&[], Vec::as_slice),
-            )
+            render::list(Output::Csv, &shape::SECRET, secrets.map_or(&[], Vec::as_slice))
         }
         Output::Table => change_text(&session.client.decode(change)?),
     };
@@ -456,10 +392,7 @@ fn print_change(session: &Session, change: &Value) -> Result<Exit, Failure> {
 }
 
 fn change_text(change: &SiteChange) -> String {
-    let mut out: String = fold(&change.diff)
-        .iter()
-        .map(|line| format!("{}\n", text::sanitise(line)))
-        .collect();
+    let mut out: String = fold(&change.diff).iter().map(|line| format!("{}\n", text::sanitise(line))).collect();
     let what = match (change.dry_run, change.diff.is_empty()) {
         (true, true) => "no changes; active:",
         (true, false) => "dry run, nothing changed; active:",
@@ -472,11 +405,7 @@ fn change_text(change: &SiteChange) -> String {
     ));
     if !change.generated.is_empty() {
         out.push_str("\ngenerated passwords (shown only once)\n");
-        let secrets: Vec<Value> = change
-            .generated
-            .iter()
-            .filter_map(|s| serde_json::to_value(s).ok())
-            .collect();
+        let secrets: Vec<Value> = change.generated.iter().filter_map(|s| serde_json::to_value(s).ok()).collect();
         out.push_str(&render::list(Output::Table, &shape::SECRET, &secrets));
     }
     for warning in &change.warnings {
@@ -490,11 +419,7 @@ fn fold(lines: &[String]) -> Vec<String> {
     let mut out: Vec<String> = Vec::new();
     let mut rest = lines;
     while let [first, after @ ..] = rest {
-        let run = after
-            .iter()
-            .zip(1..)
-            .take_while(|(line, step)| follows(first, line, *step))
-            .count();
+        let run = after.iter().zip(1..).take_while(|(line, step)| follows(first, line, *step)).count();
         match after.get(run.wrapping_sub(1)) {
             Some(last) => {
                 let id = last.rsplit(' ').next().unwrap_or_default();
@@ -559,30 +484,15 @@ mod tests {
     #[test]
     fn site_is_sent_again_while_more_of_its_texts_are_spoken() {
         let left = |left: &str| {
-            let problem = Problem {
-                code: TEXTS_LEFT.to_owned(),
-                what: left.to_owned(),
-                place: None,
-                next: None,
-            };
-            Err(Failure::Answered {
-                exit: Exit::Refused,
-                status: Some(422),
-                problem,
-            })
+            let problem = Problem { code: TEXTS_LEFT.to_owned(), what: left.to_owned(), place: None, next: None };
+            Err(Failure::Answered { exit: Exit::Refused, status: Some(422), problem })
         };
         // If there are too many sounds for the memory of a node, the number may rise again.
-        for (last, is_applied) in [
-            (Ok(Value::Null), true),
-            (left("30 of 90"), false),
-            (left("62 of 90"), false),
-        ] {
+        for (last, is_applied) in [(Ok(Value::Null), true), (left("30 of 90"), false), (left("62 of 90"), false)] {
             let mut answers = [left("62 of 90"), left("30 of 90"), last].into_iter();
             let mut told = Vec::new();
-            let answer = until_spoken(
-                || answers.next().expect("it is not sent once more"),
-                |left| told.push(left.to_owned()),
-            );
+            let answer =
+                until_spoken(|| answers.next().expect("it is not sent once more"), |left| told.push(left.to_owned()));
             assert_eq!(answer.is_ok(), is_applied);
             assert_eq!(told, ["62 of 90", "30 of 90"]);
         }

@@ -34,10 +34,7 @@ pub(crate) fn files(site_folder: &Path, folder: &str) -> BTreeSet<String> {
     let files = std::fs::read_dir(site_folder.join(folder));
     let files = files.into_iter().flatten();
     let names = files.filter_map(|file| file.ok()?.file_name().into_string().ok());
-    let needed = SITE_WORD_TEXTS
-        .iter()
-        .take(2)
-        .map(|name| (*name).to_owned());
+    let needed = SITE_WORD_TEXTS.iter().take(2).map(|name| (*name).to_owned());
     let names = prompt_set_files(names).into_iter().chain(needed);
     names.map(|name| format!("{folder}/{name}")).collect()
 }
@@ -69,15 +66,7 @@ mod tests {
             std::fs::write(folder.join(name), name).expect("written");
         }
         let files: Vec<String> = files(beside.path(), "french").into_iter().collect();
-        assert_eq!(
-            files,
-            [
-                "french/dix.gsm",
-                "french/rules",
-                "french/un.wav",
-                "french/words"
-            ]
-        );
+        assert_eq!(files, ["french/dix.gsm", "french/rules", "french/un.wav", "french/words"]);
         let all = ["frenchman.wav", "french/un.wav", "hold.wav"].map(str::to_owned);
         assert_eq!(stored_files(site, &all), ["french/un.wav"]);
     }

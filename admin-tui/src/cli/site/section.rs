@@ -8,11 +8,7 @@ use crate::error::{Exit, Failure};
 use crate::render::{Output, Shape};
 
 const OBJECT: Shape = Shape {
-    table: &[
-        ("NAME", "name"),
-        ("TYPE", "section"),
-        ("SETTINGS", "values"),
-    ],
+    table: &[("NAME", "name"), ("TYPE", "section"), ("SETTINGS", "values")],
     csv: &["name", "section", "values"],
     sort_aliases: &[],
 };
@@ -32,44 +28,28 @@ pub enum SectionVerb {
 }
 
 /// Runs a verb on `section`. Reads also cover `related`, if the token may read it.
-pub(crate) fn run(
-    session: &Session,
-    section: &str,
-    related: Option<&str>,
-    verb: SectionVerb,
-) -> Result<Exit, Failure> {
+pub(crate) fn run(session: &Session, section: &str, related: Option<&str>, verb: SectionVerb) -> Result<Exit, Failure> {
     match verb {
         SectionVerb::Edit(verb) => edit::run_in(session, section, verb),
-        SectionVerb::Show { name } => {
-            edit::get(session, section, Some(&name)).or_else(|failure| match related {
-                Some(related) if failure.exit() == Exit::NotFound => {
-                    edit::get(session, related, Some(&name)).or(Err(failure))
-                }
-                _ => Err(failure),
-            })
-        }
+        SectionVerb::Show { name } => edit::get(session, section, Some(&name)).or_else(|failure| match related {
+            Some(related) if failure.exit() == Exit::NotFound => {
+                edit::get(session, related, Some(&name)).or(Err(failure))
+            }
+            _ => Err(failure),
+        }),
         SectionVerb::List => {
             let mut rows = Vec::new();
             for listed in [section].into_iter().chain(related) {
                 let found = match session.client.call(objects_request(listed, None)) {
-                    Err(Failure::Answered {
-                        status: Some(403), ..
-                    }) if listed != section => continue,
+                    Err(Failure::Answered { status: Some(403), .. }) if listed != section => continue,
                     found => found?,
                 };
                 for object in found.objects {
                     let mut values = json!(object.values);
                     if session.output != Output::Json {
                         // Nested tables, such as a flow's steps, are left to `show`.
-                        let simple = object
-                            .values
-                            .iter()
-                            .map(|(key, value)| format!("{key}={}", setting_text(value)));
-                        values = simple
-                            .filter(|text| !text.contains("{\""))
-                            .collect::<Vec<_>>()
-                            .join("; ")
-                            .into();
+                        let simple = object.values.iter().map(|(key, value)| format!("{key}={}", setting_text(value)));
+                        values = simple.filter(|text| !text.contains("{\"")).collect::<Vec<_>>().join("; ").into();
                     }
                     rows.push(json!({ "name": object.name, "section": listed, "values": values }));
                 }

@@ -114,9 +114,7 @@ impl StatsArgs {
             ("tenant", &self.tenant),
             ("queue", &self.queue),
         ];
-        let mut given = all
-            .into_iter()
-            .filter_map(|(of, given)| given.as_ref().map(|name| (of, name.as_deref())));
+        let mut given = all.into_iter().filter_map(|(of, given)| given.as_ref().map(|name| (of, name.as_deref())));
         let default = if self.pauses { "agent" } else { "queue" };
         let (of, name) = given.next().unwrap_or((default, None));
         Subject { of, name }
@@ -131,9 +129,7 @@ impl StatsArgs {
             Some(IntervalArg::Day) => "day",
             Some(IntervalArg::Month) => "month",
         };
-        let last = self
-            .last
-            .map(|seconds| resolve_time(&format!("{seconds}s"), now));
+        let last = self.last.map(|seconds| resolve_time(&format!("{seconds}s"), now));
         let from = last.or_else(|| self.from.as_deref().map(|from| resolve_time(from, now)));
         let from = from.or_else(|| self.yesterday.then(|| "yesterday".to_owned()));
         let is_past = self.by.is_some() || from.is_some() || self.to.is_some();
@@ -166,11 +162,7 @@ pub fn run(session: &Session, asked: &StatsArgs) -> Result<Exit, Failure> {
     if let Some(file) = &asked.file {
         return write(session, &query, file);
     }
-    let request = if is_past {
-        ops::statistics_intervals()
-    } else {
-        ops::statistics_live()
-    };
+    let request = if is_past { ops::statistics_intervals() } else { ops::statistics_live() };
     let mut items = session.client.call(request.params(&query).json_items())?;
     let figure = asked.outcome.as_ref().map(|_| "outcomes");
     if let Some(figure) = asked.calls.as_deref().or(figure) {
@@ -198,9 +190,7 @@ pub fn run(session: &Session, asked: &StatsArgs) -> Result<Exit, Failure> {
         return session.rows(shape, &items);
     }
     match items.as_slice() {
-        [one] if subject.name.is_some() && asked.by.is_none() => {
-            session.print(&in_words(one, subject.has_callers()))
-        }
+        [one] if subject.name.is_some() && asked.by.is_none() => session.print(&in_words(one, subject.has_callers())),
         _ => session.print(&with_legend(shape, &items, subject.has_callers())),
     }
 }
@@ -208,25 +198,15 @@ pub fn run(session: &Session, asked: &StatsArgs) -> Result<Exit, Failure> {
 /// Statistics of digital channels.
 fn channels(session: &Session, asked: &StatsArgs, channel: Option<&str>) -> Result<Exit, Failure> {
     let subject = asked.subject();
-    let (of, shape) = if subject.has_callers() {
-        ("channel", &shape::CHANNEL)
-    } else {
-        ("agent_channel", &shape::AGENT_CHANNEL)
-    };
+    let (of, shape) =
+        if subject.has_callers() { ("channel", &shape::CHANNEL) } else { ("agent_channel", &shape::AGENT_CHANNEL) };
     let times = asked.times(jiff::Timestamp::now());
-    let request = if times.is_some() {
-        ops::statistics_intervals()
-    } else {
-        ops::statistics_live()
-    };
+    let request = if times.is_some() { ops::statistics_intervals() } else { ops::statistics_live() };
     let mut query = vec![("of", Some(of.to_owned()))];
     query.extend(times.into_iter().flatten());
     if let Some(file) = &asked.file {
         if let Some(name) = channel.or(subject.name) {
-            return Err(Failure::usage(
-                "--file exports all channels",
-                format!("omit {name}, or use --output csv"),
-            ));
+            return Err(Failure::usage("--file exports all channels", format!("omit {name}, or use --output csv")));
         }
         return write(session, &query, file);
     }
@@ -238,14 +218,9 @@ fn channels(session: &Session, asked: &StatsArgs, channel: Option<&str>) -> Resu
     };
     let resolved = subject.name.map(resolve).transpose()?;
     items.retain(|one| {
-        let (own, owner) = one["name"]
-            .as_str()
-            .and_then(|name| name.split_once(':'))
-            .unwrap_or_default();
+        let (own, owner) = one["name"].as_str().and_then(|name| name.split_once(':')).unwrap_or_default();
         channel.is_none_or(|channel| channel == own)
-            && resolved
-                .as_ref()
-                .is_none_or(|found| found.first().is_some_and(|one| one.name == owner))
+            && resolved.as_ref().is_none_or(|found| found.first().is_some_and(|one| one.name == owner))
     });
     session.localise(shape, &mut items);
     if asked.outcomes && session.output != Output::Json {
@@ -385,11 +360,8 @@ fn calls(
     (figure, outcome): (&str, Option<&String>),
     items: &[Value],
 ) -> Result<Exit, Failure> {
-    let mut selection = CdrFilterArgs {
-        counted: Some(figure.to_owned()),
-        outcome: outcome.cloned(),
-        ..CdrFilterArgs::default()
-    };
+    let mut selection =
+        CdrFilterArgs { counted: Some(figure.to_owned()), outcome: outcome.cloned(), ..CdrFilterArgs::default() };
     let name = subject.name.map(str::to_owned);
     match subject.of {
         "agent" => selection.agent = name,
@@ -410,31 +382,17 @@ fn calls(
         return session.rows(&shape::CDR, &[]);
     };
     (selection.from, selection.to) = (Some(from.to_owned()), Some(to.to_owned()));
-    let wanted = ListArgs {
-        selection,
-        limit: Some(limits::FIGURE_CALLS_MAX),
-        ..ListArgs::default()
-    };
+    let wanted = ListArgs { selection, limit: Some(limits::FIGURE_CALLS_MAX), ..ListArgs::default() };
     cdr::list(session, &wanted)
 }
 
-fn write(
-    session: &Session,
-    query: &[(&str, Option<String>)],
-    file: &Path,
-) -> Result<Exit, Failure> {
+fn write(session: &Session, query: &[(&str, Option<String>)], file: &Path) -> Result<Exit, Failure> {
     let ending = file.extension().unwrap_or_default();
     let mut formats = ["xlsx", "csv"].into_iter();
     let format = formats.find(|format| ending.eq_ignore_ascii_case(format));
-    let format = format.ok_or_else(|| {
-        Failure::usage(
-            format!("unsupported file type {}", file.display()),
-            "use .xlsx or .csv",
-        )
-    })?;
-    let request = ops::statistics_export()
-        .params(query)
-        .param("format", format);
+    let format = format
+        .ok_or_else(|| Failure::usage(format!("unsupported file type {}", file.display()), "use .xlsx or .csv"))?;
+    let request = ops::statistics_export().params(query).param("format", format);
     recording::download_audio(session, request.target(), file)
 }
 
@@ -457,10 +415,7 @@ mod tests {
             ("", None),
             ("--queue main", None),
             ("--today", Some("&by=whole&from=today")),
-            (
-                "--last 30m",
-                Some("&by=whole&from=2026-11-22T08%3A30%3A00Z"),
-            ),
+            ("--last 30m", Some("&by=whole&from=2026-11-22T08%3A30%3A00Z")),
             ("--yesterday", Some("&by=whole&from=yesterday&to=today")),
             ("--by hour", Some("&by=hour")),
             ("--by hour --today", Some("&by=hour&from=today")),
@@ -474,12 +429,7 @@ mod tests {
             let parsed = Line::try_parse_from(words);
             let asked = parsed.map_err(|why| why.to_string()).expect(line).figures;
             let base = ops::statistics_intervals().param("of", "queue");
-            let query = asked.times(now).map(|times| {
-                base.clone()
-                    .params(&times)
-                    .target()
-                    .replace(base.target(), "")
-            });
+            let query = asked.times(now).map(|times| base.clone().params(&times).target().replace(base.target(), ""));
             assert_eq!(query.as_deref(), wanted, "{line}");
         }
     }
@@ -489,12 +439,7 @@ mod tests {
         let one = json!({"name": "main", "offered": 12, "sl_permille": 800, "asa_ms": 9_000,
             "sl_words": "answered within 0:20, divided by all offered"});
         let text = in_words(&one, true);
-        for wanted in [
-            "main, since cluster creation",
-            "80.0%",
-            "divided by all offered",
-            "0:09",
-        ] {
+        for wanted in ["main, since cluster creation", "80.0%", "divided by all offered", "0:09"] {
             assert!(text.contains(wanted), "{wanted}: {text}");
         }
         assert!(!in_words(&one, false).contains("service level"));
@@ -506,8 +451,7 @@ mod tests {
     fn outcomes_stand_below_their_group() {
         let late = json!({"outcome": "complaint/late", "calls": 2});
         let complaint = json!({"outcome": "complaint", "calls": 3, "below": [late]});
-        let one =
-            json!({"name": "main", "outcomes": [complaint, {"outcome": "order", "calls": 1}]});
+        let one = json!({"name": "main", "outcomes": [complaint, {"outcome": "order", "calls": 1}]});
         let lines = by_outcome(std::slice::from_ref(&one), true);
         let told = render::list(Output::Table, &shape::OUTCOME_CALLS, &lines);
         let told: Vec<&str> = told.lines().collect();

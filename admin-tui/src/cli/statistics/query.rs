@@ -44,12 +44,7 @@ pub fn run(session: &Session, args: QueryArgs) -> Result<Exit, Failure> {
         Some(sql) => sql,
         None => read_sql(args.file.as_deref().filter(|path| *path != Path::new("-")))?,
     };
-    let query = SqlQuery {
-        sql,
-        period: args.period,
-        timeout_s: args.timeout,
-        allow_incomplete: args.allow_incomplete,
-    };
+    let query = SqlQuery { sql, period: args.period, timeout_s: args.timeout, allow_incomplete: args.allow_incomplete };
     print_result(session, &session.client.send(ops::sql_query(), &query)?)
 }
 
@@ -58,20 +53,14 @@ pub(super) fn print_result(session: &Session, result: &QueryResult) -> Result<Ex
     for warning in &result.warnings {
         eprintln!("warning: {}", text::sanitise(warning));
     }
-    session.print(&render::result_set(
-        session.output,
-        &result.columns,
-        &result.rows,
-    ))
+    session.print(&render::result_set(session.output, &result.columns, &result.rows))
 }
 
 fn print_schema(session: &Session, table: Option<String>) -> Result<Exit, Failure> {
     if table.is_none() {
         return session.list(ops::sql_schema(), &shape::SQL_TABLE);
     }
-    let tables: Value = session
-        .client
-        .call(ops::sql_schema().params(&[("table", table)]).json())?;
+    let tables: Value = session.client.call(ops::sql_schema().params(&[("table", table)]).json())?;
     let columns: Vec<Value> = session.client.decode(&tables[0]["columns"])?;
     session.rows(&shape::SQL_COLUMN, &columns)
 }

@@ -25,36 +25,24 @@ pub struct ReplayArgs {
 /// Prints the waiting contacts, then the agents.
 pub fn run(session: &Session, args: ReplayArgs) -> Result<Exit, Failure> {
     let at = (!args.time.is_empty()).then(|| args.time.join(" "));
-    let request =
-        ops::floor_replay().params(&[("at", at), ("call", args.call), ("queue", args.queue)]);
+    let request = ops::floor_replay().params(&[("at", at), ("call", args.call), ("queue", args.queue)]);
     if session.output == Output::Json {
         return session.print(&render::json(&session.client.call(request.json())?));
     }
     let replay = session.client.call(request)?;
     for gap in &replay.gaps {
-        eprintln!(
-            "warning: the replay may be incomplete: {}",
-            text::sanitise(describe_gap(gap))
-        );
+        eprintln!("warning: the replay may be incomplete: {}", text::sanitise(describe_gap(gap)));
     }
     let list = render::list(session.output, &shape::REPLAY, &rows(&replay));
     if session.output == Output::Csv {
         return session.print(&list);
     }
-    let (at, waiting, agents) = (
-        text::local(&replay.at, &session.zone()),
-        replay.waiting.len(),
-        replay.agents.len(),
-    );
-    session.print(&format!(
-        "{}: {waiting} waiting, {agents} signed in\n\n{list}",
-        text::sanitise(&at)
-    ))
+    let (at, waiting, agents) = (text::local(&replay.at, &session.zone()), replay.waiting.len(), replay.agents.len());
+    session.print(&format!("{}: {waiting} waiting, {agents} signed in\n\n{list}", text::sanitise(&at)))
 }
 
 fn rows(replay: &Replay) -> Vec<Value> {
-    let customer =
-        |contact: &ReplayContact| contact.name.clone().or_else(|| contact.number.clone());
+    let customer = |contact: &ReplayContact| contact.name.clone().or_else(|| contact.number.clone());
     let waiting = replay.waiting.iter().map(|wait| {
         json!({
             "state": "waiting", "state_ms": wait.wait_ms, "total_ms": wait.total_ms, "detail": wait.result,

@@ -53,16 +53,9 @@ pub struct HtmlArgs {
 
 pub fn run(session: &Session, verb: ReportVerb) -> Result<Exit, Failure> {
     match verb {
-        ReportVerb::Run {
-            name,
-            period,
-            queue,
-            client,
-        } => {
+        ReportVerb::Run { name, period, queue, client } => {
             let query = [("period", period), ("queue", queue), ("client", client)];
-            let result = session
-                .client
-                .call(ops::saved_report_run(&name).params(&query))?;
+            let result = session.client.call(ops::saved_report_run(&name).params(&query))?;
             super::query::print_result(session, &result)
         }
         ReportVerb::Html(args) => {
@@ -73,11 +66,7 @@ pub fn run(session: &Session, verb: ReportVerb) -> Result<Exit, Failure> {
                 ("client", args.client),
                 ("language", args.language),
             ];
-            recording::download_audio(
-                session,
-                ops::report_html().params(&query).target(),
-                &args.file,
-            )
+            recording::download_audio(session, ops::report_html().params(&query).target(), &args.file)
         }
     }
 }

@@ -58,9 +58,7 @@ pub struct ExportArgs {
 
 pub fn run(session: &Session, verb: &StatementVerb) -> Result<Exit, Failure> {
     match verb {
-        StatementVerb::Show(asked) if asked.calls.is_some() || asked.outcome.is_some() => {
-            calls(session, asked)
-        }
+        StatementVerb::Show(asked) if asked.calls.is_some() || asked.outcome.is_some() => calls(session, asked),
         StatementVerb::Show(asked) => show(session, asked),
         StatementVerb::Export(asked) => export(session, asked),
     }
@@ -91,11 +89,7 @@ fn calls(session: &Session, asked: &ShowArgs) -> Result<Exit, Failure> {
         outcome: asked.outcome.clone(),
         ..CdrFilterArgs::default()
     };
-    let wanted = ListArgs {
-        selection,
-        limit: Some(limits::FIGURE_CALLS_MAX),
-        ..ListArgs::default()
-    };
+    let wanted = ListArgs { selection, limit: Some(limits::FIGURE_CALLS_MAX), ..ListArgs::default() };
     cdr::list(session, &wanted)
 }
 
@@ -112,12 +106,7 @@ fn format_of(file: &Path) -> Result<&'static str, Failure> {
     let ending = file.extension().unwrap_or_default();
     let mut formats = ["html", "xlsx"].into_iter();
     let format = formats.find(|format| ending.eq_ignore_ascii_case(format));
-    format.ok_or_else(|| {
-        Failure::usage(
-            format!("unsupported file type {}", file.display()),
-            "use .html or .xlsx",
-        )
-    })
+    format.ok_or_else(|| Failure::usage(format!("unsupported file type {}", file.display()), "use .html or .xlsx"))
 }
 
 /// The number of a figure as people read it.
@@ -150,9 +139,7 @@ fn lines(statement: &Statement) -> Vec<Value> {
 }
 
 fn quantity(line: &StatementCharge) -> Value {
-    line.hours
-        .as_deref()
-        .map_or(Value::from(line.units), Value::from)
+    line.hours.as_deref().map_or(Value::from(line.units), Value::from)
 }
 
 /// The statement for people, with times as `clock` shows them.
@@ -171,12 +158,7 @@ fn in_words(statement: &Statement, clock: impl Fn(&str) -> String) -> String {
     }
     let (paid, spent) = (&statement.total, &statement.cost);
     let each = [&statement.total_per_contact, &statement.cost_per_contact];
-    text.push_str(&money(
-        statement,
-        "price",
-        &statement.prices,
-        [paid, each[0]],
-    ));
+    text.push_str(&money(statement, "price", &statement.prices, [paid, each[0]]));
     let house = "internal cost";
     text.push_str(&money(statement, house, &statement.costs, [spent, each[1]]));
     if !statement.prices.is_empty() || !statement.costs.is_empty() {
@@ -205,9 +187,7 @@ fn heading(statement: &Statement, clock: impl Fn(&str) -> String) -> String {
     }
     if let Some(deleted_to) = &statement.deleted_to_at {
         let until = clock(deleted_to);
-        text.push_str(&format!(
-            "\nCDRs up to {until} have expired, so the statement cannot be recalculated"
-        ));
+        text.push_str(&format!("\nCDRs up to {until} have expired, so the statement cannot be recalculated"));
     }
     text.push('\n');
     text
@@ -232,10 +212,7 @@ fn money(
     let table = render::list(Output::Table, &shape::STATEMENT_CHARGE, &lines);
     let total = format!("{total} {}", text::sanitise(&statement.currency));
     let each = each.as_deref().unwrap_or("-");
-    format!(
-        "\n{title}\n{table}total {}, per contact {each}\n",
-        total.trim_end()
-    )
+    format!("\n{title}\n{table}total {}, per contact {each}\n", total.trim_end())
 }
 
 #[cfg(test)]
@@ -276,10 +253,7 @@ mod tests {
             assert!(told.contains(wanted), "{wanted}: {told}");
         }
         let answered = told.lines().find(|line| line.contains("answered by"));
-        assert!(
-            answered.is_some_and(|line| line.ends_with("answered")),
-            "{told}"
-        );
+        assert!(answered.is_some_and(|line| line.ends_with("answered")), "{told}");
         assert!(!told.contains("internal cost"), "{told}");
     }
 

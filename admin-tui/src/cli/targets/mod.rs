@@ -72,35 +72,23 @@ pub fn canary(session: &Session, verb: CanaryVerb) -> Result<Exit, Failure> {
 }
 
 pub fn print_canary(session: &Session, mut canary: Value) -> Result<Exit, Failure> {
-    let fields = canary
-        .as_object_mut()
-        .filter(|_| session.output == Output::Table);
+    let fields = canary.as_object_mut().filter(|_| session.output == Output::Table);
     let results = fields.and_then(|fields| fields.remove("targets"));
     let exit = session.one(&shape::CANARY, &canary)?;
     let Some(Value::Array(results)) = results else {
         return Ok(exit);
     };
-    session.print(&format!(
-        "\n{}",
-        render::list(Output::Table, &shape::CANARY_RESULT, &results)
-    ))
+    session.print(&format!("\n{}", render::list(Output::Table, &shape::CANARY_RESULT, &results)))
 }
 
 fn history(session: &Session, name: &str, period: &str) -> Result<Exit, Failure> {
-    let mut days = session.client.call(
-        ops::target_history(name)
-            .param("period", period)
-            .json_items(),
-    )?;
+    let mut days = session.client.call(ops::target_history(name).param("period", period).json_items())?;
     for day in days.iter_mut().filter(|_| session.output != Output::Json) {
         let drivers = day["drivers"].as_object().into_iter().flatten();
-        let drivers =
-            drivers.map(
-                |(field, value)| match field.strip_suffix("_ms").zip(value.as_u64()) {
-                    Some((name, ms)) => format!("{} {}", name.to_uppercase(), text::duration(ms)),
-                    None => format!("{field} {value}"),
-                },
-            );
+        let drivers = drivers.map(|(field, value)| match field.strip_suffix("_ms").zip(value.as_u64()) {
+            Some((name, ms)) => format!("{} {}", name.to_uppercase(), text::duration(ms)),
+            None => format!("{field} {value}"),
+        });
         let drivers = drivers.collect::<Vec<_>>().join(", ");
         day["drivers"] = drivers.into();
     }
@@ -112,19 +100,7 @@ fn calls(
     asked: CallsArgs,
     field: fn(&mut CdrFilterArgs) -> &mut Option<String>,
 ) -> Result<Exit, Failure> {
-    let mut selection = CdrFilterArgs {
-        from: asked.from,
-        to: asked.to,
-        last: asked.last,
-        ..CdrFilterArgs::default()
-    };
+    let mut selection = CdrFilterArgs { from: asked.from, to: asked.to, last: asked.last, ..CdrFilterArgs::default() };
     *field(&mut selection) = Some(asked.name);
-    cdr::list(
-        session,
-        &ListArgs {
-            selection,
-            before: asked.before,
-            ..ListArgs::default()
-        },
-    )
+    cdr::list(session, &ListArgs { selection, before: asked.before, ..ListArgs::default() })
 }

@@ -35,31 +35,18 @@ pub struct AgentPeriod {
 
 impl AgentPeriod {
     pub(super) fn query(self) -> Vec<(&'static str, Option<String>)> {
-        [("agent", self.agent)]
-            .into_iter()
-            .chain(self.range.query())
-            .collect()
+        [("agent", self.agent)].into_iter().chain(self.range.query()).collect()
     }
 }
 
 pub fn run(session: &Session, verb: TrainingVerb) -> Result<Exit, Failure> {
     let (request, shape, filter) = match verb {
         TrainingVerb::Call { agent, scenario } => {
-            let call = session
-                .client
-                .send(ops::training_call(), &NewTrainingCall { agent, scenario })?;
+            let call = session.client.send(ops::training_call(), &NewTrainingCall { agent, scenario })?;
             return session.one(&shape::TRAINING_STARTED, &call);
         }
-        TrainingVerb::List(filter) => (
-            ops::training_list().json_items(),
-            &shape::TRAINING_CALL,
-            filter,
-        ),
-        TrainingVerb::Report(filter) => (
-            ops::training_report().json_items(),
-            &shape::TRAINING_TOTALS,
-            filter,
-        ),
+        TrainingVerb::List(filter) => (ops::training_list().json_items(), &shape::TRAINING_CALL, filter),
+        TrainingVerb::Report(filter) => (ops::training_report().json_items(), &shape::TRAINING_TOTALS, filter),
     };
     session.list(request.params(&filter.query()), shape)
 }

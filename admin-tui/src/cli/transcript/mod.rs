@@ -50,22 +50,14 @@ pub struct Search {
 
 pub fn run(session: &Session, verb: TranscriptVerb) -> Result<Exit, Failure> {
     match verb {
-        TranscriptVerb::Show { id } => {
-            show(session, &session.client.call(ops::transcript_show(&id))?)
-        }
+        TranscriptVerb::Show { id } => show(session, &session.client.call(ops::transcript_show(&id))?),
         TranscriptVerb::Search(wanted) => search(session, *wanted),
     }
 }
 
 fn line(segment: &TranscriptSegment) -> String {
     let seconds = segment.start_ms / 1_000;
-    format!(
-        "{}:{:02} {}: {}",
-        seconds / 60,
-        seconds % 60,
-        segment.speaker,
-        segment.text
-    )
+    format!("{}:{:02} {}: {}", seconds / 60, seconds % 60, segment.speaker, segment.text)
 }
 
 fn show(session: &Session, transcript: &Transcript) -> Result<Exit, Failure> {
@@ -78,15 +70,10 @@ fn show(session: &Session, transcript: &Transcript) -> Result<Exit, Failure> {
         Output::Table => {
             let status = match (transcript.state.as_str(), &transcript.error) {
                 (state, Some(error)) => Some(format!("{state}: {error}")),
-                ("done", None) => transcript
-                    .segments
-                    .is_empty()
-                    .then(|| "no speech".to_owned()),
+                ("done", None) => transcript.segments.is_empty().then(|| "no speech".to_owned()),
                 (state, None) => Some(state.to_owned()),
             };
-            let lines = status
-                .into_iter()
-                .chain(transcript.segments.iter().map(line));
+            let lines = status.into_iter().chain(transcript.segments.iter().map(line));
             let lines: Vec<String> = lines.map(|line| format!("{}\n", sanitise(&line))).collect();
             session.print(&lines.concat())
         }
@@ -94,11 +81,7 @@ fn show(session: &Session, transcript: &Transcript) -> Result<Exit, Failure> {
 }
 
 fn search(session: &Session, search: Search) -> Result<Exit, Failure> {
-    let terms: Vec<String> = search
-        .terms
-        .iter()
-        .map(|term| format!("\"{}\"", term.replace('"', "")))
-        .collect();
+    let terms: Vec<String> = search.terms.iter().map(|term| format!("\"{}\"", term.replace('"', ""))).collect();
     let mut filters = search.filter.query();
     filters.extend([
         ("q", Some(terms.join(" "))),
@@ -107,20 +90,11 @@ fn search(session: &Session, search: Search) -> Result<Exit, Failure> {
         ("state", search.state),
         ("queue", search.queue),
     ]);
-    let (wanted, mut rows, mut before) = (
-        search.last.unwrap_or(limits::RECORDS_USUAL),
-        Vec::<Value>::new(),
-        None,
-    );
+    let (wanted, mut rows, mut before) = (search.last.unwrap_or(limits::RECORDS_USUAL), Vec::<Value>::new(), None);
     while rows.len() < wanted {
         let mut query = filters.clone();
-        query.extend([
-            ("last", Some((wanted - rows.len()).to_string())),
-            ("before", before),
-        ]);
-        let page = session
-            .client
-            .call(ops::transcript_search().params(&query))?;
+        query.extend([("last", Some((wanted - rows.len()).to_string())), ("before", before)]);
+        let page = session.client.call(ops::transcript_search().params(&query))?;
         for transcript in page.transcripts {
             let mut row = json!(transcript);
             row["text"] = json!(transcript.segments.first().map(line).or(transcript.error));
@@ -132,11 +106,7 @@ fn search(session: &Session, search: Search) -> Result<Exit, Failure> {
         }
     }
     if before.is_some() {
-        listing::warn_truncated(
-            session.output,
-            search.last,
-            "for older transcripts, raise --limit or use --to",
-        );
+        listing::warn_truncated(session.output, search.last, "for older transcripts, raise --limit or use --to");
     }
     session.localise(&shape::TRANSCRIPT, &mut rows);
     session.rows(&shape::TRANSCRIPT, &rows)

@@ -36,16 +36,8 @@ pub enum TrunkVerb {
 pub fn trunk(session: &Session, verb: TrunkVerb) -> Result<Exit, Failure> {
     match verb {
         TrunkVerb::Edit(verb) => edit::run_in(session, "trunk", verb),
-        TrunkVerb::Trace { name, form } => {
-            super::call::ladder::show(session, ops::trunk_trace(&name), &form)
-        }
-        TrunkVerb::Off { name } => session.act(Action::TrunkUse {
-            trunk: name,
-            on: false,
-        }),
-        TrunkVerb::On { name } => session.act(Action::TrunkUse {
-            trunk: name,
-            on: true,
-        }),
+        TrunkVerb::Trace { name, form } => super::call::ladder::show(session, ops::trunk_trace(&name), &form),
+        TrunkVerb::Off { name } => session.act(Action::TrunkUse { trunk: name, on: false }),
+        TrunkVerb::On { name } => session.act(Action::TrunkUse { trunk: name, on: true }),
     }
 }

@@ -38,15 +38,11 @@ pub enum MailboxVerb {
 
 pub fn run(session: &Session, verb: MailboxVerb) -> Result<Exit, Failure> {
     match verb {
-        MailboxVerb::Play { id, at } => {
-            session.submit(ops::mailbox_play(&id), &ops::PlaybackTarget { at })
-        }
+        MailboxVerb::Play { id, at } => session.submit(ops::mailbox_play(&id), &ops::PlaybackTarget { at }),
         MailboxVerb::Export { id, file } => {
             let file = file.unwrap_or_else(|| PathBuf::from(format!("{id}.wav")));
             download_audio(session, ops::mailbox_export(&id).target(), &file)
         }
-        MailboxVerb::Forward { id, to } => {
-            session.submit(ops::mailbox_forward(&id), &ForwardVoicemail { to })
-        }
+        MailboxVerb::Forward { id, to } => session.submit(ops::mailbox_forward(&id), &ForwardVoicemail { to }),
     }
 }

@@ -16,9 +16,7 @@ impl App {
         let known = self.model.agent(&agent);
         let reason = known.and_then(|one| {
             let is_paused = one.state == "paused";
-            one.next_pause
-                .clone()
-                .or_else(|| one.reason.clone().filter(|_| is_paused))
+            one.next_pause.clone().or_else(|| one.reason.clone().filter(|_| is_paused))
         });
         match verb {
             Verb::Pause => {
@@ -28,29 +26,17 @@ impl App {
                     return Plan::Sure(self.pause(&agent, "supervisor"));
                 }
                 let text = with("Not ready reason for {who}");
-                Plan::Ask(InputPrompt::choice(
-                    text,
-                    PromptPurpose::Pause(agent),
-                    items,
-                ))
+                Plan::Ask(InputPrompt::choice(text, PromptPurpose::Pause(agent), items))
             }
             Verb::Ready => {
-                let back = reason.map(|reason| Action::AgentPause {
-                    agent: agent.clone(),
-                    reason,
-                });
+                let back = reason.map(|reason| Action::AgentPause { agent: agent.clone(), reason });
                 let what = with("set {who} to Ready");
                 Plan::Now(deed(what, Action::AgentReady { agent }, back))
             }
             Verb::SignIn => {
                 let what = with("sign {who} in");
-                let back = Action::AgentSignOut {
-                    agent: agent.clone(),
-                };
-                let action = Action::AgentSignIn {
-                    agent,
-                    extension: None,
-                };
+                let back = Action::AgentSignOut { agent: agent.clone() };
+                let action = Action::AgentSignIn { agent, extension: None };
                 Plan::Now(deed(what, action, Some(back)))
             }
             Verb::SignOut => {
@@ -86,8 +72,7 @@ impl App {
         let target = Target::new(TargetKind::Agent, agent);
         let who = target_name(&self.model, &target);
         let known = self.model.agent(agent);
-        let is_busy = known
-            .is_some_and(|one| matches!(&*one.state, "offered" | "talking" | "held" | "wrap_up"));
+        let is_busy = known.is_some_and(|one| matches!(&*one.state, "offered" | "talking" | "held" | "wrap_up"));
         let text = if is_busy {
             english("set {who} to Not ready after the call ({reason})")
         } else {
@@ -95,9 +80,7 @@ impl App {
         };
         let what = words.format(text, &[("who", who.as_str()), ("reason", reason)]);
         let (agent, reason) = (agent.to_owned(), reason.to_owned());
-        let back = Action::AgentReady {
-            agent: agent.clone(),
-        };
+        let back = Action::AgentReady { agent: agent.clone() };
         deed(what, Action::AgentPause { agent, reason }, Some(back))
     }
 }

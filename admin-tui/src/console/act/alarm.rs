@@ -15,9 +15,7 @@ impl App {
             return self.refuse(english("no alarm to acknowledge here"));
         };
         let code = ops::percent_encode(&alarm.code);
-        let what = self
-            .translations()
-            .format("acknowledge alarm {code}", &[("code", code)]);
+        let what = self.translations().format("acknowledge alarm {code}", &[("code", code)]);
         let order = WriteRequest::call(ops::alarm_acknowledge(&alarm.code));
         Plan::Sure(UserAction::new(&what, order, None))
     }

@@ -99,11 +99,7 @@ impl BulkRun {
     }
 
     pub fn count(&self, matches: impl Fn(&StepState) -> bool) -> usize {
-        self.steps
-            .iter()
-            .filter(|step| matches(&step.state))
-            .map(|step| step.rows.len())
-            .sum()
+        self.steps.iter().filter(|step| matches(&step.state)).map(|step| step.rows.len()).sum()
     }
 }
 
@@ -112,16 +108,14 @@ fn bulk_binding(verb: Verb, kind: TargetKind) -> Option<&'static Binding> {
     use Verb::*;
     let is_bulk = match verb {
         PassOn | Park => kind == TargetKind::Conversation,
-        Pause | Ready | SignIn | SignOut | Message | HelpSeen | Acknowledge | First | HangUp
-        | Review | CallBack | Cancel | Retry | Dismiss | Forward | Silence | Ring | PutBack
-        | Open | Close | Follow | List | Assign | Note | Settle | Reopen | Halt | Resume => true,
+        Pause | Ready | SignIn | SignOut | Message | HelpSeen | Acknowledge | First | HangUp | Review | CallBack
+        | Cancel | Retry | Dismiss | Forward | Silence | Ring | PutBack | Open | Close | Follow | List | Assign
+        | Note | Settle | Reopen | Halt | Resume => true,
         // Draining every node would stop the cluster.
         TakeOut => kind == TargetKind::Trunk,
         _ => false,
     };
-    BINDINGS
-        .iter()
-        .find(|one| is_bulk && one.act == ConsoleKeyAction::Do(verb) && one.applies_to(Some(kind)))
+    BINDINGS.iter().find(|one| is_bulk && one.act == ConsoleKeyAction::Do(verb) && one.applies_to(Some(kind)))
 }
 
 impl App {
@@ -146,9 +140,7 @@ impl App {
             return;
         }
         let (grid, before) = (self.grid(self.focus(), now), self.marks.rows.len());
-        self.marks
-            .rows
-            .extend(grid.rows.iter().map(|row| row.target.clone()));
+        self.marks.rows.extend(grid.rows.iter().map(|row| row.target.clone()));
         if self.marks.rows.len() == before {
             self.marks.rows.clear();
         }
@@ -156,37 +148,26 @@ impl App {
 
     /// The marked rows in natural order; none while a row is open.
     pub(in crate::console) fn marked(&self) -> Vec<&Target> {
-        let mut rows: Vec<&Target> = self
-            .marks
-            .rows
-            .iter()
-            .filter(|_| self.shows_list())
-            .collect();
+        let mut rows: Vec<&Target> = self.marks.rows.iter().filter(|_| self.shows_list()).collect();
         rows.sort_by_cached_key(|target| text::natural_key(&target.id));
         rows
     }
 
     /// True if the verb would act on the marked rows instead of the selected one.
     pub(in crate::console) fn is_bulk(&self, verb: Verb, kind: TargetKind) -> bool {
-        self.shows_list()
-            && !self.marks.rows.is_empty()
-            && (verb == Verb::Move || bulk_binding(verb, kind).is_some())
+        self.shows_list() && !self.marks.rows.is_empty() && (verb == Verb::Move || bulk_binding(verb, kind).is_some())
     }
 
     /// Plans a verb for the marked rows. A prompt is shown once, and its `answer` applies to all of them.
     pub(super) fn plan_marked(&self, verb: Verb, answer: Option<&str>) -> Plan {
         let (words, marked) = (self.translations(), self.marked());
-        let Some(binding) = marked
-            .iter()
-            .find_map(|target| bulk_binding(verb, target.kind))
-        else {
+        let Some(binding) = marked.iter().find_map(|target| bulk_binding(verb, target.kind)) else {
             return self.no_plan();
         };
         let title = words.translate(binding.word);
         let mut steps = Vec::new();
         for &target in &marked {
-            let plan = bulk_binding(verb, target.kind)
-                .map_or_else(|| self.no_plan(), |_| self.plan(verb, target));
+            let plan = bulk_binding(verb, target.kind).map_or_else(|| self.no_plan(), |_| self.plan(verb, target));
             let plan = match (plan, answer) {
                 _ if self.is_redundant(verb, target) => self.no_change(),
                 (Plan::Ask(prompt), Some(answer)) => self.answered(prompt.then, answer.to_owned()),
@@ -200,10 +181,7 @@ impl App {
                 }
                 // The list does not tell which phones had DND on before.
                 (Plan::Now(action), _) if target.kind == TargetKind::Phone => {
-                    Plan::Now(UserAction {
-                        back: None,
-                        ..action
-                    })
+                    Plan::Now(UserAction { back: None, ..action })
                 }
                 (plan, _) => plan,
             };
@@ -219,14 +197,8 @@ impl App {
             Plan::No(why) => (None, StepState::Skipped(why)),
             _ => return self.bulk_step(targets, self.no_plan()),
         };
-        let rows = targets
-            .iter()
-            .map(|&target| (target.clone(), target_name(&self.model, target)));
-        Step {
-            rows: rows.collect(),
-            action,
-            state,
-        }
+        let rows = targets.iter().map(|&target| (target.clone(), target_name(&self.model, target)));
+        Step { rows: rows.collect(), action, state }
     }
 
     pub(super) fn preview_bulk(&mut self, run: Box<BulkRun>) -> Vec<Effect> {
@@ -248,10 +220,7 @@ impl App {
                 let is_renamed = |(target, name): &(Target, String)| {
                     target.kind == TargetKind::Agent && *name != target_name(&self.model, target)
                 };
-                let why = self
-                    .languages
-                    .current()
-                    .translate("an agent has changed since the preview");
+                let why = self.languages.current().translate("an agent has changed since the preview");
                 for step in &mut run.steps {
                     if step.action.is_some() && step.rows.iter().any(is_renamed) {
                         step.state = StepState::Failed(why.to_owned());
@@ -267,9 +236,7 @@ impl App {
             (Phase::Running, KeyCode::Esc) => run.phase = Phase::Stopping,
             (Phase::Finished, KeyCode::Char('u')) => return self.undo(now),
             _ => {
-                if let Some(ConsoleKeyAction::Go(step)) =
-                    find_binding(code, None).map(|one| one.act)
-                {
+                if let Some(ConsoleKeyAction::Go(step)) = find_binding(code, None).map(|one| one.act) {
                     let page = self.drawn.page;
                     run.scroll = step.apply(run.scroll, run.count(|_| true), page);
                 }
@@ -295,10 +262,8 @@ impl App {
         let Mode::Bulk(run) = &mut self.mode else {
             return None;
         };
-        let step = run
-            .steps
-            .iter_mut()
-            .find(|step| step.state == StepState::Sent && step.action.as_ref() == Some(action))?;
+        let step =
+            run.steps.iter_mut().find(|step| step.state == StepState::Sent && step.action.as_ref() == Some(action))?;
         step.state = match outcome {
             Ok(()) => StepState::Done,
             // The next tick retries it.
@@ -309,10 +274,7 @@ impl App {
             Err(failure) => StepState::Failed(failure.summary()),
         };
         // Every remaining row would wait for the same timeout.
-        if outcome
-            .as_ref()
-            .is_err_and(|failure| failure.exit() == Exit::Unreachable)
-        {
+        if outcome.as_ref().is_err_and(|failure| failure.exit() == Exit::Unreachable) {
             run.phase = Phase::Stopping;
         }
         Some(self.advance_bulk())
@@ -330,14 +292,10 @@ impl App {
         }
         self.is_dirty = true;
         if run.phase == Phase::Running
-            && let Some(step) = run
-                .steps
-                .iter_mut()
-                .find(|step| step.state == StepState::Pending)
+            && let Some(step) = run.steps.iter_mut().find(|step| step.state == StepState::Pending)
             && let Some(action) = &mut step.action
         {
-            if let (Some(base), WriteRequest::Request(_, path, body)) =
-                (run.base, &mut action.order)
+            if let (Some(base), WriteRequest::Request(_, path, body)) = (run.base, &mut action.order)
                 && path.as_str() == ops::site_edit::OPERATION.path
             {
                 body["base"] = base.into();
@@ -354,32 +312,14 @@ impl App {
             return;
         };
         (run.phase, run.scroll) = (Phase::Finished, 0);
-        run.steps.sort_by_key(|step| {
-            (
-                !matches!(step.state, StepState::Failed(_)),
-                step.state == StepState::Done,
-            )
-        });
-        let undoing = |what: &str| {
-            self.languages
-                .current()
-                .format("undo: {deed}", &[("deed", what)])
-        };
+        run.steps.sort_by_key(|step| (!matches!(step.state, StepState::Failed(_)), step.state == StepState::Done));
+        let undoing = |what: &str| self.languages.current().format("undo: {deed}", &[("deed", what)]);
         let mut reversal = Vec::new();
-        for step in run
-            .steps
-            .iter()
-            .filter(|step| matches!(step.state, StepState::Done | StepState::Skipped(_)))
-        {
+        for step in run.steps.iter().filter(|step| matches!(step.state, StepState::Done | StepState::Skipped(_))) {
             for (target, _) in &step.rows {
                 self.marks.rows.remove(target);
             }
-            if let Some(UserAction {
-                what,
-                back: Some(back),
-                ..
-            }) = &step.action
-            {
+            if let Some(UserAction { what, back: Some(back), .. }) = &step.action {
                 reversal.push(Step {
                     rows: step.rows.clone(),
                     action: Some(UserAction::new(&undoing(what), back.clone(), None)),
@@ -401,16 +341,10 @@ impl App {
 
     /// True if the row is in the verb's target state already. Undoing a no-op would change that state.
     fn is_redundant(&self, verb: Verb, target: &Target) -> bool {
-        if matches!(
-            verb,
-            Verb::Halt | Verb::Resume | Verb::TakeOut | Verb::PutBack
-        ) {
+        if matches!(verb, Verb::Halt | Verb::Resume | Verb::TakeOut | Verb::PutBack) {
             return key_priority(&self.model, verb, target).is_none();
         }
-        let agent = self
-            .model
-            .agent(&target.id)
-            .filter(|_| target.kind == TargetKind::Agent);
+        let agent = self.model.agent(&target.id).filter(|_| target.kind == TargetKind::Agent);
         agent.is_some_and(|agent| match verb {
             Verb::Ready => matches!(agent.state.as_str(), "ready" | "signed_out"),
             Verb::SignIn => agent.state != "signed_out",

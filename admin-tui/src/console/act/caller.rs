@@ -10,9 +10,7 @@ impl App {
     pub(super) fn check_callback(&self, caller: &str, who: &str) -> Option<Plan> {
         let known = self.model.unreached.iter().find(|one| one.id == caller)?;
         let text = match (known.no_callback.as_deref()?, &known.dial) {
-            ("queue", Some(_)) => {
-                english("callbacks are disabled for queue {queue}; press c to call {who} now")
-            }
+            ("queue", Some(_)) => english("callbacks are disabled for queue {queue}; press c to call {who} now"),
             ("queue", None) => english("callbacks are disabled for queue {queue}"),
             _ => english("no outbound route for a callback to {who}"),
         };
@@ -22,8 +20,7 @@ impl App {
 
     pub(super) fn plan_no_route(&self, who: &str, is_customer: bool) -> Plan {
         // Somebody who leads some queues only is not told which trunks there are.
-        let knows_trunks =
-            self.model.books.is_loaded(Topic::Trunks) && !self.is_rejected(Topic::Trunks);
+        let knows_trunks = self.model.books.is_loaded(Topic::Trunks) && !self.is_rejected(Topic::Trunks);
         let text = if is_customer {
             english("{who} has no phone number")
         } else if knows_trunks && self.model.trunks.is_empty() {

@@ -75,20 +75,13 @@ impl App {
     pub(super) fn plan_sections(&self, choice: Choice) -> Plan {
         let words = self.translations();
         let sections = self.editable_sections();
-        let offered = sections
-            .iter()
-            .filter(|section| section.can_add || choice == Choice::Section);
-        let mut items: Vec<PromptChoice> = offered
-            .map(|section| item(&section.name, &layout::title(&section.name, words)))
-            .collect();
+        let offered = sections.iter().filter(|section| section.can_add || choice == Choice::Section);
+        let mut items: Vec<PromptChoice> =
+            offered.map(|section| item(&section.name, &layout::title(&section.name, words))).collect();
         if choice == Choice::Section {
             items.push(item(HISTORY, words.translate("Configuration history")));
         }
-        let text = if choice == Choice::NewIn {
-            words.translate("create what?")
-        } else {
-            words.translate("settings")
-        };
+        let text = if choice == Choice::NewIn { words.translate("create what?") } else { words.translate("settings") };
         ask(text.to_owned(), choice, items)
     }
 
@@ -98,17 +91,12 @@ impl App {
             let names = layout::ALL.iter().map(|layout| layout.section);
             names
                 .filter(|name| self.may_configure(name, false))
-                .map(|name| SiteSection {
-                    can_add: self.may_configure(name, true),
-                    ..site::assumed_section(name)
-                })
+                .map(|name| SiteSection { can_add: self.may_configure(name, true), ..site::assumed_section(name) })
                 .collect()
         };
         let mut sections = self.site_sections.clone().unwrap_or_else(assumed);
         sections.sort_by_cached_key(|section| {
-            let position = layout::ALL
-                .iter()
-                .position(|layout| layout.section == section.name);
+            let position = layout::ALL.iter().position(|layout| layout.section == section.name);
             (position.unwrap_or(usize::MAX), section.name.clone())
         });
         sections
@@ -125,35 +113,20 @@ impl App {
         let pages = pages.map(|(name, title)| (name, title, words.translate(title).to_owned()));
         let forms = sections.iter().map(|section| {
             let title = layout::title(&section.name, words);
-            (
-                section.name.as_str(),
-                "Settings",
-                words.format("Settings: {section}", &[("section", &title)]),
-            )
+            (section.name.as_str(), "Settings", words.format("Settings: {section}", &[("section", &title)]))
         });
         pages
             .into_iter()
             .chain(forms)
             .filter(|(name, ..)| !sections.is_empty() && (!self.is_read_only || *name == HISTORY))
-            .filter(|(name, ..)| {
-                *name != CUSTOMERS
-                    || self
-                        .model
-                        .permissions
-                        .allows(ops::customer_import::OPERATION)
-            })
+            .filter(|(name, ..)| *name != CUSTOMERS || self.model.permissions.allows(ops::customer_import::OPERATION))
             .map(|(name, english, label)| item(&format!("site:{name}  {english}"), &label))
             .collect()
     }
 
     /// Runs an entry of [`App::config_commands`].
     pub(in crate::console) fn plan_config_command(&self, value: &str) -> Plan {
-        match value
-            .trim_start_matches("site:")
-            .split("  ")
-            .next()
-            .unwrap_or_default()
-        {
+        match value.trim_start_matches("site:").split("  ").next().unwrap_or_default() {
             HISTORY => Plan::Form(Job::History(None)),
             LEADS => Plan::Form(Job::Campaigns(None)),
             CUSTOMERS => self.plan_customer_import(),
@@ -167,29 +140,17 @@ impl App {
             (Verb::Lend, TargetKind::Queue) => Plan::Form(Job::Lend(id)),
             (Verb::Lend, _) => {
                 let board = &self.model.board;
-                let shown = board
-                    .queue
-                    .clone()
-                    .filter(|_| board.callers.iter().any(|caller| caller.call == id));
+                let shown = board.queue.clone().filter(|_| board.callers.iter().any(|caller| caller.call == id));
                 let queue = shown.or_else(|| self.model.call(&id)?.queue.clone());
                 queue.map_or_else(|| self.no_plan(), |queue| Plan::Form(Job::Lend(queue)))
             }
             (Verb::Invite, _) => {
                 let with = self.formatter("who", target);
                 let text = with("invite {who}? This resets an existing login");
-                ask(
-                    text,
-                    Choice::Invite(id),
-                    vec![item("yes", words.translate("yes"))],
-                )
+                ask(text, Choice::Invite(id), vec![item("yes", words.translate("yes"))])
             }
-            (_, TargetKind::Phone) => {
-                self.plan_form("extension", Some(target_name(&self.model, target)))
-            }
-            (_, kind) => section_of(kind).map_or_else(
-                || self.no_plan(),
-                |section| self.plan_form(section, Some(id)),
-            ),
+            (_, TargetKind::Phone) => self.plan_form("extension", Some(target_name(&self.model, target))),
+            (_, kind) => section_of(kind).map_or_else(|| self.no_plan(), |section| self.plan_form(section, Some(id))),
         }
     }
 
@@ -205,38 +166,21 @@ impl App {
     pub(in crate::console) fn may_configure(&self, section: &str, is_new: bool) -> bool {
         let Some(all) = &self.site_sections else {
             // Until the node has listed the sections, the role decides.
-            let needs_admin =
-                matches!((section, is_new), ("trunk" | "route", _) | ("number", true));
+            let needs_admin = matches!((section, is_new), ("trunk" | "route", _) | ("number", true));
             return !needs_admin || self.model.permissions.allows(ops::site_apply::OPERATION);
         };
-        all.iter()
-            .any(|one| one.name == section && (one.can_add || !is_new))
+        all.iter().any(|one| one.name == section && (one.can_add || !is_new))
     }
 
     /// Offers other queues' agents, longest idle first, then Ready members, who may only lack a skill.
     fn plan_loan(&self, queue: String, mut agents: Vec<Agent>) -> Plan {
-        agents.retain(|agent| {
-            agent.state == "ready" || agent.state != "signed_out" && !agent.queues.contains(&queue)
-        });
-        agents.sort_by_key(|agent| {
-            (
-                agent.queues.contains(&queue),
-                agent.state != "ready",
-                agent.since_at.clone(),
-            )
-        });
+        agents.retain(|agent| agent.state == "ready" || agent.state != "signed_out" && !agent.queues.contains(&queue));
+        agents.sort_by_key(|agent| (agent.queues.contains(&queue), agent.state != "ready", agent.since_at.clone()));
         let items = agents.iter().map(|agent| {
             let who = text::fit(&agent_label(agent.name.as_deref(), &agent.id), 24);
-            let state = if agent.state == "ready" {
-                english("ready")
-            } else {
-                english("unavailable")
-            };
+            let state = if agent.state == "ready" { english("ready") } else { english("unavailable") };
             let state = self.translations().translate(state);
-            item(
-                &agent.id,
-                &format!("{who} {} {}", text::fit(state, 12), agent.queues.join(", ")),
-            )
+            item(&agent.id, &format!("{who} {} {}", text::fit(state, 12), agent.queues.join(", ")))
         });
         let items: Vec<PromptChoice> = items.collect();
         let with = |text: &str| self.translations().format(text, &[("queue", &queue)]);
@@ -251,18 +195,14 @@ impl App {
         match choice {
             Choice::Section => self.plan_config_command(&answer),
             Choice::NewIn => self.plan_form(&answer, None),
-            Choice::Object(section) => Plan::Form(Job::Open(
-                section,
-                Some(answer).filter(|name| !name.is_empty()),
-            )),
+            Choice::Object(section) => Plan::Form(Job::Open(section, Some(answer).filter(|name| !name.is_empty()))),
             Choice::Invite(agent) => Plan::Form(Job::Invite(agent)),
             Choice::Loan(queue) => {
                 let who = target_name(&self.model, &Target::new(TargetKind::Agent, &answer));
                 Plan::Now(UserAction {
-                    what: self.translations().format(
-                        "lend {who} to {queue} for one hour",
-                        &[("who", &who), ("queue", &queue)],
-                    ),
+                    what: self
+                        .translations()
+                        .format("lend {who} to {queue} for one hour", &[("who", &who), ("queue", &queue)]),
                     order: WriteRequest::send(
                         ops::queue_add_agent(),
                         json!({ "queue": queue, "agent": answer, "for_s": LOAN_S }),
@@ -280,9 +220,7 @@ impl App {
             (Mode::Form(form), _) if form.is_saving => {}
             (_, KeyCode::Esc) => self.mode = Mode::Browse,
             (Mode::Form(form), KeyCode::Enter) => {
-                let valid = form
-                    .validate(self.languages.current())
-                    .then(|| form.clone());
+                let valid = form.validate(self.languages.current()).then(|| form.clone());
                 return valid.map_or_else(Vec::new, |form| self.submit_form(form));
             }
             (Mode::Form(form), _) if code == REMOVE => {
@@ -316,30 +254,15 @@ impl App {
 
     fn plan_removal(&self, site: &SiteForm, form: &Form) -> Plan {
         let edit = json!({ "op": "delete", "section": site.section.name, "name": site.name(form) });
-        let what = self
-            .translations()
-            .format("remove {object}", &[("object", &form.title)]);
-        let order = WriteRequest::send(
-            ops::site_edit(),
-            json!({ "edits": [edit], "base": site.version }),
-        );
-        Plan::Sure(UserAction::new(
-            &what,
-            order,
-            Some(rollback(site.version + 1)),
-        ))
+        let what = self.translations().format("remove {object}", &[("object", &form.title)]);
+        let order = WriteRequest::send(ops::site_edit(), json!({ "edits": [edit], "base": site.version }));
+        Plan::Sure(UserAction::new(&what, order, Some(rollback(site.version + 1))))
     }
 
-    pub(in crate::console) fn form_outcome(
-        &mut self,
-        outcome: Result<Outcome, Failure>,
-        now: Instant,
-    ) -> Vec<Effect> {
+    pub(in crate::console) fn form_outcome(&mut self, outcome: Result<Outcome, Failure>, now: Instant) -> Vec<Effect> {
         let words = self.languages.current();
         match (outcome, &mut self.mode) {
-            (Ok(Outcome::Sections(sections)), _) => {
-                self.site_sections = sections.or(self.site_sections.take())
-            }
+            (Ok(Outcome::Sections(sections)), _) => self.site_sections = sections.or(self.site_sections.take()),
             (Ok(Outcome::BaseVersion(version)), Mode::Bulk(run)) => run.pin(version),
             (Ok(Outcome::Listed(loaded)), Mode::Browse) => {
                 return self.follow(self.plan_objects(&loaded));
@@ -350,35 +273,20 @@ impl App {
             (Ok(Outcome::Campaigns(all, selected)), Mode::Browse) => {
                 return self.follow(self.plan_lead_import(all, selected));
             }
-            (Ok(Outcome::Opened(loaded)), Mode::Browse) => {
-                self.mode = Mode::Form(Box::new(site::form(&loaded, words)))
-            }
-            (Ok(Outcome::History(versions)), Mode::Browse)
-                if versions.first().is_some_and(|first| first.current) =>
-            {
-                let page = HistoryPage {
-                    versions,
-                    ..HistoryPage::default()
-                };
+            (Ok(Outcome::Opened(loaded)), Mode::Browse) => self.mode = Mode::Form(Box::new(site::form(&loaded, words))),
+            (Ok(Outcome::History(versions)), Mode::Browse) if versions.first().is_some_and(|first| first.current) => {
+                let page = HistoryPage { versions, ..HistoryPage::default() };
                 (self.mode, self.help_scroll) = (Mode::Page(Page::History(Box::new(page))), 0);
             }
             (Ok(Outcome::Conflict(latest)), Mode::Form(form)) => {
                 site::rebase(form, &latest, words);
-                let text = english(
-                    "not saved: someone else changed this. Review the values and save again",
-                );
+                let text = english("not saved: someone else changed this. Review the values and save again");
                 form.error = Some(words.translate(text).to_owned());
             }
             (Ok(Outcome::Saved(change, invitation)), Mode::Form(form)) => {
-                let object = form.site().map(|site| {
-                    format!(
-                        "{} {}",
-                        layout::title(&site.section.name, words),
-                        site.name(form)
-                    )
-                });
-                let what =
-                    words.format("save {object}", &[("object", &object.unwrap_or_default())]);
+                let object =
+                    form.site().map(|site| format!("{} {}", layout::title(&site.section.name, words), site.name(form)));
+                let what = words.format("save {object}", &[("object", &object.unwrap_or_default())]);
                 self.record_change(&what, &change, now);
                 return self.show_credentials(&change, invitation);
             }
@@ -403,9 +311,7 @@ impl App {
 
     /// Shows a committed site change on the status line, with its undo.
     fn record_change(&mut self, what: &str, change: &Value, now: Instant) {
-        let version = change["version"]
-            .as_u64()
-            .filter(|_| change["dry_run"] == false);
+        let version = change["version"].as_u64().filter(|_| change["dry_run"] == false);
         // It is never sent again, and its body may hold secrets.
         let order = WriteRequest::send(ops::site_edit(), Value::Null);
         let action = UserAction::new(what.trim_end(), order, version.map(rollback));
@@ -415,50 +321,26 @@ impl App {
 
     fn plan_objects(&self, loaded: &SiteObjects) -> Plan {
         let (words, section) = (self.translations(), &loaded.section);
-        let width = loaded
-            .objects
-            .iter()
-            .map(|object| text::width(&object.name))
-            .max()
-            .unwrap_or(0);
-        let keys = loaded
-            .keys
-            .iter()
-            .filter(|key| !site::is_secret(&key.name) && key.kind != "list of tables");
+        let width = loaded.objects.iter().map(|object| text::width(&object.name)).max().unwrap_or(0);
+        let keys = loaded.keys.iter().filter(|key| !site::is_secret(&key.name) && key.kind != "list of tables");
         let objects = loaded.objects.iter().map(|object| {
-            let values = keys.clone().filter_map(|key| {
-                Some(format!(
-                    "{}={}",
-                    key.name,
-                    setting_text(object.values.get(&key.name)?)
-                ))
-            });
+            let values = keys
+                .clone()
+                .filter_map(|key| Some(format!("{}={}", key.name, setting_text(object.values.get(&key.name)?))));
             let summary = values.take(3).collect::<Vec<_>>().join("  ");
-            item(
-                &object.name,
-                &format!("{}  {summary}", text::fit(&object.name, width)),
-            )
+            item(&object.name, &format!("{}  {summary}", text::fit(&object.name, width)))
         });
         let new = section.can_add.then(|| item("", words.translate("+ new")));
-        ask(
-            layout::title(&section.name, words),
-            Choice::Object(section.name.clone()),
-            objects.chain(new).collect(),
-        )
+        ask(layout::title(&section.name, words), Choice::Object(section.name.clone()), objects.chain(new).collect())
     }
 
-    fn show_credentials(
-        &mut self,
-        change: &Value,
-        invitation: Option<Result<String, Failure>>,
-    ) -> Vec<Effect> {
+    fn show_credentials(&mut self, change: &Value, invitation: Option<Result<String, Failure>>) -> Vec<Effect> {
         let words = self.translations();
         let (mut lines, mut effects) = (Vec::new(), Vec::new());
         match invitation {
             Some(Ok(link)) => {
                 let send = words.translate("Send this invitation link to the agent:");
-                let copied =
-                    words.translate("Copied to the clipboard, if your terminal allows it.");
+                let copied = words.translate("Copied to the clipboard, if your terminal allows it.");
                 lines.extend([send, link.as_str(), copied].map(str::to_owned));
                 effects.push(Effect::Copy(link));
             }
@@ -469,35 +351,17 @@ impl App {
             None => {}
         }
         for secret in change["generated"].as_array().into_iter().flatten() {
-            let values = ["extension", "password"]
-                .map(|key| (key, secret[key].as_str().unwrap_or_default()));
-            lines.push(words.format(
-                "SIP password of {extension}, shown only once: {password}",
-                &values,
-            ));
+            let values = ["extension", "password"].map(|key| (key, secret[key].as_str().unwrap_or_default()));
+            lines.push(words.format("SIP password of {extension}, shown only once: {password}", &values));
         }
-        lines.extend(
-            change["warnings"]
-                .as_array()
-                .into_iter()
-                .flatten()
-                .map(setting_text),
-        );
-        self.mode = if lines.is_empty() {
-            Mode::Browse
-        } else {
-            Mode::Credentials(lines)
-        };
+        lines.extend(change["warnings"].as_array().into_iter().flatten().map(setting_text));
+        self.mode = if lines.is_empty() { Mode::Browse } else { Mode::Credentials(lines) };
         effects
     }
 }
 
 fn ask(text: String, choice: Choice, items: Vec<PromptChoice>) -> Plan {
-    Plan::Ask(InputPrompt::choice(
-        text,
-        PromptPurpose::Config(choice),
-        items,
-    ))
+    Plan::Ask(InputPrompt::choice(text, PromptPurpose::Config(choice), items))
 }
 
 /// Reverts `version`, unless a later change would be lost with it.

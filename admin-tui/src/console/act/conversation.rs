@@ -21,63 +21,32 @@ impl App {
         let with = self.formatter("who", target);
         let (id, seq) = target.id.split_once('.').unwrap_or((&target.id, ""));
         let (text, command) = match (verb, seq.parse::<u32>()) {
-            (Verb::Retry, Ok(seq)) => (
-                english("retry the message ({who})"),
-                ConversationCommand::Retry {
-                    seq,
-                    to: None,
-                    replaces: None,
-                },
-            ),
-            (Verb::Dismiss, Ok(seq)) => (
-                english("dismiss the problem ({who})"),
-                ConversationCommand::Dismiss { seq },
-            ),
-            (Verb::Dismiss, _) => (
-                english("close the conversation with {who} as spam"),
-                ConversationCommand::Spam,
-            ),
-            (Verb::Park, _) => (
-                english("mark the conversation with {who} as pending"),
-                ConversationCommand::Pending,
-            ),
-            (Verb::Resume, _) => (
-                english("resume the conversation with {who}"),
-                ConversationCommand::Resume,
-            ),
-            (Verb::Settle, _) => (
-                english("close the conversation with {who}"),
-                ConversationCommand::Close {
-                    outcome: None,
-                    note: None,
-                },
-            ),
+            (Verb::Retry, Ok(seq)) => {
+                (english("retry the message ({who})"), ConversationCommand::Retry { seq, to: None, replaces: None })
+            }
+            (Verb::Dismiss, Ok(seq)) => (english("dismiss the problem ({who})"), ConversationCommand::Dismiss { seq }),
+            (Verb::Dismiss, _) => (english("close the conversation with {who} as spam"), ConversationCommand::Spam),
+            (Verb::Park, _) => (english("mark the conversation with {who} as pending"), ConversationCommand::Pending),
+            (Verb::Resume, _) => (english("resume the conversation with {who}"), ConversationCommand::Resume),
+            (Verb::Settle, _) => {
+                (english("close the conversation with {who}"), ConversationCommand::Close { outcome: None, note: None })
+            }
             (Verb::PassOn, _) => {
-                let is_chat = self
-                    .model
-                    .conversations
-                    .iter()
-                    .any(|one| one.id == id && one.channel == "chat");
-                let mut items = self.agents(
-                    |agent| !is_chat || agent.state != "signed_out",
-                    |agent| agent.id.clone(),
-                );
+                let is_chat = self.model.conversations.iter().any(|one| one.id == id && one.channel == "chat");
+                let mut items = self.agents(|agent| !is_chat || agent.state != "signed_out", |agent| agent.id.clone());
                 for agent in &mut items {
                     agent.value.insert_str(0, "agent:");
                 }
                 let kind = self.translations().translate("queue");
-                items.extend(self.model.board.queues.iter().map(|queue| {
-                    item(
-                        &format!("queue:{}", queue.name),
-                        &format!("{kind} {}", queue.name),
-                    )
-                }));
+                items.extend(
+                    self.model
+                        .board
+                        .queues
+                        .iter()
+                        .map(|queue| item(&format!("queue:{}", queue.name), &format!("{kind} {}", queue.name))),
+                );
                 let text = with("transfer {who} to which agent or queue?");
-                return Plan::Ask(InputPrompt::choice(
-                    text,
-                    PromptPurpose::TransferConversation(id.to_owned()),
-                    items,
-                ));
+                return Plan::Ask(InputPrompt::choice(text, PromptPurpose::TransferConversation(id.to_owned()), items));
             }
             _ => return self.no_plan(),
         };
@@ -87,16 +56,8 @@ impl App {
     pub(super) fn transfer_conversation(&self, id: &str, destination: &str) -> Plan {
         let who = target_name(&self.model, &Target::new(TargetKind::Conversation, id));
         let (kind, to) = destination.split_once(':').unwrap_or_default();
-        let [queue, agent] =
-            ["queue", "agent"].map(|wanted| (kind == wanted).then(|| to.to_owned()));
-        let what = self.translations().format(
-            "transfer {call} to {to}",
-            &[("call", who.as_str()), ("to", to)],
-        );
-        Plan::Now(deed(
-            &what,
-            id,
-            &ConversationCommand::Transfer { queue, agent },
-        ))
+        let [queue, agent] = ["queue", "agent"].map(|wanted| (kind == wanted).then(|| to.to_owned()));
+        let what = self.translations().format("transfer {call} to {to}", &[("call", who.as_str()), ("to", to)]);
+        Plan::Now(deed(&what, id, &ConversationCommand::Transfer { queue, agent }))
     }
 }

@@ -26,25 +26,14 @@ impl App {
 
         let change = hours.next_change_at.as_deref().unwrap_or_default();
         let (text, for_s) = match self.model.until_ms(change, now) {
-            _ if !open && hours.night_until_toggled => {
-                (english("close {hours} until toggled"), UNTIL_TOGGLED_S)
-            }
+            _ if !open && hours.night_until_toggled => (english("close {hours} until toggled"), UNTIL_TOGGLED_S),
             None => return self.plan(if open { Verb::Open } else { Verb::Close }, target),
             Some(ms) if open => (english("open {hours} until {time}"), ms.div_ceil(1_000)),
             Some(ms) => (english("close {hours} until {time}"), ms.div_ceil(1_000)),
         };
-        let what = self.translations().format(
-            text,
-            &[
-                ("hours", &hours.name),
-                ("time", &self.model.local_time(change)),
-            ],
-        );
-        let action = Action::HoursOverride {
-            hours: hours.name.clone(),
-            open: Some(open),
-            for_s: Some(for_s),
-        };
+        let what =
+            self.translations().format(text, &[("hours", &hours.name), ("time", &self.model.local_time(change))]);
+        let action = Action::HoursOverride { hours: hours.name.clone(), open: Some(open), for_s: Some(for_s) };
         let action = deed(what, action, Some(follow_site(hours.name.clone())));
         // After closing time, whoever asks for night mode hardly means to open.
         Plan::confirm_if(open, action)

@@ -33,11 +33,7 @@ type MenuItem = (PromptChoice, MenuCommand);
 
 impl App {
     /// True if the user may do this with a row of this kind.
-    pub(in crate::console) fn permits(
-        &self,
-        act: ConsoleKeyAction,
-        kind: Option<TargetKind>,
-    ) -> bool {
+    pub(in crate::console) fn permits(&self, act: ConsoleKeyAction, kind: Option<TargetKind>) -> bool {
         let operation = match (act, kind) {
             (ConsoleKeyAction::Show(view), _) => return self.permits_view(view),
             (ConsoleKeyAction::Do(Verb::Edit), Some(kind))
@@ -46,34 +42,22 @@ impl App {
                 None
             }
             (ConsoleKeyAction::Past(PastKey::Ladder), _) => Some(ops::call_ladder::OPERATION),
-            (ConsoleKeyAction::Import, _)
-                if self.shows_leads() || kind == Some(TargetKind::Campaign) =>
-            {
+            (ConsoleKeyAction::Import, _) if self.shows_leads() || kind == Some(TargetKind::Campaign) => {
                 Some(ops::list_import::OPERATION)
             }
             // In the DNC list, for example, it would seem to import that list.
-            (ConsoleKeyAction::Import, _)
-                if self
-                    .listing()
-                    .is_some_and(|one| one.entry.title != "Customer list") =>
-            {
+            (ConsoleKeyAction::Import, _) if self.listing().is_some_and(|one| one.entry.title != "Customer list") => {
                 None
             }
             (ConsoleKeyAction::Import, _) => Some(ops::customer_import::OPERATION),
             (ConsoleKeyAction::Do(verb), Some(kind)) => need::operation(&self.model, verb, kind),
-            (ConsoleKeyAction::New, _) if self.listing().is_some() => self
-                .current_list()
-                .and_then(Entry::creator)
-                .map(|one| one.operation),
-            (ConsoleKeyAction::New | ConsoleKeyAction::Settings, _) => {
-                Some(ops::site_edit::OPERATION)
+            (ConsoleKeyAction::New, _) if self.listing().is_some() => {
+                self.current_list().and_then(Entry::creator).map(|one| one.operation)
             }
+            (ConsoleKeyAction::New | ConsoleKeyAction::Settings, _) => Some(ops::site_edit::OPERATION),
             (ConsoleKeyAction::Query, _) => {
-                let has_query =
-                    |list: &&'static Entry| self.list_action(list).open_inputs().next().is_some();
-                self.current_list()
-                    .filter(has_query)
-                    .map(|list| list.operation)
+                let has_query = |list: &&'static Entry| self.list_action(list).open_inputs().next().is_some();
+                self.current_list().filter(has_query).map(|list| list.operation)
             }
             _ => return true,
         };
@@ -95,8 +79,7 @@ impl App {
 
     fn offered(&self) -> impl Iterator<Item = &'static Entry> {
         catalogue::all().filter(|entry| {
-            self.model.permissions.allows(entry.operation)
-                && !(self.is_read_only && entry.is_mutating())
+            self.model.permissions.allows(entry.operation) && !(self.is_read_only && entry.is_mutating())
         })
     }
 
@@ -104,29 +87,17 @@ impl App {
     pub(super) fn palette(&self, now: Instant) -> InputPrompt {
         let (words, target) = (self.translations(), self.intended_target(now));
         let mut items = Vec::new();
-        for view in View::ALL
-            .into_iter()
-            .filter(|view| self.permits_view(*view))
-        {
+        for view in View::ALL.into_iter().filter(|view| self.permits_view(*view)) {
             let act = ConsoleKeyAction::Show(view);
-            let key = BINDINGS
-                .iter()
-                .find(|one| one.act == act)
-                .map_or("", |one| one.name);
+            let key = BINDINGS.iter().find(|one| one.act == act).map_or("", |one| one.name);
             let label = format!("{}  {key}", words.translate(view.title()));
             let value = format!("{}  {}", with_aliases(view.title()), view.aliases());
             items.push((item(&value, label.trim_end()), MenuCommand::Key(act, None)));
         }
         let keys = self.bindings_for(target.as_ref().map(|target| target.kind));
-        items.extend(
-            keys.filter(|one| !one.word.is_empty())
-                .map(|one| self.key_item(one, target.clone())),
-        );
-        let generic = self
-            .offered()
-            .filter(|entry| View::ALL.iter().all(|view| view.title() != entry.title));
-        let (mut lists, actions): (Vec<&Entry>, Vec<&Entry>) =
-            generic.partition(|entry| entry.table.is_some());
+        items.extend(keys.filter(|one| !one.word.is_empty()).map(|one| self.key_item(one, target.clone())));
+        let generic = self.offered().filter(|entry| View::ALL.iter().all(|view| view.title() != entry.title));
+        let (mut lists, actions): (Vec<&Entry>, Vec<&Entry>) = generic.partition(|entry| entry.table.is_some());
         // `:job` means Jobs, not Job queues.
         lists.sort_by_key(|list| list.title.len());
         let unbound = |entry| self.action_item(Invocation::new(entry));
@@ -141,10 +112,7 @@ impl App {
 
     /// The selected row's keys and generic actions, then those of the list.
     pub(super) fn plan_action_menu(&self, now: Instant) -> Plan {
-        let mut items = self
-            .intended_target(now)
-            .map(|target| self.row_items(&target))
-            .unwrap_or_default();
+        let mut items = self.intended_target(now).map(|target| self.row_items(&target)).unwrap_or_default();
         if let Some(list) = self.current_list().filter(|_| self.opened.is_empty()) {
             let actions = self.offered().filter(|action| list.owns(action));
             items.extend(actions.map(|action| self.action_item(self.list_action(action))));
@@ -157,14 +125,9 @@ impl App {
 
     fn row_items(&self, target: &Target) -> Vec<MenuItem> {
         let (mut items, mut covered) = (Vec::new(), Vec::new());
-        for binding in self
-            .bindings_for(Some(target.kind))
-            .filter(|_| target.kind != TargetKind::Resource)
-        {
+        for binding in self.bindings_for(Some(target.kind)).filter(|_| target.kind != TargetKind::Resource) {
             if let ConsoleKeyAction::Do(verb) = binding.act {
-                covered.extend(
-                    need::operation(&self.model, verb, target.kind).map(ops::Operation::id),
-                );
+                covered.extend(need::operation(&self.model, verb, target.kind).map(ops::Operation::id));
                 if need::key_priority(&self.model, verb, target).is_some() {
                     items.push(self.key_item(binding, Some(target.clone())));
                 }
@@ -173,16 +136,12 @@ impl App {
         let Some(found) = rows::resolve(&self.model, target) else {
             return items;
         };
-        let mut actions: Vec<Invocation> = self
-            .offered()
-            .filter_map(|action| self.row_action(action, target, &found))
-            .collect();
+        let mut actions: Vec<Invocation> =
+            self.offered().filter_map(|action| self.row_action(action, target, &found)).collect();
         // A key replaces its operation, unless the generic form or variant can do more.
         actions.retain(|one| {
             let is_variant = one.entry.tag.is_some() && one.entry.operation.command.is_none();
-            is_variant
-                || one.open_inputs().count() > 2
-                || !covered.contains(&one.entry.operation.id())
+            is_variant || one.open_inputs().count() > 2 || !covered.contains(&one.entry.operation.id())
         });
         actions.sort_by_key(|one| !one.entry.is_mutating());
         items.extend(actions.into_iter().map(|one| self.action_item(one)));
@@ -190,35 +149,16 @@ impl App {
     }
 
     fn key_item(&self, binding: &Binding, target: Option<Target>) -> MenuItem {
-        let label = format!(
-            "{}  {}",
-            self.translations().translate(binding.word),
-            binding.name
-        );
-        (
-            item(&with_aliases(binding.word), &label),
-            MenuCommand::Key(binding.act, target),
-        )
+        let label = format!("{}  {}", self.translations().translate(binding.word), binding.name);
+        (item(&with_aliases(binding.word), &label), MenuCommand::Key(binding.act, target))
     }
 
     fn action_item(&self, invocation: Invocation) -> MenuItem {
         let entry = invocation.entry;
         let path = entry.operation.path.trim_start_matches("/v1/");
-        let path = if entry.table.is_some() && !path.contains('/') {
-            path
-        } else {
-            ""
-        };
-        let value = format!(
-            "{}  {} {} {path}",
-            with_aliases(&entry.title),
-            entry.aliases(),
-            entry.operation.name
-        );
-        (
-            item(&value, &invocation.label(self.translations())),
-            MenuCommand::Invoke(Box::new(invocation)),
-        )
+        let path = if entry.table.is_some() && !path.contains('/') { path } else { "" };
+        let value = format!("{}  {} {} {path}", with_aliases(&entry.title), entry.aliases(), entry.operation.name);
+        (item(&value, &invocation.label(self.translations())), MenuCommand::Invoke(Box::new(invocation)))
     }
 
     pub(super) fn run_menu_command(&mut self, command: MenuCommand, now: Instant) -> Vec<Effect> {

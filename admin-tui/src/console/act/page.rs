@@ -20,9 +20,7 @@ use crate::error::Failure;
 impl App {
     /// Imports leads where campaigns are shown, and customers elsewhere.
     pub(super) fn plan_import(&self, selected: Option<Target>) -> Plan {
-        let mut targets = selected
-            .iter()
-            .chain(self.opened.iter().map(|page| &page.target));
+        let mut targets = selected.iter().chain(self.opened.iter().map(|page| &page.target));
         let campaign = targets.find(|target| target.kind == TargetKind::Campaign);
         if campaign.is_some() || self.shows_leads() {
             return Plan::Form(Job::Campaigns(campaign.map(|target| target.id.clone())));
@@ -31,33 +29,18 @@ impl App {
     }
 
     pub(super) fn shows_leads(&self) -> bool {
-        self.current_list().is_some_and(|list| {
-            ["Campaigns", "Lead lists", "Leads", "Tasks"].contains(&list.title.as_str())
-        })
+        self.current_list()
+            .is_some_and(|list| ["Campaigns", "Lead lists", "Leads", "Tasks"].contains(&list.title.as_str()))
     }
 
     pub(super) fn plan_customer_import(&self) -> Plan {
-        Plan::Fill(Box::new(import::form(
-            ImportKind::Customers,
-            Vec::new(),
-            "",
-            self.translations(),
-        )))
+        Plan::Fill(Box::new(import::form(ImportKind::Customers, Vec::new(), "", self.translations())))
     }
 
-    pub(super) fn plan_lead_import(
-        &self,
-        campaigns: Vec<String>,
-        selected: Option<String>,
-    ) -> Plan {
+    pub(super) fn plan_lead_import(&self, campaigns: Vec<String>, selected: Option<String>) -> Plan {
         let words = self.translations();
         match selected.or_else(|| campaigns.first().cloned()) {
-            Some(campaign) => Plan::Fill(Box::new(import::form(
-                ImportKind::Leads,
-                campaigns,
-                &campaign,
-                words,
-            ))),
+            Some(campaign) => Plan::Fill(Box::new(import::form(ImportKind::Leads, campaigns, &campaign, words))),
             None => self.refuse(english("add a campaign first: press M, then N")),
         }
     }
@@ -70,10 +53,7 @@ impl App {
     ) -> Vec<Effect> {
         // A pipe or terminal could not be read twice.
         if !import::path(&form).is_file() {
-            (form.focus, form.error) = (
-                0,
-                Some(self.translations().translate("no such file").to_owned()),
-            );
+            (form.focus, form.error) = (0, Some(self.translations().translate("no such file").to_owned()));
             self.mode = Mode::Form(Box::new(form));
             return Vec::new();
         }
@@ -87,29 +67,17 @@ impl App {
         let Mode::Page(page) = &mut self.mode else {
             return Vec::new();
         };
-        let is_offered = page
-            .keys(self.is_read_only)
-            .iter()
-            .any(|((_, key), _)| *key == code);
+        let is_offered = page.keys(self.is_read_only).iter().any(|((_, key), _)| *key == code);
         match (find_binding(code, None).map(|binding| binding.act), page) {
-            (Some(ConsoleKeyAction::Go(step)), Page::History(history))
-                if history.phase == HistoryPhase::Versions =>
-            {
-                return history
-                    .step(step, self.drawn.page / 2)
-                    .map(Effect::Form)
-                    .into_iter()
-                    .collect();
+            (Some(ConsoleKeyAction::Go(step)), Page::History(history)) if history.phase == HistoryPhase::Versions => {
+                return history.step(step, self.drawn.page / 2).map(Effect::Form).into_iter().collect();
             }
             (Some(ConsoleKeyAction::Go(step)), _) => {
-                self.help_scroll =
-                    step.apply(self.help_scroll, self.drawn.help_last + 1, self.drawn.page);
+                self.help_scroll = step.apply(self.help_scroll, self.drawn.help_last + 1, self.drawn.page);
             }
             (Some(ConsoleKeyAction::Language), _) => self.languages.cycle(),
             (Some(ConsoleKeyAction::Quit), Page::History(_)) => return vec![Effect::Quit],
-            (Some(ConsoleKeyAction::Show(view)), Page::History(history))
-                if history.phase == HistoryPhase::Versions =>
-            {
+            (Some(ConsoleKeyAction::Show(view)), Page::History(history)) if history.phase == HistoryPhase::Versions => {
                 self.show_view(view)
             }
             (Some(ConsoleKeyAction::Command), page) if !page.is_busy() => {
@@ -174,10 +142,7 @@ impl App {
                 if import.has_sent_rows() {
                     import.ended = Some(Err(why.unwrap_or_default()));
                 } else {
-                    self.mode = Mode::Form(Box::new(Form {
-                        error: why,
-                        ..import.form.clone()
-                    }));
+                    self.mode = Mode::Form(Box::new(Form { error: why, ..import.form.clone() }));
                 }
             }
             // The outcome of an earlier job.

@@ -25,19 +25,12 @@ impl App {
     pub(super) fn plan_review(&self, call: &Target) -> Plan {
         let with = self.formatter("call", call);
         let order = WriteRequest::send(ops::review_add(), json!({ "contact": call.id }));
-        Plan::Now(UserAction::new(
-            &with("add {call} to the review list"),
-            order,
-            None,
-        ))
+        Plan::Now(UserAction::new(&with("add {call} to the review list"), order, None))
     }
 
     /// The exchange has made a link, or says why not. It gets to the clipboard in any case: the user may be busy
     /// with something else by now.
-    pub(in crate::console) fn on_link_created(
-        &mut self,
-        made: Result<String, Failure>,
-    ) -> Vec<Effect> {
+    pub(in crate::console) fn on_link_created(&mut self, made: Result<String, Failure>) -> Vec<Effect> {
         match made {
             Ok(link) => {
                 if self.mode == Mode::Browse {
@@ -79,10 +72,7 @@ impl App {
             return self.refuse(english("start with a score from 1 to 5"));
         };
         let who = target_name(&self.model, &Target::new(TargetKind::Talk, call));
-        let what = words.format(
-            "score {call}: {mark}",
-            &[("mark", mark.to_string()), ("call", who)],
-        );
+        let what = words.format("score {call}: {mark}", &[("mark", mark.to_string()), ("call", who)]);
         let review = json!({ "mark": mark, "text": sentence.trim() });
         let order = WriteRequest::send(ops::recording_mark(call), review);
         Plan::Now(UserAction::new(&what, order, None))

@@ -27,28 +27,20 @@ const VALUE_WIDTH_MAX: usize = 60;
 impl App {
     /// The generic list on screen.
     pub(in crate::console) fn listing(&self) -> Option<&Listing> {
-        self.model
-            .resources
-            .stack
-            .last()
-            .filter(|_| self.view == View::Resources)
+        self.model.resources.stack.last().filter(|_| self.view == View::Resources)
     }
 
     /// The API list behind the current view.
     pub(in crate::console) fn current_list(&self) -> Option<&'static Entry> {
-        self.listing()
-            .map(|listing| listing.entry)
-            .or_else(|| catalogue::list(self.view.title()))
+        self.listing().map(|listing| listing.entry).or_else(|| catalogue::list(self.view.title()))
     }
 
     /// The translated title of the current view, with a generic list's query.
     pub(in crate::console) fn view_title(&self) -> String {
         match self.listing() {
-            Some(listing) => self.with_values(
-                labels::title(listing.entry, self.translations()),
-                listing.entry,
-                &listing.arguments,
-            ),
+            Some(listing) => {
+                self.with_values(labels::title(listing.entry, self.translations()), listing.entry, &listing.arguments)
+            }
             None => self.translations().translate(self.view.title()).to_owned(),
         }
     }
@@ -63,10 +55,7 @@ impl App {
         let index = self.selected_index(pane, &grid).unwrap_or(0);
         let needs_more = self.sort(pane).is_some() || index + self.drawn.page >= grid.rows.len();
         if let Some(listing) = self.model.resources.stack.last_mut() {
-            listing.follow(
-                grid.rows.get(index).map(|row| row.target.id.as_str()),
-                needs_more,
-            );
+            listing.follow(grid.rows.get(index).map(|row| row.target.id.as_str()), needs_more);
         }
     }
 
@@ -77,10 +66,7 @@ impl App {
         target: &Target,
         (list, row): &(&'static Entry, Value),
     ) -> Option<Invocation> {
-        let mut invocation = Invocation {
-            bound: list.bind(action, row)?,
-            ..Invocation::new(action)
-        };
+        let mut invocation = Invocation { bound: list.bind(action, row)?, ..Invocation::new(action) };
         invocation.subject = Some(target_name(&self.model, target));
         // A bulk action shows no responses, so it would lose credentials. Nodes are changed one at a time.
         if self.shows_list()
@@ -90,16 +76,10 @@ impl App {
             && list.title != View::Nodes.title()
         {
             let count = self.marks.rows.len().to_string();
-            invocation.subject = Some(
-                self.translations()
-                    .format("{n} marked rows", &[("n", &count)]),
-            );
+            invocation.subject = Some(self.translations().format("{n} marked rows", &[("n", &count)]));
             invocation.is_bulk = true;
         } else if list.item_action("PATCH") == Some(action) {
-            invocation.bound.extend(
-                row.get("version")
-                    .map(|version| ("version".to_owned(), version.clone())),
-            );
+            invocation.bound.extend(row.get("version").map(|version| ("version".to_owned(), version.clone())));
             invocation.initial = row.clone();
         }
         Some(invocation)
@@ -107,21 +87,10 @@ impl App {
 
     /// An action on the current list, whose path and query carry over.
     pub(super) fn list_action(&self, action: &'static Entry) -> Invocation {
-        let arguments = self
-            .listing()
-            .map(|listing| listing.arguments.clone())
-            .unwrap_or_default();
+        let arguments = self.listing().map(|listing| listing.arguments.clone()).unwrap_or_default();
         let mut bound = arguments.clone();
-        bound.retain(|name, _| {
-            action
-                .input(name)
-                .is_some_and(|input| input.location == Location::Path)
-        });
-        Invocation {
-            bound,
-            initial: arguments.into(),
-            ..Invocation::new(action)
-        }
+        bound.retain(|name, _| action.input(name).is_some_and(|input| input.location == Location::Path));
+        Invocation { bound, initial: arguments.into(), ..Invocation::new(action) }
     }
 
     pub(super) fn plan_for_resource(&self, verb: Verb, target: &Target) -> Plan {
@@ -129,11 +98,7 @@ impl App {
             return self.plan_to_know(target);
         }
         let invocation = rows::resolve(&self.model, target).and_then(|found| {
-            let action = found.0.item_action(if verb == Verb::Edit {
-                "PATCH"
-            } else {
-                "DELETE"
-            })?;
+            let action = found.0.item_action(if verb == Verb::Edit { "PATCH" } else { "DELETE" })?;
             self.row_action(action, target, &found)
         });
         invocation.map_or_else(|| self.no_plan(), |one| Plan::Invoke(Box::new(one)))
@@ -142,10 +107,7 @@ impl App {
     /// Adds a row to the generic list.
     pub(super) fn plan_new_resource(&self) -> Plan {
         let creator = self.current_list().and_then(Entry::creator);
-        creator.map_or_else(
-            || self.no_plan(),
-            |action| Plan::Invoke(Box::new(self.list_action(action))),
-        )
+        creator.map_or_else(|| self.no_plan(), |action| Plan::Invoke(Box::new(self.list_action(action))))
     }
 
     /// Opens the form of the current list's server-side query.
@@ -157,8 +119,7 @@ impl App {
 
     /// Reopens the query of a list that the node rejects, such as tasks without a filter.
     pub(in crate::console) fn on_query_rejected(&mut self, why: &str) {
-        let is_new =
-            self.rejection().is_none() && self.listing().is_some_and(|one| !one.is_loaded());
+        let is_new = self.rejection().is_none() && self.listing().is_some_and(|one| !one.is_loaded());
         if is_new && self.mode == Mode::Browse && self.permits(ConsoleKeyAction::Query, None) {
             self.edit_query();
             if let Mode::Form(form) = &mut self.mode {
@@ -180,20 +141,15 @@ impl App {
 
     fn show_document(&mut self, title: &str, value: Value) {
         self.model.resources.document = value;
-        self.opened
-            .retain(|page| page.target.kind != TargetKind::Document);
+        self.opened.retain(|page| page.target.kind != TargetKind::Document);
         self.open_page(Target::new(TargetKind::Document, title));
     }
 
     /// Starts an action. A read asks only if an input is required.
     pub(in crate::console) fn invoke(&mut self, invocation: Invocation) -> Vec<Effect> {
         let entry = invocation.entry;
-        let asks_all =
-            entry.is_mutating() || (entry.table.is_none() && invocation.subject.is_none());
-        if invocation
-            .open_inputs()
-            .any(|input| asks_all || input.is_required)
-        {
+        let asks_all = entry.is_mutating() || (entry.table.is_none() && invocation.subject.is_none());
+        if invocation.open_inputs().any(|input| asks_all || input.is_required) {
             self.open_operation_form(invocation);
             return Vec::new();
         }
@@ -203,27 +159,17 @@ impl App {
     fn open_operation_form(&mut self, invocation: Invocation) {
         let words = self.translations();
         let (title, fields) = (invocation.label(words), invocation.fields(words));
-        self.mode = Mode::Form(Box::new(Form::new(
-            title,
-            fields,
-            Purpose::Operation(Box::new(invocation)),
-        )));
+        self.mode = Mode::Form(Box::new(Form::new(title, fields, Purpose::Operation(Box::new(invocation)))));
     }
 
     /// Continues with a submitted form.
-    pub(super) fn submit_operation(
-        &mut self,
-        invocation: &Invocation,
-        mut form: Box<Form>,
-    ) -> Vec<Effect> {
+    pub(super) fn submit_operation(&mut self, invocation: &Invocation, mut form: Box<Form>) -> Vec<Effect> {
         self.mode = Mode::Browse;
         match invocation.entered(&form) {
             Ok(entered) if entered.is_empty() && invocation.entry.operation.method == "PATCH" => {}
             Ok(entered) => return self.execute(invocation, &entered, Some(form)),
             Err(index) => {
-                let error = self
-                    .translations()
-                    .translate("invalid duration: use e.g. 30m, 2h or 1d");
+                let error = self.translations().translate("invalid duration: use e.g. 30m, 2h or 1d");
                 form.show_error(index, error.to_owned());
                 self.mode = Mode::Form(form);
             }
@@ -231,16 +177,9 @@ impl App {
         Vec::new()
     }
 
-    fn execute(
-        &mut self,
-        invocation: &Invocation,
-        entered: &Arguments,
-        form: Option<Box<Form>>,
-    ) -> Vec<Effect> {
+    fn execute(&mut self, invocation: &Invocation, entered: &Arguments, form: Option<Box<Form>>) -> Vec<Effect> {
         let entry = invocation.entry;
-        let complete = |bound: &Arguments| -> Arguments {
-            bound.clone().into_iter().chain(entered.clone()).collect()
-        };
+        let complete = |bound: &Arguments| -> Arguments { bound.clone().into_iter().chain(entered.clone()).collect() };
         if entry.table.is_some() {
             self.open_listing(entry, complete(&invocation.bound));
             return Vec::new();
@@ -248,17 +187,12 @@ impl App {
         let what = self.with_values(&invocation.label(self.translations()), entry, entered);
         let action = |bound: &Arguments, form: Option<Box<Form>>| UserAction {
             what: what.clone(),
-            order: WriteRequest::Operation(Box::new(OperationRequest {
-                entry,
-                arguments: complete(bound),
-                form,
-            })),
+            order: WriteRequest::Operation(Box::new(OperationRequest { entry, arguments: complete(bound), form })),
             back: None,
         };
         if invocation.is_bulk {
             let steps = self.marked().into_iter().map(|target| {
-                let bound = rows::resolve(&self.model, target)
-                    .and_then(|(list, row)| list.bind(entry, &row));
+                let bound = rows::resolve(&self.model, target).and_then(|(list, row)| list.bind(entry, &row));
                 self.bulk_step(
                     &[target],
                     bound.map_or_else(|| self.no_plan(), |bound| Plan::Sure(action(&bound, None))),
@@ -288,10 +222,7 @@ impl App {
     }
 
     fn with_values(&self, title: &str, entry: &Entry, values: &Arguments) -> String {
-        let shown = entry
-            .inputs
-            .iter()
-            .filter(|input| input.kind != FieldKind::Secret);
+        let shown = entry.inputs.iter().filter(|input| input.kind != FieldKind::Secret);
         let shown: Vec<String> = shown
             .filter_map(|input| {
                 let value = values.get(&input.name)?;
@@ -300,17 +231,10 @@ impl App {
                     None => text::sanitise(&plain_text(value)).into_owned(),
                 };
                 let value = text::fit(&value, text::width(&value).min(VALUE_WIDTH_MAX));
-                Some(format!(
-                    "{}: {value}",
-                    labels::input(input, self.translations())
-                ))
+                Some(format!("{}: {value}", labels::input(input, self.translations())))
             })
             .collect();
-        if shown.is_empty() {
-            title.to_owned()
-        } else {
-            format!("{title} ({})", shown.join(", "))
-        }
+        if shown.is_empty() { title.to_owned() } else { format!("{title} ({})", shown.join(", ")) }
     }
 
     fn open_listing(&mut self, entry: &'static Entry, arguments: Arguments) {
@@ -338,11 +262,7 @@ impl App {
         let (entry, has_form) = (request.entry, request.form.is_some());
         self.model.books.invalidate(&[]);
 
-        self.model
-            .resources
-            .stack
-            .iter_mut()
-            .for_each(Listing::invalidate);
+        self.model.resources.stack.iter_mut().for_each(Listing::invalidate);
         let mut response = Value::Null;
         let outcome = result.map(|value| response = value);
         if let Some(effects) = self.on_bulk_response(&action, &outcome) {
@@ -372,29 +292,19 @@ impl App {
         };
         let words = self.languages.current();
         let labelled = |(name, value): (&String, &Value)| {
-            let value = if labels::is_time(name) {
-                self.model.local_time(&plain_text(value))
-            } else {
-                plain_text(value)
-            };
+            let value =
+                if labels::is_time(name) { self.model.local_time(&plain_text(value)) } else { plain_text(value) };
             format!("{}: {value}", labels::field(name, words))
         };
-        if let Some((name, secret)) = entry
-            .secret()
-            .and_then(|name| Some((name, response[name].as_str()?)))
-        {
-            let others = fields
-                .iter()
-                .filter(|(own, value)| *own != name && value.is_string());
+        if let Some((name, secret)) = entry.secret().and_then(|name| Some((name, response[name].as_str()?))) {
+            let others = fields.iter().filter(|(own, value)| *own != name && value.is_string());
             let lines = vec![
                 words.format(
                     "Copy the {secret} now; it may not be shown again:",
                     &[("secret", &labels::field(name, words).to_lowercase())],
                 ),
                 secret.to_owned(),
-                words
-                    .translate("Copied to the clipboard, if your terminal allows it.")
-                    .to_owned(),
+                words.translate("Copied to the clipboard, if your terminal allows it.").to_owned(),
                 others.map(labelled).collect::<Vec<_>>().join(", "),
             ];
             self.model.resources.secrets.push_back(lines);
@@ -402,8 +312,7 @@ impl App {
         }
         if fields.values().all(Value::is_number) {
             let counts: Vec<String> = fields.iter().map(labelled).collect();
-            action.what =
-                text::sanitise(&format!("{}; {}", action.what, counts.join(", "))).into_owned();
+            action.what = text::sanitise(&format!("{}; {}", action.what, counts.join(", "))).into_owned();
         } else if entry.tag.is_none() && !entry.response.is_empty() && !entry.returns_its_object() {
             self.show_document(&action.what, response.clone());
         }

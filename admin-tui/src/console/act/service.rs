@@ -31,30 +31,17 @@ impl App {
         };
         let id = target.id.clone();
         let is_closed = case.state == "closed";
-        let choose = |text, action, items| {
-            Plan::Ask(InputPrompt::choice(
-                text,
-                PromptPurpose::Serve(action),
-                items,
-            ))
-        };
-        let ask =
-            |text, action| Plan::Ask(InputPrompt::free_text(text, PromptPurpose::Serve(action)));
+        let choose = |text, action, items| Plan::Ask(InputPrompt::choice(text, PromptPurpose::Serve(action), items));
+        let ask = |text, action| Plan::Ask(InputPrompt::free_text(text, PromptPurpose::Serve(action)));
         match verb {
             Verb::Dial => self.plan_to_dial(&who, case.call_back_to.clone(), None),
             Verb::List => self.plan_add_to_campaign(target),
-            Verb::Assign => choose(
-                with("assign {case} to whom?"),
-                CustomerAction::Assign(id),
-                self.owners(),
-            ),
+            Verb::Assign => choose(with("assign {case} to whom?"), CustomerAction::Assign(id), self.owners()),
             Verb::Note => ask(with("note for {case}"), CustomerAction::Note(id)),
             Verb::Advance => self.plan_to_advance(case, &who),
             Verb::Date if case.call_back_at.is_some() && !is_closed => {
-                let items = [
-                    item("call", words.translate("callback time")),
-                    item("close", words.translate("case due date")),
-                ];
+                let items =
+                    [item("call", words.translate("callback time")), item("close", words.translate("case due date"))];
                 let text = with("reschedule which date of {case}?");
                 choose(text, CustomerAction::WhichDate(id), items.to_vec())
             }
@@ -76,10 +63,7 @@ impl App {
 
     /// Asks until when a case is to be closed.
     fn plan_to_close_until(&self, id: &str, who: &str) -> Plan {
-        let text = self.translations().format(
-            "new due date for {case}, e.g. 3 days or 2026-11-27",
-            &[("case", who)],
-        );
+        let text = self.translations().format("new due date for {case}, e.g. 3 days or 2026-11-27", &[("case", who)]);
         let then = PromptPurpose::Serve(CustomerAction::Date(id.to_owned()));
         Plan::Ask(InputPrompt::free_text(text, then))
     }
@@ -101,9 +85,7 @@ impl App {
             return self.plan_to_know(&Target::new(TargetKind::Case, &case.id));
         }
         let steps = kind.map_or(&[][..], |kind| &kind.steps[..]);
-        let place = steps
-            .iter()
-            .position(|step| Some(&step.title) == case.step.as_ref());
+        let place = steps.iter().position(|step| Some(&step.title) == case.step.as_ref());
         let (before, after) = steps.split_at(place.map_or(0, |place| place + 1));
         if after.is_empty() {
             return Plan::No(with("{case} has no next step: press x to close it"));
@@ -145,12 +127,8 @@ impl App {
         }
         let campaigns = self.model.campaigns.iter();
         let campaigns = campaigns.filter(|campaign| campaign.state != "over");
-        let items = campaigns.map(|campaign| {
-            item(
-                &campaign.name,
-                text::non_empty(&campaign.title).unwrap_or(&campaign.name),
-            )
-        });
+        let items =
+            campaigns.map(|campaign| item(&campaign.name, text::non_empty(&campaign.title).unwrap_or(&campaign.name)));
         let items: Vec<PromptChoice> = items.collect();
         if items.is_empty() {
             return self.refuse(english("no active campaign"));
@@ -187,9 +165,7 @@ impl App {
                 let what = with("assign {case} to {to}", &to);
                 change(&what, id, json!({"owner": answer}), back)
             }
-            CustomerAction::Note(_) | CustomerAction::Date(_) | CustomerAction::CallTime(_)
-                if answer.is_empty() =>
-            {
+            CustomerAction::Note(_) | CustomerAction::Date(_) | CustomerAction::CallTime(_) if answer.is_empty() => {
                 return self.refuse(english("no text entered"));
             }
             CustomerAction::Note(_) => {
@@ -248,26 +224,18 @@ impl App {
         }
         let who = target_name(&self.model, &Target::new(TargetKind::Task, id));
         let values = [("who", who.as_str()), ("to", answer)];
-        let what = self
-            .translations()
-            .format("schedule call to {who}: {to}", &values);
+        let what = self.translations().format("schedule call to {who}: {to}", &values);
         let edit = |due: &str| WriteRequest::send(ops::task_edit(id), json!({"due": due}));
         // A time that has passed cannot be set again.
         let before = self.model.find_task(id).map(|task| &task.due_at);
         let back = before.filter(|due| self.model.is_future(due));
-        Plan::Now(UserAction::new(
-            &what,
-            edit(answer),
-            back.map(|due| edit(due)),
-        ))
+        Plan::Now(UserAction::new(&what, edit(answer), back.map(|due| edit(due))))
     }
 
     fn put_on_list(&self, target: &Target, campaign: &str) -> Plan {
         let who = target_name(&self.model, target);
         let values = [("who", who.as_str()), ("campaign", campaign)];
-        let what = self
-            .translations()
-            .format("add {who} to campaign {campaign}", &values);
+        let what = self.translations().format("add {who} to campaign {campaign}", &values);
         let case = self.model.find_case(&target.id);
         let case = case.filter(|_| target.kind == TargetKind::Case);
         let mut kinds = self.model.case_kinds.iter();
@@ -319,32 +287,20 @@ impl App {
         let Some(list) = self.model.lead_list(&target.id) else {
             return self.no_plan();
         };
-        let set = |paused: bool| {
-            WriteRequest::send(
-                ops::list_set(&list.campaign, &list.name),
-                json!({"paused": paused}),
-            )
-        };
+        let set =
+            |paused: bool| WriteRequest::send(ops::list_set(&list.campaign, &list.name), json!({"paused": paused}));
         let with = |text: &str| self.translations().format(text, &[("list", &list.name)]);
         let what = match verb {
             Verb::Halt => with("pause list {list}"),
             Verb::Resume => with("resume list {list}"),
             _ => return self.no_plan(),
         };
-        Plan::Now(UserAction::new(
-            &what,
-            set(verb == Verb::Halt),
-            Some(set(list.state == "paused")),
-        ))
+        Plan::Now(UserAction::new(&what, set(verb == Verb::Halt), Some(set(list.state == "paused"))))
     }
 
     pub(super) fn plan_drop_task(&self, target: &Target) -> Plan {
         let with = self.formatter("who", target);
         let order = WriteRequest::call(ops::task_drop(&target.id));
-        Plan::Sure(UserAction::new(
-            &with("remove {who} from the call list"),
-            order,
-            None,
-        ))
+        Plan::Sure(UserAction::new(&with("remove {who} from the call list"), order, None))
     }
 }

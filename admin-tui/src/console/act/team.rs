@@ -62,31 +62,19 @@ impl App {
         let items = teams.into_iter().map(|(name, (signed_in, all))| {
             let label = words.format(
                 "{name}  {n} of {all} signed in",
-                &[
-                    ("name", name),
-                    ("n", &signed_in.to_string()),
-                    ("all", &all.to_string()),
-                ],
+                &[("name", name), ("n", &signed_in.to_string()), ("all", &all.to_string())],
             );
             item(name, &label)
         });
         let text = words.translate("show which team?").to_owned();
-        Plan::Ask(InputPrompt::choice(
-            text,
-            PromptPurpose::Team,
-            items.collect(),
-        ))
+        Plan::Ask(InputPrompt::choice(text, PromptPurpose::Team, items.collect()))
     }
 
     /// Asks where to move the marked agents, or else the selected one.
     pub(super) fn plan_move_prompt(&self, selected: &Target) -> Plan {
         let words = self.translations();
-        let mut agents: Vec<Target> = self
-            .marked()
-            .into_iter()
-            .filter(|one| one.kind == selected.kind)
-            .cloned()
-            .collect();
+        let mut agents: Vec<Target> =
+            self.marked().into_iter().filter(|one| one.kind == selected.kind).cloned().collect();
         let who = if agents.is_empty() {
             agents.push(selected.clone());
             target_name(&self.model, selected)
@@ -94,31 +82,18 @@ impl App {
             words.format("{n} marked", &[("n", agents.len())])
         };
         let teams: Vec<&str> = self.teams().into_iter().map(|(name, _)| name).collect();
-        let mut queues: Vec<&str> = self
-            .model
-            .board
-            .queues
-            .iter()
-            .map(|queue| queue.name.as_str())
-            .collect();
+        let mut queues: Vec<&str> = self.model.board.queues.iter().map(|queue| queue.name.as_str()).collect();
         queues.sort_by_cached_key(|name| text::natural_key(name));
         let mut items = vec![item("", words.translate("move to a new team"))];
         for (kind, prefix, label) in MOVES {
             let names = if kind == Move::Team { &teams } else { &queues };
-            items.extend(names.iter().map(|&name| {
-                item(
-                    &format!("{prefix}{name}"),
-                    &words.format(label, &[("name", name)]),
-                )
-            }));
+            items.extend(
+                names.iter().map(|&name| item(&format!("{prefix}{name}"), &words.format(label, &[("name", name)]))),
+            );
         }
         items.push(item("@", words.translate("remove from team")));
         let text = words.format("move {who} to which team or queue?", &[("who", &who)]);
-        Plan::Ask(InputPrompt::choice(
-            text,
-            PromptPurpose::Move(agents),
-            items,
-        ))
+        Plan::Ask(InputPrompt::choice(text, PromptPurpose::Move(agents), items))
     }
 
     pub(super) fn plan_new_team(&self, agents: Vec<Target>, name: &str) -> Plan {
@@ -131,34 +106,18 @@ impl App {
     /// Plans the chosen move. Agents share requests, since each creates a configuration version.
     pub(super) fn plan_move(&self, agents: Vec<Target>, answer: &str) -> Plan {
         let words = self.translations();
-        let chosen = MOVES
-            .into_iter()
-            .find_map(|(kind, prefix, label)| Some((kind, answer.strip_prefix(prefix)?, label)));
+        let chosen =
+            MOVES.into_iter().find_map(|(kind, prefix, label)| Some((kind, answer.strip_prefix(prefix)?, label)));
         let Some((kind, name, label)) = chosen else {
             let text = words.translate("name of the new team").to_owned();
             return Plan::Ask(InputPrompt::free_text(text, PromptPurpose::NewTeam(agents)));
         };
-        let what = words.format(
-            if name.is_empty() {
-                "remove from team"
-            } else {
-                label
-            },
-            &[("name", name)],
-        );
+        let what = words.format(if name.is_empty() { "remove from team" } else { label }, &[("name", name)]);
         let planned = agents.iter().map(|target| {
-            (
-                target,
-                self.model
-                    .agent(&target.id)
-                    .map(|agent| edits(agent, kind, name))
-                    .unwrap_or_default(),
-            )
+            (target, self.model.agent(&target.id).map(|agent| edits(agent, kind, name)).unwrap_or_default())
         });
-        let (unchanged, changed): (Vec<_>, Vec<_>) =
-            planned.partition(|(_, edits)| edits.is_empty());
-        let request =
-            |edits: Vec<&SiteEdit>| WriteRequest::send(ops::site_edit(), json!({ "edits": edits }));
+        let (unchanged, changed): (Vec<_>, Vec<_>) = planned.partition(|(_, edits)| edits.is_empty());
+        let request = |edits: Vec<&SiteEdit>| WriteRequest::send(ops::site_edit(), json!({ "edits": edits }));
         let steps = changed.chunks(AGENTS_PER_REQUEST).map(|chunk| {
             let pairs = chunk.iter().flat_map(|(_, edits)| edits);
             let action = UserAction {
@@ -169,9 +128,7 @@ impl App {
             let targets: Vec<&Target> = chunk.iter().map(|(target, _)| *target).collect();
             self.bulk_step(&targets, Plan::Sure(action))
         });
-        let skipped = unchanged
-            .iter()
-            .map(|(target, _)| self.bulk_step(&[*target], self.no_change()));
+        let skipped = unchanged.iter().map(|(target, _)| self.bulk_step(&[*target], self.no_change()));
         Plan::Bulk(BulkRun::new(&what, steps.chain(skipped).collect()))
     }
 }
@@ -184,40 +141,21 @@ fn edits(agent: &Agent, kind: Move, name: &str) -> Vec<(SiteEdit, SiteEdit)> {
         name: agent.id.clone(),
         values: [(key.to_owned(), value)].into(),
     };
-    let own = agent
-        .queues
-        .iter()
-        .filter(|queue| !agent.loans.contains_key(*queue));
-    let (named, others): (Vec<&str>, Vec<&str>) =
-        own.map(String::as_str).partition(|queue| *queue == name);
-    let missing = if named.is_empty() {
-        vec![name]
-    } else {
-        Vec::new()
-    };
+    let own = agent.queues.iter().filter(|queue| !agent.loans.contains_key(*queue));
+    let (named, others): (Vec<&str>, Vec<&str>) = own.map(String::as_str).partition(|queue| *queue == name);
+    let missing = if named.is_empty() { vec![name] } else { Vec::new() };
     let (added, removed) = match kind {
         Move::Team if agent.team.as_deref().unwrap_or_default() == name => return Vec::new(),
         Move::Team => {
-            return vec![(
-                edit(EditOp::Update, "team", json!(name)),
-                edit(EditOp::Update, "team", json!(agent.team)),
-            )];
+            return vec![(edit(EditOp::Update, "team", json!(name)), edit(EditOp::Update, "team", json!(agent.team)))];
         }
         Move::Queue => (missing, others),
         Move::Join => (missing, Vec::new()),
         Move::Leave => (Vec::new(), named),
     };
-    [
-        (added, EditOp::AddItems, EditOp::RemoveItems),
-        (removed, EditOp::RemoveItems, EditOp::AddItems),
-    ]
-    .into_iter()
-    .filter(|(queues, ..)| !queues.is_empty())
-    .map(|(queues, op, inverse)| {
-        (
-            edit(op, "queues", json!(queues)),
-            edit(inverse, "queues", json!(queues)),
-        )
-    })
-    .collect()
+    [(added, EditOp::AddItems, EditOp::RemoveItems), (removed, EditOp::RemoveItems, EditOp::AddItems)]
+        .into_iter()
+        .filter(|(queues, ..)| !queues.is_empty())
+        .map(|(queues, op, inverse)| (edit(op, "queues", json!(queues)), edit(inverse, "queues", json!(queues))))
+        .collect()
 }

@@ -22,8 +22,7 @@ impl App {
     /// Saves the position, and resets it for another generic list.
     pub(in crate::console) fn take_position(&mut self) -> Position {
         // Only the latest document is kept.
-        self.opened
-            .retain(|page| page.target.kind != TargetKind::Document);
+        self.opened.retain(|page| page.target.kind != TargetKind::Document);
         self.grids.clear();
         Position {
             view: self.view,
@@ -37,11 +36,9 @@ impl App {
     pub(super) fn restore_position(&mut self, position: Position) {
         self.take_position();
         (self.view, self.opened) = (position.view, position.opened);
-        self.filters
-            .extend(position.filter.map(|filter| (View::Resources, filter)));
+        self.filters.extend(position.filter.map(|filter| (View::Resources, filter)));
         self.sorts.extend(position.sort.map(|sort| (PANE, sort)));
-        self.selections
-            .extend(position.selection.map(|selection| (PANE, selection)));
+        self.selections.extend(position.selection.map(|selection| (PANE, selection)));
         self.refetch(Topic::Resource);
         self.ask_anew();
     }

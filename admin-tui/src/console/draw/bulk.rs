@@ -22,21 +22,10 @@ pub fn draw(canvas: &mut Canvas<'_>, area: Rect, run: &BulkRun, words: &Translat
     } else {
         let done = run.count(|state| *state == StepState::Done);
         let failed = run.count(|state| matches!(state, StepState::Failed(_)));
-        words.format(
-            "{n} of {all} done, {failed} failed",
-            &[("n", done), ("all", all), ("failed", failed)],
-        )
+        words.format("{n} of {all} done, {failed} failed", &[("n", done), ("all", all), ("failed", failed)])
     };
-    canvas.put(
-        area,
-        (1, 0),
-        &format!("{}: {summary}", run.title),
-        theme.heading(),
-    );
-    let rows = run
-        .steps
-        .iter()
-        .flat_map(|step| step.rows.iter().map(move |(_, name)| (name, step)));
+    canvas.put(area, (1, 0), &format!("{}: {summary}", run.title), theme.heading());
+    let rows = run.steps.iter().flat_map(|step| step.rows.iter().map(move |(_, name)| (name, step)));
     let longest = rows.clone().map(|(name, _)| text::width(name)).max();
     let width = longest.unwrap_or(0).min(usize::from(area.width / 3));
     let (mut y, mut shown, mut previous) = (1, run.scroll, "");
@@ -44,14 +33,9 @@ pub fn draw(canvas: &mut Canvas<'_>, area: Rect, run: &BulkRun, words: &Translat
         if y + 1 >= area.height {
             break;
         }
-        let what = step
-            .action
-            .as_ref()
-            .map_or("", |action| action.what.as_str());
+        let what = step.action.as_ref().map_or("", |action| action.what.as_str());
         let (sign, detail, tone) = match &step.state {
-            StepState::Pending if run.phase == Phase::Finished => {
-                ('-', words.translate("not sent"), Tone::Warn)
-            }
+            StepState::Pending if run.phase == Phase::Finished => ('-', words.translate("not sent"), Tone::Warn),
             StepState::Pending => (' ', what, Tone::Plain),
             StepState::Sent => ('…', what, Tone::Plain),
             StepState::Done => ('✓', what, Tone::Good),
@@ -66,10 +50,7 @@ pub fn draw(canvas: &mut Canvas<'_>, area: Rect, run: &BulkRun, words: &Translat
         } else {
             usize::MAX
         };
-        for line in text::wrap(&text::sanitise(detail), room)
-            .iter()
-            .take(usize::from(area.height - 1 - y))
-        {
+        for line in text::wrap(&text::sanitise(detail), room).iter().take(usize::from(area.height - 1 - y)) {
             canvas.put(area, (x, y), line, theme.tone(tone));
             y += 1;
         }

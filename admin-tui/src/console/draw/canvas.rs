@@ -18,40 +18,23 @@ pub struct Canvas<'b> {
 
 /// A line of an area.
 pub fn line(area: Rect, y: u16) -> Rect {
-    Rect {
-        y: area.y.saturating_add(y),
-        height: 1,
-        ..area
-    }
-    .intersection(area)
+    Rect { y: area.y.saturating_add(y), height: 1, ..area }.intersection(area)
 }
 
 /// An area without its first lines.
 pub fn below(area: Rect, lines: u16) -> Rect {
     let lines = lines.min(area.height);
-    Rect {
-        y: area.y + lines,
-        height: area.height - lines,
-        ..area
-    }
+    Rect { y: area.y + lines, height: area.height - lines, ..area }
 }
 
 /// The `width` columns of an area from `x` on.
 pub fn strip(area: Rect, x: u16, width: u16) -> Rect {
-    Rect {
-        x: area.x + x,
-        width,
-        ..area
-    }
+    Rect { x: area.x + x, width, ..area }
 }
 
 impl<'b> Canvas<'b> {
     pub fn new(buf: &'b mut Buffer, theme: Theme) -> Self {
-        Self {
-            buf,
-            theme,
-            spots: Vec::new(),
-        }
+        Self { buf, theme, spots: Vec::new() }
     }
 
     /// True if the screen has so many columns.
@@ -65,11 +48,7 @@ impl<'b> Canvas<'b> {
             return x;
         }
         let space = usize::from(area.width - x);
-        let fitted = if text::width(text) > space {
-            text::fit(text, space)
-        } else {
-            text.to_owned()
-        };
+        let fitted = if text::width(text) > space { text::fit(text, space) } else { text.to_owned() };
         let place = (area.x + x, area.y + y);
         let (after, _) = self.buf.set_stringn(place.0, place.1, fitted, space, style);
         after - area.x

@@ -35,11 +35,7 @@ pub fn trend(canvas: &mut Canvas<'_>, area: Rect, look: &ViewContext<'_>) {
     let Some(queue) = look.model.shown_queue() else {
         return;
     };
-    let title = format!(
-        "{}: {}",
-        look.translate("last 30 minutes"),
-        text::sanitise(&queue.name)
-    );
+    let title = format!("{}: {}", look.translate("last 30 minutes"), text::sanitise(&queue.name));
     rule(canvas, area, &title, false);
     let area = below(area, 1);
     let (width, height) = (area.width / 3, area.height / 3);
@@ -48,28 +44,12 @@ pub fn trend(canvas: &mut Canvas<'_>, area: Rect, look: &ViewContext<'_>) {
             panel(canvas, strip(area, index * width, width), &trend, look);
             continue;
         }
-        let row = Rect {
-            y: area.y + index * height,
-            height,
-            ..area
-        };
-        let (width, last) = (
-            area.width.saturating_sub(40).max(MINUTES),
-            height.saturating_sub(1),
-        );
+        let row = Rect { y: area.y + index * height, height, ..area };
+        let (width, last) = (area.width.saturating_sub(40).max(MINUTES), height.saturating_sub(1));
         canvas.put(row, (3, last), &text::fit(&trend.name, 9), theme.strong());
         // A blank line keeps tall charts apart.
-        bars(
-            canvas,
-            below(strip(row, 13, width), u16::from(height > 2)),
-            &trend,
-        );
-        canvas.put(
-            row,
-            (15 + width, last),
-            &trend.summary,
-            theme.tone(Tone::Plain),
-        );
+        bars(canvas, below(strip(row, 13, width), u16::from(height > 2)), &trend);
+        canvas.put(row, (15 + width, last), &trend.summary, theme.tone(Tone::Plain));
     }
 }
 
@@ -87,10 +67,7 @@ fn trends(look: &ViewContext<'_>, queue: &BoardQueue) -> [Trend; 3] {
     };
     // The samples may not have this minute's callers yet.
     let most = peak(&samples.waiting).max(queue.waiting);
-    let waiting = words.format(
-        "now {now}, peak {peak}",
-        &[("now", queue.waiting), ("peak", most)],
-    );
+    let waiting = words.format("now {now}, peak {peak}", &[("now", queue.waiting), ("peak", most)]);
     let mut ready = words.format("now {now}", &[("now", queue.free)]);
     if let Some(missing) = queue.missing_agents {
         ready += &words.format("; {n} more needed", &[("n", missing)]);
@@ -98,28 +75,18 @@ fn trends(look: &ViewContext<'_>, queue: &BoardQueue) -> [Trend; 3] {
         ready += &words.format("; next hr needs {n}", &[("n", needed)]);
     }
     let level = queue.half_hour.as_ref().and_then(|one| one.sl_permille);
-    let [level, goal] =
-        [level, queue.sl_goal_permille].map(|share| share.map_or_else(|| "-".to_owned(), percent));
+    let [level, goal] = [level, queue.sl_goal_permille].map(|share| share.map_or_else(|| "-".to_owned(), percent));
     let service = Trend {
         name: look.translate("SL").to_owned(),
         summary: words.format("now {now}, goal {goal}", &[("now", level), ("goal", goal)]),
-        values: samples
-            .sl_permille
-            .iter()
-            .map(|level| level.map(|level| level / 10))
-            .collect(),
+        values: samples.sl_permille.iter().map(|level| level.map(|level| level / 10)).collect(),
         top: 100,
         unit: "%",
         tone: Tone::Good,
         goal: queue.sl_goal_permille.unwrap_or(0) / 10,
     };
     [
-        counts(
-            look.translate("waiting"),
-            waiting,
-            &samples.waiting,
-            Tone::Warn,
-        ),
+        counts(look.translate("waiting"), waiting, &samples.waiting, Tone::Warn),
         service,
         counts(look.translate("ready"), ready, &samples.free, Tone::Plain),
     ]
@@ -130,26 +97,11 @@ fn panel(canvas: &mut Canvas<'_>, area: Rect, trend: &Trend, look: &ViewContext<
     let (theme, dim) = (canvas.theme, canvas.theme.tone(Tone::Dim));
     let x = canvas.put(area, (AXIS, 0), &trend.name, theme.strong());
     canvas.put(area, (x + 2, 0), &trend.summary, theme.tone(Tone::Plain));
-    let plot = Rect::new(
-        area.x + AXIS,
-        area.y + 1,
-        area.width - AXIS,
-        area.height - 2,
-    );
-    y_axis(
-        canvas,
-        area,
-        (AXIS, plot.height),
-        &format!("{}{}", trend.top, trend.unit),
-    );
+    let plot = Rect::new(area.x + AXIS, area.y + 1, area.width - AXIS, area.height - 2);
+    y_axis(canvas, area, (AXIS, plot.height), &format!("{}{}", trend.top, trend.unit));
     bars(canvas, plot, trend);
     let last = area.height - 1;
-    canvas.put(
-        area,
-        (AXIS, last),
-        &text::fit_right(look.translate("now"), usize::from(plot.width)),
-        dim,
-    );
+    canvas.put(area, (AXIS, last), &text::fit_right(look.translate("now"), usize::from(plot.width)), dim);
     canvas.put(area, (AXIS, last), look.translate("30 min ago"), dim);
 }
 
@@ -171,23 +123,11 @@ fn bars(canvas: &mut Canvas<'_>, area: Rect, trend: &Trend) {
     for x in 0..area.width {
         let age = usize::from(area.width - 1 - x) * usize::from(MINUTES) / usize::from(area.width);
         let Some(value) = trend.values.iter().rev().nth(age).copied().flatten() else {
-            canvas.put(
-                area,
-                (x, area.height.saturating_sub(1)),
-                "·",
-                canvas.theme.tone(Tone::Dim),
-            );
+            canvas.put(area, (x, area.height.saturating_sub(1)), "·", canvas.theme.tone(Tone::Dim));
             continue;
         };
-        let style = canvas.theme.tone(if value < trend.goal {
-            Tone::Bad
-        } else {
-            trend.tone
-        });
-        for (y, block) in (0..area.height)
-            .rev()
-            .zip(bar(value, trend.top, area.height))
-        {
+        let style = canvas.theme.tone(if value < trend.goal { Tone::Bad } else { trend.tone });
+        for (y, block) in (0..area.height).rev().zip(bar(value, trend.top, area.height)) {
             canvas.put(area, (x, y), block, style);
         }
     }
@@ -196,9 +136,7 @@ fn bars(canvas: &mut Canvas<'_>, area: Rect, trend: &Trend) {
 /// The cells of a bar, from the bottom up. Zero is a thin line, unlike a missing sample.
 pub(super) fn bar(value: u64, top: u64, height: u16) -> impl Iterator<Item = &'static str> {
     let height = u64::from(height);
-    let eighths = 1 + value
-        .saturating_mul((height * 8).saturating_sub(1))
-        .div_ceil(top);
+    let eighths = 1 + value.saturating_mul((height * 8).saturating_sub(1)).div_ceil(top);
     (0..height).map(move |row| BLOCKS[eighths.saturating_sub(row * 8).min(8) as usize])
 }
 
@@ -208,13 +146,8 @@ mod tests {
 
     #[test]
     fn bars_scale_to_the_height() {
-        for (value, height, cells) in [
-            (0, 1, "▁"),
-            (18, 1, "█"),
-            (0, 3, "▁  "),
-            (9, 3, "█▅ "),
-            (18, 3, "███"),
-        ] {
+        for (value, height, cells) in [(0, 1, "▁"), (18, 1, "█"), (0, 3, "▁  "), (9, 3, "█▅ "), (18, 3, "███")]
+        {
             assert_eq!(bar(value, 18, height).collect::<String>(), cells);
         }
     }

@@ -46,11 +46,7 @@ fn share(height: u16, wishes: &[Wish]) -> Vec<u16> {
     let mut left = height;
     let mut shares: Vec<u16> = Vec::new();
     for wish in wishes {
-        let own = if wish.is_core && left >= wish.least {
-            wish.least
-        } else {
-            0
-        };
+        let own = if wish.is_core && left >= wish.least { wish.least } else { 0 };
         left -= own;
         shares.push(own);
     }
@@ -104,12 +100,7 @@ pub fn draw(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) -> Vec
             Section::Trend => (4, 4),
             Section::Exchange => (2, 3),
         };
-        Wish {
-            section,
-            least,
-            most: most.max(least),
-            is_core,
-        }
+        Wish { section, least, most: most.max(least), is_core }
     };
     use Pane::{Agents, Alarms, Callers, Queues, Stuck};
     let list = Section::List;
@@ -119,20 +110,11 @@ pub fn draw(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) -> Vec
         return column(canvas, area, app, &[&core[..], &others].concat(), now);
     }
     let problems = wish(list(Alarms), true);
-    let top = Rect {
-        height: problems.most.min(area.height),
-        ..area
-    };
+    let top = Rect { height: problems.most.min(area.height), ..area };
     let mut parts = column(canvas, top, app, &[problems], now);
     let left = [list(Queues), list(Callers), Section::Trend].map(|one| wish(one, true));
     let right = [list(Agents), list(Stuck), Section::Exchange].map(|one| wish(one, true));
-    parts.extend(columns(
-        canvas,
-        below(area, top.height),
-        app,
-        [left, right],
-        now,
-    ));
+    parts.extend(columns(canvas, below(area, top.height), app, [left, right], now));
     parts
 }
 
@@ -144,16 +126,9 @@ fn columns(
     [left, right]: [[Wish; 3]; 2],
     now: Instant,
 ) -> Vec<Pane> {
-    let needed = |wishes: &[Wish]| {
-        wishes
-            .iter()
-            .map(|wish| wish.most)
-            .fold(0, u16::saturating_add)
-    };
+    let needed = |wishes: &[Wish]| wishes.iter().map(|wish| wish.most).fold(0, u16::saturating_add);
     // The lists keep a fixed share, so that the charts do not move with every caller.
-    let lists = needed(&left[..2])
-        .max(needed(&right))
-        .max(area.height / 3 * 2);
+    let lists = needed(&left[..2]).max(needed(&right)).max(area.height / 3 * 2);
     let mut left = &left[..];
     if area.height.saturating_sub(lists) >= CHART_HEIGHT_MIN {
         trend(canvas, below(area, lists), &app.view_context(now));
@@ -167,13 +142,7 @@ fn columns(
 }
 
 /// Draws sections below each other.
-fn column(
-    canvas: &mut Canvas<'_>,
-    area: Rect,
-    app: &App,
-    wishes: &[Wish],
-    now: Instant,
-) -> Vec<Pane> {
+fn column(canvas: &mut Canvas<'_>, area: Rect, app: &App, wishes: &[Wish], now: Instant) -> Vec<Pane> {
     let mut parts = Vec::new();
     let mut y = area.y;
     for (wish, height) in wishes.iter().zip(share(area.height, wishes)) {
@@ -199,9 +168,7 @@ fn column(
             }
             // Each of these ends its column, and takes what is left of it.
             Section::Trend => trend(canvas, below(area, own.y - area.y), &app.view_context(now)),
-            Section::Exchange => {
-                exchange(canvas, below(area, own.y - area.y), &app.view_context(now))
-            }
+            Section::Exchange => exchange(canvas, below(area, own.y - area.y), &app.view_context(now)),
         }
     }
     parts
@@ -228,11 +195,7 @@ fn heading(canvas: &mut Canvas<'_>, area: Rect, app: &App, part: Pane) {
 pub(super) fn rule(canvas: &mut Canvas<'_>, area: Rect, title: &str, is_focused: bool) {
     let dim = canvas.theme.tone(Tone::Dim);
     canvas.put(area, (0, 0), &"─".repeat(usize::from(area.width)), dim);
-    let style = if is_focused {
-        canvas.theme.heading()
-    } else {
-        canvas.theme.strong()
-    };
+    let style = if is_focused { canvas.theme.heading() } else { canvas.theme.strong() };
     canvas.put(area, (2, 0), &format!(" {title} "), style);
 }
 
@@ -267,9 +230,7 @@ impl Problem {
 fn problem(row: &Row, width: u16) -> Problem {
     let begin = if row.is_urgent { " ! " } else { " • " }.to_owned();
     let text = |place: usize| row.cells.get(place).map_or("", |cell| cell.text.as_str());
-    let room = usize::from(width)
-        .saturating_sub(text::width(&begin))
-        .max(1);
+    let room = usize::from(width).saturating_sub(text::width(&begin)).max(1);
     let mut what = text::wrap(text(0), room);
     if what.len() > PROBLEM_LINES {
         let rest = what.split_off(PROBLEM_LINES - 1).join(" ");
@@ -278,12 +239,7 @@ fn problem(row: &Row, width: u16) -> Problem {
     let last = what.last().map_or(0, |last| text::width(last));
     let next = text(1).to_owned();
     let is_beside = next.is_empty() || last + 3 + text::width(&next) <= room;
-    Problem {
-        begin,
-        what,
-        next,
-        is_beside,
-    }
+    Problem { begin, what, next, is_beside }
 }
 
 /// Problems, each with what to do: beside it, or on a line of its own if there is one to spare.
@@ -295,11 +251,7 @@ fn problems(canvas: &mut Canvas<'_>, area: Rect, app: &App, grid: &Grid) {
         return;
     }
     let (all, height) = (grid.rows.len(), usize::from(area.height));
-    let shown = if all > height {
-        height.saturating_sub(1).max(1)
-    } else {
-        all
-    };
+    let shown = if all > height { height.saturating_sub(1).max(1) } else { all };
     let place = app.selected_index(Pane::Alarms, grid);
     let first = place.map_or(0, |place| (place + 1).saturating_sub(shown));
     let mut spare = height.saturating_sub(shown + usize::from(all > shown));
@@ -336,17 +288,10 @@ fn problems(canvas: &mut Canvas<'_>, area: Rect, app: &App, grid: &Grid) {
         }
     }
     if all > shown {
-        let more = app
-            .translations()
-            .format("{n} more: press 7 for all", &[("n", all - shown)]);
+        let more = app.translations().format("{n} more: press 7 for all", &[("n", all - shown)]);
         let (place, last) = ((1, area.height.saturating_sub(1)), theme.key());
         if area.height > 1 {
-            canvas.put_clickable(
-                area,
-                place,
-                (more.as_str(), last),
-                ClickAction::Show(View::Alarms),
-            );
+            canvas.put_clickable(area, place, (more.as_str(), last), ClickAction::Show(View::Alarms));
         }
     }
 }
@@ -355,9 +300,7 @@ fn problems(canvas: &mut Canvas<'_>, area: Rect, app: &App, grid: &Grid) {
 fn calm(app: &App) -> (String, Tone) {
     let (words, queues) = (app.translations(), &app.model.board.queues);
     let starved = queues.iter().filter(|one| one.free == 0);
-    let waiting: u64 = starved
-        .map(|one| one.waiting.saturating_sub(one.ringing))
-        .sum();
+    let waiting: u64 = starved.map(|one| one.waiting.saturating_sub(one.ringing)).sum();
     if waiting == 0 {
         return (words.translate("no active alarms").to_owned(), Tone::Good);
     }
@@ -384,11 +327,8 @@ fn exchange(canvas: &mut Canvas<'_>, area: Rect, look: &ViewContext<'_>) {
     canvas.add_hit_area(line(area, 1), ClickAction::Show(View::Nodes));
     let mut x = 1;
     for trunk in &model.trunks {
-        let values = [
-            ("trunk", trunk.name.clone()),
-            ("used", trunk.in_use.to_string()),
-            ("all", trunk.channels.to_string()),
-        ];
+        let values =
+            [("trunk", trunk.name.clone()), ("used", trunk.in_use.to_string()), ("all", trunk.channels.to_string())];
         let text = look.format("trunk {trunk} {used} of {all}", &values);
         let text = text::sanitise(&text).into_owned();
         let is_bad = trunk.state == "down" || trunk.off || trunk.in_use >= trunk.channels;
@@ -407,19 +347,8 @@ mod tests {
 
     #[test]
     fn lines_go_to_the_core_first_and_never_beyond_the_screen() {
-        let wish = |least, most, is_core| Wish {
-            section: Section::Trend,
-            least,
-            most,
-            is_core,
-        };
-        let wishes = [
-            wish(2, 3, true),
-            wish(3, 5, true),
-            wish(3, 20, true),
-            wish(3, 9, false),
-            wish(3, 5, false),
-        ];
+        let wish = |least, most, is_core| Wish { section: Section::Trend, least, most, is_core };
+        let wishes = [wish(2, 3, true), wish(3, 5, true), wish(3, 20, true), wish(3, 9, false), wish(3, 5, false)];
         for (height, shares) in [
             (8, [2, 3, 3, 0, 0]),
             (10, [3, 4, 3, 0, 0]),

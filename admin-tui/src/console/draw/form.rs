@@ -20,26 +20,14 @@ const FOOTER_LINES: usize = 3;
 pub fn form(canvas: &mut Canvas<'_>, area: Rect, app: &App, form: &Form) {
     let (words, theme) = (app.translations(), canvas.theme);
     let width = usize::from(area.width.saturating_sub(6).min(WIDTH_MAX));
-    let expanded = form
-        .fields
-        .get(form.focus)
-        .map(|field| expand(field, width, usize::from(area.height / 3)))
-        .unwrap_or_default();
-    let room = usize::from(area.height)
-        .saturating_sub(FOOTER_LINES + 4 + expanded.len())
-        .max(1);
+    let expanded =
+        form.fields.get(form.focus).map(|field| expand(field, width, usize::from(area.height / 3))).unwrap_or_default();
+    let room = usize::from(area.height).saturating_sub(FOOTER_LINES + 4 + expanded.len()).max(1);
     let shown = form.fields.len().min(room);
-    let first = form
-        .focus
-        .saturating_sub(shown / 2)
-        .min(form.fields.len() - shown);
+    let first = form.focus.saturating_sub(shown / 2).min(form.fields.len() - shown);
     canvas.clear(area);
     let blank = " ".repeat(width);
-    let inner = frame(
-        canvas,
-        area,
-        &vec![blank.as_str(); shown + expanded.len() + FOOTER_LINES + 2],
-    );
+    let inner = frame(canvas, area, &vec![blank.as_str(); shown + expanded.len() + FOOTER_LINES + 2]);
     canvas.clear(inner);
     let mut title = form.title.clone();
     if shown < form.fields.len() {
@@ -53,10 +41,7 @@ pub fn form(canvas: &mut Canvas<'_>, area: Rect, app: &App, form: &Form) {
     let (footer, tone) = match (&form.error, form.fields.get(form.focus)) {
         _ if form.is_saving => (words.translate("saving…").to_owned(), Tone::Warn),
         (Some(error), _) => (error.clone(), Tone::Bad),
-        (None, field) => (
-            field.map(|field| hint(words, field)).unwrap_or_default(),
-            Tone::Plain,
-        ),
+        (None, field) => (field.map(|field| hint(words, field)).unwrap_or_default(), Tone::Plain),
     };
     for (y, text) in (u16::try_from(shown + 2).unwrap_or(0)..).zip(&expanded) {
         canvas.put(inner, (0, y), text, theme.key());
@@ -69,9 +54,7 @@ pub fn form(canvas: &mut Canvas<'_>, area: Rect, app: &App, form: &Form) {
 
 /// A value that is too long for its row, in at most `rows` lines around the cursor.
 fn expand(field: &Field, width: usize, rows: usize) -> Vec<String> {
-    if field.kind == FieldKind::Secret
-        || text::width(&field.text) + usize::from(LABEL_WIDTH) < width
-    {
+    if field.kind == FieldKind::Secret || text::width(&field.text) + usize::from(LABEL_WIDTH) < width {
         return Vec::new();
     }
     let mut value = field.text.clone();
@@ -79,15 +62,8 @@ fn expand(field: &Field, width: usize, rows: usize) -> Vec<String> {
         value.insert(at, '▏');
     }
     let lines = text::wrap(&text::sanitise(&value), width);
-    let cursor = lines
-        .iter()
-        .position(|line| line.contains('▏'))
-        .unwrap_or(0);
-    lines
-        .into_iter()
-        .skip((cursor + 1).saturating_sub(rows))
-        .take(rows)
-        .collect()
+    let cursor = lines.iter().position(|line| line.contains('▏')).unwrap_or(0);
+    lines.into_iter().skip((cursor + 1).saturating_sub(rows)).take(rows).collect()
 }
 
 fn hint(words: &Translations, field: &Field) -> String {
@@ -95,60 +71,29 @@ fn hint(words: &Translations, field: &Field) -> String {
     if field.choices.is_empty() {
         return hint.to_owned();
     }
-    format!("{hint} ←→ {}", field.choices.join(", "))
-        .trim_start()
-        .to_owned()
+    format!("{hint} ←→ {}", field.choices.join(", ")).trim_start().to_owned()
 }
 
-fn field(
-    canvas: &mut Canvas<'_>,
-    row: Rect,
-    words: &Translations,
-    field: &Field,
-    is_focused: bool,
-) {
+fn field(canvas: &mut Canvas<'_>, row: Rect, words: &Translations, field: &Field, is_focused: bool) {
     let theme = canvas.theme;
     let required = if field.is_required { " *" } else { "" };
     let marker = if is_focused { '>' } else { ' ' };
     let x = LABEL_WIDTH.min(row.width / 2);
     let label = text::fit(
-        &format!(
-            "{marker} {}{required}",
-            text::sanitise(words.translate(&field.label))
-        ),
+        &format!("{marker} {}{required}", text::sanitise(words.translate(&field.label))),
         usize::from(x.saturating_sub(1)),
     );
-    canvas.put(
-        row,
-        (0, 0),
-        &label,
-        if is_focused {
-            theme.key()
-        } else {
-            Style::new()
-        },
-    );
+    canvas.put(row, (0, 0), &label, if is_focused { theme.key() } else { Style::new() });
     let style = theme.tone(Tone::Warn.when(field.is_changed()));
-    let cursor = field
-        .cursor
-        .or(field.text.is_empty().then_some(0))
-        .filter(|_| is_focused);
+    let cursor = field.cursor.or(field.text.is_empty().then_some(0)).filter(|_| is_focused);
     let (value, style) = match cursor {
-        Some(_) if field.kind == FieldKind::Secret => {
-            ("•".repeat(field.text.chars().count()) + "▏", style)
-        }
+        Some(_) if field.kind == FieldKind::Secret => ("•".repeat(field.text.chars().count()) + "▏", style),
         None if field.kind == FieldKind::Secret && !field.text.is_empty() => ("•".repeat(8), style),
         Some(at) => {
             let (before, after) = field.text.split_at(at);
             let room = usize::from(row.width.saturating_sub(x + 2));
-            let tails = before
-                .char_indices()
-                .rev()
-                .map(|(start, _)| &before[start..]);
-            let visible = tails
-                .take_while(|tail| text::width(tail) <= room)
-                .last()
-                .unwrap_or_default();
+            let tails = before.char_indices().rev().map(|(start, _)| &before[start..]);
+            let visible = tails.take_while(|tail| text::width(tail) <= room).last().unwrap_or_default();
             (format!("{visible}▏{after}"), style)
         }
         None if is_focused => (field.text.clone(), theme.selected()),
@@ -169,9 +114,7 @@ fn field(
 pub fn credentials(canvas: &mut Canvas<'_>, area: Rect, paragraphs: &[String]) {
     canvas.clear(area);
     let lines = paragraphs.iter().flat_map(|paragraph| {
-        text::wrap(&text::sanitise(paragraph), usize::from(area.width))
-            .into_iter()
-            .chain([String::new()])
+        text::wrap(&text::sanitise(paragraph), usize::from(area.width)).into_iter().chain([String::new()])
     });
     for (y, text) in (1..area.height).zip(lines) {
         canvas.put(area, (0, y), &text, Style::new());

@@ -25,11 +25,7 @@ pub fn node_gauges(canvas: &mut Canvas<'_>, area: Rect, look: &ViewContext<'_>) 
         Some(spare) if spare / 2 >= BAR_WIDTH_MIN => (2, spare / 2),
         // Too few lines for one column: more readings are worth more than bars.
         Some(_) if lines < 3 => (2, 0),
-        _ => (
-            1,
-            usize::from(area.width.saturating_sub(NODE_WIDTH))
-                .saturating_sub(NAME_WIDTH + READING_WIDTHS[0]),
-        ),
+        _ => (1, usize::from(area.width.saturating_sub(NODE_WIDTH)).saturating_sub(NAME_WIDTH + READING_WIDTHS[0])),
     };
     let lines = if columns == 2 { lines.min(5) } else { lines };
     for (top, node) in (0..area.height).step_by(lines).zip(nodes) {
@@ -41,8 +37,7 @@ pub fn node_gauges(canvas: &mut Canvas<'_>, area: Rect, look: &ViewContext<'_>) 
         for (y, pair) in (top..).zip(gauges.chunks(columns).take(lines)) {
             let mut x = NODE_WIDTH;
             for (gauge, reading) in pair.iter().zip(READING_WIDTHS) {
-                let filled =
-                    (gauge.permille.unwrap_or(0).min(1_000) as usize * width).div_ceil(1_000);
+                let filled = (gauge.permille.unwrap_or(0).min(1_000) as usize * width).div_ceil(1_000);
                 for (part, tone) in [
                     (text::fit(&gauge.name, NAME_WIDTH), Tone::Plain),
                     ("■".repeat(filled), gauge.tone()),

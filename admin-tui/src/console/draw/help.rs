@@ -70,23 +70,12 @@ fn entries(app: &App, width: usize, now: Instant) -> Vec<Entry> {
         ConsoleKeyAction::Show(_) => (app.view == View::Now).then_some(1),
         act if !app.fits_view(act) => None,
         _ if binding.on.is_empty() => app.permits(binding.act, None).then_some(2),
-        _ => kinds
-            .iter()
-            .any(|kind| binding.applies_to(*kind) && app.permits(binding.act, *kind))
-            .then_some(0),
+        _ => kinds.iter().any(|kind| binding.applies_to(*kind) && app.permits(binding.act, *kind)).then_some(0),
     };
-    let mut entries: Vec<Entry> = text::wrap(app.translations().translate(about), width)
-        .into_iter()
-        .map(Entry::Text)
-        .collect();
-    for (index, title) in [english("Actions"), english("Views"), english("General")]
-        .into_iter()
-        .enumerate()
-    {
-        let mut keys = BINDINGS
-            .iter()
-            .filter(|binding| group(binding) == Some(index))
-            .peekable();
+    let mut entries: Vec<Entry> =
+        text::wrap(app.translations().translate(about), width).into_iter().map(Entry::Text).collect();
+    for (index, title) in [english("Actions"), english("Views"), english("General")].into_iter().enumerate() {
+        let mut keys = BINDINGS.iter().filter(|binding| group(binding) == Some(index)).peekable();
         if keys.peek().is_some() {
             entries.extend([Entry::Text(String::new()), Entry::Heading(title)]);
             entries.extend(keys.map(Entry::Key));
@@ -111,33 +100,16 @@ pub fn draw(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) -> usi
             &[("above", first), ("below", last - first)],
         ),
     };
-    canvas.put(
-        area,
-        (1, 0),
-        &format!("{} › {heading}", app.view_title()),
-        theme.heading(),
-    );
+    canvas.put(area, (1, 0), &format!("{} › {heading}", app.view_title()), theme.heading());
     for (index, entries) in (0..columns).zip(entries.chunks(rows)) {
         let column = strip(body, index * width, width);
         for (y, entry) in (0..body.height).zip(entries.iter().skip(first)) {
             match entry {
                 Entry::Text(text) => canvas.put(column, (1, y), text, Style::default()),
-                Entry::Heading(title) => {
-                    canvas.put(column, (1, y), words.translate(title), theme.strong())
-                }
+                Entry::Heading(title) => canvas.put(column, (1, y), words.translate(title), theme.strong()),
                 Entry::Key(binding) => {
-                    let x = canvas.put(
-                        column,
-                        (1, y),
-                        &text::fit(binding.name, KEY_WIDTH),
-                        theme.key(),
-                    );
-                    canvas.put(
-                        column,
-                        (x, y),
-                        words.translate(binding.help),
-                        Style::default(),
-                    )
+                    let x = canvas.put(column, (1, y), &text::fit(binding.name, KEY_WIDTH), theme.key());
+                    canvas.put(column, (x, y), words.translate(binding.help), Style::default())
                 }
             };
         }

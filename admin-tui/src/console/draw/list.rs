@@ -56,9 +56,7 @@ pub fn view(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
 fn detail_pane(canvas: &mut Canvas<'_>, area: Rect, app: &App, grid: &Grid, now: Instant) -> Rect {
     // The nodes' gauges need the full width.
     let is_shown = area.width >= PANE_FROM && !app.hides_detail_pane && app.view != View::Nodes;
-    let row = app
-        .selected_index(app.focus(), grid)
-        .and_then(|index| grid.rows.get(index));
+    let row = app.selected_index(app.focus(), grid).and_then(|index| grid.rows.get(index));
     let Some(row) = row.filter(|_| is_shown) else {
         return area;
     };
@@ -101,18 +99,11 @@ pub fn rows(canvas: &mut Canvas<'_>, area: Rect, app: &App, (part, grid): (Pane,
         let below = format!("{below}{plus}");
         let words = app.translations();
         let more = if app.listing().is_some_and(Listing::is_capped) {
-            words.format(
-                "only the first {n} rows are loaded: press & to narrow the query",
-                &[("n", grid.total)],
-            )
+            words.format("only the first {n} rows are loaded: press & to narrow the query", &[("n", grid.total)])
         } else if below == "0+" && app.listing().is_some() {
-            words
-                .translate("more rows available: press & to narrow the query")
-                .to_owned()
+            words.translate("more rows available: press & to narrow the query").to_owned()
         } else if below == "0+" {
-            words
-                .translate("more rows available: press / to filter")
-                .to_owned()
+            words.translate("more rows available: press / to filter").to_owned()
         } else {
             words.format("{n} more below", &[("n", below)])
         };
@@ -166,13 +157,7 @@ fn empty(canvas: &mut Canvas<'_>, area: Rect, app: &App, grid: &Grid, top: u16) 
     canvas.put(area, (GUTTER, top), &why, canvas.theme.tone(Tone::Dim));
 }
 
-fn heads(
-    canvas: &mut Canvas<'_>,
-    area: Rect,
-    app: &App,
-    (part, grid): (Pane, &Grid),
-    widths: &[usize],
-) {
+fn heads(canvas: &mut Canvas<'_>, area: Rect, app: &App, (part, grid): (Pane, &Grid), widths: &[usize]) {
     let (sort, style) = (app.sort(part), canvas.theme.heading());
     let columns = grid.columns.iter().zip(&grid.heads).zip(widths);
     let mut x = GUTTER;

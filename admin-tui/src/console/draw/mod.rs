@@ -54,10 +54,7 @@ pub fn draw(frame: &mut Frame<'_>, app: &App, theme: Theme, now: Instant) -> Las
     let area = frame.area();
     let mut canvas = Canvas::new(frame.buffer_mut(), theme);
     let page = usize::from(area.height.saturating_sub(FRAME_LINES)).max(1);
-    let mut drawn = LastFrame {
-        page,
-        ..LastFrame::default()
-    };
+    let mut drawn = LastFrame { page, ..LastFrame::default() };
     if area.width < limits::TERMINAL_MIN.0 || area.height < limits::TERMINAL_MIN.1 {
         let (width, height) = limits::TERMINAL_MIN;
         let text = format!("terminal must be at least {width}×{height}");
@@ -66,11 +63,7 @@ pub fn draw(frame: &mut Frame<'_>, app: &App, theme: Theme, now: Instant) -> Las
     }
     title(&mut canvas, line(area, 0), app, now);
     figures(&mut canvas, line(area, 1), app, now);
-    let middle = Rect {
-        y: area.y + 2,
-        height: area.height - 4,
-        ..area
-    };
+    let middle = Rect { y: area.y + 2, height: area.height - 4, ..area };
     let below = canvas::below(middle, 1);
     let lines = app.detail_lines(now);
     if app.mode == Mode::Help {
@@ -114,33 +107,19 @@ fn title(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     canvas.style(area, theme.title());
     let cluster = app.model.cluster.as_ref();
     let name = cluster.map_or("", |cluster| cluster.name.as_str());
-    let name = format!(
-        " {} ",
-        text::fit(&text::sanitise(name), text::width(name).min(16))
-    );
+    let name = format!(" {} ", text::fit(&text::sanitise(name), text::width(name).min(16)));
     let mut x = canvas.put(area, (0, 0), &name, theme.title()) + 1;
     let alarms = &app.model.board.alarms;
-    let is_critical = alarms
-        .iter()
-        .any(|alarm| alarm.severity != "warning" && alarm.acknowledged_by.is_none());
+    let is_critical = alarms.iter().any(|alarm| alarm.severity != "warning" && alarm.acknowledged_by.is_none());
     let problems = problem_count(&app.model);
     let text = match problems {
         0 => String::new(),
         1 => words.translate(" 1 ALARM ").to_owned(),
         _ => words.format(" {n} ALARMS ", &[("n", problems)]),
     };
-    let style = if is_critical {
-        theme.alarm()
-    } else {
-        theme.warning()
-    };
+    let style = if is_critical { theme.alarm() } else { theme.warning() };
     if problems > 0 {
-        x = canvas.put_clickable(
-            area,
-            (x, 0),
-            (text.as_str(), style),
-            ClickAction::Show(View::Alarms),
-        ) + 1;
+        x = canvas.put_clickable(area, (x, 0), (text.as_str(), style), ClickAction::Show(View::Alarms)) + 1;
     }
     let nodes = &app.model.nodes;
     if !nodes.is_empty() {
@@ -151,17 +130,8 @@ fn title(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
             true => words.translate("nodes: unknown").to_owned(),
             false => words.format("nodes {up}/{all} up", &values),
         };
-        let style = if up == nodes.len() {
-            theme.title()
-        } else {
-            theme.alarm()
-        };
-        canvas.put_clickable(
-            area,
-            (x, 0),
-            (text.as_str(), style),
-            ClickAction::Show(View::Nodes),
-        );
+        let style = if up == nodes.len() { theme.title() } else { theme.alarm() };
+        canvas.put_clickable(area, (x, 0), (text.as_str(), style), ClickAction::Show(View::Nodes));
     }
     let mut fresh = freshness(app, now);
     let is_cut_off = alarms.iter().any(|alarm| alarm.code == NO_MAJORITY);
@@ -177,11 +147,7 @@ fn title(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     }
     let text = format!("{} {fresh} ", clock(app, now));
     let start = usize::from(area.width).saturating_sub(text::width(&text));
-    let style = if is_cut_off || is_stale(app, now) {
-        theme.alarm()
-    } else {
-        theme.title()
-    };
+    let style = if is_cut_off || is_stale(app, now) { theme.alarm() } else { theme.title() };
     let start = u16::try_from(start).unwrap_or(0);
     canvas.put(area, (start, 0), &text, style);
 }
@@ -205,9 +171,7 @@ fn freshness(app: &App, now: Instant) -> String {
     let words = app.translations();
     match app.model.books.age(Topic::Board, now) {
         None => words.translate("NO DATA YET").to_owned(),
-        Some(age) if age > limits::STALE_AFTER => {
-            words.format("STALE {n} s", &[("n", age.as_secs())])
-        }
+        Some(age) if age > limits::STALE_AFTER => words.format("STALE {n} s", &[("n", age.as_secs())]),
         Some(_) if app.link.stream => words.translate("live").to_owned(),
         Some(_) => words.translate("polling").to_owned(),
     }
@@ -236,32 +200,12 @@ fn figures(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let share = level(today.and_then(|one| one.abandoned_permille));
     let parts = [
         (words.translate("WAITING"), waiting(app), waits),
-        (
-            words.translate("LONGEST"),
-            longest.map_or_else(|| "-".to_owned(), text::duration),
-            waits,
-        ),
+        (words.translate("LONGEST"), longest.map_or_else(|| "-".to_owned(), text::duration), waits),
         ready(app, free),
-        (
-            in_time.as_str(),
-            words.format("{level} goal {goal}", &values),
-            Tone::Warn.when(is_below(sl_today)),
-        ),
-        (
-            words.translate("ABANDONED"),
-            format!("{gone} ({share})"),
-            Tone::Plain,
-        ),
-        (
-            words.translate("SL LAST 30 MIN"),
-            level(half_hour),
-            Tone::Warn.when(is_below(half_hour)),
-        ),
-        (
-            words.translate("CALLS"),
-            app.model.board.calls.to_string(),
-            Tone::Plain,
-        ),
+        (in_time.as_str(), words.format("{level} goal {goal}", &values), Tone::Warn.when(is_below(sl_today))),
+        (words.translate("ABANDONED"), format!("{gone} ({share})"), Tone::Plain),
+        (words.translate("SL LAST 30 MIN"), level(half_hour), Tone::Warn.when(is_below(half_hour))),
+        (words.translate("CALLS"), app.model.board.calls.to_string(), Tone::Plain),
     ];
     let gap = (area.width / 35).min(3);
     let mut x = 1;
@@ -271,12 +215,7 @@ fn figures(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
             break;
         }
         x = canvas.put(area, (x, 0), name, Style::default()) + 1;
-        x = canvas.put(
-            area,
-            (x, 0),
-            &value,
-            theme.tone(tone).add_modifier(Modifier::BOLD),
-        ) + gap;
+        x = canvas.put(area, (x, 0), &value, theme.tone(tone).add_modifier(Modifier::BOLD)) + gap;
     }
 }
 
@@ -286,9 +225,7 @@ fn waiting(app: &App) -> String {
     let all = total.all_waiting();
     match total.chats {
         0 => all.to_string(),
-        chats => app
-            .translations()
-            .format("{n} ({chats} chat)", &[("n", all), ("chats", chats)]),
+        chats => app.translations().format("{n} ({chats} chat)", &[("n", all), ("chats", chats)]),
     }
 }
 
@@ -328,38 +265,23 @@ fn tabs(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         .into_iter()
         .filter(|view| *view == app.view || app.permits_view(*view))
         .map(|view| {
-            let mut keys = BINDINGS
-                .iter()
-                .filter(|one| one.act == ConsoleKeyAction::Show(view));
-            let key = keys
-                .next()
-                .map_or(":".to_owned(), |one| format!("{} ", one.name));
+            let mut keys = BINDINGS.iter().filter(|one| one.act == ConsoleKeyAction::Show(view));
+            let key = keys.next().map_or(":".to_owned(), |one| format!("{} ", one.name));
             (view, key + words.translate(view.title()))
         })
         .collect();
     // As many tabs before the present one as fit.
     let present = tabs.iter().position(|(view, _)| *view == app.view);
     let present = present.unwrap_or(0);
-    let width = |tabs: &[(View, String)]| -> usize {
-        tabs.iter().map(|(_, tab)| text::width(tab) + 1).sum()
-    };
+    let width = |tabs: &[(View, String)]| -> usize { tabs.iter().map(|(_, tab)| text::width(tab) + 1).sum() };
     let mut first = 0;
     while first < present && width(&tabs[first..=present]) + 3 > usize::from(area.width) {
         first += 1;
     }
     let mut x = 1;
     for (view, tab) in tabs.iter().skip(first) {
-        let style = if *view == app.view {
-            theme.selected()
-        } else {
-            Style::default()
-        };
-        x = canvas.put_clickable(
-            area,
-            (x, 0),
-            (tab.as_str(), style),
-            ClickAction::Show(*view),
-        ) + 1;
+        let style = if *view == app.view { theme.selected() } else { Style::default() };
+        x = canvas.put_clickable(area, (x, 0), (tab.as_str(), style), ClickAction::Show(*view)) + 1;
     }
 }
 
@@ -367,9 +289,7 @@ fn tabs(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
 fn path(canvas: &mut Canvas<'_>, area: Rect, app: &App) {
     let theme = canvas.theme;
     let first = app.view_title();
-    let back = app.listing().map_or(ClickAction::Show(app.view), |_| {
-        ClickAction::Key(KeyCode::Esc)
-    });
+    let back = app.listing().map_or(ClickAction::Show(app.view), |_| ClickAction::Key(KeyCode::Esc));
     let mut x = canvas.put_clickable(area, (1, 0), (first.as_str(), theme.strong()), back);
     for page in &app.opened {
         let name = super::views::breadcrumb(&app.model, app.translations(), &page.target);
@@ -390,11 +310,7 @@ fn status(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         canvas.put(area, (1, 0), &notice.text, theme.tone(Tone::Plain));
     } else if let Some(last) = app.recent_action(now) {
         let text = words.format("done: {deed}", &[("deed", &last.what)]);
-        let undo = if last.back.is_some() {
-            words.translate("u undo")
-        } else {
-            ""
-        };
+        let undo = if last.back.is_some() { words.translate("u undo") } else { "" };
         let room = usize::from(area.width).saturating_sub(text::width(undo) + 4);
         let text = text::fit(text.as_str(), room.min(text::width(&text)));
         let x = canvas.put(area, (1, 0), &text, theme.tone(Tone::Good)) + 3;
@@ -408,9 +324,7 @@ fn status(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     } else if let Some(node) = &app.link.node {
         let known = app.model.node_at(&node.host);
         let id = known.map_or("", |node| node.id.as_str());
-        let text = text::sanitise(&format!("{id} {node}"))
-            .trim_start()
-            .to_owned();
+        let text = text::sanitise(&format!("{id} {node}")).trim_start().to_owned();
         canvas.put(area, (1, 0), &text, theme.tone(Tone::Dim));
     }
 }
@@ -446,11 +360,7 @@ fn key_bar(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
                 super::form::Purpose::Import(_) => english("preview import"),
                 super::form::Purpose::Site(_) => english("save"),
             };
-            let mut keys = vec![
-                (ENTER, submit),
-                CANCEL,
-                (("Tab", KeyCode::Tab), english("next field")),
-            ];
+            let mut keys = vec![(ENTER, submit), CANCEL, (("Tab", KeyCode::Tab), english("next field"))];
             if form.site().is_some_and(|site| site.is_removable()) {
                 keys.push((("F8", super::form::REMOVE), english("delete")));
             }
@@ -477,55 +387,35 @@ fn commands(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         all.partition(|one| matches!(one.act, ConsoleKeyAction::Help | ConsoleKeyAction::Command));
     let is_first = app.opened.is_empty() && app.view == View::Now;
     // The line above offers to undo what can be undone.
-    others.retain(|one| {
-        one.act != ConsoleKeyAction::Undo && !(one.act == ConsoleKeyAction::Back && is_first)
-    });
+    others.retain(|one| one.act != ConsoleKeyAction::Undo && !(one.act == ConsoleKeyAction::Back && is_first));
     let target = app.selected(now);
     // Commands for the selected thing come first, and those for everything last.
     let place = |one: &Binding| match (one.act, &target) {
         (ConsoleKeyAction::Open | ConsoleKeyAction::Back, _) => Some((0, 0)),
-        (ConsoleKeyAction::Do(verb), Some(target))
-            if verb != Verb::Acknowledge && app.is_bulk(verb, target.kind) =>
-        {
+        (ConsoleKeyAction::Do(verb), Some(target)) if verb != Verb::Acknowledge && app.is_bulk(verb, target.kind) => {
             Some((0, 2))
         }
-        (ConsoleKeyAction::Do(Verb::Move) | ConsoleKeyAction::Team, _) => {
-            (app.view == View::Agents).then_some((1, 9))
-        }
+        (ConsoleKeyAction::Do(Verb::Move) | ConsoleKeyAction::Team, _) => (app.view == View::Agents).then_some((1, 9)),
         (ConsoleKeyAction::ToggleMark, _) => app.shows_list().then_some((2, 1)),
-        (ConsoleKeyAction::Menu | ConsoleKeyAction::New, _) if app.listing().is_some() => {
-            Some((0, 1))
-        }
-        (ConsoleKeyAction::Find | ConsoleKeyAction::Query, _) if app.listing().is_some() => {
-            Some((1, 1))
-        }
-        (ConsoleKeyAction::Find, _) if matches!(app.view, View::History | View::FullText) => {
-            Some((0, 1))
-        }
+        (ConsoleKeyAction::Menu | ConsoleKeyAction::New, _) if app.listing().is_some() => Some((0, 1)),
+        (ConsoleKeyAction::Find | ConsoleKeyAction::Query, _) if app.listing().is_some() => Some((1, 1)),
+        (ConsoleKeyAction::Find, _) if matches!(app.view, View::History | View::FullText) => Some((0, 1)),
         (ConsoleKeyAction::Past(PastKey::Replay), _) => target
             .as_ref()
             .filter(|target| matches!(target.kind, TargetKind::Talk | TargetKind::Unreached))
             .map(|_| (1, 1)),
         (ConsoleKeyAction::Past(PastKey::Ladder), _) => Some((1, 8)),
         (ConsoleKeyAction::Past(_), _) => Some((0, 3)),
-        (ConsoleKeyAction::Do(verb @ Verb::Acknowledge), Some(target))
-            if app.view == View::Alarms =>
-        {
+        (ConsoleKeyAction::Do(verb @ Verb::Acknowledge), Some(target)) if app.view == View::Alarms => {
             need::key_priority(&app.model, verb, target).map(|_| (0, 1))
         }
-        (ConsoleKeyAction::Do(verb), Some(target)) => {
-            Some((1, need::key_priority(&app.model, verb, target)?))
-        }
+        (ConsoleKeyAction::Do(verb), Some(target)) => Some((1, need::key_priority(&app.model, verb, target)?)),
         _ => Some((2, 0)),
     };
-    let mut others: Vec<((u8, u8), &Binding)> = others
-        .into_iter()
-        .filter_map(|one| Some((place(one)?, one)))
-        .collect();
+    let mut others: Vec<((u8, u8), &Binding)> = others.into_iter().filter_map(|one| Some((place(one)?, one))).collect();
     others.sort_by_key(|(place, _)| *place);
     let others = others.into_iter().map(|(_, one)| one);
-    let columns =
-        |one: &Binding| text::width(one.name) + text::width(words.translate(one.word)) + 3;
+    let columns = |one: &Binding| text::width(one.name) + text::width(words.translate(one.word)) + 3;
     let reserved: usize = always.iter().map(|one| columns(one)).sum();
     let space = usize::from(area.width).saturating_sub(reserved);
     let mut x = 1;
@@ -540,20 +430,9 @@ fn commands(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     }
 }
 
-fn key_word(
-    canvas: &mut Canvas<'_>,
-    area: Rect,
-    x: u16,
-    (key, word): (&str, &str),
-    code: KeyCode,
-) -> u16 {
+fn key_word(canvas: &mut Canvas<'_>, area: Rect, x: u16, (key, word): (&str, &str), code: KeyCode) -> u16 {
     let style = canvas.theme.key();
     let after = canvas.put_clickable(area, (x, 0), (key, style), ClickAction::Key(code));
     let word = format!(" {word}");
-    canvas.put_clickable(
-        area,
-        (after, 0),
-        (word.as_str(), Style::default()),
-        ClickAction::Key(code),
-    ) + 2
+    canvas.put_clickable(area, (after, 0), (word.as_str(), Style::default()), ClickAction::Key(code)) + 2
 }

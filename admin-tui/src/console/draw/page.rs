@@ -29,25 +29,14 @@ pub fn page(canvas: &mut Canvas<'_>, mut area: Rect, app: &App, page: &Page) -> 
         if text::width(&paragraph) <= width {
             lines.push((paragraph.into_owned(), *tone));
         } else {
-            lines.extend(
-                text::wrap(&paragraph, width)
-                    .into_iter()
-                    .map(|line| (line, *tone)),
-            );
+            lines.extend(text::wrap(&paragraph, width).into_iter().map(|line| (line, *tone)));
         }
     }
-    let last = lines
-        .len()
-        .saturating_sub(usize::from(area.height.saturating_sub(1)));
+    let last = lines.len().saturating_sub(usize::from(area.height.saturating_sub(1)));
     let first = app.help_scroll.min(last);
     let x = canvas.put(area, (0, 0), &text::sanitise(&title), theme.heading());
     if last > 0 {
-        canvas.put(
-            area,
-            (x + 2, 0),
-            &format!("↕ {}/{}", first + 1, lines.len()),
-            theme.tone(Tone::Dim),
-        );
+        canvas.put(area, (x + 2, 0), &format!("↕ {}/{}", first + 1, lines.len()), theme.tone(Tone::Dim));
     }
     for (y, (text, tone)) in (1..area.height).zip(lines.iter().skip(first)) {
         canvas.put(area, (0, y), text, theme.tone(*tone));
@@ -74,65 +63,18 @@ fn versions(canvas: &mut Canvas<'_>, area: Rect, app: &App, history: &HistoryPag
     let width = usize::from(area.width);
     let widths = [9, 17, width / 7, width.saturating_sub(29 + width / 7)];
     let row = |cells: [&str; 4]| text::fit_row(cells, widths);
-    canvas.put(
-        area,
-        (0, 0),
-        words.translate("Configuration history"),
-        theme.heading(),
-    );
-    let headings = [
-        english("VERSION"),
-        english("APPLIED"),
-        english("AUTHOR"),
-        english("CHANGE"),
-    ];
-    canvas.put(
-        area,
-        (0, 1),
-        &row(headings.map(|heading| words.translate(heading))),
-        theme.tone(Tone::Dim),
-    );
-    let shown = usize::from(area.height / 2)
-        .saturating_sub(2)
-        .max(1)
-        .min(history.versions.len());
+    canvas.put(area, (0, 0), words.translate("Configuration history"), theme.heading());
+    let headings = [english("VERSION"), english("APPLIED"), english("AUTHOR"), english("CHANGE")];
+    canvas.put(area, (0, 1), &row(headings.map(|heading| words.translate(heading))), theme.tone(Tone::Dim));
+    let shown = usize::from(area.height / 2).saturating_sub(2).max(1).min(history.versions.len());
     let first = (history.selected + 1).saturating_sub(shown);
-    for (y, (index, version)) in
-        (2..).zip(history.versions.iter().enumerate().skip(first).take(shown))
-    {
-        let (marker, style) = if index == history.selected {
-            ('>', theme.selected())
-        } else {
-            (' ', theme.tone(Tone::Plain))
-        };
-        let number = format!(
-            "{marker} {}{}",
-            version.version,
-            if version.current { " ●" } else { "" }
-        );
-        let minute: String = text::local(&version.applied_at, &app.model.zone())
-            .chars()
-            .take(16)
-            .collect();
-        let change = version
-            .diff
-            .iter()
-            .flatten()
-            .take(8)
-            .cloned()
-            .collect::<Vec<_>>()
-            .join("; ");
-        canvas.put(
-            area,
-            (0, y),
-            &row([
-                &number,
-                &minute,
-                version.author.as_deref().unwrap_or("-"),
-                &change,
-            ]),
-            style,
-        );
+    for (y, (index, version)) in (2..).zip(history.versions.iter().enumerate().skip(first).take(shown)) {
+        let (marker, style) =
+            if index == history.selected { ('>', theme.selected()) } else { (' ', theme.tone(Tone::Plain)) };
+        let number = format!("{marker} {}{}", version.version, if version.current { " ●" } else { "" });
+        let minute: String = text::local(&version.applied_at, &app.model.zone()).chars().take(16).collect();
+        let change = version.diff.iter().flatten().take(8).cloned().collect::<Vec<_>>().join("; ");
+        canvas.put(area, (0, y), &row([&number, &minute, version.author.as_deref().unwrap_or("-"), &change]), style);
         canvas.add_hit_area(line(area, y), ClickAction::Answer(index));
     }
     u16::try_from(shown + 2).unwrap_or(area.height)

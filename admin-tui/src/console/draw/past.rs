@@ -40,14 +40,7 @@ pub fn view(canvas: &mut Canvas<'_>, mut area: Rect, app: &App, now: Instant) {
     if lines >= CHART_LINES_MIN && !matches!(app.view, View::Replay | View::FullText) {
         let height = (area.height - lines).min(rows);
         if let Some(pair) = past::day::charts(&look, app.view) {
-            chart_pair(
-                canvas,
-                Rect {
-                    height: lines,
-                    ..below(area, height)
-                },
-                &pair,
-            );
+            chart_pair(canvas, Rect { height: lines, ..below(area, height) }, &pair);
         }
         area.height = height;
     }
@@ -71,23 +64,13 @@ fn chart_pair(canvas: &mut Canvas<'_>, area: Rect, [first, second]: &[DayChart; 
 fn day_chart(canvas: &mut Canvas<'_>, area: Rect, chart: &DayChart) {
     let (theme, height) = (canvas.theme, area.height - 2);
     let dim = theme.tone(Tone::Dim);
-    let peak = chart
-        .bars
-        .iter()
-        .filter_map(|bar| bar.value.max(bar.needed))
-        .max();
-    let (top, unit) = if chart.is_percent {
-        (100, "%")
-    } else {
-        (peak.unwrap_or(0).max(1), "")
-    };
+    let peak = chart.bars.iter().filter_map(|bar| bar.value.max(bar.needed)).max();
+    let (top, unit) = if chart.is_percent { (100, "%") } else { (peak.unwrap_or(0).max(1), "") };
     canvas.put(area, (AXIS, 0), &chart.title, theme.strong());
     charts::y_axis(canvas, area, (AXIS, height), &format!("{top}{unit}"));
     // Bars of unequal width would misrepresent their intervals.
     let room = area.width - AXIS;
-    let count = u16::try_from(chart.bars.len())
-        .unwrap_or(room)
-        .clamp(1, room);
+    let count = u16::try_from(chart.bars.len()).unwrap_or(room).clamp(1, room);
     let (width, mut previous) = (room - room % count, None);
     for x in 0..width {
         let index = usize::from(x) * chart.bars.len() / usize::from(width);
@@ -97,10 +80,8 @@ fn day_chart(canvas: &mut Canvas<'_>, area: Rect, chart: &DayChart) {
         for (y, (symbol, tone)) in (1..=height).rev().zip(bar_cells(bar, top, height)) {
             canvas.put(area, (AXIS + x, y), symbol, theme.tone(tone));
         }
-        let hour = bar
-            .start
-            .strip_suffix(":00")
-            .filter(|hour| hour.parse().is_ok_and(|hour: u8| hour.is_multiple_of(3)));
+        let hour =
+            bar.start.strip_suffix(":00").filter(|hour| hour.parse().is_ok_and(|hour: u8| hour.is_multiple_of(3)));
         if previous.replace(index) != Some(index) {
             canvas.put(area, (AXIS + x, height + 1), hour.unwrap_or_default(), dim);
         }
@@ -113,20 +94,14 @@ fn bar_cells(bar: &DayBar, top: u64, height: u16) -> Vec<(&'static str, Tone)> {
     let (solid, all, rest) = match (bar.value, bar.needed) {
         (None, _) | (Some(0), Some(0)) => return vec![("·", Tone::Dim)],
         (Some(value), None) => {
-            return charts::bar(value, top, height)
-                .map(|block| (block, bar.tone))
-                .collect();
+            return charts::bar(value, top, height).map(|block| (block, bar.tone)).collect();
         }
-        (Some(value), Some(needed)) if value < needed => (
-            cells(value).min(cells(needed) - 1),
-            cells(needed),
-            ("░", Tone::Bad),
-        ),
+        (Some(value), Some(needed)) if value < needed => {
+            (cells(value).min(cells(needed) - 1), cells(needed), ("░", Tone::Bad))
+        }
         (Some(value), Some(needed)) => (cells(needed), cells(value), ("+", Tone::Dim)),
     };
-    (0..all)
-        .map(|y| if y < solid { ("█", bar.tone) } else { rest })
-        .collect()
+    (0..all).map(|y| if y < solid { ("█", bar.tone) } else { rest }).collect()
 }
 
 #[cfg(test)]
@@ -135,23 +110,11 @@ mod tests {
 
     #[test]
     fn the_smallest_shortfall_is_visible() {
-        for (value, needed, expected) in [
-            (99, 100, "███░"),
-            (0, 50, "░░"),
-            (100, 50, "██++"),
-            (50, 50, "██"),
-            (0, 0, "·"),
-        ] {
-            let bar = DayBar {
-                start: String::new(),
-                value: Some(value),
-                needed: Some(needed),
-                tone: Tone::Good,
-            };
-            let drawn: String = bar_cells(&bar, 100, 4)
-                .into_iter()
-                .map(|(symbol, _)| symbol)
-                .collect();
+        for (value, needed, expected) in
+            [(99, 100, "███░"), (0, 50, "░░"), (100, 50, "██++"), (50, 50, "██"), (0, 0, "·")]
+        {
+            let bar = DayBar { start: String::new(), value: Some(value), needed: Some(needed), tone: Tone::Good };
+            let drawn: String = bar_cells(&bar, 100, 4).into_iter().map(|(symbol, _)| symbol).collect();
             assert_eq!(drawn, expected);
         }
     }

@@ -23,21 +23,13 @@ pub fn confirm(canvas: &mut Canvas<'_>, area: Rect, deed: &UserAction, words: &T
     let inner = frame(canvas, area, &lines);
     let last = u16::try_from(question.len() + 1).unwrap_or(u16::MAX);
     let first = u16::try_from(text::width(yes)).unwrap_or(0);
-    for (x, width, key) in [
-        (0, first, 'y'),
-        (first + 5, inner.width.saturating_sub(first + 5), 'n'),
-    ] {
+    for (x, width, key) in [(0, first, 'y'), (first + 5, inner.width.saturating_sub(first + 5), 'n')] {
         let spot = strip(line(inner, last), x, width);
         canvas.add_hit_area(spot, ClickAction::Key(KeyCode::Char(key)));
     }
 }
 
-pub fn input_prompt(
-    canvas: &mut Canvas<'_>,
-    area: Rect,
-    question: &InputPrompt,
-    words: &Translations,
-) {
+pub fn input_prompt(canvas: &mut Canvas<'_>, area: Rect, question: &InputPrompt, words: &Translations) {
     let fitting = question.matching();
     let place = question.selected_index();
     let height = usize::from(area.height.saturating_sub(LINES_FREE));
@@ -85,9 +77,7 @@ fn wrapped(text: &str, area: Rect) -> Vec<String> {
 /// A box with lines of text in the middle of the screen. Returns the area of the text.
 pub(super) fn frame(canvas: &mut Canvas<'_>, area: Rect, lines: &[&str]) -> Rect {
     let longest = lines.iter().map(|line| text::width(line)).max();
-    let inner = longest
-        .unwrap_or(0)
-        .clamp(20, usize::from(area.width).saturating_sub(6).max(20));
+    let inner = longest.unwrap_or(0).clamp(20, usize::from(area.width).saturating_sub(6).max(20));
     let width = u16::try_from(inner + 4).unwrap_or(area.width);
     let height = u16::try_from(lines.len() + 2).unwrap_or(area.height);
     let height = height.min(area.height);
@@ -107,10 +97,5 @@ pub(super) fn frame(canvas: &mut Canvas<'_>, area: Rect, lines: &[&str]) -> Rect
         canvas.put(popup, (0, y), &text, style);
     }
     canvas.put(popup, (0, height - 1), &format!("└{edge}┘"), style);
-    Rect {
-        x: popup.x + 2,
-        y: popup.y + 1,
-        width: popup.width.saturating_sub(4),
-        height: height.saturating_sub(2),
-    }
+    Rect { x: popup.x + 2, y: popup.y + 1, width: popup.width.saturating_sub(4), height: height.saturating_sub(2) }
 }

@@ -21,20 +21,12 @@ impl Theme {
     }
 
     fn fg(self, color: Color) -> Style {
-        if self.color {
-            Style::new().fg(color)
-        } else {
-            Style::new()
-        }
+        if self.color { Style::new().fg(color) } else { Style::new() }
     }
 
     pub fn title(self) -> Style {
         let style = Style::new().add_modifier(Modifier::BOLD);
-        if self.color {
-            style.fg(Color::White).bg(Color::Blue)
-        } else {
-            style.add_modifier(Modifier::REVERSED)
-        }
+        if self.color { style.fg(Color::White).bg(Color::Blue) } else { style.add_modifier(Modifier::REVERSED) }
     }
 
     pub fn selected(self) -> Style {
@@ -72,11 +64,7 @@ impl Theme {
 
     /// Sets both colours, since reversing would turn the title's blue into the text colour.
     fn badge(self, text: Color, background: Color) -> Style {
-        if self.color {
-            Style::new().fg(text).bg(background)
-        } else {
-            self.title()
-        }
+        if self.color { Style::new().fg(text).bg(background) } else { self.title() }
     }
 
     /// A cell.

@@ -49,9 +49,7 @@ pub struct Field {
 impl Field {
     /// An empty, optional field.
     pub fn new(key: &str, label: &str, kind: FieldKind) -> Self {
-        let flags = ["true", "false"]
-            .into_iter()
-            .filter(|_| kind == FieldKind::Bool);
+        let flags = ["true", "false"].into_iter().filter(|_| kind == FieldKind::Bool);
         Self {
             key: key.to_owned(),
             label: label.to_owned(),
@@ -91,10 +89,7 @@ impl Field {
             Value::String(text) => text.clone(),
             other => crate::cli::setting_text(other),
         };
-        let is_structured = matches!(
-            self.kind,
-            FieldKind::List | FieldKind::Map | FieldKind::Json
-        );
+        let is_structured = matches!(self.kind, FieldKind::List | FieldKind::Map | FieldKind::Json);
         if is_structured && !self.text.is_empty() && self.parse().as_ref() != Ok(value) {
             self.text = value.to_string();
         }
@@ -116,33 +111,18 @@ impl Field {
     /// The typed value, `null` if empty, or an English error.
     pub(super) fn parse(&self) -> Result<Value, &'static str> {
         let text = self.text.trim();
-        let items = text
-            .split([',', '，'])
-            .map(str::trim)
-            .filter(|item| !item.is_empty());
+        let items = text.split([',', '，']).map(str::trim).filter(|item| !item.is_empty());
         let json = || serde_json::from_str::<Value>(text).map_err(|_| english("enter valid JSON"));
         match self.kind {
             _ if text.is_empty() => Ok(Value::Null),
             FieldKind::Text => Ok(text.into()),
             FieldKind::Secret => Ok(self.text.as_str().into()),
-            FieldKind::Integer => text
-                .parse::<i64>()
-                .map(Value::from)
-                .map_err(|_| english("enter an integer")),
-            FieldKind::Number => json()
-                .ok()
-                .filter(Value::is_number)
-                .ok_or(english("enter a number")),
-            FieldKind::Bool => text
-                .parse::<bool>()
-                .map(Value::from)
-                .map_err(|_| english("enter true or false")),
+            FieldKind::Integer => text.parse::<i64>().map(Value::from).map_err(|_| english("enter an integer")),
+            FieldKind::Number => json().ok().filter(Value::is_number).ok_or(english("enter a number")),
+            FieldKind::Bool => text.parse::<bool>().map(Value::from).map_err(|_| english("enter true or false")),
             FieldKind::List if !text.starts_with('[') => Ok(items.collect()),
             FieldKind::Map if !text.starts_with('{') => items
-                .map(|item| {
-                    item.split_once('=')
-                        .map(|(key, value)| (key.trim(), value.trim()))
-                })
+                .map(|item| item.split_once('=').map(|(key, value)| (key.trim(), value.trim())))
                 .collect::<Option<Value>>()
                 .ok_or(english("enter key=value pairs, separated by commas")),
             FieldKind::List | FieldKind::Map | FieldKind::Json => json(),
@@ -158,9 +138,7 @@ impl Field {
             // A comma extends a list.
             (KeyCode::Char(',' | '，'), _) if self.kind != FieldKind::Secret => {}
             // A stored secret is not loaded, so it can only be replaced.
-            (KeyCode::Left | KeyCode::Right | KeyCode::Home | KeyCode::End, None)
-                if self.kind == FieldKind::Secret =>
-            {
+            (KeyCode::Left | KeyCode::Right | KeyCode::Home | KeyCode::End, None) if self.kind == FieldKind::Secret => {
                 return;
             }
             (KeyCode::Char(_) | KeyCode::Backspace | KeyCode::Delete, None) => self.text.clear(),
@@ -168,11 +146,7 @@ impl Field {
             (_, None) => return,
         }
         let at = self.cursor.unwrap_or(self.text.len());
-        let before = at
-            - self.text[..at]
-                .chars()
-                .next_back()
-                .map_or(0, char::len_utf8);
+        let before = at - self.text[..at].chars().next_back().map_or(0, char::len_utf8);
         let after = at + self.text[at..].chars().next().map_or(0, char::len_utf8);
         self.cursor = Some(match code {
             KeyCode::Char(letter) if self.text.chars().count() < VALUE_CHARS_MAX => {
@@ -201,19 +175,12 @@ impl Field {
         let mut items: Vec<&str> = self.text.split([',', '，']).map(str::trim).collect();
         let current = items.pop().unwrap_or_default();
         items.retain(|_| is_list);
-        let mut choices: Vec<&str> = self
-            .choices
-            .iter()
-            .map(String::as_str)
-            .filter(|choice| !items.contains(choice))
-            .collect();
+        let mut choices: Vec<&str> =
+            self.choices.iter().map(String::as_str).filter(|choice| !items.contains(choice)).collect();
         if !is_forward {
             choices.reverse();
         }
-        let next = choices
-            .iter()
-            .skip_while(|choice| **choice != current)
-            .nth(1);
+        let next = choices.iter().skip_while(|choice| **choice != current).nth(1);
         items.extend(next.or(choices.first()).copied());
         self.text = items.join(", ");
         self.cursor = None;

@@ -93,58 +93,32 @@ fn run(client: &Client, job: Job, to: &Sender<Msg>) -> Result<Outcome, Failure> 
         })),
         Job::BaseVersion => {
             let versions = client.call(ops::site_history().param("limit", 1));
-            Ok(Outcome::BaseVersion(
-                versions.ok().and_then(|all| Some(all.first()?.version)),
-            ))
+            Ok(Outcome::BaseVersion(versions.ok().and_then(|all| Some(all.first()?.version))))
         }
         Job::History(before) => {
-            let request =
-                history().params(&[("before", before.map(|version| version.to_string()))]);
+            let request = history().params(&[("before", before.map(|version| version.to_string()))]);
             Ok(Outcome::History(client.call(request)?))
         }
         Job::PreviewRollback(version, base) => {
-            let request = history()
-                .param("before", version + 1)
-                .param("base", base)
-                .param("limit", 1);
-            Ok(Outcome::RollbackPreview(
-                version,
-                client.call(request)?.pop().and_then(|found| found.diff),
-            ))
+            let request = history().param("before", version + 1).param("base", base).param("limit", 1);
+            Ok(Outcome::RollbackPreview(version, client.call(request)?.pop().and_then(|found| found.diff)))
         }
         Job::Rollback(version, base) => {
-            let body = ops::Rollback {
-                version: Some(version),
-                base: Some(base),
-            };
-            Ok(Outcome::RolledBack(
-                version,
-                client.send(ops::site_rollback().json(), &body)?,
-            ))
+            let body = ops::Rollback { version: Some(version), base: Some(base) };
+            Ok(Outcome::RolledBack(version, client.send(ops::site_rollback().json(), &body)?))
         }
         Job::Campaigns(selected) => {
             let campaigns = client.call(ops::campaign_list())?.into_iter();
-            Ok(Outcome::Campaigns(
-                campaigns.map(|campaign| campaign.name).collect(),
-                selected,
-            ))
+            Ok(Outcome::Campaigns(campaigns.map(|campaign| campaign.name).collect(), selected))
         }
         Job::Import(import) => {
             let to = to.clone();
-            let observer = move |event| {
-                drop(to.blocking_send(Msg::Form(Box::new(Ok(Outcome::ImportProgress(event))))))
-            };
-            Ok(Outcome::Imported(embedded_import::run(
-                client, import, observer,
-            )))
+            let observer = move |event| drop(to.blocking_send(Msg::Form(Box::new(Ok(Outcome::ImportProgress(event))))));
+            Ok(Outcome::Imported(embedded_import::run(client, import, observer)))
         }
         Job::List(section) => {
             let loaded = load(client, &section, None)?;
-            Ok(if loaded.section.singleton {
-                Outcome::Opened(loaded)
-            } else {
-                Outcome::Listed(loaded)
-            })
+            Ok(if loaded.section.singleton { Outcome::Opened(loaded) } else { Outcome::Listed(loaded) })
         }
         Job::Open(section, name) => {
             let mut loaded = load(client, &section, name.as_deref())?;
@@ -165,9 +139,7 @@ fn run(client: &Client, job: Job, to: &Sender<Msg>) -> Result<Outcome, Failure> 
         Job::Save(site, form) => save(client, &site, &form),
         Job::Invite(agent) => {
             let users = client.call(ops::user_list())?;
-            let user = users
-                .iter()
-                .find(|user| user.agent.as_ref() == Some(&agent));
+            let user = users.iter().find(|user| user.agent.as_ref() == Some(&agent));
             let link = match user {
                 Some(user) => client.call(ops::user_reset(&user.name))?.link,
                 None => invite(client, &agent, "")?,
@@ -178,10 +150,7 @@ fn run(client: &Client, job: Job, to: &Sender<Msg>) -> Result<Outcome, Failure> 
 }
 
 fn load(client: &Client, section: &str, name: Option<&str>) -> Result<SiteObjects, Failure> {
-    let mut loaded = client.call(objects_request(
-        section,
-        name.filter(|name| !name.is_empty()),
-    ))?;
+    let mut loaded = client.call(objects_request(section, name.filter(|name| !name.is_empty())))?;
     if loaded.section.name.is_empty() {
         loaded.section = assumed_section(section);
     }
@@ -203,10 +172,7 @@ fn save(client: &Client, site: &SiteForm, form: &Form) -> Result<Outcome, Failur
     }
     let change = client.send(ops::site_edit().json(), &request)?;
     let is_hired = site.object.is_none() && site.section.name == "agent";
-    Ok(Outcome::Saved(
-        change,
-        is_hired.then(|| invite(client, &site.name(form), form.value(LOGIN))),
-    ))
+    Ok(Outcome::Saved(change, is_hired.then(|| invite(client, &site.name(form), form.value(LOGIN)))))
 }
 
 fn invite(client: &Client, agent: &str, login: &str) -> Result<String, Failure> {

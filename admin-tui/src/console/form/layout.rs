@@ -35,10 +35,7 @@ pub fn title(section: &str, words: &Translations) -> String {
     if let Some(layout) = for_section(section) {
         return words.translate(layout.title).to_owned();
     }
-    let english = TITLES
-        .iter()
-        .find(|(name, _)| *name == section)
-        .map(|(_, title)| *title);
+    let english = TITLES.iter().find(|(name, _)| *name == section).map(|(_, title)| *title);
     let title = words.find(&format!("section.{section}")).or(english);
     title.map_or_else(|| super::label(section), str::to_owned)
 }

@@ -4,8 +4,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 use strowger_api::{
-    EditOp, SITE_SECRET_KEYS, SITE_SPOKEN, SiteEdit, SiteEdits, SiteKeyInfo, SiteObject,
-    SiteObjects, SiteSection,
+    EditOp, SITE_SECRET_KEYS, SITE_SPOKEN, SiteEdit, SiteEdits, SiteKeyInfo, SiteObject, SiteObjects, SiteSection,
 };
 
 use super::layout::{self, LOGIN, NAME, SCHEDULE};
@@ -14,8 +13,7 @@ use crate::cli::{edit_request, setting_text};
 use crate::console::words::{Translations, english};
 use crate::error::Failure;
 
-const SECRET_HINT: &str =
-    english("Type or paste the secret. It is stored encrypted and never shown.");
+const SECRET_HINT: &str = english("Type or paste the secret. It is stored encrypted and never shown.");
 
 /// Optional keys that a new object gets the first choice of.
 const SUGGESTED: [(&str, &str); 7] = [
@@ -45,40 +43,25 @@ pub fn assumed_section(name: &str) -> SiteSection {
         singleton: false,
         can_add: true,
         can_remove: true,
-        name_key: Some(SiteKeyInfo {
-            required: true,
-            ..SiteKeyInfo::default()
-        }),
+        name_key: Some(SiteKeyInfo { required: true, ..SiteKeyInfo::default() }),
     }
 }
 
 /// The form for the first loaded object, or for a new one if there is none.
 pub fn form(loaded: &SiteObjects, words: &Translations) -> Form {
-    let site = SiteForm {
-        section: loaded.section.clone(),
-        object: loaded.objects.first().cloned(),
-        version: loaded.version,
-    };
+    let site =
+        SiteForm { section: loaded.section.clone(), object: loaded.objects.first().cloned(), version: loaded.version };
     let section = loaded.section.name.as_str();
     let leading = layout::for_section(section).map_or(&[][..], |layout| layout.fields);
     let login = SiteKeyInfo::default();
-    let mut keys: Vec<(&str, &SiteKeyInfo)> = loaded
-        .keys
-        .iter()
-        .map(|info| (info.name.as_str(), info))
-        .collect();
+    let mut keys: Vec<(&str, &SiteKeyInfo)> = loaded.keys.iter().map(|info| (info.name.as_str(), info)).collect();
     if site.object.is_none() {
         keys.extend(loaded.section.name_key.as_ref().map(|info| (NAME, info)));
         keys.extend((section == "agent").then_some((LOGIN, &login)));
     }
     keys.sort_by_key(|(key, info)| {
         let position = leading.iter().position(|field| field.0 == *key);
-        (
-            *key != NAME,
-            position.unwrap_or(usize::MAX),
-            !info.required,
-            info.alternatives.is_empty(),
-        )
+        (*key != NAME, position.unwrap_or(usize::MAX), !info.required, info.alternatives.is_empty())
     });
     let mut fields = Vec::new();
     for (key, info) in keys {
@@ -113,11 +96,7 @@ pub fn rebase(stale: &mut Form, loaded: &SiteObjects, words: &Translations) {
     let mut fresh = form(loaded, words);
     for new in &mut fresh.fields {
         // A field that both changed shows the other value, so that it is not overwritten unseen.
-        if let Some(old) = stale
-            .fields
-            .iter()
-            .find(|old| old.key == new.key && old.original == new.original)
-        {
+        if let Some(old) = stale.fields.iter().find(|old| old.key == new.key && old.original == new.original) {
             new.text.clone_from(&old.text);
         }
     }
@@ -148,34 +127,20 @@ impl SiteForm {
         let (secrets, plain): (Vec<&Field>, Vec<&Field>) = form
             .fields
             .iter()
-            .filter(|field| {
-                field.is_changed() && ![NAME, LOGIN, SCHEDULE].contains(&field.key.as_str())
-            })
-            .partition(|field| {
-                SITE_SECRET_KEYS.contains(&field.key.as_str()) && !field.text.trim().is_empty()
-            });
+            .filter(|field| field.is_changed() && ![NAME, LOGIN, SCHEDULE].contains(&field.key.as_str()))
+            .partition(|field| SITE_SECRET_KEYS.contains(&field.key.as_str()) && !field.text.trim().is_empty());
         let mut request = edit_request(vec![SiteEdit {
-            op: if self.object.is_some() {
-                EditOp::Update
-            } else {
-                EditOp::Create
-            },
+            op: if self.object.is_some() { EditOp::Update } else { EditOp::Create },
             section: self.section.name.clone(),
             name: self.name(form),
-            values: plain
-                .iter()
-                .map(|field| (field.key.clone(), field.text.as_str().into()))
-                .collect(),
+            values: plain.iter().map(|field| (field.key.clone(), field.text.as_str().into())).collect(),
         }])?;
         for edit in &mut request.edits {
             for field in &secrets {
                 // The previous file may be shared with other objects.
-                let owner =
-                    blake3::hash(format!("{} {}", edit.name, field.key).as_bytes()).to_hex();
+                let owner = blake3::hash(format!("{} {}", edit.name, field.key).as_bytes()).to_hex();
                 let path = format!("{}-{:.12}.secret", edit.section, owner.as_str());
-                request
-                    .attachments
-                    .insert(path.clone(), STANDARD.encode(&field.text));
+                request.attachments.insert(path.clone(), STANDARD.encode(&field.text));
                 edit.values.insert(field.key.clone(), path.into());
             }
         }
@@ -183,33 +148,20 @@ impl SiteForm {
     }
 
     fn stored(&self, key: &str) -> &Value {
-        self.object
-            .as_ref()
-            .and_then(|object| object.values.get(key))
-            .unwrap_or(&Value::Null)
+        self.object.as_ref().and_then(|object| object.values.get(key)).unwrap_or(&Value::Null)
     }
 
     fn field(&self, key: &str, info: &SiteKeyInfo, words: &Translations) -> Field {
         let (section, name) = (self.section.name.as_str(), info.name.as_str());
         let is_secret_file = SITE_SECRET_KEYS.contains(&key);
-        let english = label(if is_secret_file {
-            name.trim_end_matches("_file")
-        } else {
-            name
-        });
-        let translated = words
-            .find(&format!("key.{section}.{name}"))
-            .or_else(|| words.find(&format!("key.{name}")));
+        let english = label(if is_secret_file { name.trim_end_matches("_file") } else { name });
+        let translated = words.find(&format!("key.{section}.{name}")).or_else(|| words.find(&format!("key.{name}")));
         let mut text = input_text(self.stored(key));
         if info.kind == "audio" {
             text = text.trim_start_matches(SITE_SPOKEN).trim().to_owned();
         }
         let mut field = Field::new(key, translated.unwrap_or(&english), FieldKind::Text)
-            .hint(&if is_secret_file {
-                SECRET_HINT.to_owned()
-            } else {
-                hint(info, words)
-            })
+            .hint(&if is_secret_file { SECRET_HINT.to_owned() } else { hint(info, words) })
             .choices(info.choices.clone())
             .default_text(info.default.as_deref().unwrap_or_default())
             .required(info.required)
@@ -219,8 +171,7 @@ impl SiteForm {
         } else if info.kind == "list of strings" {
             field.kind = FieldKind::List;
         }
-        let is_suggested =
-            self.object.is_none() && (info.required || SUGGESTED.contains(&(section, key)));
+        let is_suggested = self.object.is_none() && (info.required || SUGGESTED.contains(&(section, key)));
         match info.choices.first().filter(|_| is_suggested) {
             Some(first) => field.prefill(first),
             None => field,
@@ -244,63 +195,36 @@ fn hint(info: &SiteKeyInfo, words: &Translations) -> String {
         return format!("{text}.");
     }
     let example = toml::from_str::<Value>(&format!("value = {}", info.example));
-    let example = example.map_or_else(
-        |_| info.example.clone(),
-        |table| input_text(&table["value"]),
-    );
-    format!(
-        "{text}. {}",
-        words.format("Example: {value}", &[("value", &example)])
-    )
+    let example = example.map_or_else(|_| info.example.clone(), |table| input_text(&table["value"]));
+    format!("{text}. {}", words.format("Example: {value}", &[("value", &example)]))
 }
 
 /// A value in the short notation, or in TOML if the cluster would read the short one differently.
 pub(super) fn input_text(value: &Value) -> String {
     let is_plain = |text: &str| {
-        !text.is_empty()
-            && text.trim() == text
-            && !text.starts_with(['"', '\''])
-            && crate::text::sanitise(text) == text
+        !text.is_empty() && text.trim() == text && !text.starts_with(['"', '\'']) && crate::text::sanitise(text) == text
     };
-    let is_item = |text: &str| {
-        is_plain(text) && !text.starts_with(['[', '{']) && !text.contains([',', '，', '、', '"'])
-    };
+    let is_item =
+        |text: &str| is_plain(text) && !text.starts_with(['[', '{']) && !text.contains([',', '，', '、', '"']);
     let is_short = match value {
         Value::String(text) => is_plain(text),
-        Value::Array(items) => {
-            !items.is_empty() && items.iter().all(|item| item.as_str().is_some_and(is_item))
-        }
+        Value::Array(items) => !items.is_empty() && items.iter().all(|item| item.as_str().is_some_and(is_item)),
         Value::Object(table) => table.iter().all(|(key, item)| {
-            let is_text = item
-                .as_str()
-                .is_some_and(|text| is_item(text) && text.parse::<i64>().is_err());
+            let is_text = item.as_str().is_some_and(|text| is_item(text) && text.parse::<i64>().is_err());
             is_item(key) && !key.contains('=') && (is_text || item.is_i64())
         }),
         Value::Null | Value::Bool(_) | Value::Number(_) => true,
     };
-    if is_short {
-        setting_text(value)
-    } else {
-        inline_toml(value)
-    }
+    if is_short { setting_text(value) } else { inline_toml(value) }
 }
 
 fn inline_toml(value: &Value) -> String {
     match value {
-        Value::Array(items) => format!(
-            "[{}]",
-            items.iter().map(inline_toml).collect::<Vec<_>>().join(", ")
-        ),
+        Value::Array(items) => format!("[{}]", items.iter().map(inline_toml).collect::<Vec<_>>().join(", ")),
         Value::Object(table) => {
             let entries = table.iter().map(|(key, item)| {
-                let is_bare = key
-                    .chars()
-                    .all(|letter| letter.is_ascii_alphanumeric() || letter == '_');
-                let key = if is_bare {
-                    key.clone()
-                } else {
-                    inline_toml(&key.as_str().into())
-                };
+                let is_bare = key.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_');
+                let key = if is_bare { key.clone() } else { inline_toml(&key.as_str().into()) };
                 format!("{key} = {}", inline_toml(item))
             });
             format!("{{{}}}", entries.collect::<Vec<_>>().join(", "))

@@ -33,51 +33,28 @@ fn press(form: &mut Form, keys: &str) {
 }
 
 fn request(form: &Form) -> Value {
-    json!(
-        form.site()
-            .expect("a site form")
-            .request(form)
-            .expect("a request")
-    )
+    json!(form.site().expect("a site form").request(form).expect("a request"))
 }
 
 #[test]
 fn only_own_changes_are_sent_after_a_conflict() {
     let words = Translations::default();
-    let agent = |name: &str| {
-        loaded(
-            "agent",
-            &["name", "queues"],
-            &json!({ "name": name, "queues": ["main"] }),
-        )
-    };
+    let agent = |name: &str| loaded("agent", &["name", "queues"], &json!({ "name": name, "queues": ["main"] }));
     let mut form = site::form(&agent("Amy"), &words);
     press(&mut form, "伟←王\t,→");
-    assert_eq!(
-        request(&form)["edits"][0]["values"],
-        json!({ "name": "王伟", "queues": "main, 销售" })
-    );
+    assert_eq!(request(&form)["edits"][0]["values"], json!({ "name": "王伟", "queues": "main, 销售" }));
     site::rebase(&mut form, &agent("Bob"), &words);
     assert_eq!(form.value("name"), "Bob");
-    assert_eq!(
-        request(&form)["edits"][0]["values"],
-        json!({ "queues": "main, 销售" })
-    );
+    assert_eq!(request(&form)["edits"][0]["values"], json!({ "queues": "main, 销售" }));
 }
 
 #[test]
 fn a_typed_secret_is_sent_only_as_a_file() {
-    let trunk = loaded(
-        "trunk",
-        &["password_file"],
-        &json!({ "password_file": "shared.secret" }),
-    );
+    let trunk = loaded("trunk", &["password_file"], &json!({ "password_file": "shared.secret" }));
     let mut form = site::form(&trunk, &Translations::default());
     press(&mut form, "←,pw");
     let request = request(&form);
-    let path = request["edits"][0]["values"]["password_file"]
-        .as_str()
-        .expect("a path");
+    let path = request["edits"][0]["values"]["password_file"].as_str().expect("a path");
     assert!(path.starts_with("trunk-"), "{path}");
     assert_eq!(request["attachments"][path], "LHB3");
 }
@@ -91,8 +68,7 @@ fn ambiguous_site_values_are_edited_as_toml() {
         json!({ "+49": "007" }),
         json!([{ "say": "\"Hi\"", "tries": 2 }]),
     ] {
-        let parsed: Value =
-            toml::from_str(&format!("v = {}", site::input_text(&value))).expect("TOML");
+        let parsed: Value = toml::from_str(&format!("v = {}", site::input_text(&value))).expect("TOML");
         assert_eq!(parsed["v"], value);
     }
     assert_eq!(site::input_text(&json!({ "french": 3 })), "french=3");
@@ -105,19 +81,12 @@ fn values_are_typed_and_an_invalid_one_gets_the_focus() {
         Field::new("limit.calls", "", FieldKind::Integer).required(true),
     ];
     let mut form = Form::new(String::new(), fields, Purpose::Import(ImportKind::Leads));
-    for (keys, error) in [
-        ("", Some("this field is required")),
-        ("x", Some("enter an integer")),
-        ("7", None),
-    ] {
+    for (keys, error) in [("", Some("this field is required")), ("x", Some("enter an integer")), ("7", None)] {
         press(&mut form, keys);
         form.validate(&Translations::default());
         assert_eq!((form.focus, form.error.as_deref()), (1, error));
     }
-    assert_eq!(
-        json!(form.values()),
-        json!({ "tags": ["a, b"], "limit": { "calls": 7 } })
-    );
+    assert_eq!(json!(form.values()), json!({ "tags": ["a, b"], "limit": { "calls": 7 } }));
     assert_eq!(json!(form.changes()), json!({ "limit": { "calls": 7 } }));
 }
 
@@ -137,10 +106,7 @@ fn every_section_has_a_translated_form_with_all_its_keys() {
             .collect();
         let form = site::form(&loaded(section, &keys, &json!({})), words);
         for key in keys {
-            let field = form
-                .fields
-                .iter()
-                .find(|field| field.key.split('.').next() == Some(key));
+            let field = form.fields.iter().find(|field| field.key.split('.').next() == Some(key));
             if words.translate(&field.expect(key).label).is_ascii() {
                 untranslated.push(format!("key.{key}"));
             }
@@ -149,8 +115,5 @@ fn every_section_has_a_translated_form_with_all_its_keys() {
             untranslated.push(format!("section.{section}"));
         }
     }
-    assert!(
-        untranslated.is_empty(),
-        "zh-site.toml lacks {untranslated:?}"
-    );
+    assert!(untranslated.is_empty(), "zh-site.toml lacks {untranslated:?}");
 }

@@ -7,10 +7,8 @@ use crate::console::target::TargetKind;
 use crate::text;
 
 /// Headings of the columns whose values must stay distinguishable when truncated.
-const NAME_COLUMNS: [&str; 11] = [
-    "QUEUE", "AGENT", "TEAM", "CAMPAIGN", "TRUNK", "MAILBOX", "NAME", "ID", "TARGET", "ENTITY",
-    "TO",
-];
+const NAME_COLUMNS: [&str; 11] =
+    ["QUEUE", "AGENT", "TEAM", "CAMPAIGN", "TRUNK", "MAILBOX", "NAME", "ID", "TARGET", "ENTITY", "TO"];
 
 /// With more names, trying every position of the ellipsis would delay the redraw.
 const SEARCHED_NAMES_MAX: usize = 500;
@@ -45,15 +43,10 @@ impl Grid {
                 // Queue names tend to share a client prefix.
                 least = least.max(need.min(space * 3 / 10));
             }
-            let is_name =
-                NAME_COLUMNS.contains(&column.head) || NAME_COLUMNS.contains(&head.as_str());
-            let long: HashSet<&str> = texts
-                .filter(|name| is_name && text::width(name) > least)
-                .collect();
+            let is_name = NAME_COLUMNS.contains(&column.head) || NAME_COLUMNS.contains(&head.as_str());
+            let long: HashSet<&str> = texts.filter(|name| is_name && text::width(name) > least).collect();
             let gap = if index == 0 { 0 } else { 2 };
-            least = (least..=space / 2)
-                .find(|width| distinct_tail(&long, *width).is_some())
-                .unwrap_or(least);
+            least = (least..=space / 2).find(|width| distinct_tail(&long, *width).is_some()).unwrap_or(least);
             if used + gap + least > space {
                 break;
             }
@@ -77,26 +70,16 @@ impl Grid {
                 }
             }
         }
-        let tails = names
-            .iter()
-            .zip(&widths)
-            .map(|(names, width)| distinct_tail(names, *width).unwrap_or(width / 2))
-            .collect();
+        let tails =
+            names.iter().zip(&widths).map(|(names, width)| distinct_tail(names, *width).unwrap_or(width / 2)).collect();
         Layout { widths, tails }
     }
 
     /// Narrows the columns of a generic list to their content if `spare` cannot prevent truncation, and returns the
     /// width gained. Other views keep their minimums, so that live values do not shift the columns.
     fn reclaim_padding(&self, widths: &mut [usize], needs: &[usize], spare: usize) -> usize {
-        let is_generic = self
-            .rows
-            .first()
-            .is_some_and(|row| row.target.kind == TargetKind::Resource);
-        let lacking: usize = needs
-            .iter()
-            .zip(widths.iter())
-            .map(|(need, width)| need.saturating_sub(*width))
-            .sum();
+        let is_generic = self.rows.first().is_some_and(|row| row.target.kind == TargetKind::Resource);
+        let lacking: usize = needs.iter().zip(widths.iter()).map(|(need, width)| need.saturating_sub(*width)).sum();
         if !is_generic || lacking <= spare {
             return 0;
         }
@@ -112,13 +95,8 @@ impl Grid {
 
 /// A tail length that keeps `names` distinct in `width` columns: none if possible, otherwise preferably half.
 fn distinct_tail(names: &HashSet<&str>, width: usize) -> Option<usize> {
-    [0, width / 2]
-        .into_iter()
-        .chain((1..width).filter(|_| names.len() <= SEARCHED_NAMES_MAX))
-        .find(|tail| {
-            let mut seen = HashSet::new();
-            names.iter().all(|name| {
-                text::width(name) <= width || seen.insert(text::ends(name, width, *tail))
-            })
-        })
+    [0, width / 2].into_iter().chain((1..width).filter(|_| names.len() <= SEARCHED_NAMES_MAX)).find(|tail| {
+        let mut seen = HashSet::new();
+        names.iter().all(|name| text::width(name) <= width || seen.insert(text::ends(name, width, *tail)))
+    })
 }

@@ -38,8 +38,7 @@ impl HistoryPage {
     /// Appends older versions.
     pub fn extend(&mut self, page: Vec<SiteVersion>) {
         let oldest = self.versions.last().map_or(u64::MAX, |last| last.version);
-        self.versions
-            .extend(page.into_iter().filter(|one| one.version < oldest));
+        self.versions.extend(page.into_iter().filter(|one| one.version < oldest));
         self.is_loading = false;
     }
 
@@ -54,10 +53,7 @@ impl HistoryPage {
 
     /// The version that a rollback restores, and the active one. On the active one, that is its predecessor.
     pub fn rollback(&self) -> Option<(u64, u64)> {
-        Some((
-            self.versions.get(self.selected.max(1))?.version,
-            self.versions.first()?.version,
-        ))
+        Some((self.versions.get(self.selected.max(1))?.version, self.versions.first()?.version))
     }
 
     /// The diff that is shown.
@@ -77,10 +73,7 @@ impl HistoryPage {
         match diff.as_deref() {
             None => note(english("diff unavailable on this node")),
             Some([]) => note(english("no changes to settings that you may read")),
-            Some(lines) => lines
-                .iter()
-                .map(|line| (line.clone(), tone(line)))
-                .collect(),
+            Some(lines) => lines.iter().map(|line| (line.clone(), tone(line))).collect(),
         }
     }
 

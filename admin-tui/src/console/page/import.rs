@@ -5,9 +5,7 @@ use std::path::PathBuf;
 use serde_json::Value;
 
 use super::{BACK, CANCEL, PageKey, YES};
-use crate::cli::embedded_import::{
-    CancelFlag, ColumnPreview, FileDigest, ImportEvent, ImportKind, ImportRun,
-};
+use crate::cli::embedded_import::{CancelFlag, ColumnPreview, FileDigest, ImportEvent, ImportKind, ImportRun};
 use crate::cli::setting_text;
 use crate::console::form::{Field, FieldKind, Form, Purpose};
 use crate::console::grid::Tone;
@@ -34,33 +32,22 @@ const COUNTS: [(&str, &str); 11] = [
 ];
 
 /// The form of an import. Apart from `file` and `campaign`, its keys are the importer's flags.
-pub fn form(
-    kind: ImportKind,
-    campaigns: Vec<String>,
-    campaign: &str,
-    words: &Translations,
-) -> Form {
+pub fn form(kind: ImportKind, campaigns: Vec<String>, campaign: &str, words: &Translations) -> Form {
     let text = |key: &str, label: &str| Field::new(key, label, FieldKind::Text);
     let one_of = |key: &str, label: &str, choices: &str| {
         text(key, label).choices(choices.split(' ').map(str::to_owned).collect())
     };
-    let flag =
-        |key: &str, label: &str| Field::new(key, label, FieldKind::Bool).default_text("false");
+    let flag = |key: &str, label: &str| Field::new(key, label, FieldKind::Bool).default_text("false");
     let automatic = english("auto-detected");
     let mut fields = vec![
         text("file", english("File to import"))
             .required(true)
-            .hint(english(
-                "Path of a CSV, Excel or vCard file on this computer.",
-            )),
+            .hint(english("Path of a CSV, Excel or vCard file on this computer.")),
     ];
     let title = match kind {
         ImportKind::Leads => {
             fields.extend([
-                text("campaign", english("Campaign"))
-                    .required(true)
-                    .choices(campaigns)
-                    .prefill(campaign),
+                text("campaign", english("Campaign")).required(true).choices(campaigns).prefill(campaign),
                 text("name", english("List name")).default_text(english("the file's name")),
                 flag("paused", english("Start paused")),
                 Field::new("priority", english("Priority"), FieldKind::Integer).default_text("0"),
@@ -68,11 +55,7 @@ pub fn form(
                 flag("recycle", english("Recycle finished leads")),
                 Field::new("status", english("Status mapping"), FieldKind::List)
                     .hint(english("For example NI=finished, STOP=dnc, *=dial.")),
-                one_of(
-                    "doubtful",
-                    english("Rows without consent"),
-                    "dnc finished dial",
-                ),
+                one_of("doubtful", english("Rows without consent"), "dnc finished dial"),
             ]);
             english("Import leads")
         }
@@ -84,19 +67,13 @@ pub fn form(
     fields.extend([
         Field::new("map", english("Column mapping"), FieldKind::List)
             .default_text(automatic)
-            .hint(english(
-                "For example Mobile=number. Notes=- ignores a column.",
-            )),
+            .hint(english("For example Mobile=number. Notes=- ignores a column.")),
         text("sheet", english("Worksheet")).default_text(automatic),
         text("encoding", english("Text encoding")).default_text(automatic),
         one_of("date-order", english("Date order"), "dmy mdy ymd").default_text(automatic),
         one_of("decimal", english("Decimal mark"), "point comma").default_text(automatic),
     ]);
-    Form::new(
-        words.translate(title).to_owned(),
-        fields,
-        Purpose::Import(kind),
-    )
+    Form::new(words.translate(title).to_owned(), fields, Purpose::Import(kind))
 }
 
 /// The form's file. Terminals quote the path of a file that is dropped on them.
@@ -176,11 +153,7 @@ impl ImportPage {
     pub fn record(&mut self, event: ImportEvent) {
         match event {
             ImportEvent::Pass(columns, rows) => {
-                self.passes = if columns == self.columns {
-                    self.passes + 1
-                } else {
-                    0
-                };
+                self.passes = if columns == self.columns { self.passes + 1 } else { 0 };
                 (self.columns, self.rows, self.done) = (columns, rows, 0);
             }
             ImportEvent::Rows(done) => self.done = done,
@@ -228,62 +201,35 @@ impl ImportPage {
             (None, _) if self.run.cancel.is_set() => (english("Stopping…"), Tone::Warn),
             (None, true) => (english("Validating…"), Tone::Warn),
             (None, false) => (english("Importing…"), Tone::Warn),
-            (Some(Ok(())), true) if self.run.kind == ImportKind::Leads => (
-                english(
-                    "Preview: duplicates and finished leads count as valid. Press y to import.",
-                ),
-                Tone::Warn,
-            ),
-            (Some(Ok(())), true) => (
-                english("Preview: nothing is stored yet. Press y to import."),
-                Tone::Warn,
-            ),
+            (Some(Ok(())), true) if self.run.kind == ImportKind::Leads => {
+                (english("Preview: duplicates and finished leads count as valid. Press y to import."), Tone::Warn)
+            }
+            (Some(Ok(())), true) => (english("Preview: nothing is stored yet. Press y to import."), Tone::Warn),
             (Some(Ok(())), false) => (english("Import complete."), Tone::Good),
-            (Some(Err(_)), _) => (
-                english(
-                    "Import incomplete. Rows already sent are kept; importing again adds the rest.",
-                ),
-                Tone::Bad,
-            ),
+            (Some(Err(_)), _) => {
+                (english("Import incomplete. Rows already sent are kept; importing again adds the rest."), Tone::Bad)
+            }
         };
         let detail = match &self.ended {
             None => self.progress_bar(),
             Some(Err(why)) => why.clone(),
             Some(Ok(())) => {
                 let counts = COUNTS.iter().filter_map(|(key, text)| {
-                    let count = self.result[*key]
-                        .as_u64()
-                        .filter(|count| *count > 0 || *key == "rejected")?;
+                    let count = self.result[*key].as_u64().filter(|count| *count > 0 || *key == "rejected")?;
                     Some(words.format(text, &[("n", count)]))
                 });
                 counts.collect::<Vec<_>>().join(" · ")
             }
         };
-        let mut lines = vec![
-            (words.translate(status).to_owned(), tone),
-            (detail, Tone::Plain),
-            (String::new(), Tone::Plain),
-        ];
+        let mut lines =
+            vec![(words.translate(status).to_owned(), tone), (detail, Tone::Plain), (String::new(), Tone::Plain)];
         if self.is_dry_run {
             let row = |cells: [&str; 3]| text::fit_row(cells, [20, 16, width.saturating_sub(38)]);
-            let headings = [
-                english("FILE COLUMN"),
-                english("READ AS"),
-                english("FIRST ROWS"),
-            ];
-            lines.push((
-                row(headings.map(|heading| words.translate(heading))),
-                Tone::Dim,
-            ));
+            let headings = [english("FILE COLUMN"), english("READ AS"), english("FIRST ROWS")];
+            lines.push((row(headings.map(|heading| words.translate(heading))), Tone::Dim));
             for column in &self.columns {
-                let field = column
-                    .field
-                    .as_deref()
-                    .unwrap_or(words.translate("(unmapped)"));
-                lines.push((
-                    row([&column.heading, field, &column.sample.join(" | ")]),
-                    Tone::Plain,
-                ));
+                let field = column.field.as_deref().unwrap_or(words.translate("(unmapped)"));
+                lines.push((row([&column.heading, field, &column.sample.join(" | ")]), Tone::Plain));
             }
             lines.push((String::new(), Tone::Plain));
         }
@@ -292,14 +238,9 @@ impl ImportPage {
                 lines.push((format!("… +{}", self.omitted_notes), Tone::Dim));
             }
             // The preview's table shows these mappings.
-            let is_mapping = note
-                .trim()
-                .split_once(" -> ")
-                .is_some_and(|(heading, field)| {
-                    self.columns.iter().any(|column| {
-                        column.heading == heading && column.field.as_deref() == Some(field)
-                    })
-                });
+            let is_mapping = note.trim().split_once(" -> ").is_some_and(|(heading, field)| {
+                self.columns.iter().any(|column| column.heading == heading && column.field.as_deref() == Some(field))
+            });
             if !is_mapping {
                 lines.push((note.clone(), Tone::Plain));
             }
@@ -309,19 +250,11 @@ impl ImportPage {
 
     fn progress_bar(&self) -> String {
         // Leads take two passes: do-not-call marks go first.
-        let passes = if self.run.kind == ImportKind::Leads {
-            2
-        } else {
-            1
-        };
+        let passes = if self.run.kind == ImportKind::Leads { 2 } else { 1 };
         let done = ((self.passes * self.rows + self.done) / passes).min(self.rows);
         let percent = usize::try_from(done * 100 / self.rows.max(1)).unwrap_or(100);
         let filled = percent * BAR_WIDTH / 100;
-        format!(
-            "{}{} {percent}%",
-            "█".repeat(filled),
-            "░".repeat(BAR_WIDTH - filled)
-        )
+        format!("{}{} {percent}%", "█".repeat(filled), "░".repeat(BAR_WIDTH - filled))
     }
 
     pub(super) fn keys(&self) -> Vec<PageKey> {

@@ -8,8 +8,8 @@ use strowger_api::{CallStats, CoverageInterval};
 
 use super::PastData;
 use crate::console::grid::{
-    Cell, Column, Grid, Row, Tone, duration_cell, left, number_cell, optional_number_cell,
-    optional_text_cell, percent_cell, priority_column, right, row, text_cell,
+    Cell, Column, Grid, Row, Tone, duration_cell, left, number_cell, optional_number_cell, optional_text_cell,
+    percent_cell, priority_column, right, row, text_cell,
 };
 use crate::console::target::TargetKind;
 use crate::console::view::View;
@@ -105,28 +105,18 @@ pub(super) fn summary(look: &ViewContext<'_>, view: View) -> Vec<Cell> {
         english("Sat"),
         english("Sun"),
     ];
-    let weekday = weekdays.get(usize::from(
-        day.weekday().to_monday_zero_offset().unsigned_abs(),
-    ));
-    let subject = past
-        .subject
-        .as_ref()
-        .map(|name| format!(" › {name}"))
-        .unwrap_or_default();
+    let weekday = weekdays.get(usize::from(day.weekday().to_monday_zero_offset().unsigned_abs()));
+    let subject = past.subject.as_ref().map(|name| format!(" › {name}")).unwrap_or_default();
     let title = format!("{} {day}{subject}", look.translate(weekday.unwrap_or(&"")));
     let mut lines = vec![text_cell(text::fit(&text::sanitise(&title), 58).trim_end())];
     if let Some(pool) = selected_pool(look).filter(|_| view == View::Staffing) {
         if pool.iter().all(|one| one.needed.is_none()) {
-            lines.push(
-                text_cell(look.translate("no forecast: too little call history")).tone(Tone::Warn),
-            );
+            lines.push(text_cell(look.translate("no forecast: too little call history")).tone(Tone::Warn));
         }
         if pool.iter().all(|one| one.scheduled <= 0.0) {
             lines.push(
-                text_cell(
-                    look.translate("no shifts on this day: load them with strowger shift import"),
-                )
-                .tone(Tone::Warn),
+                text_cell(look.translate("no shifts on this day: load them with strowger shift import"))
+                    .tone(Tone::Warn),
             );
         }
     }
@@ -135,11 +125,7 @@ pub(super) fn summary(look: &ViewContext<'_>, view: View) -> Vec<Cell> {
 
 pub(super) fn grid(look: &ViewContext<'_>, view: View) -> Grid {
     let past = &look.model.past;
-    let [subjects, hours] = if view == View::QueueStatistics {
-        &QUEUES
-    } else {
-        &AGENTS
-    };
+    let [subjects, hours] = if view == View::QueueStatistics { &QUEUES } else { &AGENTS };
     match (view, past.shows_intervals) {
         (View::Staffing, false) => {
             let mut rows: Vec<Row> = pools(look).map(pool_row).collect();
@@ -147,33 +133,19 @@ pub(super) fn grid(look: &ViewContext<'_>, view: View) -> Grid {
             Grid::new(&POOLS, rows, look.words)
         }
         (View::Staffing, true) => {
-            let open = selected_pool(look)
-                .into_iter()
-                .flatten()
-                .filter(|one| one.scheduled > 0.0 || one.needed > Some(0));
+            let open =
+                selected_pool(look).into_iter().flatten().filter(|one| one.scheduled > 0.0 || one.needed > Some(0));
             Grid::new(&COVERAGE, open.map(coverage_row).collect(), look.words)
         }
         (_, false) => {
-            let agents = look
-                .model
-                .agents
-                .iter()
-                .filter(|_| view == View::AgentStatistics);
-            let names: HashMap<&str, &str> = agents
-                .filter_map(|one| Some((one.id.as_str(), one.name.as_deref()?)))
-                .collect();
-            let mut all: Vec<&CallStats> = statistics(past.listed(view))
-                .into_iter()
-                .flatten()
-                .collect();
+            let agents = look.model.agents.iter().filter(|_| view == View::AgentStatistics);
+            let names: HashMap<&str, &str> =
+                agents.filter_map(|one| Some((one.id.as_str(), one.name.as_deref()?))).collect();
+            let mut all: Vec<&CallStats> = statistics(past.listed(view)).into_iter().flatten().collect();
             all.sort_by_key(|one| Reverse((one.offered, one.answered, one.staffed_ms)));
             let rows = all.into_iter().map(|one| {
                 let label = agent_label(names.get(one.name.as_str()).copied(), &one.name);
-                row(
-                    TargetKind::Past,
-                    &one.name,
-                    statistics_cells(look, view, &label, one),
-                )
+                row(TargetKind::Past, &one.name, statistics_cells(look, view, &label, one))
             });
             Grid::new(subjects, rows.collect(), look.words)
         }
@@ -196,57 +168,33 @@ pub fn charts(look: &ViewContext<'_>, view: View) -> Option<[DayChart; 2]> {
     if view == View::Staffing {
         return selected_pool(look).map(|pool| staffing_charts(look, pool));
     }
-    let (stored, day) = (
-        hourly(look, view)?,
-        look.model
-            .past
-            .day(view)?
-            .to_zoned(look.model.zone())
-            .ok()?,
-    );
+    let (stored, day) = (hourly(look, view)?, look.model.past.day(view)?.to_zoned(look.model.zone()).ok()?);
     let end = day.tomorrow().ok()?.timestamp();
     let chart = |title: &str, is_percent: bool, value: fn(&CallStats) -> Option<u64>| {
-        let hours = std::iter::successors(Some(day.timestamp()), |at| {
-            at.checked_add(SignedDuration::from_hours(1)).ok()
-        });
+        let hours =
+            std::iter::successors(Some(day.timestamp()), |at| at.checked_add(SignedDuration::from_hours(1)).ok());
         let bars = hours.take_while(|at| *at < end).map(|at| {
             let hour = at.as_millisecond()..at.as_millisecond() + 3_600_000;
-            let found = stored.iter().find(|one| {
-                one.from_at
-                    .as_deref()
-                    .and_then(text::instant_ms)
-                    .is_some_and(|from| hour.contains(&from))
-            });
+            let found = stored
+                .iter()
+                .find(|one| one.from_at.as_deref().and_then(text::instant_ms).is_some_and(|from| hour.contains(&from)));
             let tone = match found.filter(|_| is_percent && view == View::QueueStatistics) {
                 Some(one) if misses_goal(look, one) => Tone::Bad,
                 Some(_) => Tone::Good,
                 None => Tone::Plain,
             };
-            DayBar {
-                start: hour_label(look, at),
-                value: found.and_then(value),
-                needed: None,
-                tone,
-            }
+            DayBar { start: hour_label(look, at), value: found.and_then(value), needed: None, tone }
         });
-        DayChart {
-            title: look.translate(title).to_owned(),
-            is_percent,
-            bars: bars.collect(),
-        }
+        DayChart { title: look.translate(title).to_owned(), is_percent, bars: bars.collect() }
     };
     Some(match view {
         View::QueueStatistics => [
             chart(english("Offered calls"), false, |one| Some(one.offered)),
-            chart(english("Service level"), true, |one| {
-                Some(one.sl_permille? / 10)
-            }),
+            chart(english("Service level"), true, |one| Some(one.sl_permille? / 10)),
         ],
         _ => [
             chart(english("Answered calls"), false, |one| Some(one.answered)),
-            chart(english("Occupancy"), true, |one| {
-                Some(one.occupancy_permille? / 10)
-            }),
+            chart(english("Occupancy"), true, |one| Some(one.occupancy_permille? / 10)),
         ],
     })
 }
@@ -259,11 +207,7 @@ fn statistics(data: Option<&PastData>) -> Option<&[CallStats]> {
 }
 
 fn hourly<'a>(look: &ViewContext<'a>, view: View) -> Option<&'a [CallStats]> {
-    statistics(
-        look.model
-            .past
-            .detail_at(&look.model.past.chart_path(view)?),
-    )
+    statistics(look.model.past.detail_at(&look.model.past.chart_path(view)?))
 }
 
 fn hour_label(look: &ViewContext<'_>, at: Timestamp) -> String {
@@ -272,9 +216,7 @@ fn hour_label(look: &ViewContext<'_>, at: Timestamp) -> String {
 
 fn misses_goal(look: &ViewContext<'_>, one: &CallStats) -> bool {
     let queue = look.model.queue(&one.name);
-    one.sl_permille
-        .zip(queue.and_then(|queue| queue.sl_goal_permille))
-        .is_some_and(|(level, goal)| level < goal)
+    one.sl_permille.zip(queue.and_then(|queue| queue.sl_goal_permille)).is_some_and(|(level, goal)| level < goal)
 }
 
 fn statistics_cells(look: &ViewContext<'_>, view: View, label: &str, one: &CallStats) -> Vec<Cell> {
@@ -323,9 +265,7 @@ fn selected_pool<'a>(look: &ViewContext<'a>) -> Option<&'a [CoverageInterval]> {
 }
 
 fn pool_name(pool: &[CoverageInterval]) -> String {
-    pool.first()
-        .map(|one| one.queues.join(", "))
-        .unwrap_or_default()
+    pool.first().map(|one| one.queues.join(", ")).unwrap_or_default()
 }
 
 fn shortfall(one: &CoverageInterval) -> Option<f64> {
@@ -337,27 +277,12 @@ fn start_time(one: &CoverageInterval) -> &str {
 }
 
 fn pool_row(pool: &[CoverageInterval]) -> Row {
-    let short = pool
-        .iter()
-        .rev()
-        .filter_map(|one| Some((shortfall(one)?, start_time(one))));
-    let (worst, name) = (
-        short.max_by(|one, other| one.0.total_cmp(&other.0)),
-        pool_name(pool),
-    );
+    let short = pool.iter().rev().filter_map(|one| Some((shortfall(one)?, start_time(one))));
+    let (worst, name) = (short.max_by(|one, other| one.0.total_cmp(&other.0)), pool_name(pool));
     let cells = vec![
         text_cell(&name),
-        optional_number_cell(
-            pool.iter()
-                .map(|one| one.calls)
-                .sum::<Option<f64>>()
-                .map(rounded),
-        ),
-        decimal_cell(
-            pool.iter()
-                .map(|one| one.needed.map(|agents| f64::from(agents) / 2.0))
-                .sum(),
-        ),
+        optional_number_cell(pool.iter().map(|one| one.calls).sum::<Option<f64>>().map(rounded)),
+        decimal_cell(pool.iter().map(|one| one.needed.map(|agents| f64::from(agents) / 2.0)).sum()),
         decimal_cell(Some(pool.iter().map(|one| one.scheduled / 2.0).sum())),
         decimal_cell(worst.map(|(agents, _)| agents)),
         optional_text_cell(worst.map(|(_, start)| start)),
@@ -391,20 +316,11 @@ fn staffing_charts(look: &ViewContext<'_>, pool: &[CoverageInterval]) -> [DayCha
         tone: Tone::Good,
         ..calls(one)
     };
-    let chart = |title: &str, bars: Vec<DayBar>| DayChart {
-        title: look.translate(title).to_owned(),
-        is_percent: false,
-        bars,
-    };
+    let chart =
+        |title: &str, bars: Vec<DayBar>| DayChart { title: look.translate(title).to_owned(), is_percent: false, bars };
     [
-        chart(
-            english("Scheduled agents (░ shortfall, + surplus)"),
-            pool.iter().map(agents).collect(),
-        ),
-        chart(
-            english("Forecast calls per half hour"),
-            pool.iter().map(calls).collect(),
-        ),
+        chart(english("Scheduled agents (░ shortfall, + surplus)"), pool.iter().map(agents).collect()),
+        chart(english("Forecast calls per half hour"), pool.iter().map(calls).collect()),
     ]
 }
 

@@ -50,18 +50,12 @@ impl App {
         let (view, target) = (self.view, self.intended_target(now));
         match (key, view) {
             (PastKey::Replay, _) => match target {
-                Some(Target {
-                    kind: TargetKind::Unreached,
-                    id,
-                }) => {
+                Some(Target { kind: TargetKind::Unreached, id }) => {
                     let caller = self.model.unreached.iter().find(|one| one.id == id);
                     let last = caller.and_then(|caller| caller.last_call.clone());
                     self.open_replay(None, Some(last.map_or(id, String::from)));
                 }
-                Some(Target {
-                    kind: TargetKind::Talk,
-                    id,
-                }) => self.open_replay(None, Some(id)),
+                Some(Target { kind: TargetKind::Talk, id }) => self.open_replay(None, Some(id)),
                 _ => self.ask_time(View::Replay),
             },
             (PastKey::GoTo, _) => self.ask_time(view),
@@ -75,12 +69,7 @@ impl App {
             (PastKey::Step(minutes), View::Replay) => self.step_replay(60 * minutes, now),
             (PastKey::Step(pages), View::FullText) => self.model.past.turn_page(pages < 0),
             (PastKey::Step(days), _) => {
-                if let Some(day) = self
-                    .model
-                    .past
-                    .day(view)
-                    .and_then(|day| add_days(day, days))
-                {
+                if let Some(day) = self.model.past.day(view).and_then(|day| add_days(day, days)) {
                     self.model.past.set_day(view, day);
                 }
             }
@@ -93,10 +82,7 @@ impl App {
             View::Replay => words.translate("replay which time? 14:30, yesterday 9:05:30, 10m"),
             _ => words.translate("which day? today, yesterday, 2026-11-22"),
         };
-        self.mode = Mode::Ask(InputPrompt::free_text(
-            question.to_owned(),
-            PromptPurpose::Time(view),
-        ));
+        self.mode = Mode::Ask(InputPrompt::free_text(question.to_owned(), PromptPurpose::Time(view)));
     }
 
     /// Goes to the time or day that was typed for a view.
@@ -115,10 +101,9 @@ impl App {
         if let Some(day) = day {
             return self.model.past.set_day(view, day);
         }
-        let text = self.translations().format(
-            "invalid day {day}: use a date such as 2026-11-22",
-            &[("day", &*text::sanitise(typed))],
-        );
+        let text = self
+            .translations()
+            .format("invalid day {day}: use a date such as 2026-11-22", &[("day", &*text::sanitise(typed))]);
         self.show_error(text);
     }
 
@@ -132,15 +117,8 @@ impl App {
     }
 
     fn step_replay(&mut self, seconds: i64, now: Instant) {
-        let from = self
-            .model
-            .past
-            .instant
-            .as_deref()
-            .and_then(text::instant_ms);
-        let to = from
-            .zip(self.model.clock_ms(now))
-            .map(|(from, latest)| (from + 1_000 * seconds).min(latest));
+        let from = self.model.past.instant.as_deref().and_then(text::instant_ms);
+        let to = from.zip(self.model.clock_ms(now)).map(|(from, latest)| (from + 1_000 * seconds).min(latest));
         if let Some(to) = to.and_then(|ms| Timestamp::from_millisecond(ms).ok()) {
             self.model.past.instant = Some(format!("{to:.3}"));
         }
@@ -157,8 +135,7 @@ impl App {
             (view, true) if self.model.past.day(view) > self.model.past.today => {}
             (_, true) => self.open_replay(Some(id.to_owned()), None),
             (view, false) => {
-                (self.model.past.subject, self.model.past.shows_intervals) =
-                    (Some(id.to_owned()), true);
+                (self.model.past.subject, self.model.past.shows_intervals) = (Some(id.to_owned()), true);
                 self.model.past.subject_selection = self.selections.remove(&Pane::List(view));
             }
         }
@@ -179,10 +156,7 @@ impl App {
         if self.view.topic() != Topic::Past || !self.opened.is_empty() {
             return;
         }
-        let clock = self
-            .model
-            .clock_ms(now)
-            .and_then(|ms| Timestamp::from_millisecond(ms).ok());
+        let clock = self.model.clock_ms(now).and_then(|ms| Timestamp::from_millisecond(ms).ok());
         self.model.past.today = clock.map(|clock| clock.to_zoned(self.model.zone()).date());
         if self.view == View::FullText {
             let terms = self.filter().trim().to_owned();

@@ -24,17 +24,12 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     match (look.model.past.detail_at(&path(id)), id.split_once('#')) {
         (Some(PastData::Ladder(ladder)), None) => diagram(look, id, ladder),
         (Some(PastData::Ladder(ladder)), Some((_, index))) => {
-            let step = index
-                .parse()
-                .ok()
-                .and_then(|index: usize| ladder.steps.get(index));
+            let step = index.parse().ok().and_then(|index: usize| ladder.steps.get(index));
             step.map(full_text).unwrap_or_default()
         }
         (Some(PastData::Refused(why)), _) => wrapped(why, Tone::Warn),
         // It stands for the first step, or the input guard would take the response for a moved selection.
-        (_, None) => vec![
-            line(look.translate("loading…"), Tone::Dim).of(TargetKind::Ladder, &format!("{id}#0")),
-        ],
+        (_, None) => vec![line(look.translate("loading…"), Tone::Dim).of(TargetKind::Ladder, &format!("{id}#0"))],
         _ => wrapped(look.translate("loading…"), Tone::Dim),
     }
 }
@@ -43,37 +38,18 @@ fn diagram(look: &ViewContext<'_>, call: &str, ladder: &Ladder) -> Vec<Line> {
     let mut lines = Vec::new();
     for node in &ladder.silent_nodes {
         lines.extend(wrapped(
-            &look.format(
-                "{node} is not responding; its SIP messages are missing",
-                &[("node", node)],
-            ),
+            &look.format("{node} is not responding; its SIP messages are missing", &[("node", node)]),
             Tone::Warn,
         ));
     }
     if ladder.steps.iter().all(|step| step.text.is_none()) {
-        lines.extend(wrapped(
-            look.translate("no SIP trace: nodes retain only recent messages"),
-            Tone::Warn,
-        ));
+        lines.extend(wrapped(look.translate("no SIP trace: nodes retain only recent messages"), Tone::Warn));
     }
-    let width = ladder
-        .steps
-        .iter()
-        .map(|step| text::width(peer(step)))
-        .max()
-        .unwrap_or(0);
+    let width = ladder.steps.iter().map(|step| text::width(peer(step))).max().unwrap_or(0);
     for (index, step) in ladder.steps.iter().enumerate() {
-        let time = step.at.parse::<Timestamp>().map(|at| {
-            at.to_zoned(look.model.zone())
-                .strftime("%T%.3f")
-                .to_string()
-        });
+        let time = step.at.parse::<Timestamp>().map(|at| at.to_zoned(look.model.zone()).strftime("%T%.3f").to_string());
         let (arrow, tone) = arrow(step);
-        let drawn = format!(
-            "{} {} {arrow}",
-            time.unwrap_or_default(),
-            text::fit_right(peer(step), width)
-        );
+        let drawn = format!("{} {} {arrow}", time.unwrap_or_default(), text::fit_right(peer(step), width));
         lines.push(line(&drawn, tone).of(TargetKind::Ladder, &format!("{call}#{index}")));
     }
     lines
@@ -99,46 +75,21 @@ fn arrow(step: &LadderStep) -> (String, Tone) {
     let label = text::fit(&text::sanitise(label), LABEL_WIDTH);
     let label = label.trim_end();
     let shaft = "─".repeat(LABEL_WIDTH.saturating_sub(text::width(label)));
-    let (left, right) = if step.is_sent {
-        ("│<─", "─┤")
-    } else {
-        ("├──", ">│")
-    };
-    (
-        format!(
-            "{left} {label} {shaft}{right} {}",
-            step.node.as_deref().unwrap_or_default()
-        ),
-        tone,
-    )
+    let (left, right) = if step.is_sent { ("│<─", "─┤") } else { ("├──", ">│") };
+    (format!("{left} {label} {shaft}{right} {}", step.node.as_deref().unwrap_or_default()), tone)
 }
 
 fn full_text(step: &LadderStep) -> Vec<Line> {
     let fields = step.fields.iter().filter(|(_, value)| !value.is_null());
-    let fields =
-        fields.map(|(name, value)| format!("{name}: {}", crate::render::cell(name, value)));
-    let body = step
-        .text
-        .as_ref()
-        .unwrap_or(&step.what)
-        .lines()
-        .map(str::to_owned);
+    let fields = fields.map(|(name, value)| format!("{name}: {}", crate::render::cell(name, value)));
+    let body = step.text.as_ref().unwrap_or(&step.what).lines().map(str::to_owned);
     body.chain(fields)
-        .flat_map(|one| {
-            if one.is_empty() {
-                vec![line("", Tone::Plain)]
-            } else {
-                wrapped(&one, Tone::Plain)
-            }
-        })
+        .flat_map(|one| if one.is_empty() { vec![line("", Tone::Plain)] } else { wrapped(&one, Tone::Plain) })
         .collect()
 }
 
 fn wrapped(long: &str, tone: Tone) -> Vec<Line> {
-    text::wrap(&text::sanitise(long), WIDTH)
-        .iter()
-        .map(|part| line(part, tone))
-        .collect()
+    text::wrap(&text::sanitise(long), WIDTH).iter().map(|part| line(part, tone)).collect()
 }
 
 fn line(text: &str, tone: Tone) -> Line {

@@ -77,11 +77,7 @@ impl PastModel {
             self.instant = Some(replay.at.to_string());
             response.path = self.replay_path();
         }
-        let slot = if topic == Topic::Past {
-            &mut self.list
-        } else {
-            &mut self.detail
-        };
+        let slot = if topic == Topic::Past { &mut self.list } else { &mut self.detail };
         let is_new = slot.as_ref() != Some(&response);
         *slot = Some(response);
         is_new
@@ -91,11 +87,7 @@ impl PastModel {
     pub fn list_path(&self, view: View) -> Option<String> {
         match view {
             View::Replay => Some(self.replay_path()),
-            View::Staffing => Some(
-                ops::shift_coverage()
-                    .param("period", self.day(view)?)
-                    .to_string(),
-            ),
+            View::Staffing => Some(ops::shift_coverage().param("period", self.day(view)?).to_string()),
             View::FullText => search::path(&self.terms, self.cursors.last()),
             _ => self.statistics_path(view, None),
         }
@@ -107,9 +99,7 @@ impl PastModel {
 
     fn replay_path(&self) -> String {
         let call = self.call.clone().filter(|_| self.instant.is_none());
-        ops::floor_replay()
-            .params(&[("at", self.instant.clone()), ("call", call)])
-            .to_string()
+        ops::floor_replay().params(&[("at", self.instant.clone()), ("call", call)]).to_string()
     }
 
     fn statistics_path(&self, view: View, name: Option<String>) -> Option<String> {
@@ -118,20 +108,9 @@ impl PastModel {
             View::AgentStatistics => "agent",
             _ => return None,
         };
-        let (day, by) = (
-            self.day(view)?,
-            if name.is_some() { "hour" } else { "whole" },
-        );
-        let request = ops::statistics_intervals()
-            .param("of", of)
-            .param("by", by)
-            .param("from", day);
-        Some(
-            request
-                .param("to", day.tomorrow().ok()?)
-                .params(&[("name", name)])
-                .to_string(),
-        )
+        let (day, by) = (self.day(view)?, if name.is_some() { "hour" } else { "whole" });
+        let request = ops::statistics_intervals().param("of", of).param("by", by).param("from", day);
+        Some(request.param("to", day.tomorrow().ok()?).params(&[("name", name)]).to_string())
     }
 
     fn day(&self, view: View) -> Option<Date> {
@@ -154,9 +133,7 @@ impl PastModel {
     pub fn has_list(&self, view: View) -> bool {
         match view {
             View::Replay => self.floor().is_some(),
-            _ => self
-                .listed(view)
-                .is_some_and(|data| !matches!(data, PastData::Refused(_))),
+            _ => self.listed(view).is_some_and(|data| !matches!(data, PastData::Refused(_))),
         }
     }
 
@@ -191,13 +168,7 @@ pub fn fetch(client: &Client, topic: Topic, path: &str) -> Result<TopicResponse,
         Err(failure) if failure.status().is_some() => PastData::Refused(failure.summary()),
         other => other?,
     };
-    Ok(TopicResponse::Past(
-        topic,
-        Box::new(PastResponse {
-            path: path.to_owned(),
-            data,
-        }),
-    ))
+    Ok(TopicResponse::Past(topic, Box::new(PastResponse { path: path.to_owned(), data })))
 }
 
 /// A view's list.
@@ -230,12 +201,6 @@ pub fn summary(look: &ViewContext<'_>, view: View) -> Vec<Cell> {
 /// The headings of all lists.
 #[cfg(test)]
 pub fn columns() -> impl Iterator<Item = &'static super::grid::Column> {
-    let days = day::QUEUES
-        .iter()
-        .flatten()
-        .chain(day::AGENTS.iter().flatten());
-    days.chain(&day::POOLS)
-        .chain(&day::COVERAGE)
-        .chain(&replay::COLUMNS)
-        .chain(&search::COLUMNS)
+    let days = day::QUEUES.iter().flatten().chain(day::AGENTS.iter().flatten());
+    days.chain(&day::POOLS).chain(&day::COVERAGE).chain(&replay::COLUMNS).chain(&search::COLUMNS)
 }

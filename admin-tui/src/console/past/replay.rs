@@ -7,8 +7,7 @@ use strowger_api::{ReplayAgent, ReplayContact, ReplayWait};
 
 use super::PastModel;
 use crate::console::grid::{
-    Cell, Column, Grid, Row, Tone, duration_cell, left, optional_text_cell, priority_column, right,
-    row, text_cell,
+    Cell, Column, Grid, Row, Tone, duration_cell, left, optional_text_cell, priority_column, right, row, text_cell,
 };
 use crate::console::target::{Target, TargetKind};
 use crate::console::view::View;
@@ -26,9 +25,7 @@ pub static COLUMNS: [Column; 7] = [
 ];
 
 /// Agents who were not on a call come first, since they explain a wait.
-const STATES: [&str; 7] = [
-    "ready", "paused", "no_phone", "wrap_up", "offered", "held", "talking",
-];
+const STATES: [&str; 7] = ["ready", "paused", "no_phone", "wrap_up", "offered", "held", "talking"];
 
 /// Describes an entry of a replay's `gaps`, in English.
 pub fn describe_gap(gap: &str) -> &str {
@@ -45,70 +42,36 @@ pub(super) fn summary(look: &ViewContext<'_>) -> Vec<Cell> {
     let Some(floor) = look.model.past.floor() else {
         return Vec::new();
     };
-    let time = floor.at.parse::<Timestamp>().map(|at| {
-        at.to_zoned(look.model.zone())
-            .strftime("%F %T %Z")
-            .to_string()
-    });
-    let mut title = look.format(
-        "REPLAY {time}",
-        &[("time", time.as_deref().unwrap_or(&floor.at))],
-    );
+    let time = floor.at.parse::<Timestamp>().map(|at| at.to_zoned(look.model.zone()).strftime("%F %T %Z").to_string());
+    let mut title = look.format("REPLAY {time}", &[("time", time.as_deref().unwrap_or(&floor.at))]);
     if look.model.past.listed(View::Replay).is_none() {
         title = format!("{title} {}", look.translate("loading…"));
     }
-    let agents = STATES.map(|state| {
-        (
-            state,
-            floor
-                .agents
-                .iter()
-                .filter(|agent| agent.state == state)
-                .count(),
-        )
-    });
-    let shown = agents
-        .into_iter()
-        .filter(|(state, count)| *count > 0 || *state == "ready");
+    let agents = STATES.map(|state| (state, floor.agents.iter().filter(|agent| agent.state == state).count()));
+    let shown = agents.into_iter().filter(|(state, count)| *count > 0 || *state == "ready");
     let counts = std::iter::once(("queued", floor.waiting.len())).chain(shown);
-    let counts: Vec<String> = counts
-        .map(|(state, count)| format!("{} {count}", look.display_state(state)))
-        .collect();
+    let counts: Vec<String> = counts.map(|(state, count)| format!("{} {count}", look.display_state(state))).collect();
     let mut lines = vec![text_cell(&title), text_cell(&counts.join(" · "))];
     lines.extend(floor.gaps.iter().map(|gap| {
-        text_cell(&look.format(
-            "may be incomplete: {why}",
-            &[("why", look.translate(describe_gap(gap)))],
-        ))
-        .tone(Tone::Warn)
+        text_cell(&look.format("may be incomplete: {why}", &[("why", look.translate(describe_gap(gap)))]))
+            .tone(Tone::Warn)
     }));
     lines
 }
 
 pub(super) fn grid(look: &ViewContext<'_>) -> Grid {
     let floor = look.model.past.floor();
-    let mut rows: Vec<Row> = floor
-        .iter()
-        .flat_map(|floor| &floor.waiting)
-        .map(|wait| wait_row(look, wait))
-        .collect();
+    let mut rows: Vec<Row> = floor.iter().flat_map(|floor| &floor.waiting).map(|wait| wait_row(look, wait)).collect();
     rows.sort_by_key(|row| !row.is_urgent);
     let mut agents: Vec<&ReplayAgent> = floor.iter().flat_map(|floor| &floor.agents).collect();
-    agents.sort_by_cached_key(|agent| {
-        (
-            STATES.iter().position(|state| *state == agent.state),
-            Reverse(agent.state_ms),
-        )
-    });
+    agents.sort_by_cached_key(|agent| (STATES.iter().position(|state| *state == agent.state), Reverse(agent.state_ms)));
     rows.extend(agents.into_iter().map(|agent| agent_row(look, agent)));
     Grid::new(&COLUMNS, rows, look.words)
 }
 
 /// What an agent's row opens: their contact, or else the agent, unless the ID is no longer theirs.
 pub(super) fn agent_target(past: &PastModel, id: &str) -> Option<Target> {
-    let agent = past
-        .floor()
-        .and_then(|floor| floor.agents.iter().find(|agent| agent.id == id))?;
+    let agent = past.floor().and_then(|floor| floor.agents.iter().find(|agent| agent.id == id))?;
     match &agent.contact {
         Some(contact) => Some(Target::new(contact_kind(contact), &contact.id)),
         None => (!agent.former).then(|| Target::new(TargetKind::Agent, id)),
@@ -117,12 +80,7 @@ pub(super) fn agent_target(past: &PastModel, id: &str) -> Option<Target> {
 
 fn wait_row(look: &ViewContext<'_>, wait: &ReplayWait) -> Row {
     let (contact, result) = (&wait.contact, wait.result.as_deref());
-    let then = result.map(|result| {
-        look.format(
-            "then {result}",
-            &[("result", look.display_state(result).as_str())],
-        )
-    });
+    let then = result.map(|result| look.format("then {result}", &[("result", look.display_state(result).as_str())]));
     let tone = Tone::Bad.when(matches!(result, Some("abandoned" | "node_lost")));
     let cells = vec![
         text_cell(&contact_label(look, contact)),
@@ -156,30 +114,18 @@ fn agent_row(look: &ViewContext<'_>, agent: &ReplayAgent) -> Row {
         duration_cell(Some(agent.state_ms)),
         duration_cell(agent.total_ms),
         optional_text_cell(details.as_deref().or(agent.reason.as_deref())),
-        text_cell(
-            contact
-                .and_then(|contact| contact.queue.as_ref())
-                .unwrap_or(&queues),
-        ),
+        text_cell(contact.and_then(|contact| contact.queue.as_ref()).unwrap_or(&queues)),
         optional_text_cell(agent.team.as_deref()),
     ];
     row(TargetKind::Past, &agent.id, cells).with_alias(Some(&queues))
 }
 
 fn contact_kind(contact: &ReplayContact) -> TargetKind {
-    if contact.channel == "voice" {
-        TargetKind::Talk
-    } else {
-        TargetKind::Conversation
-    }
+    if contact.channel == "voice" { TargetKind::Talk } else { TargetKind::Conversation }
 }
 
 fn contact_label(look: &ViewContext<'_>, contact: &ReplayContact) -> String {
-    let who = contact
-        .name
-        .as_deref()
-        .or(contact.number.as_deref())
-        .unwrap_or(look.translate("anonymous"));
+    let who = contact.name.as_deref().or(contact.number.as_deref()).unwrap_or(look.translate("anonymous"));
     match contact_kind(contact) {
         TargetKind::Talk => who.to_owned(),
         _ => look.format("chat: {who}", &[("who", who)]),

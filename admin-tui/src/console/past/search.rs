@@ -6,9 +6,7 @@ use strowger_api::{SearchKind, SearchPage, ops};
 
 use super::PastData;
 use crate::client::Client;
-use crate::console::grid::{
-    Cell, Column, Grid, Tone, left, optional_text_cell, priority_column, row, text_cell,
-};
+use crate::console::grid::{Cell, Column, Grid, Tone, left, optional_text_cell, priority_column, row, text_cell};
 use crate::console::target::TargetKind;
 use crate::console::view::View;
 use crate::console::views::ViewContext;
@@ -18,30 +16,18 @@ use crate::error::Failure;
 /// Results per page. Each transcript among them takes another request.
 const PAGE: usize = 50;
 
-pub static COLUMNS: [Column; 5] = [
-    left("WHEN", 16),
-    left("TYPE", 12),
-    priority_column("TEXT", 40),
-    left("AGENT", 10),
-    left("QUEUE", 8),
-];
+pub static COLUMNS: [Column; 5] =
+    [left("WHEN", 16), left("TYPE", 12), priority_column("TEXT", 40), left("AGENT", 10), left("QUEUE", 8)];
 
 pub(super) fn path(terms: &str, cursor: Option<&String>) -> Option<String> {
-    let request = ops::history_search()
-        .param("q", terms)
-        .param("last", PAGE)
-        .params(&[("before", cursor.cloned())]);
+    let request = ops::history_search().param("q", terms).param("last", PAGE).params(&[("before", cursor.cloned())]);
     (!terms.is_empty()).then(|| request.to_string())
 }
 
 /// Reads a page, in which a transcript has the ID of its call.
 pub(super) fn fetch(client: &Client, path: &str) -> Result<SearchPage, Failure> {
     let mut page: SearchPage = client.get(path)?;
-    for hit in page
-        .hits
-        .iter_mut()
-        .filter(|hit| hit.kind == SearchKind::Transcript)
-    {
+    for hit in page.hits.iter_mut().filter(|hit| hit.kind == SearchKind::Transcript) {
         if let Ok(recording) = client.call(ops::recording_show(&hit.id)) {
             hit.id = recording.call.into();
         }
@@ -58,57 +44,40 @@ fn results<'a>(look: &ViewContext<'a>) -> Option<&'a SearchPage> {
 
 pub(super) fn summary(look: &ViewContext<'_>) -> Vec<Cell> {
     let Some(page) = results(look) else {
-        return vec![text_cell(look.translate(
-            "/ searches calls, notes, conversations, cases and transcripts",
-        ))];
+        return vec![text_cell(look.translate("/ searches calls, notes, conversations, cases and transcripts"))];
     };
     let title = match page.cursor {
         Some(_) => english("page {n}: press [ for older results"),
         None => english("page {n}: no older results"),
     };
     let number = look.model.past.cursors.len() + 1;
-    let warning = page
-        .warning
-        .iter()
-        .map(|warning| text_cell(warning).tone(Tone::Warn));
-    std::iter::once(text_cell(&look.format(title, &[("n", number)])))
-        .chain(warning)
-        .collect()
+    let warning = page.warning.iter().map(|warning| text_cell(warning).tone(Tone::Warn));
+    std::iter::once(text_cell(&look.format(title, &[("n", number)]))).chain(warning).collect()
 }
 
 pub(super) fn grid(look: &ViewContext<'_>) -> Grid {
-    let rows = results(look)
-        .into_iter()
-        .flat_map(|page| &page.hits)
-        .map(|hit| {
-            let (label, kind, id) = match (hit.kind, &hit.customer) {
-                (SearchKind::Note, Some(customer)) if !hit.id.starts_with("call_") => {
-                    (english("note"), TargetKind::Customer, &customer.0)
-                }
-                (SearchKind::Note, _) => (english("note"), TargetKind::Talk, &hit.id),
-                (SearchKind::Call, _) => (english("past call"), TargetKind::Talk, &hit.id),
-                (SearchKind::Transcript, _) => (english("transcript"), TargetKind::Talk, &hit.id),
-                (SearchKind::Conversation, _) => {
-                    (english("conversation"), TargetKind::Conversation, &hit.id)
-                }
-                (SearchKind::Case, _) => (english("case"), TargetKind::Case, &hit.id),
-            };
-            let time = look.model.local_time(&hit.at);
-            let cells = vec![
-                text_cell(time.get(..16).unwrap_or(&time)),
-                text_cell(look.translate(label)),
-                text_cell(&hit.snippet),
-                optional_text_cell(hit.agent.as_deref()),
-                optional_text_cell(hit.queue.as_deref()),
-            ];
-            row(kind, id, cells)
-        });
+    let rows = results(look).into_iter().flat_map(|page| &page.hits).map(|hit| {
+        let (label, kind, id) = match (hit.kind, &hit.customer) {
+            (SearchKind::Note, Some(customer)) if !hit.id.starts_with("call_") => {
+                (english("note"), TargetKind::Customer, &customer.0)
+            }
+            (SearchKind::Note, _) => (english("note"), TargetKind::Talk, &hit.id),
+            (SearchKind::Call, _) => (english("past call"), TargetKind::Talk, &hit.id),
+            (SearchKind::Transcript, _) => (english("transcript"), TargetKind::Talk, &hit.id),
+            (SearchKind::Conversation, _) => (english("conversation"), TargetKind::Conversation, &hit.id),
+            (SearchKind::Case, _) => (english("case"), TargetKind::Case, &hit.id),
+        };
+        let time = look.model.local_time(&hit.at);
+        let cells = vec![
+            text_cell(time.get(..16).unwrap_or(&time)),
+            text_cell(look.translate(label)),
+            text_cell(&hit.snippet),
+            optional_text_cell(hit.agent.as_deref()),
+            optional_text_cell(hit.queue.as_deref()),
+        ];
+        row(kind, id, cells)
+    });
     // The selection identifies a row by its target.
     let mut seen = BTreeSet::new();
-    Grid::new(
-        &COLUMNS,
-        rows.filter(|row| seen.insert(row.target.id.clone()))
-            .collect(),
-        look.words,
-    )
+    Grid::new(&COLUMNS, rows.filter(|row| seen.insert(row.target.id.clone())).collect(), look.words)
 }

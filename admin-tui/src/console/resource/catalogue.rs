@@ -94,10 +94,7 @@ pub fn is_offered(operation: &Operation) -> bool {
     !(operation.hints.contains(&Hint::Hidden)
         || operation.flags.contains(&Flag::Unlisted)
         || operation.path.starts_with(ops::site_show::OPERATION.path)
-        || matches!(
-            operation.access,
-            Access::Public | Access::Roles([Grant::No, Grant::No, Grant::Own])
-        )
+        || matches!(operation.access, Access::Public | Access::Roles([Grant::No, Grant::No, Grant::Own]))
         || matches!(operation.body, Content::File(..))
         || matches!(operation.response, Content::File(..)))
 }
@@ -114,11 +111,7 @@ fn entries(operation: &'static Operation) -> Vec<Entry> {
         inputs.extend(properties);
         inputs.sort_by_key(|input| {
             let position = leading.iter().position(|name| *name == input.name);
-            (
-                input.location != Location::Path,
-                position.unwrap_or(usize::MAX),
-                !input.is_required,
-            )
+            (input.location != Location::Path, position.unwrap_or(usize::MAX), !input.is_required)
         });
         let title = match (hints!(operation, Title).next(), &tag) {
             (Some(title), None) => title.to_owned(),
@@ -126,39 +119,24 @@ fn entries(operation: &'static Operation) -> Vec<Entry> {
                 format!("{} {tag}", subject(operation))
             }
             _ if table.is_some() => {
-                let segment = operation
-                    .path
-                    .rsplit('/')
-                    .find(|one| placeholder(one).is_none());
+                let segment = operation.path.rsplit('/').find(|one| placeholder(one).is_none());
                 form::label(&segment.unwrap_or_default().replace('-', "_"))
             }
             _ => operation.name.to_owned(),
         };
-        Entry {
-            operation,
-            title,
-            tag,
-            inputs,
-            response: response.name().to_owned(),
-            table,
-        }
+        Entry { operation, title, tag, inputs, response: response.name().to_owned(), table }
     };
     let variants = body.variants();
     if variants.is_empty() {
         return vec![entry(operation, None, body.properties())];
     }
     if operation.access != Access::PerCommand {
-        return variants
-            .into_iter()
-            .map(|(tag, fields)| entry(operation, Some(tag), fields))
-            .collect();
+        return variants.into_iter().map(|(tag, fields)| entry(operation, Some(tag), fields)).collect();
     }
     let commands = ops::COMMANDS.iter().filter(|command| is_offered(command));
     commands
         .filter_map(|command| {
-            let (tag, fields) = variants
-                .iter()
-                .find(|(tag, _)| command.command == Some(tag.as_str()))?;
+            let (tag, fields) = variants.iter().find(|(tag, _)| command.command == Some(tag.as_str()))?;
             Some(entry(command, Some(tag.clone()), fields.clone()))
         })
         .collect()
@@ -179,33 +157,17 @@ fn table(operation: &Operation, response: &Schema) -> Option<Table> {
         Some(field) => response.item_properties(field),
         None => response.properties(),
     };
-    let kind = |name: &str| {
-        properties
-            .iter()
-            .find(|one| one.name == name)
-            .map(|one| one.kind)
-    };
+    let kind = |name: &str| properties.iter().find(|one| one.name == name).map(|one| one.kind);
     let mut fields = words(hints!(operation, Fields).next());
     if fields.is_empty() {
-        let flat = properties
-            .iter()
-            .filter(|one| one.kind != FieldKind::Json && one.name != "cursor");
+        let flat = properties.iter().filter(|one| one.kind != FieldKind::Json && one.name != "cursor");
         fields.extend(flat.take(DEFAULT_COLUMNS).map(|one| one.name.clone()));
     }
-    let usual = ["id", "cursor", "name"]
-        .into_iter()
-        .find(|name| kind(name).is_some());
-    let key = words(
-        hints!(operation, Key)
-            .next()
-            .or(usual)
-            .or(Some(fields.first()?.as_str())),
-    );
+    let usual = ["id", "cursor", "name"].into_iter().find(|name| kind(name).is_some());
+    let key = words(hints!(operation, Key).next().or(usual).or(Some(fields.first()?.as_str())));
     let columns = fields.iter().enumerate().map(|(index, field)| {
         // The catalogue is built once.
-        let head: &'static str = labels::among(field, fields.iter(), &Translations::default())
-            .to_uppercase()
-            .leak();
+        let head: &'static str = labels::among(field, fields.iter(), &Translations::default()).to_uppercase().leak();
         match kind(field) {
             Some(FieldKind::Integer | FieldKind::Number) => right(head, 4),
             Some(FieldKind::Bool) => left(head, 3),
@@ -216,13 +178,7 @@ fn table(operation: &Operation, response: &Schema) -> Option<Table> {
         }
     });
     let columns = columns.collect();
-    Some(Table {
-        rows_field,
-        properties,
-        key,
-        fields,
-        columns,
-    })
+    Some(Table { rows_field, properties, key, fields, columns })
 }
 
 impl Entry {
@@ -233,17 +189,13 @@ impl Entry {
 
     /// True if it needs confirmation.
     pub fn is_destructive(&self) -> bool {
-        self.operation.method == "DELETE"
-            || self.tag.is_some()
-            || self.operation.hints.contains(&Hint::Destructive)
+        self.operation.method == "DELETE" || self.tag.is_some() || self.operation.hints.contains(&Hint::Destructive)
     }
 
     /// True if its response is just the object, which a read of the same resource returns too.
     pub fn returns_its_object(&self) -> bool {
         all().any(|one| {
-            !one.is_mutating()
-                && one.response == self.response
-                && subject(one.operation) == subject(self.operation)
+            !one.is_mutating() && one.response == self.response && subject(one.operation) == subject(self.operation)
         })
     }
 
@@ -268,26 +220,18 @@ impl Entry {
 
     /// The fields that identify a row.
     pub fn key(&self) -> &[String] {
-        self.table
-            .as_ref()
-            .map(|table| table.key.as_slice())
-            .unwrap_or_default()
+        self.table.as_ref().map(|table| table.key.as_slice()).unwrap_or_default()
     }
 
     /// The values of a row's key.
     pub fn row_id(&self, row: &Value) -> String {
-        let values: Vec<String> = self
-            .key()
-            .iter()
-            .map(|field| plain_text(&row[field]))
-            .collect();
+        let values: Vec<String> = self.key().iter().map(|field| plain_text(&row[field])).collect();
         values.join(" ").trim_end().to_owned()
     }
 
     /// The operation that adds a row.
     pub fn creator(&self) -> Option<&'static Self> {
-        all()
-            .find(|one| one.operation.method == "POST" && one.operation.path == self.operation.path)
+        all().find(|one| one.operation.method == "POST" && one.operation.path == self.operation.path)
     }
 
     /// The operation with this method on a row's own path.
@@ -305,30 +249,14 @@ impl Entry {
         if action == self {
             return None;
         }
-        let keys = self
-            .key()
-            .iter()
-            .filter(|field| action.input(field).is_some());
-        let mut keys: Arguments = keys
-            .map(|field| (field.clone(), row[field].clone()))
-            .collect();
-        if let Some(bound) = self
-            .item_paths()
-            .iter()
-            .find_map(|item| bind_path(item, action.operation.path, row))
-        {
+        let keys = self.key().iter().filter(|field| action.input(field).is_some());
+        let mut keys: Arguments = keys.map(|field| (field.clone(), row[field].clone())).collect();
+        if let Some(bound) = self.item_paths().iter().find_map(|item| bind_path(item, action.operation.path, row)) {
             // The query may take the row's version, or part of its key, like the client of a DNC entry.
             if action.is_mutating() {
-                keys.extend(
-                    row.get("version")
-                        .map(|version| ("version".to_owned(), version.clone())),
-                );
+                keys.extend(row.get("version").map(|version| ("version".to_owned(), version.clone())));
             }
-            keys.retain(|name, _| {
-                action
-                    .input(name)
-                    .is_some_and(|one| one.location == Location::Query)
-            });
+            keys.retain(|name, _| action.input(name).is_some_and(|one| one.location == Location::Query));
             keys.extend(bound);
             return Some(keys);
         }
@@ -336,24 +264,20 @@ impl Entry {
         if is_related && action.takes_filter() && keys.len() == self.key().len() {
             return Some(keys);
         }
-        let input = action
-            .input(self.noun()?)
-            .filter(|input| input.kind == FieldKind::Text)?;
+        let input = action.input(self.noun()?).filter(|input| input.kind == FieldKind::Text)?;
         // A command acts on its first input; `call prefer` merely names an agent.
         if action.tag.is_some() && action.inputs.first()?.name != input.name {
             return None;
         }
-        let applies = input.is_required
-            || action.table.is_some()
-            || (is_related && self.creator() != Some(action));
+        let applies = input.is_required || action.table.is_some() || (is_related && self.creator() != Some(action));
         let id = &row[self.key().first()?];
         applies.then(|| Arguments::from_iter([(input.name.clone(), id.clone())]))
     }
 
     /// True if `action` belongs to this list as a whole.
     pub fn owns(&self, action: &Self) -> bool {
-        let is_related = action.operation.path.starts_with(self.operation.path)
-            || self.noun() == Some(subject(action.operation));
+        let is_related =
+            action.operation.path.starts_with(self.operation.path) || self.noun() == Some(subject(action.operation));
         let needs_row = action.operation.parameters.len() > self.operation.parameters.len()
             || (self.bind(action, &Value::Null).is_some() && !action.takes_filter());
         action != self && is_related && !needs_row
@@ -363,28 +287,19 @@ impl Entry {
     pub fn takes_filter(&self) -> bool {
         let is_filter = |list: &Self| {
             subject(list.operation) == subject(self.operation)
-                && self
-                    .inputs
-                    .iter()
-                    .all(|input| !input.is_required && list.input(&input.name).is_some())
+                && self.inputs.iter().all(|input| !input.is_required && list.input(&input.name).is_some())
         };
         self.operation.method == "POST" && !self.inputs.is_empty() && lists().any(is_filter)
     }
 
     fn noun(&self) -> Option<&'static str> {
-        hints!(self.operation, Noun)
-            .next()
-            .or(self.operation.name.strip_suffix(" list"))
+        hints!(self.operation, Noun).next().or(self.operation.name.strip_suffix(" list"))
     }
 
     fn item_paths(&self) -> Vec<String> {
         let mut paths: Vec<String> = hints!(self.operation, Item).map(str::to_owned).collect();
         if paths.is_empty() {
-            paths.extend(
-                self.key()
-                    .first()
-                    .map(|key| format!("{}/{{{key}}}", self.operation.path)),
-            );
+            paths.extend(self.key().first().map(|key| format!("{}/{{{key}}}", self.operation.path)));
         }
         paths
     }
@@ -413,8 +328,5 @@ fn subject(operation: &Operation) -> &'static str {
 }
 
 fn words(text: Option<&str>) -> Vec<String> {
-    text.unwrap_or_default()
-        .split_whitespace()
-        .map(str::to_owned)
-        .collect()
+    text.unwrap_or_default().split_whitespace().map(str::to_owned).collect()
 }

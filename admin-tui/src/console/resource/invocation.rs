@@ -35,20 +35,12 @@ pub struct Invocation {
 
 impl Invocation {
     pub fn new(entry: &'static Entry) -> Self {
-        Self {
-            entry,
-            bound: Arguments::new(),
-            initial: Value::Null,
-            subject: None,
-            is_bulk: false,
-        }
+        Self { entry, bound: Arguments::new(), initial: Value::Null, subject: None, is_bulk: false }
     }
 
     pub fn label(&self, words: &Translations) -> String {
         let title = labels::title(self.entry, words);
-        self.subject
-            .as_ref()
-            .map_or_else(|| title.to_owned(), |subject| format!("{title}: {subject}"))
+        self.subject.as_ref().map_or_else(|| title.to_owned(), |subject| format!("{title}: {subject}"))
     }
 
     /// The inputs left for the user.
@@ -56,29 +48,21 @@ impl Invocation {
         let is_selected = self.subject.is_some() && self.entry.takes_filter();
         self.entry.inputs.iter().filter(move |input| {
             // Correlation ids and concurrency guards.
-            let is_internal =
-                !input.is_required && ["command", "version", "seen"].contains(&input.name.as_str());
-            !(is_selected
-                || is_internal
-                || self.bound.contains_key(&input.name)
-                || is_paging(self.entry, &input.name))
+            let is_internal = !input.is_required && ["command", "version", "seen"].contains(&input.name.as_str());
+            !(is_selected || is_internal || self.bound.contains_key(&input.name) || is_paging(self.entry, &input.name))
         })
     }
 
     pub fn fields(&self, words: &Translations) -> Vec<Field> {
         self.open_inputs()
             .map(|input| {
-                let kind = if is_duration(input) {
-                    FieldKind::Text
-                } else {
-                    input.kind
-                };
+                let kind = if is_duration(input) { FieldKind::Text } else { input.kind };
                 let hint = match input.location {
                     Location::File => english("The path of a file on this computer."),
                     _ => input.description.as_str(),
                 };
-                let label = labels::path_subject(self.entry, input, words)
-                    .unwrap_or_else(|| labels::input(input, words));
+                let label =
+                    labels::path_subject(self.entry, input, words).unwrap_or_else(|| labels::input(input, words));
                 let field = Field::new(&input.name, &label, kind)
                     .hint(hint)
                     .choices(input.choices.clone())
@@ -94,11 +78,7 @@ impl Invocation {
     /// What the user has entered; for a `PATCH`, only the changes. Fails with the index of an invalid duration.
     pub fn entered(&self, form: &Form) -> Result<Arguments, usize> {
         let is_patch = self.entry.operation.method == "PATCH";
-        let mut values = if is_patch {
-            form.changes()
-        } else {
-            form.values()
-        };
+        let mut values = if is_patch { form.changes() } else { form.values() };
         for (index, input) in self.open_inputs().enumerate() {
             let Some(value) = values.get_mut(&input.name) else {
                 continue;
@@ -106,15 +86,9 @@ impl Invocation {
             match input.kind {
                 _ if is_duration(input) && !value.is_null() => {
                     let typed = plain_text(value);
-                    *value = typed
-                        .parse::<u64>()
-                        .or_else(|_| text::duration_s(&typed))
-                        .map_err(|_| index)?
-                        .into();
+                    *value = typed.parse::<u64>().or_else(|_| text::duration_s(&typed)).map_err(|_| index)?.into();
                 }
-                FieldKind::Map if is_patch => {
-                    *value = merge_patch(&self.initial[&input.name], value)
-                }
+                FieldKind::Map if is_patch => *value = merge_patch(&self.initial[&input.name], value),
                 // `null` would leave the field unchanged.
                 FieldKind::Text if value.is_null() => *value = json!(""),
                 FieldKind::List if value.is_null() => *value = json!([]),
@@ -132,13 +106,8 @@ pub fn is_duration(input: &Property) -> bool {
 
 /// The changed keys, with `null` for removed ones. Unchanged values may be masked, and must not be written back.
 fn merge_patch(old: &Value, new: &Value) -> Value {
-    let keys = [old, new]
-        .into_iter()
-        .filter_map(Value::as_object)
-        .flat_map(Arguments::keys);
-    keys.filter(|key| old[*key] != new[*key])
-        .map(|key| (key.clone(), new[key].clone()))
-        .collect()
+    let keys = [old, new].into_iter().filter_map(Value::as_object).flat_map(Arguments::keys);
+    keys.filter(|key| old[*key] != new[*key]).map(|key| (key.clone(), new[key].clone())).collect()
 }
 
 /// The path and query of a request.
@@ -179,9 +148,7 @@ impl OperationRequest {
             let location = self.entry.input(&input.name).map(|first| first.location);
             match (location, self.arguments.get(&input.name)) {
                 (Some(Location::Body), Some(value)) => body[&input.name] = value.clone(),
-                (Some(Location::File), Some(path)) => {
-                    body[&input.name] = upload(Path::new(&plain_text(path)))?
-                }
+                (Some(Location::File), Some(path)) => body[&input.name] = upload(Path::new(&plain_text(path)))?,
                 _ => {}
             }
         }
@@ -198,8 +165,7 @@ impl OperationRequest {
     pub fn send(&self, client: &Client) -> Result<Value, Failure> {
         let client = client.fork(limits::APPLY_TIMEOUT)?;
         let target = request_target(self.entry, &self.arguments);
-        let mut response: Value =
-            client.request(self.entry.operation.method, &target, Some(&self.body()?))?;
+        let mut response: Value = client.request(self.entry.operation.method, &target, Some(&self.body()?))?;
         if self.entry.secret() == Some("path")
             && let Some(path) = response.get_mut("path")
         {
@@ -210,12 +176,7 @@ impl OperationRequest {
 }
 
 fn upload(path: &Path) -> Result<Value, Failure> {
-    let failed = |why: &str| {
-        Failure::usage(
-            format!("cannot read {}: {why}", path.display()),
-            "check the path",
-        )
-    };
+    let failed = |why: &str| Failure::usage(format!("cannot read {}: {why}", path.display()), "check the path");
     // Opening a FIFO would block.
     if path.exists() && !path.is_file() {
         return Err(failed("not a regular file"));

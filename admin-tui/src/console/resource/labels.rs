@@ -7,9 +7,7 @@ use crate::console::form;
 use crate::console::words::Translations;
 
 pub fn title<'a>(entry: &'a Entry, words: &'a Translations) -> &'a str {
-    words
-        .find(&format!("api {}", entry.title))
-        .unwrap_or_else(|| words.translate(&entry.title))
+    words.find(&format!("api {}", entry.title)).unwrap_or_else(|| words.translate(&entry.title))
 }
 
 pub fn field(name: &str, words: &Translations) -> String {
@@ -17,11 +15,7 @@ pub fn field(name: &str, words: &Translations) -> String {
 }
 
 /// The same among the fields of its row, where `why` and `reason` may meet.
-pub fn among<'n>(
-    name: &str,
-    mut fields: impl Iterator<Item = &'n String>,
-    words: &Translations,
-) -> String {
+pub fn among<'n>(name: &str, mut fields: impl Iterator<Item = &'n String>, words: &Translations) -> String {
     let is_cause = name == "why" && fields.any(|field| field == "reason");
     field(if is_cause { "cause" } else { name }, words)
 }
@@ -31,11 +25,9 @@ pub fn input(input: &Property, words: &Translations) -> String {
         "on" => "Enabled".to_owned(),
         "at" if input.is_required => "Extension".to_owned(),
         "at_ms" => "Offset (ms)".to_owned(),
-        name => english(
-            name.strip_suffix("_s")
-                .filter(|stem| ["delay", "ring", "timeout"].contains(stem))
-                .unwrap_or(name),
-        ),
+        name => {
+            english(name.strip_suffix("_s").filter(|stem| ["delay", "ring", "timeout"].contains(stem)).unwrap_or(name))
+        }
     };
     translated(&label, words)
 }
@@ -43,43 +35,28 @@ pub fn input(input: &Property, words: &Translations) -> String {
 /// A translated state. The plain word often has a narrower translation, such as that of a paused agent.
 pub fn state(name: &str, words: &Translations) -> String {
     let name = name.replace('_', " ");
-    words
-        .find(&format!("state {name}"))
-        .unwrap_or_else(|| words.translate(&name))
-        .to_owned()
+    words.find(&format!("state {name}")).unwrap_or_else(|| words.translate(&name)).to_owned()
 }
 
 /// The translation of a field's enumerated value; any other text is unchanged.
 pub fn value<'a>(field: &str, value: &'a str, words: &'a Translations) -> &'a str {
-    words
-        .find(&format!("value {field} {value}"))
-        .unwrap_or(value)
+    words.find(&format!("value {field} {value}")).unwrap_or(value)
 }
 
 /// The label of a path's `{name}` or `{id}`, such as Campaign for `/v1/campaigns/{name}`.
 pub fn path_subject(entry: &Entry, input: &Property, words: &Translations) -> Option<String> {
-    let (before, _) = entry
-        .operation
-        .path
-        .split_once(&format!("/{{{}}}", input.name))?;
+    let (before, _) = entry.operation.path.split_once(&format!("/{{{}}}", input.name))?;
     let noun = before.rsplit('/').next()?.strip_suffix('s')?;
-    super::rows::linked_kind(noun)
-        .map(|_| field(noun, words))
-        .filter(|_| entry.table.is_some())
+    super::rows::linked_kind(noun).map(|_| field(noun, words)).filter(|_| entry.table.is_some())
 }
 
 fn translated(label: &str, words: &Translations) -> String {
-    words
-        .find(&format!("field {label}"))
-        .unwrap_or_else(|| words.translate(label))
-        .to_owned()
+    words.find(&format!("field {label}")).unwrap_or_else(|| words.translate(label)).to_owned()
 }
 
 /// A field's English label, without the unit that its formatted value shows.
 pub fn english(name: &str) -> String {
-    let stem = ["_at", "_ms", "_permille"]
-        .into_iter()
-        .find_map(|unit| name.strip_suffix(unit));
+    let stem = ["_at", "_ms", "_permille"].into_iter().find_map(|unit| name.strip_suffix(unit));
     form::label(match name {
         "aht_ms" => "AHT",
         "anew" => "replace",

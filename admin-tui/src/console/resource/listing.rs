@@ -30,9 +30,7 @@ pub struct Resources {
 impl Resources {
     /// Stores a page of the open list. True if anything has changed.
     pub fn store(&mut self, path: &str, response: &Value) -> bool {
-        self.stack
-            .last_mut()
-            .is_some_and(|listing| listing.store(path, response))
+        self.stack.last_mut().is_some_and(|listing| listing.store(path, response))
     }
 }
 
@@ -59,27 +57,18 @@ struct Page {
 
 /// The names of a list's page size and cursor parameters.
 fn paging(entry: &Entry) -> (Option<&'static str>, Option<&'static str>) {
-    let first =
-        |names: [&'static str; 2]| names.into_iter().find(|name| entry.input(name).is_some());
+    let first = |names: [&'static str; 2]| names.into_iter().find(|name| entry.input(name).is_some());
     (first(["last", "limit"]), first(["before", "after"]))
 }
 
 /// True for a parameter that paging sets.
 pub fn is_paging(entry: &Entry, name: &str) -> bool {
-    entry.table.is_some()
-        && paging(entry).1.is_some()
-        && ["last", "limit", "before", "after"].contains(&name)
+    entry.table.is_some() && paging(entry).1.is_some() && ["last", "limit", "before", "after"].contains(&name)
 }
 
 impl Listing {
     pub fn new(entry: &'static Entry, arguments: Arguments, origin: Position) -> Self {
-        Self {
-            entry,
-            arguments,
-            origin,
-            pages: Vec::new(),
-            wanted: 0,
-        }
+        Self { entry, arguments, origin, pages: Vec::new(), wanted: 0 }
     }
 
     /// The loaded rows with their unique ids.
@@ -98,16 +87,12 @@ impl Listing {
 
     /// True if the node may have further rows.
     pub fn has_more(&self) -> bool {
-        self.pages
-            .last()
-            .is_some_and(|page| page.next.is_some() || page.is_truncated)
+        self.pages.last().is_some_and(|page| page.next.is_some() || page.is_truncated)
     }
 
     /// True if no more rows will be loaded, although the node may have some.
     pub fn is_capped(&self) -> bool {
-        self.pages.last().is_some_and(|page| {
-            page.is_truncated || page.next.is_some() && self.pages.len() >= PAGES_MAX
-        })
+        self.pages.last().is_some_and(|page| page.is_truncated || page.next.is_some() && self.pages.len() >= PAGES_MAX)
     }
 
     /// True if rows arrive page by page, so that their order must stay.
@@ -134,19 +119,11 @@ impl Listing {
     /// Chooses the page to request: a stale one, the next one if more rows are needed, or that of the selected row.
     pub fn follow(&mut self, selected: Option<&str>, needs_more: bool) {
         let pages = &self.pages;
-        let can_grow =
-            pages.len() < PAGES_MAX && pages.last().is_some_and(|page| page.next.is_some());
-        let is_selected = |page: &Page| {
-            page.rows
-                .iter()
-                .any(|(id, _)| Some(id.as_str()) == selected)
-        };
+        let can_grow = pages.len() < PAGES_MAX && pages.last().is_some_and(|page| page.next.is_some());
+        let is_selected = |page: &Page| page.rows.iter().any(|(id, _)| Some(id.as_str()) == selected);
         let stale = pages.iter().position(|page| page.is_stale);
         let next = (needs_more && can_grow).then_some(pages.len());
-        self.wanted = stale
-            .or(next)
-            .or_else(|| pages.iter().position(is_selected))
-            .unwrap_or(0);
+        self.wanted = stale.or(next).or_else(|| pages.iter().position(is_selected)).unwrap_or(0);
     }
 
     /// The path to request.
@@ -170,21 +147,13 @@ impl Listing {
     }
 
     fn page_size(&self) -> usize {
-        let chosen = self
-            .arguments
-            .get("limit")
-            .and_then(|limit| plain_text(limit).parse().ok());
-        chosen.unwrap_or(if self.is_paged() {
-            PAGE_ROWS
-        } else {
-            UNPAGED_ROWS
-        })
+        let chosen = self.arguments.get("limit").and_then(|limit| plain_text(limit).parse().ok());
+        chosen.unwrap_or(if self.is_paged() { PAGE_ROWS } else { UNPAGED_ROWS })
     }
 
     /// Stores a response, unless it belongs to another list.
     fn store(&mut self, path: &str, response: &Value) -> bool {
-        let Some(index) = (0..=self.pages.len()).find(|index| self.page_path(*index) == path)
-        else {
+        let Some(index) = (0..=self.pages.len()).find(|index| self.page_path(*index) == path) else {
             return false;
         };
         let page = self.parse(index, response);
@@ -202,11 +171,7 @@ impl Listing {
 
     fn parse(&self, index: usize, response: &Value) -> Page {
         let (size, cursor) = paging(self.entry);
-        let field = self
-            .entry
-            .table
-            .as_ref()
-            .and_then(|table| table.rows_field.as_ref());
+        let field = self.entry.table.as_ref().and_then(|table| table.rows_field.as_ref());
         let rows = field.map_or(response, |field| &response[field]);
         let rows = rows.as_array().map(Vec::as_slice).unwrap_or_default();
         let is_full = size.is_some() && rows.len() >= self.page_size();
@@ -219,33 +184,16 @@ impl Listing {
             let last = rows.last().filter(|_| is_full || is_sequence)?;
             Some(last.get("cursor").unwrap_or(last))
         });
-        let next = next.map(|next| {
-            if next.is_object() {
-                self.row_cursor(next)
-            } else {
-                plain_text(next)
-            }
-        });
+        let next = next.map(|next| if next.is_object() { self.row_cursor(next) } else { plain_text(next) });
         let next = next.filter(|next| !next.is_empty());
         // Some queries ignore the cursor, and repeat their only page.
         let is_repeated = next.is_some() && next.as_deref() == self.cursor(index);
         let mut seen = BTreeSet::new();
-        let rows = rows
-            .iter()
-            .filter(|_| !is_repeated)
-            .enumerate()
-            .map(|(position, row)| {
-                let id = self.entry.row_id(row);
-                let is_unique = seen.insert(id.clone());
-                (
-                    if is_unique {
-                        id
-                    } else {
-                        format!("{id} #{position}")
-                    },
-                    row.clone(),
-                )
-            });
+        let rows = rows.iter().filter(|_| !is_repeated).enumerate().map(|(position, row)| {
+            let id = self.entry.row_id(row);
+            let is_unique = seen.insert(id.clone());
+            (if is_unique { id } else { format!("{id} #{position}") }, row.clone())
+        });
         Page {
             rows: rows.collect(),
             next: next.filter(|_| !is_repeated),
@@ -258,9 +206,6 @@ impl Listing {
     fn row_cursor(&self, row: &Value) -> String {
         let parts = self.entry.key().iter().enumerate();
         let parts = parts.filter(|(index, field)| *index == 0 || self.entry.input(field).is_none());
-        parts
-            .map(|(_, field)| plain_text(&row[field]))
-            .collect::<Vec<_>>()
-            .join(".")
+        parts.map(|(_, field)| plain_text(&row[field])).collect::<Vec<_>>().join(".")
     }
 }

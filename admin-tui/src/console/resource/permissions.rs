@@ -25,21 +25,17 @@ impl Permissions {
 
     /// What a role may use with any scope.
     pub fn of_role(role: &str) -> Self {
-        let granted = ops::all()
-            .chain(ops::COMMANDS)
-            .filter(|one| match (role, one.access) {
-                ("supervisor", Access::Roles([grant, _, _]))
-                | ("reader", Access::Roles([_, grant, _]))
-                | ("agent", Access::Roles([_, _, grant])) => grant != Grant::No,
-                _ => role == "admin",
-            });
+        let granted = ops::all().chain(ops::COMMANDS).filter(|one| match (role, one.access) {
+            ("supervisor", Access::Roles([grant, _, _]))
+            | ("reader", Access::Roles([_, grant, _]))
+            | ("agent", Access::Roles([_, _, grant])) => grant != Grant::No,
+            _ => role == "admin",
+        });
         Self(Some(granted.map(Operation::id).collect()))
     }
 
     /// True if the operation is permitted for at least one object.
     pub fn allows(&self, operation: &Operation) -> bool {
-        self.0
-            .as_ref()
-            .is_none_or(|ids| ids.contains(&operation.id()))
+        self.0.as_ref().is_none_or(|ids| ids.contains(&operation.id()))
     }
 }

@@ -18,74 +18,30 @@ pub fn resolve(model: &Model, target: &Target) -> Option<(&'static Entry, Value)
         TargetKind::Queue => ("Queues", json!(model.queue(id))),
         TargetKind::Call => ("Calls", json!(model.call(id))),
         TargetKind::Talk => ("Call history", json!(model.cdr(id))),
-        TargetKind::Unreached => (
-            "Abandoned",
-            json!(model.unreached.iter().find(|one| one.id == id)),
-        ),
-        TargetKind::Callback => (
-            "Callbacks",
-            json!(model.callbacks.iter().find(|one| one.id == id)),
-        ),
-        TargetKind::Mailbox => (
-            "Voicemail",
-            json!(model.mailboxes.iter().find(|one| one.name == id)),
-        ),
-        TargetKind::Message => (
-            "Voicemail messages",
-            json!(model.messages.iter().find(|one| one.id == id)),
-        ),
-        TargetKind::Conversation => (
-            "Conversations",
-            json!(model.conversations.iter().find(|one| one.id == id)),
-        ),
+        TargetKind::Unreached => ("Abandoned", json!(model.unreached.iter().find(|one| one.id == id))),
+        TargetKind::Callback => ("Callbacks", json!(model.callbacks.iter().find(|one| one.id == id))),
+        TargetKind::Mailbox => ("Voicemail", json!(model.mailboxes.iter().find(|one| one.name == id))),
+        TargetKind::Message => ("Voicemail messages", json!(model.messages.iter().find(|one| one.id == id))),
+        TargetKind::Conversation => ("Conversations", json!(model.conversations.iter().find(|one| one.id == id))),
         TargetKind::Phone => {
-            let phone = model
-                .phones
-                .iter()
-                .find(|one| format!("{} {}", one.extension, one.contact) == id)?;
+            let phone = model.phones.iter().find(|one| format!("{} {}", one.extension, one.contact) == id)?;
             ("Phones", json!(phone))
         }
         TargetKind::Node => ("Nodes", json!(model.nodes.iter().find(|one| one.id == id))),
-        TargetKind::Trunk => (
-            "Trunks",
-            json!(model.trunks.iter().find(|one| one.name == id)),
-        ),
-        TargetKind::Hours => (
-            "Business hours",
-            json!(model.hours.iter().find(|one| one.name == id)),
-        ),
+        TargetKind::Trunk => ("Trunks", json!(model.trunks.iter().find(|one| one.name == id))),
+        TargetKind::Hours => ("Business hours", json!(model.hours.iter().find(|one| one.name == id))),
         TargetKind::Customer => ("Customer list", json!(model.customer(id))),
-        TargetKind::Review => (
-            "Reviews",
-            json!(model.reviews.iter().find(|one| one.id == id)),
-        ),
+        TargetKind::Review => ("Reviews", json!(model.reviews.iter().find(|one| one.id == id))),
         TargetKind::Case => ("Cases", json!(model.find_case(id))),
         TargetKind::Campaign => ("Campaigns", json!(model.campaign(id))),
         TargetKind::LeadList => ("Lead lists", json!(model.lead_list(id)?)),
         TargetKind::Task => ("Tasks", json!(model.find_task(id))),
-        TargetKind::Segment => (
-            "Segment list",
-            json!(
-                model
-                    .steps
-                    .segments
-                    .segments
-                    .iter()
-                    .find(|one| one.name == id)
-            ),
-        ),
+        TargetKind::Segment => ("Segment list", json!(model.steps.segments.segments.iter().find(|one| one.name == id))),
         _ => return None,
     };
     let list = catalogue::list(title)?;
     let key = list.key().first()?.as_str();
-    Some((
-        list,
-        if row.is_null() {
-            json!({ key: id })
-        } else {
-            row
-        },
-    ))
+    Some((list, if row.is_null() { json!({ key: id }) } else { row }))
 }
 
 /// The hand-written page of the object that a field names.

@@ -42,10 +42,7 @@ impl Schema {
             Content::Json(schema) | Content::List(schema) => schema(&mut components),
             Content::Unspecified | Content::File(..) => Value::Null,
         };
-        let components = components
-            .into_iter()
-            .map(|(name, schema)| (name, json!(schema)))
-            .collect();
+        let components = components.into_iter().map(|(name, schema)| (name, json!(schema))).collect();
         Self { root, components }
     }
 
@@ -78,30 +75,16 @@ impl Schema {
     }
 
     pub fn parameters(&self, operation: &Operation) -> Vec<Property> {
-        let path = operation
-            .parameters
-            .iter()
-            .map(|(name, _, description)| Property {
-                location: Location::Path,
-                ..self.property(
-                    name,
-                    &json!({ "description": format!("{description} {}", operation.path).trim() }),
-                    true,
-                )
-            });
-        let query = operation
-            .query
-            .iter()
-            .flat_map(|query| query())
-            .map(|parameter| {
-                let json = json!(parameter);
-                let mut schema = json["schema"].clone();
-                schema["description"] = json["description"].clone();
-                Property {
-                    location: Location::Query,
-                    ..self.property(&parameter.name, &schema, json["required"] == true)
-                }
-            });
+        let path = operation.parameters.iter().map(|(name, _, description)| Property {
+            location: Location::Path,
+            ..self.property(name, &json!({ "description": format!("{description} {}", operation.path).trim() }), true)
+        });
+        let query = operation.query.iter().flat_map(|query| query()).map(|parameter| {
+            let json = json!(parameter);
+            let mut schema = json["schema"].clone();
+            schema["description"] = json["description"].clone();
+            Property { location: Location::Query, ..self.property(&parameter.name, &schema, json["required"] == true) }
+        });
         path.chain(query).collect()
     }
 
@@ -110,9 +93,7 @@ impl Schema {
         if let Some(component) = referenced(schema).and_then(|name| self.components.get(name)) {
             return component;
         }
-        let mut options = items(&schema["oneOf"])
-            .chain(items(&schema["anyOf"]))
-            .filter(|one| one["type"] != "null");
+        let mut options = items(&schema["oneOf"]).chain(items(&schema["anyOf"])).filter(|one| one["type"] != "null");
         match (options.next(), options.next()) {
             (Some(only), None) => self.resolve(only),
             _ => schema,
@@ -121,12 +102,10 @@ impl Schema {
 
     fn properties_of(&self, schema: &Value) -> Vec<Property> {
         let schema = self.resolve(schema);
-        let position =
-            |name: &str| items(&schema["required"]).position(|one| one.as_str() == Some(name));
+        let position = |name: &str| items(&schema["required"]).position(|one| one.as_str() == Some(name));
         let own = schema["properties"].as_object().into_iter().flatten();
-        let mut all: Vec<Property> = own
-            .map(|(name, one)| self.property(name, one, position(name).is_some()))
-            .collect();
+        let mut all: Vec<Property> =
+            own.map(|(name, one)| self.property(name, one, position(name).is_some())).collect();
         all.sort_by_key(|one| position(&one.name).unwrap_or(usize::MAX));
         all.extend(items(&schema["allOf"]).flat_map(|part| self.properties_of(part)));
         all
@@ -134,10 +113,7 @@ impl Schema {
 
     fn property(&self, name: &str, declared: &Value, is_required: bool) -> Property {
         let schema = self.resolve(declared);
-        let description = declared["description"]
-            .as_str()
-            .or(schema["description"].as_str())
-            .unwrap_or_default();
+        let description = declared["description"].as_str().or(schema["description"].as_str()).unwrap_or_default();
         let is_file = schema["properties"].get("base64").is_some();
         let kind = match type_of(schema) {
             _ if is_file => FieldKind::Text,
@@ -160,11 +136,7 @@ impl Schema {
             kind,
             choices,
             is_required,
-            location: if is_file {
-                Location::File
-            } else {
-                Location::Body
-            },
+            location: if is_file { Location::File } else { Location::Body },
         }
     }
 }
@@ -172,12 +144,7 @@ impl Schema {
 /// Most enumerations are strings whose description starts with their values in backticks.
 fn documented_choices(description: &str) -> Vec<String> {
     let clause = description.split(['.', ';']).next().unwrap_or_default();
-    let mut values: Vec<String> = clause
-        .split('`')
-        .skip(1)
-        .step_by(2)
-        .map(str::to_owned)
-        .collect();
+    let mut values: Vec<String> = clause.split('`').skip(1).step_by(2).map(str::to_owned).collect();
     values.dedup();
     let is_word = |value: &String| value.chars().all(|c| c.is_ascii_lowercase() || c == '_');
     if !clause.starts_with('`') || values.len() < 2 || !values.iter().all(is_word) {
@@ -195,8 +162,6 @@ fn referenced(schema: &Value) -> Option<&str> {
 }
 
 fn type_of(schema: &Value) -> &str {
-    let mut types = items(&schema["type"])
-        .chain([&schema["type"]])
-        .filter_map(Value::as_str);
+    let mut types = items(&schema["type"]).chain([&schema["type"]]).filter_map(Value::as_str);
     types.find(|name| *name != "null").unwrap_or_default()
 }

@@ -34,12 +34,7 @@ impl Desk {
 
     fn mouse(&mut self, kind: MouseEventKind, column: u16, row: u16) -> Vec<Effect> {
         let modifiers = KeyModifiers::NONE;
-        let mut effects = self.send(Msg::Mouse(MouseEvent {
-            kind,
-            column,
-            row,
-            modifiers,
-        }));
+        let mut effects = self.send(Msg::Mouse(MouseEvent { kind, column, row, modifiers }));
         effects.retain(|effect| !matches!(effect, Effect::Ask(_)));
         effects
     }
@@ -55,43 +50,17 @@ fn acts_on_people() -> Vec<(&'static str, Action, Option<Action>)> {
     let call = || own("call_2");
     let first = || own("call_1");
     let ready = Action::AgentReady { agent: agent() };
-    let paused = |agent: &str, reason: &str| Action::AgentPause {
-        agent: own(agent),
-        reason: own(reason),
-    };
-    let listen = |mode: &str| Action::CallListen {
-        call: first(),
-        at: own("1000"),
-        mode: Some(own(mode)),
-        whisper_to: None,
-    };
-    let weight = |weight| Action::CallPrioritize {
-        call: call(),
-        weight,
-    };
-    let sign_in = |extension| Action::AgentSignIn {
-        agent: agent(),
-        extension,
-    };
+    let paused = |agent: &str, reason: &str| Action::AgentPause { agent: own(agent), reason: own(reason) };
+    let listen =
+        |mode: &str| Action::CallListen { call: first(), at: own("1000"), mode: Some(own(mode)), whisper_to: None };
+    let weight = |weight| Action::CallPrioritize { call: call(), weight };
+    let sign_in = |extension| Action::AgentSignIn { agent: agent(), extension };
     let (out, to) = (Action::AgentSignOut { agent: agent() }, own("1005"));
-    let passed = Action::CallTransfer {
-        call: first(),
-        to,
-        by: None,
-        consult: false,
-    };
-    let kept = Action::CallPrefer {
-        call: call(),
-        agent: agent(),
-    };
+    let passed = Action::CallTransfer { call: first(), to, by: None, consult: false };
+    let kept = Action::CallPrefer { call: call(), agent: agent() };
     let ended = Action::CallHangup { call: first() };
-    let ready_011 = Action::AgentReady {
-        agent: own("agent011"),
-    };
-    let written = Action::Message {
-        agent: own("agent001"),
-        text: own("我马上来 1"),
-    };
+    let ready_011 = Action::AgentReady { agent: own("agent011") };
+    let written = Action::Message { agent: own("agent001"), text: own("我马上来 1") };
     let seen = Action::HelpSeen { agent: agent() };
     vec![
         ("3m我马上来 1\n", written, None),
@@ -115,31 +84,13 @@ fn acts_on_people() -> Vec<(&'static str, Action, Option<Action>)> {
 
 /// The same for everything else.
 fn acts_on_things() -> Vec<(&'static str, Action, Option<Action>)> {
-    let drain = || Action::NodeDrain {
-        node: own("node_1"),
-    };
-    let undrain = || Action::NodeUndrain {
-        node: own("node_1"),
-    };
-    let using = |on| Action::TrunkUse {
-        trunk: own("peer"),
-        on,
-    };
-    let hours = |open, for_s| Action::HoursOverride {
-        hours: own("office"),
-        open,
-        for_s,
-    };
-    let silent = |on| Action::ExtensionDnd {
-        extension: own("1001"),
-        on,
-    };
-    let cancel = |callback: &str| Action::CallbackCancel {
-        callback: own(callback),
-    };
-    let take = Action::CallbackTake {
-        caller: own("call_9"),
-    };
+    let drain = || Action::NodeDrain { node: own("node_1") };
+    let undrain = || Action::NodeUndrain { node: own("node_1") };
+    let using = |on| Action::TrunkUse { trunk: own("peer"), on };
+    let hours = |open, for_s| Action::HoursOverride { hours: own("office"), open, for_s };
+    let silent = |on| Action::ExtensionDnd { extension: own("1001"), on };
+    let cancel = |callback: &str| Action::CallbackCancel { callback: own(callback) };
+    let take = Action::CallbackTake { caller: own("call_9") };
     let dial = |extension: &str, to: &str| Action::CallDial {
         extension: own(extension),
         to: own(to),
@@ -158,11 +109,7 @@ fn acts_on_things() -> Vec<(&'static str, Action, Option<Action>)> {
         ("6r", undrain(), Some(drain())),
         ("8dy", using(false), Some(using(true))),
         ("8r", using(true), Some(using(false))),
-        (
-            ":hours\nc2h\n",
-            hours(Some(false), Some(7_200)),
-            Some(hours(None, None)),
-        ),
+        (":hours\nc2h\n", hours(Some(false), Some(7_200)), Some(hours(None, None))),
         (":hours\nr", hours(None, None), None),
         ("5d", silent(true), Some(silent(false))),
     ]
@@ -173,11 +120,7 @@ fn keys_act_on_the_selected_thing_and_u_takes_it_back() {
     for (keys, action, back) in acts_on_people().into_iter().chain(acts_on_things()) {
         let mut desk = Desk::new();
         let effects = desk.keys(keys);
-        assert_eq!(
-            desk.done(effects),
-            WriteRequest::Command(action),
-            "{keys:?}"
-        );
+        assert_eq!(desk.done(effects), WriteRequest::Command(action), "{keys:?}");
         assert_eq!(desk.app.mode, Mode::Browse);
         // A transfer is done only with its event.
         desk.send(super::passing::ended("call_1", 200));
@@ -187,11 +130,7 @@ fn keys_act_on_the_selected_thing_and_u_takes_it_back() {
         let mut effects = desk.keys("u");
         let is_harmful = matches!(
             back,
-            Some(
-                Action::AgentSignOut { .. }
-                    | Action::NodeDrain { .. }
-                    | Action::TrunkUse { on: false, .. }
-            )
+            Some(Action::AgentSignOut { .. } | Action::NodeDrain { .. } | Action::TrunkUse { on: false, .. })
         );
         if is_harmful {
             assert!(effects.is_empty(), "{keys:?} is taken back without a yes");
@@ -206,9 +145,7 @@ fn keys_act_on_the_selected_thing_and_u_takes_it_back() {
 
 #[test]
 fn harmful_acts_need_a_yes() {
-    for keys in [
-        "3o", "3x", "4x", "6d", "8d", "3J1000\n", "3T1000\n", "0\n↓x", "5f\n",
-    ] {
+    for keys in ["3o", "3x", "4x", "6d", "8d", "3J1000\n", "3T1000\n", "0\n↓x", "5f\n"] {
         let mut desk = Desk::new();
         assert!(desk.keys(keys).is_empty(), "{keys}");
         assert!(matches!(desk.app.mode, Mode::Confirm(_)), "{keys}");
@@ -222,20 +159,12 @@ fn harmful_acts_need_a_yes() {
 #[test]
 fn problem_of_an_agent_who_calls_for_help_is_the_agent() {
     let mut desk = Desk::new();
-    let board = Board {
-        alarms: made(json!([alarm(
-            "SW0670",
-            "agent001",
-            "王小明 needs help: 请来一下"
-        )])),
-        ..board(0)
-    };
+    let board =
+        Board { alarms: made(json!([alarm("SW0670", "agent001", "王小明 needs help: 请来一下")])), ..board(0) };
     desk.answer(TopicResponse::Board(Box::new(board)));
     let effects = desk.keys("7l1000\n");
     let order = desk.done(effects);
-    assert!(
-        matches!(order, WriteRequest::Command(Action::CallListen { call, .. }) if call == "call_1")
-    );
+    assert!(matches!(order, WriteRequest::Command(Action::CallListen { call, .. }) if call == "call_1"));
     desk.keys("\n");
     let screen = desk.screen(SIZE);
     assert!(screen.contains("needs help: 请来一下"), "{screen}");
@@ -262,18 +191,9 @@ fn messages_are_heard_handed_on_and_deleted() {
     let play = json!({ "at": "1000" });
     let give = json!({ "to": "1002" });
     for (keys, order) in [
-        (
-            "h1000\n",
-            WriteRequest::Request("POST", own("/v1/messages/rec_1/play"), play),
-        ),
-        (
-            "t100\n",
-            WriteRequest::Request("POST", own("/v1/messages/rec_1/forward"), give),
-        ),
-        (
-            "xy",
-            WriteRequest::Request("DELETE", own("/v1/messages/rec_1"), json!({})),
-        ),
+        ("h1000\n", WriteRequest::Request("POST", own("/v1/messages/rec_1/play"), play)),
+        ("t100\n", WriteRequest::Request("POST", own("/v1/messages/rec_1/forward"), give)),
+        ("xy", WriteRequest::Request("DELETE", own("/v1/messages/rec_1"), json!({}))),
     ] {
         let mut desk = Desk::new();
         desk.keys("0\n↓");
@@ -286,14 +206,8 @@ fn messages_are_heard_handed_on_and_deleted() {
 fn greeting_of_an_owner_is_heard_and_deleted() {
     let play = json!({ "at": "1000" });
     for (keys, order) in [
-        (
-            "h1000\n",
-            WriteRequest::Request("POST", own("/v1/messages/rec_9/play"), play),
-        ),
-        (
-            "xy",
-            WriteRequest::Request("DELETE", own("/v1/messages/rec_9"), json!({})),
-        ),
+        ("h1000\n", WriteRequest::Request("POST", own("/v1/messages/rec_9/play"), play)),
+        ("xy", WriteRequest::Request("DELETE", own("/v1/messages/rec_9"), json!({}))),
     ] {
         let mut desk = Desk::new();
         desk.keys("0↓\n↓↓");
@@ -316,10 +230,7 @@ fn recording_of_a_call_gets_a_mark_and_a_sentence() {
     let effects = desk.keys("m4 Well explained\n");
     let review = json!({ "mark": 4, "text": "Well explained" });
     let path = own("/v1/recordings/call_70/review");
-    assert_eq!(
-        desk.done(effects),
-        WriteRequest::Request("PUT", path, review)
-    );
+    assert_eq!(desk.done(effects), WriteRequest::Request("PUT", path, review));
 }
 
 #[test]
@@ -334,10 +245,7 @@ fn nothing_is_changed_while_the_console_only_reads() {
     assert!(screen.contains("READ ONLY"), "{screen}");
     assert!(!screen.contains("p not ready"), "{screen}");
     let effects = desk.keys("Rp\n");
-    let paused = Action::AgentPause {
-        agent: own("agent002"),
-        reason: own("午餐"),
-    };
+    let paused = Action::AgentPause { agent: own("agent002"), reason: own("午餐") };
     assert_eq!(desk.done(effects), WriteRequest::Command(paused));
 }
 
@@ -378,9 +286,7 @@ fn act_means_the_row_it_names_even_when_rows_move() {
     desk.keys("4x");
     desk.answer(TopicResponse::Calls(vec![call(3, "1009", "queued")]));
     let effects = desk.keys("y");
-    let ended = Action::CallHangup {
-        call: own("call_1"),
-    };
+    let ended = Action::CallHangup { call: own("call_1") };
     assert_eq!(desk.done(effects), WriteRequest::Command(ended));
 }
 
@@ -389,10 +295,7 @@ fn row_that_moved_just_now_is_still_the_one_that_is_meant() {
     let mut desk = Desk::new();
     desk.keys("7");
     let alarms = json!([alarm("SW0614", "node_3", "node_3 is down")]);
-    let after = Board {
-        alarms: made(alarms),
-        ..board(0)
-    };
+    let after = Board { alarms: made(alarms), ..board(0) };
     desk.answer(TopicResponse::Board(Box::new(after)));
     desk.keys("\n");
     let screen = desk.screen(SIZE);
@@ -415,9 +318,7 @@ fn done_deeds_leave_the_screen_and_are_taken_back_after_a_yes() {
     assert!(!desk.screen(SIZE).contains("done: "));
     assert!(desk.keys("u").is_empty());
     let effects = desk.keys("y");
-    let ready = Action::AgentReady {
-        agent: own("agent002"),
-    };
+    let ready = Action::AgentReady { agent: own("agent002") };
     assert_eq!(desk.done(effects), WriteRequest::Command(ready));
 }
 
@@ -425,10 +326,7 @@ fn done_deeds_leave_the_screen_and_are_taken_back_after_a_yes() {
 fn key_line_begins_with_what_a_silent_call_needs() {
     let mut desk = Desk::new();
     let alarms = json!([alarm("SW0636", "call_6", "no sound from 01062345712")]);
-    let board = Board {
-        alarms: made(alarms),
-        ..board(0)
-    };
+    let board = Board { alarms: made(alarms), ..board(0) };
     desk.answer(TopicResponse::Board(Box::new(board)));
     desk.keys("7");
     let keys = desk.screen(SIZE).lines().last().map(str::to_owned);
@@ -457,13 +355,7 @@ fn search_without_result_says_so() {
 #[test]
 fn parts_of_the_first_screen_take_keys_in_turn() {
     let mut desk = Desk::new();
-    for part in [
-        Pane::Queues,
-        Pane::Callers,
-        Pane::Agents,
-        Pane::Alarms,
-        Pane::Queues,
-    ] {
+    for part in [Pane::Queues, Pane::Callers, Pane::Agents, Pane::Alarms, Pane::Queues] {
         desk.screen(SIZE);
         assert_eq!(desk.app.focus(), part);
         desk.keys("\t");
@@ -471,9 +363,7 @@ fn parts_of_the_first_screen_take_keys_in_turn() {
     // On the second part now: the first caller is served first.
     let effects = desk.keys("+");
     let order = desk.done(effects);
-    assert!(
-        matches!(order, WriteRequest::Command(Action::CallPrioritize { call, .. }) if call == "call_2")
-    );
+    assert!(matches!(order, WriteRequest::Command(Action::CallPrioritize { call, .. }) if call == "call_2"));
 }
 
 #[test]
@@ -567,11 +457,7 @@ fn keys_in_the_help_scroll_it_and_leave_the_list_alone() {
         seen.push_str(&desk.screen((60, 12)));
         desk.keys("j");
     }
-    for wanted in [
-        "Every agent's state",
-        "agent: sign in",
-        "toggle read-only mode",
-    ] {
+    for wanted in ["Every agent's state", "agent: sign in", "toggle read-only mode"] {
         assert!(seen.contains(wanted), "no {wanted}");
     }
     assert!(!seen.contains("case: close"), "it belongs to another view");
@@ -612,10 +498,7 @@ fn selected_queue_is_on_the_smallest_screen() {
 fn everything_on_the_screen_can_be_clicked() {
     let mut desk = Desk::new();
     desk.click("sales");
-    assert_eq!(
-        desk.app.selected(desk.now).map(|one| one.id),
-        Some(own("sales"))
-    );
+    assert_eq!(desk.app.selected(desk.now).map(|one| one.id), Some(own("sales")));
     desk.click("sales");
     assert_eq!(desk.app.opened.len(), 1, "a second click opens it");
     desk.keys("\u{1b}");
@@ -630,9 +513,7 @@ fn everything_on_the_screen_can_be_clicked() {
     let last = desk.click("sign out");
     assert!(last.is_empty() && matches!(desk.app.mode, Mode::Confirm(_)));
     let effects = desk.click("y  yes");
-    let out = Action::AgentSignOut {
-        agent: own("agent002"),
-    };
+    let out = Action::AgentSignOut { agent: own("agent002") };
     assert_eq!(desk.done(effects), WriteRequest::Command(out));
 }
 
@@ -654,10 +535,7 @@ fn stray_typing_changes_nothing() {
     assert_eq!(desk.app.mode, Mode::Browse);
     assert!(desk.screen(SIZE).contains("typing detected"));
     desk.now += Duration::from_secs(1);
-    assert!(
-        desk.keys("okay").is_empty(),
-        "a text that begins with a key"
-    );
+    assert!(desk.keys("okay").is_empty(), "a text that begins with a key");
     desk.now += Duration::from_secs(1);
     assert_eq!(desk.keys("y").len(), 1, "after a second it is no text");
 }
@@ -668,10 +546,7 @@ fn top_line_counts_no_nodes_while_nothing_is_known() {
     desk.now += Duration::from_secs(60);
     let screen = desk.screen(SIZE);
     let first = screen.lines().next().expect("a line");
-    assert!(
-        first.contains("STALE") && first.contains("nodes: unknown"),
-        "{first}"
-    );
+    assert!(first.contains("STALE") && first.contains("nodes: unknown"), "{first}");
     assert!(!first.contains("2/3"), "{first}");
 }
 

@@ -60,28 +60,20 @@ fn agents_sort_naturally_and_filter_by_exact_team() {
 #[test]
 fn team_moves_in_one_version_and_back() {
     let mut desk = floor();
-    assert_eq!(
-        desk.keys("@team7\n*vsales\n"),
-        [Effect::Form(Job::BaseVersion)]
-    );
+    assert_eq!(desk.keys("@team7\n*vsales\n"), [Effect::Form(Job::BaseVersion)]);
     desk.send(Msg::Form(Box::new(Ok(Outcome::BaseVersion(Some(7))))));
     assert_shows(&mut desk, "move to queue sales: apply to 15 of 15?");
     let action = sent(desk.keys("y")).expect("a request");
-    let edit = |op: &str, queue: &str| json!({ "op": op, "section": "agent", "name": "a7", "values": { "queues": [queue] } });
-    assert_eq!(
-        edits(&action)[..2],
-        [edit("add_items", "sales"), edit("remove_items", "客户服务")]
-    );
+    let edit =
+        |op: &str, queue: &str| json!({ "op": op, "section": "agent", "name": "a7", "values": { "queues": [queue] } });
+    assert_eq!(edits(&action)[..2], [edit("add_items", "sales"), edit("remove_items", "客户服务")]);
     assert!(matches!(&action.order, WriteRequest::Request(_, _, body) if body["base"] == 7));
     desk.send(Msg::SiteVersion(8));
     assert_eq!(sent(desk.send(Msg::Outcome(action, Ok(())))), None);
     assert_shows(&mut desk, "15 of 15 done, 0 failed");
     let undo = sent(desk.keys("\u{1b}uy")).expect("a request");
     assert!(matches!(&undo.order, WriteRequest::Request(_, _, body) if body["base"] == 8));
-    assert_eq!(
-        edits(&undo)[28..],
-        [edit("add_items", "客户服务"), edit("remove_items", "sales")]
-    );
+    assert_eq!(edits(&undo)[28..], [edit("add_items", "客户服务"), edit("remove_items", "sales")]);
 }
 
 #[test]
@@ -94,13 +86,9 @@ fn each_row_has_a_result_and_unfinished_rows_stay_marked() {
     let second = sent(desk.send(Msg::Outcome(first, refused))).expect("the next request");
     desk.key(KeyCode::Esc);
     assert_eq!(sent(desk.send(Msg::Outcome(second, Ok(())))), None);
-    for text in [
-        "1 of 3 done, 1 failed",
-        "✗ a1",
-        "out of scope",
-        "✓ a2  set a2 to Not ready (training)",
-        "- a3  not sent",
-    ] {
+    for text in
+        ["1 of 3 done, 1 failed", "✗ a1", "out of scope", "✓ a2  set a2 to Not ready (training)", "- a3  not sent"]
+    {
         assert_shows(&mut desk, text);
     }
     desk.key(KeyCode::Esc);
@@ -116,10 +104,7 @@ fn rate_limited_row_is_retried_on_the_next_tick() {
     assert_eq!(sent(desk.send(Msg::Tick)), None);
     let body = json!({ "error": { "code": "SW0610", "what": "rate limit" } }).to_string();
     let busy = crate::client::failure_from_response(&endpoint("127.0.0.1"), 503, &body);
-    assert_eq!(
-        sent(desk.send(Msg::Outcome(first.clone(), Err(busy)))),
-        None
-    );
+    assert_eq!(sent(desk.send(Msg::Outcome(first.clone(), Err(busy)))), None);
     assert_eq!(sent(desk.send(Msg::Tick)), Some(first));
 }
 
@@ -136,9 +121,7 @@ fn agents_already_in_the_state_are_skipped() {
 fn long_queue_names_stay_distinct() {
     let (mut desk, mut board) = (Desk::new(), board(0));
     let names = ["sales-de", "sales-en", "support-de", "客户服务"];
-    board.queues = names
-        .map(|name| made(queue(&format!("fabrikam-international-{name}"), 0, 1)))
-        .into();
+    board.queues = names.map(|name| made(queue(&format!("fabrikam-international-{name}"), 0, 1))).into();
     desk.answer(TopicResponse::Board(Box::new(board)));
     for view in ["1", "2"] {
         desk.keys(view);
@@ -162,10 +145,7 @@ fn detail_pane_follows_the_selection_on_wide_terminals() {
 fn a_move_spares_the_next_holder_of_an_agent_id() {
     let mut desk = floor();
     desk.keys("3vsales\n");
-    let successor = Agent {
-        id: "a1".to_owned(),
-        ..agent("000", "Stranger", "ready", None)
-    };
+    let successor = Agent { id: "a1".to_owned(), ..agent("000", "Stranger", "ready", None) };
     desk.answer(TopicResponse::Agents(vec![successor]));
     assert_eq!(sent(desk.keys("y")), None);
     assert_shows(&mut desk, "1 failed");

@@ -16,11 +16,7 @@ fn a_supervisor_sees_why_a_chat_waits_and_resolves_problems() {
         ("↓py", "int_2", json!({ "type": "pending" })),
         ("↓ry", "int_2", json!({ "type": "resume" })),
         ("↓dy", "int_2", json!({ "type": "spam" })),
-        (
-            "↓tagent001\n",
-            "int_2",
-            json!({ "type": "transfer", "queue": null, "agent": "agent001" }),
-        ),
+        ("↓tagent001\n", "int_2", json!({ "type": "transfer", "queue": null, "agent": "agent001" })),
     ] {
         let mut desk = Desk::new();
         desk.answer(TopicResponse::MessageProblems(vec![MessageProblem {
@@ -43,20 +39,15 @@ fn a_supervisor_sees_why_a_chat_waits_and_resolves_problems() {
         for text in ["delivery unknown", "李娜", "no ready agent has the skills"] {
             assert!(screen.contains(text), "{screen}");
         }
-        let Some(Effect::Do(deed)) = desk.keys(keys).pop() else {
-            panic!("{keys} does nothing")
-        };
-        assert_eq!(
-            deed.order,
-            WriteRequest::Request("POST", format!("/v1/interactions/{id}/commands"), command)
-        );
+        let Some(Effect::Do(deed)) = desk.keys(keys).pop() else { panic!("{keys} does nothing") };
+        assert_eq!(deed.order, WriteRequest::Request("POST", format!("/v1/interactions/{id}/commands"), command));
     }
 }
 
 #[test]
 fn agents_are_shown_as_chatting_or_without_an_inbox() {
-    let mut agents = [("agent001", "talking"), ("agent002", "ready")]
-        .map(|(id, state)| super::agent(id, "Li Na", state, None));
+    let mut agents =
+        [("agent001", "talking"), ("agent002", "ready")].map(|(id, state)| super::agent(id, "Li Na", state, None));
     (agents[0].chats, agents[1].inbox_connected) = (2, Some(false));
     let mut desk = Desk::new();
     desk.answer(TopicResponse::Agents(agents.to_vec()));

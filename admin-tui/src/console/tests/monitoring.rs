@@ -11,21 +11,13 @@ fn history_shows_the_result_of_its_own_search_only() {
         "started_at": ago(300), "ended_at": ago(200), "talk_ms": 79_000, "agent": "agent002",
         "disposition": "answered", "recordings": ["rec_9"], "legs": [] });
     let page = made(json!({ "records": [call], "timezone": "UTC" }));
-    desk.answer(TopicResponse::History(PathResponse::new(
-        &crate::console::paths::history("9999"),
-        page,
-    )));
+    desk.answer(TopicResponse::History(PathResponse::new(&crate::console::paths::history("9999"), page)));
     desk.keys("/9999\n");
     assert!(desk.screen((80, 24)).contains("past call"));
     desk.keys("D/999");
     assert!(!desk.screen((80, 24)).contains("01062349999"));
     desk.keys("9\n");
-    assert_look(
-        &mut desk,
-        "history",
-        (80, 24),
-        &["11-22 14:27", "01062349999", "Lisa Berg", "1:19", "●"],
-    );
+    assert_look(&mut desk, "history", (80, 24), &["11-22 14:27", "01062349999", "Lisa Berg", "1:19", "●"]);
     assert_eq!(desk.keys("o"), [Effect::Link("call_9".to_owned())]);
 }
 
@@ -40,21 +32,10 @@ fn gauges_and_charts_fill_a_large_window() {
         &mut desk,
         "now",
         (160, 45),
-        &[
-            "42% load 1.5",
-            "1.2%",
-            "4.2 ms",
-            "■■■■■■■■",
-            "3.0/4.0 GiB",
-            "unknown",
-            "30 min ago",
-        ],
+        &["42% load 1.5", "1.2%", "4.2 ms", "■■■■■■■■", "3.0/4.0 GiB", "unknown", "30 min ago"],
     );
     let screen = desk.screen((160, 45));
-    assert!(
-        screen.lines().filter(|line| line.contains('█')).count() >= 8,
-        "{screen}"
-    );
+    assert!(screen.lines().filter(|line| line.contains('█')).count() >= 8, "{screen}");
 }
 
 #[test]
@@ -66,11 +47,7 @@ fn alarm_is_acknowledged_after_confirmation() {
     let effects = desk.keys("7Ky");
     assert_eq!(
         desk.done(effects),
-        WriteRequest::Request(
-            "POST",
-            "/v1/alarms/SW0616/acknowledge".to_owned(),
-            json!({})
-        )
+        WriteRequest::Request("POST", "/v1/alarms/SW0616/acknowledge".to_owned(), json!({}))
     );
     board.alarms[0].acknowledged_by = Some("sue".to_owned());
     desk.answer(TopicResponse::Board(Box::new(board)));

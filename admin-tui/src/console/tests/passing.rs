@@ -17,10 +17,7 @@ fn transfer_is_done_only_when_somebody_has_taken_the_call() {
         (ended("call_1", 486), "1005: busy or declined"),
         (ended("call_1", 480), "1005: not answered"),
         (ended("call_2", 486), "awaiting answer: transfer"),
-        (
-            event("call.consulted", "call_1"),
-            "awaiting answer: transfer",
-        ),
+        (event("call.consulted", "call_1"), "awaiting answer: transfer"),
         (event("call.ended", "call_1"), "1005: the call has ended"),
         (Msg::Lost(String::new()), "result unknown"),
     ] {
@@ -32,10 +29,7 @@ fn transfer_is_done_only_when_somebody_has_taken_the_call() {
         desk.send(end);
         let screen = desk.screen(SIZE);
         assert!(screen.contains(told), "{told}: {screen}");
-        assert_eq!(
-            desk.app.recent_action(desk.now).is_some(),
-            told.starts_with("done")
-        );
+        assert_eq!(desk.app.recent_action(desk.now).is_some(), told.starts_with("done"));
     }
 }
 
@@ -83,9 +77,6 @@ fn list_names_the_parties_that_are_in_a_call_now() {
     desk.answer(TopicResponse::Calls(vec![passed]));
     desk.keys("4");
     let screen = desk.screen(SIZE);
-    assert!(
-        screen.contains("Carla") && screen.contains("1774"),
-        "{screen}"
-    );
+    assert!(screen.contains("Carla") && screen.contains("1774"), "{screen}");
     assert!(!screen.contains("1771"), "{screen}");
 }

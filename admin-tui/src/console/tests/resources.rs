@@ -23,10 +23,7 @@ impl Desk {
     }
 
     pub(super) fn serve(&mut self, response: Value) {
-        self.answer(TopicResponse::Resource(PathResponse::new(
-            &self.list_path(),
-            response,
-        )));
+        self.answer(TopicResponse::Resource(PathResponse::new(&self.list_path(), response)));
     }
 
     fn with_list(name: &str, response: Value) -> Self {
@@ -82,17 +79,9 @@ impl Desk {
 
 /// The only action among the effects, with its request line and body.
 fn sent(effects: &[Effect]) -> (Box<UserAction>, String, Value) {
-    let [Effect::Do(action)] = effects else {
-        panic!("{effects:?}")
-    };
-    let WriteRequest::Operation(request) = &action.order else {
-        panic!("{action:?}")
-    };
-    let line = format!(
-        "{} {}",
-        request.entry.operation.method,
-        request_target(request.entry, &request.arguments)
-    );
+    let [Effect::Do(action)] = effects else { panic!("{effects:?}") };
+    let WriteRequest::Operation(request) = &action.order else { panic!("{action:?}") };
+    let line = format!("{} {}", request.entry.operation.method, request_target(request.entry, &request.arguments));
     (action.clone(), line, request.body().expect("a body"))
 }
 
@@ -101,15 +90,8 @@ fn open_sample(desk: &mut Desk, list: &'static Entry) {
     desk.app.show_view(View::Resources);
     desk.keys("g");
     let index = desk.app.grid(desk.app.focus(), desk.now);
-    let place = index
-        .rows
-        .iter()
-        .position(|row| row.target.id == list.title);
-    desk.app.select(
-        desk.app.focus(),
-        place.expect("a row in the index"),
-        desk.now,
-    );
+    let place = index.rows.iter().position(|row| row.target.id == list.title);
+    desk.app.select(desk.app.focus(), place.expect("a row in the index"), desk.now);
     desk.keys("\n");
     desk.complete_dialogs();
     let table = list.table.as_ref().expect("a list");
@@ -139,10 +121,7 @@ fn every_declared_list_and_action_is_in_the_palette() {
     let mut titles = BTreeSet::new();
     for entry in catalogue::all() {
         let has_view = View::ALL.iter().any(|view| view.title() == entry.title);
-        assert!(
-            titles.insert(&entry.title),
-            "two entries are called {entry:?}"
-        );
+        assert!(titles.insert(&entry.title), "two entries are called {entry:?}");
         assert!(has_view || offered.contains(&entry), "{entry:?}");
         if entry.table.is_some() && !has_view {
             desk.app.show_view(View::Now);
@@ -151,21 +130,15 @@ fn every_declared_list_and_action_is_in_the_palette() {
             assert_eq!(desk.app.current_list(), Some(entry));
         }
     }
-    let declared = ops::all()
-        .filter(|one| one.access != ops::Access::PerCommand)
-        .chain(ops::COMMANDS);
+    let declared = ops::all().filter(|one| one.access != ops::Access::PerCommand).chain(ops::COMMANDS);
     for operation in declared.filter(|one| catalogue::is_offered(one)) {
-        let is_synonym =
-            |entry: &Entry| operation.command.is_some() && entry.title == operation.name;
+        let is_synonym = |entry: &Entry| operation.command.is_some() && entry.title == operation.name;
         let id = operation.id();
         let entry = catalogue::all().find(|entry| is_synonym(entry) || entry.operation.id() == id);
         let entry = entry.unwrap_or_else(|| panic!("{} is missing", operation.id()));
         let is_list = operation.method == "GET" && matches!(operation.response, Content::List(_));
         assert!(!is_list || entry.table.is_some(), "{entry:?}");
-        let fields = entry
-            .table
-            .as_ref()
-            .map_or(&entry.inputs, |table| &table.properties);
+        let fields = entry.table.as_ref().map_or(&entry.inputs, |table| &table.properties);
         for hint in operation.hints {
             if let Hint::Fields(names) | Hint::Key(names) = hint {
                 let exists = |name: &str| fields.iter().any(|field| field.name == name);
@@ -215,15 +188,8 @@ fn titles_columns_and_inputs_are_translated() {
     let (words, mut missing) = (languages.current(), BTreeSet::new());
     for entry in catalogue::all() {
         missing.insert(format!("api {}", labels::title(entry, words)));
-        let columns = entry
-            .table
-            .iter()
-            .flat_map(|table| &table.fields)
-            .map(|name| labels::field(name, words));
-        let inputs = Invocation::new(entry)
-            .fields(words)
-            .into_iter()
-            .map(|field| field.label);
+        let columns = entry.table.iter().flat_map(|table| &table.fields).map(|name| labels::field(name, words));
+        let inputs = Invocation::new(entry).fields(words).into_iter().map(|field| field.label);
         missing.extend(columns.chain(inputs).map(|label| format!("field {label}")));
     }
     missing.retain(|text| text.is_ascii());
@@ -267,10 +233,7 @@ fn pages_follow_the_cursor_and_the_query() {
     desk.assert_text("1 of 120");
     desk.keys("&\t\tann\n");
     assert_eq!(desk.list_path(), "/v1/audit?last=100&by=ann");
-    desk.answer(TopicResponse::Resource(PathResponse::new(
-        &second,
-        page(0, 1),
-    )));
+    desk.answer(TopicResponse::Resource(PathResponse::new(&second, page(0, 1))));
     desk.assert_text("loading…");
     desk.keys("\u{1b}");
     assert_eq!(desk.app.view, View::Now);
@@ -280,25 +243,13 @@ fn pages_follow_the_cursor_and_the_query() {
 fn a_failed_form_keeps_its_input_and_a_secret_stays_until_dismissed() {
     let mut desk = Desk::with_list("users", json!([]));
     let (action, line, body) = sent(&desk.keys("Nann\tsupervisor\n"));
-    assert_eq!(
-        (line.as_str(), body),
-        (
-            "POST /v1/users",
-            json!({ "name": "ann", "role": "supervisor" })
-        )
-    );
-    desk.send(Msg::Invoked(
-        action,
-        Err(Failure::usage("name taken", "choose another")),
-    ));
+    assert_eq!((line.as_str(), body), ("POST /v1/users", json!({ "name": "ann", "role": "supervisor" })));
+    desk.send(Msg::Invoked(action, Err(Failure::usage("name taken", "choose another"))));
     desk.assert_text("name taken");
     let (action, _, body) = sent(&desk.keys("\n"));
     assert_eq!(body["name"], "ann");
     let link = "https://pbx.example/login#secret";
-    desk.send(Msg::Invoked(
-        action,
-        Ok(json!({ "user": "ann", "link": link })),
-    ));
+    desk.send(Msg::Invoked(action, Ok(json!({ "user": "ann", "link": link }))));
     desk.now += Duration::from_secs(600);
     desk.keys("3q\n");
     desk.assert_text(link);
@@ -310,10 +261,7 @@ fn a_failed_form_keeps_its_input_and_a_secret_stays_until_dismissed() {
 fn a_row_supplies_the_path_query_or_filter() {
     let mut desk = Desk::with_list("dnc", json!([{ "number": "+4930", "client": "acme" }]));
     assert!(desk.keys("xnx").is_empty());
-    assert_eq!(
-        sent(&desk.keys("y")).1,
-        "DELETE /v1/optouts/%2B4930?client=acme"
-    );
+    assert_eq!(sent(&desk.keys("y")).1, "DELETE /v1/optouts/%2B4930?client=acme");
 
     let mut desk = Desk::with_list("jobs", json!([{ "id": "crm/a/1" }, { "id": "crm/a/2" }]));
     assert_eq!(sent(&desk.keys("j.retry\n")).2, json!({ "id": "crm/a/2" }));
@@ -345,16 +293,14 @@ fn a_sql_query_shows_its_result() {
 #[test]
 fn an_edit_sends_only_its_changes() {
     let fields = json!({ "city": "Bonn", "iban": "***", "plan": "a" });
-    let row = json!({ "id": "c1", "name": "Ann", "numbers": ["+49***"], "tier": "VIP", "fields": fields, "version": 4 });
+    let row =
+        json!({ "id": "c1", "name": "Ann", "numbers": ["+49***"], "tier": "VIP", "fields": fields, "version": 4 });
     let mut desk = Desk::with_list("customer list", json!([row]));
     desk.keys("E\t\t");
     desk.key(KeyCode::Backspace);
     let (_, line, body) = sent(&desk.keys("\t\tiban=***, plan=b\n"));
     assert_eq!(line, "PATCH /v1/customers/c1");
-    assert_eq!(
-        body,
-        json!({ "tier": "", "fields": { "city": null, "plan": "b" }, "version": 4 })
-    );
+    assert_eq!(body, json!({ "tier": "", "fields": { "city": null, "plan": "b" }, "version": 4 }));
 }
 
 #[test]
@@ -362,39 +308,27 @@ fn forbidden_actions_are_not_offered() {
     let mut desk = Desk::new();
     desk.keys("6");
     desk.assert_text("d disable");
-    desk.answer(TopicResponse::Permissions(Permissions::of_role(
-        "supervisor",
-    )));
+    desk.answer(TopicResponse::Permissions(Permissions::of_role("supervisor")));
     assert!(!desk.screen((160, 45)).contains("d disable"));
     desk.keys("d");
     desk.assert_text("not permitted");
     desk.keys(":audit");
     desk.assert_text("no matches");
-    for (role, keys) in [
-        ("reader", "3:"),
-        ("reader", "3."),
-        ("admin", "R3:"),
-        ("admin", "R3."),
-    ] {
+    for (role, keys) in [("reader", "3:"), ("reader", "3."), ("admin", "R3:"), ("admin", "R3.")] {
         let mut desk = Desk::new();
         desk.answer(TopicResponse::Permissions(Permissions::of_role(role)));
         desk.keys(keys);
         let actions = desk.generic_actions();
-        assert!(
-            !actions.is_empty() && actions.iter().all(|one| !one.is_mutating()),
-            "{actions:?}"
-        );
+        assert!(!actions.is_empty() && actions.iter().all(|one| !one.is_mutating()), "{actions:?}");
         assert!(!desk.screen((160, 45)).contains("sign out"));
     }
 }
 
 #[test]
 fn night_mode_lasts_until_the_next_change_or_toggle() {
-    for (state, is_toggled, keys, for_s) in [
-        ("open", false, "n", 3_600),
-        ("open", true, "n", 365 * 86_400),
-        ("closed", true, "ny", 3_600),
-    ] {
+    for (state, is_toggled, keys, for_s) in
+        [("open", false, "n", 3_600), ("open", true, "n", 365 * 86_400), ("closed", true, "ny", 3_600)]
+    {
         let mut desk = Desk::new();
         let hours = &mut desk.app.model.hours[0];
         hours.next_change_at = Some(ago(-3_600).as_str().into());
@@ -412,7 +346,8 @@ fn night_mode_lasts_until_the_next_change_or_toggle() {
 
 #[test]
 fn a_user_is_edited_or_removed_only_in_the_version_shown() {
-    let users = json!([{ "name": "bob", "role": "admin" }, { "name": "sue", "role": "reader", "queues": [], "version": 7 }]);
+    let users =
+        json!([{ "name": "bob", "role": "admin" }, { "name": "sue", "role": "reader", "queues": [], "version": 7 }]);
     let mut desk = Desk::with_list("users", users);
     desk.keys("/sue\n\u{1b}");
     assert_eq!(sent(&desk.keys("xy")).1, "DELETE /v1/users/sue?version=7");
@@ -424,19 +359,13 @@ fn a_user_is_edited_or_removed_only_in_the_version_shown() {
 #[test]
 fn text_typed_on_the_configuration_history_rolls_nothing_back() {
     use crate::console::form::job::Outcome;
-    for (keys, requests, view) in [
-        (":call history\n", 0, View::History),
-        ("/carry", 0, View::Now),
-        ("r", 1, View::Now),
-    ] {
+    for (keys, requests, view) in [(":call history\n", 0, View::History), ("/carry", 0, View::Now), ("r", 1, View::Now)]
+    {
         let mut desk = Desk::new();
-        let versions = [2, 1].map(|version| made(json!({ "version": version, "current": version == 2, "applied_at": AT, "hash": "" })));
+        let versions = [2, 1]
+            .map(|version| made(json!({ "version": version, "current": version == 2, "applied_at": AT, "hash": "" })));
         desk.send(Msg::Form(Box::new(Ok(Outcome::History(versions.into())))));
-        assert_eq!(
-            (desk.keys(keys).len(), desk.app.view),
-            (requests, view),
-            "{keys}"
-        );
+        assert_eq!((desk.keys(keys).len(), desk.app.view), (requests, view), "{keys}");
     }
 }
 
@@ -476,19 +405,11 @@ fn faulty_rows_come_first() {
             json!([{ "kind": "queue", "id": "a", "restarts": 0 }, { "kind": "queue", "id": "b", "restarts": 1 }]),
             "queue b",
         ),
-        (
-            "reports",
-            json!([{ "name": "daily" }, { "name": "weekly" }]),
-            "weekly",
-        ),
+        ("reports", json!([{ "name": "daily" }, { "name": "weekly" }]), "weekly"),
     ] {
         let mut desk = Desk::with_list(list, rows);
         let mut board = board(0);
-        board.alarms = vec![made(alarm(
-            "SW0674",
-            "weekly",
-            "cannot write report weekly",
-        ))];
+        board.alarms = vec![made(alarm("SW0674", "weekly", "cannot write report weekly"))];
         desk.answer(TopicResponse::Board(Box::new(board)));
         assert_eq!(desk.app.selected(desk.now).expect("a row").id, first);
     }

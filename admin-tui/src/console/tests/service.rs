@@ -88,11 +88,9 @@ fn steps() -> FunnelData {
         "when": "count(repair) >= 2", "offer": "Say sorry first", "customers": 40, "taken": 3,
         "declined": 4 });
     FunnelData {
-        steps: made(
-            json!({ "customers": 1_000, "effective": 800, "in_segments": 40,
+        steps: made(json!({ "customers": 1_000, "effective": 800, "in_segments": 40,
             "valued": 630, "with_offer": 40, "taken": 3, "declined": 4,
-            "missing": [{ "name": "region", "title": "Region", "customers": 200 }] }),
-        ),
+            "missing": [{ "name": "region", "title": "Region", "customers": 200 }] })),
         segments: made(json!({ "segments": [trouble], "customers": 1_000 })),
     }
 }
@@ -101,8 +99,7 @@ fn steps() -> FunnelData {
 pub(super) fn answers() -> Vec<TopicResponse> {
     let cases = cases();
     let mut open = cases[0].clone();
-    open["notes"] =
-        json!([{ "at": ago(100_000), "by": "sue", "text": "The seal is known to fail" }]);
+    open["notes"] = json!([{ "at": ago(100_000), "by": "sue", "text": "The seal is known to fail" }]);
     let kinds = json!([{ "name": "complaint", "title": "Complaint", "campaign": "call-backs",
         "steps": [{ "title": "Look into it" }, { "title": "Answer" }],
         "fields": [{ "name": "product", "title": "Product", "form": "text" }] }]);
@@ -123,10 +120,7 @@ pub(super) fn answers() -> Vec<TopicResponse> {
         "talk_ms": 79_000, "agent": "agent002", "customer": "c1", "disposition": "answered",
         "outcome": "complaint", "recordings": ["rec_7"], "legs": [] });
     let list = Target::new(TargetKind::Campaign, "check");
-    let tasks = [
-        task("task_1", "王伟", "again"),
-        task("task_2", "Ann Lee", "due"),
-    ];
+    let tasks = [task("task_1", "王伟", "again"), task("task_2", "Ann Lee", "due")];
     vec![
         TopicResponse::Cases(made(json!({ "cases": cases, "next": null }))),
         TopicResponse::Case(made(open.clone())),
@@ -140,28 +134,17 @@ pub(super) fn answers() -> Vec<TopicResponse> {
             products: count("WM-7", "Washing machine 7"),
         }),
         TopicResponse::Campaigns(campaigns()),
-        TopicResponse::Tasks(PathResponse::new(
-            &paths::tasks(&list),
-            made(json!({ "tasks": tasks, "next": null })),
-        )),
+        TopicResponse::Tasks(PathResponse::new(&paths::tasks(&list), made(json!({ "tasks": tasks, "next": null })))),
         TopicResponse::Task(Box::new(task("task_1", "王伟", "again"))),
         TopicResponse::Steps(Box::new(steps())),
-        TopicResponse::Versions(PathResponse::new(
-            &paths::versions(&customer),
-            made(changed),
-        )),
+        TopicResponse::Versions(PathResponse::new(&paths::versions(&customer), made(changed))),
         TopicResponse::Belongings(PathResponse::new(
             "c1",
-            vec![CustomerRecords {
-                kind: made(purchase),
-                records: made(bought),
-            }],
+            vec![CustomerRecords { kind: made(purchase), records: made(bought) }],
         )),
         TopicResponse::Talk(made(record)),
-        TopicResponse::Unwritten(made(
-            json!([{ "crm": "own", "call": "call_70", "since_at": ago(900),
-            "number": "+861062345761", "name": "王伟", "agent": "agent002" }]),
-        )),
+        TopicResponse::Unwritten(made(json!([{ "crm": "own", "call": "call_70", "since_at": ago(900),
+            "number": "+861062345761", "name": "王伟", "agent": "agent002" }]))),
         TopicResponse::Recordings(made(json!([recording("call_70", "Well explained")]))),
     ]
 }
@@ -185,48 +168,20 @@ fn recorded_talks_are_heard_marked_and_linked_from_their_list() {
     assert_eq!(desk.keys("o"), [Effect::Link("call_70".to_owned())]);
     let effects = desk.keys("h1000\n");
     let path = "/v1/recordings/call_70/play".to_owned();
-    assert_eq!(
-        desk.done(effects),
-        WriteRequest::Request("POST", path, json!({ "at": "1000" }))
-    );
+    assert_eq!(desk.done(effects), WriteRequest::Request("POST", path, json!({ "at": "1000" })));
     let effects = desk.keys("m5 Even better\n");
     let path = "/v1/recordings/call_70/review".to_owned();
     let review = json!({ "mark": 5, "text": "Even better" });
-    assert_eq!(
-        desk.done(effects),
-        WriteRequest::Request("PUT", path, review)
-    );
+    assert_eq!(desk.done(effects), WriteRequest::Request("PUT", path, review));
 }
 
 #[test]
 fn lists_for_customers_show_the_worst_first() {
     for (name, keys, words) in [
-        (
-            "cases",
-            "C",
-            &[
-                "王伟",
-                "3 h late",
-                "call in 1 h",
-                "team service",
-                "unassigned",
-            ][..],
-        ),
-        (
-            "causes",
-            "W",
-            &["Complaint", "Washing machine 7", "product"],
-        ),
-        (
-            "campaigns",
-            "M",
-            &["Winter check", "unstaffed", "call-backs"],
-        ),
-        (
-            "steps",
-            "V",
-            &["1 key fields complete", "80%", "Repaired again"],
-        ),
+        ("cases", "C", &["王伟", "3 h late", "call in 1 h", "team service", "unassigned"][..]),
+        ("causes", "W", &["Complaint", "Washing machine 7", "product"]),
+        ("campaigns", "M", &["Winter check", "unstaffed", "call-backs"]),
+        ("steps", "V", &["1 key fields complete", "80%", "Repaired again"]),
         ("unwritten", ":unwr\n", &["own", "王伟", "15 min"]),
     ] {
         let mut desk = Desk::new();
@@ -238,22 +193,10 @@ fn lists_for_customers_show_the_worst_first() {
 #[test]
 fn everything_about_a_customer_can_be_opened() {
     for (name, keys, words) in [
-        (
-            "case",
-            "C\n",
-            &["It leaks", "赵强", "Product", "The seal is known"][..],
-        ),
-        (
-            "campaign",
-            "M\n",
-            &["awaiting retry", "Winter check", "Selection rule"],
-        ),
+        ("case", "C\n", &["It leaks", "赵强", "Product", "The seal is known"][..]),
+        ("campaign", "M\n", &["awaiting retry", "Winter check", "Selection rule"]),
         ("step", "V↓\n", &["Region", "200", "800"]),
-        (
-            "segment",
-            "VG\n",
-            &["count(repair) >= 2", "Say sorry first"],
-        ),
+        ("segment", "VG\n", &["count(repair) >= 2", "Say sorry first"]),
         ("talk", ":unwr\n\n", &["Lisa Berg", "complaint", "1:19"]),
     ] {
         let mut desk = Desk::new();
@@ -271,9 +214,7 @@ fn everything_about_a_customer_can_be_opened() {
 /// Acts: keys, what the exchange is told, and what takes it back.
 fn changes() -> Vec<(&'static str, WriteRequest, Option<WriteRequest>)> {
     let case = |wish: Value| WriteRequest::Request("PATCH", "/v1/cases/case_1".to_owned(), wish);
-    let turn = |word: &str| {
-        WriteRequest::Request("POST", format!("/v1/campaigns/check/{word}"), json!({}))
-    };
+    let turn = |word: &str| WriteRequest::Request("POST", format!("/v1/campaigns/check/{word}"), json!({}));
     let dial = WriteRequest::Command(Action::CallDial {
         extension: "1002".to_owned(),
         to: "+861062345761".to_owned(),
@@ -292,40 +233,20 @@ fn changes() -> Vec<(&'static str, WriteRequest, Option<WriteRequest>)> {
         WriteRequest::Request("POST", "/v1/tasks".to_owned(), wish)
     };
     let drop = WriteRequest::Request("DELETE", "/v1/tasks/task_2".to_owned(), json!({}));
-    let sooner = WriteRequest::Request(
-        "PATCH",
-        "/v1/tasks/task_2".to_owned(),
-        json!({ "due": "now" }),
-    );
+    let sooner = WriteRequest::Request("PATCH", "/v1/tasks/task_2".to_owned(), json!({ "due": "now" }));
     let call = |at: Value| {
         let path = "/v1/cases/case_2".to_owned();
         WriteRequest::Request("PATCH", path, json!({ "call_back": at }))
     };
     vec![
         ("Cc\n", dial, None),
-        (
-            "CtLisa\n",
-            case(json!({ "owner": "agent:agent002" })),
-            Some(case(json!({ "owner": "agent:agent011" }))),
-        ),
+        ("CtLisa\n", case(json!({ "owner": "agent:agent002" })), Some(case(json!({ "owner": "agent:agent011" })))),
         ("Cnwants tea\n", case(json!({ "note": "wants tea" })), None),
-        (
-            "Cf\n",
-            case(json!({ "step": "Answer" })),
-            Some(case(json!({ "step": "Look into it" }))),
-        ),
+        ("Cf\n", case(json!({ "step": "Answer" })), Some(case(json!({ "step": "Look into it" })))),
         ("Cd3 days\n", case(json!({ "due": "3 days" })), None),
-        (
-            "Cxsolved\n",
-            case(json!({ "state": "closed", "note": "solved" })),
-            Some(case(json!({ "state": "open" }))),
-        ),
+        ("Cxsolved\n", case(json!({ "state": "closed", "note": "solved" })), Some(case(json!({ "state": "open" })))),
         ("Cb\n", listed(json!("It leaks")), None),
-        (
-            "Cbcall-b\n",
-            case(json!({ "call_back": "now" })),
-            Some(case(json!({ "call_back": "" }))),
-        ),
+        ("Cbcall-b\n", case(json!({ "call_back": "now" })), Some(case(json!({ "call_back": "" })))),
         ("/王伟\n↓↓b\n", listed(Value::Null), None),
         ("Mp", turn("pause"), Some(turn("resume"))),
         ("Mr", turn("resume"), Some(turn("pause"))),
@@ -333,11 +254,7 @@ fn changes() -> Vec<(&'static str, WriteRequest, Option<WriteRequest>)> {
         ("M\nGxy", drop, None),
         ("M\nGdnow\n", sooner, None),
         // A call was promised for the second case: its time is the first of two dates.
-        (
-            "C↓d\nnow\n",
-            call(json!("now")),
-            Some(call(json!(ago(-5_400)))),
-        ),
+        ("C↓d\nnow\n", call(json!("now")), Some(call(json!(ago(-5_400))))),
     ]
 }
 
@@ -403,11 +320,7 @@ fn filter_finds_cases_by_kind_and_product() {
 #[test]
 fn whole_reason_of_a_problem_can_be_read() {
     let reason = "2 calls wait to be written to the system own: it answers with HTTP 401";
-    for (code, about, keys) in [
-        ("SW0665", "own", "\n"),
-        ("SW0674", "acme-bill", "\n"),
-        ("SW0702", "check", ""),
-    ] {
+    for (code, about, keys) in [("SW0665", "own", "\n"), ("SW0674", "acme-bill", "\n"), ("SW0702", "check", "")] {
         let mut desk = Desk::new();
         let alarms = made(json!([alarm(code, about, reason)]));
         let board = Board { alarms, ..board(0) };
@@ -421,10 +334,7 @@ fn whole_reason_of_a_problem_can_be_read() {
 
 #[test]
 fn thing_that_is_not_known_yet_is_opened_first() {
-    for (kind, id, key) in [
-        (TargetKind::Case, "case_9", "f"),
-        (TargetKind::Customer, "c9", "c"),
-    ] {
+    for (kind, id, key) in [(TargetKind::Case, "case_9", "f"), (TargetKind::Customer, "c9", "c")] {
         let mut desk = Desk::new();
         let mut task = task("task_1", "Ann Lee", "due");
         (task.case, task.customer) = (Some("case_9".into()), Some("c9".into()));
@@ -449,10 +359,7 @@ fn outcomes_of_today_lead_to_their_calls() {
     let figures = json!([{ "of": "queue", "name": "sales", "from_at": AT,
         "outcomes": [{ "outcome": "complaint", "calls": 3, "below": below }] }]);
     let path = paths::outcomes(&queue).expect("a queue has some");
-    desk.answer(TopicResponse::Outcomes(PathResponse::new(
-        &path,
-        made(figures),
-    )));
+    desk.answer(TopicResponse::Outcomes(PathResponse::new(&path, made(figures))));
     desk.app.open_page(queue);
     let (lines, _) = desk.app.detail_lines(desk.now).expect("a queue is open");
     let mut targets = lines.into_iter().filter_map(|line| line.target);
@@ -479,22 +386,14 @@ fn time_that_was_promised_before_comes_back() {
     let effects = desk.keys("u");
     let back = json!({ "call_back": promised });
     let path = "/v1/cases/case_1".to_owned();
-    assert_eq!(
-        desk.done(effects),
-        WriteRequest::Request("PATCH", path, back)
-    );
+    assert_eq!(desk.done(effects), WriteRequest::Request("PATCH", path, back));
 }
 
 /// The paths of the requests among effects.
 fn paths_of(effects: &[Effect]) -> Vec<String> {
     let asks = effects.iter().filter_map(|effect| match effect {
         Effect::Ask(ask) => Some(ask.path.clone()),
-        Effect::Do(_)
-        | Effect::Link(_)
-        | Effect::Form(_)
-        | Effect::Copy(_)
-        | Effect::Browse(_)
-        | Effect::Quit => None,
+        Effect::Do(_) | Effect::Link(_) | Effect::Form(_) | Effect::Copy(_) | Effect::Browse(_) | Effect::Quit => None,
     });
     asks.collect()
 }
@@ -503,17 +402,10 @@ fn paths_of(effects: &[Effect]) -> Vec<String> {
 fn dry_run_goes_on_until_all_customers_were_looked_at() {
     let mut desk = Desk::new();
     desk.keys("Mw");
-    for (next, told) in [
-        (Some("c1"), "evaluating remaining customers"),
-        (None, "4 of 40000 customers match, 2 would be called"),
-    ] {
-        let path = desk
-            .app
-            .model
-            .trial
-            .next_path()
-            .expect("it goes on")
-            .to_owned();
+    for (next, told) in
+        [(Some("c1"), "evaluating remaining customers"), (None, "4 of 40000 customers match, 2 would be called")]
+    {
+        let path = desk.app.model.trial.next_path().expect("it goes on").to_owned();
         let part = CampaignDryRun {
             customers: 20_000,
             found: 2,
@@ -534,9 +426,7 @@ fn dry_run_goes_on_until_all_customers_were_looked_at() {
 fn lists_of_cases_follow_events_and_are_not_polled() {
     let mut desk = Desk::new();
     desk.keys("C");
-    desk.answer(TopicResponse::Cases(made(
-        json!({ "cases": [], "next": null }),
-    )));
+    desk.answer(TopicResponse::Cases(made(json!({ "cases": [], "next": null }))));
     let is_asked = |effects: &[Effect]| {
         let mut paths = paths_of(effects).into_iter();
         paths.any(|path| path.starts_with("/v1/cases?"))
@@ -585,13 +475,7 @@ fn a_campaign_shows_its_lists_and_pauses_one() {
         }
     }
     for (key, paused) in [("p", true), ("u", false)] {
-        let (path, effects) = (
-            "/v1/campaigns/check/lists/monday".to_owned(),
-            desk.keys(key),
-        );
-        assert_eq!(
-            desk.done(effects),
-            WriteRequest::Request("PATCH", path, json!({ "paused": paused }))
-        );
+        let (path, effects) = ("/v1/campaigns/check/lists/monday".to_owned(), desk.keys(key));
+        assert_eq!(desk.done(effects), WriteRequest::Request("PATCH", path, json!({ "paused": paused })));
     }
 }

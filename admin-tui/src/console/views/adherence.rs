@@ -4,8 +4,7 @@ use strowger_planning::shifts::WORK;
 
 use super::{ViewContext, agent_label, agent_tone};
 use crate::console::grid::{
-    Column, Grid, Tone, duration_cell, left, optional_text_cell, percent_cell, priority_column,
-    right, row, text_cell,
+    Column, Grid, Tone, duration_cell, left, optional_text_cell, percent_cell, priority_column, right, row, text_cell,
 };
 use crate::console::target::TargetKind;
 
@@ -30,13 +29,8 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
             "unscheduled" => (look.translate("unscheduled"), Tone::Warn),
             _ => (look.translate("off shift"), Tone::Plain),
         };
-        let activity = one.activity.as_deref().map(|name| {
-            if name == WORK {
-                look.translate("taking calls")
-            } else {
-                name
-            }
-        });
+        let activity =
+            one.activity.as_deref().map(|name| if name == WORK { look.translate("taking calls") } else { name });
         let cells = vec![
             text_cell(&agent_label(one.name.as_deref(), &one.agent)),
             optional_text_cell(activity),

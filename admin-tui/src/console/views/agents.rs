@@ -2,25 +2,18 @@
 
 use strowger_api::{Agent, BoardAgent};
 
-use super::{
-    Line, ViewContext, agent_label, agent_tone, alarms, call, calls, heading, outcomes,
-    short_label, starred,
-};
+use super::{Line, ViewContext, agent_label, agent_tone, alarms, call, calls, heading, outcomes, short_label, starred};
 use crate::console::grid::{
-    Cell, Column, Grid, Tone, duration_cell, left, number_cell, optional_text_cell,
-    priority_column, right, row, text_cell,
+    Cell, Column, Grid, Tone, duration_cell, left, number_cell, optional_text_cell, priority_column, right, row,
+    text_cell,
 };
 use crate::console::target::{Target, TargetKind};
 use crate::console::words::english;
 use crate::{limits, text};
 
 /// Columns of the agents who need a look.
-pub static NOTICES: [Column; 4] = [
-    left("AGENT", 8),
-    left("STATE", 7),
-    right("TIME", 5),
-    priority_column("DETAILS", 10),
-];
+pub static NOTICES: [Column; 4] =
+    [left("AGENT", 8), left("STATE", 7), right("TIME", 5), priority_column("DETAILS", 10)];
 
 pub static COLUMNS: [Column; 7] = [
     left("AGENT", 14),
@@ -46,9 +39,7 @@ static TEAM_COLUMNS: [Column; 8] = [
 
 /// An agent's state, abbreviated for the overview's narrow column.
 fn short_state(label: &str, state: &str) -> Cell {
-    let label = label
-        .replace("not ready", "not rdy")
-        .replace("chatting", "in chat");
+    let label = label.replace("not ready", "not rdy").replace("chatting", "in chat");
     text_cell(&label).tone(agent_tone(state))
 }
 
@@ -64,9 +55,7 @@ pub fn attention_grid(look: &ViewContext<'_>) -> Grid {
         ];
         row(TargetKind::Agent, &agent.id, cells).urgent(agent.is_urgent)
     });
-    let is_other = |agent: &&Agent| {
-        agent.state != "signed_out" && notices.iter().all(|one| one.id != agent.id)
-    };
+    let is_other = |agent: &&Agent| agent.state != "signed_out" && notices.iter().all(|one| one.id != agent.id);
     let others = look.model.agents.iter().filter(is_other);
     let mut others: Vec<&Agent> = others.take(limits::FIRST_AGENTS_MAX).collect();
     others.sort_by_cached_key(|agent| (agent.state == "ready", text::natural_key(&agent.id)));
@@ -111,10 +100,7 @@ fn why(look: &ViewContext<'_>, agent: &BoardAgent) -> String {
 
 /// A reason behind the party with whom the agent talks.
 fn with_party(look: &ViewContext<'_>, agent: &BoardAgent, reason: &str) -> String {
-    let party = look
-        .model
-        .agent(&agent.id)
-        .and_then(|agent| remote_party(look, agent));
+    let party = look.model.agent(&agent.id).and_then(|agent| remote_party(look, agent));
     party.map_or_else(|| reason.to_owned(), |party| format!("{party}, {reason}"))
 }
 
@@ -154,8 +140,7 @@ fn remark(look: &ViewContext<'_>, agent: &Agent) -> Cell {
         (None, false) => agent.reason.clone(),
     };
     let chats = (agent.chats > 0).then(|| look.format("chats: {n}", &[("n", agent.chats)]));
-    let is_offline =
-        agent.inbox_connected == Some(false) && (agent.state == "ready" || agent.chats > 0);
+    let is_offline = agent.inbox_connected == Some(false) && (agent.state == "ready" || agent.chats > 0);
     let inbox = is_offline.then(|| look.translate("inbox offline").to_owned());
     let parts: Vec<String> = [caller, chats, next, inbox].into_iter().flatten().collect();
     let is_pending = agent.next_sign_out || agent.next_pause.is_some();
@@ -174,11 +159,7 @@ pub(super) fn remote_party(look: &ViewContext<'_>, agent: &Agent) -> Option<Stri
     let who = starred(party.tier.as_ref(), party.name.as_deref(), &party.number);
     // The agent's phone is up, and rings at the other end.
     let calls = agent.state == "talking" && !party.talks;
-    Some(if calls {
-        look.format("out: {who}", &[("who", &who)])
-    } else {
-        who
-    })
+    Some(if calls { look.format("out: {who}", &[("who", &who)]) } else { who })
 }
 
 pub fn detail(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
@@ -189,10 +170,7 @@ pub fn detail(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
     let mut lines = vec![heading(&agent_label(agent.name.as_deref(), id))];
     lines.extend(alarms::for_agent(look, id));
     lines.extend([
-        look.field(
-            "state",
-            text_cell(&look.agent_state(agent)).tone(agent_tone(&agent.state)),
-        ),
+        look.field("state", text_cell(&look.agent_state(agent)).tone(agent_tone(&agent.state))),
         look.field("duration", duration_cell(look.since(&agent.since_at))),
         look.field("since", look.time_cell(&agent.since_at)),
         look.field("details", remark(look, agent)),
@@ -201,10 +179,7 @@ pub fn detail(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
         look.field("team", optional_text_cell(agent.team.as_deref())),
     ]);
     let queues = agent.queues.iter();
-    lines.extend(queues.map(|queue| {
-        look.field("queue", text_cell(queue))
-            .of(TargetKind::Queue, queue)
-    }));
+    lines.extend(queues.map(|queue| look.field("queue", text_cell(queue)).of(TargetKind::Queue, queue)));
     if let Some(call) = &agent.call {
         let mut parties = call::party_lines(look, call).into_iter();
         lines.extend(parties.next().map(|first| first.of(TargetKind::Call, call)));

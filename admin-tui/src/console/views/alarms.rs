@@ -6,12 +6,8 @@ use strowger_api::{Alarm, BoardQueue};
 use super::campaigns::CAMPAIGN_IDLE;
 use super::talks::{CALLS_UNWRITTEN, REPORT_MISSING};
 use super::targets::{CANARY_ROLLED_BACK, TARGET_BREACHED};
-use super::{
-    Line, ViewContext, heading, percent, plain, short_label, short_name, target_name, wrapped,
-};
-use crate::console::grid::{
-    Column, Grid, Row, Tone, duration_cell, left, number_cell, right, row, text_cell,
-};
+use super::{Line, ViewContext, heading, percent, plain, short_label, short_name, target_name, wrapped};
+use crate::console::grid::{Column, Grid, Row, Tone, duration_cell, left, number_cell, right, row, text_cell};
 use crate::console::model::Model;
 use crate::console::target::{Target, TargetKind};
 use crate::console::view::View;
@@ -30,13 +26,8 @@ const MESSAGE_PROBLEMS: &str = "SW0801";
 const CALLERS_JUDGED_MIN: u64 = 10;
 
 /// Columns of the list. The first screen shows what is wrong and what to do.
-pub static COLUMNS: [Column; 5] = [
-    left("PROBLEM", 30),
-    left("ACTION", 12),
-    right("TIME", 7),
-    right("COUNT", 5),
-    left("CODE", 6),
-];
+pub static COLUMNS: [Column; 5] =
+    [left("PROBLEM", 30), left("ACTION", 12), right("TIME", 7), right("COUNT", 5), left("CODE", 6)];
 
 /// Alarms in the order of the exchange, then what waits for somebody.
 pub fn grid(look: &ViewContext<'_>) -> Grid {
@@ -50,19 +41,11 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
 pub fn problem_count(model: &Model) -> usize {
     let is_unheard = model.mailboxes.iter().any(|one| one.new > 0);
     let tasks = usize::from(is_unheard) + usize::from(model.board.unreached > 0);
-    model.board.alarms.len()
-        + below_goal(model).count()
-        + tasks
-        + usize::from(conversations_waiting(model) > 0)
+    model.board.alarms.len() + below_goal(model).count() + tasks + usize::from(conversations_waiting(model) > 0)
 }
 
 fn conversations_waiting(model: &Model) -> u64 {
-    model
-        .board
-        .channels
-        .iter()
-        .map(|channel| channel.waiting)
-        .sum()
+    model.board.channels.iter().map(|channel| channel.waiting).sum()
 }
 
 /// A queue that has missed its goal in the last half hour. The figures are thousandths.
@@ -77,24 +60,19 @@ fn below_goal(model: &Model) -> impl Iterator<Item = BelowGoal<'_>> {
     model.board.queues.iter().filter_map(|queue| {
         let recent = queue.half_hour.as_ref()?;
         let (level, goal) = recent.sl_permille.zip(queue.sl_goal_permille)?;
-        let is_told = model.board.alarms.iter().any(|alarm| {
-            kind(&alarm.code) == Some(TargetKind::Queue) && alarm.about.contains(&queue.name)
-        });
+        let is_told = model
+            .board
+            .alarms
+            .iter()
+            .any(|alarm| kind(&alarm.code) == Some(TargetKind::Queue) && alarm.about.contains(&queue.name));
         let is_late = recent.offered >= CALLERS_JUDGED_MIN && level < goal;
         (is_late && !is_told).then_some(BelowGoal { queue, level, goal })
     })
 }
 
 fn goal_row(look: &ViewContext<'_>, late: &BelowGoal<'_>) -> Row {
-    let values = [
-        ("queue", late.queue.name.clone()),
-        ("level", percent(late.level)),
-        ("goal", percent(late.goal)),
-    ];
-    let what = look.format(
-        "{queue}: service level {level} in the last 30 minutes, goal {goal}",
-        &values,
-    );
+    let values = [("queue", late.queue.name.clone()), ("level", percent(late.level)), ("goal", percent(late.goal))];
+    let what = look.format("{queue}: service level {level} in the last 30 minutes, goal {goal}", &values);
     let cells = vec![
         text_cell(&what).tone(Tone::Warn),
         text_cell(look.translate("Enter shows its agents")),
@@ -141,9 +119,7 @@ fn meant(alarm: &Alarm) -> Target {
         (CANARY_ROLLED_BACK, [name]) => Target::new(TargetKind::Talks, &format!("canary\t{name}")),
         (TARGET_BREACHED | CANARY_ROLLED_BACK, _) => list(View::Targets),
         // The only call without sound, or the only VIP who waits, is meant at once too.
-        (code, [call]) if kind(code) == Some(TargetKind::Call) => {
-            Target::new(TargetKind::Call, call)
-        }
+        (code, [call]) if kind(code) == Some(TargetKind::Call) => Target::new(TargetKind::Call, call),
         _ => Target::new(TargetKind::Alarm, &id(alarm)),
     }
 }
@@ -156,10 +132,8 @@ pub fn has_call_alarms(model: &Model) -> bool {
 
 pub fn for_agent(look: &ViewContext<'_>, agent: &str) -> Vec<Line> {
     let alarms = look.model.board.alarms.iter();
-    let own = alarms.filter(|alarm| {
-        kind(&alarm.code) == Some(TargetKind::Agent)
-            && alarm.about.iter().any(|about| about == agent)
-    });
+    let own = alarms
+        .filter(|alarm| kind(&alarm.code) == Some(TargetKind::Agent) && alarm.about.iter().any(|about| about == agent));
     own.flat_map(|alarm| {
         // The translation does not have the agent's own words.
         let (what, next) = (wrapped(&alarm.what), sentences(look, alarm).1);
@@ -194,17 +168,9 @@ fn tasks(look: &ViewContext<'_>) -> Vec<Row> {
     ];
     let tasks = tasks.into_iter().filter(|(_, count, ..)| *count > 0);
     let rows = tasks.map(|(view, count, what, next)| {
-        let what = look.format(
-            what,
-            &[("n", count.to_string()), ("names", names.join(", "))],
-        );
-        let cells = vec![
-            text_cell(&what),
-            text_cell(look.translate(next)),
-            text_cell(""),
-            number_cell(count),
-            text_cell(""),
-        ];
+        let what = look.format(what, &[("n", count.to_string()), ("names", names.join(", "))]);
+        let cells =
+            vec![text_cell(&what), text_cell(look.translate(next)), text_cell(""), number_cell(count), text_cell("")];
         row(TargetKind::List, view.title(), cells)
     });
     rows.collect()
@@ -237,8 +203,7 @@ fn next_step(alarm: &Alarm) -> &str {
 
 /// The things that an alarm is about, as people call them.
 fn names(look: &ViewContext<'_>, alarm: &Alarm) -> Vec<String> {
-    let kind =
-        kind(&alarm.code).filter(|kind| matches!(kind, TargetKind::Agent | TargetKind::Call));
+    let kind = kind(&alarm.code).filter(|kind| matches!(kind, TargetKind::Agent | TargetKind::Call));
     let names = alarm.about.iter().enumerate().map(|(at, id)| {
         let told = alarm.names.get(at).filter(|name| !name.is_empty());
         match (told, kind) {
@@ -272,10 +237,7 @@ fn sentences(look: &ViewContext<'_>, alarm: &Alarm) -> (String, String) {
     let values = [
         ("about", names(look, alarm).join(", ")),
         ("count", alarm.count.to_string()),
-        (
-            "waiting",
-            queue.map_or(0, BoardQueue::all_waiting).to_string(),
-        ),
+        ("waiting", queue.map_or(0, BoardQueue::all_waiting).to_string()),
         ("paused", queue.map_or(0, |queue| queue.paused).to_string()),
         ("pauses", pauses(look, alarm.about.first())),
     ];
@@ -286,11 +248,7 @@ fn sentences(look: &ViewContext<'_>, alarm: &Alarm) -> (String, String) {
     let next = own(&format!("{} next", alarm.code), next_step(alarm));
     // Some are said in other words when they are critical.
     let key = format!("{} {}", alarm.code, alarm.severity);
-    let key = if look.words.find(&key).is_some() {
-        key
-    } else {
-        alarm.code.clone()
-    };
+    let key = if look.words.find(&key).is_some() { key } else { alarm.code.clone() };
     let what = own(&key, &alarm.what);
     match &alarm.acknowledged_by {
         Some(by) => {

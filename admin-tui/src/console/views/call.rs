@@ -39,28 +39,18 @@ pub fn party_lines(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
         return Vec::new();
     };
     let mut lines = vec![heading(&name(look.model, id).unwrap_or_default())];
-    let (outside, number) = if call.calls_out {
-        (&call.to_name, &call.to)
-    } else {
-        (&call.from_name, &call.from)
-    };
+    let (outside, number) = if call.calls_out { (&call.to_name, &call.to) } else { (&call.from_name, &call.from) };
     if let Some(customer) = &call.customer {
         let who = starred(call.tier.as_ref(), outside.as_deref(), number);
         let tier = call.tier.iter().map(String::as_str);
         let who = std::iter::once(who.as_str()).chain(tier);
         let who = who.collect::<Vec<_>>().join("  ");
-        lines.push(
-            look.field("customer", text_cell(&who))
-                .of(TargetKind::Customer, customer),
-        );
+        lines.push(look.field("customer", text_cell(&who)).of(TargetKind::Customer, customer));
     }
     lines.push(look.field("number", text_cell(super::calls::external_number(call))));
     if let Some(agent) = &call.agent {
         let who = super::cases::agent_display_name(look.model, agent);
-        lines.push(
-            look.field("agent", text_cell(&who))
-                .of(TargetKind::Agent, agent),
-        );
+        lines.push(look.field("agent", text_cell(&who)).of(TargetKind::Agent, agent));
     }
     lines.extend(look.link(english("queue"), TargetKind::Queue, call.queue.as_deref()));
     lines.extend([
@@ -130,11 +120,7 @@ fn technical(look: &ViewContext<'_>, call: &Call) -> Vec<Line> {
 }
 
 fn sound_line(look: &ViewContext<'_>, quality: &Quality) -> Line {
-    let name = if quality.way == "to" {
-        look.translate("audio sent")
-    } else {
-        look.translate("audio received")
-    };
+    let name = if quality.way == "to" { look.translate("audio sent") } else { look.translate("audio received") };
     let mut parts = Vec::new();
     if let (Some(mos), Some(worst)) = (quality.mos, quality.mos_worst) {
         let values = [("mos", mos), ("worst", worst)];
@@ -144,16 +130,10 @@ fn sound_line(look: &ViewContext<'_>, quality: &Quality) -> Line {
         parts.extend(value.map(|value| look.format(text, &[("value", value)])));
     };
     let ms = |ms: Option<u64>| ms.map(|ms| format!("{ms} ms"));
-    part(
-        english("loss {value}"),
-        quality.loss_permille.map(text::format_percent),
-    );
+    part(english("loss {value}"), quality.loss_permille.map(text::format_percent));
     part(english("jitter {value}"), ms(quality.jitter_ms));
     part(english("RTT {value}"), ms(quality.round_trip_ms));
-    part(
-        english("silence {value}"),
-        quality.silent_ms.map(text::duration),
-    );
+    part(english("silence {value}"), quality.silent_ms.map(text::duration));
     let is_bad = quality.mos.is_some_and(|mos| mos < MOS_BAD);
     let tone = Tone::Warn.when(is_bad);
     field(name, text_cell(&parts.join(", ")).tone(tone))
@@ -166,10 +146,7 @@ fn leg_lines(look: &ViewContext<'_>, leg: &Leg, codec: Option<&str>) -> [Line; 6
         look.field("state", look.state_cell(&leg.state)),
         look.field("codec", optional_text_cell(codec)),
         look.field("remote", optional_text_cell(leg.remote.as_deref())),
-        look.field(
-            "answered",
-            look.optional_time_cell(leg.answered_at.as_deref()),
-        ),
+        look.field("answered", look.optional_time_cell(leg.answered_at.as_deref())),
         field("Call-ID", text_cell(&leg.sip_call_id)),
     ]
 }
@@ -186,25 +163,13 @@ mod tests {
     #[test]
     fn sound_is_told_in_one_line_as_far_as_it_is_known() {
         let (model, own) = (Model::default(), Translations::default());
-        let look = ViewContext {
-            model: &model,
-            words: &own,
-            now: Instant::now(),
-        };
+        let look = ViewContext { model: &model, words: &own, now: Instant::now() };
         let told = |quality: &Quality| match sound_line(&look, quality).shape {
             LineStyle::Field(name, cell) => (name, cell.text, cell.tone),
             LineStyle::Heading(_) | LineStyle::Text(_) => panic!("not a field"),
         };
-        let quality = Quality {
-            way: "from".to_owned(),
-            silent_ms: Some(50_000),
-            ..Quality::default()
-        };
-        let silent = (
-            "audio received".to_owned(),
-            "silence 0:50".to_owned(),
-            Tone::Plain,
-        );
+        let quality = Quality { way: "from".to_owned(), silent_ms: Some(50_000), ..Quality::default() };
+        let silent = ("audio received".to_owned(), "silence 0:50".to_owned(), Tone::Plain);
         assert_eq!(told(&quality), silent);
         let quality = Quality {
             way: "to".to_owned(),

@@ -4,8 +4,8 @@ use strowger_api::{AgentParty, Call};
 
 use super::{ViewContext, outsider, short_labels, short_name};
 use crate::console::grid::{
-    Cell, Column, Grid, Tone, duration_cell, left, optional_number_cell, optional_text_cell,
-    priority_column, right, row, text_cell,
+    Cell, Column, Grid, Tone, duration_cell, left, optional_number_cell, optional_text_cell, priority_column, right,
+    row, text_cell,
 };
 use crate::console::model::Model;
 use crate::console::target::TargetKind;
@@ -60,14 +60,8 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
             if has_tier { "★" } else { "" }
         };
         let cells = vec![
-            text_cell(&format!(
-                "{}{from}",
-                star(call.now_from.as_ref(), !call.calls_out)
-            )),
-            text_cell(&format!(
-                "{}{to}",
-                star(call.now_to.as_ref(), call.calls_out)
-            )),
+            text_cell(&format!("{}{from}", star(call.now_from.as_ref(), !call.calls_out))),
+            text_cell(&format!("{}{to}", star(call.now_to.as_ref(), call.calls_out))),
             state(look, call),
             duration_cell(look.since(&call.started_at)),
             optional_text_cell(call.queue.as_deref().or(call.menu.as_deref())),
@@ -88,13 +82,8 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
 
 /// The number outside: that of the caller, unless a phone of the house calls.
 pub(super) fn external_number(call: &Call) -> &str {
-    let (now, first) = if call.calls_out {
-        (&call.now_to, &call.to)
-    } else {
-        (&call.now_from, &call.from)
-    };
-    now.as_ref()
-        .map_or(first.as_str(), |now| now.number.as_str())
+    let (now, first) = if call.calls_out { (&call.now_to, &call.to) } else { (&call.now_from, &call.from) };
+    now.as_ref().map_or(first.as_str(), |now| now.number.as_str())
 }
 
 /// The two ends of a call as people call them: the caller, and the agent, or else the party that was called. A party
@@ -106,10 +95,7 @@ fn ends(call: &Call, label: impl FnOnce(&String) -> String) -> (String, String) 
         _ => outsider(call.to_name.as_deref(), &call.to),
     };
     let named = |now: &AgentParty| outsider(now.name.as_deref(), &now.number);
-    (
-        call.now_from.as_ref().map_or(from, named),
-        call.now_to.as_ref().map_or(to, named),
-    )
+    (call.now_from.as_ref().map_or(from, named), call.now_to.as_ref().map_or(to, named))
 }
 
 /// The caller of a call, by name if it is known.

@@ -5,9 +5,7 @@ use strowger_api::{Campaign, Task, TaskAttempt};
 use super::cases::{agent_display_name, indented};
 use super::talks::alarm_lines;
 use super::{Line, ViewContext, campaign_live, field, heading, outsider, plain, styled, wrapped};
-use crate::console::grid::{
-    Cell, Column, Grid, Tone, left, number_cell, right, row, text_cell as cell,
-};
+use crate::console::grid::{Cell, Column, Grid, Tone, left, number_cell, right, row, text_cell as cell};
 use crate::console::model::Model;
 use crate::console::paths;
 use crate::console::target::{Target, TargetKind};
@@ -46,9 +44,7 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
             today(campaign),
             cell(&campaign.hours),
         ];
-        row(TargetKind::Campaign, &campaign.name, cells)
-            .urgent(stands_still(campaign))
-            .with_alias(Some(&campaign.name))
+        row(TargetKind::Campaign, &campaign.name, cells).urgent(stands_still(campaign)).with_alias(Some(&campaign.name))
     });
     Grid::new(&COLUMNS, rows.collect(), look.words)
 }
@@ -75,23 +71,15 @@ fn today(campaign: &Campaign) -> Cell {
 
 /// Whether customers are called; and if not, why.
 fn state(look: &ViewContext<'_>, campaign: &Campaign) -> Cell {
-    let has_calls = campaign
-        .calls_per_day
-        .is_none_or(|most| campaign.calls_today < most);
+    let has_calls = campaign.calls_per_day.is_none_or(|most| campaign.calls_today < most);
     let word = |word: &str| cell(&look.scoped_state_label("campaign", word));
     match (campaign.state.as_str(), campaign.held_up.as_deref()) {
-        ("calling", _) if campaign.left == 0 => {
-            cell(look.translate("list exhausted")).tone(Tone::Dim)
-        }
-        ("calling", _) if campaign.blocked_by.is_some() => {
-            cell(look.translate("held back")).tone(Tone::Warn)
-        }
+        ("calling", _) if campaign.left == 0 => cell(look.translate("list exhausted")).tone(Tone::Dim),
+        ("calling", _) if campaign.blocked_by.is_some() => cell(look.translate("held back")).tone(Tone::Warn),
         ("calling", None) => word("calling").tone(Tone::Good),
         ("calling", Some("nobody_at_work")) => cell(look.translate("unstaffed")).tone(Tone::Bad),
         ("calling", Some("on_pause")) => cell(look.translate("agents not ready")).tone(Tone::Warn),
-        ("calling", Some("callers_wait")) => {
-            cell(look.translate("inbound priority")).tone(Tone::Warn)
-        }
+        ("calling", Some("callers_wait")) => cell(look.translate("inbound priority")).tone(Tone::Warn),
         ("calling", Some(_)) => cell(look.translate("agents busy")),
         ("closed", _) if !has_calls => cell(look.translate("daily limit reached")),
         ("closed", _) => cell(&opens(look, campaign)),
@@ -137,11 +125,7 @@ pub fn detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
         look.field("calls today", today(campaign)),
         hours(look, campaign),
     ]);
-    lines.extend(look.link(
-        english("queue"),
-        TargetKind::Queue,
-        campaign.queue.as_deref(),
-    ));
+    lines.extend(look.link(english("queue"), TargetKind::Queue, campaign.queue.as_deref()));
     if let Some(rule) = &campaign.when {
         lines.push(heading(look.translate("Selection rule")));
         lines.extend(wrapped(rule));
@@ -158,8 +142,7 @@ fn hours(look: &ViewContext<'_>, campaign: &Campaign) -> Line {
     let next = next.unwrap_or_else(|| "-".to_owned());
     let values = [("hours", campaign.hours.as_str()), ("time", next.as_str())];
     let told = look.format("{hours}, next change {time}", &values);
-    look.field("hours", cell(&told))
-        .of(TargetKind::List, View::Hours.title())
+    look.field("hours", cell(&told)).of(TargetKind::List, View::Hours.title())
 }
 
 /// How far the rule of a campaign has looked at customers.
@@ -211,16 +194,9 @@ fn line(look: &ViewContext<'_>, task: &Task) -> Line {
 
 /// The person who is called, by name if it is known.
 fn person(task: &Task) -> String {
-    let lead = task
-        .lead
-        .as_ref()
-        .map(|lead| &lead.name)
-        .filter(|name| !name.is_empty());
+    let lead = task.lead.as_ref().map(|lead| &lead.name).filter(|name| !name.is_empty());
     let name = task.name.as_ref().or(lead).or(task.data.get("name"));
-    outsider(
-        name.map(String::as_str),
-        task.data.get("email").unwrap_or(&task.number),
-    )
+    outsider(name.map(String::as_str), task.data.get("email").unwrap_or(&task.number))
 }
 
 /// A task as a question names it.
@@ -258,8 +234,7 @@ pub fn task(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
             None => who,
         },
         look.field("number", cell(&task.number)),
-        look.field("campaign", cell(&campaign))
-            .of(TargetKind::Campaign, &task.campaign),
+        look.field("campaign", cell(&campaign)).of(TargetKind::Campaign, &task.campaign),
         look.field("state", cell(&look.scoped_state_label("task", &task.state))),
         look.field("not before", look.time_cell(&task.due_at)),
         look.field("scheduled by", look.agent_cell(task.agent.as_deref())),
@@ -279,10 +254,7 @@ pub fn task(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     lines.push(heading(look.translate("Added")));
     let by = task.made_by.as_deref();
     let by = by.unwrap_or_else(|| look.translate("campaign rule"));
-    lines.push(plain(&format!(
-        "{}  {by}",
-        look.model.local_time(&task.made_at)
-    )));
+    lines.push(plain(&format!("{}  {by}", look.model.local_time(&task.made_at))));
     lines.push(heading(look.translate("Attempts")));
     lines.extend(task.attempts.iter().rev().map(|one| attempt(look, one)));
     lines
@@ -308,15 +280,8 @@ pub fn dry_run(look: &ViewContext<'_>, campaign: &str) -> Vec<Line> {
     }
     let sum = &trial.sum;
     let title = name(look.model, campaign).unwrap_or_else(|| campaign.to_owned());
-    let values = [
-        ("n", sum.customers),
-        ("found", sum.found),
-        ("callable", sum.callable),
-    ];
-    let told = look.format(
-        "{found} of {n} customers match, {callable} would be called",
-        &values,
-    );
+    let values = [("n", sum.customers), ("found", sum.found), ("callable", sum.callable)];
+    let told = look.format("{found} of {n} customers match, {callable} would be called", &values);
     let mut lines = vec![heading(&title), plain(&told)];
     lines.push(plain(match trial.next_path() {
         Some(_) => look.translate("evaluating remaining customers…"),

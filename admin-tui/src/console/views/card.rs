@@ -23,10 +23,7 @@ pub fn card(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     lines.extend(standing.into_iter().flat_map(|one| advice(look, one)));
     let by_rule = standing.and_then(|standing| standing.tier.as_deref());
     lines.extend([
-        look.field(
-            "tier",
-            optional_text_cell(customer.tier.as_deref().or(by_rule)),
-        ),
+        look.field("tier", optional_text_cell(customer.tier.as_deref().or(by_rule))),
         look.field("numbers", cell(&customer.numbers.join("  "))),
         look.field("owner", look.agent_cell(customer.owner.as_deref())),
     ]);
@@ -59,18 +56,13 @@ fn advice(look: &ViewContext<'_>, standing: &ComputedProfile) -> Vec<Line> {
         lines.extend(offer);
     }
     for missing in &standing.missing {
-        let values = [(
-            "question",
-            text::non_empty(&missing.ask).unwrap_or(&missing.title),
-        )];
+        let values = [("question", text::non_empty(&missing.ask).unwrap_or(&missing.title))];
         lines.extend(wrapped(&look.format("to ask: {question}", &values)));
     }
     for known in &standing.unconfirmed {
         let value = known.value.as_deref().unwrap_or_default();
         let values = [("title", known.title.as_str()), ("value", value)];
-        lines.extend(wrapped(
-            &look.format("to confirm: {title} {value}", &values),
-        ));
+        lines.extend(wrapped(&look.format("to confirm: {title} {value}", &values)));
     }
     lines
 }

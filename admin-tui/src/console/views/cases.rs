@@ -2,13 +2,9 @@
 
 use strowger_api::{Case, CaseCount, PastVersion, Timestamp};
 
-use super::{
-    LINE_WIDTH, Line, ViewContext, agent_label, field, heading, outsider, plain, short_name,
-    styled, wrapped,
-};
+use super::{LINE_WIDTH, Line, ViewContext, agent_label, field, heading, outsider, plain, short_name, styled, wrapped};
 use crate::console::grid::{
-    Cell, Column, Grid, Tone, left, number_cell, optional_text_cell, ranked_cell, right, row,
-    text_cell as cell,
+    Cell, Column, Grid, Tone, left, number_cell, optional_text_cell, ranked_cell, right, row, text_cell as cell,
 };
 use crate::console::model::Model;
 use crate::console::paths;
@@ -53,18 +49,12 @@ pub fn grid(look: &ViewContext<'_>, filter: &str) -> Grid {
             optional_text_cell(text::non_empty(&case.subject)),
         ];
         // The filter also finds a case by its kind, its product, and the ids of people.
-        let people = [
-            case.customer.as_deref(),
-            case.owner.as_deref(),
-            case.call_back_to.as_deref(),
-        ];
+        let people = [case.customer.as_deref(), case.owner.as_deref(), case.call_back_to.as_deref()];
         let people = people.into_iter().flatten();
         let fields = case.fields.values().map(String::as_str);
         let also = [case.kind.as_str()].into_iter().chain(people).chain(fields);
         let also: Vec<&str> = also.collect();
-        row(TargetKind::Case, &case.id, cells)
-            .urgent(is_late(look, case))
-            .with_alias(Some(&also.join(" ")))
+        row(TargetKind::Case, &case.id, cells).urgent(is_late(look, case)).with_alias(Some(&also.join(" ")))
     });
     let grid = Grid::new(&COLUMNS, rows.collect(), look.words);
     grid.filtered(filter).truncated(page.next.is_some())
@@ -147,11 +137,7 @@ fn state(look: &ViewContext<'_>, case: &Case) -> Cell {
 
 /// A line with a case of a customer, which can be opened.
 pub fn line(look: &ViewContext<'_>, case: &Case) -> Line {
-    let date = if case.state == "closed" {
-        state(look, case)
-    } else {
-        next_date(look, case)
-    };
+    let date = if case.state == "closed" { state(look, case) } else { next_date(look, case) };
     let (kind, told) = (text::fit(&text::sanitise(&case.title), 12), &date.text);
     let line = format!("{kind} {} {}", text::fit(told, 14), case.subject);
     styled(cell(line.trim_end()).tone(date.tone)).of(TargetKind::Case, &case.id)
@@ -195,11 +181,7 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     }
     lines.push(heading(look.translate("Related calls")));
     lines.extend(case.calls.iter().zip(1..).map(|(call, place)| {
-        let call_of = if place == 1 {
-            look.translate("first call")
-        } else {
-            look.translate("follow-up call")
-        };
+        let call_of = if place == 1 { look.translate("first call") } else { look.translate("follow-up call") };
         plain(&format!("{call_of}  {call}")).of(TargetKind::Talk, call)
     }));
     let path = paths::versions(&Target::new(TargetKind::Case, id));
@@ -237,10 +219,7 @@ pub fn changes(look: &ViewContext<'_>, versions: Option<&Vec<PastVersion>>) -> V
     let mut lines = vec![heading(look.translate("Change history"))];
     for version in versions.iter().take(limits::CHANGES_SHOWN) {
         let at = look.model.local_time(&version.from_at);
-        lines.push(plain(&format!(
-            "{at}  {}",
-            version.by.as_deref().unwrap_or("-")
-        )));
+        lines.push(plain(&format!("{at}  {}", version.by.as_deref().unwrap_or("-"))));
         for change in &version.changes {
             let before = change.before.as_deref().unwrap_or("-");
             let since = change.since.as_deref().unwrap_or("-");
@@ -254,9 +233,7 @@ pub fn changes(look: &ViewContext<'_>, versions: Option<&Vec<PastVersion>>) -> V
 pub fn causes(look: &ViewContext<'_>) -> Grid {
     let causes = &look.model.causes;
     let count_row = |count: &CaseCount, what: &str, none: &str| {
-        let about = text::non_empty(&count.title)
-            .or(text::non_empty(&count.name))
-            .unwrap_or(none);
+        let about = text::non_empty(&count.title).or(text::non_empty(&count.name)).unwrap_or(none);
         let late = Tone::Bad.when(count.overdue > 0);
         let cells = vec![
             cell(about),

@@ -6,8 +6,8 @@ use strowger_api::{Conversation, ConversationMessage, Explanation, MessageProble
 
 use super::{LINE_WIDTH, Line, ViewContext, heading, outsider, plain, short_name, styled, wrapped};
 use crate::console::grid::{
-    Cell, Column, Grid, Row, Tone, duration_cell, left, number_cell, optional_text_cell,
-    percent_cell, priority_column, right, row, text_cell,
+    Cell, Column, Grid, Row, Tone, duration_cell, left, number_cell, optional_text_cell, percent_cell, priority_column,
+    right, row, text_cell,
 };
 use crate::console::model::Model;
 use crate::console::target::TargetKind;
@@ -50,10 +50,7 @@ pub fn channel_title<'a>(look: &'a ViewContext<'_>, channel: &str) -> Option<&'a
 /// One row for each channel of each queue.
 pub fn channels(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.board.channels.iter().map(|one| {
-        let longest = one
-            .waiting_since_at
-            .as_deref()
-            .and_then(|since| look.since(since));
+        let longest = one.waiting_since_at.as_deref().and_then(|since| look.since(since));
         let level = |permille: Option<u64>| match permille {
             Some(level) if level < one.sl_goal_permille => percent_cell(permille).tone(Tone::Warn),
             _ => percent_cell(permille),
@@ -70,12 +67,7 @@ pub fn channels(look: &ViewContext<'_>) -> Grid {
             duration_cell(one.today.aht_ms),
         ];
         let is_late = one.sl_target_ms.is_some() && longest > one.sl_target_ms;
-        row(
-            TargetKind::Channel,
-            &format!("{}:{}", one.channel, one.queue),
-            cells,
-        )
-        .urgent(is_late)
+        row(TargetKind::Channel, &format!("{}:{}", one.channel, one.queue), cells).urgent(is_late)
     });
     Grid::new(&CHANNELS, rows.collect(), look.words)
 }
@@ -83,27 +75,17 @@ pub fn channels(look: &ViewContext<'_>) -> Grid {
 /// The open conversations of a queue's channel.
 pub fn channel_detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let (channel, queue) = id.split_once(':').unwrap_or_default();
-    let own = by_urgency(look)
-        .into_iter()
-        .filter(|one| one.channel == channel && one.queue == queue);
+    let own = by_urgency(look).into_iter().filter(|one| one.channel == channel && one.queue == queue);
     let lines = own.map(|one| {
-        plain(&format!(
-            "{} {}",
-            text::fit(&party(one), 24),
-            state(look, one).text
-        ))
-        .of(TargetKind::Conversation, &one.id)
+        plain(&format!("{} {}", text::fit(&party(one), 24), state(look, one).text))
+            .of(TargetKind::Conversation, &one.id)
     });
     std::iter::once(heading(id)).chain(lines).collect()
 }
 
 /// Problem messages, then open conversations.
 pub fn grid(look: &ViewContext<'_>) -> Grid {
-    let problems = look
-        .model
-        .message_problems
-        .iter()
-        .map(|problem| problem_row(look, problem));
+    let problems = look.model.message_problems.iter().map(|problem| problem_row(look, problem));
     let open = by_urgency(look).into_iter().map(|one| {
         let cells = vec![
             optional_text_cell(channel_title(look, &one.channel)),
@@ -115,13 +97,8 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
         ];
         row(TargetKind::Conversation, &one.id, cells).with_alias(Some(one.address.as_str()))
     });
-    let longest = look
-        .model
-        .conversations
-        .len()
-        .max(look.model.message_problems.len());
-    Grid::new(&COLUMNS, problems.chain(open).collect(), look.words)
-        .truncated(longest >= limits::CONVERSATIONS_SHOWN)
+    let longest = look.model.conversations.len().max(look.model.message_problems.len());
+    Grid::new(&COLUMNS, problems.chain(open).collect(), look.words).truncated(longest >= limits::CONVERSATIONS_SHOWN)
 }
 
 fn by_urgency<'a>(look: &ViewContext<'a>) -> Vec<&'a Conversation> {
@@ -151,55 +128,28 @@ fn problem_row(look: &ViewContext<'_>, problem: &MessageProblem) -> Row {
         status(look, &problem.status),
         optional_text_cell(problem.error.as_deref()),
     ];
-    row(
-        TargetKind::MessageProblem,
-        &format!("{}.{}", problem.interaction, problem.seq),
-        cells,
-    )
-    .urgent(true)
+    row(TargetKind::MessageProblem, &format!("{}.{}", problem.interaction, problem.seq), cells).urgent(true)
 }
 
 fn party(conversation: &Conversation) -> String {
-    text::sanitise(&outsider(
-        Some(conversation.name.as_str()),
-        &conversation.address,
-    ))
-    .into_owned()
+    text::sanitise(&outsider(Some(conversation.name.as_str()), &conversation.address)).into_owned()
 }
 
 /// The external party of a conversation or message.
 pub fn name(model: &Model, id: &str) -> Option<String> {
     let id = id.split('.').next()?;
-    let mut known = model
-        .conversations
-        .iter()
-        .chain([&model.transcript.conversation]);
-    let problem = model
-        .message_problems
-        .iter()
-        .find(|problem| problem.interaction == id);
-    known
-        .find(|one| one.id == id)
-        .map(party)
-        .or(problem.map(|problem| problem.address.clone()))
+    let mut known = model.conversations.iter().chain([&model.transcript.conversation]);
+    let problem = model.message_problems.iter().find(|problem| problem.interaction == id);
+    known.find(|one| one.id == id).map(party).or(problem.map(|problem| problem.address.clone()))
 }
 
 /// Who has a conversation, or why it waits.
 fn state(look: &ViewContext<'_>, conversation: &Conversation) -> Cell {
     let agent = conversation.agent.as_ref().or(conversation.owner.as_ref());
-    let agent = agent
-        .map(|id| short_name(look.model, id))
-        .unwrap_or_else(|| "-".to_owned());
-    let until = conversation
-        .snoozed_until
-        .as_deref()
-        .map(|at| look.model.local_time(at))
-        .unwrap_or_default();
+    let agent = agent.map(|id| short_name(look.model, id)).unwrap_or_else(|| "-".to_owned());
+    let until = conversation.snoozed_until.as_deref().map(|at| look.model.local_time(at)).unwrap_or_default();
     let values = [("agent", agent.as_str()), ("time", until.as_str())];
-    let reason = match (
-        conversation.state.as_str(),
-        conversation.waits_for.as_deref(),
-    ) {
+    let reason = match (conversation.state.as_str(), conversation.waits_for.as_deref()) {
         ("active", _) => return text_cell(&look.format("handled by {agent}", &values)),
         ("offered", _) => return text_cell(&look.format("offered to {agent}", &values)),
         ("assigned", _) => return text_cell(&look.format("assigned to {agent}", &values)),
@@ -207,8 +157,7 @@ fn state(look: &ViewContext<'_>, conversation: &Conversation) -> Cell {
             return text_cell(&look.format("pending ({agent})", &values)).tone(Tone::Dim);
         }
         ("snoozed", _) => {
-            return text_cell(&look.format("snoozed until {time} ({agent})", &values))
-                .tone(Tone::Dim);
+            return text_cell(&look.format("snoozed until {time} ({agent})", &values)).tone(Tone::Dim);
         }
         ("closed", _) => return text_cell(&look.scoped_state_label("case", "closed")),
         (_, Some("closed_hours")) => look.translate("outside business hours"),
@@ -249,43 +198,17 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
         look.field("state", state(look, one)),
         look.field("queue", text_cell(&one.queue)),
     ];
-    lines.extend(
-        one.claimed
-            .iter()
-            .map(|claimed| look.field("unverified", text_cell(claimed))),
-    );
-    lines.extend(look.link(
-        english("customer"),
-        TargetKind::Customer,
-        one.customer.as_deref(),
-    ));
+    lines.extend(one.claimed.iter().map(|claimed| look.field("unverified", text_cell(claimed))));
+    lines.extend(look.link(english("customer"), TargetKind::Customer, one.customer.as_deref()));
     lines.extend(look.link(english("case"), TargetKind::Case, one.case.as_deref()));
-    lines.extend(
-        one.outcome
-            .iter()
-            .map(|outcome| look.field("outcome", text_cell(outcome))),
-    );
-    lines.extend(look.link(
-        english("merged into"),
-        TargetKind::Conversation,
-        one.merged_into.as_deref(),
-    ));
+    lines.extend(one.outcome.iter().map(|outcome| look.field("outcome", text_cell(outcome))));
+    lines.extend(look.link(english("merged into"), TargetKind::Conversation, one.merged_into.as_deref()));
     lines.push(heading(look.translate("Latest messages")));
-    lines.extend(
-        transcript
-            .messages
-            .iter()
-            .flat_map(|message| message_lines(look, message)),
-    );
+    lines.extend(transcript.messages.iter().flat_map(|message| message_lines(look, message)));
     if !transcript.offers.is_empty() {
         lines.push(heading(look.translate("Routing decisions")));
     }
-    lines.extend(
-        transcript
-            .offers
-            .iter()
-            .flat_map(|offer| offer_lines(look, offer)),
-    );
+    lines.extend(transcript.offers.iter().flat_map(|offer| offer_lines(look, offer)));
     lines
 }
 
@@ -296,67 +219,32 @@ fn message_lines(look: &ViewContext<'_>, message: &ConversationMessage) -> Vec<L
         "note" => look.translate("note"),
         _ => look.translate("automatic"),
     };
-    let (status, at) = (
-        status(look, &message.status),
-        look.model.local_time(&message.at),
-    );
+    let (status, at) = (status(look, &message.status), look.model.local_time(&message.at));
     let author = message.author.as_deref().unwrap_or_default();
-    let mut header = styled(
-        text_cell(&format!(
-            "#{} {at} {sender} {author}  {}",
-            message.seq, status.text
-        ))
-        .tone(status.tone),
-    );
+    let mut header =
+        styled(text_cell(&format!("#{} {at} {sender} {author}  {}", message.seq, status.text)).tone(status.tone));
     if status.tone == Tone::Bad {
-        header = header.of(
-            TargetKind::MessageProblem,
-            &format!("{}.{}", message.interaction, message.seq),
-        );
+        header = header.of(TargetKind::MessageProblem, &format!("{}.{}", message.interaction, message.seq));
     }
-    let mut body: String = message
-        .text
-        .chars()
-        .take(limits::MESSAGE_CHARACTERS_SHOWN)
-        .collect();
+    let mut body: String = message.text.chars().take(limits::MESSAGE_CHARACTERS_SHOWN).collect();
     if body.len() < message.text.len() {
         body.push('…');
     }
     let mut lines = vec![header];
     lines.extend(message.error.iter().flat_map(|error| wrapped(error)));
-    let quoted = body
-        .lines()
-        .flat_map(|line| text::wrap(&text::sanitise(line), LINE_WIDTH));
+    let quoted = body.lines().flat_map(|line| text::wrap(&text::sanitise(line), LINE_WIDTH));
     lines.extend(quoted.map(|line| plain(&format!("> {line}"))));
-    lines.extend(
-        message
-            .attachments
-            .iter()
-            .map(|file| look.field("attachment", text_cell(&file.name))),
-    );
+    lines.extend(message.attachments.iter().map(|file| look.field("attachment", text_cell(&file.name))));
     lines
 }
 
 fn offer_lines(look: &ViewContext<'_>, offer: &Explanation) -> Vec<Line> {
     let agents = offer.winners.join(", ");
     let offered = look.format("offered to {agent}", &[("agent", &agents)]);
-    let mut lines = wrapped(&format!(
-        "{} {offered} ({})",
-        look.model.local_time(&offer.at),
-        offer.strategy
-    ));
+    let mut lines = wrapped(&format!("{} {offered} ({})", look.model.local_time(&offer.at), offer.strategy));
+    lines.extend(offer.missed.iter().map(|missed| plain(&format!("  {missed}"))));
     lines.extend(
-        offer
-            .missed
-            .iter()
-            .map(|missed| plain(&format!("  {missed}"))),
+        offer.excluded.iter().map(|one| plain(&format!("  {}: {}", one.agent, look.display_state(&one.reason)))),
     );
-    lines.extend(offer.excluded.iter().map(|one| {
-        plain(&format!(
-            "  {}: {}",
-            one.agent,
-            look.display_state(&one.reason)
-        ))
-    }));
     lines
 }

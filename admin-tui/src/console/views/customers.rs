@@ -4,8 +4,7 @@ use strowger_api::{AbandonedCaller, Customer};
 
 use super::{Line, ViewContext, agent_label, agent_tone, heading, outsider, short_name};
 use crate::console::grid::{
-    Cell, Column, Grid, Row, Tone, duration_cell, left, number_cell, optional_text_cell, right,
-    row, text_cell,
+    Cell, Column, Grid, Row, Tone, duration_cell, left, number_cell, optional_text_cell, right, row, text_cell,
 };
 use crate::console::model::Model;
 use crate::console::target::{Target, TargetKind};
@@ -19,22 +18,11 @@ pub static UNREACHED: [Column; 6] = [
     left("STATUS", 12),
 ];
 
-pub static CALLBACKS: [Column; 6] = [
-    left("CUSTOMER", 14),
-    left("QUEUE", 8),
-    left("STATE", 9),
-    right("AGE", 9),
-    right("ATTEMPTS", 8),
-    left("AGENT", 8),
-];
+pub static CALLBACKS: [Column; 6] =
+    [left("CUSTOMER", 14), left("QUEUE", 8), left("STATE", 9), right("AGE", 9), right("ATTEMPTS", 8), left("AGENT", 8)];
 
 /// Columns of the search.
-pub static ANYONE: [Column; 4] = [
-    left("NAME", 16),
-    left("CATEGORY", 9),
-    left("NUMBER", 14),
-    left("STATUS", 10),
-];
+pub static ANYONE: [Column; 4] = [left("NAME", 16), left("CATEGORY", 9), left("NUMBER", 14), left("STATUS", 10)];
 
 pub fn abandoned(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.unreached.iter().map(|caller| {
@@ -56,9 +44,7 @@ fn present(look: &ViewContext<'_>, caller: &AbandonedCaller) -> Cell {
     match caller.live.as_deref() {
         Some("waits") => text_cell(look.translate("back in queue")).tone(Tone::Warn),
         Some(_) => text_cell(look.translate("dialling")).tone(Tone::Good),
-        None if caller.callback.is_some() => {
-            text_cell(look.translate("callback queued")).tone(Tone::Good)
-        }
+        None if caller.callback.is_some() => text_cell(look.translate("callback queued")).tone(Tone::Good),
         None => optional_text_cell(None),
     }
 }
@@ -74,16 +60,12 @@ pub fn abandoned_detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
         look.field("total wait", duration_cell(Some(caller.waited_ms))),
         look.field("first abandon", look.time_cell(&caller.since_at)),
         look.field("last abandon", look.time_cell(&caller.last_at)),
-        look.field("queue", text_cell(&caller.queue))
-            .of(TargetKind::Queue, &caller.queue),
+        look.field("queue", text_cell(&caller.queue)).of(TargetKind::Queue, &caller.queue),
         look.field("status", present(look, caller)),
     ];
     if let Some(customer) = &caller.customer {
         let who = outsider(caller.name.as_deref(), customer);
-        lines.push(
-            look.field("customer", text_cell(&who))
-                .of(TargetKind::Customer, customer),
-        );
+        lines.push(look.field("customer", text_cell(&who)).of(TargetKind::Customer, customer));
     }
     lines
 }
@@ -113,14 +95,10 @@ pub fn callback_detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
         heading(&outsider(callback.name.as_deref(), &callback.number)),
         look.field("number", text_cell(&callback.number)),
         look.field("state", look.state_cell(&callback.state)),
-        look.field("queue", text_cell(&callback.queue))
-            .of(TargetKind::Queue, &callback.queue),
+        look.field("queue", text_cell(&callback.queue)).of(TargetKind::Queue, &callback.queue),
         look.field("requested at", look.time_cell(&callback.taken_at)),
         look.field("attempts", number_cell(callback.attempts)),
-        look.field(
-            "next attempt",
-            look.optional_time_cell(callback.next_at.as_deref()),
-        ),
+        look.field("next attempt", look.optional_time_cell(callback.next_at.as_deref())),
         look.field("agent", optional_text_cell(callback.agent.as_deref())),
     ]
 }
@@ -158,12 +136,8 @@ pub fn global_search(look: &ViewContext<'_>, filter: &str) -> Grid {
         row(TargetKind::Agent, &agent.id, cells)
     });
     let queues = model.board.queues.iter().map(|queue| {
-        let cells = vec![
-            text_cell(&queue.name),
-            text_cell(look.translate("queue")),
-            none(),
-            number_cell(queue.waiting),
-        ];
+        let cells =
+            vec![text_cell(&queue.name), text_cell(look.translate("queue")), none(), number_cell(queue.waiting)];
         row(TargetKind::Queue, &queue.name, cells)
     });
     let calls = model.calls.iter().map(|call| {
@@ -178,8 +152,7 @@ pub fn global_search(look: &ViewContext<'_>, filter: &str) -> Grid {
     let rows = agents.chain(queues).chain(calls).collect();
     let mut grid = Grid::new(&ANYONE, rows, look.words).filtered(filter);
     let customers = model.customers.iter();
-    grid.rows
-        .extend(customers.map(|customer| customer_row(look, customer)));
+    grid.rows.extend(customers.map(|customer| customer_row(look, customer)));
     grid.rows.extend(super::history::search_rows(look, filter));
     grid.total = grid.rows.len();
     grid.truncated(super::history::has_more(look, filter))

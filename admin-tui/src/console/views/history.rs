@@ -24,10 +24,7 @@ pub static COLUMNS: [Column; 10] = [
 ];
 
 fn page<'a>(look: &ViewContext<'a>, search: &str) -> Option<&'a CdrPage> {
-    look.model
-        .history
-        .for_path(&paths::history(search))?
-        .as_ref()
+    look.model.history.for_path(&paths::history(search))?.as_ref()
 }
 
 /// The calls that match a search, newest first.
@@ -60,15 +57,9 @@ pub fn has_more(look: &ViewContext<'_>, search: &str) -> bool {
 
 /// The same calls as rows of the global search.
 pub fn search_rows(look: &ViewContext<'_>, search: &str) -> Vec<Row> {
-    let calls = page(look, search)
-        .into_iter()
-        .flat_map(|page| &page.records);
+    let calls = page(look, search).into_iter().flat_map(|page| &page.records);
     let rows = calls.map(|call| {
-        let number = if call.direction == "out" {
-            &call.to
-        } else {
-            &call.from
-        };
+        let number = if call.direction == "out" { &call.to } else { &call.from };
         let cells = vec![
             text_cell(&outsider(call.name.as_deref(), number)),
             text_cell(look.translate("past call")),
@@ -83,8 +74,7 @@ pub fn search_rows(look: &ViewContext<'_>, search: &str) -> Vec<Row> {
 /// A local time without year and seconds, which still sorts by the full time.
 pub fn started(look: &ViewContext<'_>, time: &str) -> Cell {
     let local = look.model.local_time(time);
-    text_cell(local.get(5..16).unwrap_or(&local))
-        .with_sort_key(text::instant_ms(time).map_or(0, i64::unsigned_abs))
+    text_cell(local.get(5..16).unwrap_or(&local)).with_sort_key(text::instant_ms(time).map_or(0, i64::unsigned_abs))
 }
 
 fn result(look: &ViewContext<'_>, call: &Cdr) -> Cell {

@@ -8,20 +8,10 @@ use crate::console::target::TargetKind;
 use crate::console::words::english;
 use crate::text;
 
-pub static PHONES: [Column; 5] = [
-    left("EXTENSION", 9),
-    left("NODE", 8),
-    left("VIA", 4),
-    left("EXPIRES", 9),
-    left("CONTACT", 20),
-];
+pub static PHONES: [Column; 5] =
+    [left("EXTENSION", 9), left("NODE", 8), left("VIA", 4), left("EXPIRES", 9), left("CONTACT", 20)];
 
-pub static HOURS: [Column; 4] = [
-    left("HOURS", 12),
-    left("STATE", 7),
-    left("NEXT CHANGE", 17),
-    left("NUMBERS", 10),
-];
+pub static HOURS: [Column; 4] = [left("HOURS", 12), left("STATE", 7), left("NEXT CHANGE", 17), left("NUMBERS", 10)];
 
 pub fn phones(look: &ViewContext<'_>) -> Grid {
     let zone = look.model.zone();
@@ -76,11 +66,7 @@ pub fn hours(look: &ViewContext<'_>) -> Grid {
 
 /// In other languages, hours that are open and a row that is opened need different words.
 fn state(hours: &Hours) -> &'static str {
-    if hours.state == "open" {
-        english("open now")
-    } else {
-        english("closed now")
-    }
+    if hours.state == "open" { english("open now") } else { english("closed now") }
 }
 
 pub fn hours_detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {

@@ -7,12 +7,7 @@ use crate::console::target::TargetKind;
 use crate::console::words::english;
 use crate::text;
 
-pub static COLUMNS: [Column; 4] = [
-    left("MAILBOX", 12),
-    left("TYPE", 9),
-    right("NEW", 7),
-    right("OLD", 5),
-];
+pub static COLUMNS: [Column; 4] = [left("MAILBOX", 12), left("TYPE", 9), right("NEW", 7), right("OLD", 5)];
 
 /// Mailboxes, those with unheard messages first.
 pub fn grid(look: &ViewContext<'_>) -> Grid {
@@ -45,11 +40,7 @@ pub fn detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
         let from = text::fit(&text::sanitise(&message.from), 18);
         let lasts = text::fit_right(&text::duration(message.length_ms), 6);
         let left = look.model.local_time(&message.left_at);
-        let lost = if message.lost {
-            format!("  {}", look.translate("no audio"))
-        } else {
-            String::new()
-        };
+        let lost = if message.lost { format!("  {}", look.translate("no audio")) } else { String::new() };
         let line = text_cell(&format!("{mark} {from} {lasts}  {left}{lost}")).tone(tone);
         lines.push(styled(line).of(TargetKind::Message, &message.id));
     }
@@ -62,16 +53,9 @@ pub fn detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
         for (label, greeting) in [
             (look.translate("personal greeting"), &own.greeting),
             (look.translate("busy greeting"), &own.busy_greeting),
-            (
-                look.translate("temporary greeting"),
-                &own.temporary_greeting,
-            ),
+            (look.translate("temporary greeting"), &own.temporary_greeting),
         ] {
-            lines.extend(
-                greeting
-                    .as_deref()
-                    .map(|id| plain(label).of(TargetKind::Message, id)),
-            );
+            lines.extend(greeting.as_deref().map(|id| plain(label).of(TargetKind::Message, id)));
         }
     }
     lines
@@ -100,15 +84,8 @@ pub fn voicemail_detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
         look.field("dialled", text_cell(&message.to)),
         look.field("received", look.time_cell(&message.left_at)),
         look.field("length", text_cell(&text::duration(message.length_ms))),
-        look.field(
-            "played",
-            look.optional_time_cell(message.heard_at.as_deref()),
-        ),
+        look.field("played", look.optional_time_cell(message.heard_at.as_deref())),
     ];
-    lines.extend(look.link(
-        english("customer"),
-        TargetKind::Customer,
-        message.customer.as_deref(),
-    ));
+    lines.extend(look.link(english("customer"), TargetKind::Customer, message.customer.as_deref()));
     lines
 }

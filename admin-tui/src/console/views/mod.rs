@@ -117,9 +117,7 @@ impl ViewContext<'_> {
     /// An agent's state. The API reports a chat as `talking`, like a call.
     pub fn agent_state(&self, agent: &strowger_api::Agent) -> String {
         match agent.state.as_str() {
-            "talking" if agent.chats > 0 && agent.call.is_none() => {
-                self.translate("chatting").to_owned()
-            }
+            "talking" if agent.chats > 0 && agent.call.is_none() => self.translate("chatting").to_owned(),
             state => self.display_state(state),
         }
     }
@@ -192,17 +190,11 @@ impl HasTarget for Line {
 
 impl Line {
     fn new(shape: LineStyle) -> Self {
-        Self {
-            shape,
-            target: None,
-        }
+        Self { shape, target: None }
     }
 
     pub fn of(self, kind: TargetKind, id: &str) -> Self {
-        Self {
-            target: Some(Target::new(kind, id)),
-            ..self
-        }
+        Self { target: Some(Target::new(kind, id)), ..self }
     }
 }
 
@@ -229,14 +221,7 @@ fn wrapped(long: &str) -> Vec<Line> {
 
 fn wrapped_field(name: &str, value: &Cell, width: usize) -> Vec<Line> {
     let parts = text::wrap(&value.text, width).into_iter().enumerate();
-    parts
-        .map(|(index, part)| {
-            field(
-                if index == 0 { name } else { "" },
-                cell(&part).tone(value.tone),
-            )
-        })
-        .collect()
+    parts.map(|(index, part)| field(if index == 0 { name } else { "" }, cell(&part).tone(value.tone))).collect()
 }
 
 /// Width of a line of details; longer text continues on the next line.
@@ -256,11 +241,9 @@ pub fn grid(part: Pane, look: &ViewContext<'_>, filter: &str) -> Grid {
         Pane::List(view) => view,
     };
     let grid = match view {
-        View::Replay
-        | View::QueueStatistics
-        | View::AgentStatistics
-        | View::Staffing
-        | View::FullText => return super::past::grid(look, view, filter),
+        View::Replay | View::QueueStatistics | View::AgentStatistics | View::Staffing | View::FullText => {
+            return super::past::grid(look, view, filter);
+        }
         View::Queues => queues::grid(look),
         View::Agents => agents::grid(look),
         View::Calls => calls::grid(look),
@@ -321,11 +304,7 @@ pub fn all_headings() -> impl Iterator<Item = &'static str> {
         &reviews::COLUMNS,
         &history::COLUMNS,
     ];
-    let heads = all
-        .into_iter()
-        .flatten()
-        .chain(super::past::columns())
-        .map(|column| column.head);
+    let heads = all.into_iter().flatten().chain(super::past::columns()).map(|column| column.head);
     heads.filter(|head| !head.is_empty())
 }
 
@@ -434,16 +413,8 @@ fn known(target: &Target, look: &ViewContext<'_>) -> Vec<Line> {
 
 /// The detail pane of a row, with values wrapped at `width`. It uses only data that the view keeps fresh, so moving
 /// the cursor sends no request.
-pub fn preview(
-    look: &ViewContext<'_>,
-    view: View,
-    (grid, row): (&Grid, &Row),
-    width: usize,
-) -> Vec<Line> {
-    if matches!(
-        view,
-        View::Agents | View::Calls | View::Phones | View::Trunks | View::Unreached
-    ) {
+pub fn preview(look: &ViewContext<'_>, view: View, (grid, row): (&Grid, &Row), width: usize) -> Vec<Line> {
+    if matches!(view, View::Agents | View::Calls | View::Phones | View::Trunks | View::Unreached) {
         let lines = known(&row.target, look).into_iter();
         return lines
             .flat_map(|line| match &line.shape {
@@ -523,12 +494,8 @@ fn starred(tier: Option<&String>, name: Option<&str>, number: &str) -> String {
 pub fn target_name(model: &Model, target: &Target) -> String {
     let id = target.id.as_str();
     let known = match target.kind {
-        TargetKind::Agent => model
-            .agent(id)
-            .map(|one| agent_label(one.name.as_deref(), id)),
-        TargetKind::Call | TargetKind::Talk => {
-            calls::name(model, id).or_else(|| talks::name(model, id))
-        }
+        TargetKind::Agent => model.agent(id).map(|one| agent_label(one.name.as_deref(), id)),
+        TargetKind::Call | TargetKind::Talk => calls::name(model, id).or_else(|| talks::name(model, id)),
         TargetKind::Conversation | TargetKind::MessageProblem => conversations::name(model, id),
         TargetKind::Resource => resource::name(model, id),
         TargetKind::Case => cases::name(model, id),
@@ -537,9 +504,7 @@ pub fn target_name(model: &Model, target: &Target) -> String {
         TargetKind::Task => campaigns::task_name(model, id),
         TargetKind::Talks => Some(outcomes::name(id).to_owned()),
         TargetKind::Segment => steps::name(model, id),
-        TargetKind::Unreached | TargetKind::Callback | TargetKind::Customer => {
-            customers::name(model, target)
-        }
+        TargetKind::Unreached | TargetKind::Callback | TargetKind::Customer => customers::name(model, target),
         TargetKind::Message => {
             let message = model.messages.iter().find(|one| one.id == id);
             message.map(|one| one.from.clone())
@@ -574,9 +539,7 @@ pub fn breadcrumb(model: &Model, words: &Translations, target: &Target) -> Strin
         TargetKind::Message if mailboxes::is_greeting(model, &target.id) => {
             words.translate("personal greeting").to_owned()
         }
-        TargetKind::Step => words
-            .translate(steps::step_title(&target.id).unwrap_or(""))
-            .to_owned(),
+        TargetKind::Step => words.translate(steps::step_title(&target.id).unwrap_or("")).to_owned(),
         TargetKind::Tasks => {
             let state = target.id.split(' ').next().unwrap_or_default();
             state_label(words, "task", state).to_owned()

@@ -4,8 +4,8 @@ use strowger_api::Node;
 
 use super::{Line, ViewContext, field, heading, plain};
 use crate::console::grid::{
-    Cell, Column, Grid, Tone, left, number_cell, optional_number_cell, optional_text_cell,
-    priority_column, right, row, text_cell,
+    Cell, Column, Grid, Tone, left, number_cell, optional_number_cell, optional_text_cell, priority_column, right, row,
+    text_cell,
 };
 use crate::console::target::TargetKind;
 use crate::limits;
@@ -55,9 +55,7 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
 /// A release's number, or a development build's fingerprint. The details have the full version.
 fn short_version(version: &str) -> &str {
     let build = version.split_once('+').map(|(_, build)| build);
-    build
-        .and_then(|build| build.split_once('.'))
-        .map_or(version, |(_, fingerprint)| fingerprint)
+    build.and_then(|build| build.split_once('.')).map_or(version, |(_, fingerprint)| fingerprint)
 }
 
 /// How much of a resource is in use.
@@ -84,56 +82,27 @@ impl Gauge {
 /// A node's gauges. The last one is the first to go on a small screen.
 pub fn gauges(look: &ViewContext<'_>, node: &Node) -> [Gauge; 7] {
     let usage = &node.usage;
-    let latency = |us: Option<u64>, full_ms: u64| {
-        us.map(|us| (us / full_ms, format!("{:.1} ms", us as f64 / 1_000.0)))
-    };
-    let host = usage
-        .host_cpu_permille
-        .zip(usage.load_milli)
-        .map(|(share, load)| {
-            let load = format!("{:.1}", load as f64 / 1_000.0);
-            let values = [("cpu", super::percent(share)), ("load", load)];
-            (share, look.format("{cpu} load {load}", &values))
-        });
-    let loss = usage.rtp_loss_permille.map(|loss| {
-        (
-            loss.saturating_mul(1_000) / LOSS_FULL_PERMILLE,
-            format!("{:.1}%", loss as f64 / 10.0),
-        )
+    let latency = |us: Option<u64>, full_ms: u64| us.map(|us| (us / full_ms, format!("{:.1} ms", us as f64 / 1_000.0)));
+    let host = usage.host_cpu_permille.zip(usage.load_milli).map(|(share, load)| {
+        let load = format!("{:.1}", load as f64 / 1_000.0);
+        let values = [("cpu", super::percent(share)), ("load", load)];
+        (share, look.format("{cpu} load {load}", &values))
     });
+    let loss = usage
+        .rtp_loss_permille
+        .map(|loss| (loss.saturating_mul(1_000) / LOSS_FULL_PERMILLE, format!("{:.1}%", loss as f64 / 10.0)));
     let readings = [
         (look.translate("host CPU"), host),
         (look.translate("RTP loss"), loss),
-        (
-            look.translate("memory"),
-            space(usage.memory_bytes, usage.memory_total_bytes),
-        ),
-        (
-            look.translate("commit"),
-            latency(usage.commit_us, COMMIT_FULL_MS),
-        ),
-        (
-            look.translate("disk"),
-            space(usage.disk_bytes, usage.disk_total_bytes),
-        ),
-        (
-            look.translate("peer RTT"),
-            latency(usage.peer_rtt_us, RTT_FULL_MS),
-        ),
-        (
-            look.translate("daemon CPU"),
-            usage
-                .cpu_permille
-                .map(|share| (share, super::percent(share))),
-        ),
+        (look.translate("memory"), space(usage.memory_bytes, usage.memory_total_bytes)),
+        (look.translate("commit"), latency(usage.commit_us, COMMIT_FULL_MS)),
+        (look.translate("disk"), space(usage.disk_bytes, usage.disk_total_bytes)),
+        (look.translate("peer RTT"), latency(usage.peer_rtt_us, RTT_FULL_MS)),
+        (look.translate("daemon CPU"), usage.cpu_permille.map(|share| (share, super::percent(share)))),
     ];
     readings.map(|(name, reading)| {
         let (permille, text) = reading.unzip();
-        Gauge {
-            name: name.to_owned(),
-            permille,
-            text: text.unwrap_or_else(|| look.translate("unknown").to_owned()),
-        }
+        Gauge { name: name.to_owned(), permille, text: text.unwrap_or_else(|| look.translate("unknown").to_owned()) }
     })
 }
 
@@ -166,10 +135,7 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     };
     let mut lines = vec![
         heading(id),
-        look.field(
-            "state",
-            look.state_cell(&node.state).tone(tone(&node.state)),
-        ),
+        look.field("state", look.state_cell(&node.state).tone(tone(&node.state))),
         look.field("role", look.state_cell(&node.role)),
         look.field("address", text_cell(&node.address)),
         look.field("term", optional_number_cell(node.term)),
@@ -179,15 +145,8 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
         look.field("version", optional_text_cell(node.version.as_deref())),
         look.field("state hash", optional_text_cell(node.state_hash.as_deref())),
     ];
-    lines.extend(
-        node.zone
-            .as_deref()
-            .map(|zone| look.field("zone", text_cell(zone))),
-    );
-    lines.extend(
-        gauges(look, node)
-            .map(|gauge| field(&gauge.name, text_cell(&gauge.text).tone(gauge.tone()))),
-    );
+    lines.extend(node.zone.as_deref().map(|zone| look.field("zone", text_cell(zone))));
+    lines.extend(gauges(look, node).map(|gauge| field(&gauge.name, text_cell(&gauge.text).tone(gauge.tone()))));
     lines.extend(node.detail.as_deref().map(plain));
     lines.push(heading(look.translate("Service addresses")));
     let cluster = look.model.cluster.iter();
@@ -200,10 +159,7 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
             ("zone", address.preferred_zone.clone().unwrap_or_default()),
         ];
         let line = match address.preferred_zone {
-            Some(_) => look.format(
-                "{address}  epoch {epoch}  {calls} calls  prefers {zone}",
-                &values,
-            ),
+            Some(_) => look.format("{address}  epoch {epoch}  {calls} calls  prefers {zone}", &values),
             None => look.format("{address}  epoch {epoch}  {calls} calls", &values),
         };
         lines.push(plain(&line));

@@ -4,12 +4,11 @@
 use strowger_api::{BoardCaller, BoardQueue, BoardService};
 
 use super::{
-    Line, ViewContext, agent_label, agent_tone, heading, outcomes, outsider, percent, plain,
-    short_name, styled,
+    Line, ViewContext, agent_label, agent_tone, heading, outcomes, outsider, percent, plain, short_name, styled,
 };
 use crate::console::grid::{
-    Cell, Column, Grid, Row, Tone, duration_cell, left, number_cell, optional_number_cell,
-    percent_cell, right, row, text_cell,
+    Cell, Column, Grid, Row, Tone, duration_cell, left, number_cell, optional_number_cell, percent_cell, right, row,
+    text_cell,
 };
 use crate::console::target::{Target, TargetKind};
 use crate::text;
@@ -41,12 +40,7 @@ pub static COLUMNS: [Column; 11] = [
     right("AHT", 5),
 ];
 
-pub static CALLERS: [Column; 4] = [
-    right("#", 1),
-    left("CALLER", 16),
-    right("WAITED", 6),
-    left("WAIT REASON", 18),
-];
+pub static CALLERS: [Column; 4] = [right("#", 1), left("CALLER", 16), right("WAITED", 6), left("WAIT REASON", 18)];
 
 /// Queues on the first screen, the one in most danger first.
 pub fn board(look: &ViewContext<'_>) -> Grid {
@@ -59,10 +53,8 @@ pub fn board(look: &ViewContext<'_>) -> Grid {
 pub fn grid(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.board.queues.iter().map(|queue| {
         let (mut row, today) = (queue_row(look, queue), queue.today.as_ref());
-        row.cells
-            .push(duration_cell(today.and_then(|one| one.asa_ms)));
-        row.cells
-            .push(duration_cell(today.and_then(|one| one.aht_ms)));
+        row.cells.push(duration_cell(today.and_then(|one| one.asa_ms)));
+        row.cells.push(duration_cell(today.and_then(|one| one.aht_ms)));
         row
     });
     Grid::new(&COLUMNS, rows.collect(), look.words)
@@ -70,12 +62,9 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
 
 fn queue_row(look: &ViewContext<'_>, queue: &BoardQueue) -> Row {
     let mut cells = present(look, queue);
-    cells.push(percent_cell(
-        queue.today.as_ref().and_then(|one| one.sl_permille),
-    ));
+    cells.push(percent_cell(queue.today.as_ref().and_then(|one| one.sl_permille)));
     cells.extend(recent(queue));
-    let is_urgent =
-        !queue.breaches.is_empty() || (queue.waiting > queue.ringing && queue.free == 0);
+    let is_urgent = !queue.breaches.is_empty() || (queue.waiting > queue.ringing && queue.free == 0);
     row(TargetKind::Queue, &queue.name, cells).urgent(is_urgent)
 }
 
@@ -84,11 +73,7 @@ fn flagged(cell: Cell, queue: &BoardQueue, threshold: &str) -> Cell {
     if !queue.is_breached(threshold) {
         return cell;
     }
-    Cell {
-        text: format!("!{}", cell.text),
-        tone: Tone::Bad,
-        ..cell
-    }
+    Cell { text: format!("!{}", cell.text), tone: Tone::Bad, ..cell }
 }
 
 fn present(look: &ViewContext<'_>, queue: &BoardQueue) -> Vec<Cell> {
@@ -101,16 +86,8 @@ fn present(look: &ViewContext<'_>, queue: &BoardQueue) -> Vec<Cell> {
     };
     vec![
         text_cell(&queue.name),
-        flagged(
-            number_cell(queue.all_waiting()).tone(busy),
-            queue,
-            "waiting",
-        ),
-        flagged(
-            duration_cell(since.and_then(|since| look.since(since))).tone(busy),
-            queue,
-            "wait",
-        ),
+        flagged(number_cell(queue.all_waiting()).tone(busy), queue, "waiting"),
+        flagged(duration_cell(since.and_then(|since| look.since(since))).tone(busy), queue, "wait"),
         number_cell(queue.free).tone(free),
         number_cell(queue.busy),
         number_cell(queue.paused),
@@ -120,18 +97,13 @@ fn present(look: &ViewContext<'_>, queue: &BoardQueue) -> Vec<Cell> {
 /// Service of the last half hour, and who gave up today.
 fn recent(queue: &BoardQueue) -> [Cell; 2] {
     let level = queue.half_hour.as_ref().and_then(|one| one.sl_permille);
-    let is_below = level
-        .zip(queue.sl_goal_permille)
-        .is_some_and(|(level, goal)| level < goal);
+    let is_below = level.zip(queue.sl_goal_permille).is_some_and(|(level, goal)| level < goal);
     let mut shown = percent_cell(level);
     if is_below {
         (shown.text, shown.tone) = (format!("{} ▼", shown.text), Tone::Warn);
     }
     let gone = queue.today.as_ref().map(|one| one.abandoned);
-    [
-        flagged(shown, queue, "service_level"),
-        flagged(optional_number_cell(gone), queue, "abandons"),
-    ]
+    [flagged(shown, queue, "service_level"), flagged(optional_number_cell(gone), queue, "abandons")]
 }
 
 /// A service level with the name of its formula.
@@ -161,11 +133,7 @@ fn chat_row(look: &ViewContext<'_>, queue: &BoardQueue) -> Option<Row> {
         duration_cell(look.since(since)),
         text_cell(look.translate("Enter shows the chats")),
     ];
-    Some(row(
-        TargetKind::Channel,
-        &format!("chat:{}", queue.name),
-        cells,
-    ))
+    Some(row(TargetKind::Channel, &format!("chat:{}", queue.name), cells))
 }
 
 fn caller_row(look: &ViewContext<'_>, caller: &BoardCaller, place: u64) -> Row {
@@ -262,10 +230,7 @@ pub(super) fn figures(look: &ViewContext<'_>, queue: &BoardQueue) -> Vec<Line> {
     let values = [("goal", goal.as_str()), ("target", target.as_str())];
     let mut lines = vec![
         heading(look.translate("Service level")),
-        look.field(
-            "goal",
-            text_cell(&look.format("{goal} answered within {target}", &values)),
-        ),
+        look.field("goal", text_cell(&look.format("{goal} answered within {target}", &values))),
     ];
     if let Some(missing) = queue.missing_agents {
         let text = look.format("{n} more needed to meet the goal", &[("n", missing)]);
@@ -275,10 +240,9 @@ pub(super) fn figures(look: &ViewContext<'_>, queue: &BoardQueue) -> Vec<Line> {
         let text = look.format("{n} agents needed", &[("n", needed)]);
         lines.push(look.field("next hour", text_cell(&text)));
     }
-    for (name, service) in [
-        (look.translate("Today"), &queue.today),
-        (look.translate("Last 30 minutes"), &queue.half_hour),
-    ] {
+    for (name, service) in
+        [(look.translate("Today"), &queue.today), (look.translate("Last 30 minutes"), &queue.half_hour)]
+    {
         let Some(service) = service else { continue };
         lines.push(heading(name));
         lines.extend([

@@ -23,19 +23,11 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
         return index(look);
     };
     let rows = listing.rows().map(|(id, item)| {
-        let cells = table
-            .fields
-            .iter()
-            .map(|name| column_cell(look, name, &item[name]));
-        let has_alarm = listing
-            .entry
-            .alarm()
-            .is_some_and(|code| talks::alarm(look, code, id).is_some());
-        let has_failed = matches!(item["state"].as_str(), Some("failed" | "unknown"))
-            || item["restarts"].as_u64() > Some(0);
-        row(TargetKind::Resource, id, cells.collect())
-            .with_alias(Some(id))
-            .urgent(has_alarm || has_failed)
+        let cells = table.fields.iter().map(|name| column_cell(look, name, &item[name]));
+        let has_alarm = listing.entry.alarm().is_some_and(|code| talks::alarm(look, code, id).is_some());
+        let has_failed =
+            matches!(item["state"].as_str(), Some("failed" | "unknown")) || item["restarts"].as_u64() > Some(0);
+        row(TargetKind::Resource, id, cells.collect()).with_alias(Some(id)).urgent(has_alarm || has_failed)
     });
     let mut rows: Vec<_> = rows.collect();
     if !listing.is_paged() {
@@ -45,28 +37,16 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
     grid.heads = table
         .fields
         .iter()
-        .map(|name| {
-            labels::among(
-                name,
-                table.properties.iter().map(|one| &one.name),
-                look.words,
-            )
-            .to_uppercase()
-        })
+        .map(|name| labels::among(name, table.properties.iter().map(|one| &one.name), look.words).to_uppercase())
         .collect();
     grid.truncated(listing.has_more())
 }
 
 fn index(look: &ViewContext<'_>) -> Grid {
-    let mut lists: Vec<_> = catalogue::lists()
-        .filter(|list| look.model.permissions.allows(list.operation))
-        .collect();
+    let mut lists: Vec<_> = catalogue::lists().filter(|list| look.model.permissions.allows(list.operation)).collect();
     lists.sort_by_key(|list| list.title.to_lowercase());
     let rows = lists.into_iter().map(|list| {
-        let cells = vec![
-            text_cell(labels::title(list, look.words)),
-            text_cell(list.operation.path).tone(Tone::Dim),
-        ];
+        let cells = vec![text_cell(labels::title(list, look.words)), text_cell(list.operation.path).tone(Tone::Dim)];
         row(TargetKind::List, &list.title, cells)
     });
     Grid::new(&INDEX, rows.collect(), look.words)
@@ -75,18 +55,10 @@ fn index(look: &ViewContext<'_>) -> Grid {
 fn column_cell(look: &ViewContext<'_>, name: &str, value: &Value) -> Cell {
     let time = value.as_str().filter(|_| labels::is_time(name));
     match time.and_then(|time| time.parse::<jiff::Timestamp>().ok()) {
-        Some(time) => text_cell(
-            &time
-                .to_zoned(look.model.zone())
-                .strftime("%Y-%m-%d %H:%M")
-                .to_string(),
-        )
-        .with_sort_key(time.as_millisecond().unsigned_abs()),
+        Some(time) => text_cell(&time.to_zoned(look.model.zone()).strftime("%Y-%m-%d %H:%M").to_string())
+            .with_sort_key(time.as_millisecond().unsigned_abs()),
         // Shifts are in local time already.
-        None => time.map_or_else(
-            || value_cell(look, name, value),
-            |time| text_cell(&time.replacen('T', " ", 1)),
-        ),
+        None => time.map_or_else(|| value_cell(look, name, value), |time| text_cell(&time.replacen('T', " ", 1))),
     }
 }
 
@@ -94,19 +66,13 @@ fn value_cell(look: &ViewContext<'_>, name: &str, value: &Value) -> Cell {
     let shown = render::cell(name, value);
     match value {
         Value::String(time) if labels::is_time(name) => look.time_cell(time),
-        Value::String(_) if matches!(name, "state" | "status") => {
-            text_cell(&labels::state(&shown, look.words))
-        }
+        Value::String(_) if matches!(name, "state" | "status") => text_cell(&labels::state(&shown, look.words)),
         Value::String(_) => text_cell(labels::value(name, &shown, look.words)),
         Value::Bool(_) => text_cell(look.translate(&shown)),
         Value::Number(number) => {
             // Maps floats to integers of the same order.
             let bits = number.as_f64().unwrap_or_default().to_bits();
-            text_cell(&shown).with_sort_key(if bits >> 63 == 0 {
-                bits | (1 << 63)
-            } else {
-                !bits
-            })
+            text_cell(&shown).with_sort_key(if bits >> 63 == 0 { bits | (1 << 63) } else { !bits })
         }
         _ if shown == "-" => text_cell(&shown).tone(Tone::Dim),
         _ => text_cell(&shown),
@@ -116,18 +82,9 @@ fn value_cell(look: &ViewContext<'_>, name: &str, value: &Value) -> Cell {
 /// A row's id, preceded by its name or first column if the id is opaque.
 pub fn name(model: &Model, id: &str) -> Option<String> {
     let listing = model.resources.stack.last()?;
-    let (item, first) = (
-        listing.row(id)?,
-        listing.entry.table.as_ref()?.fields.first()?,
-    );
-    let field = if item["name"].is_string() {
-        "name"
-    } else {
-        first.as_str()
-    };
-    let name = item[field]
-        .as_str()
-        .filter(|name| !name.is_empty() && !labels::is_time(field))?;
+    let (item, first) = (listing.row(id)?, listing.entry.table.as_ref()?.fields.first()?);
+    let field = if item["name"].is_string() { "name" } else { first.as_str() };
+    let name = item[field].as_str().filter(|name| !name.is_empty() && !labels::is_time(field))?;
     (!listing.entry.key().iter().any(|key| key == field))
         .then(|| format!("{} {id}", text::fit(name, NAME_WIDTH_MAX).trim_end()))
 }
@@ -137,13 +94,7 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Option<Vec<Line>> {
     let listing = look.model.resources.stack.last()?;
     let (item, table) = (listing.row(id)?, listing.entry.table.as_ref()?);
     let mut lines = vec![heading(id)];
-    lines.extend(
-        listing
-            .entry
-            .alarm()
-            .into_iter()
-            .flat_map(|code| talks::alarm_lines(look, code, id)),
-    );
+    lines.extend(listing.entry.alarm().into_iter().flat_map(|code| talks::alarm_lines(look, code, id)));
     let noun = listing.entry.operation.name.strip_suffix(" list");
     if let Some(kind) = noun.and_then(rows::linked_kind) {
         lines.push(plain(look.translate("open its page")).of(kind, id));
@@ -159,9 +110,7 @@ pub fn document(look: &ViewContext<'_>) -> Vec<Line> {
     let mut lines = Vec::new();
     describe(look, &look.model.resources.document, &[], &mut lines);
     if lines.len() >= LINES_MAX {
-        lines.push(plain(
-            look.translate("truncated: use the CLI for the full result"),
-        ));
+        lines.push(plain(look.translate("truncated: use the CLI for the full result")));
     } else if lines.is_empty() {
         lines.push(plain(look.translate("none")));
     }
@@ -181,18 +130,9 @@ fn describe(look: &ViewContext<'_>, value: &Value, order: &[&String], lines: &mu
         _ if lines.len() >= LINES_MAX => {}
         Value::Object(fields) => {
             let names = fields.keys().collect::<Vec<_>>();
-            let mut fields: Vec<_> = fields
-                .iter()
-                .filter(|(name, _)| *name != "cursor")
-                .collect();
+            let mut fields: Vec<_> = fields.iter().filter(|(name, _)| *name != "cursor").collect();
             fields.sort_by_key(|(name, value)| {
-                (
-                    is_nested(value),
-                    order
-                        .iter()
-                        .position(|one| one == name)
-                        .unwrap_or(usize::MAX),
-                )
+                (is_nested(value), order.iter().position(|one| one == name).unwrap_or(usize::MAX))
             });
             for (name, value) in fields {
                 if is_nested(value) {
@@ -230,8 +170,5 @@ fn field_lines(look: &ViewContext<'_>, name: &str, label: &str, value: &Value) -
     }
     let paragraphs = value.as_str().unwrap_or(&cell.text).lines();
     let parts = paragraphs.flat_map(|line| text::wrap(&text::sanitise(line), LINE_WIDTH));
-    parts
-        .enumerate()
-        .map(|(index, part)| field(if index == 0 { &label } else { "" }, text_cell(&part)))
-        .collect()
+    parts.enumerate().map(|(index, part)| field(if index == 0 { &label } else { "" }, text_cell(&part))).collect()
 }

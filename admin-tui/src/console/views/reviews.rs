@@ -22,10 +22,7 @@ pub static COLUMNS: [Column; 6] = [
 pub fn grid(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.reviews.iter().map(|review| {
         let cells = vec![
-            text_cell(&format!(
-                "{:.16}",
-                look.model.local_time(&review.started_at)
-            )),
+            text_cell(&format!("{:.16}", look.model.local_time(&review.started_at))),
             text_cell(&agent_label(review.agent_name.as_deref(), &review.agent)),
             optional_text_cell(review.queue.as_deref()),
             state(look, review),
@@ -46,24 +43,13 @@ fn score(review: &ReviewSummary) -> Cell {
     let Some(permille) = review.score_permille else {
         return optional_text_cell(None);
     };
-    let (mark, tone) = if review.passed == Some(true) {
-        ("", Tone::Good)
-    } else {
-        ("! ", Tone::Bad)
-    };
-    text_cell(&format!("{mark}{}", percent(permille)))
-        .tone(tone)
-        .with_sort_key(permille)
+    let (mark, tone) = if review.passed == Some(true) { ("", Tone::Good) } else { ("! ", Tone::Bad) };
+    text_cell(&format!("{mark}{}", percent(permille))).tone(tone).with_sort_key(permille)
 }
 
 /// A review with its ratings, comments and replies.
 pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
-    let Some(review) = look
-        .model
-        .review
-        .as_ref()
-        .filter(|review| review.summary.id == id)
-    else {
+    let Some(review) = look.model.review.as_ref().filter(|review| review.summary.id == id) else {
         return Vec::new();
     };
     let summary = &review.summary;
@@ -79,40 +65,18 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
         },
         heading(&review.form.title),
     ];
-    let criteria = review
-        .form
-        .criteria
-        .iter()
-        .map(|one| format!("{}  {}", ratings(review, one), one.title));
+    let criteria = review.form.criteria.iter().map(|one| format!("{}  {}", ratings(review, one), one.title));
     lines.extend(criteria.flat_map(|text| wrapped(text.trim())));
-    let scores = review.evaluations.iter().map(|one| {
-        format!(
-            "{}: {} {}",
-            one.by,
-            percent(one.score_permille),
-            one.feedback
-        )
-    });
-    let replies = review.replies.iter().map(|one| {
-        format!(
-            "{} ({}) {}",
-            one.by,
-            look.scoped_state_label("review", &one.kind),
-            one.text
-        )
-    });
-    let feedback: Vec<String> = scores
-        .chain(review.comments.iter().map(comment_line))
-        .chain(replies)
-        .collect();
+    let scores =
+        review.evaluations.iter().map(|one| format!("{}: {} {}", one.by, percent(one.score_permille), one.feedback));
+    let replies = review
+        .replies
+        .iter()
+        .map(|one| format!("{} ({}) {}", one.by, look.scoped_state_label("review", &one.kind), one.text));
+    let feedback: Vec<String> = scores.chain(review.comments.iter().map(comment_line)).chain(replies).collect();
     if !feedback.is_empty() {
         lines.push(heading(look.translate("Feedback")));
     }
-    lines.extend(
-        feedback
-            .iter()
-            .flat_map(|text| text.lines())
-            .flat_map(wrapped),
-    );
+    lines.extend(feedback.iter().flat_map(|text| text.lines()).flat_map(wrapped));
     lines
 }

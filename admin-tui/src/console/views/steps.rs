@@ -5,8 +5,8 @@ use strowger_api::{CustomerSegment, CustomerValue, MissingCount, SalesFunnel};
 
 use super::{Line, ViewContext, heading, plain, wrapped};
 use crate::console::grid::{
-    Cell, Column, Grid, Row, Tone, left, number_cell, optional_number_cell, optional_text_cell,
-    percent_cell, right, row, text_cell as cell,
+    Cell, Column, Grid, Row, Tone, left, number_cell, optional_number_cell, optional_text_cell, percent_cell, right,
+    row, text_cell as cell,
 };
 use crate::console::model::Model;
 use crate::console::paths;
@@ -27,11 +27,7 @@ pub static COLUMNS: [Column; 6] = [
 fn steps(steps: &SalesFunnel) -> [(&'static str, &'static str, u64); 5] {
     [
         ("all", english("all customers"), steps.customers),
-        (
-            "effective",
-            english("1 key fields complete"),
-            steps.effective,
-        ),
+        ("effective", english("1 key fields complete"), steps.effective),
         ("in_segments", english("2 in a segment"), steps.in_segments),
         ("valued", english("3 with customer value"), steps.valued),
         ("with_offer", english("4 with an offer"), steps.with_offer),
@@ -146,16 +142,11 @@ fn sum(look: &ViewContext<'_>, count: u64, all: u64) -> [Line; 3] {
 }
 
 fn answers(look: &ViewContext<'_>, taken: u64, declined: u64) -> [Line; 2] {
-    [
-        look.field("offer accepted", number_cell(taken)),
-        look.field("offer declined", number_cell(declined)),
-    ]
+    [look.field("offer accepted", number_cell(taken)), look.field("offer declined", number_cell(declined))]
 }
 
 fn value(look: &ViewContext<'_>, value: &CustomerValue) -> Vec<Line> {
-    let mut lines = vec![heading(
-        text::non_empty(&value.title).unwrap_or(&value.name),
-    )];
+    let mut lines = vec![heading(text::non_empty(&value.title).unwrap_or(&value.name))];
     lines.extend(wrapped(&value.formula));
     if !value.example.is_empty() {
         let values = [("example", value.example.as_str())];
@@ -183,11 +174,7 @@ pub fn segment(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
         return Vec::new();
     };
     let mut lines = vec![heading(title(segment))];
-    lines.extend(sum(
-        look,
-        segment.customers,
-        look.model.steps.steps.customers,
-    ));
+    lines.extend(sum(look, segment.customers, look.model.steps.steps.customers));
     lines.push(look.field("tier", optional_text_cell(segment.tier.as_deref())));
     if let (Some(percent), Some(by)) = (segment.top_percent, &segment.by) {
         let percent = percent.to_string();

@@ -5,8 +5,7 @@ use strowger_api::Alarm;
 use super::cases::{agent_display_name, indented};
 use super::{Line, ViewContext, heading, outsider, plain, wrapped};
 use crate::console::grid::{
-    Column, Grid, duration_cell, left, optional_text_cell, ranked_cell, right, row,
-    text_cell as cell,
+    Column, Grid, duration_cell, left, optional_text_cell, ranked_cell, right, row, text_cell as cell,
 };
 use crate::console::model::Model;
 use crate::console::target::TargetKind;
@@ -19,13 +18,8 @@ pub const REPORT_MISSING: &str = "SW0674";
 pub const CALLS_UNWRITTEN: &str = "SW0665";
 
 /// Columns of the calls that are still to be written.
-pub static UNWRITTEN: [Column; 5] = [
-    left("SYSTEM", 10),
-    left("CUSTOMER", 16),
-    right("PENDING", 6),
-    left("AGENT", 10),
-    left("PROBLEM", 20),
-];
+pub static UNWRITTEN: [Column; 5] =
+    [left("SYSTEM", 10), left("CUSTOMER", 16), right("PENDING", 6), left("AGENT", 10), left("PROBLEM", 20)];
 
 pub static RECORDINGS: [Column; 7] = [
     left("WHEN", 11),
@@ -45,9 +39,7 @@ pub fn pending_write_backs(look: &ViewContext<'_>) -> Grid {
             cell(&outsider(call.name.as_deref(), &call.number)),
             ranked_cell(look.since(&call.since_at), |ms| look.format_duration(ms)),
             look.agent_cell(call.agent.as_deref()),
-            optional_text_cell(
-                alarm(look, CALLS_UNWRITTEN, &call.crm).map(|one| one.what.as_str()),
-            ),
+            optional_text_cell(alarm(look, CALLS_UNWRITTEN, &call.crm).map(|one| one.what.as_str())),
         ];
         row(TargetKind::Talk, &call.call, cells).with_alias(Some(&call.number))
     });
@@ -60,10 +52,7 @@ pub fn recordings(look: &ViewContext<'_>) -> Grid {
     let all = &look.model.recordings;
     let talks = all.iter().filter(|one| one.answers.is_none());
     let rows = talks.map(|one| {
-        let agents = one
-            .agents
-            .iter()
-            .map(|id| agent_display_name(look.model, id));
+        let agents = one.agents.iter().map(|id| agent_display_name(look.model, id));
         let agents: Vec<String> = agents.collect();
         let mark = one.review.as_ref();
         let mark = mark.map(|review| format!("{} {}", review.mark, review.text));
@@ -76,12 +65,7 @@ pub fn recordings(look: &ViewContext<'_>) -> Grid {
             optional_text_cell(mark.as_deref()),
             optional_text_cell(one.queue.as_deref()),
         ];
-        let unshown = format!(
-            "{} {} {}",
-            one.from,
-            one.to,
-            look.model.local_time(&one.began_at)
-        );
+        let unshown = format!("{} {} {}", one.from, one.to, look.model.local_time(&one.began_at));
         row(TargetKind::Talk, &one.call, cells).with_alias(Some(&unshown))
     });
     let has_more = all.len() >= limits::RECORDINGS_SHOWN;
@@ -108,24 +92,15 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     ]);
     if let Some(customer) = &talk.customer {
         let who = cell(&outsider(talk.name.as_deref(), customer));
-        lines.push(
-            look.field("customer", who)
-                .of(TargetKind::Customer, customer),
-        );
+        lines.push(look.field("customer", who).of(TargetKind::Customer, customer));
     }
     lines.extend(look.link(english("queue"), TargetKind::Queue, talk.queue.as_deref()));
     if let Some(agent) = &talk.agent {
-        lines.push(
-            look.field("agent", look.agent_cell(Some(agent)))
-                .of(TargetKind::Agent, agent),
-        );
+        lines.push(look.field("agent", look.agent_cell(Some(agent))).of(TargetKind::Agent, agent));
     }
     let summary = &talk.summary;
     let outcome = summary.outcome.as_deref();
-    let offer = summary
-        .offer
-        .as_ref()
-        .and_then(|offer| offer.result.as_deref());
+    let offer = summary.offer.as_ref().and_then(|offer| offer.result.as_deref());
     lines.extend(outcome.map(|outcome| look.field("outcome", cell(outcome))));
     lines.extend(offer.map(|result| look.field("offer", look.state_cell(result))));
     if let Some(script) = &summary.script {

@@ -31,33 +31,19 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
     targets.sort_by_key(|target| target.state != "breached");
     let mut rows = Vec::new();
     for target in targets {
-        let bound = if target.metric == "abandonment" {
-            '≤'
-        } else {
-            '≥'
-        };
+        let bound = if target.metric == "abandonment" { '≤' } else { '≥' };
         let cells = vec![
             text_cell(&target.name),
             state(look, &target.state),
-            text_cell(&format!(
-                "{bound}{}",
-                text::format_percent(target.goal_permille)
-            )),
+            text_cell(&format!("{bound}{}", text::format_percent(target.goal_permille))),
             share(target.value_permille),
             share(target.today_permille),
             number_cell(target.sample),
             text_cell(&target.owner),
         ];
-        rows.push(row(
-            TargetKind::Talks,
-            &format!("target\t{}", target.name),
-            cells,
-        ));
+        rows.push(row(TargetKind::Talks, &format!("target\t{}", target.name), cells));
         for canary in canaries {
-            let result = canary
-                .targets
-                .iter()
-                .find(|result| result.target == target.name);
+            let result = canary.targets.iter().find(|result| result.target == target.name);
             rows.extend(result.map(|result| canary_row(look, canary, result)));
         }
     }
@@ -66,29 +52,15 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
 
 fn canary_row(look: &ViewContext<'_>, canary: &Canary, result: &CanaryResult) -> Row {
     let cells = vec![
-        text_cell(&format!(
-            "└ {}",
-            look.format("canary {name}", &[("name", &canary.name)])
-        )),
-        state(
-            look,
-            if canary.reason.is_some() {
-                &canary.state
-            } else {
-                &result.state
-            },
-        ),
+        text_cell(&format!("└ {}", look.format("canary {name}", &[("name", &canary.name)]))),
+        state(look, if canary.reason.is_some() { &canary.state } else { &result.state }),
         text_cell(""),
         share(result.candidate_permille),
         text_cell(""),
         number_cell(result.candidate_sample),
         text_cell(""),
     ];
-    row(
-        TargetKind::Talks,
-        &format!("canary\t{}\t{}", canary.name, result.target),
-        cells,
-    )
+    row(TargetKind::Talks, &format!("canary\t{}\t{}", canary.name, result.target), cells)
 }
 
 fn share(permille: Option<u64>) -> Cell {

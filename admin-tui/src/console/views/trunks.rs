@@ -3,9 +3,7 @@
 use strowger_api::Trunk;
 
 use super::{Line, ViewContext, heading, plain};
-use crate::console::grid::{
-    Cell, Column, Grid, Tone, left, number_cell, optional_text_cell, right, row, text_cell,
-};
+use crate::console::grid::{Cell, Column, Grid, Tone, left, number_cell, optional_text_cell, right, row, text_cell};
 use crate::console::target::TargetKind;
 use crate::text;
 
@@ -52,10 +50,7 @@ pub fn detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
         look.field("rejected", number_cell(trunk.refused)),
         look.field("no final reply", number_cell(trunk.doubtful)),
         look.field("registrar", optional_text_cell(trunk.answer.as_deref())),
-        look.field(
-            "registered",
-            optional_text_cell(trunk.registered.as_deref()),
-        ),
+        look.field("registered", optional_text_cell(trunk.registered.as_deref())),
         heading(look.translate("Destinations")),
     ];
     for destination in &trunk.destinations {
@@ -71,13 +66,12 @@ fn state(look: &ViewContext<'_>, trunk: &Trunk) -> Cell {
     if trunk.off {
         return text_cell(look.translate("disabled")).tone(Tone::Warn);
     }
-    look.state_cell(&trunk.state)
-        .tone(match trunk.state.as_str() {
-            "up" => Tone::Good,
-            "registering" => Tone::Warn,
-            "down" => Tone::Bad,
-            _ => Tone::Plain,
-        })
+    look.state_cell(&trunk.state).tone(match trunk.state.as_str() {
+        "up" => Tone::Good,
+        "registering" => Tone::Warn,
+        "down" => Tone::Bad,
+        _ => Tone::Plain,
+    })
 }
 
 /// The calls over a trunk now. One without a free channel takes no more.
@@ -118,17 +112,10 @@ mod tests {
         let trunks = vec![trunk("old", "up"), trunk("telco", "down")];
         model.update(TopicResponse::Trunks(trunks), now);
         let english = Translations::default();
-        let look = ViewContext {
-            model: &model,
-            words: &english,
-            now,
-        };
+        let look = ViewContext { model: &model, words: &english, now };
         let grid = grid(&look);
         let first = grid.rows.first().expect("a row");
-        assert_eq!(
-            (&*first.target.id, first.cells[1].tone),
-            ("telco", Tone::Bad)
-        );
+        assert_eq!((&*first.target.id, first.cells[1].tone), ("telco", Tone::Bad));
         let calls = &first.cells[2];
         assert_eq!((&*calls.text, calls.tone), ("30", Tone::Warn));
         let lines = detail(&look, "telco");

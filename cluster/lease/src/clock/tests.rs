@@ -15,17 +15,9 @@ struct Leader {
 impl Leader {
     fn after_outage(outage: i64, can_step: bool) -> Self {
         let clock = ClusterClock::default();
-        let log = LogTime {
-            stamp_ms: unsigned(START - outage),
-            offset_ms: 0,
-            can_step,
-        };
+        let log = LogTime { stamp_ms: unsigned(START - outage), offset_ms: 0, can_step };
         clock.on_applied(log, BootTime::default());
-        Self {
-            clock,
-            elapsed: 0,
-            steps: Vec::new(),
-        }
+        Self { clock, elapsed: 0, steps: Vec::new() }
     }
 
     /// Runs with these errors of the voters' clocks, its own first; other voters are down. Returns the date's error.
@@ -41,14 +33,7 @@ impl Leader {
             if let Some(step) = self.clock.steer((1, shows(errors[0])), &[1, 2, 3], now) {
                 let stamp_ms = self.clock.stamp_ms(now);
                 let offset_ms = step.date_ms.cast_signed() - stamp_ms.cast_signed();
-                self.clock.on_applied(
-                    LogTime {
-                        stamp_ms,
-                        offset_ms,
-                        can_step: true,
-                    },
-                    now,
-                );
+                self.clock.on_applied(LogTime { stamp_ms, offset_ms, can_step: true }, now);
                 self.clock.on_step_applied();
                 self.steps.push(step.cause);
             }
@@ -114,14 +99,7 @@ fn a_follower_that_applies_a_step_late_counts_each_second_once() {
     for (offset_ms, moved) in [(40_000, 0), (YEAR, YEAR), (-YEAR, -YEAR)] {
         let clock = Leader::after_outage(0, true).clock;
         let now = BootTime::from_uptime(Duration::from_secs(60));
-        clock.on_applied(
-            LogTime {
-                stamp_ms: unsigned(START),
-                offset_ms,
-                can_step: true,
-            },
-            now,
-        );
+        clock.on_applied(LogTime { stamp_ms: unsigned(START), offset_ms, can_step: true }, now);
         assert_eq!(clock.date_ms(now), Some(unsigned(START + 60_000 + moved)));
     }
 }

@@ -61,8 +61,7 @@ impl Nodes {
     fn is_reported(&self, node: NodeNumber) -> bool {
         let hash = VotersHash::from_voters(&self.voters);
         let running = self.voters.difference(&self.stopped);
-        let reports =
-            running.filter(|voter| self.of(**voter).report_if_silent(node, hash, at(self.now)));
+        let reports = running.filter(|voter| self.of(**voter).report_if_silent(node, hash, at(self.now)));
         2 * reports.count() > self.voters.len()
     }
 
@@ -98,9 +97,7 @@ impl Nodes {
             let is_open = !self.cut.contains(&(other, node));
             let way = self.ways.entry((other, node)).or_default();
             while is_open
-                && let Some(UnderWay {
-                    from, to, pulse, ..
-                }) = way.pop_front_if(|one| one.arrives <= self.now)
+                && let Some(UnderWay { from, to, pulse, .. }) = way.pop_front_if(|one| one.arrives <= self.now)
             {
                 if to == *incarnation {
                     own.on_heartbeat(other, from, pulse, Duration::ZERO, now);
@@ -111,19 +108,10 @@ impl Nodes {
                 own.tick(other);
                 let pulse = own.next_heartbeat(other, to, now);
                 let way = self.ways.entry((node, other)).or_default();
-                way.push_back(UnderWay {
-                    arrives: self.now + self.travel,
-                    from: *incarnation,
-                    to,
-                    pulse,
-                });
+                way.push_back(UnderWay { arrives: self.now + self.travel, from: *incarnation, to, pulse });
             }
             let answers = is_open && !self.cut.contains(&(node, other));
-            if self.now.is_multiple_of(5)
-                && own.is_overdue(other, now)
-                && own.take_probe(other, now)
-                && answers
-            {
+            if self.now.is_multiple_of(5) && own.is_overdue(other, now) && own.take_probe(other, now) && answers {
                 own.on_probe_response(other, now);
             }
         }
@@ -219,14 +207,9 @@ fn voters_that_miss_the_end_of_a_short_cut_report_nobody() {
 fn echo_from_the_future_gives_no_lease() {
     let mut nodes = Nodes::new(3);
     nodes.isolate(1);
-    let recorded = Heartbeat {
-        echo: Some(at(nodes.now + 60_000)),
-        ..nodes.of(2).next_heartbeat(1, 1, at(nodes.now))
-    };
+    let recorded = Heartbeat { echo: Some(at(nodes.now + 60_000)), ..nodes.of(2).next_heartbeat(1, 1, at(nodes.now)) };
     let now = at(nodes.now);
-    nodes
-        .of(1)
-        .on_heartbeat(2, 1, recorded, Duration::ZERO, now);
+    nodes.of(1).on_heartbeat(2, 1, recorded, Duration::ZERO, now);
     assert!(nodes.until_reported(1).is_some());
     assert!(!nodes.acts(1));
 }
@@ -303,10 +286,7 @@ fn reported_node_never_acts_whatever_the_faults() {
                 3 => nodes.stopped.extend([node]),
                 4 => nodes.travel = [1, 1, 40, 120][usize::try_from(roll(4)).expect("small")],
                 5 => {
-                    let next = (
-                        nodes.pulses[&node].0 + 1,
-                        HeartbeatTracker::new(node, at(nodes.now)),
-                    );
+                    let next = (nodes.pulses[&node].0 + 1, HeartbeatTracker::new(node, at(nodes.now)));
                     nodes.pulses.insert(node, next);
                 }
                 6 => {

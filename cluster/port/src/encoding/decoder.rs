@@ -7,8 +7,8 @@
 use std::fmt;
 
 use serde::de::{
-    Deserialize, DeserializeSeed, Deserializer, EnumAccess, Error, MapAccess, SeqAccess,
-    Unexpected, VariantAccess, Visitor,
+    Deserialize, DeserializeSeed, Deserializer, EnumAccess, Error, MapAccess, SeqAccess, Unexpected, VariantAccess,
+    Visitor,
 };
 
 use super::EncodingError;
@@ -39,20 +39,14 @@ pub(super) struct Decoder<'de> {
 
 impl<'de> Decoder<'de> {
     pub(super) fn new(input: &'de [u8]) -> Self {
-        Self {
-            input,
-            pending: None,
-            depth: 0,
-        }
+        Self { input, pending: None, depth: 0 }
     }
 
     /// Fails unless the input is consumed.
     pub(super) fn finish(&self) -> Result<()> {
         match self.input.len() {
             0 => Ok(()),
-            count => Err(EncodingError::new(format_args!(
-                "{count} trailing bytes after the record"
-            ))),
+            count => Err(EncodingError::new(format_args!("{count} trailing bytes after the record"))),
         }
     }
 
@@ -92,9 +86,7 @@ impl<'de> Decoder<'de> {
 
     fn enter(&mut self, left: usize, source: Source<'de>) -> Result<Container<'de>> {
         if self.depth == DEPTH_MAX {
-            return Err(EncodingError::new(format_args!(
-                "the record is nested too deeply"
-            )));
+            return Err(EncodingError::new(format_args!("the record is nested too deeply")));
         }
         self.depth += 1;
         Ok(Container { left, source })
@@ -127,9 +119,7 @@ impl<'de> Decoder<'de> {
     fn enter_struct(&mut self, fields: &'static [&'static str]) -> Result<Container<'de>> {
         match self.next()? {
             Token::Map(length) => self.enter(length, Source::Input),
-            Token::Array(length) if length <= fields.len() => {
-                self.enter(length, Source::Fields(fields))
-            }
+            Token::Array(length) if length <= fields.len() => self.enter(length, Source::Fields(fields)),
             other => Err(mismatch(other, "a struct")),
         }
     }
@@ -223,29 +213,17 @@ impl<'de> Deserializer<'de> for &mut Decoder<'de> {
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-        if attempt!(self.take_nil()) {
-            visitor.visit_none()
-        } else {
-            visitor.visit_some(self)
-        }
+        if attempt!(self.take_nil()) { visitor.visit_none() } else { visitor.visit_some(self) }
     }
 
-    fn deserialize_unit_struct<V: Visitor<'de>>(
-        self,
-        _: &'static str,
-        visitor: V,
-    ) -> Result<V::Value> {
+    fn deserialize_unit_struct<V: Visitor<'de>>(self, _: &'static str, visitor: V) -> Result<V::Value> {
         match attempt!(self.next()) {
             Token::Nil | Token::Array(0) => visitor.visit_unit(),
             other => Err(mismatch(other, "a unit struct")),
         }
     }
 
-    fn deserialize_newtype_struct<V: Visitor<'de>>(
-        self,
-        _: &'static str,
-        visitor: V,
-    ) -> Result<V::Value> {
+    fn deserialize_newtype_struct<V: Visitor<'de>>(self, _: &'static str, visitor: V) -> Result<V::Value> {
         visitor.visit_newtype_struct(self)
     }
 
@@ -257,12 +235,7 @@ impl<'de> Deserializer<'de> for &mut Decoder<'de> {
         visit!(self, enter_sequence(), visitor.visit_seq)
     }
 
-    fn deserialize_tuple_struct<V: Visitor<'de>>(
-        self,
-        _: &'static str,
-        _: usize,
-        visitor: V,
-    ) -> Result<V::Value> {
+    fn deserialize_tuple_struct<V: Visitor<'de>>(self, _: &'static str, _: usize, visitor: V) -> Result<V::Value> {
         visit!(self, enter_sequence(), visitor.visit_seq)
     }
 
@@ -318,9 +291,7 @@ impl Access<'_, '_> {
         self.container.left -= 1;
         self.decoder.pending = match &mut self.container.source {
             Source::Input => None,
-            Source::Bytes(bytes) => bytes
-                .split_off_first()
-                .map(|byte| Token::Unsigned((*byte).into())),
+            Source::Bytes(bytes) => bytes.split_off_first().map(|byte| Token::Unsigned((*byte).into())),
             Source::Fields(names) => names.split_off_first().map(|name| Token::Str(name)),
         };
         true
@@ -330,10 +301,7 @@ impl Access<'_, '_> {
         if self.advance() {
             return Ok(());
         }
-        Err(EncodingError::invalid_type(
-            Unexpected::UnitVariant,
-            &"a variant with content",
-        ))
+        Err(EncodingError::invalid_type(Unexpected::UnitVariant, &"a variant with content"))
     }
 }
 
@@ -341,19 +309,11 @@ impl<'de> SeqAccess<'de> for Access<'_, 'de> {
     type Error = EncodingError;
 
     fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>> {
-        Ok(if self.advance() {
-            Some(attempt!(seed.deserialize(&mut *self.decoder)))
-        } else {
-            None
-        })
+        Ok(if self.advance() { Some(attempt!(seed.deserialize(&mut *self.decoder))) } else { None })
     }
 
     fn next_element<T: Deserialize<'de>>(&mut self) -> Result<Option<T>> {
-        Ok(if self.advance() {
-            Some(attempt!(T::deserialize(&mut *self.decoder)))
-        } else {
-            None
-        })
+        Ok(if self.advance() { Some(attempt!(T::deserialize(&mut *self.decoder))) } else { None })
     }
 
     /// Serde caps what it allocates for a hint at 1 MiB.
@@ -370,11 +330,7 @@ impl<'de> MapAccess<'de> for Access<'_, 'de> {
     }
 
     fn next_key<K: Deserialize<'de>>(&mut self) -> Result<Option<K>> {
-        Ok(if self.advance() {
-            Some(attempt!(K::deserialize(&mut *self.decoder)))
-        } else {
-            None
-        })
+        Ok(if self.advance() { Some(attempt!(K::deserialize(&mut *self.decoder))) } else { None })
     }
 
     fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value> {
@@ -403,11 +359,7 @@ impl<'de> VariantAccess<'de> for Access<'_, 'de> {
     type Error = EncodingError;
 
     fn unit_variant(mut self) -> Result<()> {
-        if self.advance() {
-            <()>::deserialize(&mut *self.decoder)
-        } else {
-            Ok(())
-        }
+        if self.advance() { <()>::deserialize(&mut *self.decoder) } else { Ok(()) }
     }
 
     fn newtype_variant_seed<T: DeserializeSeed<'de>>(mut self, seed: T) -> Result<T::Value> {
@@ -425,11 +377,7 @@ impl<'de> VariantAccess<'de> for Access<'_, 'de> {
         visit!(self.decoder, enter_sequence(), visitor.visit_seq)
     }
 
-    fn struct_variant<V: Visitor<'de>>(
-        mut self,
-        fields: &'static [&'static str],
-        visitor: V,
-    ) -> Result<V::Value> {
+    fn struct_variant<V: Visitor<'de>>(mut self, fields: &'static [&'static str], visitor: V) -> Result<V::Value> {
         attempt!(self.expect_content());
         visit!(self.decoder, enter_struct(fields), visitor.visit_map)
     }

@@ -39,10 +39,7 @@ thread_local! {
 
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-#[expect(
-    clippy::box_collection,
-    reason = "a thin pointer keeps every `Result` of the decoder small"
-)]
+#[expect(clippy::box_collection, reason = "a thin pointer keeps every `Result` of the decoder small")]
 pub struct EncodingError(Box<String>);
 
 impl EncodingError {
@@ -89,9 +86,7 @@ fn finish(mut draft: Vec<u8>) -> Vec<u8> {
 /// nothing is appended: no reader accepts that, while a panic could stop every node.
 pub fn encode_into<T: Serialize + ?Sized>(value: &T, bytes: &mut Vec<u8>) {
     let start = bytes.len();
-    let mut writer = rmp_serde::Serializer::new(&mut *bytes)
-        .with_struct_map()
-        .with_bytes(BytesMode::ForceAll);
+    let mut writer = rmp_serde::Serializer::new(&mut *bytes).with_struct_map().with_bytes(BytesMode::ForceAll);
     if value.serialize(&mut writer).is_err() {
         bytes.truncate(start);
     }
@@ -121,10 +116,7 @@ pub fn decode_row<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     let row = decode(bytes).ok();
     if row.is_none() {
         // The decoder's error may quote personal data.
-        strict::abort(&format_args!(
-            "a row is not a valid {}",
-            std::any::type_name::<T>()
-        ));
+        strict::abort(&format_args!("a row is not a valid {}", std::any::type_name::<T>()));
     }
     row
 }

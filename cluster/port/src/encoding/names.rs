@@ -28,11 +28,7 @@ impl fmt::Display for Name {
 
 /// Calls `visit` for every variant and every field that `value` would write, at any depth.
 pub fn visit_names<T: Serialize + ?Sized>(value: &T, visit: &mut dyn FnMut(Name)) {
-    let mut walker = Walker {
-        visit,
-        owner: "",
-        variant: None,
-    };
+    let mut walker = Walker { visit, owner: "", variant: None };
     // A value that fails here cannot be encoded either.
     let _ = walker.descend(value);
 }
@@ -45,11 +41,7 @@ struct Walker<'v> {
 
 impl Walker<'_> {
     fn descend<T: Serialize + ?Sized>(&mut self, value: &T) -> fmt::Result {
-        value.serialize(Walker {
-            visit: &mut *self.visit,
-            owner: "",
-            variant: None,
-        })
+        value.serialize(Walker { visit: &mut *self.visit, owner: "", variant: None })
     }
 
     fn enter_variant(mut self, owner: &'static str, variant: &'static str) -> Self {
@@ -59,11 +51,7 @@ impl Walker<'_> {
     }
 
     fn report(&mut self, field: Option<&'static str>) {
-        (self.visit)(Name {
-            owner: self.owner,
-            variant: self.variant,
-            field,
-        });
+        (self.visit)(Name { owner: self.owner, variant: self.variant, field });
     }
 }
 
@@ -102,20 +90,11 @@ impl Serializer for Walker<'_> {
         value.serialize(self)
     }
 
-    fn serialize_newtype_struct<T: Serialize + ?Sized>(
-        self,
-        _: &'static str,
-        value: &T,
-    ) -> fmt::Result {
+    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: &'static str, value: &T) -> fmt::Result {
         value.serialize(self)
     }
 
-    fn serialize_unit_variant(
-        self,
-        owner: &'static str,
-        _: u32,
-        variant: &'static str,
-    ) -> fmt::Result {
+    fn serialize_unit_variant(self, owner: &'static str, _: u32, variant: &'static str) -> fmt::Result {
         self.enter_variant(owner, variant);
         Ok(())
     }
@@ -224,11 +203,7 @@ mod tests {
     #[test]
     fn written_names_are_visited_at_any_depth() {
         let held = Phase::Held(Some(Box::new(Phase::Talking { since: 1 })));
-        let row = Row {
-            phases: [(1, vec![Phase::Ringing, held])].into(),
-            unset: None,
-            last: (),
-        };
+        let row = Row { phases: [(1, vec![Phase::Ringing, held])].into(), unset: None, last: () };
         let mut names = Vec::new();
         visit_names(&row, &mut |name| names.push(name.to_string()));
         assert_eq!(

@@ -38,10 +38,7 @@ pub fn message(payload: Box<dyn Any + Send>) -> String {
 
 /// Continues an [`abort`] from another thread. Returns for any other panic.
 pub fn propagate(payload: Box<dyn Any + Send>) {
-    if payload
-        .downcast_ref::<String>()
-        .is_some_and(|message| message.starts_with(PREFIX))
-    {
+    if payload.downcast_ref::<String>().is_some_and(|message| message.starts_with(PREFIX)) {
         resume_unwind(payload);
     }
 }

@@ -40,22 +40,15 @@ enum Tree {
     Leaf,
     Newtype(Option<Box<Tree>>),
     Tuple(u8, u8),
-    Struct {
-        label: Option<String>,
-        children: Vec<Tree>,
-    },
+    Struct { label: Option<String>, children: Vec<Tree> },
 }
 
 fn tree() -> impl Strategy<Value = Tree> {
-    let leaf = prop_oneof![
-        Just(Tree::Leaf),
-        any::<(u8, u8)>().prop_map(|(a, b)| Tree::Tuple(a, b))
-    ];
+    let leaf = prop_oneof![Just(Tree::Leaf), any::<(u8, u8)>().prop_map(|(a, b)| Tree::Tuple(a, b))];
     leaf.prop_recursive(4, 16, 3, |inner| {
         prop_oneof![
             prop::option::of(inner.clone().prop_map(Box::new)).prop_map(Tree::Newtype),
-            (any::<Option<String>>(), vec(inner, 0..3))
-                .prop_map(|(label, children)| Tree::Struct { label, children }),
+            (any::<Option<String>>(), vec(inner, 0..3)).prop_map(|(label, children)| Tree::Struct { label, children }),
         ]
     })
 }
@@ -79,9 +72,7 @@ prop_compose! {
 /// Both results, re-encoded so that NaN compares equal.
 fn decode_with_both(bytes: &[u8]) -> [Option<Vec<u8>>; 2] {
     let mut rest = bytes;
-    let reference = rmp_serde::from_read::<_, Record>(&mut rest)
-        .ok()
-        .filter(|_| rest.is_empty());
+    let reference = rmp_serde::from_read::<_, Record>(&mut rest).ok().filter(|_| rest.is_empty());
     [decode::<Record>(bytes).ok(), reference].map(|record| record.as_ref().map(encode))
 }
 

@@ -9,25 +9,13 @@ use super::decoder::DEPTH_MAX;
 /// (empty outside of fields), and says what takes its place; `None` if it stays. Names of fields stay in any case.
 ///
 /// `None` if no text is changed, or the bytes are no record.
-pub fn rewrite_strings(
-    bytes: &[u8],
-    change: impl FnMut(&str, &str) -> Option<String>,
-) -> Option<Vec<u8>> {
-    let mut reader = Reader {
-        bytes,
-        at: 0,
-        copied: 0,
-        out: Vec::new(),
-        is_changed: false,
-        change,
-    };
+pub fn rewrite_strings(bytes: &[u8], change: impl FnMut(&str, &str) -> Option<String>) -> Option<Vec<u8>> {
+    let mut reader = Reader { bytes, at: 0, copied: 0, out: Vec::new(), is_changed: false, change };
     reader.value("", 0)?;
     if !reader.is_changed || reader.at != bytes.len() {
         return None;
     }
-    let Reader {
-        copied, mut out, ..
-    } = reader;
+    let Reader { copied, mut out, .. } = reader;
     out.extend_from_slice(bytes.get(copied..)?);
     Some(out)
 }
@@ -54,9 +42,7 @@ impl<'b, C: FnMut(&str, &str) -> Option<String>> Reader<'b, C> {
     /// A number of so many bytes, the highest first.
     fn number(&mut self, bytes: usize) -> Option<usize> {
         let taken = self.take(bytes)?.iter();
-        taken.copied().try_fold(0_usize, |number, byte| {
-            number.checked_mul(256)?.checked_add(usize::from(byte))
-        })
+        taken.copied().try_fold(0_usize, |number, byte| number.checked_mul(256)?.checked_add(usize::from(byte)))
     }
 
     /// The length of the text that begins with this byte; `None` if no text does.
@@ -148,8 +134,7 @@ impl<'b, C: FnMut(&str, &str) -> Option<String>> Reader<'b, C> {
 
     /// Writes a text in the place of the one that begins here and has just been read.
     fn replace(&mut self, begin: usize, text: &str) -> Option<()> {
-        self.out
-            .extend_from_slice(self.bytes.get(self.copied..begin)?);
+        self.out.extend_from_slice(self.bytes.get(self.copied..begin)?);
         super::encode_into(text, &mut self.out);
         self.copied = self.at;
         self.is_changed = true;
@@ -229,10 +214,7 @@ mod tests {
         for end in 0..bytes.len() {
             assert_eq!(rewrite_strings(&bytes[..end], change), None, "{end}");
         }
-        assert_eq!(
-            rewrite_strings(&[bytes.as_slice(), &[0]].concat(), change),
-            None
-        );
+        assert_eq!(rewrite_strings(&[bytes.as_slice(), &[0]].concat(), change), None);
         assert_eq!(rewrite_strings(&[0x91; 1_000], change), None, "too deep");
         // A length that only claims to be there.
         assert_eq!(rewrite_strings(&[0xdd, 255, 255, 255, 255], change), None);

@@ -44,9 +44,7 @@ pub(super) fn next<'de>(input: &mut &'de [u8]) -> Result<Token<'de>, EncodingErr
         0xe0..=0xff => Token::Signed(marker.cast_signed().into()),
         // The reserved marker and the extension types, which the encoder never writes.
         0xc1 | 0xc7..=0xc9 | 0xd4..=0xd8 => {
-            return Err(EncodingError::new(format_args!(
-                "unsupported marker {marker:#04x}"
-            )));
+            return Err(EncodingError::new(format_args!("unsupported marker {marker:#04x}")));
         }
     })
 }

@@ -108,31 +108,20 @@ impl<'a> CallDigest<'a> {
             campaign: attribution.campaign.map(|name| name.as_str()),
             campaign_queue: attribution.campaign_queue.map(QueueName::as_str),
             dials: cdr.dials(),
-            outbound: facts
-                .filter(|fact| matches!(fact, Fact::Outbound { .. } | Fact::OutboundWrapped(_)))
-                .collect(),
+            outbound: facts.filter(|fact| matches!(fact, Fact::Outbound { .. } | Fact::OutboundWrapped(_))).collect(),
             customer: outcomes.first().and_then(|_| customer()),
             outcomes: outcomes
                 .into_iter()
-                .map(|one| OutcomeDigest {
-                    name: one.name.into(),
-                    queue: one.queue,
-                    is_direct: one.client.is_some(),
-                })
+                .map(|one| OutcomeDigest { name: one.name.into(), queue: one.queue, is_direct: one.client.is_some() })
                 .collect(),
-            legs: cdr
-                .legs
-                .iter()
-                .filter_map(|leg| TrunkLeg::new(cdr, leg))
-                .collect(),
+            legs: cdr.legs.iter().filter_map(|leg| TrunkLeg::new(cdr, leg)).collect(),
         }
     }
 }
 
 impl<'a> TrunkLeg<'a> {
     fn new(cdr: &'a CdrRow, leg: &'a LegRow) -> Option<Self> {
-        let ((LegRole::Trunk(trunk, _), _) | (LegRole::Caller, Some(trunk))) =
-            (leg.transport_role(), &cdr.trunk)
+        let ((LegRole::Trunk(trunk, _), _) | (LegRole::Caller, Some(trunk))) = (leg.transport_role(), &cdr.trunk)
         else {
             return None;
         };
@@ -157,14 +146,12 @@ pub fn scan(
     mut visit: impl FnMut(CallDigest<'_>) -> ControlFlow<()>,
 ) -> Result<()> {
     db.query_row("SELECT 1 FROM _feed WHERE is_complete", [], |_| Ok(()))?;
-    let mut statement =
-        db.prepare("SELECT _digest FROM calls WHERE started_at >= ? AND started_at < ?")?;
+    let mut statement = db.prepare("SELECT _digest FROM calls WHERE started_at >= ? AND started_at < ?")?;
     let mut rows = statement.query([format_time(period.start), format_time(period.end)])?;
     while let Some(row) = rows.next()? {
         let digest = serde_json::from_str(row.get_ref(0)?.as_str()?);
-        let digest = digest.map_err(|error| {
-            Error::FromSqlConversionFailure(0, rusqlite::types::Type::Text, error.into())
-        })?;
+        let digest =
+            digest.map_err(|error| Error::FromSqlConversionFailure(0, rusqlite::types::Type::Text, error.into()))?;
         if visit(digest).is_break() {
             break;
         }
@@ -173,34 +160,19 @@ pub fn scan(
 }
 
 /// The calls from `first` to `last` that have a case or a sales lead, and so may name a product.
-pub fn calls_with_records(
-    db: &Connection,
-    first: CallId,
-    last: CallId,
-) -> Result<BTreeSet<CallId>> {
+pub fn calls_with_records(db: &Connection, first: CallId, last: CallId) -> Result<BTreeSet<CallId>> {
     let mut statement = db.prepare(
         "SELECT call_id FROM case_calls WHERE call_id BETWEEN ?1 AND ?2 UNION ALL
          SELECT 'call' || substr(record_id, length(?3) + 1) FROM records WHERE kind = ?3 AND record_id BETWEEN ?4 AND ?5",
     )?;
     let [first_lead, last_lead] = [first, last].map(|call| lead::id_for_call(call).to_string());
-    let parameters = [
-        first.to_string(),
-        last.to_string(),
-        lead::kind().to_string(),
-        first_lead,
-        last_lead,
-    ];
-    let ids: Vec<String> = statement
-        .query_map(parameters, |row| row.get(0))?
-        .collect::<Result<_>>()?;
+    let parameters = [first.to_string(), last.to_string(), lead::kind().to_string(), first_lead, last_lead];
+    let ids: Vec<String> = statement.query_map(parameters, |row| row.get(0))?.collect::<Result<_>>()?;
     Ok(ids.iter().filter_map(|id| id.parse().ok()).collect())
 }
 
 /// A customer's current segments.
 pub fn segments(db: &Connection, customer: &CustomerId) -> Result<BTreeSet<String>> {
-    let mut statement =
-        db.prepare_cached("SELECT segment FROM customer_segments WHERE customer_id = ?")?;
-    statement
-        .query_map([customer.as_str()], |row| row.get(0))?
-        .collect()
+    let mut statement = db.prepare_cached("SELECT segment FROM customer_segments WHERE customer_id = ?")?;
+    statement.query_map([customer.as_str()], |row| row.get(0))?.collect()
 }

@@ -47,9 +47,7 @@ impl Analytics {
 
     /// Adds the copy in PostgreSQL, which [`Self::run_postgres`] feeds until `stop`.
     pub fn configure_postgres(&self, config: PostgresConfig, stop: CancellationToken) {
-        self.postgres.get_or_init(|| {
-            PostgresCopy::new(self.cluster.clone(), self.state.clone(), config, stop)
-        });
+        self.postgres.get_or_init(|| PostgresCopy::new(self.cluster.clone(), self.state.clone(), config, stop));
     }
 
     /// The SQLite file, for read-only use after [`Self::catch_up`].
@@ -92,11 +90,7 @@ impl Analytics {
     pub(crate) fn snapshot(&self, timeout: Duration) -> Option<Connection> {
         let head = *self.cluster.journal_head().borrow();
         self.catch_up(timeout).ok().filter(Progress::is_complete)?;
-        let (db, checkpoint) = self
-            .sqlite
-            .read()
-            .map_err(|error| self.report(&error))
-            .ok()?;
+        let (db, checkpoint) = self.sqlite.read().map_err(|error| self.report(&error)).ok()?;
         checkpoint.progress(head).is_complete().then_some(db)
     }
 
@@ -112,9 +106,7 @@ impl Analytics {
 
     /// Deletes the file, and starts its backfill. Blocks.
     pub fn rebuild(&self) -> Result<(), CopyError> {
-        let result = self
-            .sqlite
-            .rebuild("an operator or a failed query asked for it");
+        let result = self.sqlite.rebuild("an operator or a failed query asked for it");
         self.wake.notify_one();
         result
     }
@@ -150,17 +142,11 @@ impl Analytics {
     pub fn status(&self) -> Vec<ReportingCopy> {
         let node = NodeId(self.cluster.node());
         let sqlite = self.sqlite.health.lock().view(node.to_string(), "sqlite");
-        let postgres = self
-            .postgres
-            .get()
-            .map(|copy| copy.health.lock().view(node.to_string(), "postgres"));
+        let postgres = self.postgres.get().map(|copy| copy.health.lock().view(node.to_string(), "postgres"));
         std::iter::once(sqlite).chain(postgres).collect()
     }
 
-    async fn blocking<T: Send + 'static>(
-        self: &Arc<Self>,
-        work: impl FnOnce(&Self) -> T + Send + 'static,
-    ) -> T {
+    async fn blocking<T: Send + 'static>(self: &Arc<Self>, work: impl FnOnce(&Self) -> T + Send + 'static) -> T {
         let own = Arc::clone(self);
         join(tokio::task::spawn_blocking(move || work(&own))).await
     }

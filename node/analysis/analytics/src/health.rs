@@ -30,31 +30,19 @@ impl Health {
 
     /// Notes the start of a rebuild. The lag remains, so that repeated failures still raise the alarm.
     pub fn restart(&mut self) {
-        *self = Self {
-            behind_since: self.behind_since,
-            ..Self::default()
-        };
+        *self = Self { behind_since: self.behind_since, ..Self::default() };
     }
 
     /// The text of its alarm.
     pub fn alarm(&self, name: &str) -> Option<String> {
         let lag = self.lag();
-        let failure = self
-            .failure()
-            .filter(|_| self.error.is_none() || lag > limits::LAG_MAX);
-        failure.or_else(|| {
-            (lag > limits::LAG_ALARM)
-                .then(|| format!("{name} is {} minutes behind", lag.as_secs() / 60))
-        })
+        let failure = self.failure().filter(|_| self.error.is_none() || lag > limits::LAG_MAX);
+        failure
+            .or_else(|| (lag > limits::LAG_ALARM).then(|| format!("{name} is {} minutes behind", lag.as_secs() / 60)))
     }
 
     pub fn view(&self, node: String, database: &str) -> ReportingCopy {
-        let Progress {
-            pending,
-            percent,
-            rows,
-            ..
-        } = &self.progress;
+        let Progress { pending, percent, rows, .. } = &self.progress;
         let (state, detail) = if let Some(failure) = self.failure() {
             ("failed", Some(failure))
         } else if self.lag() > limits::LAG_MAX && *percent == 100 {
@@ -62,12 +50,7 @@ impl Health {
         } else if let Some(writer) = &self.other_writer {
             ("standby", Some(format!("{writer} is the writer")))
         } else if *percent < 100 {
-            (
-                "backfilling",
-                pending
-                    .first()
-                    .map(|table| format!("{rows} rows read; now in {table}")),
-            )
+            ("backfilling", pending.first().map(|table| format!("{rows} rows read; now in {table}")))
         } else {
             ("current", None)
         };
@@ -83,8 +66,7 @@ impl Health {
     }
 
     fn lag(&self) -> Duration {
-        self.behind_since
-            .map_or(Duration::ZERO, |since| since.elapsed())
+        self.behind_since.map_or(Duration::ZERO, |since| since.elapsed())
     }
 
     fn failure(&self) -> Option<String> {

@@ -46,10 +46,7 @@ impl Analytics {
 
 /// The value of `_period`.
 pub(crate) fn period_key(from: TimeMs, to: TimeMs) -> i64 {
-    class_key(
-        u64::BITS - to.since(from).min(TIME_MAX).leading_zeros(),
-        from.0,
-    )
+    class_key(u64::BITS - to.since(from).min(TIME_MAX).leading_zeros(), from.0)
 }
 
 fn class_key(class: u32, start: u64) -> i64 {
@@ -57,9 +54,7 @@ fn class_key(class: u32, start: u64) -> i64 {
 }
 
 fn key_ranges(at: TimeMs) -> impl Iterator<Item = RangeInclusive<i64>> {
-    (1..=TIME_BITS).map(move |class| {
-        class_key(class, at.0.saturating_sub(1 << class))..=class_key(class, at.0)
-    })
+    (1..=TIME_BITS).map(move |class| class_key(class, at.0.saturating_sub(1 << class))..=class_key(class, at.0))
 }
 
 fn find_all(db: &Connection, at: TimeMs, is_complete: bool) -> rusqlite::Result<RowsInProgress> {
@@ -80,9 +75,7 @@ fn covering(db: &Connection, table: &str, at: TimeMs) -> rusqlite::Result<Vec<Ve
     ))?;
     let mut keys = Vec::new();
     for range in key_ranges(at) {
-        for key in select.query_map((*range.start(), *range.end(), format_time(at)), |row| {
-            row.get(0)
-        })? {
+        for key in select.query_map((*range.start(), *range.end(), format_time(at)), |row| row.get(0))? {
             keys.push(key?);
         }
     }
@@ -98,11 +91,7 @@ mod tests {
         let from = TimeMs(1_800_000_000_000);
         for ms in (1..36).flat_map(|bits| [(1_u64 << bits) - 1, 1 << bits, (1 << bits) + 1]) {
             let key = period_key(from, from.plus(ms));
-            let scans = |at| {
-                key_ranges(TimeMs(at))
-                    .filter(|range| range.contains(&key))
-                    .count()
-            };
+            let scans = |at| key_ranges(TimeMs(at)).filter(|range| range.contains(&key)).count();
             let instants = [from.0 - 1, from.0, from.0 + ms - 1, from.0 + 2 * ms + 1];
             assert_eq!(instants.map(scans), [0, 1, 1, 0], "{ms} ms");
         }

@@ -68,11 +68,7 @@ pub struct CallLog {
 
 impl CallLog {
     /// Reads a log, recognised by its content; `None` for any other file. CDR times are in `zone`.
-    pub fn read(
-        source: &Source,
-        options: &Options,
-        zone: &TimeZone,
-    ) -> Result<Option<Self>, Error> {
+    pub fn read(source: &Source, options: &Options, zone: &TimeZone) -> Result<Option<Self>, Error> {
         for table in RawTable::candidates(source, options)? {
             if queue_log::detect(&table) {
                 return queue_log::read(&table).map(Some);
@@ -92,15 +88,9 @@ impl CallLog {
             return Ok(());
         }
         let shown: Vec<String> = names.into_iter().take(QUEUES_SHOWN).map(excerpt).collect();
-        let next = if shown.is_empty() {
-            "omit --queue".to_owned()
-        } else {
-            format!("use one of: {}", shown.join(", "))
-        };
-        Err(Error::new(
-            format!("the log has no calls to queue \"{}\"", excerpt(queue)),
-            next,
-        ))
+        let next =
+            if shown.is_empty() { "omit --queue".to_owned() } else { format!("use one of: {}", shown.join(", ")) };
+        Err(Error::new(format!("the log has no calls to queue \"{}\"", excerpt(queue)), next))
     }
 
     /// Calls to one or all queues per half-hour of local time. A day without a call to any queue has no data, since a
@@ -111,10 +101,7 @@ impl CallLog {
         let (mut first, mut last) = (DateTime::MAX, DateTime::MIN);
         for call in &self.calls {
             let at = local.to_datetime(call.at);
-            let start = at_minute(
-                at.date(),
-                minute_of(at.time()) / INTERVAL_MIN * INTERVAL_MIN,
-            );
+            let start = at_minute(at.date(), minute_of(at.time()) / INTERVAL_MIN * INTERVAL_MIN);
             if !calls.contains_key(&start) {
                 let minutes = (0..DAY_MIN).step_by(usize::from(INTERVAL_MIN));
                 calls.extend(minutes.map(|minute| (at_minute(at.date(), minute), 0.0_f64)));
@@ -151,11 +138,7 @@ impl CallLog {
         } else {
             "waits are derived from CDR durations; a queue_log is exact"
         };
-        (!self.is_queue_log)
-            .then(|| waits.to_owned())
-            .into_iter()
-            .chain(transfers)
-            .collect()
+        (!self.is_queue_log).then(|| waits.to_owned()).into_iter().chain(transfers).collect()
     }
 
     /// The calls as a table with one row each.
@@ -163,18 +146,15 @@ impl CallLog {
         let mut csv = String::from("start,queue,to,disposition,wait_s,talk_s\n");
         for call in &self.calls {
             let [queue, to] = [&call.queue, &call.number].map(|text| text.replace('"', "\"\""));
-            let [wait, talk] = [call.wait_s, call.talk_s]
-                .map(|seconds| seconds.map(|n| n.to_string()).unwrap_or_default());
+            let [wait, talk] =
+                [call.wait_s, call.talk_s].map(|seconds| seconds.map(|n| n.to_string()).unwrap_or_default());
             let result = match call.result {
                 CallResult::Unknown => "",
                 CallResult::Answered => "answered",
                 CallResult::Abandoned => "abandoned",
                 CallResult::Exited => "overflowed",
             };
-            csv.push_str(&format!(
-                "{},\"{queue}\",\"{to}\",{result},{wait},{talk}\n",
-                call.at
-            ));
+            csv.push_str(&format!("{},\"{queue}\",\"{to}\",{result},{wait},{talk}\n", call.at));
         }
         Source::from(csv.as_bytes())
     }

@@ -40,8 +40,7 @@ impl Load {
 
     /// The service of the fewest agents that reach the service level `goal`; `None` beyond [`SERVERS_MAX`].
     pub fn required_service(self, goal: f64) -> Option<Service> {
-        min_servers(|agents| self.service(agents).service_level >= goal)
-            .map(|agents| self.service(agents))
+        min_servers(|agents| self.service(agents).service_level >= goal).map(|agents| self.service(agents))
     }
 
     pub fn service(self, agents: u32) -> Service {
@@ -61,13 +60,7 @@ impl Load {
             return self.with_abandonment(agents, patience_s);
         }
         if servers <= erlangs + EPSILON {
-            return Service {
-                wait_probability: 1.0,
-                service_level: 0.0,
-                mean_wait_s: None,
-                occupancy: 1.0,
-                ..idle
-            };
+            return Service { wait_probability: 1.0, service_level: 0.0, mean_wait_s: None, occupancy: 1.0, ..idle };
         }
         let (blocked, occupancy) = (blocking(agents, erlangs), erlangs / servers);
         let wait_probability = blocked / (1.0 - occupancy * (1.0 - blocked));
@@ -105,13 +98,7 @@ impl Load {
             }
             // Under overload the unnormalised weights would overflow.
             if weight > 1e100 {
-                for sum in [
-                    &mut weight,
-                    &mut immediate,
-                    &mut queued,
-                    &mut lost,
-                    &mut in_time,
-                ] {
+                for sum in [&mut weight, &mut immediate, &mut queued, &mut lost, &mut in_time] {
                     *sum *= 1e-100;
                 }
             }
@@ -134,9 +121,7 @@ pub fn blocking(channels: u32, erlangs: f64) -> f64 {
     if erlangs <= 0.0 {
         return 0.0;
     }
-    (1..=channels).fold(1.0, |blocked, channel| {
-        erlangs * blocked / (f64::from(channel) + erlangs * blocked)
-    })
+    (1..=channels).fold(1.0, |blocked, channel| erlangs * blocked / (f64::from(channel) + erlangs * blocked))
 }
 
 /// The fewest servers that suffice, given that more never hurt; `None` beyond [`SERVERS_MAX`].

@@ -63,11 +63,7 @@ pub struct Request {
 ///
 /// # Errors
 /// The history is too short or too old.
-pub fn forecast(
-    series: &Series,
-    holidays: &Holidays,
-    request: &Request,
-) -> Result<Forecast, Error> {
+pub fn forecast(series: &Series, holidays: &Holidays, request: &Request) -> Result<Forecast, Error> {
     let before = request.from.unwrap_or(Date::MAX);
     let mut model = Model::fit(series, holidays, before)?;
     let validation = model.validate(series);
@@ -75,10 +71,7 @@ pub fn forecast(
     let from = request.from.unwrap_or(add_days(history.end.date(), 1));
     let days = i64::from(request.days.unwrap_or(7));
     let exists = |start| {
-        let offset = request
-            .zone
-            .as_ref()
-            .map(|zone| zone.to_ambiguous_timestamp(start).offset());
+        let offset = request.zone.as_ref().map(|zone| zone.to_ambiguous_timestamp(start).offset());
         series.interval_min > 60 || !matches!(offset, Some(AmbiguousOffset::Gap { .. }))
     };
     let mut intervals = Vec::new();
@@ -87,54 +80,26 @@ pub fn forecast(
         for (minute, calls) in model.minutes.iter().zip(model.day(date)) {
             let start = at_minute(date, *minute);
             if start > history.end && exists(start) {
-                intervals.push(CallVolume {
-                    start: series.label(start),
-                    calls: rounded(calls, 2),
-                });
+                intervals.push(CallVolume { start: series.label(start), calls: rounded(calls, 2) });
             }
         }
     }
-    let mut notes = [
-        series.notes.clone(),
-        history.notes(),
-        model.notes(),
-        vec![validation],
-    ]
-    .concat();
+    let mut notes = [series.notes.clone(), history.notes(), model.notes(), vec![validation]].concat();
     if series.is_utc {
         notes.push("the times are UTC; if your callers observe DST, give --timezone".to_owned());
     }
     for (date, hours) in holidays.range(from..add_days(from, days)) {
         let percent = 100.0 * model.share_of_normal(*date);
-        let reason = if hours.is_none() && model.holiday_factor.is_none() {
-            ", as no past holiday is listed"
-        } else {
-            ""
-        };
-        notes.push(format!(
-            "{date} is a holiday with {percent:.0} % of the normal volume{reason}"
-        ));
+        let reason =
+            if hours.is_none() && model.holiday_factor.is_none() { ", as no past holiday is listed" } else { "" };
+        notes.push(format!("{date} is a holiday with {percent:.0} % of the normal volume{reason}"));
     }
-    let recent = history
-        .days
-        .iter()
-        .filter(|day| day.age < 56.0)
-        .map(|day| CallVolume {
-            start: day.date.to_string(),
-            calls: rounded(series.day(day.date).into_iter().flatten().sum(), 2),
-        });
-    let backtest = if request.backtest {
-        backtest::run(series, holidays, before, request.days)?
-    } else {
-        Vec::new()
-    };
-    Ok(Forecast {
-        interval_min: series.interval_min,
-        intervals,
-        history: recent.collect(),
-        backtest,
-        notes,
-    })
+    let recent = history.days.iter().filter(|day| day.age < 56.0).map(|day| CallVolume {
+        start: day.date.to_string(),
+        calls: rounded(series.day(day.date).into_iter().flatten().sum(), 2),
+    });
+    let backtest = if request.backtest { backtest::run(series, holidays, before, request.days)? } else { Vec::new() };
+    Ok(Forecast { interval_min: series.interval_min, intervals, history: recent.collect(), backtest, notes })
 }
 
 /// A fitted model.
@@ -176,11 +141,7 @@ impl Model {
             holiday_factor: None,
             fallback: None,
         };
-        let past = model
-            .history
-            .days
-            .iter()
-            .filter(|day| day.is_holiday && day.age < YEAR_DAYS);
+        let past = model.history.days.iter().filter(|day| day.is_holiday && day.age < YEAR_DAYS);
         let factors = past.filter_map(|day| {
             let normal = model.volume.total(day.date, false) * model.open_share(day.date);
             (normal >= 1.0).then(|| day.total / normal)
@@ -207,8 +168,7 @@ impl Model {
                 .rev()
                 .filter(|day| weekday(day.date) == index && !day.is_holiday && !day.is_low);
             let days: Vec<_> = days.take(4).collect();
-            let mean =
-                |slot: usize| weighted_mean(days.iter().map(|day| (1.0, day.calls[slot])), 0.0);
+            let mean = |slot: usize| weighted_mean(days.iter().map(|day| (1.0, day.calls[slot])), 0.0);
             (0..self.minutes.len()).map(mean).collect()
         })
     }
@@ -227,12 +187,12 @@ impl Model {
             .filter(is_recent)
             .map(|date| format!("following the opening hours since about {date}"));
         let shift = structure.shifts.last().filter(|shift| is_recent(&shift.0)).map(|(date, size)| {
-            format!("the volume shifted by {:+.0} % on {date}; if that is temporary, list those days as holidays", 100.0 * size.exp_m1())
+            format!(
+                "the volume shifted by {:+.0} % on {date}; if that is temporary, list those days as holidays",
+                100.0 * size.exp_m1()
+            )
         });
-        let season = structure
-            .season
-            .as_ref()
-            .map(|_| "found a yearly season".to_owned());
+        let season = structure.season.as_ref().map(|_| "found a yearly season".to_owned());
         [hours, shift, season].into_iter().flatten().collect()
     }
 
@@ -243,29 +203,20 @@ impl Model {
         }
         let follows_closure = self.history.previous_regular(date).is_some_and(|previous| {
             self.history.was_closed(previous)
-                || previous > self.history.end.date()
-                    && self.share_of_normal(previous) < CLOSED_SHARE
+                || previous > self.history.end.date() && self.share_of_normal(previous) < CLOSED_SHARE
         });
         let total = self.volume.total(date, follows_closure);
-        self.on_calendar(date, &self.profiles[weekday(date)])
-            .iter()
-            .map(|share| total * share)
-            .collect()
+        self.on_calendar(date, &self.profiles[weekday(date)]).iter().map(|share| total * share).collect()
     }
 
     /// Applies holidays and annual events to the intervals of a normal day.
     fn on_calendar(&self, date: Date, normal: &[f64]) -> Vec<f64> {
         let factor = self.factor(date);
-        self.while_open(date, normal)
-            .iter()
-            .map(|calls| factor * calls)
-            .collect()
+        self.while_open(date, normal).iter().map(|calls| factor * calls).collect()
     }
 
     fn open_share(&self, date: Date) -> f64 {
-        self.while_open(date, &self.profiles[weekday(date)])
-            .iter()
-            .sum()
+        self.while_open(date, &self.profiles[weekday(date)]).iter().sum()
     }
 
     fn share_of_normal(&self, date: Date) -> f64 {
@@ -285,8 +236,8 @@ impl Model {
         let mut profile = normal.to_vec();
         if let Some(Some(hours)) = self.holidays.get(&date) {
             for (share, start) in profile.iter_mut().zip(&self.minutes) {
-                let open = (*start..start + self.interval_min)
-                    .filter(|minute| hours.iter().any(|span| span.contains(minute)));
+                let open =
+                    (*start..start + self.interval_min).filter(|minute| hours.iter().any(|span| span.contains(minute)));
                 *share *= open.count() as f64 / f64::from(self.interval_min);
             }
         }
@@ -323,9 +274,8 @@ fn robust_deviation(residuals: impl Iterator<Item = f64>) -> f64 {
 
 /// The mean of (weight, value) pairs, shrunk towards zero by a `prior` weight.
 fn weighted_mean(pairs: impl Iterator<Item = (f64, f64)>, prior: f64) -> f64 {
-    let (weights, sum) = pairs.fold((prior, 0.0), |(weights, sum), (weight, value)| {
-        (weights + weight, sum + weight * value)
-    });
+    let (weights, sum) =
+        pairs.fold((prior, 0.0), |(weights, sum), (weight, value)| (weights + weight, sum + weight * value));
     if weights > 0.0 { sum / weights } else { 0.0 }
 }
 

@@ -33,11 +33,7 @@ fn each_row(table: &Table, mut visit: impl FnMut(&Row) -> Result<(), Error>) -> 
 }
 
 /// The headings and non-empty cells of a repeated field.
-fn grid_cells<'t>(
-    table: &'t Table,
-    row: &'t Row,
-    field: &'t str,
-) -> impl Iterator<Item = (&'t str, &'t str)> {
+fn grid_cells<'t>(table: &'t Table, row: &'t Row, field: &'t str) -> impl Iterator<Item = (&'t str, &'t str)> {
     let cells = table.columns.iter().zip(&row.cells);
     cells
         .filter(move |(column, text)| column.field.as_deref() == Some(field) && !text.is_empty())

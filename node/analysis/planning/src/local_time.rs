@@ -20,47 +20,32 @@ pub fn parse(text: &str, zone: Option<&TimeZone>) -> Result<DateTime, Error> {
         (Ok(instant), Some(zone)) => Some(zone.to_datetime(instant)),
         _ => text.trim_end_matches('Z').parse::<DateTime>().ok(),
     };
-    time.filter(|time| (1971..3000).contains(&time.year()))
-        .ok_or_else(|| {
-            Error::new(
-                format!("invalid date or time \"{}\"", excerpt(text)),
-                "write it like 2026-03-02 or 2026-03-02T09:00",
-            )
-        })
+    time.filter(|time| (1971..3000).contains(&time.year())).ok_or_else(|| {
+        Error::new(
+            format!("invalid date or time \"{}\"", excerpt(text)),
+            "write it like 2026-03-02 or 2026-03-02T09:00",
+        )
+    })
 }
 
 /// Like [`parse`], for a cell that may hold only a time of day if its row has a date.
-pub(crate) fn parse_on(
-    date: Option<&str>,
-    text: &str,
-    zone: Option<&TimeZone>,
-) -> Result<DateTime, Error> {
+pub(crate) fn parse_on(date: Option<&str>, text: &str, zone: Option<&TimeZone>) -> Result<DateTime, Error> {
     match (time_of_day(text), date) {
         (Some(minute), Some(date)) => Ok(at_minute(parse(date, None)?.date(), minute)),
-        (Some(_), None) => Err(Error::new(
-            format!("the time {text} has no date"),
-            "give one in a column named date",
-        )),
-        (None, Some(_)) => {
-            parse(text, zone).map_err(|error| Error::new(error.what, "write it like 09:00"))
-        }
+        (Some(_), None) => Err(Error::new(format!("the time {text} has no date"), "give one in a column named date")),
+        (None, Some(_)) => parse(text, zone).map_err(|error| Error::new(error.what, "write it like 09:00")),
         (None, None) => parse(text, zone),
     }
 }
 
 /// The minutes since midnight of `9:30`, `9:30 pm`, `9pm` or `24:00`.
 pub(crate) fn time_of_day(text: &str) -> Option<u16> {
-    let text = text
-        .replace(char::is_whitespace, "")
-        .replace('：', ":")
-        .replace("Uhr", "");
+    let text = text.replace(char::is_whitespace, "").replace('：', ":").replace("Uhr", "");
     if matches!(text.as_str(), "24:00" | "24:00:00") {
         return Some(DAY_MIN);
     }
     let mut forms = ["%H:%M", "%H:%M:%S", "%I:%M%p", "%I:%M:%S%p", "%I%p"].into_iter();
-    forms
-        .find_map(|form| Time::strptime(form, &text).ok())
-        .map(minute_of)
+    forms.find_map(|form| Time::strptime(form, &text).ok()).map(minute_of)
 }
 
 /// Minutes since midnight.

@@ -40,14 +40,10 @@ fn days(text: &str, today: Date) -> Option<(Date, Date)> {
         "last-year" => year(shift(today.first_of_year(), -1)?),
         text => {
             if let Some(count) = text.strip_suffix('d') {
-                return Some((
-                    shift(today, 1 - i64::from(count.parse::<u16>().ok()?))?,
-                    today,
-                ));
+                return Some((shift(today, 1 - i64::from(count.parse::<u16>().ok()?))?, today));
             }
             if let Some((year, number)) = text.split_once("-w") {
-                let monday =
-                    ISOWeekDate::new(year.parse().ok()?, number.parse().ok()?, Weekday::Monday);
+                let monday = ISOWeekDate::new(year.parse().ok()?, number.parse().ok()?, Weekday::Monday);
                 return week(monday.ok()?.date());
             }
             match text.len() {

@@ -56,13 +56,7 @@ type Sample = (DateTime, u64, f64);
 impl Series {
     /// A series whose intervals are aligned to midnight.
     pub fn new(interval_min: u16, calls: BTreeMap<DateTime, f64>) -> Self {
-        Self {
-            interval_min,
-            is_utc: false,
-            notes: Vec::new(),
-            offset_min: 0,
-            calls,
-        }
+        Self { interval_min, is_utc: false, notes: Vec::new(), offset_min: 0, calls }
     }
 
     /// Reads a table of [`schema`], in any order. Times with a UTC offset are converted to `zone`.
@@ -73,17 +67,12 @@ impl Series {
         let (mut samples, is_utc) = samples(table, zone)?;
         samples.sort_by_key(|(start, line, _)| (*start, *line));
         let (interval_min, offset_min) = interval(&samples)?;
-        let mut series = Self {
-            offset_min,
-            is_utc,
-            ..Self::new(interval_min, BTreeMap::new())
-        };
+        let mut series = Self { offset_min, is_utc, ..Self::new(interval_min, BTreeMap::new()) };
         let mut repeated: Option<DateTime> = None;
         for same in samples.chunk_by(|one, other| one.0 == other.0) {
             let (start, line, _) = same[0];
             if start.second() != 0 || minute_of(start.time()) % interval_min != offset_min {
-                let what =
-                    format!("{start} does not fit the file's {interval_min}-minute intervals");
+                let what = format!("{start} does not fit the file's {interval_min}-minute intervals");
                 return Err(Error::new(what, "use one interval length throughout").at(line));
             }
             if let Some((_, again, _)) = same.get(1) {
@@ -96,16 +85,11 @@ impl Series {
                     || !(is_new || since == Some(0))
                 {
                     let what = format!("{start} is already on line {line}");
-                    return Err(
-                        Error::new(what, "give one row per interval; add up queues first")
-                            .at(*again),
-                    );
+                    return Err(Error::new(what, "give one row per interval; add up queues first").at(*again));
                 }
                 if is_new {
                     repeated = Some(start);
-                    series.notes.push(format!(
-                        "{start} occurs twice, as at the end of DST; using the mean"
-                    ));
+                    series.notes.push(format!("{start} occurs twice, as at the end of DST; using the mean"));
                 }
             }
             let sum: f64 = same.iter().map(|(_, _, calls)| calls).sum();
@@ -131,28 +115,19 @@ impl Series {
 
     /// The starts of a day's intervals, in minutes.
     pub(crate) fn minutes(&self) -> Vec<u16> {
-        (self.offset_min..DAY_MIN)
-            .step_by(self.interval_min.into())
-            .collect()
+        (self.offset_min..DAY_MIN).step_by(self.interval_min.into()).collect()
     }
 
     /// The first and last start before a day.
     pub(crate) fn extent(&self, before: Date) -> Option<(DateTime, DateTime)> {
-        let starts = || {
-            self.calls
-                .range(..DateTime::from(before))
-                .map(|(start, _)| *start)
-        };
+        let starts = || self.calls.range(..DateTime::from(before)).map(|(start, _)| *start);
         starts().next().zip(starts().next_back())
     }
 
     /// The value of each of a day's intervals.
     pub(crate) fn day(&self, date: Date) -> Vec<Option<f64>> {
         let mut values = vec![None; usize::from(DAY_MIN / self.interval_min)];
-        for (start, calls) in self
-            .calls
-            .range(at_minute(date, 0)..at_minute(date, DAY_MIN))
-        {
+        for (start, calls) in self.calls.range(at_minute(date, 0)..at_minute(date, DAY_MIN)) {
             values[usize::from(minute_of(start.time()) / self.interval_min)] = Some(*calls);
         }
         values
@@ -169,36 +144,24 @@ fn samples(table: &Table, zone: Option<&TimeZone>) -> Result<(Vec<Sample>, bool)
     let (mut samples, mut is_utc) = (Vec::new(), zone.is_none());
     each_row(table, |row| {
         let date = table.value(row, "date");
-        let start = if table.has("start") {
-            table.value(row, "start")
-        } else {
-            date
-        };
+        let start = if table.has("start") { table.value(row, "start") } else { date };
         let start = start.unwrap_or_default();
         is_utc &= start.ends_with('Z');
         let (date, cells): (_, Vec<(&str, &str)>) = if is_grid {
             (Some(start), grid_cells(table, row, GRID).collect())
         } else {
-            (
-                date.filter(|_| table.has("start")),
-                vec![(start, table.value(row, "calls").unwrap_or_default())],
-            )
+            (date.filter(|_| table.has("start")), vec![(start, table.value(row, "calls").unwrap_or_default())])
         };
         for (time, text) in cells {
             let start = local_time::parse_on(date, time, zone)?;
             match text.parse::<f64>() {
-                Ok(calls) if (0.0..=limits::CALLS_MAX).contains(&calls) => {
-                    samples.push((start, row.line, calls))
-                }
+                Ok(calls) if (0.0..=limits::CALLS_MAX).contains(&calls) => samples.push((start, row.line, calls)),
                 _ if is_placeholder(text) => {}
                 _ => {
                     let what = format!("invalid number of calls \"{}\"", excerpt(text));
                     return Err(Error::new(
                         what,
-                        format!(
-                            "use 0 to {}, or an empty cell if it is unknown",
-                            limits::CALLS_MAX
-                        ),
+                        format!("use 0 to {}, or an empty cell if it is unknown", limits::CALLS_MAX),
                     ));
                 }
             }
@@ -222,8 +185,7 @@ fn interval(samples: &[Sample]) -> Result<(u16, u16), Error> {
         steps.entry(minutes).or_insert((0, pair[0].0)).0 += 1;
     }
     let most = steps.values().map(|(count, _)| *count).max().unwrap_or(0);
-    let Some((step, (_, start))) = steps.into_iter().find(|(_, (count, _))| count * 5 >= most)
-    else {
+    let Some((step, (_, start))) = steps.into_iter().find(|(_, (count, _))| count * 5 >= most) else {
         return Err(Error::new(
             "the file has fewer than two intervals",
             "give a row with start and calls for each interval",

@@ -14,10 +14,8 @@ use crate::{each_row, grid_cells, limits};
 /// The name of the activity of taking calls.
 pub const WORK: &str = "work";
 const OFF: &str = "off";
-const WORK_WORDS: &str =
-    "work working shift calls phone phones onqueue inbound ready arbeit telefon 上班 工作 接听";
-const OFF_WORDS: &str =
-    "off dayoff leave vacation holiday sick frei urlaub krank 休 休息 休假 请假";
+const WORK_WORDS: &str = "work working shift calls phone phones onqueue inbound ready arbeit telefon 上班 工作 接听";
+const OFF_WORDS: &str = "off dayoff leave vacation holiday sick frei urlaub krank 休 休息 休假 请假";
 /// The field of columns whose heading is a date.
 const GRID: &str = "shift_on";
 const DAY: SignedDuration = SignedDuration::from_hours(24);
@@ -47,15 +45,12 @@ impl Shift {
         activity: Option<&str>,
     ) -> Result<Self, Error> {
         let activity = activity.filter(|name| !is_one_of(name, WORK_WORDS));
-        if activity.is_some_and(|name| {
-            name.chars().count() > limits::ACTIVITY_CHARS_MAX || name.contains(char::is_control)
-        }) {
+        if activity
+            .is_some_and(|name| name.chars().count() > limits::ACTIVITY_CHARS_MAX || name.contains(char::is_control))
+        {
             return Err(Error::new(
                 "invalid activity",
-                format!(
-                    "use one line of at most {} characters",
-                    limits::ACTIVITY_CHARS_MAX
-                ),
+                format!("use one line of at most {} characters", limits::ACTIVITY_CHARS_MAX),
             ));
         }
         if end < start || end.duration_since(start) > DAY || end == start && activity != Some(OFF) {
@@ -64,14 +59,7 @@ impl Shift {
                 "it must end after its start, and within 24 hours",
             ));
         }
-        Ok(Self {
-            line,
-            agent: agent.to_owned(),
-            start,
-            end,
-            activity: activity.map(str::to_owned),
-            day: start.date(),
-        })
+        Ok(Self { line, agent: agent.to_owned(), start, end, activity: activity.map(str::to_owned), day: start.date() })
     }
 }
 
@@ -86,27 +74,15 @@ pub fn schema() -> Schema {
             }
         }),
         ..Schema::new([
-            Field::new(
-                "agent",
-                "agentid agentname employee name id extension mitarbeiter 坐席 工号 姓名",
-            ),
+            Field::new("agent", "agentid agentname employee name id extension mitarbeiter 坐席 工号 姓名"),
             date_field(),
-            Field::new(
-                "start",
-                "starttime shiftstart from begin beginn von 开始 开始时间 上班时间",
-            )
-            .with_format(CellFormat::Date),
-            Field::new(
-                "end",
-                "endtime shiftend to until finish ende bis 结束 结束时间 下班时间",
-            )
-            .with_format(CellFormat::Date),
+            Field::new("start", "starttime shiftstart from begin beginn von 开始 开始时间 上班时间")
+                .with_format(CellFormat::Date),
+            Field::new("end", "endtime shiftend to until finish ende bis 结束 结束时间 下班时间")
+                .with_format(CellFormat::Date),
             Field::new("shift", "hours time schicht 班次 时间"),
             Field::new("activity", "tätigkeit aktivität 活动"),
-            Field {
-                has_date_headings: true,
-                ..Field::new(GRID, "").repeated()
-            },
+            Field { has_date_headings: true, ..Field::new(GRID, "").repeated() },
         ])
     }
 }
@@ -126,15 +102,9 @@ pub fn read(table: &Table, zone: Option<&TimeZone>) -> Result<Vec<Shift>, Error>
     arrange(shifts)
 }
 
-fn read_row(
-    table: &Table,
-    row: &Row,
-    zone: Option<&TimeZone>,
-    shifts: &mut Vec<Shift>,
-) -> Result<(), Error> {
+fn read_row(table: &Table, row: &Row, zone: Option<&TimeZone>, shifts: &mut Vec<Shift>) -> Result<(), Error> {
     let value = |field: &str| table.value(row, field);
-    let agent = value("agent")
-        .ok_or_else(|| Error::new("the agent is missing", "give an agent on every line"))?;
+    let agent = value("agent").ok_or_else(|| Error::new("the agent is missing", "give an agent on every line"))?;
     let mut add = |date: Option<&str>, times: Vec<(&str, &str)>| -> Result<(), Error> {
         if times.is_empty() {
             let day = local_time::parse(date.unwrap_or_default(), None)?;
@@ -146,33 +116,20 @@ fn read_row(
             if end < start && time_of_day(to).is_some() {
                 end = end.saturating_add(DAY);
             }
-            shifts.push(Shift::new(
-                row.line,
-                agent,
-                (start, end),
-                value("activity"),
-            )?);
+            shifts.push(Shift::new(row.line, agent, (start, end), value("activity"))?);
         }
         Ok(())
     };
     if table.has(GRID) {
-        return grid_cells(table, row, GRID)
-            .try_for_each(|(date, text)| add(Some(date), ranges(text)?));
+        return grid_cells(table, row, GRID).try_for_each(|(date, text)| add(Some(date), ranges(text)?));
     }
     let times = match (value("start"), value("end"), value("shift")) {
         (Some(start), ..) if is_one_of(start, OFF_WORDS) => Vec::new(),
         (Some(start), Some(end), _) => vec![(start, end)],
         (None, None, Some(text)) => ranges(text)?,
-        (None, None, None)
-            if value("activity").is_some_and(|name| !is_one_of(name, WORK_WORDS)) =>
-        {
-            Vec::new()
-        }
+        (None, None, None) if value("activity").is_some_and(|name| !is_one_of(name, WORK_WORDS)) => Vec::new(),
         _ => {
-            return Err(Error::new(
-                "the start or end is missing",
-                "give both, or write off for a day off",
-            ));
+            return Err(Error::new("the start or end is missing", "give both, or write off for a day off"));
         }
     };
     add(value("date"), times)
@@ -183,22 +140,14 @@ fn ranges(text: &str) -> Result<Vec<(&str, &str)>, Error> {
     if is_one_of(text, OFF_WORDS) {
         return Ok(Vec::new());
     }
-    let ranges = text
-        .split([',', ';', '，', '/', '\n'])
-        .map(|range| range.split_once(['-', '–', '~']));
+    let ranges = text.split([',', ';', '，', '/', '\n']).map(|range| range.split_once(['-', '–', '~']));
     let ranges: Option<Vec<_>> = ranges.collect();
-    ranges.ok_or_else(|| {
-        Error::new(
-            format!("invalid shift \"{}\"", excerpt(text)),
-            "write it like 09:00-17:00, or off",
-        )
-    })
+    ranges
+        .ok_or_else(|| Error::new(format!("invalid shift \"{}\"", excerpt(text)), "write it like 09:00-17:00, or off"))
 }
 
 fn is_date(heading: &str) -> bool {
-    [DateOrder::DayFirst, DateOrder::MonthFirst]
-        .into_iter()
-        .any(|order| date::parse(heading, order).is_some())
+    [DateOrder::DayFirst, DateOrder::MonthFirst].into_iter().any(|order| date::parse(heading, order).is_some())
 }
 
 /// Also true for a mere dash.
@@ -223,42 +172,27 @@ fn check_count(count: usize) -> Result<(), Error> {
 /// There are none or too many, or an agent's entries conflict.
 pub fn arrange(mut shifts: Vec<Shift>) -> Result<Vec<Shift>, Error> {
     if shifts.is_empty() {
-        return Err(Error::new(
-            "there are no shifts",
-            "add rows with agent, date, start and end",
-        ));
+        return Err(Error::new("there are no shifts", "add rows with agent, date, start and end"));
     }
     check_count(shifts.len())?;
     shifts.sort_by(|one, other| (&one.agent, one.start).cmp(&(&other.agent, other.start)));
     let mut arranged = Vec::new();
     for own in shifts.chunk_by(|one, other| one.agent == other.agent) {
         let timed = own.iter().filter(|shift| shift.start < shift.end);
-        let (work, breaks): (Vec<&Shift>, Vec<&Shift>) =
-            timed.partition(|shift| shift.activity.is_none());
+        let (work, breaks): (Vec<&Shift>, Vec<&Shift>) = timed.partition(|shift| shift.activity.is_none());
         for pair in work.windows(2).chain(breaks.windows(2)) {
             if pair[1].start < pair[0].end {
-                let what = format!(
-                    "this entry of {} overlaps line {}",
-                    excerpt(&pair[0].agent),
-                    pair[0].line
-                );
+                let what = format!("this entry of {} overlaps line {}", excerpt(&pair[0].agent), pair[0].line);
                 return Err(Error::new(what, "correct or remove one of them").at(pair[1].line));
             }
         }
-        let mut parts: Vec<Shift> = own
-            .iter()
-            .filter(|shift| shift.activity.is_some())
-            .cloned()
-            .collect();
+        let mut parts: Vec<Shift> = own.iter().filter(|shift| shift.activity.is_some()).cloned().collect();
         for shift in &work {
             let mut rest = Shift::clone(shift);
             let later = &breaks[breaks.partition_point(|pause| pause.end <= shift.start)..];
             for pause in later.iter().take_while(|pause| pause.start < shift.end) {
                 if rest.start < pause.start {
-                    parts.push(Shift {
-                        end: pause.start,
-                        ..rest.clone()
-                    });
+                    parts.push(Shift { end: pause.start, ..rest.clone() });
                 }
                 rest.start = pause.end;
             }
@@ -291,33 +225,17 @@ fn assign_days(parts: &mut [Shift]) {
 
 /// Rejects work on a day off, and a break after midnight that has the date of the evening before.
 fn check_days(parts: &[Shift]) -> Result<(), Error> {
-    for (index, part) in parts
-        .iter()
-        .enumerate()
-        .filter(|(_, part)| part.activity.is_some())
-    {
-        let later = parts[index + 1..]
-            .iter()
-            .take_while(|other| other.day <= part.day);
+    for (index, part) in parts.iter().enumerate().filter(|(_, part)| part.activity.is_some()) {
+        let later = parts[index + 1..].iter().take_while(|other| other.day <= part.day);
         let mut work = later.filter(|other| other.day == part.day && other.activity.is_none());
         let next = if part.start == part.end {
-            work.next()
-                .map(|other| (other.line, "remove the day off or the shift"))
+            work.next().map(|other| (other.line, "remove the day off or the shift"))
         } else {
             let night = work.find(|other| other.end > part.start.saturating_add(DAY));
-            night.map(|other| {
-                (
-                    other.line,
-                    "give an activity after midnight the next day's date",
-                )
-            })
+            night.map(|other| (other.line, "give an activity after midnight the next day's date"))
         };
         if let Some((line, next)) = next {
-            return Err(Error::new(
-                format!("this entry does not fit the shift on line {line}"),
-                next,
-            )
-            .at(part.line));
+            return Err(Error::new(format!("this entry does not fit the shift on line {line}"), next).at(part.line));
         }
     }
     Ok(())
@@ -340,15 +258,9 @@ mod tests {
             ("agent,3/4/2025,4/4/2025", None, "\"3/4/2025\" is ambiguous"),
             ("agent;3/4/2025;13/4/2025", month_first, "does not fit"),
         ] {
-            let mut options = Options {
-                date_order,
-                ..Options::default()
-            };
+            let mut options = Options { date_order, ..Options::default() };
             options.locale.country = "49".to_owned();
-            let file = format!(
-                "{header}\n{}",
-                ["a1", "09:00-17:00", ""].join(&header[5..6])
-            );
+            let file = format!("{header}\n{}", ["a1", "09:00-17:00", ""].join(&header[5..6]));
             let found = Table::open(&file.as_bytes().into(), &schema(), &options)
                 .and_then(|table| read(&table, None))
                 .map_or_else(|error| error.what, |shifts| shifts[0].day.to_string());

@@ -14,8 +14,7 @@ use crate::time::{self, Clock};
 /// Folded dispositions of callers who hung up, beside `abandon…` and the words for no.
 const ABANDONED: &str = "noanswer unanswered missed hang 放弃 未接";
 /// Those of calls that left a queue in another way.
-const DIVERTED: &str =
-    "overflowed callbacktaken nodelost selfservice busy failed congestion rejected";
+const DIVERTED: &str = "overflowed callbacktaken nodelost selfservice busy failed congestion rejected";
 const ANSWERED: &str = "answered answer agent completed connected handled 接通 已接";
 
 fn is_among(words: &str, word: &str) -> bool {
@@ -64,8 +63,7 @@ pub struct CallList {
 impl CallList {
     /// A CDR has one row for all parts of a transferred call, and an export does not mark it.
     pub fn transfer_warning(&self, table: &Table) -> Option<String> {
-        let is_unmarked =
-            table.has("answered_by") && !table.has("transfers") && !table.has("transfer_to");
+        let is_unmarked = table.has("answered_by") && !table.has("transfers") && !table.has("transfer_to");
         let subject = match self.transferred {
             0 if is_unmarked => "a CDR export does not mark transfers".to_owned(),
             0 => return None,
@@ -79,16 +77,15 @@ impl CallList {
 
     pub fn disposition_warning(&self) -> Option<String> {
         let words = crate::input::list(self.unknown_dispositions.iter().map(String::as_str));
-        (!self.unknown_dispositions.is_empty()).then(|| {
-            format!("unknown dispositions count as answered (write `abandoned` otherwise): {words}")
-        })
+        (!self.unknown_dispositions.is_empty())
+            .then(|| format!("unknown dispositions count as answered (write `abandoned` otherwise): {words}"))
     }
 }
 
 pub fn schema() -> Schema {
-    let number =
-        |name: &str, synonyms: &str| Field::new(name, synonyms).with_format(CellFormat::Number);
-    let start = "started_at started start_time arrival arrived arrival_time calldate timestamp datetime time at 开始时间 时间";
+    let number = |name: &str, synonyms: &str| Field::new(name, synonyms).with_format(CellFormat::Number);
+    let start =
+        "started_at started start_time arrival arrived arrival_time calldate timestamp datetime time at 开始时间 时间";
     let fields = [
         Field::new("start", start).with_format(CellFormat::Date),
         Field::new("date", "day 日期").with_format(CellFormat::Date),
@@ -116,21 +113,14 @@ pub fn schema() -> Schema {
         Field::new("callback", "callback_of"),
     ];
     // This column marks a forecast, which has a reader of its own.
-    Schema::new(
-        fields
-            .into_iter()
-            .chain(strowger_planning::series::schema().find("calls").cloned()),
-    )
+    Schema::new(fields.into_iter().chain(strowger_planning::series::schema().find("calls").cloned()))
 }
 
 /// Reads all rows. Times without a date count from `day`.
 pub fn read(table: &Table, clock: &Clock, day: Date) -> Result<CallList, Error> {
     table.require(&["start", "second", "date"])?;
     if table.row_count > limits::CALLS as u64 {
-        return Err(Error::new(
-            format!("more than {} rows", limits::CALLS),
-            "split the file",
-        ));
+        return Err(Error::new(format!("more than {} rows", limits::CALLS), "split the file"));
     }
     refuse_serial_dates(table)?;
     let (mut list, mut known) = (CallList::default(), BTreeMap::new());
@@ -139,8 +129,7 @@ pub fn read(table: &Table, clock: &Clock, day: Date) -> Result<CallList, Error> 
         let row = row?;
         let cells = Cells::new(table, &row)?;
         // Exports may overlap. Without an id, equal rows may be different calls.
-        let identity =
-            ["call_id", "date", "start", "second", "queue"].map(|field| cells.text(field));
+        let identity = ["call_id", "date", "start", "second", "queue"].map(|field| cells.text(field));
         let is_duplicate = !is_placeholder(cells.text("call_id"))
             && !seen.insert(*blake3::hash(identity.join("\n").as_bytes()).as_bytes());
         if let Some(reason) = cells.skip_reason().or(is_duplicate.then_some("duplicate")) {
@@ -148,16 +137,13 @@ pub fn read(table: &Table, clock: &Clock, day: Date) -> Result<CallList, Error> 
             continue;
         }
         if !cells.has_known_disposition() {
-            list.unknown_dispositions
-                .insert(excerpt(cells.text("disposition")));
+            list.unknown_dispositions.insert(excerpt(cells.text("disposition")));
         }
         list.transferred += usize::from(cells.lacks_transfer_target());
-        let profile = *known
-            .entry(cells.profile()?)
-            .or_insert_with_key(|profile: &Profile| {
-                list.profiles.push(profile.clone());
-                list.profiles.len() - 1
-            });
+        let profile = *known.entry(cells.profile()?).or_insert_with_key(|profile: &Profile| {
+            list.profiles.push(profile.clone());
+            list.profiles.len() - 1
+        });
         list.records.push(cells.record(profile, clock, day)?);
     }
     list.records.sort_by_key(|record| record.at);
@@ -166,20 +152,13 @@ pub fn read(table: &Table, clock: &Clock, day: Date) -> Result<CallList, Error> 
 
 /// A spreadsheet's day numbers would pass for the seconds of a few minutes.
 fn refuse_serial_dates(table: &Table) -> Result<(), Error> {
-    let mut numbers = table
-        .rows()
-        .map(|row| table.value(&row.ok()?, "start")?.parse::<f64>().ok());
+    let mut numbers = table.rows().map(|row| table.value(&row.ok()?, "start")?.parse::<f64>().ok());
     if let Some(Some(first)) = numbers.next()
         && (30_000.0..80_000.0).contains(&first)
-        && numbers.all(|number| {
-            number.is_some_and(|number| (number - first).abs() <= limits::DAYS as f64)
-        })
+        && numbers.all(|number| number.is_some_and(|number| (number - first).abs() <= limits::DAYS as f64))
     {
         let next = "format the column as date and time, or name it \"second\" if it holds seconds";
-        return Err(Error::new(
-            format!("start {first} looks like a spreadsheet's serial date"),
-            next,
-        ));
+        return Err(Error::new(format!("start {first} looks like a spreadsheet's serial date"), next));
     }
     Ok(())
 }
@@ -192,9 +171,7 @@ pub struct Cells<'t> {
 impl<'t> Cells<'t> {
     pub fn new(table: &'t Table, row: &'t Row) -> Result<Self, Error> {
         match &row.error {
-            Some(error) => {
-                Err(Error::new(error.as_str(), "correct or remove the row").at(row.line))
-            }
+            Some(error) => Err(Error::new(error.as_str(), "correct or remove the row").at(row.line)),
             None => Ok(Self { table, row }),
         }
     }
@@ -204,19 +181,13 @@ impl<'t> Cells<'t> {
     }
 
     pub fn invalid(&self, field: &str, next: &str) -> Error {
-        Error::new(
-            format!("invalid {field} \"{}\"", excerpt(self.text(field))),
-            next,
-        )
-        .at(self.row.line)
+        Error::new(format!("invalid {field} \"{}\"", excerpt(self.text(field))), next).at(self.row.line)
     }
 
     fn skip_reason(&self) -> Option<&'static str> {
         let callback = self.text("callback");
         match fold(self.text("direction")).as_str() {
-            _ if !is_placeholder(callback) && parse_bool(callback) != Some(false) => {
-                Some("callback")
-            }
+            _ if !is_placeholder(callback) && parse_bool(callback) != Some(false) => Some("callback"),
             "out" | "outbound" | "outgoing" => Some("outbound"),
             "internal" if self.text("queue").is_empty() => Some("internal"),
             _ => None,
@@ -225,9 +196,7 @@ impl<'t> Cells<'t> {
 
     fn lacks_transfer_target(&self) -> bool {
         let transfers = fold(self.text("transfers").trim_end_matches(".0"));
-        !transfers.is_empty()
-            && parse_bool(&transfers) != Some(false)
-            && self.text("transfer_to").is_empty()
+        !transfers.is_empty() && parse_bool(&transfers) != Some(false) && self.text("transfer_to").is_empty()
     }
 
     fn disposition(&self) -> String {
@@ -239,9 +208,7 @@ impl<'t> Cells<'t> {
         word.is_empty()
             || word.starts_with("abandon")
             || parse_bool(&word).is_some()
-            || [ABANDONED, DIVERTED, ANSWERED]
-                .iter()
-                .any(|words| is_among(words, &word))
+            || [ABANDONED, DIVERTED, ANSWERED].iter().any(|words| is_among(words, &word))
     }
 
     fn profile(&self) -> Result<Profile, Error> {
@@ -254,14 +221,7 @@ impl<'t> Cells<'t> {
             // The CDR names the outbound trunk.
             trunk.clear();
         }
-        Ok(Profile {
-            number,
-            queue,
-            dtmf,
-            priority,
-            trunk,
-            transfer_to: self.text("transfer_to").to_owned(),
-        })
+        Ok(Profile { number, queue, dtmf, priority, trunk, transfer_to: self.text("transfer_to").to_owned() })
     }
 
     fn record(&self, profile: usize, clock: &Clock, day: Date) -> Result<Record, Error> {
@@ -271,19 +231,14 @@ impl<'t> Cells<'t> {
             || is_among(ABANDONED, &disposition)
             || parse_bool(&disposition) == Some(false);
         let talk_ms = self.duration("talk_ms")?.or(self.duration("talk_s")?);
-        let has_talked = |ms: &u64| {
-            *ms > 0
-                || parse_bool(&disposition) == Some(true)
-                || self.text("answered_by") == "person"
-        };
+        let has_talked =
+            |ms: &u64| *ms > 0 || parse_bool(&disposition) == Some(true) || self.text("answered_by") == "person";
         // Closed and blocked calls may have wanted a queue, and voicemail may be a queue's overflow.
         let is_unqueued = self.table.has("queue")
             && self.text("queue").is_empty()
             && self.text("answered_by") != "mailbox"
             && ["selfservice", "abandoned", "answered"].contains(&disposition.as_str());
-        let ended = is_unqueued
-            .then(|| clock.parse(self.text("ended_at"), day))
-            .flatten();
+        let ended = is_unqueued.then(|| clock.parse(self.text("ended_at"), day)).flatten();
         Ok(Record {
             at,
             profile,
@@ -297,15 +252,9 @@ impl<'t> Cells<'t> {
     }
 
     fn arrival(&self, clock: &Clock, mut day: Date) -> Result<u64, Error> {
-        let field = ["start", "second"]
-            .into_iter()
-            .find(|field| self.table.has(field))
-            .unwrap_or("date");
+        let field = ["start", "second"].into_iter().find(|field| self.table.has(field)).unwrap_or("date");
         if field != "date" && self.table.has("date") {
-            day = self
-                .text("date")
-                .parse()
-                .map_err(|_| self.invalid("date", "use a date such as 2027-03-01"))?;
+            day = self.text("date").parse().map_err(|_| self.invalid("date", "use a date such as 2027-03-01"))?;
         }
         let at = match self.text(field).parse::<f64>() {
             Ok(unix) if (5e8..1e10).contains(&unix) => Some((unix * 1e3).round() as u64),
@@ -316,10 +265,7 @@ impl<'t> Cells<'t> {
             _ => clock.parse(self.text(field), day),
         };
         at.ok_or_else(|| {
-            self.invalid(
-                field,
-                "use a time such as 2027-03-01 09:00:15, or seconds since the first midnight",
-            )
+            self.invalid(field, "use a time such as 2027-03-01 09:00:15, or seconds since the first midnight")
         })
     }
 

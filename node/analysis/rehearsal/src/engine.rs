@@ -157,17 +157,10 @@ impl<'r> Engine<'r> {
         for node in 1..=self.rehearsal.options.nodes {
             self.start_node(node);
         }
-        self.apply(Command::Raise {
-            level: FEATURE_LEVEL,
-        });
+        self.apply(Command::Raise { level: FEATURE_LEVEL });
         let times = business_hours::open_times(self.site, TimeMs(self.now));
-        let site = SiteApply {
-            site: Arc::new(self.site.clone()),
-            text: String::new(),
-            base: 0,
-            secrets: Vec::new(),
-            times,
-        };
+        let site =
+            SiteApply { site: Arc::new(self.site.clone()), text: String::new(), base: 0, secrets: Vec::new(), times };
         if let Reply::Refused(why) = self.apply(Command::SiteApply(site)) {
             return Err(OperatorError::new(
                 code::REHEARSAL_INPUT,
@@ -176,30 +169,14 @@ impl<'r> Engine<'r> {
             )
             .at(self.centre.name.as_str()));
         }
-        self.agenda
-            .add(self.now + HOURS_REFRESH_MS, Event::RefreshHours);
+        self.agenda.add(self.now + HOURS_REFRESH_MS, Event::RefreshHours);
         for (agent, from, to) in &scenario.centre.work {
-            self.agenda.add(
-                *from,
-                Event::Act(Action::SignIn {
-                    agent: agent.clone(),
-                    extension: None,
-                }),
-            );
-            self.agenda.add(
-                *to,
-                Event::Act(Action::SignOut {
-                    agent: agent.clone(),
-                }),
-            );
+            self.agenda.add(*from, Event::Act(Action::SignIn { agent: agent.clone(), extension: None }));
+            self.agenda.add(*to, Event::Act(Action::SignOut { agent: agent.clone() }));
         }
         for failure in &scenario.failures {
-            self.agenda
-                .add(failure.from, Event::Fail(&failure.component));
-            self.agenda.add(
-                failure.until.unwrap_or(u64::MAX),
-                Event::Recover(&failure.component),
-            );
+            self.agenda.add(failure.from, Event::Fail(&failure.component));
+            self.agenda.add(failure.until.unwrap_or(u64::MAX), Event::Recover(&failure.component));
         }
         Ok(())
     }
@@ -224,10 +201,7 @@ impl<'r> Engine<'r> {
     fn count_campaigns(&mut self) {
         let Some(rows) = &self.rows else { return };
         for key in self.state.campaigns.keys() {
-            self.run.campaign_abandons += read_compliance(rows, key)
-                .iter()
-                .map(|day| day.abandoned)
-                .sum::<u64>();
+            self.run.campaign_abandons += read_compliance(rows, key).iter().map(|day| day.abandoned).sum::<u64>();
         }
     }
 
@@ -238,11 +212,7 @@ impl<'r> Engine<'r> {
             return true;
         }
         let deadline = self.state.next_deadline().map_or(u64::MAX, |due| due.0);
-        let event = self
-            .agenda
-            .events
-            .first_key_value()
-            .map_or(u64::MAX, |(key, _)| key.0);
+        let event = self.agenda.events.first_key_value().map_or(u64::MAX, |(key, _)| key.0);
         self.now = self.now.max(deadline.min(event).min(until));
         if deadline.min(event) > until {
             return false;
@@ -258,10 +228,7 @@ impl<'r> Engine<'r> {
     fn handle(&mut self, event: Event<'r>) {
         match event {
             Event::Observe(call, serial, _) | Event::HangUp(call, serial)
-                if self
-                    .live
-                    .get(&call)
-                    .is_none_or(|live| live.serial != serial) => {}
+                if self.live.get(&call).is_none_or(|live| live.serial != serial) => {}
             Event::Observe(call, _, observation) => self.observe(call, vec![observation]),
             Event::HangUp(call, _) => self.hang_up(call),
             Event::Answer(call, leg) => self.answer(call, leg),
@@ -284,21 +251,12 @@ impl<'r> Engine<'r> {
             Event::Fail(component) => self.fail(component),
             Event::Recover(component) => self.recover(component),
             Event::Act(action) => {
-                self.apply(Command::Act {
-                    id: String::new(),
-                    tenant: self.site.tenant.clone(),
-                    action,
-                });
+                self.apply(Command::Act { id: String::new(), tenant: self.site.tenant.clone(), action });
             }
             Event::RefreshHours => {
                 let times = business_hours::open_times(self.site, TimeMs(self.now));
-                self.apply(Command::HoursSet {
-                    tenant: self.site.tenant.clone(),
-                    site_version: 1,
-                    times,
-                });
-                self.agenda
-                    .add(self.now + HOURS_REFRESH_MS, Event::RefreshHours);
+                self.apply(Command::HoursSet { tenant: self.site.tenant.clone(), site_version: 1, times });
+                self.agenda.add(self.now + HOURS_REFRESH_MS, Event::RefreshHours);
             }
         }
     }
@@ -309,12 +267,8 @@ impl<'r> Engine<'r> {
         let (centre, rehearsal) = (self.centre, self.rehearsal);
         let profile = &rehearsal.traffic.list.profiles[caller.profile];
         let (route, priority) = centre.routes.select(caller.profile, caller.route_draw);
-        let mut trunks: Vec<&TrunkName> = centre
-            .model
-            .inbound_trunks
-            .iter()
-            .filter(|trunk| self.is_reachable(trunk))
-            .collect();
+        let mut trunks: Vec<&TrunkName> =
+            centre.model.inbound_trunks.iter().filter(|trunk| self.is_reachable(trunk)).collect();
         trunks.sort_by_key(|trunk| trunk.as_str() != profile.trunk);
         for trunk in trunks {
             let invite = self.invite(index, trunk, &route.number);
@@ -331,8 +285,7 @@ impl<'r> Engine<'r> {
                     self.live.insert(call, LiveCall::new(party, is_redial));
                     return;
                 }
-                Reply::CallRefused(cause)
-                    if cause == Cause::CONGESTION || cause == Cause::CLIENT_QUOTA => {}
+                Reply::CallRefused(cause) if cause == Cause::CONGESTION || cause == Cause::CLIENT_QUOTA => {}
                 _ if is_redial => return,
                 Reply::CallRefused(Cause::CLOSED) => return self.run.count(Outcome::Closed),
                 _ => return self.run.count(Outcome::Rejected),
@@ -351,10 +304,8 @@ impl<'r> Engine<'r> {
         if redials < REDIALS_MAX && draw * 100.0 < f64::from(workload.redial_percent) {
             self.run.redials += 1;
             self.pending_redials += 1;
-            self.agenda.add(
-                self.now + exponential(workload.redial_after, delay),
-                Event::Redial((index, redials + 1), caller),
-            );
+            self.agenda
+                .add(self.now + exponential(workload.redial_after, delay), Event::Redial((index, redials + 1), caller));
         }
     }
 
@@ -365,12 +316,7 @@ impl<'r> Engine<'r> {
         let number = format!("+{}202{}", self.site.numbering.country, 2_000_000 + index);
         let e164 = number.parse::<E164>().ok();
         let node = row.holder.unwrap_or_default();
-        let from = call::Caller {
-            number,
-            trunk: Some(trunk.clone()),
-            e164,
-            ..call::Caller::default()
-        };
+        let from = call::Caller { number, trunk: Some(trunk.clone()), e164, ..call::Caller::default() };
         let tenant = self.site.tenant.clone();
         CallArrived {
             checkpoint: Some(Vec::new()),
@@ -380,11 +326,7 @@ impl<'r> Engine<'r> {
 
     fn observe(&mut self, call: CallId, observations: Vec<Observation>) {
         if let Some(epoch) = self.state.calls.get(&call).map(|row| row.epoch) {
-            self.apply(Command::CallObserved {
-                call,
-                epoch,
-                observations,
-            });
+            self.apply(Command::CallObserved { call, epoch, observations });
         }
     }
 
@@ -395,11 +337,7 @@ impl<'r> Engine<'r> {
         };
         self.changed.extend(done.calls);
         for (((_, subject), quarter), tally) in &done.intervals {
-            self.run.count_interval(
-                totals::interval(&self.rehearsal.intervals, quarter.0),
-                subject,
-                tally,
-            );
+            self.run.count_interval(totals::interval(&self.rehearsal.intervals, quarter.0), subject, tally);
         }
         for cdr in &done.cdrs {
             if Outcome::of(cdr) == Outcome::Abandoned

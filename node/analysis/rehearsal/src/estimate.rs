@@ -3,9 +3,7 @@
 use serde::Serialize;
 
 /// The 97.5 % quantiles of Student's t distribution with 1 to 10 degrees of freedom.
-const STUDENT: [f64; 10] = [
-    12.706, 4.303, 3.182, 2.776, 2.571, 2.447, 2.365, 2.306, 2.262, 2.228,
-];
+const STUDENT: [f64; 10] = [12.706, 4.303, 3.182, 2.776, 2.571, 2.447, 2.365, 2.306, 2.262, 2.228];
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Estimate {
@@ -41,10 +39,7 @@ impl Estimate {
 
     fn rounded(value: f64, margin: Option<f64>) -> Self {
         let round = |number: f64| (number * 1e6).round() / 1e6;
-        Self {
-            value: round(value),
-            margin: margin.map(round),
-        }
+        Self { value: round(value), margin: margin.map(round) }
     }
 }
 
@@ -58,10 +53,7 @@ fn spread(values: &[f64]) -> Option<f64> {
     let (freedom, mean) = (values.len() as f64 - 1.0, mean(values));
     // The Cornish-Fisher expansion is within 0.1 % beyond the table.
     let quantile = tabulated.unwrap_or(1.96 + (2.372 + 2.823 / freedom) / freedom);
-    let squares: f64 = values
-        .iter()
-        .map(|value| (value - mean) * (value - mean))
-        .sum();
+    let squares: f64 = values.iter().map(|value| (value - mean) * (value - mean)).sum();
     Some(quantile * (squares / freedom).sqrt())
 }
 
@@ -72,20 +64,8 @@ mod tests {
     #[test]
     fn intervals_follow_the_t_distribution() {
         let mean = Estimate::of_runs(&[Some(1.0), None, Some(3.0)]);
-        assert_eq!(
-            mean,
-            Some(Estimate {
-                value: 2.0,
-                margin: Some(12.706)
-            })
-        );
+        assert_eq!(mean, Some(Estimate { value: 2.0, margin: Some(12.706) }));
         let replay = Estimate::of_replay(&[7.0, 1.0, 2.0, 3.0].map(Some));
-        assert_eq!(
-            replay,
-            Some(Estimate {
-                value: 7.0,
-                margin: Some(4.303)
-            })
-        );
+        assert_eq!(replay, Some(Estimate { value: 7.0, margin: Some(4.303) }));
     }
 }

@@ -13,20 +13,14 @@ use crate::{RehearseOptions, limits};
 /// The reader options that apply to every table.
 pub fn table_options(options: &RehearseOptions, site: &Site) -> Options {
     Options {
-        locale: Locale {
-            country: site.numbering.country.clone(),
-            timezone: site.timezone.clone(),
-        },
+        locale: Locale { country: site.numbering.country.clone(), timezone: site.timezone.clone() },
         encoding: options.encoding.clone(),
         date_order: options.date_order.as_deref().map(|order| match order {
             "dmy" => DateOrder::DayFirst,
             "mdy" => DateOrder::MonthFirst,
             _ => DateOrder::YearFirst,
         }),
-        decimal_mark: options
-            .decimal
-            .as_deref()
-            .map(|mark| if mark == "comma" { ',' } else { '.' }),
+        decimal_mark: options.decimal.as_deref().map(|mark| if mark == "comma" { ',' } else { '.' }),
         ..Options::default()
     }
 }
@@ -48,11 +42,7 @@ pub fn table_notes(table: &Table) -> Vec<String> {
 /// The first few names, and the number of the others.
 pub fn list<'n>(names: impl IntoIterator<Item = &'n str>) -> String {
     let mut names = names.into_iter();
-    let shown: Vec<String> = names
-        .by_ref()
-        .take(limits::NAMES_SHOWN)
-        .map(excerpt)
-        .collect();
+    let shown: Vec<String> = names.by_ref().take(limits::NAMES_SHOWN).map(excerpt).collect();
     match names.count() {
         _ if shown.is_empty() => "none".to_owned(),
         0 => shown.join(", "),

@@ -37,16 +37,11 @@ enum Choice<'s> {
 
 impl Navigator {
     pub fn new(site: &Site, queue: Option<QueueName>) -> Self {
-        let mut navigator = Self {
-            queue,
-            costs: BTreeMap::new(),
-        };
+        let mut navigator = Self { queue, costs: BTreeMap::new() };
         let mut is_changed = true;
         while std::mem::take(&mut is_changed) {
             for script in site.scripts() {
-                let cost = navigator
-                    .best(site, &script, 0)
-                    .map_or(DEAD_END, |(cost, _)| (cost + 1).min(DEAD_END));
+                let cost = navigator.best(site, &script, 0).map_or(DEAD_END, |(cost, _)| (cost + 1).min(DEAD_END));
                 is_changed |= navigator.costs.insert(script, cost) != Some(cost);
             }
         }
@@ -55,22 +50,13 @@ impl Navigator {
 
     /// The site's number with the shortest path, if any leads to the queue.
     pub fn entry(&self, site: &Site) -> Option<String> {
-        let numbers = site
-            .numbers
-            .iter()
-            .map(|(number, spec)| (self.cost(&spec.target), number));
-        numbers
-            .filter(|(cost, _)| *cost < OTHER_QUEUE)
-            .min()
-            .map(|(_, number)| number.clone())
+        let numbers = site.numbers.iter().map(|(number, spec)| (self.cost(&spec.target), number));
+        numbers.filter(|(cost, _)| *cost < OTHER_QUEUE).min().map(|(_, number)| number.clone())
     }
 
     /// The answer to the present prompt or lookup.
     pub fn answer(&self, site: &Site, run: &ScriptRun) -> MenuAnswer {
-        let value = match self
-            .best(site, &run.script, run.step)
-            .map(|(_, choice)| choice)
-        {
+        let value = match self.best(site, &run.script, run.step).map(|(_, choice)| choice) {
             Some(Choice::Key(key)) => return MenuAnswer::Key(key),
             Some(Choice::Timeout(step)) if step == run.step => return MenuAnswer::Silence,
             Some(Choice::Unknown(step)) if step == run.step => return MenuAnswer::Unknown,
@@ -83,17 +69,10 @@ impl Navigator {
         };
         // Any other input must not take a branch by accident.
         let input = |variable: &str, length: usize| {
-            let neutral = || {
-                (1..=9)
-                    .map(|digit: u8| digit.to_string().repeat(length))
-                    .find(|digits| !branches(variable, digits))
-            };
-            let wanted = value
-                .filter(|(name, _)| *name == variable)
-                .map(|(_, value)| value.to_owned());
-            wanted
-                .or_else(neutral)
-                .unwrap_or_else(|| "0".repeat(length))
+            let neutral =
+                || (1..=9).map(|digit: u8| digit.to_string().repeat(length)).find(|digits| !branches(variable, digits));
+            let wanted = value.filter(|(name, _)| *name == variable).map(|(_, value)| value.to_owned());
+            wanted.or_else(neutral).unwrap_or_else(|| "0".repeat(length))
         };
         match steps.get(run.step) {
             Some(FlowStep::Ask(ask)) => match &ask.digits {
@@ -110,16 +89,8 @@ impl Navigator {
                 DigitRule::Code(_) | DigitRule::Checked(_) => MenuAnswer::Code { is_right: true },
             },
             Some(FlowStep::LookUp(step)) => {
-                let fields = site
-                    .look_ups
-                    .get(&step.look_up)
-                    .into_iter()
-                    .flat_map(|spec| &spec.fields);
-                MenuAnswer::Found(
-                    fields
-                        .map(|field| (field.clone(), input(field, 1)))
-                        .collect(),
-                )
+                let fields = site.look_ups.get(&step.look_up).into_iter().flat_map(|spec| &spec.fields);
+                MenuAnswer::Found(fields.map(|field| (field.clone(), input(field, 1))).collect())
             }
             _ => MenuAnswer::Silence,
         }
@@ -128,16 +99,11 @@ impl Navigator {
     /// How the present voice bot session ends.
     pub fn bot_report(&self, site: &Site, run: &ScriptRun) -> BotReport {
         let mut report = BotReport::default();
-        match self
-            .best(site, &run.script, run.step)
-            .map(|(_, choice)| choice)
-        {
+        match self.best(site, &run.script, run.step).map(|(_, choice)| choice) {
             Some(Choice::Handover(step, way)) if step == run.step => {
                 report.status = BotStatus::Handover(way.to_string())
             }
-            Some(Choice::Value(name, value)) => {
-                report.data.extend([(name.to_owned(), value.to_owned())])
-            }
+            Some(Choice::Value(name, value)) => report.data.extend([(name.to_owned(), value.to_owned())]),
             _ => {}
         }
         report
@@ -147,44 +113,25 @@ impl Navigator {
         let mut ways: Vec<(u32, &IvrTarget, Choice<'s>)> = Vec::new();
         if let Script::Menu(name) = script {
             let menu = site.menus.get(name)?;
-            ways.extend(
-                menu.keys
-                    .iter()
-                    .map(|(key, way)| (0, way, Choice::Key(*key))),
-            );
+            ways.extend(menu.keys.iter().map(|(key, way)| (0, way, Choice::Key(*key))));
             ways.push((TIMEOUT, &menu.otherwise, Choice::Timeout(0)));
         }
         for (index, step) in steps(site, script).iter().enumerate().skip(from) {
             match step {
                 FlowStep::When { name, is, go } => ways.push((0, go, Choice::Value(name, is))),
-                FlowStep::During { go, .. } | FlowStep::Go(go) => {
-                    ways.push((0, go, Choice::Unconditional))
-                }
+                FlowStep::During { go, .. } | FlowStep::Go(go) => ways.push((0, go, Choice::Unconditional)),
                 FlowStep::Ask(ask) => ways.push((TIMEOUT, &ask.otherwise, Choice::Timeout(index))),
-                FlowStep::LookUp(step) => {
-                    ways.push((TIMEOUT, step.not_found_target(), Choice::Unknown(index)))
-                }
-                FlowStep::Directory(step) => {
-                    ways.push((TIMEOUT, &step.otherwise, Choice::Timeout(index)))
-                }
+                FlowStep::LookUp(step) => ways.push((TIMEOUT, step.not_found_target(), Choice::Unknown(index))),
+                FlowStep::Directory(step) => ways.push((TIMEOUT, &step.otherwise, Choice::Timeout(index))),
                 FlowStep::GoVariable(step) => {
                     ways.extend(
-                        step.candidates
-                            .iter()
-                            .filter_map(|way| Some((0, way, selecting(&step.template, way)?))),
+                        step.candidates.iter().filter_map(|way| Some((0, way, selecting(&step.template, way)?))),
                     );
-                    ways.extend(
-                        step.otherwise
-                            .iter()
-                            .map(|way| (TIMEOUT, way, Choice::Unconditional)),
-                    );
+                    ways.extend(step.otherwise.iter().map(|way| (TIMEOUT, way, Choice::Unconditional)));
                 }
                 FlowStep::Bot(step) => {
                     ways.extend(
-                        step.handover
-                            .iter()
-                            .chain([&step.otherwise])
-                            .map(|way| (0, way, Choice::Handover(index, way))),
+                        step.handover.iter().chain([&step.otherwise]).map(|way| (0, way, Choice::Handover(index, way))),
                     );
                 }
                 _ => {}
@@ -202,9 +149,7 @@ impl Navigator {
         match target {
             Target::Queue(queue) if self.queue.as_ref().is_none_or(|wanted| wanted == queue) => 0,
             Target::Queue(_) => OTHER_QUEUE,
-            Target::Script(script) if script.is_ivr() => {
-                self.costs.get(script).copied().unwrap_or(DEAD_END)
-            }
+            Target::Script(script) if script.is_ivr() => self.costs.get(script).copied().unwrap_or(DEAD_END),
             _ => NO_QUEUE,
         }
     }
@@ -220,22 +165,14 @@ pub fn take_dtmf(dtmf: &mut &str, expects: &ExpectedInput) -> Option<MenuAnswer>
     };
     let rest = (*dtmf).trim_start_matches([' ', ',']);
     let first = DtmfDigit::parse(rest.chars().next()?)?;
-    let length = rest
-        .bytes()
-        .take(most)
-        .take_while(u8::is_ascii_digit)
-        .count();
+    let length = rest.bytes().take(most).take_while(u8::is_ascii_digit).count();
     let (digits, rest) = rest.split_at(length.max(1));
     if *expects == ExpectedInput::Key {
         *dtmf = rest;
         return Some(MenuAnswer::Key(first));
     }
     *dtmf = rest.strip_prefix('#').unwrap_or(rest);
-    Some(if length == 0 {
-        MenuAnswer::Silence
-    } else {
-        MenuAnswer::Digits(digits.to_owned())
-    })
+    Some(if length == 0 { MenuAnswer::Silence } else { MenuAnswer::Digits(digits.to_owned()) })
 }
 
 /// Takes a whole extension, or else one option.
@@ -262,18 +199,12 @@ fn selecting<'s>(template: &'s str, way: &'s IvrTarget) -> Option<Choice<'s>> {
     };
     let (prefix, rest) = template.split_once(':')?.1.split_once('{')?;
     let (variable, suffix) = rest.split_once('}')?;
-    Some(Choice::Value(
-        variable,
-        name.strip_prefix(prefix)?.strip_suffix(suffix)?,
-    ))
+    Some(Choice::Value(variable, name.strip_prefix(prefix)?.strip_suffix(suffix)?))
 }
 
 fn steps<'s>(site: &'s Site, script: &Script) -> &'s [FlowStep] {
     let Script::Flow(name) = script else {
         return &[];
     };
-    site.flows
-        .get(name)
-        .map(|flow| flow.steps.as_slice())
-        .unwrap_or_default()
+    site.flows.get(name).map(|flow| flow.steps.as_slice()).unwrap_or_default()
 }

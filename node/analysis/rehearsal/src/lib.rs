@@ -53,9 +53,7 @@ pub fn run(options: &RehearseOptions) -> Result<(), OperatorError> {
     };
     let summary = match options.output {
         Output::Table => text::summary(&report),
-        Output::Json => {
-            serde_json::to_string_pretty(&report).map_err(|error| failed(error.to_string()))?
-        }
+        Output::Json => serde_json::to_string_pretty(&report).map_err(|error| failed(error.to_string()))?,
     };
     if let Err(error) = writeln!(std::io::stdout(), "{summary}")
         && error.kind() != ErrorKind::BrokenPipe
@@ -64,8 +62,7 @@ pub fn run(options: &RehearseOptions) -> Result<(), OperatorError> {
     }
     let page = html::document(&report).html().map_err(failed)?;
     let file = options.html.display();
-    std::fs::write(&options.html, page)
-        .map_err(|error| failed(error.to_string()).at(file.to_string()))?;
+    std::fs::write(&options.html, page).map_err(|error| failed(error.to_string()).at(file.to_string()))?;
     eprintln!("report written to {file}");
     Ok(())
 }
@@ -81,20 +78,13 @@ fn play(rehearsal: &Rehearsal<'_>) -> Result<Vec<Run>, OperatorError> {
     std::thread::scope(|scope| {
         for _ in 0..threads.min(limits::THREADS) {
             scope.spawn(|| {
-                while let Some((scenario, run, result)) =
-                    jobs.get(next.fetch_add(1, Ordering::Relaxed))
-                {
-                    let callers = rehearsal.traffic.draw(
-                        rehearsal.options.seed,
-                        *run,
-                        *run == 0 || rehearsal.has_shrinkage(),
-                    );
+                while let Some((scenario, run, result)) = jobs.get(next.fetch_add(1, Ordering::Relaxed)) {
+                    let callers =
+                        rehearsal.traffic.draw(rehearsal.options.seed, *run, *run == 0 || rehearsal.has_shrinkage());
                     result.get_or_init(|| Engine::play(rehearsal, scenario, &callers, *run));
                 }
             });
         }
     });
-    jobs.into_iter()
-        .filter_map(|(_, _, result)| result.into_inner())
-        .collect()
+    jobs.into_iter().filter_map(|(_, _, result)| result.into_inner()).collect()
 }

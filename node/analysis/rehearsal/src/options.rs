@@ -27,12 +27,7 @@ pub struct RehearseOptions {
     #[arg(long, value_name = "PERCENT", value_parser = crate::shrinkage::parse)]
     pub(crate) shrinkage: Option<f64>,
     /// Measure the shrinkage on these past calls, whose days the shift plan must also cover
-    #[arg(
-        long,
-        value_name = "FILE",
-        requires = "shifts",
-        conflicts_with = "shrinkage"
-    )]
+    #[arg(long, value_name = "FILE", requires = "shifts", conflicts_with = "shrinkage")]
     pub(crate) shrinkage_from: Option<PathBuf>,
     /// Alternative site file or shift plan (.csv, .xlsx); repeat it to change both
     #[arg(long, value_name = "FILE")]
@@ -50,21 +45,10 @@ pub struct RehearseOptions {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=limits::RUNS))]
     pub(crate) runs: Option<u16>,
     /// HTML report; overwritten if it exists
-    #[arg(
-        long,
-        alias = "report",
-        value_name = "FILE",
-        default_value = "rehearsal.html"
-    )]
+    #[arg(long, alias = "report", value_name = "FILE", default_value = "rehearsal.html")]
     pub(crate) html: PathBuf,
     /// Output format
-    #[arg(
-        long,
-        value_enum,
-        default_value_t,
-        hide_possible_values = true,
-        value_name = "table|json"
-    )]
+    #[arg(long, value_enum, default_value_t, hide_possible_values = true, value_name = "table|json")]
     pub(crate) output: Output,
     /// Move the calls so that they begin on this day
     #[arg(long, value_name = "YYYY-MM-DD", help_heading = "Model")]
@@ -120,32 +104,19 @@ impl RehearseOptions {
         if let Ok(report) = self.html.canonicalize()
             && inputs.any(|input| input.canonicalize().is_ok_and(|input| input == report))
         {
-            return Err(OperatorError::new(
-                code::USAGE,
-                "--html names an input file",
-                "choose another file",
-            ));
+            return Err(OperatorError::new(code::USAGE, "--html names an input file", "choose another file"));
         }
         Ok(())
     }
 }
 
 fn pair(text: &str) -> Result<(String, String), &'static str> {
-    let (name, value) = text
-        .rsplit_once('=')
-        .ok_or("expected two names joined by =")?;
+    let (name, value) = text.rsplit_once('=').ok_or("expected two names joined by =")?;
     Ok((name.trim().to_owned(), value.trim().to_owned()))
 }
 
 fn share(text: &str) -> Result<(String, u32), &'static str> {
     let (name, share) = text.rsplit_once('=').unwrap_or((text, "1"));
-    let share = share
-        .trim_end_matches('%')
-        .parse::<u32>()
-        .ok()
-        .filter(|share| *share > 0);
-    Ok((
-        name.to_owned(),
-        share.ok_or("the share must be a whole number above 0")?,
-    ))
+    let share = share.trim_end_matches('%').parse::<u32>().ok().filter(|share| *share > 0);
+    Ok((name.to_owned(), share.ok_or("the share must be a whole number above 0")?))
 }

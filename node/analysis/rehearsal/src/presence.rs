@@ -15,12 +15,7 @@ use crate::{input, limits};
 pub type WorkPeriod = (String, u64, u64);
 
 /// The periods. What was assumed about a table is added to `notes`.
-pub fn read(
-    file: &Path,
-    reader: &Options,
-    clock: &Clock,
-    notes: &mut Vec<String>,
-) -> Result<Vec<WorkPeriod>, Error> {
+pub fn read(file: &Path, reader: &Options, clock: &Clock, notes: &mut Vec<String>) -> Result<Vec<WorkPeriod>, Error> {
     let source = Source::open(file)?;
     match CallLog::read(&source, reader, &clock.0)? {
         Some(log) => from_log(&log),
@@ -30,16 +25,11 @@ pub fn read(
 
 fn from_log(log: &CallLog) -> Result<Vec<WorkPeriod>, Error> {
     if log.presence.is_empty() {
-        return Err(Error::new(
-            "the log has no agent events",
-            "use a queue_log with members",
-        ));
+        return Err(Error::new("the log has no agent events", "use a queue_log with members"));
     }
     let periods = log.presence.iter().map(|(member, from, to)| {
         // `PJSIP/1001` and `Local/1001@from-queue/n` are extension 1001.
-        let name = member
-            .split_once('/')
-            .and_then(|(_, rest)| rest.split(['@', '/']).next());
+        let name = member.split_once('/').and_then(|(_, rest)| rest.split(['@', '/']).next());
         let [from, to] = [from, to].map(|at| u64::try_from(at.as_millisecond()).unwrap_or(0));
         (name.unwrap_or(member.as_str()).to_owned(), from, to)
     });
@@ -52,13 +42,9 @@ fn from_table(
     local: &Clock,
     notes: &mut Vec<String>,
 ) -> Result<Vec<WorkPeriod>, Error> {
-    let times = ["started_at", "ended_at", "start", "end"]
-        .map(|name| Field::new(name, "").with_format(CellFormat::Date));
-    let schema = Schema::new(
-        [Field::new("agent", ""), Field::new("state", "")]
-            .into_iter()
-            .chain(times),
-    );
+    let times =
+        ["started_at", "ended_at", "start", "end"].map(|name| Field::new(name, "").with_format(CellFormat::Date));
+    let schema = Schema::new([Field::new("agent", ""), Field::new("state", "")].into_iter().chain(times));
     let table = Table::open(source, &schema, reader)?;
     notes.extend(input::table_notes(&table));
     // The reporting database writes UTC without an offset.
@@ -71,10 +57,7 @@ fn from_table(
         table.require(&[field])?;
     }
     if table.row_count > limits::AGENT_STATES {
-        return Err(Error::new(
-            format!("more than {} rows", limits::AGENT_STATES),
-            "use a shorter period",
-        ));
+        return Err(Error::new(format!("more than {} rows", limits::AGENT_STATES), "use a shorter period"));
     }
     let mut periods = Vec::new();
     for row in table.rows() {
@@ -94,10 +77,8 @@ fn from_table(
             }
             "paused" | "notready" | "nophone" | "signedout" => {}
             _ => {
-                return Err(cells.invalid(
-                    "state",
-                    "use ready, offered, talking, held, wrap_up, paused, no_phone or signed_out",
-                ));
+                return Err(cells
+                    .invalid("state", "use ready, offered, talking, held, wrap_up, paused, no_phone or signed_out"));
             }
         }
     }

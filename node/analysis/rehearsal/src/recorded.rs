@@ -22,26 +22,11 @@ impl RecordedCalls {
             return recorded;
         }
         let queues = &centre.model.site.queues;
-        for record in rehearsal
-            .traffic
-            .list
-            .records
-            .iter()
-            .filter(|record| record.unqueued_ms.is_none())
-        {
+        for record in rehearsal.traffic.list.records.iter().filter(|record| record.unqueued_ms.is_none()) {
             // The file does not say where a call went that `--to` distributes.
-            let [queue, other] = [0.0, 0.999_999].map(|draw| {
-                centre
-                    .routes
-                    .select(record.profile, draw)
-                    .0
-                    .navigator
-                    .queue
-                    .as_ref()
-            });
-            let spec = queue
-                .and_then(|queue| queues.get(queue))
-                .or(queues.values().next());
+            let [queue, other] =
+                [0.0, 0.999_999].map(|draw| centre.routes.select(record.profile, draw).0.navigator.queue.as_ref());
+            let spec = queue.and_then(|queue| queues.get(queue)).or(queues.values().next());
             let Some((wait_ms, spec)) = record.wait_ms.zip(spec) else {
                 continue;
             };
@@ -54,16 +39,9 @@ impl RecordedCalls {
                     (false, false) => Fact::Answered { wait_ms, in_target },
                 });
             };
-            let later = rehearsal
-                .intervals
-                .partition_point(|start| *start <= record.at + wait_ms);
+            let later = rehearsal.intervals.partition_point(|start| *start <= record.at + wait_ms);
             count(&mut recorded.total);
-            count(
-                recorded
-                    .intervals
-                    .entry(later.saturating_sub(1))
-                    .or_default(),
-            );
+            count(recorded.intervals.entry(later.saturating_sub(1)).or_default());
             if let Some(queue) = queue.filter(|_| queue == other) {
                 count(recorded.queues.entry(queue.clone()).or_default());
             }

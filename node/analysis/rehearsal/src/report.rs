@@ -128,27 +128,16 @@ pub struct Report {
 impl Report {
     pub fn new(rehearsal: &Rehearsal<'_>, runs: &[Run]) -> Self {
         let (traffic, options) = (&rehearsal.traffic, rehearsal.options);
-        let all: Vec<Sample<'_>> = rehearsal
-            .scenarios
+        let all: Vec<Sample<'_>> = rehearsal.scenarios.iter().zip(runs.chunks(rehearsal.runs)).collect();
+        let reports = all
             .iter()
-            .zip(runs.chunks(rehearsal.runs))
-            .collect();
-        let reports = all.iter().enumerate().map(|(index, own)| {
-            Analysis {
-                rehearsal,
-                own: *own,
-                baseline: (index > 0).then(|| all[0]),
-            }
-            .report()
-        });
+            .enumerate()
+            .map(|(index, own)| Analysis { rehearsal, own: *own, baseline: (index > 0).then(|| all[0]) }.report());
         let mut scenarios: Vec<ScenarioReport> = reports.collect();
         add_recorded(rehearsal, &mut scenarios[0]);
-        let figures: Vec<_> = scenarios
-            .iter()
-            .map(|one| (&one.totals, &one.outcomes, &one.queues, &one.intervals))
-            .collect();
-        let hash = blake3::hash(&serde_json::to_vec(&figures).unwrap_or_default()).to_hex()[..16]
-            .to_owned();
+        let figures: Vec<_> =
+            scenarios.iter().map(|one| (&one.totals, &one.outcomes, &one.queues, &one.intervals)).collect();
+        let hash = blake3::hash(&serde_json::to_vec(&figures).unwrap_or_default()).to_hex()[..16].to_owned();
         let (waited, abandoned, wait_ms) = traffic.recorded_waits();
         let mut assumptions = traffic.assumptions().to_vec();
         assumptions.push(format!(
@@ -169,34 +158,26 @@ impl Report {
             to: rehearsal.clock.text(traffic.end),
             timezone: rehearsal.scenarios[0].centre.model.site.timezone.clone(),
             recorded_abandon_rate: ratio(abandoned, waited),
-            recorded_mean_wait_s: ratio(wait_ms, waited * 1_000)
-                .filter(|_| !traffic.has_hidden_waits),
+            recorded_mean_wait_s: ratio(wait_ms, waited * 1_000).filter(|_| !traffic.has_hidden_waits),
         };
         let mut warnings = rehearsal.warnings.clone();
         for (index, (_, runs)) in all.iter().enumerate() {
             warnings.extend(rollback_warnings(index + 1, runs));
-            warnings.extend(runs[0].idle_campaigns.iter().map(|(name, why)| {
-                format!(
-                    "scenario {}: campaign {name} dialled nobody: {why}",
-                    index + 1
-                )
-            }));
+            warnings.extend(
+                runs[0]
+                    .idle_campaigns
+                    .iter()
+                    .map(|(name, why)| format!("scenario {}: campaign {name} dialled nobody: {why}", index + 1)),
+            );
             if runs[0].outcomes[Outcome::Blocked as usize] > 0 {
-                warnings.push(format!(
-                    "scenario {} blocks calls, which its service level does not count",
-                    index + 1
-                ));
+                warnings.push(format!("scenario {} blocks calls, which its service level does not count", index + 1));
             }
         }
         Self {
             input,
             seed: options.seed,
             runs: rehearsal.runs,
-            shrinkage: if rehearsal.has_shrinkage() {
-                rehearsal.shrinkage
-            } else {
-                0.0
-            },
+            shrinkage: if rehearsal.has_shrinkage() { rehearsal.shrinkage } else { 0.0 },
             hash,
             warnings,
             scenarios,
@@ -219,11 +200,7 @@ fn add_recorded(rehearsal: &Rehearsal<'_>, report: &mut ScenarioReport) {
     };
     fill(&mut report.totals, &recorded.total, formula(baseline));
     for (queue, spec) in &baseline.centre.model.site.queues {
-        if let Some((metrics, tally)) = report
-            .queues
-            .get_mut(queue.as_str())
-            .zip(recorded.queues.get(queue))
-        {
+        if let Some((metrics, tally)) = report.queues.get_mut(queue.as_str()).zip(recorded.queues.get(queue)) {
             fill(metrics, tally, spec.sl_formula);
         }
     }
@@ -239,9 +216,9 @@ fn rollback_warnings(scenario: usize, runs: &[Run]) -> Vec<String> {
         *counts.entry(name.as_str()).or_default() += 1;
     }
     let total = runs.len();
-    let warnings = counts.into_iter().map(|(name, count)| {
-        format!("scenario {scenario}: canary {name} rolled back in {count} of {total} runs")
-    });
+    let warnings = counts
+        .into_iter()
+        .map(|(name, count)| format!("scenario {scenario}: canary {name} rolled back in {count} of {total} runs"));
     warnings.collect()
 }
 
@@ -253,56 +230,26 @@ type OfRun = fn(&Run) -> Option<f64>;
 type CountOfRun = fn(&Run) -> u64;
 
 const QUEUE_METRICS: [(Name, OfQueue); 7] = [
-    (("offered", "Offered", Unit::Count), |tally, _| {
-        Some(tally.entered as f64)
+    (("offered", "Offered", Unit::Count), |tally, _| Some(tally.entered as f64)),
+    (("service_level", "Service level", Unit::Share), service_level),
+    (("abandon_rate", "Abandon rate", Unit::Share), |tally, _| ratio(tally.abandoned, tally.entered)),
+    (("asa_s", "ASA", Unit::Seconds), |tally, _| ratio(tally.answered_wait_ms, tally.answered * 1_000)),
+    (("wait_max_s", "Longest wait to answer", Unit::Seconds), |tally, _| {
+        ratio(tally.wait_max_ms, 1_000).filter(|_| tally.answered > 0)
     }),
-    (
-        ("service_level", "Service level", Unit::Share),
-        service_level,
-    ),
-    (("abandon_rate", "Abandon rate", Unit::Share), |tally, _| {
-        ratio(tally.abandoned, tally.entered)
-    }),
-    (("asa_s", "ASA", Unit::Seconds), |tally, _| {
-        ratio(tally.answered_wait_ms, tally.answered * 1_000)
-    }),
-    (
-        ("wait_max_s", "Longest wait to answer", Unit::Seconds),
-        |tally, _| ratio(tally.wait_max_ms, 1_000).filter(|_| tally.answered > 0),
-    ),
-    (("aht_s", "AHT", Unit::Seconds), |tally, _| {
-        ratio(tally.handling_ms(), tally.answered * 1_000)
-    }),
-    (("overflowed", "Overflowed", Unit::Count), |tally, _| {
-        Some(tally.overflowed as f64)
-    }),
+    (("aht_s", "AHT", Unit::Seconds), |tally, _| ratio(tally.handling_ms(), tally.answered * 1_000)),
+    (("overflowed", "Overflowed", Unit::Count), |tally, _| Some(tally.overflowed as f64)),
 ];
 
 const RUN_METRICS: [(Name, OfRun); 6] = [
-    (
-        ("wait_probability", "Callers who waited", Unit::Share),
-        |run| ratio(run.delayed, run.queued),
-    ),
-    (
-        ("mean_wait_s", "Mean wait of all callers", Unit::Seconds),
-        |run| ratio(run.wait_ms, run.queued * 1_000),
-    ),
-    (("occupancy", "Occupancy", Unit::Share), |run| {
-        ratio(run.agents.busy_ms, run.agents.staffed_ms)
-    }),
-    (("agent_hours", "Agent hours", Unit::Count), |run| {
-        ratio(run.agents.staffed_ms, HOUR)
-    }),
+    (("wait_probability", "Callers who waited", Unit::Share), |run| ratio(run.delayed, run.queued)),
+    (("mean_wait_s", "Mean wait of all callers", Unit::Seconds), |run| ratio(run.wait_ms, run.queued * 1_000)),
+    (("occupancy", "Occupancy", Unit::Share), |run| ratio(run.agents.busy_ms, run.agents.staffed_ms)),
+    (("agent_hours", "Agent hours", Unit::Count), |run| ratio(run.agents.staffed_ms, HOUR)),
     (("lost", "Blocked or dropped", Unit::Count), |run| {
-        Some(
-            (run.outcomes[Outcome::Blocked as usize] + run.outcomes[Outcome::Dropped as usize])
-                as f64,
-        )
+        Some((run.outcomes[Outcome::Blocked as usize] + run.outcomes[Outcome::Dropped as usize]) as f64)
     }),
-    (
-        ("failed_over", "Calls kept by failover", Unit::Count),
-        |run| Some(run.failed_over as f64),
-    ),
+    (("failed_over", "Calls kept by failover", Unit::Count), |run| Some(run.failed_over as f64)),
 ];
 
 const WORKLOAD_COUNTS: [(&str, &str, CountOfRun); 8] = [
@@ -310,16 +257,10 @@ const WORKLOAD_COUNTS: [(&str, &str, CountOfRun); 8] = [
     ("redials", "Redials", |run| run.redials),
     ("campaign_dials", "Campaign dials", |run| run.dials),
     ("campaign_connects", "Campaign connects", |run| run.connects),
-    ("campaign_abandons", "Campaign abandons", |run| {
-        run.campaign_abandons
-    }),
+    ("campaign_abandons", "Campaign abandons", |run| run.campaign_abandons),
     ("chats", "Chats offered", |run| run.chats),
-    ("chats_answered", "Chats answered", |run| {
-        run.chat_queues.answered
-    }),
-    ("chats_in_target", "Chats answered in target", |run| {
-        run.chat_queues.answered_in_target
-    }),
+    ("chats_answered", "Chats answered", |run| run.chat_queues.answered),
+    ("chats_in_target", "Chats answered in target", |run| run.chat_queues.answered_in_target),
 ];
 
 struct Analysis<'a> {
@@ -331,91 +272,57 @@ struct Analysis<'a> {
 impl Analysis<'_> {
     fn report(&self) -> ScenarioReport {
         let (scenario, runs) = self.own;
-        let failures = scenario
-            .failures
-            .iter()
-            .map(|failure| failure.describe(&self.rehearsal.clock));
-        let name: Vec<String> = std::iter::once(scenario.centre.name.clone())
-            .chain(failures)
-            .collect();
-        let of_queues = QUEUE_METRICS.map(|(name, value)| {
-            self.metric(name, |scenario, run| value(&run.total, formula(scenario)))
-        });
+        let failures = scenario.failures.iter().map(|failure| failure.describe(&self.rehearsal.clock));
+        let name: Vec<String> = std::iter::once(scenario.centre.name.clone()).chain(failures).collect();
+        let of_queues =
+            QUEUE_METRICS.map(|(name, value)| self.metric(name, |scenario, run| value(&run.total, formula(scenario))));
         let of_run = RUN_METRICS.map(|(name, value)| self.metric(name, |_, run| value(run)));
         let workload = WORKLOAD_COUNTS.map(|(key, label, count)| self.count(key, label, count));
-        let outcomes = Outcome::ALL.map(|(outcome, key, label)| {
-            self.count(key, label, |run| run.outcomes[outcome as usize])
-        });
+        let outcomes =
+            Outcome::ALL.map(|(outcome, key, label)| self.count(key, label, |run| run.outcomes[outcome as usize]));
         let (mut queues, mut targets) = (BTreeMap::new(), BTreeSet::new());
         for (queue, spec) in &scenario.centre.model.site.queues {
             let metrics = QUEUE_METRICS.map(|(name, value)| {
                 self.metric(name, |scenario, run| {
-                    value(
-                        run.queues.get(queue)?,
-                        scenario.centre.model.site.queues.get(queue)?.sl_formula,
-                    )
+                    value(run.queues.get(queue)?, scenario.centre.model.site.queues.get(queue)?.sl_formula)
                 })
             });
             queues.insert(queue.to_string(), Metrics(metrics.into()));
             targets.insert(spec.sl_ms / 1_000);
         }
-        let target = targets.first().filter(|_| targets.len() == 1).map_or_else(
-            || "each queue's target".to_owned(),
-            |target| format!("{target} s"),
-        );
-        let intervals = self
-            .rehearsal
-            .intervals
-            .iter()
-            .enumerate()
-            .map(|(index, start)| {
-                let mean = |value: &dyn Fn(&Run) -> Option<f64>| {
-                    Some(self.estimate(runs.iter().map(value))?.value)
-                };
-                Interval {
-                    start: self.rehearsal.clock.text(*start),
-                    answered: mean(&|run| Some(run.intervals[index].answered as f64)),
-                    abandoned: mean(&|run| Some(run.intervals[index].abandoned as f64)),
-                    diverted: mean(&|run| {
-                        Some(
-                            (run.intervals[index].overflowed + run.intervals[index].callback_taken)
-                                as f64,
-                        )
-                    }),
-                    recorded_service_level: None,
-                    lost: mean(&|run| Some(run.lost[index] as f64)),
-                    service_level: mean(&|run| {
-                        service_level(&run.intervals[index], formula(scenario))
-                    }),
-                }
-            });
+        let target = targets
+            .first()
+            .filter(|_| targets.len() == 1)
+            .map_or_else(|| "each queue's target".to_owned(), |target| format!("{target} s"));
+        let intervals = self.rehearsal.intervals.iter().enumerate().map(|(index, start)| {
+            let mean = |value: &dyn Fn(&Run) -> Option<f64>| Some(self.estimate(runs.iter().map(value))?.value);
+            Interval {
+                start: self.rehearsal.clock.text(*start),
+                answered: mean(&|run| Some(run.intervals[index].answered as f64)),
+                abandoned: mean(&|run| Some(run.intervals[index].abandoned as f64)),
+                diverted: mean(&|run| {
+                    Some((run.intervals[index].overflowed + run.intervals[index].callback_taken) as f64)
+                }),
+                recorded_service_level: None,
+                lost: mean(&|run| Some(run.lost[index] as f64)),
+                service_level: mean(&|run| service_level(&run.intervals[index], formula(scenario))),
+            }
+        });
         ScenarioReport {
             name: name.join(", "),
             service_level_basis: format!("{} within {target}", formula(scenario).as_str()),
-            totals: Metrics(
-                of_queues
-                    .into_iter()
-                    .chain(of_run)
-                    .chain(workload)
-                    .collect(),
-            ),
+            totals: Metrics(of_queues.into_iter().chain(of_run).chain(workload).collect()),
             outcomes: Metrics(outcomes.into()),
             queues,
             intervals: intervals.collect(),
         }
     }
 
-    fn metric(
-        &self,
-        (key, label, unit): Name,
-        value: impl Fn(&Scenario, &Run) -> Option<f64>,
-    ) -> Metric {
+    fn metric(&self, (key, label, unit): Name, value: impl Fn(&Scenario, &Run) -> Option<f64>) -> Metric {
         let (scenario, runs) = self.own;
         let difference = self.baseline.and_then(|(baseline, paired)| {
             self.estimate(
-                runs.iter()
-                    .zip(paired)
-                    .map(|(run, other)| Some(value(scenario, run)? - value(baseline, other)?)),
+                runs.iter().zip(paired).map(|(run, other)| Some(value(scenario, run)? - value(baseline, other)?)),
             )
         });
         Metric {
@@ -446,17 +353,8 @@ impl Analysis<'_> {
 
 /// The queues' common service-level formula, or the default if they differ.
 pub fn formula(scenario: &Scenario) -> Formula {
-    let mut formulas = scenario
-        .centre
-        .model
-        .site
-        .queues
-        .values()
-        .map(|queue| queue.sl_formula);
-    formulas
-        .next()
-        .filter(|first| formulas.all(|other| other == *first))
-        .unwrap_or_default()
+    let mut formulas = scenario.centre.model.site.queues.values().map(|queue| queue.sl_formula);
+    formulas.next().filter(|first| formulas.all(|other| other == *first)).unwrap_or_default()
 }
 
 pub fn service_level(tally: &StatsCounters, formula: Formula) -> Option<f64> {

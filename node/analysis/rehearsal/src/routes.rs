@@ -31,11 +31,7 @@ pub struct Routes {
 
 impl Routes {
     /// Adds a number to the site for each wanted queue that none leads to.
-    pub fn new(
-        site: &mut Site,
-        profiles: &[Profile],
-        options: &RehearseOptions,
-    ) -> Result<Self, OperatorError> {
+    pub fn new(site: &mut Site, profiles: &[Profile], options: &RehearseOptions) -> Result<Self, OperatorError> {
         let mut resolver = Resolver {
             directory: Directory::from_site(site),
             site,
@@ -45,48 +41,29 @@ impl Routes {
         let mut mapped = BTreeMap::new();
         for (value, destination) in &options.route {
             mapped.insert(value, resolver.destination(destination)?);
-            if !profiles
-                .iter()
-                .any(|profile| profile.queue == *value || profile.number == *value)
-            {
+            if !profiles.iter().any(|profile| profile.queue == *value || profile.number == *value) {
                 resolver.note("--route matches no call", value);
             }
         }
-        let mut routes = Self {
-            profiles: Vec::new(),
-            defaults: Vec::new(),
-            warnings: Vec::new(),
-        };
+        let mut routes = Self { profiles: Vec::new(), defaults: Vec::new(), warnings: Vec::new() };
         for profile in profiles {
-            let route = mapped
-                .get(&profile.queue)
-                .or(mapped.get(&profile.number))
-                .cloned();
+            let route = mapped.get(&profile.queue).or(mapped.get(&profile.number)).cloned();
             let route = route.or_else(|| resolver.route(profile, !options.to.is_empty()));
-            routes
-                .profiles
-                .push((route, resolver.priority(&profile.priority)));
+            routes.profiles.push((route, resolver.priority(&profile.priority)));
         }
         for (destination, share) in &options.to {
-            routes
-                .defaults
-                .push((resolver.destination(destination)?, *share));
+            routes.defaults.push((resolver.destination(destination)?, *share));
         }
         let needs_default = routes.profiles.iter().any(|(route, _)| route.is_none());
         if needs_default && routes.defaults.is_empty() {
             routes.defaults.push((resolver.default_route()?, 1));
         } else if !needs_default && !routes.defaults.is_empty() {
-            routes.warnings.push(
-                "--to has no effect, because every call names a destination; use --route"
-                    .to_owned(),
-            );
+            routes.warnings.push("--to has no effect, because every call names a destination; use --route".to_owned());
         }
         let unmatched = resolver.unmatched.iter();
         routes
             .warnings
-            .extend(unmatched.map(|(what, names)| {
-                format!("{what}: {}", list(names.iter().map(String::as_str)))
-            }));
+            .extend(unmatched.map(|(what, names)| format!("{what}: {}", list(names.iter().map(String::as_str)))));
         Ok(routes)
     }
 
@@ -94,12 +71,7 @@ impl Routes {
     pub fn select(&self, profile: usize, draw: f64) -> (&Route, i64) {
         let (own, priority) = &self.profiles[profile];
         let route = own.as_ref().unwrap_or_else(|| {
-            let mut left = draw
-                * self
-                    .defaults
-                    .iter()
-                    .map(|(_, share)| f64::from(*share))
-                    .sum::<f64>();
+            let mut left = draw * self.defaults.iter().map(|(_, share)| f64::from(*share)).sum::<f64>();
             let chosen = self.defaults.iter().position(|(_, share)| {
                 left -= f64::from(*share);
                 left < 0.0
@@ -120,10 +92,7 @@ struct Resolver<'s> {
 impl Resolver<'_> {
     fn note(&mut self, what: &'static str, name: &str) {
         if !name.is_empty() {
-            self.unmatched
-                .entry(what)
-                .or_default()
-                .insert(name.to_owned());
+            self.unmatched.entry(what).or_default().insert(name.to_owned());
         }
     }
 
@@ -131,10 +100,7 @@ impl Resolver<'_> {
     fn route(&mut self, profile: &Profile, has_default: bool) -> Option<Route> {
         let (number, queue) = (self.number(&profile.number), self.queue(&profile.queue));
         if queue.is_none() && !has_default {
-            self.note(
-                "call types that match no queue (assign them with --route TYPE=QUEUE)",
-                &profile.queue,
-            );
+            self.note("call types that match no queue (assign them with --route TYPE=QUEUE)", &profile.queue);
         }
         if let Some(number) = number {
             return Some(self.dial(number, queue));
@@ -142,10 +108,7 @@ impl Resolver<'_> {
         if let Some(queue) = self.queue(&profile.number) {
             return Some(self.reach(queue));
         }
-        self.note(
-            "dialled numbers that the site lacks (assign them with --route NUMBER=QUEUE)",
-            &profile.number,
-        );
+        self.note("dialled numbers that the site lacks (assign them with --route NUMBER=QUEUE)", &profile.number);
         match queue {
             Some(queue) => Some(self.reach(queue)),
             None if profile.number.is_empty() || has_default => None,
@@ -162,10 +125,7 @@ impl Resolver<'_> {
     }
 
     fn default_route(&mut self) -> Result<Route, OperatorError> {
-        let route = match (
-            self.navigator(None).entry(self.site),
-            self.site.queues.keys().next().cloned(),
-        ) {
+        let route = match (self.navigator(None).entry(self.site), self.site.queues.keys().next().cloned()) {
             (Some(number), _) => self.dial(number, None),
             (None, Some(queue)) => self.reach(queue),
             (None, None) => {
@@ -173,63 +133,34 @@ impl Resolver<'_> {
             }
         };
         if self.site.queues.len() > 1 || self.site.numbers.len() > 1 {
-            self.note(
-                "calls without a destination all dial one number (distribute them with --to)",
-                &route.number,
-            );
+            self.note("calls without a destination all dial one number (distribute them with --to)", &route.number);
         }
         Ok(route)
     }
 
     fn unknown(&self, what: String) -> OperatorError {
-        let names = self
-            .site
-            .queues
-            .keys()
-            .map(QueueName::as_str)
-            .chain(self.site.numbers.keys().map(String::as_str));
-        OperatorError::new(
-            code::USAGE,
-            what,
-            format!("--to and --route accept: {}", list(names)),
-        )
+        let names = self.site.queues.keys().map(QueueName::as_str).chain(self.site.numbers.keys().map(String::as_str));
+        OperatorError::new(code::USAGE, what, format!("--to and --route accept: {}", list(names)))
     }
 
     fn number(&self, text: &str) -> Option<String> {
-        let number = self
-            .directory
-            .resolve_internal(self.site, &Subscriber::without_context(text.to_owned()));
+        let number = self.directory.resolve_internal(self.site, &Subscriber::without_context(text.to_owned()));
         let is_known = self.site.numbers.contains_key(&number)
             || self.site.rooms.contains_key(&number)
-            || self
-                .site
-                .extensions
-                .contains_key(&Extension::from(number.as_str()));
+            || self.site.extensions.contains_key(&Extension::from(number.as_str()));
         is_known.then_some(number)
     }
 
     fn queue(&self, text: &str) -> Option<QueueName> {
         let text = text.strip_prefix("queue:").unwrap_or(text);
-        let matches = self
-            .site
-            .queues
-            .keys()
-            .filter(|name| name.as_str().eq_ignore_ascii_case(text));
+        let matches = self.site.queues.keys().filter(|name| name.as_str().eq_ignore_ascii_case(text));
         matches.max_by_key(|name| name.as_str() == text).cloned()
     }
 
     fn priority(&mut self, text: &str) -> i64 {
-        let weight = self
-            .site
-            .tiers
-            .get(text)
-            .copied()
-            .or_else(|| text.parse().ok());
+        let weight = self.site.tiers.get(text).copied().or_else(|| text.parse().ok());
         if weight.is_none() {
-            self.note(
-                "priorities that are neither a tier nor a number count as 0",
-                text,
-            );
+            self.note("priorities that are neither a tier nor a number count as 0", text);
         }
         weight.unwrap_or(0)
     }
@@ -237,35 +168,21 @@ impl Resolver<'_> {
     fn navigator(&mut self, queue: Option<QueueName>) -> Arc<Navigator> {
         let site: &Site = self.site;
         Arc::clone(
-            self.navigators
-                .entry(queue)
-                .or_insert_with_key(|queue| Arc::new(Navigator::new(site, queue.clone()))),
+            self.navigators.entry(queue).or_insert_with_key(|queue| Arc::new(Navigator::new(site, queue.clone()))),
         )
     }
 
     fn dial(&mut self, number: String, queue: Option<QueueName>) -> Route {
-        Route {
-            number,
-            navigator: self.navigator(queue),
-        }
+        Route { number, navigator: self.navigator(queue) }
     }
 
     fn reach(&mut self, queue: QueueName) -> Route {
         let navigator = self.navigator(Some(queue.clone()));
         let number = navigator.entry(self.site).unwrap_or_else(|| {
-            self.note(
-                "queues that no number leads to are entered directly",
-                queue.as_str(),
-            );
+            self.note("queues that no number leads to are entered directly", queue.as_str());
             let target = Target::Queue(queue);
             let number = target.to_string();
-            self.site.numbers.insert(
-                number.clone(),
-                NumberSpec {
-                    public: true,
-                    ..NumberSpec::new(target)
-                },
-            );
+            self.site.numbers.insert(number.clone(), NumberSpec { public: true, ..NumberSpec::new(target) });
             number
         });
         Route { number, navigator }

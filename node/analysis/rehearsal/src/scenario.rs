@@ -86,31 +86,17 @@ impl<'o> Rehearsal<'o> {
             (None, Some(file)) => Some(ShiftPlan::recorded(file, &reader, &clock)?),
             (None, None) => None,
         };
-        let other_plan = other_plans
-            .first()
-            .map(|file| ShiftPlan::read(file, &reader, &clock, &model))
-            .transpose()?;
-        let first_shift = plan
-            .iter()
-            .chain(&other_plan)
-            .filter_map(|plan| plan.first_day)
-            .min();
+        let other_plan = other_plans.first().map(|file| ShiftPlan::read(file, &reader, &clock, &model)).transpose()?;
+        let first_shift = plan.iter().chain(&other_plan).filter_map(|plan| plan.first_day).min();
         let day = options.date.or(first_shift).unwrap_or(DEFAULT_DAY);
-        let traffic = Traffic::read(options, reader, &clock, day)
-            .map_err(|error| input::input_error(&options.calls, error))?;
+        let traffic =
+            Traffic::read(options, reader, &clock, day).map_err(|error| input::input_error(&options.calls, error))?;
         let mut rehearsal = Self {
             options,
             shrinkage: options.shrinkage.unwrap_or(0.0),
-            runs: options.runs.map_or(
-                (DEFAULT_CALLS / traffic.calls).clamp(RUNS_MIN, 20),
-                usize::from,
-            ),
+            runs: options.runs.map_or((DEFAULT_CALLS / traffic.calls).clamp(RUNS_MIN, 20), usize::from),
             intervals: clock.intervals(traffic.start, traffic.end),
-            warnings: traffic
-                .notes
-                .iter()
-                .map(|note| format!("{}: {note}", options.calls.display()))
-                .collect(),
+            warnings: traffic.notes.iter().map(|note| format!("{}: {note}", options.calls.display())).collect(),
             clock,
             traffic,
             scenarios: Vec::new(),
@@ -118,11 +104,7 @@ impl<'o> Rehearsal<'o> {
         rehearsal.add_centre(&options.site, model, plan.as_ref())?;
         if !options.compare.is_empty() {
             let file = other_sites.first().copied().unwrap_or(&options.site);
-            rehearsal.add_centre(
-                file,
-                ModelSite::read(file, options.nodes)?,
-                other_plan.as_ref().or(plan.as_ref()),
-            )?;
+            rehearsal.add_centre(file, ModelSite::read(file, options.nodes)?, other_plan.as_ref().or(plan.as_ref()))?;
         }
         rehearsal.add_failures()?;
         options.workload.check(&rehearsal.scenarios)?;
@@ -142,10 +124,8 @@ impl<'o> Rehearsal<'o> {
         let has_exact_replay = !self.traffic.is_forecast() && !self.has_shrinkage();
         let needed = SAMPLES_MIN + usize::from(has_exact_replay);
         if self.runs < needed {
-            self.warnings.push(format!(
-                "--runs {} is raised to {needed}, the minimum for a confidence interval",
-                self.runs
-            ));
+            self.warnings
+                .push(format!("--runs {} is raised to {needed}, the minimum for a confidence interval", self.runs));
             self.runs = needed;
         }
     }
@@ -166,56 +146,25 @@ impl<'o> Rehearsal<'o> {
         let name = file.display().to_string();
         let routes = Routes::new(&mut model.site, &self.traffic.list.profiles, self.options)
             .map_err(|fault| fault.at(name.as_str()))?;
-        let idle = self
-            .options
-            .workload
-            .site_warnings(&model.site, &self.traffic);
+        let idle = self.options.workload.site_warnings(&model.site, &self.traffic);
         for warning in routes.warnings.iter().chain(&idle).chain(&model.unmodelled) {
             self.warn(file, warning);
         }
-        let mut callbacks = model
-            .site
-            .queues
-            .values()
-            .filter_map(|queue| queue.treatment.callback.as_ref());
+        let mut callbacks = model.site.queues.values().filter_map(|queue| queue.treatment.callback.as_ref());
         if self.options.callback_percent == 0 && callbacks.any(|callback| !callback.messages_only) {
-            self.warn(
-                file,
-                "no caller accepts a callback without --callback-percent",
-            );
+            self.warn(file, "no caller accepts a callback without --callback-percent");
         }
         let is_recorded = plan.is_some_and(|plan| plan.is_recorded);
-        let staffing = if is_recorded {
-            "agent states"
-        } else {
-            "shifts"
-        };
+        let staffing = if is_recorded { "agent states" } else { "shifts" };
         let (name, work) = match plan {
-            Some(plan) => (
-                format!("{name}, {staffing} from {}", plan.file.display()),
-                self.work(plan, file, &model)?,
-            ),
+            Some(plan) => (format!("{name}, {staffing} from {}", plan.file.display()), self.work(plan, file, &model)?),
             None => (
-                format!(
-                    "{name}, all agents ({}) working throughout",
-                    model.site.agents.len()
-                ),
-                model
-                    .site
-                    .agents
-                    .keys()
-                    .map(|agent| (agent.clone(), 0, u64::MAX))
-                    .collect(),
+                format!("{name}, all agents ({}) working throughout", model.site.agents.len()),
+                model.site.agents.keys().map(|agent| (agent.clone(), 0, u64::MAX)).collect(),
             ),
         };
         self.scenarios.push(Scenario {
-            centre: Arc::new(Centre {
-                name,
-                model,
-                routes,
-                work,
-                is_recorded,
-            }),
+            centre: Arc::new(Centre { name, model, routes, work, is_recorded }),
             failures: Vec::new(),
         });
         Ok(())
@@ -240,19 +189,14 @@ impl<'o> Rehearsal<'o> {
         periods.sort_unstable();
         for (agent, from, to) in periods {
             match work.last_mut() {
-                Some(last) if last.0 == *agent && (last.1..=last.2).contains(&from) => {
-                    last.2 = last.2.max(to)
-                }
+                Some(last) if last.0 == *agent && (last.1..=last.2).contains(&from) => last.2 = last.2.max(to),
                 _ if to > from.max(self.traffic.start) => work.push((agent.clone(), from, to)),
                 _ => {}
             }
         }
         if !work.iter().any(|(_, from, _)| *from < self.traffic.end) {
             let [from, to] = [self.traffic.start, self.traffic.end].map(|at| self.clock.text(at));
-            let what = format!(
-                "no agent of {} has a shift between {from} and {to}",
-                site_file.display()
-            );
+            let what = format!("no agent of {} has a shift between {from} and {to}", site_file.display());
             return Err(input::input_error(
                 plan.file,
                 Error::new(what, "check the agent ids, or move the calls with --date"),
@@ -275,37 +219,19 @@ impl<'o> Rehearsal<'o> {
     }
 
     fn add_failures(&mut self) -> Result<(), OperatorError> {
-        let centres: Vec<Arc<Centre>> = self
-            .scenarios
-            .iter()
-            .map(|scenario| Arc::clone(&scenario.centre))
-            .collect();
+        let centres: Vec<Arc<Centre>> = self.scenarios.iter().map(|scenario| Arc::clone(&scenario.centre)).collect();
         let known = components(&centres, self.options.nodes);
-        let failures = self
-            .options
-            .fail
-            .iter()
-            .map(|text| Failure::parse(text, &known, &self.traffic, &self.clock));
+        let failures = self.options.fail.iter().map(|text| Failure::parse(text, &known, &self.traffic, &self.clock));
         let failures = failures.collect::<Result<Vec<_>, _>>()?;
         let peak = self.options.chaos.then(|| self.traffic.peak());
         for centre in centres {
             if !failures.is_empty() {
-                self.scenarios.push(Scenario {
-                    centre: Arc::clone(&centre),
-                    failures: failures.clone(),
-                });
+                self.scenarios.push(Scenario { centre: Arc::clone(&centre), failures: failures.clone() });
             }
             let Some(from) = peak else { continue };
             for component in components(std::slice::from_ref(&centre), self.options.nodes) {
-                let failures = vec![Failure {
-                    component,
-                    from,
-                    until: Some(from + CHAOS_MS),
-                }];
-                self.scenarios.push(Scenario {
-                    centre: Arc::clone(&centre),
-                    failures,
-                });
+                let failures = vec![Failure { component, from, until: Some(from + CHAOS_MS) }];
+                self.scenarios.push(Scenario { centre: Arc::clone(&centre), failures });
             }
         }
         Ok(())
@@ -313,30 +239,15 @@ impl<'o> Rehearsal<'o> {
 }
 
 impl<'p> ShiftPlan<'p> {
-    fn read(
-        file: &'p Path,
-        reader: &Options,
-        clock: &Clock,
-        model: &ModelSite,
-    ) -> Result<Self, OperatorError> {
+    fn read(file: &'p Path, reader: &Options, clock: &Clock, model: &ModelSite) -> Result<Self, OperatorError> {
         let failed = |error: Error| input::input_error(file, error);
-        let table = Table::open(
-            &Source::open(file).map_err(failed)?,
-            &shifts::schema(),
-            reader,
-        )
-        .map_err(failed)?;
-        let shifts = shifts::read(&table, Some(&clock.0))
-            .and_then(|entries| merge_aliases(entries, model))
-            .map_err(failed)?;
-        let periods = shifts
-            .iter()
-            .filter(|shift| shift.activity.is_none())
-            .map(|shift| {
-                let [from, to] =
-                    [shift.start, shift.end].map(|time| clock.instant(time).unwrap_or(0));
-                (shift.agent.clone(), from, to)
-            });
+        let table = Table::open(&Source::open(file).map_err(failed)?, &shifts::schema(), reader).map_err(failed)?;
+        let shifts =
+            shifts::read(&table, Some(&clock.0)).and_then(|entries| merge_aliases(entries, model)).map_err(failed)?;
+        let periods = shifts.iter().filter(|shift| shift.activity.is_none()).map(|shift| {
+            let [from, to] = [shift.start, shift.end].map(|time| clock.instant(time).unwrap_or(0));
+            (shift.agent.clone(), from, to)
+        });
         Ok(Self {
             file,
             periods: periods.collect(),
@@ -348,14 +259,11 @@ impl<'p> ShiftPlan<'p> {
 
     fn recorded(file: &'p Path, reader: &Options, clock: &Clock) -> Result<Self, OperatorError> {
         let mut notes = Vec::new();
-        let periods = presence::read(file, reader, clock, &mut notes)
-            .map_err(|error| input::input_error(file, error))?;
+        let periods =
+            presence::read(file, reader, clock, &mut notes).map_err(|error| input::input_error(file, error))?;
         Ok(Self {
             file,
-            first_day: periods
-                .iter()
-                .map(|(_, from, _)| clock.local(*from).date())
-                .min(),
+            first_day: periods.iter().map(|(_, from, _)| clock.local(*from).date()).min(),
             periods,
             is_recorded: true,
             notes,
@@ -368,38 +276,21 @@ fn merge_aliases(mut entries: Vec<Shift>, model: &ModelSite) -> Result<Vec<Shift
     let mut spellings = BTreeMap::<String, String>::new();
     let mut is_renamed = false;
     for entry in &mut entries {
-        let key = model
-            .agent(&entry.agent)
-            .map_or_else(|| shifts::alias_key(&entry.agent), ToString::to_string);
+        let key = model.agent(&entry.agent).map_or_else(|| shifts::alias_key(&entry.agent), ToString::to_string);
         let first = spellings.entry(key).or_insert_with(|| entry.agent.clone());
         is_renamed |= *first != entry.agent;
         entry.agent.clone_from(first);
     }
-    if is_renamed {
-        shifts::arrange(entries)
-    } else {
-        Ok(entries)
-    }
+    if is_renamed { shifts::arrange(entries) } else { Ok(entries) }
 }
 
 fn components(centres: &[Arc<Centre>], nodes: u8) -> Vec<Component> {
-    let trunks: BTreeSet<_> = centres
-        .iter()
-        .flat_map(|centre| centre.model.site.trunks.keys())
-        .collect();
-    let trunks = trunks
-        .into_iter()
-        .filter(|name| name.as_str() != UNLIMITED_TRUNK)
-        .cloned();
-    (1..=nodes)
-        .map(Component::Node)
-        .chain(trunks.map(Component::Trunk))
-        .collect()
+    let trunks: BTreeSet<_> = centres.iter().flat_map(|centre| centre.model.site.trunks.keys()).collect();
+    let trunks = trunks.into_iter().filter(|name| name.as_str() != UNLIMITED_TRUNK).cloned();
+    (1..=nodes).map(Component::Node).chain(trunks.map(Component::Trunk)).collect()
 }
 
 fn is_table(file: &Path) -> bool {
     let extension = file.extension().unwrap_or_default();
-    ["csv", "tsv", "txt", "xlsx", "xls"]
-        .iter()
-        .any(|known| extension.eq_ignore_ascii_case(known))
+    ["csv", "tsv", "txt", "xlsx", "xls"].iter().any(|known| extension.eq_ignore_ascii_case(known))
 }

@@ -23,13 +23,7 @@ const TOLERANCE: f64 = 0.03;
 pub fn parse(text: &str) -> Result<f64, String> {
     let number = text.trim_end_matches('%').trim().parse::<f64>().ok();
     number
-        .map(|number| {
-            if text.ends_with('%') || number >= 1.0 {
-                number / 100.0
-            } else {
-                number
-            }
-        })
+        .map(|number| if text.ends_with('%') || number >= 1.0 { number / 100.0 } else { number })
         .filter(|share| (0.0..=f64::from(PERCENT_MAX) / 100.0).contains(share))
         .ok_or_else(|| format!("use a percentage up to {PERCENT_MAX}, such as 20%"))
 }
@@ -57,23 +51,16 @@ pub fn calibrate(rehearsal: &mut Rehearsal<'_>) -> Result<(), OperatorError> {
         past.shrinkage = f64::from(percent) / 100.0;
         // Without shrinkage, only the first run is a replay.
         past.runs = if percent == 0 { 1 } else { runs };
-        let levels: f64 = play(&past)?
-            .iter()
-            .filter_map(|run| service_level(&run.total, formula(&past.scenarios[0])))
-            .sum();
+        let levels: f64 =
+            play(&past)?.iter().filter_map(|run| service_level(&run.total, formula(&past.scenarios[0]))).sum();
         let excess = levels / past.runs as f64 - recorded;
         if (excess.abs(), past.shrinkage) < best {
             best = (excess.abs(), past.shrinkage);
         }
-        range = if excess > 0.0 {
-            percent + 1..range.end
-        } else {
-            range.start..percent
-        };
+        range = if excess > 0.0 { percent + 1..range.end } else { range.start..percent };
     }
     rehearsal.shrinkage = best.1;
-    past.warnings
-        .retain(|warning| !rehearsal.warnings.contains(warning));
+    past.warnings.retain(|warning| !rehearsal.warnings.contains(warning));
     rehearsal.warnings.append(&mut past.warnings);
     if best.0 > TOLERANCE {
         rehearsal.warnings.push(format!(
@@ -94,28 +81,14 @@ fn recorded_level(past: &Rehearsal<'_>) -> Result<f64, Error> {
         .flat_map(|(_, from, to)| (*from..*to).step_by(3_600_000).chain([*to - 1]))
         .map(day)
         .collect();
-    let mut answered = past
-        .traffic
-        .list
-        .records
-        .iter()
-        .filter(|record| record.talk_ms.is_some() && record.wait_ms.is_some());
+    let mut answered =
+        past.traffic.list.records.iter().filter(|record| record.talk_ms.is_some() && record.wait_ms.is_some());
     if let Some(record) = answered.find(|record| !staffed.contains(&day(record.at))) {
-        let what = format!(
-            "calls were answered on {}, which has no shift",
-            day(record.at)
-        );
-        return Err(Error::new(
-            what,
-            "add that day to --shifts, or remove its calls",
-        ));
+        let what = format!("calls were answered on {}, which has no shift", day(record.at));
+        return Err(Error::new(what, "add that day to --shifts, or remove its calls"));
     }
-    service_level(&RecordedCalls::count(past).total, formula(scenario)).ok_or_else(|| {
-        Error::new(
-            "no recorded waits to measure shrinkage on",
-            "use a CDR export or a queue_log",
-        )
-    })
+    service_level(&RecordedCalls::count(past).total, formula(scenario))
+        .ok_or_else(|| Error::new("no recorded waits to measure shrinkage on", "use a CDR export or a queue_log"))
 }
 
 /// Says which shrinkage is applied.
@@ -127,8 +100,6 @@ pub fn assumption(rehearsal: &Rehearsal<'_>) -> String {
         }
         Some(file) => format!("Shrinkage: {percent} %, measured on {}.", file.display()),
         None if rehearsal.has_shrinkage() => format!("Shrinkage: {percent} %."),
-        None => {
-            "Shrinkage: none, which is optimistic; see --shrinkage and --shrinkage-from.".to_owned()
-        }
+        None => "Shrinkage: none, which is optimistic; see --shrinkage and --shrinkage-from.".to_owned(),
     }
 }

@@ -38,50 +38,29 @@ impl ModelSite {
     pub fn read(file: &Path, nodes: u8) -> Result<Self, OperatorError> {
         let mut text = String::new();
         File::open(file)
-            .and_then(|opened| {
-                opened
-                    .take(SITE_TEXT_BYTES_MAX as u64 + 1)
-                    .read_to_string(&mut text)
-            })
+            .and_then(|opened| opened.take(SITE_TEXT_BYTES_MAX as u64 + 1).read_to_string(&mut text))
             .map_err(|error| input::input_error(file, error.into()))?;
         let attachments = files::read_referenced(file.parent().unwrap_or(Path::new("")), &text);
         let read = strowger_site::read(&file.display().to_string(), &text, &attachments)?;
         let audio_ms = audio_lengths(&read);
         let mut site = read.site;
         let unmodelled = workload::unmodelled(&site);
-        site.service_addresses = (1..=nodes)
-            .map(|node| IpAddr::from([127, 0, 1, node]))
-            .collect();
+        site.service_addresses = (1..=nodes).map(|node| IpAddr::from([127, 0, 1, node])).collect();
         site.takeover = FailoverMode::Address;
         site.crms.clear();
         model_desktops(&mut site);
         let aliases = agent_aliases(&site);
         connect_phones(&mut site);
-        let inbound = site
-            .trunks
-            .iter()
-            .filter(|(_, trunk)| !trunk.sources.is_empty() || trunk.registrar().is_some());
+        let inbound = site.trunks.iter().filter(|(_, trunk)| !trunk.sources.is_empty() || trunk.registrar().is_some());
         let mut inbound_trunks: Vec<TrunkName> = inbound.map(|(name, _)| name.clone()).collect();
         if inbound_trunks.is_empty() {
             inbound_trunks.extend(site.trunks.keys().cloned());
         }
         if inbound_trunks.is_empty() {
             inbound_trunks.push(UNLIMITED_TRUNK.into());
-            site.trunks.insert(
-                UNLIMITED_TRUNK.into(),
-                TrunkSpec {
-                    channels: u32::MAX,
-                    ..TrunkSpec::default()
-                },
-            );
+            site.trunks.insert(UNLIMITED_TRUNK.into(), TrunkSpec { channels: u32::MAX, ..TrunkSpec::default() });
         }
-        Ok(Self {
-            site,
-            audio_ms,
-            inbound_trunks,
-            unmodelled,
-            aliases,
-        })
+        Ok(Self { site, audio_ms, inbound_trunks, unmodelled, aliases })
     }
 
     /// The agent that a shift plan names, as in `strowger shift import`; `None` if unknown or ambiguous.
@@ -98,10 +77,7 @@ fn agent_aliases(site: &Site) -> BTreeMap<String, BTreeSet<AgentId>> {
     let mut aliases = BTreeMap::<String, BTreeSet<AgentId>>::new();
     for (id, spec) in &site.agents {
         let extension = spec.extension.as_ref();
-        let name = spec
-            .name
-            .clone()
-            .or_else(|| site.extensions.get(extension?)?.name.clone());
+        let name = spec.name.clone().or_else(|| site.extensions.get(extension?)?.name.clone());
         let number = extension.map(ToString::to_string);
         for alias in [Some(id.to_string()), name, number].into_iter().flatten() {
             let ids = aliases.entry(alias_key(&alias)).or_default();
@@ -120,11 +96,7 @@ fn model_desktops(site: &mut Site) {
     for campaign in site.records.campaigns.values_mut() {
         campaign.outcome = OutcomeRule::Asked;
         campaign.required_fields.clear();
-        (
-            campaign.content.amd,
-            campaign.dialer.local_hours,
-            campaign.dialer.preview_ms,
-        ) = (false, false, None);
+        (campaign.content.amd, campaign.dialer.local_hours, campaign.dialer.preview_ms) = (false, false, None);
     }
     for account in site.accounts.values_mut() {
         (account.auto_accept, account.reply_ms, account.idle_ms) = (true, DAY, DAY);
@@ -145,13 +117,8 @@ fn connect_phones(site: &mut Site) {
     }
     let mut taken = BTreeSet::new();
     for (id, agent) in &mut site.agents {
-        agent
-            .extension
-            .take_if(|extension| !taken.insert(extension.clone()));
-        agent.contact = agent
-            .extension
-            .is_none()
-            .then(|| format!("sip:{id}@agent.invalid"));
+        agent.extension.take_if(|extension| !taken.insert(extension.clone()));
+        agent.contact = agent.extension.is_none().then(|| format!("sip:{id}@agent.invalid"));
         agent.devices.clear();
         agent.outside.number = None;
         agent.signed_in = false;
@@ -160,34 +127,15 @@ fn connect_phones(site: &mut Site) {
 
 fn audio_lengths(read: &ParsedSite) -> BTreeMap<BlobId, u64> {
     let recorded = |id: BlobId| {
-        let bytes = read
-            .blobs
-            .get(&id)
-            .filter(|_| !read.site.spoken.values().any(|spoken| *spoken == id))?;
+        let bytes = read.blobs.get(&id).filter(|_| !read.site.spoken.values().any(|spoken| *spoken == id))?;
         Some((id, sound::decode("prompt.wav", bytes).ok()?.duration_ms()))
     };
-    let spoken = |text: &str| {
-        text.chars()
-            .map(|letter| {
-                if letter < '\u{2e80}' {
-                    LETTER_MS
-                } else {
-                    CJK_MS
-                }
-            })
-            .sum::<u64>()
-    };
-    let prompts = read
-        .site
-        .prompts()
-        .filter_map(|(_, prompt)| match prompt.text {
-            Some(_) => Some((prompt.sound, spoken(&prompt.file))),
-            None => recorded(prompt.sound),
-        });
-    let announcements = read
-        .site
-        .queues
-        .values()
-        .filter_map(|queue| recorded(queue.agent_announcement?));
+    let spoken =
+        |text: &str| text.chars().map(|letter| if letter < '\u{2e80}' { LETTER_MS } else { CJK_MS }).sum::<u64>();
+    let prompts = read.site.prompts().filter_map(|(_, prompt)| match prompt.text {
+        Some(_) => Some((prompt.sound, spoken(&prompt.file))),
+        None => recorded(prompt.sound),
+    });
+    let announcements = read.site.queues.values().filter_map(|queue| recorded(queue.agent_announcement?));
     prompts.chain(announcements).collect()
 }

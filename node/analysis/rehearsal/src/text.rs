@@ -5,111 +5,56 @@ use crate::input::list;
 use crate::report::{Metric, Metrics, Report, Unit};
 
 /// The metrics that stand for a queue or scenario.
-pub const HEADLINES: [&str; 5] = [
-    "service_level",
-    "abandon_rate",
-    "asa_s",
-    "occupancy",
-    "lost",
-];
+pub const HEADLINES: [&str; 5] = ["service_level", "abandon_rate", "asa_s", "occupancy", "lost"];
 
 pub fn summary(report: &Report) -> String {
     let mut lines = input(report);
     lines.extend(report.assumptions.iter().cloned());
     for (index, scenario) in report.scenarios.iter().enumerate() {
-        lines.extend([
-            String::new(),
-            format!("Scenario {}: {}", index + 1, scenario.name),
-        ]);
+        lines.extend([String::new(), format!("Scenario {}: {}", index + 1, scenario.name)]);
         let versus = if index > 0 { "DIFFERENCE FROM 1" } else { "" };
-        lines.push(format!(
-            "{:<48}{versus}",
-            format!("All queues ({})", scenario.service_level_basis)
-        ));
+        lines.push(format!("{:<48}{versus}", format!("All queues ({})", scenario.service_level_basis)));
         lines.extend(visible_metrics(&scenario.totals).map(row));
         lines.push(format!("Outcomes of all {} calls", report.input.calls));
         lines.extend(visible_metrics(&scenario.outcomes).map(row));
         for (name, queue) in scenario.queues.iter().filter(|_| scenario.queues.len() > 1) {
             lines.push(format!("Queue {name}"));
-            let brief = queue
-                .0
-                .iter()
-                .filter(|metric| metric.key == "offered" || HEADLINES.contains(&metric.key));
+            let brief = queue.0.iter().filter(|metric| metric.key == "offered" || HEADLINES.contains(&metric.key));
             lines.extend(brief.filter(|metric| metric.estimate.is_some()).map(row));
         }
     }
-    lines.extend([
-        String::new(),
-        method(report),
-        format!("Seed {}, result hash {}", report.seed, report.hash),
-    ]);
-    lines.extend(
-        report
-            .warnings
-            .iter()
-            .map(|warning| format!("warning: {warning}")),
-    );
-    let printable: Vec<String> = lines
-        .iter()
-        .map(|line| line.trim_end().replace(char::is_control, " "))
-        .collect();
+    lines.extend([String::new(), method(report), format!("Seed {}, result hash {}", report.seed, report.hash)]);
+    lines.extend(report.warnings.iter().map(|warning| format!("warning: {warning}")));
+    let printable: Vec<String> = lines.iter().map(|line| line.trim_end().replace(char::is_control, " ")).collect();
     printable.join("\n")
 }
 
 fn row(metric: &Metric) -> String {
-    format!(
-        "  {:<26}{:<19} {}{}",
-        metric.label,
-        value(metric),
-        difference(metric),
-        recorded(metric)
-    )
+    format!("  {:<26}{:<19} {}{}", metric.label, value(metric), difference(metric), recorded(metric))
 }
 
 /// All metrics except counts that are zero here and in the baseline.
 pub fn visible_metrics(metrics: &Metrics) -> impl Iterator<Item = &Metric> {
     metrics.0.iter().filter(|metric| {
         !matches!(metric.unit, Unit::Count)
-            || metric
-                .estimate
-                .iter()
-                .chain(&metric.difference)
-                .any(|estimate| estimate.value != 0.0)
+            || metric.estimate.iter().chain(&metric.difference).any(|estimate| estimate.value != 0.0)
     })
 }
 
 /// Accounts for the rows and columns of the input.
 pub fn input(report: &Report) -> Vec<String> {
     let input = &report.input;
-    let skipped: Vec<String> = input
-        .skipped
-        .iter()
-        .map(|(reason, count)| format!(", {count} skipped as {reason}"))
-        .collect();
+    let skipped: Vec<String> =
+        input.skipped.iter().map(|(reason, count)| format!(", {count} skipped as {reason}")).collect();
     let mut lines = vec![
-        format!(
-            "{}: {} rows, {} calls played{}.",
-            input.file,
-            input.rows,
-            input.calls,
-            skipped.concat()
-        ),
-        format!(
-            "Period: {} to {}, {}.",
-            input.from, input.to, input.timezone
-        ),
+        format!("{}: {} rows, {} calls played{}.", input.file, input.rows, input.calls, skipped.concat()),
+        format!("Period: {} to {}, {}.", input.from, input.to, input.timezone),
     ];
     if !input.ignored_columns.is_empty() {
-        lines.push(format!(
-            "Columns not used: {}.",
-            list(input.ignored_columns.iter().map(String::as_str))
-        ));
+        lines.push(format!("Columns not used: {}.", list(input.ignored_columns.iter().map(String::as_str))));
     }
     if let Some((rate, wait)) = input.recorded_abandon_rate.zip(input.recorded_mean_wait_s) {
-        lines.push(format!(
-            "Recorded in the file: {:.1} % abandoned, mean wait {wait:.1} s.",
-            rate * 100.0
-        ));
+        lines.push(format!("Recorded in the file: {:.1} % abandoned, mean wait {wait:.1} s.", rate * 100.0));
     }
     lines
 }
@@ -122,31 +67,19 @@ pub fn method(report: &Report) -> String {
         (false, runs) if report.shrinkage > 0.0 => {
             format!("Means of {runs} replays with random breaks, ± the 95 % range of a single one.")
         }
-        (false, runs) => format!(
-            "One replay, ± the 95 % confidence interval from {} bootstrap samples of the calls.",
-            runs - 1
-        ),
-    };
-    method
-        + if report.scenarios.len() > 1 {
-            " * marks a significant difference."
-        } else {
-            ""
+        (false, runs) => {
+            format!("One replay, ± the 95 % confidence interval from {} bootstrap samples of the calls.", runs - 1)
         }
+    };
+    method + if report.scenarios.len() > 1 { " * marks a significant difference." } else { "" }
 }
 
 pub fn value(metric: &Metric) -> String {
-    metric.estimate.map_or_else(
-        || "-".to_owned(),
-        |estimate| figure(estimate, metric.unit, " %"),
-    )
+    metric.estimate.map_or_else(|| "-".to_owned(), |estimate| figure(estimate, metric.unit, " %"))
 }
 
 pub fn recorded(metric: &Metric) -> String {
-    metric
-        .recorded
-        .map(|value| format!("recorded {}", bare(value, metric.unit)))
-        .unwrap_or_default()
+    metric.recorded.map(|value| format!("recorded {}", bare(value, metric.unit))).unwrap_or_default()
 }
 
 pub fn difference(metric: &Metric) -> String {
@@ -164,15 +97,9 @@ fn figure(estimate: Estimate, unit: Unit, percent: &str) -> String {
         Unit::Share => (100.0, 1, percent),
         Unit::Seconds => (1.0, 1, " s"),
     };
-    let margin = estimate
-        .margin
-        .filter(|margin| *margin > 0.0)
-        .map(|margin| format!(" ± {:.decimals$}", margin * scale));
-    format!(
-        "{:.decimals$}{}{suffix}",
-        estimate.value * scale,
-        margin.unwrap_or_default()
-    )
+    let margin =
+        estimate.margin.filter(|margin| *margin > 0.0).map(|margin| format!(" ± {:.decimals$}", margin * scale));
+    format!("{:.decimals$}{}{suffix}", estimate.value * scale, margin.unwrap_or_default())
 }
 
 /// Formats a value without a margin.

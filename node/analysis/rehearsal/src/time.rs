@@ -18,22 +18,13 @@ pub fn seconds(text: &str) -> Result<u64, &'static str> {
 /// The same, where a bare number counts in this unit.
 pub fn duration(text: &str, unit_ms: f64) -> Result<u64, &'static str> {
     let with_unit = || {
-        let hours = if text.matches(':').count() == 1 {
-            "0:"
-        } else {
-            ""
-        };
+        let hours = if text.matches(':').count() == 1 { "0:" } else { "" };
         let parsed = format!("{hours}{text}").parse::<SignedDuration>().ok()?;
         Some(parsed.as_millis_f64())
     };
-    let ms = text
-        .parse::<f64>()
-        .ok()
-        .map(|number| number * unit_ms)
-        .or_else(with_unit);
+    let ms = text.parse::<f64>().ok().map(|number| number * unit_ms).or_else(with_unit);
     let ms = ms.filter(|ms| (0.0..=limits::DURATION_MS as f64).contains(ms));
-    ms.map(|ms| ms.round() as u64)
-        .ok_or("use a duration from 0 to 24 hours, such as 90s or 3m")
+    ms.map(|ms| ms.round() as u64).ok_or("use a duration from 0 to 24 hours, such as 90s or 3m")
 }
 
 /// The site's wall clock.
@@ -42,11 +33,7 @@ pub struct Clock(pub TimeZone);
 impl Clock {
     /// `None` outside the years 1971 to 2999.
     pub fn instant(&self, local: DateTime) -> Option<u64> {
-        let at = self
-            .0
-            .to_timestamp(local)
-            .ok()
-            .filter(|_| (1971..3000).contains(&local.year()))?;
+        let at = self.0.to_timestamp(local).ok().filter(|_| (1971..3000).contains(&local.year()))?;
         u64::try_from(at.as_millisecond()).ok()
     }
 
@@ -61,15 +48,11 @@ impl Clock {
             return None;
         }
         if let Ok(at) = text.parse::<Timestamp>() {
-            return self
-                .instant(self.0.to_datetime(at))
-                .and(u64::try_from(at.as_millisecond()).ok());
+            return self.instant(self.0.to_datetime(at)).and(u64::try_from(at.as_millisecond()).ok());
         }
         let of_day = || {
             let mut forms = ["%H:%M:%S%.f", "%H:%M", "%I:%M:%S %p", "%I:%M %p"].into_iter();
-            forms
-                .find_map(|form| Time::strptime(form, text).ok())
-                .map(|time| day.to_datetime(time))
+            forms.find_map(|form| Time::strptime(form, text).ok()).map(|time| day.to_datetime(time))
         };
         self.instant(text.parse::<DateTime>().ok().or_else(of_day)?)
     }

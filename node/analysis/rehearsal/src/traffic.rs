@@ -73,17 +73,8 @@ pub struct Traffic {
 
 impl Traffic {
     /// Reads `--calls`. Times without a date count from `day`.
-    pub fn read(
-        options: &RehearseOptions,
-        reader: Options,
-        clock: &Clock,
-        day: Date,
-    ) -> Result<Self, Error> {
-        let reader = Options {
-            map: options.map.clone(),
-            sheet: options.sheet.clone(),
-            ..reader
-        };
+    pub fn read(options: &RehearseOptions, reader: Options, clock: &Clock, day: Date) -> Result<Self, Error> {
+        let reader = Options { map: options.map.clone(), sheet: options.sheet.clone(), ..reader };
         let source = Source::open(&options.calls)?;
         let log = CallLog::read(&source, &reader, &clock.0)?;
         let (source, reader) = match &log {
@@ -91,20 +82,13 @@ impl Traffic {
             None => (source, reader),
         };
         let mut table = Table::open(&source, &calls::schema(), &reader)?;
-        let has_time_headings = table
-            .columns
-            .iter()
-            .any(|column| clock.parse(&column.heading, day).is_some());
+        let has_time_headings = table.columns.iter().any(|column| clock.parse(&column.heading, day).is_some());
         let mut traffic = if table.has("calls") || has_time_headings {
             table = Table::open(&source, &series::schema(), &reader)?;
             Self::of_forecast(&Series::read(&table, Some(&clock.0))?, clock)?
         } else {
             let list = calls::read(&table, clock, day)?;
-            Self {
-                calls: list.records.len(),
-                list,
-                ..Self::default()
-            }
+            Self { calls: list.records.len(), list, ..Self::default() }
         };
         traffic.rows = table.row_count;
         traffic.notes.extend_from_slice(&table.notes);
@@ -123,59 +107,35 @@ impl Traffic {
     }
 
     fn of_forecast(series: &Series, clock: &Clock) -> Result<Self, Error> {
-        let mut list = CallList {
-            profiles: vec![Profile::default()],
-            ..CallList::default()
-        };
+        let mut list = CallList { profiles: vec![Profile::default()], ..CallList::default() };
         let (mut totals, mut total) = (Vec::new(), 0.0_f64);
         for (start, calls) in series.points().filter(|(_, calls)| *calls > 0.0) {
             let at = clock.instant(start).ok_or_else(out_of_range)?;
-            list.records.push(Record {
-                at,
-                ..Record::default()
-            });
+            list.records.push(Record { at, ..Record::default() });
             total += calls;
             totals.push(total);
         }
         if total > limits::CALLS as f64 {
-            return Err(Error::new(
-                format!("more than {} calls", limits::CALLS),
-                "rehearse a shorter period",
-            ));
+            return Err(Error::new(format!("more than {} calls", limits::CALLS), "rehearse a shorter period"));
         }
         let forecast = Some((u64::from(series.interval_min) * MINUTE, totals));
-        Ok(Self {
-            list,
-            forecast,
-            notes: series.notes.clone(),
-            calls: total.round() as usize,
-            ..Self::default()
-        })
+        Ok(Self { list, forecast, notes: series.notes.clone(), calls: total.round() as usize, ..Self::default() })
     }
 
     fn set_period(&mut self, date: Option<Date>, clock: &Clock) -> Result<(), Error> {
         let Some(first) = self.list.records.first().filter(|_| self.calls > 0) else {
-            return Err(Error::new(
-                format!("no inbound calls in {} rows", self.rows),
-                "use a period that has some",
-            ));
+            return Err(Error::new(format!("no inbound calls in {} rows", self.rows), "use a period that has some"));
         };
         let from = clock.local(first.at).date();
         if let Some(date) = date.filter(|date| *date != from) {
             for record in &mut self.list.records {
-                let moved = clock
-                    .local(record.at)
-                    .saturating_add(date.duration_since(from));
+                let moved = clock.local(record.at).saturating_add(date.duration_since(from));
                 record.at = clock.instant(moved).ok_or_else(out_of_range)?;
             }
         }
         let times = self.list.records.iter().map(|record| record.at);
         self.start = times.clone().min().unwrap_or(0);
-        self.end = times.max().unwrap_or(0)
-            + self
-                .forecast
-                .as_ref()
-                .map_or(1, |(interval_ms, _)| *interval_ms);
+        self.end = times.max().unwrap_or(0) + self.forecast.as_ref().map_or(1, |(interval_ms, _)| *interval_ms);
         if self.end - self.start > limits::DAYS * DAY {
             let what = format!(
                 "the calls span more than {} days, from {} to {}",
@@ -203,22 +163,13 @@ impl Traffic {
         self.talk_ms = options.talk.unwrap_or(DEFAULT_MEAN_MS);
         // The maximum-likelihood mean of exponential patience that answers censor.
         let (_, abandoned, wait_ms) = self.recorded_waits();
-        self.patience_ms = options
-            .patience
-            .or(wait_ms.checked_div(abandoned))
-            .unwrap_or(DEFAULT_MEAN_MS);
+        self.patience_ms = options.patience.or(wait_ms.checked_div(abandoned)).unwrap_or(DEFAULT_MEAN_MS);
     }
 
     /// The calls with a recorded wait, those of them that were abandoned, and their total wait in ms.
     pub fn recorded_waits(&self) -> (u64, u64, u64) {
-        let waits = self
-            .list
-            .records
-            .iter()
-            .filter_map(|record| Some((record.is_abandoned, record.wait_ms?)));
-        waits.fold((0, 0, 0), |sum, (is_abandoned, ms)| {
-            (sum.0 + 1, sum.1 + u64::from(is_abandoned), sum.2 + ms)
-        })
+        let waits = self.list.records.iter().filter_map(|record| Some((record.is_abandoned, record.wait_ms?)));
+        waits.fold((0, 0, 0), |sum, (is_abandoned, ms)| (sum.0 + 1, sum.1 + u64::from(is_abandoned), sum.2 + ms))
     }
 
     pub fn is_forecast(&self) -> bool {
@@ -226,24 +177,10 @@ impl Traffic {
     }
 
     pub fn assumptions(&self) -> [String; 2] {
-        let count = |has: fn(&Record) -> bool| {
-            self.list
-                .records
-                .iter()
-                .filter(|record| has(record))
-                .count()
-        };
+        let count = |has: fn(&Record) -> bool| self.list.records.iter().filter(|record| has(record)).count();
         let exponential = |ms: u64| format!("exponential with a mean of {:.0} s", ms as f64 / 1e3);
-        let talk = if self.talks.is_empty() {
-            exponential(self.talk_ms)
-        } else {
-            "sampled from these".to_owned()
-        };
-        let beyond = if self.recorded_waits().0 > 0 {
-            " beyond the recorded wait"
-        } else {
-            ""
-        };
+        let talk = if self.talks.is_empty() { exponential(self.talk_ms) } else { "sampled from these".to_owned() };
+        let beyond = if self.recorded_waits().0 > 0 { " beyond the recorded wait" } else { "" };
         let line = |name: &str, known: usize, drawn: String| match self.calls - known {
             0 => format!("{name}: from the file."),
             _ if known == 0 => format!("{name}: {drawn}."),
@@ -251,11 +188,7 @@ impl Traffic {
         };
         [
             line("Talk time", count(|record| record.talk_ms.is_some()), talk),
-            line(
-                "Patience",
-                count(|record| known_patience(record).is_some()),
-                exponential(self.patience_ms) + beyond,
-            ),
+            line("Patience", count(|record| known_patience(record).is_some()), exponential(self.patience_ms) + beyond),
         ]
     }
 
@@ -276,30 +209,17 @@ impl Traffic {
                 None => {
                     let record = &records[(pick * records.len() as f64) as usize];
                     let from = record.at - record.at % RESAMPLING_MS;
-                    (
-                        record,
-                        from.max(self.start),
-                        (from + RESAMPLING_MS).min(self.end),
-                    )
+                    (record, from.max(self.start), (from + RESAMPLING_MS).min(self.end))
                 }
             };
-            self.complete(
-                record,
-                from + (within * (to - from) as f64) as u64,
-                random.random(),
-            )
+            self.complete(record, from + (within * (to - from) as f64) as u64, random.random())
         };
         let mut callers: Vec<Caller> = (0..self.calls).map(caller).collect();
         callers.sort_by_key(|caller| caller.at);
         callers
     }
 
-    fn complete(
-        &self,
-        record: &Record,
-        at: u64,
-        [talk, patience, route_draw, callback_draw]: [f64; 4],
-    ) -> Caller {
+    fn complete(&self, record: &Record, at: u64, [talk, patience, route_draw, callback_draw]: [f64; 4]) -> Caller {
         let talk_ms = record.talk_ms.unwrap_or_else(|| {
             let own = self.talks.get(&self.list.profiles[record.profile].queue);
             match own.or_else(|| self.talks.get("")) {
@@ -323,23 +243,17 @@ impl Traffic {
     /// The minute in which the busy hour has had a quarter of its calls.
     pub fn peak(&self) -> u64 {
         let callers = self.draw(0, 0, true);
-        let hours = callers.iter().enumerate().map(|(index, first)| {
-            (
-                callers.partition_point(|caller| caller.at < first.at + HOUR) - index,
-                index,
-            )
-        });
-        let at = hours
-            .max()
-            .map_or(self.start, |(count, index)| callers[index + count / 4].at);
+        let hours = callers
+            .iter()
+            .enumerate()
+            .map(|(index, first)| (callers.partition_point(|caller| caller.at < first.at + HOUR) - index, index));
+        let at = hours.max().map_or(self.start, |(count, index)| callers[index + count / 4].at);
         (at - at % MINUTE).max(self.start)
     }
 }
 
 fn known_patience(record: &Record) -> Option<u64> {
-    record
-        .patience_ms
-        .or(record.wait_ms.filter(|_| record.is_abandoned))
+    record.patience_ms.or(record.wait_ms.filter(|_| record.is_abandoned))
 }
 
 /// Uses `libm`, whose results do not depend on the platform.
@@ -348,8 +262,5 @@ pub fn exponential(mean_ms: u64, uniform: f64) -> u64 {
 }
 
 fn out_of_range() -> Error {
-    Error::new(
-        "a date is outside the years 1971 to 2999",
-        "check the file and --date",
-    )
+    Error::new("a date is outside the years 1971 to 2999", "check the file and --date")
 }

@@ -44,10 +44,7 @@ impl Workload {
     /// The queue to which a call in `queue` is transferred, for a draw in 0..1.
     pub fn transfer_target(&self, queue: &QueueName, draw: f64) -> Option<&str> {
         let mut left = draw * 100.0;
-        let mut own = self
-            .transfer
-            .iter()
-            .filter(|(from, ..)| from == queue.as_str());
+        let mut own = self.transfer.iter().filter(|(from, ..)| from == queue.as_str());
         let (_, to, _) = own.find(|(_, _, percent)| {
             left -= f64::from(*percent);
             left < 0.0
@@ -58,17 +55,10 @@ impl Workload {
     /// Refuses a name that no site has. One that only the compared site has is the point of the comparison.
     pub fn check(&self, scenarios: &[Scenario]) -> Result<(), OperatorError> {
         let require = |what: &str, name: &str, has: fn(&Site, &str) -> bool| {
-            if scenarios
-                .iter()
-                .any(|one| has(&one.centre.model.site, name))
-            {
+            if scenarios.iter().any(|one| has(&one.centre.model.site, name)) {
                 return Ok(());
             }
-            Err(OperatorError::new(
-                code::USAGE,
-                format!("no {what} \"{name}\""),
-                "use its name in the site file",
-            ))
+            Err(OperatorError::new(code::USAGE, format!("no {what} \"{name}\""), "use its name in the site file"))
         };
         for (from, to, _) in &self.transfer {
             require("queue", from, has_queue)?;
@@ -83,31 +73,31 @@ impl Workload {
             }
         }
         for (name, _) in &self.leads {
-            require("agent campaign", name, |site, name| {
-                agent_campaign(site, name).is_some()
-            })?;
+            require("agent campaign", name, |site, name| agent_campaign(site, name).is_some())?;
         }
         for (name, _) in &self.chats {
-            require("web chat", name, |site, name| {
-                site.accounts
-                    .contains_key(&AccountId::new(Medium::Chat, name))
-            })?;
+            require("web chat", name, |site, name| site.accounts.contains_key(&AccountId::new(Medium::Chat, name)))?;
         }
         Ok(())
     }
 
     pub fn assumptions(&self) -> Vec<String> {
-        let [redial_s, talk_s, chat_s] =
-            [self.redial_after, self.outbound_talk, self.chat_handle].map(|ms| ms / 1_000);
+        let [redial_s, talk_s, chat_s] = [self.redial_after, self.outbound_talk, self.chat_handle].map(|ms| ms / 1_000);
         let (redials, answers) = (self.redial_percent, self.answer_percent);
         let mut lines: Vec<String> = self
             .transfer
             .iter()
             .map(|(from, to, percent)| format!("Transfers: {percent} % from {from} to {to}."))
             .collect();
-        lines.extend((redials > 0).then(|| format!("Redials: {redials} % of abandoned and blocked calls, after {redial_s} s on average.")));
+        lines.extend(
+            (redials > 0).then(|| {
+                format!("Redials: {redials} % of abandoned and blocked calls, after {redial_s} s on average.")
+            }),
+        );
         for (name, leads) in &self.leads {
-            lines.push(format!("Campaign {name}: {leads} leads; {answers} % of dials are answered, and last {talk_s} s on average."));
+            lines.push(format!(
+                "Campaign {name}: {leads} leads; {answers} % of dials are answered, and last {talk_s} s on average."
+            ));
         }
         for (name, chats) in &self.chats {
             lines.push(format!("Web chat {name}: {chats} chats of {chat_s} s on average, with the callers' patience."));
@@ -119,49 +109,28 @@ impl Workload {
     pub fn file_warnings(&self, traffic: &Traffic) -> Vec<String> {
         let skipped = traffic.list.skipped.iter();
         let mut warnings: Vec<String> = skipped
-            .map(|(reason, count)| {
-                format!("{count} rows skipped as {reason} occupy no agent or trunk")
-            })
+            .map(|(reason, count)| format!("{count} rows skipped as {reason} occupy no agent or trunk"))
             .collect();
-        warnings.extend(warning(
-            "ignored columns (assign them with --map)",
-            traffic.ignored_columns.iter(),
-        ));
+        warnings.extend(warning("ignored columns (assign them with --map)", traffic.ignored_columns.iter()));
         if self.redial_percent > 0 && !traffic.is_forecast() {
-            warnings.push(
-                "--redial-percent adds to the redials that the file already contains".to_owned(),
-            );
+            warnings.push("--redial-percent adds to the redials that the file already contains".to_owned());
         }
         warnings
     }
 
     /// The site's sources of work that these options leave idle.
     pub fn site_warnings(&self, site: &Site, traffic: &Traffic) -> Vec<String> {
-        let lacks =
-            |given: &[(String, usize)], name: &str| given.iter().all(|(own, _)| own != name);
+        let lacks = |given: &[(String, usize)], name: &str| given.iter().all(|(own, _)| own != name);
         let campaigns = site.records.campaigns.keys().map(CampaignName::as_str);
-        let chats = site
-            .accounts
-            .keys()
-            .filter(|id| id.medium() == Medium::Chat)
-            .map(AccountId::name);
-        let recorded = traffic
-            .list
-            .profiles
-            .iter()
-            .map(|profile| &profile.transfer_to);
+        let chats = site.accounts.keys().filter(|id| id.medium() == Medium::Chat).map(AccountId::name);
+        let recorded = traffic.list.profiles.iter().map(|profile| &profile.transfer_to);
         let targets = self.transfer.iter().map(|(_, to, _)| to).chain(recorded);
         [
             warning(
                 "campaigns are ignored without --leads",
-                campaigns.filter(|name| {
-                    agent_campaign(site, name).is_some() && lacks(&self.leads, name)
-                }),
+                campaigns.filter(|name| agent_campaign(site, name).is_some() && lacks(&self.leads, name)),
             ),
-            warning(
-                "web chats are ignored without --chats",
-                chats.filter(|name| lacks(&self.chats, name)),
-            ),
+            warning("web chats are ignored without --chats", chats.filter(|name| lacks(&self.chats, name))),
             warning(
                 "transfers to unknown queues are ignored",
                 targets.filter(|to| !to.is_empty() && !has_queue(site, to)),
@@ -177,64 +146,27 @@ impl Workload {
 pub fn unmodelled(site: &Site) -> Vec<String> {
     let campaigns = &site.records.campaigns;
     [
-        warning(
-            "agentless campaigns",
-            names(campaigns, |spec| spec.content.is_agentless()),
-        ),
+        warning("agentless campaigns", names(campaigns, |spec| spec.content.is_agentless())),
         warning(
             "AMD, preview time and callee time zones of campaigns",
             names(campaigns, |spec| {
                 !spec.content.is_agentless()
-                    && (spec.content.amd
-                        || spec.dialer.preview_ms.is_some()
-                        || spec.dialer.local_hours)
+                    && (spec.content.amd || spec.dialer.preview_ms.is_some() || spec.dialer.local_hours)
             }),
         ),
-        warning(
-            "e-mail, SMS and messenger accounts",
-            site.accounts
-                .keys()
-                .filter(|id| id.medium() != Medium::Chat),
-        ),
+        warning("e-mail, SMS and messenger accounts", site.accounts.keys().filter(|id| id.medium() != Medium::Chat)),
         warning("fax lines", site.faxes.keys()),
-        warning(
-            "post-call surveys of queues",
-            names(&site.queues, |spec| spec.survey.is_some()),
-        ),
-        warning(
-            "last-agent routing of queues",
-            names(&site.queues, |spec| spec.sticky_ms > 0),
-        ),
-        warning(
-            "external routing of queues",
-            names(&site.queues, |spec| spec.route_wait_ms > 0),
-        ),
-        warning(
-            "exit keys of queues",
-            names(&site.queues, |spec| spec.treatment.exit.is_some()),
-        ),
-        warning(
-            "priorities of case types",
-            names(&site.records.cases, |spec| spec.priority != 0),
-        ),
-        warning(
-            "tiers of segments",
-            site.standing
-                .segments
-                .iter()
-                .filter_map(|spec| spec.tier.as_ref()),
-        ),
+        warning("post-call surveys of queues", names(&site.queues, |spec| spec.survey.is_some())),
+        warning("last-agent routing of queues", names(&site.queues, |spec| spec.sticky_ms > 0)),
+        warning("external routing of queues", names(&site.queues, |spec| spec.route_wait_ms > 0)),
+        warning("exit keys of queues", names(&site.queues, |spec| spec.treatment.exit.is_some())),
+        warning("priorities of case types", names(&site.records.cases, |spec| spec.priority != 0)),
+        warning("tiers of segments", site.standing.segments.iter().filter_map(|spec| spec.tier.as_ref())),
         warning("external CRMs", site.crms.keys()),
         warning("the real responses of lookups", site.look_ups.keys()),
         warning("self-service by voice bots", site.bots.keys()),
-        warning(
-            "answer confirmation of ring groups",
-            names(&site.ring_groups, |spec| spec.confirm),
-        ),
-        warning(
-            "trunk use of agents on outside phones",
-            names(&site.agents, |spec| spec.outside.number.is_some()),
-        ),
+        warning("answer confirmation of ring groups", names(&site.ring_groups, |spec| spec.confirm)),
+        warning("trunk use of agents on outside phones", names(&site.agents, |spec| spec.outside.number.is_some())),
     ]
     .into_iter()
     .flatten()
@@ -243,21 +175,15 @@ pub fn unmodelled(site: &Site) -> Vec<String> {
 }
 
 pub fn agent_campaign<'s>(site: &'s Site, name: &str) -> Option<&'s CampaignSpec> {
-    site.campaign(&CampaignName::from(name))
-        .filter(|spec| !spec.content.is_agentless())
+    site.campaign(&CampaignName::from(name)).filter(|spec| !spec.content.is_agentless())
 }
 
 fn has_queue(site: &Site, name: &str) -> bool {
     site.queues.contains_key(&QueueName::from(name))
 }
 
-fn names<K, V>(
-    specs: &BTreeMap<K, V>,
-    is_affected: impl Fn(&V) -> bool,
-) -> impl Iterator<Item = &K> {
-    specs
-        .iter()
-        .filter_map(move |(name, spec)| is_affected(spec).then_some(name))
+fn names<K, V>(specs: &BTreeMap<K, V>, is_affected: impl Fn(&V) -> bool) -> impl Iterator<Item = &K> {
+    specs.iter().filter_map(move |(name, spec)| is_affected(spec).then_some(name))
 }
 
 fn warning(what: &str, names: impl Iterator<Item = impl ToString>) -> Option<String> {
@@ -266,27 +192,16 @@ fn warning(what: &str, names: impl Iterator<Item = impl ToString>) -> Option<Str
 }
 
 fn volume(text: &str) -> Result<(String, usize), String> {
-    let parsed = text
-        .rsplit_once('=')
-        .and_then(|(name, count)| Some((name.to_owned(), count.parse::<usize>().ok()?)));
+    let parsed = text.rsplit_once('=').and_then(|(name, count)| Some((name.to_owned(), count.parse::<usize>().ok()?)));
     parsed
         .filter(|(_, count)| *count <= limits::VOLUME)
-        .ok_or_else(|| {
-            format!(
-                "expected a name and a number up to {}, such as sales=500",
-                limits::VOLUME
-            )
-        })
+        .ok_or_else(|| format!("expected a name and a number up to {}, such as sales=500", limits::VOLUME))
 }
 
 fn transfer(text: &str) -> Result<(String, String, u8), &'static str> {
     let parsed = text.rsplit_once('=').and_then(|(queues, percent)| {
         let (from, to) = queues.split_once(':')?;
-        Some((
-            from.to_owned(),
-            to.to_owned(),
-            percent.trim_end_matches('%').parse::<u8>().ok()?,
-        ))
+        Some((from.to_owned(), to.to_owned(), percent.trim_end_matches('%').parse::<u8>().ok()?))
     });
     parsed.ok_or("expected two queues and a percentage, such as sales:support=20")
 }

@@ -10,10 +10,6 @@ pub(crate) struct File {
 
 impl File {
     pub fn new(name: &str, media_type: &str, bytes: Vec<u8>) -> Self {
-        Self {
-            name: name.to_owned(),
-            media_type: media_type.to_owned(),
-            bytes,
-        }
+        Self { name: name.to_owned(), media_type: media_type.to_owned(), bytes }
     }
 }

@@ -20,8 +20,7 @@ use tokio::time::{Instant, sleep_until};
 use crate::channels::limits;
 
 const RECONNECT_BACKOFF: Backoff = Backoff::from_secs(1, 60);
-pub(crate) const SECRET_MISSING: &str =
-    "secret missing; reapply the site file with its secret files";
+pub(crate) const SECRET_MISSING: &str = "secret missing; reapply the site file with its secret files";
 /// The next step in a connector's alarm.
 pub(crate) const REMEDY: &str =
     "check the server and the account's credentials and quota; the connector keeps retrying";
@@ -71,11 +70,7 @@ struct Progress {
 }
 
 impl Session {
-    pub(crate) fn new(
-        context: &Arc<NodeContext>,
-        tenant: &TenantId,
-        id: &AccountId,
-    ) -> Option<Self> {
+    pub(crate) fn new(context: &Arc<NodeContext>, tenant: &TenantId, id: &AccountId) -> Option<Self> {
         let site = context.state.read().site(tenant).cloned()?;
         Some(Self {
             context: Arc::clone(context),
@@ -91,22 +86,9 @@ impl Session {
 
     /// Runs a connector, again after each failure. Never returns.
     pub async fn supervise<C: Connector>(&self, connector: C) {
-        let health = Health::new(
-            &self.context.conditions,
-            format!("{} {}", self.id, C::ACTIVITY),
-        );
-        let session = Self {
-            health: Arc::clone(&health),
-            ..self.clone()
-        };
-        let version = || {
-            self.context
-                .state
-                .read()
-                .sites
-                .get(&self.tenant)
-                .map(|row| row.version)
-        };
+        let health = Health::new(&self.context.conditions, format!("{} {}", self.id, C::ACTIVITY));
+        let session = Self { health: Arc::clone(&health), ..self.clone() };
+        let version = || self.context.state.read().sites.get(&self.tenant).map(|row| row.version);
         loop {
             let attempted = version();
             let backoff = health.watch(connector.run(&session), C::retry_after).await;
@@ -134,11 +116,7 @@ impl Session {
 
 impl Health {
     fn new(conditions: &NodeAlarms, key: String) -> Arc<Self> {
-        Arc::new(Self {
-            conditions: conditions.clone(),
-            key,
-            progress: Mutex::default(),
-        })
+        Arc::new(Self { conditions: conditions.clone(), key, progress: Mutex::default() })
     }
 
     /// Awaits the failure or stall of one attempt, and returns the backoff.
@@ -165,8 +143,7 @@ impl Health {
             || progress.failures >= limits::FAILURES_BEFORE_ALARM
         {
             let what = format!("connector {} is failing: {error}", self.key);
-            self.conditions
-                .critical(code::CONNECTOR_DOWN, &self.key, what, REMEDY);
+            self.conditions.critical(code::CONNECTOR_DOWN, &self.key, what, REMEDY);
         }
         let backoff = RECONNECT_BACKOFF.delay(progress.failures - 1);
         backoff.max(hint.unwrap_or_default())
@@ -202,9 +179,7 @@ impl Drop for Health {
 /// # Errors
 /// When it is not stored for the account's current server.
 pub fn secret(context: &NodeContext, site: &Site, id: &AccountId) -> Result<String, String> {
-    let secret = context
-        .vault
-        .host_secret(&*context.cluster.rows(), site, &id.secret());
+    let secret = context.vault.host_secret(&*context.cluster.rows(), site, &id.secret());
     secret.ok_or_else(|| SECRET_MISSING.to_owned())
 }
 
@@ -241,20 +216,14 @@ mod tests {
         let health = Health::new(&conditions, "email:support IMAP".to_owned());
         health.succeeded();
         for expected in [(1, 0), (2, 0), (4, 1)] {
-            let backoff = health
-                .watch(async { Err("[UNAVAILABLE]".to_owned()) }, |_| None)
-                .await;
+            let backoff = health.watch(async { Err("[UNAVAILABLE]".to_owned()) }, |_| None).await;
             assert_eq!((backoff.as_secs(), conditions.list().len()), expected);
         }
         health.succeeded();
         assert!(conditions.list().is_empty());
         tokio::time::pause();
         health.watch(std::future::pending(), |_| None).await;
-        assert!(
-            conditions.list()[0]
-                .what
-                .ends_with("no success for 10 minutes")
-        );
+        assert!(conditions.list()[0].what.ends_with("no success for 10 minutes"));
         drop(health);
         assert!(conditions.list().is_empty());
     }

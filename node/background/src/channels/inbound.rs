@@ -1,8 +1,6 @@
 //! Commits an inbound message with its attachments.
 
-use strowger_model::conversation::{
-    Attachment, ConversationChange, ConversationReply, InboundMessage, MessageContent,
-};
+use strowger_model::conversation::{Attachment, ConversationChange, ConversationReply, InboundMessage, MessageContent};
 use strowger_model::limits::OPEN_CONVERSATIONS;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_service::error::ApiError;
@@ -28,25 +26,14 @@ pub(crate) async fn attach(
     files: Vec<File>,
 ) -> Result<(), ApiError> {
     for file in files {
-        let stored = conversation::upload(
-            context,
-            None,
-            &file.name,
-            &file.media_type,
-            file.bytes.into(),
-        )
-        .await?;
+        let stored = conversation::upload(context, None, &file.name, &file.media_type, file.bytes.into()).await?;
         content.attachments.push(stored);
     }
     Ok(())
 }
 
 /// Anticipates a refusal, so that retries do not fill the disk with orphaned uploads.
-pub(crate) fn check(
-    context: &NodeContext,
-    inbound: &InboundMessage,
-    files: &[File],
-) -> Result<(), OperatorError> {
+pub(crate) fn check(context: &NodeContext, inbound: &InboundMessage, files: &[File]) -> Result<(), OperatorError> {
     if files.is_empty() {
         return Ok(());
     }
@@ -59,20 +46,10 @@ pub(crate) fn check(
         .filter(|row| row.account == inbound.account && !row.is_parked())
         .count();
     if open >= OPEN_CONVERSATIONS {
-        let what = format!(
-            "{} has reached the limit of {OPEN_CONVERSATIONS} open conversations",
-            inbound.account
-        );
-        return Err(OperatorError::new(
-            code::BUSY,
-            what,
-            "retry when some are closed",
-        ));
+        let what = format!("{} has reached the limit of {OPEN_CONVERSATIONS} open conversations", inbound.account);
+        return Err(OperatorError::new(code::BUSY, what, "retry when some are closed"));
     }
-    let sized = |file: &File| Attachment {
-        bytes: file.bytes.len() as u64,
-        ..Attachment::default()
-    };
+    let sized = |file: &File| Attachment { bytes: file.bytes.len() as u64, ..Attachment::default() };
     inbound.content.attachments = files.iter().map(sized).collect();
     let checked = ConversationChange::Receive(inbound).check();
     checked.map_err(|what| OperatorError::new(code::MESSAGE_LIMIT, what, "send a smaller message"))

@@ -57,10 +57,7 @@ impl NewMessage {
         for (field, value) in [("id", &self.id), ("from", &self.from)] {
             if value.trim().is_empty() || value.contains(char::is_control) {
                 let what = format!("`{field}` is empty or contains control characters");
-                return Err(ApiError::bad_request(
-                    what,
-                    "use the messenger's identifier",
-                ));
+                return Err(ApiError::bad_request(what, "use the messenger's identifier"));
             }
         }
         let mut files = Vec::new();
@@ -75,23 +72,14 @@ impl NewMessage {
         }
         let content = MessageContent::text(self.text.unwrap_or_default());
         if content.is_empty() && files.is_empty() {
-            return Err(ApiError::bad_request(
-                "the message is empty",
-                "set `text` or `attachments`",
-            ));
+            return Err(ApiError::bad_request("the message is empty", "set `text` or `attachments`"));
         }
         let from = ConversationParty {
             address: self.from,
             name: self.name.unwrap_or_default(),
             ..ConversationParty::default()
         };
-        let message = InboundMessage {
-            account,
-            from,
-            content,
-            dedup: Some(self.id),
-            ..InboundMessage::default()
-        };
+        let message = InboundMessage { account, from, content, dedup: Some(self.id), ..InboundMessage::default() };
         let reply = inbound::store(context, message, files).await?;
         Ok(json!({
             "interaction": reply.message.conversation.to_string(),
@@ -127,25 +115,14 @@ impl Transport for Webhook {
 
     async fn probe(&self, session: &Session) -> Result<(), Failure> {
         let ping = json!({"type": "ping", "account": session.name});
-        match self
-            .post(session, format!("ping_{}", session.context.now().0), ping)
-            .await
-        {
-            Err(failure) if failure.scope != Scope::Permanent => Err(Failure {
-                scope: Scope::Provider,
-                ..failure
-            }),
+        match self.post(session, format!("ping_{}", session.context.now().0), ping).await {
+            Err(failure) if failure.scope != Scope::Permanent => Err(Failure { scope: Scope::Provider, ..failure }),
             // A bridge that rejects pings is still up.
             _ => Ok(()),
         }
     }
 
-    async fn send(
-        &self,
-        session: &Session,
-        row: &ConversationRow,
-        message: &Message,
-    ) -> Result<Vec<String>, Failure> {
+    async fn send(&self, session: &Session, row: &ConversationRow, message: &Message) -> Result<Vec<String>, Failure> {
         let mut attachments = Vec::new();
         for (file, bytes) in session.attachments(message).await? {
             attachments.push(json!({"name": file.name, "media_type": file.media_type, "data": STANDARD.encode(bytes)}));
@@ -164,9 +141,9 @@ impl Transport for Webhook {
         let id = message.id.to_string();
         match self.post(session, id.replace('.', "_"), body).await {
             Ok(()) => Ok(vec![id]),
-            Err(failure) if failure.scope == Scope::Permanent => Err(Failure::permanent(format!(
-                "rejected by the bridge: {failure}"
-            ))),
+            Err(failure) if failure.scope == Scope::Permanent => {
+                Err(Failure::permanent(format!("rejected by the bridge: {failure}")))
+            }
             Err(failure) => Err(failure),
         }
     }
@@ -175,13 +152,7 @@ impl Transport for Webhook {
 impl Webhook {
     async fn post(&self, session: &Session, id: String, body: Value) -> Result<(), Failure> {
         let client = self.client(session).map_err(Failure::provider)?;
-        strowger_supervisor::blocking(move || {
-            client.send(&WebhookMessage {
-                id,
-                body: body.to_string(),
-            })
-        })
-        .await
+        strowger_supervisor::blocking(move || client.send(&WebhookMessage { id, body: body.to_string() })).await
     }
 
     fn client(&self, session: &Session) -> Result<Arc<WebhookClient>, String> {
@@ -191,8 +162,7 @@ impl Webhook {
         {
             return Ok(Arc::clone(client));
         }
-        let roots =
-            parse_ca_certificates(spec.connector.authorities.as_deref().unwrap_or_default())?;
+        let roots = parse_ca_certificates(spec.connector.authorities.as_deref().unwrap_or_default())?;
         let key = signing_key(&secret).ok_or("invalid secret")?;
         let client = WebhookClient::new(&spec.endpoint, key, spec.connector.inside, &roots);
         let client = Arc::new(client.with_credential(session.credential()));

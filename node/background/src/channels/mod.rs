@@ -31,14 +31,14 @@ pub fn install(context: &Arc<NodeContext>) {
     // The context owns the host, so a strong reference would be a cycle.
     let (context, runtime) = (Arc::downgrade(context), tokio::runtime::Handle::current());
     let driver: Driver = Arc::new(move |key| {
-        let task = context.upgrade().map(|context| {
-            let work = context.stop.clone().run_until_cancelled_owned(
-                context.run_job("connector", move |context| {
-                    follow_site(context, TenantKey::<AccountId>::clone(&key))
-                }),
-            );
-            AbortOnDropHandle::new(runtime.spawn(work))
-        });
+        let task =
+            context.upgrade().map(|context| {
+                let work =
+                    context.stop.clone().run_until_cancelled_owned(context.run_job("connector", move |context| {
+                        follow_site(context, TenantKey::<AccountId>::clone(&key))
+                    }));
+                AbortOnDropHandle::new(runtime.spawn(work))
+            });
         Box::pin(async move {
             let Some(task) = task else { return };
             if let Err(Ok(panic)) = task.await.map_err(|error| error.try_into_panic()) {
@@ -54,8 +54,7 @@ async fn follow_site(context: Arc<NodeContext>, (tenant, id): TenantKey<AccountI
     loop {
         let session = Session::new(&context, &tenant, &id);
         let spec = session.as_ref().map(|session| &session.spec);
-        let changed = context
-            .until(|state| state.site(&tenant).and_then(|site| site.accounts.get(&id)) != spec);
+        let changed = context.until(|state| state.site(&tenant).and_then(|site| site.accounts.get(&id)) != spec);
         match &session {
             Some(session) => tokio::select! {
                 () = changed => {}

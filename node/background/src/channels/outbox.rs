@@ -4,9 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use strowger_model::conversation::{
-    Attachment, ConversationRow, Medium, Message, MessageId, SendResult, read,
-};
+use strowger_model::conversation::{Attachment, ConversationRow, Medium, Message, MessageId, SendResult, read};
 use strowger_model::limits::LABEL_BYTES;
 use strowger_platform::fault::code;
 use strowger_service::conversation;
@@ -54,11 +52,7 @@ impl Session {
             receipts: Mutex::default(),
             probe_at: Mutex::new(Instant::now()),
         };
-        Box::pin(crate::jobs::run(
-            Arc::clone(&self.context),
-            Arc::new(outbox),
-        ))
-        .await;
+        Box::pin(crate::jobs::run(Arc::clone(&self.context), Arc::new(outbox))).await;
     }
 
     /// Waits until the result of the message in flight, if any, is committed. Its receipt may arrive before that.
@@ -70,17 +64,11 @@ impl Session {
     }
 
     /// The attachments of a message, with their content.
-    pub(crate) async fn attachments(
-        &self,
-        message: &Message,
-    ) -> Result<Vec<(Attachment, Vec<u8>)>, Failure> {
+    pub(crate) async fn attachments(&self, message: &Message) -> Result<Vec<(Attachment, Vec<u8>)>, Failure> {
         let mut files = Vec::new();
         for file in &message.content.attachments {
             let bytes = conversation::download(&self.context, file.id).await;
-            files.push((
-                file.clone(),
-                bytes.map_err(reason).map_err(Failure::temporary)?,
-            ));
+            files.push((file.clone(), bytes.map_err(reason).map_err(Failure::temporary)?));
         }
         Ok(files)
     }
@@ -113,20 +101,13 @@ impl<T: Transport> Queue for Outbox<T> {
         let mut batch = Batch::default();
         let is_probe_due = *self.probe_at.lock() <= Instant::now();
         if self.due_in() == Some(Duration::ZERO) {
-            batch.jobs.extend(
-                self.claim()
-                    .await
-                    .inspect_err(|_| self.probe_in(Duration::ZERO))?,
-            );
+            batch.jobs.extend(self.claim().await.inspect_err(|_| self.probe_in(Duration::ZERO))?);
         } else if is_probe_due {
             self.transport.probe(&self.session).await?;
             self.probe_in(limits::PROBE_INTERVAL);
         }
         let probe_in = self.probe_at.lock().duration_since(Instant::now());
-        batch.again_in = Some(
-            self.due_in()
-                .map_or(probe_in, |due_in| due_in.min(probe_in)),
-        );
+        batch.again_in = Some(self.due_in().map_or(probe_in, |due_in| due_in.min(probe_in)));
         Ok(batch)
     }
 
@@ -152,8 +133,7 @@ impl<T: Transport> Queue for Outbox<T> {
             return true;
         };
         let (session, result) = (&self.session, self.result(verdict.clone()));
-        if let Err(refused) = conversation::settle(&session.context, &session.id, id, result).await
-        {
+        if let Err(refused) = conversation::settle(&session.context, &session.id, id, result).await {
             if [code::NO_QUORUM, code::OUTCOME_UNKNOWN, code::BUSY].contains(&&*refused.0.code) {
                 return false;
             }
@@ -174,43 +154,30 @@ impl<T: Transport> Outbox<T> {
         };
         ready?;
         self.check_receipts()?;
-        let claim = conversation::claim(
-            &session.context,
-            &session.id,
-            1,
-            limits::CLAIM_LEASE,
-            T::DEDUPLICATES,
-        );
+        let claim = conversation::claim(&session.context, &session.id, 1, limits::CLAIM_LEASE, T::DEDUPLICATES);
         let Ok(mut claimed) = claim.await else {
             // The cluster's fault must not open the provider's breaker.
             tokio::time::sleep(limits::CLAIM_RETRY).await;
             return Ok(None);
         };
-        let job = claimed.last().map(|(row, message)| Job {
-            attempts: message.attempts.saturating_sub(1),
-            ..Job::new(message.id, row.id)
-        });
+        let job = claimed
+            .last()
+            .map(|(row, message)| Job { attempts: message.attempts.saturating_sub(1), ..Job::new(message.id, row.id) });
         *self.claimed.lock() = claimed.pop();
         Ok(job)
     }
 
     fn check_receipts(&self) -> Result<(), Failure> {
         let rows = self.session.context.cluster.rows();
-        self.receipts
-            .lock()
-            .check(self.session.spec.sms.protocol, |id| {
-                read::message(&*rows, id).map(|message| (message.status, message.error))
-            })
+        self.receipts.lock().check(self.session.spec.sms.protocol, |id| {
+            read::message(&*rows, id).map(|message| (message.status, message.error))
+        })
     }
 
     fn result(&self, verdict: Verdict) -> SendResult {
         let result = match verdict {
             Verdict::Done => SendResult::Sent(self.provider_ids.lock().clone()),
-            Verdict::Retry {
-                after,
-                error,
-                is_spent,
-            } => {
+            Verdict::Retry { after, error, is_spent } => {
                 let after_ms = u64::try_from(after.as_millis()).unwrap_or(u64::MAX);
                 match is_spent {
                     true => SendResult::Retry { after_ms, error },
@@ -224,16 +191,8 @@ impl<T: Transport> Outbox<T> {
     }
 
     fn due_in(&self) -> Option<Duration> {
-        let Session {
-            context,
-            tenant,
-            id,
-            ..
-        } = &self.session;
-        let due = context
-            .state
-            .read()
-            .next_claim_at(&(tenant.clone(), id.clone()))?;
+        let Session { context, tenant, id, .. } = &self.session;
+        let due = context.state.read().next_claim_at(&(tenant.clone(), id.clone()))?;
         Some(Duration::from_millis(due.since(context.now())))
     }
 

@@ -38,25 +38,14 @@ fn targets(context: &NodeContext) -> Vec<Target> {
     let Ok(site) = context.site() else {
         return Vec::new();
     };
-    let queues: BTreeSet<QueueId> = site
-        .case_actions()
-        .map(|action| action.effect.queue())
-        .collect();
+    let queues: BTreeSet<QueueId> = site.case_actions().map(|action| action.effect.queue()).collect();
     let webhook = |id: &QueueId| {
         let name = WebhookName::from(id.target.strip_prefix(WEBHOOK_TARGET)?);
         let spec = site.webhooks.get(&name)?;
-        let secret = context.vault.webhook_secret(
-            &*context.cluster.rows(),
-            &site.tenant,
-            (&name, spec.url.as_str()),
-        );
+        let secret = context.vault.webhook_secret(&*context.cluster.rows(), &site.tenant, (&name, spec.url.as_str()));
         Some((spec.clone(), secret))
     };
-    let targets = queues.into_iter().map(|id| Target {
-        tenant: site.tenant.clone(),
-        webhook: webhook(&id),
-        id,
-    });
+    let targets = queues.into_iter().map(|id| Target { tenant: site.tenant.clone(), webhook: webhook(&id), id });
     targets.collect()
 }
 
@@ -72,12 +61,7 @@ impl Queue for ActionQueue {
         let alarm = format!("case actions are waiting for {target}");
         Spec {
             concurrency: limits::CASE_ACTION_CONCURRENCY,
-            ..Spec::new(
-                JobKind::Case,
-                target,
-                alarm,
-                "check its server; the actions are retried automatically",
-            )
+            ..Spec::new(JobKind::Case, target, alarm, "check its server; the actions are retried automatically")
         }
     }
 
@@ -94,17 +78,11 @@ impl Queue for ActionQueue {
         let (spec, action) = site
             .case_kind(&case.content.kind)
             .and_then(|spec| Some((spec, spec.action_of(&self.id, job)?)))
-            .ok_or_else(|| {
-                Failure::permanent("the action was removed, or has another target now")
-            })?;
+            .ok_or_else(|| Failure::permanent("the action was removed, or has another target now"))?;
         let response = match &action.effect {
             _ if site.is_foreign_action(action, &case) => None,
-            CaseEffect::Lookup(name) => {
-                Some(self.look_up((&site, &case), action, name.as_str()).await?)
-            }
-            CaseEffect::Webhook(_) => {
-                Some(self.post((&site, &case), action, (job, attempt)).await?)
-            }
+            CaseEffect::Lookup(name) => Some(self.look_up((&site, &case), action, name.as_str()).await?),
+            CaseEffect::Webhook(_) => Some(self.post((&site, &case), action, (job, attempt)).await?),
             CaseEffect::Assign(_)
             | CaseEffect::Step(_)
             | CaseEffect::State(_)
@@ -116,10 +94,7 @@ impl Queue for ActionQueue {
             None => Variables::new(),
         };
         let change = CrmChange::CaseJob(self.id.clone(), job.item.clone(), fields);
-        match attempt
-            .complete(&Command::crm(site.tenant.clone(), change))
-            .await
-        {
+        match attempt.complete(&Command::crm(site.tenant.clone(), change)).await {
             Reply::Refused(Rejection::Stale) => Ok(Outcome::Obsolete),
             Reply::Refused(error) => Err(Failure::permanent(error.to_string())),
             _ => Ok(Outcome::Delivered),
@@ -133,23 +108,13 @@ impl Queue for ActionQueue {
 
 impl ActionQueue {
     fn new(context: Arc<NodeContext>, target: Target) -> Self {
-        let Target {
-            tenant,
-            id,
-            webhook,
-        } = target;
-        let webhook = webhook
-            .ok_or_else(|| "the webhook was removed".to_owned())
-            .and_then(|(spec, secret)| {
-                let credential = context.credential(&tenant, id.target.clone());
-                let client = WebhookClient::from_spec(&spec, secret.as_deref())?;
-                Ok((spec, Arc::new(client.with_credential(credential))))
-            });
-        Self {
-            context,
-            id,
-            webhook,
-        }
+        let Target { tenant, id, webhook } = target;
+        let webhook = webhook.ok_or_else(|| "the webhook was removed".to_owned()).and_then(|(spec, secret)| {
+            let credential = context.credential(&tenant, id.target.clone());
+            let client = WebhookClient::from_spec(&spec, secret.as_deref())?;
+            Ok((spec, Arc::new(client.with_credential(credential))))
+        });
+        Self { context, id, webhook }
     }
 
     /// `None` if the job is done, or its case was deleted.
@@ -167,16 +132,12 @@ impl ActionQueue {
     ) -> Result<Variables, Failure> {
         let values = case_variables(&*self.context.cluster.rows(), site, case);
         let key = render_case_template(&action.key, &values).map_err(Failure::permanent)?;
-        let lookups = self
-            .context
-            .gauges
-            .lookups()
-            .ok_or_else(|| Failure::temporary("the node is starting"))?;
+        let lookups = self.context.gauges.lookups().ok_or_else(|| Failure::temporary("the node is starting"))?;
         match lookups.query_uncached(&site.tenant, name, &key).await {
             Ok(LookupResult::Found(fields)) => Ok(fields),
-            Ok(LookupResult::Unknown) => Err(Failure::permanent(
-                "the lookup found nothing; correct the case and retry",
-            )),
+            Ok(LookupResult::Unknown) => {
+                Err(Failure::permanent("the lookup found nothing; correct the case and retry"))
+            }
             Ok(LookupResult::Refused(error)) => Err(Failure::unclassified(error)),
             // A server may crash on a single key.
             Err(error) if error.ends_with("HTTP 500") => Err(Failure::unclassified(error)),
@@ -190,8 +151,7 @@ impl ActionQueue {
         action: &CaseAction,
         (job, attempt): (&Job, &Attempt),
     ) -> Result<Variables, Failure> {
-        let obsolete =
-            action.obsolete_reason(&*self.context.cluster.rows(), (site, case), &job.item);
+        let obsolete = action.obsolete_reason(&*self.context.cluster.rows(), (site, case), &job.item);
         if let Some(reason) = obsolete {
             return Err(Failure::permanent(reason));
         }
@@ -205,25 +165,17 @@ impl ActionQueue {
         }
         // Stable across retries, and fit for a header whatever the action's name is.
         let seed = format!("{} {} {}", case.id, case.opened_at.0, job.item);
-        let id = format!(
-            "act_{:.32}",
-            blake3::hash(seed.as_bytes()).to_hex().as_str()
-        );
-        let body = json!({"type": "case.action_request", "id": id, "action": action.name, "case": mask.redact_case(shown)});
-        let message = WebhookMessage {
-            id,
-            body: mask.redact_json(body.to_string()),
-        };
+        let id = format!("act_{:.32}", blake3::hash(seed.as_bytes()).to_hex().as_str());
+        let body =
+            json!({"type": "case.action_request", "id": id, "action": action.name, "case": mask.redact_case(shown)});
+        let message = WebhookMessage { id, body: mask.redact_json(body.to_string()) };
         if !action.is_idempotent {
             attempt.claim().await?;
         }
         let response = strowger_supervisor::blocking(move || client.request(&message))
             .await
             .map_err(|failure| classify(action, failure))?;
-        let wanted = LookupSpec {
-            fields: action.store.values().cloned().collect(),
-            ..LookupSpec::default()
-        };
+        let wanted = LookupSpec { fields: action.store.values().cloned().collect(), ..LookupSpec::default() };
         let response: Value = serde_json::from_slice(&response).unwrap_or_default();
         Ok(match LookupResult::from_json(&wanted, &response) {
             LookupResult::Found(fields) => fields,
@@ -234,8 +186,7 @@ impl ActionQueue {
 
 /// A server or gateway error can follow the receiver's commit. Only 503 promises that nothing was done.
 fn classify(action: &CaseAction, failure: Failure) -> Failure {
-    let is_ambiguous =
-        failure.message.starts_with("HTTP 5") && !failure.message.starts_with("HTTP 503");
+    let is_ambiguous = failure.message.starts_with("HTTP 5") && !failure.message.starts_with("HTTP 503");
     if is_ambiguous && !action.is_idempotent {
         return Failure::unknown_outcome(failure.message).with_retry_after(failure.retry_after);
     }
@@ -250,10 +201,7 @@ fn stored_fields(
 ) -> Result<Variables, Failure> {
     let unusable = |what: String| Failure::permanent(format!("the request succeeded, but {what}"));
     if let Some(first) = action.store.values().next()
-        && !action
-            .store
-            .values()
-            .any(|name| response.contains_key(name))
+        && !action.store.values().any(|name| response.contains_key(name))
     {
         return Err(unusable(format!("its response has no field `{first}`")));
     }
@@ -273,12 +221,7 @@ fn stored_fields(
             }
             _ => normalise_value(site, &field.form, text).ok(),
         };
-        let invalid = || {
-            unusable(format!(
-                "`{source}` is not {}",
-                field.form.expected_format()
-            ))
-        };
+        let invalid = || unusable(format!("`{source}` is not {}", field.form.expected_format()));
         fields.insert(field.name.clone(), value.ok_or_else(invalid)?);
     }
     Ok(fields)
@@ -297,16 +240,9 @@ mod tests {
             ("HTTP 429", false, false),
             ("HTTP 500", true, false),
         ] {
-            let action = CaseAction {
-                is_idempotent,
-                ..CaseAction::default()
-            };
+            let action = CaseAction { is_idempotent, ..CaseAction::default() };
             let failure = classify(&action, Failure::provider(message));
-            assert_eq!(
-                failure == Failure::unknown_outcome(message),
-                is_unknown,
-                "{message}"
-            );
+            assert_eq!(failure == Failure::unknown_outcome(message), is_unknown, "{message}");
         }
     }
 }

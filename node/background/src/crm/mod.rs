@@ -13,11 +13,7 @@ use strowger_model::command::{Command, Reply};
 use strowger_service::NodeContext;
 
 /// Proposes one batch of a bulk change, then pauses so that calls are committed between batches.
-async fn propose_paced(
-    context: &NodeContext,
-    command: &Command,
-    deadline: Duration,
-) -> Result<Reply, CommandError> {
+async fn propose_paced(context: &NodeContext, command: &Command, deadline: Duration) -> Result<Reply, CommandError> {
     let _turn = context.imports.acquire().await;
     let begun = Instant::now();
     let reply = context.commands.propose(command, deadline).await;

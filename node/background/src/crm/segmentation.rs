@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 
 use strowger_model::command::{Command, CrmChange, Reply};
 use strowger_model::crm::segmentation::{
-    SegmentationBatch, SegmentationRound, SegmentationRow, SegmentationRules, SegmentationStep,
-    ThresholdScan, Thresholds, applied_index, read_segmentation,
+    SegmentationBatch, SegmentationRound, SegmentationRow, SegmentationRules, SegmentationStep, ThresholdScan,
+    Thresholds, applied_index, read_segmentation,
 };
 use strowger_model::crm::{is_importing, keys, last_import};
 use strowger_model::ports::{RowsRead, Table};
@@ -49,20 +49,13 @@ pub async fn run_once(context: &Arc<NodeContext>) {
     let sites: Vec<(u64, Arc<Site>)> = {
         let state = context.state.read();
         let sites = state.sites.values();
-        sites
-            .map(|row| (row.version, Arc::clone(&row.site)))
-            .collect()
+        sites.map(|row| (row.version, Arc::clone(&row.site))).collect()
     };
     for (version, site) in sites {
         let own = Arc::clone(context);
         let sorting = task::spawn_blocking(move || {
-            let sorter = Sorter {
-                rows: own.cluster.rows(),
-                runtime: Handle::current(),
-                context: &own,
-                version,
-                site: &site,
-            };
+            let sorter =
+                Sorter { rows: own.cluster.rows(), runtime: Handle::current(), context: &own, version, site: &site };
             // If it was left, the next turn goes on.
             let _ = sorter.sort();
         });
@@ -88,9 +81,7 @@ impl Sorter<'_> {
         match read_segmentation(&*self.rows, &self.site.tenant) {
             // One that lasts beyond midnight, or during which a file was imported, is ended first. With a file every
             // few minutes it would otherwise never end.
-            Some(row) if row.ended_at.is_none() && row.round.rules == wanted.rules => {
-                self.go_on(&row)
-            }
+            Some(row) if row.ended_at.is_none() && row.round.rules == wanted.rules => self.go_on(&row),
             Some(row) if row.round.covers(&wanted) => Ok(()),
             Some(row) => self.begin(wanted, &row.thresholds),
             None => self.begin(wanted, &Thresholds::new()),
@@ -166,13 +157,7 @@ impl Sorter<'_> {
     }
 
     fn commit(&self, step: SegmentationStep) -> Result<(), Left> {
-        let command = Command::crm(
-            self.site.tenant.clone(),
-            CrmChange::Sort {
-                site_version: self.version,
-                step,
-            },
-        );
+        let command = Command::crm(self.site.tenant.clone(), CrmChange::Sort { site_version: self.version, step });
         let committing = propose_paced(self.context, &command, limits::SORT_COMMIT_DEADLINE);
         let committing = self.context.stop.run_until_cancelled(committing);
         match self.runtime.block_on(committing) {

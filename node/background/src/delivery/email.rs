@@ -49,22 +49,12 @@ impl SmtpSender {
     }
 
     /// Returns once the server has accepted the message.
-    pub async fn send(
-        &self,
-        email: OutboundEmail<'_>,
-        files: Vec<EmailAttachment>,
-    ) -> Result<(), Failure> {
+    pub async fn send(&self, email: OutboundEmail<'_>, files: Vec<EmailAttachment>) -> Result<(), Failure> {
         let message = self.compose(email, files).map_err(Failure::permanent)?;
-        Box::pin(self.client.send(&self.config, &message))
-            .await
-            .map(drop)
+        Box::pin(self.client.send(&self.config, &message)).await.map(drop)
     }
 
-    fn compose(
-        &self,
-        email: OutboundEmail<'_>,
-        files: Vec<EmailAttachment>,
-    ) -> Result<Message, String> {
+    fn compose(&self, email: OutboundEmail<'_>, files: Vec<EmailAttachment>) -> Result<Message, String> {
         let mut body = MultiPart::mixed().singlepart(SinglePart::plain(email.text));
         for file in files {
             let kind = ContentType::parse(file.kind).map_err(|_| "invalid attachment MIME type")?;
@@ -75,9 +65,7 @@ impl SmtpSender {
             .message_id(Some(format!("<{}@{}>", email.id, self.from.domain())))
             .subject(email.subject);
         for recipient in email.to {
-            let recipient: Address = recipient
-                .parse()
-                .map_err(|_| "invalid address in `email`")?;
+            let recipient: Address = recipient.parse().map_err(|_| "invalid address in `email`")?;
             message = message.to(Mailbox::new(None, recipient));
         }
         message.multipart(body).map_err(|why| why.to_string())
@@ -89,18 +77,13 @@ impl SmtpSender {
 /// # Errors
 /// A provider fault, also if the node has no sender.
 pub async fn connect(sender: Option<&SmtpSender>) -> Result<&SmtpSender, Failure> {
-    let sender =
-        sender.ok_or_else(|| Failure::provider("no mail server is configured in the node file"))?;
+    let sender = sender.ok_or_else(|| Failure::provider("no mail server is configured in the node file"))?;
     sender.check().await.map(|()| sender)
 }
 
 impl Account for MailConfig {
     fn server(&self) -> Result<Server, String> {
-        Ok(Server {
-            url: self.server.clone(),
-            ehlo_name: self.hostname.clone(),
-            authorities: self.authorities.clone(),
-        })
+        Ok(Server { url: self.server.clone(), ehlo_name: self.hostname.clone(), authorities: self.authorities.clone() })
     }
 
     async fn login(&self, rejected: Option<String>) -> Result<Option<(String, Secret)>, String> {
@@ -112,10 +95,7 @@ impl Account for MailConfig {
         };
         let request = move || oauth.access_token(rejected.as_deref(), None, |_| {});
         let token = tokio::task::spawn_blocking(request).await;
-        Ok(Some((
-            user,
-            Secret::Token(token.map_err(|why| why.to_string())??),
-        )))
+        Ok(Some((user, Secret::Token(token.map_err(|why| why.to_string())??))))
     }
 }
 

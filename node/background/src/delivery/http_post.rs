@@ -35,16 +35,8 @@ impl WebhookClient {
     /// The address `url`. Unless `inside`, nothing is sent to this machine or into private networks.
     /// Without `authorities`, the system's CA store applies.
     pub fn new(url: &str, key: Vec<u8>, inside: bool, authorities: &[CertificateDer<'_>]) -> Self {
-        let destinations = if inside {
-            Destinations::Any
-        } else {
-            Destinations::Public
-        };
-        Self {
-            client: Client::new(authorities, destinations),
-            url: url.to_owned(),
-            key,
-        }
+        let destinations = if inside { Destinations::Any } else { Destinations::Public };
+        Self { client: Client::new(authorities, destinations), url: url.to_owned(), key }
     }
 
     /// The client of a `[[webhook]]`.
@@ -93,11 +85,7 @@ impl WebhookClient {
         )?;
         // Reading the body also frees the connection for reuse. The status counts even if the body is cut short.
         let mut body = Vec::new();
-        let _ = answer
-            .body_mut()
-            .as_reader()
-            .take(limits::WEBHOOK_ANSWER_BYTES)
-            .read_to_end(&mut body);
+        let _ = answer.body_mut().as_reader().take(limits::WEBHOOK_ANSWER_BYTES).read_to_end(&mut body);
         if answer.status().is_success() {
             return Ok(body);
         }
@@ -175,10 +163,7 @@ mod tests {
 
     #[test]
     fn a_name_of_this_machine_is_found_out() {
-        let message = WebhookMessage {
-            id: "1".to_owned(),
-            body: "{}".to_owned(),
-        };
+        let message = WebhookMessage { id: "1".to_owned(), body: "{}".to_owned() };
         let post = WebhookClient::new("http://localhost:9/", Vec::new(), false, &[]);
         let why = post.send(&message).expect_err("refused");
         assert!(why.message.contains("resolves to a loopback"), "{why}");

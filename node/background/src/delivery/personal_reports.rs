@@ -19,21 +19,11 @@ const NOTICE: &str = "An erasure deleted this report, because it may have shown 
 
 /// The log index of the last completed erasure, or 0.
 pub fn last_erasure(state: &State) -> u64 {
-    state
-        .erasures
-        .values()
-        .map(|row| row.index)
-        .max()
-        .unwrap_or(0)
+    state.erasures.values().map(|row| row.index).max().unwrap_or(0)
 }
 
 /// Marks a report before it is stored. An existing marker is merged, since its file may still be there.
-pub fn mark(
-    folder: &Path,
-    name: &str,
-    mut erasure: u64,
-    mut provenance: Provenance,
-) -> io::Result<()> {
+pub fn mark(folder: &Path, name: &str, mut erasure: u64, mut provenance: Provenance) -> io::Result<()> {
     if provenance.is_anonymous() {
         return Ok(());
     }
@@ -59,10 +49,7 @@ pub fn delete_stale(
     current_facts: impl FnOnce(&Provenance) -> io::Result<BTreeSet<u64>>,
 ) -> io::Result<usize> {
     let (mut unchecked, mut all) = (Vec::new(), Provenance::default());
-    for (folder, name) in paths
-        .iter()
-        .filter_map(|path| path.parent().zip(path.file_name().and_then(OsStr::to_str)))
-    {
+    for (folder, name) in paths.iter().filter_map(|path| path.parent().zip(path.file_name().and_then(OsStr::to_str))) {
         if let Some((_, provenance)) =
             read_marker(folder, name)?.filter(|(checked, _)| erasure > 0 && *checked != erasure)
         {
@@ -94,30 +81,16 @@ pub fn delete_stale(
 /// A marker that is damaged, or in an older format, has unknown provenance.
 fn read_marker(folder: &Path, name: &str) -> io::Result<Option<(u64, Provenance)>> {
     match fs::read(marker(folder, name)) {
-        Ok(bytes) => Ok(Some(
-            serde_json::from_slice(&bytes).unwrap_or_else(|_| (0, Provenance::unknown())),
-        )),
-        Err(why) if matches!(why.kind(), ErrorKind::NotFound | ErrorKind::InvalidFilename) => {
-            Ok(None)
-        }
+        Ok(bytes) => Ok(Some(serde_json::from_slice(&bytes).unwrap_or_else(|_| (0, Provenance::unknown())))),
+        Err(why) if matches!(why.kind(), ErrorKind::NotFound | ErrorKind::InvalidFilename) => Ok(None),
         Err(why) => Err(why),
     }
 }
 
 /// It is private, because its hashes could confirm a guess at a value's holder.
-fn write_marker(
-    folder: &Path,
-    name: &str,
-    erasure: u64,
-    provenance: &Provenance,
-) -> io::Result<()> {
+fn write_marker(folder: &Path, name: &str, erasure: u64, provenance: &Provenance) -> io::Result<()> {
     let staged = folder.join(format!(".{name}.staged"));
-    let mut file = File::options()
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .mode(0o600)
-        .open(&staged)?;
+    let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(&staged)?;
     file.write_all(&serde_json::to_vec(&(erasure, provenance))?)?;
     file.sync_all()?;
     fs::rename(staged, marker(folder, name))
@@ -136,8 +109,7 @@ mod tests {
         let root = tempfile::tempdir().expect("a directory");
         let folder = root.path();
         let held_by = |facts: &[u64]| -> Provenance {
-            serde_json::from_value(serde_json::json!({"columns": {}, "values": [facts]}))
-                .expect("valid")
+            serde_json::from_value(serde_json::json!({"columns": {}, "values": [facts]})).expect("valid")
         };
         mark(folder, "theirs", 0, held_by(&[1])).expect("marked");
         mark(folder, "shared", 0, held_by(&[1, 2])).expect("marked");
@@ -148,18 +120,9 @@ mod tests {
         for path in &paths {
             fs::write(path, "x").expect("written");
         }
-        assert_eq!(
-            delete_stale(&paths, 7, |_| Ok(BTreeSet::from([2]))).expect("deleted"),
-            2
-        );
-        assert_eq!(
-            paths.map(|path| path.exists()),
-            [false, false, true, true, true]
-        );
+        assert_eq!(delete_stale(&paths, 7, |_| Ok(BTreeSet::from([2]))).expect("deleted"), 2);
+        assert_eq!(paths.map(|path| path.exists()), [false, false, true, true, true]);
         assert!(folder.join("theirs.erased.txt").exists() && !marker(folder, "theirs").exists());
-        assert_eq!(
-            read_marker(folder, "shared").expect("readable"),
-            Some((7, held_by(&[2])))
-        );
+        assert_eq!(read_marker(folder, "shared").expect("readable"), Some((7, held_by(&[2]))));
     }
 }

@@ -8,11 +8,7 @@ use strowger_api::{CallStats, MEANINGS, OutcomeCount};
 use crate::delivery::spreadsheet::{Column, Kind};
 
 fn column(title: impl Into<String>, field: impl Into<String>, kind: Kind) -> Column {
-    Column {
-        title: title.into(),
-        field: field.into(),
-        kind,
-    }
+    Column { title: title.into(), field: field.into(), kind }
 }
 
 /// The outcomes and groups of outcomes in some figures.
@@ -55,12 +51,8 @@ pub fn stats_columns(list: &[CallStats]) -> Vec<Column> {
             first.make_ascii_uppercase();
         }
         columns.push(match one.field {
-            field if field.ends_with("_ms") => {
-                column(format!("{title} (s)"), field, Kind::Duration)
-            }
-            field if field.ends_with("_permille") => {
-                column(format!("{title} (%)"), field, Kind::Share)
-            }
+            field if field.ends_with("_ms") => column(format!("{title} (s)"), field, Kind::Duration),
+            field if field.ends_with("_permille") => column(format!("{title} (%)"), field, Kind::Share),
             field => column(title, field, Kind::Number),
         });
         if one.field == "sl_permille" {
@@ -94,13 +86,11 @@ pub fn stats_columns(list: &[CallStats]) -> Vec<Column> {
     }));
     let pauses = list.iter().flat_map(|figures| &figures.pauses);
     let reasons: BTreeSet<&str> = pauses.map(|pause| pause.reason.as_str()).collect();
-    columns.extend(reasons.into_iter().map(|reason| {
-        column(
-            format!("Pause: {reason} (s)"),
-            format!("pause {reason}"),
-            Kind::Duration,
-        )
-    }));
+    columns.extend(
+        reasons
+            .into_iter()
+            .map(|reason| column(format!("Pause: {reason} (s)"), format!("pause {reason}"), Kind::Duration)),
+    );
     if list.iter().any(|one| one.reviews.is_some()) {
         columns.push(column("Reviews", "reviews", Kind::Number));
         columns.push(column("Quality score (%)", "quality_permille", Kind::Share));
@@ -146,16 +136,9 @@ mod tests {
 
     #[test]
     fn every_column_has_its_field() {
-        let outcome = |name: &str, below| OutcomeCount {
-            outcome: name.to_owned(),
-            calls: 3,
-            below,
-        };
+        let outcome = |name: &str, below| OutcomeCount { outcome: name.to_owned(), calls: 3, below };
         let late = outcome("complaint/late", Vec::new());
-        let with_some = CallStats {
-            outcomes: vec![outcome("complaint", vec![late])],
-            ..CallStats::default()
-        };
+        let with_some = CallStats { outcomes: vec![outcome("complaint", vec![late])], ..CallStats::default() };
         let object = row(&with_some).expect("JSON");
         let columns = stats_columns(&[CallStats::default(), with_some]);
         for column in &columns {

@@ -56,10 +56,7 @@ impl Cell {
             Kind::Text | Kind::Any => value.as_str().map(|text| {
                 // Excel takes no longer texts, and callers may write anything.
                 let text = text.chars().take(TEXT_LETTERS);
-                Self::Text(
-                    text.map(|one| if one.is_control() { ' ' } else { one })
-                        .collect(),
-                )
+                Self::Text(text.map(|one| if one.is_control() { ' ' } else { one }).collect())
             }),
             Kind::Time => value.as_str().and_then(|time| {
                 let time: Timestamp = time.parse().ok()?;
@@ -71,9 +68,7 @@ impl Cell {
                 // Whole seconds, as lists show them.
                 ms.map(|ms| Self::Number(number(ms / 1_000)))
             }
-            Kind::Share => value
-                .as_u64()
-                .map(|share| Self::Number(number(share) / 10.0)),
+            Kind::Share => value.as_u64().map(|share| Self::Number(number(share) / 10.0)),
             Kind::Number => value.as_u64().map(|count| Self::Number(number(count))),
         };
         cell.unwrap_or(Self::Empty)
@@ -115,11 +110,7 @@ impl Sheet {
                     .map_err(|why| why.to_string())
             }
         };
-        Ok(Self {
-            columns,
-            zone: zone.clone(),
-            rows: rows?,
-        })
+        Ok(Self { columns, zone: zone.clone(), rows: rows? })
     }
 
     /// Adds a row for an object of the interface.
@@ -178,10 +169,7 @@ fn begin_csv(
         Separator::Comma => b',',
         Separator::Semicolon => b';',
     };
-    let mut csv = csv::WriterBuilder::new()
-        .delimiter(between)
-        .terminator(csv::Terminator::CRLF)
-        .from_writer(file);
+    let mut csv = csv::WriterBuilder::new().delimiter(between).terminator(csv::Terminator::CRLF).from_writer(file);
     csv.write_record(columns.iter().map(|column| &column.title))?;
     Ok(csv)
 }
@@ -240,12 +228,7 @@ impl Excel {
             sheet.write_string_with_format(0, place, &column.title, &bold)?;
         }
         sheet.set_freeze_panes(1, 0)?;
-        Ok(Self {
-            book,
-            sheet,
-            row: 1,
-            time: Format::new().set_num_format("yyyy-mm-dd hh:mm:ss"),
-        })
+        Ok(Self { book, sheet, row: 1, time: Format::new().set_num_format("yyyy-mm-dd hh:mm:ss") })
     }
 
     fn add(&mut self, cells: impl Iterator<Item = Cell>) -> Result<(), XlsxError> {
@@ -255,9 +238,7 @@ impl Excel {
                 Cell::Empty => continue,
                 Cell::Text(text) => sheet.write_string(row, column, text)?,
                 Cell::Number(number) => sheet.write_number(row, column, number)?,
-                Cell::Time(seconds) => {
-                    sheet.write_number_with_format(row, column, days(seconds), &self.time)?
-                }
+                Cell::Time(seconds) => sheet.write_number_with_format(row, column, days(seconds), &self.time)?,
             };
         }
         self.row += 1;
@@ -287,11 +268,7 @@ mod tests {
     use super::*;
 
     fn columns() -> Vec<Column> {
-        let column = |title: &str, field: &str, kind| Column {
-            title: title.to_owned(),
-            field: field.to_owned(),
-            kind,
-        };
+        let column = |title: &str, field: &str, kind| Column { title: title.to_owned(), field: field.to_owned(), kind };
         vec![
             column("From", "from_at", Kind::Time),
             column("Name", "name", Kind::Text),
@@ -316,10 +293,7 @@ mod tests {
             sheet.add(&row).expect("written");
             sheet.finish(&path, &[]).expect("written");
             let text = std::fs::read_to_string(&path).expect("there");
-            assert!(
-                text.starts_with('\u{feff}') && text.ends_with(line),
-                "{text}"
-            );
+            assert!(text.starts_with('\u{feff}') && text.ends_with(line), "{text}");
         }
         let path = folder.path().join("a.xlsx");
         let zone = TimeZone::UTC;

@@ -3,29 +3,22 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
-use strowger_model::conversation::{
-    Attachment, ConversationRow, Message, MessageId, read, reply_text,
-};
+use strowger_model::conversation::{Attachment, ConversationRow, Message, MessageId, read, reply_text};
 use strowger_model::ids::AttachmentId;
 use strowger_model::ports::RowsRead;
 use strowger_service::{NodeContext, view};
 use strowger_state::crm::participant::Participation;
 
 /// What the customer may see: of side threads, only our own messages, without their recipients.
-pub(crate) fn messages<'r>(
-    rows: &'r dyn RowsRead,
-    row: &'r ConversationRow,
-) -> impl Iterator<Item = Message> + 'r {
-    all_messages(rows, row)
-        .filter(|message| !is_withheld(message))
-        .map(|mut message| {
-            let envelope = &mut *message.content.envelope;
-            if envelope.is_side {
-                (envelope.to, envelope.cc) = (Vec::new(), Vec::new());
-                (message.undelivered, message.error) = (Vec::new(), None);
-            }
-            message
-        })
+pub(crate) fn messages<'r>(rows: &'r dyn RowsRead, row: &'r ConversationRow) -> impl Iterator<Item = Message> + 'r {
+    all_messages(rows, row).filter(|message| !is_withheld(message)).map(|mut message| {
+        let envelope = &mut *message.content.envelope;
+        if envelope.is_side {
+            (envelope.to, envelope.cc) = (Vec::new(), Vec::new());
+            (message.undelivered, message.error) = (Vec::new(), None);
+        }
+        message
+    })
 }
 
 /// The files of the messages that [`messages`] leaves out.
@@ -54,38 +47,22 @@ fn is_withheld(message: &Message) -> bool {
     message.content.envelope.is_side && message.content.envelope.is_third_party
 }
 
-fn all_messages<'r>(
-    rows: &'r dyn RowsRead,
-    row: &'r ConversationRow,
-) -> impl Iterator<Item = Message> + 'r {
+fn all_messages<'r>(rows: &'r dyn RowsRead, row: &'r ConversationRow) -> impl Iterator<Item = Message> + 'r {
     let conversation = row.id;
     (1..=row.messages).filter_map(move |seq| read::message(rows, MessageId { conversation, seq }))
 }
 
 /// The path of an attachment in the archive. Its name is the sender's, so it cannot be trusted.
 pub(crate) fn path(file: &Attachment) -> String {
-    let name = file.name.replace(
-        |letter: char| !letter.is_alphanumeric() && letter != '.',
-        "_",
-    );
-    format!(
-        "attachments/{}-{}",
-        file.id,
-        &name[name.floor_char_boundary(name.len().saturating_sub(100))..]
-    )
+    let name = file.name.replace(|letter: char| !letter.is_alphanumeric() && letter != '.', "_");
+    format!("attachments/{}-{}", file.id, &name[name.floor_char_boundary(name.len().saturating_sub(100))..])
 }
 
 /// A conversation with its transcript.
 pub(crate) fn describe(context: &NodeContext, rows: &dyn RowsRead, row: &ConversationRow) -> Value {
     let now = context.now();
-    let mut value = json!(view::conversation::conversation(
-        &context.state.read(),
-        row,
-        now
-    ));
-    value["messages"] = messages(rows, row)
-        .map(|message| json!(view::conversation::message(&message)))
-        .collect();
+    let mut value = json!(view::conversation::conversation(&context.state.read(), row, now));
+    value["messages"] = messages(rows, row).map(|message| json!(view::conversation::message(&message))).collect();
     value["draft"] = json!(read::draft(rows, row.id).map(|draft| draft.text));
     value
 }

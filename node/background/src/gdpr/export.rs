@@ -59,26 +59,10 @@ use crate::gdpr::{conversations, limits};
 
 /// The parts of the file: the name for programs, the title, and an explanation.
 const PARTS: [(&str, &str, &str); 18] = [
-    (
-        "customer",
-        "Customer record",
-        "The details we hold about you.",
-    ),
-    (
-        "versions",
-        "Change history",
-        "Previous versions, with the time of each change.",
-    ),
-    (
-        "records",
-        "Related records",
-        "Purchases, products and other records, with previous versions.",
-    ),
-    (
-        "cases",
-        "Cases",
-        "Complaints, repairs and other cases, with notes and previous versions.",
-    ),
+    ("customer", "Customer record", "The details we hold about you."),
+    ("versions", "Change history", "Previous versions, with the time of each change."),
+    ("records", "Related records", "Purchases, products and other records, with previous versions."),
+    ("cases", "Cases", "Complaints, repairs and other cases, with notes and previous versions."),
     (
         "tasks",
         "Completed and planned outbound calls",
@@ -87,40 +71,16 @@ const PARTS: [(&str, &str, &str); 18] = [
     ("opt_outs", "Do-not-call list entries", ""),
     ("blocklist", "Blocklist entries", ""),
     ("contacts", "Contact history", ""),
-    (
-        "calls",
-        "Calls",
-        "Including call notes and your survey responses.",
-    ),
-    (
-        "recordings",
-        "Recordings",
-        "Each entry gives the location of its audio file.",
-    ),
-    (
-        "conversations",
-        "Chats, e-mails, text messages and faxes",
-        "Their attachments are in the folder attachments.",
-    ),
+    ("calls", "Calls", "Including call notes and your survey responses."),
+    ("recordings", "Recordings", "Each entry gives the location of its audio file."),
+    ("conversations", "Chats, e-mails, text messages and faxes", "Their attachments are in the folder attachments."),
     ("messages", "Voicemail messages", ""),
-    (
-        "reviews",
-        "Quality reviews",
-        "Staff comments on your calls and conversations.",
-    ),
-    (
-        "open",
-        "Pending follow-ups",
-        "Callbacks you requested, and unanswered calls.",
-    ),
+    ("reviews", "Quality reviews", "Staff comments on your calls and conversations."),
+    ("open", "Pending follow-ups", "Callbacks you requested, and unanswered calls."),
     ("refused", "Calls to you blocked by a call limit", ""),
     ("audit", "Audit log of staff actions on your data", ""),
     ("events", "Event log", ""),
-    (
-        "other",
-        "Other data",
-        "Such as rejected import rows, undelivered notifications and staff requests for help.",
-    ),
+    ("other", "Other data", "Such as rejected import rows, undelivered notifications and staff requests for help."),
 ];
 
 /// The part with a table's rows; `None` if they are read by key, with their customer, conversation or call.
@@ -163,12 +123,8 @@ pub fn spawn_export(
     let (give, pieces) = mpsc::channel(4);
     let handle = Handle::current();
     let producer = task::spawn_blocking(move || {
-        let pipe = Pipe {
-            give,
-            handle: handle.clone(),
-        };
-        let written =
-            at_low_priority(|| Dossier::new(&context, &subject, handle).write(pipe.clone()));
+        let pipe = Pipe { give, handle: handle.clone() };
+        let written = at_low_priority(|| Dossier::new(&context, &subject, handle).write(pipe.clone()));
         if let Err(why) = written {
             tracing::warn!(%why, "GDPR export aborted");
             // Without this the reader would take it for complete.
@@ -254,31 +210,17 @@ impl<'a> Dossier<'a> {
         let (rows, traces) = (context.cluster.rows(), subject.traces());
         let candidates = subject.rows(&*rows, &context.analytics);
         let conversations = conversations_of(&candidates, &traces);
-        let cases = conversations
-            .iter()
-            .filter_map(|row| read::anonymous_case(&*rows, row));
-        let mut found: BTreeSet<RowRef> = cases
-            .map(|case| (Table::Case, case_key(&case.tenant, case.id)))
-            .collect();
-        for table in Table::ALL
-            .into_iter()
-            .filter(|table| part_of(*table).is_some())
-        {
+        let cases = conversations.iter().filter_map(|row| read::anonymous_case(&*rows, row));
+        let mut found: BTreeSet<RowRef> = cases.map(|case| (Table::Case, case_key(&case.tenant, case.id))).collect();
+        for table in Table::ALL.into_iter().filter(|table| part_of(*table).is_some()) {
             let keys = traces.disclosed_rows(&candidates, table, limits::PERSON_ROWS_MAX);
             found.extend(keys.into_iter().map(|key| (table, key)));
         }
-        for id in conversations
-            .iter()
-            .flat_map(|row| conversations::withheld_files(&*rows, row))
-        {
+        for id in conversations.iter().flat_map(|row| conversations::withheld_files(&*rows, row)) {
             found.remove(&(Table::Attachment, id.0.to_be_bytes().to_vec()));
         }
         let mut participations = traces.participations(&candidates, limits::PERSON_ROWS_MAX);
-        participations.retain(|one| {
-            conversations
-                .iter()
-                .all(|row| row.id != one.message.id.conversation)
-        });
+        participations.retain(|one| conversations.iter().all(|row| row.id != one.message.id.conversation));
         drop(candidates);
         Self {
             context,
@@ -336,33 +278,25 @@ impl<'a> Dossier<'a> {
     /// Writes the sound of all recordings and messages, and returns what there is about each.
     fn write_sounds(&self, file: &mut Archived) -> io::Result<Vec<Value>> {
         let mut told = Vec::new();
-        let calls = self
-            .found_in::<RecordingRow>(Table::Recording)
-            .filter(|row| !row.is_message);
-        let voicemail = self
-            .found_in::<VoicemailRow>(Table::Message)
-            .filter(|row| may_hear(self.subject, &row.mailbox));
+        let calls = self.found_in::<RecordingRow>(Table::Recording).filter(|row| !row.is_message);
+        let voicemail =
+            self.found_in::<VoicemailRow>(Table::Message).filter(|row| may_hear(self.subject, &row.mailbox));
         for id in calls.map(|row| row.id).chain(voicemail.map(|row| row.id)) {
             let catalog = self.context.recordings();
             let Some(row) = catalog.row(id) else { continue };
             let mut sound = self.handle.block_on(Wav::find(catalog, id)).ok().flatten();
             let is_damaged = sound.as_mut().is_some_and(|sound| {
-                self.handle
-                    .block_on(sound.layout.mark_damage(&self.context.cluster, id));
+                self.handle.block_on(sound.layout.mark_damage(&self.context.cluster, id));
                 sound.layout.damaged_ms() > 0
             });
             let name = sound.map(|sound| self.write_sound(file, id, sound));
             let name = name.transpose()?;
-            let missing =
-                name.is_none()
-                    .then_some("the audio is currently unavailable")
-                    .or(is_damaged
-                        .then_some("parts of the audio are damaged, and replaced by silence"));
+            let missing = name
+                .is_none()
+                .then_some("the audio is currently unavailable")
+                .or(is_damaged.then_some("parts of the audio are damaged, and replaced by silence"));
             let transcript = TranscriptRow::read(&*self.rows, id).map(|transcript| {
-                let lines = transcript
-                    .utterances
-                    .iter()
-                    .map(|one| format!("{}: {}", one.speaker.as_str(), one.text));
+                let lines = transcript.utterances.iter().map(|one| format!("{}: {}", one.speaker.as_str(), one.text));
                 lines.collect::<Vec<_>>()
             });
             told.push(json!({
@@ -389,23 +323,15 @@ impl<'a> Dossier<'a> {
     fn write_attachments(&self, archive: &mut Archived) -> io::Result<()> {
         for row in self.found_in::<SmsPartsRow>(Table::SmsParts) {
             for (number, part) in &row.parts {
-                let name = format!(
-                    "attachments/sms-{}-part-{number}-coding-{}.bin",
-                    row.id, part.coding
-                );
+                let name = format!("attachments/sms-{}-part-{number}-coding-{}.bin", row.id, part.coding);
                 archive.start_file(name, options())?;
                 archive.write_all(&part.data)?;
             }
         }
-        let messages = self
-            .conversations
-            .iter()
-            .flat_map(|row| conversations::messages(&*self.rows, row));
+        let messages = self.conversations.iter().flat_map(|row| conversations::messages(&*self.rows, row));
         let mut written = BTreeSet::new();
         // Those of drafts, and uploads that were never sent, are in no message.
-        let stored = self
-            .found_in::<AttachmentRow>(Table::Attachment)
-            .map(|row| row.file);
+        let stored = self.found_in::<AttachmentRow>(Table::Attachment).map(|row| row.file);
         for file in messages
             .flat_map(|message| message.content.attachments)
             .chain(
@@ -423,10 +349,7 @@ impl<'a> Dossier<'a> {
             let (path, bytes) = match self.handle.block_on(self.context.attachments.read(file.id)) {
                 Ok(Some(bytes)) => (path, bytes),
                 Ok(None) => continue,
-                Err(fault) => (
-                    format!("{path}.MISSING.txt"),
-                    fault.to_string().into_bytes(),
-                ),
+                Err(fault) => (format!("{path}.MISSING.txt"), fault.to_string().into_bytes()),
             };
             archive.start_file(path, options())?;
             archive.write_all(&bytes)?;
@@ -437,13 +360,13 @@ impl<'a> Dossier<'a> {
     /// Only the free text, which may be about the person. Ratings are the agent's personal data.
     fn reviews(&self) -> impl Iterator<Item = Value> {
         let cdrs = self.found_in::<CdrRow>(Table::Cdr);
-        let conversations = self
-            .conversations
-            .iter()
-            .map(|row| Contact::Conversation(row.id));
+        let conversations = self.conversations.iter().map(|row| Contact::Conversation(row.id));
         let contacts = cdrs.map(|cdr| Contact::Call(cdr.call)).chain(conversations);
         contacts.flat_map(|contact| reviews_of(&*self.rows, contact)).map(|row| {
-            let texts = row.comments.iter().map(|one| &one.text)
+            let texts = row
+                .comments
+                .iter()
+                .map(|one| &one.text)
                 .chain(row.evaluations.iter().map(|one| &one.feedback))
                 .chain(row.replies.iter().map(|one| &one.text));
             let texts: Vec<&String> = texts.filter(|text| !text.is_empty()).collect();
@@ -460,11 +383,7 @@ impl<'a> Dossier<'a> {
                 .conversations
                 .iter()
                 .map(|row| conversations::describe(self.context, rows, row))
-                .chain(
-                    self.participations
-                        .iter()
-                        .map(conversations::describe_participation),
-                )
+                .chain(self.participations.iter().map(conversations::describe_participation))
                 .try_for_each(give),
             ("reviews", _) => self.reviews().try_for_each(give),
             ("refused", _) => self
@@ -472,8 +391,9 @@ impl<'a> Dossier<'a> {
                 .flat_map(|row| row.hits)
                 .filter(|hit| self.subject.traces().matches_number(&hit.to))
                 .try_for_each(|hit| give(json!({ "at": hit.at.rfc3339(), "to": hit.to }))),
-            ("customer", Some(id)) => read_customer(rows, tenant, id)
-                .map_or(Ok(()), |card| give(value(&view::crm::customer(&card)))),
+            ("customer", Some(id)) => {
+                read_customer(rows, tenant, id).map_or(Ok(()), |card| give(value(&view::crm::customer(&card))))
+            }
             ("versions", Some(id)) => {
                 let versions = versions(rows, tenant, &HistorySubject::Customer(id.clone()));
                 let former = view::crm::history(&versions).into_iter().skip(1);
@@ -500,10 +420,9 @@ impl<'a> Dossier<'a> {
             Table::Task => value(&view::outbound::tasks::task(&decode_row(stored)?)),
             Table::OptOut => value(&view::outbound::tasks::opt_out(&decode_row(stored)?)),
             Table::Blocklist => value(&view::pbx::blocklist::blocked_caller(&decode_row(stored)?)),
-            Table::Event => value(&view::operations::event(
-                key,
-                self.subject.traces().disclosed_event(rows, key, stored)?,
-            )?),
+            Table::Event => {
+                value(&view::operations::event(key, self.subject.traces().disclosed_event(rows, key, stored)?)?)
+            }
             Table::Case => {
                 let case: Case = decode_row(stored)?;
                 let mut told = value(&view::crm::case(rows, &self.subject.site, &case));
@@ -524,8 +443,8 @@ impl<'a> Dossier<'a> {
             }
             Table::Message => {
                 let row: VoicemailRow = decode_row(stored)?;
-                let missing = (!may_hear(self.subject, &row.mailbox))
-                    .then_some("only an administrator can export the audio");
+                let missing =
+                    (!may_hear(self.subject, &row.mailbox)).then_some("only an administrator can export the audio");
                 json!({
                     "left_at": row.left_at.rfc3339(), "mailbox": row.mailbox, "from": row.from.number, "to": row.to,
                     "length_ms": row.length_ms(), "heard_at": row.heard_at.map(TimeMs::rfc3339), "id": row.id.to_string(),
@@ -558,16 +477,14 @@ impl<'a> Dossier<'a> {
                 if let Some(event) = &mut row.event {
                     event.fields.retain(|(name, _)| name != OTHER_CUSTOMERS);
                 }
-                Some(self.erasable_texts(table, key, &encode_row(&row)))
-                    .filter(|entry| entry["data"] != json!([]))?
+                Some(self.erasable_texts(table, key, &encode_row(&row))).filter(|entry| entry["data"] != json!([]))?
             }
             Table::DeadLetter => {
                 let mut row: DeadLetterRow = decode_row(stored)?;
                 if let Delivery::Event { event, .. } = &mut row.delivery {
                     event.fields.retain(|(name, _)| name != OTHER_CUSTOMERS);
                 }
-                Some(self.erasable_texts(table, key, &encode_row(&row)))
-                    .filter(|entry| entry["data"] != json!([]))?
+                Some(self.erasable_texts(table, key, &encode_row(&row))).filter(|entry| entry["data"] != json!([]))?
             }
             _ => self.erasable_texts(table, key, stored),
         })
@@ -576,27 +493,16 @@ impl<'a> Dossier<'a> {
     /// For a table without a view: the texts that an erasure would remove, and nothing about others.
     fn erasable_texts(&self, table: Table, key: &[u8], stored: &[u8]) -> Value {
         let is_mention = tables::declaration(table).personal_data() == PersonalData::Mentioned;
-        let erased = match self
-            .subject
-            .traces()
-            .action_for(&*self.rows, table, key, stored)
-        {
+        let erased = match self.subject.traces().action_for(&*self.rows, table, key, stored) {
             ErasureAction::Becomes(rest) if is_mention => &texts(stored) - &texts(&rest),
             ErasureAction::Stays if is_mention => BTreeSet::new(),
             ErasureAction::Stays | ErasureAction::Goes | ErasureAction::Becomes(_) => texts(stored),
         };
-        let data: Value = erased
-            .into_iter()
-            .map(|(field, text)| json!({ field: text }))
-            .collect();
+        let data: Value = erased.into_iter().map(|(field, text)| json!({ field: text })).collect();
         json!({ "kind": table.name(), "data": data })
     }
 
-    fn records(
-        &self,
-        customer: &CustomerId,
-        give: &mut dyn FnMut(Value) -> io::Result<()>,
-    ) -> io::Result<()> {
+    fn records(&self, customer: &CustomerId, give: &mut dyn FnMut(Value) -> io::Result<()>) -> io::Result<()> {
         let (rows, tenant) = (&*self.rows, &self.subject.tenant);
         for kind in self.subject.site.kinds().into_keys() {
             let mut last: Option<Record> = None;
@@ -618,23 +524,15 @@ impl<'a> Dossier<'a> {
         Ok(())
     }
 
-    fn contacts(
-        &self,
-        customer: &CustomerId,
-        give: &mut dyn FnMut(Value) -> io::Result<()>,
-    ) -> io::Result<()> {
+    fn contacts(&self, customer: &CustomerId, give: &mut dyn FnMut(Value) -> io::Result<()>) -> io::Result<()> {
         let timeline = keys::timeline(&self.subject.tenant, customer);
         let (rows, traces) = (&*self.rows, self.subject.traces());
         for (key, row) in scan_all(rows, Table::Interaction, timeline.clone(), None) {
             // The timeline also has third parties' conversations about the customer.
             if let Some(contact) = decode_row::<Interaction>(&row)
-                && read::conversation(rows, contact.id)
-                    .is_none_or(|row| traces.owns(rows, &CONVERSATION, &row))
+                && read::conversation(rows, contact.id).is_none_or(|row| traces.owns(rows, &CONVERSATION, &row))
             {
-                give(value(&view::crm::interaction(
-                    key.get(timeline.len()..).unwrap_or_default(),
-                    &contact,
-                )))?;
+                give(value(&view::crm::interaction(key.get(timeline.len()..).unwrap_or_default(), &contact)))?;
             }
         }
         Ok(())
@@ -650,30 +548,14 @@ mod tests {
 
     #[test]
     fn messages_for_an_extension_are_private() {
-        let owners = [
-            MailboxOwner::Extension("1002".into()),
-            MailboxOwner::Queue("main".into()),
-        ];
+        let owners = [MailboxOwner::Extension("1002".into()), MailboxOwner::Queue("main".into())];
         let mut site = Site::default();
-        site.mailboxes.all.extend(
-            owners
-                .clone()
-                .map(|owner| (owner.mailbox(), MailboxSpec::for_owner(owner))),
-        );
+        site.mailboxes.all.extend(owners.clone().map(|owner| (owner.mailbox(), MailboxSpec::for_owner(owner))));
         let site = Arc::new(site);
         for hears_all in [true, false] {
-            let subject = Subject {
-                tenant: "t".into(),
-                site: Arc::clone(&site),
-                person: DataSubject::default(),
-                hears_all,
-            };
-            assert_eq!(
-                owners
-                    .each_ref()
-                    .map(|owner| may_hear(&subject, &owner.mailbox())),
-                [hears_all, true]
-            );
+            let subject =
+                Subject { tenant: "t".into(), site: Arc::clone(&site), person: DataSubject::default(), hears_all };
+            assert_eq!(owners.each_ref().map(|owner| may_hear(&subject, &owner.mailbox())), [hears_all, true]);
         }
     }
 }

@@ -58,8 +58,7 @@ impl<'a, W: Write> Page<'a, W> {
         let mut page = Self { out, zone };
         page.out.write_all(b"<p>As of ")?;
         page.text(made_at)?;
-        page.out
-            .write_all(b". The same is in the file data.json.</p>")?;
+        page.out.write_all(b". The same is in the file data.json.</p>")?;
         Ok(page)
     }
 

@@ -57,18 +57,11 @@ pub fn erase(context: &NodeContext, erased: &ErasedSubjects) -> io::Result<usize
 
 /// The purge waits for a reporting database that is catching up. A failed one vouches for no report.
 fn current_facts(context: &NodeContext, all: &Provenance) -> io::Result<BTreeSet<u64>> {
-    match context
-        .analytics
-        .read_complete()
-        .and_then(|db| at_low_priority(move || all.current_facts(&db)))
-    {
+    match context.analytics.read_complete().and_then(|db| at_low_priority(move || all.current_facts(&db))) {
         Ok(facts) => Ok(facts),
-        Err(
-            why @ (CopyError::Backfilling(_)
-            | CopyError::Behind
-            | CopyError::WalFull
-            | CopyError::Store(_)),
-        ) => Err(io::Error::other(why.to_string())),
+        Err(why @ (CopyError::Backfilling(_) | CopyError::Behind | CopyError::WalFull | CopyError::Store(_))) => {
+            Err(io::Error::other(why.to_string()))
+        }
         Err(why) => {
             tracing::warn!(%why, "deleting all stored reports with personal data");
             Ok(BTreeSet::new())
@@ -79,10 +72,7 @@ fn current_facts(context: &NodeContext, all: &Provenance) -> io::Result<BTreeSet
 /// True if a file is gone meanwhile, or has another form than ours. It does not stop the others, as a full disk does.
 fn is_foreign(why: &io::Error) -> bool {
     use io::ErrorKind::{InvalidData, InvalidInput, NotFound, UnexpectedEof, Unsupported};
-    matches!(
-        why.kind(),
-        InvalidData | InvalidInput | NotFound | UnexpectedEof | Unsupported
-    )
+    matches!(why.kind(), InvalidData | InvalidInput | NotFound | UnexpectedEof | Unsupported)
 }
 
 /// The files in a folder and in those within it.
@@ -113,12 +103,7 @@ struct Cells<'a> {
 
 impl<'a> Cells<'a> {
     fn new(erased: &'a ErasedSubjects) -> Self {
-        Self {
-            erased,
-            customer: None,
-            script: None,
-            is_theirs: false,
-        }
+        Self { erased, customer: None, script: None, is_theirs: false }
     }
 
     /// Takes in the title of a column.
@@ -169,16 +154,9 @@ fn csv(from: &Path, to: &Path, erased: &ErasedSubjects) -> io::Result<bool> {
     let mut to = BufWriter::new(File::create(to)?);
     to.write_all(BOM)?;
     to.write_all(head.as_bytes())?;
-    let mut read = csv::ReaderBuilder::new()
-        .delimiter(between)
-        .has_headers(false)
-        .flexible(true)
-        .from_reader(from);
-    let mut write = csv::WriterBuilder::new()
-        .delimiter(between)
-        .flexible(true)
-        .terminator(csv::Terminator::CRLF)
-        .from_writer(to);
+    let mut read = csv::ReaderBuilder::new().delimiter(between).has_headers(false).flexible(true).from_reader(from);
+    let mut write =
+        csv::WriterBuilder::new().delimiter(between).flexible(true).terminator(csv::Terminator::CRLF).from_writer(to);
     let (mut cells, mut has_changed) = (Cells::new(erased), false);
     for (place, title) in head.trim_end().split(char::from(between)).enumerate() {
         cells.title(title, place);
@@ -253,9 +231,7 @@ fn table(from: impl BufRead, to: &mut impl Write, erased: &ErasedSubjects) -> io
 /// The column of a cell such as `J5`, from 0 on.
 fn column_of(name: &str) -> usize {
     let letters = name.bytes().take_while(u8::is_ascii_uppercase);
-    let count = letters.fold(0, |sum: usize, letter| {
-        sum.saturating_mul(26) + usize::from(letter - b'A') + 1
-    });
+    let count = letters.fold(0, |sum: usize, letter| sum.saturating_mul(26) + usize::from(letter - b'A') + 1);
     count.saturating_sub(1)
 }
 

@@ -25,9 +25,7 @@ use crate::gdpr::limits;
 pub async fn run(context: Arc<NodeContext>) {
     let mut every = crate::ticker(limits::ERASURE_LOOK);
     loop {
-        context
-            .until(|state| state.erasures.values().any(|row| row.person.is_some()))
-            .await;
+        context.until(|state| state.erasures.values().any(|row| row.person.is_some())).await;
         every.tick().await;
         while let Some(next) = next(&context) {
             if let Err(why) = go_on(&context, next).await {
@@ -84,11 +82,7 @@ async fn go_on(context: &NodeContext, next: Next) -> Result<(), String> {
             searching.await.map_err(|why| why.to_string())?
         }
     };
-    let portion = EraseBatch {
-        erasure: row.id,
-        found,
-        next,
-    };
+    let portion = EraseBatch { erasure: row.id, found, next };
     let command = Command::crm(row.tenant.clone(), CrmChange::EraseOn(portion));
     let proposing = context.commands.propose(&command, limits::COMMIT_DEADLINE);
     match proposing.await {
@@ -173,9 +167,8 @@ mod tests {
         }
 
         fn scan(&self, table: Table, _: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
-            let rows = self.0.iter().filter(|((of, key), _)| {
-                *of == table && after.is_none_or(|after| key.as_slice() > after)
-            });
+            let rows =
+                self.0.iter().filter(|((of, key), _)| *of == table && after.is_none_or(|after| key.as_slice() > after));
             let rows = rows.map(|((_, key), value)| (key.clone(), value.clone()));
             rows.take(limit).collect()
         }
@@ -192,9 +185,7 @@ mod tests {
             asked_at: TimeMs(0),
             by: String::new(),
             marks: Vec::new(),
-            person: Some(DataSubject::from_number(
-                "+493012345678".parse().expect("a number"),
-            )),
+            person: Some(DataSubject::from_number("+493012345678".parse().expect("a number"))),
             is_card_gone: true,
             searched: None,
             counts: ErasedCounts::default(),
@@ -210,13 +201,7 @@ mod tests {
         };
         let site = Site::default();
         for (table, is_last) in [(Table::Cdr, false), (Table::Interaction, true)] {
-            let (found, next) = search(
-                &rows,
-                SearchIndex::default(),
-                &site,
-                &erasure,
-                limits::ERASURE_NOTED,
-            );
+            let (found, next) = search(&rows, SearchIndex::default(), &site, &erasure, limits::ERASURE_NOTED);
             assert_eq!(found, [ErasureMatch::new(table, vec![1])]);
             assert_eq!(next.is_none(), is_last, "{table:?}");
             erasure.searched = next;

@@ -30,12 +30,7 @@ pub struct Subject {
 impl Subject {
     /// The store, narrowed to the rows that may concern the person.
     pub fn rows<'a>(&'a self, rows: &'a dyn RowsRead, analytics: &'a Analytics) -> SubjectRows<'a> {
-        SubjectRows::new(
-            rows,
-            SearchIndex::new(analytics),
-            &self.tenant,
-            &self.person,
-        )
+        SubjectRows::new(rows, SearchIndex::new(analytics), &self.tenant, &self.person)
     }
 
     /// Decides which rows are the person's.
@@ -47,11 +42,9 @@ impl Subject {
 /// A person's open and closed conversations, oldest first.
 pub fn conversations_of(rows: &dyn RowsRead, person: &SubjectScanner<'_>) -> Vec<ConversationRow> {
     let keys = |table| person.disclosed_rows(rows, table, usize::MAX).into_iter();
-    let open: Vec<_> = keys(Table::Conversation)
-        .filter_map(|key| CONVERSATION.read(rows, &key))
-        .collect();
-    let closed = keys(Table::ClosedConversation)
-        .filter_map(|key| conversation(rows, CLOSED_CONVERSATION.read(rows, &key)?.id));
+    let open: Vec<_> = keys(Table::Conversation).filter_map(|key| CONVERSATION.read(rows, &key)).collect();
+    let closed =
+        keys(Table::ClosedConversation).filter_map(|key| conversation(rows, CLOSED_CONVERSATION.read(rows, &key)?.id));
     let mut found: Vec<_> = closed.chain(open).collect();
     found.sort_by_key(|row| row.id);
     found.dedup_by_key(|row| row.id);
@@ -59,11 +52,7 @@ pub fn conversations_of(rows: &dyn RowsRead, person: &SubjectScanner<'_>) -> Vec
 }
 
 /// The shared addresses that the e-mail index cannot reveal. A site with only web chat has no such index.
-pub fn unindexed_shared_emails(
-    rows: &dyn RowsRead,
-    site: &Site,
-    customer: &Customer,
-) -> SharedAddresses {
+pub fn unindexed_shared_emails(rows: &dyn RowsRead, site: &Site, customer: &Customer) -> SharedAddresses {
     let (tenant, id) = (&customer.tenant, &customer.profile.id);
     let sharing = |address: String| {
         let indexed = customers_at(rows, tenant, &address);
@@ -71,11 +60,7 @@ pub fn unindexed_shared_emails(
             return None;
         }
         let holders: Vec<Customer> = scan_all(rows, Table::Customer, keys::customers(tenant), None)
-            .filter(|(_, value)| {
-                value
-                    .windows(address.len())
-                    .any(|part| part.eq_ignore_ascii_case(address.as_bytes()))
-            })
+            .filter(|(_, value)| value.windows(address.len()).any(|part| part.eq_ignore_ascii_case(address.as_bytes())))
             .filter_map(|(_, value)| decode_row::<Customer>(&value))
             .filter(|other| own_emails(&other.profile).contains(&address))
             .take(CUSTOMERS_PER_NUMBER)
@@ -83,8 +68,5 @@ pub fn unindexed_shared_emails(
         let clients = unambiguous_clients(site, customer, &address, &holders)?;
         Some((address, clients))
     };
-    own_emails(&customer.profile)
-        .into_iter()
-        .filter_map(sharing)
-        .collect()
+    own_emails(&customer.profile).into_iter().filter_map(sharing).collect()
 }

@@ -38,10 +38,7 @@ pub async fn run(context: Arc<NodeContext>) {
             tracing::warn!(%why, "cannot confirm erasures in PostgreSQL");
         }
         let now = context.now();
-        let own = (
-            NodeId(context.cluster.node()),
-            context.cluster.wiped_index(),
-        );
+        let own = (NodeId(context.cluster.node()), context.cluster.wiped_index());
         let mut upto = due(&context.state.read(), own, now);
         if upto.is_none() && cleaned.elapsed() >= limits::WIPE_LATE {
             upto = late(&context).await;
@@ -69,9 +66,7 @@ pub async fn run(context: Arc<NodeContext>) {
 /// The log index up to which this node is to clean up now; `None` if there is no reason, or others are waited for.
 fn due(state: &State, (own, wiped): (NodeId, u64), now: TimeMs) -> Option<u64> {
     let gone = state.erasures.values().filter(|row| row.index > wiped);
-    let gone: Vec<(TimeMs, u64)> = gone
-        .filter_map(|row| Some((row.gone_at?, row.index)))
-        .collect();
+    let gone: Vec<(TimeMs, u64)> = gone.filter_map(|row| Some((row.gone_at?, row.index))).collect();
     let (first, index) = *gone.iter().min()?;
     let waits = now.since(first);
     let is_down = state.nodes.values().any(|node| !node.up);
@@ -109,33 +104,20 @@ async fn clean(context: &Arc<NodeContext>, upto: u64) -> Result<Option<&'static 
         return Ok(Some("recording audio is pending deletion"));
     }
     // Before the wipe, which deletes the part of the change journal that the copies need for this.
-    context
-        .analytics
-        .purge(upto)
-        .await
-        .map_err(|why| why.to_string())?;
+    context.analytics.purge(upto).await.map_err(|why| why.to_string())?;
     if !context.analytics.wait_for_postgres().await {
         if !context.has_level(3) {
             return Ok(Some("PostgreSQL has not applied the erasure"));
         }
-        hold_confirmation(context)
-            .await
-            .map_err(|why| format!("{AWAITS_POSTGRES}: {why}"))?;
+        hold_confirmation(context).await.map_err(|why| format!("{AWAITS_POSTGRES}: {why}"))?;
     }
     // The wipe purges the log. Entries that are not archived yet would leave a gap in the recovery window.
     let mut backup = context.continuous_backup.subscribe();
-    let archived =
-        backup.wait_for(|progress| progress.as_ref().is_none_or(|own| own.index >= upto));
+    let archived = backup.wait_for(|progress| progress.as_ref().is_none_or(|own| own.index >= upto));
     drop(tokio::time::timeout(limits::WIPE_EVERY, archived).await);
-    let collected = context.attachments.on_disk(|files| {
-        files
-            .orphans()?
-            .into_iter()
-            .try_for_each(|id| files.collect(id))
-    });
-    collected
-        .await
-        .map_err(|why| format!("attachments: {why}"))?;
+    let collected =
+        context.attachments.on_disk(|files| files.orphans()?.into_iter().try_for_each(|id| files.collect(id)));
+    collected.await.map_err(|why| format!("attachments: {why}"))?;
     let wiped = context.cluster.wipe(upto).await;
     let is_clean = wiped.map_err(|why| why.to_string())?;
     Ok((!is_clean).then_some("still in use by a backup or a lagging node"))
@@ -163,12 +145,8 @@ fn clean_files(context: &NodeContext) -> Result<bool, String> {
         return Ok(false);
     };
     // From level 3, each erasure waits for its own archive objects, so a locked one does not delay the wipe.
-    let awaits_archive = !context.state.read().has_level(3)
-        && !context
-            .cluster
-            .rows()
-            .scan(Table::Tombstone, &[], None, 1)
-            .is_empty();
+    let awaits_archive =
+        !context.state.read().has_level(3) && !context.cluster.rows().scan(Table::Tombstone, &[], None, 1).is_empty();
     if awaits_archive || !is_silent(&context.cluster, &Store::new(&data)) {
         return Ok(false);
     }
@@ -186,8 +164,7 @@ fn clean_files(context: &NodeContext) -> Result<bool, String> {
     }
     let is_written = |text: &str| erased.appears_in(text);
     context.gauges.purge_sip_traces(&is_written);
-    logging::redact_log_numbers(|number| erased.has_number(number))
-        .map_err(|why| format!("log file: {why}"))?;
+    logging::redact_log_numbers(|number| erased.has_number(number)).map_err(|why| format!("log file: {why}"))?;
     Ok(true)
 }
 
@@ -228,10 +205,7 @@ mod tests {
                 diverged: None,
                 witness: false,
                 conditions: Vec::new(),
-                host: HostReport {
-                    wiped: wiped.unwrap_or(0),
-                    ..HostReport::default()
-                },
+                host: HostReport { wiped: wiped.unwrap_or(0), ..HostReport::default() },
             });
         }
         for (id, gone_at) in [(10, 0), (20, 60_000)] {
@@ -261,11 +235,7 @@ mod tests {
 
     #[test]
     fn nodes_clean_up_one_after_the_other_within_a_day() {
-        let (soon, turn, day) = (
-            limits::WIPE_AFTER_MS,
-            limits::WIPE_TURN_MS,
-            limits::WIPE_DOWN_MS,
-        );
+        let (soon, turn, day) = (limits::WIPE_AFTER_MS, limits::WIPE_TURN_MS, limits::WIPE_DOWN_MS);
         assert!(soon < turn && turn < day && day * 2 <= strowger_model::limits::DAY_MS);
         for (wiped, own, from) in [
             ([Some(0), Some(0), Some(0)], 1, soon),

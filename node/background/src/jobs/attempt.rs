@@ -35,14 +35,11 @@ impl Attempt {
     pub async fn claim(&self) -> Result<(), Failure> {
         if self.uses_rows() {
             let claim = JobChange::Record(JobStatus::new(self.job.clone(), JobState::Running, ""));
-            if propose(&self.context, &Command::Jobs(self.spec.id.clone(), claim)).await
-                != Some(Reply::Done)
-            {
+            if propose(&self.context, &Command::Jobs(self.spec.id.clone(), claim)).await != Some(Reply::Done) {
                 return Err(Failure::temporary("cannot commit the job's claim"));
             }
         }
-        self.is_claimed
-            .store(self.uses_rows() || self.spec.is_outbox(), Ordering::Relaxed);
+        self.is_claimed.store(self.uses_rows() || self.spec.is_outbox(), Ordering::Relaxed);
         Ok(())
     }
 
@@ -74,18 +71,12 @@ impl Attempt {
     pub(crate) fn stored_verdict(&self) -> Option<Verdict> {
         let row = self.row()?;
         if row.status.state == JobState::Running {
-            return Some(Verdict::Unknown(
-                "its node was interrupted while sending".to_owned(),
-            ));
+            return Some(Verdict::Unknown("its node was interrupted while sending".to_owned()));
         }
         row.is_final().then_some(Verdict::Failed(row.status.error))
     }
 
-    pub(crate) async fn run(
-        &self,
-        queue: &impl Queue,
-        on_progress: impl Fn(),
-    ) -> Result<Outcome, Failure> {
+    pub(crate) async fn run(&self, queue: &impl Queue, on_progress: impl Fn()) -> Result<Outcome, Failure> {
         let work = self.context.while_available(queue.run(&self.job, self));
         let mut work = Box::pin(AssertUnwindSafe(work).catch_unwind());
         let result = loop {
@@ -103,11 +94,7 @@ impl Attempt {
             Ok(Err(unreadable)) => unreadable.0.what,
             Err(_) => "internal error; see the node's log".to_owned(),
         };
-        Err(if self.is_claimed() {
-            Failure::unknown_outcome(error)
-        } else {
-            Failure::unclassified(error)
-        })
+        Err(if self.is_claimed() { Failure::unknown_outcome(error) } else { Failure::unclassified(error) })
     }
 
     /// Commits a verdict. It retries through a loss of quorum, since only this node knows the result.
@@ -132,8 +119,7 @@ impl Attempt {
             }
         }
         if *verdict == Verdict::Done && self.row().is_some() {
-            self.change_row(JobChange::Done(self.job.item.clone()))
-                .await;
+            self.change_row(JobChange::Done(self.job.item.clone())).await;
         }
     }
 
@@ -142,9 +128,7 @@ impl Attempt {
     }
 
     fn row(&self) -> Option<JobRow> {
-        self.spec
-            .id
-            .row(&*self.context.cluster.rows(), &self.job.item)
+        self.spec.id.row(&*self.context.cluster.rows(), &self.job.item)
     }
 
     async fn change_row(&self, change: JobChange) {
@@ -161,11 +145,7 @@ pub async fn commit(context: &NodeContext, command: &Command) -> bool {
 }
 
 async fn propose(context: &NodeContext, command: &Command) -> Option<Reply> {
-    let reply = context
-        .commands
-        .propose(command, limits::COMMIT_DEADLINE)
-        .await
-        .ok()?;
+    let reply = context.commands.propose(command, limits::COMMIT_DEADLINE).await.ok()?;
     wait_stored(context).await;
     Some(reply)
 }

@@ -119,11 +119,7 @@ impl Policy {
                 Verdict::Done
             }
             Ok(Outcome::Obsolete | Outcome::Unconfirmed) => Verdict::Done,
-            Ok(Outcome::Postponed(after)) => Verdict::Retry {
-                after: *after,
-                error: String::new(),
-                is_spent: false,
-            },
+            Ok(Outcome::Postponed(after)) => Verdict::Retry { after: *after, error: String::new(), is_spent: false },
             Err(failure) if matches!(failure.scope, Scope::Permanent | Scope::Temporary) => {
                 // Before the claim, a temporary error is a local one.
                 let is_deferral = failure.scope == Scope::Temporary && report.is_claimed;
@@ -148,31 +144,17 @@ impl Policy {
 
     /// The job's error, if only another job of its lane can show whose fault it is.
     pub fn unexplained_error(&self, report: &Report) -> Option<String> {
-        let (failure, suspect) = (
-            report.result.as_ref().err()?,
-            self.suspects.get(&report.job.item)?,
-        );
+        let (failure, suspect) = (report.result.as_ref().err()?, self.suspects.get(&report.job.item)?);
         let is_unexplained = failure.scope == Scope::Unclassified && failure.retry_after.is_none();
         // During an outage trials are rare, because a recovery just before one would fail a good job.
         let is_due = suspect.unproven >= limits::OVERTAKE_AFTER
-            && (self.outage.open.is_none()
-                || suspect.unproven.is_multiple_of(limits::OVERTAKE_AFTER));
-        (is_unexplained && is_due && self.last_success < Some(suspect.since))
-            .then(|| failure.message.clone())
+            && (self.outage.open.is_none() || suspect.unproven.is_multiple_of(limits::OVERTAKE_AFTER));
+        (is_unexplained && is_due && self.last_success < Some(suspect.since)).then(|| failure.message.clone())
     }
 
-    fn judge_suspect(
-        &mut self,
-        report: &Report,
-        failure: &Failure,
-        now: Duration,
-        random: u32,
-    ) -> Verdict {
+    fn judge_suspect(&mut self, report: &Report, failure: &Failure, now: Duration, random: u32) -> Verdict {
         let (item, was_open) = (&report.job.item, self.outage.open.is_some());
-        let before = self.suspects.remove(item).unwrap_or(Suspect {
-            since: now,
-            ..Suspect::default()
-        });
+        let before = self.suspects.remove(item).unwrap_or(Suspect { since: now, ..Suspect::default() });
         let is_proven = !was_open && self.last_success >= Some(before.since);
         let age = now.saturating_sub(before.since);
         let is_providers = failure.scope == Scope::Provider;
@@ -201,28 +183,18 @@ impl Policy {
         } else if is_proven && failure.scope == Scope::UnclassifiedTemporary {
             charge(&report.job, failure, random)
         } else if is_proven && !is_providers && suspect.proven >= limits::POISON_FAILURES
-            || matches!(
-                failure.scope,
-                Scope::Unclassified | Scope::UnclassifiedTemporary
-            ) && self.outage.open.is_none()
+            || matches!(failure.scope, Scope::Unclassified | Scope::UnclassifiedTemporary)
+                && self.outage.open.is_none()
                 && suspect.unproven >= limits::UNPROVEN_FAILURES
         {
             Verdict::Failed(failure.message.clone())
         } else if is_proven {
             retry(failure, limits::RETRY.delay(before.proven), !is_providers)
         } else if self.outage.open.is_some() {
-            Verdict::Retry {
-                after: Duration::ZERO,
-                error: failure.message.clone(),
-                is_spent: false,
-            }
+            Verdict::Retry { after: Duration::ZERO, error: failure.message.clone(), is_spent: false }
         } else {
             let slowed = (age / 10).min(limits::UNPROVEN_DELAY_MAX);
-            retry(
-                failure,
-                limits::PROBE.delay(before.unproven).max(slowed),
-                false,
-            )
+            retry(failure, limits::PROBE.delay(before.unproven).max(slowed), false)
         }
     }
 
@@ -257,9 +229,5 @@ fn charge(job: &Job, failure: &Failure, random: u32) -> Verdict {
 }
 
 fn retry(failure: &Failure, backoff: Duration, is_spent: bool) -> Verdict {
-    Verdict::Retry {
-        after: requested_delay(failure).unwrap_or(backoff),
-        error: failure.message.clone(),
-        is_spent,
-    }
+    Verdict::Retry { after: requested_delay(failure).unwrap_or(backoff), error: failure.message.clone(), is_spent }
 }

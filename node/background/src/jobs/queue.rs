@@ -16,11 +16,7 @@ pub trait Queue: Send + Sync + 'static {
     fn fetch(&self, fetch: Fetch<'_>) -> impl Future<Output = Result<Batch, Failure>> + Send;
 
     /// Makes one attempt, from the current rows. A retried dead letter is no longer pending in its source.
-    fn run(
-        &self,
-        job: &Job,
-        attempt: &Attempt,
-    ) -> impl Future<Output = Result<Outcome, Failure>> + Send;
+    fn run(&self, job: &Job, attempt: &Attempt) -> impl Future<Output = Result<Outcome, Failure>> + Send;
 
     /// Records a verdict in the source, and is repeated until it returns true. Only the outbox gets
     /// [`Verdict::Retry`]; any other verdict takes the job out of its source.
@@ -47,12 +43,7 @@ pub struct Spec {
 
 impl Spec {
     /// A queue that runs one job at a time.
-    pub fn new(
-        kind: JobKind,
-        target: &str,
-        alarm: impl Into<String>,
-        remedy: &'static str,
-    ) -> Self {
+    pub fn new(kind: JobKind, target: &str, alarm: impl Into<String>, remedy: &'static str) -> Self {
         Self {
             id: QueueId::new(kind, target),
             concurrency: 1,
@@ -87,10 +78,7 @@ impl Fetch<'_> {
     /// The first of `jobs` that are new to the runner, up to the limit.
     pub fn batch(&self, jobs: impl IntoIterator<Item = Job>) -> Batch {
         let new = jobs.into_iter().filter(|job| !self.holds(&job.item));
-        Batch {
-            jobs: new.take(self.limit).collect(),
-            again_in: None,
-        }
+        Batch { jobs: new.take(self.limit).collect(), again_in: None }
     }
 }
 

@@ -16,9 +16,7 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::jobs::attempt::wait_stored;
 use crate::jobs::policy::{Policy, Report};
 use crate::jobs::window::Window;
-use crate::jobs::{
-    Attempt, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, limits, metrics,
-};
+use crate::jobs::{Attempt, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, limits, metrics};
 
 /// Runs a queue on this node. Dropping the future aborts its attempts and clears its alarm.
 pub async fn run<Q: Queue>(context: Arc<NodeContext>, queue: Arc<Q>) {
@@ -32,20 +30,13 @@ pub async fn run_on_leader<T: Clone + PartialEq + Send + Sync + 'static, Q: Queu
     open: impl Fn(Arc<NodeContext>, T) -> Q + Clone + Send + Sync + 'static,
 ) {
     let wanted = || {
-        if context.cluster.is_caught_up_leader() {
-            targets(&context)
-        } else {
-            Vec::new()
-        }
+        if context.cluster.is_caught_up_leader() { targets(&context) } else { Vec::new() }
     };
     let mut running: Vec<(T, AbortOnDropHandle<()>)> = Vec::new();
     loop {
         let current = wanted();
         // The old runner must have cleared its alarm before its successor raises it.
-        for (_, task) in running
-            .extract_if(.., |(target, _)| !current.contains(target))
-            .collect::<Vec<_>>()
-        {
+        for (_, task) in running.extract_if(.., |(target, _)| !current.contains(target)).collect::<Vec<_>>() {
             task.abort();
             let _ = task.await;
         }
@@ -56,11 +47,7 @@ pub async fn run_on_leader<T: Clone + PartialEq + Send + Sync + 'static, Q: Queu
             let (context, open, own) = (Arc::clone(&context), open.clone(), target.clone());
             let id = open(Arc::clone(&context), own.clone()).spec().id;
             let start = move |context: Arc<NodeContext>| {
-                Runner::run(
-                    Arc::clone(&context),
-                    Arc::new(open(context, own.clone())),
-                    true,
-                )
+                Runner::run(Arc::clone(&context), Arc::new(open(context, own.clone())), true)
             };
             let kind = id.kind.as_str();
             let task = strowger_supervisor::run(format!("{kind}:{}", id.target), move || {
@@ -96,8 +83,7 @@ struct Runner<Q> {
 
 impl<Q: Queue> Runner<Q> {
     async fn run(context: Arc<NodeContext>, queue: Arc<Q>, needs_leader: bool) {
-        let (spec, (progress, mut progressed)) =
-            (Arc::new(queue.spec()), mpsc::unbounded_channel());
+        let (spec, (progress, mut progressed)) = (Arc::new(queue.spec()), mpsc::unbounded_channel());
         let (mut applied, epoch) = (context.cluster.applied(), Instant::now());
         let mut runner = Self {
             window: Window::new(spec.concurrency, spec.is_totally_ordered),
@@ -115,12 +101,11 @@ impl<Q: Queue> Runner<Q> {
         loop {
             applied.mark_unchanged();
             let cluster = &runner.context.cluster;
-            let deadline =
-                if cluster.lease_valid() && (!needs_leader || cluster.is_caught_up_leader()) {
-                    runner.advance().await
-                } else {
-                    Some(epoch.elapsed() + limits::CLUSTER_RETRY)
-                };
+            let deadline = if cluster.lease_valid() && (!needs_leader || cluster.is_caught_up_leader()) {
+                runner.advance().await
+            } else {
+                Some(epoch.elapsed() + limits::CLUSTER_RETRY)
+            };
             runner.publish();
             let debounced = Instant::now() + runner.spec.debounce;
             let entry = async {
@@ -176,10 +161,7 @@ impl<Q: Queue> Runner<Q> {
 
     /// Returns when the source wants to be asked again.
     async fn refill(&mut self, now: Duration, queued_index: u64) -> Option<Duration> {
-        let (slots, is_outbox) = (
-            self.window.free_slots(now, self.policy.probe_at()),
-            self.spec.is_outbox(),
-        );
+        let (slots, is_outbox) = (self.window.free_slots(now, self.policy.probe_at()), self.spec.is_outbox());
         if self.room() < limits::REFILL || slots == 0 && (is_outbox || self.has_fetch_failed) {
             return None;
         }
@@ -187,31 +169,19 @@ impl<Q: Queue> Runner<Q> {
             self.load_rows(now)?;
             self.loaded = Some(queued_index);
         }
-        let fetch = Fetch {
-            limit: if is_outbox { slots } else { self.room() },
-            window: &self.window,
-        };
+        let fetch = Fetch { limit: if is_outbox { slots } else { self.room() }, window: &self.window };
         let result = timeout(self.spec.timeout, self.queue.fetch(fetch))
             .await
             .unwrap_or_else(|_| Err(Failure::provider("timed out")));
         let had_failed = std::mem::replace(&mut self.has_fetch_failed, result.is_err());
-        let batch = result
-            .map_err(|failure| self.policy.trip(now, self.epoch.elapsed(), &failure))
-            .ok()?;
+        let batch = result.map_err(|failure| self.policy.trip(now, self.epoch.elapsed(), &failure)).ok()?;
         for job in batch.jobs {
             self.window.admit(job, Duration::ZERO);
         }
         // With no work in sight, no probe could clear the alarm.
-        let is_idle = batch
-            .again_in
-            .is_none_or(|delay| delay > limits::PROBE.delay(u32::MAX));
+        let is_idle = batch.again_in.is_none_or(|delay| delay > limits::PROBE.delay(u32::MAX));
         if self.window.len() == 0 && (!is_outbox || had_failed || is_idle) {
-            return self
-                .policy
-                .try_close(now)
-                .into_iter()
-                .chain(batch.again_in)
-                .min();
+            return self.policy.try_close(now).into_iter().chain(batch.again_in).min();
         }
         batch.again_in
     }
@@ -220,12 +190,8 @@ impl<Q: Queue> Runner<Q> {
     fn load_rows(&mut self, now: Duration) -> Option<()> {
         let (rows, date) = (self.context.cluster.rows(), self.context.now());
         for row in self.spec.id.rows(&*rows, true) {
-            let wait_ms = row
-                .status
-                .wait_ms
-                .saturating_sub(date.since(row.updated_at));
-            self.window
-                .admit(row.status.job, now + Duration::from_millis(wait_ms));
+            let wait_ms = row.status.wait_ms.saturating_sub(date.since(row.updated_at));
+            self.window.admit(row.status.job, now + Duration::from_millis(wait_ms));
             if self.room() == 0 {
                 return None;
             }
@@ -243,41 +209,23 @@ impl<Q: Queue> Runner<Q> {
             self.window.overtaken(&job.item, false);
             return self.settle(attempt, verdict, None);
         }
-        let (queue, progress, started) = (
-            Arc::clone(&self.queue),
-            self.progress.clone(),
-            self.epoch.elapsed(),
-        );
+        let (queue, progress, started) = (Arc::clone(&self.queue), self.progress.clone(), self.epoch.elapsed());
         self.tasks.spawn(async move {
-            let result = attempt
-                .run(&*queue, || drop(progress.send((job.item.clone(), started))))
-                .await;
+            let result = attempt.run(&*queue, || drop(progress.send((job.item.clone(), started)))).await;
             let is_claimed = attempt.is_claimed();
-            Step::Attempted(
-                attempt,
-                Report {
-                    job,
-                    started,
-                    is_claimed,
-                    result,
-                },
-            )
+            Step::Attempted(attempt, Report { job, started, is_claimed, result })
         });
     }
 
     fn handle(&mut self, step: Step) {
         match step {
             Step::Attempted(attempt, report) => {
-                let verdict = self
-                    .policy
-                    .judge(&report, self.epoch.elapsed(), rand::random());
+                let verdict = self.policy.judge(&report, self.epoch.elapsed(), rand::random());
                 metrics::count(&self.spec.id, &report.result);
                 if let Err(failure) = &report.result {
                     tracing::debug!(queue = %self.spec.id, error = failure.redacted(), "job attempt failed");
                 }
-                for (head, verdict) in self
-                    .window
-                    .overtaken(&report.job.item, report.result == Ok(Outcome::Delivered))
+                for (head, verdict) in self.window.overtaken(&report.job.item, report.result == Ok(Outcome::Delivered))
                 {
                     self.settle(Attempt::new(&self.context, &self.spec, head), verdict, None);
                 }
@@ -294,8 +242,7 @@ impl<Q: Queue> Runner<Q> {
                     self.loaded = None;
                 }
                 self.window.release(job, due);
-                if let Some(next) = unexplained.and_then(|error| self.window.overtake(&item, error))
-                {
+                if let Some(next) = unexplained.and_then(|error| self.window.overtake(&item, error)) {
                     self.start(next);
                 }
             }
@@ -304,28 +251,18 @@ impl<Q: Queue> Runner<Q> {
 
     fn settle(&mut self, mut attempt: Attempt, verdict: Verdict, unexplained: Option<String>) {
         let has_dead_letters = self.context.state.read().has_level(3)
-            || matches!(
-                self.spec.id.kind,
-                JobKind::Webhook | JobKind::Crm | JobKind::Transcription | JobKind::Message
-            );
+            || matches!(self.spec.id.kind, JobKind::Webhook | JobKind::Crm | JobKind::Transcription | JobKind::Message);
         let verdict = match verdict {
             Verdict::Failed(error) if !has_dead_letters => {
                 self.policy.raise_alarm(&error);
-                Verdict::Retry {
-                    after: limits::RETRY.delay(u32::MAX),
-                    error,
-                    is_spent: false,
-                }
+                Verdict::Retry { after: limits::RETRY.delay(u32::MAX), error, is_spent: false }
             }
             verdict => verdict,
         };
         let (due, is_spent) = match verdict {
-            Verdict::Retry {
-                after, is_spent, ..
-            } => (
-                (!self.spec.is_outbox()).then(|| self.epoch.elapsed() + after),
-                is_spent,
-            ),
+            Verdict::Retry { after, is_spent, .. } => {
+                ((!self.spec.is_outbox()).then(|| self.epoch.elapsed() + after), is_spent)
+            }
             Verdict::Done => (None, false),
             Verdict::Failed(_) | Verdict::Unknown(_) => (None, true),
         };
@@ -341,26 +278,14 @@ impl<Q: Queue> Runner<Q> {
 impl<Q> Runner<Q> {
     fn publish(&self) {
         let (spec, is_open) = (&self.spec, self.policy.probe_at().is_some());
-        metrics::update(&spec.id, |queue| {
-            (queue.pending, queue.is_open) = (self.window.len() as u64, is_open)
-        });
+        metrics::update(&spec.id, |queue| (queue.pending, queue.is_open) = (self.window.len() as u64, is_open));
         let (alarms, code) = (&self.context.conditions, alarm_code(spec.id.kind));
         let Some(error) = self.policy.alarm() else {
             return alarms.clear(code, &spec.alarm_key);
         };
-        let severity = if spec.is_outbox() {
-            Severity::Critical
-        } else {
-            Severity::Warning
-        };
+        let severity = if spec.is_outbox() { Severity::Critical } else { Severity::Warning };
         let next = format!("{}{}", if is_open { PAUSED } else { "" }, spec.remedy);
-        alarms.raise(
-            code,
-            &spec.alarm_key,
-            severity,
-            format!("{}: {error}", spec.alarm),
-            next,
-        );
+        alarms.raise(code, &spec.alarm_key, severity, format!("{}: {error}", spec.alarm), next);
     }
 }
 

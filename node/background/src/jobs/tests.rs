@@ -26,51 +26,28 @@ struct Run {
 
 /// Runs every job to its end. The provider gets the job's number and the second.
 fn simulate(seed: u64, concurrency: usize, provider: impl Fn(u64, u64) -> Option<Failure>) -> Run {
-    let (mut random, mut run, mut now) =
-        (StdRng::seed_from_u64(seed), Run::default(), Duration::ZERO);
-    let (mut policy, mut window) = (
-        Policy::default(),
-        Window::new(concurrency, concurrency == 1),
-    );
+    let (mut random, mut run, mut now) = (StdRng::seed_from_u64(seed), Run::default(), Duration::ZERO);
+    let (mut policy, mut window) = (Policy::default(), Window::new(concurrency, concurrency == 1));
     for number in 0..JOBS {
-        window.admit(
-            Job::new(format!("{number:02}"), "").in_lane(number % LANES),
-            now,
-        );
+        window.admit(Job::new(format!("{number:02}"), "").in_lane(number % LANES), now);
     }
     let number = |job: &Job| job.item.parse::<u64>().expect("a number");
     let (mut running, mut trial) = (BTreeMap::<(Duration, u64), Report>::new(), None);
     while window.len() > 0 {
         assert!(run.requests.len() < 10_000, "seed {seed} does not end");
-        for job in window
-            .start(now, policy.probe_at())
-            .into_iter()
-            .chain(trial.take())
-        {
+        for job in window.start(now, policy.probe_at()).into_iter().chain(trial.take()) {
             let result = provider(number(&job), now.as_secs()).map_or(Ok(Outcome::Delivered), Err);
             let end = now + Duration::from_millis(random.random_range(200..400));
             run.requests.push(now);
-            running.insert(
-                (end, number(&job)),
-                Report {
-                    job,
-                    started: now,
-                    is_claimed: false,
-                    result,
-                },
-            );
+            running.insert((end, number(&job)), Report { job, started: now, is_claimed: false, result });
         }
         assert!(running.len() <= concurrency, "seed {seed}");
         let end = running.keys().next().map(|key| key.0);
-        now = [
-            end,
-            window.next_due(now),
-            policy.probe_at().filter(|due| *due > now),
-        ]
-        .into_iter()
-        .flatten()
-        .min()
-        .expect("something is due");
+        now = [end, window.next_due(now), policy.probe_at().filter(|due| *due > now)]
+            .into_iter()
+            .flatten()
+            .min()
+            .expect("something is due");
         let Some(entry) = running.first_entry().filter(|_| end == Some(now)) else {
             continue;
         };
@@ -79,9 +56,7 @@ fn simulate(seed: u64, concurrency: usize, provider: impl Fn(u64, u64) -> Option
         match policy.judge(&report, now, random.random()) {
             Verdict::Done => run.delivered.push(number(&job)),
             Verdict::Failed(_) | Verdict::Unknown(_) => run.failed.push(number(&job)),
-            Verdict::Retry {
-                after, is_spent, ..
-            } => {
+            Verdict::Retry { after, is_spent, .. } => {
                 due = Some(now + after);
                 job.attempts += u32::from(is_spent);
                 run.spent += u32::from(is_spent);
@@ -92,32 +67,20 @@ fn simulate(seed: u64, concurrency: usize, provider: impl Fn(u64, u64) -> Option
             window.release(head, None);
         }
         window.release(job, due);
-        trial = policy
-            .unexplained_error(&report)
-            .and_then(|error| window.overtake(&report.job.item, error));
+        trial = policy.unexplained_error(&report).and_then(|error| window.overtake(&report.job.item, error));
         run.had_alarm |= policy.alarm().is_some();
     }
     let lanes = if concurrency == 1 { 1 } else { LANES };
     for lane in 0..lanes {
         assert!(
-            run.delivered
-                .iter()
-                .filter(|number| *number % lanes == lane)
-                .is_sorted(),
+            run.delivered.iter().filter(|number| *number % lanes == lane).is_sorted(),
             "seed {seed}: {:?}",
             run.delivered
         );
     }
-    assert_eq!(
-        (run.delivered.len() + run.failed.len()) as u64,
-        JOBS,
-        "seed {seed}"
-    );
+    assert_eq!((run.delivered.len() + run.failed.len()) as u64, JOBS, "seed {seed}");
     run.failed.sort_unstable();
-    Run {
-        seconds: now.as_secs(),
-        ..run
-    }
+    Run { seconds: now.as_secs(), ..run }
 }
 
 fn cases() -> impl Iterator<Item = (u64, usize)> {
@@ -127,29 +90,15 @@ fn cases() -> impl Iterator<Item = (u64, usize)> {
 #[test]
 fn outage_spends_no_attempts() {
     for (seed, concurrency) in cases() {
-        for scope in [
-            Scope::Provider,
-            Scope::UnknownOutcome,
-            Scope::Unclassified,
-            Scope::UnclassifiedTemporary,
-        ] {
+        for scope in [Scope::Provider, Scope::UnknownOutcome, Scope::Unclassified, Scope::UnclassifiedTemporary] {
             let run = simulate(seed, concurrency, |_, second| {
-                (1..600)
-                    .contains(&second)
-                    .then(|| Failure::new(scope, "down"))
+                (1..600).contains(&second).then(|| Failure::new(scope, "down"))
             });
             // A recovery between an error and the trial of the next job looks like a poison item.
-            let mistaken = if scope == Scope::Unclassified {
-                limits::STREAK
-            } else {
-                0
-            };
+            let mistaken = if scope == Scope::Unclassified { limits::STREAK } else { 0 };
             assert!(run.failed.len() <= mistaken, "seed {seed}, {scope:?}");
             assert!(run.spent == 0 && run.had_alarm, "seed {seed}, {scope:?}");
-            assert!(
-                run.seconds < 690 && run.requests.len() < 200,
-                "seed {seed}, {scope:?}"
-            );
+            assert!(run.seconds < 690 && run.requests.len() < 200, "seed {seed}, {scope:?}");
         }
     }
 }
@@ -159,9 +108,8 @@ fn poison_items_fail_alone() {
     for (seed, concurrency) in cases() {
         for scope in [Scope::Permanent, Scope::Unclassified] {
             let poison = [seed % 9, 10 + seed % 7, 20];
-            let run = simulate(seed, concurrency, |number, _| {
-                poison.contains(&number).then(|| Failure::new(scope, "bad"))
-            });
+            let run =
+                simulate(seed, concurrency, |number, _| poison.contains(&number).then(|| Failure::new(scope, "bad")));
             assert_eq!(run.failed, poison, "seed {seed}");
             assert!(run.seconds < 180, "seed {seed}");
         }
@@ -170,9 +118,7 @@ fn poison_items_fail_alone() {
 
 #[test]
 fn probes_pass_an_item_that_looks_like_an_outage() {
-    let run = simulate(0, 3, |number, second| {
-        (number == 0 && second < 300).then(|| Failure::provider("forbidden"))
-    });
+    let run = simulate(0, 3, |number, second| (number == 0 && second < 300).then(|| Failure::provider("forbidden")));
     assert_eq!(run.delivered[35..], [0, 8, 16, 24, 32]);
 }
 
@@ -180,27 +126,16 @@ fn probes_pass_an_item_that_looks_like_an_outage() {
 fn retry_after_pauses_the_whole_queue() {
     let throttled = Failure::provider("throttled").with_retry_after(Duration::from_secs(90));
     for (seed, concurrency) in cases() {
-        let run = simulate(seed, concurrency, |number, second| {
-            (number == 0 && second == 0).then(|| throttled.clone())
-        });
-        let resumed = run
-            .requests
-            .iter()
-            .map(Duration::as_secs)
-            .find(|second| *second > 0);
+        let run = simulate(seed, concurrency, |number, second| (number == 0 && second == 0).then(|| throttled.clone()));
+        let resumed = run.requests.iter().map(Duration::as_secs).find(|second| *second > 0);
         assert_eq!(resumed, Some(90), "seed {seed}");
     }
 }
 
 #[test]
 fn temporary_error_fails_after_three_days() {
-    let run = simulate(0, 3, |number, _| {
-        (number == 39).then(|| Failure::temporary("deferred"))
-    });
-    assert_eq!(
-        (run.failed, run.spent + 1, run.had_alarm),
-        (vec![39], limits::ATTEMPTS, false)
-    );
+    let run = simulate(0, 3, |number, _| (number == 39).then(|| Failure::temporary("deferred")));
+    assert_eq!((run.failed, run.spent + 1, run.had_alarm), (vec![39], limits::ATTEMPTS, false));
     assert!((66..78).contains(&(run.seconds / 3_600)));
 }
 
@@ -212,17 +147,12 @@ fn lost_reply_after_a_claim_is_not_retried() {
         is_claimed: true,
         result: Err(Failure::unknown_outcome("reset")),
     };
-    assert_eq!(
-        Policy::default().judge(&report, Duration::ZERO, 0),
-        Verdict::Unknown("reset".to_owned())
-    );
+    assert_eq!(Policy::default().judge(&report, Duration::ZERO, 0), Verdict::Unknown("reset".to_owned()));
 }
 
 #[test]
 fn lone_unclassified_error_fails_after_a_day() {
-    let run = simulate(0, 1, |number, _| {
-        (number == 39).then(|| Failure::unclassified("HTTP 500"))
-    });
+    let run = simulate(0, 1, |number, _| (number == 39).then(|| Failure::unclassified("HTTP 500")));
     assert_eq!((run.failed, run.seconds / 86_400), (vec![39], 1));
 }
 
@@ -233,12 +163,8 @@ fn paced(policy: &mut Policy, failure: &Failure) -> Vec<u64> {
         let now = Duration::from_secs(second);
         if policy.probe_at() <= Some(now) {
             policy.try_close(now);
-            let report = Report {
-                job: Job::new(second, ""),
-                started: now,
-                is_claimed: true,
-                result: Err(failure.clone()),
-            };
+            let report =
+                Report { job: Job::new(second, ""), started: now, is_claimed: true, result: Err(failure.clone()) };
             policy.judge(&report, now, 0);
             sent.push(second);
         }
@@ -273,10 +199,7 @@ fn one_jobs_unclassified_deferral_is_temporary() {
 
 #[test]
 fn rejecting_every_job_opens_the_breaker() {
-    let rejection = Failure {
-        is_generic: true,
-        ..Failure::permanent("HTTP 400")
-    };
+    let rejection = Failure { is_generic: true, ..Failure::permanent("HTTP 400") };
     let run = simulate(0, 1, |_, second| (second < 60).then(|| rejection.clone()));
     let probes = run.failed.len() - limits::REJECTION_STREAK;
     assert!(run.had_alarm && probes <= 7, "{probes}");

@@ -32,11 +32,7 @@ struct Overtaking {
 
 impl Window {
     pub fn new(concurrency: usize, is_totally_ordered: bool) -> Self {
-        Self {
-            concurrency: concurrency.max(1),
-            is_totally_ordered,
-            ..Self::default()
-        }
+        Self { concurrency: concurrency.max(1), is_totally_ordered, ..Self::default() }
     }
 
     pub fn len(&self) -> usize {
@@ -48,39 +44,22 @@ impl Window {
     }
 
     pub fn admit(&mut self, job: Job, due: Duration) {
-        let lane = if self.is_totally_ordered {
-            Some(0)
-        } else {
-            job.lane
-        };
-        self.entries.entry(job.item.clone()).or_insert(Entry {
-            job,
-            lane,
-            due,
-            starts: 0,
-        });
+        let lane = if self.is_totally_ordered { Some(0) } else { job.lane };
+        self.entries.entry(job.item.clone()).or_insert(Entry { job, lane, due, starts: 0 });
     }
 
     pub fn clear_delays(&mut self) {
-        self.entries
-            .values_mut()
-            .for_each(|entry| entry.due = Duration::ZERO);
+        self.entries.values_mut().for_each(|entry| entry.due = Duration::ZERO);
     }
 
     /// When the next delay ends.
     pub fn next_due(&self, now: Duration) -> Option<Duration> {
-        self.entries
-            .values()
-            .map(|entry| entry.due)
-            .filter(|due| *due > now)
-            .min()
+        self.entries.values().map(|entry| entry.due).filter(|due| *due > now).min()
     }
 
     /// How many jobs may start. `probe_at` is set while the breaker is open.
     pub fn free_slots(&self, now: Duration, probe_at: Option<Duration>) -> usize {
-        probe_at
-            .map_or(self.concurrency, |due| usize::from(due <= now))
-            .saturating_sub(self.busy.len())
+        probe_at.map_or(self.concurrency, |due| usize::from(due <= now)).saturating_sub(self.busy.len())
     }
 
     /// Takes the jobs that may start now.
@@ -107,52 +86,24 @@ impl Window {
 
     /// Takes a job from behind `head`, which has just failed, for a trial.
     pub fn overtake(&mut self, head: &str, error: String) -> Option<Job> {
-        let lane = self
-            .entries
-            .get(head)?
-            .lane
-            .filter(|_| self.overtaking.is_none())?;
-        let members: Vec<&Entry> = self
-            .entries
-            .values()
-            .filter(|entry| entry.lane == Some(lane))
-            .take(limits::STREAK + 1)
-            .collect();
-        let (_, behind) = members
-            .split_first()
-            .filter(|(first, _)| first.job.item == head)?;
-        let item = behind
-            .iter()
-            .min_by_key(|entry| entry.starts)?
-            .job
-            .item
-            .clone();
-        let passed = members
-            .iter()
-            .map(|entry| entry.job.item.clone())
-            .take_while(|own| *own != item)
-            .collect();
+        let lane = self.entries.get(head)?.lane.filter(|_| self.overtaking.is_none())?;
+        let members: Vec<&Entry> =
+            self.entries.values().filter(|entry| entry.lane == Some(lane)).take(limits::STREAK + 1).collect();
+        let (_, behind) = members.split_first().filter(|(first, _)| first.job.item == head)?;
+        let item = behind.iter().min_by_key(|entry| entry.starts)?.job.item.clone();
+        let passed = members.iter().map(|entry| entry.job.item.clone()).take_while(|own| *own != item).collect();
         let job = self.occupy(&item);
-        self.overtaking = Some(Overtaking {
-            item,
-            passed,
-            error,
-        });
+        self.overtaking = Some(Overtaking { item, passed, error });
         job
     }
 
     /// Ends the trial of `item`, if it is one. If it succeeded, the jobs that it passed fail, to keep the order.
     pub fn overtaken(&mut self, item: &str, is_delivered: bool) -> Vec<(Job, Verdict)> {
-        let Some(trial) = self
-            .overtaking
-            .take_if(|trial| trial.item == item)
-            .filter(|_| is_delivered)
-        else {
+        let Some(trial) = self.overtaking.take_if(|trial| trial.item == item).filter(|_| is_delivered) else {
             return Vec::new();
         };
         let jobs = trial.passed.iter().filter_map(|item| self.occupy(item));
-        jobs.map(|job| (job, Verdict::Failed(trial.error.clone())))
-            .collect()
+        jobs.map(|job| (job, Verdict::Failed(trial.error.clone()))).collect()
     }
 
     /// Frees the slot of a settled job, which stays only if it is due again.

@@ -28,21 +28,14 @@ type Alarms = BTreeMap<(String, String, Timestamp), Alarm>;
 /// Sends one message for all alarms that were raised or cleared since the last one.
 pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
     let mail = mail.filter(|mail| !mail.alarms_to.is_empty());
-    let Some((way, mail)) = mail.and_then(|mail| Some((SmtpSender::from_config(&mail)?, mail)))
-    else {
+    let Some((way, mail)) = mail.and_then(|mail| Some((SmtpSender::from_config(&mail)?, mail))) else {
         return;
     };
     let (mut reported, mut failures) = (Alarms::new(), 0);
     let mut was_partial = false;
     loop {
         tokio::time::sleep(limits::ALARM_GONE).await;
-        let key = |alarm: &Alarm| {
-            (
-                alarm.code.clone(),
-                alarm.severity.clone(),
-                alarm.since_at.clone(),
-            )
-        };
+        let key = |alarm: &Alarm| (alarm.code.clone(), alarm.severity.clone(), alarm.since_at.clone());
         let active = context.alarms(&AccessScope::Everything).into_iter();
         let mut active: Alarms = active.map(|alarm| (key(&alarm), alarm)).collect();
         active.retain(|key, alarm| alarm.acknowledged_by.is_none() || reported.contains_key(key));
@@ -63,9 +56,7 @@ pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
             if let Err(why) = result {
                 let what = format!("cannot send alarm notifications: {}", why.redacted());
                 let next = "check [mail] in the node file, and the mail server";
-                context
-                    .conditions
-                    .warning(code::MAIL_REFUSED, FAILURE, what, next);
+                context.conditions.warning(code::MAIL_REFUSED, FAILURE, what, next);
                 if !was_partial {
                     tokio::time::sleep(BACKOFF.delay(failures)).await;
                     failures += 1;
@@ -84,22 +75,11 @@ pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
 fn describe_changes(reported: &Alarms, active: &Alarms) -> Option<(String, String)> {
     let (mut summary, mut text) = (Vec::new(), String::new());
     for (_, alarm) in active.iter().filter(|(key, _)| !reported.contains_key(key)) {
-        let Alarm {
-            code,
-            severity,
-            what,
-            since_at,
-            next,
-            ..
-        } = alarm;
+        let Alarm { code, severity, what, since_at, next, .. } = alarm;
         summary.push(format!("{code} {severity}"));
         text += &format!("{code} {severity} since {since_at}\n{what}\nWhat to do: {next}\n\n");
     }
-    let is_active = |old: &Alarm| {
-        active
-            .values()
-            .any(|new| (&new.code, &new.since_at) == (&old.code, &old.since_at))
-    };
+    let is_active = |old: &Alarm| active.values().any(|new| (&new.code, &new.since_at) == (&old.code, &old.since_at));
     for alarm in reported.values().filter(|alarm| !is_active(alarm)) {
         summary.push(format!("{} cleared", alarm.code));
         text += &format!("{} cleared\n{}\n\n", alarm.code, alarm.what);

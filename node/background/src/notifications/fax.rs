@@ -14,18 +14,13 @@ use strowger_service::crm::customers::read_blocking;
 use strowger_state::State;
 
 use crate::delivery::email::{EmailAttachment, OutboundEmail, SmtpSender, connect};
-use crate::jobs::{
-    Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit,
-};
+use crate::jobs::{Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit};
 use crate::notifications::limits;
 
 /// E-mails received faxes while this node leads.
 pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
     let sender = mail.as_ref().and_then(SmtpSender::from_config);
-    let open = move |context, ()| FaxQueue {
-        context,
-        sender: sender.clone(),
-    };
+    let open = move |context, ()| FaxQueue { context, sender: sender.clone() };
     crate::jobs::run_on_leader(context, |_| vec![()], open).await;
 }
 
@@ -45,10 +40,7 @@ impl Queue for FaxQueue {
 
     async fn fetch(&self, fetch: Fetch<'_>) -> Result<Batch, Failure> {
         let state = self.context.state.read();
-        let due = state
-            .fax_mail
-            .values()
-            .filter(|row| !is_held(&state, row.id));
+        let due = state.fax_mail.values().filter(|row| !is_held(&state, row.id));
         Ok(fetch.batch(due.map(|row| Job::new(row.id, row.id))))
     }
 
@@ -62,14 +54,7 @@ impl Queue for FaxQueue {
         // Stored rows lag behind the state in memory.
         crate::jobs::wait_stored(&self.context).await;
         let stored = read_blocking(&self.context, move |rows| {
-            let content = read::message(
-                rows,
-                MessageId {
-                    conversation: id,
-                    seq: 1,
-                },
-            )?
-            .content;
+            let content = read::message(rows, MessageId { conversation: id, seq: 1 })?.content;
             let pdf = content.attachments.first()?.id;
             Some((read::conversation(rows, id)?, pdf, content.text))
         });
@@ -83,12 +68,7 @@ impl Queue for FaxQueue {
             return self.dead_letter(EXPIRED);
         };
         let line = row.account.name();
-        let to = self
-            .context
-            .state
-            .read()
-            .fax_line(&row.tenant, line)
-            .map(|line| line.email.clone());
+        let to = self.context.state.read().fax_line(&row.tenant, line).map(|line| line.email.clone());
         let Some(to) = to.filter(|to| !to.is_empty()) else {
             return self.dead_letter("the fax line was removed, or has no `email`");
         };
@@ -102,11 +82,7 @@ impl Queue for FaxQueue {
             subject: format!("{}, from {from}", row.subject),
             text: format!("New fax for {line} from {from}.\n{warning}\n"),
         };
-        let pdf = EmailAttachment {
-            name: format!("{id}.pdf"),
-            kind: "application/pdf",
-            bytes,
-        };
+        let pdf = EmailAttachment { name: format!("{id}.pdf"), kind: "application/pdf", bytes };
         let sender = connect(self.sender.as_ref()).await?;
         attempt.claim().await?;
         sender.send(email, vec![pdf]).await?;
@@ -115,15 +91,10 @@ impl Queue for FaxQueue {
 
     async fn settle(&self, job: &Job, _: &Verdict) -> bool {
         let id = job.item.parse::<InteractionId>().ok();
-        let Some(row) = id.and_then(|id| self.context.state.read().fax_mail.get(&id.0).cloned())
-        else {
+        let Some(row) = id.and_then(|id| self.context.state.read().fax_mail.get(&id.0).cloned()) else {
             return true;
         };
-        commit(
-            &self.context,
-            &Command::Fax(row.tenant, FaxChange::Mailed(row.id)),
-        )
-        .await
+        commit(&self.context, &Command::Fax(row.tenant, FaxChange::Mailed(row.id))).await
     }
 }
 
@@ -139,8 +110,5 @@ impl FaxQueue {
 }
 
 fn is_held(state: &State, id: InteractionId) -> bool {
-    state
-        .meta
-        .restore_hold
-        .covers(&HeldWork::Notifications, id.index())
+    state.meta.restore_hold.covers(&HeldWork::Notifications, id.index())
 }

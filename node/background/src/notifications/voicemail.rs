@@ -18,21 +18,14 @@ use strowger_platform::config::MailConfig;
 use strowger_service::NodeContext;
 
 use crate::delivery::email::{EmailAttachment, OutboundEmail, SmtpSender, connect};
-use crate::jobs::{
-    Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit,
-};
+use crate::jobs::{Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit};
 use crate::notifications::limits;
 
 /// E-mails voicemail while this node leads.
 pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
     let sender = mail.as_ref().and_then(SmtpSender::from_config);
-    context
-        .without_mail
-        .store(sender.is_none(), Ordering::Relaxed);
-    let open = move |context, ()| VoicemailQueue {
-        context,
-        sender: sender.clone(),
-    };
+    context.without_mail.store(sender.is_none(), Ordering::Relaxed);
+    let open = move |context, ()| VoicemailQueue { context, sender: sender.clone() };
     crate::jobs::run_on_leader(context, |_| vec![()], open).await;
 }
 
@@ -54,12 +47,7 @@ impl Queue for VoicemailQueue {
         let remedy = "check [mail] in the node file; the messages remain in their boxes";
         Spec {
             timeout: limits::EMAIL_JOB_TIMEOUT,
-            ..Spec::new(
-                JobKind::Voicemail,
-                MAIL_TARGET,
-                "cannot e-mail voicemail",
-                remedy,
-            )
+            ..Spec::new(JobKind::Voicemail, MAIL_TARGET, "cannot e-mail voicemail", remedy)
         }
     }
 
@@ -78,15 +66,11 @@ impl Queue for VoicemailQueue {
             return Ok(Outcome::Postponed(delay));
         }
         let (id, left_at) = (row.id, row.left_at);
-        let notification = self.notification(row).ok_or_else(|| {
-            Failure::permanent("the voicemail box was removed, or has no `email`")
-        })?;
+        let notification = self
+            .notification(row)
+            .ok_or_else(|| Failure::permanent("the voicemail box was removed, or has no `email`"))?;
         let sender = connect(self.sender.as_ref()).await?;
-        let wav = EmailAttachment {
-            name: format!("{id}.wav"),
-            kind: "audio/wav",
-            bytes: self.wav(id).await?,
-        };
+        let wav = EmailAttachment { name: format!("{id}.wav"), kind: "audio/wav", bytes: self.wav(id).await? };
         let (subject, text) = compose(&notification);
         let email = OutboundEmail {
             to: std::slice::from_ref(&notification.to),
@@ -104,11 +88,8 @@ impl Queue for VoicemailQueue {
         let Some(row) = self.row(job).filter(|row| row.is_to_mail) else {
             return true;
         };
-        let mailed = Command::Message {
-            tenant: row.tenant,
-            message: row.id,
-            change: VoicemailChange::Mailed(row.mailbox),
-        };
+        let mailed =
+            Command::Message { tenant: row.tenant, message: row.id, change: VoicemailChange::Mailed(row.mailbox) };
         commit(&self.context, &mailed).await
     }
 }
@@ -126,16 +107,10 @@ impl VoicemailQueue {
         // The date may have stepped back.
         let age_ms = self.context.now().distance(row.ended_at?);
         let state = self.context.state.read();
-        if state
-            .meta
-            .restore_hold
-            .covers(&HeldWork::Notifications, row.id.index())
-        {
+        if state.meta.restore_hold.covers(&HeldWork::Notifications, row.id.index()) {
             return Some(limits::RESTORE_HOLD_RECHECK);
         }
-        limits::RECORDING_SETTLED_MS
-            .checked_sub(age_ms)
-            .map(Duration::from_millis)
+        limits::RECORDING_SETTLED_MS.checked_sub(age_ms).map(Duration::from_millis)
     }
 
     fn notification(&self, row: VoicemailRow) -> Option<Notification> {
@@ -143,10 +118,7 @@ impl VoicemailQueue {
         let mailbox = (row.tenant.clone(), row.mailbox.clone());
         Some(Notification {
             // The name of a removed box may have a new owner.
-            to: state
-                .email_of(&mailbox)
-                .filter(|_| row.removal.is_none())?
-                .to_owned(),
+            to: state.email_of(&mailbox).filter(|_| row.removal.is_none())?.to_owned(),
             language: state.mailbox_spec(&mailbox)?.language,
             timezone: state.site(&row.tenant)?.timezone.clone(),
             row,
@@ -158,16 +130,11 @@ impl VoicemailQueue {
         let catalog = self.context.recordings();
         let layout = Layout::find(&catalog.cluster, id).await;
         let available: u64 = layout.parts.iter().map(|part| part.samples).sum();
-        if catalog
-            .row(id)
-            .is_none_or(|row| available < row.samples.max(1))
-        {
-            return Err(
-                match Layout::is_missing_everywhere(&catalog.cluster, id).await {
-                    true => Failure::permanent("the audio is lost"),
-                    false => Failure::temporary("no reachable node has the audio"),
-                },
-            );
+        if catalog.row(id).is_none_or(|row| available < row.samples.max(1)) {
+            return Err(match Layout::is_missing_everywhere(&catalog.cluster, id).await {
+                true => Failure::permanent("the audio is lost"),
+                false => Failure::temporary("no reachable node has the audio"),
+            });
         }
         let whole = 0..layout.samples;
         let (pcm, is_complete) = layout.checked_mono_audio(&catalog, id, &whole).await;
@@ -199,10 +166,7 @@ fn compose(notification: &Notification) -> (String, String) {
         }
         Language::Zh => {
             let number = number.unwrap_or_else(|| "未知号码".to_owned());
-            (
-                format!("{number} 的留言"),
-                format!("{number} 给 {mailbox} 留言。\n\n{left_at}，{seconds} 秒\n"),
-            )
+            (format!("{number} 的留言"), format!("{number} 给 {mailbox} 留言。\n\n{left_at}，{seconds} 秒\n"))
         }
     }
 }
@@ -261,10 +225,7 @@ mod tests {
         notification.row.from.number = "+4930555".to_owned();
         let (subject, text) = compose(&notification);
         assert_eq!(subject, "Voicemail from +4930555");
-        assert!(
-            text.contains("for 1001") && text.contains(", 12 s"),
-            "{text}"
-        );
+        assert!(text.contains("for 1001") && text.contains(", 12 s"), "{text}");
         notification.row.from.hidden = true;
         notification.language = Language::Zh;
         assert_eq!(compose(&notification).0, "未知号码 的留言");

@@ -25,9 +25,7 @@ use tokio::time::Instant;
 
 use crate::delivery::dead_letters;
 use crate::delivery::http_post::{WebhookClient, WebhookMessage};
-use crate::jobs::{
-    Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit,
-};
+use crate::jobs::{Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit};
 use crate::notifications::limits;
 
 /// An event's log index, and its place within that entry.
@@ -55,11 +53,7 @@ fn hooks(context: &NodeContext) -> Vec<Hook> {
         tenant: site.tenant.clone(),
         name: name.clone(),
         spec: spec.clone(),
-        secret: context.vault.webhook_secret(
-            &*context.cluster.rows(),
-            &site.tenant,
-            (name, spec.url.as_str()),
-        ),
+        secret: context.vault.webhook_secret(&*context.cluster.rows(), &site.tenant, (name, spec.url.as_str())),
     });
     hooks.collect()
 }
@@ -67,10 +61,7 @@ fn hooks(context: &NodeContext) -> Vec<Hook> {
 impl Hook {
     fn client(&self, context: &NodeContext) -> Result<WebhookClient, String> {
         let credential = context.credential(&self.tenant, format!("webhook:{}", self.name));
-        Ok(
-            WebhookClient::from_spec(&self.spec, self.secret.as_deref())?
-                .with_credential(credential),
-        )
+        Ok(WebhookClient::from_spec(&self.spec, self.secret.as_deref())?.with_credential(credential))
     }
 }
 
@@ -114,13 +105,8 @@ impl Queue for WebhookQueue {
             return Ok(Batch::default());
         };
         let mut batch = self.read_events(cursor, fetch.limit);
-        let resent = self
-            .resent_letters()
-            .into_iter()
-            .filter(|job| !fetch.holds(&job.item));
-        batch
-            .jobs
-            .extend(resent.take(fetch.limit - batch.jobs.len()));
+        let resent = self.resent_letters().into_iter().filter(|job| !fetch.holds(&job.item));
+        batch.jobs.extend(resent.take(fetch.limit - batch.jobs.len()));
         batch.again_in = batch.again_in.or(self.commit_cursor().await);
         Ok(batch)
     }
@@ -131,32 +117,21 @@ impl Queue for WebhookQueue {
             let mut feed = self.feed.lock();
             self.renew_scope(&mut feed.filter);
             // The state machine copies events without knowing which of them the client may see.
-            if !feed.unsettled.contains_key(&position)
-                && !self.is_visible(&mut feed.filter, position, &event)
-            {
+            if !feed.unsettled.contains_key(&position) && !self.is_visible(&mut feed.filter, position, &event) {
                 return Ok(Outcome::Obsolete);
             }
-            event = feed
-                .filter
-                .without_foreign_author(&self.context.state.read(), event);
+            event = feed.filter.without_foreign_author(&self.context.state.read(), event);
         }
         let is_late = self.context.now().since(event.at) >= limits::WEBHOOK_SLOW_MS;
-        let message = self
-            .message(position, event)
-            .ok_or_else(|| Failure::permanent("cannot encode the event"))?;
+        let message = self.message(position, event).ok_or_else(|| Failure::permanent("cannot encode the event"))?;
         let client = self.client.clone()?;
         let sent = strowger_supervisor::blocking(move || client.send(&message)).await;
-        self.report_lag(
-            is_late && sent.is_ok() && self.feed.lock().unsettled.contains_key(&position),
-        );
+        self.report_lag(is_late && sent.is_ok() && self.feed.lock().unsettled.contains_key(&position));
         sent.map(|()| Outcome::Delivered)
     }
 
     async fn settle(&self, job: &Job, verdict: &Verdict) -> bool {
-        let has_row = self
-            .id
-            .row(&*self.context.cluster.rows(), &job.item)
-            .is_some();
+        let has_row = self.id.row(&*self.context.cluster.rows(), &job.item).is_some();
         let is_stored = if let (Verdict::Failed(reason), false) = (verdict, has_row)
             && let Some((position, event)) = self.event(job)
         {
@@ -168,11 +143,7 @@ impl Queue for WebhookQueue {
             };
             dead_letters::add(&self.context, &self.hook.tenant, delivery, reason).await
         } else if let Some((id, _)) = self.resent_letter(job) {
-            commit(
-                &self.context,
-                &Command::DeadLetters(DeadLetterChange::Remove(vec![id])),
-            )
-            .await
+            commit(&self.context, &Command::DeadLetters(DeadLetterChange::Remove(vec![id]))).await
         } else {
             true
         };
@@ -188,10 +159,7 @@ impl WebhookQueue {
     fn new(context: Arc<NodeContext>, hook: Hook) -> Self {
         Self {
             id: QueueId::new(JobKind::Webhook, hook.name.as_str()),
-            client: hook
-                .client(&context)
-                .map(Arc::new)
-                .map_err(Failure::provider),
+            client: hook.client(&context).map(Arc::new).map_err(Failure::provider),
             feed: Mutex::new(Feed {
                 filter: EventScopeFilter::new(AccessScope::Everything, String::new(), true),
                 read_to: (0, 0),
@@ -205,38 +173,20 @@ impl WebhookQueue {
     }
 
     fn cursor(&self) -> Option<Position> {
-        let key = (
-            self.hook.tenant.clone(),
-            ClusterJob::Webhook(self.hook.name.clone()),
-        );
-        self.context
-            .state
-            .read()
-            .progress
-            .get(&key)
-            .map(|row| (row.done, row.part))
+        let key = (self.hook.tenant.clone(), ClusterJob::Webhook(self.hook.name.clone()));
+        self.context.state.read().progress.get(&key).map(|row| (row.done, row.part))
     }
 
     fn read_events(&self, cursor: Position, limit: usize) -> Batch {
         let (mut feed, limit) = (self.feed.lock(), limit.min(limits::EVENTS_PER_READ));
         feed.read_to = feed.read_to.max(cursor);
         let after = event_key(feed.read_to.0, feed.read_to.1);
-        let page = self
-            .context
-            .cluster
-            .rows()
-            .scan(Table::Event, &[], Some(&after), limit);
-        let mut batch = Batch {
-            jobs: Vec::new(),
-            again_in: (page.len() == limit).then_some(Duration::ZERO),
-        };
+        let page = self.context.cluster.rows().scan(Table::Event, &[], Some(&after), limit);
+        let mut batch = Batch { jobs: Vec::new(), again_in: (page.len() == limit).then_some(Duration::ZERO) };
         if !page.is_empty() {
             self.renew_scope(&mut feed.filter);
         }
-        for (position, value) in page
-            .iter()
-            .filter_map(|(key, value)| Some((event_position(key)?, value)))
-        {
+        for (position, value) in page.iter().filter_map(|(key, value)| Some((event_position(key)?, value))) {
             let before = std::mem::replace(&mut feed.read_to, position);
             let Some(event) = decode_row::<EventRow>(value) else {
                 continue;
@@ -262,15 +212,9 @@ impl WebhookQueue {
         let cursor = self.cursor()?;
         let (done, part) = {
             let mut feed = self.feed.lock();
-            let settled = feed
-                .unsettled
-                .values()
-                .next()
-                .copied()
-                .unwrap_or(feed.read_to);
+            let settled = feed.unsettled.values().next().copied().unwrap_or(feed.read_to);
             // Events of other types may just as well be skipped again.
-            let urgent =
-                (settled > cursor && feed.last_subscribed > cursor).then_some(limits::WEBHOOK_NOTE);
+            let urgent = (settled > cursor && feed.last_subscribed > cursor).then_some(limits::WEBHOOK_NOTE);
             let elapsed = feed.committed_at.elapsed();
             if settled <= cursor || elapsed < urgent.unwrap_or(limits::WEBHOOK_NOTE_IDLE) {
                 return urgent.map(|interval| interval.saturating_sub(elapsed));
@@ -295,40 +239,25 @@ impl WebhookQueue {
         }
     }
 
-    fn is_visible(
-        &self,
-        filter: &mut EventScopeFilter,
-        (index, part): Position,
-        event: &EventRow,
-    ) -> bool {
+    fn is_visible(&self, filter: &mut EventScopeFilter, (index, part): Position, event: &EventRow) -> bool {
         if self.hook.spec.client.is_none() {
             return true;
         }
         let call = ended_call(event).or_else(|| filter.call_needing_cdr(event));
         match call.and_then(|call| cdr_search::find_by_call(&*self.context.cluster.rows(), call)) {
             Some((_, row)) => filter.sees_with_cdr(&row, event),
-            None => filter.sees(
-                &self.context.state.read(),
-                event_id(&event_key(index, part)),
-                event,
-            ),
+            None => filter.sees(&self.context.state.read(), event_id(&event_key(index, part)), event),
         }
     }
 
     /// The dead letters of feature level 2 that an operator has queued.
     fn resent_letters(&self) -> Vec<Job> {
         let state = self.context.state.read();
-        let queued = state
-            .dead_letters
-            .values()
-            .filter(|row| row.is_resending && state.can_resend(row));
+        let queued = state.dead_letters.values().filter(|row| row.is_resending && state.can_resend(row));
         let own = queued.filter_map(|row| match &row.delivery {
-            Delivery::Event {
-                webhook,
-                position,
-                event,
-                ..
-            } if *webhook == self.hook.name => Some(Job::for_event(*position, event)),
+            Delivery::Event { webhook, position, event, .. } if *webhook == self.hook.name => {
+                Some(Job::for_event(*position, event))
+            }
             Delivery::Event { .. } | Delivery::Call { .. } => None,
         });
         own.take(limits::EVENTS_PER_READ).collect()
@@ -336,20 +265,12 @@ impl WebhookQueue {
 
     fn resent_letter(&self, job: &Job) -> Option<(u64, EventRow)> {
         let (state, wanted) = (self.context.state.read(), job.event_position()?);
-        state
-            .dead_letters
-            .values()
-            .find_map(|row| match &row.delivery {
-                Delivery::Event {
-                    webhook,
-                    position,
-                    event,
-                    ..
-                } if *position == wanted && *webhook == self.hook.name => {
-                    Some((row.id, event.clone()))
-                }
-                Delivery::Event { .. } | Delivery::Call { .. } => None,
-            })
+        state.dead_letters.values().find_map(|row| match &row.delivery {
+            Delivery::Event { webhook, position, event, .. } if *position == wanted && *webhook == self.hook.name => {
+                Some((row.id, event.clone()))
+            }
+            Delivery::Event { .. } | Delivery::Call { .. } => None,
+        })
     }
 
     /// A job's event, from the log or a copy.
@@ -364,8 +285,7 @@ impl WebhookQueue {
     }
 
     fn message(&self, (index, part): Position, event: EventRow) -> Option<WebhookMessage> {
-        let record = ended_call(&event)
-            .and_then(|call| cdr_search::find_by_call(&*self.context.cluster.rows(), call));
+        let record = ended_call(&event).and_then(|call| cdr_search::find_by_call(&*self.context.cluster.rows(), call));
         // A restored cluster reuses positions.
         let id = format!("{index}-{part}-{}", event.at.0);
         let mut event = view::operations::event(&event_key(index, part), event)?;
@@ -384,12 +304,7 @@ impl WebhookQueue {
             return alarms.clear(code::WEBHOOK_DOWN, &key);
         }
         let what = format!("webhook {} is more than an hour behind", self.hook.name);
-        alarms.warning(
-            code::WEBHOOK_DOWN,
-            key,
-            what,
-            "raise its `concurrency`, or speed up the receiver",
-        );
+        alarms.warning(code::WEBHOOK_DOWN, key, what, "raise its `concurrency`, or speed up the receiver");
     }
 }
 

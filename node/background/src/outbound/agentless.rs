@@ -26,14 +26,7 @@ pub(super) async fn run(context: &NodeContext) {
     let mut backoff = BTreeMap::<CampaignName, Instant>::new();
     let mut rounds = crate::ticker(Duration::from_millis(ROUND_MS));
     loop {
-        context
-            .until_configured(|site| {
-                site.records
-                    .campaigns
-                    .values()
-                    .any(|spec| spec.content.is_agentless())
-            })
-            .await;
+        context.until_configured(|site| site.records.campaigns.values().any(|spec| spec.content.is_agentless())).await;
         rounds.tick().await;
         if !is_active_leader(context) || dnc_repair::until_checked(context).await.is_err() {
             continue;
@@ -43,8 +36,7 @@ pub(super) async fn run(context: &NodeContext) {
             let mut campaigns = due_campaigns(context, &site).await;
             campaigns.retain(|name| !backoff.contains_key(name));
             for name in campaigns {
-                let reply =
-                    propose(context, &site.tenant, TaskChange::Agentless(name.clone())).await;
+                let reply = propose(context, &site.tenant, TaskChange::Agentless(name.clone())).await;
                 if let Some(Reply::Refused(Rejection::DialHeld(hold))) = &reply {
                     // Shifts the rounds so that one falls just after the trunk's next slot.
                     let wait_ms = hold.until.since(context.now()) % ROUND_MS;
@@ -66,12 +58,7 @@ async fn due_campaigns(context: &NodeContext, site: &Site) -> Vec<CampaignName> 
     {
         let state = context.state.read();
         open.retain(|name| state.has_agentless_room(site, name, now));
-        open.sort_by_key(|name| {
-            state
-                .campaigns
-                .get(&(tenant.clone(), name.clone()))
-                .map(|row| row.throttle.next_at)
-        });
+        open.sort_by_key(|name| state.campaigns.get(&(tenant.clone(), name.clone())).map(|row| row.throttle.next_at));
     }
     if open.is_empty() {
         return open;
@@ -86,10 +73,7 @@ async fn due_campaigns(context: &NodeContext, site: &Site) -> Vec<CampaignName> 
         open.retain(|name| {
             let first = rows.scan(Table::TaskIndex, &keys::waiting(&tenant, name), None, 1);
             with_leads.contains(name)
-                || first
-                    .first()
-                    .and_then(|(key, _)| keys::time_of(key))
-                    .is_some_and(|due| due <= now)
+                || first.first().and_then(|(key, _)| keys::time_of(key)).is_some_and(|due| due <= now)
         });
         open
     });

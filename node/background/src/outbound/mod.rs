@@ -24,11 +24,7 @@ use strowger_supervisor::task;
 
 /// While this node leads, fills call lists, runs agentless campaigns and raises alarms about stalled campaigns.
 pub async fn run(context: Arc<NodeContext>) {
-    tokio::join!(
-        following(&context),
-        agentless::run(&context),
-        stalled::watch(&context)
-    );
+    tokio::join!(following(&context), agentless::run(&context), stalled::watch(&context));
 }
 
 fn sites(context: &NodeContext) -> Vec<Arc<Site>> {
@@ -37,24 +33,14 @@ fn sites(context: &NodeContext) -> Vec<Arc<Site>> {
 
 async fn propose(context: &NodeContext, tenant: &TenantId, change: TaskChange) -> Option<Reply> {
     let command = Command::crm(tenant.clone(), CrmChange::Task(change));
-    let reply = context
-        .commands
-        .propose(&command, limits::COMMIT_DEADLINE)
-        .await;
+    let reply = context.commands.propose(&command, limits::COMMIT_DEADLINE).await;
     reply.ok()
 }
 
 async fn following(context: &NodeContext) {
     let mut every = crate::ticker(limits::CAMPAIGN_LOOK);
     loop {
-        context
-            .until_configured(|site| {
-                site.records
-                    .campaigns
-                    .values()
-                    .any(|spec| spec.when.is_some())
-            })
-            .await;
+        context.until_configured(|site| site.records.campaigns.values().any(|spec| spec.when.is_some())).await;
         every.tick().await;
         if is_active_leader(context) {
             for site in sites(context) {
@@ -77,11 +63,7 @@ async fn follow(context: &NodeContext, site: &Arc<Site>) {
     let wanted = {
         let state = context.state.read();
         // Rules compare dates, so a wrong one would list the wrong customers.
-        let campaigns = site
-            .records
-            .campaigns
-            .iter()
-            .filter(|_| !state.meta.clock.is_unconfirmed());
+        let campaigns = site.records.campaigns.iter().filter(|_| !state.meta.clock.is_unconfirmed());
         let wanted = campaigns.filter_map(|(name, spec)| {
             let key = (site.tenant.clone(), name.clone());
             let row = state.campaigns.get(&key);
@@ -132,27 +114,16 @@ fn round_due(
     let day = |at| site.tariff.periods(at).day;
     let known = row.and_then(|row| row.round.as_ref());
     // A look that began together with the end of an import may not have seen its last rows.
-    let has_seen = |known: &ListScan| {
-        imported_at.is_none_or(|at| at.plus(limits::IMPORT_SEEN_MS) < known.begun_at)
-    };
+    let has_seen = |known: &ListScan| imported_at.is_none_or(|at| at.plus(limits::IMPORT_SEEN_MS) < known.begun_at);
     match known.filter(|known| known.rule == rule.text()) {
         Some(known) if known.ended_at.is_none() => Some(known.clone()),
         Some(known) if day(known.begun_at) == day(now) && has_seen(known) => None,
-        _ => Some(ListScan {
-            begun_at: now,
-            rule: rule.text().to_owned(),
-            ..ListScan::default()
-        }),
+        _ => Some(ListScan { begun_at: now, rule: rule.text().to_owned(), ..ListScan::default() }),
     }
 }
 
 /// The command that puts the customers of a portion on the list.
-fn batch(
-    campaign: CampaignName,
-    round: ListScan,
-    portion: CandidateBatch,
-    now: TimeMs,
-) -> TaskBatch {
+fn batch(campaign: CampaignName, round: ListScan, portion: CandidateBatch, now: TimeMs) -> TaskBatch {
     let looked_at = round.looked_at + portion.looked_at;
     let tasks = portion.found.into_iter().map(|one| NewTask {
         campaign: campaign.clone(),
@@ -188,27 +159,15 @@ mod tests {
     #[test]
     fn a_rule_looks_at_all_customers_once_a_day() {
         let site = Site::default();
-        let mut spec = CampaignSpec {
-            when: Formula::parse("tier == \"gold\"").ok(),
-            ..CampaignSpec::default()
-        };
+        let mut spec = CampaignSpec { when: Formula::parse("tier == \"gold\"").ok(), ..CampaignSpec::default() };
         let now = TimeMs(100 * DAY);
         let first = round_due(&site, (&spec, None), now, None).expect("none was there yet");
         assert_eq!((first.begun_at, first.after.clone()), (now, None));
         let mut row = CampaignRow::new("t".into(), "check".into());
         row.round = Some(first.clone());
-        assert_eq!(
-            round_due(&site, (&spec, Some(&row)), now.plus(9), None),
-            Some(first.clone())
-        );
-        row.round = Some(ListScan {
-            ended_at: Some(now.plus(5)),
-            ..first
-        });
-        assert_eq!(
-            round_due(&site, (&spec, Some(&row)), now.plus(9), None),
-            None
-        );
+        assert_eq!(round_due(&site, (&spec, Some(&row)), now.plus(9), None), Some(first.clone()));
+        row.round = Some(ListScan { ended_at: Some(now.plus(5)), ..first });
+        assert_eq!(round_due(&site, (&spec, Some(&row)), now.plus(9), None), None);
         let imported = |at| round_due(&site, (&spec, Some(&row)), now.plus(9_000), Some(at));
         assert_eq!(imported(now.before(9_000)), None);
         let anew = imported(now.plus(7)).expect("there are others since");
@@ -218,9 +177,6 @@ mod tests {
         spec.when = Formula::parse("tier == \"silver\"").ok();
         assert!(round_due(&site, (&spec, Some(&row)), now.plus(9), None).is_some());
         row.is_paused = true;
-        assert_eq!(
-            round_due(&site, (&spec, Some(&row)), now.plus(9), None),
-            None
-        );
+        assert_eq!(round_due(&site, (&spec, Some(&row)), now.plus(9), None), None);
     }
 }

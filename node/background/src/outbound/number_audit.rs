@@ -70,18 +70,8 @@ struct Page {
 /// Checks the DNC list, releases this node's dialers, and then audits while this node leads.
 pub async fn run(context: Arc<NodeContext>) {
     // Until the state knows this incarnation, the local rows may be stale.
-    let (node, incarnation) = (
-        NodeId(context.cluster.node()),
-        context.cluster.incarnation(),
-    );
-    context
-        .until(|state| {
-            state
-                .nodes
-                .get(&node)
-                .is_some_and(|row| row.incarnation == incarnation)
-        })
-        .await;
+    let (node, incarnation) = (NodeId(context.cluster.node()), context.cluster.incarnation());
+    context.until(|state| state.nodes.get(&node).is_some_and(|row| row.incarnation == incarnation)).await;
     for site in sites(&context) {
         while Audit::default().check_dnc(&context, &site).await.is_err() {
             sleep(limits::DNC_CHECK_RETRY).await;
@@ -160,18 +150,12 @@ impl Audit {
         Ok(())
     }
 
-    async fn check_customers(
-        &mut self,
-        context: &NodeContext,
-        site: &Site,
-    ) -> Result<(), ApiError> {
+    async fn check_customers(&mut self, context: &NodeContext, site: &Site) -> Result<(), ApiError> {
         let mut cursor = Some(customer_keys::customers(&site.tenant));
         while let Some(after) = cursor {
             let prefix = customer_keys::customers(&site.tenant);
-            let page = read_blocking(context, move |rows| {
-                Page::read(rows, Table::CustomerByNumber, &prefix, &after)
-            })
-            .await?;
+            let page =
+                read_blocking(context, move |rows| Page::read(rows, Table::CustomerByNumber, &prefix, &after)).await?;
             for (number, key) in page.impossible {
                 let before = customer_keys::number(&site.tenant, number).len();
                 if let Some(id) = customer_keys::id_after(&key, before) {
@@ -191,14 +175,8 @@ impl Audit {
                 context.conditions.clear(code::IMPOSSIBLE_NUMBERS, key);
                 continue;
             }
-            let what = format!(
-                "{subject}: {}, including {}",
-                findings.count,
-                findings.examples.join(", ")
-            );
-            context
-                .conditions
-                .warning(code::IMPOSSIBLE_NUMBERS, key, what, next);
+            let what = format!("{subject}: {}, including {}", findings.count, findings.examples.join(", "));
+            context.conditions.warning(code::IMPOSSIBLE_NUMBERS, key, what, next);
         }
     }
 }
@@ -216,12 +194,9 @@ impl Page {
     fn read(rows: &dyn RowsRead, table: Table, prefix: &[u8], after: &[u8]) -> Self {
         let page = rows.scan(table, prefix, Some(after), limits::NUMBER_AUDIT_PAGE);
         let cursor = page.last().map(|(key, _)| key.clone());
-        let numbers = page
-            .into_iter()
-            .filter_map(|(key, _)| Some((dnc_repair::number_in_key(&key, prefix)?, key)));
-        let impossible = numbers
-            .filter(|(number, _)| !phone::is_possible(*number) && !is_address_key(*number))
-            .collect();
+        let numbers = page.into_iter().filter_map(|(key, _)| Some((dnc_repair::number_in_key(&key, prefix)?, key)));
+        let impossible =
+            numbers.filter(|(number, _)| !phone::is_possible(*number) && !is_address_key(*number)).collect();
         Self { impossible, cursor }
     }
 }

@@ -60,9 +60,7 @@ pub(super) async fn watch(context: &NodeContext) {
     let mut every = crate::ticker(limits::CAMPAIGN_IDLE_LOOK);
     loop {
         if told.is_empty() {
-            context
-                .until_configured(|site| !site.records.campaigns.is_empty())
-                .await;
+            context.until_configured(|site| !site.records.campaigns.is_empty()).await;
         }
         every.tick().await;
         let mut idle = Vec::new();
@@ -85,19 +83,14 @@ pub(super) async fn watch(context: &NodeContext) {
 
 fn tell(context: &NodeContext, idle: &Idle) {
     let name = idle.name.as_str();
-    let blocked = sites(context)
-        .iter()
-        .find_map(|site| context.state.read().campaign_blocked_by(site, &idle.name));
+    let blocked = sites(context).iter().find_map(|site| context.state.read().campaign_blocked_by(site, &idle.name));
     let why = match (blocked.as_deref(), idle.why) {
         (Some(limit), _) => limit,
         (None, Some(why)) => why.description(),
         (None, None) => "agents are Ready but are not requesting tasks",
     };
-    let what = format!(
-        "campaign {name} is stalled: tasks are due, but none was dialled for 30 minutes: {why}"
-    );
-    let next =
-        "run `strowger explain` with this code; `strowger campaign pause` pauses the campaign";
+    let what = format!("campaign {name} is stalled: tasks are due, but none was dialled for 30 minutes: {why}");
+    let next = "run `strowger explain` with this code; `strowger campaign pause` pauses the campaign";
     let conditions = &context.conditions;
     conditions.warning(code::CAMPAIGN_IDLE, name, what, next);
 }
@@ -145,19 +138,13 @@ fn has_due(rows: &dyn RowsRead, site: &Site, idle: &Idle, now: TimeMs) -> bool {
     let is_due = |key: &[u8]| keys::time_of(key).is_some_and(|due| due <= now);
     let due = waiting.iter().take_while(|(key, _)| is_due(key));
     let lists = read_lists(rows, &site.tenant, &idle.name);
-    let lanes = lists
-        .iter()
-        .filter(|list| list.is_active(now))
-        .flat_map(|list| &list.lanes);
+    let lanes = lists.iter().filter(|list| list.is_active(now)).flat_map(|list| &list.lanes);
     let mut tasks = due
         .filter_map(|(key, _)| keys::id_of(key))
         .chain(lanes.filter(|lane| lane.due <= now).map(|lane| lane.head))
         .filter_map(|id| read_task(rows, &site.tenant, id));
     tasks.any(|task| {
-        let schedule = site
-            .hours
-            .get(&spec.hours)
-            .filter(|_| spec.dialer.local_hours);
+        let schedule = site.hours.get(&spec.hours).filter(|_| spec.dialer.local_hours);
         if schedule
             .and_then(|hours| next_opening_in(hours, &task.lead.time_zones, now))
             .is_some_and(|opens| opens > now)
@@ -166,11 +153,7 @@ fn has_due(rows: &dyn RowsRead, site: &Site, idle: &Idle, now: TimeMs) -> bool {
         }
         let is_local = spec.dialer.local_hours && spec.international_hours(task.number).is_none();
         let hours = site.hours.get(&spec.hours).filter(|_| is_local);
-        match hours.and_then(|hours| {
-            site.records
-                .callee_zones
-                .next_opening(hours, task.number, now)
-        }) {
+        match hours.and_then(|hours| site.records.callee_zones.next_opening(hours, task.number, now)) {
             Some(opens) => opens == now,
             None => idle.hours.contains(spec.hours_of(task.number)),
         }
@@ -216,17 +199,8 @@ mod tests {
         };
         let mut site = Site::default();
         site.records.campaigns.insert("check".into(), spec);
-        for (open, due, is_due) in [
-            ("new-york", 5, true),
-            ("new-york", 6, false),
-            ("berlin", 5, false),
-        ] {
-            let idle = Idle {
-                name: "check".into(),
-                calls: 0,
-                why: None,
-                hours: vec![open.into()],
-            };
+        for (open, due, is_due) in [("new-york", 5, true), ("new-york", 6, false), ("berlin", 5, false)] {
+            let idle = Idle { name: "check".into(), calls: 0, why: None, hours: vec![open.into()] };
             let found = has_due(&OneTask(due), &site, &idle, TimeMs(5));
             assert_eq!(found, is_due, "{open} {due}");
         }
@@ -235,14 +209,7 @@ mod tests {
     #[test]
     fn campaign_is_late_once_it_had_no_call_for_long() {
         let mut quiet = Quiet::default();
-        let idle = |calls: u32| {
-            vec![Idle {
-                name: "check".into(),
-                calls,
-                why: None,
-                hours: Vec::new(),
-            }]
-        };
+        let idle = |calls: u32| vec![Idle { name: "check".into(), calls, why: None, hours: Vec::new() }];
         let start = TimeMs(1_000);
         let mut is_late = |idle: Vec<Idle>, after: u64| {
             let late = quiet.note(&idle, start.plus(after));

@@ -10,15 +10,9 @@ use strowger_site::screen_pop_url::escape;
 pub const NONE: &str = "–";
 
 /// Returns a function that picks the English or the Chinese text.
-pub fn translator(
-    language: Language,
-) -> impl Fn(&'static str, &'static str) -> &'static str + Copy {
+pub fn translator(language: Language) -> impl Fn(&'static str, &'static str) -> &'static str + Copy {
     move |english, chinese| {
-        if language == Language::Zh {
-            chinese
-        } else {
-            english
-        }
+        if language == Language::Zh { chinese } else { english }
     }
 }
 
@@ -36,16 +30,12 @@ pub fn channel(medium: Medium, language: Language) -> &'static str {
 
 /// A duration, such as `1:05`.
 pub fn duration(ms: impl Into<Option<u64>>) -> Cell {
-    ms.into()
-        .map_or_else(|| Cell::new(NONE), |ms| Cell::new(format_duration(ms)))
+    ms.into().map_or_else(|| Cell::new(NONE), |ms| Cell::new(format_duration(ms)))
 }
 
 /// Thousandths as a percentage.
 pub fn percent(permille: Option<u64>) -> Cell {
-    permille.map_or_else(
-        || Cell::new(NONE),
-        |share| Cell::new(format!("{}.{}%", share / 10, share % 10)),
-    )
+    permille.map_or_else(|| Cell::new(NONE), |share| Cell::new(format!("{}.{}%", share / 10, share % 10)))
 }
 
 /// `path` with a query of the parameters that are not empty.
@@ -67,10 +57,7 @@ where
 {
     let mut table = Table::new(title, &[], []);
     for row in rows {
-        let (heads, cells) = row
-            .into_iter()
-            .map(|(head, cell)| (head.to_owned(), cell))
-            .unzip();
+        let (heads, cells) = row.into_iter().map(|(head, cell)| (head.to_owned(), cell)).unzip();
         table.heads = heads;
         table.rows.push(cells);
     }

@@ -19,13 +19,7 @@ use strowger_service::statistics::sql::QueryKind;
 use crate::reporting::format::{NONE, translator};
 use crate::reporting::limits;
 
-const COLOURS: [Colour; SERIES_MAX] = [
-    Colour::Blue,
-    Colour::Orange,
-    Colour::Green,
-    Colour::Grey,
-    Colour::Black,
-];
+const COLOURS: [Colour; SERIES_MAX] = [Colour::Blue, Colour::Orange, Colour::Green, Colour::Grey, Colour::Black];
 
 /// A longer table below a chart is collapsed.
 const EXPANDED_ROWS_MAX: usize = 25;
@@ -43,17 +37,9 @@ pub struct SavedReport<'s> {
 /// The saved reports, without those of clients other than `client`.
 pub fn list<'s>(site: &'s Site, client: Option<&str>) -> Vec<SavedReport<'s>> {
     let all = site.saved_reports.iter();
-    all.filter(|(_, spec)| {
-        spec.client
-            .as_ref()
-            .zip(client)
-            .is_none_or(|(owner, client)| owner.as_str() == client)
-    })
-    .map(|(name, spec)| SavedReport {
-        name: name.as_str(),
-        spec,
-    })
-    .collect()
+    all.filter(|(_, spec)| spec.client.as_ref().zip(client).is_none_or(|(owner, client)| owner.as_str() == client))
+        .map(|(name, spec)| SavedReport { name: name.as_str(), spec })
+        .collect()
 }
 
 /// A section for each report. One that fails shows its error.
@@ -70,24 +56,17 @@ pub async fn sections(
         let result = if let Some(why) = &outage {
             Err(why.clone())
         } else if started.elapsed() > limits::SAVED_REPORTS_BUDGET {
-            Err(t(
-                "the reports above used up the page's time limit",
-                "前面的报表已用完本页的时限",
-            )
-            .to_owned())
+            Err(t("the reports above used up the page's time limit", "前面的报表已用完本页的时限").to_owned())
         } else {
             let job = report.job(context, viewer.clone(), period);
-            context
-                .run_sql(job, QueryKind::Saved, false)
-                .await
-                .map_err(|ApiError(fault)| {
-                    let why = format!("{} ({})", fault.what, fault.code);
-                    // The other reports would only wait for the same error.
-                    if ![code::QUERY_INVALID, code::QUERY_LIMIT].contains(&&*fault.code) {
-                        outage = Some(why.clone());
-                    }
-                    why
-                })
+            context.run_sql(job, QueryKind::Saved, false).await.map_err(|ApiError(fault)| {
+                let why = format!("{} ({})", fault.what, fault.code);
+                // The other reports would only wait for the same error.
+                if ![code::QUERY_INVALID, code::QUERY_LIMIT].contains(&&*fault.code) {
+                    outage = Some(why.clone());
+                }
+                why
+            })
         };
         sections.push(match result {
             Ok(result) => report.section(&result, language, limits::SAVED_ROWS_SHOWN),
@@ -113,35 +92,15 @@ impl SavedReport<'_> {
     pub fn job(&self, context: &NodeContext, mut viewer: Viewer, period: (TimeMs, TimeMs)) -> Job {
         if let Some(client) = &self.spec.client {
             let state = context.state.read();
-            viewer
-                .filters
-                .extend(AccessScope::for_client(&state, client).row_filter(&state));
+            viewer.filters.extend(AccessScope::for_client(&state, client).row_filter(&state));
         }
-        Job {
-            viewer,
-            ..context.sql_job(&self.spec.sql, period)
-        }
+        Job { viewer, ..context.sql_job(&self.spec.sql, period) }
     }
 
-    pub(crate) fn section(
-        &self,
-        result: &QueryResult,
-        language: Language,
-        rows_max: usize,
-    ) -> Section {
-        let (t, title, count) = (
-            translator(language),
-            self.title(language),
-            result.rows.len(),
-        );
-        let mut notes =
-            vec![localised(&self.spec.description, &self.spec.description_zh, language).to_owned()];
-        notes.extend(
-            result
-                .warnings
-                .iter()
-                .map(|warning| format!("{}{warning}.", t("Warning: ", "注意："))),
-        );
+    pub(crate) fn section(&self, result: &QueryResult, language: Language, rows_max: usize) -> Section {
+        let (t, title, count) = (translator(language), self.title(language), result.rows.len());
+        let mut notes = vec![localised(&self.spec.description, &self.spec.description_zh, language).to_owned()];
+        notes.extend(result.warnings.iter().map(|warning| format!("{}{warning}.", t("Warning: ", "注意："))));
         let chart = self.chart(result, title);
         if count == 0 {
             notes.insert(0, t("No data.", "无数据。").to_owned());
@@ -152,17 +111,11 @@ impl SavedReport<'_> {
                 self.name
             ));
         } else if count > limits::SAVED_ROWS_SHOWN && chart.is_some() {
-            notes.push(format!(
-                "{}{} / {count}",
-                t("Rows charted: ", "图表行数："),
-                limits::SAVED_ROWS_SHOWN
-            ));
+            notes.push(format!("{}{} / {count}", t("Rows charted: ", "图表行数："), limits::SAVED_ROWS_SHOWN));
         }
         let headings: Vec<String> = result.columns.iter().map(|name| heading(name)).collect();
         let heads: Vec<&str> = headings.iter().map(String::as_str).collect();
-        let rows = cells(result, rows_max)
-            .into_iter()
-            .map(|row| row.into_iter().map(Cell::new).collect());
+        let rows = cells(result, rows_max).into_iter().map(|row| row.into_iter().map(Cell::new).collect());
         let table = Table {
             text_columns: numeric_columns(result).next().unwrap_or(heads.len()),
             is_collapsed: chart.is_some() && count > EXPANDED_ROWS_MAX,
@@ -192,40 +145,25 @@ impl SavedReport<'_> {
         let rows = || result.rows.iter().take(limits::SAVED_ROWS_SHOWN);
         let labels: Vec<String> = rows().filter_map(|row| row.first()).map(text).collect();
         let series = columns.iter().zip(COLOURS).map(|(&column, colour)| {
-            Series::new(
-                &heading(&result.columns[column]),
-                mark,
-                colour,
-                rows().map(|row| row.get(column)?.as_f64()),
-            )
+            Series::new(&heading(&result.columns[column]), mark, colour, rows().map(|row| row.get(column)?.as_f64()))
         });
         let chart = Chart::new(title, &labels, series.collect()).without_caption();
-        let chart = if mark == Mark::Line {
-            chart
-        } else {
-            chart.categorical()
-        };
+        let chart = if mark == Mark::Line { chart } else { chart.categorical() };
         (!labels.is_empty() && !columns.is_empty()).then_some(chart)
     }
 }
 
 /// Turns `average_wait_s` into `Average wait (s)`. A name that is not in snake case stays.
 fn heading(column: &str) -> String {
-    if !column
-        .chars()
-        .all(|letter| matches!(letter, 'a'..='z' | '0'..='9' | '_'))
-    {
+    if !column.chars().all(|letter| matches!(letter, 'a'..='z' | '0'..='9' | '_')) {
         return column.to_owned();
     }
-    let words = column
-        .split('_')
-        .enumerate()
-        .map(|(index, word)| match word {
-            "percent" if index > 0 => "%".to_owned(),
-            "s" | "ms" if index > 0 => format!("({word})"),
-            "aht" | "asa" | "csat" | "fcr" | "id" | "nps" => word.to_ascii_uppercase(),
-            _ => word.to_owned(),
-        });
+    let words = column.split('_').enumerate().map(|(index, word)| match word {
+        "percent" if index > 0 => "%".to_owned(),
+        "s" | "ms" if index > 0 => format!("({word})"),
+        "aht" | "asa" | "csat" | "fcr" | "id" | "nps" => word.to_ascii_uppercase(),
+        _ => word.to_owned(),
+    });
     let mut heading = words.collect::<Vec<_>>().join(" ");
     if let Some(first) = heading.get_mut(..1) {
         first.make_ascii_uppercase();
@@ -239,9 +177,7 @@ fn cells(result: &QueryResult, rows_max: usize) -> Vec<Vec<String>> {
     let mut precisions = vec![0_usize; result.columns.len()];
     for row in rows() {
         for (precision, value) in precisions.iter_mut().zip(row) {
-            let digits = value
-                .as_f64()
-                .and_then(|number| Some(number.to_string().split_once('.')?.1.len()));
+            let digits = value.as_f64().and_then(|number| Some(number.to_string().split_once('.')?.1.len()));
             *precision = digits.unwrap_or(0).min(DECIMALS_MAX).max(*precision);
         }
     }
@@ -249,32 +185,17 @@ fn cells(result: &QueryResult, rows_max: usize) -> Vec<Vec<String>> {
         Some(number) if value.is_f64() => format!("{number:.precision$}"),
         _ => text(value),
     };
-    rows()
-        .map(|row| {
-            row.iter()
-                .zip(&precisions)
-                .map(|(value, precision)| cell(value, *precision))
-                .collect()
-        })
-        .collect()
+    rows().map(|row| row.iter().zip(&precisions).map(|(value, precision)| cell(value, *precision)).collect()).collect()
 }
 
 /// The columns after the first that have a number.
 fn numeric_columns(result: &QueryResult) -> impl Iterator<Item = usize> {
-    (1..result.columns.len()).filter(|column| {
-        result
-            .rows
-            .iter()
-            .any(|row| row.get(*column).is_some_and(Value::is_number))
-    })
+    (1..result.columns.len())
+        .filter(|column| result.rows.iter().any(|row| row.get(*column).is_some_and(Value::is_number)))
 }
 
 fn localised<'t>(default: &'t str, chinese: &'t str, language: Language) -> &'t str {
-    if language == Language::Zh && !chinese.is_empty() {
-        chinese
-    } else {
-        default
-    }
+    if language == Language::Zh && !chinese.is_empty() { chinese } else { default }
 }
 
 fn text(value: &Value) -> String {
@@ -292,19 +213,13 @@ mod tests {
     #[test]
     fn a_table_has_readable_headings_and_aligned_decimals() {
         let names = ["average_wait_s", "fcr_percent", "sum(wait_s)"];
-        assert_eq!(
-            names.map(heading),
-            ["Average wait (s)", "FCR %", "sum(wait_s)"]
-        );
+        assert_eq!(names.map(heading), ["Average wait (s)", "FCR %", "sum(wait_s)"]);
         let result = QueryResult {
             columns: names.map(str::to_owned).to_vec(),
             rows: serde_json::from_str(r#"[[105.8, 20.0, "x"], [19.45, 3.0, 7]]"#).expect("JSON"),
             complete: true,
             warnings: Vec::new(),
         };
-        assert_eq!(
-            cells(&result, 9),
-            [["105.80", "20", "x"], ["19.45", "3", "7"]]
-        );
+        assert_eq!(cells(&result, 9), [["105.80", "20", "x"], ["19.45", "3", "7"]]);
     }
 }

@@ -22,25 +22,16 @@ pub(crate) fn each_interval(
 ) -> Result<(), String> {
     let (rows, now) = (context.cluster.rows(), context.now());
     let sources = statistics::sources(&context.state.read(), wanted, now, scope);
-    for source in sources
-        .into_iter()
-        .filter(|source| is_wanted(source.name()))
-    {
+    for source in sources.into_iter().filter(|source| is_wanted(source.name())) {
         let list = statistics::intervals(&*rows, vec![source.without_outcomes()], wanted);
-        list.map_err(|why| why.to_string())?
-            .into_iter()
-            .for_each(&mut take);
+        list.map_err(|why| why.to_string())?.into_iter().for_each(&mut take);
     }
     Ok(())
 }
 
 /// False if a client's report must omit the agent, whose time includes work for others.
 pub(crate) fn counts_for(site: &Site, client: Option<&ClientName>, agent: &AgentSpec) -> bool {
-    client.is_none()
-        || agent
-            .queues
-            .iter()
-            .all(|queue| site.client_of_queue(queue) == client)
+    client.is_none() || agent.queues.iter().all(|queue| site.client_of_queue(queue) == client)
 }
 
 /// Adds an agent's time to `sum`.
@@ -61,15 +52,9 @@ pub(crate) fn fill_queues(
     let Ok(site) = context.site() else {
         return Ok(());
     };
-    let keyed = list
-        .iter_mut()
-        .map(|one| ((one.name.clone(), one.from_at.clone()), one));
+    let keyed = list.iter_mut().map(|one| ((one.name.clone(), one.from_at.clone()), one));
     let mut queues: BTreeMap<_, _> = keyed.collect();
-    let agents = IntervalSelection {
-        of: StatsGrouping::Agent,
-        name: None,
-        ..wanted.clone()
-    };
+    let agents = IntervalSelection { of: StatsGrouping::Agent, name: None, ..wanted.clone() };
     each_interval(
         context,
         &agents,

@@ -45,13 +45,8 @@ struct Notice {
 
 /// Runs until the node stops.
 pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
-    let (way, mut mail_at) = (
-        mail.as_ref().and_then(SmtpSender::from_config),
-        Instant::now(),
-    );
-    context
-        .until_configured(|site| !site.targets.is_empty())
-        .await;
+    let (way, mut mail_at) = (mail.as_ref().and_then(SmtpSender::from_config), Instant::now());
+    context.until_configured(|site| !site.targets.is_empty()).await;
     loop {
         let (now, seen) = (context.confirmed_now(), revision(&context.state.read()));
         let meter = TargetMeter::new(&context.state.read(), now);
@@ -66,9 +61,7 @@ pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
         if let Some(what) = failure {
             mail_at = Instant::now() + MAIL_RETRY;
             let next = "check the mail server in the node file, and the target's `email`";
-            context
-                .conditions
-                .warning(code::OWNER_NOT_MAILED, "", what, next);
+            context.conditions.warning(code::OWNER_NOT_MAILED, "", what, next);
         } else if Instant::now() >= mail_at {
             context.conditions.clear(code::OWNER_NOT_MAILED, "");
         }
@@ -78,26 +71,15 @@ pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
 
 /// Changes when a target may need its first check.
 fn revision(state: &State) -> (u64, usize) {
-    (
-        state.sites.values().map(|row| row.version).sum(),
-        state.targets.len(),
-    )
+    (state.sites.values().map(|row| row.version).sum(), state.targets.len())
 }
 
 /// Commits the unchecked days in order. The next round resumes after a failure.
 async fn check(context: &NodeContext, mut meter: TargetMeter, now: TimeMs) -> Option<()> {
-    let (site, today) = (
-        Arc::clone(&meter.site),
-        day_start(now.before(SETTLE_MS), &meter.zone),
-    );
+    let (site, today) = (Arc::clone(&meter.site), day_start(now.before(SETTLE_MS), &meter.zone));
     for (name, spec) in &site.targets {
         let key = (site.tenant.clone(), name.clone());
-        let checked_to = context
-            .state
-            .read()
-            .targets
-            .get(&key)
-            .map(|row| row.checked_to);
+        let checked_to = context.state.read().targets.get(&key).map(|row| row.checked_to);
         let from = checked_to.map_or(today.before(1), |at| at.max(today.before(CATCH_UP_MS)));
         if from >= today {
             continue;
@@ -107,63 +89,31 @@ async fn check(context: &NodeContext, mut meter: TargetMeter, now: TimeMs) -> Op
         context.cluster.wait_applied(index).await.then_some(())?;
         let goal = spec.goal.clone();
         let days;
-        (days, meter) = read_blocking(context, move |rows| {
-            (meter.daily(rows, &goal, (from, today)), meter)
-        })
-        .await
-        .ok()?;
+        (days, meter) =
+            read_blocking(context, move |rows| (meter.daily(rows, &goal, (from, today)), meter)).await.ok()?;
         for day in days {
-            propose(
-                context,
-                &site,
-                name,
-                TargetChange::Checked(spec.goal.clone(), day.check),
-            )
-            .await?;
+            propose(context, &site, name, TargetChange::Checked(spec.goal.clone(), day.check)).await?;
         }
     }
     Some(())
 }
 
-async fn propose(
-    context: &NodeContext,
-    site: &Site,
-    name: &str,
-    change: TargetChange,
-) -> Option<()> {
+async fn propose(context: &NodeContext, site: &Site, name: &str, change: TargetChange) -> Option<()> {
     let command = Command::Target(site.tenant.clone(), name.to_owned(), Box::new(change));
-    context
-        .commands
-        .propose(&command, limits::COMMIT_DEADLINE)
-        .await
-        .ok()
-        .map(drop)
+    context.commands.propose(&command, limits::COMMIT_DEADLINE).await.ok().map(drop)
 }
 
 /// Tries every notice, so that one rejected address does not block the others.
-async fn notify(
-    context: &NodeContext,
-    site: &Site,
-    way: Option<&SmtpSender>,
-) -> Result<(), String> {
+async fn notify(context: &NodeContext, site: &Site, way: Option<&SmtpSender>) -> Result<(), String> {
     let due = notices(&context.state.read(), site);
     let mut result = Ok(());
-    for Notice {
-        subject,
-        alarm,
-        to,
-        sent,
-    } in due
-    {
+    for Notice { subject, alarm, to, sent } in due {
         let id = blake3::hash(format!("{} {subject} {:?}", site.tenant, alarm.since).as_bytes());
         let letter = OutboundEmail {
             to: &to,
             id: format!("target.{}", id.to_hex()),
             subject,
-            text: format!(
-                "{}: {}\n\nAction for {}\n",
-                alarm.code, alarm.what, alarm.next
-            ),
+            text: format!("{}: {}\n\nAction for {}\n", alarm.code, alarm.what, alarm.next),
         };
         let delivery = match way {
             _ if to.is_empty() => Ok(()),
@@ -172,10 +122,7 @@ async fn notify(
         };
         if let Err(why) = &delivery {
             let why = why.redacted();
-            result = Err(format!(
-                "cannot e-mail the owner about {}: {why}",
-                alarm.about
-            ));
+            result = Err(format!("cannot e-mail the owner about {}: {why}", alarm.about));
         }
         if delivery.as_ref().err().is_none_or(is_partial) {
             propose(context, site, &alarm.about, sent).await;
@@ -185,33 +132,19 @@ async fn notify(
 }
 
 fn notices(state: &State, site: &Site) -> Vec<Notice> {
-    if state
-        .meta
-        .restore_hold
-        .work
-        .contains(&HeldWork::Notifications)
-    {
+    if state.meta.restore_hold.work.contains(&HeldWork::Notifications) {
         return Vec::new();
     }
-    let breaches = state
-        .targets
-        .values()
-        .filter(|row| row.is_mail_due)
-        .filter_map(|row| {
-            Some(Notice {
-                subject: format!("Target {} breached on {}", row.name, row.check.day),
-                alarm: breach_finding(site, row)?,
-                to: site.targets.get(&row.name)?.email.clone(),
-                sent: TargetChange::BreachMailed,
-            })
-        });
+    let breaches = state.targets.values().filter(|row| row.is_mail_due).filter_map(|row| {
+        Some(Notice {
+            subject: format!("Target {} breached on {}", row.name, row.check.day),
+            alarm: breach_finding(site, row)?,
+            to: site.targets.get(&row.name)?.email.clone(),
+            sent: TargetChange::BreachMailed,
+        })
+    });
     let rollbacks = state.canaries.values().filter_map(|row| {
-        let target = row
-            .rollback
-            .as_ref()
-            .filter(|one| one.is_mail_due)?
-            .target
-            .as_ref()?;
+        let target = row.rollback.as_ref().filter(|one| one.is_mail_due)?.target.as_ref()?;
         Some(Notice {
             subject: format!("Canary {} rolled back", row.name),
             alarm: rollback_finding(site, row)?,

@@ -38,12 +38,10 @@ pub fn totals(calls: &[api::TrainingCall]) -> Vec<api::TrainingTotals> {
         line.scored += u64::from(call.score_permille.is_some());
         *scores += call.score_permille.unwrap_or(0);
     }
-    let lines = agents
-        .into_iter()
-        .map(|(agent, (line, scores))| api::TrainingTotals {
-            agent: agent.to_owned(),
-            score_permille: (scores + line.scored / 2).checked_div(line.scored),
-            ..line
-        });
+    let lines = agents.into_iter().map(|(agent, (line, scores))| api::TrainingTotals {
+        agent: agent.to_owned(),
+        score_permille: (scores + line.scored / 2).checked_div(line.scored),
+        ..line
+    });
     lines.collect()
 }

@@ -22,72 +22,36 @@ pub struct Endpoint {
 impl Endpoint {
     /// Opens the endpoint's secret.
     pub fn new(context: &NodeContext, site: &Site, name: &str) -> Result<Self, String> {
-        let spec = site
-            .transcription
-            .get(name)
-            .ok_or("it is no longer configured")?;
-        let authorities =
-            http_client::parse_ca_certificates(spec.authorities.as_deref().unwrap_or_default())?;
-        let destinations = if spec.inside {
-            Destinations::Any
-        } else {
-            Destinations::Public
-        };
+        let spec = site.transcription.get(name).ok_or("it is no longer configured")?;
+        let authorities = http_client::parse_ca_certificates(spec.authorities.as_deref().unwrap_or_default())?;
+        let destinations = if spec.inside { Destinations::Any } else { Destinations::Public };
         let mut client = Client::new(&authorities, destinations);
         client.authenticate(context.credential(&site.tenant, format!("transcription:{name}")));
-        let token = context.vault.host_secret(
-            &*context.cluster.rows(),
-            site,
-            &TranscriptionSpec::secret(name),
-        );
+        let token = context.vault.host_secret(&*context.cluster.rows(), site, &TranscriptionSpec::secret(name));
         if spec.has_secret && token.is_none() {
-            return Err(
-                "the API key is missing; reapply the site file with its secret files".to_owned(),
-            );
+            return Err("the API key is missing; reapply the site file with its secret files".to_owned());
         }
-        Ok(Self {
-            spec: Arc::new(spec.clone()),
-            client,
-            token,
-        })
+        Ok(Self { spec: Arc::new(spec.clone()), client, token })
     }
 
     /// The engine's text for a WAV file. Blocks.
     pub fn transcribe(&self, wav: &[u8]) -> Result<String, Failure> {
         let boundary = format!("{:032x}", rand::random::<u128>());
-        let (media_type, form) = (
-            format!("multipart/form-data; boundary={boundary}"),
-            self.form(&boundary, wav),
-        );
+        let (media_type, form) = (format!("multipart/form-data; boundary={boundary}"), self.form(&boundary, wav));
         let bearer = self.token.as_ref().map(|token| format!("Bearer {token}"));
         let header = bearer.as_deref().map(|value| ("Authorization", value));
         let body = Some((media_type.as_str(), form.as_slice()));
-        let mut response = self.client.send_bytes(
-            &self.spec.url,
-            header.as_slice(),
-            body,
-            limits::REQUEST_TIMEOUT,
-        )?;
+        let mut response = self.client.send_bytes(&self.spec.url, header.as_slice(), body, limits::REQUEST_TIMEOUT)?;
         let status = response.status().as_u16();
-        let body = response
-            .body_mut()
-            .with_config()
-            .limit(limits::RESPONSE_BYTES)
-            .read_to_vec();
-        let body =
-            body.map_err(|why| Failure::unknown_outcome(http_client::describe_error(&why)))?;
+        let body = response.body_mut().with_config().limit(limits::RESPONSE_BYTES).read_to_vec();
+        let body = body.map_err(|why| Failure::unknown_outcome(http_client::describe_error(&why)))?;
         let json = http_client::parse_json(&body).unwrap_or_default();
         if let (200, Some(text)) = (status, json["text"].as_str())
             && json["error"].is_null()
         {
             return Ok(text.trim().to_owned());
         }
-        let fields = [
-            &json["error"]["message"],
-            &json["error"],
-            &json["detail"],
-            &json["message"],
-        ];
+        let fields = [&json["error"]["message"], &json["error"], &json["detail"], &json["message"]];
         let mut message = match fields.into_iter().find_map(|field| field.as_str()) {
             Some(message) => message.to_owned(),
             None if status < 300 => "the response is not JSON with a `text` field".to_owned(),
@@ -113,14 +77,10 @@ impl Endpoint {
             ("prompt", self.spec.prompt.as_deref()),
         ];
         let part = format!("--{boundary}\r\nContent-Disposition: form-data; name=");
-        let fields = fields
-            .into_iter()
-            .filter_map(|(name, value)| Some(format!("{part}\"{name}\"\r\n\r\n{}\r\n", value?)));
+        let fields =
+            fields.into_iter().filter_map(|(name, value)| Some(format!("{part}\"{name}\"\r\n\r\n{}\r\n", value?)));
         let mut form = fields.collect::<String>().into_bytes();
-        form.extend(
-            format!("{part}\"file\"; filename=\"audio.wav\"\r\nContent-Type: audio/wav\r\n\r\n")
-                .bytes(),
-        );
+        form.extend(format!("{part}\"file\"; filename=\"audio.wav\"\r\nContent-Type: audio/wav\r\n\r\n").bytes());
         form.extend(wav);
         form.extend(format!("\r\n--{boundary}--\r\n").bytes());
         form
@@ -129,13 +89,8 @@ impl Endpoint {
 
 /// One line of text, without lines such as `[BLANK_AUDIO]` or `(music)`.
 pub fn without_annotations(text: &str) -> String {
-    let is_annotation =
-        |line: &str| line.starts_with(['[', '(']) && line.find([']', ')']) == Some(line.len() - 1);
+    let is_annotation = |line: &str| line.starts_with(['[', '(']) && line.find([']', ')']) == Some(line.len() - 1);
     let lines = text.lines().filter(|line| !is_annotation(line.trim()));
-    let words = lines
-        .flat_map(|line| line.split(|letter: char| letter.is_whitespace() || letter.is_control()));
-    words
-        .filter(|word| !word.is_empty())
-        .collect::<Vec<_>>()
-        .join(" ")
+    let words = lines.flat_map(|line| line.split(|letter: char| letter.is_whitespace() || letter.is_control()));
+    words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
 }

@@ -34,56 +34,32 @@ pub async fn transcribe(
     attempt: &Attempt,
 ) -> Result<TranscriptChange, Failure> {
     let (catalog, id) = (context.recordings(), recording.id);
-    let layout = catalog
-        .open(id)
-        .await
-        .map_err(|why| Failure::temporary(format!("cannot read the archive: {why}")))?;
+    let layout = catalog.open(id).await.map_err(|why| Failure::temporary(format!("cannot read the archive: {why}")))?;
     let available: u64 = layout.parts.iter().map(|part| part.samples).sum();
     if available < recording.samples.max(1) {
         let is_lost = recording.key.is_empty() || context.state.read().has_lost_audio(recording);
         return match is_lost || Layout::is_missing_everywhere(&context.cluster, id).await {
-            true if recording.samples > 0 => {
-                Err(Failure::permanent("the recording's audio is lost"))
-            }
-            true => Ok(TranscriptChange::Failed(
-                "the recording has no audio".to_owned(),
-            )),
+            true if recording.samples > 0 => Err(Failure::permanent("the recording's audio is lost")),
+            true => Ok(TranscriptChange::Failed("the recording has no audio".to_owned())),
             false => Err(unavailable()),
         };
     }
-    let audio = Audio {
-        catalog,
-        id,
-        layout,
-    };
+    let audio = Audio { catalog, id, layout };
     let ms = |frame: usize| (frame * FRAME) as u64 * 1_000 / RATE;
     for (index, (channel, frames)) in audio.utterances().await?.into_iter().enumerate() {
         let (speaker, start_ms, end_ms) = (Speaker::ALL[channel], ms(frames.start), ms(frames.end));
-        if done.get(index).is_some_and(|one| {
-            (one.speaker, one.start_ms, one.end_ms) == (speaker, start_ms, end_ms)
-        }) {
+        if done.get(index).is_some_and(|one| (one.speaker, one.start_ms, one.end_ms) == (speaker, start_ms, end_ms)) {
             continue;
         }
         done.truncate(index);
-        let (pcm, endpoint) = (
-            std::mem::take(&mut audio.read(frames).await?[channel]),
-            endpoint.clone(),
-        );
+        let (pcm, endpoint) = (std::mem::take(&mut audio.read(frames).await?[channel]), endpoint.clone());
         let text = blocking(move || endpoint.transcribe(&Clip::from_pcm(pcm).to_wav())).await??;
         if !text.is_empty() {
             attempt.progress();
         }
-        done.push(Utterance {
-            speaker,
-            start_ms,
-            end_ms,
-            text,
-        });
+        done.push(Utterance { speaker, start_ms, end_ms, text });
         if done.iter().map(|one| one.text.len()).sum::<usize>() > TRANSCRIPT_BYTES {
-            return Err(Failure::permanent(format!(
-                "the transcript exceeds {} KiB",
-                TRANSCRIPT_BYTES >> 10
-            )));
+            return Err(Failure::permanent(format!("the transcript exceeds {} KiB", TRANSCRIPT_BYTES >> 10)));
         }
     }
     reject_empty(done)?;
@@ -96,10 +72,7 @@ pub async fn transcribe(
     blocking(move || {
         mask_card_data(&mut utterances, digits_min);
         let keywords = matching_rules(&site, &queues, &utterances);
-        TranscriptChange::Done {
-            utterances,
-            keywords,
-        }
+        TranscriptChange::Done { utterances, keywords }
     })
     .await
 }
@@ -112,20 +85,13 @@ fn reject_empty(done: &mut Vec<Utterance>) -> Result<(), Failure> {
     }
     done.clear();
     let speech = Duration::from_millis(speech_ms);
-    let reason = format!(
-        "the engine returned no text for {} s of audio",
-        speech.as_secs()
-    );
+    let reason = format!("the engine returned no text for {} s of audio", speech.as_secs());
     // Every retry is billed, so long recordings wait longer.
     Err(Failure::unclassified(reason).with_retry_after(speech.min(limits::REQUEST_TIMEOUT)))
 }
 
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, Failure> {
-    tokio::task::spawn_blocking(work)
-        .await
-        .map_err(|why| Failure::unclassified(why.to_string()))
+async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Failure> {
+    tokio::task::spawn_blocking(work).await.map_err(|why| Failure::unclassified(why.to_string()))
 }
 
 fn unavailable() -> Failure {
@@ -141,10 +107,7 @@ struct Audio {
 impl Audio {
     /// The channel and frames of each utterance, in order of their start.
     async fn utterances(&self) -> Result<Vec<(usize, Range<usize>)>, Failure> {
-        let (frames, mut levels) = (
-            offset(self.layout.samples) / FRAME,
-            [Vec::new(), Vec::new()],
-        );
+        let (frames, mut levels) = (offset(self.layout.samples) / FRAME, [Vec::new(), Vec::new()]);
         for first in (0..frames).step_by(WINDOW) {
             let channels = self.read(first..frames.min(first + WINDOW)).await?;
             for (levels, pcm) in levels.iter_mut().zip(channels) {
@@ -153,11 +116,7 @@ impl Audio {
         }
         let mut all = Vec::new();
         for (channel, levels) in levels.iter().enumerate() {
-            all.extend(
-                vad::utterances(levels)
-                    .into_iter()
-                    .map(|frames| (channel, frames)),
-            );
+            all.extend(vad::utterances(levels).into_iter().map(|frames| (channel, frames)));
         }
         all.sort_by_key(|(_, frames)| frames.start);
         Ok(all)
@@ -172,11 +131,7 @@ impl Audio {
             if first >= wanted.end || first + offset(part.samples) <= wanted.start {
                 continue;
             }
-            let interleaved = self
-                .layout
-                .audio(part, &self.catalog, self.id)
-                .await
-                .ok_or_else(unavailable)?;
+            let interleaved = self.layout.audio(part, &self.catalog, self.id).await.ok_or_else(unavailable)?;
             for (index, byte) in interleaved.into_iter().enumerate() {
                 let at = first + index / 2;
                 if wanted.contains(&at) {
@@ -190,10 +145,7 @@ impl Audio {
 }
 
 fn level(frame: &[i16]) -> u32 {
-    let sum: u32 = frame
-        .iter()
-        .map(|sample| u32::from(sample.unsigned_abs()))
-        .sum();
+    let sum: u32 = frame.iter().map(|sample| u32::from(sample.unsigned_abs())).sum();
     sum / u32::try_from(FRAME).unwrap_or(1)
 }
 

@@ -16,9 +16,7 @@ use strowger_model::transcript::{TranscriptChange, TranscriptRow, Utterance, que
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 
-use crate::jobs::{
-    Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit,
-};
+use crate::jobs::{Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit};
 use crate::transcription::endpoint::Endpoint;
 use crate::transcription::job::transcribe;
 use crate::transcription::limits;
@@ -39,11 +37,7 @@ pub async fn run(context: Arc<NodeContext>) {
 
 fn endpoints(context: &NodeContext) -> Vec<(String, TranscriptionSpec)> {
     let state = context.state.read();
-    state
-        .sites
-        .values()
-        .flat_map(|row| row.site.transcription.clone())
-        .collect()
+    state.sites.values().flat_map(|row| row.site.transcription.clone()).collect()
 }
 
 /// The utterances that earlier attempts of a job have transcribed.
@@ -71,14 +65,9 @@ impl Queue for TranscriptionQueue {
 
     async fn fetch(&self, fetch: Fetch<'_>) -> Result<Batch, Failure> {
         let rows = self.context.cluster.rows();
-        let mut ids = scan_all(
-            &*rows,
-            Table::TranscriptQueue,
-            queue_prefix(&self.name),
-            None,
-        )
-        .filter_map(|(key, _)| Some(RecordingId(u64::from_be_bytes(*key.last_chunk()?))))
-        .peekable();
+        let mut ids = scan_all(&*rows, Table::TranscriptQueue, queue_prefix(&self.name), None)
+            .filter_map(|(key, _)| Some(RecordingId(u64::from_be_bytes(*key.last_chunk()?))))
+            .peekable();
         if ids.peek().is_none() {
             self.clear_backlog();
         }
@@ -90,26 +79,15 @@ impl Queue for TranscriptionQueue {
             return Ok(Outcome::Obsolete);
         };
         // The date may have stepped back.
-        let age_ms = recording
-            .ended_at
-            .map_or(0, |end| self.context.now().distance(end));
+        let age_ms = recording.ended_at.map_or(0, |end| self.context.now().distance(end));
         if let Some(wait_ms) = limits::RECORDING_SETTLED_MS.checked_sub(age_ms) {
             return Ok(Outcome::Postponed(Duration::from_millis(wait_ms)));
         }
         let site = self.site(&recording)?;
-        let endpoint =
-            Endpoint::new(&self.context, &site, &self.name).map_err(Failure::provider)?;
+        let endpoint = Endpoint::new(&self.context, &site, &self.name).map_err(Failure::provider)?;
         let partial = Arc::clone(self.partial.lock().entry(job.item.clone()).or_default());
         let mut done = partial.lock().await;
-        let change = transcribe(
-            &self.context,
-            site,
-            &endpoint,
-            &recording,
-            &mut done,
-            attempt,
-        )
-        .await;
+        let change = transcribe(&self.context, site, &endpoint, &recording, &mut done, attempt).await;
         // The words of somebody who was erased meanwhile must not enter the log.
         if self.pending(job).is_none() {
             return Ok(Outcome::Obsolete);
@@ -127,9 +105,7 @@ impl Queue for TranscriptionQueue {
 
     async fn settle(&self, job: &Job, verdict: &Verdict) -> bool {
         self.partial.lock().remove(&job.item);
-        let (Verdict::Failed(reason) | Verdict::Unknown(reason), Some(recording)) =
-            (verdict, self.pending(job))
-        else {
+        let (Verdict::Failed(reason) | Verdict::Unknown(reason), Some(recording)) = (verdict, self.pending(job)) else {
             return true;
         };
         let failed = TranscriptChange::Failed(reason.clone());
@@ -142,49 +118,31 @@ impl TranscriptionQueue {
     fn pending(&self, job: &Job) -> Option<RecordingRow> {
         let id = job.item.parse().ok()?;
         let endpoint = TranscriptRow::read(&*self.context.cluster.rows(), id)?.pending_at?;
-        self.context
-            .recordings()
-            .row(id)
-            .filter(|_| endpoint == self.name)
+        self.context.recordings().row(id).filter(|_| endpoint == self.name)
     }
 
     /// The site, if it still sends the recording to this endpoint.
     fn site(&self, recording: &RecordingRow) -> Result<Arc<Site>, Failure> {
         let (state, name) = (self.context.state.read(), &self.name);
         match state.site(&recording.tenant) {
-            Some(site) if site.transcription_for(recording, state.has_level(3)) == Some(name) => {
-                Ok(Arc::clone(site))
+            Some(site) if site.transcription_for(recording, state.has_level(3)) == Some(name) => Ok(Arc::clone(site)),
+            Some(site) if site.transcription.contains_key(name) => {
+                Err(Failure::permanent(format!("transcription {name} no longer covers this call")))
             }
-            Some(site) if site.transcription.contains_key(name) => Err(Failure::permanent(
-                format!("transcription {name} no longer covers this call"),
-            )),
             Some(_) | None => Err(Failure::provider("it is no longer configured")),
         }
     }
 
     fn check_backlog(&self) {
-        if self
-            .busy_since
-            .lock()
-            .get_or_insert_with(Instant::now)
-            .elapsed()
-            > limits::BACKLOG_ALARM
-        {
-            let what = format!(
-                "transcription {}: recordings arrive faster than they are transcribed",
-                self.name
-            );
-            self.context
-                .conditions
-                .warning(code::TRANSCRIPTION, self.backlog_key(), what, REMEDY);
+        if self.busy_since.lock().get_or_insert_with(Instant::now).elapsed() > limits::BACKLOG_ALARM {
+            let what = format!("transcription {}: recordings arrive faster than they are transcribed", self.name);
+            self.context.conditions.warning(code::TRANSCRIPTION, self.backlog_key(), what, REMEDY);
         }
     }
 
     fn clear_backlog(&self) {
         if self.busy_since.lock().take().is_some() {
-            self.context
-                .conditions
-                .clear(code::TRANSCRIPTION, &self.backlog_key());
+            self.context.conditions.clear(code::TRANSCRIPTION, &self.backlog_key());
         }
     }
 

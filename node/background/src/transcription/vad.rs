@@ -21,22 +21,15 @@ pub fn utterances(levels: &[u32]) -> Vec<Range<usize>> {
     sorted.sort_unstable();
     let noise = sorted.get(sorted.len() / 5).copied().unwrap_or(0);
     let threshold = (noise * 3).clamp(THRESHOLD.0, THRESHOLD.1);
-    let voiced: Vec<usize> = (0..levels.len())
-        .filter(|frame| levels[*frame] > threshold)
-        .collect();
+    let voiced: Vec<usize> = (0..levels.len()).filter(|frame| levels[*frame] > threshold).collect();
     let mut found = Vec::new();
-    for run in voiced
-        .chunk_by(|one, next| next - one <= PAUSE)
-        .filter(|run| run.len() >= VOICED_MIN)
-    {
+    for run in voiced.chunk_by(|one, next| next - one <= PAUSE).filter(|run| run.len() >= VOICED_MIN) {
         let mut start = run[0].saturating_sub(MARGIN);
         let end = levels.len().min(run[run.len() - 1] + 1 + MARGIN);
         while end - start > LENGTH_MAX {
             // The quietest 200 ms are most likely between two words.
             let candidates = start + LENGTH_MAX / 2..start + LENGTH_MAX - PAUSE;
-            let cut = candidates
-                .min_by_key(|frame| levels[frame - 5..frame + 5].iter().sum::<u32>())
-                .unwrap_or(end);
+            let cut = candidates.min_by_key(|frame| levels[frame - 5..frame + 5].iter().sum::<u32>()).unwrap_or(end);
             found.push(start..cut);
             start = cut;
         }
@@ -50,9 +43,7 @@ mod tests {
     use super::*;
 
     fn cut(stretches: &[(u32, usize)]) -> Vec<Range<usize>> {
-        let levels = stretches
-            .iter()
-            .flat_map(|(level, frames)| vec![*level; *frames]);
+        let levels = stretches.iter().flat_map(|(level, frames)| vec![*level; *frames]);
         utterances(&levels.collect::<Vec<_>>())
     }
 
@@ -66,9 +57,6 @@ mod tests {
 
     #[test]
     fn a_monologue_is_split_between_words() {
-        assert_eq!(
-            cut(&[(900, 1_000), (8, 10), (900, 990)]),
-            [0..1_005, 1_005..2_000]
-        );
+        assert_eq!(cut(&[(900, 1_000), (8, 10), (900, 990)]), [0..1_005, 1_005..2_000]);
     }
 }

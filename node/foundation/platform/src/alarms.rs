@@ -150,13 +150,9 @@ pub async fn report_crashes(conditions: NodeAlarms) {
             recoveries.push(at);
             let (severity, what) = match status.is_down() {
                 true => (Severity::Critical, format!("task {name} keeps crashing")),
-                false => (
-                    Severity::Warning,
-                    format!("task {name} crashed and was restarted"),
-                ),
+                false => (Severity::Warning, format!("task {name} crashed and was restarted")),
             };
-            let next =
-                "report the panic in the node's log; if it recurs, drain and restart the node";
+            let next = "report the panic in the node's log; if it recurs, drain and restart the node";
             conditions.raise(code::TASK_CRASHED, name, severity, what, next);
         }
         let crashed = strowger_supervisor::crashed();
@@ -178,10 +174,7 @@ enum Difference {
 
 /// Compares two lists, except for the times.
 fn difference(ours: &[NodeAlarm], told: &[NodeAlarm]) -> Difference {
-    let timeless = |one: &NodeAlarm| NodeAlarm {
-        since: TimeMs(0),
-        ..one.clone()
-    };
+    let timeless = |one: &NodeAlarm| NodeAlarm { since: TimeMs(0), ..one.clone() };
     let all = |is: &dyn Fn(&NodeAlarm, &NodeAlarm) -> bool| {
         let mut ours = ours.iter();
         ours.all(|one| told.iter().any(|it| is(one, it)))
@@ -218,11 +211,7 @@ pub async fn run(
         };
         if is_new {
             last = Instant::now();
-            let command = Command::Conditions {
-                node,
-                incarnation,
-                conditions: list,
-            };
+            let command = Command::Conditions { node, incarnation, conditions: list };
             // Not committed: the next round reports it again.
             if let Err(why) = commands.propose(&command, PROPOSE).await {
                 tracing::debug!(%why, "cannot replicate this node's alarms yet");
@@ -282,14 +271,8 @@ mod tests {
     fn reported_conditions_are_not_reported_again() {
         let conditions = NodeAlarms::default();
         conditions.raise("SW0107", "a", Severity::Warning, "x", "y");
-        let told: Vec<NodeAlarm> = conditions
-            .list()
-            .into_iter()
-            .map(|one| NodeAlarm {
-                since: TimeMs(5),
-                ..one
-            })
-            .collect();
+        let told: Vec<NodeAlarm> =
+            conditions.list().into_iter().map(|one| NodeAlarm { since: TimeMs(5), ..one }).collect();
         assert_eq!(difference(&conditions.list(), &told), Difference::None);
         conditions.raise("SW0107", "a", Severity::Warning, "z", "y");
         assert_eq!(difference(&conditions.list(), &told), Difference::Words);

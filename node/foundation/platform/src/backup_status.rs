@@ -24,19 +24,10 @@ pub fn record_attempt(data: &Path, ended: Result<Vec<RetainedBackup>, &OperatorE
     }
     let before = read(data);
     let note = match ended {
-        Ok(kept) => BackupStatus {
-            taken_at: Some(wall()),
-            failed: None,
-            kept: with_others(kept, before.kept),
-            ..before
-        },
-        Err(fault) => BackupStatus {
-            failed: Some(FailedBackup {
-                at: wall(),
-                why: fault.what.clone(),
-            }),
-            ..before
-        },
+        Ok(kept) => {
+            BackupStatus { taken_at: Some(wall()), failed: None, kept: with_others(kept, before.kept), ..before }
+        }
+        Err(fault) => BackupStatus { failed: Some(FailedBackup { at: wall(), why: fault.what.clone() }), ..before },
     };
     replace(data, note);
 }
@@ -45,10 +36,7 @@ pub fn record_key_saved(data: &Path) {
     if !data.join("identity/incarnations").exists() {
         return;
     }
-    let note = BackupStatus {
-        key_saved: true,
-        ..read(data)
-    };
+    let note = BackupStatus { key_saved: true, ..read(data) };
     replace(data, note);
 }
 
@@ -107,11 +95,7 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let data = folder.path();
         record_attempt(data, Ok(Vec::new()));
-        assert_eq!(
-            read(data),
-            BackupStatus::default(),
-            "the node has never run"
-        );
+        assert_eq!(read(data), BackupStatus::default(), "the node has never run");
         std::fs::create_dir_all(data.join("identity/incarnations")).expect("writable");
         record_attempt(data, Ok(Vec::new()));
         let taken = read(data);
@@ -133,17 +117,11 @@ mod tests {
 
     #[test]
     fn backup_by_hand_is_told_however_many_follow() {
-        let backup = |at, keep| RetainedBackup {
-            at: TimeMs(at),
-            place: String::new(),
-            keep,
-        };
+        let backup = |at, keep| RetainedBackup { at: TimeMs(at), place: String::new(), keep };
         let most = strowger_model::limits::BACKUPS_TOLD;
         let nightly = (2..).take(most).map(|at| backup(at, 60));
-        let all = BackupStatus {
-            kept: std::iter::once(backup(1, 0)).chain(nightly).collect(),
-            ..BackupStatus::default()
-        };
+        let all =
+            BackupStatus { kept: std::iter::once(backup(1, 0)).chain(nightly).collect(), ..BackupStatus::default() };
         let told = all.truncated().kept;
         assert_eq!(told.len(), most);
         assert_eq!((told[0].at, told[1].at), (TimeMs(1), TimeMs(3)));
@@ -157,11 +135,7 @@ mod tests {
         let taken = |name: &str, at: u64| {
             let place = data.join(name);
             std::fs::create_dir(&place).expect("new");
-            RetainedBackup {
-                at: TimeMs(at),
-                place: place.display().to_string(),
-                keep: 0,
-            }
+            RetainedBackup { at: TimeMs(at), place: place.display().to_string(), keep: 0 }
         };
         let (first, second) = (taken("first", 1), taken("second", 2));
         record_attempt(data, Ok(vec![second.clone()]));

@@ -33,11 +33,7 @@ pub fn init(config: &NodeConfig, name: &str) -> Result<Identity, OperatorError> 
 ///
 /// # Errors
 /// Each reason has its own code. A join that failed leaves nothing behind.
-pub fn join(
-    config: &NodeConfig,
-    token: &str,
-    number: Option<u64>,
-) -> Result<JoinedNode, OperatorError> {
+pub fn join(config: &NodeConfig, token: &str, number: Option<u64>) -> Result<JoinedNode, OperatorError> {
     prepare(config)?;
     let joined = identity::join_as(&config.data, token.trim(), number, cluster_address(config));
     let joined = joined.map_err(|error| {
@@ -61,10 +57,7 @@ pub fn join(
 pub fn load(config: &NodeConfig) -> Result<(Identity, Vault), OperatorError> {
     let identity = Identity::load(&config.data).map_err(|error| of_identity(&error))?;
     if identity.node != config.id {
-        let what = format!(
-            "the data directory belongs to node {}, not {}",
-            identity.node, config.id
-        );
+        let what = format!("the data directory belongs to node {}, not {}", identity.node, config.id);
         let next = "correct [node] id or data";
         let place = config.file.display().to_string();
         return Err(OperatorError::new(code::NODE_FILE_VALUE, what, next).at(place));
@@ -147,11 +140,7 @@ pub fn ca_bundle(identity: &Identity) -> String {
 /// Writes the URLs of the nodes beside the token. The command line on this machine asks them when this node is dead.
 pub fn write_nodes(data: &Path, urls: &[String]) -> Result<(), OperatorError> {
     let text = format!("{}\n", urls.join("\n"));
-    write_unless_there(
-        &token_file(data).with_extension("token.nodes"),
-        &text,
-        0o600,
-    )
+    write_unless_there(&token_file(data).with_extension("token.nodes"), &text, 0o600)
 }
 
 fn write_unless_there(path: &Path, text: &str, mode: u32) -> Result<(), OperatorError> {
@@ -180,10 +169,7 @@ pub fn fingerprint(certificate: &[u8]) -> String {
 pub fn pem(certificate: &[u8]) -> String {
     const LINE: usize = 64;
     let base64 = base64::engine::general_purpose::STANDARD.encode(certificate);
-    let mut text = format!(
-        "SHA-256 fingerprint: {}\n-----BEGIN CERTIFICATE-----\n",
-        fingerprint(certificate)
-    );
+    let mut text = format!("SHA-256 fingerprint: {}\n-----BEGIN CERTIFICATE-----\n", fingerprint(certificate));
     for line in base64.as_bytes().chunks(LINE) {
         text.push_str(&String::from_utf8_lossy(line));
         text.push('\n');
@@ -218,9 +204,7 @@ mod tests {
         write_token(&config.data, "renewed").expect("written");
         load(&config).expect("loaded");
         assert_eq!(read_token(&config.data).expect("token"), "renewed");
-        let mode = std::fs::metadata(token_file(&config.data))
-            .expect("token")
-            .permissions();
+        let mode = std::fs::metadata(token_file(&config.data)).expect("token").permissions();
         assert_eq!(mode.mode() & 0o777, 0o600);
     }
 
@@ -228,9 +212,7 @@ mod tests {
     fn another_nodes_data_is_refused_and_so_is_a_wrong_token() {
         let folder = tempfile::tempdir().expect("a folder");
         init(&config(folder.path(), 1), "lab").expect("founded");
-        let fault = load(&config(folder.path(), 2))
-            .err()
-            .expect("node 1's data");
+        let fault = load(&config(folder.path(), 2)).err().expect("node 1's data");
         assert_eq!(fault.code, code::NODE_FILE_VALUE);
         let empty = tempfile::tempdir().expect("a folder");
         let fault = join(&config(empty.path(), 2), "not-a-token", Some(2)).expect_err("no token");

@@ -89,9 +89,7 @@ impl fmt::Debug for Certificate {
 impl ResolvesServerCert for Certificate {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         if let Some((name, key)) = &*self.public.lock()
-            && hello
-                .server_name()
-                .is_some_and(|sni| sni.eq_ignore_ascii_case(name))
+            && hello.server_name().is_some_and(|sni| sni.eq_ignore_ascii_case(name))
         {
             return Some(Arc::clone(key));
         }
@@ -103,11 +101,7 @@ impl ResolvesServerCert for Certificate {
 /// Some carriers and other exchanges want to see a certificate of those who connect. One of the cluster's authority
 /// is shown only to those who name that among the authorities they trust: others would end the connection.
 impl ResolvesClientCert for Certificate {
-    fn resolve(
-        &self,
-        authorities: &[&[u8]],
-        _schemes: &[SignatureScheme],
-    ) -> Option<Arc<CertifiedKey>> {
+    fn resolve(&self, authorities: &[&[u8]], _schemes: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
         self.follow_names();
         let served = self.served.lock();
         let is_known = || authorities.iter().any(|name| is_issuer(&served.key, name));
@@ -122,10 +116,7 @@ impl ResolvesClientCert for Certificate {
 
 impl Certificate {
     /// The certificate for HTTPS of a node that is served at these addresses.
-    pub fn for_https(
-        keyring: impl Into<Keyring>,
-        addresses: &[IpAddr],
-    ) -> Result<Arc<Self>, String> {
+    pub fn for_https(keyring: impl Into<Keyring>, addresses: &[IpAddr]) -> Result<Arc<Self>, String> {
         let names: Vec<String> = addresses.iter().map(ToString::to_string).collect();
         let names = names.join(" ");
         let keyring: Keyring = keyring.into();
@@ -182,12 +173,7 @@ impl Certificate {
 
     fn new(source: Source, now: TimeMs) -> Result<Self, String> {
         let served = Mutex::new(serve(&source, now)?);
-        Ok(Self {
-            source,
-            fallback: None,
-            served,
-            public: Mutex::default(),
-        })
+        Ok(Self { source, fallback: None, served, public: Mutex::default() })
     }
 
     /// Sets the certificate for clients that request the public DNS name by SNI. Others are unaffected.
@@ -204,9 +190,7 @@ impl Certificate {
         let keyring = &self.source.keyring;
         let mut generation = keyring.generation();
         loop {
-            let _ =
-                tokio::time::timeout(limits::CERTIFICATE_LOOK, keyring.changed_since(generation))
-                    .await;
+            let _ = tokio::time::timeout(limits::CERTIFICATE_LOOK, keyring.changed_since(generation)).await;
             generation = keyring.generation();
             self.look(wall(), &conditions);
         }
@@ -215,11 +199,7 @@ impl Certificate {
     fn look(&self, now: TimeMs, conditions: &NodeAlarms) {
         let protocol = self.source.protocol;
         if let Err(why) = self.renew(now) {
-            let action = if self.source.is_private {
-                "renewed"
-            } else {
-                "loaded"
-            };
+            let action = if self.source.is_private { "renewed" } else { "loaded" };
             return self.tell(now, conditions, &format!("cannot be {action}: {why}"));
         }
         if self.expires_at().since(now) < limits::CERTIFICATE_ENDS_MS {
@@ -263,19 +243,13 @@ impl Certificate {
         let served = self.served.lock();
         let was_set_back = served.made.since(now) >= limits::CERTIFICATE_BEFORE_MS / 2;
         let is_old = now.since(served.made) >= limits::CERTIFICATE_RENEWAL_MS;
-        is_old
-            || was_set_back
-            || served.made_of != made_of
-            || served.generation != source.keyring.generation()
+        is_old || was_set_back || served.made_of != made_of || served.generation != source.keyring.generation()
     }
 
     fn tell(&self, now: TimeMs, conditions: &NodeAlarms, why: &str) {
         let (ends, protocol) = (self.expires_at(), self.source.protocol);
-        let severity = if ends.since(now) < limits::CERTIFICATE_RENEWAL_MS {
-            Severity::Critical
-        } else {
-            Severity::Warning
-        };
+        let severity =
+            if ends.since(now) < limits::CERTIFICATE_RENEWAL_MS { Severity::Critical } else { Severity::Warning };
         let what = format!("the certificate for {protocol} {why}; the one in use expires {ends}");
         let next = self.source.next;
         conditions.raise(code::CERTIFICATE, protocol, severity, what, next);
@@ -333,9 +307,7 @@ fn read(files: &TlsFiles) -> Result<CertifiedKey, String> {
     let text = |file: &std::path::Path| {
         let length = std::fs::metadata(file).map(|about| about.len());
         match length {
-            Ok(length) if length > limits::CERTIFICATE_BYTES_MAX => {
-                Err(named(file, "file too large".to_owned()))
-            }
+            Ok(length) if length > limits::CERTIFICATE_BYTES_MAX => Err(named(file, "file too large".to_owned())),
             Ok(_) => std::fs::read(file).map_err(|error| named(file, error.to_string())),
             Err(error) => Err(named(file, error.to_string())),
         }
@@ -360,10 +332,7 @@ fn state_of(files: &TlsFiles) -> String {
     format!("{times:?}")
 }
 
-fn certified(
-    chain: Vec<CertificateDer<'static>>,
-    key: PrivateKeyDer<'static>,
-) -> Result<CertifiedKey, String> {
+fn certified(chain: Vec<CertificateDer<'static>>, key: PrivateKeyDer<'static>) -> Result<CertifiedKey, String> {
     let provider = rustls::crypto::ring::default_provider();
     CertifiedKey::from_der(chain, key, &provider).map_err(|error| error.to_string())
 }
@@ -481,8 +450,7 @@ mod tests {
             assert!(is_proved(&ours, &phones, server), "{server}");
         }
         assert!(!is_proved(&ours, &phones, "192.0.2.11"));
-        let programs =
-            Certificate::for_https(ours, &[IpAddr::from([192, 0, 2, 10])]).expect("made");
+        let programs = Certificate::for_https(ours, &[IpAddr::from([192, 0, 2, 10])]).expect("made");
         assert_eq!(host_names(&programs), [&*host]);
     }
 
@@ -509,15 +477,7 @@ mod tests {
         let judge = judge.build().expect("it has an authority");
         let server = ServerName::try_from(server).expect("a name");
         let shown = key(certificate);
-        judge
-            .verify_server_cert(
-                &shown.cert[0],
-                &shown.cert[1..],
-                &server,
-                &[],
-                UnixTime::now(),
-            )
-            .is_ok()
+        judge.verify_server_cert(&shown.cert[0], &shown.cert[1..], &server, &[], UnixTime::now()).is_ok()
     }
 
     #[test]
@@ -542,9 +502,7 @@ mod tests {
         let authority = ours.ca_certificate().to_vec();
         let (_, authority) = X509Certificate::from_der(&authority).expect("a certificate");
         let certificate = Certificate::for_sip(ours, String::new, None).expect("made");
-        let shown = |authorities: &[&[u8]]| {
-            ResolvesClientCert::resolve(&*certificate, authorities, &[]).is_some()
-        };
+        let shown = |authorities: &[&[u8]]| ResolvesClientCert::resolve(&*certificate, authorities, &[]).is_some();
         assert!(shown(&[b"another", authority.subject().as_raw()]));
         assert!(!shown(&[b"another"]) && !shown(&[]));
     }
@@ -552,15 +510,11 @@ mod tests {
     #[test]
     fn an_operators_certificate_is_served_once_its_files_are_right() {
         let folder = tempfile::tempdir().expect("a folder");
-        let tls = TlsFiles {
-            certificate: folder.path().join("sip.pem"),
-            key: folder.path().join("sip.key"),
-        };
+        let tls = TlsFiles { certificate: folder.path().join("sip.pem"), key: folder.path().join("sip.key") };
         let write = |name: &str, cluster: &Identity| {
             let valid = 0..wall().0 / 1_000 + 90 * 86_400;
-            let (own, key) = cluster
-                .issue_server_certificate(&[name.to_owned()], SanFormat::Usual, &valid)
-                .expect("made");
+            let (own, key) =
+                cluster.issue_server_certificate(&[name.to_owned()], SanFormat::Usual, &valid).expect("made");
             std::fs::write(&tls.certificate, crate::bootstrap::pem(&own)).expect("written");
             let key = crate::bootstrap::pem(&key).replace("CERTIFICATE", "PRIVATE KEY");
             std::fs::write(&tls.key, key).expect("written");
@@ -578,9 +532,6 @@ mod tests {
         assert!(conditions.list().is_empty());
         certificate.look(wall().plus(80 * DAY_MS), &conditions);
         let told = conditions.list();
-        assert!(
-            told[0].what.contains("has not been renewed yet"),
-            "{told:?}"
-        );
+        assert!(told[0].what.contains("has not been renewed yet"), "{told:?}");
     }
 }

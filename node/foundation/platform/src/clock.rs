@@ -26,10 +26,7 @@ pub fn follow(cluster: &Cluster) {
 
 /// Cluster time; the system clock in offline tools, and until a node has had a leader.
 pub fn wall() -> TimeMs {
-    CLUSTER_TIME
-        .get()
-        .and_then(|read| read())
-        .map_or_else(system, TimeMs)
+    CLUSTER_TIME.get().and_then(|read| read()).map_or_else(system, TimeMs)
 }
 
 pub fn system() -> TimeMs {
@@ -49,10 +46,7 @@ pub async fn watch_skew(node: NodeId, conditions: NodeAlarms) {
             checks = 0;
             conditions.clear(code::CLOCK_OFFSET, &key);
         } else if checks >= SKEW_CHECKS {
-            let what = format!(
-                "the system clock is {} cluster time",
-                clock_offset::describe_offset(offset_ms)
-            );
+            let what = format!("the system clock is {} cluster time", clock_offset::describe_offset(offset_ms));
             let next = "compare `strowger clock show` with the real time; correct the wrong clocks and enable NTP";
             conditions.critical(code::CLOCK_OFFSET, &key, what, next);
         }

@@ -2,12 +2,7 @@
 
 /// How far a clock is off, such as `2 h ahead of`; negative offsets are behind.
 pub fn describe_offset(offset_ms: i64) -> String {
-    const UNITS: [(u64, &str); 4] = [
-        (86_400_000, "days"),
-        (3_600_000, "h"),
-        (60_000, "min"),
-        (1_000, "s"),
-    ];
+    const UNITS: [(u64, &str); 4] = [(86_400_000, "days"), (3_600_000, "h"), (60_000, "min"), (1_000, "s")];
     let ms = offset_ms.unsigned_abs();
     let unit = UNITS.iter().find(|(length, _)| ms >= 2 * length);
     let side = if offset_ms < 0 { "behind" } else { "ahead of" };

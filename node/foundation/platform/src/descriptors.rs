@@ -68,16 +68,7 @@ impl FdBudget {
         let left = limit.saturating_sub(OWN + STORE_WRITES + store_files + web);
         // The audio of a call takes four descriptors, a phone over TCP one.
         let sip = (left / 4).min(SIP_CONNECTIONS_MAX);
-        Self {
-            limit,
-            store_files,
-            http,
-            chat,
-            cti,
-            phone_files,
-            sip,
-            rtp_pairs: (left - sip) / 2,
-        }
+        Self { limit, store_files, http, chat, cti, phone_files, sip, rtp_pairs: (left - sip) / 2 }
     }
 }
 
@@ -87,10 +78,7 @@ static LOW: Mutex<Vec<OwnedFd>> = Mutex::new(Vec::new());
 
 /// The shares of this process; before [`raise_limit`] was called, those of an ample limit.
 pub fn fd_budget() -> FdBudget {
-    SHARES
-        .get()
-        .copied()
-        .unwrap_or_else(|| FdBudget::from_limit(AMPLE))
+    SHARES.get().copied().unwrap_or_else(|| FdBudget::from_limit(AMPLE))
 }
 
 /// Raises the limit of this process as far as the system allows, and divides it.
@@ -99,15 +87,13 @@ pub fn fd_budget() -> FdBudget {
 /// `SW0320` if the system allows too few.
 pub fn raise_limit() -> Result<FdBudget, OperatorError> {
     let few = |what: String| OperatorError::new(code::DESCRIPTORS, what, NEXT);
-    let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE)
-        .map_err(|error| few(format!("cannot read the open file limit: {error}")))?;
+    let (soft, hard) =
+        getrlimit(Resource::RLIMIT_NOFILE).map_err(|error| few(format!("cannot read the open file limit: {error}")))?;
     let raised = setrlimit(Resource::RLIMIT_NOFILE, hard, hard);
     let limit = if raised.is_ok() { hard } else { soft };
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
     if limit < LEAST {
-        return Err(few(format!(
-            "the open file limit is {limit}; at least {LEAST} is required"
-        )));
+        return Err(few(format!("the open file limit is {limit}; at least {LEAST} is required")));
     }
     let low = (0..CLOSED_LAST).filter_map(|_| File::open("/").ok());
     *LOW.lock() = low.map(OwnedFd::from).collect();
@@ -141,12 +127,7 @@ pub fn move_to_low_fd(descriptor: OwnedFd) -> OwnedFd {
 }
 
 pub fn alarm_if_low(conditions: &NodeAlarms) {
-    let FdBudget {
-        limit,
-        sip,
-        rtp_pairs,
-        ..
-    } = fd_budget();
+    let FdBudget { limit, sip, rtp_pairs, .. } = fd_budget();
     if limit < FEW {
         let what = format!(
             "the open file limit of {limit} allows only {sip} TCP connections and {rtp_pairs} \
@@ -170,16 +151,10 @@ mod tests {
             let outsiders = web + shares.sip + shares.cti + shares.chat;
             let taken = outsiders + 2 * shares.rtp_pairs + shares.store_files + STORE_WRITES;
             assert!(taken + OWN <= limit, "{limit}: {shares:?}");
-            assert!(
-                shares.phone_files >= 12 && shares.sip >= 24 && shares.rtp_pairs >= 32,
-                "{limit}: {shares:?}"
-            );
+            assert!(shares.phone_files >= 12 && shares.sip >= 24 && shares.rtp_pairs >= 32, "{limit}: {shares:?}");
         }
         assert_eq!(FdBudget::from_limit(AMPLE).http, limits::CONNECTIONS_MAX);
-        assert!(
-            FdBudget::from_limit(1_024).rtp_pairs >= 180,
-            "some ninety calls"
-        );
+        assert!(FdBudget::from_limit(1_024).rtp_pairs >= 180, "some ninety calls");
     }
 
     #[test]

@@ -46,10 +46,7 @@ impl DiskSpace {
     pub fn measure(folder: &Path) -> io::Result<Self> {
         let told = statvfs(folder)?;
         let bytes = |blocks: u64| blocks.saturating_mul(told.fragment_size());
-        Ok(Self {
-            free: bytes(told.blocks_available()),
-            size: bytes(told.blocks()),
-        })
+        Ok(Self { free: bytes(told.blocks_available()), size: bytes(told.blocks()) })
     }
 
     /// Below this, new work is refused: the store writes new files before it removes old ones, and
@@ -95,10 +92,7 @@ pub struct DiskWatch {
 impl DiskWatch {
     /// Watches this folder. Nothing is known before the first check.
     pub fn new(folder: &Path) -> Self {
-        Self {
-            folder: folder.to_owned(),
-            seen: Mutex::new((DiskStatus::Fine, None)),
-        }
+        Self { folder: folder.to_owned(), seen: Mutex::new((DiskStatus::Fine, None)) }
     }
 
     pub fn dir(&self) -> &Path {
@@ -192,10 +186,7 @@ pub fn check_writable(folder: &Path) -> Result<(), String> {
 
 fn is_of_disk(error: &io::Error) -> bool {
     use io::ErrorKind::{QuotaExceeded, ReadOnlyFilesystem, StorageFull};
-    let kind = matches!(
-        error.kind(),
-        StorageFull | QuotaExceeded | ReadOnlyFilesystem
-    );
+    let kind = matches!(error.kind(), StorageFull | QuotaExceeded | ReadOnlyFilesystem);
     kind || error.raw_os_error() == Some(libc::EIO)
 }
 
@@ -214,12 +205,7 @@ pub async fn wait_until_writable(folder: &Path) {
         };
         if looked % SAY_AGAIN == 0 {
             let next = "free up disk space; the node then starts automatically";
-            tracing::error!(
-                code = code::DISK_WAIT,
-                why,
-                next,
-                "waiting for a writable disk"
-            );
+            tracing::error!(code = code::DISK_WAIT, why, next, "waiting for a writable disk");
             let said = format!("{} {why}; {next}", code::DISK_WAIT);
             crate::systemd::notify_status(&said);
             eprintln!("{said}");
@@ -234,10 +220,7 @@ mod tests {
     use super::*;
 
     const fn room(free_mb: u64, size_mb: u64) -> DiskSpace {
-        DiskSpace {
-            free: free_mb * MIB,
-            size: size_mb * MIB,
-        }
+        DiskSpace { free: free_mb * MIB, size: size_mb * MIB }
     }
 
     #[test]

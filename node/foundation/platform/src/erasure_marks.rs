@@ -81,15 +81,9 @@ impl ErasedSubjects {
             marks.entry(&row.tenant).or_default().extend(&row.marks);
         }
         let known = marks.into_iter().filter_map(|(tenant, marks)| {
-            Some(Known {
-                key: vault.tombstone_key(rows, tenant)?,
-                site: site(tenant)?,
-                marks,
-            })
+            Some(Known { key: vault.tombstone_key(rows, tenant)?, site: site(tenant)?, marks })
         });
-        Self {
-            tenants: known.collect(),
-        }
+        Self { tenants: known.collect() }
     }
 
     /// True for a number of one of them, as people write or dial it.
@@ -123,14 +117,9 @@ impl ErasedSubjects {
         let number: E164 = number.parse().expect("a number");
         let mut site = Site::default();
         site.numbering.country = "86".to_owned();
-        let known = Known {
-            marks: [key.hash_customer(&id.into()), key.hash_number(number)].into(),
-            key,
-            site: Arc::new(site),
-        };
-        Self {
-            tenants: vec![known],
-        }
+        let known =
+            Known { marks: [key.hash_customer(&id.into()), key.hash_number(number)].into(), key, site: Arc::new(site) };
+        Self { tenants: vec![known] }
     }
 }
 

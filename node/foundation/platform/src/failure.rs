@@ -48,12 +48,7 @@ pub struct Failure {
 impl Failure {
     /// Control characters in the message become spaces.
     pub fn new(scope: Scope, message: impl Into<String>) -> Self {
-        Self {
-            scope,
-            message: message.into().replace(char::is_control, " "),
-            retry_after: None,
-            is_generic: false,
-        }
+        Self { scope, message: message.into().replace(char::is_control, " "), retry_after: None, is_generic: false }
     }
 
     pub fn permanent(message: impl Into<String>) -> Self {
@@ -86,15 +81,11 @@ impl Failure {
     pub fn from_http(response: &Response, detail: &str) -> Self {
         let header = |name: &str| response.headers().get(name)?.to_str().ok();
         // The server's own date makes the delay independent of clock offsets.
-        let now = header("date")
-            .and_then(parse_http_date)
-            .unwrap_or_else(Timestamp::now);
+        let now = header("date").and_then(parse_http_date).unwrap_or_else(Timestamp::now);
         let retry_after = header("retry-after").and_then(|value| parse_retry_after(value, now));
         let status = response.status().as_u16();
         let scope = match status {
-            300..=399 | 401..=405 | 407 | 410 | 429 | 502 | 503 | 507 | 509 | 511 => {
-                Scope::Provider
-            }
+            300..=399 | 401..=405 | 407 | 410 | 429 | 502 | 503 | 507 | 509 | 511 => Scope::Provider,
             408 | 500 if retry_after.is_some() => Scope::Provider,
             // An error page may come from a proxy that rejects every request.
             400 if detail.to_ascii_lowercase().contains("<html") => Scope::Unclassified,
@@ -120,11 +111,7 @@ impl Failure {
 
 impl From<SendError> for Failure {
     fn from(error: SendError) -> Self {
-        if error.maybe_sent {
-            Self::unknown_outcome(error.reason)
-        } else {
-            Self::provider(error.reason)
-        }
+        if error.maybe_sent { Self::unknown_outcome(error.reason) } else { Self::provider(error.reason) }
     }
 }
 
@@ -142,27 +129,18 @@ pub fn redact(text: &str) -> String {
     let (mut masked, mut is_secret) = (String::new(), false);
     for piece in text.split_inclusive(is_separator) {
         let (word, separator) = piece.split_at(piece.trim_end_matches(is_separator).len());
-        let is_token = word.len() >= TOKEN_MIN
-            && word.is_ascii()
-            && word.contains(char::is_numeric)
-            && !word.starts_with('/');
+        let is_token =
+            word.len() >= TOKEN_MIN && word.is_ascii() && word.contains(char::is_numeric) && !word.starts_with('/');
         if !word.is_empty() {
-            masked.push_str(if is_secret || is_token || word.contains('@') {
-                "***"
-            } else {
-                word
-            });
+            masked.push_str(if is_secret || is_token || word.contains('@') { "***" } else { word });
             let name = word.to_lowercase();
             is_secret = name == "bearer"
                 || ["=", "\""].contains(&separator)
-                    && ["key", "token", "secret", "password"]
-                        .iter()
-                        .any(|end| name.ends_with(end));
+                    && ["key", "token", "secret", "password"].iter().any(|end| name.ends_with(end));
         }
         masked.push_str(separator);
     }
-    redact_numbers(&masked, |digits| digits.len() >= 8)
-        .map_or(masked, |text| text.replace("[erased]", "***"))
+    redact_numbers(&masked, |digits| digits.len() >= 8).map_or(masked, |text| text.replace("[erased]", "***"))
 }
 
 /// Seconds, or a date (RFC 9110 §10.2.3).
@@ -175,14 +153,8 @@ fn parse_retry_after(value: &str, now: Timestamp) -> Option<Duration> {
 
 /// Accepts the two obsolete formats too (RFC 9110 §5.6.7).
 fn parse_http_date(value: &str) -> Option<Timestamp> {
-    let formats = [
-        "%a, %d %b %Y %T GMT",
-        "%A, %d-%b-%y %T GMT",
-        "%a %b %e %T %Y",
-    ];
-    let date = formats
-        .iter()
-        .find_map(|format| jiff::civil::DateTime::strptime(format, value.trim()).ok())?;
+    let formats = ["%a, %d %b %Y %T GMT", "%A, %d-%b-%y %T GMT", "%a %b %e %T %Y"];
+    let date = formats.iter().find_map(|format| jiff::civil::DateTime::strptime(format, value.trim()).ok())?;
     jiff::tz::TimeZone::UTC.to_timestamp(date).ok()
 }
 
@@ -203,11 +175,7 @@ mod tests {
             ("NaN", None),
             ("soon", None),
         ] {
-            assert_eq!(
-                parse_retry_after(value, now),
-                seconds.map(Duration::from_secs),
-                "{value}"
-            );
+            assert_eq!(parse_retry_after(value, now), seconds.map(Duration::from_secs), "{value}");
         }
     }
 

@@ -442,28 +442,15 @@ impl OperatorError {
     /// A fault without a place; the exit code follows from the code.
     pub fn new(code: &'static str, what: impl Into<String>, next: impl Into<String>) -> Self {
         let exit = exit_of(code);
-        Self {
-            code: code.into(),
-            what: what.into(),
-            place: None,
-            next: next.into(),
-            exit,
-        }
+        Self { code: code.into(), what: what.into(), place: None, next: next.into(), exit }
     }
 
     /// A fault from an error of another crate: `SW0123: what` keeps its own code, anything else
     /// gets `code`.
-    pub fn from_error(
-        code: &'static str,
-        error: &dyn fmt::Display,
-        next: impl Into<String>,
-    ) -> Self {
+    pub fn from_error(code: &'static str, error: &dyn fmt::Display, next: impl Into<String>) -> Self {
         let message = error.to_string();
         let own = message.split_once(": ").filter(|(code, _)| {
-            code.len() == 6
-                && code
-                    .strip_prefix("SW")
-                    .is_some_and(|n| n.bytes().all(|b| b.is_ascii_digit()))
+            code.len() == 6 && code.strip_prefix("SW").is_some_and(|n| n.bytes().all(|b| b.is_ascii_digit()))
         });
         match own {
             Some((own, what)) => Self {
@@ -495,10 +482,7 @@ impl OperatorError {
         let join = format!("strowgerd join --config {file} --data {data} --token");
         self.next = self.next.replace("strowgerd join --token", &join);
         if file != NodeConfig::OF_SERVICE {
-            self.next = self.next.replace(
-                "`strowgerd repair`",
-                &format!("`strowgerd repair --config {file}`"),
-            );
+            self.next = self.next.replace("`strowgerd repair`", &format!("`strowgerd repair --config {file}`"));
             self.next = self.next.replace(" (`systemctl stop strowgerd`)", "");
         }
         self
@@ -515,9 +499,7 @@ impl OperatorError {
     }
 
     pub fn to_body(&self) -> ErrorBody {
-        ErrorBody {
-            error: self.to_problem(),
-        }
+        ErrorBody { error: self.to_problem() }
     }
 }
 
@@ -538,9 +520,7 @@ pub fn remedy(code: &str) -> Option<&'static str> {
         "SW0401" | "SW0403" | "SW0407" | "SW0422" | "SW0426" => {
             Some("check the node's disk and memory, then run `strowgerd repair` on its host")
         }
-        "SW0421" => Some(
-            "check free space and permissions; if the store is corrupt, run `strowgerd repair`",
-        ),
+        "SW0421" => Some("check free space and permissions; if the store is corrupt, run `strowgerd repair`"),
         "SW0404" => Some(
             "to rejoin, stop the node (`systemctl stop strowgerd`), run `rm -r \
              /var/lib/strowger/data /etc/strowger/node.toml`, and then `strowgerd join --token \
@@ -551,9 +531,7 @@ pub fn remedy(code: &str) -> Option<&'static str> {
              `strowgerd recover` on a healthy one, or `strowgerd restore` if there is none",
         ),
         "SW0464" => Some("run `strowgerd repair` until it succeeds, then start the node"),
-        "SW0427" => Some(
-            "install the version the other nodes run, and restart with the same data directory",
-        ),
+        "SW0427" => Some("install the version the other nodes run, and restart with the same data directory"),
         "SW0428" => Some(
             "restart this node with the build the other nodes run; to change builds, then stop all \
              nodes and start them on the new one",
@@ -628,12 +606,8 @@ mod tests {
 
     #[test]
     fn a_fault_says_code_place_what_and_next() {
-        let fault =
-            OperatorError::new(code::SITE_VALUE, "ring_s is -1", "use 1 to 600").at("site.toml:4");
-        assert_eq!(
-            fault.to_string(),
-            "SW0203 site.toml:4: ring_s is -1; use 1 to 600"
-        );
+        let fault = OperatorError::new(code::SITE_VALUE, "ring_s is -1", "use 1 to 600").at("site.toml:4");
+        assert_eq!(fault.to_string(), "SW0203 site.toml:4: ring_s is -1; use 1 to 600");
         assert_eq!(fault.exit, Exit::InvalidFile);
         assert_eq!(fault.to_body().error.place.as_deref(), Some("site.toml:4"));
     }
@@ -657,52 +631,26 @@ mod tests {
         let fault = OperatorError::from_error(code::START, &"SW0436: nobody answers: x", "look");
         assert_eq!((&*fault.code, fault.exit), ("SW0436", Exit::Unreachable));
         assert_eq!(fault.what, "nobody answers: x");
-        assert_eq!(
-            OperatorError::from_error(code::START, &"odd: x", "look").code,
-            code::START
-        );
+        assert_eq!(OperatorError::from_error(code::START, &"odd: x", "look").code, code::START);
         let running = OperatorError::from_error(code::START, &"SW0420: another daemon", "look");
-        assert!(
-            running.next.starts_with("stop the other daemon"),
-            "{running}"
-        );
-        let elsewhere =
-            OperatorError::from_error(code::START, &"SW0423: the port cannot be bound", "look");
+        assert!(running.next.starts_with("stop the other daemon"), "{running}");
+        let elsewhere = OperatorError::from_error(code::START, &"SW0423: the port cannot be bound", "look");
         assert!(elsewhere.next.contains("strowgerd move"), "{elsewhere}");
     }
 
     #[test]
     fn commands_name_the_folders_of_the_node() {
-        let removed =
-            OperatorError::from_error(code::START, &"SW0404: this node was removed", "look");
+        let removed = OperatorError::from_error(code::START, &"SW0404: this node was removed", "look");
         let [file, data] = [NodeConfig::OF_SERVICE, NodeConfig::SERVICE_DATA].map(Path::new);
         assert_eq!(removed.clone().with_node_paths(file, data), removed);
         assert!(removed.next.contains("rm -r /var/lib/strowger/data /etc/"));
-        let moved = removed
-            .clone()
-            .with_node_paths(file, Path::new("/srv/a node"));
+        let moved = removed.clone().with_node_paths(file, Path::new("/srv/a node"));
         assert!(moved.next.contains("systemctl stop strowgerd"), "{moved}");
-        assert!(
-            moved
-                .next
-                .contains("rm -r '/srv/a node' /etc/strowger/node.toml`"),
-            "{moved}"
-        );
-        let own =
-            removed.with_node_paths(Path::new("/opt/sw/node.toml"), Path::new("/opt/sw/data"));
-        assert!(
-            own.next.contains("`rm -r /opt/sw/data /opt/sw/node.toml`"),
-            "{own}"
-        );
-        assert!(
-            own.next
-                .contains("join --config /opt/sw/node.toml --data /opt/sw/data --token"),
-            "{own}"
-        );
-        assert!(
-            !own.next.contains("systemctl") && !own.next.contains("/var/lib"),
-            "{own}"
-        );
+        assert!(moved.next.contains("rm -r '/srv/a node' /etc/strowger/node.toml`"), "{moved}");
+        let own = removed.with_node_paths(Path::new("/opt/sw/node.toml"), Path::new("/opt/sw/data"));
+        assert!(own.next.contains("`rm -r /opt/sw/data /opt/sw/node.toml`"), "{own}");
+        assert!(own.next.contains("join --config /opt/sw/node.toml --data /opt/sw/data --token"), "{own}");
+        assert!(!own.next.contains("systemctl") && !own.next.contains("/var/lib"), "{own}");
     }
 
     #[test]

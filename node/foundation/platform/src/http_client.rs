@@ -60,15 +60,9 @@ impl Client {
                 .user_agent(format!("Strowger/{}", crate::VERSION))
                 .tls_config(tls.clone())
         };
-        let routing = ProxyRouting {
-            defaults: config().build().new_agent(),
-            destinations,
-        };
+        let routing = ProxyRouting { defaults: config().build().new_agent(), destinations };
         let config = config().middleware(routing).build();
-        Self {
-            agent: Agent::with_parts(config, DefaultConnector::new(), destinations),
-            credential: None,
-        }
+        Self { agent: Agent::with_parts(config, DefaultConnector::new(), destinations), credential: None }
     }
 
     /// Authenticates requests with the integration's `[[credential]]`, whenever the site has one.
@@ -88,8 +82,7 @@ impl Client {
         timeout: Duration,
     ) -> Result<Response, String> {
         let body = json.map(|json| ("application/json", json));
-        self.send_as(url, headers, body, timeout)
-            .map_err(|error| error.reason)
+        self.send_as(url, headers, body, timeout).map_err(|error| error.reason)
     }
 
     /// Like [`Self::send`], with the media type and text of any body.
@@ -122,13 +115,9 @@ impl Client {
                 request = request.header(name, value);
             }
             let response = match body {
-                Some((media_type, bytes)) => self.run(
-                    request
-                        .method("POST")
-                        .header("Content-Type", media_type)
-                        .body(bytes),
-                    timeout,
-                ),
+                Some((media_type, bytes)) => {
+                    self.run(request.method("POST").header("Content-Type", media_type).body(bytes), timeout)
+                }
                 None => self.run(request.body(()), timeout),
             };
             maybe_sent.set(response.as_ref().is_err_and(may_have_arrived));
@@ -138,10 +127,7 @@ impl Client {
             Some(credential) => credential.authorize(url, send),
             None => send(None),
         };
-        response.map_err(|reason| SendError {
-            reason,
-            maybe_sent: maybe_sent.get(),
-        })
+        response.map_err(|reason| SendError { reason, maybe_sent: maybe_sent.get() })
     }
 
     fn run(
@@ -171,13 +157,10 @@ pub struct SendError {
 fn may_have_arrived(error: &ureq::Error) -> bool {
     use io::ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, TimedOut, UnexpectedEof};
     match error {
-        ureq::Error::Io(error) => matches!(
-            error.kind(),
-            BrokenPipe | ConnectionAborted | ConnectionReset | TimedOut | UnexpectedEof
-        ),
-        ureq::Error::Timeout(stage) => {
-            !matches!(stage, ureq::Timeout::Resolve | ureq::Timeout::Connect)
+        ureq::Error::Io(error) => {
+            matches!(error.kind(), BrokenPipe | ConnectionAborted | ConnectionReset | TimedOut | UnexpectedEof)
         }
+        ureq::Error::Timeout(stage) => !matches!(stage, ureq::Timeout::Resolve | ureq::Timeout::Connect),
         ureq::Error::Protocol(_) | ureq::Error::LargeResponseHeader(..) => true,
         _ => false,
     }
@@ -196,32 +179,20 @@ struct ProxyRouting {
 }
 
 impl Middleware for ProxyRouting {
-    fn handle(
-        &self,
-        request: Request<SendBody<'_>>,
-        next: MiddlewareNext<'_>,
-    ) -> Result<Response, ureq::Error> {
+    fn handle(&self, request: Request<SendBody<'_>>, next: MiddlewareNext<'_>) -> Result<Response, ureq::Error> {
         let Some(proxy) = proxy::select(request.uri(), self.defaults.config()) else {
             return next.handle(request);
         };
         if self.destinations == Destinations::Public {
             // Networks with a proxy often resolve only internal names, so a failure is normal.
-            let host = request
-                .uri()
-                .host()
-                .unwrap_or_default()
-                .trim_matches(['[', ']']);
+            let host = request.uri().host().unwrap_or_default().trim_matches(['[', ']']);
             let addresses = (host, 0).to_socket_addrs().into_iter().flatten();
             refuse_private(addresses.map(|address| address.ip()))?;
         }
         let request = self.defaults.configure_request(request).proxy(Some(proxy));
         next.handle(request.build()).map_err(|why| match why {
             ureq::Error::Io(_) | ureq::Error::HostNotFound | ureq::Error::ConnectionFailed => {
-                let kind = if may_have_arrived(&why) {
-                    io::ErrorKind::ConnectionAborted
-                } else {
-                    io::ErrorKind::Other
-                };
+                let kind = if may_have_arrived(&why) { io::ErrorKind::ConnectionAborted } else { io::ErrorKind::Other };
                 io::Error::new(kind, format!("{} (via the proxy)", describe_error(&why))).into()
             }
             other => other,
@@ -231,12 +202,7 @@ impl Middleware for ProxyRouting {
 
 /// The connection uses the addresses that were checked, which defeats DNS rebinding.
 impl Resolver for Destinations {
-    fn resolve(
-        &self,
-        uri: &Uri,
-        config: &Config,
-        timeout: NextTimeout,
-    ) -> Result<ResolvedSocketAddrs, ureq::Error> {
+    fn resolve(&self, uri: &Uri, config: &Config, timeout: NextTimeout) -> Result<ResolvedSocketAddrs, ureq::Error> {
         let found = DefaultResolver::default().resolve(uri, config, timeout)?;
         // With a proxy, `uri` is the proxy's.
         if *self == Self::Public && config.proxy().is_none() {
@@ -270,11 +236,7 @@ pub fn system_roots() -> &'static [CertificateDer<'static>] {
 
 /// The CAs to trust: `authorities`, else the system's. If empty, the bundled Mozilla roots apply.
 pub fn roots<'a>(authorities: &'a [CertificateDer<'a>]) -> &'a [CertificateDer<'a>] {
-    if authorities.is_empty() {
-        system_roots()
-    } else {
-        authorities
-    }
+    if authorities.is_empty() { system_roots() } else { authorities }
 }
 
 /// TLS settings with the same trust store, for protocols other than HTTP.
@@ -295,14 +257,8 @@ pub fn tls_config(authorities: &[CertificateDer<'_>]) -> Result<rustls::ClientCo
 
 fn tls(authorities: &[CertificateDer<'_>]) -> TlsConfig {
     let roots = roots(authorities).iter();
-    let roots: Vec<_> = roots
-        .map(|root| Certificate::from_der(root).to_owned())
-        .collect();
-    let roots = if roots.is_empty() {
-        RootCerts::WebPki
-    } else {
-        RootCerts::new_with_certs(&roots)
-    };
+    let roots: Vec<_> = roots.map(|root| Certificate::from_der(root).to_owned()).collect();
+    let roots = if roots.is_empty() { RootCerts::WebPki } else { RootCerts::new_with_certs(&roots) };
     TlsConfig::builder().root_certs(roots).build()
 }
 

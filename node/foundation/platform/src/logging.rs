@@ -29,8 +29,7 @@ pub fn start(log: &LogConfig) -> Result<(), OperatorError> {
     let file = log.file.as_ref().map(|path| {
         LogFile::new(log, path).map_err(|error| {
             let next = "correct [log] file, or make the directory writable";
-            OperatorError::new(code::LOG_FILE, error.to_string(), next)
-                .at(path.display().to_string())
+            OperatorError::new(code::LOG_FILE, error.to_string(), next).at(path.display().to_string())
         })
     });
     let file = file.transpose()?;
@@ -58,10 +57,7 @@ pub fn start(log: &LogConfig) -> Result<(), OperatorError> {
         LogLevel::Debug => LevelFilter::DEBUG,
         LogLevel::Trace => LevelFilter::TRACE,
     };
-    let subscriber = tracing_subscriber::registry()
-        .with(targets(level))
-        .with(to_file)
-        .with(to_stderr);
+    let subscriber = tracing_subscriber::registry().with(targets(level)).with(to_file).with(to_stderr);
     // Tests in one process call this several times: the first log stays.
     if subscriber.try_init().is_ok() {
         log_panics();
@@ -73,11 +69,7 @@ pub fn start(log: &LogConfig) -> Result<(), OperatorError> {
 fn targets(level: LevelFilter) -> Targets {
     // Libraries warn of things that our crates handle, such as a dead peer. So their errors are
     // logged, and everything at debug and trace.
-    let others = if level > LevelFilter::INFO {
-        level
-    } else {
-        LevelFilter::ERROR
-    };
+    let others = if level > LevelFilter::INFO { level } else { LevelFilter::ERROR };
     Targets::new()
         .with_default(others)
         // At trace it writes down whole requests, with tokens and the secret digits of callers.
@@ -92,10 +84,7 @@ fn log_panics() {
     let before = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         let message = panic.payload_as_str().unwrap_or("no panic message");
-        let place = panic
-            .location()
-            .map(ToString::to_string)
-            .unwrap_or_default();
+        let place = panic.location().map(ToString::to_string).unwrap_or_default();
         let backtrace = Backtrace::force_capture().to_string();
         tracing::error!(name: "panic", event = "panic", message, place, backtrace);
         before(panic);
@@ -123,8 +112,7 @@ impl<W: Write> Write for Discreet<W> {
             self.inner.write_all(bytes)?;
         } else {
             let line = String::from_utf8_lossy(bytes).into_owned();
-            self.inner
-                .write_all(self.mask.redact_json(line).as_bytes())?;
+            self.inner.write_all(self.mask.redact_json(line).as_bytes())?;
         }
         Ok(bytes.len())
     }
@@ -138,10 +126,7 @@ impl<'a, M: MakeWriter<'a>> MakeWriter<'a> for Discreet<M> {
     type Writer = Discreet<M::Writer>;
 
     fn make_writer(&'a self) -> Self::Writer {
-        Discreet {
-            inner: self.inner.make_writer(),
-            mask: self.mask.clone(),
-        }
+        Discreet { inner: self.inner.make_writer(), mask: self.mask.clone() }
     }
 }
 
@@ -274,9 +259,7 @@ impl LogFile {
 
     fn lock(&self) -> std::sync::MutexGuard<'_, Open> {
         // If a writer panicked, at worst half a line was written.
-        self.0
-            .lock()
-            .unwrap_or_else(std::sync::PoisonError::into_inner)
+        self.0.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 }
 
@@ -387,10 +370,7 @@ mod tests {
     fn numbers_are_logged_by_their_last_digits() {
         let line = "{\"timestamp\":\"2026-11-22T09:14:02.113456Z\",\"level\":\"INFO\",\"fields\":\
                     {\"what\":\"no sound came from +8613800138000\",\"index\":12345678}}\n";
-        for (shows, wanted) in [
-            (PrivacyLevel::LastFour, "from ****8000"),
-            (PrivacyLevel::Full, line),
-        ] {
+        for (shows, wanted) in [(PrivacyLevel::LastFour, "from ****8000"), (PrivacyLevel::Full, line)] {
             let mut log = Discreet::new(Vec::<u8>::new(), shows);
             log.write_all(line.as_bytes()).expect("written");
             let written = String::from_utf8(log.inner).expect("text");
@@ -409,10 +389,7 @@ mod tests {
         file.lock().reopen().expect("opened");
         file.write_all(b"two\n").expect("written");
         assert_eq!(std::fs::read_to_string(&path).expect("there"), "two\n");
-        let mode = std::fs::metadata(&path)
-            .expect("there")
-            .permissions()
-            .mode();
+        let mode = std::fs::metadata(&path).expect("there").permissions().mode();
         assert_eq!(mode & 0o137, 0, "{mode:o}");
     }
 }

@@ -60,13 +60,12 @@ impl Endpoint {
 
     fn parse(url: &str, protocol: &str, [implicit, starttls, plain]: [u16; 3]) -> Option<Self> {
         let url: Uri = url.parse().ok()?;
-        let (encryption, default_port) =
-            match (url.scheme_str()?.strip_prefix(protocol)?, url.query()) {
-                ("s", None) => (Encryption::Implicit, implicit),
-                ("", Some("tls=required")) => (Encryption::StartTls, starttls),
-                ("", None) => (Encryption::None, plain),
-                _ => return None,
-            };
+        let (encryption, default_port) = match (url.scheme_str()?.strip_prefix(protocol)?, url.query()) {
+            ("s", None) => (Encryption::Implicit, implicit),
+            ("", Some("tls=required")) => (Encryption::StartTls, starttls),
+            ("", None) => (Encryption::None, plain),
+            _ => return None,
+        };
         let (host, port) = (url.host()?, url.port_u16());
         let place = port.map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
         let is_plain = url.authority()?.as_str() == place && url.path() == "/";

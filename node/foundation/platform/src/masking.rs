@@ -91,11 +91,7 @@ struct Found {
 
 impl Mask {
     pub fn new(shows: PrivacyLevel, site: Option<Arc<Site>>) -> Self {
-        Self {
-            shows,
-            site,
-            hides_content: false,
-        }
+        Self { shows, site, hides_content: false }
     }
 
     pub fn for_role(state: &State, role: Role) -> Self {
@@ -181,15 +177,10 @@ impl Mask {
             let is_content = CONTENT.contains(&field) || is_in_notes && field == "text";
             out.push_str(before);
             let (inside, after) = quoted.split_at(end_of_text(quoted));
-            if after
-                .get(1..)
-                .is_some_and(|after| after.trim_start().starts_with(':'))
-            {
+            if after.get(1..).is_some_and(|after| after.trim_start().starts_with(':')) {
                 field = inside;
                 out.push_str(inside);
-            } else if (is_content || is_in_call_data) && self.hides_content
-                || is_in_call_data && self.hides_names()
-            {
+            } else if (is_content || is_in_call_data) && self.hides_content || is_in_call_data && self.hides_names() {
                 out.push_str(HIDDEN);
             } else if is_handle(field, inside) && !is_in_call_data {
                 out.push_str(inside);
@@ -244,10 +235,7 @@ impl Mask {
         if self.hides_names() {
             let notes = case.notes.iter_mut().map(|note| &mut note.text);
             let texts = case.fields.values_mut().chain(notes).chain(&mut case.name);
-            let details = case
-                .actions
-                .iter_mut()
-                .filter_map(|run| run.detail.as_mut());
+            let details = case.actions.iter_mut().filter_map(|run| run.detail.as_mut());
             for text in texts.chain(details).chain([&mut case.subject]) {
                 HIDDEN.clone_into(text);
             }
@@ -297,12 +285,9 @@ impl Mask {
         let mut addressed = written.to_owned();
         if !self.hides_names() {
             for (span, shown) in masked_addresses(before) {
-                let restored =
-                    addressed.replacen(&shown, before.get(span.clone()).unwrap_or_default(), 1);
+                let restored = addressed.replacen(&shown, before.get(span.clone()).unwrap_or_default(), 1);
                 // Text around it must not turn it into something that is no longer masked.
-                if address_spans(&restored)
-                    .any(|found| restored.get(found) == before.get(span.clone()))
-                {
+                if address_spans(&restored).any(|found| restored.get(found) == before.get(span.clone())) {
                     addressed = restored;
                 }
             }
@@ -340,10 +325,7 @@ impl Mask {
         let kind = response.headers().get(header::CONTENT_TYPE);
         let kind = kind.and_then(|kind| kind.to_str().ok()).unwrap_or_default();
         let is_impersonal = response.extensions().get::<MaskExempt>().is_some();
-        if self.shows_numbers() && !self.hides_content
-            || is_impersonal
-            || !kind.starts_with("application/json")
-        {
+        if self.shows_numbers() && !self.hides_content || is_impersonal || !kind.starts_with("application/json") {
             return response;
         }
         let (mut parts, body) = response.into_parts();
@@ -357,15 +339,12 @@ impl Mask {
         }
         // Long lists are sent in parts, each with whole records.
         let mask = self.clone();
-        let hidden = body
-            .into_data_stream()
-            .map(move |part| part.map(|part| mask.bytes(&part)));
+        let hidden = body.into_data_stream().map(move |part| part.map(|part| mask.bytes(&part)));
         Response::from_parts(parts, Body::from_stream(hidden))
     }
 
     fn bytes(&self, json: &[u8]) -> Bytes {
-        self.redact_json(String::from_utf8_lossy(json).into_owned())
-            .into()
+        self.redact_json(String::from_utf8_lossy(json).into_owned()).into()
     }
 
     fn shown(&self, number: &str) -> String {
@@ -560,12 +539,7 @@ mod tests {
             )
         };
         let plain = json(["C1", "1234", "leaks [again]"]);
-        assert_eq!(
-            mask(PrivacyLevel::Full)
-                .hiding_content(true)
-                .redact_json(plain),
-            json([HIDDEN; 3])
-        );
+        assert_eq!(mask(PrivacyLevel::Full).hiding_content(true).redact_json(plain), json([HIDDEN; 3]));
     }
 
     #[test]
@@ -574,18 +548,12 @@ mod tests {
         for (text, wanted) in [
             ("+8613800138000", "****8000"),
             ("13800138000", "****8000"),
-            (
-                "sip:13800138000@10.0.0.1:5060",
-                "sip:****8000@10.0.0.1:5060",
-            ),
+            ("sip:13800138000@10.0.0.1:5060", "sip:****8000@10.0.0.1:5060"),
             ("call 138 0013 8000 today", "call ****8000 today"),
             ("+49 (30) 1234-567, Lee", "****4567, Lee"),
             ("请拨13800138000吧", "请拨****8000吧"),
             ("tel13800138000", "tel****8000"),
-            (
-                "https://crm/?n=%2B8613800138000",
-                "https://crm/?n=%2B****8000",
-            ),
+            ("https://crm/?n=%2B8613800138000", "https://crm/?n=%2B****8000"),
             (r"wants\n13800138000", r"wants\n****8000"),
             ("4111 1111 1111 1111", "****1111"),
         ] {
@@ -609,10 +577,7 @@ mod tests {
         ] {
             assert_eq!(mask.redact_text(text), text);
         }
-        assert_eq!(
-            Mask::default().redact_text("+8613800138000"),
-            "+8613800138000"
-        );
+        assert_eq!(Mask::default().redact_text("+8613800138000"), "+8613800138000");
     }
 
     #[test]
@@ -621,10 +586,7 @@ mod tests {
             ["+8613800138000"],"note":"say \"1380013800\"","1380013800" : 1}"#;
         let wanted = r#"{"id":"1380013800","n":1380013800,"next":"00000000019a2000","numbers":
             ["****"],"note":"say \"****\"","1380013800" : 1}"#;
-        assert_eq!(
-            mask(PrivacyLevel::Nothing).redact_json(text.to_owned()),
-            wanted
-        );
+        assert_eq!(mask(PrivacyLevel::Nothing).redact_json(text.to_owned()), wanted);
     }
 
     #[test]
@@ -636,19 +598,13 @@ mod tests {
             assert_eq!(mask.restore_masked(&written, before), format!("{before}!"));
         }
         let mask = mask(PrivacyLevel::LastFour);
-        assert_eq!(
-            mask.restore_masked("or ****8001", before),
-            "or 138 0013 8001"
-        );
+        assert_eq!(mask.restore_masked("or ****8001", before), "or 138 0013 8001");
         assert_eq!(mask.restore_masked("****9999", before), "****9999");
     }
 
     #[test]
     fn a_masked_address_survives_an_edit() {
-        let (mask, before) = (
-            mask(PrivacyLevel::LastFour),
-            "ann@a.example, ben@a.example, 13800138000",
-        );
+        let (mask, before) = (mask(PrivacyLevel::LastFour), "ann@a.example, ben@a.example, 13800138000");
         let mut shown = before.to_owned();
         mask.redact_value(&mut shown);
         let edited = format!("{}!", mask.redact_text(&shown));
@@ -676,15 +632,7 @@ mod tests {
     fn call_data_is_content_whatever_its_variables_are_called() {
         let json = r#"[{"call_data":{"id":"a}","name":"Ann"},"state":"up"},{"call_data":{},"state":"up"}]"#;
         let hidden = json.replace("a}", HIDDEN).replace("Ann", HIDDEN);
-        assert_eq!(
-            mask(PrivacyLevel::Full)
-                .hiding_content(true)
-                .redact_json(json.to_owned()),
-            hidden
-        );
-        assert_eq!(
-            mask(PrivacyLevel::Nothing).redact_json(json.to_owned()),
-            hidden
-        );
+        assert_eq!(mask(PrivacyLevel::Full).hiding_content(true).redact_json(json.to_owned()), hidden);
+        assert_eq!(mask(PrivacyLevel::Nothing).redact_json(json.to_owned()), hidden);
     }
 }

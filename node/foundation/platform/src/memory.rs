@@ -17,10 +17,7 @@ pub struct Memory {
 pub fn read() -> Result<Memory, Error> {
     epoch::advance()?;
     let bytes = |count: usize| u64::try_from(count).unwrap_or(u64::MAX);
-    Ok(Memory {
-        allocated: bytes(stats::allocated::read()?),
-        resident: bytes(stats::resident::read()?),
-    })
+    Ok(Memory { allocated: bytes(stats::allocated::read()?), resident: bytes(stats::resident::read()?) })
 }
 
 #[cfg(test)]

@@ -37,22 +37,15 @@ pub enum Backend {
 pub fn classify(error: io::Error) -> Failure {
     match error.kind() {
         // One object may be damaged, or the store may drop every upload.
-        io::ErrorKind::NotFound | io::ErrorKind::InvalidData => {
-            Failure::unclassified(error.to_string())
-        }
-        _ => error
-            .downcast::<Failure>()
-            .unwrap_or_else(|error| Failure::provider(error.to_string())),
+        io::ErrorKind::NotFound | io::ErrorKind::InvalidData => Failure::unclassified(error.to_string()),
+        _ => error.downcast::<Failure>().unwrap_or_else(|error| Failure::provider(error.to_string())),
     }
 }
 
 /// The path of an object. The root is never created, so that a share that is not mounted is an error.
 fn path(root: &Path, name: &str) -> io::Result<PathBuf> {
     if !root.is_dir() {
-        return Err(io::Error::other(format!(
-            "the directory {} does not exist",
-            root.display()
-        )));
+        return Err(io::Error::other(format!("the directory {} does not exist", root.display())));
     }
     Ok(root.join(name))
 }
@@ -104,9 +97,7 @@ impl Backend {
     pub fn list(&self, directory: &str) -> io::Result<Vec<String>> {
         match self {
             Self::Directory(root) => match std::fs::read_dir(path(root, directory)?) {
-                Ok(files) => files
-                    .map(|file| Ok(file?.file_name().to_string_lossy().into_owned()))
-                    .collect(),
+                Ok(files) => files.map(|file| Ok(file?.file_name().to_string_lossy().into_owned())).collect(),
                 Err(why) => unless_missing(why).map(|()| Vec::new()),
             },
             Self::S3(s3) => s3.list(&format!("{directory}/")),
@@ -128,11 +119,7 @@ impl Backend {
 }
 
 fn unless_missing(why: io::Error) -> io::Result<()> {
-    if why.kind() == io::ErrorKind::NotFound {
-        Ok(())
-    } else {
-        Err(why)
-    }
+    if why.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(why) }
 }
 
 impl Archive {
@@ -147,8 +134,7 @@ impl Archive {
 
     /// Stores an object durably.
     pub async fn put(self: &Arc<Self>, name: &str, content: Vec<u8>) -> io::Result<()> {
-        self.blocking(name, move |backend, name| backend.put(name, &content))
-            .await
+        self.blocking(name, move |backend, name| backend.put(name, &content)).await
     }
 
     /// Reads an object and verifies its checksum.
@@ -157,10 +143,7 @@ impl Archive {
         self.blocking(&object.name, move |backend, name| {
             let content = backend.get(name, bytes)?;
             if blake3::hash(&content).to_hex().as_str() != checksum {
-                return Err(io::Error::new(
-                    io::ErrorKind::InvalidData,
-                    format!("checksum mismatch in {name}"),
-                ));
+                return Err(io::Error::new(io::ErrorKind::InvalidData, format!("checksum mismatch in {name}")));
             }
             Ok(content)
         })

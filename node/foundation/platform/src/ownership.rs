@@ -23,10 +23,7 @@ pub struct Owner {
 impl Owner {
     /// The user that runs the daemon of this node file: the one named; or, for the node file of the
     /// package's service, the package's own.
-    pub fn for_daemon(
-        config: &NodeConfig,
-        named: Option<&str>,
-    ) -> Result<Option<Self>, OperatorError> {
+    pub fn for_daemon(config: &NodeConfig, named: Option<&str>) -> Result<Option<Self>, OperatorError> {
         match named {
             Some(name) => Self::from_name(name).map(Some),
             None if config.is_packaged_service() => Ok(Self::from_name(OF_SERVICE).ok()),
@@ -69,11 +66,9 @@ impl Owner {
     pub fn chown_files(self, config: &NodeConfig) -> Result<(), OperatorError> {
         let failed = |path: &Path, error: &io::Error| {
             let next = "run this command as root";
-            OperatorError::new(code::DATA_FOLDER, error.to_string(), next)
-                .at(path.display().to_string())
+            OperatorError::new(code::DATA_FOLDER, error.to_string(), next).at(path.display().to_string())
         };
-        self.give_all(&config.data)
-            .map_err(|error| failed(&config.data, &error))?;
+        self.give_all(&config.data).map_err(|error| failed(&config.data, &error))?;
         let Some(log) = &config.log.file else {
             return Ok(());
         };
@@ -109,8 +104,7 @@ impl Owner {
         });
         assumed.map_err(|error| {
             let next = "run this command as the owner of the data directory";
-            OperatorError::new(code::DATA_FOLDER, error.to_string(), next)
-                .at(directory.display().to_string())
+            OperatorError::new(code::DATA_FOLDER, error.to_string(), next).at(directory.display().to_string())
         })
     }
 
@@ -123,10 +117,7 @@ impl Owner {
                 return self.give_all(folder);
             }
         }
-        std::fs::OpenOptions::new()
-            .create(true)
-            .append(true)
-            .open(log)?;
+        std::fs::OpenOptions::new().create(true).append(true).open(log)?;
         self.take(log)
     }
 

@@ -53,13 +53,7 @@ impl ActorRequest {
     ) -> Option<Vec<(ActorId, u32)>> {
         let mut frame = vec![ACTORS];
         encoding::encode_into(self, &mut frame);
-        encoding::decode(
-            &cluster
-                .call(node, RequestPriority::Bulk, frame, timeout)
-                .await
-                .ok()?,
-        )
-        .ok()
+        encoding::decode(&cluster.call(node, RequestPriority::Bulk, frame, timeout).await.ok()?).ok()
     }
 }
 
@@ -151,11 +145,7 @@ pub async fn send_request<T: serde::de::DeserializeOwned>(
     encoding::decode(&answer).ok()
 }
 
-pub async fn status(
-    cluster: &Cluster,
-    certificates: &Certificates,
-    blobs: &crate::blobs::Blobs,
-) -> PeerStatus {
+pub async fn status(cluster: &Cluster, certificates: &Certificates, blobs: &crate::blobs::Blobs) -> PeerStatus {
     let hash = cluster.state_hash().await;
     let figures = cluster.stats();
     PeerStatus {

@@ -24,12 +24,7 @@ mod tests {
     fn a_login_names_its_phone() {
         assert_eq!(login_name(PHONE), "phone-001565000001");
         assert_eq!(parse_login("phone-001565000001"), Some(PHONE));
-        for other in [
-            "1001",
-            "phone-",
-            "phone-00:15:65:00:00:01",
-            "phone-001565ABCDEF",
-        ] {
+        for other in ["1001", "phone-", "phone-00:15:65:00:00:01", "phone-001565ABCDEF"] {
             assert_eq!(parse_login(other), None, "{other}");
         }
     }

@@ -31,53 +31,33 @@ impl PublicCertificate {
     pub fn parse(upload: &CertificateUpload) -> Result<Self, String> {
         let chain = parse_ca_certificates(&upload.certificate).unwrap_or_default();
         let der = chain.first().ok_or("no PEM certificate found")?.clone();
-        let (_, leaf) =
-            X509Certificate::from_der(&der).map_err(|why| format!("invalid certificate: {why}"))?;
-        let key = PrivateKeyDer::from_pem_slice(upload.key.as_bytes())
-            .map_err(|_| "no unencrypted PEM private key found")?;
-        let key = CertifiedKey::from_der(chain, key, &rustls::crypto::ring::default_provider())
-            .map_err(|why| match why {
-                rustls::Error::InconsistentKeys(_) => {
-                    "the key does not match the first certificate".to_owned()
-                }
+        let (_, leaf) = X509Certificate::from_der(&der).map_err(|why| format!("invalid certificate: {why}"))?;
+        let key =
+            PrivateKeyDer::from_pem_slice(upload.key.as_bytes()).map_err(|_| "no unencrypted PEM private key found")?;
+        let key =
+            CertifiedKey::from_der(chain, key, &rustls::crypto::ring::default_provider()).map_err(|why| match why {
+                rustls::Error::InconsistentKeys(_) => "the key does not match the first certificate".to_owned(),
                 other => other.to_string(),
             })?;
-        let time = |at: ASN1Time| {
-            TimeMs(
-                u64::try_from(at.timestamp())
-                    .unwrap_or(0)
-                    .saturating_mul(1_000),
-            )
-        };
+        let time = |at: ASN1Time| TimeMs(u64::try_from(at.timestamp()).unwrap_or(0).saturating_mul(1_000));
         let validity = time(leaf.validity().not_before)..time(leaf.validity().not_after);
         let extension = leaf.subject_alternative_name().ok().flatten();
-        let names = extension
-            .iter()
-            .flat_map(|names| &names.value.general_names)
-            .filter_map(|name| match name {
-                GeneralName::DNSName(name) => Some((*name).to_owned()),
-                _ => None,
-            });
+        let names = extension.iter().flat_map(|names| &names.value.general_names).filter_map(|name| match name {
+            GeneralName::DNSName(name) => Some((*name).to_owned()),
+            _ => None,
+        });
         let summary = InstalledCertificate {
             names: names.collect(),
             issuer: leaf.issuer().to_string(),
             serial: leaf.serial.to_str_radix(16),
             expires_at: validity.end.into(),
         };
-        Ok(Self {
-            key: Arc::new(key),
-            validity,
-            summary,
-        })
+        Ok(Self { key: Arc::new(key), validity, summary })
     }
 
     /// True if it is issued for `name`, directly or by wildcard.
     pub fn covers(&self, name: &str) -> bool {
-        let leaf = self
-            .key
-            .cert
-            .first()
-            .and_then(|leaf| ParsedCertificate::try_from(leaf).ok());
+        let leaf = self.key.cert.first().and_then(|leaf| ParsedCertificate::try_from(leaf).ok());
         leaf.zip(ServerName::try_from(name).ok())
             .is_some_and(|(leaf, name)| rustls::client::verify_server_name(&leaf, &name).is_ok())
     }
@@ -87,20 +67,11 @@ impl PublicCertificate {
         // A CA's clock may be slightly ahead.
         const SKEW_MS: u64 = 300_000;
         if !self.covers(name) {
-            Some(format!(
-                "the certificate does not cover {name}; its DNS names are {:?}",
-                self.summary.names
-            ))
+            Some(format!("the certificate does not cover {name}; its DNS names are {:?}", self.summary.names))
         } else if now >= self.validity.end {
-            Some(format!(
-                "the certificate for {name} expired {}",
-                self.validity.end
-            ))
+            Some(format!("the certificate for {name} expired {}", self.validity.end))
         } else if now.plus(SKEW_MS) < self.validity.start {
-            Some(format!(
-                "the certificate for {name} is not valid before {}",
-                self.validity.start
-            ))
+            Some(format!("the certificate for {name} is not valid before {}", self.validity.start))
         } else {
             None
         }

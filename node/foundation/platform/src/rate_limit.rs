@@ -32,11 +32,7 @@ pub struct Buckets<K> {
 impl<K: Eq + Hash> Buckets<K> {
     /// At most `most` buckets, each of which loses one each time `every` has passed.
     pub fn new(most: usize, every: Duration) -> Self {
-        Self {
-            every,
-            most,
-            levels: HashMap::new(),
-        }
+        Self { every, most, levels: HashMap::new() }
     }
 
     /// True while a bucket holds less than `limit`.
@@ -57,10 +53,7 @@ impl<K: Eq + Hash> Buckets<K> {
             }
         }
         let every = self.every;
-        let level = self.levels.entry(key).or_insert(Level {
-            height: 0.0,
-            at: now,
-        });
+        let level = self.levels.entry(key).or_insert(Level { height: 0.0, at: now });
         level.height = (level.now(now, every) + 1.0).min(f64::from(limit));
         level.at = now;
         true

@@ -44,18 +44,12 @@ impl SideRuntime {
 
     /// The same for requests and jobs: all its threads, including the blocking pool, are [`strict`].
     pub fn strict(name: &str) -> Result<Self, OperatorError> {
-        Self::with(
-            Builder::new_multi_thread().on_thread_start(strict::enable),
-            name,
-        )
+        Self::with(Builder::new_multi_thread().on_thread_start(strict::enable), name)
     }
 
     fn with(builder: &mut Builder, name: &str) -> Result<Self, OperatorError> {
         let runtime = build(builder.thread_name(name).worker_threads(one_for(4)))?;
-        Ok(Self {
-            handle: runtime.handle().clone(),
-            runtime: Some(runtime),
-        })
+        Ok(Self { handle: runtime.handle().clone(), runtime: Some(runtime) })
     }
 
     pub fn handle(&self) -> &Handle {

@@ -25,12 +25,9 @@ use serde::{Deserialize, Serialize};
 use sha2::Digest;
 use strowger_cluster::identity::Keyring;
 use strowger_model::encoding;
-use strowger_model::ids::{
-    Extension, LookUpName, Mac, RecordingId, TenantId, TenantKey, TrunkName, WebhookName,
-};
+use strowger_model::ids::{Extension, LookUpName, Mac, RecordingId, TenantId, TenantKey, TrunkName, WebhookName};
 use strowger_model::keys::{
-    account_secret, lookup_secret, phone_secret, secret_key, tombstone_secret,
-    versioned_secret_prefix, webhook_secret,
+    account_secret, lookup_secret, phone_secret, secret_key, tombstone_secret, versioned_secret_prefix, webhook_secret,
 };
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{DigestAlgorithm, LookupSource};
@@ -84,10 +81,7 @@ impl From<DigestHashes> for Credentials {
             (DigestAlgorithm::Md5, hex::encode(hashes.md5)),
             (DigestAlgorithm::Sha256, hex::encode(hashes.sha256)),
         ]);
-        Self {
-            realm: hashes.realm,
-            ha1,
-        }
+        Self { realm: hashes.realm, ha1 }
     }
 }
 
@@ -212,10 +206,7 @@ impl Vault {
         if renewals == 0 {
             return self.token.clone();
         }
-        let rotated = self
-            .keyring
-            .get()
-            .and_then(|keyring| keyring.admin_key(renewals));
+        let rotated = self.keyring.get().and_then(|keyring| keyring.admin_key(renewals));
         let hash = blake3::keyed_hash(&rotated.unwrap_or(self.renewed), &renewals.to_be_bytes());
         letters(hash.as_bytes())
     }
@@ -226,34 +217,18 @@ impl Vault {
     }
 
     /// Seals a secret again that was sealed under `old`; `None` if it cannot be opened.
-    pub fn reseal(
-        &self,
-        old: &SealKey,
-        tenant: &TenantId,
-        extension: &Extension,
-        sealed: &[u8],
-    ) -> Option<Vec<u8>> {
+    pub fn reseal(&self, old: &SealKey, tenant: &TenantId, extension: &Extension, sealed: &[u8]) -> Option<Vec<u8>> {
         self.reseal_as(old, &secret_key(tenant, extension), sealed)
     }
 
     /// Seals a secret that is kept under the name `from` again for the name `to`; `None` if it cannot be opened.
-    pub fn rename(
-        &self,
-        tenant: &TenantId,
-        (from, to): (&Extension, &Extension),
-        sealed: &[u8],
-    ) -> Option<Vec<u8>> {
+    pub fn rename(&self, tenant: &TenantId, (from, to): (&Extension, &Extension), sealed: &[u8]) -> Option<Vec<u8>> {
         let plain = self.open_named(tenant, from, sealed)?;
         Some(self.seal_named(tenant, to, &plain))
     }
 
     /// True if two sealed secrets, each with the name under which it is kept, are the same.
-    pub fn is_same(
-        &self,
-        tenant: &TenantId,
-        one: (&Extension, &[u8]),
-        other: (&Extension, &[u8]),
-    ) -> bool {
+    pub fn is_same(&self, tenant: &TenantId, one: (&Extension, &[u8]), other: (&Extension, &[u8])) -> bool {
         let open = |(name, sealed)| self.open_named(tenant, name, sealed);
         open(one).is_some_and(|plain| open(other) == Some(plain))
     }
@@ -277,12 +252,7 @@ impl Vault {
     }
 
     /// Seals the key of a recording again that was sealed under `old`; `None` if it cannot be opened.
-    pub fn reseal_audio_key(
-        &self,
-        old: &SealKey,
-        recording: RecordingId,
-        sealed: &[u8],
-    ) -> Option<Vec<u8>> {
+    pub fn reseal_audio_key(&self, old: &SealKey, recording: RecordingId, sealed: &[u8]) -> Option<Vec<u8>> {
         self.reseal_as(old, recording.to_string().as_bytes(), sealed)
     }
 
@@ -328,12 +298,7 @@ impl Vault {
         String::from_utf8(self.open_named(tenant, &phone_secret(phone), sealed)?).ok()
     }
 
-    pub fn phone_password(
-        &self,
-        rows: &dyn RowsRead,
-        tenant: &TenantId,
-        phone: Mac,
-    ) -> Option<String> {
+    pub fn phone_password(&self, rows: &dyn RowsRead, tenant: &TenantId, phone: Mac) -> Option<String> {
         let sealed = rows.get(Table::Secret, &secret_key(tenant, &phone_secret(phone)))?;
         self.open_phone(tenant, phone, &sealed)
     }
@@ -350,12 +315,7 @@ impl Vault {
     }
 
     /// The committed password of a trunk's account at its carrier.
-    pub fn account_password(
-        &self,
-        rows: &dyn RowsRead,
-        tenant: &TenantId,
-        trunk: &TrunkName,
-    ) -> Option<String> {
+    pub fn account_password(&self, rows: &dyn RowsRead, tenant: &TenantId, trunk: &TrunkName) -> Option<String> {
         String::from_utf8(self.named_secret(rows, tenant, &account_secret(trunk))?).ok()
     }
 
@@ -369,12 +329,7 @@ impl Vault {
     }
 
     /// Reads a value that `Command::SecretSet` has stored.
-    pub fn named_secret(
-        &self,
-        rows: &dyn RowsRead,
-        tenant: &TenantId,
-        name: &Extension,
-    ) -> Option<Vec<u8>> {
+    pub fn named_secret(&self, rows: &dyn RowsRead, tenant: &TenantId, name: &Extension) -> Option<Vec<u8>> {
         let key = secret_key(tenant, name);
         open_with(&self.seal, &key, &rows.get(Table::Secret, &key)?)
     }
@@ -410,24 +365,14 @@ impl Vault {
         (look_up, from): (&LookUpName, &LookupSource),
         sealed: &[u8],
     ) -> Option<String> {
-        let plain =
-            String::from_utf8(self.open_named(tenant, &lookup_secret(look_up), sealed)?).ok()?;
+        let plain = String::from_utf8(self.open_named(tenant, &lookup_secret(look_up), sealed)?).ok()?;
         let secret = plain.strip_prefix(from.address())?.strip_prefix('\n')?;
         Some(secret.to_owned())
     }
 
     /// Seals the secret with which events for a webhook are signed, together with its address.
-    pub fn seal_webhook(
-        &self,
-        tenant: &TenantId,
-        (webhook, url): (&WebhookName, &str),
-        secret: &str,
-    ) -> Vec<u8> {
-        self.seal_named(
-            tenant,
-            &webhook_secret(webhook),
-            format!("{url}\n{secret}").as_bytes(),
-        )
+    pub fn seal_webhook(&self, tenant: &TenantId, (webhook, url): (&WebhookName, &str), secret: &str) -> Vec<u8> {
+        self.seal_named(tenant, &webhook_secret(webhook), format!("{url}\n{secret}").as_bytes())
     }
 
     /// The committed secret of a webhook. `None` also if it was meant for another address.
@@ -460,24 +405,13 @@ impl Vault {
     }
 
     /// Makes the credentials of an extension and seals them for the log.
-    pub fn seal_credentials(
-        &self,
-        tenant: &TenantId,
-        extension: &Extension,
-        realm: &str,
-        password: &str,
-    ) -> Vec<u8> {
+    pub fn seal_credentials(&self, tenant: &TenantId, extension: &Extension, realm: &str, password: &str) -> Vec<u8> {
         let plain = encoding::encode(&DigestHashes::of(extension.as_str(), realm, password));
         self.seal_named(tenant, extension, &plain)
     }
 
     /// Opens sealed credentials. `None` if they were sealed by another cluster, or are damaged.
-    pub fn open_credentials(
-        &self,
-        tenant: &TenantId,
-        extension: &Extension,
-        sealed: &[u8],
-    ) -> Option<Credentials> {
+    pub fn open_credentials(&self, tenant: &TenantId, extension: &Extension, sealed: &[u8]) -> Option<Credentials> {
         let plain = self.open_named(tenant, extension, sealed)?;
         let hashes: DigestHashes = encoding::decode(&plain).ok()?;
         Some(Credentials::from(hashes))
@@ -550,10 +484,7 @@ pub fn verify_secret(presented: &str, hash: &[u8; 32]) -> bool {
 /// Seals `plain` for the row `name`.
 fn seal_with(cipher: &XChaCha20Poly1305, name: &[u8], plain: &[u8]) -> Vec<u8> {
     let nonce: [u8; NONCE_BYTES] = rand::random();
-    let payload = Payload {
-        msg: plain,
-        aad: name,
-    };
+    let payload = Payload { msg: plain, aad: name };
     let sealed = cipher
         .encrypt(&XNonce::from(nonce), payload)
         .expect("secrets and sound are far below the cipher's limit of 256 GiB");
@@ -564,13 +495,8 @@ fn seal_with(cipher: &XChaCha20Poly1305, name: &[u8], plain: &[u8]) -> Vec<u8> {
 fn open_with(cipher: &XChaCha20Poly1305, name: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
     let (version, rest) = sealed.split_first()?;
     let (nonce, body) = rest.split_first_chunk::<NONCE_BYTES>()?;
-    let payload = Payload {
-        msg: body,
-        aad: name,
-    };
-    (*version == VERSION)
-        .then(|| cipher.decrypt(&XNonce::from(*nonce), payload).ok())
-        .flatten()
+    let payload = Payload { msg: body, aad: name };
+    (*version == VERSION).then(|| cipher.decrypt(&XNonce::from(*nonce), payload).ok()).flatten()
 }
 
 /// A password of 100 random bits, in letters that are not easily confused.
@@ -581,11 +507,7 @@ pub fn generate_password() -> String {
 /// One letter for each byte: its low five bits.
 fn letters(bytes: &[u8]) -> String {
     const ALPHABET: &[u8; 32] = b"abcdefghjkmnpqrstuvwxyz023456789";
-    bytes
-        .iter()
-        .filter_map(|byte| ALPHABET.get(usize::from(byte & 31)))
-        .map(|letter| char::from(*letter))
-        .collect()
+    bytes.iter().filter_map(|byte| ALPHABET.get(usize::from(byte & 31))).map(|letter| char::from(*letter)).collect()
 }
 
 #[cfg(test)]
@@ -606,10 +528,7 @@ mod tests {
         let md5 = made.ha1.get(&DigestAlgorithm::Md5).map(String::as_str);
         assert_eq!(md5, Some("3d78807defe7de2157e2b0b6573a855f"));
         let sha = made.ha1.get(&DigestAlgorithm::Sha256).map(String::as_str);
-        assert_eq!(
-            sha,
-            Some("7987c64c30e25f1b74be53f966b49b90f2808aa92faf9a00262392d7b4794232")
-        );
+        assert_eq!(sha, Some("7987c64c30e25f1b74be53f966b49b90f2808aa92faf9a00262392d7b4794232"));
     }
 
     #[test]
@@ -618,27 +537,14 @@ mod tests {
         let secret = Credentials::from_password("1001", "r", "p");
         let sealed = vault(1).seal_credentials(&tenant, &extension, "r", "p");
         assert!(vault(1).open_credentials(&tenant, &extension, &sealed) == Some(secret));
-        assert!(
-            vault(2)
-                .open_credentials(&tenant, &extension, &sealed)
-                .is_none()
-        );
-        assert!(
-            vault(1)
-                .open_credentials(&tenant, &Extension::from("1002"), &sealed)
-                .is_none()
-        );
+        assert!(vault(2).open_credentials(&tenant, &extension, &sealed).is_none());
+        assert!(vault(1).open_credentials(&tenant, &Extension::from("1002"), &sealed).is_none());
         for place in 0..sealed.len() {
             let mut broken = sealed.clone();
             if let Some(byte) = broken.get_mut(place) {
                 *byte ^= 1;
             }
-            assert!(
-                vault(1)
-                    .open_credentials(&tenant, &extension, &broken)
-                    .is_none(),
-                "byte {place}"
-            );
+            assert!(vault(1).open_credentials(&tenant, &extension, &broken).is_none(), "byte {place}");
         }
     }
 
@@ -674,16 +580,11 @@ mod tests {
             (Some("uncounted"), None, Some("uncounted")),
             (None, Some(2), None),
         ] {
-            let sealed =
-                stored.map(|password| vault.seal_credentials(&tenant, &own, "r", password));
+            let sealed = stored.map(|password| vault.seal_credentials(&tenant, &own, "r", password));
             let row = sealed.map(|sealed| (secret_key(&tenant, &own), sealed));
             let rows = Rows(row.into_iter().collect(), version);
-            let wanted =
-                found.map(|password| Arc::new(Credentials::from_password("1001", "r", password)));
-            assert!(
-                vault.credentials(&rows, &tenant, &own) == wanted,
-                "{stored:?} {version:?}"
-            );
+            let wanted = found.map(|password| Arc::new(Credentials::from_password("1001", "r", password)));
+            assert!(vault.credentials(&rows, &tenant, &own) == wanted, "{stored:?} {version:?}");
         }
     }
 
@@ -697,19 +598,10 @@ mod tests {
             let sealed = vault.rename(&tenant, (name, &aside), &sealed);
             (secret_key(&tenant, &aside), sealed.expect("it opens"))
         };
-        let present = (
-            secret_key(&tenant, &own),
-            vault.seal_credentials(&tenant, &own, "r", "new"),
-        );
-        let rows = [
-            row(&own, 1, "first"),
-            row(&own, 12, "second"),
-            row(&other, 1, "x"),
-            present,
-        ];
+        let present = (secret_key(&tenant, &own), vault.seal_credentials(&tenant, &own, "r", "new"));
+        let rows = [row(&own, 1, "first"), row(&own, 12, "second"), row(&other, 1, "x"), present];
         let known = vault.former_credentials(&Rows(rows.into(), None), &tenant, &own);
-        let wanted =
-            ["first", "second"].map(|password| Credentials::from_password("1001", "r", password));
+        let wanted = ["first", "second"].map(|password| Credentials::from_password("1001", "r", password));
         assert!(known == wanted);
     }
 
@@ -725,11 +617,7 @@ mod tests {
         let wrong = SealKey::parse(&vault(3).export_key()).expect("a key");
         let name = secret_key(&tenant, &extension);
         assert!(key.opens_secret(&name, &sealed) && !wrong.opens_secret(&name, &sealed));
-        assert!(
-            vault(2)
-                .reseal(&wrong, &tenant, &extension, &sealed)
-                .is_none()
-        );
+        assert!(vault(2).reseal(&wrong, &tenant, &extension, &sealed).is_none());
         assert!(SealKey::parse("swk1.00").is_none());
     }
 
@@ -775,10 +663,7 @@ mod tests {
         let resealed = vault(2).reseal_audio_key(&old, own, &sealed_key);
         let resealed = resealed.expect("the old key opens it");
         let restored = vault(2).open_audio_key(own, &resealed).expect("a key");
-        assert_eq!(
-            restored.open(b"place", &sealed).as_deref(),
-            Some(&b"sound"[..])
-        );
+        assert_eq!(restored.open(b"place", &sealed).as_deref(), Some(&b"sound"[..]));
     }
 
     #[test]

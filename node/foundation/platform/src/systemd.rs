@@ -103,8 +103,7 @@ impl Manager {
         socket.set_write_timeout(Some(PATIENCE)).ok()?;
         let number = |name: &'static str| variable(name)?.to_str()?.parse::<u64>().ok();
         // The variables are inherited: they may have been meant for a parent process.
-        let is_meant =
-            number("WATCHDOG_PID").is_none_or(|pid| pid == u64::from(std::process::id()));
+        let is_meant = number("WATCHDOG_PID").is_none_or(|pid| pid == u64::from(std::process::id()));
         let timeout = number("WATCHDOG_USEC").filter(|timeout| is_meant && *timeout > 0);
         Some(Self {
             socket,
@@ -200,11 +199,7 @@ mod tests {
         assert_eq!(next(&heard), None, "the addresses are not looked after");
         manager.turned(WatchdogCheck::Addresses, began);
         assert_eq!(next(&heard).as_deref(), Some("WATCHDOG=1"));
-        for duty in [
-            WatchdogCheck::Cluster,
-            WatchdogCheck::Lease,
-            WatchdogCheck::Addresses,
-        ] {
+        for duty in [WatchdogCheck::Cluster, WatchdogCheck::Lease, WatchdogCheck::Addresses] {
             manager.turned(duty, began + Duration::from_millis(500));
         }
         assert_eq!(next(&heard), None, "the last sign is young");
@@ -221,10 +216,7 @@ mod tests {
         manager.reload(|| manager.status("one\ntwo"));
         manager.status("one two");
         let reloading = next(&heard).expect("a message");
-        assert!(
-            reloading.starts_with("RELOADING=1\nMONOTONIC_USEC="),
-            "{reloading}"
-        );
+        assert!(reloading.starts_with("RELOADING=1\nMONOTONIC_USEC="), "{reloading}");
         assert_eq!(next(&heard).as_deref(), Some("STATUS=one two"));
         assert_eq!(next(&heard).as_deref(), Some("READY=1"));
         assert_eq!(next(&heard), None);

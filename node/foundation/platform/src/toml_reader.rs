@@ -62,32 +62,15 @@ pub struct Located<T> {
 
 impl<T> Located<T> {
     pub fn with_value<U>(&self, value: U) -> Located<U> {
-        Located {
-            value,
-            place: self.place.clone(),
-        }
+        Located { value, place: self.place.clone() }
     }
 }
 
 impl<'t> TomlSource<'t> {
-    pub fn new(
-        file: &'t str,
-        text: &'t str,
-        codes: TomlErrorCodes,
-        overrides: &'t [Override<'t>],
-    ) -> Self {
+    pub fn new(file: &'t str, text: &'t str, codes: TomlErrorCodes, overrides: &'t [Override<'t>]) -> Self {
         let breaks = text.bytes().enumerate().filter(|(_, byte)| *byte == b'\n');
-        let lines = std::iter::once(0)
-            .chain(breaks.map(|(offset, _)| offset + 1))
-            .collect();
-        Self {
-            file,
-            text,
-            codes,
-            lines,
-            overrides,
-            asked: RefCell::default(),
-        }
+        let lines = std::iter::once(0).chain(breaks.map(|(offset, _)| offset + 1)).collect();
+        Self { file, text, codes, lines, overrides, asked: RefCell::default() }
     }
 
     /// `file:line` of a byte offset.
@@ -144,13 +127,7 @@ impl<'d, 't> Section<'d, 't> {
         entries: Option<&'d DeTable<'t>>,
         offset: usize,
     ) -> Self {
-        Self {
-            source,
-            name: name.into(),
-            entries,
-            offset,
-            asked: BTreeSet::new(),
-        }
+        Self { source, name: name.into(), entries, offset, asked: BTreeSet::new() }
     }
 
     /// The section as it is written, such as `[[queue]]`.
@@ -192,17 +169,11 @@ impl<'d, 't> Section<'d, 't> {
             source.asked.borrow_mut().insert(name);
             if let Some(over) = over {
                 over.used.set(true);
-                return Some(Found {
-                    value: &over.value,
-                    variable: Some(over.variable),
-                });
+                return Some(Found { value: &over.value, variable: Some(over.variable) });
             }
         }
         let value = self.entries.and_then(|entries| entries.get(key))?;
-        Some(Found {
-            value,
-            variable: None,
-        })
+        Some(Found { value, variable: None })
     }
 
     fn place_of(&self, found: Found<'_, '_>) -> String {
@@ -231,12 +202,7 @@ impl<'d, 't> Section<'d, 't> {
             return Err(self.wrong_type(key, &format!("[{key}]"), found));
         };
         let name = format!("[{key}]");
-        Ok(Some(Section::new(
-            self.source,
-            name,
-            Some(entries),
-            found.value.span().start,
-        )))
+        Ok(Some(Section::new(self.source, name, Some(entries), found.value.span().start)))
     }
 
     /// The entries of an array of tables such as `[[queue]]`.
@@ -251,19 +217,11 @@ impl<'d, 't> Section<'d, 't> {
         let mut sections = Vec::with_capacity(items.len());
         for item in items.iter() {
             let DeValue::Table(entries) = item.get_ref() else {
-                let item = Found {
-                    value: item,
-                    variable: found.variable,
-                };
+                let item = Found { value: item, variable: found.variable };
                 return Err(self.wrong_type(key, &wanted, item));
             };
             let start = item.span().start;
-            sections.push(Section::new(
-                self.source,
-                wanted.clone(),
-                Some(entries),
-                start,
-            ));
+            sections.push(Section::new(self.source, wanted.clone(), Some(entries), start));
         }
         Ok(sections)
     }
@@ -307,11 +265,7 @@ impl<'d, 't> Section<'d, 't> {
             Some(number) if range.contains(&number) => Ok(Some(self.at(found, number))),
             _ => Err(self.wrong(
                 found,
-                format!(
-                    "`{key}` in {} is out of range: {}",
-                    self.name,
-                    digits.as_str()
-                ),
+                format!("`{key}` in {} is out of range: {}", self.name, digits.as_str()),
                 format!("use {} to {}", range.start(), range.end()),
             )),
         }
@@ -353,11 +307,7 @@ impl<'d, 't> Section<'d, 't> {
             };
             let level = u64::from_str_radix(digits.as_str(), digits.radix()).ok();
             let level = level.filter(|level| range.contains(level)).ok_or_else(|| {
-                let what = format!(
-                    "`{}` in {key} has the invalid value {}",
-                    name.value,
-                    digits.as_str()
-                );
+                let what = format!("`{}` in {key} has the invalid value {}", name.value, digits.as_str());
                 let next = format!("use {} to {}", range.start(), range.end());
                 self.wrong(found, what, next)
             })?;
@@ -389,10 +339,7 @@ impl<'d, 't> Section<'d, 't> {
         }
     }
 
-    pub fn texts(
-        &mut self,
-        key: &'static str,
-    ) -> Result<Option<Vec<Located<String>>>, OperatorError> {
+    pub fn texts(&mut self, key: &'static str) -> Result<Option<Vec<Located<String>>>, OperatorError> {
         let Some(found) = self.entry(key) else {
             return Ok(None);
         };
@@ -402,10 +349,7 @@ impl<'d, 't> Section<'d, 't> {
         };
         let mut texts = Vec::with_capacity(items.len());
         for item in items.iter() {
-            let item = Found {
-                value: item,
-                variable: found.variable,
-            };
+            let item = Found { value: item, variable: found.variable };
             match item.value.get_ref() {
                 DeValue::String(text) => texts.push(self.at(item, text.to_string())),
                 _ => return Err(self.wrong_type(key, &wanted, item)),
@@ -430,9 +374,7 @@ impl<'d, 't> Section<'d, 't> {
             let item = Found { value, ..found };
             match item.value.get_ref() {
                 DeValue::String(text) => Ok(self.at(item, text.to_string())),
-                DeValue::Datetime(date) if date.time.is_none() => {
-                    Ok(self.at(item, date.to_string()))
-                }
+                DeValue::Datetime(date) if date.time.is_none() => Ok(self.at(item, date.to_string())),
                 _ => Err(self.wrong_type(key, "one or more dates, such as 2027-01-01", item)),
             }
         });
@@ -445,28 +387,17 @@ impl<'d, 't> Section<'d, 't> {
     }
 
     /// Refuses the keys that were not read so far and are none of `names`.
-    pub fn allow_only(
-        &mut self,
-        names: impl IntoIterator<Item = &'static str>,
-    ) -> Result<(), OperatorError> {
-        self.unknown_keys(names)
-            .into_iter()
-            .next()
-            .map_or(Ok(()), Err)
+    pub fn allow_only(&mut self, names: impl IntoIterator<Item = &'static str>) -> Result<(), OperatorError> {
+        self.unknown_keys(names).into_iter().next().map_or(Ok(()), Err)
     }
 
     /// A [`OperatorError`] for each key that was not read so far and is none of `names`, in the order of the
     /// text.
-    pub fn unknown_keys(
-        &mut self,
-        names: impl IntoIterator<Item = &'static str>,
-    ) -> Vec<OperatorError> {
+    pub fn unknown_keys(&mut self, names: impl IntoIterator<Item = &'static str>) -> Vec<OperatorError> {
         self.asked.extend(names);
         let entries = self.entries.into_iter().flat_map(|entries| entries.iter());
         let keys = entries.map(|(key, _)| key);
-        let mut unknown: Vec<_> = keys
-            .filter(|key| !self.asked.contains(key.get_ref().as_ref()))
-            .collect();
+        let mut unknown: Vec<_> = keys.filter(|key| !self.asked.contains(key.get_ref().as_ref())).collect();
         unknown.sort_by_key(|key| key.span().start);
         let fault = |key: &Spanned<std::borrow::Cow<'_, str>>| {
             let (codes, name) = (self.source.codes, &**key.get_ref());
@@ -493,10 +424,7 @@ impl<'d, 't> Section<'d, 't> {
             return Err(self.wrong_type(key, wanted, found));
         };
         let named = entries.iter().map(|(name, value)| {
-            let name = Located {
-                value: name.get_ref().to_string(),
-                place: self.source.location(name.span().start),
-            };
+            let name = Located { value: name.get_ref().to_string(), place: self.source.location(name.span().start) };
             let variable = None;
             (name, Found { value, variable })
         });
@@ -504,10 +432,7 @@ impl<'d, 't> Section<'d, 't> {
     }
 
     fn at<T>(&self, found: Found<'_, '_>, value: T) -> Located<T> {
-        Located {
-            value,
-            place: self.place_of(found),
-        }
+        Located { value, place: self.place_of(found) }
     }
 }
 
@@ -548,10 +473,7 @@ mod tests {
         let mut root = Section::new(&parsed, "the file", Some(root.get_ref()), 0);
         let queue = root.section("queue").expect("table").expect("present");
         let fault = queue.finish().expect_err("unknown key").to_string();
-        assert!(
-            fault.contains("`colour` in [queue]; write `color`"),
-            "{fault}"
-        );
+        assert!(fault.contains("`colour` in [queue]; write `color`"), "{fault}");
     }
 
     #[test]
@@ -564,41 +486,23 @@ mod tests {
         queue.required("name").expect("there");
         queue.number("ring_s", 1..=9).expect("absent");
         let fault = queue.finish().expect_err("unknown key");
-        assert_eq!(
-            fault.to_string(),
-            "SW0202 f.toml:3: unknown key `ring` in [queue]; did you mean `ring_s`?"
-        );
-        assert_eq!(
-            source("a = = 1").parse().expect_err("syntax").code,
-            "SW0201"
-        );
+        assert_eq!(fault.to_string(), "SW0202 f.toml:3: unknown key `ring` in [queue]; did you mean `ring_s`?");
+        assert_eq!(source("a = = 1").parse().expect_err("syntax").code, "SW0201");
     }
 
     #[test]
     fn a_wrong_type_or_range_says_what_is_wanted() {
         let text = "a = 5\nb = \"x\"\nc = [1]\nd = 0x_\n";
-        assert!(
-            source(text).parse().is_err(),
-            "an empty hexadecimal number is no TOML"
-        );
+        assert!(source(text).parse().is_err(), "an empty hexadecimal number is no TOML");
         let text = "a = 5\nb = \"x\"\nc = [1]\nd = 0xff\n";
         let parsed = source(text);
         let root = parsed.parse().expect("toml");
         let mut root = Section::new(&parsed, "the file", Some(root.get_ref()), 0);
         let fault = root.number("a", 6..=9).expect_err("range");
-        assert_eq!(
-            fault.to_string(),
-            "SW0203 f.toml:1: `a` in the file is out of range: 5; use 6 to 9"
-        );
-        assert_eq!(
-            root.number("b", 0..=9).expect_err("type").place.as_deref(),
-            Some("f.toml:2")
-        );
+        assert_eq!(fault.to_string(), "SW0203 f.toml:1: `a` in the file is out of range: 5; use 6 to 9");
+        assert_eq!(root.number("b", 0..=9).expect_err("type").place.as_deref(), Some("f.toml:2"));
         assert!(root.texts("c").is_err());
-        assert_eq!(
-            root.number("d", 0..=300).expect("hex").map(|d| d.value),
-            Some(255)
-        );
+        assert_eq!(root.number("d", 0..=300).expect("hex").map(|d| d.value), Some(255));
         root.finish().expect("all asked for");
     }
 }

@@ -14,19 +14,10 @@ use crate::limits;
 pub fn ice_server(spec: &TurnSpec, secret: String, extension: &str, now: TimeMs) -> IceServer {
     let urls = spec.urls.clone();
     if let Some(username) = spec.user.clone() {
-        return IceServer {
-            urls,
-            username,
-            credential: secret,
-        };
+        return IceServer { urls, username, credential: secret };
     }
     let username = format!("{}:{extension}", now.0 / 1_000 + limits::TURN_CREDENTIAL_S);
-    let mut mac: Hmac<Sha1> =
-        Hmac::new_from_slice(secret.as_bytes()).expect("HMAC takes a key of any length");
+    let mut mac: Hmac<Sha1> = Hmac::new_from_slice(secret.as_bytes()).expect("HMAC takes a key of any length");
     mac.update(username.as_bytes());
-    IceServer {
-        urls,
-        username,
-        credential: STANDARD.encode(mac.finalize().into_bytes()),
-    }
+    IceServer { urls, username, credential: STANDARD.encode(mac.finalize().into_bytes()) }
 }

@@ -43,25 +43,13 @@ pub fn count_rtp(expected: u32, lost: u32) {
 }
 
 /// Measures this process and its host. `disk` is the file system of its data directory.
-pub fn measure(
-    disk: Option<DiskSpace>,
-    cluster: &ClusterStats,
-    peer_rtt: Option<Duration>,
-) -> NodeUsage {
+pub fn measure(disk: Option<DiskSpace>, cluster: &ClusterStats, peer_rtt: Option<Duration>) -> NodeUsage {
     let mut samples = SAMPLES.lock();
-    if samples
-        .front()
-        .is_none_or(|last| last.at.elapsed() >= WINDOW_MIN)
-    {
+    if samples.front().is_none_or(|last| last.at.elapsed() >= WINDOW_MIN) {
         let sample = Sample {
             at: Instant::now(),
-            cpu_time: clock_gettime(ClockId::CLOCK_PROCESS_CPUTIME_ID)
-                .ok()
-                .map(Duration::from),
-            host: std::fs::read_to_string("/proc/stat")
-                .ok()
-                .as_deref()
-                .and_then(host_ticks),
+            cpu_time: clock_gettime(ClockId::CLOCK_PROCESS_CPUTIME_ID).ok().map(Duration::from),
+            host: std::fs::read_to_string("/proc/stat").ok().as_deref().and_then(host_ticks),
             rtp: *RTP.lock(),
             commits: (cluster.commits.sum_us, cluster.commits.classes.iter().sum()),
         };
@@ -92,10 +80,7 @@ fn rates(samples: &VecDeque<Sample>) -> Option<NodeUsage> {
     };
     Some(NodeUsage {
         cpu_permille: cpu_permille(now, previous),
-        host_cpu_permille: now
-            .host
-            .zip(previous.host)
-            .and_then(|(now, then)| rate(now, then, 1_000)),
+        host_cpu_permille: now.host.zip(previous.host).and_then(|(now, then)| rate(now, then, 1_000)),
         rtp_loss_permille: rate(now.rtp, oldest.rtp, 1_000),
         commit_us: rate(now.commits, oldest.commits, 1),
         ..NodeUsage::default()
@@ -104,10 +89,7 @@ fn rates(samples: &VecDeque<Sample>) -> Option<NodeUsage> {
 
 fn cpu_permille(now: &Sample, then: &Sample) -> Option<u64> {
     let cores = std::thread::available_parallelism().ok()?;
-    let busy = now
-        .cpu_time?
-        .saturating_sub(then.cpu_time?)
-        .div_duration_f64(now.at - then.at);
+    let busy = now.cpu_time?.saturating_sub(then.cpu_time?).div_duration_f64(now.at - then.at);
     Some((busy * 1_000.0 / cores.get() as f64).min(1_000.0) as u64)
 }
 
@@ -121,14 +103,8 @@ fn host_ticks(stat: &str) -> Option<Ratio> {
 
 fn resident_bytes() -> Option<u64> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let line = status
-        .lines()
-        .find_map(|line| line.strip_prefix("VmRSS:"))?;
-    line.split_whitespace()
-        .next()?
-        .parse::<u64>()
-        .ok()?
-        .checked_mul(1_024)
+    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
+    line.split_whitespace().next()?.parse::<u64>().ok()?.checked_mul(1_024)
 }
 
 #[cfg(test)]
@@ -147,26 +123,10 @@ mod tests {
             (200, (500, 2_000), None),
         ] {
             let at = start + Duration::from_secs(second);
-            add_sample(
-                &mut samples,
-                Sample {
-                    at,
-                    cpu_time: None,
-                    host: None,
-                    rtp,
-                    commits: (0, 0),
-                },
-            );
+            add_sample(&mut samples, Sample { at, cpu_time: None, host: None, rtp, commits: (0, 0) });
             let usage = rates(&samples).unwrap_or_default();
-            assert_eq!(
-                (usage.rtp_loss_permille, usage.commit_us),
-                (expected, None),
-                "{second}"
-            );
+            assert_eq!((usage.rtp_loss_permille, usage.commit_us), (expected, None), "{second}");
         }
-        assert_eq!(
-            host_ticks("cpu  10 1 4 70 10 2 2 1 9 9\ncpu0 1"),
-            Some((20, 100))
-        );
+        assert_eq!(host_ticks("cpu  10 1 4 70 10 2 2 1 9 9\ncpu0 1"), Some((20, 100)));
     }
 }

@@ -41,10 +41,7 @@ impl SoftphoneLogin {
 
     pub fn parse(name: &str) -> Option<Self> {
         let (token, ends_at) = name.strip_prefix(PREFIX)?.rsplit_once('-')?;
-        let login = Self {
-            token: token.parse().ok()?,
-            ends_at: TimeMs(ends_at.parse().ok()?),
-        };
+        let login = Self { token: token.parse().ok()?, ends_at: TimeMs(ends_at.parse().ok()?) };
         (login.to_string() == name).then_some(login)
     }
 
@@ -118,17 +115,10 @@ mod tests {
             is_client_admin: false,
             extension: None,
         };
-        let mut site = Site {
-            tenant: "t".into(),
-            ..Site::default()
-        };
-        let agent = AgentSpec {
-            extension: Some("1001".into()),
-            ..AgentSpec::default()
-        };
+        let mut site = Site { tenant: "t".into(), ..Site::default() };
+        let agent = AgentSpec { extension: Some("1001".into()), ..AgentSpec::default() };
         site.agents.insert("a1".into(), agent);
-        site.extensions
-            .insert("1001".into(), ExtensionSpec::default());
+        site.extensions.insert("1001".into(), ExtensionSpec::default());
         let token = |ends_at: u64| TokenRow {
             is_session: false,
             ami: false,
@@ -144,10 +134,7 @@ mod tests {
         assert_eq!(at(&site, 500_000, 2_000), Some("1001".into()));
         assert_eq!(at(&site, 500_000, 500_000), None, "the token has ended");
         assert_eq!(at(&site, 900_000, 601_000), None, "the login has ended");
-        let fixed = ExtensionSpec {
-            contact: Some("sip:1001@192.0.2.9".to_owned()),
-            ..ExtensionSpec::default()
-        };
+        let fixed = ExtensionSpec { contact: Some("sip:1001@192.0.2.9".to_owned()), ..ExtensionSpec::default() };
         site.extensions.insert("1001".into(), fixed);
         assert_eq!(at(&site, 500_000, 2_000), None, "it does not register");
     }

@@ -7,9 +7,7 @@ use strowger_model::site::AccountSpec;
 use strowger_platform::fault::OperatorError;
 
 use super::keys::{AgentKey, SiteKey, fill};
-use super::read::{
-    Part, SiteReader, check_limit, duplicate, invalid_value, read_name, value_error,
-};
+use super::read::{Part, SiteReader, check_limit, duplicate, invalid_value, read_name, value_error};
 use super::{bind, words};
 
 pub(super) type AccountKey = SiteKey<AccountSpec>;
@@ -19,15 +17,10 @@ const ACCOUNTS_MAX: usize = 256;
 const YEAR_S: u64 = 31_536_000;
 
 pub(super) const ACCOUNT: &[AccountKey] = &[
-    AccountKey::manual("name", "\"support\"", "account name")
-        .since(2)
-        .required(),
-    AccountKey::bound(
-        "queue",
-        "\"main\"",
-        "queue that its conversations enter",
-        |account| bind::queue(&mut account.queue),
-    )
+    AccountKey::manual("name", "\"support\"", "account name").since(2).required(),
+    AccountKey::bound("queue", "\"main\"", "queue that its conversations enter", |account| {
+        bind::queue(&mut account.queue)
+    })
     .since(2)
     .required(),
     AccountKey::bound(
@@ -44,24 +37,14 @@ pub(super) const ACCOUNT: &[AccountKey] = &[
         |account| &mut account.interruptible,
     )
     .since(2),
-    AccountKey::flag(
-        "auto_accept",
-        "false",
-        "whether conversations are assigned without an offer",
-        |account| &mut account.auto_accept,
-    )
-    .since(2),
-    AccountKey::seconds("accept_s", "30", 1..=86_400, "offer timeout", |account| {
-        &mut account.accept_ms
+    AccountKey::flag("auto_accept", "false", "whether conversations are assigned without an offer", |account| {
+        &mut account.auto_accept
     })
     .since(2),
-    AccountKey::seconds(
-        "sl_s",
-        "60",
-        1..=YEAR_S,
-        "service-level target, until an agent accepts",
-        |account| &mut account.sl_ms,
-    )
+    AccountKey::seconds("accept_s", "30", 1..=86_400, "offer timeout", |account| &mut account.accept_ms).since(2),
+    AccountKey::seconds("sl_s", "60", 1..=YEAR_S, "service-level target, until an agent accepts", |account| {
+        &mut account.sl_ms
+    })
     .since(2),
     AccountKey::seconds(
         "reply_s",
@@ -79,12 +62,18 @@ pub(super) const ACCOUNT: &[AccountKey] = &[
         |account| &mut account.idle_ms,
     )
     .since(2),
-    AccountKey::seconds("pending_s", "604800", 1..=YEAR_S,
+    AccountKey::seconds(
+        "pending_s",
+        "604800",
+        1..=YEAR_S,
         "time before a pending conversation is closed, or requeued if unanswered; 14 days by default",
         |account| &mut account.pending_ms,
     )
     .since(3),
-    AccountKey::seconds("assign_s", "86400", 1..=YEAR_S,
+    AccountKey::seconds(
+        "assign_s",
+        "86400",
+        1..=YEAR_S,
         "time that an assigned conversation waits for its owner; 3 days by default",
         |account| &mut account.assign_ms,
     )
@@ -104,11 +93,7 @@ pub(super) const ACCOUNT: &[AccountKey] = &[
         |_, account, text| {
             if text.value.trim().is_empty() || text.value.len() > LABEL_BYTES {
                 let next = format!("use 1 to {LABEL_BYTES} bytes");
-                return Err(value_error(
-                    "`survey` is empty or too long",
-                    next,
-                    text.place,
-                ));
+                return Err(value_error("`survey` is empty or too long", next, text.place));
             }
             account.survey = Some(text.value);
             Ok(())
@@ -124,12 +109,14 @@ pub(super) const CAPACITY: AgentKey = AgentKey::custom(
     "concurrent conversations by channel; by default 3 for `chat`, `sms` and `connector`, 1 for `email` and `fax`",
     |_, agent, part| {
         for (name, count) in part.levels("capacity", 0..=u64::from(CAPACITY_MAX))? {
-            let medium = Medium::from_name(&name.value).ok_or_else(|| invalid_value(&name, "a channel", "use chat, email, sms, connector or fax"))?;
+            let medium = Medium::from_name(&name.value)
+                .ok_or_else(|| invalid_value(&name, "a channel", "use chat, email, sms, connector or fax"))?;
             agent.capacity.insert(medium, u16::try_from(count).unwrap_or(CAPACITY_MAX));
         }
         Ok(())
     },
-).since(2)
+)
+.since(2)
 .display_with(|agent| words::list(agent.capacity.iter().map(|(medium, count)| format!("{}={count}", medium.as_str()))));
 
 /// The channel-specific keys of a section.
@@ -157,19 +144,11 @@ impl SiteReader<'_> {
         let mut spec = AccountSpec::new(medium);
         fill(&[ACCOUNT, own], self, part, &mut spec)?;
         let name = read_name(part, "name")?;
-        let (id, accounts) = (
-            AccountId::new(medium, &name.value),
-            &self.read.site.accounts,
-        );
+        let (id, accounts) = (AccountId::new(medium, &name.value), &self.read.site.accounts);
         if accounts.contains_key(&id) {
             return Err(duplicate(medium.as_str(), &name));
         }
-        check_limit(
-            accounts.len(),
-            ACCOUNTS_MAX,
-            "channel accounts",
-            &name.place,
-        )?;
+        check_limit(accounts.len(), ACCOUNTS_MAX, "channel accounts", &name.place)?;
         Ok((id, spec))
     }
 }

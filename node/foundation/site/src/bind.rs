@@ -11,10 +11,7 @@ use super::look_up::certificates;
 use super::read::{Part, SiteReader};
 use super::words;
 
-type Read<'s> = Box<
-    dyn FnOnce(&mut SiteReader<'_>, &mut Part<'_, '_>, &'static str) -> Result<(), OperatorError>
-        + 's,
->;
+type Read<'s> = Box<dyn FnOnce(&mut SiteReader<'_>, &mut Part<'_, '_>, &'static str) -> Result<(), OperatorError> + 's>;
 
 /// A field together with the parser of its key.
 pub(super) struct Binding<'s> {
@@ -102,9 +99,7 @@ where
 pub(super) fn ca_file(field: &mut Option<String>) -> Binding<'_> {
     Binding {
         shown: words::optional(field.as_deref().map(words::short_hash)),
-        ..resolved(field, |reading, path| {
-            certificates(&path, reading.attachment(&path)?)
-        })
+        ..resolved(field, |reading, path| certificates(&path, reading.attachment(&path)?))
     }
 }
 
@@ -113,15 +108,11 @@ pub(super) fn client(field: &mut Option<ClientName>) -> Binding<'_> {
 }
 
 pub(super) fn queue(field: &mut impl Slot<QueueName>) -> Binding<'_> {
-    resolved(field, |reading, name| {
-        reading.queue_named(&name.value, &name.place)
-    })
+    resolved(field, |reading, name| reading.queue_named(&name.value, &name.place))
 }
 
 pub(super) fn queues(field: &mut BTreeSet<QueueName>) -> Binding<'_> {
-    list::<QueueName, BTreeSet<_>>(field, |reading, name| {
-        reading.queue_named(&name.value, &name.place)
-    })
+    list::<QueueName, BTreeSet<_>>(field, |reading, name| reading.queue_named(&name.value, &name.place))
 }
 
 pub(super) fn hours(field: &mut impl Slot<HoursName>) -> Binding<'_> {

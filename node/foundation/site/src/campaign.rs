@@ -12,8 +12,7 @@ use strowger_platform::toml_reader::Located;
 
 use super::keys::SiteKey;
 use super::read::{
-    Part, SiteReader, bounded_line, check_limit, check_reference, insert_unique, invalid_value,
-    read_name, value_error,
+    Part, SiteReader, bounded_line, check_limit, check_reference, insert_unique, invalid_value, read_name, value_error,
 };
 use super::{bind, tables, words};
 use crate::limits;
@@ -307,55 +306,36 @@ fn retry(text: &Located<String>) -> Result<Retry, OperatorError> {
         let (_, ms) = UNITS.iter().find(|(name, _)| *name == unit)?;
         let count = count.parse::<u64>().ok()?;
         let after_ms = count.checked_mul(*ms)?;
-        (60_000..=366 * DAY_MS)
-            .contains(&after_ms)
-            .then_some(Retry::Again(after_ms))
+        (60_000..=366 * DAY_MS).contains(&after_ms).then_some(Retry::Again(after_ms))
     };
     match text.value.as_str() {
         "done" => Ok(Retry::Done),
         "never" => Ok(Retry::Never),
         _ => again().ok_or_else(|| {
-            let next =
-                "use \"done\", \"never\" or a delay of up to a year, such as \"again in 2 days\"";
+            let next = "use \"done\", \"never\" or a delay of up to a year, such as \"again in 2 days\"";
             invalid_value(text, "a valid outcome action", next)
         }),
     }
 }
 
 /// Reads one entry of `redial`. It has no `never`: a network's response is no opt-out.
-fn redial_rule(
-    result: &Located<String>,
-    action: &Located<String>,
-) -> Result<(DialResult, Retry), OperatorError> {
+fn redial_rule(result: &Located<String>, action: &Located<String>) -> Result<(DialResult, Retry), OperatorError> {
     let is_unreached = |result: &DialResult| *result != DialResult::Answered;
-    let known = DialResult::from_name(&result.value)
-        .filter(is_unreached)
-        .ok_or_else(|| {
-            let names: Vec<&str> = DialResult::ALL
-                .into_iter()
-                .filter(is_unreached)
-                .map(DialResult::as_str)
-                .collect();
-            let next = format!("use {}; outcomes belong in `retry`", names.join(", "));
-            invalid_value(result, "a dial result that can be redialled", &next)
-        })?;
-    let rule = retry(action)
-        .ok()
-        .filter(|rule| *rule != Retry::Never)
-        .ok_or_else(|| {
-            let next = "use \"done\" or a delay of up to a year, such as \"again in 15 minutes\"";
-            invalid_value(action, "a valid redial action", next)
-        })?;
+    let known = DialResult::from_name(&result.value).filter(is_unreached).ok_or_else(|| {
+        let names: Vec<&str> = DialResult::ALL.into_iter().filter(is_unreached).map(DialResult::as_str).collect();
+        let next = format!("use {}; outcomes belong in `retry`", names.join(", "));
+        invalid_value(result, "a dial result that can be redialled", &next)
+    })?;
+    let rule = retry(action).ok().filter(|rule| *rule != Retry::Never).ok_or_else(|| {
+        let next = "use \"done\" or a delay of up to a year, such as \"again in 15 minutes\"";
+        invalid_value(action, "a valid redial action", next)
+    })?;
     Ok((known, rule))
 }
 
 fn retry_words(retry: Retry) -> String {
     let Retry::Again(after_ms) = retry else {
-        let word = if retry == Retry::Done {
-            "done"
-        } else {
-            "never"
-        };
+        let word = if retry == Retry::Done { "done" } else { "never" };
         return word.to_owned();
     };
     let mut units = UNITS.iter().rev();
@@ -383,12 +363,7 @@ impl SiteReader<'_> {
             return Err(value_error(what, next, place));
         }
         let campaigns = &mut self.read.site.records.campaigns;
-        check_limit(
-            campaigns.len(),
-            limits::CAMPAIGNS_MAX,
-            "campaigns",
-            &name.place,
-        )?;
+        check_limit(campaigns.len(), limits::CAMPAIGNS_MAX, "campaigns", &name.place)?;
         spec.place = u32::try_from(campaigns.len()).unwrap_or(u32::MAX);
         insert_unique(campaigns, "campaign", &name, spec)
     }
@@ -415,13 +390,7 @@ impl SiteReader<'_> {
         let zone = TimeZone::get(&self.read.site.timezone).unwrap_or(TimeZone::UTC);
         let is_day = text.value.len() == "2026-09-01".len();
         let day = strowger_analytics::statistics::parse_time(&text.value, &zone).filter(|_| is_day);
-        day.ok_or_else(|| {
-            invalid_value(
-                text,
-                "a valid date",
-                "use YYYY-MM-DD, such as \"2026-09-01\"",
-            )
-        })
+        day.ok_or_else(|| invalid_value(text, "a valid date", "use YYYY-MM-DD, such as \"2026-09-01\""))
     }
 }
 
@@ -439,22 +408,11 @@ pub(super) fn describe(site: &Site) -> Vec<String> {
             Some(rule) => format!("customers matching {rule}"),
             None => "its call list".to_owned(),
         };
-        let flow = spec
-            .content
-            .creative
-            .flow
-            .as_ref()
-            .map(|flow| format!("flow:{flow}"));
+        let flow = spec.content.creative.flow.as_ref().map(|flow| format!("flow:{flow}"));
         if let Some(source) = flow.or(spec.content.account.as_ref().map(ToString::to_string)) {
-            return format!(
-                "{name}: {source} contacts {whom} during business hours {}",
-                spec.hours
-            );
+            return format!("{name}: {source} contacts {whom} during business hours {}", spec.hours);
         }
-        format!(
-            "{name}: {who} dial {whom} during business hours {}",
-            spec.hours
-        )
+        format!("{name}: {who} dial {whom} during business hours {}", spec.hours)
     });
     lines.collect()
 }
@@ -463,9 +421,8 @@ pub(super) fn describe(site: &Site) -> Vec<String> {
 pub(super) fn missing_settings(site: &Site) -> Vec<String> {
     let campaigns = site.records.campaigns.iter();
     let without = campaigns.filter(|(_, spec)| spec.consent.is_empty());
-    let lines = without.map(|(name, _)| {
-        format!("campaign {name} has no `consent`: its tasks carry no proof of consent")
-    });
+    let lines =
+        without.map(|(name, _)| format!("campaign {name} has no `consent`: its tasks carry no proof of consent"));
     lines.chain(super::dialer::warnings(site)).collect()
 }
 
@@ -509,10 +466,7 @@ steps = [{id = "start", say = "Hello"}]
         let spec = campaign(keys).expect("valid");
         assert_eq!(spec.title, "check");
         assert_eq!(spec.retry_after("later/spring"), Some(Retry::Never));
-        assert_eq!(
-            spec.retry_after("later/autumn"),
-            Some(Retry::Again(2 * DAY_MS))
-        );
+        assert_eq!(spec.retry_after("later/autumn"), Some(Retry::Again(2 * DAY_MS)));
         assert_eq!(spec.until, spec.from.map(|from| from.plus(DAY_MS)));
         assert_eq!(spec.repeat_ms, Some(365 * DAY_MS));
         assert!(spec.when.is_some() && spec.abroad.contains_key("+1"));
@@ -521,16 +475,11 @@ steps = [{id = "start", say = "Hello"}]
 
     #[test]
     fn an_explicit_pause_replaces_the_default_delays() {
-        for (keys, minutes) in [
-            ("", 15),
-            ("pause_s = 14400", 240),
-            ("pause_s = 60\nredial = {busy = \"again in 5 minutes\"}", 5),
-        ] {
+        for (keys, minutes) in
+            [("", 15), ("pause_s = 14400", 240), ("pause_s = 60\nredial = {busy = \"again in 5 minutes\"}", 5)]
+        {
             let spec = campaign(keys).expect("valid");
-            assert_eq!(
-                spec.redial_after(DialResult::Busy),
-                Retry::Again(minutes * 60_000)
-            );
+            assert_eq!(spec.redial_after(DialResult::Busy), Retry::Again(minutes * 60_000));
             assert_eq!(spec.redial_after(DialResult::InvalidNumber), Retry::Done);
         }
     }
@@ -543,10 +492,7 @@ steps = [{id = "start", say = "Hello"}]
             ("retry = {sooner = \"done\"}", "unknown outcome"),
             ("retry = {later = \"tomorrow\"}", "again in 2 days"),
             ("abroad = {1 = \"office\"}", "valid number prefix"),
-            (
-                "from = \"2026-09-02\"\nuntil = \"2026-09-01\"",
-                "ends before",
-            ),
+            ("from = \"2026-09-02\"\nuntil = \"2026-09-01\"", "ends before"),
             ("pace = \"power\"", "predictive"),
             ("pace = \"predictive\"", "needs a queue"),
             ("repeat_days = 30", "when"),
@@ -554,10 +500,7 @@ steps = [{id = "start", say = "Hello"}]
             ("redial = {busy = \"never\"}", "valid redial action"),
         ] {
             let fault = campaign(keys).expect_err(keys);
-            assert!(
-                fault.contains(words) && fault.contains("site.toml:"),
-                "{fault}"
-            );
+            assert!(fault.contains(words) && fault.contains("site.toml:"), "{fault}");
         }
     }
 }

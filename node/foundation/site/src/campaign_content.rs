@@ -13,9 +13,7 @@ use strowger_platform::toml_reader::Located;
 use super::keys::{SiteKey, fill};
 use super::limit::{format_amount, parse_money};
 use super::naming::{validate_name, value_error};
-use super::read::{
-    Part, SiteReader, bounded_line, check_reference, duplicate, invalid_value, read_name, too_many,
-};
+use super::read::{Part, SiteReader, bounded_line, check_reference, duplicate, invalid_value, read_name, too_many};
 use super::{bind, words};
 
 type CampaignKey = SiteKey<CampaignSpec>;
@@ -31,53 +29,35 @@ const TEXT_MAX: usize = 10_000;
 const LINE_MAX: usize = 200;
 
 pub(super) const CONTENT: &[CampaignKey] = &[
-    CampaignKey::bound(
-        "flow",
-        "\"notice\"",
-        "IVR flow that callees hear instead of an agent",
-        |spec| bind::flow(&mut spec.content.creative.flow),
-    )
+    CampaignKey::bound("flow", "\"notice\"", "IVR flow that callees hear instead of an agent", |spec| {
+        bind::flow(&mut spec.content.creative.flow)
+    })
     .since(2),
-    CampaignKey::bound(
-        "sms",
-        "\"main\"",
-        "`[[sms]]` account that sends `text`",
-        |spec| bind::resolved(&mut spec.content.account, |reading, text| reading.sending_account(Medium::Sms, &text)),
-    )
+    CampaignKey::bound("sms", "\"main\"", "`[[sms]]` account that sends `text`", |spec| {
+        bind::resolved(&mut spec.content.account, |reading, text| reading.sending_account(Medium::Sms, &text))
+    })
     .since(2)
     .requires("text")
     .display_with(|spec| account_name(spec, Medium::Sms)),
-    CampaignKey::bound(
-        "email",
-        "\"support\"",
-        "`[[email]]` account that sends `subject` and `text`",
-        |spec| bind::resolved(&mut spec.content.account, |reading, text| reading.sending_account(Medium::Email, &text)),
-    )
+    CampaignKey::bound("email", "\"support\"", "`[[email]]` account that sends `subject` and `text`", |spec| {
+        bind::resolved(&mut spec.content.account, |reading, text| reading.sending_account(Medium::Email, &text))
+    })
     .since(2)
     .requires("subject")
     .display_with(|spec| account_name(spec, Medium::Email)),
-    CampaignKey::bound(
-        "text",
-        "\"Hello {name}\"",
-        "message template",
-        |spec| bind::parsed(&mut spec.content.creative.text, template),
-    )
+    CampaignKey::bound("text", "\"Hello {name}\"", "message template", |spec| {
+        bind::parsed(&mut spec.content.creative.text, template)
+    })
     .since(2)
     .display_with(|spec| quoted(spec.content.creative.text.as_deref())),
-    CampaignKey::bound(
-        "subject",
-        "\"Your order\"",
-        "e-mail subject template",
-        |spec| bind::parsed(&mut spec.content.creative.subject, |text| bounded_line(text, LINE_MAX)),
-    )
+    CampaignKey::bound("subject", "\"Your order\"", "e-mail subject template", |spec| {
+        bind::parsed(&mut spec.content.creative.subject, |text| bounded_line(text, LINE_MAX))
+    })
     .since(2)
     .requires("text"),
-    CampaignKey::bound(
-        "footer",
-        "\"Text STOP to end\"",
-        "opt-out notice that ends each message",
-        |spec| bind::parsed(&mut spec.content.footer, |text| bounded_line(text, LINE_MAX)),
-    )
+    CampaignKey::bound("footer", "\"Text STOP to end\"", "opt-out notice that ends each message", |spec| {
+        bind::parsed(&mut spec.content.footer, |text| bounded_line(text, LINE_MAX))
+    })
     .since(2)
     .requires("text"),
     CampaignKey::bound(
@@ -89,15 +69,9 @@ pub(super) const CONTENT: &[CampaignKey] = &[
     .since(2)
     .requires("text")
     .display_with(|spec| words::optional(spec.content.message_cost.map(format_amount))),
-    CampaignKey::number(
-        "lines",
-        "10",
-        1..=1_000,
-        "maximum concurrent IVR calls",
-        |spec| &mut spec.content.lines,
-    )
-    .since(2)
-    .requires("flow"),
+    CampaignKey::number("lines", "10", 1..=1_000, "maximum concurrent IVR calls", |spec| &mut spec.content.lines)
+        .since(2)
+        .requires("flow"),
     CampaignKey::number(
         "per_minute",
         "60",
@@ -137,13 +111,9 @@ pub(super) const CONTENT: &[CampaignKey] = &[
     .since(2)
     .requires("flow")
     .display_with(|spec| words::list(&spec.content.questions)),
-    CampaignKey::number(
-        "quota",
-        "400",
-        1..=1_000_000,
-        "complete responses after which dialling stops",
-        |spec| &mut spec.content.quota,
-    )
+    CampaignKey::number("quota", "400", 1..=1_000_000, "complete responses after which dialling stops", |spec| {
+        &mut spec.content.quota
+    })
     .since(2)
     .requires("questions"),
     CampaignKey::custom(
@@ -154,10 +124,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
             let cells = part.levels("quotas", 0..=1_000_000)?;
             at_most(cells.iter().map(|(cell, _)| cell), QUOTAS_MAX)?;
             for (cell, quota) in cells {
-                check::check_variable_value(
-                    &cell,
-                    spec.content.questions.iter().chain(&spec.content.fields),
-                )?;
+                check::check_variable_value(&cell, spec.content.questions.iter().chain(&spec.content.fields))?;
                 spec.content.quotas.insert(cell.value, quota);
             }
             Ok(())
@@ -165,14 +132,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
     )
     .since(2)
     .requires("questions")
-    .display_with(|spec| {
-        words::list(
-            spec.content
-                .quotas
-                .iter()
-                .map(|(cell, quota)| format!("{cell}: {quota}")),
-        )
-    }),
+    .display_with(|spec| words::list(spec.content.quotas.iter().map(|(cell, quota)| format!("{cell}: {quota}")))),
     CampaignKey::bound(
         "quota_flow",
         "\"thanks\"",
@@ -180,12 +140,9 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         |spec| bind::flow(&mut spec.content.quota_flow),
     )
     .since(2),
-    CampaignKey::flag(
-        "amd",
-        "true",
-        "answering-machine detection, in predictive and IVR campaigns",
-        |spec| &mut spec.content.amd,
-    )
+    CampaignKey::flag("amd", "true", "answering-machine detection, in predictive and IVR campaigns", |spec| {
+        &mut spec.content.amd
+    })
     .since(2),
     CampaignKey::bound(
         "amd_flow",
@@ -227,82 +184,37 @@ pub(super) const CONTENT: &[CampaignKey] = &[
 ];
 
 pub(super) const VARIANT: &[VariantKey] = &[
-    VariantKey::manual("name", "\"b\"", "name under which its results are counted")
-        .since(2)
-        .required(),
-    VariantKey::number(
-        "weight",
-        "1",
-        1..=100,
-        "relative share of the call list",
-        |spec| &mut spec.weight,
-    )
-    .since(2),
-    VariantKey::bound("script", "\"order\"", "agent script", |spec| {
-        bind::agent_script(&mut spec.script)
+    VariantKey::manual("name", "\"b\"", "name under which its results are counted").since(2).required(),
+    VariantKey::number("weight", "1", 1..=100, "relative share of the call list", |spec| &mut spec.weight).since(2),
+    VariantKey::bound("script", "\"order\"", "agent script", |spec| bind::agent_script(&mut spec.script)).since(2),
+    VariantKey::bound("offer", "\"10% off\"", "offer shown to the agent, or `{offer}` in a flow or message", |spec| {
+        bind::parsed(&mut spec.offer, |text| bounded_line(text, LINE_MAX))
     })
     .since(2),
-    VariantKey::bound(
-        "offer",
-        "\"10% off\"",
-        "offer shown to the agent, or `{offer}` in a flow or message",
-        |spec| bind::parsed(&mut spec.offer, |text| bounded_line(text, LINE_MAX)),
-    )
-    .since(2),
-    VariantKey::bound("flow", "\"notice\"", "IVR flow", |spec| {
-        bind::flow(&mut spec.creative.flow)
-    })
-    .since(2),
+    VariantKey::bound("flow", "\"notice\"", "IVR flow", |spec| bind::flow(&mut spec.creative.flow)).since(2),
     VariantKey::bound("text", "\"Hi {name}\"", "message template", |spec| {
         bind::parsed(&mut spec.creative.text, template)
     })
     .since(2)
     .display_with(|spec| quoted(spec.creative.text.as_deref())),
-    VariantKey::bound(
-        "subject",
-        "\"Last chance\"",
-        "e-mail subject template",
-        |spec| {
-            bind::parsed(&mut spec.creative.subject, |text| {
-                bounded_line(text, LINE_MAX)
-            })
-        },
-    )
+    VariantKey::bound("subject", "\"Last chance\"", "e-mail subject template", |spec| {
+        bind::parsed(&mut spec.creative.subject, |text| bounded_line(text, LINE_MAX))
+    })
     .since(2),
 ];
 
 pub(super) fn default_variant() -> VariantSpec {
-    VariantSpec {
-        weight: 1,
-        ..VariantSpec::default()
-    }
+    VariantSpec { weight: 1, ..VariantSpec::default() }
 }
 
 impl SiteReader<'_> {
-    pub(super) fn sending_account(
-        &self,
-        medium: Medium,
-        name: &Located<String>,
-    ) -> Result<AccountId, OperatorError> {
-        let known = self
-            .read
-            .site
-            .accounts
-            .keys()
-            .filter(|id| id.medium() == medium);
-        check_reference(
-            medium.as_str(),
-            &name.value,
-            &name.place,
-            known.map(AccountId::name),
-        )?;
+    pub(super) fn sending_account(&self, medium: Medium, name: &Located<String>) -> Result<AccountId, OperatorError> {
+        let known = self.read.site.accounts.keys().filter(|id| id.medium() == medium);
+        check_reference(medium.as_str(), &name.value, &name.place, known.map(AccountId::name))?;
         Ok(AccountId::new(medium, &name.value))
     }
 
-    fn campaign_variants(
-        &mut self,
-        part: &mut Part<'_, '_>,
-    ) -> Result<Vec<VariantSpec>, OperatorError> {
+    fn campaign_variants(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<VariantSpec>, OperatorError> {
         let mut variants: Vec<VariantSpec> = Vec::new();
         for mut entry in part.sections("variants")? {
             let mut variant = default_variant();
@@ -311,47 +223,25 @@ impl SiteReader<'_> {
             if variants.iter().any(|other| other.name == name.value) {
                 return Err(duplicate("variant", &name));
             }
-            variants.push(VariantSpec {
-                name: name.value,
-                ..variant
-            });
+            variants.push(VariantSpec { name: name.value, ..variant });
         }
         Ok(variants)
     }
 }
 
-fn at_most<'t>(
-    mut entries: impl Iterator<Item = &'t Located<String>>,
-    max: usize,
-) -> Result<(), OperatorError> {
-    entries.nth(max).map_or(Ok(()), |surplus| {
-        Err(too_many("entries", max, &surplus.place))
-    })
+fn at_most<'t>(mut entries: impl Iterator<Item = &'t Located<String>>, max: usize) -> Result<(), OperatorError> {
+    entries.nth(max).map_or(Ok(()), |surplus| Err(too_many("entries", max, &surplus.place)))
 }
 
 fn variables(texts: Vec<Located<String>>) -> Result<Vec<String>, OperatorError> {
-    const LIST_COLUMNS: [&str; 10] = [
-        "number",
-        "customer",
-        "id",
-        "due",
-        "agent",
-        "why",
-        "status",
-        "do_not_call",
-        "country_code",
-        "area_code",
-    ];
+    const LIST_COLUMNS: [&str; 10] =
+        ["number", "customer", "id", "due", "agent", "why", "status", "do_not_call", "country_code", "area_code"];
     at_most(texts.iter(), LIST_MAX)?;
     let mut names = Vec::new();
     for text in texts {
         validate_name(&text)?;
         let name = text.value.as_str();
-        if BUILT_IN.contains(&name)
-            || LIST_COLUMNS.contains(&name)
-            || name == CALLER
-            || name.starts_with('_')
-        {
+        if BUILT_IN.contains(&name) || LIST_COLUMNS.contains(&name) || name == CALLER || name.starts_with('_') {
             return Err(invalid_value(
                 &text,
                 "available as a variable name",
@@ -382,22 +272,12 @@ fn quoted(text: Option<&str>) -> String {
 }
 
 fn account_name(spec: &CampaignSpec, medium: Medium) -> String {
-    words::optional(
-        spec.content
-            .account
-            .as_ref()
-            .filter(|id| id.medium() == medium)
-            .map(AccountId::name),
-    )
+    words::optional(spec.content.account.as_ref().filter(|id| id.medium() == medium).map(AccountId::name))
 }
 
 fn variant_summary(variant: &VariantSpec) -> String {
     let keys = VARIANT.iter().filter_map(|key| {
-        Some(format!(
-            " {}={}",
-            key.name,
-            key.format_value(variant).filter(|shown| shown != "none")?
-        ))
+        Some(format!(" {}={}", key.name, key.format_value(variant).filter(|shown| shown != "none")?))
     });
     variant.name.clone() + &keys.collect::<String>()
 }

@@ -50,28 +50,15 @@ impl CampaignLimit {
 
 /// Lowers a campaign's limits to its `supervisor_limits`.
 pub(crate) fn lower(spec: &mut CampaignSpec, part: &mut Part<'_, '_>) -> Result<(), OperatorError> {
-    let (has_flow, is_text) = (
-        spec.content.creative.flow.is_some(),
-        spec.content.account.is_some(),
-    );
+    let (has_flow, is_text) = (spec.content.creative.flow.is_some(), spec.content.account.is_some());
     for (key, value) in part.levels(LOWERED, 1..=1_000_000)? {
-        let applicable = LIMITS
-            .iter()
-            .filter(|limit| limit.applies(has_flow, is_text));
+        let applicable = LIMITS.iter().filter(|limit| limit.applies(has_flow, is_text));
         let Some(limit) = applicable.clone().find(|limit| limit.key == key.value) else {
             let keys: Vec<&str> = applicable.map(|limit| limit.key).collect();
-            return Err(invalid_value(
-                &key,
-                "a limit of this kind of campaign",
-                &format!("use {}", keys.join(", ")),
-            ));
+            return Err(invalid_value(&key, "a limit of this kind of campaign", &format!("use {}", keys.join(", "))));
         };
         if limit.key == "attempts_per_week" && value > ATTEMPTS_PER_WEEK_MAX {
-            return Err(invalid_value(
-                &key,
-                "within its range",
-                &format!("use 1 to {ATTEMPTS_PER_WEEK_MAX}"),
-            ));
+            return Err(invalid_value(&key, "within its range", &format!("use 1 to {ATTEMPTS_PER_WEEK_MAX}")));
         }
         let value = u32::try_from(value).unwrap_or(u32::MAX);
         let lowest = (limit.get)(spec).map_or(value, |own| own.min(value));

@@ -173,8 +173,7 @@ impl SiteReader<'_> {
         }
         let registrar = spec.registrar().map(str::to_owned);
         if spec.destinations.is_empty() {
-            spec.destinations
-                .extend(registrar.map(WeightedEntry::unweighted));
+            spec.destinations.extend(registrar.map(WeightedEntry::unweighted));
         }
         complete_proxy(part, spec)
     }
@@ -184,10 +183,7 @@ impl SiteReader<'_> {
 fn complete_proxy(part: &Part<'_, '_>, spec: &mut TrunkSpec) -> Result<(), OperatorError> {
     let protocol = |uri: &str| Protocol::from_uri(&Uri::parse(uri)?);
     let destinations = spec.destinations.iter().map(|to| to.what.as_str());
-    let wanted = destinations
-        .chain(spec.registrar())
-        .filter_map(protocol)
-        .max();
+    let wanted = destinations.chain(spec.registrar()).filter_map(protocol).max();
     let Some(proxy) = &mut spec.outbound_proxy else {
         return Ok(());
     };
@@ -195,15 +191,9 @@ fn complete_proxy(part: &Part<'_, '_>, spec: &mut TrunkSpec) -> Result<(), Opera
         proxy.extend([";transport=", wanted.parameter().unwrap_or("udp")]);
     }
     let (what, next) = if spec.destinations.is_empty() {
-        (
-            "`outbound_proxy` has no effect without `registrar` or `destinations`",
-            "add destinations = [\"sip:DOMAIN\"]",
-        )
+        ("`outbound_proxy` has no effect without `registrar` or `destinations`", "add destinations = [\"sip:DOMAIN\"]")
     } else if wanted == Some(Protocol::Tls) && protocol(proxy) != wanted {
-        (
-            "the trunk uses TLS, but its `outbound_proxy` does not",
-            "use ;transport=tls in `outbound_proxy`",
-        )
+        ("the trunk uses TLS, but its `outbound_proxy` does not", "use ;transport=tls in `outbound_proxy`")
     } else {
         return Ok(());
     };
@@ -223,10 +213,7 @@ fn user_name(text: Located<String>) -> Result<String, OperatorError> {
 }
 
 /// The password in a file: its only line.
-pub(super) fn parse_password(
-    path: &Located<String>,
-    bytes: &[u8],
-) -> Result<String, OperatorError> {
+pub(super) fn parse_password(path: &Located<String>, bytes: &[u8]) -> Result<String, OperatorError> {
     let text = std::str::from_utf8(bytes).ok();
     let text = text.map(|text| text.trim_end_matches(['\r', '\n']));
     let fits = |text: &&str| {
@@ -256,11 +243,7 @@ pub(super) fn check_host(text: &Located<String>) -> Result<(), OperatorError> {
         && !protocols.iter().any(|one| other.eq_ignore_ascii_case(one))
     {
         let next = "use ;transport=tls, ;transport=tcp or ;transport=udp, or omit it";
-        return Err(invalid_value(
-            text,
-            "a SIP URI with a supported transport",
-            next,
-        ));
+        return Err(invalid_value(text, "a SIP URI with a supported transport", next));
     }
     if uri.is_some() && text.value.len() <= 255 {
         return Ok(());

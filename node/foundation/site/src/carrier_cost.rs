@@ -17,15 +17,11 @@ pub(super) const NUMBER: NumberKey = NumberKey::manual(
     "cost_per_minute",
     "\"0.04\"",
     "the carrier's price per started inbound minute of a toll-free number, in the tenant's `currency`",
-).since(2);
+)
+.since(2);
 
 pub(super) const TRUNK: &[TrunkKey] = &[
-    TrunkKey::manual(
-        "rental_per_month",
-        "\"300.00\"",
-        "monthly trunk rental, in the tenant's `currency`",
-    )
-    .since(2),
+    TrunkKey::manual("rental_per_month", "\"300.00\"", "monthly trunk rental, in the tenant's `currency`").since(2),
     TrunkKey::manual(
         "rental_clients",
         "[\"acme\"]",
@@ -37,28 +33,18 @@ pub(super) const TRUNK: &[TrunkKey] = &[
 
 impl SiteReader<'_> {
     /// Reads a trunk's rental, and divides it among clients.
-    pub(super) fn trunk_rental(
-        &mut self,
-        part: &mut Part<'_, '_>,
-        trunk: &str,
-    ) -> Result<(), OperatorError> {
+    pub(super) fn trunk_rental(&mut self, part: &mut Part<'_, '_>, trunk: &str) -> Result<(), OperatorError> {
         let Some(text) = part.text("rental_per_month")? else {
             return Ok(());
         };
         let mut left = parse_money(&text)?;
         let payers: BTreeSet<ClientName> = match part.texts("rental_clients")? {
-            Some(names) => names
-                .iter()
-                .map(|name| self.client_named(name))
-                .collect::<Result<_, _>>()?,
+            Some(names) => names.iter().map(|name| self.client_named(name)).collect::<Result<_, _>>()?,
             None => self.read.site.clients.keys().cloned().collect(),
         };
         let site = &mut self.read.site;
         site.tariff.rentals.insert(TrunkName::from(trunk), left);
-        let specs = site
-            .clients
-            .iter_mut()
-            .filter(|(name, _)| payers.contains(*name));
+        let specs = site.clients.iter_mut().filter(|(name, _)| payers.contains(*name));
         for ((_, spec), remaining) in specs.zip((1..=payers.len() as u64).rev()) {
             // Whole cents that add up to the rental.
             let share = left.div_ceil(remaining).next_multiple_of(CENT).min(left);
@@ -71,20 +57,10 @@ impl SiteReader<'_> {
 
 /// These prices by description, for diffs.
 pub(super) fn prices_by_label(site: &Site) -> BTreeMap<String, u64> {
-    let inbound = site
-        .tariff
-        .inbound
-        .iter()
-        .map(|(number, price)| (format!("per minute to {number}"), *price));
-    let rentals = site
-        .tariff
-        .rentals
-        .iter()
-        .map(|(trunk, price)| (format!("per month of {trunk}"), *price));
+    let inbound = site.tariff.inbound.iter().map(|(number, price)| (format!("per minute to {number}"), *price));
+    let rentals = site.tariff.rentals.iter().map(|(trunk, price)| (format!("per month of {trunk}"), *price));
     let shares = site.clients.iter().flat_map(|(client, spec)| {
-        spec.trunk_rental
-            .iter()
-            .map(move |(trunk, share)| (format!("per month of {trunk} for {client}"), *share))
+        spec.trunk_rental.iter().map(move |(trunk, share)| (format!("per month of {trunk} for {client}"), *share))
     });
     inbound.chain(rentals).chain(shares).collect()
 }

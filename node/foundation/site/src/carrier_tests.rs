@@ -16,11 +16,7 @@ fn site(trunk: &str) -> Result<ParsedSite, OperatorError> {
         "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
          domain = \"t.example\"\ncountry = \"49\"\n[[trunk]]\nname = \"telco\"\n{trunk}"
     );
-    let files = [
-        ("telco.secret", &b"geheim 1\r\n"[..]),
-        ("two.secret", b"one\ntwo\n"),
-        ("no.secret", b"\n"),
-    ];
+    let files = [("telco.secret", &b"geheim 1\r\n"[..]), ("two.secret", b"one\ntwo\n"), ("no.secret", b"\n")];
     let files = files.map(|(name, bytes)| (name.to_owned(), bytes.to_vec()));
     read("site.toml", &text, &BTreeMap::from(files))
 }
@@ -33,15 +29,9 @@ fn a_trunk_that_registers_needs_no_addresses() {
     let read = site(&format!("auth = \"register\"\n{ACCOUNT}")).expect("valid");
     let telco = TrunkName::from("telco");
     let trunk = &read.site.trunks[&telco];
-    let account = Account {
-        user: "co1".to_owned(),
-        registrar: Some("sip:telco.example".to_owned()),
-        ..Account::default()
-    };
-    assert_eq!(
-        (trunk.auth, trunk.account.as_ref()),
-        (TrunkAuth::Register, Some(&account))
-    );
+    let account =
+        Account { user: "co1".to_owned(), registrar: Some("sip:telco.example".to_owned()), ..Account::default() };
+    assert_eq!((trunk.auth, trunk.account.as_ref()), (TrunkAuth::Register, Some(&account)));
     assert_eq!(trunk.destinations[0].what, "sip:telco.example");
     assert_eq!(read.accounts[&telco], "geheim 1");
     assert!(!format!("{:?}", read.site).contains("geheim"));
@@ -50,10 +40,7 @@ fn a_trunk_that_registers_needs_no_addresses() {
     let read = site(&format!("auth = \"both\"\n{ACCOUNT}{more}")).expect("valid");
     let trunk = &read.site.trunks[&telco];
     assert_eq!(trunk.destinations.len(), 1);
-    assert_eq!(
-        (trunk.dial_as, &*trunk.dial_prefix),
-        (DialFormat::E164, "0")
-    );
+    assert_eq!((trunk.dial_as, &*trunk.dial_prefix), (DialFormat::E164, "0"));
     let account = trunk.account.as_ref().expect("there");
     assert_eq!((&*account.user, account.login()), ("co1", "acme-7"));
 }
@@ -82,35 +69,13 @@ fn keys_of_an_account_must_fit_together() {
         ("login = \"acme-7\"\n".to_owned(), "`user`"),
         ("from = \"account\"\n".to_owned(), "`user`"),
         ("expires_s = 60\n".to_owned(), "`registrar`"),
-        (
-            "user = \"co1\"\npassword_file = \"telco.secret\"\n".to_owned(),
-            "realm",
-        ),
-        (
-            format!("auth = \"register\"\n{ACCOUNT}").replace("co1", "a b"),
-            "user name",
-        ),
-        (
-            format!("auth = \"register\"\n{ACCOUNT}").replace("sip:telco.example", "telco"),
-            "sip:HOST",
-        ),
-        (
-            format!("auth = \"register\"\n{ACCOUNT}")
-                .replace("telco.example", "a.b;transport=sctp"),
-            "transport=tcp",
-        ),
-        (
-            format!("auth = \"register\"\n{ACCOUNT}").replace("telco.secret", "two.secret"),
-            "on one line",
-        ),
-        (
-            format!("auth = \"register\"\n{ACCOUNT}").replace("telco.secret", "no.secret"),
-            "on one line",
-        ),
-        (
-            "auth = \"digest\"\n".to_owned(),
-            "\"ip\", \"register\" or \"both\"",
-        ),
+        ("user = \"co1\"\npassword_file = \"telco.secret\"\n".to_owned(), "realm"),
+        (format!("auth = \"register\"\n{ACCOUNT}").replace("co1", "a b"), "user name"),
+        (format!("auth = \"register\"\n{ACCOUNT}").replace("sip:telco.example", "telco"), "sip:HOST"),
+        (format!("auth = \"register\"\n{ACCOUNT}").replace("telco.example", "a.b;transport=sctp"), "transport=tcp"),
+        (format!("auth = \"register\"\n{ACCOUNT}").replace("telco.secret", "two.secret"), "on one line"),
+        (format!("auth = \"register\"\n{ACCOUNT}").replace("telco.secret", "no.secret"), "on one line"),
+        ("auth = \"digest\"\n".to_owned(), "\"ip\", \"register\" or \"both\""),
     ] {
         let fault = site(&trunk).map(|_| ()).expect_err(&trunk).to_string();
         assert!(fault.contains(words), "{fault} says {words}");
@@ -130,25 +95,14 @@ fn codecs_and_the_way_of_keys_are_read() {
     for (lines, codecs, keys) in [
         ("", &[][..], TrunkDtmfMode::Events),
         (own, &[Codec::Pcma, Codec::Pcmu], TrunkDtmfMode::Sound),
-        (
-            "codecs = [\"g722\"]\n",
-            &[Codec::G722],
-            TrunkDtmfMode::Events,
-        ),
-        (
-            "codecs = [\"opus\"]\n",
-            &[Codec::Opus],
-            TrunkDtmfMode::Events,
-        ),
+        ("codecs = [\"g722\"]\n", &[Codec::G722], TrunkDtmfMode::Events),
+        ("codecs = [\"opus\"]\n", &[Codec::Opus], TrunkDtmfMode::Events),
         ("keys = \"info\"\n", &[], TrunkDtmfMode::Info),
     ] {
         assert_eq!(trunk(lines).expect(lines), (codecs.to_vec(), keys));
     }
     for (lines, words) in [
-        (
-            "codecs = [\"g729\"]\n",
-            "use \"alaw\", \"ulaw\", \"g722\" or \"opus\"",
-        ),
+        ("codecs = [\"g729\"]\n", "use \"alaw\", \"ulaw\", \"g722\" or \"opus\""),
         ("codecs = [\"ulaw\", \"ulaw\"]\n", "already exists"),
         ("keys = \"tones\"\n", "\"events\", \"info\" or \"sound\""),
     ] {
@@ -159,10 +113,7 @@ fn codecs_and_the_way_of_keys_are_read() {
 
 #[test]
 fn the_example_in_the_documents_is_a_valid_site() {
-    let page = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/../../../docs/operators/sip-trunks.md"
-    );
+    let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/operators/sip-trunks.md");
     let page = std::fs::read_to_string(page).expect("the page is there");
     let example = page.split("```toml").nth(1).expect("it begins with one");
     let example = example.split("```").next().unwrap_or_default();

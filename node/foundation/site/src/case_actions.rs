@@ -13,17 +13,13 @@ use strowger_model::limits::CASE_ACTIONS;
 use strowger_platform::fault::OperatorError;
 
 use super::keys::{SiteKey, non_default_values, one_of};
-use super::read::{
-    Part, SiteReader, check_limit, duplicate, invalid_value, read_name, value_error,
-};
+use super::read::{Part, SiteReader, check_limit, duplicate, invalid_value, read_name, value_error};
 use super::{bind, words};
 
 type ActionKey = SiteKey<CaseAction>;
 
 /// An action has exactly one of these keys.
-const EFFECTS: [&str; 8] = [
-    "assign", "step", "state", "email", "sms", "campaign", "look_up", "webhook",
-];
+const EFFECTS: [&str; 8] = ["assign", "step", "state", "email", "sms", "campaign", "look_up", "webhook"];
 /// Keys, the effects that take them, and whether those require them.
 const OPTIONS: [(&str, &[&str], bool); 5] = [
     ("text", &["email", "sms"], true),
@@ -34,24 +30,13 @@ const OPTIONS: [(&str, &[&str], bool); 5] = [
 ];
 
 pub(super) const ACTION: &[ActionKey] = &[
-    ActionKey::manual(
-        "name",
-        "\"escalate\"",
-        "name in the case's action log and in jobs",
-    )
-    .since(3)
-    .required(),
+    ActionKey::manual("name", "\"escalate\"", "name in the case's action log and in jobs").since(3).required(),
     ActionKey::text(
         "on",
         "\"overdue\"",
         "the [trigger](../supervisors/case-actions.md#triggers)",
         |_, action, text| {
-            action.on = Some(one_of(
-                &text,
-                "a case trigger",
-                &CaseTrigger::ALL,
-                CaseTrigger::as_str,
-            )?);
+            action.on = Some(one_of(&text, "a case trigger", &CaseTrigger::ALL, CaseTrigger::as_str)?);
             Ok(())
         },
     )
@@ -95,15 +80,10 @@ pub(super) const ACTION: &[ActionKey] = &[
         },
     )
     .since(3),
-    ActionKey::text(
-        "step",
-        "\"Answer\"",
-        "moves the case to this step",
-        |_, action, text| {
-            action.effect = CaseEffect::Step(text.value);
-            Ok(())
-        },
-    )
+    ActionKey::text("step", "\"Answer\"", "moves the case to this step", |_, action, text| {
+        action.effect = CaseEffect::Step(text.value);
+        Ok(())
+    })
     .since(3),
     ActionKey::text(
         "state",
@@ -116,25 +96,15 @@ pub(super) const ACTION: &[ActionKey] = &[
         },
     )
     .since(3),
-    ActionKey::text(
-        "email",
-        "\"support\"",
-        "sends an e-mail through this account",
-        |_, action, text| {
-            action.effect = CaseEffect::Message(AccountId::new(Medium::Email, &text.value));
-            Ok(())
-        },
-    )
+    ActionKey::text("email", "\"support\"", "sends an e-mail through this account", |_, action, text| {
+        action.effect = CaseEffect::Message(AccountId::new(Medium::Email, &text.value));
+        Ok(())
+    })
     .since(3),
-    ActionKey::text(
-        "sms",
-        "\"main\"",
-        "sends an SMS through this account",
-        |_, action, text| {
-            action.effect = CaseEffect::Message(AccountId::new(Medium::Sms, &text.value));
-            Ok(())
-        },
-    )
+    ActionKey::text("sms", "\"main\"", "sends an SMS through this account", |_, action, text| {
+        action.effect = CaseEffect::Message(AccountId::new(Medium::Sms, &text.value));
+        Ok(())
+    })
     .since(3),
     ActionKey::text(
         "to",
@@ -146,15 +116,10 @@ pub(super) const ACTION: &[ActionKey] = &[
         },
     )
     .since(3),
-    ActionKey::text(
-        "subject",
-        "\"Case {id}\"",
-        "the e-mail's subject",
-        |_, action, text| {
-            action.subject = text.value;
-            Ok(())
-        },
-    )
+    ActionKey::text("subject", "\"Case {id}\"", "the e-mail's subject", |_, action, text| {
+        action.subject = text.value;
+        Ok(())
+    })
     .since(3),
     ActionKey::text(
         "text",
@@ -177,47 +142,27 @@ pub(super) const ACTION: &[ActionKey] = &[
         },
     )
     .since(3),
-    ActionKey::text(
-        "delay",
-        "\"1 day\"",
-        "calendar time until that task is due",
-        |_, action, text| {
-            action.delay = Some(super::cases::term(&text)?);
-            Ok(())
-        },
-    )
+    ActionKey::text("delay", "\"1 day\"", "calendar time until that task is due", |_, action, text| {
+        action.delay = Some(super::cases::term(&text)?);
+        Ok(())
+    })
     .since(3)
     .requires("campaign"),
-    ActionKey::text(
-        "look_up",
-        "\"orders\"",
-        "queries this lookup, bypassing its cache",
-        |_, action, text| {
-            action.effect = CaseEffect::Lookup(text.value.as_str().into());
-            Ok(())
-        },
-    )
+    ActionKey::text("look_up", "\"orders\"", "queries this lookup, bypassing its cache", |_, action, text| {
+        action.effect = CaseEffect::Lookup(text.value.as_str().into());
+        Ok(())
+    })
     .since(3)
     .requires("store"),
-    ActionKey::text(
-        "key",
-        "\"{product}\"",
-        "the lookup's key",
-        |_, action, text| {
-            action.key = text.value;
-            Ok(())
-        },
-    )
+    ActionKey::text("key", "\"{product}\"", "the lookup's key", |_, action, text| {
+        action.key = text.value;
+        Ok(())
+    })
     .since(3),
-    ActionKey::text(
-        "webhook",
-        "\"shop\"",
-        "posts the case to this webhook",
-        |_, action, text| {
-            action.effect = CaseEffect::Webhook(text.value.as_str().into());
-            Ok(())
-        },
-    )
+    ActionKey::text("webhook", "\"shop\"", "posts the case to this webhook", |_, action, text| {
+        action.effect = CaseEffect::Webhook(text.value.as_str().into());
+        Ok(())
+    })
     .since(3),
     ActionKey::flag(
         "idempotent",
@@ -241,10 +186,7 @@ pub(super) const ACTION: &[ActionKey] = &[
 
 impl SiteReader<'_> {
     /// Reads the `actions` of a `[[case]]`. Their references are checked once the whole site is read.
-    pub(super) fn actions_of_case(
-        &mut self,
-        case: &mut Part<'_, '_>,
-    ) -> Result<Vec<CaseAction>, OperatorError> {
+    pub(super) fn actions_of_case(&mut self, case: &mut Part<'_, '_>) -> Result<Vec<CaseAction>, OperatorError> {
         let kind = KindName::from(case.peek("name").unwrap_or_default());
         let mut actions: Vec<CaseAction> = Vec::new();
         for mut part in case.sections("actions")? {
@@ -265,47 +207,28 @@ impl SiteReader<'_> {
 
 /// An action in a diff. Its texts may be long, so they are hashed.
 pub(super) fn summary(action: &CaseAction) -> String {
-    let (keys, hash) = (
-        non_default_values(ACTION, action).join(" "),
-        words::short_hash(&format!("{action:?}")),
-    );
+    let (keys, hash) = (non_default_values(ACTION, action).join(" "), words::short_hash(&format!("{action:?}")));
     format!("{} ({keys}) {hash}", action.name)
 }
 
-fn pairs(
-    part: &mut Part<'_, '_>,
-    key: &'static str,
-) -> Result<BTreeMap<String, String>, OperatorError> {
+fn pairs(part: &mut Part<'_, '_>, key: &'static str) -> Result<BTreeMap<String, String>, OperatorError> {
     let pairs = part.named_texts(key)?.into_iter();
     Ok(pairs.map(|(name, text)| (name.value, text.value)).collect())
 }
 
 fn check_keys(part: &Part<'_, '_>) -> Result<(), OperatorError> {
     let has = |key: &str| part.key_location(key).is_some();
-    for (what, keys) in [
-        ("trigger", ["on", "after"].as_slice()),
-        ("effect", EFFECTS.as_slice()),
-    ] {
+    for (what, keys) in [("trigger", ["on", "after"].as_slice()), ("effect", EFFECTS.as_slice())] {
         if keys.iter().filter(|key| has(key)).count() != 1 {
             let next = format!("set one of: {}", keys.join(", "));
-            return Err(value_error(
-                format!("an action needs exactly one {what}"),
-                next,
-                part.location(),
-            ));
+            return Err(value_error(format!("an action needs exactly one {what}"), next, part.location()));
         }
     }
     for (key, effects, is_required) in OPTIONS {
         let is_blank = part.peek(key).is_none_or(|text| text.trim().is_empty());
         let (what, next) = match effects.iter().find(|effect| has(effect)) {
-            None if has(key) => (
-                format!("`{key}` applies only to {}", effects.join(" and ")),
-                "remove it",
-            ),
-            Some(effect) if is_required && is_blank => (
-                format!("`{effect}` requires `{key}`"),
-                "add it to the action",
-            ),
+            None if has(key) => (format!("`{key}` applies only to {}", effects.join(" and ")), "remove it"),
+            Some(effect) if is_required && is_blank => (format!("`{effect}` requires `{key}`"), "add it to the action"),
             None | Some(_) => continue,
         };
         return Err(value_error(what, next, part.location_of(key)));

@@ -11,8 +11,7 @@ use strowger_platform::toml_reader::Located;
 use super::keys::{SiteKey, fill};
 use super::kinds::{check_field_count, format_field, identifier, title};
 use super::read::{
-    Part, SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value,
-    value_error,
+    Part, SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value, value_error,
 };
 use super::{bind, words};
 use crate::limits;
@@ -30,33 +29,35 @@ pub(super) const CASE: &[CaseKey] = &[
         "name used in commands, files and formulas: letters, digits and `_`. `complaint`, \
          `repair`, `appointment` and `enquiry` are built in; redeclaring one overrides the keys \
          you set and adds your fields",
-    ).since(1)
+    )
+    .since(1)
     .required(),
-    CaseKey::bound(
-        "title",
-        "\"Complaint\"",
-        "display title; defaults to the name",
-        |kind| bind::parsed(&mut kind.title, title),
-    ).since(1),
+    CaseKey::bound("title", "\"Complaint\"", "display title; defaults to the name", |kind| {
+        bind::parsed(&mut kind.title, title)
+    })
+    .since(1),
     CaseKey::bound(
         "due",
         "\"2 days\"",
         "resolution deadline in minutes, hours or days. Without it, each case's due date is set manually",
         |kind| bind::parsed(&mut kind.due, |text| term(&text)),
-    ).since(1),
+    )
+    .since(1),
     CaseKey::bound(
         "remind",
         "\"4 hours\"",
         "how long before the deadline to remind the owner, in the same format",
         |kind| bind::parsed(&mut kind.remind, |text| term(&text)),
-    ).since(1),
+    )
+    .since(1),
     CaseKey::bound(
         "hours",
         "\"office\"",
         "business hours for deadlines: only open time counts, and a day ends at closing time. \
          Defaults to calendar time",
         |kind| bind::hours(&mut kind.hours),
-    ).since(1),
+    )
+    .since(1),
     CaseKey::custom(
         "steps",
         "[{title = \"Look into it\", due = \"1 day\"}, {title = \"Answer\"}]",
@@ -68,14 +69,16 @@ pub(super) const CASE: &[CaseKey] = &[
             }
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .display_with(|kind| words::list(kind.steps.iter().map(step_words))),
     CaseKey::custom(
         "fields",
         "[{name = \"reason\", title = \"Reason\", form = \"choice\", choices = [\"late\", \"broken\"]}]",
         "custom fields, each with the keys of `[[field]]`",
         |reading, kind, part| reading.fields_of_case(part, kind),
-    ).since(1)
+    )
+    .since(1)
     .display_with(|kind| words::list(kind.fields.iter().map(format_field))),
     CaseKey::text(
         "owner",
@@ -86,7 +89,8 @@ pub(super) const CASE: &[CaseKey] = &[
             kind.owner = reading.owner_of_case(text)?;
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .display_with(|kind| {
         let owner = kind.owner.as_ref().map(ToString::to_string);
         owner.unwrap_or_else(|| TAKER.to_owned())
@@ -101,7 +105,8 @@ pub(super) const CASE: &[CaseKey] = &[
             reading.named.campaigns.push(text);
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .display_with(|kind| words::optional(kind.campaign.as_ref())),
     CaseKey::number(
         "priority",
@@ -109,7 +114,8 @@ pub(super) const CASE: &[CaseKey] = &[
         0..=core_limits::PRIORITY_MAX.unsigned_abs(),
         "queue priority added to the tier weight for callers with an open case",
         |kind| &mut kind.priority,
-    ).since(1),
+    )
+    .since(1),
     CaseKey::custom(
         "actions",
         "[{name = \"escalate\", on = \"overdue\", assign = \"queue:main\"}]",
@@ -118,21 +124,18 @@ pub(super) const CASE: &[CaseKey] = &[
             kind.actions = reading.actions_of_case(part)?;
             Ok(())
         },
-    ).since(3)
+    )
+    .since(3)
     .display_with(|kind| words::list(kind.actions.iter().map(super::case_actions::summary))),
 ];
 
 /// The keys of a step.
 const STEP: &[StepKey] = &[
-    StepKey::bound("title", "\"Answer\"", "display title", |step| {
-        bind::parsed(&mut step.title, title)
-    })
-    .since(1)
-    .required(),
-    StepKey::bound("due", "\"1 day\"", "deadline for the step", |step| {
-        bind::parsed(&mut step.due, |text| term(&text))
-    })
-    .since(1),
+    StepKey::bound("title", "\"Answer\"", "display title", |step| bind::parsed(&mut step.title, title))
+        .since(1)
+        .required(),
+    StepKey::bound("due", "\"1 day\"", "deadline for the step", |step| bind::parsed(&mut step.due, |text| term(&text)))
+        .since(1),
 ];
 
 fn step_words(step: &CaseStep) -> String {
@@ -159,11 +162,7 @@ impl SiteReader<'_> {
         fill(&[CASE], self, &mut part, &mut spec)?;
         let name = identifier(&mut part)?;
         if name.value.len() > limits::KIND_BYTES_MAX {
-            return Err(invalid_value(
-                &name,
-                "within the length limit",
-                "use a shorter name",
-            ));
+            return Err(invalid_value(&name, "within the length limit", "use a shorter name"));
         }
         check_field_count(&spec.fields, &name)?;
         if spec.title.is_empty() {
@@ -177,12 +176,7 @@ impl SiteReader<'_> {
     }
 
     /// Refuses a field that has another form in another kind: formulas have the cases of all kinds together.
-    fn fields_agree(
-        &self,
-        kind: &KindName,
-        spec: &CaseSpec,
-        name: &Located<String>,
-    ) -> Result<(), OperatorError> {
+    fn fields_agree(&self, kind: &KindName, spec: &CaseSpec, name: &Located<String>) -> Result<(), OperatorError> {
         let kinds = self.read.site.case_kinds();
         for (other, known) in kinds.into_iter().filter(|(other, _)| *other != kind) {
             let differs = known.fields.iter().find(|known| {
@@ -214,11 +208,7 @@ impl SiteReader<'_> {
     }
 
     /// Adds the fields of a section to those that its kind has already.
-    fn fields_of_case(
-        &mut self,
-        part: &mut Part<'_, '_>,
-        kind: &mut CaseSpec,
-    ) -> Result<(), OperatorError> {
+    fn fields_of_case(&mut self, part: &mut Part<'_, '_>, kind: &mut CaseSpec) -> Result<(), OperatorError> {
         let mut written: Vec<String> = Vec::new();
         for mut part in part.sections("fields")? {
             let (name, field) = self.field_spec(&mut part, &[])?;
@@ -240,10 +230,7 @@ impl SiteReader<'_> {
     }
 
     /// The owner that a text names. Whether the site has it is checked after everything was read.
-    pub(super) fn owner_of_case(
-        &mut self,
-        text: Located<String>,
-    ) -> Result<Option<CaseOwner>, OperatorError> {
+    pub(super) fn owner_of_case(&mut self, text: Located<String>) -> Result<Option<CaseOwner>, OperatorError> {
         if text.value == TAKER {
             return Ok(None);
         }
@@ -325,9 +312,7 @@ mod tests {
              steps = [{{title = \"Write\", due = \"1 day\"}}, {{title = \"Collect\"}}]\n\
              [[outcome]]\nname = \"complaint\"\ncase = \"complaint\"\n"
         );
-        let site = read("site.toml", &text, &BTreeMap::new())
-            .expect("valid")
-            .site;
+        let site = read("site.toml", &text, &BTreeMap::new()).expect("valid").site;
         let complaint = site.case_kind(&"complaint".into()).expect("it is there");
         assert_eq!(complaint.title, "Complaint");
         assert_eq!(complaint.due, Some(SlaDuration::hours(4)));
@@ -339,10 +324,7 @@ mod tests {
         assert_eq!(recall.owner, None);
         assert_eq!(site.workplace.cases["complaint"].as_str(), "complaint");
         let lines = describe(&site);
-        assert!(
-            lines[0].contains("due in 4 hours (business hours office)"),
-            "{lines:?}"
-        );
+        assert!(lines[0].contains("due in 4 hours (business hours office)"), "{lines:?}");
     }
 
     #[test]
@@ -361,26 +343,15 @@ mod tests {
                 "did you mean `check`",
             ),
             ("fields = [{name = \"owner\"}]", 8, "a case field name"),
-            (
-                "fields = [{name = \"product\", form = \"date\"}]",
-                7,
-                "different type",
-            ),
+            ("fields = [{name = \"product\", form = \"date\"}]", 7, "different type"),
             ("steps = [{title = \"a\"}, {title = \"a\"}]", 8, "already"),
-            (
-                "[[outcome]]\nname = \"a\"\ncase = \"complant\"",
-                10,
-                "did you mean `complaint`",
-            ),
+            ("[[outcome]]\nname = \"a\"\ncase = \"complant\"", 10, "did you mean `complaint`"),
         ] {
             let text = format!("{SITE}[[case]]\nname = \"recall\"\n{lines}\n");
             let fault = read("site.toml", &text, &BTreeMap::new()).map(drop);
             let fault = fault.expect_err(lines).to_string();
             let place = format!("site.toml:{place}:");
-            assert!(
-                fault.contains(&place) && fault.contains(words),
-                "{lines}: {fault}"
-            );
+            assert!(fault.contains(&place) && fault.contains(words), "{lines}: {fault}");
         }
     }
 }

@@ -14,8 +14,8 @@ use strowger_platform::toml_reader::Located;
 use super::device::expand_contact;
 use super::keys::{AgentKey, NameKey, PauseKey, QueueKey, StepKey, check};
 use super::read::{
-    Part, SiteReader, check_reference, duplicate, expand_names, insert_unique, read_label,
-    read_name, validate_name, value_error,
+    Part, SiteReader, check_reference, duplicate, expand_names, insert_unique, read_label, read_name, validate_name,
+    value_error,
 };
 use super::{bind, client, recording, tables, treatment, words, workplace};
 use crate::limits;
@@ -43,20 +43,14 @@ pub(super) struct NameRefs {
 }
 
 /// The name of a skill or team.
-const NAME: &[NameKey] = &[NameKey::manual("name", "\"lang\"", "unique name")
-    .since(1)
-    .required()];
+const NAME: &[NameKey] = &[NameKey::manual("name", "\"lang\"", "unique name").since(1).required()];
 
 pub(super) const SKILL: &[NameKey] = NAME;
 
-pub(super) const TEAM: &[NameKey] = &[NameKey::manual("name", "\"night\"", "unique name")
-    .since(1)
-    .required()];
+pub(super) const TEAM: &[NameKey] = &[NameKey::manual("name", "\"night\"", "unique name").since(1).required()];
 
 pub(super) const PAUSE: &[PauseKey] = &[
-    PauseKey::manual("reason", "\"lunch break\"", "reason code shown to agents")
-        .since(1)
-        .required(),
+    PauseKey::manual("reason", "\"lunch break\"", "reason code shown to agents").since(1).required(),
     PauseKey::seconds(
         "limit_s",
         "1800",
@@ -65,12 +59,9 @@ pub(super) const PAUSE: &[PauseKey] = &[
         |pause| &mut pause.limit_ms,
     )
     .since(1),
-    PauseKey::flag(
-        "productive",
-        "false",
-        "whether the time counts as working time, as for training",
-        |pause| &mut pause.productive,
-    )
+    PauseKey::flag("productive", "false", "whether the time counts as working time, as for training", |pause| {
+        &mut pause.productive
+    })
     .since(1),
 ];
 
@@ -82,35 +73,30 @@ pub(super) const QUEUE: &[QueueKey] = &[
         "\"longest-idle\"",
         "[ring strategy](../supervisors/acd-routing.md#ring-strategies): which agent is offered the call first",
         |queue| &mut queue.strategy,
-    ).since(1),
-    QueueKey::seconds(
-        "ring_s",
-        "15",
-        1..=600,
-        "ring timeout before the call is offered to the next agent",
-        |queue| &mut queue.ring_ms,
-    ).since(1),
-    QueueKey::seconds(
-        "wrap_s",
-        "10",
-        0..=3_600,
-        "wrap-up time, unless set on the agent",
-        |queue| &mut queue.wrap_ms,
-    ).since(1),
+    )
+    .since(1),
+    QueueKey::seconds("ring_s", "15", 1..=600, "ring timeout before the call is offered to the next agent", |queue| {
+        &mut queue.ring_ms
+    })
+    .since(1),
+    QueueKey::seconds("wrap_s", "10", 0..=3_600, "wrap-up time, unless set on the agent", |queue| &mut queue.wrap_ms)
+        .since(1),
     QueueKey::number(
         "missed_max",
         "3",
         0..=1_000,
         "consecutive missed offers before the agent is set to Not ready; 0 = never",
         |queue| &mut queue.missed_max,
-    ).since(1),
+    )
+    .since(1),
     QueueKey::seconds(
         "hold_max_s",
         "180",
         0..=3_600,
         "hold time after which the call is flagged to supervisors; 0 = no limit",
         |queue| &mut queue.hold_max_ms,
-    ).since(1)
+    )
+    .since(1)
     .display_with(|queue| {
         let max_ms = queue.hold_max_ms.unwrap_or(core_limits::HOLD_MAX_MS);
         (max_ms / 1_000).to_string()
@@ -121,13 +107,12 @@ pub(super) const QUEUE: &[QueueKey] = &[
         0..=3_600,
         "hold timeout after which the caller is requeued, ahead of later callers; 0 = never",
         |queue| &mut queue.hold_return_ms,
-    ).since(1),
-    QueueKey::audio(
-        "music",
-        "\"hold.wav\"",
-        "music on hold for waiting callers; silence by default",
-        |queue| &mut queue.music,
-    ).since(1),
+    )
+    .since(1),
+    QueueKey::audio("music", "\"hold.wav\"", "music on hold for waiting callers; silence by default", |queue| {
+        &mut queue.music
+    })
+    .since(1),
     QueueKey::text(
         "agent_announcement",
         "\"sales.wav\"",
@@ -137,22 +122,18 @@ pub(super) const QUEUE: &[QueueKey] = &[
             queue.agent_announcement = Some(reading.short_audio(&text, most_ms)?);
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .display_with(|queue| words::audio_hash(queue.agent_announcement.as_ref())),
-    QueueKey::seconds(
-        "sl_s",
-        "20",
-        1..=3_600,
-        "service level threshold",
-        |queue| &mut queue.sl_ms,
-    ).since(1),
+    QueueKey::seconds("sl_s", "20", 1..=3_600, "service level threshold", |queue| &mut queue.sl_ms).since(1),
     QueueKey::number(
         "sl_percent",
         "80",
         1..=100,
         "service level goal; the console and wallboard highlight queues below it",
         |queue| &mut queue.sl_percent,
-    ).since(1)
+    )
+    .since(1)
     .display_with(|queue| {
         let percent = queue.sl_percent.unwrap_or(core_limits::SL_PERCENT);
         percent.to_string()
@@ -163,7 +144,8 @@ pub(super) const QUEUE: &[QueueKey] = &[
         0..=600,
         "short abandon threshold: earlier hang-ups do not count against the service level",
         |queue| &mut queue.short_abandon_ms,
-    ).since(1),
+    )
+    .since(1),
     QueueKey::enumeration(
         "sl_formula",
         "\"SL-C\"",
@@ -171,62 +153,54 @@ pub(super) const QUEUE: &[QueueKey] = &[
          offered (`SL-D`), or offered minus those abandoned within `short_abandon_s` (`SL-C`). \
          `SL-B` also counts calls abandoned within `sl_s`",
         |queue| &mut queue.sl_formula,
-    ).since(1),
+    )
+    .since(1),
     QueueKey::number(
         "alarm_waiting",
         "0",
         0..=100_000,
         "alarm when this many calls and chats wait; 0 = never",
         |queue| &mut queue.thresholds.waiting,
-    ).since(3),
+    )
+    .since(3),
     QueueKey::seconds(
         "alarm_wait_s",
         "0",
         0..=86_400,
         "alarm when a call or chat has waited this long; 0 = never",
         |queue| &mut queue.thresholds.wait_ms,
-    ).since(3),
+    )
+    .since(3),
     QueueKey::number(
         "alarm_sl_percent",
         "0",
         0..=100,
         "alarm when the 30-minute service level is below this; 0 = never",
         |queue| &mut queue.thresholds.sl_percent,
-    ).since(3),
+    )
+    .since(3),
     QueueKey::number(
         "alarm_abandon_percent",
         "0",
         0..=100,
         "alarm when the 30-minute abandon rate reaches this; 0 = never",
         |queue| &mut queue.thresholds.abandon_percent,
-    ).since(3),
-    QueueKey::number(
-        "weight",
-        "0",
-        0..=1_000_000,
-        "base priority added to each caller's score",
-        |queue| &mut queue.weight,
-    ).since(1),
-    QueueKey::number(
-        "slope",
-        "1",
-        0..=10_000,
-        "priority gained per second of waiting",
-        |queue| &mut queue.slope,
-    ).since(1),
-    QueueKey::seconds(
-        "age_max_s",
-        "600",
-        0..=86_400,
-        "wait time after which no later caller can overtake",
-        |queue| &mut queue.age_max_ms,
-    ).since(1),
-    QueueKey::bound(
-        "skills",
-        "\"lang>=2\"",
-        "required skills, such as `lang>=2 & (tv | radio)`",
-        |queue| bind::resolved(&mut queue.skills, |reading, text| reading.skill_rule(&text)),
-    ).since(1),
+    )
+    .since(3),
+    QueueKey::number("weight", "0", 0..=1_000_000, "base priority added to each caller's score", |queue| {
+        &mut queue.weight
+    })
+    .since(1),
+    QueueKey::number("slope", "1", 0..=10_000, "priority gained per second of waiting", |queue| &mut queue.slope)
+        .since(1),
+    QueueKey::seconds("age_max_s", "600", 0..=86_400, "wait time after which no later caller can overtake", |queue| {
+        &mut queue.age_max_ms
+    })
+    .since(1),
+    QueueKey::bound("skills", "\"lang>=2\"", "required skills, such as `lang>=2 & (tv | radio)`", |queue| {
+        bind::resolved(&mut queue.skills, |reading, text| reading.skill_rule(&text))
+    })
+    .since(1),
     QueueKey::custom(
         "relax",
         "[{after_s = 20, skills = \"\"}]",
@@ -235,7 +209,8 @@ pub(super) const QUEUE: &[QueueKey] = &[
             queue.relax = reading.steps(part)?;
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .display_with(|queue| words::list(queue.relax.iter().map(step_words))),
     QueueKey::seconds(
         "sticky_s",
@@ -244,21 +219,24 @@ pub(super) const QUEUE: &[QueueKey] = &[
         "how long a caller waits for a preferred agent, such as the customer's `owner`, before \
          any agent is eligible",
         |queue| &mut queue.sticky_ms,
-    ).since(1),
+    )
+    .since(1),
     QueueKey::seconds(
         "route_wait_s",
         "0",
         0..=30,
         "how long a new caller waits for a [routing application](../integrators/csta-routing.md) before agents ring",
         |queue| &mut queue.route_wait_ms,
-    ).since(3),
+    )
+    .since(3),
     recording::QUEUE,
     QueueKey::bound(
         "survey",
         "\"order\"",
         "IVR flow run as a [post-call survey](../operators/ivr.md#post-call-surveys) after the agent hangs up",
         |queue| bind::flow(&mut queue.survey),
-    ).since(1),
+    )
+    .since(1),
     workplace::RULE,
     QueueKey::texts(
         "required_fields",
@@ -268,7 +246,8 @@ pub(super) const QUEUE: &[QueueKey] = &[
             queue.required_fields = reading.key_fields_named(names)?;
             Ok(())
         },
-    ).since(3)
+    )
+    .since(3)
     .display_with(|queue| words::list(&queue.required_fields)),
     workplace::SCRIPT,
     workplace::POP,
@@ -277,84 +256,43 @@ pub(super) const QUEUE: &[QueueKey] = &[
 
 /// A step of `relax`.
 pub(super) const STEP: &[StepKey] = &[
-    StepKey::seconds(
-        "after_s",
-        "20",
-        1..=86_400,
-        "wait time at which the step takes effect",
-        |step| &mut step.after_ms,
-    )
+    StepKey::seconds("after_s", "20", 1..=86_400, "wait time at which the step takes effect", |step| {
+        &mut step.after_ms
+    })
     .since(1)
     .required(),
-    StepKey::bound(
-        "skills",
-        "\"lang\"",
-        "replaces the required `skills`; an empty string requires none",
-        |step| bind::resolved(&mut step.skills, |reading, text| reading.skill_rule(&text)),
-    )
+    StepKey::bound("skills", "\"lang\"", "replaces the required `skills`; an empty string requires none", |step| {
+        bind::resolved(&mut step.skills, |reading, text| reading.skill_rule(&text))
+    })
     .since(1),
-    StepKey::texts(
-        "queues",
-        "[\"main\"]",
-        "queues whose agents also become eligible",
-        |reading, step, texts| {
-            step.queues = texts
-                .iter()
-                .map(|text| QueueName::from(&*text.value))
-                .collect();
-            reading.named.step_queues.extend(texts);
-            Ok(())
-        },
-    )
+    StepKey::texts("queues", "[\"main\"]", "queues whose agents also become eligible", |reading, step, texts| {
+        step.queues = texts.iter().map(|text| QueueName::from(&*text.value)).collect();
+        reading.named.step_queues.extend(texts);
+        Ok(())
+    })
     .since(1),
-    StepKey::texts(
-        "teams",
-        "[\"night\"]",
-        "teams whose agents also become eligible",
-        |reading, step, texts| {
-            step.teams = texts
-                .iter()
-                .map(|text| TeamName::from(&*text.value))
-                .collect();
-            reading.named.step_teams.extend(texts);
-            Ok(())
-        },
-    )
+    StepKey::texts("teams", "[\"night\"]", "teams whose agents also become eligible", |reading, step, texts| {
+        step.teams = texts.iter().map(|text| TeamName::from(&*text.value)).collect();
+        reading.named.step_teams.extend(texts);
+        Ok(())
+    })
     .since(1),
 ];
 
 pub(super) const AGENT: &[AgentKey] = &[
     AgentKey::manual("id", "\"a1\"", "agent ID, without spaces").since(1),
-    AgentKey::manual(
-        "range",
-        "\"a1-a9\"",
-        "range of agent IDs with the same settings",
-    )
-    .since(1)
-    .alternative_to("id"),
-    AgentKey::custom(
-        "name",
-        "\"Anna Meyer\"",
-        "display name; defaults to the extension's",
-        |_, agent, part| {
-            if part.key_location("name").is_some() {
-                agent.name = Some(read_label(part, "name")?.value);
-            }
-            Ok(())
-        },
-    )
+    AgentKey::manual("range", "\"a1-a9\"", "range of agent IDs with the same settings").since(1).alternative_to("id"),
+    AgentKey::custom("name", "\"Anna Meyer\"", "display name; defaults to the extension's", |_, agent, part| {
+        if part.key_location("name").is_some() {
+            agent.name = Some(read_label(part, "name")?.value);
+        }
+        Ok(())
+    })
     .since(2)
     .display_with(|agent| words::optional(agent.name.as_ref())),
-    AgentKey::bound(
-        "extension",
-        "\"1001\"",
-        "default extension, used unless the agent signs in at another",
-        |agent| {
-            bind::resolved(&mut agent.extension, |reading, text| {
-                reading.extension_named(&text.value, &text.place)
-            })
-        },
-    )
+    AgentKey::bound("extension", "\"1001\"", "default extension, used unless the agent signs in at another", |agent| {
+        bind::resolved(&mut agent.extension, |reading, text| reading.extension_named(&text.value, &text.place))
+    })
     .since(1),
     AgentKey::bound(
         "contact",
@@ -381,22 +319,14 @@ pub(super) const AGENT: &[AgentKey] = &[
     .display_with(|agent| words::list(&agent.devices)),
     super::ringing::AGENT_OUTSIDE,
     super::ringing::AGENT_CONFIRM,
-    AgentKey::bound(
-        "queues",
-        "[\"main\"]",
-        "queues that the agent is a member of",
-        |agent| bind::queues(&mut agent.queues),
-    )
+    AgentKey::bound("queues", "[\"main\"]", "queues that the agent is a member of", |agent| {
+        bind::queues(&mut agent.queues)
+    })
     .since(1),
-    AgentKey::custom(
-        "skills",
-        "{lang = 3}",
-        "skills and proficiency levels, 1 to 10",
-        |reading, agent, part| {
-            agent.skills = reading.levels(part.levels("skills", 1..=u64::from(LEVEL_MAX))?)?;
-            Ok(())
-        },
-    )
+    AgentKey::custom("skills", "{lang = 3}", "skills and proficiency levels, 1 to 10", |reading, agent, part| {
+        agent.skills = reading.levels(part.levels("skills", 1..=u64::from(LEVEL_MAX))?)?;
+        Ok(())
+    })
     .since(1)
     .display_with(|agent| {
         let skills = agent.skills.iter();
@@ -406,20 +336,13 @@ pub(super) const AGENT: &[AgentKey] = &[
         bind::resolved(&mut agent.team, |reading, text| reading.team_of(&text))
     })
     .since(1),
-    AgentKey::seconds(
-        "wrap_s",
-        "20",
-        0..=3_600,
-        "wrap-up time; overrides the queue's `wrap_s`",
-        |agent| &mut agent.wrap_ms,
-    )
+    AgentKey::seconds("wrap_s", "20", 0..=3_600, "wrap-up time; overrides the queue's `wrap_s`", |agent| {
+        &mut agent.wrap_ms
+    })
     .since(1),
-    AgentKey::flag(
-        "signed_in",
-        "false",
-        "whether the agent is signed in when the site file is applied",
-        |agent| &mut agent.signed_in,
-    )
+    AgentKey::flag("signed_in", "false", "whether the agent is signed in when the site file is applied", |agent| {
+        &mut agent.signed_in
+    })
     .since(1),
     AgentKey::number(
         "qualify_s",
@@ -429,12 +352,9 @@ pub(super) const AGENT: &[AgentKey] = &[
         |agent| &mut agent.qualify_s,
     )
     .since(1),
-    AgentKey::flag(
-        "auto_answer",
-        "false",
-        "whether to request auto-answer for queue calls",
-        |agent| &mut agent.auto_answer,
-    )
+    AgentKey::flag("auto_answer", "false", "whether to request auto-answer for queue calls", |agent| {
+        &mut agent.auto_answer
+    })
     .since(1),
     super::account::CAPACITY,
     AgentKey::flag(
@@ -496,9 +416,7 @@ impl SiteReader<'_> {
     pub(super) fn queue(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = self.read_keys(tables::QUEUE, &mut part)?;
         treatment::check(&spec, &part)?;
-        self.read
-            .ineffective
-            .extend(treatment::ineffective_key_warnings(&spec, &part));
+        self.read.ineffective.extend(treatment::ineffective_key_warnings(&spec, &part));
         recording::check(&self.read.site, &spec, &part)?;
         let name = read_name(&mut part, "name")?;
         self.assign_queue_client(&mut part, &name.value, &mut spec)?;
@@ -521,10 +439,7 @@ impl SiteReader<'_> {
         Ok(relax)
     }
 
-    pub(super) fn skill_rule(
-        &mut self,
-        text: &Located<String>,
-    ) -> Result<SkillRule, OperatorError> {
+    pub(super) fn skill_rule(&mut self, text: &Located<String>) -> Result<SkillRule, OperatorError> {
         let rule = SkillRule::parse(&text.value).map_err(|why| {
             let what = format!("invalid skill expression \"{}\": {why}", text.value);
             let next = "use an expression such as lang>=2 & (tv | radio)";
@@ -562,14 +477,9 @@ impl SiteReader<'_> {
             }
         };
         for name in named.0 {
-            let name = Located {
-                value: name,
-                place: named.1.clone(),
-            };
+            let name = Located { value: name, place: named.1.clone() };
             validate_name(&name)?;
-            let own = |contact: &String, key| {
-                expand_contact(contact, &name.value, part.key_location(key).as_ref())
-            };
+            let own = |contact: &String, key| expand_contact(contact, &name.value, part.key_location(key).as_ref());
             let contact = spec.contact.as_ref().map(|contact| own(contact, "contact"));
             let devices = spec.devices.iter().map(|device| own(device, "devices"));
             let agents = &mut self.read.site.agents;
@@ -587,10 +497,7 @@ impl SiteReader<'_> {
         Ok(())
     }
 
-    fn levels(
-        &self,
-        levels: Vec<(Located<String>, u64)>,
-    ) -> Result<BTreeMap<SkillName, u8>, OperatorError> {
+    fn levels(&self, levels: Vec<(Located<String>, u64)>) -> Result<BTreeMap<SkillName, u8>, OperatorError> {
         if levels.len() > limits::SKILLS_PER_AGENT_MAX {
             let what = format!("an agent has {} skills", levels.len());
             let next = format!("use at most {}", limits::SKILLS_PER_AGENT_MAX);
@@ -627,22 +534,16 @@ impl SiteReader<'_> {
     pub(super) fn check_queue_references(&self) -> Result<(), OperatorError> {
         let site = &self.read.site;
         let agents = || site.agents.values();
-        let skills: BTreeSet<&str> = agents()
-            .flat_map(|agent| agent.skills.keys())
-            .chain(&self.named.skills)
-            .map(SkillName::as_str)
-            .collect();
+        let skills: BTreeSet<&str> =
+            agents().flat_map(|agent| agent.skills.keys()).chain(&self.named.skills).map(SkillName::as_str).collect();
         for skill in &self.named.rules {
             check_reference("skill", &skill.value, &skill.place, skills.iter().copied())?;
         }
         for queue in &self.named.step_queues {
             self.queue_named(&queue.value, &queue.place)?;
         }
-        let teams: BTreeSet<&str> = agents()
-            .filter_map(|agent| agent.team.as_ref())
-            .chain(&self.named.teams)
-            .map(TeamName::as_str)
-            .collect();
+        let teams: BTreeSet<&str> =
+            agents().filter_map(|agent| agent.team.as_ref()).chain(&self.named.teams).map(TeamName::as_str).collect();
         for team in &self.named.step_teams {
             check_reference("team", &team.value, &team.place, teams.iter().copied())?;
         }

@@ -18,12 +18,9 @@ pub(super) const CHAT: &[AccountKey] = &[
         |spec| bind::list(&mut spec.chat.origins, |_, text| origin(&text)),
     )
     .since(2),
-    AccountKey::bound(
-        "title",
-        "\"Customer service\"",
-        "heading of the widget",
-        |spec| bind::parsed(&mut spec.chat.title, |text| limited(text, 60)),
-    )
+    AccountKey::bound("title", "\"Customer service\"", "heading of the widget", |spec| {
+        bind::parsed(&mut spec.chat.title, |text| limited(text, 60))
+    })
     .since(2)
     .display_with(|spec| words::non_empty(&spec.chat.title)),
     AccountKey::bound(
@@ -41,21 +38,13 @@ pub(super) const CHAT: &[AccountKey] = &[
         |spec| bind::list(&mut spec.chat.proxies, |_, text| sources::network(&text)),
     )
     .since(2),
-    AccountKey::number(
-        "connections_per_address",
-        "50",
-        1..=10_000,
-        "open widgets per IP address and node",
-        |spec| &mut spec.chat.connections_per_address,
-    )
+    AccountKey::number("connections_per_address", "50", 1..=10_000, "open widgets per IP address and node", |spec| {
+        &mut spec.chat.connections_per_address
+    })
     .since(2),
-    AccountKey::number(
-        "chats_per_hour",
-        "30",
-        1..=1_000_000,
-        "new chats per IP address and node",
-        |spec| &mut spec.chat.chats_per_hour,
-    )
+    AccountKey::number("chats_per_hour", "30", 1..=1_000_000, "new chats per IP address and node", |spec| {
+        &mut spec.chat.chats_per_hour
+    })
     .since(2),
     AccountKey::number(
         "messages_per_minute",
@@ -111,30 +100,17 @@ impl SiteReader<'_> {
         let site = &mut self.read.site;
         let queue = site.queues.get(&spec.queue);
         let requirements = [
-            (
-                spec.chat.callback_caller_id.is_empty(),
-                "`callback_caller_id`",
-            ),
+            (spec.chat.callback_caller_id.is_empty(), "`callback_caller_id`"),
             // Without a country, premium-rate numbers are not barred.
-            (
-                site.numbering.country.is_empty(),
-                "`country` under [tenant]",
-            ),
-            (
-                queue.is_some_and(|queue| queue.treatment.callback.is_none()),
-                "`callback_key` on the chat's queue",
-            ),
+            (site.numbering.country.is_empty(), "`country` under [tenant]"),
+            (queue.is_some_and(|queue| queue.treatment.callback.is_none()), "`callback_key` on the chat's queue"),
         ];
         if !spec.chat.callback_numbers.is_empty()
             && let Some((_, key)) = requirements.into_iter().find(|(is_missing, _)| *is_missing)
         {
             let place = part.location_of("callback_numbers");
             let what = format!("`callback_numbers` requires {key}");
-            return Err(value_error(
-                what,
-                "set it, or remove `callback_numbers`",
-                place,
-            ));
+            return Err(value_error(what, "set it, or remove `callback_numbers`", place));
         }
         site.accounts.insert(id, spec);
         Ok(())
@@ -154,37 +130,22 @@ pub(super) fn origin(text: &Located<String>) -> Result<String, OperatorError> {
         None if lower == "*" => return Ok(lower),
         _ => return Err(invalid()),
     };
-    let with_port = authority
-        .rsplit_once(':')
-        .filter(|(_, port)| port.parse::<u16>().is_ok());
+    let with_port = authority.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok());
     let host = with_port.map_or(authority, |(host, _)| host);
-    ServerName::try_from(
-        host.strip_prefix("*.")
-            .unwrap_or(host)
-            .trim_matches(['[', ']']),
-    )
-    .map_err(|_| invalid())?;
+    ServerName::try_from(host.strip_prefix("*.").unwrap_or(host).trim_matches(['[', ']'])).map_err(|_| invalid())?;
     Ok(lower.trim_end_matches(default_port).to_owned())
 }
 
 fn prefix(text: Located<String>) -> Result<String, OperatorError> {
     match text.value.as_bytes() {
         [b'+', b'1'..=b'9', rest @ ..] if rest.iter().all(u8::is_ascii_digit) => Ok(text.value),
-        _ => Err(invalid_value(
-            &text,
-            "an E.164 prefix",
-            "begin with a country code, such as \"+49\"",
-        )),
+        _ => Err(invalid_value(&text, "an E.164 prefix", "begin with a country code, such as \"+49\"")),
     }
 }
 
 pub(super) fn limited(text: Located<String>, max: usize) -> Result<String, OperatorError> {
     if text.value.chars().count() > max {
-        return Err(value_error(
-            "the text is too long",
-            format!("use at most {max} characters"),
-            text.place,
-        ));
+        return Err(value_error("the text is too long", format!("use at most {max} characters"), text.place));
     }
     Ok(text.value)
 }

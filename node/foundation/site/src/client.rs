@@ -6,9 +6,7 @@ use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{NumberKey, QueueKey, SiteKey};
-use super::read::{
-    Part, SiteReader, check_limit, check_reference, insert_unique, read_name, value_error,
-};
+use super::read::{Part, SiteReader, check_limit, check_reference, insert_unique, read_name, value_error};
 use super::workplace::page_url;
 use super::{bind, tables, words};
 use crate::limits;
@@ -16,36 +14,34 @@ use crate::limits;
 type ClientKey = SiteKey<ClientSpec>;
 
 pub(super) const CLIENT: &[ClientKey] = &[
-    ClientKey::manual(
-        "name",
-        "\"acme\"",
-        "client name, referenced by `client` in queues and numbers",
-    ).since(1)
-    .required(),
+    ClientKey::manual("name", "\"acme\"", "client name, referenced by `client` in queues and numbers")
+        .since(1)
+        .required(),
     ClientKey::bound(
         "title",
         "\"Acme\"",
         "caller ID name prefix on agents' phones; defaults to the client name",
         |client| bind::verbatim(&mut client.title),
-    ).since(1),
+    )
+    .since(1),
     ClientKey::audio(
         "greeting",
         "\"hello.wav\"",
         "greeting for callers entering the client's queues, unless the number has a `greeting`",
         |client| &mut client.greeting,
-    ).since(1),
+    )
+    .since(1),
     ClientKey::enumeration(
         "record",
         "\"on-demand\"",
         "recording policy, unless set on the queue or number",
         |client| &mut client.record,
-    ).since(1),
-    ClientKey::bound(
-        "script",
-        "\"order\"",
-        "default agent script (`[[script]]`) for the client's queues",
-        |client| bind::agent_script(&mut client.guide),
-    ).since(1),
+    )
+    .since(1),
+    ClientKey::bound("script", "\"order\"", "default agent script (`[[script]]`) for the client's queues", |client| {
+        bind::agent_script(&mut client.guide)
+    })
+    .since(1),
     ClientKey::text(
         "pop",
         "\"https://crm.example/?phone={number}\"",
@@ -55,64 +51,64 @@ pub(super) const CLIENT: &[ClientKey] = &[
             reading.pop_urls.push(text);
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .display_with(|client| words::optional(client.pop.as_ref())),
     ClientKey::flag(
         "own_dnc",
         "true",
         "whether opt-outs during the client's calls go to its own do-not-call list instead of the global one",
         |client| &mut client.own_dnc,
-    ).since(2),
+    )
+    .since(2),
     ClientKey::number(
         "records_days",
         "90",
         1..=limits::RECORDS_DAYS_MAX,
         "CDR retention, at most the tenant's",
         |client| &mut client.records_days,
-    ).since(2),
+    )
+    .since(2),
     ClientKey::number(
         "recordings_days",
         "30",
         1..=limits::RECORDS_DAYS_MAX,
         "recording retention, at most the tenant's",
         |client| &mut client.recordings_days,
-    ).since(2),
+    )
+    .since(2),
     ClientKey::number(
         "channels_in",
         "30",
         1..=100_000,
         "quota of concurrent inbound calls; further callers get busy",
         |client| &mut client.quotas.channels_in,
-    ).since(2),
+    )
+    .since(2),
     ClientKey::number(
         "storage_mb",
         "50000",
         1..=1_000_000_000,
         "storage quota in MB; when it is used up, new calls are not recorded",
         |client| &mut client.quotas.storage_mb,
-    ).since(2),
+    )
+    .since(2),
     ClientKey::number(
         "api_per_minute",
         "600",
         60..=1_000_000,
         "quota of API requests per minute and node, shared by the client's tokens and users except agents",
         |client| &mut client.quotas.api_per_minute,
-    ).since(2),
+    )
+    .since(2),
 ];
 
-pub(super) const QUEUE: QueueKey = QueueKey::manual(
-    "client",
-    "\"acme\"",
-    "[client](../supervisors/clients.md) that the queue belongs to",
-)
-.since(1);
+pub(super) const QUEUE: QueueKey =
+    QueueKey::manual("client", "\"acme\"", "[client](../supervisors/clients.md) that the queue belongs to").since(1);
 
-pub(super) const NUMBER: NumberKey = NumberKey::manual(
-    "client",
-    "\"acme\"",
-    "client that the number belongs to; defaults to the target queue's client",
-)
-.since(1);
+pub(super) const NUMBER: NumberKey =
+    NumberKey::manual("client", "\"acme\"", "client that the number belongs to; defaults to the target queue's client")
+        .since(1);
 
 impl SiteReader<'_> {
     pub(super) fn client(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
@@ -121,21 +117,12 @@ impl SiteReader<'_> {
         let site = &self.read.site;
         for (key, own, limit) in [
             ("records_days", spec.records_days, site.records_days),
-            (
-                "recordings_days",
-                spec.recordings_days,
-                site.recordings.days,
-            ),
+            ("recordings_days", spec.recordings_days, site.recordings.days),
         ] {
             if own > Some(limit) {
                 let what = format!("the client's `{key}` exceeds the tenant's {limit} days");
-                let next =
-                    "set the longest period in [tenant], and shorter ones for the other clients";
-                return Err(value_error(
-                    what,
-                    next,
-                    part.key_location(key).unwrap_or(name.place),
-                ));
+                let next = "set the longest period in [tenant], and shorter ones for the other clients";
+                return Err(value_error(what, next, part.key_location(key).unwrap_or(name.place)));
             }
         }
         if spec.title.is_empty() {
@@ -143,15 +130,8 @@ impl SiteReader<'_> {
         }
         let is_long = spec.title.chars().count() > limits::NAME_LETTERS_MAX;
         if is_long || spec.title.chars().any(char::is_control) {
-            let next = format!(
-                "use at most {} characters on one line",
-                limits::NAME_LETTERS_MAX
-            );
-            return Err(value_error(
-                "the title cannot be displayed on phones",
-                next,
-                name.place,
-            ));
+            let next = format!("use at most {} characters on one line", limits::NAME_LETTERS_MAX);
+            return Err(value_error("the title cannot be displayed on phones", next, name.place));
         }
         let clients = &mut self.read.site.clients;
         check_limit(clients.len(), limits::CLIENTS_MAX, "clients", &name.place)?;
@@ -172,12 +152,8 @@ impl SiteReader<'_> {
         spec: &mut QueueSpec,
     ) -> Result<(), OperatorError> {
         let owner = self.owning_client(part)?;
-        if spec.outcome == OutcomeRule::Forced
-            && self.read.site.outcomes_for(owner.as_ref()).next().is_none()
-        {
-            let what = format!(
-                "queue {queue} requires an outcome, but all outcomes belong to other clients"
-            );
+        if spec.outcome == OutcomeRule::Forced && self.read.site.outcomes_for(owner.as_ref()).next().is_none() {
+            let what = format!("queue {queue} requires an outcome, but all outcomes belong to other clients");
             let next = "add a shared [[outcome]], or one for the queue's client";
             return Err(value_error(what, next, part.location()));
         }
@@ -263,11 +239,7 @@ name = "main"
 client = "acme"
 {more}"#
         );
-        read(
-            "site.toml",
-            &text,
-            &BTreeMap::from([("acme.wav".to_owned(), wav())]),
-        )
+        read("site.toml", &text, &BTreeMap::from([("acme.wav".to_owned(), wav())]))
     }
 
     #[test]
@@ -294,19 +266,10 @@ client = "acme"
     #[test]
     fn mistakes_about_clients_are_told() {
         for (more, words) in [
-            (
-                "[[queue]]\nname = \"b\"\nclient = \"acne\"\n",
-                "did you mean `acme`",
-            ),
-            (
-                "[[number]]\nnumber = \"1\"\ntarget = \"queue:main\"\nclient = \"zeta\"\n",
-                "belongs to client acme",
-            ),
+            ("[[queue]]\nname = \"b\"\nclient = \"acne\"\n", "did you mean `acme`"),
+            ("[[number]]\nnumber = \"1\"\ntarget = \"queue:main\"\nclient = \"zeta\"\n", "belongs to client acme"),
             ("[[client]]\nname = \"acme\"\n", "already exists"),
-            (
-                "[[client]]\nname = \"b\"\ntitle = \"a\\nb\"\n",
-                "title cannot be displayed",
-            ),
+            ("[[client]]\nname = \"b\"\ntitle = \"a\\nb\"\n", "title cannot be displayed"),
             (
                 "[[report]]\nname = \"a\"\nof = \"team\"\nfolder = \"a\"\nclient = \"acme\"\n",
                 "cannot be filtered by client",

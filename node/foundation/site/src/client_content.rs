@@ -9,13 +9,8 @@ use super::read::{Part, SiteReader, value_error};
 
 impl SiteReader<'_> {
     /// The client in a section's `client` key.
-    pub(super) fn owning_client(
-        &self,
-        part: &mut Part<'_, '_>,
-    ) -> Result<Option<ClientName>, OperatorError> {
-        part.text("client")?
-            .map(|text| self.client_named(&text))
-            .transpose()
+    pub(super) fn owning_client(&self, part: &mut Part<'_, '_>) -> Result<Option<ClientName>, OperatorError> {
+        part.text("client")?.map(|text| self.client_named(&text)).transpose()
     }
 
     /// Assigns scripts to their clients, which are read later than scripts, and rejects use across clients.
@@ -23,8 +18,7 @@ impl SiteReader<'_> {
         for (script, owner) in std::mem::take(&mut self.script_owners) {
             let client = self.client_named(&owner)?;
             if let Some(user) = foreign_user(&self.read.site, &script, &client) {
-                let what =
-                    format!("script {script} belongs to client {client}, but {user} uses it");
+                let what = format!("script {script} belongs to client {client}, but {user} uses it");
                 let next = "use another script there, or remove `client` to share this one";
                 return Err(value_error(what, next, owner.place));
             }
@@ -32,32 +26,19 @@ impl SiteReader<'_> {
                 spec.scripts.insert(script);
             }
         }
-        self.priced
-            .iter()
-            .try_for_each(|outcome| check_price(&self.read.site, outcome))
+        self.priced.iter().try_for_each(|outcome| check_price(&self.read.site, outcome))
     }
 }
 
 /// A client, queue or campaign that uses a script without belonging to its owner.
 fn foreign_user(site: &Site, script: &str, owner: &ClientName) -> Option<String> {
-    let clients = site
-        .clients
-        .iter()
-        .map(|(name, spec)| ("client", name.as_str(), &spec.guide, Some(name)));
-    let queues = site.queues.iter().map(|(name, spec)| {
-        (
-            "queue",
-            name.as_str(),
-            &spec.guide,
-            site.client_of_queue(name),
-        )
-    });
+    let clients = site.clients.iter().map(|(name, spec)| ("client", name.as_str(), &spec.guide, Some(name)));
+    let queues =
+        site.queues.iter().map(|(name, spec)| ("queue", name.as_str(), &spec.guide, site.client_of_queue(name)));
     let campaigns = site.records.campaigns.iter().flat_map(|(name, spec)| {
         let client = site.client_of_campaign(spec);
         let variants = spec.content.variants.iter().map(|variant| &variant.script);
-        variants
-            .chain([&spec.guide])
-            .map(move |used| ("campaign", name.as_str(), used, client))
+        variants.chain([&spec.guide]).map(move |used| ("campaign", name.as_str(), used, client))
     });
     clients
         .chain(queues)
@@ -70,15 +51,11 @@ fn foreign_user(site: &Site, script: &str, owner: &ClientName) -> Option<String>
 fn check_price(site: &Site, outcome: &Located<String>) -> Result<(), OperatorError> {
     let (name, unit) = (&outcome.value, PricedUnit::Outcome(outcome.value.clone()));
     for (client, spec) in &site.clients {
-        if spec.prices.iter().any(|price| price.per == unit)
-            && !site.outcomes_for(Some(client)).any(|one| one == name)
+        if spec.prices.iter().any(|price| price.per == unit) && !site.outcomes_for(Some(client)).any(|one| one == name)
         {
-            let what =
-                format!("client {client} has a price for outcome \"{name}\", but no such outcome");
+            let what = format!("client {client} has a price for outcome \"{name}\", but no such outcome");
             let next = "add the outcome for this client, or remove the price";
-            return Err(
-                OperatorError::new(code::SITE_REFERENCE, what, next).at(outcome.place.clone())
-            );
+            return Err(OperatorError::new(code::SITE_REFERENCE, what, next).at(outcome.place.clone()));
         }
     }
     Ok(())

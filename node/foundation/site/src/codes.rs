@@ -13,9 +13,7 @@ use super::read::{Part, SiteReader, invalid_value, value_error};
 type CodeKey = SiteKey<FeatureCodes>;
 
 /// The codes of agents, which are the same at every site.
-const OF_AGENTS: [&str; 9] = [
-    "*11", "*12", "*13", "*14", "*15", "*16", "*17", "*18", "*19",
-];
+const OF_AGENTS: [&str; 9] = ["*11", "*12", "*13", "*14", "*15", "*16", "*17", "*18", "*19"];
 
 const LENGTH_MAX: usize = 8;
 
@@ -69,11 +67,7 @@ codes! {
 
 /// The codes that count only in a talk, each with the name of its key.
 pub(super) fn in_call_codes(codes: &FeatureCodes) -> [(&str, &str); 3] {
-    [
-        ("transfer", &codes.transfer),
-        ("join", &codes.join),
-        ("record", &codes.record),
-    ]
+    [("transfer", &codes.transfer), ("join", &codes.join), ("record", &codes.record)]
 }
 
 /// A code; an empty text for none.
@@ -118,16 +112,14 @@ impl SiteReader<'_> {
         // there, where no other code does.
         let own = codes.all();
         // The default yields to the codes that a site already has.
-        let follow_me = (codes.follow_me != FeatureCodes::default().follow_me)
-            .then_some(("follow_me", codes.follow_me.as_str()));
+        let follow_me =
+            (codes.follow_me != FeatureCodes::default().follow_me).then_some(("follow_me", codes.follow_me.as_str()));
         let of_talks = in_call_codes(&codes).map(|(key, _)| key);
         let in_talk = |key: &str| of_talks.contains(&key);
         let all = || {
             own.iter()
                 .copied()
-                .chain(
-                    Some(("voicemail", codes.voicemail_prefix())).filter(|(_, code)| *code != "*"),
-                )
+                .chain(Some(("voicemail", codes.voicemail_prefix())).filter(|(_, code)| *code != "*"))
                 .chain(follow_me)
                 .chain(OF_AGENTS.map(|code| ("agents", code)))
                 .filter(|(_, code)| !code.is_empty())
@@ -135,9 +127,7 @@ impl SiteReader<'_> {
         for (place, (key, short)) in all().enumerate() {
             let others = all().enumerate().filter(|(other, _)| *other != place);
             let others = others.filter(|(_, (other, _))| in_talk(other) == in_talk(key));
-            let longer = others
-                .map(|(_, other)| other)
-                .find(|(_, long)| long.starts_with(short));
+            let longer = others.map(|(_, other)| other).find(|(_, long)| long.starts_with(short));
             if let Some((other, long)) = longer {
                 let what = format!("feature code {long} ({other}) starts with {short} ({key})");
                 let next = "change one so that no code is a prefix of another";

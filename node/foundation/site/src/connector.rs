@@ -13,38 +13,33 @@ use super::webhook::{check_url, rejection_reason};
 const SECRET_MIN: usize = 16;
 
 pub(super) const CONNECTOR: &[AccountKey] = &[
-    AccountKey::bound(
-        "url",
-        "\"https://bridge.example/outbound\"",
-        "URL that receives outbound messages",
-        |spec| bind::checked(&mut spec.endpoint, check_url),
-    ).since(2)
+    AccountKey::bound("url", "\"https://bridge.example/outbound\"", "URL that receives outbound messages", |spec| {
+        bind::checked(&mut spec.endpoint, check_url)
+    })
+    .since(2)
     .required(),
     AccountKey::manual(
         "secret_file",
         "\"bridge.secret\"",
         "file containing only the secret for both directions, of at least 16 characters; stored encrypted",
-    ).since(2)
+    )
+    .since(2)
     .required(),
-    AccountKey::flag(
-        "inside",
-        "false",
-        "whether the URL may use `http:`, or a loopback or private address",
-        |spec| &mut spec.connector.inside,
-    ).since(2),
+    AccountKey::flag("inside", "false", "whether the URL may use `http:`, or a loopback or private address", |spec| {
+        &mut spec.connector.inside
+    })
+    .since(2),
     AccountKey::bound(
         "ca_file",
         "\"company-ca.pem\"",
         "CA certificates (PEM) that replace the default trust store",
         |spec| bind::ca_file(&mut spec.connector.authorities),
-    ).since(2),
+    )
+    .since(2),
 ];
 
 impl SiteReader<'_> {
-    pub(super) fn connector_account(
-        &mut self,
-        mut part: Part<'_, '_>,
-    ) -> Result<(), OperatorError> {
+    pub(super) fn connector_account(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let (id, mut spec) = self.account(Medium::Connector, CONNECTOR, &mut part)?;
         if let Some((what, next)) = rejection_reason(&spec.endpoint, spec.connector.inside) {
             let place = part.location_of("url");
@@ -58,10 +53,7 @@ impl SiteReader<'_> {
                 && signing_key(secret).is_some()
         };
         if !self.read.look_ups.get(&id.secret()).is_some_and(is_valid) {
-            let what = format!(
-                "the secret in \"{}\" is malformed or shorter than {SECRET_MIN} characters",
-                path.value
-            );
+            let what = format!("the secret in \"{}\" is malformed or shorter than {SECRET_MIN} characters", path.value);
             let next = "generate one with `openssl rand -hex 24`";
             return Err(OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.place));
         }

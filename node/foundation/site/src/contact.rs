@@ -16,24 +16,16 @@ use crate::phones::phonebook;
 type ContactKey = SiteKey<SharedContact>;
 
 pub(super) const CONTACT: &[ContactKey] = &[
-    ContactKey::manual(
-        "name",
-        "\"City Taxi\"",
-        "display name; unique within a client",
-    )
-    .since(3)
-    .required(),
+    ContactKey::manual("name", "\"City Taxi\"", "display name; unique within a client").since(3).required(),
     ContactKey::text(
         "number",
         "\"+4930123499\"",
         "number in E.164, or as an extension dials it",
         |_, contact, text| {
-            let digits = numbering::strip_separators(&text.value).filter(|digits| {
-                numbering::is_number(digits) && digits.len() <= limits::NAME_LETTERS_MAX
-            });
+            let digits = numbering::strip_separators(&text.value)
+                .filter(|digits| numbering::is_number(digits) && digits.len() <= limits::NAME_LETTERS_MAX);
             let next = "use a number such as +4930123499";
-            contact.number =
-                digits.ok_or_else(|| invalid_value(&text, "a valid phone number", next))?;
+            contact.number = digits.ok_or_else(|| invalid_value(&text, "a valid phone number", next))?;
             Ok(())
         },
     )
@@ -49,13 +41,11 @@ pub(super) const CONTACT: &[ContactKey] = &[
     .since(3),
 ];
 
-pub(super) const UNLISTED: ExtensionKey = ExtensionKey::flag(
-    "unlisted",
-    "true",
-    "hides it from the phonebook and from dial-by-name",
-    |extension| &mut extension.is_unlisted,
-)
-.since(3);
+pub(super) const UNLISTED: ExtensionKey =
+    ExtensionKey::flag("unlisted", "true", "hides it from the phonebook and from dial-by-name", |extension| {
+        &mut extension.is_unlisted
+    })
+    .since(3);
 
 impl SiteReader<'_> {
     pub(super) fn shared_contact(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
@@ -79,16 +69,16 @@ pub(super) fn warnings(site: &Site) -> Vec<String> {
         return warnings;
     }
     if !site.provisioning.has_phonebook {
-        warnings
-            .push("[[contact]] has no effect: set phonebook = true in [provisioning]".to_owned());
+        warnings.push("[[contact]] has no effect: set phonebook = true in [provisioning]".to_owned());
     }
     let directory = Directory::from_site(site);
     for SharedContact { name, number, .. } in contacts.values() {
         let to = directory.resolve(site, &Subscriber::without_context(number.clone()));
         let mut callers = site.extensions.keys().cloned().map(Caller::from_extension);
-        if callers.all(|from| matches!(route(site, |_| true, &from, &to), Destination::Refused(_)))
-        {
-            warnings.push(format!("contact \"{name}\": no route matches {number}; write it as it is dialled, or add a [[route]]"));
+        if callers.all(|from| matches!(route(site, |_| true, &from, &to), Destination::Refused(_))) {
+            warnings.push(format!(
+                "contact \"{name}\": no route matches {number}; write it as it is dialled, or add a [[route]]"
+            ));
         }
     }
     warnings

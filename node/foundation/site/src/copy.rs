@@ -9,9 +9,7 @@ use strowger_platform::toml_reader::Located;
 use super::credential::single_line;
 use super::keys::SiteKey;
 use super::look_up::{check_address, is_cleartext};
-use super::read::{
-    Part, SiteReader, check_limit, insert_unique, invalid_value, read_name, value_error,
-};
+use super::read::{Part, SiteReader, check_limit, insert_unique, invalid_value, read_name, value_error};
 use super::{bind, words};
 use crate::limits;
 
@@ -28,7 +26,8 @@ pub(super) const COPY: &[CopyKey] = &[
             spec.from = SyncSource::Url(text.value);
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .display_with(|spec| match &spec.from {
         SyncSource::Url(url) => url.clone(),
         SyncSource::File(_) | SyncSource::Line(_) => "none".to_owned(),
@@ -42,7 +41,8 @@ pub(super) const COPY: &[CopyKey] = &[
             spec.from = SyncSource::File(text.value);
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .alternative_to("url")
     .display_with(|spec| match &spec.from {
         SyncSource::File(name) => name.clone(),
@@ -57,7 +57,8 @@ pub(super) const COPY: &[CopyKey] = &[
             spec.from = SyncSource::Line(text.value);
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .alternative_to("path")
     .display_with(|spec| match &spec.from {
         SyncSource::Line(address) => address.clone(),
@@ -68,20 +69,23 @@ pub(super) const COPY: &[CopyKey] = &[
         "\"orders.secret\"",
         "file containing only the bearer token for `url` or the shared secret for `line`; stored \
          encrypted and never displayed",
-    ).since(1)
+    )
+    .since(1)
     .display_with(|spec| words::secret(spec.has_secret)),
     CopyKey::bound(
         "ca_file",
         "\"company-ca.pem\"",
         "CA certificates (PEM) that replace the default trust store; with `line`, also enables TLS",
         |spec| bind::ca_file(&mut spec.authorities),
-    ).since(1),
+    )
+    .since(1),
     CopyKey::bound(
         "items",
         "\"results\"",
         "reads `url` as JSON: path of the customer array, or `.` for the whole response",
         |spec| bind::parsed(&mut spec.json.items, single_line),
-    ).since(2),
+    )
+    .since(2),
     CopyKey::custom(
         "fields",
         "{id = \"id\", name = \"properties.lastname\"}",
@@ -92,7 +96,8 @@ pub(super) const COPY: &[CopyKey] = &[
             }
             Ok(())
         },
-    ).since(2)
+    )
+    .since(2)
     .requires("items")
     .display_with(|spec| words::list(spec.json.fields.iter().map(|(column, path)| format!("{column}={path}")))),
     CopyKey::bound(
@@ -100,14 +105,16 @@ pub(super) const COPY: &[CopyKey] = &[
         "\"paging.next.after\"",
         "path of the next page's URL or cursor; see [pagination](../integrators/crm-sync.md#pagination)",
         |spec| bind::parsed(&mut spec.json.next_page, single_line),
-    ).since(2)
+    )
+    .since(2)
     .requires("items"),
     CopyKey::bound(
         "page_parameter",
         "\"after\"",
         "query parameter for the cursor or, without `next_page`, the page number",
         |spec| bind::parsed(&mut spec.json.page_parameter, single_line),
-    ).since(2)
+    )
+    .since(2)
     .requires("items"),
     CopyKey::seconds(
         "every_s",
@@ -115,14 +122,13 @@ pub(super) const COPY: &[CopyKey] = &[
         60..=604_800,
         "interval from the end of one sync to the start of the next",
         |spec| &mut spec.every_ms,
-    ).since(1),
+    )
+    .since(1),
 ];
 
 fn check_url(text: &Located<String>) -> Result<(), OperatorError> {
     let uri = text.value.parse::<Uri>().unwrap_or_default();
-    let is_plain = uri
-        .authority()
-        .is_some_and(|host| !host.as_str().contains('@'));
+    let is_plain = uri.authority().is_some_and(|host| !host.as_str().contains('@'));
     if is_plain && ["http", "https"].contains(&uri.scheme_str().unwrap_or_default()) {
         return Ok(());
     }
@@ -157,11 +163,7 @@ impl SiteReader<'_> {
         if let Some(place) = part.key_location("fields")
             && !spec.json.fields.contains_key("id")
         {
-            return fault(
-                "`fields` has no `id`",
-                "add the path of the customer ID",
-                place,
-            );
+            return fault("`fields` has no `id`", "add the path of the customer ID", place);
         }
         let guarded = ["secret_file", "ca_file"].map(|key| part.key_location(key));
         if let Some(place) = guarded.into_iter().flatten().next()
@@ -202,16 +204,8 @@ mod tests {
                 SyncSource::Url("https://erp.example/c.csv?a=1".to_owned()),
                 true,
             ),
-            (
-                "path = \"c.csv\"",
-                SyncSource::File("c.csv".to_owned()),
-                false,
-            ),
-            (
-                "line = \"[::1]:4780\"\nsecret_file = \"own.secret\"",
-                SyncSource::Line("[::1]:4780".to_owned()),
-                true,
-            ),
+            ("path = \"c.csv\"", SyncSource::File("c.csv".to_owned()), false),
+            ("line = \"[::1]:4780\"\nsecret_file = \"own.secret\"", SyncSource::Line("[::1]:4780".to_owned()), true),
         ] {
             let read = site(lines).expect(lines);
             let name = CopyName::from("people");
@@ -228,19 +222,10 @@ mod tests {
             ("every_s = 900", "requires either `url` or `path` or `line`"),
             ("path = \"../cluster.key\"", "not a valid file name"),
             ("path = \"/etc/passwd\"", "not a valid file name"),
-            (
-                "path = \"c.csv\"\nsecret_file = \"own.secret\"",
-                "do not apply to a local file",
-            ),
+            ("path = \"c.csv\"\nsecret_file = \"own.secret\"", "do not apply to a local file"),
             ("url = \"ftp://erp.example/c.csv\"", "not a valid URL"),
-            (
-                "url = \"https://me:pw@erp.example/c.csv\"",
-                "not a valid URL",
-            ),
-            (
-                "url = \"http://erp.example/c.csv\"\nsecret_file = \"own.secret\"",
-                "secret would be sent unencrypted",
-            ),
+            ("url = \"https://me:pw@erp.example/c.csv\"", "not a valid URL"),
+            ("url = \"http://erp.example/c.csv\"\nsecret_file = \"own.secret\"", "secret would be sent unencrypted"),
             ("line = \"h:4780\"", "requires a shared secret"),
             ("path = \"c.csv\"\nevery_s = 5", "every_s"),
         ] {

@@ -86,14 +86,8 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
 const OAUTH_KEYS: [&str; 4] = ["client_id", "scope", "refresh_token_file", "ca_file"];
 
 /// Headers that the client sets itself.
-const RESERVED_HEADERS: [&str; 6] = [
-    "accept",
-    "connection",
-    "content-length",
-    "content-type",
-    "host",
-    "transfer-encoding",
-];
+const RESERVED_HEADERS: [&str; 6] =
+    ["accept", "connection", "content-length", "content-type", "host", "transfer-encoding"];
 
 fn is_single_line(text: &str) -> bool {
     (1..=limits::API_TOKEN_BYTES).contains(&text.len()) && !text.contains(char::is_control)
@@ -114,14 +108,8 @@ pub(super) fn api_token(path: &Located<String>, bytes: &[u8]) -> Result<String, 
     if is_single_line(text) {
         return Ok(text.to_owned());
     }
-    let what = format!(
-        "file \"{}\" does not contain a valid password or token",
-        path.value
-    );
-    let next = format!(
-        "put only the secret in the file, on one line of at most {} bytes",
-        limits::API_TOKEN_BYTES
-    );
+    let what = format!("file \"{}\" does not contain a valid password or token", path.value);
+    let next = format!("put only the secret in the file, on one line of at most {} bytes", limits::API_TOKEN_BYTES);
     Err(OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.place.clone()))
 }
 
@@ -136,11 +124,7 @@ fn token_url(text: Located<String>) -> Result<String, OperatorError> {
 fn header(text: Located<String>) -> Result<String, OperatorError> {
     match text.value.parse::<HeaderName>() {
         Ok(name) if !RESERVED_HEADERS.contains(&name.as_str()) => Ok(text.value),
-        _ => Err(invalid_value(
-            &text,
-            "a header name for an API key",
-            "use a name such as X-API-Key",
-        )),
+        _ => Err(invalid_value(&text, "a header name for an API key", "use a name such as X-API-Key")),
     }
 }
 
@@ -150,40 +134,21 @@ fn check_integration(site: &Site, text: &Located<String>) -> Result<(), Operator
         return Err(invalid_value(text, "an integration with an HTTP URL", next));
     };
     let has_bearer = match text.value.split_once(':') {
-        Some(("look_up", name)) => site
-            .look_ups
-            .get(&LookUpName::from(name))
-            .is_some_and(|spec| spec.has_secret),
-        Some(("transcription", name)) => site
-            .transcription
-            .get(name)
-            .is_some_and(|spec| spec.has_secret),
-        Some(("copy", name)) => site
-            .copies
-            .get(&CopyName::from(name))
-            .is_some_and(|spec| spec.has_secret),
+        Some(("look_up", name)) => site.look_ups.get(&LookUpName::from(name)).is_some_and(|spec| spec.has_secret),
+        Some(("transcription", name)) => site.transcription.get(name).is_some_and(|spec| spec.has_secret),
+        Some(("copy", name)) => site.copies.get(&CopyName::from(name)).is_some_and(|spec| spec.has_secret),
         _ => false,
     };
     let (what, next) = if is_cleartext(&url) {
-        (
-            "would send the credential unencrypted",
-            "use an https URL, or wss for a WebSocket",
-        )
+        ("would send the credential unencrypted", "use an https URL, or wss for a WebSocket")
     } else if has_bearer {
         ("already has a bearer token", "remove its `secret_file`")
     } else if site.credential_of(&text.value).is_some() {
-        (
-            "already has a credential",
-            "list it in one [[credential]] only",
-        )
+        ("already has a credential", "list it in one [[credential]] only")
     } else {
         return Ok(());
     };
-    Err(value_error(
-        format!("{} {what}", text.value),
-        next,
-        &text.place,
-    ))
+    Err(value_error(format!("{} {what}", text.value), next, &text.place))
 }
 
 impl SiteReader<'_> {
@@ -192,25 +157,15 @@ impl SiteReader<'_> {
         let mut spec = self.read_keys(&[CREDENTIAL], &mut part)?;
         let name = read_name(&mut part, "name")?;
         if spec.applies_to.is_empty() {
-            return Err(invalid_value(
-                &name,
-                "used",
-                "list an integration in `applies_to`",
-            ));
+            return Err(invalid_value(&name, "used", "list an integration in `applies_to`"));
         }
         if spec.token_url.is_some() {
             part.required("client_id")?;
-        } else if let Some((key, place)) = OAUTH_KEYS
-            .into_iter()
-            .find_map(|key| Some((key, part.key_location(key)?)))
-        {
+        } else if let Some((key, place)) = OAUTH_KEYS.into_iter().find_map(|key| Some((key, part.key_location(key)?))) {
             let what = format!("`{key}` applies only to OAuth");
             return Err(value_error(what, "remove it, or use `token_url`", place));
         }
-        self.store_secret(
-            CredentialSpec::secret(&name.value),
-            &part.required("secret_file")?,
-        )?;
+        self.store_secret(CredentialSpec::secret(&name.value), &part.required("secret_file")?)?;
         if let Some(path) = part.text("refresh_token_file")? {
             self.store_secret(CredentialSpec::refresh_token(&name.value), &path)?;
             spec.has_refresh_token = true;
@@ -230,16 +185,9 @@ impl SiteReader<'_> {
     }
 
     /// Reads a secret file, whose content is sealed under `name` when the site is applied.
-    pub(super) fn store_secret(
-        &mut self,
-        name: LookUpName,
-        path: &Located<String>,
-    ) -> Result<(), OperatorError> {
+    pub(super) fn store_secret(&mut self, name: LookUpName, path: &Located<String>) -> Result<(), OperatorError> {
         let bytes = self.attachment(path)?;
-        let secret = api_token(
-            path,
-            bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes),
-        )?;
+        let secret = api_token(path, bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes))?;
         self.read.look_ups.insert(name, secret);
         Ok(())
     }

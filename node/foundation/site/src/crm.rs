@@ -56,11 +56,7 @@ pub(super) const AREA: GlobalKey = GlobalKey::text(
         site.numbering.area = digits(&text, "area = \"30\"")?;
         if site.numbering.country.is_empty() && !text.value.is_empty() {
             let next = "add your country, such as country = \"86\"";
-            return Err(invalid_value(
-                &text,
-                "allowed as an area code without `country`",
-                next,
-            ));
+            return Err(invalid_value(&text, "allowed as an area code without `country`", next));
         }
         Ok(())
     },
@@ -72,11 +68,7 @@ pub(super) const TRUNK_PREFIX: GlobalKey = GlobalKey::bound(
     "trunk_prefix",
     "\"0\"",
     "national dialling prefix, such as `0`; the default depends on `country`",
-    |site| {
-        bind::parsed(&mut site.numbering.trunk_prefix, |text| {
-            digits(&text, "trunk_prefix = \"0\"")
-        })
-    },
+    |site| bind::parsed(&mut site.numbering.trunk_prefix, |text| digits(&text, "trunk_prefix = \"0\"")),
 )
 .since(1);
 
@@ -85,9 +77,7 @@ pub(super) const INTERNATIONAL_PREFIX: GlobalKey = GlobalKey::bound(
     "\"00\"",
     "international dialling prefix, such as `00`; the default depends on `country`",
     |site| {
-        bind::parsed(&mut site.numbering.international_prefix, |text| {
-            digits(&text, "international_prefix = \"00\"")
-        })
+        bind::parsed(&mut site.numbering.international_prefix, |text| digits(&text, "international_prefix = \"00\""))
     },
 )
 .since(1);
@@ -111,11 +101,7 @@ fn digits(text: &Located<String>, example: &str) -> Result<String, OperatorError
     let plain = text.value.bytes().all(|byte| byte.is_ascii_digit());
     if !plain || text.value.len() > CODE_DIGITS_MAX {
         let next = format!("use up to {CODE_DIGITS_MAX} digits, such as {example}");
-        return Err(invalid_value(
-            text,
-            "a valid dialling code or prefix",
-            &next,
-        ));
+        return Err(invalid_value(text, "a valid dialling code or prefix", &next));
     }
     Ok(text.value.clone())
 }
@@ -149,11 +135,7 @@ mod tests {
                 let site = with(way).expect(way);
                 let rules = &site.numbering;
                 let prefixes = (&*rules.trunk_prefix, &*rules.international_prefix);
-                assert_eq!(
-                    (&*rules.country, prefixes),
-                    (code, (trunk, abroad)),
-                    "{way}"
-                );
+                assert_eq!((&*rules.country, prefixes), (code, (trunk, abroad)), "{way}");
                 assert!(site.emergency.contains(emergency), "{way}");
             }
         }
@@ -173,8 +155,7 @@ mod tests {
                 "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
                  domain = \"t.example\"\n{lines}\n"
             );
-            let read =
-                read_collecting_errors("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
+            let read = read_collecting_errors("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
             let mistakes = read.expect_err(lines);
             assert!(mistakes.others.is_empty(), "{mistakes:?}");
             assert!(mistakes.first.next.contains(words), "{mistakes:?}");
@@ -184,10 +165,7 @@ mod tests {
     #[test]
     fn time_zones_of_all_countries_are_known() {
         for country in countries::all() {
-            let zone = Located {
-                value: country.zone.to_owned(),
-                place: String::new(),
-            };
+            let zone = Located { value: country.zone.to_owned(), place: String::new() };
             assert!(hours::zone_named(zone).is_ok(), "{country:?}");
         }
     }

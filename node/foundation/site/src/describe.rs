@@ -7,15 +7,14 @@ use strowger_api::{SiteReport, SiteTopic};
 use strowger_dialplan::numbering;
 use strowger_model::crm::case::CaseEffect;
 use strowger_model::ids::{
-    ClientName, Extension, FlowName, GroupName, HoursName, LookUpName, MenuName, QueueName,
-    ReportName, TrunkName, WebhookName,
+    ClientName, Extension, FlowName, GroupName, HoursName, LookUpName, MenuName, QueueName, ReportName, TrunkName,
+    WebhookName,
 };
 use strowger_model::pbx::business_hours::HoursSpec;
 use strowger_model::site::{
-    AfterHoursAction, AgentSpec, AttendantSpec, CallerId, ClientSpec, DialFormat, DigitRule,
-    EncryptionPolicy, ExtensionSpec, FlowSpec, FlowStep, IvrTarget, MailboxOwner, MenuSpec,
-    NumberSpec, QueueSpec, ReportSpec, RingGroupSpec, RingOrder, Script, Site, Target, TrunkSpec,
-    WebhookSpec,
+    AfterHoursAction, AgentSpec, AttendantSpec, CallerId, ClientSpec, DialFormat, DigitRule, EncryptionPolicy,
+    ExtensionSpec, FlowSpec, FlowStep, IvrTarget, MailboxOwner, MenuSpec, NumberSpec, QueueSpec, ReportSpec,
+    RingGroupSpec, RingOrder, Script, Site, Target, TrunkSpec, WebhookSpec,
 };
 
 use super::{campaign, hours, kinds, limit, own_crm, range, standing, words};
@@ -30,13 +29,7 @@ pub fn report(site: &Site) -> SiteReport {
     let topics = [
         ("Numbers", numbers(site)),
         ("Queues", queues(site)),
-        (
-            "Ring groups",
-            site.ring_groups
-                .iter()
-                .map(|group| ring_group(site, group))
-                .collect(),
-        ),
+        ("Ring groups", site.ring_groups.iter().map(|group| ring_group(site, group)).collect()),
         ("IVR menus", site.menus.iter().map(menu).collect()),
         ("IVR flows", site.flows.iter().map(flow).collect()),
         ("Voicemail", mailboxes(site)),
@@ -49,20 +42,12 @@ pub fn report(site: &Site) -> SiteReport {
         ("Campaigns", campaign::describe(site)),
         ("Reports", site.reports.iter().map(sent_report).collect()),
         ("Webhooks", site.webhooks.iter().map(webhook).collect()),
-        (
-            "External CRMs",
-            site.crms.iter().map(own_crm::describe).collect(),
-        ),
+        ("External CRMs", site.crms.iter().map(own_crm::describe).collect()),
     ];
     let topics = topics.into_iter().filter(|(_, lines)| !lines.is_empty());
     SiteReport {
         mistakes: Vec::new(),
-        topics: topics
-            .map(|(title, lines)| SiteTopic {
-                title: title.to_owned(),
-                lines,
-            })
-            .collect(),
+        topics: topics.map(|(title, lines)| SiteTopic { title: title.to_owned(), lines }).collect(),
         missing: missing(site),
         warnings: warnings::warnings(site),
     }
@@ -73,9 +58,7 @@ fn client((name, spec): (&ClientName, &ClientSpec)) -> String {
     let numbers: Vec<&str> = spec.numbers.iter().map(String::as_str).collect();
     let all = [("queues", queues), ("numbers", numbers)];
     let all = all.into_iter().filter(|(_, names)| !names.is_empty());
-    let all: Vec<String> = all
-        .map(|(what, names)| format!("{what} {}", names.join(", ")))
-        .collect();
+    let all: Vec<String> = all.map(|(what, names)| format!("{what} {}", names.join(", "))).collect();
     match all.as_slice() {
         [] => format!("{name}: no queues or numbers"),
         all => format!("{name}: {}", all.join("; ")),
@@ -87,10 +70,7 @@ fn sent_report((name, spec): (&ReportName, &ReportSpec)) -> String {
     let folder = folder.map(|folder| format!("directory {folder}"));
     let readers: Vec<String> = spec.email.iter().cloned().chain(folder).collect();
     let (of, every) = (spec.of.as_str(), spec.every.as_str());
-    format!(
-        "{name} ({of}): delivered to {} every {every}",
-        readers.join(", ")
-    )
+    format!("{name} ({of}): delivered to {} every {every}", readers.join(", "))
 }
 
 fn webhook((name, spec): (&WebhookName, &WebhookSpec)) -> String {
@@ -141,23 +121,12 @@ fn numbers(site: &Site) -> Vec<String> {
         let places = parking.join(", ");
         lines.push(format!("{places}: parking slots"));
     }
-    let lots: BTreeSet<&String> = site
-        .parking
-        .values()
-        .filter_map(|slot| slot.lot.as_ref())
-        .collect();
-    lines.extend(
-        lots.iter()
-            .map(|lot| format!("{lot}: parks in the first free slot")),
-    );
+    let lots: BTreeSet<&String> = site.parking.values().filter_map(|slot| slot.lot.as_ref()).collect();
+    lines.extend(lots.iter().map(|lot| format!("{lot}: parks in the first free slot")));
     lines.extend(site.rooms.iter().map(|(number, room)| {
         let others = room.numbers.iter().map(|other| format!(", {other}"));
         let others: String = others.collect();
-        let with = if room.pin.is_some() {
-            " with a PIN"
-        } else {
-            ""
-        };
+        let with = if room.pin.is_some() { " with a PIN" } else { "" };
         let moderated = room.moderator_pin.as_ref().map_or("", |_| "moderated ");
         format!("{number}{others}: {moderated}conference room{with}")
     }));
@@ -186,19 +155,11 @@ fn mailboxes(site: &Site) -> Vec<String> {
     let mut by_operator = std::collections::BTreeMap::<String, Vec<&str>>::new();
     for (name, spec) in &site.mailboxes.all {
         if !spec.members.is_empty() {
-            let members = range::collapse(
-                spec.members
-                    .iter()
-                    .map(strowger_model::ids::Extension::as_str),
-            )
-            .join(", ");
+            let members = range::collapse(spec.members.iter().map(strowger_model::ids::Extension::as_str)).join(", ");
             lines.push(format!("box {name}: shared with {members}"));
         }
         if let Some(operator) = site.voicemail_operator(name) {
-            by_operator
-                .entry(operator.to_string())
-                .or_default()
-                .push(name.as_str());
+            by_operator.entry(operator.to_string()).or_default().push(name.as_str());
         }
     }
     for (operator, boxes) in by_operator {
@@ -254,19 +215,12 @@ fn ring_group(site: &Site, (name, spec): (&GroupName, &RingGroupSpec)) -> String
     let numbers = numbers.filter(|(_, number)| leads_here(number));
     let numbers = range::collapse(numbers.map(|(number, _)| number.as_str())).join(", ");
     // The name may look like a number, and is none that phones dial.
-    let dialled = if numbers.is_empty() {
-        "no number".to_owned()
-    } else {
-        format!("dial {numbers}")
-    };
+    let dialled = if numbers.is_empty() { "no number".to_owned() } else { format!("dial {numbers}") };
     let members = if spec.outside.is_empty() {
         range::collapse(spec.members.iter().map(Extension::as_str)).join(", ")
     } else {
         let confirm = if spec.confirm { "with" } else { "without" };
-        format!(
-            "{} ({confirm} answer confirmation)",
-            words::list(spec.ring_order())
-        )
+        format!("{} ({confirm} answer confirmation)", words::list(spec.ring_order()))
     };
     let seconds = spec.ring_ms / 1_000;
     let how = match spec.ring {
@@ -298,11 +252,7 @@ fn menu((name, spec): (&MenuName, &MenuSpec)) -> String {
 }
 
 fn direct_dial(spec: &AttendantSpec) -> &'static str {
-    if spec.direct_dial {
-        "; callers can dial extensions"
-    } else {
-        ""
-    }
+    if spec.direct_dial { "; callers can dial extensions" } else { "" }
 }
 
 fn flow((name, spec): (&FlowName, &FlowSpec)) -> String {
@@ -326,10 +276,7 @@ fn flow((name, spec): (&FlowName, &FlowSpec)) -> String {
         FlowStep::LookUp(step) => {
             let (look_up, otherwise) = (&step.look_up, leads(&step.otherwise));
             let unknown = leads(step.not_found_target());
-            format!(
-                "looks up {} in {look_up} (if not found {unknown}, on failure {otherwise})",
-                step.key
-            )
+            format!("looks up {} in {look_up} (if not found {unknown}, on failure {otherwise})", step.key)
         }
         FlowStep::Record(step) => {
             let (into, prompt) = (&step.into, &step.prompt);
@@ -338,35 +285,18 @@ fn flow((name, spec): (&FlowName, &FlowSpec)) -> String {
             format!("records {into} with {prompt}{owner} (on silence {otherwise})")
         }
         FlowStep::Bot(step) => {
-            let handover = step
-                .handover
-                .iter()
-                .map(|way| format!("on request {}, ", leads(way)));
+            let handover = step.handover.iter().map(|way| format!("on request {}, ", leads(way)));
             let (handover, otherwise) = (handover.collect::<String>(), leads(&step.otherwise));
-            format!(
-                "connects voice bot {} ({handover}on failure {otherwise})",
-                step.bot
-            )
+            format!("connects voice bot {} ({handover}on failure {otherwise})", step.bot)
         }
         FlowStep::Go(go) => leads(go),
         FlowStep::GoVariable(step) => match &step.otherwise {
-            Some(otherwise) => format!(
-                "routes to {} (if invalid {})",
-                step.template,
-                leads(otherwise)
-            ),
+            Some(otherwise) => format!("routes to {} (if invalid {})", step.template, leads(otherwise)),
             None => format!("routes to {}", step.template),
         },
-        FlowStep::Directory(step) => format!(
-            "offers dial-by-name (without a match {})",
-            leads(&step.otherwise)
-        ),
+        FlowStep::Directory(step) => format!("offers dial-by-name (without a match {})", leads(&step.otherwise)),
     });
-    format!(
-        "{name}: {}{}",
-        steps.collect::<Vec<_>>().join(", then "),
-        direct_dial(&spec.attendant)
-    )
+    format!("{name}: {}{}", steps.collect::<Vec<_>>().join(", then "), direct_dial(&spec.attendant))
 }
 
 fn phones(site: &Site) -> Vec<String> {
@@ -391,18 +321,10 @@ fn phones(site: &Site) -> Vec<String> {
         let names = secure.join(", ");
         lines.push(format!("TLS only: {names}"));
     }
-    let default_network = site
-        .addresses_by_network()
-        .into_iter()
-        .next()
-        .unwrap_or_default();
+    let default_network = site.addresses_by_network().into_iter().next().unwrap_or_default();
     let addresses = words::list(&default_network).replace(',', " or ");
     lines.push(format!("SIP server: {addresses}"));
-    lines.extend(
-        site.web
-            .iter()
-            .map(|web| format!("agent desktop: {}/agent", web.origin())),
-    );
+    lines.extend(site.web.iter().map(|web| format!("agent desktop: {}/agent", web.origin())));
     if let Some(public) = &site.public {
         let ports = site.public_ports().map(|(_, port)| port);
         let servers = ports.map(|port| format!("{}:{port}", public.address));
@@ -455,24 +377,12 @@ fn outside(site: &Site) -> Vec<String> {
             1 => " (strip 1 digit)".to_owned(),
             count => format!(" (strip {count} digits)"),
         };
-        let kind = if route.pattern.is_some() {
-            "pattern"
-        } else {
-            "prefix"
-        };
-        let mut parts = vec![format!(
-            "{kind} \"{}\" routes via {trunks}{stripped}",
-            route.label()
-        )];
+        let kind = if route.pattern.is_some() { "pattern" } else { "prefix" };
+        let mut parts = vec![format!("{kind} \"{}\" routes via {trunks}{stripped}", route.label())];
         if !route.prepend.is_empty() {
             parts.push(format!("prepends {}", route.prepend));
         }
-        let members = range::summarize(
-            route
-                .extensions
-                .iter()
-                .map(strowger_model::ids::Extension::as_str),
-        );
+        let members = range::summarize(route.extensions.iter().map(strowger_model::ids::Extension::as_str));
         parts.extend(members.map(|members| format!("only for {members}")));
         lines.push(parts.join("; "));
     }
@@ -482,11 +392,7 @@ fn outside(site: &Site) -> Vec<String> {
     }
     if !site.trunks.is_empty() && !site.emergency.is_empty() {
         let numbers = words::list(&site.emergency).replace(',', ", ");
-        let hint = if site.trunks.len() > 1 {
-            "; check their order with `strowger route test`"
-        } else {
-            ""
-        };
+        let hint = if site.trunks.len() > 1 { "; check their order with `strowger route test`" } else { "" };
         lines.push(format!("emergency calls to {numbers} use any trunk{hint}"));
     }
     for (name, trunk) in &site.trunks {
@@ -495,14 +401,8 @@ fn outside(site: &Site) -> Vec<String> {
             _ => words::list(&trunk.sources).replace(',', ", "),
         };
         let channels = trunk.channels;
-        let dials = if trunk.may_dial_out {
-            "; trunk-to-trunk calls allowed"
-        } else {
-            ""
-        };
-        lines.push(format!(
-            "trunk {name}: channel limit {channels}; inbound calls from {sources}{dials}"
-        ));
+        let dials = if trunk.may_dial_out { "; trunk-to-trunk calls allowed" } else { "" };
+        lines.push(format!("trunk {name}: channel limit {channels}; inbound calls from {sources}{dials}"));
     }
     let mut shown: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for (extension, spec) in &site.extensions {
@@ -526,22 +426,10 @@ fn missing(site: &Site) -> Vec<String> {
         }
     };
     let (has_trunk, routes) = (!site.trunks.is_empty(), &site.routes);
-    lacks(
-        site.extensions.is_empty(),
-        "no [[extension]]: no phone can register",
-    );
-    lacks(
-        !has_trunk,
-        "no [[trunk]]: no inbound or outbound calls, including emergency calls",
-    );
-    lacks(
-        has_trunk && routes.is_empty(),
-        "no [[route]]: outbound calls are limited to emergency numbers",
-    );
-    lacks(
-        has_trunk && site.numbers.is_empty(),
-        "no [[number]]: inbound calls can only reach extensions",
-    );
+    lacks(site.extensions.is_empty(), "no [[extension]]: no phone can register");
+    lacks(!has_trunk, "no [[trunk]]: no inbound or outbound calls, including emergency calls");
+    lacks(has_trunk && routes.is_empty(), "no [[route]]: outbound calls are limited to emergency numbers");
+    lacks(has_trunk && site.numbers.is_empty(), "no [[number]]: inbound calls can only reach extensions");
     lacks(
         site.numbering.country.is_empty(),
         "no country in [tenant]: emergency numbers are unknown and phone numbers are not normalised",
@@ -551,10 +439,7 @@ fn missing(site: &Site) -> Vec<String> {
         !numbering::is_area_known(&site.numbering) && site.trunks.values().any(writes),
         "no area in [tenant]: local numbers are sent to carriers without an area code",
     );
-    lacks(
-        site.timezone == "UTC",
-        "no timezone in [tenant]: business hours, reports and displayed times use UTC",
-    );
+    lacks(site.timezone == "UTC", "no timezone in [tenant]: business hours, reports and displayed times use UTC");
     missing.extend(limit::missing_prerequisites(site));
     missing.extend(unfinished(site));
     missing.extend(unused_look_ups(site));
@@ -580,9 +465,7 @@ fn unfinished(site: &Site) -> Vec<String> {
             found.push(format!("nothing routes to queue {name}"));
         }
         if queue.music.is_none() {
-            found.push(format!(
-                "queue {name} has no music on hold: callers wait in silence"
-            ));
+            found.push(format!("queue {name} has no music on hold: callers wait in silence"));
         }
     }
     for script in site.scripts().map(Target::Script) {
@@ -592,8 +475,7 @@ fn unfinished(site: &Site) -> Vec<String> {
     }
     let steps: Vec<&FlowStep> = site.flows.values().flat_map(|flow| &flow.steps).collect();
     for name in site.hours.keys() {
-        let in_flow =
-            |step: &&FlowStep| matches!(step, FlowStep::During { hours, .. } if hours == name);
+        let in_flow = |step: &&FlowStep| matches!(step, FlowStep::During { hours, .. } if hours == name);
         let mut accounts = site.accounts.values();
         if steps.iter().any(in_flow) || accounts.any(|spec| spec.hours.as_ref() == Some(name)) {
             continue;
@@ -621,14 +503,10 @@ fn unfinished(site: &Site) -> Vec<String> {
     };
     for (name, trunk) in &site.trunks {
         if trunk.sources.is_empty() && trunk.registrar().is_none() {
-            found.push(format!(
-                "trunk {name} has no sources: it accepts no inbound calls"
-            ));
+            found.push(format!("trunk {name} has no sources: it accepts no inbound calls"));
         }
         if trunk.destinations.is_empty() {
-            found.push(format!(
-                "trunk {name} has no destinations: it cannot place outbound calls"
-            ));
+            found.push(format!("trunk {name} has no destinations: it cannot place outbound calls"));
         } else if trunk.caller_id == CallerId::default() && goes_out(name) {
             found.push(format!(
                 "trunk {name} has no caller_id: called parties, including emergency services, see \
@@ -652,12 +530,10 @@ fn unused_look_ups(site: &Site) -> Vec<String> {
     let cards = site.crms.values().filter_map(|crm| crm.card.as_ref());
     let secrets = site.workplace.secrets.values();
     let secrets = secrets.filter_map(|spec| Some(&spec.check.look_up.as_ref()?.look_up));
-    let actions = site
-        .case_actions()
-        .filter_map(|action| match &action.effect {
-            CaseEffect::Lookup(name) => Some(name),
-            _ => None,
-        });
+    let actions = site.case_actions().filter_map(|action| match &action.effect {
+        CaseEffect::Lookup(name) => Some(name),
+        _ => None,
+    });
     let used: BTreeSet<&LookUpName> = used.chain(cards).chain(secrets).chain(actions).collect();
     let unused = site.look_ups.keys().filter(|name| !used.contains(name));
     let unused = unused.map(|name| format!("lookup {name} is unused"));
@@ -718,18 +594,10 @@ pub(super) fn reachable_targets(site: &Site) -> BTreeSet<String> {
         .queues
         .values()
         .filter_map(|queue| queue.survey.as_ref())
-        .chain(
-            site.records
-                .campaigns
-                .values()
-                .flat_map(|spec| spec.content.entry_flows()),
-        );
+        .chain(site.records.campaigns.values().flat_map(|spec| spec.content.entry_flows()));
     let surveys = surveys.map(|flow| Target::Script(Script::Flow(flow.clone())).to_string());
     let targets = targets.into_iter().map(ToString::to_string);
-    let candidates = site
-        .canaries
-        .values()
-        .map(|spec| spec.candidate.to_string());
+    let candidates = site.canaries.values().map(|spec| spec.candidate.to_string());
     targets.chain(surveys).chain(candidates).collect()
 }
 

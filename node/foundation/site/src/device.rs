@@ -9,15 +9,8 @@ use strowger_platform::toml_reader::Located;
 use super::read::invalid_value;
 
 /// The URI of the device of `id`: `{id}` in `contact` stands for it. `place` is that of the key.
-pub(super) fn expand_contact(
-    contact: &str,
-    id: &str,
-    place: Option<&String>,
-) -> Result<String, OperatorError> {
-    let text = Located {
-        value: contact.replace("{id}", id),
-        place: place.cloned().unwrap_or_default(),
-    };
+pub(super) fn expand_contact(contact: &str, id: &str, place: Option<&String>) -> Result<String, OperatorError> {
+    let text = Located { value: contact.replace("{id}", id), place: place.cloned().unwrap_or_default() };
     check_uri(&text)?;
     Ok(text.value)
 }
@@ -29,16 +22,13 @@ fn check_uri(text: &Located<String>) -> Result<(), OperatorError> {
     let rest = rest.map(|rest| rest.split_once(';').map_or(rest, |(head, _)| head));
     let host = rest.and_then(|rest| match rest.rsplit_once('@') {
         Some((user, host)) => {
-            let plain = user
-                .chars()
-                .all(|one| one.is_alphanumeric() || ".-_+*#".contains(one));
+            let plain = user.chars().all(|one| one.is_alphanumeric() || ".-_+*#".contains(one));
             (plain && !user.is_empty()).then_some(host)
         }
         None => Some(rest),
     });
     let fits = host.is_some_and(|host| {
-        SocketAddr::from_str(host).is_ok()
-            || IpAddr::from_str(host.trim_matches(['[', ']'])).is_ok()
+        SocketAddr::from_str(host).is_ok() || IpAddr::from_str(host.trim_matches(['[', ']'])).is_ok()
     });
     let is_tls = text.value.to_ascii_lowercase().contains("transport=tls");
     if is_tls || text.value.starts_with("sips:") {

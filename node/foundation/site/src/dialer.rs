@@ -82,10 +82,8 @@ impl SiteReader<'_> {
                 "set `queue` to the queue whose agents take the calls",
             );
         }
-        if let (Some(below), Some(resume)) = (
-            spec.dialer.blend_below_percent,
-            spec.dialer.blend_resume_percent,
-        ) && resume <= below
+        if let (Some(below), Some(resume)) = (spec.dialer.blend_below_percent, spec.dialer.blend_resume_percent)
+            && resume <= below
         {
             return invalid(
                 "blend_resume_percent",
@@ -96,8 +94,7 @@ impl SiteReader<'_> {
         spec.has_default_delays = part.key_location("pause_s").is_none();
         if part.key_location("local_hours").is_none() {
             // 16 CFR 310.4(c) goes by the callee's local time, whatever the pacing.
-            spec.dialer.local_hours =
-                !rings_agent_first(spec) || self.read.site.numbering.country == "1";
+            spec.dialer.local_hours = !rings_agent_first(spec) || self.read.site.numbering.country == "1";
         }
         let zones = &mut self.read.site.records.callee_zones.0;
         if spec.dialer.local_hours && zones.is_empty() {
@@ -117,32 +114,18 @@ pub(super) fn warnings(site: &Site) -> Vec<String> {
     for (name, spec) in &site.records.campaigns {
         let (dialer, is_predictive) = (&spec.dialer, spec.pace == DiallingMode::Predictive);
         if is_predictive && dialer.abandon_message.is_none() {
-            lines.push(format!(
-                "campaign {name} has no `abandon_message`: abandoned calls do not say who called"
-            ));
+            lines.push(format!("campaign {name} has no `abandon_message`: abandoned calls do not say who called"));
         }
         // An e-mail address has no time zone.
         if !dialer.local_hours && spec.content.medium() != Some(Medium::Email) {
-            lines.push(format!(
-                "campaign {name} ignores the callee's time zone: set `local_hours = true`"
-            ));
+            lines.push(format!("campaign {name} ignores the callee's time zone: set `local_hours = true`"));
         }
         for (key, is_unused) in [
-            (
-                "abandon_message",
-                !is_predictive && dialer.abandon_message.is_some(),
-            ),
-            (
-                "abandon_max_percent",
-                !is_predictive && dialer.abandon_max_percent != default.abandon_max_percent,
-            ),
+            ("abandon_message", !is_predictive && dialer.abandon_message.is_some()),
+            ("abandon_max_percent", !is_predictive && dialer.abandon_max_percent != default.abandon_max_percent),
         ] {
             let pace = spec.pace.as_str();
-            lines.extend(
-                is_unused.then(|| {
-                    format!("campaign {name}: `{key}` has no effect with pace = \"{pace}\"")
-                }),
-            );
+            lines.extend(is_unused.then(|| format!("campaign {name}: `{key}` has no effect with pace = \"{pace}\"")));
         }
     }
     lines
@@ -172,10 +155,7 @@ mod tests {
     fn every_zone_has_a_posix_rule() {
         for (name, _) in callee_zones() {
             assert!(TimeZone::get(name).is_ok(), "{name}");
-            assert!(
-                TimeZone::posix(&Zone::from_name(name).rule).is_ok(),
-                "{name}"
-            );
+            assert!(TimeZone::posix(&Zone::from_name(name).rule).is_ok(), "{name}");
         }
     }
 
@@ -184,21 +164,10 @@ mod tests {
         let text = "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\ndomain = \"t.example\"\n\
             [[hours]]\nname = \"day\"\nmon = \"09:00-17:00\"\n\
             [[campaign]]\nname = \"c\"\nhours = \"day\"\nlocal_hours = true\n";
-        let site = read("site.toml", text, &BTreeMap::new())
-            .expect("valid")
-            .site;
+        let site = read("site.toml", text, &BTreeMap::new()).expect("valid").site;
         assert_eq!(warnings(&site), Vec::<String>::new());
-        let unset = read(
-            "site.toml",
-            &text.replace("local_hours = true", ""),
-            &BTreeMap::new(),
-        )
-        .expect("valid");
-        assert!(
-            warnings(&unset.site)
-                .concat()
-                .contains("ignores the callee's time zone")
-        );
+        let unset = read("site.toml", &text.replace("local_hours = true", ""), &BTreeMap::new()).expect("valid");
+        assert!(warnings(&unset.site).concat().contains("ignores the callee's time zone"));
         let hours = site.hours.values().next().expect("hours");
         // Monday, 6 July 2026, 00:00 UTC.
         let midnight = TimeMs(1_783_296_000_000);
@@ -211,21 +180,12 @@ mod tests {
             ("+14155550100", 16 * 60),
             ("+18085550100", 19 * 60),
         ] {
-            let opens = site.records.callee_zones.next_opening(
-                hours,
-                number.parse().expect("a number"),
-                midnight,
-            );
+            let opens = site.records.callee_zones.next_opening(hours, number.parse().expect("a number"), midnight);
             assert_eq!(opens, Some(midnight.plus(minutes * 60_000)), "{number}");
             // Area code 850 spans two zones.
             let span_ms = if number.starts_with("+1850") { 7 } else { 8 } * 3_600_000;
             let (zones, from) = (&site.records.callee_zones, midnight.plus(minutes * 60_000));
-            let closes = zones.next_closing(
-                hours,
-                number.parse().expect("a number"),
-                from,
-                from.plus(86_400_000),
-            );
+            let closes = zones.next_closing(hours, number.parse().expect("a number"), from, from.plus(86_400_000));
             assert_eq!(closes, Some(from.plus(span_ms)), "{number}");
         }
     }

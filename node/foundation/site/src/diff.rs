@@ -10,10 +10,10 @@ use strowger_model::site::{ClientSpec, DesktopSpec, RateSpec, SegmentSpec, Site}
 
 use super::keys::SiteKey;
 use super::{
-    ParsedSite, cases, centre, codes, contact, copy, credential, fax, hours, kinds, kpi, language,
-    limit, look_up, mailbox, network, own_crm, paging, parking, privacy, provisioning, public,
-    quality, range, read, report, ring_group, room, route, saved_report, script, secret, standing,
-    station, stream, tables, training, transcription, web, webhook, words, workplace,
+    ParsedSite, cases, centre, codes, contact, copy, credential, fax, hours, kinds, kpi, language, limit, look_up,
+    mailbox, network, own_crm, paging, parking, privacy, provisioning, public, quality, range, read, report,
+    ring_group, room, route, saved_report, script, secret, standing, station, stream, tables, training, transcription,
+    web, webhook, words, workplace,
 };
 
 /// Lines shown; further ones are only counted.
@@ -34,11 +34,7 @@ pub struct Difference {
 pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
     let empty = Site::default();
     let before = old.unwrap_or(&empty);
-    let mut diff = Diff {
-        before,
-        new,
-        lines: Vec::new(),
-    };
+    let mut diff = Diff { before, new, lines: Vec::new() };
     if old.is_none() {
         diff.lines.push(format!("+ tenant {}", new.tenant));
     } else {
@@ -50,18 +46,12 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
             (has_rules, site.numbering.country.is_empty())
         };
         if closes(before) != closes(new) && !new.routes.is_empty() {
-            diff.lines
-                .push(format!("~ now {}", limit::describe_allowed(new)));
+            diff.lines.push(format!("~ now {}", limit::describe_allowed(new)));
         }
     }
     diff.set("service address", |site| &site.service_addresses);
     diff.set("routed network", |site| &site.routed_networks);
-    diff.list(
-        "public address",
-        &[public::PUBLIC],
-        |site| site.public.as_slice(),
-        |spec| spec.address.to_string(),
-    );
+    diff.list("public address", &[public::PUBLIC], |site| site.public.as_slice(), |spec| spec.address.to_string());
     diff.section("network", &[network::NETWORK], |site| &site.networks);
     let extensions = diff.section("extension", tables::EXTENSION, |site| &site.extensions);
     join_extensions(&mut diff.lines);
@@ -72,21 +62,11 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
     diff.section("target", &[kpi::TARGET], |site| &site.targets);
     diff.section("canary", &[kpi::CANARY], |site| &site.canaries);
     diff.section("paging group", &[paging::PAGE], |site| &site.pages);
-    diff.section("scorecard", &[quality::SCORECARD], |site| {
-        &site.quality.scorecards
-    });
-    diff.section("sampling rule", &[quality::SAMPLING], |site| {
-        &site.quality.sampling
-    });
-    diff.section("transcription", &[transcription::TRANSCRIPTION], |site| {
-        &site.transcription
-    });
-    diff.section("keyword rule", &[transcription::KEYWORD], |site| {
-        &site.keywords
-    });
-    diff.section("training scenario", &[training::TRAINING], |site| {
-        &site.training
-    });
+    diff.section("scorecard", &[quality::SCORECARD], |site| &site.quality.scorecards);
+    diff.section("sampling rule", &[quality::SAMPLING], |site| &site.quality.sampling);
+    diff.section("transcription", &[transcription::TRANSCRIPTION], |site| &site.transcription);
+    diff.section("keyword rule", &[transcription::KEYWORD], |site| &site.keywords);
+    diff.section("training scenario", &[training::TRAINING], |site| &site.training);
     diff.section("parking slot", &[parking::PARK], |site| &site.parking);
     diff.section("conference room", &[room::ROOM], |site| &site.rooms);
     diff.map("hours", &before.hours, &new.hours, |spec| {
@@ -95,81 +75,50 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
         fields
     });
     let queues = diff.section("queue", tables::QUEUE, |site| &site.queues);
-    diff.section("ring group", &[ring_group::RING_GROUP], |site| {
-        &site.ring_groups
-    });
+    diff.section("ring group", &[ring_group::RING_GROUP], |site| &site.ring_groups);
     diff.section("menu", &[script::MENU], |site| &site.menus);
     diff.section("flow", &[script::FLOW], |site| &site.flows);
     diff.section("lookup", &[look_up::LOOK_UP], |site| &site.look_ups);
-    diff.map(
-        "prompt language",
-        &before.own_words,
-        &new.own_words,
-        |own| {
-            let hash = language::content_hash(own);
-            vec![("content", words::audio_hash(Some(&hash)))]
-        },
-    );
+    diff.map("prompt language", &before.own_words, &new.own_words, |own| {
+        let hash = language::content_hash(own);
+        vec![("content", words::audio_hash(Some(&hash)))]
+    });
     of_workplaces(&mut diff);
     of_customers(&mut diff);
     diff.map("client", &before.clients, &new.clients, client_fields);
-    diff.section("saved report", &[saved_report::SAVED_REPORT], |site| {
-        &site.saved_reports
-    });
+    diff.section("saved report", &[saved_report::SAVED_REPORT], |site| &site.saved_reports);
     diff.section("report", &[report::REPORT], |site| &site.reports);
-    diff.list(
-        "public name",
-        &[web::WEB],
-        |site| site.web.as_slice(),
-        |spec| spec.name.clone(),
-    );
+    diff.list("public name", &[web::WEB], |site| site.web.as_slice(), |spec| spec.name.clone());
     diff.section("TURN server", &[web::TURN], |site| &site.turn);
-    diff.section("credential", &[credential::CREDENTIAL], |site| {
-        &site.credentials
-    });
+    diff.section("credential", &[credential::CREDENTIAL], |site| &site.credentials);
     accounts(&mut diff);
     diff.section("webhook", &[webhook::WEBHOOK], |site| &site.webhooks);
     diff.section("mailbox", &[mailbox::MAILBOX], |site| &site.mailboxes.all);
     let agents = diff.section("agent", &[centre::AGENT], |site| &site.agents);
     diff.section("trunk", tables::TRUNK, |site| &site.trunks);
-    diff.singleton("provisioning", &[provisioning::PROVISIONING], |site| {
-        &site.provisioning
-    });
+    diff.singleton("provisioning", &[provisioning::PROVISIONING], |site| &site.provisioning);
     diff.singleton("codes", &[codes::CODES], |site| &site.codes);
     diff.singleton("privacy", &[privacy::PRIVACY], |site| &site.privacy);
-    diff.section("contact", &[contact::CONTACT], |site| {
-        &site.provisioning.contacts
-    });
+    diff.section("contact", &[contact::CONTACT], |site| &site.provisioning.contacts);
     let (was, is) = (&before.provisioning.models, &new.provisioning.models);
     diff.map("phone model", was, is, |own| {
-        vec![
-            ("like", own.like.clone()),
-            ("template", words::audio_hash(Some(&own.template))),
-        ]
+        vec![("like", own.like.clone()), ("template", words::audio_hash(Some(&own.template)))]
     });
     if order_of_agents(before, new) != order_of_agents(new, before) {
         diff.lines.push("~ agents: reordered".to_owned());
     }
     of_lists(&mut diff);
-    Difference {
-        lines: shortened(diff.lines),
-        extensions,
-        agents,
-        queues,
-    }
+    Difference { lines: shortened(diff.lines), extensions, agents, queues }
 }
 
 fn client_fields(spec: &ClientSpec) -> Fields {
     let mut fields = fields(tables::CLIENT, spec);
     fields.push(("queues", words::list(&spec.queues)));
     fields.push(("numbers", words::list(&spec.numbers)));
-    let outcomes = spec
-        .outcomes
-        .iter()
-        .map(|name| match spec.outcome_cases.get(name) {
-            Some(kind) => format!("{name} (opens {kind})"),
-            None => name.clone(),
-        });
+    let outcomes = spec.outcomes.iter().map(|name| match spec.outcome_cases.get(name) {
+        Some(kind) => format!("{name} (opens {kind})"),
+        None => name.clone(),
+    });
     fields.push(("outcomes", words::list(outcomes)));
     fields.push(("scripts", words::list(&spec.scripts)));
     fields
@@ -178,28 +127,15 @@ fn client_fields(spec: &ClientSpec) -> Fields {
 /// Adds the lines for sections that the site keeps in lists: each entry is known by its reason or prefix.
 fn of_lists(diff: &mut Diff<'_>) {
     let (before, new) = (diff.before, diff.new);
-    diff.list(
-        "pause",
-        &[centre::PAUSE],
-        |site| &site.pauses,
-        |pause| pause.reason.clone(),
-    );
+    diff.list("pause", &[centre::PAUSE], |site| &site.pauses, |pause| pause.reason.clone());
     diff.list("route", &[route::ROUTE], |site| &site.routes, route::title);
     if is_reordered(&before.routes, &new.routes, route::title) {
         let titles: Vec<String> = new.routes.iter().map(route::title).collect();
-        diff.lines
-            .push(format!("~ route order: {}", titles.join(", ")));
+        diff.lines.push(format!("~ route order: {}", titles.join(", ")));
     }
     let [old_costs, new_costs] = [before, new].map(super::carrier_cost::prices_by_label);
-    diff.map("cost", &old_costs, &new_costs, |price| {
-        vec![("amount", limit::format_amount(*price))]
-    });
-    diff.list(
-        "rate",
-        &[limit::RATE],
-        |site| &site.tariff.rates,
-        numbers_of,
-    );
+    diff.map("cost", &old_costs, &new_costs, |price| vec![("amount", limit::format_amount(*price))]);
+    diff.list("rate", &[limit::RATE], |site| &site.tariff.rates, numbers_of);
 }
 
 /// The numbers that a rate is for. Without a beginning they are all that no other rate has.
@@ -213,14 +149,10 @@ fn numbers_of(rate: &RateSpec) -> String {
 fn of_workplaces(diff: &mut Diff<'_>) {
     let (own, others) = (&diff.before.workplace, &diff.new.workplace);
     diff.set("outcome", |site| &site.workplace.outcomes);
-    diff.map("case type for outcome", &own.cases, &others.cases, |kind| {
-        vec![("kind", kind.to_string())]
-    });
+    diff.map("case type for outcome", &own.cases, &others.cases, |kind| vec![("kind", kind.to_string())]);
     diff.section("script", &[workplace::GUIDE], |site| &site.workplace.guides);
     diff.section("secret", &[secret::SECRET], |site| &site.workplace.secrets);
-    diff.map("city", &own.cities, &others.cities, |city| {
-        vec![("name", city.clone())]
-    });
+    diff.map("city", &own.cities, &others.cities, |city| vec![("name", city.clone())]);
     diff.lines.extend(usual_questions(own, others));
 }
 
@@ -228,33 +160,14 @@ fn of_workplaces(diff: &mut Diff<'_>) {
 fn of_customers(diff: &mut Diff<'_>) {
     let (before, new) = (diff.before, diff.new);
     let (own, others) = (standing::tiers(before), standing::tiers(new));
-    diff.map("tier", &own, &others, |tier| {
-        fields(&[standing::TIER], tier)
-    });
-    diff.list(
-        "field",
-        &[kinds::FIELD],
-        |site| &site.records.customer_fields,
-        |field| field.name.clone(),
-    );
+    diff.map("tier", &own, &others, |tier| fields(&[standing::TIER], tier));
+    diff.list("field", &[kinds::FIELD], |site| &site.records.customer_fields, |field| field.name.clone());
     diff.section("record type", &[kinds::KIND], |site| &site.records.kinds);
     diff.section("case type", &[cases::CASE], |site| &site.records.cases);
-    diff.section("station", &[station::STATION], |site| {
-        &site.records.stations
-    });
-    diff.list(
-        "value",
-        &[standing::VALUE],
-        |site| &site.standing.values,
-        |value| value.name.clone(),
-    );
+    diff.section("station", &[station::STATION], |site| &site.records.stations);
+    diff.list("value", &[standing::VALUE], |site| &site.standing.values, |value| value.name.clone());
     let name = |segment: &SegmentSpec| segment.name.clone();
-    diff.list(
-        "segment",
-        &[standing::SEGMENT],
-        |site| &site.standing.segments,
-        name,
-    );
+    diff.list("segment", &[standing::SEGMENT], |site| &site.standing.segments, name);
     // The first segment of a customer gives tier and offer.
     if is_reordered(&before.standing.segments, &new.standing.segments, name) {
         diff.lines.push("~ segments: reordered".to_owned());
@@ -268,11 +181,7 @@ fn of_customers(diff: &mut Diff<'_>) {
 fn is_reordered<V>(old: &[V], new: &[V], name: fn(&V) -> String) -> bool {
     let common = |entries: &[V], others: &[V]| -> Vec<String> {
         let others: BTreeSet<String> = others.iter().map(name).collect();
-        entries
-            .iter()
-            .map(name)
-            .filter(|name| others.contains(name))
-            .collect()
+        entries.iter().map(name).filter(|name| others.contains(name)).collect()
     };
     common(old, new) != common(new, old)
 }
@@ -287,10 +196,7 @@ pub fn phone_changes<'p>(phones: impl Iterator<Item = &'p PhoneSpec>, new: &Site
         match left.len() {
             0 => Some(format!("- phone {mac}")),
             count if count == phone.extensions.len() => None,
-            _ => Some(format!(
-                "~ phone {mac}: extensions {before} → {}",
-                words::list(left)
-            )),
+            _ => Some(format!("~ phone {mac}: extensions {before} → {}", words::list(left))),
         }
     };
     let phones = phones.filter(|phone| phone.tenant == new.tenant);
@@ -299,28 +205,18 @@ pub fn phone_changes<'p>(phones: impl Iterator<Item = &'p PhoneSpec>, new: &Site
 
 /// Further lines: trunks and extensions that stay and get another password. `is_other` says so for
 /// the name under which a password is kept. The passwords themselves are never shown.
-pub fn password_changes(
-    old: &Site,
-    new: &ParsedSite,
-    is_other: impl Fn(&Extension) -> bool,
-) -> Vec<String> {
+pub fn password_changes(old: &Site, new: &ParsedSite, is_other: impl Fn(&Extension) -> bool) -> Vec<String> {
     let trunks = new.accounts.keys();
     let trunks = trunks.filter(|name| old.trunks.contains_key(*name));
     let trunks = trunks.filter(|name| is_other(&account_secret(name)));
-    let mut lines: Vec<String> = trunks
-        .map(|name| format!("~ password of trunk {name} changed"))
-        .collect();
+    let mut lines: Vec<String> = trunks.map(|name| format!("~ password of trunk {name} changed")).collect();
     let look_ups = new.look_ups.keys();
     // With another address the same secret is sealed anew.
     let look_ups = look_ups.filter(|name| old.host_of(name) == new.site.host_of(name));
     let look_ups = look_ups.filter(|name| is_other(&lookup_secret(name)));
     lines.extend(look_ups.map(|name| {
         // That of a copy, or of a company's own system, has a name that says so.
-        let kind = if new.site.look_ups.contains_key(name) {
-            "lookup "
-        } else {
-            ""
-        };
+        let kind = if new.site.look_ups.contains_key(name) { "lookup " } else { "" };
         format!("~ secret of {kind}{name} changed")
     }));
     let webhooks = new.webhooks.keys();
@@ -353,17 +249,14 @@ type Fields = Vec<(&'static str, String)>;
 fn fields<S: Clone>(keys: &[&[SiteKey<S>]], spec: &S) -> Fields {
     let all = keys.iter().copied().flatten();
     let mut copy = None;
-    all.filter_map(|key| Some((key.name, key.format_with(spec, &mut copy)?)))
-        .collect()
+    all.filter_map(|key| Some((key.name, key.format_with(spec, &mut copy)?))).collect()
 }
 
 /// Agents of `site` that `other` has too, in the order of the file.
 fn order_of_agents<'s>(site: &'s Site, other: &Site) -> Vec<&'s AgentId> {
     let agents = site.agents.iter();
-    let mut common: Vec<_> = agents
-        .filter(|(id, _)| other.agents.contains_key(*id))
-        .map(|(id, spec)| (spec.place, id))
-        .collect();
+    let mut common: Vec<_> =
+        agents.filter(|(id, _)| other.agents.contains_key(*id)).map(|(id, spec)| (spec.place, id)).collect();
     common.sort_unstable();
     common.into_iter().map(|(_, id)| id).collect()
 }
@@ -389,9 +282,7 @@ fn accounts(diff: &mut Diff<'_>) {
         let [old, new] = [diff.before, diff.new].map(|site| {
             let accounts = site.accounts.iter().filter(|(id, _)| id.medium() == medium);
             let keys = [super::account::ACCOUNT, super::account::keys(medium)];
-            accounts
-                .map(|(id, spec)| (id.name(), fields(&keys, spec)))
-                .collect::<BTreeMap<_, _>>()
+            accounts.map(|(id, spec)| (id.name(), fields(&keys, spec))).collect::<BTreeMap<_, _>>()
         });
         diff.map(medium.as_str(), &old, &new, Fields::clone);
     }
@@ -438,11 +329,9 @@ impl Diff<'_> {
     fn set<T: PartialEq + Display>(&mut self, word: &str, items: fn(&Site) -> &Vec<T>) {
         let (old, new) = (items(self.before), items(self.new));
         let gone = old.iter().filter(|item| !new.contains(item));
-        self.lines
-            .extend(gone.map(|item| format!("- {word} {item}")));
+        self.lines.extend(gone.map(|item| format!("- {word} {item}")));
         let added = new.iter().filter(|item| !old.contains(item));
-        self.lines
-            .extend(added.map(|item| format!("+ {word} {item}")));
+        self.lines.extend(added.map(|item| format!("+ {word} {item}")));
     }
 
     /// Adds the lines for two maps. Returns the keys that were removed or changed.
@@ -458,20 +347,14 @@ impl Diff<'_> {
             match new.get(key) {
                 None => self.lines.push(format!("- {word} {key}")),
                 Some(is) if is != was && fields(is) != fields(was) => {
-                    change(
-                        &mut self.lines,
-                        &format!("{word} {key}"),
-                        &fields(was),
-                        &fields(is),
-                    );
+                    change(&mut self.lines, &format!("{word} {key}"), &fields(was), &fields(is));
                 }
                 Some(_) => continue,
             }
             touched.insert(key.clone());
         }
         let added = new.keys().filter(|key| !old.contains_key(key));
-        self.lines
-            .extend(added.map(|key| format!("+ {word} {key}")));
+        self.lines.extend(added.map(|key| format!("+ {word} {key}")));
         touched
     }
 }
@@ -493,18 +376,14 @@ fn join_extensions(lines: &mut Vec<String>) {
             _ => joined.push((change.to_owned(), vec![name.to_owned()])),
         }
     }
-    lines.extend(
-        joined
-            .into_iter()
-            .map(|(text, names)| match names.as_slice() {
-                [] => text,
-                [name] => format!("~ extension {name}: {text}"),
-                names => {
-                    let names = range::collapse(names.iter().map(String::as_str)).join(", ");
-                    format!("~ extensions {names}: {text}")
-                }
-            }),
-    );
+    lines.extend(joined.into_iter().map(|(text, names)| match names.as_slice() {
+        [] => text,
+        [name] => format!("~ extension {name}: {text}"),
+        names => {
+            let names = range::collapse(names.iter().map(String::as_str)).join(", ");
+            format!("~ extensions {names}: {text}")
+        }
+    }));
 }
 
 fn change(lines: &mut Vec<String>, name: &str, old: &Fields, new: &Fields) {
@@ -561,15 +440,9 @@ password_file = "telco.secret"
         let changed = |name: &Extension| name.as_str() != "1003";
         assert_eq!(
             password_changes(&new.site, &new, changed),
-            [
-                "~ password of trunk telco changed",
-                "~ passwords of extensions 1001-1002 changed"
-            ]
+            ["~ password of trunk telco changed", "~ passwords of extensions 1001-1002 changed"]
         );
         let before = Site::default();
-        assert!(
-            password_changes(&before, &new, changed).is_empty(),
-            "all are new"
-        );
+        assert!(password_changes(&before, &new, changed).is_empty(), "all are new");
     }
 }

@@ -54,9 +54,8 @@ impl Draft {
     pub fn new(site: Arc<Site>, text: &str) -> Result<Self, OperatorError> {
         let document = text.parse::<DocumentMut>();
         Ok(Self {
-            document: document.map_err(|error| {
-                OperatorError::from_error(code::SITE_SYNTAX, &error, "apply a site file")
-            })?,
+            document: document
+                .map_err(|error| OperatorError::from_error(code::SITE_SYNTAX, &error, "apply a site file"))?,
             imported: import::imported_extensions(&site, text),
             site,
             audio: BTreeSet::new(),
@@ -86,17 +85,10 @@ impl Draft {
             let value = key.coerce(entry, value)?;
             let value = self.attach(key, value, uploads);
             let table = self.table(section, index)?;
-            let current = table
-                .get(key.name)
-                .map(document::to_json)
-                .unwrap_or_default();
+            let current = table.get(key.name).map(document::to_json).unwrap_or_default();
             let value = merge(edit, key, entry, current, value)?;
             if !value.is_null() {
-                for other in key
-                    .excludes
-                    .iter()
-                    .filter(|other| !edit.values.contains_key(**other))
-                {
+                for other in key.excludes.iter().filter(|other| !edit.values.contains_key(**other)) {
                     document::set(table, other, &Value::Null);
                 }
             }
@@ -143,11 +135,7 @@ impl Draft {
         let names = identity::names(section, &document::values(&table));
         if let Some(name) = names.iter().find(|name| existing.contains_key(*name)) {
             let what = format!("{} {name} already exists", section.name);
-            return Err(OperatorError::new(
-                code::SITE_DUPLICATE,
-                what,
-                "choose another name, or edit it",
-            ));
+            return Err(OperatorError::new(code::SITE_DUPLICATE, what, "choose another name, or edit it"));
         }
         document::append(&mut self.document, section.name, table)
     }
@@ -167,10 +155,7 @@ impl Draft {
 
     fn delete(&mut self, section: &Section, name: &str) -> Result<(), OperatorError> {
         if section.is_required() {
-            return Err(invalid(
-                format!("[{}] cannot be removed", section.name),
-                "unset its keys instead",
-            ));
+            return Err(invalid(format!("[{}] cannot be removed", section.name), "unset its keys instead"));
         }
         if !section.is_list {
             self.document.remove(section.name);
@@ -206,14 +191,11 @@ impl Draft {
         }
         let entries = document::entries(&self.document, section.name);
         if section.allows_unnamed() {
-            let index = identity::unique_names(section, &entries)
-                .iter()
-                .position(|one| one == name);
+            let index = identity::unique_names(section, &entries).iter().position(|one| one == name);
             return index.ok_or_else(|| not_found(section.name, name));
         }
-        let is_own = |values: &Values| {
-            string(values, "range") == Some(name) || identity::names(section, values) == [name]
-        };
+        let is_own =
+            |values: &Values| string(values, "range") == Some(name) || identity::names(section, values) == [name];
         if let Some(index) = entries.iter().position(is_own) {
             return Ok(index);
         }
@@ -241,15 +223,11 @@ impl Draft {
         let Some(text) = value.as_str() else {
             return value;
         };
-        let is_text =
-            !self.files.contains_key(text) && (is_sentence(text) || !text.contains(['.', '/']));
+        let is_text = !self.files.contains_key(text) && (is_sentence(text) || !text.contains(['.', '/']));
         match (key.kind.as_str(), uploads.get(text)) {
             ("audio", Some(bytes)) => {
                 let name = text.rsplit(['/', '\\']).next().unwrap_or_default().chars();
-                let name: String = name
-                    .filter(|one| one.is_alphanumeric() || ".-_".contains(*one))
-                    .take(60)
-                    .collect();
+                let name: String = name.filter(|one| one.is_alphanumeric() || ".-_".contains(*one)).take(60).collect();
                 let path = format!("audio/{:.16}-{name}", blake3::hash(bytes).to_hex().as_str());
                 self.files.insert(path.clone(), bytes.clone());
                 self.audio.insert(path.clone());
@@ -264,11 +242,8 @@ impl Draft {
             }
             _ if key.name == "words" => {
                 let directory = format!("{}/", text.trim_end_matches('/'));
-                let prompts = uploads
-                    .iter()
-                    .filter(|(path, _)| path.starts_with(&directory));
-                self.files
-                    .extend(prompts.map(|(path, bytes)| (path.clone(), bytes.clone())));
+                let prompts = uploads.iter().filter(|(path, _)| path.starts_with(&directory));
+                self.files.extend(prompts.map(|(path, bytes)| (path.clone(), bytes.clone())));
             }
             _ => {}
         }
@@ -286,10 +261,7 @@ fn merge(
 ) -> Result<Value, OperatorError> {
     if matches!(edit.op, EditOp::AddItems | EditOp::RemoveItems) {
         let Value::Array(items) = value else {
-            return Err(invalid(
-                format!("`{}` was not given a list", key.name),
-                "use the `update` operation",
-            ));
+            return Err(invalid(format!("`{}` was not given a list", key.name), "use the `update` operation"));
         };
         let mut list = current.as_array().cloned().unwrap_or_default();
         for item in items {
@@ -298,10 +270,7 @@ fn merge(
                 (true, false) => list.push(item),
                 (false, true) => list.retain(|one| *one != item),
                 (false, false) => {
-                    let what = format!(
-                        "{item} is not among the {} of {} {}",
-                        key.name, edit.section, edit.name
-                    );
+                    let what = format!("{item} is not among the {} of {} {}", key.name, edit.section, edit.name);
                     return Err(OperatorError::new(code::NOT_FOUND, what, "check the name"));
                 }
             }
@@ -324,10 +293,7 @@ fn strings(value: Option<&Value>) -> Vec<&str> {
     match value {
         Some(Value::String(text)) => vec![text.as_str()],
         Some(Value::Array(items)) => items.iter().flat_map(|item| strings(Some(item))).collect(),
-        Some(Value::Object(table)) => table
-            .values()
-            .flat_map(|item| strings(Some(item)))
-            .collect(),
+        Some(Value::Object(table)) => table.values().flat_map(|item| strings(Some(item))).collect(),
         _ => Vec::new(),
     }
 }
@@ -337,8 +303,6 @@ fn invalid(what: String, next: &str) -> OperatorError {
 }
 
 fn not_found(section: &str, name: &str) -> OperatorError {
-    let next = format!(
-        "list them with `strowger site get {section}`, or create it with `strowger site add`"
-    );
+    let next = format!("list them with `strowger site get {section}`, or create it with `strowger site add`");
     OperatorError::new(code::NOT_FOUND, format!("no such {section} {name}"), next)
 }

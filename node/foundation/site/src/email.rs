@@ -16,87 +16,88 @@ use super::{bind, words};
 const SIGNATURE_BYTES: usize = 4 << 10;
 
 pub(super) const EMAIL: &[AccountKey] = &[
-    AccountKey::bound(
-        "address",
-        "\"support@example.com\"",
-        "sender address of outbound mail",
-        |spec| bind::parsed(&mut spec.email.address, address),
-    ).since(2)
+    AccountKey::bound("address", "\"support@example.com\"", "sender address of outbound mail", |spec| {
+        bind::parsed(&mut spec.email.address, address)
+    })
+    .since(2)
     .required(),
-    AccountKey::bound(
-        "display_name",
-        "\"Example Support\"",
-        "sender name of outbound mail",
-        |spec| bind::parsed(&mut spec.email.display_name, single_line),
-    ).since(2),
+    AccountKey::bound("display_name", "\"Example Support\"", "sender name of outbound mail", |spec| {
+        bind::parsed(&mut spec.email.display_name, single_line)
+    })
+    .since(2),
     AccountKey::bound(
         "aliases",
         "[\"help@example.com\"]",
         "further addresses of this mailbox, which reply-all leaves out",
         |spec| bind::list(&mut spec.email.aliases, |_, text| address(text)),
-    ).since(3),
+    )
+    .since(3),
     AccountKey::flag(
         "reply_from_alias",
         "true",
         "whether agents reply from the alias that the customer wrote to; the SMTP login must be allowed to send as it",
         |spec| &mut spec.email.reply_from_alias,
-    ).since(3),
+    )
+    .since(3),
     AccountKey::bound(
         "signature",
         "\"{agent}, Example Support\"",
         "text below agents' messages, up to 4 KiB; `{agent}` is the agent's name",
         |spec| bind::parsed(&mut spec.email.signature, signature),
-    ).since(3)
+    )
+    .since(3)
     .display_with(|spec| words::optional(spec.email.signature.as_ref().map(|text| text.replace('\n', " / ")).as_ref())),
     AccountKey::bound(
         "imap",
         "\"imaps://mail.example\"",
         "`imaps://HOST`, or `imap://HOST?tls=required` for STARTTLS; omit it to send only",
         |spec| bind::parsed(&mut spec.email.imap, imap),
-    ).since(2),
+    )
+    .since(2),
     AccountKey::bound(
         "smtp",
         "\"smtps://mail.example\"",
         "`smtps://HOST`, or `smtp://HOST?tls=required` for STARTTLS",
         |spec| bind::parsed(&mut spec.email.smtp, smtp),
-    ).since(2)
+    )
+    .since(2)
     .required(),
-    AccountKey::bound(
-        "user",
-        "\"support\"",
-        "login; by default, `address`",
-        |spec| bind::parsed(&mut spec.email.user, single_line),
-    ).since(2),
+    AccountKey::bound("user", "\"support\"", "login; by default, `address`", |spec| {
+        bind::parsed(&mut spec.email.user, single_line)
+    })
+    .since(2),
     AccountKey::manual(
         "password_file",
         "\"shop.secret\"",
         "file containing only the password; stored encrypted. For OAuth 2, use a `[[credential]]` instead",
-    ).since(2)
+    )
+    .since(2)
     .display_with(|spec| words::secret(spec.has_secret)),
     AccountKey::bound(
         "smtp_user",
         "\"anna@example.com\"",
         "SMTP login, for a shared mailbox or a relay; by default, `user`",
         |spec| bind::parsed(&mut spec.email.smtp_user, single_line),
-    ).since(3),
+    )
+    .since(3),
     AccountKey::manual(
         "smtp_password_file",
         "\"shop.secret\"",
         "file containing only the SMTP password; by default, SMTP uses `password_file` or the credential",
-    ).since(3)
+    )
+    .since(3)
     .display_with(|spec| words::secret(spec.email.has_smtp_password)),
     AccountKey::bound(
         "unsubscribe_url",
         "\"https://pbx.example\"",
         "public base URL of the one-click unsubscribe links in campaigns; defaults to the `[web]` name",
         |spec| bind::parsed(&mut spec.email.unsubscribe_url, |text| unsubscribe_url(&text)),
-    ).since(3),
-    AccountKey::bound(
-        "folder",
-        "\"INBOX\"",
-        "IMAP folder to import from; by default, the inbox",
-        |spec| bind::parsed(&mut spec.email.folder, single_line),
-    ).since(2)
+    )
+    .since(3),
+    AccountKey::bound("folder", "\"INBOX\"", "IMAP folder to import from; by default, the inbox", |spec| {
+        bind::parsed(&mut spec.email.folder, single_line)
+    })
+    .since(2)
     .requires("imap"),
     super::email_intake::START_DATE,
     super::email_intake::IMPORT_HISTORY,
@@ -106,25 +107,23 @@ pub(super) const EMAIL: &[AccountKey] = &[
         "\"Thank you. We will reply within one day.\"",
         "acknowledgement of a new conversation; at most one per sender and day",
         |spec| bind::parsed(&mut spec.email.auto_reply, auto_reply),
-    ).since(2)
+    )
+    .since(2)
     .requires("imap"),
     AccountKey::bound(
         "ca_file",
         "\"company-ca.pem\"",
         "CA certificates (PEM) that replace the default trust store",
         |spec| bind::ca_file(&mut spec.email.authorities),
-    ).since(2),
+    )
+    .since(2),
 ];
 
 fn address(text: Located<String>) -> Result<String, OperatorError> {
     if is_address(&text.value) {
         return Ok(text.value);
     }
-    Err(invalid_value(
-        &text,
-        "an e-mail address",
-        "use a bare address such as support@example.com",
-    ))
+    Err(invalid_value(&text, "an e-mail address", "use a bare address such as support@example.com"))
 }
 
 fn imap(text: Located<String>) -> Result<String, OperatorError> {
@@ -140,11 +139,7 @@ fn smtp(text: Located<String>) -> Result<String, OperatorError> {
     if is_server_url(&text.value) {
         return Ok(text.value);
     }
-    Err(invalid_value(
-        &text,
-        "an SMTP URL",
-        "use smtps://HOST or smtp://HOST?tls=required",
-    ))
+    Err(invalid_value(&text, "an SMTP URL", "use smtps://HOST or smtp://HOST?tls=required"))
 }
 
 fn unsubscribe_url(text: &Located<String>) -> Result<String, OperatorError> {
@@ -153,20 +148,13 @@ fn unsubscribe_url(text: &Located<String>) -> Result<String, OperatorError> {
     if is_base && check_url(text).is_ok() {
         return Ok(url.to_owned());
     }
-    Err(invalid_value(
-        text,
-        "an HTTPS base URL",
-        "use a URL such as https://pbx.example, without a query",
-    ))
+    Err(invalid_value(text, "an HTTPS base URL", "use a URL such as https://pbx.example, without a query"))
 }
 
 fn signature(text: Located<String>) -> Result<String, OperatorError> {
     let signature = text.value.trim();
     let (what, next) = if signature.is_empty() || signature.len() > SIGNATURE_BYTES {
-        (
-            "`signature` is empty or exceeds 4 KiB",
-            "use a few lines, or remove the key",
-        )
+        ("`signature` is empty or exceeds 4 KiB", "use a few lines, or remove the key")
     } else if signature.replace("{agent}", "").contains(['{', '}']) {
         ("`signature` has an unknown placeholder", "use only {agent}")
     } else {
@@ -177,11 +165,7 @@ fn signature(text: Located<String>) -> Result<String, OperatorError> {
 
 fn auto_reply(text: Located<String>) -> Result<String, OperatorError> {
     let content = MessageContent::text(text.value);
-    let checked = if content.is_empty() {
-        Err("it is empty".to_owned())
-    } else {
-        content.check()
-    };
+    let checked = if content.is_empty() { Err("it is empty".to_owned()) } else { content.check() };
     checked.map(|()| content.text).map_err(|why| {
         let what = format!("invalid `auto_reply`: {why}");
         value_error(what, "use a short text, or remove the key", text.place)
@@ -196,21 +180,11 @@ impl SiteReader<'_> {
     pub(super) fn email_account(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let (id, mut spec) = self.account(Medium::Email, EMAIL, &mut part)?;
         let mut others = self.read.site.accounts.iter();
-        if let Some((other, _)) =
-            others.find(|(_, other)| is_same_folder(&spec.email, &other.email))
-        {
+        if let Some((other, _)) = others.find(|(_, other)| is_same_folder(&spec.email, &other.email)) {
             let what = format!("{other} already imports this folder");
-            return Err(value_error(
-                what,
-                "use another `folder`, or omit `imap`",
-                part.location(),
-            ));
+            return Err(value_error(what, "use another `folder`, or omit `imap`", part.location()));
         }
-        spec.endpoint = format!(
-            "{} {}",
-            spec.email.smtp,
-            spec.email.imap.as_deref().unwrap_or("-")
-        );
+        spec.endpoint = format!("{} {}", spec.email.smtp, spec.email.imap.as_deref().unwrap_or("-"));
         if let Some(path) = part.text("password_file")? {
             self.account_secret(&id, &mut spec, &path)?;
         }
@@ -225,41 +199,23 @@ impl SiteReader<'_> {
     /// Checks each mailbox against `[[credential]]`, which is read later.
     pub(super) fn check_email_logins(&self) -> Result<(), OperatorError> {
         let site = &self.read.site;
-        for (id, spec) in site
-            .accounts
-            .iter()
-            .filter(|(id, _)| id.medium() == Medium::Email)
-        {
-            let is_oauth = site
-                .credential_of(id.as_str())
-                .map(|(_, credential)| credential.token_url.is_some());
+        for (id, spec) in site.accounts.iter().filter(|(id, _)| id.medium() == Medium::Email) {
+            let is_oauth = site.credential_of(id.as_str()).map(|(_, credential)| credential.token_url.is_some());
             let email = &spec.email;
-            let needs_login =
-                email.imap.is_some() || (email.smtp_user.is_some() && !email.has_smtp_password);
+            let needs_login = email.imap.is_some() || (email.smtp_user.is_some() && !email.has_smtp_password);
             let (what, next) = match (spec.has_secret, is_oauth) {
                 (true, Some(_)) => ("has both a password and a credential", "remove one of them"),
-                (false, Some(false)) => (
-                    "has a credential without `token_url`",
-                    "use OAuth 2, or `password_file`",
-                ),
+                (false, Some(false)) => ("has a credential without `token_url`", "use OAuth 2, or `password_file`"),
                 // Its credential may be among the earlier errors.
                 (false, None) if !self.noted.is_empty() => continue,
-                (false, None) if needs_login => (
-                    "has no login",
-                    "add `password_file`, or list it in `applies_to` of a [[credential]]",
-                ),
+                (false, None) if needs_login => {
+                    ("has no login", "add `password_file`, or list it in `applies_to` of a [[credential]]")
+                }
                 (false, None) if !email.has_smtp_password => continue,
                 _ if can_send_password(&spec.email.smtp) => continue,
-                _ => (
-                    "would log in to `smtp` unencrypted",
-                    "use smtps://HOST or smtp://HOST?tls=required",
-                ),
+                _ => ("would log in to `smtp` unencrypted", "use smtps://HOST or smtp://HOST?tls=required"),
             };
-            return Err(OperatorError::new(
-                code::SITE_VALUE,
-                format!("{id} {what}"),
-                next,
-            ));
+            return Err(OperatorError::new(code::SITE_VALUE, format!("{id} {what}"), next));
         }
         Ok(())
     }

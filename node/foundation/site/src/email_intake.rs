@@ -55,47 +55,27 @@ pub(super) const RULES: AccountKey = AccountKey::custom(
 .since(3)
 .requires("imap")
 .display_with(|spec| {
-    words::list(
-        spec.email
-            .rules
-            .iter()
-            .map(|rule| format!("({})", non_default_values(RULE, rule).join(" "))),
-    )
+    words::list(spec.email.rules.iter().map(|rule| format!("({})", non_default_values(RULE, rule).join(" "))))
 });
 
 /// An entry of `rules`.
 pub(super) const RULE: &[RuleKey] = &[
-    RuleKey::custom(
-        "to",
-        "[\"billing@example.com\"]",
-        "recipient addresses; `*` matches any text",
-        |_, rule, part| {
-            rule.to = patterns(part, "to", address)?;
-            Ok(())
-        },
-    )
+    RuleKey::custom("to", "[\"billing@example.com\"]", "recipient addresses; `*` matches any text", |_, rule, part| {
+        rule.to = patterns(part, "to", address)?;
+        Ok(())
+    })
     .since(3)
     .display_with(|rule| words::list(&rule.to)),
-    RuleKey::custom(
-        "from",
-        "[\"*@partner.example\"]",
-        "sender addresses; `*` matches any text",
-        |_, rule, part| {
-            rule.from = patterns(part, "from", address)?;
-            Ok(())
-        },
-    )
+    RuleKey::custom("from", "[\"*@partner.example\"]", "sender addresses; `*` matches any text", |_, rule, part| {
+        rule.from = patterns(part, "from", address)?;
+        Ok(())
+    })
     .since(3)
     .display_with(|rule| words::list(&rule.from)),
-    RuleKey::custom(
-        "subject",
-        "[\"invoice\"]",
-        "substrings of the subject",
-        |_, rule, part| {
-            rule.subject = patterns(part, "subject", |text| Ok(text.value.clone()))?;
-            Ok(())
-        },
-    )
+    RuleKey::custom("subject", "[\"invoice\"]", "substrings of the subject", |_, rule, part| {
+        rule.subject = patterns(part, "subject", |text| Ok(text.value.clone()))?;
+        Ok(())
+    })
     .since(3)
     .display_with(|rule| words::list(&rule.subject)),
     RuleKey::custom(
@@ -108,19 +88,10 @@ pub(super) const RULE: &[RuleKey] = &[
         },
     )
     .since(3)
-    .display_with(|rule| {
-        words::list(
-            rule.headers
-                .iter()
-                .map(|(name, text)| format!("{name}:{text}")),
-        )
-    }),
-    RuleKey::bound(
-        "queue",
-        "\"main\"",
-        "queue of the new conversation, of the account's client",
-        |rule| bind::queue(&mut rule.queue),
-    )
+    .display_with(|rule| words::list(rule.headers.iter().map(|(name, text)| format!("{name}:{text}")))),
+    RuleKey::bound("queue", "\"main\"", "queue of the new conversation, of the account's client", |rule| {
+        bind::queue(&mut rule.queue)
+    })
     .since(3),
     RuleKey::number(
         "priority",
@@ -130,15 +101,10 @@ pub(super) const RULE: &[RuleKey] = &[
         |rule| &mut rule.priority,
     )
     .since(3),
-    RuleKey::custom(
-        "spam",
-        "true",
-        "whether the mail is spam, whatever its `X-Spam-Flag`",
-        |_, rule, part| {
-            rule.spam = part.flag("spam")?;
-            Ok(())
-        },
-    )
+    RuleKey::custom("spam", "true", "whether the mail is spam, whatever its `X-Spam-Flag`", |_, rule, part| {
+        rule.spam = part.flag("spam")?;
+        Ok(())
+    })
     .since(3)
     .display_with(|rule| words::optional(rule.spam)),
 ];
@@ -157,22 +123,11 @@ fn patterns<T>(
         return Ok(Vec::new());
     };
     // An empty condition would match all mail.
-    if texts.is_empty()
-        || texts
-            .iter()
-            .any(|text| !(1..=LABEL_BYTES).contains(&text.value.trim().len()))
-    {
+    if texts.is_empty() || texts.iter().any(|text| !(1..=LABEL_BYTES).contains(&text.value.trim().len())) {
         let next = format!("use patterns of 1 to {LABEL_BYTES} bytes, or remove the key");
-        return Err(value_error(
-            format!("`{key}` is empty or too long"),
-            next,
-            part.location_of(key),
-        ));
+        return Err(value_error(format!("`{key}` is empty or too long"), next, part.location_of(key)));
     }
-    texts
-        .iter()
-        .map(|text| parse(&text.with_value(text.value.trim().to_lowercase())))
-        .collect()
+    texts.iter().map(|text| parse(&text.with_value(text.value.trim().to_lowercase()))).collect()
 }
 
 fn address(text: &Located<String>) -> Result<String, OperatorError> {
@@ -186,30 +141,14 @@ fn address(text: &Located<String>) -> Result<String, OperatorError> {
         ));
     }
     let wildcard = |is_open: bool| if is_open { "*" } else { "" };
-    Ok([
-        wildcard(pattern.starts_with('@')),
-        pattern,
-        wildcard(pattern.ends_with('@')),
-    ]
-    .concat())
+    Ok([wildcard(pattern.starts_with('@')), pattern, wildcard(pattern.ends_with('@'))].concat())
 }
 
 fn header(text: &Located<String>) -> Result<(String, String), OperatorError> {
-    let (name, value) = text
-        .value
-        .split_once(':')
-        .unwrap_or((text.value.as_str(), ""));
+    let (name, value) = text.value.split_once(':').unwrap_or((text.value.as_str(), ""));
     let name = name.trim();
-    if name.is_empty()
-        || !name
-            .bytes()
-            .all(|byte| byte.is_ascii_graphic() && byte != b'=')
-    {
-        return Err(invalid_value(
-            text,
-            "a header pattern",
-            "use \"Name\" or \"Name: text\"",
-        ));
+    if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'=') {
+        return Err(invalid_value(text, "a header pattern", "use \"Name\" or \"Name: text\""));
     }
     Ok((name.to_owned(), value.trim().to_owned()))
 }
@@ -223,16 +162,10 @@ impl SiteReader<'_> {
             total += count;
             let fault = |what: &str, next: &str| Err(value_error(what, next, entry.location()));
             if count == 0 {
-                return fault(
-                    "an e-mail rule has no condition",
-                    "add `to`, `from`, `subject` or `header`",
-                );
+                return fault("an e-mail rule has no condition", "add `to`, `from`, `subject` or `header`");
             }
             if rule.queue.is_none() && rule.priority.is_none() && rule.spam.is_none() {
-                return fault(
-                    "an e-mail rule has no effect",
-                    "add `queue`, `priority` or `spam`",
-                );
+                return fault("an e-mail rule has no effect", "add `queue`, `priority` or `spam`");
             }
             if total > PATTERNS_MAX {
                 return fault(
@@ -249,18 +182,10 @@ impl SiteReader<'_> {
     pub(super) fn check_email_rules(&self) -> Result<(), OperatorError> {
         let site = &self.read.site;
         for (id, spec) in &site.accounts {
-            let mut queues = spec
-                .email
-                .rules
-                .iter()
-                .filter_map(|rule| rule.queue.as_ref());
-            if let Some(queue) = queues
-                .find(|queue| site.client_of_queue(queue) != site.client_of_queue(&spec.queue))
-            {
-                let what = format!(
-                    "a rule of {id} routes to queue {queue}, whose client is not that of queue {}",
-                    spec.queue
-                );
+            let mut queues = spec.email.rules.iter().filter_map(|rule| rule.queue.as_ref());
+            if let Some(queue) = queues.find(|queue| site.client_of_queue(queue) != site.client_of_queue(&spec.queue)) {
+                let what =
+                    format!("a rule of {id} routes to queue {queue}, whose client is not that of queue {}", spec.queue);
                 return Err(OperatorError::new(
                     code::SITE_VALUE,
                     what,
@@ -280,19 +205,10 @@ mod tests {
     fn email_rules_are_normalised_or_refused() {
         let (example, files) = (example(), files());
         let read = |rule: &str| {
-            crate::read(
-                "site.toml",
-                &example.replace("subject = [\"urgent\"], priority = 50", rule),
-                &files,
-            )
+            crate::read("site.toml", &example.replace("subject = [\"urgent\"], priority = 50", rule), &files)
         };
-        let site = read("from = ' @Spam.example', spam = true")
-            .expect("valid")
-            .site;
-        let rule = site
-            .accounts
-            .values()
-            .find_map(|spec| spec.email.rules.first());
+        let site = read("from = ' @Spam.example', spam = true").expect("valid").site;
+        let rule = site.accounts.values().find_map(|spec| spec.email.rules.first());
         assert_eq!(rule.expect("a rule").from, ["*@spam.example"]);
         for (rule, error) in [
             ("spam = true", "no condition"),

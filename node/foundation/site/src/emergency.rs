@@ -138,27 +138,15 @@ pub(super) const CALLER_ID: ExtensionKey = ExtensionKey::bound(
 ).since(2);
 
 pub(super) fn caller_id(text: &str, place: &str) -> Result<String, OperatorError> {
-    numbering::strip_separators(text)
-        .filter(|digits| numbering::is_number(digits))
-        .ok_or_else(|| {
-            let text = Located {
-                value: text.to_owned(),
-                place: place.to_owned(),
-            };
-            invalid_value(
-                &text,
-                "a valid emergency caller ID",
-                "use a number such as +4930123459",
-            )
-        })
+    numbering::strip_separators(text).filter(|digits| numbering::is_number(digits)).ok_or_else(|| {
+        let text = Located { value: text.to_owned(), place: place.to_owned() };
+        invalid_value(&text, "a valid emergency caller ID", "use a number such as +4930123459")
+    })
 }
 
 fn unspaced(text: Located<String>) -> Located<String> {
     let digits = numbering::strip_separators(&text.value);
-    Located {
-        value: digits.unwrap_or(text.value),
-        place: text.place,
-    }
+    Located { value: digits.unwrap_or(text.value), place: text.place }
 }
 
 /// Refuses a number of the site that phones cannot reach, because it is an emergency number or looks like
@@ -170,10 +158,7 @@ pub(super) fn check_conflict(site: &Site, number: &Located<String>) -> Result<()
     let which = if service == number.value {
         format!("{service} is an emergency number")
     } else {
-        format!(
-            "{} is emergency number {service} with a dialling prefix",
-            number.value
-        )
+        format!("{} is emergency number {service} with a dialling prefix", number.value)
     };
     let what = format!("{which}: calls to it reach emergency services");
     let next = "choose another number. To answer it internally, for example at an on-site fire brigade, add \
@@ -213,10 +198,7 @@ mod tests {
         ] {
             let fault = with(taken).expect_err(taken).to_string();
             assert!(fault.contains("site.toml:2"), "{taken}: {fault}");
-            assert!(
-                fault.contains("reach emergency services"),
-                "{taken}: {fault}"
-            );
+            assert!(fault.contains("reach emergency services"), "{taken}: {fault}");
         }
         let range = "[[number]]\nrange = \"9100-9119\"\ntarget = \"queue:main\"";
         assert_eq!(with(range).expect("others are left").numbers.len(), 18);

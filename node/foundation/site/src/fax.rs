@@ -13,30 +13,14 @@ type FaxKey = SiteKey<FaxSpec>;
 const HEADER_MAX: usize = 50;
 
 pub(super) const FAX: &[FaxKey] = &[
-    FaxKey::manual(
-        "name",
-        "\"office\"",
-        "name of the line; route a number to it with `fax:NAME`",
-    )
-    .since(2)
-    .required(),
-    FaxKey::bound(
-        "queue",
-        "\"main\"",
-        "queue whose agents get received faxes and may send",
-        |fax| bind::queue(&mut fax.queue),
-    )
+    FaxKey::manual("name", "\"office\"", "name of the line; route a number to it with `fax:NAME`").since(2).required(),
+    FaxKey::bound("queue", "\"main\"", "queue whose agents get received faxes and may send", |fax| {
+        bind::queue(&mut fax.queue)
+    })
     .since(2),
-    FaxKey::bound(
-        "email",
-        "[\"fax@example.com\"]",
-        "addresses that get received faxes as PDF",
-        |fax| {
-            bind::list(&mut fax.email, |_, text| {
-                email_address(text, "fax@example.com")
-            })
-        },
-    )
+    FaxKey::bound("email", "[\"fax@example.com\"]", "addresses that get received faxes as PDF", |fax| {
+        bind::list(&mut fax.email, |_, text| email_address(text, "fax@example.com"))
+    })
     .since(2),
     FaxKey::bound(
         "caller_id",
@@ -50,14 +34,8 @@ pub(super) const FAX: &[FaxKey] = &[
         "\"Example Ltd\"",
         "adds a line above each sent page, with this text, the time, station ID and page number",
         |_, fax, text| {
-            if text.value.len() > HEADER_MAX
-                || !text.value.bytes().all(|byte| (b' '..=b'~').contains(&byte))
-            {
-                return Err(invalid_value(
-                    &text,
-                    "a valid fax header",
-                    "use at most 50 ASCII characters",
-                ));
+            if text.value.len() > HEADER_MAX || !text.value.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
+                return Err(invalid_value(&text, "a valid fax header", "use at most 50 ASCII characters"));
             }
             fax.header = text.value;
             Ok(())
@@ -65,37 +43,11 @@ pub(super) const FAX: &[FaxKey] = &[
     )
     .since(2)
     .display_with(|fax| fax.header.clone()),
-    FaxKey::flag(
-        "t38",
-        "false",
-        "whether to offer and accept T.38; otherwise G.711 is used",
-        |fax| &mut fax.t38,
-    )
-    .since(2),
-    FaxKey::number(
-        "channels",
-        "2",
-        1..=32,
-        "concurrent calls in each direction",
-        |fax| &mut fax.channels,
-    )
-    .since(2),
-    FaxKey::number(
-        "attempts",
-        "5",
-        1..=10,
-        "calls before an outbound fax fails",
-        |fax| &mut fax.attempts,
-    )
-    .since(2),
-    FaxKey::seconds(
-        "retry_s",
-        "60",
-        1..=3_600,
-        "pause between attempts",
-        |fax| &mut fax.retry_ms,
-    )
-    .since(2),
+    FaxKey::flag("t38", "false", "whether to offer and accept T.38; otherwise G.711 is used", |fax| &mut fax.t38)
+        .since(2),
+    FaxKey::number("channels", "2", 1..=32, "concurrent calls in each direction", |fax| &mut fax.channels).since(2),
+    FaxKey::number("attempts", "5", 1..=10, "calls before an outbound fax fails", |fax| &mut fax.attempts).since(2),
+    FaxKey::seconds("retry_s", "60", 1..=3_600, "pause between attempts", |fax| &mut fax.retry_ms).since(2),
 ];
 
 impl SiteReader<'_> {

@@ -51,11 +51,7 @@ fn files_named(text: &str) -> Vec<String> {
 }
 
 /// Collects the file paths in a part of a site, except those under the `skipped` keys.
-pub(crate) fn collect_paths<'v>(
-    value: &'v toml::Value,
-    skipped: &[&str],
-    found: &mut Vec<&'v str>,
-) {
+pub(crate) fn collect_paths<'v>(value: &'v toml::Value, skipped: &[&str], found: &mut Vec<&'v str>) {
     match value {
         toml::Value::Table(table) => {
             for (key, value) in table {
@@ -67,9 +63,7 @@ pub(crate) fn collect_paths<'v>(
                 }
             }
         }
-        toml::Value::Array(items) => items
-            .iter()
-            .for_each(|item| collect_paths(item, skipped, found)),
+        toml::Value::Array(items) => items.iter().for_each(|item| collect_paths(item, skipped, found)),
         toml::Value::String(_)
         | toml::Value::Integer(_)
         | toml::Value::Float(_)

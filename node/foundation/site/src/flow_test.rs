@@ -11,9 +11,7 @@ use strowger_platform::fault::{OperatorError, code};
 use super::bind;
 use super::keys::{SiteKey, fill};
 use super::read::{Part, SiteReader, invalid_value};
-use crate::walk::{
-    BOT_RESULTS, SimulatedCaller, SimulatedLookup, bot_result, is_dtmf_sequence, simulate,
-};
+use crate::walk::{BOT_RESULTS, SimulatedCaller, SimulatedLookup, bot_result, is_dtmf_sequence, simulate};
 
 type TestKey = SiteKey<FlowTest>;
 
@@ -33,18 +31,14 @@ pub(super) struct FlowTest {
 }
 
 pub(super) const FLOW_TEST: &[TestKey] = &[
-    TestKey::text(
-        "begins",
-        "\"flow:order\"",
-        "IVR menu or flow where the test starts",
-        |reading, test, text| {
-            test.begins = match reading.target(&text)? {
-                Target::Script(script) if script.is_ivr() => Some(script),
-                _ => return Err(invalid_value(&text, "an IVR menu or flow", "use a value such as \"menu:main\"")),
-            };
-            Ok(())
-        },
-    ).since(1)
+    TestKey::text("begins", "\"flow:order\"", "IVR menu or flow where the test starts", |reading, test, text| {
+        test.begins = match reading.target(&text)? {
+            Target::Script(script) if script.is_ivr() => Some(script),
+            _ => return Err(invalid_value(&text, "an IVR menu or flow", "use a value such as \"menu:main\"")),
+        };
+        Ok(())
+    })
+    .since(1)
     .required(),
     TestKey::text(
         "keys",
@@ -58,7 +52,8 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
             test.caller.keys = text.value;
             Ok(())
         },
-    ).since(1),
+    )
+    .since(1),
     TestKey::text(
         "ends",
         "\"queue:main\"",
@@ -78,19 +73,24 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
             };
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .required(),
-    TestKey::bound(
-        "from",
-        "\"+493012345678\"",
-        "caller ID, as used in lookups; unknown by default",
-        |test| bind::verbatim(&mut test.caller.number),
-    ).since(1),
-    TestKey::custom("data", "{verstat = \"failed\"}", "[call data](../operators/call-data.md) with which the call arrives", |_, test, part| {
-        let data = part.named_texts("data")?.into_iter();
-        test.caller.data = data.map(|(name, text)| (name.value, text.value)).collect();
-        Ok(())
-    }).since(2),
+    TestKey::bound("from", "\"+493012345678\"", "caller ID, as used in lookups; unknown by default", |test| {
+        bind::verbatim(&mut test.caller.number)
+    })
+    .since(1),
+    TestKey::custom(
+        "data",
+        "{verstat = \"failed\"}",
+        "[call data](../operators/call-data.md) with which the call arrives",
+        |_, test, part| {
+            let data = part.named_texts("data")?.into_iter();
+            test.caller.data = data.map(|(name, text)| (name.value, text.value)).collect();
+            Ok(())
+        },
+    )
+    .since(2),
     TestKey::text(
         "bot",
         "\"failed\"",
@@ -100,23 +100,18 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
             test.caller.bot.status = status.ok_or_else(|| invalid_value(&text, "a bot result", BOT_RESULTS))?;
             Ok(())
         },
-    ).since(2),
-    TestKey::custom(
-        "bot_data",
-        "{intent = \"billing\"}",
-        "mock variables of `bot` steps",
-        |_, test, part| {
-            let data = part.named_texts("bot_data")?.into_iter();
-            test.caller.bot.data = data.map(|(name, text)| (name.value, text.value)).collect();
-            Ok(())
-        },
-    ).since(2),
-    TestKey::flag(
-        "silent",
-        "true",
-        "whether the caller stays silent in `record` steps",
-        |test| &mut test.caller.is_silent,
-    ).since(1),
+    )
+    .since(2),
+    TestKey::custom("bot_data", "{intent = \"billing\"}", "mock variables of `bot` steps", |_, test, part| {
+        let data = part.named_texts("bot_data")?.into_iter();
+        test.caller.bot.data = data.map(|(name, text)| (name.value, text.value)).collect();
+        Ok(())
+    })
+    .since(2),
+    TestKey::flag("silent", "true", "whether the caller stays silent in `record` steps", |test| {
+        &mut test.caller.is_silent
+    })
+    .since(1),
     TestKey::texts(
         "open",
         "[\"office\"]",
@@ -127,7 +122,8 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
             }
             Ok(())
         },
-    ).since(1),
+    )
+    .since(1),
     TestKey::custom(
         "found",
         "{state = \"sent\"}",
@@ -139,7 +135,8 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
             test.found = is_written.then(|| found.collect());
             Ok(())
         },
-    ).since(1),
+    )
+    .since(1),
 ];
 
 impl SiteReader<'_> {
@@ -162,13 +159,7 @@ impl SiteReader<'_> {
 
     /// Runs a test. Says where the caller comes if that is not the right place.
     fn failed(&self, test: FlowTest) -> Option<String> {
-        let FlowTest {
-            begins,
-            ends,
-            caller,
-            open,
-            found,
-        } = test;
+        let FlowTest { begins, ends, caller, open, found } = test;
         let is_open = |hours: &HoursName| open.contains(hours);
         let look_up = |_: &SimulatedLookup| match &found {
             Some(found) if found.is_empty() => MenuAnswer::Unknown,
@@ -239,9 +230,7 @@ steps = [
     /// The message about a site with this test; empty if there is none.
     fn told(test: &str) -> String {
         let read = read("site.toml", &format!("{SITE}{test}\n"), &BTreeMap::new());
-        read.err()
-            .map(|fault| fault.to_string())
-            .unwrap_or_default()
+        read.err().map(|fault| fault.to_string()).unwrap_or_default()
     }
 
     #[test]
@@ -263,8 +252,7 @@ steps = [
 
     #[test]
     fn site_with_a_failing_test_is_refused_with_its_line() {
-        let test =
-            "begins = 'menu:main'\nkeys = '1,4711'\nfound = {state = 'new'}\nends = 'queue:main'";
+        let test = "begins = 'menu:main'\nkeys = '1,4711'\nfound = {state = 'new'}\nends = 'queue:main'";
         let told_of = told(test);
         let way = "did not reach queue:main: menu:main 1 → flow:order 4711 → orders 4711: found → mailbox:main";
         assert!(told_of.contains("site.toml:37:"), "{told_of}");
@@ -275,22 +263,10 @@ steps = [
     fn mistakes_in_tests_are_told() {
         for (test, words) in [
             ("begins = 'menu:main'", "is missing `ends`"),
-            (
-                "begins = 'menu:man'\nends = 'hang_up'",
-                "did you mean `main`?",
-            ),
-            (
-                "begins = 'queue:main'\nends = 'hang_up'",
-                "is not an IVR menu or flow",
-            ),
-            (
-                "begins = 'menu:main'\nends = 'flow:order'",
-                "is not a destination outside",
-            ),
-            (
-                "begins = 'menu:main'\nends = 'hang_up'\nkeys = '1 then 2'",
-                "is not a valid DTMF sequence",
-            ),
+            ("begins = 'menu:man'\nends = 'hang_up'", "did you mean `main`?"),
+            ("begins = 'queue:main'\nends = 'hang_up'", "is not an IVR menu or flow"),
+            ("begins = 'menu:main'\nends = 'flow:order'", "is not a destination outside"),
+            ("begins = 'menu:main'\nends = 'hang_up'\nkeys = '1 then 2'", "is not a valid DTMF sequence"),
         ] {
             let told = told(test);
             assert!(told.contains(words), "{test}: {told}");

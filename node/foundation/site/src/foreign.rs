@@ -26,50 +26,20 @@ const SECTIONS: &[(&str, &[Row])] = &[
 ];
 
 const TOP_LEVEL: &[Row] = &[
-    (
-        "exten endpoint endpoints user users sip pjsip device devices peers",
-        "use [[extension]], with `range` or `file`",
-    ),
-    (
-        "gateway gateways provider providers carrier carriers peer registration",
-        "write [[trunk]]",
-    ),
-    (
-        "did dids inbound inbound_route inbound_routes incoming",
-        "use [[number]], with `target`",
-    ),
-    (
-        "outbound outbound_route outbound_routes outgoing dialplan context",
-        "use [[route]], with `prefix` and `trunk`",
-    ),
-    (
-        "ivr ivrs auto_attendant autoattendant digital_receptionist",
-        "use [[menu]], with `keys`",
-    ),
-    (
-        "voicemail voicemails voice_mail voicebox",
-        "write [[mailbox]]",
-    ),
-    (
-        "conference conferences confbridge meetme",
-        "use [[room]], with `number`",
-    ),
-    (
-        "parking parkinglot parking_lot parkedcalls valet",
-        "use [[park]], with `range`",
-    ),
-    (
-        "ringgroup ringgroups hunt_group huntgroup group groups",
-        "use [[ring_group]], with `members`",
-    ),
+    ("exten endpoint endpoints user users sip pjsip device devices peers", "use [[extension]], with `range` or `file`"),
+    ("gateway gateways provider providers carrier carriers peer registration", "write [[trunk]]"),
+    ("did dids inbound inbound_route inbound_routes incoming", "use [[number]], with `target`"),
+    ("outbound outbound_route outbound_routes outgoing dialplan context", "use [[route]], with `prefix` and `trunk`"),
+    ("ivr ivrs auto_attendant autoattendant digital_receptionist", "use [[menu]], with `keys`"),
+    ("voicemail voicemails voice_mail voicebox", "write [[mailbox]]"),
+    ("conference conferences confbridge meetme", "use [[room]], with `number`"),
+    ("parking parkinglot parking_lot parkedcalls valet", "use [[park]], with `range`"),
+    ("ringgroup ringgroups hunt_group huntgroup group groups", "use [[ring_group]], with `members`"),
     (
         "time_condition timecondition time_conditions time_group schedule opening_hours",
         "use [[hours]], with `mon` to `sun`",
     ),
-    (
-        "general globals global settings",
-        "write [tenant] or [cluster]",
-    ),
+    ("general globals global settings", "write [tenant] or [cluster]"),
 ];
 
 const CLUSTER: &[Row] = &[(
@@ -80,15 +50,9 @@ const CLUSTER: &[Row] = &[(
 const TENANT: &[Row] = &[
     ("realm sip_domain fromdomain", "use `domain`"),
     ("tz time_zone zone", "use `timezone`"),
-    (
-        "country_code countrycode tonezone loadzone",
-        "use `country`",
-    ),
+    ("country_code countrycode tonezone loadzone", "use `country`"),
     ("area_code areacode city_code", "use `area`"),
-    (
-        "moh musicclass musiconhold mohsuggest hold_music",
-        "use `music`",
-    ),
+    ("moh musicclass musiconhold mohsuggest hold_music", "use `music`"),
     (
         "caller_id callerid cid outboundcid outbound_cid outbound_caller_id",
         "set `caller_id = \"+4930123450\"` in the [[trunk]]; an [[extension]] can override it \
@@ -103,83 +67,41 @@ const EXTENSION: &[Row] = &[
         "remove it: passwords are generated when the site file is applied. To supply your own, \
          set `file = \"users.csv\"`",
     ),
-    (
-        "number extension exten ext id user username defaultuser account",
-        "use `range`, even for a single extension",
-    ),
+    ("number extension exten ext id user username defaultuser account", "use `range`, even for a single extension"),
     (
         "callerid display_name displayname fullname label effective_caller_id_name",
         "use `name` for the display name and `caller_id` for the outbound caller ID",
     ),
-    (
-        "outboundcid outbound_cid outbound_caller_id cid effective_caller_id_number",
-        "use `caller_id`",
-    ),
-    (
-        "host ip address aors",
-        "remove it for phones that register; for static devices, use `contact`",
-    ),
-    (
-        "callgroup pickupgroup call_group pickup_group namedpickupgroup",
-        "use `pickup`",
-    ),
+    ("outboundcid outbound_cid outbound_caller_id cid effective_caller_id_number", "use `caller_id`"),
+    ("host ip address aors", "remove it for phones that register; for static devices, use `contact`"),
+    ("callgroup pickupgroup call_group pickup_group namedpickupgroup", "use `pickup`"),
     (
         "call_limit call-limit busylevel max_calls device_state_busy_at",
         "use `calls_out` to limit outbound calls, and `call_waiting = false` for one call at a time",
     ),
     ("encryption media_encryption srtp tls", "use `secure`"),
     ("qualify qualify_frequency qualifyfreq", "use `qualify_s`"),
-    (
-        "mailbox voicemail email vm",
-        "add a [[mailbox]] with `extension` and `email`",
-    ),
-    (
-        "context type nat transport allow disallow codecs dtmfmode dtmf_mode",
-        "remove it: this setting is not needed",
-    ),
+    ("mailbox voicemail email vm", "add a [[mailbox]] with `extension` and `email`"),
+    ("context type nat transport allow disallow codecs dtmfmode dtmf_mode", "remove it: this setting is not needed"),
 ];
 
 const NUMBER: &[Row] = &[
-    (
-        "did ddi extension exten pattern did_number",
-        "use `number`, or `range` for several",
-    ),
-    (
-        "destination dest goto to route queue action ring",
-        "use `target`, such as `target = \"queue:main\"`",
-    ),
-    (
-        "time_condition timecondition schedule time_group",
-        "use `hours`, and `closed` for the after-hours destination",
-    ),
+    ("did ddi extension exten pattern did_number", "use `number`, or `range` for several"),
+    ("destination dest goto to route queue action ring", "use `target`, such as `target = \"queue:main\"`"),
+    ("time_condition timecondition schedule time_group", "use `hours`, and `closed` for the after-hours destination"),
     ("announcement welcome message", "use `greeting`"),
 ];
 
 const QUEUE: &[Row] = &[
-    (
-        "member members agent agents static_agents tier tiers",
-        "list the queue in `queues` of each [[agent]]",
-    ),
-    (
-        "timeout ring_time ringtime ring_timeout agent_timeout",
-        "use `ring_s`",
-    ),
-    (
-        "musicclass musiconhold moh music_class moh-sound moh_sound hold_music",
-        "use `music`",
-    ),
-    (
-        "wrapuptime wrap_up_time wrapup wrap-up-time wrap_up_s",
-        "use `wrap_s`",
-    ),
+    ("member members agent agents static_agents tier tiers", "list the queue in `queues` of each [[agent]]"),
+    ("timeout ring_time ringtime ring_timeout agent_timeout", "use `ring_s`"),
+    ("musicclass musiconhold moh music_class moh-sound moh_sound hold_music", "use `music`"),
+    ("wrapuptime wrap_up_time wrapup wrap-up-time wrap_up_s", "use `wrap_s`"),
     (
         "maxwait max_wait max_wait_time max-wait-time queue_timeout",
         "use `max_wait_s`, and `overflow` for the destination",
     ),
-    (
-        "maxlen max_len max_callers maxcallers",
-        "use `max_length`, and `overflow` for the destination",
-    ),
+    ("maxlen max_len max_callers maxcallers", "use `max_length`, and `overflow` for the destination"),
     (
         "joinempty leavewhenempty join_empty max-wait-time-with-no-agent",
         "use `no_agents` to set the destination when the queue is unstaffed",
@@ -188,44 +110,26 @@ const QUEUE: &[Row] = &[
         "announce_frequency announce-frequency periodic-announce-frequency announce-position",
         "use `announce_s` and `announce_position`",
     ),
-    (
-        "announce-holdtime announce_holdtime holdtime",
-        "use `announce_wait`",
-    ),
+    ("announce-holdtime announce_holdtime holdtime", "use `announce_wait`"),
     ("servicelevel service_level sla", "use `sl_s`"),
     ("ringstrategy ring_strategy", "use `strategy`"),
-    (
-        "number extension exten",
-        "add a [[number]] with `target = \"queue:NAME\"`",
-    ),
+    ("number extension exten", "add a [[number]] with `target = \"queue:NAME\"`"),
 ];
 
 const AGENT: &[Row] = &[
     ("queue", "use `queues`, a list"),
     ("number ext exten phone interface device", "use `extension`"),
-    (
-        "password pin secret code",
-        "remove it: agents sign in by dialling *11",
-    ),
-    (
-        "penalty level priority",
-        "use `skills`, and set the required skills in the [[queue]]",
-    ),
+    ("password pin secret code", "remove it: agents sign in by dialling *11"),
+    ("penalty level priority", "use `skills`, and set the required skills in the [[queue]]"),
     ("wrapuptime wrap_up_time wrap-up-time", "use `wrap_s`"),
 ];
 
 const RING_GROUP: &[Row] = &[
-    (
-        "extensions extension extension_list grplist list users member",
-        "use `members`",
-    ),
+    ("extensions extension extension_list grplist list users member", "use `members`"),
     ("number grpnum exten", "use `numbers`, a list"),
     ("strategy ringstrategy ring_strategy order", "use `ring`"),
     ("timeout ring_time grptime ringtime", "use `ring_s`"),
-    (
-        "destination no_answer failover fallback overflow postdest target",
-        "use `otherwise`",
-    ),
+    ("destination no_answer failover fallback overflow postdest target", "use `otherwise`"),
 ];
 
 const MENU: &[Row] = &[
@@ -235,14 +139,8 @@ const MENU: &[Row] = &[
         "use `play` for an audio file, or `say` for TTS",
     ),
     ("timeout digit_timeout", "use `wait_s`"),
-    (
-        "retries invalid_retries max_failures max-failures loops",
-        "use `tries`",
-    ),
-    (
-        "invalid invalid_destination timeout_destination default fallback",
-        "use `otherwise`",
-    ),
+    ("retries invalid_retries max_failures max-failures loops", "use `tries`"),
+    ("invalid invalid_destination timeout_destination default fallback", "use `otherwise`"),
 ];
 
 const MAILBOX: &[Row] = &[
@@ -281,67 +179,25 @@ const TRUNK: &[Row] = &[
          domain",
         "set `destinations = [\"sip:HOST\"]`, or `registrar = \"sip:HOST\"` if the carrier requires registration",
     ),
-    (
-        "port",
-        "append it to the host, as in `destinations = [\"sip:HOST:5060\"]`",
-    ),
-    (
-        "username user_name defaultuser account fromuser from_user from-user client_uri",
-        "use `user`",
-    ),
-    (
-        "authuser auth_user auth_username auth-username auth_id",
-        "use `login`",
-    ),
-    (
-        "password secret pass passwd auth_password remotesecret",
-        "put the password in a file and set `password_file`",
-    ),
-    (
-        "register registration register_string",
-        "set `auth = \"register\"` with `registrar`, `user` and `password_file`",
-    ),
-    (
-        "callerid cid outboundcid outbound_cid caller_id_number",
-        "use `caller_id`",
-    ),
-    (
-        "caller-id-in-from caller_id_in_from",
-        "set `from = \"caller\"`, or `from = \"account\"`",
-    ),
-    (
-        "maxchans max_channels maxchannels call_limit call-limit max_calls lines",
-        "use `channels`",
-    ),
-    (
-        "allow disallow codec codec_prefs codec-prefs",
-        "use `codecs`",
-    ),
+    ("port", "append it to the host, as in `destinations = [\"sip:HOST:5060\"]`"),
+    ("username user_name defaultuser account fromuser from_user from-user client_uri", "use `user`"),
+    ("authuser auth_user auth_username auth-username auth_id", "use `login`"),
+    ("password secret pass passwd auth_password remotesecret", "put the password in a file and set `password_file`"),
+    ("register registration register_string", "set `auth = \"register\"` with `registrar`, `user` and `password_file`"),
+    ("callerid cid outboundcid outbound_cid caller_id_number", "use `caller_id`"),
+    ("caller-id-in-from caller_id_in_from", "set `from = \"caller\"`, or `from = \"account\"`"),
+    ("maxchans max_channels maxchannels call_limit call-limit max_calls lines", "use `channels`"),
+    ("allow disallow codec codec_prefs codec-prefs", "use `codecs`"),
     ("dtmfmode dtmf_mode dtmf dtmf-type", "use `keys`"),
-    (
-        "qualify qualify_frequency qualifyfreq ping options",
-        "use `qualify_s`",
-    ),
-    (
-        "permit match acl allowed_ips cidr networks",
-        "use `sources`",
-    ),
-    (
-        "expiry expiration expires expire_seconds expire-seconds",
-        "use `expires_s`",
-    ),
+    ("qualify qualify_frequency qualifyfreq ping options", "use `qualify_s`"),
+    ("permit match acl allowed_ips cidr networks", "use `sources`"),
+    ("expiry expiration expires expire_seconds expire-seconds", "use `expires_s`"),
     (
         "context nat insecure directmedia direct_media canreinvite",
         "remove it: [[number]] routes inbound calls, and the rest is automatic",
     ),
-    (
-        "type",
-        "set `auth = \"register\"` if the carrier requires registration; otherwise remove it",
-    ),
-    (
-        "transport",
-        "append it to the host, as in `registrar = \"sip:HOST;transport=tcp\"`",
-    ),
+    ("type", "set `auth = \"register\"` if the carrier requires registration; otherwise remove it"),
+    ("transport", "append it to the host, as in `registrar = \"sip:HOST;transport=tcp\"`"),
     ("prepend dial_out_prefix prefix", "use `dial_prefix`"),
 ];
 
@@ -350,24 +206,16 @@ const ROUTE: &[Row] = &[
         "pattern match_pattern dial_pattern dial_patterns match expression exten number",
         "use `patterns`, or `prefix` for the leading digits",
     ),
-    (
-        "gateway carrier provider trunk_sequence destination",
-        "use `trunk`",
-    ),
+    ("gateway carrier provider trunk_sequence destination", "use `trunk`"),
     ("strip_digits stripped remove", "use `strip`"),
-    (
-        "add callerid",
-        "use `prepend`, `extensions`, or `caller_id` in the [[trunk]]",
-    ),
+    ("add callerid", "use `prepend`, `extensions`, or `caller_id` in the [[trunk]]"),
 ];
 
 /// How something is written here that other exchanges call `key` in such a section.
 pub(super) fn equivalent_key(section: &str, key: &str) -> Option<&'static str> {
     let key = key.to_ascii_lowercase();
     let (_, rows) = SECTIONS.iter().find(|(name, _)| *name == section)?;
-    let found = rows
-        .iter()
-        .find(|(names, _)| names.split(' ').any(|name| name == key));
+    let found = rows.iter().find(|(names, _)| names.split(' ').any(|name| name == key));
     found.map(|(_, ours)| *ours)
 }
 
@@ -400,9 +248,8 @@ mod tests {
     fn advice_names_what_there_is() {
         let known = known();
         let mut seen = BTreeSet::new();
-        let rows = SECTIONS.iter().flat_map(|(section, rows)| {
-            rows.iter().map(move |(names, ours)| (section, names, ours))
-        });
+        let rows =
+            SECTIONS.iter().flat_map(|(section, rows)| rows.iter().map(move |(names, ours)| (section, names, ours)));
         for (section, names, ours) in rows {
             let own = known.get(*section).expect(section);
             for name in names.split(' ') {
@@ -427,11 +274,7 @@ mod tests {
         let site = "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
             domain = \"t.example\"\n";
         for (section, line, words) in [
-            (
-                "[[trunk]]",
-                "host = \"sip.telco.example\"",
-                "`destinations = ",
-            ),
+            ("[[trunk]]", "host = \"sip.telco.example\"", "`destinations = "),
             ("[[trunk]]", "username = \"co1\"", "use `user`"),
             ("[[trunk]]", "type = \"register\"", "`auth = \"register\"`"),
             ("[[trunk]]", "password = \"geheim\"", "`password_file`"),

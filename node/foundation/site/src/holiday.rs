@@ -16,29 +16,18 @@ use super::read::{Part, SiteReader, duplicate, invalid_value, value_error};
 use crate::limits;
 
 pub(super) const HOLIDAY: &[NameKey] = &[
-    NameKey::manual(
-        "hours",
-        "\"office\"",
-        "the `[[hours]]` schedule it applies to",
-    ).since(1)
-    .required(),
+    NameKey::manual("hours", "\"office\"", "the `[[hours]]` schedule it applies to").since(1).required(),
     NameKey::manual("name", "\"New Year\"", "label for error messages").since(2),
     NameKey::manual(
         "date",
         "\"2027-01-01\"",
         "date (YYYY-MM-DD, quotes optional), inclusive range such as `\"2027-12-24..2027-12-31\"`, or a list of these",
-    ).since(1),
-    NameKey::manual(
-        "file",
-        "\"holidays.ics\"",
-        "iCalendar file of all-day events; `date` entries override it",
-    ).since(2)
-    .alternative_to("date"),
-    NameKey::manual(
-        "open",
-        "\"\"",
-        "hours on those dates, such as `09:00-12:00`; closed if empty or omitted",
-    ).since(1),
+    )
+    .since(1),
+    NameKey::manual("file", "\"holidays.ics\"", "iCalendar file of all-day events; `date` entries override it")
+        .since(2)
+        .alternative_to("date"),
+    NameKey::manual("open", "\"\"", "hours on those dates, such as `09:00-12:00`; closed if empty or omitted").since(1),
 ];
 
 impl SiteReader<'_> {
@@ -52,51 +41,24 @@ impl SiteReader<'_> {
         check(&[HOLIDAY], self, &mut part)?;
         let schedule = part.required("hours")?;
         let hours = self.hours_named(&schedule)?;
-        let label = part
-            .text("name")?
-            .map(|name| format!(" ({})", name.value))
-            .unwrap_or_default();
-        let spans = part
-            .text("open")?
-            .as_ref()
-            .map(parse_spans)
-            .transpose()?
-            .unwrap_or_default();
+        let label = part.text("name")?.map(|name| format!(" ({})", name.value)).unwrap_or_default();
+        let spans = part.text("open")?.as_ref().map(parse_spans).transpose()?.unwrap_or_default();
         let file = part.text("file")?;
         let ranges: Vec<Located<(Date, Date)>> = match &file {
             Some(file) => self.calendar(file)?,
-            None => part
-                .dates("date")?
-                .iter()
-                .map(range)
-                .collect::<Result<_, _>>()?,
+            None => part.dates("date")?.iter().map(range).collect::<Result<_, _>>()?,
         };
         let Some(spec) = self.read.site.hours.get_mut(&hours) else {
             return Ok(());
         };
-        for Located {
-            value: (first, last),
-            place,
-        } in ranges
-        {
+        for Located { value: (first, last), place } in ranges {
             for date in first.series(1.day()).take_while(|date| *date <= last) {
                 if file.is_none() && spec.holidays.contains_key(&day(date)) {
-                    return Err(duplicate(
-                        "holiday",
-                        &Located {
-                            value: format!("{date}{label}"),
-                            place,
-                        },
-                    ));
+                    return Err(duplicate("holiday", &Located { value: format!("{date}{label}"), place }));
                 }
-                spec.holidays
-                    .entry(day(date))
-                    .or_insert_with(|| spans.clone());
+                spec.holidays.entry(day(date)).or_insert_with(|| spans.clone());
                 if spec.holidays.len() > limits::HOLIDAYS_MAX {
-                    let what = format!(
-                        "business hours {} have too many holidays{label}",
-                        schedule.value
-                    );
+                    let what = format!("business hours {} have too many holidays{label}", schedule.value);
                     let next = format!("use at most {}", limits::HOLIDAYS_MAX);
                     return Err(value_error(what, next, place));
                 }
@@ -105,27 +67,17 @@ impl SiteReader<'_> {
         Ok(())
     }
 
-    fn calendar(
-        &mut self,
-        file: &Located<String>,
-    ) -> Result<Vec<Located<(Date, Date)>>, OperatorError> {
+    fn calendar(&mut self, file: &Located<String>) -> Result<Vec<Located<(Date, Date)>>, OperatorError> {
         let today = Timestamp::now().to_zoned(TimeZone::UTC).date();
         let horizon = today.year() + limits::HOLIDAY_YEARS_AHEAD;
-        let dates =
-            ics::dates(self.attachment(file)?, today.year() - 1, horizon).map_err(|error| {
-                let place = error.location(&file.value);
-                value_error(error.what, error.next, place)
-            })?;
+        let dates = ics::dates(self.attachment(file)?, today.year() - 1, horizon).map_err(|error| {
+            let place = error.location(&file.value);
+            value_error(error.what, error.next, place)
+        })?;
         if dates.last().is_none_or(|last| *last < today) {
-            self.read.ineffective.push(format!(
-                "{}: the calendar has no upcoming holidays",
-                file.value
-            ));
+            self.read.ineffective.push(format!("{}: the calendar has no upcoming holidays", file.value));
         }
-        Ok(dates
-            .into_iter()
-            .map(|date| file.with_value((date, date)))
-            .collect())
+        Ok(dates.into_iter().map(|date| file.with_value((date, date))).collect())
     }
 }
 
@@ -133,27 +85,16 @@ impl SiteReader<'_> {
 fn range(text: &Located<String>) -> Result<Located<(Date, Date)>, OperatorError> {
     let date = |part: &str| {
         // The parser would also accept, and drop, a time of day.
-        let date = part
-            .parse::<Date>()
-            .ok()
-            .filter(|date| date.to_string() == part);
+        let date = part.parse::<Date>().ok().filter(|date| date.to_string() == part);
         date.ok_or_else(|| {
-            invalid_value(
-                text,
-                "a valid date",
-                "use YYYY-MM-DD, such as \"2027-01-01\" or \"2027-12-24..2027-12-31\"",
-            )
+            invalid_value(text, "a valid date", "use YYYY-MM-DD, such as \"2027-01-01\" or \"2027-12-24..2027-12-31\"")
         })
     };
     let written = text.value.as_str();
     let (first, last) = written.split_once("..").unwrap_or((written, written));
     let (first, last) = (date(first.trim())?, date(last.trim())?);
     if last < first {
-        return Err(invalid_value(
-            text,
-            "a valid date range",
-            "put the earlier date first",
-        ));
+        return Err(invalid_value(text, "a valid date range", "put the earlier date first"));
     }
     Ok(text.with_value((first, last)))
 }

@@ -14,23 +14,15 @@ use strowger_platform::toml_reader::Located;
 
 use super::keys::{HoursKey, NumberKey, fill};
 use super::night_mode::{self, NightModeKeys};
-use super::read::{
-    Part, SiteReader, check_limit, check_reference, duplicate, invalid_value, read_name,
-    value_error,
-};
+use super::read::{Part, SiteReader, check_limit, check_reference, duplicate, invalid_value, read_name, value_error};
 use super::{bind, words};
 use crate::limits;
 
 pub(super) const HOURS: &[HoursKey] = &[
-    HoursKey::manual("name", "\"office\"", "schedule name")
-        .since(1)
-        .required(),
-    HoursKey::bound(
-        "timezone",
-        "\"Asia/Shanghai\"",
-        "time zone; defaults to the tenant's",
-        |hours| bind::parsed(&mut hours.timezone, zone_named),
-    )
+    HoursKey::manual("name", "\"office\"", "schedule name").since(1).required(),
+    HoursKey::bound("timezone", "\"Asia/Shanghai\"", "time zone; defaults to the tenant's", |hours| {
+        bind::parsed(&mut hours.timezone, zone_named)
+    })
     .since(1),
     day_of_week::<0>("mon", "\"09:00-12:00 13:00-18:00\"", "Monday hours"),
     day_of_week::<1>("tue", "\"09:00-18:00\"", "Tuesday hours"),
@@ -44,11 +36,7 @@ pub(super) const HOURS: &[HoursKey] = &[
     night_mode::UNTIL,
 ];
 
-const fn day_of_week<const DAY: usize>(
-    name: &'static str,
-    example: &'static str,
-    meaning: &'static str,
-) -> HoursKey {
+const fn day_of_week<const DAY: usize>(name: &'static str, example: &'static str, meaning: &'static str) -> HoursKey {
     HoursKey::text(name, example, meaning, |_, hours, text| {
         hours.week[DAY] = parse_spans(&text)?;
         Ok(())
@@ -83,7 +71,8 @@ pub(super) const CLOSED: NumberKey = NumberKey::text(
         }
         Ok(())
     },
-).since(1)
+)
+.since(1)
 .requires("hours")
 .display_with(|number| {
     let closed = number.hours.as_ref().map(|(_, closed)| match closed {
@@ -95,11 +84,7 @@ pub(super) const CLOSED: NumberKey = NumberKey::text(
 
 impl SiteReader<'_> {
     /// Reads `[[hours]]` and `[[holiday]]`.
-    pub(super) fn hours(
-        &mut self,
-        hours: Vec<Part<'_, '_>>,
-        holidays: Vec<Part<'_, '_>>,
-    ) -> Vec<NightModeKeys> {
+    pub(super) fn hours(&mut self, hours: Vec<Part<'_, '_>>, holidays: Vec<Part<'_, '_>>) -> Vec<NightModeKeys> {
         let mut night_modes = Vec::new();
         let mut names = Vec::with_capacity(hours.len());
         for part in hours {
@@ -112,8 +97,7 @@ impl SiteReader<'_> {
         self.holidays(holidays);
         for name in names {
             let opens = self.opens(&name);
-            self.noted
-                .add_section_result("hours", Some(&name.value), opens);
+            self.noted.add_section_result("hours", Some(&name.value), opens);
         }
         night_modes
     }
@@ -123,10 +107,7 @@ impl SiteReader<'_> {
         mut part: Part<'_, '_>,
         night_modes: &mut Vec<NightModeKeys>,
     ) -> Result<Located<String>, OperatorError> {
-        let mut spec = HoursSpec {
-            timezone: self.read.site.timezone.clone(),
-            ..HoursSpec::default()
-        };
+        let mut spec = HoursSpec { timezone: self.read.site.timezone.clone(), ..HoursSpec::default() };
         fill(&[HOURS], self, &mut part, &mut spec)?;
         let name = read_name(&mut part, "name")?;
         night_modes.extend(NightModeKeys::read(&mut part, &name.value)?);
@@ -138,9 +119,7 @@ impl SiteReader<'_> {
     /// Refuses opening hours that never open, after the holidays were read.
     fn opens(&self, name: &Located<String>) -> Result<(), OperatorError> {
         let spec = self.read.site.hours.get(&HoursName::from(&*name.value));
-        let mut days = spec
-            .into_iter()
-            .flat_map(|spec| spec.week.iter().chain(spec.holidays.values()));
+        let mut days = spec.into_iter().flat_map(|spec| spec.week.iter().chain(spec.holidays.values()));
         if days.any(|day| !day.is_empty()) {
             return Ok(());
         }
@@ -170,16 +149,8 @@ pub(super) fn zone_named(text: Located<String>) -> Result<String, OperatorError>
 /// Reads spans such as `09:00-12:00 13:00-18:00`, which must be in order and not overlap.
 pub(super) fn parse_spans(text: &Located<String>) -> Result<Vec<Span>, OperatorError> {
     let mut spans: Vec<Span> = Vec::new();
-    let plain = text
-        .value
-        .replace(['–', '—', '~', '～'], "-")
-        .replace([',', '，'], " ")
-        .replace('：', ":");
-    let plain = plain
-        .split('-')
-        .map(str::trim)
-        .collect::<Vec<_>>()
-        .join("-");
+    let plain = text.value.replace(['–', '—', '~', '～'], "-").replace([',', '，'], " ").replace('：', ":");
+    let plain = plain.split('-').map(str::trim).collect::<Vec<_>>().join("-");
     for word in plain.split_whitespace().filter(|_| plain != "closed") {
         let times = word.split_once('-');
         let times = times.and_then(|(from, to)| Some((minute(from)?, minute(to)?)));
@@ -197,12 +168,7 @@ pub(super) fn parse_spans(text: &Located<String>) -> Result<Vec<Span>, OperatorE
             let what = format!("time range {word} starts before the previous one ends");
             return fault(what, "list the ranges in order, without overlaps");
         }
-        check_limit(
-            spans.len(),
-            limits::SPANS_PER_DAY_MAX,
-            "time ranges in one day",
-            &text.place,
-        )?;
+        check_limit(spans.len(), limits::SPANS_PER_DAY_MAX, "time ranges in one day", &text.place)?;
         spans.push(Span { from, to });
     }
     Ok(spans)
@@ -215,10 +181,7 @@ fn minute(text: &str) -> Option<u16> {
         let plain = text.len() == 2 && text.bytes().all(|byte| byte.is_ascii_digit());
         plain.then(|| text.parse::<u16>().ok()).flatten()
     };
-    let (hour, minute) = (
-        two(&format!("{hour:0>2}")).filter(|_| !hour.is_empty())?,
-        two(minute)?,
-    );
+    let (hour, minute) = (two(&format!("{hour:0>2}")).filter(|_| !hour.is_empty())?, two(minute)?);
     let at = hour * 60 + minute;
     (minute < 60 && at <= DAY_MIN).then_some(at)
 }
@@ -229,9 +192,7 @@ pub fn format_spans(spans: &[Span]) -> String {
         return "closed".to_owned();
     }
     let time = |at: u16| format!("{:02}:{:02}", at / 60, at % 60);
-    let words = spans
-        .iter()
-        .map(|span| format!("{}-{}", time(span.from), time(span.to)));
+    let words = spans.iter().map(|span| format!("{}-{}", time(span.from), time(span.to)));
     words.collect::<Vec<_>>().join(" ")
 }
 

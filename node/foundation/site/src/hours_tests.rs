@@ -46,14 +46,8 @@ fn a_day_is_worked_out_in_the_zone_of_the_hours() {
     );
     let spec = office(&text);
     let table = [
-        (
-            "2027-01-11",
-            "2027-01-11T08:00-11:00 2027-01-11T12:00-17:00",
-        ),
-        (
-            "2027-07-12",
-            "2027-07-12T07:00-10:00 2027-07-12T11:00-16:00",
-        ),
+        ("2027-01-11", "2027-01-11T08:00-11:00 2027-01-11T12:00-17:00"),
+        ("2027-07-12", "2027-07-12T07:00-10:00 2027-07-12T11:00-16:00"),
         ("2027-01-12", ""),
         // Holidays, one closed and one open until midnight.
         ("2027-01-04", ""),
@@ -70,25 +64,13 @@ fn a_day_is_worked_out_in_the_zone_of_the_hours() {
 
 #[test]
 fn a_span_opens_whenever_the_clock_shows_it() {
-    let sunday = |spans: &str| {
-        office(&format!(
-            "[[hours]]\nname = \"office\"\nsun = \"{spans}\"\n"
-        ))
-    };
+    let sunday = |spans: &str| office(&format!("[[hours]]\nname = \"office\"\nsun = \"{spans}\"\n"));
     let table = [
         ("02:15-02:45", "2027-03-28", ""),
         ("02:30-03:30", "2027-03-28", "2027-03-28T01:00-01:30"),
         ("01:30-02:30", "2027-03-28", "2027-03-28T00:30-01:00"),
-        (
-            "02:15-02:45",
-            "2027-10-31",
-            "2027-10-31T00:15-00:45 2027-10-31T01:15-01:45",
-        ),
-        (
-            "01:00-02:30 02:30-04:00",
-            "2027-10-31",
-            "2027-10-30T23:00-03:00",
-        ),
+        ("02:15-02:45", "2027-10-31", "2027-10-31T00:15-00:45 2027-10-31T01:15-01:45"),
+        ("01:00-02:30 02:30-04:00", "2027-10-31", "2027-10-30T23:00-03:00"),
         ("00:00-24:00", "2027-03-28", "2027-03-27T23:00-22:00"),
         ("00:00-24:00", "2027-10-31", "2027-10-30T22:00-23:00"),
     ];
@@ -119,11 +101,7 @@ fn the_days_to_come_are_the_days_one_by_one() {
             assert!(found.until.since(now) >= 15 * 86_400_000);
             let mut date = first;
             for _ in 0..14 {
-                let day = OpenTimes {
-                    name: found.name.clone(),
-                    until: found.until,
-                    open: open_times_on(spec, date),
-                };
+                let day = OpenTimes { name: found.name.clone(), until: found.until, open: open_times_on(spec, date) };
                 assert!(!day.open.is_empty());
                 for (from, to) in &day.open {
                     for at in [from.0, to.0 - 1] {
@@ -149,9 +127,7 @@ fn date_of(ms: u64, zone: &str) -> Date {
 #[test]
 fn numbers_follow_hours() {
     let number = |rest: &str| {
-        let text = format!(
-            "{WEEK}[[number]]\nnumber = \"4008\"\ntarget = \"queue:main\"\nhours = \"office\"\n{rest}"
-        );
+        let text = format!("{WEEK}[[number]]\nnumber = \"4008\"\ntarget = \"queue:main\"\nhours = \"office\"\n{rest}");
         let site = site(&text).expect("valid");
         let number = site.numbers.get("4008").expect("it is there");
         number.hours.clone().expect("it follows them").1
@@ -162,10 +138,7 @@ fn numbers_follow_hours() {
     };
     assert_eq!(told(number("")), Some("en"));
     assert_eq!(told(number("closed = \"announcement\"\n")), Some("en"));
-    assert_eq!(
-        told(number("closed = \"announcement\"\nlanguage = \"zh\"\n")),
-        Some("zh")
-    );
+    assert_eq!(told(number("closed = \"announcement\"\nlanguage = \"zh\"\n")), Some("zh"));
     let extension = AfterHoursAction::To(Target::Extension("1001".into()));
     assert_eq!(number("closed = \"extension:1001\"\n"), extension);
 }
@@ -177,51 +150,16 @@ fn hours_that_make_no_sense_are_refused_with_their_line() {
     let table = [
         ("mon = \"18:00-09:00\"", "site.toml:13", "SW0203", "24:00"),
         ("mon = \"09:00-09:00\"", "site.toml:13", "SW0203", "24:00"),
-        (
-            "mon = \"09:00-12:00 11:00-13:00\"",
-            "site.toml:13",
-            "SW0203",
-            "without overlaps",
-        ),
-        (
-            "mon = \"13:00-18:00 09:00-12:00\"",
-            "site.toml:13",
-            "SW0203",
-            "without overlaps",
-        ),
+        ("mon = \"09:00-12:00 11:00-13:00\"", "site.toml:13", "SW0203", "without overlaps"),
+        ("mon = \"13:00-18:00 09:00-12:00\"", "site.toml:13", "SW0203", "without overlaps"),
         ("mon = \"9-12\"", "site.toml:13", "SW0203", "09:00-12:00"),
-        (
-            "mon = \"09:60-12:00\"",
-            "site.toml:13",
-            "SW0203",
-            "09:00-12:00",
-        ),
-        (
-            "mon = \"09:00-24:01\"",
-            "site.toml:13",
-            "SW0203",
-            "09:00-12:00",
-        ),
-        (
-            "mon = \"99:00-99:01\"",
-            "site.toml:13",
-            "SW0203",
-            "09:00-12:00",
-        ),
+        ("mon = \"09:60-12:00\"", "site.toml:13", "SW0203", "09:00-12:00"),
+        ("mon = \"09:00-24:01\"", "site.toml:13", "SW0203", "09:00-12:00"),
+        ("mon = \"99:00-99:01\"", "site.toml:13", "SW0203", "09:00-12:00"),
         ("mon = \"always\"", "site.toml:13", "SW0203", "09:00-12:00"),
         ("mon = \"\"", "site.toml:12", "SW0203", "mon ="),
-        (
-            "monday = \"09:00-10:00\"",
-            "site.toml:13",
-            "SW0202",
-            "`mon`",
-        ),
-        (
-            "mon = \"09:00-10:00\"\ntimezone = \"Mars\"",
-            "site.toml:14",
-            "SW0203",
-            "IANA",
-        ),
+        ("monday = \"09:00-10:00\"", "site.toml:13", "SW0202", "`mon`"),
+        ("mon = \"09:00-10:00\"\ntimezone = \"Mars\"", "site.toml:14", "SW0203", "IANA"),
     ];
     for (line, place, code, next) in table {
         let text = format!("[[hours]]\nname = \"office\"\n{line}\n");
@@ -231,33 +169,13 @@ fn hours_that_make_no_sense_are_refused_with_their_line() {
     }
     let table = [
         (format!("{number}hours = \"ofice\"\n"), "SW0205", "`office`"),
-        (
-            format!("{number}closed = \"queue:main\"\n"),
-            "SW0203",
-            "hours =",
-        ),
-        (
-            format!("{number}hours = \"office\"\nclosed = \"queue:night\"\n"),
-            "SW0205",
-            "[[queue]]",
-        ),
-        (
-            format!("{number}hours = \"office\"\nclosed = \"bye\"\n"),
-            "SW0203",
-            "queue:NAME",
-        ),
-        (
-            format!("{number}hours = \"office\"\nlanguage = \"fr\"\n"),
-            "SW0203",
-            "\"zh\"",
-        ),
+        (format!("{number}closed = \"queue:main\"\n"), "SW0203", "hours ="),
+        (format!("{number}hours = \"office\"\nclosed = \"queue:night\"\n"), "SW0205", "[[queue]]"),
+        (format!("{number}hours = \"office\"\nclosed = \"bye\"\n"), "SW0203", "queue:NAME"),
+        (format!("{number}hours = \"office\"\nlanguage = \"fr\"\n"), "SW0203", "\"zh\""),
         (holiday.replace("office", "night"), "SW0205", "[[hours]]"),
         (holiday.replace("01-01", "02-30"), "SW0203", "2027-01-01"),
-        (
-            holiday.replace("open = \"\"", "open = \"12:00-10:00\""),
-            "SW0203",
-            "24:00",
-        ),
+        (holiday.replace("open = \"\"", "open = \"12:00-10:00\""), "SW0203", "24:00"),
         (holiday.repeat(2), "SW0204", "remove"),
         (WEEK.to_owned(), "SW0204", "remove"),
     ];

@@ -61,29 +61,16 @@ struct Importer {
 ///
 /// # Errors
 /// The invalid rows; nothing is imported then.
-pub fn import(
-    site: &Site,
-    text: &str,
-    sheet: Sheet<'_>,
-    replace: bool,
-) -> Result<Import, InvalidSheet> {
+pub fn import(site: &Site, text: &str, sheet: Sheet<'_>, replace: bool) -> Result<Import, InvalidSheet> {
     let mut importer = Importer {
-        made: Import {
-            site: site.clone(),
-            ..Import::default()
-        },
+        made: Import { site: site.clone(), ..Import::default() },
         directory: Directory::from_site(site),
         defined: defined_mailboxes(text),
         targets: describe::reachable_targets(site),
     };
     let limit = limits::EXTENSION_IMPORT_ROWS_MAX;
-    let (mut users, mut warnings) = sheet.read(
-        site,
-        &pbx::extensions(),
-        pbx::require_extensions,
-        limit,
-        |table, row| importer.add(table, row),
-    )?;
+    let (mut users, mut warnings) =
+        sheet.read(site, &pbx::extensions(), pbx::require_extensions, limit, |table, row| importer.add(table, row))?;
     if replace {
         importer.remove_unlisted(sheet.file)?;
     }
@@ -93,7 +80,10 @@ pub fn import(
         let extension = Extension::from(user.extension.as_str());
         made.disabled += usize::from(user.is_disabled);
         if user.is_disabled && made.site.extensions.contains_key(&extension) {
-            user.notes.push("it already exists here and stays active: remove it from the site file, or import with --replace".to_owned());
+            user.notes.push(
+                "it already exists here and stays active: remove it from the site file, or import with --replace"
+                    .to_owned(),
+            );
         }
         if let Some(change) = follow_me::change(&made.site, &directory, user) {
             made.follow_me.insert(extension, change);
@@ -107,16 +97,17 @@ pub fn import(
 impl Import {
     /// Leaves out what a cluster below feature level 3 cannot store.
     pub fn restrict_to_level_2(&mut self) {
-        let mut lists = std::mem::take(&mut self.follow_me)
-            .into_values()
-            .filter_map(|change| change.numbers);
+        let mut lists = std::mem::take(&mut self.follow_me).into_values().filter_map(|change| change.numbers);
         let mut has_dropped = lists.any(|list| !list.is_empty());
         for spec in self.site.extensions.values_mut() {
             has_dropped |= spec.record.take().is_some();
             has_dropped |= std::mem::take(&mut spec.is_unlisted);
         }
         if has_dropped {
-            self.warnings.push("Follow Me, recording and phonebook columns ignored: import again once all nodes are upgraded".to_owned());
+            self.warnings.push(
+                "Follow Me, recording and phonebook columns ignored: import again once all nodes are upgraded"
+                    .to_owned(),
+            );
         }
     }
 
@@ -125,26 +116,20 @@ impl Import {
     }
 
     fn check(&self, user: &User, extension: &Extension) -> Result<(), Error> {
-        read::check_name(&user.extension)
-            .map_err(|why| Error::new(why, "use letters, digits and . - _ + * #"))?;
-        let name = Located {
-            value: user.extension.clone(),
-            place: String::new(),
-        };
+        read::check_name(&user.extension).map_err(|why| Error::new(why, "use letters, digits and . - _ + * #"))?;
+        let name = Located { value: user.extension.clone(), place: String::new() };
         slips::check_typo(&name).map_err(|fault| Error::new(fault.what, fault.next))?;
         Err(match self.site.extensions.get(extension) {
-            _ if self.lists(extension) => Error::new(
-                format!("duplicate extension {extension}"),
-                "remove one of the lines",
-            ),
+            _ if self.lists(extension) => {
+                Error::new(format!("duplicate extension {extension}"), "remove one of the lines")
+            }
             _ if user.password.is_none() && user.expects_password => Error::new(
                 "the password is missing",
                 "add a password, or remove the line and use `range` in the site file to generate one",
             ),
-            Some(spec) if spec.contact.is_some() => Error::new(
-                format!("extension {extension} is a static device and has no password"),
-                "remove the line",
-            ),
+            Some(spec) if spec.contact.is_some() => {
+                Error::new(format!("extension {extension} is a static device and has no password"), "remove the line")
+            }
             None if self.site.numbers.contains_key(extension.as_str())
                 || self.site.pages.contains_key(extension.as_str()) =>
             {
@@ -153,10 +138,9 @@ impl Import {
                     "use another extension",
                 )
             }
-            None if self.site.extensions.len() >= limits::EXTENSIONS_MAX => Error::new(
-                "too many extensions",
-                format!("use at most {}", limits::EXTENSIONS_MAX),
-            ),
+            None if self.site.extensions.len() >= limits::EXTENSIONS_MAX => {
+                Error::new("too many extensions", format!("use at most {}", limits::EXTENSIONS_MAX))
+            }
             None => return pbx::check_new_extension(extension.as_str()),
             Some(_) => return Ok(()),
         })
@@ -173,8 +157,7 @@ impl Importer {
         let made = &mut self.made;
         made.check(&user, &extension)?;
         if let Some(number) = &mut user.emergency_caller_id {
-            *number = super::emergency::caller_id(number, "")
-                .map_err(|fault| Error::new(fault.what, fault.next))?;
+            *number = super::emergency::caller_id(number, "").map_err(|fault| Error::new(fault.what, fault.next))?;
         }
         if let Some(password) = user.password.take() {
             made.passwords.insert(extension.clone(), password);
@@ -221,19 +204,21 @@ impl Importer {
             spec.is_unlisted = user.is_unlisted;
         }
         if table.has("emergency_caller_id") {
-            spec.emergency_caller_id
-                .clone_from(&user.emergency_caller_id);
+            spec.emergency_caller_id.clone_from(&user.emergency_caller_id);
         }
         if let Some(written) = &user.caller_id {
-            match numbering::strip_separators(written).filter(|number| users::is_own_number(site, &self.directory, number)) {
+            match numbering::strip_separators(written)
+                .filter(|number| users::is_own_number(site, &self.directory, number))
+            {
                 Some(number) => spec.caller_id = Some(number),
-                None => user.notes.push(format!("caller ID \"{written}\" ignored: it must match a [[number]] or a trunk's caller_id")),
+                None => user.notes.push(format!(
+                    "caller ID \"{written}\" ignored: it must match a [[number]] or a trunk's caller_id"
+                )),
             }
         } else if table.has("caller_id") {
             spec.caller_id = None;
         }
-        site.extensions
-            .insert(Extension::from(user.extension.as_str()), spec);
+        site.extensions.insert(Extension::from(user.extension.as_str()), spec);
     }
 
     fn configure_voicemail(&mut self, table: &Table, user: &mut User) {
@@ -243,12 +228,13 @@ impl Importer {
         let is_target = self.targets.contains(&format!("mailbox:{name}"));
         if self.defined.contains(&user.extension) || is_removed && is_target {
             if user.voicemail || is_removed {
-                user.notes.push("voicemail columns ignored: the site file defines or routes to this voicemail box".to_owned());
+                user.notes.push(
+                    "voicemail columns ignored: the site file defines or routes to this voicemail box".to_owned(),
+                );
             }
         } else if is_removed {
             boxes.remove(&name);
-            user.notes
-                .push("voicemail is off, so its voicemail box is removed".to_owned());
+            user.notes.push("voicemail is off, so its voicemail box is removed".to_owned());
         } else if user.voicemail || boxes.contains_key(&name) {
             let spec = boxes.entry(name).or_insert_with(|| users::mailbox(user));
             if table.has("voicemail_pin") {
@@ -262,32 +248,18 @@ impl Importer {
 
     fn remove_unlisted(&mut self, file: &str) -> Result<(), OperatorError> {
         let made = &mut self.made;
-        let rest: BTreeSet<Extension> = made
-            .site
-            .imported
-            .iter()
-            .filter(|one| !made.lists(one))
-            .cloned()
-            .collect();
+        let rest: BTreeSet<Extension> = made.site.imported.iter().filter(|one| !made.lists(one)).cloned().collect();
         for extension in &rest {
             let mailbox = format!("mailbox:{extension}");
-            let is_referenced =
-                self.targets.contains(&mailbox) || self.defined.contains(extension.as_str());
-            if let Some(user) = user_of(&made.site, extension).or(is_referenced.then_some(mailbox))
-            {
-                let what =
-                    format!("extension {extension} is missing from the file, but {user} uses it");
+            let is_referenced = self.targets.contains(&mailbox) || self.defined.contains(extension.as_str());
+            if let Some(user) = user_of(&made.site, extension).or(is_referenced.then_some(mailbox)) {
+                let what = format!("extension {extension} is missing from the file, but {user} uses it");
                 let next = "keep it in the file, or first remove the reference from the site configuration";
-                return Err(
-                    OperatorError::new(code::SITE_REFERENCE, what, next).at(file.to_owned())
-                );
+                return Err(OperatorError::new(code::SITE_REFERENCE, what, next).at(file.to_owned()));
             }
             made.site.extensions.remove(extension);
             made.site.imported.remove(extension);
-            made.site
-                .mailboxes
-                .all
-                .remove(&MailboxName::from(extension.as_str()));
+            made.site.mailboxes.all.remove(&MailboxName::from(extension.as_str()));
         }
         made.removed = rest;
         Ok(())
@@ -295,32 +267,17 @@ impl Importer {
 }
 
 fn settings(site: &Site, extension: &Extension) -> (ExtensionSpec, Option<MailboxSpec>) {
-    let mailbox = site
-        .mailboxes
-        .all
-        .get(&MailboxName::from(extension.as_str()));
-    (
-        site.extensions.get(extension).cloned().unwrap_or_default(),
-        mailbox.cloned(),
-    )
+    let mailbox = site.mailboxes.all.get(&MailboxName::from(extension.as_str()));
+    (site.extensions.get(extension).cloned().unwrap_or_default(), mailbox.cloned())
 }
 
 /// The stored site does not record where a voicemail box came from, so the site file has to tell.
 fn defined_mailboxes(text: &str) -> BTreeSet<String> {
     let table = text.parse::<toml::Table>().unwrap_or_default();
     let mut names = BTreeSet::new();
-    for section in table
-        .get("mailbox")
-        .and_then(toml::Value::as_array)
-        .into_iter()
-        .flatten()
-    {
+    for section in table.get("mailbox").and_then(toml::Value::as_array).into_iter().flatten() {
         let written = |key: &str| section.get(key).and_then(toml::Value::as_str);
-        names.extend(
-            written("extension")
-                .and_then(|text| range::expand(text).ok())
-                .unwrap_or_default(),
-        );
+        names.extend(written("extension").and_then(|text| range::expand(text).ok()).unwrap_or_default());
         names.extend(written("queue").map(str::to_owned));
     }
     names
@@ -334,23 +291,14 @@ pub fn imported_extensions(site: &Site, text: &str) -> ImportedExtensions {
     let defined = defined_mailboxes(text);
     let entries = site.imported.iter().map(|extension| {
         let (spec, mailbox) = settings(site, extension);
-        (
-            extension.clone(),
-            (
-                spec,
-                mailbox.filter(|_| !defined.contains(extension.as_str())),
-            ),
-        )
+        (extension.clone(), (spec, mailbox.filter(|_| !defined.contains(extension.as_str()))))
     });
     entries.collect()
 }
 
 impl SiteReader<'_> {
     /// Adds the imported extensions, so that the remaining sections can refer to them.
-    pub(super) fn carry_over(
-        &mut self,
-        imported: &ImportedExtensions,
-    ) -> Result<(), OperatorError> {
+    pub(super) fn carry_over(&mut self, imported: &ImportedExtensions) -> Result<(), OperatorError> {
         let site = &mut self.read.site;
         carry_over(site, imported)?;
         let defined: BTreeSet<String> = self.mailboxes.iter().cloned().collect();
@@ -361,12 +309,9 @@ impl SiteReader<'_> {
             // A password is generated only where it is missing.
             self.read.generated.insert(extension.clone());
             let place = format!("caller ID of imported extension {extension}");
-            self.shown
-                .extend(spec.caller_id.clone().map(|value| Located { value, place }));
+            self.shown.extend(spec.caller_id.clone().map(|value| Located { value, place }));
             if defined.contains(extension.as_str()) {
-                site.mailboxes
-                    .all
-                    .remove(&MailboxName::from(extension.as_str()));
+                site.mailboxes.all.remove(&MailboxName::from(extension.as_str()));
             } else if mailbox.is_some() {
                 self.mailboxes.push(extension.to_string());
             }
@@ -382,17 +327,11 @@ fn user_of(site: &Site, extension: &Extension) -> Option<String> {
         .iter()
         .find(|(_, spec)| spec.extension.as_ref() == Some(extension))
         .map(|(id, _)| format!("agent {id}"));
-    let page = site
-        .pages
-        .iter()
-        .find(|(_, spec)| spec.members.contains(extension) || spec.callers.contains(extension));
+    let page = site.pages.iter().find(|(_, spec)| spec.members.contains(extension) || spec.callers.contains(extension));
     let page = page.map(|(number, _)| format!("paging group {number}"));
     let target = Target::Extension(extension.clone());
     let is_member = !site.mailboxes.shared_with(extension).is_empty();
-    let is_operator = site
-        .mailboxes
-        .operators()
-        .any(|operator| *operator == target);
+    let is_operator = site.mailboxes.operators().any(|operator| *operator == target);
     let mailbox = (is_member || is_operator).then(|| "a voicemail box".to_owned());
     agent.or(page).or(mailbox).or_else(|| {
         let mut numbers = site.numbers.iter();
@@ -415,10 +354,7 @@ pub fn carry_over(site: &mut Site, imported: &ImportedExtensions) -> Result<(), 
             return Err(number_taken(extension.as_str()));
         }
         if let Some(mailbox) = mailbox {
-            site.mailboxes
-                .all
-                .entry(mailbox.owner.mailbox())
-                .or_insert_with(|| mailbox.clone());
+            site.mailboxes.all.entry(mailbox.owner.mailbox()).or_insert_with(|| mailbox.clone());
         }
         site.extensions.insert(extension.clone(), spec.clone());
         site.imported.insert(extension.clone());
@@ -428,16 +364,12 @@ pub fn carry_over(site: &mut Site, imported: &ImportedExtensions) -> Result<(), 
 
 fn number_taken(number: &str) -> OperatorError {
     let what = format!("number {number} is an imported extension");
-    let next =
-        "use another number, or remove the extension with `strowger extension import --replace`";
+    let next = "use another number, or remove the extension with `strowger extension import --replace`";
     OperatorError::new(code::SITE_DUPLICATE, what, next)
 }
 
 /// The error if a number of the text is the same as an imported extension.
-pub(super) fn check_number(
-    number: &Located<String>,
-    imported: &BTreeSet<Extension>,
-) -> Option<OperatorError> {
+pub(super) fn check_number(number: &Located<String>, imported: &BTreeSet<Extension>) -> Option<OperatorError> {
     imported
         .contains(&Extension::from(number.value.as_str()))
         .then(|| number_taken(&number.value).at(number.place.clone()))
@@ -462,46 +394,24 @@ mod tests {
         set.iter().map(Extension::as_str).collect()
     }
 
-    fn import(
-        site: &Site,
-        file: &str,
-        bytes: &[u8],
-        replace: bool,
-    ) -> Result<Import, OperatorError> {
+    fn import(site: &Site, file: &str, bytes: &[u8], replace: bool) -> Result<Import, OperatorError> {
         Ok(super::import(site, SITE, Sheet::new(file, bytes), replace)?)
     }
 
     #[test]
     fn every_invalid_row_has_its_original_line() {
-        let sheet = Sheet {
-            file: "u.xlsx",
-            bytes: b"extension,password\n4008,a\n51,b\n52,\n",
-            lines: &[4, 5, 9],
-        };
+        let sheet = Sheet { file: "u.xlsx", bytes: b"extension,password\n4008,a\n51,b\n52,\n", lines: &[4, 5, 9] };
         let invalid = super::import(&site(), SITE, sheet, false).expect_err("two rows");
-        assert_eq!(
-            Vec::from_iter(invalid.rows.iter().map(|row| row.line)),
-            [4, 9]
-        );
+        assert_eq!(Vec::from_iter(invalid.rows.iter().map(|row| row.line)), [4, 9]);
     }
 
     #[test]
     fn freepbx_emergency_cid_is_imported_or_rejected() {
         let csv = b"extension,secret,emergency_cid\n51,a,Depot <040 555099>\n";
         let made = import(&site(), "u.csv", csv, false).expect("valid");
-        assert_eq!(
-            made.site
-                .emergency_caller_id(&"51".into())
-                .expect("imported"),
-            "040555099"
-        );
-        let fault = import(
-            &site(),
-            "u.csv",
-            b"extension,secret,emergency_cid\n51,a,depot\n",
-            false,
-        )
-        .expect_err("not a number");
+        assert_eq!(made.site.emergency_caller_id(&"51".into()).expect("imported"), "040555099");
+        let fault =
+            import(&site(), "u.csv", b"extension,secret,emergency_cid\n51,a,depot\n", false).expect_err("not a number");
         assert_eq!(fault.place.as_deref(), Some("u.csv:2"));
     }
 
@@ -525,52 +435,34 @@ mod tests {
         let csv = b"extension,secret,findmefollow_grplist,findmefollow_enabled,findmefollow_pre_ring,findmefollow_needsconf\n\
             51,a,51-52-5550123#-52,yes,7,CHECKED\n52,b,52-1001,,0,\n";
         let made = import(&site(), "u.csv", csv, false).expect("valid");
-        let wanted =
-            [("52", true, 7_000), ("1001", false, 0)].map(|(to, on, delay_ms)| FollowMeChange {
-                enabled: Some(on),
-                numbers: Some(vec![to.to_owned()]),
-                delay_ms: Some(delay_ms),
-                ring_ms: None,
-                confirm: Some(on),
-            });
+        let wanted = [("52", true, 7_000), ("1001", false, 0)].map(|(to, on, delay_ms)| FollowMeChange {
+            enabled: Some(on),
+            numbers: Some(vec![to.to_owned()]),
+            delay_ms: Some(delay_ms),
+            ring_ms: None,
+            confirm: Some(on),
+        });
         assert_eq!(Vec::from_iter(made.follow_me.into_values()), wanted);
         assert!(made.warnings.concat().contains("\"5550123\" ignored"));
     }
 
     #[test]
     fn imported_settings_survive_apply_and_password_resets() {
-        let csv =
-            b"extension,secret,name,outboundcid,voicemail_vmpwd\n51,a,Ida,4008,0815\n52,b,,4009,\n";
+        let csv = b"extension,secret,name,outboundcid,voicemail_vmpwd\n51,a,Ida,4008,0815\n52,b,,4009,\n";
         let made = import(&site(), "u.csv", csv, false).expect("valid");
-        assert!(
-            made.warnings
-                .concat()
-                .contains("u.csv:3: extension 52: caller ID")
-        );
-        let made =
-            import(&made.site, "u.csv", b"extension,password\n51,c\n", false).expect("valid");
+        assert!(made.warnings.concat().contains("u.csv:3: extension 52: caller ID"));
+        let made = import(&made.site, "u.csv", b"extension,password\n51,c\n", false).expect("valid");
         let apply = |text: &str, imported: ImportedExtensions| {
-            crate::read_with_imports("site.toml", text, &BTreeMap::new(), &imported)
-                .expect("valid")
-                .site
+            crate::read_with_imports("site.toml", text, &BTreeMap::new(), &imported).expect("valid").site
         };
         let applied = apply(SITE, imported_extensions(&made.site, SITE));
         let (spec, mailbox) = settings(&applied, &Extension::from("51"));
-        assert_eq!(
-            (spec.name.as_deref(), spec.caller_id.as_deref()),
-            (Some("Ida"), Some("4008"))
-        );
+        assert_eq!((spec.name.as_deref(), spec.caller_id.as_deref()), (Some("Ida"), Some("4008")));
         assert_eq!(mailbox.expect("kept").pin.as_deref(), Some("0815"));
         let text = format!("{SITE}[[mailbox]]\nextension = \"51\"\n");
         let defined = apply(&text, imported_extensions(&applied, SITE));
-        assert!(
-            apply(SITE, imported_extensions(&defined, &text))
-                .mailboxes
-                .all
-                .is_empty()
-        );
-        let replaced =
-            import(&applied, "u.csv", b"extension,password\n52,b\n", true).expect("valid");
+        assert!(apply(SITE, imported_extensions(&defined, &text)).mailboxes.all.is_empty());
+        let replaced = import(&applied, "u.csv", b"extension,password\n52,b\n", true).expect("valid");
         assert!(replaced.site.mailboxes.all.is_empty());
     }
 
@@ -623,9 +515,7 @@ mod tests {
         let csv = b"extension,password\n5001,a\n5002,b\n";
         let made = import(&site(), "u.csv", csv, false).expect("valid");
         let imported = &imported_extensions(&made.site, SITE);
-        let apply = |text: &str| {
-            super::super::read_with_imports("site.toml", text, &BTreeMap::new(), imported)
-        };
+        let apply = |text: &str| super::super::read_with_imports("site.toml", text, &BTreeMap::new(), imported);
         let agent = "[[agent]]\nid = \"a1\"\nextension = \"5001\"\nqueues = [\"main\"]\n";
         let named = apply(&format!("{SITE}{agent}")).expect("valid");
         assert_eq!(names(&named.site.imported), ["5001", "5002"]);

@@ -6,9 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_api::{SITE_LANGUAGES, SITE_SECRET_KEYS, is_prompt_set_file};
-use strowger_model::ids::{
-    AccountId, BlobId, CopyName, CrmName, LookUpName, TrunkName, WebhookName,
-};
+use strowger_model::ids::{AccountId, BlobId, CopyName, CrmName, LookUpName, TrunkName, WebhookName};
 use strowger_model::site::{Account, CredentialSpec, Site, TurnSpec};
 
 use super::files::collect_paths;
@@ -38,10 +36,7 @@ impl SecretOwner {
                 let place = |site: &Site| {
                     let account = site.trunks.get(name)?.account.clone()?;
                     // How long a registration holds does not matter.
-                    Some(Account {
-                        expires_s: 0,
-                        ..account
-                    })
+                    Some(Account { expires_s: 0, ..account })
                 };
                 place(old) == place(new)
             }
@@ -73,9 +68,7 @@ pub fn secret_files(text: &str) -> Vec<SecretFile> {
                 "trunk" => SecretOwner::Trunk(TrunkName::from(name)),
                 "look_up" => SecretOwner::LookUp(LookUpName::from(name)),
                 "copy" => SecretOwner::LookUp(CopyName::from(name).secret()),
-                "transcription" => {
-                    SecretOwner::LookUp(strowger_model::site::TranscriptionSpec::secret(name))
-                }
+                "transcription" => SecretOwner::LookUp(strowger_model::site::TranscriptionSpec::secret(name)),
                 "crm" => SecretOwner::LookUp(CrmName::from(name).secret()),
                 "webhook" => SecretOwner::Webhook(WebhookName::from(name)),
                 "turn" => SecretOwner::LookUp(TurnSpec::secret(name)),
@@ -106,9 +99,7 @@ pub fn secret_files(text: &str) -> Vec<SecretFile> {
         }
     }
     let mut others = Vec::new();
-    table
-        .values()
-        .for_each(|value| collect_paths(value, &SITE_SECRET_KEYS, &mut others));
+    table.values().for_each(|value| collect_paths(value, &SITE_SECRET_KEYS, &mut others));
     let others: BTreeSet<&str> = others.into_iter().collect();
     let folders = table.get(SITE_LANGUAGES).map(language::prompt_dirs);
     let folders = folders.unwrap_or_default();
@@ -187,17 +178,13 @@ password_file = "telco.secret"
     #[test]
     fn site_is_read_again_from_the_files_it_keeps() {
         let people = "extension,password,name\n1001,geheim,Ann\n";
-        let files = [
-            ("hold.wav", wav()),
-            ("people.csv", people.as_bytes().to_vec()),
-            ("telco.secret", b"s3cret\n".to_vec()),
-        ];
+        let files =
+            [("hold.wav", wav()), ("people.csv", people.as_bytes().to_vec()), ("telco.secret", b"s3cret\n".to_vec())];
         let files = files.map(|(path, bytes)| (path.to_owned(), bytes));
         let first = read("site.toml", SITE, &BTreeMap::from(files)).expect("valid");
         let kept = first.site.files.iter();
-        let mut kept: BTreeMap<String, Vec<u8>> = kept
-            .map(|(path, id)| (path.clone(), first.blobs[id].clone()))
-            .collect();
+        let mut kept: BTreeMap<String, Vec<u8>> =
+            kept.map(|(path, id)| (path.clone(), first.blobs[id].clone())).collect();
         assert_eq!(Vec::from_iter(kept.keys()), ["hold.wav", "people.csv"]);
         let has_secret = |bytes: &Vec<u8>| String::from_utf8_lossy(bytes).contains("geheim");
         assert!(!kept.values().any(has_secret));

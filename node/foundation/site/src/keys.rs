@@ -10,11 +10,10 @@ use strowger_model::pbx::business_hours::HoursSpec;
 use strowger_model::pbx::parking::ParkSpec;
 use strowger_model::pbx::transfer::FailedTransfer;
 use strowger_model::site::{
-    AgentSpec, CallbackOrder, DiallingMode, EncryptionPolicy, ExtensionSpec, FailoverMode,
-    FromUserMode, MonitoringVisibility, NatSpec, NumberSpec, OutcomeRule, PauseSpec, PrivacyLevel,
-    Provisioning, QueueSpec, ReceiptIds, RecordRule, RelaxStep, ReportBy, ReportChart, ReportEvery,
-    ReportFormat, ReportOf, RingOrder, RouteSpec, Site, SmsAlphabet, SmsProtocol, Strategy,
-    TrunkAuth, TrunkDtmfMode, TrunkSpec,
+    AgentSpec, CallbackOrder, DiallingMode, EncryptionPolicy, ExtensionSpec, FailoverMode, FromUserMode,
+    MonitoringVisibility, NatSpec, NumberSpec, OutcomeRule, PauseSpec, PrivacyLevel, Provisioning, QueueSpec,
+    ReceiptIds, RecordRule, RelaxStep, ReportBy, ReportChart, ReportEvery, ReportFormat, ReportOf, RingOrder,
+    RouteSpec, Site, SmsAlphabet, SmsProtocol, Strategy, TrunkAuth, TrunkDtmfMode, TrunkSpec,
 };
 use strowger_model::statistics::tally::Formula;
 use strowger_model::targets::metric::Metric;
@@ -212,11 +211,7 @@ impl<S> SiteKey<S> {
 
     /// A key that is read apart from the others: by the function of its section, such as
     /// `SiteReader::ring_group`, and not by [`fill`].
-    pub(super) const fn manual(
-        name: &'static str,
-        example: &'static str,
-        meaning: &'static str,
-    ) -> NeedsLevel<S> {
+    pub(super) const fn manual(name: &'static str, example: &'static str, meaning: &'static str) -> NeedsLevel<S> {
         Self::declare(name, example, meaning, Value::Apart)
     }
 
@@ -332,12 +327,7 @@ impl<S> SiteKey<S> {
         self
     }
 
-    fn read(
-        &self,
-        reading: &mut SiteReader<'_>,
-        spec: &mut S,
-        part: &mut Part<'_, '_>,
-    ) -> Result<(), OperatorError> {
+    fn read(&self, reading: &mut SiteReader<'_>, spec: &mut S, part: &mut Part<'_, '_>) -> Result<(), OperatorError> {
         match &self.value {
             Value::Apart => {}
             Value::Number(range, unit, field) => {
@@ -443,12 +433,7 @@ impl<S: Clone> SiteKey<S> {
 
 /// The unit of a number, which its key ends in.
 fn unit(name: &str) -> &'static str {
-    let units = [
-        ("_s", "seconds"),
-        ("_ms", "milliseconds"),
-        ("_days", "days"),
-        ("_percent", "percent"),
-    ];
+    let units = [("_s", "seconds"), ("_ms", "milliseconds"), ("_days", "days"), ("_percent", "percent")];
     let own = units.iter().find(|(end, _)| name.ends_with(end));
     own.map_or("number", |(_, unit)| unit)
 }
@@ -472,10 +457,7 @@ pub(super) fn check<S>(
     reading: &mut SiteReader<'_>,
     part: &mut Part<'_, '_>,
 ) -> Result<(), OperatorError> {
-    misused(keys, reading, part)
-        .into_iter()
-        .next()
-        .map_or(Ok(()), Err)
+    misused(keys, reading, part).into_iter().next().map_or(Ok(()), Err)
 }
 
 /// The part of a [`SiteKey`] that tells whether it is used rightly. It has no type parameter, so
@@ -498,10 +480,7 @@ fn choices(all: &[Rule], last: &Rule) -> Vec<&'static str> {
     let mut before = last.instead_of;
     while let Some(name) = before {
         choices.insert(0, name);
-        before = all
-            .iter()
-            .find(|key| key.name == name)
-            .and_then(|key| key.instead_of);
+        before = all.iter().find(|key| key.name == name).and_then(|key| key.instead_of);
     }
     choices
 }
@@ -528,11 +507,7 @@ pub(super) fn alternatives<S>(keys: &[&[SiteKey<S>]], name: &'static str) -> Vec
 }
 
 /// All mistakes that [`check`] looks for. Also notes the newest key.
-fn misused<S>(
-    keys: &[&[SiteKey<S>]],
-    reading: &mut SiteReader<'_>,
-    part: &mut Part<'_, '_>,
-) -> Vec<OperatorError> {
+fn misused<S>(keys: &[&[SiteKey<S>]], reading: &mut SiteReader<'_>, part: &mut Part<'_, '_>) -> Vec<OperatorError> {
     let rules = rules(keys);
     note_newest(&rules, part, &mut reading.read.newest_key);
     broken(&rules, part)
@@ -561,9 +536,7 @@ fn broken(all: &[Rule], part: &mut Part<'_, '_>) -> Vec<OperatorError> {
         let (name, section) = (key.name, part.name());
         let written = part.key_location(name);
         let choices = choices(all, key);
-        let chosen = choices
-            .iter()
-            .filter(|one| part.key_location(one).is_some());
+        let chosen = choices.iter().filter(|one| part.key_location(one).is_some());
         if choices.len() > 1 && chosen.count() != 1 {
             let names: Vec<String> = choices.iter().map(|one| format!("`{one}`")).collect();
             let examples: Vec<String> = choices.iter().map(|one| example(one)).collect();
@@ -622,12 +595,7 @@ impl SiteReader<'_> {
 
     /// Records the feature level of a value that is newer than its key.
     pub(super) fn require_level(&mut self, name: &'static str, level: u32, place: String) {
-        if self
-            .read
-            .newest_key
-            .as_ref()
-            .is_none_or(|key| key.level < level)
-        {
+        if self.read.newest_key.as_ref().is_none_or(|key| key.level < level) {
             self.read.newest_key = Some(NewestKey { name, level, place });
         }
     }
@@ -642,10 +610,7 @@ pub(super) fn one_of<T: Copy>(
 ) -> Result<T, OperatorError> {
     let known = all.iter().find(|one| word(**one) == text.value);
     known.copied().ok_or_else(|| {
-        let words: Vec<String> = all
-            .iter()
-            .map(|one| format!("\"{}\"", word(*one)))
-            .collect();
+        let words: Vec<String> = all.iter().map(|one| format!("\"{}\"", word(*one))).collect();
         invalid_value(text, wanted, &format!("use {}", words::join_or(&words)))
     })
 }

@@ -71,10 +71,9 @@ fn no_key_changes_the_site_without_a_word() {
 fn examples_on_the_pages_fit_into_a_new_site() {
     let docs = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs");
     let page = |name: &str| std::fs::read_to_string(format!("{docs}/{name}")).expect(name);
-    for (name, heading) in [
-        ("operators/voicemail.md", "# Voicemail"),
-        ("operators/outbound-routing.md", "## Caller ID"),
-    ] {
+    for (name, heading) in
+        [("operators/voicemail.md", "# Voicemail"), ("operators/outbound-routing.md", "## Caller ID")]
+    {
         let text = page(name);
         let (_, rest) = text.split_once(heading).expect(heading);
         let example = rest.split("```toml\n").nth(1).expect("an example");
@@ -94,10 +93,7 @@ fn commands_know_the_keys_that_name_files() {
     let named: BTreeSet<&str> = named.map(|(key, _)| key).collect();
     for key in &named {
         let is_known = SITE_FILE_KEYS.contains(key);
-        assert!(
-            is_known,
-            "add `{key}` to SITE_FILE_KEYS in node/interfaces/api/src/sites.rs"
-        );
+        assert!(is_known, "add `{key}` to SITE_FILE_KEYS in node/interfaces/api/src/sites.rs");
     }
     let page = reference();
     for key in SITE_FILE_KEYS {

@@ -11,8 +11,8 @@ use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, non_default_values};
 use super::read::{
-    Part, SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value,
-    read_name, too_many, value_error,
+    Part, SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value, read_name, too_many,
+    value_error,
 };
 use super::{bind, words};
 use crate::limits;
@@ -44,12 +44,9 @@ pub(super) const FIELD: &[FieldKey] = &[
     )
     .since(1)
     .required(),
-    FieldKey::bound(
-        "title",
-        "\"Region\"",
-        "display title; defaults to the name",
-        |field| bind::parsed(&mut field.title, title),
-    )
+    FieldKey::bound("title", "\"Region\"", "display title; defaults to the name", |field| {
+        bind::parsed(&mut field.title, title)
+    })
     .since(1),
     FieldKey::text(
         "form",
@@ -65,30 +62,22 @@ pub(super) const FIELD: &[FieldKey] = &[
     )
     .since(1)
     .display_with(|field| form_words(&field.form)),
-    FieldKey::texts(
-        "choices",
-        "[\"north\", \"south\"]",
-        "allowed values of a `choice` field",
-        |_, field, texts| {
-            let Some(first) = texts.first() else {
-                return Ok(());
-            };
-            let FieldType::Choice(words) = &mut field.form else {
-                let what = "`choices` requires field type `choice`";
-                return Err(value_error(what, "add form = \"choice\"", &first.place));
-            };
-            *words = choices(texts)?;
-            Ok(())
-        },
-    )
+    FieldKey::texts("choices", "[\"north\", \"south\"]", "allowed values of a `choice` field", |_, field, texts| {
+        let Some(first) = texts.first() else {
+            return Ok(());
+        };
+        let FieldType::Choice(words) = &mut field.form else {
+            let what = "`choices` requires field type `choice`";
+            return Err(value_error(what, "add form = \"choice\"", &first.place));
+        };
+        *words = choices(texts)?;
+        Ok(())
+    })
     .since(1)
     .display_with(|field| words::list(choices_of(&field.form))),
-    FieldKey::flag(
-        "key",
-        "true",
-        "whether this is a key field, which agents are prompted to fill in",
-        |field| &mut field.key,
-    )
+    FieldKey::flag("key", "true", "whether this is a key field, which agents are prompted to fill in", |field| {
+        &mut field.key
+    })
     .since(1),
     FieldKey::text(
         "ask",
@@ -98,11 +87,7 @@ pub(super) const FIELD: &[FieldKey] = &[
             let most = limits::ASK_LETTERS_MAX;
             if text.value.chars().count() > most || text.value.contains(char::is_control) {
                 let wanted = format!("a question of up to {most} characters");
-                return Err(invalid_value(
-                    &text,
-                    &wanted,
-                    "shorten it and use a single line",
-                ));
+                return Err(invalid_value(&text, &wanted, "shorten it and use a single line"));
             }
             field.ask = text.value;
             Ok(())
@@ -128,14 +113,13 @@ pub(super) const KIND: &[KindKey] = &[
         "\"station\"",
         "name used in commands, files and formulas: letters, digits and `_`. `product`, \
          `purchase` and `lead` are built in; redeclaring one adds fields to it",
-    ).since(1)
+    )
+    .since(1)
     .required(),
-    KindKey::bound(
-        "title",
-        "\"Service station\"",
-        "display title; defaults to the name",
-        |kind| bind::parsed(&mut kind.title, title),
-    ).since(1),
+    KindKey::bound("title", "\"Service station\"", "display title; defaults to the name", |kind| {
+        bind::parsed(&mut kind.title, title)
+    })
+    .since(1),
     KindKey::custom(
         "fields",
         "[{name = \"city\", title = \"City\"}, {name = \"phone\", form = \"phone\"}]",
@@ -144,7 +128,8 @@ pub(super) const KIND: &[KindKey] = &[
             kind.fields = reading.fields_of_kind(part)?;
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .display_with(|kind| words::list(kind.fields.iter().map(format_field))),
 ];
 
@@ -153,11 +138,7 @@ pub(super) fn title(text: Located<String>) -> Result<String, OperatorError> {
 }
 
 /// A single trimmed line of at most `most` characters.
-pub(super) fn display_text(
-    text: Located<String>,
-    wanted: &str,
-    most: usize,
-) -> Result<String, OperatorError> {
+pub(super) fn display_text(text: Located<String>, wanted: &str, most: usize) -> Result<String, OperatorError> {
     let fits = (1..=most).contains(&text.value.chars().count());
     if fits && text.value.trim() == text.value && !text.value.contains(char::is_control) {
         return Ok(text.value);
@@ -186,12 +167,7 @@ fn form(reading: &mut SiteReader<'_>, text: &Located<String>) -> Result<FieldTyp
 fn choices(texts: Vec<Located<String>>) -> Result<Vec<String>, OperatorError> {
     let mut words: Vec<String> = Vec::with_capacity(texts.len());
     for text in texts {
-        check_limit(
-            words.len(),
-            limits::FIELD_CHOICES_MAX,
-            "choices",
-            &text.place,
-        )?;
+        check_limit(words.len(), limits::FIELD_CHOICES_MAX, "choices", &text.place)?;
         let place = text.place.clone();
         let word = title(text)?;
         if words.contains(&word) {
@@ -203,11 +179,7 @@ fn choices(texts: Vec<Located<String>>) -> Result<Vec<String>, OperatorError> {
 }
 
 fn choices_of(form: &FieldType) -> &[String] {
-    if let FieldType::Choice(words) = form {
-        words
-    } else {
-        &[]
-    }
+    if let FieldType::Choice(words) = form { words } else { &[] }
 }
 
 /// A form as people write it in a site.
@@ -247,35 +219,21 @@ pub(super) fn identifier(part: &mut Part<'_, '_>) -> Result<Located<String>, Ope
         return Err(invalid_value(&name, "a valid identifier", next));
     }
     if is_reserved_word(&name.value) {
-        return Err(invalid_value(
-            &name,
-            "allowed: it is a reserved word in formulas",
-            "use another name",
-        ));
+        return Err(invalid_value(&name, "allowed: it is a reserved word in formulas", "use another name"));
     }
     Ok(name)
 }
 
 impl SiteReader<'_> {
     /// Resolves `required_fields`. Agents can write only key fields.
-    pub(super) fn key_fields_named(
-        &self,
-        names: Vec<Located<String>>,
-    ) -> Result<Vec<String>, OperatorError> {
+    pub(super) fn key_fields_named(&self, names: Vec<Located<String>>) -> Result<Vec<String>, OperatorError> {
         let fields = &self.read.site.records.customer_fields;
         let mut resolved = Vec::new();
         for name in names {
             let known = fields.iter().map(|field| field.name.as_str());
             check_reference("field", &name.value, &name.place, known)?;
-            if !fields
-                .iter()
-                .any(|field| field.key && field.name == name.value)
-            {
-                return Err(invalid_value(
-                    &name,
-                    "a key field",
-                    "set `key = true` in its [[field]]",
-                ));
+            if !fields.iter().any(|field| field.key && field.name == name.value) {
+                return Err(invalid_value(&name, "a key field", "set `key = true` in its [[field]]"));
             }
             if resolved.contains(&name.value) {
                 return Err(duplicate("required field", &name));
@@ -294,13 +252,7 @@ impl SiteReader<'_> {
         self.read_sections("kind", kinds, SiteReader::kind);
         self.read_sections("field", fields, SiteReader::field);
         self.read_sections("case", cases, SiteReader::case);
-        let known: Vec<&str> = self
-            .read
-            .site
-            .kinds()
-            .into_keys()
-            .map(KindName::as_str)
-            .collect();
+        let known: Vec<&str> = self.read.site.kinds().into_keys().map(KindName::as_str).collect();
         for link in &self.named.links {
             let known = known.iter().copied();
             if let Err(fault) = check_reference("kind", &link.value, &link.place, known) {
@@ -336,11 +288,7 @@ impl SiteReader<'_> {
         let kind = KindName::from(name.value.as_str());
         let mut spec = built_in_kinds().get(&kind).cloned().unwrap_or_default();
         for field in own.fields {
-            match spec
-                .fields
-                .iter_mut()
-                .find(|known| known.name == field.name)
-            {
+            match spec.fields.iter_mut().find(|known| known.name == field.name) {
                 Some(known) => *known = field,
                 None => spec.fields.push(field),
             }
@@ -397,10 +345,7 @@ impl SiteReader<'_> {
     }
 }
 
-pub(super) fn check_field_count(
-    fields: &[FieldSpec],
-    name: &Located<String>,
-) -> Result<(), OperatorError> {
+pub(super) fn check_field_count(fields: &[FieldSpec], name: &Located<String>) -> Result<(), OperatorError> {
     if fields.len() <= limits::FIELDS_MAX {
         return Ok(());
     }
@@ -433,9 +378,7 @@ mod tests {
 
     #[test]
     fn site_adds_fields_and_kinds_to_those_built_in() {
-        let regions: Vec<String> = (1..=limits::FIELD_CHOICES_MAX)
-            .map(|n| format!("region {n}"))
-            .collect();
+        let regions: Vec<String> = (1..=limits::FIELD_CHOICES_MAX).map(|n| format!("region {n}")).collect();
         let text = format!(
             "{SITE}[[field]]\nname = \"name\"\ntitle = \"Full name\"\nkey = true\n\
              [[field]]\nname = \"region\"\nform = \"choice\"\nchoices = [\"{}\"]\n\
@@ -443,15 +386,8 @@ mod tests {
              {{name = \"colour\"}}]\n[[kind]]\nname = \"dealer\"\n",
             regions.join("\", \"")
         );
-        let site = read("site.toml", &text, &BTreeMap::new())
-            .expect("valid")
-            .site;
-        let titles: Vec<&str> = site
-            .records
-            .customer_fields
-            .iter()
-            .map(|one| one.title.as_str())
-            .collect();
+        let site = read("site.toml", &text, &BTreeMap::new()).expect("valid").site;
+        let titles: Vec<&str> = site.records.customer_fields.iter().map(|one| one.title.as_str()).collect();
         assert_eq!(titles, ["Full name", "region"]);
         let purchase = site.kind(&"purchase".into()).expect("it is there");
         let dealer = purchase.field("dealer").expect("it was there before");
@@ -468,62 +404,22 @@ mod tests {
             ("[[field]]\nname = \"a b\"", 7, "not a valid name of"),
             ("[[field]]\nname = \"1a\"", 7, "starting with a letter"),
             ("[[field]]\nname = \"in\"", 7, "reserved word in formulas"),
-            (
-                "[[field]]\nname = \"phone\"",
-                7,
-                "imports treat it as `number`",
-            ),
-            (
-                "[[field]]\nname = \"a\"\nform = \"tekst\"\nchoices = [\"x\"]",
-                8,
-                "valid field type",
-            ),
-            (
-                "[[field]]\nname = \"a\"\nform = \"choice\"",
-                8,
-                "has no choices",
-            ),
-            (
-                "[[field]]\nname = \"a\"\nchoices = [\"x\"]",
-                8,
-                "requires field type `choice`",
-            ),
-            (
-                "[[field]]\nname = \"tier\"\nform = \"date\"",
-                8,
-                "with a fixed type",
-            ),
-            (
-                "[[field]]\nname = \"a\"\nform = \"link:prodct\"",
-                8,
-                "did you mean `product`",
-            ),
-            (
-                "[[field]]\nname = \"a\"\n[[field]]\nname = \"a\"",
-                9,
-                "field a already exists",
-            ),
-            (
-                "[[kind]]\nname = \"customer\"",
-                7,
-                "not allowed as a record type",
-            ),
-            (
-                "[[kind]]\nname = \"b\"\nfields = [\n{name = \"x\"},\n{nam = \"y\"}]",
-                10,
-                "`name`",
-            ),
+            ("[[field]]\nname = \"phone\"", 7, "imports treat it as `number`"),
+            ("[[field]]\nname = \"a\"\nform = \"tekst\"\nchoices = [\"x\"]", 8, "valid field type"),
+            ("[[field]]\nname = \"a\"\nform = \"choice\"", 8, "has no choices"),
+            ("[[field]]\nname = \"a\"\nchoices = [\"x\"]", 8, "requires field type `choice`"),
+            ("[[field]]\nname = \"tier\"\nform = \"date\"", 8, "with a fixed type"),
+            ("[[field]]\nname = \"a\"\nform = \"link:prodct\"", 8, "did you mean `product`"),
+            ("[[field]]\nname = \"a\"\n[[field]]\nname = \"a\"", 9, "field a already exists"),
+            ("[[kind]]\nname = \"customer\"", 7, "not allowed as a record type"),
+            ("[[kind]]\nname = \"b\"\nfields = [\n{name = \"x\"},\n{nam = \"y\"}]", 10, "`name`"),
         ] {
             let text = format!("{SITE}{lines}\n");
-            let read =
-                read_collecting_errors("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
+            let read = read_collecting_errors("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
             let mistakes = read.map(drop).expect_err(lines);
             let told = mistakes.first.to_string();
             let place = format!("site.toml:{place}:");
-            assert!(
-                told.contains(&place) && told.contains(words),
-                "{lines}: {told}"
-            );
+            assert!(told.contains(&place) && told.contains(words), "{lines}: {told}");
             assert!(mistakes.others.len() <= 1, "{mistakes:?}");
         }
     }
@@ -533,18 +429,11 @@ mod tests {
         let company = include_str!("../../../../docs/small-company.toml");
         let template = include_str!("../../../../docs/appliances.toml");
         let text = format!("{company}\n{template}");
-        let site = read("site.toml", &text, &BTreeMap::new())
-            .expect("valid")
-            .site;
+        let site = read("site.toml", &text, &BTreeMap::new()).expect("valid").site;
         let kinds: Vec<&str> = site.kinds().into_keys().map(KindName::as_str).collect();
         for kind in ["dealer", "repair", "spare_part", "station"] {
             assert!(kinds.contains(&kind), "{kind} is missing: {kinds:?}");
         }
-        assert!(
-            site.records
-                .customer_fields
-                .iter()
-                .any(|field| field.key && !field.ask.is_empty())
-        );
+        assert!(site.records.customer_fields.iter().any(|field| field.key && !field.ask.is_empty()));
     }
 }

@@ -10,8 +10,8 @@ use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, one_of};
 use super::read::{
-    Part, SiteReader, check_limit, check_reference, email_address, insert_unique, invalid_value,
-    read_name, too_many, value_error,
+    Part, SiteReader, check_limit, check_reference, email_address, insert_unique, invalid_value, read_name, too_many,
+    value_error,
 };
 use super::{bind, words};
 
@@ -25,89 +25,86 @@ type CanaryKey = SiteKey<CanarySpec>;
 
 pub(super) const TARGET: &[TargetKey] = &[
     TargetKey::manual("name", "\"abandons\"", "unique name").since(2).required(),
-    TargetKey::enumeration("metric", "\"abandonment\"", "what is measured", |spec| &mut spec.goal.metric).since(2).required(),
-    TargetKey::custom("percent", "5", "the goal, with up to one decimal: a maximum for abandonment, otherwise a minimum", |_, spec, part| {
-        spec.goal.permille = part.permille("percent")?.unwrap_or_default();
-        Ok(())
-    }).since(2)
+    TargetKey::enumeration("metric", "\"abandonment\"", "what is measured", |spec| &mut spec.goal.metric)
+        .since(2)
+        .required(),
+    TargetKey::custom(
+        "percent",
+        "5",
+        "the goal, with up to one decimal: a maximum for abandonment, otherwise a minimum",
+        |_, spec, part| {
+            spec.goal.permille = part.permille("percent")?.unwrap_or_default();
+            Ok(())
+        },
+    )
+    .since(2)
     .required()
     .display_with(|spec| percent_text(spec.goal.permille)),
-    TargetKey::bound(
-        "owner",
-        "\"Anna Meyer\"",
-        "the accountable person or team",
-        |spec| bind::parsed(&mut spec.owner, |text| label(&text)),
-    ).since(2)
+    TargetKey::bound("owner", "\"Anna Meyer\"", "the accountable person or team", |spec| {
+        bind::parsed(&mut spec.owner, |text| label(&text))
+    })
+    .since(2)
     .required(),
-    TargetKey::texts("email", "[\"anna@example.com\"]", "recipients of breach and rollback notices", |_, spec, texts| {
-        spec.email = list(&texts, |text| email_address(text.clone(), "anna@example.com"))?;
-        Ok(())
-    }).since(2)
+    TargetKey::texts(
+        "email",
+        "[\"anna@example.com\"]",
+        "recipients of breach and rollback notices",
+        |_, spec, texts| {
+            spec.email = list(&texts, |text| email_address(text.clone(), "anna@example.com"))?;
+            Ok(())
+        },
+    )
+    .since(2)
     .display_with(|spec| words::list(&spec.email)),
-    TargetKey::bound(
-        "queues",
-        "[\"main\"]",
-        "queues that are measured together; all by default",
-        |spec| bind::queues(&mut spec.goal.queues),
-    ).since(2),
+    TargetKey::bound("queues", "[\"main\"]", "queues that are measured together; all by default", |spec| {
+        bind::queues(&mut spec.goal.queues)
+    })
+    .since(2),
     TargetKey::number("days", "7", 1..=31, "rolling window of each daily check", |spec| &mut spec.goal.days).since(2),
-    TargetKey::number("min_sample", "50", 1..=CANARY_SAMPLE, "fewest calls, surveys or reviews that are judged", |spec| &mut spec.goal.min_sample).since(2),
+    TargetKey::number(
+        "min_sample",
+        "50",
+        1..=CANARY_SAMPLE,
+        "fewest calls, surveys or reviews that are judged",
+        |spec| &mut spec.goal.min_sample,
+    )
+    .since(2),
     TargetKey::texts("process", "[\"Shift planning\"]", "process steps that influence the metric", |_, spec, texts| {
         spec.process = list(&texts, label)?;
         Ok(())
-    }).since(2)
+    })
+    .since(2)
     .display_with(|spec| words::list(&spec.process)),
-    TargetKey::texts("drivers", "[\"offered\", \"aht\"]", "statistics shown with each day: `offered`, `asa`, `aht`, `missed`, `transfers`, `overflowed`", |_, spec, texts| {
-        spec.drivers = list(&texts, |text| one_of(text, "a driver", &Driver::ALL, Driver::as_str))?;
-        Ok(())
-    }).since(2)
+    TargetKey::texts(
+        "drivers",
+        "[\"offered\", \"aht\"]",
+        "statistics shown with each day: `offered`, `asa`, `aht`, `missed`, `transfers`, `overflowed`",
+        |_, spec, texts| {
+            spec.drivers = list(&texts, |text| one_of(text, "a driver", &Driver::ALL, Driver::as_str))?;
+            Ok(())
+        },
+    )
+    .since(2)
     .display_with(|spec| words::list(spec.drivers.iter().map(|driver| driver.as_str()))),
 ];
 
 pub(super) const CANARY: &[CanaryKey] = &[
-    CanaryKey::manual("name", "\"order-first\"", "unique name")
+    CanaryKey::manual("name", "\"order-first\"", "unique name").since(2).required(),
+    CanaryKey::bound("baseline", "\"menu:main\"", "the existing menu or flow", |spec| {
+        bind::resolved(&mut spec.baseline, |reading, text| reading.canary_version(&text))
+    })
+    .since(2)
+    .required(),
+    CanaryKey::bound("candidate", "\"flow:order\"", "the new menu or flow", |spec| {
+        bind::resolved(&mut spec.candidate, |reading, text| reading.canary_version(&text))
+    })
+    .since(2)
+    .required(),
+    CanaryKey::number("percent", "10", 0..=100, "the candidate's share of calls", |spec| &mut spec.percent)
         .since(2)
         .required(),
-    CanaryKey::bound(
-        "baseline",
-        "\"menu:main\"",
-        "the existing menu or flow",
-        |spec| {
-            bind::resolved(&mut spec.baseline, |reading, text| {
-                reading.canary_version(&text)
-            })
-        },
-    )
-    .since(2)
-    .required(),
-    CanaryKey::bound(
-        "candidate",
-        "\"flow:order\"",
-        "the new menu or flow",
-        |spec| {
-            bind::resolved(&mut spec.candidate, |reading, text| {
-                reading.canary_version(&text)
-            })
-        },
-    )
-    .since(2)
-    .required(),
-    CanaryKey::number(
-        "percent",
-        "10",
-        0..=100,
-        "the candidate's share of calls",
-        |spec| &mut spec.percent,
-    )
-    .since(2)
-    .required(),
-    CanaryKey::flag(
-        "sticky",
-        "true",
-        "give each caller ID the same version on every call",
-        |spec| &mut spec.is_sticky,
-    )
-    .since(2),
+    CanaryKey::flag("sticky", "true", "give each caller ID the same version on every call", |spec| &mut spec.is_sticky)
+        .since(2),
     CanaryKey::texts(
         "targets",
         "[\"abandons\"]",
@@ -139,24 +136,13 @@ impl SiteReader<'_> {
     pub(super) fn canary(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let spec = self.read_keys(&[CANARY], &mut part)?;
         let name = read_name(&mut part, "name")?;
-        let invalid = |what: &str, next: &str| {
-            Err(value_error(
-                format!("canary {} {what}", name.value),
-                next,
-                &name.place,
-            ))
-        };
+        let invalid =
+            |what: &str, next: &str| Err(value_error(format!("canary {} {what}", name.value), next, &name.place));
         if spec.baseline == spec.candidate {
-            return invalid(
-                "has the same baseline and candidate",
-                "define the new version under its own name",
-            );
+            return invalid("has the same baseline and candidate", "define the new version under its own name");
         }
         if spec.targets.is_empty() {
-            return invalid(
-                "has no target, so it could never roll back",
-                "list a [[target]] in `targets`",
-            );
+            return invalid("has no target, so it could never roll back", "list a [[target]] in `targets`");
         }
         let canaries = &mut self.read.site.canaries;
         check_limit(canaries.len(), CANARIES, "canaries", &name.place)?;
@@ -166,50 +152,27 @@ impl SiteReader<'_> {
     fn canary_version(&self, text: &Located<String>) -> Result<Script, OperatorError> {
         let is_ivr = matches!(text.value.split_once(':'), Some(("menu" | "flow", _)));
         let Some(Target::Script(script)) = is_ivr.then(|| self.target(text)).transpose()? else {
-            return Err(invalid_value(
-                text,
-                "an IVR menu or flow",
-                "use menu:NAME or flow:NAME",
-            ));
+            return Err(invalid_value(text, "an IVR menu or flow", "use menu:NAME or flow:NAME"));
         };
         let mut others = self.read.site.canaries.iter();
         match others.find(|(_, other)| other.baseline == script || other.candidate == script) {
             Some((name, _)) => {
                 let what = format!("{script} is already part of canary {name}");
-                Err(value_error(
-                    what,
-                    "run one canary at a time for it",
-                    &text.place,
-                ))
+                Err(value_error(what, "run one canary at a time for it", &text.place))
             }
             None => Ok(script),
         }
     }
 
-    fn check_guard(
-        &self,
-        canary: &CanarySpec,
-        name: &Located<String>,
-    ) -> Result<(), OperatorError> {
+    fn check_guard(&self, canary: &CanarySpec, name: &Located<String>) -> Result<(), OperatorError> {
         let targets = &self.read.site.targets;
-        check_reference(
-            "target",
-            &name.value,
-            &name.place,
-            targets.keys().map(String::as_str),
-        )?;
+        check_reference("target", &name.value, &name.place, targets.keys().map(String::as_str))?;
         let next = match targets.get(&name.value).map(|spec| spec.goal.metric) {
             Some(Metric::Quality) => "reviews score agents, not the IVR; use another metric",
-            Some(Metric::Fcr) if !canary.is_sticky => {
-                "add sticky = true, so that a repeat call gets the same version"
-            }
+            Some(Metric::Fcr) if !canary.is_sticky => "add sticky = true, so that a repeat call gets the same version",
             _ => return Ok(()),
         };
-        Err(invalid_value(
-            name,
-            "a target that this canary can measure",
-            next,
-        ))
+        Err(invalid_value(name, "a target that this canary can measure", next))
     }
 }
 
@@ -227,11 +190,7 @@ fn label(text: &Located<String>) -> Result<String, OperatorError> {
     let label = text.value.trim();
     if !(1..=LABEL_CHARS).contains(&label.chars().count()) || label.contains(char::is_control) {
         let next = format!("use one line of 1 to {LABEL_CHARS} characters");
-        return Err(value_error(
-            "invalid owner or process step",
-            next,
-            &text.place,
-        ));
+        return Err(value_error("invalid owner or process step", next, &text.place));
     }
     Ok(label.to_owned())
 }

@@ -55,11 +55,7 @@ pub(super) struct PromptSetSource {
 
 impl PromptSetSource {
     fn folder(&self) -> PromptSetFiles<'_> {
-        PromptSetFiles {
-            rules: &self.rules,
-            words: &self.words,
-            said: &self.said,
-        }
+        PromptSetFiles { rules: &self.rules, words: &self.words, said: &self.said }
     }
 
     fn fault(&self, why: &PromptSetError) -> OperatorError {
@@ -93,11 +89,7 @@ impl SiteReader<'_> {
         let (name, folder) = (part.required("name")?, part.required("words")?);
         let is_code = |name: &str| name.bytes().all(|one| one.is_ascii_lowercase());
         if !(2..=3).contains(&name.value.len()) || !is_code(&name.value) {
-            return Err(invalid_value(
-                &name,
-                "a valid language code",
-                "use two or three letters such as \"fr\"",
-            ));
+            return Err(invalid_value(&name, "a valid language code", "use two or three letters such as \"fr\""));
         }
         let mut places = Path::new(&folder.value).components().peekable();
         let is_beside = places.peek().is_some();
@@ -109,18 +101,12 @@ impl SiteReader<'_> {
             rules: self.word_file(&folder, "rules")?,
             words: self.word_file(&folder, "words")?,
             said: self.word_file(&folder, "said")?,
-            voice: part
-                .text("voice")?
-                .map(super::say::voice_name)
-                .transpose()?,
+            voice: part.text("voice")?.map(super::say::voice_name).transpose()?,
             path: Some(folder.value),
         };
         PromptSet::parse(&words.folder()).map_err(|why| words.fault(&why))?;
         // Voices for Chinese begin with `cmn` or `zh`, and have the same words.
-        let voice = Utterance {
-            voice: name.value.clone(),
-            text: String::new(),
-        };
+        let voice = Utterance { voice: name.value.clone(), text: String::new() };
         let code = voice.language_code().to_owned();
         let known = self.languages.insert(code, Rc::new(words));
         if known.is_some_and(|known| known.path.is_some()) {
@@ -135,16 +121,11 @@ impl SiteReader<'_> {
         if name == "said" && !self.attachments.contains_key(&path.value) {
             return Ok(String::new());
         }
-        let fault = |what: String, next: &str| {
-            OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.place.clone())
-        };
+        let fault =
+            |what: String, next: &str| OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.place.clone());
         let bytes = self.attachment(&path)?;
         if bytes.len() > limits::WORD_FILE_BYTES_MAX {
-            let what = format!(
-                "file \"{}\" is too large ({} bytes)",
-                path.value,
-                bytes.len()
-            );
+            let what = format!("file \"{}\" is too large ({} bytes)", path.value, bytes.len());
             let next = format!("use at most {}", limits::WORD_FILE_BYTES_MAX);
             return Err(fault(what, &next));
         }
@@ -166,17 +147,11 @@ impl SiteReader<'_> {
         let Some(own) = self.languages.get(code).cloned() else {
             return Ok(false);
         };
-        if self
-            .worded
-            .iter()
-            .any(|done| done.0 == code && done.1 == kind)
-        {
+        if self.worded.iter().any(|done| done.0 == code && done.1 == kind) {
             return Ok(true);
         }
         let lexicon = PromptSet::parse(&own.folder()).map_err(|why| own.fault(&why))?;
-        let mut needed = lexicon
-            .required_words(kind)
-            .map_err(|why| own.fault(&why))?;
+        let mut needed = lexicon.required_words(kind).map_err(|why| own.fault(&why))?;
         // It is heard instead of a value that only a voice could read, if that is too slow.
         needed.extend(lexicon.text(NOT_SPOKEN).map(|text| (NOT_SPOKEN, text)));
         self.add_words((code, &own), needed, (utterance, place))?;
@@ -185,33 +160,19 @@ impl SiteReader<'_> {
     }
 
     /// Reads a `language` key, and prepares the system prompts of a prompt pack.
-    pub(super) fn prompt_language(
-        &mut self,
-        name: &Located<String>,
-    ) -> Result<Language, OperatorError> {
+    pub(super) fn prompt_language(&mut self, name: &Located<String>) -> Result<Language, OperatorError> {
         let code = name.value.as_str();
         if let Some(built_in) = Language::parse(code) {
             return Ok(built_in);
         }
-        let Some((own, language)) = self
-            .languages
-            .get(code)
-            .cloned()
-            .zip(Language::from_pack_code(code))
-        else {
+        let Some((own, language)) = self.languages.get(code).cloned().zip(Language::from_pack_code(code)) else {
             let next = "use \"en\", \"zh\" or \"de\", or add a prompt pack with [[language]]";
             return Err(invalid_value(name, "a supported language", next));
         };
         let lexicon = PromptSet::parse(&own.folder()).map_err(|why| own.fault(&why))?;
         let needed = lexicon.prompt_pack().map_err(|why| own.fault(&why))?;
-        let in_voice = |voice: &str| Utterance {
-            voice: voice.to_owned(),
-            text: String::new(),
-        };
-        let tenants = self
-            .voice
-            .as_deref()
-            .filter(|voice| in_voice(voice).language_code() == code);
+        let in_voice = |voice: &str| Utterance { voice: voice.to_owned(), text: String::new() };
+        let tenants = self.voice.as_deref().filter(|voice| in_voice(voice).language_code() == code);
         let utterance = in_voice(own.voice.as_deref().or(tenants).unwrap_or(code));
         self.add_words((code, &own), needed, (&utterance, &name.place))?;
         Ok(language)
@@ -232,12 +193,8 @@ impl SiteReader<'_> {
             let sound = self.word(own, (name, text), (utterance, place))?;
             let text = text.to_owned();
             let spec = self.read.site.own_words.entry(code.to_owned());
-            let spec = spec.or_insert_with(|| CustomPromptSet {
-                rules: own.rules.clone(),
-                words: BTreeMap::new(),
-            });
-            spec.words
-                .insert(name.to_owned(), CustomPrompt { text, sound });
+            let spec = spec.or_insert_with(|| CustomPromptSet { rules: own.rules.clone(), words: BTreeMap::new() });
+            spec.words.insert(name.to_owned(), CustomPrompt { text, sound });
         }
         Ok(())
     }
@@ -249,10 +206,8 @@ impl SiteReader<'_> {
         (name, text): (&str, &str),
         (utterance, place): (&Utterance, &str),
     ) -> Result<BlobId, OperatorError> {
-        let mut recordings = own
-            .path
-            .iter()
-            .flat_map(|path| SITE_WORD_SOUNDS.map(|suffix| format!("{path}/{name}{suffix}")));
+        let mut recordings =
+            own.path.iter().flat_map(|path| SITE_WORD_SOUNDS.map(|suffix| format!("{path}/{name}{suffix}")));
         if let Some(value) = recordings.find(|path| self.attachments.contains_key(path)) {
             let place = place.to_owned();
             return self.audio(&Located { value, place });
@@ -313,11 +268,7 @@ steps = [
     const WORDS: &str = "zéro\nun\ndeux\ntrois\nquatre\ncinq\nsix\nsept\nhuit\nneuf\nle\njanvier\n\
                          février\nnot-spoken un texte illisible\n";
 
-    fn saying(
-        voice: &str,
-        text: &str,
-        files: &[(&str, &str)],
-    ) -> Result<ParsedSite, OperatorError> {
+    fn saying(voice: &str, text: &str, files: &[(&str, &str)]) -> Result<ParsedSite, OperatorError> {
         let own = if files.is_empty() { "" } else { FRENCH };
         let site = SITE.replace("VOICE", voice).replace("TEXT", text);
         let files = files.iter().map(|(name, text)| {
@@ -348,14 +299,8 @@ steps = [
         let text = "Ihr Guthaben: {it:money}.";
         let read = saying("de", text, &[]).expect("valid");
         let (spec, written) = heard(&read.site, "€21.50");
-        assert_eq!(
-            written,
-            "Ihr Guthaben: einundzwanzig Euro und fünfzig Cent."
-        );
-        assert_eq!(
-            (spec.language, spec.own_words.as_deref()),
-            (None, Some("de"))
-        );
+        assert_eq!(written, "Ihr Guthaben: einundzwanzig Euro und fünfzig Cent.");
+        assert_eq!((spec.language, spec.own_words.as_deref()), (None, Some("de")));
         let own = &read.site.own_words["de"];
         for word in own.words.values() {
             assert!(read.blobs.contains_key(&word.sound), "{word:?}");
@@ -381,20 +326,12 @@ steps = [
             ("french/un.gsm".to_owned(), vec![0xd8; 330]),
         ]);
         let site = read("site.toml", &site, &files).expect("valid").site;
-        assert_eq!(
-            site.own_words["fr"].words["un"].sound,
-            site.files["french/un.gsm"]
-        );
+        assert_eq!(site.own_words["fr"].words["un"].sound, site.files["french/un.gsm"]);
     }
 
     #[test]
     fn language_is_a_folder_beside_the_site() {
-        let folder = [
-            ("rules", RULES),
-            ("words", WORDS),
-            ("said", "number 2 = deux"),
-            ("telco.secret", "geheim"),
-        ];
+        let folder = [("rules", RULES), ("words", WORDS), ("said", "number 2 = deux"), ("telco.secret", "geheim")];
         let read = saying("fr", "C'était {it:date}.", &folder).expect("valid");
         let (_, written) = heard(&read.site, "2026-02-01");
         assert_eq!(written, "C'était le un février.");
@@ -402,12 +339,7 @@ steps = [
         let recorded = read.site.files.get("french/un.wav");
         assert_eq!(recorded, own.words.get("un").map(|word| &word.sound));
         let kept: Vec<&String> = read.site.files.keys().collect();
-        let wanted = [
-            "french/rules",
-            "french/said",
-            "french/un.wav",
-            "french/words",
-        ];
+        let wanted = ["french/rules", "french/said", "french/un.wav", "french/words"];
         assert_eq!(kept, wanted, "it can be applied again");
     }
 
@@ -431,26 +363,13 @@ steps = [
     fn mistakes_in_a_folder_are_told_with_their_place() {
         let text = "{it:date} {it:time}";
         for (files, words) in [
+            (vec![("rules", RULES)], "site.toml:16: file \"french/words\" not found"),
+            (vec![("rules", "%number"), ("words", WORDS)], "french/rules:1: expected a colon"),
             (
-                vec![("rules", RULES)],
-                "site.toml:16: file \"french/words\" not found",
-            ),
-            (
-                vec![("rules", "%number"), ("words", WORDS)],
-                "french/rules:1: expected a colon",
-            ),
-            (
-                vec![
-                    ("rules", RULES),
-                    ("words", WORDS),
-                    ("said", "number 2 = trois"),
-                ],
+                vec![("rules", RULES), ("words", WORDS), ("said", "number 2 = trois")],
                 "french/said:1: the rules render 2 as \"deux\"",
             ),
-            (
-                vec![("rules", RULES), ("words", WORDS)],
-                "french/rules:1: unknown rule set `%time`",
-            ),
+            (vec![("rules", RULES), ("words", WORDS)], "french/rules:1: unknown rule set `%time`"),
         ] {
             let told = saying("fr", text, &files).map(|_| ()).expect_err(words);
             assert!(told.to_string().contains(words), "{told}");

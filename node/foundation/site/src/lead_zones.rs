@@ -37,43 +37,19 @@ const REGIONS: &[(&str, &str, &str)] = &[
          tx texas ut utah wy wyoming nu nunavut",
     ),
     ("America/Phoenix", "mst arizona", "az arizona yt yukon"),
-    (
-        "America/Los_Angeles",
-        "pt pst pdt pacific",
-        "ca california id idaho nv nevada or oregon wa washington",
-    ),
-    (
-        "America/Anchorage",
-        "akt akst akdt alaska alaskan",
-        "ak alaska",
-    ),
-    (
-        "Pacific/Honolulu",
-        "ht hst hast hawaii hawaiian",
-        "hi hawaii",
-    ),
+    ("America/Los_Angeles", "pt pst pdt pacific", "ca california id idaho nv nevada or oregon wa washington"),
+    ("America/Anchorage", "akt akst akdt alaska alaskan", "ak alaska"),
+    ("Pacific/Honolulu", "ht hst hast hawaii hawaiian", "hi hawaii"),
     (
         "America/Halifax",
         "at ast adt atlantic",
         "nb newbrunswick ns novascotia pe princeedwardisland nl newfoundlandandlabrador",
     ),
-    (
-        "America/St_Johns",
-        "nt nst ndt newfoundland",
-        "nl newfoundland newfoundlandandlabrador",
-    ),
-    (
-        "America/Puerto_Rico",
-        "ast",
-        "pr puertorico vi virginislands",
-    ),
+    ("America/St_Johns", "nt nst ndt newfoundland", "nl newfoundland newfoundlandandlabrador"),
+    ("America/Puerto_Rico", "ast", "pr puertorico vi virginislands"),
     ("America/Winnipeg", "", "mb manitoba"),
     ("America/Regina", "", "sk saskatchewan"),
-    (
-        "America/Edmonton",
-        "",
-        "ab alberta nt northwestterritories bc britishcolumbia",
-    ),
+    ("America/Edmonton", "", "ab alberta nt northwestterritories bc britishcolumbia"),
     ("America/Vancouver", "", "bc britishcolumbia"),
     ("Pacific/Guam", "chst", "gu guam mp northernmarianaislands"),
     ("Pacific/Pago_Pago", "sst", "as americansamoa"),
@@ -111,7 +87,9 @@ impl LeadZones {
                 continue;
             };
             if found.is_empty() && !cell::is_placeholder(text) {
-                warnings.push(format!("\"{text:.40}\" in column \"{heading:.40}\" gives no time zone, so calling hours ignore it"));
+                warnings.push(format!(
+                    "\"{text:.40}\" in column \"{heading:.40}\" gives no time zone, so calling hours ignore it"
+                ));
             }
             // Columns that agree narrow each other, as `TX` and `CST` do. Those that disagree all apply.
             match all.iter_mut().find(|earlier| !earlier.is_disjoint(&found)) {
@@ -130,16 +108,11 @@ impl LeadZones {
             let mut found = self.regions(|zone, names, _| {
                 is_nanp
                     && !names.is_empty()
-                    && TimeZone::get(zone)
-                        .is_ok_and(|zone| zone.to_offset(now).seconds() == minutes * 60)
+                    && TimeZone::get(zone).is_ok_and(|zone| zone.to_offset(now).seconds() == minutes * 60)
             });
             if found.is_empty() {
                 let sign = if minutes > 0 { "-" } else { "" };
-                found.insert(format!(
-                    "UTC{sign}{}:{:02}",
-                    minutes.abs() / 60,
-                    minutes.abs() % 60
-                ));
+                found.insert(format!("UTC{sign}{}:{:02}", minutes.abs() / 60, minutes.abs() % 60));
             }
             return found;
         }
@@ -167,10 +140,7 @@ impl LeadZones {
     }
 
     fn rule(&mut self, name: &str) -> String {
-        self.rules
-            .entry(name.to_owned())
-            .or_insert_with(|| Zone::from_name(name).rule)
-            .clone()
+        self.rules.entry(name.to_owned()).or_insert_with(|| Zone::from_name(name).rule).clone()
     }
 }
 
@@ -180,13 +150,9 @@ fn is_in(words: &str, folded: &str) -> bool {
 
 /// Parses `-8`, `5.75`, `-0800` or `UTC+05:30`.
 fn offset_minutes(text: &str) -> Option<i32> {
-    let text = text
-        .trim_start_matches("UTC")
-        .trim_start_matches("GMT")
-        .trim();
+    let text = text.trim_start_matches("UTC").trim_start_matches("GMT").trim();
     let digits = text.strip_prefix(['+', '-']).unwrap_or(text);
-    let (hours, fraction) =
-        digits.split_at_checked(digits.find(['.', ',', ':']).unwrap_or(digits.len().min(2)))?;
+    let (hours, fraction) = digits.split_at_checked(digits.find(['.', ',', ':']).unwrap_or(digits.len().min(2)))?;
     let minutes = match fraction.replace(',', ".").as_str() {
         "" | ".0" | ".00" | ":00" | "00" => 0,
         ".5" | ".50" | ":30" | "30" => 30,
@@ -206,47 +172,20 @@ mod tests {
         let winter: Timestamp = "2026-01-15T12:00:00Z".parse().expect("a time");
         for (row, is_nanp, expected, unusable) in [
             ("state=CA;gmt_offset_now=-8.00", true, "PST8PDT", 0),
-            (
-                "state=California;gmt_offset_now=-5.00",
-                true,
-                "EST5EDT PST8PDT",
-                0,
-            ),
-            (
-                "state=CA;gmt_offset_now=-5.00;tz=EST",
-                true,
-                "EST5EDT PST8PDT",
-                0,
-            ),
+            ("state=California;gmt_offset_now=-5.00", true, "EST5EDT PST8PDT", 0),
+            ("state=CA;gmt_offset_now=-5.00;tz=EST", true, "EST5EDT PST8PDT", 0),
             ("state=TX;gmt_offset_now=0.00", true, "CST6CDT MST7MDT", 0),
-            (
-                "state=TX;Time Zone=Central Standard Time",
-                true,
-                "CST6CDT",
-                0,
-            ),
+            ("state=TX;Time Zone=Central Standard Time", true, "CST6CDT", 0),
             ("tz=Asia/Tokyo;state=WA", false, "JST-9", 0),
             ("utc_offset=+05:30", false, "UTC-5:30", 0),
             ("tz=Mars;state=ZZ;gmt_offset=99", true, "", 3),
         ] {
             let cells = row.split(';').filter_map(|cell| cell.split_once('='));
-            let columns: Vec<_> = cells
-                .map(|(heading, text)| (heading.to_owned(), text.to_owned()))
-                .collect();
+            let columns: Vec<_> = cells.map(|(heading, text)| (heading.to_owned(), text.to_owned())).collect();
             let (rules, warnings) = LeadZones::default().resolve(&columns, is_nanp, winter);
-            assert!(
-                rules.iter().all(|rule| TimeZone::posix(rule).is_ok()),
-                "{row}"
-            );
-            let names: Vec<_> = rules
-                .iter()
-                .filter_map(|rule| rule.split(',').next())
-                .collect();
-            assert_eq!(
-                (names.join(" ").as_str(), warnings.len()),
-                (expected, unusable),
-                "{row}"
-            );
+            assert!(rules.iter().all(|rule| TimeZone::posix(rule).is_ok()), "{row}");
+            let names: Vec<_> = rules.iter().filter_map(|rule| rule.split(',').next()).collect();
+            assert_eq!((names.join(" ").as_str(), warnings.len()), (expected, unusable), "{row}");
         }
     }
 }

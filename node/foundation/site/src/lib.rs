@@ -149,11 +149,7 @@ const CODES: TomlErrorCodes = TomlErrorCodes {
 
 /// Reads a site. `file` is its name for messages. `attachments` are the files it refers to, by
 /// the path written in it.
-pub fn read(
-    file: &str,
-    text: &str,
-    attachments: &BTreeMap<String, Vec<u8>>,
-) -> Result<ParsedSite, OperatorError> {
+pub fn read(file: &str, text: &str, attachments: &BTreeMap<String, Vec<u8>>) -> Result<ParsedSite, OperatorError> {
     read_with_imports(file, text, attachments, &BTreeMap::new())
 }
 

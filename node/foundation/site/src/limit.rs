@@ -10,9 +10,7 @@ use strowger_dialplan::numbering;
 use strowger_model::countries::{self, LocalNumberLength};
 use strowger_model::pbx::dial_plan::outbound_route;
 use strowger_model::security::usage::ISLANDS;
-use strowger_model::site::{
-    ClientSpec, ExtensionSpec, LimitSpec, NumberRule, RateSpec, Site, TrunkSpec,
-};
+use strowger_model::site::{ClientSpec, ExtensionSpec, LimitSpec, NumberRule, RateSpec, Site, TrunkSpec};
 use strowger_model::time::TimeMs;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
@@ -153,19 +151,14 @@ pub(super) const TRUNK: &[TrunkKey] = limit_keys!(TrunkSpec:
 
 /// Keys of `[tenant]`, read after those that say how numbers are dialled.
 pub(super) const TENANT: &[GlobalKey] = &[
-    GlobalKey::text(
-        "currency",
-        "\"CNY\"",
-        "three-letter currency code for all prices and limits",
-        |_, site, text| {
-            if text.value.len() != 3 || !text.value.bytes().all(|one| one.is_ascii_uppercase()) {
-                let next = "use a three-letter code, such as \"EUR\"";
-                return Err(invalid_value(&text, "a currency code", next));
-            }
-            site.tariff.currency = text.value;
-            Ok(())
-        },
-    )
+    GlobalKey::text("currency", "\"CNY\"", "three-letter currency code for all prices and limits", |_, site, text| {
+        if text.value.len() != 3 || !text.value.bytes().all(|one| one.is_ascii_uppercase()) {
+            let next = "use a three-letter code, such as \"EUR\"";
+            return Err(invalid_value(&text, "a currency code", next));
+        }
+        site.tariff.currency = text.value;
+        Ok(())
+    })
     .since(1)
     .display_with(|site| words::non_empty(&site.tariff.currency)),
     GlobalKey::texts(
@@ -325,10 +318,7 @@ fn usual_rules(site: &Site) -> Vec<NumberRule> {
     let home = &site.numbering.country;
     // Another exchange behind a trunk may have short numbers that begin in the same way.
     let is_beyond = |digits: &str| {
-        let mut whole = site
-            .routes
-            .iter()
-            .filter(|route| route.strip == 0 && route.is_plain());
+        let mut whole = site.routes.iter().filter(|route| route.strip == 0 && route.is_plain());
         whole.any(|route| {
             let prefix = route.prefix.as_str();
             !prefix.is_empty() && (digits.starts_with(prefix) || prefix.starts_with(digits))
@@ -348,12 +338,10 @@ fn usual_rules(site: &Site) -> Vec<NumberRule> {
     rules.extend(premium::rules());
     rules.extend(reachable_premium_rules(site));
     // The site itself leads callers there.
-    let named = describe::reachable_targets(site)
-        .into_iter()
-        .filter_map(|target| {
-            let (_, number) = outbound_route(site, target.strip_prefix("outside:")?)?;
-            Some(site.normalize_number(&number))
-        });
+    let named = describe::reachable_targets(site).into_iter().filter_map(|target| {
+        let (_, number) = outbound_route(site, target.strip_prefix("outside:")?)?;
+        Some(site.normalize_number(&number))
+    });
     let house = LimitSpec::default();
     let named = named.filter(|number| !house.allows_number(&rules, number, true));
     let named: Vec<NumberRule> = named.map(NumberRule::allow).collect();
@@ -367,19 +355,10 @@ fn reachable_premium_rules(site: &Site) -> Vec<NumberRule> {
     let country = &site.numbering.country;
     let home = (!country.is_empty()).then(|| format!("+{country}"));
     let rules = all_limits(site).flat_map(|limits| &limits.numbers);
-    let open = rules
-        .chain(&site.tariff.numbers)
-        .filter(|rule| rule.is_open);
+    let open = rules.chain(&site.tariff.numbers).filter(|rule| rule.is_open);
     let open: BTreeSet<&String> = open.map(|rule| &rule.prefix).chain(&home).collect();
-    let is_reachable = |rule: &&NumberRule| {
-        open.iter()
-            .any(|prefix| rule.prefix.starts_with(prefix.as_str()))
-    };
-    premium::plan_rules()
-        .iter()
-        .filter(is_reachable)
-        .cloned()
-        .collect()
+    let is_reachable = |rule: &&NumberRule| open.iter().any(|prefix| rule.prefix.starts_with(prefix.as_str()));
+    premium::plan_rules().iter().filter(is_reachable).cloned().collect()
 }
 
 /// The rules that the site itself has written for everybody.
@@ -414,9 +393,7 @@ pub(super) fn describe_allowed(site: &Site) -> String {
     }
     let unknown = "numbers starting with +, 00 or 011 are barred for extensions";
     match opened(&own) {
-        None if has_country => {
-            "international and premium-rate numbers are barred for extensions".to_owned()
-        }
+        None if has_country => "international and premium-rate numbers are barred for extensions".to_owned(),
         None => format!("{unknown}: without country in [tenant] they count as international"),
         Some(opened) if !has_country => format!("{unknown}, except {opened}"),
         Some(opened) => format!(
@@ -459,12 +436,8 @@ pub fn barring_reason(site: &Site, number: &str) -> &'static str {
         return "it is barred by the site configuration";
     }
     let home = &site.numbering.country;
-    let is_service = premium::short_code_prefixes(home)
-        .iter()
-        .any(|one| begins(one));
-    let is_in_plan = premium::plan_rules()
-        .iter()
-        .any(|rule| rule.matches(&number));
+    let is_service = premium::short_code_prefixes(home).iter().any(|one| begins(one));
+    let is_in_plan = premium::plan_rules().iter().any(|rule| rule.matches(&number));
     if is_service || is_in_plan || premium::rules().any(|rule| rule.matches(&number)) {
         return "it is a premium-rate number";
     }
@@ -480,8 +453,7 @@ pub fn barring_reason(site: &Site, number: &str) -> &'static str {
 pub(super) fn missing_prerequisites(site: &Site) -> Option<String> {
     let has_costs = all_limits(site).any(LimitSpec::limits_cost) && site.tariff.rates.is_empty();
     has_costs.then(|| {
-        "no [[rate]]: calls cannot be priced, so outbound calls subject to a spending limit are blocked"
-            .to_owned()
+        "no [[rate]]: calls cannot be priced, so outbound calls subject to a spending limit are blocked".to_owned()
     })
 }
 
@@ -518,10 +490,8 @@ pub(super) fn apply_defaults(site: &mut Site) {
     rules.append(&mut site.tariff.numbers);
     site.tariff.numbers = rules;
     let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
-    let (begin, end) = (
-        Timestamp::from_second(CLOCK_S.0).unwrap_or_default(),
-        Timestamp::from_second(CLOCK_S.1).unwrap_or_default(),
-    );
+    let (begin, end) =
+        (Timestamp::from_second(CLOCK_S.0).unwrap_or_default(), Timestamp::from_second(CLOCK_S.1).unwrap_or_default());
     let first = (TimeMs(0), zone.to_offset(begin).seconds());
     let changes = zone.following(begin);
     let changes = changes.take_while(|change| change.timestamp() < end);
@@ -564,10 +534,7 @@ impl SiteReader<'_> {
             if rates.iter().any(|rate| rate.prefix == prefix) {
                 return Err(duplicate("rate", &text));
             }
-            rates.push(RateSpec {
-                prefix,
-                ..spec.clone()
-            });
+            rates.push(RateSpec { prefix, ..spec.clone() });
         }
         Ok(())
     }

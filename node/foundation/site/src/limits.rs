@@ -172,8 +172,7 @@ pub const STATEMENT_RECORDS_DAYS: u32 = 35;
 pub const WEBHOOKS_MAX: usize = 32;
 
 /// Objects that a client administrator may have in a section, so that one client cannot exhaust the site's limit.
-pub const CLIENT_OBJECTS_MAX: [(&str, usize); 3] =
-    [("webhook", 2), ("script", 50), ("scorecard", 20)];
+pub const CLIENT_OBJECTS_MAX: [(&str, usize); 3] = [("webhook", 2), ("script", 50), ("scorecard", 20)];
 
 /// Types of events that one of them may name; more are refused.
 pub const WEBHOOK_EVENTS_MAX: usize = 64;

@@ -14,8 +14,8 @@ use strowger_platform::toml_reader::Located;
 use super::credential::api_token;
 use super::keys::SiteKey;
 use super::read::{
-    Part, SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value,
-    read_name, validate_name, value_error,
+    Part, SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value, read_name, validate_name,
+    value_error,
 };
 use super::{bind, words};
 use crate::limits;
@@ -33,7 +33,8 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
             spec.from = LookupSource::Url(text.value);
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .display_with(|spec| match &spec.from {
         LookupSource::Url(url) => url.clone(),
         LookupSource::Customers | LookupSource::Line(_) => "none".to_owned(),
@@ -50,7 +51,8 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
             spec.from = LookupSource::Customers;
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .alternative_to("url"),
     LookUpKey::text(
         "line",
@@ -61,7 +63,8 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
             spec.from = LookupSource::Line(text.value);
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .alternative_to("from")
     .display_with(|spec| match &spec.from {
         LookupSource::Line(address) => address.clone(),
@@ -82,7 +85,8 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
             }
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .required()
     .display_with(|spec| words::list(&spec.fields)),
     LookUpKey::manual(
@@ -90,28 +94,26 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
         "\"orders.secret\"",
         "file containing only the bearer token for `url` or the shared secret for `line`; stored \
          encrypted and never displayed",
-    ).since(1)
+    )
+    .since(1)
     .display_with(|spec| words::secret(spec.has_secret)),
     LookUpKey::bound(
         "ca_file",
         "\"company-ca.pem\"",
         "CA certificates (PEM) that replace the default trust store; with `line`, also enables TLS",
         |spec| bind::ca_file(&mut spec.authorities),
-    ).since(1),
+    )
+    .since(1),
     LookUpKey::number(
         "at_once",
         "8",
         1..=32,
         "maximum concurrent requests per node; further requests are queued",
         |spec| &mut spec.at_once,
-    ).since(1),
-    LookUpKey::seconds(
-        "keep_s",
-        "60",
-        0..=86_400,
-        "cache TTL per key; 0 = no caching",
-        |spec| &mut spec.keep_ms,
-    ).since(1),
+    )
+    .since(1),
+    LookUpKey::seconds("keep_s", "60", 0..=86_400, "cache TTL per key; 0 = no caching", |spec| &mut spec.keep_ms)
+        .since(1),
 ];
 
 /// Checks an address that is asked about keys. Nothing that callers type may choose the host.
@@ -132,26 +134,18 @@ fn check_url(text: &Located<String>) -> Result<(), OperatorError> {
 /// Checks `HOST:PORT`.
 pub(super) fn check_address(text: &Located<String>) -> Result<(), OperatorError> {
     let is_host = |host: &str| {
-        let bare = host
-            .strip_prefix('[')
-            .and_then(|host| host.strip_suffix(']'));
+        let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
         let is_name = |byte: u8| byte.is_ascii_alphanumeric() || b".-".contains(&byte);
         match bare {
             Some(bare) => bare.parse::<IpAddr>().is_ok(),
             None => (1..=253).contains(&host.len()) && host.bytes().all(is_name),
         }
     };
-    let fits = |(host, port): (&str, &str)| {
-        is_host(host) && port.parse::<u16>().is_ok_and(|port| port > 0)
-    };
+    let fits = |(host, port): (&str, &str)| is_host(host) && port.parse::<u16>().is_ok_and(|port| port > 0);
     if text.value.rsplit_once(':').is_some_and(fits) {
         return Ok(());
     }
-    Err(invalid_value(
-        text,
-        "a valid host:port",
-        "use a value such as 192.0.2.70:4780",
-    ))
+    Err(invalid_value(text, "a valid host:port", "use a value such as 192.0.2.70:4780"))
 }
 
 /// The certificates in a file, as the site keeps them.
@@ -168,9 +162,7 @@ pub(super) fn certificates(path: &Located<String>, bytes: &[u8]) -> Result<Strin
     let found = parse_ca_certificates(text).map_err(|why| fault(&why))?;
     let mut roots = rustls::RootCertStore::empty();
     for certificate in found {
-        roots
-            .add(certificate)
-            .map_err(|why| fault(&why.to_string()))?;
+        roots.add(certificate).map_err(|why| fault(&why.to_string()))?;
     }
     if roots.is_empty() {
         return Err(fault("it contains no certificate"));
@@ -182,9 +174,7 @@ pub(super) fn certificates(path: &Located<String>, bytes: &[u8]) -> Result<Strin
 pub(super) fn is_cleartext(url: &str) -> bool {
     let uri = url.replace(KEY, "0").parse::<Uri>().unwrap_or_default();
     let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
-    let is_here = host
-        .parse::<IpAddr>()
-        .is_ok_and(|address| address.is_loopback());
+    let is_here = host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
     matches!(uri.scheme_str(), Some("http" | "ws")) && !is_here
 }
 
@@ -197,10 +187,7 @@ pub(super) fn is_loopback(address: &str) -> bool {
 }
 
 impl SiteReader<'_> {
-    pub(super) fn look_up_named(
-        &self,
-        name: &Located<String>,
-    ) -> Result<LookUpName, OperatorError> {
+    pub(super) fn look_up_named(&self, name: &Located<String>) -> Result<LookUpName, OperatorError> {
         let known = self.read.site.look_ups.keys().map(LookUpName::as_str);
         check_reference("look_up", &name.value, &name.place, known)?;
         Ok(LookUpName::from(name.value.as_str()))
@@ -236,11 +223,7 @@ impl SiteReader<'_> {
             && spec.from == LookupSource::Customers
         {
             let what = "`secret_file` and `ca_file` do not apply to the built-in CRM";
-            return Err(value_error(
-                what,
-                "remove it, or use `url` or `line`",
-                place,
-            ));
+            return Err(value_error(what, "remove it, or use `url` or `line`", place));
         }
         let is_exposed = matches!(&spec.from, LookupSource::Url(url) if is_cleartext(url));
         spec.has_secret = self.source_secret(&mut part, name.value.as_str().into(), is_exposed)?;
@@ -288,11 +271,7 @@ steps = [
 "#;
 
     fn site(lines: &str) -> Result<ParsedSite, OperatorError> {
-        let files = [
-            ("orders.secret", "geheim\n"),
-            ("ca.pem", AUTHORITY),
-            ("empty.pem", "none"),
-        ];
+        let files = [("orders.secret", "geheim\n"), ("ca.pem", AUTHORITY), ("empty.pem", "none")];
         let files = files.map(|(name, text)| (name.to_owned(), text.as_bytes().to_vec()));
         let text = format!("[[look_up]]\nname = \"orders\"\n{lines}\n{REST}");
         read("site.toml", &text, &BTreeMap::from(files))
@@ -304,11 +283,7 @@ steps = [
         let url = "https://crm.example/orders/{key}?short=1";
         for (lines, from, has_secret) in [
             ("from = \"customers\"", LookupSource::Customers, false),
-            (
-                "url = \"https://crm.example/orders/{key}?short=1\"",
-                LookupSource::Url(url.to_owned()),
-                false,
-            ),
+            ("url = \"https://crm.example/orders/{key}?short=1\"", LookupSource::Url(url.to_owned()), false),
             (
                 "line = \"[::1]:4780\"\nsecret_file = \"orders.secret\"\nca_file = \"ca.pem\"",
                 LookupSource::Line("[::1]:4780".to_owned()),
@@ -324,39 +299,15 @@ steps = [
 
     /// Each row: lines of the look-up, and words of the message.
     const MISTAKES: &[(&str, &str)] = &[
-        (
-            "fields = [\"state\"]",
-            "requires either `url` or `from` or `line`",
-        ),
-        (
-            "from = \"customers\"\nline = \"h:1\"\nfields = [\"state\"]",
-            "requires either `url` or `from` or `line`",
-        ),
-        (
-            "from = \"orders\"\nfields = [\"state\"]",
-            "not a valid lookup source",
-        ),
+        ("fields = [\"state\"]", "requires either `url` or `from` or `line`"),
+        ("from = \"customers\"\nline = \"h:1\"\nfields = [\"state\"]", "requires either `url` or `from` or `line`"),
+        ("from = \"orders\"\nfields = [\"state\"]", "not a valid lookup source"),
         ("from = \"customers\"", "is missing `fields`"),
-        (
-            "from = \"customers\"\nfields = [\"stat\"]",
-            "did you mean `stat`?",
-        ),
-        (
-            "from = \"customers\"\nfields = [\"state\"]\nca_file = \"ca.pem\"",
-            "do not apply to the built-in CRM",
-        ),
-        (
-            "line = \"192.0.2.70\"\nfields = [\"state\"]",
-            "not a valid host:port",
-        ),
-        (
-            "line = \"h:4780\"\nfields = [\"state\"]",
-            "requires a shared secret",
-        ),
-        (
-            "url = \"https://h/{key}\"\nfields = [\"state\"]\nca_file = \"empty.pem\"",
-            "contains no certificate",
-        ),
+        ("from = \"customers\"\nfields = [\"stat\"]", "did you mean `stat`?"),
+        ("from = \"customers\"\nfields = [\"state\"]\nca_file = \"ca.pem\"", "do not apply to the built-in CRM"),
+        ("line = \"192.0.2.70\"\nfields = [\"state\"]", "not a valid host:port"),
+        ("line = \"h:4780\"\nfields = [\"state\"]", "requires a shared secret"),
+        ("url = \"https://h/{key}\"\nfields = [\"state\"]\nca_file = \"empty.pem\"", "contains no certificate"),
         (
             "url = \"http://h/{key}\"\nfields = [\"state\"]\nsecret_file = \"orders.secret\"",
             "secret would be sent unencrypted",

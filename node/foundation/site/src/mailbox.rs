@@ -7,9 +7,7 @@ use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{GlobalKey, SiteKey, fill};
-use super::read::{
-    Part, SiteReader, duplicate, email_address, expand_names, invalid_value, value_error,
-};
+use super::read::{Part, SiteReader, duplicate, email_address, expand_names, invalid_value, value_error};
 use super::{bind, range, words};
 use crate::limits;
 
@@ -70,11 +68,7 @@ pub(super) const MAILBOX: &[MailboxKey] = &[
         |_, mailbox, text| {
             let fits = PIN_LENGTH.contains(&text.value.len());
             if !fits || !text.value.bytes().all(|byte| byte.is_ascii_digit()) {
-                return Err(invalid_value(
-                    &text,
-                    "a valid PIN",
-                    "use 4 to 12 digits, such as \"4711\"",
-                ));
+                return Err(invalid_value(&text, "a valid PIN", "use 4 to 12 digits, such as \"4711\""));
             }
             mailbox.pin = Some(text.value);
             Ok(())
@@ -82,15 +76,10 @@ pub(super) const MAILBOX: &[MailboxKey] = &[
     )
     .since(1)
     .display_with(|mailbox| words::optional(mailbox.pin.as_ref())),
-    MailboxKey::text(
-        "language",
-        "\"en\"",
-        super::language::MEANING,
-        |reading, mailbox, text| {
-            mailbox.language = reading.prompt_language(&text)?;
-            Ok(())
-        },
-    )
+    MailboxKey::text("language", "\"en\"", super::language::MEANING, |reading, mailbox, text| {
+        mailbox.language = reading.prompt_language(&text)?;
+        Ok(())
+    })
     .since(1)
     .display_with(|mailbox| mailbox.language.code()),
     MailboxKey::bound(
@@ -98,22 +87,14 @@ pub(super) const MAILBOX: &[MailboxKey] = &[
         "\"a@example.com\"",
         "address for [voicemail to e-mail](../operators/voicemail.md#voicemail-to-e-mail), with \
          the audio attached; `{id}` expands to the extension",
-        |mailbox| {
-            bind::parsed(&mut mailbox.email, |text| {
-                email_address(text, "a@example.com")
-            })
-        },
+        |mailbox| bind::parsed(&mut mailbox.email, |text| email_address(text, "a@example.com")),
     )
     .since(1),
     MailboxKey::bound(
         "operator",
         "\"queue:main\"",
         "destination for callers who press 0; defaults to the tenant's `voicemail_operator`",
-        |mailbox| {
-            bind::resolved(&mut mailbox.operator, |reading, text| {
-                reading.exit_target(&text)
-            })
-        },
+        |mailbox| bind::resolved(&mut mailbox.operator, |reading, text| reading.exit_target(&text)),
     )
     .since(3),
     MailboxKey::texts(
@@ -131,11 +112,7 @@ pub(super) const MAILBOX: &[MailboxKey] = &[
                 }
                 if mailbox.members.len() > MEMBERS_MAX {
                     let what = format!("a voicemail box has more than {MEMBERS_MAX} members");
-                    return Err(value_error(
-                        what,
-                        "use a queue's voicemail box instead",
-                        &text.place,
-                    ));
+                    return Err(value_error(what, "use a queue's voicemail box instead", &text.place));
                 }
             }
             Ok(())
@@ -160,10 +137,7 @@ impl SiteReader<'_> {
         let place = part.location();
         for owner in self.owners(&mut part)? {
             let mailbox = owner.mailbox();
-            let name = Located {
-                value: mailbox.to_string(),
-                place: place.clone(),
-            };
+            let name = Located { value: mailbox.to_string(), place: place.clone() };
             let email = spec.email.as_ref();
             let own = MailboxSpec {
                 owner,
@@ -226,9 +200,7 @@ mod tests {
             email = \"{id}@example.com\"\n[[mailbox]]\nqueue = \"main\"\n\
             [[number]]\nnumber = \"4000\"\ntarget = \"mailbox:1002\"\n";
         let text = format!("{SITE}{boxes}");
-        let site = read("site.toml", &text, &BTreeMap::new())
-            .expect("valid")
-            .site;
+        let site = read("site.toml", &text, &BTreeMap::new()).expect("valid").site;
         let owners = site.mailboxes.all.values();
         let owners: Vec<String> = owners.map(|spec| spec.owner.to_string()).collect();
         assert_eq!(owners, ["extension:1001", "extension:1002", "queue:main"]);
@@ -236,9 +208,7 @@ mod tests {
         let callback = site.queues.values().next();
         let callback = callback.and_then(|queue| queue.treatment.callback.as_ref());
         assert!(callback.is_some_and(|rule| rule.messages_only));
-        let email = site.mailboxes.all[&MailboxName::from("1002")]
-            .email
-            .as_deref();
+        let email = site.mailboxes.all[&MailboxName::from("1002")].email.as_deref();
         assert_eq!(email, Some("1002@example.com"));
         let target = &site.numbers["4000"].target;
         let wanted = Target::Script(Script::Mailbox("1002".into()));

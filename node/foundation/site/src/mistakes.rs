@@ -13,10 +13,7 @@ pub struct SiteErrors {
 
 impl From<OperatorError> for SiteErrors {
     fn from(first: OperatorError) -> Self {
-        Self {
-            first: Box::new(first),
-            others: Vec::new(),
-        }
+        Self { first: Box::new(first), others: Vec::new() }
     }
 }
 
@@ -83,19 +80,14 @@ impl ErrorCollector {
     /// Whether a name is unknown only because its own section has a mistake.
     fn follows(&self, fault: &OperatorError) -> bool {
         let mut following = self.following.iter();
-        fault.code == code::SITE_REFERENCE
-            && following.any(|beginning| fault.what.starts_with(beginning))
+        fault.code == code::SITE_REFERENCE && following.any(|beginning| fault.what.starts_with(beginning))
     }
 
     /// All mistakes, if there are any. Sections may refer to some that are read after them.
     pub(super) fn finish(mut self) -> Option<SiteErrors> {
         let all = std::mem::take(&mut self.faults);
-        let (follow, own): (Vec<_>, Vec<_>) =
-            all.into_iter().partition(|fault| self.follows(fault));
+        let (follow, own): (Vec<_>, Vec<_>) = all.into_iter().partition(|fault| self.follows(fault));
         let mut faults = if own.is_empty() { follow } else { own }.into_iter();
-        Some(SiteErrors {
-            first: Box::new(faults.next()?),
-            others: faults.collect(),
-        })
+        Some(SiteErrors { first: Box::new(faults.next()?), others: faults.collect() })
     }
 }

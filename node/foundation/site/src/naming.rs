@@ -21,10 +21,7 @@ pub(super) fn expand_names(text: &Located<String>) -> Result<Vec<String>, Operat
     })
 }
 
-pub(super) fn read_name(
-    part: &mut Part<'_, '_>,
-    key: &'static str,
-) -> Result<Located<String>, OperatorError> {
+pub(super) fn read_name(part: &mut Part<'_, '_>, key: &'static str) -> Result<Located<String>, OperatorError> {
     let name = part.required(key)?;
     validate_name(&name)?;
     Ok(name)
@@ -33,19 +30,13 @@ pub(super) fn read_name(
 /// A number as people write it, with blanks, dashes and brackets. Names such as `b000` stay as they are.
 pub(super) fn normalize_number(text: Located<String>) -> Result<Located<String>, OperatorError> {
     let digits = numbering::strip_separators(&text.value).filter(|digits| !digits.is_empty());
-    let number = Located {
-        value: digits.unwrap_or(text.value),
-        place: text.place,
-    };
+    let number = Located { value: digits.unwrap_or(text.value), place: text.place };
     validate_name(&number)?;
     Ok(number)
 }
 
 /// A name that people read and that refers to nothing: it may have spaces and signs.
-pub(super) fn read_label(
-    part: &mut Part<'_, '_>,
-    key: &'static str,
-) -> Result<Located<String>, OperatorError> {
+pub(super) fn read_label(part: &mut Part<'_, '_>, key: &'static str) -> Result<Located<String>, OperatorError> {
     let label = part.required(key)?;
     bounded_line(label.clone(), limits::NAME_LETTERS_MAX).map(|_| label)
 }
@@ -72,16 +63,11 @@ pub(super) fn validate_name(name: &Located<String>) -> Result<(), OperatorError>
 /// a few signs that need no escaping.
 pub(super) fn check_name(name: &str) -> Result<(), String> {
     let fits = name.chars().count() <= limits::NAME_LETTERS_MAX && !name.is_empty();
-    let plain = name
-        .chars()
-        .all(|one| one.is_alphanumeric() || ".-_+*#".contains(one));
+    let plain = name.chars().all(|one| one.is_alphanumeric() || ".-_+*#".contains(one));
     if fits && plain {
         return Ok(());
     }
-    Err(format!(
-        "\"{name}\" is not a valid name of 1 to {} characters",
-        limits::NAME_LETTERS_MAX
-    ))
+    Err(format!("\"{name}\" is not a valid name of 1 to {} characters", limits::NAME_LETTERS_MAX))
 }
 
 pub(super) fn email_address(text: Located<String>, example: &str) -> Result<String, OperatorError> {
@@ -92,20 +78,11 @@ pub(super) fn email_address(text: Located<String>, example: &str) -> Result<Stri
     Err(invalid_value(&text, "a valid e-mail address", &next))
 }
 
-pub(super) fn parse_value<T: FromStr>(
-    text: &Located<String>,
-    wanted: &str,
-) -> Result<T, OperatorError> {
-    text.value
-        .parse()
-        .map_err(|_| invalid_value(text, wanted, "correct the value"))
+pub(super) fn parse_value<T: FromStr>(text: &Located<String>, wanted: &str) -> Result<T, OperatorError> {
+    text.value.parse().map_err(|_| invalid_value(text, wanted, "correct the value"))
 }
 
-pub(super) fn value_error(
-    what: impl Into<String>,
-    next: impl Into<String>,
-    place: impl Into<String>,
-) -> OperatorError {
+pub(super) fn value_error(what: impl Into<String>, next: impl Into<String>, place: impl Into<String>) -> OperatorError {
     OperatorError::new(code::SITE_VALUE, what, next).at(place)
 }
 
@@ -131,12 +108,7 @@ pub(super) fn insert_unique<K: Ord + From<String>, V>(
 }
 
 /// Rejects one more of `things` if `count` has reached `max`.
-pub(super) fn check_limit(
-    count: usize,
-    max: usize,
-    things: &str,
-    place: &str,
-) -> Result<(), OperatorError> {
+pub(super) fn check_limit(count: usize, max: usize, things: &str, place: &str) -> Result<(), OperatorError> {
     if count < max {
         return Ok(());
     }
@@ -144,11 +116,7 @@ pub(super) fn check_limit(
 }
 
 pub(super) fn too_many(things: &str, max: usize, place: &str) -> OperatorError {
-    value_error(
-        format!("too many {things}"),
-        format!("use at most {max}"),
-        place,
-    )
+    value_error(format!("too many {things}"), format!("use at most {max}"), place)
 }
 
 pub(super) fn check_reference<'k>(
@@ -169,10 +137,5 @@ pub(super) fn check_reference<'k>(
             None => format!("add a [[{word}]] with this name"),
         },
     };
-    Err(OperatorError::new(
-        code::SITE_REFERENCE,
-        format!("unknown {word} `{name}`"),
-        next,
-    )
-    .at(place))
+    Err(OperatorError::new(code::SITE_REFERENCE, format!("unknown {word} `{name}`"), next).at(place))
 }

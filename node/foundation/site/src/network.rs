@@ -7,17 +7,13 @@ use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, TrunkKey};
-use super::read::{
-    Part, SiteReader, check_reference, duplicate, parse_value, read_name, value_error,
-};
+use super::read::{Part, SiteReader, check_reference, duplicate, parse_value, read_name, value_error};
 use super::{sources, words};
 
 type NetworkKey = SiteKey<NetworkSpec>;
 
 pub(super) const NETWORK: &[NetworkKey] = &[
-    NetworkKey::manual("name", "\"circuit\"", "network name")
-        .since(3)
-        .required(),
+    NetworkKey::manual("name", "\"circuit\"", "network name").since(3).required(),
     NetworkKey::texts(
         "addresses",
         "[\"192.0.2.20\"]",
@@ -75,21 +71,13 @@ fn unclaimed_address(site: &Site, text: &Located<String>) -> Result<IpAddr, Oper
     // The list is empty after an error in [cluster] or [tenant], which is reported there.
     if !site.service_addresses.is_empty() && !site.service_addresses.contains(&address) {
         let what = format!("{address} is not a service address");
-        return Err(value_error(
-            what,
-            "add it to service_addresses in [cluster]",
-            &text.place,
-        ));
+        return Err(value_error(what, "add it to service_addresses in [cluster]", &text.place));
     }
     let mut networks = site.networks.iter();
     match networks.find(|(_, other)| other.addresses.contains(&address)) {
         Some((name, _)) => {
             let what = format!("{address} is already in network {name}");
-            Err(value_error(
-                what,
-                "list each address in one network only",
-                &text.place,
-            ))
+            Err(value_error(what, "list each address in one network only", &text.place))
         }
         None => Ok(address),
     }
@@ -101,11 +89,7 @@ impl SiteReader<'_> {
         let name = read_name(&mut part, "name")?;
         if spec.addresses.is_empty() {
             let what = format!("network {} has no addresses", name.value);
-            return Err(value_error(
-                what,
-                "list its service addresses in `addresses`",
-                &name.place,
-            ));
+            return Err(value_error(what, "list its service addresses in `addresses`", &name.place));
         }
         if self.read.site.networks.contains_key(&name.value) {
             return Err(duplicate("network", &name));
@@ -124,26 +108,13 @@ mod tests {
         let head = "[cluster]\nservice_addresses = ['192.0.2.1', '10.1.1.1']\n[tenant]\nname = 't'\ndomain = 't.example'\n\
             [[network]]\nname = 'carrier'\naddresses = ['10.1.1.1']\n";
         for (text, expected) in [
-            (
-                "[[network]]\nname = 'b'\naddresses = ['10.1.1.2']",
-                "10.1.1.2 is not a service address",
-            ),
-            (
-                "[[network]]\nname = 'b'\naddresses = ['10.1.1.1']",
-                "already in network carrier",
-            ),
+            ("[[network]]\nname = 'b'\naddresses = ['10.1.1.2']", "10.1.1.2 is not a service address"),
+            ("[[network]]\nname = 'b'\naddresses = ['10.1.1.1']", "already in network carrier"),
             ("[[network]]\nname = 'b'\naddresses = []", "addresses"),
-            (
-                "[[trunk]]\nname = 'a'\ndestinations = ['sip:10.1.1.9']\nnetwork = 'carier'",
-                "did you mean `carrier`",
-            ),
+            ("[[trunk]]\nname = 'a'\ndestinations = ['sip:10.1.1.9']\nnetwork = 'carier'", "did you mean `carrier`"),
         ] {
-            let refused =
-                crate::read("site.toml", &format!("{head}{text}\n"), &BTreeMap::new()).err();
-            assert!(
-                format!("{refused:?}").contains(expected),
-                "{text}: {refused:?}"
-            );
+            let refused = crate::read("site.toml", &format!("{head}{text}\n"), &BTreeMap::new()).err();
+            assert!(format!("{refused:?}").contains(expected), "{text}: {refused:?}");
         }
     }
 }

@@ -19,30 +19,18 @@ pub(super) const CODE: HoursKey = HoursKey::bound(
 .requires("night_extensions")
 .display_with(|hours| words::non_empty(&hours.night.code));
 
-pub(super) const EXTENSIONS: HoursKey = HoursKey::manual(
-    "night_extensions",
-    "[\"1001\"]",
-    "extensions or ranges that may toggle night mode",
-)
-.since(3)
-.requires("night_code")
-.display_with(|hours| {
-    words::list(range::collapse(
-        hours.night.extensions.iter().map(Extension::as_str),
-    ))
-});
+pub(super) const EXTENSIONS: HoursKey =
+    HoursKey::manual("night_extensions", "[\"1001\"]", "extensions or ranges that may toggle night mode")
+        .since(3)
+        .requires("night_code")
+        .display_with(|hours| words::list(range::collapse(hours.night.extensions.iter().map(Extension::as_str))));
 
 pub(super) const UNTIL: HoursKey = HoursKey::text(
     "night_until",
     "\"schedule\"",
     "when night mode ends: at the next opening (`schedule`), or only when `toggled`",
     |_, hours, text| {
-        hours.night.is_sticky = one_of(
-            &text,
-            "a valid value for `night_until`",
-            &[false, true],
-            until,
-        )?;
+        hours.night.is_sticky = one_of(&text, "a valid value for `night_until`", &[false, true], until)?;
         Ok(())
     },
 )
@@ -62,19 +50,10 @@ pub(super) struct NightModeKeys {
 }
 
 impl NightModeKeys {
-    pub(super) fn read(
-        part: &mut Part<'_, '_>,
-        hours: &str,
-    ) -> Result<Option<Self>, OperatorError> {
+    pub(super) fn read(part: &mut Part<'_, '_>, hours: &str) -> Result<Option<Self>, OperatorError> {
         let extensions = part.texts("night_extensions")?.unwrap_or_default();
-        let code = part
-            .text("night_code")?
-            .filter(|code| !code.value.is_empty());
-        Ok(code.map(|code| Self {
-            hours: hours.into(),
-            code,
-            extensions,
-        }))
+        let code = part.text("night_code")?.filter(|code| !code.value.is_empty());
+        Ok(code.map(|code| Self { hours: hours.into(), code, extensions }))
     }
 }
 
@@ -129,10 +108,7 @@ mod tests {
             ("*280", "'1004'", "unknown extension"),
             ("*280", "", "nobody may"),
         ] {
-            let error = read(code, extensions)
-                .map(drop)
-                .expect_err(code)
-                .to_string();
+            let error = read(code, extensions).map(drop).expect_err(code).to_string();
             assert!(error.contains(expected), "{error}");
         }
     }

@@ -77,10 +77,7 @@ numbers = ["(030) 555012"]
 fn trunk_without_destinations_is_no_way_out() {
     let more = "[[trunk]]\nname = \"in\"\n[[route]]\nprefix = \"7\"\ntrunk = \"in\"\n";
     let fault = site(more).map(|_| ()).expect_err("no way out").to_string();
-    assert!(
-        fault.contains("site.toml:5") && fault.contains("`destinations`"),
-        "{fault}"
-    );
+    assert!(fault.contains("site.toml:5") && fault.contains("`destinations`"), "{fault}");
 }
 
 fn target<'s>(site: &'s Site, number: &str) -> Option<&'s Target> {
@@ -94,10 +91,7 @@ fn target_outside_is_written_as_a_route_takes_it() {
     let site = site(numbers).expect("valid").site;
     let outside = |number: &str| Target::Outside(number.to_owned());
     assert_eq!(target(&site, "4100"), Some(&outside("01711234567")));
-    let closed = site.numbers["4100"]
-        .hours
-        .as_ref()
-        .map(|(_, to)| to.clone());
+    let closed = site.numbers["4100"].hours.as_ref().map(|(_, to)| to.clone());
     assert_eq!(closed, Some(AfterHoursAction::To(outside("0033123456789"))));
     let treatment = &site.queues[&"sales".into()].treatment;
     let exit = treatment.exit.as_ref().map(|(_, to)| to);
@@ -125,9 +119,7 @@ fn range_takes_what_other_sections_leave() {
         Some("1001-1004, 1006-1020, 4001-4009: on another PBX, via outbound routes")
     );
     let trunks = report.topics.last().map(|topic| topic.lines.join("\n"));
-    assert!(
-        trunks.is_some_and(|lines| lines.contains("192.0.2.5/32; trunk-to-trunk calls allowed"))
-    );
+    assert!(trunks.is_some_and(|lines| lines.contains("192.0.2.5/32; trunk-to-trunk calls allowed")));
 }
 
 #[test]
@@ -141,46 +133,19 @@ fn numbers_of_emergency_services_are_no_targets() {
 #[test]
 fn targets_that_lead_nowhere_are_refused_with_their_line() {
     for (number, words) in [
-        (
-            "number = \"9\"\ntarget = \"outside:112\"",
-            "emergency number",
-        ),
-        (
-            "number = \"9\"\ntarget = \"outside:555\"",
-            "unknown route `555`",
-        ),
-        (
-            "number = \"9\"\ntarget = \"outside:me\"",
-            "unknown route `me`",
-        ),
-        (
-            "number = \"9\"\ntarget = \"mobile:0171\"",
-            "not a valid target",
-        ),
-        (
-            "number = \"9\"\ntarget = \"sales\"",
-            "use queue:sales; a target",
-        ),
-        (
-            "number = \"9\"\ntarget = \"1001\"\n[[extension]]\nrange = \"1001\"",
-            "use extension:1001; a target",
-        ),
-        (
-            "range = \"4000-4009\"\ntarget = \"outside:5{id}\"",
-            "`54000`",
-        ),
-        (
-            "number = \"9\"\nrange = \"1-2\"\ntarget = \"queue:sales\"",
-            "either",
-        ),
+        ("number = \"9\"\ntarget = \"outside:112\"", "emergency number"),
+        ("number = \"9\"\ntarget = \"outside:555\"", "unknown route `555`"),
+        ("number = \"9\"\ntarget = \"outside:me\"", "unknown route `me`"),
+        ("number = \"9\"\ntarget = \"mobile:0171\"", "not a valid target"),
+        ("number = \"9\"\ntarget = \"sales\"", "use queue:sales; a target"),
+        ("number = \"9\"\ntarget = \"1001\"\n[[extension]]\nrange = \"1001\"", "use extension:1001; a target"),
+        ("range = \"4000-4009\"\ntarget = \"outside:5{id}\"", "`54000`"),
+        ("number = \"9\"\nrange = \"1-2\"\ntarget = \"queue:sales\"", "either"),
         ("target = \"queue:sales\"", "either `number` or `range`"),
     ] {
         let fault = site(&format!("[[number]]\n{number}\n")).map(|_| ());
         let fault = fault.expect_err(number).to_string();
-        assert!(
-            fault.contains(words) && fault.contains("site.toml:"),
-            "{fault}"
-        );
+        assert!(fault.contains(words) && fault.contains("site.toml:"), "{fault}");
     }
 }
 

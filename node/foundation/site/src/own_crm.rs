@@ -19,9 +19,7 @@ use crate::record_kind::customer_kind;
 type CrmKey = SiteKey<CrmSpec>;
 
 pub(super) const CRM: &[CrmKey] = &[
-    CrmKey::manual("name", "\"own\"", "name used in commands and alarms")
-        .since(1)
-        .required(),
+    CrmKey::manual("name", "\"own\"", "name used in commands and alarms").since(1).required(),
     CrmKey::bound(
         "card",
         "\"orders\"",
@@ -36,9 +34,7 @@ pub(super) const CRM: &[CrmKey] = &[
         "field mapping; the example reads the customer's tier from the CRM field `state`",
         |_, crm, part| {
             let fields = part.named_texts("fields")?.into_iter();
-            crm.fields = fields
-                .map(|(here, there)| (here.value, there.value))
-                .collect();
+            crm.fields = fields.map(|(here, there)| (here.value, there.value)).collect();
             Ok(())
         },
     )
@@ -48,13 +44,9 @@ pub(super) const CRM: &[CrmKey] = &[
         let fields = crm.fields.iter();
         words::list(fields.map(|(here, there)| format!("{here}={there}")))
     }),
-    CrmKey::seconds(
-        "cache_s",
-        "3600",
-        0..=2_592_000,
-        "cache TTL for customer records from the CRM",
-        |crm| &mut crm.cache_ms,
-    )
+    CrmKey::seconds("cache_s", "3600", 0..=2_592_000, "cache TTL for customer records from the CRM", |crm| {
+        &mut crm.cache_ms
+    })
     .since(1),
     CrmKey::number(
         "wait_ms",
@@ -129,12 +121,9 @@ pub(super) const CRM: &[CrmKey] = &[
         |crm| &mut crm.link_days,
     )
     .since(1),
-    CrmKey::bound(
-        "client",
-        "\"acme\"",
-        "restricts this CRM to one client's calls",
-        |crm| bind::client(&mut crm.client),
-    )
+    CrmKey::bound("client", "\"acme\"", "restricts this CRM to one client's calls", |crm| {
+        bind::client(&mut crm.client)
+    })
     .since(1),
     CrmKey::bound(
         "queues",
@@ -155,11 +144,7 @@ pub(super) fn describe((name, spec): (&CrmName, &CrmSpec)) -> String {
     let client = spec.client.iter().map(|client| format!("client {client}"));
     let queues = spec.queues.iter().map(|queue| format!("queue {queue}"));
     let some: Vec<String> = client.chain(queues).collect();
-    let of = if some.is_empty() {
-        "all calls".to_owned()
-    } else {
-        some.join(", ")
-    };
+    let of = if some.is_empty() { "all calls".to_owned() } else { some.join(", ") };
     format!("{name} ({of}): {}", both.join("; "))
 }
 
@@ -169,11 +154,7 @@ impl SiteReader<'_> {
         let name = read_name(&mut part, "name")?;
         if spec.card.is_none() && spec.calls.is_none() {
             let next = "add `card`, `calls` or both";
-            return Err(value_error(
-                "the external CRM has neither a lookup nor write-back",
-                next,
-                name.place,
-            ));
+            return Err(value_error("the external CRM has neither a lookup nor write-back", next, name.place));
         }
         self.check_card(&spec, &mut part)?;
         let own = CrmName::from(name.value.as_str());
@@ -203,11 +184,7 @@ impl SiteReader<'_> {
         let place = part.location_of("card");
         if look_up.from == LookupSource::Customers {
             let what = "this lookup queries the built-in CRM";
-            return Err(value_error(
-                what,
-                "use a lookup with `url` or `line`",
-                place,
-            ));
+            return Err(value_error(what, "use a lookup with `url` or `line`", place));
         }
         for (_, Located { value, place }) in part.named_texts("fields")? {
             if !look_up.fields.contains(&value) {
@@ -222,13 +199,11 @@ impl SiteReader<'_> {
         }
         let columns = spec.columns(&look_up.fields);
         let columns = columns.iter().map(|(here, _)| here);
-        CustomerColumns::from_names(columns, &customer_kind(&self.read.site))
-            .map(drop)
-            .map_err(|why| {
-                let what = format!("the lookup fields do not map to a customer: {why}");
-                let next = "map them to customer fields, such as fields = {id = \"number\"}";
-                value_error(what, next, place)
-            })
+        CustomerColumns::from_names(columns, &customer_kind(&self.read.site)).map(drop).map_err(|why| {
+            let what = format!("the lookup fields do not map to a customer: {why}");
+            let next = "map them to customer fields, such as fields = {id = \"number\"}";
+            value_error(what, next, place)
+        })
     }
 
     /// Takes the secret by which the place for calls knows the exchange.
@@ -243,9 +218,7 @@ impl SiteReader<'_> {
         };
         let place = part.location_of("calls");
         let is_url = matches!(calls, CallLogTarget::Url(_));
-        if let Some((what, next)) =
-            rejection_reason(calls.address(), spec.inside).filter(|_| is_url)
-        {
+        if let Some((what, next)) = rejection_reason(calls.address(), spec.inside).filter(|_| is_url) {
             return Err(value_error(what, next, place));
         }
         let Some(path) = part.text("secret_file")? else {
@@ -309,31 +282,13 @@ mod tests {
             ("card = \"poeple\"", "did you mean `people`"),
             ("card = \"here\"", "the built-in CRM"),
             ("card = \"people\"", "missing column id"),
-            (
-                "card = \"people\"\nfields = {id = \"numbr\"}",
-                "did you mean `number`",
-            ),
-            (
-                "card = \"people\"\nfields = {id = \"number\", ID = \"level\"}",
-                "duplicate column",
-            ),
-            (
-                "calls = \"https://crm.example/calls\"",
-                "requires a shared secret",
-            ),
-            (
-                "calls = \"http://crm.example/calls\"\nsecret_file = \"s\"",
-                "unencrypted",
-            ),
-            (
-                "calls = \"https://10.0.0.4/calls\"\nsecret_file = \"s\"",
-                "inside = true",
-            ),
+            ("card = \"people\"\nfields = {id = \"numbr\"}", "did you mean `number`"),
+            ("card = \"people\"\nfields = {id = \"number\", ID = \"level\"}", "duplicate column"),
+            ("calls = \"https://crm.example/calls\"", "requires a shared secret"),
+            ("calls = \"http://crm.example/calls\"\nsecret_file = \"s\"", "unencrypted"),
+            ("calls = \"https://10.0.0.4/calls\"\nsecret_file = \"s\"", "inside = true"),
             ("calls = \"crm.example\"", "not a valid host:port"),
-            (
-                "card = \"people\"\nlinks = \"https://pbx\"",
-                "requires `calls`",
-            ),
+            ("card = \"people\"\nlinks = \"https://pbx\"", "requires `calls`"),
         ] {
             let told = site(lines).map(|_| ()).expect_err(lines).to_string();
             assert!(told.contains(words), "{lines}: {told}");
@@ -342,8 +297,7 @@ mod tests {
 
     #[test]
     fn each_call_belongs_to_one_system() {
-        let other =
-            |lines: &str| format!("{CARD}client = \"acme\"\n[[crm]]\nname = \"b\"\n{CARD}{lines}");
+        let other = |lines: &str| format!("{CARD}client = \"acme\"\n[[crm]]\nname = \"b\"\n{CARD}{lines}");
         assert!(site(&other("queues = [\"main\"]")).is_ok());
         let told = site(&other("client = \"acme\"")).map(|_| ());
         let told = told.expect_err("twice").to_string();

@@ -10,26 +10,17 @@ use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{ExtensionKey, SiteKey};
-use super::read::{
-    Part, SiteReader, duplicate, expand_names, normalize_number, validate_name, value_error,
-};
+use super::read::{Part, SiteReader, duplicate, expand_names, normalize_number, validate_name, value_error};
 use super::{emergency, words};
 
 type PageKey = SiteKey<PageSpec>;
 
 pub(super) const PAGE: &[PageKey] = &[
-    PageKey::manual("number", "\"650\"", "number that extensions dial to page")
-        .since(2)
-        .required(),
-    PageKey::texts(
-        "members",
-        "[\"1001\"]",
-        "extensions or ranges that are paged",
-        |reading, page, texts| {
-            page.members = extensions(reading, &texts)?;
-            Ok(())
-        },
-    )
+    PageKey::manual("number", "\"650\"", "number that extensions dial to page").since(2).required(),
+    PageKey::texts("members", "[\"1001\"]", "extensions or ranges that are paged", |reading, page, texts| {
+        page.members = extensions(reading, &texts)?;
+        Ok(())
+    })
     .since(2)
     .required()
     .display_with(|page| words::list(&page.members)),
@@ -81,14 +72,8 @@ impl SiteReader<'_> {
         emergency::check_conflict(site, &number)?;
         let uses = [
             ("paging group", site.pages.contains_key(digits)),
-            (
-                "feature code",
-                FeatureCode::for_site(site, digits).is_some(),
-            ),
-            (
-                "extension",
-                site.extensions.contains_key(&Extension::from(digits)),
-            ),
+            ("feature code", FeatureCode::for_site(site, digits).is_some()),
+            ("extension", site.extensions.contains_key(&Extension::from(digits))),
             ("number", site.numbers.contains_key(digits)),
             ("parking slot", site.is_parking(digits)),
             ("conference room", site.room_at(digits).is_some()),
@@ -98,11 +83,7 @@ impl SiteReader<'_> {
         }
         if !(1..=PAGE_MEMBERS).contains(&spec.members.len()) {
             let what = format!("paging group {digits} has {} members", spec.members.len());
-            return Err(value_error(
-                what,
-                format!("list 1 to {PAGE_MEMBERS} extensions"),
-                number.place,
-            ));
+            return Err(value_error(what, format!("list 1 to {PAGE_MEMBERS} extensions"), number.place));
         }
         site.pages.insert(number.value, spec);
         Ok(())

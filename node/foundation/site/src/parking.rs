@@ -4,16 +4,12 @@ use strowger_model::ids::Extension;
 use strowger_platform::fault::OperatorError;
 
 use super::keys::ParkKey;
-use super::read::{
-    Part, SiteReader, check_limit, duplicate, expand_names, invalid_value, validate_name,
-};
+use super::read::{Part, SiteReader, check_limit, duplicate, expand_names, invalid_value, validate_name};
 use super::{emergency, words};
 use crate::limits;
 
 pub(super) const PARK: &[ParkKey] = &[
-    ParkKey::manual("range", "\"701-720\"", "parking slot number or range")
-        .since(1)
-        .required(),
+    ParkKey::manual("range", "\"701-720\"", "parking slot number or range").since(1).required(),
     ParkKey::text(
         "number",
         "\"700\"",
@@ -22,11 +18,7 @@ pub(super) const PARK: &[ParkKey] = &[
             let site = &reading.read.site;
             validate_name(&text)?;
             if !text.value.bytes().all(|byte| byte.is_ascii_digit()) {
-                return Err(invalid_value(
-                    &text,
-                    "a valid parking lot number",
-                    "use digits only",
-                ));
+                return Err(invalid_value(&text, "a valid parking lot number", "use digits only"));
             }
             emergency::check_conflict(site, &text)?;
             if site.extensions.contains_key(&Extension::from(&*text.value)) {
@@ -68,26 +60,14 @@ impl SiteReader<'_> {
             validate_name(&place)?;
             let site = &mut self.read.site;
             emergency::check_conflict(site, &place)?;
-            if site
-                .extensions
-                .contains_key(&Extension::from(&*place.value))
-            {
+            if site.extensions.contains_key(&Extension::from(&*place.value)) {
                 return Err(duplicate("extension", &place));
             }
             if spec.lot.as_ref() == Some(&place.value) || site.is_parking_lot(&place.value) {
                 return Err(duplicate("parking lot", &place));
             }
-            check_limit(
-                site.parking.len(),
-                limits::PARKING_PLACES_MAX,
-                "parking slots",
-                &place.place,
-            )?;
-            if site
-                .parking
-                .insert(place.value.clone(), spec.clone())
-                .is_some()
-            {
+            check_limit(site.parking.len(), limits::PARKING_PLACES_MAX, "parking slots", &place.place)?;
+            if site.parking.insert(place.value.clone(), spec.clone()).is_some() {
                 return Err(duplicate("parking slot", &place));
             }
         }

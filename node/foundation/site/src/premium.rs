@@ -14,10 +14,7 @@ const PREMIUM: &[(&str, &[&str])] = &[
     // No area code begins with 0 or 1. Behind them is a short number, such as 11880, with further digits.
     ("1", &["0", "1", "900"]),
     ("7", &["803", "809"]),
-    (
-        "27",
-        &["862", "863", "864", "865", "866", "867", "868", "869"],
-    ),
+    ("27", &["862", "863", "864", "865", "866", "867", "868", "869"]),
     ("30", &["90"]),
     ("31", &["900", "906", "909"]),
     ("32", &["70", "77", "90"]),
@@ -103,35 +100,24 @@ const SHARED: &[(&str, usize)] = &[("33", 9), ("44", 10), ("46", 7), ("86", 11)]
 
 /// Rules that close all numbers at a premium behind their calling code, short ones too: carriers take them so.
 pub(super) fn rules() -> impl Iterator<Item = NumberRule> {
-    let whole = PREMIUM
-        .iter()
-        .map(|(country, digits)| (*country, *digits, 0));
+    let whole = PREMIUM.iter().map(|(country, digits)| (*country, *digits, 0));
     let short = SERVICES.iter().map(|(country, digits)| {
         let shared = SHARED.iter().find(|(code, _)| code == country);
         (*country, *digits, shared.map_or(0, |(_, least)| least - 1))
     });
-    whole
-        .chain(short)
-        .flat_map(|(country, beginnings, longest)| {
-            let known = countries::by_code(country);
-            // Carriers read over a 0 that is dialled before numbers inside the country.
-            let has_zero = known.is_some_and(|known| known.trunk.starts_with('0'));
-            let codes = [
-                Some(country.to_owned()),
-                has_zero.then(|| format!("{country}0")),
-            ];
-            codes.into_iter().flatten().flat_map(move |code| {
-                let most = if longest == 0 {
-                    0
-                } else {
-                    code.len() + longest
-                };
-                beginnings.iter().map(move |digits| NumberRule {
-                    longest: u8::try_from(most).unwrap_or(0),
-                    ..NumberRule::deny(format!("+{code}{digits}"))
-                })
+    whole.chain(short).flat_map(|(country, beginnings, longest)| {
+        let known = countries::by_code(country);
+        // Carriers read over a 0 that is dialled before numbers inside the country.
+        let has_zero = known.is_some_and(|known| known.trunk.starts_with('0'));
+        let codes = [Some(country.to_owned()), has_zero.then(|| format!("{country}0"))];
+        codes.into_iter().flatten().flat_map(move |code| {
+            let most = if longest == 0 { 0 } else { code.len() + longest };
+            beginnings.iter().map(move |digits| NumberRule {
+                longest: u8::try_from(most).unwrap_or(0),
+                ..NumberRule::deny(format!("+{code}{digits}"))
             })
         })
+    })
 }
 
 /// Rules for the premium-rate ranges of all numbering plans that [`rules`] does not cover. A
@@ -154,9 +140,8 @@ pub(super) fn plan_rules() -> &'static [NumberRule] {
         }
         for wider in rules() {
             all.retain(|rule| {
-                let is_within = rule.prefix == wider.prefix
-                    || wider.longest == 0
-                    || (1..=wider.longest).contains(&rule.longest);
+                let is_within =
+                    rule.prefix == wider.prefix || wider.longest == 0 || (1..=wider.longest).contains(&rule.longest);
                 !(is_within && rule.prefix.starts_with(&wider.prefix))
             });
         }
@@ -180,10 +165,7 @@ mod tests {
         let digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
         for (country, beginnings) in PREMIUM.iter().chain(SERVICES) {
             let is_known = countries::by_code(country).is_some();
-            assert!(
-                is_known || ["87", "88", "97"].contains(country),
-                "{country}"
-            );
+            assert!(is_known || ["87", "88", "97"].contains(country), "{country}");
             assert!(beginnings.iter().all(|one| digits(one)), "{country}");
         }
     }

@@ -48,22 +48,11 @@ pub(super) const TENANT: &[GlobalKey] = &[
 ];
 
 fn lines(texts: Vec<Located<String>>) -> Result<Vec<String>, OperatorError> {
-    let (most, longest) = (
-        limits::STATEMENT_LINES_MAX,
-        limits::STATEMENT_LINE_LETTERS_MAX,
-    );
+    let (most, longest) = (limits::STATEMENT_LINES_MAX, limits::STATEMENT_LINE_LETTERS_MAX);
     let line = |(index, text): (usize, Located<String>)| {
-        if index >= most
-            || text.value.chars().count() > longest
-            || text.value.contains(char::is_control)
-        {
-            let next =
-                format!("use at most {most} lines of {longest} characters, each a list item");
-            return Err(value_error(
-                "the text does not fit on a statement",
-                next,
-                text.place,
-            ));
+        if index >= most || text.value.chars().count() > longest || text.value.contains(char::is_control) {
+            let next = format!("use at most {most} lines of {longest} characters, each a list item");
+            return Err(value_error("the text does not fit on a statement", next, text.place));
         }
         Ok(text.value)
     };
@@ -91,20 +80,13 @@ pub(super) const CLIENT: &[ClientKey] = &[
         |client| &mut client.agreed.sl_ms,
     )
     .since(1),
-    ClientKey::number(
-        "sl_percent",
-        "80",
-        1..=100,
-        "contracted service level goal",
-        |client| &mut client.agreed.sl_percent,
-    )
+    ClientKey::number("sl_percent", "80", 1..=100, "contracted service level goal", |client| {
+        &mut client.agreed.sl_percent
+    })
     .since(1),
-    ClientKey::enumeration(
-        "sl_formula",
-        "\"SL-C\"",
-        "service level formula; see a queue's `sl_formula`",
-        |client| &mut client.agreed.sl_formula,
-    )
+    ClientKey::enumeration("sl_formula", "\"SL-C\"", "service level formula; see a queue's `sl_formula`", |client| {
+        &mut client.agreed.sl_formula
+    })
     .since(1),
     ClientKey::custom(
         "price",
@@ -160,12 +142,9 @@ pub(super) const PRICE: &[PriceKey] = &[
     .since(1)
     .required(),
     PriceKey::manual("name", "\"order\"", "the billable `[[outcome]]`").since(1),
-    PriceKey::bound(
-        "amount",
-        "\"0.80\"",
-        "unit price, in the tenant's `currency`",
-        |price| bind::parsed(&mut price.amount, |text| parse_money(&text)),
-    )
+    PriceKey::bound("amount", "\"0.80\"", "unit price, in the tenant's `currency`", |price| {
+        bind::parsed(&mut price.amount, |text| parse_money(&text))
+    })
     .since(1)
     .required(),
 ];
@@ -207,17 +186,11 @@ impl SiteReader<'_> {
         let name = part.peek("name").map(str::to_owned);
         let per = match (price.unit.unwrap_or(PricedUnit::Call), name) {
             (PricedUnit::Outcome(_), None) => {
-                return fault(
-                    "a per-outcome price requires `name`",
-                    "add name = \"order\"",
-                );
+                return fault("a per-outcome price requires `name`", "add name = \"order\"");
             }
             (PricedUnit::Outcome(_), Some(name)) => {
                 // Outcomes are read later.
-                self.priced.push(Located {
-                    value: name.clone(),
-                    place: part.location(),
-                });
+                self.priced.push(Located { value: name.clone(), place: part.location() });
                 PricedUnit::Outcome(name)
             }
             (_, Some(_)) => {
@@ -226,19 +199,16 @@ impl SiteReader<'_> {
             }
             (unit, None) => unit,
         };
-        Ok(PriceSpec {
-            per,
-            amount: price.amount,
-        })
+        Ok(PriceSpec { per, amount: price.amount })
     }
 
     /// Checks the outcomes that prices name, after all were read.
     pub(super) fn check_priced_outcomes(&self) -> Result<(), OperatorError> {
         let known = self.read.site.all_outcomes();
         let known = known.map(String::as_str);
-        self.priced.iter().try_for_each(|outcome| {
-            check_reference("outcome", &outcome.value, &outcome.place, known.clone())
-        })
+        self.priced
+            .iter()
+            .try_for_each(|outcome| check_reference("outcome", &outcome.value, &outcome.place, known.clone()))
     }
 }
 
@@ -275,22 +245,15 @@ name = "acme"
 sl_percent = 90
 agent_minute = "0.4"
 price = [{ per = "minute", amount = "0.35" }, { per = "outcome", name = "order", amount = "5" }]"#;
-        let report =
-            "[[report]]\nname = \"bill\"\nof = \"statement\"\nclient = \"acme\"\nfolder = \"acme\"";
+        let report = "[[report]]\nname = \"bill\"\nof = \"statement\"\nclient = \"acme\"\nfolder = \"acme\"";
         let site = site(keys, report).expect("valid");
         let acme = &site.clients[&ClientName::from("acme")];
-        assert_eq!(
-            (acme.agreed.sl_ms, acme.agreed.sl_percent),
-            (15_000, Some(90))
-        );
+        assert_eq!((acme.agreed.sl_ms, acme.agreed.sl_percent), (15_000, Some(90)));
         assert_eq!(acme.agent_minute, Some(400_000));
         let prices: Vec<String> = acme.prices.iter().map(price_words).collect();
         assert_eq!(prices, ["minute 0.35", "order 5.00"]);
         let report = site.reports.values().next().expect("there is one");
-        assert_eq!(
-            (report.every, report.by),
-            (ReportEvery::Month, ReportBy::Whole)
-        );
+        assert_eq!((report.every, report.by), (ReportEvery::Month, ReportBy::Whole));
     }
 
     #[test]
@@ -299,27 +262,11 @@ price = [{ per = "minute", amount = "0.35" }, { per = "outcome", name = "order",
         let daily = format!("{statement}client = \"acme\"\nevery = \"day\"\n");
         let table = format!("{statement}client = \"acme\"\nformat = \"csv\"\n");
         for (keys, more, words) in [
-            (
-                "price = [{ per = \"hour\", amount = \"1\" }]",
-                "",
-                "use \"call\"",
-            ),
-            (
-                "price = [{ per = \"call\", amount = \"x\" }]",
-                "",
-                "valid amount",
-            ),
+            ("price = [{ per = \"hour\", amount = \"1\" }]", "", "use \"call\""),
+            ("price = [{ per = \"call\", amount = \"x\" }]", "", "valid amount"),
             ("price = [{ per = \"call\" }]", "", "is missing `amount`"),
-            (
-                "price = [{ per = \"outcome\", amount = \"1\" }]",
-                "",
-                "add name",
-            ),
-            (
-                "price = [{ per = \"outcome\", name = \"oder\", amount = \"1\" }]",
-                "",
-                "did you mean `order`",
-            ),
+            ("price = [{ per = \"outcome\", amount = \"1\" }]", "", "add name"),
+            ("price = [{ per = \"outcome\", name = \"oder\", amount = \"1\" }]", "", "did you mean `order`"),
             (
                 "price = [{ per = \"month\", amount = \"1\" }, { per = \"month\", amount = \"2\" }]",
                 "",
@@ -327,11 +274,7 @@ price = [{ per = "minute", amount = "0.35" }, { per = "outcome", name = "order",
             ),
             ("", statement, "requires `client`"),
             ("address = [\"a\\nb\"]", "", "does not fit on a statement"),
-            (
-                "",
-                "[[report]]\nname = \"a\"\nfolder = \"a\"\nformat = \"html\"\nof = \"calls\"",
-                "remove `of`",
-            ),
+            ("", "[[report]]\nname = \"a\"\nfolder = \"a\"\nformat = \"html\"\nof = \"calls\"", "remove `of`"),
             ("", daily.as_str(), "always monthly"),
             ("", table.as_str(), "have a fixed format"),
         ] {

@@ -31,7 +31,8 @@ pub(super) const PROVISIONING: &[ProvisioningKey] = &[
             }
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .display_with(|phones| words::list(&phones.networks)),
     ProvisioningKey::texts(
         "lamps",
@@ -47,39 +48,23 @@ pub(super) const PROVISIONING: &[ProvisioningKey] = &[
             }
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .display_with(|phones| words::list(phones.lamps.iter().map(ToString::to_string))),
     ProvisioningKey::flag(
         "phonebook",
         "true",
         "gives phones the company phonebook; on Grandstream, Poly and Snom it replaces local contacts",
         |phones| &mut phones.has_phonebook,
-    ).since(3),
+    )
+    .since(3),
 ];
 
 /// Keys of a model of phones with a template of the site's own.
 pub(super) const PHONE_MODEL: &[NameKey] = &[
-    NameKey::manual(
-        "name",
-        "\"reception\"",
-        "model name for `strowger phone add`",
-    )
-    .since(1)
-    .required(),
-    NameKey::manual(
-        "like",
-        "\"yealink-t4x\"",
-        "built-in model that it is based on",
-    )
-    .since(1)
-    .required(),
-    NameKey::manual(
-        "template",
-        "\"reception.cfg\"",
-        "provisioning template file",
-    )
-    .since(1)
-    .required(),
+    NameKey::manual("name", "\"reception\"", "model name for `strowger phone add`").since(1).required(),
+    NameKey::manual("like", "\"yealink-t4x\"", "built-in model that it is based on").since(1).required(),
+    NameKey::manual("template", "\"reception.cfg\"", "provisioning template file").since(1).required(),
 ];
 
 impl SiteReader<'_> {
@@ -101,24 +86,15 @@ impl SiteReader<'_> {
             return Err(invalid_value(&like, "a built-in model", &next));
         };
         let template = part.required("template")?;
-        let own = PhoneModel {
-            like: like.value,
-            template: self.template(&template, model)?,
-        };
-        insert_unique(
-            &mut self.read.site.provisioning.models,
-            "phone model",
-            &name,
-            own,
-        )
+        let own = PhoneModel { like: like.value, template: self.template(&template, model)? };
+        insert_unique(&mut self.read.site.provisioning.models, "phone model", &name, own)
     }
 
     /// A target that a key can dial.
     fn lamp(&self, text: &Located<String>) -> Result<Target, OperatorError> {
         if let Some(key) = feature_keys::parse(&self.read.site, &text.value) {
             return key.map_err(|what| {
-                OperatorError::new(code::SITE_REFERENCE, what, feature_keys::REMEDY)
-                    .at(text.place.clone())
+                OperatorError::new(code::SITE_REFERENCE, what, feature_keys::REMEDY).at(text.place.clone())
             });
         }
         let target = self.target(text)?;
@@ -138,11 +114,7 @@ impl SiteReader<'_> {
         };
         let most = limits::PHONE_FILE_BYTES;
         if bytes.len() > most {
-            let what = format!(
-                "template \"{}\" is too large ({} bytes)",
-                path.value,
-                bytes.len()
-            );
+            let what = format!("template \"{}\" is too large ({} bytes)", path.value, bytes.len());
             return fault(what, &format!("use at most {most}"), path.place.clone());
         }
         let Ok(text) = std::str::from_utf8(bytes) else {
@@ -150,22 +122,11 @@ impl SiteReader<'_> {
             return fault(what, "save it as UTF-8", path.place.clone());
         };
         let mut first = Settings::sample();
-        first
-            .phonebook
-            .take_if(|_| !self.read.site.provisioning.has_phonebook);
-        let later = Settings {
-            password: None,
-            ..first.clone()
-        };
+        first.phonebook.take_if(|_| !self.read.site.provisioning.has_phonebook);
+        let later = Settings { password: None, ..first.clone() };
         for (settings, next) in [
-            (
-                first,
-                "see docs/operators/provisioning.md for the template variables",
-            ),
-            (
-                later,
-                "wrap the password in {% if password %}: it is served only once",
-            ),
+            (first, "see docs/operators/provisioning.md for the template variables"),
+            (later, "wrap the password in {% if password %}: it is served only once"),
         ] {
             let tried = template::render(text, model.maker.escaping(), &settings);
             if let Err((line, why)) = tried {
@@ -213,10 +174,7 @@ mod tests {
         assert_eq!((phones.networks.len(), phones.lamps.len()), (1, 2));
         let own = phones.models.get("own").expect("read");
         assert!(site.blobs.contains_key(&own.template), "every node gets it");
-        assert_eq!(
-            with("", "").expect("valid").provisioning,
-            Provisioning::default()
-        );
+        assert_eq!(with("", "").expect("valid").provisioning, Provisioning::default());
     }
 
     #[test]
@@ -231,15 +189,8 @@ mod tests {
             lamps: Vec::new(),
             auto_answer: false,
         };
-        let phones = [
-            phone(1, &["1001"]),
-            phone(2, &["1001", "9"]),
-            phone(3, &["9"]),
-        ];
-        let lines = [
-            "~ phone 001565000002: extensions 1001,9 → 1001",
-            "- phone 001565000003",
-        ];
+        let phones = [phone(1, &["1001"]), phone(2, &["1001", "9"]), phone(3, &["9"])];
+        let lines = ["~ phone 001565000002: extensions 1001,9 → 1001", "- phone 001565000003"];
         assert_eq!(diff::phone_changes(phones.iter(), &site), lines);
     }
 
@@ -247,49 +198,14 @@ mod tests {
     fn mistakes_are_named_with_their_place() {
         let phones = |line: &str| format!("[provisioning]\n{line}\n");
         for (more, template, place, why) in [
-            (
-                phones("networks = [\"here\"]"),
-                "",
-                "site.toml:16",
-                "CIDR network",
-            ),
-            (
-                phones("networks = [\"0.0.0.0/0\"]"),
-                "",
-                "site.toml:16",
-                "every address",
-            ),
-            (
-                phones("lamps = [\"1002\"]"),
-                "",
-                "site.toml:16",
-                "queue:NAME",
-            ),
-            (
-                phones("lamps = [\"queue:lost\"]"),
-                "",
-                "site.toml:16",
-                "no number routes",
-            ),
+            (phones("networks = [\"here\"]"), "", "site.toml:16", "CIDR network"),
+            (phones("networks = [\"0.0.0.0/0\"]"), "", "site.toml:16", "every address"),
+            (phones("lamps = [\"1002\"]"), "", "site.toml:16", "queue:NAME"),
+            (phones("lamps = [\"queue:lost\"]"), "", "site.toml:16", "no number routes"),
             (OWN.to_owned(), "\n{{ nonsense }}", "own.cfg:2", "nonsense"),
-            (
-                OWN.to_owned(),
-                "\n{{ password }}",
-                "own.cfg:2",
-                "{% if password %}",
-            ),
-            (
-                OWN.replace("yealink-t4x", "acme"),
-                "",
-                "site.toml:17",
-                "snom-d7xx",
-            ),
-            (
-                OWN.replace("own.cfg", "no.cfg"),
-                "",
-                "site.toml:18",
-                "not found",
-            ),
+            (OWN.to_owned(), "\n{{ password }}", "own.cfg:2", "{% if password %}"),
+            (OWN.replace("yealink-t4x", "acme"), "", "site.toml:17", "snom-d7xx"),
+            (OWN.replace("own.cfg", "no.cfg"), "", "site.toml:18", "not found"),
             (format!("{OWN}{OWN}"), "", "site.toml:20", "already exists"),
         ] {
             let fault = with(&more, template).expect_err(why);

@@ -17,9 +17,7 @@ pub(super) const PUBLIC: &[PublicKey] = &[
         "\"203.0.113.5\"",
         "public IP address of the NAT router, as seen by carriers and remote phones",
         |public| {
-            bind::resolved(&mut public.address, |reading, text| {
-                address(&text, &reading.read.site.service_addresses)
-            })
+            bind::resolved(&mut public.address, |reading, text| address(&text, &reading.read.site.service_addresses))
         },
     )
     .since(1)
@@ -34,11 +32,7 @@ pub(super) const PUBLIC: &[PublicKey] = &[
                 let network = network(text)?;
                 if network.prefix_len() == 0 {
                     let next = "list only the networks behind the NAT router";
-                    return Err(invalid_value(
-                        text,
-                        "allowed: it matches every address",
-                        next,
-                    ));
+                    return Err(invalid_value(text, "allowed: it matches every address", next));
                 }
                 public.inside.push(network);
             }
@@ -72,9 +66,7 @@ impl SiteReader<'_> {
         if let Some(network) = public.inside.iter().find(|inside| inside.contains(&own)) {
             let what = format!("public address {own} is in the local network {network}");
             let next = "use the address that carriers see, or change `inside`";
-            let place = part
-                .key_location("inside")
-                .or_else(|| part.key_location("address"));
+            let place = part.key_location("inside").or_else(|| part.key_location("address"));
             let place = place.unwrap_or_else(|| part.location());
             return Err(value_error(what, next, place));
         }
@@ -107,10 +99,7 @@ mod tests {
         let usual = site("[public]\naddress = \"203.0.113.5\"\n").expect("valid");
         let usual = usual.site.public.expect("written");
         let address = IpAddr::from([203, 0, 113, 5]);
-        let expected = NatSpec {
-            address,
-            ..NatSpec::default()
-        };
+        let expected = NatSpec { address, ..NatSpec::default() };
         assert_eq!((&usual, usual.inside.len()), (&expected, 8));
         let own = site("[public]\naddress = \"203.0.113.5\"\ninside = [\"10.1.0.0/16\"]\n");
         let own = own.expect("valid").site;
@@ -130,11 +119,7 @@ mod tests {
             ("address = \"192.168.1.10\"", 7, "is a service address"),
             ("address = \"2001:db8::5\"", 7, "IPv6"),
             ("address = \"192.168.1.1\"", 7, "192.168.0.0/16"),
-            (
-                "address = \"203.0.113.5\"\ninside = [\"0.0.0.0/0\"]",
-                8,
-                "every address",
-            ),
+            ("address = \"203.0.113.5\"\ninside = [\"0.0.0.0/0\"]", 8, "every address"),
         ] {
             let fault = site(&format!("[public]\n{public}\n")).map(drop);
             let fault = fault.expect_err(public).to_string();

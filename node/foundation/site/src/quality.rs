@@ -24,34 +24,17 @@ type RuleKey = SiteKey<SamplingRule>;
 const TEXT_CHARS_MAX: usize = 300;
 
 pub(super) const SCORECARD: &[CardKey] = &[
-    CardKey::manual("name", "\"service\"", "name of the scorecard")
-        .since(2)
-        .required(),
-    CardKey::bound("title", "\"Customer service\"", "display name", |card| {
-        bind::parsed(&mut card.title, short)
+    CardKey::manual("name", "\"service\"", "name of the scorecard").since(2).required(),
+    CardKey::bound("title", "\"Customer service\"", "display name", |card| bind::parsed(&mut card.title, short))
+        .since(2),
+    CardKey::bound("client", "\"acme\"", "the only client whose contacts it scores; shared by default", |card| {
+        bind::client(&mut card.client)
     })
     .since(2),
-    CardKey::bound(
-        "client",
-        "\"acme\"",
-        "the only client whose contacts it scores; shared by default",
-        |card| bind::client(&mut card.client),
-    )
-    .since(2),
-    CardKey::number(
-        "pass_percent",
-        "85",
-        0..=100,
-        "lowest passing score",
-        |card| &mut card.pass_percent,
-    )
-    .since(2),
-    CardKey::flag(
-        "agent_playback",
-        "false",
-        "whether agents may play their reviewed calls",
-        |card| &mut card.agent_playback,
-    )
+    CardKey::number("pass_percent", "85", 0..=100, "lowest passing score", |card| &mut card.pass_percent).since(2),
+    CardKey::flag("agent_playback", "false", "whether agents may play their reviewed calls", |card| {
+        &mut card.agent_playback
+    })
     .since(2),
     CardKey::custom(
         "criteria",
@@ -65,38 +48,23 @@ pub(super) const SCORECARD: &[CardKey] = &[
     .since(2)
     .required()
     .display_with(|card| {
-        words::list(card.criteria.iter().map(|one| {
-            format!(
-                "{} ({})",
-                one.name,
-                non_default_values(CRITERION, one).join(", ")
-            )
-        }))
+        words::list(
+            card.criteria.iter().map(|one| format!("{} ({})", one.name, non_default_values(CRITERION, one).join(", "))),
+        )
     }),
 ];
 
 pub(super) const CRITERION: &[CriterionKey] = &[
-    CriterionKey::manual("name", "\"solution\"", "unique within the scorecard")
-        .since(2)
-        .required(),
-    CriterionKey::bound(
-        "title",
-        "\"Solves the problem\"",
-        "the question; defaults to the name",
-        |criterion| bind::parsed(&mut criterion.title, short),
-    )
-    .since(2),
-    CriterionKey::bound(
-        "help",
-        "\"5 = solved and confirmed\"",
-        "guidance for reviewers",
-        |criterion| bind::parsed(&mut criterion.help, short),
-    )
-    .since(2),
-    CriterionKey::number("weight", "3", 0..=1_000, "relative weight", |criterion| {
-        &mut criterion.weight
+    CriterionKey::manual("name", "\"solution\"", "unique within the scorecard").since(2).required(),
+    CriterionKey::bound("title", "\"Solves the problem\"", "the question; defaults to the name", |criterion| {
+        bind::parsed(&mut criterion.title, short)
     })
     .since(2),
+    CriterionKey::bound("help", "\"5 = solved and confirmed\"", "guidance for reviewers", |criterion| {
+        bind::parsed(&mut criterion.help, short)
+    })
+    .since(2),
+    CriterionKey::number("weight", "3", 0..=1_000, "relative weight", |criterion| &mut criterion.weight).since(2),
     CriterionKey::number(
         "scale",
         "5",
@@ -105,97 +73,39 @@ pub(super) const CRITERION: &[CriterionKey] = &[
         |criterion| &mut criterion.scale,
     )
     .since(2),
-    CriterionKey::flag(
-        "critical",
-        "true",
-        "a rating of 0 fails the review with a score of 0",
-        |criterion| &mut criterion.critical,
-    )
+    CriterionKey::flag("critical", "true", "a rating of 0 fails the review with a score of 0", |criterion| {
+        &mut criterion.critical
+    })
     .since(2),
-    CriterionKey::flag(
-        "optional",
-        "true",
-        "allows N/A, which removes its weight",
-        |criterion| &mut criterion.optional,
-    )
-    .since(2),
+    CriterionKey::flag("optional", "true", "allows N/A, which removes its weight", |criterion| &mut criterion.optional)
+        .since(2),
 ];
 
 pub(super) const SAMPLING: &[RuleKey] = &[
-    RuleKey::manual("name", "\"weekly\"", "name of the rule")
+    RuleKey::manual("name", "\"weekly\"", "name of the rule").since(2).required(),
+    RuleKey::bound("scorecard", "\"service\"", "scorecard of its reviews", |rule| bind::scorecard(&mut rule.scorecard))
         .since(2)
         .required(),
-    RuleKey::bound(
-        "scorecard",
-        "\"service\"",
-        "scorecard of its reviews",
-        |rule| bind::scorecard(&mut rule.scorecard),
-    )
-    .since(2)
-    .required(),
-    RuleKey::number(
-        "percent",
-        "5",
-        1..=100,
-        "share of the matching contacts",
-        |rule| &mut rule.percent,
-    )
-    .since(2),
-    RuleKey::number(
-        "max_per_agent",
-        "3",
-        1..=1_000,
-        "most reviews per agent within `days`",
-        |rule| &mut rule.max_per_agent,
-    )
-    .since(2),
-    RuleKey::number(
-        "days",
-        "30",
-        1..=366,
-        "rolling window of `max_per_agent`",
-        |rule| &mut rule.days,
-    )
-    .since(2)
-    .requires("max_per_agent"),
-    RuleKey::bound("queues", "[\"main\"]", "only these queues", |rule| {
-        bind::queues(&mut rule.queues)
+    RuleKey::number("percent", "5", 1..=100, "share of the matching contacts", |rule| &mut rule.percent).since(2),
+    RuleKey::number("max_per_agent", "3", 1..=1_000, "most reviews per agent within `days`", |rule| {
+        &mut rule.max_per_agent
     })
     .since(2),
-    RuleKey::texts(
-        "agents",
-        "[\"a1\"]",
-        "only these agents",
-        |reading, rule, texts| {
-            rule.agents = known(
-                "agent",
-                texts,
-                reading.read.site.agents.keys().map(AgentId::as_str),
-            )?;
-            Ok(())
-        },
-    )
+    RuleKey::number("days", "30", 1..=366, "rolling window of `max_per_agent`", |rule| &mut rule.days)
+        .since(2)
+        .requires("max_per_agent"),
+    RuleKey::bound("queues", "[\"main\"]", "only these queues", |rule| bind::queues(&mut rule.queues)).since(2),
+    RuleKey::texts("agents", "[\"a1\"]", "only these agents", |reading, rule, texts| {
+        rule.agents = known("agent", texts, reading.read.site.agents.keys().map(AgentId::as_str))?;
+        Ok(())
+    })
     .since(2)
     .display_with(|rule| words::list(&rule.agents)),
-    RuleKey::texts(
-        "teams",
-        "[\"night\"]",
-        "only these teams",
-        |reading, rule, texts| {
-            let used = reading
-                .read
-                .site
-                .agents
-                .values()
-                .filter_map(|agent| agent.team.as_ref());
-            rule.teams = known(
-                "team",
-                texts,
-                used.chain(&reading.named.teams).map(TeamName::as_str),
-            )?;
-            Ok(())
-        },
-    )
+    RuleKey::texts("teams", "[\"night\"]", "only these teams", |reading, rule, texts| {
+        let used = reading.read.site.agents.values().filter_map(|agent| agent.team.as_ref());
+        rule.teams = known("team", texts, used.chain(&reading.named.teams).map(TeamName::as_str))?;
+        Ok(())
+    })
     .since(2)
     .display_with(|rule| words::list(&rule.teams)),
     RuleKey::texts(
@@ -203,84 +113,45 @@ pub(super) const SAMPLING: &[RuleKey] = &[
         "[\"voice\", \"chat\"]",
         "only these of `voice`, `chat`, `sms`, `connector`, `email` and `fax`",
         |_, rule, texts| {
-            let all: Vec<&'static str> = [VOICE]
-                .into_iter()
-                .chain(Medium::ALL.map(Medium::as_str))
-                .collect();
+            let all: Vec<&'static str> = [VOICE].into_iter().chain(Medium::ALL.map(Medium::as_str)).collect();
             for text in texts {
-                rule.channels
-                    .insert(one_of(&text, "a channel", &all, |name| name)?.to_owned());
+                rule.channels.insert(one_of(&text, "a channel", &all, |name| name)?.to_owned());
             }
             Ok(())
         },
     )
     .since(2)
     .display_with(|rule| words::list(&rule.channels)),
-    RuleKey::text(
-        "direction",
-        "\"in\"",
-        "only inbound (`in`) or outbound (`out`) contacts",
-        |_, rule, text| {
-            rule.direction = Some(one_of(
-                &text,
-                "a direction",
-                &[Direction::In, Direction::Out],
-                Direction::as_str,
-            )?);
-            Ok(())
-        },
-    )
+    RuleKey::text("direction", "\"in\"", "only inbound (`in`) or outbound (`out`) contacts", |_, rule, text| {
+        rule.direction = Some(one_of(&text, "a direction", &[Direction::In, Direction::Out], Direction::as_str)?);
+        Ok(())
+    })
     .since(2)
     .display_with(|rule| words::optional(rule.direction.map(Direction::as_str))),
-    RuleKey::texts(
-        "outcomes",
-        "[\"complaint\"]",
-        "only these outcomes or outcome groups",
-        |reading, rule, texts| {
-            let names = reading.read.site.all_outcomes().map(String::as_str);
-            let groups = names
-                .clone()
-                .filter_map(|name| name.split_once('/').map(|(group, _)| group));
-            rule.outcomes = known("outcome", texts, names.chain(groups))?;
-            Ok(())
-        },
-    )
+    RuleKey::texts("outcomes", "[\"complaint\"]", "only these outcomes or outcome groups", |reading, rule, texts| {
+        let names = reading.read.site.all_outcomes().map(String::as_str);
+        let groups = names.clone().filter_map(|name| name.split_once('/').map(|(group, _)| group));
+        rule.outcomes = known("outcome", texts, names.chain(groups))?;
+        Ok(())
+    })
     .since(2)
     .display_with(|rule| words::list(&rule.outcomes)),
-    RuleKey::seconds(
-        "min_duration_s",
-        "30",
-        0..=86_400,
-        "shortest talk or handle time",
-        |rule| &mut rule.min_duration_ms,
-    )
+    RuleKey::seconds("min_duration_s", "30", 0..=86_400, "shortest talk or handle time", |rule| {
+        &mut rule.min_duration_ms
+    })
     .since(2),
-    RuleKey::number(
-        "max_survey_score",
-        "2",
-        1..=5,
-        "only contacts with a survey score up to this",
-        |rule| &mut rule.max_survey_score,
-    )
+    RuleKey::number("max_survey_score", "2", 1..=5, "only contacts with a survey score up to this", |rule| {
+        &mut rule.max_survey_score
+    })
     .since(2),
-    RuleKey::flag(
-        "unrecorded",
-        "true",
-        "also samples calls without a recording",
-        |rule| &mut rule.unrecorded,
-    )
-    .since(2),
+    RuleKey::flag("unrecorded", "true", "also samples calls without a recording", |rule| &mut rule.unrecorded).since(2),
 ];
 
 fn short(text: Located<String>) -> Result<String, OperatorError> {
     let length = text.value.chars().count();
     if length > TEXT_CHARS_MAX {
         let what = format!("the text has {length} characters");
-        return Err(value_error(
-            what,
-            format!("use at most {TEXT_CHARS_MAX}"),
-            text.place,
-        ));
+        return Err(value_error(what, format!("use at most {TEXT_CHARS_MAX}"), text.place));
     }
     Ok(text.value)
 }
@@ -301,23 +172,13 @@ impl SiteReader<'_> {
     pub(super) fn scorecard(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let card = self.read_keys(&[SCORECARD], &mut part)?;
         let name = read_name(&mut part, "name")?;
-        insert_unique(
-            &mut self.read.site.quality.scorecards,
-            "scorecard",
-            &name,
-            card,
-        )
+        insert_unique(&mut self.read.site.quality.scorecards, "scorecard", &name, card)
     }
 
     fn criteria(&mut self, card: &mut Part<'_, '_>) -> Result<Vec<Criterion>, OperatorError> {
         let mut criteria: Vec<Criterion> = Vec::new();
         for mut part in card.sections("criteria")? {
-            check_limit(
-                criteria.len(),
-                SCORECARD_CRITERIA,
-                "criteria",
-                &part.location(),
-            )?;
+            check_limit(criteria.len(), SCORECARD_CRITERIA, "criteria", &part.location())?;
             let mut criterion = self.read_keys(&[CRITERION], &mut part)?;
             let name = read_name(&mut part, "name")?;
             if criteria.iter().any(|other| other.name == name.value) {
@@ -328,11 +189,7 @@ impl SiteReader<'_> {
         }
         if criteria.iter().all(|one| one.weight == 0) {
             let next = "add a criterion with a `weight` above 0";
-            return Err(value_error(
-                "the scorecard has no weighted criteria",
-                next,
-                card.location(),
-            ));
+            return Err(value_error("the scorecard has no weighted criteria", next, card.location()));
         }
         Ok(criteria)
     }
@@ -349,20 +206,10 @@ impl SiteReader<'_> {
         let name = read_name(&mut part, "name")?;
         let site = &mut self.read.site;
         if let Some(card) = site.quality.scorecards.get(&rule.scorecard)
-            && let Some(queue) = rule
-                .queues
-                .iter()
-                .find(|queue| !card.applies_to(site.client_of_queue(queue)))
+            && let Some(queue) = rule.queues.iter().find(|queue| !card.applies_to(site.client_of_queue(queue)))
         {
-            let what = format!(
-                "queue {queue} does not belong to the client of scorecard {}",
-                rule.scorecard
-            );
-            return Err(value_error(
-                what,
-                "remove the queue, or use a shared scorecard",
-                part.location(),
-            ));
+            let what = format!("queue {queue} does not belong to the client of scorecard {}", rule.scorecard);
+            return Err(value_error(what, "remove the queue, or use a shared scorecard", part.location()));
         }
         insert_unique(&mut site.quality.sampling, "sampling rule", &name, rule)
     }

@@ -9,10 +9,7 @@ const RANGES_NAMED: usize = 8;
 /// The names of a range, in order.
 pub fn expand(range: &str) -> Result<Vec<String>, String> {
     // Other signs for "to" would make one name of the whole text.
-    if let Some(sign) = ["..", "…", "–", "—"]
-        .iter()
-        .find(|sign| range.contains(**sign))
-    {
+    if let Some(sign) = ["..", "…", "–", "—"].iter().find(|sign| range.contains(**sign)) {
         return Err(format!("{sign} is not an ASCII hyphen"));
     }
     let Some((first, last)) = range.split_once('-') else {
@@ -23,25 +20,16 @@ pub fn expand(range: &str) -> Result<Vec<String>, String> {
     if prefix != other || from.len() != to.len() {
         return Err("both ends must have the same prefix and number of digits".to_owned());
     }
-    let number = |digits: &str| {
-        digits
-            .parse::<usize>()
-            .map_err(|_| "too many digits".to_owned())
-    };
+    let number = |digits: &str| digits.parse::<usize>().map_err(|_| "too many digits".to_owned());
     let (low, high) = (number(from)?, number(to)?);
     if high < low {
         return Err("the last value is lower than the first".to_owned());
     }
     if high - low >= limits::RANGE_MAX {
-        return Err(format!(
-            "a range is limited to {} entries",
-            limits::RANGE_MAX
-        ));
+        return Err(format!("a range is limited to {} entries", limits::RANGE_MAX));
     }
     let width = from.len();
-    Ok((low..=high)
-        .map(|n| format!("{prefix}{n:0width$}"))
-        .collect())
+    Ok((low..=high).map(|n| format!("{prefix}{n:0width$}")).collect())
 }
 
 /// The same names as ranges, where they count up.
@@ -54,11 +42,7 @@ pub fn collapse<'n>(names: impl Iterator<Item = &'n str>) -> Vec<String> {
         }
     }
     let run = |(first, last): (&str, &str)| {
-        if first == last {
-            first.to_owned()
-        } else {
-            format!("{first}-{last}")
-        }
+        if first == last { first.to_owned() } else { format!("{first}-{last}") }
     };
     runs.into_iter().map(run).collect()
 }
@@ -97,15 +81,9 @@ mod tests {
 
     #[test]
     fn ranges_count_up_with_their_prefix_and_width() {
-        assert_eq!(
-            expand("1001-1003"),
-            Ok(["1001", "1002", "1003"].map(String::from).to_vec())
-        );
+        assert_eq!(expand("1001-1003"), Ok(["1001", "1002", "1003"].map(String::from).to_vec()));
         assert_eq!(expand("b098-b100").map(|all| all.len()), Ok(3));
-        assert_eq!(
-            expand("b009-b010"),
-            Ok(["b009", "b010"].map(String::from).to_vec())
-        );
+        assert_eq!(expand("b009-b010"), Ok(["b009", "b010"].map(String::from).to_vec()));
         assert_eq!(expand("7"), Ok(vec![String::from("7")]));
     }
 
@@ -125,18 +103,8 @@ mod tests {
 
     #[test]
     fn nonsense_is_refused() {
-        for range in [
-            "a-b",
-            "1-",
-            "-5",
-            "b1-c2",
-            "01-002",
-            "20-10",
-            "00000-99999",
-            "é-ü",
-            "1001..1020",
-            "1001–1020",
-        ] {
+        for range in ["a-b", "1-", "-5", "b1-c2", "01-002", "20-10", "00000-99999", "é-ü", "1001..1020", "1001–1020"]
+        {
             assert!(expand(range).is_err(), "{range}");
         }
     }

@@ -18,14 +18,13 @@ use super::device::expand_contact;
 use super::keys::{ExtensionKey, GlobalKey, NumberKey, check, fill};
 use super::mistakes::{ErrorCollector, SiteErrors};
 pub(super) use super::naming::{
-    bounded_line, check_limit, check_name, check_reference, duplicate, email_address, expand_names,
-    insert_unique, invalid_value, normalize_number, parse_value, read_label, read_name, too_many,
-    validate_name, value_error,
+    bounded_line, check_limit, check_name, check_reference, duplicate, email_address, expand_names, insert_unique,
+    invalid_value, normalize_number, parse_value, read_label, read_name, too_many, validate_name, value_error,
 };
 use super::whole::{LISTENING, digest_algorithms, domain, service_addresses};
 use super::{
-    ParsedSite, bind, client, crm, emergency, hours, import, language, limit, mailbox, recording,
-    say, script, secure, slips, tables, users, words, workplace,
+    ParsedSite, bind, client, crm, emergency, hours, import, language, limit, mailbox, recording, say, script, secure,
+    slips, tables, users, words, workplace,
 };
 use crate::limits;
 
@@ -228,12 +227,7 @@ super::paging::INTERCOM,
 ];
 
 pub(super) const NUMBER: &[NumberKey] = &[
-    NumberKey::manual(
-        "number",
-        "\"4008\"",
-        "internal number, or DID as sent by the carrier",
-    )
-    .since(1),
+    NumberKey::manual("number", "\"4008\"", "internal number, or DID as sent by the carrier").since(1),
     NumberKey::manual(
         "range",
         "\"4100-4199\"",
@@ -265,11 +259,7 @@ pub(super) const NUMBER: &[NumberKey] = &[
         |reading, number, text| {
             if !matches!(number.target, Target::Queue(_)) {
                 let next = "remove it, or route the number to a queue";
-                return Err(invalid_value(
-                    &text,
-                    "allowed: a greeting requires a queue target",
-                    next,
-                ));
+                return Err(invalid_value(&text, "allowed: a greeting requires a queue target", next));
             }
             number.greeting = Some(reading.audio(&text)?);
             Ok(())
@@ -447,9 +437,8 @@ pub(super) fn read_site(
     reading.read_sections("target", targets, SiteReader::kpi_target);
     reading.read_sections("canary", canaries, SiteReader::canary);
     // A range takes what the other sections leave.
-    let (ranges, numbers): (Vec<_>, Vec<_>) = numbers
-        .into_iter()
-        .partition(|part| part.key_location("range").is_some());
+    let (ranges, numbers): (Vec<_>, Vec<_>) =
+        numbers.into_iter().partition(|part| part.key_location("range").is_some());
     reading.read_sections("number", numbers, SiteReader::number);
     reading.read_sections("number", ranges, SiteReader::number);
     reading.read_sections("agent", agents, SiteReader::agent);
@@ -469,11 +458,7 @@ pub(super) fn read_site(
     reading.read_sections("segment", segments, SiteReader::customer_segment);
     reading.read_sections("campaign", campaigns, SiteReader::campaign);
     super::script::accept::apply_survey_defaults(&mut reading.read.site);
-    let names = [
-        reading.resolve_voicemail_operator(),
-        reading.check_queue_references(),
-        reading.check_exit_targets(),
-    ];
+    let names = [reading.resolve_voicemail_operator(), reading.check_queue_references(), reading.check_exit_targets()];
     let more = [
         reading.check_group_cycles(),
         reading.check_caller_ids(),
@@ -485,9 +470,7 @@ pub(super) fn read_site(
     ];
     let names = names.into_iter().chain(more).chain([
         reading.check_scripts(),
-        reading
-            .check_priced_outcomes()
-            .and_then(|()| reading.resolve_client_content()),
+        reading.check_priced_outcomes().and_then(|()| reading.resolve_client_content()),
     ]);
     let unknown = names.filter_map(Result::err);
     unknown.for_each(|fault| reading.noted.add(fault));
@@ -507,17 +490,11 @@ pub(super) fn read_site(
 
 /// The `name` in a section, and where the section begins.
 pub(super) fn name_of(part: &Part<'_, '_>) -> Option<Located<String>> {
-    Some(Located {
-        value: part.peek("name")?.to_owned(),
-        place: part.location(),
-    })
+    Some(Located { value: part.peek("name")?.to_owned(), place: part.location() })
 }
 
 /// The entries of a list of sections.
-fn several<'d, 't>(
-    root: &mut Part<'d, 't>,
-    key: &'static str,
-) -> Result<Vec<Part<'d, 't>>, OperatorError> {
+fn several<'d, 't>(root: &mut Part<'d, 't>, key: &'static str) -> Result<Vec<Part<'d, 't>>, OperatorError> {
     let place = root.location();
     let parts = root.sections(key)?;
     if parts.len() > limits::ENTRIES_MAX {
@@ -562,11 +539,7 @@ impl<'a> SiteReader<'a> {
             Some(mut cluster) => {
                 let read = fill(&[CLUSTER], self, &mut cluster, &mut site);
                 let is_empty = site.service_addresses.is_empty();
-                read.and(if is_empty {
-                    Err(missing(cluster.location()))
-                } else {
-                    Ok(())
-                })
+                read.and(if is_empty { Err(missing(cluster.location())) } else { Ok(()) })
             }
         };
         self.noted.add_section_result("cluster", None, read);
@@ -589,11 +562,7 @@ impl<'a> SiteReader<'a> {
         workplace::extract_faqs(&mut read);
         let size = |bytes: &Vec<u8>| u64::try_from(bytes.len()).unwrap_or(u64::MAX);
         let site = &mut read.site;
-        site.blobs = read
-            .blobs
-            .iter()
-            .map(|(id, bytes)| (*id, size(bytes)))
-            .collect();
+        site.blobs = read.blobs.iter().map(|(id, bytes)| (*id, size(bytes))).collect();
         site.spoken = self.spoken;
         // The others are the sounds of texts.
         let files = self.sounds.into_iter();
@@ -611,35 +580,20 @@ impl<'a> SiteReader<'a> {
         let mut named: Vec<(Located<String>, Option<User>)> = Vec::new();
         if let Some(range) = part.text("range")? {
             let place = || range.place.clone();
-            let name = |value| {
-                (
-                    Located {
-                        value,
-                        place: place(),
-                    },
-                    None,
-                )
-            };
+            let name = |value| (Located { value, place: place() }, None);
             named.extend(expand_names(&range)?.into_iter().map(name));
         } else if let Some(file) = part.text("file")? {
             let users = self.users(&file)?;
             named.extend(users.into_iter().map(|user| {
-                let name = Located {
-                    value: user.extension.clone(),
-                    place: format!("{}:{}", file.value, user.line),
-                };
+                let name = Located { value: user.extension.clone(), place: format!("{}:{}", file.value, user.line) };
                 (name, Some(user))
             }));
         }
         let place = part.key_location("contact");
         for (name, user) in named {
             let contact = spec.contact.as_ref();
-            let contact =
-                contact.map(|contact| expand_contact(contact, &name.value, place.as_ref()));
-            let mut own = ExtensionSpec {
-                contact: contact.transpose()?,
-                ..spec.clone()
-            };
+            let contact = contact.map(|contact| expand_contact(contact, &name.value, place.as_ref()));
+            let mut own = ExtensionSpec { contact: contact.transpose()?, ..spec.clone() };
             if let Some(user) = &user {
                 self.apply_user_row(user, &name.place, &mut own)?;
             }
@@ -653,31 +607,18 @@ impl<'a> SiteReader<'a> {
         Ok(())
     }
 
-    fn add_extension(
-        &mut self,
-        name: &Located<String>,
-        spec: ExtensionSpec,
-    ) -> Result<Extension, OperatorError> {
+    fn add_extension(&mut self, name: &Located<String>, spec: ExtensionSpec) -> Result<Extension, OperatorError> {
         slips::check_typo(name)?;
         if let Err(why) = check_name(&name.value) {
             // A bad name in a CSV line is an error of the CSV.
             let in_table = !name.place.is_empty() && name.place.contains(".csv:");
-            let code = if in_table {
-                code::SITE_CSV
-            } else {
-                code::SITE_VALUE
-            };
+            let code = if in_table { code::SITE_CSV } else { code::SITE_VALUE };
             let next = "use letters, digits and . - _ + * #";
             return Err(OperatorError::new(code, why, next).at(name.place.clone()));
         }
         let extension = Extension::from(name.value.as_str());
         let extensions = &mut self.read.site.extensions;
-        check_limit(
-            extensions.len(),
-            limits::EXTENSIONS_MAX,
-            "extensions",
-            &name.place,
-        )?;
+        check_limit(extensions.len(), limits::EXTENSIONS_MAX, "extensions", &name.place)?;
         if extensions.insert(extension.clone(), spec).is_some() {
             return Err(duplicate("extension", name));
         }
@@ -701,9 +642,8 @@ impl<'a> SiteReader<'a> {
                 !is_written && !is_other && site.room_at(number).is_none()
             });
         }
-        let targets = numbers
-            .iter()
-            .map(|number| self.target(&target.with_value(target.value.replace("{id}", number))));
+        let targets =
+            numbers.iter().map(|number| self.target(&target.with_value(target.value.replace("{id}", number))));
         let targets = targets.collect::<Result<Vec<_>, _>>()?;
         let first = targets.first().cloned();
         // Without a number that is left, the other keys are checked all the same.
@@ -714,30 +654,17 @@ impl<'a> SiteReader<'a> {
         let client = part.text("client")?;
         let place = part.location_of("number");
         for (number, target) in numbers.into_iter().zip(targets) {
-            let mut own = NumberSpec {
-                target,
-                ..spec.clone()
-            };
+            let mut own = NumberSpec { target, ..spec.clone() };
             self.assign_number_client(client.as_ref(), &number, &mut own)?;
             let inbound = &mut self.read.site.tariff.inbound;
             inbound.extend(cost.map(|cost| (number.clone(), cost)));
             let place = place.clone();
-            self.add_number(
-                &Located {
-                    value: number,
-                    place,
-                },
-                own,
-            )?;
+            self.add_number(&Located { value: number, place }, own)?;
         }
         Ok(())
     }
 
-    pub(super) fn add_number(
-        &mut self,
-        number: &Located<String>,
-        spec: NumberSpec,
-    ) -> Result<(), OperatorError> {
+    pub(super) fn add_number(&mut self, number: &Located<String>, spec: NumberSpec) -> Result<(), OperatorError> {
         validate_name(number)?;
         slips::check_typo(number)?;
         if let Some(fault) = import::check_number(number, &self.read.site.imported) {
@@ -747,12 +674,7 @@ impl<'a> SiteReader<'a> {
         if !site.emergency_here.contains(&number.value) {
             emergency::check_conflict(site, number)?;
         }
-        check_limit(
-            site.numbers.len(),
-            limits::EXTENSIONS_MAX,
-            "numbers",
-            &number.place,
-        )?;
+        check_limit(site.numbers.len(), limits::EXTENSIONS_MAX, "numbers", &number.place)?;
         let extension = Extension::from(&*number.value);
         if site.extensions.contains_key(&extension) {
             return Err(duplicate("extension", number));
@@ -768,9 +690,8 @@ impl<'a> SiteReader<'a> {
     }
 
     pub(super) fn attachment(&self, path: &Located<String>) -> Result<&'a [u8], OperatorError> {
-        let fault = |what: String, next: &str| {
-            OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.place.clone())
-        };
+        let fault =
+            |what: String, next: &str| OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.place.clone());
         let bytes = self.attachments.get(&path.value).ok_or_else(|| {
             let next = "create the file or correct the path, which is relative to the site file";
             fault(format!("file \"{}\" not found", path.value), next)

@@ -23,11 +23,7 @@ pub fn kind(name: &str, title: &str, fields: &[FieldSpec]) -> api::Kind {
         }
         shown
     };
-    api::Kind {
-        name: name.to_owned(),
-        title: title.to_owned(),
-        fields: fields.iter().map(field).collect(),
-    }
+    api::Kind { name: name.to_owned(), title: title.to_owned(), fields: fields.iter().map(field).collect() }
 }
 
 pub fn customer_kind(site: &Site) -> api::Kind {

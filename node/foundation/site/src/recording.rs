@@ -53,13 +53,11 @@ pub(super) const RING_GROUP: SiteKey<RingGroupSpec> = SiteKey::<RingGroupSpec>::
 )
 .since(3);
 
-pub(super) const ROUTE: SiteKey<RouteSpec> = SiteKey::<RouteSpec>::enumeration(
-    "record",
-    EXAMPLE,
-    "recording policy for calls over the route",
-    |spec| &mut spec.record,
-)
-.since(3);
+pub(super) const ROUTE: SiteKey<RouteSpec> =
+    SiteKey::<RouteSpec>::enumeration("record", EXAMPLE, "recording policy for calls over the route", |spec| {
+        &mut spec.record
+    })
+    .since(3);
 
 pub(super) const ROOM: SiteKey<RoomSpec> = SiteKey::<RoomSpec>::enumeration(
     "record",
@@ -69,14 +67,11 @@ pub(super) const ROOM: SiteKey<RoomSpec> = SiteKey::<RoomSpec>::enumeration(
 )
 .since(3);
 
-pub(super) const DAYS: GlobalKey = GlobalKey::number(
-    "recordings_days",
-    "90",
-    1..=limits::RECORDS_DAYS_MAX,
-    "recording retention period",
-    |site| &mut site.recordings.days,
-)
-.since(1);
+pub(super) const DAYS: GlobalKey =
+    GlobalKey::number("recordings_days", "90", 1..=limits::RECORDS_DAYS_MAX, "recording retention period", |site| {
+        &mut site.recordings.days
+    })
+    .since(1);
 
 pub(super) const NOTICE: GlobalKey = GlobalKey::audio(
     "recording_notice",
@@ -94,29 +89,21 @@ pub(super) const REFUSE_KEY: GlobalKey = GlobalKey::text(
         site.recordings.refuse_key = Some(parse_dtmf(&text)?);
         Ok(())
     },
-).since(1)
+)
+.since(1)
 .requires("recording_notice")
 .display_with(|site| words::optional(site.recordings.refuse_key.map(DtmfDigit::as_char)));
 
 /// Checks that the key which refuses a recording means nothing else to callers of a queue.
-pub(super) fn check(
-    site: &Site,
-    queue: &QueueSpec,
-    part: &Part<'_, '_>,
-) -> Result<(), OperatorError> {
+pub(super) fn check(site: &Site, queue: &QueueSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
     let treatment = &queue.treatment;
     let keys = [
         ("advert_key", treatment.advert.as_ref().map(|(key, _)| *key)),
         ("exit_key", treatment.exit.as_ref().map(|(key, _)| *key)),
-        (
-            "callback_key",
-            treatment.callback.as_ref().map(|rule| rule.key),
-        ),
+        ("callback_key", treatment.callback.as_ref().map(|rule| rule.key)),
     ];
     let refuses = site.recordings.refuse_key;
-    let same = keys
-        .iter()
-        .find(|(_, key)| key.is_some() && *key == refuses);
+    let same = keys.iter().find(|(_, key)| key.is_some() && *key == refuses);
     let Some((name, _)) = same else {
         return Ok(());
     };
@@ -151,10 +138,7 @@ mod tests {
         let mistakes = [
             ("recording_refuse_key = \"9\"\n".to_owned(), "requires"),
             (queue.replace("always", "sometimes"), "\"on-demand\""),
-            (
-                format!("{notice}{queue}callback_key = \"9\"\n"),
-                "`callback_key` conflicts with",
-            ),
+            (format!("{notice}{queue}callback_key = \"9\"\n"), "`callback_key` conflicts with"),
         ];
         for (wrong, words) in mistakes {
             let fault = with(&wrong).map(drop).expect_err(&wrong).to_string();

@@ -5,9 +5,9 @@ use strowger_model::site::{CampaignSpec, MailboxOwner, MailboxSpec, NumberSpec, 
 use super::edit::schema::Section;
 use super::keys::{SiteKey, alternatives};
 use super::{
-    campaign, campaign_content, cases, centre, codes, copy, flow_test, hours, kinds, language,
-    limit, look_up, mailbox, own_crm, parking, price, privacy, provisioning, public, read, report,
-    ring_group, room, script, secret, standing, tables, webhook, words, workplace,
+    campaign, campaign_content, cases, centre, codes, copy, flow_test, hours, kinds, language, limit, look_up, mailbox,
+    own_crm, parking, price, privacy, provisioning, public, read, report, ring_group, room, script, secret, standing,
+    tables, webhook, words, workplace,
 };
 
 const HEAD: &str = "# Site file reference
@@ -43,12 +43,7 @@ struct Reference {
 }
 
 impl Reference {
-    fn section<S: Clone + Default>(
-        &mut self,
-        name: &'static str,
-        meaning: &str,
-        keys: &[&[SiteKey<S>]],
-    ) {
+    fn section<S: Clone + Default>(&mut self, name: &'static str, meaning: &str, keys: &[&[SiteKey<S>]]) {
         self.section_with(name, meaning, keys, &S::default());
     }
 
@@ -57,21 +52,11 @@ impl Reference {
     }
 
     /// A section with an example and its keys. `usual` has what holds unless written.
-    fn section_with<S: Clone>(
-        &mut self,
-        name: &'static str,
-        meaning: &str,
-        keys: &[&[SiteKey<S>]],
-        usual: &S,
-    ) {
+    fn section_with<S: Clone>(&mut self, name: &'static str, meaning: &str, keys: &[&[SiteKey<S>]], usual: &S) {
         self.sections.push(Section::new(name, keys, usual));
         self.push_str(&format!("\n## `{name}`\n\n{meaning}\n\n```toml\n{name}\n"));
         for key in keys.iter().copied().flatten() {
-            let or = if key.instead_of.is_some() {
-                "# or "
-            } else {
-                ""
-            };
+            let or = if key.instead_of.is_some() { "# or " } else { "" };
             self.push_str(&format!("{or}{} = {}\n", key.name, key.example));
         }
         self.push_str("```\n\n| Key | Type | Default | Description |\n|---|---|---|---|\n");
@@ -83,9 +68,7 @@ impl Reference {
 
     /// The keys of a part of a value, such as a step, each with its example.
     fn table_with<S: Clone>(&mut self, keys: &[&[SiteKey<S>]], usual: &S) {
-        self.push_str(
-            "\n| Key | Type | Default | Example | Description |\n|---|---|---|---|---|\n",
-        );
+        self.push_str("\n| Key | Type | Default | Example | Description |\n|---|---|---|---|---|\n");
         for key in keys.iter().copied().flatten() {
             let example = format!("`{} = {}`", key.name, key.example);
             let (form, without) = (key.describe_type(usual), unless_written(keys, key, usual));
@@ -108,10 +91,7 @@ impl Reference {
 }
 
 fn build() -> Reference {
-    let mut text = Reference {
-        page: HEAD.to_owned(),
-        ..Reference::default()
-    };
+    let mut text = Reference { page: HEAD.to_owned(), ..Reference::default() };
     let doc = &mut text;
     doc.section(
         "[cluster]",
@@ -183,11 +163,7 @@ fn build() -> Reference {
         "Scripts of [training calls](../supervisors/training-calls.md).",
         &[super::training::TRAINING],
     );
-    doc.section(
-        "[[fax]]",
-        "Fax lines. See [fax](../operators/fax.md).",
-        &[super::fax::FAX],
-    );
+    doc.section("[[fax]]", "Fax lines. See [fax](../operators/fax.md).", &[super::fax::FAX]);
     doc.section(
         "[[room]]",
         "Dial-in conference rooms. See [conferences](../operators/conferences.md#conference-rooms).",
@@ -212,11 +188,7 @@ fn build() -> Reference {
         "Extensions that ring for one number. See [ring groups](../operators/call-features.md#ring-groups).",
         &[ring_group::RING_GROUP],
     );
-    doc.section(
-        "[[menu]]",
-        "IVR menus (auto attendants). See [IVR](../operators/ivr.md).",
-        &[script::MENU],
-    );
+    doc.section("[[menu]]", "IVR menus (auto attendants). See [IVR](../operators/ivr.md).", &[script::MENU]);
     doc.section(
         "[[flow]]",
         "IVR flows, which collect input and branch before routing a call. See [flows](../operators/ivr.md#flows).",
@@ -255,11 +227,7 @@ fn build() -> Reference {
         "Lookups (data dips) for IVR flows. See [lookups](../integrators/lookups.md).",
         &[look_up::LOOK_UP],
     );
-    doc.section(
-        "[[copy]]",
-        "Periodic customer imports. See [CRM sync](../integrators/crm-sync.md).",
-        &[copy::COPY],
-    );
+    doc.section("[[copy]]", "Periodic customer imports. See [CRM sync](../integrators/crm-sync.md).", &[copy::COPY]);
     doc.section(
         "[[crm]]",
         "Caller identification from an external CRM, and call write-back. See [external \
@@ -304,36 +272,16 @@ fn build() -> Reference {
         "API keys and OAuth 2. See [outbound authentication](../integrators/credentials.md).",
         &[super::credential::CREDENTIAL],
     );
-    doc.section(
-        "[[agent]]",
-        "Agents, with their queues and skills.",
-        &[centre::AGENT],
-    );
-    doc.section(
-        "[[skill]]",
-        "Valid agent skills. If none are declared, any skill name is accepted.",
-        &[centre::SKILL],
-    );
-    doc.section(
-        "[[team]]",
-        "Valid teams. If none are declared, any team name is accepted.",
-        &[centre::TEAM],
-    );
-    doc.section(
-        "[[pause]]",
-        "Not ready reason codes. If any are defined, agents must choose one.",
-        &[centre::PAUSE],
-    );
+    doc.section("[[agent]]", "Agents, with their queues and skills.", &[centre::AGENT]);
+    doc.section("[[skill]]", "Valid agent skills. If none are declared, any skill name is accepted.", &[centre::SKILL]);
+    doc.section("[[team]]", "Valid teams. If none are declared, any team name is accepted.", &[centre::TEAM]);
+    doc.section("[[pause]]", "Not ready reason codes. If any are defined, agents must choose one.", &[centre::PAUSE]);
     doc.section(
         "[[hours]]",
         "Weekly schedules; omitted days are closed. See [business hours](../operators/business-hours.md).",
         &[hours::HOURS],
     );
-    doc.section(
-        "[[holiday]]",
-        "Holidays and other exceptions to business hours.",
-        &[crate::holiday::HOLIDAY],
-    );
+    doc.section("[[holiday]]", "Holidays and other exceptions to business hours.", &[crate::holiday::HOLIDAY]);
     doc.section(
         "[[trunk]]",
         "Trunks to carriers and other PBXs. See [SIP trunks](../operators/sip-trunks.md).",
@@ -344,7 +292,9 @@ fn build() -> Reference {
         "Outbound routes. See [outbound routing](../operators/outbound-routing.md).",
         &[super::route::ROUTE],
     );
-    doc.push_str("\nA route for all callers:\n\n```toml\n[[route]]\nprefix = \"9\"\nstrip = 1\ntrunk = \"carrier\"\n```\n");
+    doc.push_str(
+        "\nA route for all callers:\n\n```toml\n[[route]]\nprefix = \"9\"\nstrip = 1\ntrunk = \"carrier\"\n```\n",
+    );
     doc.section(
         "[[rate]]",
         "Outbound call rates, used for [spending limits](../operators/toll-fraud.md#minute-and-spending-limits).",
@@ -392,20 +342,13 @@ fn connectors(doc: &mut Reference) {
     doc.push_str("\nEach entry in `rules`:\n");
     doc.table(&[super::email_intake::RULE]);
     let (common, sms) = (super::account::ACCOUNT, AccountSpec::new(Medium::Sms));
-    let (smpp, gateways) =
-        super::sms::SMS.split_at(super::sms::SMS.len() - super::sms::GATEWAY_KEYS);
-    doc.section_with(
-        "[[sms]]",
-        "SMS accounts. See [SMS](../operators/sms.md).",
-        &[common, smpp],
-        &sms,
-    );
+    let (smpp, gateways) = super::sms::SMS.split_at(super::sms::SMS.len() - super::sms::GATEWAY_KEYS);
+    doc.section_with("[[sms]]", "SMS accounts. See [SMS](../operators/sms.md).", &[common, smpp], &sms);
     doc.push_str("\nHTTP gateways take these instead of the SMPP keys:\n");
     doc.table_with(&[gateways], &sms);
     // The example has one protocol; typed edits need the keys of all.
     doc.sections.pop();
-    doc.sections
-        .push(Section::new("[[sms]]", &[common, super::sms::SMS], &sms));
+    doc.sections.push(Section::new("[[sms]]", &[common, super::sms::SMS], &sms));
     doc.section_with(
         "[[connector]]",
         "Bridges to other messengers. See the [connector API](../integrators/connector-api.md).",
@@ -431,11 +374,7 @@ fn customers(doc: &mut Reference) {
         "Custom record types. See [record types](../supervisors/customers.md#record-types).",
         &[kinds::KIND],
     );
-    doc.section(
-        "[[case]]",
-        "Case types, such as complaints. See [cases](../supervisors/cases.md).",
-        &[cases::CASE],
-    );
+    doc.section("[[case]]", "Case types, such as complaints. See [cases](../supervisors/cases.md).", &[cases::CASE]);
     doc.push_str("\nEach entry in `actions`:\n");
     doc.table(&[super::case_actions::ACTION]);
     doc.section(
@@ -449,11 +388,7 @@ fn customers(doc: &mut Reference) {
          values](../supervisors/segments.md#computed-values).",
         &[standing::VALUE],
     );
-    doc.section(
-        "[[segment]]",
-        "Customer segments. See [segments](../supervisors/segments.md).",
-        &[standing::SEGMENT],
-    );
+    doc.section("[[segment]]", "Customer segments. See [segments](../supervisors/segments.md).", &[standing::SEGMENT]);
     doc.section(
         "[[campaign]]",
         "Outbound campaigns. See [campaigns](../supervisors/campaigns.md).",
@@ -461,18 +396,11 @@ fn customers(doc: &mut Reference) {
     );
     // These keys exclude each other, so they are no part of the section's example.
     doc.sections.pop();
-    doc.sections.push(Section::new(
-        "[[campaign]]",
-        tables::CAMPAIGN,
-        &CampaignSpec::default(),
-    ));
+    doc.sections.push(Section::new("[[campaign]]", tables::CAMPAIGN, &CampaignSpec::default()));
     doc.push_str("\nFor [agentless campaigns](../supervisors/agentless-campaigns.md), [AMD](../supervisors/amd.md) and [A/B tests](../supervisors/ab-testing.md):\n");
     doc.table(&[campaign_content::CONTENT]);
     doc.push_str("\nEach entry in `variants`:\n");
-    doc.table_with(
-        &[campaign_content::VARIANT],
-        &campaign_content::default_variant(),
-    );
+    doc.table_with(&[campaign_content::VARIANT], &campaign_content::default_variant());
 }
 
 fn workplace(doc: &mut Reference) {
@@ -486,9 +414,7 @@ fn workplace(doc: &mut Reference) {
         "Scripts that guide agents through a call. See [agent scripts](../supervisors/agent-scripts.md).",
         &[workplace::GUIDE],
     );
-    doc.push_str(
-        "\nEach entry in `steps` (its `choices` each have a `label` and the next step in `go`):\n",
-    );
+    doc.push_str("\nEach entry in `steps` (its `choices` each have a `label` and the next step in `go`):\n");
     doc.table(&[workplace::GUIDE_STEP]);
     doc.section(
         "[[scorecard]]",
@@ -502,11 +428,7 @@ fn workplace(doc: &mut Reference) {
         "Rules that [select contacts for review](../supervisors/quality.md#sampling).",
         &[super::quality::SAMPLING],
     );
-    doc.section(
-        "[[faq]]",
-        "A searchable [FAQ](../supervisors/agent-scripts.md#faq) for agents.",
-        &[workplace::FAQ],
-    );
+    doc.section("[[faq]]", "A searchable [FAQ](../supervisors/agent-scripts.md#faq) for agents.", &[workplace::FAQ]);
     doc.section(
         "[[secret]]",
         "Sensitive input, such as a card number, that agents can request during a call. See \
@@ -551,13 +473,7 @@ pub(super) mod tests {
     /// The files that the examples name.
     pub(crate) fn files() -> BTreeMap<String, Vec<u8>> {
         let sound = super::super::tests::wav();
-        let sounds = [
-            "hold.wav",
-            "hello.wav",
-            "news.wav",
-            "sales.wav",
-            "recorded.wav",
-        ];
+        let sounds = ["hold.wav", "hello.wav", "news.wav", "sales.wav", "recorded.wav"];
         let mut files: BTreeMap<_, _> = sounds.map(|name| (name.to_owned(), sound.clone())).into();
         let users = b"extension,password\n1001,geheim\n".to_vec();
         files.insert("users.csv".to_owned(), users);
@@ -571,10 +487,7 @@ pub(super) mod tests {
         files.insert("faq.csv".to_owned(), faq);
         let calendar = "BEGIN:VCALENDAR\nBEGIN:VEVENT\nDTSTART:20990101\nEND:VEVENT\nEND:VCALENDAR";
         files.insert("holidays.ics".to_owned(), calendar.into());
-        files.insert(
-            "french/rules".to_owned(),
-            b"%number: z\xc3\xa9ro; un;".to_vec(),
-        );
+        files.insert("french/rules".to_owned(), b"%number: z\xc3\xa9ro; un;".to_vec());
         files.insert("french/words".to_owned(), b"z\xc3\xa9ro\nun\n".to_vec());
         files.insert("reception.cfg".to_owned(), b"user = {{ login }}\n".to_vec());
         files
@@ -582,10 +495,7 @@ pub(super) mod tests {
 
     #[test]
     fn the_page_is_made_from_the_tables() {
-        let path = concat!(
-            env!("CARGO_MANIFEST_DIR"),
-            "/../../../docs/reference/site-file.md"
-        );
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/reference/site-file.md");
         if std::env::var_os("STROWGER_RECORD").is_some() {
             std::fs::write(path, reference()).expect("the repository is writable");
         }
@@ -609,9 +519,7 @@ pub(super) mod tests {
     #[test]
     fn keys_state_the_level_of_their_first_release() {
         let fixtures = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/fixtures");
-        let inventory = |level: u32| {
-            std::fs::read_to_string(format!("{fixtures}/level-{level}/interface.txt")).ok()
-        };
+        let inventory = |level: u32| std::fs::read_to_string(format!("{fixtures}/level-{level}/interface.txt")).ok();
         let inventories: Vec<String> = (1..).map_while(inventory).collect();
         let Reference { page, levels, .. } = build();
         let (mut levels, mut section) = (levels.into_iter(), "");
@@ -629,24 +537,16 @@ pub(super) mod tests {
             }
         }
         assert!(keys.len() > 500, "only {} keys", keys.len());
-        let wrong = keys
-            .iter()
-            .filter(|((.., stated), (released, _))| *stated != Some(*released));
-        let wrong: Vec<String> = wrong
-            .map(|((name, ..), (level, section))| format!("{section}.{name}: use .since({level})"))
-            .collect();
+        let wrong = keys.iter().filter(|((.., stated), (released, _))| *stated != Some(*released));
+        let wrong: Vec<String> =
+            wrong.map(|((name, ..), (level, section))| format!("{section}.{name}: use .since({level})")).collect();
         assert!(wrong.is_empty(), "{wrong:#?}");
     }
 
     #[test]
     fn the_newest_key_is_reported_with_its_place() {
         let site = "[cluster]\nservice_addresses = [\"127.0.0.1\"]\n[tenant]\nname = \"a\"\ndomain = \"a.invalid\"\n";
-        let newest = |text: &str| {
-            read("site.toml", text, &files())
-                .expect("valid")
-                .newest_key
-                .expect("it has keys")
-        };
+        let newest = |text: &str| read("site.toml", text, &files()).expect("valid").newest_key.expect("it has keys");
         assert_eq!(newest(site).level, 1);
         let key = newest(&format!("{site}max_call_s = 600\n"));
         assert_eq!((key.name, key.level), ("max_call_s", 2));

@@ -7,8 +7,7 @@ use strowger_platform::fault::OperatorError;
 use super::keys::SiteKey;
 use super::naming::check_reference;
 use super::read::{
-    Part, SiteReader, check_limit, email_address, insert_unique, invalid_value, read_name,
-    validate_name, value_error,
+    Part, SiteReader, check_limit, email_address, insert_unique, invalid_value, read_name, validate_name, value_error,
 };
 use super::{bind, words};
 use crate::limits;
@@ -16,12 +15,7 @@ use crate::limits;
 type ReportKey = SiteKey<ReportSpec>;
 
 pub(super) const REPORT: &[ReportKey] = &[
-    ReportKey::manual(
-        "name",
-        "\"daily\"",
-        "report name, used as the file name prefix",
-    ).since(1)
-    .required(),
+    ReportKey::manual("name", "\"daily\"", "report name, used as the file name prefix").since(1).required(),
     ReportKey::enumeration(
         "of",
         "\"queue\"",
@@ -29,31 +23,33 @@ pub(super) const REPORT: &[ReportKey] = &[
          (`calls`); or a client's [monthly statement](../supervisors/statements.md) \
          (`statement`), as a printable page and an Excel workbook",
         |report| &mut report.of,
-    ).since(1),
+    )
+    .since(1),
     ReportKey::enumeration(
         "by",
         "\"hour\"",
         "interval per row: `quarter` (15 minutes), `hour`, `day`, or `whole` for a single row",
         |report| &mut report.by,
-    ).since(1),
+    )
+    .since(1),
     ReportKey::enumeration(
         "every",
         "\"day\"",
         "reporting period; the report runs after each `day`, `week` (Monday to Sunday) or `month`",
         |report| &mut report.every,
-    ).since(1),
+    )
+    .since(1),
     ReportKey::enumeration(
         "format",
         "\"xlsx\"",
         "file format: `xlsx` (Excel), `csv`, or `html` for the [report with charts](../supervisors/reports.md)",
         |report| &mut report.format,
-    ).since(1),
-    ReportKey::bound(
-        "client",
-        "\"acme\"",
-        "restricts the report to this client",
-        |report| bind::client(&mut report.client),
-    ).since(1),
+    )
+    .since(1),
+    ReportKey::bound("client", "\"acme\"", "restricts the report to this client", |report| {
+        bind::client(&mut report.client)
+    })
+    .since(1),
     ReportKey::text(
         "folder",
         "\"acme\"",
@@ -67,7 +63,8 @@ pub(super) const REPORT: &[ReportKey] = &[
             report.folder = Some(text.value);
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .display_with(|report| words::optional(report.folder.as_ref())),
     ReportKey::texts(
         "email",
@@ -82,14 +79,16 @@ pub(super) const REPORT: &[ReportKey] = &[
             }
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .display_with(|report| words::list(&report.email)),
     ReportKey::enumeration(
         "shows",
         "\"full\"",
         "external numbers in CDRs (`calls`) and saved reports: `full`, `last 4` (last four digits) or `none`",
         |report| &mut report.shows,
-    ).since(1),
+    )
+    .since(1),
     ReportKey::text(
         "saved",
         "\"\"",
@@ -102,7 +101,8 @@ pub(super) const REPORT: &[ReportKey] = &[
             }
             Ok(())
         },
-    ).since(3)
+    )
+    .since(3)
     .display_with(|report| words::optional(report.saved.as_ref())),
 ];
 
@@ -133,30 +133,15 @@ impl SiteReader<'_> {
     }
 
     /// Completes the schedule of a saved report.
-    fn saved_schedule(
-        &self,
-        part: &Part<'_, '_>,
-        spec: &mut ReportSpec,
-    ) -> Result<(), OperatorError> {
+    fn saved_schedule(&self, part: &Part<'_, '_>, spec: &mut ReportSpec) -> Result<(), OperatorError> {
         if let Some(place) = part.key_location("of").or_else(|| part.key_location("by")) {
-            return Err(value_error(
-                "the SQL of a saved report defines its rows",
-                "remove `of` and `by`",
-                place,
-            ));
+            return Err(value_error("the SQL of a saved report defines its rows", "remove `of` and `by`", place));
         }
-        let saved = spec
-            .saved
-            .as_ref()
-            .and_then(|name| self.read.site.saved_reports.get(name));
+        let saved = spec.saved.as_ref().and_then(|name| self.read.site.saved_reports.get(name));
         if let Some(owner) = saved.and_then(|saved| saved.client.as_ref())
             && *spec.client.get_or_insert_with(|| owner.clone()) != *owner
         {
-            return Err(value_error(
-                "the saved report belongs to another client",
-                "remove `client`",
-                part.location(),
-            ));
+            return Err(value_error("the saved report belongs to another client", "remove `client`", part.location()));
         }
         spec.by = ReportBy::Whole;
         Ok(())
@@ -173,15 +158,9 @@ impl SiteReader<'_> {
             let next = "set every = \"month\", or remove `every`";
             return fault("statements are always monthly", next);
         }
-        if ["by", "format"]
-            .iter()
-            .any(|key| part.key_location(key).is_some())
-        {
+        if ["by", "format"].iter().any(|key| part.key_location(key).is_some()) {
             let next = "remove `by` and `format`";
-            return fault(
-                "statements have a fixed format: a printable page and an Excel workbook",
-                next,
-            );
+            return fault("statements have a fixed format: a printable page and an Excel workbook", next);
         }
         if self.read.site.records_days_of(spec.client.as_ref()) < limits::STATEMENT_RECORDS_DAYS {
             let next = format!(
@@ -198,20 +177,11 @@ impl SiteReader<'_> {
 /// Completes an HTML report. Without `by` it is stored as `whole`, and its period decides the interval.
 fn html(part: &Part<'_, '_>, spec: &mut ReportSpec) -> Result<(), OperatorError> {
     let fault = |what: &str, next: &str| Err(value_error(what, next, part.location()));
-    if ["of", "shows"]
-        .iter()
-        .any(|key| part.key_location(key).is_some())
-    {
-        return fault(
-            "an HTML report covers all subjects and lists no callers",
-            "remove `of` and `shows`",
-        );
+    if ["of", "shows"].iter().any(|key| part.key_location(key).is_some()) {
+        return fault("an HTML report covers all subjects and lists no callers", "remove `of` and `shows`");
     }
     if spec.by == ReportBy::Whole {
-        return fault(
-            "the charts of an HTML report need intervals",
-            "remove `by`, or use quarter, hour or day",
-        );
+        return fault("the charts of an HTML report need intervals", "remove `by`, or use quarter, hour or day");
     }
     if part.key_location("by").is_none() {
         spec.by = ReportBy::Whole;

@@ -8,27 +8,15 @@ use strowger_platform::toml_reader::Located;
 
 use super::keys::SiteKey;
 use super::read::{
-    Part, SiteReader, check_reference, duplicate, expand_names, normalize_number, read_name,
-    value_error,
+    Part, SiteReader, check_reference, duplicate, expand_names, normalize_number, read_name, value_error,
 };
 use super::{bind, words};
 
 type GroupKey = SiteKey<RingGroupSpec>;
 
 pub(super) const RING_GROUP: &[GroupKey] = &[
-    GroupKey::manual(
-        "name",
-        "\"office\"",
-        "group name, referenced as `ring_group:NAME`",
-    )
-    .since(1)
-    .required(),
-    GroupKey::manual(
-        "numbers",
-        "[\"600\"]",
-        "the group's numbers, reachable from extensions and trunks",
-    )
-    .since(1),
+    GroupKey::manual("name", "\"office\"", "group name, referenced as `ring_group:NAME`").since(1).required(),
+    GroupKey::manual("numbers", "[\"600\"]", "the group's numbers, reachable from extensions and trunks").since(1),
     GroupKey::texts(
         "members",
         "[\"1001\"]",
@@ -58,14 +46,8 @@ pub(super) const RING_GROUP: &[GroupKey] = &[
         |group| &mut group.ring,
     )
     .since(1),
-    GroupKey::seconds(
-        "ring_s",
-        "20",
-        1..=300,
-        "ring timeout; per member with `in_turn`",
-        |group| &mut group.ring_ms,
-    )
-    .since(1),
+    GroupKey::seconds("ring_s", "20", 1..=300, "ring timeout; per member with `in_turn`", |group| &mut group.ring_ms)
+        .since(1),
     GroupKey::bound(
         "otherwise",
         "\"queue:main\"",
@@ -92,20 +74,14 @@ impl SiteReader<'_> {
         Ok(())
     }
 
-    fn add_members(
-        &mut self,
-        group: &mut RingGroupSpec,
-        text: &Located<String>,
-    ) -> Result<(), OperatorError> {
+    fn add_members(&mut self, group: &mut RingGroupSpec, text: &Located<String>) -> Result<(), OperatorError> {
         if text.value.starts_with("outside:") {
             let number = self.outside_number(text)?;
             self.require_level("outside:", 3, text.place.clone());
             if group.outside.iter().any(|(_, known)| *known == number) {
                 return Err(duplicate("member", text));
             }
-            group
-                .outside
-                .push((group.members.len() + group.outside.len(), number));
+            group.outside.push((group.members.len() + group.outside.len(), number));
             return Ok(());
         }
         for name in expand_names(text)? {
@@ -160,14 +136,10 @@ mod tests {
 
     #[test]
     fn groups_are_read_with_their_numbers() {
-        let (a, b) = (
-            group("a", "numbers = [\"600\"]\notherwise = \"ring_group:b\""),
-            group("b", "ring = \"in_turn\""),
-        );
+        let (a, b) =
+            (group("a", "numbers = [\"600\"]\notherwise = \"ring_group:b\""), group("b", "ring = \"in_turn\""));
         let text = format!("{SITE}{a}{b}");
-        let site = read("site.toml", &text, &BTreeMap::new())
-            .expect("valid")
-            .site;
+        let site = read("site.toml", &text, &BTreeMap::new()).expect("valid").site;
         let members = site.ring_groups.values().map(|group| group.members.len());
         assert_eq!(members.collect::<Vec<_>>(), [3, 3]);
         let target = |number: &str| site.numbers.get(number).map(|spec| &spec.target);
@@ -178,20 +150,12 @@ mod tests {
     #[test]
     fn mistakes_in_groups_are_told_with_their_line() {
         for (rest, line, words) in [
-            (
-                "otherwise = \"ring_group:b\"",
-                11,
-                "loop between ring groups",
-            ),
+            ("otherwise = \"ring_group:b\"", 11, "loop between ring groups"),
             ("otherwise = \"ring_group:c\"", 14, "unknown ring_group"),
             ("numbers = [\"1001\"]", 14, "already exists"),
             ("alert_info = \"a\\r\\nVia: b\"", 14, "Alert-Info"),
             ("name_prefix = \"\"", 14, "name prefix"),
-            (
-                "[[ring_group]]\nname = \"c\"\nmembers = [\"outside:555\"]",
-                16,
-                "unknown route",
-            ),
+            ("[[ring_group]]\nname = \"c\"\nmembers = [\"outside:555\"]", 16, "unknown route"),
             ("ring = \"twice\"", 14, "\"in_turn\""),
         ] {
             let text = format!("{SITE}{}", group("b", rest));

@@ -48,11 +48,7 @@ pub(super) const AGENT_OUTSIDE: SiteKey<AgentSpec> = SiteKey::<AgentSpec>::bound
     "outside",
     "\"901715550123\"",
     "[outside number](../operators/follow-me.md#agents), rung together with any other phones",
-    |agent| {
-        bind::resolved(&mut agent.outside.number, |reading, text| {
-            reading.outside_number(&text)
-        })
-    },
+    |agent| bind::resolved(&mut agent.outside.number, |reading, text| reading.outside_number(&text)),
 )
 .since(3);
 
@@ -75,9 +71,7 @@ fn parse_alert_info(text: Located<String>) -> Result<String, OperatorError> {
 }
 
 fn parse_name_prefix(text: Located<String>) -> Result<String, OperatorError> {
-    if (1..=NAME_PREFIX_CHARS).contains(&text.value.chars().count())
-        && !text.value.contains(char::is_control)
-    {
+    if (1..=NAME_PREFIX_CHARS).contains(&text.value.chars().count()) && !text.value.contains(char::is_control) {
         return Ok(text.value);
     }
     let next = format!("use 1 to {NAME_PREFIX_CHARS} characters on one line");

@@ -7,9 +7,7 @@ use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::SiteKey;
-use super::read::{
-    Part, SiteReader, check_limit, duplicate, invalid_value, normalize_number, value_error,
-};
+use super::read::{Part, SiteReader, check_limit, duplicate, invalid_value, normalize_number, value_error};
 use super::{bind, emergency, import, slips, words};
 use crate::limits;
 
@@ -18,24 +16,13 @@ type RoomKey = SiteKey<RoomSpec>;
 const PIN_LENGTH_MAX: usize = 12;
 
 pub(super) const ROOM: &[RoomKey] = &[
-    RoomKey::manual(
-        "number",
-        "\"7000\"",
-        "room number, reachable from extensions and trunks",
-    )
-    .since(1)
-    .required(),
-    RoomKey::texts(
-        "numbers",
-        "[\"7001\"]",
-        "additional numbers, such as a DID",
-        |_, room, texts| {
-            let numbers = texts.into_iter().map(normalize_number);
-            let numbers = numbers.map(|number| number.map(|number| number.value));
-            room.numbers = numbers.collect::<Result<_, _>>()?;
-            Ok(())
-        },
-    )
+    RoomKey::manual("number", "\"7000\"", "room number, reachable from extensions and trunks").since(1).required(),
+    RoomKey::texts("numbers", "[\"7001\"]", "additional numbers, such as a DID", |_, room, texts| {
+        let numbers = texts.into_iter().map(normalize_number);
+        let numbers = numbers.map(|number| number.map(|number| number.value));
+        room.numbers = numbers.collect::<Result<_, _>>()?;
+        Ok(())
+    })
     .since(1)
     .display_with(|room| words::list(&room.numbers)),
     RoomKey::bound(
@@ -52,11 +39,7 @@ pub(super) const ROOM: &[RoomKey] = &[
         |_, room, text| {
             let place = text.place.clone();
             let pin = parse_pin(text)?;
-            if room
-                .pin
-                .as_ref()
-                .is_some_and(|other| pin.starts_with(other) || other.starts_with(&pin))
-            {
+            if room.pin.as_ref().is_some_and(|other| pin.starts_with(other) || other.starts_with(&pin)) {
                 return Err(value_error(
                     "`moderator_pin` and `pin` cannot be told apart",
                     "change one so that neither begins with the other",
@@ -77,40 +60,21 @@ pub(super) const ROOM: &[RoomKey] = &[
     )
     .since(3)
     .requires("moderator_pin"),
-    RoomKey::flag(
-        "end_with_moderator",
-        "true",
-        "whether the conference ends when the last moderator leaves",
-        |room| &mut room.end_with_moderator,
-    )
+    RoomKey::flag("end_with_moderator", "true", "whether the conference ends when the last moderator leaves", |room| {
+        &mut room.end_with_moderator
+    })
     .since(3)
     .requires("moderator_pin"),
-    RoomKey::audio(
-        "greeting",
-        "\"hello.wav\"",
-        "PIN prompt; defaults to the system prompt",
-        |room| &mut room.greeting,
-    )
-    .since(1)
-    .requires("pin"),
-    RoomKey::text(
-        "language",
-        "\"en\"",
-        super::language::MEANING,
-        |reading, room, text| {
-            room.language = reading.prompt_language(&text)?;
-            Ok(())
-        },
-    )
+    RoomKey::audio("greeting", "\"hello.wav\"", "PIN prompt; defaults to the system prompt", |room| &mut room.greeting)
+        .since(1)
+        .requires("pin"),
+    RoomKey::text("language", "\"en\"", super::language::MEANING, |reading, room, text| {
+        room.language = reading.prompt_language(&text)?;
+        Ok(())
+    })
     .since(1)
     .display_with(|room| room.language.code()),
-    RoomKey::flag(
-        "tones",
-        "true",
-        "whether to play join and leave tones",
-        |room| &mut room.tones,
-    )
-    .since(1),
+    RoomKey::flag("tones", "true", "whether to play join and leave tones", |room| &mut room.tones).since(1),
     RoomKey::number(
         "people",
         "20",
@@ -133,11 +97,7 @@ pub(super) const ROOM: &[RoomKey] = &[
 fn parse_pin(text: Located<String>) -> Result<String, OperatorError> {
     let fits = (1..=PIN_LENGTH_MAX).contains(&text.value.len());
     if !fits || !text.value.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Err(invalid_value(
-            &text,
-            "a valid PIN",
-            "use 1 to 12 digits, such as \"1234\"",
-        ));
+        return Err(invalid_value(&text, "a valid PIN", "use 1 to 12 digits, such as \"1234\""));
     }
     Ok(text.value)
 }
@@ -145,9 +105,7 @@ fn parse_pin(text: Located<String>) -> Result<String, OperatorError> {
 impl SiteReader<'_> {
     pub(super) fn room(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let spec = self.read_keys(&[ROOM], &mut part)?;
-        let pin = part
-            .key_location("pin")
-            .or_else(|| part.key_location("moderator_pin"));
+        let pin = part.key_location("pin").or_else(|| part.key_location("moderator_pin"));
         if let Some(place) = pin.filter(|_| spec.personal) {
             // A caller whom the button of a phone brings there does not know it.
             let what = "a `personal` room cannot have a `pin` or `moderator_pin`";
@@ -156,20 +114,12 @@ impl SiteReader<'_> {
         }
         let number = normalize_number(part.required("number")?)?;
         let place = part.location_of("numbers");
-        let others = spec.numbers.iter().map(|value| Located {
-            value: value.clone(),
-            place: place.clone(),
-        });
+        let others = spec.numbers.iter().map(|value| Located { value: value.clone(), place: place.clone() });
         for number in others.chain([number.clone()]) {
             self.refuse_taken(&number)?;
         }
         let site = &mut self.read.site;
-        check_limit(
-            site.rooms.len(),
-            limits::ROOMS_MAX,
-            "conference rooms",
-            &number.place,
-        )?;
+        check_limit(site.rooms.len(), limits::ROOMS_MAX, "conference rooms", &number.place)?;
         site.rooms.insert(number.value, spec);
         Ok(())
     }
@@ -182,9 +132,7 @@ impl SiteReader<'_> {
         if let Some(fault) = import::check_number(number, &site.imported) {
             return Err(fault);
         }
-        let is_extension = site
-            .extensions
-            .contains_key(&Extension::from(&*number.value));
+        let is_extension = site.extensions.contains_key(&Extension::from(&*number.value));
         let taken = [
             ("extension", is_extension),
             ("parking slot", site.is_parking(&number.value)),
@@ -214,9 +162,7 @@ mod tests {
     fn rooms_are_read_with_all_their_numbers() {
         let own = "[[room]]\nnumber = \"7100\"\npersonal = true\n";
         let text = format!("{SITE}pin = \"1234\"\npeople = 5\nlanguage = \"zh\"\n{own}");
-        let site = read("site.toml", &text, &BTreeMap::new())
-            .expect("valid")
-            .site;
+        let site = read("site.toml", &text, &BTreeMap::new()).expect("valid").site;
         for number in ["7000", "4900"] {
             assert_eq!(site.room_at(number).map(String::as_str), Some("7000"));
         }
@@ -239,11 +185,7 @@ mod tests {
             ("pin = \"1\"\npersonal = true", 11, "cannot have a `pin`"),
             ("[[room]]\nnumber = \"1002\"", 12, "extension 1002"),
             ("[[room]]\nnumber = \"4900\"", 12, "conference room 4900"),
-            (
-                "[[number]]\nnumber = \"7000\"\ntarget = \"extension:1001\"",
-                12,
-                "conference room 7000",
-            ),
+            ("[[number]]\nnumber = \"7000\"\ntarget = \"extension:1001\"", 12, "conference room 7000"),
         ] {
             let fault = read("site.toml", &format!("{SITE}{rest}\n"), &BTreeMap::new()).map(drop);
             let fault = fault.expect_err(rest).to_string();

@@ -16,11 +16,17 @@ use super::{limits, range, words};
 const DIAL_STRING: &str = "use digits, * and #, with an optional leading +";
 
 pub(super) const ROUTE: &[RouteKey] = &[
-    RouteKey::text("name", "\"local\"", "route name; needed for typed edits of a route without a prefix of its own", |_, route, text| {
-        validate_name(&text)?;
-        route.name = Some(text.value);
-        Ok(())
-    }).since(3),
+    RouteKey::text(
+        "name",
+        "\"local\"",
+        "route name; needed for typed edits of a route without a prefix of its own",
+        |_, route, text| {
+            validate_name(&text)?;
+            route.name = Some(text.value);
+            Ok(())
+        },
+    )
+    .since(3),
     RouteKey::text(
         "prefix",
         "\"9\"",
@@ -34,26 +40,30 @@ pub(super) const ROUTE: &[RouteKey] = &[
             route.prefix = text.value;
             Ok(())
         },
-    ).since(1),
+    )
+    .since(1),
     RouteKey::manual(
         "patterns",
         "[\"NXXXXXX\", \"X.\"]",
         "[dial patterns](../operators/outbound-routing.md#dial-patterns) as in FreePBX",
-    ).since(3),
+    )
+    .since(3),
     RouteKey::number(
         "strip",
         "1",
         0..=32,
         "number of leading digits to strip before dialling; with `patterns`, the whole prefix by default",
         |route| &mut route.strip,
-    ).since(1),
+    )
+    .since(1),
     RouteKey::text("prepend", "\"030\"", "digits to prepend after stripping", |_, route, text| {
         if !is_dial_string(&text.value) {
             return Err(invalid_value(&text, "a valid value for `prepend`", DIAL_STRING));
         }
         route.prepend = text.value;
         Ok(())
-    }).since(3)
+    })
+    .since(3)
     .display_with(|route| words::non_empty(&route.prepend)),
     RouteKey::texts(
         "extensions",
@@ -63,20 +73,18 @@ pub(super) const ROUTE: &[RouteKey] = &[
             route.extensions = extensions(reading, &texts)?;
             Ok(())
         },
-    ).since(3)
+    )
+    .since(3)
     .display_with(|route| words::list(range::collapse(route.extensions.iter().map(Extension::as_str)))),
-    RouteKey::text(
-        "trunk",
-        "\"carrier\"",
-        "trunk to use",
-        |reading, route, text| reading.trunks_of(route, &[text]),
-    ).since(1),
+    RouteKey::text("trunk", "\"carrier\"", "trunk to use", |reading, route, text| reading.trunks_of(route, &[text]))
+        .since(1),
     RouteKey::texts(
         "trunks",
         "[\"carrier\"]",
         "trunks in failover order; adjacent entries ending in ` weight=N` share one position, chosen by weight",
         |reading, route, texts| reading.trunks_of(route, &texts),
-    ).since(1)
+    )
+    .since(1)
     .alternative_to("trunk")
     .display_with(|route| words::list(route.trunks.iter().map(words::choice))),
     super::recording::ROUTE,
@@ -87,58 +95,33 @@ impl SiteReader<'_> {
         let spec = self.read_keys(&[ROUTE], &mut part)?;
         if spec.trunks.is_empty() {
             let next = "set trunk = \"NAME\" or trunks = [\"NAME\", \"NAME\"]";
-            return Err(value_error(
-                "the route has no trunk",
-                next,
-                part.location_of("trunks"),
-            ));
+            return Err(value_error("the route has no trunk", next, part.location_of("trunks")));
         }
         let patterns = part.texts("patterns")?.unwrap_or_default();
-        for (key, is_empty) in [
-            ("patterns", patterns.is_empty()),
-            ("extensions", spec.extensions.is_empty()),
-        ] {
+        for (key, is_empty) in [("patterns", patterns.is_empty()), ("extensions", spec.extensions.is_empty())] {
             if let Some(place) = part.key_location(key).filter(|_| is_empty) {
-                return Err(value_error(
-                    format!("`{key}` is empty"),
-                    "list at least one, or remove the key",
-                    place,
-                ));
+                return Err(value_error(format!("`{key}` is empty"), "list at least one, or remove the key", place));
             }
         }
         if let Some(name) = part.text("name")?
-            && self
-                .read
-                .site
-                .routes
-                .iter()
-                .any(|route| route.name == spec.name)
+            && self.read.site.routes.iter().any(|route| route.name == spec.name)
         {
             return Err(duplicate("route", &name));
         }
         if patterns.is_empty() {
             let prefix = part.text("prefix")?.ok_or_else(|| {
                 let next = "add prefix = \"9\" or patterns = [\"NXXXXXX\"]";
-                value_error(
-                    "[[route]] is missing `prefix` or `patterns`",
-                    next,
-                    part.location(),
-                )
+                value_error("[[route]] is missing `prefix` or `patterns`", next, part.location())
             })?;
             return self.add_route(spec, &prefix);
         }
         let has_strip = part.key_location("strip").is_some();
-        patterns
-            .iter()
-            .try_for_each(|text| self.add_route(with_pattern(&spec, text, has_strip)?, text))
+        patterns.iter().try_for_each(|text| self.add_route(with_pattern(&spec, text, has_strip)?, text))
     }
 
     fn add_route(&mut self, spec: RouteSpec, text: &Located<String>) -> Result<(), OperatorError> {
         let routes = &mut self.read.site.routes;
-        for other in routes
-            .iter()
-            .filter(|other| other.prefix == spec.prefix && other.pattern == spec.pattern)
-        {
+        for other in routes.iter().filter(|other| other.prefix == spec.prefix && other.pattern == spec.pattern) {
             if other.extensions == spec.extensions {
                 return Err(duplicate("route", text));
             }
@@ -164,10 +147,7 @@ impl SiteReader<'_> {
 /// Orders routes for the lookup: restricted ones first; within each group, patterns in file order, then the longest prefix.
 pub(super) fn sort(routes: &mut [RouteSpec]) {
     routes.sort_by_cached_key(|route| {
-        let prefix = route
-            .pattern
-            .is_none()
-            .then(|| (Reverse(route.prefix.len()), route.prefix.clone()));
+        let prefix = route.pattern.is_none().then(|| (Reverse(route.prefix.len()), route.prefix.clone()));
         (route.extensions.is_empty(), prefix)
     });
 }
@@ -181,18 +161,11 @@ pub(super) fn title(route: &RouteSpec) -> String {
 }
 
 /// The route for one entry of the form `PREPEND+PREFIX|PATTERN`, whose first two parts are optional.
-fn with_pattern(
-    section: &RouteSpec,
-    text: &Located<String>,
-    has_strip: bool,
-) -> Result<RouteSpec, OperatorError> {
+fn with_pattern(section: &RouteSpec, text: &Located<String>, has_strip: bool) -> Result<RouteSpec, OperatorError> {
     let invalid = |next: &str| invalid_value(text, "a valid dial pattern", next);
     let entry = text.value.trim();
     if entry.len() > limits::DIAL_PATTERN_BYTES_MAX {
-        return Err(invalid(&format!(
-            "use at most {} characters",
-            limits::DIAL_PATTERN_BYTES_MAX
-        )));
+        return Err(invalid(&format!("use at most {} characters", limits::DIAL_PATTERN_BYTES_MAX)));
     }
     let entry = entry.strip_prefix('_').unwrap_or(entry);
     // A leading + belongs to the number.
@@ -214,17 +187,12 @@ fn with_pattern(
     if !has_strip {
         route.strip = route.prefix.len();
     } else if !prefix.is_empty() {
-        return Err(invalid(
-            "remove `strip`: the digits before | are always stripped",
-        ));
+        return Err(invalid("remove `strip`: the digits before | are always stripped"));
     }
     Ok(route)
 }
 
 fn is_dial_string(text: &str) -> bool {
     let digits = text.strip_prefix('+').unwrap_or(text);
-    text.len() <= limits::NAME_LETTERS_MAX
-        && digits
-            .chars()
-            .all(|digit| matches!(digit, '0'..='9' | '*' | '#'))
+    text.len() <= limits::NAME_LETTERS_MAX && digits.chars().all(|digit| matches!(digit, '0'..='9' | '*' | '#'))
 }

@@ -20,13 +20,11 @@ fn site(routes: &[&str]) -> Result<Site, String> {
         text.extend(["[[route]]\ntrunk = 'out'\n", keys, "\n"]);
     }
     let read = read("site.toml", &text, &BTreeMap::new());
-    read.map(|read| read.site)
-        .map_err(|errors| errors.to_string())
+    read.map(|read| read.site).map_err(|errors| errors.to_string())
 }
 
 fn sent(site: &Site, by: &str, dialled: &str) -> String {
-    let to =
-        Directory::from_site(site).resolve(site, &Subscriber::without_context(dialled.to_owned()));
+    let to = Directory::from_site(site).resolve(site, &Subscriber::without_context(dialled.to_owned()));
     match route(site, |_| true, &Caller::from_extension(by.into()), &to) {
         Destination::Trunk { number, .. } => number,
         Destination::Emergency { number } => format!("emergency {number}"),
@@ -66,11 +64,7 @@ fn patterns_match_and_rewrite_as_in_freepbx() {
         ("911+555|!", "555", "emergency 911"),
     ] {
         let site = site(&[&format!("patterns = ['{pattern}']")]).expect(pattern);
-        assert_eq!(
-            sent(&site, "1001", dialled),
-            expected,
-            "{dialled} on {pattern}"
-        );
+        assert_eq!(sent(&site, "1001", dialled), expected, "{dialled} on {pattern}");
     }
 }
 
@@ -83,28 +77,20 @@ fn own_routes_precede_patterns_which_precede_prefixes() {
         "prefix = '9'\nprepend = '4'\nextensions = ['1002']",
     ];
     let before = site(&routes).expect("valid");
-    for (by, dialled, expected) in [
-        ("1001", "9500", "2500"),
-        ("1001", "950", "950"),
-        ("1001", "960", ""),
-        ("1002", "9500", "49500"),
-    ] {
+    for (by, dialled, expected) in
+        [("1001", "9500", "2500"), ("1001", "950", "950"), ("1001", "960", ""), ("1002", "9500", "49500")]
+    {
         assert_eq!(sent(&before, by, dialled), expected);
     }
     routes.swap(1, 2);
     let after = site(&routes).expect("valid");
     assert_eq!(sent(&after, "1001", "9500"), "3500");
-    assert_eq!(
-        difference(Some(&before), &after).lines,
-        ["~ route order: 9, 9|XXX, 9|5XX, 95"]
-    );
+    assert_eq!(difference(Some(&before), &after).lines, ["~ route order: 9, 9|XXX, 9|5XX, 95"]);
 }
 
 #[test]
 fn invalid_routes_are_reported_with_their_line() {
-    let patterns = [
-        "", "_", "9|", "X.X", "[5-1]", "[1-]", "[]", "[12", "NXY", "X+1", "X|X", "９X", "X./1001",
-    ];
+    let patterns = ["", "_", "9|", "X.X", "[5-1]", "[1-]", "[]", "[12", "NXY", "X+1", "X|X", "９X", "X./1001"];
     let patterns = patterns.map(|pattern| format!("patterns = ['{pattern}']"));
     let others = [
         "patterns = []",

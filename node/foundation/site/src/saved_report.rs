@@ -6,9 +6,7 @@ use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::SiteKey;
-use super::read::{
-    Part, SiteReader, check_limit, duplicate, insert_unique, invalid_value, read_name, value_error,
-};
+use super::read::{Part, SiteReader, check_limit, duplicate, insert_unique, invalid_value, read_name, value_error};
 use super::{bind, words};
 use crate::limits;
 
@@ -19,33 +17,25 @@ type SavedKey = SiteKey<SavedReportSpec>;
 
 pub(super) const SAVED_REPORT: &[SavedKey] = &[
     SavedKey::manual("name", "\"by-queue\"", "report name; the report page is sorted by it").since(3).required(),
-    SavedKey::bound(
-        "title",
-        "\"Calls by queue\"",
-        "heading; defaults to the name",
-        |report| bind::parsed(&mut report.title, caption),
-    ).since(3)
+    SavedKey::bound("title", "\"Calls by queue\"", "heading; defaults to the name", |report| {
+        bind::parsed(&mut report.title, caption)
+    })
+    .since(3)
     .display_with(|report| words::non_empty(&report.title)),
-    SavedKey::bound(
-        "title_zh",
-        "\"各技能组通话量\"",
-        "heading in Chinese",
-        |report| bind::parsed(&mut report.title_zh, caption),
-    ).since(3)
+    SavedKey::bound("title_zh", "\"各技能组通话量\"", "heading in Chinese", |report| {
+        bind::parsed(&mut report.title_zh, caption)
+    })
+    .since(3)
     .display_with(|report| words::non_empty(&report.title_zh)),
-    SavedKey::bound(
-        "description",
-        "\"Finished calls.\"",
-        "note below the table",
-        |report| bind::parsed(&mut report.description, caption),
-    ).since(3)
+    SavedKey::bound("description", "\"Finished calls.\"", "note below the table", |report| {
+        bind::parsed(&mut report.description, caption)
+    })
+    .since(3)
     .display_with(|report| words::non_empty(&report.description)),
-    SavedKey::bound(
-        "description_zh",
-        "\"已结束的通话。\"",
-        "note in Chinese",
-        |report| bind::parsed(&mut report.description_zh, caption),
-    ).since(3)
+    SavedKey::bound("description_zh", "\"已结束的通话。\"", "note in Chinese", |report| {
+        bind::parsed(&mut report.description_zh, caption)
+    })
+    .since(3)
     .display_with(|report| words::non_empty(&report.description_zh)),
     SavedKey::manual(
         "sql",
@@ -79,24 +69,11 @@ impl SiteReader<'_> {
         let mut spec = self.read_keys(&[SAVED_REPORT], &mut part)?;
         let (name, sql) = (read_name(&mut part, "name")?, part.required("sql")?);
         let reports = &mut self.read.site.saved_reports;
-        check_limit(
-            reports.len(),
-            limits::REPORTS_MAX,
-            "saved reports",
-            &name.place,
-        )?;
+        check_limit(reports.len(), limits::REPORTS_MAX, "saved reports", &name.place)?;
         let columns = query::validate(&sql.value).map_err(|error| {
-            let OperatorError {
-                what, place, next, ..
-            } = error.into();
-            let position = place
-                .map(|place| format!(" (SQL {place})"))
-                .unwrap_or_default();
-            value_error(
-                format!("saved report {}: {what}{position}", name.value),
-                next,
-                &sql.place,
-            )
+            let OperatorError { what, place, next, .. } = error.into();
+            let position = place.map(|place| format!(" (SQL {place})")).unwrap_or_default();
+            value_error(format!("saved report {}: {what}{position}", name.value), next, &sql.place)
         })?;
         let values = columns.get(1..).unwrap_or_default();
         if spec.chart != ReportChart::Table && values.is_empty() {
@@ -115,23 +92,11 @@ impl SiteReader<'_> {
     }
 }
 
-fn check_series(
-    spec: &SavedReportSpec,
-    series: &Located<String>,
-    columns: &[String],
-) -> Result<(), OperatorError> {
+fn check_series(spec: &SavedReportSpec, series: &Located<String>, columns: &[String]) -> Result<(), OperatorError> {
     if spec.chart == ReportChart::Table {
-        Err(value_error(
-            "`series` requires a chart",
-            "add chart = \"bar\"",
-            &series.place,
-        ))
+        Err(value_error("`series` requires a chart", "add chart = \"bar\"", &series.place))
     } else if !columns.contains(&series.value) {
-        Err(invalid_value(
-            series,
-            "a value column of the query",
-            &format!("use {}", words::join_or(columns)),
-        ))
+        Err(invalid_value(series, "a value column of the query", &format!("use {}", words::join_or(columns))))
     } else if spec.series.contains(&series.value) {
         Err(duplicate("series", series))
     } else {
@@ -159,11 +124,7 @@ mod tests {
             crate::read("site.toml", &text, &BTreeMap::new()).map(drop)
         };
         let valid = "SELECT queue, count(*) AS n FROM calls WHERE started_at >= :from";
-        read(
-            valid,
-            "chart = 'bar'\nseries = ['n']\n[[report]]\nsaved = 'r'",
-        )
-        .expect("valid");
+        read(valid, "chart = 'bar'\nseries = ['n']\n[[report]]\nsaved = 'r'").expect("valid");
         for (sql, more, expected) in [
             ("SELECT queu FROM calls", "", "SQL line 1, column 8"),
             ("DELETE FROM calls", "", "read-only"),
@@ -173,11 +134,7 @@ mod tests {
             (valid, "chart = 'bar'\nseries = ['queue']", "value column"),
             (valid, "[[report]]\nsaved = 'x'", "saved report"),
             (valid, "[[report]]\nsaved = 'r'\nby = 'day'", "remove `of`"),
-            (
-                valid,
-                "client = 'a'\n[[report]]\nsaved = 'r'\nclient = 'b'",
-                "another client",
-            ),
+            (valid, "client = 'a'\n[[report]]\nsaved = 'r'\nclient = 'b'", "another client"),
         ] {
             let error = read(sql, more).expect_err(expected).to_string();
             assert!(error.contains(expected), "{error}");

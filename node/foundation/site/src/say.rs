@@ -84,10 +84,7 @@ fn value(written: &str) -> Result<(String, ValueKind), (String, String)> {
     let (name, word) = written.split_once(':').unwrap_or((written, "text"));
     let (name, word) = (name.trim(), word.trim());
     if let Err(why) = check_name(name) {
-        return Err((
-            why,
-            "use a variable such as {order} or {total:money}".to_owned(),
-        ));
+        return Err((why, "use a variable such as {order} or {total:money}".to_owned()));
     }
     let all = ValueKind::WORDS.map(|(word, _)| word);
     let kind = ValueKind::parse(word).ok_or_else(|| {
@@ -114,11 +111,7 @@ fn readable(name: &str, kind: ValueKind) -> Result<(), (String, String)> {
 
 impl SiteReader<'_> {
     /// The sound of an utterance, with its length in ms.
-    pub(super) fn synthesize(
-        &mut self,
-        utterance: &Utterance,
-        place: &str,
-    ) -> Result<(BlobId, u64), OperatorError> {
+    pub(super) fn synthesize(&mut self, utterance: &Utterance, place: &str) -> Result<(BlobId, u64), OperatorError> {
         // No name of a file begins like this.
         let name = format!("\0{} {}", utterance.voice, utterance.text);
         if let Some(known) = self.sounds.get(&name) {
@@ -128,13 +121,8 @@ impl SiteReader<'_> {
         let said = self.speaks.synthesize(utterance);
         let said = said.map_err(|why| fault(why.to_diagnostic(&utterance.text)))?;
         let others = self.read.blobs.values().map(Vec::len).sum();
-        check_total_size(others, said.wav.len()).map_err(|why| {
-            fault(OperatorError::new(
-                code::SITE_SOUND,
-                why,
-                "shorten the TTS prompts",
-            ))
-        })?;
+        check_total_size(others, said.wav.len())
+            .map_err(|why| fault(OperatorError::new(code::SITE_SOUND, why, "shorten the TTS prompts")))?;
         let ms = Clip::from_wav(&said.wav).map_or(0, |clip| clip.duration_ms());
         let id = BlobId(*blake3::hash(&said.wav).as_bytes());
         self.spoken.insert(said.speech, id);
@@ -144,11 +132,7 @@ impl SiteReader<'_> {
     }
 
     /// The sound of a text that stands in the place of a file, with its length in ms.
-    pub(super) fn synthesize_static(
-        &mut self,
-        text: &str,
-        place: &str,
-    ) -> Result<(BlobId, u64), OperatorError> {
+    pub(super) fn synthesize_static(&mut self, text: &str, place: &str) -> Result<(BlobId, u64), OperatorError> {
         check_length(text, place)?;
         if text.contains(['{', '}']) {
             let what = "variables are only allowed in IVR menu and flow prompts";
@@ -167,10 +151,7 @@ impl SiteReader<'_> {
         let language = whole.language();
         let written = parts(&text.value).ok_or_else(|| {
             let what = "unmatched brace in TTS text".to_owned();
-            fault((
-                what,
-                "enclose variables in braces, such as {order}".to_owned(),
-            ))
+            fault((what, "enclose variables in braces, such as {order}".to_owned()))
         })?;
         let (mut parts, mut has_own) = (Vec::with_capacity(written.len()), false);
         for part in written {
@@ -188,19 +169,12 @@ impl SiteReader<'_> {
                     let is_said = words.contains(char::is_alphanumeric);
                     let utterance = whole.with_text(words);
                     let sound = is_said.then(|| self.synthesize(&utterance, &text.place));
-                    TextPart::Fixed {
-                        words: words.to_owned(),
-                        sound: sound.transpose()?.map(|(sound, _)| sound),
-                    }
+                    TextPart::Fixed { words: words.to_owned(), sound: sound.transpose()?.map(|(sound, _)| sound) }
                 }
             });
         }
         let sound = match &parts[..] {
-            [
-                TextPart::Fixed {
-                    sound: Some(sound), ..
-                },
-            ] => *sound,
+            [TextPart::Fixed { sound: Some(sound), .. }] => *sound,
             _ => {
                 let text = format!("{SITE_SPOKEN}{} {}", whole.voice, text.value);
                 BlobId(*blake3::hash(text.as_bytes()).as_bytes())
@@ -225,11 +199,7 @@ fn check_length(text: &str, place: &str) -> Result<(), OperatorError> {
     if is_said && text.chars().count() <= most {
         return Ok(());
     }
-    let what = if is_said {
-        "TTS text is too long"
-    } else {
-        "TTS text contains no words"
-    };
+    let what = if is_said { "TTS text is too long" } else { "TTS text contains no words" };
     let next = format!("use a sentence of at most {most} characters");
     Err(value_error(what, next, place))
 }

@@ -51,32 +51,13 @@ pub fn check(address: &str) -> Result<(), String> {
 }
 
 /// Checks that each placeholder is built in, or one of the `variables` that stay with a call.
-pub(crate) fn check_placeholders(
-    urls: &[Located<String>],
-    variables: &BTreeSet<&str>,
-) -> Result<(), OperatorError> {
-    let attached = variables
-        .iter()
-        .copied()
-        .filter(|name| *name != CALLER && !is_private(name));
-    let known: Vec<&str> = NAMES
-        .into_iter()
-        .chain(LEAD_NAMES)
-        .chain(attached)
-        .collect();
+pub(crate) fn check_placeholders(urls: &[Located<String>], variables: &BTreeSet<&str>) -> Result<(), OperatorError> {
+    let attached = variables.iter().copied().filter(|name| *name != CALLER && !is_private(name));
+    let known: Vec<&str> = NAMES.into_iter().chain(LEAD_NAMES).chain(attached).collect();
     for url in urls {
-        if let Some(name) = placeholders(&url.value)
-            .flatten()
-            .find(|name| !known.contains(name))
-        {
-            let what = format!(
-                "screen pop URL \"{}\" has an unknown placeholder {{{name}}}",
-                url.value
-            );
-            let next = format!(
-                "use one of {}, or list a lead column in its campaign's `fields`",
-                known.join(", ")
-            );
+        if let Some(name) = placeholders(&url.value).flatten().find(|name| !known.contains(name)) {
+            let what = format!("screen pop URL \"{}\" has an unknown placeholder {{{name}}}", url.value);
+            let next = format!("use one of {}, or list a lead column in its campaign's `fields`", known.join(", "));
             return Err(value_error(what, next, &url.place));
         }
     }
@@ -129,10 +110,7 @@ mod tests {
                       name=%E7%8E%8B%2F..%2F%23&call=#x";
         assert_eq!(expand(address, value), wanted);
         let up = |_: &str| Some("..".to_owned());
-        assert_eq!(
-            expand("https://crm.example/a/{to}", up),
-            "https://crm.example/a/"
-        );
+        assert_eq!(expand("https://crm.example/a/{to}", up), "https://crm.example/a/");
     }
 
     #[test]
@@ -149,10 +127,7 @@ mod tests {
         ] {
             assert!(check(wrong).is_err(), "{wrong}");
         }
-        for right in [
-            "http://crm.example?n={number}",
-            "https://crm.example:8443/a",
-        ] {
+        for right in ["http://crm.example?n={number}", "https://crm.example:8443/a"] {
             assert_eq!(check(right), Ok(()), "{right}");
         }
     }

@@ -19,8 +19,8 @@ use strowger_model::ivr::flow::lookup::{CALLER, placeholders};
 use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::limits::{ANSWER_DIGITS, ANSWER_TRIES, ANSWER_WAIT_MS, LOOK_UP_MS};
 use strowger_model::site::{
-    Attribute, BotStep, CollectSpec, DigitRule, DirectoryStep, FlowSpec, FlowStep, IvrTarget,
-    LookupStep, MenuSpec, NamePart, Prompt, RecordingOwner, Script, Target, find_routing_loop,
+    Attribute, BotStep, CollectSpec, DigitRule, DirectoryStep, FlowSpec, FlowStep, IvrTarget, LookupStep, MenuSpec,
+    NamePart, Prompt, RecordingOwner, Script, Target, find_routing_loop,
 };
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::{Located, nearest};
@@ -28,8 +28,8 @@ use strowger_platform::toml_reader::{Located, nearest};
 use self::values::{steps, variables_set, variables_used};
 use super::keys::{SiteKey, one_of};
 use super::read::{
-    Part, SiteReader, check_limit, check_reference, insert_unique, invalid_value, name_of,
-    read_name, validate_name, value_error,
+    Part, SiteReader, check_limit, check_reference, insert_unique, invalid_value, name_of, read_name, validate_name,
+    value_error,
 };
 use super::{bind, say, secret, words};
 use crate::{limits, screen_pop_url};
@@ -41,9 +41,7 @@ type DraftKey = SiteKey<FlowStepDraft>;
 const OTHERWISE: &str = "\"queue:main\"";
 
 pub(super) const MENU: &[MenuKey] = &[
-    MenuKey::manual("name", "\"main\"", "menu name, referenced as `menu:NAME`")
-        .since(1)
-        .required(),
+    MenuKey::manual("name", "\"main\"", "menu name, referenced as `menu:NAME`").since(1).required(),
     MenuKey::bound("play", "\"hello.wav\"", "menu prompt", |menu| {
         bind::resolved(&mut menu.prompt, |reading, text| reading.prompt(&text))
     })
@@ -74,22 +72,9 @@ pub(super) const MENU: &[MenuKey] = &[
         let keys = menu.keys.iter();
         words::list(keys.map(|(key, way)| format!("{}={way}", key.as_char())))
     }),
-    MenuKey::seconds(
-        "wait_s",
-        "5",
-        1..=60,
-        "input timeout after the prompt",
-        |menu| &mut menu.wait_ms,
-    )
-    .since(1),
-    MenuKey::number(
-        "tries",
-        "3",
-        1..=10,
-        "maximum attempts on timeout or invalid input",
-        |menu| &mut menu.tries,
-    )
-    .since(1),
+    MenuKey::seconds("wait_s", "5", 1..=60, "input timeout after the prompt", |menu| &mut menu.wait_ms).since(1),
+    MenuKey::number("tries", "3", 1..=10, "maximum attempts on timeout or invalid input", |menu| &mut menu.tries)
+        .since(1),
     MenuKey::bound(
         "otherwise",
         OTHERWISE,
@@ -104,9 +89,7 @@ pub(super) const MENU: &[MenuKey] = &[
 ];
 
 pub(super) const FLOW: &[FlowKey] = &[
-    FlowKey::manual("name", "\"order\"", "flow name, referenced as `flow:NAME`")
-        .since(1)
-        .required(),
+    FlowKey::manual("name", "\"order\"", "flow name, referenced as `flow:NAME`").since(1).required(),
     FlowKey::custom(
         "steps",
         "[{play = \"hello.wav\", digits = \"6-10\", into = \"order\", otherwise = \"queue:main\"}, \
@@ -400,11 +383,7 @@ struct Kind {
     takes: &'static [&'static str],
 }
 
-const fn kind(
-    name: &'static str,
-    needs: &'static [&'static str],
-    takes: &'static [&'static str],
-) -> Kind {
+const fn kind(name: &'static str, needs: &'static [&'static str], takes: &'static [&'static str]) -> Kind {
     Kind { name, needs, takes }
 }
 
@@ -412,19 +391,7 @@ const fn kind(
 const QUESTION: Kind = kind(
     "ask",
     &["otherwise"],
-    &[
-        "digits",
-        "accept",
-        "into",
-        "secret",
-        "is",
-        "check_digit",
-        "look_up",
-        "key",
-        "timeout_ms",
-        "wait_s",
-        "tries",
-    ],
+    &["digits", "accept", "into", "secret", "is", "check_digit", "look_up", "key", "timeout_ms", "wait_s", "tries"],
 );
 
 const KINDS: &[Kind] = &[
@@ -479,11 +446,7 @@ fn check_kind(part: &Part<'_, '_>) -> Result<(), OperatorError> {
             }
             None if is_needed => {
                 let what = format!("a step with `{own}` is missing `{name}`");
-                return fault(
-                    what,
-                    format!("add {name} = {}", key.example),
-                    part.location(),
-                );
+                return fault(what, format!("add {name} = {}", key.example), part.location());
             }
             _ => {}
         }
@@ -496,9 +459,7 @@ fn step_of(draft: FlowStepDraft, part: &Part<'_, '_>) -> Result<FlowStep, Operat
     if draft.record.is_some() {
         return record::build_step(draft, part);
     }
-    let priority = part
-        .key_location("priority")
-        .map(|_| Attribute::Priority(draft.priority.into()));
+    let priority = part.key_location("priority").map(|_| Attribute::Priority(draft.priority.into()));
     let sms = draft.sms.zip(draft.text);
     let sms = sms.map(|(account, text)| Attribute::Sms(account, text));
     if let Some(attribute) = draft.attribute.or(priority).or(sms) {
@@ -512,10 +473,7 @@ fn step_of(draft: FlowStepDraft, part: &Part<'_, '_>) -> Result<FlowStep, Operat
             otherwise: draft.otherwise.unwrap_or_default(),
         }));
     }
-    if let Some(place) = part
-        .key_location("otherwise")
-        .filter(|_| draft.go.is_some())
-    {
+    if let Some(place) = part.key_location("otherwise").filter(|_| draft.go.is_some()) {
         let what = "`otherwise` cannot be combined with `go` to a fixed target";
         return Err(value_error(what, "remove it", place));
     }
@@ -564,11 +522,7 @@ fn step_of(draft: FlowStepDraft, part: &Part<'_, '_>) -> Result<FlowStep, Operat
         }));
     }
     Ok(match (draft.when.zip(draft.is), draft.set.zip(draft.to)) {
-        (Some((name, is)), _) => FlowStep::When {
-            name,
-            is: is.value,
-            go,
-        },
+        (Some((name, is)), _) => FlowStep::When { name, is: is.value, go },
         (None, Some((name, to))) => FlowStep::Set { name, to },
         (None, None) => FlowStep::Go(go),
     })
@@ -592,18 +546,13 @@ fn any_digits(
 }
 
 pub(super) fn parse_digit_range(text: &Located<String>) -> Result<(usize, usize), OperatorError> {
-    let (least, most) = text
-        .value
-        .split_once('-')
-        .unwrap_or((&text.value, &text.value));
+    let (least, most) = text.value.split_once('-').unwrap_or((&text.value, &text.value));
     let bounds: Option<(usize, usize)> = least.parse().ok().zip(most.parse().ok());
     let bounds = bounds.filter(|(least, most)| 1 <= *least && least <= most);
-    bounds
-        .filter(|(_, most)| *most <= ANSWER_DIGITS)
-        .ok_or_else(|| {
-            let next = format!("use a value such as \"6-10\" or \"4\", up to {ANSWER_DIGITS}");
-            invalid_value(text, "a valid digit count", &next)
-        })
+    bounds.filter(|(_, most)| *most <= ANSWER_DIGITS).ok_or_else(|| {
+        let next = format!("use a value such as \"6-10\" or \"4\", up to {ANSWER_DIGITS}");
+        invalid_value(text, "a valid digit count", &next)
+    })
 }
 
 /// A step as the list of changes shows it.
@@ -629,9 +578,7 @@ fn step_words(step: &FlowStep) -> String {
         FlowStep::LookUp(step) => {
             let (look_up, key, ms) = (&step.look_up, &step.key, step.timeout_ms);
             let (unknown, otherwise) = (step.not_found_target(), &step.otherwise);
-            format!(
-                "look_up {look_up} key {key} timeout_ms {ms} unknown {unknown} otherwise {otherwise}"
-            )
+            format!("look_up {look_up} key {key} timeout_ms {ms} unknown {unknown} otherwise {otherwise}")
         }
         FlowStep::Bot(step) => {
             let (bot, handover) = (&step.bot, words::list(&step.handover));
@@ -639,11 +586,9 @@ fn step_words(step: &FlowStep) -> String {
         }
         FlowStep::Record(step) => record::format_step(step),
         FlowStep::Go(go) => format!("go {go}"),
-        FlowStep::GoVariable(step) => format!(
-            "go {} otherwise {}",
-            step.template,
-            words::optional(step.otherwise.as_ref())
-        ),
+        FlowStep::GoVariable(step) => {
+            format!("go {} otherwise {}", step.template, words::optional(step.otherwise.as_ref()))
+        }
         FlowStep::Directory(step) => format!(
             "directory {} wait_s {} tries {} otherwise {}",
             step.part.as_str(),
@@ -662,18 +607,15 @@ fn heard_words(prompt: &Prompt) -> String {
 }
 
 /// The names of all menus and flows, which other sections may refer to before these are read.
-pub(super) fn declared_scripts(
-    menus: &[Part<'_, '_>],
-    flows: &[Part<'_, '_>],
-) -> Vec<Located<Script>> {
-    let menus = menus.iter().filter_map(name_of).map(|name| Located {
-        value: Script::Menu(MenuName::from(name.value)),
-        place: name.place,
-    });
-    let flows = flows.iter().filter_map(name_of).map(|name| Located {
-        value: Script::Flow(FlowName::from(name.value)),
-        place: name.place,
-    });
+pub(super) fn declared_scripts(menus: &[Part<'_, '_>], flows: &[Part<'_, '_>]) -> Vec<Located<Script>> {
+    let menus = menus
+        .iter()
+        .filter_map(name_of)
+        .map(|name| Located { value: Script::Menu(MenuName::from(name.value)), place: name.place });
+    let flows = flows
+        .iter()
+        .filter_map(name_of)
+        .map(|name| Located { value: Script::Flow(FlowName::from(name.value)), place: name.place });
     menus.chain(flows).collect()
 }
 
@@ -695,20 +637,11 @@ impl SiteReader<'_> {
 
     fn check_script_limit(&self, name: &Located<String>) -> Result<(), OperatorError> {
         let count = self.read.site.scripts().count();
-        check_limit(
-            count,
-            limits::SCRIPTS_MAX,
-            "IVR menus and flows",
-            &name.place,
-        )
+        check_limit(count, limits::SCRIPTS_MAX, "IVR menus and flows", &name.place)
     }
 
     fn prompt(&mut self, text: &Located<String>) -> Result<Prompt, OperatorError> {
-        Ok(Prompt {
-            sound: self.audio(text)?,
-            file: text.value.clone(),
-            text: None,
-        })
+        Ok(Prompt { sound: self.audio(text)?, file: text.value.clone(), text: None })
     }
 
     /// Where a menu or flow leads a caller who has pressed nothing.
@@ -718,11 +651,7 @@ impl SiteReader<'_> {
             "hang_up" => Ok(IvrTarget::HangUp),
             "repeat" => {
                 let next = "use another destination; `tries` sets how often the prompt repeats";
-                Err(invalid_value(
-                    text,
-                    "allowed here: it would loop forever",
-                    next,
-                ))
+                Err(invalid_value(text, "allowed here: it would loop forever", next))
             }
             target if target.contains('{') => Err(attendant::misplaced_variable(text)),
             _ => self.target(text).map(IvrTarget::To),
@@ -730,10 +659,7 @@ impl SiteReader<'_> {
     }
 
     /// Reads `keys` of a menu.
-    fn choices(
-        &self,
-        part: &mut Part<'_, '_>,
-    ) -> Result<BTreeMap<DtmfDigit, IvrTarget>, OperatorError> {
+    fn choices(&self, part: &mut Part<'_, '_>) -> Result<BTreeMap<DtmfDigit, IvrTarget>, OperatorError> {
         let mut keys = BTreeMap::new();
         for (name, text) in part.named_texts("keys")? {
             let mut chars = name.value.chars();
@@ -793,9 +719,7 @@ impl SiteReader<'_> {
             if draft.when.is_some() || draft.hours.is_some() {
                 return Err(attendant::misplaced_variable(&text));
             }
-            return self
-                .variable_target(text, draft.otherwise)
-                .map(FlowStep::GoVariable);
+            return self.variable_target(text, draft.otherwise).map(FlowStep::GoVariable);
         }
         if let Some(bot) = draft.bot {
             return Ok(FlowStep::Bot(BotStep {
@@ -850,12 +774,7 @@ impl SiteReader<'_> {
             return Err(value_error(what, next, last.unwrap_or_default()));
         }
         set.extend(FROM_CARRIER);
-        set.extend(
-            site.records
-                .campaigns
-                .values()
-                .flat_map(|spec| spec.content.variable_names()),
-        );
+        set.extend(site.records.campaigns.values().flat_map(|spec| spec.content.variable_names()));
         screen_pop_url::check_placeholders(&self.pop_urls, &set)?;
         let used = steps(site).flat_map(|(flow, step)| {
             let used = variables_used(step).into_iter();

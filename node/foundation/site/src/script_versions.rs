@@ -9,12 +9,8 @@ use super::read::{Part, SiteReader, value_error};
 const VERSION_MAX: u64 = 1_000_000;
 
 const PREVIOUS: &[NameKey] = &[
-    NameKey::manual("version", "1", "version number")
-        .since(3)
-        .required(),
-    NameKey::manual("steps", "[{id = \"hello\", say = \"Hello\"}]", "its steps")
-        .since(3)
-        .required(),
+    NameKey::manual("version", "1", "version number").since(3).required(),
+    NameKey::manual("steps", "[{id = \"hello\", say = \"Hello\"}]", "its steps").since(3).required(),
 ];
 
 impl SiteReader<'_> {
@@ -26,14 +22,10 @@ impl SiteReader<'_> {
         current: &AgentScriptSpec,
     ) -> Result<Vec<(String, AgentScriptSpec)>, OperatorError> {
         let number = part.number("version", 1..=VERSION_MAX)?;
-        let mut versions = Vec::from_iter(
-            number.map(|number| (format!("{name}@{}", number.value), current.clone())),
-        );
+        let mut versions = Vec::from_iter(number.map(|number| (format!("{name}@{}", number.value), current.clone())));
         for mut part in part.sections("previous")? {
             check(&[PREVIOUS], self, &mut part)?;
-            let number = part
-                .number("version", 1..=VERSION_MAX)?
-                .map_or(0, |number| number.value);
+            let number = part.number("version", 1..=VERSION_MAX)?.map_or(0, |number| number.value);
             let own = format!("{name}@{number}");
             if versions.iter().any(|(known, _)| *known == own) {
                 return Err(value_error(
@@ -42,12 +34,7 @@ impl SiteReader<'_> {
                     part.location(),
                 ));
             }
-            versions.push((
-                own,
-                AgentScriptSpec {
-                    steps: self.guide_steps(&mut part)?,
-                },
-            ));
+            versions.push((own, AgentScriptSpec { steps: self.guide_steps(&mut part)? }));
         }
         Ok(versions)
     }
@@ -76,16 +63,8 @@ pub fn check_pinned_scripts(before: &Site, new: &Site) -> Result<(), OperatorErr
 }
 
 fn pins(campaign: &CampaignSpec) -> impl Iterator<Item = &String> {
-    let variants = campaign
-        .content
-        .variants
-        .iter()
-        .filter_map(|variant| variant.script.as_ref());
-    campaign
-        .guide
-        .iter()
-        .chain(variants)
-        .filter(|script| script.contains('@'))
+    let variants = campaign.content.variants.iter().filter_map(|variant| variant.script.as_ref());
+    campaign.guide.iter().chain(variants).filter(|script| script.contains('@'))
 }
 
 #[cfg(test)]

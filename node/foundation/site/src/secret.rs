@@ -4,16 +4,12 @@ use strowger_model::ids::LookUpName;
 use strowger_model::ivr::flow::lookup::{CALLER, CUSTOMER, placeholders};
 use strowger_model::ivr::flow::secure_dtmf::DIGITS;
 use strowger_model::limits::SECRET_CHECK_MS;
-use strowger_model::site::{
-    DigitRule, LookupSource, SecureDtmfCheck, SecureDtmfLookup, SecureDtmfSpec, Site,
-};
+use strowger_model::site::{DigitRule, LookupSource, SecureDtmfCheck, SecureDtmfLookup, SecureDtmfSpec, Site};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::SiteKey;
-use super::read::{
-    Part, SiteReader, check_limit, insert_unique, invalid_value, read_name, value_error,
-};
+use super::read::{Part, SiteReader, check_limit, insert_unique, invalid_value, read_name, value_error};
 use super::script::parse_digit_range;
 use super::{bind, codes, look_up, words};
 use crate::limits;
@@ -26,34 +22,22 @@ const CODE_LENGTH_MAX: usize = 12;
 const USUAL_KEY: &str = "{digits}";
 
 pub(super) const SECRET: &[SecretKey] = &[
-    SecretKey::manual("name", "\"card\"", "name used in commands")
-        .since(1)
-        .required(),
-    SecretKey::text(
-        "title",
-        "\"Card number\"",
-        "title shown to agents",
-        |_, spec, text| {
-            let most = limits::NAME_LETTERS_MAX;
-            if text.value.chars().count() > most || text.value.contains(char::is_control) {
-                let wanted = format!("a title of at most {most} characters");
-                return Err(invalid_value(&text, &wanted, "use a single line"));
-            }
-            spec.title = text.value;
-            Ok(())
-        },
-    )
+    SecretKey::manual("name", "\"card\"", "name used in commands").since(1).required(),
+    SecretKey::text("title", "\"Card number\"", "title shown to agents", |_, spec, text| {
+        let most = limits::NAME_LETTERS_MAX;
+        if text.value.chars().count() > most || text.value.contains(char::is_control) {
+            let wanted = format!("a title of at most {most} characters");
+            return Err(invalid_value(&text, &wanted, "use a single line"));
+        }
+        spec.title = text.value;
+        Ok(())
+    })
     .since(1)
     .display_with(|spec| spec.title.clone()),
-    SecretKey::text(
-        "play",
-        "\"hello.wav\"",
-        "prompt, played only to the caller",
-        |reading, spec, text| {
-            spec.sound = reading.audio(&text)?;
-            Ok(())
-        },
-    )
+    SecretKey::text("play", "\"hello.wav\"", "prompt, played only to the caller", |reading, spec, text| {
+        spec.sound = reading.audio(&text)?;
+        Ok(())
+    })
     .since(1)
     .display_with(|spec| words::audio_hash(Some(&spec.sound).filter(|sound| sound.0 != [0; 32]))),
     SecretKey::text(
@@ -79,12 +63,9 @@ pub(super) const SECRET: &[SecretKey] = &[
     .since(1)
     .required()
     .display_with(|spec| format!("{}-{}", spec.check.least, spec.check.most)),
-    SecretKey::flag(
-        "check_digit",
-        "true",
-        "whether to validate the check digit (Luhn), as on payment cards",
-        |spec| &mut spec.check.has_check_digit,
-    )
+    SecretKey::flag("check_digit", "true", "whether to validate the check digit (Luhn), as on payment cards", |spec| {
+        &mut spec.check.has_check_digit
+    })
     .since(1),
     SecretKey::text(
         "look_up",
@@ -92,11 +73,8 @@ pub(super) const SECRET: &[SecretKey] = &[
         "`[[look_up]]` that validates the digits: they are valid if it finds a match",
         |reading, spec, text| {
             let look_up = reading.look_up_named(&text)?;
-            spec.check.look_up = Some(SecureDtmfLookup {
-                look_up,
-                key: USUAL_KEY.to_owned(),
-                timeout_ms: SECRET_CHECK_MS,
-            });
+            spec.check.look_up =
+                Some(SecureDtmfLookup { look_up, key: USUAL_KEY.to_owned(), timeout_ms: SECRET_CHECK_MS });
             Ok(())
         },
     )
@@ -118,31 +96,18 @@ pub(super) const SECRET: &[SecretKey] = &[
     .since(1)
     .requires("look_up")
     .display_with(|spec| words::optional(spec.check.look_up.as_ref().map(|place| &place.key))),
-    SecretKey::custom(
-        "timeout_ms",
-        "3000",
-        "lookup timeout, 100 to 5000; defaults to 3000",
-        |_, spec, part| {
-            let written = part.number("timeout_ms", 100..=5_000)?;
-            if let Some((place, ms)) = spec.check.look_up.as_mut().zip(written) {
-                place.timeout_ms = ms.value;
-            }
-            Ok(())
-        },
-    )
+    SecretKey::custom("timeout_ms", "3000", "lookup timeout, 100 to 5000; defaults to 3000", |_, spec, part| {
+        let written = part.number("timeout_ms", 100..=5_000)?;
+        if let Some((place, ms)) = spec.check.look_up.as_mut().zip(written) {
+            place.timeout_ms = ms.value;
+        }
+        Ok(())
+    })
     .since(1)
     .requires("look_up")
-    .display_with(|spec| {
-        words::optional(spec.check.look_up.as_ref().map(|place| place.timeout_ms))
-    }),
-    SecretKey::seconds("wait_s", "15", 1..=60, "first-digit timeout", |spec| {
-        &mut spec.wait_ms
-    })
-    .since(1),
-    SecretKey::number("tries", "3", 1..=10, "maximum input attempts", |spec| {
-        &mut spec.tries
-    })
-    .since(1),
+    .display_with(|spec| words::optional(spec.check.look_up.as_ref().map(|place| place.timeout_ms))),
+    SecretKey::seconds("wait_s", "15", 1..=60, "first-digit timeout", |spec| &mut spec.wait_ms).since(1),
+    SecretKey::number("tries", "3", 1..=10, "maximum input attempts", |spec| &mut spec.tries).since(1),
     SecretKey::bound(
         "code",
         "\"*5\"",
@@ -160,21 +125,13 @@ fn check_key(text: &Located<String>, values: &[&str]) -> Result<(), OperatorErro
         has_digits |= name == Some(DIGITS);
         if !name.is_some_and(|name| name == DIGITS || values.contains(&name)) {
             let next = "use a value such as \"{caller}/{digits}\"";
-            return Err(invalid_value(
-                text,
-                "a valid lookup key for secure DTMF capture",
-                next,
-            ));
+            return Err(invalid_value(text, "a valid lookup key for secure DTMF capture", next));
         }
     }
     if has_digits {
         return Ok(());
     }
-    Err(invalid_value(
-        text,
-        "a valid lookup key for secure DTMF capture",
-        "include {digits} in the key",
-    ))
+    Err(invalid_value(text, "a valid lookup key for secure DTMF capture", "include {digits} in the key"))
 }
 
 /// The secret code that answers a question. `is_alone` says that the step asks for no value besides.
@@ -211,21 +168,13 @@ impl StepCheck {
         let has_digits = placeholders(&key).any(|name| name == Some(DIGITS));
         if !has_digits {
             let what = "the lookup key does not include the secure input";
-            return Err(value_error(
-                what,
-                "include {digits} in the key",
-                part.location_of("key"),
-            ));
+            return Err(value_error(what, "include {digits} in the key", part.location_of("key")));
         }
         let check = SecureDtmfCheck {
             least: self.digits.0,
             most: self.digits.1,
             has_check_digit: self.has_check_digit,
-            look_up: self.look_up.map(|look_up| SecureDtmfLookup {
-                look_up,
-                key,
-                timeout_ms: self.timeout_ms,
-            }),
+            look_up: self.look_up.map(|look_up| SecureDtmfLookup { look_up, key, timeout_ms: self.timeout_ms }),
         };
         is_checked(&check, part)?;
         Ok(check)
@@ -262,10 +211,7 @@ pub(super) fn format_check(check: &SecureDtmfCheck) -> String {
         format!(" look_up {look_up} key {key} timeout_ms {ms}")
     });
     let (least, most, place) = (check.least, check.most, place.unwrap_or_default());
-    format!(
-        "{least}-{most} secret check_digit {}{place}",
-        check.has_check_digit
-    )
+    format!("{least}-{most} secret check_digit {}{place}", check.has_check_digit)
 }
 
 /// Refuses a look-up if others could read secret digits on the way there.
@@ -300,12 +246,7 @@ impl SiteReader<'_> {
         require_secure_lookup(&self.read.site, &spec.check, &part)?;
         self.refuse_code_twice(&spec.code, &part)?;
         let secrets = &mut self.read.site.workplace.secrets;
-        check_limit(
-            secrets.len(),
-            limits::SECRETS_MAX,
-            "[[secret]] sections",
-            &name.place,
-        )?;
+        check_limit(secrets.len(), limits::SECRETS_MAX, "[[secret]] sections", &name.place)?;
         insert_unique(secrets, "secret", &name, spec)
     }
 
@@ -391,50 +332,18 @@ steps = [
     /// Each row: what is changed in the site above, into what, and words of the message.
     const MISTAKES: &[(&str, &str, &str)] = &[
         ("check_digit = true\n", "", "has no validation"),
-        (
-            "check_digit = true",
-            "look_up = \"open\"",
-            "secure input would be sent to this lookup unencrypted",
-        ),
-        (
-            "check_digit = true",
-            "look_up = \"pinz\"",
-            "did you mean `pins`?",
-        ),
-        (
-            "check_digit = true",
-            "look_up = \"pins\"\nkey = \"{caller}\"",
-            "include {digits} in the key",
-        ),
-        (
-            "check_digit = true",
-            "look_up = \"pins\"\nkey = \"{order}/{digits}\"",
-            "not a valid lookup key for secure",
-        ),
+        ("check_digit = true", "look_up = \"open\"", "secure input would be sent to this lookup unencrypted"),
+        ("check_digit = true", "look_up = \"pinz\"", "did you mean `pins`?"),
+        ("check_digit = true", "look_up = \"pins\"\nkey = \"{caller}\"", "include {digits} in the key"),
+        ("check_digit = true", "look_up = \"pins\"\nkey = \"{order}/{digits}\"", "not a valid lookup key for secure"),
         ("\"*6\"", "\"*4\"", "*4 conflicts with *4 (record)"),
         ("\"*6\"", "\"*21\"", "*21 conflicts with *2 (transfer)"),
         ("\"12-19\"", "\"19-12\"", "not a valid digit count"),
         ("play = \"hello.wav\"\n", "", "either `play` or `ask`"),
-        (
-            "look_up = \"pins\", ",
-            "",
-            "secure DTMF capture has no validation",
-        ),
-        (
-            "look_up = \"pins\", ",
-            "look_up = \"open\", ",
-            "secure input would be sent to this lookup unencrypted",
-        ),
-        (
-            "look_up = \"pins\", ",
-            "look_up = \"pins\", key = \"{caller}\", ",
-            "does not include the secure input",
-        ),
-        (
-            "digits = \"4\", look_up",
-            "is = \"4711\", look_up",
-            "`look_up` does not apply to this input step",
-        ),
+        ("look_up = \"pins\", ", "", "secure DTMF capture has no validation"),
+        ("look_up = \"pins\", ", "look_up = \"open\", ", "secure input would be sent to this lookup unencrypted"),
+        ("look_up = \"pins\", ", "look_up = \"pins\", key = \"{caller}\", ", "does not include the secure input"),
+        ("digits = \"4\", look_up", "is = \"4711\", look_up", "`look_up` does not apply to this input step"),
     ];
 
     #[test]

@@ -39,19 +39,22 @@ pub(super) const TRUNK: &[TrunkKey] = &[
         "encryption. `required`: TLS and SRTP only. `wanted`: SRTP if the peer supports it. \
          `off`: plain RTP. Signalling uses TLS for destinations with `sips:` or `;transport=tls`",
         |trunk| &mut trunk.secure,
-    ).since(1),
+    )
+    .since(1),
     TrunkKey::bound(
         "ca_file",
         "\"company-ca.pem\"",
         "server or CA certificates (PEM) that verify the peer over TLS, replacing the default trust store",
         |trunk| bind::ca_file(&mut trunk.authorities),
-    ).since(1),
+    )
+    .since(1),
     TrunkKey::flag(
         "shows_certificate",
         "false",
         "mutual TLS: inbound calls match the trunk only if the peer presents a trusted client certificate",
         |trunk| &mut trunk.shows_certificate,
-    ).since(1),
+    )
+    .since(1),
 ];
 
 pub(super) const ORIGINS: GlobalKey = GlobalKey::texts(
@@ -98,28 +101,18 @@ fn embed_origin(text: &Located<String>) -> Result<String, OperatorError> {
     let (scheme, authority) = origin.split_once("://").unwrap_or_default();
     let host = authority.split(':').next().unwrap_or_default();
     let is_loopback = host.rsplit('.').next() == Some("localhost")
-        || host
-            .parse::<std::net::Ipv4Addr>()
-            .is_ok_and(|address| address.is_loopback());
-    let domain = host
-        .strip_prefix("*.")
-        .filter(|domain| domain.contains('.'));
+        || host.parse::<std::net::Ipv4Addr>().is_ok_and(|address| address.is_loopback());
+    let domain = host.strip_prefix("*.").filter(|domain| domain.contains('.'));
     if (scheme == "https" || is_loopback) && is_host(domain.unwrap_or(host)) {
         return Ok(origin);
     }
     let next = "use HTTPS and a DNS name, such as \"https://crm.example.com\" or \"https://*.example.com\"; HTTP works only on localhost";
-    Err(invalid_value(
-        text,
-        "an origin that may embed the desktop",
-        next,
-    ))
+    Err(invalid_value(text, "an origin that may embed the desktop", next))
 }
 
 /// True for a host as browsers write it into an origin, without its port.
 fn is_host(text: &str) -> bool {
-    let inner = text
-        .strip_prefix('[')
-        .and_then(|rest| rest.strip_suffix(']'));
+    let inner = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
     let fits = |one: char| one.is_ascii_alphanumeric() || ".-".contains(one);
     match inner {
         Some(inner) => inner.parse::<Ipv6Addr>().is_ok(),
@@ -128,12 +121,7 @@ fn is_host(text: &str) -> bool {
 }
 
 fn secure(text: &Located<String>) -> Result<EncryptionPolicy, OperatorError> {
-    one_of(
-        text,
-        "a valid encryption mode",
-        &EncryptionPolicy::ALL,
-        EncryptionPolicy::as_str,
-    )
+    one_of(text, "a valid encryption mode", &EncryptionPolicy::ALL, EncryptionPolicy::as_str)
 }
 
 /// Refuses a trunk whose calls have to be encrypted and would be sent in the clear, and one whose far end could show
@@ -143,19 +131,12 @@ pub(super) fn check_trunk(part: &Part<'_, '_>, spec: &TrunkSpec) -> Result<(), O
     if spec.shows_certificate && !(has_host && spec.secure == EncryptionPolicy::Required) {
         let what = "`shows_certificate` requires a host to verify the certificate against, and mandatory encryption";
         let next = "also set destinations = [\"sips:HOST\"] and secure = \"required\"";
-        return Err(value_error(
-            what,
-            next,
-            part.location_of("shows_certificate"),
-        ));
+        return Err(value_error(what, next, part.location_of("shows_certificate")));
     }
     if spec.secure != EncryptionPolicy::Required {
         return Ok(());
     }
-    let destinations = spec
-        .destinations
-        .iter()
-        .map(|to| ("destinations", to.what.as_str()));
+    let destinations = spec.destinations.iter().map(|to| ("destinations", to.what.as_str()));
     let registrar = spec.registrar().map(|registrar| ("registrar", registrar));
     let is_open = |(_, uri): &(&str, &str)| {
         let uri = Uri::parse(uri);
@@ -170,9 +151,7 @@ pub(super) fn check_trunk(part: &Part<'_, '_>, spec: &TrunkSpec) -> Result<(), O
         Some((key, uri)) => {
             let what = format!("`secure` is \"required\", but {uri} does not use TLS");
             let next = format!("use sips:HOST or ;transport=tls in `{key}`");
-            let place = part
-                .key_location(key)
-                .or_else(|| part.key_location("secure"));
+            let place = part.key_location(key).or_else(|| part.key_location("secure"));
             let place = place.unwrap_or_else(|| part.location());
             Err(value_error(what, next, place))
         }
@@ -205,11 +184,7 @@ mod tests {
                     shows_certificate = true\n";
         let site = site(rest).expect("valid").site;
         let secure = site.extensions.values().map(|spec| spec.secure);
-        let expected = [
-            EncryptionPolicy::Required,
-            EncryptionPolicy::Required,
-            EncryptionPolicy::Off,
-        ];
+        let expected = [EncryptionPolicy::Required, EncryptionPolicy::Required, EncryptionPolicy::Off];
         assert_eq!(Vec::from_iter(secure), expected);
         let trunk = site.trunks.values().next().expect("there");
         assert_eq!(trunk.secure, EncryptionPolicy::Required);
@@ -223,46 +198,25 @@ mod tests {
         let extension = "[[extension]]\nrange = \"1001\"\n";
         let trunk = "[[trunk]]\nname = \"telco\"\nsecure = \"required\"\n";
         for (rest, words) in [
-            (
-                format!("{extension}secure = \"yes\"\n"),
-                "\"off\", \"wanted\"",
-            ),
-            (
-                format!("{extension}contact = \"sip:a@192.0.2.7\"\nsecure = \"required\"\n"),
-                "static device",
-            ),
-            (
-                format!("{extension}contact = \"sip:a@192.0.2.7;transport=tls\"\n"),
-                "register the device",
-            ),
-            (
-                format!("{trunk}destinations = [\"sip:sbc.example\"]\n"),
-                "does not use TLS",
-            ),
+            (format!("{extension}secure = \"yes\"\n"), "\"off\", \"wanted\""),
+            (format!("{extension}contact = \"sip:a@192.0.2.7\"\nsecure = \"required\"\n"), "static device"),
+            (format!("{extension}contact = \"sip:a@192.0.2.7;transport=tls\"\n"), "register the device"),
+            (format!("{trunk}destinations = [\"sip:sbc.example\"]\n"), "does not use TLS"),
             (
                 format!(
                     "{trunk}destinations = [\"sips:t.example\"]\noutbound_proxy = \"sip:p.example;transport=tcp\"\n"
                 ),
                 "its `outbound_proxy` does not",
             ),
-            (
-                format!("{trunk}shows_certificate = true\n"),
-                "a host to verify the certificate against",
-            ),
+            (format!("{trunk}shows_certificate = true\n"), "a host to verify the certificate against"),
             (
                 "[[trunk]]\nname = \"telco\"\ndestinations = [\"sips:sbc.example\"]\n\
                  shows_certificate = true\n"
                     .to_owned(),
                 "mandatory encryption",
             ),
-            (
-                "origins = [\"https://crm.example/\"]\n".to_owned(),
-                "only the host name",
-            ),
-            (
-                "origins = [\"crm.example:8443\"]\n".to_owned(),
-                "only the host name",
-            ),
+            ("origins = [\"https://crm.example/\"]\n".to_owned(), "only the host name"),
+            ("origins = [\"crm.example:8443\"]\n".to_owned(), "only the host name"),
         ] {
             let fault = site(&rest).map(drop).expect_err(&rest).to_string();
             assert!(fault.contains(words), "{fault} says {words}");

@@ -25,10 +25,7 @@ pub struct InvalidSheet {
 
 impl From<OperatorError> for InvalidSheet {
     fn from(fault: OperatorError) -> Self {
-        Self {
-            fault: Box::new(fault),
-            rows: Vec::new(),
-        }
+        Self { fault: Box::new(fault), rows: Vec::new() }
     }
 }
 
@@ -40,11 +37,7 @@ impl From<InvalidSheet> for OperatorError {
 
 impl<'s> Sheet<'s> {
     pub fn new(file: &'s str, bytes: &'s [u8]) -> Self {
-        Self {
-            file,
-            bytes,
-            lines: &[],
-        }
+        Self { file, bytes, lines: &[] }
     }
 
     /// Reads at most `limit` rows with `read`. Also returns warnings about what was ignored or assumed.
@@ -56,47 +49,29 @@ impl<'s> Sheet<'s> {
         limit: usize,
         mut read: impl FnMut(&Table, &Row) -> Result<T, Error>,
     ) -> Result<(Vec<T>, Vec<String>), InvalidSheet> {
-        let locale = Locale {
-            country: site.numbering.country.clone(),
-            timezone: site.timezone.clone(),
-        };
-        let options = Options {
-            locale,
-            ..Options::default()
-        };
-        let table = Table::open(&Source::from(self.bytes), schema, &options)
-            .map_err(|error| self.fault(error))?;
+        let locale = Locale { country: site.numbering.country.clone(), timezone: site.timezone.clone() };
+        let options = Options { locale, ..Options::default() };
+        let table = Table::open(&Source::from(self.bytes), schema, &options).map_err(|error| self.fault(error))?;
         require(&table).map_err(|error| self.fault(error))?;
         let (mut values, mut rows, mut first) = (Vec::new(), Vec::new(), None);
         for (index, row) in table.rows().enumerate() {
             let mut row = row.map_err(|error| self.fault(error))?;
-            let original = usize::try_from(row.line)
-                .ok()
-                .and_then(|line| self.lines.get(line.checked_sub(2)?));
+            let original = usize::try_from(row.line).ok().and_then(|line| self.lines.get(line.checked_sub(2)?));
             row.line = original.copied().unwrap_or(row.line);
             if index == limit {
-                let error = Error::new(
-                    format!("too many rows: more than {limit}"),
-                    "shorten or split the file",
-                );
+                let error = Error::new(format!("too many rows: more than {limit}"), "shorten or split the file");
                 return Err(self.fault(error.at(row.line)).into());
             }
             match pbx::check_row(&row).and_then(|()| read(&table, &row)) {
                 Ok(value) => values.push(value),
                 Err(error) => {
-                    rows.push(CustomerReject {
-                        line: row.line,
-                        reason: format!("{}; {}", error.what, error.next),
-                    });
+                    rows.push(CustomerReject { line: row.line, reason: format!("{}; {}", error.what, error.next) });
                     first.get_or_insert(error.at(row.line));
                 }
             }
         }
         match first {
-            Some(error) => Err(InvalidSheet {
-                fault: Box::new(self.fault(error)),
-                rows,
-            }),
+            Some(error) => Err(InvalidSheet { fault: Box::new(self.fault(error)), rows }),
             None => Ok((values, self.warnings(&table))),
         }
     }
@@ -119,10 +94,6 @@ impl<'s> Sheet<'s> {
             Some((note, flag)) if flag.contains("--") => note.to_owned(),
             _ => note.clone(),
         });
-        ignored
-            .into_iter()
-            .chain(notes)
-            .map(|note| format!("{}: {note}", self.file))
-            .collect()
+        ignored.into_iter().chain(notes).map(|note| format!("{}: {note}", self.file)).collect()
     }
 }

@@ -35,18 +35,14 @@ fn digit(sign: char) -> Option<char> {
 /// The number that was meant, if digits and letters were mixed up in it.
 pub(super) fn suggest_number(text: &str) -> Option<String> {
     let is_sign = |one: char| "+*#.-_".contains(one);
-    let read = text
-        .chars()
-        .map(|one| digit(one).or_else(|| is_sign(one).then_some(one)));
+    let read = text.chars().map(|one| digit(one).or_else(|| is_sign(one).then_some(one)));
     let read: String = read.collect::<Option<_>>()?;
     let is_plain = |one: char| one.is_ascii_digit() || is_sign(one);
     let has_slip = |part: &str| {
         let behind = part.trim_start_matches(|one: char| !one.is_ascii_digit());
         let is_number = part.chars().count() >= NUMBER_DIGITS && !behind.is_empty();
         let foreign = |one: char| !one.is_ascii() && one.is_numeric();
-        part.contains(foreign)
-            || !behind.chars().all(is_plain)
-            || is_number && !part.chars().all(is_plain)
+        part.contains(foreign) || !behind.chars().all(is_plain) || is_number && !part.chars().all(is_plain)
     };
     text.split(['-', '_', '.']).any(has_slip).then_some(read)
 }
@@ -56,11 +52,7 @@ pub(super) fn check_typo(text: &Located<String>) -> Result<(), OperatorError> {
     let Some(meant) = suggest_number(&text.value) else {
         return Ok(());
     };
-    let code = if text.place.contains(".csv:") {
-        code::SITE_CSV
-    } else {
-        code::SITE_VALUE
-    };
+    let code = if text.place.contains(".csv:") { code::SITE_CSV } else { code::SITE_VALUE };
     let what = format!("\"{}\" has a letter in place of a digit", text.value);
     let next = format!("use {meant}; if the letter is intended, prefix it with _");
     Err(OperatorError::new(code, what, next).at(text.place.clone()))

@@ -20,80 +20,66 @@ pub(super) const GATEWAY_KEYS: usize = 4;
 const FIELDS: [&str; 7] = ["from", "to", "text", "id", "status", "error", "sent_id"];
 
 pub(super) const SMS: &[AccountKey] = &[
-    AccountKey::enumeration(
-        "protocol",
-        "\"smpp\"",
-        "how the [carrier](../operators/sms.md) is reached",
-        |spec| &mut spec.sms.protocol,
-    ).since(2),
+    AccountKey::enumeration("protocol", "\"smpp\"", "how the [carrier](../operators/sms.md) is reached", |spec| {
+        &mut spec.sms.protocol
+    })
+    .since(2),
     AccountKey::manual(
         "url",
         "\"smpps://smsc.example:3550\"",
         "`smpp://` or `smpps://` (TLS) address, or the gateway's URL; optional for `twilio`",
-    ).since(2)
+    )
+    .since(2)
     .display_with(|spec| spec.endpoint.clone()),
-    AccountKey::bound(
-        "user",
-        "\"pbx\"",
-        "SMPP system ID, Twilio account SID, or gateway user",
-        |spec| bind::parsed(&mut spec.sms.user, single_line),
-    ).since(2),
+    AccountKey::bound("user", "\"pbx\"", "SMPP system ID, Twilio account SID, or gateway user", |spec| {
+        bind::parsed(&mut spec.sms.user, single_line)
+    })
+    .since(2),
     AccountKey::manual(
         "password_file",
         "\"shop.secret\"",
         "file containing only the password or auth token; stored encrypted",
-    ).since(2)
+    )
+    .since(2)
     .required(),
     AccountKey::bound(
         "from",
         "\"+493055540\"",
         "sender: an E.164 number, a short code, or a name of up to 11 characters",
         |spec| bind::parsed(&mut spec.sms.from, sender),
-    ).since(2)
+    )
+    .since(2)
     .required(),
-    AccountKey::number(
-        "per_second",
-        "10",
-        1..=1_000,
-        "rate limit for outbound parts",
-        |spec| &mut spec.sms.per_second,
-    ).since(2),
-    AccountKey::bound(
-        "destinations",
-        "[\"+49\"]",
-        "prefixes that recipients must have; all by default",
-        |spec| bind::list(&mut spec.sms.destinations, |_, text| prefix(text)),
-    ).since(2),
-    AccountKey::bound(
-        "stop_words",
-        "[\"STOP\"]",
-        "texts that add their sender to the DNC list",
-        |spec| bind::list(&mut spec.sms.stop_words, |_, text| single_line(text)),
-    ).since(2),
+    AccountKey::number("per_second", "10", 1..=1_000, "rate limit for outbound parts", |spec| &mut spec.sms.per_second)
+        .since(2),
+    AccountKey::bound("destinations", "[\"+49\"]", "prefixes that recipients must have; all by default", |spec| {
+        bind::list(&mut spec.sms.destinations, |_, text| prefix(text))
+    })
+    .since(2),
+    AccountKey::bound("stop_words", "[\"STOP\"]", "texts that add their sender to the DNC list", |spec| {
+        bind::list(&mut spec.sms.stop_words, |_, text| single_line(text))
+    })
+    .since(2),
     AccountKey::bound(
         "ca_file",
         "\"company-ca.pem\"",
         "CA certificates (PEM) that replace the default trust store",
         |spec| bind::ca_file(&mut spec.sms.authorities),
-    ).since(2),
-    AccountKey::bound(
-        "system_type",
-        "\"CP\"",
-        "SMPP: `system_type` of the bind",
-        |spec| bind::parsed(&mut spec.sms.system_type, single_line),
-    ).since(2),
-    AccountKey::enumeration(
-        "alphabet",
-        "\"gsm\"",
-        "SMPP: the SMSC's default alphabet",
-        |spec| &mut spec.sms.alphabet,
-    ).since(2),
+    )
+    .since(2),
+    AccountKey::bound("system_type", "\"CP\"", "SMPP: `system_type` of the bind", |spec| {
+        bind::parsed(&mut spec.sms.system_type, single_line)
+    })
+    .since(2),
+    AccountKey::enumeration("alphabet", "\"gsm\"", "SMPP: the SMSC's default alphabet", |spec| &mut spec.sms.alphabet)
+        .since(2),
     AccountKey::enumeration(
         "receipt_ids",
         "\"same\"",
         "SMPP: `decimal` if receipts quote hexadecimal message IDs in decimal, `hex` for the reverse",
         |spec| &mut spec.sms.receipt_ids,
-    ).since(2),
+    )
+    .since(2),
     AccountKey::text(
         "callback_url",
         "\"https://pbx.example\"",
@@ -103,20 +89,20 @@ pub(super) const SMS: &[AccountKey] = &[
             spec.sms.callback_url = Some(text.value.trim_end_matches('/').to_owned());
             Ok(())
         },
-    ).since(2)
+    )
+    .since(2)
     .display_with(|spec| words::optional(spec.sms.callback_url.as_ref())),
-    AccountKey::flag(
-        "inside",
-        "false",
-        "gateways: whether `url` may use a private address, and `http:`",
-        |spec| &mut spec.sms.inside,
-    ).since(2),
+    AccountKey::flag("inside", "false", "gateways: whether `url` may use a private address, and `http:`", |spec| {
+        &mut spec.sms.inside
+    })
+    .since(2),
     AccountKey::bound(
         "request",
         "\"to={to}&text={text}\"",
         "`http`: template of a JSON body, a form, or a query starting with `?`",
         |spec| bind::parsed(&mut spec.sms.request, template),
-    ).since(2),
+    )
+    .since(2),
     AccountKey::custom(
         "fields",
         "{from = \"msisdn\"}",
@@ -128,15 +114,9 @@ pub(super) const SMS: &[AccountKey] = &[
             }
             Ok(())
         },
-    ).since(2)
-    .display_with(|spec| {
-        words::list(
-            spec.sms
-                .fields
-                .iter()
-                .map(|(name, own)| format!("{name}={own}")),
-        )
-    }),
+    )
+    .since(2)
+    .display_with(|spec| words::list(spec.sms.fields.iter().map(|(name, own)| format!("{name}={own}")))),
 ];
 
 fn is_digits(text: &str) -> bool {
@@ -146,9 +126,7 @@ fn is_digits(text: &str) -> bool {
 fn sender(text: Located<String>) -> Result<String, OperatorError> {
     let value = text.value.as_str();
     let is_name = (1..=11).contains(&value.len())
-        && value
-            .bytes()
-            .all(|byte| byte.is_ascii_alphanumeric() || b" .-&".contains(&byte));
+        && value.bytes().all(|byte| byte.is_ascii_alphanumeric() || b" .-&".contains(&byte));
     if is_name || is_digits(value.strip_prefix('+').unwrap_or(value)) {
         return Ok(text.value);
     }
@@ -163,32 +141,21 @@ fn prefix(text: Located<String>) -> Result<String, OperatorError> {
     if text.value.strip_prefix('+').is_some_and(is_digits) {
         return Ok(text.value);
     }
-    Err(invalid_value(
-        &text,
-        "an E.164 prefix",
-        "use a value such as \"+49\"",
-    ))
+    Err(invalid_value(&text, "an E.164 prefix", "use a value such as \"+49\""))
 }
 
 fn template(text: Located<String>) -> Result<String, OperatorError> {
     let (value, mut has_unknown) = (text.value.trim(), false);
     let sample = SmsSpec::expand(value, |name| {
-        let is_name = !name.is_empty()
-            && name
-                .chars()
-                .all(|letter| letter.is_alphanumeric() || letter == '_');
+        let is_name = !name.is_empty() && name.chars().all(|letter| letter.is_alphanumeric() || letter == '_');
         has_unknown |= is_name && !SmsSpec::PLACEHOLDERS.contains(&name);
         // Only digits are safe outside a JSON string.
         is_name.then(|| if name == "digits" { "1" } else { "x" }.to_owned())
     });
     let is_json = value.starts_with(['{', '[']);
     let next = if has_unknown {
-        format!(
-            "use only the placeholders {}",
-            SmsSpec::PLACEHOLDERS.join(", ")
-        )
-    } else if !(value.contains("{text}") && (value.contains("{to}") || value.contains("{digits}")))
-    {
+        format!("use only the placeholders {}", SmsSpec::PLACEHOLDERS.join(", "))
+    } else if !(value.contains("{text}") && (value.contains("{to}") || value.contains("{digits}"))) {
         "include {text}, and {to} or {digits}".to_owned()
     } else if is_json && serde_json::from_str::<serde_json::Value>(&sample).is_err() {
         "use valid JSON, with placeholders inside strings".to_owned()
@@ -203,33 +170,22 @@ fn template(text: Located<String>) -> Result<String, OperatorError> {
 /// Rejects keys of other protocols, and requires those of this one.
 fn check_keys(protocol: SmsProtocol, part: &mut Part<'_, '_>) -> Result<(), OperatorError> {
     let (is_smpp, is_http) = (protocol == SmsProtocol::Smpp, protocol == SmsProtocol::Http);
-    for (keys, applies) in [
-        ("system_type alphabet receipt_ids", is_smpp),
-        ("callback_url inside", !is_smpp),
-        ("request fields", is_http),
-    ] {
-        let written = keys
-            .split(' ')
-            .find_map(|key| Some((key, part.key_location(key)?)));
+    for (keys, applies) in
+        [("system_type alphabet receipt_ids", is_smpp), ("callback_url inside", !is_smpp), ("request fields", is_http)]
+    {
+        let written = keys.split(' ').find_map(|key| Some((key, part.key_location(key)?)));
         if let Some((key, place)) = written.filter(|_| !applies) {
-            let what = format!(
-                "`{key}` does not apply to protocol \"{}\"",
-                protocol.as_str()
-            );
+            let what = format!("`{key}` does not apply to protocol \"{}\"", protocol.as_str());
             return Err(value_error(what, "remove it, or change `protocol`", place));
         }
     }
-    part.required(if is_http { "request" } else { "user" })
-        .map(drop)
+    part.required(if is_http { "request" } else { "user" }).map(drop)
 }
 
 fn endpoint(spec: &AccountSpec, part: &mut Part<'_, '_>) -> Result<String, OperatorError> {
     let sms = &spec.sms;
     if sms.protocol == SmsProtocol::Twilio && part.key_location("url").is_none() {
-        return Ok(format!(
-            "https://api.twilio.com/2010-04-01/Accounts/{}/Messages.json",
-            sms.user
-        ));
+        return Ok(format!("https://api.twilio.com/2010-04-01/Accounts/{}/Messages.json", sms.user));
     }
     let url = part.required("url")?;
     if sms.protocol == SmsProtocol::Smpp {
@@ -243,20 +199,12 @@ fn endpoint(spec: &AccountSpec, part: &mut Part<'_, '_>) -> Result<String, Opera
             ));
         }
         if sms.authorities.is_some() && uri.scheme_str() == Some("smpp") {
-            return Err(invalid_value(
-                &url,
-                "encrypted",
-                "use smpps://, or remove `ca_file`",
-            ));
+            return Err(invalid_value(&url, "encrypted", "use smpps://, or remove `ca_file`"));
         }
     } else {
         check_url(&url)?;
         if let Some((what, _)) = rejection_reason(&url.value, sms.inside) {
-            return Err(value_error(
-                what,
-                "use a public https URL, or add inside = true",
-                url.place,
-            ));
+            return Err(value_error(what, "use a public https URL, or add inside = true", url.place));
         }
     }
     Ok(url.value)

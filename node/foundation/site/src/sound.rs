@@ -22,21 +22,13 @@ pub(super) fn check_total_size(others: usize, own: usize) -> Result<(), String> 
 }
 
 impl SiteReader<'_> {
-    pub(super) fn short_audio(
-        &mut self,
-        path: &Located<String>,
-        most_ms: u64,
-    ) -> Result<BlobId, OperatorError> {
+    pub(super) fn short_audio(&mut self, path: &Located<String>, most_ms: u64) -> Result<BlobId, OperatorError> {
         let (id, ms) = self.measured(path)?;
         if ms <= most_ms {
             return Ok(id);
         }
         let seconds = |ms: u64| format!("{}.{:03} s", ms / 1_000, ms % 1_000);
-        let what = format!(
-            "audio file \"{}\" is too long ({})",
-            path.value,
-            seconds(ms)
-        );
+        let what = format!("audio file \"{}\" is too long ({})", path.value, seconds(ms));
         let next = format!("shorten it to at most {}", seconds(most_ms));
         Err(OperatorError::new(code::SITE_SOUND, what, next).at(path.place.clone()))
     }
@@ -69,8 +61,7 @@ impl SiteReader<'_> {
             // A small file can hold much sound.
             let stored = clip.to_wav();
             let others = self.read.blobs.values().map(Vec::len).sum();
-            check_total_size(others, stored.len())
-                .map_err(|why| fault(why, "use shorter audio files"))?;
+            check_total_size(others, stored.len()).map_err(|why| fault(why, "use shorter audio files"))?;
             stored
         };
         let id = BlobId(*blake3::hash(&stored).as_bytes());
@@ -84,11 +75,7 @@ impl SiteReader<'_> {
 /// Decodes an audio file that is uploaded outside a site.
 pub fn decode(name: &str, bytes: &[u8]) -> Result<Clip, OperatorError> {
     Clip::from_named_file(name, bytes).map_err(|error| {
-        OperatorError::new(
-            code::SITE_SOUND,
-            format!("cannot use audio file \"{name}\": {error}"),
-            remedy(name, &error),
-        )
+        OperatorError::new(code::SITE_SOUND, format!("cannot use audio file \"{name}\": {error}"), remedy(name, &error))
     })
 }
 
@@ -140,11 +127,7 @@ mod tests {
     #[test]
     fn stored_audio_is_baseline_wav_and_can_be_reapplied() {
         let adpcm = include_bytes!("../../../voice/media/tests/sounds/tone-ima.wav").to_vec();
-        for (name, file) in [
-            ("a.wav", adpcm),
-            ("a.ulaw", vec![0x80; 800]),
-            ("a.gsm", vec![0xd8; 330]),
-        ] {
+        for (name, file) in [("a.wav", adpcm), ("a.ulaw", vec![0x80; 800]), ("a.gsm", vec![0xd8; 330])] {
             let stored = stored_music(name, file).expect(name);
             assert!(wav::is_baseline(&stored), "{name}");
             assert_eq!(stored_music(name, stored.clone()), Ok(stored));
@@ -172,9 +155,6 @@ mod tests {
         let most = limits::SITE_SOUNDS_BYTES_MAX;
         assert_eq!(check_total_size(most - 5, 5), Ok(()));
         let refused = check_total_size(most - 5, 6).expect_err("too much");
-        assert_eq!(
-            refused,
-            "audio files total 257 MiB, over the limit of 256 MiB"
-        );
+        assert_eq!(refused, "audio files total 257 MiB, over the limit of 256 MiB");
     }
 }

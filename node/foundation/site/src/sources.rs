@@ -47,9 +47,8 @@ pub(super) fn check(part: &mut Part<'_, '_>, trunk: &TrunkSpec) -> Result<(), Op
     if !trunk.may_dial_out || is_meant {
         return Ok(());
     }
-    let what = format!(
-        "toll fraud risk: any host in {network} could place outbound calls at your cost (`may_dial_out`)"
-    );
+    let what =
+        format!("toll fraud risk: any host in {network} could place outbound calls at your cost (`may_dial_out`)");
     let next = "restrict `sources` to the peer's addresses, or remove `may_dial_out`; to accept the risk, \
      add anybody_may_dial_out = true";
     let place = part.location_of("sources");
@@ -58,11 +57,7 @@ pub(super) fn check(part: &mut Part<'_, '_>, trunk: &TrunkSpec) -> Result<(), Op
 
 /// True for a public network with many addresses.
 fn is_wide(network: &IpNet) -> bool {
-    let most = if network.addr().is_ipv4() {
-        WIDE.0
-    } else {
-        WIDE.1
-    };
+    let most = if network.addr().is_ipv4() { WIDE.0 } else { WIDE.1 };
     let private = NatSpec::default().inside;
     network.prefix_len() <= most && !private.iter().any(|own| own.contains(network))
 }
@@ -183,15 +178,9 @@ mod tests {
             shared(&site, &phones).join("\n")
         };
         let all = told("10.77.0.0/24");
-        assert!(
-            all.contains("(10.77.0.21) and registered phones (1001-1003)"),
-            "{all}"
-        );
+        assert!(all.contains("(10.77.0.21) and registered phones (1001-1003)"), "{all}");
         let one = told("10.77.0.52");
-        assert!(
-            one.contains("10.77.0.52/32, which includes registered phones (1002)"),
-            "{one}"
-        );
+        assert!(one.contains("10.77.0.52/32, which includes registered phones (1002)"), "{one}");
         assert_eq!(told("192.0.2.50"), "");
     }
 }

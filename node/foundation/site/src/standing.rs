@@ -11,8 +11,7 @@ use strowger_platform::toml_reader::Located;
 use super::keys::SiteKey;
 use super::kinds::{display_text, identifier, title};
 use super::read::{
-    Part, SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value,
-    read_name, value_error,
+    Part, SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value, read_name, value_error,
 };
 use super::{bind, words};
 use crate::limits;
@@ -39,14 +38,16 @@ pub(super) const TIER: &[TierKey] = &[
         0..=WEIGHT_MAX,
         "queue priority added for the tier's customers; higher is answered first",
         |tier| &mut tier.weight,
-    ).since(1),
+    )
+    .since(1),
     TierKey::seconds(
         "own_agent_s",
         "60",
         0..=3_600,
         "how long the tier's customers wait for their preferred agent; overrides the queue's `sticky_s`",
         |tier| &mut tier.spec.own_agent_ms,
-    ).since(1),
+    )
+    .since(1),
     TierKey::seconds(
         "goal_s",
         "10",
@@ -54,13 +55,15 @@ pub(super) const TIER: &[TierKey] = &[
         "service level threshold; gives the tier its own service level in the \
          [statistics](../supervisors/statistics.md)",
         |tier| &mut tier.spec.goal_ms,
-    ).since(1),
+    )
+    .since(1),
     TierKey::audio(
         "greeting",
         "\"hello.wav\"",
         "queue greeting for the tier's customers; overrides the number's greeting",
         |tier| &mut tier.spec.greeting,
-    ).since(1),
+    )
+    .since(1),
 ];
 
 pub(super) const VALUE: &[ValueKey] = &[
@@ -72,21 +75,16 @@ pub(super) const VALUE: &[ValueKey] = &[
     )
     .since(1)
     .required(),
-    ValueKey::bound(
-        "title",
-        "\"Spent in three years\"",
-        "display title; defaults to the name",
-        |value| bind::parsed(&mut value.title, title),
-    )
+    ValueKey::bound("title", "\"Spent in three years\"", "display title; defaults to the name", |value| {
+        bind::parsed(&mut value.title, title)
+    })
     .since(1),
     ValueKey::text(
         "formula",
         "'sum(purchase.price, age < 3 years)'",
         "[formula](formulas.md) that computes the value",
         |reading, value, text| {
-            value.formula = reading.formula("formula", &text, |formula, site| {
-                formula.check(&BaseSchema(site))
-            })?;
+            value.formula = reading.formula("formula", &text, |formula, site| formula.check(&BaseSchema(site)))?;
             value.form = form(&value.formula, &reading.read.site, &text)?;
             Ok(())
         },
@@ -98,29 +96,20 @@ pub(super) const VALUE: &[ValueKey] = &[
         "example",
         "\"898 after purchases for 499 and for 399\"",
         "worked example that explains the value to users",
-        |value| {
-            bind::parsed(&mut value.example, |text| {
-                display_text(text, "an example", limits::OFFER_LETTERS_MAX)
-            })
-        },
+        |value| bind::parsed(&mut value.example, |text| display_text(text, "an example", limits::OFFER_LETTERS_MAX)),
     )
     .since(1)
     .required(),
 ];
 
 pub(super) const SEGMENT: &[SegmentKey] = &[
-    SegmentKey::manual(
-        "name",
-        "\"regular\"",
-        "name used in commands and formulas: letters, digits and `_`",
-    ).since(1)
-    .required(),
-    SegmentKey::bound(
-        "title",
-        "\"Regular customers\"",
-        "display title; defaults to the name",
-        |segment| bind::parsed(&mut segment.title, title),
-    ).since(1),
+    SegmentKey::manual("name", "\"regular\"", "name used in commands and formulas: letters, digits and `_`")
+        .since(1)
+        .required(),
+    SegmentKey::bound("title", "\"Regular customers\"", "display title; defaults to the name", |segment| {
+        bind::parsed(&mut segment.title, title)
+    })
+    .since(1),
     SegmentKey::text(
         "when",
         "'region == \"north\" and frequency >= 2'",
@@ -130,7 +119,8 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
             segment.when = Some(reading.formula("when", &text, check)?);
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .display_with(|segment| words::optional(segment.when.as_ref().map(Formula::text))),
     SegmentKey::number(
         "top_percent",
@@ -138,27 +128,22 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
         1..=99,
         "keeps only this top percentage of matches, ranked by `by`",
         |segment| &mut segment.top_percent,
-    ).since(1)
+    )
+    .since(1)
     .requires("by"),
-    SegmentKey::text(
-        "by",
-        "\"worth\"",
-        "computed value to rank by",
-        |reading, segment, text| {
-            let values = reading.read.site.computed_values();
-            let names = values.iter().map(|value| value.name.as_str());
-            check_reference("value", &text.value, &text.place, names)?;
-            let is_number = |value: &&ValueSpec| {
-                value.name == text.value && value.form == ValueForm::Number
-            };
-            if !values.iter().any(is_number) {
-                let next = "use a numeric value, such as by = \"money\"";
-                return Err(invalid_value(&text, "numeric", next));
-            }
-            segment.by = text.value;
-            Ok(())
-        },
-    ).since(1)
+    SegmentKey::text("by", "\"worth\"", "computed value to rank by", |reading, segment, text| {
+        let values = reading.read.site.computed_values();
+        let names = values.iter().map(|value| value.name.as_str());
+        check_reference("value", &text.value, &text.place, names)?;
+        let is_number = |value: &&ValueSpec| value.name == text.value && value.form == ValueForm::Number;
+        if !values.iter().any(is_number) {
+            let next = "use a numeric value, such as by = \"money\"";
+            return Err(invalid_value(&text, "numeric", next));
+        }
+        segment.by = text.value;
+        Ok(())
+    })
+    .since(1)
     .requires("top_percent")
     .display_with(|segment| segment.by.clone()),
     SegmentKey::text(
@@ -172,20 +157,23 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
             segment.tier = Some(text.value);
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .display_with(|segment| words::optional(segment.tier.as_ref())),
     SegmentKey::bound(
         "offer",
         "\"Offer the warranty for five years\"",
         "one-line sales offer or handling note in the screen pop. The first matching segment with an offer wins",
         |segment| bind::parsed(&mut segment.offer, |text| display_text(text, "an offer", limits::OFFER_LETTERS_MAX)),
-    ).since(1),
+    )
+    .since(1),
     SegmentKey::bound(
         "script",
         "\"order\"",
         "agent script (`[[script]]`) shown with the offer; overrides the queue's",
         |segment| bind::agent_script(&mut segment.guide),
-    ).since(1)
+    )
+    .since(1)
     .requires("offer"),
 ];
 
@@ -196,11 +184,7 @@ fn told(key: &str, fault: formula::FormulaError, text: &Located<String>) -> Oper
 }
 
 /// The form of what a formula gives. If it has a fault that was told already, any will do.
-fn form(
-    formula: &Formula,
-    site: &Site,
-    text: &Located<String>,
-) -> Result<ValueForm, OperatorError> {
+fn form(formula: &Formula, site: &Site, text: &Located<String>) -> Result<ValueForm, OperatorError> {
     let Some(kind) = formula.result_type(&BaseSchema(site)) else {
         return Ok(ValueForm::default());
     };
@@ -261,12 +245,7 @@ impl SiteReader<'_> {
             let wanted = "allowed as a value name: it conflicts with a customer field";
             return Err(invalid_value(&name, wanted, "use another name"));
         }
-        check_limit(
-            values.len(),
-            limits::CUSTOMER_VALUES_MAX,
-            "values",
-            &name.place,
-        )?;
+        check_limit(values.len(), limits::CUSTOMER_VALUES_MAX, "values", &name.place)?;
         if value.title.is_empty() {
             value.title.clone_from(&name.value);
         }
@@ -282,12 +261,7 @@ impl SiteReader<'_> {
         if segments.iter().any(|known| known.name == name.value) {
             return Err(duplicate("segment", &name));
         }
-        check_limit(
-            segments.len(),
-            limits::CUSTOMER_SEGMENTS_MAX,
-            "segments",
-            &name.place,
-        )?;
+        check_limit(segments.len(), limits::CUSTOMER_SEGMENTS_MAX, "segments", &name.place)?;
         if segment.title.is_empty() {
             segment.title.clone_from(&name.value);
         }
@@ -300,10 +274,7 @@ impl SiteReader<'_> {
 pub(super) fn tiers(site: &Site) -> BTreeMap<String, Tier> {
     let tier = |(name, weight): (&String, &i64)| {
         let spec = site.tier_spec(Some(name.as_str()));
-        let tier = Tier {
-            weight: *weight,
-            spec: spec.cloned().unwrap_or_default(),
-        };
+        let tier = Tier { weight: *weight, spec: spec.cloned().unwrap_or_default() };
         (name.clone(), tier)
     };
     site.tiers.iter().map(tier).collect()
@@ -313,9 +284,7 @@ pub(super) fn tiers(site: &Site) -> BTreeMap<String, Tier> {
 pub(super) fn describe(site: &Site) -> Vec<String> {
     let line = |segment: &SegmentSpec| {
         let when = segment.when.as_ref();
-        let when = when.map_or("all customers".to_owned(), |when| {
-            format!("customers matching {}", when.text())
-        });
+        let when = when.map_or("all customers".to_owned(), |when| format!("customers matching {}", when.text()));
         let mut line = match segment.top_percent {
             Some(percent) => format!("top {percent}% by {} of {when}", segment.by),
             None => when,
@@ -349,27 +318,15 @@ mod tests {
 
     #[test]
     fn segments_use_values_and_the_segments_before() {
-        let best =
-            "[[segment]]\nname = \"best\"\ntop_percent = 20\nby = \"worth\"\ntier = \"vip\"\n";
+        let best = "[[segment]]\nname = \"best\"\ntop_percent = 20\nby = \"worth\"\ntier = \"vip\"\n";
         let lost = "[[segment]]\nname = \"lost\"\noffer = \"Ask why\"\n\
             when = 'segments contains \"best\" and days_since(recency) > 365'\n";
-        let (one, other) = (
-            site(&format!("{best}{lost}")),
-            site(&format!("{lost}{best}")),
-        );
-        let names: Vec<&str> = one
-            .standing
-            .segments
-            .iter()
-            .map(|one| one.name.as_str())
-            .collect();
+        let (one, other) = (site(&format!("{best}{lost}")), site(&format!("{lost}{best}")));
+        let names: Vec<&str> = one.standing.segments.iter().map(|one| one.name.as_str()).collect();
         assert_eq!(names, ["best", "lost"]);
         assert_eq!(one.standing.segments[0].top_percent, Some(20));
         let lines = describe(&one);
-        assert_eq!(
-            lines[0],
-            "best: top 20% by worth of all customers; tier vip"
-        );
+        assert_eq!(lines[0], "best: top 20% by worth of all customers; tier vip");
         let changes = diff::difference(Some(&one), &other).lines;
         assert_eq!(changes, ["~ segments: reordered"]);
     }
@@ -385,59 +342,23 @@ mod tests {
                 "`when`, character 1: unknown field `teir`; did you mean `tier`?",
             ),
             (format!("{segment}when = '(worth > 3'"), 14, "character 11"),
-            (
-                format!("{segment}when = 'worth'"),
-                14,
-                "expected a condition",
-            ),
+            (format!("{segment}when = 'worth'"), 14, "expected a condition"),
             (format!("{segment}top_percent = 20"), 14, "requires `by`"),
-            (
-                format!("{segment}top_percent = 20\nby = \"recency\""),
-                15,
-                "is not numeric",
-            ),
-            (
-                format!("{segment}top_percent = 20\nby = \"wort\""),
-                15,
-                "did you mean `worth`",
-            ),
+            (format!("{segment}top_percent = 20\nby = \"recency\""), 15, "is not numeric"),
+            (format!("{segment}top_percent = 20\nby = \"wort\""), 15, "did you mean `worth`"),
             (format!("{segment}tier = \"vpi\""), 14, "use one of vip"),
-            (
-                format!("{segment}offer = \"x\"\nscript = \"y\""),
-                15,
-                "unknown script",
-            ),
-            (
-                format!("{segment}{segment}"),
-                15,
-                "segment a already exists",
-            ),
-            (
-                format!("{value}name = \"tags\"\nformula = '1'"),
-                14,
-                "conflicts with a customer field",
-            ),
-            (
-                format!("{value}name = \"b\"\nformula = 'worth * 2'"),
-                15,
-                "unknown field `worth`",
-            ),
-            (
-                format!("{value}name = \"b\"\nformula = 'today - last_purchase'"),
-                15,
-                "a duration",
-            ),
+            (format!("{segment}offer = \"x\"\nscript = \"y\""), 15, "unknown script"),
+            (format!("{segment}{segment}"), 15, "segment a already exists"),
+            (format!("{value}name = \"tags\"\nformula = '1'"), 14, "conflicts with a customer field"),
+            (format!("{value}name = \"b\"\nformula = 'worth * 2'"), 15, "unknown field `worth`"),
+            (format!("{value}name = \"b\"\nformula = 'today - last_purchase'"), 15, "a duration"),
         ] {
             let text = format!("{SITE}{lines}\n");
-            let read =
-                read_collecting_errors("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
+            let read = read_collecting_errors("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
             let mistakes = read.map(drop).expect_err(&lines);
             let told = mistakes.first.to_string();
             let place = format!("site.toml:{place}:");
-            assert!(
-                told.contains(&place) && told.contains(words),
-                "{lines}: {told}"
-            );
+            assert!(told.contains(&place) && told.contains(words), "{lines}: {told}");
             assert!(mistakes.others.is_empty(), "{mistakes:?}");
         }
     }

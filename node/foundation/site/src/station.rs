@@ -16,19 +16,12 @@ type StationKey = SiteKey<StationSpec>;
 const SLOT_MS_MIN: u64 = 5 * 60_000;
 
 pub(super) const STATION: &[StationKey] = &[
-    StationKey::manual(
-        "name",
-        "\"north\"",
-        "unique name; use the ID of its station record, if it has one",
-    )
-    .since(3)
-    .required(),
-    StationKey::bound(
-        "title",
-        "\"North workshop\"",
-        "display title; defaults to the name",
-        |station| bind::parsed(&mut station.title, title),
-    )
+    StationKey::manual("name", "\"north\"", "unique name; use the ID of its station record, if it has one")
+        .since(3)
+        .required(),
+    StationKey::bound("title", "\"North workshop\"", "display title; defaults to the name", |station| {
+        bind::parsed(&mut station.title, title)
+    })
     .since(3),
     StationKey::bound(
         "hours",
@@ -38,53 +31,30 @@ pub(super) const STATION: &[StationKey] = &[
     )
     .since(3)
     .required(),
-    StationKey::text(
-        "slot",
-        "\"30 minutes\"",
-        "slot length, from 5 minutes to 1 day",
-        |_, station, text| {
-            station.slot = term(&text)?;
-            if !(SLOT_MS_MIN..=DAY_MS).contains(&station.slot.as_ms()) {
-                return Err(invalid_value(
-                    &text,
-                    "a valid slot length",
-                    "use 5 minutes to 1 day",
-                ));
-            }
-            Ok(())
-        },
-    )
+    StationKey::text("slot", "\"30 minutes\"", "slot length, from 5 minutes to 1 day", |_, station, text| {
+        station.slot = term(&text)?;
+        if !(SLOT_MS_MIN..=DAY_MS).contains(&station.slot.as_ms()) {
+            return Err(invalid_value(&text, "a valid slot length", "use 5 minutes to 1 day"));
+        }
+        Ok(())
+    })
     .since(3)
     .display_with(|station| station.slot.to_string()),
-    StationKey::number(
-        "capacity",
-        "2",
-        0..=100,
-        "bookings per slot; 0 stops new bookings",
-        |station| &mut station.capacity,
-    )
+    StationKey::number("capacity", "2", 0..=100, "bookings per slot; 0 stops new bookings", |station| {
+        &mut station.capacity
+    })
     .since(3),
-    StationKey::number(
-        "horizon_days",
-        "30",
-        1..=366,
-        "how far ahead slots can be booked",
-        |station| &mut station.horizon_days,
-    )
+    StationKey::number("horizon_days", "30", 1..=366, "how far ahead slots can be booked", |station| {
+        &mut station.horizon_days
+    })
     .since(3),
-    StationKey::bound(
-        "notice",
-        "\"2 hours\"",
-        "minimum time between a booking and its slot",
-        |station| bind::parsed(&mut station.notice, |text| term(&text)),
-    )
+    StationKey::bound("notice", "\"2 hours\"", "minimum time between a booking and its slot", |station| {
+        bind::parsed(&mut station.notice, |text| term(&text))
+    })
     .since(3),
-    StationKey::bound(
-        "remind",
-        "\"1 day\"",
-        "how long before the slot the reminder is due",
-        |station| bind::parsed(&mut station.remind, |text| term(&text)),
-    )
+    StationKey::bound("remind", "\"1 day\"", "how long before the slot the reminder is due", |station| {
+        bind::parsed(&mut station.remind, |text| term(&text))
+    })
     .since(3),
     StationKey::bound(
         "no_show_after",
@@ -93,12 +63,9 @@ pub(super) const STATION: &[StationKey] = &[
         |station| bind::parsed(&mut station.no_show_after, |text| term(&text)),
     )
     .since(3),
-    StationKey::bound(
-        "client",
-        "\"acme\"",
-        "take only this client's cases",
-        |station| bind::client(&mut station.client),
-    )
+    StationKey::bound("client", "\"acme\"", "take only this client's cases", |station| {
+        bind::client(&mut station.client)
+    })
     .since(3),
 ];
 

@@ -12,10 +12,7 @@ use strowger_platform::toml_reader::Located;
 use super::credential::single_line;
 use super::keys::SiteKey;
 use super::look_up::is_cleartext;
-use super::read::{
-    Part, SiteReader, check_limit, insert_unique, invalid_value, read_name, validate_name,
-    value_error,
-};
+use super::read::{Part, SiteReader, check_limit, insert_unique, invalid_value, read_name, validate_name, value_error};
 use super::{bind, words};
 use crate::limits;
 
@@ -25,15 +22,10 @@ pub(super) const BOT: &[&[StreamKey]] = &[SERVER, SESSION];
 pub(super) const STREAM: &[&[StreamKey]] = &[SERVER, CALLS];
 
 const SERVER: &[StreamKey] = &[
-    StreamKey::manual("name", "\"assistant\"", "unique name")
-        .since(2)
-        .required(),
-    StreamKey::bound(
-        "url",
-        "\"wss://voice.example/ws\"",
-        "`ws` or `wss` URL of the server",
-        |spec| bind::parsed(&mut spec.url, websocket_url),
-    )
+    StreamKey::manual("name", "\"assistant\"", "unique name").since(2).required(),
+    StreamKey::bound("url", "\"wss://voice.example/ws\"", "`ws` or `wss` URL of the server", |spec| {
+        bind::parsed(&mut spec.url, websocket_url)
+    })
     .since(2)
     .required(),
     StreamKey::bound(
@@ -49,26 +41,14 @@ const SERVER: &[StreamKey] = &[
         "fixed `customParameters` of the `start` message",
         |_, spec, part| {
             for (name, text) in part.named_texts("parameters")? {
-                check_limit(
-                    spec.parameters.len(),
-                    limits::STREAM_VARIABLES_MAX,
-                    "entries",
-                    &name.place,
-                )?;
-                spec.parameters
-                    .insert(single_line(name)?, single_line(text)?);
+                check_limit(spec.parameters.len(), limits::STREAM_VARIABLES_MAX, "entries", &name.place)?;
+                spec.parameters.insert(single_line(name)?, single_line(text)?);
             }
             Ok(())
         },
     )
     .since(2)
-    .display_with(|spec| {
-        words::list(
-            spec.parameters
-                .iter()
-                .map(|(name, text)| format!("{name}={text}")),
-        )
-    }),
+    .display_with(|spec| words::list(spec.parameters.iter().map(|(name, text)| format!("{name}={text}")))),
     StreamKey::seconds(
         "timeout_s",
         "3",
@@ -80,31 +60,17 @@ const SERVER: &[StreamKey] = &[
 ];
 
 const SESSION: &[StreamKey] = &[
-    StreamKey::texts(
-        "fields",
-        "[\"intent\", \"summary\"]",
-        "variables that the bot may set",
-        |_, spec, texts| {
-            for text in texts {
-                validate_name(&text)?;
-                check_limit(
-                    spec.fields.len(),
-                    limits::STREAM_VARIABLES_MAX,
-                    "entries",
-                    &text.place,
-                )?;
-                if text.value == CALLER || FROM_CARRIER.contains(&text.value.as_str()) {
-                    return Err(invalid_value(
-                        &text,
-                        "a variable that a bot may set",
-                        "use another name",
-                    ));
-                }
-                spec.fields.insert(text.value);
+    StreamKey::texts("fields", "[\"intent\", \"summary\"]", "variables that the bot may set", |_, spec, texts| {
+        for text in texts {
+            validate_name(&text)?;
+            check_limit(spec.fields.len(), limits::STREAM_VARIABLES_MAX, "entries", &text.place)?;
+            if text.value == CALLER || FROM_CARRIER.contains(&text.value.as_str()) {
+                return Err(invalid_value(&text, "a variable that a bot may set", "use another name"));
             }
-            Ok(())
-        },
-    )
+            spec.fields.insert(text.value);
+        }
+        Ok(())
+    })
     .since(2)
     .display_with(|spec| words::list(&spec.fields)),
     StreamKey::seconds(
@@ -115,18 +81,9 @@ const SESSION: &[StreamKey] = &[
         |spec| &mut spec.first_audio_ms,
     )
     .since(2),
-    StreamKey::seconds(
-        "idle_s",
-        "30",
-        1..=3_600,
-        "longest time without audio from the bot",
-        |spec| &mut spec.idle_ms,
-    )
-    .since(2),
-    StreamKey::seconds("max_s", "600", 1..=14_400, "longest session", |spec| {
-        &mut spec.max_ms
-    })
-    .since(2),
+    StreamKey::seconds("idle_s", "30", 1..=3_600, "longest time without audio from the bot", |spec| &mut spec.idle_ms)
+        .since(2),
+    StreamKey::seconds("max_s", "600", 1..=14_400, "longest session", |spec| &mut spec.max_ms).since(2),
 ];
 
 const CALLS: &[StreamKey] = &[StreamKey::bound(
@@ -147,23 +104,14 @@ pub(super) fn warnings(site: &Site) -> Vec<String> {
         }
     }
     for (name, spec) in &site.streams {
-        let mut queues = site
-            .queues
-            .iter()
-            .filter(|(queue, _)| spec.queues.is_empty() || spec.queues.contains(*queue));
+        let mut queues = site.queues.iter().filter(|(queue, _)| spec.queues.is_empty() || spec.queues.contains(*queue));
         if queues.all(|(_, queue)| matches!(queue.record, None | Some(RecordRule::Never))) {
-            found.push(format!(
-                "stream {name} gets only recorded calls, and none of its queues enables `record`"
-            ));
+            found.push(format!("stream {name} gets only recorded calls, and none of its queues enables `record`"));
         }
     }
     for (kind, all) in [("bot", &site.bots), ("stream", &site.streams)] {
         let open = all.iter().filter(|(_, spec)| is_cleartext(&spec.url));
-        found.extend(
-            open.map(|(name, _)| {
-                format!("{kind} {name} gets call audio unencrypted: use a wss URL")
-            }),
-        );
+        found.extend(open.map(|(name, _)| format!("{kind} {name} gets call audio unencrypted: use a wss URL")));
     }
     found
 }
@@ -172,14 +120,10 @@ fn websocket_url(text: Located<String>) -> Result<String, OperatorError> {
     let uri: Uri = text.value.parse().unwrap_or_default();
     let host = uri.host().unwrap_or_default();
     // This excludes a login and an invalid port.
-    let authority = uri
-        .port_u16()
-        .map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
+    let authority = uri.port_u16().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
     let is_valid = matches!(uri.scheme_str(), Some("ws" | "wss"))
         && !host.is_empty()
-        && uri
-            .authority()
-            .is_some_and(|written| written.as_str() == authority)
+        && uri.authority().is_some_and(|written| written.as_str() == authority)
         && text.value.len() <= limits::WEBHOOK_URL_BYTES
         && !text.value.contains('#');
     if is_valid {
@@ -199,15 +143,8 @@ fn insert(
     mut part: Part<'_, '_>,
 ) -> Result<(), OperatorError> {
     let name = read_name(&mut part, "name")?;
-    if let Some(place) = part
-        .key_location("ca_file")
-        .filter(|_| spec.url.starts_with("ws:"))
-    {
-        return Err(value_error(
-            "`ca_file` requires TLS",
-            "use a wss URL",
-            place,
-        ));
+    if let Some(place) = part.key_location("ca_file").filter(|_| spec.url.starts_with("ws:")) {
+        return Err(value_error("`ca_file` requires TLS", "use a wss URL", place));
     }
     check_limit(all.len(), limits::STREAMS_MAX, "entries", &name.place)?;
     insert_unique(all, kind, &name, spec)
@@ -222,10 +159,7 @@ impl SiteReader<'_> {
     pub(super) fn stream(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let spec = self.read_keys(STREAM, &mut part)?;
         // Removing the last queue must not widen a stream to all calls.
-        if let Some(place) = part
-            .key_location("queues")
-            .filter(|_| spec.queues.is_empty())
-        {
+        if let Some(place) = part.key_location("queues").filter(|_| spec.queues.is_empty()) {
             let next = "list a queue, or remove the key to stream all recorded calls";
             return Err(value_error("`queues` is empty", next, place));
         }

@@ -5,8 +5,8 @@ use strowger_model::site::{CampaignSpec, ClientSpec};
 
 use super::keys::{ExtensionKey, GlobalKey, QueueKey, SiteKey, TrunkKey};
 use super::{
-    campaign, campaign_content, carrier, carrier_cost, centre, client, dialer, limit, price, read,
-    secure, treatment, trunk,
+    campaign, campaign_content, carrier, carrier_cost, centre, client, dialer, limit, price, read, secure, treatment,
+    trunk,
 };
 
 pub(super) const TENANT: &[&[GlobalKey]] = &[read::TENANT, limit::TENANT, price::TENANT];
@@ -15,18 +15,9 @@ pub(super) const EXTENSION: &[&[ExtensionKey]] = &[read::EXTENSION, limit::EXTEN
 
 pub(super) const QUEUE: &[&[QueueKey]] = &[centre::QUEUE, treatment::TREATMENT];
 
-pub(super) const CAMPAIGN: &[&[SiteKey<CampaignSpec>]] = &[
-    campaign::CAMPAIGN,
-    dialer::DIALER,
-    campaign_content::CONTENT,
-];
-pub(super) const CLIENT: &[&[SiteKey<ClientSpec>]] =
-    &[client::CLIENT, price::CLIENT, limit::CLIENT];
+pub(super) const CAMPAIGN: &[&[SiteKey<CampaignSpec>]] =
+    &[campaign::CAMPAIGN, dialer::DIALER, campaign_content::CONTENT];
+pub(super) const CLIENT: &[&[SiteKey<ClientSpec>]] = &[client::CLIENT, price::CLIENT, limit::CLIENT];
 
-pub(super) const TRUNK: &[&[TrunkKey]] = &[
-    trunk::TRUNK,
-    carrier::ACCOUNT,
-    secure::TRUNK,
-    limit::TRUNK,
-    carrier_cost::TRUNK,
-];
+pub(super) const TRUNK: &[&[TrunkKey]] =
+    &[trunk::TRUNK, carrier::ACCOUNT, secure::TRUNK, limit::TRUNK, carrier_cost::TRUNK];

@@ -24,11 +24,7 @@ impl SiteReader<'_> {
         Ok(Target::Queue(QueueName::from(name)))
     }
 
-    fn target_but_queue(
-        &self,
-        text: &Located<String>,
-        wanted: &str,
-    ) -> Result<Target, OperatorError> {
+    fn target_but_queue(&self, text: &Located<String>, wanted: &str) -> Result<Target, OperatorError> {
         let place = &text.place;
         match text.value.split_once(':') {
             Some(("extension", name)) => self.extension_named(name, place).map(Target::Extension),
@@ -36,9 +32,7 @@ impl SiteReader<'_> {
             Some(("menu", name)) => self.script_named(Script::Menu(MenuName::from(name)), place),
             Some(("flow", name)) => self.script_named(Script::Flow(FlowName::from(name)), place),
             Some(("fax", name)) => self.script_named(Script::Fax(name.to_owned()), place),
-            Some(("mailbox", name)) => {
-                self.script_named(Script::Mailbox(MailboxName::from(name)), place)
-            }
+            Some(("mailbox", name)) => self.script_named(Script::Mailbox(MailboxName::from(name)), place),
             _ => self.external_target(text, wanted),
         }
     }
@@ -50,11 +44,7 @@ impl SiteReader<'_> {
         let is_extension = site.extensions.contains_key(&Extension::from(name));
         let is_queue = site.queues.contains_key(&QueueName::from(name));
         let is_group = self.groups.iter().any(|group| group.value == name);
-        let known = [
-            ("extension", is_extension),
-            ("queue", is_queue),
-            ("ring_group", is_group),
-        ];
+        let known = [("extension", is_extension), ("queue", is_queue), ("ring_group", is_group)];
         let known = known.into_iter().filter(|(_, is_known)| *is_known);
         let known = known.map(|(kind, _)| format!("{kind}:{name}"));
         let scripts = self.scripts.iter().map(|one| one.value.clone());
@@ -88,12 +78,7 @@ impl SiteReader<'_> {
                 check_reference("flow", name.as_str(), place, known)?;
             }
             Script::Fax(name) => {
-                check_reference(
-                    "fax line",
-                    name,
-                    place,
-                    self.faxes.iter().map(|one| one.value.as_str()),
-                )?;
+                check_reference("fax line", name, place, self.faxes.iter().map(|one| one.value.as_str()))?;
             }
             Script::Mailbox(name) => {
                 let known = self.mailboxes.iter().map(String::as_str);
@@ -116,11 +101,7 @@ impl SiteReader<'_> {
         Ok(QueueName::from(name))
     }
 
-    pub(super) fn extension_named(
-        &self,
-        name: &str,
-        place: &str,
-    ) -> Result<Extension, OperatorError> {
+    pub(super) fn extension_named(&self, name: &str, place: &str) -> Result<Extension, OperatorError> {
         let extension = Extension::from(name);
         if self.read.site.extensions.contains_key(&extension) {
             return Ok(extension);

@@ -111,18 +111,12 @@ fn wav_of(samples: u32) -> Vec<u8> {
 
 fn attachments() -> BTreeMap<String, Vec<u8>> {
     BTreeMap::from([
-        (
-            "users.csv".to_owned(),
-            b"extension,password\n2001,geheim\n".to_vec(),
-        ),
+        ("users.csv".to_owned(), b"extension,password\n2001,geheim\n".to_vec()),
         ("hello.wav".to_owned(), wav()),
         ("ten.wav".to_owned(), wav_of(80_000)),
         ("long.wav".to_owned(), wav_of(80_400)),
         ("noise.wav".to_owned(), b"RIFF....WAVEnothing".to_vec()),
-        (
-            "bad.csv".to_owned(),
-            b"extension,password\n2001,a\n1001,b\n".to_vec(),
-        ),
+        ("bad.csv".to_owned(), b"extension,password\n2001,a\n1001,b\n".to_vec()),
     ])
 }
 
@@ -132,37 +126,19 @@ fn the_documented_site_is_read() {
     let site = &read.site;
     assert_eq!(site.extensions.len(), 20 + 1 + 2);
     assert_eq!(read.generated.len(), 20);
-    assert_eq!(
-        read.passwords
-            .get(&Extension::from("2001"))
-            .map(String::as_str),
-        Some("geheim")
-    );
-    let fixed = site
-        .extensions
-        .get(&Extension::from("b001"))
-        .and_then(|e| e.contact.as_deref());
+    assert_eq!(read.passwords.get(&Extension::from("2001")).map(String::as_str), Some("geheim"));
+    let fixed = site.extensions.get(&Extension::from("b001")).and_then(|e| e.contact.as_deref());
     assert_eq!(fixed, Some("sip:b001@127.0.0.60:5080"));
     assert_eq!(site.agents.len(), 4);
-    assert!(
-        site.agents
-            .get(&AgentId::from("s02"))
-            .is_some_and(|agent| agent.signed_in)
-    );
+    assert!(site.agents.get(&AgentId::from("s02")).is_some_and(|agent| agent.signed_in));
     assert_eq!(site.tiers.get("vip"), Some(&100));
     let numbering = (&*site.numbering.trunk_prefix, &*site.numbering.area);
     assert_eq!(numbering, ("0", "10"), "as usual unless written");
     // The other one is the table of extensions.
     assert_eq!(site.blobs.len(), 2, "the same sound twice is one blob");
-    assert_eq!(
-        site.routes.first().map(|route| route.prefix.as_str()),
-        Some("99")
-    );
+    assert_eq!(site.routes.first().map(|route| route.prefix.as_str()), Some("99"));
     let queue = site.queues.get(&QueueName::from("main")).expect("queue");
-    assert_eq!(
-        (queue.ring_ms, queue.wrap_ms, queue.missed_max),
-        (15_000, 10_000, 3)
-    );
+    assert_eq!((queue.ring_ms, queue.wrap_ms, queue.missed_max), (15_000, 10_000, 3));
     assert_eq!(site.timezone, "UTC");
     assert_eq!((queue.sl_ms, queue.short_abandon_ms), (20_000, 5_000));
     assert_eq!(queue.sl_formula.as_str(), "SL-C");
@@ -177,10 +153,7 @@ fn the_documented_site_is_read() {
     assert_eq!((a1.wrap_ms, a1.place), (Some(20_000), 0));
     assert_eq!(site.agents[&AgentId::from("s03")].place, 3);
     assert!(site.pause("training").is_some_and(|pause| pause.productive));
-    assert_eq!(
-        site.pause("lunch").and_then(|p| p.limit_ms),
-        Some(1_800_000)
-    );
+    assert_eq!(site.pause("lunch").and_then(|p| p.limit_ms), Some(1_800_000));
 }
 
 #[test]
@@ -233,17 +206,11 @@ fn calls_out_and_emergency_numbers_have_defaults() {
     assert!(music.is_some());
     assert_eq!(site.music, music, "unless written it is that of a queue");
 
-    let text = GOOD
-        .replacen(
-            "area = \"10\"",
-            "area = \"10\"\nemergency = [\"999\"]\nmusic = \"ten.wav\"",
-            1,
-        )
-        .replacen(
-            "range = \"1001-1020\"",
-            "range = \"1001-1020\"\ncalls_out = 0",
-            1,
-        );
+    let text = GOOD.replacen("area = \"10\"", "area = \"10\"\nemergency = [\"999\"]\nmusic = \"ten.wav\"", 1).replacen(
+        "range = \"1001-1020\"",
+        "range = \"1001-1020\"\ncalls_out = 0",
+        1,
+    );
     let own = read("s", &text, &attachments()).expect("valid").site;
     assert_eq!(calls_out(&own, "1001"), Some(0));
     assert!(own.emergency.contains("999") && own.emergency.contains("110"));
@@ -285,55 +252,19 @@ fn announcements_to_agents_last_at_most_ten_seconds() {
 fn mistakes_name_code_line_and_remedy() {
     let table = [
         ("ring_s = 15", "rings = 15", "SW0202", "", "`ring_s`"),
-        (
-            "area = \"10\"",
-            "emergency = [\"police\"]",
-            "SW0203",
-            "",
-            "\"112\"",
-        ),
+        ("area = \"10\"", "emergency = [\"police\"]", "SW0203", "", "\"112\""),
         ("[[queue]]", "[[queues]]", "SW0202", "", "`queue`"),
         ("ring_s = 15", "ring_s = \"15\"", "SW0203", "", "an integer"),
         ("ring_s = 15", "ring_s = 0", "SW0203", "", "1 to 600"),
         ("ring_s = 15", "sl_formula = \"SL-X\"", "SW0203", "", "SL-C"),
         ("ring_s = 15", "sl_s = 0", "SW0203", "", "1 to 3600"),
         ("ring_s = 15", "language = \"fr\"", "SW0203", "", "\"zh\""),
-        (
-            "ring_s = 15",
-            "announce_s = 30",
-            "SW0203",
-            "",
-            "announce_position",
-        ),
-        (
-            "ring_s = 15",
-            "advert_key = \"2\"",
-            "SW0203",
-            "",
-            "advert =",
-        ),
+        ("ring_s = 15", "announce_s = 30", "SW0203", "", "announce_position"),
+        ("ring_s = 15", "advert_key = \"2\"", "SW0203", "", "advert ="),
         ("ring_s = 15", "max_wait_s = 60", "SW0203", "", "overflow"),
-        (
-            "ring_s = 15",
-            "agent_announcement = \"long.wav\"",
-            "SW0207",
-            "",
-            "too long (10.050 s)",
-        ),
-        (
-            "ring_s = 15",
-            "agent_announcement = \"noise.wav\"",
-            "SW0207",
-            "",
-            "WAV",
-        ),
-        (
-            "ring_s = 15",
-            "callback_after_s = 30",
-            "SW0203",
-            "",
-            "callback_key",
-        ),
+        ("ring_s = 15", "agent_announcement = \"long.wav\"", "SW0207", "", "too long (10.050 s)"),
+        ("ring_s = 15", "agent_announcement = \"noise.wav\"", "SW0207", "", "WAV"),
+        ("ring_s = 15", "callback_after_s = 30", "SW0203", "", "callback_key"),
         (
             "ring_s = 15",
             "callback_key = \"0\"\nexit_key = \"0\"\nexit = \"queue:main\"",
@@ -341,63 +272,15 @@ fn mistakes_name_code_line_and_remedy() {
             "",
             "a different digit for each",
         ),
-        (
-            "ring_s = 15",
-            "callback_hours = \"office\"\ncallback_key = \"1\"",
-            "SW0205",
-            "",
-            "hours",
-        ),
-        (
-            "ring_s = 15",
-            "callback_hours = \"office\"",
-            "SW0203",
-            "",
-            "callback_key",
-        ),
-        (
-            "ring_s = 15",
-            "callback_first = \"me\"\ncallback_key = \"1\"",
-            "SW0203",
-            "",
-            "\"agent\"",
-        ),
+        ("ring_s = 15", "callback_hours = \"office\"\ncallback_key = \"1\"", "SW0205", "", "hours"),
+        ("ring_s = 15", "callback_hours = \"office\"", "SW0203", "", "callback_key"),
+        ("ring_s = 15", "callback_first = \"me\"\ncallback_key = \"1\"", "SW0203", "", "\"agent\""),
         ("ring_s = 15", "redial_s = 3601", "SW0203", "", "0 to 3600"),
-        (
-            "ring_s = 15",
-            "exit_key = \"12\"\nexit = \"queue:second\"",
-            "SW0203",
-            "",
-            "one digit",
-        ),
-        (
-            "ring_s = 15",
-            "no_agents = \"voicemail\"",
-            "SW0203",
-            "",
-            "queue:NAME",
-        ),
-        (
-            "ring_s = 15",
-            "no_agents = \"queue:main\"",
-            "SW0203",
-            "",
-            "main → main",
-        ),
-        (
-            "digest = [\"MD5\"]",
-            "timezone = \"Asia/Pekin\"",
-            "SW0203",
-            "",
-            "Asia/Shanghai",
-        ),
-        (
-            "digest = [\"MD5\"]",
-            "records_days = 0",
-            "SW0203",
-            "",
-            "36500",
-        ),
+        ("ring_s = 15", "exit_key = \"12\"\nexit = \"queue:second\"", "SW0203", "", "one digit"),
+        ("ring_s = 15", "no_agents = \"voicemail\"", "SW0203", "", "queue:NAME"),
+        ("ring_s = 15", "no_agents = \"queue:main\"", "SW0203", "", "main → main"),
+        ("digest = [\"MD5\"]", "timezone = \"Asia/Pekin\"", "SW0203", "", "Asia/Shanghai"),
+        ("digest = [\"MD5\"]", "records_days = 0", "SW0203", "", "36500"),
         ("public = true", "public = 1", "SW0203", "", "true or false"),
         ("1001-1020", "1020-1001", "SW0206", "", "1001-1020"),
         ("b000-b001", "1005-1006", "SW0204", "", "1005"),
@@ -405,103 +288,25 @@ fn mistakes_name_code_line_and_remedy() {
         ("s01-s03", "a1-a3", "SW0204", "", "a1"),
         ("queue:main", "queue:mian", "SW0205", "", "`main`"),
         ("= \"1001\"", "= \"3001\"", "SW0205", "", "1001"),
-        (
-            "trunk = \"peer\"",
-            "trunk = \"pear\"",
-            "SW0205",
-            "",
-            "`peer`",
-        ),
-        (
-            "greeting = \"hello.wav\"",
-            "greeting = \"noise.wav\"",
-            "SW0207",
-            "",
-            "WAV",
-        ),
-        (
-            "greeting = \"hello.wav\"",
-            "greeting = \"x.wav\"",
-            "SW0208",
-            "",
-            "relative to the site file",
-        ),
-        (
-            "\"users.csv\"",
-            "\"bad.csv\"",
-            "SW0204",
-            "bad.csv:3",
-            "1001",
-        ),
-        (
-            "digest = [\"MD5\"]",
-            "digest = [\"SHA1\"]",
-            "SW0203",
-            "",
-            "SHA-256",
-        ),
+        ("trunk = \"peer\"", "trunk = \"pear\"", "SW0205", "", "`peer`"),
+        ("greeting = \"hello.wav\"", "greeting = \"noise.wav\"", "SW0207", "", "WAV"),
+        ("greeting = \"hello.wav\"", "greeting = \"x.wav\"", "SW0208", "", "relative to the site file"),
+        ("\"users.csv\"", "\"bad.csv\"", "SW0204", "bad.csv:3", "1001"),
+        ("digest = [\"MD5\"]", "digest = [\"SHA1\"]", "SW0203", "", "SHA-256"),
         ("\"127.0.0.2\"", "\"127.0.0.1\"", "SW0204", "", "127.0.0.1"),
         ("\"127.0.0.2\"", "\"host\"", "SW0203", "", "IP address"),
-        (
-            "sip:127.0.0.50:5070",
-            "127.0.0.50",
-            "SW0203",
-            "",
-            "sip:ADDRESS:PORT",
-        ),
-        (
-            "country = \"86\"",
-            "country = \"China\"",
-            "SW0203",
-            "",
-            "calling code",
-        ),
-        (
-            "country = \"86\"",
-            "country = \"086\"",
-            "SW0203",
-            "",
-            "prefix",
-        ),
-        (
-            "country = \"86\"",
-            "# country",
-            "SW0203",
-            "site.toml:9",
-            "country",
-        ),
+        ("sip:127.0.0.50:5070", "127.0.0.50", "SW0203", "", "sip:ADDRESS:PORT"),
+        ("country = \"86\"", "country = \"China\"", "SW0203", "", "calling code"),
+        ("country = \"86\"", "country = \"086\"", "SW0203", "", "prefix"),
+        ("country = \"86\"", "# country", "SW0203", "site.toml:9", "country"),
         ("weight = 100", "weight = -1", "SW0203", "", "0 to 1000000"),
         ("channels = 60", "channels = 0", "SW0203", "", "1 to 100000"),
         ("channels = 60", "failover_s = 5", "SW0203", "", "1 to 4"),
         ("channels = 60", "cps = 5000", "SW0203", "", "0 to 1000"),
-        (
-            "channels = 60",
-            "caller_id = \"fixed:abc\"",
-            "SW0203",
-            "",
-            "strip:N prepend:DIGITS",
-        ),
-        (
-            "sip:127.0.0.50:5070\"",
-            "sip:127.0.0.50:5070 weight=0\"",
-            "SW0203",
-            "",
-            "from 1 to 1000",
-        ),
-        (
-            "\"sip:127.0.0.50:5070\"",
-            "\"sip:127.0.0.50:5070\", \"sip:127.0.0.50:5070\"",
-            "SW0204",
-            "",
-            "127.0.0.50",
-        ),
-        (
-            "trunk = \"peer\"",
-            "trunks = [\"peer\", \"pear\"]",
-            "SW0205",
-            "",
-            "`peer`",
-        ),
+        ("channels = 60", "caller_id = \"fixed:abc\"", "SW0203", "", "strip:N prepend:DIGITS"),
+        ("sip:127.0.0.50:5070\"", "sip:127.0.0.50:5070 weight=0\"", "SW0203", "", "from 1 to 1000"),
+        ("\"sip:127.0.0.50:5070\"", "\"sip:127.0.0.50:5070\", \"sip:127.0.0.50:5070\"", "SW0204", "", "127.0.0.50"),
+        ("trunk = \"peer\"", "trunks = [\"peer\", \"pear\"]", "SW0205", "", "`peer`"),
         ("weight = 100", "wait = 100", "SW0202", "", "weight"),
         ("[tenant]", "[tenant", "SW0201", "", "TOML"),
         ("\"round-robin\"", "\"robin\"", "SW0203", "", "fewest-calls"),
@@ -511,27 +316,9 @@ fn mistakes_name_code_line_and_remedy() {
         ("lang = 3", "lamg = 3", "SW0205", "", "`lang`"),
         ("after_s = 40", "after_s = 20", "SW0203", "", "ascending"),
         ("[\"night\"]", "[\"nihgt\"]", "SW0205", "", "`night`"),
-        (
-            "queues = [\"main\"], teams",
-            "queues = [\"mian\"], teams",
-            "SW0205",
-            "",
-            "`main`",
-        ),
-        (
-            "age_max_s = 300",
-            "age_max_s = 90000",
-            "SW0203",
-            "",
-            "86400",
-        ),
-        (
-            "reason = \"training\"",
-            "reason = \"lunch\"",
-            "SW0204",
-            "",
-            "lunch",
-        ),
+        ("queues = [\"main\"], teams", "queues = [\"mian\"], teams", "SW0205", "", "`main`"),
+        ("age_max_s = 300", "age_max_s = 90000", "SW0203", "", "86400"),
+        ("reason = \"training\"", "reason = \"lunch\"", "SW0204", "", "lunch"),
         ("name = \"demo\"", "name = \"d m\"", "SW0203", "", "letters"),
     ];
     for (from, to, code, place, words) in table {
@@ -543,10 +330,7 @@ fn mistakes_name_code_line_and_remedy() {
         let line = format!("site.toml:{}", before.split('\n').count());
         let place = if place.is_empty() { &line } else { place };
         assert_eq!(fault.code, code, "{message}");
-        assert!(
-            message.contains(&format!("{place}:")),
-            "{message} names {place}"
-        );
+        assert!(message.contains(&format!("{place}:")), "{message} names {place}");
         assert!(message.contains(words), "{message} says {words}");
     }
 }
@@ -580,28 +364,14 @@ fn trunks_are_listed_in_order_with_weights() {
         );
     let site = read("s", &text, &attachments()).expect("valid").site;
     let trunk = site.trunks.get(&"peer".into()).expect("a trunk");
-    let weights: Vec<(&str, u32)> = trunk
-        .destinations
-        .iter()
-        .map(|one| (one.what.as_str(), one.weight))
-        .collect();
-    assert_eq!(
-        weights,
-        [("sip:127.0.0.50:5070", 3), ("sip:127.0.0.51:5070", 0)]
-    );
+    let weights: Vec<(&str, u32)> = trunk.destinations.iter().map(|one| (one.what.as_str(), one.weight)).collect();
+    assert_eq!(weights, [("sip:127.0.0.50:5070", 3), ("sip:127.0.0.51:5070", 0)]);
     assert_eq!((trunk.cps, trunk.failover_ms), (10, 2_000));
-    let own = CallerId::Own {
-        strip: 1,
-        prepend: "+49".to_owned(),
-    };
+    let own = CallerId::Own { strip: 1, prepend: "+49".to_owned() };
     assert_eq!(trunk.caller_id, own);
     let route = site.routes.iter().find(|route| route.prefix == "9");
-    let trunks: Vec<String> = route
-        .expect("a route")
-        .trunks
-        .iter()
-        .map(|one| format!("{} {}", one.what, one.weight))
-        .collect();
+    let trunks: Vec<String> =
+        route.expect("a route").trunks.iter().map(|one| format!("{} {}", one.what, one.weight)).collect();
     assert_eq!(trunks, ["other 2", "peer 1"]);
     let old = super::read("s", GOOD, &attachments()).expect("valid").site;
     assert_eq!(
@@ -638,19 +408,10 @@ fn an_unknown_skill_is_refused_when_no_agent_has_it() {
 #[test]
 fn the_difference_is_told_in_lines() {
     let old = read("s", GOOD, &attachments()).expect("valid").site;
-    assert_eq!(
-        diff::difference(Some(&old), &old),
-        diff::Difference::default()
-    );
+    assert_eq!(diff::difference(Some(&old), &old), diff::Difference::default());
     let text = GOOD
-        .replace(
-            "ring_s = 15",
-            "ring_s = 20\nsl_s = 30\nsl_formula = \"SL-A\"",
-        )
-        .replace(
-            "name = \"demo\"",
-            "name = \"demo\"\ntimezone = \"Asia/Shanghai\"\nrecords_days = 30",
-        )
+        .replace("ring_s = 15", "ring_s = 20\nsl_s = 30\nsl_formula = \"SL-A\"")
+        .replace("name = \"demo\"", "name = \"demo\"\ntimezone = \"Asia/Shanghai\"\nrecords_days = 30")
         .replace("1001-1020", "1001-1021")
         .replace("[[route]]\nprefix = \"99\"\ntrunk = \"peer\"\n", "")
         .replace("s01-s03", "s01-s02")
@@ -674,11 +435,7 @@ fn the_difference_is_told_in_lines() {
     assert!(changed.queues.contains(&QueueName::from("main")));
     assert!(changed.agents.contains(&AgentId::from("s03")));
     let first = diff::difference(None, &old);
-    assert!(
-        first.lines.iter().all(|line| line.starts_with("+ ")),
-        "{:?}",
-        first.lines
-    );
+    assert!(first.lines.iter().all(|line| line.starts_with("+ ")), "{:?}", first.lines);
 }
 
 #[test]
@@ -700,9 +457,7 @@ fn impossible_service_address_is_refused_with_its_line() {
         "127.0.0.1",
     ] {
         let fault = read_at(address).map(|_| ()).expect_err(address);
-        let line = GOOD
-            .lines()
-            .position(|line| line.starts_with("service_addresses"));
+        let line = GOOD.lines().position(|line| line.starts_with("service_addresses"));
         let place = format!("site.toml:{}", line.expect("there") + 2);
         assert!(fault.to_string().contains(&place), "{fault}");
     }
@@ -715,11 +470,7 @@ fn each_ipv6_service_address_accompanies_an_ipv4_one() {
         read("site.toml", &text, &attachments())
     };
     let pairs = "\"127.0.0.1\", \"127.0.0.2\", \"fd00::1\", \"fd00::2\"";
-    for valid in [
-        pairs,
-        "\"127.0.0.1\", \"fd00::1\"",
-        "\"fd00::1\", \"fd00::2\"",
-    ] {
+    for valid in [pairs, "\"127.0.0.1\", \"fd00::1\"", "\"fd00::1\", \"fd00::2\""] {
         read_as(valid).expect(valid);
     }
     let fault = read_as("\"fd00::1\", \"127.0.0.1\", \"fd00::2\"").map(drop);
@@ -734,11 +485,7 @@ fn reasons_for_a_pause_may_have_several_words() {
         read("site.toml", &text, &attachments()).map(|read| read.site.pauses)
     };
     let pauses = pause("lunch (until 2 p.m.)").expect("valid");
-    assert!(
-        pauses
-            .iter()
-            .any(|pause| pause.reason == "lunch (until 2 p.m.)")
-    );
+    assert!(pauses.iter().any(|pause| pause.reason == "lunch (until 2 p.m.)"));
     for reason in ["", " lunch", "a\\tb"] {
         assert!(pause(reason).is_err(), "{reason:?}");
     }

@@ -13,9 +13,7 @@ const TURNS_MAX: usize = 100;
 type ScenarioKey = SiteKey<ScenarioSpec>;
 
 pub(super) const TRAINING: &[ScenarioKey] = &[
-    ScenarioKey::manual("name", "\"late-order\"", "name of the scenario")
-        .since(2)
-        .required(),
+    ScenarioKey::manual("name", "\"late-order\"", "name of the scenario").since(2).required(),
     ScenarioKey::custom(
         "turns",
         "[{ play = \"hello.wav\" }]",
@@ -31,57 +29,27 @@ pub(super) const TRAINING: &[ScenarioKey] = &[
     .since(2)
     .required()
     .display_with(|spec| words::list(spec.turns.iter().map(|turn| words::audio_hash(Some(turn))))),
-    ScenarioKey::seconds(
-        "silence_s",
-        "2",
-        1..=60,
-        "silence that ends the trainee's reply",
-        |spec| &mut spec.silence_ms,
-    )
+    ScenarioKey::seconds("silence_s", "2", 1..=60, "silence that ends the trainee's reply", |spec| {
+        &mut spec.silence_ms
+    })
     .since(2),
-    ScenarioKey::seconds(
-        "reply_s",
-        "120",
-        1..=600,
-        "maximum length of a reply",
-        |spec| &mut spec.reply_ms,
-    )
-    .since(2),
-    ScenarioKey::bound(
-        "scorecard",
-        "\"service\"",
-        "scorecard of the review",
-        |spec| bind::scorecard(&mut spec.scorecard),
-    )
+    ScenarioKey::seconds("reply_s", "120", 1..=600, "maximum length of a reply", |spec| &mut spec.reply_ms).since(2),
+    ScenarioKey::bound("scorecard", "\"service\"", "scorecard of the review", |spec| {
+        bind::scorecard(&mut spec.scorecard)
+    })
     .since(2)
     .required(),
 ];
 
 impl SiteReader<'_> {
     /// Reads `[[training]]`, after the scorecards.
-    pub(super) fn training_scenario(
-        &mut self,
-        mut part: Part<'_, '_>,
-    ) -> Result<(), OperatorError> {
+    pub(super) fn training_scenario(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let spec = self.read_keys(&[TRAINING], &mut part)?;
         let name = read_name(&mut part, "name")?;
         if !(1..=TURNS_MAX).contains(&spec.turns.len()) {
-            let what = format!(
-                "training scenario {} has {} turns",
-                name.value,
-                spec.turns.len()
-            );
-            return Err(value_error(
-                what,
-                format!("list 1 to {TURNS_MAX}"),
-                name.place,
-            ));
+            let what = format!("training scenario {} has {} turns", name.value, spec.turns.len());
+            return Err(value_error(what, format!("list 1 to {TURNS_MAX}"), name.place));
         }
-        insert_unique(
-            &mut self.read.site.training,
-            "training scenario",
-            &name,
-            spec,
-        )
+        insert_unique(&mut self.read.site.training, "training scenario", &name, spec)
     }
 }

@@ -20,9 +20,7 @@ type EndpointKey = SiteKey<TranscriptionSpec>;
 type KeywordKey = SiteKey<KeywordSpec>;
 
 pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
-    EndpointKey::manual("name", "\"whisper\"", "name shown in alarms")
-        .since(2)
-        .required(),
+    EndpointKey::manual("name", "\"whisper\"", "name shown in alarms").since(2).required(),
     EndpointKey::text(
         "url",
         "\"https://stt.example/v1/audio/transcriptions\"",
@@ -40,26 +38,17 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
     .since(2)
     .required()
     .display_with(|spec| spec.url.clone()),
-    EndpointKey::bound(
-        "model",
-        "\"whisper-large-v3\"",
-        "model name; `whisper-1` by default",
-        |spec| bind::parsed(&mut spec.model, single_line),
-    )
+    EndpointKey::bound("model", "\"whisper-large-v3\"", "model name; `whisper-1` by default", |spec| {
+        bind::parsed(&mut spec.model, single_line)
+    })
     .since(2),
     EndpointKey::text(
         "language",
         "\"en\"",
         "ISO 639-1 code; by default, the engine decides for each utterance",
         |_, spec, text| {
-            if !(2..=8).contains(&text.value.len())
-                || !text.value.bytes().all(|byte| byte.is_ascii_lowercase())
-            {
-                return Err(invalid_value(
-                    &text,
-                    "a language code",
-                    "use a code such as en or zh",
-                ));
+            if !(2..=8).contains(&text.value.len()) || !text.value.bytes().all(|byte| byte.is_ascii_lowercase()) {
+                return Err(invalid_value(&text, "a language code", "use a code such as en or zh"));
             }
             spec.language = Some(text.value);
             Ok(())
@@ -67,12 +56,9 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
     )
     .since(2)
     .display_with(|spec| words::optional(spec.language.as_ref())),
-    EndpointKey::bound(
-        "prompt",
-        "\"Acme, SEPA\"",
-        "vocabulary and spelling hint for the engine",
-        |spec| bind::parsed(&mut spec.prompt, single_line),
-    )
+    EndpointKey::bound("prompt", "\"Acme, SEPA\"", "vocabulary and spelling hint for the engine", |spec| {
+        bind::parsed(&mut spec.prompt, single_line)
+    })
     .since(2),
     EndpointKey::bound(
         "queues",
@@ -89,10 +75,7 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
         |spec| &mut spec.mask_digits,
     )
     .since(2),
-    EndpointKey::number("concurrency", "1", 1..=16, "requests at a time", |spec| {
-        &mut spec.concurrency
-    })
-    .since(2),
+    EndpointKey::number("concurrency", "1", 1..=16, "requests at a time", |spec| &mut spec.concurrency).since(2),
     EndpointKey::manual(
         "secret_file",
         "\"shop.secret\"",
@@ -100,12 +83,9 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
     )
     .since(2)
     .display_with(|spec| words::secret(spec.has_secret)),
-    EndpointKey::flag(
-        "inside",
-        "false",
-        "whether the URL may use `http:`, or a loopback or private address",
-        |spec| &mut spec.inside,
-    )
+    EndpointKey::flag("inside", "false", "whether the URL may use `http:`, or a loopback or private address", |spec| {
+        &mut spec.inside
+    })
     .since(2),
     EndpointKey::bound(
         "ca_file",
@@ -117,9 +97,7 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
 ];
 
 pub(super) const KEYWORD: &[KeywordKey] = &[
-    KeywordKey::manual("name", "\"churn\"", "name shown in reviews and transcripts")
-        .since(2)
-        .required(),
+    KeywordKey::manual("name", "\"churn\"", "name shown in reviews and transcripts").since(2).required(),
     KeywordKey::texts(
         "phrases",
         "[\"cancel*\", \"my lawyer\"]",
@@ -141,30 +119,19 @@ pub(super) const KEYWORD: &[KeywordKey] = &[
     .since(2)
     .required()
     .display_with(|spec| words::list(&spec.phrases)),
-    KeywordKey::text(
-        "speaker",
-        "\"customer\"",
-        "`customer` or `agent`; by default, either",
-        |_, spec, text| {
-            spec.speaker = Some(one_of(&text, "a speaker", &Speaker::ALL, Speaker::as_str)?);
-            Ok(())
-        },
-    )
+    KeywordKey::text("speaker", "\"customer\"", "`customer` or `agent`; by default, either", |_, spec, text| {
+        spec.speaker = Some(one_of(&text, "a speaker", &Speaker::ALL, Speaker::as_str)?);
+        Ok(())
+    })
     .since(2)
     .display_with(|spec| words::optional(spec.speaker.map(Speaker::as_str))),
-    KeywordKey::bound(
-        "queues",
-        "[\"main\"]",
-        "queues that it applies to; by default, all calls",
-        |spec| bind::queues(&mut spec.queues),
-    )
+    KeywordKey::bound("queues", "[\"main\"]", "queues that it applies to; by default, all calls", |spec| {
+        bind::queues(&mut spec.queues)
+    })
     .since(2),
-    KeywordKey::bound(
-        "scorecard",
-        "\"service\"",
-        "scorecard of the review",
-        |spec| bind::scorecard(&mut spec.scorecard),
-    )
+    KeywordKey::bound("scorecard", "\"service\"", "scorecard of the review", |spec| {
+        bind::scorecard(&mut spec.scorecard)
+    })
     .since(2)
     .required(),
 ];
@@ -175,36 +142,21 @@ impl SiteReader<'_> {
         let name = read_name(&mut part, "name")?;
         let url = part.location_of("url");
         if let Some((what, _)) = rejection_reason(&spec.url, spec.inside) {
-            return Err(value_error(
-                what,
-                "use a public https URL, or add inside = true",
-                url,
-            ));
+            return Err(value_error(what, "use a public https URL, or add inside = true", url));
         }
         if let Some(path) = part.text("secret_file")? {
             if is_cleartext(&spec.url) {
-                return Err(value_error(
-                    "the API key would be sent unencrypted",
-                    "use an https URL",
-                    url,
-                ));
+                return Err(value_error("the API key would be sent unencrypted", "use an https URL", url));
             }
             self.store_secret(TranscriptionSpec::secret(&name.value), &path)?;
             spec.has_secret = true;
         }
         let all = &mut self.read.site.transcription;
-        if let Some((other, _)) = all.iter().find(|(_, other)| {
-            other.queues == spec.queues || !other.queues.is_disjoint(&spec.queues)
-        }) {
-            let what = format!(
-                "transcription {} covers the same calls as {other}",
-                name.value
-            );
-            return Err(value_error(
-                what,
-                "give them different `queues`",
-                name.place,
-            ));
+        if let Some((other, _)) =
+            all.iter().find(|(_, other)| other.queues == spec.queues || !other.queues.is_disjoint(&spec.queues))
+        {
+            let what = format!("transcription {} covers the same calls as {other}", name.value);
+            return Err(value_error(what, "give them different `queues`", name.place));
         }
         insert_unique(all, "transcription", &name, spec)
     }
@@ -214,22 +166,12 @@ impl SiteReader<'_> {
         let spec = self.read_keys(&[KEYWORD], &mut part)?;
         let (name, site) = (read_name(&mut part, "name")?, &mut self.read.site);
         let (what, next) = if !(1..=PHRASES_MAX).contains(&spec.phrases.len()) {
-            (
-                format!("has {} phrases", spec.phrases.len()),
-                format!("list 1 to {PHRASES_MAX}"),
-            )
+            (format!("has {} phrases", spec.phrases.len()), format!("list 1 to {PHRASES_MAX}"))
         } else if site.transcription.is_empty() {
-            (
-                "needs transcripts".to_owned(),
-                "add a valid [[transcription]] section".to_owned(),
-            )
+            ("needs transcripts".to_owned(), "add a valid [[transcription]] section".to_owned())
         } else {
             return insert_unique(&mut site.keywords, "keyword rule", &name, spec);
         };
-        Err(value_error(
-            format!("keyword rule {} {what}", name.value),
-            next,
-            name.place,
-        ))
+        Err(value_error(format!("keyword rule {} {what}", name.value), next, name.place))
     }
 }

@@ -17,7 +17,8 @@ pub(super) const TREATMENT: &[QueueKey] = &[
     QueueKey::text("language", "\"en\"", super::language::MEANING, |reading, queue, text| {
         queue.treatment.language = reading.prompt_language(&text)?;
         Ok(())
-    }).since(1)
+    })
+    .since(1)
     .display_with(|queue| queue.treatment.language.code()),
     QueueKey::seconds(
         "announce_s",
@@ -25,19 +26,16 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         5..=3_600,
         "delay before the first announcement and between announcements; no announcements by default",
         |queue| &mut queue.treatment.announce_ms,
-    ).since(1),
-    QueueKey::flag(
-        "announce_position",
-        "true",
-        "whether to announce the caller's queue position",
-        |queue| &mut queue.treatment.position,
-    ).since(1),
-    QueueKey::flag(
-        "announce_wait",
-        "true",
-        "whether to announce the estimated wait time",
-        |queue| &mut queue.treatment.expected_wait,
-    ).since(1),
+    )
+    .since(1),
+    QueueKey::flag("announce_position", "true", "whether to announce the caller's queue position", |queue| {
+        &mut queue.treatment.position
+    })
+    .since(1),
+    QueueKey::flag("announce_wait", "true", "whether to announce the estimated wait time", |queue| {
+        &mut queue.treatment.expected_wait
+    })
+    .since(1),
     QueueKey::custom(
         "advert",
         "\"news.wav\"",
@@ -48,7 +46,8 @@ pub(super) const TREATMENT: &[QueueKey] = &[
             }
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .requires("advert_key")
     .display_with(|queue| match &queue.treatment.advert {
         Some((key, blob)) => format!("{} {}", key.as_char(), words::audio_hash(Some(blob))),
@@ -65,24 +64,21 @@ pub(super) const TREATMENT: &[QueueKey] = &[
             }
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .requires("exit_key")
     .display_with(|queue| {
         let exit = queue.treatment.exit.as_ref();
         words::optional(exit.map(|(key, to)| format!("{} {to}", key.as_char())))
     }),
-    QueueKey::manual(
-        "exit_key",
-        "\"0\"",
-        "DTMF digit that exits the queue",
-    ).since(1)
-    .requires("exit"),
+    QueueKey::manual("exit_key", "\"0\"", "DTMF digit that exits the queue").since(1).requires("exit"),
     QueueKey::text(
         "overflow",
         "\"extension:1001\"",
         "overflow destination for `max_wait_s` and `max_length`: any number `target`",
         |reading, _, text| reading.exit_target(&text).map(drop),
-    ).since(1),
+    )
+    .since(1),
     QueueKey::custom(
         "max_wait_s",
         "300",
@@ -94,7 +90,8 @@ pub(super) const TREATMENT: &[QueueKey] = &[
             }
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .requires("overflow")
     .display_with(|queue| {
         let limit = queue.treatment.max_wait.as_ref();
@@ -112,7 +109,8 @@ pub(super) const TREATMENT: &[QueueKey] = &[
             }
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .requires("overflow")
     .display_with(|queue| {
         let limit = queue.treatment.max_length.as_ref();
@@ -123,14 +121,16 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         "\"extension:1001\"",
         "destination when no eligible agent is on duty: any number `target`",
         |queue| bind::resolved(&mut queue.treatment.unstaffed, |reading, text| reading.exit_target(&text)),
-    ).since(1),
+    )
+    .since(1),
     QueueKey::seconds(
         "redial_s",
         "60",
         0..=3_600,
         "how long an abandoned call's queue position is kept for the same caller ID; 0 = off",
         |queue| &mut queue.treatment.redial_ms,
-    ).since(1),
+    )
+    .since(1),
     QueueKey::text(
         "callback_key",
         "\"1\"",
@@ -139,7 +139,8 @@ pub(super) const TREATMENT: &[QueueKey] = &[
             queue.treatment.callback = Some(Callback::with_defaults(parse_dtmf(&text)?));
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .display_with(|queue| {
         let callback = queue.treatment.callback.as_ref();
         let callback = callback.filter(|rule| !rule.messages_only);
@@ -151,23 +152,18 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         0..=3_600,
         "wait time before a callback is offered and its digit accepted",
         |queue| &mut callback(queue).after_ms,
-    ).since(1)
+    )
+    .since(1)
     .requires("callback_key"),
-    QueueKey::number(
-        "callback_attempts",
-        "3",
-        1..=20,
-        "maximum callback attempts",
-        |queue| &mut callback(queue).attempts,
-    ).since(1)
+    QueueKey::number("callback_attempts", "3", 1..=20, "maximum callback attempts", |queue| {
+        &mut callback(queue).attempts
+    })
+    .since(1)
     .requires("callback_key"),
-    QueueKey::seconds(
-        "callback_pause_s",
-        "600",
-        10..=86_400,
-        "callback retry interval",
-        |queue| &mut callback(queue).pause_ms,
-    ).since(1)
+    QueueKey::seconds("callback_pause_s", "600", 10..=86_400, "callback retry interval", |queue| {
+        &mut callback(queue).pause_ms
+    })
+    .since(1)
     .requires("callback_key"),
     QueueKey::text(
         "callback_prefix",
@@ -181,7 +177,8 @@ pub(super) const TREATMENT: &[QueueKey] = &[
             callback(queue).prefix = text.value;
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .requires("callback_key")
     .display_with(|queue| {
         let callback = queue.treatment.callback.as_ref();
@@ -196,18 +193,17 @@ pub(super) const TREATMENT: &[QueueKey] = &[
             callback(queue).hours = Some(reading.hours_named(&text)?);
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .requires("callback_key")
     .display_with(|queue| {
         let callback = queue.treatment.callback.as_ref();
         words::optional(callback.and_then(|rule| rule.hours.as_ref()))
     }),
-    QueueKey::enumeration(
-        "callback_first",
-        "\"customer\"",
-        "which party a callback dials first",
-        |queue| &mut callback(queue).first,
-    ).since(1)
+    QueueKey::enumeration("callback_first", "\"customer\"", "which party a callback dials first", |queue| {
+        &mut callback(queue).first
+    })
+    .since(1)
     .requires("callback_key"),
 ];
 
@@ -224,8 +220,7 @@ pub(super) fn check(queue: &QueueSpec, part: &Part<'_, '_>) -> Result<(), Operat
         Err(value_error(what, next, place))
     };
     let told = treatment.position || treatment.expected_wait;
-    let offered =
-        treatment.exit.is_some() || treatment.advert.is_some() || treatment.callback.is_some();
+    let offered = treatment.exit.is_some() || treatment.advert.is_some() || treatment.callback.is_some();
     if treatment.announce_ms > 0 && !told && !offered {
         return fault(
             "announce_s",
@@ -253,24 +248,14 @@ pub(super) fn ineffective_key_warnings(queue: &QueueSpec, part: &Part<'_, '_>) -
     let is_silent = treatment.announce_ms == 0;
     let is_unlimited = treatment.max_wait.is_none() && treatment.max_length.is_none();
     let keys = [
-        (
-            "announce_position",
-            is_silent && treatment.position,
-            "`announce_s`",
-        ),
-        (
-            "announce_wait",
-            is_silent && treatment.expected_wait,
-            "`announce_s`",
-        ),
+        ("announce_position", is_silent && treatment.position, "`announce_s`"),
+        ("announce_wait", is_silent && treatment.expected_wait, "`announce_s`"),
         ("overflow", is_unlimited, "`max_wait_s` or `max_length`"),
     ];
-    let warnings = keys
-        .into_iter()
-        .filter_map(|(key, is_ineffective, needed)| {
-            let place = part.key_location(key).filter(|_| is_ineffective)?;
-            Some(format!("{place}: `{key}` has no effect without {needed}"))
-        });
+    let warnings = keys.into_iter().filter_map(|(key, is_ineffective, needed)| {
+        let place = part.key_location(key).filter(|_| is_ineffective)?;
+        Some(format!("{place}: `{key}` has no effect without {needed}"))
+    });
     warnings.collect()
 }
 
@@ -287,10 +272,7 @@ impl SiteReader<'_> {
         let next = "remove the destination from one of these queues, or route it to an extension";
         let fault = OperatorError::new(code::SITE_VALUE, what, next);
         let second = round.get(1).map(QueueName::as_str);
-        let place = self
-            .ways
-            .iter()
-            .find(|way| Some(way.value.as_str()) == second);
+        let place = self.ways.iter().find(|way| Some(way.value.as_str()) == second);
         Err(match place {
             Some(way) => fault.at(way.place.clone()),
             None => fault,

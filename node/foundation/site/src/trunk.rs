@@ -10,10 +10,7 @@ use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{TrunkKey, one_of};
-use super::read::{
-    Part, SiteReader, check_reference, duplicate, insert_unique, invalid_value, read_name,
-    value_error,
-};
+use super::read::{Part, SiteReader, check_reference, duplicate, insert_unique, invalid_value, read_name, value_error};
 use super::{carrier, secure, slips, sources, tables, words};
 use crate::limits;
 
@@ -159,11 +156,7 @@ impl SiteReader<'_> {
     }
 
     /// The target `outside:NUMBER`, with the number as a route takes it.
-    pub(super) fn external_target(
-        &self,
-        text: &Located<String>,
-        wanted: &str,
-    ) -> Result<Target, OperatorError> {
+    pub(super) fn external_target(&self, text: &Located<String>, wanted: &str) -> Result<Target, OperatorError> {
         if !text.value.starts_with("outside:") {
             return Err(invalid_value(text, wanted, &self.target_hint(&text.value)));
         }
@@ -187,19 +180,14 @@ impl SiteReader<'_> {
         })
     }
 
-    pub(super) fn trunks_of(
-        &self,
-        route: &mut RouteSpec,
-        texts: &[Located<String>],
-    ) -> Result<(), OperatorError> {
+    pub(super) fn trunks_of(&self, route: &mut RouteSpec, texts: &[Located<String>]) -> Result<(), OperatorError> {
         let known = self.read.site.trunks.keys().map(TrunkName::as_str);
         route.trunks = choices(texts, |text| {
             check_reference("trunk", &text.value, &text.place, known.clone())?;
             let name = TrunkName::from(text.value.as_str());
             let spec = self.read.site.trunks.get(&name);
             if spec.is_some_and(|spec| spec.destinations.is_empty()) {
-                let what =
-                    format!("trunk {name} cannot place outbound calls: it has no `destinations`");
+                let what = format!("trunk {name} cannot place outbound calls: it has no `destinations`");
                 let next = "add destinations = [\"sip:HOST\"] to the trunk, or remove the trunk from the route";
                 return Err(value_error(what, next, &text.place));
             }
@@ -253,9 +241,7 @@ fn choices<T: PartialEq>(
 fn caller_id(text: &Located<String>) -> Result<CallerId, OperatorError> {
     let is_number = |digits: &str| {
         let letters = |one: char| one.is_ascii_digit() || "+*#".contains(one);
-        !digits.is_empty()
-            && digits.len() <= limits::NAME_LETTERS_MAX
-            && digits.chars().all(letters)
+        !digits.is_empty() && digits.len() <= limits::NAME_LETTERS_MAX && digits.chars().all(letters)
     };
     let refused = || {
         let next = "use a number such as \"+4930123450\", \"pass\", \"strip:N\", \"prepend:DIGITS\" or \
@@ -266,9 +252,7 @@ fn caller_id(text: &Located<String>) -> Result<CallerId, OperatorError> {
         return Ok(CallerId::default());
     }
     // As for an extension.
-    if let Some(number) =
-        numbering::strip_separators(&text.value).filter(|number| is_number(number))
-    {
+    if let Some(number) = numbering::strip_separators(&text.value).filter(|number| is_number(number)) {
         return Ok(CallerId::Fixed(number));
     }
     if let Some(number) = text.value.strip_prefix("fixed:") {

@@ -56,57 +56,35 @@ pub(super) fn to_csv(users: &[User]) -> Option<Vec<u8>> {
 }
 
 /// The enabled rows of a table, and warnings.
-pub(super) fn read_table(
-    site: &Site,
-    file: &str,
-    bytes: &[u8],
-) -> Result<(Vec<User>, Vec<String>), OperatorError> {
+pub(super) fn read_table(site: &Site, file: &str, bytes: &[u8]) -> Result<(Vec<User>, Vec<String>), OperatorError> {
     let sheet = Sheet::new(file, bytes);
-    let (mut users, mut warnings) = sheet.read(
-        site,
-        &pbx::extensions(),
-        pbx::require_extensions,
-        limits::EXTENSIONS_MAX,
-        |table, row| {
+    let (mut users, mut warnings) =
+        sheet.read(site, &pbx::extensions(), pbx::require_extensions, limits::EXTENSIONS_MAX, |table, row| {
             let mut user = User::read(table, row)?;
             user.defer_follow_me();
             // A site that already names an export must not start recording with an upgrade.
             if let Some(rule) = user.record.take_if(|_| !table.has("record")) {
-                user.notes.push(format!(
-                    "recording columns ignored: add a `record` column with \"{rule}\""
-                ));
+                user.notes.push(format!("recording columns ignored: add a `record` column with \"{rule}\""));
             }
             Ok(user)
-        },
-    )?;
-    warnings.extend(
-        users
-            .extract_if(.., |user| user.is_disabled)
-            .flat_map(|user| user.warnings(file)),
-    );
+        })?;
+    warnings.extend(users.extract_if(.., |user| user.is_disabled).flat_map(|user| user.warnings(file)));
     Ok((users, warnings))
 }
 
 pub(super) fn record_rule(user: &User) -> Option<RecordRule> {
-    RecordRule::ALL
-        .into_iter()
-        .find(|rule| user.record == Some(rule.as_str()))
+    RecordRule::ALL.into_iter().find(|rule| user.record == Some(rule.as_str()))
 }
 
 pub(super) fn mailbox(user: &User) -> MailboxSpec {
     let owner = MailboxOwner::Extension(Extension::from(user.extension.as_str()));
-    MailboxSpec {
-        pin: user.pin.clone(),
-        email: user.email.clone(),
-        ..MailboxSpec::for_owner(owner)
-    }
+    MailboxSpec { pin: user.pin.clone(), email: user.email.clone(), ..MailboxSpec::for_owner(owner) }
 }
 
 /// Whether a caller ID is one of the site's numbers or a trunk's caller ID.
 pub(super) fn is_own_number(site: &Site, directory: &Directory, number: &str) -> bool {
     let whole = |number: &str| numbering::e164(&site.numbering, number);
-    let is_same =
-        |own: &String| own == number || whole(own).is_some_and(|own| whole(number) == Some(own));
+    let is_same = |own: &String| own == number || whole(own).is_some_and(|own| whole(number) == Some(own));
     let mut trunks = site.trunks.values();
     if trunks.any(|one| matches!(&one.caller_id, CallerId::Fixed(own) if is_same(own))) {
         return true;
@@ -119,21 +97,15 @@ pub(super) fn is_own_number(site: &Site, directory: &Directory, number: &str) ->
 impl SiteReader<'_> {
     /// Reads an extension table and adds its voicemail boxes, unless a `[[mailbox]]` defines them.
     pub(super) fn users(&mut self, file: &Located<String>) -> Result<Vec<User>, OperatorError> {
-        let (mut users, warnings) =
-            read_table(&self.read.site, &file.value, self.attachment(file)?)?;
+        let (mut users, warnings) = read_table(&self.read.site, &file.value, self.attachment(file)?)?;
         self.read.ineffective.extend(warnings);
         let defined: BTreeSet<String> = self.mailboxes.iter().cloned().collect();
         for user in &mut users {
             if user.voicemail && defined.contains(&user.extension) {
-                user.notes
-                    .push("voicemail columns ignored: a [[mailbox]] overrides them".to_owned());
+                user.notes.push("voicemail columns ignored: a [[mailbox]] overrides them".to_owned());
             } else if user.voicemail {
                 let spec = mailbox(user);
-                self.read
-                    .site
-                    .mailboxes
-                    .all
-                    .insert(spec.owner.mailbox(), spec);
+                self.read.site.mailboxes.all.insert(spec.owner.mailbox(), spec);
                 self.mailboxes.push(user.extension.clone());
             }
             self.read.ineffective.extend(user.warnings(&file.value));
@@ -156,10 +128,7 @@ impl SiteReader<'_> {
             spec.emergency_caller_id = Some(super::emergency::caller_id(number, place)?);
         }
         if let Some(number) = &user.caller_id {
-            let number = Located {
-                value: number.clone(),
-                place: place.to_owned(),
-            };
+            let number = Located { value: number.clone(), place: place.to_owned() };
             spec.caller_id = Some(self.external_caller_id(number)?);
         }
         Ok(())
@@ -167,23 +136,12 @@ impl SiteReader<'_> {
 
     /// The digits of a number that people outside are shown. Whether it is one of the company is checked
     /// when all are known.
-    pub(super) fn external_caller_id(
-        &mut self,
-        text: Located<String>,
-    ) -> Result<String, OperatorError> {
+    pub(super) fn external_caller_id(&mut self, text: Located<String>) -> Result<String, OperatorError> {
         let digits = numbering::strip_separators(&text.value);
         let digits = digits.filter(|digits| numbering::is_number(digits));
-        let digits = digits.ok_or_else(|| {
-            invalid_value(
-                &text,
-                "a valid phone number",
-                "use a number such as +4930123450",
-            )
-        })?;
-        self.shown.push(Located {
-            value: digits.clone(),
-            place: text.place,
-        });
+        let digits =
+            digits.ok_or_else(|| invalid_value(&text, "a valid phone number", "use a number such as +4930123450"))?;
+        self.shown.push(Located { value: digits.clone(), place: text.place });
         Ok(digits)
     }
 
@@ -195,10 +153,7 @@ impl SiteReader<'_> {
             return Ok(());
         }
         let directory = Directory::from_site(site);
-        let other = self
-            .shown
-            .iter()
-            .find(|one| !is_own_number(site, &directory, &one.value));
+        let other = self.shown.iter().find(|one| !is_own_number(site, &directory, &one.value));
         let Some(other) = other else {
             return Ok(());
         };
@@ -217,24 +172,13 @@ mod tests {
         let text = "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\ndomain = \"t.example\"\n\
             [[extension]]\nfile = \"u.csv\"\n[[number]]\nnumber = \"40\"\ntarget = \"mailbox:31\"\n";
         let read = |bytes: &[u8]| {
-            crate::read(
-                "site.toml",
-                text,
-                &[("u.csv".to_owned(), bytes.to_vec())].into(),
-            )
-            .expect("valid")
+            crate::read("site.toml", text, &[("u.csv".to_owned(), bytes.to_vec())].into()).expect("valid")
         };
-        let first = read(
-            "Password;Extension;Name;Room;Pickup;VMPIN\r\na,b;31;陈晓明;7;desk;0815\r\n;;\r\n"
-                .as_bytes(),
-        );
+        let first = read("Password;Extension;Name;Room;Pickup;VMPIN\r\na,b;31;陈晓明;7;desk;0815\r\n;;\r\n".as_bytes());
         let extension = Extension::from("31");
         assert_eq!(first.passwords[&extension], "a,b");
         let spec = &first.site.extensions[&extension];
-        assert_eq!(
-            (spec.name.as_deref(), spec.pickup.as_deref()),
-            (Some("陈晓明"), Some("desk"))
-        );
+        assert_eq!((spec.name.as_deref(), spec.pickup.as_deref()), (Some("陈晓明"), Some("desk")));
         let mailbox = first.site.mailboxes.all.values().next().expect("one");
         assert_eq!(mailbox.pin.as_deref(), Some("0815"));
         assert_eq!(first.ineffective, ["u.csv: ignored columns: Room"]);
@@ -246,10 +190,7 @@ mod tests {
         let table = "extension;password;name\n1001;geheim;\"Lee, Ann\"\n1002;x;\n";
         let kept = without_passwords(&Site::default(), table.as_bytes()).expect("readable");
         let kept = String::from_utf8(kept).expect("text");
-        assert_eq!(
-            kept,
-            "extension,password,name\n1001,,\"Lee, Ann\"\n1002,,\n"
-        );
+        assert_eq!(kept, "extension,password,name\n1001,,\"Lee, Ann\"\n1002,,\n");
     }
 
     #[test]
@@ -263,10 +204,7 @@ mod tests {
             ("extension,password\n1001,\"a\n1002,b\n", "u.csv:2", "quote"),
         ] {
             let fault = read_table(&Site::default(), "u.csv", text.as_bytes()).expect_err(place);
-            assert_eq!(
-                (&*fault.code, fault.place.as_deref()),
-                ("SW0209", Some(place))
-            );
+            assert_eq!((&*fault.code, fault.place.as_deref()), ("SW0209", Some(place)));
             assert!(fault.to_string().contains(words), "{fault}");
         }
     }

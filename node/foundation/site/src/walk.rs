@@ -77,14 +77,8 @@ pub fn simulate(
     let mut given = walker.keys.split(',');
     let begins = script.to_string();
     let client = client_of(site, &script);
-    let (mut run, mut next) = ScriptRun::begin(
-        script,
-        (0, walker.number, client),
-        walker.data,
-        Vec::new(),
-        site,
-        is_open,
-    );
+    let (mut run, mut next) =
+        ScriptRun::begin(script, (0, walker.number, client), walker.data, Vec::new(), site, is_open);
     let (mut answering, mut steps) = (DigitCollector::default(), Vec::new());
     while matches!(next, IvrAction::Hears | IvrAction::LooksUp | IvrAction::Bot) {
         if let Some((step, after)) = mock_bot(&mut run, &walker.bot, (site, is_open)) {
@@ -109,8 +103,7 @@ pub fn simulate(
         };
         let is_recorded = run.record_step(site).is_some();
         let answered = run.handle_input(site, is_open, &answer);
-        let is_taken = is_recorded
-            || run.notice.is_none() && (answered.chosen.is_some() || run.offered.is_some());
+        let is_taken = is_recorded || run.notice.is_none() && (answered.chosen.is_some() || run.offered.is_some());
         let (after, speaks) = spoken(&mut run, answered.next, walker.is_silent, (site, is_open));
         next = after;
         let (presses, wrong) = match answer {
@@ -139,20 +132,13 @@ pub fn simulate(
         | IvrAction::Speaks
         | IvrAction::Bot => "hang_up".to_owned(),
     };
-    api::FlowTest {
-        begins,
-        ends,
-        steps,
-    }
+    api::FlowTest { begins, ends, steps }
 }
 
 /// The client of the first number that targets a menu or flow.
 fn client_of(site: &Site, script: &Script) -> Option<ClientName> {
     let target = Target::Script(script.clone());
-    let (number, _) = site
-        .numbers
-        .iter()
-        .find(|(_, spec)| spec.target == target)?;
+    let (number, _) = site.numbers.iter().find(|(_, spec)| spec.target == target)?;
     site.client_of_number(number).cloned()
 }
 
@@ -180,11 +166,7 @@ fn mock_bot(
     let (place, bot) = (run.script.to_string(), &run.bot_step(site)?.bot);
     let (status, next) = run.apply_bot_report(site, is_open, bot, report.clone());
     let mut result = format!("bot {bot} {status} (simulated)");
-    let is_declared = |name: &&String| {
-        site.bots
-            .get(bot)
-            .is_some_and(|spec| spec.fields.contains(*name))
-    };
+    let is_declared = |name: &&String| site.bots.get(bot).is_some_and(|spec| spec.fields.contains(*name));
     for name in report.data.keys().filter(|name| !is_declared(name)) {
         result.push_str(&format!("; {name} is not in `fields`"));
     }
@@ -267,11 +249,7 @@ fn answer<'k>(
 ) -> CollectedInput {
     let mut answer = answering.drain_type_ahead(expects);
     if answer.is_none() && *expects != ExpectedInput::Nothing {
-        let keys = if answering.has_partial_input() {
-            ""
-        } else {
-            given.next().unwrap_or_default()
-        };
+        let keys = if answering.has_partial_input() { "" } else { given.next().unwrap_or_default() };
         answering.prompt_finished();
         for key in keys.chars().filter_map(DtmfDigit::parse) {
             // Keys behind an answer are kept for the next question.
@@ -355,13 +333,7 @@ steps = [
     /// The prompts with their answers, and where the call goes on.
     fn walked(name: &str, keys: &str, is_open: bool) -> String {
         let sound = include_bytes!("../../../demo/hello.wav");
-        let files = [
-            "menu.wav",
-            "hello.wav",
-            "order.wav",
-            "code.wav",
-            "again.wav",
-        ];
+        let files = ["menu.wav", "hello.wav", "order.wav", "code.wav", "again.wav"];
         let files = files.map(|name| (name.to_owned(), sound.to_vec()));
         let site = crate::read("site.toml", SITE, &BTreeMap::from(files));
         let site = site.expect("valid").site;
@@ -372,9 +344,7 @@ steps = [
                 SimulatedLookup::Secret(question) => question.key.reveal(),
             };
             match key {
-                "+491" | "+491/4711" => {
-                    MenuAnswer::Found([("state".to_owned(), "sent".to_owned())].into())
-                }
+                "+491" | "+491/4711" => MenuAnswer::Found([("state".to_owned(), "sent".to_owned())].into()),
                 "+492" | "+492/4711" => MenuAnswer::Silence,
                 _ => MenuAnswer::Unknown,
             }
@@ -407,47 +377,15 @@ steps = [
             ("main", "", "menu -, menu -, hang_up"),
             ("menu:main", "1", "menu 1, queue:main"),
             ("main", "5,1", "menu 5?, menu 1, queue:main"),
-            (
-                "main",
-                "9,9,,1",
-                "menu 9, menu 9, menu -, menu 1, queue:main",
-            ),
-            (
-                "main",
-                "2,1234",
-                "menu 2, hello -, order 1234, extension:1001",
-            ),
-            (
-                "main",
-                "21234",
-                "menu 2, hello -, order 1234, extension:1001",
-            ),
-            (
-                "order",
-                "123,123456,4711",
-                "hello -, order 123?, order 123456, code secret, queue:main",
-            ),
-            (
-                "flow:order",
-                "12345#,4712,1",
-                "hello -, order 12345, code secret?, menu 1, queue:main",
-            ),
-            (
-                "count",
-                "205",
-                "How many? 205, You get two hundred and five. -, hang_up",
-            ),
-            (
-                "known",
-                "+491 ",
-                "orders +491: found, Your order is sent. -, extension:1001",
-            ),
+            ("main", "9,9,,1", "menu 9, menu 9, menu -, menu 1, queue:main"),
+            ("main", "2,1234", "menu 2, hello -, order 1234, extension:1001"),
+            ("main", "21234", "menu 2, hello -, order 1234, extension:1001"),
+            ("order", "123,123456,4711", "hello -, order 123?, order 123456, code secret, queue:main"),
+            ("flow:order", "12345#,4712,1", "hello -, order 12345, code secret?, menu 1, queue:main"),
+            ("count", "205", "How many? 205, You get two hundred and five. -, hang_up"),
+            ("known", "+491 ", "orders +491: found, Your order is sent. -, extension:1001"),
             ("known", "+492 ", "orders +492: no answer, queue:main"),
-            (
-                "known",
-                "+493 1",
-                "orders +493: unknown, menu 1, queue:main",
-            ),
+            ("known", "+493 1", "orders +493: unknown, menu 1, queue:main"),
             ("known", "1", "menu 1, queue:main"),
             (
                 "proof",
@@ -455,21 +393,9 @@ steps = [
                 "Your PIN? secret?, orders with secure input: unknown, Your PIN? secret, orders with secure \
                  input: found, extension:1001",
             ),
-            (
-                "proof",
-                "+492 4711,1",
-                "Your PIN? secret, orders with secure input: no answer, menu 1, queue:main",
-            ),
-            (
-                "complaint",
-                "1,2,#",
-                "What is wrong? speaks, again 1, again 2, again #, hello -, queue:main",
-            ),
-            (
-                "complaint",
-                "silent 1",
-                "What is wrong? -, What is wrong? -, menu 1, queue:main",
-            ),
+            ("proof", "+492 4711,1", "Your PIN? secret, orders with secure input: no answer, menu 1, queue:main"),
+            ("complaint", "1,2,#", "What is wrong? speaks, again 1, again 2, again #, hello -, queue:main"),
+            ("complaint", "silent 1", "What is wrong? -, What is wrong? -, menu 1, queue:main"),
         ] {
             assert_eq!(walked(name, keys, true), wanted, "{name} {keys}");
         }

@@ -18,9 +18,7 @@ pub fn warnings(site: &Site) -> Vec<String> {
     let unanswered = site.emergency_here.iter();
     let unanswered = unanswered.filter(|number| !site.numbers.contains_key(*number));
     found.extend(unanswered.map(|number| {
-        format!(
-            "emergency_here lists {number}, but no internal number answers it: calls go to emergency services"
-        )
+        format!("emergency_here lists {number}, but no internal number answers it: calls go to emergency services")
     }));
     found.extend(unled(site));
     found.extend(super::script::attendant::directory_warning(site));
@@ -42,11 +40,7 @@ pub fn missing_smtp_warning(site: &Site) -> Option<String> {
     let mailboxes = site.mailboxes.all.values();
     let mailboxes = mailboxes.filter_map(|mailbox| mailbox.email.as_ref());
     let owners = site.targets.values().flat_map(|target| &target.email);
-    let all: BTreeSet<&str> = reports
-        .chain(mailboxes)
-        .chain(owners)
-        .map(String::as_str)
-        .collect();
+    let all: BTreeSet<&str> = reports.chain(mailboxes).chain(owners).map(String::as_str).collect();
     let first = all.first()?;
     let others = match all.len() {
         1 => String::new(),
@@ -74,9 +68,8 @@ fn unled(site: &Site) -> Vec<String> {
     let reached = describe::reachable_targets(site);
     let groups = site.ring_groups.keys();
     let unled = groups.filter(|name| !reached.contains(&format!("ring_group:{name}")));
-    let told = unled.map(|name| {
-        format!("nothing routes to ring group {name}: set its `numbers`, or use it as a target")
-    });
+    let told =
+        unled.map(|name| format!("nothing routes to ring group {name}: set its `numbers`, or use it as a target"));
     told.collect()
 }
 
@@ -86,15 +79,10 @@ fn not_called_back(site: &Site) -> Vec<String> {
         return Vec::new();
     }
     let may_take = |route: &RouteSpec, beginning: &str| {
-        route.permits(None)
-            && (beginning.starts_with(&route.prefix) || route.prefix.starts_with(beginning))
+        route.permits(None) && (beginning.starts_with(&route.prefix) || route.prefix.starts_with(beginning))
     };
     let numbering = &site.numbering;
-    let usual = [
-        "+",
-        &numbering.trunk_prefix,
-        &numbering.international_prefix,
-    ];
+    let usual = ["+", &numbering.trunk_prefix, &numbering.international_prefix];
     let leads_out = site.routes.iter().any(|route| {
         route.permits(None) && route.strip >= route.prefix.len()
             || usual.iter().any(|beginning| may_take(route, beginning))
@@ -102,8 +90,7 @@ fn not_called_back(site: &Site) -> Vec<String> {
     let told = site.queues.iter().filter_map(|(name, queue)| {
         let prefix = &queue.treatment.callback.as_ref()?.prefix;
         let why = if prefix.is_empty() {
-            (!leads_out)
-                .then(|| "no outbound route matches their numbers. Add a [[route]]".to_owned())
+            (!leads_out).then(|| "no outbound route matches their numbers. Add a [[route]]".to_owned())
         } else {
             let is_taken = site.routes.iter().any(|route| may_take(route, prefix));
             (!is_taken).then(|| {
@@ -113,10 +100,7 @@ fn not_called_back(site: &Site) -> Vec<String> {
                 )
             })
         };
-        Some(format!(
-            "queue {name} cannot call back external callers: {}",
-            why?
-        ))
+        Some(format!("queue {name} cannot call back external callers: {}", why?))
     });
     told.collect()
 }
@@ -137,9 +121,7 @@ fn nowhere(site: &Site) -> Option<String> {
 /// country or area.
 fn incomplete(site: &Site) -> Vec<String> {
     let extensions = site.extensions.values();
-    let own: BTreeSet<&String> = extensions
-        .filter_map(|spec| spec.caller_id.as_ref())
-        .collect();
+    let own: BTreeSet<&String> = extensions.filter_map(|spec| spec.caller_id.as_ref()).collect();
     // A trunk without a rule leads to another exchange of the house, which is shown extensions.
     let wants = |trunk: &TrunkSpec| {
         let has_form = trunk.dial_as != DialFormat::AsDialled;
@@ -152,14 +134,9 @@ fn incomplete(site: &Site) -> Vec<String> {
             CallerId::Own { .. } => None,
         };
         let shown: BTreeSet<&String> = own.iter().copied().chain(fixed).collect();
-        let complete = TrunkSpec {
-            dial_as: DialFormat::E164,
-            ..trunk.clone()
-        };
+        let complete = TrunkSpec { dial_as: DialFormat::E164, ..trunk.clone() };
         let whole = |number: &str| numbering::format_caller_id(site, &complete, number);
-        let open = shown
-            .into_iter()
-            .filter(|number| !whole(number).starts_with('+'));
+        let open = shown.into_iter().filter(|number| !whole(number).starts_with('+'));
         let open: Vec<&str> = open.map(String::as_str).collect();
         (!open.is_empty()).then(|| {
             format!(
@@ -178,9 +155,7 @@ fn unaccompanied(site: &Site) -> Option<String> {
     let networks = site.addresses_by_network();
     let all = networks.first()?;
     let led: BTreeSet<IpAddr> = dual_stack_pairs(all).map(|(_, lead)| lead).collect();
-    let alone = all
-        .iter()
-        .filter(|one| one.is_ipv4() && !led.contains(*one));
+    let alone = all.iter().filter(|one| one.is_ipv4() && !led.contains(*one));
     let alone: Vec<String> = alone.map(IpAddr::to_string).collect();
     let is_mixed = !led.is_empty() && !alone.is_empty();
     is_mixed.then(|| {
@@ -198,15 +173,9 @@ fn unreachable(site: &Site) -> Option<String> {
     let extensions = site.extensions.keys().map(Extension::as_str);
     let taken = extensions.filter(|extension| emergency_service(site, extension).is_some());
     let taken = range::collapse(taken).join(", ");
-    let once = if site.trunks.is_empty() {
-        ", once a trunk is configured"
-    } else {
-        ""
-    };
+    let once = if site.trunks.is_empty() { ", once a trunk is configured" } else { "" };
     (!taken.is_empty()).then(|| {
-        format!(
-            "calls to {taken} reach emergency services instead of the extension{once}: renumber the extension"
-        )
+        format!("calls to {taken} reach emergency services instead of the extension{once}: renumber the extension")
     })
 }
 
@@ -239,9 +208,7 @@ mod tests {
                 "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\ndomain = \"t.example\"\n\
                  [[extension]]\nrange = \"1001\"\n[[queue]]\nname = \"main\"\n{keys}"
             );
-            read("site.toml", &text, &BTreeMap::new())
-                .expect("valid")
-                .ineffective
+            read("site.toml", &text, &BTreeMap::new()).expect("valid").ineffective
         };
         for (key, needed) in [
             ("announce_position = true", "announce_s"),
@@ -249,14 +216,8 @@ mod tests {
             ("overflow = \"extension:1001\"", "max_length"),
         ] {
             let warning = ineffective(key).concat();
-            assert!(
-                warning.starts_with("site.toml:10") && warning.contains(needed),
-                "{key}: {warning}"
-            );
-            assert!(
-                ineffective(&format!("{key}\n{needed} = 30")).is_empty(),
-                "{key}"
-            );
+            assert!(warning.starts_with("site.toml:10") && warning.contains(needed), "{key}: {warning}");
+            assert!(ineffective(&format!("{key}\n{needed} = 30")).is_empty(), "{key}");
         }
     }
 
@@ -295,10 +256,7 @@ mod tests {
     fn a_ring_group_that_nobody_can_call_is_told() {
         let group = "[[ring_group]]\nname = \"112\"\nmembers = [\"1001\"]\n";
         let alone = told_with("1001", "", group);
-        assert!(
-            alone.contains("nothing routes to ring group 112"),
-            "{alone}"
-        );
+        assert!(alone.contains("nothing routes to ring group 112"), "{alone}");
         let dialled = format!("{group}numbers = [\"600\"]\n");
         assert_eq!(told_with("1001", "", &dialled), "");
     }
@@ -330,11 +288,7 @@ mod tests {
 
     #[test]
     fn site_that_does_not_say_its_country_is_told() {
-        for (country, is_told) in [
-            ("", true),
-            ("country = \"49\"\n", false),
-            ("countries = [\"DE\"]\n", false),
-        ] {
+        for (country, is_told) in [("", true), ("country = \"49\"\n", false), ("countries = [\"DE\"]\n", false)] {
             let text = format!(
                 "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
                  domain = \"t.example\"\n{country}[[extension]]\nrange = \"1001\"\n\
@@ -386,10 +340,7 @@ mod tests {
         let mut site = Site::default();
         assert_eq!(missing_smtp_warning(&site), None);
         let readers = ["boss@a.example", "accounts@a.example"];
-        let report = ReportSpec {
-            email: readers.map(str::to_owned).to_vec(),
-            ..ReportSpec::default()
-        };
+        let report = ReportSpec { email: readers.map(str::to_owned).to_vec(), ..ReportSpec::default() };
         site.reports.insert("bill".into(), report);
         let told = missing_smtp_warning(&site).expect("a warning");
         assert!(told.contains("accounts@a.example and 1 more"), "{told}");

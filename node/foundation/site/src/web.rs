@@ -22,11 +22,7 @@ pub(super) const WEB: &[WebKey] = &[
         "DNS name that resolves to the service addresses, or to the NAT router",
         |_, web, text| {
             if DnsName::try_from(text.value.as_str()).is_err() {
-                return Err(invalid_value(
-                    &text,
-                    "a DNS name",
-                    "use a name such as pbx.example.com",
-                ));
+                return Err(invalid_value(&text, "a DNS name", "use a name such as pbx.example.com"));
             }
             web.name = text.value.trim_end_matches('.').to_ascii_lowercase();
             Ok(())
@@ -35,20 +31,11 @@ pub(super) const WEB: &[WebKey] = &[
     .since(2)
     .required()
     .display_with(|web| web.name.clone()),
-    WebKey::number(
-        "port",
-        "443",
-        1..=65_535,
-        "HTTPS port on the service addresses",
-        |web| &mut web.port,
-    )
-    .since(2),
+    WebKey::number("port", "443", 1..=65_535, "HTTPS port on the service addresses", |web| &mut web.port).since(2),
 ];
 
 pub(super) const TURN: &[TurnKey] = &[
-    TurnKey::manual("name", "\"relay\"", "TURN server name")
-        .since(2)
-        .required(),
+    TurnKey::manual("name", "\"relay\"", "TURN server name").since(2).required(),
     TurnKey::bound(
         "urls",
         "[\"turn:turn.example.com\", \"turns:turn.example.com:443?transport=tcp\"]",
@@ -76,27 +63,12 @@ pub(super) const TURN: &[TurnKey] = &[
 /// Validates by RFC 7065 §3.1. One invalid URI would make browsers fail every call.
 fn turn_uri(text: Located<String>) -> Result<String, OperatorError> {
     let (scheme, rest) = text.value.split_once(':').unwrap_or_default();
-    let server = rest
-        .strip_suffix("?transport=udp")
-        .or(rest.strip_suffix("?transport=tcp"))
-        .unwrap_or(rest);
-    let is_address = |value: String| {
-        check_address(&Located {
-            value,
-            place: String::new(),
-        })
-        .is_ok()
-    };
-    if matches!(scheme, "turn" | "turns")
-        && (is_address(server.to_owned()) || is_address(format!("{server}:3478")))
-    {
+    let server = rest.strip_suffix("?transport=udp").or(rest.strip_suffix("?transport=tcp")).unwrap_or(rest);
+    let is_address = |value: String| check_address(&Located { value, place: String::new() }).is_ok();
+    if matches!(scheme, "turn" | "turns") && (is_address(server.to_owned()) || is_address(format!("{server}:3478"))) {
         return Ok(text.value);
     }
-    Err(invalid_value(
-        &text,
-        "a TURN URI",
-        "use a URI such as turn:turn.example.com:3478?transport=tcp",
-    ))
+    Err(invalid_value(&text, "a TURN URI", "use a URI such as turn:turn.example.com:3478?transport=tcp"))
 }
 
 impl SiteReader<'_> {
@@ -108,28 +80,12 @@ impl SiteReader<'_> {
     pub(super) fn turn(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let spec = self.read_keys(&[TURN], &mut part)?;
         let name = read_name(&mut part, "name")?;
-        let others: usize = self
-            .read
-            .site
-            .turn
-            .values()
-            .map(|other| other.urls.len())
-            .sum();
+        let others: usize = self.read.site.turn.values().map(|other| other.urls.len()).sum();
         if spec.urls.is_empty() || others + spec.urls.len() > limits::TURN_URLS_MAX {
-            let next = format!(
-                "list at least one per server, and at most {} in all",
-                limits::TURN_URLS_MAX
-            );
-            return Err(value_error(
-                "invalid number of TURN `urls`",
-                next,
-                name.place,
-            ));
+            let next = format!("list at least one per server, and at most {} in all", limits::TURN_URLS_MAX);
+            return Err(value_error("invalid number of TURN `urls`", next, name.place));
         }
-        self.store_secret(
-            TurnSpec::secret(&name.value),
-            &part.required("secret_file")?,
-        )?;
+        self.store_secret(TurnSpec::secret(&name.value), &part.required("secret_file")?)?;
         insert_unique(&mut self.read.site.turn, "TURN server", &name, spec)
     }
 }

@@ -11,9 +11,7 @@ use strowger_platform::toml_reader::Located;
 
 use super::carrier::parse_password;
 use super::keys::SiteKey;
-use super::read::{
-    Part, SiteReader, check_limit, insert_unique, invalid_value, read_name, value_error,
-};
+use super::read::{Part, SiteReader, check_limit, insert_unique, invalid_value, read_name, value_error};
 use super::{bind, words};
 use crate::limits;
 
@@ -90,9 +88,7 @@ pub(super) fn check_url(text: &Located<String>) -> Result<(), OperatorError> {
     let uri: Option<Uri> = text.value.parse().ok();
     let is_meant = uri.as_ref().is_some_and(|uri| {
         let is_web = matches!(uri.scheme_str(), Some("https" | "http"));
-        let has_login = uri
-            .authority()
-            .is_some_and(|one| one.as_str().contains('@'));
+        let has_login = uri.authority().is_some_and(|one| one.as_str().contains('@'));
         is_web && uri.host().is_some_and(|host| !host.is_empty()) && !has_login
     });
     if is_meant && text.value.len() <= limits::WEBHOOK_URL_BYTES && !text.value.contains('#') {
@@ -151,10 +147,7 @@ impl SiteReader<'_> {
     }
 }
 
-pub(super) fn check_signing_secret(
-    path: &Located<String>,
-    secret: &str,
-) -> Result<(), OperatorError> {
+pub(super) fn check_signing_secret(path: &Located<String>, secret: &str) -> Result<(), OperatorError> {
     if signing_key(secret).is_none() {
         let what = format!("the secret in \"{}\" is incomplete", path.value);
         let next = "copy it again: whsec_ must be followed by base64";
@@ -181,53 +174,19 @@ mod tests {
         };
         let events = "events = [\"call.ended\", \"agent.*\"]";
         for (lines, words) in [
-            (
-                format!("url = \"https://shop.example/a?b=1\"\n{events}"),
-                "",
-            ),
-            (
-                format!("url = \"http://127.0.0.1:9\"\ninside = true\n{events}"),
-                "",
-            ),
-            (
-                format!("url = \"http://shop.example\"\n{events}"),
-                "unencrypted",
-            ),
-            (
-                format!("url = \"https://[::1]/\"\n{events}"),
-                "inside = true",
-            ),
-            (
-                format!("url = \"https://169.254.1.1/\"\n{events}"),
-                "inside = true",
-            ),
-            (
-                format!("url = \"https://192.168.1.4/\"\n{events}"),
-                "inside = true",
-            ),
-            (
-                format!("url = \"https://a:b@shop.example/\"\n{events}"),
-                "is not a valid destination URL",
-            ),
-            (
-                "url = \"https://s.example/\"\nevents = [\"call*\"]".to_owned(),
-                "valid event type",
-            ),
-            (
-                "url = \"https://s.example/\"\nevents = [\"*\"]".to_owned(),
-                "valid event type",
-            ),
-            (
-                "url = \"https://s.example/\"".to_owned(),
-                "is missing `events`",
-            ),
+            (format!("url = \"https://shop.example/a?b=1\"\n{events}"), ""),
+            (format!("url = \"http://127.0.0.1:9\"\ninside = true\n{events}"), ""),
+            (format!("url = \"http://shop.example\"\n{events}"), "unencrypted"),
+            (format!("url = \"https://[::1]/\"\n{events}"), "inside = true"),
+            (format!("url = \"https://169.254.1.1/\"\n{events}"), "inside = true"),
+            (format!("url = \"https://192.168.1.4/\"\n{events}"), "inside = true"),
+            (format!("url = \"https://a:b@shop.example/\"\n{events}"), "is not a valid destination URL"),
+            ("url = \"https://s.example/\"\nevents = [\"call*\"]".to_owned(), "valid event type"),
+            ("url = \"https://s.example/\"\nevents = [\"*\"]".to_owned(), "valid event type"),
+            ("url = \"https://s.example/\"".to_owned(), "is missing `events`"),
         ] {
             let told = site(&lines).map_or_else(|fault| fault.to_string(), |()| String::new());
-            let is_told = if words.is_empty() {
-                told.is_empty()
-            } else {
-                told.contains(words)
-            };
+            let is_told = if words.is_empty() { told.is_empty() } else { told.contains(words) };
             assert!(is_told, "{lines}: {told}");
         }
     }

@@ -23,35 +23,21 @@ const ROUTED: &str = "routed";
 /// The key `takeover`. `routed` is stored as address failover with every network routed.
 impl EnumField for Site {
     fn all(&self) -> Vec<&'static str> {
-        vec![
-            FailoverMode::Address.as_str(),
-            ROUTED,
-            FailoverMode::Reinvite.as_str(),
-        ]
+        vec![FailoverMode::Address.as_str(), ROUTED, FailoverMode::Reinvite.as_str()]
     }
 
     fn set(&mut self, word: &str) {
         if word == ROUTED {
             self.takeover = FailoverMode::Address;
-            self.routed_networks = vec![
-                ipnet::Ipv4Net::default().into(),
-                ipnet::Ipv6Net::default().into(),
-            ];
+            self.routed_networks = vec![ipnet::Ipv4Net::default().into(), ipnet::Ipv6Net::default().into()];
         } else {
             self.takeover.set(word);
         }
     }
 
     fn get(&self) -> Option<&'static str> {
-        let routes_all = self
-            .routed_networks
-            .iter()
-            .any(|network| network.prefix_len() == 0);
-        Some(if routes_all {
-            ROUTED
-        } else {
-            self.takeover.as_str()
-        })
+        let routes_all = self.routed_networks.iter().any(|network| network.prefix_len() == 0);
+        Some(if routes_all { ROUTED } else { self.takeover.as_str() })
     }
 }
 
@@ -69,27 +55,15 @@ pub(super) const ROUTED_NETWORKS: GlobalKey = GlobalKey::texts(
 )
 .since(3);
 
-fn routed_network(
-    text: &Located<String>,
-    takeover: FailoverMode,
-) -> Result<ipnet::IpNet, OperatorError> {
+fn routed_network(text: &Located<String>, takeover: FailoverMode) -> Result<ipnet::IpNet, OperatorError> {
     let network: ipnet::IpNet = parse_value(text, "a network such as 198.51.100.0/24")?;
     if takeover == FailoverMode::Reinvite {
-        let what =
-            "`routed_networks` conflicts with takeover = \"reinvite\", where addresses do not move";
-        return Err(value_error(
-            what.to_owned(),
-            "set takeover = \"routed\"",
-            &text.place,
-        ));
+        let what = "`routed_networks` conflicts with takeover = \"reinvite\", where addresses do not move";
+        return Err(value_error(what.to_owned(), "set takeover = \"routed\"", &text.place));
     }
     if network.addr().is_loopback() || network.network().is_unspecified() {
         let what = format!("{network} cannot be routed to a node");
-        return Err(value_error(
-            what,
-            "name the network of the service addresses",
-            &text.place,
-        ));
+        return Err(value_error(what, "name the network of the service addresses", &text.place));
     }
     Ok(network.trunc())
 }
@@ -161,19 +135,12 @@ pub(super) fn domain(text: &Located<String>) -> Result<String, OperatorError> {
 }
 
 /// The algorithms of a list; the usual one when it is empty.
-pub(super) fn digest_algorithms(
-    texts: &[Located<String>],
-) -> Result<Vec<DigestAlgorithm>, OperatorError> {
+pub(super) fn digest_algorithms(texts: &[Located<String>]) -> Result<Vec<DigestAlgorithm>, OperatorError> {
     let mut digest = Vec::with_capacity(texts.len());
     for text in texts {
         let capital = text.with_value(text.value.to_ascii_uppercase());
         let all = &DigestAlgorithm::ALL;
-        let algorithm = one_of(
-            &capital,
-            "a supported digest algorithm",
-            all,
-            DigestAlgorithm::as_str,
-        )?;
+        let algorithm = one_of(&capital, "a supported digest algorithm", all, DigestAlgorithm::as_str)?;
         if digest.contains(&algorithm) {
             return Err(duplicate("digest algorithm", text));
         }
@@ -195,23 +162,14 @@ mod tests {
             ("", [false; 3]),
             ("takeover = 'routed'", [true; 3]),
             ("takeover = 'routed'\nrouted_networks = []", [true; 3]),
-            (
-                "takeover = 'routed'\nrouted_networks = ['192.0.2.0/24']",
-                [true, false, false],
-            ),
+            ("takeover = 'routed'\nrouted_networks = ['192.0.2.0/24']", [true, false, false]),
         ] {
             let text = format!(
                 "[cluster]\nservice_addresses = ['192.0.2.1', '198.51.100.1', '2001:db8::1']\n{keys}\n\
                  [tenant]\nname = 'demo'\ndomain = 'example.invalid'\n"
             );
-            let site = crate::read("site.toml", &text, &BTreeMap::new())
-                .expect(keys)
-                .site;
-            let routed: Vec<bool> = site
-                .service_addresses
-                .iter()
-                .map(|address| site.is_routed(*address))
-                .collect();
+            let site = crate::read("site.toml", &text, &BTreeMap::new()).expect(keys).site;
+            let routed: Vec<bool> = site.service_addresses.iter().map(|address| site.is_routed(*address)).collect();
             assert_eq!(routed, expected, "{keys}");
         }
     }

@@ -17,11 +17,7 @@ pub(super) fn non_empty(text: &str) -> String {
 
 pub(super) fn list(items: impl IntoIterator<Item = impl Display>) -> String {
     let words: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
-    if words.is_empty() {
-        "none".to_owned()
-    } else {
-        words.join(",")
-    }
+    if words.is_empty() { "none".to_owned() } else { words.join(",") }
 }
 
 /// The one or the other, such as `a, b or c`.

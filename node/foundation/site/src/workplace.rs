@@ -7,16 +7,13 @@ use strowger_dialplan::numbering;
 use strowger_formats::table::{Error, Field, Row, Schema, Table};
 use strowger_model::desktop::notes::NONE_GIVEN;
 use strowger_model::ids::{BlobId, KindName};
-use strowger_model::site::{
-    AgentScriptChoice, AgentScriptSpec, AgentScriptStep, FaqEntry, FaqFile, OutcomeRule,
-};
+use strowger_model::site::{AgentScriptChoice, AgentScriptSpec, AgentScriptStep, FaqEntry, FaqFile, OutcomeRule};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{NameKey, QueueKey, SiteKey, check, one_of};
 use super::read::{
-    Part, SiteReader, check_reference, duplicate, insert_unique, invalid_value, read_label,
-    read_name, value_error,
+    Part, SiteReader, check_reference, duplicate, insert_unique, invalid_value, read_label, read_name, value_error,
 };
 use super::sheet::Sheet;
 use super::{ParsedSite, bind, words};
@@ -52,19 +49,8 @@ pub(super) const OUTCOME: &[NameKey] = &[
 ];
 
 pub(super) const GUIDE: &[GuideKey] = &[
-    GuideKey::manual(
-        "name",
-        "\"order\"",
-        "script name, referenced by `script` in queues",
-    )
-    .since(1)
-    .required(),
-    GuideKey::manual(
-        "client",
-        "\"acme\"",
-        "the only client that may use the script; shared by default",
-    )
-    .since(2),
+    GuideKey::manual("name", "\"order\"", "script name, referenced by `script` in queues").since(1).required(),
+    GuideKey::manual("client", "\"acme\"", "the only client that may use the script; shared by default").since(2),
     GuideKey::custom(
         "steps",
         "[{id = \"hello\", say = \"Your number?\", choices = [{label = \"no\", go = \"hello\"}]}]",
@@ -77,12 +63,7 @@ pub(super) const GUIDE: &[GuideKey] = &[
     .since(1)
     .required()
     .display_with(|guide| words::list(guide.steps.iter().map(step_words))),
-    GuideKey::manual(
-        "version",
-        "2",
-        "version of these steps; `script = \"NAME@VERSION\"` pins it",
-    )
-    .since(3),
+    GuideKey::manual("version", "2", "version of these steps; `script = \"NAME@VERSION\"` pins it").since(3),
     GuideKey::manual(
         "previous",
         "[{version = 1, steps = [{id = \"hello\", say = \"Hello\"}]}]",
@@ -98,27 +79,16 @@ fn step_words(step: &AgentScriptStep) -> String {
 }
 
 pub(super) const GUIDE_STEP: &[GuideStepKey] = &[
-    GuideStepKey::manual("id", "\"hello\"", "step ID, unique within the script")
-        .since(1)
-        .required(),
-    GuideStepKey::text(
-        "say",
-        "\"May I have your number?\"",
-        "text for the agent to read",
-        |_, step, text| {
-            let most = limits::GUIDE_TEXT_BYTES_MAX;
-            if text.value.trim().is_empty() || text.value.len() > most {
-                let wanted = format!("1 to {most} bytes of text");
-                return Err(invalid_value(
-                    &text,
-                    &wanted,
-                    "enter the text for the agent to read",
-                ));
-            }
-            step.say = text.value;
-            Ok(())
-        },
-    )
+    GuideStepKey::manual("id", "\"hello\"", "step ID, unique within the script").since(1).required(),
+    GuideStepKey::text("say", "\"May I have your number?\"", "text for the agent to read", |_, step, text| {
+        let most = limits::GUIDE_TEXT_BYTES_MAX;
+        if text.value.trim().is_empty() || text.value.len() > most {
+            let wanted = format!("1 to {most} bytes of text");
+            return Err(invalid_value(&text, &wanted, "enter the text for the agent to read"));
+        }
+        step.say = text.value;
+        Ok(())
+    })
     .since(1)
     .required(),
     GuideStepKey::custom(
@@ -134,34 +104,24 @@ pub(super) const GUIDE_STEP: &[GuideStepKey] = &[
 ];
 
 const GUIDE_CHOICE: &[GuideChoiceKey] = &[
-    GuideChoiceKey::manual("label", "\"no\"", "choice label")
-        .since(1)
-        .required(),
-    GuideChoiceKey::bound("go", "\"hello\"", "next step", |choice| {
-        bind::verbatim(&mut choice.go)
-    })
-    .since(1)
-    .required(),
+    GuideChoiceKey::manual("label", "\"no\"", "choice label").since(1).required(),
+    GuideChoiceKey::bound("go", "\"hello\"", "next step", |choice| bind::verbatim(&mut choice.go)).since(1).required(),
 ];
 
-pub(super) const FAQ: &[NameKey] = &[NameKey::manual(
-    "file",
-    "\"faq.csv\"",
-    "CSV file or workbook with the columns `question`, `answer` and optionally `keywords`; up to 10,000 entries",
-).since(1)
-.required(), NameKey::manual("client", "\"acme\"", "client that the entries belong to; shared by default").since(2)];
-
-pub(super) const CITY: &[NameKey] = &[
+pub(super) const FAQ: &[NameKey] = &[
     NameKey::manual(
-        "prefix",
-        "\"+493361\"",
-        "number prefix, including the country code",
+        "file",
+        "\"faq.csv\"",
+        "CSV file or workbook with the columns `question`, `answer` and optionally `keywords`; up to 10,000 entries",
     )
     .since(1)
     .required(),
-    NameKey::manual("name", "\"Fürstenwalde\"", "city name shown to agents")
-        .since(1)
-        .required(),
+    NameKey::manual("client", "\"acme\"", "client that the entries belong to; shared by default").since(2),
+];
+
+pub(super) const CITY: &[NameKey] = &[
+    NameKey::manual("prefix", "\"+493361\"", "number prefix, including the country code").since(1).required(),
+    NameKey::manual("name", "\"Fürstenwalde\"", "city name shown to agents").since(1).required(),
 ];
 
 /// Whether the agents of a queue choose an outcome.
@@ -171,12 +131,7 @@ pub(super) const RULE: QueueKey = QueueKey::text(
     "whether an `[[outcome]]` is optional (`asked`) or required (`forced`); `forced` extends \
      wrap-up until one is chosen, for up to five minutes",
     |reading, queue, text| {
-        queue.outcome = one_of(
-            &text,
-            "a valid outcome policy",
-            &OutcomeRule::ALL,
-            OutcomeRule::as_str,
-        )?;
+        queue.outcome = one_of(&text, "a valid outcome policy", &OutcomeRule::ALL, OutcomeRule::as_str)?;
         let has_some = reading.read.site.all_outcomes().next().is_some();
         if queue.outcome == OutcomeRule::Forced && !has_some {
             let next = "add an [[outcome]] with a name";
@@ -188,13 +143,11 @@ pub(super) const RULE: QueueKey = QueueKey::text(
 .since(1)
 .display_with(|queue| queue.outcome.as_str().to_owned());
 
-pub(super) const SCRIPT: QueueKey = QueueKey::bound(
-    "script",
-    "\"order\"",
-    "agent script (`[[script]]`) shown during the call",
-    |queue| bind::agent_script(&mut queue.guide),
-)
-.since(1);
+pub(super) const SCRIPT: QueueKey =
+    QueueKey::bound("script", "\"order\"", "agent script (`[[script]]`) shown during the call", |queue| {
+        bind::agent_script(&mut queue.guide)
+    })
+    .since(1);
 
 /// The page that a queue opens.
 pub(super) const POP: QueueKey = QueueKey::text(
@@ -202,10 +155,13 @@ pub(super) const POP: QueueKey = QueueKey::text(
     "\"https://crm.example/?phone={number}&call={call}\"",
     "screen pop URL, opened for the agent with each call. Placeholders: `{number}`, `{call}`, \
      `{to}`, `{customer}`, `{queue}`, `{agent}` and any variable of the [call data](../operators/call-data.md)",
-    |reading, queue, text| { queue.pop = Some(page_url(text.clone())?); reading.pop_urls.push(text);
+    |reading, queue, text| {
+        queue.pop = Some(page_url(text.clone())?);
+        reading.pop_urls.push(text);
         Ok(())
     },
-).since(1)
+)
+.since(1)
 .display_with(|queue| words::optional(queue.pop.as_ref()));
 
 /// The address of a page that agents' screens can open.
@@ -237,10 +193,7 @@ fn few(count: usize, most: usize, what: &str, place: String) -> Result<(), Opera
 
 impl SiteReader<'_> {
     /// The name of a script that the site has.
-    pub(super) fn agent_script_named(
-        &self,
-        text: Located<String>,
-    ) -> Result<String, OperatorError> {
+    pub(super) fn agent_script_named(&self, text: Located<String>) -> Result<String, OperatorError> {
         let known = self.read.site.workplace.guides.keys();
         let known = known.map(String::as_str);
         check_reference("script", &text.value, &text.place, known)?;
@@ -255,11 +208,7 @@ impl SiteReader<'_> {
         let fits = levels.len() <= limits::OUTCOME_LEVELS_MAX && levels.iter().all(is_level);
         if !fits || name.value == NONE_GIVEN {
             let next = "use a value such as \"complaint/late delivery\"";
-            return Err(invalid_value(
-                &name,
-                "an outcome of one to three levels",
-                next,
-            ));
+            return Err(invalid_value(&name, "an outcome of one to three levels", next));
         }
         let case = part.text("case")?;
         if let Some(kind) = &case {
@@ -280,11 +229,7 @@ impl SiteReader<'_> {
         let mut others = outcomes.iter();
         if others.any(|other| is_below(other, &name.value) || is_below(&name.value, other)) {
             let next = "remove the parent outcome";
-            return Err(invalid_value(
-                &name,
-                "allowed: one outcome cannot be the parent of another",
-                next,
-            ));
+            return Err(invalid_value(&name, "allowed: one outcome cannot be the parent of another", next));
         }
         let (outcomes, cases) = match client.and_then(|client| site.clients.get_mut(&client)) {
             Some(spec) => (&mut spec.outcomes, &mut spec.outcome_cases),
@@ -295,12 +240,7 @@ impl SiteReader<'_> {
             cases.insert(name.value.clone(), kind);
         }
         outcomes.push(name.value);
-        few(
-            outcomes.len(),
-            limits::OUTCOMES_MAX,
-            "outcomes",
-            part.location(),
-        )
+        few(outcomes.len(), limits::OUTCOMES_MAX, "outcomes", part.location())
     }
 
     pub(super) fn agent_script(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
@@ -317,10 +257,7 @@ impl SiteReader<'_> {
         insert_unique(guides, "script", &name, guide)
     }
 
-    pub(super) fn guide_steps(
-        &mut self,
-        part: &mut Part<'_, '_>,
-    ) -> Result<Vec<AgentScriptStep>, OperatorError> {
+    pub(super) fn guide_steps(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<AgentScriptStep>, OperatorError> {
         let place = part.location();
         let parts = part.sections("steps")?;
         few(parts.len(), limits::GUIDE_STEPS_MAX, "steps", place)?;
@@ -345,10 +282,7 @@ impl SiteReader<'_> {
         Ok(steps)
     }
 
-    fn guide_choices(
-        &mut self,
-        part: &mut Part<'_, '_>,
-    ) -> Result<Vec<AgentScriptChoice>, OperatorError> {
+    fn guide_choices(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<AgentScriptChoice>, OperatorError> {
         let place = part.location();
         let parts = part.sections("choices")?;
         few(parts.len(), limits::GUIDE_CHOICES_MAX, "choices", place)?;
@@ -371,36 +305,19 @@ impl SiteReader<'_> {
         let file = part.required("file")?;
         let sheet = Sheet::new(&file.value, self.attachment(&file)?);
         let require = |table: &Table| table.require(&["question"]).and(table.require(&["answer"]));
-        let (entries, warnings) = sheet.read(
-            &self.read.site,
-            &faq_schema(),
-            require,
-            limits::FAQ_MAX,
-            faq_entry,
-        )?;
+        let (entries, warnings) = sheet.read(&self.read.site, &faq_schema(), require, limits::FAQ_MAX, faq_entry)?;
         self.read.ineffective.extend(warnings);
         let client = self.owning_client(&mut part)?;
-        if let Some(spec) = client
-            .as_ref()
-            .and_then(|client| self.read.site.clients.get_mut(client))
-        {
+        if let Some(spec) = client.as_ref().and_then(|client| self.read.site.clients.get_mut(client)) {
             spec.has_faq = true;
         }
         let faq = &mut self.read.site.workplace.faq;
-        faq.extend(entries.into_iter().map(|entry| FaqEntry {
-            client: client.clone(),
-            ..entry
-        }));
+        faq.extend(entries.into_iter().map(|entry| FaqEntry { client: client.clone(), ..entry }));
         few(faq.len(), limits::FAQ_MAX, "FAQ entries", part.location())?;
         let keywords = |entry: &FaqEntry| entry.keywords.iter().map(String::len).sum::<usize>();
         let bytes = |entry: &FaqEntry| entry.question.len() + entry.answer.len() + keywords(entry);
         let bytes: usize = faq.iter().map(bytes).sum();
-        few(
-            bytes,
-            limits::FAQ_BYTES_MAX,
-            "bytes of FAQ text",
-            part.location(),
-        )
+        few(bytes, limits::FAQ_BYTES_MAX, "bytes of FAQ text", part.location())
     }
 
     pub(super) fn city(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
@@ -409,8 +326,7 @@ impl SiteReader<'_> {
         let city = read_label(&mut part, "name")?;
         let digits = numbering::strip_separators(&prefix.value);
         let digits = digits.and_then(|digits| Some(digits.strip_prefix('+')?.to_owned()));
-        let digits = digits
-            .filter(|digits| (2..=strowger_model::number::DIGITS_MAX).contains(&digits.len()));
+        let digits = digits.filter(|digits| (2..=strowger_model::number::DIGITS_MAX).contains(&digits.len()));
         let digits = digits.ok_or_else(|| {
             let next = "use a value such as \"+493361\"";
             invalid_value(&prefix, "a number prefix with a country code", next)
@@ -448,26 +364,16 @@ fn faq_schema() -> Schema {
 }
 
 fn faq_entry(table: &Table, row: &Row) -> Result<FaqEntry, Error> {
-    let Some((question, answer)) = table.value(row, "question").zip(table.value(row, "answer"))
-    else {
-        return Err(Error::new(
-            "the question or the answer is missing",
-            "fill in both, or remove the line",
-        ));
+    let Some((question, answer)) = table.value(row, "question").zip(table.value(row, "answer")) else {
+        return Err(Error::new("the question or the answer is missing", "fill in both, or remove the line"));
     };
     let is_separator = |char: char| char.is_whitespace() || ",;，；、".contains(char);
-    let keywords = table
-        .value(row, "keywords")
-        .unwrap_or_default()
-        .split(is_separator);
+    let keywords = table.value(row, "keywords").unwrap_or_default().split(is_separator);
     Ok(FaqEntry {
         client: None,
         question: question.to_owned(),
         answer: answer.to_owned(),
-        keywords: keywords
-            .filter(|word| !word.is_empty())
-            .map(str::to_owned)
-            .collect(),
+        keywords: keywords.filter(|word| !word.is_empty()).map(str::to_owned).collect(),
     })
 }
 
@@ -537,12 +443,7 @@ mod tests {
     #[test]
     fn an_unquoted_comma_does_not_truncate_an_answer() {
         let text = format!("{SITE}[[faq]]\nfile = \"faq.csv\"\n");
-        let fault = read(
-            "site.toml",
-            &text,
-            &files("Question,Answer\nOpen?,Yes,until noon\n"),
-        )
-        .expect_err("too wide");
+        let fault = read("site.toml", &text, &files("Question,Answer\nOpen?,Yes,until noon\n")).expect_err("too wide");
         assert_eq!(fault.place.as_deref(), Some("faq.csv:2"));
     }
 
@@ -550,41 +451,17 @@ mod tests {
     fn mistakes_are_told_with_their_line() {
         let faq = "question,answer\nWhy?,\n";
         for (rest, place, words) in [
-            (
-                "[[outcome]]\nname = \"a/b/c/d\"",
-                "site.toml:7",
-                "three levels",
-            ),
-            (
-                "[[outcome]]\nname = \"none given\"",
-                "site.toml:7",
-                "three levels",
-            ),
-            (
-                "[[outcome]]\nname = \"a\"\n[[outcome]]\nname = \"a\"",
-                "site.toml:9",
-                "already",
-            ),
+            ("[[outcome]]\nname = \"a/b/c/d\"", "site.toml:7", "three levels"),
+            ("[[outcome]]\nname = \"none given\"", "site.toml:7", "three levels"),
+            ("[[outcome]]\nname = \"a\"\n[[outcome]]\nname = \"a\"", "site.toml:9", "already"),
             (
                 "[[outcome]]\nname = \"a/b\"\n[[outcome]]\nname = \"a\"",
                 "site.toml:9",
                 "cannot be the parent of another",
             ),
-            (
-                "[[queue]]\nname = \"q\"\noutcome = \"forced\"",
-                "site.toml:8",
-                "without outcomes",
-            ),
-            (
-                "[[queue]]\nname = \"q\"\nscript = \"x\"",
-                "site.toml:8",
-                "unknown script",
-            ),
-            (
-                "[[queue]]\nname = \"q\"\npop = \"x:y\"",
-                "site.toml:8",
-                "must start with",
-            ),
+            ("[[queue]]\nname = \"q\"\noutcome = \"forced\"", "site.toml:8", "without outcomes"),
+            ("[[queue]]\nname = \"q\"\nscript = \"x\"", "site.toml:8", "unknown script"),
+            ("[[queue]]\nname = \"q\"\npop = \"x:y\"", "site.toml:8", "must start with"),
             (
                 "[[script]]\nname = \"s\"\nsteps = [{id = \"a\", say = \"b\", \
                  choices = [{label = \"c\", go = \"d\"}]}]",
@@ -597,24 +474,13 @@ mod tests {
                 "site.toml:8",
                 "choice c already exists",
             ),
-            (
-                "[[faq]]\nfile = \"faq.csv\"",
-                "faq.csv:2",
-                "answer is missing",
-            ),
-            (
-                "[[city]]\nprefix = \"030\"\nname = \"B\"",
-                "site.toml:7",
-                "country code",
-            ),
+            ("[[faq]]\nfile = \"faq.csv\"", "faq.csv:2", "answer is missing"),
+            ("[[city]]\nprefix = \"030\"\nname = \"B\"", "site.toml:7", "country code"),
         ] {
             let text = format!("{SITE}{rest}\n");
             let fault = read("site.toml", &text, &files(faq)).map(drop);
             let fault = fault.expect_err(rest).to_string();
-            assert!(
-                fault.contains(place) && fault.contains(words),
-                "{rest}: {fault}"
-            );
+            assert!(fault.contains(place) && fault.contains(words), "{rest}: {fault}");
         }
     }
 }

@@ -19,11 +19,7 @@ pub(super) fn read(site: &mut Site, part: &mut Part<'_, '_>) -> Result<(), Opera
         }
         let parsed = address.value.parse::<IpAddr>().ok();
         let Some(parsed) = parsed.filter(|one| site.service_addresses.contains(one)) else {
-            return Err(invalid_value(
-                &address,
-                "a service address",
-                "use one of `service_addresses`",
-            ));
+            return Err(invalid_value(&address, "a service address", "use one of `service_addresses`"));
         };
         if !zone::is_valid_name(&name.value) {
             return Err(invalid_value(&name, "a valid zone", zone::NAME_RULE));
@@ -39,38 +35,23 @@ pub fn ineffective(state: &State, site: &Site) -> Vec<(IpAddr, String)> {
     let known = state.serving_zones();
     let problem = |(address, name): (&IpAddr, &String)| {
         let primary = state.primary_address(*address);
-        let mut group = site
-            .preferred_zones
-            .iter()
-            .filter(|(one, _)| state.primary_address(**one) == primary);
-        let (leader, decisive) = site
-            .preferred_zones
-            .get_key_value(&primary)
-            .or_else(|| group.next())?;
+        let mut group = site.preferred_zones.iter().filter(|(one, _)| state.primary_address(**one) == primary);
+        let (leader, decisive) = site.preferred_zones.get_key_value(&primary).or_else(|| group.next())?;
         let why = if known.is_empty() {
             "no call-carrying node has a zone".to_owned()
         } else if !known.contains(name.as_str()) {
-            format!(
-                "the call-carrying nodes are in {}",
-                words::list(known.iter())
-            )
+            format!("the call-carrying nodes are in {}", words::list(known.iter()))
         } else if decisive != name {
             format!("it moves with {leader}, which prefers \"{decisive}\"")
         } else {
             return None;
         };
-        Some((
-            *address,
-            format!("{address} prefers zone \"{name}\", but {why}"),
-        ))
+        Some((*address, format!("{address} prefers zone \"{name}\", but {why}")))
     };
     site.preferred_zones.iter().filter_map(problem).collect()
 }
 
 /// The same, for `site check` and `site apply`.
 pub fn warnings(state: &State, site: &Site) -> Vec<String> {
-    ineffective(state, site)
-        .into_iter()
-        .map(|(_, what)| what)
-        .collect()
+    ineffective(state, site).into_iter().map(|(_, what)| what).collect()
 }

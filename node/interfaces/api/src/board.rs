@@ -95,11 +95,7 @@ impl BoardQueue {
 
     /// The arrival of the longest-waiting call or chat.
     pub fn oldest_since_at(&self) -> Option<&str> {
-        self.waiting_since_at
-            .iter()
-            .chain(&self.chats_since_at)
-            .map(Timestamp::as_str)
-            .min()
+        self.waiting_since_at.iter().chain(&self.chats_since_at).map(Timestamp::as_str).min()
     }
 
     /// True if it has reached this threshold.

@@ -15,8 +15,5 @@ pub fn customer_column(name: &str) -> String {
 /// The values in a text that has several, between `,`, `;` or `|`.
 pub fn split_values(text: &str) -> Vec<String> {
     let values = text.split([',', ';', '|']).map(str::trim);
-    values
-        .filter(|value| !value.is_empty())
-        .map(str::to_owned)
-        .collect()
+    values.filter(|value| !value.is_empty()).map(str::to_owned).collect()
 }

@@ -4,8 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::{
-    Case, CaseRequest, ComputedProfile, Customer, DeskSecureCapture, DeskTasks, Kind, NextCall,
-    SecureCaptureResult,
+    Case, CaseRequest, ComputedProfile, Customer, DeskSecureCapture, DeskTasks, Kind, NextCall, SecureCaptureResult,
 };
 use crate::{CallId, CustomerId, InteractionId, Timestamp};
 

@@ -245,11 +245,7 @@ impl StatDefinition {
 }
 
 const fn means(field: &'static str, title: &'static str, words: &'static str) -> StatDefinition {
-    StatDefinition {
-        field,
-        title,
-        words,
-    }
+    StatDefinition { field, title, words }
 }
 
 /// The figures that people ask for, in the order in which they are shown. The words of the service level
@@ -258,65 +254,21 @@ pub const MEANINGS: &[StatDefinition] = &[
     means("offered", "offered", "calls that entered the queue"),
     means("answered", "answered", "answered by an agent"),
     means("abandoned", "gave up (abandoned)", "hung up before answer"),
-    means(
-        "overflowed",
-        "overflowed",
-        "routed elsewhere by an overflow rule",
-    ),
-    means(
-        "callback_taken",
-        "callback taken",
-        "accepted a callback instead of waiting",
-    ),
-    means(
-        "node_lost",
-        "node lost",
-        "lost to a node failure while waiting",
-    ),
+    means("overflowed", "overflowed", "routed elsewhere by an overflow rule"),
+    means("callback_taken", "callback taken", "accepted a callback instead of waiting"),
+    means("node_lost", "node lost", "lost to a node failure while waiting"),
     means("waiting", "waiting", "still in the queue"),
     means("sl_permille", "service level", ""),
-    means(
-        "asa_ms",
-        "average speed of answer",
-        "ASA: mean wait of answered calls",
-    ),
-    means(
-        "wait_p90_ms",
-        "wait, nine of ten",
-        "90 % of answered calls waited no longer than this",
-    ),
+    means("asa_ms", "average speed of answer", "ASA: mean wait of answered calls"),
+    means("wait_p90_ms", "wait, nine of ten", "90 % of answered calls waited no longer than this"),
     means("wait_max_ms", "longest wait", "among answered calls"),
-    means(
-        "aht_ms",
-        "average handling time",
-        "AHT: talk, hold and wrap-up time per answered call",
-    ),
-    means(
-        "offers",
-        "rang at agents",
-        "calls offered to an agent, counting each attempt",
-    ),
-    means(
-        "missed",
-        "ring no answer",
-        "offers the agent did not answer (RONA)",
-    ),
-    means(
-        "missed_permille",
-        "ring no answer, share",
-        "missed offers divided by all offers",
-    ),
-    means(
-        "transfers",
-        "transfers",
-        "calls that agents transferred to a queue or to a party who answered",
-    ),
+    means("aht_ms", "average handling time", "AHT: talk, hold and wrap-up time per answered call"),
+    means("offers", "rang at agents", "calls offered to an agent, counting each attempt"),
+    means("missed", "ring no answer", "offers the agent did not answer (RONA)"),
+    means("missed_permille", "ring no answer, share", "missed offers divided by all offers"),
+    means("transfers", "transfers", "calls that agents transferred to a queue or to a party who answered"),
     means("staffed_ms", "signed in", "total agent signed-in time"),
-    means(
-        "paused_ms",
-        "breaks",
-        "Not ready time with unproductive reason codes",
-    ),
+    means("paused_ms", "breaks", "Not ready time with unproductive reason codes"),
     means(
         "occupancy_permille",
         "occupancy",
@@ -327,56 +279,16 @@ pub const MEANINGS: &[StatDefinition] = &[
         "called again",
         "answered callers who returned to the queue within 7 days, counted on return",
     ),
-    means(
-        "resolved_permille",
-        "first-call resolution",
-        "share of answered callers who did not call again",
-    ),
-    means(
-        "surveys",
-        "survey answers",
-        "post-call surveys with a score from 1 to 5",
-    ),
-    means(
-        "satisfied_permille",
-        "satisfied",
-        "share of surveys with a score of 4 or 5 (CSAT)",
-    ),
-    means(
-        "outbound",
-        "outbound calls",
-        "campaign, case and manual calls placed by agents",
-    ),
-    means(
-        "outbound_connected",
-        "outbound connected",
-        "of these, answered",
-    ),
-    means(
-        "outbound_talk_ms",
-        "outbound talk time",
-        "including hold; not part of the average handling time",
-    ),
-    means(
-        "outbound_wrap_ms",
-        "outbound wrap-up",
-        "after campaign calls",
-    ),
-    means(
-        "ivr_calls",
-        "IVR calls",
-        "calls that started in an IVR menu or flow",
-    ),
-    means(
-        "self_service",
-        "self-service",
-        "of these, calls that ended in the IVR after at least one input",
-    ),
-    means(
-        "containment_permille",
-        "IVR containment",
-        "self-service divided by IVR calls",
-    ),
+    means("resolved_permille", "first-call resolution", "share of answered callers who did not call again"),
+    means("surveys", "survey answers", "post-call surveys with a score from 1 to 5"),
+    means("satisfied_permille", "satisfied", "share of surveys with a score of 4 or 5 (CSAT)"),
+    means("outbound", "outbound calls", "campaign, case and manual calls placed by agents"),
+    means("outbound_connected", "outbound connected", "of these, answered"),
+    means("outbound_talk_ms", "outbound talk time", "including hold; not part of the average handling time"),
+    means("outbound_wrap_ms", "outbound wrap-up", "after campaign calls"),
+    means("ivr_calls", "IVR calls", "calls that started in an IVR menu or flow"),
+    means("self_service", "self-service", "of these, calls that ended in the IVR after at least one input"),
+    means("containment_permille", "IVR containment", "self-service divided by IVR calls"),
 ];
 
 #[cfg(test)]

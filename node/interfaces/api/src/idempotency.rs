@@ -14,8 +14,6 @@ pub const IDEMPOTENCY_WINDOW_HEADER: &str = "strowger-idempotency-window-ms";
 impl Operation {
     /// False if it ignores the key, because it has no principal or is safe to repeat.
     pub fn takes_idempotency_key(&self) -> bool {
-        self.method != "GET"
-            && self.access != Access::Public
-            && !self.flags.contains(&Flag::Repeatable)
+        self.method != "GET" && self.access != Access::Public && !self.flags.contains(&Flag::Repeatable)
     }
 }

@@ -85,144 +85,125 @@ pub use self::access::{AdminToken, AuditEntry, NewToken, REASON_HEADER, Token, T
 pub use self::actors::Actor;
 pub use self::alarms::Alarm;
 pub use self::appointments::{
-    Appointment, AppointmentEdit, AppointmentPage, AppointmentSlot, NewAppointment, NewVisit,
-    Station,
+    Appointment, AppointmentEdit, AppointmentPage, AppointmentSlot, NewAppointment, NewVisit, Station,
 };
 pub use self::blocklist::{BlockedCaller, NewBlock};
 pub use self::board::{
-    AbandonedCaller, Board, BoardAgent, BoardCall, BoardCaller, BoardChannel, BoardQueue,
-    BoardService, BoardTrend,
+    AbandonedCaller, Board, BoardAgent, BoardCall, BoardCaller, BoardChannel, BoardQueue, BoardService, BoardTrend,
 };
 pub use self::ca::{CaBundle, CaCertificate, CaNode, CaRotation, CaStatus, CaStepOptions};
 pub use self::call_control::{
-    CallConferenceRequest, CallDataRequest, CallDtmfRequest, CallMonitorRequest, CallParkRequest,
-    CallRecordRequest, CallRedirectRequest, CallResult, CallTransferRequest, NewCall,
+    CallConferenceRequest, CallDataRequest, CallDtmfRequest, CallMonitorRequest, CallParkRequest, CallRecordRequest,
+    CallRedirectRequest, CallResult, CallTransferRequest, NewCall,
 };
 pub use self::campaign_results::{
     AnswerCount, CampaignResults, PercentEstimate, TaskConversion, TaskResponse, VariantResult,
 };
 pub use self::cases::{
-    Case, CaseActionRun, CaseCount, CaseCounts, CaseDay, CaseKind, CaseNote, CasePage, CaseRequest,
-    CaseStep,
+    Case, CaseActionRun, CaseCount, CaseCounts, CaseDay, CaseKind, CaseNote, CasePage, CaseRequest, CaseStep,
 };
 pub use self::clock::{ClusterClock, DateConfirmation};
 pub use self::columns::{customer_column, split_values};
 pub use self::conversations::{
-    AgentInbox, ChatPresence, ChatTyping, Conversation, ConversationBulk, ConversationBulkItem,
-    ConversationBulkResult, ConversationCommand, ConversationDraft, ConversationMessage,
-    MailboxImport, MessageAttachment, MessageProblem, NewConversation, NewConversationMessage,
-    ReplyDefaults,
+    AgentInbox, ChatPresence, ChatTyping, Conversation, ConversationBulk, ConversationBulkItem, ConversationBulkResult,
+    ConversationCommand, ConversationDraft, ConversationMessage, MailboxImport, MessageAttachment, MessageProblem,
+    NewConversation, NewConversationMessage, ReplyDefaults,
 };
 pub use self::counted::CountedEvent;
 pub use self::customers::{
-    ConfirmedField, Customer, CustomerCard, CustomerImport, CustomerLine, CustomerMerge,
-    CustomerPatch, CustomerProfile, CustomerReject, CustomerSync, CustomerUpload, Interaction,
-    MergeConflict, MergeRequest, PendingWriteBack, ScreenPopTest,
+    ConfirmedField, Customer, CustomerCard, CustomerImport, CustomerLine, CustomerMerge, CustomerPatch,
+    CustomerProfile, CustomerReject, CustomerSync, CustomerUpload, Interaction, MergeConflict, MergeRequest,
+    PendingWriteBack, ScreenPopTest,
 };
 pub use self::dead_letters::DeadLetter;
 pub use self::desk::{
-    CallNote, CallOffer, CallScriptPath, CallSummary, Desk, DeskCall, DeskCandidate, DeskCard,
-    DeskChoice, DeskClient, DeskContact, DeskDraft, DeskField, DeskHelp, DeskLead, DeskLiveCall,
-    DeskMessage, DeskOutcome, DeskOutcomes, DeskParty, DeskPhone, DeskProduct, DeskQueue,
-    DeskRecord, DeskScript, DeskStep, DeskToday, DeskUnanswered, DeskWrapUp, DueLead, Faq,
-    FieldSkipRequest, RequiredField, SelectedOutcome, SkippedFields,
+    CallNote, CallOffer, CallScriptPath, CallSummary, Desk, DeskCall, DeskCandidate, DeskCard, DeskChoice, DeskClient,
+    DeskContact, DeskDraft, DeskField, DeskHelp, DeskLead, DeskLiveCall, DeskMessage, DeskOutcome, DeskOutcomes,
+    DeskParty, DeskPhone, DeskProduct, DeskQueue, DeskRecord, DeskScript, DeskStep, DeskToday, DeskUnanswered,
+    DeskWrapUp, DueLead, Faq, FieldSkipRequest, RequiredField, SelectedOutcome, SkippedFields,
 };
 pub use self::desk_lists::{
-    DeskConsult, DeskDestination, DeskDirectory, DeskHistory, DeskInteraction, DeskMatch,
-    DeskMatches, DeskParticipant, DeskPastCall,
+    DeskConsult, DeskDestination, DeskDirectory, DeskHistory, DeskInteraction, DeskMatch, DeskMatches, DeskParticipant,
+    DeskPastCall,
 };
 pub use self::dialer::{Compliance, Dialer};
 pub use self::explanations::{CallExplanation, EligibleAgent, ExcludedAgent, Explanation};
 pub use self::faxes::{FAX_FILE_BYTES_MAX, Fax, FaxLine};
-pub use self::figures::{
-    CallStats, MEANINGS, OutcomeCount, PauseTime, Report, StatDefinition, WaitBucket,
-};
+pub use self::figures::{CallStats, MEANINGS, OutcomeCount, PauseTime, Report, StatDefinition, WaitBucket};
 pub use self::follow_me::FollowMe;
 pub use self::hours::{Hours, HoursDay, HoursTime};
 pub use self::idempotency::{
-    IDEMPOTENCY_KEY_BYTES, IDEMPOTENCY_KEY_HEADER, IDEMPOTENCY_WINDOW_HEADER,
-    IDEMPOTENT_REPLAYED_HEADER,
+    IDEMPOTENCY_KEY_BYTES, IDEMPOTENCY_KEY_HEADER, IDEMPOTENCY_WINDOW_HEADER, IDEMPOTENT_REPLAYED_HEADER,
 };
 pub use self::import_runs::{ImportRun, SparedRow};
 pub use self::imports::ImportCheck;
 pub use self::jobs::{Job, JobFilter, JobQueue, JobsChanged};
 pub use self::ladder::{Ladder, LadderStep, SipTrace};
-pub use self::lead_lists::{
-    LeadList, LeadListEdit, LeadRequest, LeadTreatment, RecycleRequest, TaskLead,
-};
+pub use self::lead_lists::{LeadList, LeadListEdit, LeadRequest, LeadTreatment, RecycleRequest, TaskLead};
 pub use self::limits::{Ban, Limit, LimitReport, LimitedCall, ManualBan, NewBan};
 pub use self::live::{Agent, AgentParty, Call, Leg, Queue, QueueMembership, Registration};
 pub use self::live_changes::{LiveChanges, LiveList, RemovedRow};
 pub use self::mailboxes::{ForwardVoicemail, Mailbox, VoicemailMessage};
 pub use self::network::{CertificateUpload, IceServer, InstalledCertificate};
-pub use self::nodes::{
-    Cluster, ContinuousBackup, Invitation, Node, NodeUsage, ServiceAddress, Zone,
-};
+pub use self::nodes::{Cluster, ContinuousBackup, Invitation, Node, NodeUsage, ServiceAddress, Zone};
 pub use self::operators::{CdrPage, SiteReport, SiteTopic};
 pub use self::outages::{NewOutage, OUTAGE_FILE_BYTES_MAX, Outage, OutageFile};
 pub use self::phones::{Phone, PhoneImport, PhoneRequest, PhonesImported};
 pub use self::planning::{
-    Adherence, Backtest, CallVolume, Coverage, CoverageInterval, Forecast, NewShift, Shift,
-    ShiftImport, ShiftsImported,
+    Adherence, Backtest, CallVolume, Coverage, CoverageInterval, Forecast, NewShift, Shift, ShiftImport, ShiftsImported,
 };
 pub use self::portal::{Portal, PortalCall};
 pub use self::quality::{CallAudioQuality, Quality};
 pub use self::queries::{
-    QueryResult, SQL_BYTES_MAX, SavedReport, SavedReportQuery, SqlColumn, SqlQuery, SqlSchemaQuery,
-    SqlTable,
+    QueryResult, SQL_BYTES_MAX, SavedReport, SavedReportQuery, SqlColumn, SqlQuery, SqlSchemaQuery, SqlTable,
 };
 pub use self::recordings::{
     DAMAGED_MS_HEADER, LegalHoldRequest, Recording, RecordingGap, RecordingLink, RecordingReview,
     RecordingReviewRequest,
 };
 pub use self::records::{
-    Kind, KindField, PastChange, PastVersion, Record, RecordLine, RecordPatch, RecordRequest,
-    RecordUpload, record_warning,
+    Kind, KindField, PastChange, PastVersion, Record, RecordLine, RecordPatch, RecordRequest, RecordUpload,
+    record_warning,
 };
 pub use self::replay::{Replay, ReplayAgent, ReplayContact, ReplayWait};
 pub use self::reporting_copies::{ReportingCopy, ReportingRebuild};
 pub use self::restore_hold::RestoreHold;
 pub use self::reviews::{
-    CalibrationResult, NewEvaluation, NewReview, NewReviewComment, NewReviewReply, QualityContext,
-    QualityScores, ReviewComment, ReviewDetail, ReviewEvaluation, ReviewReply, ReviewSummary,
-    Scorecard, ScorecardCriterion,
+    CalibrationResult, NewEvaluation, NewReview, NewReviewComment, NewReviewReply, QualityContext, QualityScores,
+    ReviewComment, ReviewDetail, ReviewEvaluation, ReviewReply, ReviewSummary, Scorecard, ScorecardCriterion,
 };
-pub use self::rights::{
-    ErasedTable, Erasure, ErasureBackup, ErasureNode, ErasurePreview, ErasureRequest,
-};
+pub use self::rights::{ErasedTable, Erasure, ErasureBackup, ErasureNode, ErasurePreview, ErasureRequest};
 pub use self::routes::{FlowTest, FlowTestStep, LookupTest, RouteTest, RouteTrunk};
 pub use self::say::{SITE_SPOKEN, TtsPreviewRequest};
 pub use self::search::{SearchHit, SearchKind, SearchPage};
 pub use self::secrets::{DeskSecureCapture, SecureCaptureResult};
 pub use self::segments::{Exit, Listener, Party, Segment};
 pub use self::site_edits::{
-    EditOp, NewLoan, SiteEdit, SiteEdits, SiteKeyInfo, SiteObject, SiteObjects, SiteSection,
-    is_sentence,
+    EditOp, NewLoan, SiteEdit, SiteEdits, SiteKeyInfo, SiteObject, SiteObjects, SiteSection, is_sentence,
 };
 pub use self::sites::{
-    ExtensionImport, ExtensionsImported, GeneratedSecret, SITE_FILE_KEYS, SITE_LANGUAGES,
-    SITE_SECRET_KEYS, SITE_WORD_SOUNDS, SITE_WORD_TEXTS, SiteChange, SiteUpload, SiteVersion,
-    ffmpeg_command, is_prompt_set_file, prompt_set_files,
+    ExtensionImport, ExtensionsImported, GeneratedSecret, SITE_FILE_KEYS, SITE_LANGUAGES, SITE_SECRET_KEYS,
+    SITE_WORD_SOUNDS, SITE_WORD_TEXTS, SiteChange, SiteUpload, SiteVersion, ffmpeg_command, is_prompt_set_file,
+    prompt_set_files,
 };
 pub use self::standing::{
-    AnsweredOffer, ComputedProfile, ComputedValue, CustomerOffer, CustomerSegment,
-    CustomerSegments, CustomerValue, MissingCount, MissingField, SalesFunnel, SegmentMatch,
-    SegmentName, SegmentPreview, SegmentationRun,
+    AnsweredOffer, ComputedProfile, ComputedValue, CustomerOffer, CustomerSegment, CustomerSegments, CustomerValue,
+    MissingCount, MissingField, SalesFunnel, SegmentMatch, SegmentName, SegmentPreview, SegmentationRun,
 };
 pub use self::statements::{Statement, StatementChange, StatementCharge, StatementFigure};
 pub use self::targets::{Canary, CanaryResult, KpiTarget, TargetDay};
 pub use self::tasks::{
-    Campaign, CampaignDryRun, CampaignPerson, CampaignRound, CreateTaskRequest, DeskCampaign,
-    DeskCampaignLead, DeskTask, DeskTasks, NextCall, OptOut, OptOutRequest, Task, TaskAttempt,
-    TaskEdit, TaskLine, TaskPage, TaskPreview, TaskUpload, TasksImported,
+    Campaign, CampaignDryRun, CampaignPerson, CampaignRound, CreateTaskRequest, DeskCampaign, DeskCampaignLead,
+    DeskTask, DeskTasks, NextCall, OptOut, OptOutRequest, Task, TaskAttempt, TaskEdit, TaskLine, TaskPage, TaskPreview,
+    TaskUpload, TasksImported,
 };
 pub use self::training::{NewTrainingCall, TrainingCall, TrainingTotals};
 pub use self::transcripts::{Transcript, TranscriptPage, TranscriptSegment};
 pub use self::transfers::{FailedForward, Transfer};
 pub use self::trunks::{Destination, Trunk};
 pub use self::users::{
-    AcceptInvitation, AgentPin, LoginRequest, LoginSession, NewUser, PasswordChange, SessionToken,
-    TotpChange, TotpKey, User, UserEdit, UserInvitation,
+    AcceptInvitation, AgentPin, LoginRequest, LoginSession, NewUser, PasswordChange, SessionToken, TotpChange, TotpKey,
+    User, UserEdit, UserInvitation,
 };
 pub use self::wording::reword;
 

@@ -41,10 +41,7 @@ impl NameCandidate<'_> {
             return Some(Fit::Id);
         }
         let texts = [Some(self.id), self.name];
-        let texts = texts
-            .into_iter()
-            .flatten()
-            .map(|text| text.trim().to_lowercase());
+        let texts = texts.into_iter().flatten().map(|text| text.trim().to_lowercase());
         texts.filter_map(|text| fit(&text, lower)).max()
     }
 
@@ -65,9 +62,7 @@ fn fit(text: &str, wanted: &str) -> Option<Fit> {
     let begins = |part: &str| {
         // A number is not the beginning of a longer one: a1 does not mean a17.
         let rest = part.strip_prefix(wanted);
-        rest.is_some_and(|rest| {
-            !(is_digit(wanted.chars().next_back()) && is_digit(rest.chars().next()))
-        })
+        rest.is_some_and(|rest| !(is_digit(wanted.chars().next_back()) && is_digit(rest.chars().next())))
     };
     // Chinese names have no blanks between family name and given name.
     let is_inside = || !wanted.is_ascii() && text.contains(wanted);
@@ -141,11 +136,7 @@ mod tests {
             ("a6", Some("dan")),
             ("a7", None),
         ];
-        let known = || {
-            staff
-                .iter()
-                .map(|(id, name)| NameCandidate { id, name: *name })
-        };
+        let known = || staff.iter().map(|(id, name)| NameCandidate { id, name: *name });
         for (word, wanted) in [
             ("a1", "a1"),
             ("A1", "a1"),
@@ -173,14 +164,8 @@ mod tests {
             };
             assert_eq!(found, wanted, "{word}");
         }
-        assert_eq!(
-            NameMatch::resolve_exact("amy l", known()),
-            NameMatch::Nothing
-        );
-        assert_eq!(
-            NameMatch::resolve_exact("AMY LEE", known()),
-            NameMatch::One("a1")
-        );
+        assert_eq!(NameMatch::resolve_exact("amy l", known()), NameMatch::Nothing);
+        assert_eq!(NameMatch::resolve_exact("AMY LEE", known()), NameMatch::One("a1"));
     }
 
     #[test]

@@ -45,16 +45,7 @@ pub struct KindField {
 impl Kind {
     /// The columns of a file of past contacts, beside `id` and `customer`. It is imported like a file of records.
     pub fn for_contacts() -> Self {
-        let names = [
-            "date",
-            "direction",
-            "channel",
-            "disposition",
-            "seconds",
-            "agent",
-            "outcome",
-            "note",
-        ];
+        let names = ["date", "direction", "channel", "disposition", "seconds", "agent", "outcome", "note"];
         let field = |name: &str| KindField {
             name: name.to_owned(),
             title: name.to_owned(),
@@ -81,8 +72,7 @@ impl Kind {
         let names = names.chain(own.iter().copied()).map(|name| (name, name));
         // A name wins over the title of another field.
         let all = titles.chain(names);
-        all.map(|(heading, name)| (heading.to_lowercase(), name.to_owned()))
-            .collect()
+        all.map(|(heading, name)| (heading.to_lowercase(), name.to_owned())).collect()
     }
 }
 
@@ -254,18 +244,8 @@ mod tests {
     #[test]
     fn purchase_of_nobody_or_of_tomorrow_is_doubted() {
         for (kind, customer, date, words) in [
-            (
-                "purchase",
-                None,
-                "2026-11-22",
-                Some("not linked to a customer"),
-            ),
-            (
-                "purchase",
-                Some("C1"),
-                "2026-11-23",
-                Some("has a future date"),
-            ),
+            ("purchase", None, "2026-11-22", Some("not linked to a customer")),
+            ("purchase", Some("C1"), "2026-11-23", Some("has a future date")),
             ("purchase", Some("C1"), "2026-11-22", None),
             ("product", None, "2026-11-23", None),
         ] {

@@ -140,11 +140,10 @@ pub fn is_sentence(value: &str) -> bool {
     let is_prose = value.contains(' ') || !value.is_ascii() || value.ends_with(['.', '!', '?']);
     let has_suffix = value.rsplit_once('.').is_some_and(|(_, suffix)| {
         // Asterisk has longer ones: `wav49`, `sln192`.
-        let is_numbered = suffix.starts_with(|c: char| c.is_ascii_alphabetic())
-            && suffix.ends_with(|c: char| c.is_ascii_digit());
+        let is_numbered =
+            suffix.starts_with(|c: char| c.is_ascii_alphabetic()) && suffix.ends_with(|c: char| c.is_ascii_digit());
         let longest = if is_numbered { 6 } else { 4 };
-        (2..=longest).contains(&suffix.len())
-            && suffix.bytes().all(|byte| byte.is_ascii_alphanumeric())
+        (2..=longest).contains(&suffix.len()) && suffix.bytes().all(|byte| byte.is_ascii_alphanumeric())
     });
     is_prose && !has_suffix && !value.starts_with(['/', '.'])
 }

@@ -27,12 +27,7 @@ pub const SITE_FILE_KEYS: [&str; 15] = [
 ];
 
 /// Those of them whose file holds a secret. If it does not come along, the exchange takes the one it has.
-pub const SITE_SECRET_KEYS: [&str; 4] = [
-    "password_file",
-    "secret_file",
-    "refresh_token_file",
-    "smtp_password_file",
-];
+pub const SITE_SECRET_KEYS: [&str; 4] = ["password_file", "secret_file", "refresh_token_file", "smtp_password_file"];
 
 /// The section of a site's text with the languages of its texts. The `words` of each entry name a folder, whose files are
 /// sent with the text as well.
@@ -51,8 +46,7 @@ pub fn is_prompt_set_file(name: &str) -> bool {
 
 /// The files to upload from the listing of a prompt pack: its texts, and each recording in its preferred format.
 pub fn prompt_set_files(listing: impl Iterator<Item = String>) -> Vec<String> {
-    let names: std::collections::BTreeSet<String> =
-        listing.filter(|name| is_prompt_set_file(name)).collect();
+    let names: std::collections::BTreeSet<String> = listing.filter(|name| is_prompt_set_file(name)).collect();
     let is_preferred = |name: &&String| {
         name.rsplit_once('.').is_none_or(|(stem, _)| {
             let mut formats = SITE_WORD_SOUNDS.iter();

@@ -81,10 +81,7 @@ mod tests {
 
     #[test]
     fn values_and_unknown_messages_are_unchanged() {
-        assert_eq!(
-            reword("agent {2} is paused: it is busy"),
-            "agent {2} is Not ready: it is busy"
-        );
+        assert_eq!(reword("agent {2} is paused: it is busy"), "agent {2} is Not ready: it is busy");
         for text in ["", "no such queue 销售", "it is busy today"] {
             assert_eq!(reword(text), text);
         }

@@ -28,13 +28,8 @@ pub(crate) struct Connection {
 }
 
 enum Admission {
-    Anonymous {
-        deadline: Instant,
-        _slot: Slot<IpAddr>,
-    },
-    Authenticated {
-        _slot: Slot<String>,
-    },
+    Anonymous { deadline: Instant, _slot: Slot<IpAddr> },
+    Authenticated { _slot: Slot<String> },
 }
 
 impl Connection {
@@ -52,17 +47,7 @@ impl Connection {
             Some(tls) => Box::new(timeout_at(deadline, tls.accept(tcp)).await??),
             None => Box::new(tcp),
         };
-        Ok(Self {
-            stream,
-            source,
-            local,
-            remote,
-            is_tls,
-            admission: Admission::Anonymous {
-                deadline,
-                _slot: slot,
-            },
-        })
+        Ok(Self { stream, source, local, remote, is_tls, admission: Admission::Anonymous { deadline, _slot: slot } })
     }
 
     /// From now on the connection counts for a token.
@@ -76,9 +61,7 @@ impl Connection {
         let read = self.stream.read_buf(buffer);
         match self.admission {
             // A timeout alone would never fire while input keeps coming.
-            Admission::Anonymous { deadline, .. } if deadline <= Instant::now() => {
-                Err(io::ErrorKind::TimedOut.into())
-            }
+            Admission::Anonymous { deadline, .. } if deadline <= Instant::now() => Err(io::ErrorKind::TimedOut.into()),
             Admission::Anonymous { deadline, .. } => timeout_at(deadline, read).await?,
             Admission::Authenticated { .. } => read.await,
         }
@@ -90,9 +73,7 @@ impl Connection {
             self.stream.write_all(bytes).await?;
             self.stream.flush().await
         };
-        timeout(limits::WRITE_TIMEOUT, write)
-            .await
-            .map_err(|_| io::Error::other("the client reads too slowly"))?
+        timeout(limits::WRITE_TIMEOUT, write).await.map_err(|_| io::Error::other("the client reads too slowly"))?
     }
 }
 
@@ -109,24 +90,16 @@ pub(crate) struct Slot<K: Ord> {
 
 impl<K: Ord + Clone> Quota<K> {
     pub(crate) fn new(total: usize) -> Arc<Self> {
-        Arc::new(Self {
-            total,
-            used: Mutex::new(BTreeMap::new()),
-        })
+        Arc::new(Self { total, used: Mutex::new(BTreeMap::new()) })
     }
 
     pub(crate) fn take(self: &Arc<Self>, key: K) -> Option<Slot<K>> {
         let mut used = self.used.lock();
-        if used.values().sum::<usize>() >= self.total
-            || used.get(&key).is_some_and(|own| *own >= self.total / 2)
-        {
+        if used.values().sum::<usize>() >= self.total || used.get(&key).is_some_and(|own| *own >= self.total / 2) {
             return None;
         }
         *used.entry(key.clone()).or_default() += 1;
-        Some(Slot {
-            quota: Arc::clone(self),
-            key,
-        })
+        Some(Slot { quota: Arc::clone(self), key })
     }
 }
 
@@ -150,10 +123,7 @@ mod tests {
     fn one_key_gets_half_of_the_quota() {
         let quota = Quota::new(4);
         let slots = [1, 1, 1, 2, 3, 4].map(|key| quota.take(key));
-        assert_eq!(
-            slots.each_ref().map(Option::is_some),
-            [true, true, false, true, true, false]
-        );
+        assert_eq!(slots.each_ref().map(Option::is_some), [true, true, false, true, true, false]);
         drop(slots);
         assert!(quota.used.lock().is_empty());
     }

@@ -40,25 +40,15 @@ pub(crate) struct Entry {
 impl Entry {
     fn complete(state: &State) -> Self {
         let extensions = state.sites.iter().flat_map(|(tenant, row)| {
-            row.site.extensions.keys().map(move |number| {
-                (
-                    number.clone(),
-                    Presence::for_extension(state, &(tenant.clone(), number.clone())),
-                )
-            })
+            row.site
+                .extensions
+                .keys()
+                .map(move |number| (number.clone(), Presence::for_extension(state, &(tenant.clone(), number.clone()))))
         });
         Self {
             at: state.meta.now,
-            calls: state
-                .calls
-                .values()
-                .map(|row| Call::from_row(state, row, false))
-                .collect(),
-            agents: state
-                .agents
-                .values()
-                .map(|row| Agent::from_row(state, row))
-                .collect(),
+            calls: state.calls.values().map(|row| Call::from_row(state, row, false)).collect(),
+            agents: state.agents.values().map(|row| Agent::from_row(state, row)).collect(),
             extensions: extensions.collect(),
             user_events: Vec::new(),
             is_complete: true,
@@ -109,26 +99,13 @@ impl Observer for Feed {
     }
 
     fn applied(&self, state: &State, changes: &Changes<'_>) {
-        let closed = changes
-            .closed
-            .iter()
-            .map(|row| Call::from_row(state, row, true));
-        let calls: Vec<Call> = closed
-            .chain(
-                changes
-                    .calls
-                    .iter()
-                    .map(|row| Call::from_row(state, row, false)),
-            )
-            .collect();
-        let mut extensions: BTreeSet<TenantKey<Extension>> =
-            changes.extensions.iter().copied().cloned().collect();
+        let closed = changes.closed.iter().map(|row| Call::from_row(state, row, true));
+        let calls: Vec<Call> =
+            closed.chain(changes.calls.iter().map(|row| Call::from_row(state, row, false))).collect();
+        let mut extensions: BTreeSet<TenantKey<Extension>> = changes.extensions.iter().copied().cloned().collect();
         for call in &calls {
-            extensions.extend(
-                call.legs
-                    .iter()
-                    .filter_map(|leg| Some((call.row.tenant.clone(), leg.extension.clone()?))),
-            );
+            extensions
+                .extend(call.legs.iter().filter_map(|leg| Some((call.row.tenant.clone(), leg.extension.clone()?))));
         }
         if !calls.is_empty()
             || !changes.agents.is_empty()
@@ -136,18 +113,12 @@ impl Observer for Feed {
             || changes.has_tokens
             || !changes.user_events.is_empty()
         {
-            let agents = changes
-                .agents
-                .iter()
-                .filter_map(|key| state.agents.get(*key));
+            let agents = changes.agents.iter().filter_map(|key| state.agents.get(*key));
             let entry = Entry {
                 at: state.meta.now,
                 calls,
                 agents: agents.map(|row| Agent::from_row(state, row)).collect(),
-                extensions: extensions
-                    .iter()
-                    .map(|key| (key.1.clone(), Presence::for_extension(state, key)))
-                    .collect(),
+                extensions: extensions.iter().map(|key| (key.1.clone(), Presence::for_extension(state, key))).collect(),
                 user_events: changes.user_events.to_vec(),
                 is_complete: false,
                 has_tokens: changes.has_tokens,
@@ -157,11 +128,7 @@ impl Observer for Feed {
         if changes.has_site {
             self.restored(state);
         }
-        for event in changes
-            .events
-            .iter()
-            .filter(|event| event.kind == "command.outcome")
-        {
+        for event in changes.events.iter().filter(|event| event.kind == "command.outcome") {
             if let Some(sender) = self.awaited.lock().remove(&event.entity) {
                 let _ = sender.send(());
             }

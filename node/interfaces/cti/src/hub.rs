@@ -52,11 +52,7 @@ struct Audience {
 
 impl Hub {
     pub(crate) fn new(feed: Arc<Feed>, state: SharedState) -> Self {
-        Self {
-            feed,
-            state,
-            inner: Mutex::default(),
-        }
+        Self { feed, state, inner: Mutex::default() }
     }
 
     pub(crate) async fn run(&self) {
@@ -65,9 +61,7 @@ impl Hub {
             let sessions: usize = {
                 let mut inner = self.inner.lock();
                 self.flush(&mut inner);
-                inner
-                    .audiences
-                    .retain(|_, audience| audience.batches.receiver_count() > 0);
+                inner.audiences.retain(|_, audience| audience.batches.receiver_count() > 0);
                 if inner.audiences.is_empty() {
                     self.feed.stop();
                     *inner = Inner::default();
@@ -79,10 +73,7 @@ impl Hub {
         }
     }
 
-    pub(crate) fn subscribe(
-        &self,
-        bearer: &Principal,
-    ) -> (AudienceId, broadcast::Receiver<Arc<Batch>>) {
+    pub(crate) fn subscribe(&self, bearer: &Principal) -> (AudienceId, broadcast::Receiver<Arc<Batch>>) {
         let mut inner = self.inner.lock();
         if inner.audiences.is_empty() {
             self.feed.start(&self.state.read());
@@ -98,10 +89,8 @@ impl Hub {
         };
         let state = self.state.read();
         audience.refresh(&state);
-        if let Some((id, same)) = inner
-            .audiences
-            .iter()
-            .find(|(_, other)| other.role == audience.role && other.scope == audience.scope)
+        if let Some((id, same)) =
+            inner.audiences.iter().find(|(_, other)| other.role == audience.role && other.scope == audience.scope)
         {
             return (*id, same.batches.subscribe());
         }
@@ -120,11 +109,7 @@ impl Hub {
     pub(crate) fn read<T: Default>(&self, id: AudienceId, read: impl FnOnce(&View) -> T) -> T {
         let mut inner = self.inner.lock();
         self.flush(&mut inner);
-        inner
-            .audiences
-            .get(&id)
-            .map(|audience| read(&audience.view))
-            .unwrap_or_default()
+        inner.audiences.get(&id).map(|audience| read(&audience.view)).unwrap_or_default()
     }
 
     /// False also while no client is connected.
@@ -140,17 +125,10 @@ impl Hub {
             let mut update = Update::default();
             for call in audience.view.calls.values() {
                 let live = call.legs.iter().filter(|leg| leg.is_live());
-                update.rtcp.extend(
-                    live.filter_map(|leg| {
-                        reports(leg.id).map(|new| (Arc::clone(call), leg.id, new))
-                    }),
-                );
+                update.rtcp.extend(live.filter_map(|leg| reports(leg.id).map(|new| (Arc::clone(call), leg.id, new))));
             }
             if !update.rtcp.is_empty() {
-                let _ = audience.batches.send(Arc::new(Batch {
-                    updates: vec![update],
-                    ..Batch::default()
-                }));
+                let _ = audience.batches.send(Arc::new(Batch { updates: vec![update], ..Batch::default() }));
             }
         }
     }
@@ -161,27 +139,17 @@ impl Hub {
             return;
         }
         let has_tokens = entries.iter().any(|entry| entry.has_tokens);
-        let updates: Vec<Update> = entries
-            .into_iter()
-            .map(|entry| inner.merge(entry))
-            .collect();
+        let updates: Vec<Update> = entries.into_iter().map(|entry| inner.merge(entry)).collect();
         let sessions = inner.sessions();
         for audience in inner.audiences.values_mut() {
             let updates: Vec<Update> = {
                 let state = self.state.read();
                 audience.refresh(&state);
-                updates
-                    .iter()
-                    .filter_map(|update| audience.project(&state, update))
-                    .collect()
+                updates.iter().filter_map(|update| audience.project(&state, update)).collect()
             };
             if has_tokens || !updates.is_empty() {
                 // It fails only if the last session has gone.
-                let _ = audience.batches.send(Arc::new(Batch {
-                    updates,
-                    sessions,
-                    ..Batch::default()
-                }));
+                let _ = audience.batches.send(Arc::new(Batch { updates, sessions, ..Batch::default() }));
             }
         }
     }
@@ -189,60 +157,39 @@ impl Hub {
 
 impl Inner {
     fn sessions(&self) -> usize {
-        self.audiences
-            .values()
-            .map(|audience| audience.batches.receiver_count())
-            .sum()
+        self.audiences.values().map(|audience| audience.batches.receiver_count()).sum()
     }
 
     fn merge(&mut self, mut entry: Entry) -> Update {
-        let mut update = Update {
-            at: entry.at,
-            ..Update::default()
-        };
+        let mut update = Update { at: entry.at, ..Update::default() };
         if entry.is_complete {
             let calls: BTreeSet<CallId> = entry.calls.iter().map(|call| call.id).collect();
-            entry.calls.extend(
-                self.all
-                    .calls
-                    .values()
-                    .filter(|call| !calls.contains(&call.id))
-                    .map(|call| call.ended()),
-            );
+            entry
+                .calls
+                .extend(self.all.calls.values().filter(|call| !calls.contains(&call.id)).map(|call| call.ended()));
             let agents: BTreeSet<&AgentId> = entry.agents.iter().map(|agent| &agent.id).collect();
-            let gone: Vec<Arc<Agent>> = self
-                .all
-                .agents
-                .values()
-                .filter(|agent| !agents.contains(&agent.id))
-                .cloned()
-                .collect();
-            update.agents.extend(
-                gone.iter()
-                    .filter_map(|agent| self.all.remove_agent(&agent.id)),
-            );
+            let gone: Vec<Arc<Agent>> =
+                self.all.agents.values().filter(|agent| !agents.contains(&agent.id)).cloned().collect();
+            update.agents.extend(gone.iter().filter_map(|agent| self.all.remove_agent(&agent.id)));
         }
         for call in &mut entry.calls {
             self.carry_over(call);
         }
         for call in entry.calls {
             let change = self.all.put_call(Arc::new(call));
-            if change.before.as_ref().is_some_and(|before| {
-                before.originating_parties() > change.after.originating_parties()
-            }) {
+            if change
+                .before
+                .as_ref()
+                .is_some_and(|before| before.originating_parties() > change.after.originating_parties())
+            {
                 update.originated.push(Arc::clone(&change.after));
             }
             update.calls.push(change);
         }
-        update.agents.extend(
-            entry
-                .agents
-                .into_iter()
-                .map(|agent| self.all.put_agent(agent)),
-        );
-        entry.extensions.retain(|(number, presence)| {
-            self.presence.insert(number.clone(), *presence) != Some(*presence)
-        });
+        update.agents.extend(entry.agents.into_iter().map(|agent| self.all.put_agent(agent)));
+        entry
+            .extensions
+            .retain(|(number, presence)| self.presence.insert(number.clone(), *presence) != Some(*presence));
         update.extensions = entry.extensions;
         update.user_events = entry.user_events;
         update
@@ -257,11 +204,7 @@ impl Inner {
         if order(before) == order(call) {
             call.first_position = before.first_position;
         }
-        let consult = call
-            .row
-            .transfers
-            .last()
-            .and_then(|last| self.all.calls.get(&last.consult?));
+        let consult = call.row.transfers.last().and_then(|last| self.all.calls.get(&last.consult?));
         for leg in &mut call.legs {
             if let Some(old) = before.leg(leg.id).or_else(|| consult?.leg(leg.id)) {
                 leg.started_at = old.started_at;
@@ -285,18 +228,12 @@ impl View {
 
     fn put_agent(&mut self, agent: Agent) -> Change<Agent> {
         let after = Arc::new(agent);
-        Change {
-            before: self.agents.insert(after.id.clone(), Arc::clone(&after)),
-            after,
-        }
+        Change { before: self.agents.insert(after.id.clone(), Arc::clone(&after)), after }
     }
 
     fn remove_agent(&mut self, id: &AgentId) -> Option<Change<Agent>> {
         let before = self.agents.remove(id)?;
-        Some(Change {
-            after: Arc::new(before.signed_out()),
-            before: Some(before),
-        })
+        Some(Change { after: Arc::new(before.signed_out()), before: Some(before) })
     }
 }
 
@@ -312,23 +249,12 @@ impl Audience {
     fn project(&mut self, state: &State, all: &Update) -> Option<Update> {
         let update = Update {
             at: all.at,
-            calls: all
-                .calls
-                .iter()
-                .filter_map(|change| self.call(state, &change.after))
-                .collect(),
-            agents: all
-                .agents
-                .iter()
-                .filter_map(|change| self.agent(state, &change.after))
-                .collect(),
+            calls: all.calls.iter().filter_map(|change| self.call(state, &change.after)).collect(),
+            agents: all.agents.iter().filter_map(|change| self.agent(state, &change.after)).collect(),
             extensions: all
                 .extensions
                 .iter()
-                .filter(|(number, _)| {
-                    self.scope
-                        .sees(state, ScopedResource::Extension(number.as_str()))
-                })
+                .filter(|(number, _)| self.scope.sees(state, ScopedResource::Extension(number.as_str())))
                 .cloned()
                 .collect(),
             originated: all.originated.clone(),
@@ -350,9 +276,7 @@ impl Audience {
         }
         let mut events = all.to_vec();
         for (name, value) in events.iter_mut().flatten() {
-            *value = match name != "UserEvent"
-                && (self.mask.hides_content() || self.mask.hides_names())
-            {
+            *value = match name != "UserEvent" && (self.mask.hides_content() || self.mask.hides_names()) {
                 true => HIDDEN.to_owned(),
                 false => self.mask.redact_text(value).into_owned(),
             };
@@ -369,22 +293,14 @@ impl Audience {
     }
 
     fn agent(&mut self, state: &State, agent: &Agent) -> Option<Change<Agent>> {
-        let exists = state
-            .sites
-            .values()
-            .any(|row| row.site.agents.contains_key(&agent.id));
-        if !exists
-            || !self
-                .scope
-                .sees(state, ScopedResource::Agent(agent.id.as_str()))
-        {
+        let exists = state.sites.values().any(|row| row.site.agents.contains_key(&agent.id));
+        if !exists || !self.scope.sees(state, ScopedResource::Agent(agent.id.as_str())) {
             return self.view.remove_agent(&agent.id);
         }
         let mut agent = agent.clone();
         if !matches!(self.scope, AccessScope::Agent(..)) {
             agent.queues.retain(|queue| self.scope.has_queue(queue));
         }
-        Some(self.view.put_agent(agent))
-            .filter(|change| change.before.as_ref() != Some(&change.after))
+        Some(self.view.put_agent(agent)).filter(|change| change.before.as_ref() != Some(&change.after))
     }
 }

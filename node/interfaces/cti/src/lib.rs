@@ -30,8 +30,7 @@ use self::hub::Hub;
 use self::listener::{Port, Protocol};
 
 /// A REST handler. It runs as the bearer of the current task.
-pub type Handler<I, O> =
-    fn(Arc<NodeContext>, I) -> Pin<Box<dyn Future<Output = Result<O, ApiError>> + Send>>;
+pub type Handler<I, O> = fn(Arc<NodeContext>, I) -> Pin<Box<dyn Future<Output = Result<O, ApiError>> + Send>>;
 
 /// The REST handlers behind CTI requests.
 pub struct Handlers {
@@ -81,14 +80,8 @@ pub fn start(
     });
     for (name, number, protocol, is_tls) in ports {
         let (cti, moves, own) = (Arc::clone(&cti), moves.clone(), listen.address);
-        let port = Port {
-            number,
-            protocol,
-            is_tls,
-        };
-        context.spawn_job(name, move |_| {
-            listener::run(Arc::clone(&cti), port, own, moves.clone())
-        });
+        let port = Port { number, protocol, is_tls };
+        context.spawn_job(name, move |_| listener::run(Arc::clone(&cti), port, own, moves.clone()));
     }
     let polled = Arc::clone(&cti);
     context.spawn("cti-quality", move |_| {

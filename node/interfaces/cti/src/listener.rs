@@ -81,11 +81,7 @@ fn addresses(context: &NodeContext, own: IpAddr) -> BTreeSet<IpAddr> {
 
 fn listen(cti: &Arc<Cti>, address: SocketAddr, port: Port) -> io::Result<AbortOnDropHandle<()>> {
     let tls = port.is_tls.then(|| acceptor(&cti.context)).transpose()?;
-    let socket = if address.is_ipv4() {
-        TcpSocket::new_v4()?
-    } else {
-        TcpSocket::new_v6()?
-    };
+    let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
     socket.set_reuseaddr(true)?;
     // The address may not be on its interface yet. Linux applies this option to both families.
     SockRef::from(&socket).set_freebind_v4(true)?;
@@ -96,27 +92,16 @@ fn listen(cti: &Arc<Cti>, address: SocketAddr, port: Port) -> io::Result<AbortOn
 
 /// TLS with the SIP certificate, which names the service addresses.
 fn acceptor(context: &NodeContext) -> io::Result<TlsAcceptor> {
-    let certificate = context
-        .certificates
-        .sip
-        .clone()
-        .ok_or_else(|| io::Error::other("no certificate"))?;
-    let config = rustls::ServerConfig::builder_with_provider(Arc::new(
-        rustls::crypto::ring::default_provider(),
-    ))
-    .with_safe_default_protocol_versions()
-    .map_err(io::Error::other)?
-    .with_no_client_auth()
-    .with_cert_resolver(certificate);
+    let certificate = context.certificates.sip.clone().ok_or_else(|| io::Error::other("no certificate"))?;
+    let config = rustls::ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        .with_safe_default_protocol_versions()
+        .map_err(io::Error::other)?
+        .with_no_client_auth()
+        .with_cert_resolver(certificate);
     Ok(TlsAcceptor::from(Arc::new(config)))
 }
 
-async fn accept(
-    cti: Arc<Cti>,
-    listener: TcpListener,
-    protocol: Protocol,
-    tls: Option<TlsAcceptor>,
-) {
+async fn accept(cti: Arc<Cti>, listener: TcpListener, protocol: Protocol, tls: Option<TlsAcceptor>) {
     let mut connections = JoinSet::new();
     loop {
         let (tcp, source) = match listener.accept().await {
@@ -153,14 +138,6 @@ async fn accept(
 
 fn is_banned(context: &NodeContext, source: IpAddr) -> bool {
     let state = context.state.read();
-    let mut bans = state
-        .bans
-        .values()
-        .filter(|ban| ban.hold == BanLevel::Banned);
-    bans.any(|ban| {
-        ban.network()
-            .map_or(ban.source == source_of(source), |network| {
-                network.contains(&source)
-            })
-    })
+    let mut bans = state.bans.values().filter(|ban| ban.hold == BanLevel::Banned);
+    bans.any(|ban| ban.network().map_or(ban.source == source_of(source), |network| network.contains(&source)))
 }

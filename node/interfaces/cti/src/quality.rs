@@ -19,8 +19,7 @@ pub(crate) async fn run(cti: &Cti) {
         tokio::time::sleep(limits::RTCP_POLL).await;
         if cti.hub.has_calls() {
             let current = cti.context.gauges.live_quality();
-            cti.hub
-                .publish_reports(|leg| new_reports(previous.get(&leg), current.get(&leg)?));
+            cti.hub.publish_reports(|leg| new_reports(previous.get(&leg), current.get(&leg)?));
             previous = current;
         }
     }
@@ -28,12 +27,8 @@ pub(crate) async fn run(cti: &Cti) {
 
 fn new_reports(previous: Option<&LiveQuality>, current: &LiveQuality) -> Option<Reports> {
     let previous = previous.copied().unwrap_or_default();
-    let sent = current
-        .rtcp_sent
-        .filter(|report| Some(*report) != previous.rtcp_sent);
-    let received = current
-        .rtcp_received
-        .filter(|report| Some(*report) != previous.rtcp_received);
+    let sent = current.rtcp_sent.filter(|report| Some(*report) != previous.rtcp_sent);
+    let received = current.rtcp_received.filter(|report| Some(*report) != previous.rtcp_received);
     (sent.is_some() || received.is_some()).then_some(Reports { sent, received })
 }
 
@@ -43,20 +38,11 @@ mod tests {
 
     #[test]
     fn each_report_is_published_once() {
-        let first = LiveQuality {
-            rtcp_sent: Some(RtcpReport::default()),
-            ..LiveQuality::default()
-        };
+        let first = LiveQuality { rtcp_sent: Some(RtcpReport::default()), ..LiveQuality::default() };
         assert!(new_reports(None, &first).is_some());
         assert!(new_reports(Some(&first), &first).is_none());
-        let second = LiveQuality {
-            rtcp_received: first.rtcp_sent,
-            ..first
-        };
+        let second = LiveQuality { rtcp_received: first.rtcp_sent, ..first };
         let reports = new_reports(Some(&first), &second).expect("one is new");
-        assert_eq!(
-            (reports.sent, reports.received),
-            (None, second.rtcp_received)
-        );
+        assert_eq!((reports.sent, reports.received), (None, second.rtcp_received));
     }
 }

@@ -32,11 +32,7 @@ pub(crate) struct Session {
 }
 
 impl Cti {
-    pub(crate) fn login(
-        self: &Arc<Self>,
-        connection: &mut Connection,
-        token: &str,
-    ) -> Result<Session, ApiError> {
+    pub(crate) fn login(self: &Arc<Self>, connection: &mut Connection, token: &str) -> Result<Session, ApiError> {
         self.context.check_available()?;
         let bearer = login::with_token(&self.context, token, connection.source)?;
         self.open_session(connection, &bearer)
@@ -50,34 +46,19 @@ impl Cti {
         challenge_and_key: (&str, &str),
     ) -> Result<Session, ApiError> {
         self.context.check_available()?;
-        let bearer =
-            login::with_ami_key(&self.context, user, challenge_and_key, connection.source)?;
+        let bearer = login::with_ami_key(&self.context, user, challenge_and_key, connection.source)?;
         self.open_session(connection, &bearer)
     }
 
-    fn open_session(
-        self: &Arc<Self>,
-        connection: &mut Connection,
-        bearer: &Principal,
-    ) -> Result<Session, ApiError> {
-        self.context
-            .permit(bearer, route(ops::events::OPERATION), &[])?;
+    fn open_session(self: &Arc<Self>, connection: &mut Connection, bearer: &Principal) -> Result<Session, ApiError> {
+        self.context.permit(bearer, route(ops::events::OPERATION), &[])?;
         let slot = self.sessions.take(bearer.name.clone());
         let slot = slot.ok_or_else(|| {
-            OperatorError::new(
-                code::BUSY,
-                "too many CTI sessions",
-                "close unused connections, or use another node",
-            )
+            OperatorError::new(code::BUSY, "too many CTI sessions", "close unused connections, or use another node")
         })?;
         connection.authenticated(slot);
         let (audience, batches) = self.hub.subscribe(bearer);
-        Ok(Session {
-            cti: Arc::clone(self),
-            author: bearer.author,
-            audience,
-            batches,
-        })
+        Ok(Session { cti: Arc::clone(self), author: bearer.author, audience, batches })
     }
 }
 
@@ -94,32 +75,22 @@ impl Session {
     }
 
     fn validity(&self) -> io::Result<Duration> {
-        self.cti
-            .context
-            .remaining_validity(self.author)
-            .ok_or_else(|| io::Error::other(REVOKED))
+        self.cti.context.remaining_validity(self.author).ok_or_else(|| io::Error::other(REVOKED))
     }
 
     /// The live calls in scope. They may be ahead of the batches read so far.
     pub(crate) fn calls(&self) -> Vec<Arc<Call>> {
-        self.cti
-            .hub
-            .read(self.audience, |view| view.calls.values().cloned().collect())
+        self.cti.hub.read(self.audience, |view| view.calls.values().cloned().collect())
     }
 
     /// The agents in scope.
     pub(crate) fn agents(&self) -> Vec<Arc<Agent>> {
-        self.cti.hub.read(self.audience, |view| {
-            view.agents.values().cloned().collect()
-        })
+        self.cti.hub.read(self.audience, |view| view.agents.values().cloned().collect())
     }
 
     pub(crate) fn principal(&self) -> Result<Principal, ApiError> {
         self.cti.context.check_available()?;
-        self.cti
-            .context
-            .principal_for(self.author)
-            .ok_or_else(|| unauthorized(REVOKED))
+        self.cti.context.principal_for(self.author).ok_or_else(|| unauthorized(REVOKED))
     }
 
     /// Checks the role and quota as for this REST operation.
@@ -135,10 +106,7 @@ impl Session {
         };
         let is_hot_desk = self.cti.context.is_own_hot_desk(&bearer, number);
         let state = self.cti.context.state.read();
-        let exists = state
-            .sites
-            .values()
-            .any(|row| row.site.extensions.contains_key(&Extension::from(number)));
+        let exists = state.sites.values().any(|row| row.site.extensions.contains_key(&Extension::from(number)));
         exists && (is_hot_desk || bearer.scope.sees(&state, ScopedResource::Extension(number)))
     }
 
@@ -148,55 +116,29 @@ impl Session {
             return Ok(true);
         };
         let agents = self.agents();
-        let is_own_phone = leg.extension.is_some()
-            && agents
-                .iter()
-                .any(|agent| agent.id == own && agent.extension == leg.extension);
+        let is_own_phone =
+            leg.extension.is_some() && agents.iter().any(|agent| agent.id == own && agent.extension == leg.extension);
         Ok(is_own_phone || leg.agent == Some(own))
     }
 
     /// Executes a command, and waits for this node to apply it, so that the next request sees the result.
-    pub(crate) async fn command(
-        &self,
-        action: api::Action,
-    ) -> Result<api::CommandOutcome, ApiError> {
+    pub(crate) async fn command(&self, action: api::Action) -> Result<api::CommandOutcome, ApiError> {
         let id = format!("cti-{:016x}", rand::random::<u64>());
         let applied = self.cti.hub.feed.outcome(id.clone());
-        let outcome = self
-            .request(
-                ops::command::OPERATION,
-                &[],
-                self.cti.handlers.command,
-                api::Command { id, action },
-            )
-            .await?;
+        let outcome =
+            self.request(ops::command::OPERATION, &[], self.cti.handlers.command, api::Command { id, action }).await?;
         // It is committed, even if this node lags.
         let _ = timeout(strowger_service::limits::APPLY_WAIT, applied).await;
         Ok(outcome)
     }
 
     pub(crate) async fn start_loan(&self, loan: api::NewLoan) -> Result<(), ApiError> {
-        self.request(
-            ops::queue_add_agent::OPERATION,
-            &[],
-            self.cti.handlers.start_loan,
-            loan,
-        )
-        .await
+        self.request(ops::queue_add_agent::OPERATION, &[], self.cti.handlers.start_loan, loan).await
     }
 
     pub(crate) async fn end_loan(&self, queue: String, agent: String) -> Result<(), ApiError> {
-        let named = [
-            ("queue".to_owned(), queue.clone()),
-            ("agent".to_owned(), agent.clone()),
-        ];
-        self.request(
-            ops::queue_remove_agent::OPERATION,
-            &named,
-            self.cti.handlers.end_loan,
-            (queue, agent),
-        )
-        .await
+        let named = [("queue".to_owned(), queue.clone()), ("agent".to_owned(), agent.clone())];
+        self.request(ops::queue_remove_agent::OPERATION, &named, self.cti.handlers.end_loan, (queue, agent)).await
     }
 
     async fn request<I, O>(

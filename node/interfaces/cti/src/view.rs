@@ -138,19 +138,10 @@ impl Call {
         let is_waiting = row.is_waiting() && !is_over;
         let (position, queue_length) = row.visit.as_ref().map_or((0, 0), |visit| {
             let queue = (row.tenant.clone(), visit.queue.clone());
-            let is_earlier = |other: &&CallRow| {
-                other
-                    .visit
-                    .as_ref()
-                    .is_some_and(|other| other.order < visit.order)
-            };
-            let by_arrival =
-                || state.waiting_calls(&queue).take_while(is_earlier).count() as u64 + 1;
+            let is_earlier = |other: &&CallRow| other.visit.as_ref().is_some_and(|other| other.order < visit.order);
+            let by_arrival = || state.waiting_calls(&queue).take_while(is_earlier).count() as u64 + 1;
             let position = is_waiting.then(|| state.queue_position(row)).flatten();
-            (
-                position.unwrap_or_else(by_arrival),
-                state.waiting_count(&queue),
-            )
+            (position.unwrap_or_else(by_arrival), state.waiting_count(&queue))
         });
         let parties = row.legs.iter().filter(|leg| !leg.is_monitor());
         Self {
@@ -158,17 +149,9 @@ impl Call {
             row: Arc::new(row.clone()),
             legs: parties.map(|leg| Leg::of(state, row, leg)).collect(),
             dialled: row.to.clone(),
-            transferred_to: row
-                .transfers
-                .last()
-                .map(|last| last.to.clone())
-                .unwrap_or_default(),
+            transferred_to: row.transfers.last().map(|last| last.to.clone()).unwrap_or_default(),
             variables: row.data.variables.clone(),
-            queue: row
-                .visit
-                .as_ref()
-                .filter(|_| is_waiting)
-                .map(|visit| visit.queue.clone()),
+            queue: row.visit.as_ref().filter(|_| is_waiting).map(|visit| visit.queue.clone()),
             position,
             first_position: position,
             queue_length,
@@ -182,28 +165,19 @@ impl Call {
             return 0;
         }
         let monitors = self.row.legs.iter().filter(|leg| {
-            leg.is_monitor()
-                && leg.is_live()
-                && leg.want == strowger_model::call::DesiredLegState::Alert
+            leg.is_monitor() && leg.is_live() && leg.want == strowger_model::call::DesiredLegState::Alert
         });
         monitors.count() + usize::from(self.row.is_ringing_first_party())
     }
 
     /// The leg with this id. One that has left the call and returned is there twice.
     pub fn leg(&self, id: LegId) -> Option<&Leg> {
-        self.legs
-            .iter()
-            .filter(|leg| leg.id == id)
-            .max_by_key(|leg| leg.is_live())
+        self.legs.iter().filter(|leg| leg.id == id).max_by_key(|leg| leg.is_live())
     }
 
     /// The last state of a call that has left the scope, or whose end this node has skipped.
     pub(crate) fn ended(&self) -> Self {
-        let mut call = Self {
-            is_over: true,
-            queue: None,
-            ..self.clone()
-        };
+        let mut call = Self { is_over: true, queue: None, ..self.clone() };
         for leg in &mut call.legs {
             leg.ended.get_or_insert(Cause::NORMAL);
         }
@@ -212,17 +186,10 @@ impl Call {
 
     pub(crate) fn masked(self: &Arc<Self>, scope: &AccessScope, mask: &Mask) -> Arc<Self> {
         let withheld = scope.withheld_in_call(&self.row);
-        if mask.shows_numbers()
-            && withheld.is_empty()
-            && (!mask.hides_content() || self.variables.is_empty())
-        {
+        if mask.shows_numbers() && withheld.is_empty() && (!mask.hides_content() || self.variables.is_empty()) {
             return Arc::clone(self);
         }
-        let hide = |text: &mut String| {
-            *text = mask
-                .redact_text(&withheld.redact(text.clone()))
-                .into_owned()
-        };
+        let hide = |text: &mut String| *text = mask.redact_text(&withheld.redact(text.clone())).into_owned();
         let mut call = Self::clone(self);
         hide(&mut call.dialled);
         hide(&mut call.transferred_to);
@@ -232,9 +199,7 @@ impl Call {
             if leg.number == ANONYMOUS {
                 leg.extension = None;
             }
-            if leg.number == ANONYMOUS
-                || mask.hides_names() && leg.extension.is_none() && leg.agent.is_none()
-            {
+            if leg.number == ANONYMOUS || mask.hides_names() && leg.extension.is_none() && leg.agent.is_none() {
                 leg.name.clear();
             }
         }
@@ -253,10 +218,7 @@ impl Leg {
         let party = state.party_at(call, leg);
         let agent = match &leg.role {
             LegRole::Agent(agent) => Some(agent.clone()),
-            LegRole::Caller
-            | LegRole::Extension(_)
-            | LegRole::Trunk(..)
-            | LegRole::Supervisor(_) => None,
+            LegRole::Caller | LegRole::Extension(_) | LegRole::Trunk(..) | LegRole::Supervisor(_) => None,
         };
         let configured = state.site(&call.tenant).and_then(|site| match &agent {
             Some(agent) => agent_name(site, agent),
@@ -265,18 +227,11 @@ impl Leg {
         // A callback inherits the call data, but not the id.
         let assigned_id = call.data.variables.get(CHANNEL_ID).filter(|_| {
             let own = call.legs.iter().filter(|other| other.epochs == 0);
-            leg.target.is_some()
-                && call.callback.is_none()
-                && own.map(|other| other.id).min() == Some(leg.id)
+            leg.target.is_some() && call.callback.is_none() && own.map(|other| other.id).min() == Some(leg.id)
         });
         let member = agent.as_ref().and_then(|agent| {
             let row = state.agents.get(&(call.tenant.clone(), agent.clone()))?;
-            Some(
-                row.memberships
-                    .get(&call.visit.as_ref()?.queue)?
-                    .labels
-                    .clone(),
-            )
+            Some(row.memberships.get(&call.visit.as_ref()?.queue)?.labels.clone())
         });
         Self {
             id: leg.id,
@@ -312,9 +267,7 @@ impl Agent {
         }
         Self {
             id: row.id.clone(),
-            name: site
-                .and_then(|site| agent_name(site, &row.id))
-                .unwrap_or_default(),
+            name: site.and_then(|site| agent_name(site, &row.id)).unwrap_or_default(),
             extension: row.extension.clone(),
             signed_in: row.signed_in,
             state: row.shown,
@@ -334,11 +287,7 @@ impl Agent {
 
     /// The last state of an agent who was removed, or has left the scope.
     pub(crate) fn signed_out(&self) -> Self {
-        Self {
-            signed_in: false,
-            state: AgentState::SignedOut,
-            ..self.clone()
-        }
+        Self { signed_in: false, state: AgentState::SignedOut, ..self.clone() }
     }
 }
 

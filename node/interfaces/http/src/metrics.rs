@@ -95,12 +95,7 @@ pub fn render(readings: &MetricsSnapshot<'_>) -> String {
     ];
     for (word, value) in totals {
         let name = format!("strowger_queue_{word}_total");
-        head(
-            &mut out,
-            &name,
-            "counter",
-            "Queue calls and agent offers, by result.",
-        );
+        head(&mut out, &name, "counter", "Queue calls and agent offers, by result.");
         for figures in readings.figures {
             line(&mut out, &name, &queue_labels(figures), value(figures));
         }
@@ -112,40 +107,15 @@ pub fn render(readings: &MetricsSnapshot<'_>) -> String {
     }
     waits(&mut out, readings.figures);
     let name = "strowger_trunk_channels_in_use";
-    head(
-        &mut out,
-        name,
-        "gauge",
-        "Trunk channels in use across the cluster.",
-    );
+    head(&mut out, name, "gauge", "Trunk channels in use across the cluster.");
     for trunk in readings.trunks {
         line(&mut out, name, &[("trunk", &trunk.name)], trunk.in_use);
     }
-    type Count = (
-        &'static str,
-        &'static str,
-        &'static str,
-        fn(&api::Trunk) -> u64,
-    );
+    type Count = (&'static str, &'static str, &'static str, fn(&api::Trunk) -> u64);
     let counts: [Count; 5] = [
-        (
-            "strowger_trunk_channels",
-            "gauge",
-            "Configured trunk channels.",
-            |trunk| trunk.channels,
-        ),
-        (
-            "strowger_trunk_channels_peak",
-            "gauge",
-            "Peak trunk channels in use.",
-            |trunk| trunk.peak,
-        ),
-        (
-            "strowger_trunk_seized_total",
-            "counter",
-            "Trunk channel seizures.",
-            |trunk| trunk.seized,
-        ),
+        ("strowger_trunk_channels", "gauge", "Configured trunk channels.", |trunk| trunk.channels),
+        ("strowger_trunk_channels_peak", "gauge", "Peak trunk channels in use.", |trunk| trunk.peak),
+        ("strowger_trunk_seized_total", "counter", "Trunk channel seizures.", |trunk| trunk.seized),
         (
             "strowger_trunk_refused_total",
             "counter",
@@ -171,43 +141,13 @@ pub fn render(readings: &MetricsSnapshot<'_>) -> String {
     sound(&mut out, readings);
     let cluster = readings.cluster;
     let single = [
-        (
-            "strowger_calls",
-            "gauge",
-            "Live calls in the cluster.",
-            readings.calls,
-        ),
-        (
-            "strowger_registrations",
-            "gauge",
-            "SIP registrations.",
-            readings.registrations,
-        ),
+        ("strowger_calls", "gauge", "Live calls in the cluster.", readings.calls),
+        ("strowger_registrations", "gauge", "SIP registrations.", readings.registrations),
         ("strowger_raft_term", "gauge", "Raft term.", cluster.term),
-        (
-            "strowger_raft_applied",
-            "gauge",
-            "Index of the last applied Raft log entry.",
-            cluster.applied,
-        ),
-        (
-            "strowger_raft_entries_total",
-            "counter",
-            "Raft log entries applied since process start.",
-            cluster.entries,
-        ),
-        (
-            "strowger_raft_proposals_total",
-            "counter",
-            "Commands applied.",
-            cluster.proposals,
-        ),
-        (
-            "strowger_raft_syncs_total",
-            "counter",
-            "Synced writes since process start.",
-            cluster.syncs,
-        ),
+        ("strowger_raft_applied", "gauge", "Index of the last applied Raft log entry.", cluster.applied),
+        ("strowger_raft_entries_total", "counter", "Raft log entries applied since process start.", cluster.entries),
+        ("strowger_raft_proposals_total", "counter", "Commands applied.", cluster.proposals),
+        ("strowger_raft_syncs_total", "counter", "Synced writes since process start.", cluster.syncs),
         (
             "strowger_store_memory_bytes",
             "gauge",
@@ -232,12 +172,7 @@ pub fn render(readings: &MetricsSnapshot<'_>) -> String {
             "Resident memory backing this process's allocations, including fragmentation.",
             readings.memory.resident,
         ),
-        (
-            "strowger_rtp_ports_in_use",
-            "gauge",
-            "RTP port pairs in use on this node.",
-            readings.rtp_ports,
-        ),
+        ("strowger_rtp_ports_in_use", "gauge", "RTP port pairs in use on this node.", readings.rtp_ports),
         (
             "strowger_rtp_transcoded_total",
             "counter",
@@ -256,30 +191,10 @@ pub fn render(readings: &MetricsSnapshot<'_>) -> String {
             "RTP packets relayed in the kernel on this node.",
             readings.rtp_in_kernel,
         ),
-        (
-            "strowger_call_actors",
-            "gauge",
-            "Call actors on this node.",
-            readings.call_actors,
-        ),
-        (
-            "strowger_tasks",
-            "gauge",
-            "Async tasks on this node.",
-            readings.tasks,
-        ),
-        (
-            "strowger_sip_received_total",
-            "counter",
-            "SIP messages received by this node.",
-            readings.sip_messages.0,
-        ),
-        (
-            "strowger_sip_sent_total",
-            "counter",
-            "SIP messages sent by this node.",
-            readings.sip_messages.1,
-        ),
+        ("strowger_call_actors", "gauge", "Call actors on this node.", readings.call_actors),
+        ("strowger_tasks", "gauge", "Async tasks on this node.", readings.tasks),
+        ("strowger_sip_received_total", "counter", "SIP messages received by this node.", readings.sip_messages.0),
+        ("strowger_sip_sent_total", "counter", "SIP messages sent by this node.", readings.sip_messages.1),
         (
             "strowger_logins_failed_total",
             "counter",
@@ -292,12 +207,7 @@ pub fn render(readings: &MetricsSnapshot<'_>) -> String {
             "Sources banned cluster-wide after failed authentication or account scanning.",
             readings.banned_sources,
         ),
-        (
-            "strowger_event_readers",
-            "gauge",
-            "Event stream connections on this node.",
-            readings.event_readers,
-        ),
+        ("strowger_event_readers", "gauge", "Event stream connections on this node.", readings.event_readers),
         (
             "strowger_invariant_breaches_total",
             "counter",
@@ -310,27 +220,12 @@ pub fn render(readings: &MetricsSnapshot<'_>) -> String {
         line(&mut out, name, &[], value);
     }
     let name = "strowger_dropped_total";
-    head(
-        &mut out,
-        name,
-        "counter",
-        "Messages and packets dropped by this node, by cause.",
-    );
+    head(&mut out, name, "counter", "Messages and packets dropped by this node, by cause.");
     for (protocol, cause, number) in readings.dropped {
-        line(
-            &mut out,
-            name,
-            &[("protocol", protocol), ("cause", cause)],
-            *number,
-        );
+        line(&mut out, name, &[("protocol", protocol), ("cause", cause)], *number);
     }
     let name = "strowger_refused_total";
-    head(
-        &mut out,
-        name,
-        "counter",
-        "Calls rejected by this node without a CDR, by cause.",
-    );
+    head(&mut out, name, "counter", "Calls rejected by this node without a CDR, by cause.");
     for (cause, number) in readings.refused {
         line(&mut out, name, &[("cause", cause)], *number);
     }
@@ -379,12 +274,7 @@ fn health(out: &mut String, readings: &MetricsSnapshot<'_>) {
         line(out, name, &[("severity", severity)], number);
     }
     let name = "strowger_task_restarts_total";
-    head(
-        out,
-        name,
-        "counter",
-        "Restarts of background tasks after a panic.",
-    );
+    head(out, name, "counter", "Restarts of background tasks after a panic.");
     for (task, restarts) in readings.task_restarts {
         line(out, name, &[("task", task)], restarts);
     }
@@ -409,12 +299,7 @@ fn health(out: &mut String, readings: &MetricsSnapshot<'_>) {
     }
     if let Some(expires_ms) = readings.ca_expires_ms {
         let name = "strowger_ca_expiry_timestamp_seconds";
-        head(
-            out,
-            name,
-            "gauge",
-            "Unix time at which the active cluster CA expires.",
-        );
+        head(out, name, "gauge", "Unix time at which the active cluster CA expires.");
         line(out, name, &[], expires_ms / 1_000);
     }
     if let Some(free) = readings.disk_free {
@@ -479,16 +364,10 @@ fn sound(out: &mut String, readings: &MetricsSnapshot<'_>) {
 fn arrival(out: &mut String, scores: &[(&'static str, MosHistogram)]) {
     type Count = (&'static str, &'static str, fn(&MosHistogram) -> u64);
     let counts: [Count; 2] = [
-        (
-            "strowger_sound_packets_total",
-            "Inbound RTP packets expected by this node, including lost packets.",
-            |one| one.packets,
-        ),
-        (
-            "strowger_sound_packets_lost_total",
-            "Inbound RTP packets lost before reaching this node.",
-            |one| one.lost,
-        ),
+        ("strowger_sound_packets_total", "Inbound RTP packets expected by this node, including lost packets.", |one| {
+            one.packets
+        }),
+        ("strowger_sound_packets_lost_total", "Inbound RTP packets lost before reaching this node.", |one| one.lost),
     ];
     for (name, help, value) in counts {
         head(out, name, "counter", help);
@@ -528,9 +407,7 @@ fn waits(out: &mut String, figures: &[api::CallStats]) {
     let bucket = format!("{name}_bucket");
     for one in figures {
         let [tenant, queue] = queue_labels(one);
-        let bounds = (0..WAIT_CLASSES)
-            .step_by(4)
-            .filter_map(wait_bucket_bound_ms);
+        let bounds = (0..WAIT_CLASSES).step_by(4).filter_map(wait_bucket_bound_ms);
         for bound in bounds {
             let within = one.waits.iter();
             let within = within.filter(|class| class.le_ms.is_some_and(|le| le <= bound));
@@ -541,12 +418,7 @@ fn waits(out: &mut String, figures: &[api::CallStats]) {
         line(out, &bucket, &[tenant, queue, ("le", "+Inf")], one.answered);
         let sum = seconds(one.answered_wait_ms);
         line(out, &format!("{name}_sum"), &[tenant, queue], sum);
-        line(
-            out,
-            &format!("{name}_count"),
-            &[tenant, queue],
-            one.answered,
-        );
+        line(out, &format!("{name}_count"), &[tenant, queue], one.answered);
     }
 }
 
@@ -576,9 +448,7 @@ fn cases(out: &mut String, sums: &[CaseSumRow]) {
     type Count = (&'static str, &'static str, fn(&CaseSumRow) -> u64);
     let counts: [Count; 2] = [
         ("strowger_cases_open", "Open cases by type.", |sum| sum.open),
-        ("strowger_cases_overdue", "Overdue cases by type.", |sum| {
-            sum.overdue
-        }),
+        ("strowger_cases_overdue", "Overdue cases by type.", |sum| sum.overdue),
     ];
     for (name, help, value) in counts {
         head(out, name, "gauge", help);
@@ -597,10 +467,7 @@ fn line(out: &mut String, name: &str, labels: &[(&str, &str)], value: impl Displ
     out.push_str(name);
     for (place, (label, text)) in labels.iter().enumerate() {
         out.push(if place == 0 { '{' } else { ',' });
-        let text = text
-            .replace('\\', "\\\\")
-            .replace('"', "\\\"")
-            .replace('\n', "\\n");
+        let text = text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
         let _ = write!(out, "{label}=\"{text}\"");
     }
     if !labels.is_empty() {

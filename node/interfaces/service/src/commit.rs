@@ -25,11 +25,7 @@ impl NodeContext {
 }
 
 /// Proposes a command, with its author, and waits for its reply.
-pub async fn commit(
-    context: &NodeContext,
-    command: &Command,
-    deadline: Duration,
-) -> Result<Reply, ApiError> {
+pub async fn commit(context: &NodeContext, command: &Command, deadline: Duration) -> Result<Reply, ApiError> {
     let reply = propose(context, command, deadline).await;
     idempotency::record_reply(command, reply.as_ref().ok());
     match reply? {
@@ -40,11 +36,7 @@ pub async fn commit(
     }
 }
 
-async fn propose(
-    context: &NodeContext,
-    command: &Command,
-    deadline: Duration,
-) -> Result<Reply, ApiError> {
+async fn propose(context: &NodeContext, command: &Command, deadline: Duration) -> Result<Reply, ApiError> {
     context.require_quorum().await?;
     let command = with_author(command);
     let reply = tokio::select! {
@@ -57,9 +49,7 @@ async fn propose(
         Err(CommandError::NoQuorum) => Err(ApiError::no_quorum()),
         Err(CommandError::Quarantined(index)) => Err(ApiError::new(
             QUARANTINE_ALARM,
-            format!(
-                "internal error: the command panicked at log index {index} and was quarantined"
-            ),
+            format!("internal error: the command panicked at log index {index} and was quarantined"),
             "check the current state, and report the bug; see `strowger explain SW0455`",
         )),
         Err(_) => Err(outcome_unknown()),
@@ -68,10 +58,7 @@ async fn propose(
 
 /// Waits until this node has applied a change that the leader has confirmed, so that the next
 /// request here finds it.
-pub async fn wait_applied(
-    context: &NodeContext,
-    is_there: impl Fn(&strowger_state::State) -> bool,
-) {
+pub async fn wait_applied(context: &NodeContext, is_there: impl Fn(&strowger_state::State) -> bool) {
     let until = Instant::now() + limits::APPLY_WAIT;
     while !is_there(&context.state.read()) && Instant::now() < until {
         sleep(limits::MAJORITY_LOOK).await;

@@ -54,11 +54,7 @@ impl ApiError {
 
     /// There is nothing of this name, but perhaps others of its kind: the nearest is suggested, or the
     /// first ones are named.
-    pub fn unknown_name<'k>(
-        kind: &str,
-        name: &str,
-        known: impl Iterator<Item = &'k str> + Clone,
-    ) -> Self {
+    pub fn unknown_name<'k>(kind: &str, name: &str, known: impl Iterator<Item = &'k str> + Clone) -> Self {
         let next = match nearest(name, known.clone()) {
             Some(near) => format!("did you mean {near}?"),
             None => match range::summarize(known) {
@@ -92,44 +88,30 @@ impl ApiError {
             }
             Rejection::Unauthorized => return unauthorized("the token has expired or was revoked"),
             Rejection::CallControl(error) => {
-                return Self::new(
-                    code::REFUSED,
-                    error.to_string(),
-                    "see docs/integrators/call-control.md",
-                );
+                return Self::new(code::REFUSED, error.to_string(), "see docs/integrators/call-control.md");
             }
             Rejection::List(error) => {
                 let next = match error {
-                    ListError::Expired(_) => {
-                        "extend it with `strowger list set --expires`, or use another list"
-                    }
+                    ListError::Expired(_) => "extend it with `strowger list set --expires`, or use another list",
                     ListError::Busy(_) => "wait until `strowger list show` has no operation",
                     ListError::TooManyLists => "delete a list, or import into an existing one",
-                    ListError::TooManyColumns => {
-                        "ignore columns with --map COLUMN=-, or use another list"
-                    }
+                    ListError::TooManyColumns => "ignore columns with --map COLUMN=-, or use another list",
                 };
                 return Self::new(code::REFUSED, error.to_string(), next);
             }
-            Rejection::NobodyDue(_) => (
-                code::NOBODY_DUE,
-                "`strowger campaign list` shows the remaining tasks and when they are due",
-            ),
+            Rejection::NobodyDue(_) => {
+                (code::NOBODY_DUE, "`strowger campaign list` shows the remaining tasks and when they are due")
+            }
             Rejection::Appointment(AppointmentError::SlotFull | AppointmentError::SlotStarted) => {
                 (code::SLOT_UNAVAILABLE, "choose another slot")
             }
-            Rejection::FieldsMissing(_) => (
-                code::FIELDS_MISSING,
-                "fill them in, or give a skip reason (`strowger agent skip-fields`)",
-            ),
-            Rejection::DialHeld(_) => (
-                code::REFUSED,
-                "try again shortly; the task stays on the call list",
-            ),
-            Rejection::CallersWait(_) => (
-                code::CALLERS_WAIT,
-                "end wrap-up to take the next inbound call; the task stays on the call list",
-            ),
+            Rejection::FieldsMissing(_) => {
+                (code::FIELDS_MISSING, "fill them in, or give a skip reason (`strowger agent skip-fields`)")
+            }
+            Rejection::DialHeld(_) => (code::REFUSED, "try again shortly; the task stays on the call list"),
+            Rejection::CallersWait(_) => {
+                (code::CALLERS_WAIT, "end wrap-up to take the next inbound call; the task stays on the call list")
+            }
             _ => (code::REFUSED, "check the current state"),
         };
         Self::new(code, refusal.to_string(), next)
@@ -137,11 +119,7 @@ impl ApiError {
 
     pub fn no_quorum() -> Self {
         let what = "no quorum: changes are rejected";
-        Self::new(
-            code::NO_QUORUM,
-            what,
-            "start the nodes that are down and try again",
-        )
+        Self::new(code::NO_QUORUM, what, "start the nodes that are down and try again")
     }
 
     /// The request needs a feature level that is not active yet.
@@ -151,13 +129,9 @@ impl ApiError {
 
     fn status(&self) -> StatusCode {
         match &*self.0.code {
-            code::LOGIN_THROTTLED | code::API_QUOTA | code::CHAT_RATE_LIMIT => {
-                StatusCode::TOO_MANY_REQUESTS
-            }
+            code::LOGIN_THROTTLED | code::API_QUOTA | code::CHAT_RATE_LIMIT => StatusCode::TOO_MANY_REQUESTS,
             code::SSO_FAILED => StatusCode::BAD_GATEWAY,
-            code::UNAUTHORIZED | code::LOGIN_FAILED | code::TOTP_REQUIRED => {
-                StatusCode::UNAUTHORIZED
-            }
+            code::UNAUTHORIZED | code::LOGIN_FAILED | code::TOTP_REQUIRED => StatusCode::UNAUTHORIZED,
             code::FORBIDDEN
             | code::CROSS_SITE
             | code::SSO_UNLINKED
@@ -189,9 +163,7 @@ impl ApiError {
             code::MESSAGE_LIMIT => StatusCode::PAYLOAD_TOO_LARGE,
             code::SITE_ADDRESS => StatusCode::UNPROCESSABLE_ENTITY,
             code::SHORT_HISTORY | code::NAME_HAS_DATA => StatusCode::CONFLICT,
-            code::INVALID_SHIFT | code::CASE_ACTION_LOOP | code::SCRIPT_PINNED => {
-                StatusCode::UNPROCESSABLE_ENTITY
-            }
+            code::INVALID_SHIFT | code::CASE_ACTION_LOOP | code::SCRIPT_PINNED => StatusCode::UNPROCESSABLE_ENTITY,
             code::QUERY_INVALID | code::UNKNOWN_INPUT => StatusCode::BAD_REQUEST,
             code::QUERY_LIMIT => StatusCode::UNPROCESSABLE_ENTITY,
             code::QUERY_UNAVAILABLE => StatusCode::SERVICE_UNAVAILABLE,
@@ -233,9 +205,7 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Body<T> {
             Ok(Json(value)) => Ok(Self(value)),
             Err(rejection) => {
                 let next = match &rejection {
-                    JsonRejection::MissingJsonContentType(_) => {
-                        "send it with Content-Type: application/json"
-                    }
+                    JsonRejection::MissingJsonContentType(_) => "send it with Content-Type: application/json",
                     _ => "see /v1/openapi.json",
                 };
                 Err(ApiError::bad_request(rejection.body_text(), next))
@@ -263,9 +233,7 @@ pub async fn rejection_to_json(response: Response) -> Response {
     if !status.is_client_error() || !is_text {
         return response;
     }
-    let body = axum::body::to_bytes(response.into_body(), usize::MAX)
-        .await
-        .unwrap_or_default();
+    let body = axum::body::to_bytes(response.into_body(), usize::MAX).await.unwrap_or_default();
     let error = ApiError::bad_request(String::from_utf8_lossy(&body), "see /v1/openapi.json");
     (status, error).into_response()
 }

@@ -24,11 +24,7 @@ impl NodeContext {
     ///
     /// # Errors
     /// Nothing has this name, or several things fit equally well.
-    pub fn resolve_filter(
-        &self,
-        of: StatsGrouping,
-        word: Option<&str>,
-    ) -> Result<Option<String>, ApiError> {
+    pub fn resolve_filter(&self, of: StatsGrouping, word: Option<&str>) -> Result<Option<String>, ApiError> {
         let Some(word) = word else {
             return Ok(None);
         };
@@ -58,38 +54,22 @@ impl NodeContext {
 }
 
 /// The id of the thing that a word means.
-fn meant(
-    state: &State,
-    scope: &AccessScope,
-    of: StatsGrouping,
-    word: &str,
-) -> Result<String, ApiError> {
+fn meant(state: &State, scope: &AccessScope, of: StatsGrouping, word: &str) -> Result<String, ApiError> {
     let seen = |name: &String| scope.sees_stats(state, of, name);
     let subjects = strowger_analytics::statistics::subjects(state, of).into_iter();
     let subjects: Vec<(String, Option<String>)> = subjects
         .filter(|(_, id)| seen(id))
         .map(|(tenant, id)| {
             let site = state.site(&tenant).filter(|_| of == StatsGrouping::Agent);
-            let name =
-                site.and_then(|site| view::acd::agent_name(site, &AgentId::from(id.as_str())));
+            let name = site.and_then(|site| view::acd::agent_name(site, &AgentId::from(id.as_str())));
             (id, name)
         })
         .collect();
-    let known = || {
-        subjects.iter().map(|(id, name)| NameCandidate {
-            id,
-            name: name.as_deref(),
-        })
-    };
+    let known = || subjects.iter().map(|(id, name)| NameCandidate { id, name: name.as_deref() });
     // Queues and agents of the past have figures. Of others that the site has no more, and of all that the
     // bearer does not see, only their records know.
-    let are_all =
-        scope.is_unrestricted() && matches!(of, StatsGrouping::Queue | StatsGrouping::Agent);
-    let found = if are_all {
-        NameMatch::resolve(word, known())
-    } else {
-        NameMatch::resolve_exact(word, known())
-    };
+    let are_all = scope.is_unrestricted() && matches!(of, StatsGrouping::Queue | StatsGrouping::Agent);
+    let found = if are_all { NameMatch::resolve(word, known()) } else { NameMatch::resolve_exact(word, known()) };
     match found {
         NameMatch::One(id) => Ok(id.to_owned()),
         NameMatch::Several(fitting) => Err(several(of.as_str(), word, &fitting)),
@@ -146,10 +126,7 @@ pub async fn resolve_customer_filter(
         name: Some(one.profile.name.as_str()).filter(|_| !hides_names),
     });
     let known: Vec<NameCandidate<'_>> = known.collect();
-    match (
-        NameMatch::resolve_exact(word, known.iter().copied()),
-        known.as_slice(),
-    ) {
+    match (NameMatch::resolve_exact(word, known.iter().copied()), known.as_slice()) {
         (NameMatch::One(id), _) => Ok(Some(CustomerId::from(id))),
         (_, [one]) => Ok(Some(CustomerId::from(one.id))),
         (_, []) => {
@@ -218,10 +195,7 @@ mod tests {
             assert_eq!(found(of, word).as_deref(), Ok(wanted), "{word}");
         }
         let several = found(StatsGrouping::Agent, "amy").expect_err("two are called so");
-        assert!(
-            several.ends_with("Amy Lee (a1), Amy Wong (a2)"),
-            "{several}"
-        );
+        assert!(several.ends_with("Amy Lee (a1), Amy Wong (a2)"), "{several}");
         assert!(found(StatsGrouping::Agent, "Bob").is_err());
     }
 }

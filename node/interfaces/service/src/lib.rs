@@ -279,26 +279,17 @@ impl NodeContext {
         F: Future<Output = ()> + Send + 'static,
     {
         let context = Arc::clone(self);
-        self.spawn_erased(
-            name,
-            Box::new(move || Box::pin(start(Arc::clone(&context)))),
-        );
+        self.spawn_erased(name, Box::new(move || Box::pin(start(Arc::clone(&context)))));
     }
 
-    fn spawn_erased(
-        &self,
-        name: &str,
-        start: Box<dyn Fn() -> Pin<Box<dyn Future<Output = ()> + Send>> + Send>,
-    ) {
+    fn spawn_erased(&self, name: &str, start: Box<dyn Fn() -> Pin<Box<dyn Future<Output = ()> + Send>> + Send>) {
         let task = strowger_supervisor::run(name.to_owned(), start);
         task::spawn(self.stop.clone().run_until_cancelled_owned(task));
     }
 
     /// Sleeps until the replicated state meets a condition.
     pub async fn until(&self, condition: impl Fn(&State) -> bool) {
-        self.cluster
-            .wait_until(|| condition(&self.state.read()))
-            .await;
+        self.cluster.wait_until(|| condition(&self.state.read())).await;
     }
 
     /// The source of HTTP credentials for an integration such as `webhook:shop`.
@@ -314,16 +305,13 @@ impl NodeContext {
 
     /// Sleeps until a site uses a feature.
     pub async fn until_configured(&self, uses: impl Fn(&Site) -> bool) {
-        self.until(|state| state.sites.values().any(|row| uses(&row.site)))
-            .await;
+        self.until(|state| state.sites.values().any(|row| uses(&row.site))).await;
     }
 
     /// Tells an agent's actor that a desktop is open, if this is the scope of an agent's token.
     pub fn report_desktop_open(&self, scope: &AccessScope) {
         let tenant = tenant(&self.state.read());
-        if let (AccessScope::Agent(agent, _), Some(tenant), Some(host)) =
-            (scope, tenant, self.gauges.actors())
-        {
+        if let (AccessScope::Agent(agent, _), Some(tenant), Some(host)) = (scope, tenant, self.gauges.actors()) {
             host.hint(ActorId::Agent((tenant, agent.clone())), Hint::DesktopSeen);
         }
     }
@@ -344,12 +332,7 @@ impl NodeContext {
         certificates: Certificates,
     ) -> Arc<Self> {
         Arc::new(Self {
-            recent: RollingStats(
-                gauges
-                    .actors()
-                    .map(|host| host.context.windows.clone())
-                    .unwrap_or_default(),
-            ),
+            recent: RollingStats(gauges.actors().map(|host| host.context.windows.clone()).unwrap_or_default()),
             attachments: Attachments::new(&cluster, blobs.store().data_dir()),
             analytics: Analytics::new(&cluster, &state),
             commands: CommandClient::new(Arc::new(cluster.clone())).gated_by(state.clone()),
@@ -412,10 +395,7 @@ impl NodeContext {
         ];
         let wrong = checks.into_iter().filter(|(wrong, _)| *wrong);
         let mut why: Vec<String> = wrong.map(|(_, why)| why.to_owned()).collect();
-        why.extend(crate::view::cluster::hosts::not_serving_reasons(
-            &self.state.read(),
-            NodeId(self.cluster.node()),
-        ));
+        why.extend(crate::view::cluster::hosts::not_serving_reasons(&self.state.read(), NodeId(self.cluster.node())));
         why
     }
 
@@ -423,17 +403,12 @@ impl NodeContext {
     /// or the network for its service addresses.
     pub fn has_host_problem(&self) -> bool {
         let own = NodeId(self.cluster.node());
-        self.has_quorum()
-            && !crate::view::cluster::hosts::not_serving_reasons(&self.state.read(), own).is_empty()
+        self.has_quorum() && !crate::view::cluster::hosts::not_serving_reasons(&self.state.read(), own).is_empty()
     }
 
     /// Cluster time, never behind the last applied entry.
     pub fn now(&self) -> TimeMs {
-        self.state
-            .read()
-            .meta
-            .now
-            .max(TimeMs(self.cluster.clock_ms()))
+        self.state.read().meta.now.max(TimeMs(self.cluster.clock_ms()))
     }
 
     /// Cluster time without unconfirmed jumps, for scheduled work that cannot be taken back.
@@ -441,8 +416,7 @@ impl NodeContext {
         let state = self.state.read();
         // Read through the stamp, so that a step cannot fall between the date and its unconfirmed part.
         let now = state.meta.clock.date_of(self.cluster.stamp_ms());
-        now.max(state.meta.now)
-            .before(state.meta.clock.unconfirmed_ms)
+        now.max(state.meta.now).before(state.meta.clock.unconfirmed_ms)
     }
 
     /// An id above those of all stored rows.

@@ -9,12 +9,7 @@ use crate::error::ApiError;
 pub type JsonResult<T> = Result<Json<T>, ApiError>;
 
 /// The thing of this name in a list of its kind, where `key` says what each is called.
-pub fn find_by_name<T>(
-    mut list: Vec<T>,
-    kind: &str,
-    name: &str,
-    key: impl Fn(&T) -> &str,
-) -> JsonResult<T> {
+pub fn find_by_name<T>(mut list: Vec<T>, kind: &str, name: &str, key: impl Fn(&T) -> &str) -> JsonResult<T> {
     match list.iter().position(|one| key(one) == name) {
         Some(place) => Ok(Json(list.swap_remove(place))),
         None => Err(ApiError::unknown_name(kind, name, list.iter().map(&key))),
@@ -23,6 +18,5 @@ pub fn find_by_name<T>(
 
 /// Parses an id from a request. A malformed one is reported like an unknown one.
 pub fn parse_id<T: FromStr>(kind: &str, text: &str) -> Result<T, ApiError> {
-    text.parse()
-        .map_err(|_| ApiError::not_found(format!("{kind} {text}")))
+    text.parse().map_err(|_| ApiError::not_found(format!("{kind} {text}")))
 }

@@ -52,10 +52,7 @@ struct Made<V> {
 impl<K: PartialEq, V: Clone> ResponseCache<K, V> {
     /// No answers yet. Two to the same question are begun at least `rest` apart.
     pub fn new(rest: Duration) -> Self {
-        Self {
-            slots: Slots::default(),
-            rest,
-        }
+        Self { slots: Slots::default(), rest }
     }
 
     /// The answer to a question. `index` is that of the state now, and `make` makes the answer if there is
@@ -79,11 +76,7 @@ impl<K: PartialEq, V: Clone> ResponseCache<K, V> {
         }
         let (begun, index) = (Instant::now(), index());
         let value = make.await?;
-        *made = Some(Made {
-            value: value.clone(),
-            begun,
-            index,
-        });
+        *made = Some(Made { value: value.clone(), begun, index });
         Ok(value)
     }
 }
@@ -98,11 +91,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn twenty_askers_share_an_answer_that_is_never_old() {
         let rest = Duration::from_millis(100);
-        let (sharing, state, made) = (
-            ResponseCache::new(rest),
-            AtomicU64::new(1),
-            AtomicU64::new(0),
-        );
+        let (sharing, state, made) = (ResponseCache::new(rest), AtomicU64::new(1), AtomicU64::new(0));
         let index = || state.load(Ordering::Relaxed);
         let ask = || async {
             let make = async {

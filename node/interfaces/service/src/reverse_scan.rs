@@ -19,11 +19,7 @@ pub struct ReverseScan {
 impl ReverseScan {
     /// The rows before this position.
     pub fn new(table: Table, before: u64) -> Self {
-        Self {
-            table,
-            before,
-            span: FIRST_SPAN,
-        }
+        Self { table, before, span: FIRST_SPAN }
     }
 
     /// The next rows; an empty page is the end.
@@ -56,9 +52,7 @@ impl ReverseScan {
 /// The rows of a table whose keys are ids, from just below `before` downwards.
 pub fn newest_first(rows: &dyn RowsRead, table: Table, before: u64) -> impl Iterator<Item = Row> {
     let mut pages = ReverseScan::new(table, before);
-    std::iter::repeat_with(move || pages.next_page(rows))
-        .take_while(|page| !page.is_empty())
-        .flatten()
+    std::iter::repeat_with(move || pages.next_page(rows)).take_while(|page| !page.is_empty()).flatten()
 }
 
 #[cfg(test)]
@@ -88,9 +82,7 @@ mod tests {
         let heap = (0..2_500_u64).map(|n| (1 << 40) + n);
         let late = [u64::MAX - 5, u64::MAX - 1];
         let places: Vec<u64> = spread.chain(heap).chain(late).collect();
-        let rows = places
-            .iter()
-            .map(|key| (key.to_be_bytes().to_vec(), Vec::new()));
+        let rows = places.iter().map(|key| (key.to_be_bytes().to_vec(), Vec::new()));
         let kept = Kept(rows.collect());
         let mut pages = ReverseScan::new(Table::Cdr, u64::MAX);
         let mut found = Vec::new();

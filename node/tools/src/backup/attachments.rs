@@ -34,10 +34,7 @@ pub(crate) fn restore(manifest: &Manifest, from: &Path, data: &Path) -> io::Resu
     if manifest.files.iter().all(|file| file.path != PACK) {
         return Ok(());
     }
-    let (mut pack, store) = (
-        BufReader::new(File::open(from.join(PACK))?),
-        AttachmentStore::new(data),
-    );
+    let (mut pack, store) = (BufReader::new(File::open(from.join(PACK))?), AttachmentStore::new(data));
     while !pack.fill_buf()?.is_empty() {
         let [id, length] = read_header(&mut pack)?;
         let mut content = Vec::new();

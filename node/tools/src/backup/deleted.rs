@@ -52,15 +52,11 @@ impl Deletions {
     pub(crate) fn skip(&mut self, ids: &[String]) -> Result<(), OperatorError> {
         let is_known = |id: &str| id == "all" || self.0.values().any(|row| row.on == id);
         if let Some(id) = ids.iter().find(|id| !is_known(id)) {
-            let what = format!(
-                "no deletion of {} is known after the restored state",
-                printable(id)
-            );
+            let what = format!("no deletion of {} is known after the restored state", printable(id));
             let next = "restore a state from before the deletion; --check lists the later ones";
             return Err(OperatorError::new(code::USAGE, what, next));
         }
-        self.0
-            .retain(|_, row| !ids.iter().any(|id| id == "all" || *id == row.on));
+        self.0.retain(|_, row| !ids.iter().any(|id| id == "all" || *id == row.on));
         Ok(())
     }
 
@@ -69,41 +65,26 @@ impl Deletions {
     }
 
     /// Adds the commands that delete a restored row, if it was deleted later.
-    pub(crate) fn reapply(
-        &self,
-        table: Table,
-        value: &[u8],
-        carried: &mut CarryOver,
-    ) -> Option<()> {
+    pub(crate) fn reapply(&self, table: Table, value: &[u8], carried: &mut CarryOver) -> Option<()> {
         self.0.first_key_value()?;
         let (entry, command) = match table {
             Table::Conversation | Table::ClosedConversation => {
                 let row: ConversationRow = decode_row(value)?;
                 let entry = self.0.get(&Target::Conversation(row.id))?;
-                let change = Box::new(ConversationChange::Act {
-                    id: row.id,
-                    agent: None,
-                    action: ConversationAction::Delete,
-                });
+                let change =
+                    Box::new(ConversationChange::Act { id: row.id, agent: None, action: ConversationAction::Delete });
                 let tenant = row.tenant;
                 (entry, Command::Conversation { tenant, change })
             }
             Table::Case => {
                 let row: Case = decode_row(value)?;
                 let entry = self.0.get(&Target::Case(row.id))?;
-                (
-                    entry,
-                    Command::crm(row.tenant, CrmChange::DeleteCase { case: row.id }),
-                )
+                (entry, Command::crm(row.tenant, CrmChange::DeleteCase { case: row.id }))
             }
             Table::Recording => {
                 let row: RecordingRow = decode_row(value)?;
                 let entry = self.0.get(&Target::Recording(row.id))?;
-                let command = |change| Command::Recording {
-                    tenant: row.tenant.clone(),
-                    recording: row.id,
-                    change,
-                };
+                let command = |change| Command::Recording { tenant: row.tenant.clone(), recording: row.id, change };
                 // The deletion proves that the legal hold was released.
                 if row.is_held {
                     carried.commands.push(command(RecordingChange::Hold(false)));
@@ -120,30 +101,19 @@ impl Deletions {
                     ));
                     return None;
                 }
-                let command = Command::Message {
-                    tenant: row.tenant,
-                    message: row.id,
-                    change: VoicemailChange::Remove,
-                };
+                let command = Command::Message { tenant: row.tenant, message: row.id, change: VoicemailChange::Remove };
                 (entry, command)
             }
             _ => return None,
         };
         carried.commands.push(command);
-        carried
-            .report
-            .push(format!("reapplying {}", describe(entry)));
+        carried.report.push(format!("reapplying {}", describe(entry)));
         Some(())
     }
 }
 
 fn describe(row: &AuditRow) -> String {
-    format!(
-        "deletion of {} at {} by {}",
-        row.on,
-        row.at,
-        printable(&row.by)
-    )
+    format!("deletion of {} at {} by {}", row.on, row.at, printable(&row.by))
 }
 
 #[cfg(test)]

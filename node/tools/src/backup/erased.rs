@@ -15,9 +15,7 @@ use strowger_model::conversation::ConversationRow;
 use strowger_model::conversation::read::emails;
 use strowger_model::crm::erasure::{ManualAction, OriginalErasure};
 use strowger_model::crm::sharing::{SharedAddresses, own_addresses};
-use strowger_model::crm::{
-    Case, Customer, EraseRequest, ErasureRow, Tombstone, Version, VersionContent, keys,
-};
+use strowger_model::crm::{Case, Customer, EraseRequest, ErasureRow, Tombstone, Version, VersionContent, keys};
 use strowger_model::encoding::{decode_row, encode_row};
 use strowger_model::ids::{ClientName, CustomerId, ErasureId, Extension, TenantId};
 use strowger_model::keys::{secret_key, tombstone_secret};
@@ -43,12 +41,7 @@ pub(crate) fn parse_secret_key(key: &[u8]) -> Option<(TenantId, Extension)> {
 
 /// Names an erasure for the operator.
 pub(crate) fn describe(row: &ErasureRow) -> String {
-    format!(
-        "erasure {} of {} by {}",
-        row.id,
-        row.asked_at,
-        printable(&row.by)
-    )
+    format!("erasure {} of {} by {}", row.id, row.asked_at, printable(&row.by))
 }
 
 /// How the restored rows identify a person.
@@ -88,10 +81,7 @@ impl<'a> Search<'a> {
         let mut erasures: BTreeMap<Tombstone, BTreeMap<_, _>> = BTreeMap::new();
         for row in later.erasures.values() {
             for mark in &row.marks {
-                erasures
-                    .entry(*mark)
-                    .or_default()
-                    .insert(row.client.clone(), row.id);
+                erasures.entry(*mark).or_default().insert(row.client.clone(), row.id);
             }
         }
         Self {
@@ -119,41 +109,26 @@ impl<'a> Search<'a> {
             Table::Customer => self.customer(key, &decode_row(value)?),
             Table::Conversation | Table::ClosedConversation => {
                 let row: ConversationRow = decode_row(value)?;
-                self.addresses(
-                    &row.tenant,
-                    row.client.as_ref(),
-                    &[&row.party.address, &row.party.claimed],
-                );
+                self.addresses(&row.tenant, row.client.as_ref(), &[&row.party.address, &row.party.claimed]);
             }
             Table::Task => {
                 let row = decode_row::<Task>(value)?;
                 let site = Arc::clone(self.sites.get(&row.tenant)?);
-                let client = site
-                    .campaign(&row.campaign)
-                    .and_then(|spec| site.client_of_campaign(spec));
+                let client = site.campaign(&row.campaign).and_then(|spec| site.client_of_campaign(spec));
                 let email = row.data.values.get(EMAIL).map_or("", String::as_str);
                 if row.customer.is_none() {
-                    let numbers: Vec<String> = row
-                        .known_numbers()
-                        .iter()
-                        .map(ToString::to_string)
-                        .collect();
+                    let numbers: Vec<String> = row.known_numbers().iter().map(ToString::to_string).collect();
                     let own = numbers.iter().chain(&row.lead.emails).map(String::as_str);
                     self.addresses(&row.tenant, client, &own.chain([email]).collect::<Vec<_>>());
                 }
             }
             Table::Case => {
                 let row = decode_row::<Case>(value).filter(|row| row.content.customer.is_none())?;
-                self.addresses(
-                    &row.tenant,
-                    row.content.client.as_ref(),
-                    &[&row.content.number?.to_string()],
-                );
+                self.addresses(&row.tenant, row.content.client.as_ref(), &[&row.content.number?.to_string()]);
             }
             // Undoing an import could bring back a version that it overwrote.
             Table::History => {
-                let VersionContent::Customer(profile) = decode_row::<Version>(value)?.content
-                else {
+                let VersionContent::Customer(profile) = decode_row::<Version>(value)?.content else {
                     return None;
                 };
                 let tenant = self.keys.keys().next()?.clone();
@@ -169,11 +144,7 @@ impl<'a> Search<'a> {
             // The restore turns it into a CDR.
             Table::Call => {
                 let row: CallRow = decode_row(value)?;
-                self.addresses(
-                    &row.tenant,
-                    row.client.as_ref(),
-                    &[&row.from.number, &row.to],
-                );
+                self.addresses(&row.tenant, row.client.as_ref(), &[&row.from.number, &row.to]);
                 for leg in &row.legs {
                     if let LegRole::Trunk(_, number) = &leg.role {
                         self.addresses(&row.tenant, row.client.as_ref(), &[number.as_str()]);
@@ -182,11 +153,7 @@ impl<'a> Search<'a> {
             }
             Table::Callback => {
                 let row: CallbackRow = decode_row(value)?;
-                let client = self
-                    .sites
-                    .get(&row.tenant)?
-                    .client_of_queue(&row.queue)
-                    .cloned();
+                let client = self.sites.get(&row.tenant)?.client_of_queue(&row.queue).cloned();
                 self.addresses(&row.tenant, client.as_ref(), &[&row.from.number]);
             }
             // Recordings and voicemail can outlive their CDR.
@@ -201,25 +168,18 @@ impl<'a> Search<'a> {
 
     fn customer(&mut self, key: &[u8], row: &Customer) {
         let customer = Subject::Customer(row.profile.id.clone());
-        let mut erasure = self
-            .erasures_of(&row.tenant, &customer)
-            .into_iter()
-            .max_by_key(|one| one.id);
+        let mut erasure = self.erasures_of(&row.tenant, &customer).into_iter().max_by_key(|one| one.id);
         for number in row.profile.numbers.iter().copied().map(Subject::Number) {
             for one in self.erasures_of(&row.tenant, &number) {
                 // A number is erased again despite a holder of another erasure or client.
-                let is_unrelated = erasure.map_or(!row.is_visible_to(one.client.as_ref()), |own| {
-                    own.id != one.id
-                });
+                let is_unrelated = erasure.map_or(!row.is_visible_to(one.client.as_ref()), |own| own.id != one.id);
                 if is_unrelated {
                     continue;
                 }
                 self.owned.entry(one.id).or_default().insert(number.clone());
                 match erasure {
                     Some(_) => {}
-                    None if self.later.has_customer(key) => {
-                        drop(self.conflicts.insert(one.id, row.profile.id.clone()))
-                    }
+                    None if self.later.has_customer(key) => drop(self.conflicts.insert(one.id, row.profile.id.clone())),
                     // The customer was removed, and then erased by number.
                     None => erasure = Some(one),
                 }
@@ -228,9 +188,7 @@ impl<'a> Search<'a> {
         let Some(erasure) = erasure else { return };
         let shared = self.shared_in(erasure, row);
         for (address, clients) in &shared {
-            let covered = clients
-                .iter()
-                .map(|client| Subject::Unlinked(address.clone(), Some(client.clone())));
+            let covered = clients.iter().map(|client| Subject::Unlinked(address.clone(), Some(client.clone())));
             self.owned.entry(erasure.id).or_default().extend(covered);
         }
         self.shared.insert((erasure.id, customer.clone()), shared);
@@ -239,24 +197,15 @@ impl<'a> Search<'a> {
 
     /// Reads an erasure's scope from its marks. Those who shared an address then may be missing from the restored rows.
     fn shared_in(&self, erasure: &ErasureRow, row: &Customer) -> SharedAddresses {
-        let covers = |subject: Subject| {
-            self.mark(&row.tenant, &subject)
-                .is_some_and(|mark| erasure.marks.contains(&mark))
-        };
+        let covers =
+            |subject: Subject| self.mark(&row.tenant, &subject).is_some_and(|mark| erasure.marks.contains(&mark));
         let mut shared = SharedAddresses::new();
         for address in own_addresses(&row.profile) {
             if !covers(Subject::at(&address)) {
                 let site = self.sites.get(&row.tenant);
-                let clients = site
-                    .into_iter()
-                    .flat_map(|site| site.clients.keys())
-                    .chain(&erasure.client);
-                let clients = clients.filter(|client| {
-                    covers(Subject::Unlinked(
-                        address.clone(),
-                        Some(ClientName::clone(client)),
-                    ))
-                });
+                let clients = site.into_iter().flat_map(|site| site.clients.keys()).chain(&erasure.client);
+                let clients = clients
+                    .filter(|client| covers(Subject::Unlinked(address.clone(), Some(ClientName::clone(client)))));
                 shared.insert(address.clone(), clients.cloned().collect());
             }
         }
@@ -267,10 +216,9 @@ impl<'a> Search<'a> {
         for address in addresses {
             let address = match address.contains('@') {
                 true => Some(address.to_lowercase()),
-                false => self
-                    .sites
-                    .get(tenant)
-                    .and_then(|site| Some(numbering::e164(&site.numbering, address)?.to_string())),
+                false => {
+                    self.sites.get(tenant).and_then(|site| Some(numbering::e164(&site.numbering, address)?.to_string()))
+                }
             };
             let Some(address) = address else { continue };
             self.add(tenant, &Subject::at(&address));
@@ -283,22 +231,14 @@ impl<'a> Search<'a> {
 
     fn add(&mut self, tenant: &TenantId, subject: &Subject) {
         for erasure in self.erasures_of(tenant, subject) {
-            self.found
-                .entry(erasure.id)
-                .or_default()
-                .insert(subject.clone());
+            self.found.entry(erasure.id).or_default().insert(subject.clone());
         }
     }
 
     fn erasures_of(&self, tenant: &TenantId, subject: &Subject) -> Vec<&'a ErasureRow> {
         let later = self.later;
-        let ids = self
-            .mark(tenant, subject)
-            .and_then(|mark| self.erasures.get(&mark));
-        ids.into_iter()
-            .flat_map(BTreeMap::values)
-            .filter_map(|id| later.erasures.get(id))
-            .collect()
+        let ids = self.mark(tenant, subject).and_then(|mark| self.erasures.get(&mark));
+        ids.into_iter().flat_map(BTreeMap::values).filter_map(|id| later.erasures.get(id)).collect()
     }
 
     fn mark(&self, tenant: &TenantId, subject: &Subject) -> Option<Tombstone> {
@@ -316,21 +256,16 @@ impl<'a> Search<'a> {
         for (tenant, key) in &self.keys {
             carried.rows.push((
                 Table::Secret,
-                (
-                    secret_key(tenant, &tombstone_secret()),
-                    vault.seal_tombstone_key(tenant, key),
-                ),
+                (secret_key(tenant, &tombstone_secret()), vault.seal_tombstone_key(tenant, key)),
             ));
         }
         let mut kept = 0;
         for (number, row) in (0..).zip(self.later.erasures.values()) {
-            let subjects = &self.found.remove(&row.id).unwrap_or_default()
-                - &self.owned.remove(&row.id).unwrap_or_default();
+            let subjects =
+                &self.found.remove(&row.id).unwrap_or_default() - &self.owned.remove(&row.id).unwrap_or_default();
             let has_room = self.pending + subjects.len() <= ERASURES;
             let obstacle = match self.conflicts.get(&row.id) {
-                _ if !self.keys.contains_key(&row.tenant) => {
-                    Some("it needs the backup key".to_owned())
-                }
+                _ if !self.keys.contains_key(&row.tenant) => Some("it needs the backup key".to_owned()),
                 _ if !has_room => Some(format!("at most {ERASURES} can be pending")),
                 Some(owner) => Some(format!(
                     "its number belongs to the customer {} in the restored data",
@@ -354,9 +289,7 @@ impl<'a> Search<'a> {
                 };
                 // The new cluster does not know these objects, and would wait for their deletion forever.
                 let backlog = ManualAction::ArchiveBacklog;
-                if !std::mem::take(&mut row.archive_objects).is_empty()
-                    && !row.manual_actions.contains(&backlog)
-                {
+                if !std::mem::take(&mut row.archive_objects).is_empty() && !row.manual_actions.contains(&backlog) {
                     row.manual_actions.push(backlog);
                 }
                 // Only a purge confirms an erasure.
@@ -370,24 +303,12 @@ impl<'a> Search<'a> {
             }
             for subject in subjects.into_iter().filter(|_| has_room) {
                 self.pending += 1;
-                let shared = self
-                    .shared
-                    .remove(&(row.id, subject.clone()))
-                    .unwrap_or_default();
-                carried.add_change(
-                    &row.tenant,
-                    CrmChange::Erase(EraseRequest {
-                        shared,
-                        ..subject.wish(row)
-                    }),
-                );
+                let shared = self.shared.remove(&(row.id, subject.clone())).unwrap_or_default();
+                carried.add_change(&row.tenant, CrmChange::Erase(EraseRequest { shared, ..subject.wish(row) }));
             }
             kept += usize::from(obstacle.is_none());
             carried.report.push(match obstacle {
-                Some(why) => format!(
-                    "cannot reapply {}, because {why}: repeat it manually",
-                    describe(row)
-                ),
+                Some(why) => format!("cannot reapply {}, because {why}: repeat it manually", describe(row)),
                 None => format!("reapplying {}", describe(row)),
             });
         }
@@ -398,9 +319,7 @@ impl<'a> Search<'a> {
 impl Subject {
     /// For a number (E.164) or an e-mail address.
     fn at(address: &str) -> Self {
-        address
-            .parse()
-            .map_or_else(|_| Self::Email(address.to_owned()), Self::Number)
+        address.parse().map_or_else(|_| Self::Email(address.to_owned()), Self::Number)
     }
 
     fn wish(self, erasure: &ErasureRow) -> EraseRequest {
@@ -455,9 +374,7 @@ mod tests {
     fn erased_customers_are_erased_again_but_not_a_former_owner_of_the_number() {
         let vault = Vault::new(|context| blake3::derive_key(context, &[7; 32]));
         let (mut later, key) = (LaterState::after(1), TombstoneKey([7; 32]));
-        later
-            .keys
-            .insert("t".into(), vault.seal_tombstone_key(&"t".into(), &key));
+        later.keys.insert("t".into(), vault.seal_tombstone_key(&"t".into(), &key));
         later.visit_row(Table::Customer, b"renumbered", b"");
         let marks = [
             key.hash_customer(&"erased".into()),
@@ -466,17 +383,15 @@ mod tests {
             key.hash_email("new@example.com"),
         ];
         for (index, mark) in (2..).zip(marks) {
-            let row = json!({"id": ErasureId::from_parts(index, 0), "tenant": "t", "asked_at": 0, "by": "", "marks": [mark]});
+            let row =
+                json!({"id": ErasureId::from_parts(index, 0), "tenant": "t", "asked_at": 0, "by": "", "marks": [mark]});
             later.visit_row(
                 Table::Erased,
                 b"",
                 &encode_row(&serde_json::from_value::<ErasureRow>(row).expect("an erasure")),
             );
         }
-        assert_eq!(
-            Search::new(&later, &vault, None).finish(&vault, &mut CarryOver::default()),
-            0
-        );
+        assert_eq!(Search::new(&later, &vault, None).finish(&vault, &mut CarryOver::default()), 0);
 
         let mut search = Search::new(&later, &vault, SealKey::parse(&vault.export_key()).as_ref());
         for (last, id) in (1..).zip(["erased", "removed", "renumbered", "other"]) {
@@ -485,21 +400,12 @@ mod tests {
         let mut carried = CarryOver::default();
         assert_eq!(search.finish(&vault, &mut carried), 3);
         let erased = carried.commands.iter().map(|command| match command {
-            Command::Crm {
-                change: CrmChange::Erase(wish),
-                ..
-            } => wish.original.as_ref().and(wish.customer.clone()),
+            Command::Crm { change: CrmChange::Erase(wish), .. } => wish.original.as_ref().and(wish.customer.clone()),
             _ => None,
         });
-        assert_eq!(
-            Vec::from_iter(erased),
-            [Some("erased".into()), Some("removed".into())]
-        );
+        assert_eq!(Vec::from_iter(erased), [Some("erased".into()), Some("removed".into())]);
         assert!(carried.report[2].contains("customer renumbered"));
-        assert_eq!(
-            Vec::from_iter(carried.rows.iter().map(|row| row.0)),
-            [Table::Secret, Table::Erasure]
-        );
+        assert_eq!(Vec::from_iter(carried.rows.iter().map(|row| row.0)), [Table::Secret, Table::Erasure]);
         let (_, (_, receipt)) = &carried.rows[1];
         let receipt: ErasureRow = decode_row(receipt).expect("an erasure");
         assert_eq!(receipt.original_id, Some(ErasureId::from_parts(5, 0)));
@@ -512,9 +418,7 @@ mod tests {
         let (mut later, key) = (LaterState::after(1), TombstoneKey([7; 32]));
         let (tenant, address) = (TenantId::from("t"), number(1).to_string());
         let [acme, beta] = ["acme", "beta"].map(ClientName::from);
-        later
-            .keys
-            .insert(tenant.clone(), vault.seal_tombstone_key(&tenant, &key));
+        later.keys.insert(tenant.clone(), vault.seal_tombstone_key(&tenant, &key));
         for (index, client) in [(2, &acme), (3, &beta)] {
             let mut marks = vec![key.hash_unlinked(&address, Some(client))];
             marks.extend((index == 2).then(|| key.hash_customer(&"erased".into())));
@@ -535,19 +439,10 @@ mod tests {
         let mut carried = CarryOver::default();
         assert_eq!(search.finish(&vault, &mut carried), 2);
         let scopes = carried.commands.into_iter().map(|command| match command {
-            Command::Crm {
-                change: CrmChange::Erase(wish),
-                ..
-            } => (wish.shared, wish.is_unlinked, wish.client),
+            Command::Crm { change: CrmChange::Erase(wish), .. } => (wish.shared, wish.is_unlinked, wish.client),
             other => panic!("{other:?}"),
         });
         let partly = SharedAddresses::from([(address, [acme].into())]);
-        assert_eq!(
-            Vec::from_iter(scopes),
-            [
-                (partly, false, None),
-                (SharedAddresses::new(), true, Some(beta))
-            ]
-        );
+        assert_eq!(Vec::from_iter(scopes), [(partly, false, None), (SharedAddresses::new(), true, Some(beta))]);
     }
 }

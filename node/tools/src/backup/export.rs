@@ -40,11 +40,7 @@ pub(crate) fn rows(replay: &Replay, as_of: AsOf, path: &Path) -> Result<Exported
     })?;
     file.finish().map_err(unwritable)?;
     let state = state.read();
-    Ok(ExportedState {
-        meta: state.meta.clone(),
-        blobs: state.needed_blobs(),
-        rows,
-    })
+    Ok(ExportedState { meta: state.meta.clone(), blobs: state.needed_blobs(), rows })
 }
 
 impl ExportedState {
@@ -56,11 +52,7 @@ impl ExportedState {
             name: name.to_owned(),
             node,
             // A restored cluster continues the log index, from which ids derive. It can start in any term.
-            taken: CopyPosition {
-                term: 1,
-                leader: node,
-                index: self.meta.index,
-            },
+            taken: CopyPosition { term: 1, leader: node, index: self.meta.index },
             state_hash: hex::encode(self.meta.hash),
             feature_level: self.meta.feature_level,
             version: strowger_platform::VERSION.to_owned(),

@@ -54,11 +54,7 @@ pub(crate) struct CarryOver {
 }
 
 fn digest(key: &[u8]) -> [u8; 8] {
-    blake3::hash(key)
-        .as_bytes()
-        .first_chunk()
-        .copied()
-        .unwrap_or_default()
+    blake3::hash(key).as_bytes().first_chunk().copied().unwrap_or_default()
 }
 
 fn contacts(task: &Task) -> usize {
@@ -67,28 +63,16 @@ fn contacts(task: &Task) -> usize {
 
 impl LaterState {
     pub(crate) fn after(since: u64) -> Self {
-        Self {
-            since,
-            ..Self::default()
-        }
+        Self { since, ..Self::default() }
     }
 
     /// Reads the newest intact backup beside `from`. Newer ones may be corrupt, which is why this one is restored.
     pub(crate) fn from_sibling_backup(from: &Path, restored: &Manifest) -> Self {
-        let siblings = std::fs::read_dir(from.join(".."))
-            .into_iter()
-            .flatten()
-            .flatten();
+        let siblings = std::fs::read_dir(from.join("..")).into_iter().flatten().flatten();
         let mut newer: Vec<(u64, PathBuf)> = Vec::new();
-        for place in siblings
-            .map(|entry| entry.path())
-            .filter(|place| place.join("manifest.json").exists())
-        {
+        for place in siblings.map(|entry| entry.path()).filter(|place| place.join("manifest.json").exists()) {
             match Manifest::read_any_level(&place) {
-                Ok(other)
-                    if other.cluster == restored.cluster
-                        && other.taken.index > restored.taken.index =>
-                {
+                Ok(other) if other.cluster == restored.cluster && other.taken.index > restored.taken.index => {
                     newer.push((other.taken.index, place))
                 }
                 Ok(_) => {}
@@ -97,54 +81,31 @@ impl LaterState {
         }
         newer.sort();
         let read = |(_, place): &(u64, PathBuf)| {
-            Self::from_backup(place, restored)
-                .inspect_err(|fault| eprintln!("warning: {fault}"))
-                .ok()
+            Self::from_backup(place, restored).inspect_err(|fault| eprintln!("warning: {fault}")).ok()
         };
-        newer
-            .iter()
-            .rev()
-            .find_map(read)
-            .unwrap_or_else(|| Self::after(restored.taken.index))
+        newer.iter().rev().find_map(read).unwrap_or_else(|| Self::after(restored.taken.index))
     }
 
     pub(crate) fn from_backup(place: &Path, restored: &Manifest) -> Result<Self, OperatorError> {
         let refused = |code, what: String| {
-            OperatorError::new(code, what, "specify another backup with --erased")
-                .at(place.display().to_string())
+            OperatorError::new(code, what, "specify another backup with --erased").at(place.display().to_string())
         };
         let manifest = Manifest::read(place)?;
         if manifest.cluster != restored.cluster || manifest.taken.index < restored.taken.index {
-            return Err(refused(
-                code::USAGE,
-                "this is not a newer backup of the same cluster".to_owned(),
-            ));
+            return Err(refused(code::USAGE, "this is not a newer backup of the same cluster".to_owned()));
         }
         let mut later = Self::after(restored.taken.index);
-        let read = RowsFile::read(&place.join("rows"), |table, key, value| {
-            later.visit_row(table, key, value)
-        });
+        let read = RowsFile::read(&place.join("rows"), |table, key, value| later.visit_row(table, key, value));
         read.map_err(|error| refused(code::BACKUP_DAMAGED, error.to_string()))?;
         later.known = Some((manifest.taken.index, manifest.taken_at));
         Ok(later)
     }
 
-    pub(crate) fn read_replay(
-        &mut self,
-        replay: &Replay,
-        index: u64,
-        at: TimeMs,
-    ) -> Result<(), String> {
+    pub(crate) fn read_replay(&mut self, replay: &Replay, index: u64, at: TimeMs) -> Result<(), String> {
         self.known = Some((index, at.rfc3339()));
-        for table in [
-            Table::Secret,
-            Table::Erasure,
-            Table::Erased,
-            Table::Audit,
-            Table::OptOut,
-            Table::Task,
-            Table::Customer,
-        ] {
+        for table in
+            [Table::Secret, Table::Erasure, Table::Erased, Table::Audit, Table::OptOut, Table::Task, Table::Customer]
+        {
             if table != Table::Customer || !self.erasures.is_empty() {
                 replay.for_each(AsOf::Committed, &[table], |table, key, value| {
                     self.visit_row(table, key, &value);
@@ -157,19 +118,14 @@ impl LaterState {
 
     /// The one that knows more.
     pub(crate) fn or_newer(self, other: Self) -> Self {
-        if other.known > self.known {
-            other
-        } else {
-            self
-        }
+        if other.known > self.known { other } else { self }
     }
 
     pub(crate) fn visit_row(&mut self, table: Table, key: &[u8], value: &[u8]) {
         match table {
             Table::Secret => {
                 let marks = parse_secret_key(key).filter(|(_, name)| *name == tombstone_secret());
-                self.keys
-                    .extend(marks.map(|(tenant, _)| (tenant, value.to_vec())));
+                self.keys.extend(marks.map(|(tenant, _)| (tenant, value.to_vec())));
             }
             Table::Erasure | Table::Erased => {
                 let row = decode_row::<ErasureRow>(value).filter(|row| row.id.index() > self.since);
@@ -178,8 +134,7 @@ impl LaterState {
             Table::Task => {
                 let task = decode_row::<Task>(value).filter(|task| task.id.index() <= self.since);
                 let task = task.filter(|task| !task.state.is_open() || task.is_in_progress());
-                self.contacted
-                    .extend(task.map(|task| (task.id, contacts(&task))));
+                self.contacted.extend(task.map(|task| (task.id, contacts(&task))));
             }
             Table::Audit => {
                 self.deletions.visit_audit(self.since, key, value);
@@ -221,24 +176,17 @@ impl LaterState {
                 self.deletions.reapply(table, value, &mut carried);
                 search.visit(table, key, value);
                 match table {
-                    Table::OptOut if dnc.get(key).is_some_and(|later| later == value) => {
-                        drop(dnc.remove(key))
-                    }
+                    Table::OptOut if dnc.get(key).is_some_and(|later| later == value) => drop(dnc.remove(key)),
                     Table::Task => {
-                        if let Some(task) =
-                            decode_row::<Task>(value).filter(|task| task.state.is_open())
-                        {
+                        if let Some(task) = decode_row::<Task>(value).filter(|task| task.state.is_open()) {
                             dialled.insert(task.number);
                             // A task that was merely dropped since comes back, as that may be the mistake to undo.
-                            let is_repeat =
-                                |later: &usize| task.call().is_some() || *later > contacts(&task);
+                            let is_repeat = |later: &usize| task.call().is_some() || *later > contacts(&task);
                             if self.contacted.get(&task.id).is_some_and(is_repeat) {
                                 closed += 1;
                                 let why = "contacted after the restored time".to_owned();
-                                carried.add_change(
-                                    &task.tenant,
-                                    CrmChange::Task(TaskChange::Drop { task: task.id, why }),
-                                );
+                                carried
+                                    .add_change(&task.tenant, CrmChange::Task(TaskChange::Drop { task: task.id, why }));
                             }
                         }
                     }
@@ -246,19 +194,18 @@ impl LaterState {
                 }
             })?;
             if closed > 0 {
-                carried.report.push(format!(
-                    "closed {closed} campaign tasks whose customers were contacted by {until}"
-                ));
+                carried
+                    .report
+                    .push(format!("closed {closed} campaign tasks whose customers were contacted by {until}"));
             }
             let entries = dnc.len();
             carried.add_dnc(dnc, &dialled, self.since)?;
             let erasures = search.finish(vault, &mut carried);
-            carried.report.push(format!("kept {erasures} later erasures and {entries} later do-not-call entries, as of {until}"));
+            carried
+                .report
+                .push(format!("kept {erasures} later erasures and {entries} later do-not-call entries, as of {until}"));
         }
-        let until = self
-            .known
-            .as_ref()
-            .map_or(as_of, |(_, until)| until.as_str());
+        let until = self.known.as_ref().map_or(as_of, |(_, until)| until.as_str());
         carried.report.push(format!(
             "deletions, erasures and do-not-call entries after {until} are unknown: repeat them manually"
         ));
@@ -268,37 +215,22 @@ impl LaterState {
 
 impl CarryOver {
     /// Entries are copied as rows, to keep their date and author. Commands then close the open tasks that they block.
-    fn add_dnc(
-        &mut self,
-        entries: BTreeMap<Vec<u8>, Vec<u8>>,
-        dialled: &BTreeSet<E164>,
-        since: u64,
-    ) -> io::Result<()> {
+    fn add_dnc(&mut self, entries: BTreeMap<Vec<u8>, Vec<u8>>, dialled: &BTreeSet<E164>, since: u64) -> io::Result<()> {
         let mut blocking: BTreeMap<_, Vec<NewOptOut>> = BTreeMap::new();
         for (key, value) in entries {
-            let mut row: OptOut = decode_row(&value)
-                .ok_or_else(|| io::Error::other("cannot decode a later do-not-call entry"))?;
+            let mut row: OptOut =
+                decode_row(&value).ok_or_else(|| io::Error::other("cannot decode a later do-not-call entry"))?;
             // The new cluster reuses the ids of later calls.
             row.call = row.call.filter(|call| call.index() <= since);
             self.rows.push((Table::OptOut, (key, encode_row(&row))));
             if dialled.contains(&row.number) {
-                let entry = NewOptOut {
-                    number: row.number,
-                    why: String::new(),
-                    call: None,
-                };
-                blocking
-                    .entry((row.tenant, row.client))
-                    .or_default()
-                    .push(entry);
+                let entry = NewOptOut { number: row.number, why: String::new(), call: None };
+                blocking.entry((row.tenant, row.client)).or_default().push(entry);
             }
         }
         for ((tenant, client), entries) in blocking {
             for part in entries.chunks(OPT_OUTS_PER_COMMAND) {
-                self.add_change(
-                    &tenant,
-                    CrmChange::Task(do_not_call::add_command(client.clone(), part.to_vec())),
-                );
+                self.add_change(&tenant, CrmChange::Task(do_not_call::add_command(client.clone(), part.to_vec())));
             }
         }
         Ok(())

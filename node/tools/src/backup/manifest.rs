@@ -85,10 +85,7 @@ fn newer(path: &Path, what: String) -> OperatorError {
 impl Manifest {
     /// Writes the manifest into the folder of its backup, synced.
     pub fn write(&self, folder: &Path) -> std::io::Result<()> {
-        let sealed = Sealed {
-            blake3: hash_of(self),
-            manifest: self.clone(),
-        };
+        let sealed = Sealed { blake3: hash_of(self), manifest: self.clone() };
         let mut file = File::create_new(folder.join(NAME))?;
         let text = serde_json::to_string_pretty(&sealed).map_err(std::io::Error::other)?;
         file.write_all(text.as_bytes())?;
@@ -119,8 +116,7 @@ impl Manifest {
             manifest.verify_files(folder)?;
             let what = "this backup is in the older postcard format";
             let next = "convert it with `strowgerd migrate --from BACKUP --to NEW_DIR --key FILE`";
-            return Err(OperatorError::new(code::BACKUP_FORMAT, what, next)
-                .at(folder.display().to_string()));
+            return Err(OperatorError::new(code::BACKUP_FORMAT, what, next).at(folder.display().to_string()));
         }
         if manifest.feature_level > FEATURE_LEVEL {
             let level = manifest.feature_level;
@@ -133,21 +129,15 @@ impl Manifest {
     /// Reads the manifest, whether or not this version can read the rows.
     pub(crate) fn read_any_level(folder: &Path) -> Result<Self, OperatorError> {
         let path = folder.join(NAME);
-        let file = File::open(&path)
-            .map_err(|error| damaged(&path, format!("incomplete backup: {error}")))?;
-        let text = std::io::read_to_string(file.take(BYTES_MAX))
-            .map_err(|error| damaged(&path, error.to_string()))?;
+        let file = File::open(&path).map_err(|error| damaged(&path, format!("incomplete backup: {error}")))?;
+        let text = std::io::read_to_string(file.take(BYTES_MAX)).map_err(|error| damaged(&path, error.to_string()))?;
         let form = serde_json::from_str::<AnyForm>(&text);
         let form = form.map_err(|error| damaged(&path, error.to_string()))?;
         if form.manifest.format > FORMAT {
-            let what = format!(
-                "backup format {} is newer than {FORMAT}",
-                form.manifest.format
-            );
+            let what = format!("backup format {} is newer than {FORMAT}", form.manifest.format);
             return Err(newer(&path, what));
         }
-        let sealed: Sealed =
-            serde_json::from_str(&text).map_err(|error| damaged(&path, error.to_string()))?;
+        let sealed: Sealed = serde_json::from_str(&text).map_err(|error| damaged(&path, error.to_string()))?;
         let manifest = sealed.manifest;
         if hash_of(&manifest) != sealed.blake3 {
             return Err(damaged(&path, "checksum mismatch"));
@@ -172,11 +162,7 @@ impl FileHash {
     pub(crate) fn compute(folder: &Path, path: &str) -> std::io::Result<Self> {
         let mut hasher = blake3::Hasher::new();
         hasher.update_reader(File::open(folder.join(path))?)?;
-        Ok(Self {
-            path: path.to_owned(),
-            bytes: hasher.count(),
-            blake3: hasher.finalize().to_hex().to_string(),
-        })
+        Ok(Self { path: path.to_owned(), bytes: hasher.count(), blake3: hasher.finalize().to_hex().to_string() })
     }
 
     /// Compares the file under `folder` with its length and hash.
@@ -186,8 +172,7 @@ impl FileHash {
         if !parts.all(|part| matches!(part, Component::Normal(_))) {
             return Err(damaged(&path, "path is outside the backup directory"));
         }
-        let found =
-            Self::compute(folder, &self.path).map_err(|error| damaged(&path, error.to_string()))?;
+        let found = Self::compute(folder, &self.path).map_err(|error| damaged(&path, error.to_string()))?;
         if found != *self {
             return Err(damaged(&path, "checksum mismatch"));
         }
@@ -205,11 +190,7 @@ mod tests {
             cluster: "00".to_owned(),
             name: "lab".to_owned(),
             node: 1,
-            taken: CopyPosition {
-                term: 1,
-                leader: 1,
-                index: 7,
-            },
+            taken: CopyPosition { term: 1, leader: 1, index: 7 },
             state_hash: "00".to_owned(),
             feature_level: FEATURE_LEVEL,
             version: "0.1.0".to_owned(),
@@ -257,10 +238,7 @@ mod tests {
     #[test]
     fn newer_feature_level_and_path_outside_folder_are_refused() {
         let folder = tempfile::tempdir().expect("a folder");
-        let newer = Manifest {
-            feature_level: FEATURE_LEVEL + 1,
-            ..manifest()
-        };
+        let newer = Manifest { feature_level: FEATURE_LEVEL + 1, ..manifest() };
         newer.write(folder.path()).expect("written");
         let fault = Manifest::verify(folder.path()).expect_err("newer");
         assert_eq!(fault.code, code::BACKUP_FORMAT);

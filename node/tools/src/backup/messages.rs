@@ -24,8 +24,7 @@ pub(super) fn restore(manifest: &Manifest, from: &Path, data: &Path) -> io::Resu
     for file in manifest.voicemails() {
         let name = Path::new(&file.path).file_name();
         let id = name.and_then(|name| name.to_str()?.parse::<RecordingId>().ok());
-        let id = id
-            .ok_or_else(|| io::Error::other(format!("{} is not a voicemail message", file.path)))?;
+        let id = id.ok_or_else(|| io::Error::other(format!("{} is not a voicemail message", file.path)))?;
         for passage in std::fs::read(from.join(&file.path))?.chunks(chunk::BYTES) {
             store.add(id, passage)?;
         }
@@ -64,21 +63,13 @@ mod tests {
             cluster: String::new(),
             name: String::new(),
             node: 1,
-            taken: CopyPosition {
-                term: 1,
-                leader: 1,
-                index: 9,
-            },
+            taken: CopyPosition { term: 1, leader: 1, index: 9 },
             state_hash: String::new(),
             feature_level: 1,
             version: String::new(),
             taken_at: String::new(),
             rows: 0,
-            files: vec![FileHash {
-                path,
-                bytes: 0,
-                blake3: String::new(),
-            }],
+            files: vec![FileHash { path, bytes: 0, blake3: String::new() }],
         };
         let restored = restore(&manifest, backup.path(), data.path()).expect("written");
         assert_eq!(restored, SampleCounts::from([(id, 400)]));

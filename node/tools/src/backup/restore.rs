@@ -79,19 +79,14 @@ pub struct RestoreOptions {
 /// Each reason has its own code. The data folder gets an identity in the last step, so that no
 /// node can run on the remains of a failed restore.
 pub fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
-    let needs_archive = options.list
-        || options.until.is_some()
-        || options.until_entry.or(options.timeline).is_some();
-    let is_plain = |from: &&Path| {
-        from.join("rows").exists() || !(needs_archive || continuous::is_archive(from))
-    };
+    let needs_archive = options.list || options.until.is_some() || options.until_entry.or(options.timeline).is_some();
+    let is_plain = |from: &&Path| from.join("rows").exists() || !(needs_archive || continuous::is_archive(from));
     let Some(from) = options.from.as_deref().filter(is_plain) else {
         return archive::restore(options);
     };
     if needs_archive {
         let what = "--until, --until-entry, --timeline and --list need a continuous backup";
-        let next =
-            "omit the flag, or set --from to the `directory` in [backup] of the old node file";
+        let next = "omit the flag, or set --from to the `directory` in [backup] of the old node file";
         return Err(OperatorError::new(code::USAGE, what, next).at(from.display().to_string()));
     }
     let (manifest, rows) = (Manifest::verify(from)?, from.join("rows"));
@@ -104,12 +99,7 @@ pub fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
         None => LaterState::from_sibling_backup(from, &manifest),
     };
     if options.check {
-        print_check(
-            &manifest,
-            bytes,
-            &select_later(options, &manifest, later)?,
-            &losses,
-        );
+        print_check(&manifest, bytes, &select_later(options, &manifest, later)?, &losses);
         return Ok(());
     }
     let config = NodeConfig::load(&options.config)?;
@@ -128,17 +118,7 @@ pub fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
         Some(_) => messages::restore(&manifest, from, &config.data).map_err(failed)?,
         None => SampleCounts::new(),
     };
-    found(
-        &config,
-        Restored {
-            manifest,
-            rows,
-            bytes,
-            samples,
-            later,
-            old_key,
-        },
-    )
+    found(&config, Restored { manifest, rows, bytes, samples, later, old_key })
 }
 
 /// A verified state, whose audio is in the data directory.
@@ -153,11 +133,7 @@ struct Restored {
 }
 
 pub(crate) fn failed(error: impl std::fmt::Display) -> OperatorError {
-    OperatorError::from_error(
-        code::RESTORE_FAILED,
-        &error,
-        "empty the data directory and retry, or use another backup",
-    )
+    OperatorError::from_error(code::RESTORE_FAILED, &error, "empty the data directory and retry, or use another backup")
 }
 
 /// Applies `--erased`, `--skip-erasure` and `--skip-deletion`.
@@ -185,35 +161,20 @@ fn select_later(
 /// Founds the new cluster. Every restore ends here.
 fn found(config: &NodeConfig, restored: Restored) -> Result<(), OperatorError> {
     let (manifest, old_key, bytes) = (&restored.manifest, &restored.old_key, restored.bytes);
-    let failed =
-        |error: &dyn std::fmt::Display| failed(error).at(config.data.display().to_string());
-    let identity = identity::new(
-        &manifest.name,
-        config.id,
-        bootstrap::cluster_address(config),
-    );
+    let failed = |error: &dyn std::fmt::Display| failed(error).at(config.data.display().to_string());
+    let identity = identity::new(&manifest.name, config.id, bootstrap::cluster_address(config));
     let identity = identity.map_err(|error| failed(&error))?;
     let vault = Vault::new(|context| identity.derive_key(context));
     let mut sounds = RestoredAudio::new(NodeId(config.id), restored.samples);
-    let carried = restored.later.carry_over(
-        (&restored.rows, &manifest.taken_at),
-        &vault,
-        old_key.as_ref(),
-    );
+    let carried = restored.later.carry_over((&restored.rows, &manifest.taken_at), &vault, old_key.as_ref());
     let carried = carried.map_err(|error| failed(&error))?;
-    let first: Vec<Vec<u8>> = restore_commands(wall())
-        .iter()
-        .chain(&carried.commands)
-        .map(encode_command)
-        .collect();
+    let first: Vec<Vec<u8>> = restore_commands(wall()).iter().chain(&carried.commands).map(encode_command).collect();
     let (mut opened, mut lost) = (0_u64, 0_u64);
     let edit = |table: Table, key: &[u8], value: Vec<u8>| match table {
         // The nodes that made these requests are not in the new cluster.
         Table::Reply => None,
         Table::Secret => {
-            let resealed = old_key
-                .as_ref()
-                .and_then(|old| reseal(&vault, old, key, &value));
+            let resealed = old_key.as_ref().and_then(|old| reseal(&vault, old, key, &value));
             match &resealed {
                 Some(_) => opened += 1,
                 None => lost += 1,
@@ -231,9 +192,7 @@ fn found(config: &NodeConfig, restored: Restored) -> Result<(), OperatorError> {
         taken: manifest.taken,
         first: &first,
     };
-    let found = offline::bootstrap_from(&config.data, &founding, edit, |rows| {
-        check_state(manifest, rows)
-    });
+    let found = offline::bootstrap_from(&config.data, &founding, edit, |rows| check_state(manifest, rows));
     let rows = found.map_err(|error| failed(&error))?;
     let (cluster, node, entry) = (&identity.cluster, identity.node, manifest.taken.index);
     let token = bootstrap::token_file(&config.data);
@@ -252,11 +211,7 @@ fn found(config: &NodeConfig, restored: Restored) -> Result<(), OperatorError> {
 
 /// The result of `--check`.
 fn print_check(manifest: &Manifest, bytes: u64, later: &LaterState, losses: &[String]) {
-    let verdict = if losses.is_empty() {
-        "whole"
-    } else {
-        "incomplete"
-    };
+    let verdict = if losses.is_empty() { "whole" } else { "incomplete" };
     println!(
         "{verdict} cluster={} entry={} taken_at={} rows={} bytes={bytes}",
         manifest.cluster, manifest.taken.index, manifest.taken_at, manifest.rows
@@ -313,8 +268,7 @@ fn read_key(options: &RestoreOptions, rows: &Path) -> Result<Option<SealKey>, Op
         None if options.without_key || options.check => Ok(None),
         None => {
             let what = "the passwords in this backup are encrypted";
-            let next =
-                "specify the key with --key; --without-key loses all passwords and recordings";
+            let next = "specify the key with --key; --without-key loses all passwords and recordings";
             Err(OperatorError::new(code::BACKUP_KEY, what, next))
         }
     }
@@ -344,9 +298,7 @@ fn fits(key: &SealKey, rows: &Path) -> std::io::Result<bool> {
 fn prepare(data: &Path) -> Result<(), OperatorError> {
     let folder = data.display().to_string();
     let refused = |what: &str| {
-        let next = format!(
-            "stop the node, move the directory aside with `mv {folder} {folder}.old`, and retry"
-        );
+        let next = format!("stop the node, move the directory aside with `mv {folder} {folder}.old`, and retry");
         OperatorError::new(code::RESTORE_TARGET, what, next).at(folder.clone())
     };
     let found = std::fs::create_dir_all(data).and_then(|()| contents(data));
@@ -358,13 +310,8 @@ fn prepare(data: &Path) -> Result<(), OperatorError> {
         return Err(refused("the data directory is not empty"));
     }
     let mut files = found.iter();
-    let removed = files.try_for_each(|file| {
-        if file.is_dir() {
-            std::fs::remove_dir_all(file)
-        } else {
-            std::fs::remove_file(file)
-        }
-    });
+    let removed = files
+        .try_for_each(|file| if file.is_dir() { std::fs::remove_dir_all(file) } else { std::fs::remove_file(file) });
     removed.map_err(|error| refused(&error.to_string()))
 }
 
@@ -379,11 +326,7 @@ pub(crate) fn contents(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
 /// True if `files` are all that `strowgerd init` makes in the folder `data`. A node that has run
 /// has a store as well.
 fn has_never_run(data: &Path, files: &[PathBuf]) -> bool {
-    let made = [
-        data.join("identity"),
-        bootstrap::token_file(data),
-        bootstrap::ca_file(data),
-    ];
+    let made = [data.join("identity"), bootstrap::token_file(data), bootstrap::ca_file(data)];
     files.iter().all(|file| made.contains(file))
         && !data.join("identity/incarnations").exists()
         && Identity::load(data).is_ok_and(|identity| identity.founder)
@@ -405,19 +348,14 @@ fn reseal(vault: &Vault, old: &SealKey, key: &[u8], sealed: &[u8]) -> Option<Vec
 }
 
 /// Loads the state from the rows that were written and compares it with the manifest.
-fn check_state(
-    manifest: &Manifest,
-    rows: &dyn strowger_model::ports::RowsRead,
-) -> Result<(), String> {
+fn check_state(manifest: &Manifest, rows: &dyn strowger_model::ports::RowsRead) -> Result<(), String> {
     let (state, mut machine) = export::machine();
     machine.restore(rows);
     let state = state.read();
     let (hash, index) = (hex::encode(state.meta.hash), state.meta.index);
     if hash != manifest.state_hash || index > manifest.taken.index {
         let (wanted, at) = (&manifest.state_hash, manifest.taken.index);
-        return Err(format!(
-            "state hash {hash} at entry {index} does not match the backup's {wanted} at {at}"
-        ));
+        return Err(format!("state hash {hash} at entry {index} does not match the backup's {wanted} at {at}"));
     }
     match state.check_invariants().first() {
         Some(broken) => Err(format!("the state is inconsistent: {broken}")),

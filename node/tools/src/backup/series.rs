@@ -52,10 +52,7 @@ pub fn prune(folder: &Path, keep: usize, newest: &Path) -> io::Result<()> {
         let name = name.unwrap_or_default();
         if is_time(name) {
             whole.push(path);
-        } else if name
-            .split_once(".partial-")
-            .is_some_and(|(name, _)| is_time(name))
-        {
+        } else if name.split_once(".partial-").is_some_and(|(name, _)| is_time(name)) {
             std::fs::remove_dir_all(&path)?;
         }
     }
@@ -89,16 +86,10 @@ mod tests {
         make("before-the-move");
         make("1971-01-01T000000Z");
         prune(folder.path(), 2, &folder.path().join("1970-01-05T000000Z")).expect("removed");
-        let left = std::fs::read_dir(folder.path())
-            .expect("a folder")
-            .flatten();
+        let left = std::fs::read_dir(folder.path()).expect("a folder").flatten();
         let mut left: Vec<_> = left.map(|entry| entry.file_name()).collect();
         left.sort();
-        let wanted = [
-            "1970-01-04T000000Z",
-            "1970-01-05T000000Z",
-            "before-the-move",
-        ];
+        let wanted = ["1970-01-04T000000Z", "1970-01-05T000000Z", "before-the-move"];
         assert_eq!(left, wanted);
         let kept = list_retained(folder.path(), 2);
         let times: Vec<u64> = kept.iter().map(|one| one.at.0).collect();

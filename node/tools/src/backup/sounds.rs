@@ -24,22 +24,12 @@ pub(super) struct RestoredAudio {
 impl RestoredAudio {
     /// `messages` is the audio that was restored to `node`.
     pub(super) fn new(node: NodeId, messages: SampleCounts) -> Self {
-        Self {
-            node,
-            messages,
-            recordings: 0,
-            silent: 0,
-        }
+        Self { node, messages, recordings: 0, silent: 0 }
     }
 
     /// The row of a recording as the new cluster has it: its key is sealed anew, and its only copy is the restored one.
     /// Without the old cluster's key nobody can hear it any more.
-    pub(super) fn rewrite_recording(
-        &mut self,
-        vault: &Vault,
-        old: Option<&SealKey>,
-        value: Vec<u8>,
-    ) -> Vec<u8> {
+    pub(super) fn rewrite_recording(&mut self, vault: &Vault, old: Option<&SealKey>, value: Vec<u8>) -> Vec<u8> {
         let Some(row) = decode_row::<RecordingRow>(&value) else {
             return value;
         };
@@ -80,10 +70,7 @@ impl RestoredAudio {
             );
         }
         if self.silent > 0 {
-            eprintln!(
-                "the audio of {} voicemail messages is missing: see `strowger voicemail list`",
-                self.silent
-            );
+            eprintln!("the audio of {} voicemail messages is missing: see `strowger voicemail list`", self.silent);
         }
     }
 }
@@ -131,11 +118,7 @@ mod tests {
             let row: RecordingRow = serde_json::from_value(row).expect("a recording");
             let kept = sounds.rewrite_recording(&vault, None, encode_row(&row));
             let kept = decode_row::<RecordingRow>(&kept).expect("a recording");
-            let (copies, samples) = if is_there {
-                (BTreeSet::from([NodeId(3)]), 400)
-            } else {
-                (BTreeSet::new(), 500)
-            };
+            let (copies, samples) = if is_there { (BTreeSet::from([NodeId(3)]), 400) } else { (BTreeSet::new(), 500) };
             assert_eq!((kept.copies, kept.samples), (copies, samples), "{id}");
         }
         assert_eq!((sounds.recordings, sounds.silent), (0, 1));

@@ -31,20 +31,13 @@ pub(crate) fn write(
     let rows = folder.join("rows");
     let exported = export::rows(&replay, AsOf::Applied, &rows)?;
     let mut files = BackupFiles::new(folder).map_err(text)?;
-    files
-        .whole
-        .push(FileHash::compute(folder, "rows").map_err(text)?);
+    files.whole.push(FileHash::compute(folder, "rows").map_err(text)?);
     for id in &exported.blobs {
         // `BlobStore::read` would delete a corrupt file.
         let content = std::fs::read(BlobStore::new(data.join("blobs")).path(*id)).ok();
         let content = content.filter(|content| *blake3::hash(content).as_bytes() == id.0);
-        files
-            .begin(format!("blobs/{}", hex::encode(id.0)))
-            .map_err(text)?;
-        files.add(
-            &content
-                .ok_or_else(|| format!("audio file {id} is missing or corrupt on this node"))?,
-        )?;
+        files.begin(format!("blobs/{}", hex::encode(id.0))).map_err(text)?;
+        files.add(&content.ok_or_else(|| format!("audio file {id} is missing or corrupt on this node"))?)?;
         files.end().map_err(text)?;
     }
     let mut spoken = ReferencedAudio::default();
@@ -62,9 +55,7 @@ pub(crate) fn write(
     }
     let (store, mut silent) = (Store::new(data), 0);
     for id in spoken.messages {
-        let row = replay
-            .rows(AsOf::Applied)
-            .get(Table::Recording, &id.0.to_be_bytes());
+        let row = replay.rows(AsOf::Applied).get(Table::Recording, &id.0.to_be_bytes());
         if let Some(row) = row.and_then(|row| decode_row::<RecordingRow>(&row)) {
             silent += u64::from(copy_audio(&store, id, &mut files)? < row.samples.max(1));
             files.end().map_err(text)?;
@@ -75,20 +66,10 @@ pub(crate) fn write(
         "the node is stopped: this backup has its data as of {}; other nodes may have newer data",
         exported.meta.now
     );
-    let left_out = OmittedFiles {
-        attachments,
-        recordings: spoken.recordings.len() as u64,
-        silent,
-        roomless: files.roomless,
-    };
+    let left_out =
+        OmittedFiles { attachments, recordings: spoken.recordings.len() as u64, silent, roomless: files.roomless };
     let manifest = exported.manifest(&identity.cluster.to_string(), &identity.name, identity.node);
-    Ok((
-        Manifest {
-            files: files.whole,
-            ..manifest
-        },
-        left_out,
-    ))
+    Ok((Manifest { files: files.whole, ..manifest }, left_out))
 }
 
 /// Applies the rest of the log, up to the first entry that cannot be applied.
@@ -97,38 +78,22 @@ fn catch_up(node: &RawStore, id: NodeId) -> Result<Replay, String> {
     let (state, machine) = export::machine();
     let mut replay = Replay::stopped(node, machine);
     replay.load()?;
-    let failure = entries
-        .iter()
-        .enumerate()
-        .find_map(|(at, entry)| Some((at, replay.apply(entry).err()?)));
+    let failure = entries.iter().enumerate().find_map(|(at, entry)| Some((at, replay.apply(entry).err()?)));
     if let Some((applied, why)) = failure {
         replay.load()?;
-        entries[..applied]
-            .iter()
-            .try_for_each(|entry| replay.apply(entry))?;
-        eprintln!(
-            "{why}: the last {} log entries are not in this backup",
-            entries.len() - applied
-        );
+        entries[..applied].iter().try_for_each(|entry| replay.apply(entry))?;
+        eprintln!("{why}: the last {} log entries are not in this backup", entries.len() - applied);
     }
     if let Some(index) = state.read().diverged_at(id) {
-        return Err(format!(
-            "this node's state diverged from the cluster's at entry {index}"
-        ));
+        return Err(format!("this node's state diverged from the cluster's at entry {index}"));
     }
     Ok(replay)
 }
 
 /// Returns how many are missing or corrupt.
-fn copy_attachments(
-    data: &Path,
-    attached: &[AttachmentFile],
-    files: &mut BackupFiles<'_>,
-) -> Result<u64, String> {
+fn copy_attachments(data: &Path, attached: &[AttachmentFile], files: &mut BackupFiles<'_>) -> Result<u64, String> {
     if !attached.is_empty() {
-        files
-            .begin(attachments::PACK.to_owned())
-            .map_err(|why| why.to_string())?;
+        files.begin(attachments::PACK.to_owned()).map_err(|why| why.to_string())?;
     }
     let (store, mut missing) = (AttachmentStore::new(data), 0);
     for file in attached {

@@ -74,16 +74,12 @@ fn unreadable(data: &Path, why: &dyn std::fmt::Display) -> OperatorError {
 async fn take_and_prune(options: &BackupOptions) -> Result<(), OperatorError> {
     if let Some(data) = &options.data {
         let store = RawStore::open(data).map_err(|error| match error {
-            OpenError::Locked(_) => OperatorError::new(
-                code::BACKUP_FAILED,
-                "the node is running",
-                "use --config instead of --data",
-            ),
+            OpenError::Locked(_) => {
+                OperatorError::new(code::BACKUP_FAILED, "the node is running", "use --config instead of --data")
+            }
             error => unreadable(data, &error),
         })?;
-        return take(Source::Stopped(data, store), options, &options.to)
-            .await?
-            .check(&options.to);
+        return take(Source::Stopped(data, store), options, &options.to).await?.check(&options.to);
     }
     let config = NodeConfig::load(&options.config)?;
     let Some(keep) = options.keep else {
@@ -97,15 +93,9 @@ async fn take_and_prune(options: &BackupOptions) -> Result<(), OperatorError> {
         };
         let omitted = take(source, options, &options.to).await?;
         let place = std::path::absolute(&options.to).unwrap_or_else(|_| options.to.clone());
-        let taken = RetainedBackup {
-            at,
-            place: place.display().to_string(),
-            keep: 0,
-        };
+        let taken = RetainedBackup { at, place: place.display().to_string(), keep: 0 };
         backup_status::record_attempt(&config.data, Ok(vec![taken]));
-        return omitted
-            .check(&options.to)
-            .inspect_err(|fault| backup_status::record_attempt(&config.data, Err(fault)));
+        return omitted.check(&options.to).inspect_err(|fault| backup_status::record_attempt(&config.data, Err(fault)));
     };
     let place = series::backup_path(&options.to, jiff::Timestamp::now());
     let taken = take(Source::Running(&config), options, &place).await;
@@ -116,11 +106,7 @@ async fn take_and_prune(options: &BackupOptions) -> Result<(), OperatorError> {
     }
     let complete = taken?.check(&place);
     // Older backups may have the only copy of a missing attachment. The bound keeps the disk from filling up.
-    let keep = if complete.is_ok() {
-        keep
-    } else {
-        keep.saturating_mul(2)
-    };
+    let keep = if complete.is_ok() { keep } else { keep.saturating_mul(2) };
     let pruned = series::prune(&options.to, usize::from(keep), &place);
     let folder = std::path::absolute(&options.to).unwrap_or_else(|_| options.to.clone());
     backup_status::record_attempt(&config.data, Ok(series::list_retained(&folder, keep)));
@@ -132,11 +118,7 @@ async fn take_and_prune(options: &BackupOptions) -> Result<(), OperatorError> {
     })
 }
 
-async fn take(
-    source: Source<'_>,
-    options: &BackupOptions,
-    to: &Path,
-) -> Result<OmittedFiles, OperatorError> {
+async fn take(source: Source<'_>, options: &BackupOptions, to: &Path) -> Result<OmittedFiles, OperatorError> {
     let refused = |what: String| {
         let next = "specify a new directory on a disk with enough free space";
         OperatorError::new(code::BACKUP_FAILED, what, next).at(to.display().to_string())
@@ -146,10 +128,7 @@ async fn take(
     }
     let (data, identity) = match &source {
         Source::Running(config) => (config.data.as_path(), bootstrap::load(config)?.0),
-        Source::Stopped(data, _) => (
-            *data,
-            Identity::load(data).map_err(|error| unreadable(data, &error))?,
-        ),
+        Source::Stopped(data, _) => (*data, Identity::load(data).map_err(|error| unreadable(data, &error))?),
     };
     let vault = Vault::new(|context| identity.derive_key(context));
     let name = to.file_name().and_then(|name| name.to_str());
@@ -159,29 +138,17 @@ async fn take(
     let parent = parent.unwrap_or(Path::new(".")).to_owned();
     let mut folder = std::fs::DirBuilder::new();
     let made = folder.recursive(true).mode(0o700).create(&parent);
-    made.and_then(|()| folder.recursive(false).create(&draft))
-        .map_err(|error| refused(error.to_string()))?;
+    made.and_then(|()| folder.recursive(false).create(&draft)).map_err(|error| refused(error.to_string()))?;
     let written = async {
         let (manifest, left_out) = match &source {
             Source::Running(config) => {
-                receive(
-                    config,
-                    &identity,
-                    &bootstrap::read_token(data)?,
-                    &draft,
-                    options.recordings,
-                )
-                .await?
+                receive(config, &identity, &bootstrap::read_token(data)?, &draft, options.recordings).await?
             }
-            Source::Stopped(_, store) => {
-                stopped::write(store, (data, &identity), &draft, options.recordings)
-                    .map_err(|why| unreadable(data, &why))?
-            }
+            Source::Stopped(_, store) => stopped::write(store, (data, &identity), &draft, options.recordings)
+                .map_err(|why| unreadable(data, &why))?,
         };
         if options.recordings && left_out.roomless > 0 {
-            return Err(refused(
-                "there is not enough disk space for the recordings".to_owned(),
-            ));
+            return Err(refused("there is not enough disk space for the recordings".to_owned()));
         }
         let named = || -> std::io::Result<()> {
             manifest.write(&draft)?;
@@ -258,10 +225,7 @@ impl OmittedFiles {
             );
         }
         if self.roomless > 0 {
-            eprintln!(
-                "the audio of {} voicemail messages is not included: not enough disk space",
-                self.roomless
-            );
+            eprintln!("the audio of {} voicemail messages is not included: not enough disk space", self.roomless);
         }
     }
 }
@@ -269,11 +233,7 @@ impl OmittedFiles {
 /// Writes the key so that only the file's owner can read it. Overwrites no file.
 fn write_key(path: &Path, key: &str) -> std::io::Result<()> {
     let mut options = std::fs::OpenOptions::new();
-    let mut file = options
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .open(path)?;
+    let mut file = options.write(true).create_new(true).mode(0o600).open(path)?;
     file.write_all(key.as_bytes())?;
     file.write_all(b"\n")?;
     file.sync_all()
@@ -281,15 +241,8 @@ fn write_key(path: &Path, key: &str) -> std::io::Result<()> {
 
 fn unreachable(config: &NodeConfig, why: impl std::fmt::Display) -> OperatorError {
     let what = format!("the node is unreachable: {why}");
-    let fault = OperatorError::new(
-        code::BACKUP_FAILED,
-        what,
-        "start the node, or specify another node file",
-    );
-    OperatorError {
-        exit: strowger_platform::fault::Exit::Unreachable,
-        ..fault.at(config.file.display().to_string())
-    }
+    let fault = OperatorError::new(code::BACKUP_FAILED, what, "start the node, or specify another node file");
+    OperatorError { exit: strowger_platform::fault::Exit::Unreachable, ..fault.at(config.file.display().to_string()) }
 }
 
 /// Requests the backup: by plain HTTP on loopback, over TLS elsewhere.
@@ -300,22 +253,10 @@ async fn request(
     with_recordings: bool,
 ) -> Result<ureq::Body, OperatorError> {
     let address = std::net::SocketAddr::new(config.listen.address, config.listen.api);
-    let scheme = if address.ip().is_loopback() {
-        "http"
-    } else {
-        "https"
-    };
-    let roots: Vec<_> = identity
-        .ca_bundle()
-        .into_iter()
-        .map(CertificateDer::from)
-        .collect();
+    let scheme = if address.ip().is_loopback() { "http" } else { "https" };
+    let roots: Vec<_> = identity.ca_bundle().into_iter().map(CertificateDer::from).collect();
     let agent = strowger_platform::http_client::agent(&roots);
-    let query = if with_recordings {
-        "?recordings=true"
-    } else {
-        ""
-    };
+    let query = if with_recordings { "?recordings=true" } else { "" };
     let request = agent
         .get(format!("{scheme}://{address}{}{query}", ops::backup()))
         .header("Authorization", format!("Bearer {token}"));
@@ -325,21 +266,13 @@ async fn request(
     let Ok(Ok(response)) = tokio::time::timeout(limits::BACKUP_STALL_MAX, response).await else {
         return Err(unreachable(config, "the request timed out"));
     };
-    let (head, mut body) = response
-        .map_err(|error| unreachable(config, error))?
-        .into_parts();
+    let (head, mut body) = response.map_err(|error| unreachable(config, error))?.into_parts();
     if head.status.is_success() {
         return Ok(body);
     }
-    let ErrorBody { error } = body
-        .read_json()
-        .map_err(|_| unreachable(config, head.status))?;
+    let ErrorBody { error } = body.read_json().map_err(|_| unreachable(config, head.status))?;
     let message = format!("{}: {}", error.code, error.what);
-    Err(OperatorError::from_error(
-        code::BACKUP_FAILED,
-        &message,
-        error.next.unwrap_or_default(),
-    ))
+    Err(OperatorError::from_error(code::BACKUP_FAILED, &message, error.next.unwrap_or_default()))
 }
 
 /// Makes a body readable with a stall timeout. A broken download ends early, and so lacks its final frame.
@@ -378,11 +311,7 @@ pub(crate) struct HashingWriter {
 
 impl HashingWriter {
     fn begin(folder: &Path, path: String) -> std::io::Result<Self> {
-        Ok(Self {
-            file: File::create_new(folder.join(&path))?,
-            path,
-            hasher: blake3::Hasher::new(),
-        })
+        Ok(Self { file: File::create_new(folder.join(&path))?, path, hasher: blake3::Hasher::new() })
     }
 
     fn add(&mut self, bytes: &[u8]) -> std::io::Result<()> {
@@ -422,22 +351,13 @@ pub(crate) struct BackupFiles<'f> {
 
 impl<'f> BackupFiles<'f> {
     pub(crate) fn new(folder: &'f Path) -> std::io::Result<Self> {
-        PARTS
-            .iter()
-            .try_for_each(|part| std::fs::create_dir(folder.join(part)))?;
-        Ok(Self {
-            folder,
-            whole: Vec::new(),
-            next: WriteTarget::Nothing,
-            roomless: 0,
-        })
+        PARTS.iter().try_for_each(|part| std::fs::create_dir(folder.join(part)))?;
+        Ok(Self { folder, whole: Vec::new(), next: WriteTarget::Nothing, roomless: 0 })
     }
 
     /// Makes the names of the files durable.
     pub(crate) fn sync(&self) -> std::io::Result<()> {
-        PARTS
-            .iter()
-            .try_for_each(|part| File::open(self.folder.join(part))?.sync_all())
+        PARTS.iter().try_for_each(|part| File::open(self.folder.join(part))?.sync_all())
     }
 
     pub(crate) fn begin(&mut self, path: String) -> std::io::Result<()> {
@@ -551,9 +471,7 @@ async fn write_frames(
                 let id = id.map_err(|_| "invalid voicemail or recording ID")?;
                 files.next = WriteTarget::Message(RecordingId(u64::from_be_bytes(id)));
             }
-            BackupFrameKind::Attachments => files
-                .begin(crate::backup::attachments::PACK.to_owned())
-                .map_err(said)?,
+            BackupFrameKind::Attachments => files.begin(crate::backup::attachments::PACK.to_owned()).map_err(said)?,
             BackupFrameKind::Piece => files.add(&content)?,
             BackupFrameKind::End => {
                 let end: BackupTrailer = parse(&content)?;
@@ -612,11 +530,7 @@ mod tests {
             cluster: String::new(),
             name: String::new(),
             node: 1,
-            taken: CopyPosition {
-                term: 1,
-                leader: 1,
-                index: 9,
-            },
+            taken: CopyPosition { term: 1, leader: 1, index: 9 },
             version: String::new(),
             taken_at: String::new(),
         };

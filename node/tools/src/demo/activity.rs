@@ -53,18 +53,9 @@ fn menu_visit(from: TimeMs, to: TimeMs, choice: &str) -> MenuVisit {
 }
 
 /// Callers who check an order in the IVR and hang up: one for every eight queue calls.
-pub(super) fn self_service(
-    rng: &mut StdRng,
-    queued: &[SyntheticCall],
-    callers: &[String],
-) -> Vec<SyntheticCall> {
+pub(super) fn self_service(rng: &mut StdRng, queued: &[SyntheticCall], callers: &[String]) -> Vec<SyntheticCall> {
     let calls = queued.iter().step_by(8).zip(callers).map(|(other, from)| {
-        let mut call = new_call(
-            from.clone(),
-            IVR_NUMBER,
-            other.at.plus(45_000),
-            rng.random_range(25_000..60_000),
-        );
+        let mut call = new_call(from.clone(), IVR_NUMBER, other.at.plus(45_000), rng.random_range(25_000..60_000));
         call.details = Some(SyntheticDetails {
             ivr: Some(menu_visit(call.at, call.ended_at(), "1")),
             ..SyntheticDetails::default()
@@ -78,8 +69,7 @@ pub(super) fn self_service(
 pub(super) fn route_through_ivr(call: &mut SyntheticCall) {
     if call.canary.is_none() && call.training.is_none() {
         IVR_NUMBER.clone_into(&mut call.to);
-        call.details.get_or_insert_default().ivr =
-            Some(menu_visit(call.at.before(14_000), call.at, "2"));
+        call.details.get_or_insert_default().ivr = Some(menu_visit(call.at.before(14_000), call.at, "2"));
     }
 }
 
@@ -99,28 +89,16 @@ pub(super) fn dial(
         };
         let shift = shifts.iter().find(|shift| shift.agent == agent.as_str());
         let ms = u64::from(ring_ms + talk_ms) + WRAP_MS;
-        let Some(start) = shift.and_then(|shift| next_idle(shift, calls, at.0.max(earliest), ms))
-        else {
+        let Some(start) = shift.and_then(|shift| next_idle(shift, calls, at.0.max(earliest), ms)) else {
             return false;
         };
         (*at, earliest) = (TimeMs(start), start + ms);
-        let station = site
-            .agents
-            .get(&*agent)
-            .and_then(|spec| spec.extension.as_ref());
+        let station = site.agents.get(&*agent).and_then(|spec| spec.extension.as_ref());
         calls.push(SyntheticCall {
             agent: Some(agent.clone()),
             talk_ms,
-            details: Some(SyntheticDetails {
-                outcome: outcome.clone(),
-                ..SyntheticDetails::default()
-            }),
-            ..new_call(
-                station.map(ToString::to_string).unwrap_or_default(),
-                &to,
-                *at,
-                ring_ms,
-            )
+            details: Some(SyntheticDetails { outcome: outcome.clone(), ..SyntheticDetails::default() }),
+            ..new_call(station.map(ToString::to_string).unwrap_or_default(), &to, *at, ring_ms)
         });
         true
     });
@@ -128,47 +106,29 @@ pub(super) fn dial(
 }
 
 pub(super) fn calls_of<'c>(shift: &Shift, calls: &'c [SyntheticCall]) -> Vec<&'c SyntheticCall> {
-    calls
-        .iter()
-        .filter(|call| call.agent.as_ref().map(AgentId::as_str) == Some(shift.agent))
-        .collect()
+    calls.iter().filter(|call| call.agent.as_ref().map(AgentId::as_str) == Some(shift.agent)).collect()
 }
 
 fn next_idle(shift: &Shift, calls: &[SyntheticCall], from: u64, ms: u64) -> Option<u64> {
-    let own = calls_of(shift, calls)
-        .into_iter()
-        .map(|call| call.at.0..call.ended_at().0 + WRAP_MS);
+    let own = calls_of(shift, calls).into_iter().map(|call| call.at.0..call.ended_at().0 + WRAP_MS);
     let busy: Vec<_> = own.chain([shift.lunch.clone()]).collect();
     (from.max(shift.work.start)..shift.work.end - ms)
         .step_by(30_000)
-        .find(|at| {
-            busy.iter()
-                .all(|span| span.end <= *at || at + ms <= span.start)
-        })
+        .find(|at| busy.iter().all(|span| span.end <= *at || at + ms <= span.start))
 }
 
 /// The day's agent states, in the order in which they ended and numbered after `last_id`.
-pub(super) fn states(
-    site: &Site,
-    shifts: &[Shift],
-    calls: &[SyntheticCall],
-    last_id: &mut u64,
-) -> Vec<AgentSpanRow> {
+pub(super) fn states(site: &Site, shifts: &[Shift], calls: &[SyntheticCall], last_id: &mut u64) -> Vec<AgentSpanRow> {
     let mut all = Vec::new();
     for shift in shifts {
         let mut busy = vec![(shift.lunch.start, shift.lunch.end, AgentState::Paused)];
         for call in calls_of(shift, calls) {
             let end = call.ended_at().0;
-            busy.extend([
-                (call.left_at().0, end, AgentState::Talking),
-                (end, end + WRAP_MS, AgentState::WrapUp),
-            ]);
+            busy.extend([(call.left_at().0, end, AgentState::Talking), (end, end + WRAP_MS, AgentState::WrapUp)]);
         }
         // A break begins after the current call.
         busy.sort_by_key(|(_, to, _)| *to);
-        let ends = busy
-            .into_iter()
-            .flat_map(|(from, to, state)| [(from, AgentState::Ready), (to, state)]);
+        let ends = busy.into_iter().flat_map(|(from, to, state)| [(from, AgentState::Ready), (to, state)]);
         let mut from = shift.work.start;
         for (to, state) in ends.chain([(shift.work.end, AgentState::Ready)]) {
             if to <= from {
@@ -207,17 +167,9 @@ pub(super) fn tallies(rng: &mut StdRng, shifts: &[Shift]) -> Vec<(Subject, TimeM
                 all.push((Subject::Agent(shift.agent.into()), at, tally));
             } else if rng.random_bool(0.15) {
                 let mut tally = chat(rng);
-                all.push((
-                    Subject::ChannelAgent(Medium::Chat, shift.agent.into()),
-                    at,
-                    tally.clone(),
-                ));
+                all.push((Subject::ChannelAgent(Medium::Chat, shift.agent.into()), at, tally.clone()));
                 tally.record(Fact::Entered);
-                all.push((
-                    Subject::ChannelQueue(Medium::Chat, "main".into()),
-                    at,
-                    tally,
-                ));
+                all.push((Subject::ChannelQueue(Medium::Chat, "main".into()), at, tally));
             }
         }
     }
@@ -236,12 +188,7 @@ fn chat(rng: &mut StdRng) -> StatsCounters {
         first_response_ms: wait_ms + 12_000,
         ..StatsCounters::default()
     };
-    tally.record(Fact::Answered {
-        wait_ms,
-        in_target: true,
-    });
-    tally.record(Fact::Surveyed {
-        satisfied: rng.random_bool(0.9),
-    });
+    tally.record(Fact::Answered { wait_ms, in_target: true });
+    tally.record(Fact::Surveyed { satisfied: rng.random_bool(0.9) });
     tally
 }

@@ -49,11 +49,7 @@ pub(super) struct Business<'c> {
 
 impl<'c> Business<'c> {
     pub(super) fn new(company: &'c Company) -> Self {
-        Self {
-            company,
-            rng: StdRng::seed_from_u64(1),
-            unresolved: VecDeque::new(),
-        }
+        Self { company, rng: StdRng::seed_from_u64(1), unresolved: VecDeque::new() }
     }
 
     /// Adds a call's details. Most callers are not in the CRM, whose few customers would otherwise call daily.
@@ -92,12 +88,7 @@ impl<'c> Business<'c> {
         call.details = Some(details);
     }
 
-    fn describe_talk(
-        &mut self,
-        call: &SyntheticCall,
-        outcome: &str,
-        details: &mut SyntheticDetails,
-    ) {
+    fn describe_talk(&mut self, call: &SyntheticCall, outcome: &str, details: &mut SyntheticDetails) {
         let product = self.pick(match outcome {
             // Heat pumps are sold on site.
             "order" => &PRODUCTS[..4],
@@ -105,25 +96,13 @@ impl<'c> Business<'c> {
             "repair" | "complaint" => &PRODUCTS[..2],
             _ => &PRODUCTS[1..3],
         });
-        let city = CITIES
-            .iter()
-            .find(|(.., prefix)| call.from.starts_with(prefix));
+        let city = CITIES.iter().find(|(.., prefix)| call.from.starts_with(prefix));
         details.outcome = Some(outcome.to_owned());
-        details
-            .data
-            .insert("product".to_owned(), product.id.to_owned());
-        details
-            .data
-            .extend(city.map(|(_, region, _)| ("region".to_owned(), (*region).to_owned())));
-        details
-            .data
-            .extend((outcome == "order").then(|| ("amount".to_owned(), product.price.to_string())));
+        details.data.insert("product".to_owned(), product.id.to_owned());
+        details.data.extend(city.map(|(_, region, _)| ("region".to_owned(), (*region).to_owned())));
+        details.data.extend((outcome == "order").then(|| ("amount".to_owned(), product.price.to_string())));
         if let Some(is_satisfied) = call.is_satisfied {
-            let (score, nps) = if is_satisfied {
-                (4..=5_u8, 7..=10)
-            } else {
-                (1..=3, 0..=6)
-            };
+            let (score, nps) = if is_satisfied { (4..=5_u8, 7..=10) } else { (1..=3, 0..=6) };
             details.answers = [("score", score), ("nps", nps)]
                 .map(|(name, range)| (name.to_owned(), self.rng.random_range(range).to_string()))
                 .into();
@@ -131,11 +110,7 @@ impl<'c> Business<'c> {
     }
 
     /// The cases that were closed on the day that opens at `opens`.
-    pub(super) fn cases(
-        &mut self,
-        opens: TimeMs,
-        calls: &[SyntheticCall],
-    ) -> Vec<(CaseContent, TimeMs, TimeMs)> {
+    pub(super) fn cases(&mut self, opens: TimeMs, calls: &[SyntheticCall]) -> Vec<(CaseContent, TimeMs, TimeMs)> {
         let mut cases = Vec::new();
         for (kind, field, partner, due_h, slowest_h) in PARTNERS {
             if self.rng.random_bool(0.3) {
@@ -143,11 +118,7 @@ impl<'c> Business<'c> {
             }
             let after = opens.plus(self.rng.random_range(0..8 * HOUR_MS));
             let closing = calls.iter().find(|call| {
-                call.at > after
-                    && call
-                        .details
-                        .as_ref()
-                        .is_some_and(|details| details.outcome.as_deref() == Some(kind))
+                call.at > after && call.details.as_ref().is_some_and(|details| details.outcome.as_deref() == Some(kind))
             });
             let closed_at = closing.map_or(after, SyntheticCall::ended_at);
             let opened_at = closed_at.before(self.rng.random_range(4..slowest_h) * HOUR_MS);
@@ -179,15 +150,8 @@ impl<'c> Business<'c> {
             let limit = if self.rng.random_bool(0.08) { 0 } else { 3 };
             for round in 0..limit {
                 let at = opens.plus(3 * round * HOUR_MS + self.rng.random_range(0..HOUR_MS));
-                outcome = self
-                    .rng
-                    .random_bool(0.35)
-                    .then(|| *self.pick(&["order", "question", "settled"]));
-                attempts.push((
-                    at,
-                    (*self.pick(&["d1", "d2"])).into(),
-                    outcome.map(str::to_owned),
-                ));
+                outcome = self.rng.random_bool(0.35).then(|| *self.pick(&["order", "question", "settled"]));
+                attempts.push((at, (*self.pick(&["d1", "d2"])).into(), outcome.map(str::to_owned)));
                 if outcome.is_some() {
                     break;
                 }

@@ -13,29 +13,19 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const INBOX_ROUNDS: u32 = 15;
 const GREETING: &str = "Hello! I am a simulated agent. To answer this chat yourself, run \
     `strowger user add me --agent a1`, open the link that it prints, and sign in.";
-const REPLY: &str =
-    "I have your message. Try reloading this page or killing a node: the chat continues.";
+const REPLY: &str = "I have your message. Try reloading this page or killing a node: the chat continues.";
 const EMAIL_REPLY: &str = "Thank you for your e-mail. This reply is from a simulated agent.";
 
 /// Works the conversations of the `simulated` agents for ever.
 pub(super) async fn run(clerk: DemoDesk, simulated: Vec<String>) {
     for round in (0..INBOX_ROUNDS).cycle() {
         for agent in simulated.iter().filter(|_| round == 0) {
-            clerk
-                .get::<AgentInbox>(&ops::interaction_inbox(agent).to_string())
-                .await;
+            clerk.get::<AgentInbox>(&ops::interaction_inbox(agent).to_string()).await;
         }
         tokio::time::sleep(INTERVAL).await;
-        let chats: Vec<Conversation> = clerk
-            .get(ops::interaction_list::OPERATION.path)
-            .await
-            .unwrap_or_default();
+        let chats: Vec<Conversation> = clerk.get(ops::interaction_list::OPERATION.path).await.unwrap_or_default();
         for chat in &chats {
-            if chat
-                .agent
-                .as_ref()
-                .is_some_and(|agent| simulated.contains(agent))
-            {
+            if chat.agent.as_ref().is_some_and(|agent| simulated.contains(agent)) {
                 work(&clerk, chat, &simulated).await;
             }
         }
@@ -43,10 +33,7 @@ pub(super) async fn run(clerk: DemoDesk, simulated: Vec<String>) {
 }
 
 async fn work(clerk: &DemoDesk, chat: &Conversation, simulated: &[String]) {
-    let agents: Vec<Agent> = clerk
-        .get(ops::agent_list::OPERATION.path)
-        .await
-        .unwrap_or_default();
+    let agents: Vec<Agent> = clerk.get(ops::agent_list::OPERATION.path).await.unwrap_or_default();
     let real = agents.iter().find(|agent| {
         !simulated.contains(&agent.id)
             && agent.inbox_connected == Some(true)

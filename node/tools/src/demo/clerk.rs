@@ -49,10 +49,7 @@ struct Words {
 
 impl Words {
     fn of(outcome: &'static str) -> Self {
-        Self {
-            outcome,
-            ..Self::default()
-        }
+        Self { outcome, ..Self::default() }
     }
 
     fn settled(case: &str) -> Self {
@@ -86,9 +83,7 @@ impl DemoDesk {
     pub(super) async fn wrap_up(&self, agent: &str) {
         for _ in 0..LOOKS {
             sleep(LOOK).await;
-            let desk: Option<Desk> = self
-                .get(ops::agent_desk().param("agent", agent).target())
-                .await;
+            let desk: Option<Desk> = self.get(ops::agent_desk().param("agent", agent).target()).await;
             let is_over = |desk: &Desk| {
                 let call = desk.call.as_ref();
                 call.is_some_and(|call| call.state == "wrap_up")
@@ -106,11 +101,7 @@ impl DemoDesk {
 
     /// Lets an agent call somebody whose heat pump has to be checked. The exchange refuses that while callers wait.
     pub(super) async fn call_next(&self, agent: &str) {
-        let next = Action::TaskNext {
-            preview: false,
-            agent: agent.to_owned(),
-            campaign: Some(CHECKS.to_owned()),
-        };
+        let next = Action::TaskNext { preview: false, agent: agent.to_owned(), campaign: Some(CHECKS.to_owned()) };
         self.act(next).await;
     }
 
@@ -121,9 +112,7 @@ impl DemoDesk {
         let customer = card.and_then(|card| card.customer.as_ref());
         let words = match (&desk.tasks.task, card, customer) {
             (Some(task), ..) => called(task, chance),
-            (None, Some(card), Some(customer)) => {
-                self.calls(&customer.id, card.cases.first(), is_full, chance)
-            }
+            (None, Some(card), Some(customer)) => self.calls(&customer.id, card.cases.first(), is_full, chance),
             (None, ..) => Words::of("question"),
         };
         let may_offer = call.offer.is_none() && desk.can.iter().any(|word| word == "offer");
@@ -148,10 +137,9 @@ impl DemoDesk {
     fn calls(&self, customer: &str, open: Option<&Case>, is_full: bool, chance: u32) -> Words {
         match open {
             // Hers is settled by the call that was promised.
-            Some(_) if customer == ANNA || chance < 40 => Words {
-                note: Some("Asked for a status update"),
-                ..Words::of("question")
-            },
+            Some(_) if customer == ANNA || chance < 40 => {
+                Words { note: Some("Asked for a status update"), ..Words::of("question") }
+            }
             Some(case) => Words::settled(&case.id),
             None if customer == ANNA => self.opens("complaint", customer, 0),
             None if is_full => Words::of("question"),
@@ -171,10 +159,7 @@ impl DemoDesk {
             _ => format!("{} minutes", 2 + chance % 8),
         };
         Words {
-            case: Some(CaseRequest {
-                call_back: Some(call_back),
-                ..self.wish(kind, customer, chance)
-            }),
+            case: Some(CaseRequest { call_back: Some(call_back), ..self.wish(kind, customer, chance) }),
             ..Words::of(kind)
         }
     }
@@ -188,20 +173,13 @@ impl DemoDesk {
         if kind != "appointment" {
             fields.insert("product".to_owned(), Some(product.id.to_owned()));
         }
-        CaseRequest {
-            kind: Some(kind.to_owned()),
-            subject: fault.map(str::to_owned),
-            fields,
-            ..CaseRequest::default()
-        }
+        CaseRequest { kind: Some(kind.to_owned()), subject: fault.map(str::to_owned), fields, ..CaseRequest::default() }
     }
 
     /// Keeps the numbers of open and closed cases bounded, for ever. The first ones are opened here.
     pub(super) async fn maintain_cases(self) {
         loop {
-            if let Some((mut open, closed)) =
-                self.cases("").await.zip(self.cases("&state=closed").await)
-            {
+            if let Some((mut open, closed)) = self.cases("").await.zip(self.cases("&state=closed").await) {
                 if open.is_empty() && closed.is_empty() {
                     self.begin().await;
                 }
@@ -223,31 +201,26 @@ impl DemoDesk {
 
     async fn begin(&self) {
         let customers = self.company.sample_customer_ids(FIRST_CASES.len());
-        for (chance, ((kind, call_back), customer)) in (0..).zip(FIRST_CASES.iter().zip(customers))
-        {
+        for (chance, ((kind, call_back), customer)) in (0..).zip(FIRST_CASES.iter().zip(customers)) {
             let wish = CaseRequest {
                 customer: Some(customer.clone()),
                 call_back: call_back.map(str::to_owned),
                 ..self.wish(kind, &customer, chance)
             };
-            self.send("POST", ops::case_open::OPERATION.path, &wish)
-                .await;
+            self.send("POST", ops::case_open::OPERATION.path, &wish).await;
         }
     }
 
     /// Cases that are not closed, or others if the query says so; `None` without an answer.
     async fn cases(&self, query: &str) -> Option<Vec<Case>> {
-        let page: CasePage = self
-            .get(&format!("{}?limit=1000{query}", ops::case_list()))
-            .await?;
+        let page: CasePage = self.get(&format!("{}?limit=1000{query}", ops::case_list())).await?;
         Some(page.cases)
     }
 
     async fn act(&self, action: Action) {
         let id = format!("demo-{:x}", rand::random::<u64>());
         let command = Command { id, action };
-        self.send("POST", ops::command::OPERATION.path, &command)
-            .await;
+        self.send("POST", ops::command::OPERATION.path, &command).await;
     }
 
     pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Option<T> {
@@ -320,10 +293,7 @@ mod tests {
 
     /// A customer has called, who waits for these cases.
     fn desk(id: &str, cases: &[&str]) -> Desk {
-        let case = |id: &&str| Case {
-            id: (*id).into(),
-            ..Case::default()
-        };
+        let case = |id: &&str| Case { id: (*id).into(), ..Case::default() };
         Desk {
             call: Some(DeskCall::default()),
             card: Some(DeskCard {
@@ -338,10 +308,9 @@ mod tests {
     /// The outcome that an agent chooses, and the case that is written with it.
     fn written(desk: &Desk, is_full: bool, chance: u32) -> (String, Option<CaseRequest>) {
         match clerk().end_of(desk, is_full, chance) {
-            Some(Action::EndTalk { outcome, case, .. }) => (
-                outcome.expect("there always is one"),
-                case.map(|case| *case),
-            ),
+            Some(Action::EndTalk { outcome, case, .. }) => {
+                (outcome.expect("there always is one"), case.map(|case| *case))
+            }
             other => panic!("{other:?}"),
         }
     }
@@ -351,25 +320,16 @@ mod tests {
         for chance in 0..100 {
             let (outcome, case) = written(&desk(ANNA, &[]), true, chance);
             let case = case.expect("her complaint is always taken");
-            assert_eq!(
-                (outcome.as_str(), case.subject.as_deref()),
-                ("complaint", Some("Leaking"))
-            );
+            assert_eq!((outcome.as_str(), case.subject.as_deref()), ("complaint", Some("Leaking")));
             assert_eq!(case.call_back.as_deref(), Some("1 day"));
             assert_eq!(case.fields["product"].as_deref(), Some("WM-7"));
             let (outcome, case) = written(&desk(ANNA, &["case_1"]), false, chance);
             assert_eq!((outcome.as_str(), case), ("question", None));
             let mut promised = desk(ANNA, &["case_1"]);
-            promised.tasks.task = Some(DeskTask {
-                case: Some("case_1".into()),
-                ..DeskTask::default()
-            });
+            promised.tasks.task = Some(DeskTask { case: Some("case_1".into()), ..DeskTask::default() });
             let (_, case) = written(&promised, false, chance);
             let case = case.expect("the case is settled");
-            assert_eq!(
-                (case.case.as_deref(), case.state.as_deref()),
-                (Some("case_1"), Some("closed"))
-            );
+            assert_eq!((case.case.as_deref(), case.state.as_deref()), (Some("case_1"), Some("closed")));
         }
     }
 
@@ -387,10 +347,7 @@ mod tests {
         };
         let many = (0..OPEN_MAX + 2).rev().map(case).collect();
         assert_eq!(stale(many), [case(0), case(1)]);
-        let late = Case {
-            overdue: true,
-            ..case(1)
-        };
+        let late = Case { overdue: true, ..case(1) };
         assert_eq!(stale(vec![case(0), late.clone()]), [late]);
     }
 }

@@ -12,9 +12,7 @@ use jiff::{Span, Timestamp};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use serde::Serialize;
-use strowger_api::{
-    CustomerImport, CustomerLine, CustomerUpload, Record, RecordLine, RecordUpload, ops,
-};
+use strowger_api::{CustomerImport, CustomerLine, CustomerUpload, Record, RecordLine, RecordUpload, ops};
 
 use super::http::{DemoClient, DemoClientError};
 
@@ -30,10 +28,8 @@ const COUNTER_TRADE: i64 = 84;
 const SEED: u64 = 1_889;
 
 /// Customers whose orders are looked up in the menus: id, name, the day on which the order was sent, and its price.
-const ORDERED: [(&str, &str, &str, &str); 2] = [
-    (ANNA, "Anna Meyer", "2026-12-22", "$12.50"),
-    ("2345", "Wang Wei", "2026-12-23", "¥320.50"),
-];
+const ORDERED: [(&str, &str, &str, &str); 2] =
+    [(ANNA, "Anna Meyer", "2026-12-22", "$12.50"), ("2345", "Wang Wei", "2026-12-23", "¥320.50")];
 
 /// Cities with their regions, and with the beginnings of the free numbers there. Three digits follow.
 pub(super) const CITIES: [(&str, &str, &str); 5] = [
@@ -45,9 +41,8 @@ pub(super) const CITIES: [(&str, &str, &str); 5] = [
 ];
 
 const FIRST_NAMES: [&str; 24] = [
-    "Jan", "Lena", "Mehmet", "Sofia", "Paul", "Marie", "Ali", "Hanna", "Lukas", "Emma", "Piotr",
-    "Julia", "Felix", "Amira", "Max", "Clara", "Ivan", "Nora", "Tim", "Elif", "Jonas", "Rosa",
-    "Ben", "Ida",
+    "Jan", "Lena", "Mehmet", "Sofia", "Paul", "Marie", "Ali", "Hanna", "Lukas", "Emma", "Piotr", "Julia", "Felix",
+    "Amira", "Max", "Clara", "Ivan", "Nora", "Tim", "Elif", "Jonas", "Rosa", "Ben", "Ida",
 ];
 
 const LAST_NAMES: [&str; 30] = [
@@ -155,9 +150,7 @@ fn record(id: String, customer: Option<&str>, fields: &[(&str, &str)]) -> Record
     RecordLine {
         id,
         customer: customer.map(str::to_owned),
-        fields: fields
-            .map(|(name, text)| ((*name).to_owned(), (*text).to_owned()))
-            .collect(),
+        fields: fields.map(|(name, text)| ((*name).to_owned(), (*text).to_owned())).collect(),
         ..RecordLine::default()
     }
 }
@@ -183,10 +176,7 @@ impl Company {
             let first = FIRST_NAMES[place % FIRST_NAMES.len()];
             // Nobody has the same name twice.
             let last = (place * 7 + place / FIRST_NAMES.len()) % LAST_NAMES.len();
-            let (id, name) = (
-                (FIRST_ID + place).to_string(),
-                format!("{first} {}", LAST_NAMES[last]),
-            );
+            let (id, name) = ((FIRST_ID + place).to_string(), format!("{first} {}", LAST_NAMES[last]));
             company.meet(&id, &name, &[]);
             let bought = [1, 1, 1, 2, 2, 3][dice.random_range(0..6_usize)];
             for _ in 0..bought {
@@ -211,23 +201,18 @@ impl Company {
                 ("dealer", dealer.as_str()),
                 ("price", price.as_str()),
             ];
-            self.purchases
-                .push(record(format!("P{}", 5_001 + number), None, &sale));
+            self.purchases.push(record(format!("P{}", 5_001 + number), None, &sale));
             let station = format!("S{}", dice.random_range(1..=4_u32));
             let cost = dice.random_range(45..240_u32).to_string();
             let repair = [
                 ("date", date.as_str()),
                 ("fault", product.faults[0]),
                 ("station", station.as_str()),
-                (
-                    "under_warranty",
-                    if dice.random_bool(0.6) { "yes" } else { "no" },
-                ),
+                ("under_warranty", if dice.random_bool(0.6) { "yes" } else { "no" }),
                 ("cost", cost.as_str()),
                 ("state", "returned"),
             ];
-            self.repairs
-                .push(record(format!("R{}", 501 + number), None, &repair));
+            self.repairs.push(record(format!("R{}", 501 + number), None, &repair));
         }
     }
 
@@ -245,29 +230,18 @@ impl Company {
         self.customers.push(CustomerLine {
             id: id.to_owned(),
             name: name.to_owned(),
-            fields: fields
-                .map(|(name, text)| (name.to_owned(), text.to_owned()))
-                .collect(),
+            fields: fields.map(|(name, text)| (name.to_owned(), text.to_owned())).collect(),
             numbers: vec![format!("{numbers}{}", 100 + place)],
             ..CustomerLine::default()
         });
     }
 
     /// Sells something to a customer, so many days ago. Some machines were repaired since.
-    fn sell(
-        &mut self,
-        customer: &str,
-        product: &'static Product,
-        (today, days): (Date, i64),
-        dice: &mut SmallRng,
-    ) {
+    fn sell(&mut self, customer: &str, product: &'static Product, (today, days): (Date, i64), dice: &mut SmallRng) {
         let id = format!("P{}", 1_001 + self.purchases.len());
         let price = product.price * dice.random_range(90..=100_u32) / 100;
         let dealer = format!("D{}", 1 + self.purchases.len() % 3);
-        let (serial, date) = (
-            format!("{}-{}", product.id, 70_000 + days),
-            before(today, days),
-        );
+        let (serial, date) = (format!("{}-{}", product.id, 70_000 + days), before(today, days));
         let price = price.to_string();
         let fields = [
             ("product", product.id),
@@ -276,8 +250,7 @@ impl Company {
             ("dealer", dealer.as_str()),
             ("price", price.as_str()),
         ];
-        self.purchases
-            .push(record(id.clone(), Some(customer), &fields));
+        self.purchases.push(record(id.clone(), Some(customer), &fields));
         self.owned.insert(customer.to_owned(), product);
         // A few machines are repaired again and again.
         let repairs = match self.purchases.len() % 20 {
@@ -305,10 +278,7 @@ impl Company {
             ("purchase", purchase.to_owned()),
             ("fault", product.faults[place % 3].to_owned()),
             ("station", format!("S{}", 1 + place % 4)),
-            (
-                "under_warranty",
-                if is_free { "yes" } else { "no" }.to_owned(),
-            ),
+            ("under_warranty", if is_free { "yes" } else { "no" }.to_owned()),
             ("cost", if is_free { "0" } else { "89" }.to_owned()),
             ("state", state.to_owned()),
         ];
@@ -336,10 +306,7 @@ impl Company {
 
     /// The id of the customer with this number.
     pub(super) fn customer_at(&self, number: &str) -> Option<&str> {
-        let customer = self
-            .customers
-            .iter()
-            .find(|one| one.numbers.iter().any(|own| own == number))?;
+        let customer = self.customers.iter().find(|one| one.numbers.iter().any(|own| own == number))?;
         Some(&customer.id)
     }
 
@@ -351,10 +318,7 @@ impl Company {
     fn records(self) -> Vec<(&'static str, Vec<RecordLine>)> {
         let products = PRODUCTS.iter().map(|product| {
             let warranty = product.warranty_months.to_string();
-            let fields = [
-                ("model", product.model),
-                ("warranty_months", warranty.as_str()),
-            ];
+            let fields = [("model", product.model), ("warranty_months", warranty.as_str())];
             record(product.id.to_owned(), None, &fields)
         });
         let place = |id: &str, name: &str, city: usize| {
@@ -363,15 +327,10 @@ impl Company {
             let fields = [("name", name), ("city", city), ("phone", phone.as_str())];
             record(id.to_owned(), None, &fields)
         };
-        let mut dealers = [
-            place("D1", "Elektro Nord", 1),
-            place("D2", "Haus und Herd", 0),
-            place("D3", "Wärme Süd", 4),
-        ];
+        let mut dealers =
+            [place("D1", "Elektro Nord", 1), place("D2", "Haus und Herd", 0), place("D3", "Wärme Süd", 4)];
         for (dealer, percent) in dealers.iter_mut().zip(["5", "6", "4.5"]) {
-            dealer
-                .fields
-                .insert("commission_percent".to_owned(), percent.to_owned());
+            dealer.fields.insert("commission_percent".to_owned(), percent.to_owned());
         }
         let stations = [
             place("S1", "Service Hamburg", 1),
@@ -380,12 +339,7 @@ impl Company {
             place("S4", "Service Köln", 2),
         ];
         let part = |id: &str, name: &str, product: &str, price: &str, left: &str| {
-            let fields = [
-                ("name", name),
-                ("product", product),
-                ("price", price),
-                ("in_stock", left),
-            ];
+            let fields = [("name", name), ("product", product), ("price", price), ("in_stock", left)];
             record(id.to_owned(), None, &fields)
         };
         let parts = [
@@ -406,9 +360,7 @@ impl Company {
 
 /// True for an exchange with the sample site that has not got everything yet: the repairs come last.
 pub(super) async fn needs_seeding(api: &DemoClient) -> bool {
-    let repairs = api
-        .get::<Vec<Record>>(ops::record_list("repair").param("limit", 1).target())
-        .await;
+    let repairs = api.get::<Vec<Record>>(ops::record_list("repair").param("limit", 1).target()).await;
     // If nobody knows, the customers stay as people have changed them.
     repairs.is_ok_and(|repairs| repairs.is_empty())
 }
@@ -424,13 +376,8 @@ pub(super) async fn seed(api: &DemoClient) -> Result<(), DemoClientError> {
     for (line, row) in (1..).zip(&mut rows) {
         row.line = line;
     }
-    let upload = CustomerUpload {
-        import: "sample".to_owned(),
-        restart: true,
-        last: true,
-        rows,
-        ..CustomerUpload::default()
-    };
+    let upload =
+        CustomerUpload { import: "sample".to_owned(), restart: true, last: true, rows, ..CustomerUpload::default() };
     send(api, ops::customer_import::OPERATION.path, &upload).await?;
     for (kind, mut rows) in company.records() {
         for (line, row) in (1..).zip(&mut rows) {
@@ -448,11 +395,7 @@ pub(super) async fn seed(api: &DemoClient) -> Result<(), DemoClientError> {
     Ok(())
 }
 
-async fn send(
-    api: &DemoClient,
-    path: &str,
-    upload: &impl Serialize,
-) -> Result<(), DemoClientError> {
+async fn send(api: &DemoClient, path: &str, upload: &impl Serialize) -> Result<(), DemoClientError> {
     let taken: CustomerImport = api.post(path, upload).await?;
     match taken.rejected {
         0 => Ok(()),
@@ -494,8 +437,7 @@ mod tests {
                 let unknown: Vec<_> = names.filter(|name| spec.field(name).is_none()).collect();
                 assert!(unknown.is_empty(), "{kind} {}: {unknown:?}", row.id);
                 assert!(row.customer.is_none_or(|customer| ids.contains(&customer)));
-                let kept =
-                    fields::normalise_fields(site, &spec.fields, &BTreeMap::new(), row.fields);
+                let kept = fields::normalise_fields(site, &spec.fields, &BTreeMap::new(), row.fields);
                 assert!(kept.is_ok(), "{kind} {}: {kept:?}", row.id);
             }
         }

@@ -41,10 +41,7 @@ impl Exchange {
     /// # Errors
     /// `SW0502` when a node does not come up or is not let in, `SW0107` when an address is
     /// taken.
-    pub(super) async fn bootstrap(
-        folder: &DemoDir,
-        nodes: &mut Nodes,
-    ) -> Result<Self, OperatorError> {
+    pub(super) async fn bootstrap(folder: &DemoDir, nodes: &mut Nodes) -> Result<Self, OperatorError> {
         for number in folder.node_numbers() {
             folder.write_node_file(number)?;
         }
@@ -55,9 +52,8 @@ impl Exchange {
         };
         let apis = folder.node_numbers().map(api).collect();
         let exchange = Self { apis };
-        let (members, newcomers): (Vec<u8>, Vec<u8>) = folder
-            .node_numbers()
-            .partition(|number| is_member(&folder.data_dir(*number)));
+        let (members, newcomers): (Vec<u8>, Vec<u8>) =
+            folder.node_numbers().partition(|number| is_member(&folder.data_dir(*number)));
         for number in members {
             nodes.start(folder, number)?;
         }
@@ -73,9 +69,7 @@ impl Exchange {
     }
 
     pub(super) fn first_api(&self) -> &DemoClient {
-        self.apis
-            .first()
-            .expect("a demonstration has at least one node")
+        self.apis.first().expect("a demonstration has at least one node")
     }
 
     pub(super) fn apis(&self) -> Vec<DemoClient> {
@@ -114,11 +108,8 @@ impl Exchange {
             Ok(rows) => rows,
             Err(error) => return Some(error.to_string()),
         };
-        let held: Vec<&String> = rows
-            .iter()
-            .filter(|row| row.state == "up")
-            .flat_map(|row| &row.service_addresses)
-            .collect();
+        let held: Vec<&String> =
+            rows.iter().filter(|row| row.state == "up").flat_map(|row| &row.service_addresses).collect();
         sip.iter()
             .map(|address| address.ip().to_string())
             .find(|address| !held.contains(&address))
@@ -145,26 +136,17 @@ impl Exchange {
     }
 
     /// Requests a join token for a node, until the cluster can make one.
-    async fn invitation(
-        &self,
-        number: u8,
-        folder: &DemoDir,
-        nodes: &mut Nodes,
-    ) -> Result<String, OperatorError> {
+    async fn invitation(&self, number: u8, folder: &DemoDir, nodes: &mut Nodes) -> Result<String, OperatorError> {
         let deadline = Instant::now() + limits::DEMO_START_TIMEOUT;
         let body = serde_json::json!({ "ttl_s": INVITATION_S, "node": number });
         loop {
-            let asked = self
-                .first_api()
-                .post::<Invitation>(ops::node_invite::OPERATION.path, &body)
-                .await;
+            let asked = self.first_api().post::<Invitation>(ops::node_invite::OPERATION.path, &body).await;
             let waiting_for = match asked {
                 Ok(invitation) => return Ok(invitation.token),
                 // The answer is 503 until a leader is elected.
-                Err(
-                    error @ (DemoClientError::Unreachable(..)
-                    | DemoClientError::Refused(503 | 504, _)),
-                ) => error.to_string(),
+                Err(error @ (DemoClientError::Unreachable(..) | DemoClientError::Refused(503 | 504, _))) => {
+                    error.to_string()
+                }
                 Err(error) => {
                     let next = "check the log of node 1";
                     return Err(OperatorError::from_error(code::DEMO_NODE, &error, next));
@@ -200,9 +182,7 @@ fn votes(row: &Node) -> bool {
 
 fn unsettled(rows: &[Node]) -> String {
     let rows = rows.iter().filter(|row| !votes(row));
-    let words: Vec<String> = rows
-        .map(|row| format!("{} is {} ({})", row.id, row.state, row.role))
-        .collect();
+    let words: Vec<String> = rows.map(|row| format!("{} is {} ({})", row.id, row.state, row.role)).collect();
     if words.is_empty() {
         return "a node has not been seen yet".to_owned();
     }
@@ -225,8 +205,7 @@ fn first_identity(folder: &DemoDir) -> Result<Identity, OperatorError> {
 
 async fn join(folder: &DemoDir, number: u8, token: String) -> Result<(), OperatorError> {
     let data = folder.data_dir(number);
-    let joined =
-        task::spawn_blocking(move || identity::join(&data, &token, cluster_address(number)));
+    let joined = task::spawn_blocking(move || identity::join(&data, &token, cluster_address(number)));
     let refused = |error: &dyn Display| identity_error(number, error);
     let joined: Result<Identity, JoinError> = joined.await.map_err(|error| refused(&error))?;
     let identity = joined.map_err(|error| refused(&error))?;
@@ -238,8 +217,7 @@ async fn join(folder: &DemoDir, number: u8, token: String) -> Result<(), Operato
 }
 
 fn identity_error(number: u8, error: &dyn Display) -> OperatorError {
-    OperatorError::from_error(code::DEMO_NODE, error, "start over with --fresh")
-        .at(format!("node {number}"))
+    OperatorError::from_error(code::DEMO_NODE, error, "start over with --fresh").at(format!("node {number}"))
 }
 
 #[cfg(test)]
@@ -271,15 +249,8 @@ mod tests {
 
     #[test]
     fn message_names_the_nodes_that_are_awaited() {
-        let rows = [
-            row("node_1", "up", "leader"),
-            row("node_2", "up", "learner"),
-            row("node_3", "down", "voter"),
-        ];
-        assert_eq!(
-            unsettled(&rows),
-            "node_2 is up (learner), node_3 is down (voter)"
-        );
+        let rows = [row("node_1", "up", "leader"), row("node_2", "up", "learner"), row("node_3", "down", "voter")];
+        assert_eq!(unsettled(&rows), "node_2 is up (learner), node_3 is down (voter)");
         assert_eq!(unsettled(&rows[..1]), "a node has not been seen yet");
     }
 

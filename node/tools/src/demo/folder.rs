@@ -18,12 +18,7 @@ use strowger_platform::fault::{OperatorError, code};
 pub(super) const MARKER: &str = "demo.lock";
 /// Files at the top of the folder, apart from the marker and the site's own files. The last one is written by
 /// operators' commands.
-pub(super) const FILES: [&str; 4] = [
-    "phones.csv",
-    "admin.token",
-    "site.toml",
-    "admin.token.nodes",
-];
+pub(super) const FILES: [&str; 4] = ["phones.csv", "admin.token", "site.toml", "admin.token.nodes"];
 /// Nodes of a demonstration: a cluster has at most five voters.
 pub(super) const NODES_MAX: u8 = 5;
 
@@ -70,11 +65,7 @@ impl DemoDir {
             let next = "stop it, or specify another directory with --dir";
             OperatorError::new(code::DEMO_FOLDER, what, next).at(root.display().to_string())
         })?;
-        let folder = Self {
-            root,
-            nodes,
-            _lock: lock,
-        };
+        let folder = Self { root, nodes, _lock: lock };
         let present = (1..=NODES_MAX).filter(|number| folder.node_file(*number).is_file());
         let present = present.max().unwrap_or(0);
         if present > nodes && !fresh {
@@ -93,8 +84,7 @@ impl DemoDir {
     pub(super) fn clear(&self) -> Result<(), OperatorError> {
         for number in 1..=NODES_MAX {
             let folder = self.node_dir(number);
-            ignore_missing(fs::remove_dir_all(&folder))
-                .map_err(|error| trouble(&folder, &error))?;
+            ignore_missing(fs::remove_dir_all(&folder)).map_err(|error| trouble(&folder, &error))?;
         }
         // The site's own files stay: they are written again if their content differs.
         for name in FILES {
@@ -173,27 +163,21 @@ impl DemoDir {
         }
         let mut reader = csv::Reader::from_path(&path).map_err(|error| trouble(&path, &error))?;
         let rows: Result<Vec<(String, String)>, _> = reader.deserialize().collect();
-        rows.map(|rows| rows.into_iter().collect())
-            .map_err(|error| trouble(&path, &error))
+        rows.map(|rows| rows.into_iter().collect()).map_err(|error| trouble(&path, &error))
     }
 
     /// Writes the passwords so that only the file's owner can read them.
     ///
     /// # Errors
     /// `SW0501` when the file cannot be written.
-    pub(super) fn write_passwords(
-        &self,
-        phones: &BTreeMap<String, String>,
-    ) -> Result<(), OperatorError> {
+    pub(super) fn write_passwords(&self, phones: &BTreeMap<String, String>) -> Result<(), OperatorError> {
         let path = self.phones_file();
         let mut out = csv::Writer::from_writer(Vec::new());
         let mut rows = phones.iter().map(|(extension, word)| [extension, word]);
         out.write_record(["extension", "password"])
             .and_then(|()| rows.try_for_each(|row| out.write_record(row)))
             .map_err(|error| trouble(&path, &error))?;
-        let text = out
-            .into_inner()
-            .map_err(|error| trouble(&path, error.error()))?;
+        let text = out.into_inner().map_err(|error| trouble(&path, error.error()))?;
         write_atomic(&path, &text, 0o600)
     }
 }
@@ -323,11 +307,8 @@ mod tests {
         assert_eq!(folder.read_passwords().expect("read"), phones);
         fs::write(dir.path().join("notes.txt"), "mine").expect("write");
         folder.clear().expect("cleared");
-        let mut left: Vec<_> = fs::read_dir(dir.path())
-            .expect("read")
-            .flatten()
-            .map(|entry| entry.file_name())
-            .collect();
+        let mut left: Vec<_> =
+            fs::read_dir(dir.path()).expect("read").flatten().map(|entry| entry.file_name()).collect();
         left.sort();
         assert_eq!(left, [MARKER, "notes.txt"]);
     }
@@ -349,9 +330,7 @@ mod tests {
         let folder = DemoDir::open(dir.path(), 3, false).expect("new");
         fs::write(folder.phones_file(), "old").expect("write");
         folder.write_passwords(&BTreeMap::new()).expect("written");
-        let mode = fs::metadata(folder.phones_file())
-            .expect("there")
-            .permissions();
+        let mode = fs::metadata(folder.phones_file()).expect("there").permissions();
         assert_eq!(mode.mode() & 0o777, 0o600);
         let text = fs::read_to_string(folder.phones_file()).expect("read");
         assert_eq!(text, "extension,password\n");

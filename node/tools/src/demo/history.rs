@@ -50,10 +50,7 @@ pub(super) struct Shift {
 
 /// Loads the history unless an earlier start has done so.
 pub(super) async fn load(api: &DemoClient, site: &Site) -> Result<(), DemoClientError> {
-    if api
-        .responds_ok(ops::cdr_show(&CallId(1).to_string()).target())
-        .await
-    {
+    if api.responds_ok(ops::cdr_show(&CallId(1).to_string()).target()).await {
         return Ok(());
     }
     let now = Timestamp::now().to_zoned(TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC));
@@ -69,13 +66,7 @@ pub(super) async fn load(api: &DemoClient, site: &Site) -> Result<(), DemoClient
         let is_last = offset == -1;
         let mut shifts = shifts(opens);
         shifts.retain(|shift| !is_last || shift.agent != "a1");
-        let mut calls = queue_calls(
-            &mut rng,
-            offset,
-            (opens, if is_last { 150 } else { volume }),
-            &callers,
-            &shifts,
-        );
+        let mut calls = queue_calls(&mut rng, offset, (opens, if is_last { 150 } else { volume }), &callers, &shifts);
         if is_last {
             dialogue.record(&mut calls);
         }
@@ -108,8 +99,7 @@ pub(super) async fn load(api: &DemoClient, site: &Site) -> Result<(), DemoClient
             is_last,
             leads,
         };
-        let body =
-            json!({ "day": day, "audio": if is_last { dialogue.audio.as_str() } else { "" } });
+        let body = json!({ "day": day, "audio": if is_last { dialogue.audio.as_str() } else { "" } });
         send(api, &body).await?;
     }
     load_lists(api, &now).await
@@ -118,27 +108,13 @@ pub(super) async fn load(api: &DemoClient, site: &Site) -> Result<(), DemoClient
 /// Loads the shifts, a paused lead list, the DNC list and the blocklist. The numbers are fictitious.
 async fn load_lists(api: &DemoClient, now: &Zoned) -> Result<(), DemoClientError> {
     let number = |index: u32| format!("+4930231252{index:02}");
-    let leads: Vec<Value> = (1..=20)
-        .map(|line| json!({ "line": line, "number": number(60 + line) }))
-        .collect();
+    let leads: Vec<Value> = (1..=20).map(|line| json!({ "line": line, "number": number(60 + line) })).collect();
     let list = ops::list_import("warranty-offer", "autumn-buyers").to_string();
     for (path, body) in [
-        (
-            ops::shift_import::OPERATION.path,
-            json!({ "shifts": roster(now) }),
-        ),
-        (
-            ops::dnc_add::OPERATION.path,
-            json!({ "numbers": [number(97), number(98)], "why": "Asked by letter" }),
-        ),
-        (
-            ops::blocklist_add::OPERATION.path,
-            json!({ "callers": [number(99)], "reason": "Robocalls" }),
-        ),
-        (
-            list.as_str(),
-            json!({ "rows": leads, "settings": { "paused": true } }),
-        ),
+        (ops::shift_import::OPERATION.path, json!({ "shifts": roster(now) })),
+        (ops::dnc_add::OPERATION.path, json!({ "numbers": [number(97), number(98)], "why": "Asked by letter" })),
+        (ops::blocklist_add::OPERATION.path, json!({ "callers": [number(99)], "reason": "Robocalls" })),
+        (list.as_str(), json!({ "rows": leads, "settings": { "paused": true } })),
     ] {
         api.post::<Value>(path, &body).await?;
     }
@@ -154,15 +130,8 @@ fn queue_calls(
 ) -> Vec<SyntheticCall> {
     let mut calls = arrivals(rng, opens, volume, callers);
     answer(rng, &mut calls, shifts);
-    for call in calls
-        .iter_mut()
-        .step_by(2)
-        .filter(|_| (-6..-1).contains(&offset))
-    {
-        (call.to, call.canary) = (
-            "4077".to_owned(),
-            Some(("ask-number".to_owned(), rng.random_bool(0.3))),
-        );
+    for call in calls.iter_mut().step_by(2).filter(|_| (-6..-1).contains(&offset)) {
+        (call.to, call.canary) = ("4077".to_owned(), Some(("ask-number".to_owned(), rng.random_bool(0.3))));
     }
     calls
 }
@@ -171,10 +140,7 @@ fn queue_calls(
 async fn send(api: &DemoClient, body: &Value) -> Result<(), DemoClientError> {
     let mut retries = 0;
     loop {
-        match api
-            .post::<Value>(ops::demo_history::OPERATION.path, body)
-            .await
-        {
+        match api.post::<Value>(ops::demo_history::OPERATION.path, body).await {
             Err(DemoClientError::Refused(409, _)) if retries > 0 => return Ok(()),
             Err(_) if retries < RETRIES => retries += 1,
             result => return result.map(drop),
@@ -192,27 +158,16 @@ fn opening(now: &Zoned, offset: i32) -> Option<(u64, u64)> {
 }
 
 fn shifts(opens: u64) -> Vec<Shift> {
-    let quarters =
-        |first: u64, count: u64| opens + first * QUARTER_MS..opens + (first + count) * QUARTER_MS;
-    SHIFTS
-        .map(|(agent, start, lunch)| Shift {
-            agent,
-            work: quarters(start, 32),
-            lunch: quarters(lunch, 2),
-        })
-        .into()
+    let quarters = |first: u64, count: u64| opens + first * QUARTER_MS..opens + (first + count) * QUARTER_MS;
+    SHIFTS.map(|(agent, start, lunch)| Shift { agent, work: quarters(start, 32), lunch: quarters(lunch, 2) }).into()
 }
 
 /// The rows of the shift table. Today's shifts start now, so that live adherence has something to show.
 fn roster(now: &Zoned) -> Vec<Value> {
     let row = |agent: &str, span: Range<u64>, activity: Option<&str>| json!({ "agent": agent, "start": TimeMs(span.start).rfc3339(), "end": TimeMs(span.end).rfc3339(), "activity": activity });
     let start = now.timestamp().as_second().unsigned_abs() / 60 * 60_000;
-    let mut rows: Vec<Value> = SHIFTS
-        .map(|(agent, ..)| row(agent, start..start + 7 * HOUR_MS, None))
-        .into();
-    let days = (-DAYS..0)
-        .chain(1..=SHIFT_DAYS)
-        .filter_map(|offset| opening(now, offset));
+    let mut rows: Vec<Value> = SHIFTS.map(|(agent, ..)| row(agent, start..start + 7 * HOUR_MS, None)).into();
+    let days = (-DAYS..0).chain(1..=SHIFT_DAYS).filter_map(|offset| opening(now, offset));
     for Shift { agent, work, lunch } in days.flat_map(|(opens, _)| shifts(opens)) {
         rows.extend([row(agent, work, None), row(agent, lunch, Some("lunch"))]);
     }
@@ -228,16 +183,10 @@ fn arrivals(rng: &mut StdRng, opens: u64, volume: u64, callers: &[String]) -> Ve
             if rng.random_range(0..SLOTS * 100) >= rate * volume {
                 continue;
             }
-            let from = callers
-                .get(rng.random_range(0..callers.len().max(1)))
-                .cloned()
-                .unwrap_or_default();
+            let from = callers.get(rng.random_range(0..callers.len().max(1))).cloned().unwrap_or_default();
             let at = TimeMs(opens + slot * HOUR_MS / SLOTS + rng.random_range(0..HOUR_MS / SLOTS));
             let call = activity::new_call(from, "4008", at, rng.random_range(10_000..400_000));
-            calls.push(SyntheticCall {
-                is_repeat: rng.random_bool(0.15),
-                ..call
-            });
+            calls.push(SyntheticCall { is_repeat: rng.random_bool(0.15), ..call });
         }
     }
     calls
@@ -247,18 +196,11 @@ fn arrivals(rng: &mut StdRng, opens: u64, volume: u64, callers: &[String]) -> Ve
 fn answer(rng: &mut StdRng, calls: &mut [SyntheticCall], shifts: &[Shift]) {
     let mut idle_since: Vec<u64> = shifts.iter().map(|shift| shift.work.start).collect();
     for call in calls {
-        let offers = shifts
-            .iter()
-            .zip(&mut idle_since)
-            .filter_map(|(shift, idle)| {
-                let at = call.at.0.max(*idle);
-                let at = if shift.lunch.contains(&at) {
-                    shift.lunch.end
-                } else {
-                    at
-                };
-                shift.work.contains(&at).then_some((at, idle, shift.agent))
-            });
+        let offers = shifts.iter().zip(&mut idle_since).filter_map(|(shift, idle)| {
+            let at = call.at.0.max(*idle);
+            let at = if shift.lunch.contains(&at) { shift.lunch.end } else { at };
+            shift.work.contains(&at).then_some((at, idle, shift.agent))
+        });
         let Some((at, idle, agent)) = offers.min().filter(|(at, ..)| *at < call.left_at().0) else {
             continue;
         };
@@ -276,17 +218,11 @@ fn staffing(shifts: &[Shift], calls: &[SyntheticCall]) -> Vec<(AgentId, TimeMs, 
     for shift in shifts {
         let agent = AgentId::from(shift.agent);
         let own = activity::calls_of(shift, calls);
-        for from in (shift.work.start / QUARTER_MS..shift.work.end / QUARTER_MS)
-            .map(|index| index * QUARTER_MS)
-        {
+        for from in (shift.work.start / QUARTER_MS..shift.work.end / QUARTER_MS).map(|index| index * QUARTER_MS) {
             let overlaps = own.iter().map(|call| {
-                (call.ended_at().0 + WRAP_MS)
-                    .min(from + QUARTER_MS)
-                    .saturating_sub(call.left_at().0.max(from))
+                (call.ended_at().0 + WRAP_MS).min(from + QUARTER_MS).saturating_sub(call.left_at().0.max(from))
             });
-            let busy_ms = u32::try_from(overlaps.sum::<u64>())
-                .ok()
-                .filter(|_| !shift.lunch.contains(&from));
+            let busy_ms = u32::try_from(overlaps.sum::<u64>()).ok().filter(|_| !shift.lunch.contains(&from));
             all.push((agent.clone(), TimeMs(from), busy_ms));
         }
     }

@@ -36,10 +36,7 @@ impl DemoClient {
     /// The interface at `address`, used with the admin token in a file. The file is read for each
     /// request, because the node writes it anew when the token is renewed.
     pub(super) fn new(address: SocketAddr, token_file: &Path) -> Self {
-        Self {
-            address,
-            token_file: token_file.to_owned(),
-        }
+        Self { address, token_file: token_file.to_owned() }
     }
 
     pub(super) fn url(&self) -> String {
@@ -47,16 +44,12 @@ impl DemoClient {
     }
 
     pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, DemoClientError> {
-        let answer = self
-            .ask("GET", path, Vec::new(), Duration::from_secs(5))
-            .await?;
+        let answer = self.ask("GET", path, Vec::new(), Duration::from_secs(5)).await?;
         self.decode(answer)
     }
 
     pub(super) async fn responds_ok(&self, path: &str) -> bool {
-        let answer = self
-            .ask("GET", path, Vec::new(), Duration::from_secs(2))
-            .await;
+        let answer = self.ask("GET", path, Vec::new(), Duration::from_secs(2)).await;
         answer.is_ok_and(|(status, _)| status == 200)
     }
 
@@ -75,20 +68,14 @@ impl DemoClient {
         body: &impl serde::Serialize,
         patience: Duration,
     ) -> Result<T, DemoClientError> {
-        let body = serde_json::to_vec(body)
-            .map_err(|error| DemoClientError::Strange(self.address, error.to_string()))?;
+        let body =
+            serde_json::to_vec(body).map_err(|error| DemoClientError::Strange(self.address, error.to_string()))?;
         let answer = self.ask(method, path, body, patience).await?;
         self.decode(answer)
     }
 
-    pub(super) async fn upload<T: DeserializeOwned>(
-        &self,
-        path: &str,
-        file: &[u8],
-    ) -> Result<T, DemoClientError> {
-        let answer = self
-            .ask("POST", path, file.to_vec(), REQUEST_TIMEOUT)
-            .await?;
+    pub(super) async fn upload<T: DeserializeOwned>(&self, path: &str, file: &[u8]) -> Result<T, DemoClientError> {
+        let answer = self.ask("POST", path, file.to_vec(), REQUEST_TIMEOUT).await?;
         self.decode(answer)
     }
 
@@ -113,27 +100,15 @@ impl DemoClient {
             .body(body);
         let exchange = move || -> Result<(u16, Vec<u8>), ureq::Error> {
             let agent = strowger_platform::http_client::agent(&[]);
-            let mut response = agent.run(
-                agent
-                    .configure_request(request?)
-                    .timeout_global(Some(patience))
-                    .build(),
-            )?;
-            let body = response
-                .body_mut()
-                .with_config()
-                .limit(ANSWER_BYTES_MAX)
-                .read_to_vec()?;
+            let mut response = agent.run(agent.configure_request(request?).timeout_global(Some(patience)).build())?;
+            let body = response.body_mut().with_config().limit(ANSWER_BYTES_MAX).read_to_vec()?;
             Ok((response.status().as_u16(), body))
         };
         let response = strowger_supervisor::blocking(exchange).await;
         response.map_err(|error| DemoClientError::Unreachable(self.address, error.to_string()))
     }
 
-    fn decode<T: DeserializeOwned>(
-        &self,
-        (status, body): (u16, Vec<u8>),
-    ) -> Result<T, DemoClientError> {
+    fn decode<T: DeserializeOwned>(&self, (status, body): (u16, Vec<u8>)) -> Result<T, DemoClientError> {
         let strange = |why: String| DemoClientError::Strange(self.address, why);
         if (200..300).contains(&status) {
             return serde_json::from_slice(&body).map_err(|error| strange(error.to_string()));
@@ -153,19 +128,14 @@ mod tests {
 
     #[tokio::test]
     async fn a_refusal_keeps_its_code() {
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0")
-            .await
-            .expect("bind");
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("bind");
         let address = listener.local_addr().expect("bound");
         let server = tokio::spawn(async move {
             let (mut stream, _) = listener.accept().await.expect("accept");
             let mut asked = vec![0; 4_096];
             let length = stream.read(&mut asked).await.expect("read");
             let body = r#"{"error":{"code":"SW0604","what":"no","where":null,"next":null}}"#;
-            let answer = format!(
-                "HTTP/1.1 409 Conflict\r\nContent-Length: {}\r\n\r\n{body}",
-                body.len()
-            );
+            let answer = format!("HTTP/1.1 409 Conflict\r\nContent-Length: {}\r\n\r\n{body}", body.len());
             stream.write_all(answer.as_bytes()).await.expect("write");
             asked.truncate(length);
             String::from_utf8(asked).expect("text")
@@ -175,9 +145,7 @@ mod tests {
         std::fs::write(&file, "secret\n").expect("written");
         let api = DemoClient::new(address, &file);
         let refused = api.get::<serde_json::Value>("/v1/nodes").await;
-        assert!(
-            matches!(refused, Err(DemoClientError::Refused(409, problem)) if problem.code == "SW0604")
-        );
+        assert!(matches!(refused, Err(DemoClientError::Refused(409, problem)) if problem.code == "SW0604"));
         let asked = server.await.expect("served");
         assert!(asked.starts_with("GET /v1/nodes HTTP/1.1\r\n"), "{asked}");
         assert!(asked.contains("authorization: Bearer secret\r\n"));

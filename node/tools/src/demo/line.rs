@@ -67,20 +67,10 @@ impl Line {
     pub(super) async fn open(spec: LineSpec) -> Result<Self, PhoneError> {
         let voice = ToneSender::open(spec.ip, spec.hz).await.map_err(|source| {
             let address = SocketAddr::new(spec.ip, 0);
-            BindError::System {
-                protocol: "UDP",
-                address,
-                source,
-            }
+            BindError::System { protocol: "UDP", address, source }
         })?;
         let (phone, invites) = open_phone(&spec, 0)?;
-        Ok(Self {
-            spec,
-            server: 0,
-            phone,
-            invites,
-            voice,
-        })
+        Ok(Self { spec, server: 0, phone, invites, voice })
     }
 
     /// A line for one call of a phone that has several at once. `spec` says who calls, and the first server is used.
@@ -90,13 +80,7 @@ impl Line {
         let server = server.unwrap_or_else(|| phone.flow().remote);
         // Calls to the phone arrive elsewhere.
         let (_, invites) = mpsc::channel(1);
-        Ok(Self {
-            phone: phone.for_user(&spec.extension, server),
-            spec,
-            server: 0,
-            invites,
-            voice,
-        })
+        Ok(Self { phone: phone.for_user(&spec.extension, server), spec, server: 0, invites, voice })
     }
 
     /// Registers at the present address, or at the next one that answers. False if none did.
@@ -149,16 +133,11 @@ impl Line {
         let (sender, events) = mpsc::unbounded_channel();
         let media = self.voice.media();
         let offer = sdp::offer(&media);
-        let leg = self
-            .phone
-            .call(number, Some(offer.clone()), channel_sink(sender));
+        let leg = self.phone.call(number, Some(offer.clone()), channel_sink(sender));
         let Ok(leg) = leg else {
             return Outcome::Silent;
         };
-        let media = LocalMedia {
-            previous: Some(offer),
-            ..media
-        };
+        let media = LocalMedia { previous: Some(offer), ..media };
         let outcome = self.converse(&leg, events, media, talk, false).await;
         if outcome == Outcome::Silent && !self.spec.password.is_empty() {
             self.register().await;
@@ -167,16 +146,9 @@ impl Line {
     }
 
     /// Answers a call after `ringing`, and talks for `talk`.
-    pub(super) async fn answer(
-        &mut self,
-        invite: IncomingInvite,
-        ringing: Duration,
-        talk: Duration,
-    ) -> Outcome {
+    pub(super) async fn answer(&mut self, invite: IncomingInvite, ringing: Duration, talk: Duration) -> Outcome {
         let media = self.voice.media();
-        let answer = invite
-            .sdp()
-            .and_then(|offer| sdp::answer(&offer, &media).ok());
+        let answer = invite.sdp().and_then(|offer| sdp::answer(&offer, &media).ok());
         let Some(answer) = answer else {
             let refusal = invite.response(488);
             invite.reject(&refusal);
@@ -196,10 +168,7 @@ impl Line {
             return Outcome::Unanswered(None);
         }
         self.voice.start(&answer);
-        let media = LocalMedia {
-            previous: Some(answer.sdp),
-            ..media
-        };
+        let media = LocalMedia { previous: Some(answer.sdp), ..media };
         self.converse(&leg, events, media, talk, true).await
     }
 
@@ -226,11 +195,7 @@ impl Line {
         talk: Duration,
         talking: bool,
     ) -> Outcome {
-        let mut outcome = if talking {
-            Outcome::Talked
-        } else {
-            Outcome::Silent
-        };
+        let mut outcome = if talking { Outcome::Talked } else { Outcome::Silent };
         let mut hung_up = false;
         let patience = if talking { talk } else { SILENCE_MAX };
         let mut deadline = Instant::now() + patience;

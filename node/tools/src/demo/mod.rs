@@ -64,11 +64,7 @@ const WATCH: Duration = Duration::from_millis(500);
 /// After this, the history finishes loading in the background.
 const HISTORY_WAIT: Duration = Duration::from_secs(2);
 /// The web pages that the demo lists at its start.
-const PAGES: [(&str, &str); 3] = [
-    ("reports", "/reports?period=30d"),
-    ("wallboard", "/wall"),
-    ("desktop", "/agent"),
-];
+const PAGES: [(&str, &str); 3] = [("reports", "/reports?period=30d"), ("wallboard", "/wall"), ("desktop", "/agent")];
 
 /// The options of `strowgerd demo`.
 #[derive(Clone, Debug, clap::Args)]
@@ -123,9 +119,7 @@ async fn run_to_end(options: &DemoOptions) -> Result<(), OperatorError> {
 }
 
 /// The folder of a demonstration for which nobody names one. `make demo` uses the same.
-fn usual_folder(
-    variable: impl Fn(&'static str) -> Option<OsString>,
-) -> Result<PathBuf, OperatorError> {
+fn usual_folder(variable: impl Fn(&'static str) -> Option<OsString>) -> Result<PathBuf, OperatorError> {
     let named = |name: &'static str| variable(name).map(PathBuf::from);
     // Other paths do not count (XDG Base Directory Specification).
     let state = named("XDG_STATE_HOME").filter(|folder| folder.is_absolute());
@@ -133,20 +127,12 @@ fn usual_folder(
     let state = state.or_else(|| Some(home?.join(".local/state")));
     let Some(state) = state else {
         let what = "this user has no home directory";
-        return Err(OperatorError::new(
-            code::USAGE,
-            what,
-            "specify a directory with --dir",
-        ));
+        return Err(OperatorError::new(code::USAGE, what, "specify a directory with --dir"));
     };
     Ok(state.join("strowger/demo"))
 }
 
-async fn play(
-    options: &DemoOptions,
-    folder: &DemoDir,
-    nodes: &mut Nodes,
-) -> Result<(), OperatorError> {
+async fn play(options: &DemoOptions, folder: &DemoDir, nodes: &mut Nodes) -> Result<(), OperatorError> {
     // Mistakes in the operator's own site are reported before anything starts.
     let own = options.site.as_deref().map(DemoSite::load).transpose()?;
     let resumed = !options.fresh && folder.site_file().is_file();
@@ -154,9 +140,7 @@ async fn play(
         Some(site) => site,
         None if resumed => DemoSite::load(&folder.site_file())?,
         None if options.no_traffic => DemoSite::sample()?,
-        None => DemoSite::sample_with_integrations(
-            strowger_media::fax::Program::current().probe().is_ok(),
-        )?,
+        None => DemoSite::sample_with_integrations(strowger_media::fax::Program::current().probe().is_ok())?,
     };
     let sip = service_addresses(&site);
     if options.fresh {
@@ -197,30 +181,15 @@ async fn play(
             screen::print_note(&format!("{name:<12} {}{path}", exchange.first_api().url()));
         }
     }
-    for chat in site
-        .read
-        .site
-        .accounts
-        .keys()
-        .filter(|id| id.medium() == Medium::Chat)
-    {
-        screen::print_note(&format!(
-            "web chat     {}/chat?name={}",
-            exchange.first_api().url(),
-            chat.name()
-        ));
+    for chat in site.read.site.accounts.keys().filter(|id| id.medium() == Medium::Chat) {
+        screen::print_note(&format!("web chat     {}/chat?name={}", exchange.first_api().url(), chat.name()));
     }
     let phones = folder.read_passwords()?;
     let start = || Traffic::start(&site, &phones, &sip, exchange.apis());
     let traffic = (!options.no_traffic).then(start);
-    let played = traffic
-        .as_ref()
-        .map(Traffic::extensions)
-        .unwrap_or_default();
+    let played = traffic.as_ref().map(Traffic::extensions).unwrap_or_default();
     if screen::should_open_console(options.headless) {
-        let free = phones
-            .keys()
-            .filter(|extension| !played.contains(*extension));
+        let free = phones.keys().filter(|extension| !played.contains(*extension));
         let guide = screen::guide_text(folder, &sip, &site, free.map(String::as_str));
         screen::print(&guide)?;
         screen::run_console(folder, &exchange.urls()).await
@@ -230,11 +199,7 @@ async fn play(
 }
 
 /// Starts loading the history, and returns what to say about it. The demo also runs without it.
-async fn load_history(
-    options: &DemoOptions,
-    site: &DemoSite,
-    exchange: &Exchange,
-) -> Option<&'static str> {
+async fn load_history(options: &DemoOptions, site: &DemoSite, exchange: &Exchange) -> Option<&'static str> {
     if !site.is_sample() {
         return None;
     }
@@ -244,16 +209,10 @@ async fn load_history(
     let (api, site) = (exchange.first_api().clone(), site.read.site.clone());
     let loading = task::spawn(async move {
         if let Err(why) = history::load(&api, &site).await {
-            screen::print_note(&format!(
-                "cannot load the synthetic history: {why}; start over with --fresh"
-            ));
+            screen::print_note(&format!("cannot load the synthetic history: {why}; start over with --fresh"));
         }
     });
-    let wait = if options.history {
-        Duration::MAX
-    } else {
-        HISTORY_WAIT
-    };
+    let wait = if options.history { Duration::MAX } else { HISTORY_WAIT };
     Some(match tokio::time::timeout(wait, loading).await {
         Ok(_) => "history      past calls, shifts and reviews are synthetic",
         Err(_) => "history      synthetic past calls, shifts and reviews are still loading",
@@ -276,20 +235,12 @@ async fn watch(folder: &DemoDir, nodes: &mut Nodes) -> Result<(), OperatorError>
 
 fn service_addresses(site: &DemoSite) -> Vec<SocketAddr> {
     let addresses = site.read.site.service_addresses.iter();
-    addresses
-        .map(|ip| SocketAddr::new(*ip, folder::SIP_PORT))
-        .collect()
+    addresses.map(|ip| SocketAddr::new(*ip, folder::SIP_PORT)).collect()
 }
 
 fn ready_line(folder: &DemoDir, urls: &[String], sip: &[SocketAddr]) -> String {
     let sip: Vec<String> = sip.iter().map(SocketAddr::to_string).collect();
-    format!(
-        "ready nodes={} dir={} api={} sip={}\n",
-        urls.len(),
-        folder.root().display(),
-        urls.join(","),
-        sip.join(",")
-    )
+    format!("ready nodes={} dir={} api={} sip={}\n", urls.len(), folder.root().display(), urls.join(","), sip.join(","))
 }
 
 /// The files that people need first, each with its purpose.
@@ -312,18 +263,11 @@ impl Stop {
         let listen = |kind| {
             signal(kind).map_err(|error| {
                 let what = format!("cannot install signal handlers: {error}");
-                OperatorError::new(
-                    code::START,
-                    what,
-                    "fix the operating system error and retry",
-                )
+                OperatorError::new(code::START, what, "fix the operating system error and retry")
             })
         };
-        let signals = [
-            listen(SignalKind::terminate())?,
-            listen(SignalKind::interrupt())?,
-            listen(SignalKind::hangup())?,
-        ];
+        let signals =
+            [listen(SignalKind::terminate())?, listen(SignalKind::interrupt())?, listen(SignalKind::hangup())?];
         Ok(Self { signals })
     }
 
@@ -352,10 +296,7 @@ mod tests {
     fn the_ready_line_is_the_promised_one() {
         let dir = tempfile::tempdir().expect("folder");
         let folder = DemoDir::open(dir.path(), 2, false).expect("new");
-        let urls = [
-            "http://127.0.0.1:8080".to_owned(),
-            "http://127.0.0.2:8080".to_owned(),
-        ];
+        let urls = ["http://127.0.0.1:8080".to_owned(), "http://127.0.0.2:8080".to_owned()];
         let sample = DemoSite::sample().expect("valid");
         let line = ready_line(&folder, &urls, &service_addresses(&sample)[..2]);
         let root = folder.root().display();
@@ -385,10 +326,7 @@ mod tests {
     fn words_have_their_defaults_and_bounds() {
         let parse = |words: &[&str]| Words::try_parse_from([&["demo"], words].concat());
         let options = parse(&["--dir", "d"]).expect("valid").options;
-        assert_eq!(
-            (options.nodes, options.headless, options.fresh),
-            (3, false, false)
-        );
+        assert_eq!((options.nodes, options.headless, options.fresh), (3, false, false));
         assert_eq!(parse(&[]).expect("no word is needed").options.dir, None);
         assert!(parse(&["--dir", "d", "--nodes", "0"]).is_err());
         assert!(parse(&["--dir", "d", "--nodes", "6"]).is_err());

@@ -51,8 +51,7 @@ impl Nodes {
         free_node(number)?;
         let failed = |error: std::io::Error| {
             let next = "fix the operating system error and retry";
-            OperatorError::new(code::DEMO_NODE, error.to_string(), next)
-                .at(format!("node {number}"))
+            OperatorError::new(code::DEMO_NODE, error.to_string(), next).at(format!("node {number}"))
         };
         let words = private_file(&folder.start_log(number)).map_err(failed)?;
         let program = std::env::current_exe().map_err(failed)?;
@@ -91,9 +90,7 @@ impl Nodes {
 
     /// Numbers of the nodes that have ended since the last call.
     pub(super) fn take_exited(&mut self) -> Vec<u8> {
-        let exited = self
-            .children
-            .extract_if(.., |(_, child)| !matches!(child.try_wait(), Ok(None)));
+        let exited = self.children.extract_if(.., |(_, child)| !matches!(child.try_wait(), Ok(None)));
         exited.map(|(number, _)| number).collect()
     }
 
@@ -134,10 +131,7 @@ pub(super) fn none_running(folder: &DemoDir) -> bool {
 ///
 /// # Errors
 /// `SW0107` naming the address.
-pub(super) fn check_addresses_free(
-    folder: &DemoDir,
-    sip: &[SocketAddr],
-) -> Result<(), OperatorError> {
+pub(super) fn check_addresses_free(folder: &DemoDir, sip: &[SocketAddr]) -> Result<(), OperatorError> {
     folder.node_numbers().try_for_each(free_node)?;
     sip.iter().try_for_each(|address| {
         free_tcp(*address)?;
@@ -152,15 +146,11 @@ fn free_node(number: u8) -> Result<(), OperatorError> {
 }
 
 fn free_tcp(address: SocketAddr) -> Result<(), OperatorError> {
-    TcpListener::bind(address)
-        .map(drop)
-        .map_err(|error| taken("TCP", address, &error))
+    TcpListener::bind(address).map(drop).map_err(|error| taken("TCP", address, &error))
 }
 
 fn free_udp(address: SocketAddr) -> Result<(), OperatorError> {
-    UdpSocket::bind(address)
-        .map(drop)
-        .map_err(|error| taken("UDP", address, &error))
+    UdpSocket::bind(address).map(drop).map_err(|error| taken("UDP", address, &error))
 }
 
 fn taken(protocol: &str, address: SocketAddr, error: &std::io::Error) -> OperatorError {
@@ -171,9 +161,7 @@ fn taken(protocol: &str, address: SocketAddr, error: &std::io::Error) -> Operato
 
 fn all_running(folder: &DemoDir) -> Vec<(u8, Pid)> {
     // Include the nodes of an earlier demonstration that had more of them.
-    (1..=super::folder::NODES_MAX)
-        .filter_map(|number| Some((number, running(folder, number)?)))
-        .collect()
+    (1..=super::folder::NODES_MAX).filter_map(|number| Some((number, running(folder, number)?))).collect()
 }
 
 /// The process of a node, if its pid file names one that runs.
@@ -186,15 +174,11 @@ fn running(folder: &DemoDir, number: u8) -> Option<Pid> {
 /// True if the process runs the daemon with this node's file.
 fn runs(folder: &DemoDir, number: u8, pid: Pid) -> bool {
     let process = PathBuf::from(format!("/proc/{pid}"));
-    let (Ok(line), Ok(place)) = (
-        fs::read(process.join("cmdline")),
-        fs::read_link(process.join("cwd")),
-    ) else {
+    let (Ok(line), Ok(place)) = (fs::read(process.join("cmdline")), fs::read_link(process.join("cwd"))) else {
         return false;
     };
     let wanted = folder.node_file(number);
-    node_file_in(&line)
-        .is_some_and(|path| fs::canonicalize(place.join(path)).is_ok_and(|path| path == wanted))
+    node_file_in(&line).is_some_and(|path| fs::canonicalize(place.join(path)).is_ok_and(|path| path == wanted))
 }
 
 /// The node file in a command line as `/proc` shows it, with words ended by NUL.
@@ -254,14 +238,8 @@ mod tests {
     #[test]
     fn a_command_line_names_its_node_file() {
         let table: [(&[u8], Option<&str>); 5] = [
-            (
-                b"/x/strowgerd\0run\0--config\0/d/n1/node.toml\0",
-                Some("/d/n1/node.toml"),
-            ),
-            (
-                b"strowgerd\0run\0--config=n1/node.toml\0",
-                Some("n1/node.toml"),
-            ),
+            (b"/x/strowgerd\0run\0--config\0/d/n1/node.toml\0", Some("/d/n1/node.toml")),
+            (b"strowgerd\0run\0--config=n1/node.toml\0", Some("n1/node.toml")),
             (b"strowgerd\0run\0--config\0", Some("")),
             (b"less\0--config\0/d/n1/node.toml\0", None),
             (b"", None),
@@ -277,12 +255,7 @@ mod tests {
         let folder = DemoDir::open(dir.path(), 1, false).expect("new");
         folder.write_node_file(1).expect("written");
         // The number of this test program, which runs but is not a node.
-        write_atomic(
-            &folder.pid_file(1),
-            std::process::id().to_string().as_bytes(),
-            0o644,
-        )
-        .expect("written");
+        write_atomic(&folder.pid_file(1), std::process::id().to_string().as_bytes(), 0o644).expect("written");
         assert!(none_running(&folder));
         for nonsense in ["", "0", "-1", "1", "x"] {
             write_atomic(&folder.pid_file(1), nonsense.as_bytes(), 0o644).expect("written");

@@ -45,10 +45,8 @@ async fn dismiss_rejected_email(api: &DemoClient) {
     // Repeats, because this node may be down.
     loop {
         sleep(PROBLEM_LIFETIME).await;
-        let problems: Vec<MessageProblem> = api
-            .get(ops::interaction_problems::OPERATION.path)
-            .await
-            .unwrap_or_default();
+        let problems: Vec<MessageProblem> =
+            api.get(ops::interaction_problems::OPERATION.path).await.unwrap_or_default();
         for problem in problems {
             if problem.address == MISSPELT_ADDRESS {
                 let path = ops::interaction_command(&problem.interaction).to_string();
@@ -67,16 +65,11 @@ async fn send_messages(api: &DemoClient) {
         "subject": "Your order has shipped",
         "text": "Your door seal will arrive within two working days.",
     });
-    let fax = ops::fax_send()
-        .param("to", town::FAX_LOOPBACK)
-        .target()
-        .to_owned();
+    let fax = ops::fax_send().param("to", town::FAX_LOOPBACK).target().to_owned();
     let pdf = include_bytes!("../../../demo/order.pdf");
-    for result in [
-        api.post::<Value>(ops::interaction_send::OPERATION.path, &email)
-            .await,
-        api.upload::<Value>(&fax, pdf).await,
-    ] {
+    for result in
+        [api.post::<Value>(ops::interaction_send::OPERATION.path, &email).await, api.upload::<Value>(&fax, pdf).await]
+    {
         if let Err(error) = result {
             tracing::debug!(%error, "cannot send a sample message");
         }
@@ -88,26 +81,11 @@ async fn seed(api: &DemoClient) -> Result<(), DemoClientError> {
     let audio = STANDARD.encode(include_bytes!("../../../demo/hello.wav"));
     let notice = json!({ "name": "hello.wav", "base64": audio });
     for (operation, body) in [
-        (
-            ops::user_add::OPERATION,
-            json!({ "name": SUPERVISOR, "role": "supervisor", "queues": ["main"] }),
-        ),
-        (
-            ops::user_add::OPERATION,
-            json!({ "name": "planning", "role": "reader" }),
-        ),
-        (
-            ops::token_create::OPERATION,
-            json!({ "name": "lobby-wallboard", "role": "reader" }),
-        ),
-        (
-            ops::ban_add::OPERATION,
-            json!({ "source": "198.51.100.66", "reason": "SIP scanner", "for_s": WEEK_S }),
-        ),
-        (
-            ops::outage_start::OPERATION,
-            json!({ "file": notice, "callers": ["+49351*"], "for_s": WEEK_S }),
-        ),
+        (ops::user_add::OPERATION, json!({ "name": SUPERVISOR, "role": "supervisor", "queues": ["main"] })),
+        (ops::user_add::OPERATION, json!({ "name": "planning", "role": "reader" })),
+        (ops::token_create::OPERATION, json!({ "name": "lobby-wallboard", "role": "reader" })),
+        (ops::ban_add::OPERATION, json!({ "source": "198.51.100.66", "reason": "SIP scanner", "for_s": WEEK_S })),
+        (ops::outage_start::OPERATION, json!({ "file": notice, "callers": ["+49351*"], "for_s": WEEK_S })),
         (
             ops::phone_add::OPERATION,
             json!({ "mac": "00005e005301", "extensions": ["1020"], "model": "yealink-t4x", "label": "Lobby" }),
@@ -118,20 +96,12 @@ async fn seed(api: &DemoClient) -> Result<(), DemoClientError> {
     send_messages(api).await;
     loop {
         sleep(POLL).await;
-        let callers: Vec<AbandonedCaller> = api
-            .get(ops::callback_unreached::OPERATION.path)
-            .await
-            .unwrap_or_default();
+        let callers: Vec<AbandonedCaller> = api.get(ops::callback_unreached::OPERATION.path).await.unwrap_or_default();
         if let Some(caller) = callers.iter().find(|one| one.from == town::BUSY_CALLER) {
-            let command =
-                json!({ "id": "demo-callback", "type": "callback_take", "caller": caller.id });
-            api.post::<Value>(ops::command::OPERATION.path, &command)
-                .await?;
+            let command = json!({ "id": "demo-callback", "type": "callback_take", "caller": caller.id });
+            api.post::<Value>(ops::command::OPERATION.path, &command).await?;
             let erasure = json!({ "number": town::ERASED_CALLER, "sure": true });
-            return api
-                .post::<Value>(ops::customer_erase::OPERATION.path, &erasure)
-                .await
-                .map(drop);
+            return api.post::<Value>(ops::customer_erase::OPERATION.path, &erasure).await.map(drop);
         }
     }
 }
@@ -139,11 +109,7 @@ async fn seed(api: &DemoClient) -> Result<(), DemoClientError> {
 /// A rejected delivery becomes a failed job, whose retry succeeds.
 async fn receive_webhook(listener: TcpListener, mut rejects_next: bool) {
     while let Ok((stream, _)) = listener.accept().await {
-        let status = if std::mem::take(&mut rejects_next) {
-            "422 Unprocessable Content"
-        } else {
-            "200 OK"
-        };
+        let status = if std::mem::take(&mut rejects_next) { "422 Unprocessable Content" } else { "200 OK" };
         // The sender retries after a broken connection.
         let _ = timeout(REQUEST_TIMEOUT, respond_http(stream, status, "")).await;
     }

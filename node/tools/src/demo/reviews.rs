@@ -15,26 +15,14 @@ pub(super) const CALLER_2: &[u8] = include_bytes!("../../../demo/caller-2.wav");
 
 /// A-law WAV files at 8 kHz.
 const TURNS: [(Speaker, &[u8], &str); 4] = [
-    (
-        Speaker::Customer,
-        CALLER_1,
-        "My washing machine is leaking again. I want to cancel my service plan.",
-    ),
+    (Speaker::Customer, CALLER_1, "My washing machine is leaking again. I want to cancel my service plan."),
     (
         Speaker::Agent,
         include_bytes!("../../../demo/agent-1.wav"),
         "I am sorry about that. A technician can come tomorrow morning.",
     ),
-    (
-        Speaker::Customer,
-        CALLER_2,
-        "All right. But if it leaks once more, I expect a refund.",
-    ),
-    (
-        Speaker::Agent,
-        include_bytes!("../../../demo/agent-2.wav"),
-        "Understood. The visit is booked. Goodbye.",
-    ),
+    (Speaker::Customer, CALLER_2, "All right. But if it leaks once more, I expect a refund."),
+    (Speaker::Agent, include_bytes!("../../../demo/agent-2.wav"), "Understood. The visit is booked. Goodbye."),
 ];
 const WAV_HEADER: usize = 58;
 const SILENCE: u8 = 0xd5;
@@ -59,37 +47,18 @@ impl Dialogue {
                 Speaker::Agent => [SILENCE, *sample],
             }));
             let end_ms = audio.len() as u64 / STEREO_BYTES_PER_MS;
-            utterances.push(Utterance {
-                speaker,
-                start_ms,
-                end_ms,
-                text: text.to_owned(),
-            });
+            utterances.push(Utterance { speaker, start_ms, end_ms, text: text.to_owned() });
         }
-        Self {
-            audio: STANDARD.encode(audio),
-            utterances,
-        }
+        Self { audio: STANDARD.encode(audio), utterances }
     }
 
     /// Gives a day's last four answered calls this conversation. The very last becomes a training call.
     pub(super) fn record(&self, calls: &mut [SyntheticCall]) {
-        let length = self
-            .utterances
-            .last()
-            .and_then(|last| u32::try_from(last.end_ms).ok());
+        let length = self.utterances.last().and_then(|last| u32::try_from(last.end_ms).ok());
         let mut scenario = Some("leak".to_owned());
-        for call in calls
-            .iter_mut()
-            .rev()
-            .filter(|call| call.agent.is_some())
-            .take(4)
-        {
-            (call.transcript, call.talk_ms, call.training) = (
-                self.utterances.clone(),
-                length.unwrap_or(0),
-                scenario.take(),
-            );
+        for call in calls.iter_mut().rev().filter(|call| call.agent.is_some()).take(4) {
+            (call.transcript, call.talk_ms, call.training) =
+                (self.utterances.clone(), length.unwrap_or(0), scenario.take());
         }
     }
 }
@@ -97,9 +66,7 @@ impl Dialogue {
 /// Scores a sample of a day's calls. The recorded ones show a dispute, a calibration and a pending review.
 pub(super) fn add(rng: &mut StdRng, calls: &mut [SyntheticCall]) {
     let mut recorded = 0;
-    for call in calls
-        .iter_mut()
-        .filter(|call| call.agent.is_some() && call.canary.is_none() && call.details.is_none())
+    for call in calls.iter_mut().filter(|call| call.agent.is_some() && call.canary.is_none() && call.details.is_none())
     {
         let sampling = Origin::Sampling("weekly".to_owned());
         let (mut contact, mut markers) = (Contact::Call(call.call_id()), Vec::new());
@@ -114,28 +81,11 @@ pub(super) fn add(rng: &mut StdRng, calls: &mut [SyntheticCall]) {
                 recorded += 1;
                 match recorded {
                     1 => {
-                        let comment = ReviewAction::Comment(
-                            Some(5_000),
-                            "Mention the warranty here.".to_owned(),
-                        );
+                        let comment = ReviewAction::Comment(Some(5_000), "Mention the warranty here.".to_owned());
                         let dispute = ReviewAction::Dispute("The warranty had expired.".to_owned());
-                        (
-                            sampling,
-                            vec![
-                                (reviewer(1), comment),
-                                score(rng, 1),
-                                (String::new(), dispute),
-                            ],
-                        )
+                        (sampling, vec![(reviewer(1), comment), score(rng, 1), (String::new(), dispute)])
                     }
-                    2 => (
-                        Origin::Calibration,
-                        vec![
-                            score(rng, 1),
-                            score(rng, 2),
-                            (reviewer(1), ReviewAction::Close),
-                        ],
-                    ),
+                    2 => (Origin::Calibration, vec![score(rng, 1), score(rng, 2), (reviewer(1), ReviewAction::Close)]),
                     _ => {
                         markers.push((0, "cancel".to_owned()));
                         (Origin::Keyword("cancellation".to_owned()), Vec::new())
@@ -143,16 +93,7 @@ pub(super) fn add(rng: &mut StdRng, calls: &mut [SyntheticCall]) {
                 }
             }
         };
-        call.review = Some((
-            ReviewRequest {
-                contact,
-                agent: None,
-                scorecard: None,
-                origin,
-                markers,
-            },
-            actions,
-        ));
+        call.review = Some((ReviewRequest { contact, agent: None, scorecard: None, origin, markers }, actions));
     }
 }
 
@@ -166,15 +107,6 @@ fn score(rng: &mut StdRng, by: u8) -> (String, ReviewAction) {
         ("solution", rng.random_range(3..=5)),
         ("accuracy", u8::from(rng.random_bool(0.98))),
     ];
-    let answers = answers
-        .map(|(name, answer)| (name.to_owned(), Some(answer)))
-        .into();
-    (
-        reviewer(by),
-        ReviewAction::Score {
-            answers,
-            feedback: "Synthetic demo score.".to_owned(),
-            revises: false,
-        },
-    )
+    let answers = answers.map(|(name, answer)| (name.to_owned(), Some(answer))).into();
+    (reviewer(by), ReviewAction::Score { answers, feedback: "Synthetic demo score.".to_owned(), revises: false })
 }

@@ -21,12 +21,10 @@ const CONSOLE: &str = "strowger";
 /// `SW0109` if standard output is closed.
 pub(super) fn print(text: &str) -> Result<(), OperatorError> {
     let mut out = std::io::stdout().lock();
-    out.write_all(text.as_bytes())
-        .and_then(|()| out.flush())
-        .map_err(|error| {
-            let what = format!("cannot write to standard output: {error}");
-            OperatorError::new(code::START, what, "run the demo with a writable stdout")
-        })
+    out.write_all(text.as_bytes()).and_then(|()| out.flush()).map_err(|error| {
+        let what = format!("cannot write to standard output: {error}");
+        OperatorError::new(code::START, what, "run the demo with a writable stdout")
+    })
 }
 
 pub(super) fn print_note(text: &str) {
@@ -43,9 +41,7 @@ pub(super) fn should_open_console(headless: bool) -> bool {
         (_, _, None) => "strowger not found next to strowgerd",
         (false, true, Some(_)) => return true,
     };
-    print_note(&format!(
-        "headless: {reason}; SIGTERM or Ctrl-C stops the demo"
-    ));
+    print_note(&format!("headless: {reason}; SIGTERM or Ctrl-C stops the demo"));
     false
 }
 
@@ -63,9 +59,7 @@ pub(super) fn guide_text<'a>(
     };
     let numbers = site.queue_numbers().join(" or ");
     let menus = site.menu_numbers().into_iter();
-    let menus: String = menus
-        .map(|number| format!("Call {number} for an IVR menu.\n"))
-        .collect();
+    let menus: String = menus.map(|number| format!("Call {number} for an IVR menu.\n")).collect();
     format!(
         "\n\
          Register your own SIP phone with any service address:\n\
@@ -91,10 +85,7 @@ pub(super) async fn run_console(folder: &DemoDir, urls: &[String]) -> Result<(),
     };
     let program = console_program().ok_or_else(|| failed(&"strowger not found"))?;
     let mut command = Command::new(program);
-    command
-        .arg("console")
-        .env("STROWGER_API", urls.join(","))
-        .env("STROWGER_TOKEN_FILE", folder.token_file());
+    command.arg("console").env("STROWGER_API", urls.join(",")).env("STROWGER_TOKEN_FILE", folder.token_file());
     let child = command.spawn().map_err(|error| failed(&error))?;
     let mut running = Running(child);
     let status = running.0.wait().await.map_err(|error| failed(&error))?;
@@ -134,14 +125,8 @@ mod tests {
         let site = DemoSite::sample().expect("valid");
         let sip = ["127.0.0.1:5060".parse().expect("an address")];
         let text = guide_text(&folder, &sip, &site, ["1001", "1010"].into_iter());
-        for words in [
-            "127.0.0.1:5060",
-            "1001 … 1010",
-            "phones.csv",
-            "Call 4008",
-            "Call 4000 for an IVR menu",
-            "*11",
-        ] {
+        for words in ["127.0.0.1:5060", "1001 … 1010", "phones.csv", "Call 4008", "Call 4000 for an IVR menu", "*11"]
+        {
             assert!(text.contains(words), "{words} in {text}");
         }
         // A site without extensions of its own needs no guide.

@@ -15,21 +15,9 @@ pub(super) const MISSPELT_ADDRESS: &str = "anna.meier@example.org";
 const CUSTOMERS: &str = include_str!("../../../demo/web-shop.csv");
 /// Sender, subject and body, by UID from 1.
 const INBOX: [(&str, &str, &str); 3] = [
-    (
-        "Anna Meyer <anna.meyer@example.org>",
-        "Repair appointment",
-        "Could your technician come on Friday morning?",
-    ),
-    (
-        "Wang Wei <wang.wei@example.org>",
-        "Invoice copy",
-        "Please resend the invoice for my last order.",
-    ),
-    (
-        "Karl Winter <karl.winter@example.org>",
-        "Heat pump quote",
-        "Which model do you recommend for a terraced house?",
-    ),
+    ("Anna Meyer <anna.meyer@example.org>", "Repair appointment", "Could your technician come on Friday morning?"),
+    ("Wang Wei <wang.wei@example.org>", "Invoice copy", "Please resend the invoice for my last order."),
+    ("Karl Winter <karl.winter@example.org>", "Heat pump quote", "Which model do you recommend for a terraced house?"),
 ];
 /// Per server; further connections are closed.
 const CONNECTIONS_MAX: usize = 32;
@@ -46,11 +34,7 @@ enum Server {
 /// Starts the servers that the site refers to. Dropping the result stops them.
 pub(super) async fn start(site: &DemoSite) -> JoinSet<()> {
     let mut servers = JoinSet::new();
-    for (server, port) in [
-        (Server::Imap, 1143),
-        (Server::Smtp, 2525),
-        (Server::Crm, 8098),
-    ] {
+    for (server, port) in [(Server::Imap, 1143), (Server::Smtp, 2525), (Server::Crm, 8098)] {
         let address = SocketAddr::new(town::ADDRESS, port);
         if site.refers_to(address) {
             match TcpListener::bind(address).await {
@@ -88,15 +72,10 @@ impl Server {
 }
 
 /// Responds to one HTTP request without parsing it.
-pub(super) async fn respond_http(
-    mut stream: TcpStream,
-    status: &str,
-    body: &str,
-) -> io::Result<()> {
+pub(super) async fn respond_http(mut stream: TcpStream, status: &str, body: &str) -> io::Result<()> {
     stream.read_u8().await?;
     let length = body.len();
-    let response =
-        format!("HTTP/1.1 {status}\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n{body}");
+    let response = format!("HTTP/1.1 {status}\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n{body}");
     stream.write_all(response.as_bytes()).await?;
     stream.shutdown().await?;
     // Closing with unread data would reset the connection.
@@ -104,11 +83,7 @@ pub(super) async fn respond_http(
     Ok(())
 }
 
-async fn serve_lines(
-    stream: TcpStream,
-    greeting: &str,
-    mut reply: impl FnMut(&str) -> String,
-) -> io::Result<()> {
+async fn serve_lines(stream: TcpStream, greeting: &str, mut reply: impl FnMut(&str) -> String) -> io::Result<()> {
     let (reader, mut writer) = stream.into_split();
     writer.write_all(greeting.as_bytes()).await?;
     let mut lines = BufReader::new(reader.take(SESSION_BYTES_MAX)).lines();
@@ -149,10 +124,7 @@ fn imap_reply(line: &str) -> String {
     });
     let mut lines: Vec<String> = match words.as_slice() {
         ["CAPABILITY"] => vec!["* CAPABILITY IMAP4rev1".to_owned()],
-        ["SELECT", ..] => vec![
-            format!("* {} EXISTS", INBOX.len()),
-            "* OK [UIDVALIDITY 1] valid".to_owned(),
-        ],
+        ["SELECT", ..] => vec![format!("* {} EXISTS", INBOX.len()), "* OK [UIDVALIDITY 1] valid".to_owned()],
         ["UID", "SEARCH", ..] => {
             let uids: Vec<String> = messages.map(|(uid, ..)| uid).collect();
             vec![format!("* SEARCH {}", uids.join(" "))]
@@ -162,9 +134,7 @@ fn imap_reply(line: &str) -> String {
             .map(|(uid, size, raw)| format!("* {uid} FETCH (UID {uid} BODY[] {{{size}}}\r\n{raw})"))
             .collect(),
         ["UID", "FETCH", ..] => {
-            let now = jiff::Timestamp::now()
-                .strftime("%d-%b-%Y %H:%M:%S +0000")
-                .to_string();
+            let now = jiff::Timestamp::now().strftime("%d-%b-%Y %H:%M:%S +0000").to_string();
             messages
                 .map(|(uid, size, _)| {
                     format!("* {uid} FETCH (UID {uid} FLAGS () INTERNALDATE \"{now}\" RFC822.SIZE {size})")
@@ -185,9 +155,6 @@ mod tests {
     fn smtp_does_not_execute_message_content() {
         let mut in_data = false;
         let replies = ["DATA", "QUIT", ".", "QUIT"].map(|line| smtp_reply(line, &mut in_data));
-        assert_eq!(
-            replies,
-            ["354 Go ahead\r\n", "", "250 OK\r\n", "221 Bye\r\n"]
-        );
+        assert_eq!(replies, ["354 Go ahead\r\n", "", "250 OK\r\n", "221 Bye\r\n"]);
     }
 }

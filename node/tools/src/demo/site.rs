@@ -37,14 +37,8 @@ const SAMPLE_SOUNDS: [(&str, &[u8]); 11] = [
     ("menu.wav", include_bytes!("../../../demo/menu.wav")),
     ("english.wav", include_bytes!("../../../demo/english.wav")),
     ("chinese.wav", include_bytes!("../../../demo/chinese.wav")),
-    (
-        "number-en.wav",
-        include_bytes!("../../../demo/number-en.wav"),
-    ),
-    (
-        "number-zh.wav",
-        include_bytes!("../../../demo/number-zh.wav"),
-    ),
+    ("number-en.wav", include_bytes!("../../../demo/number-en.wav")),
+    ("number-zh.wav", include_bytes!("../../../demo/number-zh.wav")),
     ("sent-en.wav", include_bytes!("../../../demo/sent-en.wav")),
     ("sent-zh.wav", include_bytes!("../../../demo/sent-zh.wav")),
     ("caller-1.wav", reviews::CALLER_1),
@@ -94,53 +88,33 @@ impl DemoSite {
         Self::of(&file, text, attachments)
     }
 
-    fn of(
-        file: &str,
-        text: String,
-        attachments: BTreeMap<String, Vec<u8>>,
-    ) -> Result<Self, OperatorError> {
+    fn of(file: &str, text: String, attachments: BTreeMap<String, Vec<u8>>) -> Result<Self, OperatorError> {
         let read = read(file, &text, &attachments)?;
-        Ok(Self {
-            file: file.to_owned(),
-            text,
-            attachments,
-            read,
-        })
+        Ok(Self { file: file.to_owned(), text, attachments, read })
     }
 
     /// True if this site is the one that the folder says was applied.
     pub(super) fn is_applied(&self, folder: &DemoDir) -> bool {
         let same = |path: PathBuf, bytes: &[u8]| fs::read(path).is_ok_and(|kept| kept == bytes);
         same(folder.site_file(), self.text.as_bytes())
-            && self
-                .attachments
-                .iter()
-                .all(|(name, bytes)| kept_as(folder, name).is_none_or(|path| same(path, bytes)))
+            && self.attachments.iter().all(|(name, bytes)| kept_as(folder, name).is_none_or(|path| same(path, bytes)))
     }
 
     /// Applies the site, and stores it and the passwords in the folder.
     ///
     /// # Errors
     /// The exchange's refusal, or `SW0501` when the folder cannot be written.
-    pub(super) async fn apply(
-        &self,
-        api: &DemoClient,
-        folder: &DemoDir,
-    ) -> Result<(), OperatorError> {
+    pub(super) async fn apply(&self, api: &DemoClient, folder: &DemoDir) -> Result<(), OperatorError> {
         let attachments = self.attachments.iter();
         let upload = SiteUpload {
             file: self.file.clone(),
             text: self.text.clone(),
-            attachments: attachments
-                .map(|(name, bytes)| (name.clone(), STANDARD.encode(bytes)))
-                .collect(),
+            attachments: attachments.map(|(name, bytes)| (name.clone(), STANDARD.encode(bytes))).collect(),
             dry_run: false,
             base: None,
         };
-        let change: SiteChange = api
-            .post(ops::site_apply::OPERATION.path, &upload)
-            .await
-            .map_err(|error| self.refusal(error))?;
+        let change: SiteChange =
+            api.post(ops::site_apply::OPERATION.path, &upload).await.map_err(|error| self.refusal(error))?;
         let mut phones = folder.read_passwords()?;
         let generated = change.generated.into_iter();
         phones.extend(generated.map(|made| (made.extension, made.password)));
@@ -171,10 +145,7 @@ impl DemoSite {
     }
 
     pub(super) fn is_sample(&self) -> bool {
-        self.text
-            .trim_end_matches(FAX)
-            .trim_end_matches(INTEGRATIONS)
-            == SAMPLE
+        self.text.trim_end_matches(FAX).trim_end_matches(INTEGRATIONS) == SAMPLE
     }
 
     /// True if the site file mentions this address.
@@ -192,18 +163,13 @@ impl DemoSite {
 
     fn numbers(&self, leads: fn(&Target) -> bool) -> Vec<String> {
         let numbers = self.read.site.numbers.iter();
-        numbers
-            .filter(|(_, number)| leads(&number.target))
-            .map(|(number, _)| number.to_string())
-            .collect()
+        numbers.filter(|(_, number)| leads(&number.target)).map(|(number, _)| number.to_string()).collect()
     }
 
     fn refusal(&self, error: DemoClientError) -> OperatorError {
         let mut fault = match error {
             DemoClientError::Refused(_, problem) => refused(&problem),
-            error => {
-                OperatorError::new(code::DEMO_SITE, error.to_string(), "check the nodes' logs")
-            }
+            error => OperatorError::new(code::DEMO_SITE, error.to_string(), "check the nodes' logs"),
         };
         fault.place.get_or_insert_with(|| self.file.clone());
         fault
@@ -223,12 +189,9 @@ fn refused(problem: &Problem) -> OperatorError {
 /// overwrite one of our own files.
 fn kept_as(folder: &DemoDir, name: &str) -> Option<PathBuf> {
     let path = Path::new(name);
-    let inside = path
-        .components()
-        .all(|part| matches!(part, Component::Normal(_)));
+    let inside = path.components().all(|part| matches!(part, Component::Normal(_)));
     let first = path.components().next()?.as_os_str().to_str()?;
-    let ours =
-        FILES.contains(&first) || first == MARKER || (first.starts_with('n') && first.len() == 2);
+    let ours = FILES.contains(&first) || first == MARKER || (first.starts_with('n') && first.len() == 2);
     (inside && !ours).then(|| folder.root().join(path))
 }
 
@@ -251,19 +214,12 @@ mod tests {
         let sample = DemoSite::sample().expect("valid");
         let site = &sample.read.site;
         assert_eq!(sample.queue_numbers(), ["4008"]);
-        assert_eq!(
-            (site.extensions.len(), site.service_addresses.len()),
-            (20, 6)
-        );
+        assert_eq!((site.extensions.len(), site.service_addresses.len()), (20, 6));
         assert_eq!(sample.read.generated.len(), 20);
         assert_eq!(sample.menu_numbers(), ["4000"]);
         assert_eq!(sample.read.blobs.len(), SAMPLE_SOUNDS.len() + 2);
         for agent in ["a1", "a2", "a3", "a4", "a5"] {
-            assert!(
-                site.agents
-                    .contains_key(&strowger_model::ids::AgentId::from(agent)),
-                "{agent}"
-            );
+            assert!(site.agents.contains_key(&strowger_model::ids::AgentId::from(agent)), "{agent}");
         }
     }
 
@@ -279,10 +235,7 @@ mod tests {
         let step = |a: i16, b: i16| (i32::from(a) - i32::from(b)).abs();
         let seam = step(pcm[0], pcm[pcm.len() - 1]);
         let usual = pcm.windows(2).map(|two| step(two[0], two[1])).max();
-        assert!(
-            Some(seam) <= usual,
-            "seam {seam}, elsewhere at most {usual:?}"
-        );
+        assert!(Some(seam) <= usual, "seam {seam}, elsewhere at most {usual:?}");
     }
 
     #[test]
@@ -291,10 +244,7 @@ mod tests {
         let text = SAMPLE.replace("\"hello.wav\"", "\"sounds/hi.wav\"");
         let path = dir.path().join("own.toml");
         fs::write(&path, &text).expect("write");
-        for (name, sound) in SAMPLE_SOUNDS[1..]
-            .iter()
-            .chain([&SAMPLE_FAQ, &SAMPLE_SECRET])
-        {
+        for (name, sound) in SAMPLE_SOUNDS[1..].iter().chain([&SAMPLE_FAQ, &SAMPLE_SECRET]) {
             fs::write(dir.path().join(name), sound).expect("write");
         }
         let fault = DemoSite::load(&path).expect_err("hi.wav is missing");
@@ -312,15 +262,8 @@ mod tests {
         let folder = DemoDir::open(dir.path(), 3, false).expect("new");
         let kept = |name| kept_as(&folder, name).is_some();
         assert!(kept("hello.wav") && kept("sounds/hello.wav"));
-        for elsewhere in [
-            "../hello.wav",
-            "/tmp/x.wav",
-            "phones.csv",
-            "admin.token.nodes",
-            "demo.lock",
-            "n1/data/x",
-            "",
-        ] {
+        for elsewhere in ["../hello.wav", "/tmp/x.wav", "phones.csv", "admin.token.nodes", "demo.lock", "n1/data/x", ""]
+        {
             assert!(!kept(elsewhere), "{elsewhere}");
         }
     }

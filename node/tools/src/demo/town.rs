@@ -58,11 +58,7 @@ pub(super) struct SimulatedPstn {
 
 impl SimulatedPstn {
     /// The town of a site; `None` if the site has no trunk there, or nowhere to call.
-    pub(super) fn for_site(
-        site: &DemoSite,
-        company: &Company,
-        servers: &[SocketAddr],
-    ) -> Option<Self> {
+    pub(super) fn for_site(site: &DemoSite, company: &Company, servers: &[SocketAddr]) -> Option<Self> {
         let trunk = site.read.site.trunks.get(&TrunkName::from(TRUNK))?;
         let mut sources = trunk.sources.iter();
         let is_there = sources.any(|network| network.contains(&ADDRESS));
@@ -159,8 +155,7 @@ impl SimulatedPstn {
         }
         // Without a line the call is refused when it is dropped.
         if let Ok(mut line) = Line::from_phone(&phone, self.spec(number)).await {
-            line.answer(invite, random_duration(RINGING), random_duration(PATIENCE))
-                .await;
+            line.answer(invite, random_duration(RINGING), random_duration(PATIENCE)).await;
         }
     }
 
@@ -186,13 +181,9 @@ mod tests {
 
     #[test]
     fn only_the_sample_site_has_a_town() {
-        let (company, servers) = (
-            Company::generate(),
-            [SocketAddr::from(([127, 0, 0, 1], 5_060))],
-        );
+        let (company, servers) = (Company::generate(), [SocketAddr::from(([127, 0, 0, 1], 5_060))]);
         let sample = DemoSite::sample().expect("valid");
-        let town =
-            SimulatedPstn::for_site(&sample, &company, &servers).expect("the trunk is there");
+        let town = SimulatedPstn::for_site(&sample, &company, &servers).expect("the trunk is there");
         assert_eq!((town.queues.len(), town.numbers.len()), (1, 120));
         assert!(town.numbers.contains(town.first.as_ref().expect("Anna")));
         let spec = town.spec("+493023125100".to_owned());

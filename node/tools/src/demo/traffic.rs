@@ -108,10 +108,7 @@ impl Traffic {
             lines.spawn(town.run());
             lines.spawn(clerk.maintain_cases());
         }
-        Self {
-            extensions: played(phones).collect(),
-            _lines: lines,
-        }
+        Self { extensions: played(phones).collect(), _lines: lines }
     }
 
     /// The extensions that are the demonstration's own.
@@ -127,15 +124,10 @@ fn played(phones: &BTreeMap<String, String>) -> impl Iterator<Item = String> {
 }
 
 /// Assigns a role to each extension. If customers call, nobody of the house calls the queue.
-fn cast(
-    site: &DemoSite,
-    phones: &BTreeMap<String, String>,
-    customers_call: bool,
-) -> Vec<(String, Role)> {
+fn cast(site: &DemoSite, phones: &BTreeMap<String, String>, customers_call: bool) -> Vec<(String, Role)> {
     let agents = site.read.site.agents.iter();
-    let staffed: BTreeMap<String, String> = agents
-        .filter_map(|(id, agent)| Some((agent.extension.as_ref()?.to_string(), id.to_string())))
-        .collect();
+    let staffed: BTreeMap<String, String> =
+        agents.filter_map(|(id, agent)| Some((agent.extension.as_ref()?.to_string(), id.to_string()))).collect();
     let played: Vec<String> = played(phones).collect();
     let agents: Vec<(String, Role)> = played
         .iter()
@@ -145,16 +137,10 @@ fn cast(
         })
         .take(AGENTS_MAX)
         .collect();
-    let (numbers, most) = if customers_call {
-        (Vec::new(), COLLEAGUES_MAX)
-    } else {
-        (site.queue_numbers(), usize::MAX)
-    };
-    let callers: Vec<String> = played
-        .into_iter()
-        .filter(|extension| !staffed.contains_key(extension))
-        .take(most)
-        .collect();
+    let (numbers, most) =
+        if customers_call { (Vec::new(), COLLEAGUES_MAX) } else { (site.queue_numbers(), usize::MAX) };
+    let callers: Vec<String> =
+        played.into_iter().filter(|extension| !staffed.contains_key(extension)).take(most).collect();
     let callers_cast = callers.iter().map(|extension| {
         let others = callers.iter().filter(|other| *other != extension);
         let role = Role::Caller(numbers.clone(), others.cloned().collect());
@@ -191,9 +177,7 @@ async fn live(spec: LineSpec, role: Role, clerk: Option<DemoDesk>) {
             Role::Agent(agent) => work(line, &agent, clerk).await,
             Role::Caller(numbers, colleagues) => call(line, &numbers, &colleagues).await,
         },
-        Err(error) => {
-            screen::print_note(&format!("cannot simulate extension {extension}: {error}"))
-        }
+        Err(error) => screen::print_note(&format!("cannot simulate extension {extension}: {error}")),
     }
 }
 
@@ -217,9 +201,7 @@ async fn work(mut line: Line, agent: &str, clerk: Option<DemoDesk>) {
         let until = clock.register_at.min(sign_in_at.max(clock.soon()));
         let until = clerk.as_ref().map_or(until, |_| until.min(call_at));
         if let Some(invite) = line.next_invite(until).await {
-            let outcome = line
-                .answer(invite, random_duration(RINGING), random_duration(TALK))
-                .await;
+            let outcome = line.answer(invite, random_duration(RINGING), random_duration(TALK)).await;
             if let Some(clerk) = clerk.as_ref().filter(|_| outcome == Outcome::Talked) {
                 clerk.wrap_up(agent).await;
             }
@@ -247,8 +229,7 @@ async fn call(mut line: Line, numbers: &[String], colleagues: &[String]) {
         }
         let until = clock.register_at.min(call_at.max(clock.soon()));
         if let Some(invite) = line.next_invite(until).await {
-            line.answer(invite, random_duration(RINGING), random_duration(PATIENCE))
-                .await;
+            line.answer(invite, random_duration(RINGING), random_duration(PATIENCE)).await;
             call_at = Instant::now() + random_duration(PAUSE);
         }
     }
@@ -262,10 +243,7 @@ struct Clock {
 
 impl Clock {
     fn new() -> Self {
-        Self {
-            registered: false,
-            register_at: Instant::now(),
-        }
+        Self { registered: false, register_at: Instant::now() }
     }
 
     async fn keep_registered(&mut self, line: &mut Line) {
@@ -273,21 +251,13 @@ impl Clock {
             return;
         }
         self.registered = line.register().await;
-        let pause = if self.registered {
-            REGISTER_EVERY
-        } else {
-            REGISTER_AGAIN
-        };
+        let pause = if self.registered { REGISTER_EVERY } else { REGISTER_AGAIN };
         self.register_at = Instant::now() + pause;
     }
 
     /// The earliest moment for a call: now, or after the next registration.
     fn soon(&self) -> Instant {
-        if self.registered {
-            Instant::now()
-        } else {
-            self.register_at
-        }
+        if self.registered { Instant::now() } else { self.register_at }
     }
 }
 
@@ -313,10 +283,7 @@ mod tests {
     fn three_play_agents_and_seven_call_the_queue_and_each_other() {
         let site = DemoSite::sample().expect("valid");
         let cast = cast(&site, &phones(1001..1021), false);
-        let agents: Vec<_> = cast
-            .iter()
-            .filter(|(_, role)| matches!(role, Role::Agent(_)))
-            .collect();
+        let agents: Vec<_> = cast.iter().filter(|(_, role)| matches!(role, Role::Agent(_))).collect();
         assert_eq!((cast.len(), agents.len()), (10, 3));
         assert_eq!(agents[0].1, Role::Agent("d1".to_owned()));
         let Some((extension, Role::Caller(numbers, colleagues))) = cast.last() else {
@@ -325,10 +292,7 @@ mod tests {
         assert_eq!(numbers, &["4008"]);
         assert_eq!(colleagues.len(), 6);
         assert!(!colleagues.contains(extension));
-        assert!(
-            cast.iter()
-                .all(|(extension, _)| extension.as_str() > "1010")
-        );
+        assert!(cast.iter().all(|(extension, _)| extension.as_str() > "1010"));
     }
 
     #[test]
@@ -345,9 +309,7 @@ mod tests {
     #[test]
     fn phones_have_own_addresses_and_spread_over_servers() {
         let site = DemoSite::sample().expect("valid");
-        let servers: Vec<SocketAddr> = (1..=6)
-            .map(|n| SocketAddr::from(([127, 0, 0, n], 5060)))
-            .collect();
+        let servers: Vec<SocketAddr> = (1..=6).map(|n| SocketAddr::from(([127, 0, 0, n], 5060))).collect();
         let phones = phones(1011..1021);
         let specs: Vec<LineSpec> = phones
             .keys()

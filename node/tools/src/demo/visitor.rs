@@ -13,10 +13,7 @@ const FIRST_VISIT: Duration = Duration::from_secs(15);
 const STAY: Duration = Duration::from_secs(45);
 const PAUSE: Duration = Duration::from_secs(90);
 const QUESTIONS: [(&str, &str); 3] = [
-    (
-        "Lena Roth",
-        "Can you deliver a washing machine on Saturday?",
-    ),
+    ("Lena Roth", "Can you deliver a washing machine on Saturday?"),
     ("王芳", "热泵的保修期是多久？"),
     ("Jonas Keller", "When will I get the refund for my return?"),
 ];
@@ -35,22 +32,13 @@ async fn visit(node: &str, (name, text): (&str, &str)) -> Option<()> {
     let url = format!("{}/chat/socket", node.replacen("http", "ws", 1));
     let (mut socket, _) = tokio_tungstenite::connect_async(url).await.ok()?;
     let frames: [(Value, Duration); 3] = [
-        (
-            json!({"type": "hello", "visitor": format!("{:032x}", rand::random::<u128>())}),
-            Duration::from_secs(1),
-        ),
-        (
-            json!({"type": "message", "id": "1", "name": name, "text": text}),
-            STAY,
-        ),
+        (json!({"type": "hello", "visitor": format!("{:032x}", rand::random::<u128>())}), Duration::from_secs(1)),
+        (json!({"type": "message", "id": "1", "name": name, "text": text}), STAY),
         (json!({"type": "end", "id": "2"}), Duration::from_secs(2)),
     ];
     for (frame, wait) in frames {
         socket.send(Message::text(frame.to_string())).await.ok()?;
-        let _ = timeout(wait, async {
-            while let Some(Ok(_)) = socket.next().await {}
-        })
-        .await;
+        let _ = timeout(wait, async { while let Some(Ok(_)) = socket.next().await {} }).await;
     }
     Some(())
 }

@@ -36,12 +36,7 @@ impl ToneSender {
         let socket = UdpSocket::bind((ip, 0)).await?;
         let address = socket.local_addr()?;
         let third = hz.saturating_add(hz / 4);
-        Ok(Self {
-            socket: Arc::new(socket),
-            address,
-            tone: Tone::Dual(hz, third).clip(),
-            speaking: None,
-        })
+        Ok(Self { socket: Arc::new(socket), address, tone: Tone::Dual(hz, third).clip(), speaking: None })
     }
 
     pub(super) fn media(&self) -> LocalMedia {
@@ -111,14 +106,7 @@ async fn speak(socket: &UdpSocket, remote: SocketAddr, payload_type: u8, sound: 
 }
 
 /// An RTP packet (RFC 3550 §5.1); the first of a talk spurt is marked (RFC 3551 §4.1).
-fn packet(
-    first: bool,
-    payload_type: u8,
-    sequence: u16,
-    timestamp: u32,
-    source: u32,
-    piece: &[u8],
-) -> Vec<u8> {
+fn packet(first: bool, payload_type: u8, sequence: u16, timestamp: u32, source: u32, piece: &[u8]) -> Vec<u8> {
     let mut packet = Vec::with_capacity(12 + piece.len());
     packet.extend([0x80, (u8::from(first) << 7) | (payload_type & 0x7f)]);
     packet.extend(sequence.to_be_bytes());
@@ -138,10 +126,7 @@ mod tests {
         let ip: IpAddr = "127.0.0.1".parse().expect("an address");
         let ear = UdpSocket::bind((ip, 0)).await.expect("bind");
         let mut voice = ToneSender::open(ip, 400).await.expect("bind");
-        let there = LocalMedia {
-            port: ear.local_addr().expect("bound").port(),
-            ..voice.media()
-        };
+        let there = LocalMedia { port: ear.local_addr().expect("bound").port(), ..voice.media() };
         let agreed = sdp::answer(&sdp::offer(&there), &voice.media()).expect("common codec");
         voice.start(&agreed);
         let mut buffer = [0u8; 512];

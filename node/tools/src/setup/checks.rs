@@ -58,9 +58,7 @@ impl fmt::Display for Check {
 /// [`code::BIND`] if the node's own address is not on this machine.
 pub fn run_all(config: &NodeConfig, owner: Option<Owner>) -> Result<(), OperatorError> {
     // The rights of a service are those of its unit, not those of this process.
-    let unit = super::is_service(config)
-        .then(|| std::fs::read_to_string(super::UNIT).ok())
-        .flatten();
+    let unit = super::is_service(config).then(|| std::fs::read_to_string(super::UNIT).ok()).flatten();
     let own = config.listen.address;
     let address = address(own);
     let has_address = address.outcome == Outcome::Fine;
@@ -105,13 +103,7 @@ fn address(own: IpAddr) -> Check {
 
 /// The kernel knows whether its clock is synchronised, whatever program does that.
 fn clock() -> Check {
-    const ASK: [&str; 5] = [
-        "5",
-        "timedatectl",
-        "show",
-        "--property=NTPSynchronized",
-        "--value",
-    ];
+    const ASK: [&str; 5] = ["5", "timedatectl", "show", "--property=NTPSynchronized", "--value"];
     let asked = Command::new("timeout").args(ASK).output().ok();
     let answer = asked.filter(|answer| answer.status.success());
     match answer.as_ref().map(|answer| answer.stdout.trim_ascii()) {
@@ -121,8 +113,7 @@ fn clock() -> Check {
             Check::new(Outcome::Warning, detail)
         }
         None => {
-            let detail =
-                "cannot determine the NTP status; a multi-node cluster needs synchronised clocks";
+            let detail = "cannot determine the NTP status; a multi-node cluster needs synchronised clocks";
             Check::new(Outcome::Warning, detail)
         }
     }
@@ -149,21 +140,15 @@ fn ports(config: &NodeConfig) -> Check {
     let udp = udp.map(|at| ("UDP", at.1, UdpSocket::bind(at).err()));
     let in_use = |error: io::Error| error.kind() == io::ErrorKind::AddrInUse;
     let all = tcp.into_iter().chain(udp);
-    let taken = all.filter_map(|(protocol, port, error)| {
-        error
-            .is_some_and(in_use)
-            .then(|| format!("{protocol} {port}"))
-    });
+    let taken =
+        all.filter_map(|(protocol, port, error)| error.is_some_and(in_use).then(|| format!("{protocol} {port}")));
     let taken: Vec<String> = taken.collect();
     if taken.is_empty() {
         let (api, cluster, sip) = (listen.api, listen.cluster, listen.sip_udp);
         let detail = format!("{api}, {cluster} and {sip} are free");
         return Check::new(Outcome::Fine, detail);
     }
-    let detail = format!(
-        "another process is using {}; find it with `ss -lnptu`",
-        taken.join(", ")
-    );
+    let detail = format!("another process is using {}; find it with `ss -lnptu`", taken.join(", "));
     Check::new(Outcome::Wrong, detail)
 }
 

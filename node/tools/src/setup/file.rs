@@ -37,12 +37,9 @@ impl NodeFile {
         let path = &options.config;
         if path.exists() {
             if options.address.is_some() || options.data.is_some() {
-                let what =
-                    "the node file already exists; --address and --data apply only to a new one";
+                let what = "the node file already exists; --address and --data apply only to a new one";
                 let next = "edit [listen] address and [node] data in the file";
-                return Err(
-                    OperatorError::new(code::USAGE, what, next).at(path.display().to_string())
-                );
+                return Err(OperatorError::new(code::USAGE, what, next).at(path.display().to_string()));
             }
             let config = NodeConfig::load(path)?;
             if options.zone.is_some() && options.zone != config.zone {
@@ -79,18 +76,14 @@ impl NodeFile {
         let file = &self.config.file;
         if self.is_new {
             let text = std::fs::read_to_string(file);
-            let written =
-                text.and_then(|text| std::fs::write(file, set_key(&text, "witness", "true")));
+            let written = text.and_then(|text| std::fs::write(file, set_key(&text, "witness", "true")));
             return written.map_err(|error| write_error(file, &error));
         }
         if self.config.witness {
             return Ok(());
         }
         let what = "the node file already exists; --witness applies only to a new one";
-        Err(
-            OperatorError::new(code::USAGE, what, "set witness = true in [node]")
-                .at(file.display().to_string()),
-        )
+        Err(OperatorError::new(code::USAGE, what, "set witness = true in [node]").at(file.display().to_string()))
     }
 
     /// Writes the number of this node into a new file.
@@ -103,8 +96,7 @@ impl NodeFile {
             .and_then(|text| std::fs::write(file, set_key(&text, "id", &number.to_string())));
         written.map_err(|error| {
             let next = format!("the node has joined; set id = {number} in [node] manually");
-            OperatorError::new(code::NODE_FILE_UNREADABLE, error.to_string(), next)
-                .at(file.display().to_string())
+            OperatorError::new(code::NODE_FILE_UNREADABLE, error.to_string(), next).at(file.display().to_string())
         })?;
         self.config.id = number;
         Ok(())
@@ -131,28 +123,20 @@ fn fill(file: &mut File, options: &SetupOptions) -> Result<NodeConfig, OperatorE
     let path = &options.config;
     let address = options.address.map_or_else(own_address, Ok)?;
     let data = options.data.as_deref().map(std::path::absolute);
-    let data = data
-        .transpose()
-        .map_err(|error| write_error(path, &error))?;
+    let data = data.transpose().map_err(|error| write_error(path, &error))?;
     // Everything in it will belong to the daemon's user.
     if let Some(folder) = &data {
         let mut files = std::fs::read_dir(folder).into_iter().flatten().flatten();
         if files.any(|file| file.file_name() != "lost+found") {
             let next = "specify an empty or new directory";
-            let fault = OperatorError::new(
-                code::DATA_FOLDER,
-                "the data directory contains unrelated files",
-                next,
-            );
+            let fault = OperatorError::new(code::DATA_FOLDER, "the data directory contains unrelated files", next);
             return Err(fault.at(folder.display().to_string()));
         }
     }
     let zone = toml::Value::from(options.zone.as_deref().unwrap_or_default());
     let text = set_key(&text(path, address, data), "zone", &zone.to_string());
     let config = NodeConfig::parse(path, &text, std::env::vars())?;
-    let written = file
-        .write_all(text.as_bytes())
-        .and_then(|()| file.sync_all());
+    let written = file.write_all(text.as_bytes()).and_then(|()| file.sync_all());
     written.map_err(|error| write_error(path, &error))?;
     Ok(config)
 }
@@ -175,9 +159,7 @@ fn text(path: &Path, address: IpAddr, data: Option<PathBuf>) -> String {
 /// The text with another value for `key`. The comment behind it stays.
 pub(super) fn set_key(text: &str, key: &str, value: &str) -> String {
     let lines = text.lines().map(|line| {
-        let rest = line
-            .strip_prefix(key)
-            .and_then(|rest| rest.strip_prefix(" = "));
+        let rest = line.strip_prefix(key).and_then(|rest| rest.strip_prefix(" = "));
         let Some(rest) = rest else {
             return format!("{line}\n");
         };
@@ -207,8 +189,7 @@ fn own_address() -> Result<IpAddr, OperatorError> {
         [only] => Ok(only),
         [] => {
             let what = "this host has no non-loopback IPv4 address";
-            let next =
-                "assign one, or specify an address with --address; 127.0.0.1 works for testing";
+            let next = "assign one, or specify an address with --address; 127.0.0.1 works for testing";
             Err(OperatorError::new(code::USAGE, what, next))
         }
         [first, ..] if io::stdin().is_terminal() => ask(&list, usual_address().unwrap_or(first)),

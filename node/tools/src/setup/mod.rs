@@ -45,9 +45,7 @@ pub struct SetupOptions {
 }
 
 fn parse_zone(name: &str) -> Result<String, &'static str> {
-    zone::is_valid_name(name)
-        .then(|| name.to_owned())
-        .ok_or(zone::NAME_RULE)
+    zone::is_valid_name(name).then(|| name.to_owned()).ok_or(zone::NAME_RULE)
 }
 
 /// Founds a cluster with the name `name`. This machine is its first node.
@@ -148,10 +146,7 @@ mod tests {
         let refused = join(&options(&file), "not-a-token", false).expect_err("no token");
         assert_eq!(refused.code, "SW0430", "{refused}");
         assert!(!file.exists());
-        let nobody = SetupOptions {
-            user: Some("no such user".to_owned()),
-            ..options(&file)
-        };
+        let nobody = SetupOptions { user: Some("no such user".to_owned()), ..options(&file) };
         init(&nobody, "lab").expect_err("there is no such user");
         assert!(!file.exists());
         assert!(!folder.path().join("data/identity").exists());
@@ -161,10 +156,7 @@ mod tests {
     fn address_of_another_machine_is_refused() {
         let folder = tempfile::tempdir().expect("a folder");
         let file = folder.path().join("node.toml");
-        let elsewhere = SetupOptions {
-            address: Some([203, 0, 113, 7].into()),
-            ..options(&file)
-        };
+        let elsewhere = SetupOptions { address: Some([203, 0, 113, 7].into()), ..options(&file) };
         let founding = init(&elsewhere, "lab").expect_err("it could not start");
         // The token is not looked at, so that it can be used again.
         let joining = join(&elsewhere, "not-a-token", false).expect_err("it could not start");

@@ -128,10 +128,7 @@ mod tests {
 
     fn options(config: PathBuf, pairs: &[&str]) -> MoveOptions {
         let moved = pairs.iter().map(|text| pair(text).expect("a pair"));
-        MoveOptions {
-            config,
-            moved: moved.collect(),
-        }
+        MoveOptions { config, moved: moved.collect() }
     }
 
     #[test]
@@ -192,10 +189,7 @@ mod tests {
             (["198.51.100.99=198.51.100.11", other], "198.51.100.11"),
             (["198.51.100.99=198.51.100.11", other], "198.51.100.11"),
             // The addresses of two machines were mixed up, and are put right.
-            (
-                ["192.0.2.11=198.51.100.12", "192.0.2.12=198.51.100.11"],
-                "198.51.100.12",
-            ),
+            (["192.0.2.11=198.51.100.12", "192.0.2.12=198.51.100.11"], "198.51.100.12"),
             (["192.0.2.11=198.51.100.11", other], "198.51.100.11"),
         ] {
             relocate(&options(file.clone(), &pairs)).expect("moved");

@@ -71,10 +71,8 @@ fn between(spec: &HoursSpec, begin: Timestamp, end: Timestamp) -> Vec<(TimeMs, T
         let mut date = offset.to_datetime(from).date();
         loop {
             for span in spans_of(spec, date).0 {
-                let (Some(opens), Some(closes)) = (
-                    instant(offset, date, span.from),
-                    instant(offset, date, span.to),
-                ) else {
+                let (Some(opens), Some(closes)) = (instant(offset, date, span.from), instant(offset, date, span.to))
+                else {
                     continue;
                 };
                 let (opens, closes) = (opens.max(from), closes.min(to));
@@ -102,11 +100,7 @@ fn instant(offset: Offset, date: Date, minute: u16) -> Option<Timestamp> {
 }
 
 pub fn day(date: Date) -> Day {
-    Day {
-        year: date.year(),
-        month: date.month(),
-        day: date.day(),
-    }
+    Day { year: date.year(), month: date.month(), day: date.day() }
 }
 
 pub const HOURS_AHEAD_DAYS: i32 = 15;

@@ -53,10 +53,7 @@ impl Directory {
     }
 
     pub fn devices_at(&self, address: IpAddr) -> &[(Extension, u16)] {
-        self.devices
-            .get(&address)
-            .map(Vec::as_slice)
-            .unwrap_or_default()
+        self.devices.get(&address).map(Vec::as_slice).unwrap_or_default()
     }
 
     /// The dialled number as the site writes it. If the site has no such number, as it was dialled.
@@ -90,24 +87,16 @@ impl Directory {
             Ok(own) => return own,
             Err(digits) => digits,
         };
-        let complete =
-            dialled.in_context.is_some() || numbering::is_fully_qualified(&site.numbering, &digits);
+        let complete = dialled.in_context.is_some() || numbering::is_fully_qualified(&site.numbering, &digits);
         let way_out = outside(site, dialled, &digits).filter(|_| complete);
         // The caller is not known here; routing enforces a route's `extensions`.
-        let mut owners = site
-            .routes
-            .iter()
-            .filter_map(|route| route.extensions.first());
+        let mut owners = site.routes.iter().filter_map(|route| route.extensions.first());
         way_out
             .filter(|_| !site.has_route(&digits))
             .and_then(|number| {
                 way_out_to(site, None, &digits, number).or_else(|| {
                     let mut tried = BTreeSet::new();
-                    owners.find_map(|by| {
-                        tried
-                            .insert(by)
-                            .then(|| way_out_to(site, Some(by), &digits, number))?
-                    })
+                    owners.find_map(|by| tried.insert(by).then(|| way_out_to(site, Some(by), &digits, number))?)
                 })
             })
             .unwrap_or(digits)
@@ -140,17 +129,9 @@ impl Directory {
 /// The dialled text without the `#` with which phones end it, unless the site has a number with it.
 fn ended(site: &Site, dialled: &Subscriber) -> Subscriber {
     let text = dialled.text.as_str();
-    let has_it =
-        site.numbers.contains_key(text) || site.extensions.contains_key(&Extension::from(text));
-    let text = if has_it {
-        text
-    } else {
-        numbering::strip_terminator(text)
-    };
-    Subscriber {
-        text: text.to_owned(),
-        in_context: dialled.in_context,
-    }
+    let has_it = site.numbers.contains_key(text) || site.extensions.contains_key(&Extension::from(text));
+    let text = if has_it { text } else { numbering::strip_terminator(text) };
+    Subscriber { text: text.to_owned(), in_context: dialled.in_context }
 }
 
 /// The dialled number with its country code.
@@ -215,9 +196,7 @@ fn is_here(site: &Site, text: &str) -> bool {
 pub fn called_e164(site: &Site, from: &Caller, dialled: &str) -> Option<E164> {
     // Opening hours play no part: only numbers of the site have some.
     match route(site, |_| true, from, dialled) {
-        Destination::Trunk { to, number } if to == dialled => {
-            numbering::e164(&site.numbering, &number)
-        }
+        Destination::Trunk { to, number } if to == dialled => numbering::e164(&site.numbering, &number),
         Destination::Trunk { .. }
         | Destination::Extension(_)
         | Destination::Emergency { .. }
@@ -241,8 +220,7 @@ pub fn external_numbers(site: &Site, from: &Caller) -> Vec<E164> {
     let spec = site.extensions.get(extension);
     let given = spec.and_then(|spec| spec.caller_id.clone());
     let made = site.trunks.values().filter_map(|trunk| {
-        let is_own =
-            matches!(&trunk.caller_id, CallerId::Own { prepend, .. } if !prepend.is_empty());
+        let is_own = matches!(&trunk.caller_id, CallerId::Own { prepend, .. } if !prepend.is_empty());
         is_own.then(|| trunk.caller_id.presented_number(extension.as_str()))
     });
     let texts = std::iter::once(extension.to_string());
@@ -275,15 +253,10 @@ fn way_out_to(site: &Site, by: Option<&Extension>, digits: &str, number: E164) -
     let routes = || site.routes.iter().filter(|route| route.permits(by));
     let ways = numbering::dial_formats(&site.numbering, number);
     let known = ways.into_iter().find(|way| {
-        outbound_route_for(site, by, way)
-            .is_some_and(|(route, _)| route.is_plain() && !route.strips_access_code())
+        outbound_route_for(site, by, way).is_some_and(|(route, _)| route.is_plain() && !route.strips_access_code())
     });
     known
-        .or_else(|| {
-            routes()
-                .filter(|route| !route.is_plain())
-                .find_map(|route| site.dial_string_via(route, number))
-        })
+        .or_else(|| routes().filter(|route| !route.is_plain()).find_map(|route| site.dial_string_via(route, number)))
         .or_else(|| {
             let line = routes().find(|route| route.strips_access_code())?;
             Some(format!("{}{digits}", line.prefix))
@@ -382,10 +355,7 @@ auth = "ip"
                 ][..],
             ),
             ("030123451", &["+4930123451", "4930123451", "123451"]),
-            (
-                "4008",
-                &["4008", "+49304008", "0049304008", "49304008", "0304008"],
-            ),
+            ("4008", &["4008", "+49304008", "0049304008", "49304008", "0304008"]),
             ("1001", &["1001", "1001;phone-context=t.example", "10-01"]),
             ("d1", &["d1"]),
             ("*11", &["*11"]),
@@ -440,10 +410,7 @@ auth = "ip"
     fn an_extension_is_found_by_the_number_that_callers_see() {
         let mut site = site(&route("0", 0));
         let trunk = site.trunks.values_mut().next().expect("the trunk");
-        trunk.caller_id = CallerId::Own {
-            strip: 0,
-            prepend: "+493055".to_owned(),
-        };
+        trunk.caller_id = CallerId::Own { strip: 0, prepend: "+493055".to_owned() };
         for way in ["+4930551001", "030551001", "4930551001", "551001"] {
             assert_eq!(found(&site, way), "1001", "{way}");
         }
@@ -460,10 +427,7 @@ auth = "ip"
         };
         assert!(numbers(&site).is_empty(), "1001 means nobody outside");
         let trunk = site.trunks.values_mut().next().expect("the trunk");
-        trunk.caller_id = CallerId::Own {
-            strip: 0,
-            prepend: "+493055".to_owned(),
-        };
+        trunk.caller_id = CallerId::Own { strip: 0, prepend: "+493055".to_owned() };
         assert_eq!(numbers(&site), ["+4930551001"]);
         let spec = site.extensions.get_mut(&Extension::from("1001"));
         spec.expect("the extension").caller_id = Some("030123459".to_owned());
@@ -474,10 +438,7 @@ auth = "ip"
     fn numbers_at_which_the_site_is_called_are_its_own() {
         let mut site = site("");
         let trunk = site.trunks.values_mut().next().expect("the trunk");
-        trunk.caller_id = CallerId::Own {
-            strip: 0,
-            prepend: "+493055".to_owned(),
-        };
+        trunk.caller_id = CallerId::Own { strip: 0, prepend: "+493055".to_owned() };
         let is_own = |text: &str| is_own_number(&site, text.parse().expect(text));
         for text in ["+4930123450", "+4930123451", "+49304008", "+4930551001"] {
             assert!(is_own(text), "{text}");

@@ -35,10 +35,7 @@ pub struct Subscriber {
 
 impl Subscriber {
     pub fn without_context(text: String) -> Self {
-        Self {
-            text,
-            in_context: None,
-        }
+        Self { text, in_context: None }
     }
 
     /// Reads the user part of a URI; `None` if there is none.
@@ -47,11 +44,7 @@ impl Subscriber {
         let (head, within) = user.split_once(';').unwrap_or((user, ""));
         let text_of = |user: &str| {
             let user = Some(user.to_owned());
-            Uri {
-                user,
-                ..uri.clone()
-            }
-            .user_text()
+            Uri { user, ..uri.clone() }.user_text()
         };
         let text = text_of(head)?;
         let is_phone = uri.param("user").flatten();
@@ -62,13 +55,10 @@ impl Subscriber {
         }
         // In a tel: URI the parameters are stored with the URI, not with the user part.
         let context = within.split(';').chain(uri.params.split(';'));
-        let context =
-            context
-                .filter_map(|param| param.split_once('='))
-                .find_map(|(name, value)| {
-                    let named = name.trim().eq_ignore_ascii_case("phone-context");
-                    named.then(|| text_of(value)).flatten()
-                });
+        let context = context.filter_map(|param| param.split_once('=')).find_map(|(name, value)| {
+            let named = name.trim().eq_ignore_ascii_case("phone-context");
+            named.then(|| text_of(value)).flatten()
+        });
         let in_context = context.and_then(|context| joined(&context, &text));
         Some(Self { text, in_context })
     }
@@ -120,9 +110,7 @@ pub fn dial_formats(numbering: &Numbering, number: E164) -> Vec<String> {
         national.map(str::to_owned),
         Some(digits.clone()),
     ];
-    std::iter::once(complete)
-        .chain(ways.into_iter().flatten())
-        .collect()
+    std::iter::once(complete).chain(ways.into_iter().flatten()).collect()
 }
 
 /// A number as the carrier of a trunk is told it. Emergency numbers stay as they are, and so do the
@@ -158,12 +146,7 @@ fn is_beyond(site: &Site, trunk: &TrunkSpec, number: &str) -> bool {
     };
     // An open-ended pattern also matches local numbers.
     let mut whole = site.routes.iter().filter(|route| {
-        route.strip == 0
-            && route.prepend.is_empty()
-            && route
-                .pattern
-                .as_ref()
-                .is_none_or(DialPattern::has_fixed_length)
+        route.strip == 0 && route.prepend.is_empty() && route.pattern.as_ref().is_none_or(DialPattern::has_fixed_length)
     });
     number.len() < strowger_model::number::DIGITS_MIN
         && !is_fully_qualified(&site.numbering, number)
@@ -211,8 +194,7 @@ fn outside(numbering: &Numbering, digits: &str) -> Option<E164> {
     let services = country.map(|country| country.services);
     let mut services = services.unwrap_or_default().iter();
     // Area codes may begin with the same digits, but numbers with one are longer.
-    let is_service =
-        digits.len() <= LOCAL_DIGITS_MAX && services.any(|begins| digits.starts_with(begins));
+    let is_service = digits.len() <= LOCAL_DIGITS_MAX && services.any(|begins| digits.starts_with(begins));
     let is_outside = digits.len() >= shortest && !is_service && !lacks_area;
     is_outside.then(|| own_number(numbering, digits)).flatten()
 }
@@ -222,17 +204,11 @@ fn outside(numbering: &Numbering, digits: &str) -> Option<E164> {
 /// begin with the country code. Exception: countries with a code of one digit, whose area codes
 /// may begin with the same digit.
 fn has_country(numbering: &Numbering, digits: &str) -> bool {
-    let Numbering {
-        country,
-        trunk_prefix,
-        ..
-    } = numbering;
+    let Numbering { country, trunk_prefix, .. } = numbering;
     let told = !trunk_prefix.is_empty() && country.len() > 1 && digits.len() > LOCAL_DIGITS_MAX;
     let long = match country_of(numbering).map(|known| known.dialled) {
         Some(LocalNumberLength::Whole { longest, .. }) => digits.len() > longest,
-        Some(LocalNumberLength::Local { .. }) | None => {
-            digits.len() >= country.len() + NATIONAL_DIGITS_MIN
-        }
+        Some(LocalNumberLength::Local { .. }) | None => digits.len() >= country.len() + NATIONAL_DIGITS_MIN,
     };
     !country.is_empty() && digits.starts_with(country.as_str()) && (told || long)
 }
@@ -251,12 +227,7 @@ pub fn e164(numbering: &Numbering, text: &str) -> Option<E164> {
     if let Some(international) = digits.strip_prefix('+') {
         return E164::from_digits(international);
     }
-    let Numbering {
-        country,
-        area,
-        trunk_prefix,
-        international_prefix,
-    } = numbering;
+    let Numbering { country, area, trunk_prefix, international_prefix } = numbering;
     let abroad = Some(international_prefix).filter(|prefix| !prefix.is_empty());
     if let Some(international) = abroad.and_then(|prefix| digits.strip_prefix(prefix.as_str())) {
         return E164::from_digits(international);
@@ -287,8 +258,7 @@ pub fn own_number(numbering: &Numbering, text: &str) -> Option<E164> {
     let Numbering { country, area, .. } = numbering;
     let local = || {
         let digits = strip_separators(text).filter(|digits| digits.len() < LOCAL_DIGITS_MIN)?;
-        let is_local =
-            !country.is_empty() && !area.is_empty() && !is_fully_qualified(numbering, &digits);
+        let is_local = !country.is_empty() && !area.is_empty() && !is_fully_qualified(numbering, &digits);
         E164::from_digits(&format!("{country}{area}{digits}")).filter(|_| is_local)
     };
     e164(numbering, text).or_else(local)
@@ -367,33 +337,14 @@ mod tests {
                     "０１０－６２３４５６７８",
                 ],
             ),
-            (
-                &beijing,
-                "+8613800138000",
-                &[
-                    "13800138000",
-                    "013800138000",
-                    "8613800138000",
-                    "+86 138 0013 8000",
-                ],
-            ),
+            (&beijing, "+8613800138000", &["13800138000", "013800138000", "8613800138000", "+86 138 0013 8000"]),
             (&beijing, "+4930123456", &["004930123456", "+49 30 123456"]),
             (
                 &rules("1", "212", "1", "011"),
                 "+12125550100",
-                &[
-                    "5550100",
-                    "2125550100",
-                    "12125550100",
-                    "01112125550100",
-                    "(212) 555-0100",
-                ],
+                &["5550100", "2125550100", "12125550100", "01112125550100", "(212) 555-0100"],
             ),
-            (
-                &rules("39", "", "", "00"),
-                "+390612345678",
-                &["0612345678", "00390612345678"],
-            ),
+            (&rules("39", "", "", "00"), "+390612345678", &["0612345678", "00390612345678"]),
             (&Numbering::default(), "+4930123456", &["+4930123456"]),
         ];
         for (numbering, number, ways) in table {
@@ -478,10 +429,7 @@ mod tests {
 
     #[test]
     fn extensions_of_the_far_exchange_stay_as_they_are() {
-        let trunk = TrunkSpec {
-            dial_as: DialFormat::E164,
-            ..TrunkSpec::default()
-        };
+        let trunk = TrunkSpec { dial_as: DialFormat::E164, ..TrunkSpec::default() };
         let route = |prefix: &str, strip| RouteSpec {
             prefix: prefix.to_owned(),
             strip,
@@ -500,15 +448,9 @@ mod tests {
 
     #[test]
     fn shown_number_has_the_form_of_the_called_ones() {
-        let site = Site {
-            numbering: rules("49", "30", "0", "00"),
-            ..Site::default()
-        };
+        let site = Site { numbering: rules("49", "30", "0", "00"), ..Site::default() };
         let shown = |dial_as, number| {
-            let trunk = TrunkSpec {
-                dial_as,
-                ..TrunkSpec::default()
-            };
+            let trunk = TrunkSpec { dial_as, ..TrunkSpec::default() };
             format_caller_id(&site, &trunk, number)
         };
         for (number, complete, national) in [
@@ -520,10 +462,7 @@ mod tests {
         ] {
             assert_eq!(shown(DialFormat::AsDialled, number), number);
             assert_eq!(shown(DialFormat::E164, number), complete);
-            assert_eq!(
-                shown(DialFormat::E164NoPlus, number),
-                complete.trim_start_matches('+')
-            );
+            assert_eq!(shown(DialFormat::E164NoPlus, number), complete.trim_start_matches('+'));
             assert_eq!(shown(DialFormat::National, number), national);
         }
     }
@@ -532,10 +471,7 @@ mod tests {
     fn digits_are_put_before_all_but_emergency_numbers() {
         let mut site = Site::default();
         site.emergency.insert("112".to_owned());
-        let trunk = TrunkSpec {
-            dial_prefix: "0".to_owned(),
-            ..TrunkSpec::default()
-        };
+        let trunk = TrunkSpec { dial_prefix: "0".to_owned(), ..TrunkSpec::default() };
         assert_eq!(format_for_trunk(&site, &trunk, "030123450"), "0030123450");
         assert_eq!(format_for_trunk(&site, &trunk, "112"), "112");
     }
@@ -543,13 +479,7 @@ mod tests {
     #[test]
     fn a_carrier_may_leave_out_every_prefix() {
         let berlin = rules("49", "30", "0", "00");
-        for way in [
-            "4930123450",
-            "+4930123450",
-            "004930123450",
-            "030123450",
-            "123450",
-        ] {
+        for way in ["4930123450", "+4930123450", "004930123450", "030123450", "123450"] {
             let read = e164(&berlin, way).map(|read| read.to_string());
             assert_eq!(read.as_deref(), Some("+4930123450"), "{way}");
         }
@@ -564,22 +494,10 @@ mod tests {
         for (uri, text, in_context) in [
             ("sip:1002@a", "1002", None),
             ("sip:1002;phone-context=a.example@a", "1002", None),
-            (
-                "sip:+49%20(30)%20123-45;isub=7@a;user=phone",
-                "+49 (30) 123-45",
-                None,
-            ),
+            ("sip:+49%20(30)%20123-45;isub=7@a;user=phone", "+49 (30) 123-45", None),
             ("sip:%2B4930123450@a", "+4930123450", None),
-            (
-                "sip:030123450;phone-context=+49@a",
-                "030123450",
-                Some("+4930123450"),
-            ),
-            (
-                "tel:123450;phone-context=+4930",
-                "123450",
-                Some("+4930123450"),
-            ),
+            ("sip:030123450;phone-context=+49@a", "030123450", Some("+4930123450")),
+            ("tel:123450;phone-context=+4930", "123450", Some("+4930123450")),
             ("tel:+49-30-123450", "+49-30-123450", None),
             ("sip:1002:secret@a", "1002", None),
             ("sip:a;b=c@a", "a;b=c", None),
@@ -587,33 +505,15 @@ mod tests {
         ] {
             let read = Subscriber::from_uri(&Uri::parse(uri).expect(uri)).expect(uri);
             let context = read.in_context.map(|number| number.to_string());
-            assert_eq!(
-                (&*read.text, context.as_deref()),
-                (text, in_context),
-                "{uri}"
-            );
+            assert_eq!((&*read.text, context.as_deref()), (text, in_context), "{uri}");
         }
-        assert_eq!(
-            Subscriber::from_uri(&Uri::parse("sip:a").expect("a URI")),
-            None
-        );
+        assert_eq!(Subscriber::from_uri(&Uri::parse("sip:a").expect("a URI")), None);
     }
 
     #[test]
     fn text_without_a_number_gives_none() {
         let beijing = rules("86", "10", "0", "00");
-        for text in [
-            "",
-            "110",
-            "1001",
-            "anonymous",
-            "+",
-            "0",
-            "00",
-            "+86",
-            "s001",
-            "1+2345678",
-        ] {
+        for text in ["", "110", "1001", "anonymous", "+", "0", "00", "+86", "s001", "1+2345678"] {
             assert_eq!(e164(&beijing, text), None, "{text}");
         }
         let long = "1".repeat(400);

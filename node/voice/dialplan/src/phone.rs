@@ -43,10 +43,7 @@ pub fn parse(numbering: &Numbering, text: &str) -> Result<E164, String> {
     parse_text(numbering, text).map_err(|invalid| {
         let text: String = text.chars().take(40).collect();
         let text = text.replace(char::is_control, " ");
-        format!(
-            "invalid phone number \"{text}\": {}",
-            invalid.explain(numbering)
-        )
+        format!("invalid phone number \"{text}\": {}", invalid.explain(numbering))
     })
 }
 
@@ -77,10 +74,9 @@ fn before_extension(numbering: &Numbering, written: &str, whole_is_possible: boo
     let (plan, national) = plan::split(&digits)?;
     let last_group = head.bytes().rev().take_while(u8::is_ascii_digit).count();
     // A grouped head may only look like a local number, as in `1-202-555-010`.
-    let is_complete = last_group >= DIGITS_MIN
-        || (!whole_is_possible && numbering::strip_separators(head)?.ends_with(national));
-    let fits =
-        national.len() >= plan.typical_length && extension.trim().len() <= EXTENSION_DIGITS_MAX;
+    let is_complete =
+        last_group >= DIGITS_MIN || (!whole_is_possible && numbering::strip_separators(head)?.ends_with(national));
+    let fits = national.len() >= plan.typical_length && extension.trim().len() <= EXTENSION_DIGITS_MAX;
     (is_complete && fits).then_some(number)
 }
 
@@ -100,9 +96,8 @@ fn resolve(numbering: &Numbering, written: &str) -> Result<E164, Invalid> {
     }
     let domestic = numbering::e164(numbering, &digits).ok_or(Invalid::Length { code });
     let domestic = domestic.and_then(|number| validate(&digits_of(number)));
-    let national = |digits: &str| {
-        E164::from_digits(&format!("{country}{digits}")).filter(|number| is_plausible(*number))
-    };
+    let national =
+        |digits: &str| E164::from_digits(&format!("{country}{digits}")).filter(|number| is_plausible(*number));
     if digits.starts_with(country) {
         // National numbers may start like the country code, as Indian mobiles do.
         return domestic.or_else(|invalid| national(&digits).ok_or(invalid));
@@ -113,8 +108,7 @@ fn resolve(numbering: &Numbering, written: &str) -> Result<E164, Invalid> {
     let Some(international) = restore_plus(written, &digits) else {
         return domestic;
     };
-    let may_be_typo =
-        written == digits && digits.get(..digits.len() - 1).and_then(national).is_some();
+    let may_be_typo = written == digits && digits.get(..digits.len() - 1).and_then(national).is_some();
     if domestic.is_ok() || may_be_typo {
         return Err(Invalid::Ambiguous { international });
     }
@@ -144,9 +138,7 @@ fn validate(digits: &str) -> Result<E164, Invalid> {
     let number = if plan.is_possible(national) {
         E164::from_digits(digits)
     } else {
-        let rest = plan
-            .strip_trunk_prefix(national)
-            .filter(|rest| plan.is_possible(rest));
+        let rest = plan.strip_trunk_prefix(national).filter(|rest| plan.is_possible(rest));
         rest.and_then(|rest| plan.number(rest))
     };
     number.ok_or(Invalid::Length { code: plan.code })
@@ -165,12 +157,18 @@ impl Invalid {
         let example = numbering::example(numbering);
         match self {
             Self::Syntax => "write exactly one number, in digits".to_owned(),
-            Self::Scientific => "scientific notation loses digits; format the column as text and enter the number again".to_owned(),
+            Self::Scientific => {
+                "scientific notation loses digits; format the column as text and enter the number again".to_owned()
+            }
             Self::NoCountry => format!("include the country code, such as {example}, or set `country` in [tenant]"),
             Self::NoArea => "include the area code, or set `area` in [tenant]".to_owned(),
             Self::UnknownCountry => "unknown country code; check the first digits".to_owned(),
-            Self::Length { code } => format!("impossible length for country code +{code}; check for missing or extra digits"),
-            Self::Ambiguous { international } => format!("it may be domestic or {international}; write it with + and the country code"),
+            Self::Length { code } => {
+                format!("impossible length for country code +{code}; check for missing or extra digits")
+            }
+            Self::Ambiguous { international } => {
+                format!("it may be domestic or {international}; write it with + and the country code")
+            }
         }
     }
 }

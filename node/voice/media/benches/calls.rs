@@ -24,8 +24,8 @@ use rtpengine::Rtpengine;
 use strowger_kit::sound::coder::Coder;
 use strowger_kit::sound::voice::{self, PACKET, RATE, Says};
 use strowger_media::{
-    Clip, Codec, Engine, EngineConfig, Event, EventReceiver, LegKey, LegMedia, MediaError,
-    MediaWorkload, PlayToken, Recorder, RecordingKey, Repeat,
+    Clip, Codec, Engine, EngineConfig, Event, EventReceiver, LegKey, LegMedia, MediaError, MediaWorkload, PlayToken,
+    Recorder, RecordingKey, Repeat,
 };
 use strowger_tests::bench::{self, median};
 
@@ -56,11 +56,7 @@ impl Case {
     }
 
     fn work(&self) -> MediaWorkload {
-        if self
-            .codecs
-            .iter()
-            .all(|codec| codec.is_relay_compatible(self.codecs[0]))
-        {
+        if self.codecs.iter().all(|codec| codec.is_relay_compatible(self.codecs[0])) {
             MediaWorkload::Relay
         } else {
             MediaWorkload::Transcoding
@@ -69,56 +65,20 @@ impl Case {
 
     /// The number of such calls at once, if so many are wanted.
     fn at_once(&self, calls: u64) -> u64 {
-        if self.is_menu() {
-            calls
-        } else {
-            calls.min(TALKS_MAX)
-        }
+        if self.is_menu() { calls } else { calls.min(TALKS_MAX) }
     }
 }
 
 /// The first one is what the others are compared with.
 static CASES: [Case; 8] = [
-    Case {
-        name: "relayed, G.711",
-        codecs: &[Codec::Pcmu, Codec::Pcmu],
-        connect: bridge,
-    },
-    Case {
-        name: "relayed, G.722",
-        codecs: &[Codec::G722, Codec::G722],
-        connect: bridge,
-    },
-    Case {
-        name: "relayed, Opus",
-        codecs: &[Codec::Opus, Codec::Opus],
-        connect: bridge,
-    },
-    Case {
-        name: "relayed and recorded, G.711",
-        codecs: &[Codec::Pcmu, Codec::Pcmu],
-        connect: record,
-    },
-    Case {
-        name: "three-way conference, G.711",
-        codecs: &[Codec::Pcmu, Codec::Pcmu, Codec::Pcmu],
-        connect: mix,
-    },
-    Case {
-        name: "transcoded, G.722 to G.711",
-        codecs: &[Codec::G722, Codec::Pcmu],
-        connect: bridge,
-    },
-    Case {
-        name: "transcoded, Opus to G.711",
-        codecs: &[Codec::Opus, Codec::Pcmu],
-        connect: bridge,
-    },
-    Case {
-        name: "IVR menu, G.711",
-        codecs: &[Codec::Pcmu],
-        connect: |engine, _, legs| play_menu(engine, legs[0]),
-    },
+    Case { name: "relayed, G.711", codecs: &[Codec::Pcmu, Codec::Pcmu], connect: bridge },
+    Case { name: "relayed, G.722", codecs: &[Codec::G722, Codec::G722], connect: bridge },
+    Case { name: "relayed, Opus", codecs: &[Codec::Opus, Codec::Opus], connect: bridge },
+    Case { name: "relayed and recorded, G.711", codecs: &[Codec::Pcmu, Codec::Pcmu], connect: record },
+    Case { name: "three-way conference, G.711", codecs: &[Codec::Pcmu, Codec::Pcmu, Codec::Pcmu], connect: mix },
+    Case { name: "transcoded, G.722 to G.711", codecs: &[Codec::G722, Codec::Pcmu], connect: bridge },
+    Case { name: "transcoded, Opus to G.711", codecs: &[Codec::Opus, Codec::Pcmu], connect: bridge },
+    Case { name: "IVR menu, G.711", codecs: &[Codec::Pcmu], connect: |engine, _, legs| play_menu(engine, legs[0]) },
 ];
 
 fn bridge(engine: &Engine, _: &Recorder, legs: &[LegKey]) -> Result<(), MediaError> {
@@ -136,8 +96,7 @@ fn mix(engine: &Engine, _: &Recorder, legs: &[LegKey]) -> Result<(), MediaError>
 }
 
 fn play_menu(engine: &Engine, leg: LegKey) -> Result<(), MediaError> {
-    static MENU: LazyLock<Arc<Clip>> =
-        LazyLock::new(|| Arc::new(Clip::from_pcm(voice::announcements().to_vec())));
+    static MENU: LazyLock<Arc<Clip>> = LazyLock::new(|| Arc::new(Clip::from_pcm(voice::announcements().to_vec())));
     engine.play(leg, Arc::clone(&MENU), Repeat::Loop, PlayToken(1))
 }
 
@@ -180,26 +139,14 @@ impl Costs {
 
 fn main() {
     let is_full = std::env::args().any(|argument| argument == "--bench");
-    let (rounds, ms, calls) = if is_full {
-        (5, 4_000, 200)
-    } else {
-        (1, 200, 2)
-    };
+    let (rounds, ms, calls) = if is_full { (5, 4_000, 200) } else { (1, 200, 2) };
     let (work, scale) = (bench::setting("WORK"), bench::size("SCALE", 1.0));
     let work = work.as_deref();
-    assert!(
-        matches!(work, None | Some("costs" | "admission")),
-        "unknown WORK: choose costs or admission"
-    );
+    assert!(matches!(work, None | Some("costs" | "admission")), "unknown WORK: choose costs or admission");
     let sounds = sounds();
     if work != Some("admission") {
         let time = Duration::from_millis(ms).mul_f64(scale);
-        compare_costs(
-            &sounds,
-            rounds,
-            time,
-            setting("STROWGER_BENCH_CALLS", calls),
-        );
+        compare_costs(&sounds, rounds, time, setting("STROWGER_BENCH_CALLS", calls));
     }
     if is_full && work != Some("costs") {
         admission::measure(&sounds, scale);
@@ -253,9 +200,7 @@ fn print(costs: &[Costs], other: Option<String>, calls: u64, rounds: u32) {
         let ratio = percent / median(&costs[0].percent);
         let refused = cost.refused;
         let (lost, gaps, longest) = (cost.lost, cost.gaps, cost.longest.as_millis());
-        println!(
-            "| {name} | {at_once} | {refused} | {percent:.3} | {ratio:.2} | {lost} | {gaps} | {longest} |"
-        );
+        println!("| {name} | {at_once} | {refused} | {percent:.3} | {ratio:.2} | {lost} | {gaps} | {longest} |");
     }
 }
 
@@ -334,12 +279,7 @@ fn open_legs(
 fn theirs(sounds: &Sounds, calls: u64, time: Duration) -> (f64, Missed) {
     let mut engine = Rtpengine::start();
     let phones = Phones::new();
-    let line = |to| Line {
-        to,
-        codec: Codec::Pcmu,
-        sound: Arc::clone(&sounds[&Codec::Pcmu]),
-        first_key: None,
-    };
+    let line = |to| Line { to, codec: Codec::Pcmu, sound: Arc::clone(&sounds[&Codec::Pcmu]), first_key: None };
     let ports = (0..calls).flat_map(|call| engine.call(call, phones.address()));
     let lines: Vec<Line> = ports.map(line).collect();
     measure(phones, &lines, calls, time, || engine.used())

@@ -29,12 +29,7 @@ fn main() {
     let ms = Duration::from_millis(1);
     let cases: [(&str, Codec, Duration, Connect); 5] = [
         ("relay", Codec::Pcmu, ms, Engine::bridge),
-        (
-            "relay, each packet at once",
-            Codec::Pcmu,
-            Duration::ZERO,
-            Engine::bridge,
-        ),
+        ("relay, each packet at once", Codec::Pcmu, Duration::ZERO, Engine::bridge),
         ("transcode", Codec::Pcma, ms, Engine::bridge),
         ("transcode G.722", Codec::G722, ms, Engine::bridge),
         ("mix", Codec::Pcmu, ms, mix),
@@ -51,32 +46,17 @@ fn mix(engine: &Engine, a: LegKey, b: LegKey) -> Result<(), MediaError> {
     engine.mix(b, &[a])
 }
 
-fn measure(
-    name: &str,
-    other: Codec,
-    gather: Duration,
-    connect: Connect,
-    calls: u64,
-    time: Duration,
-) {
-    let config = EngineConfig {
-        gather,
-        ..EngineConfig::default()
-    };
+fn measure(name: &str, other: Codec, gather: Duration, connect: Connect, calls: u64, time: Duration) {
+    let config = EngineConfig { gather, ..EngineConfig::default() };
     let (engine, _events) = Engine::start(config).expect("starts");
     let mut phones = Phones::new();
     let sound: Arc<[Vec<u8>]> = Arc::from([vec![0x55; 160]]);
     let mut lines = Vec::new();
     for call in 0..calls {
-        let legs = [
-            (LegKey(u128::from(call) * 2), Codec::Pcmu),
-            (LegKey(u128::from(call) * 2 + 1), other),
-        ];
+        let legs = [(LegKey(u128::from(call) * 2), Codec::Pcmu), (LegKey(u128::from(call) * 2 + 1), other)];
         for (leg, codec) in legs {
             let opened = engine.open(leg, SERVICE).expect("opens");
-            engine
-                .configure(leg, LegMedia::new(phones.address(), codec))
-                .expect("configures");
+            engine.configure(leg, LegMedia::new(phones.address(), codec)).expect("configures");
             lines.push(Line {
                 to: SocketAddr::new(SERVICE, opened.rtp_port),
                 codec,
@@ -90,10 +70,7 @@ fn measure(
     let before = (engine.totals().packets_sent, worker_time());
     let start = Instant::now();
     phones.talk(&lines, time);
-    let (packets, used) = (
-        engine.totals().packets_sent - before.0,
-        worker_time() - before.1,
-    );
+    let (packets, used) = (engine.totals().packets_sent - before.0, worker_time() - before.1);
     let share = used.as_secs_f64() / start.elapsed().as_secs_f64() / calls as f64 * 100.0;
     let each = used.as_secs_f64() * 1e6 / packets as f64;
     let lost = phones.hang_up().packets;

@@ -66,8 +66,7 @@ impl AmdDetector {
     fn end_frame(&mut self) -> Option<AmdResult> {
         let offset = self.frame.iter().sum::<f32>() / FRAME as f32;
         self.frame.iter_mut().for_each(|sample| *sample -= offset);
-        let level =
-            (self.frame.iter().map(|sample| sample * sample).sum::<f32>() / FRAME as f32).sqrt();
+        let level = (self.frame.iter().map(|sample| sample * sample).sum::<f32>() / FRAME as f32).sqrt();
         if self.levels.len() == HISTORY {
             self.levels.pop_front();
         }
@@ -87,9 +86,7 @@ impl AmdDetector {
             }
             (AmdPhase::Classify, _) if self.has_beep() => Some(AmdResult::Machine),
             (AmdPhase::Classify, None) => (heard >= TIMEOUT).then_some(AmdResult::Unknown),
-            (AmdPhase::Classify, Some((onset, end))) if end - onset >= LONG_GREETING => {
-                Some(AmdResult::Machine)
-            }
+            (AmdPhase::Classify, Some((onset, end))) if end - onset >= LONG_GREETING => Some(AmdResult::Machine),
             (AmdPhase::Classify, Some((onset, end))) => {
                 (heard - end >= PAUSE || heard - onset >= TIMEOUT).then_some(AmdResult::Human)
             }
@@ -104,12 +101,7 @@ impl AmdDetector {
     /// judged again, because the noise level may only show after the first word.
     fn speech_span(&mut self) -> Option<(usize, usize)> {
         self.sorted.clear();
-        self.sorted.extend(
-            self.levels
-                .iter()
-                .copied()
-                .filter(|level| *level >= IDLE_LEVEL),
-        );
+        self.sorted.extend(self.levels.iter().copied().filter(|level| *level >= IDLE_LEVEL));
         self.sorted.sort_unstable_by(f32::total_cmp);
         let threshold = SPEECH_LEVEL.max(2.0 * *self.sorted.get(self.sorted.len() / 10)?);
         let (mut run, mut span) = (0, None::<(usize, usize)>);

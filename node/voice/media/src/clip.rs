@@ -53,11 +53,7 @@ impl Clip {
 
     /// Sound made elsewhere, 8 kHz mono. An empty clip is allowed and ends at once.
     pub fn from_pcm(pcm: Vec<i16>) -> Self {
-        Self {
-            pcm: pcm.into_boxed_slice(),
-            pcmu: OnceLock::new(),
-            pcma: OnceLock::new(),
-        }
+        Self { pcm: pcm.into_boxed_slice(), pcmu: OnceLock::new(), pcma: OnceLock::new() }
     }
 
     /// The samples, 8 kHz mono.
@@ -73,12 +69,7 @@ impl Clip {
     /// The clip as G.711, one byte per sample; encoded on the first call. Called by the thread that
     /// commands playing, because a long clip takes milliseconds.
     pub fn encoded(&self, law: Law) -> &[u8] {
-        self.cell(law).get_or_init(|| {
-            self.pcm
-                .iter()
-                .map(|sample| g711::encode(law, *sample))
-                .collect()
-        })
+        self.cell(law).get_or_init(|| self.pcm.iter().map(|sample| g711::encode(law, *sample)).collect())
     }
 
     /// Writes one frame of the clip, from sample `at`, into `out`; returns the number of bytes.

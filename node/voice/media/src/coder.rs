@@ -86,13 +86,7 @@ impl Encoder {
 
     /// Writes the sound of a packet to `to` (as far as both go), in the codec of this leg. Returns the
     /// number of bytes. `decoder` has read the packets before it, if they had another codec.
-    pub(crate) fn relay(
-        &mut self,
-        codec: Codec,
-        from: &[u8],
-        to: &mut [u8],
-        decoder: &mut Decoder,
-    ) -> usize {
+    pub(crate) fn relay(&mut self, codec: Codec, from: &[u8], to: &mut [u8], decoder: &mut Decoder) -> usize {
         if codec == self.codec {
             return copy_payload(from, to);
         }

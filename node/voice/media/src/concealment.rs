@@ -38,11 +38,7 @@ pub(crate) struct RingWriter {
 
 impl RingWriter {
     pub(crate) fn new(ring: Arc<AudioRing>) -> Self {
-        Self {
-            ring,
-            end: None,
-            noise: None,
-        }
+        Self { ring, end: None, noise: None }
     }
 
     /// True while the ring has a reader.
@@ -106,14 +102,8 @@ impl RingWriter {
         self.conceal();
         let ring = &self.ring;
         let (now, end) = (ring.position_at(now), ring.end());
-        let fade_from = if self.noise.is_some() {
-            end
-        } else {
-            end - TAIL
-        };
-        let noise = self
-            .noise
-            .get_or_insert_with(|| NoiseGenerator::new(background));
+        let fade_from = if self.noise.is_some() { end } else { end - TAIL };
+        let noise = self.noise.get_or_insert_with(|| NoiseGenerator::new(background));
         noise.set_params(background);
         let from = fade_from.max(now - TAKEN_LATE);
         let until = end.max(now + NOISE_AHEAD);

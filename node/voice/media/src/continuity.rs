@@ -72,10 +72,6 @@ impl Continuity {
             _ => 1,
         };
         self.probation = Some((sequence, run));
-        run >= if step < -MISORDER_MAX {
-            PROBATION_FAR
-        } else {
-            PROBATION_NEAR
-        }
+        run >= if step < -MISORDER_MAX { PROBATION_FAR } else { PROBATION_NEAR }
     }
 }

@@ -72,13 +72,7 @@ impl DigitSender {
                 return Some(DtmfFrame::Pause);
             }
             let (digit, total) = self.waiting.pop_front()?;
-            self.present = Some(Sending {
-                digit,
-                total,
-                length: 0,
-                span: 0,
-                ends: 0,
-            });
+            self.present = Some(Sending { digit, total, length: 0, span: 0, ends: 0 });
         }
         let sending = self.present.as_mut()?;
         let first = sending.span == 0;
@@ -95,11 +89,7 @@ impl DigitSender {
             self.pause = (limits::DIGIT_PAUSE_MS * UNITS_PER_MS).saturating_sub(silent);
             self.present = None;
         }
-        Some(DtmfFrame::Event {
-            payload,
-            span,
-            first,
-        })
+        Some(DtmfFrame::Event { payload, span, first })
     }
 }
 
@@ -117,14 +107,7 @@ mod tests {
         payload: &[u8],
         now: Instant,
     ) -> [Option<ReceivedDigit>; 2] {
-        let packet = Packet {
-            marker: false,
-            payload_type: 101,
-            sequence: 0,
-            timestamp,
-            ssrc,
-            payload,
-        };
+        let packet = Packet { marker: false, payload_type: 101, sequence: 0, timestamp, ssrc, payload };
         receiver.receive(&packet, now).1
     }
 
@@ -142,55 +125,28 @@ mod tests {
         let now = Instant::now();
         let mut receiver = DigitReceiver::default();
         for length in [160, 320, 480] {
-            assert_eq!(
-                note(&mut receiver, 1, 500, &payload(5, false, length), now),
-                [None, None]
-            );
+            assert_eq!(note(&mut receiver, 1, 500, &payload(5, false, length), now), [None, None]);
         }
-        assert_eq!(
-            note(&mut receiver, 1, 500, &payload(5, true, 800), now),
-            [None, key('5', 100)]
-        );
+        assert_eq!(note(&mut receiver, 1, 500, &payload(5, true, 800), now), [None, key('5', 100)]);
         for _ in 0..2 {
-            assert_eq!(
-                note(&mut receiver, 1, 500, &payload(5, true, 800), now),
-                [None, None]
-            );
+            assert_eq!(note(&mut receiver, 1, 500, &payload(5, true, 800), now), [None, None]);
         }
-        assert_eq!(
-            note(&mut receiver, 1, 500, &payload(5, false, 640), now),
-            [None, None]
-        );
-        assert_eq!(
-            note(&mut receiver, 1, 2_000, &payload(5, true, 800), now),
-            [None, key('5', 100)]
-        );
+        assert_eq!(note(&mut receiver, 1, 500, &payload(5, false, 640), now), [None, None]);
+        assert_eq!(note(&mut receiver, 1, 2_000, &payload(5, true, 800), now), [None, key('5', 100)]);
     }
 
     #[test]
     fn lost_ends_and_lost_beginnings_still_give_one_digit() {
         let now = Instant::now();
         let mut receiver = DigitReceiver::default();
-        assert_eq!(
-            note(&mut receiver, 1, 500, &payload(11, false, 400), now),
-            [None, None]
-        );
+        assert_eq!(note(&mut receiver, 1, 500, &payload(11, false, 400), now), [None, None]);
         let both = note(&mut receiver, 1, 5_000, &payload(3, true, 640), now);
         assert_eq!(both, [key('#', 50), key('3', 80)]);
-        assert_eq!(
-            note(&mut receiver, 1, 9_000, &payload(0, false, 160), now),
-            [None, None]
-        );
+        assert_eq!(note(&mut receiver, 1, 9_000, &payload(0, false, 160), now), [None, None]);
         assert_eq!(receiver.expire(now + Duration::from_millis(199)), None);
-        assert_eq!(
-            receiver.expire(now + Duration::from_millis(200)),
-            key('0', 20)
-        );
+        assert_eq!(receiver.expire(now + Duration::from_millis(200)), key('0', 20));
         assert_eq!(receiver.expire(now + Duration::from_secs(9)), None);
-        assert_eq!(
-            note(&mut receiver, 1, 9_000, &payload(0, true, 800), now),
-            [None, None]
-        );
+        assert_eq!(note(&mut receiver, 1, 9_000, &payload(0, true, 800), now), [None, None]);
     }
 
     #[test]
@@ -201,31 +157,16 @@ mod tests {
         note(&mut receiver, 1, 0xffff, &payload(1, false, 160), now);
         let ended = note(&mut receiver, 1, 0xffff, &payload(1, true, 801), now);
         assert_eq!(ended, [None, key('1', (0xffff + 801) / 8)]);
-        assert_eq!(
-            note(&mut receiver, 1, 100_000, &payload(16, true, 800), now),
-            [None, None],
-            "flash"
-        );
-        assert_eq!(
-            note(&mut receiver, 2, 10, &payload(7, true, 800), now),
-            [None, key('7', 100)]
-        );
-        assert_eq!(
-            note(&mut receiver, 2, 5_000, &[7, 0x8a, 0], now),
-            [None, None],
-            "short"
-        );
+        assert_eq!(note(&mut receiver, 1, 100_000, &payload(16, true, 800), now), [None, None], "flash");
+        assert_eq!(note(&mut receiver, 2, 10, &payload(7, true, 800), now), [None, key('7', 100)]);
+        assert_eq!(note(&mut receiver, 2, 5_000, &[7, 0x8a, 0], now), [None, None], "short");
     }
 
     #[test]
     fn what_is_sent_is_heard_digit_by_digit() {
         let mut sender = DigitSender::default();
         for (digit, ms) in ["1", "1", "#"].iter().zip([10, 100, 99_999]) {
-            let digit = digit
-                .chars()
-                .next()
-                .and_then(Digit::from_char)
-                .expect("a key");
+            let digit = digit.chars().next().and_then(Digit::from_char).expect("a key");
             assert!(sender.push(digit, ms));
         }
         let now = Instant::now();
@@ -235,24 +176,14 @@ mod tests {
             if let DtmfFrame::Event { payload, first, .. } = frame {
                 start = if first { clock } else { start };
                 ends += u32::from(payload[1] >> 7);
-                received.extend(
-                    note(&mut receiver, 9, start, &payload, now)
-                        .into_iter()
-                        .flatten(),
-                );
+                received.extend(note(&mut receiver, 9, start, &payload, now).into_iter().flatten());
             }
             clock += 160;
         }
-        let wanted: Vec<_> = [key('1', 40), key('1', 100), key('#', 8_000)]
-            .into_iter()
-            .flatten()
-            .collect();
+        let wanted: Vec<_> = [key('1', 40), key('1', 100), key('#', 8_000)].into_iter().flatten().collect();
         assert_eq!((received, ends), (wanted, 9));
         assert!(!sender.is_busy());
         let one = Digit::from_event(1).expect("a key");
-        assert_eq!(
-            (0..100).filter(|_| sender.push(one, 50)).count(),
-            limits::DIGIT_QUEUE
-        );
+        assert_eq!((0..100).filter(|_| sender.push(one, 50)).count(), limits::DIGIT_QUEUE);
     }
 }

@@ -39,8 +39,7 @@ use crate::stream::Duplex;
 use crate::tone::Tone;
 use crate::track::{Track, TrackReader};
 use crate::types::{
-    Codec, Digit, EngineConfig, LegKey, LegMedia, NewLeg, OpenLeg, PlayToken, PortPriority, Repeat,
-    Ringback,
+    Codec, Digit, EngineConfig, LegKey, LegMedia, NewLeg, OpenLeg, PlayToken, PortPriority, Repeat, Ringback,
 };
 use crate::webrtc::WebRtcParams;
 use crate::worker::{self, WorkerTotals};
@@ -99,9 +98,7 @@ impl WorkerHandle {
 
 impl std::fmt::Debug for Engine {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Engine")
-            .field("workers", &self.inner.workers.len())
-            .finish()
+        f.debug_struct("Engine").field("workers", &self.inner.workers.len()).finish()
     }
 }
 
@@ -152,16 +149,9 @@ impl Engine {
                 in_doubt: Arc::clone(&in_doubt),
                 kernel: None,
             });
-            workers.push(WorkerHandle {
-                commands,
-                waker,
-                totals,
-            });
+            workers.push(WorkerHandle { commands, waker, totals });
         }
-        let directory = Directory {
-            load: vec![0; workers.len()],
-            ..Directory::default()
-        };
+        let directory = Directory { load: vec![0; workers.len()], ..Directory::default() };
         let inner = Inner {
             start,
             directory: Mutex::new(directory),
@@ -173,9 +163,7 @@ impl Engine {
             in_doubt,
             kernel: OnceLock::new(),
         };
-        let engine = Self {
-            inner: Arc::new(inner),
-        };
+        let engine = Self { inner: Arc::new(inner) };
         Ok((engine, EventReceiver { queue }, parts_of_all))
     }
 
@@ -202,12 +190,7 @@ impl Engine {
     }
 
     /// As [`Engine::open`]; a leg with an urgent need gets one of the last ports too.
-    pub fn open_with_priority(
-        &self,
-        leg: NewLeg,
-        local: IpAddr,
-        need: PortPriority,
-    ) -> Result<OpenLeg, OpenError> {
+    pub fn open_with_priority(&self, leg: NewLeg, local: IpAddr, need: PortPriority) -> Result<OpenLeg, OpenError> {
         let mut directory = self.inner.directory.lock();
         let worker = directory.place(leg)?;
         let mut tries = 0;
@@ -219,9 +202,7 @@ impl Engine {
             tries += 1;
             match socket::bind_pair(local, lease.port(), BindMode::Present) {
                 Ok(sockets) => {
-                    return self
-                        .inner
-                        .adopt(&mut directory, worker, leg.key, lease, sockets);
+                    return self.inner.adopt(&mut directory, worker, leg.key, lease, sockets);
                 }
                 Err(failure) if failure.is_addr_in_use() && tries < limits::BIND_TRIES => {
                     occupied.push(lease);
@@ -240,8 +221,7 @@ impl Engine {
         let sockets = socket::bind_pair(local, port, BindMode::Expected)?;
         let mut directory = self.inner.directory.lock();
         let worker = directory.place(leg)?;
-        self.inner
-            .adopt(&mut directory, worker, leg.key, lease, sockets)
+        self.inner.adopt(&mut directory, worker, leg.key, lease, sockets)
     }
 
     /// Divides the ports among these addresses: each uses only its part, in their order. Without
@@ -263,11 +243,7 @@ impl Engine {
 
     /// Keeps ports of an address for a minute, for legs that will be opened at them. Other legs
     /// get these ports only when no other is left.
-    pub fn reserve_ports(
-        &self,
-        local: IpAddr,
-        ports: impl IntoIterator<Item = u16>,
-    ) -> Result<(), OpenError> {
+    pub fn reserve_ports(&self, local: IpAddr, ports: impl IntoIterator<Item = u16>) -> Result<(), OpenError> {
         self.inner.pool.reserve(local, ports, limits::PORTS_KEPT)
     }
 
@@ -280,23 +256,10 @@ impl Engine {
     /// The same for a leg whose packets are encrypted with these keys (SRTP). As long as a key stays the same,
     /// its streams go on. With a new one of ours, or after the leg has come from another machine, another
     /// stream begins.
-    pub fn configure_with_srtp(
-        &self,
-        leg: LegKey,
-        media: LegMedia,
-        keys: Option<SrtpKeys>,
-    ) -> Result<(), MediaError> {
-        let types = [
-            Some(media.payload_type),
-            Some(media.own_payload_type),
-            media.dtmf_payload_type,
-            media.dtmf_own_type,
-        ];
-        if let Some(bad) = types
-            .into_iter()
-            .flatten()
-            .find(|payload_type| *payload_type > 127)
-        {
+    pub fn configure_with_srtp(&self, leg: LegKey, media: LegMedia, keys: Option<SrtpKeys>) -> Result<(), MediaError> {
+        let types =
+            [Some(media.payload_type), Some(media.own_payload_type), media.dtmf_payload_type, media.dtmf_own_type];
+        if let Some(bad) = types.into_iter().flatten().find(|payload_type| *payload_type > 127) {
             return Err(MediaError::PayloadType(bad));
         }
         let mut directory = self.inner.directory.lock();
@@ -305,11 +268,9 @@ impl Engine {
         if keys.is_some() || entry.is_protected {
             entry.is_protected = keys.is_some();
             let protection = keys.map(|keys| Box::new(SrtpSession::new(keys)));
-            self.inner
-                .send_surely(worker, Command::Protect(leg, protection))?;
+            self.inner.send_surely(worker, Command::Protect(leg, protection))?;
         }
-        self.inner
-            .send_surely(worker, Command::Configure(leg, media))?;
+        self.inner.send_surely(worker, Command::Configure(leg, media))?;
         let entry = directory.entry(leg)?;
         entry.codec = Some(media.codec);
         entry.takes_digits = media.can_send_dtmf();
@@ -321,11 +282,7 @@ impl Engine {
     /// first packet.
     ///
     /// [`Event::RolledOver`]: crate::Event::RolledOver
-    pub fn restore_rollovers(
-        &self,
-        leg: LegKey,
-        rollovers: Vec<Rollover>,
-    ) -> Result<(), MediaError> {
+    pub fn restore_rollovers(&self, leg: LegKey, rollovers: Vec<Rollover>) -> Result<(), MediaError> {
         self.surely(leg, Command::Recall(leg, rollovers))
     }
 
@@ -371,24 +328,16 @@ impl Engine {
         self.set_mix(leg, std::iter::once(leg))
     }
 
-    fn set_mix(
-        &self,
-        leg: LegKey,
-        sources: impl Iterator<Item = LegKey>,
-    ) -> Result<(), MediaError> {
+    fn set_mix(&self, leg: LegKey, sources: impl Iterator<Item = LegKey>) -> Result<(), MediaError> {
         let mut directory = self.inner.directory.lock();
         let worker = directory.entry(leg)?.worker;
         let rings = self.inner.rings(&mut directory, sources)?;
-        self.inner
-            .send_surely(worker, Command::Mix(leg, Mix::new(rings)))
+        self.inner.send_surely(worker, Command::Mix(leg, Mix::new(rings)))
     }
 
     /// The sound of these legs, with a list for each channel of a stream. It is kept as long as
     /// somebody holds the rings. Legs that are not open are left out.
-    pub(crate) fn rings(
-        &self,
-        [first, second]: [&[LegKey]; 2],
-    ) -> Result<[Vec<Arc<AudioRing>>; 2], MediaError> {
+    pub(crate) fn rings(&self, [first, second]: [&[LegKey]; 2]) -> Result<[Vec<Arc<AudioRing>>; 2], MediaError> {
         let mut directory = self.inner.directory.lock();
         let first = first.iter().copied();
         let first = self.inner.rings(&mut directory, first)?;
@@ -403,8 +352,7 @@ impl Engine {
         leg: LegKey,
         known: Option<TrackReader>,
     ) -> Result<Option<TrackReader>, MediaError> {
-        let reader = known
-            .unwrap_or_else(|| TrackReader::new(self.inner.start.unwrap_or_else(Instant::now)));
+        let reader = known.unwrap_or_else(|| TrackReader::new(self.inner.start.unwrap_or_else(Instant::now)));
         let directory = self.inner.directory.lock();
         let Some(entry) = directory.legs.get(&leg) else {
             return Ok(None);
@@ -432,22 +380,8 @@ impl Engine {
 
     /// Plays a clip to a leg instead of its bridge or mix, or of what it was playing. The first
     /// packet leaves within 20 ms.
-    pub fn play(
-        &self,
-        leg: LegKey,
-        clip: Arc<Clip>,
-        repeat: Repeat,
-        token: PlayToken,
-    ) -> Result<(), MediaError> {
-        self.playback(
-            leg,
-            Playback {
-                clip,
-                repeat,
-                samples_max: None,
-                token,
-            },
-        )
+    pub fn play(&self, leg: LegKey, clip: Arc<Clip>, repeat: Repeat, token: PlayToken) -> Result<(), MediaError> {
+        self.playback(leg, Playback { clip, repeat, samples_max: None, token })
     }
 
     /// Plays music until stopped; the same as `play` with [`Repeat::Loop`] and token 0.
@@ -456,24 +390,10 @@ impl Engine {
     }
 
     /// Plays a tone for so many milliseconds, or until stopped.
-    pub fn play_tone(
-        &self,
-        leg: LegKey,
-        tone: Tone,
-        ms: Option<u32>,
-        token: PlayToken,
-    ) -> Result<(), MediaError> {
+    pub fn play_tone(&self, leg: LegKey, tone: Tone, ms: Option<u32>, token: PlayToken) -> Result<(), MediaError> {
         let samples_max = ms.map(|ms| u64::from(ms) * u64::from(SAMPLE_RATE) / 1_000);
         let clip = tone.clip();
-        self.playback(
-            leg,
-            Playback {
-                clip,
-                repeat: Repeat::Loop,
-                samples_max,
-                token,
-            },
-        )
+        self.playback(leg, Playback { clip, repeat: Repeat::Loop, samples_max, token })
     }
 
     /// Stops what is played to a leg; it receives its bridge or mix again. Does nothing if nothing
@@ -501,8 +421,7 @@ impl Engine {
             self.inner.digits_refused.fetch_add(1, Ordering::Relaxed);
             return Err(MediaError::NoTelephoneEvents(leg));
         }
-        self.inner
-            .send(entry.worker, Command::SendDigit(leg, digit, ms))
+        self.inner.send(entry.worker, Command::SendDigit(leg, digit, ms))
     }
 
     /// Says whether the phone of a leg may dial codes of the exchange during the talk that begins now. If so, a
@@ -539,9 +458,7 @@ impl Engine {
     pub fn stats(&self, leg: LegKey) -> Result<LegStats, MediaError> {
         let (reply, answer) = bounded(1);
         self.command(leg, Command::Stats(leg, reply))?;
-        answer
-            .recv_timeout(limits::ANSWER_WAIT)
-            .map_err(|_| MediaError::Overloaded)
+        answer.recv_timeout(limits::ANSWER_WAIT).map_err(|_| MediaError::Overloaded)
     }
 
     /// Port pairs in use, over all local addresses.
@@ -567,22 +484,14 @@ impl Engine {
 
     /// CPU load of the busiest worker, in percent of a core.
     pub fn load_percent(&self) -> u32 {
-        let loads = self
-            .inner
-            .workers
-            .iter()
-            .map(|worker| worker.totals.load_percent());
+        let loads = self.inner.workers.iter().map(|worker| worker.totals.load_percent());
         loads.max().unwrap_or(0)
     }
 
     /// True if another such call leaves enough CPU for the established ones.
     pub fn has_capacity(&self, work: MediaWorkload) -> bool {
         let now = self.inner.start.unwrap_or_else(Instant::now);
-        let reserved = self
-            .inner
-            .reservations
-            .lock()
-            .percent(self.inner.workers.len(), now);
+        let reserved = self.inner.reservations.lock().percent(self.inner.workers.len(), now);
         self.load_percent().saturating_add(reserved) < work.limit()
     }
 
@@ -640,9 +549,7 @@ impl Directory {
             Some(call) => workers.min_by_key(|(worker, _)| self.hasher.hash_one((call, *worker))),
             None => workers.min_by_key(|(_, load)| **load),
         };
-        chosen
-            .map(|(worker, _)| worker)
-            .ok_or(OpenError::TooManyLegs)
+        chosen.map(|(worker, _)| worker).ok_or(OpenError::TooManyLegs)
     }
 
     fn forget(&mut self, leg: LegKey) {
@@ -669,24 +576,14 @@ impl Inner {
     ) -> Result<OpenLeg, OpenError> {
         let rtp_port = lease.port();
         let adopted = Box::new(Leg::new(leg, sockets, lease));
-        self.send(worker, Command::Adopt(adopted))
-            .map_err(|refused| match refused {
-                MediaError::Overloaded => OpenError::Overloaded,
-                _ => OpenError::Stopped,
-            })?;
-        let entry = Entry {
-            worker,
-            codec: None,
-            takes_digits: false,
-            is_protected: false,
-            audio: Weak::new(),
-        };
+        self.send(worker, Command::Adopt(adopted)).map_err(|refused| match refused {
+            MediaError::Overloaded => OpenError::Overloaded,
+            _ => OpenError::Stopped,
+        })?;
+        let entry = Entry { worker, codec: None, takes_digits: false, is_protected: false, audio: Weak::new() };
         directory.legs.insert(leg, entry);
         self.count_leg(directory, worker);
-        Ok(OpenLeg {
-            rtp_port,
-            rtcp_port: rtp_port + 1,
-        })
+        Ok(OpenLeg { rtp_port, rtcp_port: rtp_port + 1 })
     }
 
     /// The rings of these legs, each once. Their workers fill them from now on.
@@ -718,13 +615,7 @@ impl Inner {
 
     /// Moves a leg between workers. The directory's lock is held throughout, so earlier commands
     /// reach the leg at the old worker and later ones at the new worker.
-    fn relocate(
-        &self,
-        directory: &mut Directory,
-        leg: LegKey,
-        source: usize,
-        target: usize,
-    ) -> Result<(), MediaError> {
+    fn relocate(&self, directory: &mut Directory, leg: LegKey, source: usize, target: usize) -> Result<(), MediaError> {
         let (reply, answer) = bounded(1);
         self.send_surely(source, Command::Release(leg, reply))?;
         // No time limit: giving up here would lose the leg between two workers.
@@ -750,13 +641,10 @@ impl Inner {
     fn send(&self, worker: usize, command: Command) -> Result<(), MediaError> {
         let handle = self.workers.get(worker).ok_or(MediaError::Stopped)?;
         let may_wait = handle.lets_wait(&command);
-        handle
-            .commands
-            .try_send(command)
-            .map_err(|refused| match refused {
-                TrySendError::Full(_) => MediaError::Overloaded,
-                TrySendError::Disconnected(_) => MediaError::Stopped,
-            })?;
+        handle.commands.try_send(command).map_err(|refused| match refused {
+            TrySendError::Full(_) => MediaError::Overloaded,
+            TrySendError::Disconnected(_) => MediaError::Stopped,
+        })?;
         if !may_wait || handle.totals.has_offloads() {
             handle.waker.wake();
         }
@@ -770,10 +658,7 @@ impl Inner {
         let handle = self.workers.get(worker).ok_or(MediaError::Stopped)?;
         // A worker with a full queue was woken for what is in it.
         let may_wait = handle.lets_wait(&command);
-        handle
-            .commands
-            .send(command)
-            .map_err(|_| MediaError::Stopped)?;
+        handle.commands.send(command).map_err(|_| MediaError::Stopped)?;
         if !may_wait || handle.totals.has_offloads() {
             handle.waker.wake();
         }
@@ -812,10 +697,7 @@ mod tests {
 
     #[test]
     fn legs_of_a_call_share_a_worker_and_calls_use_all() {
-        let directory = Directory {
-            load: vec![7, 0, 3, limits::LEGS_PER_WORKER_MAX],
-            ..Directory::default()
-        };
+        let directory = Directory { load: vec![7, 0, 3, limits::LEGS_PER_WORKER_MAX], ..Directory::default() };
         let mut used = [false; 4];
         for call in (0..1_000).map(|index| Some(index << 16)) {
             let legs = [LegKey(1), LegKey(2)].map(|key| NewLeg { key, call });

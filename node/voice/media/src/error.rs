@@ -46,10 +46,7 @@ pub enum OpenError {
     #[error("RTP port {0} is not an even port of the configured range")]
     PortOutOfRange(u16),
     #[error("cannot bind RTP socket {address}: {source}")]
-    Bind {
-        address: SocketAddr,
-        source: io::Error,
-    },
+    Bind { address: SocketAddr, source: io::Error },
     /// Too many local addresses have open legs.
     #[error("more than {max} local addresses", max = crate::limits::LOCAL_ADDRESSES_MAX)]
     TooManyAddresses,

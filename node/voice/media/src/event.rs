@@ -72,14 +72,25 @@ pub enum Event {
         packets_received: u64,
     },
     /// Audio is received again after `AudioMissing` or `NoAudio`, or none is expected any more.
-    AudioBack { leg: LegKey },
+    AudioBack {
+        leg: LegKey,
+    },
     /// The sequence numbers of an encrypted stream from the phone have begun anew. Another machine has to know
     /// the count to go on with the leg ([`crate::Engine::restore_rollovers`]).
-    RolledOver { leg: LegKey, rollover: Rollover },
+    RolledOver {
+        leg: LegKey,
+        rollover: Rollover,
+    },
     /// The figures of a leg, every five seconds.
-    Measured { leg: LegKey, stats: LegStats },
+    Measured {
+        leg: LegKey,
+        stats: LegStats,
+    },
     /// The leg is closed and its ports are free.
-    Closed { leg: LegKey, stats: LegStats },
+    Closed {
+        leg: LegKey,
+        stats: LegStats,
+    },
 }
 
 impl Event {

@@ -62,11 +62,7 @@ const fn encode_mu(sample: i16) -> u8 {
     let wide = sample as i32;
     let sign = if wide < 0 { 0x80 } else { 0 };
     let magnitude = if wide < 0 { -wide } else { wide };
-    let biased = (if magnitude > MU_CLIP {
-        MU_CLIP
-    } else {
-        magnitude
-    }) + MU_BIAS;
+    let biased = (if magnitude > MU_CLIP { MU_CLIP } else { magnitude }) + MU_BIAS;
     // The segment is the place of the highest bit above bit 7.
     let segment = 24 - biased.leading_zeros() as i32;
     let mantissa = (biased >> (segment + 3)) & 0x0f;
@@ -76,11 +72,7 @@ const fn encode_mu(sample: i16) -> u8 {
 const fn encode_a(sample: i16) -> u8 {
     // Thirteen bits count; negative values are mirrored so that -1 falls into the lowest step.
     let wide = (sample as i32) >> 3;
-    let (mask, magnitude) = if wide >= 0 {
-        (0xd5, wide)
-    } else {
-        (0x55, -wide - 1)
-    };
+    let (mask, magnitude) = if wide >= 0 { (0xd5, wide) } else { (0x55, -wide - 1) };
     let byte = if magnitude < 32 {
         magnitude >> 1
     } else {
@@ -93,27 +85,15 @@ const fn encode_a(sample: i16) -> u8 {
 const fn decode_mu(byte: u8) -> i16 {
     let value = !byte as i32;
     let magnitude = ((((value & 0x0f) << 3) + MU_BIAS) << ((value & 0x70) >> 4)) - MU_BIAS;
-    (if value & 0x80 != 0 {
-        -magnitude
-    } else {
-        magnitude
-    }) as i16
+    (if value & 0x80 != 0 { -magnitude } else { magnitude }) as i16
 }
 
 const fn decode_a(byte: u8) -> i16 {
     let value = (byte ^ 0x55) as i32;
     let segment = (value & 0x70) >> 4;
     let step = ((value & 0x0f) << 4) + 8;
-    let magnitude = if segment == 0 {
-        step
-    } else {
-        (step + 0x100) << (segment - 1)
-    };
-    (if value & 0x80 != 0 {
-        magnitude
-    } else {
-        -magnitude
-    }) as i16
+    let magnitude = if segment == 0 { step } else { (step + 0x100) << (segment - 1) };
+    (if value & 0x80 != 0 { magnitude } else { -magnitude }) as i16
 }
 
 const fn table_encode_a() -> [u8; 8_192] {
@@ -171,9 +151,7 @@ mod tests {
         let ours = |law| bytes.iter().map(|b| decode(law, *b)).collect::<Vec<_>>();
         let theirs = |decoder: &mut dyn Decoder| {
             let mut linear = vec![0; bytes.len()];
-            decoder
-                .decode_into(&bytes, &mut linear)
-                .expect("as many samples as bytes");
+            decoder.decode_into(&bytes, &mut linear).expect("as many samples as bytes");
             linear
         };
         assert_eq!(theirs(&mut PcmuDecoder::new()), ours(Law::Mu));

@@ -12,8 +12,8 @@ static MIRROR: [i32; 12] = [3, -11, 12, 32, -210, 951, 3_876, -805, 362, -156, 5
 /// The differences at which one code of the lower band ends and the next one begins, in steps of
 /// 1/4096.
 static LEVELS: [i32; 29] = [
-    35, 72, 110, 150, 190, 233, 276, 323, 370, 422, 473, 530, 587, 650, 714, 786, 858, 940, 1_023,
-    1_121, 1_219, 1_339, 1_458, 1_612, 1_765, 1_980, 2_195, 2_557, 2_919,
+    35, 72, 110, 150, 190, 233, 276, 323, 370, 422, 473, 530, 587, 650, 714, 786, 858, 940, 1_023, 1_121, 1_219, 1_339,
+    1_458, 1_612, 1_765, 1_980, 2_195, 2_557, 2_919,
 ];
 /// The same between the two codes of the upper band, on each side of zero.
 const UPPER_LEVEL: i32 = 564;
@@ -21,12 +21,11 @@ const UPPER_LEVEL: i32 = 564;
 /// The values of the lower band's codes, in steps of 1/32768. No encoder sends the first four
 /// codes.
 static LOWER_VALUES: [i32; 64] = [
-    -136, -136, -136, -136, -24_808, -21_904, -19_008, -16_704, -14_984, -13_512, -12_280, -11_192,
-    -10_232, -9_360, -8_576, -7_856, -7_192, -6_576, -6_000, -5_456, -4_944, -4_464, -4_008,
-    -3_576, -3_168, -2_776, -2_400, -2_032, -1_688, -1_360, -1_040, -728, 24_808, 21_904, 19_008,
-    16_704, 14_984, 13_512, 12_280, 11_192, 10_232, 9_360, 8_576, 7_856, 7_192, 6_576, 6_000,
-    5_456, 4_944, 4_464, 4_008, 3_576, 3_168, 2_776, 2_400, 2_032, 1_688, 1_360, 1_040, 728, 432,
-    136, -432, -136,
+    -136, -136, -136, -136, -24_808, -21_904, -19_008, -16_704, -14_984, -13_512, -12_280, -11_192, -10_232, -9_360,
+    -8_576, -7_856, -7_192, -6_576, -6_000, -5_456, -4_944, -4_464, -4_008, -3_576, -3_168, -2_776, -2_400, -2_032,
+    -1_688, -1_360, -1_040, -728, 24_808, 21_904, 19_008, 16_704, 14_984, 13_512, 12_280, 11_192, 10_232, 9_360, 8_576,
+    7_856, 7_192, 6_576, 6_000, 5_456, 4_944, 4_464, 4_008, 3_576, 3_168, 2_776, 2_400, 2_032, 1_688, 1_360, 1_040,
+    728, 432, 136, -432, -136,
 ];
 
 /// The lessons of the lower band, by the first four bits of a code.
@@ -49,18 +48,13 @@ static LOWER_LESSONS: [Lesson; 16] = [
     Lesson(0, -60),
 ];
 /// The lessons of the upper band, by code.
-static UPPER_LESSONS: [Lesson; 4] = [
-    Lesson(-7_408, 798),
-    Lesson(-1_616, -214),
-    Lesson(7_408, 798),
-    Lesson(1_616, -214),
-];
+static UPPER_LESSONS: [Lesson; 4] =
+    [Lesson(-7_408, 798), Lesson(-1_616, -214), Lesson(7_408, 798), Lesson(1_616, -214)];
 
 /// Powers of two from 2^11 to 2^12, 32 to the octave.
 static POWERS: [i32; 32] = [
-    2_048, 2_093, 2_139, 2_186, 2_233, 2_282, 2_332, 2_383, 2_435, 2_489, 2_543, 2_599, 2_656,
-    2_714, 2_774, 2_834, 2_896, 2_960, 3_025, 3_091, 3_158, 3_228, 3_298, 3_371, 3_444, 3_520,
-    3_597, 3_676, 3_756, 3_838, 3_922, 4_008,
+    2_048, 2_093, 2_139, 2_186, 2_233, 2_282, 2_332, 2_383, 2_435, 2_489, 2_543, 2_599, 2_656, 2_714, 2_774, 2_834,
+    2_896, 2_960, 3_025, 3_091, 3_158, 3_228, 3_298, 3_371, 3_444, 3_520, 3_597, 3_676, 3_756, 3_838, 3_922, 4_008,
 ];
 /// Largest logarithms of a step, 2048 to the octave.
 const LOWER_LOG_MAX: i32 = 9 << 11;
@@ -75,11 +69,7 @@ pub(crate) struct Encoder {
 
 impl Encoder {
     pub(crate) fn new() -> Self {
-        Self {
-            mirror: Mirror::default(),
-            lower: Band::new(LOWER_LOG_MAX),
-            upper: Band::new(UPPER_LOG_MAX),
-        }
+        Self { mirror: Mirror::default(), lower: Band::new(LOWER_LOG_MAX), upper: Band::new(UPPER_LOG_MAX) }
     }
 
     /// Encodes two samples, the earlier one first.
@@ -101,11 +91,7 @@ pub(crate) struct Decoder {
 
 impl Decoder {
     pub(crate) fn new() -> Self {
-        Self {
-            mirror: Mirror::default(),
-            lower: Band::new(LOWER_LOG_MAX),
-            upper: Band::new(UPPER_LOG_MAX),
-        }
+        Self { mirror: Mirror::default(), lower: Band::new(LOWER_LOG_MAX), upper: Band::new(UPPER_LOG_MAX) }
     }
 
     /// Decodes only the lower band, to one sample at 8 kHz.
@@ -141,12 +127,9 @@ impl Mirror {
         self.past[11] = pair;
         let taps = MIRROR.iter().zip(MIRROR.iter().rev());
         let all = self.past.iter().zip(taps);
-        all.fold(
-            (0, 0),
-            |(one, other), ([first, second], (tap, mirrored))| {
-                (one + first * tap, other + second * mirrored)
-            },
-        )
+        all.fold((0, 0), |(one, other), ([first, second], (tap, mirrored))| {
+            (one + first * tap, other + second * mirrored)
+        })
     }
 }
 
@@ -218,11 +201,7 @@ impl Band {
     /// On which side of the expected sample this one lies, and how far away.
     fn difference(&self, sample: i32) -> (bool, i32) {
         let difference = limited(sample - self.expected);
-        if difference < 0 {
-            (true, !difference)
-        } else {
-            (false, difference)
-        }
+        if difference < 0 { (true, !difference) } else { (false, difference) }
     }
 
     /// The sample that a code of this value means.
@@ -260,10 +239,7 @@ impl Band {
         let [a, b, c, d, e, ..] = self.differences;
         self.differences = [difference, a, b, c, d, e, 0, 0];
         let taps = self.difference_weights.iter().zip(self.differences);
-        limited(
-            taps.map(|(weight, value)| (i32::from(*weight) * i32::from(value)) >> 14)
-                .sum(),
-        )
+        limited(taps.map(|(weight, value)| (i32::from(*weight) * i32::from(value)) >> 14).sum())
     }
 
     /// Changes how much the last samples count: more if the sums keep their sign, and never so much
@@ -285,9 +261,7 @@ impl Band {
 
 fn weighted(weights: &[i32], values: &[i32]) -> i32 {
     let pairs = weights.iter().zip(values);
-    pairs
-        .map(|(weight, value)| (weight * limited(value * 2)) >> 15)
-        .sum()
+    pairs.map(|(weight, value)| (weight * limited(value * 2)) >> 15).sum()
 }
 
 /// The step with this logarithm. In both bands the largest one is the same.

@@ -48,9 +48,7 @@ fn push<const N: usize>(past: &mut [i16; N], sample: i16) {
 fn halfway(past: &[i16; 16]) -> i16 {
     let (before, after) = past.split_at(8);
     let pairs = before.iter().rev().zip(after).zip(TAPS);
-    let sum: i32 = pairs
-        .map(|((before, after), tap)| (i32::from(*before) + i32::from(*after)) * tap)
-        .sum();
+    let sum: i32 = pairs.map(|((before, after), tap)| (i32::from(*before) + i32::from(*after)) * tap).sum();
     let value = (sum + (1 << 13)) >> 14;
     value.clamp(i32::from(i16::MIN), i32::from(i16::MAX)) as i16
 }
@@ -94,18 +92,13 @@ mod tests {
 
     #[test]
     fn sound_above_the_narrow_band_is_taken_out() {
-        for (hz, wanted) in [
-            (300.0, 9_700.0..10_300.0),
-            (3_400.0, 9_700.0..10_300.0),
-            (4_600.0, 0.0..250.0),
-            (7_000.0, 0.0..250.0),
-        ] {
+        for (hz, wanted) in
+            [(300.0, 9_700.0..10_300.0), (3_400.0, 9_700.0..10_300.0), (4_600.0, 0.0..250.0), (7_000.0, 0.0..250.0)]
+        {
             let mut halver = Downsampler::default();
             let sound = tone(hz, 16_000.0);
             let pairs = sound.chunks_exact(2);
-            let narrow: Vec<i16> = pairs
-                .map(|pair| halver.downsample([pair[0], pair[1]]))
-                .collect();
+            let narrow: Vec<i16> = pairs.map(|pair| halver.downsample([pair[0], pair[1]])).collect();
             let heard = f64::min(hz, 8_000.0 - hz);
             let kept = amplitude(&narrow, heard, 8_000.0);
             assert!(wanted.contains(&kept), "{hz} Hz has {kept}");

@@ -20,13 +20,9 @@ use crate::rtp::Packet;
 use crate::types::{Codec, Digit};
 
 /// Frequencies in Hz: first the rows of the keypad, then its columns.
-const FREQUENCIES: [f32; 8] = [
-    697.0, 770.0, 852.0, 941.0, 1_209.0, 1_336.0, 1_477.0, 1_633.0,
-];
+const FREQUENCIES: [f32; 8] = [697.0, 770.0, 852.0, 941.0, 1_209.0, 1_336.0, 1_477.0, 1_633.0];
 /// The keypad, row by row.
-const KEYPAD: [char; 16] = [
-    '1', '2', '3', 'A', '4', '5', '6', 'B', '7', '8', '9', 'C', '*', '0', '#', 'D',
-];
+const KEYPAD: [char; 16] = ['1', '2', '3', 'A', '4', '5', '6', 'B', '7', '8', '9', 'C', '*', '0', '#', 'D'];
 /// Samples of a block. Its frequencies are told apart as well as the rows need it.
 const BLOCK: u16 = 102;
 /// A packet that is older than the newest by at most this much (0.5 s) was overtaken by others. An older
@@ -186,11 +182,7 @@ impl InbandDtmfDetector {
     fn key_of_block(&mut self) -> Option<Digit> {
         // Squared amplitudes: of all the sound as if it were one tone, and of each frequency.
         let scale = f32::from(BLOCK) / 2.0;
-        let power: u64 = self
-            .block
-            .iter()
-            .map(|sample| u64::from(sample.unsigned_abs()).pow(2))
-            .sum();
+        let power: u64 = self.block.iter().map(|sample| u64::from(sample.unsigned_abs()).pow(2)).sum();
         let all = power as f32 / scale;
         self.filled = 0;
         if all < QUIETEST {
@@ -211,10 +203,8 @@ impl InbandDtmfDetector {
         let (rows, columns) = strengths.split_at(4);
         let (row, low) = strongest(rows)?;
         let (column, high) = strongest(columns)?;
-        let is_key = low.min(high) >= QUIETEST
-            && high <= low * TWIST
-            && low <= high * TWIST
-            && low + high >= all * SHARE;
+        let is_key =
+            low.min(high) >= QUIETEST && high <= low * TWIST && low <= high * TWIST && low + high >= all * SHARE;
         let key = KEYPAD.get(row * 4 + column).filter(|_| is_key)?;
         Digit::from_char(*key)
     }
@@ -231,13 +221,7 @@ fn strongest(group: &[f32]) -> Option<(usize, f32)> {
 
 /// Writes a part of a key's tone that begins `from` samples after the press. The press lasts
 /// `length` samples; silence follows.
-pub(crate) fn write_tone(
-    digit: Digit,
-    from: u32,
-    length: u32,
-    encoder: &mut Encoder,
-    out: &mut [u8],
-) {
+pub(crate) fn write_tone(digit: Digit, from: u32, length: u32, encoder: &mut Encoder, out: &mut [u8]) {
     let key = KEYPAD.iter().position(|key| *key == digit.as_char());
     let key = key.unwrap_or_default();
     let pair = [FREQUENCIES[key / 4], FREQUENCIES[4 + key % 4]];
@@ -246,11 +230,7 @@ pub(crate) fn write_tone(
             let turns = f64::from(hz) * f64::from(at) / f64::from(RATE);
             (std::f64::consts::TAU * turns).sin()
         };
-        let sample = if at < length {
-            pair.into_iter().map(wave).sum::<f64>() * LOUDNESS
-        } else {
-            0.0
-        };
+        let sample = if at < length { pair.into_iter().map(wave).sum::<f64>() * LOUDNESS } else { 0.0 };
         // Within the range of the type by construction, so the cast cannot cut.
         *byte = encoder.encode(sample as i16);
     }
@@ -277,9 +257,7 @@ mod tests {
 
     fn encoded(sound: &[i16]) -> Vec<u8> {
         let samples = sound.iter();
-        samples
-            .map(|sample| g711::encode(Law::A, *sample))
-            .collect()
+        samples.map(|sample| g711::encode(Law::A, *sample)).collect()
     }
 
     /// The presses that are heard in samples.
@@ -334,20 +312,12 @@ mod tests {
             ("one frequency", vec![(row, 8_000.0)]),
             ("too quiet", vec![(row, 200.0), (column, 200.0)]),
             ("much twisted", vec![(row, 1_000.0), (column, 8_000.0)]),
-            (
-                "beside the frequency",
-                vec![(805.0, 8_000.0), (column, 8_000.0)],
-            ),
-            (
-                "with something else",
-                vec![(row, 4_000.0), (column, 4_000.0), (400.0, 6_000.0)],
-            ),
+            ("beside the frequency", vec![(805.0, 8_000.0), (column, 8_000.0)]),
+            ("with something else", vec![(row, 4_000.0), (column, 4_000.0), (400.0, 6_000.0)]),
             ("ringing", vec![(425.0, 9_000.0)]),
             (
                 "a voice at 154 Hz, with parts near 770 and 1,209 Hz",
-                (1..=10_u8)
-                    .map(|n| (f32::from(n) * 154.0, 2_000.0))
-                    .collect(),
+                (1..=10_u8).map(|n| (f32::from(n) * 154.0, 2_000.0)).collect(),
             ),
         ] {
             let mut pcm = tones(&parts, 4_000);
@@ -401,9 +371,7 @@ mod tests {
         for (number, sound) in pcm.chunks(160).enumerate() {
             let bytes = encoded(sound);
             let packet = packet(number * 160, &bytes);
-            ear.feed(Codec::Pcma, &packet, Instant::now(), |key| {
-                panic!("{key:?}")
-            });
+            ear.feed(Codec::Pcma, &packet, Instant::now(), |key| panic!("{key:?}"));
             assert!(!ear.hears_key(), "in packet {number}");
         }
     }
@@ -461,11 +429,7 @@ mod tests {
     fn press_ends_when_the_audio_does() {
         let now = Instant::now();
         let mut ear = InbandDtmfDetector::new();
-        let bytes: Vec<u8> = press('#', 100)
-            .iter()
-            .take(800)
-            .map(|sample| g711::encode(Law::A, *sample))
-            .collect();
+        let bytes: Vec<u8> = press('#', 100).iter().take(800).map(|sample| g711::encode(Law::A, *sample)).collect();
         let packet = packet(0, &bytes);
         ear.feed(Codec::Pcma, &packet, now, |ended| panic!("{ended:?}"));
         assert!(ear.hears_key());

@@ -146,10 +146,7 @@ impl JitterBuffer {
         } else if let Some(packet) = received.decode(&mut self.decoder, &mut self.sound) {
             let (last, length) = self.run;
             let follows = packet.sequence == last.wrapping_add(1);
-            self.run = (
-                packet.sequence,
-                if follows { length.saturating_add(1) } else { 0 },
-            );
+            self.run = (packet.sequence, if follows { length.saturating_add(1) } else { 0 });
             if !received.is_dtmf() {
                 self.place(packet, arrival);
             }
@@ -170,11 +167,7 @@ impl JitterBuffer {
             at = stream.next;
         }
         // A reordered packet that came in time is no reason for more delay.
-        let floor = if arrival.step <= 0 {
-            SPARE / 2
-        } else {
-            i64::MIN
-        };
+        let floor = if arrival.step <= 0 { SPARE / 2 } else { i64::MIN };
         stream.judge((at - now).max(floor), now);
         let most = stream.stretch_limit(sound, at - now);
         let length = length + stream.change(most);
@@ -230,11 +223,7 @@ impl Stream {
         }
         let length = i64::try_from(sound.len()).unwrap_or(0);
         self.owed_for += length;
-        self.quiet_for = if is_quiet(sound) {
-            self.quiet_for + length
-        } else {
-            0
-        };
+        self.quiet_for = if is_quiet(sound) { self.quiet_for + length } else { 0 };
         let is_urgent = self.has_underrun || self.owed < 0 || early < SPARE / 2;
         let is_overdue = |after| is_urgent && self.owed_for > after;
         if self.quiet_for > PAUSE || (self.quiet_for > 0 && is_overdue(DEFERRED / 2)) {
@@ -264,12 +253,7 @@ mod tests {
     const FRAME: u64 = 20_000;
 
     fn receive(buffer: &mut JitterBuffer, packet: Packet<'_>, step: i32, at: Instant) {
-        let arrival = Arrival {
-            at,
-            sent: at,
-            stream: 1,
-            step,
-        };
+        let arrival = Arrival { at, sent: at, stream: 1, step };
         buffer.receive(&ReceivedPacket::Audio(Codec::Pcma, packet), arrival);
     }
 
@@ -282,11 +266,8 @@ mod tests {
         let mut buffer = JitterBuffer::new(Arc::clone(&ring));
         // The tone has 20 samples in a period, so all packets are alike.
         let sample = |n: u64| (n as f64 / 20.0 * TAU).sin() * 8_000.0;
-        let payload: Vec<u8> = (0..ms * 8)
-            .map(|n| g711::encode(Law::A, sample(n) as i16))
-            .collect();
-        let mut arrivals: Vec<(u64, u64)> =
-            (0..count).filter_map(|n| Some((arrives(n)?, n))).collect();
+        let payload: Vec<u8> = (0..ms * 8).map(|n| g711::encode(Law::A, sample(n) as i16)).collect();
+        let mut arrivals: Vec<(u64, u64)> = (0..count).filter_map(|n| Some((arrives(n)?, n))).collect();
         arrivals.sort_unstable();
         let mut arrivals = arrivals.into_iter().peekable();
         let (mut sound, mut early) = (Vec::new(), Vec::new());

@@ -197,18 +197,14 @@ impl RtpLatch {
     /// the SDP.
     fn is_unbound(&self, source: SocketAddr) -> bool {
         let port = self.described.map(|known| known.port());
-        source.ip() == IpAddr::V4(Ipv4Addr::LOCALHOST)
-            && port == Some(source.port())
-            && self.hosts().any(is_here)
+        source.ip() == IpAddr::V4(Ipv4Addr::LOCALHOST) && port == Some(source.port()) && self.hosts().any(is_here)
     }
 
     fn hosts(&self) -> impl Iterator<Item = IpAddr> {
         let counts = matches!(self.reach, AllowedHosts::Described | AllowedHosts::Claimed);
         let described = self.described.filter(|_| counts);
         let former = self.former.filter(|_| counts);
-        [self.signalling, former, described.map(|known| known.ip())]
-            .into_iter()
-            .flatten()
+        [self.signalling, former, described.map(|known| known.ip())].into_iter().flatten()
     }
 
     fn pin(&mut self, source: SocketAddr) -> LatchVerdict {
@@ -233,9 +229,7 @@ fn is_here(host: IpAddr) -> bool {
 /// Turns an IPv4-mapped IPv6 address into the IPv4 address it stands for.
 fn canonical(address: SocketAddr) -> SocketAddr {
     match address.ip() {
-        IpAddr::V6(ip) if ip.to_ipv4_mapped().is_some() => {
-            SocketAddr::new(address.ip().to_canonical(), address.port())
-        }
+        IpAddr::V6(ip) if ip.to_ipv4_mapped().is_some() => SocketAddr::new(address.ip().to_canonical(), address.port()),
         _ => address,
     }
 }
@@ -258,11 +252,7 @@ mod tests {
 
     /// A leg signalled by host 1 whose SDP names `remote`.
     fn media(remote: SocketAddr, reach: AllowedHosts) -> LegMedia {
-        LegMedia {
-            signalling: Some(at(1, 0).ip()),
-            reach,
-            ..LegMedia::new(remote, Codec::Pcmu)
-        }
+        LegMedia { signalling: Some(at(1, 0).ip()), reach, ..LegMedia::new(remote, Codec::Pcmu) }
     }
 
     fn pin(remote: SocketAddr, reach: AllowedHosts) -> RtpLatch {
@@ -292,11 +282,7 @@ mod tests {
 
     #[test]
     fn third_host_is_never_accepted_even_if_the_phone_is_silent() {
-        for reach in [
-            AllowedHosts::Described,
-            AllowedHosts::Signalling,
-            AllowedHosts::Unconfirmed,
-        ] {
+        for reach in [AllowedHosts::Described, AllowedHosts::Signalling, AllowedHosts::Unconfirmed] {
             for remote in [at(1, 7), at(9, 7), "192.168.1.5:4000".parse().expect("one")] {
                 let mut pin = pin(remote, reach);
                 assert_eq!(judge(&mut pin, at(66, 7), 1_000), LatchVerdict::Foreign);
@@ -315,15 +301,9 @@ mod tests {
         judge(&mut elsewhere, at(9, 7), 1);
         assert!(!elsewhere.is_target_unverified());
         elsewhere.apply_sdp(&media(at(9, 8), AllowedHosts::Claimed));
-        assert!(
-            !elsewhere.is_target_unverified(),
-            "it only has another port"
-        );
+        assert!(!elsewhere.is_target_unverified(), "it only has another port");
         elsewhere.apply_sdp(&media(at(66, 7), AllowedHosts::Claimed));
-        assert!(
-            elsewhere.is_target_unverified(),
-            "it names another host now"
-        );
+        assert!(elsewhere.is_target_unverified(), "it names another host now");
         elsewhere.on_rtcp(at(9, 7).ip());
         assert!(elsewhere.is_target_unverified(), "another one reports");
         elsewhere.on_rtcp(at(66, 8).ip());
@@ -333,31 +313,18 @@ mod tests {
     #[test]
     fn silent_far_end_goes_on_hearing_after_a_takeover() {
         let mut taken_over = RtpLatch::new();
-        let goes_on = |remote| LegMedia {
-            goes_on: true,
-            ..media(remote, AllowedHosts::Claimed)
-        };
+        let goes_on = |remote| LegMedia { goes_on: true, ..media(remote, AllowedHosts::Claimed) };
         taken_over.apply_sdp(&goes_on(at(9, 7)));
         assert!(!taken_over.is_target_unverified());
         taken_over.apply_sdp(&goes_on(at(66, 7)));
-        assert!(
-            taken_over.is_target_unverified(),
-            "it names another host now"
-        );
+        assert!(taken_over.is_target_unverified(), "it names another host now");
     }
 
     #[test]
     fn port_behind_a_nat_is_learnt_by_five_packets_in_a_row() {
-        let mut pin = pin(
-            "192.168.1.5:4000".parse().expect("one"),
-            AllowedHosts::Described,
-        );
+        let mut pin = pin("192.168.1.5:4000".parse().expect("one"), AllowedHosts::Described);
         assert_eq!(judge(&mut pin, at(1, 2), 4), LatchVerdict::Wait);
-        assert_eq!(
-            judge(&mut pin, at(1, 3), 1),
-            LatchVerdict::Wait,
-            "counts anew"
-        );
+        assert_eq!(judge(&mut pin, at(1, 3), 1), LatchVerdict::Wait, "counts anew");
         assert_eq!(judge(&mut pin, at(1, 2), 4), LatchVerdict::Wait);
         assert_eq!(judge(&mut pin, at(1, 2), 1), LatchVerdict::Pinned);
         assert_eq!(pin.target(), Some(at(1, 2)));
@@ -380,10 +347,7 @@ mod tests {
         for described in [at(1, 1), at(9, 1)] {
             let mut pin = pin(described, AllowedHosts::Claimed);
             judge(&mut pin, at(1, 1), LATCH);
-            pin.apply_sdp(&LegMedia {
-                signalling: Some(at(2, 0).ip()),
-                ..media(described, AllowedHosts::Claimed)
-            });
+            pin.apply_sdp(&LegMedia { signalling: Some(at(2, 0).ip()), ..media(described, AllowedHosts::Claimed) });
             let many = limits::MOVED_PORT_PACKETS;
             assert_eq!(judge(&mut pin, at(1, 1), 1), LatchVerdict::Accept);
             assert_eq!(judge(&mut pin, at(66, 1), many), LatchVerdict::Foreign);
@@ -424,11 +388,7 @@ mod tests {
     fn hold_without_an_address_keeps_the_source() {
         let mut pin = pin(at(9, 1), AllowedHosts::Described);
         judge(&mut pin, at(9, 1), 1);
-        let held = LegMedia {
-            remote: None,
-            send: false,
-            ..media(at(9, 1), AllowedHosts::Described)
-        };
+        let held = LegMedia { remote: None, send: false, ..media(at(9, 1), AllowedHosts::Described) };
         assert!(!pin.apply_sdp(&held));
         assert_eq!(judge(&mut pin, at(9, 1), 1), LatchVerdict::Accept);
         assert!(!pin.apply_sdp(&media(at(9, 1), AllowedHosts::Described)));
@@ -440,28 +400,16 @@ mod tests {
         let loopback = |host: u8, port: u16| SocketAddr::from(([127, 0, 0, host], port));
         let mut pin = RtpLatch::new();
         pin.apply_sdp(&LegMedia::new(loopback(71, 4_000), Codec::Pcmu));
-        assert_eq!(
-            judge(&mut pin, loopback(66, 4_000), 99),
-            LatchVerdict::Foreign
-        );
-        assert_eq!(
-            judge(&mut pin, loopback(1, 4_002), 99),
-            LatchVerdict::Foreign
-        );
-        assert_eq!(
-            judge(&mut pin, loopback(1, 4_000), LATCH),
-            LatchVerdict::Pinned
-        );
+        assert_eq!(judge(&mut pin, loopback(66, 4_000), 99), LatchVerdict::Foreign);
+        assert_eq!(judge(&mut pin, loopback(1, 4_002), 99), LatchVerdict::Foreign);
+        assert_eq!(judge(&mut pin, loopback(1, 4_000), LATCH), LatchVerdict::Pinned);
     }
 
     #[test]
     fn browser_is_sent_sound_where_it_wants_it() {
         let mut pin = RtpLatch::new();
         pin.enable_ice();
-        let browser = LegMedia {
-            remote: None,
-            ..media(at(1, 1), AllowedHosts::Claimed)
-        };
+        let browser = LegMedia { remote: None, ..media(at(1, 1), AllowedHosts::Claimed) };
         assert!(!pin.apply_sdp(&browser));
         assert!(!pin.is_target_unverified(), "it proves where it is");
         // After a takeover its sound comes first.

@@ -256,15 +256,13 @@ impl Leg {
             sink.emit(Event::AudioBack { leg: self.key });
         }
         if media.keys == DtmfTransport::Tones {
-            self.ear
-                .get_or_insert_with(|| Box::new(InbandDtmfDetector::new()));
+            self.ear.get_or_insert_with(|| Box::new(InbandDtmfDetector::new()));
         } else {
             self.ear = None;
         }
         self.digits_received.set_clock_rate(media.dtmf_clock_rate);
         self.next_report.get_or_insert(now + limits::RTCP_INTERVAL);
-        self.next_measure
-            .get_or_insert(now + limits::MEASURE_INTERVAL / 2);
+        self.next_measure.get_or_insert(now + limits::MEASURE_INTERVAL / 2);
         self.encoder.set_codec(media.codec);
         self.pauses.on_renegotiation();
         self.media = Some(media);
@@ -288,20 +286,13 @@ impl Leg {
 
     pub(crate) fn stop_playing(&mut self, complete: bool, sink: &mut LegEventSink) {
         if let Some(player) = self.player.take() {
-            sink.emit(Event::PlayEnded {
-                leg: self.key,
-                token: player.token(),
-                complete,
-            });
+            sink.emit(Event::PlayEnded { leg: self.key, token: player.token(), complete });
         }
     }
 
     /// True while the leg has something of its own to send, instead of what is relayed to it.
     fn active(&self) -> bool {
-        self.player.is_some()
-            || self.ringback.is_some()
-            || self.mix.is_some()
-            || self.digits.is_busy()
+        self.player.is_some() || self.ringback.is_some() || self.mix.is_some() || self.digits.is_busy()
     }
 
     /// True while the leg sends frames at its own pace.
@@ -370,9 +361,7 @@ impl Leg {
         }
         Some(match codec {
             // Some phones send a key as a tone as well. The other party must not get it twice.
-            Some(codec) if self.digits_received.is_digit_active() => {
-                ReceivedPacket::Muted(codec, packet)
-            }
+            Some(codec) if self.digits_received.is_digit_active() => ReceivedPacket::Muted(codec, packet),
             Some(codec) if tone == Some(InbandDtmf::Held) => ReceivedPacket::Muted(codec, packet),
             Some(codec) if tone == Some(InbandDtmf::Passes) => ReceivedPacket::Tone(codec, packet),
             Some(codec) => ReceivedPacket::Audio(codec, packet),
@@ -382,19 +371,11 @@ impl Leg {
     }
 
     /// Judges the source of a packet, and learns from it. False if the packet is to be dropped.
-    fn is_from_phone(
-        &mut self,
-        source: SocketAddr,
-        latch_packets: u32,
-        sink: &mut LegEventSink,
-    ) -> bool {
+    fn is_from_phone(&mut self, source: SocketAddr, latch_packets: u32, sink: &mut LegEventSink) -> bool {
         match self.pin.check_source(source, latch_packets) {
             LatchVerdict::Accept => true,
             LatchVerdict::Pinned => {
-                sink.emit(Event::FirstPacket {
-                    leg: self.key,
-                    source,
-                });
+                sink.emit(Event::FirstPacket { leg: self.key, source });
                 true
             }
             LatchVerdict::Wait => false,
@@ -406,13 +387,7 @@ impl Leg {
         }
     }
 
-    fn count_received(
-        &mut self,
-        packet: &Packet<'_>,
-        audio: bool,
-        now: Instant,
-        sink: &mut LegEventSink,
-    ) {
+    fn count_received(&mut self, packet: &Packet<'_>, audio: bool, now: Instant, sink: &mut LegEventSink) {
         let bytes = u64::try_from(packet.payload.len()).unwrap_or(0);
         self.keepalive = None;
         self.figures.packets_received += 1;
@@ -424,23 +399,10 @@ impl Leg {
         if audio && bytes > 0 {
             self.delay = self.transit.observe(packet.timestamp, now);
         }
-        self.step = self.reception.record_packet(
-            packet.ssrc,
-            packet.sequence,
-            packet.timestamp,
-            audio,
-            now,
-        );
-        let pause = self
-            .last_received
-            .replace(now)
-            .map(|last| now.saturating_duration_since(last));
+        self.step = self.reception.record_packet(packet.ssrc, packet.sequence, packet.timestamp, audio, now);
+        let pause = self.last_received.replace(now).map(|last| now.saturating_duration_since(last));
         let goes_on = pause.is_some_and(|pause| pause < limits::YIELD_AFTER);
-        self.steady = if goes_on {
-            self.steady.saturating_add(1)
-        } else {
-            1
-        };
+        self.steady = if goes_on { self.steady.saturating_add(1) } else { 1 };
         self.is_there(now, sink);
     }
 
@@ -468,9 +430,7 @@ impl Leg {
     /// True if the phone has probably moved to another node without this node's knowledge. It
     /// must not hear two nodes at once. Its next packet to this node ends this state.
     fn has_moved(&self, now: Instant, rules: &LegSettings) -> bool {
-        let pause = self
-            .last_received
-            .map(|last| now.saturating_duration_since(last));
+        let pause = self.last_received.map(|last| now.saturating_duration_since(last));
         rules.in_doubt.load(Ordering::Relaxed)
             && self.fax_since.is_none()
             && self.steady >= limits::STEADY_PACKETS
@@ -525,11 +485,7 @@ impl Leg {
             return;
         };
         let samples = u32::try_from(received.sample_count()).unwrap_or(160);
-        let relayed = RelayedPacket {
-            audio,
-            stream,
-            ..from.relayed_packet(packet, samples)
-        };
+        let relayed = RelayedPacket { audio, stream, ..from.relayed_packet(packet, samples) };
         let Some(place) = self.outgoing.relay(&relayed, now) else {
             return;
         };
@@ -559,13 +515,11 @@ impl Leg {
             }
             ReceivedPacket::Audio(codec, packet) | ReceivedPacket::Tone(codec, packet) => {
                 sink.tally.packets_transcoded += u64::from(!codec.is_relay_compatible(media.codec));
-                self.encoder
-                    .relay(*codec, packet.payload, body, &mut self.decoder)
+                self.encoder.relay(*codec, packet.payload, body, &mut self.decoder)
             }
             ReceivedPacket::Lost(packet) => {
                 sink.tally.packets_transcoded += 1;
-                self.encoder
-                    .relay_fec(packet.payload, body, &mut self.decoder)
+                self.encoder.relay_fec(packet.payload, body, &mut self.decoder)
             }
             ReceivedPacket::Event(clock_rate, packet) => {
                 let length = coder::copy_payload(packet.payload, body);
@@ -699,8 +653,7 @@ impl Leg {
     }
 
     fn steps(&self) -> u32 {
-        self.media
-            .map_or(1, |media| clock::rate_ratio(media.codec.clock_rate()))
+        self.media.map_or(1, |media| clock::rate_ratio(media.codec.clock_rate()))
     }
 
     fn count_sent(&mut self, sent: bool, bytes: usize, sink: &mut LegEventSink) {
@@ -736,13 +689,7 @@ impl Leg {
 
     /// The slow round: digits whose end was lost, silence, figures, RTCP reports, audio that no mix
     /// needs.
-    pub(crate) fn housekeep(
-        &mut self,
-        now: Instant,
-        rules: &LegSettings,
-        clock: &NtpClock,
-        sink: &mut LegEventSink,
-    ) {
+    pub(crate) fn housekeep(&mut self, now: Instant, rules: &LegSettings, clock: &NtpClock, sink: &mut LegEventSink) {
         self.maintain_buffers(now);
         self.credit.refill(now);
         self.tick_dtls(now);
@@ -755,11 +702,7 @@ impl Leg {
             if quiet >= rules.no_audio_after {
                 self.silent = true;
                 let for_ms = u64::try_from(quiet.as_millis()).unwrap_or(u64::MAX);
-                sink.emit(Event::NoAudio {
-                    leg: self.key,
-                    for_ms,
-                    packets_received: self.figures.packets_received,
-                });
+                sink.emit(Event::NoAudio { leg: self.key, for_ms, packets_received: self.figures.packets_received });
             }
         }
         if self.next_report.is_some_and(|at| now >= at) {
@@ -768,10 +711,7 @@ impl Leg {
         }
         if self.next_measure.is_some_and(|at| now >= at) {
             self.next_measure = Some(now + limits::MEASURE_INTERVAL);
-            sink.emit(Event::Measured {
-                leg: self.key,
-                stats: self.stats(),
-            });
+            sink.emit(Event::Measured { leg: self.key, stats: self.stats() });
         }
     }
 
@@ -791,10 +731,7 @@ impl Leg {
 }
 
 fn put(header: &Header, payload: &[u8], buffer: &mut [u8]) -> Option<usize> {
-    header
-        .write(buffer)?
-        .get_mut(..payload.len())?
-        .copy_from_slice(payload);
+    header.write(buffer)?.get_mut(..payload.len())?.copy_from_slice(payload);
     Some(crate::rtp::HEADER + payload.len())
 }
 

@@ -110,8 +110,8 @@ pub use strowger_types::srtp::{MasterKey, Rollover, SrtpKeys, Suite};
 pub use tone::Tone;
 pub use tone_zone::ToneZone;
 pub use types::{
-    AllowedHosts, Codec, Digit, DtmfTransport, EngineConfig, LegKey, LegMedia, NewLeg, OpenLeg,
-    PlayToken, PortPriority, Repeat, Ringback,
+    AllowedHosts, Codec, Digit, DtmfTransport, EngineConfig, LegKey, LegMedia, NewLeg, OpenLeg, PlayToken,
+    PortPriority, Repeat, Ringback,
 };
 
 pub use self::webrtc::WebRtcParams;

@@ -79,8 +79,7 @@ pub const REORDER_LIVE: RangeInclusive<Duration> = Duration::ZERO..=Duration::fr
 pub const REORDER_INITIAL: Duration = Duration::from_millis(20);
 
 /// How long a recording waits for a missing packet. Packets that are still held when it stops are lost.
-pub const REORDER_RECORDING: RangeInclusive<Duration> =
-    Duration::from_millis(100)..=Duration::from_millis(500);
+pub const REORDER_RECORDING: RangeInclusive<Duration> = Duration::from_millis(100)..=Duration::from_millis(500);
 
 /// Packets held after a gap. At the limit the gap counts as loss.
 pub const REORDER_PACKETS: usize = 64;
@@ -112,8 +111,7 @@ pub const UNHEARD_PACKETS: u32 = 250;
 pub const UNHEARD_EVERY: Duration = Duration::from_secs(1);
 
 /// The time without RTP in either direction before a burst of keep-alives. It doubles up to the 15 s of RFC 6263.
-pub const KEEPALIVE_INTERVAL: RangeInclusive<Duration> =
-    Duration::from_millis(500)..=Duration::from_secs(15);
+pub const KEEPALIVE_INTERVAL: RangeInclusive<Duration> = Duration::from_millis(500)..=Duration::from_secs(15);
 
 /// Packets in such a burst. Receivers may latch only after several in sequence (RFC 3550 A.1).
 pub const KEEPALIVE_PACKETS: u32 = 10;

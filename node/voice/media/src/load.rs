@@ -37,11 +37,7 @@ pub(crate) struct LoadMeter {
 impl LoadMeter {
     pub(crate) fn start(now: Instant) -> Self {
         let cpu_time = clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID);
-        Self {
-            since: now,
-            percent: 0,
-            cpu_time: cpu_time.map_or(Duration::ZERO, Duration::from),
-        }
+        Self { since: now, percent: 0, cpu_time: cpu_time.map_or(Duration::ZERO, Duration::from) }
     }
 
     /// The recent peak load in percent, once for each [`limits::LOAD_WINDOW`].
@@ -70,8 +66,7 @@ impl Reservations {
 
     /// The load they will add to each of `workers` threads.
     pub(crate) fn percent(&mut self, workers: usize, now: Instant) -> u32 {
-        self.0
-            .retain(|at| now.saturating_duration_since(*at) < limits::LOAD_WINDOW * 2);
+        self.0.retain(|at| now.saturating_duration_since(*at) < limits::LOAD_WINDOW * 2);
         let reserved = self.0.len() * limits::TRANSCODING_RESERVED_PERCENT;
         u32::try_from(reserved / workers.max(1)).unwrap_or(u32::MAX)
     }

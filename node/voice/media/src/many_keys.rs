@@ -177,11 +177,7 @@ fn relayed(packets: &[Sent], start: Instant) -> Vec<Sent> {
             audio,
         };
         let place = outgoing.relay(&relayed, start + packet.after)?;
-        Some(Sent {
-            sequence: place.sequence,
-            timestamp: place.timestamp,
-            ..*packet
-        })
+        Some(Sent { sequence: place.sequence, timestamp: place.timestamp, ..*packet })
     };
     packets.iter().filter_map(pass).collect()
 }
@@ -195,11 +191,7 @@ fn made(presses: &[Press], start: Instant) -> Vec<Sent> {
         while let Some(frame) = sender.next_frame(SAMPLES) {
             after += Duration::from_millis(u64::from(PACKET_MS));
             match frame {
-                DtmfFrame::Event {
-                    payload,
-                    span,
-                    first,
-                } => {
+                DtmfFrame::Event { payload, span, first } => {
                     let place = if first {
                         outgoing.next_frame(SAMPLES, start + after)
                     } else {
@@ -255,14 +247,7 @@ fn heard_in(sound: &[u8], mut is_lost: impl FnMut() -> bool) -> String {
     let start = Instant::now();
     let mut timestamp = u32::MAX - 100_000;
     for payload in sound.chunks(160) {
-        let packet = Packet {
-            marker: false,
-            payload_type: 8,
-            sequence: 0,
-            timestamp,
-            ssrc: SSRC,
-            payload,
-        };
+        let packet = Packet { marker: false, payload_type: 8, sequence: 0, timestamp, ssrc: SSRC, payload };
         timestamp = timestamp.wrapping_add(SAMPLES);
         if !is_lost() {
             let note = |(digit, _): (Digit, u32)| heard.push(digit.as_char());

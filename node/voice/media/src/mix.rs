@@ -23,9 +23,7 @@ pub(crate) struct Mix {
 
 impl Mix {
     pub(crate) fn new(sources: Vec<Arc<AudioRing>>) -> Self {
-        Self {
-            sources: sources.into_boxed_slice(),
-        }
+        Self { sources: sources.into_boxed_slice() }
     }
 
     /// Fills a frame with the sound up to a time.
@@ -76,12 +74,7 @@ mod tests {
         let [a, b, c] = [1_000, 300, -50].map(|value| source(start, value));
         let until = start + Duration::from_millis(60);
         let mut encoder = Encoder::new(Codec::Pcma);
-        for (sources, sum) in [
-            (vec![&a, &b], 1_300),
-            (vec![&a, &c], 950),
-            (vec![&a, &b, &c], 1_250),
-            (vec![], 0),
-        ] {
+        for (sources, sum) in [(vec![&a, &b], 1_300), (vec![&a, &c], 950), (vec![&a, &b, &c], 1_250), (vec![], 0)] {
             let mix = Mix::new(sources.into_iter().cloned().collect());
             for length in [160, FRAME_MAX] {
                 let mut frame = vec![0; length];

@@ -43,9 +43,7 @@ pub(crate) fn read(bytes: &[u8]) -> Result<Vec<i16>, ClipError> {
         OggReadError::ReadError(_) => "unexpected end of file".to_owned(),
         _ => why.to_string(),
     };
-    let head = packets
-        .read_packet()
-        .map_err(|why| fault(0, &unread(&why)))?;
+    let head = packets.read_packet().map_err(|why| fault(0, &unread(&why)))?;
     let head = head.map(|packet| packet.data).unwrap_or_default();
     let (before, mut decoder) = begin(&head)?;
     let (mut sound, mut part) = (Vec::new(), [0; PACKET_MAX]);
@@ -95,8 +93,7 @@ fn begin(head: &[u8]) -> Result<(usize, Decoder), ClipError> {
     if !(1..=2).contains(&byte(9)) || byte(18) != 0 {
         return Err(unsupported("channels", 9));
     }
-    let before =
-        u32::from(u16::from_le_bytes([byte(10), byte(11)])) / clock::rate_ratio(CLOCK_RATE);
+    let before = u32::from(u16::from_le_bytes([byte(10), byte(11)])) / clock::rate_ratio(CLOCK_RATE);
     let gain = i32::from(i16::from_le_bytes([byte(16), byte(17)]));
     let decoder = Decoder::new(SAMPLE_RATE, Channels::Mono).and_then(|mut decoder| {
         decoder.set_gain(gain)?;
@@ -139,10 +136,7 @@ impl OpusWriter {
     /// (RFC 7845 §5.2). `serial` is the random number of its Ogg stream.
     pub fn with_comments(comments: &[String], serial: u32) -> io::Result<Self> {
         let (encoder, before) = encoder().map_err(io::Error::other)?;
-        let mut pages = Pages {
-            writer: PacketWriter::new(Vec::new()),
-            serial,
-        };
+        let mut pages = Pages { writer: PacketWriter::new(Vec::new()), serial };
         let skipped = u16::try_from(before * clock::rate_ratio(CLOCK_RATE)).unwrap_or(0);
         let mut head = b"OpusHead\x01\x02".to_vec();
         head.extend(skipped.to_le_bytes());
@@ -161,14 +155,7 @@ impl OpusWriter {
             tags.extend(comment.bytes());
         }
         pages.add(tags, PacketWriteEndInfo::EndPage, 0)?;
-        Ok(Self {
-            encoder,
-            pages,
-            waiting: Vec::new(),
-            before: u64::from(before),
-            samples: 0,
-            packets: 0,
-        })
+        Ok(Self { encoder, pages, waiting: Vec::new(), before: u64::from(before), samples: 0, packets: 0 })
     }
 
     /// Adds sound: a sample for each channel in turn. Returns the next bytes of the file, perhaps none.
@@ -234,10 +221,7 @@ impl OpusReader {
         let (pre_skip, _) = begin(&head.data).map_err(io::Error::other)?;
         let audio = std::iter::from_fn(|| reader.read_packet().transpose()).skip(1);
         let packets = audio.map(|packet| Ok(packet.map_err(io::Error::other)?.data));
-        Ok(Self {
-            packets: packets.collect::<io::Result<_>>()?,
-            pre_skip,
-        })
+        Ok(Self { packets: packets.collect::<io::Result<_>>()?, pre_skip })
     }
 
     /// `count` samples per channel from sample `first` on, interleaved in A-law like a passage.
@@ -251,12 +235,7 @@ impl OpusReader {
             decoder.decode(packet, &mut frame, false).ok()?;
             audio.extend(frame.map(|sample| g711::encode(Law::A, sample)));
         }
-        Some(
-            audio
-                .get(2 * (first - start * FRAME)..)?
-                .get(..2 * count)?
-                .to_vec(),
-        )
+        Some(audio.get(2 * (first - start * FRAME)..)?.get(..2 * count)?.to_vec())
     }
 }
 
@@ -335,10 +314,7 @@ mod tests {
         let whole = file(&vec![1_000; 40_000]);
         let cut = read(&whole[..whole.len() / 2]).expect_err("cut off");
         let cut = cut.to_string();
-        assert!(
-            cut.contains(" s of audio: ") && !cut.contains("0.000"),
-            "{cut}"
-        );
+        assert!(cut.contains(" s of audio: ") && !cut.contains("0.000"), "{cut}");
         let mut changed = whole;
         // A byte of the last packet.
         let place = changed.len() - 1;

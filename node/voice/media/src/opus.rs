@@ -34,11 +34,7 @@ pub(crate) struct Encoder {
 
 impl Encoder {
     pub(crate) fn new() -> Self {
-        Self {
-            state: encoder().ok(),
-            joiner: None,
-            sound: Vec::with_capacity(PACKET_MAX),
-        }
+        Self { state: encoder().ok(), joiner: None, sound: Vec::with_capacity(PACKET_MAX) }
     }
 
     /// Adds a sample to the next packet. What is too long for one is dropped.
@@ -106,9 +102,7 @@ pub(crate) struct Decoder {
 
 impl Decoder {
     pub(crate) fn new() -> Self {
-        Self {
-            state: ::opus::Decoder::new(SAMPLE_RATE, Channels::Mono).ok(),
-        }
+        Self { state: ::opus::Decoder::new(SAMPLE_RATE, Channels::Mono).ok() }
     }
 
     /// Reads a packet. The sound of a damaged one is guessed from the sound before it.

@@ -88,15 +88,7 @@ pub(crate) struct RelayedPacket {
 
 impl OutgoingStream {
     pub(crate) fn new(ssrc: u32, sequence: u16, timestamp: u32) -> Self {
-        Self {
-            ssrc,
-            sequence,
-            timestamp,
-            at: None,
-            frame: 160,
-            feed: Feed::Nothing,
-            first: None,
-        }
+        Self { ssrc, sequence, timestamp, at: None, frame: 160, feed: Feed::Nothing, first: None }
     }
 
     pub(crate) fn ssrc(&self) -> u32 {
@@ -129,22 +121,14 @@ impl OutgoingStream {
     /// Places the next frame that we originate; `samples` long, and due at this time.
     pub(crate) fn next_frame(&mut self, samples: u32, due: Instant) -> RtpPosition {
         let first = !matches!(self.feed, Feed::Own);
-        let timestamp = if first {
-            self.fresh(due)
-        } else {
-            self.timestamp.wrapping_add(self.frame)
-        };
+        let timestamp = if first { self.fresh(due) } else { self.timestamp.wrapping_add(self.frame) };
         self.feed = Feed::Own;
         self.frame = samples;
         self.timestamp = timestamp;
         self.at = Some(due);
         self.first.get_or_insert((timestamp, due));
         self.sequence = self.sequence.wrapping_add(1);
-        RtpPosition {
-            sequence: self.sequence,
-            timestamp,
-            first,
-        }
+        RtpPosition { sequence: self.sequence, timestamp, first }
     }
 
     /// Places a further packet of the telephone event begun with [`OutgoingStream::next_frame`]: the timestamp
@@ -154,11 +138,7 @@ impl OutgoingStream {
         self.sequence = self.sequence.wrapping_add(1);
         self.frame = samples;
         self.at = Some(due);
-        RtpPosition {
-            sequence: self.sequence,
-            timestamp: self.timestamp,
-            first: false,
-        }
+        RtpPosition { sequence: self.sequence, timestamp: self.timestamp, first: false }
     }
 
     /// True if the first frame of a noise is not needed yet, because the stream is ahead of the time: somebody spoke
@@ -202,9 +182,7 @@ impl OutgoingStream {
                 relay.advanced = 0;
             } else if step > 0 {
                 relay.highest = packet.sequence;
-                relay.advanced = relay
-                    .advanced
-                    .saturating_add(u32::from(step.unsigned_abs()));
+                relay.advanced = relay.advanced.saturating_add(u32::from(step.unsigned_abs()));
             } else if u32::from(step.unsigned_abs()) > relay.advanced {
                 return None;
             }
@@ -219,11 +197,7 @@ impl OutgoingStream {
             }
             let leaps = timestamp != self.timestamp.wrapping_add(self.frame);
             self.note(sequence, timestamp, packet.samples, now);
-            return Some(RtpPosition {
-                sequence,
-                timestamp,
-                first: resumes && packet.audio && leaps,
-            });
+            return Some(RtpPosition { sequence, timestamp, first: resumes && packet.audio && leaps });
         }
         Some(self.begin_relay(packet, now))
     }
@@ -258,11 +232,7 @@ impl OutgoingStream {
             event,
         });
         self.note(sequence, timestamp, packet.samples, now);
-        RtpPosition {
-            sequence,
-            timestamp,
-            first,
-        }
+        RtpPosition { sequence, timestamp, first }
     }
 
     /// The place that the packet behind this one will get, if it follows without a gap. `None` unless this one is the
@@ -275,10 +245,7 @@ impl OutgoingStream {
         let is_last = last == (packet.from, packet.count, packet.stream, packet.sequence);
         let timestamp = packet.timestamp.wrapping_add(packet.samples);
         (is_last && !relay.has_withheld).then_some(RtpPosition {
-            sequence: packet
-                .sequence
-                .wrapping_add(relay.sequence_offset)
-                .wrapping_add(1),
+            sequence: packet.sequence.wrapping_add(relay.sequence_offset).wrapping_add(1),
             timestamp: timestamp.wrapping_add(relay.timestamp_offset),
             first: false,
         })
@@ -304,9 +271,7 @@ impl OutgoingStream {
 
     /// The time since the last packet, in samples.
     fn since(&self, now: Instant) -> u32 {
-        let since = self
-            .at
-            .map_or(Duration::ZERO, |at| now.saturating_duration_since(at));
+        let since = self.at.map_or(Duration::ZERO, |at| now.saturating_duration_since(at));
         duration_to_samples(since)
     }
 }
@@ -355,15 +320,7 @@ mod tests {
     const B: LegKey = LegKey(2);
 
     fn packet(from: LegKey, sequence: u16, timestamp: u32) -> RelayedPacket {
-        RelayedPacket {
-            from,
-            count: 0,
-            stream: 7,
-            sequence,
-            timestamp,
-            samples: 160,
-            audio: true,
-        }
+        RelayedPacket { from, count: 0, stream: 7, sequence, timestamp, samples: 160, audio: true }
     }
 
     fn ms(start: Instant, ms: u64) -> Instant {
@@ -377,13 +334,8 @@ mod tests {
             let now = Instant::now();
             let mut out = OutgoingStream::new(1, 0, 1_000);
             let mut relay = |stream: u32, sequence: u16, timestamp: u32, audio: bool| {
-                let relayed = RelayedPacket {
-                    stream,
-                    audio,
-                    ..packet(A, sequence, timestamp)
-                };
-                out.relay(&relayed, ms(now, u64::from(sequence) * 20))
-                    .expect("relayed")
+                let relayed = RelayedPacket { stream, audio, ..packet(A, sequence, timestamp) };
+                out.relay(&relayed, ms(now, u64::from(sequence) * 20)).expect("relayed")
             };
             let start = relay(7, 1, 90_000, false);
             relay(8, 2, 500, true);
@@ -398,21 +350,13 @@ mod tests {
         let mut out = OutgoingStream::new(1, 65_530, 1_000);
         let first = out.relay(&packet(A, 100, 50_000), now).expect("first");
         assert!(first.first);
-        let gap = out
-            .relay(&packet(A, 103, 50_480), ms(now, 60))
-            .expect("after a gap");
+        let gap = out.relay(&packet(A, 103, 50_480), ms(now, 60)).expect("after a gap");
         assert_eq!(gap.sequence, first.sequence.wrapping_add(3));
         assert_eq!(gap.timestamp, first.timestamp.wrapping_add(480));
-        let late = out
-            .relay(&packet(A, 101, 50_160), ms(now, 61))
-            .expect("reordered");
+        let late = out.relay(&packet(A, 101, 50_160), ms(now, 61)).expect("reordered");
         assert_eq!(late.sequence, first.sequence.wrapping_add(1));
         assert!(!gap.first && !late.first);
-        assert_eq!(
-            out.relay(&packet(A, 99, 49_840), ms(now, 62)),
-            None,
-            "older than the feed"
-        );
+        assert_eq!(out.relay(&packet(A, 99, 49_840), ms(now, 62)), None, "older than the feed");
     }
 
     #[test]
@@ -425,9 +369,7 @@ mod tests {
         assert_eq!(own.timestamp, a.timestamp + 160);
         let next = out.next_frame(160, ms(now, 41));
         assert_eq!((next.timestamp, next.first), (own.timestamp + 160, false));
-        let b = out
-            .relay(&packet(B, 5, 999_999), ms(now, 1_041))
-            .expect("b");
+        let b = out.relay(&packet(B, 5, 999_999), ms(now, 1_041)).expect("b");
         assert_eq!((b.sequence, b.first), (next.sequence + 1, true));
         assert_eq!(b.timestamp, next.timestamp + 8_000);
     }
@@ -456,22 +398,14 @@ mod tests {
         let now = Instant::now();
         let mut out = OutgoingStream::new(1, 10, 0);
         let a = out.relay(&packet(A, 100, 0), now).expect("a");
-        let jumped = out
-            .relay(&packet(A, 101, 900_000), ms(now, 20))
-            .expect("timestamp jumped");
+        let jumped = out.relay(&packet(A, 101, 900_000), ms(now, 20)).expect("timestamp jumped");
         assert!(jumped.first);
         assert_eq!(jumped.timestamp, a.timestamp + 160);
-        let sequence = out
-            .relay(&packet(A, 30_000, 900_160), ms(now, 40))
-            .expect("jumped");
+        let sequence = out.relay(&packet(A, 30_000, 900_160), ms(now, 40)).expect("jumped");
         assert_eq!((sequence.first, sequence.sequence), (true, a.sequence + 2));
         // Silence suppression: the timestamp advances with the time, so this is no new start.
         let pause = packet(A, 30_001, 900_160 + 80_000);
-        assert!(
-            !out.relay(&pause, ms(now, 10_040))
-                .expect("after a pause")
-                .first
-        );
+        assert!(!out.relay(&pause, ms(now, 10_040)).expect("after a pause").first);
     }
 
     #[test]
@@ -516,10 +450,7 @@ mod tests {
         let start = Instant::now();
         let mut out = OutgoingStream::new(1, 10, 0);
         // All packets of a key have the timestamp of its beginning.
-        let key = |sequence: u16| RelayedPacket {
-            audio: false,
-            ..packet(A, sequence, 5_000)
-        };
+        let key = |sequence: u16| RelayedPacket { audio: false, ..packet(A, sequence, 5_000) };
         let first = out.relay(&key(0), start).expect("it begins");
         for sequence in 1..9_u16 {
             let now = ms(start, u64::from(sequence) * 20);
@@ -527,10 +458,7 @@ mod tests {
         }
         let now = ms(start, 260);
         assert!(!out.should_defer_noise(160, now));
-        assert_eq!(
-            out.next_frame(160, now).timestamp,
-            first.timestamp + 260 * 8
-        );
+        assert_eq!(out.next_frame(160, now).timestamp, first.timestamp + 260 * 8);
     }
 
     #[test]
@@ -539,14 +467,8 @@ mod tests {
         let mut out = OutgoingStream::new(1, 10, 0);
         let start = out.next_frame(160, now);
         let update = out.continue_event(320, ms(now, 20));
-        assert_eq!(
-            (update.sequence, update.timestamp),
-            (start.sequence + 1, start.timestamp)
-        );
+        assert_eq!((update.sequence, update.timestamp), (start.sequence + 1, start.timestamp));
         out.skip(160);
-        assert_eq!(
-            out.next_frame(160, ms(now, 60)).timestamp,
-            start.timestamp + 480
-        );
+        assert_eq!(out.next_frame(160, ms(now, 60)).timestamp, start.timestamp + 480);
     }
 }

@@ -13,11 +13,7 @@ pub(crate) struct Player {
 impl Player {
     pub(crate) fn new(playback: Playback) -> Self {
         let left = playback.samples_max;
-        Self {
-            playback,
-            at: 0,
-            left,
-        }
+        Self { playback, at: 0, left }
     }
 
     pub(crate) fn token(&self) -> PlayToken {
@@ -71,12 +67,7 @@ mod tests {
 
     fn player(samples: i16, repeat: Repeat, samples_max: Option<u64>) -> Player {
         let clip = Arc::new(Clip::from_pcm((0..samples).map(|n| n * 100).collect()));
-        Player::new(Playback {
-            clip,
-            repeat,
-            samples_max,
-            token: PlayToken(1),
-        })
+        Player::new(Playback { clip, repeat, samples_max, token: PlayToken(1) })
     }
 
     #[test]
@@ -113,9 +104,7 @@ mod tests {
                 assert_eq!(player.fill(&mut encoder, &mut frame), (160, true));
                 received.extend_from_slice(&frame);
             }
-            let wanted: Vec<u8> = (0..800)
-                .map(|n| g711::encode(Law::Mu, (n % 100) * 100))
-                .collect();
+            let wanted: Vec<u8> = (0..800).map(|n| g711::encode(Law::Mu, (n % 100) * 100)).collect();
             assert_eq!(received, wanted);
         }
     }
@@ -127,9 +116,6 @@ mod tests {
         let mut frame = [0; 160];
         assert_eq!(limited.fill(&mut encoder, &mut frame), (160, true));
         assert_eq!(limited.fill(&mut encoder, &mut frame), (80, false));
-        assert_eq!(
-            player(0, Repeat::Loop, None).fill(&mut encoder, &mut frame),
-            (0, false)
-        );
+        assert_eq!(player(0, Repeat::Loop, None).fill(&mut encoder, &mut frame), (0, false));
     }
 }

@@ -56,13 +56,7 @@ impl PortPool {
         let first = range.start().checked_next_multiple_of(2)?;
         let pairs = usize::from(range.end().checked_sub(first)?).div_ceil(2);
         (pairs > 0 && first > 0).then(|| {
-            Arc::new(Self {
-                first,
-                pairs,
-                in_use_max,
-                divided: Mutex::default(),
-                pools: Mutex::new(HashMap::new()),
-            })
+            Arc::new(Self { first, pairs, in_use_max, divided: Mutex::default(), pools: Mutex::new(HashMap::new()) })
         })
     }
 
@@ -113,17 +107,11 @@ impl PortPool {
     }
 
     /// The next free pair of this address. For an ordinary leg some pairs are left over.
-    pub(crate) fn allocate(
-        self: &Arc<Self>,
-        local: IpAddr,
-        need: PortPriority,
-    ) -> Result<PortLease, OpenError> {
+    pub(crate) fn allocate(self: &Arc<Self>, local: IpAddr, need: PortPriority) -> Result<PortLease, OpenError> {
         let part = self.part_of(local);
         let pairs = part.len();
         let left_over = match need {
-            PortPriority::Ordinary => {
-                limits::PORTS_FOR_EMERGENCIES.min(self.pairs().min(pairs) / 10)
-            }
+            PortPriority::Ordinary => limits::PORTS_FOR_EMERGENCIES.min(self.pairs().min(pairs) / 10),
             PortPriority::Urgent => 0,
         };
         self.with_pool(local, left_over, |pool| {
@@ -174,11 +162,7 @@ impl PortPool {
     /// Takes exactly this pair, for a call that is taken over with its ports. The search for
     /// other pairs does not continue from here, because the next call taken over probably needs
     /// the next pair.
-    pub(crate) fn allocate_port(
-        self: &Arc<Self>,
-        local: IpAddr,
-        port: u16,
-    ) -> Result<PortLease, OpenError> {
+    pub(crate) fn allocate_port(self: &Arc<Self>, local: IpAddr, port: u16) -> Result<PortLease, OpenError> {
         let index = self.index_of(port);
         let index = index.ok_or(OpenError::PortOutOfRange(port))?;
         self.with_pool(local, 0, |pool| match pool.taken.get(index) {
@@ -205,19 +189,10 @@ impl PortPool {
             *slot = true;
         }
         pool.in_use += 1;
-        Ok(PortLease {
-            pool: Arc::clone(self),
-            local,
-            index,
-            port: self.first + offset,
-        })
+        Ok(PortLease { pool: Arc::clone(self), local, index, port: self.first + offset })
     }
 
-    fn pool<'a>(
-        &self,
-        pools: &'a mut HashMap<IpAddr, Pool>,
-        local: IpAddr,
-    ) -> Result<&'a mut Pool, OpenError> {
+    fn pool<'a>(&self, pools: &'a mut HashMap<IpAddr, Pool>, local: IpAddr) -> Result<&'a mut Pool, OpenError> {
         if !pools.contains_key(&local) && pools.len() >= limits::LOCAL_ADDRESSES_MAX {
             pools.retain(|_, pool| pool.in_use > 0);
             if pools.len() >= limits::LOCAL_ADDRESSES_MAX {
@@ -280,14 +255,9 @@ mod tests {
     fn all_addresses_together_have_no_more_than_descriptors_allow() {
         let pool = PortPool::new(&(20_000..=20_099), 3).expect("50 pairs");
         let others: IpAddr = Ipv4Addr::new(127, 0, 0, 2).into();
-        let mut held: Vec<_> = [LOCAL, LOCAL, others]
-            .map(|local| pool.allocate(local, PortPriority::Ordinary))
-            .into();
+        let mut held: Vec<_> = [LOCAL, LOCAL, others].map(|local| pool.allocate(local, PortPriority::Ordinary)).into();
         assert!(held.iter().all(Result::is_ok));
-        assert!(matches!(
-            pool.allocate(others, PortPriority::Ordinary),
-            Err(OpenError::TooManyPorts(3))
-        ));
+        assert!(matches!(pool.allocate(others, PortPriority::Ordinary), Err(OpenError::TooManyPorts(3))));
         held.pop();
         assert!(pool.allocate(others, PortPriority::Ordinary).is_ok());
     }
@@ -311,9 +281,7 @@ mod tests {
         let pool = PortPool::new(&(20_001..=20_006), 100).expect("two pairs");
         assert_eq!(pool.pairs(), 2);
         let a = pool.allocate(LOCAL, PortPriority::Ordinary).expect("first");
-        let b = pool
-            .allocate(LOCAL, PortPriority::Ordinary)
-            .expect("second");
+        let b = pool.allocate(LOCAL, PortPriority::Ordinary).expect("second");
         let ports = BTreeSet::from([a.port(), b.port()]);
         assert_eq!(ports, BTreeSet::from([20_002, 20_004]));
         assert!(matches!(
@@ -322,26 +290,15 @@ mod tests {
         ));
         assert!(PortPool::new(&(20_001..=20_002), 100).is_none());
         assert!(PortPool::new(&(65_535..=65_535), 100).is_none());
-        assert_eq!(
-            PortPool::new(&(20_000..=20_001), 100).map(|p| p.pairs()),
-            Some(1)
-        );
+        assert_eq!(PortPool::new(&(20_000..=20_001), 100).map(|p| p.pairs()), Some(1));
     }
 
     #[test]
     fn a_freed_pair_is_the_last_to_come_again() {
         let pool = PortPool::new(&(30_000..=30_007), 100).expect("four pairs");
-        let first = pool
-            .allocate(LOCAL, PortPriority::Ordinary)
-            .expect("free")
-            .port();
-        let mut ports: Vec<u16> = (0..4)
-            .map(|_| {
-                pool.allocate(LOCAL, PortPriority::Ordinary)
-                    .expect("free")
-                    .port()
-            })
-            .collect();
+        let first = pool.allocate(LOCAL, PortPriority::Ordinary).expect("free").port();
+        let mut ports: Vec<u16> =
+            (0..4).map(|_| pool.allocate(LOCAL, PortPriority::Ordinary).expect("free").port()).collect();
         assert_eq!(ports.last(), Some(&first));
         ports.sort_unstable();
         assert_eq!(ports, [30_000, 30_002, 30_004, 30_006]);
@@ -355,18 +312,9 @@ mod tests {
         let other = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 2));
         let b = pool.allocate_port(other, 30_000).expect("free there");
         assert_eq!((a.port(), b.port(), pool.in_use()), (30_000, 30_000, 2));
-        assert!(matches!(
-            pool.allocate_port(other, 30_000),
-            Err(OpenError::PortInUse { .. })
-        ));
-        assert!(matches!(
-            pool.allocate_port(other, 30_001),
-            Err(OpenError::PortOutOfRange(_))
-        ));
-        assert!(matches!(
-            pool.allocate_port(other, 30_002),
-            Err(OpenError::PortOutOfRange(_))
-        ));
+        assert!(matches!(pool.allocate_port(other, 30_000), Err(OpenError::PortInUse { .. })));
+        assert!(matches!(pool.allocate_port(other, 30_001), Err(OpenError::PortOutOfRange(_))));
+        assert!(matches!(pool.allocate_port(other, 30_002), Err(OpenError::PortOutOfRange(_))));
         drop((a, b));
         assert_eq!(pool.in_use(), 0);
     }
@@ -385,11 +333,7 @@ mod tests {
             // The pair that the second address had before may be one of its part.
             assert!((24..=25).contains(&leases.len()), "{}", leases.len());
             assert!(leases.iter().all(|lease| ports.contains(&lease.port())));
-            assert!(
-                leases
-                    .iter()
-                    .all(|lease| pool.has_port(local, lease.port()))
-            );
+            assert!(leases.iter().all(|lease| pool.has_port(local, lease.port())));
         }
         assert!(!pool.has_port(first, 20_050) && !pool.has_port(second, 20_048));
         assert!(pool.has_port(other, 20_048) && pool.has_port(other, 20_050));
@@ -407,9 +351,7 @@ mod tests {
         let pool = PortPool::new(&(20_000..=20_099), 100).expect("50 pairs");
         let other = IpAddr::from([127, 0, 0, 2]);
         let old = (20_050..20_100).step_by(2);
-        let old: Vec<PortLease> = old
-            .map(|port| pool.allocate_port(LOCAL, port).expect("free"))
-            .collect();
+        let old: Vec<PortLease> = old.map(|port| pool.allocate_port(LOCAL, port).expect("free")).collect();
         pool.partition(vec![LOCAL, other]);
         let taken = || pool.allocate(LOCAL, PortPriority::Urgent).ok();
         let new: Vec<PortLease> = std::iter::from_fn(taken).collect();
@@ -434,21 +376,14 @@ mod tests {
         let new = pool.allocate(LOCAL, PortPriority::Ordinary).expect("free");
         assert_eq!(new.port(), 30_002);
         let taken_over = pool.allocate_port(LOCAL, 30_004).expect("kept for it");
-        let last: Vec<PortLease> = (0..2)
-            .map(|_| pool.allocate(LOCAL, PortPriority::Ordinary).expect("free"))
-            .collect();
+        let last: Vec<PortLease> =
+            (0..2).map(|_| pool.allocate(LOCAL, PortPriority::Ordinary).expect("free")).collect();
         let ports: BTreeSet<u16> = last.iter().map(PortLease::port).collect();
         assert_eq!(ports, BTreeSet::from([30_000, 30_006]), "no other is left");
         drop((new, taken_over, last));
-        pool.reserve(LOCAL, [30_000, 30_002, 30_004], Duration::ZERO)
-            .expect("one address");
-        let ports: BTreeSet<u16> = (0..4)
-            .map(|_| {
-                pool.allocate(LOCAL, PortPriority::Ordinary)
-                    .expect("free")
-                    .port()
-            })
-            .collect();
+        pool.reserve(LOCAL, [30_000, 30_002, 30_004], Duration::ZERO).expect("one address");
+        let ports: BTreeSet<u16> =
+            (0..4).map(|_| pool.allocate(LOCAL, PortPriority::Ordinary).expect("free").port()).collect();
         assert_eq!(ports.len(), 4, "nothing is kept any more");
     }
 }

@@ -40,14 +40,7 @@ pub(crate) struct ReceptionReport {
 impl ReceptionStats {
     /// Counts a packet. Only audio packets count for the jitter, because telephone events repeat
     /// their timestamp. Returns its sequence number minus the highest before it; 1 for a new stream.
-    pub(crate) fn record_packet(
-        &mut self,
-        ssrc: u32,
-        seq: u16,
-        timestamp: u32,
-        audio: bool,
-        now: Instant,
-    ) -> i32 {
+    pub(crate) fn record_packet(&mut self, ssrc: u32, seq: u16, timestamp: u32, audio: bool, now: Instant) -> i32 {
         let step = match &self.source {
             Some(source) if source.ssrc == ssrc => {
                 let low = (source.highest & 0xffff) as u16;
@@ -85,15 +78,12 @@ impl ReceptionStats {
     /// Packets lost over all sources.
     pub(crate) fn lost(&self) -> u64 {
         let now = self.source.as_ref().map_or(0, Source::lost);
-        self.lost_before
-            .saturating_add(u64::try_from(now).unwrap_or(0))
+        self.lost_before.saturating_add(u64::try_from(now).unwrap_or(0))
     }
 
     /// Jitter in timestamp units (1/8000 s).
     pub(crate) fn jitter(&self) -> u32 {
-        self.source
-            .as_ref()
-            .map_or(self.jitter_before, |source| source.jitter >> 4)
+        self.source.as_ref().map_or(self.jitter_before, |source| source.jitter >> 4)
     }
 
     /// The report about the present source; begins a new reporting interval.
@@ -179,11 +169,7 @@ mod tests {
         reception.record_packet(2, 40_003, 0, true, now);
         assert_eq!(reception.lost(), 3);
         reception.record_packet(2, 10, 0, true, now);
-        assert_eq!(
-            reception.lost(),
-            3,
-            "a jump is a new start, not thirty thousand lost"
-        );
+        assert_eq!(reception.lost(), 3, "a jump is a new start, not thirty thousand lost");
     }
 
     #[test]

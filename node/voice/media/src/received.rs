@@ -40,9 +40,7 @@ impl OwnedPacket {
     pub(crate) fn new(received: &ReceivedPacket<'_>) -> Self {
         Self {
             header: received.with_payload(&[]),
-            payload: received
-                .packet()
-                .map_or_else(Vec::new, |packet| packet.payload.to_vec()),
+            payload: received.packet().map_or_else(Vec::new, |packet| packet.payload.to_vec()),
         }
     }
 
@@ -94,11 +92,7 @@ impl<'a> ReceivedPacket<'a> {
     }
 
     /// Decodes its audio, with silence in place of DTMF. `None` if it has no audio.
-    pub(crate) fn decode(
-        &self,
-        decoder: &mut Decoder,
-        audio: &mut Vec<i16>,
-    ) -> Option<&Packet<'a>> {
+    pub(crate) fn decode(&self, decoder: &mut Decoder, audio: &mut Vec<i16>) -> Option<&Packet<'a>> {
         match self {
             Self::Audio(codec, packet) => decoder.decode(*codec, packet.payload, audio),
             Self::Tone(codec, packet) | Self::Muted(codec, packet) => {

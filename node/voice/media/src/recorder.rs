@@ -108,28 +108,17 @@ impl Recorder {
     }
 
     /// A recorder whose thread does not run yet, and the work of that thread.
-    pub(crate) fn assemble(
-        engine: &Engine,
-        start: Instant,
-    ) -> (Self, ChunkReceiver, RecorderWorker) {
+    pub(crate) fn assemble(engine: &Engine, start: Instant) -> (Self, ChunkReceiver, RecorderWorker) {
         let (orders, inbox) = bounded(limits::COMMAND_QUEUE);
         let (passages, queue) = bounded(limits::PASSAGES_WAITING);
         let dropped = Arc::new(AtomicU64::new(0));
         let takes = RecorderWorker {
             orders: inbox,
-            outlet: Outlet {
-                passages,
-                dropped: Arc::clone(&dropped),
-            },
+            outlet: Outlet { passages, dropped: Arc::clone(&dropped) },
             running: HashMap::new(),
             next: start,
         };
-        let recorder = Self {
-            engine: engine.clone(),
-            orders,
-            tracks: Arc::default(),
-            dropped,
-        };
+        let recorder = Self { engine: engine.clone(), orders, tracks: Arc::default(), dropped };
         (recorder, ChunkReceiver { queue }, takes)
     }
 
@@ -137,12 +126,7 @@ impl Recorder {
     /// already, it goes on with these legs; otherwise it begins behind `at` samples.
     ///
     /// Legs that are not open are left out: call it again when they are.
-    pub fn record(
-        &self,
-        key: RecordingKey,
-        at: u64,
-        channels: [&[LegKey]; 2],
-    ) -> Result<(), MediaError> {
+    pub fn record(&self, key: RecordingKey, at: u64, channels: [&[LegKey]; 2]) -> Result<(), MediaError> {
         let mut recordings = self.tracks.lock();
         let tracks = recordings.entry(key).or_default();
         let before = std::mem::take(tracks);
@@ -161,9 +145,7 @@ impl Recorder {
 
     /// An order takes effect as of now, however late the thread is scheduled.
     fn send(&self, order: Order) -> Result<(), MediaError> {
-        self.orders
-            .send((order, Instant::now()))
-            .map_err(|_| MediaError::Stopped)
+        self.orders.send((order, Instant::now())).map_err(|_| MediaError::Stopped)
     }
 
     /// Records a clip on the first channel from now on, in place of that channel's legs.
@@ -334,8 +316,8 @@ impl Take {
                 return;
             }
             // If only this thread was starved, the tracks have the audio. Otherwise a gap says more than silence.
-            let is_lost = now > self.due + BACKLOG_MAX
-                || (was_suspended && !tracks.any(|track| track.reaches(self.due)));
+            let is_lost =
+                now > self.due + BACKLOG_MAX || (was_suspended && !tracks.any(|track| track.reaches(self.due)));
             if is_lost {
                 self.skip_frame(outlet);
                 continue;
@@ -350,8 +332,7 @@ impl Take {
                 *next += FRAME;
             }
             let pairs: [[u8; 2]; FRAME] = std::array::from_fn(|n| [first[n], second[n]]);
-            self.sound
-                .reserve_exact(PASSAGE_BYTES.saturating_sub(self.sound.len()));
+            self.sound.reserve_exact(PASSAGE_BYTES.saturating_sub(self.sound.len()));
             self.sound.extend_from_slice(pairs.as_flattened());
             self.due += FRAME_TIME;
             if self.sound.len() >= PASSAGE_BYTES {
@@ -392,11 +373,7 @@ impl Take {
         }
         let sound = std::mem::take(&mut self.sound);
         let samples = u64::try_from(sound.len() / 2).unwrap_or(0);
-        outlet.give(RecordingChunk {
-            key: self.key,
-            at: self.at,
-            sound,
-        });
+        outlet.give(RecordingChunk { key: self.key, at: self.at, sound });
         self.at += samples;
     }
 }
@@ -433,10 +410,7 @@ mod tests {
     fn each_channel_has_the_sum_of_its_sources() {
         let start = Instant::now();
         let after = |ms| start + Duration::from_millis(ms);
-        let sources = [
-            vec![source(start, 1_000)],
-            vec![source(start, 300), source(start, -50)],
-        ];
+        let sources = [vec![source(start, 1_000)], vec![source(start, 300), source(start, -50)]];
         let (outlet, taken) = outlet();
         let mut take = Take::new(RecordingKey(7), 160, sources, start);
         for ms in (0..=500).step_by(100) {
@@ -456,12 +430,7 @@ mod tests {
         let (start, key) = (Instant::now(), RecordingKey(1));
         let after = |ms| start + Duration::from_millis(ms);
         let ((outlet, taken), (sender, orders)) = (outlet(), bounded(2));
-        let mut worker = RecorderWorker {
-            orders,
-            outlet,
-            running: HashMap::new(),
-            next: start,
-        };
+        let mut worker = RecorderWorker { orders, outlet, running: HashMap::new(), next: start };
         let sources = [(); 2].map(|()| vec![source(start, 1_000)]);
         assert!(sender.send((Order::Record(key, 0, sources), start)).is_ok());
         for &ms in times_ms {
@@ -470,10 +439,7 @@ mod tests {
             }
             worker.catch_up(after(ms));
         }
-        taken
-            .try_iter()
-            .map(|chunk| (chunk.at, chunk.sound))
-            .collect()
+        taken.try_iter().map(|chunk| (chunk.at, chunk.sound)).collect()
     }
 
     fn frames(count: usize, value: i16) -> Vec<u8> {
@@ -489,14 +455,8 @@ mod tests {
 
     #[test]
     fn audio_lost_at_the_start_or_end_leaves_a_gap() {
-        assert_eq!(
-            scheduled_at(&[2_400]),
-            [(0, frames(1, 0)), (4_000, frames(3, 1_000))]
-        );
-        assert_eq!(
-            scheduled_at(&[400, 9_000]),
-            [(0, frames(2, 1_000)), (5_600, frames(1, 0))]
-        );
+        assert_eq!(scheduled_at(&[2_400]), [(0, frames(1, 0)), (4_000, frames(3, 1_000))]);
+        assert_eq!(scheduled_at(&[400, 9_000]), [(0, frames(2, 1_000)), (5_600, frames(1, 0))]);
     }
 
     #[test]

@@ -36,11 +36,7 @@ impl HeldPacket {
     /// The packet, preceded by the lost one if Opus FEC restores that.
     pub(crate) fn packets(&self) -> impl Iterator<Item = ReceivedPacket<'_>> {
         let received = self.packet.as_received();
-        received
-            .fec_packet()
-            .filter(|_| self.has_fec)
-            .into_iter()
-            .chain([received])
+        received.fec_packet().filter(|_| self.has_fec).into_iter().chain([received])
     }
 }
 
@@ -96,26 +92,14 @@ impl ReorderBuffer {
         let mut index = self.held.len();
         if arrival.stream == self.next.0 && arrival.step <= 0 {
             let offset = |sequence: u16| sequence.wrapping_sub(self.next.1).cast_signed();
-            match self
-                .held
-                .binary_search_by_key(&offset(sequence), |held| offset(held.sequence))
-            {
+            match self.held.binary_search_by_key(&offset(sequence), |held| offset(held.sequence)) {
                 Err(free) if offset(sequence) >= 0 => index = free,
                 _ => return self.reject(sequence, arrival.at),
             }
             self.raise_timeout(self.noticed().unwrap_or(arrival.at), arrival.at);
         }
         let packet = OwnedPacket::new(received);
-        self.held.insert(
-            index,
-            HeldPacket {
-                packet,
-                sequence,
-                arrival,
-                lost: 0,
-                has_fec: false,
-            },
-        );
+        self.held.insert(index, HeldPacket { packet, sequence, arrival, lost: 0, has_fec: false });
         Verdict::Held
     }
 
@@ -128,35 +112,21 @@ impl ReorderBuffer {
     pub(crate) fn pop(&mut self, skips_gap: bool) -> Option<HeldPacket> {
         let (first, last) = (self.held.front()?, self.held.back()?);
         let (stream, awaited) = self.next;
-        let lost = if first.arrival.stream == stream {
-            first.sequence.wrapping_sub(awaited)
-        } else {
-            0
-        };
+        let lost = if first.arrival.stream == stream { first.sequence.wrapping_sub(awaited) } else { 0 };
         if lost > 0 {
-            if !skips_gap
-                && last.arrival.stream == stream
-                && self.held.len() < limits::REORDER_PACKETS
-            {
+            if !skips_gap && last.arrival.stream == stream && self.held.len() < limits::REORDER_PACKETS {
                 return None;
             }
-            self.skipped = Some(Gap {
-                first: awaited,
-                count: lost,
-                noticed: self.noticed()?,
-            });
+            self.skipped = Some(Gap { first: awaited, count: lost, noticed: self.noticed()? });
             self.timeout = (self.timeout * 7 / 8).max(*self.bounds.start());
         }
         let mut held = self.held.pop_front()?;
         self.next = (held.arrival.stream, held.sequence.wrapping_add(1));
         let received = held.packet.as_received();
         // The lost packet need not have been audio.
-        let misses_audio = self
-            .audio_end
-            .zip(received.packet())
-            .is_some_and(|(end, packet)| {
-                packet.timestamp.wrapping_sub(end).cast_signed() >= received.sample_count() as i32
-            });
+        let misses_audio = self.audio_end.zip(received.packet()).is_some_and(|(end, packet)| {
+            packet.timestamp.wrapping_sub(end).cast_signed() >= received.sample_count() as i32
+        });
         self.note_passed(&received);
         (held.lost, held.has_fec) = (lost, lost > 0 && misses_audio);
         Some(held)
@@ -181,18 +151,11 @@ impl ReorderBuffer {
 
     fn note_passed(&mut self, received: &ReceivedPacket<'_>) {
         let audio = received.packet().filter(|_| !received.is_dtmf());
-        self.audio_end = audio.map(|packet| {
-            packet
-                .timestamp
-                .wrapping_add(received.sample_count() as u32)
-        });
+        self.audio_end = audio.map(|packet| packet.timestamp.wrapping_add(received.sample_count() as u32));
     }
 
     fn reject(&mut self, sequence: u16, now: Instant) -> Verdict {
-        let Some(gap) = self
-            .skipped
-            .filter(|gap| sequence.wrapping_sub(gap.first) < gap.count)
-        else {
+        let Some(gap) = self.skipped.filter(|gap| sequence.wrapping_sub(gap.first) < gap.count) else {
             return Verdict::Duplicate;
         };
         self.raise_timeout(gap.noticed, now);

@@ -15,8 +15,7 @@ const RATE_MIN: u32 = 4_000;
 const RATE_MAX: u32 = 192_000;
 
 pub(crate) fn is_supported(rate: u32) -> bool {
-    (RATE_MIN..=RATE_MAX).contains(&rate)
-        && SAMPLE_RATE / greatest_common_divisor(rate, SAMPLE_RATE) <= PHASES_MAX
+    (RATE_MIN..=RATE_MAX).contains(&rate) && SAMPLE_RATE / greatest_common_divisor(rate, SAMPLE_RATE) <= PHASES_MAX
 }
 
 /// One-pass reference implementation of [`Resampler`].
@@ -151,11 +150,7 @@ impl Filter {
 
 fn sinc(x: f64) -> f64 {
     let angle = std::f64::consts::PI * x;
-    if angle.abs() < 1e-9 {
-        1.0
-    } else {
-        angle.sin() / angle
-    }
+    if angle.abs() < 1e-9 { 1.0 } else { angle.sin() / angle }
 }
 
 /// Blackman window over −1…1.
@@ -168,9 +163,7 @@ fn window(x: f64) -> f64 {
 }
 
 fn to_i16(sample: f32) -> i16 {
-    sample
-        .round()
-        .clamp(f32::from(i16::MIN), f32::from(i16::MAX)) as i16
+    sample.round().clamp(f32::from(i16::MIN), f32::from(i16::MAX)) as i16
 }
 
 fn greatest_common_divisor(mut a: u32, mut b: u32) -> u32 {
@@ -188,9 +181,7 @@ mod tests {
     fn sine(rate: u32, hz: f64, seconds: f64) -> Vec<f32> {
         let count = (f64::from(rate) * seconds) as usize;
         let step = TAU * hz / f64::from(rate);
-        (0..count)
-            .map(|n| ((step * n as f64).sin() * 10_000.0) as f32)
-            .collect()
+        (0..count).map(|n| ((step * n as f64).sin() * 10_000.0) as f32).collect()
     }
 
     fn loudness(samples: &[i16]) -> f64 {
@@ -202,17 +193,13 @@ mod tests {
 
     #[test]
     fn tones_keep_their_level_and_frequency_from_every_usual_rate() {
-        for rate in [
-            11_025, 12_000, 16_000, 22_050, 24_000, 32_000, 44_100, 48_000, 96_000,
-        ] {
+        for rate in [11_025, 12_000, 16_000, 22_050, 24_000, 32_000, 44_100, 48_000, 96_000] {
             assert!(is_supported(rate));
             let out = to_8000(&sine(rate, 440.0, 0.5), rate);
             assert!((3_999..=4_000).contains(&out.len()), "{rate}");
             let wanted = sine(8_000, 440.0, 0.5);
             let worst = out.iter().zip(&wanted).skip(400).take(3_200);
-            let worst = worst
-                .map(|(a, b)| (f32::from(*a) - b).abs())
-                .fold(0.0, f32::max);
+            let worst = worst.map(|(a, b)| (f32::from(*a) - b).abs()).fold(0.0, f32::max);
             assert!(worst < 60.0, "{rate}: off by {worst}");
         }
         assert!(!is_supported(0) && !is_supported(44_101) && !is_supported(400_000));

@@ -42,12 +42,7 @@ impl AudioRing {
 
     pub(crate) fn with_length(start: Instant, length: usize) -> Self {
         assert!(length.is_power_of_two());
-        Self {
-            start,
-            samples: zeroed(length),
-            end: AtomicI64::new(0),
-            closed_gates: Mutex::default(),
-        }
+        Self { start, samples: zeroed(length), end: AtomicI64::new(0), closed_gates: Mutex::default() }
     }
 
     pub(crate) fn position_at(&self, time: Instant) -> i64 {
@@ -73,12 +68,8 @@ impl AudioRing {
 
     /// Like [`AudioRing::add_to`], without the audio that the gate hides.
     pub(crate) fn add_gated(&self, gate: &Gate, sum: &mut [i32], until: Instant) {
-        let audible = self
-            .position_at(until)
-            .saturating_sub(gate.opens_at.load(Ordering::Acquire));
-        let hidden = sum
-            .len()
-            .saturating_sub(usize::try_from(audible).unwrap_or(0));
+        let audible = self.position_at(until).saturating_sub(gate.opens_at.load(Ordering::Acquire));
+        let hidden = sum.len().saturating_sub(usize::try_from(audible).unwrap_or(0));
         self.add_to(sum.split_at_mut(hidden).1, until);
     }
 

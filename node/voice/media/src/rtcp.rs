@@ -28,13 +28,8 @@ pub(crate) struct NtpClock {
 
 impl NtpClock {
     pub(crate) fn new() -> Self {
-        let since_1970 = SystemTime::now()
-            .duration_since(UNIX_EPOCH)
-            .unwrap_or_default();
-        Self {
-            start: Instant::now(),
-            since_1970,
-        }
+        let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        Self { start: Instant::now(), since_1970 }
     }
 
     /// The NTP timestamp: seconds in the upper half, fraction in the lower half (RFC 5905 §6).
@@ -94,9 +89,9 @@ impl RemoteReports {
             };
             let read = match kind {
                 SENDER_REPORT => self.sender_report(body, flags & 0x1f, ours, clock, now),
-                RECEIVER_REPORT => body
-                    .get(4..)
-                    .is_some_and(|blocks| self.blocks(blocks, flags & 0x1f, ours, clock, now)),
+                RECEIVER_REPORT => {
+                    body.get(4..).is_some_and(|blocks| self.blocks(blocks, flags & 0x1f, ours, clock, now))
+                }
                 _ => true,
             };
             if !read {
@@ -107,14 +102,7 @@ impl RemoteReports {
         !bytes.is_empty()
     }
 
-    fn sender_report(
-        &mut self,
-        body: &[u8],
-        count: u8,
-        ours: u32,
-        clock: &NtpClock,
-        now: Instant,
-    ) -> bool {
+    fn sender_report(&mut self, body: &[u8], count: u8, ours: u32, clock: &NtpClock, now: Instant) -> bool {
         let (Some(seconds), Some(fraction)) = (word(body, 1), word(body, 2)) else {
             return false;
         };
@@ -125,14 +113,7 @@ impl RemoteReports {
         self.blocks(blocks, count, ours, clock, now)
     }
 
-    fn blocks(
-        &mut self,
-        bytes: &[u8],
-        count: u8,
-        ours: u32,
-        clock: &NtpClock,
-        now: Instant,
-    ) -> bool {
+    fn blocks(&mut self, bytes: &[u8], count: u8, ours: u32, clock: &NtpClock, now: Instant) -> bool {
         let count = usize::from(count);
         if bytes.len() < count * 24 {
             return false;
@@ -169,11 +150,7 @@ impl RemoteReports {
         clock: &NtpClock,
         now: Instant,
     ) -> Option<usize> {
-        let OutgoingReport {
-            sent,
-            received,
-            bye,
-        } = parts;
+        let OutgoingReport { sent, received, bye } = parts;
         let mut words = Vec::with_capacity(24);
         let blocks = u32::from(received.is_some());
         match sent {
@@ -181,11 +158,7 @@ impl RemoteReports {
                 words.push(head(blocks, SENDER_REPORT, 6 + 6 * blocks));
                 words.push(ours);
                 let ntp = clock.at(now);
-                words.extend([
-                    (ntp >> 32) as u32,
-                    (ntp & 0xffff_ffff) as u32,
-                    sent.timestamp,
-                ]);
+                words.extend([(ntp >> 32) as u32, (ntp & 0xffff_ffff) as u32, sent.timestamp]);
                 // Both counters wrap by definition.
                 words.extend([sent.packets as u32, sent.bytes as u32]);
             }
@@ -195,15 +168,9 @@ impl RemoteReports {
             let lost = (received.lost as u32) & 0x00ff_ffff;
             let (report, delay) = self.sender.map_or((0, 0), |(middle, at)| {
                 let since = now.saturating_duration_since(at).as_micros();
-                (
-                    middle,
-                    u32::try_from((since << 16) / 1_000_000).unwrap_or(u32::MAX),
-                )
+                (middle, u32::try_from((since << 16) / 1_000_000).unwrap_or(u32::MAX))
             });
-            words.extend([
-                received.ssrc,
-                (u32::from(received.fraction_lost) << 24) | lost,
-            ]);
+            words.extend([received.ssrc, (u32::from(received.fraction_lost) << 24) | lost]);
             words.extend([received.highest, received.jitter, report, delay]);
         }
         // One chunk: SSRC, CNAME (1) of eight characters, end; 4 + 2 + 8 + 2 bytes.
@@ -234,10 +201,7 @@ fn head(count: u32, kind: u8, length: u32) -> u32 {
 }
 
 fn word(bytes: &[u8], n: usize) -> Option<u32> {
-    bytes
-        .get(n * 4..)?
-        .first_chunk::<4>()
-        .map(|four| u32::from_be_bytes(*four))
+    bytes.get(n * 4..)?.first_chunk::<4>().map(|four| u32::from_be_bytes(*four))
 }
 
 #[cfg(test)]
@@ -245,13 +209,8 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    const RECEIVED: ReceptionReport = ReceptionReport {
-        ssrc: 22,
-        fraction_lost: 64,
-        lost: 5,
-        highest: 70_000,
-        jitter: 16,
-    };
+    const RECEIVED: ReceptionReport =
+        ReceptionReport { ssrc: 22, fraction_lost: 64, lost: 5, highest: 70_000, jitter: 16 };
 
     #[test]
     fn two_sides_learn_loss_jitter_and_round_trip() {
@@ -259,35 +218,15 @@ mod tests {
         let start = Instant::now();
         let (mut a, mut b) = (RemoteReports::default(), RemoteReports::default());
         let mut buffer = [0; 256];
-        let sent = Some(SenderInfo {
-            timestamp: 1,
-            packets: 2,
-            bytes: 3,
-        });
-        let first = OutgoingReport {
-            sent,
-            ..OutgoingReport::default()
-        };
-        let length = a
-            .write(&mut buffer, 22, first, &clock, start)
-            .expect("room");
+        let sent = Some(SenderInfo { timestamp: 1, packets: 2, bytes: 3 });
+        let first = OutgoingReport { sent, ..OutgoingReport::default() };
+        let length = a.write(&mut buffer, 22, first, &clock, start).expect("room");
         let arrived = start + Duration::from_millis(30);
         assert!(b.read(&buffer[..length], 11, &clock, arrived));
         let answered = arrived + Duration::from_millis(500);
-        let answer = OutgoingReport {
-            sent: None,
-            received: Some(RECEIVED),
-            bye: true,
-        };
-        let length = b
-            .write(&mut buffer, 11, answer, &clock, answered)
-            .expect("room");
-        assert!(a.read(
-            &buffer[..length],
-            22,
-            &clock,
-            answered + Duration::from_millis(20)
-        ));
+        let answer = OutgoingReport { sent: None, received: Some(RECEIVED), bye: true };
+        let length = b.write(&mut buffer, 11, answer, &clock, answered).expect("room");
+        assert!(a.read(&buffer[..length], 22, &clock, answered + Duration::from_millis(20)));
         assert_eq!((a.lost, a.jitter), (5, 16));
         assert_eq!((a.reports, a.highest), (1, 70_000));
         let trip = a.round_trip_us.expect("known");
@@ -300,10 +239,7 @@ mod tests {
         let now = Instant::now();
         let mut reports = RemoteReports::default();
         let mut buffer = [0; 256];
-        let received = OutgoingReport {
-            received: Some(RECEIVED),
-            ..OutgoingReport::default()
-        };
+        let received = OutgoingReport { received: Some(RECEIVED), ..OutgoingReport::default() };
         let length = reports.write(&mut buffer, 1, received, &clock, now);
         let length = length.expect("room");
         assert!(reports.read(&buffer[..length], 1, &clock, now));
@@ -311,15 +247,8 @@ mod tests {
         assert!(!reports.read(&[], 1, &clock, now));
         assert!(!reports.read(&[0x82, 201, 0, 7], 1, &clock, now));
         buffer[0] = 0x82;
-        assert!(
-            !reports.read(&buffer[..length], 1, &clock, now),
-            "two blocks do not fit"
-        );
-        assert!(
-            reports
-                .write(&mut [0; 20], 1, OutgoingReport::default(), &clock, now)
-                .is_none()
-        );
+        assert!(!reports.read(&buffer[..length], 1, &clock, now), "two blocks do not fit");
+        assert!(reports.write(&mut [0; 20], 1, OutgoingReport::default(), &clock, now).is_none());
     }
 
     proptest! {

@@ -100,25 +100,13 @@ mod tests {
 
     #[test]
     fn a_written_header_reads_back() {
-        let header = Header {
-            marker: true,
-            payload_type: 101,
-            sequence: 9,
-            timestamp: 77,
-            ssrc: 5,
-        };
+        let header = Header { marker: true, payload_type: 101, sequence: 9, timestamp: 77, ssrc: 5 };
         let mut buffer = [7; 20];
         let body = header.write(&mut buffer).expect("room");
         assert_eq!(body.len(), 8);
         let read = Packet::parse(&buffer).expect("valid");
-        assert_eq!(
-            (read.marker, read.payload_type, read.sequence),
-            (true, 101, 9)
-        );
-        assert_eq!(
-            (read.timestamp, read.ssrc, read.payload),
-            (77, 5, &[7u8; 8][..])
-        );
+        assert_eq!((read.marker, read.payload_type, read.sequence), (true, 101, 9));
+        assert_eq!((read.timestamp, read.ssrc, read.payload), (77, 5, &[7u8; 8][..]));
         assert!(header.write(&mut [0; 11]).is_none());
     }
 
@@ -128,10 +116,7 @@ mod tests {
         rest.extend_from_slice(&[0xbe, 0xde, 0, 1, 1, 1, 1, 1]);
         rest.extend_from_slice(&[42, 43, 0, 2]);
         let bytes = packet(0xb1, &rest);
-        assert_eq!(
-            Packet::parse(&bytes).map(|p| p.payload),
-            Some(&[42u8, 43][..])
-        );
+        assert_eq!(Packet::parse(&bytes).map(|p| p.payload), Some(&[42u8, 43][..]));
     }
 
     #[test]
@@ -139,23 +124,11 @@ mod tests {
         assert!(Packet::parse(&[]).is_none());
         assert!(Packet::parse(&packet(0x80, &[])[..11]).is_none());
         assert!(Packet::parse(&packet(0x40, &[1, 2])).is_none(), "version 1");
-        assert!(
-            Packet::parse(&packet(0x8f, &[0; 59])).is_none(),
-            "15 CSRC need 60 bytes"
-        );
-        assert!(
-            Packet::parse(&packet(0x90, &[0; 3])).is_none(),
-            "extension header cut"
-        );
+        assert!(Packet::parse(&packet(0x8f, &[0; 59])).is_none(), "15 CSRC need 60 bytes");
+        assert!(Packet::parse(&packet(0x90, &[0; 3])).is_none(), "extension header cut");
         assert!(Packet::parse(&packet(0x90, &[0, 0, 0, 2, 0, 0, 0, 0])).is_none());
-        assert!(
-            Packet::parse(&packet(0xa0, &[1, 2, 4])).is_none(),
-            "padding beyond payload"
-        );
-        assert!(
-            Packet::parse(&packet(0xa0, &[1, 2, 0])).is_none(),
-            "padding of nothing"
-        );
+        assert!(Packet::parse(&packet(0xa0, &[1, 2, 4])).is_none(), "padding beyond payload");
+        assert!(Packet::parse(&packet(0xa0, &[1, 2, 0])).is_none(), "padding of nothing");
         assert!(Packet::parse(&packet(0xa0, &[])).is_none());
     }
 

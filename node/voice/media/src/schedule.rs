@@ -26,12 +26,7 @@ pub(crate) struct TimerWheel {
 impl TimerWheel {
     pub(crate) fn new(start: Instant) -> Self {
         let buckets = (0..BUCKETS).map(|_| Vec::new()).collect();
-        Self {
-            start,
-            next: 1,
-            buckets,
-            entries: 0,
-        }
+        Self { start, next: 1, buckets, entries: 0 }
     }
 
     /// The first tick after now.
@@ -154,10 +149,7 @@ mod tests {
             }
         }
         assert_eq!(sent, [1, 5, 9, 13]);
-        assert_eq!(
-            schedule.until_next_tick(late),
-            Some(Duration::from_millis(5))
-        );
+        assert_eq!(schedule.until_next_tick(late), Some(Duration::from_millis(5)));
     }
 
     #[test]
@@ -195,11 +187,7 @@ mod tests {
                 }
             }
             let ticks = late / 5;
-            assert_eq!(
-                sent,
-                periods.map(|period| ticks / period + 1),
-                "{periods:?}"
-            );
+            assert_eq!(sent, periods.map(|period| ticks / period + 1), "{periods:?}");
         }
     }
 
@@ -211,10 +199,7 @@ mod tests {
         let late = ms(start, 60_000);
         schedule.insert(1, schedule.next_tick(late), late);
         assert_eq!(schedule.take_due(late), Some((12_000, vec![])));
-        assert_eq!(
-            schedule.until_next_tick(late),
-            Some(Duration::from_millis(5))
-        );
+        assert_eq!(schedule.until_next_tick(late), Some(Duration::from_millis(5)));
         assert_eq!(schedule.skip_missed_ticks(ms(start, 60_050)), None);
         let after = ms(start, 61_000);
         assert_eq!(schedule.skip_missed_ticks(after), Some(vec![1]));

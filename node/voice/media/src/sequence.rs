@@ -40,11 +40,7 @@ mod tests {
     fn every_start_is_ahead_and_clear_of_the_wrap() {
         for last in 0..=u16::MAX {
             let stale = quadrant(last.wrapping_sub(MARGIN));
-            for start in [
-                after(last),
-                after_failover(stale),
-                after_failover(quadrant(last)),
-            ] {
+            for start in [after(last), after_failover(stale), after_failover(quadrant(last))] {
                 assert!(start.wrapping_sub(last) < 30_000, "{last} to {start}");
                 assert!(start <= u16::MAX - MARGIN, "{last} to {start}");
             }

@@ -34,22 +34,12 @@ impl std::fmt::Debug for SimulatedEngine {
 impl SimulatedEngine {
     /// An engine whose time begins at `start`.
     pub fn new(config: EngineConfig, start: Instant) -> Result<Self, StartError> {
-        let config = EngineConfig {
-            workers: 1,
-            ..config
-        };
+        let config = EngineConfig { workers: 1, ..config };
         let (engine, events, workers) = Engine::assemble(config, Some(start))?;
         let parts = workers.into_iter().next().ok_or(StartError::Workers(0))?;
         let worker = Worker::simulated(parts, start)?;
         let (recorder, passages, takes) = Recorder::assemble(&engine, start);
-        Ok(Self {
-            engine,
-            events,
-            recorder,
-            passages,
-            worker,
-            takes,
-        })
+        Ok(Self { engine, events, recorder, passages, worker, takes })
     }
 
     /// Does everything that there is to do at this time, and does not wait. The time never goes

@@ -44,10 +44,7 @@ impl BindFailure {
 
 impl From<BindFailure> for OpenError {
     fn from(failure: BindFailure) -> Self {
-        Self::Bind {
-            address: failure.address,
-            source: failure.source,
-        }
+        Self::Bind { address: failure.address, source: failure.source }
     }
 }
 
@@ -63,20 +60,13 @@ pub(crate) enum BindMode {
 /// Binds an even port and its neighbour, non-blocking and without address sharing, so that two
 /// legs can never get the same port.
 pub(crate) fn bind_pair(local: IpAddr, port: u16, is: BindMode) -> Result<RtpSockets, BindFailure> {
-    Ok(RtpSockets {
-        rtp: bind(local, port, is)?,
-        rtcp: bind(local, port.saturating_add(1), is)?,
-    })
+    Ok(RtpSockets { rtp: bind(local, port, is)?, rtcp: bind(local, port.saturating_add(1), is)? })
 }
 
 fn bind(local: IpAddr, port: u16, is: BindMode) -> Result<UdpSocket, BindFailure> {
     let address = SocketAddr::new(local, port);
     let open = || {
-        let socket = Socket::new(
-            Domain::for_address(address),
-            Type::DGRAM.nonblocking(),
-            Some(Protocol::UDP),
-        )?;
+        let socket = Socket::new(Domain::for_address(address), Type::DGRAM.nonblocking(), Some(Protocol::UDP))?;
         // The marking is optional: where it is not permitted, audio works without it.
         let _ = match local {
             IpAddr::V4(_) => socket.set_tos_v4(TOS_VOICE),
@@ -132,19 +122,14 @@ impl ReceiveBatch {
 
     /// For a worker on simulated time, which has nothing to do with that of the kernel.
     pub(crate) fn without_ages() -> Self {
-        Self {
-            tells_ages: false,
-            ..Self::new()
-        }
+        Self { tells_ages: false, ..Self::new() }
     }
 
     /// Reads the waiting datagrams; returns their number, 0 when there is none. A datagram longer
     /// than the buffer is reported with length 0 and so counts as malformed.
     pub(crate) fn receive(&mut self, socket: &UdpSocket) -> usize {
-        let mut vectors: [MaybeUninit<libc::iovec>; limits::BATCH] =
-            [const { MaybeUninit::uninit() }; limits::BATCH];
-        let mut headers: [MaybeUninit<libc::mmsghdr>; limits::BATCH] =
-            [const { MaybeUninit::uninit() }; limits::BATCH];
+        let mut vectors: [MaybeUninit<libc::iovec>; limits::BATCH] = [const { MaybeUninit::uninit() }; limits::BATCH];
+        let mut headers: [MaybeUninit<libc::mmsghdr>; limits::BATCH] = [const { MaybeUninit::uninit() }; limits::BATCH];
         for ((((vector, header), buffer), name), aside) in vectors
             .iter_mut()
             .zip(headers.iter_mut())
@@ -152,15 +137,9 @@ impl ReceiveBatch {
             .zip(self.names.iter_mut())
             .zip(self.asides.iter_mut())
         {
-            let vector = vector.write(libc::iovec {
-                iov_base: buffer.as_mut_ptr().cast(),
-                iov_len: limits::DATAGRAM_MAX,
-            });
-            let header = header.write(header_of(
-                vector,
-                name,
-                mem::size_of::<libc::sockaddr_storage>(),
-            ));
+            let vector =
+                vector.write(libc::iovec { iov_base: buffer.as_mut_ptr().cast(), iov_len: limits::DATAGRAM_MAX });
+            let header = header.write(header_of(vector, name, mem::size_of::<libc::sockaddr_storage>()));
             header.msg_hdr.msg_control = ptr::from_mut(aside).cast();
             header.msg_hdr.msg_controllen = mem::size_of::<Aside>() as _;
         }
@@ -177,21 +156,13 @@ impl ReceiveBatch {
             )
         };
         let count = usize::try_from(count).unwrap_or(0).min(limits::BATCH);
-        let now = if count > 0 && self.tells_ages {
-            wall_clock()
-        } else {
-            Duration::ZERO
-        };
+        let now = if count > 0 && self.tells_ages { wall_clock() } else { Duration::ZERO };
         for (index, header) in headers.iter().enumerate().take(count) {
             // SAFETY: every header was initialised above.
             let header = unsafe { header.assume_init_ref() };
             let truncated = header.msg_hdr.msg_flags & libc::MSG_TRUNC != 0;
             let length = usize::try_from(header.msg_len).unwrap_or(0);
-            self.lengths[index] = if truncated {
-                0
-            } else {
-                length.min(limits::DATAGRAM_MAX)
-            };
+            self.lengths[index] = if truncated { 0 } else { length.min(limits::DATAGRAM_MAX) };
             self.sources[index] = address_of(&self.names[index]);
             let stamped = header.msg_hdr.msg_controllen >= mem::size_of::<Aside>();
             let came = stamped.then(|| arrival(&self.asides[index])).flatten();
@@ -202,12 +173,8 @@ impl ReceiveBatch {
     }
 
     /// The datagrams of the last `receive`, to be opened in place if they are encrypted.
-    pub(crate) fn datagrams(
-        &mut self,
-        count: usize,
-    ) -> impl Iterator<Item = (&mut [u8], SocketAddr)> {
-        self.datagrams_with_age(count)
-            .map(|(bytes, source, _)| (bytes, source))
+    pub(crate) fn datagrams(&mut self, count: usize) -> impl Iterator<Item = (&mut [u8], SocketAddr)> {
+        self.datagrams_with_age(count).map(|(bytes, source, _)| (bytes, source))
     }
 
     /// The same, with how long each datagram has waited to be read.
@@ -215,13 +182,7 @@ impl ReceiveBatch {
         &mut self,
         count: usize,
     ) -> impl Iterator<Item = (&mut [u8], SocketAddr, Duration)> {
-        let parts = self
-            .buffers
-            .iter_mut()
-            .zip(&self.lengths)
-            .zip(&self.sources)
-            .zip(&self.ages)
-            .take(count);
+        let parts = self.buffers.iter_mut().zip(&self.lengths).zip(&self.sources).zip(&self.ages).take(count);
         parts.filter_map(|(((buffer, length), source), age)| {
             let bytes = buffer.get_mut(..*length).unwrap_or_default();
             Some((bytes, (*source)?, *age))
@@ -278,11 +239,7 @@ impl SendBatch {
         if count == 1 {
             // This is the usual case, and the plain call costs the kernel less.
             let bytes = &self.buffers[0][..self.lengths[0]];
-            return usize::from(
-                SockRef::from(socket)
-                    .send_to(bytes, &self.names[0])
-                    .is_err(),
-            );
+            return usize::from(SockRef::from(socket).send_to(bytes, &self.names[0]).is_err());
         }
         let mut failed = 0;
         let mut from = 0;
@@ -300,17 +257,13 @@ impl SendBatch {
     }
 
     fn send(&mut self, socket: &UdpSocket, from: usize, to: usize) -> usize {
-        let mut vectors: [MaybeUninit<libc::iovec>; limits::BATCH] =
-            [const { MaybeUninit::uninit() }; limits::BATCH];
-        let mut headers: [MaybeUninit<libc::mmsghdr>; limits::BATCH] =
-            [const { MaybeUninit::uninit() }; limits::BATCH];
+        let mut vectors: [MaybeUninit<libc::iovec>; limits::BATCH] = [const { MaybeUninit::uninit() }; limits::BATCH];
+        let mut headers: [MaybeUninit<libc::mmsghdr>; limits::BATCH] = [const { MaybeUninit::uninit() }; limits::BATCH];
         let wanted = to - from;
         for slot in 0..wanted {
             let buffer = &mut self.buffers[from + slot];
-            let vector = vectors[slot].write(libc::iovec {
-                iov_base: buffer.as_mut_ptr().cast(),
-                iov_len: self.lengths[from + slot],
-            });
+            let vector = vectors[slot]
+                .write(libc::iovec { iov_base: buffer.as_mut_ptr().cast(), iov_len: self.lengths[from + slot] });
             let name = &self.names[from + slot];
             let length = usize::try_from(name.len()).unwrap_or(0);
             headers[slot].write(header_of(vector, name.as_ptr().cast_mut(), length));
@@ -342,8 +295,7 @@ fn header_of<T>(vector: *mut libc::iovec, name: *mut T, name_length: usize) -> l
 
 /// The time of arrival since 1970, where the kernel wrote one.
 fn arrival(aside: &Aside) -> Option<Duration> {
-    let stamps = aside.header.cmsg_level == libc::SOL_SOCKET
-        && aside.header.cmsg_type == libc::SCM_TIMESTAMPNS;
+    let stamps = aside.header.cmsg_level == libc::SOL_SOCKET && aside.header.cmsg_type == libc::SCM_TIMESTAMPNS;
     let seconds = u64::try_from(aside.stamp.tv_sec).ok()?;
     let nanoseconds = u32::try_from(aside.stamp.tv_nsec).ok()?;
     stamps.then(|| Duration::new(seconds, nanoseconds))
@@ -366,10 +318,7 @@ fn address_of(name: &libc::sockaddr_storage) -> Option<SocketAddr> {
             // storage is larger and at least as aligned.
             let v4 = unsafe { &*ptr::from_ref(name).cast::<libc::sockaddr_in>() };
             let ip = u32::from_be(v4.sin_addr.s_addr);
-            Some(SocketAddr::from((
-                ip.to_be_bytes(),
-                u16::from_be(v4.sin_port),
-            )))
+            Some(SocketAddr::from((ip.to_be_bytes(), u16::from_be(v4.sin_port))))
         }
         libc::AF_INET6 => {
             let mut storage = SockAddrStorage::zeroed();
@@ -397,11 +346,7 @@ impl Waker {
     pub(crate) fn new() -> io::Result<Self> {
         // SAFETY: no pointers; the result is checked before use.
         let raw = unsafe { libc::eventfd(0, libc::EFD_NONBLOCK | libc::EFD_CLOEXEC) };
-        Ok(Self {
-            descriptor: owned_fd(raw)?,
-            woken: AtomicBool::new(false),
-            stopping: AtomicBool::new(false),
-        })
+        Ok(Self { descriptor: owned_fd(raw)?, woken: AtomicBool::new(false), stopping: AtomicBool::new(false) })
     }
 
     /// Ends the present poll, or the next one. Never blocks; several wakes may become one.
@@ -430,13 +375,7 @@ impl Waker {
         let mut counter = [0u8; 8];
         let length = counter.len();
         // SAFETY: reads at most eight bytes into a live array; the descriptor never blocks.
-        unsafe {
-            libc::read(
-                self.descriptor.as_raw_fd(),
-                counter.as_mut_ptr().cast(),
-                length,
-            )
-        };
+        unsafe { libc::read(self.descriptor.as_raw_fd(), counter.as_mut_ptr().cast(), length) };
         self.woken.swap(false, Ordering::AcqRel);
     }
 }
@@ -451,10 +390,7 @@ impl Poller {
         // SAFETY: no pointers; the result is checked before use.
         let raw = unsafe { libc::epoll_create1(libc::EPOLL_CLOEXEC) };
         let nothing = libc::epoll_event { events: 0, u64: 0 };
-        Ok(Self {
-            descriptor: owned_fd(raw)?,
-            ready: vec![nothing; limits::POLL_EVENTS],
-        })
+        Ok(Self { descriptor: owned_fd(raw)?, ready: vec![nothing; limits::POLL_EVENTS] })
     }
 
     pub(crate) fn add_waker(&self, waker: &Waker, token: u64) -> io::Result<()> {
@@ -466,18 +402,11 @@ impl Poller {
     }
 
     fn add(&self, raw: RawFd, token: u64) -> io::Result<()> {
-        let mut event = libc::epoll_event {
-            events: libc::EPOLLIN as u32,
-            u64: token,
-        };
+        let mut event = libc::epoll_event { events: libc::EPOLLIN as u32, u64: token };
         let epoll = self.descriptor.as_raw_fd();
         // SAFETY: `event` lives during the call; both descriptors are open.
         let result = unsafe { libc::epoll_ctl(epoll, libc::EPOLL_CTL_ADD, raw, &raw mut event) };
-        if result < 0 {
-            Err(io::Error::last_os_error())
-        } else {
-            Ok(())
-        }
+        if result < 0 { Err(io::Error::last_os_error()) } else { Ok(()) }
     }
 
     /// Removes a socket that continues at another worker.
@@ -485,12 +414,7 @@ impl Poller {
         let epoll = self.descriptor.as_raw_fd();
         // SAFETY: the event pointer is ignored for removal; both descriptors are open.
         unsafe {
-            libc::epoll_ctl(
-                epoll,
-                libc::EPOLL_CTL_DEL,
-                socket.as_raw_fd(),
-                ptr::null_mut(),
-            );
+            libc::epoll_ctl(epoll, libc::EPOLL_CTL_DEL, socket.as_raw_fd(), ptr::null_mut());
         }
     }
 
@@ -499,14 +423,8 @@ impl Poller {
         let ms = wait.as_micros().div_ceil(1_000).min(60_000);
         let room = self.ready.len() as libc::c_int;
         // SAFETY: `ready` holds `room` events and is not borrowed elsewhere.
-        let count = unsafe {
-            libc::epoll_wait(
-                self.descriptor.as_raw_fd(),
-                self.ready.as_mut_ptr(),
-                room,
-                ms as libc::c_int,
-            )
-        };
+        let count =
+            unsafe { libc::epoll_wait(self.descriptor.as_raw_fd(), self.ready.as_mut_ptr(), room, ms as libc::c_int) };
         // An interrupted wait is a round without work.
         usize::try_from(count).unwrap_or(0)
     }
@@ -540,10 +458,7 @@ mod tests {
 
     #[test]
     fn batches_carry_bytes_and_sources_of_both_families() {
-        for local in [
-            IpAddr::V4(Ipv4Addr::LOCALHOST),
-            IpAddr::V6(Ipv6Addr::LOCALHOST),
-        ] {
+        for local in [IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)] {
             let pair = free(local);
             let (rtp, rtcp) = (pair.rtp.local_addr(), pair.rtcp.local_addr());
             let (rtp, rtcp) = (rtp.expect("bound"), rtcp.expect("bound"));
@@ -572,10 +487,7 @@ mod tests {
     fn sound_is_marked_as_voice_in_both_families() {
         let four = free(IpAddr::V4(Ipv4Addr::LOCALHOST));
         let six = free(IpAddr::V6(Ipv6Addr::LOCALHOST));
-        let marks = [
-            SockRef::from(&four.rtp).tos_v4(),
-            SockRef::from(&six.rtp).tclass_v6(),
-        ];
+        let marks = [SockRef::from(&four.rtp).tos_v4(), SockRef::from(&six.rtp).tclass_v6()];
         assert_eq!(marks.map(|mark| mark.expect("told")), [TOS_VOICE; 2]);
     }
 
@@ -588,20 +500,15 @@ mod tests {
             pair.rtp.send_to(b"x", to).expect("sent");
             std::thread::sleep(waits);
             let count = receive.receive(&pair.rtcp);
-            let ages: Vec<Duration> = receive
-                .datagrams_with_age(count)
-                .map(|(_, _, age)| age)
-                .collect();
+            let ages: Vec<Duration> = receive.datagrams_with_age(count).map(|(_, _, age)| age).collect();
             assert_eq!(ages.len(), 1);
             ages[0]
         };
         let waits = Duration::from_millis(30);
         // When the first socket of a machine asks for times of arrival, the kernel switches them
         // on in the background. Until then a datagram is stamped when it is read.
-        let age = (0..100)
-            .map(|_| ages(waits))
-            .find(|age| *age >= waits)
-            .expect("datagrams are stamped when they arrive");
+        let age =
+            (0..100).map(|_| ages(waits)).find(|age| *age >= waits).expect("datagrams are stamped when they arrive");
         assert!(age < waits * 100);
         assert!(ages(Duration::ZERO) < waits * 100);
     }

@@ -124,11 +124,7 @@ mod tests {
             (Tone::Ringback(zone("1")), &[440.0, 480.0], &[2_000, 4_000]),
             (Tone::Busy(zone("1")), &[480.0, 620.0], &[500, 500]),
             (Tone::Congestion(zone("1")), &[480.0, 620.0], &[250, 250]),
-            (
-                Tone::Ringback(zone("44")),
-                &[400.0, 450.0],
-                &[400, 200, 400, 2_000],
-            ),
+            (Tone::Ringback(zone("44")), &[400.0, 450.0], &[400, 200, 400, 2_000]),
             (Tone::Ringback(zone("33")), &[440.0], &[1_500, 3_500]),
             (Tone::Busy(zone("86")), &[450.0], &[350, 350]),
             (Tone::Ringback(zone("")), &[425.0], &[1_000, 4_000]),
@@ -137,10 +133,7 @@ mod tests {
         for (tone, frequencies, cadence) in expected {
             let clip = tone.clip();
             let is_silent: Vec<bool> = clip.pcm().chunks(8).map(|ms| ms == [0; 8]).collect();
-            let runs: Vec<usize> = is_silent
-                .chunk_by(|a, b| a == b)
-                .map(<[bool]>::len)
-                .collect();
+            let runs: Vec<usize> = is_silent.chunk_by(|a, b| a == b).map(<[bool]>::len).collect();
             assert_eq!(runs, cadence, "{tone:?}");
             let burst = &clip.pcm()[..cadence[0] * 8];
             let power: f64 = frequencies.iter().map(|hz| share(burst, *hz)).sum();

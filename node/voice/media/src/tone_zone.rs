@@ -12,14 +12,7 @@ type Frequencies = [u16; 2];
 /// Alternating on and off times in ms.
 type Cadence = &'static [u32];
 /// Calling code; ringback; the frequencies of busy and congestion, and the cadence of each.
-type Zone = (
-    &'static str,
-    Frequencies,
-    Cadence,
-    Frequencies,
-    Cadence,
-    Cadence,
-);
+type Zone = (&'static str, Frequencies, Cadence, Frequencies, Cadence, Cadence);
 
 /// The first row is the default.
 #[rustfmt::skip]
@@ -74,11 +67,7 @@ pub struct ToneZone(usize);
 impl ToneZone {
     /// The zone of a country calling code such as `44`, or the default.
     pub fn from_calling_code(code: &str) -> Self {
-        ZONES
-            .iter()
-            .position(|zone| zone.0 == code)
-            .map(Self)
-            .unwrap_or_default()
+        ZONES.iter().position(|zone| zone.0 == code).map(Self).unwrap_or_default()
     }
 
     pub(crate) fn ringback(self) -> Arc<Clip> {

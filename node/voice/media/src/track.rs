@@ -51,10 +51,7 @@ struct Progress {
 
 impl TrackReader {
     pub(crate) fn new(start: Instant) -> Self {
-        Self {
-            ring: Arc::new(AudioRing::with_length(start, RING_LENGTH)),
-            progress: Arc::default(),
-        }
+        Self { ring: Arc::new(AudioRing::with_length(start, RING_LENGTH)), progress: Arc::default() }
     }
 
     /// True if audio before `until` may still be on its way.
@@ -70,9 +67,7 @@ impl TrackReader {
     }
 
     pub(crate) fn add_to(&self, sum: &mut [i32], until: Instant) {
-        self.progress
-            .read
-            .store(self.ring.position_at(until), Ordering::Relaxed);
+        self.progress.read.store(self.ring.position_at(until), Ordering::Relaxed);
         self.ring.add_to(sum, until);
     }
 }
@@ -116,12 +111,7 @@ impl Track {
     }
 
     /// `mixer` is the leg's jitter buffer, if that has had this packet.
-    pub(crate) fn receive(
-        &mut self,
-        received: &ReceivedPacket<'_>,
-        arrival: Arrival,
-        mixer: Option<&JitterBuffer>,
-    ) {
+    pub(crate) fn receive(&mut self, received: &ReceivedPacket<'_>, arrival: Arrival, mixer: Option<&JitterBuffer>) {
         match self.reorder.push(received, arrival) {
             Verdict::InOrder => self.decode(received, arrival, mixer),
             Verdict::Held => self.release(arrival.at),
@@ -153,31 +143,19 @@ impl Track {
                 && restored.timestamp.wrapping_sub(timestamp).cast_signed() >= length as i32
             {
                 self.decoder.conceal(length, &mut self.audio);
-                self.place(
-                    &Packet {
-                        timestamp,
-                        ..*restored
-                    },
-                    arrival,
-                );
+                self.place(&Packet { timestamp, ..*restored }, arrival);
             }
         }
     }
 
-    fn decode(
-        &mut self,
-        received: &ReceivedPacket<'_>,
-        arrival: Arrival,
-        mixer: Option<&JitterBuffer>,
-    ) {
+    fn decode(&mut self, received: &ReceivedPacket<'_>, arrival: Arrival, mixer: Option<&JitterBuffer>) {
         if self.expected.is_none() && arrival.was_sent_before(self.since) {
             return;
         }
         // DTMF is detected in arrival order, so a reordered part of a tone is not marked as one.
         self.follows_dtmf = received.is_dtmf() || (self.follows_dtmf && arrival.step <= 0);
         if let ReceivedPacket::Pause(packet) = received {
-            self.writer
-                .fill_comfort_noise(NoiseParams::parse(packet.payload), arrival.at);
+            self.writer.fill_comfort_noise(NoiseParams::parse(packet.payload), arrival.at);
             self.progress.written.store(0, Ordering::Release);
         } else if let ReceivedPacket::Audio(_, packet) = received
             && let Some((decoder, audio)) = mixer.and_then(|mixer| mixer.decoded(packet))
@@ -195,16 +173,11 @@ impl Track {
 
     fn place(&mut self, packet: &Packet<'_>, arrival: Arrival) {
         let present = self.writer.ring.position_at(arrival.at) + LEAD;
-        let mut at = self
-            .position_of(packet, arrival, present)
-            .unwrap_or_else(|| {
-                self.drift = Drift::default();
-                present.max(self.next)
-            });
-        self.expected = Some((
-            arrival.stream,
-            packet.timestamp.wrapping_add(self.audio.len() as u32),
-        ));
+        let mut at = self.position_of(packet, arrival, present).unwrap_or_else(|| {
+            self.drift = Drift::default();
+            present.max(self.next)
+        });
+        self.expected = Some((arrival.stream, packet.timestamp.wrapping_add(self.audio.len() as u32)));
         if at > present + AHEAD_MAX {
             return;
         }
@@ -276,11 +249,7 @@ impl Drift {
             _ => return 0,
         };
         let most = audio.len().div_ceil(share) as i64;
-        let change = if self.owed > JUMP {
-            self.owed
-        } else {
-            self.owed.clamp(-most, most)
-        };
+        let change = if self.owed > JUMP { self.owed } else { self.owed.clamp(-most, most) };
         self.owed -= change;
         if let Some((_, least)) = &mut self.window {
             *least -= change;

@@ -32,21 +32,12 @@ impl TransitClock {
         let expected = self.baseline.and_then(|(last, at)| {
             let step = timestamp.wrapping_sub(last).cast_signed();
             let time = duration(step.unsigned_abs());
-            if step < 0 {
-                at.checked_sub(time)
-            } else {
-                at.checked_add(time)
-            }
+            if step < 0 { at.checked_sub(time) } else { at.checked_add(time) }
         });
         let mut expected = expected.unwrap_or(now).min(now);
         let delay = now - expected;
-        self.window
-            .take_if(|window| delay > window.least_delay + WINDOW);
-        let window = self.window.get_or_insert(Window {
-            start: now,
-            first_delay: delay,
-            least_delay: delay,
-        });
+        self.window.take_if(|window| delay > window.least_delay + WINDOW);
+        let window = self.window.get_or_insert(Window { start: now, first_delay: delay, least_delay: delay });
         window.least_delay = window.least_delay.min(delay);
         if now >= window.start + WINDOW {
             if window.first_delay < window.least_delay + DRAINING {

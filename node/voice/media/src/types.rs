@@ -185,9 +185,7 @@ pub enum Repeat {
 pub struct Digit(u8);
 
 /// Keys in the order of their RFC 4733 event codes.
-const KEYS: [char; 16] = [
-    '0', '1', '2', '3', '4', '5', '6', '7', '8', '9', '*', '#', 'A', 'B', 'C', 'D',
-];
+const KEYS: [char; 16] = ['0', '1', '2', '3', '4', '5', '6', '7', '8', '9', '*', '#', 'A', 'B', 'C', 'D'];
 
 impl Digit {
     /// The key of this RFC 4733 event code, if it is a telephone key.
@@ -281,11 +279,7 @@ mod tests {
     fn numbers_we_asked_for_mean_what_we_said() {
         let phone = SocketAddr::from(([127, 0, 0, 1], 4_000));
         // The phone answered with numbers of its own: for keys the one that we had given to Opus.
-        let media = LegMedia {
-            payload_type: 96,
-            dtmf_payload_type: Some(107),
-            ..LegMedia::new(phone, Codec::Opus)
-        };
+        let media = LegMedia { payload_type: 96, dtmf_payload_type: Some(107), ..LegMedia::new(phone, Codec::Opus) };
         for (number, codec, is_event) in [
             (107, Some(Codec::Opus), false),
             (96, Some(Codec::Opus), false),

@@ -129,11 +129,7 @@ pub(crate) struct LegEventSink {
 
 impl LegEventSink {
     fn new(events: Sender<Box<Event>>) -> Self {
-        Self {
-            events,
-            backlog: VecDeque::new(),
-            tally: MediaTotals::default(),
-        }
+        Self { events, backlog: VecDeque::new(), tally: MediaTotals::default() }
     }
 
     /// Reports an event without waiting. Events stay in order, also through the backlog.
@@ -227,16 +223,7 @@ impl Worker {
     }
 
     fn new(parts: WorkerParts, poller: Poller, now: Instant) -> Self {
-        let WorkerParts {
-            config,
-            inbox,
-            waker,
-            events,
-            totals,
-            in_doubt,
-            kernel,
-            ..
-        } = parts;
+        let WorkerParts { config, inbox, waker, events, totals, in_doubt, kernel, .. } = parts;
         let rules = LegSettings {
             latch_packets: config.latch_packets,
             no_audio_after: config.no_audio_after,
@@ -380,20 +367,14 @@ impl Worker {
         if !self.inbox.is_empty() {
             return Duration::ZERO;
         }
-        let is_idle = self.slots.is_empty()
-            && self.sink.backlog.is_empty()
-            && self.sink.tally.legs_mixed == 0;
+        let is_idle = self.slots.is_empty() && self.sink.backlog.is_empty() && self.sink.tally.legs_mixed == 0;
         let slow = if is_idle {
             limits::IDLE_MAX
         } else {
             let first = self.reordering.first();
-            first
-                .map_or(self.next_slow, |(at, _)| self.next_slow.min(*at))
-                .saturating_duration_since(now)
+            first.map_or(self.next_slow, |(at, _)| self.next_slow.min(*at)).saturating_duration_since(now)
         };
-        self.schedule
-            .until_next_tick(now)
-            .map_or(slow, |tick| tick.min(slow))
+        self.schedule.until_next_tick(now).map_or(slow, |tick| tick.min(slow))
     }
 
     fn read(&mut self, token: u64, now: Instant) {
@@ -423,19 +404,8 @@ impl Worker {
     }
 
     fn relay(&mut self, slot: usize, count: usize, now: Instant) {
-        let Self {
-            legs,
-            receive,
-            send,
-            rules,
-            clock,
-            sink,
-            ..
-        } = self;
-        let peer = legs
-            .get(slot)
-            .and_then(Option::as_ref)
-            .and_then(|leg| leg.peer);
+        let Self { legs, receive, send, rules, clock, sink, .. } = self;
+        let peer = legs.get(slot).and_then(Option::as_ref).and_then(|leg| leg.peer);
         let datagrams = receive.datagrams_with_age(count);
         // The wait for this round is no jitter of the network.
         let came = |age: Duration| now.checked_sub(age.min(limits::TICK)).unwrap_or(now);
@@ -444,8 +414,7 @@ impl Worker {
         {
             let (phone, mut last) = (leg.latched_source(), None);
             for (bytes, source, age) in datagrams {
-                let Some(received) = leg.receive(bytes, source, came(age), rules, clock, sink)
-                else {
+                let Some(received) = leg.receive(bytes, source, came(age), rules, clock, sink) else {
                     continue;
                 };
                 leg.feed_listeners(&received, age, now);
@@ -519,12 +488,8 @@ impl Worker {
             Command::Protect(key, protection) => {
                 self.on(key, |leg, _| leg.set_srtp(protection));
             }
-            Command::Recall(key, rollovers) => {
-                self.on(key, |leg, _| leg.restore_rollovers(rollovers))
-            }
-            Command::KeepAudio(key, jitter) => {
-                self.on(key, |leg, _| leg.attach_jitter_buffer(jitter, now))
-            }
+            Command::Recall(key, rollovers) => self.on(key, |leg, _| leg.restore_rollovers(rollovers)),
+            Command::KeepAudio(key, jitter) => self.on(key, |leg, _| leg.attach_jitter_buffer(jitter, now)),
             Command::Record(key, track) => self.on(key, |leg, _| leg.attach_track(*track, now)),
             Command::Play(key, playback) => {
                 self.on(key, |leg, sink| leg.play(Player::new(playback), sink));
@@ -545,9 +510,7 @@ impl Worker {
                 self.schedule_leg(key, now);
             }
             Command::Amd(key, phase) => self.on(key, |leg, _| leg.start_amd(phase, now)),
-            Command::HoldCodes(key, is_on) => {
-                self.on(key, |leg, _| leg.intercept_feature_codes(is_on))
-            }
+            Command::HoldCodes(key, is_on) => self.on(key, |leg, _| leg.intercept_feature_codes(is_on)),
             Command::Close(key) => {
                 if let Some(slot) = self.slot(key) {
                     self.close(slot, now);
@@ -752,9 +715,7 @@ impl Worker {
         let soon = self.schedule.next_tick(now);
         for (slot, leg) in self.legs.iter_mut().enumerate() {
             let Some(leg) = leg else { continue };
-            leg.due = leg
-                .has_frames()
-                .then(|| leg.due.map_or(soon, |due| due.max(soon)));
+            leg.due = leg.has_frames().then(|| leg.due.map_or(soon, |due| due.max(soon)));
             if let Some(due) = leg.due {
                 self.schedule.insert(slot, due, now);
             }

@@ -39,15 +39,11 @@ fn invite() -> Vec<u8> {
 
 fn parsing(c: &mut Criterion) {
     let bytes = invite();
-    c.bench_function("parse an INVITE", |b| {
-        b.iter(|| parse(black_box(&bytes)).unwrap())
-    });
+    c.bench_function("parse an INVITE", |b| b.iter(|| parse(black_box(&bytes)).unwrap()));
     let Ok(Message::Request(request)) = parse(&bytes) else {
         panic!("a request");
     };
-    c.bench_function("write an INVITE", |b| {
-        b.iter(|| black_box(&request).to_bytes())
-    });
+    c.bench_function("write an INVITE", |b| b.iter(|| black_box(&request).to_bytes()));
     let limits = sipx_sip::Limits::datagram();
     c.bench_function("parse an INVITE with sipx-sip", |b| {
         let bytes = Bytes::from(bytes.clone());
@@ -73,20 +69,13 @@ struct Side {
 fn side() -> (Side, UnboundedReceiver<IncomingInvite>) {
     let (sender, receiver) = unbounded_channel();
     let endpoint = Endpoint::start(EndpointConfig::new([1; 32]), Arc::new(Inbox(sender)));
-    let address = endpoint
-        .bind(IpAddr::V4(Ipv4Addr::LOCALHOST), 0, None)
-        .unwrap()
-        .udp;
+    let address = endpoint.bind(IpAddr::V4(Ipv4Addr::LOCALHOST), 0, None).unwrap().udp;
     (Side { endpoint, address }, receiver)
 }
 
 fn token() -> LegToken {
     static NEXT: AtomicU64 = AtomicU64::new(1);
-    LegToken {
-        index: NEXT.fetch_add(1, Ordering::Relaxed),
-        n: 0,
-        epoch: 1,
-    }
+    LegToken { index: NEXT.fetch_add(1, Ordering::Relaxed), n: 0, epoch: 1 }
 }
 
 type Events = UnboundedReceiver<(LegToken, LegEvent)>;
@@ -109,19 +98,13 @@ fn call(from: &Side, to: SocketAddr) -> (Leg, Events) {
         resumed_epoch: None,
         heard_within: None,
     };
-    (
-        from.endpoint.invite(spec, channel_sink(sender)).unwrap(),
-        events,
-    )
+    (from.endpoint.invite(spec, channel_sink(sender)).unwrap(), events)
 }
 
 fn accept(invite: IncomingInvite) -> (Leg, Events) {
     let (sender, events) = unbounded_channel();
     invite.trying();
-    (
-        invite.accept(token(), channel_sink(sender)).unwrap(),
-        events,
-    )
+    (invite.accept(token(), channel_sink(sender)).unwrap(), events)
 }
 
 async fn until(events: &mut Events, wanted: fn(&LegEvent) -> bool) {
@@ -157,9 +140,7 @@ async fn one_call(caller: &Side, middle: &Side, callee: SocketAddr, inboxes: &mu
 
 /// CPU time of this process; unlike elapsed time, other load on the machine does not change it.
 fn cpu_time() -> Duration {
-    clock_gettime(ClockId::CLOCK_PROCESS_CPUTIME_ID)
-        .unwrap()
-        .into()
+    clock_gettime(ClockId::CLOCK_PROCESS_CPUTIME_ID).unwrap().into()
 }
 
 struct Inboxes {
@@ -168,16 +149,10 @@ struct Inboxes {
 }
 
 fn calls(c: &mut Criterion) {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .unwrap();
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let (caller, middle, callee, mut inboxes) = runtime.block_on(async {
         let ((caller, _none), (middle, in_middle), (callee, in_callee)) = (side(), side(), side());
-        let inboxes = Inboxes {
-            middle: in_middle,
-            callee: in_callee,
-        };
+        let inboxes = Inboxes { middle: in_middle, callee: in_callee };
         (caller, middle, callee, inboxes)
     });
     let mut group = c.benchmark_group("calls");

@@ -18,9 +18,7 @@ pub struct Credentials {
 
 impl std::fmt::Debug for Credentials {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Credentials")
-            .field("user", &self.user)
-            .finish_non_exhaustive()
+        f.debug_struct("Credentials").field("user", &self.user).finish_non_exhaustive()
     }
 }
 
@@ -65,18 +63,14 @@ impl Credentials {
 pub fn realm_of(response: &Response) -> Option<String> {
     let (challenges, _) = headers_of(response.status)?;
     let mut all = response.headers.get_all(&challenges);
-    all.find_map(ClientChallenge::parse)
-        .map(|challenge| challenge.realm)
+    all.find_map(ClientChallenge::parse).map(|challenge| challenge.realm)
 }
 
 /// The headers of the challenges in a response with this status, and of their answers.
 fn headers_of(status: u16) -> Option<(HeaderName, HeaderName)> {
     match status {
         401 => Some((HeaderName::WwwAuthenticate, HeaderName::Authorization)),
-        407 => Some((
-            HeaderName::ProxyAuthenticate,
-            HeaderName::ProxyAuthorization,
-        )),
+        407 => Some((HeaderName::ProxyAuthenticate, HeaderName::ProxyAuthorization)),
         _ => None,
     }
 }
@@ -84,10 +78,7 @@ fn headers_of(status: u16) -> Option<(HeaderName, HeaderName)> {
 /// True unless the request was refused with an answer to this realm already. If only the nonce of
 /// that answer was too old, the server says so and names another.
 fn is_new(request: &Request, answers: &HeaderName, challenge: &ClientChallenge) -> bool {
-    let given = request
-        .headers
-        .get_all(answers)
-        .filter_map(DigestParams::parse);
+    let given = request.headers.get_all(answers).filter_map(DigestParams::parse);
     let mut given = given.filter(|fields| is_of(fields, &challenge.realm));
     given.next().is_none_or(|fields| {
         let is_same = fields.value("nonce").as_deref() == Some(challenge.nonce.as_str());
@@ -101,8 +92,7 @@ fn is_of(fields: &DigestParams<'_>, realm: &str) -> bool {
 
 /// Puts an answer into a request, instead of an earlier one for the same realm.
 fn replace(request: &mut Request, answers: &HeaderName, realm: &str, value: String) {
-    let is_other =
-        |value: &&str| DigestParams::parse(value).is_none_or(|fields| !is_of(&fields, realm));
+    let is_other = |value: &&str| DigestParams::parse(value).is_none_or(|fields| !is_of(&fields, realm));
     let others = request.headers.get_all(answers).filter(is_other);
     let others: Vec<String> = others.map(str::to_owned).collect();
     request.headers.remove(answers);
@@ -151,11 +141,7 @@ mod tests {
             let challenge = format!("realm=\"{asked}\", nonce=\"n\"");
             let response = refused(&request, 401, &[&challenge]);
             let own = credentials(realms);
-            assert_eq!(
-                own.answer_challenge(&mut request, &response),
-                answered,
-                "{asked}"
-            );
+            assert_eq!(own.answer_challenge(&mut request, &response), answered, "{asked}");
             let given = request.headers.get(&HeaderName::Authorization);
             assert_eq!(given.is_some(), answered, "{asked}");
         }
@@ -186,10 +172,7 @@ mod tests {
         let mut request = register();
         let proxy = refused(&request, 407, &["realm=\"proxy\", nonce=\"1\""]);
         assert!(own.answer_challenge(&mut request, &proxy));
-        let both = [
-            "realm=\"home\", nonce=\"2\", algorithm=SHA-512-256",
-            "realm=\"home\", nonce=\"2\", algorithm=MD5",
-        ];
+        let both = ["realm=\"home\", nonce=\"2\", algorithm=SHA-512-256", "realm=\"home\", nonce=\"2\", algorithm=MD5"];
         let home = refused(&request, 401, &both);
         assert_eq!(realm_of(&home).as_deref(), Some("home"));
         assert!(own.answer_challenge(&mut request, &home));

@@ -7,8 +7,7 @@
 
 use crate::limits;
 use crate::message::{
-    HeaderName, Headers, Method, NameAddr, Request, Response, Scheme, Uri, format_host,
-    new_request, split_list,
+    HeaderName, Headers, Method, NameAddr, Request, Response, Scheme, Uri, format_host, new_request, split_list,
 };
 use crate::registrar::listen_address;
 use crate::token::LegToken;
@@ -130,15 +129,7 @@ impl Dialog {
             remote_sdp: request.sdp(),
             peer_updates: headers.has_token(&HeaderName::Allow, "UPDATE"),
             peer_options: says_what_it_takes(headers),
-            ..Self::new(
-                token,
-                Role::Uas,
-                call_id,
-                local_tag,
-                (local, remote),
-                remote_target,
-                flow,
-            )
+            ..Self::new(token, Role::Uas, call_id, local_tag, (local, remote), remote_target, flow)
         }
     }
 
@@ -181,20 +172,13 @@ impl Dialog {
     /// Applies a response that creates or confirms the dialog: tag, remote target, routes.
     pub fn establish(&mut self, response: &Response) {
         let headers = &response.headers;
-        headers
-            .to_tag()
-            .unwrap_or("")
-            .clone_into(&mut self.remote_tag);
+        headers.to_tag().unwrap_or("").clone_into(&mut self.remote_tag);
         if let Some(target) = headers.contact_uri() {
             self.remote_target = target;
         }
         let mut routes = record_routes(headers);
         routes.reverse();
-        self.route_set = if routes.is_empty() {
-            self.path.clone()
-        } else {
-            routes
-        };
+        self.route_set = if routes.is_empty() { self.path.clone() } else { routes };
         self.peer_updates = headers.has_token(&HeaderName::Allow, "UPDATE");
         self.peer_options = says_what_it_takes(headers);
     }
@@ -256,10 +240,7 @@ impl Dialog {
     }
 
     fn next_uri(&self) -> Uri {
-        let first = self
-            .route_set
-            .first()
-            .and_then(|route| NameAddr::parse(route));
+        let first = self.route_set.first().and_then(|route| NameAddr::parse(route));
         first.map_or_else(|| self.remote_target.clone(), |first| first.uri)
     }
 
@@ -268,8 +249,7 @@ impl Dialog {
     #[must_use]
     pub fn request_flow(&self, router: Option<&TrunkRouter>) -> Flow {
         let own = self.flow;
-        let is_connected =
-            |next: &Flow| own.protocol.is_reliable() && next.remote.ip() == own.remote.ip();
+        let is_connected = |next: &Flow| own.protocol.is_reliable() && next.remote.ip() == own.remote.ip();
         let next = router.and_then(|router| router(&self.next_uri(), &own));
         next.filter(|next| !is_connected(next)).unwrap_or(own)
     }
@@ -297,10 +277,7 @@ impl Dialog {
     /// Request-URI and Route values: loose routing, or the rotation strict routers need
     /// (RFC 3261 §12.2.1.1).
     fn routing(&self) -> (Uri, Vec<String>) {
-        let first = self
-            .route_set
-            .first()
-            .and_then(|route| NameAddr::parse(route));
+        let first = self.route_set.first().and_then(|route| NameAddr::parse(route));
         match first {
             Some(first) if first.uri.param("lr").is_none() => {
                 let mut routes: Vec<String> = self.route_set.iter().skip(1).cloned().collect();
@@ -342,12 +319,7 @@ fn says_what_it_takes(headers: &Headers) -> bool {
 }
 
 fn record_routes(headers: &Headers) -> Vec<String> {
-    headers
-        .get_all(&HeaderName::RecordRoute)
-        .flat_map(split_list)
-        .take(limits::ROUTES_MAX)
-        .map(str::to_owned)
-        .collect()
+    headers.get_all(&HeaderName::RecordRoute).flat_map(split_list).take(limits::ROUTES_MAX).map(str::to_owned).collect()
 }
 
 fn tagged(address: &NameAddr, tag: &str) -> String {

@@ -115,13 +115,7 @@ impl Challenge {
     /// The values of the WWW-Authenticate (or Proxy-Authenticate) headers of one response to
     /// `source`.
     #[must_use]
-    pub fn header_values(
-        &self,
-        verifier: &Verifier,
-        source: IpAddr,
-        now: SystemTime,
-        stale: bool,
-    ) -> Vec<String> {
+    pub fn header_values(&self, verifier: &Verifier, source: IpAddr, now: SystemTime, stale: bool) -> Vec<String> {
         let nonce = verifier.nonce(&self.realm, source, now);
         let stale = if stale { ", stale=true" } else { "" };
         let realm = self.realm.replace(['"', '\\'], "");
@@ -129,12 +123,7 @@ impl Challenge {
             .iter()
             .map(|algorithm| {
                 let scheme = ["Digest realm=\"", &realm, "\", nonce=\"", &nonce];
-                let choices = [
-                    "\", algorithm=",
-                    algorithm.as_str(),
-                    ", qop=\"auth\"",
-                    stale,
-                ];
+                let choices = ["\", algorithm=", algorithm.as_str(), ", qop=\"auth\"", stale];
                 [scheme, choices].as_flattened().concat()
             })
             .collect()
@@ -206,8 +195,7 @@ impl DigestResponse {
         };
         let user = uri.user_text().filter(|user| !user.is_empty());
         let same_user = user.is_none() || user == target.user_text();
-        let same_host = uri.host.eq_ignore_ascii_case(&target.host)
-            || (is_ours(&uri.host) && is_ours(&target.host));
+        let same_host = uri.host.eq_ignore_ascii_case(&target.host) || (is_ours(&uri.host) && is_ours(&target.host));
         same_user && same_host
     }
 
@@ -272,10 +260,7 @@ impl Verifier {
     #[must_use]
     pub fn new() -> Self {
         let keyed = Hmac::new_from_slice(&rand::random::<[u8; 32]>());
-        Self {
-            keyed: keyed.expect("HMAC takes a key of any length"),
-            used: Mutex::default(),
-        }
+        Self { keyed: keyed.expect("HMAC takes a key of any length"), used: Mutex::default() }
     }
 
     /// A new nonce that only `source` can use.
@@ -317,11 +302,7 @@ impl Verifier {
             },
             None => Count::Only,
         };
-        if self.used.lock().take(stamp, count, now_s) {
-            DigestVerdict::Good
-        } else {
-            DigestVerdict::Stale
-        }
+        if self.used.lock().take(stamp, count, now_s) { DigestVerdict::Good } else { DigestVerdict::Stale }
     }
 
     /// Reads the identity of the answer's nonce; `None` when the nonce was not made here for this
@@ -330,10 +311,8 @@ impl Verifier {
         let (signed, mac) = answer.nonce.rsplit_once('-')?;
         let ours = self.mac(signed, &answer.realm, source).is(mac);
         let (made, chance) = signed.split_once('-')?;
-        let stamp = Stamp {
-            made_s: u64::from_str_radix(made, 16).ok()?,
-            chance: u32::from_str_radix(chance, 16).ok()?,
-        };
+        let stamp =
+            Stamp { made_s: u64::from_str_radix(made, 16).ok()?, chance: u32::from_str_radix(chance, 16).ok()? };
         ours.then_some(stamp)
     }
 
@@ -413,8 +392,7 @@ fn response_hash(answer: &DigestResponse, method: &str, ha1: &str) -> Hex {
 }
 
 fn seconds(time: SystemTime) -> u64 {
-    time.duration_since(UNIX_EPOCH)
-        .map_or(0, |since| since.as_secs())
+    time.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())
 }
 
 /// A challenge as a client sees it.
@@ -437,9 +415,7 @@ impl ClientChallenge {
         let fields = DigestParams::parse(value)?;
         let algorithm = fields.algorithm()?;
         let qop = fields.value("qop");
-        let offers_auth = qop
-            .as_deref()
-            .is_some_and(|list| list.split(',').any(|one| one.trim() == "auth"));
+        let offers_auth = qop.as_deref().is_some_and(|list| list.split(',').any(|one| one.trim() == "auth"));
         if qop.is_some() && !offers_auth {
             return None;
         }
@@ -447,9 +423,7 @@ impl ClientChallenge {
             realm: fields.value("realm")?,
             algorithm,
             nonce: fields.value("nonce")?,
-            stale: fields
-                .value("stale")
-                .is_some_and(|stale| stale.eq_ignore_ascii_case("true")),
+            stale: fields.value("stale").is_some_and(|stale| stale.eq_ignore_ascii_case("true")),
             opaque: fields.value("opaque"),
             qop: offers_auth,
         })
@@ -458,13 +432,7 @@ impl ClientChallenge {
 
 /// The Authorization value that answers a challenge.
 #[must_use]
-pub fn authorize(
-    challenge: &ClientChallenge,
-    user: &str,
-    password: &str,
-    method: &str,
-    uri: &str,
-) -> String {
+pub fn authorize(challenge: &ClientChallenge, user: &str, password: &str, method: &str, uri: &str) -> String {
     let algorithm = challenge.algorithm;
     let mut answer = DigestResponse {
         user: user.to_owned(),
@@ -489,10 +457,7 @@ pub fn authorize(
         algorithm.as_str()
     );
     if challenge.qop {
-        out.push_str(&format!(
-            ", qop=auth, nc={}, cnonce=\"{}\"",
-            answer.nc, answer.cnonce
-        ));
+        out.push_str(&format!(", qop=auth, nc={}, cnonce=\"{}\"", answer.nc, answer.cnonce));
     }
     if let Some(opaque) = &challenge.opaque {
         out.push_str(&format!(", opaque=\"{}\"", quotable(opaque)));
@@ -531,10 +496,7 @@ impl<'a> DigestParams<'a> {
     }
 
     pub(crate) fn value(&self, name: &str) -> Option<String> {
-        let (_, value) = self
-            .pairs
-            .iter()
-            .find(|(n, _)| n.eq_ignore_ascii_case(name))?;
+        let (_, value) = self.pairs.iter().find(|(n, _)| n.eq_ignore_ascii_case(name))?;
         let inner = value.strip_prefix('"').and_then(|v| v.strip_suffix('"'));
         Some(match inner {
             Some(inner) => crate::message::unquote(inner),

@@ -19,12 +19,7 @@ use std::time::SystemTime;
 const OVERHEAD: usize = 512;
 
 /// Headers that prove a password.
-const PROOFS: [&str; 4] = [
-    "authorization",
-    "proxy-authorization",
-    "authentication-info",
-    "proxy-authentication-info",
-];
+const PROOFS: [&str; 4] = ["authorization", "proxy-authorization", "authentication-info", "proxy-authentication-info"];
 /// Lines of an SDP with keys and passwords.
 const KEYS: [&str; 4] = ["a=crypto:", "a=key-mgmt:", "a=ice-pwd:", "k="];
 
@@ -70,11 +65,7 @@ pub(crate) struct Ladder {
 impl Ladder {
     /// Keeps messages in at most so many bytes; none if that is 0.
     pub(crate) fn new(size_max: usize) -> Self {
-        Self {
-            kept: Mutex::default(),
-            size_max,
-            hasher: RandomState::new(),
-        }
+        Self { kept: Mutex::default(), size_max, hasher: RandomState::new() }
     }
 
     pub(crate) fn is_enabled(&self) -> bool {
@@ -88,9 +79,7 @@ impl Ladder {
     pub(crate) fn record(&self, flow: &Flow, call_id: &str, bytes: Bytes, is_sent: bool) {
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
         let entry = Entry {
-            at_us: now.map_or(0, |since| {
-                u64::try_from(since.as_micros()).unwrap_or(u64::MAX)
-            }),
+            at_us: now.map_or(0, |since| u64::try_from(since.as_micros()).unwrap_or(u64::MAX)),
             flow: *flow,
             is_sent,
             thread: self.hasher.hash_one(thread(call_id)),
@@ -113,13 +102,9 @@ impl Ladder {
         let all: Vec<(u64, Bytes)> = {
             let kept = self.kept.lock();
             let entries = kept.entries.iter();
-            entries
-                .map(|entry| (entry.thread, entry.bytes.clone()))
-                .collect()
+            entries.map(|entry| (entry.thread, entry.bytes.clone())).collect()
         };
-        let named = all
-            .iter()
-            .filter(|(_, bytes)| is_written(&String::from_utf8_lossy(bytes)));
+        let named = all.iter().filter(|(_, bytes)| is_written(&String::from_utf8_lossy(bytes)));
         let mut gone: Vec<u64> = named.map(|(thread, _)| *thread).collect();
         gone.sort_unstable();
         let mut kept = self.kept.lock();
@@ -134,9 +119,7 @@ impl Ladder {
     /// The messages of these threads, oldest first, as many as fit into one answer.
     pub(crate) fn traced_messages(&self, threads: &[String]) -> Vec<TracedMessage> {
         let wanted = threads.iter().take(limits::LADDER_THREADS_MAX);
-        let mut wanted: Vec<u64> = wanted
-            .map(|one| self.hasher.hash_one(thread(one)))
-            .collect();
+        let mut wanted: Vec<u64> = wanted.map(|one| self.hasher.hash_one(thread(one))).collect();
         // Signalling waits while the messages are looked through.
         wanted.sort_unstable();
         let mut left = limits::LADDER_ANSWER_BYTES;
@@ -207,8 +190,7 @@ pub(crate) fn scan_headers(bytes: &[u8]) -> Option<(&str, &str, &str)> {
 pub(crate) fn redact_secrets(text: &str) -> String {
     // Empty lines may come before a message (RFC 3261 §7.5).
     let text = text.trim_ascii_start();
-    let repaired =
-        repair::line_endings(text.as_bytes()).and_then(|bytes| String::from_utf8(bytes).ok());
+    let repaired = repair::line_endings(text.as_bytes()).and_then(|bytes| String::from_utf8(bytes).ok());
     let text = repaired.as_deref().unwrap_or(text);
     let (head, body) = text.split_once("\r\n\r\n").unwrap_or((text, ""));
     let mut out = String::with_capacity(text.len());
@@ -245,12 +227,7 @@ mod tests {
 
     impl Ladder {
         fn sent(&self, flow: &Flow, bytes: &Bytes) {
-            self.record(
-                flow,
-                scan_headers(bytes).expect("a message").0,
-                bytes.clone(),
-                true,
-            );
+            self.record(flow, scan_headers(bytes).expect("a message").0, bytes.clone(), true);
         }
     }
 

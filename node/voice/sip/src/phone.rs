@@ -4,9 +4,7 @@
 //! One phone is one endpoint on one address. The exchange itself uses nothing from here.
 
 use crate::credentials::Credentials;
-use crate::endpoint::{
-    Endpoint, EndpointConfig, Handler, IncomingInvite, IncomingRequest, RequestError, StartError,
-};
+use crate::endpoint::{Endpoint, EndpointConfig, Handler, IncomingInvite, IncomingRequest, RequestError, StartError};
 use crate::leg::{InviteSpec, Leg, LegSink};
 use crate::message::{HeaderName, Method, NameAddr, Request, Uri, new_request};
 use crate::token::LegToken;
@@ -80,9 +78,7 @@ pub struct Phone {
 impl Phone {
     /// Starts a phone; incoming calls arrive at the receiver (turn one into a leg with
     /// [`Phone::accept`]).
-    pub fn start(
-        config: PhoneConfig,
-    ) -> Result<(Self, mpsc::Receiver<IncomingInvite>), PhoneError> {
+    pub fn start(config: PhoneConfig) -> Result<(Self, mpsc::Receiver<IncomingInvite>), PhoneError> {
         let (sender, receiver) = mpsc::channel(CALLS_WAITING_MAX);
         let mut settings = EndpointConfig::new(rand::random());
         settings.product = "Strowger phone".to_owned();
@@ -106,16 +102,8 @@ impl Phone {
     /// with many callers.
     #[must_use]
     pub fn for_user(&self, user: &str, server: SocketAddr) -> Self {
-        let config = PhoneConfig {
-            user: user.to_owned(),
-            server,
-            ..(*self.config).clone()
-        };
-        Self {
-            config: Arc::new(config),
-            flow: Flow::new(self.flow.protocol, self.flow.local, server),
-            ..self.clone()
-        }
+        let config = PhoneConfig { user: user.to_owned(), server, ..(*self.config).clone() };
+        Self { config: Arc::new(config), flow: Flow::new(self.flow.protocol, self.flow.local, server), ..self.clone() }
     }
 
     /// The path to the exchange, with our own address.
@@ -134,15 +122,9 @@ impl Phone {
     pub async fn register(&self, expires_s: u32) -> Result<u32, PhoneError> {
         let request = self.register_request(expires_s);
         let credentials = self.credentials();
-        let response = self
-            .endpoint
-            .request_with_auth(request, self.flow, Some(&credentials))
-            .await?;
+        let response = self.endpoint.request_with_auth(request, self.flow, Some(&credentials)).await?;
         if !response.is_success() {
-            return Err(PhoneError::Refused {
-                status: response.status,
-                reason: response.reason,
-            });
+            return Err(PhoneError::Refused { status: response.status, reason: response.reason });
         }
         let granted = response
             .headers
@@ -168,30 +150,17 @@ impl Phone {
         }
         request.headers.push(HeaderName::From, me.as_str());
         request.headers.push(HeaderName::To, me);
-        request
-            .headers
-            .push(HeaderName::Contact, format!("<{contact}>"));
-        request
-            .headers
-            .push(HeaderName::Expires, expires_s.to_string());
+        request.headers.push(HeaderName::Contact, format!("<{contact}>"));
+        request.headers.push(HeaderName::Expires, expires_s.to_string());
         request
     }
 
     fn credentials(&self) -> Credentials {
-        Credentials {
-            user: self.config.user.clone(),
-            password: self.config.password.clone(),
-            realms: Vec::new(),
-        }
+        Credentials { user: self.config.user.clone(), password: self.config.password.clone(), realms: Vec::new() }
     }
 
     /// Calls a number through the exchange; the leg answers a challenge by itself.
-    pub fn call(
-        &self,
-        number: &str,
-        sdp: Option<String>,
-        sink: LegSink,
-    ) -> Result<Leg, PhoneError> {
+    pub fn call(&self, number: &str, sdp: Option<String>, sink: LegSink) -> Result<Leg, PhoneError> {
         let callee = Uri::sip(Some(number), &self.config.domain, None);
         let spec = InviteSpec {
             token: self.next_token(),
@@ -217,11 +186,7 @@ impl Phone {
     }
 
     fn next_token(&self) -> LegToken {
-        LegToken {
-            index: self.index,
-            n: self.calls.fetch_add(1, Ordering::Relaxed),
-            epoch: 0,
-        }
+        LegToken { index: self.index, n: self.calls.fetch_add(1, Ordering::Relaxed), epoch: 0 }
     }
 
     /// Closes the sockets.

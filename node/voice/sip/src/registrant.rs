@@ -93,10 +93,7 @@ impl Registrant {
         Self {
             expires_s: account.expires_s,
             account,
-            state: RegistrationState {
-                is_registered: known_until.is_some(),
-                ..RegistrationState::default()
-            },
+            state: RegistrationState { is_registered: known_until.is_some(), ..RegistrationState::default() },
             step: Step::Register,
             next: now,
             sent: None,
@@ -138,13 +135,9 @@ impl Registrant {
         if matches!(self.step, Step::Leave | Step::Gone) || self.state.is_failing {
             return;
         }
-        let recent = self
-            .recovery
-            .filter(|(at, _)| now < *at + limits::REGISTER_FLOW_STABLE);
+        let recent = self.recovery.filter(|(at, _)| now < *at + limits::REGISTER_FLOW_STABLE);
         let repeats = recent.map_or(0, |(_, repeats)| (repeats + 1).min(16));
-        self.next = self
-            .next
-            .min(now + Duration::from_secs((1_u64 << repeats) / 2));
+        self.next = self.next.min(now + Duration::from_secs((1_u64 << repeats) / 2));
         self.recovery = Some((self.next, repeats));
         self.is_flow_lost = true;
         self.step = Step::Register;
@@ -199,12 +192,7 @@ impl Registrant {
             200..=299 if self.step == Step::Register && self.granted_s(response) == 0 => {
                 self.until = None;
                 self.state.is_registered = false;
-                self.failed(
-                    now,
-                    chance,
-                    format!("{} with an expiry of 0 s", words(response)),
-                    None,
-                );
+                self.failed(now, chance, format!("{} with an expiry of 0 s", words(response)), None);
             }
             200..=299 => self.succeeded(now, response),
             401 | 407 => self.challenged(now, chance, request, response),
@@ -252,26 +240,17 @@ impl Registrant {
         let ours = &self.account.contact;
         let contacts = response.headers.list(&HeaderName::Contact);
         let contacts: Vec<NameAddr> = contacts.into_iter().filter_map(NameAddr::parse).collect();
-        let expiry = |one: &NameAddr| {
-            one.param("expires")
-                .or(one.uri.param("expires"))??
-                .trim_matches('"')
-                .parse::<u32>()
-                .ok()
-        };
+        let expiry =
+            |one: &NameAddr| one.param("expires").or(one.uri.param("expires"))??.trim_matches('"').parse::<u32>().ok();
         let named = || contacts.iter().filter(|one| one.uri.user == ours.user);
         let header = response.headers.expires();
         let granted = match named().find(|one| one.uri.socket_address() == ours.socket_address()) {
             Some(own) => expiry(own).or(header),
             // Among ours, the binding that was just refreshed lasts longest.
-            None => named().filter_map(expiry).max().or_else(|| {
-                contacts
-                    .iter()
-                    .filter_map(expiry)
-                    .filter(|seconds| *seconds > 0)
-                    .chain(header)
-                    .min()
-            }),
+            None => named()
+                .filter_map(expiry)
+                .max()
+                .or_else(|| contacts.iter().filter_map(expiry).filter(|seconds| *seconds > 0).chain(header).min()),
         };
         granted.unwrap_or(self.expires_s)
     }
@@ -331,12 +310,7 @@ impl Registrant {
             self.state.realm = Some(realm.clone());
         }
         let may_try = self.challenges < limits::CHALLENGES_MAX;
-        if may_try
-            && self
-                .account
-                .credentials
-                .answer_challenge(&mut request, response)
-        {
+        if may_try && self.account.credentials.answer_challenge(&mut request, response) {
             self.challenges += 1;
             self.again = Some(request);
             self.next = now;
@@ -402,9 +376,7 @@ impl Registrant {
 fn words(response: &Response) -> String {
     let status = format!("{} {}", response.status, cut(&response.reason));
     let details = [HeaderName::Warning, HeaderName::Reason];
-    let detail = details
-        .iter()
-        .find_map(|name| response.headers.get(name)?.split('"').nth(1));
+    let detail = details.iter().find_map(|name| response.headers.get(name)?.split('"').nth(1));
     match detail.filter(|_| !response.is_success()) {
         Some(detail) => format!("{status} ({})", cut(detail)),
         None => status.trim_end().to_owned(),

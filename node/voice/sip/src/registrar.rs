@@ -87,19 +87,14 @@ impl RegisterError {
     #[must_use]
     pub fn add_headers(self, response: Response) -> Response {
         match self {
-            Self::TooBrief(min_s) => {
-                response.with_header(HeaderName::MinExpires, min_s.to_string())
-            }
+            Self::TooBrief(min_s) => response.with_header(HeaderName::MinExpires, min_s.to_string()),
             Self::Wildcard | Self::Contact | Self::Path => response,
         }
     }
 }
 
 /// Reads the request of a REGISTER, within limits.
-pub fn parse_register(
-    request: &Request,
-    bounds: ExpiryBounds,
-) -> Result<RegisterRequest, RegisterError> {
+pub fn parse_register(request: &Request, bounds: ExpiryBounds) -> Result<RegisterRequest, RegisterError> {
     let contacts = request.headers.list(&HeaderName::Contact);
     if contacts.is_empty() {
         return Ok(RegisterRequest::Query);
@@ -109,11 +104,7 @@ pub fn parse_register(
     }
     if contacts.contains(&"*") {
         let alone = contacts.len() == 1 && request.headers.expires() == Some(0);
-        return if alone {
-            Ok(RegisterRequest::RemoveAll)
-        } else {
-            Err(RegisterError::Wildcard)
-        };
+        return if alone { Ok(RegisterRequest::RemoveAll) } else { Err(RegisterError::Wildcard) };
     }
     contacts
         .into_iter()
@@ -129,14 +120,9 @@ pub fn parse_path(request: &Request) -> Result<Vec<String>, RegisterError> {
     let values = values.into_iter().filter(|value| !value.is_empty());
     let path: Vec<String> = values.map(str::to_owned).collect();
     let fits = |value: &String| {
-        value.len() <= limits::PATH_BYTES_MAX
-            && NameAddr::parse(value).is_some_and(|address| address.uri.is_sip())
+        value.len() <= limits::PATH_BYTES_MAX && NameAddr::parse(value).is_some_and(|address| address.uri.is_sip())
     };
-    if path.len() <= limits::PATHS_MAX && path.iter().all(fits) {
-        Ok(path)
-    } else {
-        Err(RegisterError::Path)
-    }
+    if path.len() <= limits::PATHS_MAX && path.iter().all(fits) { Ok(path) } else { Err(RegisterError::Path) }
 }
 
 /// The address for calls to a phone that listens on another port than it sends from: the address
@@ -160,12 +146,9 @@ pub fn supports_keepalive(request: &Request, wanted: &RegisterRequest) -> bool {
     };
     let headers = &request.headers;
     let is_direct = headers.list(&HeaderName::Via).len() == 1;
-    let is_first = |contact: &ContactBinding| {
-        contact.instance.is_some() && contact.reg_id == Some(1) && contact.expires_s > 0
-    };
-    is_direct
-        && headers.has_token(&HeaderName::Supported, "outbound")
-        && contacts.iter().any(is_first)
+    let is_first =
+        |contact: &ContactBinding| contact.instance.is_some() && contact.reg_id == Some(1) && contact.expires_s > 0;
+    is_direct && headers.has_token(&HeaderName::Supported, "outbound") && contacts.iter().any(is_first)
 }
 
 /// Completes the 200 to such a REGISTER: the phone is to check its connection every [`limits::FLOW_TIMER_S`].
@@ -176,16 +159,9 @@ pub fn with_flow_timer(response: Response) -> Response {
         .with_header(HeaderName::FlowTimer, limits::FLOW_TIMER_S.to_string())
 }
 
-fn binding(
-    contact: &str,
-    header: Option<u32>,
-    bounds: ExpiryBounds,
-) -> Result<ContactBinding, RegisterError> {
+fn binding(contact: &str, header: Option<u32>, bounds: ExpiryBounds) -> Result<ContactBinding, RegisterError> {
     let address = NameAddr::parse(contact).ok_or(RegisterError::Contact)?;
-    let own = address
-        .param("expires")
-        .flatten()
-        .and_then(|text| text.trim_matches('"').parse().ok());
+    let own = address.param("expires").flatten().and_then(|text| text.trim_matches('"').parse().ok());
     let expires_s = bounds.grant(own.or(header))?;
     let unquoted = |name| {
         let value = address.param(name).flatten()?;
@@ -195,10 +171,7 @@ fn binding(
         expires_s,
         q: address.param("q").flatten().map_or(1_000, thousandths),
         instance: unquoted("+sip.instance"),
-        reg_id: address
-            .param("reg-id")
-            .flatten()
-            .and_then(|text| text.parse().ok()),
+        reg_id: address.param("reg-id").flatten().and_then(|text| text.parse().ok()),
         is_check: address.param("cisco-keep-alive").is_some(),
         uri: address.uri,
     })
@@ -266,11 +239,7 @@ mod tests {
     use super::*;
     use crate::message::{Message, parse, response_to};
 
-    const BOUNDS: ExpiryBounds = ExpiryBounds {
-        min_s: 60,
-        max_s: 3_600,
-        default_s: 300,
-    };
+    const BOUNDS: ExpiryBounds = ExpiryBounds { min_s: 60, max_s: 3_600, default_s: 300 };
 
     fn register(extra: &str) -> Request {
         let text = format!(
@@ -294,10 +263,7 @@ mod tests {
             panic!("an update");
         };
         assert_eq!(list.len(), 2);
-        assert_eq!(
-            (list[0].expires_s, list[0].q, list[0].reg_id),
-            (120, 500, Some(2))
-        );
+        assert_eq!((list[0].expires_s, list[0].q, list[0].reg_id), (120, 500, Some(2)));
         assert_eq!(list[0].instance.as_deref(), Some("<urn:uuid:1>"));
         assert_eq!((list[1].expires_s, list[1].q), (3_600, 1_000));
         let response = with_bindings(
@@ -305,28 +271,20 @@ mod tests {
             list.iter().map(|binding| (binding, binding.expires_s)),
         );
         let contacts = response.headers.list(&HeaderName::Contact);
-        assert_eq!(
-            contacts[0],
-            "<sip:1001@10.0.0.1:5070>;expires=120;q=0.500;+sip.instance=\"<urn:uuid:1>\";reg-id=2"
-        );
+        assert_eq!(contacts[0], "<sip:1001@10.0.0.1:5070>;expires=120;q=0.500;+sip.instance=\"<urn:uuid:1>\";reg-id=2");
     }
 
     #[test]
     fn phones_that_support_it_are_asked_to_check_their_connection() {
         let outbound = "Supported: path, outbound\r\n";
-        let contact = |more: &str| {
-            format!("Contact: <sip:1001@10.0.0.1>;+sip.instance=\"<urn:uuid:1>\"{more}\r\n")
-        };
+        let contact = |more: &str| format!("Contact: <sip:1001@10.0.0.1>;+sip.instance=\"<urn:uuid:1>\"{more}\r\n");
         let proxy = "Via: SIP/2.0/TLS 10.0.0.9;branch=z9hG4bKy\r\n";
         for (headers, is_asked) in [
             (format!("{outbound}{}", contact(";reg-id=1")), true),
             (contact(";reg-id=1"), false),
             (format!("{outbound}{}", contact("")), false),
             (format!("{outbound}{}", contact(";reg-id=2")), false),
-            (
-                format!("{outbound}{}", contact(";reg-id=1;expires=0")),
-                false,
-            ),
+            (format!("{outbound}{}", contact(";reg-id=1;expires=0")), false),
             (format!("{proxy}{outbound}{}", contact(";reg-id=1")), false),
             (outbound.to_owned(), false),
         ] {
@@ -387,13 +345,7 @@ mod tests {
             places.filter_map(|uri| uri.user_text()).collect::<Vec<_>>()
         };
         assert_eq!(places(302, &["<sip:1003@a;user=phone>"]), ["1003"]);
-        assert_eq!(
-            places(
-                302,
-                &["sip:1@a;q=0.2, <sip:2@a>;q=0.9", "<tel:+49301>;q=0.5"]
-            ),
-            ["2", "+49301", "1"]
-        );
+        assert_eq!(places(302, &["sip:1@a;q=0.2, <sip:2@a>;q=0.9", "<tel:+49301>;q=0.5"]), ["2", "+49301", "1"]);
         assert!(places(302, &["*", "nonsense"]).is_empty());
         assert!(places(486, &["<sip:1003@a>"]).is_empty());
         let many: Vec<String> = (0..50).map(|n| format!("<sip:{n}@a>")).collect();
@@ -409,10 +361,7 @@ mod tests {
             let wrong = register(wrong);
             assert_eq!(parse_register(&wrong, BOUNDS), Err(RegisterError::Wildcard));
         }
-        assert_eq!(
-            parse_register(&register(""), BOUNDS),
-            Ok(RegisterRequest::Query)
-        );
+        assert_eq!(parse_register(&register(""), BOUNDS), Ok(RegisterRequest::Query));
     }
 
     #[test]
@@ -423,9 +372,6 @@ mod tests {
         let response = error.add_headers(response_to(&brief, error.status(), "", None));
         assert_eq!(response.headers.get(&HeaderName::MinExpires), Some("60"));
         let gone = register("Contact: <sip:a@b>;expires=0\r\n");
-        assert!(matches!(
-            parse_register(&gone, BOUNDS),
-            Ok(RegisterRequest::Update(_))
-        ));
+        assert!(matches!(parse_register(&gone, BOUNDS), Ok(RegisterRequest::Update(_))));
     }
 }

@@ -79,8 +79,6 @@ impl Stats {
 
     #[must_use]
     pub fn dropped_total(&self, cause: DropReason) -> u64 {
-        self.dropped
-            .get(cause as usize)
-            .map_or(0, |counter| counter.load(Ordering::Relaxed))
+        self.dropped.get(cause as usize).map_or(0, |counter| counter.load(Ordering::Relaxed))
     }
 }

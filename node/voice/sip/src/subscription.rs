@@ -58,9 +58,7 @@ impl EventPackage {
         let accepted = request.headers.list(&HeaderName::Accept);
         let fits = |range: &&str| {
             let range = range.split(';').next().unwrap_or_default().trim();
-            [self.content_type(), "application/*", "*/*"]
-                .iter()
-                .any(|fits| range.eq_ignore_ascii_case(fits))
+            [self.content_type(), "application/*", "*/*"].iter().any(|fits| range.eq_ignore_ascii_case(fits))
         };
         accepted.is_empty() || accepted.iter().any(fits)
     }
@@ -135,11 +133,7 @@ pub fn dialog_info(entity: &Uri, version: u32, dialogs: &[WatchedDialog]) -> Str
         ],
     );
     for dialog in dialogs {
-        let direction = if dialog.is_initiator {
-            "initiator"
-        } else {
-            "recipient"
-        };
+        let direction = if dialog.is_initiator { "initiator" } else { "recipient" };
         let id = dialog.id.as_str();
         let names_call = [
             ("id", id),
@@ -154,11 +148,7 @@ pub fn dialog_info(entity: &Uri, version: u32, dialogs: &[WatchedDialog]) -> Str
         } else {
             xml.open("dialog", &names_nothing);
         }
-        let state = if dialog.is_ringing {
-            "early"
-        } else {
-            "confirmed"
-        };
+        let state = if dialog.is_ringing { "early" } else { "confirmed" };
         xml.element("state", &[], state);
         // Some phones call one of these addresses to pick the call up.
         for side in ["local", "remote"].iter().filter(|_| dialog.is_ringing) {
@@ -323,9 +313,7 @@ mod tests {
             (&long, None),
         ] {
             assert_eq!(EventPackage::from_event(event), package, "{event}");
-            let named = EventPackage::allow_events()
-                .split(", ")
-                .any(|name| name == event);
+            let named = EventPackage::allow_events().split(", ").any(|name| name == event);
             assert!(!named || package.is_some());
         }
     }
@@ -335,24 +323,12 @@ mod tests {
         for (lines, dialog, presence) in [
             ("", true, true),
             ("Accept: */*\r\n", true, true),
-            (
-                "Accept: application/xml, Application/Dialog-Info+xml;v=1\r\n",
-                true,
-                false,
-            ),
+            ("Accept: application/xml, Application/Dialog-Info+xml;v=1\r\n", true, false),
             ("Accept: application/pidf+xml\r\n", false, true),
         ] {
             let request = subscribe(lines);
-            assert_eq!(
-                EventPackage::Dialog.is_accepted(&request),
-                dialog,
-                "{lines}"
-            );
-            assert_eq!(
-                EventPackage::Presence.is_accepted(&request),
-                presence,
-                "{lines}"
-            );
+            assert_eq!(EventPackage::Dialog.is_accepted(&request), dialog, "{lines}");
+            assert_eq!(EventPackage::Presence.is_accepted(&request), presence, "{lines}");
         }
     }
 
@@ -360,11 +336,7 @@ mod tests {
     fn a_report_goes_back_along_the_dialog() {
         let (ours, phone) = ("10.0.0.9:5060", "10.0.0.1:5060");
         let flow = Flow::udp(ours.parse().expect("valid"), phone.parse().expect("valid"));
-        let token = LegToken {
-            index: 0,
-            n: 0,
-            epoch: 0,
-        };
+        let token = LegToken { index: 0, n: 0, epoch: 0 };
         let mut dialog = Dialog::from_invite(&subscribe(""), token, "ours".to_owned(), flow);
         let mut told = |number, state| {
             let document = (EventPackage::Dialog, "<x/>".to_owned());
@@ -388,11 +360,7 @@ mod tests {
     #[test]
     fn a_document_lists_calls_without_naming_anybody() {
         let entity = Uri::sip(Some("a&<\"b\">'c\u{7}"), "demo.invalid", None);
-        let call = |id: &str, is_initiator, is_ringing| WatchedDialog {
-            id: id.to_owned(),
-            is_initiator,
-            is_ringing,
-        };
+        let call = |id: &str, is_initiator, is_ringing| WatchedDialog { id: id.to_owned(), is_initiator, is_ringing };
         let calls = [call("leg_1", false, true), call("leg_2", true, false)];
         let document = dialog_info(&entity, 3, &calls);
         let own = entity.to_string();

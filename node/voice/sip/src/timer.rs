@@ -24,11 +24,7 @@ pub struct Intervals {
 
 impl Default for Intervals {
     fn default() -> Self {
-        Self {
-            t1: Duration::from_millis(500),
-            t2: Duration::from_secs(4),
-            t4: Duration::from_secs(5),
-        }
+        Self { t1: Duration::from_millis(500), t2: Duration::from_secs(4), t4: Duration::from_secs(5) }
     }
 }
 
@@ -214,13 +210,7 @@ mod tests {
     #[test]
     fn long_timers_share_moments_and_none_fires_early() {
         let (first, ms) = (Instant::now(), Duration::from_millis);
-        for (now, after, due) in [
-            (3, 10, 13),
-            (3, 500, 512),
-            (12, 500, 512),
-            (13, 500, 544),
-            (3, 32_000, 32_128),
-        ] {
+        for (now, after, due) in [(3, 10, 13), (3, 500, 512), (12, 500, 512), (13, 500, 544), (3, 32_000, 32_128)] {
             let moment = shared_moment(first, first + ms(now), ms(after));
             assert_eq!(moment, first + ms(due), "{after} ms after {now}");
         }

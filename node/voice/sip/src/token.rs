@@ -42,9 +42,7 @@ impl std::fmt::Debug for TokenKey {
 impl TokenKey {
     #[must_use]
     pub fn new(key: &[u8; 32]) -> Self {
-        Self {
-            mac: Hmac::new_from_slice(key).expect("HMAC takes a key of any length"),
-        }
+        Self { mac: Hmac::new_from_slice(key).expect("HMAC takes a key of any length") }
     }
 
     /// The local tag of a leg.
@@ -148,11 +146,7 @@ impl TokenKey {
 mod tests {
     use super::*;
 
-    const TOKEN: LegToken = LegToken {
-        index: 0x1a2b_3c4d_5e6f,
-        n: 7,
-        epoch: 3,
-    };
+    const TOKEN: LegToken = LegToken { index: 0x1a2b_3c4d_5e6f, n: 7, epoch: 3 };
 
     #[test]
     fn every_form_reads_back_and_no_form_passes_for_another() {
@@ -170,10 +164,7 @@ mod tests {
         let key = TokenKey::new(&[7; 32]);
         let branch = key.deterministic_branch(TOKEN, &["BYE", "one"]);
         assert_eq!(key.from_branch(&branch), Some(TOKEN));
-        assert_eq!(
-            TokenKey::new(&[7; 32]).deterministic_branch(TOKEN, &["BYE", "one"]),
-            branch
-        );
+        assert_eq!(TokenKey::new(&[7; 32]).deterministic_branch(TOKEN, &["BYE", "one"]), branch);
         assert_ne!(key.deterministic_branch(TOKEN, &["BYE", "two"]), branch);
     }
 
@@ -183,15 +174,7 @@ mod tests {
         let tag = ours.tag(TOKEN);
         assert_eq!(theirs.from_tag(&tag), None);
         assert_eq!(ours.from_tag(&tag.replacen("-7-", "-8-", 1)), None);
-        for text in [
-            "",
-            "t",
-            "t--",
-            "t1-2-3-",
-            "t1-2-3-zzzzzzzzzzzz",
-            "1-2-3-4",
-            "té-1",
-        ] {
+        for text in ["", "t", "t--", "t1-2-3-", "t1-2-3-zzzzzzzzzzzz", "1-2-3-4", "té-1"] {
             assert_eq!(ours.from_tag(text), None, "{text}");
         }
     }

@@ -61,10 +61,7 @@ impl Tracer {
     }
 
     pub(crate) fn traced_messages(&self, threads: &[String]) -> Vec<TracedMessage> {
-        let mut all: Vec<TracedMessage> = self
-            .ladders()
-            .flat_map(|ladder| ladder.traced_messages(threads))
-            .collect();
+        let mut all: Vec<TracedMessage> = self.ladders().flat_map(|ladder| ladder.traced_messages(threads)).collect();
         all.sort_by_key(|message| message.at_us);
         all
     }
@@ -83,65 +80,33 @@ impl Tracer {
         if self.calls.is_enabled()
             && let Some((call_id, to, method)) = scan_headers(bytes)
         {
-            self.keep(
-                flow,
-                (call_id, to, &Method::from_name(method)),
-                bytes.clone(),
-                true,
-            );
+            self.keep(flow, (call_id, to, &Method::from_name(method)), bytes.clone(), true);
         }
     }
 
     pub(crate) fn record_received(&self, flow: &Flow, raw: &[u8], message: &Message) {
         // Our own 503 for a failed connection was never on the wire.
-        let is_ours = matches!(message, Message::Response(response) if crate::transport::connection_error(response).is_some());
+        let is_ours =
+            matches!(message, Message::Response(response) if crate::transport::connection_error(response).is_some());
         if let Some(hep) = self.hep.as_ref().filter(|_| !is_ours) {
-            hep.export(
-                flow,
-                message.headers().call_id(),
-                Bytes::copy_from_slice(raw),
-                false,
-            );
+            hep.export(flow, message.headers().call_id(), Bytes::copy_from_slice(raw), false);
         }
         let headers = message.headers();
         if self.calls.is_enabled()
             && let Some(cseq) = headers.cseq()
         {
             let to = headers.get(&HeaderName::To).unwrap_or("");
-            self.keep(
-                flow,
-                (headers.call_id(), to, &cseq.method),
-                Bytes::copy_from_slice(raw),
-                false,
-            );
+            self.keep(flow, (headers.call_id(), to, &cseq.method), Bytes::copy_from_slice(raw), false);
         }
     }
 
-    fn keep(
-        &self,
-        flow: &Flow,
-        (call_id, to, method): (&str, &str, &Method),
-        bytes: Bytes,
-        is_sent: bool,
-    ) {
-        let user = || {
-            to.rsplit_once('@')
-                .and_then(|(before, _)| before.rsplit(':').next())
-                .unwrap_or("")
-        };
+    fn keep(&self, flow: &Flow, (call_id, to, method): (&str, &str, &Method), bytes: Bytes, is_sent: bool) {
+        let user = || to.rsplit_once('@').and_then(|(before, _)| before.rsplit(':').next()).unwrap_or("");
         let is_client = is_sent != bytes.trim_ascii_start().starts_with(b"SIP/");
         match method {
-            Method::Register if is_client => {
-                self.accounts
-                    .record(flow, &account_thread(user()), bytes, is_sent)
-            }
-            Method::Register => self
-                .phones
-                .record(flow, &phone_thread(user()), bytes, is_sent),
-            Method::Options => {
-                self.options
-                    .record(flow, &options_thread(flow.remote.ip()), bytes, is_sent)
-            }
+            Method::Register if is_client => self.accounts.record(flow, &account_thread(user()), bytes, is_sent),
+            Method::Register => self.phones.record(flow, &phone_thread(user()), bytes, is_sent),
+            Method::Options => self.options.record(flow, &options_thread(flow.remote.ip()), bytes, is_sent),
             Method::Subscribe | Method::Notify => {}
             _ => self.calls.record(flow, call_id, bytes, is_sent),
         }

@@ -40,18 +40,9 @@ pub(crate) async fn start(
         true => Mode::Emergency,
         false => Mode::Replicated(shared.cluster.incarnation()),
     };
-    let effects = Arc::new(NodeEffects {
-        shared: Arc::clone(shared),
-        wakes: wakes.clone(),
-    });
-    let context = ActorContext::new(
-        shared.node,
-        mode,
-        shared.state.clone(),
-        shared.commands.clone(),
-        wakes.clone(),
-        effects,
-    );
+    let effects = Arc::new(NodeEffects { shared: Arc::clone(shared), wakes: wakes.clone() });
+    let context =
+        ActorContext::new(shared.node, mode, shared.state.clone(), shared.commands.clone(), wakes.clone(), effects);
     if !shared.is_local {
         // The number audit sets it again.
         context.dnc_checked.send_replace(false);
@@ -64,14 +55,8 @@ pub(crate) async fn start(
 
 /// Takes in a message of another node. False if it is not for actors, or from a newer version.
 pub(crate) fn receive(shared: &Shared, body: &[u8]) -> bool {
-    let envelope = body
-        .strip_prefix(&[TAG])
-        .and_then(|body| encoding::decode(body).ok());
-    shared
-        .actors()
-        .zip(envelope)
-        .map(|(host, envelope)| host.receive(envelope))
-        .is_some()
+    let envelope = body.strip_prefix(&[TAG]).and_then(|body| encoding::decode(body).ok());
+    shared.actors().zip(envelope).map(|(host, envelope)| host.receive(envelope)).is_some()
 }
 
 impl Shared {
@@ -114,10 +99,7 @@ impl Effects for NodeEffects {
             Alarm::TrunkRejects(response) => (
                 code::TRUNK_REFUSES,
                 Severity::Critical,
-                format!(
-                    "trunk {name} is rejecting outbound calls: {}",
-                    printable(response)
-                ),
+                format!("trunk {name} is rejecting outbound calls: {}", printable(response)),
                 format!(
                     "contact the carrier; check the trunk's account, caller_id, numbers and \
                      codecs. Meanwhile, `strowger trunk off {name}` takes it out of service"
@@ -136,15 +118,11 @@ impl Effects for NodeEffects {
                     "calls to queue {name} cannot be answered: no agent is signed in, and \
                      overflow extension {extension} is not registered"
                 ),
-                "sign in with *11, register a phone on that extension, or overflow to voicemail"
-                    .to_owned(),
+                "sign in with *11, register a phone on that extension, or overflow to voicemail".to_owned(),
             ),
         };
         match is_active {
-            true => self
-                .shared
-                .conditions
-                .raise(code, name, severity, what, next),
+            true => self.shared.conditions.raise(code, name, severity, what, next),
             false => self.shared.conditions.clear(code, name),
         }
     }
@@ -157,49 +135,25 @@ impl Effects for NodeEffects {
         Box::pin(async move { options::probe_all(&self.shared, &contacts, trunk.as_ref()).await })
     }
 
-    fn register(
-        &self,
-        registration: Registration,
-        unregister: CancellationToken,
-    ) -> BoxFuture<'_, ()> {
-        Box::pin(registration::run(
-            &self.shared,
-            &self.wakes,
-            registration,
-            unregister,
-        ))
+    fn register(&self, registration: Registration, unregister: CancellationToken) -> BoxFuture<'_, ()> {
+        Box::pin(registration::run(&self.shared, &self.wakes, registration, unregister))
     }
 
-    fn next_task_due(
-        &self,
-        agent: TenantKey<AgentId>,
-        campaigns: Vec<CampaignName>,
-    ) -> BoxFuture<'_, Option<TimeMs>> {
+    fn next_task_due(&self, agent: TenantKey<AgentId>, campaigns: Vec<CampaignName>) -> BoxFuture<'_, Option<TimeMs>> {
         let rows = self.shared.cluster.rows();
-        Box::pin(strowger_supervisor::blocking(move || {
-            next_task_due(&*rows, &agent, &campaigns)
-        }))
+        Box::pin(strowger_supervisor::blocking(move || next_task_due(&*rows, &agent, &campaigns)))
     }
 
     fn load_windows(&self, windows: Windows) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            RollingStats(windows)
-                .load_missing(&self.shared.state, &self.shared.cluster, self.now())
-                .await
+            RollingStats(windows).load_missing(&self.shared.state, &self.shared.cluster, self.now()).await
         })
     }
 
     fn service_level(&self, windows: &Windows, queue: &TenantKey<QueueName>) -> Option<u64> {
         let (now, state) = (self.now(), self.shared.state.read());
         RollingStats(windows.clone())
-            .service(
-                &state,
-                std::slice::from_ref(queue),
-                Span::HalfHour,
-                now,
-                &ActiveTalkStarts::new(),
-                &Unrestricted,
-            )?
+            .service(&state, std::slice::from_ref(queue), Span::HalfHour, now, &ActiveTalkStarts::new(), &Unrestricted)?
             .sl_permille
     }
 }

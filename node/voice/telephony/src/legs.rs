@@ -46,9 +46,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use smart_default::SmartDefault;
-use strowger_actors::ports::{
-    DtmfRecipient, LegAnswer, LegEvent, Legs, LookupFuture, ReconnectFuture,
-};
+use strowger_actors::ports::{DtmfRecipient, LegAnswer, LegEvent, Legs, LookupFuture, ReconnectFuture};
 use strowger_media::{Engine, PlayToken, Ringback};
 use strowger_model::call::reconcile::Audio;
 use strowger_model::call::{CallRow, Cause};
@@ -252,20 +250,12 @@ impl LegTable {
         });
     }
 
-    pub(super) fn with_entry<T>(
-        &self,
-        leg: LegId,
-        act: impl FnOnce(&mut LegEntry) -> T,
-    ) -> Option<T> {
+    pub(super) fn with_entry<T>(&self, leg: LegId, act: impl FnOnce(&mut LegEntry) -> T) -> Option<T> {
         self.legs.lock().get_mut(&leg).map(|entry| act(entry))
     }
 
     /// Takes a leg out of the table if `goes` is true for it.
-    fn remove_if(
-        &self,
-        leg: LegId,
-        goes: impl FnOnce(&mut LegEntry) -> bool,
-    ) -> Option<Box<LegEntry>> {
+    fn remove_if(&self, leg: LegId, goes: impl FnOnce(&mut LegEntry) -> bool) -> Option<Box<LegEntry>> {
         let mut legs = self.legs.lock();
         goes(legs.get_mut(&leg)?).then(|| legs.remove(&leg))?
     }
@@ -306,12 +296,7 @@ impl LegTable {
 
 impl LegEntry {
     fn new(call: CallId, address: IpAddr, incoming: bool) -> Self {
-        Self {
-            call,
-            address,
-            incoming,
-            ..Self::default()
-        }
+        Self { call, address, incoming, ..Self::default() }
     }
 
     /// True for an established leg whose far end knows where to send its audio.
@@ -324,10 +309,7 @@ impl LegEntry {
         let encryption = self.srtp_checkpoint();
         if let Some(kept) = &self.kept {
             let answer = self.answer.clone();
-            let kept = StoredInvite {
-                answer,
-                ..kept.clone()
-            };
+            let kept = StoredInvite { answer, ..kept.clone() };
             return Checkpoint::Invite(kept).encode(encryption, vault);
         }
         let dialog = self.sip.as_ref().and_then(Leg::dialog);
@@ -357,8 +339,7 @@ impl LegEntry {
     /// Notes what the far end has proved by now, and from which host it signals.
     pub(super) fn update_routability(&mut self, contact: ReturnRoutability, engine: &Engine) {
         self.far.contact = contact;
-        self.unconfirmed
-            .take_if(|_| contact == ReturnRoutability::Confirmed);
+        self.unconfirmed.take_if(|_| contact == ReturnRoutability::Confirmed);
         if let Some(dialog) = self.sip.as_ref().and_then(Leg::dialog) {
             // A connection that was lost with its node is replaced by the address in the far end's Contact.
             // Behind a NAT its audio does not come from there.
@@ -377,13 +358,8 @@ impl LegEntry {
         let dialog = self.sip.as_ref().and_then(Leg::dialog);
         LegAnswer {
             sip_call_id: self.sip_call_id.clone(),
-            remote: dialog
-                .as_ref()
-                .map(|dialog| dialog.remote_target.to_string()),
-            codec: self
-                .session
-                .as_ref()
-                .map_or(strowger_model::call::Codec::Pcmu, MediaSession::codec),
+            remote: dialog.as_ref().map(|dialog| dialog.remote_target.to_string()),
+            codec: self.session.as_ref().map_or(strowger_model::call::Codec::Pcmu, MediaSession::codec),
             checkpoint: self.checkpoint(vault),
             is_secure: dialog.is_some_and(|dialog| dialog.flow.protocol.is_secure()),
         }
@@ -392,11 +368,7 @@ impl LegEntry {
 
 impl Shared {
     /// Reads the row of a leg's call. `read` runs under the state lock; the leg table is unlocked by then.
-    pub(crate) fn with_call<T>(
-        &self,
-        leg: LegId,
-        read: impl FnOnce(&State, &CallRow) -> Option<T>,
-    ) -> Option<T> {
+    pub(crate) fn with_call<T>(&self, leg: LegId, read: impl FnOnce(&State, &CallRow) -> Option<T>) -> Option<T> {
         let call = self.legs.call_of(leg)?;
         let state = self.state.read();
         read(&state, state.calls.get(&call)?)
@@ -413,10 +385,7 @@ impl Shared {
 
 /// The caller's INVITE has become a SIP leg.
 pub fn on_accepted(shared: &Arc<Shared>, leg: LegId, sip: Leg) {
-    let call_id = sip
-        .dialog()
-        .map(|dialog| dialog.call_id)
-        .unwrap_or_default();
+    let call_id = sip.dialog().map(|dialog| dialog.call_id).unwrap_or_default();
     shared.legs.with_entry(leg, |entry| {
         entry.sip_call_id = call_id;
         entry.sip = Some(sip);
@@ -439,8 +408,7 @@ fn pass_on_backlog(shared: &Shared, leg: LegId, entry: &mut LegEntry) {
     };
     let call = entry.call;
     let events = entry.backlog.iter();
-    let taken =
-        events.take_while(|event| call_registry.send_leg_event(call, leg, (*event).clone()));
+    let taken = events.take_while(|event| call_registry.send_leg_event(call, leg, (*event).clone()));
     let taken = taken.count();
     entry.backlog.drain(..taken);
 }
@@ -451,13 +419,7 @@ pub fn on_caller_lost(shared: &Arc<Shared>, leg: LegId) {
 }
 
 fn ended(cause: Cause) -> LegEvent {
-    LegEvent::Ended {
-        sip_call_id: String::new(),
-        cause,
-        forward: Vec::new(),
-        other_than: None,
-        quality: None,
-    }
+    LegEvent::Ended { sip_call_id: String::new(), cause, forward: Vec::new(), other_than: None, quality: None }
 }
 
 /// Passes an event to the call's actor, or stores it until the actor runs.
@@ -466,14 +428,8 @@ pub(super) fn report_event(shared: &Shared, leg: LegId, event: LegEvent) {
     let Some(entry) = legs.get_mut(&leg) else {
         return;
     };
-    entry
-        .recovery
-        .take_if(|_| matches!(event, LegEvent::Answered(_)));
-    if entry
-        .recovery
-        .as_mut()
-        .is_some_and(|recovery| recovery.absorbs(&event))
-    {
+    entry.recovery.take_if(|_| matches!(event, LegEvent::Answered(_)));
+    if entry.recovery.as_mut().is_some_and(|recovery| recovery.absorbs(&event)) {
         return;
     }
     let event = match event {
@@ -481,12 +437,7 @@ pub(super) fn report_event(shared: &Shared, leg: LegId, event: LegEvent) {
             debug!(%leg, ?cause, "leg already ended");
             return;
         }
-        LegEvent::Ended {
-            cause,
-            forward,
-            other_than,
-            ..
-        } => {
+        LegEvent::Ended { cause, forward, other_than, .. } => {
             entry.ended = true;
             LegEvent::Ended {
                 sip_call_id: entry.sip_call_id.clone(),
@@ -498,15 +449,8 @@ pub(super) fn report_event(shared: &Shared, leg: LegId, event: LegEvent) {
         }
         other => other,
     };
-    let tells = matches!(
-        event,
-        LegEvent::Answered(_) | LegEvent::Changed { .. } | LegEvent::Renewed { .. }
-    );
-    let media = if tells {
-        entry.media_kind_update()
-    } else {
-        None
-    };
+    let tells = matches!(event, LegEvent::Answered(_) | LegEvent::Changed { .. } | LegEvent::Renewed { .. });
+    let media = if tells { entry.media_kind_update() } else { None };
     // Events that are stored already come first.
     entry.backlog.extend(media.map(LegEvent::Media));
     entry.backlog.push(event);
@@ -532,12 +476,9 @@ fn renewed(shared: &Shared, leg: LegId) {
 
 /// Takes the far end's SDP.
 pub(super) fn accept_sdp(shared: &Shared, leg: LegId, sdp: &str) -> Result<(), SessionError> {
-    let result = shared.legs.with_entry(leg, |entry| {
-        entry
-            .session
-            .as_mut()
-            .map(|session| session.accept_answer(&shared.engine, sdp))
-    });
+    let result = shared
+        .legs
+        .with_entry(leg, |entry| entry.session.as_mut().map(|session| session.accept_answer(&shared.engine, sdp)));
     result.flatten().unwrap_or(Ok(()))
 }
 
@@ -619,14 +560,12 @@ impl NodeLegs {
         };
         let place = (&terms, self.port_priority(leg));
         let other = self.peer_codec(leg);
-        let offered =
-            |entry: &mut LegEntry| entry.answer.is_none().then(|| entry.offer.codecs.clone());
+        let offered = |entry: &mut LegEntry| entry.answer.is_none().then(|| entry.offer.codecs.clone());
         let Some(codecs) = self.shared.legs.with_entry(leg, offered).flatten() else {
             return Ok(());
         };
         overload::admit_answer(&self.shared, &terms, &codecs, other)?;
-        let may_upgrade =
-            other.is_none() && codec_upgrade::is_possible(&self.shared, &terms, &codecs);
+        let may_upgrade = other.is_none() && codec_upgrade::is_possible(&self.shared, &terms, &codecs);
         let made = self.shared.legs.with_entry(leg, |entry| {
             if entry.answer.is_some() {
                 return Ok(());
@@ -671,11 +610,7 @@ impl Legs for NodeLegs {
     }
 
     fn build_answer(&self, call: &CallRow, leg: LegId) {
-        let known = self
-            .shared
-            .legs
-            .with_entry(leg, |entry| entry.sip.is_some())
-            .unwrap_or(false);
+        let known = self.shared.legs.with_entry(leg, |entry| entry.sip.is_some()).unwrap_or(false);
         if !known {
             // The caller's leg was lost when its admission was interrupted.
             self.shared.legs.ensure(call, leg, true);
@@ -692,9 +627,7 @@ impl Legs for NodeLegs {
             Err(why) => {
                 let cause = srtp_policy::cause_of(&why);
                 self.shared.legs.log_no_audio(leg, &why);
-                self.shared
-                    .legs
-                    .with_entry(leg, |entry| entry.refused = Some(cause));
+                self.shared.legs.with_entry(leg, |entry| entry.refused = Some(cause));
                 self.end(leg, cause);
             }
         }
@@ -741,15 +674,10 @@ impl Legs for NodeLegs {
         };
         if yes {
             let engine = &self.shared.engine;
-            let answer = self
-                .shared
-                .legs
-                .with_entry(leg, |entry| entry.session.as_mut()?.commit_offer(engine));
+            let answer = self.shared.legs.with_entry(leg, |entry| entry.session.as_mut()?.commit_offer(engine));
             log_leg_error(leg, sip.accept_reinvite(answer.flatten()));
         } else {
-            self.shared.legs.with_entry(leg, |entry| {
-                entry.session.as_mut().map(MediaSession::discard_offer)
-            });
+            self.shared.legs.with_entry(leg, |entry| entry.session.as_mut().map(MediaSession::discard_offer));
             log_leg_error(leg, sip.reject_reinvite(500));
             // The refused change may still be committed, so report the session that is really in
             // force.
@@ -763,20 +691,14 @@ impl Legs for NodeLegs {
     }
 
     fn end(&self, leg: LegId, cause: Cause) {
-        self.shared
-            .legs
-            .with_entry(leg, |entry| entry.recovery = None);
+        self.shared.legs.with_entry(leg, |entry| entry.recovery = None);
         if cause == Cause::UNHEARD {
-            self.shared
-                .strangers
-                .count_rejection(GuestRejection::Unheard);
+            self.shared.strangers.count_rejection(GuestRejection::Unheard);
         }
         if late_notice::play_before_hangup(&self.shared, leg, cause) {
             return self.force_end_after_timeout(leg);
         }
-        let state = self.shared.legs.with_entry(leg, |entry| {
-            (entry.sip.clone(), entry.incoming && !entry.answered)
-        });
+        let state = self.shared.legs.with_entry(leg, |entry| (entry.sip.clone(), entry.incoming && !entry.answered));
         match state {
             Some((Some(sip), true)) => {
                 let status = Some(cause.status).filter(|status| (300..700).contains(status));
@@ -785,10 +707,7 @@ impl Legs for NodeLegs {
                 if status == 503 {
                     headers.push((HeaderName::RetryAfter, retry_after()));
                 }
-                log_leg_error(
-                    leg,
-                    sip.reject(status, ending::reason_phrase(cause), &headers),
-                );
+                log_leg_error(leg, sip.reject(status, ending::reason_phrase(cause), &headers));
             }
             Some((Some(sip), false)) => log_leg_error(leg, sip.bye(Some(cause.q850))),
             Some((None, _)) => report_event(&self.shared, leg, ended(cause)),

@@ -65,9 +65,7 @@ use crate::failover::{interface, membership, orphaned_legs, peer_relay};
 use crate::registrar::{displaced, ignored_challenge, mass_expiry, unknown_extension};
 use crate::security::{bans, extension_limits, failed_logins, guests, return_routability};
 use crate::signalling::leg_events;
-use crate::trunk::{
-    dns, missing_ack, registration, rejections, route_check, tls, unknown_did, unknown_source,
-};
+use crate::trunk::{dns, missing_ack, registration, rejections, route_check, tls, unknown_did, unknown_source};
 
 /// Creates a state machine. The composition root supplies it, so that an edit to a rule does not rebuild this crate.
 pub type NewMachine = fn(SharedState, Box<dyn WakeSink>) -> Box<dyn Machine>;
@@ -275,8 +273,7 @@ impl Telephony {
         let port_pairs = parts.media.ports.len() / 2;
         let pairs_max = parts.media.pairs_max;
         let (engine, media_events) = Engine::start(parts.media)?;
-        let catalog =
-            Catalog::new(&parts.cluster, &parts.vault).with_archive(parts.archive.clone());
+        let catalog = Catalog::new(&parts.cluster, &parts.vault).with_archive(parts.archive.clone());
         let recordings = Recordings::new(Arc::clone(&parts.disk), parts.witness);
         let (conditions, wakes) = (&parts.conditions, &parts.wakes);
         let recorder = writer::start(
@@ -287,27 +284,13 @@ impl Telephony {
             conditions,
             wakes.deletions(),
         )?;
-        replication::start(
-            catalog.clone(),
-            recordings.clone(),
-            parts.state.clone(),
-            conditions,
-            wakes.replicas(),
-        );
+        replication::start(catalog.clone(), recordings.clone(), parts.state.clone(), conditions, wakes.replicas());
         let (released, answers) = mpsc::channel(limits::RELEASES_WAITING_MAX);
-        let look_ups = Lookups::new(
-            parts.cluster.clone(),
-            parts.state.clone(),
-            Arc::clone(&parts.vault),
-            conditions.clone(),
-        );
+        let look_ups =
+            Lookups::new(parts.cluster.clone(), parts.state.clone(), Arc::clone(&parts.vault), conditions.clone());
         let (names, interfaces, fallbacks) = (Arc::default(), Arc::default(), Arc::default());
-        let address_hook = Arc::new(AddressHook::new(
-            parts.routing.hook.clone(),
-            parts.node,
-            parts.disk.dir(),
-            conditions.clone(),
-        ));
+        let address_hook =
+            Arc::new(AddressHook::new(parts.routing.hook.clone(), parts.node, parts.disk.dir(), conditions.clone()));
         let build = |state: SharedState, log: SharedProposer, is_local: bool| {
             let (reports, reported) = mpsc::unbounded_channel();
             let shared = Arc::new(Shared {
@@ -371,12 +354,7 @@ impl Telephony {
                 actors: std::sync::OnceLock::new(),
                 register_cseqs: registration::SequenceNumbers::default(),
             });
-            strowger_supervisor::spawn_consumer(
-                &shared.task_name("leg-events"),
-                &shared,
-                reported,
-                legs::run,
-            );
+            strowger_supervisor::spawn_consumer(&shared.task_name("leg-events"), &shared, reported, legs::run);
             shared
         };
         let shared = build(parts.state, Arc::new(parts.cluster.clone()), false);
@@ -384,17 +362,10 @@ impl Telephony {
         let local = build(log.state.clone(), log.clone(), true);
         let endpoint = Endpoint::start(parts.sip, Arc::new(SipHandler::new(Arc::clone(&shared))));
         start_calls(&local, endpoint.clone(), log.wakes.clone()).await?;
-        let _ = shared
-            .survivor
-            .set(Survivability::start(&shared, local, log));
+        let _ = shared.survivor.set(Survivability::start(&shared, local, log));
         start_calls(&shared, endpoint, parts.wakes.clone()).await?;
         playback::forward_media_events(Arc::clone(&shared), media_events);
-        strowger_supervisor::spawn_consumer(
-            "leg-release",
-            &shared,
-            answers,
-            orphaned_legs::report_ended,
-        );
+        strowger_supervisor::spawn_consumer("leg-release", &shared, answers, orphaned_legs::report_ended);
         membership::start(&shared, wakes, parts.witness);
         tasks::start(&shared, wakes, parts.name_servers, parts.zone);
         Ok(Self { shared })
@@ -426,9 +397,7 @@ impl Telephony {
 
     /// Closes every socket.
     pub async fn stop(&self) {
-        self.shared
-            .stopped
-            .store(true, std::sync::atomic::Ordering::SeqCst);
+        self.shared.stopped.store(true, std::sync::atomic::Ordering::SeqCst);
         let mut vacated = Vec::new();
         if let Some(endpoint) = self.shared.endpoint() {
             for address in endpoint.bound_addresses() {
@@ -448,11 +417,7 @@ impl Telephony {
 }
 
 /// Starts the call actors for the state of `shared`.
-async fn start_calls(
-    shared: &Arc<Shared>,
-    endpoint: Endpoint,
-    wakes: WakeHub,
-) -> Result<(), StartError> {
+async fn start_calls(shared: &Arc<Shared>, endpoint: Endpoint, wakes: WakeHub) -> Result<(), StartError> {
     let _ = shared.endpoint.set(endpoint);
     let context = CallContext {
         state: shared.state.clone(),
@@ -460,9 +425,7 @@ async fn start_calls(
         legs: Arc::new(legs::NodeLegs::new(Arc::clone(shared))),
         node: shared.node,
     };
-    let call_registry = CallRegistry::start(shared.node, context)
-        .await
-        .map_err(Box::new)?;
+    let call_registry = CallRegistry::start(shared.node, context).await.map_err(Box::new)?;
     let dispatcher = WakeDispatcher {
         node: shared.node,
         incarnation: shared.cluster.incarnation(),
@@ -474,19 +437,11 @@ async fn start_calls(
     let _ = shared.actors.set(host.map_err(Box::new)?);
     let _ = shared.call_registry.set(call_registry);
     shared.spawn("stored-calls", legs::redeliver_stored);
-    strowger_supervisor::spawn(
-        &shared.task_name("call-wakeups"),
-        &dispatcher,
-        move |dispatcher| {
-            // A crash may have dropped a batch of wake-ups.
-            dispatcher.call_registry.wake(&strowger_state::Wake::All);
-            dispatcher.dispatch(wakes.clone())
-        },
-    );
-    strowger_supervisor::spawn(
-        &shared.task_name("call-sweep"),
-        &dispatcher,
-        WakeDispatcher::sweep,
-    );
+    strowger_supervisor::spawn(&shared.task_name("call-wakeups"), &dispatcher, move |dispatcher| {
+        // A crash may have dropped a batch of wake-ups.
+        dispatcher.call_registry.wake(&strowger_state::Wake::All);
+        dispatcher.dispatch(wakes.clone())
+    });
+    strowger_supervisor::spawn(&shared.task_name("call-sweep"), &dispatcher, WakeDispatcher::sweep);
     Ok(())
 }

@@ -20,8 +20,8 @@ use strowger_model::time::TimeMs;
 use strowger_sip::endpoint::{IncomingRequest, retry_after};
 use strowger_sip::message::{HeaderName, Request, Response, Uri};
 use strowger_sip::registrar::{
-    ContactBinding, ExpiryBounds, RegisterRequest, listen_address, parse_path, parse_register,
-    supports_keepalive, with_bindings, with_flow_timer,
+    ContactBinding, ExpiryBounds, RegisterRequest, listen_address, parse_path, parse_register, supports_keepalive,
+    with_bindings, with_flow_timer,
 };
 use strowger_sip::transport::{Flow, Protocol};
 use strowger_state::State;
@@ -47,19 +47,12 @@ const USER_AGENT_CHARS: usize = 128;
 const DEADLINE: Duration = Duration::from_millis(900);
 
 /// The lifetimes we grant.
-const BOUNDS: ExpiryBounds = ExpiryBounds {
-    min_s: limits::REGISTRATION_S_MIN,
-    max_s: limits::REGISTRATION_S_MAX,
-    default_s: 3_600,
-};
+const BOUNDS: ExpiryBounds =
+    ExpiryBounds { min_s: limits::REGISTRATION_S_MIN, max_s: limits::REGISTRATION_S_MAX, default_s: 3_600 };
 
 /// Those for phones that set themselves up. A phone that was removed rings until its registration
 /// ends, so that must be soon.
-const PHONE_BOUNDS: ExpiryBounds = ExpiryBounds {
-    max_s: PHONE_EXPIRES_S,
-    default_s: PHONE_EXPIRES_S,
-    ..BOUNDS
-};
+const PHONE_BOUNDS: ExpiryBounds = ExpiryBounds { max_s: PHONE_EXPIRES_S, default_s: PHONE_EXPIRES_S, ..BOUNDS };
 
 /// Longest lifetime over TCP and TLS while at most [`BRIEF_REGISTRATIONS`] extensions are registered, s. Some phones
 /// that have lost their connection are back only when it ends. Browsers keep [`TCP_EXPIRES_S`]: they connect again at
@@ -81,16 +74,8 @@ fn bounds(is_of_phone: bool, protocol: Protocol, registered: usize) -> ExpiryBou
         return bounds;
     }
     let is_brief = has_own_connection(protocol) && registered <= BRIEF_REGISTRATIONS;
-    let longest_s = if is_brief {
-        TCP_EXPIRES_BRIEF_S
-    } else {
-        TCP_EXPIRES_S
-    };
-    ExpiryBounds {
-        max_s: longest_s,
-        default_s: longest_s,
-        ..bounds
-    }
+    let longest_s = if is_brief { TCP_EXPIRES_BRIEF_S } else { TCP_EXPIRES_S };
+    ExpiryBounds { max_s: longest_s, default_s: longest_s, ..bounds }
 }
 
 /// Serves one REGISTER. One that has no password yet gets no task of its own. Its challenge is kept all the same: some
@@ -111,24 +96,15 @@ pub fn serve(shared: Arc<Shared>, incoming: IncomingRequest) {
 
 /// The private state that takes registrations without quorum: many phones dial only while registered.
 fn in_outage(shared: &Shared) -> Option<&Arc<Shared>> {
-    shared
-        .survivability()
-        .filter(|survivor| survivor.is_outage())?;
+    shared.survivability().filter(|survivor| survivor.is_outage())?;
     shared.local_instance()
 }
 
 /// Checks that the sender has a password of the extension in To. The error is the response to send.
-fn log_in(
-    shared: &Shared,
-    incoming: &IncomingRequest,
-) -> Result<(TenantId, AuthenticatedSender), Response> {
+fn log_in(shared: &Shared, incoming: &IncomingRequest) -> Result<(TenantId, AuthenticatedSender), Response> {
     let request = incoming.request();
     let is_served = shared.cluster.lease_valid() || in_outage(shared).is_some();
-    if !is_served
-        || shared
-            .registering
-            .is_full(admission::admission_priority(request))
-    {
+    if !is_served || shared.registering.is_full(admission::admission_priority(request)) {
         return Err(busy_response(incoming));
     }
     let Some((tenant, site)) = auth::tenant_of(shared, request) else {
@@ -184,20 +160,17 @@ async fn register(
         Ok(path) => path,
         Err(why) => return why.add_headers(incoming.response(why.status())),
     };
-    let checks_connection =
-        has_own_connection(flow.protocol) && supports_keepalive(request, &wanted);
+    let checks_connection = has_own_connection(flow.protocol) && supports_keepalive(request, &wanted);
     let server = server_named(&shared.state.read(), &request.uri.host);
     let has_level_3 = !store.is_local && shared.state.read().has_level(3);
     let token = sender.token.filter(|_| has_level_3);
     let wish = |contact| {
         let mut wish = wish(contact, request, &flow);
-        wish.listens_at
-            .take_if(|_| legs::is_trunk_host(shared, source));
+        wish.listens_at.take_if(|_| legs::is_trunk_host(shared, source));
         wish.server.clone_from(&server);
         wish.token = token;
         if has_level_3 {
-            wish.user_agent =
-                changed_user_agent(&shared.state.read(), &own, request, &wish.contact);
+            wish.user_agent = changed_user_agent(&shared.state.read(), &own, request, &wish.contact);
         }
         wish
     };
@@ -226,20 +199,14 @@ async fn register(
         Ok(Reply::Registered { now, bindings }) => {
             // The phone counts as known from its next message on; the rows say so a little later.
             let call_id = request.headers.call_id();
-            let by = RegisterSender {
-                host: source,
-                call_id,
-            };
+            let by = RegisterSender { host: source, call_id };
             displaced::detect_displacement(shared, &own, (&before, &bindings), by, now);
             let own = bindings.iter().filter(|binding| binding.call_id == call_id);
             let left = own.map(|binding| binding.expires_at.since(now)).max();
             if let Some((left, endpoint)) = left.zip(shared.endpoint()) {
                 endpoint.retain_flow(&flow, known_peers::flow_ttl(left));
             }
-            let bindings: Vec<_> = bindings
-                .iter()
-                .filter_map(|binding| listed(binding, now))
-                .collect();
+            let bindings: Vec<_> = bindings.iter().filter_map(|binding| listed(binding, now)).collect();
             let list = bindings.iter().map(|(binding, left)| (binding, *left));
             let mut response = with_bindings(incoming.response(200), list);
             for proxy in path {
@@ -251,9 +218,7 @@ async fn register(
             response
         }
         Ok(Reply::Refused(Rejection::OutOfOrder)) => incoming.response(500),
-        Ok(Reply::Refused(Rejection::TooManyContacts | Rejection::Unauthorized)) => {
-            incoming.response(403)
-        }
+        Ok(Reply::Refused(Rejection::TooManyContacts | Rejection::Unauthorized)) => incoming.response(403),
         Ok(Reply::Refused(Rejection::Conflict(_))) => auth::tls_required_response(incoming),
         Ok(Reply::Refused(_)) => incoming.response(404),
         Ok(_) => incoming.response(500),
@@ -263,11 +228,7 @@ async fn register(
 
 /// True if a phone at this address has registered at the extension with this Call-ID. It keeps that for refreshes (RFC
 /// 3261 §10.2.4), and nobody else is told it.
-fn is_registered(
-    state: &State,
-    extension: &TenantKey<Extension>,
-    (source, call_id): (IpAddr, &str),
-) -> bool {
+fn is_registered(state: &State, extension: &TenantKey<Extension>, (source, call_id): (IpAddr, &str)) -> bool {
     let mut phones = bindings::of_extension(state, extension).iter();
     phones.any(|phone| phone.call_id == call_id && phone.flow.remote.ip() == source)
 }
@@ -280,18 +241,12 @@ fn changed_user_agent(
     contact: &str,
 ) -> Option<String> {
     let header = request.headers.get(&HeaderName::UserAgent)?;
-    let name: String = header
-        .chars()
-        .filter(|letter| !letter.is_control())
-        .take(USER_AGENT_CHARS)
-        .collect();
-    let is_stored = bindings::of_extension(state, extension)
-        .iter()
-        .any(|binding| {
-            binding.contact == contact
-                && binding.call_id == request.headers.call_id()
-                && binding.user_agent.as_ref() == Some(&name)
-        });
+    let name: String = header.chars().filter(|letter| !letter.is_control()).take(USER_AGENT_CHARS).collect();
+    let is_stored = bindings::of_extension(state, extension).iter().any(|binding| {
+        binding.contact == contact
+            && binding.call_id == request.headers.call_id()
+            && binding.user_agent.as_ref() == Some(&name)
+    });
     (!is_stored).then_some(name)
 }
 
@@ -303,9 +258,7 @@ pub(super) fn busy_response(incoming: &IncomingRequest) -> Response {
 fn wish(contact: ContactBinding, request: &Request, flow: &Flow) -> ContactRequest {
     let is_datagram = flow.protocol == Protocol::Udp;
     let listens_at = is_datagram.then(|| listen_address(request, flow.remote, &contact.uri));
-    let instance = contact
-        .instance
-        .map(|name| (name, contact.reg_id.unwrap_or(0)));
+    let instance = contact.instance.map(|name| (name, contact.reg_id.unwrap_or(0)));
     ContactRequest {
         contact: contact.uri.to_string(),
         expires_s: contact.expires_s,
@@ -343,11 +296,7 @@ fn listed(binding: &Binding, now: TimeMs) -> Option<(ContactBinding, u32)> {
         expires_s: left,
         q: binding.q,
         instance: binding.instance.as_ref().map(|(name, _)| name.clone()),
-        reg_id: binding
-            .instance
-            .as_ref()
-            .map(|(_, number)| *number)
-            .filter(|number| *number > 0),
+        reg_id: binding.instance.as_ref().map(|(_, number)| *number).filter(|number| *number > 0),
         is_check: false,
     };
     Some((contact, left))

@@ -6,9 +6,7 @@ use std::sync::Arc;
 use strowger_actors::wake::WakeHub;
 
 use crate::audio::{no_audio_alarm, overload, playback, quality, rtp_timeout};
-use crate::failover::{
-    address_probes, addresses, host_status, orphaned_legs, reset_filter, routed,
-};
+use crate::failover::{address_probes, addresses, host_status, orphaned_legs, reset_filter, routed};
 use crate::presence::blf_mwi;
 use crate::security::{bans, failed_logins, known_peers};
 use crate::trunk::{dns, rejections, route_check};
@@ -21,11 +19,8 @@ impl Shared {
         format!("{prefix}{name}")
     }
 
-    pub(crate) fn spawn<F>(
-        self: &Arc<Self>,
-        name: &str,
-        start: impl Fn(Arc<Self>) -> F + Send + 'static,
-    ) where
+    pub(crate) fn spawn<F>(self: &Arc<Self>, name: &str, start: impl Fn(Arc<Self>) -> F + Send + 'static)
+    where
         F: Future<Output = ()> + Send + 'static,
     {
         strowger_supervisor::spawn(&self.task_name(name), self, start);
@@ -45,15 +40,8 @@ impl Shared {
     }
 }
 
-pub(crate) fn start(
-    shared: &Arc<Shared>,
-    wakes: &WakeHub,
-    name_servers: Vec<SocketAddr>,
-    zone: Option<String>,
-) {
-    shared.spawn_woken("dns", wakes, move |shared, wakes| {
-        dns::run(shared, wakes, name_servers.clone())
-    });
+pub(crate) fn start(shared: &Arc<Shared>, wakes: &WakeHub, name_servers: Vec<SocketAddr>, zone: Option<String>) {
+    shared.spawn_woken("dns", wakes, move |shared, wakes| dns::run(shared, wakes, name_servers.clone()));
     shared.spawn_woken("service-addresses", wakes, addresses::run);
     shared.spawn("host-routes", routed::maintain);
     shared.spawn_woken("address-routing", wakes, routed::monitor);
@@ -65,9 +53,7 @@ pub(crate) fn start(
     shared.spawn_woken("fax-check", wakes, crate::fax::check::run);
     shared.spawn_woken("stream-alarms", wakes, crate::streams::expire_alarms);
     shared.spawn_woken("bot-probes", wakes, crate::streams::probe::run);
-    shared.spawn("host-status", move |shared| {
-        host_status::run(shared, zone.clone())
-    });
+    shared.spawn("host-status", move |shared| host_status::run(shared, zone.clone()));
     shared.spawn("rtp-timeout", rtp_timeout::run);
     shared.spawn("caller-probes", legs::watch_callers);
     shared.spawn("dialog-rerouting", legs::watch_relayed_legs);

@@ -31,10 +31,7 @@ const MIRRORED: [(&str, &str); 11] = [
     ("desk/inbox.js", "hasInbox() || !store.desk?.voice_only;"),
     ("desk/tools.js", "PRESENCE_MS = 5000;"),
     ("desk/tools.js", "let active = 'directory';"),
-    (
-        "desk/tools.js",
-        ">= PRESENCE_MS || desk.state !== previous?.state",
-    ),
+    ("desk/tools.js", ">= PRESENCE_MS || desk.state !== previous?.state"),
 ];
 
 /// Open desktops, closed when dropped.
@@ -66,27 +63,14 @@ impl Desktops {
     pub fn open(nodes: &[Api], agents: u32) -> Self {
         for (file, code) in MIRRORED {
             let source = std::fs::read_to_string(repository().join("node/web").join(file));
-            assert!(
-                source.is_ok_and(|source| source.contains(code)),
-                "{file} lacks `{code}`: update {}",
-                file!()
-            );
+            assert!(source.is_ok_and(|source| source.contains(code)), "{file} lacks `{code}`: update {}", file!());
         }
         let mut desktops = Self::default();
         for (n, node) in (0..agents).zip(nodes.iter().cycle()) {
             let agent = format!("a{n}");
-            let created = body(
-                "token",
-                node.post("/v1/tokens", &json!({"role": "agent", "agent": agent})),
-            );
-            let api = Api::with_timeout(
-                node.base(),
-                created["token"].as_str().expect("a token"),
-                TIMEOUT,
-            );
-            eventually(TIMEOUT, "the token is applied", || {
-                api.get("/v1/desk").ok().filter(|desk| desk.status == 200)
-            });
+            let created = body("token", node.post("/v1/tokens", &json!({"role": "agent", "agent": agent})));
+            let api = Api::with_timeout(node.base(), created["token"].as_str().expect("a token"), TIMEOUT);
+            eventually(TIMEOUT, "the token is applied", || api.get("/v1/desk").ok().filter(|desk| desk.status == 200));
             let desktop = Desktop {
                 api,
                 agent,
@@ -110,17 +94,12 @@ impl Desktops {
 
     /// Panics unless all desktops still run, and this many calls had their screen pop and their outcome.
     pub fn assert_handled(&self, calls: u32) {
-        assert!(
-            !self.threads.iter().any(JoinHandle::is_finished),
-            "a desktop failed"
-        );
+        assert!(!self.threads.iter().any(JoinHandle::is_finished), "a desktop failed");
         for (claim, count) in [
             ("every call had a screen pop", &self.shared.screen_pops),
             ("every call has an outcome", &self.shared.wrap_ups),
         ] {
-            eventually(TIMEOUT, claim, || {
-                (count.load(Relaxed) >= calls.into()).then_some(())
-            });
+            eventually(TIMEOUT, claim, || (count.load(Relaxed) >= calls.into()).then_some(()));
         }
     }
 }
@@ -159,11 +138,7 @@ impl Desktop {
                 self.refresh();
             }
             // A browser coalesces the events that arrive during a read, so this is an upper bound.
-            if events
-                .poll()
-                .expect("the event stream stays open")
-                .is_some()
-            {
+            if events.poll().expect("the event stream stays open").is_some() {
                 self.refresh();
             }
         }
@@ -178,9 +153,7 @@ impl Desktop {
         if let Some(customer) = desk["card"]["customer"]["id"].as_str()
             && self.desk["card"]["customer"]["id"] != customer
         {
-            self.get(&format!(
-                "/v1/interactions?state=all&customer={customer}&limit=10"
-            ));
+            self.get(&format!("/v1/interactions?state=all&customer={customer}&limit=10"));
             self.shared.screen_pops.fetch_add(1, Relaxed);
         }
         if desk["wrap_up"].is_object() && self.desk["wrap_up"].is_null() {
@@ -199,10 +172,7 @@ impl Desktop {
         let id = format!("page_{}", self.shared.requests.fetch_add(1, Relaxed));
         command["id"] = id.as_str().into();
         command["call"] = self.desk["call"]["id"].clone();
-        body(
-            &command.to_string(),
-            self.api.post_with_key("/v1/commands", &id, &command),
-        );
+        body(&command.to_string(), self.api.post_with_key("/v1/commands", &id, &command));
     }
 }
 

@@ -38,13 +38,9 @@ enum Recordings {
 
 impl Centre {
     pub fn strowger(agents: u32) -> Self {
-        let cluster =
-            Cluster::start_with("figures.toml", |directory| write_site(directory, agents));
+        let cluster = Cluster::start_with("figures.toml", |directory| write_site(directory, agents));
         import_customers(&cluster);
-        let (desktops, recordings) = (
-            Desktops::open(&cluster.apis(), agents),
-            Recordings::Api(cluster.api(1)),
-        );
+        let (desktops, recordings) = (Desktops::open(&cluster.apis(), agents), Recordings::Api(cluster.api(1)));
         Self::new(Server::Strowger(cluster), agents, desktops, recordings)
     }
 
@@ -59,8 +55,7 @@ impl Centre {
         );
         let asterisk = server::asterisk(package, agents, SDES, &trunk);
         let mut queue =
-            "[general]\nautofill = yes\n[main]\nstrategy = rrmemory\nringinuse = no\nretry = 1\n"
-                .to_owned();
+            "[general]\nautofill = yes\n[main]\nstrategy = rrmemory\nringinuse = no\nretry = 1\n".to_owned();
         queue.extend((0..agents).map(|n| format!("member => PJSIP/{}\n", extension(n))));
         asterisk.write("queues.conf", &queue);
         let dialplan = format!(
@@ -73,40 +68,20 @@ impl Centre {
         }
         asterisk.command("queue reload all");
         asterisk.command("dialplan reload");
-        let server = Server::Asterisk {
-            asterisk,
-            _network: network,
-        };
-        Self::new(
-            server,
-            agents,
-            Desktops::default(),
-            Recordings::Spool(spool),
-        )
+        let server = Server::Asterisk { asterisk, _network: network };
+        Self::new(server, agents, Desktops::default(), Recordings::Spool(spool))
     }
 
     fn new(server: Server, agents: u32, desktops: Desktops, recordings: Recordings) -> Self {
         // The phones' threads inherit this priority. If they starved, the server would be offered less audio.
         let is_raised = rustix::process::nice(PHONES_NICE).is_ok();
-        let phones = LightTalks::start(Options {
-            number: None,
-            srtp: Some((SRTP.key, SRTP.sender)),
-        });
+        let phones = LightTalks::start(Options { number: None, srtp: Some((SRTP.key, SRTP.sender)) });
         if is_raised {
             rustix::process::nice(-PHONES_NICE).expect("priority can be lowered");
         }
-        let agent = |n| Pair {
-            server: server.balanced_address(n),
-            caller: customer(n),
-            called: login(n),
-        };
+        let agent = |n| Pair { server: server.balanced_address(n), caller: customer(n), called: login(n) };
         phones.register(&(0..agents).map(agent).collect::<Vec<_>>());
-        Self {
-            desktops,
-            phones,
-            server,
-            recordings,
-        }
+        Self { desktops, phones, server, recordings }
     }
 
     /// Customer `n` calls the queue.
@@ -130,11 +105,7 @@ impl Centre {
         }
         drop(self.desktops);
         self.phones.end();
-        let length = |n| {
-            eventually(TIMEOUT, "the call is recorded", || {
-                self.recordings.length(&customer(n).name)
-            })
-        };
+        let length = |n| eventually(TIMEOUT, "the call is recorded", || self.recordings.length(&customer(n).name));
         (0..calls).map(length).sum()
     }
 }
@@ -144,17 +115,8 @@ impl Recordings {
     fn length(&self, caller: &str) -> Option<Duration> {
         let ms = match self {
             Self::Api(api) => {
-                let found = api.list(&format!(
-                    "/v1/recordings?number={}",
-                    caller.replace('+', "%2B")
-                ))?;
-                let details = api
-                    .get(&format!(
-                        "/v1/recordings/{}",
-                        found.first()?["id"].as_str()?
-                    ))
-                    .ok()?
-                    .json;
+                let found = api.list(&format!("/v1/recordings?number={}", caller.replace('+', "%2B")))?;
+                let details = api.get(&format!("/v1/recordings/{}", found.first()?["id"].as_str()?)).ok()?.json;
                 details["copies"].as_u64().filter(|copies| *copies >= 2)?;
                 let gaps = details["gaps"].as_array()?.iter();
                 let missing = gaps.filter_map(|gap| gap["missing_ms"].as_u64()).sum();
@@ -171,11 +133,7 @@ impl Recordings {
 
 fn write_site(directory: &Path, agents: u32) {
     let mut users = "extension,password\n".to_owned();
-    users.extend(
-        (0..agents)
-            .map(login)
-            .map(|user| format!("{},{}\n", user.name, user.password)),
-    );
+    users.extend((0..agents).map(login).map(|user| format!("{},{}\n", user.name, user.password)));
     std::fs::write(directory.join("users.csv"), users).expect("a temporary directory");
     let path = directory.join("figures.toml");
     let mut site = std::fs::read_to_string(&path).expect("the fixture was copied");

@@ -19,11 +19,7 @@ use strowger_tests::poll::eventually;
 
 /// Chats that one entry opens and the next closes.
 const WAVE: usize = 2_500;
-const TABLES: [Table; 3] = [
-    Table::ClosedConversation,
-    Table::ConversationMessage,
-    Table::ConversationIndex,
-];
+const TABLES: [Table; 3] = [Table::ClosedConversation, Table::ConversationMessage, Table::ConversationIndex];
 const BACKFILL_TIMEOUT: Duration = Duration::from_secs(1_800);
 
 /// Restarts the cluster with `count` closed chats, indexed for search. Their ids derive from the next log indexes, so
@@ -35,12 +31,8 @@ pub fn closed_chats(cluster: &mut Cluster, count: usize) -> usize {
     });
     let history = generate(&directories[0], count);
     for data in &directories {
-        let mut store = Replay::scratch(&data.join("store"), Box::new(history.clone()))
-            .expect("a stopped node");
-        store
-            .apply(&entry(0, Vec::new()))
-            .and_then(|()| store.commit())
-            .expect("disk space");
+        let mut store = Replay::scratch(&data.join("store"), Box::new(history.clone())).expect("a stopped node");
+        store.apply(&entry(0, Vec::new())).and_then(|()| store.commit()).expect("disk space");
         if data.join("reporting").exists() {
             std::fs::remove_dir_all(data.join("reporting")).expect("writable");
         }
@@ -49,27 +41,16 @@ pub fn closed_chats(cluster: &mut Cluster, count: usize) -> usize {
     for api in cluster.apis() {
         eventually(BACKFILL_TIMEOUT, "the search index is rebuilt", || {
             std::thread::sleep(Duration::from_secs(1));
-            api.list("/v1/reporting")?
-                .iter()
-                .all(|copy| copy["state"] == "current")
-                .then_some(())
+            api.list("/v1/reporting")?.iter().all(|copy| copy["state"] == "current").then_some(())
         });
         let found = api.list("/v1/interactions?state=closed&address=visitor-0");
-        assert_eq!(
-            found.map(|chats| chats.len()),
-            Some(1),
-            "{} has the history",
-            api.base()
-        );
+        assert_eq!(found.map(|chats| chats.len()), Some(1), "{} has the history", api.base());
     }
     2 * count.div_ceil(WAVE)
 }
 
 fn generate(data: &Path, count: usize) -> History {
-    let (store, state) = (
-        RawStore::open(data).expect("a stopped node"),
-        SharedState::default(),
-    );
+    let (store, state) = (RawStore::open(data).expect("a stopped node"), SharedState::default());
     let machine = ExchangeMachine::new(state.clone(), Box::new(Recorder::default()));
     let mut replay = Replay::stopped(&store, Box::new(machine));
     replay.load().expect("readable");
@@ -82,10 +63,7 @@ fn generate(data: &Path, count: usize) -> History {
         let close = |&id| ConversationChange::Act {
             id,
             agent: None,
-            action: ConversationAction::Close {
-                outcome: None,
-                note: String::new(),
-            },
+            action: ConversationAction::Close { outcome: None, note: String::new() },
         };
         let changes = state.read().conversations.keys().map(close).collect();
         apply(changes);
@@ -96,22 +74,14 @@ fn generate(data: &Path, count: usize) -> History {
         Ok(())
     });
     copied.expect("readable");
-    assert_eq!(
-        rows.iter()
-            .filter(|row| row.0 == Table::ClosedConversation)
-            .count(),
-        count
-    );
+    assert_eq!(rows.iter().filter(|row| row.0 == Table::ClosedConversation).count(), count);
     History(rows)
 }
 
 fn question(n: usize) -> ConversationChange {
     ConversationChange::Receive(InboundMessage {
         account: "chat:web".into(),
-        from: ConversationParty {
-            address: format!("visitor-{n}"),
-            ..ConversationParty::default()
-        },
+        from: ConversationParty { address: format!("visitor-{n}"), ..ConversationParty::default() },
         content: MessageContent::text(format!("Where is my order {n}? It was due on Monday.")),
         dedup: Some(n.to_string()),
         ..InboundMessage::default()
@@ -119,25 +89,12 @@ fn question(n: usize) -> ConversationChange {
 }
 
 fn entry(index: u64, changes: Vec<ConversationChange>) -> LogEntry {
-    let proposals = (index * WAVE as u64..)
-        .zip(changes)
-        .map(|(sequence, change)| Proposal {
-            // Not a daemon's node number, whose requests would count as repeats.
-            request: RequestId {
-                node: 4,
-                incarnation: 1,
-                sequence,
-            },
-            command: encode_command(&Command::Conversation {
-                tenant: "demo".into(),
-                change: Box::new(change),
-            }),
-        });
-    LogEntry {
-        index,
-        stamp_ms: super::now_ms() as u64,
-        proposals: proposals.collect(),
-    }
+    let proposals = (index * WAVE as u64..).zip(changes).map(|(sequence, change)| Proposal {
+        // Not a daemon's node number, whose requests would count as repeats.
+        request: RequestId { node: 4, incarnation: 1, sequence },
+        command: encode_command(&Command::Conversation { tenant: "demo".into(), change: Box::new(change) }),
+    });
+    LogEntry { index, stamp_ms: super::now_ms() as u64, proposals: proposals.collect() }
 }
 
 /// A machine that only writes these rows.

@@ -36,16 +36,8 @@ pub enum Subject {
 /// A running subject, ended when dropped.
 pub enum Server {
     Strowger(Cluster),
-    Asterisk {
-        asterisk: Asterisk,
-        _network: Network,
-    },
-    Kamailio {
-        kamailio: Kamailio,
-        rtpengine: Rtpengine,
-        _folder: tempfile::TempDir,
-        _network: Network,
-    },
+    Asterisk { asterisk: Asterisk, _network: Network },
+    Kamailio { kamailio: Kamailio, rtpengine: Rtpengine, _folder: tempfile::TempDir, _network: Network },
 }
 
 /// A running rtpengine, killed when dropped.
@@ -83,9 +75,7 @@ impl Subject {
     pub fn peers() -> Vec<(&'static str, Self)> {
         let mut peers = Vec::new();
         if includes("asterisk") {
-            peers.extend(
-                Unpacked::new("asterisk").map(|package| ("Asterisk", Self::Asterisk(package))),
-            );
+            peers.extend(Unpacked::new("asterisk").map(|package| ("Asterisk", Self::Asterisk(package))));
         }
         if includes("kamailio") && Command::new("rtpengine").arg("--version").output().is_ok() {
             let package = Unpacked::of_release("kamailio-tls-modules", "bookworm");
@@ -100,18 +90,13 @@ impl Subject {
     /// Starts it in a new network, which is that of this thread from now on.
     pub fn start(&self) -> Server {
         match self {
-            Self::Strowger(programs) => {
-                Server::Strowger(Cluster::start_from(programs, "figures.toml", |folder| {
-                    write_users(folder);
-                    Vec::from_iter(
-                        has_counters().then(|| ("MALLOC_CONF".into(), MALLOC_CONF.into())),
-                    )
-                }))
+            Self::Strowger(programs) => Server::Strowger(Cluster::start_from(programs, "figures.toml", |folder| {
+                write_users(folder);
+                Vec::from_iter(has_counters().then(|| ("MALLOC_CONF".into(), MALLOC_CONF.into())))
+            })),
+            Self::Asterisk(package) => {
+                Server::Asterisk { _network: Network::own(), asterisk: asterisk(package, REGISTRATIONS, "", "") }
             }
-            Self::Asterisk(package) => Server::Asterisk {
-                _network: Network::own(),
-                asterisk: asterisk(package, REGISTRATIONS, "", ""),
-            },
             Self::Kamailio(package) => kamailio(package, Network::own(), Rtpengine::start()),
         }
     }
@@ -150,9 +135,7 @@ impl Server {
         if let Self::Strowger(cluster) = self
             && has_counters()
         {
-            let sum = |of: &dyn Fn(u64) -> Option<f64>| {
-                (1..=3).map(of).sum::<Option<f64>>().unwrap_or(f64::NAN)
-            };
+            let sum = |of: &dyn Fn(u64) -> Option<f64>| (1..=3).map(of).sum::<Option<f64>>().unwrap_or(f64::NAN);
             reading.switches = Some(processes.iter().flat_map(usage::switches).collect());
             reading.syncs = sum(&|node| cluster.api(node).metric("strowger_raft_syncs_total", &[]));
             reading.allocations = sum(&|node| allocations(cluster, node));
@@ -164,17 +147,11 @@ impl Server {
         match self {
             Self::Strowger(cluster) => (1..=3).map(|node| cluster.pid(node).to_string()).collect(),
             Self::Asterisk { asterisk, .. } => vec![asterisk.process().to_string()],
-            Self::Kamailio {
-                kamailio,
-                rtpengine,
-                ..
-            } => {
+            Self::Kamailio { kamailio, rtpengine, .. } => {
                 let first = kamailio.process().to_string();
                 let (_, workers, _) = run(Command::new("pgrep").args(["-P", &first]));
                 let workers = workers.lines().map(str::to_owned);
-                workers
-                    .chain([first, rtpengine.0.id().to_string()])
-                    .collect()
+                workers.chain([first, rtpengine.0.id().to_string()]).collect()
             }
         }
     }
@@ -218,9 +195,7 @@ impl Rtpengine {
             .stderr(Stdio::null())
             .spawn();
         let rtpengine = Self(child.expect("it is installed"));
-        eventually(Duration::from_secs(10), "rtpengine listens", || {
-            TcpStream::connect((host, 2_224)).ok()
-        });
+        eventually(Duration::from_secs(10), "rtpengine listens", || TcpStream::connect((host, 2_224)).ok());
         rtpengine
     }
 }
@@ -276,10 +251,7 @@ pub fn asterisk(package: &Unpacked, extensions: u32, options: &str, trunks: &str
     );
     let files = [
         ("pjsip.conf", phones.as_str()),
-        (
-            "extensions.conf",
-            "[phones]\nexten => _X.,1,Dial(PJSIP/${EXTEN})\n",
-        ),
+        ("extensions.conf", "[phones]\nexten => _X.,1,Dial(PJSIP/${EXTEN})\n"),
         ("cdr.conf", "[general]\nenable = no\n"),
         ("cel.conf", "[general]\nenable = no\n"),
         ("stasis.conf", "[threadpool]\ninitial_size = 10\n"),

@@ -31,11 +31,7 @@ enum Measure {
 
 impl Column {
     pub fn new(name: String, subject: Subject) -> Self {
-        Self {
-            name,
-            subject,
-            runs: Vec::new(),
-        }
+        Self { name, subject, runs: Vec::new() }
     }
 
     fn costs(&self, workload: Workload) -> impl Iterator<Item = &Cost> {
@@ -76,11 +72,7 @@ impl Column {
                 dropped: peer.costs(workload).any(|cost| cost.failed > 0),
             },
         };
-        ratio(
-            self.value(workload, measure),
-            peer.value(workload, measure),
-            load,
-        )
+        ratio(self.value(workload, measure), peer.value(workload, measure), load)
     }
 }
 
@@ -112,12 +104,7 @@ pub fn write(text: &mut String, columns: &[Column], workloads: &[Workload], roun
             if value == Guarded::Undefined {
                 continue;
             }
-            let _ = write!(
-                text,
-                "| {} | {name} | {} |",
-                std::mem::take(&mut title),
-                rounded(value)
-            );
+            let _ = write!(text, "| {} | {name} | {} |", std::mem::take(&mut title), rounded(value));
             for other in others {
                 let _ = write!(text, " {} |", cell(own, other, workload, measure));
             }
@@ -133,23 +120,11 @@ pub fn write(text: &mut String, columns: &[Column], workloads: &[Workload], roun
 
 fn record_figures(own: &Column, others: &[Column]) {
     let (saturation, low) = (Workload::Saturation, Workload::Steady(10));
-    record(
-        Figure::SaturationCallRate,
-        own.value(saturation, Measure::Rate),
-    );
+    record(Figure::SaturationCallRate, own.value(saturation, Measure::Rate));
     record(Figure::SetupMs, own.value(low, Measure::Setup));
-    if let Some(asterisk) = others
-        .iter()
-        .find(|other| matches!(other.subject, Subject::Asterisk(_)))
-    {
-        record(
-            Figure::SaturationCpuRatio,
-            own.ratio_to(asterisk, saturation, Measure::Cpu),
-        );
-        record(
-            Figure::LowLoadCpuRatio,
-            own.ratio_to(asterisk, low, Measure::Cpu),
-        );
+    if let Some(asterisk) = others.iter().find(|other| matches!(other.subject, Subject::Asterisk(_))) {
+        record(Figure::SaturationCpuRatio, own.ratio_to(asterisk, saturation, Measure::Cpu));
+        record(Figure::LowLoadCpuRatio, own.ratio_to(asterisk, low, Measure::Cpu));
         record(Figure::AsteriskSetupMs, asterisk.value(low, Measure::Setup));
     }
 }

@@ -9,9 +9,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use strowger_cluster::{Cluster, ClusterConfig, OpenError, Role, identity};
-use strowger_model::ports::{
-    EntryMeta, Machine, Outcome, Proposal, Proposer, Rows, RowsRead, Table,
-};
+use strowger_model::ports::{EntryMeta, Machine, Outcome, Proposal, Proposer, Rows, RowsRead, Table};
 
 /// Counts commands per key and keeps the last reply of each proposer, as the real
 /// machine does. A command is `key` or `key=value`, or `wipe key`; the reply is the count and index.
@@ -28,10 +26,7 @@ impl Counter {
     /// A machine whose program supports levels up to `reads`. The command `level=N` raises the
     /// level.
     pub fn reading(reads: u32) -> Self {
-        Self {
-            reads,
-            ..Self::default()
-        }
+        Self { reads, ..Self::default() }
     }
 }
 
@@ -51,10 +46,7 @@ impl Machine for Counter {
     }
 
     fn apply(&mut self, rows: &mut dyn Rows, meta: EntryMeta, batch: &[Proposal]) -> Vec<Vec<u8>> {
-        batch
-            .iter()
-            .map(|proposal| self.one(rows, meta, proposal))
-            .collect()
+        batch.iter().map(|proposal| self.one(rows, meta, proposal)).collect()
     }
 
     fn is_private(&self, table: Table) -> bool {
@@ -79,20 +71,14 @@ impl Machine for Counter {
 
 impl Counter {
     fn one(&mut self, rows: &mut dyn Rows, meta: EntryMeta, proposal: &Proposal) -> Vec<u8> {
-        let id = format!(
-            "{}/{}/{}",
-            proposal.request.node, proposal.request.incarnation, proposal.request.sequence
-        );
+        let id = format!("{}/{}/{}", proposal.request.node, proposal.request.incarnation, proposal.request.sequence);
         if let Some(reply) = rows.get(Table::Reply, id.as_bytes()) {
             return reply;
         }
         let text = String::from_utf8_lossy(&proposal.command).into_owned();
         let (key, value) = text.split_once('=').unwrap_or((&text, ""));
-        let tables: &[Table] = if key.starts_with("private") {
-            &[Table::Registration]
-        } else {
-            &[Table::Call, Table::Cdr]
-        };
+        let tables: &[Table] =
+            if key.starts_with("private") { &[Table::Registration] } else { &[Table::Call, Table::Cdr] };
         for &table in tables {
             if let Some(key) = text.strip_prefix("wipe ") {
                 rows.delete(table, key.as_bytes());
@@ -121,12 +107,7 @@ pub fn free_address() -> SocketAddr {
         let node = NODES.fetch_add(1, Ordering::Relaxed) % 250;
         let process = std::process::id() % (100 * 250);
         let part = |number: u32| u8::try_from(number).expect("below 256");
-        let own = [
-            127,
-            part(100 + process / 250),
-            part(process % 250),
-            part(node),
-        ];
+        let own = [127, part(100 + process / 250), part(process % 250), part(node)];
         let tcp = TcpListener::bind((Ipv4Addr::from(own), 0)).expect("bind tcp");
         let address = tcp.local_addr().expect("address");
         if UdpSocket::bind(address).is_ok() {
@@ -144,9 +125,7 @@ pub fn log() {
     use tracing_subscriber::prelude::*;
 
     let filter = std::env::var("RUST_LOG");
-    let filter = filter
-        .as_deref()
-        .unwrap_or("strowger_cluster=info,openraft=error");
+    let filter = filter.as_deref().unwrap_or("strowger_cluster=info,openraft=error");
     let filter: Targets = filter.parse().expect("RUST_LOG is a list of target=level");
     let _ = tracing_subscriber::registry()
         .with(filter)
@@ -170,11 +149,7 @@ impl Node {
         self.try_open(tune, Counter::default()).expect("open");
     }
 
-    pub fn try_open(
-        &mut self,
-        tune: impl Fn(&mut ClusterConfig),
-        machine: Counter,
-    ) -> Result<(), OpenError> {
+    pub fn try_open(&mut self, tune: impl Fn(&mut ClusterConfig), machine: Counter) -> Result<(), OpenError> {
         let mut config = config(self.dir.path(), self.address);
         tune(&mut config);
         self.cluster = Some(Cluster::open(config, machine)?);
@@ -187,12 +162,8 @@ impl Node {
             // `close` gives up waiting for a slow disk, but RocksDB cannot be reopened until it has finished.
             let lock = self.dir.path().join("store/LOCK");
             wait("the store is closed", || {
-                let descriptors = std::fs::read_dir("/proc/self/fd")
-                    .expect("procfs")
-                    .flatten();
-                !descriptors
-                    .filter_map(|entry| entry.path().read_link().ok())
-                    .any(|path| path == lock)
+                let descriptors = std::fs::read_dir("/proc/self/fd").expect("procfs").flatten();
+                !descriptors.filter_map(|entry| entry.path().read_link().ok()).any(|path| path == lock)
             });
         }
     }
@@ -211,11 +182,7 @@ pub fn founder(tune: impl Fn(&mut ClusterConfig)) -> Node {
     let dir = tempfile::tempdir().expect("directory");
     let address = free_address();
     identity::init(dir.path(), "lab", 1, address).expect("init");
-    let mut node = Node {
-        dir,
-        address,
-        cluster: None,
-    };
+    let mut node = Node { dir, address, cluster: None };
     node.open(tune);
     node
 }
@@ -231,11 +198,7 @@ pub fn joiner(member: &Cluster) -> Node {
     });
     let token = token.expect("waited for it");
     identity::join(dir.path(), &token.to_string(), address).expect("join");
-    Node {
-        dir,
-        address,
-        cluster: None,
-    }
+    Node { dir, address, cluster: None }
 }
 
 /// `count` nodes, all voters.
@@ -246,18 +209,12 @@ pub fn cluster_of(count: usize, tune: impl Fn(&mut ClusterConfig)) -> Vec<Node> 
         node.open(&tune);
         nodes.push(node);
     }
-    wait("all nodes vote", || {
-        nodes.iter().all(|node| voters(node.cluster()) == count)
-    });
+    wait("all nodes vote", || nodes.iter().all(|node| voters(node.cluster()) == count));
     nodes
 }
 
 pub fn voters(cluster: &Cluster) -> usize {
-    cluster
-        .members()
-        .iter()
-        .filter(|member| member.role == Role::Voter)
-        .count()
+    cluster.members().iter().filter(|member| member.role == Role::Voter).count()
 }
 
 pub fn wait(what: &str, mut holds: impl FnMut() -> bool) {
@@ -269,10 +226,7 @@ pub fn wait(what: &str, mut holds: impl FnMut() -> bool) {
 }
 
 pub fn block<T>(future: impl Future<Output = T>) -> T {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .expect("runtime");
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("runtime");
     runtime.block_on(future)
 }
 
@@ -297,29 +251,20 @@ pub fn rows(cluster: &Cluster) -> BTreeMap<String, String> {
         live = rows.scan(Table::Call, b"", None, usize::MAX);
         agree && live == history
     });
-    live.into_iter()
-        .map(|(key, value)| (text(key), text(value)))
-        .collect()
+    live.into_iter().map(|(key, value)| (text(key), text(value))).collect()
 }
 
 pub fn leader_of(nodes: &[Node]) -> usize {
     let mut found = None;
     wait("a leader everybody knows", || {
-        let leaders: Vec<_> = nodes
-            .iter()
-            .filter_map(|node| node.cluster.as_ref())
-            .map(|cluster| cluster.leader())
-            .collect();
+        let leaders: Vec<_> =
+            nodes.iter().filter_map(|node| node.cluster.as_ref()).map(|cluster| cluster.leader()).collect();
         found = leaders.first().copied().flatten();
         found.is_some() && leaders.iter().all(|leader| *leader == found)
     });
     let leader = found.expect("waited for it");
     nodes
         .iter()
-        .position(|node| {
-            node.cluster
-                .as_ref()
-                .is_some_and(|cluster| cluster.node() == leader)
-        })
+        .position(|node| node.cluster.as_ref().is_some_and(|cluster| cluster.node() == leader))
         .expect("the leader is one of them")
 }

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::de::value::U32Deserializer;
 use serde::de::{
-    DeserializeOwned, DeserializeSeed, Deserializer, EnumAccess, IntoDeserializer, MapAccess,
-    SeqAccess, VariantAccess, Visitor,
+    DeserializeOwned, DeserializeSeed, Deserializer, EnumAccess, IntoDeserializer, MapAccess, SeqAccess, VariantAccess,
+    Visitor,
 };
 
 /// Deeper than any of our types. A recursive type is made empty from here on.
@@ -120,9 +120,7 @@ impl Trace {
             vec![(String::new(), 0)]
         } else {
             let variants = names.iter().zip(0..);
-            variants
-                .map(|(name, at)| (format!("::{name}"), at))
-                .collect()
+            variants.map(|(name, at)| (format!("::{name}"), at)).collect()
         };
         let made = samples.into_iter().map(|(name, at)| {
             self.sample = Some(at);
@@ -297,10 +295,7 @@ impl<'de> Deserializer<'de> for Maker<'_> {
         let value = visitor.visit_some(Maker(self.0));
         self.0.depth -= 1;
         let inner = &self.0.last;
-        assert!(
-            !self.0.absent,
-            "an option of {inner}: nobody can tell which of the two is absent"
-        );
+        assert!(!self.0.absent, "an option of {inner}: nobody can tell which of the two is absent");
         self.0.absent = true;
         self.0.last.push('?');
         value
@@ -312,22 +307,14 @@ impl<'de> Deserializer<'de> for Maker<'_> {
         visitor.visit_unit()
     }
 
-    fn deserialize_unit_struct<V: Visitor<'de>>(
-        self,
-        name: &'static str,
-        visitor: V,
-    ) -> Result<V::Value, Error> {
+    fn deserialize_unit_struct<V: Visitor<'de>>(self, name: &'static str, visitor: V) -> Result<V::Value, Error> {
         let value = visitor.visit_unit();
         self.0.absent = true;
         self.0.note_struct(name, String::new());
         value
     }
 
-    fn deserialize_newtype_struct<V: Visitor<'de>>(
-        self,
-        name: &'static str,
-        visitor: V,
-    ) -> Result<V::Value, Error> {
+    fn deserialize_newtype_struct<V: Visitor<'de>>(self, name: &'static str, visitor: V) -> Result<V::Value, Error> {
         let value = visitor.visit_newtype_struct(Maker(self.0));
         let shape = format!("({})", self.0.last);
         self.0.note_struct(name, shape);
@@ -342,11 +329,7 @@ impl<'de> Deserializer<'de> for Maker<'_> {
         Ok(value)
     }
 
-    fn deserialize_tuple<V: Visitor<'de>>(
-        self,
-        length: usize,
-        visitor: V,
-    ) -> Result<V::Value, Error> {
+    fn deserialize_tuple<V: Visitor<'de>>(self, length: usize, visitor: V) -> Result<V::Value, Error> {
         let (value, parts) = Parts::read(self.0, length, visitor)?;
         self.0.last = tuple(&parts);
         Ok(value)
@@ -404,11 +387,7 @@ impl<'de> Deserializer<'de> for Maker<'_> {
         self.0.open.pop();
         let shape = std::mem::replace(&mut self.0.last, name.to_owned());
         if !shape.contains(UNKNOWN) {
-            let one = self
-                .0
-                .enums
-                .get_mut(name)
-                .expect("noted when it was chosen");
+            let one = self.0.enums.get_mut(name).expect("noted when it was chosen");
             let known = one.shapes.entry(at).or_insert_with(|| shape.clone());
             assert_eq!(*known, shape, "two enums are named {name}");
         }
@@ -419,9 +398,7 @@ impl<'de> Deserializer<'de> for Maker<'_> {
 /// The fields of a struct or variant, each in a line that begins with a dot.
 fn named(fields: Variants, parts: &[String]) -> String {
     let fields = fields.iter().zip(parts);
-    let fields: Vec<String> = fields
-        .map(|(name, shape)| format!(".{name}: {shape}"))
-        .collect();
+    let fields: Vec<String> = fields.map(|(name, shape)| format!(".{name}: {shape}")).collect();
     fields.join("\n")
 }
 
@@ -449,11 +426,7 @@ struct Parts<'a> {
 
 impl<'a> Parts<'a> {
     fn new(trace: &'a mut Trace, left: usize) -> Self {
-        Self {
-            trace,
-            left,
-            found: Vec::new(),
-        }
+        Self { trace, left, found: Vec::new() }
     }
 
     fn read<'de, V: Visitor<'de>>(
@@ -479,10 +452,7 @@ impl<'a> Parts<'a> {
 impl<'de> SeqAccess<'de> for Parts<'_> {
     type Error = Error;
 
-    fn next_element_seed<S: DeserializeSeed<'de>>(
-        &mut self,
-        seed: S,
-    ) -> Result<Option<S::Value>, Error> {
+    fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Error> {
         if self.left == 0 {
             return Ok(None);
         }
@@ -498,10 +468,7 @@ impl<'de> SeqAccess<'de> for Parts<'_> {
 impl<'de> MapAccess<'de> for Parts<'_> {
     type Error = Error;
 
-    fn next_key_seed<S: DeserializeSeed<'de>>(
-        &mut self,
-        seed: S,
-    ) -> Result<Option<S::Value>, Error> {
+    fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Error> {
         self.next_element_seed(seed)
     }
 
@@ -517,10 +484,7 @@ impl<'de, 'a> EnumAccess<'de> for Variant<'a> {
     type Error = Error;
     type Variant = Content<'a>;
 
-    fn variant_seed<S: DeserializeSeed<'de>>(
-        self,
-        seed: S,
-    ) -> Result<(S::Value, Content<'a>), Error> {
+    fn variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<(S::Value, Content<'a>), Error> {
         let number: U32Deserializer<Error> = self.1.into_deserializer();
         Ok((seed.deserialize(number)?, Content(self.0)))
     }
@@ -549,11 +513,7 @@ impl<'de> VariantAccess<'de> for Content<'_> {
         Ok(value)
     }
 
-    fn struct_variant<V: Visitor<'de>>(
-        self,
-        fields: Variants,
-        visitor: V,
-    ) -> Result<V::Value, Error> {
+    fn struct_variant<V: Visitor<'de>>(self, fields: Variants, visitor: V) -> Result<V::Value, Error> {
         let (value, parts) = Parts::read(self.0, fields.len(), visitor)?;
         self.0.last = named(fields, &parts);
         Ok(value)

@@ -51,10 +51,7 @@ impl Listing {
         encode: fn(&T) -> Vec<u8>,
         decode: fn(&[u8]) -> Option<T>,
     ) -> Self {
-        assert!(
-            !what.contains(' '),
-            "{what:?}: a line is a name, a blank and bytes"
-        );
+        assert!(!what.contains(' '), "{what:?}: a line is a name, a blank and bytes");
         let rewrite = move |bytes: &[u8]| decode(bytes).map(|value| encode(&value));
         let written = |variant: &str, value: &T| {
             let bytes = encode(value);
@@ -65,8 +62,7 @@ impl Listing {
         };
         for (variant, value) in self.trace.samples::<T>(what) {
             let bytes = hex(&written(&variant, &value));
-            self.samples
-                .insert(format!("{BYTES}{what}{variant} {bytes}"));
+            self.samples.insert(format!("{BYTES}{what}{variant} {bytes}"));
         }
         for (variant, value) in self.trace.bare_samples::<T>(what) {
             written(&variant, &value);
@@ -122,11 +118,7 @@ impl Listing {
             inherited.extend(kept);
         }
         let file = file(folder, level);
-        let kept = if file.exists() {
-            read(&file)
-        } else {
-            Default::default()
-        };
+        let kept = if file.exists() { read(&file) } else { Default::default() };
         self.compare(&file, &kept);
         if is_recording && !releases::is_sealed(level) {
             let mut text = PROGRAM.to_owned();
@@ -168,8 +160,7 @@ impl Listing {
         for line in kept.iter().filter_map(|line| line.strip_prefix(BYTES)) {
             let (name, bytes) = line.split_once(' ').expect("a name and bytes");
             let rewrite = self.types.get(name.split("::").next().unwrap_or(name));
-            let rewrite =
-                rewrite.unwrap_or_else(|| panic!("{name} of {file} is not read any more"));
+            let rewrite = rewrite.unwrap_or_else(|| panic!("{name} of {file} is not read any more"));
             let bytes = unhex(bytes);
             let again = rewrite(&bytes);
             assert!(
@@ -178,11 +169,7 @@ impl Listing {
                  `#[serde(default, skip_serializing_if = \"…is_default\")]`: older records do not \
                  have it, and records without it keep their bytes, because nodes compare hashes of \
                  them. Fields keep their order.",
-                if again.is_none() {
-                    "cannot read"
-                } else {
-                    "writes with other bytes"
-                },
+                if again.is_none() { "cannot read" } else { "writes with other bytes" },
             );
         }
     }
@@ -193,10 +180,7 @@ impl Listing {
 pub fn recorded_levels(folder: &Path, fields_from: u32) -> BTreeMap<String, u32> {
     let (mut owners, mut names) = (BTreeMap::new(), BTreeMap::new());
     for level in (1..).take_while(|level| file(folder, *level).exists()) {
-        for line in read(&file(folder, level))
-            .iter()
-            .filter(|line| !line.starts_with(BYTES))
-        {
+        for line in read(&file(folder, level)).iter().filter(|line| !line.starts_with(BYTES)) {
             let owner = line.split(['.', '(']).next().unwrap_or(line);
             let owner_level = *owners.entry(owner.to_owned()).or_insert(level);
             if owner.contains("::") {
@@ -243,14 +227,9 @@ pub fn hex(bytes: &[u8]) -> String {
 }
 
 fn unhex(text: &str) -> Vec<u8> {
-    let byte = |at: usize| {
-        text.get(at..at + 2)
-            .and_then(|two| u8::from_str_radix(two, 16).ok())
-    };
+    let byte = |at: usize| text.get(at..at + 2).and_then(|two| u8::from_str_radix(two, 16).ok());
     let bytes = (0..text.len()).step_by(2).map(byte);
-    bytes
-        .map(|byte| byte.expect("hexadecimal digits"))
-        .collect()
+    bytes.map(|byte| byte.expect("hexadecimal digits")).collect()
 }
 
 #[cfg(test)]

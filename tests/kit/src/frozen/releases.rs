@@ -28,9 +28,7 @@ struct Manifest {
 /// All releases, the oldest first.
 pub fn all() -> Vec<Release> {
     let text = std::fs::read_to_string(path("packaging/releases.toml")).expect("the manifest");
-    toml::from_str::<Manifest>(&text)
-        .expect("a valid manifest")
-        .release
+    toml::from_str::<Manifest>(&text).expect("a valid manifest").release
 }
 
 /// The highest sealed level.
@@ -51,15 +49,11 @@ pub fn is_recording() -> bool {
 /// The golden log of `level`, which is compressed from level 3 on.
 pub fn golden_log(level: u32) -> PathBuf {
     let suffix = if level < 3 { "log" } else { "log.gz" };
-    path(&format!(
-        "actors/engine/tests/state_machine/encoding/golden-{level}.{suffix}"
-    ))
+    path(&format!("actors/engine/tests/state_machine/encoding/golden-{level}.{suffix}"))
 }
 
 fn path(relative: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../..")
-        .join(relative)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(relative)
 }
 
 #[cfg(test)]
@@ -120,10 +114,7 @@ mod tests {
 
     #[test]
     fn the_manual_covers_every_release() {
-        for page in [
-            "docs/reference/compatibility.md",
-            "docs/operators/upgrades.md",
-        ] {
+        for page in ["docs/reference/compatibility.md", "docs/operators/upgrades.md"] {
             let text = std::fs::read_to_string(path(page)).expect("a page");
             for Release { commit, .. } in all() {
                 assert!(text.contains(&commit[..7]), "{page} lacks {commit}");

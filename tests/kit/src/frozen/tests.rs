@@ -66,10 +66,8 @@ Top::Many.of: {u8: Deep}
 Top::Nothing
 Top::One(Inner)";
     let lines = listing::<first::Top>().lines();
-    let (bytes, shapes): (Vec<&str>, Vec<&str>) = lines
-        .iter()
-        .map(String::as_str)
-        .partition(|line| line.starts_with(BYTES));
+    let (bytes, shapes): (Vec<&str>, Vec<&str>) =
+        lines.iter().map(String::as_str).partition(|line| line.starts_with(BYTES));
     assert_eq!(shapes.join("\n"), expected);
     let variants = bytes.iter().filter_map(|line| line.split(' ').nth(1));
     let variants: Vec<&str> = variants.collect();
@@ -147,10 +145,7 @@ where
     let now = listing::<B>();
     let compare = || now.compare(Path::new("level-1.txt"), &kept);
     let caught = std::panic::catch_unwind(std::panic::AssertUnwindSafe(compare));
-    caught
-        .err()
-        .and_then(|why| why.downcast::<String>().ok())
-        .map(|why| *why)
+    caught.err().and_then(|why| why.downcast::<String>().ok()).map(|why| *why)
 }
 
 #[test]
@@ -163,27 +158,12 @@ fn a_field_may_be_added_with_a_default() {
 fn every_other_change_of_a_record_is_refused() {
     let complaints = [
         (complaint::<row::Recorded, row::Longer>(), "cannot read"),
-        (
-            complaint::<row::Recorded, row::AlwaysWritten>(),
-            "other bytes",
-        ),
+        (complaint::<row::Recorded, row::AlwaysWritten>(), "other bytes"),
         (complaint::<row::Recorded, row::Swapped>(), "other bytes"),
-        (
-            complaint::<row::Recorded, row::Renamed>(),
-            "\"Row.to: u64\"",
-        ),
-        (
-            complaint::<row::Recorded, row::Shorter>(),
-            "\"Row.to: u64\"",
-        ),
-        (
-            complaint::<row::Recorded, row::Retyped>(),
-            "\"Row.to: u64\"",
-        ),
-        (
-            complaint::<stage::Recorded, stage::Renamed>(),
-            "Stage::Talking",
-        ),
+        (complaint::<row::Recorded, row::Renamed>(), "\"Row.to: u64\""),
+        (complaint::<row::Recorded, row::Shorter>(), "\"Row.to: u64\""),
+        (complaint::<row::Recorded, row::Retyped>(), "\"Row.to: u64\""),
+        (complaint::<stage::Recorded, stage::Renamed>(), "Stage::Talking"),
     ];
     for (complaint, part) in complaints {
         let complaint = complaint.unwrap_or_else(|| panic!("not refused: {part}"));
@@ -213,16 +193,8 @@ fn folder(recorded: &Listing, level: u32) -> tempfile::TempDir {
 
 fn additions() -> [(Listing, Listing, &'static str); 2] {
     [
-        (
-            listing::<stage::Recorded>(),
-            listing::<stage::Longer>(),
-            "Stage::Parked",
-        ),
-        (
-            listing::<row::Recorded>(),
-            listing::<row::WithDefault>(),
-            "Row.more",
-        ),
+        (listing::<stage::Recorded>(), listing::<stage::Longer>(), "Stage::Parked"),
+        (listing::<row::Recorded>(), listing::<row::WithDefault>(), "Row.more"),
     ]
 }
 
@@ -236,10 +208,7 @@ fn recording_cannot_extend_a_sealed_level() {
     for (before, now, name) in additions() {
         let folder = folder(&before, 2);
         let message = failure(|| now.check_or_record(folder.path(), 2, true));
-        assert!(
-            message.contains(name) && message.contains("sealed"),
-            "{message}"
-        );
+        assert!(message.contains(name) && message.contains("sealed"), "{message}");
         assert_eq!(read(&file(folder.path(), 2)), BTreeSet::new());
     }
 }

@@ -68,10 +68,7 @@ impl Clock {
         let packet_ns = PACKET * SAMPLE_NS;
         // A millionth of a packet is 20 ns.
         let packet_ns = packet_ns.saturating_add_signed(-20 * fast);
-        Self {
-            first_ns,
-            packet_ns,
-        }
+        Self { first_ns, packet_ns }
     }
 
     /// The time of a sample, counted from the first one.

@@ -16,9 +16,7 @@ use strowger_model::acd::agent::AgentState;
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::join::OtherLeg;
 use strowger_model::call::reconcile::{Audio, CallObserved, Effect, LegPhase, reconcile_plan};
-use strowger_model::call::{
-    CallRow, Caller, Cause, FlowRef, LegRole, LegRow, ObservedLegState, Transport,
-};
+use strowger_model::call::{CallRow, Caller, Cause, FlowRef, LegRole, LegRow, ObservedLegState, Transport};
 use strowger_model::cluster::host::AddressBarReason;
 use strowger_model::command::codec::{decode_command, decode_reply, encode_command};
 use strowger_model::command::{
@@ -201,11 +199,7 @@ impl World {
             .map(|command| {
                 self.sequence += 1;
                 Proposal {
-                    request: RequestId {
-                        node: 1,
-                        incarnation: 1,
-                        sequence: self.sequence,
-                    },
+                    request: RequestId { node: 1, incarnation: 1, sequence: self.sequence },
                     command: encode_command(command),
                 }
             })
@@ -218,12 +212,7 @@ impl World {
         self.index += 1;
         let meta = EntryMeta {
             index: self.index,
-            stamp_ms: self.state(|state| {
-                state
-                    .meta
-                    .clock
-                    .stamp_of(strowger_model::time::TimeMs(self.now))
-            }),
+            stamp_ms: self.state(|state| state.meta.clock.stamp_of(strowger_model::time::TimeMs(self.now))),
         };
         let before = (self.check_every > 0).then(|| self.state(Before::of));
         let replies = self.copy.apply(meta, &batch);
@@ -239,15 +228,11 @@ impl World {
             assert_eq!(broken, Vec::<String>::new(), "after entry {}", self.index);
         }
         let replies = replies.iter().map(|reply| decode_reply(reply));
-        replies
-            .map(|reply| reply.expect("a reply of this version"))
-            .collect()
+        replies.map(|reply| reply.expect("a reply of this version")).collect()
     }
 
     pub fn propose(&mut self, command: Command) -> Reply {
-        self.propose_all(&[command])
-            .pop()
-            .expect("one reply for each proposal")
+        self.propose_all(&[command]).pop().expect("one reply for each proposal")
     }
 
     pub fn node_up(&mut self, node: u64, incarnation: u64) -> Reply {
@@ -267,10 +252,7 @@ impl World {
 
     pub fn node_down(&mut self, node: u64, incarnation: u64) -> Reply {
         self.forget_what_it_saw(node);
-        self.propose(Command::NodeDown {
-            node: NodeId(node),
-            incarnation,
-        })
+        self.propose(Command::NodeDown { node: NodeId(node), incarnation })
     }
 
     /// An address turns out not to be one of these nodes' machines.
@@ -278,12 +260,7 @@ impl World {
         for node in nodes {
             let node = NodeId(*node);
             let incarnation = self.state(|state| state.nodes[&node].incarnation);
-            self.propose(Command::AddressBarred {
-                node,
-                incarnation,
-                address,
-                why: AddressBarReason::NotHere,
-            });
+            self.propose(Command::AddressBarred { node, incarnation, address, why: AddressBarReason::NotHere });
         }
     }
 
@@ -329,18 +306,11 @@ impl World {
     }
 
     pub fn act(&mut self, action: Action) -> Reply {
-        self.propose(Command::Act {
-            id: String::new(),
-            tenant: tenant(),
-            action,
-        })
+        self.propose(Command::Act { id: String::new(), tenant: tenant(), action })
     }
 
     pub fn sign_in(&mut self, agent: &str) -> Reply {
-        self.act(Action::SignIn {
-            agent: AgentId::from(agent),
-            extension: None,
-        })
+        self.act(Action::SignIn { agent: AgentId::from(agent), extension: None })
     }
 
     /// An INVITE from `from` to `to` at a service address; the machine's answer.
@@ -462,19 +432,15 @@ impl World {
     fn by_quarter<T: DeserializeOwned>(&self, table: Table, subject: &Subject) -> Vec<(u64, T)> {
         let prefix = stats_key(&tenant(), subject);
         let rows = self.copy.rows.scan(table, &prefix, None, usize::MAX);
-        let read = |(key, value): (Vec<u8>, Vec<u8>)| {
-            Some((interval_quarter(&key)?.0, decode_row(&value)?))
-        };
+        let read = |(key, value): (Vec<u8>, Vec<u8>)| Some((interval_quarter(&key)?.0, decode_row(&value)?));
         let read = rows.into_iter().map(read);
-        read.map(|row| row.expect("a tally of this version"))
-            .collect()
+        read.map(|row| row.expect("a tally of this version")).collect()
     }
 
     pub fn cdrs(&self) -> Vec<CdrRow> {
         let rows = self.copy.rows.scan(Table::Cdr, &[], None, usize::MAX);
         let rows = rows.iter().map(|(_, value)| decode_row(value));
-        rows.map(|row| row.expect("a record of this version"))
-            .collect()
+        rows.map(|row| row.expect("a record of this version")).collect()
     }
 
     /// The only record of a call.
@@ -488,8 +454,7 @@ impl World {
     pub fn events(&self) -> Vec<EventRow> {
         let rows = self.copy.rows.scan(Table::Event, &[], None, usize::MAX);
         let rows = rows.iter().map(|(_, value)| decode_row(value));
-        rows.map(|row| row.expect("an event of this version"))
-            .collect()
+        rows.map(|row| row.expect("an event of this version")).collect()
     }
 
     /// The leg with this role that was made last.
@@ -511,9 +476,7 @@ impl World {
     pub fn leg_at(&self, call: CallId, contact: &str) -> LegId {
         let row = self.row(call);
         let found =
-            row.legs.iter().rev().find(|leg| {
-                leg.is_live() && leg.target.as_ref().is_some_and(|to| to.uri == contact)
-            });
+            row.legs.iter().rev().find(|leg| leg.is_live() && leg.target.as_ref().is_some_and(|to| to.uri == contact));
         found.expect("the contact is rung").id
     }
 
@@ -524,17 +487,8 @@ impl World {
     }
 
     /// As [`World::observe`], under an epoch of the past.
-    pub fn observe_under(
-        &mut self,
-        call: CallId,
-        epoch: u32,
-        observations: Vec<Observation>,
-    ) -> Reply {
-        self.propose(Command::CallObserved {
-            call,
-            epoch,
-            observations,
-        })
+    pub fn observe_under(&mut self, call: CallId, epoch: u32, observations: Vec<Observation>) -> Reply {
+        self.propose(Command::CallObserved { call, epoch, observations })
     }
 
     /// A rung phone answers, and the owner carries on.
@@ -554,11 +508,7 @@ impl World {
     /// The caller leaves: CANCEL or BYE.
     pub fn leaves(&mut self, call: CallId) {
         let leg = self.leg(call, |role| *role == LegRole::Caller);
-        let cause = if leg.answered_at.is_some() {
-            Cause::NORMAL
-        } else {
-            Cause::CANCELLED
-        };
+        let cause = if leg.answered_at.is_some() { Cause::NORMAL } else { Cause::CANCELLED };
         self.ends(call, leg.id, cause);
     }
 
@@ -646,13 +596,7 @@ impl World {
         panic!("{call} never comes to rest");
     }
 
-    fn carry_out(
-        &mut self,
-        call: CallId,
-        row: Option<&CallRow>,
-        effect: &Effect,
-        reports: &mut Vec<Observation>,
-    ) {
+    fn carry_out(&mut self, call: CallId, row: Option<&CallRow>, effect: &Effect, reports: &mut Vec<Observation>) {
         let phones = &self.phones;
         let seen = self.seen.entry(call).or_default();
         if let Effect::End(leg, _) = effect
@@ -701,9 +645,9 @@ impl World {
             Effect::End(leg, cause) => {
                 let own = row.and_then(|row| row.leg(leg));
                 let uri = own.and_then(|own| own.target.as_ref().map(|target| &target.uri));
-                let crosses = own.is_some_and(|own| {
-                    matches!(own.role, LegRole::Agent(_)) && own.seen == ObservedLegState::Fresh
-                }) && uri.and_then(|uri| phones.get(uri)) == Some(&Phone::Crosses);
+                let crosses = own
+                    .is_some_and(|own| matches!(own.role, LegRole::Agent(_)) && own.seen == ObservedLegState::Fresh)
+                    && uri.and_then(|uri| phones.get(uri)) == Some(&Phone::Crosses);
                 if crosses && matches!(cause, Cause::NORMAL | Cause::ELSEWHERE) {
                     phase(leg, LegPhase::Ending);
                     reports.push(answered(leg));
@@ -726,8 +670,7 @@ impl World {
                         seen.legs.entry(leg).or_default().announced = true;
                         reports.push(Observation::Introduced { leg });
                     }
-                    Audio::Say(_, said)
-                        if said.is_pin_prompt() || said == Announcement::ConfirmCall => {}
+                    Audio::Say(_, said) if said.is_pin_prompt() || said == Announcement::ConfirmCall => {}
                     Audio::Tone(_) | Audio::Report(_) | Audio::Say(..) => {
                         reports.push(Observation::Confirmed { leg });
                     }
@@ -763,15 +706,9 @@ impl World {
 fn freed_by(command: &Command) -> Option<AgentId> {
     let action = match command {
         Command::Given(given) => return freed_by(&given.command),
-        Command::Crm {
-            change: CrmChange::Task(TaskChange::Next { agent, .. }),
-            ..
-        } => return Some(agent.clone()),
+        Command::Crm { change: CrmChange::Task(TaskChange::Next { agent, .. }), .. } => return Some(agent.clone()),
         Command::Act { action, .. } => action,
-        Command::Crm {
-            change: CrmChange::EndTalk(end),
-            ..
-        } => return end.agent.clone(),
+        Command::Crm { change: CrmChange::EndTalk(end), .. } => return end.agent.clone(),
         _ => return None,
     };
     match action {

@@ -57,10 +57,5 @@ pub fn forwards(leg: LegId, to: &[&str]) -> Observation {
 }
 
 pub fn held(leg: LegId, held: bool) -> Observation {
-    Observation::LegHeld {
-        leg,
-        held,
-        codec: None,
-        checkpoint: vec![4, 5],
-    }
+    Observation::LegHeld { leg, held, codec: None, checkpoint: vec![4, 5] }
 }

@@ -121,14 +121,8 @@ impl Before {
             late: late.collect(),
             wrapping: wrapping.collect(),
             offers: offers.collect(),
-            callbacks: state
-                .callbacks
-                .values()
-                .map(|row| (row.id, (row.state.clone(), row.attempts)))
-                .collect(),
-            last_offer: agents
-                .map(|(key, row)| (key.clone(), row.last_offer))
-                .collect(),
+            callbacks: state.callbacks.values().map(|row| (row.id, (row.state.clone(), row.attempts))).collect(),
+            last_offer: agents.map(|(key, row)| (key.clone(), row.last_offer)).collect(),
         }
     }
 
@@ -143,29 +137,16 @@ impl Before {
         self.late_answers_cost_nothing(state, freed);
         for one in &made {
             let row = &state.agents[&one.agent];
-            assert!(
-                row.signed_in && row.paused.is_none(),
-                "{} was offered a call while paused or signed out",
-                row.id
-            );
-            let wrapping = self
-                .wrapping
-                .get(&one.agent)
-                .is_some_and(|until| *until > now);
-            assert!(
-                !wrapping || freed == Some(&row.id),
-                "{} was offered a call in wrap-up",
-                row.id
-            );
+            assert!(row.signed_in && row.paused.is_none(), "{} was offered a call while paused or signed out", row.id);
+            let wrapping = self.wrapping.get(&one.agent).is_some_and(|until| *until > now);
+            assert!(!wrapping || freed == Some(&row.id), "{} was offered a call in wrap-up", row.id);
         }
         let callers = state.calls.values().filter(|call| seeks(call));
-        let callbacks = state.callbacks.values().filter(|row| {
-            row.state == CallbackState::Waiting && calls_back(state, (&row.tenant, &row.queue))
-        });
-        let left: Vec<Wants<'_>> = callers
-            .map(Wants::caller)
-            .chain(callbacks.map(Wants::callback))
-            .collect();
+        let callbacks = state
+            .callbacks
+            .values()
+            .filter(|row| row.state == CallbackState::Waiting && calls_back(state, (&row.tenant, &row.queue)));
+        let left: Vec<Wants<'_>> = callers.map(Wants::caller).chain(callbacks.map(Wants::callback)).collect();
         let free: Vec<Key> = state
             .agents
             .iter()
@@ -178,10 +159,7 @@ impl Before {
             let several = spec.strategy == Strategy::RingAll;
             // Offers of ring-all to other agents of the same call are one choice.
             let first = !several || n == 0 || made[n - 1].who.id != one.who.id;
-            let then_free: Vec<&Key> = free
-                .iter()
-                .chain(rest.iter().map(|one| &one.agent))
-                .collect();
+            let then_free: Vec<&Key> = free.iter().chain(rest.iter().map(|one| &one.agent)).collect();
             assert!(
                 may_serve(state, &one.agent, &one.who),
                 "{} was offered to {}, who may not serve this caller",
@@ -189,32 +167,19 @@ impl Before {
                 one.agent.1
             );
             if first {
-                let others = left
-                    .iter()
-                    .copied()
-                    .chain(rest[1..].iter().map(|one| one.who));
+                let others = left.iter().copied().chain(rest[1..].iter().map(|one| one.who));
                 for other in others.filter(|other| other.id != one.who.id) {
                     let better = comes_first(state, &other, &one.who, now);
                     let possible = may_serve(state, &one.agent, &other);
-                    assert!(
-                        !(better && possible),
-                        "{} was offered to {} before {}",
-                        one.who.id,
-                        one.agent.1,
-                        other.id
-                    );
+                    assert!(!(better && possible), "{} was offered to {} before {}", one.who.id, one.agent.1, other.id);
                 }
             }
             if one.who.preferred == Some(&one.agent.1) {
                 // The row no longer says whether the caller waited for this agent.
                 continue;
             }
-            let penalty = |agent: &Key| {
-                state.agents[agent]
-                    .memberships
-                    .get(one.who.queue)
-                    .map_or(0, |member| member.penalty)
-            };
+            let penalty =
+                |agent: &Key| state.agents[agent].memberships.get(one.who.queue).map_or(0, |member| member.penalty);
             let mine = self.turn(state, spec.strategy, &one.agent);
             for other in &then_free {
                 let Some(mine) = mine.filter(|_| **other != one.agent) else {
@@ -222,8 +187,8 @@ impl Before {
                 };
                 let theirs = self.turn(state, spec.strategy, other);
                 assert!(
-                    theirs.is_none_or(|theirs| (penalty(&one.agent), mine, &one.agent)
-                        < (penalty(other), theirs, other))
+                    theirs
+                        .is_none_or(|theirs| (penalty(&one.agent), mine, &one.agent) < (penalty(other), theirs, other))
                         || !may_serve(state, other, &one.who),
                     "{} was offered to {} before {} by {:?}",
                     one.who.id,
@@ -235,12 +200,7 @@ impl Before {
         }
         for who in left {
             for agent in &free {
-                assert!(
-                    !may_serve(state, agent, &who),
-                    "{} waits while {} is ready",
-                    who.id,
-                    agent.1
-                );
+                assert!(!may_serve(state, agent, &who), "{} waits while {} is ready", who.id, agent.1);
             }
         }
         made.len()
@@ -256,10 +216,7 @@ impl Before {
             let mut legs = state.calls.values().flat_map(|call| &call.legs);
             if !legs.any(|one| one.id == *leg && one.is_live()) {
                 assert!(
-                    matches!(
-                        row.activity,
-                        AgentActivity::Idle | AgentActivity::Offered(_)
-                    ),
+                    matches!(row.activity, AgentActivity::Idle | AgentActivity::Offered(_)),
                     "{} answered too late and is at {:?}",
                     agent.1,
                     row.activity
@@ -284,29 +241,21 @@ impl Before {
     fn attempts(&self, state: &State) {
         for row in state.callbacks.values() {
             let calls = state.calls.values();
-            let own = calls.filter(|call| {
-                call.callback == Some(row.id) && !matches!(call.stage, Stage::Clearing)
-            });
+            let own = calls.filter(|call| call.callback == Some(row.id) && !matches!(call.stage, Stage::Clearing));
             assert!(own.count() <= 1, "{} has two attempts under way", row.id);
             let before = self.callbacks.get(&row.id);
             let attempts = before.map_or(0, |before| before.1);
-            let is_refunded =
-                row.from.extension.is_none() && row.is_dormant() && row.attempts + 1 == attempts;
+            let is_refunded = row.from.extension.is_none() && row.is_dormant() && row.attempts + 1 == attempts;
             assert!(is_refunded || attempts <= row.attempts && row.attempts <= attempts + 1);
             if is_refunded || attempts == row.attempts {
                 continue;
             }
             let queue = (&row.tenant, &row.queue);
-            assert!(
-                calls_back(state, queue),
-                "{} was dialled out of hours",
-                row.id
-            );
+            assert!(calls_back(state, queue), "{} was dialled out of hours", row.id);
             let site = site_of(state, &row.tenant);
             let rule = site.queues[&row.queue].treatment.callback.as_ref();
             if rule.is_some_and(|rule| rule.first == CallbackOrder::Agent) {
-                let asked =
-                    before.is_some_and(|(state, _)| matches!(state, CallbackState::Offered { .. }));
+                let asked = before.is_some_and(|(state, _)| matches!(state, CallbackState::Offered { .. }));
                 assert!(asked, "{} was dialled before the agent's answer", row.id);
             }
         }
@@ -327,25 +276,15 @@ impl Before {
                     continue;
                 }
                 let role = LegRole::Agent(offer.agent.clone());
-                let legs = call
-                    .legs
-                    .iter()
-                    .filter(|leg| leg.role == role && leg.is_live());
-                let at = legs
-                    .map(|leg| leg.id.0)
-                    .max()
-                    .expect("an offer rings a phone");
+                let legs = call.legs.iter().filter(|leg| leg.role == role && leg.is_live());
+                let at = legs.map(|leg| leg.id.0).max().expect("an offer rings a phone");
                 let who = Wants::caller(call);
                 made.push(Made { at, who, agent });
             }
             let fresh = made.len() - known;
             let spec = Wants::caller(call).spec(state);
             let several = spec.is_some_and(|queue| queue.strategy == Strategy::RingAll);
-            assert!(
-                several || fresh == 0 || visit.offers.len() == 1,
-                "{} has two offers",
-                call.id
-            );
+            assert!(several || fresh == 0 || visit.offers.len() == 1, "{} has two offers", call.id);
         }
         for row in state.callbacks.values() {
             let (Some(call), Some(agent)) = (row.state.call(), row.state.agent()) else {
@@ -368,9 +307,7 @@ impl Before {
     /// The value by which the strategy orders agents; `None` if it has no order of its own here.
     fn turn(&self, state: &State, strategy: Strategy, agent: &Key) -> Option<(u64, u64)> {
         let row: &AgentRow = &state.agents[agent];
-        let spec = state
-            .site(&agent.0)
-            .and_then(|site| site.agents.get(&agent.1));
+        let spec = state.site(&agent.0).and_then(|site| site.agents.get(&agent.1));
         let place = spec.map_or(0, |spec| spec.place);
         let last = self.last_offer.get(agent).copied().unwrap_or(0);
         match strategy {
@@ -434,25 +371,16 @@ fn places(state: &State) {
     for call in state.calls.values().filter(|call| call.is_waiting()) {
         let own = Wants::caller(call);
         let goes_first = |other: &Wants<'_>| {
-            (other.tenant, other.queue) == (own.tenant, own.queue)
-                && comes_first(state, other, &own, state.meta.now.0)
+            (other.tenant, other.queue) == (own.tenant, own.queue) && comes_first(state, other, &own, state.meta.now.0)
         };
-        let before =
-            |other: &&CallRow| other.has_queue_position() && goes_first(&Wants::caller(other));
+        let before = |other: &&CallRow| other.has_queue_position() && goes_first(&Wants::caller(other));
         let callers = state.calls.values().filter(before).count();
         let stands = |row: &&CallbackRow| {
-            calls_back(state, (&row.tenant, &row.queue))
-                && !row.is_dormant()
-                && goes_first(&Wants::callback(row))
+            calls_back(state, (&row.tenant, &row.queue)) && !row.is_dormant() && goes_first(&Wants::callback(row))
         };
         let callbacks = state.callbacks.values().filter(stands).count();
         let place = u64::try_from(1 + callers + callbacks).ok();
-        assert_eq!(
-            state.queue_position(call),
-            place,
-            "the place of {}",
-            call.id
-        );
+        assert_eq!(state.queue_position(call), place, "the place of {}", call.id);
     }
 }
 
@@ -487,9 +415,7 @@ fn site_of<'s>(state: &'s State, tenant: &TenantId) -> &'s Site {
 fn seeks(call: &CallRow) -> bool {
     let visit = call.visit.as_ref();
     let is_heard = call.silent_guest_leg().is_none();
-    call.is_waiting()
-        && is_heard
-        && visit.is_some_and(|visit| visit.offers.is_empty() && visit.route_until.is_none())
+    call.is_waiting() && is_heard && visit.is_some_and(|visit| visit.offers.is_empty() && visit.route_until.is_none())
 }
 
 /// True when an agent may serve a caller at all: by skills, queues, teams and steps.
@@ -501,10 +427,7 @@ fn serves(site: &Site, who: &Wants<'_>, spec: &QueueSpec, agent: &AgentSpec) -> 
     for step in taken {
         rule = step.skills.as_ref().unwrap_or(rule);
         belongs |= agent.queues.iter().any(|queue| step.queues.contains(queue));
-        belongs |= agent
-            .team
-            .as_ref()
-            .is_some_and(|team| step.teams.contains(team));
+        belongs |= agent.team.as_ref().is_some_and(|team| step.teams.contains(team));
     }
     assert!(site.queues.contains_key(who.queue));
     belongs && rule.matches(&agent.skills)
@@ -527,9 +450,8 @@ fn may_serve(state: &State, agent: &Key, who: &Wants<'_>) -> bool {
     let is_member = |id: &AgentId, one: &AgentSpec| {
         let row = state.agents.get(&(who.tenant.clone(), id.clone()));
         let is_lent = row.is_some_and(|row| row.loans.contains_key(who.queue));
-        let is_active = |queue: &QueueName| {
-            row.is_none_or(|row| !row.has_left(queue) && row.queue_pause(queue).is_none())
-        };
+        let is_active =
+            |queue: &QueueName| row.is_none_or(|row| !row.has_left(queue) && row.queue_pause(queue).is_none());
         let is_admitted = || {
             let mut active = one.clone();
             active.queues.retain(is_active);
@@ -541,13 +463,10 @@ fn may_serve(state: &State, agent: &Key, who: &Wants<'_>) -> bool {
         && who.step == 0
         && site.agents.iter().any(|(id, other)| {
             let row = state.agents.get(&(who.tenant.clone(), id.clone()));
-            who.skill.matches(&other.skills)
-                && is_member(id, other)
-                && row.is_some_and(|row| at_work(state, row))
+            who.skill.matches(&other.skills) && is_member(id, other) && row.is_some_and(|row| at_work(state, row))
         });
-    let qualifies = |id: &AgentId, one: &AgentSpec| {
-        is_member(id, one) && (!skill_counts || who.skill.matches(&one.skills))
-    };
+    let qualifies =
+        |id: &AgentId, one: &AgentSpec| is_member(id, one) && (!skill_counts || who.skill.matches(&one.skills));
     if !qualifies(&agent.1, own) {
         return false;
     }
@@ -573,8 +492,7 @@ fn comes_first(state: &State, a: &Wants<'_>, b: &Wants<'_>, now: u64) -> bool {
         let spec = who.spec(state).expect("a waiting caller is in a queue");
         let waited = now - who.since;
         let aged = waited >= spec.age_max_ms;
-        let score = i128::from(spec.weight + who.priority) * 1_000
-            + i128::from(waited) * i128::from(spec.slope);
+        let score = i128::from(spec.weight + who.priority) * 1_000 + i128::from(waited) * i128::from(spec.slope);
         (aged, if aged { 0 } else { score }, Reverse(who.order))
     };
     turn(a) > turn(b)

@@ -8,8 +8,7 @@ use strowger_actors::connector::Driver;
 use strowger_model::command::Reply;
 use strowger_model::conversation::sms::SmsChange;
 use strowger_model::conversation::{
-    ConversationChange as Change, ConversationReply, FailedRecipient, Medium, MessageId,
-    SendResult, read,
+    ConversationChange as Change, ConversationReply, FailedRecipient, Medium, MessageId, SendResult, read,
 };
 use strowger_model::ids::AccountId;
 use tokio::time::sleep;
@@ -51,10 +50,7 @@ impl Connection {
         let next = {
             let world = self.lived.sim.world();
             let mut backlog = world.providers.backlog.iter();
-            backlog
-                .find(|(_, one)| one.account == self.account)?
-                .1
-                .clone()
+            backlog.find(|(_, one)| one.account == self.account)?.1.clone()
         };
         self.propose(Change::Receive(next.clone())).await?;
         let mut world = self.lived.sim.world();
@@ -72,25 +68,19 @@ impl Connection {
         self.pause(Duration::from_millis(transfer_ms)).await;
         let result = {
             let mut world = self.lived.sim.world();
-            let row =
-                read::conversation(&world.nodes.get(&self.lived.node)?.disk, id.conversation)?;
+            let row = read::conversation(&world.nodes.get(&self.lived.node)?.disk, id.conversation)?;
             world.submit_message(id, &row.party.address)
         };
         let state = self.lived.with(|life| life.state.clone())?;
         let result = result.at_level(state.read().meta.feature_level);
-        self.commit(Change::Settle(self.account.clone(), id, result.clone()))
-            .await;
+        self.commit(Change::Settle(self.account.clone(), id, result.clone())).await;
         let SendResult::Sent(mut parts) = result else {
             return None;
         };
         let bounces = self.lived.sim.world().chance.once_in(150);
         if bounces && let Some(address) = self.copied_recipient(id) {
-            let failed = vec![FailedRecipient {
-                address,
-                error: "undeliverable".to_owned(),
-            }];
-            self.commit(Change::Bounced(self.account.clone(), id, failed))
-                .await;
+            let failed = vec![FailedRecipient { address, error: "undeliverable".to_owned() }];
+            self.commit(Change::Bounced(self.account.clone(), id, failed)).await;
             return Some(());
         }
         let receipt = Change::Receipt {
@@ -104,11 +94,7 @@ impl Connection {
 
     fn copied_recipient(&self, id: MessageId) -> Option<String> {
         let world = self.lived.sim.world();
-        read::message(&world.nodes.get(&self.lived.node)?.disk, id)?
-            .content
-            .envelope
-            .cc
-            .pop()
+        read::message(&world.nodes.get(&self.lived.node)?.disk, id)?.content.envelope.cc.pop()
     }
 
     /// Every other SMS is long. The receipt of its first part may arrive before the last one is sent.
@@ -118,30 +104,16 @@ impl Connection {
             return None;
         }
         let (account, part) = (self.account.clone(), format!("first-of-{id}"));
-        self.commit(Change::Sms(SmsChange::Accepted(
-            account.clone(),
-            id,
-            vec![part.clone()],
-        )))
-        .await;
+        self.commit(Change::Sms(SmsChange::Accepted(account.clone(), id, vec![part.clone()]))).await;
         let bounces = self.lived.sim.world().chance.once_in(100);
         let error = bounces.then(|| "expired".to_owned());
-        self.commit(Change::Receipt {
-            account,
-            part,
-            error,
-        })
-        .await;
+        self.commit(Change::Receipt { account, part, error }).await;
         Some(())
     }
 
     async fn claim(&self) -> Option<MessageId> {
         let state = self.lived.with(|life| life.state.clone())?;
-        let due = state
-            .read()
-            .accounts
-            .get(&(tenant(), self.account.clone()))?
-            .next_due?;
+        let due = state.read().accounts.get(&(tenant(), self.account.clone()))?.next_due?;
         let now = self.lived.sim.world().clock(self.lived.node);
         if due.0 > now {
             return None;

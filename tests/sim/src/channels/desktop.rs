@@ -2,8 +2,8 @@
 
 use strowger_model::command::{self, Command};
 use strowger_model::conversation::{
-    Attachment, AttachmentRow, ConversationAction as Action, ConversationChange as Change,
-    ConversationRow, Medium, MessageContent, MessageSender, OutboundMessage, read,
+    Attachment, AttachmentRow, ConversationAction as Action, ConversationChange as Change, ConversationRow, Medium,
+    MessageContent, MessageSender, OutboundMessage, read,
 };
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::BlobId;
@@ -17,14 +17,9 @@ use crate::world::World;
 
 /// The next action. After the faults, agents only work off their inboxes.
 pub(super) fn choose(world: &mut World, node: u64, state: &State) -> Option<Command> {
-    let away = state
-        .agents
-        .values()
-        .find(|row| row.signed_in && row.inbox.away);
+    let away = state.agents.values().find(|row| row.signed_in && row.inbox.away);
     if let Some(row) = away.filter(|_| world.chance.once_in(300)) {
-        return act(command::Action::Ready {
-            agent: row.id.clone(),
-        });
+        return act(command::Action::Ready { agent: row.id.clone() });
     }
     let change = match world.chance.within(0, 99) {
         0..4 if !world.calm => retry_problem(world, node),
@@ -43,11 +38,7 @@ pub(super) fn choose(world: &mut World, node: u64, state: &State) -> Option<Comm
 fn handle(world: &mut World, node: u64, state: &State, row: &ConversationRow) -> Option<Change> {
     let agent = row.assignee()?.clone();
     let text = world.providers.text(site::marked_in(&row.subject)?);
-    let draw = if world.calm {
-        99
-    } else {
-        world.chance.within(0, 99)
-    };
+    let draw = if world.calm { 99 } else { world.chance.within(0, 99) };
     let action = match draw {
         0..10 if !row.is_active() => Action::Decline,
         _ if !row.is_active() => Action::Accept,
@@ -63,16 +54,9 @@ fn handle(world: &mut World, node: u64, state: &State, row: &ConversationRow) ->
             content: reply(world, state, row, &text),
             dedup: Some(text),
         },
-        _ => Action::Close {
-            outcome: Some((*world.chance.pick(&site::OUTCOMES)?).to_owned()),
-            note: text,
-        },
+        _ => Action::Close { outcome: Some((*world.chance.pick(&site::OUTCOMES)?).to_owned()), note: text },
     };
-    Some(Change::Act {
-        id: row.id,
-        agent: Some(agent),
-        action,
-    })
+    Some(Change::Act { id: row.id, agent: Some(agent), action })
 }
 
 /// Some e-mails have a quotation and a recipient in copy.
@@ -86,9 +70,10 @@ fn reply(world: &mut World, state: &State, row: &ConversationRow, text: &str) ->
 
 /// Parks, assigns or merges a conversation.
 fn hand_off(world: &mut World, state: &State, row: &ConversationRow) -> Option<Action> {
-    let duplicate = state.conversations.values().find(|other| {
-        other.id != row.id && other.account == row.account && other.subject == row.subject
-    });
+    let duplicate = state
+        .conversations
+        .values()
+        .find(|other| other.id != row.id && other.account == row.account && other.subject == row.subject);
     if let Some(other) = duplicate.filter(|_| row.medium() == Medium::Email) {
         return Some(Action::Merge(other.id));
     }
@@ -106,42 +91,25 @@ fn is_dormant(row: &ConversationRow) -> bool {
 }
 
 fn wake_dormant(world: &mut World, state: &State) -> Option<Change> {
-    let dormant: Vec<_> = state
-        .conversations
-        .values()
-        .filter(|row| is_dormant(row))
-        .collect();
+    let dormant: Vec<_> = state.conversations.values().filter(|row| is_dormant(row)).collect();
     let row = *world.chance.pick(&dormant)?;
     let action = match row.is_parked() {
         true => Action::Resume,
         false => Action::ToQueue(row.queue.clone()),
     };
-    Some(Change::Act {
-        id: row.id,
-        agent: None,
-        action,
-    })
+    Some(Change::Act { id: row.id, agent: None, action })
 }
 
 /// The next step of an upload. On stale rows, it completes or aborts one that has already ended.
 fn upload_file(world: &mut World, node: u64, row: &ConversationRow, text: &str) -> Option<Change> {
-    let stored = world
-        .nodes
-        .get(&node)?
-        .disk
-        .scan(Table::Attachment, &[], None, usize::MAX);
-    let reserved = stored
-        .iter()
-        .filter_map(|(_, row)| decode_row::<AttachmentRow>(row))
-        .find(AttachmentRow::is_reserved);
+    let stored = world.nodes.get(&node)?.disk.scan(Table::Attachment, &[], None, usize::MAX);
+    let reserved =
+        stored.iter().filter_map(|(_, row)| decode_row::<AttachmentRow>(row)).find(AttachmentRow::is_reserved);
     Some(match reserved {
         None => Change::ReserveUpload(20 << 20),
         Some(reserved) if world.chance.once_in(200) => Change::AbortUpload(reserved.file.id),
         Some(reserved) => Change::CompleteUpload {
-            file: Attachment {
-                name: format!("{text}.pdf"),
-                ..reserved.file
-            },
+            file: Attachment { name: format!("{text}.pdf"), ..reserved.file },
             conversation: Some(row.id),
             hash: BlobId([7; 32]),
         },
@@ -150,11 +118,7 @@ fn upload_file(world: &mut World, node: u64, row: &ConversationRow, text: &str) 
 
 fn upload_inline(row: &ConversationRow, text: String) -> Change {
     Change::Upload {
-        file: Attachment {
-            name: format!("{text}.txt"),
-            bytes: text.len() as u64,
-            ..Attachment::default()
-        },
+        file: Attachment { name: format!("{text}.txt"), bytes: text.len() as u64, ..Attachment::default() },
         conversation: Some(row.id),
         offset: 0,
         bytes: text.into_bytes(),
@@ -164,11 +128,7 @@ fn upload_inline(row: &ConversationRow, text: String) -> Change {
 fn retry_problem(world: &mut World, node: u64) -> Option<Change> {
     let problems = read::problems(&world.nodes.get(&node)?.disk, None, usize::MAX);
     let id = world.chance.pick(&problems)?;
-    Some(Change::Act {
-        id: id.conversation,
-        agent: None,
-        action: Action::Retry(id.seq),
-    })
+    Some(Change::Act { id: id.conversation, agent: None, action: Action::Retry(id.seq) })
 }
 
 fn notify_customer(world: &mut World) -> Change {

@@ -82,8 +82,5 @@ fn account(medium: Medium) -> AccountId {
 }
 
 fn command(change: ConversationChange) -> Command {
-    Command::Conversation {
-        tenant: tenant(),
-        change: Box::new(change),
-    }
+    Command::Conversation { tenant: tenant(), change: Box::new(change) }
 }

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Weak;
 
 use strowger_model::conversation::{
-    ConversationChange, ConversationParty, InboundMessage, InboundRouting, Medium, MessageContent,
-    MessageId, SendResult,
+    ConversationChange, ConversationParty, InboundMessage, InboundRouting, Medium, MessageContent, MessageId,
+    SendResult,
 };
 use strowger_model::ids::AccountId;
 use strowger_state::State;
@@ -58,18 +58,13 @@ impl World {
             return Some(ConversationChange::Receive(inbound));
         }
         if medium == Medium::Email {
-            inbound
-                .thread
-                .push(format!("thread of {}", site::id(customer)));
+            inbound.thread.push(format!("thread of {}", site::id(customer)));
             if self.chance.once_in(200) {
                 inbound.routing = InboundRouting::SetAside("malformed MIME".to_owned());
             } else if state.has_level(3) && self.chance.once_in(200) {
                 inbound.routing = match self.chance.once_in(500) {
                     true => InboundRouting::Spam,
-                    false => InboundRouting::History {
-                        at: state.meta.now,
-                        is_sent: false,
-                    },
+                    false => InboundRouting::History { at: state.meta.now, is_sent: false },
                 };
             }
         }
@@ -81,31 +76,17 @@ impl World {
     pub(super) fn submit_message(&mut self, id: MessageId, to: &str) -> SendResult {
         self.providers.serial += 1;
         let part = format!("part-{}", self.providers.serial);
-        let draw = if self.calm {
-            0
-        } else {
-            self.chance.within(0, 99)
-        };
+        let draw = if self.calm { 0 } else { self.chance.within(0, 99) };
         if draw < 65 {
-            self.providers
-                .delivered
-                .entry(id)
-                .or_default()
-                .insert(part.clone());
+            self.providers.delivered.entry(id).or_default().insert(part.clone());
         }
         match draw {
             0..60 => SendResult::Sent(vec![part]),
             // Half of these were delivered.
             60..70 => SendResult::Unknown("response timeout".to_owned()),
             70..85 => SendResult::Failed(format!("{to} rejected")),
-            85..92 => SendResult::Released {
-                after_ms: 0,
-                error: format!("quota exceeded for {to}"),
-            },
-            _ => SendResult::Retry {
-                after_ms: 2_000,
-                error: format!("{to} deferred"),
-            },
+            85..92 => SendResult::Released { after_ms: 0, error: format!("quota exceeded for {to}") },
+            _ => SendResult::Retry { after_ms: 2_000, error: format!("{to} deferred") },
         }
     }
 }
@@ -116,18 +97,9 @@ pub(super) const COPIED: &str = "colleague@example.net";
 /// A customer's identity on a channel.
 pub(super) fn party(customer: u64, medium: Medium) -> ConversationParty {
     let (address, claimed) = match medium {
-        Medium::Chat => (
-            format!("visitor-{}", site::id(customer)),
-            site::email(customer),
-        ),
+        Medium::Chat => (format!("visitor-{}", site::id(customer)), site::email(customer)),
         Medium::Email => (site::email(customer), String::new()),
-        Medium::Sms | Medium::Connector | Medium::Fax => {
-            (site::number(customer).to_string(), String::new())
-        }
+        Medium::Sms | Medium::Connector | Medium::Fax => (site::number(customer).to_string(), String::new()),
     };
-    ConversationParty {
-        address,
-        name: site::profile(customer).name,
-        claimed,
-    }
+    ConversationParty { address, name: site::profile(customer).name, claimed }
 }

@@ -9,9 +9,7 @@ use strowger_model::call::cdr::CdrRow;
 use strowger_model::crm::case::{CaseList, CaseSearch, find_cases};
 use strowger_model::crm::case_sum::CaseSumRow;
 use strowger_model::crm::customer::read_customer;
-use strowger_model::crm::segmentation::{
-    ProfileCounts, SegmentationRules, read_segmentation, total_counts,
-};
+use strowger_model::crm::segmentation::{ProfileCounts, SegmentationRules, read_segmentation, total_counts};
 use strowger_model::crm::{Case, Channel, Customer, Interaction};
 use strowger_model::deadline::Deadline;
 use strowger_model::encoding::decode_row;
@@ -58,8 +56,7 @@ impl World {
                 return;
             }
             let accounts = Accounts::of(disk, &state, &self.books, self.plan.first_level);
-            let undone = imports::check(disk, &self.books, self.plan.customers)
-                .map_err(|why| ("import-undo", why));
+            let undone = imports::check(disk, &self.books, self.plan.customers).map_err(|why| ("import-undo", why));
             (accounts.cases.len(), accounts.check(is_over).and(undone))
         };
         self.books.cases = cases;
@@ -156,10 +153,7 @@ impl<'w> Accounts<'w> {
 
     fn check(&self, is_over: bool) -> Result<(), Broken> {
         self.contacts().map_err(|why| ("contacts", why))?;
-        self.records
-            .values()
-            .try_for_each(attribution::check)
-            .map_err(|why| ("attribution", why))?;
+        self.records.values().try_for_each(attribution::check).map_err(|why| ("attribution", why))?;
         self.attempts().map_err(|why| ("attempts", why))?;
         check_refunds(&self.tasks, self.records.values()).map_err(|why| ("refund", why))?;
         self.task_lists().map_err(|why| ("task-lists", why))?;
@@ -200,8 +194,7 @@ impl<'w> Accounts<'w> {
             }
         }
         let known = self.records.values();
-        let is_contact =
-            |record: &&CdrRow| Interaction::from_cdr(InteractionId(0), record).is_some();
+        let is_contact = |record: &&CdrRow| Interaction::from_cdr(InteractionId(0), record).is_some();
         let known = known.filter(is_contact).count();
         if known != contacts.len() {
             let contacts = contacts.len();
@@ -209,10 +202,7 @@ impl<'w> Accounts<'w> {
         }
         for (call, caller) in &self.books.callers {
             // An erased customer's calls are anonymous.
-            let record = self
-                .records
-                .get(call)
-                .filter(|_| !self.books.erased.contains(caller));
+            let record = self.records.get(call).filter(|_| !self.books.erased.contains(caller));
             let other = record.filter(|record| record.customer.as_ref() != Some(caller));
             if let Some(other) = other {
                 let found = &other.customer;
@@ -243,9 +233,8 @@ impl<'w> Accounts<'w> {
                 }
             }
         }
-        let is_dialled = |record: &&CdrRow| {
-            record.task.is_some() && !is_refundable(record) && record.legs.iter().any(is_outside)
-        };
+        let is_dialled =
+            |record: &&CdrRow| record.task.is_some() && !is_refundable(record) && record.legs.iter().any(is_outside);
         let dialled = self.records.values().filter(is_dialled).count();
         if dialled != noted {
             return Err(format!("{noted} attempts of {dialled} calls"));
@@ -303,12 +292,8 @@ impl<'w> Accounts<'w> {
                 return Err(format!("nobody calls back for {id}: {call_back:?}"));
             }
         }
-        let search = CaseSearch {
-            lists: vec![CaseList::All],
-            most: usize::MAX,
-            look_at: usize::MAX,
-            ..CaseSearch::default()
-        };
+        let search =
+            CaseSearch { lists: vec![CaseList::All], most: usize::MAX, look_at: usize::MAX, ..CaseSearch::default() };
         let listed = find_cases(self.disk, &tenant(), &search, |_| true);
         let (listed, cases) = (listed.cases.len(), self.cases.len());
         if listed != cases {
@@ -356,8 +341,7 @@ impl<'w> Accounts<'w> {
             sum.look_at = sum.look_at.into_iter().chain(case.next_date()).min();
         }
         let found = self.state.case_sums.values();
-        let found: BTreeMap<KindName, CaseSumRow> =
-            found.map(|row| (row.kind.clone(), row.clone())).collect();
+        let found: BTreeMap<KindName, CaseSumRow> = found.map(|row| (row.kind.clone(), row.clone())).collect();
         if found != wanted {
             return Err(format!("{found:?} instead of {wanted:?}"));
         }
@@ -372,11 +356,7 @@ impl<'w> Accounts<'w> {
         for customer in &customers {
             wanted.add(&ProfileCounts::for_customer(customer), 1);
         }
-        for record in self
-            .records
-            .values()
-            .filter(|one| one.customer.is_some() || one.is_erased)
-        {
+        for record in self.records.values().filter(|one| one.customer.is_some() || one.is_erased) {
             let offer = record.summary.strategy.as_ref();
             if let Some((segment, answer)) = offer.zip(record.summary.answer.as_ref()) {
                 wanted.add(&ProfileCounts::for_offer_result(segment, answer.result), 1);
@@ -386,18 +366,11 @@ impl<'w> Accounts<'w> {
         if found != wanted {
             return Err(format!("{found:?} instead of {wanted:?}"));
         }
-        let members: usize = customers
-            .iter()
-            .map(|one| one.standing.segments.len())
-            .sum();
-        let listed = self
-            .disk
-            .scan(Table::CustomerBySegment, &[], None, usize::MAX);
+        let members: usize = customers.iter().map(|one| one.standing.segments.len()).sum();
+        let listed = self.disk.scan(Table::CustomerBySegment, &[], None, usize::MAX);
         if listed.len() != members {
             let listed = listed.len();
-            return Err(format!(
-                "{listed} rows lead to {members} members of segments"
-            ));
+            return Err(format!("{listed} rows lead to {members} members of segments"));
         }
         let row = read_segmentation(self.disk, &tenant());
         let row = row.filter(|_| sorting::is_sorted(self.disk, self.state));
@@ -430,8 +403,7 @@ impl<'w> Accounts<'w> {
             return Err(format!("{} has no outcome", record.call));
         }
         let numbers = self.books.opted_out.keys();
-        let mut forgotten =
-            numbers.filter(|number| read_opt_out(self.disk, &tenant(), **number).is_none());
+        let mut forgotten = numbers.filter(|number| read_opt_out(self.disk, &tenant(), **number).is_none());
         match forgotten.next() {
             Some(number) => Err(format!("{number} may be dialled again")),
             None => Ok(()),
@@ -441,12 +413,7 @@ impl<'w> Accounts<'w> {
 
 /// True if an attempt says how its call ended.
 fn is_as_recorded(attempt: &Attempt, record: &CdrRow) -> bool {
-    let opts_out = record
-        .final_outcomes()
-        .iter()
-        .any(|outcome| outcome.name == site::REFUSES);
-    let outcome = opts_out
-        .then_some(site::REFUSES)
-        .or(record.summary.outcome());
+    let opts_out = record.final_outcomes().iter().any(|outcome| outcome.name == site::REFUSES);
+    let outcome = opts_out.then_some(site::REFUSES).or(record.summary.outcome());
     attempt.disposition == Some(record.disposition) && attempt.outcome.as_deref() == outcome
 }

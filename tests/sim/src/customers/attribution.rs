@@ -12,43 +12,27 @@ use crate::world::World;
 /// Transfers a connected call to any agent, or sets its outcome without naming an agent.
 pub fn act_on_call(world: &mut World, state: &State) -> Option<Command> {
     let is_connected = |call: &&CallRow| {
-        call.connected_legs().count() == 2
-            && call.transfers.is_empty()
-            && call.attribution().agents().next().is_some()
+        call.connected_legs().count() == 2 && call.transfers.is_empty() && call.attribution().agents().next().is_some()
     };
     let calls: Vec<&CallRow> = state.calls.values().filter(is_connected).collect();
     let call = world.chance.pick(&calls)?.id;
     let action = if world.chance.once_in(500) {
-        let extensions = state
-            .agents
-            .values()
-            .filter_map(|agent| agent.extension.as_ref());
+        let extensions = state.agents.values().filter_map(|agent| agent.extension.as_ref());
         let extensions: Vec<_> = extensions.collect();
         let to = world.chance.pick(&extensions)?.to_string();
         Action::Transfer { call, to, by: None }
     } else {
         let outcome = (*world.chance.pick(&OUTCOMES)?).to_owned();
-        Action::Outcome {
-            call,
-            agent: None,
-            outcome,
-            note: None,
-        }
+        Action::Outcome { call, agent: None, outcome, note: None }
     };
-    Some(Command::Act {
-        id: String::new(),
-        tenant: tenant(),
-        action,
-    })
+    Some(Command::Act { id: String::new(), tenant: tenant(), action })
 }
 
 /// Every agent who talked after a transfer is attributed, and a campaign's queue never counts as entered.
 pub fn check(cdr: &CdrRow) -> Result<(), String> {
     let transferred_at = cdr.transfers.first().map(|transfer| transfer.at);
-    let talks = cdr
-        .segments
-        .iter()
-        .filter(|segment| segment.is_talk() && transferred_at.is_some_and(|at| segment.from > at));
+    let talks =
+        cdr.segments.iter().filter(|segment| segment.is_talk() && transferred_at.is_some_and(|at| segment.from > at));
     for segment in talks {
         if let Some(LegRole::Agent(agent)) = &segment.with
             && !cdr.attribution().has_agent(agent.as_str())

@@ -57,12 +57,7 @@ pub struct Books {
 
 impl World {
     /// Notes what the commands of an entry have done, and judges the calls that it has begun or ended.
-    pub fn keep_books(
-        &mut self,
-        (batch, replies): (&[Proposal], &[Vec<u8>]),
-        records: &[CdrRow],
-        state: &State,
-    ) {
+    pub fn keep_books(&mut self, (batch, replies): (&[Proposal], &[Vec<u8>]), records: &[CdrRow], state: &State) {
         if self.plan.customers == 0 {
             return;
         }
@@ -74,13 +69,7 @@ impl World {
             if let Reply::Task(TaskReply::Begun { call, .. }) = &reply {
                 self.arrived.insert(*call, state.meta.index);
             }
-            if let (
-                Command::Crm {
-                    change: CrmChange::Task(TaskChange::Pace(_)),
-                    ..
-                },
-                Reply::Done,
-            ) = (&command, &reply)
+            if let (Command::Crm { change: CrmChange::Task(TaskChange::Pace(_)), .. }, Reply::Done) = (&command, &reply)
             {
                 self.count("pacing rounds");
             }
@@ -172,11 +161,7 @@ impl Books {
                 continue;
             };
             self.judge_call(plan, (record.call, task), &record.legs)?;
-            if record
-                .final_outcomes()
-                .iter()
-                .any(|outcome| outcome.name == site::REFUSES)
-            {
+            if record.final_outcomes().iter().any(|outcome| outcome.name == site::REFUSES) {
                 self.opt_out(task.number, state.meta.now);
             }
             if is_refundable(record)
@@ -220,12 +205,7 @@ impl Books {
     }
 
     /// Judges a call for a campaign once, when its customer is dialled first.
-    fn judge_call(
-        &mut self,
-        plan: &Plan,
-        (call, task): (CallId, &CallTask),
-        legs: &[LegRow],
-    ) -> Result<(), Broken> {
+    fn judge_call(&mut self, plan: &Plan, (call, task): (CallId, &CallTask), legs: &[LegRow]) -> Result<(), Broken> {
         let mut outside = legs.iter().filter(|leg| is_outside(leg));
         let Some(at) = outside.next().map(|leg| leg.started_at) else {
             return Ok(());

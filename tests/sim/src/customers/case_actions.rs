@@ -25,17 +25,9 @@ pub fn extend(site: &mut Site) {
     };
     for spec in site.records.cases.values_mut() {
         spec.actions = vec![
-            action(
-                LOOKUP,
-                Some(CaseTrigger::Opened),
-                CaseEffect::Lookup("stock".into()),
-            ),
+            action(LOOKUP, Some(CaseTrigger::Opened), CaseEffect::Lookup("stock".into())),
             action(FOLLOWER, None, CaseEffect::State(CaseState::Waiting)),
-            action(
-                "escalate",
-                Some(CaseTrigger::Overdue),
-                CaseEffect::Assign(CaseOwner::Queue(site::FORCED.into())),
-            ),
+            action("escalate", Some(CaseTrigger::Overdue), CaseEffect::Assign(CaseOwner::Queue(site::FORCED.into()))),
         ];
     }
 }
@@ -51,11 +43,7 @@ pub fn work(world: &mut World, node: u64) -> Option<Command> {
         1 => JobChange::Record(JobStatus::new(job, JobState::Retrying, "503")),
         2 => JobChange::Record(JobStatus::new(job, JobState::Unknown, "timeout")),
         _ => {
-            return Some(work::of_crm(CrmChange::CaseJob(
-                run.queue(),
-                job.item,
-                Default::default(),
-            )));
+            return Some(work::of_crm(CrmChange::CaseJob(run.queue(), job.item, Default::default())));
         }
     };
     Some(Command::Jobs(run.queue(), change))
@@ -64,21 +52,12 @@ pub fn work(world: &mut World, node: u64) -> Option<Command> {
 /// Every run has either a result or a job, and a lookup completes at most once.
 pub fn check(disk: &Disk, cases: &[Case]) -> Result<(), String> {
     for case in cases {
-        let finished = |name: &str| {
-            case.actions
-                .iter()
-                .filter(|run| run.action == name && run.result.is_some())
-                .count()
-        };
-        let is_accounted = case
-            .actions
-            .iter()
-            .all(|run| run.result.is_some() != run.queue().row(disk, &run.item()).is_some());
+        let finished =
+            |name: &str| case.actions.iter().filter(|run| run.action == name && run.result.is_some()).count();
+        let is_accounted =
+            case.actions.iter().all(|run| run.result.is_some() != run.queue().row(disk, &run.item()).is_some());
         if !is_accounted || finished(LOOKUP) > 1 || finished(LOOKUP) != finished(FOLLOWER) {
-            return Err(format!(
-                "{} lost or repeated an action: {:?}",
-                case.id, case.actions
-            ));
+            return Err(format!("{} lost or repeated an action: {:?}", case.id, case.actions));
         }
     }
     Ok(())

@@ -4,9 +4,7 @@ use strowger_model::command::CrmChange;
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::history::versions;
 use strowger_model::crm::journal::{ImportRun, JournalEntry, UndoSkipReason};
-use strowger_model::crm::{
-    Customer, HistorySubject, Profile, Version, VersionContent, WrittenBy, keys,
-};
+use strowger_model::crm::{Customer, HistorySubject, Profile, Version, VersionContent, WrittenBy, keys};
 use strowger_model::encoding::decode_row;
 use strowger_model::outbound::task::OptOut;
 use strowger_model::ports::{RowsRead, Table};
@@ -24,15 +22,8 @@ const STRAYS: u64 = 9_000;
 
 /// The runs of mistaken imports.
 pub fn runs(disk: &Disk) -> Vec<ImportRun> {
-    let rows = disk.scan(
-        Table::CustomerImport,
-        &keys::import_runs(&tenant()),
-        None,
-        usize::MAX,
-    );
-    let runs = rows
-        .iter()
-        .filter_map(|(_, row)| decode_row::<ImportRun>(row));
+    let rows = disk.scan(Table::CustomerImport, &keys::import_runs(&tenant()), None, usize::MAX);
+    let runs = rows.iter().filter_map(|(_, row)| decode_row::<ImportRun>(row));
     runs.filter(|run| run.import.starts_with(PREFIX)).collect()
 }
 
@@ -45,11 +36,7 @@ pub fn import_or_undo(world: &mut World, node: u64) -> Option<CrmChange> {
     if !world.chance.once_in(100) {
         open.retain(|run| run.undo.is_none());
     }
-    if let Some(run) = world
-        .chance
-        .pick(&open)
-        .filter(|_| world.chance.once_in(700))
-    {
+    if let Some(run) = world.chance.pick(&open).filter(|_| world.chance.once_in(700)) {
         return Some(CrmChange::UndoImport(run.id));
     }
     let import = format!("{PREFIX}{}", world.now());
@@ -59,57 +46,31 @@ pub fn import_or_undo(world: &mut World, node: u64) -> Option<CrmChange> {
     let rows = known
         .into_iter()
         .chain(STRAYS..STRAYS + strays)
-        .map(|n| Profile {
-            tags: [import.clone()].into(),
-            ..site::profile(n)
-        });
+        .map(|n| Profile { tags: [import.clone()].into(), ..site::profile(n) });
     let flagged = site::number(STRAYS + world.chance.within(0, 99));
-    Some(CrmChange::ImportWithDnc(
-        Box::new(work::whole_file(&import, rows.collect())),
-        vec![flagged],
-    ))
+    Some(CrmChange::ImportWithDnc(Box::new(work::whole_file(&import, rows.collect())), vec![flagged]))
 }
 
 /// An undo leaves only what it lists, overwrites no later edit, and deletes no real customer.
 pub fn check(disk: &Disk, books: &Books, real_customers: u64) -> Result<(), String> {
     let customers: Vec<Customer> = all(disk, Table::Customer);
     let dnc: Vec<OptOut> = all(disk, Table::OptOut);
-    for run in runs(disk)
-        .iter()
-        .filter(|run| run.undo.is_some() && !run.is_undoing())
-    {
-        let left = disk.scan(
-            Table::CustomerImport,
-            &keys::journal(&tenant(), run.id),
-            None,
-            usize::MAX,
-        );
+    for run in runs(disk).iter().filter(|run| run.undo.is_some() && !run.is_undoing()) {
+        let left = disk.scan(Table::CustomerImport, &keys::journal(&tenant(), run.id), None, usize::MAX);
         let left: Vec<JournalEntry> = left.iter().filter_map(|(_, row)| decode_row(row)).collect();
         let by = WrittenBy::Import(run.import.clone());
-        for row in customers
-            .iter()
-            .filter(|row| row.profile.tags.contains(&run.import))
-        {
-            let entry = left
-                .iter()
-                .find(|entry| entry.change.customer() == Some(&row.profile.id));
+        for row in customers.iter().filter(|row| row.profile.tags.contains(&run.import)) {
+            let entry = left.iter().find(|entry| entry.change.customer() == Some(&row.profile.id));
             let reason = entry.and_then(|entry| entry.spared);
-            if reason.is_none_or(|reason| reason == UndoSkipReason::Edited && row.written_by == by)
-            {
-                return Err(format!(
-                    "{} left {} with {reason:?}",
-                    run.id, row.profile.id
-                ));
+            if reason.is_none_or(|reason| reason == UndoSkipReason::Edited && row.written_by == by) {
+                return Err(format!("{} left {} with {reason:?}", run.id, row.profile.id));
             }
         }
         if let Some(entry) = dnc.iter().find(|entry| entry.by == by) {
             return Err(format!("{} left {} on the DNC list", run.id, entry.number));
         }
     }
-    for id in (1..=real_customers)
-        .map(site::id)
-        .filter(|id| books.are_known && !books.erased.contains(id))
-    {
+    for id in (1..=real_customers).map(site::id).filter(|id| books.are_known && !books.erased.contains(id)) {
         read_customer(disk, &tenant(), &id).ok_or_else(|| format!("{id} is gone"))?;
         check_history(&versions(disk, &tenant(), &HistorySubject::Customer(id)))?;
     }
@@ -119,26 +80,16 @@ pub fn check(disk: &Disk, books: &Books, real_customers: u64) -> Result<(), Stri
 /// Each version that an undo wrote replaces the import's content with what preceded the import. Newest first.
 fn check_history(history: &[Version]) -> Result<(), String> {
     for pair in history.windows(2) {
-        let (WrittenBy::Import(by), VersionContent::Customer(replaced)) =
-            (&pair[0].by, &pair[1].content)
-        else {
+        let (WrittenBy::Import(by), VersionContent::Customer(replaced)) = (&pair[0].by, &pair[1].content) else {
             continue;
         };
         let Some(import) = by.strip_suffix(" (undo)") else {
             continue;
         };
         let imported = WrittenBy::Import(import.to_owned());
-        let original = history
-            .iter()
-            .skip_while(|version| version.by != imported)
-            .nth(1);
-        if !replaced.tags.contains(import)
-            || original.is_some_and(|version| version.content != pair[0].content)
-        {
-            return Err(format!(
-                "{:?} replaces {replaced:?}; the original is {original:?}",
-                pair[0]
-            ));
+        let original = history.iter().skip_while(|version| version.by != imported).nth(1);
+        if !replaced.tags.contains(import) || original.is_some_and(|version| version.content != pair[0].content) {
+            return Err(format!("{:?} replaces {replaced:?}; the original is {original:?}", pair[0]));
         }
     }
     Ok(())

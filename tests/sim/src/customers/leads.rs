@@ -46,18 +46,10 @@ pub struct LeadCalls {
 /// Adds the campaigns. The second is predictive if the site has such a campaign, and competes with that.
 pub fn extend(site: &mut Site) {
     let campaigns = &mut site.records.campaigns;
-    for ((name, model), weight) in CAMPAIGNS
-        .into_iter()
-        .zip([site::CHECK, site::PREDICTIVE])
-        .zip(1..)
-    {
+    for ((name, model), weight) in CAMPAIGNS.into_iter().zip([site::CHECK, site::PREDICTIVE]).zip(1..) {
         let model = campaigns.iter().find(|(name, _)| name.as_str() == model);
-        let mut spec = model.map_or_else(
-            || site::campaign(0, DiallingMode::Progressive),
-            |(_, spec)| spec.clone(),
-        );
-        (spec.place, spec.weight, spec.attempts_per_week) =
-            (2 + weight, Some(weight), Some(WEEKLY_CAP));
+        let mut spec = model.map_or_else(|| site::campaign(0, DiallingMode::Progressive), |(_, spec)| spec.clone());
+        (spec.place, spec.weight, spec.attempts_per_week) = (2 + weight, Some(weight), Some(WEEKLY_CAP));
         spec.redial.insert(DialResult::Busy, Retry::Again(3_000));
         campaigns.insert(name.into(), spec);
     }
@@ -77,11 +69,7 @@ pub fn manage(world: &mut World, state: &State) -> Option<TaskChange> {
     let change = match (world.chance.within(0, 19), list) {
         (0, _) if world.books.may_opt_out(&world.plan) => {
             let number = number(person, world.chance.within(0, PHONES - 1))?;
-            return Some(TaskChange::OptOut(vec![NewOptOut {
-                number,
-                why: String::new(),
-                call: None,
-            }]));
+            return Some(TaskChange::OptOut(vec![NewOptOut { number, why: String::new(), call: None }]));
         }
         (1, Some(_)) => ListChange::Delete,
         (draw @ 2..=6, Some(_)) => ListChange::Set(ListSettings {
@@ -93,25 +81,12 @@ pub fn manage(world: &mut World, state: &State) -> Option<TaskChange> {
             }),
         }),
         (7..=10, Some(_)) => ListChange::Recycle(RecycleFilter {
-            results: [
-                "answered",
-                "busy",
-                "no_answer",
-                "machine",
-                "cancelled",
-                "expired",
-            ]
-            .map(str::to_owned)
-            .to_vec(),
+            results: ["answered", "busy", "no_answer", "machine", "cancelled", "expired"].map(str::to_owned).to_vec(),
             ..RecycleFilter::default()
         }),
         _ => return Some(import(world, campaign, name, person)),
     };
-    Some(TaskChange::ChangeList {
-        campaign: campaign.into(),
-        list: list?.id,
-        change,
-    })
+    Some(TaskChange::ChangeList { campaign: campaign.into(), list: list?.id, change })
 }
 
 fn import(world: &mut World, campaign: &str, list: &str, person: u64) -> TaskChange {
@@ -144,21 +119,14 @@ impl World {
     pub fn check_lead_calls(&mut self, records: &[CdrRow], state: &State) {
         for record in records {
             if let Some(why) = self.judge_lead_call(record) {
-                self.broken(
-                    "forbidden-call",
-                    format!("{} dials {} {why}", record.call, record.to),
-                );
+                self.broken("forbidden-call", format!("{} dials {} {why}", record.call, record.to));
             }
         }
         let outage = state.trunk_outage(&(tenant(), "out".into()));
         if outage.is_some_and(|open| open.run_status.is_some()) {
             self.books.leads.invalid.clear();
         }
-        let paused = state
-            .lead_lists
-            .values()
-            .filter(|list| list.is_paused)
-            .map(|list| (list.id, list.revision));
+        let paused = state.lead_lists.values().filter(|list| list.is_paused).map(|list| (list.id, list.revision));
         let was_paused = std::mem::replace(&mut self.books.leads.paused, paused.collect());
         let mut people = BTreeSet::new();
         for call in state.calls.values().filter(|call| !call.recorded) {
@@ -170,16 +138,10 @@ impl World {
                 list.is_some_and(|list| was_paused.contains(&(list.id, list.revision)))
             };
             if call.id.index() == state.meta.index && lists_of(person).iter().all(is_paused) {
-                self.broken(
-                    "forbidden-call",
-                    format!("{} is for a paused list", call.id),
-                );
+                self.broken("forbidden-call", format!("{} is for a paused list", call.id));
             }
             if !people.insert(person) {
-                self.broken(
-                    "forbidden-call",
-                    format!("{} is a second call to person {person}", call.id),
-                );
+                self.broken("forbidden-call", format!("{} is a second call to person {person}", call.id));
             }
         }
     }
@@ -196,14 +158,12 @@ impl World {
         let books = &mut self.books;
         let attempts = books.leads.attempts.entry(person).or_default();
         *attempts += u32::from(!is_refundable(record));
-        let mut opt_outs =
-            (0..PHONES).filter_map(|phone| books.opted_out.get(&number(person, phone)?));
+        let mut opt_outs = (0..PHONES).filter_map(|phone| books.opted_out.get(&number(person, phone)?));
         if opt_outs.any(|since| *since < dialled_at) {
             Some("whose owner has opted out")
         } else if *attempts > WEEKLY_CAP {
             Some("beyond the weekly cap")
-        } else if record.cause.status == 404 && !books.leads.invalid.insert((task.id, task.number))
-        {
+        } else if record.cause.status == 404 && !books.leads.invalid.insert((task.id, task.number)) {
             Some("which is known to be invalid")
         } else {
             None
@@ -213,10 +173,7 @@ impl World {
 
 /// Every lead has its list, whose counters and lane heads agree with its leads.
 pub fn check_lists(tasks: &[Task], state: &State) -> Result<(), String> {
-    if let Some(task) = tasks
-        .iter()
-        .find(|task| task.lead.list.is_some() && state.list_of(task).is_none())
-    {
+    if let Some(task) = tasks.iter().find(|task| task.lead.list.is_some() && state.list_of(task).is_none()) {
         return Err(format!("the list of {} is missing", task.id));
     }
     for list in state.lead_lists.values() {
@@ -225,9 +182,7 @@ pub fn check_lists(tasks: &[Task], state: &State) -> Result<(), String> {
             counts.add(task);
             if task.is_waiting() {
                 let own = (task.open_to_all_at(), task.id);
-                let head = heads
-                    .entry((task.lead.zone, task.lead.is_priority))
-                    .or_insert(own);
+                let head = heads.entry((task.lead.zone, task.lead.is_priority)).or_insert(own);
                 *head = own.min(*head);
             }
         }
@@ -240,10 +195,7 @@ pub fn check_lists(tasks: &[Task], state: &State) -> Result<(), String> {
         if shared != list.shared {
             return Err(format!("{list:?} should share {shared:?}"));
         }
-        let lanes = list
-            .lanes
-            .iter()
-            .map(|lane| ((lane.zone, lane.is_priority), (lane.due, lane.head)));
+        let lanes = list.lanes.iter().map(|lane| ((lane.zone, lane.is_priority), (lane.due, lane.head)));
         if counts != list.counts || heads != BTreeMap::from_iter(lanes) {
             return Err(format!("{list:?} should have {counts:?} and {heads:?}"));
         }
@@ -253,9 +205,7 @@ pub fn check_lists(tasks: &[Task], state: &State) -> Result<(), String> {
 
 fn with_person(task: &CallTask) -> Option<(&CallTask, u64)> {
     let digits = suffix(&task.number.to_string())?;
-    CAMPAIGNS
-        .contains(&task.campaign.as_str())
-        .then_some((task, digits / 10))
+    CAMPAIGNS.contains(&task.campaign.as_str()).then_some((task, digits / 10))
 }
 
 fn suffix(number: &str) -> Option<u64> {

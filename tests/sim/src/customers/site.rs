@@ -10,8 +10,7 @@ use strowger_model::ids::{CustomerId, Extension, KindName, QueueName, TrunkName}
 use strowger_model::number::E164;
 use strowger_model::pbx::business_hours::{HoursSpec, OpenTimes};
 use strowger_model::site::{
-    CampaignSpec, DiallingMode, ExtensionSpec, OutcomeRule, Retry, SegmentSpec, Site, TrunkSpec,
-    ValueForm, ValueSpec,
+    CampaignSpec, DiallingMode, ExtensionSpec, OutcomeRule, Retry, SegmentSpec, Site, TrunkSpec, ValueForm, ValueSpec,
 };
 use strowger_model::time::TimeMs;
 
@@ -102,11 +101,7 @@ pub fn times(plan: &Plan) -> Vec<OpenTimes> {
     let rounds = (plan.busy_ms + REST_MAX) / ROUND + 5;
     let begin = |n: u64| TimeMs(plan.start_ms + n * ROUND);
     let open = (0..rounds).map(|n| (begin(n), begin(n).plus(OPEN)));
-    vec![OpenTimes {
-        name: HOURS.into(),
-        until: begin(rounds),
-        open: open.collect(),
-    }]
+    vec![OpenTimes { name: HOURS.into(), until: begin(rounds), open: open.collect() }]
 }
 
 /// True while agents may call for campaigns.
@@ -117,11 +112,7 @@ pub fn is_open(plan: &Plan, at: TimeMs) -> bool {
 /// Adds everything about customers. `version` changes the rules by which they are sorted.
 pub fn extend(site: &mut Site, plan: &Plan, version: u64) {
     station_agents(site, plan);
-    let town = TrunkSpec {
-        channels: 1_000,
-        qualify_s: 0,
-        ..TrunkSpec::default()
-    };
+    let town = TrunkSpec { channels: 1_000, qualify_s: 0, ..TrunkSpec::default() };
     site.trunks.insert(TOWN.into(), town);
     if let Some(out) = site.trunks.get_mut(&TrunkName::from("out")) {
         out.channels = 50;
@@ -178,18 +169,12 @@ fn station_agents(site: &mut Site, plan: &Plan) {
 }
 
 fn cases() -> BTreeMap<KindName, CaseSpec> {
-    let step = |title: &str, due| CaseStep {
-        title: title.to_owned(),
-        due,
-    };
+    let step = |title: &str, due| CaseStep { title: title.to_owned(), due };
     let complaint = CaseSpec {
         title: "Complaint".to_owned(),
         due: SlaDuration::parse("5 minutes"),
         remind: SlaDuration::parse("1 minute"),
-        steps: vec![
-            step("ask", None),
-            step("answer", SlaDuration::parse("2 minutes")),
-        ],
+        steps: vec![step("ask", None), step("answer", SlaDuration::parse("2 minutes"))],
         campaign: Some(CALL_BACKS.into()),
         priority: 20,
         ..CaseSpec::default()
@@ -211,9 +196,7 @@ pub(super) fn campaign(place: u32, pace: DiallingMode) -> CampaignSpec {
         hours: HOURS.into(),
         attempts: ATTEMPTS,
         pause_ms: 20_000,
-        retry: retry
-            .map(|(outcome, next)| (outcome.to_owned(), next))
-            .into(),
+        retry: retry.map(|(outcome, next)| (outcome.to_owned(), next)).into(),
         calls_per_customer: 1_000_000,
         pace,
         outcome: OutcomeRule::Forced,

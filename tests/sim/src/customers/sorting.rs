@@ -7,8 +7,8 @@ use std::time::Duration;
 use strowger_actors::command_client::CommandClient;
 use strowger_model::command::{Command, CrmChange};
 use strowger_model::crm::segmentation::{
-    SegmentationBatch, SegmentationRound, SegmentationRules, SegmentationStep, ThresholdScan,
-    applied_index, read_segmentation,
+    SegmentationBatch, SegmentationRound, SegmentationRules, SegmentationStep, ThresholdScan, applied_index,
+    read_segmentation,
 };
 use strowger_model::crm::{keys, last_import};
 use strowger_model::ports::{RowsRead, Table};
@@ -51,11 +51,7 @@ fn next(lived: &Lived) -> Option<(CommandClient, Command)> {
         (Arc::clone(&row.site), row.version)
     };
     let step = step(&node.disk, &site, TimeMs(world.clock(lived.node)))?;
-    let command = Command::Crm {
-        id: String::new(),
-        tenant: tenant(),
-        change: CrmChange::Sort { site_version, step },
-    };
+    let command = Command::Crm { id: String::new(), tenant: tenant(), change: CrmChange::Sort { site_version, step } };
     Some((own.commands.clone(), command))
 }
 
@@ -81,17 +77,13 @@ fn step(rows: &Disk, site: &Site, now: TimeMs) -> Option<SegmentationStep> {
     let rules = SegmentationRules::new(site, &before);
     let mut weighing = ThresholdScan::default();
     while !weighing.advance(rows, &rules, now, 1_000) {}
-    Some(SegmentationStep::Begin {
-        round: wanted,
-        thresholds: weighing.thresholds(&rules, &before),
-    })
+    Some(SegmentationStep::Begin { round: wanted, thresholds: weighing.thresholds(&rules, &before) })
 }
 
 /// True once everybody is sorted by the rules of the site in force.
 pub fn is_sorted(rows: &Disk, state: &State) -> bool {
     let wanted = state.sites.get(&tenant());
-    let wanted =
-        wanted.map(|row| SegmentationRound::for_site(&row.site, state.meta.now, None).rules);
+    let wanted = wanted.map(|row| SegmentationRound::for_site(&row.site, state.meta.now, None).rules);
     let known = read_segmentation(rows, &tenant());
     let known = known.filter(|row| row.ended_at.is_some());
     known.is_some_and(|row| Some(row.round.rules) == wanted)

@@ -6,12 +6,9 @@ use std::time::Duration;
 
 use strowger_model::acd::agent::{AgentRow, AgentState};
 use strowger_model::call::cdr::read_cdr;
-use strowger_model::command::{
-    Command, CrmChange, ImportBatch, NewOptOut, Reply, TaskChange, WrapUpSubmission,
-};
+use strowger_model::command::{Command, CrmChange, ImportBatch, NewOptOut, Reply, TaskChange, WrapUpSubmission};
 use strowger_model::crm::case::{
-    CaseChange, CaseEdit, CaseList, CaseOwner, CaseSearch, CaseState, CaseStepTarget, NewCase,
-    find_cases,
+    CaseChange, CaseEdit, CaseList, CaseOwner, CaseSearch, CaseState, CaseStepTarget, NewCase, find_cases,
 };
 use strowger_model::crm::lead::LeadInput;
 use strowger_model::crm::{OfferResult, Profile};
@@ -99,11 +96,7 @@ pub fn whole_file(import: &str, rows: Vec<Profile>) -> ImportBatch {
 
 /// A change as a command.
 pub fn of_crm(change: CrmChange) -> Command {
-    Command::Crm {
-        id: String::new(),
-        tenant: tenant(),
-        change,
-    }
+    Command::Crm { id: String::new(), tenant: tenant(), change }
 }
 
 fn choose(world: &mut World, node: u64, state: &State) -> Option<Command> {
@@ -135,9 +128,7 @@ fn choose(world: &mut World, node: u64, state: &State) -> Option<Command> {
         return Some(command);
     }
     let change = match world.chance.within(0, 99) {
-        0..=19 if world.plan.channels => {
-            Some(CrmChange::Task(add_task(world, state, site::PREDICTIVE)))
-        }
+        0..=19 if world.plan.channels => Some(CrmChange::Task(add_task(world, state, site::PREDICTIVE))),
         20..=29 if world.plan.channels => save_lead(world, state),
         0..=39 => take_next(world, state),
         40..=44 if state.has_level(3) => imports::import_or_undo(world, node),
@@ -183,8 +174,7 @@ fn end_talk(world: &mut World, node: u64, state: &State, agent: &AgentRow) -> Op
     let (calm, chance) = (world.calm, &mut world.chance);
     let refuses = may_refuse && chance.once_in(30);
     // On a predictive call, a mark that arrives after wrap-up may rightly exceed the abandon limit.
-    let may_mark =
-        state.has_level(3) && !calm && last.task.as_ref().is_some_and(|task| task.fate.is_none());
+    let may_mark = state.has_level(3) && !calm && last.task.as_ref().is_some_and(|task| task.fate.is_none());
     let outcome = if refuses {
         site::REFUSES
     } else if may_mark && chance.once_in(200) {
@@ -257,11 +247,7 @@ fn take_next(world: &mut World, state: &State) -> Option<CrmChange> {
     };
     let free: Vec<&AgentRow> = state.agents.values().filter(is_free).collect();
     let agent = world.chance.pick(&free)?.id.clone();
-    Some(CrmChange::Task(TaskChange::Next {
-        agent,
-        campaign: None,
-        is_paced: world.chance.once_in(300),
-    }))
+    Some(CrmChange::Task(TaskChange::Next { agent, campaign: None, is_paced: world.chance.once_in(300) }))
 }
 
 fn add_task(world: &mut World, state: &State, campaign: &str) -> TaskChange {
@@ -285,11 +271,7 @@ fn save_lead(world: &mut World, state: &State) -> Option<CrmChange> {
     let (agent, call, customer) = state.agents.values().find_map(|agent| {
         let last = agent.workplace.last.as_ref()?;
         let customer = site::marked_in(last.customer.as_ref()?.as_str())?;
-        world
-            .books
-            .with_lead
-            .insert(customer)
-            .then_some((agent, last.call, customer))
+        world.books.with_lead.insert(customer).then_some((agent, last.call, customer))
     })?;
     Some(CrmChange::Lead(Box::new(LeadInput {
         call,
@@ -309,28 +291,16 @@ fn change_task(world: &mut World, node: u64, state: &State) -> Option<CrmChange>
         TaskChange::Drop { task, why }
     } else {
         let at = soon(&mut world.chance, state.meta.now);
-        TaskChange::Again {
-            task,
-            at,
-            agent: None,
-        }
+        TaskChange::Again { task, at, agent: None }
     };
     Some(CrmChange::Task(change))
 }
 
 fn change_case(world: &mut World, node: u64, state: &State) -> Option<CrmChange> {
     let disk = &world.nodes.get(&node)?.disk;
-    let search = CaseSearch {
-        lists: vec![CaseList::All],
-        most: LISTED,
-        look_at: LISTED,
-        ..CaseSearch::default()
-    };
+    let search = CaseSearch { lists: vec![CaseList::All], most: LISTED, look_at: LISTED, ..CaseSearch::default() };
     let cases = find_cases(disk, &tenant(), &search, |_| true).cases;
-    let mut edit = CaseEdit {
-        case: world.chance.pick(&cases)?.id,
-        ..CaseEdit::default()
-    };
+    let mut edit = CaseEdit { case: world.chance.pick(&cases)?.id, ..CaseEdit::default() };
     match world.chance.within(0, 9) {
         0..=2 => edit.state = Some(CaseState::Closed),
         3 => edit.state = Some(CaseState::Waiting),
@@ -351,11 +321,7 @@ fn change_case(world: &mut World, node: u64, state: &State) -> Option<CrmChange>
 /// A customer wants no more calls for campaigns.
 fn opt_out(world: &mut World) -> Option<CrmChange> {
     let customer = world.any_customer();
-    let wish = NewOptOut {
-        number: site::number(customer),
-        why: "by letter".to_owned(),
-        call: None,
-    };
+    let wish = NewOptOut { number: site::number(customer), why: "by letter".to_owned(), call: None };
     let change = CrmChange::Task(TaskChange::OptOut(vec![wish]));
     Some(change).filter(|_| world.books.may_opt_out(&world.plan))
 }
@@ -368,8 +334,5 @@ fn rename(world: &mut World) -> CrmChange {
     let tiers = [None, Some("gold"), Some("vip")];
     let tier = world.chance.pick(&tiers).copied().flatten();
     profile.tier = tier.map(str::to_owned);
-    CrmChange::Put {
-        profile,
-        expected: None,
-    }
+    CrmChange::Put { profile, expected: None }
 }

@@ -8,9 +8,7 @@ use serde_json::{Value, json};
 use strowger_engine::ExchangeMachine;
 use strowger_model::call::CallRow;
 use strowger_model::call::cdr::CdrRow;
-use strowger_model::call::reconcile::{
-    Audio, CallObserved, Effect, LegObserved, LegPhase, reconcile_plan,
-};
+use strowger_model::call::reconcile::{Audio, CallObserved, Effect, LegObserved, LegPhase, reconcile_plan};
 use strowger_model::command::codec::decode_reply;
 use strowger_model::crm::Interaction;
 use strowger_model::encoding::decode_row;
@@ -76,14 +74,7 @@ impl Core {
         let replies = self.names.appear(Value::Array(replies.collect()));
         let mut all = json!({ "reply": replies });
         // Events name what is new in the order in which it came to be.
-        for table in [
-            Table::Event,
-            Table::Call,
-            Table::Cdr,
-            Table::Interaction,
-            Table::Figure,
-            Table::Interval,
-        ] {
+        for table in [Table::Event, Table::Call, Table::Cdr, Table::Interaction, Table::Figure, Table::Interval] {
             if let Some(told) = decided.remove(table.name()) {
                 all[table.name()] = self.names.appear(Value::Array(told));
             }
@@ -139,10 +130,7 @@ fn event(bytes: &[u8]) -> Option<Value> {
 }
 
 /// The counts by which a row of figures differs from the one before.
-fn counted<T: Serialize + DeserializeOwned>(
-    value: Option<&[u8]>,
-    before: Option<&[u8]>,
-) -> Option<Value> {
+fn counted<T: Serialize + DeserializeOwned>(value: Option<&[u8]>, before: Option<&[u8]>) -> Option<Value> {
     let before = before.and_then(json_of::<T>).unwrap_or_default();
     let after = value.and_then(json_of::<T>).unwrap_or_default();
     let change = change(&before, &after);
@@ -174,17 +162,10 @@ fn call(value: Option<&[u8]>, before: Option<&[u8]>) -> Option<Value> {
 
 /// The stage of a call, who takes part in it and who hears what.
 fn desired(row: &CallRow) -> Value {
-    let up = LegObserved {
-        known: true,
-        phase: LegPhase::Up,
-        ..LegObserved::default()
-    };
+    let up = LegObserved { known: true, phase: LegPhase::Up, ..LegObserved::default() };
     let live = row.legs.iter().filter(|leg| leg.is_live());
-    let observed = CallObserved {
-        legs: live.map(|leg| (leg.id, up.clone())).collect(),
-        greeted: true,
-        ..CallObserved::default()
-    };
+    let observed =
+        CallObserved { legs: live.map(|leg| (leg.id, up.clone())).collect(), greeted: true, ..CallObserved::default() };
     let effects = reconcile_plan(Some(row), &observed);
     let heard: BTreeMap<LegId, String> = effects
         .into_iter()

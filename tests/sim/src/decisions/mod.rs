@@ -31,8 +31,7 @@ const TOLD: usize = 12;
 pub type Log = Vec<(EntryMeta, Vec<Proposal>)>;
 
 /// The log that the core's own tests keep.
-const GOLDEN: &str =
-    include_str!("../../../../actors/engine/tests/state_machine/encoding/golden-1.log");
+const GOLDEN: &str = include_str!("../../../../actors/engine/tests/state_machine/encoding/golden-1.log");
 
 /// The log that the core's own tests keep.
 ///
@@ -40,9 +39,7 @@ const GOLDEN: &str =
 /// When it is not written as the core's tests write it.
 pub fn golden_log() -> Log {
     let entries = GOLDEN.lines().filter(|line| line.starts_with("entry "));
-    entries
-        .map(|line| read_entry(line).expect("a line that the core's tests have written"))
-        .collect()
+    entries.map(|line| read_entry(line).expect("a line that the core's tests have written")).collect()
 }
 
 /// Reads `entry INDEX STAMP [NODE/INCARNATION/SEQUENCE COMMAND]...`.
@@ -51,17 +48,11 @@ fn read_entry(line: &str) -> Option<(EntryMeta, Vec<Proposal>)> {
     let [_, index, stamp, rest @ ..] = words.as_slice() else {
         return None;
     };
-    let meta = EntryMeta {
-        index: index.parse().ok()?,
-        stamp_ms: stamp.parse().ok()?,
-    };
+    let meta = EntryMeta { index: index.parse().ok()?, stamp_ms: stamp.parse().ok()? };
     let proposals = rest.chunks(2).map(|pair| {
         let numbers: Result<Vec<u64>, _> = pair.first()?.split('/').map(str::parse).collect();
         let command = names::read_hex(pair.get(1)?)?;
-        Some(Proposal {
-            request: request(&numbers.ok()?)?,
-            command,
-        })
+        Some(Proposal { request: request(&numbers.ok()?)?, command })
     });
     Some((meta, proposals.collect::<Option<_>>()?))
 }
@@ -70,11 +61,7 @@ fn request(numbers: &[u64]) -> Option<RequestId> {
     let [node, incarnation, sequence] = *numbers else {
         return None;
     };
-    Some(RequestId {
-        node,
-        incarnation,
-        sequence,
-    })
+    Some(RequestId { node, incarnation, sequence })
 }
 
 /// The record of a log: each line an entry, with what today's core decides on it.
@@ -90,11 +77,7 @@ pub fn record(log: &Log) -> String {
             .map(|one| {
                 let command = decode_command(&one.command);
                 let command = serde_json::to_value(command).expect("a command is text in JSON");
-                let by = [
-                    one.request.node,
-                    one.request.incarnation,
-                    one.request.sequence,
-                ];
+                let by = [one.request.node, one.request.incarnation, one.request.sequence];
                 json!({ "by": by, "command": core.names.known(command) })
             })
             .collect();
@@ -145,16 +128,12 @@ pub fn compare(record: &str) -> Result<(), String> {
 /// The log entry that a line of a record describes, with today's ids.
 fn proposals(entry: &Value, core: &Core) -> Result<(EntryMeta, Vec<Proposal>), String> {
     let number = |name: &str| entry[name].as_u64().ok_or(format!("no number `{name}`"));
-    let meta = EntryMeta {
-        index: number("entry")?,
-        stamp_ms: number("stamp")?,
-    };
+    let meta = EntryMeta { index: number("entry")?, stamp_ms: number("stamp")? };
     let listed = entry["proposals"].as_array();
     let read = |one: &Value| {
         let by: Vec<u64> = serde_json::from_value(one["by"].clone()).unwrap_or_default();
         let command = core.names.today(one["command"].clone());
-        let command: Option<Command> =
-            serde_json::from_value(command).map_err(|error| error.to_string())?;
+        let command: Option<Command> = serde_json::from_value(command).map_err(|error| error.to_string())?;
         Ok(Proposal {
             request: request(&by).ok_or("a proposal without its request")?,
             command: command.map_or_else(Vec::new, |command| encode_command(&command)),
@@ -169,18 +148,10 @@ fn differ(path: &str, recorded: &Value, today: &Value, found: &mut Vec<String>) 
     match (recorded, today) {
         _ if recorded == today => {}
         (Value::Object(one), Value::Object(other)) => {
-            for key in one
-                .keys()
-                .chain(other.keys().filter(|key| !one.contains_key(*key)))
-            {
+            for key in one.keys().chain(other.keys().filter(|key| !one.contains_key(*key))) {
                 let value = |of: &serde_json::Map<String, Value>| of.get(key).cloned();
                 let (one, other) = (value(one), value(other));
-                differ(
-                    &format!("{path}.{key}"),
-                    &one.unwrap_or_default(),
-                    &other.unwrap_or_default(),
-                    found,
-                );
+                differ(&format!("{path}.{key}"), &one.unwrap_or_default(), &other.unwrap_or_default(), found);
             }
         }
         (Value::Array(one), Value::Array(other)) if one.len() == other.len() => {
@@ -189,8 +160,7 @@ fn differ(path: &str, recorded: &Value, today: &Value, found: &mut Vec<String>) 
             }
         }
         (Value::String(one), Value::String(other))
-            if path.ends_with(".hears")
-                && without_type_names(one).eq(without_type_names(other)) => {}
+            if path.ends_with(".hears") && without_type_names(one).eq(without_type_names(other)) => {}
         _ => found.push(format!("{path}: {recorded} was recorded, now {today}")),
     }
 }

@@ -30,17 +30,13 @@ impl Names {
             }
             Some(number)
         };
-        walk(value, "", &mut |field, value| {
-            to_number(field, value, &mut name)
-        })
+        walk(value, "", &mut |field, value| to_number(field, value, &mut name))
     }
 
     /// Numbers the ids in a command. One that never appeared stays as it is.
     pub fn known(&self, value: Value) -> Value {
         let mut name = |id: u64| self.numbers.get(&id).copied();
-        walk(value, "", &mut |field, value| {
-            to_number(field, value, &mut name)
-        })
+        walk(value, "", &mut |field, value| to_number(field, value, &mut name))
     }
 
     /// Puts today's ids into a command that was recorded by [`Self::known`].
@@ -101,10 +97,7 @@ fn walk(value: Value, field: &str, change: &mut impl FnMut(&str, Value) -> Value
 }
 
 fn is_bytes(list: &[Value]) -> bool {
-    list.len() >= 8
-        && list
-            .iter()
-            .all(|one| one.as_u64().is_some_and(|one| one < 256))
+    list.len() >= 8 && list.iter().all(|one| one.as_u64().is_some_and(|one| one < 256))
 }
 
 /// Replaces an id by its number, and bytes by their digits.
@@ -146,9 +139,7 @@ fn to_number(field: &str, value: Value, name: &mut impl FnMut(u64) -> Option<usi
 /// Reads bytes written as hexadecimal digits.
 pub fn read_hex(digits: &str) -> Option<Vec<u8>> {
     let pairs = digits.as_bytes().chunks(2);
-    pairs
-        .map(|pair| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok())
-        .collect()
+    pairs.map(|pair| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok()).collect()
 }
 
 #[cfg(test)]
@@ -167,10 +158,7 @@ mod tests {
         let command = json!({ "leg": leg, "tag": format!("of {leg}"), "checkpoint": vec![1; 9] });
         let recorded = names.known(command.clone());
         let digits = format!("hex:{}", "01".repeat(9));
-        assert_eq!(
-            recorded,
-            json!({ "leg": "#1", "tag": "of leg_#1", "checkpoint": digits })
-        );
+        assert_eq!(recorded, json!({ "leg": "#1", "tag": "of leg_#1", "checkpoint": digits }));
         assert_eq!(names.today(recorded), command);
         let unknown = json!({ "leg": LegId::from_parts(9, 1), "to": "#13" });
         assert_eq!(names.known(unknown.clone()), unknown);

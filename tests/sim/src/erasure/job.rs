@@ -37,17 +37,10 @@ fn next(lived: &Lived) -> Option<Command> {
         return None;
     }
     confirm(&mut world, lived, &state).or_else(|| {
-        let node = world
-            .nodes
-            .get(&lived.node)
-            .filter(|_| world.leads(lived.node))?;
+        let node = world.nodes.get(&lived.node).filter(|_| world.leads(lived.node))?;
         let open = state.erasures.values();
         let ready = open.filter(|row| row.person.is_some() && !state.is_erasure_blocked(row));
-        let portion = search(
-            &node.disk,
-            &state,
-            ready.min_by_key(|row| row.is_card_gone)?,
-        )?;
+        let portion = search(&node.disk, &state, ready.min_by_key(|row| row.is_card_gone)?)?;
         Some(of_crm(CrmChange::EraseOn(portion)))
     })
 }
@@ -55,29 +48,16 @@ fn next(lived: &Lived) -> Option<Command> {
 fn confirm(world: &mut World, lived: &Lived, state: &State) -> Option<Command> {
     let own = state.nodes.get(&NodeId(lived.node))?;
     let is_due = |row: &ErasureRow| row.index > own.host.wiped;
-    let wiped = state
-        .erasures
-        .values()
-        .filter(|row| is_due(row))
-        .map(|row| row.index)
-        .max()?;
+    let wiped = state.erasures.values().filter(|row| is_due(row)).map(|row| row.index).max()?;
     world.scan_node(lived.node, |id| state.erasures.get(&id).is_some_and(is_due));
     let mut host = own.host.clone();
     host.wiped = wiped;
-    Some(Command::HostTold {
-        node: own.id,
-        incarnation: lived.life,
-        host,
-    })
+    Some(Command::HostTold { node: own.id, incarnation: lived.life, host })
 }
 
 /// Searches from the committed position to the end of the first table with a match.
 fn search(disk: &Disk, state: &State, row: &ErasureRow) -> Option<EraseBatch> {
-    let mut portion = EraseBatch {
-        erasure: row.id,
-        found: Vec::new(),
-        next: Some(ErasureMatch::new(Table::Cdr, b"")),
-    };
+    let mut portion = EraseBatch { erasure: row.id, found: Vec::new(), next: Some(ErasureMatch::new(Table::Cdr, b"")) };
     if !row.is_card_gone {
         return Some(portion);
     }

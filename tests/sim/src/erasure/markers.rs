@@ -17,11 +17,7 @@ impl Markers {
     pub fn of(customer: u64) -> Self {
         let (id, number) = (site::id(customer), site::number(customer));
         let (digits, integer) = (number.to_string().replace('+', ""), number.to_be_bytes());
-        let markers = [
-            id.as_str().as_bytes(),
-            digits.as_bytes(),
-            integer.as_slice(),
-        ];
+        let markers = [id.as_str().as_bytes(), digits.as_bytes(), integer.as_slice()];
         Self(markers.map(|marker| Finder::new(marker).into_owned()))
     }
 
@@ -69,9 +65,6 @@ mod tests {
                 assert_eq!(other.locate(&disk, ""), None);
             }
         }
-        assert!(
-            own.locate(&Disk::default(), &format!("{number:?}"))
-                .is_some()
-        );
+        assert!(own.locate(&Disk::default(), &format!("{number:?}")).is_some());
     }
 }

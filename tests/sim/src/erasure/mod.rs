@@ -37,10 +37,7 @@ pub fn request(sim: &Sim) {
         world.after(pause, Event::Erase);
     }
     sim.propose_at_any_node(|world, _, state| {
-        let failed = world
-            .erasures
-            .iter()
-            .find(|(_, erasure)| erasure.id.is_none());
+        let failed = world.erasures.iter().find(|(_, erasure)| erasure.id.is_none());
         let failed = failed.map(|(customer, _)| *customer);
         let customer = site::id(failed.or_else(|| world.choose_data_subject(state))?);
         let has_key = world.erasures.values().any(|erasure| erasure.id.is_some());
@@ -68,63 +65,35 @@ impl World {
         if self.calm || has_enough || !self.books.are_known || !state.has_level(FEATURE_LEVEL) {
             return None;
         }
-        let calls = state
-            .calls
-            .values()
-            .filter_map(|call| Some(call.customer.as_ref()?.as_str()));
+        let calls = state.calls.values().filter_map(|call| Some(call.customer.as_ref()?.as_str()));
         let conversations = state.conversations.values().map(|row| row.subject.as_str());
-        let mut candidates: Vec<u64> = calls
-            .chain(conversations)
-            .filter_map(site::marked_in)
-            .collect();
+        let mut candidates: Vec<u64> = calls.chain(conversations).filter_map(site::marked_in).collect();
         candidates.retain(|customer| !self.erasures.contains_key(customer));
         candidates.push(self.any_customer());
         let customer = *self.chance.pick(&candidates)?;
         self.providers.backlog.retain(|(from, _)| *from != customer);
-        let erasure = Erasure {
-            markers: Markers::of(customer),
-            id: None,
-            has_returned: false,
-        };
+        let erasure = Erasure { markers: Markers::of(customer), id: None, has_returned: false };
         self.erasures.insert(customer, erasure);
         Some(customer)
     }
 
     /// Follows a committed command, given with its encoding.
-    pub fn track_erasures(
-        &mut self,
-        (command, bytes): (&Command, &[u8]),
-        reply: &Reply,
-        state: &State,
-    ) {
+    pub fn track_erasures(&mut self, (command, bytes): (&Command, &[u8]), reply: &Reply, state: &State) {
         match command {
-            Command::Crm {
-                change: CrmChange::EraseOn(portion),
-                ..
-            } => {
+            Command::Crm { change: CrmChange::EraseOn(portion), .. } => {
                 return self.readers.expect_redaction(&portion.found);
             }
             // The cluster's own jobs bring no new data.
-            Command::Crm {
-                change: CrmChange::Sort { .. },
-                ..
-            } => return,
+            Command::Crm { change: CrmChange::Sort { .. }, .. } => return,
             _ => {}
         }
-        for erasure in self
-            .erasures
-            .values_mut()
-            .filter(|one| one.markers.are_in(bytes))
-        {
+        for erasure in self.erasures.values_mut().filter(|one| one.markers.are_in(bytes)) {
             if let Reply::Erasure { id } = reply {
                 erasure.id = Some(*id);
             } else if let Some(id) = erasure.id {
                 let is_deleted = state.erasures.get(&id).is_none_or(|row| row.is_card_gone);
                 // A refused conversation command stores nothing, not even an audit entry.
-                let is_void = matches!(
-                    (command, reply),
-                    (Command::Conversation { .. }, Reply::Refused(_))
-                );
+                let is_void = matches!((command, reply), (Command::Conversation { .. }, Reply::Refused(_)));
                 erasure.has_returned |= is_deleted && !is_void;
             }
         }
@@ -142,11 +111,7 @@ impl World {
         }
         let returned: Vec<bool> = self.erasures.values().map(|one| one.has_returned).collect();
         for has_returned in returned {
-            self.count(if has_returned {
-                "erasures superseded"
-            } else {
-                "erasures verified"
-            });
+            self.count(if has_returned { "erasures superseded" } else { "erasures verified" });
         }
     }
 
@@ -155,16 +120,11 @@ impl World {
         let node = self.nodes.get(&number)?;
         let mut memory = None;
         let why = self.erasures.iter().find_map(|(customer, erasure)| {
-            erasure
-                .id
-                .filter(|id| is_selected(*id) && !erasure.has_returned)?;
+            erasure.id.filter(|id| is_selected(*id) && !erasure.has_returned)?;
             let state = &node.life.as_ref()?.state;
             let memory = memory.get_or_insert_with(|| format!("{:?}", *state.read()));
             let place = erasure.markers.locate(&node.disk, memory)?;
-            Some(format!(
-                "{} remains on node {number} in {place}",
-                site::id(*customer)
-            ))
+            Some(format!("{} remains on node {number} in {place}", site::id(*customer)))
         })?;
         self.broken("erasure", why);
         Some(())

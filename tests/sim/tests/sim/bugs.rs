@@ -8,31 +8,18 @@ use std::process::Command;
 /// Number of seeds within which a bug must be found.
 const SEEDS: &str = "1000";
 /// The whole workspace: cargo reads the manifests of all its crates, whichever of them it builds.
-const SOURCES: [&str; 8] = [
-    "actors",
-    "admin-tui",
-    "cluster",
-    "node",
-    "tests",
-    "Cargo.lock",
-    "Cargo.toml",
-    "rust-toolchain.toml",
-];
+const SOURCES: [&str; 8] =
+    ["actors", "admin-tui", "cluster", "node", "tests", "Cargo.lock", "Cargo.toml", "rust-toolchain.toml"];
 
 fn repository() -> PathBuf {
     let own = Path::new(env!("CARGO_MANIFEST_DIR"));
-    own.join("../..")
-        .canonicalize()
-        .expect("the workspace exists")
+    own.join("../..").canonicalize().expect("the workspace exists")
 }
 
 fn run(command: &mut Command) -> (bool, String) {
     let output = command.output().expect("the program can be started");
     let text = [output.stdout, output.stderr].concat();
-    (
-        output.status.success(),
-        String::from_utf8_lossy(&text).into_owned(),
-    )
+    (output.status.success(), String::from_utf8_lossy(&text).into_owned())
 }
 
 /// Copies the sources of the simulator.
@@ -65,9 +52,7 @@ fn seek(program: &Path, breaks: &[&str]) -> Result<(String, String), String> {
     let found = said.lines().find_map(|line| {
         let (seed, broken) = line.strip_prefix("seed ")?.split_once(" breaks ")?;
         let (property, _) = broken.split_once(':')?;
-        breaks
-            .contains(&property)
-            .then(|| (seed.to_owned(), line.to_owned()))
+        breaks.contains(&property).then(|| (seed.to_owned(), line.to_owned()))
     });
     found.ok_or(said)
 }
@@ -95,19 +80,12 @@ fn find(patch: &Path, source: &Path, target: &Path) -> Result<String, String> {
     // and reports no error.
     apply.env("GIT_CEILING_DIRECTORIES", source.join(".."));
     let (applied, why) = run(&mut apply);
-    assert!(
-        applied,
-        "{} does not apply any more:\n{why}",
-        patch.display()
-    );
+    assert!(applied, "{} does not apply any more:\n{why}", patch.display());
     let program = build(source, target);
     let (seed, line) = seek(&program, &breaks)?;
     let (first, second) = (trace(&program, &seed), trace(&program, &seed));
     assert!(first == second, "{line}: two runs of the seed differ");
-    Ok(format!(
-        "{line} ({} lines, twice the same)",
-        first.lines().count()
-    ))
+    Ok(format!("{line} ({} lines, twice the same)", first.lines().count()))
 }
 
 /// The patches that `STROWGER_BUGS` names, or all.

@@ -11,21 +11,12 @@ use strowger_sim::{Outcome, Plan, run};
 
 /// A short run, also for an unoptimised build: less than a minute with faults.
 fn brief(seed: u64) -> Plan {
-    Plan {
-        busy_ms: 40_000,
-        ..Plan::voice(seed)
-    }
+    Plan { busy_ms: 40_000, ..Plan::voice(seed) }
 }
 
 /// A brief run with conversations, predictive pacing and erasures, which starts at this feature level.
 fn with_channels(seed: u64, first_level: u32) -> Plan {
-    Plan {
-        busy_ms: 50_000,
-        fault_every_ms: 15_000,
-        nodes: 3,
-        first_level,
-        ..Plan::with_channels(seed)
-    }
+    Plan { busy_ms: 50_000, fault_every_ms: 15_000, nodes: 3, first_level, ..Plan::with_channels(seed) }
 }
 
 /// Runs seeds on all processors. Returns the results in no particular order.
@@ -65,12 +56,8 @@ fn nothing_is_broken(outcomes: &[Outcome]) {
 
 #[test]
 fn the_same_seed_is_the_same_run_to_the_last_line() {
-    let plan = Plan {
-        busy_ms: 20_000,
-        fault_every_ms: 5_000,
-        whole_trace: true,
-        ..with_channels(1, FEATURE_LEVEL - 1)
-    };
+    let plan =
+        Plan { busy_ms: 20_000, fault_every_ms: 5_000, whole_trace: true, ..with_channels(1, FEATURE_LEVEL - 1) };
     let (first, second) = (run(plan.clone()), run(plan));
     let mut lines = first.trace.lines().zip(second.trace.lines());
     assert_eq!(lines.find(|(one, other)| one != other), None);
@@ -92,10 +79,7 @@ fn zones_fail_and_their_addresses_fail_back() {
     });
     nothing_is_broken(&outcomes);
     for activity in ["zone losses", "failbacks"] {
-        assert!(
-            outcomes.iter().any(|one| one.counts.contains_key(activity)),
-            "no {activity}"
-        );
+        assert!(outcomes.iter().any(|one| one.counts.contains_key(activity)), "no {activity}");
     }
 }
 
@@ -125,13 +109,8 @@ fn some_seeds_of_faults_break_nothing() {
         "upgrades",
     ] {
         // Any change to the simulator reshuffles the runs, so a rare activity may need further seeds.
-        while !outcomes
-            .iter()
-            .any(|one| one.counts.get(activity) > Some(&0))
-        {
-            let seed = spare_seeds
-                .next()
-                .unwrap_or_else(|| panic!("no {activity}"));
+        while !outcomes.iter().any(|one| one.counts.get(activity) > Some(&0)) {
+            let seed = spare_seeds.next().unwrap_or_else(|| panic!("no {activity}"));
             outcomes.push(run(with_channels(seed, FEATURE_LEVEL)));
             nothing_is_broken(&outcomes);
         }
@@ -143,10 +122,7 @@ fn some_seeds_of_faults_break_nothing() {
     assert!(sum(|outcome| outcome.talks) > 20, "people talk");
     assert!(sum(|outcome| outcome.faults) > 20, "things go wrong");
     assert!(sum(|outcome| outcome.elections) > 12, "leaders change");
-    assert!(
-        sum(|outcome| outcome.campaign_calls) > 0,
-        "one of these seeds has customers, and agents call them"
-    );
+    assert!(sum(|outcome| outcome.campaign_calls) > 0, "one of these seeds has customers, and agents call them");
 }
 
 #[test]
@@ -160,16 +136,8 @@ fn panics_and_read_errors_lose_nothing() {
         ..brief(seed)
     });
     nothing_is_broken(&outcomes);
-    for fault in [
-        "command panics",
-        "deadline panics",
-        "lone panics fenced",
-        "read errors",
-    ] {
-        assert!(
-            outcomes.iter().any(|one| one.counts.contains_key(fault)),
-            "no {fault}"
-        );
+    for fault in ["command panics", "deadline panics", "lone panics fenced", "read errors"] {
+        assert!(outcomes.iter().any(|one| one.counts.contains_key(fault)), "no {fault}");
     }
 }
 
@@ -192,11 +160,7 @@ fn every_refusal_of_a_phone_is_acknowledged_in_the_end() {
         lines.filter(|line| line.contains(text)).count()
     };
     assert!(lines("says Final(") > 0, "a refusal was lost");
-    assert_eq!(
-        lines("gives Final("),
-        0,
-        "no phone waits for its ACK in vain"
-    );
+    assert_eq!(lines("gives Final("), 0, "no phone waits for its ACK in vain");
 }
 
 #[test]
@@ -227,12 +191,7 @@ fn a_hundred_thousand_calls_lose_no_customer() {
             let seed = outcome.seed;
             println!(
                 "{seed} | {} | {} | {} | {} | {} | {}",
-                outcome.calls,
-                outcome.talks,
-                outcome.campaign_calls,
-                outcome.cases,
-                outcome.opt_outs,
-                outcome.faults
+                outcome.calls, outcome.talks, outcome.campaign_calls, outcome.cases, outcome.opt_outs, outcome.faults
             );
             if let Some((property, why)) = &outcome.broken {
                 panic!("make sim CUSTOMERS=1 SEED={seed} breaks {property}: {why}");
@@ -280,11 +239,7 @@ fn originated_calls_keep_ringing_across_failovers() {
         ..brief(seed)
     });
     nothing_is_broken(&outcomes);
-    assert!(
-        outcomes
-            .iter()
-            .any(|outcome| outcome.counts.contains_key("continued INVITEs"))
-    );
+    assert!(outcomes.iter().any(|outcome| outcome.counts.contains_key("continued INVITEs")));
 }
 
 #[test]
@@ -300,11 +255,6 @@ fn callers_outlast_lost_dialogs() {
     });
     nothing_is_broken(&outcomes);
     for activity in ["recovered legs", "rescued callers"] {
-        assert!(
-            outcomes
-                .iter()
-                .any(|outcome| outcome.counts.contains_key(activity)),
-            "no {activity}"
-        );
+        assert!(outcomes.iter().any(|outcome| outcome.counts.contains_key(activity)), "no {activity}");
     }
 }

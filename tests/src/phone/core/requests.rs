@@ -15,12 +15,7 @@ use crate::rtp::{Audio, Light};
 impl Core {
     /// Sends a REGISTER with these headers in the place of the phone's Contact, and once more with
     /// an answer if it is challenged.
-    pub fn register_as(
-        &self,
-        server: SocketAddr,
-        headers: &[(&str, &str)],
-        within: Duration,
-    ) -> Option<Message> {
+    pub fn register_as(&self, server: SocketAddr, headers: &[(&str, &str)], within: Duration) -> Option<Message> {
         let uri = format!("sip:{}", self.host(server));
         let mut request = self.request("REGISTER", &uri, server);
         request.headers.retain(|(name, _)| name != "Contact");
@@ -28,12 +23,7 @@ impl Core {
     }
 
     /// Sends a request, and once more with credentials if it is challenged. Returns the final response.
-    pub fn transact(
-        &self,
-        request: Message,
-        server: SocketAddr,
-        within: Duration,
-    ) -> Option<Message> {
+    pub fn transact(&self, request: Message, server: SocketAddr, within: Duration) -> Option<Message> {
         let answer = self.exchange(request.clone(), server, within)?;
         if answer.status() != Some(401) {
             return Some(answer);
@@ -71,24 +61,15 @@ impl Core {
 
     /// Asks for sound in this direction.
     pub fn reinvite(&self, call_id: &str, direction: &'static str) {
-        self.change(call_id, direction, |record| {
-            record.audio.description(direction, record.sdp_version)
-        });
+        self.change(call_id, direction, |record| record.audio.description(direction, record.sdp_version));
     }
 
     /// Asks for fax in the place of sound.
     pub fn offer_fax(&self, call_id: &str) {
-        self.change(call_id, "sendrecv", |record| {
-            fax_description(record.audio.address(), record.sdp_version)
-        });
+        self.change(call_id, "sendrecv", |record| fax_description(record.audio.address(), record.sdp_version));
     }
 
-    fn change(
-        &self,
-        call_id: &str,
-        direction: &'static str,
-        describe: impl FnOnce(&Record) -> String,
-    ) {
+    fn change(&self, call_id: &str, direction: &'static str, describe: impl FnOnce(&Record) -> String) {
         let mut state = self.lock();
         let Some(record) = state.calls.get_mut(call_id) else {
             return;

@@ -36,12 +36,7 @@ enum Hearing {
     Advert,
 }
 
-const ALL: [Hearing; 4] = [
-    Hearing::Greeting,
-    Hearing::Music,
-    Hearing::Words,
-    Hearing::Advert,
-];
+const ALL: [Hearing; 4] = [Hearing::Greeting, Hearing::Music, Hearing::Words, Hearing::Advert];
 
 impl Hearing {
     /// True if the audio was of this kind a moment ago: a certain tone, or none of the tones.
@@ -90,14 +85,12 @@ fn one(
     let offer = offer(device, phone.user(), round);
     let heard = call.audio();
     if matches!(hearing, Hearing::Words | Hearing::Advert) {
-        call.wait(DEADLINE, |_| Hearing::Music.is_heard(&heard))
-            .expect("music after the greeting");
+        call.wait(DEADLINE, |_| Hearing::Music.is_heard(&heard)).expect("music after the greeting");
     }
     if hearing == Hearing::Advert {
         heard.dial("2");
     }
-    call.wait(DEADLINE, |_| hearing.is_heard(&heard))
-        .unwrap_or_else(|| panic!("{hearing:?} is never heard"));
+    call.wait(DEADLINE, |_| hearing.is_heard(&heard)).unwrap_or_else(|| panic!("{hearing:?} is never heard"));
     // Answer at different points of the audio.
     std::thread::sleep(late);
     let still = hearing.is_heard(&heard);
@@ -167,9 +160,7 @@ fn bridge(rounds: usize) {
         });
         let callers: Vec<_> = callers.collect();
         let ended = callers.into_iter().map(|caller| caller.join());
-        ended
-            .flat_map(|calls| calls.expect("every caller is served"))
-            .collect()
+        ended.flat_map(|calls| calls.expect("every caller is served")).collect()
     });
 
     let mut kinds: BTreeMap<String, Vec<Bridged>> = BTreeMap::new();
@@ -182,10 +173,7 @@ fn bridge(rounds: usize) {
     for (kind, ones) in &kinds {
         let agent = ones.iter().map(|one| one.agent_ms).collect::<Vec<f64>>();
         let caller = ones.iter().map(|one| one.caller_ms).collect();
-        for (who, ms) in [
-            ("agent hears caller", agent),
-            ("caller hears agent", caller),
-        ] {
+        for (who, ms) in [("agent hears caller", agent), ("caller hears agent", caller)] {
             println!(
                 "  {kind:<18} {who}: p50 {:>5.1}, p99 {:>5.1}, max {:>5.1} ({} calls)",
                 quantile(&ms, 0.5),
@@ -198,18 +186,11 @@ fn bridge(rounds: usize) {
     assert_eq!(kinds.len(), ALL.len() + 1, "each was heard by somebody");
     for one in &all {
         let longest = one.agent_ms.max(one.caller_ms);
-        latency::record(
-            "two-way audio",
-            Duration::from_secs_f64(longest.max(0.0) / 1_000.0),
-            BROKEN,
-        );
+        latency::record("two-way audio", Duration::from_secs_f64(longest.max(0.0) / 1_000.0), BROKEN);
     }
-    let records = eventually(DEADLINE, "each call has its record", || {
-        api.cdrs().filter(|rows| rows.len() >= all.len())
-    });
-    let answered = records
-        .iter()
-        .filter(|row| row["disposition"] == "answered");
+    let records =
+        eventually(DEADLINE, "each call has its record", || api.cdrs().filter(|rows| rows.len() >= all.len()));
+    let answered = records.iter().filter(|row| row["disposition"] == "answered");
     assert_eq!((records.len(), answered.count()), (all.len(), all.len()));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
@@ -252,9 +233,7 @@ fn caller_answered_while_nodes_are_stopped_talks_afterwards() {
                 })
             })
             .collect();
-        eventually(DEADLINE, "all are offered", || {
-            (device.calls().len() == before + calls.len()).then_some(())
-        });
+        eventually(DEADLINE, "all are offered", || (device.calls().len() == before + calls.len()).then_some(()));
         // If two of three nodes are stopped, no node has a lease. The agents answer during that
         // time.
         for node in 1..=2 {
@@ -267,10 +246,7 @@ fn caller_answered_while_nodes_are_stopped_talks_afterwards() {
             cluster.signal(node, Signal::SIGCONT);
         }
         // If a node was declared down meanwhile, its callers are offered to an agent again.
-        device.set_policy(Policy::Answer {
-            after: Duration::ZERO,
-            talk: None,
-        });
+        device.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
         let began = Instant::now();
         for call in &calls {
             call.wait(DEADLINE, |_| call.audio().hears(AGENT_HZ))
@@ -287,9 +263,7 @@ fn caller_answered_while_nodes_are_stopped_talks_afterwards() {
         wait_ready(&api);
     }
     let wanted = 2 * callers.len();
-    let records = eventually(DEADLINE, "each call has its record", || {
-        api.cdrs().filter(|rows| rows.len() >= wanted)
-    });
+    let records = eventually(DEADLINE, "each call has its record", || api.cdrs().filter(|rows| rows.len() >= wanted));
     assert_eq!(records.len(), wanted);
     for record in &records {
         assert_eq!(record["disposition"], "answered", "{record:#}");

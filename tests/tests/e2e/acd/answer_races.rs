@@ -60,9 +60,7 @@ fn is_speech(call: &Call) -> bool {
     let tones = [MUSIC_HZ, SALES_HZ, AGENT_HZ, CALLER_HZ];
     samples.len() >= 2_400
         && loudest.is_some_and(|loudest| loudest > 1_000)
-        && tones
-            .iter()
-            .all(|&hz| tone::share(&samples, 8_000, hz) < 0.3)
+        && tones.iter().all(|&hz| tone::share(&samples, 8_000, hz) < 0.3)
 }
 
 fn wait_ready(api: &Api, how_many: usize) {
@@ -108,12 +106,7 @@ fn show(what: &str, mut times: Vec<Duration>) {
 
 /// The time from each message that satisfies `first` to the last of the next `count` messages
 /// that satisfy `then`.
-fn between(
-    seen: &[Sent],
-    first: impl Fn(&Sent) -> bool,
-    then: impl Fn(&Sent) -> bool,
-    count: usize,
-) -> Vec<Duration> {
+fn between(seen: &[Sent], first: impl Fn(&Sent) -> bool, then: impl Fn(&Sent) -> bool, count: usize) -> Vec<Duration> {
     let mut times = Vec::new();
     let mut rest = seen;
     while let Some(place) = rest.iter().position(&first) {
@@ -142,29 +135,19 @@ fn an_agent_is_told_whose_call_it_is_before_he_hears_the_caller() {
 
     let call = caller.call(cluster.service(0), "4010");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ))
-        .expect("the caller waits with music");
+    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ)).expect("the caller waits with music");
     let offer = agent.incoming(0, DEADLINE).expect("the call is offered");
     offer.answer();
     let answered = Instant::now();
-    offer
-        .wait(DEADLINE, |_| offer.audio().hears(SALES_HZ))
-        .expect("the agent is told whose call it is");
+    offer.wait(DEADLINE, |_| offer.audio().hears(SALES_HZ)).expect("the agent is told whose call it is");
     assert_eq!(agent_state(&api, "b1").as_deref(), Some("talking"));
     call.audio().forget();
-    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ))
-        .expect("the caller goes on hearing music");
-    offer
-        .wait(DEADLINE, |_| offer.audio().hears(CALLER_HZ))
-        .expect("then the agent hears the caller");
+    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ)).expect("the caller goes on hearing music");
+    offer.wait(DEADLINE, |_| offer.audio().hears(CALLER_HZ)).expect("then the agent hears the caller");
     let bridged = answered.elapsed();
-    call.wait(DEADLINE, |_| call.audio().hears(AGENT_HZ))
-        .expect("and the caller the agent");
+    call.wait(DEADLINE, |_| call.audio().hears(AGENT_HZ)).expect("and the caller the agent");
     println!("an announcement of {SALES_S} s: bridged after {bridged:?}");
-    assert!(
-        bridged >= Duration::from_secs(u64::from(SALES_S)),
-        "{bridged:?}"
-    );
+    assert!(bridged >= Duration::from_secs(u64::from(SALES_S)), "{bridged:?}");
     call.hang_up();
     offer.ended(DEADLINE).expect("the agent's leg ends too");
 
@@ -173,18 +156,10 @@ fn an_agent_is_told_whose_call_it_is_before_he_hears_the_caller() {
     let offer = agent.incoming(1, DEADLINE).expect("the call is offered");
     offer.answer();
     let answered = Instant::now();
-    offer
-        .wait(DEADLINE, |_| offer.audio().hears(SALES_HZ))
-        .expect("the agent is told whose call it is");
+    offer.wait(DEADLINE, |_| offer.audio().hears(SALES_HZ)).expect("the agent is told whose call it is");
     offer.audio().dial("1");
-    offer
-        .wait(DEADLINE, |_| offer.audio().hears(CALLER_HZ))
-        .expect("the agent hears the caller");
-    latency::record(
-        "bridged by key",
-        answered.elapsed(),
-        Duration::from_secs(SALES_S.into()),
-    );
+    offer.wait(DEADLINE, |_| offer.audio().hears(CALLER_HZ)).expect("the agent hears the caller");
+    latency::record("bridged by key", answered.elapsed(), Duration::from_secs(SALES_S.into()));
 
     println!("a caller who leaves in the announcement");
     offer.hang_up();
@@ -192,25 +167,17 @@ fn an_agent_is_told_whose_call_it_is_before_he_hears_the_caller() {
     let call = caller.call(cluster.service(4), "4010");
     let offer = agent.incoming(2, DEADLINE).expect("the call is offered");
     offer.answer();
-    offer
-        .wait(DEADLINE, |_| offer.audio().hears(SALES_HZ))
-        .expect("the agent is told whose call it is");
+    offer.wait(DEADLINE, |_| offer.audio().hears(SALES_HZ)).expect("the agent is told whose call it is");
     call.hang_up();
-    let ended = latency::measure(Duration::from_secs(2), "the offer ends", || {
-        offer.ended(Duration::ZERO)
-    });
+    let ended = latency::measure(Duration::from_secs(2), "the offer ends", || offer.ended(Duration::ZERO));
     assert!(ended.ended_by_peer);
-    let records = eventually(DEADLINE, "the records are there", || {
-        records_of(&api, "5550001").filter(|rows| rows.len() == 3)
-    });
+    let records =
+        eventually(DEADLINE, "the records are there", || records_of(&api, "5550001").filter(|rows| rows.len() == 3));
     let answered = |row: &Value| row["disposition"] == "answered" && !row["agent"].is_null();
     assert!(records.iter().all(answered), "{records:#?}");
     let talked = records.iter().filter_map(|row| row["talk_ms"].as_u64());
     let longest = talked.max().unwrap_or(0);
-    assert!(
-        longest >= 1_000 * u64::from(SALES_S),
-        "talk counts from the answer"
-    );
+    assert!(longest >= 1_000 * u64::from(SALES_S), "talk counts from the answer");
     wait_ready(&api, 7);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
@@ -254,9 +221,7 @@ fn phones_stop_ringing_when_caller_leaves_or_other_answers() {
             }
         }
         call.hang_up();
-        rung[round % 5]
-            .ended(DEADLINE)
-            .expect("the agent's leg ends");
+        rung[round % 5].ended(DEADLINE).expect("the agent's leg ends");
         wait_ready(&api, 7);
     }
     show("one of five answers, the others stop ringing", times);
@@ -282,10 +247,7 @@ fn phones_stop_ringing_when_caller_leaves_or_other_answers() {
                 4,
             );
             assert_eq!(times.len(), ROUNDS);
-            show(
-                "captured, from the answer to the last of four CANCELs",
-                times,
-            );
+            show("captured, from the answer to the last of four CANCELs", times);
         }
     }
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
@@ -321,50 +283,29 @@ fn agent_who_answers_too_late_hears_that_caller_left() {
     assert_eq!(records[0]["disposition"], "abandoned", "{records:#?}");
     assert!(records[0]["agent"].is_null(), "{records:#?}");
 
-    let next = one
-        .incoming(1, DEADLINE)
-        .expect("the next caller is offered");
+    let next = one.incoming(1, DEADLINE).expect("the next caller is offered");
     let began = next.view().began;
-    assert!(
-        began >= ended.expect("it ended"),
-        "not before that leg is over"
-    );
-    println!(
-        "the next caller rang {:?} later",
-        began - ended.expect("it ended")
-    );
+    assert!(began >= ended.expect("it ended"), "not before that leg is over");
+    println!("the next caller rang {:?} later", began - ended.expect("it ended"));
     next.answer();
-    next.wait(DEADLINE, |_| next.audio().hears(CALLER_HZ))
-        .expect("the agent hears him");
+    next.wait(DEADLINE, |_| next.audio().hears(CALLER_HZ)).expect("the agent hears him");
     waits.hang_up();
     next.ended(DEADLINE).expect("the agent's leg ends too");
     assert_eq!(figure(&api, "one", "missed"), Some(0));
     assert_eq!(figure(&api, "one", "answered"), Some(1));
     assert_eq!(figure(&api, "one", "abandoned"), Some(1));
     let agents = api.list("/v1/figures?of=agent").expect("the node answers");
-    let own = |row: &&Value| {
-        row["name"]
-            .as_str()
-            .is_some_and(|name| name.ends_with("r1"))
-    };
+    let own = |row: &&Value| row["name"].as_str().is_some_and(|name| name.ends_with("r1"));
     let r1 = agents.iter().find(own);
-    assert_eq!(
-        r1.map(|row| &row["missed"]),
-        Some(&Value::from(0)),
-        "{r1:?}"
-    );
+    assert_eq!(r1.map(|row| &row["missed"]), Some(&Value::from(0)), "{r1:?}");
 
     println!("four of five answer when the call is another's");
     let call = first.call(cluster.service(2), "4009");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    let rung = eventually(DEADLINE, "five phones ring", || {
-        Some(all.calls()).filter(|calls| calls.len() == 5)
-    });
+    let rung = eventually(DEADLINE, "five phones ring", || Some(all.calls()).filter(|calls| calls.len() == 5));
     rung[2].answer();
     for (place, other) in rung.iter().enumerate().filter(|(place, _)| *place != 2) {
-        other
-            .wait(DEADLINE, |_| is_speech(other))
-            .unwrap_or_else(|| panic!("agent {place} is told"));
+        other.wait(DEADLINE, |_| is_speech(other)).unwrap_or_else(|| panic!("agent {place} is told"));
         assert!(other.ended(DEADLINE).expect("and let go").ended_by_peer);
     }
     eventually(DEADLINE, "they are ready and the other talks", || {
@@ -373,8 +314,7 @@ fn agent_who_answers_too_late_hears_that_caller_left() {
         let count = |state: &str| all().filter(|agent| agent["state"] == state).count();
         ((count("ready"), count("talking")) == (4, 1)).then_some(())
     });
-    call.wait(DEADLINE, |_| call.audio().hears(AGENT_HZ))
-        .expect("the caller hears the one who was first");
+    call.wait(DEADLINE, |_| call.audio().hears(AGENT_HZ)).expect("the caller hears the one who was first");
     call.hang_up();
     rung[2].ended(DEADLINE).expect("the agent's leg ends too");
     assert_eq!(figure(&api, "all", "missed"), Some(0));
@@ -387,19 +327,11 @@ fn assert_one_outcome_per_offer(api: &Api, answered: usize) {
     let mut events = api.events("0").expect("the event stream opens");
     let (mut histories, mut ended) = (BTreeMap::<String, String>::new(), 0);
     while ended < RACES * RACERS {
-        let event = eventually(DEADLINE, "every call's events", || {
-            events.poll().expect("the stream stays open")
-        });
-        match event["type"]
-            .as_str()
-            .and_then(|kind| kind.strip_prefix("call."))
-        {
+        let event = eventually(DEADLINE, "every call's events", || events.poll().expect("the stream stays open"));
+        match event["type"].as_str().and_then(|kind| kind.strip_prefix("call.")) {
             Some("ended") => ended += 1,
             Some(step @ ("offered" | "missed" | "bridged")) => {
-                histories
-                    .entry(event["entity"].to_string())
-                    .or_default()
-                    .extend([step, " "]);
+                histories.entry(event["entity"].to_string()).or_default().extend([step, " "]);
             }
             _ => {}
         }
@@ -414,19 +346,9 @@ fn assert_one_outcome_per_offer(api: &Api, answered: usize) {
     }
     let steps: String = histories.into_values().collect();
     assert_eq!(steps.matches("bridged").count(), answered);
-    for (name, step) in [
-        ("offers", "offered"),
-        ("missed", "missed"),
-        ("answered", "bridged"),
-    ] {
-        let sum: u64 = (0..RACERS)
-            .filter_map(|n| figure(api, &format!("t{n}"), name))
-            .sum();
-        assert_eq!(
-            usize::try_from(sum),
-            Ok(steps.matches(step).count()),
-            "{name}"
-        );
+    for (name, step) in [("offers", "offered"), ("missed", "missed"), ("answered", "bridged")] {
+        let sum: u64 = (0..RACERS).filter_map(|n| figure(api, &format!("t{n}"), name)).sum();
+        assert_eq!(usize::try_from(sum), Ok(steps.matches(step).count()), "{name}");
     }
 }
 
@@ -471,10 +393,7 @@ fn answer_at_the_end_of_its_offer_has_one_outcome() {
             .enumerate()
             .map(|(n, offer)| {
                 let jitter = u64::try_from((race * RACERS + n) * 17 % 41).expect("small");
-                (
-                    offer.view().began + Duration::from_millis(765 + 6 * jitter),
-                    offer,
-                )
+                (offer.view().began + Duration::from_millis(765 + 6 * jitter), offer)
             })
             .collect();
         due.sort_by_key(|(at, _)| *at);

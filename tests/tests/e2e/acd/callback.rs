@@ -25,14 +25,11 @@ fn take(cluster: &Cluster, caller: &Phone) -> Value {
     let call = caller.call(cluster.service(0), "4008");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     let audio = call.audio();
-    call.wait(DEADLINE, |_| audio.hears(MUSIC_HZ))
-        .expect("music after the greeting");
+    call.wait(DEADLINE, |_| audio.hears(MUSIC_HZ)).expect("music after the greeting");
     audio.dial("1");
     let parted = call.ended(DEADLINE).expect("the exchange hangs up");
     assert!(parted.ended_by_peer);
-    eventually(DEADLINE, "the callback stands", || {
-        cluster.any_api().list("/v1/callbacks")?.first().cloned()
-    })
+    eventually(DEADLINE, "the callback stands", || cluster.any_api().list("/v1/callbacks")?.first().cloned())
 }
 
 /// An agent signs in by feature code.
@@ -57,19 +54,12 @@ fn caller_takes_callback_and_is_connected_to_free_agent() {
     assert_eq!(stands["number"], "1003", "{stands:#}");
 
     sign_in(&cluster, &agent);
-    let back = caller
-        .incoming(1, DEADLINE)
-        .expect("the customer is dialled");
+    let back = caller.incoming(1, DEADLINE).expect("the customer is dialled");
     back.answer();
-    let offer = agent
-        .incoming(1, DEADLINE)
-        .expect("the agent is offered him");
+    let offer = agent.incoming(1, DEADLINE).expect("the agent is offered him");
     offer.answer();
-    offer
-        .wait(DEADLINE, |_| offer.audio().hears(440))
-        .expect("the agent hears the customer");
-    back.wait(DEADLINE, |_| back.audio().hears(700))
-        .expect("the customer hears the agent");
+    offer.wait(DEADLINE, |_| offer.audio().hears(440)).expect("the agent hears the customer");
+    back.wait(DEADLINE, |_| back.audio().hears(700)).expect("the customer hears the agent");
     back.hang_up();
     offer.ended(DEADLINE).expect("the agent's leg ends too");
     let record = eventually(DEADLINE, "the record is there", || {
@@ -98,9 +88,7 @@ fn a_callback_is_taken_back_by_command_and_by_calling_again() {
     let stands = take(&cluster, &caller);
     let id = stands["id"].as_str().expect("an id").to_owned();
     sign_in(&cluster, &agent);
-    let back = caller
-        .incoming(1, DEADLINE)
-        .expect("the customer is dialled");
+    let back = caller.incoming(1, DEADLINE).expect("the customer is dialled");
     let (exit, ..) = cluster.command(&["callback", "cancel", &id]);
     assert_eq!(exit, 0);
     back.ended(DEADLINE).expect("his phone stops ringing");
@@ -128,19 +116,13 @@ fn a_callback_is_taken_back_by_command_and_by_calling_again() {
     });
     let (exit, ..) = cluster.command(&["agent", "ready", "a2"]);
     assert_eq!(exit, 0);
-    let offer = agent
-        .incoming(1, DEADLINE)
-        .expect("the agent is offered him");
+    let offer = agent.incoming(1, DEADLINE).expect("the agent is offered him");
     offer.answer();
-    offer
-        .wait(DEADLINE, |_| offer.audio().hears(440))
-        .expect("the agent hears the customer");
+    offer.wait(DEADLINE, |_| offer.audio().hears(440)).expect("the agent hears the customer");
     call.hang_up();
     offer.ended(DEADLINE).expect("the agent's leg ends too");
     take(&cluster, &caller);
-    let stands = eventually(DEADLINE, "the last callback stands", || {
-        api.list("/v1/callbacks")?.first().cloned()
-    });
+    let stands = eventually(DEADLINE, "the last callback stands", || api.list("/v1/callbacks")?.first().cloned());
     let id = stands["id"].as_str().expect("an id");
     let gone = api.delete(&format!("/v1/callbacks/{id}"));
     assert_eq!(gone.map(|answer| answer.status), Ok(200));
@@ -162,20 +144,13 @@ fn an_agent_is_rung_first_hears_it_ring_and_then_the_customer() {
     sign_in(&cluster, &agent);
 
     // First attempt: the agent hangs up before the customer answers.
-    let offer = agent
-        .incoming(1, DEADLINE)
-        .expect("the agent is asked first");
+    let offer = agent.incoming(1, DEADLINE).expect("the agent is asked first");
     assert_eq!(caller.calls().len(), 1, "the customer is not dialled yet");
     offer.answer();
-    let back = caller
-        .incoming(1, DEADLINE)
-        .expect("then the customer is dialled");
-    offer
-        .wait(DEADLINE, |_| offer.audio().hears(RINGING_HZ))
-        .expect("the agent hears it ring");
+    let back = caller.incoming(1, DEADLINE).expect("then the customer is dialled");
+    offer.wait(DEADLINE, |_| offer.audio().hears(RINGING_HZ)).expect("the agent hears it ring");
     offer.hang_up();
-    back.ended(DEADLINE)
-        .expect("the customer's phone stops ringing");
+    back.ended(DEADLINE).expect("the customer's phone stops ringing");
     let rests = eventually(DEADLINE, "the callback rests", || {
         let rows = api.list("/v1/callbacks")?;
         rows.into_iter().find(|row| row["state"] == "resting")
@@ -183,19 +158,12 @@ fn an_agent_is_rung_first_hears_it_ring_and_then_the_customer() {
     assert_eq!(rests["attempts"], 1, "{rests:#}");
 
     // Second attempt: both talk.
-    let offer = agent
-        .incoming(2, DEADLINE)
-        .expect("the agent is asked again");
+    let offer = agent.incoming(2, DEADLINE).expect("the agent is asked again");
     offer.answer();
-    let back = caller
-        .incoming(2, DEADLINE)
-        .expect("the customer is dialled again");
+    let back = caller.incoming(2, DEADLINE).expect("the customer is dialled again");
     back.answer();
-    offer
-        .wait(DEADLINE, |_| offer.audio().hears(440))
-        .expect("the agent hears the customer");
-    back.wait(DEADLINE, |_| back.audio().hears(700))
-        .expect("the customer hears the agent");
+    offer.wait(DEADLINE, |_| offer.audio().hears(440)).expect("the agent hears the customer");
+    back.wait(DEADLINE, |_| back.audio().hears(700)).expect("the customer hears the agent");
     back.hang_up();
     offer.ended(DEADLINE).expect("the agent's leg ends too");
     let records = eventually(DEADLINE, "both attempts are recorded", || {
@@ -206,10 +174,7 @@ fn an_agent_is_rung_first_hears_it_ring_and_then_the_customer() {
     assert_eq!(records[0]["disposition"], "no_answer", "{:#}", records[0]);
     for record in &records {
         // The customer has not called, but was called.
-        assert_eq!(
-            (&record["from"], &record["to"]),
-            (&stands["to"], &stands["number"])
-        );
+        assert_eq!((&record["from"], &record["to"]), (&stands["to"], &stands["number"]));
     }
     assert_eq!(records[1]["disposition"], "answered", "{:#}", records[1]);
     assert_eq!(records[1]["agent"], "a2", "{:#}", records[1]);

@@ -42,9 +42,7 @@ fn agent(cluster: &Cluster, id: &str) -> Option<Value> {
 }
 
 fn wait_state(cluster: &Cluster, id: &str, state: &str) -> Value {
-    eventually(DEADLINE, &format!("{id} is {state}"), || {
-        agent(cluster, id).filter(|agent| agent["state"] == state)
-    })
+    eventually(DEADLINE, &format!("{id} is {state}"), || agent(cluster, id).filter(|agent| agent["state"] == state))
 }
 
 fn command(cluster: &Cluster, arguments: &[&str]) {
@@ -63,22 +61,14 @@ fn feature_code(phone: &Phone, server: SocketAddr, code: &str) {
 fn wait_in_queue(cluster: &Cluster, phone: &Phone, at: usize) -> Call {
     let call = phone.call(cluster.service(at), "4008");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ))
-        .expect("the caller hears music");
+    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ)).expect("the caller hears music");
     call
 }
 
 fn places(cluster: &Cluster) -> Vec<(String, u64)> {
     let calls = cluster.any_api().list("/v1/calls").unwrap_or_default();
-    let mut places: Vec<(String, u64)> = calls
-        .iter()
-        .filter_map(|call| {
-            Some((
-                call["from"].as_str()?.to_owned(),
-                call["position"].as_u64()?,
-            ))
-        })
-        .collect();
+    let mut places: Vec<(String, u64)> =
+        calls.iter().filter_map(|call| Some((call["from"].as_str()?.to_owned(), call["position"].as_u64()?))).collect();
     places.sort_by_key(|(_, place)| *place);
     places
 }
@@ -87,21 +77,13 @@ fn places(cluster: &Cluster) -> Vec<(String, u64)> {
 fn alarms(cluster: &Cluster) -> Option<Vec<Value>> {
     let overview = cluster.any_api().get("/v1/overview").ok()?.json;
     let alarms = overview["alarms"].as_array()?;
-    Some(
-        alarms
-            .iter()
-            .filter(|alarm| alarm["code"] == CODE)
-            .cloned()
-            .collect(),
-    )
+    Some(alarms.iter().filter(|alarm| alarm["code"] == CODE).cloned().collect())
 }
 
 /// Checks that the alarm is gone everywhere. There may be others, since callers wait and no
 /// agent is free.
 fn is_quiet(cluster: &Cluster) {
-    eventually(DEADLINE, "the alarm is over", || {
-        alarms(cluster)?.is_empty().then_some(())
-    });
+    eventually(DEADLINE, "the alarm is over", || alarms(cluster)?.is_empty().then_some(()));
     eventually(DEADLINE, "no check names it", || {
         let (_, out, _) = cluster.command(&["doctor"]);
         (!out.contains(CODE)).then_some(())
@@ -110,9 +92,7 @@ fn is_quiet(cluster: &Cluster) {
 
 /// Checks that the alarm names the agent, over HTTP and on the command line.
 fn is_alarmed(cluster: &Cluster) {
-    let all = eventually(DEADLINE, "there is an alarm", || {
-        alarms(cluster).filter(|all| !all.is_empty())
-    });
+    let all = eventually(DEADLINE, "there is an alarm", || alarms(cluster).filter(|all| !all.is_empty()));
     assert_eq!(all.len(), 1, "{all:#?}");
     let what = all[0]["what"].as_str().unwrap_or_default();
     assert!(what.contains("a1") && what.contains("missed 2"), "{what}");
@@ -124,9 +104,7 @@ fn is_alarmed(cluster: &Cluster) {
 fn miss_two(agent_phone: &Phone, from: usize) -> Vec<String> {
     (from..from + 2)
         .map(|n| {
-            let offer = agent_phone
-                .incoming(n, DEADLINE)
-                .expect("a call is offered");
+            let offer = agent_phone.incoming(n, DEADLINE).expect("a call is offered");
             let view = offer.ended(DEADLINE).expect("it rings out");
             assert!(view.ended_by_peer, "{view:?}");
             view.peer
@@ -154,29 +132,19 @@ fn agent_who_misses_offers_is_paused_and_returns_by_one_key() {
     let standing = [("5550010".to_owned(), 1), ("5550020".to_owned(), 2)];
     command(&cluster, &["agent", "sign-in", "a1"]);
     let missed = miss_two(&first, 0);
-    assert_eq!(
-        missed,
-        ["5550010", "5550020"],
-        "who was missed is passed over for the other"
-    );
+    assert_eq!(missed, ["5550010", "5550020"], "who was missed is passed over for the other");
     let shown = wait_state(&cluster, "a1", "paused");
     assert_eq!(shown["reason"], "missed 2", "{shown:#}");
     assert_eq!(places(&cluster), standing, "the callers keep their places");
     for call in [&x_call, &y_call] {
         call.audio().forget();
-        call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ))
-            .expect("the caller hears music still");
+        call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ)).expect("the caller hears music still");
     }
 
     println!("supervisors are told: over HTTP, on the console, by the command line, by event");
     is_alarmed(&cluster);
-    let text = console.wait(DEADLINE, |text| {
-        text.contains("a1 was set to Not ready: missed 2")
-    });
-    println!(
-        "{}",
-        text.unwrap_or_else(|| panic!("the console:\n{}", console.text()))
-    );
+    let text = console.wait(DEADLINE, |text| text.contains("a1 was set to Not ready: missed 2"));
+    println!("{}", text.unwrap_or_else(|| panic!("the console:\n{}", console.text())));
     let event = eventually(DEADLINE, "there is an event", || {
         while let Ok(Some(event)) = events.poll() {
             if event["type"] == "agent.missed" {
@@ -185,20 +153,14 @@ fn agent_who_misses_offers_is_paused_and_returns_by_one_key() {
         }
         None
     });
-    assert_eq!(
-        (&event["entity"], &event["missed"]),
-        (&"a1".into(), &2.into()),
-        "{event:#}"
-    );
+    assert_eq!((&event["entity"], &event["missed"]), (&"a1".into(), &2.into()), "{event:#}");
 
     println!("the leader dies: pause, alarm and places stand");
     let leader = cluster.leader();
     cluster.kill(leader);
     let shown = wait_state(&cluster, "a1", "paused");
     assert_eq!(shown["reason"], "missed 2", "{shown:#}");
-    eventually(DEADLINE, "there is the alarm of the agent", || {
-        (alarms(&cluster)?.len() == 1).then_some(())
-    });
+    eventually(DEADLINE, "there is the alarm of the agent", || (alarms(&cluster)?.len() == 1).then_some(()));
     assert_eq!(places(&cluster), standing, "the callers keep their places");
     let rung = first.calls().len();
     std::thread::sleep(QUIET);
@@ -213,36 +175,21 @@ fn agent_who_misses_offers_is_paused_and_returns_by_one_key() {
 
     println!("missed once more: he is offered to another, and not to the first again");
     command(&cluster, &["agent", "sign-in", "a2"]);
-    let to_second = second
-        .incoming(0, DEADLINE)
-        .expect("offered to the other agent");
+    let to_second = second.incoming(0, DEADLINE).expect("offered to the other agent");
     // The second agent was free when the second caller's turn came; the first caller follows.
     offer.ended(DEADLINE).expect("it rings out");
     to_second.answer();
-    to_second
-        .wait(DEADLINE, |_| to_second.audio().hears(520))
-        .expect("the second agent talks with the second caller");
+    to_second.wait(DEADLINE, |_| to_second.audio().hears(520)).expect("the second agent talks with the second caller");
     to_second.hang_up();
     y_call.ended(DEADLINE).expect("that call is over");
-    let to_second = second
-        .incoming(1, DEADLINE)
-        .expect("the first caller comes to the second agent");
+    let to_second = second.incoming(1, DEADLINE).expect("the first caller comes to the second agent");
     assert_eq!(to_second.view().peer, "5550010");
-    assert_eq!(
-        first.calls().len(),
-        rung + 2,
-        "who missed him is passed over"
-    );
+    assert_eq!(first.calls().len(), rung + 2, "who missed him is passed over");
     to_second.answer();
-    x_call
-        .wait(DEADLINE, |_| x_call.audio().hears(700))
-        .expect("the first caller talks with the second agent");
+    x_call.wait(DEADLINE, |_| x_call.audio().hears(700)).expect("the first caller talks with the second agent");
     to_second.hang_up();
     x_call.ended(DEADLINE).expect("that call is over");
-    let figures = cluster
-        .any_api()
-        .list("/v1/figures")
-        .expect("a node answers");
+    let figures = cluster.any_api().list("/v1/figures").expect("a node answers");
     assert_eq!(figures[0]["missed"], 3, "{:#}", figures[0]);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

@@ -23,9 +23,7 @@ fn start() -> Cluster {
         let text = std::fs::read_to_string(&file).expect("the site is there");
         let all = "queues = [\"main\", \"forgetful\", \"brief\"]";
         let mut text = text.replace("queues = [\"main\"]", all);
-        for (number, queue, keeps_s) in
-            [("4009", "forgetful", 0), ("4010", "brief", BRIEF.as_secs())]
-        {
+        for (number, queue, keeps_s) in [("4009", "forgetful", 0), ("4010", "brief", BRIEF.as_secs())] {
             text.push_str(&format!(
                 "\n[[number]]\nnumber = \"{number}\"\ntarget = \"queue:{queue}\"\npublic = true\n\
                  \n[[queue]]\nname = \"{queue}\"\nwrap_s = 0\nring_s = 30\nmusic = \"hold.wav\"\n\
@@ -50,16 +48,11 @@ struct Cast {
 
 impl Cast {
     fn new(cluster: &Cluster) -> Self {
-        let phone = |last, user: &str, password: &str, hz| {
-            Phone::new(IpAddr::from([127, 0, 0, last]), user, password, hz)
-        };
+        let phone =
+            |last, user: &str, password: &str, hz| Phone::new(IpAddr::from([127, 0, 0, last]), user, password, hz);
         let agent = phone(81, "1001", &cluster.password("1001"), AGENT_HZ);
         assert_eq!(agent.register(cluster.service(0), 600), Some(200));
-        Self {
-            a: phone(82, A, "", 440),
-            b: phone(83, B, "", 620),
-            agent,
-        }
+        Self { a: phone(82, A, "", 440), b: phone(83, B, "", 620), agent }
     }
 
     /// The agent signs in and serves both callers. Returns their numbers in order.
@@ -69,16 +62,11 @@ impl Cast {
         assert_eq!(code, 0, "{err}");
         let mut served = Vec::new();
         for n in 0..2 {
-            let offer = self
-                .agent
-                .incoming(before + n, DEADLINE)
-                .expect("the next caller is offered");
+            let offer = self.agent.incoming(before + n, DEADLINE).expect("the next caller is offered");
             offer.answer();
             let peer = offer.view().peer;
             let hz = if peer == A { 440 } else { 620 };
-            offer
-                .wait(DEADLINE, |_| offer.audio().hears(hz))
-                .expect("the agent hears the caller");
+            offer.wait(DEADLINE, |_| offer.audio().hears(hz)).expect("the agent hears the caller");
             served.push(peer);
             offer.hang_up();
         }
@@ -95,17 +83,14 @@ fn position(cluster: &Cluster, from: &str) -> Option<u64> {
 }
 
 fn wait_position(cluster: &Cluster, from: &str, place: Option<u64>) {
-    eventually(DEADLINE, &format!("{from} stands at {place:?}"), || {
-        (position(cluster, from) == place).then_some(())
-    });
+    eventually(DEADLINE, &format!("{from} stands at {place:?}"), || (position(cluster, from) == place).then_some(()));
 }
 
 /// Calls `number` through service address `at`, and waits until the music plays.
 fn call(cluster: &Cluster, phone: &Phone, at: usize, number: &str) -> Call {
     let call = phone.call(cluster.service(at), number);
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ))
-        .expect("the caller hears music");
+    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ)).expect("the caller hears music");
     call
 }
 
@@ -127,21 +112,14 @@ fn redial(
     between(cluster);
     let back = call(cluster, &cast.a, again, number);
     let places = [A, B].map(|from| position(cluster, from));
-    println!(
-        "  A called again: A stands at {:?}, B at {:?}",
-        places[0], places[1]
-    );
+    println!("  A called again: A stands at {:?}, B at {:?}", places[0], places[1]);
     let served = cast.serve(cluster);
     for one in [stays, back] {
         let view = one.ended(DEADLINE).expect("served and hung up on");
         assert!(view.ended_by_peer, "{view:?}");
     }
     // The positions shown and the order of service must agree.
-    let expected = if places[0] < places[1] {
-        [A, B]
-    } else {
-        [B, A]
-    };
+    let expected = if places[0] < places[1] { [A, B] } else { [B, A] };
     assert_eq!(served, expected, "{places:?}");
     served
 }
@@ -190,8 +168,7 @@ fn kept_position_outlives_its_node() {
     let victim = cluster.leader();
     let of = |cluster: &Cluster, own: bool| {
         let mut all = 0..6;
-        all.find(|at| (cluster.holder(cluster.service(*at)) == victim) == own)
-            .expect("each node holds addresses")
+        all.find(|at| (cluster.holder(cluster.service(*at)) == victim) == own).expect("each node holds addresses")
     };
 
     println!("A hangs up, and the node, the leader, is killed");
@@ -216,9 +193,7 @@ fn kept_position_outlives_its_node() {
     wait_position(&cluster, B, Some(2));
     waits.audio().forget();
     cluster.kill(victim);
-    waits
-        .wait(DEADLINE, |_| waits.audio().hears(MUSIC_HZ))
-        .expect("A hears music still");
+    waits.wait(DEADLINE, |_| waits.audio().hears(MUSIC_HZ)).expect("A hears music still");
     waits.hang_up();
     wait_position(&cluster, B, Some(1));
     let back = call(&cluster, &cast.a, other, "4008");
@@ -228,9 +203,6 @@ fn kept_position_outlives_its_node() {
     for one in [stays, back] {
         one.ended(DEADLINE).expect("served and hung up on");
     }
-    assert_eq!(
-        dispositions(&cluster, A, 4),
-        ["abandoned", "answered", "abandoned", "answered"]
-    );
+    assert_eq!(dispositions(&cluster, A, 4), ["abandoned", "answered", "abandoned", "answered"]);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

@@ -53,10 +53,7 @@ fn callers(cluster: &Cluster, load: &Load) -> Vec<Running> {
             // The demo trusts this address, so one source may send more than a phone would.
             let from = SocketAddr::new(address("127.0.0.1:1").ip(), 6_092 + queue);
             Sipp::new("call", from)
-                .to(
-                    cluster.service(usize::from(queue)),
-                    &format!("400{}", queue + 1),
-                )
+                .to(cluster.service(usize::from(queue)), &format!("400{}", queue + 1))
                 .rows((1..=load.calls).map(|n| format!("c{queue}{n:05};0")))
                 .calls(load.calls, 50)
                 .together(load.together)
@@ -73,17 +70,10 @@ fn kill_in_turn(cluster: &mut Cluster, load: &Load) -> Vec<f64> {
     for turn in 0..load.kills {
         std::thread::sleep(load.pause);
         let leader = cluster.leader();
-        let victim = if turn % 2 == 0 {
-            leader
-        } else {
-            leader % 3 + 1
-        };
+        let victim = if turn % 2 == 0 { leader } else { leader % 3 + 1 };
         cluster.kill(victim);
         kills.push(seconds_now());
-        println!(
-            "killed node {victim}{}",
-            if victim == leader { ", the leader" } else { "" }
-        );
+        println!("killed node {victim}{}", if victim == leader { ", the leader" } else { "" });
         std::thread::sleep(Duration::from_secs(3));
         cluster.restart(victim);
     }
@@ -96,11 +86,9 @@ fn overlaps(records: &[Value]) -> Vec<String> {
     for record in records {
         let call = record["call"].as_str().unwrap_or_default();
         for leg in answered_out(record) {
-            if let (Some(agent), Some(from), Some(to)) = (
-                leg["party"].as_str(),
-                leg["answered_at"].as_str(),
-                leg["ended_at"].as_str(),
-            ) {
+            if let (Some(agent), Some(from), Some(to)) =
+                (leg["party"].as_str(), leg["answered_at"].as_str(), leg["ended_at"].as_str())
+            {
                 talks.entry(agent).or_default().push((from, to, call));
             }
         }
@@ -112,9 +100,7 @@ fn overlaps(records: &[Value]) -> Vec<String> {
             if let [(_, ended, one), (began, _, other)] = pair
                 && began < ended
             {
-                found.push(format!(
-                    "{agent}: {one} ends {ended}, {other} begins {began}"
-                ));
+                found.push(format!("{agent}: {one} ends {ended}, {other} begins {began}"));
             }
         }
     }
@@ -129,9 +115,7 @@ fn answered_out(record: &Value) -> impl Iterator<Item = &Value> {
 
 /// Calls answered by more than one agent.
 fn shared(records: &[Value]) -> Vec<&Value> {
-    let twice = records
-        .iter()
-        .filter(|record| answered_out(record).count() > 1);
+    let twice = records.iter().filter(|record| answered_out(record).count() > 1);
     twice.collect()
 }
 
@@ -142,14 +126,7 @@ fn figures_add_up(cluster: &Cluster, records: &[Value]) {
         let row = figures.iter().find(|row| row["name"] == queue);
         let row = row.unwrap_or_else(|| panic!("{queue} has figures"));
         let value = |name: &str| row[name].as_u64().expect("a number");
-        let parts = [
-            "answered",
-            "abandoned",
-            "overflowed",
-            "callback_taken",
-            "node_lost",
-            "waiting",
-        ];
+        let parts = ["answered", "abandoned", "overflowed", "callback_taken", "node_lost", "waiting"];
         println!(
             "{queue}: offered {}, answered {}, abandoned {}, node_lost {}, waited p90 {} ms",
             value("offered"),
@@ -161,35 +138,20 @@ fn figures_add_up(cluster: &Cluster, records: &[Value]) {
         let sum: u64 = parts.iter().map(|name| value(name)).sum();
         assert_eq!(value("offered"), sum, "{row:#}");
         // A caller whose agent's phone dies in the talk waits again, and is answered twice.
-        let counted = records
-            .iter()
-            .filter_map(|record| record["counted"].as_array());
+        let counted = records.iter().filter_map(|record| record["counted"].as_array());
         let answered = counted.flatten().filter(|fact| {
             let figures = fact["figures"].as_array();
-            let is_answer =
-                figures.is_some_and(|names| names.iter().any(|name| name == "answered"));
+            let is_answer = figures.is_some_and(|names| names.iter().any(|name| name == "answered"));
             is_answer && fact["queue"] == queue
         });
-        assert_eq!(
-            value("answered"),
-            answered.count() as u64,
-            "{queue}: the records tell the same"
-        );
+        assert_eq!(value("answered"), answered.count() as u64, "{queue}: the records tell the same");
     }
 }
 
 /// Prints how long free agents waited for the next caller, with those after a kill apart.
 fn print_gaps(agent_calls: &AgentCalls, kills: &[f64]) {
-    let disturbed = |at: f64| {
-        kills
-            .iter()
-            .any(|kill| (0.0..AFTERMATH_S).contains(&(at - kill)))
-    };
-    let (after, quiet): (Vec<Gap>, Vec<Gap>) = agent_calls
-        .gaps
-        .iter()
-        .copied()
-        .partition(|gap| disturbed(gap.at));
+    let disturbed = |at: f64| kills.iter().any(|kill| (0.0..AFTERMATH_S).contains(&(at - kill)));
+    let (after, quiet): (Vec<Gap>, Vec<Gap>) = agent_calls.gaps.iter().copied().partition(|gap| disturbed(gap.at));
     for (what, gaps) in [("otherwise", quiet), ("within 2 s of a kill", after)] {
         let ms: Vec<f64> = gaps.iter().map(|gap| gap.seconds * 1_000.0).collect();
         println!(
@@ -205,9 +167,7 @@ fn print_gaps(agent_calls: &AgentCalls, kills: &[f64]) {
 fn centre(load: &Load) {
     let _turn = turn_at_full_load();
     let mut cluster = Cluster::start("centre.toml");
-    eventually(DEADLINE, "fifty agents are ready", || {
-        (agents_in(&cluster, "ready")? == AGENTS).then_some(())
-    });
+    eventually(DEADLINE, "fifty agents are ready", || (agents_in(&cluster, "ready")? == AGENTS).then_some(()));
     let agents = Sipp::new("answer", address("127.0.0.60:6060"))
         .pause(load.talk)
         .calls(1_000_000, 10)
@@ -220,13 +180,9 @@ fn centre(load: &Load) {
     let total = u64::from(load.calls) * 4;
     let made = || {
         let counts = running.iter().map(Running::counts);
-        counts.fold((0, 0), |(created, over), one| {
-            (created + one.created, over + one.successful + one.failed)
-        })
+        counts.fold((0, 0), |(created, over), one| (created + one.created, over + one.successful + one.failed))
     };
-    let all_made = within_time(Duration::from_secs(500), || {
-        (made().0 >= total).then_some(())
-    });
+    let all_made = within_time(Duration::from_secs(500), || (made().0 >= total).then_some(()));
     assert!(all_made.is_some(), "callers: {:?}", made());
     let left = || cluster.any_api().list("/v1/calls");
     let over = within_time(Duration::from_secs(60), || left()?.is_empty().then_some(()));
@@ -234,12 +190,7 @@ fn centre(load: &Load) {
         let devices = running.iter().chain([&agents]);
         devices.flat_map(Running::given_up).collect::<Vec<_>>()
     };
-    assert!(
-        over.is_some(),
-        "who waits or talks still: {:#?}, and whom SIPp gave up: {:#?}",
-        left(),
-        given_up()
-    );
+    assert!(over.is_some(), "who waits or talks still: {:#?}, and whom SIPp gave up: {:#?}", left(), given_up());
     let _ = within_time(PATIENCE, || (made().1 >= total).then_some(()));
     for (queue, callers) in QUEUES.iter().zip(&running) {
         let counts = callers.counts();
@@ -252,9 +203,7 @@ fn centre(load: &Load) {
     }
     drop(running);
 
-    eventually(DEADLINE, "every agent is ready again", || {
-        (agents_in(&cluster, "ready")? == AGENTS).then_some(())
-    });
+    eventually(DEADLINE, "every agent is ready again", || (agents_in(&cluster, "ready")? == AGENTS).then_some(()));
     let records = cluster.any_api().cdrs().expect("a node answers");
     let mut by_call: BTreeMap<&str, usize> = BTreeMap::new();
     let mut by_disposition: BTreeMap<&str, usize> = BTreeMap::new();
@@ -276,11 +225,8 @@ fn centre(load: &Load) {
     print_gaps(&agent_calls, &kills);
     // If an agent's node died, the phone learns of the call's end from another node, perhaps after
     // the next call.
-    let (told, double): (Vec<_>, Vec<_>) = agent_calls.doubles.iter().partition(|one| {
-        kills
-            .iter()
-            .any(|at| (0.0..AFTERMATH_S).contains(&(one.at - at)))
-    });
+    let (told, double): (Vec<_>, Vec<_>) =
+        agent_calls.doubles.iter().partition(|one| kills.iter().any(|at| (0.0..AFTERMATH_S).contains(&(one.at - at))));
     println!(
         "{} offers; second calls at an agent's phone: {}, and {} while the end of a call lost \
          with its node was under way",

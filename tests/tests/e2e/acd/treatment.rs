@@ -21,9 +21,7 @@ fn is_speech(samples: &[i16], tones: [u32; 2]) -> bool {
     }
     let loudest = samples.iter().map(|sample| sample.unsigned_abs()).max();
     loudest.is_some_and(|loudest| loudest > 1_000)
-        && tones
-            .iter()
-            .all(|&hz| tone::share(samples, 8_000, hz) < TONE_SHARE_MAX)
+        && tones.iter().all(|&hz| tone::share(samples, 8_000, hz) < TONE_SHARE_MAX)
 }
 
 #[test]
@@ -44,39 +42,26 @@ fn waiting_caller_hears_position_and_leaves_by_key() {
     let call = caller.call(cluster.service(0), "4008");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     let audio = call.audio();
-    call.wait(DEADLINE, |_| audio.hears(MUSIC_HZ))
-        .expect("music after the greeting");
+    call.wait(DEADLINE, |_| audio.hears(MUSIC_HZ)).expect("music after the greeting");
     let began = Instant::now();
     audio.forget();
-    call.wait(DEADLINE, |_| {
-        is_speech(&audio.heard(GLANCE), [MUSIC_HZ, ADVERT_HZ])
-    })
-    .expect("after 5 s somebody says where he stands");
-    println!(
-        "he was told his place after {} ms",
-        began.elapsed().as_millis()
-    );
+    call.wait(DEADLINE, |_| is_speech(&audio.heard(GLANCE), [MUSIC_HZ, ADVERT_HZ]))
+        .expect("after 5 s somebody says where he stands");
+    println!("he was told his place after {} ms", began.elapsed().as_millis());
     assert!(began.elapsed() >= Duration::from_secs(2), "not at once");
     audio.forget();
-    call.wait(DEADLINE, |_| audio.hears(MUSIC_HZ))
-        .expect("then the music goes on");
+    call.wait(DEADLINE, |_| audio.hears(MUSIC_HZ)).expect("then the music goes on");
 
     audio.dial("2");
-    call.wait(DEADLINE, |_| audio.hears(ADVERT_HZ))
-        .expect("the advert on request");
+    call.wait(DEADLINE, |_| audio.hears(ADVERT_HZ)).expect("the advert on request");
     let place = |queue: &str| {
         let calls = api.list("/v1/calls")?;
         let own = calls.iter().find(|one| one["from"] == "5550001")?;
-        (own["queue"] == queue)
-            .then(|| own["position"].as_u64())
-            .flatten()
+        (own["queue"] == queue).then(|| own["position"].as_u64()).flatten()
     };
     assert_eq!(place("main"), Some(1), "the place is kept");
     // The other way in which phones report a key press.
-    assert_eq!(
-        call.info("application/dtmf-relay", "Signal=2\r\nDuration=160\r\n"),
-        Some(200)
-    );
+    assert_eq!(call.info("application/dtmf-relay", "Signal=2\r\nDuration=160\r\n"), Some(200));
     audio.dial("0");
     eventually(DEADLINE, "he waits in the other queue", || place("second"));
     call.hang_up();

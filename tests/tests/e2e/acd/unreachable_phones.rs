@@ -35,9 +35,7 @@ fn agent(cluster: &Cluster, id: &str) -> Option<Value> {
 }
 
 fn wait_state(cluster: &Cluster, id: &str, state: &str) -> Value {
-    eventually(DEADLINE, &format!("{id} is {state}"), || {
-        agent(cluster, id).filter(|agent| agent["state"] == state)
-    })
+    eventually(DEADLINE, &format!("{id} is {state}"), || agent(cluster, id).filter(|agent| agent["state"] == state))
 }
 
 fn command(cluster: &Cluster, arguments: &[&str]) {
@@ -77,8 +75,7 @@ fn agent_with_silent_phone_gets_no_offers_until_it_answers() {
     let caller = Phone::new(address, "5550005", "", 440);
     let call = caller.call(cluster.service(4), "4008");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ))
-        .expect("the caller waits");
+    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ)).expect("the caller waits");
     std::thread::sleep(Duration::from_secs(1));
     let offers = || {
         let rows = cluster.any_api().list("/v1/figures")?;
@@ -90,9 +87,7 @@ fn agent_with_silent_phone_gets_no_offers_until_it_answers() {
 
     // The second agent signs in and is paused: suitable, but not available.
     command(&cluster, &["agent", "sign-in", "a2"]);
-    let rung = phones[1]
-        .incoming(0, DEADLINE)
-        .expect("the next is offered");
+    let rung = phones[1].incoming(0, DEADLINE).expect("the next is offered");
     wait_state(&cluster, "a2", "offered");
     rung.hang_up();
     command(&cluster, &["agent", "pause", "a2"]);
@@ -100,14 +95,10 @@ fn agent_with_silent_phone_gets_no_offers_until_it_answers() {
 
     phones[0].set_policy(Policy::Ring);
     let speaks = Instant::now();
-    let offer = phones[0]
-        .incoming(0, DEADLINE)
-        .expect("offered to him at once");
+    let offer = phones[0].incoming(0, DEADLINE).expect("offered to him at once");
     println!("it answers again: offered after {:?}", speaks.elapsed());
     offer.answer();
-    offer
-        .wait(DEADLINE, |_| offer.audio().hears(440))
-        .expect("the agent hears the caller");
+    offer.wait(DEADLINE, |_| offer.audio().hears(440)).expect("the agent hears the caller");
     wait_state(&cluster, "a1", "talking");
 
     let calls = cluster.any_api().list("/v1/calls").expect("a list");
@@ -123,10 +114,7 @@ fn agent_with_silent_phone_gets_no_offers_until_it_answers() {
         assert!(index.is_some_and(|index| index > 0), "{one:#}");
         assert_eq!(one["unfit"], 1, "{one:#}");
         let excluded = names(&one["excluded"], "agent");
-        assert!(
-            excluded.iter().any(|agent| agent.ends_with("a3")),
-            "{one:#}"
-        );
+        assert!(excluded.iter().any(|agent| agent.ends_with("a3")), "{one:#}");
     }
     assert!(told[0]["index"].as_u64() < told[1]["index"].as_u64());
     let (code, text, err) = cluster.command(&["why", id]);
@@ -137,12 +125,7 @@ fn agent_with_silent_phone_gets_no_offers_until_it_answers() {
     }
     let (code, text, err) = cluster.command(&["call", "ladder", id]);
     assert_eq!(code, 0, "{err}");
-    for word in [
-        "INVITE sip:",
-        "call.offered",
-        "eligible, strategy",
-        "SIP/2.0 200",
-    ] {
+    for word in ["INVITE sip:", "call.offered", "eligible, strategy", "SIP/2.0 200"] {
         assert!(text.contains(word), "{word}: {text}");
     }
     call.hang_up();

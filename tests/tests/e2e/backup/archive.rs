@@ -35,34 +35,17 @@ fn recorded(nodes: u8, mut environment: Vec<(String, String)>) -> (Cluster, Stri
         std::fs::write(path, site).expect("the folder is writable");
         environment
     });
-    let callee = Phone::new(
-        [127, 0, 0, 82].into(),
-        "1002",
-        &cluster.password("1002"),
-        620,
-    );
+    let callee = Phone::new([127, 0, 0, 82].into(), "1002", &cluster.password("1002"), 620);
     assert_eq!(callee.register(cluster.service(0), 600), Some(200));
-    callee.set_policy(Policy::Answer {
-        after: Duration::ZERO,
-        talk: Some(Duration::from_secs(5)),
-    });
+    callee.set_policy(Policy::Answer { after: Duration::ZERO, talk: Some(Duration::from_secs(5)) });
     let caller = Phone::at(([127, 0, 0, 50], 5070).into(), CALLER, "", 440);
-    caller
-        .call(cluster.service(0), "4001")
-        .ended(DEADLINE)
-        .expect("the callee hangs up");
-    let id = cluster.command_list(&["recording", "list"])[0]["id"]
-        .as_str()
-        .map(str::to_owned);
+    caller.call(cluster.service(0), "4001").ended(DEADLINE).expect("the callee hangs up");
+    let id = cluster.command_list(&["recording", "list"])[0]["id"].as_str().map(str::to_owned);
     (cluster, id.expect("it was recorded"), callee)
 }
 
 fn show(cluster: &Cluster, id: &str) -> Value {
-    cluster
-        .api(1)
-        .get(&format!("/v1/recordings/{id}"))
-        .expect("node 1 is up")
-        .json
+    cluster.api(1).get(&format!("/v1/recordings/{id}")).expect("node 1 is up").json
 }
 
 fn has_alarm(cluster: &Cluster) -> bool {
@@ -72,10 +55,8 @@ fn has_alarm(cluster: &Cluster) -> bool {
 /// Waits until no node has a local copy, and returns the name of the object.
 fn archived(cluster: &Cluster, id: &str) -> String {
     eventually(DEADLINE, "the local copies are deleted", || {
-        let count = |node| {
-            std::fs::read_dir(cluster.dir().join(format!("n{node}/data/recordings")))
-                .map_or(0, Iterator::count)
-        };
+        let count =
+            |node| std::fs::read_dir(cluster.dir().join(format!("n{node}/data/recordings"))).map_or(0, Iterator::count);
         let name = show(cluster, id)["archived_as"].as_str()?.to_owned();
         ([1, 2, 3].map(count) == [0; 3]).then_some(name)
     })
@@ -83,18 +64,11 @@ fn archived(cluster: &Cluster, id: &str) -> String {
 
 /// Checks that each party is on its own channel. Returns the size of the WAV file.
 fn assert_plays(api: &Api, id: &str) -> usize {
-    let wav = api
-        .download(&format!("/v1/recordings/{id}/sound"))
-        .expect("the audio");
+    let wav = api.download(&format!("/v1/recordings/{id}/sound")).expect("the audio");
     for (offset, hz) in [(0, 440), (2, 620)] {
         let frames = wav[44..].chunks_exact(4);
-        let channel: Vec<i16> = frames
-            .map(|frame| i16::from_le_bytes([frame[offset], frame[offset + 1]]))
-            .collect();
-        let (with_tone, loud) = (
-            tone::stretches_with(&channel, 8_000, hz),
-            tone::loud_stretches(&channel, 8_000),
-        );
+        let channel: Vec<i16> = frames.map(|frame| i16::from_le_bytes([frame[offset], frame[offset + 1]])).collect();
+        let (with_tone, loud) = (tone::stretches_with(&channel, 8_000, hz), tone::loud_stretches(&channel, 8_000));
         assert!(with_tone * 2 > loud, "{hz} Hz in {with_tone} of {loud}");
     }
     wav.len()
@@ -111,12 +85,7 @@ fn s3_archive_is_reached_by_playback_hold_and_erasure() {
     let (cluster, id, phone) = recorded(3, SeaweedFs::environment(folder.path()));
     let store = SeaweedFs::start(&program, folder.path());
     let name = archived(&cluster, &id);
-    assert!(
-        store
-            .object(&name)
-            .expect("the object")
-            .starts_with(b"OggS")
-    );
+    assert!(store.object(&name).expect("the object").starts_with(b"OggS"));
     assert_eq!(show(&cluster, &id)["lost"], false);
     assert_plays(&cluster.api(3), &id);
     let run = |words: &[&str]| {
@@ -124,29 +93,18 @@ fn s3_archive_is_reached_by_playback_hold_and_erasure() {
         assert_eq!(code, 0, "{error}");
     };
     let play = serde_json::json!({"at": "1002"});
-    cluster
-        .api(1)
-        .post(&format!("/v1/recordings/{id}/play"), &play)
-        .expect("node 1 is up");
+    cluster.api(1).post(&format!("/v1/recordings/{id}/play"), &play).expect("node 1 is up");
     let playback = phone.incoming(1, DEADLINE).expect("it rings");
-    playback
-        .wait(DEADLINE, |_| playback.audio().hears(440))
-        .expect("the caller is heard");
+    playback.wait(DEADLINE, |_| playback.audio().hears(440)).expect("the caller is heard");
 
     run(&["recording", "hold", &id]);
     run(&["customer", "erase", "--number", CALLER, "--yes"]);
     eventually(DEADLINE, "the erasure has finished", || {
-        cluster
-            .api(1)
-            .list("/v1/erasures")?
-            .pop()
-            .filter(|one| one["gone_at"].is_string())
+        cluster.api(1).list("/v1/erasures")?.pop().filter(|one| one["gone_at"].is_string())
     });
     assert_plays(&cluster.api(2), &id);
     run(&["recording", "release", &id]);
-    eventually(DEADLINE, "the object is deleted", || {
-        store.object(&name).is_none().then_some(())
-    });
+    eventually(DEADLINE, "the object is deleted", || store.object(&name).is_none().then_some(()));
 }
 
 #[test]
@@ -159,33 +117,16 @@ fn erasure_waits_for_object_lock_and_deletes_every_version() {
     store.overwrite(&name);
     store.set_legal_hold(&name, "ON");
     assert_eq!(store.versions(&name), 2);
-    assert_eq!(
-        cluster
-            .command(&["customer", "erase", "--number", CALLER, "--yes"])
-            .0,
-        0
-    );
+    assert_eq!(cluster.command(&["customer", "erase", "--number", CALLER, "--yes"]).0, 0);
     eventually(DEADLINE, "the alarm quotes the store", || {
-        cluster
-            .command(&["alarm", "list", "--json"])
-            .1
-            .contains("AccessDenied: Access Denied")
-            .then_some(())
+        cluster.command(&["alarm", "list", "--json"]).1.contains("AccessDenied: Access Denied").then_some(())
     });
     let is_pending = || cluster.command(&["customer", "erasures"]).1.contains(&name);
     cluster.command(&["job", "discard", "--kind", "archive", "--state", "pending"]);
-    assert!(
-        is_pending()
-            && cluster
-                .command(&["job", "list", "--json"])
-                .1
-                .contains(&name)
-    );
+    assert!(is_pending() && cluster.command(&["job", "list", "--json"]).1.contains(&name));
 
     store.set_legal_hold(&name, "OFF");
-    eventually(DEADLINE, "the deletion", || {
-        (!is_pending() && !has_alarm(&cluster)).then_some(())
-    });
+    eventually(DEADLINE, "the deletion", || (!is_pending() && !has_alarm(&cluster)).then_some(()));
     assert_eq!(store.versions(&name), 0);
 }
 
@@ -193,62 +134,26 @@ fn erasure_waits_for_object_lock_and_deletes_every_version() {
 fn local_copies_stay_until_the_directory_works() {
     let folder = tempfile::tempdir().expect("a folder");
     let [share, backup, key] = ["share", "backup", "key"].map(|name| folder.path().join(name));
-    let (mut cluster, id, _phone) = recorded(
-        3,
-        vec![("STROWGER__ARCHIVE__DIRECTORY".to_owned(), text(&share))],
-    );
+    let (mut cluster, id, _phone) = recorded(3, vec![("STROWGER__ARCHIVE__DIRECTORY".to_owned(), text(&share))]);
     eventually(DEADLINE, "the alarm", || has_alarm(&cluster).then_some(()));
     let size = assert_plays(&cluster.api(1), &id);
-    let taken = verb(
-        "backup",
-        &cluster.node_file(1),
-        &[
-            "--recordings",
-            "--to",
-            &text(&backup),
-            "--key-to",
-            &text(&key),
-        ],
-    );
+    let taken =
+        verb("backup", &cluster.node_file(1), &["--recordings", "--to", &text(&backup), "--key-to", &text(&key)]);
     assert_eq!((taken.0, taken.2.as_str()), (0, ""));
 
     std::fs::create_dir(&share).expect("the folder is writable");
     let object = share.join(archived(&cluster, &id));
     assert_eq!(assert_plays(&cluster.api(1), &id), size);
-    eventually(DEADLINE, "the alarm clears", || {
-        (!has_alarm(&cluster)).then_some(())
-    });
+    eventually(DEADLINE, "the alarm clears", || (!has_alarm(&cluster)).then_some(()));
     std::fs::write(&object, "OggS").expect("the folder is writable");
-    let corrupt = cluster
-        .api(1)
-        .get(&format!("/v1/recordings/{id}/sound"))
-        .expect("node 1 is up");
-    assert!(
-        corrupt.status == 503 && corrupt.json.to_string().contains("checksum"),
-        "{}",
-        corrupt.json
-    );
-    assert_eq!(
-        cluster
-            .api(1)
-            .delete(&format!("/v1/recordings/{id}"))
-            .map(|answer| answer.status),
-        Ok(200)
-    );
-    eventually(DEADLINE, "the object is deleted", || {
-        (!object.exists()).then_some(())
-    });
+    let corrupt = cluster.api(1).get(&format!("/v1/recordings/{id}/sound")).expect("node 1 is up");
+    assert!(corrupt.status == 503 && corrupt.json.to_string().contains("checksum"), "{}", corrupt.json);
+    assert_eq!(cluster.api(1).delete(&format!("/v1/recordings/{id}")).map(|answer| answer.status), Ok(200));
+    eventually(DEADLINE, "the object is deleted", || (!object.exists()).then_some(()));
 
     cluster.stop();
     let file = node_file(&folder.path().join("restored"), 1);
-    let restored = verb(
-        "restore",
-        &file,
-        &["--from", &text(&backup), "--key", &text(&key)],
-    );
-    assert!(
-        restored.0 == 0 && !restored.2.contains("recordings"),
-        "{restored:?}"
-    );
+    let restored = verb("restore", &file, &["--from", &text(&backup), "--key", &text(&key)]);
+    assert!(restored.0 == 0 && !restored.2.contains("recordings"), "{restored:?}");
     assert_eq!(assert_plays(&Daemon::run(&file, 1).api(), &id), size);
 }

@@ -19,7 +19,8 @@ use tempfile::TempDir;
 
 use crate::backup::snapshot::{MAILBOX, flip, hears_message, leave_message, phone, text};
 
-const RECORDED: &str = "[[number]]\nnumber = \"4001\"\ntarget = \"extension:1002\"\nrecord = \"always\"\npublic = true\n";
+const RECORDED: &str =
+    "[[number]]\nnumber = \"4001\"\ntarget = \"extension:1002\"\nrecord = \"always\"\npublic = true\n";
 
 /// What survives the cluster: the archive, the key and the `[backup]` settings.
 pub(crate) struct Offsite {
@@ -33,12 +34,8 @@ impl Offsite {
         let archive = folder.path().join("archive");
         std::fs::create_dir(&archive).expect("writable");
         let settings = [("DIRECTORY", text(&archive)), ("INTERVAL_S", "1")];
-        let environment =
-            settings.map(|(key, value)| (format!("STROWGER__BACKUP__{key}"), value.to_owned()));
-        Self {
-            folder,
-            environment: environment.into(),
-        }
+        let environment = settings.map(|(key, value)| (format!("STROWGER__BACKUP__{key}"), value.to_owned()));
+        Self { folder, environment: environment.into() }
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {
@@ -46,10 +43,7 @@ impl Offsite {
     }
 
     pub(crate) fn variables(&self) -> Vec<(&str, &str)> {
-        self.environment
-            .iter()
-            .map(|(name, value)| (name.as_str(), value.as_str()))
-            .collect()
+        self.environment.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect()
     }
 
     /// Takes the plain backup `first`.
@@ -57,12 +51,7 @@ impl Offsite {
         succeeds(verb(
             "backup",
             &cluster.node_file(1),
-            &[
-                "--to",
-                text(&self.path("first")),
-                "--key-to",
-                text(&self.path("key")),
-            ],
+            &["--to", text(&self.path("first")), "--key-to", text(&self.path("key"))],
         ));
     }
 
@@ -70,13 +59,7 @@ impl Offsite {
     pub(crate) fn restore(&self, node: &str, flags: &[&str]) -> (i32, String, String) {
         let mut command = programs::strowgerd();
         command.envs(self.variables()).arg("restore").args(flags);
-        programs::run(
-            command
-                .arg("--key")
-                .arg(self.path("key"))
-                .arg("--config")
-                .arg(node_file(&self.path(node), 1)),
-        )
+        programs::run(command.arg("--key").arg(self.path("key")).arg("--config").arg(node_file(&self.path(node), 1)))
     }
 
     fn start(&self, node: &str) -> Daemon {
@@ -92,10 +75,7 @@ pub(crate) fn succeeds((code, out, err): (i32, String, String)) -> String {
 
 #[track_caller]
 fn assert_names(output: &str, words: &[&str]) {
-    assert!(
-        words.iter().all(|word| output.contains(word)),
-        "{words:?} in {output}"
-    );
+    assert!(words.iter().all(|word| output.contains(word)), "{words:?} in {output}");
 }
 
 #[track_caller]
@@ -107,10 +87,7 @@ pub(crate) fn fails((code, out, err): (i32, String, String), words: &[&str]) -> 
 
 pub(crate) fn files(directory: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
-    let mut files: Vec<PathBuf> = entries
-        .map(|entry| entry.path())
-        .filter(|path| !text(path).contains('~'))
-        .collect();
+    let mut files: Vec<PathBuf> = entries.map(|entry| entry.path()).filter(|path| !text(path).contains('~')).collect();
     files.sort();
     files
 }
@@ -126,17 +103,12 @@ pub(crate) fn archived(api: &Api) -> String {
         let waited = began.elapsed();
         let backup = api.get("/v1/cluster").ok()?.json["continuous_backup"].take();
         let is_current = Duration::from_millis(backup["lag_ms"].as_u64()? + 1) < waited;
-        time(&backup["latest_at"])
-            .filter(|_| is_current)
-            .map(|at| at.to_string())
+        time(&backup["latest_at"]).filter(|_| is_current).map(|at| at.to_string())
     })
 }
 
 fn import(cluster: &Cluster, ids: &[u8]) {
-    let rows: String = ids
-        .iter()
-        .map(|id| format!("C{id},Confidential {id},+493055500{id}\n"))
-        .collect();
+    let rows: String = ids.iter().map(|id| format!("C{id},Confidential {id},+493055500{id}\n")).collect();
     let file = cluster.site_folder().join("customers.csv");
     std::fs::write(&file, format!("id,name,number\n{rows}")).expect("writable");
     succeeds(cluster.command(&["customer", "import", text(&file)]));
@@ -146,19 +118,11 @@ fn import(cluster: &Cluster, ids: &[u8]) {
 fn erase(cluster: &Cluster, customer: &str) -> String {
     succeeds(cluster.command(&["customer", "erase", customer, "--yes"]));
     let erasures = cluster.command_list(&["customer", "erasures"]);
-    erasures
-        .iter()
-        .filter_map(|row| row["id"].as_str())
-        .max()
-        .expect("an erasure")
-        .to_owned()
+    erasures.iter().filter_map(|row| row["id"].as_str()).max().expect("an erasure").to_owned()
 }
 
 fn has_customers(api: &Api, expected: &[u8]) {
-    let exists = |id: &u8| {
-        api.get(&format!("/v1/customers/C{id}"))
-            .is_ok_and(|answer| answer.status == 200)
-    };
+    let exists = |id: &u8| api.get(&format!("/v1/customers/C{id}")).is_ok_and(|answer| answer.status == 200);
     eventually(DEADLINE, &format!("the customers are {expected:?}"), || {
         (Vec::from_iter((1..=5).filter(exists)) == expected).then_some(())
     });
@@ -166,11 +130,7 @@ fn has_customers(api: &Api, expected: &[u8]) {
 
 fn has_alarm(api: &Api, code: &str, expected: bool) {
     eventually(DEADLINE, code, || {
-        (api.list("/v1/alarms")?
-            .iter()
-            .any(|alarm| alarm["code"] == code)
-            == expected)
-            .then_some(())
+        (api.list("/v1/alarms")?.iter().any(|alarm| alarm["code"] == code) == expected).then_some(())
     });
 }
 
@@ -186,12 +146,8 @@ fn destroy(cluster: &mut Cluster) {
 
 /// The node that took the first base backup.
 fn first_writer(cluster: &Cluster) -> u64 {
-    let has_written = |node: &u64| {
-        cluster
-            .log(*node)
-            .iter()
-            .any(|event| event.to_string().contains("base backup archived"))
-    };
+    let has_written =
+        |node: &u64| cluster.log(*node).iter().any(|event| event.to_string().contains("base backup archived"));
     eventually(DEADLINE, "a base backup", || (1..=3).find(has_written))
 }
 
@@ -205,30 +161,16 @@ fn restore_returns_to_a_time_and_keeps_later_erasures_and_dnc_entries() {
     });
     offsite.save_key(&cluster);
     import(&cluster, &[1, 2, 3]);
-    let (caller, callee) = (
-        phone(86, "5550001", ""),
-        phone(87, "1002", &cluster.password("1002")),
-    );
+    let (caller, callee) = (phone(86, "5550001", ""), phone(87, "1002", &cluster.password("1002")));
     assert_eq!(callee.register(cluster.service(0), 600), Some(200));
-    callee.set_policy(Policy::Answer {
-        after: Duration::ZERO,
-        talk: Some(Duration::from_secs(2)),
-    });
-    caller
-        .call(cluster.service(0), "4001")
-        .ended(DEADLINE)
-        .expect("the callee hangs up");
+    callee.set_policy(Policy::Answer { after: Duration::ZERO, talk: Some(Duration::from_secs(2)) });
+    caller.call(cluster.service(0), "4001").ended(DEADLINE).expect("the callee hangs up");
     leave_message(&caller, &cluster);
     let writer = first_writer(&cluster);
     let timeline = files(&offsite.path("archive")).remove(0).join("1");
-    eventually(DEADLINE, "the audio is archived", || {
-        (files(&timeline.join("audio")).len() == 2).then_some(())
-    });
+    eventually(DEADLINE, "the audio is archived", || (files(&timeline.join("audio")).len() == 2).then_some(()));
     let recording = cluster.command_list(&["recording", "list"]).remove(0);
-    let sound = format!(
-        "/v1/recordings/{}/sound",
-        recording["id"].as_str().expect("an id")
-    );
+    let sound = format!("/v1/recordings/{}/sound", recording["id"].as_str().expect("an id"));
     let audio = cluster.api(1).download(&sound).expect("the audio");
     assert_names(&cluster.command(&["doctor"]).1, &["restorable from"]);
 
@@ -237,48 +179,28 @@ fn restore_returns_to_a_time_and_keeps_later_erasures_and_dnc_entries() {
     archived(&survivor);
     cluster.restart_with(writer, &offsite.variables());
     import(&cluster, &[4]);
-    let created = eventually(DEADLINE, "the customer", || {
-        time(&survivor.get("/v1/customers/C4").ok()?.json["created_at"])
-    });
+    let created =
+        eventually(DEADLINE, "the customer", || time(&survivor.get("/v1/customers/C4").ok()?.json["created_at"]));
     import(&cluster, &[5]);
     let [rightful, mistaken] = ["C1", "C2"].map(|customer| erase(&cluster, customer));
     succeeds(cluster.command(&["dnc", "add", "+4930555099"]));
-    let dnc = eventually(DEADLINE, "the entry", || {
-        survivor.list("/v1/optouts").filter(|list| list.len() == 1)
-    });
+    let dnc = eventually(DEADLINE, "the entry", || survivor.list("/v1/optouts").filter(|list| list.len() == 1));
     archived(&survivor);
     destroy(&mut cluster);
 
     let window = succeeds(offsite.restore("unused", &["--check"]));
     assert_eq!(window.matches("window from").count(), 1, "{window}");
-    let output = succeeds(offsite.restore(
-        "past",
-        &["--until", &created.to_string(), "--skip-erasure", &mistaken],
-    ));
-    assert_names(
-        &output,
-        &[
-            &rightful,
-            "1 later erasures and 1 later do-not-call",
-            "strowger restore resume",
-        ],
-    );
+    let output = succeeds(offsite.restore("past", &["--until", &created.to_string(), "--skip-erasure", &mistaken]));
+    assert_names(&output, &[&rightful, "1 later erasures and 1 later do-not-call", "strowger restore resume"]);
     let node = offsite.start("past");
     has_customers(&node.api(), &[2, 3, 4]);
     assert_eq!(node.api().list("/v1/optouts"), Some(dnc));
     assert!(node.api().download(&sound) == Ok(audio));
-    hears_message(
-        &phone(89, "1004", &cluster.password("1004")),
-        cluster.service(0),
-    );
+    hears_message(&phone(89, "1004", &cluster.password("1004")), cluster.service(0));
     archived(&node.api());
     drop(node);
 
-    assert_eq!(
-        succeeds(offsite.restore("unused", &["--check"])),
-        window,
-        "the successor has its own archive"
-    );
+    assert_eq!(succeeds(offsite.restore("unused", &["--check"])), window, "the successor has its own archive");
     succeeds(offsite.restore("latest", &[]));
     has_customers(&offsite.start("latest").api(), &[3, 4, 5]);
     let output = succeeds(offsite.restore("plain", &["--from", text(&offsite.path("first"))]));
@@ -299,13 +221,8 @@ fn a_broken_archive_is_named_and_not_restored_as_whole() {
     let root = files(&offsite.path("archive")).remove(0);
     let (log, base) = (files(&root.join("1/log")), files(&root.join("1/base")));
     let read = |path: &Path| std::fs::read(path).expect("an object");
-    assert!(
-        log.iter()
-            .all(|path| !String::from_utf8_lossy(&read(path)).contains("Confidential"))
-    );
-    let [.., middle, tail] = &log[..] else {
-        panic!("{log:?}")
-    };
+    assert!(log.iter().all(|path| !String::from_utf8_lossy(&read(path)).contains("Confidential")));
+    let [.., middle, tail] = &log[..] else { panic!("{log:?}") };
     let name = |path: &Path| text(path.strip_prefix(&root).expect("below it")).to_owned();
     let remove = |path: &Path| std::fs::remove_file(path).expect("removed");
     let truncate = |path: &Path| std::fs::write(path, &read(path)[..60]).expect("written");
@@ -335,33 +252,25 @@ fn a_broken_archive_is_named_and_not_restored_as_whole() {
     }
     // A build that decides differently.
     let mut other = programs::strowgerd();
-    other
-        .env("STROWGER_PANIC_POINT", "command Crm.Import")
-        .args([
-            "restore",
-            "--check",
-            "--from",
-            text(&offsite.path("archive")),
-            "--key",
-            text(&offsite.path("key")),
-        ]);
+    other.env("STROWGER_PANIC_POINT", "command Crm.Import").args([
+        "restore",
+        "--check",
+        "--from",
+        text(&offsite.path("archive")),
+        "--key",
+        text(&offsite.path("key")),
+    ]);
     fails(programs::run(&mut other), &["SW0471", "state hash"]);
     let blob = files(&root.join("1/blobs")).remove(0);
     flip(&blob);
-    fails(
-        offsite.restore("node", &["--check"]),
-        &["SW0471", &name(&blob)],
-    );
+    fails(offsite.restore("node", &["--check"]), &["SW0471", &name(&blob)]);
     std::fs::write(offsite.path("key"), format!("swk1.{}", "07".repeat(32))).expect("written");
     fails(offsite.restore("node", &[]), &["SW0116"]);
 }
 
 #[test]
 fn a_stopped_node_is_backed_up_even_if_its_next_entry_panics() {
-    let offsite = Offsite {
-        environment: Vec::new(),
-        ..Offsite::new()
-    };
+    let offsite = Offsite { environment: Vec::new(), ..Offsite::new() };
     let mut cluster = Cluster::single("basic.toml");
     import(&cluster, &[1, 2]);
     offsite.save_key(&cluster);
@@ -370,17 +279,9 @@ fn a_stopped_node_is_backed_up_even_if_its_next_entry_panics() {
     import(&cluster, &[3]);
     cluster.kill(1);
     cluster.stop();
-    let [first, second, third, data] =
-        ["first", "second", "third", "old/data"].map(|name| offsite.path(name));
-    succeeds(verb(
-        "backup",
-        &cluster.node_file(1),
-        &["--to", text(&second)],
-    ));
-    assert_names(
-        &succeeds(offsite.restore("new", &["--from", text(&second)])),
-        &["are unknown"],
-    );
+    let [first, second, third, data] = ["first", "second", "third", "old/data"].map(|name| offsite.path(name));
+    succeeds(verb("backup", &cluster.node_file(1), &["--to", text(&second)]));
+    assert_names(&succeeds(offsite.restore("new", &["--from", text(&second)])), &["are unknown"]);
     has_customers(&offsite.start("new").api(), &[2, 3]);
     assert_names(
         &succeeds(offsite.restore("old", &["--from", text(&first)])),
@@ -389,18 +290,15 @@ fn a_stopped_node_is_backed_up_even_if_its_next_entry_panics() {
 
     // The first entry of a restored node is not applied yet, and cannot be quarantined.
     let mut backup = programs::strowgerd();
-    backup
-        .env("STROWGER_PANIC_POINT", "command Refounded")
-        .args(["backup", "--data", text(&data), "--to", text(&third)]);
-    assert_names(
-        &succeeds(programs::run(&mut backup)),
-        &["panics", "not in this backup"],
-    );
-    succeeds(verb(
-        "restore",
-        &node_file(&offsite.path("rescued"), 1),
-        &["--from", text(&third), "--without-key"],
-    ));
+    backup.env("STROWGER_PANIC_POINT", "command Refounded").args([
+        "backup",
+        "--data",
+        text(&data),
+        "--to",
+        text(&third),
+    ]);
+    assert_names(&succeeds(programs::run(&mut backup)), &["panics", "not in this backup"]);
+    succeeds(verb("restore", &node_file(&offsite.path("rescued"), 1), &["--from", text(&third), "--without-key"]));
 
     let node = offsite.start("old");
     has_customers(&node.api(), &[2]);
@@ -444,25 +342,19 @@ fn an_outage_raises_the_alarm_and_a_forced_recovery_starts_a_timeline() {
 fn three_disks_destroyed_under_load_are_restored_from_s3() {
     let (program, mut offsite) = (SeaweedFs::install(), Offsite::new());
     let settings = SeaweedFs::environment(&offsite.path("archive")).into_iter();
-    offsite.environment = settings
-        .map(|(name, value)| (name.replace("ARCHIVE", "BACKUP"), value))
-        .collect();
+    offsite.environment = settings.map(|(name, value)| (name.replace("ARCHIVE", "BACKUP"), value)).collect();
     let mut cluster = Cluster::start_in("queue_figures.toml", |_| offsite.environment.clone());
     let _store = SeaweedFs::start(&program, &offsite.path("archive"));
     offsite.save_key(&cluster);
     let writer = first_writer(&cluster);
-    let agents = Sipp::new("answer", SocketAddr::from(([127, 0, 0, 60], 6060)))
-        .pause(Duration::from_millis(200));
+    let agents = Sipp::new("answer", SocketAddr::from(([127, 0, 0, 60], 6060))).pause(Duration::from_millis(200));
     let callers = Sipp::new("call", SocketAddr::from(([127, 0, 0, 1], 6092)))
         .to(cluster.service(0), "4008")
         .together(20)
         .rows((1..=3_000).map(|n| format!("c{n:05};0")));
     let load = [agents, callers].map(|sipp| sipp.calls(3_000, 5).timeout(4 * DEADLINE).start());
     eventually(DEADLINE, "the first calls", || {
-        cluster
-            .api(1)
-            .list("/v1/cdrs?limit=50")
-            .filter(|cdrs| cdrs.len() == 50)
+        cluster.api(1).list("/v1/cdrs?limit=50").filter(|cdrs| cdrs.len() == 50)
     });
     cluster.kill(writer);
     archived(&cluster.api(writer % 3 + 1));
@@ -475,26 +367,17 @@ fn three_disks_destroyed_under_load_are_restored_from_s3() {
 
     let began = Instant::now();
     let output = succeeds(offsite.restore("node", &[]));
-    println!(
-        "{output}restored in {:?}; the disks were destroyed at {destroyed}",
-        began.elapsed()
-    );
+    println!("{output}restored in {:?}; the disks were destroyed at {destroyed}", began.elapsed());
     let restored = offsite.start("node").api().cdrs().expect("CDRs");
-    let summary = |cdr: &Value| {
-        ["id", "from", "ended_at", "talk_ms", "disposition"].map(|field| cdr[field].to_string())
-    };
+    let summary =
+        |cdr: &Value| ["id", "from", "ended_at", "talk_ms", "disposition"].map(|field| cdr[field].to_string());
     let restored: BTreeSet<_> = restored.iter().map(summary).collect();
     let due: BTreeSet<_> = cdrs
         .iter()
         .filter(|cdr| time(&cdr["ended_at"]) < Some(destroyed - Duration::from_secs(60)))
         .map(summary)
         .collect();
-    println!(
-        "{} CDRs, {} older than 60 s, {} restored",
-        cdrs.len(),
-        due.len(),
-        restored.len()
-    );
+    println!("{} CDRs, {} older than 60 s, {} restored", cdrs.len(), due.len(), restored.len());
     assert!(due.len() >= 50, "too little load");
     assert_eq!(&due - &restored, BTreeSet::new());
 }

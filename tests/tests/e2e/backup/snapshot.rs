@@ -96,10 +96,7 @@ fn a_backup_of_a_running_cluster_becomes_another_one() {
     assert_eq!(one.register(service, 600), Some(200));
     let other = phone(88, "1002", &cluster.password("1002"));
     assert_eq!(other.register(service, 600), Some(200));
-    other.set_policy(Policy::Answer {
-        after: Duration::ZERO,
-        talk: None,
-    });
+    other.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     let talking = one.call(service, "1002");
     assert!(talking.answered(DEADLINE), "{:?}", talking.view());
     let waiting = caller.call(service, "4008");
@@ -119,10 +116,8 @@ fn a_backup_of_a_running_cluster_becomes_another_one() {
         let shown = cluster.api(2).get("/v1/cluster").ok()?.json;
         (shown["backup_at"].is_string() && shown["key_saved"] == true).then_some(())
     });
-    let mut names: Vec<PathBuf> = std::fs::read_dir(folder.path())
-        .expect("a folder")
-        .map(|entry| entry.expect("listed").path())
-        .collect();
+    let mut names: Vec<PathBuf> =
+        std::fs::read_dir(folder.path()).expect("a folder").map(|entry| entry.expect("listed").path()).collect();
     names.sort();
     assert_eq!(names, [to.clone(), key.clone()], "no draft stays behind");
     let again = verb("backup", &own, &["--to", text(&to)]);
@@ -145,19 +140,13 @@ fn a_backup_of_a_running_cluster_becomes_another_one() {
     cluster.stop();
 
     // An incomplete backup is refused, and the file named.
-    let blob = std::fs::read_dir(to.join("blobs"))
-        .expect("sound files")
-        .next();
+    let blob = std::fs::read_dir(to.join("blobs")).expect("sound files").next();
     let blob = blob.expect("one").expect("listed").path();
     for victim in [to.join("rows"), to.join("manifest.json"), blob] {
         flip(&victim);
         let target = folder.path().join("refused");
         let file = node_file(&target, 1);
-        let refused = verb(
-            "restore",
-            &file,
-            &["--from", text(&to), "--key", text(&key)],
-        );
+        let refused = verb("restore", &file, &["--from", text(&to), "--key", text(&key)]);
         assert_eq!(refused.0, 5, "{}", refused.2);
         assert!(refused.2.contains("SW0113"), "{}", refused.2);
         assert!(refused.2.contains(text(&victim)), "{}", refused.2);
@@ -177,19 +166,11 @@ fn a_backup_of_a_running_cluster_becomes_another_one() {
     assert_eq!(mistaken.0, 1, "{}", mistaken.2);
     assert!(mistaken.2.contains("SW0116"), "{}", mistaken.2);
     assert!(!home.join("data").exists(), "nothing was begun");
-    let restored = verb(
-        "restore",
-        &file,
-        &["--from", text(&to), "--key", text(&key)],
-    );
+    let restored = verb("restore", &file, &["--from", text(&to), "--key", text(&key)]);
     println!("{}", restored.1.trim());
     assert_eq!(restored.0, 0, "{}", restored.2);
     assert!(restored.1.contains("secrets=21"), "{}", restored.1);
-    let twice = verb(
-        "restore",
-        &file,
-        &["--from", text(&to), "--key", text(&key)],
-    );
+    let twice = verb("restore", &file, &["--from", text(&to), "--key", text(&key)]);
     assert_eq!(twice.0, 1, "{}", twice.2);
     assert!(twice.2.contains("SW0115"), "{}", twice.2);
 
@@ -200,27 +181,14 @@ fn a_backup_of_a_running_cluster_becomes_another_one() {
     assert_ne!(&shown["id"], old, "it is another cluster");
     assert_eq!(shown["key_saved"], false, "it has another key");
     let records = api.cdrs().expect("records");
-    let mut ends: Vec<&str> = records
-        .iter()
-        .filter_map(|row| row["disposition"].as_str())
-        .collect();
+    let mut ends: Vec<&str> = records.iter().filter_map(|row| row["disposition"].as_str()).collect();
     ends.sort_unstable();
-    assert_eq!(
-        ends,
-        ["abandoned", "answered", "node_lost", "node_lost"],
-        "{records:#?}"
-    );
+    assert_eq!(ends, ["abandoned", "answered", "node_lost", "node_lost"], "{records:#?}");
     assert_eq!(api.list("/v1/calls").expect("calls").len(), 0);
     let figures = api.list("/v1/figures").expect("figures");
-    let main = figures
-        .iter()
-        .find(|row| row["name"] == "main")
-        .expect("main");
+    let main = figures.iter().find(|row| row["name"] == "main").expect("main");
     assert_eq!(main["offered"], 2, "{main}");
-    assert_eq!(
-        (&main["abandoned"], &main["node_lost"]),
-        (&1.into(), &1.into())
-    );
+    assert_eq!((&main["abandoned"], &main["node_lost"]), (&1.into(), &1.into()));
 
     // An empty node joins the new cluster. A node of the old one is ignored.
     let (token, _) = invite(&api);
@@ -236,9 +204,7 @@ fn a_backup_of_a_running_cluster_becomes_another_one() {
     });
     // Passwords are valid in both clusters: an imported one and a generated one.
     for service in cluster.sip() {
-        eventually(DEADLINE, "the address is served", || {
-            (one.register(*service, 600) == Some(200)).then_some(())
-        });
+        eventually(DEADLINE, "the address is served", || (one.register(*service, 600) == Some(200)).then_some(()));
         assert_eq!(other.register(*service, 600), Some(200), "{service}");
     }
     let call = one.call(cluster.service(1), "1002");
@@ -248,27 +214,18 @@ fn a_backup_of_a_running_cluster_becomes_another_one() {
     let greeted = caller.call(cluster.service(1), "4008");
     assert!(greeted.answered(DEADLINE), "{:?}", greeted.view());
     greeted
-        .wait(DEADLINE, |_| {
-            greeted.audio().hears(strowger_tests::cluster::GREETING_HZ)
-        })
+        .wait(DEADLINE, |_| greeted.audio().hears(strowger_tests::cluster::GREETING_HZ))
         .expect("the sound files came along");
     greeted.hang_up();
     hears_message(&owner, cluster.service(1));
 
     // A node of the old cluster, started at its old address, reaches no other node.
-    let old = Process::spawn(&strowger_tests::daemon::command(
-        "run",
-        &cluster.node_file(3),
-    ));
-    eventually(
-        DEADLINE,
-        "it finds strangers at the addresses of its peers",
-        || {
-            let log = cluster.log(3);
-            let refused = |event: &Value| event.to_string().contains("SW0440");
-            log.iter().any(refused).then_some(())
-        },
-    );
+    let old = Process::spawn(&strowger_tests::daemon::command("run", &cluster.node_file(3)));
+    eventually(DEADLINE, "it finds strangers at the addresses of its peers", || {
+        let log = cluster.log(3);
+        let refused = |event: &Value| event.to_string().contains("SW0440");
+        log.iter().any(refused).then_some(())
+    });
     let nodes = api.list("/v1/nodes").expect("nodes");
     assert_eq!(nodes.len(), 2, "{nodes:#?}");
     drop(old);
@@ -328,11 +285,7 @@ fn gigabytes_are_backed_up_and_restored() {
         let list = folder.join("customers.csv");
         large_customers(&list, number * FILE_ROWS, &mut dice);
         timed(&mut first.client(&["customer", "import", text(&list)]));
-        println!(
-            "{} customers after {} s",
-            (number + 1) * FILE_ROWS,
-            began.elapsed().as_secs()
-        );
+        println!("{} customers after {} s", (number + 1) * FILE_ROWS, began.elapsed().as_secs());
     }
     let last = format!("C{:09}", files * FILE_ROWS - 1);
     let shown = |url: &Daemon| {

@@ -27,24 +27,17 @@ fn address_of_node(cluster: &Cluster, number: u64) -> SocketAddr {
 /// Waits until there is exactly one record from `from`, the same at every node.
 fn the_record(cluster: &Cluster, from: &str) -> Value {
     let fitting = |rows: Vec<Value>| -> Vec<Value> {
-        rows.into_iter()
-            .filter(|row| row["from"].as_str().is_some_and(|f| f.contains(from)))
-            .collect()
+        rows.into_iter().filter(|row| row["from"].as_str().is_some_and(|f| f.contains(from))).collect()
     };
     let mut found = Vec::new();
     for api in cluster.apis() {
-        let rows = latency::measure(
-            RECORD_MAX,
-            &format!("the record is at {}", api.base()),
-            || api.cdrs().map(fitting).filter(|rows| !rows.is_empty()),
-        );
+        let rows = latency::measure(RECORD_MAX, &format!("the record is at {}", api.base()), || {
+            api.cdrs().map(fitting).filter(|rows| !rows.is_empty())
+        });
         assert_eq!(rows.len(), 1, "one call, one record: {rows:#?}");
         found.extend(rows);
     }
-    assert!(
-        found.windows(2).all(|pair| pair[0] == pair[1]),
-        "nodes disagree: {found:#?}"
-    );
+    assert!(found.windows(2).all(|pair| pair[0] == pair[1]), "nodes disagree: {found:#?}");
     found.remove(0)
 }
 
@@ -73,17 +66,10 @@ fn two_baresip_phones_at_different_nodes() {
         answers: true,
         ..account
     });
-    eventually(
-        DEADLINE,
-        "both are registered, as every node sees it",
-        || {
-            let both = cluster.apis().iter().all(|api| {
-                api.list("/v1/registrations")
-                    .is_some_and(|rows| rows.len() == 2)
-            });
-            both.then_some(())
-        },
-    );
+    eventually(DEADLINE, "both are registered, as every node sees it", || {
+        let both = cluster.apis().iter().all(|api| api.list("/v1/registrations").is_some_and(|rows| rows.len() == 2));
+        both.then_some(())
+    });
     println!("1003 is registered at {at_one} (node 1), 1004 at {at_three} (node 3)");
 
     a.dial(&format!("sip:1004@{}", at_one.ip()));
@@ -98,33 +84,22 @@ fn two_baresip_phones_at_different_nodes() {
     let held = || {
         let calls = cluster.api(2).list("/v1/calls")?;
         let legs = calls.first()?["legs"].as_array()?.clone();
-        legs.iter()
-            .any(|leg| leg["state"].as_str() == Some("held"))
-            .then_some(())
+        legs.iter().any(|leg| leg["state"].as_str() == Some("held")).then_some(())
     };
     eventually(DEADLINE, "a leg is shown as held", held);
     let before = b.tenths_of(440);
     a.resume();
-    eventually(DEADLINE, "no leg is held any more", || {
-        held().is_none().then_some(())
-    });
-    eventually(DEADLINE, "1004 hears the tone again", || {
-        (b.tenths_of(440) >= before + 20).then_some(())
-    });
+    eventually(DEADLINE, "no leg is held any more", || held().is_none().then_some(()));
+    eventually(DEADLINE, "1004 hears the tone again", || (b.tenths_of(440) >= before + 20).then_some(()));
     // Without a sound card baresip stops recording when it holds, but it still counts packets.
-    eventually(DEADLINE, "1003 receives again", || {
-        a.bit_rates().filter(|&(_, received)| received > 60_000)
-    });
+    eventually(DEADLINE, "1003 receives again", || a.bit_rates().filter(|&(_, received)| received > 60_000));
     println!("held, shown as held, resumed, and the audio came back");
 
     a.hang_up();
     assert!(b.wait_for("CALL_CLOSED", DEADLINE), "{:?}", b.events());
     let record = the_record(&cluster, "1003");
     assert_eq!(record["disposition"], "answered", "{record:#}");
-    assert!(
-        record["talk_ms"].as_u64().is_some_and(|ms| ms >= 1_000),
-        "{record:#}"
-    );
+    assert!(record["talk_ms"].as_u64().is_some_and(|ms| ms >= 1_000), "{record:#}");
     println!("one record, the same at every node:\n{record:#}");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
@@ -139,10 +114,7 @@ fn every_way_a_call_between_phones_can_go() {
     let (first, last) = (cluster.service(0), cluster.service(5));
 
     let stranger = Phone::new(address, "1005", "a wrong secret", 440);
-    assert!(
-        matches!(stranger.register(first, 60), Some(401 | 403)),
-        "a wrong secret is refused"
-    );
+    assert!(matches!(stranger.register(first, 60), Some(401 | 403)), "a wrong secret is refused");
     assert_eq!(a.register(first, 120), Some(200));
     assert_eq!(b.register(last, 120), Some(200));
 
@@ -154,37 +126,26 @@ fn every_way_a_call_between_phones_can_go() {
     println!("cancelled while ringing");
     b.set_policy(Policy::Ring);
     let call = a.call(first, "1006");
-    call.wait(DEADLINE, |view| view.phase == Phase::Ringing)
-        .expect("it rings");
+    call.wait(DEADLINE, |view| view.phase == Phase::Ringing).expect("it rings");
     let other = b.incoming(1, DEADLINE).expect("it rings there");
     call.hang_up();
     assert_eq!(call.ended(DEADLINE).and_then(|view| view.status), Some(487));
     assert!(other.ended(DEADLINE).expect("ringing stops").ended_by_peer);
 
     println!("unknown number, not registered, not allowed");
-    let status =
-        |call: strowger_tests::phone::Call| call.ended(DEADLINE).and_then(|view| view.status);
+    let status = |call: strowger_tests::phone::Call| call.ended(DEADLINE).and_then(|view| view.status);
     assert_eq!(status(a.call(first, "7777")), Some(404));
     assert_eq!(status(a.call(first, "1020")), Some(480));
     let nobody = Phone::new(address, "anonymous", "", 440);
-    assert!(matches!(
-        status(nobody.call(first, "1006")),
-        Some(401 | 403)
-    ));
+    assert!(matches!(status(nobody.call(first, "1006")), Some(401 | 403)));
 
     println!("answered, held, resumed, hung up by the called side");
-    b.set_policy(Policy::Answer {
-        after: Duration::from_millis(100),
-        talk: None,
-    });
+    b.set_policy(Policy::Answer { after: Duration::from_millis(100), talk: None });
     let call = a.call(first, "1006");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     let other = b.calls().pop().expect("it was answered there");
-    call.wait(DEADLINE, |_| call.audio().hears(620))
-        .expect("a hears b");
-    other
-        .wait(DEADLINE, |_| other.audio().hears(440))
-        .expect("b hears a");
+    call.wait(DEADLINE, |_| call.audio().hears(620)).expect("a hears b");
+    other.wait(DEADLINE, |_| other.audio().hears(440)).expect("b hears a");
     assert_ne!(call.view().peer_audio, other.view().peer_audio);
     assert_ne!(
         other.view().peer_audio.map(|peer| peer.port()),
@@ -194,17 +155,10 @@ fn every_way_a_call_between_phones_can_go() {
     assert_eq!(call.hold(), Some(200));
     other.audio().forget();
     assert_eq!(call.resume(), Some(200));
-    other
-        .wait(DEADLINE, |_| other.audio().hears(440))
-        .expect("b hears a again");
+    other.wait(DEADLINE, |_| other.audio().hears(440)).expect("b hears a again");
     call.audio().dial("12#");
-    other
-        .wait(DEADLINE, |_| other.audio().counts().digits == "12#")
-        .expect("digits pass");
-    assert_eq!(
-        call.info("application/dtmf-relay", "Signal=5\r\nDuration=160\r\n"),
-        Some(200)
-    );
+    other.wait(DEADLINE, |_| other.audio().counts().digits == "12#").expect("digits pass");
+    assert_eq!(call.info("application/dtmf-relay", "Signal=5\r\nDuration=160\r\n"), Some(200));
     other.hang_up();
     assert!(call.ended(DEADLINE).expect("the BYE passes").ended_by_peer);
 
@@ -212,13 +166,8 @@ fn every_way_a_call_between_phones_can_go() {
     let wanted = ["busy", "abandoned", "answered"];
     latency::measure(RECORD_MAX, "each call has its record", || {
         let rows = cluster.api(1).cdrs()?;
-        let to_b: Vec<&Value> = rows
-            .iter()
-            .filter(|r| r["to"].as_str().is_some_and(|t| t.contains("1006")))
-            .collect();
-        let all = wanted
-            .iter()
-            .all(|want| to_b.iter().filter(|r| r["disposition"] == *want).count() == 1);
+        let to_b: Vec<&Value> = rows.iter().filter(|r| r["to"].as_str().is_some_and(|t| t.contains("1006"))).collect();
+        let all = wanted.iter().all(|want| to_b.iter().filter(|r| r["disposition"] == *want).count() == 1);
         all.then_some(())
     });
     assert_eq!(a.options(first), Some(200));
@@ -231,21 +180,14 @@ fn a_phone_that_unregisters_or_moves_is_found_where_it_is() {
     let address = "127.0.0.74".parse().expect("an address");
     let secret = cluster.password("1007");
     let caller = Phone::new(address, "1008", &cluster.password("1008"), 440);
-    let (old, new) = (
-        Phone::new(address, "1007", &secret, 620),
-        Phone::new(address, "1007", &secret, 700),
-    );
+    let (old, new) = (Phone::new(address, "1007", &secret, 620), Phone::new(address, "1007", &secret, 700));
     assert_eq!(old.register(cluster.service(1), 120), Some(200));
     assert_eq!(new.register(cluster.service(4), 120), Some(200));
     let call = caller.call(cluster.service(2), "1007");
-    new.incoming(0, DEADLINE)
-        .expect("every contact rings")
-        .answer();
+    new.incoming(0, DEADLINE).expect("every contact rings").answer();
     assert!(call.answered(DEADLINE));
     let missed = old.incoming(0, DEADLINE).expect("every contact rings");
-    missed
-        .ended(DEADLINE)
-        .expect("the contact that did not answer stops ringing");
+    missed.ended(DEADLINE).expect("the contact that did not answer stops ringing");
     call.hang_up();
 
     println!("declined at one phone, while the other one is unplugged");
@@ -274,11 +216,5 @@ fn a_phone_that_unregisters_or_moves_is_found_where_it_is() {
     assert_eq!(new.register(cluster.service(4), 0), Some(200));
     let call = caller.call(cluster.service(2), "1007");
     assert_eq!(call.ended(DEADLINE).and_then(|view| view.status), Some(480));
-    eventually(DEADLINE, "nobody is registered", || {
-        cluster
-            .api(3)
-            .list("/v1/registrations")?
-            .is_empty()
-            .then_some(())
-    });
+    eventually(DEADLINE, "nobody is registered", || cluster.api(3).list("/v1/registrations")?.is_empty().then_some(()));
 }

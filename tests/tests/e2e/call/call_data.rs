@@ -51,52 +51,25 @@ fn diversion_routes_the_call_and_a_forward_presents_the_original_caller() {
     let server = cluster.service(0);
     let caller = Phone::at(([127, 0, 0, 50], 5070).into(), CALLER, "", 440);
     let mobile = Phone::at(([127, 0, 0, 51], 5070).into(), "mobile", "", 620);
-    let desk = Phone::new(
-        [127, 0, 0, 82].into(),
-        "1002",
-        &cluster.password("1002"),
-        800,
-    );
+    let desk = Phone::new([127, 0, 0, 82].into(), "1002", &cluster.password("1002"), 800);
     assert!(desk.call(server, "*7185550123").ended(DEADLINE).is_some());
 
     let diversion = [("Diversion", "<sip:+4989555444@127.0.0.50>;reason=no-answer")];
-    for (n, (headers, ours)) in [(&diversion[..], "+493055501002"), (&[], "+493055504001")]
-        .into_iter()
-        .enumerate()
-    {
+    for (n, (headers, ours)) in [(&diversion[..], "+493055501002"), (&[], "+493055504001")].into_iter().enumerate() {
         let call = caller.call_with_headers(server, "4001", headers);
-        let invite = mobile
-            .incoming(n, DEADLINE)
-            .expect("it is forwarded")
-            .peer_message();
-        assert_eq!(
-            (
-                invite.user("From").as_str(),
-                invite.user("Diversion").as_str()
-            ),
-            (CALLER, ours)
-        );
+        let invite = mobile.incoming(n, DEADLINE).expect("it is forwarded").peer_message();
+        assert_eq!((invite.user("From").as_str(), invite.user("Diversion").as_str()), (CALLER, ours));
         call.hang_up();
     }
-    let spoofed = [(
-        "P-Asserted-Identity",
-        "<tel:+4940555777;verstat=TN-Validation-Failed>",
-    )];
-    assert!(
-        caller
-            .call_with_headers(server, "4001", &spoofed)
-            .ended(DEADLINE)
-            .is_some()
-    );
+    let spoofed = [("P-Asserted-Identity", "<tel:+4940555777;verstat=TN-Validation-Failed>")];
+    assert!(caller.call_with_headers(server, "4001", &spoofed).ended(DEADLINE).is_some());
     assert_eq!(mobile.calls().len(), 2);
 
-    let diverted = json!({"diverted_from": "+4989555444", "diversion_reason": "no-answer", "originally_called": "+4989555444"});
+    let diverted =
+        json!({"diverted_from": "+4989555444", "diversion_reason": "no-answer", "originally_called": "+4989555444"});
     for expected in [diverted, json!({"verstat": "failed"})] {
         eventually(DEADLINE, "a CDR has the call data", || {
-            cluster
-                .command_list(&["cdr", "list"])
-                .into_iter()
-                .find(|cdr| cdr["call_data"] == expected)
+            cluster.command_list(&["cdr", "list"]).into_iter().find(|cdr| cdr["call_data"] == expected)
         });
     }
 }

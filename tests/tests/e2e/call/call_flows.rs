@@ -67,10 +67,7 @@ struct Flow {
 
 impl Flow {
     fn new(name: &str, play: impl Fn(&House) + Send + Sync + 'static) -> Self {
-        Self {
-            name: name.to_owned(),
-            play: Box::new(play),
-        }
+        Self { name: name.to_owned(), play: Box::new(play) }
     }
 }
 
@@ -95,9 +92,7 @@ fn play<'f>(house: &House, flows: &'f [Flow]) -> Vec<&'f str> {
         };
         let players: Vec<_> = (0..AT_ONCE).map(|_| scope.spawn(player)).collect();
         let failed = players.into_iter().map(|player| player.join());
-        failed
-            .flat_map(|failed| failed.expect("flows fail in threads of their own"))
-            .collect()
+        failed.flat_map(|failed| failed.expect("flows fail in threads of their own")).collect()
     })
 }
 

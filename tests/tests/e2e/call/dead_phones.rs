@@ -13,10 +13,7 @@ use crate::failover::reinvite::hears;
 /// The other party is told within this time.
 const HALF_A_MINUTE: Duration = Duration::from_secs(30);
 
-const AT_ONCE: Policy = Policy::Answer {
-    after: Duration::ZERO,
-    talk: None,
-};
+const AT_ONCE: Policy = Policy::Answer { after: Duration::ZERO, talk: None };
 
 fn phone(cluster: &Cluster, user: &str, tone_hz: u32) -> Phone {
     let address = "127.0.0.76".parse().expect("an address");
@@ -102,9 +99,7 @@ fn party_is_told_when_the_other_phone_has_died() {
     let rung = phone(&cluster, "1007", 700);
     leaving.call(server, "1007");
     let ring = rung.incoming(0, DEADLINE).expect("it rings");
-    eventually(DEADLINE, "a question to the caller", || {
-        (leaving.options_seen() > 0).then_some(())
-    });
+    eventually(DEADLINE, "a question to the caller", || (leaving.options_seen() > 0).then_some(()));
 
     // Two programs are back at once. Another one stays away, and nobody takes its connections. The last
     // one had nobody to talk to yet.
@@ -138,10 +133,7 @@ fn phone_that_changes_its_call_without_pause_is_refused() {
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     let changes = (0..20).flat_map(|_| [call.hold(), call.resume()]);
     let statuses: Vec<Option<u16>> = changes.collect();
-    assert!(
-        statuses.iter().take(12).all(|one| *one == Some(200)),
-        "{statuses:?}"
-    );
+    assert!(statuses.iter().take(12).all(|one| *one == Some(200)), "{statuses:?}");
     assert!(statuses.contains(&Some(500)), "{statuses:?}");
     // Transfers share this allowance. By now it may have room for one again.
     let refused = (0..3).any(|_| call.refer("999") == Some(500));

@@ -59,21 +59,13 @@ fn receive(socket: &UdpSocket, method: &str) -> (Message, SocketAddr) {
 impl Carrier {
     fn accept(socket: UdpSocket) -> Self {
         let (mut invite, server) = receive(&socket, "INVITE");
-        let to = invite
-            .headers
-            .iter_mut()
-            .find(|(name, _)| name.eq_ignore_ascii_case("To"));
+        let to = invite.headers.iter_mut().find(|(name, _)| name.eq_ignore_ascii_case("To"));
         to.expect("a To header").1.push_str(";tag=carrier");
         let audio = Audio::start(socket.local_addr().expect("bound").ip(), CARRIER_HZ);
         audio.set_muted(true);
         audio.set_remote(audio_of(&invite.body).map(|(address, _)| address));
         audio.set_sending(true);
-        Self {
-            socket,
-            invite,
-            server,
-            audio,
-        }
+        Self { socket, invite, server, audio }
     }
 
     fn reply(&self, status: u16, early_media: Option<&str>) {
@@ -85,9 +77,7 @@ impl Carrier {
         if matches!(status, 183 | 200) {
             response = response.with_sdp(self.audio.description("sendrecv", 1));
         }
-        self.socket
-            .send_to(&response.bytes(), self.server)
-            .expect("sent");
+        self.socket.send_to(&response.bytes(), self.server).expect("sent");
     }
 }
 
@@ -97,21 +87,13 @@ fn ringback_fills_in_for_early_media_and_dtmf_passes() {
         let site = directory.join("basic.toml");
         std::fs::write(
             &site,
-            std::fs::read_to_string(&site)
-                .expect("read")
-                .replace("[tenant]", "[tenant]\ncountry = \"CN\"")
-                + TRUNKS,
+            std::fs::read_to_string(&site).expect("read").replace("[tenant]", "[tenant]\ncountry = \"CN\"") + TRUNKS,
         )
         .expect("written");
     });
     let [first, second, third] = ["127.0.0.50:5070", "127.0.0.50:5072", "127.0.0.51:5070"]
         .map(|address| UdpSocket::bind(address).expect("binds"));
-    let phone = Phone::new(
-        [127, 0, 0, 93].into(),
-        "1003",
-        &cluster.password("1003"),
-        620,
-    );
+    let phone = Phone::new([127, 0, 0, 93].into(), "1003", &cluster.password("1003"), 620);
     let call = phone.call(cluster.service(0), "95550100");
     let carrier = Carrier::accept(first);
     assert_eq!(carrier.invite.header("P-Early-Media"), Some("supported"));
@@ -120,13 +102,8 @@ fn ringback_fills_in_for_early_media_and_dtmf_passes() {
     hears(&call, RINGBACK_HZ, "ringback after a silent 183");
     carrier.audio.set_muted(false);
     hears(&call, CARRIER_HZ, "early media");
-    assert_eq!(
-        call.info("application/dtmf-relay", "Signal=5\r\n"),
-        Some(200)
-    );
-    eventually(DEADLINE, "the carrier gets the digit", || {
-        (carrier.audio.counts().digits == "5").then_some(())
-    });
+    assert_eq!(call.info("application/dtmf-relay", "Signal=5\r\n"), Some(200));
+    eventually(DEADLINE, "the carrier gets the digit", || (carrier.audio.counts().digits == "5").then_some(()));
     carrier.reply(180, Some("inactive"));
     hears(&call, RINGBACK_HZ, "ringback over unauthorised media");
     carrier.reply(183, Some("sendrecv"));

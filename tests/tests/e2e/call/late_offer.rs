@@ -16,14 +16,10 @@ fn call_without_sdp_offer_outlives_its_node() {
     let mut held = held.filter(|address| cluster.holder(**address) == victim);
     let dying = *held.next().expect("every node holds an address");
     let at = |host: u8| IpAddr::from([127, 0, 0, host]);
-    let phone =
-        |host: u8, user: &str, hz: u32| Phone::new(at(host), user, &cluster.password(user), hz);
+    let phone = |host: u8, user: &str, hz: u32| Phone::new(at(host), user, &cluster.password(user), hz);
     let called = phone(87, "1002", 620);
     assert_eq!(called.register(dying, 600), Some(200));
-    called.set_policy(Policy::Answer {
-        after: Duration::ZERO,
-        talk: None,
-    });
+    called.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     let caller = phone(88, "1001", 440);
     caller.offer_late();
     let talk = caller.call(dying, "1002");
@@ -41,10 +37,8 @@ fn call_without_sdp_offer_outlives_its_node() {
     waiting.offer_late();
     let wait = waiting.call(dying, "4008");
     assert!(wait.answered(DEADLINE), "{:?}", wait.view());
-    wait.wait(DEADLINE, |_| wait.audio().hears(GREETING_HZ))
-        .expect("he is greeted");
-    wait.wait(DEADLINE, |_| wait.audio().hears(MUSIC_HZ))
-        .expect("then there is music");
+    wait.wait(DEADLINE, |_| wait.audio().hears(GREETING_HZ)).expect("he is greeted");
+    wait.wait(DEADLINE, |_| wait.audio().hears(MUSIC_HZ)).expect("then there is music");
 
     // If the next owner had to answer again, another ACK would tell it the caller's SDP. Without one,
     // it has to know that from the dead node.
@@ -56,8 +50,7 @@ fn call_without_sdp_offer_outlives_its_node() {
     println!("node {victim} is killed");
     cluster.kill(victim);
     hear("after the death of its node");
-    wait.wait(DEADLINE, |_| wait.audio().hears(MUSIC_HZ))
-        .expect("the music goes on");
+    wait.wait(DEADLINE, |_| wait.audio().hears(MUSIC_HZ)).expect("the music goes on");
     talk.hang_up();
     other.ended(DEADLINE).expect("it is told");
     wait.hang_up();

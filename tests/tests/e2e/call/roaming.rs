@@ -27,42 +27,23 @@ impl MovedCall {
     fn new(cluster: &Cluster, index: u8, signal: Signal, is_caller: bool) -> Self {
         let phone = |network: u8, first: u16, tone_hz| {
             let user = (first + u16::from(index)).to_string();
-            Phone::new(
-                [127, 0, network, 10 + index].into(),
-                &user,
-                &cluster.password(&user),
-                tone_hz,
-            )
+            Phone::new([127, 0, network, 10 + index].into(), &user, &cluster.password(&user), tone_hz)
         };
         let (wifi, mobile) = (phone(1, 1003, ROAMER_HZ), phone(2, 1003, ROAMER_HZ));
         let desk_phone = phone(3, 1013, DESK_HZ);
         // The callee registers at another node than the call's owner, which relays its requests.
         let register = |phone: &Phone, is_caller: bool, cseq: &str| {
             let contact = format!("<sip:{}@{}>", phone.user(), phone.address());
-            let headers = [
-                ("Contact", &*contact),
-                ("Call-ID", phone.user()),
-                ("CSeq", cseq),
-            ];
-            phone
-                .register_as(cluster.service(usize::from(!is_caller)), &headers)?
-                .status()
+            let headers = [("Contact", &*contact), ("Call-ID", phone.user()), ("CSeq", cseq)];
+            phone.register_as(cluster.service(usize::from(!is_caller)), &headers)?.status()
         };
         assert_eq!(register(&wifi, is_caller, "1 REGISTER"), Some(200));
         assert_eq!(register(&desk_phone, !is_caller, "1 REGISTER"), Some(200));
-        let (from, to) = if is_caller {
-            (&wifi, &desk_phone)
-        } else {
-            (&desk_phone, &wifi)
-        };
+        let (from, to) = if is_caller { (&wifi, &desk_phone) } else { (&desk_phone, &wifi) };
         let outgoing = from.call(cluster.service(0), to.user());
         let incoming = to.incoming(0, DEADLINE).expect("it rings");
         incoming.answer();
-        let (roamer, desk) = if is_caller {
-            (outgoing, incoming)
-        } else {
-            (incoming, outgoing)
-        };
+        let (roamer, desk) = if is_caller { (outgoing, incoming) } else { (incoming, outgoing) };
         let case = format!("{signal:?}, caller: {is_caller}");
         assert_audio(&roamer, &desk, &case);
         let roamer = roamer.roam_to(&mobile);
@@ -74,24 +55,12 @@ impl MovedCall {
         };
         assert_eq!(status, Some(200), "{case}");
         assert_audio(&roamer, &desk, &case);
-        Self {
-            case,
-            roamer,
-            desk,
-            mobile,
-            _desk_phone: desk_phone,
-        }
+        Self { case, roamer, desk, mobile, _desk_phone: desk_phone }
     }
 
     fn assert_bye_arrives(&self) {
         self.desk.hang_up();
-        assert!(
-            self.roamer
-                .ended(DEADLINE)
-                .is_some_and(|view| view.ended_by_peer),
-            "{}",
-            self.case
-        );
+        assert!(self.roamer.ended(DEADLINE).is_some_and(|view| view.ended_by_peer), "{}", self.case);
     }
 }
 
@@ -115,18 +84,13 @@ fn audio_probes_and_bye_follow_a_phone_to_its_new_address() {
         for (index, (signal, is_caller)) in (0..).zip(cases) {
             threads.push(scope.spawn(move || MovedCall::new(cluster, index, signal, is_caller)));
         }
-        threads
-            .into_iter()
-            .map(|thread| thread.join().expect("the call moves"))
-            .collect()
+        threads.into_iter().map(|thread| thread.join().expect("the call moves")).collect()
     });
     let held = calls.remove(0);
     assert_eq!(held.roamer.hold(), Some(200));
-    eventually(
-        DEADLINE,
-        "the holding phone is probed at its new address",
-        || (held.mobile.options_seen() > 0).then_some(()),
-    );
+    eventually(DEADLINE, "the holding phone is probed at its new address", || {
+        (held.mobile.options_seen() > 0).then_some(())
+    });
     held.assert_bye_arrives();
     cluster.kill(cluster.holder(cluster.service(0)));
     for call in &calls {

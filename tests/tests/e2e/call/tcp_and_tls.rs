@@ -15,8 +15,7 @@ fn address_of(cluster: &Cluster, node: u64) -> SocketAddr {
     // A node that was restarted gets some addresses back after a while.
     eventually(DEADLINE, "the node holds an address", || {
         let mut held = cluster.sip().iter();
-        held.find(|address| cluster.holder(**address) == node)
-            .copied()
+        held.find(|address| cluster.holder(**address) == node).copied()
     })
 }
 
@@ -33,12 +32,7 @@ fn records(cluster: &Cluster, node: u64) -> Vec<Value> {
 
 /// Two phones over TCP or TLS talk through a node that is killed. They still hear each other, and
 /// hold, resume and hang up over new connections.
-fn outlives_its_node(
-    cluster: &mut Cluster,
-    [from, to]: [&str; 2],
-    transport: &str,
-    caller_leaves: bool,
-) {
+fn outlives_its_node(cluster: &mut Cluster, [from, to]: [&str; 2], transport: &str, caller_leaves: bool) {
     let victim = cluster.leader();
     let survivor = victim % 3 + 1;
     let server = address_of(cluster, victim);
@@ -95,28 +89,16 @@ fn outlives_its_node(
         (strowger_tests::cluster::node_number(&node) != Some(victim)).then_some(())
     });
     b.hold();
-    eventually(DEADLINE, "a leg is held", || {
-        (held_legs(cluster, survivor)? == 1).then_some(())
-    });
+    eventually(DEADLINE, "a leg is held", || (held_legs(cluster, survivor)? == 1).then_some(()));
     println!(
         "  node {victim} died; a hold over a new connection was taken {} ms later",
         killed_at.elapsed().as_millis()
     );
     b.resume();
-    eventually(DEADLINE, "no leg is held", || {
-        (held_legs(cluster, survivor)? == 0).then_some(())
-    });
-    let (leaver, other) = if caller_leaves {
-        (&mut a, &mut b)
-    } else {
-        (&mut b, &mut a)
-    };
+    eventually(DEADLINE, "no leg is held", || (held_legs(cluster, survivor)? == 0).then_some(()));
+    let (leaver, other) = if caller_leaves { (&mut a, &mut b) } else { (&mut b, &mut a) };
     leaver.hang_up();
-    assert!(
-        other.wait_for("CALL_CLOSED", DEADLINE),
-        "{:?}",
-        other.events()
-    );
+    assert!(other.wait_for("CALL_CLOSED", DEADLINE), "{:?}", other.events());
     let rows = eventually(DEADLINE, "there is a record", || {
         let rows = records(cluster, survivor);
         (rows.len() > before).then_some(rows)
@@ -143,11 +125,7 @@ fn is_called_where_it_listens(cluster: &Cluster, node: u64, user: &str) {
         let talk = caller.call(server, user);
         assert!(talk.answered(DEADLINE), "{:?}", talk.view());
         // The caller does not wait until the phone has come back.
-        latency::record(
-            "  the phone is called",
-            began.elapsed(),
-            Duration::from_secs(3),
-        );
+        latency::record("  the phone is called", began.elapsed(), Duration::from_secs(3));
         talk.hang_up();
         eventually(DEADLINE, "the call is over", || {
             let calls = cluster.api(node).list("/v1/calls")?;
@@ -173,9 +151,7 @@ fn is_called_while_its_address_moves(cluster: &Cluster, user: &str) {
     assert_eq!(caller.options(server), Some(200), "the address is served");
     let called = Phone::over_tcp(called, server, user, &cluster.password(user));
     called.set_policy(Policy::Refuse(486));
-    eventually(DEADLINE, "it registers", || {
-        (called.registrations() > 0).then_some(())
-    });
+    eventually(DEADLINE, "it registers", || (called.registrations() > 0).then_some(()));
     let (code, _, err) = cluster.command(&["node", "drain", "1"]);
     assert_eq!(code, 0, "{err}");
     let began = Instant::now();
@@ -209,36 +185,26 @@ fn is_told_of_the_end(cluster: &mut Cluster, user: &str, at_once: bool) {
     let registration = Sipp::new("register", SocketAddr::new(host, port + 1))
         .tcp()
         .to(server, "0")
-        .rows([format!(
-            "{user};[authentication username={user} password={secret}]"
-        )])
+        .rows([format!("{user};[authentication username={user} password={secret}]")])
         .key("contact", &contact.to_string())
         .timeout(DEADLINE);
     // A node that was restarted may not have bound the address yet.
-    eventually(DEADLINE, "it registers", || {
-        (registration.run().successful == 1).then_some(())
-    });
+    eventually(DEADLINE, "it registers", || (registration.run().successful == 1).then_some(()));
     let called = Sipp::new("stay", contact).tcp().short_messages();
     let called = called.timeout(DEADLINE).start();
-    eventually(DEADLINE, "it listens", || {
-        TcpListener::bind(contact).is_err().then_some(())
-    });
+    eventually(DEADLINE, "it listens", || TcpListener::bind(contact).is_err().then_some(()));
     let own = IpAddr::from([127, 0, 0, 74]);
     let caller = Phone::new(own, "1001", &cluster.password("1001"), 440);
     let talk = caller.call(calls_at, user);
     assert!(talk.answered(DEADLINE), "{:?}", talk.view());
     cluster.kill(victim);
     if !at_once {
-        eventually(DEADLINE, "the address has moved", || {
-            (cluster.holder(server) != victim).then_some(())
-        });
+        eventually(DEADLINE, "the address has moved", || (cluster.holder(server) != victim).then_some(()));
     }
     talk.hang_up();
     let hung_up = Instant::now();
     // SIPp would send its answer on the lost connection.
-    eventually(DEADLINE, "it is told", || {
-        called.messages().contains("BYE sip:").then_some(())
-    });
+    eventually(DEADLINE, "it is told", || called.messages().contains("BYE sip:").then_some(()));
     println!("  told {} ms after the end", hung_up.elapsed().as_millis());
     cluster.restart(victim);
 }

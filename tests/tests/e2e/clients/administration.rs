@@ -13,10 +13,7 @@ struct Cli<'c> {
 
 impl<'c> Cli<'c> {
     fn admin(cluster: &'c Cluster) -> Self {
-        Self {
-            cluster,
-            token: cluster.token().to_owned(),
-        }
+        Self { cluster, token: cluster.token().to_owned() }
     }
 
     fn write(&self, name: &str, text: &str) {
@@ -41,9 +38,7 @@ impl<'c> Cli<'c> {
     }
 
     fn shows(&self, line: &str, text: &str) {
-        eventually(DEADLINE, &format!("`{line}` shows {text}"), || {
-            self.ok(line).contains(text).then_some(())
-        });
+        eventually(DEADLINE, &format!("`{line}` shows {text}"), || self.ok(line).contains(text).then_some(()));
     }
 
     fn forbidden(&self, line: &str) {
@@ -52,10 +47,7 @@ impl<'c> Cli<'c> {
     }
 
     fn with_token(&self, flags: &str) -> Self {
-        Self {
-            cluster: self.cluster,
-            token: self.ok(&format!("token create {flags}")).trim().to_owned(),
-        }
+        Self { cluster: self.cluster, token: self.ok(&format!("token create {flags}")).trim().to_owned() }
     }
 }
 
@@ -68,9 +60,7 @@ fn clients_are_administered_limited_and_billed_separately() {
     logins(&provider, &acme);
     calls_and_costs(&provider, &acme);
 
-    let zeta = cluster
-        .api(1)
-        .with_token(&provider.with_token("--role reader --client zeta").token);
+    let zeta = cluster.api(1).with_token(&provider.with_token("--role reader --client zeta").token);
     let served = (0..1_000).position(|_| zeta.get("/v1/queues").expect("a response").status == 429);
     assert!(served >= Some(60), "{served:?}");
     acme.ok("queue list");
@@ -78,10 +68,7 @@ fn clients_are_administered_limited_and_billed_separately() {
 
 fn configuration(provider: &Cli<'_>, acme: &Cli<'_>) {
     for (cli, client) in [(provider, "zeta"), (acme, "acme")] {
-        cli.write(
-            "faq.csv",
-            &format!("question,answer\n保修多久,{client} warranty\n"),
-        );
+        cli.write("faq.csv", &format!("question,answer\n保修多久,{client} warranty\n"));
         cli.ok(&format!("site add faq {client} file=faq.csv"));
     }
     provider.shows("faq list --client zeta", "zeta warranty");
@@ -93,12 +80,7 @@ fn configuration(provider: &Cli<'_>, acme: &Cli<'_>) {
     acme.ok("site add outcome order");
     acme.ok(r#"site add script hello 'steps=[{id = "a", say = "Hello"}]'"#);
     acme.ok("site set queue.acme.script=hello");
-    assert!(
-        provider
-            .run("site set queue.zeta.script=hello")
-            .2
-            .contains("belongs to client acme")
-    );
+    assert!(provider.run("site set queue.zeta.script=hello").2.contains("belongs to client acme"));
     acme.write("hook.secret", "secret");
     let webhook = "site add webhook shop url=https://acme.invalid events=call.ended secret_file=hook.secret --dry-run";
     acme.ok(webhook);
@@ -118,11 +100,7 @@ fn configuration(provider: &Cli<'_>, acme: &Cli<'_>) {
 fn logins(provider: &Cli<'_>, acme: &Cli<'_>) {
     provider.ok("token revoke ann");
     let supervisor = acme.with_token("--role supervisor");
-    assert!(
-        supervisor
-            .ok("user add ann --role agent")
-            .contains("/invite#")
-    );
+    assert!(supervisor.ok("user add ann --role agent").contains("/invite#"));
     supervisor.forbidden("user add floater --role agent");
     supervisor.forbidden("user add sue --role supervisor");
     acme.ok("user add sue --role supervisor");
@@ -130,20 +108,13 @@ fn logins(provider: &Cli<'_>, acme: &Cli<'_>) {
     let ann = acme.with_token("--role agent --agent ann");
     ann.ok("agent list");
     provider.ok("queue add-agent zeta ann --for 1h");
-    eventually(DEADLINE, "the login is suspended", || {
-        ann.run("agent list").2.contains("suspended").then_some(())
-    });
+    eventually(DEADLINE, "the login is suspended", || ann.run("agent list").2.contains("suspended").then_some(()));
 }
 
 fn calls_and_costs(provider: &Cli<'_>, acme: &Cli<'_>) {
-    let sipp = |scenario: &str, local: &str| {
-        Sipp::new(scenario, local.parse().expect("an address")).calls(1, 10)
-    };
-    let caller = |local: &str| {
-        sipp("call", local)
-            .to(provider.cluster.service(0), "4008")
-            .rows(["+493055501;0".to_owned()])
-    };
+    let sipp = |scenario: &str, local: &str| Sipp::new(scenario, local.parse().expect("an address")).calls(1, 10);
+    let caller =
+        |local: &str| sipp("call", local).to(provider.cluster.service(0), "4008").rows(["+493055501;0".to_owned()]);
     let _agent = sipp("answer", "127.0.0.60:6060").start();
     provider.ok("agent pause floater");
     let first = caller("127.0.0.50:5070").start();
@@ -155,22 +126,11 @@ fn calls_and_costs(provider: &Cli<'_>, acme: &Cli<'_>) {
     provider.shows("statement show acme", "150.05");
     assert!(!acme.ok("statement show acme").contains("rental"));
     let report = |query: &str| {
-        provider
-            .cluster
-            .api(1)
-            .get(&format!("/v1/reports/html?period=7d{query}"))
-            .expect("a response")
-            .text
+        provider.cluster.api(1).get(&format!("/v1/reports/html?period=7d{query}")).expect("a response").text
     };
     let (whole, own) = (report(""), report("&client=acme"));
-    assert!(
-        whole.contains("floater") && whole.contains(">0.04<"),
-        "{whole}"
-    );
-    assert!(
-        !own.contains("floater") && own.contains("Signed in 0:00"),
-        "{own}"
-    );
+    assert!(whole.contains("floater") && whole.contains(">0.04<"), "{whole}");
+    assert!(!own.contains("floater") && own.contains("Signed in 0:00"), "{own}");
 }
 
 #[test]
@@ -188,9 +148,7 @@ fn every_template_applies_and_passes_its_flow_tests() {
         "insurance-claim",
         "utility-outage",
     ] {
-        cli.ok(&format!(
-            "site new {template}.toml --template {template} --queue 客服"
-        ));
+        cli.ok(&format!("site new {template}.toml --template {template} --queue 客服"));
         cli.ok(&format!("site apply {template}.toml --yes"));
         cli.shows("site get script", template);
         cli.shows("ivr test welcome --keys 1", "客服");

@@ -13,41 +13,22 @@ fn a_node_with_another_fingerprint_exits_and_raises_an_alarm() {
     let mut cluster = Cluster::start("basic.toml");
     let (_, printed, _) = run(programs::strowgerd().arg("--version"));
     let version = printed.trim().strip_prefix("strowgerd ").expect("a name");
-    let build = version
-        .strip_prefix(concat!(env!("CARGO_PKG_VERSION"), "+"))
-        .expect("a commit");
-    assert_eq!(
-        cluster.command_list(&["node", "list"])[0]["version"],
-        version
-    );
+    let build = version.strip_prefix(concat!(env!("CARGO_PKG_VERSION"), "+")).expect("a commit");
+    assert_eq!(cluster.command_list(&["node", "list"])[0]["version"], version);
     let Some((_, fingerprint)) = build.split_once('.') else {
-        return assert!(
-            !version.contains("-dev"),
-            "only a release has no fingerprint"
-        );
+        return assert!(!version.contains("-dev"), "only a release has no fingerprint");
     };
 
     // Patching a copy saves compiling a second daemon.
     let other = cluster.dir().join("strowgerd");
     std::fs::copy(programs::path("strowgerd"), &other).expect("a temporary folder");
-    let (_, matches, _) = run(Command::new("grep")
-        .args(["-aboF", fingerprint])
-        .arg(&other)
-        .env("LC_ALL", "C"));
+    let (_, matches, _) = run(Command::new("grep").args(["-aboF", fingerprint]).arg(&other).env("LC_ALL", "C"));
     for (offset, _) in matches.lines().filter_map(|line| line.split_once(':')) {
-        let file = std::fs::File::options()
-            .write(true)
-            .open(&other)
-            .expect("our copy");
-        file.write_all_at(b"0123abcd", offset.parse().expect("a number"))
-            .expect("writable");
+        let file = std::fs::File::options().write(true).open(&other).expect("our copy");
+        file.write_all_at(b"0123abcd", offset.parse().expect("a number")).expect("writable");
     }
     cluster.end(3);
-    let (code, _, error) = run_to_completion(
-        Command::new(&other)
-            .args(["run", "--config"])
-            .arg(cluster.node_file(3)),
-    );
+    let (code, _, error) = run_to_completion(Command::new(&other).args(["run", "--config"]).arg(cluster.node_file(3)));
     assert_eq!(code, 1, "{error}");
     for part in ["SW0428", version, ".0123abcd", "stop all nodes"] {
         assert!(error.contains(part), "{part}: {error}");

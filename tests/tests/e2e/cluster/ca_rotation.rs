@@ -54,30 +54,16 @@ fn assert_trusted_with(cluster: &Cluster, ca_file: &str) {
 }
 
 fn start_calls(cluster: &Cluster) -> Talks {
-    let caller = Phone::new(
-        [127, 0, 0, 85].into(),
-        "1001",
-        &cluster.password("1001"),
-        440,
-    );
+    let caller = Phone::new([127, 0, 0, 85].into(), "1001", &cluster.password("1001"), 440);
     let device = Phone::at(([127, 0, 0, 60], 6060).into(), "all", "", 620);
     Talks::begin_over(cluster.sip(), vec![caller], device, 3_001, 6)
 }
 
 /// Retries, because a nonce goes stale when its service address moves.
 fn await_registration(cluster: &Cluster, node: u64) {
-    let phone = Phone::new(
-        [127, 0, 0, 86].into(),
-        "1002",
-        &cluster.password("1002"),
-        440,
-    );
+    let phone = Phone::new([127, 0, 0, 86].into(), "1002", &cluster.password("1002"), 440);
     eventually(DEADLINE, "the node accepts the SIP password", || {
-        let service = cluster
-            .sip()
-            .iter()
-            .copied()
-            .find(|service| cluster.holder(*service) == node)?;
+        let service = cluster.sip().iter().copied().find(|service| cluster.holder(*service) == node)?;
         (phone.register(service, 600) == Some(200)).then_some(())
     });
 }
@@ -91,15 +77,9 @@ fn retire(cluster: &Cluster) {
     let before = term(cluster);
     cli(cluster, "ca retire");
     for node in 1..=3 {
-        await_success(
-            cluster,
-            &format!("grep -q 'of a retired CA' n{node}/log/strowgerd.log"),
-        );
+        await_success(cluster, &format!("grep -q 'of a retired CA' n{node}/log/strowgerd.log"));
         let file = cluster.dir().join(format!("n{node}/data/ca.pem"));
-        assert_eq!(
-            fs::read_to_string(file).expect("readable"),
-            cli(cluster, "ca export")
-        );
+        assert_eq!(fs::read_to_string(file).expect("readable"), cli(cluster, "ca export"));
     }
     assert_eq!(term(cluster), before);
 }
@@ -114,30 +94,16 @@ fn ca_rotates_under_calls_and_a_node_crash() {
     let applied = apply(&cluster, SECTIONS);
     assert_eq!(applied.0, 0, "{applied:?}");
     let backup = "strowgerd backup --config n2/node.toml";
-    await_success(
-        &cluster,
-        &format!("cp n1/data/ca.pem old.pem && {backup} --to old --key-to old.key"),
-    );
-    await_success(
-        &cluster,
-        "strowger login https://127.0.0.2:443 --ca-file old.pem <admin.token",
-    );
+    await_success(&cluster, &format!("cp n1/data/ca.pem old.pem && {backup} --to old --key-to old.key"));
+    await_success(&cluster, "strowger login https://127.0.0.2:443 --ca-file old.pem <admin.token");
     let calls = start_calls(&cluster);
 
     let with_old_ca = handshake(cluster.service(0), "old.pem");
     let serial = await_success(&cluster, &with_old_ca);
-    assert_eq!(
-        cli(&cluster, "certificate renew")
-            .matches("renewed")
-            .count(),
-        3
-    );
+    assert_eq!(cli(&cluster, "certificate renew").matches("renewed").count(), 3);
     assert_ne!(await_success(&cluster, &with_old_ca), serial);
 
-    await_success(
-        &cluster,
-        "strowger ca rotate --days 100 && strowger ca export >both.pem",
-    );
+    await_success(&cluster, "strowger ca rotate --days 100 && strowger ca export >both.pem");
     cluster.kill(3);
     eventually(DEADLINE, "the refusal names the node", || {
         let (code, _, error) = cluster.command(&["ca", "activate"]);
@@ -158,21 +124,12 @@ fn ca_rotates_under_calls_and_a_node_crash() {
 
     await_success(&cluster, "strowger doctor | grep 'cluster CA.*warning'");
     let audit = cli(&cluster, "audit");
-    for action in [
-        "certificate renew",
-        "ca rotate",
-        "ca activate",
-        "ca rollback",
-        "ca retire",
-    ] {
+    for action in ["certificate renew", "ca rotate", "ca activate", "ca rollback", "ca retire"] {
         assert!(audit.contains(action), "{audit}");
     }
     // SIP passwords and backups still open with the same key after a restart.
     cluster.kill(2);
     cluster.restart(2);
     await_registration(&cluster, 2);
-    await_success(
-        &cluster,
-        &format!("{backup} --to new --key-to new.key && cmp old.key new.key"),
-    );
+    await_success(&cluster, &format!("{backup} --to new --key-to new.key && cmp old.key new.key"));
 }

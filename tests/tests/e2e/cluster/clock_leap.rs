@@ -41,11 +41,7 @@ fn a_leader_whose_clock_leaps_hands_over_and_nothing_expires() {
     assert!(alarm, "an alarm tells of the clock");
     let api = cluster.api(heir);
     let registered = api.list("/v1/registrations").expect("a node answers");
-    assert_eq!(
-        registered.len(),
-        1,
-        "it has an hour less two minutes: {registered:?}"
-    );
+    assert_eq!(registered.len(), 1, "it has an hour less two minutes: {registered:?}");
     assert!(talk.view().ended.is_none(), "{:?}", talk.view());
     talk.hang_up();
     ring.ended(DEADLINE).expect("it is told");

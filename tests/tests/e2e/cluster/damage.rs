@@ -24,8 +24,7 @@ pub fn open(data: &Path) -> DB {
 pub fn keys(db: &DB, family: &str) -> Vec<Vec<u8>> {
     let handle = db.cf_handle(family).expect("family");
     let rows = db.iterator_cf(handle, IteratorMode::Start);
-    rows.map(|row| row.expect("readable").0.into_vec())
-        .collect()
+    rows.map(|row| row.expect("readable").0.into_vec()).collect()
 }
 
 /// Flips one bit in the middle of a value. The store's own checksum is written anew, so it
@@ -50,22 +49,15 @@ pub fn forge(db: &DB, family: &str, key: &[u8], value: &[u8]) {
     let length = u64::try_from(key.len()).expect("short").to_be_bytes();
     let sum = blake3::hash(&[family.as_bytes(), &length, key, value].concat());
     let handle = db.cf_handle(family).expect("family");
-    db.put_cf(handle, key, [value, &sum.as_bytes()[..8]].concat())
-        .expect("put");
+    db.put_cf(handle, key, [value, &sum.as_bytes()[..8]].concat()).expect("put");
 }
 
 /// Inverts 16 bytes of a file in place.
 pub fn overwrite(path: &Path, offset: u64) {
-    let file = File::options()
-        .read(true)
-        .write(true)
-        .open(path)
-        .expect("the file exists");
+    let file = File::options().read(true).write(true).open(path).expect("the file exists");
     let mut bytes = [0_u8; 16];
-    file.read_exact_at(&mut bytes, offset)
-        .expect("within the file");
-    file.write_all_at(&bytes.map(|byte| !byte), offset)
-        .expect("written");
+    file.read_exact_at(&mut bytes, offset).expect("within the file");
+    file.write_all_at(&bytes.map(|byte| !byte), offset).expect("written");
 }
 
 /// Damages the largest SST file of a family, a quarter of the way in. The node may be running.
@@ -77,12 +69,6 @@ pub fn corrupt_sst(data: &Path, family: &str) {
     });
     let mut files = db.live_files().expect("listed");
     files.retain(|file| file.column_family_name == family);
-    let sst = files
-        .iter()
-        .max_by_key(|file| file.size)
-        .expect("an SST file");
-    overwrite(
-        &store.join(sst.name.trim_start_matches('/')),
-        sst.size as u64 / 4,
-    );
+    let sst = files.iter().max_by_key(|file| file.size).expect("an SST file");
+    overwrite(&store.join(sst.name.trim_start_matches('/')), sst.size as u64 / 4);
 }

@@ -22,11 +22,7 @@ struct History<'a> {
 
 impl<'a> History<'a> {
     fn new(cluster: &'a Cluster, next: u32) -> Self {
-        Self {
-            cluster,
-            acknowledged: Vec::new(),
-            next,
-        }
+        Self { cluster, acknowledged: Vec::new(), next }
     }
 
     /// Imports one extension through the first node that accepts it.
@@ -95,12 +91,8 @@ fn others(node: u64) -> [u64; 2] {
 fn shim(folder: &Path) -> Option<PathBuf> {
     let library = folder.join("shim.so");
     let mut compile = Command::new("cc");
-    compile
-        .args(["-shared", "-fPIC", "-O1", "-o"])
-        .arg(&library);
-    compile
-        .arg(programs::fixture("tests/e2e/cluster/disks/shim.c"))
-        .arg("-ldl");
+    compile.args(["-shared", "-fPIC", "-O1", "-o"]).arg(&library);
+    compile.arg(programs::fixture("tests/e2e/cluster/disks/shim.c")).arg("-ldl");
     match compile.status() {
         Ok(status) if status.success() => Some(library),
         other => {
@@ -163,11 +155,7 @@ fn writes_fail(faults: &[(&str, bool)]) {
         }
         // A write that was cut off was never acknowledged: the node comes back without it.
         cluster.restart(node);
-        let history = History {
-            cluster: &cluster,
-            acknowledged,
-            next,
-        };
+        let history = History { cluster: &cluster, acknowledged, next };
         history.check(&[1, 2, 3]);
         println!("{fault}, leader: {of_leader}: everything acknowledged is on every node");
     }
@@ -182,12 +170,7 @@ fn failed_or_torn_writes_lose_nothing_acknowledged() {
 #[test]
 #[ignore = "make test-long PART=scenarios"]
 fn writes_that_fail_at_any_node_lose_nothing_acknowledged() {
-    writes_fail(&[
-        ("eio", false),
-        ("eio", true),
-        ("torn", false),
-        ("torn", true),
-    ]);
+    writes_fail(&[("eio", false), ("eio", true), ("torn", false), ("torn", true)]);
 }
 
 /// Lets the disk of a node hang for a while: of the leader where true, otherwise of another node.
@@ -253,11 +236,7 @@ fn a_call_rejected_during_a_disk_stall_never_rings() {
     let mut cluster = Cluster::start("basic.toml");
     let node = faulty(&mut cluster, true, &environment);
     let address = eventually(DEADLINE, "the leader holds an address", || {
-        cluster
-            .sip()
-            .iter()
-            .copied()
-            .find(|address| cluster.holder(*address) == node)
+        cluster.sip().iter().copied().find(|address| cluster.holder(*address) == node)
     });
     let [caller, callee] = ["1003", "1004"].map(|user| {
         let phone = Phone::new([127, 0, 0, 76].into(), user, &cluster.password(user), 440);
@@ -269,17 +248,12 @@ fn a_call_rejected_during_a_disk_stall_never_rings() {
     assert_eq!(call.ended(DEADLINE).and_then(|view| view.status), Some(503));
     declared_down(&cluster, node);
     let peer = cluster.api(others(node)[0]);
-    eventually(DEADLINE, "no call is left", || {
-        peer.list("/v1/calls").filter(Vec::is_empty)
-    });
+    eventually(DEADLINE, "no call is left", || peer.list("/v1/calls").filter(Vec::is_empty));
     assert!(callee.calls().is_empty(), "the callee rang");
     // There is no CDR if another entry stalled the log before the call reached it.
     let cdrs = peer.cdrs().expect("CDRs");
     println!("{} CDRs", cdrs.len());
-    assert!(
-        cdrs.iter().all(|cdr| cdr["disposition"] == "failed"),
-        "{cdrs:?}"
-    );
+    assert!(cdrs.iter().all(|cdr| cdr["disposition"] == "failed"), "{cdrs:?}");
     std::fs::remove_file(&word).expect("removed");
 }
 
@@ -299,11 +273,7 @@ fn damaged_old_or_lost_data_are_refused_and_node_rejoins() {
     let copied = Command::new("cp").arg("-a").arg(&home).arg(&old).status();
     assert!(copied.is_ok_and(|status| status.success()), "copied");
     cluster.restart(node);
-    let mut history = History {
-        cluster: &cluster,
-        acknowledged,
-        next,
-    };
+    let mut history = History { cluster: &cluster, acknowledged, next };
     history.write_many(5);
     history.check(&[1, 2, 3]);
     acknowledged = history.acknowledged;

@@ -18,10 +18,8 @@ fn tamper(store: &Path) {
     let db = DB::open_cf(&Options::default(), store, families).expect("the node is gone");
     let state = db.cf_handle("state").expect("family");
     let rows = db.iterator_cf(state, IteratorMode::Start);
-    let (key, sealed) = rows
-        .map(|row| row.expect("readable"))
-        .find(|(key, _)| key.ends_with(FIGURES))
-        .expect("the queue has figures");
+    let (key, sealed) =
+        rows.map(|row| row.expect("readable")).find(|(key, _)| key.ends_with(FIGURES)).expect("the queue has figures");
     let mut value = sealed[..sealed.len() - 8].to_vec();
     // The field's name with its length, then the number of callers who entered.
     let name = b"\xa7entered";
@@ -42,12 +40,7 @@ fn call_4008(cluster: &Cluster, caller: &Phone, service: usize) {
 #[test]
 fn node_whose_state_differs_is_fenced_off_and_others_go_on() {
     let mut cluster = Cluster::start("basic.toml");
-    let caller = Phone::new(
-        "127.0.0.76".parse().expect("an address"),
-        "5550001",
-        "",
-        440,
-    );
+    let caller = Phone::new("127.0.0.76".parse().expect("an address"), "5550001", "", 440);
     call_4008(&cluster, &caller, 0);
     let wrong = cluster.leader() % 3 + 1;
     eventually(DEADLINE, "the caller is counted everywhere", || {
@@ -58,10 +51,7 @@ fn node_whose_state_differs_is_fenced_off_and_others_go_on() {
     tamper(&cluster.dir().join(format!("n{wrong}/data/store")));
     cluster.restart(wrong);
     let broken = eventually(DEADLINE, "the check of every second notices", || {
-        cluster
-            .api(wrong)
-            .metric("strowger_invariant_breaches_total", &[])
-            .filter(|breaches| *breaches > 0.5)
+        cluster.api(wrong).metric("strowger_invariant_breaches_total", &[]).filter(|breaches| *breaches > 0.5)
     });
     println!("node {wrong}: {broken} checks found a broken invariant");
 
@@ -74,23 +64,14 @@ fn node_whose_state_differs_is_fenced_off_and_others_go_on() {
         alarms.into_iter().find(|alarm| alarm["code"] == "SW0403")
     });
     println!("{alarm}");
-    assert!(
-        alarm["what"]
-            .as_str()
-            .is_some_and(|what| what.contains(&format!("node_{wrong}"))),
-        "{alarm}"
-    );
-    eventually(
-        DEADLINE,
-        "its process has ended and its addresses have moved",
-        || {
-            let nodes = other.list("/v1/nodes")?;
-            let id = format!("node_{wrong}");
-            let node = nodes.iter().find(|node| node["id"] == id.as_str())?;
-            let held = node["service_addresses"].as_array().map_or(0, Vec::len);
-            (node["state"] == "down" && held == 0).then_some(())
-        },
-    );
+    assert!(alarm["what"].as_str().is_some_and(|what| what.contains(&format!("node_{wrong}"))), "{alarm}");
+    eventually(DEADLINE, "its process has ended and its addresses have moved", || {
+        let nodes = other.list("/v1/nodes")?;
+        let id = format!("node_{wrong}");
+        let node = nodes.iter().find(|node| node["id"] == id.as_str())?;
+        let held = node["service_addresses"].as_array().map_or(0, Vec::len);
+        (node["state"] == "down" && held == 0).then_some(())
+    });
     for service in 0..cluster.sip().len() {
         call_4008(&cluster, &caller, service);
     }

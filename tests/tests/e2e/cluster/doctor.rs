@@ -32,20 +32,13 @@ fn only_finding(folder: &Path) -> String {
 #[test]
 fn sound_data_is_fine_and_every_damage_is_found_and_named() {
     let mut cluster = Cluster::start("basic.toml");
-    let caller = Phone::new(
-        "127.0.0.77".parse().expect("an address"),
-        "5550002",
-        "",
-        440,
-    );
+    let caller = Phone::new("127.0.0.77".parse().expect("an address"), "5550002", "", 440);
     let call = caller.call(cluster.service(0), "4008");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.hang_up();
     call.ended(DEADLINE).expect("the call ends");
     eventually(DEADLINE, "the record is everywhere", || {
-        (1..=3)
-            .all(|node| cluster.api(node).cdrs().is_some_and(|rows| rows.len() == 1))
-            .then_some(())
+        (1..=3).all(|node| cluster.api(node).cdrs().is_some_and(|rows| rows.len() == 1)).then_some(())
     });
     let node = 2;
     let folder = data(&cluster, node);
@@ -67,11 +60,7 @@ fn sound_data_is_fine_and_every_damage_is_found_and_named() {
     assert_eq!(report["state"]["index"], report["applied"]);
     let (_, again, _) = doctor(&folder);
     assert_eq!(report, again, "examining changes nothing");
-    let plain = programs::run(
-        programs::strowgerd()
-            .args(["doctor", "--data"])
-            .arg(&folder),
-    );
+    let plain = programs::run(programs::strowgerd().args(["doctor", "--data"]).arg(&folder));
     assert!(plain.1.contains("table cdr rows 1 keys "), "{}", plain.1);
     assert!(plain.1.ends_with("fine\n"), "{}", plain.1);
 
@@ -83,10 +72,7 @@ fn sound_data_is_fine_and_every_damage_is_found_and_named() {
     drop(db);
     let found = only_finding(&folder);
     println!("{found}");
-    assert!(
-        found.starts_with(&format!("log entry {index}: ")),
-        "{found}"
-    );
+    assert!(found.starts_with(&format!("log entry {index}: ")), "{found}");
     assert!(found.contains("checksum"), "{found}");
 
     let db = open(&folder);
@@ -97,14 +83,10 @@ fn sound_data_is_fine_and_every_damage_is_found_and_named() {
     drop(db);
     let found = only_finding(&folder);
     println!("{found}");
-    assert!(
-        found.contains(&format!("entries {index} to {index} are missing")),
-        "{found}"
-    );
+    assert!(found.contains(&format!("entries {index} to {index} are missing")), "{found}");
 
     let db = open(&folder);
-    db.put_cf(db.cf_handle("raft").expect("family"), &entry, whole)
-        .expect("put back");
+    db.put_cf(db.cf_handle("raft").expect("family"), &entry, whole).expect("put back");
     let record = keys(&db, "crm").into_iter().find(|key| key[4] == 64);
     let record = record.expect("a call detail record");
     flip(&db, "crm", &record);

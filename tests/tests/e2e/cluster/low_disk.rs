@@ -44,9 +44,7 @@ fn audio_is_stored_until_critical_and_then_shown_as_lost() {
     let api = node.api();
     let cli = |arguments: &[&str]| {
         let mut command = programs::strowger();
-        command
-            .env("STROWGER_API", api.base())
-            .env("STROWGER_TOKEN_FILE", home.join("data/admin.token"));
+        command.env("STROWGER_API", api.base()).env("STROWGER_TOKEN_FILE", home.join("data/admin.token"));
         programs::run(command.current_dir(&folder).args(arguments))
     };
     std::fs::write(folder.path().join("site.toml"), SITE).expect("writable");
@@ -54,11 +52,7 @@ fn audio_is_stored_until_critical_and_then_shown_as_lost() {
     assert_eq!(code, 0, "{err}");
     let fill = |free_mb: u64, code: &str| {
         disk.fill_but(free_mb);
-        eventually(DEADLINE, code, || {
-            api.list("/v1/alarms")?
-                .into_iter()
-                .find(|alarm| alarm["code"] == code)
-        });
+        eventually(DEADLINE, code, || api.list("/v1/alarms")?.into_iter().find(|alarm| alarm["code"] == code));
     };
     let server = SocketAddr::from(([127, 0, 0, 1], 5060));
     let caller = Phone::new([127, 0, 0, 82].into(), "5550001", "", 440);
@@ -78,33 +72,21 @@ fn audio_is_stored_until_critical_and_then_shown_as_lost() {
     disk.clear();
     fill(30, "SW0126");
     ringing.answer();
-    call.wait(DEADLINE, |_| call.audio().hears(700))
-        .expect("they talk");
+    call.wait(DEADLINE, |_| call.audio().hears(700)).expect("they talk");
     std::thread::sleep(Duration::from_secs(2));
     call.hang_up();
     eventually(DEADLINE, "the recording is shown as lost", || {
-        api.list("/v1/recordings")?
-            .pop()
-            .filter(|recording| recording["lost"] == true)
+        api.list("/v1/recordings")?.pop().filter(|recording| recording["lost"] == true)
     });
-    assert_eq!(
-        api.list("/v1/mailboxes/1001").expect("a list")[0]["lost"],
-        false
-    );
+    assert_eq!(api.list("/v1/mailboxes/1001").expect("a list")[0]["lost"], false);
 
-    let checks: Vec<Value> =
-        serde_json::from_str(&cli(&["--output", "json", "doctor"]).1).expect("JSON");
+    let checks: Vec<Value> = serde_json::from_str(&cli(&["--output", "json", "doctor"]).1).expect("JSON");
     for (name, result) in [
         ("callers reach your numbers", "wrong"),
         ("recordings have their sound", "note"),
         ("recordings are on two nodes", "note"),
     ] {
-        assert!(
-            checks
-                .iter()
-                .any(|check| check["check"] == name && check["result"] == result),
-            "{name}: {checks:#?}"
-        );
+        assert!(checks.iter().any(|check| check["check"] == name && check["result"] == result), "{name}: {checks:#?}");
     }
     let (_, route, _) = cli(&["route", "test", "1001", "4000"]);
     assert!(route.contains("SW0126"), "{route}");
@@ -113,8 +95,7 @@ fn audio_is_stored_until_critical_and_then_shown_as_lost() {
     let refused = psap.call(server, "4000").ended(DEADLINE);
     assert_eq!(refused.and_then(|view| view.status), Some(503));
     let emergency = device.call(server, "112");
-    psap.incoming(1, DEADLINE)
-        .expect("an emergency call goes out");
+    psap.incoming(1, DEADLINE).expect("an emergency call goes out");
     emergency.hang_up();
     psap.call(server, "4000");
     device.incoming(2, DEADLINE).expect("the callback rings");

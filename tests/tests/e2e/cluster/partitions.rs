@@ -49,13 +49,7 @@ fn talk(node: u8, at: u8, calls: usize) -> Talks {
     let user = ["1007", "1008"][usize::from(at)];
     let caller = Phone::new(phones_at(at), user, &secret(user), 440);
     let device = Phone::at((phones_at(at), DEVICE_PORT).into(), "all", "", 620);
-    Talks::begin(
-        service(node),
-        vec![caller],
-        device,
-        3_001 + 100 * usize::from(at),
-        calls,
-    )
+    Talks::begin(service(node), vec![caller], device, 3_001 + 100 * usize::from(at), calls)
 }
 
 fn hears(call: &Call, hz: u32, what: &str) {
@@ -78,23 +72,15 @@ fn is_refused(service: SocketAddr) {
 
 /// Checks that the phone sends its audio to another machine than this one.
 fn is_told(call: &Call, not: SocketAddr) {
-    call.wait(DEADLINE, |view| {
-        view.peer_audio.is_some_and(|audio| audio.ip() != not.ip())
-    })
-    .unwrap_or_else(|| panic!("nobody told it: {:?}", call.view()));
+    call.wait(DEADLINE, |view| view.peer_audio.is_some_and(|audio| audio.ip() != not.ip()))
+        .unwrap_or_else(|| panic!("nobody told it: {:?}", call.view()));
 }
 
 /// Waits until all nodes are up at their own addresses and no call is left. Then checks that
 /// every answered caller has one record, and no phone got two BYEs.
 fn settle(cluster: &Apart, answered: &[&Call], others: &[&Call]) -> Vec<Value> {
     cluster.wait_at_home();
-    eventually(DEADLINE, "no call is left", || {
-        cluster
-            .any_api()
-            .list("/v1/calls")?
-            .is_empty()
-            .then_some(())
-    });
+    eventually(DEADLINE, "no call is left", || cluster.any_api().list("/v1/calls")?.is_empty().then_some(()));
     let records = cluster.any_api().cdrs().expect("a node answers");
     let mut of_call: BTreeMap<String, usize> = BTreeMap::new();
     for record in &records {
@@ -102,9 +88,7 @@ fn settle(cluster: &Apart, answered: &[&Call], others: &[&Call]) -> Vec<Value> {
     }
     assert!(of_call.values().all(|count| *count == 1), "{of_call:?}");
     let recorded = |disposition: &str| {
-        let rows = records
-            .iter()
-            .filter(|row| row["disposition"] == disposition);
+        let rows = records.iter().filter(|row| row["disposition"] == disposition);
         rows.count()
     };
     assert_eq!(recorded("answered"), answered.len(), "{records:#?}");
@@ -133,10 +117,7 @@ fn is_recorded_as_it_was(records: &[Value], caller: &Call) {
     let view = caller.view();
     let talked = view.ended.expect("he hung up") - view.answered.expect("he talked");
     let talk_ms = record["talk_ms"].as_u64().expect("it says for how long");
-    println!(
-        "  who hung up had talked {} ms; the record says {talk_ms} ms",
-        talked.as_millis()
-    );
+    println!("  who hung up had talked {} ms; the record says {talk_ms} ms", talked.as_millis());
     let apart = Duration::from_millis(talk_ms).abs_diff(talked);
     assert!(apart <= RECORD_MAX, "{record:#?}");
 }
@@ -188,10 +169,7 @@ fn node_cut_off_keeps_its_calls_and_takes_no_new_ones() {
 
     println!("the others take its calls where they reach the phones, each once");
     near.ends.iter().for_each(|end| is_told(end, here));
-    println!(
-        "  all told {} ms after the cut",
-        cut_at.elapsed().as_millis()
-    );
+    println!("  all told {} ms after the cut", cut_at.elapsed().as_millis());
     let body = json!({ "id": "q2", "type": "agent_sign_in", "agent": "a1" });
     eventually(DEADLINE, "the agent signs in with the others", || {
         let answer = cluster.api(others[0]).post("/v1/commands", &body);
@@ -200,10 +178,7 @@ fn node_cut_off_keeps_its_calls_and_takes_no_new_ones() {
     let offer = agent.incoming(0, DEADLINE).expect("the call is offered");
     offer.answer();
     hears(&waiting, 700, "caller and agent talk");
-    println!(
-        "  who talked heard nothing for at most {:.0} ms",
-        quantile(&near.gaps(), 1.0)
-    );
+    println!("  who talked heard nothing for at most {:.0} ms", quantile(&near.gaps(), 1.0));
 
     println!("the others keep talking by way of the node that is cut off");
     far.ends[0].hang_up();
@@ -211,21 +186,11 @@ fn node_cut_off_keeps_its_calls_and_takes_no_new_ones() {
     let (talks, talked_to) = (&far.ends[1], far.ends[2..].iter());
     let talked_to = talked_to
         .clone()
-        .find(|end| {
-            end.view().ended.is_none()
-                && end
-                    .audio()
-                    .counts()
-                    .last
-                    .is_some_and(|at| at.elapsed() < MACHINE)
-        })
+        .find(|end| end.view().ended.is_none() && end.audio().counts().last.is_some_and(|at| at.elapsed() < MACHINE))
         .expect("the other call talks on");
     for (end, other) in [(talks, talked_to), (talked_to, talks)] {
         let (counts, sent) = (end.audio().counts(), other.audio().counts().sent);
-        println!(
-            "  received {} of {sent}, lost {}",
-            counts.received, counts.lost
-        );
+        println!("  received {} of {sent}, lost {}", counts.received, counts.lost);
         assert_eq!(counts.lost, 0, "{counts:?}");
         assert!(counts.received + 10 >= sent && sent >= 150, "{counts:?}");
         assert_eq!(counts.by_machine.keys().collect::<Vec<_>>(), [&here.ip()]);
@@ -239,12 +204,8 @@ fn node_cut_off_keeps_its_calls_and_takes_no_new_ones() {
     talks.audio().reset();
     cluster.rejoin(lone);
     let met_at = Instant::now();
-    for end in far.ends[2..]
-        .iter()
-        .filter(|end| end.id() != talked_to.id())
-    {
-        end.ended(DEADLINE)
-            .expect("the far end of who hung up is told");
+    for end in far.ends[2..].iter().filter(|end| end.id() != talked_to.id()) {
+        end.ended(DEADLINE).expect("the far end of who hung up is told");
     }
     hears(talks, 620, "the other call talks on");
     hears(talked_to, 440, "both ways");
@@ -255,16 +216,10 @@ fn node_cut_off_keeps_its_calls_and_takes_no_new_ones() {
         talks.audio().counts().gap_max.as_millis()
     );
     let lost = first_ring.ended(DEADLINE);
-    assert!(
-        lost.is_some(),
-        "who answered there is let go: {:?}",
-        first_ring.view()
-    );
+    assert!(lost.is_some(), "who answered there is let go: {:?}", first_ring.view());
     cluster.wait_at_home();
     assert_eq!(agent.calls().len(), 1, "one offer reached the agent");
-    let second_ring = rung
-        .incoming(1, DEADLINE)
-        .expect("the extension rings again");
+    let second_ring = rung.incoming(1, DEADLINE).expect("the extension rings again");
     second_ring.answer();
     assert!(unanswered.answered(DEADLINE), "{:?}", unanswered.view());
     hears(&unanswered, 620, "and is heard");
@@ -276,11 +231,7 @@ fn node_cut_off_keeps_its_calls_and_takes_no_new_ones() {
     waiting.ended(DEADLINE).expect("it is told");
     second_ring.hang_up();
     unanswered.ended(DEADLINE).expect("it is told");
-    let answered: Vec<&Call> = near.ends[..4]
-        .iter()
-        .chain(&far.ends[..2])
-        .chain([&waiting, &unanswered])
-        .collect();
+    let answered: Vec<&Call> = near.ends[..4].iter().chain(&far.ends[..2]).chain([&waiting, &unanswered]).collect();
     let heard: Vec<&Call> = near.ends[4..].iter().chain(&far.ends[2..]).collect();
     let records = settle(&cluster, &answered, &heard);
     is_recorded_as_it_was(&records, &far.ends[0]);
@@ -312,9 +263,7 @@ fn hold_that_was_not_committed_has_no_effect() {
     hears(one, 620, "the caller a second later");
     hears(other, 440, "the called a second later");
     assert_eq!(one.hold(), Some(200));
-    other
-        .wait(DEADLINE, |_| other.audio().hears(MUSIC_HZ))
-        .expect("who is held hears music");
+    other.wait(DEADLINE, |_| other.audio().hears(MUSIC_HZ)).expect("who is held hears music");
     assert_eq!(one.resume(), Some(200));
     hears(other, 440, "the called when he is held no more");
     one.hang_up();
@@ -344,9 +293,7 @@ fn observations_of_separated_nodes_are_merged() {
     std::thread::sleep(Duration::from_millis(1_500));
     ring.answer();
     talks.ends[0].hang_up();
-    cluster
-        .numbers()
-        .for_each(|number| is_refused(service(number)));
+    cluster.numbers().for_each(|number| is_refused(service(number)));
     std::thread::sleep(Duration::from_millis(1_000));
     let (one, other) = talks.other_call();
     for (end, far) in [(one, other), (other, one)] {
@@ -369,8 +316,7 @@ fn observations_of_separated_nodes_are_merged() {
         Some(again) => {
             assert!(declared_down(&cluster) > down, "it rang twice");
             again.answer();
-            ring.ended(DEADLINE)
-                .expect("the first ringing was taken back");
+            ring.ended(DEADLINE).expect("the first ringing was taken back");
         }
         None => assert_eq!(rung.calls().len(), 1, "it rang once"),
     }
@@ -380,8 +326,7 @@ fn observations_of_separated_nodes_are_merged() {
     hears(&ring, 440, "and hears");
     let left = talks.ends[2..].iter().find(|end| end.id() != other.id());
     let left = left.expect("each call has two ends");
-    left.ended(DEADLINE)
-        .expect("the far end of who hung up is told");
+    left.ended(DEADLINE).expect("the far end of who hung up is told");
     for end in [one, other] {
         assert!(end.view().ended.is_none(), "{:?}", end.view());
     }
@@ -389,11 +334,7 @@ fn observations_of_separated_nodes_are_merged() {
     println!("links are lost one way, links come and go");
     let leader = cluster.leader();
     let others = [leader % 3 + 1, (leader + 1) % 3 + 1];
-    for (from, to) in [
-        (leader, others[0]),
-        (others[1], leader),
-        (others[0], others[1]),
-    ] {
+    for (from, to) in [(leader, others[0]), (others[1], leader), (others[0], others[1])] {
         cluster.lose(from, service(to).ip());
         works(&cluster, 2, &format!("what {from} sends {to} is lost"));
         cluster.carry(from, service(to).ip());
@@ -419,11 +360,7 @@ fn observations_of_separated_nodes_are_merged() {
     works(&cluster, 3, "connections were reset");
     assert_eq!(declared_down(&cluster), down, "a reset is no death");
     assert_eq!(cluster.leader(), leader, "nor a reason to elect");
-    assert_eq!(
-        [one, other].map(node_of).to_vec(),
-        before,
-        "nor to move a call"
-    );
+    assert_eq!([one, other].map(node_of).to_vec(), before, "nor to move a call");
 
     one.hang_up();
     other.ended(DEADLINE).expect("it is told");
@@ -447,29 +384,20 @@ fn works(cluster: &Apart, least: usize, what: &str) {
         let answered = call.answered(Duration::from_secs(2));
         call.hang_up();
         let view = call.ended(DEADLINE).expect("a caller is told something");
-        assert!(
-            answered || view.status == Some(503) || view.status == Some(487),
-            "{view:?}"
-        );
+        assert!(answered || view.status == Some(503) || view.status == Some(487), "{view:?}");
         answered
     };
     let serving = eventually(DEADLINE, &format!("{what}: {least} nodes serve"), || {
         let serving: Vec<u8> = cluster.numbers().filter(serves).collect();
         (serving.len() >= least).then_some(serving)
     });
-    println!(
-        "  {what}: {serving:?} serve after {} ms",
-        began.elapsed().as_millis()
-    );
+    println!("  {what}: {serving:?} serve after {} ms", began.elapsed().as_millis());
 }
 
 /// The number that an end of a call dialled, or at which it was called.
 fn number_of(end: &Call) -> String {
     let start = end.peer_message().start;
-    let called = start
-        .split("sip:")
-        .nth(1)
-        .and_then(|rest| rest.split('@').next());
+    let called = start.split("sip:").nth(1).and_then(|rest| rest.split('@').next());
     match end.view().incoming {
         true => called.unwrap_or_default().to_owned(),
         false => end.view().peer,
@@ -493,10 +421,7 @@ fn falls_silent(cluster: &Apart, node: u8, still: Duration) -> Vec<f64> {
     cluster.freeze(node);
     let frozen_at = Instant::now();
     talks.ends.iter().for_each(|end| is_told(end, here));
-    println!(
-        "  node {node}: all told {} ms after it fell silent",
-        frozen_at.elapsed().as_millis()
-    );
+    println!("  node {node}: all told {} ms after it fell silent", frozen_at.elapsed().as_millis());
     // This phone goes on sending to the old owner. If it is heard, two nodes have relayed its
     // audio.
     unmoved.audio().set_remote(old);
@@ -504,25 +429,14 @@ fn falls_silent(cluster: &Apart, node: u8, still: Duration) -> Vec<f64> {
     let far = |one: &Call| {
         let mut ends = talks.ends[CALLS..].iter();
         let number = number_of(one);
-        ends.find(|end| number_of(end) == number)
-            .expect("each call has two ends")
+        ends.find(|end| number_of(end) == number).expect("each call has two ends")
     };
-    far(leaving)
-        .ended(DEADLINE)
-        .expect("the new owner ends the call");
-    let talking: Vec<&Call> = talks
-        .ends
-        .iter()
-        .filter(|end| end.view().ended.is_none())
-        .collect();
+    far(leaving).ended(DEADLINE).expect("the new owner ends the call");
+    let talking: Vec<&Call> = talks.ends.iter().filter(|end| end.view().ended.is_none()).collect();
     assert_eq!(talking.len(), 2 * CALLS - 2, "nobody else was ended");
     std::thread::sleep(still.saturating_sub(frozen_at.elapsed()));
     let gap_of = |end: &&Call| end.audio().counts().gap_max.as_secs_f64() * 1_000.0;
-    let gaps: Vec<f64> = talking
-        .iter()
-        .filter(|end| end.id() != far(unmoved).id())
-        .map(gap_of)
-        .collect();
+    let gaps: Vec<f64> = talking.iter().filter(|end| end.id() != far(unmoved).id()).map(gap_of).collect();
     let from_old = |end: &Call| {
         let counts = end.audio().counts();
         counts.by_machine.get(&here.ip()).copied().unwrap_or(0)
@@ -549,20 +463,13 @@ fn falls_silent(cluster: &Apart, node: u8, still: Duration) -> Vec<f64> {
     // Allowed: a packet that was being sent when the process stopped, packets younger than 200 ms,
     // and those until the node has learnt of the takeover.
     assert!(played <= 2, "{played} packets were played out late");
-    assert!(
-        relayed <= RELAYED_MAX,
-        "{relayed} packets of what was missed"
-    );
+    assert!(relayed <= RELAYED_MAX, "{relayed} packets of what was missed");
     unmoved.audio().set_remote(unmoved.view().peer_audio);
     for end in &talking {
         end.audio().forget();
     }
     for end in &talking {
-        hears(
-            end,
-            if end.view().incoming { 440 } else { 620 },
-            "they talk on",
-        );
+        hears(end, if end.view().incoming { 440 } else { 620 }, "they talk on");
     }
     for end in talking.iter().filter(|end| !end.view().incoming) {
         end.hang_up();
@@ -577,9 +484,7 @@ fn falls_silent(cluster: &Apart, node: u8, still: Duration) -> Vec<f64> {
         rows.filter(|rows| rows.len() >= before + CALLS)
     });
     assert_eq!(records.len(), before + CALLS);
-    let answered = records
-        .iter()
-        .filter(|row| row["disposition"] == "answered");
+    let answered = records.iter().filter(|row| row["disposition"] == "answered");
     assert_eq!(answered.count(), before + CALLS);
     gaps
 }

@@ -20,8 +20,7 @@ fn alarms(cluster: &Cluster, node: u64, code: &str, count: usize) -> Vec<Value> 
 
 #[test]
 fn a_panic_is_quarantined_and_a_lone_one_fences_its_node() {
-    let mut cluster =
-        Cluster::start_in("basic.toml", |_| vec![(PANIC_POINT.into(), SIGN_IN.into())]);
+    let mut cluster = Cluster::start_in("basic.toml", |_| vec![(PANIC_POINT.into(), SIGN_IN.into())]);
     let caller = Phone::new([127, 0, 0, 76].into(), "5550001", "", 440);
     let call = caller.call(cluster.service(0), "4008");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
@@ -31,10 +30,7 @@ fn a_panic_is_quarantined_and_a_lone_one_fences_its_node() {
     let lone = cluster.leader() % 3 + 1;
     let healthy = lone % 3 + 1;
     cluster.kill(lone);
-    cluster.restart_with(
-        lone,
-        &[(PANIC_POINT, &format!("{SIGN_IN},command Act.SignOut"))],
-    );
+    cluster.restart_with(lone, &[(PANIC_POINT, &format!("{SIGN_IN},command Act.SignOut"))]);
     for node in 1..=3 {
         let alarm = alarms(&cluster, node, "SW0455", 1).remove(0);
         assert!(alarm.to_string().contains(SIGN_IN), "{alarm}");
@@ -47,24 +43,14 @@ fn a_panic_is_quarantined_and_a_lone_one_fences_its_node() {
     alarms(&cluster, healthy, "SW0403", 0);
 
     let sign_out = json!({"id": "x", "type": "agent_sign_out", "agent": "a1"});
-    cluster
-        .api(healthy)
-        .post("/v1/commands", &sign_out)
-        .expect("a response");
+    cluster.api(healthy).post("/v1/commands", &sign_out).expect("a response");
     // The verdict also shows that the other two nodes' hashes agree.
     let alarm = alarms(&cluster, healthy, "SW0403", 1).remove(0);
-    assert!(
-        alarm.to_string().contains(&format!("node_{lone}")),
-        "{alarm}"
-    );
-    eventually(DEADLINE, "the fenced node exits", || {
-        cluster.api(lone).get("/health/live").err()
-    });
+    assert!(alarm.to_string().contains(&format!("node_{lone}")), "{alarm}");
+    eventually(DEADLINE, "the fenced node exits", || cluster.api(lone).get("/health/live").err());
     alarms(&cluster, healthy, "SW0455", 0);
 
     assert!(call.view().ended.is_none(), "{:?}", call.view());
     call.hang_up();
-    eventually(DEADLINE, "the call's CDR", || {
-        cluster.api(healthy).cdrs()?.pop()
-    });
+    eventually(DEADLINE, "the call's CDR", || cluster.api(healthy).cdrs()?.pop());
 }

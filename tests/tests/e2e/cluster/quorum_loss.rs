@@ -23,9 +23,7 @@ fn local(last: u8) -> IpAddr {
 
 pub fn service_of(cluster: &Cluster, node: u64) -> SocketAddr {
     let mut services = cluster.sip().iter().copied();
-    services
-        .find(|&service| cluster.holder(service) == node)
-        .expect("every node holds an address")
+    services.find(|&service| cluster.holder(service) == node).expect("every node holds an address")
 }
 
 fn check_audio(ends: [(&str, &Call, &Call); 2]) {
@@ -39,11 +37,7 @@ fn check_audio(ends: [(&str, &Call, &Call); 2]) {
             counts.gap_max.as_millis()
         );
         assert_eq!(counts.lost, 0, "{counts:?}");
-        assert!(
-            counts.received + 10 >= sent && sent >= 150,
-            "the {end} received {} of {sent}",
-            counts.received
-        );
+        assert!(counts.received + 10 >= sent && sent >= 150, "the {end} received {} of {sent}", counts.received);
     }
 }
 
@@ -58,18 +52,12 @@ fn audio_goes_on_without_a_majority_and_new_work_is_refused() {
         phone
     };
     let (a, b) = (phone("1001", 440), phone("1002", 620));
-    b.set_policy(Policy::Answer {
-        after: Duration::ZERO,
-        talk: None,
-    });
+    b.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     let call = a.call(service, "1002");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     let other = b.incoming(0, DEADLINE).expect("it was answered there");
-    call.wait(DEADLINE, |_| call.audio().hears(620))
-        .expect("the caller hears the called");
-    other
-        .wait(DEADLINE, |_| other.audio().hears(440))
-        .expect("the called hears the caller");
+    call.wait(DEADLINE, |_| call.audio().hears(620)).expect("the caller hears the called");
+    other.wait(DEADLINE, |_| other.audio().hears(440)).expect("the called hears the caller");
     let waiting = a.call(service, "4008");
     assert!(waiting.answered(DEADLINE), "{:?}", waiting.view());
 
@@ -83,16 +71,10 @@ fn audio_goes_on_without_a_majority_and_new_work_is_refused() {
     let stranger = Phone::new(local(83), "5550001", "", 700);
     let refused = stranger.call(service, "4008");
     let view = refused.ended(DEADLINE).expect("a caller is told something");
-    let after = view
-        .ended
-        .expect("it ended")
-        .saturating_duration_since(view.began);
+    let after = view.ended.expect("it ended").saturating_duration_since(view.began);
     assert_eq!(view.status, Some(503), "{view:?}");
     latency::record("a new call is refused", after, REFUSAL_MAX + MACHINE);
-    let retry = refused
-        .peer_message()
-        .header("Retry-After")
-        .map(str::to_owned);
+    let retry = refused.peer_message().header("Retry-After").map(str::to_owned);
     assert!(retry.is_some(), "{:?}", refused.peer_message());
 
     let body = json!({ "id": "q1", "type": "agent_sign_in", "agent": "a1" });
@@ -105,36 +87,24 @@ fn audio_goes_on_without_a_majority_and_new_work_is_refused() {
     check_audio([("caller", &call, &other), ("called", &other, &call)]);
     let music = waiting.audio().counts();
     println!("the waiting caller received {} packets", music.received);
-    assert!(
-        music.received >= 150 && waiting.view().ended.is_none(),
-        "a waiting caller hears music still: {music:?}"
-    );
+    assert!(music.received >= 150 && waiting.view().ended.is_none(), "a waiting caller hears music still: {music:?}");
 
     // A phone that hangs up now is answered. The record follows when there is a majority again.
     call.hang_up();
-    call.ended(DEADLINE)
-        .expect("BYE is answered without a majority");
+    call.ended(DEADLINE).expect("BYE is answered without a majority");
     cluster.restart(2);
     let records: Vec<Value> = eventually(DEADLINE, "the record is there", || {
         let rows = cluster.api(1).cdrs()?;
-        let own: Vec<Value> = rows
-            .into_iter()
-            .filter(|row| row["from"] == "1001" && row["to"] == "1002")
-            .collect();
+        let own: Vec<Value> = rows.into_iter().filter(|row| row["from"] == "1001" && row["to"] == "1002").collect();
         (!own.is_empty()).then_some(own)
     });
     assert_eq!(records.len(), 1, "{records:#?}");
     assert_eq!(records[0]["disposition"], "answered", "{records:#?}");
     let talk_ms = records[0]["talk_ms"].as_u64().expect("it has a talk time");
     assert!(talk_ms >= 4_000, "{talk_ms} ms of talk");
-    other
-        .ended(DEADLINE)
-        .expect("the other end is told as soon as anything may be sent");
+    other.ended(DEADLINE).expect("the other end is told as soon as anything may be sent");
     let still = waiting.view();
-    assert!(
-        still.ended.is_none(),
-        "the waiting caller waits on: {still:?}"
-    );
+    assert!(still.ended.is_none(), "the waiting caller waits on: {still:?}");
     waiting.hang_up();
     cluster.restart(3);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
@@ -147,21 +117,12 @@ fn survivor_reports_the_outage_by_mail_and_in_its_checks() {
     let mut cluster = Cluster::start_in("basic.toml", |_| {
         let (server, received) = crate::voicemail::mailboxes::mail_server();
         inbox = Some(received);
-        let keys = [
-            ("SERVER", server.as_str()),
-            ("FROM", "pbx@example.com"),
-            ("ALARMS_TO", "ops@example.com"),
-        ];
-        keys.map(|(key, value)| (format!("STROWGER__MAIL__{key}"), value.to_owned()))
-            .into()
+        let keys = [("SERVER", server.as_str()), ("FROM", "pbx@example.com"), ("ALARMS_TO", "ops@example.com")];
+        keys.map(|(key, value)| (format!("STROWGER__MAIL__{key}"), value.to_owned())).into()
     });
     let inbox = inbox.expect("there is a mail server");
     let receive = |start: &str| {
-        eventually(DEADLINE, start, || {
-            inbox
-                .try_iter()
-                .find(|lines| lines.iter().any(|line| line.starts_with(start)))
-        })
+        eventually(DEADLINE, start, || inbox.try_iter().find(|lines| lines.iter().any(|line| line.starts_with(start))))
     };
     cluster.kill(2);
     cluster.kill(3);
@@ -169,16 +130,8 @@ fn survivor_reports_the_outage_by_mail_and_in_its_checks() {
 
     let (_, out, _) = cluster.command(&["--output", "json", "doctor"]);
     let checks: Vec<Value> = serde_json::from_str(&out).expect("JSON");
-    for (name, result) in [
-        ("callers reach your numbers", "wrong"),
-        ("trunks can be used", "unknown"),
-    ] {
-        assert!(
-            checks
-                .iter()
-                .any(|check| check["check"] == name && check["result"] == result),
-            "{name}: {out}"
-        );
+    for (name, result) in [("callers reach your numbers", "wrong"), ("trunks can be used", "unknown")] {
+        assert!(checks.iter().any(|check| check["check"] == name && check["result"] == result), "{name}: {out}");
     }
     let (_, route, _) = cluster.command(&["route", "test", "1001", "4008"]);
     assert!(route.contains("no quorum"), "{route}");

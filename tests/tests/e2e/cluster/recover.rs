@@ -33,11 +33,7 @@ fn survivor_goes_on_alone_and_refuses_old_nodes() {
     cluster.end(1);
     let old = cluster.dir().join("n2/data");
     let kept = cluster.dir().join("n2/kept");
-    eventually(
-        DEADLINE,
-        "the killed processes have let their data go",
-        || std::fs::rename(&old, &kept).ok(),
-    );
+    eventually(DEADLINE, "the killed processes have let their data go", || std::fs::rename(&old, &kept).ok());
     std::fs::remove_dir_all(cluster.dir().join("n3/data")).expect("removed");
 
     let (code, out, err) = verb("recover", &survivor, &[]);
@@ -62,10 +58,7 @@ fn survivor_goes_on_alone_and_refuses_old_nodes() {
     });
     assert_eq!(one.register(cluster.service(5), 600), Some(200));
     let other = phone(90, "1002", &cluster.password("1002"));
-    other.set_policy(Policy::Answer {
-        after: Duration::ZERO,
-        talk: None,
-    });
+    other.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     assert_eq!(other.register(cluster.service(3), 600), Some(200));
     let call = one.call(cluster.service(5), "1002");
     assert!(call.answered(DEADLINE), "{:?}", call.view());

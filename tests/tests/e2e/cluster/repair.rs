@@ -26,45 +26,23 @@ pub fn repair(cluster: &mut Cluster, node: u64) {
 /// Waits until all nodes are up with the same state, and no cluster alarm is left.
 pub fn assert_consistent(cluster: &Cluster) {
     eventually(DEADLINE, "all nodes agree", || {
-        let (nodes, alarms) = (
-            cluster.api(1).list("/v1/nodes")?,
-            cluster.api(1).list("/v1/alarms")?,
-        );
-        let agree = nodes
-            .iter()
-            .all(|node| node["state"] == "up" && node["state_hash"] == nodes[0]["state_hash"]);
-        (agree
-            && !alarms
-                .iter()
-                .any(|alarm| alarm["code"].to_string().contains("SW04")))
-        .then_some(())
+        let (nodes, alarms) = (cluster.api(1).list("/v1/nodes")?, cluster.api(1).list("/v1/alarms")?);
+        let agree = nodes.iter().all(|node| node["state"] == "up" && node["state_hash"] == nodes[0]["state_hash"]);
+        (agree && !alarms.iter().any(|alarm| alarm["code"].to_string().contains("SW04"))).then_some(())
     });
 }
 
 fn import(cluster: &Cluster, count: u64) {
     let file = cluster.dir().join("customers.csv");
-    let rows = (1..=count).map(|n| {
-        format!(
-            "{},Customer {n},+4930{}\n",
-            customers::id(n),
-            customers::number(n)
-        )
-    });
-    std::fs::write(
-        &file,
-        format!("id,name,number\n{}", rows.collect::<String>()),
-    )
-    .expect("written");
+    let rows = (1..=count).map(|n| format!("{},Customer {n},+4930{}\n", customers::id(n), customers::number(n)));
+    std::fs::write(&file, format!("id,name,number\n{}", rows.collect::<String>())).expect("written");
     let (code, _, err) = programs::run(cluster.client().args(["customer", "import"]).arg(&file));
     assert_eq!(code, 0, "{err}");
 }
 
 /// Exports the customers through these nodes. Returns the exit code and all output.
 fn export(cluster: &Cluster, nodes: &[u64]) -> (i32, String) {
-    let urls: Vec<String> = nodes
-        .iter()
-        .map(|node| cluster.api(*node).base().to_owned())
-        .collect();
+    let urls: Vec<String> = nodes.iter().map(|node| cluster.api(*node).base().to_owned()).collect();
     // The CLI would also try the nodes that it remembers.
     let _ = std::fs::remove_file(cluster.dir().join("admin.token.nodes"));
     let mut command = cluster.client();
@@ -76,10 +54,7 @@ fn export(cluster: &Cluster, nodes: &[u64]) -> (i32, String) {
 fn doctor(cluster: &Cluster, check: &str) -> Value {
     let (_, out, err) = cluster.command(&["--output", "json", "doctor"]);
     let checks: Vec<Value> = serde_json::from_str(&out).expect(&err);
-    checks
-        .into_iter()
-        .find(|row| row["check"] == check)
-        .expect("such a check")
+    checks.into_iter().find(|row| row["check"] == check).expect("such a check")
 }
 
 #[test]
@@ -91,19 +66,14 @@ fn corrupt_sst_under_a_call_is_fenced_and_repaired() {
     assert_consistent(&cluster);
     // Indexing the customers after the restart would put their blocks into the cache, which hides the corruption.
     eventually(DEADLINE, "the reporting database is current", || {
-        let lag = cluster
-            .api(node)
-            .metric("strowger_reporting_lag_seconds", &[]);
+        let lag = cluster.api(node).metric("strowger_reporting_lag_seconds", &[]);
         (lag? == 0.0).then_some(())
     });
     cluster.end(node);
     // A start flushes the write-ahead log into SST files.
     cluster.restart(node);
     eventually(DEADLINE, "it holds an address again", || {
-        cluster
-            .sip()
-            .iter()
-            .find(|address| cluster.holder(**address) == node)
+        cluster.sip().iter().find(|address| cluster.holder(**address) == node)
     });
     let address = held_by(&cluster, node);
     let talk = Talk::begin(&cluster, address, address);
@@ -112,47 +82,22 @@ fn corrupt_sst_under_a_call_is_fenced_and_repaired() {
     corrupt_sst(&data(&cluster, node), "crm");
     let (code, said) = export(&cluster, &[node]);
     assert!(code == 4 && said.contains("SW0401"), "{code}: {said}");
-    for path in [
-        "/v1/customers/C0000001",
-        "/v1/cdrs",
-        "/health/live",
-        "/health/ready",
-    ] {
+    for path in ["/v1/customers/C0000001", "/v1/cdrs", "/health/live", "/health/ready"] {
         let response = cluster.api(node).get(path).expect("it responds");
-        assert!(
-            response.status == 503 && response.json.to_string().contains("SW0401"),
-            "{path}: {}",
-            response.json
-        );
+        assert!(response.status == 503 && response.json.to_string().contains("SW0401"), "{path}: {}", response.json);
     }
     eventually(DEADLINE, "its event stream closes", || events.poll().err());
     let (code, said) = export(&cluster, &[node, peer]);
     assert!(code == 0 && said.contains("exported 3000 rows"), "{said}");
     declared_down(&cluster, node);
     talk.assert_audio();
-    assert!(
-        alarm(&cluster, peer, "SW0401")["next"]
-            .to_string()
-            .contains("strowgerd repair")
-    );
+    assert!(alarm(&cluster, peer, "SW0401")["next"].to_string().contains("strowgerd repair"));
 
     cluster.kill(node);
     let (code, _, err) = cluster.run_to_its_end(node, &[]);
-    assert!(
-        code == 1 && err.contains("SW0401") && err.contains("strowgerd repair"),
-        "{err}"
-    );
-    assert!(
-        doctor(&cluster, "nodes are up and answer")
-            .to_string()
-            .contains("the store is corrupt")
-    );
-    assert!(
-        cluster
-            .command(&["node", "list"])
-            .1
-            .contains("the store is corrupt")
-    );
+    assert!(code == 1 && err.contains("SW0401") && err.contains("strowgerd repair"), "{err}");
+    assert!(doctor(&cluster, "nodes are up and answer").to_string().contains("the store is corrupt"));
+    assert!(cluster.command(&["node", "list"]).1.contains("the store is corrupt"));
 
     repair(&mut cluster, node);
     let (code, said) = export(&cluster, &[node]);
@@ -169,21 +114,13 @@ fn undecodable_row_fails_its_request_but_fences_no_node() {
     import(&cluster, 30);
     cluster.end(1);
     let db = open(&data(&cluster, 1));
-    let key = keys(&db, "crm")
-        .into_iter()
-        .find(|key| key.ends_with(b"C0000020"));
+    let key = keys(&db, "crm").into_iter().find(|key| key.ends_with(b"C0000020"));
     forge(&db, "crm", &key.expect("the customer"), b"\xa1x");
     drop(db);
     cluster.restart(1);
     let (code, said) = export(&cluster, &[1]);
     assert!(code == 1 && said.contains("SW0462"), "{code}: {said}");
-    let status = |id| {
-        cluster
-            .api(1)
-            .get(&format!("/v1/customers/{id}"))
-            .expect("it responds")
-            .status
-    };
+    let status = |id| cluster.api(1).get(&format!("/v1/customers/{id}")).expect("it responds").status;
     assert_eq!([status("C0000020"), status("C0000021")], [500, 200]);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
@@ -196,34 +133,21 @@ fn scrub_finds_damage_that_nobody_reads() {
     let talk = Talk::begin(&cluster, cluster.service(0), cluster.service(0));
     std::thread::sleep(Duration::from_secs(4));
     let id = talk.end(&cluster);
-    eventually(SCRUBBED, "two replicas", || {
-        (shown(&cluster, &id)?["copies"] == 2).then_some(())
-    });
-    let replicas: Vec<_> = (1..=3)
-        .filter_map(|node| Some((node, stored(&cluster, node, &id)?)))
-        .collect();
+    eventually(SCRUBBED, "two replicas", || (shown(&cluster, &id)?["copies"] == 2).then_some(()));
+    let replicas: Vec<_> = (1..=3).filter_map(|node| Some((node, stored(&cluster, node, &id)?))).collect();
     let (node, file) = replicas[0].clone();
 
     // The first chunk is damaged in both replicas, and the second in one.
     replicas.iter().for_each(|(_, file)| overwrite(file, 1_000));
     let wav = cluster.site_folder().join("damaged.wav");
-    let (code, _, error) =
-        cluster.command(&["recording", "export", &id, &wav.display().to_string()]);
-    assert!(
-        code == 1 && error.contains("SW0466") && wav.exists(),
-        "{error}"
-    );
-    assert_eq!(
-        shown(&cluster, &id).expect("shown")["gaps"][0]["cause"],
-        "damage"
-    );
+    let (code, _, error) = cluster.command(&["recording", "export", &id, &wav.display().to_string()]);
+    assert!(code == 1 && error.contains("SW0466") && wav.exists(), "{error}");
+    assert_eq!(shown(&cluster, &id).expect("shown")["gaps"][0]["cause"], "damage");
     let repairable = std::fs::read(&file).expect("the replica");
     overwrite(&file, 30_000);
     cluster.end(node);
     let db = open(&data(&cluster, node));
-    let key = keys(&db, "crm")
-        .into_iter()
-        .find(|key| key.ends_with(b"C0000020"));
+    let key = keys(&db, "crm").into_iter().find(|key| key.ends_with(b"C0000020"));
     crate::cluster::damage::flip(&db, "crm", &key.expect("the customer"));
     drop(db);
     cluster.restart(node);
@@ -234,15 +158,10 @@ fn scrub_finds_damage_that_nobody_reads() {
     // The fenced daemon is still running.
     repair(&mut cluster, node);
     eventually(SCRUBBED, "the lost chunk is reported", || {
-        doctor(&cluster, "scrub")
-            .to_string()
-            .contains(&format!("node_{node}: damaged recordings"))
-            .then_some(())
+        doctor(&cluster, "scrub").to_string().contains(&format!("node_{node}: damaged recordings")).then_some(())
     });
     assert!(std::fs::read(&file).expect("it was kept") == repairable);
     overwrite(&replicas[1].1, 1_000);
-    eventually(SCRUBBED, "all replicas are intact", || {
-        (doctor(&cluster, "scrub")["result"] == "fine").then_some(())
-    });
+    eventually(SCRUBBED, "all replicas are intact", || (doctor(&cluster, "scrub")["result"] == "fine").then_some(()));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

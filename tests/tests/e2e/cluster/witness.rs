@@ -12,70 +12,34 @@ use crate::cluster::quorum_loss::service_of;
 fn call_fails_over_between_two_servers_beside_a_witness() {
     let mut cluster = Cluster::start_with("basic.toml", |folder| {
         let path = folder.join("basic.toml");
-        let number =
-            "[[number]]\nnumber = \"4001\"\ntarget = \"extension:1002\"\nrecord = \"always\"\n";
-        std::fs::write(
-            &path,
-            std::fs::read_to_string(&path).expect("the test has set it up") + number,
-        )
-        .expect("the test has set it up");
+        let number = "[[number]]\nnumber = \"4001\"\ntarget = \"extension:1002\"\nrecord = \"always\"\n";
+        std::fs::write(&path, std::fs::read_to_string(&path).expect("the test has set it up") + number)
+            .expect("the test has set it up");
     });
     cluster.end(3);
     cluster.restart_with(3, &[("STROWGER__NODE__WITNESS", "true")]);
     let witness = eventually(DEADLINE, "node 3 is a witness", || {
-        cluster
-            .api(1)
-            .list("/v1/nodes")?
-            .pop()
-            .filter(|node| node["witness"] == true)
+        cluster.api(1).list("/v1/nodes")?.pop().filter(|node| node["witness"] == true)
     });
-    assert_eq!(
-        witness["service_addresses"].as_array().map(Vec::len),
-        Some(0)
-    );
+    assert_eq!(witness["service_addresses"].as_array().map(Vec::len), Some(0));
     // Node 2 would send its copies to node 3 first.
     let service = service_of(&cluster, 2);
     let [caller, callee] = [("1001", 440), ("1002", 620)]
         .map(|(user, hz)| Phone::new([127, 0, 0, 82].into(), user, &cluster.password(user), hz));
     assert_eq!(callee.register(service, 600), Some(200));
-    callee.set_policy(Policy::Answer {
-        after: Duration::ZERO,
-        talk: None,
-    });
+    callee.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     let call = caller.call(service, "4001");
     let recorded_ms = |cluster: &Cluster| {
-        let id = cluster.api(1).list("/v1/recordings")?.pop()?["id"]
-            .as_str()?
-            .to_owned();
-        cluster
-            .api(1)
-            .get(&format!("/v1/recordings/{id}"))
-            .ok()?
-            .json["length_ms"]
-            .as_u64()
+        let id = cluster.api(1).list("/v1/recordings")?.pop()?["id"].as_str()?.to_owned();
+        cluster.api(1).get(&format!("/v1/recordings/{id}")).ok()?.json["length_ms"].as_u64()
     };
-    let before = eventually(DEADLINE, "the call is recorded", || {
-        recorded_ms(&cluster).filter(|ms| *ms > 2_000)
-    });
+    let before = eventually(DEADLINE, "the call is recorded", || recorded_ms(&cluster).filter(|ms| *ms > 2_000));
     cluster.kill(2);
-    eventually(DEADLINE, "the recording goes on", || {
-        recorded_ms(&cluster).filter(|ms| *ms > before + 2_000)
-    });
+    eventually(DEADLINE, "the recording goes on", || recorded_ms(&cluster).filter(|ms| *ms > before + 2_000));
     call.audio().forget();
-    call.wait(DEADLINE, |_| call.audio().hears(620))
-        .expect("the call survives");
-    assert!(
-        cluster
-            .sip()
-            .iter()
-            .all(|address| cluster.holder(*address) == 1)
-    );
-    let has_audio = |node: u64| {
-        cluster
-            .dir()
-            .join(format!("n{node}/data/recordings"))
-            .exists()
-    };
+    call.wait(DEADLINE, |_| call.audio().hears(620)).expect("the call survives");
+    assert!(cluster.sip().iter().all(|address| cluster.holder(*address) == 1));
+    let has_audio = |node: u64| cluster.dir().join(format!("n{node}/data/recordings")).exists();
     assert_eq!([1, 2, 3].map(has_audio), [true, true, false]);
 }
 

@@ -14,19 +14,11 @@ const YEAR_S: u64 = 365 * 86_400;
 /// Makes a call that lasts as long as `meanwhile`, checks its talk time, and returns its CDR.
 fn call(cluster: &Cluster, meanwhile: impl FnOnce()) -> Value {
     let known = eventually(DEADLINE, "the CDRs are listed", || cluster.api(1).cdrs());
-    let phone = |host, extension| {
-        Phone::new(
-            IpAddr::from([127, 0, 0, host]),
-            extension,
-            &cluster.password(extension),
-            440,
-        )
-    };
+    let phone =
+        |host, extension| Phone::new(IpAddr::from([127, 0, 0, host]), extension, &cluster.password(extension), 440);
     let (caller, callee) = (phone(85, "1001"), phone(86, "1002"));
     eventually(DEADLINE, "the phone registers", || {
-        callee
-            .register(cluster.service(0), 120)
-            .filter(|status| *status == 200)
+        callee.register(cluster.service(0), 120).filter(|status| *status == 200)
     });
     let dialled = Instant::now();
     let talk = caller.call(cluster.service(0), "1002");
@@ -36,23 +28,15 @@ fn call(cluster: &Cluster, meanwhile: impl FnOnce()) -> Value {
     let answered = Instant::now();
     meanwhile();
     talk.audio().forget();
-    talk.wait(DEADLINE, |_| talk.audio().hears(440))
-        .expect("audio");
+    talk.wait(DEADLINE, |_| talk.audio().hears(440)).expect("audio");
     let shortest = answered.elapsed().mul_f64(0.9).as_millis();
     talk.hang_up();
     ring.ended(DEADLINE).expect("the BYE arrives");
     let cdr = eventually(DEADLINE, "the CDR is written", || {
-        cluster
-            .api(1)
-            .cdrs()?
-            .into_iter()
-            .find(|cdr| known.iter().all(|old| old["id"] != cdr["id"]))
+        cluster.api(1).cdrs()?.into_iter().find(|cdr| known.iter().all(|old| old["id"] != cdr["id"]))
     });
     let talk_ms = u128::from(cdr["talk_ms"].as_u64().expect("a duration"));
-    assert!(
-        (shortest..dialled.elapsed().as_millis() + 1_000).contains(&talk_ms),
-        "{cdr}"
-    );
+    assert!((shortest..dialled.elapsed().as_millis() + 1_000).contains(&talk_ms), "{cdr}");
     callee.register(cluster.service(0), 0);
     cdr
 }
@@ -60,60 +44,40 @@ fn call(cluster: &Cluster, meanwhile: impl FnOnce()) -> Value {
 fn assert_dated(cdr: &Value, ahead_s: u64) {
     let now = Moment::real().plus(ahead_s);
     let about_now = Moment { s: now.s - 60 }.text()..now.plus(60).text();
-    assert!(
-        about_now.contains(&cdr["ended_at"].as_str().expect("a time").to_owned()),
-        "{cdr}"
-    );
+    assert!(about_now.contains(&cdr["ended_at"].as_str().expect("a time").to_owned()), "{cdr}");
 }
 
 /// Waits until a node lists exactly this many alarms with a code.
 fn alarms(cluster: &Cluster, node: u64, code: &str, count: usize) -> Vec<Value> {
-    eventually(
-        DEADLINE,
-        &format!("node {node} shows {count} of {code}"),
-        || {
-            let mut alarms = cluster.api(node).list("/v1/alarms")?;
-            alarms.retain(|alarm| alarm["code"] == code);
-            (alarms.len() == count).then_some(alarms)
-        },
-    )
+    eventually(DEADLINE, &format!("node {node} shows {count} of {code}"), || {
+        let mut alarms = cluster.api(node).list("/v1/alarms")?;
+        alarms.retain(|alarm| alarm["code"] == code);
+        (alarms.len() == count).then_some(alarms)
+    })
 }
 
 fn power_cuts(count: usize) {
     let mut cluster = Cluster::start("basic.toml");
     let [preload, ..] = Clock::real(&cluster.site_folder()).environment();
     call(&cluster, || {});
-    for (cut, error_s) in (0..count).zip(
-        ["31536000", "-17280000", "7200", "17280000", "-7200"]
-            .iter()
-            .cycle(),
-    ) {
+    for (cut, error_s) in (0..count).zip(["31536000", "-17280000", "7200", "17280000", "-7200"].iter().cycle()) {
         // The last leader is the likeliest to lead again.
         let wrong = cluster.leader();
         for node in 1..=3 {
             cluster.kill(node);
         }
-        let environment = [
-            ("LD_PRELOAD", preload.1.as_str()),
-            ("CLOCK_AHEAD_S", *error_s),
-        ];
+        let environment = [("LD_PRELOAD", preload.1.as_str()), ("CLOCK_AHEAD_S", *error_s)];
         cluster.restart_each_with(|node| if node == wrong { &environment[..] } else { &[] });
         for node in 1..=3 {
             let skew = alarms(&cluster, node, "SW0611", 1);
-            assert!(
-                skew[0].to_string().contains(&format!("node_{wrong}")),
-                "{skew:?}"
-            );
+            assert!(skew[0].to_string().contains(&format!("node_{wrong}")), "{skew:?}");
             alarms(&cluster, node, "SW0450", 0);
         }
         assert_dated(&call(&cluster, || {}), 0);
         assert_eq!(cluster.api(1).cdrs().map(|all| all.len()), Some(cut + 2));
     }
     let (code, report, _) = cluster.command(&["doctor"]);
-    assert!(
-        code == 1 && report.contains("the system clock is"),
-        "{report}"
-    );
+    assert!(code == 1 && report.contains("the system clock is"), "{report}");
 }
 
 #[test]
@@ -130,9 +94,7 @@ fn twenty_power_cuts_with_one_wrong_clock_lose_nothing() {
 #[test]
 fn a_jump_of_the_only_clock_deletes_nothing_until_it_is_confirmed() {
     let mut clock = None;
-    let cluster = Cluster::sized_in(1, "basic.toml", |folder| {
-        clock.insert(Clock::real(folder)).environment().to_vec()
-    });
+    let cluster = Cluster::sized_in(1, "basic.toml", |folder| clock.insert(Clock::real(folder)).environment().to_vec());
     let clock = clock.expect("made while starting");
     let set_ahead = |years: usize| {
         clock.leap(cluster.pid(1), years * 365 * 24);
@@ -141,10 +103,7 @@ fn a_jump_of_the_only_clock_deletes_nothing_until_it_is_confirmed() {
     call(&cluster, || {});
     assert_dated(&call(&cluster, || set_ahead(1)), YEAR_S);
     let (code, _, error) = cluster.command(&["clock", "confirm", &Moment::real().date()]);
-    assert!(
-        code != 0 && error.contains("the cluster's date is"),
-        "{error}"
-    );
+    assert!(code != 0 && error.contains("the cluster's date is"), "{error}");
     assert_dated(&call(&cluster, || set_ahead(0)), 0);
     let tomorrow = Moment::real().plus(86_400).text();
     for (bound, count) in [("to", 2), ("from", 1)] {
@@ -156,17 +115,13 @@ fn a_jump_of_the_only_clock_deletes_nothing_until_it_is_confirmed() {
     assert_eq!(cluster.api(1).cdrs().map(|all| all.len()), Some(3));
     confirm_date(&cluster, YEAR_S);
     alarms(&cluster, 1, "SW0450", 0);
-    eventually(DEADLINE, "the CDRs expire", || {
-        cluster.api(1).cdrs().filter(Vec::is_empty)
-    });
+    eventually(DEADLINE, "the CDRs expire", || cluster.api(1).cdrs().filter(Vec::is_empty));
 }
 
 /// Confirms the date of clocks that are `ahead_s` ahead, once cluster time has followed them.
 pub fn confirm_date(cluster: &Cluster, ahead_s: u64) {
     alarms(cluster, 1, "SW0450", 1);
     // The site's time zone may be a day away from UTC.
-    let mut dates = [ahead_s, ahead_s + 86_400, ahead_s - 86_400]
-        .into_iter()
-        .map(|s| Moment::real().plus(s).date());
+    let mut dates = [ahead_s, ahead_s + 86_400, ahead_s - 86_400].into_iter().map(|s| Moment::real().plus(s).date());
     assert!(dates.any(|date| cluster.command(&["clock", "confirm", &date]).0 == 0));
 }

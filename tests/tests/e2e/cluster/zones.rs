@@ -13,29 +13,19 @@ fn set_zone(cluster: &mut Cluster, node: u64, zone: &str) {
 fn await_doctor(cluster: &Cluster, claim: &str, holds: impl Fn(&str) -> bool) {
     eventually(DEADLINE, claim, || {
         let (_, report, _) = cluster.command(&["doctor", "--output", "csv"]);
-        report
-            .lines()
-            .any(|line| line.starts_with("zones,") && holds(line))
-            .then_some(())
+        report.lines().any(|line| line.starts_with("zones,") && holds(line)).then_some(())
     });
 }
 
 fn await_audio(cluster: &Cluster) {
     eventually(DEADLINE, "the call is recorded", || {
         let recording = cluster.any_api().list("/v1/recordings")?.pop()?;
-        shown(cluster, recording["id"].as_str()?)?["length_ms"]
-            .as_u64()
-            .filter(|ms| *ms > 2_000)
+        shown(cluster, recording["id"].as_str()?)?["length_ms"].as_u64().filter(|ms| *ms > 2_000)
     });
 }
 
 fn has_audio(cluster: &Cluster) -> [bool; 3] {
-    [1, 2, 3].map(|node| {
-        cluster
-            .dir()
-            .join(format!("n{node}/data/recordings"))
-            .exists()
-    })
+    [1, 2, 3].map(|node| cluster.dir().join(format!("n{node}/data/recordings")).exists())
 }
 
 #[test]
@@ -50,14 +40,10 @@ fn existing_recordings_spread_when_zones_are_set() {
     set_zone(&mut cluster, 2, "north");
     let loss = "losing north would cost quorum (1 of 3 voters left)";
     await_doctor(&cluster, "the recording is at risk", |line| {
-        line.contains(&format!(
-            "{loss} and data (recordings: 1); node_3 has no zone"
-        ))
+        line.contains(&format!("{loss} and data (recordings: 1); node_3 has no zone"))
     });
     set_zone(&mut cluster, 3, "south");
-    await_doctor(&cluster, "only quorum is at risk", |line| {
-        line.ends_with(loss)
-    });
+    await_doctor(&cluster, "only quorum is at risk", |line| line.ends_with(loss));
     assert_eq!(has_audio(&cluster), [true; 3]);
 }
 
@@ -72,21 +58,12 @@ fn a_recorded_call_fails_over_to_the_other_zone_and_back() {
     let file = cluster.site_folder().join("basic.toml");
     let text = std::fs::read_to_string(&file).expect("the site file");
     for (zone, is_reported) in [("nroth", true), ("north", false)] {
-        let keys = format!(
-            "[cluster]\nfailback_s = 2\npreferred_zones = {{'{}' = '{zone}'}}",
-            service.ip()
-        );
+        let keys = format!("[cluster]\nfailback_s = 2\npreferred_zones = {{'{}' = '{zone}'}}", service.ip());
         std::fs::write(&file, text.replace("[cluster]", &keys)).expect("a writable folder");
         let (code, out, err) = cluster.command(&["site", "apply", &file.to_string_lossy()]);
         let output = out + &err;
-        assert_eq!(
-            (code, output.contains("prefers zone")),
-            (0, is_reported),
-            "{output}"
-        );
-        await_doctor(&cluster, "doctor agrees", |line| {
-            line.contains("prefers zone") == is_reported
-        });
+        assert_eq!((code, output.contains("prefers zone")), (0, is_reported), "{output}");
+        await_doctor(&cluster, "doctor agrees", |line| line.contains("prefers zone") == is_reported);
     }
     let talk = Talk::begin(&cluster, service, service);
     await_audio(&cluster);
@@ -94,9 +71,7 @@ fn a_recorded_call_fails_over_to_the_other_zone_and_back() {
     assert_eq!(has_audio(&cluster), [first == 1, first == 2, true]);
     cluster.kill(first);
     for holder in [3, 3 - first] {
-        eventually(DEADLINE, "the address moves", || {
-            (cluster.holder(service) == holder).then_some(())
-        });
+        eventually(DEADLINE, "the address moves", || (cluster.holder(service) == holder).then_some(()));
         talk.assert_audio();
     }
     talk.end(&cluster);

@@ -13,23 +13,11 @@ use strowger_tests::programs::{run, strowger, strowgerd};
 
 /// The objects of the interface, field by field.
 const OBJECTS: &[(&str, &str)] = &[
-    (
-        "nodes",
-        "id address state role term applied lag calls version state_hash service_addresses",
-    ),
-    (
-        "registrations",
-        "extension contact transport node expires_at",
-    ),
+    ("nodes", "id address state role term applied lag calls version state_hash service_addresses"),
+    ("registrations", "extension contact transport node expires_at"),
     ("agents", "id extension state since_at call queues"),
-    (
-        "calls",
-        "id state from to queue agent position node epoch legs",
-    ),
-    (
-        "queues",
-        "name waiting longest_wait_ms agents_ready agents_signed_in",
-    ),
+    ("calls", "id state from to queue agent position node epoch legs"),
+    ("queues", "name waiting longest_wait_ms agents_ready agents_signed_in"),
     (
         "cdrs",
         "id cursor call from to started_at queued_at answered_at ended_at wait_ms talk_ms \
@@ -40,17 +28,8 @@ const LEG: &str = "id sip_call_id direction remote codec state";
 const FIGURES: &str = "offered answered abandoned overflowed callback_taken node_lost waiting";
 
 fn missing(object: &Value, fields: &str) -> Vec<String> {
-    let own: BTreeSet<&str> = object
-        .as_object()
-        .into_iter()
-        .flatten()
-        .map(|(name, _)| name.as_str())
-        .collect();
-    fields
-        .split_whitespace()
-        .filter(|field| !own.contains(field))
-        .map(str::to_owned)
-        .collect()
+    let own: BTreeSet<&str> = object.as_object().into_iter().flatten().map(|(name, _)| name.as_str()).collect();
+    fields.split_whitespace().filter(|field| !own.contains(field)).map(str::to_owned).collect()
 }
 
 #[test]
@@ -58,47 +37,21 @@ fn verbs_are_named_as_promised() {
     let (code, out, _) = run(strowgerd().arg("--help"));
     assert_eq!(code, 0);
     for verb in ["init", "join", "run", "demo"] {
-        assert!(
-            out.contains(verb),
-            "strowgerd {verb} is not in its help:\n{out}"
-        );
+        assert!(out.contains(verb), "strowgerd {verb} is not in its help:\n{out}");
     }
     let verbs: &[(&str, &[&str])] = &[
         ("cluster", &["show"]),
-        (
-            "node",
-            &["list", "show", "invite", "drain", "undrain", "remove"],
-        ),
-        (
-            "site",
-            &[
-                "apply", "show", "history", "rollback", "new", "check", "explain",
-            ],
-        ),
+        ("node", &["list", "show", "invite", "drain", "undrain", "remove"]),
+        ("site", &["apply", "show", "history", "rollback", "new", "check", "explain"]),
         ("extension", &["list", "show", "import"]),
         ("registration", &["list"]),
-        (
-            "agent",
-            &["list", "show", "sign-in", "sign-out", "pause", "ready"],
-        ),
+        ("agent", &["list", "show", "sign-in", "sign-out", "pause", "ready"]),
         ("queue", &["list", "show"]),
         ("call", &["list", "show", "hangup"]),
         ("hours", &["list", "show", "open", "close", "follow"]),
-        (
-            "customer",
-            &["import", "list", "show", "edit", "merge", "data", "erase"],
-        ),
-        (
-            "record",
-            &["list", "show", "set", "delete", "import", "export"],
-        ),
-        (
-            "case",
-            &[
-                "list", "show", "edit", "open", "assign", "step", "close", "reopen", "note",
-                "count",
-            ],
-        ),
+        ("customer", &["import", "list", "show", "edit", "merge", "data", "erase"]),
+        ("record", &["list", "show", "set", "delete", "import", "export"]),
+        ("case", &["list", "show", "edit", "open", "assign", "step", "close", "reopen", "note", "count"]),
         ("faq", &["list", "export"]),
         ("segment", &["list", "count"]),
         ("campaign", &["list", "show", "try", "pause", "resume"]),
@@ -123,53 +76,28 @@ fn verbs_are_named_as_promised() {
         }
     }
     for verb in ["figures", "events", "console", "audit"] {
-        assert_eq!(
-            run(strowger().args([verb, "--help"])).0,
-            0,
-            "strowger {verb}"
-        );
+        assert_eq!(run(strowger().args([verb, "--help"])).0, 0, "strowger {verb}");
     }
     assert_eq!(run(strowger().arg("--no-such-flag")).0, 2);
     let dead = ["--api", "http://127.0.0.99:9", "node", "list"];
-    assert_eq!(
-        run(strowger().args(dead)).0,
-        4,
-        "nobody answers: unreachable"
-    );
+    assert_eq!(run(strowger().args(dead)).0, 4, "nobody answers: unreachable");
     let (_, out, err) = run(strowger().args(["--output", "json"]).args(dead));
     let error: Value = serde_json::from_str(err.trim())
         .or_else(|_| serde_json::from_str(out.trim()))
         .unwrap_or_else(|_| panic!("errors are JSON under --output json: {out}{err}"));
-    assert_eq!(
-        missing(&error["error"], "code what where next"),
-        Vec::<String>::new()
-    );
+    assert_eq!(missing(&error["error"], "code what where next"), Vec::<String>::new());
 }
 
 #[test]
 fn files_objects_and_metrics_are_named_as_promised() {
     let cluster = Cluster::start("basic.toml");
     let dir = cluster.dir();
-    for name in [
-        "phones.csv",
-        "admin.token",
-        "site.toml",
-        "n1/node.toml",
-        "n2/pid",
-        "n3/data",
-        "n1/log/strowgerd.log",
-    ] {
-        assert!(
-            dir.join(name).exists(),
-            "{name} is not in the demo's folder"
-        );
+    for name in ["phones.csv", "admin.token", "site.toml", "n1/node.toml", "n2/pid", "n3/data", "n1/log/strowgerd.log"]
+    {
+        assert!(dir.join(name).exists(), "{name} is not in the demo's folder");
     }
     let phones = std::fs::metadata(dir.join("phones.csv")).expect("checked above");
-    assert_eq!(
-        phones.permissions().mode() & 0o777,
-        0o600,
-        "secrets are for the owner only"
-    );
+    assert_eq!(phones.permissions().mode() & 0o777, 0o600, "secrets are for the owner only");
     let text = std::fs::read_to_string(dir.join("phones.csv")).expect("checked above");
     assert_eq!(text.lines().next(), Some("extension,password"));
     assert!(cluster.log(1).len() > 1, "logs are JSON lines");
@@ -179,10 +107,7 @@ fn files_objects_and_metrics_are_named_as_promised() {
     let b = Phone::new(address, "1002", &cluster.password("1002"), 620);
     assert_eq!(a.register(cluster.service(0), 60), Some(200));
     assert_eq!(b.register(cluster.service(1), 60), Some(200));
-    b.set_policy(Policy::Answer {
-        after: Duration::ZERO,
-        talk: None,
-    });
+    b.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     let done = a.call(cluster.service(0), "1002");
     assert!(done.answered(DEADLINE));
     done.hang_up();
@@ -194,11 +119,7 @@ fn files_objects_and_metrics_are_named_as_promised() {
         let row = eventually(DEADLINE, &format!("there is one of {name}"), || {
             api.list(&format!("/v1/{name}"))?.first().cloned()
         });
-        assert_eq!(
-            missing(&row, fields),
-            Vec::<String>::new(),
-            "{name}: {row:#}"
-        );
+        assert_eq!(missing(&row, fields), Vec::<String>::new(), "{name}: {row:#}");
         for (field, value) in row.as_object().expect("an object") {
             let as_promised = match value {
                 Value::Null => true,
@@ -212,18 +133,10 @@ fn files_objects_and_metrics_are_named_as_promised() {
         }
     }
     let calls = api.list("/v1/calls").expect("the node answers");
-    assert_eq!(
-        missing(&calls[0]["legs"][0], LEG),
-        Vec::<String>::new(),
-        "{:#}",
-        calls[0]
-    );
+    assert_eq!(missing(&calls[0]["legs"][0], LEG), Vec::<String>::new(), "{:#}", calls[0]);
     let figures = api.get("/v1/figures").expect("the node answers").text;
     for field in FIGURES.split_whitespace() {
-        assert!(
-            figures.contains(&format!("\"{field}\"")),
-            "figures have no {field}: {figures}"
-        );
+        assert!(figures.contains(&format!("\"{field}\"")), "figures have no {field}: {figures}");
     }
     for (noun, action) in [
         ("node", "list"),
@@ -234,16 +147,10 @@ fn files_objects_and_metrics_are_named_as_promised() {
         ("cdr", "list"),
         ("extension", "list"),
     ] {
-        assert!(
-            !cluster.command_list(&[noun, action]).is_empty(),
-            "{noun} {action}"
-        );
+        assert!(!cluster.command_list(&[noun, action]).is_empty(), "{noun} {action}");
     }
     let (code, out, err) = cluster.command(&["--output", "csv", "registration", "list"]);
-    assert!(
-        code == 0 && out.lines().count() == 3,
-        "a header and two phones: {out}{err}"
-    );
+    assert!(code == 0 && out.lines().count() == 3, "a header and two phones: {out}{err}");
 
     let metrics = api.get("/metrics").expect("the node answers").text;
     for name in [
@@ -268,17 +175,11 @@ fn files_objects_and_metrics_are_named_as_promised() {
         assert!(metrics.contains(name), "no {name} in /metrics");
     }
     let open = api.with_token("");
-    assert_eq!(
-        open.get("/health/ready").expect("the node answers").status,
-        200
-    );
+    assert_eq!(open.get("/health/ready").expect("the node answers").status, 200);
     assert_eq!(open.get("/metrics").expect("the node answers").status, 200);
     assert_eq!(open.get("/v1/calls").expect("the node answers").status, 401);
     let described = api.get("/v1/openapi.json").expect("the node answers").json;
-    assert!(
-        described["paths"]["/v1/calls"].is_object(),
-        "OpenAPI describes /v1/calls"
-    );
+    assert!(described["paths"]["/v1/calls"].is_object(), "OpenAPI describes /v1/calls");
     call.hang_up();
 }
 
@@ -286,52 +187,32 @@ fn files_objects_and_metrics_are_named_as_promised() {
 fn events_resume_from_a_cursor_and_commands_have_an_outcome() {
     let cluster = Cluster::start("basic.toml");
     let mut events = cluster.api(1).events("").expect("the stream opens");
-    let phone = Phone::new(
-        "127.0.0.66".parse().expect("an address"),
-        "1001",
-        &cluster.password("1001"),
-        440,
-    );
+    let phone = Phone::new("127.0.0.66".parse().expect("an address"), "1001", &cluster.password("1001"), 440);
     assert_eq!(phone.register(cluster.service(0), 60), Some(200));
     let mut seen = Vec::new();
     eventually(DEADLINE, "the registration is an event", || {
         while let Ok(Some(event)) = events.poll() {
             seen.push(event);
         }
-        seen.iter()
-            .any(|event| event.to_string().contains("1001"))
-            .then_some(())
+        seen.iter().any(|event| event.to_string().contains("1001")).then_some(())
     });
     for event in &seen {
-        assert_eq!(
-            missing(event, "cursor at type entity"),
-            Vec::<String>::new(),
-            "{event:#}"
-        );
+        assert_eq!(missing(event, "cursor at type entity"), Vec::<String>::new(), "{event:#}");
     }
     let cursor = |event: &Value| event["cursor"].as_str().unwrap_or_default().to_owned();
 
     let id = "check-1";
     let command = json!({"id": id, "type": "agent_sign_in", "agent": "a1"});
-    let answer = cluster
-        .api(2)
-        .post("/v1/commands", &command)
-        .expect("the node answers");
+    let answer = cluster.api(2).post("/v1/commands", &command).expect("the node answers");
     assert!((200..300).contains(&answer.status), "{answer:?}");
     // Resumed at another node from the first event on: no event is missing or doubled.
-    let mut resumed = cluster
-        .api(3)
-        .events(&cursor(&seen[0]))
-        .expect("the stream opens");
+    let mut resumed = cluster.api(3).events(&cursor(&seen[0])).expect("the stream opens");
     let mut again = Vec::new();
     eventually(DEADLINE, "the command has an outcome event", || {
         while let Ok(Some(event)) = resumed.poll() {
             again.push(event);
         }
-        again
-            .iter()
-            .any(|event| event.to_string().contains(id))
-            .then_some(())
+        again.iter().any(|event| event.to_string().contains(id)).then_some(())
     });
     let cursors: Vec<String> = again.iter().map(cursor).collect();
     let distinct: BTreeSet<&String> = cursors.iter().collect();

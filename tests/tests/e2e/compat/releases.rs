@@ -27,16 +27,9 @@ fn level_1_data_directory_opens() {
     fixture.assert_responses(&node.api());
     fixture.assert_usable("n1");
     let reader = node.api().with_token(fixture.read("reader.token").trim());
-    assert_eq!(
-        reader.list("/v1/queues").map(|queues| queues.len()),
-        Some(2)
-    );
+    assert_eq!(reader.list("/v1/queues").map(|queues| queues.len()), Some(2));
     for path in ["/v1/cdrs", "/v1/cdrs?numbers=last4", "/v1/callbacks"] {
-        assert_eq!(
-            reader.list(path).expect("a list")[0]["customer"],
-            "****",
-            "{path}"
-        );
+        assert_eq!(reader.list(path).expect("a list")[0]["customer"], "****", "{path}");
     }
 }
 
@@ -115,12 +108,7 @@ fn level_2_backup_restores_with_outbound_work_on_hold() {
     fixture.restore("backup");
     let node = fixture.start("restored");
     let holds = node.api().list("/v1/restore-holds").expect("a list");
-    assert!(
-        holds
-            .iter()
-            .any(|hold| hold.to_string().contains("campaign:")),
-        "{holds:?}"
-    );
+    assert!(holds.iter().any(|hold| hold.to_string().contains("campaign:")), "{holds:?}");
 }
 
 #[test]
@@ -147,11 +135,9 @@ fn level_2_frozen_time_heals() {
 }
 
 fn await_date(fixture: &Fixture, home: &str, date: &str) {
-    eventually(
-        Duration::from_secs(20),
-        "cluster time follows the clock",
-        || fixture.cli(home, "clock show").contains(date).then_some(()),
-    );
+    eventually(Duration::from_secs(20), "cluster time follows the clock", || {
+        fixture.cli(home, "clock show").contains(date).then_some(())
+    });
 }
 
 #[test]
@@ -175,10 +161,7 @@ fn assert_serves(fixture: &Fixture, home: &str, node: Daemon) {
     let login = json!({"user": "sue", "password": USER_PASSWORD});
     send("POST", "/v1/login", None, &login);
     let reader = node.api().with_token(fixture.read("reader.token").trim());
-    assert_eq!(
-        reader.list("/v1/cdrs").expect("a list")[0]["customer"],
-        "****"
-    );
+    assert_eq!(reader.list("/v1/cdrs").expect("a list")[0]["customer"], "****");
     fixture.assert_usable(home);
     assert_eq!(node.end(), Some(0));
     fixture.run("strowgerd", &format!("doctor --data {home}/data"));

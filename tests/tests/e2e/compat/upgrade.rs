@@ -57,10 +57,7 @@ struct Extent {
 
 fn site() -> Site {
     let desk = load::agents_device();
-    let later = format!(
-        "[[number]]\nnumber = \"{}\"\ntarget = \"queue:later\"\npublic = true\n",
-        centre::WAITED_FOR
-    );
+    let later = format!("[[number]]\nnumber = \"{}\"\ntarget = \"queue:later\"\npublic = true\n", centre::WAITED_FOR);
     Site::new(Takeover::Address, (1..=ADDRESSES).map(moving))
         .device("3001-4999", load::talk_device())
         .number("5008", "main")
@@ -126,10 +123,7 @@ fn upgrade(extent: &Extent, old: &Path) {
         let fits = |node: &u8| (*node == leader) == extent.leader_first;
         let node = left.iter().copied().find(fits).unwrap_or(left[0]);
         left.retain(|other| *other != node);
-        println!(
-            "node {node}{}",
-            if node == leader { ", the leader" } else { "" }
-        );
+        println!("node {node}{}", if node == leader { ", the leader" } else { "" });
         run.renew(node, &new);
         if !left.is_empty() {
             assert_eq!(level(&run.cluster), before, "{left:?} are not new yet");
@@ -139,9 +133,7 @@ fn upgrade(extent: &Extent, old: &Path) {
         }
     }
     let after = level_of_sources();
-    eventually(DEADLINE, "the level every node reads is in force", || {
-        (level(&run.cluster) == after).then_some(())
-    });
+    eventually(DEADLINE, "the level every node reads is in force", || (level(&run.cluster) == after).then_some(()));
     println!("feature level {before} before, {after} after");
     run.assert_progress();
     let mut cluster = run.finish();
@@ -176,9 +168,7 @@ impl Upgrade {
         let api = self.cluster.api(node);
         eventually(DEADLINE, "the node has caught up", || {
             let rows = api.list("/v1/nodes")?;
-            let own = rows
-                .iter()
-                .find(|row| node_number(&row["id"]) == Some(self.cluster.id(node)))?;
+            let own = rows.iter().find(|row| node_number(&row["id"]) == Some(self.cluster.id(node)))?;
             (own["state"] == "draining" && own["lag"] == 0).then_some(())
         });
         self.listen(STAGES[2]);
@@ -247,15 +237,7 @@ impl Upgrade {
 
     /// Serves the waiting callers, ends all calls, and checks the records.
     fn finish(self) -> Apart {
-        let Self {
-            cluster,
-            load,
-            centre,
-            level_2,
-            mut checks,
-            silence,
-            ..
-        } = self;
+        let Self { cluster, load, centre, level_2, mut checks, silence, .. } = self;
         if let Some((chats, campaign)) = level_2 {
             chats.finish(&cluster);
             campaign.finish(&cluster);
@@ -265,9 +247,7 @@ impl Upgrade {
         checks.at_the_end(&cluster, &sums);
         let rows = cluster.any_api().cdrs().expect("a node answers");
         let talked = sums.lasted.iter();
-        let mut wanted: Vec<_> = talked
-            .map(|(number, lasted)| ("to", number.as_str(), "talk_ms", *lasted))
-            .collect();
+        let mut wanted: Vec<_> = talked.map(|(number, lasted)| ("to", number.as_str(), "talk_ms", *lasted)).collect();
         let waited = centre.waited();
         wanted.extend(waited.map(|(from, waited)| ("from", from, "wait_ms", waited)));
         let mut off = Duration::ZERO;
@@ -298,10 +278,7 @@ impl Upgrade {
             println!("  {stage:<14} {}", in_words(&silence[stage]));
         }
         assert!(checks.wrong.is_empty(), "{:#?}", checks.wrong);
-        assert_eq!(
-            sums.refused, 0,
-            "callers of the queue were refused, or gave up"
-        );
+        assert_eq!(sums.refused, 0, "callers of the queue were refused, or gave up");
         assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
         cluster
     }
@@ -309,17 +286,13 @@ impl Upgrade {
 
 /// Checks that every node has its share of the work again, and all have the same state.
 fn even(cluster: &Apart, centre: &Centre) {
-    eventually(
-        DEADLINE,
-        "every node has its share of the addresses",
-        || {
-            let rows = cluster.any_api().list("/v1/nodes")?;
-            let share = usize::from(ADDRESSES / NODES);
-            let held = |row: &Value| row["service_addresses"].as_array().map(Vec::len);
-            let fair = rows.iter().all(|row| held(row) == Some(share));
-            fair.then_some(())
-        },
-    );
+    eventually(DEADLINE, "every node has its share of the addresses", || {
+        let rows = cluster.any_api().list("/v1/nodes")?;
+        let share = usize::from(ADDRESSES / NODES);
+        let held = |row: &Value| row["service_addresses"].as_array().map(Vec::len);
+        let fair = rows.iter().all(|row| held(row) == Some(share));
+        fair.then_some(())
+    });
     centre.register(cluster);
     eventually(DEADLINE, "every node has the same state", || {
         let rows = cluster.any_api().list("/v1/nodes")?;
@@ -391,14 +364,7 @@ fn level_of_sources() -> u64 {
 /// The path of an upgrade, with a single build.
 #[test]
 fn every_node_is_restarted_in_turn_without_losing_calls() {
-    let extent = Extent {
-        calls: 12,
-        callers: 2,
-        waiting: 2,
-        served: 2,
-        leader_first: false,
-        has_two_builds: false,
-    };
+    let extent = Extent { calls: 12, callers: 2, waiting: 2, served: 2, leader_first: false, has_two_builds: false };
     upgrade(&extent, &programs::folder());
 }
 
@@ -410,14 +376,7 @@ fn upgrade_of_another_build(leader_first: bool) {
     let calls: usize = asked.and_then(|text| text.parse().ok()).unwrap_or(200);
     // The queue traffic shrinks with a small run.
     let callers = (calls / 6).clamp(2, 10);
-    let extent = Extent {
-        calls,
-        callers,
-        waiting: callers,
-        served: 2 * callers,
-        leader_first,
-        has_two_builds: true,
-    };
+    let extent = Extent { calls, callers, waiting: callers, served: 2 * callers, leader_first, has_two_builds: true };
     upgrade(&extent, Path::new(&old));
 }
 

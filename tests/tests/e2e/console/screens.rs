@@ -32,14 +32,9 @@ fn every_screen_is_live_and_usable_at_80_by_24() {
     let cluster = Cluster::single("basic.toml");
     let mut screen = console(&cluster, 24, 80);
     let text = screen.wait(DEADLINE, |text| text.contains("main"));
-    println!(
-        "{}",
-        text.unwrap_or_else(|| panic!("the overview:\n{}", screen.text()))
-    );
+    println!("{}", text.unwrap_or_else(|| panic!("the overview:\n{}", screen.text())));
     screen.send("?");
-    screen
-        .wait(DEADLINE, |text| text.to_lowercase().contains("help"))
-        .expect("? shows help");
+    screen.wait(DEADLINE, |text| text.to_lowercase().contains("help")).expect("? shows help");
     screen.send("\u{1b}");
 
     let address = "127.0.0.67".parse().expect("an address");
@@ -47,37 +42,21 @@ fn every_screen_is_live_and_usable_at_80_by_24() {
     let b = Phone::new(address, "1002", &cluster.password("1002"), 620);
     assert_eq!(a.register(cluster.service(0), 60), Some(200));
     assert_eq!(b.register(cluster.service(0), 60), Some(200));
-    b.set_policy(Policy::Answer {
-        after: Duration::ZERO,
-        talk: None,
-    });
+    b.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     for (key, wanted) in [("2", "main"), ("3", "a1"), ("5", "1002"), ("6", "leader")] {
         screen.send(key);
         let text = screen.wait(DEADLINE, |text| text.contains(wanted));
-        assert!(
-            text.is_some(),
-            "screen {key} shows {wanted}:\n{}",
-            screen.text()
-        );
+        assert!(text.is_some(), "screen {key} shows {wanted}:\n{}", screen.text());
     }
     screen.send("4");
-    screen
-        .wait(DEADLINE, |text| !text.contains("1002"))
-        .expect("the calls are shown, and there is none");
+    screen.wait(DEADLINE, |text| !text.contains("1002")).expect("the calls are shown, and there is none");
     let call = a.call(cluster.service(0), "1002");
     assert!(call.answered(DEADLINE));
     let answered = call.view().answered.expect("it was answered");
     let shown = screen.wait(DEADLINE, |text| text.contains("talking"));
     assert!(shown.is_some(), "the call is live:\n{}", screen.text());
-    latency::record(
-        "the console shows the call",
-        answered.elapsed(),
-        LIVE_MAX + MACHINE,
-    );
-    println!(
-        "the answer was on the screen {} ms after it",
-        answered.elapsed().as_millis()
-    );
+    latency::record("the console shows the call", answered.elapsed(), LIVE_MAX + MACHINE);
+    println!("the answer was on the screen {} ms after it", answered.elapsed().as_millis());
     println!("{}", screen.text());
     call.hang_up();
 
@@ -92,10 +71,7 @@ fn every_screen_is_live_and_usable_at_80_by_24() {
     };
     let listed = screen.wait(DEADLINE, is_listed);
     assert!(listed.is_some(), "the caller gave up:\n{}", screen.text());
-    a.set_policy(Policy::Answer {
-        after: Duration::ZERO,
-        talk: None,
-    });
+    a.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     let reached = b.call(cluster.service(0), "1001");
     assert!(reached.answered(DEADLINE));
     reached.hang_up();
@@ -125,9 +101,7 @@ fn agent_signs_in_by_key(cluster: &Cluster, console: &mut Terminal) {
     println!("{}", desk.text());
     let is_ready = |text: &str| {
         let mut lines = text.lines();
-        lines.any(|line| {
-            line.contains("a1") && line.contains("ready") && !line.contains("not ready")
-        })
+        lines.any(|line| line.contains("a1") && line.contains("ready") && !line.contains("not ready"))
     };
     let shown = console.wait(DEADLINE, is_ready);
     assert!(shown.is_some(), "so it is here:\n{}", console.text());
@@ -153,16 +127,11 @@ fn wide_names_stand_in_their_columns() {
     });
     let mut screen = console(&cluster, 24, 80);
     screen.send("2");
-    let text = screen.wait(DEADLINE, |text| {
-        text.contains("客服专线") && text.contains("main")
-    });
+    let text = screen.wait(DEADLINE, |text| text.contains("客服专线") && text.contains("main"));
     let text = text.unwrap_or_else(|| panic!("both queues:\n{}", screen.text()));
     println!("{text}");
     let columns = ["main", "客服专线"].map(|name| column_after(&text, name));
-    assert!(
-        columns[0].is_some() && columns[0] == columns[1],
-        "{columns:?}"
-    );
+    assert!(columns[0].is_some() && columns[0] == columns[1], "{columns:?}");
     screen.send("q");
     assert_eq!(screen.ended(DEADLINE), Some(0), "q ends the console");
 }
@@ -181,17 +150,12 @@ fn it_reattaches_when_its_node_dies() {
         (nodes.lines().count() == 3).then_some(())
     });
     screen.send("6");
-    screen
-        .wait(DEADLINE, |text| text.contains("leader"))
-        .expect("the nodes are shown");
+    screen.wait(DEADLINE, |text| text.contains("leader")).expect("the nodes are shown");
     cluster.kill(1);
     let killed = Instant::now();
     let text = screen.wait(DEADLINE, |text| text.to_lowercase().contains("down"));
     let after = killed.elapsed();
-    println!(
-        "{}",
-        text.unwrap_or_else(|| panic!("node 1 is down:\n{}", screen.text()))
-    );
+    println!("{}", text.unwrap_or_else(|| panic!("node 1 is down:\n{}", screen.text())));
     latency::record("another node's view", after, REATTACH_MAX + MACHINE);
     screen.send("q");
     assert_eq!(screen.ended(DEADLINE), Some(0), "q ends the console");
@@ -209,10 +173,7 @@ fn sees_a_call_among_a_hundred(cluster: &Cluster, screen: &mut Terminal) {
         assert_eq!(phone.register(cluster.service(0), 60), Some(200));
         phone
     });
-    b.set_policy(Policy::Answer {
-        after: Duration::ZERO,
-        talk: None,
-    });
+    b.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     screen.send("4/1001\r");
     let filtered = screen.wait(DEADLINE, |text| !text.contains("talking"));
     assert!(filtered.is_some(), "only their call:\n{}", screen.text());
@@ -221,15 +182,8 @@ fn sees_a_call_among_a_hundred(cluster: &Cluster, screen: &mut Terminal) {
     let answered = call.view().answered.expect("it was answered");
     let shown = screen.wait(DEADLINE, |text| text.contains("talking"));
     assert!(shown.is_some(), "the call is live:\n{}", screen.text());
-    latency::record(
-        "the console shows the call",
-        answered.elapsed(),
-        LIVE_MAX + MACHINE,
-    );
-    println!(
-        "among a hundred calls, an answer was on the screen {} ms after it",
-        answered.elapsed().as_millis()
-    );
+    latency::record("the console shows the call", answered.elapsed(), LIVE_MAX + MACHINE);
+    println!("among a hundred calls, an answer was on the screen {} ms after it", answered.elapsed().as_millis());
     call.hang_up();
 }
 
@@ -253,10 +207,7 @@ fn console_stays_live_with_five_hundred_agents() {
     });
     let address = |text: &str| -> SocketAddr { text.parse().expect("an address") };
     let agents = Phone::at(address("127.0.0.60:6060"), "agents", "", 620);
-    agents.set_policy(Policy::Answer {
-        after: Duration::from_millis(50),
-        talk: Some(Duration::from_secs(10)),
-    });
+    agents.set_policy(Policy::Answer { after: Duration::from_millis(50), talk: Some(Duration::from_secs(10)) });
     // Ten come in a second, and each stays for ten: a hundred calls at a time.
     let callers = Sipp::new("call", address("127.0.0.61:6061"))
         .to(cluster.service(1), "4008")

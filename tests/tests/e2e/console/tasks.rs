@@ -16,15 +16,7 @@ use strowger_tests::terminal::Terminal;
 
 const KEYS_MAX: usize = 8;
 const FIXTURES: &str = "fixtures/console";
-const GROUPS: [&str; 7] = [
-    "agents",
-    "calls",
-    "customers",
-    "campaigns",
-    "configuration",
-    "administration",
-    "planning",
-];
+const GROUPS: [&str; 7] = ["agents", "calls", "customers", "campaigns", "configuration", "administration", "planning"];
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
@@ -73,24 +65,16 @@ fn all_thirty_tasks_take_at_most_eight_keys() {
     let mut numbers = BTreeSet::new();
     for task in GROUPS.iter().flat_map(|group| tasks(group)) {
         let steps = steps(text(&task, "keys"));
-        let keys = steps
-            .iter()
-            .filter(|step| matches!(step, Step::Key(_)))
-            .count();
+        let keys = steps.iter().filter(|step| matches!(step, Step::Key(_))).count();
         assert!((1..=KEYS_MAX).contains(&keys), "{keys} keys: {task}");
-        assert_eq!(
-            weaker_role(&task).is_none(),
-            text(&task, "denied").is_empty(),
-            "{task}"
-        );
+        assert_eq!(weaker_role(&task).is_none(), text(&task, "denied").is_empty(), "{task}");
         numbers.extend(task["task"].as_u64());
     }
     assert!(numbers.iter().copied().eq(1..=30), "{numbers:?}");
 }
 
 fn tasks(group: &str) -> Vec<Value> {
-    let file = std::fs::read_to_string(format!("{FIXTURES}/tasks.toml"))
-        .expect("tests run in their crate's directory");
+    let file = std::fs::read_to_string(format!("{FIXTURES}/tasks.toml")).expect("tests run in their crate's directory");
     let all: Value = toml::from_str(&file).expect("valid TOML");
     all[group].as_array().expect("the group has tasks").clone()
 }
@@ -100,12 +84,7 @@ fn text<'t>(task: &'t Value, key: &str) -> &'t str {
 }
 
 fn texts<'t>(task: &'t Value, key: &str) -> Vec<&'t str> {
-    task[key]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .filter_map(Value::as_str)
-        .collect()
+    task[key].as_array().into_iter().flatten().filter_map(Value::as_str).collect()
 }
 
 fn weaker_role(task: &Value) -> Option<&'static str> {
@@ -126,8 +105,7 @@ enum Step {
 fn steps(script: &str) -> Vec<Step> {
     let (mut chars, mut steps) = (script.chars(), Vec::new());
     while let Some(next) = chars.next() {
-        let mut until =
-            |end: char| -> String { chars.by_ref().take_while(|one| *one != end).collect() };
+        let mut until = |end: char| -> String { chars.by_ref().take_while(|one| *one != end).collect() };
         steps.push(match next {
             ' ' => continue,
             '<' => Step::Type(until('>')),
@@ -150,19 +128,13 @@ struct Centre {
 
 impl Centre {
     fn new(cluster: Cluster) -> Self {
-        Self {
-            calls: Vec::new(),
-            phones: Vec::new(),
-            visitors: Vec::new(),
-            cluster,
-        }
+        Self { calls: Vec::new(), phones: Vec::new(), visitors: Vec::new(), cluster }
     }
 
     fn start(nodes: u8) -> Self {
         Self::new(Cluster::sized_with(nodes, "site.toml", |folder| {
             for file in std::fs::read_dir(FIXTURES).expect("the fixtures").flatten() {
-                std::fs::copy(file.path(), folder.join(file.file_name()))
-                    .expect("a temporary folder");
+                std::fs::copy(file.path(), folder.join(file.file_name())).expect("a temporary folder");
             }
             std::fs::write(folder.join("hook.secret"), "7".repeat(48)).expect("a temporary folder");
         }))
@@ -172,11 +144,8 @@ impl Centre {
     fn perform_all(mut self, group: &str) {
         let mut failures = Vec::new();
         for (index, task) in tasks(group).iter().enumerate() {
-            let prepared = texts(task, "setup")
-                .into_iter()
-                .try_for_each(|line| self.set_up(line));
-            if let Err(why) = prepared.and_then(|()| self.perform(task, &format!("{group}{index}")))
-            {
+            let prepared = texts(task, "setup").into_iter().try_for_each(|line| self.set_up(line));
+            if let Err(why) = prepared.and_then(|()| self.perform(task, &format!("{group}{index}"))) {
                 failures.push(format!("task {}, {}: {why}", task["task"], task["name"]));
             }
         }
@@ -189,22 +158,12 @@ impl Centre {
         let (api, server) = (self.cluster.api(1), self.cluster.service(0));
         match words[..] {
             ["PHONE", extension] => {
-                let phone = Phone::new(
-                    [127, 0, 0, 67].into(),
-                    extension,
-                    &self.cluster.password(extension),
-                    440,
-                );
-                phone.set_policy(Policy::Answer {
-                    after: Duration::ZERO,
-                    talk: None,
-                });
+                let phone = Phone::new([127, 0, 0, 67].into(), extension, &self.cluster.password(extension), 440);
+                phone.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
                 assert_eq!(phone.register(server, 3_600), Some(200));
                 self.phones.push(phone);
             }
-            ["DIAL", number] => self
-                .calls
-                .push(self.phones.last().expect("a phone").call(server, number)),
+            ["DIAL", number] => self.calls.push(self.phones.last().expect("a phone").call(server, number)),
             ["HANGUP"] => self.calls.iter().for_each(Call::hang_up),
             ["CHAT", message] => {
                 let mut visitor = Visitor::new(api.base(), self.visitors.len());
@@ -214,14 +173,7 @@ impl Centre {
             ["WEBHOOK", address] => {
                 let has_failed = AtomicBool::new(false);
                 serve_http(address, move |_| {
-                    Some(Response::new(
-                        if has_failed.swap(true, Ordering::Relaxed) {
-                            200
-                        } else {
-                            422
-                        },
-                        "{}",
-                    ))
+                    Some(Response::new(if has_failed.swap(true, Ordering::Relaxed) { 200 } else { 422 }, "{}"))
                 });
             }
             ["AWAIT", path, part] => self.await_response(path, |body| body.contains(part))?,
@@ -243,31 +195,23 @@ impl Centre {
 
     fn perform(&self, task: &Value, user: &str) -> Result<(), String> {
         let (path, has, lacks) = (text(task, "read"), texts(task, "has"), texts(task, "lacks"));
-        let is_done = |body: &str| {
-            has.iter().all(|part| body.contains(part))
-                && !lacks.iter().any(|part| body.contains(part))
-        };
+        let is_done =
+            |body: &str| has.iter().all(|part| body.contains(part)) && !lacks.iter().any(|part| body.contains(part));
         if let Some(role) = weaker_role(task) {
             let mut screen = self.console(&format!("weaker-{user}"), role);
             await_permissions(&mut screen);
-            let typed = steps(text(task, "denied"))
-                .into_iter()
-                .try_for_each(|step| take_step(&mut screen, step, &Value::Null));
+            let typed =
+                steps(text(task, "denied")).into_iter().try_for_each(|step| take_step(&mut screen, step, &Value::Null));
             typed.map_err(|why| format!("as {role}: {why}\n{}", screen.text()))?;
         }
         let mut screen = self.console(user, text(task, "role"));
         let before = eventually(DEADLINE, path, || self.cluster.api(1).get(path).ok());
         let is_lookup = has.is_empty() && lacks.is_empty() && text(task, "keys").contains("[/");
         if !is_lookup && is_done(&before.text) {
-            return Err(format!(
-                "the check passes without the task: {}",
-                before.text
-            ));
+            return Err(format!("the check passes without the task: {}", before.text));
         }
         let script = format!("[worst first] {}", self.with_folder(text(task, "keys")));
-        let typed = steps(&script)
-            .into_iter()
-            .try_for_each(|step| take_step(&mut screen, step, &before.json));
+        let typed = steps(&script).into_iter().try_for_each(|step| take_step(&mut screen, step, &before.json));
         let stored = typed.and_then(|()| self.await_response(path, is_done));
         stored.map_err(|why| format!("{why}\n{}", screen.text()))
     }
@@ -275,11 +219,7 @@ impl Centre {
     fn console(&self, user: &str, role: &str) -> Terminal {
         let options: Vec<&str> = ["--role"].into_iter().chain(role.split(' ')).collect();
         let mut command = self.cluster.client_as(user, &options);
-        Terminal::start(
-            command.args(["console", "--language", "en", "--phone", "1010"]),
-            24,
-            80,
-        )
+        Terminal::start(command.args(["console", "--language", "en", "--phone", "1010"]), 24, 80)
     }
 
     fn await_response(&self, path: &str, is_expected: impl Fn(&str) -> bool) -> Result<(), String> {
@@ -295,9 +235,7 @@ impl Centre {
 
 /// The console offers everything until it knows the role. Only administrators have the audit log.
 fn await_permissions(screen: &mut Terminal) {
-    screen
-        .wait(DEADLINE, |text| text.contains("worst first"))
-        .expect("the overview");
+    screen.wait(DEADLINE, |text| text.contains("worst first")).expect("the overview");
     eventually(DEADLINE, "the permissions", || {
         screen.send(":audit log");
         let palette = screen.wait(DEADLINE, |text| text.contains("audit log"))?;
@@ -316,37 +254,20 @@ fn take_step(screen: &mut Terminal, step: Step, stored: &Value) -> Result<(), St
             let resolve = |part: &str| match (part.starts_with('/'), stored.pointer(part)) {
                 (false, _) => Ok(part.to_owned()),
                 (true, Some(Value::String(text))) => Ok(text.clone()),
-                (true, Some(Value::Number(number))) => {
-                    Ok(format!(" {:.0} ", number.as_f64().unwrap_or_default()))
-                }
+                (true, Some(Value::Number(number))) => Ok(format!(" {:.0} ", number.as_f64().unwrap_or_default())),
                 (true, _) => Err(format!("no {part} in {:.1500}", stored.to_string())),
             };
-            let parts = parts
-                .split('…')
-                .map(resolve)
-                .collect::<Result<Vec<String>, String>>()?;
-            let has_all = |line: &str| {
-                parts
-                    .iter()
-                    .all(|part| format!("{line} ").contains(part.as_str()))
-            };
-            screen
-                .wait(DEADLINE, |text| text.lines().any(has_all))
-                .ok_or_else(|| format!("no line with {parts:?}"))?;
+            let parts = parts.split('…').map(resolve).collect::<Result<Vec<String>, String>>()?;
+            let has_all = |line: &str| parts.iter().all(|part| format!("{line} ").contains(part.as_str()));
+            screen.wait(DEADLINE, |text| text.lines().any(has_all)).ok_or_else(|| format!("no line with {parts:?}"))?;
         }
         Step::Select(row) => {
             let is_selected = |line: &str| line.starts_with('▸');
-            let distance = |text: &str| {
-                text.lines()
-                    .skip_while(|line| !is_selected(line))
-                    .position(|line| line.contains(&row))
-            };
-            let rows = within_time(DEADLINE, || distance(&screen.text()))
-                .ok_or_else(|| format!("no row {row}"))?;
+            let distance =
+                |text: &str| text.lines().skip_while(|line| !is_selected(line)).position(|line| line.contains(&row));
+            let rows = within_time(DEADLINE, || distance(&screen.text())).ok_or_else(|| format!("no row {row}"))?;
             screen.send(&"\u{1b}[B".repeat(rows));
-            screen
-                .wait(DEADLINE, |text| distance(text) == Some(0))
-                .ok_or_else(|| format!("{row} is not selected"))?;
+            screen.wait(DEADLINE, |text| distance(text) == Some(0)).ok_or_else(|| format!("{row} is not selected"))?;
         }
     }
     Ok(())

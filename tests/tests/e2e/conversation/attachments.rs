@@ -19,22 +19,14 @@ const CONNECTOR: &str = "[[connector]]\nname = 'im'\nqueue = 'main'\nurl = 'http
 fn start(nodes: u8) -> Cluster {
     Cluster::sized_with(nodes, "basic.toml", |folder| {
         let file = folder.join("basic.toml");
-        fs::write(
-            &file,
-            fs::read_to_string(&file).expect("readable") + CONNECTOR,
-        )
-        .expect("writable");
+        fs::write(&file, fs::read_to_string(&file).expect("readable") + CONNECTOR).expect("writable");
         fs::write(folder.join("im.secret"), SECRET).expect("writable");
     })
 }
 
 /// Retries across a failover.
 fn post(api: &Api, path: &str, body: &Value) -> Value {
-    let response = eventually(DEADLINE, path, || {
-        api.post(path, body)
-            .ok()
-            .filter(|response| response.status < 500)
-    });
+    let response = eventually(DEADLINE, path, || api.post(path, body).ok().filter(|response| response.status < 500));
     assert_eq!(response.status, 200, "{path}: {}", response.text);
     response.json
 }
@@ -52,11 +44,7 @@ impl Attached {
         let received = post(&api.with_token(SECRET), "/connectors/im/messages", &message);
         let conversation = received["interaction"].as_str().expect("an id").to_owned();
         let content = json!(format!("{name}{:?}", Vec::from_iter(0..60_000)));
-        let file = post(
-            api,
-            &format!("/v1/interactions/{conversation}/attachments?name=a.json"),
-            &content,
-        );
+        let file = post(api, &format!("/v1/interactions/{conversation}/attachments?name=a.json"), &content);
         Self {
             conversation,
             id: file["id"].as_str().expect("an id").to_owned(),
@@ -65,16 +53,11 @@ impl Attached {
     }
 
     fn route(&self) -> String {
-        format!(
-            "/v1/interactions/{}/attachments/{}",
-            self.conversation, self.id
-        )
+        format!("/v1/interactions/{}/attachments/{}", self.conversation, self.id)
     }
 
     fn path(&self, node_file: &Path) -> PathBuf {
-        node_file
-            .with_file_name("data/attachments/00000000")
-            .join(&self.id)
+        node_file.with_file_name("data/attachments/00000000").join(&self.id)
     }
 
     fn is_on(&self, node_file: &Path) -> bool {
@@ -82,21 +65,15 @@ impl Attached {
     }
 
     fn wait_on(&self, node_file: &Path) {
-        eventually(DEADLINE, "the node has a replica", || {
-            self.is_on(node_file).then_some(())
-        });
+        eventually(DEADLINE, "the node has a replica", || self.is_on(node_file).then_some(()));
     }
 
     fn wait_deleted(&self, node_file: &Path) {
-        eventually(DEADLINE, "the file is deleted", || {
-            (!self.path(node_file).exists()).then_some(())
-        });
+        eventually(DEADLINE, "the file is deleted", || (!self.path(node_file).exists()).then_some(()));
     }
 
     fn assert_served(&self, api: &Api) {
-        assert!(
-            eventually(DEADLINE, "a download", || api.download(&self.route()).ok()) == self.content
-        );
+        assert!(eventually(DEADLINE, "a download", || api.download(&self.route()).ok()) == self.content);
     }
 }
 
@@ -106,34 +83,15 @@ fn every_kind_of_backup_restores_attachments() {
     let (api, file) = (cluster.api(1), cluster.node_file(1));
     let in_base = Attached::new(&api, "anna");
     offsite.save_key(&cluster);
-    succeeds(verb(
-        "backup",
-        &file,
-        &["--keep", "2", "--to", text(&offsite.path("daily"))],
-    ));
+    succeeds(verb("backup", &file, &["--keep", "2", "--to", text(&offsite.path("daily"))]));
     cluster.end(1);
-    succeeds(verb(
-        "backup",
-        &file,
-        &["--to", text(&offsite.path("stopped"))],
-    ));
-    let backups = [
-        offsite.path("first"),
-        files(&offsite.path("daily")).remove(0),
-        offsite.path("stopped"),
-    ];
+    succeeds(verb("backup", &file, &["--to", text(&offsite.path("stopped"))]));
+    let backups = [offsite.path("first"), files(&offsite.path("daily")).remove(0), offsite.path("stopped")];
     for (index, from) in backups.iter().enumerate() {
         let rows = from.join("rows").metadata().expect("a backup has rows");
-        assert!(
-            rows.len() < in_base.content.len() as u64,
-            "the content is in no row"
-        );
+        assert!(rows.len() < in_base.content.len() as u64, "the content is in no row");
         let node = node_file(&offsite.path(&format!("plain-{index}")), 1);
-        succeeds(verb(
-            "restore",
-            &node,
-            &["--from", text(from), "--without-key"],
-        ));
+        succeeds(verb("restore", &node, &["--from", text(from), "--without-key"]));
         assert!(in_base.is_on(&node), "{from:?}");
     }
 
@@ -146,24 +104,14 @@ fn every_kind_of_backup_restores_attachments() {
     brief.wait_deleted(&file);
     cluster.stop();
     flip(&in_base.path(&file));
-    let (code, report, _) = programs::run(
-        programs::strowgerd()
-            .args(["doctor", "--data"])
-            .arg(file.with_file_name("data")),
-    );
+    let (code, report, _) =
+        programs::run(programs::strowgerd().args(["doctor", "--data"]).arg(file.with_file_name("data")));
     assert!(code == 1 && report.contains(&in_base.id), "{report}");
     let incomplete = offsite.path("incomplete");
-    fails(
-        verb("backup", &file, &["--to", text(&incomplete)]),
-        &["SW0112", "1 attachments are not included"],
-    );
+    fails(verb("backup", &file, &["--to", text(&incomplete)]), &["SW0112", "1 attachments are not included"]);
     let partial = node_file(&offsite.path("partial"), 1);
     let restore = |flags: &[&str]| {
-        verb(
-            "restore",
-            &partial,
-            &[&["--from", text(&incomplete), "--without-key"][..], flags].concat(),
-        )
+        verb("restore", &partial, &[&["--from", text(&incomplete), "--without-key"][..], flags].concat())
     };
     fails(restore(&["--check"]), &["SW0113", &in_base.id]);
     fails(restore(&[]), &["SW0113", "--allow-missing"]);
@@ -173,51 +121,22 @@ fn every_kind_of_backup_restores_attachments() {
     let restored = Daemon::run(&node, 1);
     in_base.assert_served(&restored.api());
     brief.wait_deleted(&node);
-    assert_eq!(
-        restored
-            .api()
-            .get(&brief.route())
-            .expect("a response")
-            .status,
-        404
-    );
+    assert_eq!(restored.api().get(&brief.route()).expect("a response").status, 404);
     drop(restored);
-    let listed = succeeds(offsite.restore(
-        "listed",
-        &[
-            "--check",
-            "--from",
-            text(&backups[0]),
-            "--erased",
-            text(&offsite.path("archive")),
-        ],
-    ));
+    let listed = succeeds(
+        offsite
+            .restore("listed", &["--check", "--from", text(&backups[0]), "--erased", text(&offsite.path("archive"))]),
+    );
     assert!(listed.contains(&brief.conversation), "{listed}");
-    succeeds(offsite.restore(
-        "earlier",
-        &[
-            "--until-entry",
-            &entry,
-            "--skip-deletion",
-            &brief.conversation,
-        ],
-    ));
+    succeeds(offsite.restore("earlier", &["--until-entry", &entry, "--skip-deletion", &brief.conversation]));
     let restored = Daemon::run(&offsite.path("earlier/node.toml"), 1);
     in_base.assert_served(&restored.api());
     brief.assert_served(&restored.api());
 
     let archive = files(&offsite.path("archive")).remove(0);
-    files(&archive.join("1/attachments"))
-        .iter()
-        .for_each(|object| flip(object));
-    fails(
-        offsite.restore("check", &["--check"]),
-        &["SW0471", &in_base.id],
-    );
-    fails(
-        offsite.restore("refused", &[]),
-        &["SW0471", "--allow-missing"],
-    );
+    files(&archive.join("1/attachments")).iter().for_each(|object| flip(object));
+    fails(offsite.restore("check", &["--check"]), &["SW0471", &in_base.id]);
+    fails(offsite.restore("refused", &[]), &["SW0471", "--allow-missing"]);
     assert!(succeeds(offsite.restore("accepted", &["--allow-missing"])).contains(&in_base.id));
 }
 
@@ -270,47 +189,27 @@ fn a_new_node_fetches_attachments_and_reports_lost_ones() {
     let [kept, lost] = ["anna", "ben"].map(|name| Attached::new(&api, name));
     fs::remove_file(lost.path(&first)).expect("stored");
     assert_eq!(api.get(&lost.route()).expect("a response").status, 410);
-    let export = api
-        .download("/v1/person/data?number=ben@example.org")
-        .expect("a ZIP file");
+    let export = api.download("/v1/person/data?number=ben@example.org").expect("a ZIP file");
     assert!(String::from_utf8_lossy(&export).contains("a.json.MISSING.txt"));
     let backup = cluster.dir().join("backup");
-    fails(
-        verb("backup", &first, &["--to", text(&backup)]),
-        &["SW0112", "1 attachments are not included"],
-    );
+    fails(verb("backup", &first, &["--to", text(&backup)]), &["SW0112", "1 attachments are not included"]);
     assert!(backup.join("manifest.json").exists());
 
     let second = node_file(&cluster.dir().join("n2"), 2);
     succeeds(verb("join", &second, &["--token", &invite(&api).0]));
     let _second = Daemon::run(&second, 2);
     kept.wait_on(&second);
-    let has_alarm = || {
-        Some(
-            api.list("/v1/alarms")?
-                .iter()
-                .any(|alarm| alarm["code"] == "SW1177"),
-        )
-    };
-    eventually(DEADLINE, "SW1177 is raised", || {
-        has_alarm().filter(|is| *is)
-    });
+    let has_alarm = || Some(api.list("/v1/alarms")?.iter().any(|alarm| alarm["code"] == "SW1177"));
+    eventually(DEADLINE, "SW1177 is raised", || has_alarm().filter(|is| *is));
     fs::write(lost.path(&first), &lost.content).expect("writable");
     lost.wait_on(&second);
     eventually(DEADLINE, "SW1177 clears", || has_alarm().filter(|is| !is));
 
     // The peer cannot create its replica.
     let directory = second.with_file_name("data/attachments");
-    fs::remove_dir_all(&directory)
-        .and_then(|()| fs::write(&directory, ""))
-        .expect("writable");
-    let refused = api
-        .post("/v1/attachments?name=b", &json!("content"))
-        .expect("a response");
-    assert_eq!(
-        (refused.status, &refused.json["error"]["code"]),
-        (503, &json!("SW1175"))
-    );
+    fs::remove_dir_all(&directory).and_then(|()| fs::write(&directory, "")).expect("writable");
+    let refused = api.post("/v1/attachments?name=b", &json!("content")).expect("a response");
+    assert_eq!((refused.status, &refused.json["error"]["code"]), (503, &json!("SW1175")));
     eventually(DEADLINE, "the refused upload is collected", || {
         (files(kept.path(&first).parent()?).len() == 2).then_some(())
     });

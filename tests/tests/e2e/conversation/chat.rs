@@ -35,11 +35,7 @@ fn get(cluster: &Cluster, path: &str) -> Value {
 /// Also connects the inbox.
 fn sign_in(cluster: &Cluster, agent: &str) {
     get(cluster, &format!("/v1/agents/{agent}/inbox"));
-    post(
-        cluster,
-        "/v1/commands",
-        &json!({"id": agent, "type": "agent_sign_in", "agent": agent}),
-    );
+    post(cluster, "/v1/commands", &json!({"id": agent, "type": "agent_sign_in", "agent": agent}));
 }
 
 fn add_customer(cluster: &Cluster) -> Value {
@@ -48,11 +44,7 @@ fn add_customer(cluster: &Cluster) -> Value {
 }
 
 fn expect(visitor: &mut Visitor, request: &Value, result: &str) {
-    assert_eq!(
-        visitor.request(request).as_deref(),
-        Some(result),
-        "{request}"
-    );
+    assert_eq!(visitor.request(request).as_deref(), Some(result), "{request}");
 }
 
 #[test]
@@ -62,79 +54,43 @@ fn visitor_resumes_without_gaps_and_sees_only_its_own_chat() {
     add_customer(&cluster);
     let mut anna = Visitor::new(nodes[0].base(), 1);
     assert_eq!(anna.status["online"], false);
-    let first = json!({"type": "message", "id": "1", "text": "你好", "name": "Anna Meyer", "email": "anna@example.com"});
+    let first =
+        json!({"type": "message", "id": "1", "text": "你好", "name": "Anna Meyer", "email": "anna@example.com"});
     expect(&mut anna, &first, "ack");
     let mut other = Visitor::new(nodes[1].base(), 2);
     other.say("second");
-    assert_eq!(
-        [&anna.status["position"], &other.status["position"]],
-        [1, 2]
-    );
+    assert_eq!([&anna.status["position"], &other.status["position"]], [1, 2]);
     let path = anna.path();
     let row = get(&cluster, &path);
-    assert_eq!(
-        json!([row["claimed"], row["customer"]]),
-        json!(["anna@example.com", null])
-    );
+    assert_eq!(json!([row["claimed"], row["customer"]]), json!(["anna@example.com", null]));
     sign_in(&cluster, "a1");
-    anna.read_until(|frame| frame["agent"] == "Li Na")
-        .expect("an agent joins");
+    anna.read_until(|frame| frame["agent"] == "Li Na").expect("an agent joins");
 
     // More than one page of replies, none of which the visitor has read.
     let replies: Vec<String> = (0..55).map(|n| format!("reply {n}")).collect();
-    post(
-        &cluster,
-        &format!("{path}/messages"),
-        &json!({"text": "internal", "note": true}),
-    );
+    post(&cluster, &format!("{path}/messages"), &json!({"text": "internal", "note": true}));
     for text in &replies {
-        post(
-            &cluster,
-            &format!("{path}/messages"),
-            &json!({"text": text}),
-        );
+        post(&cluster, &format!("{path}/messages"), &json!({"text": text}));
     }
     cluster.kill(1);
     eventually(DEADLINE, "the repeated message is acknowledged", || {
         anna.connect(nodes[1].base())?;
         anna.request(&first).filter(|result| result == "ack")
     });
-    assert_eq!(
-        (anna.texts("visitor"), anna.texts("agent")),
-        (vec!["你好".to_owned()], replies)
-    );
+    assert_eq!((anna.texts("visitor"), anna.texts("agent")), (vec!["你好".to_owned()], replies));
     other.messages = vec![anna.messages[0].clone()];
     other.connect(nodes[1].base()).expect("connected");
     assert_eq!(other.texts("agent"), [""; 0], "a cursor gives no access");
 
-    post(
-        &cluster,
-        &format!("{path}/commands"),
-        &json!({"type": "close"}),
-    );
-    anna.read_until(|frame| frame["survey"] == "How was this chat?")
-        .expect("the survey");
+    post(&cluster, &format!("{path}/commands"), &json!({"type": "close"}));
+    anna.read_until(|frame| frame["survey"] == "How was this chat?").expect("the survey");
     for _retry in 0..2 {
-        expect(
-            &mut anna,
-            &json!({"type": "survey", "id": "2", "score": 4, "comment": "Quick"}),
-            "ack",
-        );
+        expect(&mut anna, &json!({"type": "survey", "id": "2", "score": 4, "comment": "Quick"}), "ack");
     }
     assert_eq!(get(&cluster, &path)["score"], 4);
-    assert_eq!(
-        get(&cluster, &format!("{path}/messages"))
-            .to_string()
-            .matches("Quick")
-            .count(),
-        1
-    );
+    assert_eq!(get(&cluster, &format!("{path}/messages")).to_string().matches("Quick").count(), 1);
     anna.say("one more thing");
-    assert_ne!(
-        anna.path(),
-        path,
-        "a message after the close is queued anew"
-    );
+    assert_ne!(anna.path(), path, "a message after the close is queued anew");
 }
 
 #[test]
@@ -142,48 +98,23 @@ fn origins_rates_and_callbacks_are_limited() {
     let cluster = start("chats_per_hour = 1\nconnections_per_address = 2");
     let api = cluster.api(2);
     assert!(api.download("/chat/widget.js").expect("served").len() < 30_000);
-    let admission = |origin: &str| match ureq::get(format!("{}/chat/socket", api.base()))
-        .header("origin", origin)
-        .call()
-    {
-        Err(ureq::Error::StatusCode(status)) => status,
-        response => response.expect("node 2 is up").status().as_u16(),
-    };
+    let admission =
+        |origin: &str| match ureq::get(format!("{}/chat/socket", api.base())).header("origin", origin).call() {
+            Err(ureq::Error::StatusCode(status)) => status,
+            response => response.expect("node 2 is up").status().as_u16(),
+        };
+    assert_eq!(["https://www.shop.example", "http://127.0.0.1:8099", api.base()].map(admission), [204; 3]);
     assert_eq!(
-        [
-            "https://www.shop.example",
-            "http://127.0.0.1:8099",
-            api.base()
-        ]
-        .map(admission),
-        [204; 3]
-    );
-    assert_eq!(
-        [
-            "https://myshop.example",
-            "https://www.shop.example.org",
-            "http://www.shop.example",
-            "null"
-        ]
-        .map(admission),
+        ["https://myshop.example", "https://www.shop.example.org", "http://www.shop.example", "null"].map(admission),
         [403; 4]
     );
     let [mut first, mut second] = [1, 2].map(|number| Visitor::new(api.base(), number));
     assert_eq!(admission(api.base()), 429);
     first.say("hello");
-    expect(
-        &mut second,
-        &json!({"type": "message", "id": "1", "text": "hello"}),
-        "SW0831",
-    );
+    expect(&mut second, &json!({"type": "message", "id": "1", "text": "hello"}), "SW0831");
     for (length, is_accepted) in [(4_001, false), (4_000, true), (0, false)] {
-        let result =
-            first.request(&json!({"type": "message", "id": "1", "text": "好".repeat(length)}));
-        assert_eq!(
-            result.expect("a response") == "ack",
-            is_accepted,
-            "{length}"
-        );
+        let result = first.request(&json!({"type": "message", "id": "1", "text": "好".repeat(length)}));
+        assert_eq!(result.expect("a response") == "ack", is_accepted, "{length}");
     }
 
     let customer = add_customer(&cluster);
@@ -195,41 +126,20 @@ fn origins_rates_and_callbacks_are_limited() {
         ("030 23125100", "ack"),
         ("030 23125101", "SW0831"),
     ] {
-        expect(
-            &mut second,
-            &json!({"type": "callback", "id": number, "number": number}),
-            result,
-        );
+        expect(&mut second, &json!({"type": "callback", "id": number, "number": number}), result);
     }
-    let callback = eventually(DEADLINE, "the callback", || {
-        api.list("/v1/callbacks")?.pop()
-    });
+    let callback = eventually(DEADLINE, "the callback", || api.list("/v1/callbacks")?.pop());
     assert_eq!(callback["customer"], customer);
     let carrier = Phone::at(([127, 0, 0, 71], 5070).into(), "carrier", "", 620);
-    let agent = Phone::new(
-        [127, 0, 0, 67].into(),
-        "1001",
-        &cluster.password("1001"),
-        440,
-    );
-    agent.set_policy(Policy::Answer {
-        after: Duration::ZERO,
-        talk: None,
-    });
+    let agent = Phone::new([127, 0, 0, 67].into(), "1001", &cluster.password("1001"), 440);
+    agent.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     assert_eq!(agent.register(cluster.service(1), 600), Some(200));
     sign_in(&cluster, "a1");
-    let call = carrier
-        .incoming(0, DEADLINE)
-        .expect("the visitor is called");
+    let call = carrier.incoming(0, DEADLINE).expect("the visitor is called");
     call.answer();
-    eventually(DEADLINE, "the visitor hears the agent", || {
-        call.audio().hears(440).then_some(())
-    });
+    eventually(DEADLINE, "the visitor hears the agent", || call.audio().hears(440).then_some(()));
     let invite = format!("{:?}", call.peer_message());
-    assert!(
-        invite.contains("sip:03023125100@") && invite.contains("3023125000@"),
-        "{invite}"
-    );
+    assert!(invite.contains("sip:03023125100@") && invite.contains("3023125000@"), "{invite}");
 }
 
 struct Visitors {
@@ -240,8 +150,7 @@ struct Visitors {
 impl Remote for Visitors {
     fn send(&mut self, n: usize, text: &str) -> Result<(), String> {
         let visitor = &mut self.visitors[n % CUSTOMERS];
-        let result =
-            visitor.request(&json!({"type": "message", "id": n.to_string(), "text": text}));
+        let result = visitor.request(&json!({"type": "message", "id": n.to_string(), "text": text}));
         if result.as_deref() == Some("ack") {
             return Ok(());
         }
@@ -254,26 +163,15 @@ impl Remote for Visitors {
         for visitor in &mut self.visitors {
             visitor.connect(&self.nodes[0]);
         }
-        self.visitors
-            .iter()
-            .flat_map(|visitor| visitor.texts("agent"))
-            .collect()
+        self.visitors.iter().flat_map(|visitor| visitor.texts("agent")).collect()
     }
 }
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
 fn no_message_is_lost_while_nodes_are_killed() {
-    let mut cluster = start(
-        "chats_per_hour = 10000\nmessages_per_minute = 100000\nconnections_per_address = 500",
-    );
-    let nodes: Vec<String> = cluster
-        .apis()
-        .iter()
-        .map(|api| api.base().to_owned())
-        .collect();
-    let visitors = (0..CUSTOMERS)
-        .map(|n| Visitor::new(&nodes[n % 3], n))
-        .collect();
+    let mut cluster = start("chats_per_hour = 10000\nmessages_per_minute = 100000\nconnections_per_address = 500");
+    let nodes: Vec<String> = cluster.apis().iter().map(|api| api.base().to_owned()).collect();
+    let visitors = (0..CUSTOMERS).map(|n| Visitor::new(&nodes[n % 3], n)).collect();
     channel_failover::run(&mut cluster, "chat", Visitors { nodes, visitors });
 }

@@ -26,12 +26,7 @@ const NGIRCD: &str = "[Global]\nName = irc.invalid\nInfo = test\nListen = 127.0.
 /// Applies the manual's configuration.
 fn attach(cluster: &Cluster, bridge: &str) {
     fs::write(cluster.site_folder().join("bridge.secret"), SECRET).expect("writable");
-    let site = manual::blocks(
-        &manual::page("integrators/connector-api.md"),
-        "Configuration",
-        "toml",
-    )
-    .concat();
+    let site = manual::blocks(&manual::page("integrators/connector-api.md"), "Configuration", "toml").concat();
     configure(cluster, &site.replace("192.168.1.20:4790", bridge));
 }
 
@@ -49,16 +44,10 @@ fn example_bridge_connects_irc_users() {
     let (user, group) = (owner.uid(), owner.gid());
     let config = format!("{NGIRCD}[Global]\nServerUID = {user}\nServerGID = {group}\n");
     fs::write(folder.join("ngircd.conf"), config).expect("writable");
-    let _irc = Server::start(
-        &folder,
-        r#"ngircd -n -f "$PWD/ngircd.conf""#,
-        "127.0.0.1:6667",
-    );
+    let _irc = Server::start(&folder, r#"ngircd -n -f "$PWD/ngircd.conf""#, "127.0.0.1:6667");
     let bridge = format!(
         "'{}' --irc 127.0.0.1:6667 --secret-file bridge.secret {}",
-        programs::repository()
-            .join("packaging/dist/irc-bridge.py")
-            .display(),
+        programs::repository().join("packaging/dist/irc-bridge.py").display(),
         cluster.ready().api.join(" ")
     );
     let _bridge = Server::start(&folder, &bridge, "127.0.0.1:4790");
@@ -70,77 +59,37 @@ fn example_bridge_connects_irc_users() {
     assert!(lines.any(|line| line.contains(" 001 ")));
     say("PRIVMSG support :我的订单呢?\r\n");
     let question = expect_in(&cluster, "connector", "我的订单呢?", "received");
-    post(
-        &cluster,
-        &path(&question, "/messages"),
-        &json!({"text": "已发货\nQUIT"}),
-    );
+    post(&cluster, &path(&question, "/messages"), &json!({"text": "已发货\nQUIT"}));
     for text in ["已发货", "QUIT"] {
-        assert!(
-            lines.any(|line| line.ends_with(&format!("PRIVMSG anna :{text}"))),
-            "{text}"
-        );
+        assert!(lines.any(|line| line.ends_with(&format!("PRIVMSG anna :{text}"))), "{text}");
     }
 
     let reply = expect_in(&cluster, "connector", "已发货", "sent");
     for (seq, status) in [(2, 204), (9, 404)] {
         let receipt = json!({"id": format!("{}.{seq}", field(&reply, "interaction"))});
-        let response = cluster
-            .api(2)
-            .with_token(SECRET)
-            .post("/connectors/irc/receipts", &receipt);
+        let response = cluster.api(2).with_token(SECRET).post("/connectors/irc/receipts", &receipt);
         assert_eq!(response.expect("a response").status, status);
     }
     expect_in(&cluster, "connector", "已发货", "delivered");
-    let file = post(
-        &cluster,
-        &path(&question, "/attachments?name=a.txt&type=text/plain"),
-        &json!(42),
-    );
-    post(
-        &cluster,
-        &path(&question, "/messages"),
-        &json!({"text": "a file", "attachments": [file["id"]]}),
-    );
-    assert_eq!(
-        expect_in(&cluster, "connector", "a file", "failed")["error"],
-        "rejected by the bridge: HTTP 422"
-    );
+    let file = post(&cluster, &path(&question, "/attachments?name=a.txt&type=text/plain"), &json!(42));
+    post(&cluster, &path(&question, "/messages"), &json!({"text": "a file", "attachments": [file["id"]]}));
+    assert_eq!(expect_in(&cluster, "connector", "a file", "failed")["error"], "rejected by the bridge: HTTP 422");
     doctor(&cluster, "fine");
 }
 
 fn requests_are_authenticated_validated_and_deduplicated(cluster: &Cluster) {
     let bridge = cluster.api(1).with_token(SECRET);
-    let example = manual::blocks(
-        &manual::page("integrators/connector-api.md"),
-        "Inbound messages",
-        "json",
-    );
+    let example = manual::blocks(&manual::page("integrators/connector-api.md"), "Inbound messages", "json");
     let valid: Value = serde_json::from_str(&example[0]).expect("JSON");
-    let status =
-        |api: &Api, path: &str, body: &Value| api.post(path, body).expect("a response").status;
+    let status = |api: &Api, path: &str, body: &Value| api.post(path, body).expect("a response").status;
     // The node may close a connection whose request body it has not read.
     assert_eq!(status(&cluster.api(1), MESSAGES, &valid), 401);
-    assert_eq!(
-        status(
-            &bridge.with_own_connections(),
-            "/connectors/other/messages",
-            &valid
-        ),
-        401
-    );
-    assert_eq!(
-        bridge.get("/v1/interactions").expect("a response").status,
-        401
-    );
+    assert_eq!(status(&bridge.with_own_connections(), "/connectors/other/messages", &valid), 401);
+    assert_eq!(bridge.get("/v1/interactions").expect("a response").status, 401);
     for (name, value, expected) in [
         ("id", json!(""), 400),
         ("txet", json!("typo"), 400),
-        (
-            "attachments",
-            json!([{"name": "a", "media_type": "a/b", "data": "?"}]),
-            400,
-        ),
+        ("attachments", json!([{"name": "a", "media_type": "a/b", "data": "?"}]), 400),
         ("text", json!("x".repeat(300_000)), 413),
     ] {
         let mut body = valid.clone();
@@ -149,18 +98,11 @@ fn requests_are_authenticated_validated_and_deduplicated(cluster: &Cluster) {
     }
     for is_duplicate in [false, true] {
         let response = bridge.post(MESSAGES, &valid).expect("a response").json;
-        assert_eq!(
-            (&response["seq"], &response["duplicate"]),
-            (&json!(1), &json!(is_duplicate)),
-            "{response}"
-        );
+        assert_eq!((&response["seq"], &response["duplicate"]), (&json!(1), &json!(is_duplicate)), "{response}");
     }
     let stored = expect_in(cluster, "connector", field(&valid, "text"), "received");
     let file = format!("/attachments/{}", field(&stored["attachments"][0], "id"));
-    assert_eq!(
-        cluster.api(1).download(&path(&stored, &file)),
-        Ok(b"4711".to_vec())
-    );
+    assert_eq!(cluster.api(1).download(&path(&stored, &file)), Ok(b"4711".to_vec()));
 }
 
 /// A bridge that deduplicates by id, as the contract requires.
@@ -172,36 +114,20 @@ struct Bridge {
 impl Remote for Bridge {
     fn send(&mut self, n: usize, text: &str) -> Result<(), String> {
         self.nodes.rotate_left(1);
-        let body =
-            json!({"id": n.to_string(), "from": format!("user{}", n % CUSTOMERS), "text": text});
+        let body = json!({"id": n.to_string(), "from": format!("user{}", n % CUSTOMERS), "text": text});
         let response = self.nodes[0].with_token(SECRET).post(MESSAGES, &body)?;
         (response.status == 200).then_some(()).ok_or(response.text)
     }
 
     fn received(&mut self) -> Vec<String> {
-        self.replies
-            .lock()
-            .expect("no panic")
-            .values()
-            .cloned()
-            .collect()
+        self.replies.lock().expect("no panic").values().cloned().collect()
     }
 }
 
 fn request_body(stream: &TcpStream) -> Option<Value> {
     let mut reader = BufReader::new(stream);
-    let head: Vec<String> = reader
-        .by_ref()
-        .lines()
-        .map_while(Result::ok)
-        .take_while(|line| !line.is_empty())
-        .collect();
-    let length = head.iter().find_map(|line| {
-        line.to_lowercase()
-            .strip_prefix("content-length: ")?
-            .parse()
-            .ok()
-    })?;
+    let head: Vec<String> = reader.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
+    let length = head.iter().find_map(|line| line.to_lowercase().strip_prefix("content-length: ")?.parse().ok())?;
     serde_json::from_reader(reader.take(length)).ok()
 }
 
@@ -211,10 +137,7 @@ fn a_thousand_messages_survive_node_kills() {
     let mut cluster = Cluster::start("basic.toml");
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     attach(&cluster, &listener.local_addr().expect("bound").to_string());
-    let bridge = Bridge {
-        nodes: cluster.apis(),
-        replies: Arc::default(),
-    };
+    let bridge = Bridge { nodes: cluster.apis(), replies: Arc::default() };
     let replies = Arc::clone(&bridge.replies);
     std::thread::spawn(move || {
         for mut stream in listener.incoming().flatten() {

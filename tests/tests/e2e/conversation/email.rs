@@ -46,9 +46,7 @@ pub(crate) fn configure(cluster: &Cluster, sections: &str) {
     assert_eq!(code, 0, "{out}{err}");
     if sections.contains("imap =") {
         // Mail that arrives before the first connection is imported in another order.
-        eventually(DEADLINE, "the mailbox is connected", || {
-            cluster.any_api().list("/v1/email-imports")?.pop()
-        });
+        eventually(DEADLINE, "the mailbox is connected", || cluster.any_api().list("/v1/email-imports")?.pop());
     }
 }
 
@@ -65,9 +63,7 @@ pub(crate) fn field<'a>(value: &'a Value, name: &str) -> &'a str {
 }
 
 fn messages(cluster: &Cluster) -> Vec<Value> {
-    eventually(DEADLINE, "messages are listed", || {
-        channel_failover::messages(&cluster.any_api(), "email")
-    })
+    eventually(DEADLINE, "messages are listed", || channel_failover::messages(&cluster.any_api(), "email"))
 }
 
 /// Waits for the message that begins with `text` to reach a status.
@@ -100,11 +96,8 @@ fn send(cluster: &Cluster, to: &str, text: &str) -> Value {
 /// Waits for a result of `doctor`'s connector check, and returns its detail.
 pub(crate) fn doctor(cluster: &Cluster, result: &str) -> String {
     eventually(DEADLINE, &format!("connectors are {result}"), || {
-        let checks: Vec<Value> =
-            serde_json::from_str(&cluster.command(&["doctor", "--output", "json"]).1).ok()?;
-        let check = checks
-            .iter()
-            .find(|check| check["check"] == "connectors" && check["result"] == result)?;
+        let checks: Vec<Value> = serde_json::from_str(&cluster.command(&["doctor", "--output", "json"]).1).ok()?;
+        let check = checks.iter().find(|check| check["check"] == "connectors" && check["result"] == result)?;
         Some(field(check, "detail").to_owned())
     })
 }
@@ -114,10 +107,7 @@ pub(crate) fn doctor(cluster: &Cluster, result: &str) -> String {
 fn mail_is_threaded_answered_and_sanitised() {
     let (cluster, provider) = Provider::start_on(Cluster::single);
     unsafe_accounts_are_rejected(&cluster);
-    configure(
-        &cluster,
-        &format!("{ACCOUNT}{PASSWORD}auto_reply = \"Thank you\"\n"),
-    );
+    configure(&cluster, &format!("{ACCOUNT}{PASSWORD}auto_reply = \"Thank you\"\n"));
     auto_replies_do_not_loop(&cluster, &provider);
     replies_stay_in_their_conversation(&cluster, &provider);
     replies_to_a_newsletter_stay_apart(&cluster, &provider);
@@ -130,28 +120,14 @@ fn mail_is_threaded_answered_and_sanitised() {
 }
 
 fn a_campaign_mails_until_the_recipient_unsubscribes(cluster: &Cluster, provider: &Provider) {
-    start_text_campaign(
-        cluster,
-        &["email=support", "subject=For {name}"],
-        "E-Mail,Name\nLead@example.org,王伟\n",
-    );
+    start_text_campaign(cluster, &["email=support", "subject=For {name}"], "E-Mail,Name\nLead@example.org,王伟\n");
     task_when(cluster, "lead@example.org", |task| task["reached"] == true);
-    let sent = provider
-        .sent()
-        .into_iter()
-        .find(|one| field(one, "to").contains("lead@example.org"));
+    let sent = provider.sent().into_iter().find(|one| field(one, "to").contains("lead@example.org"));
     assert_eq!(sent.expect("it was sent")["subject"], "For 王伟");
     provider.deliver(mail("lead", "", "Unsubscribe"));
     received(cluster, "Unsubscribe");
-    let (code, _, error) = cluster.command(&[
-        "task",
-        "add",
-        "news",
-        "--set",
-        "email=lead@example.org",
-        "--set",
-        "name=Li",
-    ]);
+    let (code, _, error) =
+        cluster.command(&["task", "add", "news", "--set", "email=lead@example.org", "--set", "name=Li"]);
     assert!(code == 1 && error.contains("unsubscribed"), "{error}");
 }
 
@@ -160,18 +136,9 @@ fn unsafe_accounts_are_rejected(cluster: &Cluster) {
     for (site, error) in [
         (ACCOUNT.to_owned(), "has no login"),
         (account.clone() + OAUTH, "both a password and a credential"),
-        (
-            account.replace("imaps://127.0.0.1", "imap://mail.invalid"),
-            "not encrypted",
-        ),
-        (
-            account.replace("127.0.0.1:1587?tls=required", "mail.invalid"),
-            "unencrypted",
-        ),
-        (
-            account.replace("\"support\"", "\"sales\"") + &account,
-            "already imports",
-        ),
+        (account.replace("imaps://127.0.0.1", "imap://mail.invalid"), "not encrypted"),
+        (account.replace("127.0.0.1:1587?tls=required", "mail.invalid"), "unencrypted"),
+        (account.replace("\"support\"", "\"sales\"") + &account, "already imports"),
     ] {
         let (code, _, err) = apply(cluster, &site);
         assert!(code != 0 && err.contains(error), "{error}: {err}");
@@ -186,34 +153,17 @@ fn auto_replies_do_not_loop(cluster: &Cluster, provider: &Provider) {
         ("no-reply", "", "invoice"),
         ("robot", "", "unmarked 1"),
         ("robot", "", "unmarked 2"),
-        (
-            "form",
-            "Reply-To: Person@example.org\nAuto-Submitted: no\n",
-            "contact form",
-        ),
+        ("form", "Reply-To: Person@example.org\nAuto-Submitted: no\n", "contact form"),
     ] {
         provider.deliver(mail(from, headers, text));
     }
     let sent = eventually(DEADLINE, "the last sender is acknowledged", || {
-        Some(provider.sent())
-            .filter(|sent| sent.iter().any(|one| one["to"] == "person@example.org"))
+        Some(provider.sent()).filter(|sent| sent.iter().any(|one| one["to"] == "person@example.org"))
     });
-    let sent: Vec<_> = sent
-        .iter()
-        .map(|one| (field(one, "to"), field(one, "auto-submitted")))
-        .collect();
-    assert_eq!(
-        sent,
-        [
-            ("robot@example.org", "auto-replied"),
-            ("person@example.org", "auto-replied")
-        ]
-    );
+    let sent: Vec<_> = sent.iter().map(|one| (field(one, "to"), field(one, "auto-submitted"))).collect();
+    assert_eq!(sent, [("robot@example.org", "auto-replied"), ("person@example.org", "auto-replied")]);
     for (text, state) in [("on holiday", "closed"), ("new order", "waiting")] {
-        let conversation = cluster
-            .any_api()
-            .get(&path(&received(cluster, text), ""))
-            .expect("a response");
+        let conversation = cluster.any_api().get(&path(&received(cluster, text), "")).expect("a response");
         assert_eq!(conversation.json["state"], state, "{text}");
     }
 }
@@ -221,41 +171,21 @@ fn auto_replies_do_not_loop(cluster: &Cluster, provider: &Provider) {
 fn replies_stay_in_their_conversation(cluster: &Cluster, provider: &Provider) {
     provider.deliver(mail("anna", "References: <root@example.org>\n", "first"));
     let first = received(cluster, "first");
-    let file = post(
-        cluster,
-        &path(&first, "/attachments?name=%E5%8D%95.txt&type=text/plain"),
-        &json!(42),
-    );
-    post(
-        cluster,
-        &path(&first, "/messages"),
-        &json!({"text": "您好\n.\nBye", "attachments": [file["id"]]}),
-    );
+    let file = post(cluster, &path(&first, "/attachments?name=%E5%8D%95.txt&type=text/plain"), &json!(42));
+    post(cluster, &path(&first, "/messages"), &json!({"text": "您好\n.\nBye", "attachments": [file["id"]]}));
     let reply = provider.expect_sent("您好\r\n.\r\nBye");
     assert_eq!(reply["from"], "\"客服, Example\" <support@example.com>");
     assert_eq!(reply["subject"], "Re: 订单");
     assert_eq!(reply["in-reply-to"], "<first@example.org>");
-    assert_eq!(
-        reply["references"],
-        "<root@example.org> <first@example.org>"
-    );
+    assert_eq!(reply["references"], "<root@example.org> <first@example.org>");
     assert_eq!(reply["files"], json!({"单.txt": "3432"}));
     assert!(reply["auto-submitted"].is_null());
 
-    let (parent, quote) = (
-        format!("In-Reply-To: {}\n", field(&reply, "message-id")),
-        field(&reply, "text"),
-    );
+    let (parent, quote) = (format!("In-Reply-To: {}\n", field(&reply, "message-id")), field(&reply, "text"));
     let guessed = format!("[ref:{}-aaaaaaaaaa]", field(&first, "interaction"));
     let cases = [
         ("ANNA", parent.as_str(), "by parent", "", true),
-        (
-            "anna",
-            "In-Reply-To: <y@z>\nReferences: <x@z>\n <first@example.org> <y@z>\n",
-            "by ancestor",
-            "",
-            true,
-        ),
+        ("anna", "In-Reply-To: <y@z>\nReferences: <x@z>\n <first@example.org> <y@z>\n", "by ancestor", "", true),
         ("anna", "", "by token", quote, true),
         ("anna", "", "wrong token", guessed.as_str(), false),
         ("stranger", parent.as_str(), "forwarded", quote, false),
@@ -264,35 +194,19 @@ fn replies_stay_in_their_conversation(cluster: &Cluster, provider: &Provider) {
         provider.deliver(mail(from, headers, &format!("{text}\n{quote}")));
     }
     for (_, _, text, _, is_threaded) in cases {
-        assert_eq!(
-            received(cluster, text)["interaction"] == first["interaction"],
-            is_threaded,
-            "{text}"
-        );
+        assert_eq!(received(cluster, text)["interaction"] == first["interaction"], is_threaded, "{text}");
     }
 }
 
 fn replies_to_a_newsletter_stay_apart(cluster: &Cluster, provider: &Provider) {
     for reader in ["bob", "carol"] {
-        provider.deliver(mail(
-            reader,
-            "References: <newsletter@example.com>\n",
-            reader,
-        ));
+        provider.deliver(mail(reader, "References: <newsletter@example.com>\n", reader));
     }
-    assert_ne!(
-        received(cluster, "bob")["interaction"],
-        received(cluster, "carol")["interaction"]
-    );
+    assert_ne!(received(cluster, "bob")["interaction"], received(cluster, "carol")["interaction"]);
 }
 
 fn delivery_failures_are_visible(cluster: &Cluster, provider: &Provider) {
-    let cases = [
-        ("greylisted", "sent"),
-        ("rejected", "failed"),
-        ("unconfirmed", "unknown"),
-        ("bouncing", "sent"),
-    ];
+    let cases = [("greylisted", "sent"), ("rejected", "failed"), ("unconfirmed", "unknown"), ("bouncing", "sent")];
     for (name, _) in cases {
         send(cluster, name, name);
     }
@@ -307,33 +221,17 @@ fn delivery_failures_are_visible(cluster: &Cluster, provider: &Provider) {
          --b\nContent-Type: text/rfc822-headers\n\nMessage-ID: {}\n--b--\n",
         field(&original, "message-id")
     ));
-    assert_eq!(
-        expect_in(cluster, "email", "bouncing", "failed")["error"],
-        "bounced: smtp; 552 mailbox full"
-    );
-    assert_eq!(
-        provider
-            .sent()
-            .iter()
-            .filter(|sent| sent["to"] == "unconfirmed@example.org")
-            .count(),
-        1
-    );
+    assert_eq!(expect_in(cluster, "email", "bouncing", "failed")["error"], "bounced: smtp; 552 mailbox full");
+    assert_eq!(provider.sent().iter().filter(|sent| sent["to"] == "unconfirmed@example.org").count(), 1);
 }
 
 #[test]
 fn fetching_survives_outages_revoked_tokens_and_failover() {
     let (mut cluster, mut provider) = Provider::start();
-    provider.deliver(mail(
-        "anna",
-        "Date: 1 Jan 2001 00:00 +0000\n",
-        "old and unread",
-    ));
+    provider.deliver(mail("anna", "Date: 1 Jan 2001 00:00 +0000\n", "old and unread"));
     provider.store("cur/NAME:2,S", mail("anna", "", "history"));
-    let account = ACCOUNT.replace(
-        "imaps://127.0.0.1:1993",
-        "imap://127.0.0.1:1143?tls=required",
-    ) + "start_date = 2000-01-01\n";
+    let account =
+        ACCOUNT.replace("imaps://127.0.0.1:1993", "imap://127.0.0.1:1143?tls=required") + "start_date = 2000-01-01\n";
     configure(&cluster, &format!("{account}{OAUTH}"));
     received(&cluster, "old and unread");
 
@@ -343,10 +241,7 @@ fn fetching_survives_outages_revoked_tokens_and_failover() {
 
     // The next node needs the rotated refresh token.
     let actors = cluster.command_list(&["actor", "list"]);
-    let actor = actors
-        .iter()
-        .find(|actor| actor["kind"] == "connector")
-        .expect("listed");
+    let actor = actors.iter().find(|actor| actor["kind"] == "connector").expect("listed");
     assert_eq!(actor["id"], "email:support");
     cluster.kill(node_number(&actor["node"]).expect("placed"));
     provider.run("rm tokens/*");
@@ -361,48 +256,25 @@ fn fetching_survives_outages_revoked_tokens_and_failover() {
     provider.deliver(mail("anna", "", "read elsewhere"));
     provider.deliver(mail("anna", "", "renumbered"));
     provider.start_imap();
-    post(
-        &cluster,
-        "/v1/actors/connector/email:support/crash",
-        &json!({}),
-    );
+    post(&cluster, "/v1/actors/connector/email:support/crash", &json!({}));
     received(&cluster, "renumbered");
 
     provider.store(".&W6JnDQ-/new/NAME", mail("anna", "", "other folder"));
     configure(&cluster, &format!("{account}folder = \"客服\"\n{OAUTH}"));
     received(&cluster, "other folder");
-    let texts: Vec<Value> = messages(&cluster)
-        .iter()
-        .map(|message| message["text"].clone())
-        .collect();
-    assert_eq!(
-        texts,
-        [
-            "old and unread",
-            "read elsewhere",
-            "by XOAUTH2",
-            "renumbered",
-            "other folder"
-        ]
-    );
+    let texts: Vec<Value> = messages(&cluster).iter().map(|message| message["text"].clone()).collect();
+    assert_eq!(texts, ["old and unread", "read elsewhere", "by XOAUTH2", "renumbered", "other folder"]);
     doctor(&cluster, "fine");
 }
 
 impl Remote for Provider {
     fn send(&mut self, n: usize, text: &str) -> Result<(), String> {
-        self.deliver(mail(
-            &format!("customer{}", n % CUSTOMERS),
-            "References: <root@example.org>\n",
-            text,
-        ));
+        self.deliver(mail(&format!("customer{}", n % CUSTOMERS), "References: <root@example.org>\n", text));
         Ok(())
     }
 
     fn received(&mut self) -> Vec<String> {
-        self.sent()
-            .iter()
-            .map(|sent| field(sent, "text").lines().take(1).collect())
-            .collect()
+        self.sent().iter().map(|sent| field(sent, "text").lines().take(1).collect()).collect()
     }
 }
 

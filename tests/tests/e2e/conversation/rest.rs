@@ -22,20 +22,13 @@ secret_file = "im.secret"
 
 /// Retries across a failover, as the API allows.
 fn post(api: &Api, path: &str, body: &Value) -> Value {
-    let response = eventually(DEADLINE, path, || {
-        api.post(path, body)
-            .ok()
-            .filter(|response| response.status < 500)
-    });
+    let response = eventually(DEADLINE, path, || api.post(path, body).ok().filter(|response| response.status < 500));
     assert_eq!(response.status, 200, "{path}: {}", response.text);
     response.json
 }
 
 fn get(api: &Api, path: &str) -> Value {
-    eventually(DEADLINE, path, || {
-        api.get(path).ok().filter(|response| response.status == 200)
-    })
-    .json
+    eventually(DEADLINE, path, || api.get(path).ok().filter(|response| response.status == 200)).json
 }
 
 fn text(value: &Value) -> &str {
@@ -69,10 +62,7 @@ fn a_conversation_survives_its_node_and_stays_erased_after_a_restore() {
     assert!(cli(&cluster, &format!("why {id}")).contains("no agent is at work"));
 
     let agent = cluster.api(3).with_token(&a1);
-    let poll = format!(
-        "/v1/agents/a1/inbox?after={}",
-        text(&get(&agent, "/v1/agents/a1/inbox")["version"])
-    );
+    let poll = format!("/v1/agents/a1/inbox?after={}", text(&get(&agent, "/v1/agents/a1/inbox")["version"]));
     let inbox = std::thread::scope(|threads| {
         let waiting = threads.spawn(|| get(&agent, &poll));
         cli(&cluster, "agent sign-in a1");
@@ -81,24 +71,11 @@ fn a_conversation_survives_its_node_and_stays_erased_after_a_restore() {
     assert_eq!(inbox["interactions"][0]["state"], "offered");
     post(&agent, &path("/commands"), &json!({"type": "accept"}));
     for (token, status) in [(&a2, 200), (&reader, 403)] {
-        assert_eq!(
-            agent
-                .with_token(token)
-                .get(&path("/messages"))
-                .expect("a response")
-                .status,
-            status
-        );
+        assert_eq!(agent.with_token(token).get(&path("/messages")).expect("a response").status, status);
     }
     assert_eq!(get(&agent.with_token(&reader), &path(""))["name"], "****");
     let content = json!("0123456".repeat(50_000));
-    assert_eq!(
-        agent
-            .post(&path("/messages"), &json!({"text": content}))
-            .expect("a response")
-            .status,
-        413
-    );
+    assert_eq!(agent.post(&path("/messages"), &json!({"text": content})).expect("a response").status, 413);
     let file = post(&agent, &path("/attachments?name=../label.txt"), &content);
     let reply = json!({"id": "r1", "text": "已发货", "attachments": [file["id"]]});
     assert_eq!(post(&agent, &path("/messages"), &reply)["seq"], 2);
@@ -106,36 +83,19 @@ fn a_conversation_survives_its_node_and_stays_erased_after_a_restore() {
     cluster.kill(3);
     let agent = cluster.api(1).with_token(&a1);
     assert_eq!(post(&agent, &path("/messages"), &reply)["seq"], 2);
-    let stored = agent
-        .download(&path(&format!("/attachments/{}", text(&file["id"]))))
-        .expect("stored");
+    let stored = agent.download(&path(&format!("/attachments/{}", text(&file["id"])))).expect("stored");
     assert!(stored == content.to_string().into_bytes());
-    assert_eq!(
-        post(&agent, &path("/commands"), &json!({"type": "close"}))["close_reason"],
-        "resolved"
-    );
-    let export = cluster
-        .api(1)
-        .download(&format!("/v1/person/data?number={ANNA}"))
-        .expect("a ZIP file");
-    assert!(
-        String::from_utf8_lossy(&export)
-            .contains(&format!("attachments/{}-.._label.txt", text(&file["id"])))
-    );
+    assert_eq!(post(&agent, &path("/commands"), &json!({"type": "close"}))["close_reason"], "resolved");
+    let export = cluster.api(1).download(&format!("/v1/person/data?number={ANNA}")).expect("a ZIP file");
+    assert!(String::from_utf8_lossy(&export).contains(&format!("attachments/{}-.._label.txt", text(&file["id"]))));
     erase_and_restore(cluster);
 }
 
 fn erase_and_restore(mut cluster: Cluster) {
     let other = receive(&cluster.api(1), "ben@example.org");
     let only_other_is_left = |api: &Api| {
-        eventually(DEADLINE, "Anna is erased", || {
-            api.list("/v1/interactions?state=all")
-                .filter(|all| all.len() == 1)
-        });
-        assert_eq!(
-            get(api, &format!("/v1/interactions/{other}/messages"))[0]["text"],
-            "我的订单呢?"
-        );
+        eventually(DEADLINE, "Anna is erased", || api.list("/v1/interactions?state=all").filter(|all| all.len() == 1));
+        assert_eq!(get(api, &format!("/v1/interactions/{other}/messages"))[0]["text"], "我的订单呢?");
     };
     let folder = tempfile::tempdir().expect("a temporary directory");
     let root = folder.path().display().to_string();
@@ -144,18 +104,10 @@ fn erase_and_restore(mut cluster: Cluster) {
         let (code, _, err) = verb(name, file, arguments);
         assert_eq!(code, 0, "{err}");
     };
-    run(
-        "backup",
-        &cluster.node_file(1),
-        &["--to", &old, "--key-to", &key],
-    );
+    run("backup", &cluster.node_file(1), &["--to", &old, "--key-to", &key]);
     cli(&cluster, &format!("customer erase --email {ANNA} --yes"));
     only_other_is_left(&cluster.api(1));
-    run(
-        "backup",
-        &cluster.node_file(1),
-        &["--keep", "3", "--to", &root],
-    );
+    run("backup", &cluster.node_file(1), &["--keep", "3", "--to", &root]);
     cluster.stop();
     let file = node_file(&folder.path().join("n1"), 1);
     run("restore", &file, &["--from", &old, "--key", &key]);

@@ -34,43 +34,27 @@ impl Smsc {
     pub(crate) fn start(module: &str) -> Self {
         let mut node = Command::new("node");
         node.arg(programs::fixture("fixtures/smsc.mjs")).arg(module);
-        let mut process = Process(
-            node.stdin(Stdio::piped())
-                .stdout(Stdio::piped())
-                .spawn()
-                .expect("Node is installed"),
-        );
+        let mut process =
+            Process(node.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("Node is installed"));
         let mut line = String::new();
-        BufReader::new(process.0.stdout.take().expect("piped"))
-            .read_line(&mut line)
-            .expect("it starts");
+        BufReader::new(process.0.stdout.take().expect("piped")).read_line(&mut line).expect("it starts");
         let (port, control) = line.trim().split_once(' ').expect("two ports");
-        Self {
-            port: port.to_owned(),
-            control: Api::new(&format!("http://127.0.0.1:{control}"), ""),
-            _process: process,
-        }
+        Self { port: port.to_owned(), control: Api::new(&format!("http://127.0.0.1:{control}"), ""), _process: process }
     }
 
     /// True if the PDU was acknowledged.
     pub(crate) fn offer(&self, user: &str, from: &str, mut pdu: Value) -> bool {
         (pdu["user"], pdu["from"]) = (json!(user), json!(from.trim_start_matches('+')));
-        self.control
-            .post("/deliver", &pdu)
-            .is_ok_and(|response| response.json == 0)
+        self.control.post("/deliver", &pdu).is_ok_and(|response| response.json == 0)
     }
 
     fn deliver(&self, user: &str, from: &str, pdu: Value) {
-        eventually(DEADLINE, "the PDU is acknowledged", || {
-            self.offer(user, from, pdu.clone()).then_some(())
-        });
+        eventually(DEADLINE, "the PDU is acknowledged", || self.offer(user, from, pdu.clone()).then_some(()));
     }
 
     /// Sets the next responses for a recipient. The last one repeats, and 0 accepts.
     fn script(&self, to: &str, responses: &Value) {
-        self.control
-            .post("/script", &json!([to.trim_start_matches('+'), responses]))
-            .expect("the SMSC runs");
+        self.control.post("/script", &json!([to.trim_start_matches('+'), responses])).expect("the SMSC runs");
     }
 
     fn submitted(&self, field: &str, value: &str) -> Vec<Value> {
@@ -81,9 +65,8 @@ impl Smsc {
 }
 
 pub(crate) fn install(counterpart: &str) -> String {
-    let (code, out, error) = programs::run(
-        Command::new(programs::repository().join("packaging/setup.sh")).arg(counterpart),
-    );
+    let (code, out, error) =
+        programs::run(Command::new(programs::repository().join("packaging/setup.sh")).arg(counterpart));
     assert_eq!(code, 0, "{error}");
     out.trim().to_owned()
 }
@@ -113,17 +96,7 @@ fn cli(cluster: &Cluster, words: &[&str]) -> Value {
 
 /// Returns the conversation.
 fn send(cluster: &Cluster, account: &str, to: &str, text: &str) -> String {
-    let sent = cli(
-        cluster,
-        &[
-            "interaction",
-            "send",
-            &format!("sms:{account}"),
-            text,
-            "--to",
-            to,
-        ],
-    );
+    let sent = cli(cluster, &["interaction", "send", &format!("sms:{account}"), text, "--to", to]);
     sent["interaction"].as_str().expect("an id").to_owned()
 }
 
@@ -133,24 +106,11 @@ fn expect(cluster: &Cluster, number: &str, field: &str, expected: &[&str]) -> Ve
     let (api, mut messages) = (cluster.any_api(), Vec::new());
     let matched = strowger_tests::poll::within_time(DEADLINE, || {
         messages.clear();
-        for one in api
-            .list(&format!(
-                "/v1/interactions?state=all&address={}",
-                number.replace('+', "%2B")
-            ))?
-            .iter()
-            .rev()
+        for one in api.list(&format!("/v1/interactions?state=all&address={}", number.replace('+', "%2B")))?.iter().rev()
         {
-            messages.extend(api.list(&format!(
-                "/v1/interactions/{}/messages",
-                one["id"].as_str()?
-            ))?);
+            messages.extend(api.list(&format!("/v1/interactions/{}/messages", one["id"].as_str()?))?);
         }
-        messages
-            .iter()
-            .map(|message| message[field].as_str())
-            .eq(expected.iter().copied().map(Some))
-            .then_some(())
+        messages.iter().map(|message| message[field].as_str()).eq(expected.iter().copied().map(Some)).then_some(())
     });
     assert!(matched.is_some(), "expected {expected:?} in {messages:#?}");
     messages
@@ -158,17 +118,10 @@ fn expect(cluster: &Cluster, number: &str, field: &str, expected: &[&str]) -> Ve
 
 fn expect_alarm(cluster: &Cluster, words: &str) {
     eventually(DEADLINE, words, || {
-        cluster
-            .any_api()
-            .get("/v1/alarms")
-            .ok()
-            .filter(|alarms| alarms.text.contains(words))
+        cluster.any_api().get("/v1/alarms").ok().filter(|alarms| alarms.text.contains(words))
     });
 }
 
 fn texts(parts: &[Value]) -> Vec<&str> {
-    parts
-        .iter()
-        .filter_map(|part| part["text"].as_str())
-        .collect()
+    parts.iter().filter_map(|part| part["text"].as_str()).collect()
 }

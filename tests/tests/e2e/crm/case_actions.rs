@@ -22,9 +22,7 @@ static CONFIRMS_ORDERS: AtomicBool = AtomicBool::new(false);
 
 fn cli(cluster: &Cluster, line: &str) -> String {
     let mut command = cluster.client();
-    command
-        .current_dir(cluster.site_folder())
-        .args(shlex::split(line).expect("a command line"));
+    command.current_dir(cluster.site_folder()).args(shlex::split(line).expect("a command line"));
     let (code, out, error) = strowger_tests::programs::run(&mut command);
     assert_eq!(code, 0, "{line}: {out}{error}");
     out
@@ -49,16 +47,8 @@ fn apply_template(cluster: &Cluster) {
     );
     let folder = cluster.site_folder();
     let text = std::fs::read_to_string(folder.join("own.toml")).expect("generated");
-    let (start, end) = text
-        .find("## Optional")
-        .zip(text.find("\n# A caller who"))
-        .expect("the optional part");
-    let mut text = [
-        &text[..start],
-        text[start..end].replace("\n# ", "\n").as_str(),
-        &text[end..],
-    ]
-    .concat();
+    let (start, end) = text.find("## Optional").zip(text.find("\n# A caller who")).expect("the optional part");
+    let mut text = [&text[..start], text[start..end].replace("\n# ", "\n").as_str(), &text[end..]].concat();
     let backend = format!("http://{BACKEND}");
     for (from, to) in [
         ("https://erp.example", backend.as_str()),
@@ -66,10 +56,7 @@ fn apply_template(cluster: &Cluster) {
         ("events = []", "events = []\ninside = true"),
         ("protocol = \"http\"", "protocol = \"http\"\ninside = true"),
         ("idempotent = false", "idempotent = true"),
-        (
-            "\nfri =",
-            "\nsat = \"09:00-17:00\"\nsun = \"09:00-17:00\"\nfri =",
-        ),
+        ("\nfri =", "\nsat = \"09:00-17:00\"\nsun = \"09:00-17:00\"\nfri ="),
         ("09:00-17:00", "00:00-24:00"),
         ("remind = \"1 day\"\n", ""),
         ("delay = \"2 hours\"\n", ""),
@@ -77,11 +64,8 @@ fn apply_template(cluster: &Cluster) {
         assert!(text.contains(from), "{from}");
         text = text.replace(from, to);
     }
-    for (name, content) in [
-        ("own.toml", text.as_str()),
-        ("sms.secret", "gateway-key"),
-        ("parts.secret", "signing-key"),
-    ] {
+    for (name, content) in [("own.toml", text.as_str()), ("sms.secret", "gateway-key"), ("parts.secret", "signing-key")]
+    {
         std::fs::write(folder.join(name), content).expect("writable");
     }
     cli(cluster, "site apply own.toml --yes");
@@ -97,12 +81,7 @@ fn press<T>(call: &Call, digit: &str, mut reaction: impl FnMut(Duration) -> Opti
 
 /// Returns the case that the call's outcome opens.
 fn repair_call(cluster: &Cluster, customer: &Phone) -> String {
-    let agent = Phone::new(
-        IpAddr::from([127, 0, 0, 65]),
-        "1001",
-        &cluster.password("1001"),
-        440,
-    );
+    let agent = Phone::new(IpAddr::from([127, 0, 0, 65]), "1001", &cluster.password("1001"), 440);
     assert_eq!(agent.register(cluster.service(0), 600), Some(200));
     cli(cluster, "agent sign-in a1001");
     let call = customer.call(cluster.service(0), "+49305554000");
@@ -118,14 +97,11 @@ fn repair_call(cluster: &Cluster, customer: &Phone) -> String {
     };
     desk_call("talking");
     offer.hang_up();
-    let wrap_up =
-        json!({"id": "1", "type": "end_talk", "call": desk_call("wrap_up"), "outcome": "repair"});
+    let wrap_up = json!({"id": "1", "type": "end_talk", "call": desk_call("wrap_up"), "outcome": "repair"});
     let response = api.post("/v1/commands", &wrap_up).expect("a response");
     assert_eq!(response.status, 200, "{}", response.text);
     eventually(2 * DEADLINE, "the outcome opens a case", || {
-        api.get("/v1/cases").ok()?.json["cases"][0]["id"]
-            .as_str()
-            .map(str::to_owned)
+        api.get("/v1/cases").ok()?.json["cases"][0]["id"].as_str().map(str::to_owned)
     })
 }
 
@@ -134,15 +110,8 @@ fn case_with(cluster: &Cluster, id: &str, log: &str) -> Value {
     let mut last = String::new();
     eventually(2 * DEADLINE, log, || {
         let case = cluster.any_api().get(&format!("/v1/cases/{id}")).ok()?.json;
-        let runs = case["actions"]
-            .as_array()?
-            .iter()
-            .map(|run| format!("{}:{}", run["action"], run["state"]));
-        let current = runs
-            .collect::<Vec<_>>()
-            .join(" ")
-            .replace('"', "")
-            .replace(":done", "");
+        let runs = case["actions"].as_array()?.iter().map(|run| format!("{}:{}", run["action"], run["state"]));
+        let current = runs.collect::<Vec<_>>().join(" ").replace('"', "").replace(":done", "");
         if current != last {
             println!("{}", case["actions"]);
             last = current;
@@ -156,28 +125,16 @@ fn case_with(cluster: &Cluster, id: &str, log: &str) -> Value {
 fn repair_runs_each_action_once_across_a_leader_failure() {
     let mut cluster = Cluster::start("case_actions.toml");
     let requests = backend();
-    let customer = Phone::at(
-        SocketAddr::from(([127, 0, 0, 52], 5_070)),
-        CUSTOMER,
-        "",
-        520,
-    );
+    let customer = Phone::at(SocketAddr::from(([127, 0, 0, 52], 5_070)), CUSTOMER, "", 520);
     customer.set_policy(Policy::Ring);
     apply_template(&cluster);
     let id = repair_call(&cluster, &customer);
     cli(&cluster, &format!("case assign {id} a1001"));
     cli(&cluster, &format!("appointment book {id} central next"));
-    assert_eq!(
-        case_with(&cluster, &id, "dispatch confirm")["step"],
-        "Diagnose"
-    );
+    assert_eq!(case_with(&cluster, &id, "dispatch confirm")["step"], "Diagnose");
     cli(&cluster, &format!("case set {id} part=P-12 'due=1 minute'"));
     cli(&cluster, &format!("case step {id} Parts"));
-    let case = case_with(
-        &cluster,
-        &id,
-        "dispatch confirm check-stock order-part:retrying",
-    );
+    let case = case_with(&cluster, &id, "dispatch confirm check-stock order-part:retrying");
     assert_eq!(case["owner"], "agent:a1001");
 
     cluster.kill(cluster.leader());
@@ -185,10 +142,7 @@ fn repair_runs_each_action_once_across_a_leader_failure() {
     let log = "dispatch confirm check-stock order-part escalate apologise";
     let case = case_with(&cluster, &id, log);
     assert_eq!(case["owner"], "queue:main");
-    assert_eq!(
-        case["fields"],
-        json!({"station": "central", "part": "P-12", "in_stock": "no", "order": "PO-7"})
-    );
+    assert_eq!(case["fields"], json!({"station": "central", "part": "P-12", "in_stock": "no", "order": "PO-7"}));
 
     cli(&cluster, &format!("case step {id} Repair"));
     cli(&cluster, &format!("case close {id}"));
@@ -197,40 +151,16 @@ fn repair_runs_each_action_once_across_a_leader_failure() {
     press(&survey, "4", |wait| survey.ended(wait));
     task_when(&cluster, CUSTOMER, |task| task["state"] == "done");
     case_with(&cluster, &id, &format!("{log} survey"));
-    eventually(
-        2 * DEADLINE,
-        "the scorecard has one late repair, rated 4",
-        || {
-            let (_, report, _) = cluster.command(&[
-                "report",
-                "run",
-                "repair-scorecard",
-                "--period",
-                "7d",
-                "-o",
-                "csv",
-            ]);
-            report
-                .replace('"', "")
-                .replace(".0", "")
-                .contains("central,1,0,0,1,4")
-                .then_some(())
-        },
-    );
+    eventually(2 * DEADLINE, "the scorecard has one late repair, rated 4", || {
+        let (_, report, _) = cluster.command(&["report", "run", "repair-scorecard", "--period", "7d", "-o", "csv"]);
+        report.replace('"', "").replace(".0", "").contains("central,1,0,0,1,4").then_some(())
+    });
 
     let requests: Vec<Request> = requests.try_iter().collect();
     let to = |path: &'static str| requests.iter().filter(move |request| request.path == path);
-    let orders: BTreeSet<&String> = to("/orders")
-        .map(|request| &request.headers["webhook-id"])
-        .collect();
-    assert_eq!(
-        (to("/stock/P-12").count(), orders.len(), to("/send").count()),
-        (1, 1, 2)
-    );
+    let orders: BTreeSet<&String> = to("/orders").map(|request| &request.headers["webhook-id"]).collect();
+    assert_eq!((to("/stock/P-12").count(), orders.len(), to("/send").count()), (1, 1, 2));
     assert_eq!(customer.calls().len(), 2);
-    assert_eq!(
-        cluster.command_list(&["job", "list", "--kind", "case"]),
-        Vec::<Value>::new()
-    );
+    assert_eq!(cluster.command_list(&["job", "list", "--kind", "case"]), Vec::<Value>::new());
     assert_eq!(cluster.panics(), Vec::<Value>::new());
 }

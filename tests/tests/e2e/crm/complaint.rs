@@ -33,14 +33,10 @@ fn waits(card: &Value) -> bool {
 fn talk(cluster: &Cluster, agent: &Call, customer: &Call) -> Value {
     assert!(customer.answered(DEADLINE), "{:?}", customer.view());
     let desk = |state: &str| {
-        eventually(
-            DEADLINE,
-            &format!("the agent's screen says {state}"),
-            || {
-                let desk = cluster.api(1).get("/v1/desk?agent=a1").ok()?.json;
-                (desk["call"]["state"] == state).then_some(desk)
-            },
-        )
+        eventually(DEADLINE, &format!("the agent's screen says {state}"), || {
+            let desk = cluster.api(1).get("/v1/desk?agent=a1").ok()?.json;
+            (desk["call"]["state"] == state).then_some(desk)
+        })
     };
     let talking = desk("talking");
     assert_eq!(talking["card"]["customer"]["name"], "Anna Meyer");
@@ -93,16 +89,11 @@ fn complaint_becomes_a_case_that_tomorrows_call_closes() {
 /// Tomorrow is now, and the agent is free. The call settles the case.
 fn is_called_back(cluster: &Cluster, (phone, town): (&Phone, &Phone), (case, task): (&str, &str)) {
     println!("tomorrow is now: the exchange gives her to the agent");
-    act(
-        cluster,
-        json!({"id": "2", "type": "wrap_up_done", "agent": "a1"}),
-    );
+    act(cluster, json!({"id": "2", "type": "wrap_up_done", "agent": "a1"}));
     assert_eq!(phone.calls().len(), 1, "nobody is called before the time");
     let (code, _, err) = cluster.command(&["case", "edit", case, "call_back=now"]);
     assert_eq!(code, 0, "{err}");
-    let prompt = phone
-        .incoming(1, DEADLINE)
-        .expect("the agent's phone rings");
+    let prompt = phone.incoming(1, DEADLINE).expect("the agent's phone rings");
     prompt.answer();
     let called = town.incoming(1, DEADLINE).expect("she is called");
     called.answer();

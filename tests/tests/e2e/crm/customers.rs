@@ -25,33 +25,27 @@ fn import(cluster: &Cluster, path: &Path, more: &[&str]) -> Value {
     let verb = [&["--output", "json", "customer", "import", &path], more].concat();
     let (code, out, err) = cluster.command(&verb);
     println!("{}", err.trim().replace('\n', "; "));
-    let done: Value =
-        serde_json::from_str(&out).unwrap_or_else(|error| panic!("{error}: {out}; {err}"));
+    let done: Value = serde_json::from_str(&out).unwrap_or_else(|error| panic!("{error}: {out}; {err}"));
     let is_whole = done["rejected"] == 0;
     assert_eq!(code == 0, is_whole, "rows were refused: {code}");
     done
 }
 
 fn counts(progress: &Value) -> [u64; 5] {
-    ["rows", "created", "updated", "unchanged", "rejected"].map(|name| {
-        progress[name]
-            .as_u64()
-            .unwrap_or_else(|| panic!("{name}: {progress}"))
-    })
+    ["rows", "created", "updated", "unchanged", "rejected"]
+        .map(|name| progress[name].as_u64().unwrap_or_else(|| panic!("{name}: {progress}")))
 }
 
 fn hashes(cluster: &Cluster) -> Option<Vec<Value>> {
     let rows = cluster.api(1).list("/v1/nodes")?;
-    let same = rows.windows(2).all(|pair| {
-        pair[0]["applied"] == pair[1]["applied"] && pair[0]["state_hash"] == pair[1]["state_hash"]
-    });
+    let same = rows
+        .windows(2)
+        .all(|pair| pair[0]["applied"] == pair[1]["applied"] && pair[0]["state_hash"] == pair[1]["state_hash"]);
     same.then_some(rows)
 }
 
 pub(crate) fn alike(cluster: &Cluster) {
-    eventually(DEADLINE, "every node has the same state", || {
-        hashes(cluster)
-    });
+    eventually(DEADLINE, "every node has the same state", || hashes(cluster));
 }
 
 /// Starts an import and kills it as soon as it has imported some rows.
@@ -84,10 +78,7 @@ fn caller_is_found_among_thousands_of_imported_customers() {
     let report = std::fs::read_to_string(path.with_extension("csv.rejected.csv"));
     let report = report.expect("refused lines are written down");
     assert_eq!(report.lines().count(), 5, "{report}");
-    assert!(
-        report.contains("1001,\"invalid phone number \"\"no number\"\""),
-        "{report}"
-    );
+    assert!(report.contains("1001,\"invalid phone number \"\"no number\"\""), "{report}");
     let again = import(&cluster, &path, &[]);
     assert_eq!(counts(&again), [4_000, 0, 0, 3_996, 4], "nothing changes");
     alike(&cluster);
@@ -99,16 +90,11 @@ fn caller_is_found_among_thousands_of_imported_customers() {
     }
     let named = cluster.command_list(&["customer", "list", "--name", "customer 399"]);
     let ids: Vec<&str> = named.iter().filter_map(|one| one["id"].as_str()).collect();
-    assert!(
-        ids.contains(&"C0000399") && ids.contains(&"C0003990"),
-        "{ids:?}"
-    );
+    assert!(ids.contains(&"C0000399") && ids.contains(&"C0003990"), "{ids:?}");
     let mut listed = 0;
     let mut after = String::new();
     loop {
-        let page = cluster
-            .api(2)
-            .list(&format!("/v1/customers?limit=1000&after={after}"));
+        let page = cluster.api(2).list(&format!("/v1/customers?limit=1000&after={after}"));
         let page = page.expect("a list");
         let Some(last) = page.last() else { break };
         after = last["id"].as_str().expect("an id").to_owned();
@@ -117,24 +103,15 @@ fn caller_is_found_among_thousands_of_imported_customers() {
     assert_eq!(listed, 3_996);
 
     // The caller's phone sends the number in its national form.
-    let phone = Phone::new(
-        "127.0.0.71".parse().expect("an address"),
-        "01020000010",
-        "",
-        440,
-    );
+    let phone = Phone::new("127.0.0.71".parse().expect("an address"), "01020000010", "", 440);
     let call = phone.call(cluster.service(0), "4008");
     assert!(call.answered(DEADLINE), "the queue answers");
-    eventually(
-        DEADLINE,
-        "another node shows the call with its customer",
-        || {
-            let calls = cluster.api(3).list("/v1/calls")?;
-            let call = calls.first()?;
-            assert_eq!(call["customer"], "C0000010", "{calls:?}");
-            Some(())
-        },
-    );
+    eventually(DEADLINE, "another node shows the call with its customer", || {
+        let calls = cluster.api(3).list("/v1/calls")?;
+        let call = calls.first()?;
+        assert_eq!(call["customer"], "C0000010", "{calls:?}");
+        Some(())
+    });
     call.hang_up();
     let card = eventually(DEADLINE, "the call is on the timeline", || {
         let card = cluster.api(3).get("/v1/customers/C0000010").ok()?.json;
@@ -142,10 +119,7 @@ fn caller_is_found_among_thousands_of_imported_customers() {
         (contacts == 1).then_some(card)
     });
     let contact = &card["interactions"][0];
-    assert_eq!(
-        (&contact["channel"], &contact["direction"]),
-        (&json!("call"), &json!("in"))
-    );
+    assert_eq!((&contact["channel"], &contact["direction"]), (&json!("call"), &json!("in")));
     assert_eq!(contact["disposition"], "abandoned");
     assert_eq!(card["tier"], "vip");
     let cdrs = cluster.api(3).cdrs().expect("records");
@@ -160,8 +134,7 @@ fn caller_is_found_among_thousands_of_imported_customers() {
 fn customers_are_edited_with_versions_and_removed() {
     let cluster = Cluster::start("customers.toml");
     let edit = |words: &[&str]| {
-        let (code, out, err) =
-            cluster.command(&[&["-o", "json", "customer", "edit"], words].concat());
+        let (code, out, err) = cluster.command(&[&["-o", "json", "customer", "edit"], words].concat());
         let json: Value = serde_json::from_str(&out).unwrap_or_default();
         (code, json, err)
     };
@@ -170,61 +143,36 @@ fn customers_are_edited_with_versions_and_removed() {
     assert_eq!(made["numbers"], json!(["+861062345678"]));
     assert_eq!(edit(&["C1", "--new", "name=Other"]).0, 1, "it exists");
     let (_, changed, _) = edit(&["C1", "tier=vip", "city=", "tags=a,b"]);
-    assert_eq!(
-        (&changed["version"], &changed["tier"]),
-        (&json!(2), &json!("vip"))
-    );
-    assert_eq!(
-        (&changed["fields"], &changed["tags"]),
-        (&json!({}), &json!(["a", "b"]))
-    );
+    assert_eq!((&changed["version"], &changed["tier"]), (&json!(2), &json!("vip")));
+    assert_eq!((&changed["fields"], &changed["tags"]), (&json!({}), &json!(["a", "b"])));
     let (code, _, err) = edit(&["C1", "--version", "1", "name=Late"]);
     assert!(code == 1 && err.contains("is at version 2"), "{err}");
     assert_eq!(edit(&["C9", "name=Nobody"]).0, 3);
     assert_eq!(edit(&["C1", "nothing"]).0, 2);
     assert_eq!(edit(&["C1", "number=12"]).0, 1, "no number");
     let body = json!({"name": "Wang", "numbers": ["13800138000"]});
-    let made = cluster
-        .api(2)
-        .post("/v1/customers", &body)
-        .expect("an answer");
+    let made = cluster.api(2).post("/v1/customers", &body).expect("an answer");
     let id = made.json["id"].as_str().expect("an id").to_owned();
     assert!(id.starts_with("cust_"), "{}", made.text);
     assert_eq!(cluster.command(&["customer", "remove", &id]).0, 0);
     assert_eq!(cluster.command(&["customer", "show", &id]).0, 3);
 
     // While the call lives, an operator can say which of two customers is calling.
-    assert_eq!(
-        edit(&["C2", "--new", "name=Lee too", "number=62345678"]).0,
-        0
-    );
-    let phone = Phone::new(
-        "127.0.0.71".parse().expect("an address"),
-        "62345678",
-        "",
-        440,
-    );
+    assert_eq!(edit(&["C2", "--new", "name=Lee too", "number=62345678"]).0, 0);
+    let phone = Phone::new("127.0.0.71".parse().expect("an address"), "62345678", "", 440);
     let call = phone.call(cluster.service(0), "4008");
     assert!(call.answered(DEADLINE), "the queue answers");
     let calls = cluster.api(1).list("/v1/calls").expect("a list");
     assert_eq!(calls[0]["customer"], "C1");
-    let pick =
-        json!({"id": "pick", "type": "call_customer", "call": calls[0]["id"], "customer": "C2"});
-    let answer = cluster
-        .api(1)
-        .post("/v1/commands", &pick)
-        .expect("an answer");
+    let pick = json!({"id": "pick", "type": "call_customer", "call": calls[0]["id"], "customer": "C2"});
+    let answer = cluster.api(1).post("/v1/commands", &pick).expect("an answer");
     assert_eq!(answer.status, 200, "{}", answer.text);
     call.hang_up();
     eventually(DEADLINE, "the call is on the timeline of the other", || {
         let card = cluster.api(1).get("/v1/customers/C2").ok()?.json;
         (card["interactions"].as_array()?.len() == 1).then_some(())
     });
-    let card = cluster
-        .api(1)
-        .get("/v1/customers/C1")
-        .expect("an answer")
-        .json;
+    let card = cluster.api(1).get("/v1/customers/C1").expect("an answer").json;
     assert_eq!(card["interactions"], json!([]));
 }
 
@@ -236,44 +184,23 @@ fn an_import_killed_in_the_middle_goes_on_where_it_was() {
     let path = file(&cluster, rows, 2_500);
     killed_import(&cluster, &path);
     let imports = cluster.api(1).list("/v1/imports").expect("a list");
-    let (id, taken) = (
-        &imports[0]["id"],
-        imports[0]["rows"].as_u64().expect("a number"),
-    );
-    assert!(
-        taken > 0 && taken < rows,
-        "killed in the middle: {imports:?}"
-    );
+    let (id, taken) = (&imports[0]["id"], imports[0]["rows"].as_u64().expect("a number"));
+    assert!(taken > 0 && taken < rows, "killed in the middle: {imports:?}");
     // The node that took the rows dies as well.
     let leader = cluster.leader();
     cluster.kill(leader);
     let done = import(&cluster, &path, &["--resume"]);
     assert_eq!(&done["id"], id);
-    assert_eq!(
-        counts(&done),
-        [rows, rows - 2, 0, 0, 2],
-        "{taken} rows had been taken"
-    );
+    assert_eq!(counts(&done), [rows, rows - 2, 0, 0, 2], "{taken} rows had been taken");
     let report = std::fs::read_to_string(path.with_extension("csv.rejected.csv"));
     assert_eq!(report.expect("written").lines().count(), 3);
     let once_more = import(&cluster, &path, &["--resume"]);
-    assert_eq!(
-        counts(&once_more),
-        counts(&done),
-        "an ended import has nothing to do"
-    );
+    assert_eq!(counts(&once_more), counts(&done), "an ended import has nothing to do");
     cluster.restart(leader);
-    eventually(
-        Duration::from_secs(60),
-        "the node that was dead has it all",
-        || {
-            let found = cluster
-                .api(leader)
-                .get(&format!("/v1/customers/C{rows:07}"))
-                .ok()?;
-            (found.status == 200).then_some(())
-        },
-    );
+    eventually(Duration::from_secs(60), "the node that was dead has it all", || {
+        let found = cluster.api(leader).get(&format!("/v1/customers/C{rows:07}")).ok()?;
+        (found.status == 200).then_some(())
+    });
     alike(&cluster);
 }
 
@@ -304,11 +231,7 @@ fn while_called<T>(cluster: &Cluster, what: &str, work: impl FnOnce() -> T) -> T
         stop.store(true, Ordering::Relaxed);
         (done, caller.join().expect("the caller's thread"))
     });
-    println!(
-        "{} calls answered {what}: {}",
-        answers.len(),
-        spread(&mut answers)
-    );
+    println!("{} calls answered {what}: {}", answers.len(), spread(&mut answers));
     done
 }
 
@@ -326,9 +249,7 @@ fn calls_are_answered_while_a_million_customers_are_imported() {
     let rows = std::env::var("STROWGER_IMPORT_ROWS").ok();
     let rows: u64 = rows.and_then(|rows| rows.parse().ok()).unwrap_or(1_000_000);
     let path = file(&cluster, rows, 100_000);
-    while_called(&cluster, "before", || {
-        std::thread::sleep(Duration::from_secs(15))
-    });
+    while_called(&cluster, "before", || std::thread::sleep(Duration::from_secs(15)));
     let begun = Instant::now();
     let done = while_called(&cluster, "meanwhile", || import(&cluster, &path, &[]));
     let elapsed = begun.elapsed();
@@ -338,9 +259,7 @@ fn calls_are_answered_while_a_million_customers_are_imported() {
     let look = |n: u64| {
         let asked = Instant::now();
         let number = 20_000_000 + n * (rows / 500) - 1;
-        let found = cluster
-            .api(1)
-            .list(&format!("/v1/customers?number={number}"));
+        let found = cluster.api(1).list(&format!("/v1/customers?number={number}"));
         assert_eq!(found.expect("a list").len(), 1, "{number}");
         asked.elapsed()
     };
@@ -373,9 +292,7 @@ fn customers_are_found_as_people_type_them() {
         ("name=meyer%20ute", ""),
     ] {
         eventually(DEADLINE, query, || {
-            let found = cluster
-                .api(1)
-                .list(&format!("/v1/customers?loose=true&{query}"))?;
+            let found = cluster.api(1).list(&format!("/v1/customers?loose=true&{query}"))?;
             let ids: Vec<&str> = found.iter().filter_map(|one| one["id"].as_str()).collect();
             (ids.join(" ") == wanted).then_some(())
         });

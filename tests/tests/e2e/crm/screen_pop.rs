@@ -24,10 +24,7 @@ struct Screen {
 
 impl Screen {
     fn open(nodes: Vec<Api>) -> Self {
-        let screen = Self {
-            cards: Arc::default(),
-            is_over: Arc::default(),
-        };
+        let screen = Self { cards: Arc::default(), is_over: Arc::default() };
         let (cards, is_over) = (Arc::clone(&screen.cards), Arc::clone(&screen.is_over));
         std::thread::spawn(move || {
             for api in nodes.iter().cycle() {
@@ -90,8 +87,7 @@ fn hang_up(cluster: &Cluster, token: &str, call: &str, phone: &Call) -> Duration
     let answer = api.post("/v1/commands", &command).expect("it answers");
     assert_eq!(answer.status, 200, "{}", answer.text);
     let told = phone.ended(DEADLINE).and_then(|view| view.ended);
-    told.expect("the phone is told")
-        .saturating_duration_since(pressed)
+    told.expect("the phone is told").saturating_duration_since(pressed)
 }
 
 fn ms(time: Duration) -> f64 {
@@ -112,12 +108,7 @@ fn card_is_there_when_the_phone_begins_to_ring() {
     let customer = json!({"name": "王伟", "numbers": ["01020000010"]});
     let made = cluster.api(1).post("/v1/customers", &customer);
     assert_eq!(made.expect("it answers").status, 200);
-    let agent = Phone::new(
-        "127.0.0.67".parse().expect("an address"),
-        "1001",
-        &cluster.password("1001"),
-        440,
-    );
+    let agent = Phone::new("127.0.0.67".parse().expect("an address"), "1001", &cluster.password("1001"), 440);
     assert_eq!(agent.register(cluster.service(1), 3_600), Some(200));
     let town = "127.0.0.71".parse().expect("an address");
     let caller = Phone::new(town, "01020000010", "", 620);

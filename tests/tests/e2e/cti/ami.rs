@@ -31,20 +31,14 @@ fn tokens_scopes_and_call_control() {
     let mut admin = Client::login(follower(&cluster), cluster.token());
     scopes(&cluster, &phones, &mut admin);
     attended_transfers(&phones, &mut admin);
-    admin.fails(
-        "Originate Channel=Local/1002@from-internal/n Exten=1001 Timeout=1",
-        "Originate failed",
-    );
+    admin.fails("Originate Channel=Local/1002@from-internal/n Exten=1001 Timeout=1", "Originate failed");
     admin.ok("QueueAdd Queue=other Interface=Agent/ann");
     admin.event("QueueMemberAdded queue=other");
     admin.ok("QueueRemove Queue=other Interface=SIP/1001");
     admin.event("QueueMemberRemoved queue=other");
     admin.fails("Reload", "Invalid/unknown command: Reload");
     admin.fails("Filter Operation=Add Filter=(", "did not compile");
-    admin.fails(
-        &format!("Ping Padding={}", "x".repeat(16_400)),
-        "exceeds 16384 bytes",
-    );
+    admin.fails(&format!("Ping Padding={}", "x".repeat(16_400)), "exceeds 16384 bytes");
     assert!(admin.is_disconnected());
     logins(&cluster);
     assert!(cluster.panics().is_empty());
@@ -66,30 +60,17 @@ fn scopes(cluster: &Cluster, phones: &Phones, admin: &mut Client) {
     let channel = &dial["channel"];
     agent.event("AgentConnect");
     let recording = admin.event("VarSet variable=MIXMONITOR_FILENAME")["value"].clone();
-    admin.event(&format!(
-        "Newexten application=MixMonitor appdata={recording}"
-    ));
-    eventually(DEADLINE, "the id names a recording", || {
-        api.download(&format!("/v1/recordings/{recording}")).ok()
-    });
+    admin.event(&format!("Newexten application=MixMonitor appdata={recording}"));
+    eventually(DEADLINE, "the id names a recording", || api.download(&format!("/v1/recordings/{recording}")).ok());
     let id = admin.event("VarSet variable=STROWGER_CALL")["value"].clone();
     for (state, expected) in [(1, "paused"), (0, "on")] {
-        admin.ok(&format!(
-            "MixMonitorMute Channel={channel} Direction=both State={state}"
-        ));
+        admin.ok(&format!("MixMonitorMute Channel={channel} Direction=both State={state}"));
         eventually(DEADLINE, expected, || {
-            api.list("/v1/calls")?
-                .into_iter()
-                .find(|call| call["id"] == id.as_str() && call["recording"] == expected)
+            api.list("/v1/calls")?.into_iter().find(|call| call["id"] == id.as_str() && call["recording"] == expected)
         });
     }
-    agent.ok(&format!(
-        "Setvar Channel={channel} Variable=__PIN Value=1234"
-    ));
-    agent.fails(
-        &format!("Setvar Channel={channel} Variable=verstat Value=passed"),
-        "reserved",
-    );
+    agent.ok(&format!("Setvar Channel={channel} Variable=__PIN Value=1234"));
+    agent.fails(&format!("Setvar Channel={channel} Variable=verstat Value=passed"), "reserved");
     agent.fails("QueueStatus", "Permission denied");
     reader.event("VarSet variable=PIN value=**** calleridnum=****5777");
     reader.fails(&format!("Hangup Channel={channel}"), "Permission denied");
@@ -101,45 +82,20 @@ fn scopes(cluster: &Cluster, phones: &Phones, admin: &mut Client) {
     reader.event("AgentComplete reason=agent");
     assert!(!format!("{:?}", reader.log).contains(CALLER));
     acme.event("Hangup");
-    let events: Vec<&str> = acme
-        .log
-        .iter()
-        .filter_map(|message| message.get("event").map(String::as_str))
-        .collect();
-    assert_eq!(
-        events,
-        ["FullyBooted", "SuccessfulAuth", "Newchannel", "Hangup"]
-    );
-    assert!(
-        api.with_token(&token)
-            .download("/v1/queue-log")
-            .expect("permitted")
-            .is_empty()
-    );
-    api.delete(&format!(
-        "/v1/tokens/{}",
-        token.split_once('.').expect("an id").0
-    ))
-    .expect("a response");
+    let events: Vec<&str> = acme.log.iter().filter_map(|message| message.get("event").map(String::as_str)).collect();
+    assert_eq!(events, ["FullyBooted", "SuccessfulAuth", "Newchannel", "Hangup"]);
+    assert!(api.with_token(&token).download("/v1/queue-log").expect("permitted").is_empty());
+    api.delete(&format!("/v1/tokens/{}", token.split_once('.').expect("an id").0)).expect("a response");
     assert!(zeta.is_disconnected());
-    assert!(
-        !format!("{:?}", zeta.log).contains("PJSIP"),
-        "{:?}",
-        zeta.log
-    );
+    assert!(!format!("{:?}", zeta.log).contains("PJSIP"), "{:?}", zeta.log);
     admin.event("Hangup");
     admin.event("Hangup");
 }
 
 /// Logs in with a new token, and returns that too.
 fn login_as(api: &Api, host: IpAddr, spec: &Value) -> (Client, String) {
-    let token = api.post("/v1/tokens", spec).expect("a response").json["token"]
-        .as_str()
-        .expect("a token")
-        .to_owned();
-    eventually(DEADLINE, "the token is applied", || {
-        api.with_token(&token).list("/v1/calls")
-    });
+    let token = api.post("/v1/tokens", spec).expect("a response").json["token"].as_str().expect("a token").to_owned();
+    eventually(DEADLINE, "the token is applied", || api.with_token(&token).list("/v1/calls"));
     (Client::login(host, &token), token)
 }
 
@@ -152,10 +108,7 @@ fn attended_transfers(phones: &Phones, admin: &mut Client) {
         let dial = phones.answer(admin, "1001");
         let first = phones.desks[0].calls().pop().expect("a call");
         if channels == 3 {
-            admin.ok(&format!(
-                "Atxfer Channel={} Exten=1002#",
-                dial["destchannel"]
-            ));
+            admin.ok(&format!("Atxfer Channel={} Exten=1002#", dial["destchannel"]));
             admin.event("Hold channel=PJSIP/1001");
             phones.ringing("1002").answer();
             admin.event("DialEnd channel=PJSIP/1001 dialstatus=ANSWER");
@@ -169,10 +122,7 @@ fn attended_transfers(phones: &Phones, admin: &mut Client) {
         first.hang_up();
         admin.event("AttendedTransfer origtransfererchannel=PJSIP/1001 transfereechannel=PJSIP/carrier transfertargetchannel=PJSIP/1002");
         admin.event("AgentComplete reason=transfer");
-        admin.event(&format!(
-            "BridgeEnter channel=PJSIP/1002 linkedid={}",
-            dial["linkedid"]
-        ));
+        admin.event(&format!("BridgeEnter channel=PJSIP/1002 linkedid={}", dial["linkedid"]));
         call.hang_up();
         for _ in 0..channels {
             let id = admin.event("Newchannel")["uniqueid"].clone();
@@ -188,20 +138,13 @@ fn logins(cluster: &Cluster) {
         cluster.token()
     );
     let (_, output, errors) = run(Command::new("sh").arg("-c").arg(script));
-    assert!(
-        output.starts_with("Asterisk Call Manager/11.0.0\r\nResponse: Success"),
-        "{output}{errors}"
-    );
+    assert!(output.starts_with("Asterisk Call Manager/11.0.0\r\nResponse: Success"), "{output}{errors}");
     for attempt in 0..11 {
         let mut client = Client::connect(host);
         client.fails("Status", "Permission denied");
         client.fails(
             "Login Secret=token_1.wrong",
-            if attempt < 10 {
-                "Authentication failed"
-            } else {
-                "too many failed logins"
-            },
+            if attempt < 10 { "Authentication failed" } else { "too many failed logins" },
         );
         assert!(client.is_disconnected());
     }
@@ -217,12 +160,8 @@ fn a_slow_reader_is_disconnected() {
     slow.set_write_timeout(Some(DEADLINE)).expect("a socket");
     write!(slow, "Action: Login\r\nSecret: {}\r\n\r\n", cluster.token()).expect("connected");
     let requests = "Action: ListCommands\r\n\r\n".repeat(1_000);
-    let error =
-        std::iter::repeat_with(|| slow.write_all(requests.as_bytes())).find_map(Result::err);
-    assert_ne!(
-        error.map(|error| error.kind()),
-        Some(std::io::ErrorKind::WouldBlock)
-    );
+    let error = std::iter::repeat_with(|| slow.write_all(requests.as_bytes())).find_map(Result::err);
+    assert_ne!(error.map(|error| error.kind()), Some(std::io::ErrorKind::WouldBlock));
     other.ok("Ping");
 }
 
@@ -231,8 +170,7 @@ fn reconnecting_clients_find_the_same_channels() {
     install_libraries();
     let mut cluster = start();
     let phones = Phones::of(&cluster);
-    let mut clients =
-        LIBRARIES.map(|library| Client::library(library, phones.server.ip(), cluster.token()));
+    let mut clients = LIBRARIES.map(|library| Client::library(library, phones.server.ip(), cluster.token()));
     clients[0].ok("QueueAdd Queue=main Interface=PJSIP/1001");
     let talking = phones.carrier.call(phones.server, "4000");
     phones.answer(&mut clients[0], "1001");
@@ -258,9 +196,7 @@ fn reconnecting_clients_find_the_same_channels() {
     talking.hang_up();
     for client in &mut clients {
         for [channel, id, linked] in &before {
-            client.event(&format!(
-                "Hangup channel={channel} uniqueid={id} linkedid={linked}"
-            ));
+            client.event(&format!("Hangup channel={channel} uniqueid={id} linkedid={linked}"));
         }
     }
 }
@@ -268,26 +204,18 @@ fn reconnecting_clients_find_the_same_channels() {
 fn start() -> Cluster {
     let ports = [("AMI", "5038"), ("AMI_TLS", "5039")];
     Cluster::start_in("ami.toml", |_| {
-        ports
-            .map(|(key, port)| (format!("STROWGER__LISTEN__{key}"), port.to_owned()))
-            .to_vec()
+        ports.map(|(key, port)| (format!("STROWGER__LISTEN__{key}"), port.to_owned())).to_vec()
     })
 }
 
 /// A service address of a node that applies entries after the leader has confirmed them.
 fn follower(cluster: &Cluster) -> IpAddr {
-    cluster
-        .sip()
-        .iter()
-        .rfind(|address| cluster.holder(**address) != cluster.leader())
-        .expect("three nodes")
-        .ip()
+    cluster.sip().iter().rfind(|address| cluster.holder(**address) != cluster.leader()).expect("three nodes").ip()
 }
 
 /// Returns their directory. The first call needs the network, which a running cluster's namespace lacks.
 fn install_libraries() -> String {
-    let (code, directory, errors) =
-        run(Command::new(repository().join("packaging/setup.sh")).arg("ami"));
+    let (code, directory, errors) = run(Command::new(repository().join("packaging/setup.sh")).arg("ami"));
     assert_eq!(code, 0, "{errors}");
     directory
 }
@@ -305,9 +233,8 @@ impl Phones {
         let mut phones = Self {
             server: cluster.service(0),
             carrier: Phone::at(([127, 0, 0, 50], 5070).into(), CALLER, "", 440),
-            desks: [(81_u8, "1001"), (82, "1002")].map(|(host, user)| {
-                Phone::new([127, 0, 0, host].into(), user, &cluster.password(user), 620)
-            }),
+            desks: [(81_u8, "1001"), (82, "1002")]
+                .map(|(host, user)| Phone::new([127, 0, 0, host].into(), user, &cluster.password(user), 620)),
             seen: Default::default(),
         };
         phones.register(cluster.service(0));
@@ -322,21 +249,10 @@ impl Phones {
     }
 
     fn ringing(&self, endpoint: &str) -> Call {
-        let index = self
-            .desks
-            .iter()
-            .position(|desk| desk.user() == endpoint)
-            .unwrap_or(2);
-        let (phone, seen) = (
-            self.desks.get(index).unwrap_or(&self.carrier),
-            &self.seen[index],
-        );
+        let index = self.desks.iter().position(|desk| desk.user() == endpoint).unwrap_or(2);
+        let (phone, seen) = (self.desks.get(index).unwrap_or(&self.carrier), &self.seen[index]);
         let call = eventually(DEADLINE, "it rings", || {
-            phone
-                .calls()
-                .into_iter()
-                .skip(seen.get())
-                .find(|call| call.view().incoming)
+            phone.calls().into_iter().skip(seen.get()).find(|call| call.view().incoming)
         });
         seen.set(phone.calls().len());
         call
@@ -348,8 +264,6 @@ impl Phones {
         client.event(&format!("Newstate channel=PJSIP/{endpoint} channelstate=5"));
         call.answer();
         client.event("BridgeEnter bridgenumchannels=2");
-        client.event(&format!(
-            "DialEnd destchannel=PJSIP/{endpoint} dialstatus=ANSWER"
-        ))
+        client.event(&format!("DialEnd destchannel=PJSIP/{endpoint} dialstatus=ANSWER"))
     }
 }

@@ -14,10 +14,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 
 use self::client::{Client, connection, login, monitor, tag, text};
 
-const PORTS: [(&str, &str); 2] = [
-    ("STROWGER__LISTEN__CSTA", "4721"),
-    ("STROWGER__LISTEN__CSTA_TLS", "4722"),
-];
+const PORTS: [(&str, &str); 2] = [("STROWGER__LISTEN__CSTA", "4721"), ("STROWGER__LISTEN__CSTA_TLS", "4722")];
 
 fn start(nodes: u8) -> Cluster {
     let ports = PORTS.map(|(key, port)| (key.to_owned(), port.to_owned()));
@@ -49,17 +46,10 @@ fn call_control() {
 fn hold_and_conference(client: &mut Client, phones: &[Phone; 2]) {
     let call = make_call(client, "1004");
     let far = phones[1].calls().pop().expect("a call");
-    client.fails(
-        "AnswerCall",
-        &connection("callToBeAnswered", &call, "1003"),
-        "noCallToAnswer",
-    );
+    client.fails("AnswerCall", &connection("callToBeAnswered", &call, "1003"), "noCallToAnswer");
     client.ok("HoldCall", &connection("callToBeHeld", &call, "1003"));
     client.sees("Held 1003 hold");
-    client.ok(
-        "RetrieveCall",
-        &connection("callToBeRetrieved", &call, "1003"),
-    );
+    client.ok("RetrieveCall", &connection("callToBeRetrieved", &call, "1003"));
     client.sees("Retrieved 1003 connected");
 
     let both = consult(client, &call);
@@ -67,29 +57,15 @@ fn hold_and_conference(client: &mut Client, phones: &[Phone; 2]) {
     assert_eq!(snapshot.matches("<callID>").count(), 2);
     assert_eq!(text(&snapshot, "localConnectionState"), "hold");
     client.ok("ReconnectCall", &both);
-    client.sees(
-        "ConnectionCleared 1005 connected, ConnectionCleared 1003 null, Retrieved 1003 connected",
-    );
+    client.sees("ConnectionCleared 1005 connected, ConnectionCleared 1003 null, Retrieved 1003 connected");
 
     let both = consult(client, &call);
     client.ok("ConferenceCall", &both);
-    assert_eq!(
-        client
-            .sees("Conferenced 1003 connected")
-            .matches("<newConnection>")
-            .count(),
-        3
-    );
+    assert_eq!(client.sees("Conferenced 1003 connected").matches("<newConnection>").count(), 3);
     hears(&far, 880);
-    client.ok(
-        "ClearConnection",
-        &connection("connectionToBeCleared", &call, "1005"),
-    );
+    client.ok("ClearConnection", &connection("connectionToBeCleared", &call, "1005"));
     client.sees("ConnectionCleared 1005 connected");
-    client.ok(
-        "ClearConnection",
-        &connection("connectionToBeCleared", &call, "1004"),
-    );
+    client.ok("ClearConnection", &connection("connectionToBeCleared", &call, "1004"));
     client.sees("ConnectionCleared 1004 connected, ConnectionCleared 1003 null");
     assert!(far.ended(DEADLINE).is_some());
 }
@@ -98,38 +74,21 @@ fn ringing_target(client: &mut Client, far: &Phone, target: &Phone) {
     target.set_policy(Policy::Ring);
     let call = make_call(client, "1004");
     let active = connection("activeCall", &call, "1003");
-    client.ok(
-        "SingleStepTransferCall",
-        &(active.clone() + &tag("transferredTo", "1006")),
-    );
+    client.ok("SingleStepTransferCall", &(active.clone() + &tag("transferredTo", "1006")));
     client.sees("Transfered 1003 null");
     let declined = target.incoming(0, DEADLINE).expect("the transfer");
-    client.ok(
-        "ClearConnection",
-        &connection("connectionToBeCleared", &call, "1006"),
-    );
-    assert_eq!(
-        text(&client.sees("Established 1003 connected"), "cause"),
-        "recall"
-    );
+    client.ok("ClearConnection", &connection("connectionToBeCleared", &call, "1006"));
+    assert_eq!(text(&client.sees("Established 1003 connected"), "cause"), "recall");
     assert!(declined.ended(DEADLINE).is_some());
 
-    client.ok(
-        "SingleStepConferenceCall",
-        &(active + &tag("deviceToJoin", "1006")),
-    );
+    client.ok("SingleStepConferenceCall", &(active + &tag("deviceToJoin", "1006")));
     client.sees("Conferenced 1003 connected, Delivered 1006 connected");
     target.incoming(1, DEADLINE).expect("the invitation");
     client.ok("AnswerCall", &connection("callToBeAnswered", &call, "1006"));
-    let added = target
-        .incoming(2, DEADLINE)
-        .expect("the auto-answer INVITE");
+    let added = target.incoming(2, DEADLINE).expect("the auto-answer INVITE");
     added.answer();
     client.sees("Established 1006 connected");
-    client.ok(
-        "ClearConnection",
-        &connection("connectionToBeCleared", &call, "1003"),
-    );
+    client.ok("ClearConnection", &connection("connectionToBeCleared", &call, "1003"));
     client.sees("ConnectionCleared 1003 null");
     hears(&added, far.tone_hz());
     added.hang_up();
@@ -140,10 +99,9 @@ fn transfers(client: &mut Client, phones: &[Phone; 2]) {
         let call = make_call(client, "1004");
         let far = phones[1].calls().pop().expect("a call");
         let (service, body) = match way {
-            "blind" => (
-                "SingleStepTransferCall",
-                connection("activeCall", &call, "1003") + &tag("transferredTo", "1005"),
-            ),
+            "blind" => {
+                ("SingleStepTransferCall", connection("activeCall", &call, "1003") + &tag("transferredTo", "1005"))
+            }
             "consult" => ("TransferCall", consult(client, &call)),
             _ => {
                 client.ok("HoldCall", &connection("callToBeHeld", &call, "1003"));
@@ -153,10 +111,7 @@ fn transfers(client: &mut Client, phones: &[Phone; 2]) {
         };
         client.ok(service, &body);
         let event = client.sees("Transfered 1003 null");
-        assert_eq!(
-            text(&event, "transferredToDevice"),
-            tag("deviceIdentifier", "1005")
-        );
+        assert_eq!(text(&event, "transferredToDevice"), tag("deviceIdentifier", "1005"));
         assert_eq!(event.contains("<secondaryOldCall>"), way != "blind");
         hears(&far, 880);
         client.ok("ClearCall", &tag("callToBeCleared", &tag("callID", &call)));
@@ -164,17 +119,12 @@ fn transfers(client: &mut Client, phones: &[Phone; 2]) {
     }
     phones[1].set_policy(Policy::Refuse(486));
     client.ok("MakeCall", &dial("1003", "1004"));
-    client.sees(
-        "ServiceInitiated 1003 initiated, Originated 1003 connected, Delivered 1004 connected",
-    );
+    client.sees("ServiceInitiated 1003 initiated, Originated 1003 connected, Delivered 1004 connected");
     let failed = client.sees("Failed 1004 connected");
     assert_eq!(text(&failed, "cause"), "busy");
     client.sees("ConnectionCleared 1004 connected");
     // The caller is still hearing the busy announcement.
-    client.ok(
-        "ClearCall",
-        &tag("callToBeCleared", &tag("callID", text(&failed, "callID"))),
-    );
+    client.ok("ClearCall", &tag("callToBeCleared", &tag("callID", text(&failed, "callID"))));
     client.sees("ConnectionCleared 1003 null");
 }
 
@@ -185,22 +135,11 @@ fn sessions_agents_and_access() {
     let host = cluster.service(0).ip();
     let desk = phone(&cluster, 1);
     desk.set_policy(Policy::Ring);
-    let mut agent = Client::monitoring(
-        host,
-        &token(&cluster, json!({"role": "agent", "agent": "ann"})),
-        "1001",
-    );
-    let mut reader = Client::monitoring(
-        host,
-        &token(&cluster, json!({"role": "reader"})),
-        "queue:acme",
-    );
+    let mut agent = Client::monitoring(host, &token(&cluster, json!({"role": "agent", "agent": "ann"})), "1001");
+    let mut reader = Client::monitoring(host, &token(&cluster, json!({"role": "reader"})), "queue:acme");
     let state = |state| tag("device", "1001") + &tag("requestedAgentState", state);
     agent.ok("SetAgentState", &state("loggedOn"));
-    agent.ok(
-        "SetAgentState",
-        &(state("notReady") + &tag("reasonCode", "午休 &lt;x&gt;")),
-    );
+    agent.ok("SetAgentState", &(state("notReady") + &tag("reasonCode", "午休 &lt;x&gt;")));
     reports_reason(&mut agent);
     for client in [&mut agent, &mut reader] {
         client.sees("AgentLoggedOn 1001, AgentReady 1001, AgentNotReady 1001");
@@ -211,39 +150,21 @@ fn sessions_agents_and_access() {
     assert!(queued.contains("*5678<") && !queued.contains("12345678"));
     let call = text(&queued, "callID");
     agent.ok("SetAgentState", &state("ready"));
-    assert!(
-        agent
-            .sees("Delivered 1001 alerting, AgentBusy 1001")
-            .contains(">+493012345678<")
-    );
+    assert!(agent.sees("Delivered 1001 alerting, AgentBusy 1001").contains(">+493012345678<"));
     let answer = connection("callToBeAnswered", call, "1001");
     others_cannot_answer(&cluster, host, &mut reader, &answer);
     agent.fails("MonitorStart", &monitor("1002"), "invalidDeviceID");
     desk.incoming(0, DEADLINE).expect("the offer");
     agent.ok("AnswerCall", &answer);
     let again = desk.incoming(1, DEADLINE).expect("the auto-answer INVITE");
-    assert!(
-        again
-            .peer_message()
-            .header("Call-Info")
-            .is_some_and(|info| info.contains("answer-after=0"))
-    );
+    assert!(again.peer_message().header("Call-Info").is_some_and(|info| info.contains("answer-after=0")));
     again.answer();
     agent.sees("Established 1001 connected");
-    reader.sees(
-        "Delivered 1001 queued, AgentBusy 1001, Established 1001 queued, Diverted queue:acme null",
-    );
+    reader.sees("Delivered 1001 queued, AgentBusy 1001, Established 1001 queued, Diverted queue:acme null");
     let snapshot = reader.ok("SnapshotCall", &connection("snapshotObject", call, "1001"));
     assert_eq!(snapshot.matches(">connected<").count(), 2);
-    agent.fails(
-        "ClearConnection",
-        &connection("connectionToBeCleared", call, "+493012345678"),
-        "invalidObjectState",
-    );
-    agent.ok(
-        "ClearConnection",
-        &connection("connectionToBeCleared", call, "1001"),
-    );
+    agent.fails("ClearConnection", &connection("connectionToBeCleared", call, "+493012345678"), "invalidObjectState");
+    agent.ok("ClearConnection", &connection("connectionToBeCleared", call, "1001"));
     agent.sees("ConnectionCleared 1001 null, AgentWorkingAfterCall 1001");
     assert!(outside.ended(DEADLINE).is_some());
     agent.ok("SetAgentState", &state("loggedOff"));
@@ -257,21 +178,9 @@ fn reports_reason(agent: &mut Client) {
 }
 
 fn others_cannot_answer(cluster: &Cluster, host: IpAddr, reader: &mut Client, answer: &str) {
-    let mut zeta = Client::monitoring(
-        host,
-        &token(cluster, json!({"role": "supervisor", "client": "zeta"})),
-        "1002",
-    );
-    let mut acme = Client::monitoring(
-        host,
-        &token(cluster, json!({"role": "supervisor", "client": "acme"})),
-        "1001",
-    );
-    reader.fails(
-        "MakeCall",
-        &dial("1001", "1002"),
-        "privilegeViolationSpecifiedDevice",
-    );
+    let mut zeta = Client::monitoring(host, &token(cluster, json!({"role": "supervisor", "client": "zeta"})), "1002");
+    let mut acme = Client::monitoring(host, &token(cluster, json!({"role": "supervisor", "client": "acme"})), "1001");
+    reader.fails("MakeCall", &dial("1001", "1002"), "privilegeViolationSpecifiedDevice");
     acme.fails("AnswerCall", answer, "privilegeViolationSpecifiedDevice");
     zeta.fails("AnswerCall", answer, "invalidCallID");
     zeta.fails("MonitorStart", &monitor("1001"), "invalidDeviceID");
@@ -282,98 +191,36 @@ fn sessions(cluster: &Cluster) {
     let host = cluster.service(0).ip();
     let mut client = Client::connect(host, Some(&cluster.dir().join("n1/data/ca.pem")));
     client.fails("MonitorStart", &monitor("1001"), "securityViolation");
-    client.fails(
-        "StartApplicationSession",
-        &login("wrong"),
-        "invalidApplicationInfo",
-    );
+    client.fails("StartApplicationSession", &login("wrong"), "invalidApplicationInfo");
     let valid = login(cluster.token());
-    client.fails(
-        "StartApplicationSession",
-        &valid.replace("/ed3", "/ed1"),
-        "requestedProtocolVersionNotSupported",
-    );
-    let session = tag(
-        "sessionID",
-        text(&client.ok("StartApplicationSession", &valid), "sessionID"),
-    );
-    for invalid in [
-        "",
-        "<a>",
-        "<a></b>",
-        "<a/><a/>",
-        "<a>&x;</a>",
-        "<!DOCTYPE a><a/>",
-        &"<a>".repeat(20_000),
-    ] {
+    client.fails("StartApplicationSession", &valid.replace("/ed3", "/ed1"), "requestedProtocolVersionNotSupported");
+    let session = tag("sessionID", text(&client.ok("StartApplicationSession", &valid), "sessionID"));
+    for invalid in ["", "<a>", "<a></b>", "<a/><a/>", "<a>&x;</a>", "<!DOCTYPE a><a/>", &"<a>".repeat(20_000)] {
         assert_eq!(text(&client.send(invalid), "operation"), "generic");
     }
     client.fails("ParkCall", "", "serviceNotSupported");
-    client.fails(
-        "MakeCall",
-        &tag("callingDevice", "1003"),
-        "invalidParameterValue",
-    );
-    assert!(
-        client
-            .ok("GetCSTAFeatures", "")
-            .contains("<singleStepTransfer>")
-    );
+    client.fails("MakeCall", &tag("callingDevice", "1003"), "invalidParameterValue");
+    assert!(client.ok("GetCSTAFeatures", "").contains("<singleStepTransfer>"));
     filters_and_expiry(&mut client, session);
 
     let mut unframed = Client::connect(host, None);
-    unframed
-        .stream
-        .write_all(b"<MakeCall/>")
-        .expect("connected");
+    unframed.stream.write_all(b"<MakeCall/>").expect("connected");
     assert_eq!(unframed.stream.read(&mut [0]).ok(), Some(0));
 }
 
 fn filters_and_expiry(client: &mut Client, session: String) {
-    let filtered = monitor("1002")
-        + &tag(
-            "requestedMonitorFilter",
-            &tag("logicalDeviceFeature", &tag("agentLoggedOn", "true")),
-        );
+    let filtered =
+        monitor("1002") + &tag("requestedMonitorFilter", &tag("logicalDeviceFeature", &tag("agentLoggedOn", "true")));
     client.ok("MonitorStart", &filtered);
-    client.ok(
-        "MonitorStart",
-        &(filtered + &tag("extensions", &tag("invertFilter", "true"))),
-    );
-    client.ok(
-        "SetAgentState",
-        &(tag("device", "1002") + &tag("requestedAgentState", "loggedOn")),
-    );
-    assert_eq!(
-        text(&client.sees("AgentLoggedOn 1002"), "monitorCrossRefID"),
-        "2"
-    );
-    assert_eq!(
-        text(&client.sees("AgentNotReady 1002"), "monitorCrossRefID"),
-        "1"
-    );
+    client.ok("MonitorStart", &(filtered + &tag("extensions", &tag("invertFilter", "true"))));
+    client.ok("SetAgentState", &(tag("device", "1002") + &tag("requestedAgentState", "loggedOn")));
+    assert_eq!(text(&client.sees("AgentLoggedOn 1002"), "monitorCrossRefID"), "2");
+    assert_eq!(text(&client.sees("AgentNotReady 1002"), "monitorCrossRefID"), "1");
     client.ok("MonitorStop", &tag("monitorCrossRefID", "1"));
-    client.fails(
-        "MonitorStop",
-        &tag("monitorCrossRefID", "1"),
-        "invalidMonitorCrossRefID",
-    );
-    client.fails(
-        "StopApplicationSession",
-        &tag("sessionID", "other"),
-        "invalidSessionID",
-    );
-    client.ok(
-        "ResetApplicationSessionTimer",
-        &(session + &tag("requestedSessionDuration", "1")),
-    );
-    assert_eq!(
-        text(
-            &client.sees("ApplicationSessionTerminated"),
-            "definedTermReason"
-        ),
-        "sessionTimerExpired"
-    );
+    client.fails("MonitorStop", &tag("monitorCrossRefID", "1"), "invalidMonitorCrossRefID");
+    client.fails("StopApplicationSession", &tag("sessionID", "other"), "invalidSessionID");
+    client.ok("ResetApplicationSessionTimer", &(session + &tag("requestedSessionDuration", "1")));
+    assert_eq!(text(&client.sees("ApplicationSessionTerminated"), "definedTermReason"), "sessionTimerExpired");
 }
 
 #[test]
@@ -389,27 +236,16 @@ fn a_consult_keeps_its_ids_across_failover() {
     hears(&phones[0].calls()[0], phones[2].tone_hz());
     let victim = cluster.holder(cluster.service(0));
     cluster.kill(victim);
-    eventually(DEADLINE, "the address moves", || {
-        (cluster.holder(cluster.service(0)) != victim).then_some(())
-    });
+    eventually(DEADLINE, "the address moves", || (cluster.holder(cluster.service(0)) != victim).then_some(()));
     let _ = client.stream.read_to_end(&mut Vec::new());
 
     let mut client = Client::monitoring(host, cluster.token(), "1004");
-    assert_eq!(
-        client.ok("SnapshotDevice", &tag("snapshotObject", "1003")),
-        before
-    );
+    assert_eq!(client.ok("SnapshotDevice", &tag("snapshotObject", "1003")), before);
     client.ok("TransferCall", &both);
     client.sees("Transfered 1003 connected");
     hears(&phones[1].calls()[0], phones[2].tone_hz());
     phones[2].calls()[0].hang_up();
-    assert_eq!(
-        text(
-            &client.sees("ConnectionCleared 1005 connected, ConnectionCleared 1004 null"),
-            "callID"
-        ),
-        call
-    );
+    assert_eq!(text(&client.sees("ConnectionCleared 1005 connected, ConnectionCleared 1004 null"), "callID"), call);
 }
 
 /// An auto-answering phone at extension 100`number`.
@@ -422,18 +258,12 @@ fn phone(cluster: &Cluster, number: u8) -> Phone {
         260 + 90 * u32::from(number),
     );
     assert_eq!(phone.register(cluster.service(0), 600), Some(200));
-    phone.set_policy(Policy::Answer {
-        after: Duration::ZERO,
-        talk: None,
-    });
+    phone.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     phone
 }
 
 fn token(cluster: &Cluster, spec: Value) -> String {
-    let created = cluster
-        .any_api()
-        .post("/v1/tokens", &spec)
-        .expect("a response");
+    let created = cluster.any_api().post("/v1/tokens", &spec).expect("a response");
     let token = created.json["token"].as_str().expect(&created.text);
     token.to_owned()
 }
@@ -444,18 +274,10 @@ fn dial(from: &str, to: &str) -> String {
 
 /// Connects 1003 with `to`, and returns the call ID.
 fn make_call(client: &mut Client, to: &str) -> String {
-    let data = tag(
-        "variable",
-        &(tag("name", "ticket") + &tag("value", "&lt;/value&gt; &amp; 李")),
-    );
-    let response = client.ok(
-        "MakeCall",
-        &(dial("1003", to) + &tag("extensions", &tag("callData", &data))),
-    );
+    let data = tag("variable", &(tag("name", "ticket") + &tag("value", "&lt;/value&gt; &amp; 李")));
+    let response = client.ok("MakeCall", &(dial("1003", to) + &tag("extensions", &tag("callData", &data))));
     client.sees("ServiceInitiated 1003 initiated, Originated 1003 connected");
-    let events = client.sees(&format!(
-        "Delivered {to} connected, Established {to} connected"
-    ));
+    let events = client.sees(&format!("Delivered {to} connected, Established {to} connected"));
     assert!(events.contains(&data), "{events}");
     assert_eq!(text(&events, "callID"), text(&response, "callID"));
     text(&response, "callID").to_owned()
@@ -463,13 +285,10 @@ fn make_call(client: &mut Client, to: &str) -> String {
 
 /// Lets 1003 consult 1005, and returns the parameters that name both calls.
 fn consult(client: &mut Client, call: &str) -> String {
-    let response = client.ok(
-        "ConsultationCall",
-        &(connection("existingCall", call, "1003") + &tag("consultedDevice", "1005")),
-    );
+    let response =
+        client.ok("ConsultationCall", &(connection("existingCall", call, "1003") + &tag("consultedDevice", "1005")));
     client.sees("Held 1003 hold");
-    let events = client
-        .sees("Originated 1003 connected, Delivered 1005 connected, Established 1005 connected");
+    let events = client.sees("Originated 1003 connected, Delivered 1005 connected, Established 1005 connected");
     assert_eq!(text(&events, "callID"), text(&response, "callID"));
     pair(call, text(&response, "callID"))
 }
@@ -479,7 +298,5 @@ fn pair(held: &str, active: &str) -> String {
 }
 
 fn hears(call: &Call, hz: u32) {
-    eventually(DEADLINE, "the audio arrives", || {
-        call.audio().hears(hz).then_some(())
-    });
+    eventually(DEADLINE, "the audio arrives", || call.audio().hears(hz).then_some(()));
 }

@@ -39,18 +39,12 @@ struct FarSide {
 fn far_side(address: &str, answers: bool) -> Arc<Mutex<FarSide>> {
     let address: SocketAddr = address.parse().expect("an address");
     let socket = UdpSocket::bind(address).expect("a free port");
-    socket
-        .set_read_timeout(Some(Duration::from_millis(20)))
-        .expect("a timeout");
-    let shared = Arc::new(Mutex::new(FarSide {
-        answers,
-        ..FarSide::default()
-    }));
+    socket.set_read_timeout(Some(Duration::from_millis(20))).expect("a timeout");
+    let shared = Arc::new(Mutex::new(FarSide { answers, ..FarSide::default() }));
     let weak = Arc::downgrade(&shared);
     std::thread::spawn(move || {
         let respond = |request: &Message, status: u16, to: SocketAddr| {
-            let mut response =
-                answer(request, status).with("Contact", format!("<sip:far@{address}>"));
+            let mut response = answer(request, status).with("Contact", format!("<sip:far@{address}>"));
             if status == 200 && !request.body.is_empty() {
                 response = response.with_sdp(description(address.ip(), 40_000, "sendrecv", 1));
             }
@@ -82,16 +76,10 @@ fn far_side(address: &str, answers: bool) -> Arc<Mutex<FarSide>> {
                             .get(&request.call_id())
                             .is_some_and(|(first, ..)| first.branch() == request.branch()) => {}
                     Some("INVITE") => {
-                        side.calls
-                            .entry(request.user("To"))
-                            .or_default()
-                            .insert((request.call_id(), request.branch()));
+                        side.calls.entry(request.user("To")).or_default().insert((request.call_id(), request.branch()));
                         respond(&request, 180, from);
                         // As after a reliable 183 to the former owner, the 200 of a continued leg has no SDP.
-                        if ringing
-                            .get(&request.call_id())
-                            .is_some_and(|(first, _)| first.body != request.body)
-                        {
+                        if ringing.get(&request.call_id()).is_some_and(|(first, _)| first.body != request.body) {
                             request.body.clear();
                         }
                         ringing.insert(request.call_id(), (request, from));
@@ -122,51 +110,32 @@ fn far_side(address: &str, answers: bool) -> Arc<Mutex<FarSide>> {
 
 /// Tries the nodes in turn. Returns the call, and how long the retries took if there were any.
 fn dial(nodes: &[Api], first: usize, customer: usize) -> (String, Option<Duration>) {
-    let (extension, to) = (
-        (1000 + customer % BURST).to_string(),
-        format!("9030555{customer:04}"),
-    );
+    let (extension, to) = ((1000 + customer % BURST).to_string(), format!("9030555{customer:04}"));
     let body = json!({"id": "click", "type": "call_dial", "extension": extension, "to": to,
         "customer_first": customer.is_multiple_of(5)});
     let (mut nodes, mut failed_at) = (nodes.iter().cycle().skip(first), None);
     let response = eventually(DEADLINE, "a node responds", || {
-        let response = nodes
-            .next()?
-            .post_with_key("/v1/commands", &to, &body)
-            .ok()
-            .filter(|one| one.status < 500);
+        let response = nodes.next()?.post_with_key("/v1/commands", &to, &body).ok().filter(|one| one.status < 500);
         if response.is_none() {
             failed_at.get_or_insert_with(Instant::now);
         }
         response
     });
-    let call = response.json["call"]
-        .as_str()
-        .unwrap_or_else(|| panic!("{}", response.text));
+    let call = response.json["call"].as_str().unwrap_or_else(|| panic!("{}", response.text));
     (call.to_owned(), failed_at.as_ref().map(Instant::elapsed))
 }
 
 fn start_cluster() -> Cluster {
-    Cluster::start_with("dials.toml", |folder| {
-        std::fs::write(folder.join("dials.toml"), SITE).expect("writable")
-    })
+    Cluster::start_with("dials.toml", |folder| std::fs::write(folder.join("dials.toml"), SITE).expect("writable"))
 }
 
 fn await_acks(cluster: &Cluster, carrier: &Mutex<FarSide>, count: usize) {
-    let acked = within_time(DEADLINE, || {
-        (carrier.lock().ok()?.acked.len() >= count).then_some(())
-    });
+    let acked = within_time(DEADLINE, || (carrier.lock().ok()?.acked.len() >= count).then_some(()));
     assert!(
         acked.is_some(),
         "a customer is not connected; calls: {}; CDRs: {}",
         json!(cluster.any_api().list("/v1/calls")),
-        json!(
-            cluster
-                .any_api()
-                .cdrs()
-                .unwrap_or_default()
-                .get(count - BURST..)
-        )
+        json!(cluster.any_api().cdrs().unwrap_or_default().get(count - BURST..))
     );
 }
 
@@ -175,10 +144,7 @@ fn await_acks(cluster: &Cluster, carrier: &Mutex<FarSide>, count: usize) {
 #[ignore = "make test-long PART=failover"]
 fn a_thousand_retried_dials_ring_once_each() {
     let mut cluster = start_cluster();
-    let (_agents, carrier) = (
-        far_side("127.0.0.60:5080", true),
-        far_side("127.0.0.50:5070", false),
-    );
+    let (_agents, carrier) = (far_side("127.0.0.60:5080", true), far_side("127.0.0.50:5070", false));
     let mut retries = Vec::new();
     for round in 0..ROUNDS {
         let (nodes, victim) = (cluster.apis(), round % 3);
@@ -189,9 +155,7 @@ fn a_thousand_retried_dials_ring_once_each() {
             std::thread::spawn(move || {
                 // Staggered, so that the kill finds requests in every phase.
                 std::thread::sleep(Duration::from_millis((slot * (round % 4)) as u64));
-                sender
-                    .send((customer, dial(&nodes, victim, customer)))
-                    .expect("the test waits");
+                sender.send((customer, dial(&nodes, victim, customer))).expect("the test waits");
             });
         }
         drop(sender);
@@ -209,32 +173,19 @@ fn a_thousand_retried_dials_ring_once_each() {
             retries.extend(retry);
             assert_eq!(dial(&nodes, victim + 2, customer).0, call);
             survivor
-                .post(
-                    "/v1/commands",
-                    &json!({"id": "end", "type": "call_hangup", "call": call}),
-                )
+                .post("/v1/commands", &json!({"id": "end", "type": "call_hangup", "call": call}))
                 .expect("a response");
         }
-        eventually(DEADLINE, "no other call exists", || {
-            survivor.list("/v1/calls").filter(Vec::is_empty)
-        });
+        eventually(DEADLINE, "no other call exists", || survivor.list("/v1/calls").filter(Vec::is_empty));
         cluster.restart(victim as u64 + 1);
     }
     let carrier = carrier.lock().expect("no panic");
-    let twice: Vec<_> = carrier
-        .calls
-        .iter()
-        .filter(|(_, calls)| calls.len() > 1)
-        .collect();
+    let twice: Vec<_> = carrier.calls.iter().filter(|(_, calls)| calls.len() > 1).collect();
     assert!(twice.is_empty(), "{twice:?}");
     assert_eq!(carrier.calls.len(), ROUNDS * BURST);
     let continued = carrier.reinvited.len();
     assert!(continued >= ROUNDS, "only {continued} legs were continued");
-    assert!(
-        retries.len() >= ROUNDS,
-        "only {} requests were retried",
-        retries.len()
-    );
+    assert!(retries.len() >= ROUNDS, "only {} requests were retried", retries.len());
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
     retries.sort();
     println!(
@@ -260,21 +211,17 @@ fn baresip(host: u8, port: u16, user: &str, tone_hz: u32, answers: bool) -> Bare
 
 /// Kills the owner of the only call, and restarts it once the call has moved.
 fn fail_over(cluster: &mut Cluster) {
-    let owner =
-        |cluster: &Cluster| node_number(&cluster.any_api().list("/v1/calls")?.first()?["node"]);
+    let owner = |cluster: &Cluster| node_number(&cluster.any_api().list("/v1/calls")?.first()?["node"]);
     let victim = eventually(DEADLINE, "the call has an owner", || owner(cluster));
     cluster.kill(victim);
-    eventually(DEADLINE, "the call moves", || {
-        owner(cluster).filter(|node| *node != victim)
-    });
+    eventually(DEADLINE, "the call moves", || owner(cluster).filter(|node| *node != victim));
     cluster.restart(victim);
 }
 
 fn hear_each_other(agent: &Baresip, customer: &Baresip) {
     let before = (agent.tenths_of(620), customer.tenths_of(440));
     eventually(DEADLINE, "audio flows both ways", || {
-        (agent.tenths_of(620) >= before.0 + 10 && customer.tenths_of(440) >= before.1 + 10)
-            .then_some(())
+        (agent.tenths_of(620) >= before.0 + 10 && customer.tenths_of(440) >= before.1 + 10).then_some(())
     });
 }
 
@@ -287,15 +234,8 @@ fn baresip_rings_once_across_two_failovers() {
         let mut customer = baresip(50, 5070, "0305550000", 620, false);
         let dial = json!({"id": "click", "type": "call_dial", "extension": "1000", "to": "90305550000",
             "customer_first": customer_first});
-        let placed = cluster
-            .any_api()
-            .post("/v1/commands", &dial)
-            .expect("a response");
-        assert!(
-            customer.wait_for("CALL_INCOMING", DEADLINE),
-            "{}",
-            placed.text
-        );
+        let placed = cluster.any_api().post("/v1/commands", &dial).expect("a response");
+        assert!(customer.wait_for("CALL_INCOMING", DEADLINE), "{}", placed.text);
         fail_over(&mut cluster);
         fail_over(&mut cluster);
         if answers {
@@ -308,14 +248,9 @@ fn baresip_rings_once_across_two_failovers() {
         let count = |kind: &str| events.iter().filter(|event| *event == kind).count();
         assert_eq!((count("CALL_INCOMING"), count("CALL_CLOSED")), (1, 0));
         let hangup = json!({"id": "end", "type": "call_hangup", "call": placed.json["call"]});
-        cluster
-            .any_api()
-            .post("/v1/commands", &hangup)
-            .expect("a response");
+        cluster.any_api().post("/v1/commands", &hangup).expect("a response");
         assert!(customer.wait_for("CALL_CLOSED", DEADLINE));
-        eventually(DEADLINE, "the call ends", || {
-            cluster.any_api().list("/v1/calls").filter(Vec::is_empty)
-        });
+        eventually(DEADLINE, "the call ends", || cluster.any_api().list("/v1/calls").filter(Vec::is_empty));
     }
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

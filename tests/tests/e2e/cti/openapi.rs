@@ -38,12 +38,7 @@ fn command(tools: &str, cluster: &Cluster, program: &str, script: &str) -> Comma
 }
 
 fn example(page: &str, heading: &str, language: &str) -> String {
-    manual::blocks(
-        &manual::page(&format!("integrators/{page}")),
-        heading,
-        language,
-    )
-    .concat()
+    manual::blocks(&manual::page(&format!("integrators/{page}")), heading, language).concat()
 }
 
 #[test]
@@ -55,53 +50,27 @@ fn generated_client_dials_transfers_and_pops() {
     let generate = format!("set -e\n{generate}openapi-spec-validator openapi.json");
     succeed(&mut command(&tools, &cluster, "sh", &generate));
 
-    let phones =
-        [("1001", 380), ("1003", 440), ("1004", 620), ("1005", 800)].map(|(user, tone)| {
-            let phone = Phone::new(
-                Ipv4Addr::LOCALHOST.into(),
-                user,
-                &cluster.password(user),
-                tone,
-            );
-            phone.set_policy(Policy::Answer {
-                after: Duration::ZERO,
-                talk: None,
-            });
-            assert_eq!(phone.register(cluster.service(0), 600), Some(200));
-            phone
-        });
+    let phones = [("1001", 380), ("1003", 440), ("1004", 620), ("1005", 800)].map(|(user, tone)| {
+        let phone = Phone::new(Ipv4Addr::LOCALHOST.into(), user, &cluster.password(user), tone);
+        phone.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
+        assert_eq!(phone.register(cluster.service(0), 600), Some(200));
+        phone
+    });
     let dial = example("call-control.md", "Click-to-dial", "python");
-    assert_eq!(
-        succeed(&mut command(&tools, &cluster, "python", &dial)),
-        "done"
-    );
+    assert_eq!(succeed(&mut command(&tools, &cluster, "python", &dial)), "done");
     let transferred = phones[3].incoming(0, DEADLINE).expect("the target rings");
     hears(&transferred, phones[1].tone_hz(), "the transferred caller");
 
     succeed(cluster.client().args(["agent", "sign-in", "a1"]));
-    assert!(
-        phones[2]
-            .call(cluster.service(0), "4008")
-            .answered(DEADLINE)
-    );
+    assert!(phones[2].call(cluster.service(0), "4008").answered(DEADLINE));
     let pop = example("events.md", "Screen pop", "python")
         .replace("flush=True)", "flush=True); ring.agent == 'a1' and exit()");
     let popped = succeed(command(&tools, &cluster, "python", &pop).env("CURSOR", "0"));
-    assert!(
-        popped.contains("1004 1003 None") && popped.ends_with("1001 1004 None"),
-        "{popped}"
-    );
+    assert!(popped.contains("1004 1003 None") && popped.ends_with("1001 1004 None"), "{popped}");
 
-    let rejected = cluster
-        .api(1)
-        .get("/v1/cdrs?limit=many")
-        .expect("a response");
+    let rejected = cluster.api(1).get("/v1/cdrs?limit=many").expect("a response");
     assert_eq!(rejected.status, 400);
-    assert!(
-        rejected.json["error"]["code"].is_string(),
-        "{}",
-        rejected.text
-    );
+    assert!(rejected.json["error"]["code"].is_string(), "{}", rejected.text);
 }
 
 #[test]
@@ -110,10 +79,7 @@ fn certificate_passes_strict_verification() {
     let Some(mut machine) = Lone::make() else {
         return;
     };
-    let (code, _, err) = machine.run(
-        "strowgerd",
-        &["init", "--config", &machine.path("node.toml")],
-    );
+    let (code, _, err) = machine.run("strowgerd", &["init", "--config", &machine.path("node.toml")]);
     assert_eq!(code, 0, "{err}");
     let _daemon = machine.start_with(&[]);
     // The flag is the default from Python 3.13.

@@ -211,9 +211,7 @@ fn an_office_calls_and_is_called_on_its_first_day() {
     println!("phones and browsers find the ports for encrypted signalling");
     for port in [5_061, 5_443] {
         let at = SocketAddr::new(cluster.service(1).ip(), port);
-        eventually(DEADLINE, "the port is served", || {
-            TcpStream::connect(at).ok()
-        });
+        eventually(DEADLINE, "the port is served", || TcpStream::connect(at).ok());
     }
 
     println!("a phone whose server is `localhost` registers, calls and is called");
@@ -275,12 +273,7 @@ fn calls_out_are_bounded(cluster: &Cluster, phone: &Phone, carrier: &Phone) -> V
 
 /// A fixed device takes the other channels. Then its youngest call makes room for an emergency
 /// call.
-fn emergency_call_takes_a_channel(
-    cluster: &Cluster,
-    phone: &Phone,
-    carrier: &Phone,
-    talking: &[Call],
-) {
+fn emergency_call_takes_a_channel(cluster: &Cluster, phone: &Phone, carrier: &Phone, talking: &[Call]) {
     println!("a fixed device has more than four calls outside; then the trunk is full");
     let device = Phone::at((at(60), 5_080).into(), "2001", "", 800);
     let lines = talks(cluster, &device, carrier, 5);
@@ -298,9 +291,8 @@ fn emergency_call_takes_a_channel(
     let oldest = talking.first().expect("there are four");
     oldest.audio().forget();
     hears(oldest, CARRIER_HZ, "the oldest call goes on");
-    let record = eventually(DEADLINE, "the call that made room has its record", || {
-        row_of(cluster.api(2).cdrs()?, youngest)
-    });
+    let record =
+        eventually(DEADLINE, "the call that made room has its record", || row_of(cluster.api(2).cdrs()?, youngest));
     assert_eq!(record["q850"], 8, "preemption: {record:#}");
     left().for_each(Call::hang_up);
     quiet(cluster);
@@ -441,11 +433,7 @@ fn false_numbers_have_no_place_or_priority(cluster: &Cluster, callers: &Callers)
 
 /// The customer is offered to agent a2, everybody else to a1, who has been free for longer. Then
 /// both agents talk, with a caller of each queue, and hold. Returns these calls.
-fn own_agent_is_for_the_customer(
-    cluster: &Cluster,
-    callers: &Callers,
-    [first, second]: &[Phone; 2],
-) -> [Call; 2] {
+fn own_agent_is_for_the_customer(cluster: &Cluster, callers: &Callers, [first, second]: &[Phone; 2]) -> [Call; 2] {
     println!("the customer's own agent is rung for the true number only");
     let call = waits(cluster, &callers.customer, "4008");
     let offer = second.incoming(0, DEADLINE).expect("a2 is the own agent");

@@ -26,19 +26,12 @@ fn new_agent_handles_a_call_across_a_node_failure() {
     browser::axe_source();
     let mut cluster = Cluster::start("working-day.toml");
     let mut supervisor = set_up(&cluster, &chromium);
-    let toms_phone = Phone::new(
-        [127, 0, 0, 67].into(),
-        "1001",
-        &cluster.password("1001"),
-        440,
-    );
+    let toms_phone = Phone::new([127, 0, 0, 67].into(), "1001", &cluster.password("1001"), 440);
     toms_phone.set_policy(Policy::Ring);
     assert_eq!(toms_phone.register(cluster.service(1), 600), Some(200));
     // Node 1 gets both the call and the new agent's page.
     let mut addresses = cluster.sip().iter().copied();
-    let address = addresses
-        .find(|address| cluster.holder(*address) == 1)
-        .expect("node 1 has an address");
+    let address = addresses.find(|address| cluster.holder(*address) == 1).expect("node 1 has an address");
 
     let invitation = hire(&cluster);
     let mut page = first_login(&cluster, &chromium, &invitation);
@@ -76,9 +69,7 @@ fn new_agent_handles_a_call_across_a_node_failure() {
     });
     call.hang_up();
 
-    let cdr = eventually(DEADLINE, "the CDR", || {
-        list(&cluster, "cdr").get(0).cloned()
-    });
+    let cdr = eventually(DEADLINE, "the CDR", || list(&cluster, "cdr").get(0).cloned());
     assert_eq!(cdr["call_data"]["account"], "4711");
     assert_eq!(cdr["outcomes"][0]["agent"], "li");
     page.click("#tab-history");
@@ -86,10 +77,7 @@ fn new_agent_handles_a_call_across_a_node_failure() {
     page.assert_accessible("history");
     log_out(&mut page);
     let agents = list(&cluster, "agent");
-    assert_eq!(
-        [&agents[0]["id"], &agents[0]["state"]],
-        ["li", "signed_out"]
-    );
+    assert_eq!([&agents[0]["id"], &agents[0]["state"]], ["li", "signed_out"]);
     check_report(&cluster, &mut supervisor);
 }
 
@@ -101,21 +89,13 @@ fn set_up(cluster: &Cluster, chromium: &Path) -> Browser {
         out
     };
     let customers = cluster.dir().join("customers.csv");
-    std::fs::write(
-        &customers,
-        "id,name,number\n4711,Anna Meyer,+493023125100\n",
-    )
-    .expect("written");
+    std::fs::write(&customers, "id,name,number\n4711,Anna Meyer,+493023125100\n").expect("written");
     admin(&format!("customer import {}", customers.display()));
     let mut page = Browser::start(chromium, LAPTOP);
     let node = cluster.api(2).base().to_owned();
     for (user, role) in [("tom", "--agent tom"), ("sue", "--role supervisor")] {
         accept(&mut page, &node, &admin(&format!("user add {user} {role}")));
-        let mut terminal = Terminal::start(
-            &cli(cluster, user, &format!("login {node} --user {user}")),
-            24,
-            80,
-        );
+        let mut terminal = Terminal::start(&cli(cluster, user, &format!("login {node} --user {user}")), 24, 80);
         press(&mut terminal, "", "Password");
         terminal.send(&format!("{PASSWORD}\r"));
         assert_eq!(terminal.ended(DEADLINE), Some(0), "{}", terminal.text());
@@ -172,11 +152,7 @@ fn answer_with_ivr_data(page: &mut Browser, call: &Call) {
     page.press("Enter");
     page.shows_in(DEADLINE, "#notice", "1999: no matching extension");
     page.assert_accessible("failed-transfer");
-    assert_eq!(
-        page.run("document.documentElement.scrollHeight"),
-        LAPTOP.1,
-        "the bar cannot scroll away"
-    );
+    assert_eq!(page.run("document.documentElement.scrollHeight"), LAPTOP.1, "the bar cannot scroll away");
 }
 
 fn wrap_up(page: &mut Browser) {
@@ -194,11 +170,7 @@ fn check_report(cluster: &Cluster, page: &mut Browser) {
     // Two days, because the test may run across midnight.
     page.open(&format!("{}/reports?period=2d", cluster.api(2).base()));
     for counted in ["answered", "transfers"] {
-        page.shows_in(
-            DEADLINE,
-            &format!("a[href*='counted={counted}'][href*='agent=li']"),
-            "1",
-        );
+        page.shows_in(DEADLINE, &format!("a[href*='counted={counted}'][href*='agent=li']"), "1");
     }
     page.shows(DEADLINE, "Li Na");
     page.assert_accessible("report");
@@ -233,19 +205,14 @@ fn await_path(page: &mut Browser, paths: &[&str]) {
 
 fn hears_audio(page: &mut Browser) {
     eventually(DEADLINE, "the softphone receives audio", || {
-        page.run("document.getElementById('heard').value")
-            .as_f64()
-            .filter(|level| *level > 0.02)
+        page.run("document.getElementById('heard').value").as_f64().filter(|level| *level > 0.02)
     });
 }
 
 /// The CLI with only this user's stored login.
 fn cli(cluster: &Cluster, user: &str, line: &str) -> Command {
     let mut command = programs::strowger();
-    command
-        .env("XDG_CONFIG_HOME", cluster.dir().join(user))
-        .env("LC_ALL", "C.UTF-8")
-        .args(line.split(' '));
+    command.env("XDG_CONFIG_HOME", cluster.dir().join(user)).env("LC_ALL", "C.UTF-8").args(line.split(' '));
     command
 }
 

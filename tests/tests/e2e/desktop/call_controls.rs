@@ -20,28 +20,17 @@ fn screen_pop_secure_dtmf_and_conference() {
     browser::axe_source();
     let cluster = Cluster::start("call-controls.toml");
     let crm = browser::serve_page("127.0.0.1:8099", "<script>window.close()</script>");
-    let [agent, colleague, customer] = [(67, "1001", 440), (68, "1002", 620), (69, "1003", 800)]
-        .map(|(host, extension, hz)| {
-            let phone = Phone::new(
-                [127, 0, 0, host].into(),
-                extension,
-                &cluster.password(extension),
-                hz,
-            );
+    let [agent, colleague, customer] =
+        [(67, "1001", 440), (68, "1002", 620), (69, "1003", 800)].map(|(host, extension, hz)| {
+            let phone = Phone::new([127, 0, 0, host].into(), extension, &cluster.password(extension), hz);
             assert_eq!(phone.register(cluster.service(1), 600), Some(200));
             phone
         });
-    agent.set_policy(Policy::Answer {
-        after: Duration::ZERO,
-        talk: None,
-    });
+    agent.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     let mut page = page(&cluster, &chromium);
     page.click("#do-sign_in");
     let call = customer.call(cluster.service(1), "4008");
-    assert_eq!(
-        crm.recv_timeout(DEADLINE).as_deref(),
-        Ok("GET /crm?phone=1003&queue=main HTTP/1.1")
-    );
+    assert_eq!(crm.recv_timeout(DEADLINE).as_deref(), Ok("GET /crm?phone=1003&queue=main HTTP/1.1"));
 
     page.click("#do-secret");
     await_state(&mut page, "Secure DTMF");
@@ -54,9 +43,7 @@ fn screen_pop_secure_dtmf_and_conference() {
     page.click("#do-conference");
     page.fill("#destination", "1002");
     page.press("Enter");
-    let third = colleague
-        .incoming(0, DEADLINE)
-        .expect("the colleague's phone rings");
+    let third = colleague.incoming(0, DEADLINE).expect("the colleague's phone rings");
     page.shows_in(DEADLINE, "#conference", "1002 · Ringing");
     third.answer();
     await_state(&mut page, "In conference");

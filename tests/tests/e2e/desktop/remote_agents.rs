@@ -30,14 +30,8 @@ fn pebble(cluster: &Cluster) -> [Server; 2] {
     fs::write(folder.join("pebble.json"), config.to_string()).expect("writable");
     let dns = "pebble-challtestsrv -defaultIPv6 '' -http01 '' -https01 '' -tlsalpn01 ''";
     let acme = "env PEBBLE_VA_NOSLEEP=1 PEBBLE_WFE_NONCEREJECT=0 pebble -config pebble.json -dnsserver 127.0.0.1:8053";
-    let servers = [
-        Server::start(&folder, dns, "127.0.0.1:8055"),
-        Server::start(&folder, acme, "127.0.0.1:15000"),
-    ];
-    succeed(&mut shell(
-        &folder,
-        "curl -sSf --cacert acme.pem https://127.0.0.1:15000/roots/0 -o root.pem",
-    ));
+    let servers = [Server::start(&folder, dns, "127.0.0.1:8055"), Server::start(&folder, acme, "127.0.0.1:15000")];
+    succeed(&mut shell(&folder, "curl -sSf --cacert acme.pem https://127.0.0.1:15000/roots/0 -o root.pem"));
     servers
 }
 
@@ -47,23 +41,10 @@ fn certbot(cluster: &Cluster, arguments: &str) -> String {
         "certbot {arguments} -n --server https://127.0.0.1:14000/dir --config-dir le --work-dir le --logs-dir le"
     );
     let mut command = shell(&cluster.site_folder(), &script);
-    command.envs(
-        cluster
-            .client()
-            .get_envs()
-            .filter_map(|(name, value)| Some((name, value?))),
-    );
-    command.env(
-        "HOOK",
-        programs::repository().join("packaging/dist/certbot-deploy-hook"),
-    );
+    command.envs(cluster.client().get_envs().filter_map(|(name, value)| Some((name, value?))));
+    command.env("HOOK", programs::repository().join("packaging/dist/certbot-deploy-hook"));
     succeed(command.env("REQUESTS_CA_BUNDLE", "acme.pem"));
-    fs::read_to_string(
-        cluster
-            .site_folder()
-            .join("le/live/pbx.example.com/cert.pem"),
-    )
-    .expect("issued")
+    fs::read_to_string(cluster.site_folder().join("le/live/pbx.example.com/cert.pem")).expect("issued")
 }
 
 fn await_served(cluster: &Cluster, certificate: &str) {
@@ -88,37 +69,25 @@ fn assert_clients_connect(cluster: &Cluster) {
     let script = "curl -sSf --cacert root.pem --resolve pbx.example.com:443:127.0.0.2 -X POST \
         --oauth2-bearer $TOKEN https://pbx.example.com/v1/desk/phone";
     let phone: Value = eventually(DEADLINE, "the softphone's settings", || {
-        serde_json::from_str(&programs::run(shell(&folder, script).env("TOKEN", token.trim())).1)
-            .ok()
+        serde_json::from_str(&programs::run(shell(&folder, script).env("TOKEN", token.trim())).1).ok()
     });
     assert_eq!(phone["servers"], json!(["wss://pbx.example.com:5443"]));
     let ca = cluster.node_file(1).with_file_name("data").join("ca.pem");
-    succeed(
-        shell(
-            &folder,
-            "curl -sSf --cacert $CA https://127.0.0.2/health/live",
-        )
-        .env("CA", ca),
-    );
+    succeed(shell(&folder, "curl -sSf --cacert $CA https://127.0.0.2/health/live").env("CA", ca));
 }
 
 fn assert_bad_uploads_are_refused(cluster: &Cluster) {
     for (certificate, key, error) in [
         ("acme.pem", "acme.key", "does not cover pbx.example.com"),
-        (
-            "le/live/pbx.example.com/cert.pem",
-            "acme.key",
-            "does not match",
-        ),
+        ("le/live/pbx.example.com/cert.pem", "acme.key", "does not match"),
         ("acme.key", "acme.pem", "no PEM certificate"),
     ] {
-        let (code, _, err) =
-            programs::run(cluster.client().current_dir(cluster.site_folder()).args([
-                "certificate",
-                "install",
-                certificate,
-                key,
-            ]));
+        let (code, _, err) = programs::run(cluster.client().current_dir(cluster.site_folder()).args([
+            "certificate",
+            "install",
+            certificate,
+            key,
+        ]));
         assert!(code != 0 && err.contains(error), "{err}");
     }
 }
@@ -129,9 +98,8 @@ fn public_and_node_certificates_rotate_during_a_call() {
         return;
     }
     let mut clock = None;
-    let mut cluster = Cluster::start_in("basic.toml", |folder| {
-        clock.insert(Clock::real(folder)).environment().to_vec()
-    });
+    let mut cluster =
+        Cluster::start_in("basic.toml", |folder| clock.insert(Clock::real(folder)).environment().to_vec());
     let applied = apply(&cluster, WEB);
     assert_eq!(applied.0, 0, "{applied:?}");
     let _pebble = pebble(&cluster);
@@ -143,14 +111,7 @@ fn public_and_node_certificates_rotate_during_a_call() {
     assert_clients_connect(&cluster);
     assert_bad_uploads_are_refused(&cluster);
 
-    let phone = |host: u8, user: &str| {
-        Phone::new(
-            IpAddr::from([127, 0, 0, host]),
-            user,
-            &cluster.password(user),
-            440,
-        )
-    };
+    let phone = |host: u8, user: &str| Phone::new(IpAddr::from([127, 0, 0, host]), user, &cluster.password(user), 440);
     let (caller, callee) = (phone(85, "1001"), phone(86, "1002"));
     assert_eq!(callee.register(cluster.service(0), 600), Some(200));
     let call = caller.call(cluster.service(0), "1002");
@@ -168,17 +129,10 @@ fn public_and_node_certificates_rotate_during_a_call() {
     clock.expect("made").leap(cluster.pid(follower), 1);
     cluster.restart(3);
     eventually(DEADLINE, "the node certificate rotates", || {
-        cluster
-            .log(follower)
-            .into_iter()
-            .find(|line| line.to_string().contains("rotated the node certificate"))
+        cluster.log(follower).into_iter().find(|line| line.to_string().contains("rotated the node certificate"))
     });
     eventually(DEADLINE, "node 3 holds an address", || {
-        cluster
-            .sip()
-            .iter()
-            .copied()
-            .find(|service| cluster.holder(*service) == 3)
+        cluster.sip().iter().copied().find(|service| cluster.holder(*service) == 3)
     });
     await_served(&cluster, &second);
     assert!(answered.view().ended.is_none());
@@ -187,13 +141,9 @@ fn public_and_node_certificates_rotate_during_a_call() {
 
     assert_eq!(apply(&cluster, &WEB.replace("pbx", "other")).0, 0);
     let has_alarm = || cluster.command(&["alarm", "list"]).1.contains("SW0735");
-    eventually(DEADLINE, "the name is not covered", || {
-        has_alarm().then_some(())
-    });
+    eventually(DEADLINE, "the name is not covered", || has_alarm().then_some(()));
     assert_eq!(cluster.command(&["certificate", "remove"]).0, 0);
-    eventually(DEADLINE, "the alarm clears", || {
-        (!has_alarm()).then_some(())
-    });
+    eventually(DEADLINE, "the alarm clears", || (!has_alarm()).then_some(()));
 }
 
 /// The company's router with the forwards of six service addresses, and the source NAT of the agent's home.
@@ -215,9 +165,7 @@ fn call_agent_at_home(blocks_udp: bool) {
     let Some(program) = browser::install() else {
         return;
     };
-    succeed(
-        std::process::Command::new(programs::repository().join("packaging/setup.sh")).arg("turn"),
-    );
+    succeed(std::process::Command::new(programs::repository().join("packaging/setup.sh")).arg("turn"));
     if !has_namespace() {
         return;
     }
@@ -225,25 +173,11 @@ fn call_agent_at_home(blocks_udp: bool) {
     let folder = cluster.site_folder();
     fs::write(folder.join("turn.secret"), "s3cret").expect("writable");
     let turn = "[[turn]]\nname = 'relay'\nurls = ['turn:198.51.100.9?transport=tcp']\nsecret_file = 'turn.secret'";
-    let applied = apply(
-        &cluster,
-        &format!(
-            "{WEB}[public]\naddress = '203.0.113.5'\n{}",
-            if blocks_udp { turn } else { "" }
-        ),
-    );
+    let applied =
+        apply(&cluster, &format!("{WEB}[public]\naddress = '203.0.113.5'\n{}", if blocks_udp { turn } else { "" }));
     assert_eq!(applied.0, 0, "{applied:?}");
-    let forwards = succeed(
-        cluster
-            .client()
-            .args(["site", "check"])
-            .arg(folder.join("extended.toml")),
-    );
-    succeed(
-        shell(&folder, ROUTERS)
-            .env("FORWARDS", forwards)
-            .env("BROWSER", program),
-    );
+    let forwards = succeed(cluster.client().args(["site", "check"]).arg(folder.join("extended.toml")));
+    succeed(shell(&folder, ROUTERS).env("FORWARDS", forwards).env("BROWSER", program));
     let coturn = "turnserver -n -L 198.51.100.9 -E 198.51.100.9 -r test --use-auth-secret --static-auth-secret s3cret \
         --denied-peer-ip 0.0.0.0-255.255.255.255 --allowed-peer-ip 203.0.113.5 \
         --no-cli --no-tls --no-dtls -l stdout --pidfile turn.pid --db turn.db";
@@ -252,7 +186,10 @@ fn call_agent_at_home(blocks_udp: bool) {
     let mut page = home.enter(|| {
         programs::ip("address add 127.0.0.1/8 dev lo").expect("for DevTools");
         if blocks_udp {
-            succeed(&mut shell(&folder, "nft 'add table f; add chain f out { type filter hook output priority 0; ip protocol udp drop; }'"));
+            succeed(&mut shell(
+                &folder,
+                "nft 'add table f; add chain f out { type filter hook output priority 0; ip protocol udp drop; }'",
+            ));
         }
         Browser::start(&folder.join("browser"), (1366, 700))
     });
@@ -268,17 +205,11 @@ fn call_agent_at_home(blocks_udp: bool) {
     });
     assert!(phone.registers(DEADLINE), "{}", phone.log());
     let (_, token, _) = cluster.command(&["token", "create", "--role", "agent", "--agent", "a1"]);
-    page.open(&format!(
-        "https://pbx.example.com/agent#token={}",
-        token.trim()
-    ));
+    page.open(&format!("https://pbx.example.com/agent#token={}", token.trim()));
     page.shows(DEADLINE, "Signed out");
     crate::desktop::shift::start_softphone(&mut page);
     eventually(DEADLINE, "the softphone registers", || {
-        cluster
-            .any_api()
-            .list("/v1/registrations")
-            .filter(|all| all.len() == 2)
+        cluster.any_api().list("/v1/registrations").filter(|all| all.len() == 2)
     });
     phone.dial(&format!("sip:1001@{}", cluster.service(0).ip()));
     page.shows(DEADLINE, "Ringing");
@@ -291,9 +222,7 @@ fn call_agent_at_home(blocks_udp: bool) {
     hear_each_other(&mut page, &phone);
     eventually(DEADLINE, "the agent hangs up", || {
         page.shortcut("x");
-        phone
-            .wait_for("CALL_CLOSED", Duration::from_secs(3))
-            .then_some(())
+        phone.wait_for("CALL_CLOSED", Duration::from_secs(3)).then_some(())
     });
 }
 

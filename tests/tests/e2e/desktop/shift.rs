@@ -120,11 +120,7 @@ fn an_agent_works_in_a_browser_while_its_node_dies() {
 }
 
 /// The next call rings in the middle of a note, and in the middle of the subject of a case.
-fn texts_stay_with_their_call(
-    cluster: &Cluster,
-    page: &mut Browser,
-    (phone, caller): (&Phone, &Phone),
-) {
+fn texts_stay_with_their_call(cluster: &Cluster, page: &mut Browser, (phone, caller): (&Phone, &Phone)) {
     page.shortcut("r");
     await_state(page, "Ready");
     let next_rings = |page: &mut Browser, place: usize| {
@@ -135,8 +131,7 @@ fn texts_stay_with_their_call(
     };
     let end_talk = |page: &mut Browser| {
         await_state(page, "Wrap-up");
-        let done =
-            json!({"id": page.run("`done_${Date.now()}`"), "type": "wrap_up_done", "agent": "a1"});
+        let done = json!({"id": page.run("`done_${Date.now()}`"), "type": "wrap_up_done", "agent": "a1"});
         let answer = cluster.api(2).post("/v1/commands", &done);
         assert_eq!(answer.expect("it answers").status, 200);
     };
@@ -179,9 +174,7 @@ fn texts_stay_with_their_call(
 /// Waits until the page and the phone have heard each other for a second more.
 pub(crate) fn hear_each_other(page: &mut Browser, phone: &Baresip) {
     let before = phone.loud_tenths();
-    eventually(DEADLINE, "the phone hears the page", || {
-        (phone.loud_tenths() >= before + 5).then_some(())
-    });
+    eventually(DEADLINE, "the phone hears the page", || (phone.loud_tenths() >= before + 5).then_some(()));
     eventually(DEADLINE, "the page hears the phone", || {
         let level = page.run("document.getElementById('heard').value");
         level.as_f64().filter(|level| *level > 0.02)
@@ -213,9 +206,7 @@ fn page_is_a_phone_and_talks_on_while_a_node_dies() {
     let mut page = page(&cluster, &program);
     start_softphone(&mut page);
     let state = "document.getElementById('phone-state').textContent";
-    eventually(DEADLINE, "the page is a phone", || {
-        (page.run(state) == "ready").then_some(())
-    });
+    eventually(DEADLINE, "the page is a phone", || (page.run(state) == "ready").then_some(()));
 
     // A direct call reaches the softphone of a signed-out agent.
     phone.dial(&format!("sip:1001@{}", cluster.service(0).ip()));
@@ -247,15 +238,9 @@ fn page_is_a_phone_and_talks_on_while_a_node_dies() {
     };
     let node = owner(&cluster).expect("one call");
     cluster.kill(node);
-    eventually(DEADLINE, "another node has the call", || {
-        owner(&cluster).filter(|now| *now != node)
-    });
+    eventually(DEADLINE, "another node has the call", || owner(&cluster).filter(|now| *now != node));
     hear_each_other(&mut page, &phone);
     println!("they go on after the node of their call was killed");
     page.shortcut("x");
-    assert!(
-        phone.wait_for("CALL_CLOSED", DEADLINE),
-        "{:?}",
-        phone.events()
-    );
+    assert!(phone.wait_for("CALL_CLOSED", DEADLINE), "{:?}", phone.events());
 }

@@ -36,18 +36,11 @@ fn post(cluster: &Cluster, path: &str, body: &Value) -> Value {
 }
 
 fn await_true(page: &mut Browser, condition: &str) {
-    eventually(DEADLINE, condition, || {
-        (page.run(condition) == true).then_some(())
-    });
+    eventually(DEADLINE, condition, || (page.run(condition) == true).then_some(()));
 }
 
 fn desk_phone(cluster: &Cluster) -> Phone {
-    let phone = Phone::new(
-        [127, 0, 0, 67].into(),
-        "1001",
-        &cluster.password("1001"),
-        440,
-    );
+    let phone = Phone::new([127, 0, 0, 67].into(), "1001", &cluster.password("1001"), 440);
     phone.set_policy(Policy::Ring);
     eventually(DEADLINE, "the phone registers", || {
         (phone.register(cluster.service(1), 600) == Some(200)).then_some(())
@@ -69,10 +62,7 @@ fn assert_typing_is_inert(page: &mut Browser) {
     page.press_each("ok, one moment\n");
     page.run("document.querySelector('header [id^=do-]').focus()");
     page.press_each("hi again\n");
-    assert_eq!(
-        page.run("[commands, document.querySelector('dialog')]"),
-        json!([[], null])
-    );
+    assert_eq!(page.run("[commands, document.querySelector('dialog')]"), json!([[], null]));
     page.run("document.activeElement.blur()");
 }
 
@@ -98,10 +88,7 @@ fn typing_changes_no_state() {
     let _call = caller.call(cluster.service(1), "4008");
     await_state(&mut page, "Ringing");
     page.press_each(" Ford\n");
-    assert_eq!(
-        page.run("document.activeElement.blur(); commands"),
-        json!([])
-    );
+    assert_eq!(page.run("document.activeElement.blur(); commands"), json!([]));
     assert_typing_is_inert(&mut page);
     phone.incoming(0, DEADLINE).expect("it rings").answer();
     await_state(&mut page, "On call");
@@ -140,15 +127,9 @@ fn slow_link_is_no_outage_and_still_fails_over() {
     await_true(&mut page, "reads >= 2");
     page.set_latency(LATENCY);
     // An impatient agent clicks until the screen changes.
-    await_true(
-        &mut page,
-        "{ const button = document.getElementById('do-sign_in'); button?.click(); !button }",
-    );
+    await_true(&mut page, "{ const button = document.getElementById('do-sign_in'); button?.click(); !button }");
     await_true(&mut page, "reads >= 10");
-    assert_eq!(
-        page.run("[commands, hadTrouble]"),
-        json!([["agent_sign_in"], false])
-    );
+    assert_eq!(page.run("[commands, hadTrouble]"), json!([["agent_sign_in"], false]));
 
     // A frozen node is the slower case, since it closes no connection.
     cluster.signal(1, Signal::SIGSTOP);
@@ -157,9 +138,6 @@ fn slow_link_is_no_outage_and_still_fails_over() {
     latency::record("failover", frozen.elapsed(), 8 * LATENCY);
     page.shortcut("p");
     await_state(&mut page, "Not ready");
-    assert_eq!(
-        page.run("commands"),
-        json!(["agent_sign_in", "agent_pause"])
-    );
+    assert_eq!(page.run("commands"), json!(["agent_sign_in", "agent_pause"]));
     cluster.signal(1, Signal::SIGCONT);
 }

@@ -28,54 +28,34 @@ fn start() -> (Cluster, Phone, Phone) {
     let cluster = Cluster::start_with("basic.toml", |folder| {
         let path = folder.join("basic.toml");
         let site = std::fs::read_to_string(&path).expect("the test has set it up");
-        std::fs::write(
-            path,
-            site.replace("[tenant]", "[tenant]\ncountry = \"49\"") + TRUNK,
-        )
-        .expect("the test has set it up");
+        std::fs::write(path, site.replace("[tenant]", "[tenant]\ncountry = \"49\"") + TRUNK)
+            .expect("the test has set it up");
     });
     let psap = Phone::at(([127, 0, 0, 50], 5070).into(), "+4930555001", "", 700);
-    let phone = Phone::new(
-        [127, 0, 0, 82].into(),
-        "1001",
-        &cluster.password("1001"),
-        440,
-    );
+    let phone = Phone::new([127, 0, 0, 82].into(), "1001", &cluster.password("1001"), 440);
     for one in [&psap, &phone] {
-        one.set_policy(Policy::Answer {
-            after: Duration::ZERO,
-            talk: None,
-        });
+        one.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     }
     (cluster, psap, phone)
 }
 
 fn await_alarm(cluster: &Cluster, node: u64, code: &str) {
     eventually(DEADLINE, code, || {
-        cluster
-            .api(node)
-            .list("/v1/alarms")?
-            .into_iter()
-            .find(|alarm| alarm["code"] == code)
+        cluster.api(node).list("/v1/alarms")?.into_iter().find(|alarm| alarm["code"] == code)
     });
 }
 
 fn assert_audio(extension: &Call, psap: &Call) {
     for (call, hz) in [(extension, 700), (psap, 440)] {
         call.audio().forget();
-        assert!(
-            call.wait(DEADLINE, |_| call.audio().hears(hz)).is_some(),
-            "{:?}",
-            call.view()
-        );
+        assert!(call.wait(DEADLINE, |_| call.audio().hears(hz)).is_some(), "{:?}", call.view());
     }
 }
 
 /// Called number and disposition of each CDR, once node 1 has committed its whole journal.
 fn committed(cluster: &Cluster, count: usize) -> Vec<String> {
-    let cdrs: Vec<Value> = eventually(DEADLINE, "the journal is committed", || {
-        cluster.api(1).cdrs().filter(|cdrs| cdrs.len() >= count)
-    });
+    let cdrs: Vec<Value> =
+        eventually(DEADLINE, "the journal is committed", || cluster.api(1).cdrs().filter(|cdrs| cdrs.len() >= count));
     let text = |cdr: &Value| format!("{} {}", cdr["to"], cdr["disposition"]).replace('"', "");
     cdrs.iter().map(text).collect()
 }
@@ -86,24 +66,13 @@ fn emergency_call_and_callback_work_without_quorum() {
     let (of_second, moved) = (service_of(&cluster, 2), service_of(&cluster, 3));
     assert_eq!(phone.register(of_second, 600), Some(200));
     cluster.kill(3);
-    eventually(DEADLINE, "the addresses move", || {
-        (cluster.holder(moved) != 3).then_some(())
-    });
+    eventually(DEADLINE, "the addresses move", || (cluster.holder(moved) != 3).then_some(()));
     let mut held = cluster.sip().to_vec();
     held.retain(|address| cluster.holder(*address) == 1);
     cluster.kill(2);
     await_alarm(&cluster, 1, "SW0605");
-    let status = |from: &Phone, to| {
-        from.call(held[0], to)
-            .ended(DEADLINE)
-            .expect("the test has set it up")
-            .status
-    };
-    assert_eq!(
-        status(&psap, "4008"),
-        Some(503),
-        "no callback is expected yet"
-    );
+    let status = |from: &Phone, to| from.call(held[0], to).ended(DEADLINE).expect("the test has set it up").status;
+    assert_eq!(status(&psap, "4008"), Some(503), "no callback is expected yet");
     let impostor = Phone::new([127, 0, 0, 83].into(), "1002", "wrong", 500);
     assert_eq!(status(&impostor, "112"), Some(401));
 
@@ -119,32 +88,20 @@ fn emergency_call_and_callback_work_without_quorum() {
     let callbacks = held.iter().map(|address| {
         let before = phone.calls().len();
         let callback = psap.call(*address, "4008");
-        (
-            phone
-                .incoming(before, DEADLINE)
-                .expect("the callback rings"),
-            callback,
-        )
+        (phone.incoming(before, DEADLINE).expect("the callback rings"), callback)
     });
     let callbacks: Vec<(Call, Call)> = callbacks.collect();
-    eventually(DEADLINE, "REGISTER is answered", || {
-        phone.register(held[0], 600).filter(|status| *status == 200)
-    });
+    eventually(DEADLINE, "REGISTER is answered", || phone.register(held[0], 600).filter(|status| *status == 200));
     cluster.restart_alone(2);
     cluster.restart_alone(3);
     assert_eq!(committed(&cluster, 1), ["112 answered"]);
     for ((answered, callback), address) in callbacks.iter().zip(&held) {
-        eventually(DEADLINE, "the address stays", || {
-            (cluster.holder(*address) == 1).then_some(())
-        });
+        eventually(DEADLINE, "the address stays", || (cluster.holder(*address) == 1).then_some(()));
         assert_audio(answered, callback);
         callback.hang_up();
         answered.ended(DEADLINE).expect("the BYE is passed on");
     }
-    assert_eq!(
-        committed(&cluster, 1 + held.len())[1..],
-        vec!["1001 answered"; held.len()]
-    );
+    assert_eq!(committed(&cluster, 1 + held.len())[1..], vec!["1001 answered"; held.len()]);
     await_alarm(&cluster, 2, "SW0681");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
@@ -158,10 +115,7 @@ fn journal_survives_a_crash_during_the_call() {
     cluster.kill(3);
     await_alarm(&cluster, 1, "SW0605");
     let call = phone.call(service, "112");
-    assert_audio(
-        &call,
-        &psap.incoming(0, DEADLINE).expect("it rings at the service"),
-    );
+    assert_audio(&call, &psap.incoming(0, DEADLINE).expect("it rings at the service"));
     cluster.kill(1);
     cluster.restart_all_with(&[]);
     assert_eq!(committed(&cluster, 1), ["112 node_lost"]);
@@ -171,10 +125,7 @@ fn journal_survives_a_crash_during_the_call() {
 fn survivor_registers_at_the_carrier_for_the_callback() {
     let (mut cluster, carrier, phone) = registration::start(120, "auth = \"register\"");
     let contact = eventually(DEADLINE, "the trunk registers", || carrier.contacts().pop());
-    let registered = cluster
-        .sip()
-        .iter()
-        .find(|address| contact.contains(&address.ip().to_string()));
+    let registered = cluster.sip().iter().find(|address| contact.contains(&address.ip().to_string()));
     let survivor = cluster.holder(*registered.expect("the test has set it up")) % 3 + 1;
     let service = service_of(&cluster, survivor);
     for node in [survivor % 3 + 1, (survivor + 1) % 3 + 1] {
@@ -184,12 +135,7 @@ fn survivor_registers_at_the_carrier_for_the_callback() {
     let call = phone.call(service, "112");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.hang_up();
-    eventually(DEADLINE, "the contact moves", || {
-        carrier.contacts().pop().filter(|now| *now != contact)
-    });
+    eventually(DEADLINE, "the contact moves", || carrier.contacts().pop().filter(|now| *now != contact));
     let status = |number| carrier.call(registration::border(), number, DEADLINE);
-    assert_eq!(
-        (status("+4930555401002"), status("+4930555401001")),
-        (Some(503), Some(200))
-    );
+    assert_eq!((status("+4930555401002"), status("+4930555401001")), (Some(503), Some(200)));
 }

@@ -11,12 +11,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 
 use crate::failover::reinvite::{answers, hears};
 
-const ENTITIES: [(&str, &str); 4] = [
-    ("trunk", "telco"),
-    ("queue", "main"),
-    ("agent", "amy"),
-    ("agent", "bob"),
-];
+const ENTITIES: [(&str, &str); 4] = [("trunk", "telco"), ("queue", "main"), ("agent", "amy"), ("agent", "bob")];
 
 /// A caller talks to amy, while bob works off the campaign.
 struct Centre {
@@ -31,29 +26,12 @@ struct Centre {
 impl Centre {
     fn start() -> Self {
         let cluster = Cluster::start("actors.toml");
-        let carrier = Carrier::start(
-            SocketAddr::from(([127, 0, 0, 50], 5_070)),
-            ("co1", "geheim"),
-            300,
-        );
-        let gateway = Phone::at(
-            SocketAddr::from(([127, 0, 0, 52], 5_070)),
-            "carrier",
-            "",
-            880,
-        );
-        gateway.set_policy(Policy::Answer {
-            after: Duration::ZERO,
-            talk: Some(Duration::from_millis(300)),
-        });
+        let carrier = Carrier::start(SocketAddr::from(([127, 0, 0, 50], 5_070)), ("co1", "geheim"), 300);
+        let gateway = Phone::at(SocketAddr::from(([127, 0, 0, 52], 5_070)), "carrier", "", 880);
+        gateway.set_policy(Policy::Answer { after: Duration::ZERO, talk: Some(Duration::from_millis(300)) });
         let phones = [(1, 440), (2, 620), (3, 750)].map(|(n, hz)| {
             let extension = format!("100{n}");
-            let phone = Phone::new(
-                IpAddr::from([127, 0, 0, 64 + n]),
-                &extension,
-                &cluster.password(&extension),
-                hz,
-            );
+            let phone = Phone::new(IpAddr::from([127, 0, 0, 64 + n]), &extension, &cluster.password(&extension), hz);
             assert_eq!(phone.register(cluster.service(n.into()), 600), Some(200));
             answers(&phone);
             phone
@@ -61,14 +39,7 @@ impl Centre {
         let call = phones[0].call(cluster.service(1), "4008");
         assert!(call.answered(DEADLINE), "{:?}", call.view());
         eventually(DEADLINE, "the trunk registers", || carrier.contacts().pop());
-        let mut centre = Self {
-            cluster,
-            carrier,
-            gateway,
-            phones,
-            call,
-            tasks: 0,
-        };
+        let mut centre = Self { cluster, carrier, gateway, phones, call, tasks: 0 };
         centre.assert_working();
         centre
     }
@@ -90,11 +61,7 @@ impl Centre {
     }
 
     fn alarm(&self, code: &str) -> Option<Value> {
-        self.cluster
-            .any_api()
-            .list("/v1/alarms")?
-            .into_iter()
-            .find(|alarm| alarm["code"] == code)
+        self.cluster.any_api().list("/v1/alarms")?.into_iter().find(|alarm| alarm["code"] == code)
     }
 
     /// Every actor still has its effects, and has not repeated any.
@@ -102,44 +69,21 @@ impl Centre {
         let probes = || [&self.phones[1], &self.gateway].map(Phone::options_seen);
         let before = probes();
         self.tasks += 1;
-        self.run(&[
-            "task",
-            "add",
-            "offer",
-            "--number",
-            &format!("+49301234500{}", self.tasks),
-        ]);
-        let dialled = self
-            .gateway
-            .incoming(self.tasks - 1, DEADLINE)
-            .expect("the campaign dials");
+        self.run(&["task", "add", "offer", "--number", &format!("+49301234500{}", self.tasks)]);
+        let dialled = self.gateway.incoming(self.tasks - 1, DEADLINE).expect("the campaign dials");
         dialled.ended(DEADLINE).expect("the customer hangs up");
         eventually(DEADLINE, "phone and trunk are probed", || {
-            probes()
-                .iter()
-                .zip(before)
-                .all(|(now, before)| *now > before)
-                .then_some(())
+            probes().iter().zip(before).all(|(now, before)| *now > before).then_some(())
         });
         self.call.audio().forget();
         hears(&self.call, 620, "the caller");
         eventually(DEADLINE, "every wallboard has the trend", || {
             let has_trend = |board: Value| board["trend"]["waiting"].get(0).is_some();
-            let mut boards = self
-                .cluster
-                .apis()
-                .into_iter()
-                .filter_map(|api| api.get("/v1/board?queue=main").ok());
+            let mut boards = self.cluster.apis().into_iter().filter_map(|api| api.get("/v1/board?queue=main").ok());
             boards.all(|board| has_trend(board.json)).then_some(())
         });
-        assert_eq!(
-            (self.gateway.calls().len(), self.phones[1].calls().len()),
-            (self.tasks, 1)
-        );
-        assert_eq!(
-            (self.carrier.contacts().len(), self.carrier.wrong()),
-            (1, Vec::new())
-        );
+        assert_eq!((self.gateway.calls().len(), self.phones[1].calls().len()), (self.tasks, 1));
+        assert_eq!((self.carrier.contacts().len(), self.carrier.wrong()), (1, Vec::new()));
     }
 
     fn finish(&self) {
@@ -147,11 +91,7 @@ impl Centre {
         eventually(DEADLINE, "each call has one CDR", || {
             (self.cluster.any_api().cdrs()?.len() == self.tasks + 1).then_some(())
         });
-        assert!(
-            self.cluster.panics().is_empty(),
-            "{:#?}",
-            self.cluster.panics()
-        );
+        assert!(self.cluster.panics().is_empty(), "{:#?}", self.cluster.panics());
     }
 }
 
@@ -159,22 +99,14 @@ impl Centre {
 fn every_kind_of_actor_returns_after_a_panic() {
     let mut centre = Centre::start();
     let actors = centre.cluster.command_list(&["actor", "list"]);
-    let call = actors
-        .iter()
-        .find(|actor| actor["kind"] == "call")
-        .and_then(|actor| actor["id"].as_str());
+    let call = actors.iter().find(|actor| actor["kind"] == "call").and_then(|actor| actor["id"].as_str());
     let registered = centre.carrier.registered();
-    for (kind, id) in ENTITIES
-        .into_iter()
-        .chain([("call", call.expect("one is up"))])
-    {
+    for (kind, id) in ENTITIES.into_iter().chain([("call", call.expect("one is up"))]) {
         let node = centre.actor((kind, id), |_, restarts| restarts == 0);
         centre.run(&["actor", "crash", kind, id]);
         centre.actor((kind, id), |now, restarts| (now, restarts) == (node, 1));
-        let restarts = centre.cluster.api(node).metric(
-            "strowger_task_restarts_total",
-            &[("task", &format!("{kind}-actor"))],
-        );
+        let restarts =
+            centre.cluster.api(node).metric("strowger_task_restarts_total", &[("task", &format!("{kind}-actor"))]);
         assert!(restarts >= Some(1.0), "{kind}: {restarts:?}");
     }
     eventually(DEADLINE, "the alarm is raised", || centre.alarm("SW0130"));
@@ -182,9 +114,7 @@ fn every_kind_of_actor_returns_after_a_panic() {
     assert_eq!(centre.carrier.registered(), registered + 1);
     centre.finish();
 
-    let api = centre
-        .cluster
-        .api(centre.actor(("queue", "main"), |_, _| true));
+    let api = centre.cluster.api(centre.actor(("queue", "main"), |_, _| true));
     eventually(DEADLINE, "a crash loop fails the liveness check", || {
         api.post("/v1/actors/queue/main/crash", &json!({})).ok()?;
         (api.get("/health/live").ok()?.status == 503).then_some(())
@@ -218,43 +148,20 @@ fn trunk_and_queue_alarms_cover_the_calls_of_all_nodes() {
     centre.gateway.set_policy(Policy::Refuse(403));
     for node in 1..=3 {
         assert_eq!(centre.alarm("SW0634"), None);
-        let address = (0..6)
-            .map(|index| cluster.service(index))
-            .find(|address| cluster.holder(*address) == node);
-        phone
-            .call(address.expect("each node has two"), "030123450")
-            .ended(DEADLINE)
-            .expect("it is rejected");
+        let address = (0..6).map(|index| cluster.service(index)).find(|address| cluster.holder(*address) == node);
+        phone.call(address.expect("each node has two"), "030123450").ended(DEADLINE).expect("it is rejected");
     }
-    assert_eq!(
-        eventually(DEADLINE, "three rejections", || centre.alarm("SW0634"))["count"],
-        1
-    );
+    assert_eq!(eventually(DEADLINE, "three rejections", || centre.alarm("SW0634"))["count"], 1);
 
     assert_eq!(centre.alarm("SW0624"), None, "no caller is lost yet");
     let _lost = phone.call(cluster.service(1), "4009");
-    eventually(DEADLINE, "the dead end is reported", || {
-        centre.alarm("SW0624")
-    });
+    eventually(DEADLINE, "the dead end is reported", || centre.alarm("SW0624"));
 
     answers(&centre.gateway);
-    assert!(
-        phone
-            .call(cluster.service(1), "030123450")
-            .answered(DEADLINE)
-    );
-    let overflow = Phone::new(
-        IpAddr::from([127, 0, 0, 70]),
-        "1009",
-        &cluster.password("1009"),
-        440,
-    );
+    assert!(phone.call(cluster.service(1), "030123450").answered(DEADLINE));
+    let overflow = Phone::new(IpAddr::from([127, 0, 0, 70]), "1009", &cluster.password("1009"), 440);
     assert_eq!(overflow.register(cluster.service(0), 300), Some(200));
     eventually(DEADLINE, "both alarms clear", || {
-        centre
-            .alarm("SW0634")
-            .or(centre.alarm("SW0624"))
-            .is_none()
-            .then_some(())
+        centre.alarm("SW0634").or(centre.alarm("SW0624")).is_none().then_some(())
     });
 }

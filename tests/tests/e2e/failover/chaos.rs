@@ -112,10 +112,7 @@ fn any_seed() -> u64 {
 
 fn run(extent: &Extent, seed: u64) {
     let _turn = turn_at_full_load();
-    println!(
-        "seed {seed}: {} faults against {} nodes",
-        extent.faults, extent.nodes
-    );
+    println!("seed {seed}: {} faults against {} nodes", extent.faults, extent.nodes);
     let site = site(extent.nodes);
     let Some(mut cluster) = Apart::start_many(extent.nodes, site.text(), &passwords()) else {
         return;
@@ -165,31 +162,19 @@ fn run(extent: &Extent, seed: u64) {
     let read = readers.finish(&cluster);
     checks.wrong.extend(read.wrong.iter().cloned());
     checks.at_the_end(&cluster, &sums);
-    println!(
-        "seed {seed}: {} faults in {:.0} s",
-        extent.faults,
-        began.elapsed().as_secs_f64()
-    );
+    println!("seed {seed}: {} faults in {:.0} s", extent.faults, began.elapsed().as_secs_f64());
     tally.print();
     println!("  {sums}");
     println!("  {history}");
     println!("  {read}");
     println!(
         "  calls lost {}, records lost {}, doubled {}, false deaths {} (of {} deaths)",
-        checks.lost_calls,
-        checks.records_lost,
-        checks.records_doubled,
-        deaths.false_deaths,
-        deaths.declared
+        checks.lost_calls, checks.records_lost, checks.records_doubled, deaths.false_deaths, deaths.declared
     );
     for line in &checks.wrong {
         println!("  WRONG {line}");
     }
-    assert!(
-        checks.wrong.is_empty(),
-        "{} things were wrong; replay with SEED={seed}",
-        checks.wrong.len()
-    );
+    assert!(checks.wrong.is_empty(), "{} things were wrong; replay with SEED={seed}", checks.wrong.len());
     assert!(2 * tally.unannounced() > extent.faults);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
@@ -203,12 +188,7 @@ const SHORT_SEED: u64 = 98_758;
 #[test]
 #[ignore = "make test-long PART=failover"]
 fn a_few_faults_lose_nothing() {
-    let extent = Extent {
-        nodes: 3,
-        faults: 6,
-        calls: 10,
-        callers: 3,
-    };
+    let extent = Extent { nodes: 3, faults: 6, calls: 10, callers: 3 };
     run(&extent, asked("SEED").unwrap_or(SHORT_SEED));
 }
 

@@ -39,19 +39,14 @@ strip = 1
 trunk = "carrier"
 "#
     );
-    Site::new(Takeover::Address, (1..=3).map(moving))
-        .and(&carrier)
-        .with_one_agent()
+    Site::new(Takeover::Address, (1..=3).map(moving)).and(&carrier).with_one_agent()
 }
 
 /// A phone that registered through service address `at`.
 fn phone(at: u8, user: &str, hz: u32) -> Phone {
     let phone = Phone::new(phones(), user, &secret(user), hz);
     assert_eq!(phone.register(moving(at), 600), Some(200), "{user}");
-    phone.set_policy(Policy::Answer {
-        after: Duration::ZERO,
-        talk: None,
-    });
+    phone.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     phone
 }
 
@@ -118,11 +113,7 @@ fn address_moves_to_another_machine_unnoticed_by_phones() {
         println!("  nothing was heard for {gap} ms");
         let view = call.view();
         let told = view.peer_audio.map(|audio| audio.ip());
-        assert_eq!(
-            told,
-            Some(moving(at).ip()),
-            "no phone is told anything: {view:?}"
-        );
+        assert_eq!(told, Some(moving(at).ip()), "no phone is told anything: {view:?}");
     }
     let new = holder(&cluster, at);
     assert_ne!(new, victim);
@@ -132,10 +123,7 @@ fn address_moves_to_another_machine_unnoticed_by_phones() {
         let addresses = cluster.addresses(victim);
         (!addresses.contains(&moving(at).ip())).then_some(addresses)
     });
-    assert!(
-        cluster.addresses(new).contains(&moving(at).ip()),
-        "{lost:?}"
-    );
+    assert!(cluster.addresses(new).contains(&moving(at).ip()), "{lost:?}");
     for call in stand {
         call.audio().forget();
     }
@@ -191,13 +179,9 @@ fn caller_over_tls_behind_a_nat_is_heard_after_a_takeover() {
 
     let victim = holder(&cluster, 1);
     cluster.kill(victim);
-    eventually(DEADLINE, "the address has moved", || {
-        (holder(&cluster, 1) != victim).then_some(())
-    });
+    eventually(DEADLINE, "the address has moved", || (holder(&cluster, 1) != victim).then_some(()));
     let before = inside.tenths_of(620);
-    eventually(DEADLINE, "the caller hears on", || {
-        (inside.tenths_of(620) >= before + 10).then_some(())
-    });
+    eventually(DEADLINE, "the caller hears on", || (inside.tenths_of(620) >= before + 10).then_some(()));
     call.audio().forget();
     hears(&call, 440, "the caller is heard on");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
@@ -216,10 +200,7 @@ fn a_phone_behind_a_nat_and_a_carrier_of_one_address_talk_on() {
     let carrier = Behind::filter(CARRIER, moving(at).ip()).expect("a machine with a filter");
 
     println!("a phone behind a NAT talks with one that is not, and by way of a strict carrier");
-    let answer = Policy::Answer {
-        after: Duration::ZERO,
-        talk: None,
-    };
+    let answer = Policy::Answer { after: Duration::ZERO, talk: None };
     let (inside, far) = (
         home.enter(|| Phone::new(home.address(), "1005", &secret("1005"), 440)),
         carrier.enter(|| Phone::at((CARRIER, 5_070).into(), "carrier", "", 500)),
@@ -230,9 +211,7 @@ fn a_phone_behind_a_nat_and_a_carrier_of_one_address_talk_on() {
     let outside = phone(at, "1006", 620);
     let called = outside.call(moving(at), "1005");
     assert!(called.answered(DEADLINE), "{:?}", called.view());
-    let calling_in = inside
-        .incoming(0, DEADLINE)
-        .expect("it rang behind the NAT");
+    let calling_in = inside.incoming(0, DEADLINE).expect("it rang behind the NAT");
     hears(&called, 440, "who is behind the NAT is heard");
     hears(&calling_in, 620, "and hears");
     let calling_out = home.enter(|| inside.call(moving(at), "95551234"));
@@ -242,12 +221,7 @@ fn a_phone_behind_a_nat_and_a_carrier_of_one_address_talk_on() {
     hears(&at_carrier, 440, "and hears");
 
     println!("node {victim} is killed");
-    let stand = [
-        (&called, 440),
-        (&calling_in, 620),
-        (&calling_out, 500),
-        (&at_carrier, 440),
-    ];
+    let stand = [(&called, 440), (&calling_in, 620), (&calling_out, 500), (&at_carrier, 440)];
     for (call, _) in stand {
         call.audio().reset();
     }
@@ -271,24 +245,14 @@ fn a_phone_behind_a_nat_and_a_carrier_of_one_address_talk_on() {
     calling_out.ended(DEADLINE).expect("told behind the NAT");
     let again = outside.call(moving(at), "1005");
     assert!(again.answered(DEADLINE), "{:?}", again.view());
-    hears(
-        &again,
-        440,
-        "the phone behind the NAT is reached where it registered",
-    );
+    hears(&again, 440, "the phone behind the NAT is reached where it registered");
     again.hang_up();
     let calls = eventually(DEADLINE, "each call has its record", || {
         let rows = cluster.any_api().cdrs()?;
         (rows.len() == 3).then_some(rows)
     });
-    assert!(
-        calls.iter().all(|row| row["disposition"] == "answered"),
-        "{calls:#?}"
-    );
-    let trunks = cluster
-        .any_api()
-        .list("/v1/trunks")
-        .expect("a node answers");
+    assert!(calls.iter().all(|row| row["disposition"] == "answered"), "{calls:#?}");
+    let trunks = cluster.any_api().list("/v1/trunks").expect("a node answers");
     assert_eq!(trunks[0]["in_use"], 0, "{trunks:#?}");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
@@ -309,9 +273,7 @@ fn node_cut_off_yields_address_that_another_announces() {
     hears(&talked_to, 440, "the called hears");
     let idle = Phone::over_tcp(phones(), moving(at), "1009", &secret("1009"));
     idle.set_policy(Policy::Refuse(486));
-    eventually(DEADLINE, "a phone over TCP registers", || {
-        (idle.registrations() == 1).then_some(())
-    });
+    eventually(DEADLINE, "a phone over TCP registers", || (idle.registrations() == 1).then_some(()));
 
     println!("node {alone} loses the others, and phones reach all of them");
     for call in [&talking, &talked_to] {
@@ -362,21 +324,16 @@ fn phone_that_rang_over_a_lost_connection_is_not_found_busy() {
     let mut is_ringing = false;
     called.set_script(move |request| {
         is_ringing &= request.method() != Some("CANCEL");
-        let is_busy =
-            request.method() == Some("INVITE") && std::mem::replace(&mut is_ringing, true);
+        let is_busy = request.method() == Some("INVITE") && std::mem::replace(&mut is_ringing, true);
         is_busy.then(|| response_to(request, 486))
     });
-    eventually(DEADLINE, "it registers", || {
-        (called.registrations() == 1).then_some(())
-    });
+    eventually(DEADLINE, "it registers", || (called.registrations() == 1).then_some(()));
     let caller = phone(at, "1007", 440);
     let call = caller.call(moving(at), "1009");
     let rings = call.wait(DEADLINE, |view| view.phase == Phase::Ringing);
     rings.expect("the caller hears it ring");
     cluster.pull_plug(victim);
-    eventually(DEADLINE, "it is called anew", || {
-        (called.calls().len() == 2).then_some(())
-    });
+    eventually(DEADLINE, "it is called anew", || (called.calls().len() == 2).then_some(()));
     // A refusal would have been committed before this registration.
     assert_eq!(caller.register(moving(at), 600), Some(200));
     call.hang_up();

@@ -41,19 +41,12 @@ fn run(cluster: &Apart, arguments: &[&str]) -> String {
 fn browser_call(owner: u8) -> Option<(Apart, Browser, Baresip)> {
     let chromium = browser::install()?;
     let cluster = Apart::start(site().text(), &passwords())?;
-    let token = run(
-        &cluster,
-        &["token", "create", "--role", "agent", "--agent", "a1"],
-    );
+    let token = run(&cluster, &["token", "create", "--role", "agent", "--agent", "a1"]);
     // For DevTools.
     ip("address add 127.0.0.1/32 dev lo").expect("the test's own namespace");
     let mut page = Browser::start(&chromium, (1024, 700));
     page.run_in_every_document(INSTRUMENTATION);
-    page.open(&format!(
-        "{}/agent#token={}",
-        cluster.api(1).base(),
-        token.trim()
-    ));
+    page.open(&format!("{}/agent#token={}", cluster.api(1).base(), token.trim()));
     page.shows(DEADLINE, "Signed out");
     start_softphone(&mut page);
     page.shows_in(DEADLINE, "#phone-state", "ready");
@@ -80,23 +73,21 @@ fn browser_call(owner: u8) -> Option<(Apart, Browser, Baresip)> {
 /// False once the page has a WebSocket of this subprotocol to another node.
 fn is_at_first_node(page: &mut Browser, protocol: &str) -> bool {
     let first = service(1).ip();
-    page.run(&format!("sockets.some((one) => one.readyState == 1 && one.protocol == '{protocol}' && !one.url.includes('{first}:'))")) == false
+    page.run(&format!(
+        "sockets.some((one) => one.readyState == 1 && one.protocol == '{protocol}' && !one.url.includes('{first}:'))"
+    )) == false
 }
 
 /// The call has audio again, the caller's BYE reaches the softphone, and the next call rings there.
 fn assert_call_continues(cluster: &Apart, page: &mut Browser, caller: &mut Baresip) {
-    eventually(DEADLINE, "the event stream moves", || {
-        (!is_at_first_node(page, "strowger")).then_some(())
-    });
+    eventually(DEADLINE, "the event stream moves", || (!is_at_first_node(page, "strowger")).then_some(()));
     page.shows_in(DEADLINE, "#phone-state", "on call");
     hear_each_other(page, caller);
     await_state(page, "On call");
     hear_each_other(page, caller);
     caller.hang_up();
     page.shows_in(DEADLINE, "#phone-state", "ready");
-    eventually(DEADLINE, "one CDR", || {
-        cluster.api(2).cdrs().filter(|rows| rows.len() == 1)
-    });
+    eventually(DEADLINE, "one CDR", || cluster.api(2).cdrs().filter(|rows| rows.len() == 1));
     caller.dial(&format!("sip:4008@{}", service(2).ip()));
     page.shows_in(DEADLINE, "#phone-state", "ringing");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
@@ -107,9 +98,7 @@ fn softphone_outlives_first_node(owner: u8) {
         return;
     };
     let failed_at = cluster.pull_plug(1);
-    eventually(DETECTION_MAX, "the softphone moves", || {
-        (!is_at_first_node(&mut page, "sip")).then_some(())
-    });
+    eventually(DETECTION_MAX, "the softphone moves", || (!is_at_first_node(&mut page, "sip")).then_some(()));
     println!("connected elsewhere after {:?}", failed_at.elapsed());
     assert_call_continues(&cluster, &mut page, &mut caller);
 }
@@ -136,9 +125,7 @@ fn softphone_ignores_a_stall_but_leaves_an_isolated_node() {
     hear_each_other(&mut page, &caller);
     assert!(is_at_first_node(&mut page, "sip"));
     cluster.isolate(1);
-    eventually(DEADLINE, "the softphone moves", || {
-        (!is_at_first_node(&mut page, "sip")).then_some(())
-    });
+    eventually(DEADLINE, "the softphone moves", || (!is_at_first_node(&mut page, "sip")).then_some(()));
     assert_call_continues(&cluster, &mut page, &mut caller);
 }
 
@@ -215,9 +202,7 @@ fn caller_of_an_agent_lost_with_another_node_is_requeued() {
     cluster.pull_plug(1);
     drop(agent);
     hears(&call, MUSIC_HZ, "on hold");
-    let offer = colleague
-        .incoming(0, DEADLINE)
-        .expect("the caller is requeued");
+    let offer = colleague.incoming(0, DEADLINE).expect("the caller is requeued");
     hears(&offer, 440, "the colleague hears the caller");
     offer.hang_up();
     one_record(&cluster, "4008");

@@ -32,10 +32,7 @@ const TRUE_MS: u64 = 2_000;
 /// The tones of callers, and of the parties they talk with.
 const CALLER_HZ: u32 = 440;
 const OTHER_HZ: u32 = 620;
-const AT_ONCE: Policy = Policy::Answer {
-    after: Duration::ZERO,
-    talk: None,
-};
+const AT_ONCE: Policy = Policy::Answer { after: Duration::ZERO, talk: None };
 
 /// A cluster one node of which is to die.
 struct Scene {
@@ -139,9 +136,7 @@ const ROWS: [Row; 18] = [
         begin: |scene| {
             let begun = scene.dials("1001", "1002");
             let rings = |view: &strowger_tests::phone::View| view.phase == Phase::Ringing;
-            begun.calls[0]
-                .wait(DEADLINE, rings)
-                .expect("he hears it ring");
+            begun.calls[0].wait(DEADLINE, rings).expect("he hears it ring");
             begun
         },
         meanwhile: nothing,
@@ -165,11 +160,7 @@ const ROWS: [Row; 18] = [
             let again = rings_again(&begun.phones[1]);
             hears(&begun.calls[0], OTHER_HZ, "early media after");
             again.answer();
-            assert!(
-                begun.calls[0].answered(DEADLINE),
-                "{:?}",
-                begun.calls[0].view()
-            );
+            assert!(begun.calls[0].answered(DEADLINE), "{:?}", begun.calls[0].view());
             Some([begun.calls[0].clone(), again])
         },
         records: &["answered"],
@@ -225,9 +216,7 @@ const ROWS: [Row; 18] = [
         begin: |scene| {
             scene.signs_in("a3");
             let mut begun = scene.joins("5550003", "4003", "1007");
-            let offer = begun.phones[1]
-                .incoming(0, DEADLINE)
-                .expect("it is offered");
+            let offer = begun.phones[1].incoming(0, DEADLINE).expect("it is offered");
             offer.answer();
             begun.calls.push(offer);
             begun.hear_each_other();
@@ -335,9 +324,7 @@ const ROWS: [Row; 18] = [
             let mut begun = scene.talks("1028", "1029");
             begun.phones.push(scene.phone("1030", OTHER_HZ));
             assert_eq!(begun.calls[1].refer("1030"), Some(202));
-            begun.phones[2]
-                .incoming(0, DEADLINE)
-                .expect("it rings there");
+            begun.phones[2].incoming(0, DEADLINE).expect("it rings there");
             hears(&begun.calls[0], MUSIC_HZ, "music before");
             begun
         },
@@ -345,9 +332,7 @@ const ROWS: [Row; 18] = [
         after: |_, begun| {
             let again = rings_again(&begun.phones[2]);
             again.answer();
-            begun.calls[1]
-                .ended(DEADLINE)
-                .expect("the first phone is let go");
+            begun.calls[1].ended(DEADLINE).expect("the first phone is let go");
             Some([begun.calls[0].clone(), again])
         },
         records: &["answered"],
@@ -363,13 +348,7 @@ const ROWS: [Row; 18] = [
             let called = scene.phone("1093", OTHER_HZ);
             let call = caller.call(scene.dying, "1092");
             called.incoming(0, DEADLINE).expect("it rings there");
-            Begun {
-                phones: vec![caller, called],
-                calls: vec![call],
-                asked: None,
-                callback: None,
-                connected: None,
-            }
+            Begun { phones: vec![caller, called], calls: vec![call], asked: None, callback: None, connected: None }
         },
         meanwhile: nothing,
         after: |_, begun| Some(answered_anew(begun)),
@@ -444,11 +423,7 @@ fn rings_again(phone: &Phone) -> Call {
 fn answered_anew(begun: &Begun) -> [Call; 2] {
     let again = rings_again(&begun.phones[1]);
     again.answer();
-    assert!(
-        begun.calls[0].answered(DEADLINE),
-        "{:?}",
-        begun.calls[0].view()
-    );
+    assert!(begun.calls[0].answered(DEADLINE), "{:?}", begun.calls[0].view());
     [begun.calls[0].clone(), again]
 }
 
@@ -495,13 +470,7 @@ impl Scene {
             assert!(calls[0].answered(DEADLINE), "{:?}", calls[0].view());
             calls.push(other);
         }
-        Begun {
-            phones: vec![caller, called],
-            calls,
-            asked: None,
-            callback: None,
-            connected: None,
-        }
+        Begun { phones: vec![caller, called], calls, asked: None, callback: None, connected: None }
     }
 
     /// Two phones talk through the dying node.
@@ -518,13 +487,7 @@ impl Scene {
         let agent = self.phone(agent, OTHER_HZ);
         let call = caller.call(self.dying, to);
         assert!(call.answered(DEADLINE), "{:?}", call.view());
-        Begun {
-            phones: vec![caller, agent],
-            calls: vec![call],
-            asked: None,
-            callback: None,
-            connected: None,
-        }
+        Begun { phones: vec![caller, agent], calls: vec![call], asked: None, callback: None, connected: None }
     }
 
     /// A caller requests a callback by key, and the dying node begins to call back. The nodes take
@@ -582,11 +545,9 @@ impl Scene {
                 scope.spawn(|| {
                     let begun = (row.begin)(self);
                     if row.passes.is_none() {
-                        eventually(
-                            DEADLINE,
-                            &format!("{}: it is {}", row.name, row.word),
-                            || (self.word(row)? == row.word).then_some(()),
-                        );
+                        eventually(DEADLINE, &format!("{}: it is {}", row.name, row.word), || {
+                            (self.word(row)? == row.word).then_some(())
+                        });
                     }
                     begun
                 })
@@ -608,11 +569,7 @@ impl Scene {
             assert_eq!(holder.resume(), Some(200), "{}", row.name);
             hears(held, hz, "and then the other again");
         }
-        let (ends, told) = if caller_ends {
-            (caller, other)
-        } else {
-            (other, caller)
-        };
+        let (ends, told) = if caller_ends { (caller, other) } else { (other, caller) };
         ends.hang_up();
         told.ended(DEADLINE).expect("the other side is told");
     }
@@ -630,18 +587,13 @@ impl Scene {
             let own: Vec<Value> = all.into_iter().filter(own).collect();
             (own.len() >= row.records.len()).then_some(own)
         });
-        let endings: Vec<&str> = records
-            .iter()
-            .filter_map(|record| record["disposition"].as_str())
-            .collect();
+        let endings: Vec<&str> = records.iter().filter_map(|record| record["disposition"].as_str()).collect();
         assert_eq!(endings, row.records, "{}: {records:#?}", row.name);
         let Some([caller, other]) = pair else { return };
         let began = [caller, other].map(|call| call.view().answered);
         let ended = [caller, other].map(|call| call.view().ended);
-        let (began, ended) = (
-            began.into_iter().chain([begun.connected]).flatten().max(),
-            ended.into_iter().flatten().max(),
-        );
+        let (began, ended) =
+            (began.into_iter().chain([begun.connected]).flatten().max(), ended.into_iter().flatten().max());
         let talked = ended.zip(began).map(|(ended, began)| ended - began);
         let talked = u64::try_from(talked.expect("they talked").as_millis()).expect("not long");
         let record = records.last().expect("there is a record");
@@ -695,11 +647,8 @@ fn check_rows(cluster: &Apart) {
     let described = cluster.any_api().get("/v1/openapi.json");
     let described = described.expect("a node answers").json;
     let words = described["components"]["schemas"]["CallState"]["enum"].as_array();
-    let words: BTreeSet<&str> = words
-        .expect("the states of calls are described")
-        .iter()
-        .filter_map(Value::as_str)
-        .collect();
+    let words: BTreeSet<&str> =
+        words.expect("the states of calls are described").iter().filter_map(Value::as_str).collect();
     let rows: BTreeSet<&str> = rows().map(|row| row.word).collect();
     assert_eq!(words, rows, "each state has a row, each row a state");
 }
@@ -718,29 +667,18 @@ fn every_state_outlives_its_node(takeover: Takeover) {
             let held = row["service_addresses"].as_array();
             held.is_some_and(|held| held.iter().any(|one| *one == at.ip().to_string()))
         };
-        nodes
-            .iter()
-            .find(holds)
-            .and_then(|row| node_number(&row["id"]))
+        nodes.iter().find(holds).and_then(|row| node_number(&row["id"]))
     };
     let services: Vec<SocketAddr> = match takeover {
         Takeover::Address => (1..=3).map(moving).collect(),
         Takeover::Reinvite => (1..=3).map(service).collect(),
     };
     let held = |by_victim: bool| {
-        let at = services
-            .iter()
-            .find(|at| (holder(**at) == Some(victim.into())) == by_victim);
+        let at = services.iter().find(|at| (holder(**at) == Some(victim.into())) == by_victim);
         *at.expect("each node holds an address")
     };
     let (dying, living) = (held(true), held(false));
-    let mut scene = Scene {
-        cluster,
-        takeover,
-        victim: victim.into(),
-        dying,
-        living,
-    };
+    let mut scene = Scene { cluster, takeover, victim: victim.into(), dying, living };
     scene.command(&["hours", "close", "office", "--for", "1h"]);
     let all: Vec<&Row> = rows().collect();
     let (slow, others) = all.split_at(SLOW);
@@ -768,10 +706,7 @@ fn every_state_outlives_its_node(takeover: Takeover) {
     for (row, begun) in rows().zip(&mut begun) {
         (row.meanwhile)(begun);
     }
-    println!(
-        "{takeover:?}: node {victim}, the leader, is killed under {} calls",
-        rows().count()
-    );
+    println!("{takeover:?}: node {victim}, the leader, is killed under {} calls", rows().count());
     let scene = &scene;
     let pairs = thread::scope(|scope| {
         let rows = rows().zip(&mut begun).enumerate();
@@ -791,20 +726,9 @@ fn every_state_outlives_its_node(takeover: Takeover) {
     for ((row, begun), pair) in rows().zip(&begun).zip(&pairs) {
         scene.check_records(row, begun, pair.as_ref());
     }
-    eventually(LATE, "no call is left", || {
-        scene
-            .cluster
-            .any_api()
-            .list("/v1/calls")?
-            .is_empty()
-            .then_some(())
-    });
+    eventually(LATE, "no call is left", || scene.cluster.any_api().list("/v1/calls")?.is_empty().then_some(()));
     scene.check_figures();
-    assert!(
-        scene.cluster.panics().is_empty(),
-        "{:#?}",
-        scene.cluster.panics()
-    );
+    assert!(scene.cluster.panics().is_empty(), "{:#?}", scene.cluster.panics());
 }
 
 #[test]

@@ -34,9 +34,7 @@ fn start() -> Option<Apart> {
         run_ip(&format!("address add 10.1.{net}.100/24 dev net{net}"));
         for node in cluster.numbers() {
             let pid = cluster.process(node);
-            run_ip(&format!(
-                "link add net{net}n{node} type veth peer name net{net} netns {pid}"
-            ));
+            run_ip(&format!("link add net{net}n{node} type veth peer name net{net} netns {pid}"));
             run_ip(&format!("link set net{net}n{node} master net{net} up"));
             cluster.on_machine(node, || {
                 run_ip(&format!("address add 10.1.{net}.{node}/24 dev net{net}"));
@@ -48,11 +46,7 @@ fn start() -> Option<Apart> {
     for node in cluster.numbers() {
         cluster.on_machine(node, || run_ip("route add 10.9.0.0/16 via 10.1.1.100"));
     }
-    for (from, to) in [
-        (SBC, PHONES),
-        ("10.1.1.100", PHONES),
-        ("10.1.2.100", CARRIER),
-    ] {
+    for (from, to) in [(SBC, PHONES), ("10.1.1.100", PHONES), ("10.1.2.100", CARRIER)] {
         run_ip(&format!("rule add from {from} to 10.1.{to}.0/24 prohibit"));
     }
     Some(cluster)
@@ -70,12 +64,7 @@ fn trunk(host: &str, keys: &str) -> String {
 /// Returns the output of `site apply`.
 fn apply(cluster: &Apart, site: &Site) -> String {
     let file = cluster.file("site.toml");
-    std::fs::write(
-        &file,
-        site.text()
-            .replace("[tenant]\n", "[tenant]\nemergency = ['112']\n"),
-    )
-    .expect("writable");
+    std::fs::write(&file, site.text().replace("[tenant]\n", "[tenant]\nemergency = ['112']\n")).expect("writable");
     // It is refused until the nodes have reported their new subnets.
     eventually(DEADLINE, "the site is applied", || {
         let (code, out, err) = cluster.command(&["site", "apply", file.to_str()?]);
@@ -90,11 +79,7 @@ fn holder(cluster: &Apart, group: &[SocketAddr]) -> u8 {
         let nodes = cluster.any_api().list("/v1/nodes")?;
         let node = nodes.iter().find(|node| {
             let held = node["service_addresses"].as_array();
-            held.is_some_and(|held| {
-                group
-                    .iter()
-                    .all(|one| held.contains(&one.ip().to_string().into()))
-            })
+            held.is_some_and(|held| group.iter().all(|one| held.contains(&one.ip().to_string().into())))
         })?;
         cluster.machine(node_number(&node["id"])?)
     })
@@ -113,45 +98,22 @@ impl Parties {
         let carrier = Phone::at(SocketAddr::new(carrier, 5_070), "5550001", "", 620);
         let phone = Phone::new(at(PHONES, 100).ip(), "1001", &secret("1001"), 440);
         for party in [&carrier, &phone] {
-            party.set_policy(Policy::Answer {
-                after: Duration::ZERO,
-                talk: None,
-            });
+            party.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
         }
-        eventually(DEADLINE, "the phone registers", || {
-            (phone.register(registrar, 600) == Some(200)).then_some(())
-        });
-        eventually(DEADLINE, "the trunk is probed", || {
-            (carrier.options_seen() > 0).then_some(())
-        });
-        Self {
-            phone,
-            carrier,
-            calls: Vec::new(),
-        }
+        eventually(DEADLINE, "the phone registers", || (phone.register(registrar, 600) == Some(200)).then_some(()));
+        eventually(DEADLINE, "the trunk is probed", || (carrier.options_seen() > 0).then_some(()));
+        Self { phone, carrier, calls: Vec::new() }
     }
 
     fn dial(&mut self, server: SocketAddr, number: &str) {
         let is_inbound = number == "4001";
-        let (from, to) = if is_inbound {
-            (&self.carrier, &self.phone)
-        } else {
-            (&self.phone, &self.carrier)
-        };
+        let (from, to) = if is_inbound { (&self.carrier, &self.phone) } else { (&self.phone, &self.carrier) };
         eventually(DEADLINE, "the address is served", || from.options(server));
         let before = to.calls().len();
         let caller = from.call(server, number);
-        assert!(
-            caller.answered(DEADLINE),
-            "{number} at {server}: {:?}",
-            caller.view()
-        );
+        assert!(caller.answered(DEADLINE), "{number} at {server}: {:?}", caller.view());
         let callee = to.incoming(before, DEADLINE).expect("it was answered");
-        let ends = if is_inbound {
-            (caller, callee)
-        } else {
-            (callee, caller)
-        };
+        let ends = if is_inbound { (caller, callee) } else { (callee, caller) };
         for (end, foreign) in [(&ends.0, "10.1.2."), (&ends.1, "10.1.1.")] {
             let message = String::from_utf8(end.peer_message().bytes()).expect("text");
             assert!(!message.contains(foreign), "{message}");
@@ -164,11 +126,7 @@ impl Parties {
         for (carrier, phone) in &self.calls {
             for (end, hz) in [(carrier, 440), (phone, 620)] {
                 end.audio().forget();
-                assert!(
-                    end.wait(DEADLINE, |_| end.audio().hears(hz)).is_some(),
-                    "{:?}",
-                    end.view()
-                );
+                assert!(end.wait(DEADLINE, |_| end.audio().hears(hz)).is_some(), "{:?}", end.view());
             }
         }
     }
@@ -181,10 +139,7 @@ impl Parties {
         for (carrier, phone) in self.calls.drain(..) {
             phone.hang_up();
             let view = carrier.ended(DEADLINE).expect("the carrier gets the BYE");
-            assert!(
-                view.byes_from[0].1.to_string().starts_with("10.1.1."),
-                "{view:?}"
-            );
+            assert!(view.byes_from[0].1.to_string().starts_with("10.1.1."), "{view:?}");
         }
     }
 }
@@ -193,13 +148,8 @@ impl Parties {
 #[ignore = "make test-long PART=failover"]
 fn inferred_networks_survive_a_link_and_a_node_failure() {
     let Some(mut cluster) = start() else { return };
-    let all = [CARRIER, PHONES]
-        .into_iter()
-        .flat_map(|net| (21..=23).map(move |host| at(net, host)));
-    apply(
-        &cluster,
-        &Site::new(Takeover::Address, all).and(&trunk("10.1.1.100", "")),
-    );
+    let all = [CARRIER, PHONES].into_iter().flat_map(|net| (21..=23).map(move |host| at(net, host)));
+    apply(&cluster, &Site::new(Takeover::Address, all).and(&trunk("10.1.1.100", "")));
     let mut parties = Parties::new("10.1.1.100", at(PHONES, 21));
     for host in 21..=23 {
         parties.dial(at(CARRIER, host), "4001");
@@ -210,9 +160,7 @@ fn inferred_networks_survive_a_link_and_a_node_failure() {
     for net in [PHONES, CARRIER] {
         let unplugged = holder(&cluster, &group);
         run_ip(&format!("link set net{net}n{unplugged} down"));
-        eventually(DEADLINE, "the group moves", || {
-            (holder(&cluster, &group) != unplugged).then_some(())
-        });
+        eventually(DEADLINE, "the group moves", || (holder(&cluster, &group) != unplugged).then_some(()));
         parties.assert_audio();
         run_ip(&format!("link set net{net}n{unplugged} up"));
     }
@@ -223,13 +171,9 @@ fn inferred_networks_survive_a_link_and_a_node_failure() {
     let (carrier, phone) = &parties.calls[0];
     assert_eq!(carrier.offer_fax(), Some(200));
     carrier.audio().send_fax(vec![vec![0, 1, 1, 2, 0, 0]; 20]);
-    eventually(DEADLINE, "T.38 crosses the networks", || {
-        phone.audio().fax().pop()
-    });
+    eventually(DEADLINE, "T.38 crosses the networks", || phone.audio().fax().pop());
     parties.hang_up();
-    eventually(DEADLINE, "one CDR per call", || {
-        cluster.any_api().cdrs().filter(|rows| rows.len() == 4)
-    });
+    eventually(DEADLINE, "one CDR per call", || cluster.any_api().cdrs().filter(|rows| rows.len() == 4));
 }
 
 #[test]
@@ -237,10 +181,7 @@ fn inferred_networks_survive_a_link_and_a_node_failure() {
 fn double_link_fault_ends_only_the_unacknowledged_call() {
     let Some(cluster) = start() else { return };
     let group = [at(PHONES, 21), at(CARRIER, 21)];
-    apply(
-        &cluster,
-        &Site::new(Takeover::Address, group).and(&trunk("10.1.1.100", "")),
-    );
+    apply(&cluster, &Site::new(Takeover::Address, group).and(&trunk("10.1.1.100", "")));
     let mut parties = Parties::new("10.1.1.100", at(PHONES, 21));
     let unplugged = holder(&cluster, &group);
 
@@ -251,26 +192,17 @@ fn double_link_fault_ends_only_the_unacknowledged_call() {
     // The first 20 s after startup count as following an outage.
     assert!(established.ended(Duration::from_secs(20)).is_none());
     gateway.withhold_acks(true);
-    let callee = parties
-        .phone
-        .incoming(0, DEADLINE)
-        .expect("it was answered");
+    let callee = parties.phone.incoming(0, DEADLINE).expect("it was answered");
     parties.calls.push((established, callee));
     parties.dial(at(CARRIER, 21), "4001");
     let unacknowledged = gateway.call(at(CARRIER, 21), "4001");
-    assert!(
-        unacknowledged.answered(DEADLINE),
-        "{:?}",
-        unacknowledged.view()
-    );
+    assert!(unacknowledged.answered(DEADLINE), "{:?}", unacknowledged.view());
 
     for node in cluster.numbers() {
         run_ip(&format!("link set net{CARRIER}n{node} nomaster"));
     }
     run_ip(&format!("link set net{PHONES}n{unplugged} down"));
-    eventually(DEADLINE, "the group moves", || {
-        (holder(&cluster, &group) != unplugged).then_some(())
-    });
+    eventually(DEADLINE, "the group moves", || (holder(&cluster, &group) != unplugged).then_some(()));
     let ended = parties.calls[1].1.ended(Duration::from_secs(8));
     assert!(ended.is_none(), "{ended:?}");
     for node in cluster.numbers() {
@@ -301,21 +233,13 @@ fn one_carrier_address_serves_all_calls_through_regrouping() {
         cluster.run(node);
     }
     let site = |hosts: &[u8]| {
-        let all = (21..=23)
-            .map(|host| at(PHONES, host))
-            .chain(hosts.iter().map(|host| at(CARRIER, *host)));
+        let all = (21..=23).map(|host| at(PHONES, host)).chain(hosts.iter().map(|host| at(CARRIER, *host)));
         Site::new(Takeover::Address, all).and(&trunk("sbc.telco.test", ""))
     };
-    let is_warned = |cluster: &Apart| {
-        cluster
-            .command(&["doctor", "--output", "json"])
-            .1
-            .contains("reaches trunk telco")
-    };
+    let is_warned =
+        |cluster: &Apart| cluster.command(&["doctor", "--output", "json"]).1.contains("reaches trunk telco");
     apply(&cluster, &site(&[]));
-    eventually(DEADLINE, "doctor warns", || {
-        is_warned(&cluster).then_some(())
-    });
+    eventually(DEADLINE, "doctor warns", || is_warned(&cluster).then_some(()));
     apply(&cluster, &site(&[21]));
     let mut parties = Parties::new(SBC, at(PHONES, 22));
     assert!(!is_warned(&cluster));
@@ -342,15 +266,9 @@ fn one_carrier_address_serves_all_calls_through_regrouping() {
 #[ignore = "make test-long PART=failover"]
 fn reinvite_failover_keeps_each_leg_on_its_network() {
     let Some(mut cluster) = start() else { return };
-    let registrar = Carrier::start(
-        SocketAddr::new(at(CARRIER, 100).ip(), 5_080),
-        ("acme", "secret"),
-        600,
-    );
+    let registrar = Carrier::start(SocketAddr::new(at(CARRIER, 100).ip(), 5_080), ("acme", "secret"), 600);
     std::fs::write(cluster.file("account.secret"), "secret\n").expect("writable");
-    let all = [PHONES, CARRIER]
-        .into_iter()
-        .flat_map(|net| (1..=3).map(move |host| at(net, host)));
+    let all = [PHONES, CARRIER].into_iter().flat_map(|net| (1..=3).map(move |host| at(net, host)));
     let site = Site::new(Takeover::Reinvite, all)
         .and("[[network]]\nname = 'carrier'\naddresses = ['10.1.1.3', '10.1.1.1', '10.1.1.2']")
         .and("[public]\naddress = '203.0.113.5'")
@@ -366,9 +284,7 @@ fn reinvite_failover_keeps_each_leg_on_its_network() {
         (code == 0 && !(out + &err).contains("reaches trunk")).then_some(())
     });
     let mut parties = Parties::new(SBC, at(PHONES, 1));
-    let contact = eventually(DEADLINE, "the trunk registers", || {
-        registrar.contacts().pop()
-    });
+    let contact = eventually(DEADLINE, "the trunk registers", || registrar.contacts().pop());
     assert!(contact.contains("@10.1.1."), "{contact}");
     parties.dial(at(CARRIER, 1), "4001");
     parties.dial(at(PHONES, 1), "95550001");
@@ -377,13 +293,8 @@ fn reinvite_failover_keeps_each_leg_on_its_network() {
     let _caller = parties.phone.call(at(PHONES, 1), "95550002");
     let orphan = parties.carrier.incoming(2, DEADLINE).expect("it rings");
     cluster.kill(1);
-    assert!(
-        orphan.ended(DEADLINE).is_some(),
-        "the orphaned leg is cancelled"
-    );
-    eventually(DEADLINE, "each leg is re-INVITEd", || {
-        (parties.reinvites() >= 4).then_some(())
-    });
+    assert!(orphan.ended(DEADLINE).is_some(), "the orphaned leg is cancelled");
+    eventually(DEADLINE, "each leg is re-INVITEd", || (parties.reinvites() >= 4).then_some(()));
     parties.assert_audio();
     parties.hang_up();
 }

@@ -41,26 +41,16 @@ fn local(last: u8) -> IpAddr {
 
 /// The service addresses, and the node that holds each.
 fn holders(cluster: &Cluster) -> BTreeMap<SocketAddr, u64> {
-    cluster
-        .sip()
-        .iter()
-        .map(|&address| (address, cluster.holder(address)))
-        .collect()
+    cluster.sip().iter().map(|&address| (address, cluster.holder(address))).collect()
 }
 
 fn addresses_of(holders: &BTreeMap<SocketAddr, u64>, node: u64) -> Vec<SocketAddr> {
-    holders
-        .iter()
-        .filter(|(_, holder)| **holder == node)
-        .map(|(address, _)| *address)
-        .collect()
+    holders.iter().filter(|(_, holder)| **holder == node).map(|(address, _)| *address).collect()
 }
 
 /// Phones for extensions 1010 + 2n and 1011 + 2n, in a call through `node`.
 fn pair(cluster: &Cluster, holders: &BTreeMap<SocketAddr, u64>, node: u64, n: u32) -> Pair {
-    let server = *addresses_of(holders, node)
-        .first()
-        .expect("every node holds an address");
+    let server = *addresses_of(holders, node).first().expect("every node holds an address");
     let users = [1_008 + 2 * n, 1_009 + 2 * n].map(|user| user.to_string());
     let phone = |user: &str, hz| {
         let phone = Phone::new(local(76), user, &cluster.password(user), hz);
@@ -68,31 +58,13 @@ fn pair(cluster: &Cluster, holders: &BTreeMap<SocketAddr, u64>, node: u64, n: u3
         phone
     };
     let (a, b) = (phone(&users[0], 440), phone(&users[1], 620));
-    b.set_policy(Policy::Answer {
-        after: Duration::ZERO,
-        talk: None,
-    });
+    b.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     let call = a.call(server, &users[1]);
-    assert!(
-        call.answered(DEADLINE),
-        "{} calls {}: {:?}",
-        users[0],
-        users[1],
-        call.view()
-    );
+    assert!(call.answered(DEADLINE), "{} calls {}: {:?}", users[0], users[1], call.view());
     let other = b.incoming(0, DEADLINE).expect("it was answered there");
-    call.wait(DEADLINE, |_| call.audio().hears(620))
-        .expect("the caller hears the called");
-    other
-        .wait(DEADLINE, |_| other.audio().hears(440))
-        .expect("the called hears the caller");
-    Pair {
-        node,
-        number: users[0].clone(),
-        call,
-        other,
-        phones: (a, b),
-    }
+    call.wait(DEADLINE, |_| call.audio().hears(620)).expect("the caller hears the called");
+    other.wait(DEADLINE, |_| other.audio().hears(440)).expect("the called hears the caller");
+    Pair { node, number: users[0].clone(), call, other, phones: (a, b) }
 }
 
 /// An address for one caller, because few strangers may call from the same one at once.
@@ -102,46 +74,25 @@ fn stranger(place: u64) -> IpAddr {
 
 /// A caller in the queue, through `node`.
 fn waiting(holders: &BTreeMap<SocketAddr, u64>, node: u64, n: u32) -> Waiting {
-    let server = *addresses_of(holders, node)
-        .last()
-        .expect("every node holds an address");
+    let server = *addresses_of(holders, node).last().expect("every node holds an address");
     let number = format!("555{node}{n:03}");
     let phone = Phone::new(stranger(20 + 10 * node + u64::from(n)), &number, "", 440);
     let call = phone.call(server, "4008");
-    assert!(
-        call.answered(DEADLINE),
-        "{number} at {server}: {:?}",
-        call.view()
-    );
-    Waiting {
-        number,
-        call,
-        _phone: phone,
-    }
+    assert!(call.answered(DEADLINE), "{number} at {server}: {:?}", call.view());
+    Waiting { number, call, _phone: phone }
 }
 
 /// The numbers of the waiting callers, ordered by position.
 fn queue_order(api: &Api) -> Option<Vec<String>> {
     let calls = api.list("/v1/calls")?;
-    let mut queued: Vec<(u64, String)> = calls
-        .iter()
-        .filter_map(|call| {
-            Some((
-                call["position"].as_u64()?,
-                call["from"].as_str()?.to_owned(),
-            ))
-        })
-        .collect();
+    let mut queued: Vec<(u64, String)> =
+        calls.iter().filter_map(|call| Some((call["position"].as_u64()?, call["from"].as_str()?.to_owned()))).collect();
     queued.sort();
     Some(queued.into_iter().map(|(_, from)| from).collect())
 }
 
 fn order_of(order: &[String], wanted: &[String]) -> Vec<String> {
-    order
-        .iter()
-        .filter_map(|from| wanted.iter().find(|number| from.contains(number.as_str())))
-        .cloned()
-        .collect()
+    order.iter().filter_map(|from| wanted.iter().find(|number| from.contains(number.as_str()))).cloned().collect()
 }
 
 /// How long after the kill each service address took a new call.
@@ -155,10 +106,7 @@ fn outages(cluster: &Cluster, killed_at: Instant) -> Vec<(SocketAddr, Duration)>
             // An impatient caller: dials again every 200 ms until one call is answered.
             let mut calls: Vec<Call> = Vec::new();
             let answered = within_time(DEADLINE, || {
-                if calls
-                    .last()
-                    .is_none_or(|c| c.view().began.elapsed() >= Duration::from_millis(200))
-                {
+                if calls.last().is_none_or(|c| c.view().began.elapsed() >= Duration::from_millis(200)) {
                     calls.push(phone.call(address, "4008"));
                 }
                 calls.iter().filter_map(|call| call.view().answered).min()
@@ -169,42 +117,26 @@ fn outages(cluster: &Cluster, killed_at: Instant) -> Vec<(SocketAddr, Duration)>
             // Late answers to the other attempts are hung up as well.
             within_time(Duration::from_secs(3), || {
                 calls.iter().for_each(Call::hang_up);
-                calls
-                    .iter()
-                    .all(|call| call.view().ended.is_some())
-                    .then_some(())
+                calls.iter().all(|call| call.view().ended.is_some()).then_some(())
             });
-            (
-                address,
-                answered.map_or(DEADLINE, |at| at.saturating_duration_since(killed_at)),
-            )
+            (address, answered.map_or(DEADLINE, |at| at.saturating_duration_since(killed_at)))
         }));
     }
-    threads
-        .into_iter()
-        .map(|thread| thread.join().expect("it asserts nothing"))
-        .collect()
+    threads.into_iter().map(|thread| thread.join().expect("it asserts nothing")).collect()
 }
 
 /// Kills one node under load, checks all promises, and starts it again.
 fn kill_and_check(cluster: &mut Cluster, victim: u64, round: usize) {
     let held = holders(cluster);
     let leads = cluster.leader() == victim;
-    println!(
-        "killing node {victim}{}",
-        if leads { ", the leader" } else { "" }
-    );
+    println!("killing node {victim}{}", if leads { ", the leader" } else { "" });
     for address in addresses_of(&held, victim) {
         register_over_tcp(cluster, address);
     }
-    let pairs: Vec<Pair> = (1..=3)
-        .map(|n| pair(cluster, &held, u64::from(n), n))
-        .collect();
+    let pairs: Vec<Pair> = (1..=3).map(|n| pair(cluster, &held, u64::from(n), n)).collect();
     // One after the other, so that they are in the queue in the order of this list.
-    let callers: Vec<Waiting> = (0..2)
-        .flat_map(|n| (1..=3).map(move |node| (node, n)))
-        .map(|(node, n)| waiting(&held, node, n))
-        .collect();
+    let callers: Vec<Waiting> =
+        (0..2).flat_map(|n| (1..=3).map(move |node| (node, n))).map(|(node, n)| waiting(&held, node, n)).collect();
     let all: Vec<String> = callers.iter().map(|caller| caller.number.clone()).collect();
     let survivor_api = cluster.api(if victim == 1 { 2 } else { 1 });
     eventually(DEADLINE, "all callers wait in order", || {
@@ -223,10 +155,7 @@ fn kill_and_check(cluster: &mut Cluster, victim: u64, round: usize) {
 
     check_audio(&pairs, victim, killed_at);
     check_taken_over(&pairs, victim);
-    let order = order_of(
-        &queue_order(&survivor_api).expect("a survivor answers"),
-        &all,
-    );
+    let order = order_of(&queue_order(&survivor_api).expect("a survivor answers"), &all);
     assert_eq!(order, all, "waiting callers keep their order");
     for caller in &callers {
         let ended = caller.call.view().ended.is_some();
@@ -239,10 +168,7 @@ fn kill_and_check(cluster: &mut Cluster, victim: u64, round: usize) {
             .wait(DEADLINE, |_| caller.call.audio().hears(MUSIC_HZ))
             .unwrap_or_else(|| panic!("{} hears no music", caller.number));
     }
-    println!(
-        "  all {} waiting callers kept their order and hear music",
-        callers.len()
-    );
+    println!("  all {} waiting callers kept their order and hear music", callers.len());
     check_registrations(cluster, &survivor_api, &pairs);
     let lost = addresses_of(&held, victim);
     for address in &lost {
@@ -253,19 +179,13 @@ fn kill_and_check(cluster: &mut Cluster, victim: u64, round: usize) {
     for pair in &pairs {
         pair.call.hang_up();
         for phone in [&pair.phones.0, &pair.phones.1] {
-            assert_eq!(
-                phone.register(cluster.service(0), 0),
-                Some(200),
-                "unregisters"
-            );
+            assert_eq!(phone.register(cluster.service(0), 0), Some(200), "unregisters");
         }
     }
     for caller in &callers {
         caller.call.hang_up();
     }
-    eventually(DEADLINE, "the queue is empty again", || {
-        queue_order(&survivor_api)?.is_empty().then_some(())
-    });
+    eventually(DEADLINE, "the queue is empty again", || queue_order(&survivor_api)?.is_empty().then_some(()));
     check_records(&survivor_api, &pairs, &callers, round);
     cluster.restart(victim);
     rejoin(cluster, victim);
@@ -276,10 +196,7 @@ fn check_audio(pairs: &[Pair], victim: u64, killed_at: Instant) {
     // Watch long enough to see losses shortly after the kill.
     std::thread::sleep(WATCH.saturating_sub(killed_at.elapsed()));
     for pair in pairs.iter().filter(|pair| pair.node != victim) {
-        let both = [
-            ("caller", &pair.call, &pair.other),
-            ("called", &pair.other, &pair.call),
-        ];
+        let both = [("caller", &pair.call, &pair.other), ("called", &pair.other, &pair.call)];
         for (end, call, far) in both {
             let sent = far.audio().counts().sent;
             let counts = call.audio().counts();
@@ -293,11 +210,7 @@ fn check_audio(pairs: &[Pair], victim: u64, killed_at: Instant) {
             assert_eq!(counts.lost, 0, "{} lost packets: {counts:?}", pair.number);
             assert_eq!(counts.source_changes, 0, "{}: {counts:?}", pair.number);
             // The two ends were not reset at exactly the same time, and packets are on their way.
-            assert!(
-                counts.received + 10 >= sent,
-                "{} of {sent}",
-                counts.received
-            );
+            assert!(counts.received + 10 >= sent, "{} of {sent}", counts.received);
         }
     }
 }
@@ -309,10 +222,7 @@ fn check_taken_over(pairs: &[Pair], victim: u64) {
         let ends = [("caller", &pair.call, 620), ("called", &pair.other, 440)];
         for (end, call, hz) in ends {
             let counts = call.audio().counts();
-            println!(
-                "  node {victim}, dead: the {end} heard nothing for {} ms",
-                counts.gap_max.as_millis()
-            );
+            println!("  node {victim}, dead: the {end} heard nothing for {} ms", counts.gap_max.as_millis());
             call.audio().forget();
             call.wait(DEADLINE, |_| call.audio().hears(hz))
                 .unwrap_or_else(|| panic!("the {end} of {} hears nothing", pair.number));
@@ -339,11 +249,7 @@ fn check_records(api: &Api, pairs: &[Pair], callers: &[Waiting], round: usize) {
             let rows = api.cdrs()?;
             let own: Vec<Value> = rows
                 .into_iter()
-                .filter(|row| {
-                    row["from"]
-                        .as_str()
-                        .is_some_and(|from| from.contains(number.as_str()))
-                })
+                .filter(|row| row["from"].as_str().is_some_and(|from| from.contains(number.as_str())))
                 .filter(|row| row["disposition"] == disposition)
                 .collect();
             (own.len() >= round).then_some(own)
@@ -357,37 +263,21 @@ fn check_records(api: &Api, pairs: &[Pair], callers: &[Waiting], round: usize) {
 fn check_registrations(cluster: &Cluster, api: &Api, pairs: &[Pair]) {
     let rows = api.list("/v1/registrations").expect("a survivor answers");
     for pair in pairs {
-        let found = rows.iter().any(|row| {
-            row["extension"]
-                .as_str()
-                .is_some_and(|extension| extension.contains(&pair.number))
-        });
+        let found =
+            rows.iter().any(|row| row["extension"].as_str().is_some_and(|extension| extension.contains(&pair.number)));
         assert!(found, "{} is registered no more: {rows:#?}", pair.number);
     }
     let caller = Phone::new(local(79), "1020", &cluster.password("1020"), 700);
     for pair in pairs {
         let phone = &pair.phones.0;
         let before = phone.calls().len();
-        phone.set_policy(Policy::Answer {
-            after: Duration::ZERO,
-            talk: None,
-        });
+        phone.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
         let call = caller.call(cluster.service(0), &pair.number);
-        assert!(
-            call.answered(DEADLINE),
-            "{} cannot be called: {:?}",
-            pair.number,
-            call.view()
-        );
-        phone
-            .incoming(before, DEADLINE)
-            .expect("it was answered there");
+        assert!(call.answered(DEADLINE), "{} cannot be called: {:?}", pair.number, call.view());
+        phone.incoming(before, DEADLINE).expect("it was answered there");
         call.hang_up();
     }
-    println!(
-        "  all {} registrations survive and can be called",
-        pairs.len()
-    );
+    println!("  all {} registrations survive and can be called", pairs.len());
 }
 
 /// A phone connects over TCP and registers, like one whose connection was lost.
@@ -406,43 +296,24 @@ fn register_over_tcp(cluster: &Cluster, address: SocketAddr) {
         .rows([format!("{user};{}", authentication(&user, &secret))])
         .timeout(Duration::from_secs(10))
         .run();
-    assert_eq!(
-        (counts.code, counts.successful),
-        (0, 1),
-        "{address}: {counts:?}"
-    );
+    assert_eq!((counts.code, counts.successful), (0, 1), "{address}: {counts:?}");
 }
 
 /// Checks that the node serves again, with the same state as the others.
 fn rejoin(cluster: &Cluster, number: u64) {
     let began = Instant::now();
-    eventually(
-        Duration::from_secs(30),
-        "the killed node catches up",
-        || {
-            let nodes = cluster.api(number).list("/v1/nodes")?;
-            let own = nodes
-                .iter()
-                .find(|node| node_number(&node["id"]) == Some(number))?;
-            let role = own["role"].as_str()?;
-            let caught_up = own["state"] == "up" && role != "learner" && own["lag"].as_u64()? <= 2;
-            caught_up.then_some(())
-        },
-    );
-    eventually(
-        Duration::from_secs(30),
-        "every node holds an address again",
-        || {
-            let held = holders(cluster);
-            (1..=3)
-                .all(|node| held.values().any(|holder| *holder == node))
-                .then_some(())
-        },
-    );
-    println!(
-        "  node {number} rejoined and caught up in {} ms",
-        began.elapsed().as_millis()
-    );
+    eventually(Duration::from_secs(30), "the killed node catches up", || {
+        let nodes = cluster.api(number).list("/v1/nodes")?;
+        let own = nodes.iter().find(|node| node_number(&node["id"]) == Some(number))?;
+        let role = own["role"].as_str()?;
+        let caught_up = own["state"] == "up" && role != "learner" && own["lag"].as_u64()? <= 2;
+        caught_up.then_some(())
+    });
+    eventually(Duration::from_secs(30), "every node holds an address again", || {
+        let held = holders(cluster);
+        (1..=3).all(|node| held.values().any(|holder| *holder == node)).then_some(())
+    });
+    println!("  node {number} rejoined and caught up in {} ms", began.elapsed().as_millis());
 }
 
 /// Kills so many nodes in turn, the leader first.
@@ -476,16 +347,10 @@ fn the_demo_ends_in_time_and_resumes_where_it_was() {
     let began = Instant::now();
     assert_eq!(cluster.stop(), Some(0), "SIGTERM ends the demo with 0");
     // The interface promises this, and the demo kills its nodes after 8 s.
-    assert!(
-        began.elapsed() <= Duration::from_secs(10),
-        "{:?}",
-        began.elapsed()
-    );
+    assert!(began.elapsed() <= Duration::from_secs(10), "{:?}", began.elapsed());
     for number in 1..=3 {
         let log = cluster.log(number);
-        let ending = log
-            .iter()
-            .skip_while(|event| event["fields"]["message"] != "shutting down");
+        let ending = log.iter().skip_while(|event| event["fields"]["message"] != "shutting down");
         let ending: Vec<_> = ending.collect();
         assert!(!ending.is_empty(), "node {number} says that it ends");
         let is_calm = |level: &str| !["WARN", "ERROR"].contains(&level);
@@ -493,10 +358,6 @@ fn the_demo_ends_in_time_and_resumes_where_it_was() {
         assert!(levels.all(is_calm), "node {number}: {ending:#?}");
     }
     for api in cluster.apis() {
-        assert!(
-            api.get("/health/live").is_err(),
-            "{} still answers",
-            api.base()
-        );
+        assert!(api.get("/health/live").is_err(), "{} still answers", api.base());
     }
 }

@@ -34,8 +34,7 @@ fn talk(servers: &[SocketAddr], calls: usize) -> Talks {
 /// The sum of a figure that the nodes have logged with each takeover.
 fn taken_over(cluster: &Apart, figure: &str) -> u64 {
     let events = cluster.numbers().flat_map(|number| cluster.log(number));
-    let events =
-        events.filter(|event| event["fields"]["message"] == "calls failed over to this node");
+    let events = events.filter(|event| event["fields"]["message"] == "calls failed over to this node");
     let figures = events.filter_map(|event| event["fields"][figure].as_u64());
     figures.sum()
 }
@@ -55,8 +54,7 @@ fn calls_of_a_machine_without_power_go_on_at_once() {
                 let mut machines = end.audio().counts().by_machine.into_keys();
                 machines.any(|machine| machine != service(victim).ip())
             };
-            end.wait(DEADLINE, is_heard_elsewhere)
-                .unwrap_or_else(|| panic!("it is heard no more: {:?}", end.view()));
+            end.wait(DEADLINE, is_heard_elsewhere).unwrap_or_else(|| panic!("it is heard no more: {:?}", end.view()));
         }
         let gaps = talks.gaps();
         println!(
@@ -83,10 +81,7 @@ fn calls_of_a_machine_without_power_go_on_at_once() {
         assert!(records.iter().all(|row| row["disposition"] == "answered"));
     }
     let foreseen = taken_over(&cluster, "foreseen");
-    assert!(
-        foreseen > 0,
-        "ports were opened before the death was agreed"
-    );
+    assert!(foreseen > 0, "ports were opened before the death was agreed");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
@@ -100,9 +95,7 @@ fn node_behind_a_rejecting_firewall_rejoins_without_flapping() {
         let (down, up) = ("declaring a node down", "this node is up");
         let before = [down, up].map(|message| cluster.said(message));
         cluster.reject(victim);
-        eventually(DEADLINE, "it rejoins behind the firewall", || {
-            (cluster.said(up) > before[1]).then_some(())
-        });
+        eventually(DEADLINE, "it rejoins behind the firewall", || (cluster.said(up) > before[1]).then_some(()));
         cluster.wait_at_home();
         cluster.accept(victim);
         talks.end();

@@ -15,9 +15,7 @@ use crate::trunk::carrier_interop::prints;
 /// A connection that has answered a keepalive.
 fn connect(service: SocketAddr) -> TcpStream {
     let mut stream = TcpStream::connect(service).expect("the connection is accepted");
-    stream
-        .set_read_timeout(Some(DEADLINE))
-        .expect("a TCP socket");
+    stream.set_read_timeout(Some(DEADLINE)).expect("a TCP socket");
     stream.write_all(b"\r\n\r\n").expect("it is open");
     stream.read_exact(&mut [0; 2]).expect("a pong");
     stream
@@ -28,23 +26,14 @@ fn immediate_reconnect_reaches_the_next_holder() {
     let mut cluster = Cluster::start("basic.toml");
     let service = cluster.service(0);
     let tables = || {
-        let listed = std::process::Command::new("nft")
-            .args(["list", "tables"])
-            .output()
-            .ok()?;
-        listed.status.success().then(|| {
-            String::from_utf8_lossy(&listed.stdout)
-                .matches("strowger_")
-                .count()
-        })
+        let listed = std::process::Command::new("nft").args(["list", "tables"]).output().ok()?;
+        listed.status.success().then(|| String::from_utf8_lossy(&listed.stdout).matches("strowger_").count())
     };
     if tables().is_none() {
         strowger_tests::prerequisite::missing("root, for nftables");
         return;
     }
-    eventually(DEADLINE, "each node has its table", || {
-        tables().filter(|count| *count == 3)
-    });
+    eventually(DEADLINE, "each node has its table", || tables().filter(|count| *count == 3));
     let mut stream = connect(service);
     cluster.kill(cluster.holder(service));
     assert_eq!(stream.read(&mut [0]).ok(), Some(0));
@@ -79,12 +68,7 @@ fn linphone_over_tls_rings_within_five_seconds_of_a_crash() {
         authority: Some(&authority),
     });
     prints(&cluster, "extension trace 1002", "SIP/2.0 200");
-    let caller = Phone::new(
-        [127, 0, 0, 65].into(),
-        "1001",
-        &cluster.password("1001"),
-        440,
-    );
+    let caller = Phone::new([127, 0, 0, 65].into(), "1001", &cluster.password("1001"), 440);
     let killed = cluster.kill(cluster.holder(service));
     let mut call = caller.call(service, "1002");
     eventually(DEADLINE, "Linphone rings", || {
@@ -93,9 +77,5 @@ fn linphone_over_tls_rings_within_five_seconds_of_a_crash() {
         }
         linphone.phases().contains(&Phase::Ringing).then_some(())
     });
-    latency::record(
-        "Linphone rings after kill -9",
-        killed.elapsed(),
-        Duration::from_secs(5),
-    );
+    latency::record("Linphone rings after kill -9", killed.elapsed(), Duration::from_secs(5));
 }

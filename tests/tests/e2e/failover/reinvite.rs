@@ -34,10 +34,7 @@ pub(crate) fn phone(at: SocketAddr, user: &str, hz: u32) -> Phone {
 }
 
 pub(crate) fn answers(phone: &Phone) {
-    phone.set_policy(Policy::Answer {
-        after: Duration::ZERO,
-        talk: None,
-    });
+    phone.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
 }
 
 pub(crate) fn hears(call: &Call, hz: u32, what: &str) {
@@ -92,9 +89,7 @@ fn calls_in_every_state_go_on_at_the_addresses_of_the_survivors() {
     let (ringing, rung) = (phone(living, "1003", 440), phone(living, "1004", 620));
     let unanswered = ringing.call(dying, "1004");
     let first_ring = rung.incoming(0, DEADLINE).expect("it rings");
-    unanswered
-        .wait(DEADLINE, |view| view.phase == Phase::Ringing)
-        .expect("the caller hears it ring");
+    unanswered.wait(DEADLINE, |view| view.phase == Phase::Ringing).expect("the caller hears it ring");
     let agent = phone(living, "1001", 700);
     let (code, _, err) = cluster.command(&["agent", "sign-in", "a1"]);
     assert_eq!(code, 0, "{err}");
@@ -108,9 +103,7 @@ fn calls_in_every_state_go_on_at_the_addresses_of_the_survivors() {
     let offer = agent.incoming(0, DEADLINE).expect("the call is offered");
 
     println!("node {victim}, the leader, is killed");
-    let stand = [
-        &talking, &talked_to, &holding, &held_call, &queued, &waiting,
-    ];
+    let stand = [&talking, &talked_to, &holding, &held_call, &queued, &waiting];
     for call in stand {
         call.audio().reset();
     }
@@ -119,20 +112,14 @@ fn calls_in_every_state_go_on_at_the_addresses_of_the_survivors() {
     let again = agent.incoming(1, DEADLINE).expect("offered again");
     let rings_ms = killed_at.elapsed().as_millis();
     println!("  the agent's phone rings again {rings_ms} ms after the kill");
-    offer
-        .ended(DEADLINE)
-        .expect("the first ringing was cancelled");
+    offer.ended(DEADLINE).expect("the first ringing was cancelled");
     again.answer();
     hears(&queued, 700, "caller and agent talk");
     hears(&again, 500, "agent and caller talk");
     hears(&waiting, MUSIC_HZ, "who waits hears music still");
 
-    let second_ring = rung
-        .incoming(1, DEADLINE)
-        .expect("the extension rings again");
-    first_ring
-        .ended(DEADLINE)
-        .expect("the first ringing was cancelled");
+    let second_ring = rung.incoming(1, DEADLINE).expect("the extension rings again");
+    first_ring.ended(DEADLINE).expect("the first ringing was cancelled");
     second_ring.answer();
     assert!(unanswered.answered(DEADLINE), "{:?}", unanswered.view());
     hears(&unanswered, 620, "the extension is heard");
@@ -165,9 +152,7 @@ fn calls_in_every_state_go_on_at_the_addresses_of_the_survivors() {
     talking.ended(DEADLINE).expect("the caller is told");
     again.hang_up();
     queued.ended(DEADLINE).expect("the caller is told");
-    let next = agent
-        .incoming(2, DEADLINE)
-        .expect("the second caller's turn");
+    let next = agent.incoming(2, DEADLINE).expect("the second caller's turn");
     next.answer();
     hears(&waiting, 700, "the second caller is served");
     waiting.hang_up();
@@ -177,12 +162,7 @@ fn calls_in_every_state_go_on_at_the_addresses_of_the_survivors() {
     }
     let figures = api.list("/v1/figures").expect("a node answers");
     let row = figures.first().expect("the queue has figures");
-    let counted = (
-        &row["offered"],
-        &row["answered"],
-        &row["node_lost"],
-        &row["missed"],
-    );
+    let counted = (&row["offered"], &row["answered"], &row["node_lost"], &row["missed"]);
     let wanted = (&2.into(), &2.into(), &0.into(), &0.into());
     assert_eq!(counted, wanted, "{row:#}");
 
@@ -204,22 +184,19 @@ fn called_phone_is_heard_after_the_node_of_its_address_died() {
     let survivor = cluster.leader();
     let victim = survivor % 3 + 1;
     let caller = phone(service(survivor), "1007", 440);
-    let [(called, talking, talked_to), (unreached, other, its_end)] =
-        ["1008", "1009"].map(|user| {
-            let called = phone(service(victim), user, 620);
-            answers(&called);
-            let call = caller.call(service(survivor), user);
-            assert!(call.answered(DEADLINE), "{:?}", call.view());
-            hears(&call, 620, "the caller hears");
-            let end = called.incoming(0, DEADLINE).expect("it was answered there");
-            (called, call, end)
-        });
+    let [(called, talking, talked_to), (unreached, other, its_end)] = ["1008", "1009"].map(|user| {
+        let called = phone(service(victim), user, 620);
+        answers(&called);
+        let call = caller.call(service(survivor), user);
+        assert!(call.answered(DEADLINE), "{:?}", call.view());
+        hears(&call, 620, "the caller hears");
+        let end = called.incoming(0, DEADLINE).expect("it was answered there");
+        (called, call, end)
+    });
     // As behind a NAT, it answers no question from another address.
     unreached.set_policy(Policy::Silent);
     cluster.kill(victim);
-    eventually(DEADLINE, "the phone is told another address", || {
-        (called.changes_seen() == 1).then_some(())
-    });
+    eventually(DEADLINE, "the phone is told another address", || (called.changes_seen() == 1).then_some(()));
     assert_eq!(talked_to.hold(), Some(200));
     hears(&talking, MUSIC_HZ, "who is held hears music");
     assert_eq!(talked_to.resume(), Some(200));
@@ -260,25 +237,16 @@ fn a_drained_node_keeps_its_address_and_gives_its_calls_away() {
     assert_eq!(calls_of(&cluster, node), Some(CALLS as u64));
     let (code, _, err) = cluster.command(&["node", "drain", &node.to_string()]);
     assert_eq!(code, 0, "{err}");
-    eventually(DEADLINE, "the node has no calls any more", || {
-        (calls_of(&cluster, node)? == 0).then_some(())
+    eventually(DEADLINE, "the node has no calls any more", || (calls_of(&cluster, node)? == 0).then_some(()));
+    eventually(DEADLINE, "every phone has been told another address", || {
+        let elsewhere = |end: &Call| {
+            let audio = end.view().peer_audio;
+            audio.is_some_and(|audio| audio.ip() != service(node).ip())
+        };
+        talks.ends.iter().all(elsewhere).then_some(())
     });
-    eventually(
-        DEADLINE,
-        "every phone has been told another address",
-        || {
-            let elsewhere = |end: &Call| {
-                let audio = end.view().peer_audio;
-                audio.is_some_and(|audio| audio.ip() != service(node).ip())
-            };
-            talks.ends.iter().all(elsewhere).then_some(())
-        },
-    );
     std::thread::sleep(Duration::from_secs(1));
-    println!(
-        "drained: {CALLS} calls heard nothing for at most {:.0} ms",
-        quantile(&talks.gaps(), 1.0)
-    );
+    println!("drained: {CALLS} calls heard nothing for at most {:.0} ms", quantile(&talks.gaps(), 1.0));
     cluster.wait_at_home();
     talks.end();
     let records = eventually(DEADLINE, "each call has its record", || {
@@ -331,9 +299,7 @@ fn silence_of_a_hundred_calls_until_their_phones_are_told() {
         cluster.wait_at_home();
     }
     let records = cluster.any_api().cdrs().expect("a node answers");
-    let answered = records
-        .iter()
-        .filter(|row| row["disposition"] == "answered");
+    let answered = records.iter().filter(|row| row["disposition"] == "answered");
     assert_eq!((records.len(), answered.count()), (2 * calls, 2 * calls));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

@@ -29,9 +29,7 @@ fn address_of(cluster: &Cluster, node: u64) -> SocketAddr {
 
 fn records_from(api: &Api, number: &str) -> Vec<Value> {
     let rows = api.cdrs().unwrap_or_default();
-    let own = rows
-        .into_iter()
-        .filter(|row| row["from"].as_str().is_some_and(|from| from == number));
+    let own = rows.into_iter().filter(|row| row["from"].as_str().is_some_and(|from| from == number));
     own.collect()
 }
 
@@ -62,23 +60,16 @@ fn calls_in_every_state_outlive_their_node() {
     let (ringing, rung) = (phone("1003", 440), phone("1004", 620));
     let unanswered = ringing.call(dying, "1004");
     let first_ring = rung.incoming(0, DEADLINE).expect("it rings");
-    unanswered
-        .wait(DEADLINE, |view| view.phase == Phase::Ringing)
-        .expect("the caller hears it ring");
+    unanswered.wait(DEADLINE, |view| view.phase == Phase::Ringing).expect("the caller hears it ring");
 
     println!("a caller holds, another is held");
     let (holder, held) = (phone("1005", 440), phone("1006", 620));
-    held.set_policy(Policy::Answer {
-        after: Duration::ZERO,
-        talk: None,
-    });
+    held.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     let holding = holder.call(dying, "1006");
     assert!(holding.answered(DEADLINE), "{:?}", holding.view());
     let held_call = held.incoming(0, DEADLINE).expect("it was answered there");
     assert_eq!(holding.hold(), Some(200));
-    held_call
-        .wait(DEADLINE, |_| held_call.audio().hears(MUSIC_HZ))
-        .expect("who is held hears music");
+    held_call.wait(DEADLINE, |_| held_call.audio().hears(MUSIC_HZ)).expect("who is held hears music");
 
     println!("a caller of the queue is being offered to an agent");
     let agent = phone("1001", 700);
@@ -96,48 +87,24 @@ fn calls_in_every_state_outlive_their_node() {
     let killed_at = cluster.kill(victim);
 
     let again = agent.incoming(1, DEADLINE).expect("offered again");
-    println!(
-        "  the agent's phone rings again {} ms after the kill",
-        killed_at.elapsed().as_millis()
-    );
-    offer
-        .ended(DEADLINE)
-        .expect("the first ringing was cancelled");
+    println!("  the agent's phone rings again {} ms after the kill", killed_at.elapsed().as_millis());
+    offer.ended(DEADLINE).expect("the first ringing was cancelled");
     again.answer();
-    queued
-        .wait(DEADLINE, |_| queued.audio().hears(700))
-        .expect("caller and agent talk");
-    again
-        .wait(DEADLINE, |_| again.audio().hears(500))
-        .expect("agent and caller talk");
+    queued.wait(DEADLINE, |_| queued.audio().hears(700)).expect("caller and agent talk");
+    again.wait(DEADLINE, |_| again.audio().hears(500)).expect("agent and caller talk");
 
-    let second_ring = rung
-        .incoming(1, DEADLINE)
-        .expect("the extension rings again");
-    first_ring
-        .ended(DEADLINE)
-        .expect("the first ringing was cancelled");
+    let second_ring = rung.incoming(1, DEADLINE).expect("the extension rings again");
+    first_ring.ended(DEADLINE).expect("the first ringing was cancelled");
     second_ring.answer();
     assert!(unanswered.answered(DEADLINE), "{:?}", unanswered.view());
-    unanswered
-        .wait(DEADLINE, |_| unanswered.audio().hears(620))
-        .expect("the extension is heard");
-    second_ring
-        .wait(DEADLINE, |_| second_ring.audio().hears(440))
-        .expect("the caller is heard");
+    unanswered.wait(DEADLINE, |_| unanswered.audio().hears(620)).expect("the extension is heard");
+    second_ring.wait(DEADLINE, |_| second_ring.audio().hears(440)).expect("the caller is heard");
 
     held_call.audio().forget();
-    held_call
-        .wait(DEADLINE, |_| held_call.audio().hears(MUSIC_HZ))
-        .expect("who is held hears music still");
+    held_call.wait(DEADLINE, |_| held_call.audio().hears(MUSIC_HZ)).expect("who is held hears music still");
     assert_eq!(holding.resume(), Some(200));
-    held_call
-        .wait(DEADLINE, |_| held_call.audio().hears(440))
-        .expect("and then the caller again");
-    println!(
-        "  the held party heard nothing for {} ms",
-        held_call.audio().counts().gap_max.as_millis()
-    );
+    held_call.wait(DEADLINE, |_| held_call.audio().hears(440)).expect("and then the caller again");
+    println!("  the held party heard nothing for {} ms", held_call.audio().counts().gap_max.as_millis());
 
     println!("each call is ended by another side, and leaves one record");
     second_ring.hang_up();
@@ -152,12 +119,7 @@ fn calls_in_every_state_outlive_their_node() {
     let figures = api.list("/v1/figures").expect("a node answers");
     let row = figures.first().expect("the queue has figures");
     assert_eq!(
-        (
-            &row["offered"],
-            &row["answered"],
-            &row["node_lost"],
-            &row["missed"]
-        ),
+        (&row["offered"], &row["answered"], &row["node_lost"], &row["missed"]),
         (&1.into(), &1.into(), &0.into(), &0.into()),
         "{row:#}"
     );
@@ -195,10 +157,7 @@ fn talk(cluster: &Cluster, node: u64, calls: usize) -> Talks {
 fn gaps_of_a_kill(cluster: &mut Cluster, victim: u64, calls: usize) -> Vec<f64> {
     let talks = talk(cluster, victim, calls);
     std::thread::sleep(Duration::from_secs(1));
-    println!(
-        "{calls} calls, before the kill: longest gap {:.0} ms",
-        quantile(&talks.gaps(), 1.0)
-    );
+    println!("{calls} calls, before the kill: longest gap {:.0} ms", quantile(&talks.gaps(), 1.0));
     talks.ends.iter().for_each(|end| end.audio().reset());
     cluster.kill(victim);
     std::thread::sleep(WATCH);
@@ -217,38 +176,26 @@ fn a_node_is_taken_out_of_service_under_calls_and_comes_back() {
     let talks = talk(&cluster, node, CALLS);
     let calls_of = |cluster: &Cluster| {
         let nodes = cluster.any_api().list("/v1/nodes")?;
-        let own = nodes
-            .iter()
-            .find(|row| node_number(&row["id"]) == Some(node));
+        let own = nodes.iter().find(|row| node_number(&row["id"]) == Some(node));
         own.and_then(|row| row["calls"].as_u64())
     };
     assert_eq!(calls_of(&cluster), Some(CALLS as u64));
     let (code, _, err) = cluster.command(&["node", "drain", &name]);
     assert_eq!(code, 0, "{err}");
-    eventually(DEADLINE, "the node has no calls any more", || {
-        (calls_of(&cluster)? == 0).then_some(())
-    });
+    eventually(DEADLINE, "the node has no calls any more", || (calls_of(&cluster)? == 0).then_some(()));
     std::thread::sleep(Duration::from_secs(2));
-    println!(
-        "drained: {CALLS} calls heard nothing for at most {:.0} ms",
-        quantile(&talks.gaps(), 1.0)
-    );
+    println!("drained: {CALLS} calls heard nothing for at most {:.0} ms", quantile(&talks.gaps(), 1.0));
     talks.ends.iter().for_each(|end| end.audio().reset());
     cluster.end(node);
     std::thread::sleep(Duration::from_secs(2));
-    println!(
-        "ended: they heard nothing for at most {:.0} ms",
-        quantile(&talks.gaps(), 1.0)
-    );
+    println!("ended: they heard nothing for at most {:.0} ms", quantile(&talks.gaps(), 1.0));
     cluster.restart(node);
     let (code, _, err) = cluster.command(&["node", "undrain", &name]);
     assert_eq!(code, 0, "{err}");
     talks.gaps();
     talks.end();
     let api = cluster.api(node);
-    let records = eventually(DEADLINE, "each call has its record", || {
-        api.cdrs().filter(|rows| rows.len() >= CALLS)
-    });
+    let records = eventually(DEADLINE, "each call has its record", || api.cdrs().filter(|rows| rows.len() >= CALLS));
     assert_eq!(records.len(), CALLS);
     for record in &records {
         assert_eq!(record["disposition"], "answered", "{record:#}");
@@ -278,9 +225,7 @@ fn callers_of_a_drained_address_reach_its_new_holder() {
         .timeout(3 * DEADLINE)
         .start();
     for turn in 1..=2 {
-        eventually(DEADLINE, "callers go on coming", || {
-            (callers.counts().created > 100 * turn).then_some(())
-        });
+        eventually(DEADLINE, "callers go on coming", || (callers.counts().created > 100 * turn).then_some(()));
         let holder = cluster.holder(service).to_string();
         for verb in ["drain", "undrain"] {
             let (code, _, err) = cluster.command(&["node", verb, &holder]);
@@ -397,20 +342,9 @@ fn how_long_a_hundred_calls_hear_nothing_when_their_node_dies() {
             quantile(&gaps, 0.99),
             quantile(&gaps, 1.0)
         );
-        for (from, to) in [
-            (0, 40),
-            (40, 60),
-            (60, 80),
-            (80, 100),
-            (100, 150),
-            (150, 300),
-            (300, 5_000),
-        ] {
+        for (from, to) in [(0, 40), (40, 60), (60, 80), (80, 100), (100, 150), (150, 300), (300, 5_000)] {
             let fits = |gap: &&f64| (f64::from(from)..f64::from(to)).contains(*gap);
-            println!(
-                "  {from:>4} to {to:>4} ms: {}",
-                gaps.iter().filter(fits).count()
-            );
+            println!("  {from:>4} to {to:>4} ms: {}", gaps.iter().filter(fits).count());
         }
         cluster.restart(victim);
         eventually(DEADLINE, "the node is up again", || {
@@ -419,9 +353,7 @@ fn how_long_a_hundred_calls_hear_nothing_when_their_node_dies() {
         });
     }
     let records = cluster.any_api().cdrs().expect("a node answers");
-    let answered = records
-        .iter()
-        .filter(|row| row["disposition"] == "answered");
+    let answered = records.iter().filter(|row| row["disposition"] == "answered");
     assert_eq!((records.len(), answered.count()), (2 * calls, 2 * calls));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
@@ -443,8 +375,7 @@ fn phone_whose_answer_was_lost_is_not_taken_for_busy() {
     called.set_policy(Policy::OneLine);
     let call = caller.call(dying, "1004");
     let ring = called.incoming(0, DEADLINE).expect("it rings");
-    call.wait(DEADLINE, |view| view.phase == Phase::Ringing)
-        .expect("the caller hears it ring");
+    call.wait(DEADLINE, |view| view.phase == Phase::Ringing).expect("the caller hears it ring");
 
     println!("its answer reaches node {victim}, which does not live to read it");
     cluster.signal(victim, Signal::SIGSTOP);
@@ -458,8 +389,7 @@ fn phone_whose_answer_was_lost_is_not_taken_for_busy() {
     again.answer();
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     for (end, hz) in [(&call, 620), (&again, 440)] {
-        end.wait(DEADLINE, |_| end.audio().hears(hz))
-            .unwrap_or_else(|| panic!("{hz} Hz is heard: {:?}", end.view()));
+        end.wait(DEADLINE, |_| end.audio().hears(hz)).unwrap_or_else(|| panic!("{hz} Hz is heard: {:?}", end.view()));
     }
     call.hang_up();
     again.ended(DEADLINE).expect("it is told");

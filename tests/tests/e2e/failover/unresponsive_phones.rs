@@ -38,12 +38,7 @@ impl Talk {
 
     /// The caller calls through the node that is to die, and the phone at `number` behaves like this when it
     /// is told of the move.
-    fn begin(
-        caller: &Phone,
-        [dying, living]: [SocketAddr; 2],
-        number: &str,
-        changes: Changes,
-    ) -> Self {
+    fn begin(caller: &Phone, [dying, living]: [SocketAddr; 2], number: &str, changes: Changes) -> Self {
         let called = phone(living, number, 620);
         answers(&called);
         called.set_changes(changes);
@@ -52,11 +47,7 @@ impl Talk {
         let other = called.incoming(0, DEADLINE).expect("it was answered there");
         hears(&call, 620, number);
         hears(&other, 440, number);
-        Self {
-            number: number.to_owned(),
-            phone: called,
-            ends: [call, other],
-        }
+        Self { number: number.to_owned(), phone: called, ends: [call, other] }
     }
 }
 
@@ -87,8 +78,7 @@ fn phones_that_refuse_the_move_are_asked_again_or_ended() {
         ("1005", Changes::Refused(488, 1)),
         ("1006", Changes::Refused(481, 1)),
     ];
-    let talks =
-        kinds.map(|(number, changes)| Talk::begin(&caller, [dying, living], number, changes));
+    let talks = kinds.map(|(number, changes)| Talk::begin(&caller, [dying, living], number, changes));
 
     println!("node {victim} is killed; none of the others can have its address");
     for end in talks.iter().flat_map(|talk| &talk.ends) {
@@ -101,19 +91,12 @@ fn phones_that_refuse_the_move_are_asked_again_or_ended() {
         talk.assert_redialled(&cluster);
         let logged = cluster.numbers().any(|number| {
             let mut lines = cluster.log(number).into_iter();
-            lines.any(|line| {
-                line["fields"]["code"] == "SW0303" && line["fields"]["status"] == status
-            })
+            lines.any(|line| line["fields"]["code"] == "SW0303" && line["fields"]["status"] == status)
         });
         assert!(logged, "SW0303 names {status}");
-        println!(
-            "{} refused with {status}: redialled, and the log says so",
-            talk.number
-        );
+        println!("{} refused with {status}: redialled, and the log says so", talk.number);
     }
-    let told = forgetful.ends[0]
-        .ended(DEADLINE)
-        .expect("the caller is told");
+    let told = forgetful.ends[0].ended(DEADLINE).expect("the caller is told");
     assert!(told.ended_by_peer, "{told:?}");
     one_record(&cluster, &forgetful.number);
     println!("{} knew its call no more: ended", forgetful.number);
@@ -124,11 +107,7 @@ fn phones_that_refuse_the_move_are_asked_again_or_ended() {
         }
         let seen = talk.phone.changes_seen();
         assert!(seen > refusals, "{}: {seen} changes", talk.number);
-        println!(
-            "{} was told {seen} times and talks on after {} ms",
-            talk.number,
-            killed_at.elapsed().as_millis()
-        );
+        println!("{} was told {seen} times and talks on after {} ms", talk.number, killed_at.elapsed().as_millis());
     }
     assert_eq!(changing.ends[1].hold(), Some(200), "hold works");
     assert_eq!(changing.ends[1].resume(), Some(200), "and resume");
@@ -193,11 +172,7 @@ fn phone_busy_with_offer_of_dead_node_is_asked_again() {
     for (end, hz) in ends {
         hears(end, hz, "after");
     }
-    println!(
-        "both hear each other after {} ms and {} offers",
-        killed_at.elapsed().as_millis(),
-        called.changes_seen()
-    );
+    println!("both hear each other after {} ms and {} offers", killed_at.elapsed().as_millis(), called.changes_seen());
     called.set_changes(Changes::Taken);
     for (end, _) in ends {
         assert_eq!(end.hold(), Some(200), "hold works");

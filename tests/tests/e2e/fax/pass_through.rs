@@ -117,9 +117,7 @@ fn fax_passes_as_both_ends_have_it_or_not_at_all() {
     let before = called.changes_seen();
     std::thread::scope(|scope| {
         let asks = scope.spawn(|| call.offer_fax());
-        eventually(DEADLINE, "the phone is asked", || {
-            (called.changes_seen() > before).then_some(())
-        });
+        eventually(DEADLINE, "the phone is asked", || (called.changes_seen() > before).then_some(()));
         assert_eq!(other.hold(), Some(200), "a hold waits for nothing");
         assert_eq!(asks.join().expect("it asks"), Some(488));
     });

@@ -35,9 +35,7 @@ fn start(nodes: u8, library: &str) -> (Cluster, Receiver<Vec<String>>) {
             ("STROWGER__MAIL__FROM", "pbx@example.com"),
             ("STROWGER_SPANDSP", library),
         ];
-        variables
-            .map(|(name, value)| (name.to_owned(), value.to_owned()))
-            .into()
+        variables.map(|(name, value)| (name.to_owned(), value.to_owned())).into()
     });
     fs::write(cluster.dir().join("fax.tiff"), pages::tiff(&document())).expect("written");
     (cluster, mail.expect("prepared"))
@@ -69,28 +67,10 @@ fn received(cluster: &Cluster, count: usize, bitmaps: &[Vec<u8>]) -> Vec<String>
     let file = cluster.dir().join("saved.pdf").display().to_string();
     let check = |fax: &Value| {
         assert_eq!(fax["state"], "received", "{fax}");
-        assert_eq!(
-            cluster
-                .command(&["fax", "save", fax["id"].as_str().expect("an id"), &file])
-                .0,
-            0
-        );
-        assert!(
-            pages::of_pdf(&fs::read(&file).expect("saved")) == bitmaps,
-            "{fax}"
-        );
-        let last_page = format!(
-            "{}/preview?page={}",
-            fax["pdf"].as_str().expect("a path"),
-            bitmaps.len()
-        );
-        assert!(
-            cluster
-                .any_api()
-                .download(&last_page)
-                .expect("a preview")
-                .starts_with(b"\x89PNG")
-        );
+        assert_eq!(cluster.command(&["fax", "save", fax["id"].as_str().expect("an id"), &file]).0, 0);
+        assert!(pages::of_pdf(&fs::read(&file).expect("saved")) == bitmaps, "{fax}");
+        let last_page = format!("{}/preview?page={}", fax["pdf"].as_str().expect("a path"), bitmaps.len());
+        assert!(cluster.any_api().download(&last_page).expect("a preview").starts_with(b"\x89PNG"));
         fax["transport"].as_str().expect("a transport").to_owned()
     };
     let mut transports: Vec<String> = faxes.iter().map(check).collect();
@@ -103,82 +83,24 @@ fn faxes_arrive_however_the_gateway_negotiates() {
     let (cluster, letters) = start(1, "libspandsp.so.2");
     let tiff = &pages::tiff(&document());
     let inbound = [
-        (
-            "session refresh during T.38",
-            "4900",
-            Audio,
-            false,
-            vec![(7, T38), (9, T38)],
-            &[200, 200, 200][..],
-            true,
-        ),
-        (
-            "T.38 in the first INVITE",
-            "4900",
-            T38,
-            false,
-            vec![],
-            &[200],
-            true,
-        ),
-        (
-            "their 488, then a refresh",
-            "4900",
-            Audio,
-            true,
-            vec![(9, Audio)],
-            &[200, 200],
-            false,
-        ),
-        (
-            "our 488",
-            "4901",
-            Audio,
-            false,
-            vec![(1, T38)],
-            &[200, 488],
-            false,
-        ),
-        (
-            "return to audio",
-            "4900",
-            T38,
-            true,
-            vec![(2, Audio)],
-            &[200, 200],
-            false,
-        ),
+        ("session refresh during T.38", "4900", Audio, false, vec![(7, T38), (9, T38)], &[200, 200, 200][..], true),
+        ("T.38 in the first INVITE", "4900", T38, false, vec![], &[200], true),
+        ("their 488, then a refresh", "4900", Audio, true, vec![(9, Audio)], &[200, 200], false),
+        ("our 488", "4901", Audio, false, vec![(1, T38)], &[200, 488], false),
+        ("return to audio", "4900", T38, true, vec![(2, Audio)], &[200, 200], false),
     ];
     std::thread::scope(|scope| {
-        for (host, (case, number, first, rejects_t38, reinvites, statuses, t38)) in
-            (51..).zip(inbound)
-        {
+        for (host, (case, number, first, rejects_t38, reinvites, statuses, t38)) in (51..).zip(inbound) {
             let mut gateway = Gateway::new(host, cluster.service(0));
             (gateway.rejects_t38, gateway.reinvites) = (rejects_t38, reinvites);
             scope.spawn(move || {
-                let report = gateway
-                    .send(number, first, tiff)
-                    .report()
-                    .expect("a report");
-                let responses: Vec<u16> = gateway
-                    .responses
-                    .iter()
-                    .filter_map(|response| response.status())
-                    .collect();
-                assert_eq!(
-                    (&responses[..], report.error, report.t38),
-                    (statuses, None, t38),
-                    "{case}"
-                );
-                let sdp = &gateway
-                    .responses
-                    .iter()
-                    .rfind(|response| response.status() == Some(200))
-                    .expect("answered")
-                    .body;
-                let is_audio = ["c=IN IP4", "m=audio", "a=rtpmap:0 PCMU/8000", "a=sendrecv"]
-                    .iter()
-                    .all(|line| sdp.contains(line));
+                let report = gateway.send(number, first, tiff).report().expect("a report");
+                let responses: Vec<u16> = gateway.responses.iter().filter_map(|response| response.status()).collect();
+                assert_eq!((&responses[..], report.error, report.t38), (statuses, None, t38), "{case}");
+                let sdp =
+                    &gateway.responses.iter().rfind(|response| response.status() == Some(200)).expect("answered").body;
+                let is_audio =
+                    ["c=IN IP4", "m=audio", "a=rtpmap:0 PCMU/8000", "a=sendrecv"].iter().all(|line| sdp.contains(line));
                 assert_eq!(is_audio, !t38, "{case}: {sdp}");
             });
         }
@@ -188,10 +110,7 @@ fn faxes_arrive_however_the_gateway_negotiates() {
             scope.spawn(move || {
                 assert_eq!(gateway.reject(486).user("From"), "4900");
                 let mut modem = gateway.receive();
-                assert_eq!(
-                    modem.report().map(|report| (report.error, report.t38)),
-                    Ok((None, !rejects_t38))
-                );
+                assert_eq!(modem.report().map(|report| (report.error, report.t38)), Ok((None, !rejects_t38)));
                 assert!(pages::of_pdf(&modem.pdf().expect("a PDF")) == document());
             });
         }
@@ -199,39 +118,19 @@ fn faxes_arrive_however_the_gateway_negotiates() {
         scope.spawn(move || {
             gateway.reject(404);
             gateway.send("1001", T38, tiff);
-            assert_eq!(
-                gateway.responses[0].status(),
-                Some(488),
-                "a phone takes no T.38"
-            );
+            assert_eq!(gateway.responses[0].status(), Some(488), "a phone takes no T.38");
         });
         let (code, fax) = send(&cluster, "580305550100", &["--line", "office", "--wait"]);
-        assert_eq!(
-            (code, outcome(&fax)),
-            (1, json!(["failed", 1, null])),
-            "{fax}"
-        );
+        assert_eq!((code, outcome(&fax)), (1, json!(["failed", 1, null])), "{fax}");
         assert_eq!(send(&cluster, "560305550100", &["--line", "office"]).0, 0);
         let (code, fax) = send(&cluster, "570305550100", &["--line", "office", "--wait"]);
-        assert_eq!(
-            (code, outcome(&fax)),
-            (0, json!(["sent", 2, "g711"])),
-            "{fax}"
-        );
+        assert_eq!((code, outcome(&fax)), (0, json!(["sent", 2, "g711"])), "{fax}");
     });
-    assert_eq!(
-        received(&cluster, 5, &document()),
-        ["g711", "g711", "g711", "t38", "t38"]
-    );
-    let waiting = cluster
-        .any_api()
-        .list("/v1/interactions?channel=fax&queue=main&state=waiting");
+    assert_eq!(received(&cluster, 5, &document()), ["g711", "g711", "g711", "t38", "t38"]);
+    let waiting = cluster.any_api().list("/v1/interactions?channel=fax&queue=main&state=waiting");
     assert_eq!(waiting.map(|faxes| faxes.len()), Some(4));
     let letter = letters.recv_timeout(2 * DEADLINE).expect("an e-mail");
-    for line in [
-        "Subject: Fax, 1 page, from +49305550100",
-        "Content-Type: application/pdf",
-    ] {
+    for line in ["Subject: Fax, 1 page, from +49305550100", "Content-Type: application/pdf"] {
         assert!(letter.iter().any(|one| one == line), "{letter:#?}");
     }
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
@@ -241,10 +140,7 @@ fn faxes_arrive_however_the_gateway_negotiates() {
 fn missing_library_is_reported_by_send_and_doctor() {
     let (cluster, _) = start(1, "/nonexistent/libspandsp.so.2");
     let (code, error) = send(&cluster, "510305550100", &["--line", "office"]);
-    assert!(
-        code == 1 && error.to_string().contains("SW0840"),
-        "{code}: {error}"
-    );
+    assert!(code == 1 && error.to_string().contains("SW0840"), "{code}: {error}");
     eventually(2 * DEADLINE, "doctor names the package", || {
         let (_, output, _) = cluster.command(&["doctor", "--output", "csv"]);
         output
@@ -258,16 +154,13 @@ fn missing_library_is_reported_by_send_and_doctor() {
 #[ignore = "make test-long PART=scenarios"]
 fn fax_is_retried_or_marked_unknown_when_its_node_dies() {
     let (mut cluster, _) = start(3, "libspandsp.so.2");
-    for (host, line, expected) in [
-        (51, "office", json!(["sent", 2, "t38"])),
-        (52, "audio", json!(["unknown", 1, null])),
-    ] {
+    for (host, line, expected) in
+        [(51, "office", json!(["sent", 2, "t38"])), (52, "audio", json!(["unknown", 1, null]))]
+    {
         let mut gateway = Gateway::new(host, cluster.service(0));
         let calls = expected[1].as_u64().expect("attempts");
         let far_end = std::thread::spawn(move || {
-            (0..calls)
-                .map(|_| gateway.receive().report().expect("a report").pages)
-                .sum::<u32>()
+            (0..calls).map(|_| gateway.receive().report().expect("a report").pages).sum::<u32>()
         });
         let (_, fax) = send(&cluster, &format!("{host}0305550100"), &["--line", line]);
         let owner = eventually(2 * DEADLINE, "the call is answered", || {
@@ -277,15 +170,9 @@ fn fax_is_retried_or_marked_unknown_when_its_node_dies() {
         cluster.kill(owner);
         eventually(2 * DEADLINE, "the fax has its final state", || {
             let faxes = cluster.any_api().list("/v1/faxes")?;
-            faxes
-                .iter()
-                .any(|one| one["id"] == fax["id"] && outcome(one) == expected)
-                .then_some(())
+            faxes.iter().any(|one| one["id"] == fax["id"] && outcome(one) == expected).then_some(())
         });
-        assert_eq!(
-            u64::from(far_end.join().expect("every call is ended")),
-            calls - 1
-        );
+        assert_eq!(u64::from(far_end.join().expect("every call is ended")), calls - 1);
         cluster.restart(owner);
     }
 }

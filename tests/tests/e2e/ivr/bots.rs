@@ -75,45 +75,22 @@ impl Scene {
             self_signed(folder, "bot", "IP:127.0.0.1,IP:192.0.2.80");
             let site = include_str!("../../../sites/basic.toml")
                 .replace("ring_s = 3", "record = 'always'")
-                .replace(
-                    "digest =",
-                    "recording_notice = 'hello.wav'\nrecording_refuse_key = '9'\ndigest =",
-                );
+                .replace("digest =", "recording_notice = 'hello.wav'\nrecording_refuse_key = '9'\ndigest =");
             fs::write(folder.join("basic.toml"), site).expect("writable");
             fs::write(folder.join("bot.secret"), "s3cret").expect("writable");
             let pairs = environment.iter();
-            pairs
-                .map(|(name, value)| {
-                    (
-                        name.to_string(),
-                        value.replace("DIR", &folder.to_string_lossy()),
-                    )
-                })
-                .collect()
+            pairs.map(|(name, value)| (name.to_string(), value.replace("DIR", &folder.to_string_lossy()))).collect()
         });
-        let agent = Phone::new(
-            [127, 0, 0, 81].into(),
-            "1001",
-            &cluster.password("1001"),
-            AGENT_HZ,
-        );
+        let agent = Phone::new([127, 0, 0, 81].into(), "1001", &cluster.password("1001"), AGENT_HZ);
         assert_eq!(agent.register(cluster.service(1), 600), Some(200));
         succeed(cluster.client().args(["agent", "sign-in", "a1"]));
         let server = TcpListener::bind("127.0.0.1:0").expect("a free port");
-        Self {
-            cluster,
-            server,
-            caller: Phone::new([127, 0, 0, 82].into(), "5550001", "", CALLER_HZ),
-            agent,
-        }
+        Self { cluster, server, caller: Phone::new([127, 0, 0, 82].into(), "5550001", "", CALLER_HZ), agent }
     }
 
     /// Applies [`SITE`] with more keys of the bot, and further sections.
     fn configure(&self, rest: &str) {
-        let rest = rest.replace(
-            "SERVER",
-            &self.server.local_addr().expect("bound").to_string(),
-        );
+        let rest = rest.replace("SERVER", &self.server.local_addr().expect("bound").to_string());
         let applied = apply(&self.cluster, &format!("{SITE}{rest}"));
         assert_eq!(applied.0, 0, "{applied:?}");
     }
@@ -132,42 +109,30 @@ impl Scene {
 
     fn shows(&self, path: &str, text: &str) {
         eventually(DEADLINE, &format!("{path} has {text}"), || {
-            self.cluster
-                .any_api()
-                .get(path)
-                .ok()
-                .filter(|response| response.json.to_string().contains(text))
+            self.cluster.any_api().get(path).ok().filter(|response| response.json.to_string().contains(text))
         });
     }
 
     /// Checks that the only call has fallen back, and why, and ends it.
     fn falls_back(&self, call: &Call, reason: &str) {
         let calls = || self.cluster.any_api().list("/v1/calls");
-        let row = eventually(DEADLINE, reason, || {
-            calls()?.into_iter().find(|row| row["queue"] == "fallback")
-        });
+        let row = eventually(DEADLINE, reason, || calls()?.into_iter().find(|row| row["queue"] == "fallback"));
         call.hang_up();
         eventually(DEADLINE, "the call ends", || calls().filter(Vec::is_empty));
         let why = self.run(&format!("why {}", row["id"].as_str().expect("an id")));
         assert!(
-            why.split_whitespace()
-                .collect::<Vec<_>>()
-                .join(" ")
-                .contains(&format!("Voice bot ada {reason}")),
+            why.split_whitespace().collect::<Vec<_>>().join(" ").contains(&format!("Voice bot ada {reason}")),
             "{why}"
         );
     }
 
     fn kill_owner(&mut self) {
-        self.cluster
-            .kill(self.cluster.holder(self.cluster.service(0)));
+        self.cluster.kill(self.cluster.holder(self.cluster.service(0)));
     }
 }
 
 fn hears(call: &Call, hz: u32) {
-    eventually(DEADLINE, &format!("the caller hears {hz} Hz"), || {
-        call.audio().hears(hz).then_some(())
-    });
+    eventually(DEADLINE, &format!("the caller hears {hz} Hz"), || call.audio().hears(hz).then_some(()));
 }
 
 #[test]
@@ -179,49 +144,30 @@ fn bot_hands_over_with_data_and_the_stream_follows_the_recording() {
     let folder = scene.cluster.site_folder();
     let chain = vec![CertificateDer::from_pem_file(folder.join("bot.pem")).expect("PEM")];
     let key = PrivateKeyDer::from_pem_file(folder.join("bot.key")).expect("PEM");
-    let tls = ServerConfig::builder()
-        .with_no_client_auth()
-        .with_single_cert(chain, key)
-        .expect("a key pair");
+    let tls = ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).expect("a key pair");
     let tls = ServerConnection::new(Arc::new(tls)).expect("valid");
     let call = scene.call();
     let mut bot = Bot::accept(StreamOwned::new(tls, incoming(&scene.server)));
     let id = bot.start["callSid"].as_str().expect("an id").to_owned();
     assert_eq!(bot.headers["x-api-key"], "s3cret");
-    assert_eq!(
-        bot.start["customParameters"],
-        json!({"from_number": "5550001", "to_number": "4001", "language": "zh"})
-    );
+    assert_eq!(bot.start["customParameters"], json!({"from_number": "5550001", "to_number": "4001", "language": "zh"}));
     bot.hears("inbound", Some(CALLER_HZ));
 
     bot.play_tone(BOT_HZ, 90);
     bot.send("mark", json!({"name": "\"问候\""}));
     hears(&call, BOT_HZ);
     call.audio().dial("#");
-    assert_eq!(
-        bot.until("dtmf"),
-        json!({"track": "inbound_track", "digit": "#"})
-    );
+    assert_eq!(bot.until("dtmf"), json!({"track": "inbound_track", "digit": "#"}));
     bot.send("clear", Value::Null);
     assert_eq!(bot.until("mark")["name"], "\"问候\"");
 
     bot.send("data", json!({"summary": "账单\n有误", "caller": "+1"}));
-    assert_eq!(
-        bot.until("error")["message"],
-        "variable \"caller\" was rejected: add it to `fields`"
-    );
+    assert_eq!(bot.until("error")["message"], "variable \"caller\" was rejected: add it to `fields`");
     bot.send("handover", json!({"to": "queue:main"}));
     assert_eq!(bot.until("stop")["callSid"], id);
-    scene
-        .agent
-        .incoming(0, DEADLINE)
-        .expect("an offer")
-        .answer();
+    scene.agent.incoming(0, DEADLINE).expect("an offer").answer();
     scene.shows("/v1/desk?agent=a1", r#""summary":"账单 有误""#);
-    scene.shows(
-        &format!("/v1/calls/{id}/sentence"),
-        "Voice bot ada handed over to queue:main.",
-    );
+    scene.shows(&format!("/v1/calls/{id}/sentence"), "Voice bot ada handed over to queue:main.");
 
     let mut stream = scene.accept();
     assert_eq!(stream.start["callSid"], id);
@@ -244,24 +190,14 @@ fn bot_hands_over_with_data_and_the_stream_follows_the_recording() {
 fn failing_bot_sends_the_caller_to_otherwise() {
     let scene = Scene::start(1, &[]);
     scene.configure(&format!("url = 'ws://SERVER'\n{LONG_TIMEOUTS}"));
-    for (result, ends) in [
-        ("failed", "queue:fallback"),
-        ("completed", "hang_up"),
-        ("queue:main", "queue:main"),
-    ] {
-        let walked: Value = serde_json::from_str(
-            &scene.run(&format!("flow test front --bot {result} --output json")),
-        )
-        .expect("JSON");
+    for (result, ends) in [("failed", "queue:fallback"), ("completed", "hang_up"), ("queue:main", "queue:main")] {
+        let walked: Value =
+            serde_json::from_str(&scene.run(&format!("flow test front --bot {result} --output json"))).expect("JSON");
         assert_eq!(walked["ends"], ends);
     }
     for (event, body, reason) in [
         ("media", json!({"payload": "?"}), "sent an invalid message"),
-        (
-            "handover",
-            json!({"to": "extension:1001"}),
-            "chose a destination that is not",
-        ),
+        ("handover", json!({"to": "extension:1001"}), "chose a destination that is not"),
     ] {
         let (call, mut bot) = (scene.call(), scene.accept());
         bot.send(event, body);
@@ -283,10 +219,7 @@ fn failing_bot_sends_the_caller_to_otherwise() {
     bot.play_tone(BOT_HZ, 1);
     bot.socket.close(None).expect("open");
     call.ended(DEADLINE).expect("the flow continues to its end");
-    assert!(
-        call.audio().watched_at().is_some(),
-        "queued audio outlasts the connection"
-    );
+    assert!(call.audio().watched_at().is_some(), "queued audio outlasts the connection");
 
     scene.configure("url = 'ws://SERVER'\nfirst_audio_s = 1");
     let (call, mut bot) = (scene.call(), scene.accept());
@@ -300,19 +233,15 @@ fn failing_bot_sends_the_caller_to_otherwise() {
 #[test]
 fn streams_reconnect_with_the_same_call_id() {
     let mut scene = Scene::start(3, &[]);
-    for (keys, reason) in [
-        ("timeout_s = 2", "timed out"),
-        ("idle_s = 1", "was silent"),
-        ("max_s = 1", "reached its time limit"),
-    ] {
+    for (keys, reason) in
+        [("timeout_s = 2", "timed out"), ("idle_s = 1", "was silent"), ("max_s = 1", "reached its time limit")]
+    {
         scene.configure(&format!("url = 'ws://SERVER'\nfirst_audio_s = 0\n{keys}"));
         let (call, _bot) = (scene.call(), scene.accept());
         scene.falls_back(&call, reason);
     }
     let bot_only = format!("url = 'ws://SERVER'\n{LONG_TIMEOUTS}");
-    scene.configure(&format!(
-        "{bot_only}[[stream]]\nname = 'asr'\nurl = 'ws://SERVER'\ntimeout_s = 60"
-    ));
+    scene.configure(&format!("{bot_only}[[stream]]\nname = 'asr'\nurl = 'ws://SERVER'\ntimeout_s = 60"));
     let (call, mut first) = (scene.call(), scene.accept());
     first.send("data", json!({"intent": "billing"}));
     scene.shows("/v1/calls", "billing");
@@ -327,11 +256,7 @@ fn streams_reconnect_with_the_same_call_id() {
     hears(&call, BOT_HZ);
     scene.cluster.restart(owner);
     second.socket.close(None).expect("open");
-    scene
-        .agent
-        .incoming(0, DEADLINE)
-        .expect("an offer")
-        .answer();
+    scene.agent.incoming(0, DEADLINE).expect("an offer").answer();
 
     drop(scene.accept());
     let _reconnected = scene.accept();
@@ -347,8 +272,7 @@ fn streams_reconnect_with_the_same_call_id() {
 #[test]
 #[ignore = "make test-long PART=interop"]
 fn pipecat_bot_works_over_wss_through_a_proxy() {
-    let python =
-        succeed(Command::new(programs::repository().join("packaging/setup.sh")).arg("pipecat"));
+    let python = succeed(Command::new(programs::repository().join("packaging/setup.sh")).arg("pipecat"));
     assert!(has_namespace());
     let mut scene = Scene::start(
         3,
@@ -360,15 +284,9 @@ fn pipecat_bot_works_over_wss_through_a_proxy() {
     );
     programs::ip("address add 192.0.2.80/32 dev lo").expect("our namespace");
     let folder = scene.cluster.site_folder();
-    let script = format!(
-        "'{}' '{}'",
-        python.trim(),
-        programs::fixture("fixtures/pipecat-bot.py").display()
-    );
+    let script = format!("'{}' '{}'", python.trim(), programs::fixture("fixtures/pipecat-bot.py").display());
     let _bot = Server::start(&folder, &script, "192.0.2.80:443");
-    scene.configure(&format!(
-        "url = 'wss://192.0.2.80/ws'\n{LONG_TIMEOUTS}{TLS}"
-    ));
+    scene.configure(&format!("url = 'wss://192.0.2.80/ws'\n{LONG_TIMEOUTS}{TLS}"));
     scene.falls_back(&scene.call(), "was unreachable");
     fs::write(
         folder.join("proxy.conf"),
@@ -384,11 +302,7 @@ fn pipecat_bot_works_over_wss_through_a_proxy() {
     scene.kill_owner();
     hears(&call, BOT_HZ);
     call.audio().dial("12");
-    scene
-        .agent
-        .incoming(0, DEADLINE)
-        .expect("an offer")
-        .answer();
+    scene.agent.incoming(0, DEADLINE).expect("an offer").answer();
     hears(&call, AGENT_HZ);
     scene.shows("/v1/desk?agent=a1", r#""summary":"5550001 pressed 2""#);
 }

@@ -86,11 +86,7 @@ steps = [
 
 /// Adds to the site what the page says, with the program on the nodes' own machine.
 fn write_site(folder: &Path, page: &str) {
-    for (file, hz) in [
-        ("order.wav", QUESTION_HZ),
-        ("parcels.wav", PARCELS_HZ),
-        ("orders.wav", ORDERS_HZ),
-    ] {
+    for (file, hz) in [("order.wav", QUESTION_HZ), ("parcels.wav", PARCELS_HZ), ("orders.wav", ORDERS_HZ)] {
         tone::write_wav(&folder.join(file), hz, 1);
     }
     let write = |name: &str, text: &str| {
@@ -108,10 +104,7 @@ fn write_site(folder: &Path, page: &str) {
     let copy = &manual::blocks(page, "CRM sync", "toml")[0];
     let file = folder.join("basic.toml");
     let site = std::fs::read_to_string(file).expect("it was copied there");
-    write(
-        "basic.toml",
-        &format!("{site}\n{flow}\n{copy}{REST_OF_SITE}"),
-    );
+    write("basic.toml", &format!("{site}\n{flow}\n{copy}{REST_OF_SITE}"));
 }
 
 /// The program beside the daemon, until it is dropped.
@@ -142,10 +135,7 @@ impl Program {
         ] {
             std::fs::write(databases.path(name), text).expect("the folder is writable");
         }
-        Self {
-            folder,
-            running: None,
-        }
+        Self { folder, running: None }
     }
 
     fn command(&self, words: &str) -> Command {
@@ -160,9 +150,7 @@ impl Program {
     /// Waits until the program prints this. A database may still be starting.
     fn prints(&self, words: &str, wanted: &str) {
         let run = || programs::run(&mut self.command(words));
-        let said = within_time(DEADLINE, || {
-            Some(run().1).filter(|out| out.contains(wanted))
-        });
+        let said = within_time(DEADLINE, || Some(run().1).filter(|out| out.contains(wanted)));
         let said = said.unwrap_or_else(|| panic!("strowger-sql {words}: {:?}", run()));
         println!("strowger-sql {words}\n{said}");
     }
@@ -186,12 +174,7 @@ impl Drop for Program {
 
 /// Somebody calls a number, types another one, and comes to the queue with this music. With `speaks` there are words
 /// before that.
-fn calls(
-    (cluster, caller): (&Cluster, &Phone),
-    (number, typed): (&str, &str),
-    speaks: bool,
-    music_hz: u32,
-) {
+fn calls((cluster, caller): (&Cluster, &Phone), (number, typed): (&str, &str), speaks: bool, music_hz: u32) {
     let call = caller.call(cluster.service(0), number);
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     let hears = |hz: u32| {
@@ -238,9 +221,7 @@ fn callers_hear_what_databases_know_and_go_on_without() {
     // The commands of the page.
     let mut program = Program::new(&databases, &page);
     let typed = manual::blocks(&page, PROGRAM, "sh").swap_remove(0);
-    let tried = typed
-        .lines()
-        .find_map(|line| Some(line.split_once("/strowger-sql ")?.1));
+    let tried = typed.lines().find_map(|line| Some(line.split_once("/strowger-sql ")?.1));
     program.prints(tried.expect("the page tries it"), "\"state\": \"sent\"");
     program.prints("/etc/strowger/sql.ini accounts 4711", "Li Na");
     program.prints("/etc/strowger/sql.ini people", "C2");
@@ -278,9 +259,7 @@ fn callers_hear_what_databases_know_and_go_on_without() {
         is_told(&cluster)?.then_some(())
     });
     databases.start();
-    eventually(ASKED_AGAIN, "the exchange asks again by itself", || {
-        (!is_told(&cluster)?).then_some(())
-    });
+    eventually(ASKED_AGAIN, "the exchange asks again by itself", || (!is_told(&cluster)?).then_some(()));
     calls(both, ("4000", "471103#"), true, PARCELS_HZ);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

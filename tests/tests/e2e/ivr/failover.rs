@@ -146,12 +146,7 @@ impl Caller {
         assert_eq!(phone.register(server, 600), Some(200), "{step}");
         let call = phone.call(server, number);
         assert!(call.answered(DEADLINE), "{step}: {:?}", call.view());
-        Self {
-            step,
-            _phone: phone,
-            call,
-            hears,
-        }
+        Self { step, _phone: phone, call, hears }
     }
 
     fn is_asked(&self) -> bool {
@@ -188,9 +183,8 @@ fn exchange() -> (Cluster, Receiver<()>) {
         let text = std::fs::read_to_string(&file).expect("it was copied there");
         let queue = "[[queue]]\nname = \"main\"\n";
         let text = text.replace(queue, &format!("{queue}survey = \"how\"\n"));
-        let look_up = format!(
-            "[[look_up]]\nname = \"orders\"\nurl = \"http://{address}/{{key}}\"\nfields = [\"state\"]\n"
-        );
+        let look_up =
+            format!("[[look_up]]\nname = \"orders\"\nurl = \"http://{address}/{{key}}\"\nfields = [\"state\"]\n");
         std::fs::write(&file, text + SITE + &look_up).expect("the folder is writable");
     });
     (cluster, asked.expect("there is a host"))
@@ -207,9 +201,7 @@ fn leave_message(cluster: &Cluster, server: SocketAddr) {
     caller.call.audio().dial("#");
     std::thread::sleep(Duration::from_secs(8));
     caller.call.hang_up();
-    eventually(DEADLINE, "there is a message", || {
-        (messages(cluster, "1004") == 1).then_some(())
-    });
+    eventually(DEADLINE, "there is a message", || (messages(cluster, "1004") == 1).then_some(()));
 }
 
 /// An agent who hangs up after a second.
@@ -217,10 +209,7 @@ fn agent(cluster: &Cluster, server: SocketAddr) -> Phone {
     let (address, password) = (IpAddr::from([127, 0, 0, 99]), cluster.password("1001"));
     let agent = Phone::new(address, "1001", &password, 500);
     assert_eq!(agent.register(server, 600), Some(200));
-    agent.set_policy(Policy::Answer {
-        after: Duration::ZERO,
-        talk: Some(Duration::from_secs(1)),
-    });
+    agent.set_policy(Policy::Answer { after: Duration::ZERO, talk: Some(Duration::from_secs(1)) });
     let (code, _, err) = cluster.command(&["agent", "sign-in", "a1"]);
     assert_eq!(code, 0, "{err}");
     agent
@@ -284,9 +273,7 @@ fn callers_at_every_kind_of_step_are_asked_again() {
     said.call.audio().dial("#");
     said.hears(AGAIN_HZ);
     message.call.audio().dial("#");
-    eventually(DEADLINE, "the message is there", || {
-        (messages(&cluster, "1005") == 1).then_some(())
-    });
+    eventually(DEADLINE, "the message is there", || (messages(&cluster, "1005") == 1).then_some(()));
     survey.call.audio().dial("5");
     let ended = survey.call.ended(DEADLINE);
     assert!(ended.is_some(), "{:?}", survey.call.view());

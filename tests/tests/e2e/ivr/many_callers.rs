@@ -17,15 +17,7 @@ const CALLERS: usize = 200;
 const PAUSE: Duration = Duration::from_millis(20);
 /// The keys of each caller, with the seconds since the answer: English, then three times an order with the number of
 /// its customer. A prompt lasts some seconds, and most of these keys cut it short.
-const KEYS: [(u64, &str); 7] = [
-    (4, "1"),
-    (9, "1"),
-    (14, "1234"),
-    (25, "1"),
-    (30, "1234"),
-    (41, "1"),
-    (46, "1234"),
-];
+const KEYS: [(u64, &str); 7] = [(4, "1"), (9, "1"), (14, "1234"), (25, "1"), (30, "1234"), (41, "1"), (46, "1234")];
 /// Then the caller hangs up.
 const LASTS: u64 = 58;
 /// The prompts that each caller hears by then: the two menus, and for each order a question, two answers and a menu.

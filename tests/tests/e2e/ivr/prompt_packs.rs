@@ -35,11 +35,7 @@ fn add_pack(directory: &Path) {
     fs::create_dir(&pack).expect("created");
     let words = include_str!("../../../../node/sounds/de/words");
     fs::write(pack.join("words"), words).expect("written");
-    fs::write(
-        pack.join("rules"),
-        include_str!("../../../../node/sounds/de/rules"),
-    )
-    .expect("written");
+    fs::write(pack.join("rules"), include_str!("../../../../node/sounds/de/rules")).expect("written");
     for name in words.lines().filter_map(|line| line.split(' ').next()) {
         let (hz, seconds) = match name {
             "position" => (700, 2),
@@ -56,18 +52,9 @@ fn add_pack(directory: &Path) {
 #[test]
 fn queue_and_voicemail_play_the_pack() {
     let cluster = Cluster::single_with("basic.toml", add_pack);
-    let phone = Phone::new(
-        [127, 0, 0, 93].into(),
-        "1003",
-        &cluster.password("1003"),
-        440,
-    );
+    let phone = Phone::new([127, 0, 0, 93].into(), "1003", &cluster.password("1003"), 440);
     let queued = phone.call(cluster.service(1), "4100");
     hears(&queued, 700, "the position announcement");
     hears(&queued, 900, "the number one");
-    hears(
-        &phone.call(cluster.service(2), "4101"),
-        1_100,
-        "the voicemail greeting",
-    );
+    hears(&phone.call(cluster.service(2), "4101"), 1_100, "the voicemail greeting");
 }

@@ -63,11 +63,7 @@ fn callers(server: SocketAddr, port: u16) -> Sipp {
     let rows = (0..half).map(|n| format!("{};{}", login(&extension(n)), extension(n + half)));
     // The demonstration trusts this address, so that it may send as much as many hosts.
     let local = SocketAddr::new(address("127.0.0.1:1").ip(), port);
-    Sipp::new("overload", local)
-        .to(server, "0")
-        .rows(rows)
-        .response_times()
-        .timeout(Duration::from_secs(180))
+    Sipp::new("overload", local).to(server, "0").rows(rows).response_times().timeout(Duration::from_secs(180))
 }
 
 /// The other half of the extensions, registered, as one phone that answers everything.
@@ -78,19 +74,13 @@ fn called(server: SocketAddr) -> Running {
     let number = u32::try_from(half).expect("small");
     let registered = registering.calls(number, 100).run();
     assert_eq!(registered.successful, u64::from(number), "{registered:?}");
-    Sipp::new("stay", phone)
-        .calls(1_000_000, 10)
-        .together(100_000)
-        .timeout(Duration::from_secs(600))
-        .start()
+    Sipp::new("stay", phone).calls(1_000_000, 10).together(100_000).timeout(Duration::from_secs(600)).start()
 }
 
 /// Calls that were answered in good time, for each second.
 fn goodput(responses: &[Response], within: Duration) -> f64 {
     let last_ms = within.as_secs_f64() * 1_000.0;
-    let good = responses
-        .iter()
-        .filter(|one| one.at_ms <= last_ms && one.took_ms <= ANSWERED_MS);
+    let good = responses.iter().filter(|one| one.at_ms <= last_ms && one.took_ms <= ANSWERED_MS);
     let good = u32::try_from(good.count()).expect("not so many");
     f64::from(good) / within.as_secs_f64()
 }
@@ -102,10 +92,7 @@ fn took_ms(responses: &[Response]) -> Vec<f64> {
 /// The most calls that the exchange serves in a second.
 fn peak(server: SocketAddr) -> f64 {
     let began = Instant::now();
-    let running = callers(server, 6_091)
-        .calls(CALLS, RATE_MAX)
-        .together(TOGETHER)
-        .start();
+    let running = callers(server, 6_091).calls(CALLS, RATE_MAX).together(TOGETHER).start();
     let counts = running.wait();
     let took = began.elapsed();
     let served = counts.response_ms.len();
@@ -145,8 +132,7 @@ fn ten_times_the_load_leaves_most_of_the_goodput() {
     let server = cluster.service(0);
     let _called = called(server);
     let place = address("127.0.0.9:0").ip();
-    let [caller, other] =
-        ["1001", "1002"].map(|name| Phone::new(place, name, &cluster.password(name), 440));
+    let [caller, other] = ["1001", "1002"].map(|name| Phone::new(place, name, &cluster.password(name), 440));
     assert_eq!(other.register(server, 600), Some(200));
     let device = Phone::at(address("127.0.0.60:6060"), "all", "", 620);
     let talks = Talks::begin(server, vec![caller], device, 3_001, TALKS);
@@ -158,10 +144,7 @@ fn ten_times_the_load_leaves_most_of_the_goodput() {
     let rate = (10.0 * peak).round() as u32;
     let seconds = u32::try_from(LOAD.as_secs()).expect("small");
     let began = Instant::now();
-    let flood = callers(server, 6_092)
-        .calls(rate * seconds, rate)
-        .together(1_000_000)
-        .start();
+    let flood = callers(server, 6_092).calls(rate * seconds, rate).together(1_000_000).start();
     std::thread::sleep(LOAD / 2);
     let [hold, resume, register] = go_on(&talks, &other, server);
     std::thread::sleep(LOAD.saturating_sub(began.elapsed()));

@@ -46,16 +46,12 @@ fn a_thousand_talks_and_fifty_new_calls_a_second() {
     let (calls, rate) = (asked("TALKS", 1_000_u32), asked("RATE", 50_u32));
     let time = Duration::from_secs_f64(asked("MINUTES", 30.0_f64) * 60.0);
     println!("{calls} calls talk for {time:?}, and {rate} further ones begin each second");
-    let device =
-        format!("[[extension]]\nrange = \"3001-3100\"\ncontact = \"sip:{{id}}@{DEVICE}\"\n");
+    let device = format!("[[extension]]\nrange = \"3001-3100\"\ncontact = \"sip:{{id}}@{DEVICE}\"\n");
     let cluster = start(2 * calls + 300, &device);
     let servers = servers(&cluster);
     let mut nodes = Nodes::of(&cluster);
-    let pair = |n: u32| Pair {
-        server: servers[n as usize % servers.len()],
-        caller: login(n),
-        called: login(calls + n),
-    };
+    let pair =
+        |n: u32| Pair { server: servers[n as usize % servers.len()], caller: login(n), called: login(calls + n) };
     let talks = LightTalks::begin(&(0..calls).map(pair).collect::<Vec<_>>());
     let _device = answering("stay").start();
     let mut callers = Crowd::start("calls", &servers, rate, |node, rate| {

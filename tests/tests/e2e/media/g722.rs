@@ -16,9 +16,7 @@ pub(crate) fn hears_in(call: &Call, hz: u32, g722: bool, what: &str) {
     call.audio().forget();
     hears(call, hz, what);
     call.audio().reset();
-    let counts = eventually(DEADLINE, what, || {
-        Some(call.audio().counts()).filter(|counts| counts.received >= PACKETS)
-    });
+    let counts = eventually(DEADLINE, what, || Some(call.audio().counts()).filter(|counts| counts.received >= PACKETS));
     let wanted = if g722 { counts.received } else { 0 };
     assert_eq!(counts.in_g722, wanted, "{what}: {counts:?}");
 }
@@ -56,8 +54,7 @@ fn g722_is_kept_where_both_have_it_and_else_transcoded() {
         answers(&phone);
         phone
     };
-    let [caller, called, narrow] =
-        [("1003", 440), ("1004", 620), ("1005", 880)].map(|(user, hz)| phone(user, hz));
+    let [caller, called, narrow] = [("1003", 440), ("1004", 620), ("1005", 880)].map(|(user, hz)| phone(user, hz));
     caller.speak_g722();
     called.speak_g722();
 
@@ -112,18 +109,12 @@ fn g722_is_kept_where_both_have_it_and_else_transcoded() {
 #[test]
 fn queue_calls_use_the_best_common_codec() {
     let cluster = Cluster::single("basic.toml");
-    let (host, server) = (
-        "127.0.0.93".parse().expect("an address"),
-        cluster.service(0),
-    );
-    let [agent, caller] = [("1001", 620), ("1003", 440)]
-        .map(|(user, hz)| Phone::new(host, user, &cluster.password(user), hz));
+    let (host, server) = ("127.0.0.93".parse().expect("an address"), cluster.service(0));
+    let [agent, caller] =
+        [("1001", 620), ("1003", 440)].map(|(user, hz)| Phone::new(host, user, &cluster.password(user), hz));
     assert_eq!(agent.register(server, 600), Some(200));
     answers(&agent);
-    agent
-        .call(server, "*11")
-        .ended(DEADLINE)
-        .expect("signed in");
+    agent.call(server, "*11").ended(DEADLINE).expect("signed in");
     caller.speak_g722();
     let talk = |codec: &str, reinvites: usize| {
         let call = caller.call(server, "4008");

@@ -43,6 +43,5 @@ pub(crate) fn hears_only(call: &Call, wanted: &[u32], unwanted: &[u32]) {
         let is_whole = length >= 3_200;
         is_whole && wanted.iter().all(|one| *one >= least) && unwanted.iter().all(|one| *one < 0.05)
     };
-    call.wait(DEADLINE, |_| is_right())
-        .unwrap_or_else(|| panic!("{wanted:?} and not {unwanted:?}: {:?}", heard()));
+    call.wait(DEADLINE, |_| is_right()).unwrap_or_else(|| panic!("{wanted:?} and not {unwanted:?}: {:?}", heard()));
 }

@@ -28,12 +28,8 @@ fn record(cluster: &Cluster, from: &str, count: usize) -> Value {
 /// The line of a record about the sound from this party.
 fn sound_from(record: &Value, party: &str) -> Value {
     let lines = record["quality"].as_array().expect("a list");
-    let mut own = lines
-        .iter()
-        .filter(|line| line["way"] == "from" && line["party"] == party);
-    own.next()
-        .unwrap_or_else(|| panic!("{party}: {record:#}"))
-        .clone()
+    let mut own = lines.iter().filter(|line| line["way"] == "from" && line["party"] == party);
+    own.next().unwrap_or_else(|| panic!("{party}: {record:#}")).clone()
 }
 
 /// A call between two phones that send no sound. The one that is called has had so many before.
@@ -79,10 +75,7 @@ fn party_who_is_not_heard_is_told_at_every_node() {
     latency::record("every node shows it", began.elapsed(), BROKEN);
     let alarm = stands(&cluster, 2, "SW0636");
     let what = alarm["what"].as_str().unwrap_or_default();
-    assert!(
-        what.contains("no audio from 1002: 1001 hears nothing"),
-        "{what}"
-    );
+    assert!(what.contains("no audio from 1002: 1001 hears nothing"), "{what}");
     other.audio().set_muted(false);
     is_over(&cluster, 2, "SW0636");
     hears(&call, 620, "the caller hears again");
@@ -104,10 +97,6 @@ fn party_who_is_not_heard_is_told_at_every_node() {
     call.hang_up();
     let silent = record(&cluster, "1001", 2);
     assert_eq!(silent["disposition"], "answered");
-    assert_eq!(
-        silent["no_sound_from"],
-        json!(["1001", "1002"]),
-        "{silent:#}"
-    );
+    assert_eq!(silent["no_sound_from"], json!(["1001", "1002"]), "{silent:#}");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

@@ -52,11 +52,7 @@ impl Stranger {
             .with("Contact", format!("<sip:somebody@{own}>"))
             .with_sdp(description(audio.ip(), audio.port(), "sendrecv", 1));
         signals.send_to(&invite.bytes(), server).expect("sends");
-        Self {
-            signals,
-            server,
-            invite,
-        }
+        Self { signals, server, invite }
     }
 
     /// Waits for a message that satisfies `fits`.
@@ -82,9 +78,7 @@ impl Stranger {
             };
             ack = ack.with(name, value);
         }
-        self.signals
-            .send_to(&ack.bytes(), self.server)
-            .expect("sends");
+        self.signals.send_to(&ack.bytes(), self.server).expect("sends");
     }
 }
 
@@ -132,8 +126,7 @@ fn stranger_cannot_enter_call_of_silent_phone() {
     let held = cluster.sip().iter();
     let mut held = held.filter(|address| cluster.holder(**address) == victim);
     let server = *held.next().expect("every node holds an address");
-    let phone =
-        |host: u8, user: &str, hz: u32| Phone::new(at(host), user, &cluster.password(user), hz);
+    let phone = |host: u8, user: &str, hz: u32| Phone::new(at(host), user, &cluster.password(user), hz);
     let (caller, silent) = (phone(74, "1003", 440), phone(75, "1004", 620));
     assert_eq!(silent.register(server, 600), Some(200));
     silent.set_policy(Policy::Ring);
@@ -166,10 +159,7 @@ fn stranger_cannot_enter_call_of_silent_phone() {
     cluster.kill(victim);
     let moved = other.wait(DEADLINE, |_| {
         other.audio().forget();
-        within_time(Duration::from_secs(1), || {
-            other.audio().hears(440).then_some(())
-        })
-        .is_some()
+        within_time(Duration::from_secs(1), || other.audio().hears(440).then_some(())).is_some()
     });
     assert!(moved.is_some(), "the call goes on");
     attack("after the death of its node");

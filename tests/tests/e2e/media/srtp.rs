@@ -17,10 +17,7 @@ fn start() -> Cluster {
         let path = folder.join("basic.toml");
         let mut site = std::fs::read_to_string(&path).expect("it was copied there");
         for (old, new) in [
-            (
-                "range = \"1001-1020\"\n",
-                "range = \"1001-1020\"\nsecure = \"wanted\"\n",
-            ),
+            ("range = \"1001-1020\"\n", "range = \"1001-1020\"\nsecure = \"wanted\"\n"),
             ("\"127.0.0.6\"]", "\"127.0.0.6\", \"::1\"]"),
         ] {
             assert!(site.contains(old), "{site}");
@@ -67,12 +64,7 @@ fn talks_of_unlike_phones_outlive_their_node() {
     // The founder of the cluster holds the first address, and usually leads.
     let dying = cluster.service(0);
     let victim = cluster.holder(dying);
-    let called = Phone::new(
-        "127.0.0.94".parse().expect("an address"),
-        "1004",
-        &cluster.password("1004"),
-        620,
-    );
+    let called = Phone::new("127.0.0.94".parse().expect("an address"), "1004", &cluster.password("1004"), 620);
     assert_eq!(called.register(dying, 600), Some(200));
     answers(&called);
     let mut caller = Baresip::start_encrypted(&Account {
@@ -92,9 +84,7 @@ fn talks_of_unlike_phones_outlive_their_node() {
     let both_hear = |what: &str| {
         let before = caller.tenths_of(620);
         hears(&other, 440, what);
-        eventually(DEADLINE, what, || {
-            (caller.tenths_of(620) >= before + 5).then_some(())
-        });
+        eventually(DEADLINE, what, || (caller.tenths_of(620) >= before + 5).then_some(()));
     };
     both_hear("at first");
     assert!(caller.log().contains("SRTP is Enabled"));

@@ -20,50 +20,31 @@ fn alarms_are_emitted_mailed_and_acknowledged() {
     let mut cluster = Cluster::start_in("basic.toml", |_| {
         let (server, messages) = mail_server();
         mailbox = Some(messages);
-        let keys = [
-            ("SERVER", server.as_str()),
-            ("FROM", "pbx@example.com"),
-            ("ALARMS_TO", "ops@example.com"),
-        ];
-        keys.map(|(key, value)| (format!("STROWGER__MAIL__{key}"), value.to_owned()))
-            .into()
+        let keys = [("SERVER", server.as_str()), ("FROM", "pbx@example.com"), ("ALARMS_TO", "ops@example.com")];
+        keys.map(|(key, value)| (format!("STROWGER__MAIL__{key}"), value.to_owned())).into()
     });
     let mailbox = mailbox.expect("the mail server runs");
     let await_event = |cluster: &Cluster, kind: &str, code: &str| {
-        let mut events = eventually(DEADLINE, "the event stream", || {
-            cluster.api(1).events("0").ok()
-        });
+        let mut events = eventually(DEADLINE, "the event stream", || cluster.api(1).events("0").ok());
         eventually(DEADLINE, kind, || {
-            std::iter::from_fn(|| events.poll().ok()?)
-                .find(|event| event["type"] == kind && event["code"] == code)
+            std::iter::from_fn(|| events.poll().ok()?).find(|event| event["type"] == kind && event["code"] == code)
         })
     };
-    assert_ne!(
-        cluster.command(&["alarm", "ack", NODE_DOWN]).0,
-        0,
-        "it is not active"
-    );
+    assert_ne!(cluster.command(&["alarm", "ack", NODE_DOWN]).0, 0, "it is not active");
     cluster.kill(3);
     await_event(&cluster, "alarm.raised", NODE_DOWN);
     assert_eq!(cluster.command(&["alarm", "acknowledge", NODE_DOWN]).0, 0);
     await_event(&cluster, "alarm.acknowledged", NODE_DOWN);
-    eventually(DEADLINE, "all nodes know", || {
-        acknowledged_by(&cluster, 2).filter(|by| *by == json!("admin"))
-    });
+    eventually(DEADLINE, "all nodes know", || acknowledged_by(&cluster, 2).filter(|by| *by == json!("admin")));
 
     cluster.kill(2);
     eventually(DEADLINE, "e-mail without quorum", || {
-        mailbox
-            .try_iter()
-            .find(|lines| lines.concat().contains(NO_QUORUM))
+        mailbox.try_iter().find(|lines| lines.concat().contains(NO_QUORUM))
     });
     cluster.restart(2);
     cluster.restart(3);
     await_event(&cluster, "alarm.raised", NO_QUORUM);
     await_event(&cluster, "alarm.cleared", NODE_DOWN);
     cluster.kill(3);
-    assert_eq!(
-        eventually(DEADLINE, "it recurs", || acknowledged_by(&cluster, 1)),
-        Value::Null
-    );
+    assert_eq!(eventually(DEADLINE, "it recurs", || acknowledged_by(&cluster, 1)), Value::Null);
 }

@@ -16,21 +16,13 @@ fn alarms(cluster: &Cluster, asked: u64, code: &str) -> Option<Vec<Value>> {
 }
 
 pub(crate) fn stands(cluster: &Cluster, asked: u64, code: &str) -> Value {
-    let alarm = eventually(
-        DEADLINE,
-        &format!("{code} is an alarm at node {asked}"),
-        || {
-            let mut alarms = alarms(cluster, asked, code)?;
-            assert!(alarms.len() < 2, "one cause, one line: {alarms:?}");
-            alarms.pop()
-        },
-    );
+    let alarm = eventually(DEADLINE, &format!("{code} is an alarm at node {asked}"), || {
+        let mut alarms = alarms(cluster, asked, code)?;
+        assert!(alarms.len() < 2, "one cause, one line: {alarms:?}");
+        alarms.pop()
+    });
     println!("{alarm}");
-    assert!(
-        alarm["since_at"]
-            .as_str()
-            .is_some_and(|at| at.ends_with('Z'))
-    );
+    assert!(alarm["since_at"].as_str().is_some_and(|at| at.ends_with('Z')));
     assert!(alarm["next"].as_str().is_some_and(|next| !next.is_empty()));
     alarm
 }
@@ -66,9 +58,7 @@ fn dead_carrier_and_full_trunk_raise_alarms() {
     let carrier = Phone::at(carrier, "carrier", "", 440);
     trunk(&cluster, "up");
     is_over(&cluster, 1, "SW0617");
-    eventually(DEADLINE, "nothing is wrong", || {
-        doctor_is_content(&cluster).then_some(())
-    });
+    eventually(DEADLINE, "nothing is wrong", || doctor_is_content(&cluster).then_some(()));
 
     carrier.set_policy(Policy::Silent);
     trunk(&cluster, "down");
@@ -76,10 +66,7 @@ fn dead_carrier_and_full_trunk_raise_alarms() {
         assert_eq!(stands(&cluster, node, "SW0617")["severity"], "critical");
     }
     assert!(!doctor_is_content(&cluster));
-    carrier.set_policy(Policy::Answer {
-        after: Duration::ZERO,
-        talk: None,
-    });
+    carrier.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     trunk(&cluster, "up");
     is_over(&cluster, 2, "SW0617");
     let told = |words: &str| {
@@ -88,9 +75,7 @@ fn dead_carrier_and_full_trunk_raise_alarms() {
         lines.any(|line| line.contains("SW0617") && line.contains(words))
     };
     assert!(told("alarm"), "the log says when a carrier dies");
-    eventually(DEADLINE, "the log says that it is back", || {
-        told("alarm cleared").then_some(())
-    });
+    eventually(DEADLINE, "the log says that it is back", || told("alarm cleared").then_some(()));
 
     let address = "127.0.0.65".parse().expect("an address");
     let caller = Phone::new(address, "1001", &cluster.password("1001"), 620);
@@ -114,34 +99,16 @@ fn callers_without_agents_and_lost_nodes_raise_alarms() {
     let alarm = stands(&cluster, 2, "SW0619");
     assert_eq!(alarm["severity"], "critical", "nobody is signed in");
     assert!(!doctor_is_content(&cluster));
-    assert_eq!(
-        cluster
-            .command(&["queue", "set", "main", "alarm_waiting=1"])
-            .0,
-        0
-    );
-    assert_eq!(
-        stands(&cluster, 2, "SW1223")["what"],
-        "queue main: 1 waiting (threshold 1)"
-    );
+    assert_eq!(cluster.command(&["queue", "set", "main", "alarm_waiting=1"]).0, 0);
+    assert_eq!(stands(&cluster, 2, "SW1223")["what"], "queue main: 1 waiting (threshold 1)");
     eventually(DEADLINE, "load and RTT are measured", || {
         let nodes = cluster.api(2).list("/v1/nodes")?;
         let is_measured = |gauge: &str| nodes.iter().any(|node| node["usage"][gauge].is_u64());
-        ["load_milli", "peer_rtt_us"]
-            .into_iter()
-            .all(is_measured)
-            .then_some(())
+        ["load_milli", "peer_rtt_us"].into_iter().all(is_measured).then_some(())
     });
     let dial = json!({"id": "1", "type": "call_dial", "extension": "1001", "to": "77777"});
-    let refusal = cluster
-        .api(2)
-        .post("/v1/commands", &dial)
-        .expect("a response")
-        .text;
-    assert!(
-        refusal.contains("no extension or route matches"),
-        "{refusal}"
-    );
+    let refusal = cluster.api(2).post("/v1/commands", &dial).expect("a response").text;
+    assert!(refusal.contains("no extension or route matches"), "{refusal}");
     call.hang_up();
     is_over(&cluster, 2, "SW0619");
     is_over(&cluster, 2, "SW1223");
@@ -160,15 +127,10 @@ fn callers_without_agents_and_lost_nodes_raise_alarms() {
     let api = cluster.api(other);
     let down = || api.metric("strowger_nodes", &[("state", "down")]);
     assert_eq!(down(), Some(1.0));
-    assert_eq!(
-        api.metric("strowger_alarms", &[("severity", "critical")]),
-        Some(1.0)
-    );
+    assert_eq!(api.metric("strowger_alarms", &[("severity", "critical")]), Some(1.0));
     cluster.restart(node);
     is_over(&cluster, other, "SW0614");
-    eventually(DEADLINE, "nothing is wrong", || {
-        doctor_is_content(&cluster).then_some(())
-    });
+    eventually(DEADLINE, "nothing is wrong", || doctor_is_content(&cluster).then_some(()));
 }
 
 /// Changes the text of `basic.toml` and applies it. Returns what the command prints.
@@ -226,18 +188,11 @@ fn is_alone(cluster: &Cluster, asked: u64) {
     assert_eq!(alarm["severity"], "critical");
     let api = cluster.api(asked);
     assert_eq!(api.metric("strowger_leader", &[]), Some(0.0));
-    assert_eq!(
-        api.metric("strowger_nodes", &[("state", "down")]),
-        Some(2.0)
-    );
+    assert_eq!(api.metric("strowger_nodes", &[("state", "down")]), Some(2.0));
     let critical = api.metric("strowger_alarms", &[("severity", "critical")]);
     assert!(critical.is_some_and(|critical| critical >= 1.0));
     let shown = api.get("/v1/cluster").expect("it answers").json;
-    assert_eq!(
-        (&shown["leader"], &shown["nodes_up"]),
-        (&Value::Null, &Value::from(1)),
-        "{shown}"
-    );
+    assert_eq!((&shown["leader"], &shown["nodes_up"]), (&Value::Null, &Value::from(1)), "{shown}");
     let nodes = api.list("/v1/nodes").expect("it answers");
     let down = nodes.iter().filter(|node| node["state"] == "down");
     assert_eq!(down.count(), 2, "{nodes:?}");
@@ -259,8 +214,6 @@ fn without_a_majority_everything_says_that_no_calls_are_taken() {
     is_alone(&cluster, leader);
     cluster.kill(leader);
     cluster.restart_alone(others[0]);
-    eventually(DEADLINE, "the interface is served", || {
-        cluster.api(others[0]).list("/v1/nodes")
-    });
+    eventually(DEADLINE, "the interface is served", || cluster.api(others[0]).list("/v1/nodes"));
     is_alone(&cluster, others[0]);
 }

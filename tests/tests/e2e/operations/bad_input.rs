@@ -14,23 +14,10 @@ use strowger_tests::torture;
 /// Checks that the program refused: its exit code, and an error line with one of our codes.
 fn assert_refused(what: &str, seen: &(i32, String, String), code: i32) {
     let (got, out, err) = seen;
-    assert_eq!(
-        *got, code,
-        "{what}: exit code; stdout {out:?}, stderr {err:?}"
-    );
-    let line = err
-        .lines()
-        .find(|line| line.contains("SW"))
-        .unwrap_or_default();
-    let digits = line
-        .split("SW")
-        .nth(1)
-        .and_then(|rest| rest.get(..4))
-        .unwrap_or_default();
-    assert!(
-        digits.parse::<u16>().is_ok(),
-        "{what}: no error code in {err:?}"
-    );
+    assert_eq!(*got, code, "{what}: exit code; stdout {out:?}, stderr {err:?}");
+    let line = err.lines().find(|line| line.contains("SW")).unwrap_or_default();
+    let digits = line.split("SW").nth(1).and_then(|rest| rest.get(..4)).unwrap_or_default();
+    assert!(digits.parse::<u16>().is_ok(), "{what}: no error code in {err:?}");
     assert!(!err.contains("panicked"), "{what}: {err}");
     println!("{what}: {line}");
 }
@@ -42,16 +29,12 @@ fn node_survives_the_torture_messages() {
     // The Via headers name hosts that do not exist. Responses go to the source address, at the
     // port that Via gives or implies.
     let socket = UdpSocket::bind("127.0.0.62:5060").expect("the address is free");
-    socket
-        .set_read_timeout(Some(Duration::from_millis(150)))
-        .expect("a UDP socket");
+    socket.set_read_timeout(Some(Duration::from_millis(150))).expect("a UDP socket");
     let watcher = Phone::new("127.0.0.63".parse().expect("an address"), "watch", "", 440);
     let (mut answers, mut heard) = (Vec::new(), BTreeSet::new());
     for case in torture::cases() {
         let name = case.name;
-        socket
-            .send_to(&case.bytes, server)
-            .expect("loopback takes a datagram");
+        socket.send_to(&case.bytes, server).expect("loopback takes a datagram");
         let mut statuses = Vec::new();
         let mut buffer = [0u8; 65_535];
         while let Ok((length, _)) = socket.recv_from(&mut buffer) {
@@ -60,9 +43,7 @@ fn node_survives_the_torture_messages() {
                 // Nobody acknowledges the refusal of an earlier INVITE, so it is repeated.
                 continue;
             }
-            let status = text
-                .strip_prefix("SIP/2.0 ")
-                .and_then(|rest| rest.get(..3)?.parse().ok());
+            let status = text.strip_prefix("SIP/2.0 ").and_then(|rest| rest.get(..3)?.parse().ok());
             statuses.extend(status.filter(|status: &u16| *status >= 200));
             if statuses.len() == 1 {
                 break;
@@ -71,33 +52,17 @@ fn node_survives_the_torture_messages() {
         if case.is_parsable() {
             assert!(!statuses.contains(&400), "{name} is valid but got 400");
         }
-        assert_eq!(
-            watcher.options(server),
-            Some(200),
-            "the node answers after {name}"
-        );
-        answers.push(format!(
-            "{name}: {}",
-            statuses.first().map_or("-".into(), u16::to_string)
-        ));
+        assert_eq!(watcher.options(server), Some(200), "the node answers after {name}");
+        answers.push(format!("{name}: {}", statuses.first().map_or("-".into(), u16::to_string)));
     }
     println!("{}", answers.join(", "));
-    let text = cluster
-        .api(1)
-        .get("/metrics")
-        .expect("the node answers")
-        .text;
-    let drops: Vec<&str> = text
-        .lines()
-        .filter(|line| line.contains("drop") && !line.starts_with('#') && !line.ends_with(" 0"))
-        .collect();
+    let text = cluster.api(1).get("/metrics").expect("the node answers").text;
+    let drops: Vec<&str> =
+        text.lines().filter(|line| line.contains("drop") && !line.starts_with('#') && !line.ends_with(" 0")).collect();
     assert!(!drops.is_empty(), "drops are counted with their cause");
     println!("{}", drops.join("\n"));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
-    let health = cluster
-        .api(1)
-        .get("/health/live")
-        .expect("the node answers");
+    let health = cluster.api(1).get("/health/live").expect("the node answers");
     assert_eq!(health.status, 200);
 }
 
@@ -113,29 +78,14 @@ fn a_site_file_that_cannot_be_applied() {
     };
 
     let unknown = format!("{good}\n[[queue]]\nname = \"second\"\ncolour = \"red\"\n");
-    let line = unknown
-        .lines()
-        .position(|line| line.starts_with("colour"))
-        .expect("there")
-        + 1;
+    let line = unknown.lines().position(|line| line.starts_with("colour")).expect("there") + 1;
     let seen = apply("unknown-key.toml", &unknown);
     assert_refused("an unknown key in a site file", &seen, 5);
-    assert!(
-        seen.2.contains("unknown-key.toml"),
-        "names the file: {}",
-        seen.2
-    );
-    assert!(
-        seen.2.contains(&format!("{line}")),
-        "names line {line}: {}",
-        seen.2
-    );
+    assert!(seen.2.contains("unknown-key.toml"), "names the file: {}", seen.2);
+    assert!(seen.2.contains(&format!("{line}")), "names line {line}: {}", seen.2);
     assert!(seen.2.contains("colour"), "names the key: {}", seen.2);
 
-    let seen = apply(
-        "dangling.toml",
-        &good.replace("queue:main", "queue:nowhere"),
-    );
+    let seen = apply("dangling.toml", &good.replace("queue:main", "queue:nowhere"));
     assert_refused("a number that leads to no queue", &seen, 5);
 
     std::fs::write(folder.join("hold.wav"), b"RIFF\xff\xff\xff\xffWAVEjunk").expect("a file");
@@ -150,10 +100,7 @@ fn a_site_file_that_cannot_be_applied() {
     let (code, _, _) = cluster.command(&["conquer"]);
     assert_eq!(code, 2, "an unknown verb is a usage error");
     let stranger = cluster.api(1).with_token("not the token");
-    assert_eq!(
-        stranger.get("/v1/calls").expect("the node answers").status,
-        401
-    );
+    assert_eq!(stranger.get("/v1/calls").expect("the node answers").status, 401);
 }
 
 #[test]
@@ -169,29 +116,16 @@ fn a_node_file_or_token_that_is_wrong() {
 
     let text = std::fs::read_to_string(&file).expect("the demo wrote it");
     let odd = cluster.dir().join("n1/odd.toml");
-    std::fs::write(
-        &odd,
-        text.replacen("[listen]", "[listen]\ncolour = \"red\"", 1),
-    )
-    .expect("a temporary folder");
+    std::fs::write(&odd, text.replacen("[listen]", "[listen]\ncolour = \"red\"", 1)).expect("a temporary folder");
     let seen = run_with(&odd);
     assert_refused("an unknown key in a node file", &seen, 5);
-    assert!(
-        seen.2.contains("odd.toml") && seen.2.contains("colour"),
-        "{}",
-        seen.2
-    );
+    assert!(seen.2.contains("odd.toml") && seen.2.contains("colour"), "{}", seen.2);
 
     let seen = run_with(&cluster.dir().join("n1/nowhere.toml"));
     assert!(matches!(seen.0, 3 | 5), "a missing node file: {seen:?}");
 
-    let answers = within_time(DEADLINE, || {
-        cluster
-            .api(1)
-            .get("/health/ready")
-            .ok()
-            .filter(|answer| answer.status == 200)
-    });
+    let answers =
+        within_time(DEADLINE, || cluster.api(1).get("/health/ready").ok().filter(|answer| answer.status == 200));
     assert!(answers.is_some(), "the first daemon serves on");
 }
 
@@ -212,18 +146,9 @@ fn a_full_port_pool_is_refused_and_recovers() {
     std::fs::write(&path, small).expect("a temporary folder");
     cluster.restart(number);
     let server: SocketAddr = eventually(DEADLINE, "node 2 holds an address again", || {
-        cluster
-            .sip()
-            .iter()
-            .copied()
-            .find(|&address| cluster.holder(address) == number)
+        cluster.sip().iter().copied().find(|&address| cluster.holder(address) == number)
     });
-    let phone = Phone::new(
-        "127.0.0.64".parse().expect("an address"),
-        "5550002",
-        "",
-        440,
-    );
+    let phone = Phone::new("127.0.0.64".parse().expect("an address"), "5550002", "", 440);
     let mut calls = Vec::new();
     let refused = (0..12).find_map(|_| {
         let call = phone.call(server, "4008");

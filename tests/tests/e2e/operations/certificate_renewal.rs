@@ -33,12 +33,7 @@ fn end(machine: &Lone, clock: Option<&Clock>) -> Option<String> {
 fn connections(machine: &Lone) -> String {
     let words = ["-tnH", "state", "established", "dport", "=", ":8080"];
     let lines = programs::run(&mut machine.command(Path::new("ss"), &words)).1;
-    let ends = |line: &str| {
-        line.split_whitespace()
-            .skip(2)
-            .collect::<Vec<_>>()
-            .join(" ")
-    };
+    let ends = |line: &str| line.split_whitespace().skip(2).collect::<Vec<_>>().join(" ");
     lines.lines().map(ends).collect::<Vec<_>>().join("\n")
 }
 
@@ -53,9 +48,7 @@ fn certificate_is_renewed_under_open_connections() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let clock = Clock::real(folder.path());
     let daemon = machine.start_with(&clock.environment());
-    let first = eventually(DEADLINE, "the node tells when its certificate ends", || {
-        end(&machine, None)
-    });
+    let first = eventually(DEADLINE, "the node tells when its certificate ends", || end(&machine, None));
     println!("the certificate ends {first}");
     let follow = ["events", "--output", "json"];
     let mut follower = machine.command(&programs::path("strowger"), &follow);
@@ -66,15 +59,13 @@ fn certificate_is_renewed_under_open_connections() {
         .stdout(Stdio::null())
         .spawn()
         .expect("built");
-    let open = eventually(DEADLINE, "a client is connected", || {
-        Some(connections(&machine)).filter(|open| !open.is_empty())
-    });
+    let open =
+        eventually(DEADLINE, "a client is connected", || Some(connections(&machine)).filter(|open| !open.is_empty()));
 
     clock.leap(daemon, FORTY_DAYS_H);
     let later = clock.moved_to(clock.now().plus(40 * 86_400));
-    let second = eventually(DEADLINE, "the certificate is renewed", || {
-        end(&machine, Some(&later)).filter(|end| *end != first)
-    });
+    let second =
+        eventually(DEADLINE, "the certificate is renewed", || end(&machine, Some(&later)).filter(|end| *end != first));
     println!("forty days later it ends {second}");
     assert!(second > first);
     let still = connections(&machine);

@@ -22,11 +22,9 @@ fn phone(cluster: &Cluster, address: IpAddr, user: &str) -> Phone {
 }
 
 fn registers(cluster: &Cluster, phone: &Phone) {
-    eventually(
-        DEADLINE,
-        "the phone registers with its old password",
-        || (phone.register(cluster.service(0), 60) == Some(200)).then_some(()),
-    );
+    eventually(DEADLINE, "the phone registers with its old password", || {
+        (phone.register(cluster.service(0), 60) == Some(200)).then_some(())
+    });
 }
 
 /// Has `site new` ask for everything at a terminal. Enter takes what stands in brackets.
@@ -65,8 +63,7 @@ fn add_two_hundred_phones(cluster: &Cluster, site: &str) {
     std::fs::write(site, text + more).expect("writable");
     let (code, out, err) = cluster.command(&["site", "apply", site]);
     assert_eq!(code, 0, "{out}{err}");
-    let phones = (1_001..=1_200)
-        .map(|number| format!("00156500{number};{number};yealink-t4x;Platz {number}\r\n"));
+    let phones = (1_001..=1_200).map(|number| format!("00156500{number};{number};yealink-t4x;Platz {number}\r\n"));
     let table = cluster.site_folder().join("phones.csv");
     let rows = phones.collect::<String>();
     let text = format!("\u{feff}mac;extension;model;label\r\n{rows}");
@@ -144,9 +141,7 @@ fn a_new_site_is_accepted_as_it_stands() {
     add_two_hundred_phones(&cluster, &file);
 
     let text = std::fs::read_to_string(&file).expect("written");
-    let text = text
-        .replace("ring_s", "rings")
-        .replace("channels = 30", "channels = 0");
+    let text = text.replace("ring_s", "rings").replace("channels = 30", "channels = 0");
     std::fs::write(&file, text).expect("writable");
     let (code, _, err) = cluster.command(&["site", "check", &file]);
     println!("{err}");
@@ -161,23 +156,15 @@ fn a_new_site_is_accepted_as_it_stands() {
 fn an_old_call_is_found_and_exported() {
     let cluster = Cluster::single("basic.toml");
     let address = "127.0.0.67".parse().expect("an address");
-    let (a, b) = (
-        phone(&cluster, address, "1001"),
-        phone(&cluster, address, "1002"),
-    );
-    b.set_policy(Policy::Answer {
-        after: Duration::ZERO,
-        talk: None,
-    });
+    let (a, b) = (phone(&cluster, address, "1001"), phone(&cluster, address, "1002"));
+    b.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     for _ in 0..3 {
         let call = a.call(cluster.service(0), "1002");
         assert!(call.answered(DEADLINE));
         call.hang_up();
     }
     let list = |words: &[&str]| cluster.command_list(&[&["cdr", "list"], words].concat());
-    let all = eventually(DEADLINE, "three records", || {
-        Some(list(&[])).filter(|records| records.len() == 3)
-    });
+    let all = eventually(DEADLINE, "three records", || Some(list(&[])).filter(|records| records.len() == 3));
     let cursor = |at: usize| all[at]["cursor"].as_str().unwrap_or_default().to_owned();
     assert!(cursor(0) > cursor(1), "newest first");
     assert_eq!(list(&["--last", "1"]), all[..1]);
@@ -204,38 +191,21 @@ fn an_old_call_is_found_and_exported() {
 #[test]
 fn every_trunk_preset_gives_a_valid_site() {
     let node = strowger_tests::single::Single::found("");
-    let run =
-        |words: &[&str]| strowger_tests::programs::run(node.client(words).current_dir(node.home()));
+    let run = |words: &[&str]| strowger_tests::programs::run(node.client(words).current_dir(node.home()));
     std::fs::write(node.home().join("carrier.secret"), "a long password").expect("writable");
-    let new = [
-        "site",
-        "new",
-        "--force",
-        "--country",
-        "DE",
-        "--number",
-        "+4930123450",
-        "--address",
-        "127.0.0.1",
-        "--trunk",
-    ];
+    let new =
+        ["site", "new", "--force", "--country", "DE", "--number", "+4930123450", "--address", "127.0.0.1", "--trunk"];
     for (preset, expected) in [
         ("twilio:acme", "sip:acme.pstn.twilio.com"),
         ("telnyx:acme1", "user = \"acme1\""),
         ("telekom:+4930123450:5511", "login = \"5511\""),
-        (
-            "telekom-companyflex:+49199296:5511",
-            "sip:5511.primary.companyflex.de",
-        ),
+        ("telekom-companyflex:+49199296:5511", "sip:5511.primary.companyflex.de"),
         ("sipgate:1234567t0", "e164-no-plus"),
         ("e1-gateway:192.0.2.7", "192.0.2.7/32"),
     ] {
         assert_eq!(run(&[&new[..], &[preset]].concat()).0, 0, "{preset}");
         let text = std::fs::read_to_string(node.home().join("site.toml")).expect("written");
-        assert!(
-            text.contains(expected) && text.contains("not tested"),
-            "{text}"
-        );
+        assert!(text.contains(expected) && text.contains("not tested"), "{text}");
         let (code, out, err) = run(&["site", "check", "site.toml"]);
         assert_eq!(code, 0, "{preset}: {out}{err}");
     }

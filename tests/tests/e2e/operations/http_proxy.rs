@@ -18,9 +18,7 @@ impl Server {
     pub(crate) fn start(folder: &Path, script: &str, address: &str) -> Self {
         let path = folder.join(format!("{address}.log"));
         let log = File::create(&path).expect("writable");
-        let child = shell(folder, &format!("exec {script} 2>&1"))
-            .stdout(log)
-            .spawn();
+        let child = shell(folder, &format!("exec {script} 2>&1")).stdout(log).spawn();
         let server = Self(child.expect("a shell"), path);
         eventually(DEADLINE, script, || TcpStream::connect(address).ok());
         server
@@ -41,17 +39,9 @@ impl Drop for Server {
 
 /// A shell in `folder`, without the machine's proxy and CA settings.
 pub(crate) fn shell(folder: &Path, script: &str) -> Command {
-    let path = format!(
-        "{}:/usr/sbin:/usr/bin:/sbin:/bin",
-        programs::folder().display()
-    );
+    let path = format!("{}:/usr/sbin:/usr/bin:/sbin:/bin", programs::folder().display());
     let mut command = Command::new("/bin/sh");
-    command
-        .args(["-ec", script])
-        .current_dir(folder)
-        .env_clear()
-        .env("PATH", path)
-        .env("HOME", folder);
+    command.args(["-ec", script]).current_dir(folder).env_clear().env("PATH", path).env("HOME", folder);
     command
 }
 
@@ -73,9 +63,7 @@ pub(crate) fn self_signed(folder: &Path, name: &str, alt_name: &str) {
 /// These tests add addresses and bind low ports, which they may do only in a network namespace.
 pub(crate) fn has_namespace() -> bool {
     unshare(CloneFlags::CLONE_NEWNET)
-        .inspect_err(|why| {
-            strowger_tests::prerequisite::missing(format!("root, for network namespaces ({why})"))
-        })
+        .inspect_err(|why| strowger_tests::prerequisite::missing(format!("root, for network namespaces ({why})")))
         .is_ok()
 }
 
@@ -93,11 +81,7 @@ fn prepare(folder: &Path) -> Vec<(String, String)> {
         self_signed(folder, name, "IP:192.0.2.80");
     }
     let proxy = "Port 3128\nListen 127.0.0.1\nBind 192.0.2.81\nTimeout 60\nBasicAuth pbx s3cret\nLogLevel Error\n";
-    for (name, text) in [
-        ("shared.secret", "s3cret\n"),
-        ("refresh.secret", "initial"),
-        ("proxy.conf", proxy),
-    ] {
+    for (name, text) in [("shared.secret", "s3cret\n"), ("refresh.secret", "initial"), ("proxy.conf", proxy)] {
         fs::write(folder.join(name), text).expect("writable");
     }
     let variables = [
@@ -114,14 +98,7 @@ fn prepare(folder: &Path) -> Vec<(String, String)> {
         ("STROWGER__MAIL__CLIENT_ID", "mail"),
         ("STROWGER__MAIL__PASSWORD_FILE", "DIR/shared.secret"),
     ];
-    variables
-        .map(|(name, value)| {
-            (
-                name.to_owned(),
-                value.replace("DIR", &folder.to_string_lossy()),
-            )
-        })
-        .into()
+    variables.map(|(name, value)| (name.to_owned(), value.replace("DIR", &folder.to_string_lossy()))).into()
 }
 
 #[test]
@@ -135,10 +112,7 @@ fn integrations_authenticate_through_a_proxy_across_failover() {
             ip(&format!("address add 192.0.2.{host}/32 dev lo")).expect("our namespace");
         }
         let environment = prepare(folder);
-        let services = format!(
-            "python3 '{}'",
-            programs::fixture("company/services.py").display()
-        );
+        let services = format!("python3 '{}'", programs::fixture("company/services.py").display());
         servers = Some((
             Server::start(folder, "tinyproxy -d -c proxy.conf", "127.0.0.1:3128"),
             Server::start(folder, &services, "192.0.2.80:443"),
@@ -162,17 +136,10 @@ fn integrations_authenticate_through_a_proxy_across_failover() {
 
     // Stored secrets replace missing files, but only for the same recipients.
     fs::remove_file(cluster.site_folder().join("refresh.secret")).expect("written");
-    assert_eq!(
-        apply(&cluster, &site.replace("alarm.*", "alarm.raised")).0,
-        0
-    );
+    assert_eq!(apply(&cluster, &site.replace("alarm.*", "alarm.raised")).0, 0);
     for (from, to, error) in [
         ("80/orders", "81/orders", "belongs to a different address"),
-        (
-            "https://192.0.2.80/orders",
-            "http://192.0.2.80/orders",
-            "credential unencrypted",
-        ),
+        ("https://192.0.2.80/orders", "http://192.0.2.80/orders", "credential unencrypted"),
         ("webhook:shop", "webhook:shoq", "not an integration"),
         ("webhook:shop", "copy:people", "already has a credential"),
         ("X-API-Key", "X API", "not a header name"),
@@ -185,9 +152,7 @@ fn integrations_authenticate_through_a_proxy_across_failover() {
     cluster.kill(1);
     let host = fs::read_to_string("/proc/sys/kernel/hostname").expect("Linux");
     for line in ["webhook s3cret True\n".to_owned(), format!("mail {host}")] {
-        eventually(DEADLINE, &line, || {
-            services.log().contains(&line).then_some(())
-        });
+        eventually(DEADLINE, &line, || services.log().contains(&line).then_some(()));
     }
     look_up(&cluster, "1");
     look_up(&cluster, "2");

@@ -52,13 +52,8 @@ fn alarm(cluster: &Apart, asked: u8, code: &str) -> String {
 
 fn registered(at: u8, user: &str) -> Phone {
     let phone = Phone::new(phones(), user, &secret(user), 440);
-    eventually(DEADLINE, "the phone is registered", || {
-        (phone.register(moving(at), 600) == Some(200)).then_some(())
-    });
-    phone.set_policy(Policy::Answer {
-        after: Duration::ZERO,
-        talk: None,
-    });
+    eventually(DEADLINE, "the phone is registered", || (phone.register(moving(at), 600) == Some(200)).then_some(()));
+    phone.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     phone
 }
 
@@ -117,21 +112,15 @@ fn node_without_rights_gives_up_its_addresses_and_says_why() {
     };
     cluster.end(victim);
     // Otherwise the node's earlier run might pass for the new one, and its start would count as the wait for the alarm.
-    eventually(DEADLINE, "the node is down", || {
-        (!are_all_up(&cluster)?).then_some(())
-    });
+    eventually(DEADLINE, "the node is down", || (!are_all_up(&cluster)?).then_some(()));
     cluster.run_unprivileged(victim);
-    eventually(DEADLINE, "the node is up", || {
-        are_all_up(&cluster)?.then_some(())
-    });
+    eventually(DEADLINE, "the node is up", || are_all_up(&cluster)?.then_some(()));
     println!("{}", alarm(&cluster, other, "SW0120"));
     let began = Instant::now();
     latency::measure(TOLD, "others serve every address", || {
         let held = (1..=3).all(|at| {
             let holder = holder(&cluster, other, at);
-            holder.is_some_and(|holder| {
-                holder != victim && cluster.addresses(holder).contains(&moving(at).ip())
-            })
+            holder.is_some_and(|holder| holder != victim && cluster.addresses(holder).contains(&moving(at).ip()))
         });
         held.then_some(())
     });
@@ -142,15 +131,10 @@ fn node_without_rights_gives_up_its_addresses_and_says_why() {
         ready.text.contains("CAP_NET_ADMIN").then_some(())
     });
     let (code, out, err) = cluster.command(&["doctor"]);
-    assert_eq!(
-        code, 0,
-        "a warning, for others can have its addresses: {out}{err}"
-    );
+    assert_eq!(code, 0, "a warning, for others can have its addresses: {out}{err}");
     assert!(out.contains("CAP_NET_ADMIN"), "{out}");
     let told = cluster.log(victim);
-    let told = told
-        .iter()
-        .any(|line| line.to_string().contains("CAP_NET_ADMIN"));
+    let told = told.iter().any(|line| line.to_string().contains("CAP_NET_ADMIN"));
     assert!(told, "its log says so too");
     let (one, _two) = (registered(1, "1001"), registered(2, "1002"));
     assert!(calls(&one, 3, "1002").is_ok());
@@ -159,9 +143,7 @@ fn node_without_rights_gives_up_its_addresses_and_says_why() {
     cluster.end(victim);
     cluster.run(victim);
     cluster.wait_at_home();
-    latency::measure(TOLD, "no alarm is left", || {
-        alarms(&cluster, other).is_empty().then_some(())
-    });
+    latency::measure(TOLD, "no alarm is left", || alarms(&cluster, other).is_empty().then_some(()));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
@@ -184,20 +166,14 @@ fn firewall_that_drops_sip_at_one_node_is_an_alarm() {
         let raised = alarms.filter(|alarm| alarm["code"] == "SW0654");
         raised.map(|alarm| alarm["what"].to_string()).collect()
     };
-    let told: Vec<String> = eventually(DEADLINE, "an alarm", || {
-        Some(raised()).filter(|told: &Vec<String>| !told.is_empty())
-    });
+    let told: Vec<String> =
+        eventually(DEADLINE, "an alarm", || Some(raised()).filter(|told: &Vec<String>| !told.is_empty()));
     let address = moving(2).ip().to_string();
     assert!(told.len() == 1 && told[0].contains(&address), "{told:?}");
     let (code, out, _) = cluster.command(&["doctor"]);
-    assert!(
-        code == 1 && out.contains("is not responding to SIP"),
-        "{out}"
-    );
+    assert!(code == 1 && out.contains("is not responding to SIP"), "{out}");
     firewall("delete table inet wall");
-    eventually(DEADLINE, "the alarm ends", || {
-        raised().is_empty().then_some(())
-    });
+    eventually(DEADLINE, "the alarm ends", || raised().is_empty().then_some(()));
 }
 
 #[test]
@@ -217,11 +193,7 @@ fn machine_without_a_route_to_the_carrier_is_an_alarm() {
         let done = cluster.on_machine(lacking, || Command::new("ip").args(words).status());
         assert!(done.is_ok_and(|status| status.success()), "ip {words:?}");
     };
-    let is_raised = || {
-        alarms(&cluster, lacking)
-            .iter()
-            .any(|alarm| alarm["code"] == "SW0655")
-    };
+    let is_raised = || alarms(&cluster, lacking).iter().any(|alarm| alarm["code"] == "SW0655");
     route("add");
     let caller = Phone::at((carrier, 5_070).into(), "4930123", "", 440);
     let _call = caller.call(moving(2), "1001");
@@ -263,9 +235,7 @@ fn a_full_disk_drains_its_node_and_room_brings_it_back() {
         disk.fill();
         let alarms = alarms(&cluster, other);
         let codes = ["SW0126", "SW0614"];
-        alarms
-            .into_iter()
-            .find(|alarm| codes.iter().any(|code| alarm["code"] == *code))
+        alarms.into_iter().find(|alarm| codes.iter().any(|code| alarm["code"] == *code))
     });
     println!("{}", told["what"]);
     latency::measure(TOLD, "the others have its addresses", || {
@@ -287,9 +257,7 @@ fn a_full_disk_drains_its_node_and_room_brings_it_back() {
     println!("somebody makes room");
     disk.clear();
     cluster.wait_at_home();
-    eventually(DEADLINE, "no alarm is left", || {
-        alarms(&cluster, other).is_empty().then_some(())
-    });
+    eventually(DEADLINE, "no alarm is left", || alarms(&cluster, other).is_empty().then_some(()));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
     cluster.end(victim);
 }
@@ -415,10 +383,7 @@ fn the_next_command_after_init_and_run_works_without_flags() {
     assert!(token.contains("swj1."), "{token}");
     let url = format!("https://{OWN}:8080");
     let (code, _, err) = machine.run("strowger", &["--api", &url, "node", "list"]);
-    assert_eq!(
-        code, 0,
-        "by its own address, with the certificate found: {err}"
-    );
+    assert_eq!(code, 0, "by its own address, with the certificate found: {err}");
 
     println!("an address in another network, and one whose network has no interface");
     let site = machine.path("site.toml");
@@ -430,10 +395,7 @@ fn the_next_command_after_init_and_run_works_without_flags() {
         std::fs::write(&site, text).expect("a temporary folder is writable");
         machine.run("strowger", &["site", "apply", &site])
     };
-    for (address, why) in [
-        (OWN, "host address"),
-        ("10.99.0.5", "outside the nodes' subnets"),
-    ] {
+    for (address, why) in [(OWN, "host address"), ("10.99.0.5", "outside the nodes' subnets")] {
         let (code, _, err) = site_at(address);
         assert_eq!(code, 5, "{err}");
         assert!(err.contains("SW0119") && err.contains(why), "{err}");
@@ -449,7 +411,5 @@ fn the_next_command_after_init_and_run_works_without_flags() {
         (code == 1 && out.contains("interface")).then_some(())
     });
     machine.ip("link set lan up");
-    latency::measure(TOLD, "all is well again", || {
-        (doctor().0 == 0).then_some(())
-    });
+    latency::measure(TOLD, "all is well again", || (doctor().0 == 0).then_some(()));
 }

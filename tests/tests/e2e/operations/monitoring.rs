@@ -30,12 +30,7 @@ impl Drop for Ends {
 fn queries(panel: &Value, found: &mut Vec<String>) {
     match panel {
         Value::Object(fields) => {
-            found.extend(
-                fields
-                    .get("expr")
-                    .and_then(Value::as_str)
-                    .map(str::to_owned),
-            );
+            found.extend(fields.get("expr").and_then(Value::as_str).map(str::to_owned));
             fields.values().for_each(|one| queries(one, found));
         }
         Value::Array(all) => all.iter().for_each(|one| queries(one, found)),
@@ -79,36 +74,18 @@ fn prometheus_accepts_everything_and_the_dashboard_has_data() {
     // The job of the page. The nodes are on this machine, where they speak plain HTTP.
     let page = manual::page("operators/monitoring.md");
     let job = &manual::blocks(&page, "Prometheus and Grafana", "yaml")[0];
-    let targets: Vec<String> = (1..=3)
-        .map(|node| cluster.api(node).base().to_owned())
-        .collect();
+    let targets: Vec<String> = (1..=3).map(|node| cluster.api(node).base().to_owned()).collect();
     let targets = targets.join("\", \"").replace("http://", "");
-    let words = [
-        "token",
-        "create",
-        "--role",
-        "reader",
-        "--name",
-        "prometheus",
-    ];
+    let words = ["token", "create", "--role", "reader", "--name", "prometheus"];
     let (code, reader, err) = cluster.command(&words);
     assert_eq!(code, 0, "{err}");
     let token = folder.path().join("reader.token");
     std::fs::write(&token, reader).expect("a temporary folder");
     let job = job
-        .replace(
-            "192.0.2.11:8080\", \"192.0.2.12:8080\", \"192.0.2.13:8080",
-            &targets,
-        )
+        .replace("192.0.2.11:8080\", \"192.0.2.12:8080\", \"192.0.2.13:8080", &targets)
         .replace("scheme: https", "scheme: http")
-        .replace(
-            "    tls_config: { ca_file: /etc/prometheus/strowger/ca.pem }\n",
-            "",
-        )
-        .replace(
-            "/etc/prometheus/strowger/reader.token",
-            &token.display().to_string(),
-        )
+        .replace("    tls_config: { ca_file: /etc/prometheus/strowger/ca.pem }\n", "")
+        .replace("/etc/prometheus/strowger/reader.token", &token.display().to_string())
         .replace("strowger/alerts.yml", &alerts);
     let config = folder.path().join("prometheus.yml");
     let every = "global: { scrape_interval: 1s, evaluation_interval: 1s }\n";
@@ -119,10 +96,7 @@ fn prometheus_accepts_everything_and_the_dashboard_has_data() {
     let mut prometheus = package.command("usr/bin/prometheus");
     prometheus
         .arg(format!("--config.file={config}"))
-        .arg(format!(
-            "--storage.tsdb.path={}",
-            folder.path().join("data").display()
-        ))
+        .arg(format!("--storage.tsdb.path={}", folder.path().join("data").display()))
         .arg(format!("--web.listen-address={PROMETHEUS}"))
         .stdin(Stdio::null())
         .stdout(Stdio::null())
@@ -135,17 +109,9 @@ fn prometheus_accepts_everything_and_the_dashboard_has_data() {
     let address = "127.0.0.65".parse().expect("an address");
     let agent = Phone::new(address, "1001", &cluster.password("1001"), 440);
     assert_eq!(agent.register(cluster.service(0), 60), Some(200));
-    agent.set_policy(Policy::Answer {
-        after: Duration::from_millis(100),
-        talk: None,
-    });
+    agent.set_policy(Policy::Answer { after: Duration::from_millis(100), talk: None });
     assert_eq!(cluster.command(&["agent", "sign-in", "a1"]).0, 0);
-    let town = Phone::at(
-        "127.0.0.71:5070".parse().expect("an address"),
-        "town",
-        "",
-        620,
-    );
+    let town = Phone::at("127.0.0.71:5070".parse().expect("an address"), "town", "", 620);
     for n in 0..2 {
         let call = town.call(cluster.service(0), "4008");
         assert!(call.answered(DEADLINE));
@@ -167,10 +133,7 @@ fn prometheus_accepts_everything_and_the_dashboard_has_data() {
         let query = query.replace("$job", "strowger");
         let values = eventually(DEADLINE, &query, || {
             let values = ask(&query)?;
-            values
-                .iter()
-                .any(|value| value.is_finite())
-                .then_some(values)
+            values.iter().any(|value| value.is_finite()).then_some(values)
         });
         println!("{values:?}  {query}");
     }

@@ -139,11 +139,7 @@ fn outage(outage: Outage) {
 /// Runs `action` while each provider has accepted an item, and withholds its confirmation.
 fn interrupt(fault: Fault, nodes: u8, action: impl FnOnce(&mut Workload)) {
     let mut row = Row::start(fault, nodes);
-    row.expect("before the fault", |cell, _| {
-        cell.victim()
-            .map(drop)
-            .ok_or_else(|| "nothing was sent".to_owned())
-    });
+    row.expect("before the fault", |cell, _| cell.victim().map(drop).ok_or_else(|| "nothing was sent".to_owned()));
     // A call's answer is committed meanwhile.
     sleep(GRACE);
     action(&mut row.workload);
@@ -171,11 +167,7 @@ impl Row {
         let cell = |kind: &'static Kind| Arc::new(Provider::new(kind, fault));
         let cells: Vec<_> = kinds.map(cell).collect();
         let workload = Workload::start(&cells, nodes);
-        Self {
-            workload,
-            cells,
-            failures: Vec::new(),
-        }
+        Self { workload, cells, failures: Vec::new() }
     }
 
     fn recover(&self) {
@@ -194,9 +186,7 @@ impl Row {
                 match check(cell, &snapshot) {
                     Ok(()) => println!("{name} {phase}: passed after {:.0?}", start.elapsed()),
                     Err(_) if start.elapsed() < PHASE_TIMEOUT => return true,
-                    Err(error) => self
-                        .failures
-                        .push(format!("{name} {phase}: {error}\n    {}", cell.history())),
+                    Err(error) => self.failures.push(format!("{name} {phase}: {error}\n    {}", cell.history())),
                 }
                 false
             });
@@ -209,13 +199,7 @@ impl Row {
             sleep(GRACE);
             self.expect("afterwards", checks::settled);
         }
-        self.failures.extend(
-            self.workload
-                .cluster
-                .panics()
-                .iter()
-                .map(ToString::to_string),
-        );
+        self.failures.extend(self.workload.cluster.panics().iter().map(ToString::to_string));
         assert!(self.failures.is_empty(), "\n{}", self.failures.join("\n"));
     }
 }

@@ -30,8 +30,7 @@ fn offer(cluster: &Cluster, algorithms: &str) {
 fn is_greeted(cluster: &Cluster, phone: &Phone) {
     let call = phone.call(cluster.service(4), "4008");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    call.wait(DEADLINE, |_| call.audio().hears(GREETING_HZ))
-        .expect("the greeting is heard");
+    call.wait(DEADLINE, |_| call.audio().hears(GREETING_HZ)).expect("the greeting is heard");
     call.hang_up();
 }
 
@@ -50,14 +49,8 @@ fn phones_authenticate_with_the_algorithms_of_the_site() {
         answers: false,
     });
     baresip.dial(&format!("sip:4008@{}", cluster.service(0).ip()));
-    assert!(
-        baresip.wait_for("CALL_ESTABLISHED", DEADLINE),
-        "{:?}",
-        baresip.events()
-    );
-    eventually(DEADLINE, "baresip hears the greeting", || {
-        (baresip.tenths_of(GREETING_HZ) >= 5).then_some(())
-    });
+    assert!(baresip.wait_for("CALL_ESTABLISHED", DEADLINE), "{:?}", baresip.events());
+    eventually(DEADLINE, "baresip hears the greeting", || (baresip.tenths_of(GREETING_HZ) >= 5).then_some(()));
     baresip.hang_up();
     println!("MD5: baresip registered, called 4008 and was greeted");
 
@@ -66,11 +59,9 @@ fn phones_authenticate_with_the_algorithms_of_the_site() {
     old.speak_md5_only();
     let registers = |phone: &Phone| phone.register(cluster.service(2), 120);
     offer(&cluster, "\"SHA-256\", \"MD5\"");
-    eventually(
-        DEADLINE,
-        "the phone answers SHA-256, the first offered",
-        || (registers(&new) == Some(200)).then_some(()),
-    );
+    eventually(DEADLINE, "the phone answers SHA-256, the first offered", || {
+        (registers(&new) == Some(200)).then_some(())
+    });
     assert_eq!(registers(&old), Some(200), "MD5, the second offered");
     is_greeted(&cluster, &new);
     is_greeted(&cluster, &old);
@@ -108,10 +99,7 @@ fn imports_settings_and_removal_of_a_node() {
     std::fs::write(&file, "extension,password\n20000,a\n4008,b\n").expect("a temporary folder");
     let (code, _, err) = cluster.command(&["extension", "import", &file]);
     assert_eq!(code, 5, "{err}");
-    assert!(
-        err.contains("SW0209") && err.contains("users.csv:3"),
-        "{err}"
-    );
+    assert!(err.contains("SW0209") && err.contains("users.csv:3"), "{err}");
     let rejected = format!("{file}.rejected.csv");
     let text = std::fs::read_to_string(&rejected).expect("a reject file");
     std::fs::write(&rejected, text.replace("4008,b", "4777,b")).expect("a temporary folder");
@@ -127,11 +115,7 @@ fn imports_settings_and_removal_of_a_node() {
     };
     let at_two = eventually(DEADLINE, "node 2 holds an address again", || held(2));
     let phone = Phone::new(local(83), "29999", "secret-9999", 440);
-    assert_eq!(
-        phone.register(at_two, 120),
-        Some(200),
-        "after restart and site apply"
-    );
+    assert_eq!(phone.register(at_two, 120), Some(200), "after restart and site apply");
     println!("29999 registers at the restarted node, with another site in force");
 
     let watcher = Phone::new(local(84), "watch", "", 440);
@@ -144,10 +128,7 @@ fn imports_settings_and_removal_of_a_node() {
     for _ in 0..60 {
         assert_eq!(watcher.options(at_three), Some(200));
     }
-    assert!(
-        !limited(&cluster),
-        "60 requests are within the node file's limit"
-    );
+    assert!(!limited(&cluster), "60 requests are within the node file's limit");
     cluster.end(3);
     let wrong = [("STROWGER__LIMITS__PER_SOURCE_RSP", "1")];
     let (code, _, err) = cluster.run_to_its_end(3, &wrong);
@@ -163,9 +144,7 @@ fn imports_settings_and_removal_of_a_node() {
     eventually(DEADLINE, "the running daemon keeps to the variable", || {
         // The holder of an address may still be about to bind it.
         for _ in 0..20 {
-            socket
-                .send_to(b"OPTIONS sip:x SIP/2.0\r\n\r\n", at_three)
-                .expect("loopback");
+            socket.send_to(b"OPTIONS sip:x SIP/2.0\r\n\r\n", at_three).expect("loopback");
         }
         limited(&cluster).then_some(())
     });

@@ -18,61 +18,30 @@ pub(crate) fn run(cluster: &Cluster, arguments: &[&str]) -> Value {
 
 pub(crate) fn task_when(cluster: &Cluster, number: &str, fits: impl Fn(&Value) -> bool) -> Value {
     eventually(DEADLINE, &format!("the task of {number} advances"), || {
-        cluster
-            .command_list(&["task", "list", "--number", number])
-            .pop()
-            .filter(&fits)
+        cluster.command_list(&["task", "list", "--number", number]).pop().filter(&fits)
     })
 }
 
 /// Adds the campaign `news`, which is always open, and imports its list.
 pub(crate) fn start_text_campaign(cluster: &Cluster, keys: &[&str], list: &str) {
-    let days =
-        ["mon", "tue", "wed", "thu", "fri", "sat", "sun"].map(|day| format!("{day}=00:00-24:00"));
+    let days = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"].map(|day| format!("{day}=00:00-24:00"));
     let days: Vec<&str> = days.iter().map(String::as_str).collect();
-    run(
-        cluster,
-        &[&["site", "add", "hours", "always"][..], &days[..]].concat(),
-    );
-    run(
-        cluster,
-        &[
-            &[
-                "site",
-                "add",
-                "campaign",
-                "news",
-                "hours=always",
-                "text=Hello {name}",
-            ][..],
-            keys,
-        ]
-        .concat(),
-    );
+    run(cluster, &[&["site", "add", "hours", "always"][..], &days[..]].concat());
+    run(cluster, &[&["site", "add", "campaign", "news", "hours=always", "text=Hello {name}"][..], keys].concat());
     let file = cluster.site_folder().join("list.csv");
     std::fs::write(&file, list).expect("writable");
-    run(
-        cluster,
-        &["task", "import", "news", file.to_str().expect("UTF-8")],
-    );
+    run(cluster, &["task", "import", "news", file.to_str().expect("UTF-8")]);
 }
 
 /// Its tone is a beep to AMD.
 fn gateway() -> Phone {
-    Phone::at(
-        SocketAddr::from(([127, 0, 0, 52], 5_070)),
-        "carrier",
-        "",
-        1_000,
-    )
+    Phone::at(SocketAddr::from(([127, 0, 0, 52], 5_070)), "carrier", "", 1_000)
 }
 
 fn dial(cluster: &Cluster, gateway: &Phone, number: &str, is_silent: bool) -> Call {
     let before = gateway.calls().len();
     run(cluster, &["task", "add", "poll", "--number", number]);
-    let call = gateway
-        .incoming(before, DEADLINE)
-        .expect("the campaign dials");
+    let call = gateway.incoming(before, DEADLINE).expect("the campaign dials");
     call.audio().set_muted(is_silent);
     call.audio().watch_for(GREETING_HZ);
     call.answer();
@@ -91,15 +60,10 @@ fn a_survey_collects_answers_and_leaves_a_voicemail() {
         hears(call, MUSIC_HZ, "the callee");
         call.audio().dial(digit);
     }
-    assert!(
-        machine.audio().watched_at().is_none(),
-        "the message waits for the end of the beep"
-    );
+    assert!(machine.audio().watched_at().is_none(), "the message waits for the end of the beep");
     machine.audio().set_muted(true);
     respondent.audio().set_muted(false);
-    eventually(DEADLINE, "the comment is being recorded", || {
-        cluster.command_list(&["recording", "list"]).pop()
-    });
+    eventually(DEADLINE, "the comment is being recorded", || cluster.command_list(&["recording", "list"]).pop());
     respondent.audio().reset();
     eventually(DEADLINE, "the respondent has spoken for 2 s", || {
         (respondent.audio().counts().sent > 100).then_some(())
@@ -111,41 +75,20 @@ fn a_survey_collects_answers_and_leaves_a_voicemail() {
     assert!(machine.audio().watched_at().is_some());
     let response = &done("+493062340002")["response"];
     assert_eq!(response["answers"]["score"], "5");
-    assert_eq!(
-        response["answers"]["comment"],
-        cluster.command_list(&["recording", "list"])[0]["id"]
-    );
-    assert_eq!(
-        cluster.command_list(&["dnc", "list"])[0]["number"],
-        "+493062340003"
-    );
+    assert_eq!(response["answers"]["comment"], cluster.command_list(&["recording", "list"])[0]["id"]);
+    assert_eq!(cluster.command_list(&["dnc", "list"])[0]["number"], "+493062340003");
     let results = run(&cluster, &["campaign", "results", "poll"]);
     assert_eq!(results["amd"], json!({"machine": 1, "unknown": 2}));
-    assert_eq!(
-        results["conversion"],
-        json!({"percent": 50.0, "low": 9.45, "high": 90.55})
-    );
+    assert_eq!(results["conversion"], json!({"percent": 50.0, "low": 9.45, "high": 90.55}));
 
     let file = cluster.site_folder().join("list.csv");
     let path = file.to_str().expect("UTF-8");
     run(&cluster, &["task", "export", path, "poll"]);
-    let export = std::fs::read_to_string(&file)
-        .expect("the export")
-        .replace('"', "");
-    assert!(
-        export.contains(",comment,score") && export.contains(",yes,complete,,rec"),
-        "{export}"
-    );
-    std::fs::write(
-        &file,
-        "Phone,Appointment,Doctor\n+493062340004,2020-01-01 09:00,王医生\n",
-    )
-    .expect("writable");
+    let export = std::fs::read_to_string(&file).expect("the export").replace('"', "");
+    assert!(export.contains(",comment,score") && export.contains(",yes,complete,,rec"), "{export}");
+    std::fs::write(&file, "Phone,Appointment,Doctor\n+493062340004,2020-01-01 09:00,王医生\n").expect("writable");
     let (code, out, error) = cluster.command(&["task", "import", "reminder", path]);
-    assert!(
-        code == 1 && format!("{out}{error}").contains("in the future"),
-        "{out}{error}"
-    );
+    assert!(code == 1 && format!("{out}{error}").contains("in the future"), "{out}{error}");
 }
 
 #[test]
@@ -156,32 +99,16 @@ fn a_leader_failure_calls_nobody_twice() {
     answers(&gateway);
     run(&cluster, &["site", "set", "campaign.reminder.remind_s="]);
     let file = cluster.site_folder().join("list.csv");
-    std::fs::write(
-        &file,
-        (10..70)
-            .map(|n| format!("+4930623400{n}\n"))
-            .collect::<String>(),
-    )
-    .expect("writable");
-    run(
-        &cluster,
-        &["task", "import", "reminder", file.to_str().expect("UTF-8")],
-    );
+    std::fs::write(&file, (10..70).map(|n| format!("+4930623400{n}\n")).collect::<String>()).expect("writable");
+    run(&cluster, &["task", "import", "reminder", file.to_str().expect("UTF-8")]);
     gateway.incoming(15, DEADLINE).expect("the campaign dials");
     cluster.kill(cluster.leader());
     let campaign = eventually(DEADLINE, "the list is worked off", || {
         let campaign = cluster.any_api().get("/v1/campaigns/reminder").ok()?.json;
         (campaign["due"] == 0 && campaign["dialling"] == 0).then_some(campaign)
     });
-    let called: BTreeSet<String> = gateway
-        .calls()
-        .iter()
-        .map(|call| call.peer_message().user("To"))
-        .collect();
+    let called: BTreeSet<String> = gateway.calls().iter().map(|call| call.peer_message().user("To")).collect();
     assert_eq!(called.len(), gateway.calls().len());
     let count = |name: &str| campaign[name].as_u64().expect("a count");
-    assert!(
-        count("done") + count("again") == 60 && count("reached") >= 50,
-        "{campaign}"
-    );
+    assert!(count("done") + count("again") == 60 && count("reached") >= 50, "{campaign}");
 }

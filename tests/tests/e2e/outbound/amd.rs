@@ -34,30 +34,12 @@ const BUSINESS: Greetings = [
     ("fr", "Cabinet Martin, bonjour."),
 ];
 const VOICEMAIL: Greetings = [
-    (
-        "en",
-        "You have reached the Millers. Please leave a message after the tone.",
-    ),
-    (
-        "en-us+f3",
-        "The person you are calling is not available. Please record your message.",
-    ),
-    (
-        "en+f2",
-        "Hi. This is Anna. I cannot take your call right now.",
-    ),
-    (
-        "de",
-        "Wir sind zurzeit nicht erreichbar. Bitte sprechen Sie nach dem Ton.",
-    ),
-    (
-        "es+f4",
-        "En este momento no podemos atenderle. Deje su mensaje.",
-    ),
-    (
-        "fr",
-        "Vous êtes bien sur notre répondeur. Laissez un message après le bip.",
-    ),
+    ("en", "You have reached the Millers. Please leave a message after the tone."),
+    ("en-us+f3", "The person you are calling is not available. Please record your message."),
+    ("en+f2", "Hi. This is Anna. I cannot take your call right now."),
+    ("de", "Wir sind zurzeit nicht erreichbar. Bitte sprechen Sie nach dem Ton."),
+    ("es+f4", "En este momento no podemos atenderle. Deje su mensaje."),
+    ("fr", "Vous êtes bien sur notre répondeur. Laissez un message après le bip."),
 ];
 
 /// The values of Asterisk's sample configuration.
@@ -70,35 +52,23 @@ fn silence(ms: usize) -> Vec<i16> {
 }
 
 fn tone(hz: f64, ms: usize) -> Vec<i16> {
-    (0..ms * 8)
-        .map(|n| (6_000.0 * (std::f64::consts::TAU * hz * n as f64 / 8_000.0).sin()) as i16)
-        .collect()
+    (0..ms * 8).map(|n| (6_000.0 * (std::f64::consts::TAU * hz * n as f64 / 8_000.0).sin()) as i16).collect()
 }
 
 fn speech((voice, text): (&str, &str)) -> Vec<i16> {
     let file = tempfile::NamedTempFile::new().expect("a temporary file");
-    let status = Command::new("espeak-ng")
-        .args(["-v", voice, "-w"])
-        .arg(file.path())
-        .arg(text)
-        .status();
+    let status = Command::new("espeak-ng").args(["-v", voice, "-w"]).arg(file.path()).arg(text).status();
     assert!(status.expect("espeak-ng is installed").success());
-    Clip::from_file(&std::fs::read(file.path()).expect("it was written"))
-        .expect("a WAV file")
-        .pcm()
-        .to_vec()
+    Clip::from_file(&std::fs::read(file.path()).expect("it was written")).expect("a WAV file").pcm().to_vec()
 }
 
 /// The audio after `delay_ms`, attenuated by `divisor`, over white noise with this peak.
 fn on_line(audio: &[i16], (delay_ms, divisor, noise): (usize, i16, i32)) -> Vec<i16> {
     let mut state = 1_u32;
-    let samples = [&silence(delay_ms)[..], audio, &silence(6_000)[..]]
-        .concat()
-        .into_iter()
-        .map(|sample| {
-            state = state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
-            (sample / divisor).saturating_add((((state as i32) >> 16) * noise / 32_768) as i16)
-        });
+    let samples = [&silence(delay_ms)[..], audio, &silence(6_000)[..]].concat().into_iter().map(|sample| {
+        state = state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
+        (sample / divisor).saturating_add((((state as i32) >> 16) * noise / 32_768) as i16)
+    });
     samples.collect()
 }
 
@@ -106,29 +76,22 @@ fn on_line(audio: &[i16], (delay_ms, divisor, noise): (usize, i16, i32)) -> Vec<
 fn detect(phase: AmdPhase, audio: &[i16]) -> (AmdResult, usize) {
     let mut detector = AmdDetector::new(phase);
     let mut frames = audio.chunks(160).zip((20..).step_by(20));
-    frames
-        .find_map(|(frame, ms)| Some((detector.feed(frame)?, ms)))
-        .expect("a result")
+    frames.find_map(|(frame, ms)| Some((detector.feed(frame)?, ms))).expect("a result")
 }
 
 #[test]
 fn greetings_are_classified_by_their_cadence() {
     let (hello, voicemail) = (speech(SHORT[0]), speech(VOICEMAIL[1]));
     for line in [(300, 1, 0), (0, 8, 0), (1_500, 1, 600)] {
-        for (audio, wanted) in [
-            (&hello, AmdResult::Human),
-            (&voicemail, AmdResult::Machine),
-            (&Vec::new(), AmdResult::Unknown),
-        ] {
+        for (audio, wanted) in
+            [(&hello, AmdResult::Human), (&voicemail, AmdResult::Machine), (&Vec::new(), AmdResult::Unknown)]
+        {
             let (result, ms) = detect(AmdPhase::Classify, &on_line(audio, line));
             assert_eq!(result, wanted, "{line:?}");
             assert!(ms <= line.0 + 2_100, "{ms} ms on {line:?}");
         }
     }
-    assert_eq!(
-        detect(AmdPhase::Classify, &tone(1_000.0, 400)),
-        (AmdResult::Machine, 160)
-    );
+    assert_eq!(detect(AmdPhase::Classify, &tone(1_000.0, 400)), (AmdResult::Machine, 160));
 }
 
 #[test]
@@ -143,28 +106,14 @@ fn a_message_starts_after_the_beep_or_a_long_silence() {
 }
 
 fn write_sln(folder: &Path, name: &str, audio: &[i16]) {
-    let bytes: Vec<u8> = audio
-        .iter()
-        .flat_map(|sample| sample.to_le_bytes())
-        .collect();
+    let bytes: Vec<u8> = audio.iter().flat_map(|sample| sample.to_le_bytes()).collect();
     std::fs::write(folder.join(format!("{name}.sln")), bytes).expect("a temporary folder");
 }
 
 fn start_asterisk(package: Unpacked, dialplan: String, pjsip: &str) -> Asterisk {
-    let files = [
-        ("extensions.conf", dialplan),
-        ("amd.conf", AMD_CONF.to_owned()),
-        ("pjsip.conf", pjsip.to_owned()),
-    ];
+    let files = [("extensions.conf", dialplan), ("amd.conf", AMD_CONF.to_owned()), ("pjsip.conf", pjsip.to_owned())];
     let asterisk = Asterisk::start(package, &files);
-    for module in [
-        "app_amd",
-        "app_playback",
-        "app_senddtmf",
-        "format_sln",
-        "func_global",
-        "res_clioriginate",
-    ] {
+    for module in ["app_amd", "app_playback", "app_senddtmf", "format_sln", "func_global", "res_clioriginate"] {
         asterisk.command(&format!("module load {module}.so"));
     }
     asterisk
@@ -191,43 +140,23 @@ fn compared_with_asterisk() {
     ];
     let mut ids = 0..;
     println!("| Greeting | Line | Strowger: machine | Asterisk: machine | Strowger: slowest, ms |");
-    for (kind, greetings) in [
-        ("short", SHORT),
-        ("business", BUSINESS),
-        ("voicemail", VOICEMAIL),
-    ] {
+    for (kind, greetings) in [("short", SHORT), ("business", BUSINESS), ("voicemail", VOICEMAIL)] {
         for (condition, line) in lines {
             let ours = greetings.map(|greeting| {
-                let (id, audio): (u32, _) = (
-                    ids.next().expect("endless"),
-                    on_line(&speech(greeting), line),
-                );
+                let (id, audio): (u32, _) = (ids.next().expect("endless"), on_line(&speech(greeting), line));
                 write_sln(folder.path(), &id.to_string(), &audio);
-                asterisk.command(&format!(
-                    "channel originate Local/{id}@play/n extension {id}@amd"
-                ));
+                asterisk.command(&format!("channel originate Local/{id}@play/n extension {id}@amd"));
                 (id, detect(AmdPhase::Classify, &audio))
             });
             let globals = eventually(DEADLINE, "AMD() has decided", || {
                 let globals = asterisk.command("dialplan show globals");
-                ours.iter()
-                    .all(|(id, _)| globals.contains(&format!("R{id}=")))
-                    .then_some(globals)
+                ours.iter().all(|(id, _)| globals.contains(&format!("R{id}="))).then_some(globals)
             });
-            let theirs = ours
-                .iter()
-                .filter(|(id, _)| globals.contains(&format!("R{id}=MACHINE")))
-                .count();
-            let machines = ours
-                .iter()
-                .filter(|(_, (result, _))| *result == AmdResult::Machine)
-                .count();
+            let theirs = ours.iter().filter(|(id, _)| globals.contains(&format!("R{id}=MACHINE"))).count();
+            let machines = ours.iter().filter(|(_, (result, _))| *result == AmdResult::Machine).count();
             let slowest = ours.iter().map(|(_, (_, ms))| *ms).max().unwrap_or(0);
             println!("| {kind} | {condition} | {machines} | {theirs} | {slowest} |");
-            assert!(
-                kind != "short" || machines <= theirs,
-                "more false positives than Asterisk"
-            );
+            assert!(kind != "short" || machines <= theirs, "more false positives than Asterisk");
         }
     }
 }
@@ -241,11 +170,7 @@ fn a_campaign_tells_asterisk_callees_apart() {
     let cluster = Cluster::start("agentless.toml");
     let folder = cluster.site_folder();
     write_sln(&folder, "1", &speech(SHORT[0]));
-    write_sln(
-        &folder,
-        "2",
-        &[speech(VOICEMAIL[0]), tone(1_000.0, 400)].concat(),
-    );
+    write_sln(&folder, "2", &[speech(VOICEMAIL[0]), tone(1_000.0, 400)].concat());
     // Asterisk sends no RTP during Wait(), like a carrier with silence suppression.
     let dialplan = format!(
         "[callees]\nexten => _+X.,1,Answer()\nsame => n,Playback({}/${{EXTEN:-1}})\nsame => n,Wait(4)\n\
@@ -260,12 +185,8 @@ fn a_campaign_tells_asterisk_callees_apart() {
     for number in numbers {
         run(&cluster, &["task", "add", "poll", "--number", number]);
     }
-    let [person, machine] =
-        numbers.map(|number| task_when(&cluster, number, |task| task["state"] == "done"));
+    let [person, machine] = numbers.map(|number| task_when(&cluster, number, |task| task["state"] == "done"));
     assert_eq!(person["response"]["answers"]["score"], "4", "{person}");
     assert_eq!(machine["note"], "left a voicemail");
-    assert_eq!(
-        run(&cluster, &["campaign", "results", "poll"])["amd"],
-        json!({"human": 1, "machine": 1})
-    );
+    assert_eq!(run(&cluster, &["campaign", "results", "poll"])["amd"], json!({"human": 1, "machine": 1}));
 }

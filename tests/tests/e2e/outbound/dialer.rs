@@ -21,16 +21,8 @@ const AGENT_HZ: u32 = 440;
 
 fn phone(cluster: &Cluster, n: u8) -> Phone {
     let extension = format!("100{n}");
-    let phone = Phone::new(
-        IpAddr::from([127, 0, 0, 64 + n]),
-        &extension,
-        &cluster.password(&extension),
-        AGENT_HZ,
-    );
-    assert_eq!(
-        phone.register(cluster.service(usize::from(n % 6)), 600),
-        Some(200)
-    );
+    let phone = Phone::new(IpAddr::from([127, 0, 0, 64 + n]), &extension, &cluster.password(&extension), AGENT_HZ);
+    assert_eq!(phone.register(cluster.service(usize::from(n % 6)), 600), Some(200));
     answers(&phone);
     phone
 }
@@ -47,12 +39,8 @@ fn number(n: usize) -> String {
 fn import(cluster: &Cluster, campaign: &str, leads: Range<usize>) {
     let file = cluster.site_folder().join("leads.csv");
     let numbers: Vec<String> = leads.map(number).collect();
-    std::fs::write(&file, format!("number\n{}\n", numbers.join("\n")))
-        .expect("a temporary directory");
-    run(
-        cluster,
-        &["task", "import", campaign, &file.to_string_lossy()],
-    );
+    std::fs::write(&file, format!("number\n{}\n", numbers.join("\n"))).expect("a temporary directory");
+    run(cluster, &["task", "import", campaign, &file.to_string_lossy()]);
 }
 
 fn campaign(cluster: &Cluster, what: &str, fits: impl Fn(&Value) -> bool) -> Value {
@@ -67,28 +55,20 @@ fn surplus_calls_reach_an_agent_or_the_opt_out_offer() {
     let cluster = Cluster::single("dialer.toml");
     let agents = [1, 2, 3].map(|n| phone(&cluster, n));
     for agent in &agents {
-        agent.set_policy(Policy::Answer {
-            after: Duration::ZERO,
-            talk: Some(Duration::from_millis(1_200)),
-        });
+        agent.set_policy(Policy::Answer { after: Duration::ZERO, talk: Some(Duration::from_millis(1_200)) });
     }
     let sipp = Sipp::new("carrier", CARRIER).calls(9, 10).start();
     import(&cluster, "offer", 0..9);
     let counts = sipp.wait();
     assert_eq!(counts.successful, 9, "{}", counts.errors);
-    campaign(&cluster, "the first calls end", |campaign| {
-        campaign["dialling"] == 0
-    });
+    campaign(&cluster, "the first calls end", |campaign| campaign["dialling"] == 0);
 
     let carrier = Phone::at(CARRIER, "carrier", "", 880);
     agents.iter().for_each(answers);
     run(&cluster, &["agent", "pause", "a3"]);
     import(&cluster, "offer", 9..11);
-    campaign(&cluster, "two surplus calls ring", |campaign| {
-        campaign["dialer"]["ringing"] == 2
-    });
-    let [served, abandoned] =
-        [0, 1].map(|n| carrier.incoming(n, DEADLINE).expect("the campaign dials"));
+    campaign(&cluster, "two surplus calls ring", |campaign| campaign["dialer"]["ringing"] == 2);
+    let [served, abandoned] = [0, 1].map(|n| carrier.incoming(n, DEADLINE).expect("the campaign dials"));
     assert_eq!(served.peer_message().user("From"), "4008");
     run(&cluster, &["agent", "pause", "a2"]);
     served.answer();
@@ -102,34 +82,18 @@ fn surplus_calls_reach_an_agent_or_the_opt_out_offer() {
         samples.iter().any(|sample| *sample > 2_000).then_some(())
     });
     abandoned.audio().dial("9");
-    let entry = eventually(DEADLINE, "the opt-out", || {
-        cluster.command_list(&["dnc", "list"]).pop()
-    });
+    let entry = eventually(DEADLINE, "the opt-out", || cluster.command_list(&["dnc", "list"]).pop());
     assert_eq!(entry["number"], abandoned.peer_message().user("To"));
 
     // Nobody is free, so this caller waits beyond the service level's target while the confirmation plays.
     let caller = phone(&cluster, 9);
     let inbound = caller.call(cluster.service(1), "4008");
-    abandoned
-        .ended(DEADLINE)
-        .expect("the confirmation ends the call");
+    abandoned.ended(DEADLINE).expect("the confirmation ends the call");
     served.hang_up();
-    campaign(&cluster, "the agents leave", |campaign| {
-        campaign["blended"] == true && campaign["dialling"] == 0
-    });
+    campaign(&cluster, "the agents leave", |campaign| campaign["blended"] == true && campaign["dialling"] == 0);
     inbound.hang_up();
-    let report = cluster
-        .command_list(&["campaign", "compliance", "offer"])
-        .remove(0);
-    assert_eq!(
-        [
-            &report["dialled"],
-            &report["abandoned"],
-            &report["messages"]
-        ],
-        [11, 1, 1],
-        "{report}"
-    );
+    let report = cluster.command_list(&["campaign", "compliance", "offer"]).remove(0);
+    assert_eq!([&report["dialled"], &report["abandoned"], &report["messages"]], [11, 1, 1], "{report}");
     preview(&cluster, &agents[1], &carrier);
 }
 
@@ -142,9 +106,7 @@ fn preview(cluster: &Cluster, agent: &Phone, carrier: &Phone) {
     assert!(call.answered(DEADLINE));
     assert!(carrier.incoming(dialled, Duration::from_secs(1)).is_none());
     call.audio().dial("1");
-    let callee = carrier
-        .incoming(dialled, DEADLINE)
-        .expect("the digit dials");
+    let callee = carrier.incoming(dialled, DEADLINE).expect("the digit dials");
     callee.answer();
     hears(&callee, AGENT_HZ, "the previewed callee");
 }
@@ -155,9 +117,7 @@ fn act_as_callee(n: usize, call: &Call) {
     match view.answered {
         _ if view.ended.is_some() => {}
         Some(at) if at.elapsed() > Duration::from_secs(2) => call.hang_up(),
-        None if view.began.elapsed() > Duration::from_secs(1) && n.is_multiple_of(2) => {
-            call.answer()
-        }
+        None if view.began.elapsed() > Duration::from_secs(1) && n.is_multiple_of(2) => call.answer(),
         None if view.began.elapsed() > Duration::from_secs(2) => call.hang_up(),
         Some(_) | None => {}
     }
@@ -185,58 +145,27 @@ fn no_lead_is_lost_or_dialled_twice_when_the_pacing_node_is_killed() {
             act_as_callee(n, call);
         }
         let is_surplus_there = |call: &Value| {
-            call["from"] == "4008"
-                && call["state"] == "ringing"
-                && node_number(&call["node"]) == Some(node)
+            call["from"] == "4008" && call["state"] == "ringing" && node_number(&call["node"]) == Some(node)
         };
-        if !is_killed
-            && calls.len() > LEADS / 2
-            && api.list("/v1/calls")?.iter().any(is_surplus_there)
-        {
+        if !is_killed && calls.len() > LEADS / 2 && api.list("/v1/calls")?.iter().any(is_surplus_there) {
             cluster.kill(node);
             is_killed = true;
         }
         let totals = api.get("/v1/campaigns/offer").ok()?.json;
         (totals["all"] == LEADS && totals["due"] == 0 && totals["dialling"] == 0).then_some(totals)
     });
-    let dialled: Vec<String> = carrier
-        .calls()
-        .iter()
-        .map(|call| call.peer_message().user("To"))
-        .collect();
-    assert_eq!(
-        dialled.iter().collect::<BTreeSet<_>>().len(),
-        dialled.len(),
-        "a lead was dialled twice"
-    );
+    let dialled: Vec<String> = carrier.calls().iter().map(|call| call.peer_message().user("To")).collect();
+    assert_eq!(dialled.iter().collect::<BTreeSet<_>>().len(), dialled.len(), "a lead was dialled twice");
     let tasks = cluster.command_list(&["task", "list", "offer", "--limit", "200"]);
     assert_eq!(tasks.len(), LEADS);
     for task in tasks {
         // A node may have failed between the commit and the INVITE; such a task is retried.
-        let is_dialled = dialled
-            .iter()
-            .any(|number| task["number"] == number.as_str());
-        assert!(
-            is_dialled || task["attempts"][0]["disposition"] == "node_lost",
-            "{task}"
-        );
-        assert_eq!(
-            task["state"],
-            if task["reached"] == true {
-                "done"
-            } else {
-                "again"
-            },
-            "{task}"
-        );
+        let is_dialled = dialled.iter().any(|number| task["number"] == number.as_str());
+        assert!(is_dialled || task["attempts"][0]["disposition"] == "node_lost", "{task}");
+        assert_eq!(task["state"], if task["reached"] == true { "done" } else { "again" }, "{task}");
     }
-    let report = cluster
-        .command_list(&["campaign", "compliance", "offer"])
-        .remove(0);
+    let report = cluster.command_list(&["campaign", "compliance", "offer"]).remove(0);
     println!("{} INVITEs\n{totals}\n{report}", dialled.len());
-    assert!(
-        report["within_limit"] == true && report["interrupted"] != 0,
-        "{report}"
-    );
+    assert!(report["within_limit"] == true && report["interrupted"] != 0, "{report}");
     assert_eq!(cluster.panics(), Vec::<Value>::new());
 }

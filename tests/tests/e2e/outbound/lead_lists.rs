@@ -4,8 +4,7 @@ use strowger_tests::cluster::Cluster;
 
 use crate::crm::imports::{import, stored};
 
-const LEADS: &str =
-    "lead_id,status,phone_code,phone_number,last_name,country_code,alt_phone,comments
+const LEADS: &str = "lead_id,status,phone_code,phone_number,last_name,country_code,alt_phone,comments
 7,NEW,44,2079460000,=1+1,GBR,2079460001,
 8,NEW,49,305550102,Roth,,,
 9,sale,49,305550103,Lee,,,
@@ -18,28 +17,12 @@ fn a_lead_file_returns_with_its_results() {
     let cluster = Cluster::single("actors.toml");
     let (code, said) = import(&cluster, "list import offer --name march", LEADS);
     assert!(code == 1 && said.contains("HOT (1)"), "{said}");
-    assert_eq!(
-        stored(&cluster, "dnc list", "number"),
-        "+49305550102 +49305550105"
-    );
-    let (code, said) = import(
-        &cluster,
-        "list import offer --name march --status hot=dial",
-        LEADS,
-    );
-    assert!(
-        code == 0 && said.contains("1 new leads, 1 duplicates"),
-        "{said}"
-    );
-    assert_eq!(
-        stored(&cluster, "task list offer --state due", "number"),
-        "+442079460000 +49305550104"
-    );
+    assert_eq!(stored(&cluster, "dnc list", "number"), "+49305550102 +49305550105");
+    let (code, said) = import(&cluster, "list import offer --name march --status hot=dial", LEADS);
+    assert!(code == 0 && said.contains("1 new leads, 1 duplicates"), "{said}");
+    assert_eq!(stored(&cluster, "task list offer --state due", "number"), "+442079460000 +49305550104");
 
-    assert_eq!(
-        import(&cluster, "list export offer march --separator comma", "").0,
-        0
-    );
+    assert_eq!(import(&cluster, "list export offer march --separator comma", "").0, 0);
     let export = std::fs::read_to_string(cluster.dir().join("list.csv")).expect("the export");
     let expected = [
         "alt_phone,comments,external_id,result,",
@@ -56,20 +39,10 @@ fn a_lead_file_returns_with_its_results() {
     let file = "phone,TCPA Consent\n+49305550177,N\n";
     let (code, said) = import(&cluster, "list import offer --name april", file);
     assert!(code == 1 && said.contains("no consent"), "{said}");
-    let (code, said) = import(
-        &cluster,
-        "list import offer --name april --doubtful dial",
-        file,
-    );
+    let (code, said) = import(&cluster, "list import offer --name april --doubtful dial", file);
     assert!(code == 0 && said.contains("1 new leads"), "{said}");
 
-    let (code, said) = import(
-        &cluster,
-        "list import offer --name march",
-        "lead_id,status,phone_number\n7,DNC,12\n10,SALE,\n",
-    );
-    assert!(
-        code == 0 && said.contains("1 finished by status, 1 do-not-call"),
-        "{said}"
-    );
+    let (code, said) =
+        import(&cluster, "list import offer --name march", "lead_id,status,phone_number\n7,DNC,12\n10,SALE,\n");
+    assert!(code == 0 && said.contains("1 finished by status, 1 do-not-call"), "{said}");
 }

@@ -36,31 +36,18 @@ fn programs_installed_from_git_carry_a_call() {
 fn install(root: &Path) {
     let cargo_home = tempfile::tempdir().expect("a directory");
     let shared = std::env::var_os("CARGO_HOME").map(PathBuf::from);
-    let shared = shared.unwrap_or_else(|| {
-        std::env::home_dir()
-            .expect("a home directory")
-            .join(".cargo")
-    });
+    let shared = shared.unwrap_or_else(|| std::env::home_dir().expect("a home directory").join(".cargo"));
     for name in ["registry", "config.toml", "config"] {
         if shared.join(name).exists() {
-            std::os::unix::fs::symlink(shared.join(name), cargo_home.path().join(name))
-                .expect("writable");
+            std::os::unix::fs::symlink(shared.join(name), cargo_home.path().join(name)).expect("writable");
         }
     }
-    let script = blocks(
-        &page("getting-started/installation.md"),
-        "Install with Cargo",
-        "sh",
-    )
-    .concat();
+    let script = blocks(&page("getting-started/installation.md"), "Install with Cargo", "sh").concat();
     let line = script.lines().find_map(|line| line.strip_prefix("cargo "));
     let arguments = line.expect("a cargo command").split(' ');
     let mut cargo = Command::new(env!("CARGO"));
     cargo
-        .args(
-            arguments
-                .map(|word| word.replace("/path/to/strowger", &repository().to_string_lossy())),
-        )
+        .args(arguments.map(|word| word.replace("/path/to/strowger", &repository().to_string_lossy())))
         .current_dir(root)
         .env("CARGO_HOME", cargo_home.path())
         .env("CARGO_INSTALL_ROOT", root);
@@ -75,43 +62,28 @@ fn place_call(root: &Path) {
     // `Daemon` passes on a command's arguments, but not its directory.
     let program = |name: &str| {
         let mut command = Command::new("env");
-        command
-            .args(["-i", "-C"])
-            .arg(root)
-            .arg(format!("HOME={}", root.display()))
-            .arg(root.join("bin").join(name));
+        command.args(["-i", "-C"]).arg(root).arg(format!("HOME={}", root.display())).arg(root.join("bin").join(name));
         command
     };
     print!("{}", succeed(program("strowgerd").arg("--version")));
     succeed(program("strowgerd").args("init --config node.toml --address 127.0.0.1".split(' ')));
     let node = Daemon::run_by(program("strowgerd"), &root.join("node.toml"), 1);
     let server = ([127, 0, 0, 1], 5_060).into();
-    fs::write(
-        root.join("site.toml"),
-        Site::new(Takeover::Reinvite, [server]).text(),
-    )
-    .expect("writable");
+    fs::write(root.join("site.toml"), Site::new(Takeover::Reinvite, [server]).text()).expect("writable");
     fs::write(root.join("passwords.csv"), passwords()).expect("writable");
     for line in ["site apply site.toml", "extension import passwords.csv"] {
-        succeed(
-            program("strowger")
-                .args(["--token-file", "data/admin.token"])
-                .args(line.split(' ')),
-        );
+        succeed(program("strowger").args(["--token-file", "data/admin.token"]).args(line.split(' ')));
     }
     let [caller, callee] = [("1001", 440), ("1002", 700)].map(|(extension, hz)| {
         let phone = Phone::new([127, 0, 0, 80].into(), extension, &secret(extension), hz);
-        eventually(DEADLINE, "the phone registers", || {
-            (phone.register(server, 600) == Some(200)).then_some(())
-        });
+        eventually(DEADLINE, "the phone registers", || (phone.register(server, 600) == Some(200)).then_some(()));
         phone
     });
     let outgoing = caller.call(server, "1002");
     let incoming = callee.incoming(0, DEADLINE).expect("the phone rings");
     incoming.answer();
     eventually(DEADLINE, "two-way audio", || {
-        (outgoing.audio().hears(callee.tone_hz()) && incoming.audio().hears(caller.tone_hz()))
-            .then_some(())
+        (outgoing.audio().hears(callee.tone_hz()) && incoming.audio().hears(caller.tone_hz())).then_some(())
     });
     outgoing.hang_up();
     let cdr = eventually(DEADLINE, "the CDR", || node.api().cdrs()?.pop());

@@ -38,11 +38,7 @@ impl Operator {
         for line in lines.lines().filter(|line| !line.is_empty()) {
             let (code, out, err) = machine.run(line);
             self.notes(&format!("{name}# {line}"));
-            assert!(
-                code == 0,
-                "on {name}, `{line}` ended with {code}:\n{out}{err}{}",
-                self.states()
-            );
+            assert!(code == 0, "on {name}, `{line}` ended with {code}:\n{out}{err}{}", self.states());
             printed += &out;
         }
         printed
@@ -68,14 +64,8 @@ impl Operator {
             last = out + &err;
             is_well.then_some(())
         });
-        assert!(
-            well.is_some(),
-            "`strowger doctor` does not find all well:\n{last}{}",
-            self.states()
-        );
-        self.notes(&format!(
-            "`strowger doctor`: all is well with {nodes} machines"
-        ));
+        assert!(well.is_some(), "`strowger doctor` does not find all well:\n{last}{}", self.states());
+        self.notes(&format!("`strowger doctor`: all is well with {nodes} machines"));
     }
 
     /// The state of the node on each machine, with what it waits for.
@@ -119,10 +109,7 @@ fn start(lan: &Lan, packages: &[PathBuf; 2]) -> (Vec<Machine>, Machine) {
     let start = |(name, last)| lan.start(name, "bare", last);
     let mut machines: Vec<Machine> = NAMES.map(start).into();
     let mut telco = lan.start("telco", "carrier", CARRIER.0);
-    let hosts = format!(
-        "127.0.0.1 localhost\n{} sip.telco.example\n",
-        address(CARRIER.0)
-    );
+    let hosts = format!("127.0.0.1 localhost\n{} sip.telco.example\n", address(CARRIER.0));
     let [package, tarball] = packages;
     for (machine, file) in machines.iter_mut().zip([package, package, tarball]) {
         machine.wait();
@@ -131,17 +118,11 @@ fn start(lan: &Lan, packages: &[PathBuf; 2]) -> (Vec<Machine>, Machine) {
         machine.write(&format!("/srv/{name}"), content);
         machine.write("/etc/hosts", &hosts);
         // The operator answers yes.
-        machine.write(
-            "/etc/apt/apt.conf.d/90yes",
-            "APT::Get::Assume-Yes \"true\";\n",
-        );
+        machine.write("/etc/apt/apt.conf.d/90yes", "APT::Get::Assume-Yes \"true\";\n");
     }
     telco.wait();
     let settings = std::fs::read(programs::fixture("machines/kamailio.cfg"));
-    telco.write(
-        "/etc/kamailio/kamailio.cfg",
-        settings.expect("in the repository"),
-    );
+    telco.write("/etc/kamailio/kamailio.cfg", settings.expect("in the repository"));
     let (code, _, err) = telco.run("systemctl restart kamailio");
     assert_eq!(code, 0, "{err}");
     (machines, telco)
@@ -155,10 +136,7 @@ fn site_with_carrier(site: &str) -> String {
     let keys = tenant.lines();
     let keys = keys.filter(|line| line.starts_with("country") || line.starts_with("area"));
     let keys: Vec<&str> = keys.collect();
-    let site = site.replace(
-        "\n[[extension]]",
-        &format!("{}\n[[extension]]", keys.join("\n")),
-    );
+    let site = site.replace("\n[[extension]]", &format!("{}\n[[extension]]", keys.join("\n")));
     format!("{site}\n[[trunk]]{trunk}")
 }
 
@@ -192,16 +170,8 @@ impl Desk {
         };
         let place = Behind::bridge(address(last)).expect("the network is there");
         let mut phone = place.enter(|| Baresip::start(&account));
-        assert!(
-            phone.registers(DEADLINE),
-            "{user} registers: {}",
-            phone.log()
-        );
-        Self {
-            phone,
-            tone_hz,
-            _place: place,
-        }
+        assert!(phone.registers(DEADLINE), "{user} registers: {}", phone.log());
+        Self { phone, tone_hz, _place: place }
     }
 
     /// Waits until both ends of a call have heard the other for half a second more.
@@ -267,14 +237,10 @@ fn call(operator: &Operator, site: &str, passwords: &str) -> (Desk, Desk) {
     machine.write("/srv/telco.secret", CARRIER.1);
     operator.types(machine, "strowger site apply site.toml");
     let mut customer = Desk::new(53, CARRIER.0, ("4930123450", CARRIER.1));
-    eventually(
-        DEADLINE,
-        "the exchange is registered at the carrier",
-        || {
-            let (_, trunks, _) = machine.run("strowger trunk list --output json");
-            trunks.contains("\"up\"").then_some(())
-        },
-    );
+    eventually(DEADLINE, "the exchange is registered at the carrier", || {
+        let (_, trunks, _) = machine.run("strowger trunk list --output json");
+        trunks.contains("\"up\"").then_some(())
+    });
     customer.phone.dial("+4930555010");
     customer.talks_with(&first);
     customer.phone.hang_up();
@@ -284,10 +250,7 @@ fn call(operator: &Operator, site: &str, passwords: &str) -> (Desk, Desk) {
     operator.notes("1002 called 030 123450: the customer answered");
     let filters = |machine: &Machine| machine.run("tc filter show dev lan ingress").1;
     let mut filters = operator.machines.iter().map(filters);
-    assert!(
-        filters.any(|all| all.contains("strowgerd")),
-        "a kernel relays"
-    );
+    assert!(filters.any(|all| all.contains("strowgerd")), "a kernel relays");
     (second, customer)
 }
 
@@ -313,9 +276,7 @@ fn mishaps(operator: &Operator, (mut caller, customer): (Desk, Desk)) {
     operator.types(machine, "systemctl daemon-reload");
     operator.types(machine, "systemctl restart strowgerd");
     operator.types(machine, &format!("{kill}=STOP strowgerd"));
-    eventually(DEADLINE, "a daemon that hangs is started again", || {
-        (unit(machine, "NRestarts") == "1").then_some(())
-    });
+    eventually(DEADLINE, "a daemon that hangs is started again", || (unit(machine, "NRestarts") == "1").then_some(()));
     operator.sees_all_well(3);
 }
 
@@ -351,11 +312,7 @@ fn three_bare_machines_become_an_exchange() {
     let Some(lan) = Lan::make() else { return };
     let (machines, _telco) = start(&lan, &packages);
     println!("Three bare machines run, and a carrier's. The operator follows the pages:");
-    let operator = Operator {
-        machines,
-        install: page("getting-started/installation.md"),
-        began: Instant::now(),
-    };
+    let operator = Operator { machines, install: page("getting-started/installation.md"), began: Instant::now() };
     let (site, passwords) = install(&operator);
     let ends = call(&operator, &site, &passwords);
     let took = operator.began.elapsed();

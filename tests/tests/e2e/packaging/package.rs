@@ -59,20 +59,12 @@ fn unpack(folder: &Path) -> [PathBuf; 2] {
     };
     let [root, other] = ["root", "other"].map(|name| folder.join(name));
     std::fs::create_dir(&other).expect("a temporary folder is writable");
-    succeeds(
-        Command::new("tar")
-            .arg("-C")
-            .arg(&other)
-            .args(["-xf", tarball]),
-    );
+    succeeds(Command::new("tar").arg("-C").arg(&other).args(["-xf", tarball]));
     succeeds(Command::new("dpkg-deb").arg("-x").arg(package).arg(&root));
     let fields = succeeds(Command::new("dpkg-deb").arg("-f").arg(package));
     println!("{fields}");
     let version = format!("Version: {}", env!("CARGO_PKG_VERSION").replace('-', "~"));
-    assert!(
-        fields.contains(&version) && fields.contains("libc6 (>="),
-        "{fields}"
-    );
+    assert!(fields.contains(&version) && fields.contains("libc6 (>="), "{fields}");
     [root, other]
 }
 
@@ -83,15 +75,9 @@ fn verify_units(root: &Path) {
     let daemon = root.join("usr/bin/strowgerd").display().to_string();
     let mut verify = Command::new("systemd-analyze");
     verify.args(["verify", "--man=no"]);
-    for name in [
-        "strowgerd.service",
-        "strowger-backup.service",
-        "strowger-backup.timer",
-    ] {
+    for name in ["strowgerd.service", "strowger-backup.service", "strowger-backup.timer"] {
         let text = std::fs::read_to_string(root.join("usr/lib/systemd/system").join(name));
-        let text = text
-            .expect("in the package")
-            .replace("/usr/bin/strowgerd", &daemon);
+        let text = text.expect("in the package").replace("/usr/bin/strowgerd", &daemon);
         let unit = folder.join(name);
         std::fs::write(&unit, text).expect("a temporary folder is writable");
         verify.arg(unit);
@@ -155,8 +141,7 @@ fn demonstrate(root: &Path, folder: &Path) {
         .expect("it can be started");
     let ready = eventually(DEADLINE, "the demonstration serves", || {
         let said = std::fs::read_to_string(&log).ok()?;
-        said.ends_with('\n')
-            .then(|| said.lines().find_map(parse_ready))?
+        said.ends_with('\n').then(|| said.lines().find_map(parse_ready))?
     });
     let mut calls = Command::new(root.join("usr/bin/strowger"));
     calls
@@ -183,12 +168,7 @@ fn unpacked_package_founds_and_runs_a_node() {
     }
     let libraries = root.join("usr/share/doc/strowger/libraries.txt.gz");
     let libraries = succeeds(Command::new("zcat").arg(libraries));
-    for name in [
-        "\nrocksdb v",
-        "/rocksdb/LICENSE.Apache\n",
-        "Copyright (c) ",
-        "  jssip, in the web pages\n",
-    ] {
+    for name in ["\nrocksdb v", "/rocksdb/LICENSE.Apache\n", "Copyright (c) ", "  jssip, in the web pages\n"] {
         assert!(libraries.contains(name), "{name:?}");
     }
     verify_units(&root);
@@ -202,10 +182,7 @@ fn unpacked_package_founds_and_runs_a_node() {
     };
     let complete = |script: &str| {
         let mut shell = Command::new("bash");
-        shell.env(
-            "PATH",
-            format!("{}:/usr/bin:/bin", root.join("usr/bin").display()),
-        );
+        shell.env("PATH", format!("{}:/usr/bin:/bin", root.join("usr/bin").display()));
         succeeds(shell.args(["-c", script]).current_dir(&root))
     };
     let press_tab = |line: &str| {
@@ -240,9 +217,7 @@ fn unpacked_package_founds_and_runs_a_node() {
     let pause = Some(Duration::from_millis(100));
     manager.set_read_timeout(pause).expect("our own socket");
     let mut daemon = program("strowgerd");
-    daemon
-        .env("NOTIFY_SOCKET", &socket)
-        .env("WATCHDOG_USEC", "3000000");
+    daemon.env("NOTIFY_SOCKET", &socket).env("WATCHDOG_USEC", "3000000");
     let daemon = Daemon::run_by(daemon, &file, 1);
     told(&manager, "READY=1");
     told(&manager, "WATCHDOG=1");
@@ -276,14 +251,7 @@ fn login_stores_access_after_the_ca_was_compared() {
     let url = format!("https://{OWN}:8080");
     let token = machine.path("data/admin.token");
     let login = |fingerprint: &str| {
-        let words = [
-            "login",
-            &url,
-            "--token-file",
-            &token,
-            "--fingerprint",
-            fingerprint,
-        ];
+        let words = ["login", &url, "--token-file", &token, "--fingerprint", fingerprint];
         machine.run("strowger", &words)
     };
     eventually(DEADLINE, "the node answers", || {

@@ -15,11 +15,7 @@ use strowger_tests::programs::{repository, run};
 
 fn setup(arguments: &[&str]) -> Command {
     let mut command = Command::new(repository().join("packaging/setup.sh"));
-    command
-        .args(arguments)
-        .env_remove("JEMALLOC_OVERRIDE")
-        .env_remove("ROCKSDB_LIB_DIR")
-        .env_remove("ROCKSDB_STATIC");
+    command.args(arguments).env_remove("JEMALLOC_OVERRIDE").env_remove("ROCKSDB_LIB_DIR").env_remove("ROCKSDB_STATIC");
     command
 }
 
@@ -29,8 +25,7 @@ fn pretend(command: &mut Command, folder: &Path, programs: &[(&str, &str)]) {
     for (name, body) in programs {
         let path = folder.join(name);
         std::fs::write(&path, format!("#!/bin/sh\n{body}\n")).expect("a temporary folder");
-        std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755))
-            .expect("our own file");
+        std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).expect("our own file");
     }
     let path = std::env::var("PATH").expect("there is a path");
     command.env("PATH", format!("{}:{path}", folder.display()));
@@ -47,13 +42,8 @@ fn looked_for(folder: &Path, beginning: &str) -> String {
         .env("STROWGER_CACHE", folder)
         .env_remove("ROCKSDB_LIB_DIR");
     let (_, _, trace) = run(&mut traced);
-    let at = trace
-        .find(beginning)
-        .unwrap_or_else(|| panic!("no {beginning} in {trace}"));
-    trace[at..]
-        .chars()
-        .take_while(|c| !c.is_whitespace())
-        .collect()
+    let at = trace.find(beginning).unwrap_or_else(|| panic!("no {beginning} in {trace}"));
+    trace[at..].chars().take_while(|c| !c.is_whitespace()).collect()
 }
 
 /// The folder of the cache in which RocksDB would be.
@@ -70,14 +60,7 @@ fn prepared_machine_is_left_alone() {
     std::fs::write(format!("{cache}/librocksdb.a"), "").expect("a temporary folder");
     let mut command = setup(&["test"]);
     command.env("STROWGER_CACHE", folder.path());
-    pretend(
-        &mut command,
-        folder.path(),
-        &[
-            ("dpkg-query", "echo 'ii '"),
-            ("apt-get", "echo called >&2; exit 9"),
-        ],
-    );
+    pretend(&mut command, folder.path(), &[("dpkg-query", "echo 'ii '"), ("apt-get", "echo called >&2; exit 9")]);
     let (code, out, err) = run(&mut command);
     assert_eq!((code, out.as_str(), err.as_str()), (0, "", ""));
 
@@ -116,10 +99,7 @@ fn a_user_without_rights_is_told_what_to_run() {
         &mut command,
         folder.path(),
         &[
-            (
-                "dpkg-query",
-                "case \"$*\" in *libclang*) exit 1;; *) echo 'ii ';; esac",
-            ),
+            ("dpkg-query", "case \"$*\" in *libclang*) exit 1;; *) echo 'ii ';; esac"),
             ("id", "echo 1000"),
             ("sudo", "exit 1"),
             ("apt-get", "echo called >&2; exit 9"),
@@ -143,10 +123,7 @@ fn missing_packages_are_installed_without_questions() {
         &mut command,
         folder.path(),
         &[
-            (
-                "dpkg-query",
-                "case \"$*\" in *baresip*) exit 1;; *) echo 'ii ';; esac",
-            ),
+            ("dpkg-query", "case \"$*\" in *baresip*) exit 1;; *) echo 'ii ';; esac"),
             ("id", "echo 1000"),
             ("sudo", "[ \"$1\" = -n ] && shift && exec \"$@\""),
             ("apt-get", "echo \"apt $DEBIAN_FRONTEND $*\" >&2"),
@@ -154,14 +131,8 @@ fn missing_packages_are_installed_without_questions() {
     );
     let (code, _, err) = run(&mut command);
     assert_eq!(code, 0, "{err}");
-    assert!(
-        err.contains("installing baresip-core (for the tests)"),
-        "{err}"
-    );
-    assert!(
-        err.contains("apt noninteractive") && err.contains(" -y "),
-        "{err}"
-    );
+    assert!(err.contains("installing baresip-core (for the tests)"), "{err}");
+    assert!(err.contains("apt noninteractive") && err.contains(" -y "), "{err}");
 }
 
 #[test]
@@ -196,11 +167,7 @@ fn failed_download_falls_back_to_the_source_build() {
     let mut command = setup(&["debug"]);
     command.env("STROWGER_CACHE", folder.path());
     // Without cargo, the source build stops at its first step.
-    let programs = [
-        ("dpkg-query", "echo 'ii '"),
-        ("micromamba", "exit 1"),
-        ("cargo", "exit 1"),
-    ];
+    let programs = [("dpkg-query", "echo 'ii '"), ("micromamba", "exit 1"), ("cargo", "exit 1")];
     pretend(&mut command, folder.path(), &programs);
     let (code, _, err) = run(&mut command);
     assert_eq!(code, 0, "{err}");
@@ -216,18 +183,11 @@ const COLD_MAX: Duration = Duration::from_secs(90 * 60);
 fn a_fresh_clone_builds_demonstrates_and_tests() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let clone = folder.path().join("clone");
-    let (code, _, err) = run(Command::new("git")
-        .arg("clone")
-        .arg("-q")
-        .arg(repository())
-        .arg(&clone));
+    let (code, _, err) = run(Command::new("git").arg("clone").arg("-q").arg(repository()).arg(&clone));
     assert_eq!(code, 0, "{err}");
     let make = |arguments: &[&str]| {
         let mut command = Command::new("make");
-        command
-            .current_dir(&clone)
-            .args(arguments)
-            .stdin(Stdio::null());
+        command.current_dir(&clone).args(arguments).stdin(Stdio::null());
         for name in [
             "CARGO_TARGET_DIR",
             "JEMALLOC_OVERRIDE",
@@ -287,36 +247,21 @@ fn a_fresh_clone_builds_demonstrates_and_tests() {
 
 #[test]
 fn the_toolchain_is_pinned_and_versions_are_declared_once() {
-    let read = |name: &str| {
-        std::fs::read_to_string(repository().join(name)).unwrap_or_else(|e| panic!("{name}: {e}"))
-    };
+    let read = |name: &str| std::fs::read_to_string(repository().join(name)).unwrap_or_else(|e| panic!("{name}: {e}"));
     assert!(read("rust-toolchain.toml").contains("channel = \""));
-    assert!(
-        repository().join("Cargo.lock").is_file(),
-        "the lock file is committed"
-    );
+    assert!(repository().join("Cargo.lock").is_file(), "the lock file is committed");
     let root: toml::Table = read("Cargo.toml").parse().expect("cargo reads it too");
     let members = root["workspace"]["members"].as_array().expect("a list");
     for member in members.iter().filter_map(toml::Value::as_str) {
-        let manifest: toml::Table = read(&format!("{member}/Cargo.toml"))
-            .parse()
-            .expect("cargo reads it too");
-        assert_eq!(
-            manifest["lints"]["workspace"].as_bool(),
-            Some(true),
-            "{member}"
-        );
+        let manifest: toml::Table = read(&format!("{member}/Cargo.toml")).parse().expect("cargo reads it too");
+        assert_eq!(manifest["lints"]["workspace"].as_bool(), Some(true), "{member}");
         for kind in ["dependencies", "dev-dependencies", "build-dependencies"] {
             let Some(table) = manifest.get(kind).and_then(toml::Value::as_table) else {
                 continue;
             };
             for (name, value) in table {
                 let inherited = value.get("workspace").and_then(toml::Value::as_bool);
-                assert_eq!(
-                    inherited,
-                    Some(true),
-                    "{member}: {name} has a version of its own"
-                );
+                assert_eq!(inherited, Some(true), "{member}: {name} has a version of its own");
             }
         }
     }

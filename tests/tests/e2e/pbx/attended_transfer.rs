@@ -59,12 +59,9 @@ fn colleague_who_was_asked_gets_the_caller() {
     let cluster = Cluster::start("office.toml");
     let [here, there] = two_nodes(&cluster);
     // The other call is at the same node, and at another one.
-    for (at, users) in [
-        (here, ["1001", "1002", "1003"]),
-        (there, ["1004", "1005", "1006"]),
-    ] {
-        let [caller, called, colleague] = [(users[0], 440), (users[1], 620), (users[2], 880)]
-            .map(|(user, hz)| phone(&cluster, user, hz));
+    for (at, users) in [(here, ["1001", "1002", "1003"]), (there, ["1004", "1005", "1006"])] {
+        let [caller, called, colleague] =
+            [(users[0], 440), (users[1], 620), (users[2], 880)].map(|(user, hz)| phone(&cluster, user, hz));
         let [call, own] = talk(&caller, &called, here);
         assert_eq!(own.hold(), Some(200));
         hears(&call, MUSIC_HZ, "the caller on hold");
@@ -123,16 +120,10 @@ fn colleague_rings_on_when_the_caller_is_passed_on_early() {
 
     println!("lists name the colleague, and a transfer by command says how it ends");
     let (_, list, _) = cluster.command(&["call", "list"]);
-    assert!(
-        list.contains(" 1003 ") && !list.contains(" 1002 "),
-        "{list}"
-    );
+    assert!(list.contains(" 1003 ") && !list.contains(" 1002 "), "{list}");
     let calls = cluster.any_api().list("/v1/calls").unwrap_or_default();
     let row = calls.first().expect("the call goes on");
-    assert!(
-        row["to"] == "1002" && row["now_to"]["number"] == "1003",
-        "{row}"
-    );
+    assert!(row["to"] == "1002" && row["now_to"]["number"] == "1003", "{row}");
     let id = row["id"].as_str().expect("a call has an id");
     called.set_policy(Policy::Ring);
     for (answers, code, told) in [(false, 1, "busy"), (true, 0, "done")] {
@@ -148,10 +139,7 @@ fn colleague_rings_on_when_the_caller_is_passed_on_early() {
             });
             cluster.command(&["call", "transfer", id, "1002", "--wait"])
         });
-        assert!(
-            exit == code && format!("{out}{err}").contains(told),
-            "{exit} {out} {err}"
-        );
+        assert!(exit == code && format!("{out}{err}").contains(told), "{exit} {out} {err}");
     }
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
@@ -163,10 +151,7 @@ fn ringing_call_is_answered_at_another_phone() {
     let caller = phone(&cluster, "1011", 440);
     let called = phone(&cluster, "1002", 620);
     let colleague = phone(&cluster, "1003", 880);
-    for (round, (code, at)) in [("*8", here), ("*81002", there), ("", there)]
-        .into_iter()
-        .enumerate()
-    {
+    for (round, (code, at)) in [("*8", here), ("*81002", there), ("", there)].into_iter().enumerate() {
         let call = caller.call(here, "1002");
         let rings = called.incoming(round, DEADLINE).expect("it rings there");
         // It is refused until the call has rung for a second.
@@ -212,8 +197,7 @@ fn parked_caller_is_taken_up_by_dialling_the_place() {
     let [call, own] = talk(&caller, &called, here);
     assert_eq!(own.refer("701"), Some(202));
     hears(&call, MUSIC_HZ, "the parked caller");
-    own.ended(DEADLINE)
-        .expect("the phone that parked is let go");
+    own.ended(DEADLINE).expect("the phone that parked is let go");
     let taker = colleague.call(there, "701");
     assert!(taker.answered(DEADLINE), "{:?}", taker.view());
     hear_each_other([&call, &taker], [440, 880]);
@@ -242,11 +226,7 @@ fn parked_caller_is_taken_up_by_dialling_the_place() {
     assert!(nobody.2.contains("no matching extension"), "{nobody:?}");
     let before = called.calls().len();
     let (code, out, err) = cluster.command(&["call", "transfer", &id, "1002"]);
-    assert_eq!(
-        (code, out.trim()),
-        (0, "transfer started: no answer yet"),
-        "{err}"
-    );
+    assert_eq!((code, out.trim()), (0, "transfer started: no answer yet"), "{err}");
     let passed = called.incoming(before, DEADLINE).expect("it rings there");
     passed.answer();
     hear_each_other([&call, &passed], [440, 620]);
@@ -258,9 +238,7 @@ fn parked_caller_is_taken_up_by_dialling_the_place() {
     let before = colleague.calls().len();
     let (code, _, err) = cluster.command(&["call", "dial", "1003", "701"]);
     assert_eq!(code, 0, "{err}");
-    let rung = colleague
-        .incoming(before, DEADLINE)
-        .expect("it rings there");
+    let rung = colleague.incoming(before, DEADLINE).expect("it rings there");
     rung.answer();
     hear_each_other([&call, &rung], [440, 880]);
     assert_eq!(rung.hold(), Some(200), "its answer was acknowledged");

@@ -48,25 +48,17 @@ fn a_lamp_follows_a_colleague_through_a_call() {
     assert_eq!(brief.header("Min-Expires"), Some("30"));
 
     println!("free, rings, talks, free");
-    let (caller, called) = (
-        phone(&cluster, "1003", server),
-        phone(&cluster, "1004", server),
-    );
+    let (caller, called) = (phone(&cluster, "1003", server), phone(&cluster, "1004", server));
     let granted = lamp.subscribe("1004", "dialog", 600);
     assert_eq!(granted.status(), Some(200), "{granted:?}");
     assert_eq!(granted.header("Expires"), Some("600"));
-    let first = lamp
-        .shows(Light::Free, DEADLINE)
-        .expect("it is told at once");
+    let first = lamp.shows(Light::Free, DEADLINE).expect("it is told at once");
     let state = first.message.header("Subscription-State");
     assert!(state.is_some_and(|state| state.starts_with("active;expires=")));
     let begun = Instant::now();
     let call = caller.call(server, "1004");
     let rings = lamp.shows(Light::Rings, DEADLINE).expect("the lamp blinks");
-    println!(
-        "  it blinks {} ms after the call",
-        (rings.at - begun).as_millis()
-    );
+    println!("  it blinks {} ms after the call", (rings.at - begun).as_millis());
     let body = &rings.message.body;
     assert_eq!(attribute(body, "direction").as_deref(), Some("recipient"));
     assert!(!body.contains("sip:1003"), "nobody sees who calls: {body}");
@@ -74,24 +66,15 @@ fn a_lamp_follows_a_colleague_through_a_call() {
     incoming.answer();
     assert!(call.answered(DEADLINE));
     let talks = lamp.shows(Light::Talks, DEADLINE).expect("the lamp is lit");
-    assert!(
-        !talks.message.body.contains("sip:1003"),
-        "with whom is private"
-    );
+    assert!(!talks.message.body.contains("sip:1003"), "with whom is private");
     call.hang_up();
-    lamp.shows(Light::Free, DEADLINE)
-        .expect("the lamp goes out");
+    lamp.shows(Light::Free, DEADLINE).expect("the lamp goes out");
 
     println!("the key with the lamp picks the next call up");
     let call = caller.call(server, "1004");
     let rings = lamp.shows(Light::Rings, DEADLINE).expect("the lamp blinks");
     let named = |name| attribute(&rings.message.body, name).expect("the document names the call");
-    let dialog = format!(
-        "{};to-tag={};from-tag={}",
-        named("call-id"),
-        named("local-tag"),
-        named("remote-tag")
-    );
+    let dialog = format!("{};to-tag={};from-tag={}", named("call-id"), named("local-tag"), named("remote-tag"));
     let picker = phone(&cluster, "1005", server);
     // It is refused until the call has rung for a second.
     let taken = eventually(DEADLINE, "the call is picked up", || {
@@ -101,21 +84,18 @@ fn a_lamp_follows_a_colleague_through_a_call() {
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.hang_up();
     taken.ended(DEADLINE).expect("it is told");
-    lamp.shows(Light::Free, DEADLINE)
-        .expect("the lamp goes out");
+    lamp.shows(Light::Free, DEADLINE).expect("the lamp goes out");
 
     println!("renewed, and ended by the phone");
     let before = lamp.reports().len();
     assert_eq!(lamp.renew(600).status(), Some(200));
-    lamp.wait(before, DEADLINE, |_| true)
-        .expect("each renewal is followed by a report");
+    lamp.wait(before, DEADLINE, |_| true).expect("each renewal is followed by a report");
     assert_eq!(lamp.renew(0).status(), Some(200));
     let is_last = |report: &Message| {
         let state = report.header("Subscription-State");
         state.is_some_and(|state| state.starts_with("terminated"))
     };
-    lamp.wait(before, DEADLINE, is_last)
-        .expect("the phone is told that it is over");
+    lamp.wait(before, DEADLINE, is_last).expect("the phone is told that it is over");
     assert_eq!(lamp.renew(600).status(), Some(481));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
@@ -127,8 +107,7 @@ fn lamps_show_offers_of_queues_and_forget_lost_phones() {
     let _agent = phone(&cluster, "1001", server);
     let mut lamp = lamp(&cluster, "1005", server);
     assert_eq!(lamp.subscribe("1001", "dialog", 600).status(), Some(200));
-    lamp.shows(Light::Free, DEADLINE)
-        .expect("it is told at once");
+    lamp.shows(Light::Free, DEADLINE).expect("it is told at once");
     let (code, _, error) = cluster.command(&["agent", "sign-in", "a1"]);
     assert_eq!(code, 0, "{error}");
     let customer = Phone::new(local(83), "5550001", "", 440);
@@ -138,10 +117,7 @@ fn lamps_show_offers_of_queues_and_forget_lost_phones() {
     // Other programs show colleagues in a list.
     for (extension, basic) in [("1001", "open"), ("1002", "closed")] {
         let mut list = self::lamp(&cluster, "1006", server);
-        assert_eq!(
-            list.subscribe(extension, "presence", 600).status(),
-            Some(200)
-        );
+        assert_eq!(list.subscribe(extension, "presence", 600).status(), Some(200));
         let basic = format!("<basic>{basic}</basic>");
         let told = list.wait(0, DEADLINE, |report| report.body.contains(&basic));
         assert!(told.is_some(), "{extension}: {:?}", list.reports());
@@ -149,8 +125,7 @@ fn lamps_show_offers_of_queues_and_forget_lost_phones() {
     // The phone has restarted, and knows nothing of its subscription.
     lamp.answer_with(481);
     call.hang_up();
-    lamp.shows(Light::Free, DEADLINE)
-        .expect("it is told once more");
+    lamp.shows(Light::Free, DEADLINE).expect("it is told once more");
     let gone = lamp.wait(usize::MAX, Duration::from_secs(1), |_| true);
     assert!(gone.is_none());
     assert_eq!(lamp.renew(600).status(), Some(481));
@@ -164,9 +139,7 @@ fn lamps_are_right_soon_after_a_node_dies() {
     let leader = cluster.leader();
     let sip = cluster.sip().to_vec();
     let at = |cluster: &Cluster, is_leaders: bool| {
-        let mut fitting = sip
-            .iter()
-            .filter(|&&address| (cluster.holder(address) == leader) == is_leaders);
+        let mut fitting = sip.iter().filter(|&&address| (cluster.holder(address) == leader) == is_leaders);
         *fitting.next().expect("every node holds an address")
     };
     let (dying, safe) = (at(&cluster, true), at(&cluster, false));
@@ -185,15 +158,13 @@ fn lamps_are_right_soon_after_a_node_dies() {
     let outage = told.at.saturating_duration_since(killed_at);
     latency::record("the lamp is right again", outage, 2 * OUTAGE_MAX);
     call.hang_up();
-    lamp.shows(Light::Free, DEADLINE)
-        .expect("the lamp goes out");
+    lamp.shows(Light::Free, DEADLINE).expect("the lamp goes out");
 
     // The phone renews with the same dialog, and the lamp works on.
     assert_eq!(lamp.renew(600).status(), Some(200));
     let call = caller.call(safe, "1004");
     lamp.shows(Light::Rings, DEADLINE).expect("it blinks again");
     call.hang_up();
-    lamp.shows(Light::Free, DEADLINE)
-        .expect("it goes out again");
+    lamp.shows(Light::Free, DEADLINE).expect("it goes out again");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

@@ -7,10 +7,7 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-const AT_ONCE: Policy = Policy::Answer {
-    after: Duration::ZERO,
-    talk: None,
-};
+const AT_ONCE: Policy = Policy::Answer { after: Duration::ZERO, talk: None };
 
 fn phone(cluster: &Cluster, user: &str) -> Phone {
     let address = "127.0.0.73".parse().expect("an address");
@@ -40,13 +37,9 @@ fn colleagues_see_names_and_learn_of_a_transfer() {
     assert_eq!(told(&talk, "From"), "\"陈晓明\" <sip:1001");
     assert_eq!(call.view().connected, None, "it knows already");
     assert_eq!(talk.refer("1003"), Some(202));
-    let passed = third
-        .incoming(0, DEADLINE)
-        .expect("the colleague's phone rings");
+    let passed = third.incoming(0, DEADLINE).expect("the colleague's phone rings");
     assert_eq!(told(&passed, "From"), "\"陈晓明\" <sip:1001");
-    let named = eventually(DEADLINE, "the caller's phone shows the colleague", || {
-        call.view().connected
-    });
+    let named = eventually(DEADLINE, "the caller's phone shows the colleague", || call.view().connected);
     assert!(named.starts_with("\"Cy Wu\" <sip:1003@"), "{named}");
     call.hang_up();
     passed.ended(DEADLINE).expect("the other side is told");
@@ -55,14 +48,7 @@ fn colleagues_see_names_and_learn_of_a_transfer() {
 #[test]
 fn customers_have_names_inside_and_nobody_has_outside() {
     let cluster = Cluster::single("display.toml");
-    let edit = [
-        "customer",
-        "edit",
-        "C1",
-        "--new",
-        "name=Lee",
-        "number=62345678",
-    ];
+    let edit = ["customer", "edit", "C1", "--new", "name=Lee", "number=62345678"];
     let (code, _, err) = cluster.command(&edit);
     assert_eq!(code, 0, "{err}");
     let [caller, called] = ["1001", "1002"].map(|user| phone(&cluster, user));

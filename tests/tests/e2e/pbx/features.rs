@@ -9,10 +9,7 @@ use strowger_tests::phone::lamp::{Lamp, Light};
 use strowger_tests::phone::{Call, Login, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-const ANSWER: Policy = Policy::Answer {
-    after: Duration::ZERO,
-    talk: None,
-};
+const ANSWER: Policy = Policy::Answer { after: Duration::ZERO, talk: None };
 const SITE: &str = r#"
 [[extension]]
 range = "1030"
@@ -88,26 +85,15 @@ pub(crate) fn cli(cluster: &Cluster, line: &str) -> String {
 
 pub(crate) fn assert_hears(call: &Call, hz: u32) {
     call.audio().forget();
-    assert!(
-        call.wait(DEADLINE, |_| call.audio().hears(hz)).is_some(),
-        "{hz} Hz: {:?}",
-        call.view()
-    );
+    assert!(call.wait(DEADLINE, |_| call.audio().hears(hz)).is_some(), "{hz} Hz: {:?}", call.view());
 }
 
 /// `strowger why` for the call with this disposition.
 fn why(cluster: &Cluster, disposition: &str) -> String {
     let cdr = eventually(DEADLINE, disposition, || {
-        cluster
-            .any_api()
-            .cdrs()?
-            .into_iter()
-            .find(|cdr| cdr["disposition"] == disposition)
+        cluster.any_api().cdrs()?.into_iter().find(|cdr| cdr["disposition"] == disposition)
     });
-    cli(
-        cluster,
-        &format!("why {}", cdr["call"].as_str().expect("an id")),
-    )
+    cli(cluster, &format!("why {}", cdr["call"].as_str().expect("an id")))
 }
 
 #[test]
@@ -115,11 +101,7 @@ fn blf_keys_show_parking_dnd_and_agent_state() {
     let cluster = start(1, "");
     let server = cluster.service(0);
     let key = |number: &str| {
-        let mut lamp = Lamp::new(
-            [127, 0, 0, 82].into(),
-            Login::new("1005", &cluster.password("1005")),
-            server,
-        );
+        let mut lamp = Lamp::new([127, 0, 0, 82].into(), Login::new("1005", &cluster.password("1005")), server);
         assert_eq!(lamp.subscribe(number, "dialog", 600).status(), Some(200));
         lamp.shows(Light::Free, DEADLINE).expect(number);
         lamp
@@ -128,15 +110,10 @@ fn blf_keys_show_parking_dnd_and_agent_state() {
     let slot = key("701");
     let call = caller.call(server, "1001");
     assert_hears(&call, 620);
-    assert_eq!(
-        agent.incoming(0, DEADLINE).expect("it rang").refer("701"),
-        Some(202)
-    );
-    slot.shows(Light::Talks, DEADLINE)
-        .expect("lit while parked");
+    assert_eq!(agent.incoming(0, DEADLINE).expect("it rang").refer("701"), Some(202));
+    slot.shows(Light::Talks, DEADLINE).expect("lit while parked");
     assert_hears(&agent.call(server, "701"), 440);
-    slot.shows(Light::Free, DEADLINE)
-        .expect("off once retrieved");
+    slot.shows(Light::Free, DEADLINE).expect("off once retrieved");
     call.hang_up();
 
     let mut keys = ["*781001", "*111001", "*131001"].map(|number| (number, key(number)));
@@ -149,10 +126,7 @@ fn blf_keys_show_parking_dnd_and_agent_state() {
         }
         keys.reverse();
     }
-    let foreign = caller
-        .call(server, "*781001")
-        .ended(DEADLINE)
-        .expect("rejected");
+    let foreign = caller.call(server, "*781001").ended(DEADLINE).expect("rejected");
     assert_eq!(foreign.status, Some(404));
 }
 
@@ -169,23 +143,14 @@ fn intercom_is_two_way_and_a_page_survives_its_node() {
     let paged = desk.incoming(0, DEADLINE).expect("paged");
     for call in [&paged, &office.incoming(0, DEADLINE).expect("called")] {
         let invite = call.peer_message();
-        for (header, value) in [
-            ("Call-Info", "answer-after=0"),
-            ("Alert-Info", "alert-autoanswer"),
-            ("Answer-Mode", "Auto"),
-        ] {
-            assert!(
-                invite
-                    .header(header)
-                    .is_some_and(|text| text.contains(value)),
-                "{header}"
-            );
+        for (header, value) in
+            [("Call-Info", "answer-after=0"), ("Alert-Info", "alert-autoanswer"), ("Answer-Mode", "Auto")]
+        {
+            assert!(invite.header(header).is_some_and(|text| text.contains(value)), "{header}");
         }
     }
     assert_hears(&paged, 440);
-    eventually(DEADLINE, "Baresip plays the page", || {
-        (speaker.tenths_of(440) >= 10).then_some(())
-    });
+    eventually(DEADLINE, "Baresip plays the page", || (speaker.tenths_of(440) >= 10).then_some(()));
     assert!(!page.audio().hears(620) && !paged.audio().hears(880));
     let owner = cluster.holder(server);
     cluster.kill(owner);
@@ -199,21 +164,12 @@ fn emergency_calls_override_blocklist_and_duration_and_need_no_quorum() {
     let mut cluster = start(3, "max_call_s = 2");
     let (server, psap, depot) = (cluster.service(0), carrier(), phone(&cluster, "1030", 440));
     assert!(cli(&cluster, "blocklist add 030555* anonymous").contains("+4930555*"));
-    assert_eq!(
-        psap.call(server, "4008")
-            .ended(DEADLINE)
-            .expect("rejected")
-            .status,
-        Some(603)
-    );
+    assert_eq!(psap.call(server, "4008").ended(DEADLINE).expect("rejected").status, Some(603));
     assert!(why(&cluster, "rejected").contains("blocklist"));
 
     let emergency = depot.call(server, "112");
     assert_hears(&emergency, 700);
-    assert_eq!(
-        psap.incoming(1, DEADLINE).expect("it rang").view().peer,
-        "+4940555099"
-    );
+    assert_eq!(psap.incoming(1, DEADLINE).expect("it rang").view().peer, "+4940555099");
     let mut other = baresip(&cluster, "1005");
     other.dial("1030");
     assert!(other.wait_for("CALL_CLOSED", DEADLINE));
@@ -229,55 +185,30 @@ fn emergency_calls_override_blocklist_and_duration_and_need_no_quorum() {
         cluster.kill(node);
     }
     eventually(DEADLINE, "quorum is lost", || {
-        cluster
-            .api(survivor)
-            .list("/v1/alarms")?
-            .into_iter()
-            .find(|alarm| alarm["code"] == "SW0605")
+        cluster.api(survivor).list("/v1/alarms")?.into_iter().find(|alarm| alarm["code"] == "SW0605")
     });
     assert_hears(&depot.call(server, "112"), 700);
-    assert_eq!(
-        psap.incoming(3, DEADLINE).expect("it rang").view().peer,
-        "+4940555099"
-    );
+    assert_eq!(psap.incoming(3, DEADLINE).expect("it rang").view().peer, "+4940555099");
     assert_hears(&psap.call(server, "+4940555099"), 440);
 }
 
 fn assert_scope_holds(cluster: &Cluster) {
     let admin = cluster.any_api();
-    let token = admin
-        .post(
-            "/v1/tokens",
-            &json!({"role": "supervisor", "queues": ["main"]}),
-        )
-        .expect("a response")
-        .json;
+    let token = admin.post("/v1/tokens", &json!({"role": "supervisor", "queues": ["main"]})).expect("a response").json;
     let supervisor = admin.with_token(token["token"].as_str().expect("a token"));
     assert_eq!(supervisor.list("/v1/outages"), Some(Vec::new()));
     let start = |body: Value| supervisor.post("/v1/outages", &body).expect("a response");
-    assert_eq!(
-        start(json!({"text": "Down.", "queues": ["power"]})).status,
-        403
-    );
-    assert_eq!(
-        start(json!({"text": "Down.", "callback": false})).json["queues"],
-        json!(["main"])
-    );
+    assert_eq!(start(json!({"text": "Down.", "queues": ["power"]})).status, 403);
+    assert_eq!(start(json!({"text": "Down.", "callback": false})).json["queues"], json!(["main"]));
     let call = phone(cluster, "1003", 440);
     let waiting = call.call(cluster.service(0), "4008");
     assert_hears(&waiting, MUSIC_HZ);
     waiting.hang_up();
     for outage in admin.list("/v1/outages").expect("a list") {
-        let ended = supervisor.delete(&format!(
-            "/v1/outages/{}",
-            outage["id"].as_str().expect("an id")
-        ));
+        let ended = supervisor.delete(&format!("/v1/outages/{}", outage["id"].as_str().expect("an id")));
         let is_own = outage["queues"] == json!(["main"]);
         assert_eq!(outage["calls"], 1);
-        assert_eq!(
-            ended.expect("a response").status,
-            if is_own { 200 } else { 404 }
-        );
+        assert_eq!(ended.expect("a response").status, if is_own { 200 } else { 404 });
     }
 }
 
@@ -287,13 +218,7 @@ fn an_outage_notice_survives_its_node_and_the_caller_is_called_back() {
     let (server, customer, _agent) = (cluster.service(0), carrier(), baresip(&cluster, "1006"));
     cli(&cluster, "agent sign-in a6");
     let file = cluster.site_folder().join("hold.wav");
-    cli(
-        &cluster,
-        &format!(
-            "outage start --queue power --from 030* --file {}",
-            file.display()
-        ),
-    );
+    cli(&cluster, &format!("outage start --queue power --from 030* --file {}", file.display()));
     assert!(cli(&cluster, "route test 030555001 4009").contains("press 1"));
     assert!(cluster.command(&["doctor"]).1.contains("SW0730"));
     let call = customer.call(server, "4009");

@@ -58,29 +58,15 @@ impl Office {
         let carrier = Phone::at(([127, 0, 0, 79], 5070).into(), "carrier", "", 880);
         carrier.set_policy(Policy::EarlyMedia);
         let (caller, desk) = (phone(&cluster, "1003", 440), phone(&cluster, "1013", 620));
-        Self {
-            cluster,
-            caller,
-            desk,
-            carrier,
-        }
+        Self { cluster, caller, desk, carrier }
     }
 
     /// The call at the caller, the desk and the mobile.
     fn call(&self, to: &str) -> [Call; 3] {
         let (at_desk, earlier) = (self.desk.calls().len(), self.carrier.calls().len());
         let call = self.caller.call(self.cluster.service(0), to);
-        let desk = self
-            .desk
-            .incoming(at_desk, DEADLINE)
-            .expect("the desk rings");
-        [
-            call,
-            desk,
-            self.carrier
-                .incoming(earlier, DEADLINE)
-                .expect("the mobile rings"),
-        ]
+        let desk = self.desk.incoming(at_desk, DEADLINE).expect("the desk rings");
+        [call, desk, self.carrier.incoming(earlier, DEADLINE).expect("the mobile rings")]
     }
 }
 
@@ -89,27 +75,14 @@ fn answer_and_await_commit(office: &Office, mobile: &Call) {
     mobile.answer();
     eventually(DEADLINE, "the answer is committed", || {
         let api = office.cluster.any_api();
-        let call = api
-            .list("/v1/calls")?
-            .into_iter()
-            .find(|call| call["to"] == "1013")?;
-        let call = api
-            .get(&format!("/v1/calls/{}", call["id"].as_str()?))
-            .ok()?
-            .json;
-        call["legs"]
-            .as_array()?
-            .iter()
-            .any(|leg| leg["codec"].is_string())
-            .then_some(())
+        let call = api.list("/v1/calls")?.into_iter().find(|call| call["to"] == "1013")?;
+        let call = api.get(&format!("/v1/calls/{}", call["id"].as_str()?)).ok()?.json;
+        call["legs"].as_array()?.iter().any(|leg| leg["codec"].is_string()).then_some(())
     });
 }
 
 fn accept(mobile: &Call) {
-    assert_eq!(
-        mobile.info("application/dtmf-relay", "Signal=1\r\nDuration=100\r\n"),
-        Some(200)
-    );
+    assert_eq!(mobile.info("application/dtmf-relay", "Signal=1\r\nDuration=100\r\n"), Some(200));
 }
 
 fn finish([call, desk, mobile]: &[Call; 3]) {
@@ -125,23 +98,13 @@ fn desk_and_mobile_ring_together() {
     let office = Office::start(1);
     let calls = office.call("611");
     let [at_desk, at_mobile] = [&calls[1], &calls[2]].map(Call::peer_message);
-    assert_eq!(
-        at_desk.header("Alert-Info"),
-        Some("<http://127.0.0.1/Bellcore-dr2>")
-    );
-    assert!(
-        at_desk
-            .header("From")
-            .is_some_and(|from| from.starts_with("\"Sales: 1003"))
-    );
+    assert_eq!(at_desk.header("Alert-Info"), Some("<http://127.0.0.1/Bellcore-dr2>"));
+    assert!(at_desk.header("From").is_some_and(|from| from.starts_with("\"Sales: 1003")));
     assert_eq!(at_mobile.header("Alert-Info"), None);
     calls[2].answer();
     finish(&calls);
 
-    done(
-        &office.cluster,
-        &["extension", "follow-me", "1013", "--to", "9 555 0123"],
-    );
+    done(&office.cluster, &["extension", "follow-me", "1013", "--to", "9 555 0123"]);
     assert!(done(&office.cluster, &["extension", "follow-me", "1013"]).contains("95550123"));
     for to in ["1013", "612"] {
         let calls = office.call(to);
@@ -149,15 +112,8 @@ fn desk_and_mobile_ring_together() {
         mobile.answer();
         assert!(mobile.answered(DEADLINE));
         assert!(desk.ended(Duration::from_millis(500)).is_none(), "{to}");
-        assert!(
-            call.status_at(183).is_none() && !call.audio().hears(880),
-            "{to}"
-        );
-        assert_eq!(
-            call.status_at(200).is_some(),
-            to == "612",
-            "only a queue answers"
-        );
+        assert!(call.status_at(183).is_none() && !call.audio().hears(880), "{to}");
+        assert_eq!(call.status_at(200).is_some(), to == "612", "only a queue answers");
         accept(mobile);
         finish(&calls);
     }
@@ -187,18 +143,10 @@ fn follow_me_survives_a_node_kill() {
         if is_confirming {
             answer_and_await_commit(&office, &mobile);
         }
-        office
-            .cluster
-            .kill(office.cluster.holder(office.cluster.service(0)));
-        let desk = office
-            .desk
-            .incoming(2, DEADLINE)
-            .expect("the desk rings again");
+        office.cluster.kill(office.cluster.holder(office.cluster.service(0)));
+        let desk = office.desk.incoming(2, DEADLINE).expect("the desk rings again");
         if !is_confirming {
-            mobile = office
-                .carrier
-                .incoming(1, DEADLINE)
-                .expect("the mobile is redialled");
+            mobile = office.carrier.incoming(1, DEADLINE).expect("the mobile is redialled");
             answer_and_await_commit(&office, &mobile);
         }
         accept(&mobile);

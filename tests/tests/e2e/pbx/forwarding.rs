@@ -9,10 +9,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 
 use crate::failover::reinvite::hears;
 
-const AT_ONCE: Policy = Policy::Answer {
-    after: Duration::ZERO,
-    talk: None,
-};
+const AT_ONCE: Policy = Policy::Answer { after: Duration::ZERO, talk: None };
 
 pub(crate) fn phone(cluster: &Cluster, user: &str, tone_hz: u32) -> Phone {
     let address = "127.0.0.75".parse().expect("an address");
@@ -70,10 +67,7 @@ fn forwards_set_at_a_phone_outlive_the_node_that_took_them() {
     talk(&call, &taken, [440, 880]);
     let invite = taken.peer_message();
     let told = invite.header("Diversion").unwrap_or_default();
-    assert!(
-        told.contains("sip:1004@") && told.contains("reason=unconditional"),
-        "{told:?}"
-    );
+    assert!(told.contains("sip:1004@") && told.contains("reason=unconditional"), "{told:?}");
     let history = invite.header("History-Info").unwrap_or_default();
     assert!(history.contains("index=1.1"), "{history:?}");
     call.hang_up();
@@ -131,11 +125,7 @@ fn ring_group_rings_in_turn_and_leads_to_a_queue() {
     done(&cluster, &["extension", "dnd", "1004", "on"]);
     done(&cluster, &["extension", "dnd", "1005", "on"]);
     let call = caller.call(cluster.service(1), "600");
-    assert!(
-        call.answered(DEADLINE),
-        "the queue answers: {:?}",
-        call.view()
-    );
+    assert!(call.answered(DEADLINE), "the queue answers: {:?}", call.view());
     hears(&call, MUSIC_HZ, "the caller waits");
 }
 
@@ -148,9 +138,7 @@ fn command_rings_the_extension_and_then_the_other_side() {
     called.set_policy(AT_ONCE);
     let mut events = cluster.any_api().events("").expect("an event stream");
     let id = done(&cluster, &["call", "dial", "1003", "1004", "--auto-answer"]);
-    let prompt = caller
-        .incoming(0, DEADLINE)
-        .expect("the extension rings first");
+    let prompt = caller.incoming(0, DEADLINE).expect("the extension rings first");
     let invite = prompt.peer_message();
     assert_eq!(prompt.view().peer, "1004", "it shows who will be called");
     let asked = invite.header("Call-Info").unwrap_or_default();
@@ -192,10 +180,7 @@ fn second_caller_finds_a_phone_busy_that_takes_one_call() {
     let second = other.call(cluster.service(1), "1030");
     let second = second.ended(DEADLINE).expect("it is refused");
     assert_eq!(second.status, Some(486));
-    done(
-        &cluster,
-        &["extension", "forward", "1030", "--busy", "1004"],
-    );
+    done(&cluster, &["extension", "forward", "1030", "--busy", "1004"]);
     let third = caller.call(cluster.service(1), "1030");
     assert!(third.answered(DEADLINE), "{:?}", third.view());
     assert!(other.incoming(1, DEADLINE).is_some(), "it went there");

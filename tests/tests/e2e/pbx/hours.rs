@@ -25,9 +25,7 @@ fn a_closed_number_says_so_and_hangs_up_until_it_opens_again() {
         let text = text.replacen(number, &format!("{number}hours = \"office\"\n"), 1);
         let text = text.replacen("[tenant]\n", "[tenant]\ntimezone = \"Asia/Shanghai\"\n", 1);
         let days = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
-        let week = days
-            .map(|day| format!("{day} = \"00:00-24:00\"\n"))
-            .concat();
+        let week = days.map(|day| format!("{day} = \"00:00-24:00\"\n")).concat();
         let hours = format!("\n[[hours]]\nname = \"office\"\ntimezone = \"Asia/Shanghai\"\n{week}");
         std::fs::write(&file, text + &hours).expect("the folder is ours");
     });
@@ -46,10 +44,7 @@ fn a_closed_number_says_so_and_hangs_up_until_it_opens_again() {
     // Both times are by the clock of the site: the one asked for, and the one told.
     for (at, told) in [
         (&[][..], ["+08\n", "office: closed"]),
-        (
-            &["--at", "2040-01-02T09:00"],
-            ["2040-01-02 09:00:00+08\n", "office: open"],
-        ),
+        (&["--at", "2040-01-02T09:00"], ["2040-01-02 09:00:00+08\n", "office: open"]),
     ] {
         let words = [&["route", "test", "5550002", "4008"], at].concat();
         let (code, out, err) = cluster.command(&words);
@@ -67,8 +62,7 @@ fn a_closed_number_says_so_and_hangs_up_until_it_opens_again() {
         loudest.is_some_and(|loudest| loudest > 1_000) && tone::share(&heard, 8_000, MUSIC_HZ) < 0.3
     })
     .expect("somebody speaks");
-    call.wait(DEADLINE, |view| view.ended.is_some())
-        .expect("then the call ends");
+    call.wait(DEADLINE, |view| view.ended.is_some()).expect("then the call ends");
     assert!(call.view().ended_by_peer, "{:?}", call.view());
     let record = eventually(DEADLINE, "the record is there", || {
         let rows = api.cdrs()?;
@@ -84,8 +78,7 @@ fn a_closed_number_says_so_and_hangs_up_until_it_opens_again() {
     let call = caller.call(cluster.service(0), "4008");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     let audio = call.audio();
-    call.wait(DEADLINE, |_| audio.hears(MUSIC_HZ))
-        .expect("he waits in the queue");
+    call.wait(DEADLINE, |_| audio.hears(MUSIC_HZ)).expect("he waits in the queue");
     call.hang_up();
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
@@ -100,9 +93,7 @@ fn thursday() -> Moment {
     let tomorrow = Moment::real().s / DAY_S + 1;
     // The first of January 1970 was a Thursday.
     let days = tomorrow.div_ceil(7) * 7;
-    Moment {
-        s: days * DAY_S + 3_600,
-    }
+    Moment { s: days * DAY_S + 3_600 }
 }
 
 /// The local time of the site.
@@ -139,9 +130,7 @@ fn shown(cluster: &Cluster, name: &str) -> Option<Value> {
 
 /// The hours of a future day.
 fn day(cluster: &Cluster, date: &str) -> Value {
-    let arguments = [
-        "--output", "json", "hours", "show", "office", "--date", date,
-    ];
+    let arguments = ["--output", "json", "hours", "show", "office", "--date", date];
     let (code, out, err) = cluster.command(&arguments);
     assert_eq!(code, 0, "{err}");
     serde_json::from_str(&out).expect("valid JSON")
@@ -157,19 +146,9 @@ fn is_refused(cluster: &Cluster, phone: &Phone, at: usize, number: &str) {
     let heard = call.audio().heard(Duration::from_secs(3));
     let loud = tone::loud_stretches(&heard, tone::RATE);
     assert!(loud > 0, "somebody says that it is closed");
-    let record = eventually(DEADLINE, "the record is there", || {
-        records(&cluster.any_api(), phone.user()).pop()
-    });
-    let said = (
-        &record["disposition"],
-        &record["sip_status"],
-        &record["q850"],
-    );
-    assert_eq!(
-        said,
-        (&"rejected".into(), &480.into(), &21.into()),
-        "{record:#}"
-    );
+    let record = eventually(DEADLINE, "the record is there", || records(&cluster.any_api(), phone.user()).pop());
+    let said = (&record["disposition"], &record["sip_status"], &record["q850"]);
+    assert_eq!(said, (&"rejected".into(), &480.into(), &21.into()), "{record:#}");
     assert!(record["queue"].is_null(), "no queue counts him: {record:#}");
 }
 
@@ -182,8 +161,7 @@ fn records(api: &Api, from: &str) -> Vec<Value> {
 fn waits(cluster: &Cluster, phone: &Phone, at: usize, number: &str) -> strowger_tests::phone::Call {
     let call = phone.call(cluster.service(at), number);
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ))
-        .expect("he waits in the queue");
+    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ)).expect("he waits in the queue");
     call
 }
 
@@ -193,12 +171,7 @@ fn hours_open_and_close_on_time_though_the_leader_dies() {
     let mut clock = None;
     let mut cluster = Cluster::start_in("basic.toml", |folder| {
         // Some seconds for the nodes to start, and some for the steps before the minute.
-        let own = Clock::showing(
-            folder,
-            Moment {
-                s: thursday().s - 30,
-            },
-        );
+        let own = Clock::showing(folder, Moment { s: thursday().s - 30 });
         let environment = own.environment().to_vec();
         clock = Some(own);
         environment
@@ -206,29 +179,17 @@ fn hours_open_and_close_on_time_though_the_leader_dies() {
     let clock = clock.expect("made while starting");
     let change = clock.now().plus(15).next_minute();
     let minute = local(change).minute();
-    println!(
-        "it is {} UTC; hours change at {}",
-        clock.now().text(),
-        change.text()
-    );
+    println!("it is {} UTC; hours change at {}", clock.now().text(), change.text());
     let more = "[[number]]\nnumber = \"4009\"\ntarget = \"queue:main\"\npublic = true\n\
                 hours = \"early\"\n";
     let whole = "00:00-24:00".to_owned();
     let of = |today: String| {
         move |day: &str| {
-            if day == "thu" {
-                today.clone()
-            } else {
-                whole.clone()
-            }
+            if day == "thu" { today.clone() } else { whole.clone() }
         }
     };
-    let hours = week("office", of.clone()(format!("{minute}-24:00")))
-        + &week("early", of(format!("00:00-{minute}")));
-    apply(
-        &cluster,
-        &site(&cluster.site_folder(), "timed.toml", more, &hours),
-    );
+    let hours = week("office", of.clone()(format!("{minute}-24:00"))) + &week("early", of(format!("00:00-{minute}")));
+    apply(&cluster, &site(&cluster.site_folder(), "timed.toml", more, &hours));
 
     for (name, state) in [("office", "closed"), ("early", "open")] {
         let row = shown(&cluster, name).expect("in the site");
@@ -237,10 +198,7 @@ fn hours_open_and_close_on_time_though_the_leader_dies() {
         assert!(next.starts_with(&change.text()), "{row:#}");
     }
     let today = day(&cluster, &local(change).date());
-    assert_eq!(
-        today["spans"],
-        serde_json::json!([format!("{minute}-24:00")])
-    );
+    assert_eq!(today["spans"], serde_json::json!([format!("{minute}-24:00")]));
     let caller = Phone::new(IpAddr::from([127, 0, 0, 84]), "5550003", "", 440);
     let other = Phone::new(IpAddr::from([127, 0, 0, 85]), "5550004", "", 440);
     is_refused(&cluster, &caller, 2, "4008");
@@ -251,10 +209,7 @@ fn hours_open_and_close_on_time_though_the_leader_dies() {
     std::thread::sleep(left.saturating_sub(Duration::from_millis(1_500)));
     let leader = cluster.leader();
     cluster.kill(leader);
-    println!(
-        "the leader is killed {} ms before",
-        clock.until(change).as_millis()
-    );
+    println!("the leader is killed {} ms before", clock.until(change).as_millis());
     std::thread::sleep(clock.until(change));
     let begun = Instant::now();
     eventually(DEADLINE, "the hours have changed", || {
@@ -266,9 +221,7 @@ fn hours_open_and_close_on_time_though_the_leader_dies() {
     let late = Phone::new(IpAddr::from([127, 0, 0, 86]), "5550005", "", 440);
     is_refused(&cluster, &late, 3, "4009");
     stays.audio().forget();
-    stays
-        .wait(DEADLINE, |_| stays.audio().hears(MUSIC_HZ))
-        .expect("who was in the queue stays there");
+    stays.wait(DEADLINE, |_| stays.audio().hears(MUSIC_HZ)).expect("who was in the queue stays there");
     for call in [call, stays] {
         call.hang_up();
     }
@@ -290,14 +243,8 @@ fn holiday_is_kept_by_cluster_that_was_off_until_then() {
     let date = local(far).date();
     let holiday = format!("[[holiday]]\nhours = \"office\"\ndate = \"{date}\"\nopen = \"\"\n");
     let hours = week("office", |_| "00:00-24:00".to_owned()) + &holiday;
-    apply(
-        &cluster,
-        &site(&cluster.site_folder(), "holiday.toml", "", &hours),
-    );
-    assert_eq!(
-        shown(&cluster, "office").expect("in the site")["state"],
-        "open"
-    );
+    apply(&cluster, &site(&cluster.site_folder(), "holiday.toml", "", &hours));
+    assert_eq!(shown(&cluster, "office").expect("in the site")["state"], "open");
     let told = day(&cluster, &date);
     assert_eq!(told["holiday"], true, "{told:#}");
     assert_eq!(told["times"], serde_json::json!([]), "{told:#}");
@@ -313,18 +260,12 @@ fn holiday_is_kept_by_cluster_that_was_off_until_then() {
     }
     let clock = clock.moved_to(far.plus(3_600));
     let environment = clock.environment();
-    let environment = environment
-        .each_ref()
-        .map(|(name, value)| (name.as_str(), value.as_str()));
+    let environment = environment.each_ref().map(|(name, value)| (name.as_str(), value.as_str()));
     cluster.restart_all_with(&environment);
     let begun = Instant::now();
-    let row = eventually(DEADLINE, "it is a holiday", || {
-        shown(&cluster, "office").filter(|row| row["state"] == "closed")
-    });
-    println!(
-        "known {} ms after the last node was ready",
-        begun.elapsed().as_millis()
-    );
+    let row =
+        eventually(DEADLINE, "it is a holiday", || shown(&cluster, "office").filter(|row| row["state"] == "closed"));
+    println!("known {} ms after the last node was ready", begun.elapsed().as_millis());
     let next = row["next_change_at"].as_str().unwrap_or_default();
     let midnight = far.plus(15 * 3_600);
     assert!(next.starts_with(&midnight.text()), "{row:#}");

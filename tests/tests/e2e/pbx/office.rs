@@ -53,42 +53,23 @@ fn a_desk_phone_toggles_night_mode_dials_a_pattern_and_parks() {
         assert_eq!(lamp.subscribe(number, "dialog", 600).status(), Some(200));
         lamp
     };
-    let (desk, colleague, carrier) = (
-        phone(&cluster, "1003", 440),
-        phone(&cluster, "1004", 620),
-        carrier(),
-    );
+    let (desk, colleague, carrier) = (phone(&cluster, "1003", 440), phone(&cluster, "1004", 620), carrier());
     cli(&cluster, "hours open office --for 1h");
     let night = key("*280");
     night.shows(Light::Free, DEADLINE).expect("open");
-    desk.call(server, "*280")
-        .ended(DEADLINE)
-        .expect("announced");
-    night
-        .shows(Light::Talks, DEADLINE)
-        .expect("closed by phone");
+    desk.call(server, "*280").ended(DEADLINE).expect("announced");
+    night.shows(Light::Talks, DEADLINE).expect("closed by phone");
     cli(&cluster, "hours open office --for 1h");
-    night
-        .shows(Light::Free, DEADLINE)
-        .expect("opened by the API");
+    night.shows(Light::Free, DEADLINE).expect("opened by the API");
 
-    assert_eq!(
-        colleague
-            .call(server, "95550123")
-            .ended(DEADLINE)
-            .expect("rejected")
-            .status,
-        Some(404)
-    );
+    assert_eq!(colleague.call(server, "95550123").ended(DEADLINE).expect("rejected").status, Some(404));
     assert!(cli(&cluster, "route test 1003 95550123").contains("0305550123"));
     let slot = key("701");
     let blind = desk.call(server, "95550123");
     assert_hears(&blind, 700);
     assert_eq!(blind.refer("700"), Some(202));
     slot.shows(Light::Talks, DEADLINE).expect("parked");
-    blind
-        .ended(DEADLINE)
-        .expect("released after the announcement");
+    blind.ended(DEADLINE).expect("released after the announcement");
 
     let attended = colleague.call(server, "701");
     assert_hears(&attended, 700);
@@ -105,12 +86,8 @@ fn a_desk_phone_toggles_night_mode_dials_a_pattern_and_parks() {
     announcement.ended(DEADLINE).expect("the slot is announced");
     let slot = key("701");
     slot.shows(Light::Talks, DEADLINE).expect("parked");
-    carrier
-        .incoming(0, DEADLINE)
-        .expect("it was called")
-        .hang_up();
-    slot.shows(Light::Free, DEADLINE)
-        .expect("the caller has hung up");
+    carrier.incoming(0, DEADLINE).expect("it was called").hang_up();
+    slot.shows(Light::Free, DEADLINE).expect("the caller has hung up");
 }
 
 #[test]
@@ -118,8 +95,8 @@ fn a_desk_phone_toggles_night_mode_dials_a_pattern_and_parks() {
 fn a_moderated_room_and_an_echo_test_survive_their_node() {
     let mut cluster = start(3);
     let server = cluster.service(0);
-    let phones = [("1003", 440), ("1004", 620), ("1005", 1_040), ("1006", 440)]
-        .map(|(user, hz)| phone(&cluster, user, hz));
+    let phones =
+        [("1003", 440), ("1004", 620), ("1005", 1_040), ("1006", 440)].map(|(user, hz)| phone(&cluster, user, hz));
     let echo = phones[3].call(server, "*43");
     let enter = |index: usize, server, pin| {
         let call = phones[index].call(server, "7000");
@@ -144,11 +121,5 @@ fn a_moderated_room_and_an_echo_test_survive_their_node() {
     two.ended(DEADLINE).expect("removed");
     moderator.hang_up();
     one.ended(DEADLINE).expect("the conference ends");
-    eventually(DEADLINE, "the recording", || {
-        cluster
-            .command(&["recording", "list"])
-            .1
-            .contains("7000")
-            .then_some(())
-    });
+    eventually(DEADLINE, "the recording", || cluster.command(&["recording", "list"]).1.contains("7000").then_some(()));
 }

@@ -23,9 +23,7 @@ fn local(last: u8) -> IpAddr {
 fn fetch(from: IpAddr, service: SocketAddr, path: &str) -> Option<(u16, String)> {
     let socket = Socket::new(Domain::IPV4, Type::STREAM, None).expect("a socket");
     let source = SocketAddr::new(from, 0);
-    socket
-        .bind(&source.into())
-        .expect("an address of this machine");
+    socket.bind(&source.into()).expect("an address of this machine");
     let address = SocketAddr::new(service.ip(), PORT);
     socket.connect_timeout(&address.into(), DEADLINE).ok()?;
     let mut stream = TcpStream::from(socket);
@@ -42,20 +40,15 @@ fn fetch(from: IpAddr, service: SocketAddr, path: &str) -> Option<(u16, String)>
 /// A setting of a Yealink phone.
 fn setting<'f>(file: &'f str, key: &str) -> Option<&'f str> {
     let mut settings = file.lines().filter_map(|line| line.split_once(" = "));
-    settings
-        .find(|(name, _)| *name == key)
-        .map(|(_, value)| value)
+    settings.find(|(name, _)| *name == key).map(|(_, value)| value)
 }
 
 #[test]
 fn a_new_phone_sets_itself_up_at_any_node() {
     let mut cluster = Cluster::start_with("basic.toml", |folder| {
-        let file = OpenOptions::new()
-            .append(true)
-            .open(folder.join("basic.toml"));
+        let file = OpenOptions::new().append(true).open(folder.join("basic.toml"));
         let phones = b"\n[provisioning]\nnetworks = [\"127.0.0.64/26\"]\n";
-        file.and_then(|mut file| file.write_all(phones))
-            .expect("copied before");
+        file.and_then(|mut file| file.write_all(phones)).expect("copied before");
     });
     let (desk, other, outside) = (local(91), local(92), local(201));
     let first = cluster.service(0);
@@ -66,24 +59,12 @@ fn a_new_phone_sets_itself_up_at_any_node() {
     let unknown = eventually(DEADLINE, "phones are served", || fetch(desk, first, FILE));
     assert_eq!(unknown.0, 404);
 
-    let words = [
-        "phone",
-        "add",
-        "00:15:65:AB:CD:EF",
-        "1007",
-        "--model",
-        "yealink-t4x",
-    ];
+    let words = ["phone", "add", "00:15:65:AB:CD:EF", "1007", "--model", "yealink-t4x"];
     let (code, out, err) = cluster.command(&words);
     assert_eq!(code, 0, "{err}");
-    assert!(
-        out.contains("http://127.0.0.") && out.contains(":8088/"),
-        "{out}"
-    );
+    assert!(out.contains("http://127.0.0.") && out.contains(":8088/"), "{out}");
     for service in [first, second] {
-        let refused = eventually(DEADLINE, "that node answers", || {
-            fetch(outside, service, FILE)
-        });
+        let refused = eventually(DEADLINE, "that node answers", || fetch(outside, service, FILE));
         assert_eq!(refused.0, 403, "another network");
     }
     let get = |from, service| {
@@ -95,11 +76,7 @@ fn a_new_phone_sets_itself_up_at_any_node() {
     let file = get(desk, first);
     let secret = setting(&file, "account.1.password").expect("the first file has it");
     let again = get(desk, second);
-    assert_eq!(
-        setting(&again, "account.1.password"),
-        Some(secret),
-        "the same phone"
-    );
+    assert_eq!(setting(&again, "account.1.password"), Some(secret), "the same phone");
     let later = get(other, second);
     assert_eq!(setting(&later, "account.1.user_name"), Some("1007"));
     assert_eq!(setting(&later, "account.1.password"), None);
@@ -116,11 +93,7 @@ fn a_new_phone_sets_itself_up_at_any_node() {
         assert_eq!(phone.register(server(number), 120), Some(200));
     }
     let older = Phone::new(other, "1007", &cluster.password("1007"), 440);
-    assert_eq!(
-        older.register(first, 120),
-        Some(200),
-        "it keeps its password"
-    );
+    assert_eq!(older.register(first, 120), Some(200), "it keeps its password");
 
     cluster.kill(holder);
     let file = eventually(DEADLINE, "another node serves the address", || {

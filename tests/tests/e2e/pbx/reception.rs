@@ -151,9 +151,7 @@ fn voicemail(office: &mut Office) {
     }
     let mwi = office.lamp("1001", "message-summary");
     office.customer.hang_up();
-    let lit = mwi.wait(0, DEADLINE, |notify| {
-        notify.body.contains("Messages-Waiting: yes")
-    });
+    let lit = mwi.wait(0, DEADLINE, |notify| notify.body.contains("Messages-Waiting: yes"));
     assert!(lit.is_some());
     assert!(!office.colleague.wait_for("CALL_INCOMING", Duration::ZERO));
     office.colleague.call("*97");
@@ -190,11 +188,7 @@ fn follow_me(office: &mut Office) {
     office.mobile.hears_speech();
     office.failover();
     office.mobile.hears_speech();
-    assert_eq!(
-        office.customer.tenths_of(office.mobile.hz),
-        0,
-        "connected before confirmation"
-    );
+    assert_eq!(office.customer.tenths_of(office.mobile.hz), 0, "connected before confirmation");
     office.colleague.forget();
     office.mobile.press("1");
     office.customer.talks_to(&office.mobile);

@@ -12,24 +12,13 @@ use strowger_tests::poll::{DEADLINE, eventually};
 fn transfers(cluster: &Cluster, from: &str) -> Vec<(String, String, u64)> {
     let record = eventually(DEADLINE, "the call has a record", || {
         let records = cluster.any_api().cdrs()?;
-        let own: Vec<_> = records
-            .into_iter()
-            .filter(|row| row["from"] == from)
-            .collect();
+        let own: Vec<_> = records.into_iter().filter(|row| row["from"] == from).collect();
         assert!(own.len() < 2, "one call, one record: {own:#?}");
         own.into_iter().next()
     });
     let text = |value: &serde_json::Value| value.as_str().unwrap_or_default().to_owned();
     let rows = record["transfers"].as_array().cloned().unwrap_or_default();
-    rows.iter()
-        .map(|row| {
-            (
-                text(&row["by"]),
-                text(&row["to"]),
-                row["status"].as_u64().unwrap_or(0),
-            )
-        })
-        .collect()
+    rows.iter().map(|row| (text(&row["by"]), text(&row["to"]), row["status"].as_u64().unwrap_or(0))).collect()
 }
 
 #[test]
@@ -69,40 +58,20 @@ fn baresip_passes_its_caller_on() {
     }
     caller.dial(&format!("sip:1004@{}", server.ip()));
     assert!(called.wait_for("CALL_ESTABLISHED", DEADLINE));
-    eventually(DEADLINE, "the two talk", || {
-        (caller.tenths_of(620) >= 5 && called.tenths_of(440) >= 5).then_some(())
-    });
+    eventually(DEADLINE, "the two talk", || (caller.tenths_of(620) >= 5 && called.tenths_of(440) >= 5).then_some(()));
     // Nobody is registered at 1006. baresip hangs up when it is told so, and its caller comes back.
     called.command("transfer", &format!("sip:1006@{}", server.ip()));
-    assert!(
-        called.wait_for("TRANSFER_FAILED", DEADLINE),
-        "{:?}",
-        called.events()
-    );
+    assert!(called.wait_for("TRANSFER_FAILED", DEADLINE), "{:?}", called.events());
     let before = caller.tenths_of(620);
-    eventually(DEADLINE, "the two talk on", || {
-        (caller.tenths_of(620) >= before + 10).then_some(())
-    });
+    eventually(DEADLINE, "the two talk on", || (caller.tenths_of(620) >= before + 10).then_some(()));
     called.command("transfer", &format!("sip:1005@{}", server.ip()));
-    assert!(
-        third.wait_for("CALL_ESTABLISHED", DEADLINE),
-        "{:?}",
-        third.events()
-    );
+    assert!(third.wait_for("CALL_ESTABLISHED", DEADLINE), "{:?}", third.events());
     eventually(DEADLINE, "caller and colleague hear each other", || {
         (caller.tenths_of(880) >= 10 && third.tenths_of(440) >= 10).then_some(())
     });
-    assert!(
-        called.wait_for("CALL_CLOSED", DEADLINE),
-        "{:?}",
-        called.events()
-    );
+    assert!(called.wait_for("CALL_CLOSED", DEADLINE), "{:?}", called.events());
     caller.hang_up();
-    assert!(
-        third.wait_for("CALL_CLOSED", DEADLINE),
-        "{:?}",
-        third.events()
-    );
+    assert!(third.wait_for("CALL_CLOSED", DEADLINE), "{:?}", third.events());
     let passed = [("1006", 480), ("1005", 200)];
     let passed = passed.map(|(to, status)| ("1004".to_owned(), to.to_owned(), status));
     assert_eq!(transfers(&cluster, "1003"), passed);

@@ -13,9 +13,7 @@ use strowger_tests::programs::{run, strowger};
 fn with_file(mut program: Command, line: &str, content: &str) -> (i32, String, String) {
     let directory = tempfile::tempdir().expect("a directory");
     std::fs::write(directory.path().join("in.csv"), content).expect("writable");
-    run(program
-        .current_dir(directory.path())
-        .args(line.split_whitespace()))
+    run(program.current_dir(directory.path()).args(line.split_whitespace()))
 }
 
 fn offline(line: &str, content: &str) -> Value {
@@ -26,10 +24,5 @@ fn offline(line: &str, content: &str) -> Value {
 
 #[track_caller]
 fn assert_near(value: &Value, expected: f64, tolerance: f64) {
-    assert!(
-        value
-            .as_f64()
-            .is_some_and(|value| (value - expected).abs() <= tolerance),
-        "{value} is not {expected}"
-    );
+    assert!(value.as_f64().is_some_and(|value| (value - expected).abs() <= tolerance), "{value} is not {expected}");
 }

@@ -14,12 +14,7 @@ const BLENDED: &str = "[[campaign]]\nname = 'sell'\nqueue = 'sales'\nhours = 'of
 /// The outcomes that occurred.
 fn outcomes(scenario: &Value) -> Value {
     let all = scenario["outcomes"].as_object().expect("outcomes").iter();
-    let counts = all.map(|(name, metric)| {
-        (
-            name.clone(),
-            metric["value"].as_f64().expect("a count") as u64,
-        )
-    });
+    let counts = all.map(|(name, metric)| (name.clone(), metric["value"].as_f64().expect("a count") as u64));
     counts.filter(|(_, count)| *count > 0).collect()
 }
 
@@ -28,10 +23,7 @@ fn waits_follow_from_talk_wrap_up_and_the_compared_site() {
     let files = Rehearsal::new(SITE, BURST);
     files.write("other.toml", &SITE.replace("wrap_s = 10", "wrap_s = 30"));
     let scenarios = &files.report("--compare other.toml")["scenarios"];
-    assert_eq!(
-        outcomes(&scenarios[0]),
-        json!({"answered": 2, "abandoned": 1, "blocked": 1})
-    );
+    assert_eq!(outcomes(&scenarios[0]), json!({"answered": 2, "abandoned": 1, "blocked": 1}));
     assert_eq!(scenarios[0]["totals"]["wait_max_s"]["value"], 100.0);
     assert_eq!(scenarios[1]["totals"]["asa_s"]["difference"]["value"], 10.0);
 }
@@ -62,90 +54,45 @@ fn transfers_split_the_talk_time_between_two_queues() {
     // Bob is busy until 09:01:40, so the transferred caller waits.
     let calls = "start,to,queue,talk_s,patience_s,transfer_to\n09:00:00,,support,100,999,\n09:00:30,4001,,60,999,";
     for (column, option) in [("support", ""), ("", "--transfer sales:support=100")] {
-        let scenario =
-            &Rehearsal::new(SITE, &format!("{calls}{column}\n")).report(option)["scenarios"][0];
+        let scenario = &Rehearsal::new(SITE, &format!("{calls}{column}\n")).report(option)["scenarios"][0];
         assert_eq!(outcomes(scenario), json!({"answered": 2}));
-        assert_eq!(
-            (total(scenario, "transfers"), total(scenario, "offered")),
-            (1.0, 3.0)
-        );
+        assert_eq!((total(scenario, "transfers"), total(scenario, "offered")), (1.0, 3.0));
         assert_eq!(scenario["queues"]["sales"]["aht_s"]["value"], 40.0);
     }
 }
 
 #[test]
 fn abandoned_and_blocked_callers_redial() {
-    let scenario = &Rehearsal::new(SITE, BURST).report("--redial-percent 100 --redial-after 1h")["scenarios"]
-        [0];
-    assert_eq!(
-        outcomes(scenario),
-        json!({"answered": 2, "abandoned": 1, "blocked": 1})
-    );
-    assert!(
-        total(scenario, "redials") >= 2.0 && total(scenario, "offered") >= 5.0,
-        "{scenario}"
-    );
+    let scenario = &Rehearsal::new(SITE, BURST).report("--redial-percent 100 --redial-after 1h")["scenarios"][0];
+    assert_eq!(outcomes(scenario), json!({"answered": 2, "abandoned": 1, "blocked": 1}));
+    assert!(total(scenario, "redials") >= 2.0 && total(scenario, "offered") >= 5.0, "{scenario}");
 }
 
 #[test]
 fn campaigns_and_chats_delay_callers_or_are_warned_of() {
-    let rows: String = (0..10)
-        .map(|n| format!("09:{:02}:00,sales,20,999\n", n * 3))
-        .collect();
+    let rows: String = (0..10).map(|n| format!("09:{:02}:00,sales,20,999\n", n * 3)).collect();
     let files = Rehearsal::new(SITE, &format!("start,queue,talk_s,patience_s\n{rows}"));
     for (pace, option, metric, warning) in [
-        (
-            "predictive",
-            "--leads sell=50",
-            "campaign_connects",
-            "--chats: web",
-        ),
-        (
-            "progressive",
-            "--leads sell=50",
-            "campaign_connects",
-            "--chats: web",
-        ),
-        (
-            "preview",
-            "--leads sell=50",
-            "campaign_connects",
-            "--chats: web",
-        ),
-        (
-            "preview",
-            "--chats web=8",
-            "chats_answered",
-            "--leads: sell",
-        ),
+        ("predictive", "--leads sell=50", "campaign_connects", "--chats: web"),
+        ("progressive", "--leads sell=50", "campaign_connects", "--chats: web"),
+        ("preview", "--leads sell=50", "campaign_connects", "--chats: web"),
+        ("preview", "--chats web=8", "chats_answered", "--leads: sell"),
     ] {
-        files.write(
-            "other.toml",
-            &format!("{SITE}{}", BLENDED.replace("PACE", pace)),
-        );
+        files.write("other.toml", &format!("{SITE}{}", BLENDED.replace("PACE", pace)));
         let report = files.report(&format!("--compare other.toml --runs 1 {option}"));
         let [plain, blended] = [0_usize, 1].map(|index| &report["scenarios"][index]);
         assert_eq!((total(plain, metric), total(plain, "asa_s")), (0.0, 0.0));
-        assert!(
-            total(blended, metric) > 1.0 && total(blended, "asa_s") > 0.0,
-            "{pace} {option}: {report}"
-        );
+        assert!(total(blended, metric) > 1.0 && total(blended, "asa_s") > 0.0, "{pace} {option}: {report}");
         assert!(report["warnings"].to_string().contains(warning), "{report}");
     }
 }
 
 #[test]
 fn a_single_run_is_raised_to_give_an_interval() {
-    for (files, runs) in [
-        (Rehearsal::new(SITE, BURST), 4),
-        (Rehearsal::of_queue(1, 0, [5.0; 2]), 3),
-    ] {
+    for (files, runs) in [(Rehearsal::new(SITE, BURST), 4), (Rehearsal::of_queue(1, 0, [5.0; 2]), 3)] {
         let report = files.report("--runs 1");
         assert_eq!(report["runs"], runs);
-        assert!(
-            estimate(&report["scenarios"][0]["totals"]["aht_s"])[1] > 0.0,
-            "{report}"
-        );
+        assert!(estimate(&report["scenarios"][0]["totals"]["aht_s"])[1] > 0.0, "{report}");
     }
 }
 
@@ -153,10 +100,7 @@ fn a_single_run_is_raised_to_give_an_interval() {
 fn priority_overtakes() {
     let calls = "second,priority,talk_s,patience_s\n0,0,100,999\n10,0,50,999\n20,60,50,999\n";
     let report = Rehearsal::new(SITE, calls).report("");
-    assert_eq!(
-        report["scenarios"][0]["totals"]["wait_max_s"]["value"],
-        160.0
-    );
+    assert_eq!(report["scenarios"][0]["totals"]["wait_max_s"]["value"], 160.0);
 }
 
 #[test]
@@ -172,18 +116,11 @@ fn every_row_of_a_cdr_export_is_accounted_for() {
     let files = Rehearsal::new(SITE, calls);
     let report = files.report("--runs 1");
     assert_eq!(report["input"]["skipped"], json!({"outbound": 1}));
-    let expected =
-        json!({"voicemail": 1, "answered": 2, "ivr": 1, "answered_elsewhere": 1, "rejected": 1});
+    let expected = json!({"voicemail": 1, "answered": 2, "ivr": 1, "answered_elsewhere": 1, "rejected": 1});
     assert_eq!(outcomes(&report["scenarios"][0]), expected);
-    assert_eq!(
-        report["scenarios"][0]["queues"]["support"]["offered"]["value"],
-        2.0
-    );
+    assert_eq!(report["scenarios"][0]["queues"]["support"]["offered"]["value"], 2.0);
     let page = std::fs::read_to_string(files.0.path().join("rehearsal.html")).expect("the report");
-    assert!(
-        page.contains("&lt;b&gt;未知") && page.contains("<svg"),
-        "{page}"
-    );
+    assert!(page.contains("&lt;b&gt;未知") && page.contains("<svg"), "{page}");
 }
 
 #[test]
@@ -192,44 +129,25 @@ fn calls_survive_a_node_but_not_their_trunk_or_quorum() {
     let scenarios = &files.report("--ring 5s --fail node:1@09:00:02+1m")["scenarios"];
     assert_eq!(outcomes(&scenarios[1]), outcomes(&scenarios[0]));
     assert_eq!(scenarios[1]["totals"]["failed_over"]["value"], 1.0);
-    assert_eq!(
-        scenarios[1]["totals"]["asa_s"]["difference"]["value"], 2.0,
-        "the agent is rung again"
-    );
-    for failure in [
-        "--fail trunk:telco@09:00:15+10s",
-        "--nodes 1 --fail node:1@09:00:15+10s",
-    ] {
+    assert_eq!(scenarios[1]["totals"]["asa_s"]["difference"]["value"], 2.0, "the agent is rung again");
+    for failure in ["--fail trunk:telco@09:00:15+10s", "--nodes 1 --fail node:1@09:00:15+10s"] {
         let scenario = &files.report(failure)["scenarios"][1];
-        assert_eq!(
-            outcomes(scenario),
-            json!({"dropped": 2, "blocked": 1, "answered": 1}),
-            "{failure}"
-        );
+        assert_eq!(outcomes(scenario), json!({"dropped": 2, "blocked": 1, "answered": 1}), "{failure}");
     }
-    assert_eq!(
-        outcomes(&files.report("--chaos --runs 1")["scenarios"][4]),
-        json!({"blocked": 4})
-    );
+    assert_eq!(outcomes(&files.report("--chaos --runs 1")["scenarios"][4]), json!({"blocked": 4}));
 }
 
 #[test]
 fn shift_plans_are_compared_and_the_seed_decides() {
     let files = Rehearsal::of_queue(3, 0, [40.0; 2]);
-    files.write(
-        "shifts.csv",
-        "agent,date,start,end\na0001,2027-03-01,00:00,02:00\na0002,2027-03-01,00:30,01:00\n",
-    );
+    files.write("shifts.csv", "agent,date,start,end\na0001,2027-03-01,00:00,02:00\na0002,2027-03-01,00:30,01:00\n");
     let [report, again, other] =
         [7, 7, 8].map(|seed| files.report(&format!("--compare shifts.csv --runs 5 --seed {seed}")));
     assert_eq!(report, again);
     assert_ne!(report["hash"], other["hash"]);
     let totals = &report["scenarios"][1]["totals"];
     assert_eq!(estimate(&totals["offered"]), [80.0, 0.0]);
-    assert!(
-        (2.5..2.7).contains(&estimate(&totals["agent_hours"])[0]),
-        "{totals}"
-    );
+    assert!((2.5..2.7).contains(&estimate(&totals["agent_hours"])[0]), "{totals}");
     let [difference, margin] = estimate(&totals["service_level"]["difference"]);
     assert!(difference + margin < -0.2, "{totals}");
 }
@@ -240,47 +158,22 @@ fn exponential_traffic_agrees_with_erlang_a() {
     let totals = &report["scenarios"][0]["totals"];
     // With equal means, the number of calls in the system is Poisson, here with a mean of 2.
     let empty = (-2.0_f64).exp();
-    for (name, expected) in [
-        ("wait_probability", 1.0 - 3.0 * empty),
-        ("abandon_rate", 2.0 * empty),
-        ("mean_wait_s", 120.0 * empty),
-    ] {
+    for (name, expected) in
+        [("wait_probability", 1.0 - 3.0 * empty), ("abandon_rate", 2.0 * empty), ("mean_wait_s", 120.0 * empty)]
+    {
         let [value, margin] = estimate(&totals[name]);
-        assert!(
-            (value - expected).abs() <= margin.min(expected / 5.0),
-            "{name}: {value} ± {margin}"
-        );
+        assert!((value - expected).abs() <= margin.min(expected / 5.0), "{name}: {value} ± {margin}");
     }
 }
 
 #[test]
 fn bad_input_is_refused_with_its_place() {
     for (calls, arguments, exit, message) in [
-        (
-            "queue,talk_s\nsales,1\n",
-            "",
-            5,
-            "calls.csv:1: missing column start",
-        ),
-        (
-            "second,talk_s\n1,60\n2,-5\n",
-            "",
-            5,
-            "calls.csv:3: invalid talk_s \"-5\"",
-        ),
-        (
-            "start,talk_s\nsoon,60\n",
-            "",
-            5,
-            "calls.csv:2: invalid start",
-        ),
+        ("queue,talk_s\nsales,1\n", "", 5, "calls.csv:1: missing column start"),
+        ("second,talk_s\n1,60\n2,-5\n", "", 5, "calls.csv:3: invalid talk_s \"-5\""),
+        ("start,talk_s\nsoon,60\n", "", 5, "calls.csv:2: invalid start"),
         ("second,talk_s\n", "", 5, "no inbound calls"),
-        (
-            "second,talk_s\n1,1\n99999999,1\n",
-            "",
-            5,
-            "more than 400 days",
-        ),
+        ("second,talk_s\n1,1\n99999999,1\n", "", 5, "more than 400 days"),
         (BURST, "--fail trunk:x@09:00", 2, "node:3, trunk:telco"),
         (BURST, "--fail node:1@12:00", 2, "the calls arrive from"),
         ("start,talk_s\n46461.375,60\n", "", 5, "serial date"),
@@ -289,9 +182,6 @@ fn bad_input_is_refused_with_its_place() {
         (BURST, "--html missing/report.html", 1, "SW0931"),
     ] {
         let (code, _, err) = run(&mut Rehearsal::new(SITE, calls).command(arguments));
-        assert!(
-            code == exit && err.contains(message),
-            "{message}: exit {code}, {err}"
-        );
+        assert!(code == exit && err.contains(message), "{message}: exit {code}, {err}");
     }
 }

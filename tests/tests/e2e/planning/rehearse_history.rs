@@ -4,9 +4,7 @@ use serde_json::Value;
 use strowger_tests::rehearsal::Rehearsal;
 
 fn total(report: &Value, metric: &str, field: &str) -> f64 {
-    report["scenarios"][0]["totals"][metric][field]
-        .as_f64()
-        .expect("a number")
+    report["scenarios"][0]["totals"][metric][field].as_f64().expect("a number")
 }
 
 #[test]
@@ -23,17 +21,9 @@ fn recorded_pause_reproduces_the_recorded_service_level() {
         "agent,state,started_at,ended_at\na0001,ready,2027-01-15 07:59:00.250,2027-01-15 08:01:00.000\n\
          a0001,paused,2027-01-15 08:01:00.000,2027-01-15 09:00:00.000\n",
     );
-    for (arguments, level) in [
-        ("", 1.0),
-        ("--agent-states calls.csv", 0.5),
-        ("--agent-states states.csv", 0.5),
-    ] {
+    for (arguments, level) in [("", 1.0), ("--agent-states calls.csv", 0.5), ("--agent-states states.csv", 0.5)] {
         let report = files.report(arguments);
-        assert_eq!(
-            total(&report, "service_level", "value"),
-            level,
-            "{arguments}"
-        );
+        assert_eq!(total(&report, "service_level", "value"), level, "{arguments}");
         assert_eq!(total(&report, "service_level", "recorded"), 0.5);
     }
 }
@@ -42,14 +32,9 @@ fn recorded_pause_reproduces_the_recorded_service_level() {
 fn shrinkage_takes_its_share_from_a_busy_agent() {
     let files = Rehearsal::of_queue(1, 0, []);
     let calls: Vec<String> = (0..200).map(|n| format!("{},240,200\n", n * 120)).collect();
-    files.write(
-        "calls.csv",
-        &format!("second,talk_s,patience_s\n{}", calls.concat()),
-    );
+    files.write("calls.csv", &format!("second,talk_s,patience_s\n{}", calls.concat()));
     let report = files.report("--shrinkage 30% --runs 3");
-    let answered = report["scenarios"][0]["outcomes"]["answered"]["value"]
-        .as_f64()
-        .expect("a count");
+    let answered = report["scenarios"][0]["outcomes"]["answered"]["value"].as_f64().expect("a count");
     assert!((68.0..=73.0).contains(&answered), "{answered} of 100");
 }
 
@@ -57,39 +42,20 @@ fn shrinkage_takes_its_share_from_a_busy_agent() {
 #[ignore = "make test-long PART=scenarios"]
 fn measured_shrinkage_reproduces_the_history() {
     let files = Rehearsal::of_queue(1, 0, []);
-    let calls: Vec<String> = (0..40)
-        .map(|n| {
-            format!(
-                "{},10,10,{}\n",
-                n * 900,
-                if n % 4 == 0 { "NO ANSWER" } else { "ANSWERED" }
-            )
-        })
-        .collect();
-    files.write(
-        "calls.csv",
-        &format!("second,wait_s,talk_s,disposition\n{}", calls.concat()),
-    );
-    files.write(
-        "plan.csv",
-        "agent,date,start,end\na0001,2027-03-01,00:00,11:00\n",
-    );
+    let calls: Vec<String> =
+        (0..40).map(|n| format!("{},10,10,{}\n", n * 900, if n % 4 == 0 { "NO ANSWER" } else { "ANSWERED" })).collect();
+    files.write("calls.csv", &format!("second,wait_s,talk_s,disposition\n{}", calls.concat()));
+    files.write("plan.csv", "agent,date,start,end\na0001,2027-03-01,00:00,11:00\n");
     let report = files.report("--shifts plan.csv --shrinkage-from calls.csv --runs 10");
     assert_eq!(total(&report, "abandon_rate", "recorded"), 0.25);
-    assert!(
-        (total(&report, "service_level", "value") - 0.75).abs() < 0.04,
-        "{report}"
-    );
+    assert!((total(&report, "service_level", "value") - 0.75).abs() < 0.04, "{report}");
     assert!((0.18..0.36).contains(&report["shrinkage"].as_f64().expect("a share")));
 }
 
 #[test]
 fn an_agent_may_be_spelled_differently_within_a_file() {
     let files = Rehearsal::of_queue(1, 0, []);
-    files.write(
-        "calls.csv",
-        "start,talk_s,patience_s\n11:00,9,5\n12:10,9,5\n",
-    );
+    files.write("calls.csv", "start,talk_s,patience_s\n11:00,9,5\n12:10,9,5\n");
     files.write(
         "plan.csv",
         "agent,date,start,end,activity,skill\nA0001,2027-03-01,08:00,16:00,,x\na0001,2027-03-01,12:00,12:30,lunch,\n",
@@ -102,12 +68,7 @@ fn an_agent_may_be_spelled_differently_within_a_file() {
     for arguments in ["--shifts plan.csv", "--agent-states states.csv"] {
         let report = files.report(&format!("{arguments} --runs 4"));
         assert_eq!(total(&report, "abandon_rate", "value"), 0.5, "{arguments}");
-        assert!(
-            report["warnings"]
-                .to_string()
-                .contains("ignored columns: skill"),
-            "{report}"
-        );
+        assert!(report["warnings"].to_string().contains("ignored columns: skill"), "{report}");
     }
 }
 
@@ -115,14 +76,8 @@ fn an_agent_may_be_spelled_differently_within_a_file() {
 fn recorded_transfers_get_a_warning() {
     let files = Rehearsal::of_queue(1, 0, []);
     for (calls, warning) in [
-        (
-            "start,talk_s,Answered by\n09:00,9,person\n",
-            "does not mark transfers",
-        ),
-        (
-            "start,talk_s,transfers\n09:00,9,0\n09:01,9,2\n09:02,9,\n",
-            "without transfer_to: 1;",
-        ),
+        ("start,talk_s,Answered by\n09:00,9,person\n", "does not mark transfers"),
+        ("start,talk_s,transfers\n09:00,9,0\n09:01,9,2\n09:02,9,\n", "without transfer_to: 1;"),
         (
             "1800000000|1|main|NONE|ENTERQUEUE||5|1\n1800000000|1|main|SIP/a0001|CONNECT|0\n\
              1800000030|1|main|SIP/a0001|BLINDTRANSFER|200|office|0|30|1\n",
@@ -154,15 +109,7 @@ fn cdrs_answered_by_the_dial_plan_have_no_recorded_service_level() {
         );
         files.write("calls.csv", &cdrs);
         let report = files.report("--runs 4");
-        assert_eq!(
-            report["scenarios"][0]["totals"]["service_level"]["recorded"].as_f64(),
-            level
-        );
-        assert_eq!(
-            report["warnings"]
-                .to_string()
-                .contains("answers before the queue"),
-            level.is_none()
-        );
+        assert_eq!(report["scenarios"][0]["totals"]["service_level"]["recorded"].as_f64(), level);
+        assert_eq!(report["warnings"].to_string().contains("answers before the queue"), level.is_none());
     }
 }

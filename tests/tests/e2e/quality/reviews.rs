@@ -41,10 +41,7 @@ fn start(nodes: u8) -> Cluster {
     Cluster::sized_with(nodes, "customers.toml", |directory| {
         let file = directory.join("customers.toml");
         let site = fs::read_to_string(&file).expect("readable");
-        let site = site.replace(
-            "name = \"main\"",
-            "name = \"main\"\nrecord = \"always\"\nclient = \"acme\"",
-        );
+        let site = site.replace("name = \"main\"", "name = \"main\"\nrecord = \"always\"\nclient = \"acme\"");
         fs::write(file, site + SITE).expect("writable");
         fs::write(directory.join("im.secret"), SECRET).expect("writable");
     })
@@ -61,41 +58,22 @@ fn token(cluster: &Cluster, role: &str) -> String {
 }
 
 fn get(api: &Api, path: &str) -> Value {
-    eventually(DEADLINE, path, || {
-        api.get(path).ok().filter(|response| response.status == 200)
-    })
-    .json
+    eventually(DEADLINE, path, || api.get(path).ok().filter(|response| response.status == 200)).json
 }
 
 fn post(api: &Api, path: &str, body: &Value) -> Value {
-    eventually(DEADLINE, path, || {
-        api.post(path, body)
-            .ok()
-            .filter(|response| response.status == 200)
-    })
-    .json
+    eventually(DEADLINE, path, || api.post(path, body).ok().filter(|response| response.status == 200)).json
 }
 
 fn newest(api: &Api, state: &str) -> String {
-    eventually(DEADLINE, state, || {
-        get(api, &format!("/v1/reviews?state={state}"))[0]["id"]
-            .as_str()
-            .map(str::to_owned)
-    })
+    eventually(DEADLINE, state, || get(api, &format!("/v1/reviews?state={state}"))[0]["id"].as_str().map(str::to_owned))
 }
 
 /// Handles a conversation, and returns its sampled review.
 fn sampled_conversation(cluster: &Cluster, agent: &Api) -> String {
     let message = json!({"id": "1", "from": "anna@example.org", "text": "我的订单呢? <b>"});
-    let received = post(
-        &agent.with_token(SECRET),
-        "/connectors/im/messages",
-        &message,
-    );
-    let commands = format!(
-        "/v1/interactions/{}/commands",
-        received["interaction"].as_str().expect("an id")
-    );
+    let received = post(&agent.with_token(SECRET), "/connectors/im/messages", &message);
+    let commands = format!("/v1/interactions/{}/commands", received["interaction"].as_str().expect("an id"));
     post(agent, &commands, &json!({"type": "accept"}));
     post(agent, &commands, &json!({"type": "close"}));
     newest(&cluster.api(1), "pending")
@@ -105,17 +83,12 @@ fn sampled_conversation(cluster: &Cluster, agent: &Api) -> String {
 fn a_conversation_is_sampled_scored_disputed_reported_and_erased() {
     let cluster = start(1);
     let admin = cluster.api(1);
-    let [agent, client, sales] = [
-        "agent --agent a1",
-        "reader --client acme",
-        "supervisor --queue sales",
-    ]
-    .map(|role| admin.with_token(&token(&cluster, role)));
+    let [agent, client, sales] = ["agent --agent a1", "reader --client acme", "supervisor --queue sales"]
+        .map(|role| admin.with_token(&token(&cluster, role)));
     cli(&cluster, "agent sign-in a1");
     let id = sampled_conversation(&cluster, &agent);
     let path = format!("/v1/reviews/{id}");
-    let statuses =
-        || [&agent, &client, &sales].map(|api| api.get(&path).expect("a response").status);
+    let statuses = || [&agent, &client, &sales].map(|api| api.get(&path).expect("a response").status);
     assert_eq!(statuses(), [404; 3]);
     for comment in [
         json!({"text": " "}),
@@ -123,73 +96,35 @@ fn a_conversation_is_sampled_scored_disputed_reported_and_erased() {
         json!({"text": "x", "message": 9}),
         json!({"text": "x", "at_ms": 0}),
     ] {
-        assert_eq!(
-            admin
-                .post(&format!("{path}/comments"), &comment)
-                .expect("a response")
-                .status,
-            400
-        );
+        assert_eq!(admin.post(&format!("{path}/comments"), &comment).expect("a response").status, 400);
     }
+    assert!(cli(&cluster, &format!("review comment {id} 没有回复 --message 1")).contains("[#1] 没有回复"));
     assert!(
-        cli(
-            &cluster,
-            &format!("review comment {id} 没有回复 --message 1")
-        )
-        .contains("[#1] 没有回复")
-    );
-    assert!(
-        cli(
-            &cluster,
-            &format!("review score {id} greeting=no solution=4 hold=na identity=yes")
-        )
-        .contains("admin scored 60.0%")
+        cli(&cluster, &format!("review score {id} greeting=no solution=4 hold=na identity=yes"))
+            .contains("admin scored 60.0%")
     );
     assert_eq!(newest(&agent, "scored"), id);
     assert_eq!(statuses(), [200, 200, 404]);
     assert_eq!(get(&agent, "/v1/desk")["unread_reviews"], 1);
 
-    let disputed = post(
-        &agent,
-        &format!("{path}/replies"),
-        &json!({"text": "I did greet.", "dispute": true}),
-    );
+    let disputed = post(&agent, &format!("{path}/replies"), &json!({"text": "I did greet.", "dispute": true}));
     assert_eq!(disputed["state"], "disputed");
     assert_eq!(get(&client, &path)["replies"], json!([]));
-    cli(
-        &cluster,
-        &format!("review score {id} greeting=yes --revise"),
-    );
+    cli(&cluster, &format!("review score {id} greeting=yes --revise"));
     newest(&admin, "scored");
 
     let month = &disputed["scored_at"].as_str().expect("a time")[..7];
     let statement = get(&client, &format!("/v1/clients/acme/statements/{month}"));
     let mut figures = statement["figures"].as_array().into_iter().flatten();
-    assert_eq!(
-        figures
-            .find(|one| one["name"] == "quality_permille")
-            .expect("listed")["value"],
-        850
-    );
-    let report = client
-        .get("/reports?period=2d&language=en")
-        .expect("a response")
-        .text;
+    assert_eq!(figures.find(|one| one["name"] == "quality_permille").expect("listed")["value"], 850);
+    let report = client.get("/reports?period=2d&language=en").expect("a response").text;
     assert!(report.contains("Quality by criterion") && report.contains("85.0%"));
-    let intervals = admin
-        .list("/v1/figures/intervals?of=agent&by=day&from=yesterday")
-        .expect("a list");
+    let intervals = admin.list("/v1/figures/intervals?of=agent&by=day&from=yesterday").expect("a list");
     assert!(intervals.iter().any(|one| one["quality_permille"] == 850));
     assert_eq!(get(&sales, "/v1/quality/scores"), json!([]));
 
-    post(
-        &admin,
-        "/v1/erasures",
-        &json!({"number": "anna@example.org"}),
-    );
-    eventually(DEADLINE, "the review is erased", || {
-        (statuses() == [404; 3]).then_some(())
-    });
+    post(&admin, "/v1/erasures", &json!({"number": "anna@example.org"}));
+    eventually(DEADLINE, "the review is erased", || (statuses() == [404; 3]).then_some(()));
     assert!(cli(&cluster, "review scores --output csv").ends_with("a1,1,850,1000,0"));
 }
 
@@ -197,9 +132,7 @@ fn a_conversation_is_sampled_scored_disputed_reported_and_erased() {
 #[ignore = "make test-long PART=scenarios"]
 fn a_review_survives_a_node_failure_and_a_restore() {
     let mut cluster = start(3);
-    let agent = cluster
-        .api(1)
-        .with_token(&token(&cluster, "agent --agent a1"));
+    let agent = cluster.api(1).with_token(&token(&cluster, "agent --agent a1"));
     cli(&cluster, "agent sign-in a1");
     let path = format!("/v1/reviews/{}", sampled_conversation(&cluster, &agent));
     let score = json!({"answers": {"greeting": 1, "solution": 4, "hold": null, "identity": 1}});
@@ -209,13 +142,8 @@ fn a_review_survives_a_node_failure_and_a_restore() {
     let review = get(&cluster.api(1), &path);
 
     let directory = tempfile::tempdir().expect("a temporary directory");
-    let [backup, key] =
-        ["backup", "key"].map(|name| directory.path().join(name).display().to_string());
-    let (code, _, error) = verb(
-        "backup",
-        &cluster.node_file(1),
-        &["--to", &backup, "--key-to", &key],
-    );
+    let [backup, key] = ["backup", "key"].map(|name| directory.path().join(name).display().to_string());
+    let (code, _, error) = verb("backup", &cluster.node_file(1), &["--to", &backup, "--key-to", &key]);
     assert_eq!(code, 0, "{error}");
     cluster.stop();
     let file = node_file(&directory.path().join("n1"), 1);
@@ -223,10 +151,7 @@ fn a_review_survives_a_node_failure_and_a_restore() {
     assert_eq!(code, 0, "{error}");
     let restored = Daemon::run(&file, 1);
     assert_eq!(get(&restored.api(), &path), review);
-    assert_eq!(
-        get(&restored.api(), "/v1/quality/scores")[0]["score_permille"],
-        850
-    );
+    assert_eq!(get(&restored.api(), "/v1/quality/scores")[0]["score_permille"], 850);
 }
 
 /// Records a short call, and returns its sampled review.
@@ -234,32 +159,20 @@ fn sampled_call(cluster: &Cluster, phone: &Phone) -> String {
     let (api, server) = (cluster.api(1), cluster.service(1));
     assert_eq!(phone.register(server, 600), Some(200));
     cli(cluster, "agent sign-in a1");
-    let customer = Phone::at(
-        "127.0.0.71:5070".parse().expect("an address"),
-        "01020000010",
-        "",
-        620,
-    );
+    let customer = Phone::at("127.0.0.71:5070".parse().expect("an address"), "01020000010", "", 620);
     let call = customer.call(server, "4008");
     let offer = phone.incoming(0, DEADLINE).expect("offered");
     offer.answer();
     eventually(DEADLINE, "recorded audio", || {
         let id = get(&api, "/v1/recordings")[0]["id"].as_str()?.to_owned();
-        get(&api, &format!("/v1/recordings/{id}"))["length_ms"]
-            .as_u64()
-            .filter(|ms| *ms >= 2_500)
+        get(&api, &format!("/v1/recordings/{id}"))["length_ms"].as_u64().filter(|ms| *ms >= 2_500)
     });
     call.hang_up();
     newest(&api, "pending")
 }
 
 fn rate(page: &mut Browser) {
-    for (name, rating) in [
-        ("greeting", "1"),
-        ("solution", "4"),
-        ("hold", "null"),
-        ("identity", "1"),
-    ] {
+    for (name, rating) in [("greeting", "1"), ("solution", "4"), ("hold", "null"), ("identity", "1")] {
         page.click(&format!("[name=rate-{name}][value='{rating}']"));
     }
 }
@@ -271,15 +184,9 @@ fn a_call_is_reviewed_calibrated_and_acknowledged_in_the_browser() {
     };
     browser::axe_source();
     let cluster = start(1);
-    let phone = Phone::new(
-        [127, 0, 0, 67].into(),
-        "1001",
-        &cluster.password("1001"),
-        440,
-    );
+    let phone = Phone::new([127, 0, 0, 67].into(), "1001", &cluster.password("1001"), 440);
     let (api, id) = (cluster.api(1), sampled_call(&cluster, &phone));
-    let [sue, agent] = ["supervisor --name sue --queue main", "agent --agent a1"]
-        .map(|role| token(&cluster, role));
+    let [sue, agent] = ["supervisor --name sue --queue main", "agent --agent a1"].map(|role| token(&cluster, role));
     let mut page = Browser::start(&program, (1366, 768));
     page.open(&format!("{}/review#token={sue}", api.base()));
     page.click("#list .item");
@@ -307,18 +214,12 @@ fn a_call_is_reviewed_calibrated_and_acknowledged_in_the_browser() {
         &format!("{calibration}/evaluations"),
         &json!({"answers": {"greeting": 1, "solution": 2, "hold": null, "identity": 1}}),
     );
-    assert_eq!(
-        get(&api.with_token(&sue), &calibration)["evaluations"],
-        json!([])
-    );
+    assert_eq!(get(&api.with_token(&sue), &calibration)["evaluations"], json!([]));
     rate(&mut page);
     page.click("#submit-score");
     page.click("#close-calibration");
     page.shows(DEADLINE, "≠ Solves the problem");
-    assert_eq!(
-        get(&api, &calibration)["calibration"]["deviations_permille"],
-        json!({"admin": -150, "sue": 150})
-    );
+    assert_eq!(get(&api, &calibration)["calibration"]["deviations_permille"], json!({"admin": -150, "sue": 150}));
     page.assert_accessible("review-calibration");
 
     let chat = sampled_conversation(&cluster, &api.with_token(&agent));
@@ -332,12 +233,7 @@ fn a_call_is_reviewed_calibrated_and_acknowledged_in_the_browser() {
     page.run("sessionStorage.clear()");
     page.open(&format!("{}/review#token={agent}", api.base()));
     page.shows_in(DEADLINE, ".tiles", "85%");
-    assert_eq!(
-        get(&api.with_token(&agent), "/v1/reviews")
-            .as_array()
-            .map(Vec::len),
-        Some(1)
-    );
+    assert_eq!(get(&api.with_token(&agent), "/v1/reviews").as_array().map(Vec::len), Some(1));
     page.assert_accessible("review-scores");
     page.click("#list .item");
     page.click("#play");

@@ -49,17 +49,11 @@ turns = [{ play = "PROMPT" }]
 fn centre(nodes: u8, prompt: &str) -> (Cluster, Phone) {
     let cluster = Cluster::sized_with(nodes, "basic.toml", |folder| {
         let path = folder.join("basic.toml");
-        let site =
-            std::fs::read_to_string(&path).expect("the fixture") + &SITE.replace("PROMPT", prompt);
+        let site = std::fs::read_to_string(&path).expect("the fixture") + &SITE.replace("PROMPT", prompt);
         std::fs::write(path, site).expect("writable");
         std::fs::write(folder.join("stt.secret"), "sk-test\n").expect("writable");
     });
-    let trainee = Phone::new(
-        [127, 0, 0, 81].into(),
-        "1001",
-        &cluster.password("1001"),
-        620,
-    );
+    let trainee = Phone::new([127, 0, 0, 81].into(), "1001", &cluster.password("1001"), 620);
     assert_eq!(trainee.register(cluster.service(0), 600), Some(200));
     trainee.set_policy(Policy::Ring);
     (cluster, trainee)
@@ -80,41 +74,17 @@ fn serve_engine() {
 fn respond(mut stream: &TcpStream) -> io::Result<()> {
     let mut reader = BufReader::new(stream);
     let lines = reader.by_ref().lines().map_while(Result::ok);
-    let head: Vec<String> = lines
-        .take_while(|line| !line.is_empty())
-        .map(|line| line.to_lowercase())
-        .collect();
+    let head: Vec<String> = lines.take_while(|line| !line.is_empty()).map(|line| line.to_lowercase()).collect();
     assert_eq!(head[0], "post /v1/audio/transcriptions http/1.1");
-    assert!(
-        head.iter()
-            .any(|line| line == "authorization: bearer sk-test")
-    );
-    let length = head
-        .iter()
-        .find_map(|line| line.strip_prefix("content-length: ")?.parse::<usize>().ok());
+    assert!(head.iter().any(|line| line == "authorization: bearer sk-test"));
+    let length = head.iter().find_map(|line| line.strip_prefix("content-length: ")?.parse::<usize>().ok());
     let mut body = vec![0; length.expect("a length")];
     reader.read_exact(&mut body)?;
-    let wav = body
-        .windows(4)
-        .position(|bytes| bytes == b"RIFF")
-        .expect("a WAV file");
-    let pcm: Vec<i16> = body[wav + 44..]
-        .chunks_exact(2)
-        .map(|pair| i16::from_le_bytes([pair[0], pair[1]]))
-        .collect();
-    let texts = [
-        (440, "Cancel card 4111 1111 1111 1111"),
-        (620, "我来办理退款"),
-        (GREETING_HZ, "Where is it?"),
-    ];
-    let heard = texts
-        .into_iter()
-        .max_by_key(|(hz, _)| tone::stretches_with(&pcm, 8_000, *hz));
-    write!(
-        stream,
-        "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n{}",
-        json!({ "text": heard.map(|(_, text)| text) })
-    )
+    let wav = body.windows(4).position(|bytes| bytes == b"RIFF").expect("a WAV file");
+    let pcm: Vec<i16> = body[wav + 44..].chunks_exact(2).map(|pair| i16::from_le_bytes([pair[0], pair[1]])).collect();
+    let texts = [(440, "Cancel card 4111 1111 1111 1111"), (620, "我来办理退款"), (GREETING_HZ, "Where is it?")];
+    let heard = texts.into_iter().max_by_key(|(hz, _)| tone::stretches_with(&pcm, 8_000, *hz));
+    write!(stream, "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n{}", json!({ "text": heard.map(|(_, text)| text) }))
 }
 
 fn transcript(cluster: &Cluster, id: &Value) -> Option<String> {
@@ -129,54 +99,28 @@ fn first(cluster: &Cluster, path: &str) -> Value {
 #[test]
 fn a_job_survives_an_outage_and_its_leader() {
     let (mut cluster, _) = centre(3, "hello.wav");
-    let agent = Phone::new(
-        [127, 0, 0, 82].into(),
-        "1002",
-        &cluster.password("1002"),
-        620,
-    );
+    let agent = Phone::new([127, 0, 0, 82].into(), "1002", &cluster.password("1002"), 620);
     assert_eq!(agent.register(cluster.service(0), 600), Some(200));
-    agent.set_policy(Policy::Answer {
-        after: Duration::ZERO,
-        talk: Some(Duration::from_secs(3)),
-    });
-    agent
-        .call(cluster.service(0), "*11")
-        .ended(DEADLINE)
-        .expect("signed in");
+    agent.set_policy(Policy::Answer { after: Duration::ZERO, talk: Some(Duration::from_secs(3)) });
+    agent.call(cluster.service(0), "*11").ended(DEADLINE).expect("signed in");
     let caller = Phone::at(([127, 0, 0, 50], 5070).into(), CALLER, "", 440);
-    caller
-        .call(cluster.service(0), "4008")
-        .ended(DEADLINE)
-        .expect("the agent hangs up");
+    caller.call(cluster.service(0), "4008").ended(DEADLINE).expect("the agent hangs up");
     let has_alarm = |cluster: &Cluster| cluster.command(&["alarm", "list"]).1.contains("SW0790");
     eventually(DEADLINE, "the alarm", || has_alarm(&cluster).then_some(()));
     cluster.kill(cluster.leader());
     serve_engine();
 
     let recording = first(&cluster, "/v1/recordings");
-    let text = eventually(DEADLINE, "the transcript", || {
-        transcript(&cluster, &recording["call"])
-    });
+    let text = eventually(DEADLINE, "the transcript", || transcript(&cluster, &recording["call"]));
     assert!(
-        text.contains("customer: Cancel card **** **** **** ****")
-            && text.contains("agent: 我来办理退款"),
+        text.contains("customer: Cancel card **** **** **** ****") && text.contains("agent: 我来办理退款"),
         "{text}"
     );
-    eventually(DEADLINE, "the alarm clears", || {
-        (!has_alarm(&cluster)).then_some(())
-    });
-    for (query, is_found) in [
-        ("退款 card", true),
-        ("退款 --speaker customer", false),
-        ("4111", false),
-        ("--keyword churn", true),
-    ] {
-        assert_eq!(
-            run(&cluster, &format!("transcript search {query}")).contains("rec_"),
-            is_found,
-            "{query}"
-        );
+    eventually(DEADLINE, "the alarm clears", || (!has_alarm(&cluster)).then_some(()));
+    for (query, is_found) in
+        [("退款 card", true), ("退款 --speaker customer", false), ("4111", false), ("--keyword churn", true)]
+    {
+        assert_eq!(run(&cluster, &format!("transcript search {query}")).contains("rec_"), is_found, "{query}");
     }
     assert!(run(&cluster, "review list").contains("keyword:churn"));
 }
@@ -186,20 +130,15 @@ fn a_training_call_is_recorded_scored_and_not_counted() {
     let (cluster, trainee) = centre(1, "hello.wav");
     serve_engine();
     let sign_in = json!({"id": "in", "type": "agent_sign_in", "agent": "a1"});
-    cluster
-        .api(1)
-        .post("/v1/commands", &sign_in)
-        .expect("node 1 is up");
+    cluster.api(1).post("/v1/commands", &sign_in).expect("node 1 is up");
     run(&cluster, "training call a1 late");
     let call = trainee.incoming(0, DEADLINE).expect("it rings");
     assert_eq!(call.peer_message().user("From"), "training");
     assert_eq!(cluster.api(1).metric("strowger_calls", &[]), Some(0.0));
     call.answer();
-    call.wait(DEADLINE, |_| call.audio().counts().received > 40)
-        .expect("RTP flows during the greeting");
+    call.wait(DEADLINE, |_| call.audio().counts().received > 40).expect("RTP flows during the greeting");
     let desk = eventually(DEADLINE, "the desktop shows the call", || {
-        Some(cluster.api(1).get("/v1/desk?agent=a1").ok()?.json)
-            .filter(|desk| desk["call"]["state"] == "talking")
+        Some(cluster.api(1).get("/v1/desk?agent=a1").ok()?.json).filter(|desk| desk["call"]["state"] == "talking")
     });
     assert!(!desk["can"].to_string().contains("note"), "{desk}");
     call.audio().watch_for(GREETING_HZ);
@@ -208,52 +147,28 @@ fn a_training_call_is_recorded_scored_and_not_counted() {
     assert!(call.audio().watched_at().is_some());
 
     let row = first(&cluster, "/v1/training/calls");
-    let text = eventually(DEADLINE, "the transcript", || {
-        transcript(&cluster, &row["call"])
-    });
-    assert!(
-        text.contains("agent: 我来") && text.ends_with("customer: Where is it?\n"),
-        "{text}"
-    );
-    let path = format!(
-        "/v1/reviews/{}/evaluations",
-        row["review"].as_str().expect("a review")
-    );
-    let scored = cluster
-        .api(1)
-        .post(&path, &json!({"answers": {"solution": 4}}))
-        .expect("node 1 is up");
+    let text = eventually(DEADLINE, "the transcript", || transcript(&cluster, &row["call"]));
+    assert!(text.contains("agent: 我来") && text.ends_with("customer: Where is it?\n"), "{text}");
+    let path = format!("/v1/reviews/{}/evaluations", row["review"].as_str().expect("a review"));
+    let scored = cluster.api(1).post(&path, &json!({"answers": {"solution": 4}})).expect("node 1 is up");
     assert!(scored.status < 300, "{}", scored.json);
-    run(
-        &cluster,
-        &format!(
-            "recording remove {}",
-            row["recording"].as_str().expect("an id")
-        ),
-    );
+    run(&cluster, &format!("recording remove {}", row["recording"].as_str().expect("an id")));
     eventually(DEADLINE, "the score outlasts the recording", || {
         Some(first(&cluster, "/v1/training/calls"))
             .filter(|row| row["review"].is_null() && row["score_permille"] == 800)
     });
     let line = &cluster.command_list(&["training", "report"])[0];
-    assert_eq!(
-        (&line["duration_ms"], &line["score_permille"]),
-        (&row["duration_ms"], &json!(800))
-    );
+    assert_eq!((&line["duration_ms"], &line["score_permille"]), (&row["duration_ms"], &json!(800)));
     assert_eq!(cluster.api(1).cdrs(), Some(Vec::new()));
 }
 
 #[test]
 #[ignore = "make test-long PART=interop"]
 fn whisper_transcribes_a_call() {
-    let (code, prefix, error) = programs::run(
-        Command::new(programs::repository().join("packaging/setup.sh")).arg("whisper"),
-    );
+    let (code, prefix, error) =
+        programs::run(Command::new(programs::repository().join("packaging/setup.sh")).arg("whisper"));
     assert_eq!(code, 0, "{error}");
-    let (cluster, trainee) = centre(
-        1,
-        "Good morning. I would like to speak to the manager about my order.",
-    );
+    let (cluster, trainee) = centre(1, "Good morning. I would like to speak to the manager about my order.");
     run(&cluster, "training call a1 late");
     let call = trainee.incoming(0, DEADLINE).expect("it rings");
     call.audio().set_muted(true);
@@ -274,15 +189,6 @@ fn whisper_transcribes_a_call() {
     server.kill().expect("it is ours");
     server.wait().expect("it ends");
     let segments = &text.expect("a transcript")["segments"];
-    assert_eq!(
-        (&segments[0]["speaker"], &segments[1]),
-        (&json!("customer"), &Value::Null),
-        "{segments}"
-    );
-    assert!(
-        segments[0]["text"]
-            .to_string()
-            .contains("speak to the manager"),
-        "{segments}"
-    );
+    assert_eq!((&segments[0]["speaker"], &segments[1]), (&json!("customer"), &Value::Null), "{segments}");
+    assert!(segments[0]["text"].to_string().contains("speak to the manager"), "{segments}");
 }

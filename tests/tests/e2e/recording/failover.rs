@@ -35,9 +35,7 @@ pub fn records(folder: &Path) {
 /// A service address that a node holds.
 pub fn held_by(cluster: &Cluster, node: u64) -> SocketAddr {
     let mut held = cluster.sip().iter();
-    *held
-        .find(|address| cluster.holder(**address) == node)
-        .expect("every node holds an address")
+    *held.find(|address| cluster.holder(**address) == node).expect("every node holds an address")
 }
 
 /// A customer and an agent who hear each other.
@@ -53,12 +51,7 @@ pub struct Talk {
 impl Talk {
     /// The customer calls at one address, and the agent is registered at the other one.
     pub fn begin(cluster: &Cluster, called: SocketAddr, registered: SocketAddr) -> Self {
-        let agent = Phone::new(
-            IpAddr::from([127, 0, 0, 81]),
-            "1001",
-            &cluster.password("1001"),
-            AGENT_HZ,
-        );
+        let agent = Phone::new(IpAddr::from([127, 0, 0, 81]), "1001", &cluster.password("1001"), AGENT_HZ);
         assert_eq!(agent.register(registered, 600), Some(200));
         let (code, _, err) = cluster.command(&["agent", "sign-in", "a1"]);
         assert_eq!(code, 0, "{err}");
@@ -69,12 +62,7 @@ impl Talk {
         offer.answer();
         hears(&call, AGENT_HZ);
         hears(&offer, CUSTOMER_HZ);
-        Self {
-            agent,
-            _customer: customer,
-            call,
-            offer,
-        }
+        Self { agent, _customer: customer, call, offer }
     }
 
     /// Checks that both still hear each other.
@@ -136,8 +124,7 @@ fn is_played(cluster: &Cluster, phone: &Phone, id: &str, lasts: Duration) {
     let call = phone.incoming(before, DEADLINE).expect("the phone rings");
     call.answer();
     let begun = Instant::now();
-    call.ended(lasts + DEADLINE)
-        .expect("it ends with the recording");
+    call.ended(lasts + DEADLINE).expect("it ends with the recording");
     let took = begun.elapsed();
     let slack = Duration::from_secs(2);
     assert!(took + slack > lasts, "{took:?}");
@@ -161,10 +148,7 @@ fn a_recorded_call_outlives_its_node_in_one_file() {
     hears(call, AGENT_HZ);
     hears(offer, CUSTOMER_HZ);
     let outage = killed_at.elapsed();
-    println!(
-        "they hear each other again {} ms after the kill",
-        outage.as_millis()
-    );
+    println!("they hear each other again {} ms after the kill", outage.as_millis());
     std::thread::sleep(TALK);
     let id = talk.end(&cluster);
     let list = cluster.command_list(&["recording", "list"]);
@@ -173,8 +157,7 @@ fn a_recorded_call_outlives_its_node_in_one_file() {
     let mut events = (1..=3).flat_map(|node| cluster.log(node));
     assert!(
         events.any(
-            |event| event["fields"]["message"] == "calls failed over to this node"
-                && event["fields"]["talks"] == 1
+            |event| event["fields"]["message"] == "calls failed over to this node" && event["fields"]["talks"] == 1
         ),
         "fast resume takes recorded calls"
     );
@@ -192,10 +175,7 @@ fn a_recorded_call_outlives_its_node_in_one_file() {
 
     let file = export(&cluster, &id);
     let channels = channels(&file);
-    for (sound, [own, other]) in channels
-        .iter()
-        .zip([[CUSTOMER_HZ, AGENT_HZ], [AGENT_HZ, CUSTOMER_HZ]])
-    {
+    for (sound, [own, other]) in channels.iter().zip([[CUSTOMER_HZ, AGENT_HZ], [AGENT_HZ, CUSTOMER_HZ]]) {
         let parts = |hz: u32| tone::stretches_with(sound, RATE, hz);
         // Six seconds of talk, without the two that may be lost.
         assert!(parts(own) >= 35, "{} of {own} Hz", parts(own));
@@ -224,18 +204,12 @@ fn a_pause_before_or_during_a_failover_stays_unrecorded() {
     for is_paused_first in [true, false] {
         let mut cluster = Cluster::start_with("basic.toml", records);
         let victim = cluster.leader();
-        let talk = Talk::begin(
-            &cluster,
-            held_by(&cluster, victim),
-            held_by(&cluster, victim % 3 + 1),
-        );
+        let talk = Talk::begin(&cluster, held_by(&cluster, victim), held_by(&cluster, victim % 3 + 1));
         let began = Instant::now();
         let calls = cluster.command_list(&["call", "list"]);
         let call = calls[0]["id"].as_str().expect("an id");
         let control = |cluster: &Cluster, verb| {
-            eventually(DEADLINE, verb, || {
-                (cluster.command(&["call", verb, call]).0 == 0).then_some(())
-            });
+            eventually(DEADLINE, verb, || (cluster.command(&["call", verb, call]).0 == 0).then_some(()));
         };
         if is_paused_first {
             control(&cluster, "pause");
@@ -255,10 +229,7 @@ fn a_pause_before_or_during_a_failover_stays_unrecorded() {
         let limit = (began.elapsed() + TALK / 2).saturating_sub(pause);
         let [customer, _] = channels(&export(&cluster, &id));
         let recorded_ms = 100 * tone::stretches_with(&customer, RATE, CUSTOMER_HZ) as u128;
-        assert!(
-            (1_000..limit.as_millis()).contains(&recorded_ms),
-            "{recorded_ms} ms, limit {limit:?}"
-        );
+        assert!((1_000..limit.as_millis()).contains(&recorded_ms), "{recorded_ms} ms, limit {limit:?}");
     }
 }
 
@@ -279,25 +250,18 @@ fn a_new_copy_is_made_when_a_node_is_removed() {
     std::thread::sleep(Duration::from_secs(2));
     let id = talk.end(&cluster);
     let copies = |cluster: &Cluster| shown(cluster, &id)?["copies"].as_u64();
-    eventually(COPIED, "two nodes have the whole sound", || {
-        (copies(&cluster) == Some(2)).then_some(())
-    });
-    let (holders, others): (Vec<u64>, Vec<u64>) =
-        (1..=3).partition(|node| stored(&cluster, *node, &id).is_some());
+    eventually(COPIED, "two nodes have the whole sound", || (copies(&cluster) == Some(2)).then_some(()));
+    let (holders, others): (Vec<u64>, Vec<u64>) = (1..=3).partition(|node| stored(&cluster, *node, &id).is_some());
     let ([lost, left], [new]) = (&holders[..], &others[..]) else {
         panic!("{holders:?} have it, {others:?} do not");
     };
     let sound = std::fs::read(export(&cluster, &id)).expect("just written");
 
     cluster.kill(*lost);
-    eventually(
-        DEADLINE,
-        "the node is known to be down, and removed",
-        || {
-            let (code, ..) = cluster.command(&["node", "remove", &lost.to_string()]);
-            (code == 0).then_some(())
-        },
-    );
+    eventually(DEADLINE, "the node is known to be down, and removed", || {
+        let (code, ..) = cluster.command(&["node", "remove", &lost.to_string()]);
+        (code == 0).then_some(())
+    });
     eventually(COPIED, "the third node has a new copy", || {
         let is_there = stored(&cluster, *new, &id).is_some();
         (is_there && copies(&cluster) == Some(2)).then_some(())
@@ -326,11 +290,7 @@ fn records_the_device(folder: &Path) {
     for n in 0..CALLS {
         let (number, extension) = (FIRST + n, 3_001 + n);
         let target = format!("target = \"extension:{extension}\"");
-        write!(
-            text,
-            "\n[[number]]\nnumber = \"{number}\"\n{target}\nrecord = \"always\"\n"
-        )
-        .expect("into memory");
+        write!(text, "\n[[number]]\nnumber = \"{number}\"\n{target}\nrecord = \"always\"\n").expect("into memory");
     }
     std::fs::write(&file, text).expect("the folder is writable");
 }
@@ -354,10 +314,7 @@ fn is_complete(cluster: &Cluster, record: &Value, has_moved: bool, outage: Durat
         assert!(lasts.abs_diff(talked) < most, "{lasts:?} of {talked:?}");
         let tenths = tone::stretches_with(sound, RATE, hz);
         let heard = Duration::from_millis(100) * u32::try_from(tenths).expect("a short call");
-        assert!(
-            heard + most + Duration::from_secs(1) > talked,
-            "{heard:?} of {talked:?}"
-        );
+        assert!(heard + most + Duration::from_secs(1) > talked, "{heard:?} of {talked:?}");
     }
     missing
 }
@@ -389,9 +346,7 @@ fn two_hundred_recorded_calls_outlive_a_kill() {
         (records.len() >= CALLS).then_some(records)
     });
     assert_eq!(records.len(), CALLS);
-    let ids = records
-        .iter()
-        .filter_map(|row| row["recordings"][0].as_str());
+    let ids = records.iter().filter_map(|row| row["recordings"][0].as_str());
     let ids: BTreeSet<&str> = ids.collect();
     assert_eq!(ids.len(), CALLS, "each record names a recording of its own");
     eventually(COPIED, "both nodes have all of them", || {
@@ -402,10 +357,7 @@ fn two_hundred_recorded_calls_outlive_a_kill() {
     let (mut moved, mut missing) = (0, Vec::new());
     for record in &records {
         assert_eq!(record["disposition"], "answered", "{record:#}");
-        let to: usize = record["to"]
-            .as_str()
-            .and_then(|to| to.parse().ok())
-            .expect("a number");
+        let to: usize = record["to"].as_str().and_then(|to| to.parse().ok()).expect("a number");
         let has_moved = (to - FIRST).is_multiple_of(2);
         moved += usize::from(has_moved);
         let missed = is_complete(&cluster, record, has_moved, outage);

@@ -39,9 +39,7 @@ fn supervisors_token_works_everywhere_until_it_is_revoked() {
     let mut events = sue(3).events("").expect("the stream opens");
     assert_eq!(cluster.command(&["token", "revoke", "sue"]).0, 0);
     is_answered(&cluster, token, 401);
-    eventually(DEADLINE, "the event stream is closed", || {
-        events.poll().is_err().then_some(())
-    });
+    eventually(DEADLINE, "the event stream is closed", || events.poll().is_err().then_some(()));
     println!("revoked: refused at every node, the open event stream is closed");
 
     let leader = cluster.leader();
@@ -50,10 +48,7 @@ fn supervisors_token_works_everywhere_until_it_is_revoked() {
         let trail = cluster.command_list(&["audit", "--by", "sue"]);
         (!trail.is_empty()).then_some(trail)
     });
-    assert_eq!(
-        (trail.len(), &trail[0]["what"]),
-        (1, &json!("agent sign-in"))
-    );
+    assert_eq!((trail.len(), &trail[0]["what"]), (1, &json!("agent sign-in")));
     cluster.restart(leader);
 
     let old = cluster.token().to_owned();

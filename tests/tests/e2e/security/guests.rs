@@ -25,14 +25,10 @@ struct Writer {
 
 impl Writer {
     fn at(last: u8) -> Self {
-        let socket = UdpSocket::bind(SocketAddr::from(([127, 0, 3, last], 0)))
-            .expect("an address of this machine");
+        let socket = UdpSocket::bind(SocketAddr::from(([127, 0, 3, last], 0))).expect("an address of this machine");
         let tick = Some(Duration::from_millis(20));
         socket.set_read_timeout(tick).expect("UDP takes a timeout");
-        Self {
-            socket,
-            serial: Cell::new(0),
-        }
+        Self { socket, serial: Cell::new(0) }
     }
 
     fn local(&self) -> SocketAddr {
@@ -46,10 +42,7 @@ impl Writer {
         let to = if method == "REGISTER" { from } else { uri };
         let unique = format!("{}x{unique}", local.port());
         let request = Message::new(format!("{method} {uri} SIP/2.0"))
-            .with(
-                "Via",
-                format!("SIP/2.0/UDP {local};branch=z9hG4bK{unique};rport"),
-            )
+            .with("Via", format!("SIP/2.0/UDP {local};branch=z9hG4bK{unique};rport"))
             .with("Max-Forwards", "70")
             .with("From", format!("<{from}>;tag={unique}"))
             .with("To", format!("<{to}>"))
@@ -202,9 +195,7 @@ fn is_held_back_everywhere(cluster: &Cluster, guesser: &Writer, elsewhere: Socke
         if is_heard {
             eventually(TOLD_MAX, "every node answers again", all_answer);
         } else {
-            eventually(TOLD_MAX, "no node answers", || {
-                (answering(4, &one_each) == 0).then_some(())
-            });
+            eventually(TOLD_MAX, "no node answers", || (answering(4, &one_each) == 0).then_some(()));
         }
     }
 }
@@ -234,9 +225,7 @@ fn tries_old_passwords(cluster: &Cluster, server: SocketAddr) {
     let file = cluster.site_folder().join("office.csv");
     let name = file.display().to_string();
     for word in ["old", "new"] {
-        let rows: String = (30_001..=30_020)
-            .map(|n| format!("{n},{word}-{n}\n"))
-            .collect();
+        let rows: String = (30_001..=30_020).map(|n| format!("{n},{word}-{n}\n")).collect();
         std::fs::write(&file, format!("extension,password\n{rows}")).expect("a temporary folder");
         let (code, _, err) = cluster.command(&["extension", "import", &name]);
         assert_eq!(code, 0, "{err}");
@@ -285,10 +274,7 @@ fn changed_password_holds_at_nodes_that_knew_the_old_one() {
 fn repeated_register_gets_the_same_challenge_and_counts_once() {
     let cluster = Cluster::start("basic.toml");
     let (server, writer) = (cluster.service(0), Writer::at(1));
-    let (uri, from) = (
-        format!("sip:{}", server.ip()),
-        format!("sip:1001@{}", server.ip()),
-    );
+    let (uri, from) = (format!("sip:{}", server.ip()), format!("sip:1001@{}", server.ip()));
     let request = writer.request("REGISTER", &uri, &from);
     // So many requests without an answer are told in the log. Repetitions are not.
     let challenges = [(); 4].map(|()| writer.ask(server, &request));
@@ -296,14 +282,10 @@ fn repeated_register_gets_the_same_challenge_and_counts_once() {
         let other = format!("sip:1002@{}", server.ip());
         writer.ask(server, &writer.request("REGISTER", &uri, &other));
     }
-    let told = eventually(
-        DEADLINE,
-        "the log tells of a phone that does not answer",
-        || {
-            let mut lines = cluster.log(cluster.holder(server)).into_iter();
-            lines.find(|line| line["fields"]["code"] == "SW0311")
-        },
-    );
+    let told = eventually(DEADLINE, "the log tells of a phone that does not answer", || {
+        let mut lines = cluster.log(cluster.holder(server)).into_iter();
+        lines.find(|line| line["fields"]["code"] == "SW0311")
+    });
     assert_eq!(told["fields"]["extension"], "1002");
     for challenged in &challenges {
         assert_eq!(challenged.bytes(), challenges[0].bytes());
@@ -315,29 +297,13 @@ fn accounts_stay_secret_and_digest_answers_count_once() {
     let cluster = Cluster::start("basic.toml");
     let server = cluster.service(0);
     let (ip, writer) = (server.ip(), Writer::at(1));
-    let phone = Phone::new(
-        "127.0.3.9".parse().expect("an address"),
-        "1001",
-        &cluster.password("1001"),
-        440,
-    );
+    let phone = Phone::new("127.0.3.9".parse().expect("an address"), "1001", &cluster.password("1001"), 440);
     assert_eq!(phone.register(server, 600), Some(200));
 
     // 1003 exists, 1077 does not.
-    for method in [
-        "REGISTER",
-        "INVITE",
-        "OPTIONS",
-        "SUBSCRIBE",
-        "MESSAGE",
-        "PUBLISH",
-    ] {
+    for method in ["REGISTER", "INVITE", "OPTIONS", "SUBSCRIBE", "MESSAGE", "PUBLISH"] {
         for to in ["1002", "1077", "4008", "9123", "*11"] {
-            let uri = if method == "REGISTER" {
-                format!("sip:{ip}")
-            } else {
-                format!("sip:{to}@{ip}")
-            };
+            let uri = if method == "REGISTER" { format!("sip:{ip}") } else { format!("sip:{to}@{ip}") };
             let said = ["1003", "1077"].map(|user| {
                 let from = format!("sip:{user}@{ip}");
                 let first = writer.ask(server, &writer.request(method, &uri, &from));
@@ -358,8 +324,7 @@ fn accounts_stay_secret_and_digest_answers_count_once() {
     let password = cluster.password("1004");
     let (from, account) = (format!("sip:1004@{ip}"), ("1004", &*password));
     let elsewhere = cluster.sip().iter().copied();
-    let mut elsewhere =
-        elsewhere.filter(|&address| cluster.holder(address) != cluster.holder(server));
+    let mut elsewhere = elsewhere.filter(|&address| cluster.holder(address) != cluster.holder(server));
     let elsewhere = elsewhere.next().expect("three nodes share six addresses");
     let uri = format!("sip:7777@{ip}");
     // As SIPp writes it: only the server, without a user.
@@ -380,21 +345,9 @@ fn accounts_stay_secret_and_digest_answers_count_once() {
         assert_eq!(sent_again(&Writer::at(2), server, "INVITE", "7777"), 401);
         assert_eq!(sent_again(&writer, elsewhere, "INVITE", "7777"), 401);
         assert_eq!(sent_again(&writer, server, "REGISTER", "7777"), 401);
-        assert_eq!(
-            sent_again(&writer, server, "INVITE", "7777"),
-            404,
-            "old: {old}"
-        );
-        assert_eq!(
-            sent_again(&writer, server, "INVITE", "7777"),
-            401,
-            "old: {old}"
-        );
-        assert_eq!(
-            sent_again(&writer, server, "INVITE", "7778"),
-            401,
-            "old: {old}"
-        );
+        assert_eq!(sent_again(&writer, server, "INVITE", "7777"), 404, "old: {old}");
+        assert_eq!(sent_again(&writer, server, "INVITE", "7777"), 401, "old: {old}");
+        assert_eq!(sent_again(&writer, server, "INVITE", "7778"), 401, "old: {old}");
     }
 
     println!("a guesser is slowed down and told of; the phone gets in all the same");
@@ -423,9 +376,7 @@ fn accounts_stay_secret_and_digest_answers_count_once() {
     };
     let lines = eventually(DEADLINE, "the guesses are summed up", || {
         Some(told()).filter(|lines| {
-            let counts = lines
-                .iter()
-                .filter_map(|line| line["fields"]["count"].as_u64());
+            let counts = lines.iter().filter_map(|line| line["fields"]["count"].as_u64());
             counts.max().is_some_and(|most| most > 1)
         })
     });
@@ -436,9 +387,7 @@ fn accounts_stay_secret_and_digest_answers_count_once() {
 #[test]
 fn carrier_gets_through_among_calls_forged_in_its_name() {
     // With 200 pairs of ports, a trunk of 30 channels has 50 places for calls without ACK.
-    let cluster = Cluster::sized_in(1, "forged.toml", |_| {
-        vec![("STROWGER__LISTEN__RTP".into(), "20000-20399".into())]
-    });
+    let cluster = Cluster::sized_in(1, "forged.toml", |_| vec![("STROWGER__LISTEN__RTP".into(), "20000-20399".into())]);
     let server = cluster.service(0);
     let (forger, carrier) = (Writer::at(50), Writer::at(50));
     let uri = format!("sip:4008@{}", server.ip());
@@ -476,11 +425,8 @@ fn hidden_number_is_recorded_and_shown_to_no_phone() {
     let anonymous = "sip:anonymous@anonymous.invalid";
     let (uri, password) = (format!("sip:1002@{ip}"), cluster.password("1001"));
     let writer = Writer::at(1);
-    let hidden = |request: Message| {
-        request
-            .with("Privacy", "id")
-            .with("P-Preferred-Identity", format!("<sip:1001@{ip}>"))
-    };
+    let hidden =
+        |request: Message| request.with("Privacy", "id").with("P-Preferred-Identity", format!("<sip:1001@{ip}>"));
     let first = hidden(writer.request("INVITE", &uri, anonymous));
     let challenged = writer.ask(server, &first);
     assert_eq!(challenged.status(), Some(401));
@@ -493,13 +439,9 @@ fn hidden_number_is_recorded_and_shown_to_no_phone() {
     assert!(!seen.contains("1001"), "{seen}");
     assert!(seen.contains("anonymous.invalid"), "{seen}");
     rung.hang_up();
-    rung.wait(DEADLINE, |view| view.phase == Phase::Ended)
-        .expect("it ends");
+    rung.wait(DEADLINE, |view| view.phase == Phase::Ended).expect("it ends");
     eventually(DEADLINE, "the record has the number", || {
         let records = cluster.any_api().cdrs()?;
-        records
-            .iter()
-            .any(|row| row["from"] == "1001")
-            .then_some(())
+        records.iter().any(|row| row["from"] == "1001").then_some(())
     });
 }

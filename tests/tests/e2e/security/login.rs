@@ -23,26 +23,10 @@ const PASSWORD: &str = "violet 电车 ladder";
 struct Visitor(BTreeMap<String, String>);
 
 impl Visitor {
-    fn send(
-        &mut self,
-        method: &str,
-        url: &str,
-        headers: &[(&str, &str)],
-        body: &str,
-    ) -> Response<Value> {
-        let config = ureq::Agent::config_builder()
-            .http_status_as_error(false)
-            .max_redirects(0)
-            .proxy(None);
-        let cookies: Vec<String> = self
-            .0
-            .iter()
-            .map(|(name, value)| format!("{name}={value}"))
-            .collect();
-        let mut request = Request::builder()
-            .method(method)
-            .uri(url)
-            .header("cookie", cookies.join("; "));
+    fn send(&mut self, method: &str, url: &str, headers: &[(&str, &str)], body: &str) -> Response<Value> {
+        let config = ureq::Agent::config_builder().http_status_as_error(false).max_redirects(0).proxy(None);
+        let cookies: Vec<String> = self.0.iter().map(|(name, value)| format!("{name}={value}")).collect();
+        let mut request = Request::builder().method(method).uri(url).header("cookie", cookies.join("; "));
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
@@ -54,9 +38,7 @@ impl Visitor {
         let response = response.expect("a response");
         for cookie in response.headers().get_all("set-cookie") {
             let pair = cookie.to_str().expect("ASCII").split(';').next();
-            let (name, value) = pair
-                .and_then(|pair| pair.split_once('='))
-                .expect("a cookie");
+            let (name, value) = pair.and_then(|pair| pair.split_once('=')).expect("a cookie");
             self.0.insert(name.to_owned(), value.to_owned());
         }
         response.map(|mut body| body.read_json().unwrap_or_default())
@@ -65,18 +47,9 @@ impl Visitor {
     /// Sends a request such as `GET /v1/session` as a page would.
     fn call(&mut self, base: &str, request: &str, body: Value) -> Value {
         let (method, path) = request.split_once(' ').expect("a method and a path");
-        let headers = [
-            ("origin", base),
-            ("x-requested-with", "strowger"),
-            ("content-type", "application/json"),
-        ];
-        let body = if body.is_null() {
-            String::new()
-        } else {
-            body.to_string()
-        };
-        self.send(method, &format!("{base}{path}"), &headers, &body)
-            .into_body()
+        let headers = [("origin", base), ("x-requested-with", "strowger"), ("content-type", "application/json")];
+        let body = if body.is_null() { String::new() } else { body.to_string() };
+        self.send(method, &format!("{base}{path}"), &headers, &body).into_body()
     }
 
     /// The same, returning the error code or `ok`.
@@ -89,26 +62,15 @@ impl Visitor {
     fn accept(base: &str, link: &str) -> Self {
         let mut visitor = Self::default();
         let body = json!({"invitation": secret_of(link), "password": PASSWORD});
-        assert_eq!(
-            visitor.outcome(base, "POST /v1/login/invitation", body.clone()),
-            "ok"
-        );
-        assert_eq!(
-            visitor.outcome(base, "POST /v1/login/invitation", body),
-            "SW0753"
-        );
+        assert_eq!(visitor.outcome(base, "POST /v1/login/invitation", body.clone()), "ok");
+        assert_eq!(visitor.outcome(base, "POST /v1/login/invitation", body), "SW0753");
         visitor
     }
 
     fn becomes(&mut self, base: &str, name: Option<&str>) {
-        eventually(
-            DEADLINE,
-            &format!("the session at {base} is {name:?}"),
-            || {
-                (self.call(base, "GET /v1/session", Value::Null)["name"].as_str() == name)
-                    .then_some(())
-            },
-        );
+        eventually(DEADLINE, &format!("the session at {base} is {name:?}"), || {
+            (self.call(base, "GET /v1/session", Value::Null)["name"].as_str() == name).then_some(())
+        });
     }
 }
 
@@ -132,13 +94,7 @@ fn nodes(cluster: &Cluster) -> [String; 3] {
 
 fn agent_becomes(cluster: &Cluster, agent: &str, state: &str) {
     eventually(DEADLINE, &format!("{agent} is {state}"), || {
-        (cluster
-            .any_api()
-            .get(&format!("/v1/agents/{agent}"))
-            .ok()?
-            .json["state"]
-            == state)
-            .then_some(())
+        (cluster.any_api().get(&format!("/v1/agents/{agent}")).ok()?.json["state"] == state).then_some(())
     });
 }
 
@@ -146,10 +102,7 @@ fn agent_becomes(cluster: &Cluster, agent: &str, state: &str) {
 fn sessions_survive_a_node_failure_until_revoked() {
     let mut cluster = Cluster::start("basic.toml");
     let [one, two, three] = nodes(&cluster);
-    let mut sue = Visitor::accept(
-        &one,
-        &cli(&cluster, "user add Sue --role supervisor --queue main"),
-    );
+    let mut sue = Visitor::accept(&one, &cli(&cluster, "user add Sue --role supervisor --queue main"));
     cli(&cluster, "queue add sales");
     cli(&cluster, "queue add-agent sales a2");
     let shared_agent = json!({"name": "a2", "role": "agent"});
@@ -161,28 +114,15 @@ fn sessions_survive_a_node_failure_until_revoked() {
     let lent_agent = json!({"name": "a2", "role": "agent"});
     assert_eq!(sue.outcome(&one, "POST /v1/users", lent_agent), "SW0650");
     for role in ["admin", "supervisor", "reader"] {
-        assert_eq!(
-            sue.outcome(&one, "POST /v1/users", json!({"name": "eve", "role": role})),
-            "SW0650"
-        );
+        assert_eq!(sue.outcome(&one, "POST /v1/users", json!({"name": "eve", "role": role})), "SW0650");
     }
-    let invitation = sue.call(
-        &one,
-        "POST /v1/users",
-        json!({"name": "王芳", "role": "agent", "agent": "a1"}),
-    );
+    let invitation = sue.call(&one, "POST /v1/users", json!({"name": "王芳", "role": "agent", "agent": "a1"}));
     let mut agent = Visitor::accept(&one, invitation["link"].as_str().expect("a link"));
-    assert_eq!(
-        agent.send("GET", &format!("{one}/"), &[], "").headers()["location"],
-        "/agent"
-    );
+    assert_eq!(agent.send("GET", &format!("{one}/"), &[], "").headers()["location"], "/agent");
     assert_eq!(agent.outcome(&one, "GET /v1/users", Value::Null), "SW0650");
     assert!(cluster.command_list(&["token", "list"]).is_empty());
 
-    let (page, foreign) = (
-        ("x-requested-with", "strowger"),
-        ("origin", "http://127.0.0.1:9"),
-    );
+    let (page, foreign) = (("x-requested-with", "strowger"), ("origin", "http://127.0.0.1:9"));
     for (method, path, headers, body) in [
         ("POST", "/v1/logout", vec![], "{}"),
         ("POST", "/v1/logout", vec![page, foreign], "{}"),
@@ -190,11 +130,7 @@ fn sessions_survive_a_node_failure_until_revoked() {
         ("GET", "/v1/desk", vec![("sec-fetch-site", "same-site")], ""),
     ] {
         let response = agent.send(method, &format!("{one}{path}"), &headers, body);
-        assert_eq!(
-            response.body()["error"]["code"],
-            "SW0755",
-            "{path} {headers:?}"
-        );
+        assert_eq!(response.body()["error"]["code"], "SW0755", "{path} {headers:?}");
     }
 
     cluster.kill(1);
@@ -202,10 +138,7 @@ fn sessions_survive_a_node_failure_until_revoked() {
     eventually(DEADLINE, "the session works on a survivor", || {
         (agent.outcome(&two, "POST /v1/commands", sign_in.clone()) == "ok").then_some(())
     });
-    assert_eq!(
-        agent.clone().outcome(&two, "POST /v1/logout", json!({})),
-        "ok"
-    );
+    assert_eq!(agent.clone().outcome(&two, "POST /v1/logout", json!({})), "ok");
     agent.becomes(&three, None);
     agent_becomes(&cluster, "a1", "signed_out");
 
@@ -223,36 +156,24 @@ fn totp_codes_work_once_and_guessing_is_throttled() {
     let mut sue = Visitor::accept(&one, &cli(&cluster, "user add sue --role supervisor"));
     let mut other = Visitor::default();
     let login = |password: &str, code: Option<&str>| json!({"user": "SUE", "password": password, "code": code});
-    assert_eq!(
-        other.outcome(&one, "POST /v1/login", login(PASSWORD, None)),
-        "ok"
-    );
+    assert_eq!(other.outcome(&one, "POST /v1/login", login(PASSWORD, None)), "ok");
 
     let key = sue.call(&one, "POST /v1/session/totp", json!({}));
     let secret = key["secret"].as_str().expect("a key");
-    let oathtool =
-        |time| stdout(Command::new("oathtool").args(["--totp", "--base32", "--now", time, secret]));
+    let oathtool = |time| stdout(Command::new("oathtool").args(["--totp", "--base32", "--now", time, secret]));
     let enable = json!({"password": PASSWORD, "secret": secret, "code": oathtool("now")});
     assert_eq!(sue.outcome(&one, "PUT /v1/session/totp", enable), "ok");
     other.becomes(&one, None);
     sue.becomes(&one, Some("sue"));
-    assert_eq!(
-        other.outcome(&one, "POST /v1/login", login(PASSWORD, None)),
-        "SW0751"
-    );
+    assert_eq!(other.outcome(&one, "POST /v1/login", login(PASSWORD, None)), "SW0751");
 
     let as_sue = |arguments: &[&str]| {
         let mut command = programs::strowger();
-        command
-            .env("XDG_CONFIG_HOME", cluster.dir().join("sue"))
-            .args(arguments);
+        command.env("XDG_CONFIG_HOME", cluster.dir().join("sue")).args(arguments);
         command
     };
     let code = oathtool("30 seconds");
-    let mut child = as_sue(&["login", &one, "--user", "sue"])
-        .stdin(Stdio::piped())
-        .spawn()
-        .expect("it starts");
+    let mut child = as_sue(&["login", &one, "--user", "sue"]).stdin(Stdio::piped()).spawn().expect("it starts");
     writeln!(child.stdin.take().expect("a pipe"), "{PASSWORD}\n{code}").expect("it reads");
     assert!(child.wait().expect("it exits").success());
     let (_, _, refusal) = programs::run(&mut as_sue(&["token", "list"]));
@@ -260,27 +181,15 @@ fn totp_codes_work_once_and_guessing_is_throttled() {
     stdout(&mut as_sue(&["logout"]));
     assert_eq!(cluster.command_list(&["user", "list"])[0]["sessions"], 1);
 
-    assert_eq!(
-        other.outcome(&one, "POST /v1/login", login(PASSWORD, Some(&code))),
-        "SW0750"
-    );
+    assert_eq!(other.outcome(&one, "POST /v1/login", login(PASSWORD, Some(&code))), "SW0750");
     for _ in 1..10 {
-        assert_eq!(
-            other.outcome(&one, "POST /v1/login", login("guess", None)),
-            "SW0750"
-        );
+        assert_eq!(other.outcome(&one, "POST /v1/login", login("guess", None)), "SW0750");
     }
-    assert_eq!(
-        other.outcome(&one, "POST /v1/login", login(PASSWORD, None)),
-        "SW0752"
-    );
+    assert_eq!(other.outcome(&one, "POST /v1/login", login(PASSWORD, None)), "SW0752");
     let link = cli(&cluster, "user reset sue");
     sue.becomes(&one, None);
     Visitor::accept(&one, &link);
-    assert_eq!(
-        other.outcome(&one, "POST /v1/login", login(PASSWORD, None)),
-        "ok"
-    );
+    assert_eq!(other.outcome(&one, "POST /v1/login", login(PASSWORD, None)), "ok");
     assert!(cli(&cluster, "audit --by sue --json").contains("invalid credentials"));
 }
 
@@ -290,41 +199,29 @@ fn hot_desking_signs_in_on_any_phone_without_recording_the_pin() {
     let cluster = Cluster::start("basic.toml");
     let [one, ..] = nodes(&cluster);
     let mut amy = Visitor::accept(&one, &cli(&cluster, "user add amy --agent a1 --number 42"));
-    assert_eq!(
-        amy.outcome(&one, "PUT /v1/session/pin", json!({"pin": PIN})),
-        "ok"
-    );
-    let (address, server) = (
-        "127.0.0.75".parse().expect("an address"),
-        cluster.service(0),
-    );
+    assert_eq!(amy.outcome(&one, "PUT /v1/session/pin", json!({"pin": PIN})), "ok");
+    let (address, server) = ("127.0.0.75".parse().expect("an address"), cluster.service(0));
     let desk = Phone::new(address, "1004", &cluster.password("1004"), 620);
     assert_eq!(desk.register(server, 120), Some(200));
 
     let call = desk.call(server, "*1142");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    call.wait(DEADLINE, |_| call.audio().counts().received > 0)
-        .expect("the prompt plays");
+    call.wait(DEADLINE, |_| call.audio().counts().received > 0).expect("the prompt plays");
     call.audio().dial(&format!("12#{PIN}#"));
     call.ended(DEADLINE).expect("the confirmation ends");
     agent_becomes(&cluster, "a1", "ready");
 
     let caller = Phone::new(address, "5550001", "", 440);
     let waiting = caller.call(server, "4008");
-    desk.incoming(1, DEADLINE)
-        .expect("the queue rings the hot desk");
+    desk.incoming(1, DEADLINE).expect("the queue rings the hot desk");
     waiting.hang_up();
     agent_becomes(&cluster, "a1", "ready");
     let dial = |from| json!({"id": "x", "type": "call_dial", "extension": from, "to": "4008"});
-    assert_eq!(
-        amy.outcome(&one, "POST /v1/commands", dial("1005")),
-        "SW0650"
-    );
+    assert_eq!(amy.outcome(&one, "POST /v1/commands", dial("1005")), "SW0650");
     assert_eq!(amy.outcome(&one, "POST /v1/commands", dial("1004")), "ok");
 
     // The directory holds the Raft logs, CDRs, events and log files of all nodes.
-    let files_with =
-        |text| programs::run(Command::new("grep").args(["-rlF", text]).arg(cluster.dir())).1;
+    let files_with = |text| programs::run(Command::new("grep").args(["-rlF", text]).arg(cluster.dir())).1;
     assert_ne!(files_with("call.pin_refused"), "");
     assert_eq!(files_with(PIN) + &files_with(PASSWORD), "");
 }

@@ -32,16 +32,13 @@ fn thief(cluster: &Cluster, node: u64) -> Running {
     let login = authentication("1001", &password);
     let seconds = u32::try_from(LOAD.as_secs()).expect("small");
     let port = 5_090 + u16::try_from(node).expect("small");
-    Sipp::new(
-        "call_auth",
-        address(&format!("127.0.0.{}:{port}", 60 + node)),
-    )
-    .to(server, "0")
-    .rows([format!("1001;{login};95550001")])
-    .key("talk_ms", &TALK.as_millis().to_string())
-    .calls(RATE * seconds, RATE)
-    .timeout(LOAD + Duration::from_secs(40))
-    .start()
+    Sipp::new("call_auth", address(&format!("127.0.0.{}:{port}", 60 + node)))
+        .to(server, "0")
+        .rows([format!("1001;{login};95550001")])
+        .key("talk_ms", &TALK.as_millis().to_string())
+        .calls(RATE * seconds, RATE)
+        .timeout(LOAD + Duration::from_secs(40))
+        .start()
 }
 
 /// A call as the far end saw it. Times are seconds.
@@ -98,15 +95,12 @@ fn an_answer_that_crosses_the_cancel_costs_a_minute() {
     let password = cluster.password("1001");
     let thief = Phone::at(address("127.0.0.61:5091"), "1001", &password, 700);
     let call = thief.call(cluster.service(0), "95550001");
-    call.wait(DEADLINE, |view| view.phase == Phase::Ringing)
-        .expect("the thief hears it ring");
+    call.wait(DEADLINE, |view| view.phase == Phase::Ringing).expect("the thief hears it ring");
     let rings = carrier.incoming(0, DEADLINE).expect("it rings there");
     call.hang_up();
     let told = rings.ended(DEADLINE).expect("the carrier is told");
     assert!(told.answered.is_some() && told.ended_by_peer, "{told:?}");
-    let record = eventually(DEADLINE, "the call is over", || {
-        cluster.any_api().cdrs()?.pop()
-    });
+    let record = eventually(DEADLINE, "the call is over", || cluster.any_api().cdrs()?.pop());
     assert_eq!(record["disposition"], "abandoned", "{record:#}");
     let next = thief.call(cluster.service(0), "95550001");
     let refused = next.ended(DEADLINE).expect("no minute is left");
@@ -130,14 +124,9 @@ fn stolen_password_gets_no_call_beyond_the_limits() {
         // Too many calls at once, or too many in an hour: whichever is reached first.
         let told = |one: &&serde_json::Value| one["code"] == "SW0304" || one["code"] == "SW0680";
         let mut alarms = alarms.iter().filter(told);
-        alarms
-            .any(|one| one.to_string().contains("1001"))
-            .then_some(())
+        alarms.any(|one| one.to_string().contains("1001")).then_some(())
     });
-    println!(
-        "told {} ms after the first call",
-        began.elapsed().as_millis()
-    );
+    println!("told {} ms after the first call", began.elapsed().as_millis());
     eventually(LOAD, "half of the calls are over", || {
         let calls = calls(&carrier.messages());
         let over = calls.iter().filter(|call| call.ended.is_some()).count();
@@ -154,17 +143,11 @@ fn stolen_password_gets_no_call_beyond_the_limits() {
     let together = |at: f64| calls.iter().filter(|call| call.talks_at(at)).count();
     let beginnings = calls.iter().filter_map(|call| call.acknowledged);
     let most = beginnings.map(together).max();
-    println!(
-        "{} calls have reached the far end, {most:?} talked at once at the most",
-        calls.len()
-    );
+    println!("{} calls have reached the far end, {most:?} talked at once at the most", calls.len());
     assert_eq!(most, Some(AT_ONCE), "never one more at once");
     assert!(calls.len() <= PER_HOUR, "never one more within the hour");
     // An attempt that was counted may have died with its node before it was sent.
-    assert!(
-        calls.len() >= PER_HOUR - AT_ONCE,
-        "calls go on after the kill"
-    );
+    assert!(calls.len() >= PER_HOUR - AT_ONCE, "calls go on after the kill");
     let (code, out, err) = cluster.command(&["limit", "show", "1001"]);
     assert_eq!(code, 0, "{err}");
     println!("{out}");

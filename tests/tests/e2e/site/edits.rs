@@ -30,16 +30,11 @@ fn concurrent_edits_all_survive_and_a_stale_file_does_not_undo_them() {
         let threads = (0..6).map(|n| {
             let mut command = cluster.client();
             command.env("STROWGER_API", cluster.api(n % 3 + 1).base());
-            command
-                .args(["agent", "add", &format!("{prefix}{n}")])
-                .args(options);
+            command.args(["agent", "add", &format!("{prefix}{n}")]).args(options);
             std::thread::spawn(move || programs::run(&mut command).0)
         });
         let threads: Vec<_> = threads.collect();
-        let mut codes: Vec<i32> = threads
-            .into_iter()
-            .map(|one| one.join().expect("an exit code"))
-            .collect();
+        let mut codes: Vec<i32> = threads.into_iter().map(|one| one.join().expect("an exit code")).collect();
         codes.sort_unstable();
         codes
     };
@@ -65,34 +60,19 @@ fn concurrent_edits_all_survive_and_a_stale_file_does_not_undo_them() {
 fn a_supervisor_lends_edits_and_hires_in_the_console() {
     let cluster = Cluster::single("basic.toml");
     run(&cluster, "queue add sales");
-    run(
-        &cluster,
-        "site set number.4008.target=queue:sales extension.1001.name=Amy",
-    );
+    run(&cluster, "site set number.4008.target=queue:sales extension.1001.name=Amy");
     let token = cluster.dir().join("sue.token");
-    let created = cluster
-        .api(1)
-        .post(
-            "/v1/tokens",
-            &json!({ "role": "supervisor", "name": "sue" }),
-        )
-        .expect("a token");
+    let created = cluster.api(1).post("/v1/tokens", &json!({ "role": "supervisor", "name": "sue" })).expect("a token");
     std::fs::write(&token, created.json["token"].as_str().expect("a secret")).expect("written");
     let address = "127.0.0.67".parse().expect("an address");
-    let [agent, caller] =
-        ["1001", "1005"].map(|number| Phone::new(address, number, &cluster.password(number), 440));
+    let [agent, caller] = ["1001", "1005"].map(|number| Phone::new(address, number, &cluster.password(number), 440));
     assert_eq!(agent.register(cluster.service(0), 600), Some(200));
-    agent.set_policy(Policy::Answer {
-        after: Duration::ZERO,
-        talk: None,
-    });
+    agent.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     run(&cluster, "agent sign-in a1");
     let _call = caller.call(cluster.service(0), "4008");
 
     let mut command = cluster.client();
-    command
-        .env("STROWGER_TOKEN_FILE", &token)
-        .args(["console", "--language", "en"]);
+    command.env("STROWGER_TOKEN_FILE", &token).args(["console", "--language", "en"]);
     let mut screen = Terminal::start(&command, 24, 80);
     press(&mut screen, "", "1005");
     press(&mut screen, "4", "prioritise");
@@ -113,10 +93,7 @@ fn a_supervisor_lends_edits_and_hires_in_the_console() {
     press(&mut screen, "3N", "Agent ID");
     press(&mut screen, "li\t李娜\r", "Send this invitation link");
     let hired = cluster.api(1).get("/v1/agents/li").expect("an agent").json;
-    assert_eq!(
-        json!([hired["name"], hired["extension"], hired["queues"]]),
-        json!(["李娜", "1021", ["main"]])
-    );
+    assert_eq!(json!([hired["name"], hired["extension"], hired["queues"]]), json!(["李娜", "1021", ["main"]]));
     run(&cluster, "site rollback");
     assert!(run(&cluster, "extension add 1021").contains("generated passwords"));
 }

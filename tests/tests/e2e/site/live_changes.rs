@@ -22,9 +22,7 @@ fn apply(cluster: &Cluster, text: &str) -> String {
 
 fn registers(cluster: &Cluster, phone: &Phone) {
     let user = phone.user();
-    eventually(DEADLINE, user, || {
-        (phone.register(cluster.service(1), 600) == Some(200)).then_some(())
-    });
+    eventually(DEADLINE, user, || (phone.register(cluster.service(1), 600) == Some(200)).then_some(()));
 }
 
 #[test]
@@ -48,10 +46,7 @@ fn phones_log_in_and_call_after_every_correction() {
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.hang_up();
     let code = first.call(cluster.service(1), "*11");
-    assert!(
-        code.answered(DEADLINE),
-        "its calls are no calls of the trunk"
-    );
+    assert!(code.answered(DEADLINE), "its calls are no calls of the trunk");
 
     let text = text.replace("demo.invalid", "corrected.invalid");
     let out = apply(&cluster, &text);

@@ -8,8 +8,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 
 const NAMES: &str = "SET ROLE bi; SELECT string_agg(name, ' ' ORDER BY name) FROM public.names";
-const DASHBOARD: &str =
-    "CREATE VIEW public.names WITH (security_invoker) AS SELECT name FROM strowger.customers;
+const DASHBOARD: &str = "CREATE VIEW public.names WITH (security_invoker) AS SELECT name FROM strowger.customers;
     GRANT USAGE ON SCHEMA strowger TO bi; GRANT SELECT ON strowger.customers, public.names TO bi;";
 
 /// Starts a server that requires TLS and a password of the nodes, and returns their settings.
@@ -18,34 +17,20 @@ fn start_server(server: &mut Databases) -> Vec<(String, String)> {
     server.configure("server.crt", &tls.cert.pem());
     server.configure("server.key", &tls.signing_key.serialize_pem());
     server.configure("postgresql.auto.conf", "ssl = on\n");
-    server.configure(
-        "pg_hba.conf",
-        "host all keeper all trust\nhostssl all strowger all scram-sha-256\n",
-    );
+    server.configure("pg_hba.conf", "host all keeper all trust\nhostssl all strowger all scram-sha-256\n");
     server.configure("secret", "p@ss word\n");
     server.start();
     server.fill("CREATE ROLE strowger LOGIN PASSWORD 'p@ss word'; CREATE ROLE bi; GRANT CREATE ON DATABASE postgres TO strowger;");
     let file = |name| server.path("postgres").join(name).display().to_string();
-    let url = format!(
-        "postgresql://strowger@127.0.0.1:{}/postgres",
-        server.postgres_port()
-    );
-    let settings = [
-        ("POSTGRES", url),
-        ("PASSWORD_FILE", file("secret")),
-        ("CA_FILE", file("server.crt")),
-    ];
-    settings
-        .map(|(key, value)| (format!("STROWGER__REPORTING__{key}"), value))
-        .into()
+    let url = format!("postgresql://strowger@127.0.0.1:{}/postgres", server.postgres_port());
+    let settings = [("POSTGRES", url), ("PASSWORD_FILE", file("secret")), ("CA_FILE", file("server.crt"))];
+    settings.map(|(key, value)| (format!("STROWGER__REPORTING__{key}"), value)).into()
 }
 
 fn run(cluster: &Cluster, node: u64, arguments: &[&str]) {
     eventually(DEADLINE, &arguments.join(" "), || {
         let mut client = cluster.client();
-        client
-            .args(["--api", cluster.api(node).base()])
-            .args(arguments);
+        client.args(["--api", cluster.api(node).base()]).args(arguments);
         (programs::run(&mut client).0 == 0).then_some(())
     });
 }
@@ -53,22 +38,12 @@ fn run(cluster: &Cluster, node: u64, arguments: &[&str]) {
 fn add(cluster: &Cluster, node: u64, name: &str) {
     let file = cluster.site_folder().join("customers.csv");
     let number = name.as_bytes()[0];
-    std::fs::write(
-        &file,
-        format!("id,name,number\n{name},{name},+49305550{number}\n"),
-    )
-    .expect("writable");
-    run(
-        cluster,
-        node,
-        &["customer", "import", &file.to_string_lossy()],
-    );
+    std::fs::write(&file, format!("id,name,number\n{name},{name},+49305550{number}\n")).expect("writable");
+    run(cluster, node, &["customer", "import", &file.to_string_lossy()]);
 }
 
 fn expect(server: &Databases, sql: &str, rows: &str) {
-    eventually(DEADLINE, &format!("{sql} returns {rows}"), || {
-        server.query(sql).filter(|found| found == rows)
-    });
+    eventually(DEADLINE, &format!("{sql} returns {rows}"), || server.query(sql).filter(|found| found == rows));
 }
 
 fn writer(server: &Databases) -> u64 {
@@ -107,10 +82,7 @@ fn postgres_is_exact_after_failover_outage_and_data_loss() {
     cluster.kill(killed);
     add(&cluster, killed % 3 + 1, "Bob");
     expect(&server, NAMES, "Ann Bob");
-    let variables: Vec<_> = settings
-        .iter()
-        .map(|(key, value)| (key.as_str(), value.as_str()))
-        .collect();
+    let variables: Vec<_> = settings.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
     cluster.restart_with(killed, &variables);
     let frozen = writer(&server);
     cluster.signal(frozen, Signal::SIGSTOP);
@@ -121,9 +93,7 @@ fn postgres_is_exact_after_failover_outage_and_data_loss() {
     server.stop();
     add(&cluster, killed, "Dan");
     run(&cluster, killed, &["customer", "erase", "Bob", "--yes"]);
-    let merged = cluster
-        .api(killed)
-        .post("/v1/customers/Cai/merge", &json!({"into": "Dan"}));
+    let merged = cluster.api(killed).post("/v1/customers/Cai/merge", &json!({"into": "Dan"}));
     assert_eq!(merged.expect("a response").status, 200);
     expect_alarm(&cluster, true);
     assert!(cluster.command(&["doctor"]).1.contains("postgres on "));
@@ -132,10 +102,7 @@ fn postgres_is_exact_after_failover_outage_and_data_loss() {
     expect_alarm(&cluster, false);
     assert_eq!(server.query(version), unchanged, "no backfill was needed");
     let rebuilt = |line: &serde_json::Value| line.to_string().contains("rebuilding the reporting");
-    assert!(
-        !cluster.log(killed).iter().any(rebuilt),
-        "SQLite resumes after a crash"
-    );
+    assert!(!cluster.log(killed).iter().any(rebuilt), "SQLite resumes after a crash");
 
     repairs_the_database(&cluster, &server);
     assert!(cluster.panics().is_empty());
@@ -154,23 +121,12 @@ fn repairs_the_database(cluster: &Cluster, server: &Databases) {
     add(cluster, 1, "Eve");
     eventually(DEADLINE, "all nodes refuse it", || {
         let copies = cluster.command_list(&["reporting", "status"]);
-        (copies
-            .iter()
-            .filter(|copy| copy["state"] == "failed")
-            .count()
-            == 3)
-            .then_some(())
+        (copies.iter().filter(|copy| copy["state"] == "failed").count() == 3).then_some(())
     });
     expect(server, NAMES, "Zed Zed");
-    run(
-        cluster,
-        1,
-        &["reporting", "rebuild", "--postgres", "--take-over"],
-    );
+    run(cluster, 1, &["reporting", "rebuild", "--postgres", "--take-over"]);
     expect(server, NAMES, "Ann Dan Eve");
 
-    eventually(DEADLINE, "the drop wins any deadlock", || {
-        server.query("DROP SCHEMA strowger CASCADE")
-    });
+    eventually(DEADLINE, "the drop wins any deadlock", || server.query("DROP SCHEMA strowger CASCADE"));
     expect(server, "SELECT count(*) FROM strowger.customers", "3");
 }

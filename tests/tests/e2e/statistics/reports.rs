@@ -44,32 +44,15 @@ fn after_three_calls() -> Cluster {
     let cluster = Cluster::start_with("customers.toml", extend_site);
     let (api, server) = (cluster.api(1), cluster.service(1));
     let customer = json!({"name": "王伟 <b>", "numbers": [CUSTOMER]});
-    assert_eq!(
-        api.post("/v1/customers", &customer)
-            .expect("an answer")
-            .status,
-        200
-    );
+    assert_eq!(api.post("/v1/customers", &customer).expect("an answer").status, 200);
     let call_in = |state: &str| {
         eventually(DEADLINE, state, || {
-            let call = api
-                .list("/v1/calls")?
-                .into_iter()
-                .find(|call| call["state"] == state)?;
+            let call = api.list("/v1/calls")?.into_iter().find(|call| call["state"] == state)?;
             call["id"].as_str().map(str::to_owned)
         })
     };
-    let finished = |count: usize| {
-        eventually(DEADLINE, "the CDR", || {
-            (api.cdrs()?.len() == count).then_some(())
-        })
-    };
-    let town = Phone::at(
-        "127.0.0.71:5070".parse().expect("an address"),
-        CUSTOMER,
-        "",
-        620,
-    );
+    let finished = |count: usize| eventually(DEADLINE, "the CDR", || (api.cdrs()?.len() == count).then_some(()));
+    let town = Phone::at("127.0.0.71:5070".parse().expect("an address"), CUSTOMER, "", 620);
     let call = town.call(server, "4008");
     eventually(DEADLINE, "the caller waits", || {
         (api.get("/v1/board").ok()?.json["total"]["waiting"] == 1).then_some(())
@@ -77,18 +60,10 @@ fn after_three_calls() -> Cluster {
     call.hang_up();
     finished(1);
 
-    let phone = Phone::new(
-        [127, 0, 0, 67].into(),
-        "1001",
-        &cluster.password("1001"),
-        440,
-    );
+    let phone = Phone::new([127, 0, 0, 67].into(), "1001", &cluster.password("1001"), 440);
     assert_eq!(phone.register(server, 600), Some(200));
     for party in [&phone, &town] {
-        party.set_policy(Policy::Answer {
-            after: Duration::ZERO,
-            talk: None,
-        });
+        party.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     }
     cli(&cluster, "agent sign-in a1");
     let call = town.call(server, "4008");
@@ -118,14 +93,8 @@ fn page(api: &Api, path: &str) -> String {
 
 fn assert_call_detail(admin: &Api, reader: &Api, outsider: &Api) {
     let calls = admin.cdrs().expect("the CDRs");
-    let call = calls
-        .iter()
-        .find(|call| call["queue"] == "main")
-        .and_then(|call| call["call"].as_str());
-    let path = format!(
-        "/reports/calls?call={}&language=en",
-        call.expect("a queue call")
-    );
+    let call = calls.iter().find(|call| call["queue"] == "main").and_then(|call| call["call"].as_str());
+    let path = format!("/reports/calls?call={}&language=en", call.expect("a queue call"));
     assert!(page(admin, "/reports/calls?language=en").contains(&path));
     for (api, sees_number) in [(admin, true), (reader, false)] {
         let detail = page(api, &path);
@@ -147,11 +116,8 @@ fn counts(html: &str) -> Vec<(&str, usize)> {
 #[test]
 fn every_count_links_to_its_calls_within_the_readers_scope() {
     let mut cluster = after_three_calls();
-    let [reader, sales] = ["reader", "supervisor --queue sales"].map(|role| {
-        cluster
-            .api(1)
-            .with_token(&cli(&cluster, &format!("token create --role {role}")))
-    });
+    let [reader, sales] = ["reader", "supervisor --queue sales"]
+        .map(|role| cluster.api(1).with_token(&cli(&cluster, &format!("token create --role {role}"))));
     cluster.kill(2);
     let admin = cluster.api(1);
     let report = page(&admin, REPORT);
@@ -168,29 +134,16 @@ fn every_count_links_to_its_calls_within_the_readers_scope() {
         assert_eq!(found.map(|(_, count)| *count), Some(count), "{filter}");
     }
     for (target, count) in counts {
-        assert!(
-            page(&admin, target).contains(&format!("Calls ({count})")),
-            "{target}"
-        );
+        assert!(page(&admin, target).contains(&format!("Calls ({count})")), "{target}");
     }
     assert!(report.contains("<td>0.37</td>"), "one outbound minute");
-    assert!(
-        !report.contains("20000010") && !report.contains('王'),
-        "it names no caller"
-    );
+    assert!(!report.contains("20000010") && !report.contains('王'), "it names no caller");
     assert!(!page(&reader, REPORT).contains("<td>0.37</td>"));
 
-    let search =
-        |api: &Api, text: &str| page(api, &format!("/reports/calls?language=en&search={text}"));
+    let search = |api: &Api, text: &str| page(api, &format!("/reports/calls?language=en&search={text}"));
     for (text, count) in [("%E7%8E%8B", 2), ("010+2000+009", 1), ("2000001+ORDER", 1)] {
-        assert!(
-            search(&admin, text).contains(&format!("Calls ({count})")),
-            "{text}"
-        );
-        assert!(
-            search(&reader, text).contains("Calls (0)"),
-            "{text} is masked"
-        );
+        assert!(search(&admin, text).contains(&format!("Calls ({count})")), "{text}");
+        assert!(search(&reader, text).contains("Calls (0)"), "{text} is masked");
     }
     for private in ["王伟 &lt;b&gt;", "20000010", "<audio"] {
         assert!(search(&admin, "").contains(private), "{private}");
@@ -199,25 +152,12 @@ fn every_count_links_to_its_calls_within_the_readers_scope() {
     assert_call_detail(&admin, &reader, &sales);
     assert!(search(&sales, "").contains("Calls (0)"));
     assert!(!page(&sales, REPORT).contains("counted="));
-    for (query, status) in [
-        ("queue=main", 404),
-        ("period=yestreday", 400),
-        ("period=400d", 400),
-    ] {
-        assert_eq!(
-            sales
-                .get(&format!("/reports?{query}"))
-                .expect("an answer")
-                .status,
-            status
-        );
+    for (query, status) in [("queue=main", 404), ("period=yestreday", 400), ("period=400d", 400)] {
+        assert_eq!(sales.get(&format!("/reports?{query}")).expect("an answer").status, status);
     }
 
     let file = cluster.dir().join("report.html");
-    cli(
-        &cluster,
-        &format!("report html --period 2d {}", file.display()),
-    );
+    cli(&cluster, &format!("report html --period 2d {}", file.display()));
     let html = std::fs::read_to_string(file).expect("written");
     assert_eq!(html.matches("<svg").count(), 4);
     assert!(html.contains("服务水平") && !html.contains(" src="));

@@ -28,15 +28,9 @@ fn every_period_is_delivered_once_or_becomes_a_dead_letter() {
     // An extra hour, so that 37 periods are due at any time of day.
     let later = Moment::real().plus(37 * 86_400 + 3_600);
     let clock = Clock::showing(&cluster.dir(), later).environment();
-    let mut environment = vec![
-        ("STROWGER__MAIL__SERVER", server.as_str()),
-        ("STROWGER__MAIL__FROM", "pbx@example.com"),
-    ];
-    environment.extend(
-        clock
-            .iter()
-            .map(|(key, value)| (key.as_str(), value.as_str())),
-    );
+    let mut environment =
+        vec![("STROWGER__MAIL__SERVER", server.as_str()), ("STROWGER__MAIL__FROM", "pbx@example.com")];
+    environment.extend(clock.iter().map(|(key, value)| (key.as_str(), value.as_str())));
     cluster.restart_with(1, &environment);
     eventually(DEADLINE, "the date is confirmed", || {
         (cluster.command(&["clock", "confirm", &later.date()]).0 == 0).then_some(())
@@ -44,17 +38,9 @@ fn every_period_is_delivered_once_or_becomes_a_dead_letter() {
     let mut subjects = BTreeSet::new();
     let mut receive = || {
         let mail = inbox.recv_timeout(DEADLINE).expect("a report");
-        let subject = mail
-            .iter()
-            .find_map(|line| line.strip_prefix("Subject: "))
-            .expect("a subject");
+        let subject = mail.iter().find_map(|line| line.strip_prefix("Subject: ")).expect("a subject");
         assert!(subjects.insert(subject.to_owned()), "{subject} came twice");
-        assert!(
-            cluster
-                .dir()
-                .join(format!("n1/data/reports/daily/{subject}.csv"))
-                .exists()
-        );
+        assert!(cluster.dir().join(format!("n1/data/reports/daily/{subject}.csv")).exists());
         subject.to_owned()
     };
     for _ in 0..34 {
@@ -81,43 +67,20 @@ fn a_saved_report_runs_for_its_period_and_stores_no_personal_data() {
         std::fs::write(path, site).expect("writable");
     });
     let customer = serde_json::json!({"name": "Anna", "numbers": ["+493023125100"]});
-    assert_eq!(
-        cluster
-            .api(1)
-            .post("/v1/customers", &customer)
-            .expect("a response")
-            .status,
-        200
-    );
-    assert_eq!(
-        cluster.command_list(&["query", "SELECT name FROM customers"])[0]["name"],
-        "Anna"
-    );
+    assert_eq!(cluster.api(1).post("/v1/customers", &customer).expect("a response").status, 200);
+    assert_eq!(cluster.command_list(&["query", "SELECT name FROM customers"])[0]["name"], "Anna");
     let today = cluster.command_list(&["report", "run", "people"]);
     let day = today[0]["day"].as_str().expect("a date");
     cluster.kill(1);
     let later = Moment::real().plus(86_400 + 3_600);
     let clock = Clock::showing(&cluster.dir(), later).environment();
-    let environment: Vec<_> = clock
-        .iter()
-        .map(|(key, value)| (key.as_str(), value.as_str()))
-        .collect();
+    let environment: Vec<_> = clock.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
     cluster.restart_with(1, &environment);
-    let file = cluster
-        .dir()
-        .join(format!("n1/data/reports/daily/daily {day}.csv"));
+    let file = cluster.dir().join(format!("n1/data/reports/daily/daily {day}.csv"));
     let text = eventually(DEADLINE, "the report is written", || {
         cluster.command(&["clock", "confirm", &later.date()]);
         std::fs::read_to_string(&file).ok()
     });
-    assert!(
-        !file
-            .with_file_name(format!(".daily {day}.csv.personal"))
-            .exists()
-    );
-    assert!(
-        text.replace(';', ",")
-            .ends_with(&format!("{day},-2,****,****\r\n")),
-        "{text}"
-    );
+    assert!(!file.with_file_name(format!(".daily {day}.csv.personal")).exists());
+    assert!(text.replace(';', ",").ends_with(&format!("{day},-2,****,****\r\n")), "{text}");
 }

@@ -26,17 +26,11 @@ fn text<'v>(item: &'v Value, field: &str) -> &'v str {
 
 fn await_output(cluster: &Cluster, line: &str, wanted: &str) {
     let words: Vec<&str> = line.split(' ').collect();
-    eventually(DEADLINE, wanted, || {
-        cluster.command(&words).1.contains(wanted).then_some(())
-    });
+    eventually(DEADLINE, wanted, || cluster.command(&words).1.contains(wanted).then_some(()));
 }
 
 fn await_mail(mailbox: &Receiver<Vec<String>>, subject: &str) {
-    eventually(DEADLINE, subject, || {
-        mailbox
-            .try_iter()
-            .find(|lines| lines.concat().contains(subject))
-    });
+    eventually(DEADLINE, subject, || mailbox.try_iter().find(|lines| lines.concat().contains(subject)));
 }
 
 #[test]
@@ -47,17 +41,13 @@ fn breaches_lead_to_their_calls_and_a_canary_rolls_back_across_a_failover() {
         let (server, messages) = mail_server();
         mailbox = Some(messages);
         let keys = [("SERVER", server), ("FROM", "pbx@example.com".to_owned())];
-        keys.map(|(key, value)| (format!("STROWGER__MAIL__{key}"), value))
-            .into()
+        keys.map(|(key, value)| (format!("STROWGER__MAIL__{key}"), value)).into()
     });
     let mailbox = mailbox.expect("the mail server runs");
     await_output(&cluster, "alarm list", "target answer-fast breached");
     results_match_statistics_and_calls(&cluster);
     let findings = list(&cluster, "audit --findings");
-    assert!(
-        findings.iter().any(|one| one["about"][0] == "1001-1020"),
-        "{findings:?}"
-    );
+    assert!(findings.iter().any(|one| one["about"][0] == "1001-1020"), "{findings:?}");
     run(
         &cluster,
         "target add strict metric=abandonment percent=0.5 days=7 min_sample=2 owner=王芳 email=wang@example.com",
@@ -67,21 +57,12 @@ fn breaches_lead_to_their_calls_and_a_canary_rolls_back_across_a_failover() {
     run(&cluster, "canary set ask-number targets=strict");
     await_output(&cluster, "canary list", "target abandons breached");
     run(&cluster, "canary restart ask-number");
-    let phone = Phone::new(
-        IpAddr::from([127, 0, 0, 65]),
-        "1001",
-        &cluster.password("1001"),
-        440,
-    );
+    let phone = Phone::new(IpAddr::from([127, 0, 0, 65]), "1001", &cluster.password("1001"), 440);
     hang_up_in_ivr(&cluster, &phone, "to the candidate, flow:hotline-v2");
     hang_up_in_ivr(&cluster, &phone, "on the baseline, flow:hotline.");
     let leader = cluster.leader();
     cluster.kill(leader);
-    await_output(
-        &cluster,
-        "alarm list",
-        "other nodes hold all service addresses",
-    );
+    await_output(&cluster, "alarm list", "other nodes hold all service addresses");
     hang_up_in_ivr(&cluster, &phone, "to the candidate, flow:hotline-v2");
     let reason = "target strict breached: abandonment 100% over 2 calls, goal at most 0.5%";
     await_output(&cluster, "alarm list --json", reason);
@@ -90,25 +71,15 @@ fn breaches_lead_to_their_calls_and_a_canary_rolls_back_across_a_failover() {
     assert_eq!(list(&cluster, "canary calls ask-number").len(), 2);
     run(&cluster, "canary set ask-number percent=100");
     hang_up_in_ivr(&cluster, &phone, "ask-number was rolled back");
-    await_output(
-        &cluster,
-        "report run abandonment-by-prompt --period 2d",
-        "flow:hotline-v2 step 1",
-    );
+    await_output(&cluster, "report run abandonment-by-prompt --period 2d", "flow:hotline-v2 step 1");
     every_standard_report_has_rows(&cluster);
     assert_eq!(cluster.panics(), Vec::<Value>::new());
 }
 
 fn every_standard_report_has_rows(cluster: &Cluster) {
     let path = "/reports?period=yesterday&language=en";
-    let html = eventually(DEADLINE, "the report", || {
-        cluster
-            .any_api()
-            .get(path)
-            .ok()
-            .filter(|page| page.status == 200)
-    })
-    .text;
+    let html =
+        eventually(DEADLINE, "the report", || cluster.any_api().get(path).ok().filter(|page| page.status == 200)).text;
     assert!(!html.contains("None in this period"));
     for table in [
         "menu:main",
@@ -137,11 +108,7 @@ fn results_match_statistics_and_calls(cluster: &Cluster) {
         ("quality", None),
     ] {
         let day = list(cluster, &format!("target history {name} --period 3d")).remove(0);
-        let period = format!(
-            "--from {} --to {}",
-            text(&day, "from_at"),
-            text(&day, "to_at")
-        );
+        let period = format!("--from {} --to {}", text(&day, "from_at"), text(&day, "to_at"));
         let calls = list(cluster, &format!("target calls {name} {period} --last 500"));
         assert!(day["sample"].as_u64() > Some(10), "{name}: {day}");
         assert_eq!(day["misses"], calls.len(), "{name}");
@@ -165,8 +132,6 @@ fn hang_up_in_ivr(cluster: &Cluster, phone: &Phone, why: &str) {
     let call = phone.call(cluster.service(0), "4077");
     assert!(call.answered(DEADLINE));
     call.hang_up();
-    let cdr = eventually(DEADLINE, "its CDR", || {
-        Some(newest()).filter(|cdr| cdr["call"] != before["call"])
-    });
+    let cdr = eventually(DEADLINE, "its CDR", || Some(newest()).filter(|cdr| cdr["call"] != before["call"]));
     await_output(cluster, &format!("why {}", text(&cdr, "call")), why);
 }

@@ -20,12 +20,7 @@ pub(crate) fn start(nodes: u8, trunks: &str) -> (Cluster, Phone) {
         let site = format!("{head}{trunks}\n[[route]]\nprefix = '0'\ntrunk = 'telco'\n");
         std::fs::write(path, site).expect("a temporary directory");
     });
-    let phone = Phone::new(
-        [127, 0, 0, 65].into(),
-        "1001",
-        &cluster.password("1001"),
-        440,
-    );
+    let phone = Phone::new([127, 0, 0, 65].into(), "1001", &cluster.password("1001"), 440);
     assert_eq!(phone.register(cluster.service(0), 300), Some(200));
     (cluster, phone)
 }
@@ -40,16 +35,10 @@ pub(crate) fn account(name: &str, user: &str, registrar: &str) -> String {
 
 /// Waits until the output of a command contains `text`.
 pub(crate) fn prints(cluster: &Cluster, command: &str, text: &str) -> String {
-    let (words, until) = (
-        Vec::from_iter(command.split(' ')),
-        Instant::now() + DEADLINE,
-    );
+    let (words, until) = (Vec::from_iter(command.split(' ')), Instant::now() + DEADLINE);
     eventually(2 * DEADLINE, command, || {
         let (_, out, err) = cluster.command(&words);
-        assert!(
-            Instant::now() < until,
-            "`{command}` lacks {text:?}:\n{out}{err}"
-        );
+        assert!(Instant::now() < until, "`{command}` lacks {text:?}:\n{out}{err}");
         out.contains(text).then_some(out)
     })
 }
@@ -60,9 +49,7 @@ impl Server {
     fn at(host: u8) -> Self {
         let address = SocketAddr::from(([127, 0, 0, host], 5_070));
         let socket = UdpSocket::bind(address).expect("the address is free");
-        socket
-            .set_read_timeout(Some(DEADLINE))
-            .expect("a UDP socket");
+        socket.set_read_timeout(Some(DEADLINE)).expect("a UDP socket");
         Self(socket, address)
     }
 
@@ -82,11 +69,7 @@ impl Server {
     fn respond(&self, start: &str, status: u16, headers: &[(&str, &str)]) {
         let (request, from) = self.receive(start);
         let mut response = response_to(&request, status);
-        for (_, to) in response
-            .headers
-            .iter_mut()
-            .filter(|(name, to)| name == "To" && !to.contains("tag="))
-        {
+        for (_, to) in response.headers.iter_mut().filter(|(name, to)| name == "To" && !to.contains("tag=")) {
             to.push_str(";tag=carrier");
         }
         for (name, value) in headers {
@@ -101,14 +84,8 @@ impl Server {
     fn request(&self, method: &str, user: &str, to: &str) -> Message {
         let own = self.1;
         Message::new(format!("{method} sip:{user}@demo.invalid SIP/2.0"))
-            .with(
-                "Via",
-                format!("SIP/2.0/UDP {own};branch=z9hG4bK{method}{user}"),
-            )
-            .with(
-                "From",
-                format!("Müller, Jo <sip:+491715550123@{own}>;tag=c"),
-            )
+            .with("Via", format!("SIP/2.0/UDP {own};branch=z9hG4bK{method}{user}"))
+            .with("From", format!("Müller, Jo <sip:+491715550123@{own}>;tag=c"))
             .with("To", to)
             .with("Call-ID", user)
             .with("CSeq", format!("1 {method}"))
@@ -118,16 +95,12 @@ impl Server {
 
     /// An INVITE with an unquoted name, a Date in local time and a removed stream without a format.
     fn invite(&self, user: &str) -> Message {
-        let sdp = description(self.1.ip(), 40_000, "sendrecv", 1)
-            .replace("m=audio", "m=audio 0 RTP/AVP\r\nm=audio");
-        self.request("INVITE", user, &format!("<sip:{user}@demo.invalid>"))
-            .with_sdp(sdp)
+        let sdp = description(self.1.ip(), 40_000, "sendrecv", 1).replace("m=audio", "m=audio 0 RTP/AVP\r\nm=audio");
+        self.request("INVITE", user, &format!("<sip:{user}@demo.invalid>")).with_sdp(sdp)
     }
 
     fn send(&self, message: &Message, to: SocketAddr) {
-        self.0
-            .send_to(&message.bytes(), to)
-            .expect("loopback takes it");
+        self.0.send_to(&message.bytes(), to).expect("loopback takes it");
     }
 }
 
@@ -139,15 +112,10 @@ fn requests_follow_the_carrier_within_the_trunks_addresses() {
     );
     let (a, b, service) = (Server::at(50), Server::at(51), cluster.service(0));
     let route = ("Record-Route", "<sip:127.0.0.51:5070;lr>");
-    let (inside, outside) = (
-        ("Contact", "<sip:127.0.0.51:5070>"),
-        ("Contact", "<sip:127.0.0.99:5070>"),
-    );
-    for (number, headers, next_hop) in [
-        ("0301234501", vec![route, outside], &b),
-        ("0301234502", vec![inside], &b),
-        ("0301234503", vec![outside], &a),
-    ] {
+    let (inside, outside) = (("Contact", "<sip:127.0.0.51:5070>"), ("Contact", "<sip:127.0.0.99:5070>"));
+    for (number, headers, next_hop) in
+        [("0301234501", vec![route, outside], &b), ("0301234502", vec![inside], &b), ("0301234503", vec![outside], &a)]
+    {
         let call = phone.call(service, number);
         a.respond(&format!("INVITE sip:{number}"), 200, &headers);
         next_hop.receive("ACK");
@@ -163,26 +131,14 @@ fn requests_follow_the_carrier_within_the_trunks_addresses() {
         ("0301234506", 407, "rejected the credentials"),
     ] {
         let call = phone.call(service, number);
-        a.respond(
-            &format!("INVITE sip:{number}"),
-            status,
-            &[("Contact", forbidden)],
-        );
+        a.respond(&format!("INVITE sip:{number}"), status, &[("Contact", forbidden)]);
         call.ended(DEADLINE).expect("the call fails");
         prints(&cluster, "cdr list", &format!("trunk telco {why}"));
     }
 
     let call = phone.call(service, "0301234507");
-    a.respond(
-        "INVITE sip:0301234507",
-        302,
-        &[("Contact", "<sip:+49301234507@127.0.0.51:5070>")],
-    );
-    b.respond(
-        "INVITE sip:+49301234507@127.0.0.51",
-        200,
-        &[("Contact", "<sip:127.0.0.50:5070>")],
-    );
+    a.respond("INVITE sip:0301234507", 302, &[("Contact", "<sip:+49301234507@127.0.0.51:5070>")]);
+    b.respond("INVITE sip:+49301234507@127.0.0.51", 200, &[("Contact", "<sip:127.0.0.50:5070>")]);
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     cluster.kill(cluster.holder(service));
     call.hang_up();
@@ -192,10 +148,7 @@ fn requests_follow_the_carrier_within_the_trunks_addresses() {
     let before = phone.calls().len();
     a.send(&a.invite("1001").with(route.0, route.1), service);
     let (ok, _) = a.receive("SIP/2.0 200");
-    a.send(
-        &a.request("ACK", "1001", ok.header("To").expect("a To")),
-        service,
-    );
+    a.send(&a.request("ACK", "1001", ok.header("To").expect("a To")), service);
     let call = phone.incoming(before, DEADLINE).expect("the phone rang");
     call.hang_up();
     assert_eq!(b.receive("BYE").0.call_id(), "1001");
@@ -209,38 +162,20 @@ fn accounts_at_one_carrier_stay_apart_and_invites_expire() {
         account(name, user, "sip:127.0.0.50:5070") + "qualify_s = 0\n" + &did
     });
     let (cluster, phone) = start(1, &trunks.concat());
-    phone.set_policy(strowger_tests::phone::Policy::Answer {
-        after: 4 * DEADLINE,
-        talk: None,
-    });
+    phone.set_policy(strowger_tests::phone::Policy::Answer { after: 4 * DEADLINE, talk: None });
     let carrier = Server::at(50);
-    for (index, (trunk, user)) in [first, second, ("telco", "030555201")]
-        .into_iter()
-        .enumerate()
-    {
-        carrier.send(
-            &carrier.invite(user).with("Expires", "2"),
-            cluster.service(0),
-        );
+    for (index, (trunk, user)) in [first, second, ("telco", "030555201")].into_iter().enumerate() {
+        carrier.send(&carrier.invite(user).with("Expires", "2"), cluster.service(0));
         let call = phone.incoming(index, DEADLINE).expect("the phone rings");
         call.ended(DEADLINE).expect("it stops ringing");
-        let record = eventually(DEADLINE, "there is a CDR", || {
-            cluster.any_api().cdrs()?.get(index).cloned()
-        });
+        let record = eventually(DEADLINE, "there is a CDR", || cluster.any_api().cdrs()?.get(index).cloned());
         assert_eq!(record["trunk"], trunk, "{user}");
         assert_eq!(record["sip_status"], 487);
     }
     carrier.receive("SIP/2.0 487");
-    prints(
-        &cluster,
-        "trunk trace second --full",
-        "To: <sip:4930555202@",
-    );
+    prints(&cluster, "trunk trace second --full", "To: <sip:4930555202@");
     let trace = prints(&cluster, "extension trace 1001 --full", "Authorization: …");
-    assert!(
-        trace.contains("SIP/2.0 401") && !trace.contains("4930555202"),
-        "{trace}"
-    );
+    assert!(trace.contains("SIP/2.0 401") && !trace.contains("4930555202"), "{trace}");
 }
 
 #[test]
@@ -263,33 +198,17 @@ fn lost_connection_registers_again_and_failures_name_their_cause() {
     // The refresh timer alone would take 150 s.
     for _ in 0..2 {
         let (mut stream, _) = eventually(DEADLINE, "the trunk connects", || listener.accept().ok());
-        let head = BufReader::new(&stream)
-            .lines()
-            .map_while(Result::ok)
-            .take_while(|line| !line.is_empty());
+        let head = BufReader::new(&stream).lines().map_while(Result::ok).take_while(|line| !line.is_empty());
         let head = Vec::from_iter(head).join("\r\n") + "\r\n\r\n";
         let request = Message::parse(head.as_bytes()).expect("SIP");
         assert_eq!(request.method(), Some("REGISTER"));
-        stream
-            .write_all(&response_to(&request, 200).bytes())
-            .expect("it is connected");
+        stream.write_all(&response_to(&request, 200).bytes()).expect("it is connected");
     }
     drop(listener);
-    prints(
-        &cluster,
-        "trunk show telco",
-        "cannot connect to 127.0.0.50:5070: connection refused",
-    );
-    phone
-        .call(cluster.service(0), "030123450")
-        .ended(DEADLINE)
-        .expect("the call fails");
+    prints(&cluster, "trunk show telco", "cannot connect to 127.0.0.50:5070: connection refused");
+    phone.call(cluster.service(0), "030123450").ended(DEADLINE).expect("the call fails");
     prints(&cluster, "cdr list", "trunk telco is unreachable");
-    prints(
-        &cluster,
-        "trunk show secure",
-        "TLS handshake failed: no common cipher suite",
-    );
+    prints(&cluster, "trunk show secure", "TLS handshake failed: no common cipher suite");
     let alarms = prints(&cluster, "--output json alarm list", "SW0638");
     assert!(!alarms.contains(" 503"), "{alarms}");
 }

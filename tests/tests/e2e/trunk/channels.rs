@@ -21,11 +21,7 @@ fn address(text: &str) -> SocketAddr {
 /// The only trunk, as any node that answers shows it.
 fn trunk(cluster: &Cluster) -> Option<Value> {
     let answering = cluster.apis().into_iter();
-    answering
-        .filter_map(|api| api.list("/v1/trunks"))
-        .next()?
-        .into_iter()
-        .next()
+    answering.filter_map(|api| api.list("/v1/trunks")).next()?.into_iter().next()
 }
 
 fn number(row: &Value, name: &str) -> u64 {
@@ -36,16 +32,13 @@ fn number(row: &Value, name: &str) -> u64 {
 /// that gets through lasts `talk`.
 fn callers(server: SocketAddr, port: u16, rate: u32, talk: Duration, load: Duration) -> Running {
     let seconds = u32::try_from(load.as_secs()).expect("small");
-    Sipp::new(
-        "trunk_call",
-        SocketAddr::new(address("127.0.0.60:1").ip(), port),
-    )
-    .to(server, "95550001")
-    .rows((0..100).map(|n| format!("b{n:03};0")))
-    .key("talk_ms", &talk.as_millis().to_string())
-    .calls(rate * seconds, rate)
-    .timeout(load + talk + Duration::from_secs(20))
-    .start()
+    Sipp::new("trunk_call", SocketAddr::new(address("127.0.0.60:1").ip(), port))
+        .to(server, "95550001")
+        .rows((0..100).map(|n| format!("b{n:03};0")))
+        .key("talk_ms", &talk.as_millis().to_string())
+        .calls(rate * seconds, rate)
+        .timeout(load + talk + Duration::from_secs(20))
+        .start()
 }
 
 /// The highest number of calls at the far end at once, from its own log of messages: each
@@ -58,9 +51,8 @@ fn peak_at_the_far_end(log: &str) -> (usize, usize) {
         let [_, _, _, way, call, cseq, start, ..] = fields.as_slice() else {
             continue;
         };
-        let refuses = start.starts_with("SIP/2.0 ")
-            && !start.starts_with("SIP/2.0 1")
-            && !start.starts_with("SIP/2.0 2");
+        let refuses =
+            start.starts_with("SIP/2.0 ") && !start.starts_with("SIP/2.0 1") && !start.starts_with("SIP/2.0 2");
         match *way {
             "R" if start.starts_with("INVITE ") => calls += usize::from(live.insert(*call)),
             "R" if start.starts_with("BYE ") => drop(live.remove(call)),
@@ -100,10 +92,7 @@ fn overload_and_kill(takeover: &str, talk: Duration, before: Duration, after: Du
             callers(server, port, rate, talk, load)
         })
         .collect();
-    println!(
-        "{} calls a second offered, {carried} can be carried",
-        3 * rate
-    );
+    println!("{} calls a second offered, {carried} can be carried", 3 * rate);
     let watch_until = Instant::now() + before;
     let mut highest = 0;
     while Instant::now() < watch_until {
@@ -143,23 +132,16 @@ fn overload_and_kill(takeover: &str, talk: Duration, before: Duration, after: Du
         recovered.as_millis()
     );
     assert!(recovered <= RECOVERED, "{recovered:?}");
-    eventually(DEADLINE, "the trunk is full again", || {
-        (number(&trunk(&cluster)?, "in_use") == CHANNELS).then_some(())
-    });
+    eventually(DEADLINE, "the trunk is full again", || (number(&trunk(&cluster)?, "in_use") == CHANNELS).then_some(()));
 
     // Callers at the address of the dead node repeat their last words for half a minute. They are not
     // waited for.
-    eventually(
-        load + talk + DEADLINE,
-        "every channel is free at the end",
-        || (number(&trunk(&cluster)?, "in_use") == 0).then_some(()),
-    );
+    eventually(load + talk + DEADLINE, "every channel is free at the end", || {
+        (number(&trunk(&cluster)?, "in_use") == 0).then_some(())
+    });
     for callers in running {
         let counts = callers.counts();
-        println!(
-            "callers: {} made, {} as they wished",
-            counts.created, counts.successful
-        );
+        println!("callers: {} made, {} as they wished", counts.created, counts.successful);
     }
     let row = trunk(&cluster).expect("a node answers");
     println!("at the end: {row}");

@@ -13,10 +13,7 @@ use strowger_tests::unpacked::Unpacked;
 
 use crate::failover::reinvite::hears;
 
-const AT_ONCE: Policy = Policy::Answer {
-    after: Duration::ZERO,
-    talk: None,
-};
+const AT_ONCE: Policy = Policy::Answer { after: Duration::ZERO, talk: None };
 /// The addresses on the page, and those that they have here.
 const PLACES: [(&str, &str); 5] = [
     ("192.0.2.21", "127.0.0.1"),
@@ -123,20 +120,12 @@ impl SiteFile<'_> {
         let (code, out, err) = self.cluster.command(words);
         assert_eq!(code, 0, "{words:?}: {out}{err}");
         let [first, second, ..] = words else { return };
-        println!(
-            "$ strowger {first} {second}   ({} ms)",
-            began.elapsed().as_millis()
-        );
+        println!("$ strowger {first} {second}   ({} ms)", began.elapsed().as_millis());
     }
 }
 
 fn without_comments(text: &str) -> String {
-    let line = |line: &str| {
-        format!(
-            "{}\n",
-            line.split("  #").next().unwrap_or_default().trim_end()
-        )
-    };
+    let line = |line: &str| format!("{}\n", line.split("  #").next().unwrap_or_default().trim_end());
     text.lines().map(line).collect()
 }
 
@@ -171,9 +160,7 @@ impl Talk {
                 (call.view().phase == Phase::Up).then(|| (call, phone.tone_hz()))
             })
         });
-        let talk = Self {
-            ends: [(call, from.tone_hz()), taken],
-        };
+        let talk = Self { ends: [(call, from.tone_hz()), taken] };
         talk.goes_on();
         talk
     }
@@ -194,10 +181,7 @@ impl Talk {
 
     fn end(self) {
         self.ends[0].0.hang_up();
-        self.ends[1]
-            .0
-            .ended(DEADLINE)
-            .expect("the other end is told");
+        self.ends[1].0.ended(DEADLINE).expect("the other end is told");
     }
 }
 
@@ -221,34 +205,19 @@ fn numbers_move_from_an_old_exchange_and_back_under_calls() {
              \n[{number}]\ntype = aor\nmax_contacts = 1\n"
         )
     });
-    let endpoints = format!(
-        "{ENDPOINTS}{}\n{}",
-        accounts.collect::<String>(),
-        page.block("ini", 0)
-    );
+    let endpoints = format!("{ENDPOINTS}{}\n{}", accounts.collect::<String>(), page.block("ini", 0));
     let dialplan = format!("{}\n{INTERNAL}", page.block("ini", 1));
-    let files = [
-        ("pjsip.conf", endpoints),
-        ("extensions.conf", dialplan.clone()),
-        ("queues.conf", QUEUES.to_owned()),
-    ];
+    let files = [("pjsip.conf", endpoints), ("extensions.conf", dialplan.clone()), ("queues.conf", QUEUES.to_owned())];
     let asterisk = Asterisk::start(package, &files);
     let old: SocketAddr = format!("{OLD}:5060").parse().expect("an address");
     let new = cluster.service(0);
-    let phones: Vec<Phone> = (1001..=1020)
-        .map(|number| phone(number, &format!("secret-{number}"), old))
-        .collect();
+    let phones: Vec<Phone> = (1001..=1020).map(|number| phone(number, &format!("secret-{number}"), old)).collect();
     let at = |number: usize| &phones[number - 1001];
     let own = ["1101", "1102"].map(|name| {
         let number = name.parse().expect("a number");
         phone(number, &cluster.password(name), new)
     });
-    let line = Phone::at(
-        "127.0.0.50:5060".parse().expect("an address"),
-        "+4930123450",
-        "",
-        tone_of(90),
-    );
+    let line = Phone::at("127.0.0.50:5060".parse().expect("an address"), "+4930123450", "", tone_of(90));
     line.set_policy(AT_ONCE);
     println!("Asterisk has twenty phones, 1001 to 1020. Strowger has 1101 and 1102.");
 
@@ -257,19 +226,13 @@ fn numbers_move_from_an_old_exchange_and_back_under_calls() {
     Talk::begin(at(1003), old, "1004", &[at(1004)]).end();
     println!("1001 called 1101, and 1101 called 1002: they heard each other.");
 
-    let mut site = SiteFile {
-        cluster: &cluster,
-        text: site,
-    };
+    let mut site = SiteFile { cluster: &cluster, text: site };
     site.add(page.block("toml", 1));
     site.apply();
 
     println!("\nThe first extension, 1005:");
     let before = Talk::begin(&own[0], new, "1005", &[at(1005)]);
-    let users = page
-        .0
-        .split("\n```\n")
-        .find(|part| part.starts_with("extension,"));
+    let users = page.0.split("\n```\n").find(|part| part.starts_with("extension,"));
     let moved = cluster.site_folder().join("moved.csv");
     std::fs::write(moved, users.expect("it is on the page")).expect("a temporary folder");
     site.add(page.block("toml", 2));
@@ -308,9 +271,7 @@ fn numbers_move_from_an_old_exchange_and_back_under_calls() {
     answered(1);
     println!("1011 was answered by an agent of the new queue, at a phone of the old exchange.");
     here.end();
-    agents
-        .iter()
-        .for_each(|agent| agent.set_policy(Policy::Ring));
+    agents.iter().for_each(|agent| agent.set_policy(Policy::Ring));
     let rings = || {
         let mut calls = agents.iter().flat_map(|agent| agent.calls());
         calls.find(|call| call.view().phase == Phase::Ringing)
@@ -324,18 +285,14 @@ fn numbers_move_from_an_old_exchange_and_back_under_calls() {
     Talk::begin(at(1013), old, "4000", &agents).end();
     answered(2);
     there.goes_on();
-    println!(
-        "Back: who waited in the new queue was answered there, the next one in the old queue."
-    );
+    println!("Back: who waited in the new queue was answered there, the next one in the old queue.");
     waits.hang_up();
     there.end();
 
     println!("\nThe carrier's line:");
     let outside = |from: usize| Talk::begin(at(from), old, "030123450", &[&line]);
-    let asks = dialplan.replace(
-        "include => internal\n\n[from",
-        &format!("{}include => internal\n\n[from", page.block("ini", 2)),
-    );
+    let asks = dialplan
+        .replace("include => internal\n\n[from", &format!("{}include => internal\n\n[from", page.block("ini", 2)));
     assert_ne!(asks, dialplan);
     asterisk.write("extensions.conf", &asks);
     asterisk.command("dialplan reload");
@@ -363,8 +320,5 @@ fn numbers_move_from_an_old_exchange_and_back_under_calls() {
     [by_old, by_new, again].into_iter().for_each(Talk::end);
 
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
-    println!(
-        "\nOf the twenty phones only 1005 was touched. All of it took {} s.",
-        began.elapsed().as_secs()
-    );
+    println!("\nOf the twenty phones only 1005 was touched. All of it took {} s.", began.elapsed().as_secs());
 }

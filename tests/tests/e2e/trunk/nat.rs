@@ -92,14 +92,9 @@ fn carrier_outside_knows_only_the_public_address() {
     let phone = Phone::new(place, "1001", &cluster.password("1001"), 440);
     assert_eq!(phone.register(cluster.service(0), 300), Some(200));
     for one in [&far, &phone] {
-        one.set_policy(Policy::Answer {
-            after: Duration::ZERO,
-            talk: None,
-        });
+        one.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     }
-    let contact = eventually(DEADLINE, "a contact is registered", || {
-        telco.contacts().pop()
-    });
+    let contact = eventually(DEADLINE, "a contact is registered", || telco.contacts().pop());
     assert!(contact.contains("@127.0.0.99:506"), "{contact}");
 
     // A call from outside, over the first port.
@@ -140,15 +135,11 @@ fn carrier_outside_knows_only_the_public_address() {
     let both_hear = |what: &str| {
         call.audio().forget();
         outer.audio().forget();
-        eventually(DEADLINE, what, || {
-            (call.audio().hears(620) && outer.audio().hears(440)).then_some(())
-        });
+        eventually(DEADLINE, what, || (call.audio().hears(620) && outer.audio().hears(440)).then_some(()));
     };
     both_hear("both hear each other");
     call.audio().dial("5");
-    eventually(DEADLINE, "the key arrives as tones", || {
-        hears(&outer, FIVE_HZ).then_some(())
-    });
+    eventually(DEADLINE, "the key arrives as tones", || hears(&outer, FIVE_HZ).then_some(()));
 
     // With another node at the service address, nothing changes for the far end.
     let victim = cluster.holder(server);

@@ -18,11 +18,7 @@ const DIALPLAN: &str = "[from-customer]\nexten => _X.,1,Dial(PJSIP/desk)\n\
 
 fn kamailio(package: &Unpacked, cluster: &Cluster) -> Kamailio {
     let directory = cluster.site_folder();
-    std::fs::copy(
-        fixture("machines/outbound-proxy.cfg"),
-        directory.join("proxy.cfg"),
-    )
-    .expect("a temporary directory");
+    std::fs::copy(fixture("machines/outbound-proxy.cfg"), directory.join("proxy.cfg")).expect("a temporary directory");
     Kamailio::start_as_written(package, &directory, ([127, 0, 0, 41], 5_060).into())
 }
 
@@ -30,10 +26,7 @@ fn kamailio(package: &Unpacked, cluster: &Cluster) -> Kamailio {
 fn registration(proxy: &Kamailio) -> Option<(SocketAddr, usize)> {
     let log = proxy.log();
     let source = log.rsplit_once("registered ")?.1.lines().next()?;
-    Some((
-        SocketAddr::new(source.trim().parse().ok()?, 5_060),
-        log.matches("registered ").count(),
-    ))
+    Some((SocketAddr::new(source.trim().parse().ok()?, 5_060), log.matches("registered ").count()))
 }
 
 /// A connected call, at the caller and at the callee.
@@ -41,13 +34,7 @@ fn connect(from: &Phone, (server, number): (SocketAddr, &str), to: &Phone) -> [(
     let before = to.calls().len();
     let call = from.call(server, number);
     assert!(call.answered(DEADLINE), "{number}: {:?}", call.view());
-    [
-        (call, to.tone_hz()),
-        (
-            to.incoming(before, DEADLINE).expect("it rang"),
-            from.tone_hz(),
-        ),
-    ]
+    [(call, to.tone_hz()), (to.incoming(before, DEADLINE).expect("it rang"), from.tone_hz())]
 }
 
 fn talk_and_hang_up(ends: &[(Call, u32); 2], leaver: usize) {
@@ -67,13 +54,8 @@ fn calls_across_a_node_kill(transport: &str) {
     };
     let proxy = format!("outbound_proxy = 'sip:127.0.0.41;transport={transport}'\nqualify_s = 1\n");
     let (mut cluster, phone) = start(3, &(account("telco", "co1", "sip:telco.invalid") + &proxy));
-    let pjsip =
-        std::fs::read_to_string(fixture("machines/registrar.conf")).expect("the repository has it");
-    let files = [
-        ("pjsip.conf", pjsip),
-        ("extensions.conf", DIALPLAN.to_owned()),
-        ("queues.conf", String::new()),
-    ];
+    let pjsip = std::fs::read_to_string(fixture("machines/registrar.conf")).expect("the repository has it");
+    let files = [("pjsip.conf", pjsip), ("extensions.conf", DIALPLAN.to_owned()), ("queues.conf", String::new())];
     let _asterisk = Asterisk::start(asterisk, &files);
     let proxy = kamailio(&package, &cluster);
     let desk = Phone::at(([127, 0, 0, 86], 5_060).into(), "030123450", "", 620);
@@ -81,40 +63,22 @@ fn calls_across_a_node_kill(transport: &str) {
     answers(&phone);
     let (service, count) = eventually(DEADLINE, "the trunk registers", || registration(&proxy));
     prints(&cluster, "trunk list", " up ");
-    let trace = prints(
-        &cluster,
-        "trunk trace telco --full",
-        "OPTIONS sip:telco.invalid",
-    );
-    for line in [
-        "REGISTER sip:telco.invalid",
-        "To: <sip:co1@telco.invalid>",
-        "SIP/2.0 401",
-        "Authorization: …",
-    ] {
+    let trace = prints(&cluster, "trunk trace telco --full", "OPTIONS sip:telco.invalid");
+    for line in ["REGISTER sip:telco.invalid", "To: <sip:co1@telco.invalid>", "SIP/2.0 401", "Authorization: …"] {
         assert!(trace.contains(line), "{line}: {trace}");
     }
 
     let carrier = SocketAddr::from(([127, 0, 0, 40], 5_060));
-    let both_ways = || {
-        [
-            connect(&phone, (service, "030123450"), &desk),
-            connect(&desk, (carrier, "1001"), &phone),
-        ]
-    };
+    let both_ways = || [connect(&phone, (service, "030123450"), &desk), connect(&desk, (carrier, "1001"), &phone)];
     let established = [both_ways(), both_ways()];
     cluster.kill(cluster.holder(service));
-    eventually(
-        DEADLINE,
-        "the new holder registers the same address",
-        || registration(&proxy).filter(|now| now.0 == service && now.1 > count),
-    );
+    eventually(DEADLINE, "the new holder registers the same address", || {
+        registration(&proxy).filter(|now| now.0 == service && now.1 > count)
+    });
     for (leaver, calls) in established.iter().enumerate() {
         calls.iter().for_each(|ends| talk_and_hang_up(ends, leaver));
     }
-    both_ways()
-        .iter()
-        .for_each(|ends| talk_and_hang_up(ends, 0));
+    both_ways().iter().for_each(|ends| talk_and_hang_up(ends, 0));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
@@ -138,35 +102,19 @@ fn kamailio_decodes_hep_packets() {
     };
     let mut cluster = Cluster::start("basic.toml");
     let directory = cluster.site_folder();
-    std::fs::copy(fixture("machines/hep.cfg"), directory.join("proxy.cfg"))
-        .expect("a temporary directory");
-    let collector =
-        Kamailio::start_as_written(&package, &directory, ([127, 0, 0, 41], 9_060).into());
+    std::fs::copy(fixture("machines/hep.cfg"), directory.join("proxy.cfg")).expect("a temporary directory");
+    let collector = Kamailio::start_as_written(&package, &directory, ([127, 0, 0, 41], 9_060).into());
     for node in 1..=3 {
         cluster.kill(node);
         let file = std::fs::read_to_string(cluster.node_file(node)).expect("the demo wrote it");
-        let file = file
-            .replace("hep = \"\"", "")
-            .replace("[log]", "[log]\nhep = '127.0.0.41'");
+        let file = file.replace("hep = \"\"", "").replace("[log]", "[log]\nhep = '127.0.0.41'");
         std::fs::write(cluster.node_file(node), file).expect("a temporary directory");
     }
     cluster.restart_all_with(&[]);
-    let phone = Phone::new(
-        [127, 0, 0, 65].into(),
-        "1001",
-        &cluster.password("1001"),
-        440,
-    );
+    let phone = Phone::new([127, 0, 0, 65].into(), "1001", &cluster.password("1001"), 440);
     let (own, service) = (phone.address(), cluster.service(0));
-    eventually(DEADLINE, "the phone registers", || {
-        phone.register(service, 300).filter(|status| *status == 200)
-    });
-    for line in [
-        format!("REGISTER from {own} auth …"),
-        format!("200 from {service}"),
-    ] {
-        eventually(DEADLINE, &line, || {
-            collector.log().contains(&line).then_some(())
-        });
+    eventually(DEADLINE, "the phone registers", || phone.register(service, 300).filter(|status| *status == 200));
+    for line in [format!("REGISTER from {own} auth …"), format!("200 from {service}")] {
+        eventually(DEADLINE, &line, || collector.log().contains(&line).then_some(()));
     }
 }

@@ -48,19 +48,14 @@ pub fn start(expires_s: u64, auth: &str) -> (Cluster, Carrier, Phone) {
     let place = address("127.0.0.65:0").ip();
     let phone = Phone::new(place, "1001", &cluster.password("1001"), 440);
     assert_eq!(phone.register(cluster.service(0), 300), Some(200));
-    phone.set_policy(Policy::Answer {
-        after: Duration::ZERO,
-        talk: None,
-    });
+    phone.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     (cluster, carrier, phone)
 }
 
 #[test]
 fn registered_trunk_carries_calls_in_both_directions() {
     let (cluster, carrier, phone) = start(300, "auth = \"register\"");
-    eventually(DEADLINE, "the trunk is registered", || {
-        (state_of(&cluster)? == "up").then_some(())
-    });
+    eventually(DEADLINE, "the trunk is registered", || (state_of(&cluster)? == "up").then_some(()));
     assert_eq!(carrier.contacts().len(), 1);
 
     let call = phone.call(cluster.service(1), "030123450");
@@ -71,22 +66,14 @@ fn registered_trunk_carries_calls_in_both_directions() {
     assert_eq!(taken[0].from, "sip:co1@127.0.0.50");
     assert_eq!(taken[0].identity, "sip:+4930555401001@127.0.0.50");
     call.hang_up();
-    eventually(DEADLINE, "the carrier has a BYE that it accepts", || {
-        carrier.calls()[0].ended.then_some(())
-    });
+    eventually(DEADLINE, "the carrier has a BYE that it accepts", || carrier.calls()[0].ended.then_some(()));
     // The number that was shown leads back to the extension.
-    assert_eq!(
-        carrier.call(border(), "+4930555401001", DEADLINE),
-        Some(200)
-    );
+    assert_eq!(carrier.call(border(), "+4930555401001", DEADLINE), Some(200));
 
     let test = ["--output", "json", "route", "test", "1001", "030123450"];
     let (code, out, err) = cluster.command(&test);
     assert_eq!(code, 0, "{err}");
-    assert!(
-        out.contains("\"+4930123450\"") && out.contains("\"telco\""),
-        "{out}"
-    );
+    assert!(out.contains("\"+4930123450\"") && out.contains("\"telco\""), "{out}");
 
     // Another password registers again as soon as the site is applied.
     carrier.set_password("neu");
@@ -99,17 +86,13 @@ fn registered_trunk_carries_calls_in_both_directions() {
         assert_eq!(code, 0, "{err}");
     };
     apply(&site);
-    eventually(DEADLINE, "it registers with the new password", || {
-        (carrier.registered() > before).then_some(())
-    });
+    eventually(DEADLINE, "it registers with the new password", || (carrier.registered() > before).then_some(()));
     // A trunk that leaves the site leaves the carrier.
     let text = std::fs::read_to_string(&site).expect("it is there");
     let without = text.split("[[trunk]]").next().unwrap_or_default();
     std::fs::write(&site, without).expect("a temporary folder");
     apply(&site);
-    eventually(DEADLINE, "the contact is removed", || {
-        carrier.contacts().is_empty().then_some(())
-    });
+    eventually(DEADLINE, "the contact is removed", || carrier.contacts().is_empty().then_some(()));
     assert_eq!(carrier.wrong(), Vec::<String>::new());
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
@@ -117,12 +100,9 @@ fn registered_trunk_carries_calls_in_both_directions() {
 #[test]
 fn carrier_keeps_one_contact_when_the_registering_node_dies() {
     let (host, place) = (gateway().ip(), gateway());
-    let both =
-        format!("auth = \"both\"\ndestinations = [\"sip:{place}\"]\nsources = [\"{host}/32\"]");
+    let both = format!("auth = \"both\"\ndestinations = [\"sip:{place}\"]\nsources = [\"{host}/32\"]");
     let (mut cluster, carrier, phone) = start(300, &both);
-    let contact = eventually(DEADLINE, "a contact is registered", || {
-        carrier.contacts().pop()
-    });
+    let contact = eventually(DEADLINE, "a contact is registered", || carrier.contacts().pop());
     let registered = address(contact.rsplit('@').next().unwrap_or_default());
     let victim = cluster.holder(registered);
     let far = Phone::at(place, "carrier", "", 620);
@@ -137,12 +117,8 @@ fn carrier_keeps_one_contact_when_the_registering_node_dies() {
     let before = carrier.registered();
     let killed_at = cluster.kill(victim);
     assert_eq!(carrier.call(border(), "1001", DEADLINE), Some(200));
-    eventually(DEADLINE, "the next holder refreshes", || {
-        (carrier.registered() > before).then_some(())
-    });
-    let next = phone
-        .incoming(1, DEADLINE)
-        .expect("the call came to the phone");
+    eventually(DEADLINE, "the next holder refreshes", || (carrier.registered() > before).then_some(()));
+    let next = phone.incoming(1, DEADLINE).expect("the call came to the phone");
     let refreshed_at = carrier.registered_at().expect("just now");
     let after = |at: Instant| at.saturating_duration_since(killed_at);
     for (what, at) in [("call", next.view().began), ("REGISTER", refreshed_at)] {

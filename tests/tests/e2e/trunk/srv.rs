@@ -25,9 +25,7 @@ fn address(text: &str) -> SocketAddr {
 fn call(phone: &Phone, server: SocketAddr, carrier: &Carrier) -> Duration {
     let (before, begun) = (carrier.calls().len(), Instant::now());
     let call = phone.call(server, "030123450");
-    eventually(DEADLINE, "the carrier has the call", || {
-        (carrier.calls().len() > before).then_some(())
-    });
+    eventually(DEADLINE, "the carrier has the call", || (carrier.calls().len() > before).then_some(()));
     let took = begun.elapsed();
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.hang_up();
@@ -51,10 +49,7 @@ fn carrier_is_found_by_name_and_dead_servers_are_passed_over() {
     let mut started = None;
     let cluster = Cluster::sized_in(1, "names.toml", |_| {
         let names = NameServer::start(address("127.0.0.53:5353"));
-        let servers = [
-            (10, 0, 5_070, "dead.telco.test"),
-            (20, 0, 5_070, "live.telco.test"),
-        ];
+        let servers = [(10, 0, 5_070, "dead.telco.test"), (20, 0, 5_070, "live.telco.test")];
         names.service("_sip._udp.telco.test", TTL, &servers);
         names.host("dead.telco.test", TTL, &["127.0.0.52"]);
         names.host("live.telco.test", TTL, &["2001:db8::50", "127.0.0.50"]);
@@ -64,27 +59,18 @@ fn carrier_is_found_by_name_and_dead_servers_are_passed_over() {
     });
     let names = started.expect("the name server runs");
     let carrier = Carrier::start(address("127.0.0.50:5070"), LOGIN, 300);
-    eventually(DEADLINE, "registered at the server that answers", || {
-        carrier.contacts().pop()
-    });
+    eventually(DEADLINE, "registered at the server that answers", || carrier.contacts().pop());
     // From here on no name server answers, and the last answers hold.
     is_called_at(&cluster, "127.0.0.50:5070/udp");
     names.be_broken(true);
     let before = names.questions();
-    let phone = Phone::new(
-        address("127.0.0.65:0").ip(),
-        "1001",
-        &cluster.password("1001"),
-        440,
-    );
+    let phone = Phone::new(address("127.0.0.65:0").ip(), "1001", &cluster.password("1001"), 440);
     assert_eq!(phone.register(cluster.service(0), 300), Some(200));
     for index in 0..3 {
         let took = call(&phone, cluster.service(index), &carrier);
         latency::record("the carrier has the call", took, PASSED_OVER);
     }
-    eventually(DEADLINE, "the nodes have asked in vain", || {
-        (names.questions() > before + 12).then_some(())
-    });
+    eventually(DEADLINE, "the nodes have asked in vain", || (names.questions() > before + 12).then_some(()));
     call(&phone, cluster.service(0), &carrier);
     names.be_broken(false);
 

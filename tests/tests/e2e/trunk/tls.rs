@@ -8,10 +8,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::time::Duration;
 
-use rcgen::{
-    BasicConstraints, Certificate, CertificateParams, DnType, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose,
-};
+use rcgen::{BasicConstraints, Certificate, CertificateParams, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose};
 use serde_json::Value;
 use strowger_tests::asterisk::Asterisk;
 use strowger_tests::baresip::{Account, Baresip};
@@ -112,10 +109,7 @@ impl Authority {
         name.push(DnType::CommonName, "authority of the far ends");
         let certificate = params.self_signed(&key).expect("signed");
         let issuer = Issuer::new(params, key);
-        Self {
-            certificate,
-            issuer,
-        }
+        Self { certificate, issuer }
     }
 
     /// A folder with the certificate and key of the far end at this address, and the authority that it trusts.
@@ -149,9 +143,7 @@ impl Phones {
         let before = self.baresip.tenths_of(440);
         call.audio().forget();
         hears(call, 620, what);
-        eventually(DEADLINE, what, || {
-            (self.baresip.tenths_of(440) >= before + 10).then_some(())
-        });
+        eventually(DEADLINE, what, || (self.baresip.tenths_of(440) >= before + 10).then_some(()));
         println!("  {what}: both hear each other");
     }
 }
@@ -251,9 +243,7 @@ fn talk_and_kill(cluster: &mut Cluster, mut phones: Phones) {
     println!("  node {node}, which has the call, is killed");
     phones.hear_each_other(&taken, "afterwards");
     phones.baresip.hang_up();
-    taken
-        .ended(DEADLINE)
-        .expect("Asterisk is told, and its phone");
+    taken.ended(DEADLINE).expect("Asterisk is told, and its phone");
 
     println!("2001 calls 3001 by way of the next node:");
     let call = phones.desk.call(asterisk, "3001");

@@ -14,10 +14,7 @@ use crate::failover::reinvite::hears;
 fn far_end(address: &str, number: &str, tone_hz: u32) -> Phone {
     let address: SocketAddr = address.parse().expect("an address");
     let phone = Phone::at(address, number, "", tone_hz);
-    phone.set_policy(Policy::Answer {
-        after: Duration::ZERO,
-        talk: None,
-    });
+    phone.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     phone
 }
 
@@ -34,18 +31,11 @@ fn talk(cluster: &Cluster, from: (&Phone, u32), number: &str, to: (&Phone, u32))
     call.hang_up();
     taken.ended(DEADLINE).expect("the far end is told");
     let user = |uri: &str| {
-        let user = uri
-            .split("sip:")
-            .nth(1)
-            .and_then(|uri| uri.split('@').next());
+        let user = uri.split("sip:").nth(1).and_then(|uri| uri.split('@').next());
         user.unwrap_or_default().to_owned()
     };
     let header = |name| invite.header(name).unwrap_or_default();
-    [
-        user(&invite.start),
-        user(header("From")),
-        header("Max-Forwards").to_owned(),
-    ]
+    [user(&invite.start), user(header("From")), header("Max-Forwards").to_owned()]
 }
 
 #[test]

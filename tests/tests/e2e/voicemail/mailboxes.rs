@@ -35,11 +35,7 @@ public = true
 /// Waits until the lamp for messages shows this.
 fn shows(lamp: &mut Lamp, wanted: &str) {
     let says = |report: &Message| report.body.contains(wanted);
-    assert!(
-        lamp.wait(0, DEADLINE, says).is_some(),
-        "{:?}",
-        lamp.reports()
-    );
+    assert!(lamp.wait(0, DEADLINE, says).is_some(), "{:?}", lamp.reports());
 }
 
 /// Serves an SMTP session, and passes on the lines of each message.
@@ -91,10 +87,7 @@ fn configure(folder: &Path, mail_server: String) -> Vec<(String, String)> {
     let text = std::fs::read_to_string(&file).expect("it was copied there");
     std::fs::write(&file, text + SITE).expect("the folder is writable");
     let from = "exchange@example.com".to_owned();
-    vec![
-        ("STROWGER__MAIL__SERVER".to_owned(), mail_server),
-        ("STROWGER__MAIL__FROM".to_owned(), from),
-    ]
+    vec![("STROWGER__MAIL__SERVER".to_owned(), mail_server), ("STROWGER__MAIL__FROM".to_owned(), from)]
 }
 
 #[test]
@@ -103,10 +96,7 @@ fn unreadable_audio_is_not_emailed_as_silence() {
     let mut listener = None;
     let cluster = Cluster::start_in("basic.toml", |folder| {
         let bound = listener.insert(TcpListener::bind("127.0.0.85:0").expect("a port"));
-        configure(
-            folder,
-            format!("smtp://{}", bound.local_addr().expect("bound")),
-        )
+        configure(folder, format!("smtp://{}", bound.local_addr().expect("bound")))
     });
     let caller = Phone::new(IpAddr::from([127, 0, 0, 82]), "5550001", "", VOICE_HZ);
     let call = caller.call(cluster.service(0), "4000");
@@ -118,9 +108,7 @@ fn unreadable_audio_is_not_emailed_as_silence() {
     let replicas = eventually(DEADLINE, "the message is replicated", || {
         let messages = cluster.command_list(&["mailbox", "show", "1004"]);
         let id = messages.first()?["id"].as_str()?;
-        let files: Vec<_> = (1..=3)
-            .filter_map(|node| stored(&cluster, node, id))
-            .collect();
+        let files: Vec<_> = (1..=3).filter_map(|node| stored(&cluster, node, id)).collect();
         (files.len() >= 2).then_some(files)
     });
     let invert = || replicas.iter().for_each(|file| overwrite(file, 1_000));
@@ -130,8 +118,7 @@ fn unreadable_audio_is_not_emailed_as_silence() {
     let letters = serve(listener.expect("it is bound"));
     eventually(DEADLINE, "the job reports the audio", || {
         let jobs = cluster.any_api().list("/v1/jobs")?;
-        jobs.into_iter()
-            .find(|job| job["error"].to_string().contains("unreadable"))
+        jobs.into_iter().find(|job| job["error"].to_string().contains("unreadable"))
     });
     assert!(letters.try_recv().is_err());
     invert();
@@ -217,10 +204,7 @@ fn a_shared_box_drops_silence_keeps_a_message_and_takes_a_new_pin() {
         }
     };
     let mut lamp = Lamp::new(local, Login::new("1003", &cluster.password("1003")), server);
-    assert_eq!(
-        lamp.subscribe("1003", "message-summary", 600).status(),
-        Some(200)
-    );
+    assert_eq!(lamp.subscribe("1003", "message-summary", 600).status(), Some(200));
 
     let (mute, caller) = (phone("1001", 0), phone("1002", VOICE_HZ));
     let [hangs_up, confirms, no_rtp] = [(); 3].map(|()| dial(&mute, "*1004", "#"));
@@ -231,10 +215,7 @@ fn a_shared_box_drops_silence_keeps_a_message_and_takes_a_new_pin() {
     std::thread::sleep(Duration::from_secs(2));
     hangs_up.hang_up();
     confirms.audio().dial("#");
-    assert!(
-        no_rtp.ended(DEADLINE).is_some(),
-        "the silence timeout ends the call"
-    );
+    assert!(no_rtp.ended(DEADLINE).is_some(), "the silence timeout ends the call");
     shows(&mut lamp, "Voice-Message: 1/0");
     // By now, an unscreened message would have been delivered.
     std::thread::sleep(Duration::from_secs(8));
@@ -252,11 +233,7 @@ fn a_shared_box_drops_silence_keeps_a_message_and_takes_a_new_pin() {
     options.audio().dial(&format!("{PIN}#"));
     eventually("/v1/mailboxes", "pin_changed", true.into(), 1);
     let remote = dial(&mute, "*971004", &format!("{PIN}#"));
-    assert!(
-        remote
-            .wait(DEADLINE, |_| remote.audio().hears(VOICE_HZ))
-            .is_some()
-    );
+    assert!(remote.wait(DEADLINE, |_| remote.audio().hears(VOICE_HZ)).is_some());
     shows(&mut lamp, "Voice-Message: 0/1");
     assert!(!format!("{:?}", cluster.log(1)).contains(PIN));
     assert_eq!(cluster.command(&["voicemail", "reset-pin", "1004"]).0, 0);

@@ -70,10 +70,7 @@ impl Engine {
             return;
         };
         row.attempts += 1;
-        row.state = CallbackState::Dialling {
-            call: id,
-            agent: agent.clone(),
-        };
+        row.state = CallbackState::Dialling { call: id, agent: agent.clone() };
         let row = row.clone();
         let until = now.plus(limits::EXTENSION_RING_MS);
         let stage = Stage::Dialling(CallbackDial { until, near: None });
@@ -100,12 +97,7 @@ impl Engine {
         }
     }
 
-    pub(crate) fn emit_callback_dialled(
-        &mut self,
-        row: &CallbackRow,
-        call: CallId,
-        agent: &AgentId,
-    ) {
+    pub(crate) fn emit_callback_dialled(&mut self, row: &CallbackRow, call: CallId, agent: &AgentId) {
         let fields = [
             ("call", Value::from(call.to_string())),
             ("agent", agent.as_str().into()),
@@ -128,10 +120,7 @@ impl Engine {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        let (Some(origin), Some(place)) = (
-            call.callback,
-            call.legs.iter().position(|one| one.id == leg),
-        ) else {
+        let (Some(origin), Some(place)) = (call.callback, call.legs.iter().position(|one| one.id == leg)) else {
             return;
         };
         let mut own = call.legs.remove(place);
@@ -149,11 +138,7 @@ impl Engine {
         let Some(row) = self.drop_callback(origin) else {
             return self.clear_call(id, (Disposition::Failed, Cause::FAILURE));
         };
-        self.event(
-            "callback.reached",
-            origin,
-            [("call", Value::from(id.to_string()))],
-        );
+        self.event("callback.reached", origin, [("call", Value::from(id.to_string()))]);
         if let Some(near) = near {
             return self.bridge_callback(id, near, &row);
         }
@@ -178,15 +163,9 @@ impl Engine {
         };
         row.attempts += 1;
         row.passed_over.clear();
-        row.state = CallbackState::Dialling {
-            call: id,
-            agent: agent.clone(),
-        };
+        row.state = CallbackState::Dialling { call: id, agent: agent.clone() };
         call.attempt = row.attempts;
-        call.stage = Stage::Dialling(CallbackDial {
-            until,
-            near: Some(leg),
-        });
+        call.stage = Stage::Dialling(CallbackDial { until, near: Some(leg) });
         let row = row.clone();
         let announcement = self.whisper_announcement(&(row.tenant.clone(), row.queue.clone()));
         if let Some(call) = self.state.calls.get_mut(&id) {
@@ -231,11 +210,7 @@ impl Engine {
         self.count_member_call(&key, &queue.1);
         self.attach_fact(id, Some(&queue.1), None, Fact::Entered);
         self.attach_fact(id, Some(&queue.1), Some(&key.1), fact);
-        self.state.batch.contacts.push(QueueContact {
-            call: id,
-            queue: queue.1,
-            agent: Some(key.1.clone()),
-        });
+        self.state.batch.contacts.push(QueueContact { call: id, queue: queue.1, agent: Some(key.1.clone()) });
         if let Some(agent) = self.state.agents.get_mut(&key) {
             agent.calls += 1;
         }

@@ -8,9 +8,7 @@
 use strowger_model::acd::callback::CallbackState;
 use strowger_model::acd::dispatch::AgentSearch;
 use strowger_model::call::stage::{CallbackOffer, Stage};
-use strowger_model::call::{
-    CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState,
-};
+use strowger_model::call::{CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{AgentId, CallId, LegId, TenantKey};
 use strowger_model::limits;
@@ -58,10 +56,7 @@ impl Engine {
         let key = (row.tenant.clone(), agent.clone());
         let queue = (row.tenant.clone(), row.queue.clone());
         let targets = self.agent_targets(&key);
-        let Some(anchor) = self
-            .pick_anchor()
-            .filter(|_| !targets.is_empty() || self.has_outside_phone(&key))
-        else {
+        let Some(anchor) = self.pick_anchor().filter(|_| !targets.is_empty() || self.has_outside_phone(&key)) else {
             return self.back_off_callback(origin);
         };
         let id = CallId(self.mint_id());
@@ -73,10 +68,7 @@ impl Engine {
         let client = site.and_then(|site| site.client_of_queue(&row.queue));
         let client = client.cloned();
         let until = now.plus(ring_ms);
-        let stage = Stage::Offering(CallbackOffer {
-            agent: agent.clone(),
-            until,
-        });
+        let stage = Stage::Offering(CallbackOffer { agent: agent.clone(), until });
         let mut call = CallRow::for_callback(&row, id, anchor, now, stage);
         (call.hold_music, call.client) = (music, client);
         self.state.calls.insert(call);
@@ -84,10 +76,7 @@ impl Engine {
         self.state.batch.touched.called_back.push(id);
         let first = self.add_agent_legs(id, &key, targets);
         if let Some(row) = self.state.callbacks.get_mut(&origin) {
-            row.state = CallbackState::Offered {
-                call: id,
-                agent: agent.clone(),
-            };
+            row.state = CallbackState::Offered { call: id, agent: agent.clone() };
         }
         let Some(first) = first else {
             self.requeue_callback(id);
@@ -96,10 +85,7 @@ impl Engine {
         self.record_offer(id, &key, &queue.1, first);
         self.index_callback(origin);
         self.state.set_deadline(until, Deadline::Call(id));
-        let fields = [
-            ("agent", Value::from(agent.as_str())),
-            ("callback", origin.to_string().into()),
-        ];
+        let fields = [("agent", Value::from(agent.as_str())), ("callback", origin.to_string().into())];
         self.event("call.offered", id, fields);
         if let Some(mut explanation) = explanation {
             explanation.leg = first;
@@ -113,10 +99,7 @@ impl Engine {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        let (Some(origin), Some(place)) = (
-            call.callback,
-            call.legs.iter().position(|one| one.id == leg),
-        ) else {
+        let (Some(origin), Some(place)) = (call.callback, call.legs.iter().position(|one| one.id == leg)) else {
             return;
         };
         // The agent's leg takes the first place, which the customer's leg gets with the answer.
@@ -169,10 +152,8 @@ impl Engine {
         self.count_queue(&queue.0, &queue.1, Fact::Missed);
         self.count_agent(&key, Fact::Missed);
         self.attach_fact(id, Some(&queue.1), Some(agent), Fact::Missed);
-        let fields = [
-            ("agent", Value::from(agent.as_str())),
-            ("callback", origin.map(|origin| origin.to_string()).into()),
-        ];
+        let fields =
+            [("agent", Value::from(agent.as_str())), ("callback", origin.map(|origin| origin.to_string()).into())];
         self.event("call.missed", id, fields);
         self.count_missed(&key, max);
         self.requeue_callback(id);

@@ -33,11 +33,7 @@ impl PlaybackStage for HotDesk {
 impl Engine {
     /// Handles `*11`: prompts for the PIN if an agent number follows, else signs in the phone's own agent.
     pub(crate) fn handle_sign_in_code(&mut self, id: CallId, station: &TenantKey<Extension>) {
-        let user = self
-            .state
-            .calls
-            .get(&id)
-            .and_then(|call| self.hot_desk_user(&call.to));
+        let user = self.state.calls.get(&id).and_then(|call| self.hot_desk_user(&call.to));
         let Some(user) = user else {
             return self.run_feature_code(id, FeatureCode::SignIn, station);
         };
@@ -50,11 +46,7 @@ impl Engine {
 
     fn prompt_for_pin(&mut self, id: CallId, language: Language, failures: u32) {
         let until = self.state.meta.now.plus(limits::PIN_TYPED_MS);
-        let stage = Stage::HotDesk(HotDesk {
-            language,
-            failures,
-            until,
-        });
+        let stage = Stage::HotDesk(HotDesk { language, failures, until });
         self.answer_in_stage(id, stage);
         self.state.set_deadline(until, Deadline::Call(id));
     }
@@ -62,27 +54,15 @@ impl Engine {
     fn refuse_hot_desk(&mut self, id: CallId, language: Language) {
         self.play_feature_result(
             id,
-            FeatureCodeReport {
-                language,
-                result: ConfirmationTone::Refused,
-                said: vec![ReportPhrase::Refused],
-            },
+            FeatureCodeReport { language, result: ConfirmationTone::Refused, said: vec![ReportPhrase::Refused] },
         );
     }
 
     /// Handles an entered PIN; `None` if the leg was not asked for an agent's PIN.
-    pub(crate) fn hot_desk_pin_entered(
-        &mut self,
-        id: CallId,
-        leg: LegId,
-        is_right: bool,
-    ) -> Option<()> {
+    pub(crate) fn hot_desk_pin_entered(&mut self, id: CallId, leg: LegId, is_right: bool) -> Option<()> {
         let (call, now) = (self.state.calls.get(&id)?, self.state.meta.now);
         self.hot_desk_pin(call, leg)?;
-        let Stage::HotDesk(HotDesk {
-            language, failures, ..
-        }) = call.stage
-        else {
+        let Stage::HotDesk(HotDesk { language, failures, .. }) = call.stage else {
             return None;
         };
         let station = (call.tenant.clone(), call.from.extension.clone()?);
@@ -112,16 +92,9 @@ impl Engine {
     }
 
     /// Signs an agent in at a phone, and its previous agent out. `None` if either has a call.
-    fn take_desk(
-        &mut self,
-        agent: &TenantKey<AgentId>,
-        station: &TenantKey<Extension>,
-    ) -> Option<()> {
+    fn take_desk(&mut self, agent: &TenantKey<AgentId>, station: &TenantKey<Extension>) -> Option<()> {
         let previous = self.signed_in_at(station).map(|id| (station.0.clone(), id));
-        let mut both = previous
-            .iter()
-            .chain(Some(agent))
-            .filter_map(|key| self.state.agents.get(key));
+        let mut both = previous.iter().chain(Some(agent)).filter_map(|key| self.state.agents.get(key));
         if both.any(|row| !matches!(row.activity, AgentActivity::Idle | AgentActivity::WrapUp(_))) {
             return None;
         }

@@ -16,11 +16,7 @@ use crate::call::stages::{StageHandler, unanswered_ending};
 impl StageHandler for OutageNotice {
     /// A caller for whom the notice was enough has not abandoned.
     fn caller_hangup_ending(&self, cause: Cause) -> Option<(Disposition, Cause)> {
-        Some(if cause == Cause::NORMAL {
-            (Disposition::SelfService, cause)
-        } else {
-            unanswered_ending(cause)
-        })
+        Some(if cause == Cause::NORMAL { (Disposition::SelfService, cause) } else { unanswered_ending(cause) })
     }
 
     fn on_deadline(&self, engine: &mut Engine, call: CallId) {
@@ -34,11 +30,7 @@ impl StageHandler for OutageNotice {
             return engine.leave_outage(call, self);
         }
         let until = engine.state.meta.now.plus(limits::OUTAGE_OFFER_MS);
-        let stage = Stage::Outage(Self {
-            notice: None,
-            until,
-            ..self.clone()
-        });
+        let stage = Stage::Outage(Self { notice: None, until, ..self.clone() });
         engine.set_stage(call, stage);
         engine.state.set_deadline(until, Deadline::Call(call));
     }
@@ -60,16 +52,9 @@ impl Engine {
             return self.continue_to_queue(id, next);
         }
         let destination = self.state.calls.get(&id).and_then(|call| {
-            Some(route(
-                self.site(&call.tenant)?,
-                |hours| self.is_open(&call.tenant, hours),
-                &call.from,
-                &call.to,
-            ))
+            Some(route(self.site(&call.tenant)?, |hours| self.is_open(&call.tenant, hours), &call.from, &call.to))
         });
-        if let Some(ending) =
-            destination.and_then(|destination| self.route_call(id, destination, None))
-        {
+        if let Some(ending) = destination.and_then(|destination| self.route_call(id, destination, None)) {
             self.fail_call(id, ending);
         }
     }
@@ -81,8 +66,7 @@ impl Engine {
         let call = self.state.calls.get(&id)?;
         let heard = call.outage.clone()?;
         let queue = (call.tenant.clone(), heard.queue?);
-        self.queue_spec(&queue)
-            .filter(|_| self.state.callbacks.len() < limits::CALLBACKS)?;
+        self.queue_spec(&queue).filter(|_| self.state.callbacks.len() < limits::CALLBACKS)?;
         let row = CallbackRow {
             since: call.started_at,
             priority: call.priority,
@@ -90,21 +74,12 @@ impl Engine {
             state: CallbackState::Resting { until },
             from_outage: true,
             data: call.data.clone(),
-            ..CallbackRow::new(
-                id,
-                queue.0,
-                queue.1,
-                call.from.clone(),
-                call.to.clone(),
-                now,
-            )
+            ..CallbackRow::new(id, queue.0, queue.1, call.from.clone(), call.to.clone(), now)
         };
         self.emit_callback_taken(id, &row.queue, &row.from.number);
         // A caller who asks twice is called once, unless the first request is suspended.
         let earlier = self.callback_of_caller(&row.tenant, &row.queue, &row.from);
-        let state = earlier
-            .and_then(|earlier| self.state.callbacks.get(&earlier))
-            .map(|row| &row.state);
+        let state = earlier.and_then(|earlier| self.state.callbacks.get(&earlier)).map(|row| &row.state);
         if matches!(state, None | Some(CallbackState::Suspended { .. })) {
             for replaced in earlier.into_iter().chain([id]) {
                 self.drop_callback(replaced);

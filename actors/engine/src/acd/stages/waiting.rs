@@ -63,9 +63,7 @@ impl StageHandler for Waiting {
 
 impl Engine {
     fn agent_answered(&mut self, id: CallId, leg: LegId, agent: AgentId) {
-        let announcement = self
-            .queue_and_position(id)
-            .and_then(|(queue, _)| self.whisper_announcement(&queue));
+        let announcement = self.queue_and_position(id).and_then(|(queue, _)| self.whisper_announcement(&queue));
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
@@ -108,10 +106,7 @@ impl Engine {
         let Some((queue, _)) = self.queue_and_position(id) else {
             return;
         };
-        let Some((most_ms, target)) = self
-            .queue_treatment(&queue)
-            .and_then(|c| c.max_wait.clone())
-        else {
+        let Some((most_ms, target)) = self.queue_treatment(&queue).and_then(|c| c.max_wait.clone()) else {
             return;
         };
         let now = self.state.meta.now;
@@ -129,9 +124,7 @@ impl Engine {
             && self.is_route_unavailable(id, to)
         {
             // The overflow would drop a caller whom an agent can still answer.
-            return self
-                .state
-                .set_deadline(now.plus(limits::OVERFLOW_RETRY_MS), Deadline::Wait(id));
+            return self.state.set_deadline(now.plus(limits::OVERFLOW_RETRY_MS), Deadline::Wait(id));
         }
         self.overflow_call(id, &target, ExitCause::MaxWait);
     }
@@ -154,11 +147,7 @@ impl Engine {
                 visit.adverts += 1;
             }
             self.count_queue(&queue.0, &queue.1, Fact::Advert);
-            self.event(
-                "call.advert",
-                id,
-                [("queue", Value::from(queue.1.as_str()))],
-            );
+            self.event("call.advert", id, [("queue", Value::from(queue.1.as_str()))]);
         } else if callback.is_some_and(|rule| rule.key == key) {
             self.request_callback(id);
         } else if let Some((_, target)) = treatment.exit.filter(|(own, _)| *own == key) {

@@ -30,12 +30,7 @@ impl Engine {
         ending: (Disposition, Cause),
     ) {
         let until = self.state.meta.now.plus(limits::TELLING_MS);
-        let stage = Stage::Telling(FinalAnnouncement {
-            language,
-            what,
-            ending,
-            until,
-        });
+        let stage = Stage::Telling(FinalAnnouncement { language, what, ending, until });
         self.answer_in_stage(id, stage);
         self.state.set_deadline(until, Deadline::Call(id));
     }

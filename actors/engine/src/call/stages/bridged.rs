@@ -97,11 +97,7 @@ impl Engine {
         if let Some(row) = self.state.agents.get_mut(&key) {
             row.activity = AgentActivity::Offered(id);
         }
-        self.event(
-            "call.requeued",
-            id,
-            [("agent", Value::from(agent.as_str()))],
-        );
+        self.event("call.requeued", id, [("agent", Value::from(agent.as_str()))]);
         if let Some(call) = self.state.calls.get(&id).cloned() {
             self.offer_rejected(&call, &key, cause);
         }

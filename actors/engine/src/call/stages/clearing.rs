@@ -9,9 +9,7 @@ use strowger_model::acd::monitoring::CallMonitor;
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::stage::Stage;
 use strowger_model::call::stages::clearing::Clearing;
-use strowger_model::call::{
-    CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState,
-};
+use strowger_model::call::{CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, CdrId, Extension, HoursName, LegId};
 use strowger_model::ivr::flow::bot::BotStatus;
@@ -89,19 +87,14 @@ impl Engine {
             };
             leg.want = DesiredLegState::End(cause);
         }
-        self.state
-            .set_deadline(now.plus(limits::CLEARING_MS), Deadline::Clearing(id));
+        self.state.set_deadline(now.plus(limits::CLEARING_MS), Deadline::Clearing(id));
         let origin = self.state.calls.get(&id).and_then(|call| call.callback);
         self.finish_callback_attempt(id, origin, (ending.0, self.refund_of(id, ending.0)));
     }
 
     /// The owner had time enough to clear the legs; the call ends without them.
     pub(crate) fn clearing_due(&mut self, id: CallId) {
-        let ending = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| call.stage == Stage::Clearing);
+        let ending = self.state.calls.get(&id).filter(|call| call.stage == Stage::Clearing);
         if let Some(ending) = ending.map(|call| call.ending) {
             self.warn_unreleased_channels(id);
             self.close_call(id, ending.unwrap_or((Disposition::Failed, Cause::FAILURE)));
@@ -182,18 +175,13 @@ impl Engine {
         ];
         self.event("call.ended", cdr.call, fields);
         self.count_outcome(&cdr, &[]);
-        self.state
-            .batch
-            .reviews
-            .finished
-            .insert(strowger_model::quality::Contact::Call(cdr.call));
+        self.state.batch.reviews.finished.insert(strowger_model::quality::Contact::Call(cdr.call));
         self.state.batch.cdrs.push(cdr);
     }
 
     /// Overwrites a CDR that an earlier entry has stored.
     pub(crate) fn rewrite_cdr(&mut self, rows: &mut dyn Rows, cdr: &CdrRow) {
-        self.writer(rows)
-            .put(Table::Cdr, &cdr.id.0.to_be_bytes(), cdr);
+        self.writer(rows).put(Table::Cdr, &cdr.id.0.to_be_bytes(), cdr);
     }
 
     /// The length of the dialled number's trunk access code; `None` unless the number is external.
@@ -282,10 +270,7 @@ impl Engine {
         {
             self.emergency_call_ended((call.tenant.clone(), extension));
         }
-        let refund = call
-            .auto_dial
-            .as_ref()
-            .and_then(|dial| dial.refund_for(ending.0));
+        let refund = call.auto_dial.as_ref().and_then(|dial| dial.refund_for(ending.0));
         self.finish_callback_attempt(id, call.callback, (ending.0, refund));
         if !call.recorded {
             self.record(&call, ending);
@@ -296,11 +281,7 @@ impl Engine {
 
     /// Takes a call out of its queue and counts how it left; returns the fact counted.
     pub(crate) fn dequeue_call(&mut self, id: CallId, how: Disposition) -> Option<Fact> {
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| call.has_queue_position())?;
+        let call = self.state.calls.get(&id).filter(|call| call.has_queue_position())?;
         let visit = call.visit.as_ref()?;
         let key = (call.tenant.clone(), visit.queue.clone());
         let waited_until = call.answered_at.unwrap_or(self.state.meta.now);
@@ -330,11 +311,7 @@ impl Engine {
     }
 
     pub(crate) fn prune_monitors(&mut self, id: CallId) {
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| !call.listeners.is_empty());
+        let call = self.state.calls.get(&id).filter(|call| !call.listeners.is_empty());
         let Some(call) = call else {
             return;
         };
@@ -391,11 +368,7 @@ impl Engine {
     /// The caller leaves the queue as answered, and the agent has one more call. Does nothing for
     /// a call that has left its queue already.
     pub(crate) fn commit_queue_answer(&mut self, id: CallId) {
-        let agent = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| call.has_queue_position());
+        let agent = self.state.calls.get(&id).filter(|call| call.has_queue_position());
         let Some(agent) = agent.and_then(|call| call.agent.clone()) else {
             return;
         };
@@ -424,11 +397,7 @@ impl Engine {
         if let Some(queue) = &queue {
             self.count_member_call(&key, queue);
         }
-        let answered = queue.map(|queue| QueueContact {
-            call: id,
-            queue,
-            agent: Some(key.1.clone()),
-        });
+        let answered = queue.map(|queue| QueueContact { call: id, queue, agent: Some(key.1.clone()) });
         self.state.batch.contacts.extend(answered);
         if let Some(row) = self.state.agents.get_mut(&key) {
             row.calls += 1;

@@ -30,23 +30,18 @@ impl Engine {
         self.assign_transferred_call(id, far);
         let call = self.state.calls.get(&id);
         let agent = call.and_then(|call| call.agent.as_ref().map(ToString::to_string));
-        self.event(
-            "call.bridged",
-            id,
-            [("leg", far.to_string().into()), ("agent", agent.into())],
-        );
+        self.event("call.bridged", id, [("leg", far.to_string().into()), ("agent", agent.into())]);
     }
 
     /// Somebody has answered for whom phones rang. The party that asks talks there first, if there is
     /// one; otherwise the party that was passed on does.
     pub(crate) fn connect_answered_leg(&mut self, id: CallId, leg: LegId) {
         let now = self.state.meta.now;
-        let rule = self.state.calls.get(&id).and_then(|call| {
-            self.site(&call.tenant)?
-                .ring_groups
-                .get(&call.ring_group()?.name)?
-                .record
-        });
+        let rule = self
+            .state
+            .calls
+            .get(&id)
+            .and_then(|call| self.site(&call.tenant)?.ring_groups.get(&call.ring_group()?.name)?.record);
         self.add_leg_record_rule(id, leg, rule);
         let asks = self.state.calls.get(&id).and_then(CallRow::consulting_leg);
         let Some(asks) = asks else {
@@ -55,11 +50,7 @@ impl Engine {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        call.stage = Stage::Consulting(Consulting {
-            asks,
-            asked: Some(leg),
-            until: now,
-        });
+        call.stage = Stage::Consulting(Consulting { asks, asked: Some(leg), until: now });
         for one in call.legs.iter_mut().filter(|one| one.is_live()) {
             if one.id == leg {
                 one.want = DesiredLegState::Answer;

@@ -28,29 +28,14 @@ impl Engine {
         let call = self.state.calls.get_mut(&id)?;
         call.return_path.clear();
         let recalls = call.is_transferring() && run.failure.is_some();
-        let playing = run
-            .notice
-            .filter(|_| !recalls)
-            .and_then(|notice| self.play_failure(id, notice, ending));
+        let playing = run.notice.filter(|_| !recalls).and_then(|notice| self.play_failure(id, notice, ending));
         playing.is_none().then_some(ending)
     }
 
     /// Releases everything but the caller, who hears `what`. `None` if the call gets no announcement.
-    pub(super) fn play_failure(
-        &mut self,
-        id: CallId,
-        what: Announcement,
-        ending: (Disposition, Cause),
-    ) -> Option<()> {
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| self.has_level(3) && call.needs_failure_treatment())?;
-        let language = self
-            .site(&call.tenant)
-            .map(|site| call.failure_language(site))
-            .unwrap_or_default();
+    pub(super) fn play_failure(&mut self, id: CallId, what: Announcement, ending: (Disposition, Cause)) -> Option<()> {
+        let call = self.state.calls.get(&id).filter(|call| self.has_level(3) && call.needs_failure_treatment())?;
+        let language = self.site(&call.tenant).map(|site| call.failure_language(site)).unwrap_or_default();
         let ending = call.recorded_ending(ending);
         self.abandon_transfer(id);
         self.report_unanswered_call(id, ending);
@@ -85,9 +70,7 @@ impl Engine {
         let (menu, before) = call.return_path.split_last()?;
         let site = self.site(&call.tenant)?;
         let exists = site.scripts().any(|script| script == *menu)
-            || menu
-                .mailbox()
-                .is_some_and(|name| site.mailboxes.all.contains_key(name));
+            || menu.mailbox().is_some_and(|name| site.mailboxes.all.contains_key(name));
         if !(exists && call.is_ringing() && call.needs_failure_treatment()) {
             return None;
         }
@@ -101,26 +84,14 @@ impl Engine {
     }
 
     /// Puts the reason before the prompt of the menu that the caller has just re-entered.
-    pub(crate) fn explain_menu_return(
-        &mut self,
-        id: CallId,
-        before: Vec<Script>,
-        ending: (Disposition, Cause),
-    ) {
-        let site = self
-            .state
-            .calls
-            .get(&id)
-            .and_then(|call| self.site(&call.tenant))
-            .cloned();
+    pub(crate) fn explain_menu_return(&mut self, id: CallId, before: Vec<Script>, ending: (Disposition, Cause)) {
+        let site = self.state.calls.get(&id).and_then(|call| self.site(&call.tenant)).cloned();
         if let Some((call, site)) = self.state.calls.get_mut(&id).zip(site)
             && let Stage::Ivr(ivr) = &mut call.stage
         {
             ivr.run.before = before;
             ivr.run.failure = Some(ending);
-            ivr.run.notice = Some(Announcement::TargetFailed(CallFailure::from_status(
-                ending.1.status,
-            )));
+            ivr.run.notice = Some(Announcement::TargetFailed(CallFailure::from_status(ending.1.status)));
             ivr.text = ivr.run.composed_prompt(&site);
         }
     }

@@ -16,12 +16,7 @@ use crate::Engine;
 
 impl Engine {
     /// No node that is up has the sound that the far end of this leg was to hear. It may be lost for good.
-    pub(crate) fn audio_missing(
-        &mut self,
-        id: CallId,
-        leg: LegId,
-        (sound, is_lost): (RecordingId, bool),
-    ) {
+    pub(crate) fn audio_missing(&mut self, id: CallId, leg: LegId, (sound, is_lost): (RecordingId, bool)) {
         let call = self.state.calls.get(&id);
         let call = call.filter(|call| call.caller().is_some_and(|caller| caller.id == leg));
         let Some(stage) = call.map(|call| call.stage.clone()) else {
@@ -52,10 +47,7 @@ impl Engine {
     fn greeting_unplayed(&mut self, id: CallId, leaving: VoicemailDeposit) {
         let usual = MailboxAudio::Words(leaving.language, vec![VoicemailPrompt::Greeting]);
         if let Some(call) = self.state.calls.get_mut(&id) {
-            call.set_mailbox_stage(Stage::VoicemailDeposit(VoicemailDeposit {
-                hears: Some(usual),
-                ..leaving
-            }));
+            call.set_mailbox_stage(Stage::VoicemailDeposit(VoicemailDeposit { hears: Some(usual), ..leaving }));
         }
     }
 
@@ -64,10 +56,7 @@ impl Engine {
         let row = self.callback_of_call(id);
         let spec = row.and_then(|row| self.queue_spec(&(row.tenant.clone(), row.queue.clone())));
         let language = spec.map(|spec| spec.treatment.language).unwrap_or_default();
-        let stage = Stage::VoicemailPreview(VoicemailPreview {
-            missing: Some(language),
-            ..hearing
-        });
+        let stage = Stage::VoicemailPreview(VoicemailPreview { missing: Some(language), ..hearing });
         self.set_stage(id, stage);
     }
 
@@ -75,8 +64,7 @@ impl Engine {
     fn replay_unplayed(&mut self, id: CallId, replaying: &RecordingPlayback) {
         self.mark_voicemail_unheard(replaying.recording, replaying.since);
         let call = self.state.calls.get(&id);
-        let station =
-            call.and_then(|call| Some((call.tenant.clone(), call.from.extension.clone()?)));
+        let station = call.and_then(|call| Some((call.tenant.clone(), call.from.extension.clone()?)));
         let language = station.map(|station| self.station_language(&station));
         let words = (language.unwrap_or_default(), Announcement::SoundMissing);
         self.announce_and_hang_up(id, words, ANSWERED);

@@ -15,37 +15,21 @@ impl Engine {
     /// After a failed leg recovery, an agent's customer goes to the head of the queue, and an extension's caller follows
     /// its no-answer forwarding. `None` if neither applies.
     pub(super) fn rescue_peer(&mut self, id: CallId, lost: &LegRow) -> Option<()> {
-        let has_failed = lost.recovery_until.is_some()
-            && lost.cause == Some(Cause::SILENCE)
-            && lost.want == DesiredLegState::Answer;
+        let has_failed =
+            lost.recovery_until.is_some() && lost.cause == Some(Cause::SILENCE) && lost.want == DesiredLegState::Answer;
         let call = self.state.calls.get(&id);
-        let call =
-            call.filter(|call| has_failed && call.transfers.len() < limits::TRANSFERS_PER_CALL)?;
-        let peer = call
-            .peers(lost.id)
-            .find(|peer| peer.is_live() && !matches!(peer.role, LegRole::Agent(_)))?;
-        let (site, tenant, now) = (
-            self.site(&call.tenant)?,
-            call.tenant.clone(),
-            self.state.meta.now,
-        );
+        let call = call.filter(|call| has_failed && call.transfers.len() < limits::TRANSFERS_PER_CALL)?;
+        let peer = call.peers(lost.id).find(|peer| peer.is_live() && !matches!(peer.role, LegRole::Agent(_)))?;
+        let (site, tenant, now) = (self.site(&call.tenant)?, call.tenant.clone(), self.state.meta.now);
         let queue = call.attribution().queue();
-        let queue =
-            queue.filter(|queue| call.is_acd_customer(peer) && site.queues.contains_key(*queue));
+        let queue = queue.filter(|queue| call.is_acd_customer(peer) && site.queues.contains_key(*queue));
         let peer = peer.id;
         let agent = self.agent_of_leg(call, lost);
         // The agent may have been lost first, while consulting this party.
-        let lost_agent = call
-            .legs
-            .iter()
-            .filter(|leg| leg.recovery_until.is_some())
-            .find_map(|leg| self.agent_of_leg(call, leg));
+        let lost_agent =
+            call.legs.iter().filter(|leg| leg.recovery_until.is_some()).find_map(|leg| self.agent_of_leg(call, leg));
         if let Some((agent, queue)) = agent.or(lost_agent).zip(queue.cloned()) {
-            self.take_peer_from(
-                id,
-                peer,
-                Transfer::new(lost.id, agent.to_string(), format!("queue:{queue}"), now),
-            );
+            self.take_peer_from(id, peer, Transfer::new(lost.id, agent.to_string(), format!("queue:{queue}"), now));
             self.event("call.requeued", id, [("agent", agent.as_str().into())]);
             self.enter_queue_head(id, queue);
             self.phone_failed(&(tenant, agent), Cause::SILENCE);
@@ -55,17 +39,8 @@ impl Engine {
             return None;
         };
         let key = (tenant, extension.clone());
-        let target = self
-            .state
-            .forwarding
-            .get(&key)?
-            .target_for(ForwardWhen::NoAnswer)?
-            .to_owned();
-        self.take_peer_from(
-            id,
-            peer,
-            Transfer::new(lost.id, extension.to_string(), target, now),
-        );
+        let target = self.state.forwarding.get(&key)?.target_for(ForwardWhen::NoAnswer)?.to_owned();
+        self.take_peer_from(id, peer, Transfer::new(lost.id, extension.to_string(), target, now));
         self.restart_ring_timeout(id);
         if !self.try_forward(id, &key, ForwardWhen::NoAnswer, None) {
             self.announce_failure(id, (Disposition::NoAnswer, Cause::NO_ANSWER));
@@ -96,11 +71,7 @@ impl Engine {
             call.move_leg_first(peer);
             call.stage = Stage::bridged(lost.id);
         }
-        let needs_treatment = self
-            .state
-            .calls
-            .get(&id)
-            .is_some_and(CallRow::needs_failure_treatment);
+        let needs_treatment = self.state.calls.get(&id).is_some_and(CallRow::needs_failure_treatment);
         if !(needs_treatment && self.can_enter_ivr(id)) {
             return None;
         }
@@ -117,19 +88,13 @@ impl Engine {
         let call = self.state.calls.get(&id)?;
         let owner = self.party_at(call, lost).extension?;
         let is_own = self.served_party(call).extension.as_ref() == Some(&owner);
-        let transfer = Transfer::new(
-            lost.id,
-            owner.to_string(),
-            format!("mailbox:{owner}"),
-            self.state.meta.now,
-        );
+        let transfer = Transfer::new(lost.id, owner.to_string(), format!("mailbox:{owner}"), self.state.meta.now);
         let key = (call.tenant.clone(), owner);
         if is_own || call.transfers.len() >= limits::TRANSFERS_PER_CALL || !self.has_mailbox(&key) {
             return None;
         }
         self.state.calls.get_mut(&id)?.transfers.push(transfer);
         self.release_transferor(id);
-        self.reach_mailbox(id, &key, ForwardWhen::Unreachable)
-            .then_some(())
+        self.reach_mailbox(id, &key, ForwardWhen::Unreachable).then_some(())
     }
 }

@@ -54,16 +54,11 @@ impl StageHandler for Ringing {
 impl Engine {
     pub(crate) fn dial_paced(&mut self, id: CallId) {
         let call = self.state.calls.get(&id);
-        let Some(call) = call.filter(|call| call.paced_since.is_some() && call.can_wait_for_slot())
-        else {
+        let Some(call) = call.filter(|call| call.paced_since.is_some() && call.can_wait_for_slot()) else {
             return;
         };
         // A waiting call does not count for `calls_out`.
-        let station = call
-            .from
-            .extension
-            .clone()
-            .map(|extension| (call.tenant.clone(), extension));
+        let station = call.from.extension.clone().map(|extension| (call.tenant.clone(), extension));
         if self.comes_too_late(call) {
             self.fail_call(id, (Disposition::Rejected, Cause::CLOSED));
         } else if station.is_some_and(|station| !self.is_below_outbound_limit(&station)) {

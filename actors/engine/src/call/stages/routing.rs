@@ -12,13 +12,11 @@
 use strowger_model::call::data::{Variables, failed_verification};
 use strowger_model::call::stage::{AwaitingAck, Ivr, Stage};
 use strowger_model::call::{
-    CallRow, Cause, DesiredLegState, Disposition, ExitCause, ForwardInfo, ForwardReason, LegRole,
-    LegTarget, ObservedLegState, QueueEntry, QueueExit,
+    CallRow, Cause, DesiredLegState, Disposition, ExitCause, ForwardInfo, ForwardReason, LegRole, LegTarget,
+    ObservedLegState, QueueEntry, QueueExit,
 };
 use strowger_model::deadline::Deadline;
-use strowger_model::ids::{
-    BlobId, CallId, Extension, GroupName, HoursName, MailboxName, QueueName, TenantKey,
-};
+use strowger_model::ids::{BlobId, CallId, Extension, GroupName, HoursName, MailboxName, QueueName, TenantKey};
 use strowger_model::ivr::flow::{IvrAction, ScriptRun};
 use strowger_model::limits;
 use strowger_model::number::E164;
@@ -75,11 +73,7 @@ impl Engine {
                 self.set_external_target(id, to);
                 self.ring_trunk(id, called, None)
             }
-            Destination::Queue {
-                queue,
-                greeting,
-                music,
-            } => {
+            Destination::Queue { queue, greeting, music } => {
                 self.arrive_in_queue(id, queue, greeting, music);
                 None
             }
@@ -88,12 +82,8 @@ impl Engine {
             Destination::Code(FeatureCode::PickUp(of), extension) => {
                 self.pick_up(id, &(tenant, extension), of.as_ref())
             }
-            Destination::Code(FeatureCode::Intercom(to), by) => {
-                self.start_intercom(id, &(tenant, by), to)
-            }
-            Destination::Code(FeatureCode::Page(number), by) => {
-                self.start_page(id, &(tenant, by), &number)
-            }
+            Destination::Code(FeatureCode::Intercom(to), by) => self.start_intercom(id, &(tenant, by), to),
+            Destination::Code(FeatureCode::Page(number), by) => self.start_page(id, &(tenant, by), &number),
             Destination::Code(FeatureCode::Messages(of), extension) => {
                 self.start_voicemail_retrieval(id, &(tenant, extension), of);
                 None
@@ -155,9 +145,8 @@ impl Engine {
         };
         let visit = self.state.calls.visit(id);
         let is_rescue = visit.is_some_and(|visit| visit.is_rescue);
-        let expected_ms = visit
-            .filter(|_| !is_rescue)
-            .and_then(|visit| self.estimated_wait_ms(&queue, visit.order, place));
+        let expected_ms =
+            visit.filter(|_| !is_rescue).and_then(|visit| self.estimated_wait_ms(&queue, visit.order, place));
         let Some(treatment) = self.queue_treatment(&queue).cloned() else {
             return;
         };
@@ -199,12 +188,7 @@ impl Engine {
             return;
         };
         let entered_at = call.visit.as_ref().map_or(now, |visit| visit.entered_at);
-        call.exits.push(QueueExit {
-            queue: queue.1.clone(),
-            cause: why,
-            at: now,
-            waited_ms: now.since(entered_at),
-        });
+        call.exits.push(QueueExit { queue: queue.1.clone(), cause: why, at: now, waited_ms: now.since(entered_at) });
         if call.exits.len() > limits::EXITS_KEPT {
             call.exits.remove(0);
         }
@@ -261,19 +245,12 @@ impl Engine {
             to if self.exceeds_delegation(id, forwarded, &to) => false,
             Destination::Extension(extension) => {
                 let is_circle = self.is_forwarding_loop(id, &extension, forwarded);
-                !is_circle
-                    && self
-                        .route_to_extension(id, &extension, Some(forwarded))
-                        .is_none()
+                !is_circle && self.route_to_extension(id, &extension, Some(forwarded)).is_none()
             }
             Destination::Trunk { to, .. } => {
                 let payer = (tenant, forwarded.by.clone());
-                let forwarded = ForwardInfo {
-                    to,
-                    ..forwarded.clone()
-                };
-                let goes = self.admit_outbound_call(&payer, None)
-                    && self.dial_out(id, Some(forwarded)).is_ok();
+                let forwarded = ForwardInfo { to, ..forwarded.clone() };
+                let goes = self.admit_outbound_call(&payer, None) && self.dial_out(id, Some(forwarded)).is_ok();
                 if goes {
                     self.restart_ring_timeout(id);
                 }
@@ -281,13 +258,9 @@ impl Engine {
             }
             // That queue has sent the caller here within this command.
             Destination::Queue { queue, .. } if self.has_just_left_queue(id, &queue) => false,
-            Destination::Queue {
-                queue,
-                greeting,
-                music,
-            } => self
-                .send_to_queue(id, queue, (greeting, music), Some(forwarded))
-                .is_none(),
+            Destination::Queue { queue, greeting, music } => {
+                self.send_to_queue(id, queue, (greeting, music), Some(forwarded)).is_none()
+            }
             Destination::Group(group) => {
                 let call = self.state.calls.get(&id);
                 let before = call.map(|call| (call.stage.clone(), call.outside.clone()));
@@ -340,24 +313,14 @@ impl Engine {
         self.arrive_in_queue(id, queue, greeting, music);
         self.exclude_transferor(id);
         let forwarders = forwarded.map(ForwardInfo::forwarders).unwrap_or_default();
-        if let Some(call) = self
-            .state
-            .calls
-            .get_mut(&id)
-            .filter(|_| !forwarders.is_empty())
-        {
+        if let Some(call) = self.state.calls.get_mut(&id).filter(|_| !forwarders.is_empty()) {
             call.set_forwarders(forwarders.into_iter().map(|one| one.by).collect());
         }
         None
     }
 
     /// Takes a call into the mailbox of an extension that such calls do not reach. False if it has none.
-    pub(crate) fn reach_mailbox(
-        &mut self,
-        id: CallId,
-        key: &TenantKey<Extension>,
-        when: ForwardWhen,
-    ) -> bool {
+    pub(crate) fn reach_mailbox(&mut self, id: CallId, key: &TenantKey<Extension>, when: ForwardWhen) -> bool {
         // A party that was passed on comes back to the one that did so, who may only have wanted to ask.
         let call = self.state.calls.get(&id);
         let comes_back = call.is_some_and(|call| self.recalls_before_voicemail(call));
@@ -388,10 +351,7 @@ impl Engine {
         let targets = self.extension_targets(&key);
         let is_help = self.may_be_emergency_callback(id, &key);
         let is_busy = !is_help && self.is_busy_or_dnd(&key, Some(id));
-        let conditions = [
-            (ForwardWhen::Always, !is_help),
-            (ForwardWhen::Busy, is_busy),
-        ];
+        let conditions = [(ForwardWhen::Always, !is_help), (ForwardWhen::Busy, is_busy)];
         for (when, _) in conditions.into_iter().filter(|(_, holds)| *holds) {
             if self.try_forward(id, &key, when, via) {
                 return None;
@@ -429,8 +389,7 @@ impl Engine {
         let row = self.state.forwarding.get(key);
         let to = row.and_then(|row| row.target_for(when));
         let forwarded = to.map(|to| ForwardInfo::new(&key.1, to, ForwardReason::Set(when), via));
-        forwarded.is_some_and(|forwarded| self.forward_to(id, &forwarded))
-            || self.reach_mailbox(id, key, when)
+        forwarded.is_some_and(|forwarded| self.forward_to(id, &forwarded)) || self.reach_mailbox(id, key, when)
     }
 
     /// Rings a group for a call. Returns how the call ends if there is no way.
@@ -440,21 +399,12 @@ impl Engine {
         name: GroupName,
         forwarded: Option<&ForwardInfo>,
     ) -> Option<(Disposition, Cause)> {
-        let group = GroupRing {
-            name,
-            rung: 0,
-            groups: 1,
-            forwarded: forwarded.cloned(),
-        };
+        let group = GroupRing { name, rung: 0, groups: 1, forwarded: forwarded.cloned() };
         self.ring_members(id, group)
     }
 
     /// Rings those members whose turn it is, or leaves the group when no member is left.
-    pub(crate) fn ring_members(
-        &mut self,
-        id: CallId,
-        mut group: GroupRing,
-    ) -> Option<(Disposition, Cause)> {
+    pub(crate) fn ring_members(&mut self, id: CallId, mut group: GroupRing) -> Option<(Disposition, Cause)> {
         let tenant = self.state.calls.get(&id)?.tenant.clone();
         let site = self.site(&tenant);
         let spec = site.and_then(|site| site.ring_groups.get(&group.name));
@@ -471,9 +421,7 @@ impl Engine {
             let key = match member {
                 GroupMember::Extension(extension) => (tenant.clone(), extension.clone()),
                 GroupMember::Outside(to) => {
-                    rings_outside |= self
-                        .ring_outside_number(id, to, spec.confirm, group.forwarded.as_ref())
-                        .is_some();
+                    rings_outside |= self.ring_outside_number(id, to, spec.confirm, group.forwarded.as_ref()).is_some();
                     is_full = rings_outside && spec.ring == RingOrder::InTurn;
                     continue;
                 }
@@ -512,12 +460,8 @@ impl Engine {
                 Some((Disposition::Failed, Cause::CONGESTION))
             }
             Some(Target::Group(next)) => {
-                let next = GroupRing {
-                    name: next.clone(),
-                    rung: 0,
-                    groups: group.groups + 1,
-                    forwarded: forwarded.cloned(),
-                };
+                let next =
+                    GroupRing { name: next.clone(), rung: 0, groups: group.groups + 1, forwarded: forwarded.cloned() };
                 self.ring_members(id, next)
             }
             Some(Target::Queue(queue)) => {
@@ -527,9 +471,7 @@ impl Engine {
                 let greeting = self.client_greeting(id, queue);
                 self.send_to_queue(id, queue.clone(), (greeting, music), forwarded)
             }
-            Some(Target::Script(_)) if !self.can_enter_ivr(id) => {
-                Some((Disposition::Rejected, Cause::FORBIDDEN))
-            }
+            Some(Target::Script(_)) if !self.can_enter_ivr(id) => Some((Disposition::Rejected, Cause::FORBIDDEN)),
             Some(Target::Script(script)) => {
                 self.cancel_ringing_legs(id);
                 self.route_to_ivr(id, script.clone())
@@ -538,15 +480,12 @@ impl Engine {
             Some(Target::Extension(extension)) if is_forwarder(forwarded, extension) => {
                 Some((Disposition::NoAnswer, Cause::NO_ANSWER))
             }
-            Some(Target::Extension(extension)) => self.ring_non_member(id, |state| {
-                state.route_to_extension(id, extension, forwarded)
-            }),
+            Some(Target::Extension(extension)) => {
+                self.ring_non_member(id, |state| state.route_to_extension(id, extension, forwarded))
+            }
             Some(Target::Outside(number)) => self.ring_non_member(id, |state| {
                 state.set_external_target(id, number.clone());
-                let forwarded = forwarded.map(|one| ForwardInfo {
-                    to: number.clone(),
-                    ..one.clone()
-                });
+                let forwarded = forwarded.map(|one| ForwardInfo { to: number.clone(), ..one.clone() });
                 state.ring_trunk(id, None, forwarded)
             }),
         }
@@ -554,17 +493,9 @@ impl Engine {
 
     /// Sends the first party of a call to a menu, flow or mailbox. If that leads nowhere, the call ends, unless
     /// the party was just passed on and can come back: then this returns why it should.
-    pub(crate) fn route_to_ivr(
-        &mut self,
-        id: CallId,
-        script: Script,
-    ) -> Option<(Disposition, Cause)> {
+    pub(crate) fn route_to_ivr(&mut self, id: CallId, script: Script) -> Option<(Disposition, Cause)> {
         let ending = self.enter_ivr(id, script)?;
-        let may_return = self
-            .state
-            .calls
-            .get(&id)
-            .is_some_and(CallRow::is_transferring);
+        let may_return = self.state.calls.get(&id).is_some_and(CallRow::is_transferring);
         if may_return && ending.0 != Disposition::Answered {
             return Some(ending);
         }
@@ -596,8 +527,7 @@ impl Engine {
             return Some((Disposition::Failed, Cause::UNKNOWN_NUMBER));
         };
         let call = self.state.calls.get(&id)?;
-        let caller = lookup_number(self.served_party(call))
-            .filter(|_| !failed_verification(&call.data.variables));
+        let caller = lookup_number(self.served_party(call)).filter(|_| !failed_verification(&call.data.variables));
         let station = self.served_party(call).extension;
         let client = call
             .client
@@ -605,41 +535,23 @@ impl Engine {
             .or_else(|| site.extensions.get(&station?)?.client.clone())
             .filter(|_| self.has_level(3));
         // Earlier input must not count as survey answers.
-        let data = if call.is_in_survey() {
-            Variables::new()
-        } else {
-            call.data.variables.clone()
-        };
+        let data = if call.is_in_survey() { Variables::new() } else { call.data.variables.clone() };
         let is_open = |hours: &HoursName| self.is_open(&tenant, hours);
-        let (run, next) = ScriptRun::begin(
-            script,
-            (heard, caller, client),
-            data,
-            self.canary_choices(id),
-            &site,
-            &is_open,
-        );
+        let (run, next) =
+            ScriptRun::begin(script, (heard, caller, client), data, self.canary_choices(id), &site, &is_open);
         self.advance_ivr(id, run, next)
     }
 
     /// The next prompt is played, something is looked up, or the caller leaves. Returns how the call ends
     /// if there is no way.
-    pub(crate) fn advance_ivr(
-        &mut self,
-        id: CallId,
-        run: ScriptRun,
-        next: IvrAction,
-    ) -> Option<(Disposition, Cause)> {
+    pub(crate) fn advance_ivr(&mut self, id: CallId, run: ScriptRun, next: IvrAction) -> Option<(Disposition, Cause)> {
         let now = self.state.meta.now;
         self.detect_flow_opt_out(id, &run);
         let (mut run, next, spoken) = self.sync_record_step(id, run, next);
         self.attach_flow_data(id, &mut run);
         self.mark_canaries(id, &mut run);
         self.mark_response_pending(id);
-        let stays = matches!(
-            next,
-            IvrAction::Hears | IvrAction::LooksUp | IvrAction::Speaks | IvrAction::Bot
-        );
+        let stays = matches!(next, IvrAction::Hears | IvrAction::LooksUp | IvrAction::Speaks | IvrAction::Bot);
         if stays {
             self.transfer_succeeded(id);
         }
@@ -647,9 +559,7 @@ impl Engine {
         let site = self.site(&call.tenant);
         let guided = site.and_then(|site| Ivr::from_run(&run, &next, spoken, site));
         let is_surveyed = call.is_in_survey();
-        let answers = site
-            .filter(|_| is_surveyed)
-            .map(|site| run.collected_values(site));
+        let answers = site.filter(|_| is_surveyed).map(|site| run.collected_values(site));
         let call = self.state.calls.get_mut(&id)?;
         call.prompts = run.prompt;
         if let Some((survey, answers)) = call.survey.as_mut().zip(answers) {
@@ -657,14 +567,9 @@ impl Engine {
             survey.is_over = !stays;
         }
         let is_new = call.track_menu_visit(Some(&run.script).filter(|_| stays), now);
-        let is_up = call
-            .caller()
-            .is_some_and(|leg| leg.seen == ObservedLegState::Answered);
+        let is_up = call.caller().is_some_and(|leg| leg.seen == ObservedLegState::Answered);
         match (next, guided) {
-            (
-                IvrAction::Hears | IvrAction::LooksUp | IvrAction::Speaks | IvrAction::Bot,
-                Some(guided),
-            ) => {
+            (IvrAction::Hears | IvrAction::LooksUp | IvrAction::Speaks | IvrAction::Bot, Some(guided)) => {
                 let name = run.script.to_string();
                 // The call may lead to a phone, so it is not answered before there is something to hear.
                 let hears = guided.asks.is_none();
@@ -682,14 +587,9 @@ impl Engine {
             (IvrAction::Ends, _) if is_up => self.end_ivr(id, &run),
             // Nothing was played, so the caller was not answered.
             (IvrAction::Ends, _) => run.failure.or(Some((Disposition::Rejected, Cause::CLOSED))),
-            (
-                IvrAction::Gone
-                | IvrAction::Hears
-                | IvrAction::LooksUp
-                | IvrAction::Speaks
-                | IvrAction::Bot,
-                _,
-            ) => self.dial_anew(id),
+            (IvrAction::Gone | IvrAction::Hears | IvrAction::LooksUp | IvrAction::Speaks | IvrAction::Bot, _) => {
+                self.dial_anew(id)
+            }
         }
     }
 
@@ -726,11 +626,7 @@ impl Engine {
 
     /// Takes a caller to a destination that the site names, out of a queue, menu or flow. Returns how
     /// the call ends if nobody is there.
-    pub(crate) fn route_to_target(
-        &mut self,
-        id: CallId,
-        target: &Target,
-    ) -> Option<(Disposition, Cause)> {
+    pub(crate) fn route_to_target(&mut self, id: CallId, target: &Target) -> Option<(Disposition, Cause)> {
         let until = self.state.meta.now.plus(limits::EXTENSION_RING_MS);
         let call = self.state.calls.get_mut(&id)?;
         call.stage = Stage::ringing(until);
@@ -742,9 +638,7 @@ impl Engine {
                 self.enter_other_queue(id, queue.clone());
                 None
             }
-            Target::Queue(_) if self.exceeds_queued_call_limit(id) => {
-                Some((Disposition::Rejected, Cause::QUEUED))
-            }
+            Target::Queue(_) if self.exceeds_queued_call_limit(id) => Some((Disposition::Rejected, Cause::QUEUED)),
             Target::Queue(queue) => {
                 let spec = self.queue_spec(&(tenant, queue.clone()));
                 let music = spec.and_then(|spec| spec.music);
@@ -771,12 +665,7 @@ impl Engine {
         music: Option<BlobId>,
     ) {
         let now = self.state.meta.now;
-        let next = AwaitingAck {
-            queue,
-            greeting,
-            music,
-            forwarded_by: Vec::new(),
-        };
+        let next = AwaitingAck { queue, greeting, music, forwarded_by: Vec::new() };
         if self.outage_before_queue(id, &next) {
             return;
         }
@@ -785,18 +674,11 @@ impl Engine {
             && let Some(call) = self.state.calls.get_mut(&id)
         {
             call.await_ack(next);
-            return self
-                .state
-                .set_deadline(now.plus(limits::ACK_MS), Deadline::Call(id));
+            return self.state.set_deadline(now.plus(limits::ACK_MS), Deadline::Call(id));
         }
         let queue = next.queue;
         let place = self.take_saved_position(id, &queue);
-        let entry = Entry {
-            greeting: self.tier_greeting(id).or(greeting),
-            music,
-            place,
-            is_rescue: false,
-        };
+        let entry = Entry { greeting: self.tier_greeting(id).or(greeting), music, place, is_rescue: false };
         self.enter_queue(id, queue, entry);
     }
 
@@ -806,13 +688,8 @@ impl Engine {
         // who have come meanwhile.
         let is_new = id.index() == self.state.meta.index;
         let place = entry.place;
-        let (mut order, mut since) =
-            place.unwrap_or_else(|| (if is_new { id.0 } else { self.mint_id() }, now));
-        let kept = if entry.is_rescue {
-            self.head_position(id, &queue)
-        } else {
-            self.callback_position(id, &queue)
-        };
+        let (mut order, mut since) = place.unwrap_or_else(|| (if is_new { id.0 } else { self.mint_id() }, now));
+        let kept = if entry.is_rescue { self.head_position(id, &queue) } else { self.callback_position(id, &queue) };
         let put_back = self.guest_priority_penalty(id, &queue);
         let tenant = self.state.calls.get(&id).map(|call| call.tenant.clone());
         let site = tenant.and_then(|tenant| self.site(&tenant));
@@ -844,20 +721,12 @@ impl Engine {
         let key = (call.tenant.clone(), queue);
         let line = self.state.lines.entry(key.clone()).or_default();
         line.insert(priority, since, order);
-        self.state
-            .waiting
-            .entry(key.clone())
-            .or_default()
-            .insert(order, id);
+        self.state.waiting.entry(key.clone()).or_default().insert(order, id);
         if !entry.is_rescue {
             self.start_route_wait(id, &key);
             self.count_queue(&key.0, &key.1, Fact::Entered);
             self.attach_fact(id, Some(&key.1), None, Fact::Entered);
-            self.state.batch.contacts.push(QueueContact {
-                call: id,
-                queue: key.1.clone(),
-                agent: None,
-            });
+            self.state.batch.contacts.push(QueueContact { call: id, queue: key.1.clone(), agent: None });
         }
         self.state.batch.own_crm.callers.push((id, None));
         self.event("call.queued", id, [("queue", Value::from(key.1.as_str()))]);
@@ -880,51 +749,23 @@ impl Engine {
             return;
         };
         let site = self.site(&call.tenant);
-        let Some(music) = site
-            .and_then(|site| site.queues.get(&queue))
-            .map(|spec| spec.music)
-        else {
+        let Some(music) = site.and_then(|site| site.queues.get(&queue)).map(|spec| spec.music) else {
             return self.fail_call(id, (Disposition::Overflowed, Cause::UNKNOWN_NUMBER));
         };
-        let entry = Entry {
-            greeting: call.greeting,
-            music,
-            place: Some((id.0, call.started_at)),
-            is_rescue: false,
-        };
+        let entry = Entry { greeting: call.greeting, music, place: Some((id.0, call.started_at)), is_rescue: false };
         self.enter_queue(id, queue, entry);
     }
 
     /// Queues a caller who lost an agent in a failover.
     pub(super) fn enter_queue_head(&mut self, id: CallId, queue: QueueName) {
-        let spec = self
-            .state
-            .calls
-            .get(&id)
-            .and_then(|call| self.queue_spec(&(call.tenant.clone(), queue.clone())));
-        let entry = Entry {
-            greeting: None,
-            music: spec.and_then(|spec| spec.music),
-            place: None,
-            is_rescue: true,
-        };
+        let spec = self.state.calls.get(&id).and_then(|call| self.queue_spec(&(call.tenant.clone(), queue.clone())));
+        let entry = Entry { greeting: None, music: spec.and_then(|spec| spec.music), place: None, is_rescue: true };
         self.enter_queue(id, queue, entry);
     }
 
     /// A customer called back enters the queue at the place of the callback.
-    pub(crate) fn enter_queue_at(
-        &mut self,
-        id: CallId,
-        queue: QueueName,
-        music: Option<BlobId>,
-        place: (u64, TimeMs),
-    ) {
-        let entry = Entry {
-            greeting: None,
-            music,
-            place: Some(place),
-            is_rescue: false,
-        };
+    pub(crate) fn enter_queue_at(&mut self, id: CallId, queue: QueueName, music: Option<BlobId>, place: (u64, TimeMs)) {
+        let entry = Entry { greeting: None, music, place: Some(place), is_rescue: false };
         self.enter_queue(id, queue, entry);
     }
 }

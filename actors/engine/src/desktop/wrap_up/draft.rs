@@ -123,10 +123,7 @@ impl Engine {
                 self.write_case(rows, planned, self.written_by());
             }
         }
-        let next = draft.next.map(|wish| NewTask {
-            due: wish.due.map(|due| due.max(soon)),
-            ..wish
-        });
+        let next = draft.next.map(|wish| NewTask { due: wish.due.map(|due| due.max(soon)), ..wish });
         if let Some(wish) = next
             && let Ok(next) = self.plan_next_call(rows, tenant, (draft.call, wish))
         {
@@ -137,12 +134,7 @@ impl Engine {
 
     /// The change that a new case is if it was opened from the same call before: by the outcome, from a draft, or by a
     /// request whose answer was lost. Two cases of a kind are the same one if the subject of one begins like the other.
-    pub(super) fn deduplicate_case(
-        &self,
-        rows: &dyn Rows,
-        tenant: &TenantId,
-        change: CaseChange,
-    ) -> CaseChange {
+    pub(super) fn deduplicate_case(&self, rows: &dyn Rows, tenant: &TenantId, change: CaseChange) -> CaseChange {
         let CaseChange::Open(new) = &change else {
             return change;
         };
@@ -182,8 +174,7 @@ impl Engine {
         if let Some(call) = self.state.calls.get(&id) {
             return call.started_at;
         }
-        self.ended_call_cdr(rows, id)
-            .map_or(self.state.meta.now, |cdr| cdr.started_at)
+        self.ended_call_cdr(rows, id).map_or(self.state.meta.now, |cdr| cdr.started_at)
     }
 
     /// True while an agent is in a call, or wraps it up.
@@ -205,21 +196,13 @@ impl Engine {
                 return false;
             };
             let last = work.last.as_ref().filter(|last| last.call == draft.call);
-            let was_there = last.is_some_and(|last| {
-                self.site(tenant)
-                    .is_some_and(|site| person.matches_last_talk(site, last))
-            });
+            let was_there =
+                last.is_some_and(|last| self.site(tenant).is_some_and(|site| person.matches_last_talk(site, last)));
             let call = self.state.calls.get(&draft.call);
             was_there
-                || call.is_some_and(|call| {
-                    person.is_in_call(call) && person.covers_client(|| call.client.clone())
-                })
+                || call.is_some_and(|call| person.is_in_call(call) && person.covers_client(|| call.client.clone()))
         };
-        for key in self
-            .state
-            .agents
-            .keys_if(|key, agent| key.0 == *tenant && is_theirs(agent))
-        {
+        for key in self.state.agents.keys_if(|key, agent| key.0 == *tenant && is_theirs(agent)) {
             if let Some(agent) = self.state.agents.get_mut_quietly(&key) {
                 agent.workplace.draft = None;
             }
@@ -251,15 +234,7 @@ fn with_dates_from(change: CaseChange, soon: TimeMs) -> CaseChange {
 /// The same change without dates: the case may have been closed meanwhile.
 fn without_dates(change: CaseChange) -> CaseChange {
     match change {
-        CaseChange::Open(new) => CaseChange::Open(NewCase {
-            due: None,
-            call_back: None,
-            ..new
-        }),
-        CaseChange::Edit(edit) => CaseChange::Edit(CaseEdit {
-            due: None,
-            call_back: None,
-            ..edit
-        }),
+        CaseChange::Open(new) => CaseChange::Open(NewCase { due: None, call_back: None, ..new }),
+        CaseChange::Edit(edit) => CaseChange::Edit(CaseEdit { due: None, call_back: None, ..edit }),
     }
 }

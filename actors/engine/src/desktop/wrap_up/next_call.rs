@@ -46,30 +46,15 @@ impl Engine {
         check_text("the reason", &wish.why, limits::TASK_TEXT_BYTES)?;
         let at = wish.due.unwrap_or_default();
         let task = self.validate_reschedule(rows, tenant, own.id, (at, wish.agent.as_ref()))?;
-        Ok(NextCall::Again {
-            task: task.id,
-            at,
-            agent: wish.agent,
-            why: wish.why,
-        })
+        Ok(NextCall::Again { task: task.id, at, agent: wish.agent, why: wish.why })
     }
 
-    pub(crate) fn write_next_call(
-        &mut self,
-        rows: &mut dyn Rows,
-        tenant: &TenantId,
-        next: NextCall,
-    ) {
+    pub(crate) fn write_next_call(&mut self, rows: &mut dyn Rows, tenant: &TenantId, next: NextCall) {
         match next {
             NextCall::New(planned) => {
                 self.add_planned_task(rows, tenant, planned);
             }
-            NextCall::Again {
-                task,
-                at,
-                agent,
-                why,
-            } => {
+            NextCall::Again { task, at, agent, why } => {
                 // The case of the talk may have changed it.
                 let Some(mut task) = read_task(rows, tenant, task) else {
                     return;
@@ -110,19 +95,9 @@ impl Engine {
 }
 
 /// A change of a case that names the talk in which it was made.
-pub(crate) fn link_to_call(
-    change: CaseChange,
-    (call, agent): &(CallId, Option<AgentId>),
-) -> CaseChange {
+pub(crate) fn link_to_call(change: CaseChange, (call, agent): &(CallId, Option<AgentId>)) -> CaseChange {
     match change {
-        CaseChange::Open(new) => CaseChange::Open(NewCase {
-            call: Some(*call),
-            agent: agent.clone(),
-            ..new
-        }),
-        CaseChange::Edit(edit) => CaseChange::Edit(CaseEdit {
-            call: Some(*call),
-            ..edit
-        }),
+        CaseChange::Open(new) => CaseChange::Open(NewCase { call: Some(*call), agent: agent.clone(), ..new }),
+        CaseChange::Edit(edit) => CaseChange::Edit(CaseEdit { call: Some(*call), ..edit }),
     }
 }

@@ -17,12 +17,8 @@ impl Engine {
         let Some(spec) = self.fax_line(&call.tenant, &line) else {
             return Some((Disposition::Failed, Cause::UNKNOWN_NUMBER));
         };
-        let receiving = self
-            .state
-            .calls
-            .values()
-            .filter_map(CallRow::fax)
-            .filter(|fax| fax.line == line && fax.attempt.is_none());
+        let receiving =
+            self.state.calls.values().filter_map(CallRow::fax).filter(|fax| fax.line == line && fax.attempt.is_none());
         if receiving.count() >= spec.channels as usize {
             return Some((Disposition::Busy, Cause::BUSY));
         }
@@ -31,26 +27,12 @@ impl Engine {
         None
     }
 
-    pub(crate) fn connect_modem(
-        &mut self,
-        id: CallId,
-        leg: LegId,
-        line: String,
-        attempt: Option<FaxAttempt>,
-    ) {
-        let (now, until) = (
-            self.state.meta.now,
-            self.state.meta.now.plus(limits::FAX_CALL_MS),
-        );
+    pub(crate) fn connect_modem(&mut self, id: CallId, leg: LegId, line: String, attempt: Option<FaxAttempt>) {
+        let (now, until) = (self.state.meta.now, self.state.meta.now.plus(limits::FAX_CALL_MS));
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        call.stage = Stage::Fax(FaxCall {
-            line,
-            attempt,
-            leg: Some(leg),
-            until,
-        });
+        call.stage = Stage::Fax(FaxCall { line, attempt, leg: Some(leg), until });
         call.answered_at.get_or_insert(now);
         for one in call.legs.iter_mut().filter(|one| one.is_live()) {
             if one.id == leg {
@@ -67,10 +49,7 @@ impl Engine {
         if let Some(fax) = self.state.calls.get(&id).and_then(CallRow::fax)
             && let Some(attempt) = fax.attempt
         {
-            self.state
-                .batch
-                .fax_ends
-                .push((id, attempt, fax.leg.is_none().then_some(ending)));
+            self.state.batch.fax_ends.push((id, attempt, fax.leg.is_none().then_some(ending)));
         }
     }
 }

@@ -36,11 +36,7 @@ impl StageHandler for FaxCall {
         if self.until <= engine.state.meta.now {
             engine.clear_call(
                 call,
-                if self.leg.is_some() {
-                    ANSWERED
-                } else {
-                    (Disposition::NoAnswer, Cause::NO_ANSWER)
-                },
+                if self.leg.is_some() { ANSWERED } else { (Disposition::NoAnswer, Cause::NO_ANSWER) },
             );
         }
     }

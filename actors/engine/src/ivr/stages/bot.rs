@@ -13,17 +13,8 @@ use crate::Engine;
 
 impl Engine {
     /// Attaches a bot's data, and continues the flow if its session is over. A report of an earlier step changes nothing.
-    pub(crate) fn bot_reported(
-        &mut self,
-        id: CallId,
-        (leg, prompt): (LegId, u32),
-        report: BotReport,
-    ) -> Option<()> {
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| call.caller().is_some_and(|caller| caller.id == leg))?;
+    pub(crate) fn bot_reported(&mut self, id: CallId, (leg, prompt): (LegId, u32), report: BotReport) -> Option<()> {
+        let call = self.state.calls.get(&id).filter(|call| call.caller().is_some_and(|caller| caller.id == leg))?;
         let ivr = call.ivr().filter(|ivr| ivr.run.prompt == prompt)?;
         let (bot, mut run) = (ivr.bot.clone()?, ivr.run.clone());
         let is_open = |hours: &HoursName| self.is_open(&call.tenant, hours);
@@ -44,11 +35,7 @@ impl Engine {
             session.status = status;
         }
         if let Some(next) = next {
-            self.event(
-                "call.bot_ended",
-                id,
-                [("bot", Value::from(bot)), ("outcome", outcome.into())],
-            );
+            self.event("call.bot_ended", id, [("bot", Value::from(bot)), ("outcome", outcome.into())]);
             let ending = self.advance_ivr(id, run, next)?;
             self.fail_call(id, ending);
         } else {
@@ -62,45 +49,25 @@ impl Engine {
     }
 
     /// Ends a bot session with a blind transfer by command. `None` if the caller is not at a bot step.
-    pub(crate) fn transfer_from_bot(
-        &mut self,
-        id: CallId,
-        to: &str,
-    ) -> Option<Result<(), Rejection>> {
+    pub(crate) fn transfer_from_bot(&mut self, id: CallId, to: &str) -> Option<Result<(), Rejection>> {
         let call = self.state.calls.get(&id).filter(|_| self.has_level(3))?;
         let (bot, run) = (call.bot_session()?.bot.clone(), call.ivr()?.run.clone());
         let site = self.site(&call.tenant)?;
         let step = run.bot_step(site).into_iter();
-        let listed = step
-            .flat_map(|step| step.handover.iter().chain([&step.otherwise]))
-            .find_map(|way| {
-                let IvrTarget::To(target) = way else {
-                    return None;
-                };
-                let is_number = matches!(target, Target::Outside(number) if number == to);
-                (is_number || way.to_string() == to).then(|| target.clone())
-            });
+        let listed = step.flat_map(|step| step.handover.iter().chain([&step.otherwise])).find_map(|way| {
+            let IvrTarget::To(target) = way else {
+                return None;
+            };
+            let is_number = matches!(target, Target::Outside(number) if number == to);
+            (is_number || way.to_string() == to).then(|| target.clone())
+        });
         let Some(target) = listed.or_else(|| internal_target(site, to)) else {
             return Some(Err(Rejection::NoBotDestination(to.to_owned())));
         };
         let status = BotStatus::Handover(IvrTarget::To(target.clone()).to_string());
         self.judge_bot_session(id, &status, "");
-        self.event(
-            "call.bot_ended",
-            id,
-            [
-                ("bot", Value::from(bot)),
-                ("outcome", status.as_str().into()),
-            ],
-        );
-        self.state
-            .calls
-            .get_mut(&id)?
-            .menus
-            .last_mut()?
-            .bots
-            .last_mut()?
-            .status = status;
+        self.event("call.bot_ended", id, [("bot", Value::from(bot)), ("outcome", status.as_str().into())]);
+        self.state.calls.get_mut(&id)?.menus.last_mut()?.bots.last_mut()?.status = status;
         self.continue_ivr(id, run, IvrAction::Leaves(target));
         Some(Ok(()))
     }
@@ -114,9 +81,5 @@ pub(crate) fn internal_target(site: &Site, to: &str) -> Option<Target> {
     }
     let queue = QueueName::from(to.strip_prefix("queue:").unwrap_or(to));
     let number = site.numbers.get(to).map(|number| number.target.clone());
-    number.or_else(|| {
-        site.queues
-            .contains_key(&queue)
-            .then_some(Target::Queue(queue))
-    })
+    number.or_else(|| site.queues.contains_key(&queue).then_some(Target::Queue(queue)))
 }

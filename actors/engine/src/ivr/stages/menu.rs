@@ -26,12 +26,7 @@ impl StageHandler for Ivr {
 }
 
 impl Engine {
-    pub(crate) fn handle_menu_input(
-        &mut self,
-        id: CallId,
-        (leg, prompt): (LegId, u32),
-        answer: &MenuAnswer,
-    ) {
+    pub(crate) fn handle_menu_input(&mut self, id: CallId, (leg, prompt): (LegId, u32), answer: &MenuAnswer) {
         let is_elsewhere = self.handle_secure_dtmf_input(id, (leg, prompt), answer)
             || self.mailbox_answered(id, (leg, prompt), answer);
         if is_elsewhere {
@@ -73,22 +68,14 @@ impl Engine {
                 | MenuAnswer::Code { .. }
                 | MenuAnswer::Unchecked => "no_answer",
             };
-            let fields = [
-                ("look_up", Value::from(look_up)),
-                ("outcome", outcome.into()),
-            ];
+            let fields = [("look_up", Value::from(look_up)), ("outcome", outcome.into())];
             self.event("call.looked_up", id, fields);
         }
         self.continue_ivr(id, run, next);
     }
 
     /// The caller has typed a part of an answer. Another node goes on with it if this one dies.
-    pub(crate) fn save_partial_digits(
-        &mut self,
-        id: CallId,
-        (leg, prompt): (LegId, u32),
-        digits: String,
-    ) {
+    pub(crate) fn save_partial_digits(&mut self, id: CallId, (leg, prompt): (LegId, u32), digits: String) {
         let Some(call) = self.state.calls.get_mut_quietly(&id) else {
             return;
         };
@@ -103,12 +90,7 @@ impl Engine {
     }
 
     /// The caller has answered a prompt of a mailbox, or has let it pass. False if the caller is in none.
-    fn mailbox_answered(
-        &mut self,
-        id: CallId,
-        (leg, prompt): (LegId, u32),
-        answer: &MenuAnswer,
-    ) -> bool {
+    fn mailbox_answered(&mut self, id: CallId, (leg, prompt): (LegId, u32), answer: &MenuAnswer) -> bool {
         let call = self.state.calls.get(&id);
         let Some(call) = call.filter(|call| call.mailbox().is_some()) else {
             return false;
@@ -123,9 +105,7 @@ impl Engine {
                         self.handle_deposit_input(id, leaving, answer);
                     }
                 }
-                Stage::VoicemailRetrieval(collecting) => {
-                    self.handle_retrieval_input(id, collecting, answer)
-                }
+                Stage::VoicemailRetrieval(collecting) => self.handle_retrieval_input(id, collecting, answer),
                 _ => {}
             }
         }
@@ -134,12 +114,7 @@ impl Engine {
 
     /// Two nodes have what the caller has spoken, or that could not be reached in time. `is_silent` says that
     /// the recording has no speech.
-    pub(crate) fn audio_replicated(
-        &mut self,
-        id: CallId,
-        recording: RecordingId,
-        (is_safe, is_silent): (bool, bool),
-    ) {
+    pub(crate) fn audio_replicated(&mut self, id: CallId, recording: RecordingId, (is_safe, is_silent): (bool, bool)) {
         let call = self.state.calls.get(&id).filter(|call| {
             let saves = call.replicating_recording();
             saves.is_some_and(|spoken| spoken.recording == recording)
@@ -157,9 +132,7 @@ impl Engine {
                 self.finish_greeting(id, false);
                 self.offer_mailbox_options(id, collecting, vec![VoicemailPrompt::Silent]);
             }
-            Some(Stage::VoicemailRetrieval(collecting)) => {
-                self.announce_greeting_result(id, collecting, is_safe)
-            }
+            Some(Stage::VoicemailRetrieval(collecting)) => self.announce_greeting_result(id, collecting, is_safe),
             Some(Stage::Ivr(guided)) => self.words_kept(id, *guided, is_silent),
             _ => {}
         }
@@ -184,11 +157,7 @@ impl Engine {
         let Some(spoken) = &guided.spoken else {
             return;
         };
-        let taken = if is_silent {
-            RecordResult::Nothing
-        } else {
-            RecordResult::Kept(spoken.recording())
-        };
+        let taken = if is_silent { RecordResult::Nothing } else { RecordResult::Kept(spoken.recording()) };
         if is_silent && let Some(spoken) = self.take_spoken_answer(id) {
             self.discard_spoken_answer(&spoken);
         }

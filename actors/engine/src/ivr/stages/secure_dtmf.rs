@@ -76,11 +76,7 @@ impl Engine {
             let is_own = row.is_none_or(|row| self.is_agent_leg(call, leg, row));
             is_own && self.can_request_secure_dtmf(call, leg.id)
         };
-        let asks = call
-            .connected_legs()
-            .filter(is_meant)
-            .last()
-            .map(|leg| leg.id);
+        let asks = call.connected_legs().filter(is_meant).last().map(|leg| leg.id);
         let site = self.site(tenant);
         let known: Vec<&String> = site.map_or_else(Vec::new, |site| {
             let names = site.workplace.secrets.keys();
@@ -100,11 +96,8 @@ impl Engine {
                 return Err(Rejection::Conflict(what));
             }
         };
-        let asks = asks.ok_or_else(|| {
-            Rejection::Conflict(format!(
-                "nobody talks in {id} who can ask for secret digits"
-            ))
-        })?;
+        let asks =
+            asks.ok_or_else(|| Rejection::Conflict(format!("nobody talks in {id} who can ask for secret digits")))?;
         self.ask_for_secret(id, asks, name);
         Ok(())
     }
@@ -116,11 +109,7 @@ impl Engine {
             let spec = self.secret_spec(call, &name)?;
             let types = call.peers(leg).next()?.id;
             // If there is never a result, the record says at least that somebody has asked.
-            let entry = self.secret_entry(
-                call,
-                (Some(leg), name.as_str()),
-                SecureDtmfOutcome::Unfinished,
-            );
+            let entry = self.secret_entry(call, (Some(leg), name.as_str()), SecureDtmfOutcome::Unfinished);
             Some((types, spec.sound, spec.wait_ms, entry))
         });
         let Some((types, sound, wait_ms, entry)) = asked else {
@@ -168,16 +157,12 @@ impl Engine {
             MenuAnswer::Code { is_right: true } | MenuAnswer::Found(_) => SecureDtmfOutcome::Valid,
             MenuAnswer::Unchecked => SecureDtmfOutcome::Unchecked,
             MenuAnswer::Silence => SecureDtmfOutcome::Missing,
-            MenuAnswer::Code { is_right: false }
-            | MenuAnswer::Key(_)
-            | MenuAnswer::Digits(_)
-            | MenuAnswer::Unknown => SecureDtmfOutcome::Invalid,
+            MenuAnswer::Code { is_right: false } | MenuAnswer::Key(_) | MenuAnswer::Digits(_) | MenuAnswer::Unknown => {
+                SecureDtmfOutcome::Invalid
+            }
         };
         // Nobody can say more about unchecked digits if they are typed again.
-        let is_asked_again = matches!(
-            outcome,
-            SecureDtmfOutcome::Missing | SecureDtmfOutcome::Invalid
-        );
+        let is_asked_again = matches!(outcome, SecureDtmfOutcome::Missing | SecureDtmfOutcome::Invalid);
         let spec = self.secret_spec(call, &confiding.secret);
         let tries = spec.map_or(0, |spec| spec.tries);
         let failed = confiding.failed + 1;
@@ -201,10 +186,7 @@ impl Engine {
         (asks, name): (Option<LegId>, &str),
         outcome: SecureDtmfOutcome,
     ) -> SecureDtmfCapture {
-        let title = self
-            .secret_spec(call, name)
-            .map(|spec| spec.title.as_str())
-            .filter(|title| !title.is_empty());
+        let title = self.secret_spec(call, name).map(|spec| spec.title.as_str()).filter(|title| !title.is_empty());
         let asks = asks.and_then(|leg| call.leg(leg));
         SecureDtmfCapture {
             secret: title.unwrap_or(name).to_owned(),
@@ -218,10 +200,7 @@ impl Engine {
     fn secret_known(&mut self, id: CallId, outcome: SecureDtmfOutcome) {
         let until = self.state.meta.now.plus(limits::SECRET_TOLD_MS);
         let entry = self.state.calls.get(&id).and_then(|call| {
-            let asked = (
-                call.secure_dtmf_requester(),
-                call.confiding()?.secret.as_str(),
-            );
+            let asked = (call.secure_dtmf_requester(), call.confiding()?.secret.as_str());
             Some(self.secret_entry(call, asked, outcome))
         });
         let Some((call, entry)) = self.state.calls.get_mut(&id).zip(entry) else {

@@ -49,24 +49,17 @@ impl Engine {
                     None => RecordResult::NoRoom,
                 }
             }
-            (RecordPhase::Saves, before) => {
-                match before.and_then(|spoken| self.finish_words(id, spoken)) {
-                    Some(spoken) => return (run, next, Some(spoken)),
-                    None => RecordResult::Nothing,
-                }
-            }
+            (RecordPhase::Saves, before) => match before.and_then(|spoken| self.finish_words(id, spoken)) {
+                Some(spoken) => return (run, next, Some(spoken)),
+                None => RecordResult::Nothing,
+            },
             (RecordPhase::Chooses | RecordPhase::Hears, before) => return (run, next, before),
         };
         let next = self.finish_record_step(id, &mut run, taken);
         (run, next, None)
     }
 
-    pub(crate) fn finish_record_step(
-        &self,
-        id: CallId,
-        run: &mut ScriptRun,
-        taken: RecordResult,
-    ) -> IvrAction {
+    pub(crate) fn finish_record_step(&self, id: CallId, run: &mut ScriptRun, taken: RecordResult) -> IvrAction {
         let tenant = self.state.calls.get(&id).map(|call| call.tenant.clone());
         let found = tenant.and_then(|tenant| Some((self.site(&tenant)?, tenant)));
         let Some((site, tenant)) = found else {
@@ -91,11 +84,7 @@ impl Engine {
     fn takes_words_of(&self, id: CallId, step: &RecordStep) -> bool {
         let call = self.state.calls.get(&id);
         let is_proven = call.is_some_and(|call| self.served_party(call).is_authenticated());
-        let percent = if is_proven {
-            100
-        } else {
-            limits::MESSAGES_OF_STRANGERS_PERCENT
-        };
+        let percent = if is_proven { 100 } else { limits::MESSAGES_OF_STRANGERS_PERCENT };
         let has_room = self.state.meta.spoken_ms.saturating_mul(100) / limits::SPOKEN_MS < percent;
         has_room
             && self.can_store_audio()
@@ -118,14 +107,7 @@ impl Engine {
         let spoken = SpokenAnswer {
             into: step.into.clone(),
             owner: step.owner.clone(),
-            speaking: VoiceCapture {
-                spoken: CallerRecording {
-                    recording,
-                    since: now,
-                },
-                is_done: false,
-                until,
-            },
+            speaking: VoiceCapture { spoken: CallerRecording { recording, since: now }, is_done: false, until },
             silence_ms: step.wait_ms,
             room_ms: step.longest_ms,
         };
@@ -153,11 +135,7 @@ impl Engine {
         let until = now.plus(limits::MESSAGE_SAVED_MS);
         self.state.set_deadline(until, Deadline::Call(id));
         let spoken = SpokenAnswer {
-            speaking: VoiceCapture {
-                is_done: true,
-                until,
-                ..spoken.speaking
-            },
+            speaking: VoiceCapture { is_done: true, until, ..spoken.speaking },
             room_ms: lasts_ms,
             ..spoken
         };
@@ -188,20 +166,14 @@ impl Engine {
             return;
         };
         let recording = spoken.recording();
-        let survey = self
-            .state
-            .calls
-            .get_mut(&id)
-            .and_then(|call| call.survey.as_mut());
+        let survey = self.state.calls.get_mut(&id).and_then(|call| call.survey.as_mut());
         if let Some(survey) = survey.filter(|survey| !survey.is_over) {
             let answers = &mut survey.answers;
             answers.insert(spoken.into.clone(), recording.to_string());
         }
         self.store_spoken_response(id, &spoken.into, recording.to_string());
         self.record_menu_choice(id, recording.to_string());
-        let (Some(RecordingOwner::Mailbox(mailbox)), Some(call)) =
-            (&spoken.owner, self.state.calls.get(&id))
-        else {
+        let (Some(RecordingOwner::Mailbox(mailbox)), Some(call)) = (&spoken.owner, self.state.calls.get(&id)) else {
             return;
         };
         let since = spoken.speaking.spoken.since;
@@ -221,10 +193,7 @@ impl Engine {
         let Some(last) = call.and_then(|call| call.menus.last_mut()) else {
             return;
         };
-        let fields = [
-            ("menu", Value::from(last.script.to_string())),
-            ("keys", keys.as_str().into()),
-        ];
+        let fields = [("menu", Value::from(last.script.to_string())), ("keys", keys.as_str().into())];
         if last.keys.len() < limits::ANSWERS_PER_MENU {
             last.keys.push(keys);
         }

@@ -34,31 +34,14 @@ impl StageHandler for AbandonMessage {
             AbandonStep::Input => return engine.clear_call(call, ABANDONED),
         };
         let until = engine.state.meta.now.plus(timeout_ms);
-        engine.enter_abandon_step(
-            call,
-            Self {
-                step,
-                until,
-                language: self.language,
-                waiting_since: None,
-            },
-        );
+        engine.enter_abandon_step(call, Self { step, until, language: self.language, waiting_since: None });
     }
 
     fn on_dtmf(&self, engine: &mut Engine, call: CallId, key: DtmfDigit) {
-        if let Some(row) = engine
-            .state
-            .calls
-            .get(&call)
-            .filter(|row| row.accepts_opt_out(key))
+        if let Some(row) = engine.state.calls.get(&call).filter(|row| row.accepts_opt_out(key))
             && let Some(task) = &row.task
         {
-            engine
-                .state
-                .batch
-                .tasks
-                .opt_outs
-                .push((row.tenant.clone(), task.number, call));
+            engine.state.batch.tasks.opt_outs.push((row.tenant.clone(), task.number, call));
             engine.announce_and_hang_up(call, (self.language, Announcement::OptedOut), ABANDONED);
         }
     }
@@ -74,9 +57,7 @@ impl Engine {
         let queue = spec.and_then(|spec| self.site(&key.0)?.queues.get(spec.queue.as_ref()?));
         let stage = AbandonMessage {
             step: AbandonStep::Message(spec.and_then(|spec| spec.dialer.abandon_message)),
-            language: queue
-                .map(|queue| queue.treatment.language)
-                .unwrap_or_default(),
+            language: queue.map(|queue| queue.treatment.language).unwrap_or_default(),
             until: self.state.meta.now.plus(limits::TELLING_MS),
             waiting_since: self.has_level(3).then_some(waiting_since),
         };
@@ -86,14 +67,8 @@ impl Engine {
     /// Counts the message if it is on time both by the log, which spans a failover, and by the owner's measurement,
     /// which includes a late commit of the answer.
     pub(crate) fn abandon_message_started(&mut self, id: CallId, at: TimeMs, waited_ms: u64) {
-        let since = self
-            .state
-            .calls
-            .get(&id)
-            .and_then(CallRow::abandon_wait_start);
-        if since
-            .is_some_and(|since| at.since(since).max(waited_ms) <= limits::ABANDON_MS - PACKET_MS)
-        {
+        let since = self.state.calls.get(&id).and_then(CallRow::abandon_wait_start);
+        if since.is_some_and(|since| at.since(since).max(waited_ms) <= limits::ABANDON_MS - PACKET_MS) {
             self.set_pacing_result(id, PredictiveCallStatus::Abandoned);
         }
     }

@@ -25,10 +25,7 @@ impl Engine {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        call.stage = Stage::Connecting(AwaitingAgent {
-            since,
-            auto_answer: false,
-        });
+        call.stage = Stage::Connecting(AwaitingAgent { since, auto_answer: false });
         let ring_ms = self.state.meta.now.since(call.started_at);
         if let Some(key) = call.campaign_key() {
             let dialer = &mut self.campaign_row_mut(&key).dialer;
@@ -36,8 +33,7 @@ impl Engine {
             dialer.waiting.push(id);
         }
         self.set_pacing_result(id, PredictiveCallStatus::Waiting);
-        self.state
-            .set_deadline(since.plus(limits::CONNECT_MS), Deadline::Call(id));
+        self.state.set_deadline(since.plus(limits::CONNECT_MS), Deadline::Call(id));
     }
 
     /// Rings an agent for each waiting callee who has none, and records the agents who have answered.
@@ -52,37 +48,23 @@ impl Engine {
             .flat_map(|(key, row)| row.dialer.waiting.iter().map(move |id| (key.clone(), *id)));
         let waiting: Vec<(TenantKey<CampaignName>, CallId)> = waiting.collect();
         for (key, id) in waiting {
-            if self
-                .state
-                .calls
-                .get(&id)
-                .is_some_and(CallRow::is_connecting)
-            {
+            if self.state.calls.get(&id).is_some_and(CallRow::is_connecting) {
                 self.ring_for_callee(&key, id);
             } else {
-                self.campaign_row_mut(&key)
-                    .dialer
-                    .waiting
-                    .retain(|other| *other != id);
+                self.campaign_row_mut(&key).dialer.waiting.retain(|other| *other != id);
             }
         }
     }
 
     fn ring_for_callee(&mut self, key: &TenantKey<CampaignName>, id: CallId) -> Option<()> {
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| call.needs_agent())?;
+        let call = self.state.calls.get(&id).filter(|call| call.needs_agent())?;
         let Stage::Connecting(AwaitingAgent { since, .. }) = call.stage else {
             return None;
         };
         if self.state.meta.now.since(since) + limits::CONNECT_LEFT_MS > limits::CONNECT_MS {
             return None;
         }
-        let ready = self
-            .campaign_agents(key)
-            .filter(|(agent, row)| row.answers_promptly && self.is_ready_now(agent));
+        let ready = self.campaign_agents(key).filter(|(agent, row)| row.answers_promptly && self.is_ready_now(agent));
         let reachable = ready.filter_map(|(_, row)| {
             let station = (key.0.clone(), row.extension.clone()?);
             let targets = self.extension_targets(&station);
@@ -93,8 +75,7 @@ impl Engine {
             return None;
         }
         let agent = row.id.clone();
-        let auto_answer =
-            self.site(&key.0)?.agents.get(&agent)?.auto_answer && !row.seated_by_other;
+        let auto_answer = self.site(&key.0)?.agents.get(&agent)?.auto_answer && !row.seated_by_other;
         let call = self.state.calls.get_mut(&id)?;
         call.stage = Stage::Connecting(AwaitingAgent { since, auto_answer });
         call.task.as_mut()?.agent = agent;

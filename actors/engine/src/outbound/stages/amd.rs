@@ -50,8 +50,7 @@ impl Engine {
 
     /// The detector has a result. One for another phase is a repetition.
     pub(crate) fn amd_ended(&mut self, id: CallId, result: AmdResult) {
-        let Some(&Stage::Detecting(MachineDetection { phase, .. })) =
-            self.state.calls.get(&id).map(|call| &call.stage)
+        let Some(&Stage::Detecting(MachineDetection { phase, .. })) = self.state.calls.get(&id).map(|call| &call.stage)
         else {
             return;
         };
@@ -61,22 +60,13 @@ impl Engine {
         if phase == AmdPhase::Classify {
             self.count_amd(id, result);
         }
-        match (
-            result,
-            self.campaign_content(id)
-                .and_then(|content| content.amd_flow.clone()),
-        ) {
-            (AmdResult::Machine, Some(_)) => {
-                self.begin_amd(id, AmdPhase::AwaitBeep, limits::AMD_GREETING_MS)
-            }
+        match (result, self.campaign_content(id).and_then(|content| content.amd_flow.clone())) {
+            (AmdResult::Machine, Some(_)) => self.begin_amd(id, AmdPhase::AwaitBeep, limits::AMD_GREETING_MS),
             (AmdResult::GreetingEnded, Some(flow)) => self.enter_campaign_flow(id, flow),
             (AmdResult::Machine | AmdResult::GreetingEnded, None) => self.clear_call(id, UNREACHED),
             (AmdResult::Human | AmdResult::Unknown, _) => {
                 if self.play_campaign(id).is_none() {
-                    self.start_agent_search_at(
-                        id,
-                        self.state.meta.now.before(limits::AMD_PAUSE_MS),
-                    );
+                    self.start_agent_search_at(id, self.state.meta.now.before(limits::AMD_PAUSE_MS));
                 }
             }
         }
@@ -84,16 +74,9 @@ impl Engine {
 
     fn count_amd(&mut self, id: CallId, result: AmdResult) -> Option<()> {
         let call = self.state.calls.get_mut(&id)?;
-        call.data
-            .variables
-            .insert(AMD.to_owned(), result.as_str().to_owned());
+        call.data.variables.insert(AMD.to_owned(), result.as_str().to_owned());
         let key = (call.tenant.clone(), call.task.as_ref()?.campaign.clone());
-        *self
-            .campaign_row_mut(&key)
-            .responses
-            .amd
-            .entry(result.as_str().to_owned())
-            .or_default() += 1;
+        *self.campaign_row_mut(&key).responses.amd.entry(result.as_str().to_owned()).or_default() += 1;
         self.event("call.amd", id, [("result", Value::from(result.as_str()))]);
         if result == AmdResult::Machine {
             self.set_pacing_result(id, PredictiveCallStatus::Machine);

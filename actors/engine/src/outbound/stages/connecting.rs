@@ -27,15 +27,8 @@ impl StageHandler for AwaitingAgent {
     }
 
     fn on_leg_ended(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
-        let is_refusal =
-            leg.want == DesiredLegState::Alert && matches!(leg.role, LegRole::Extension(_));
-        if is_refusal
-            && engine
-                .state
-                .calls
-                .get(&call)
-                .is_some_and(CallRow::needs_agent)
-        {
+        let is_refusal = leg.want == DesiredLegState::Alert && matches!(leg.role, LegRole::Extension(_));
+        if is_refusal && engine.state.calls.get(&call).is_some_and(CallRow::needs_agent) {
             engine.task_offer_missed(call);
             engine.withdraw_agent(call);
         }
@@ -46,15 +39,8 @@ impl StageHandler for AwaitingAgent {
         if now.since(self.since) < limits::CONNECT_MS {
             return;
         }
-        let is_slow = |leg: &LegRow| {
-            is_ringing_leg(leg) && now.since(leg.started_at) > limits::PROMPT_ANSWER_MS
-        };
-        if engine
-            .state
-            .calls
-            .get(&call)
-            .is_some_and(|row| row.legs.iter().any(is_slow))
-        {
+        let is_slow = |leg: &LegRow| is_ringing_leg(leg) && now.since(leg.started_at) > limits::PROMPT_ANSWER_MS;
+        if engine.state.calls.get(&call).is_some_and(|row| row.legs.iter().any(is_slow)) {
             engine.task_offer_missed(call);
         }
         engine.withdraw_agent(call);
@@ -90,11 +76,7 @@ impl Engine {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        for leg in call
-            .legs
-            .iter_mut()
-            .filter(|leg| leg.is_live() && leg.want == DesiredLegState::Alert)
-        {
+        for leg in call.legs.iter_mut().filter(|leg| leg.is_live() && leg.want == DesiredLegState::Alert) {
             leg.want = DesiredLegState::End(Cause::CANCELLED);
         }
         if let Some(task) = &mut call.task {

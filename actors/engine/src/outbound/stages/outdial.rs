@@ -39,20 +39,13 @@ impl Engine {
         };
         call.legs.sort_by_key(|leg| leg.id != callee);
         for leg in call.legs.iter_mut().filter(|leg| leg.is_live()) {
-            leg.want = if leg.id == callee {
-                DesiredLegState::Answer
-            } else {
-                DesiredLegState::End(Cause::ELSEWHERE)
-            };
+            leg.want = if leg.id == callee { DesiredLegState::Answer } else { DesiredLegState::End(Cause::ELSEWHERE) };
         }
         if !call.is_customer_first() {
             self.screen_callee(id);
             return;
         }
-        let (tenant, second) = (
-            call.tenant.clone(),
-            Caller::from_extension(call.from.number.as_str().into()),
-        );
+        let (tenant, second) = (call.tenant.clone(), Caller::from_extension(call.from.number.as_str().into()));
         let destination = self.route_dialled(&tenant, &second, &second.number);
         if let Some(ending) = self.route_answered_customer((id, callee), destination) {
             self.fail_call(id, ending);

@@ -36,11 +36,7 @@ impl Engine {
     /// Makes a requested call a preview, if the agent or the campaign wants one.
     pub(crate) fn mark_preview(&mut self, id: CallId, is_requested: bool) {
         if (is_requested || self.preview_ms(id).is_some())
-            && let Some(task) = self
-                .state
-                .calls
-                .get_mut(&id)
-                .and_then(|call| call.task.as_mut())
+            && let Some(task) = self.state.calls.get_mut(&id).and_then(|call| call.task.as_mut())
         {
             task.is_preview = true;
         }
@@ -48,17 +44,8 @@ impl Engine {
 
     /// The agent is on the line. False if the call is no preview, and is to be dialled at once.
     pub(crate) fn begin_preview(&mut self, id: CallId) -> bool {
-        let until = self
-            .state
-            .meta
-            .now
-            .plus(self.preview_ms(id).unwrap_or(limits::PREVIEW_MS));
-        let Some(call) = self
-            .state
-            .calls
-            .get_mut(&id)
-            .filter(|call| call.is_preview())
-        else {
+        let until = self.state.meta.now.plus(self.preview_ms(id).unwrap_or(limits::PREVIEW_MS));
+        let Some(call) = self.state.calls.get_mut(&id).filter(|call| call.is_preview()) else {
             return false;
         };
         call.stage = Stage::Preview(Preview { until });
@@ -83,18 +70,12 @@ impl Engine {
 
     /// Ends the previews that may no longer be dialled.
     pub(crate) fn cancel_previews(&mut self, is_cancelled: impl Fn(&CallRow) -> bool) {
-        for id in self
-            .state
-            .calls
-            .keys_if(|_, call| call.is_preview() && is_cancelled(call))
-        {
+        for id in self.state.calls.keys_if(|_, call| call.is_preview() && is_cancelled(call)) {
             self.clear_call(id, SKIPPED);
         }
     }
 
     fn preview_ms(&self, id: CallId) -> Option<u64> {
-        self.campaign_spec(&self.state.calls.get(&id)?.campaign_key()?)?
-            .dialer
-            .preview_ms
+        self.campaign_spec(&self.state.calls.get(&id)?.campaign_key()?)?.dialer.preview_ms
     }
 }

@@ -6,9 +6,7 @@
 //! Two that are left talk as any two do, except in a room. There the last one hears music.
 
 use strowger_model::call::stage::{Conference, Stage};
-use strowger_model::call::{
-    Caller, Cause, DesiredLegState, Disposition, ForwardInfo, ForwardReason, LegRole, LegRow,
-};
+use strowger_model::call::{Caller, Cause, DesiredLegState, Disposition, ForwardInfo, ForwardReason, LegRole, LegRow};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, Extension, LegId};
 use strowger_model::limits;
@@ -38,8 +36,7 @@ impl StageHandler for Conference {
             return engine.leaves_conference(call, leg);
         }
         // An attempt to reach somebody outside has failed: the next one follows.
-        let is_outside =
-            matches!(leg.role, LegRole::Trunk(..)) && leg.want == DesiredLegState::Alert;
+        let is_outside = matches!(leg.role, LegRole::Trunk(..)) && leg.want == DesiredLegState::Alert;
         if is_outside && leg.cause.is_some_and(Engine::is_failover_cause) {
             let _ = engine.dial_out(call, leg.forwarded.clone());
         }
@@ -78,10 +75,7 @@ impl Engine {
             last.since = last.since.before(limits::TRANSFER_LEFT_MS);
         }
         if let Some(call) = self.state.calls.get_mut(&id) {
-            call.stage = Stage::Conference(Conference {
-                parties: parties.to_vec(),
-                ..Conference::default()
-            });
+            call.stage = Stage::Conference(Conference { parties: parties.to_vec(), ..Conference::default() });
             call.update_hold_time(now);
         }
         self.look_at_agent(id);
@@ -122,8 +116,7 @@ impl Engine {
             | Destination::Emergency { .. }
             | Destination::Code(..) => Some(Cause::FORBIDDEN),
         };
-        self.state
-            .set_deadline(now.plus(limits::TRANSFER_RING_MS), Deadline::Call(id));
+        self.state.set_deadline(now.plus(limits::TRANSFER_RING_MS), Deadline::Call(id));
         self.collapse_conference(id);
         refused.map_or(Ok(()), Err)
     }
@@ -131,8 +124,7 @@ impl Engine {
     /// Rings the phones of an extension that is to be added. It forwards no such calls.
     fn ring_to_add(&mut self, id: CallId, extension: Extension) -> Option<Cause> {
         let call = self.state.calls.get(&id)?;
-        let is_there =
-            |leg: &LegRow| self.party_at(call, leg).extension.as_ref() == Some(&extension);
+        let is_there = |leg: &LegRow| self.party_at(call, leg).extension.as_ref() == Some(&extension);
         if call.connected_legs().any(is_there) {
             return Some(Cause::from_status(482));
         }
@@ -147,11 +139,7 @@ impl Engine {
 
     /// Rings the parties anew that were to be added when the call moved to another node. They have the
     /// whole time again.
-    pub(crate) fn redial_added_parties<'r>(
-        &mut self,
-        id: CallId,
-        rung: impl Iterator<Item = &'r LegRole>,
-    ) {
+    pub(crate) fn redial_added_parties<'r>(&mut self, id: CallId, rung: impl Iterator<Item = &'r LegRole>) {
         let call = self.state.calls.get(&id);
         if call.is_none_or(|call| call.conference().is_none()) {
             return;
@@ -266,8 +254,7 @@ impl Engine {
         let serves = matches!(&leg.role, LegRole::Agent(own) if call.agent.as_ref() == Some(own));
         let is_served = was_first && (call.agent.is_some() || call.transfers.is_empty());
         // The agent of a campaign call is its caller.
-        let is_campaign_agent =
-            leg.role == LegRole::Caller && call.task.is_some() && call.agent.is_none();
+        let is_campaign_agent = leg.role == LegRole::Caller && call.task.is_some() && call.agent.is_none();
         if serves || is_served || is_campaign_agent && self.has_level(3) {
             self.count_talk_so_far(id, leg);
         }
@@ -293,14 +280,9 @@ impl Engine {
             return;
         };
         let by = self.party_at(call, left).number;
-        let to = call
-            .connected_legs()
-            .last()
-            .map(|last| self.party_at(call, last).number);
+        let to = call.connected_legs().last().map(|last| self.party_at(call, last).number);
         let tenant = call.tenant.clone();
-        let is_own = |last: &Transfer| {
-            last.progress == TransferProgress::Over(Cause::JOINED) && last.talk.is_none()
-        };
+        let is_own = |last: &Transfer| last.progress == TransferProgress::Over(Cause::JOINED) && last.talk.is_none();
         let is_noted = call.transfers.last().is_some_and(is_own);
         if let Some(call) = self.state.calls.get_mut(&id).filter(|_| !is_noted) {
             call.transfers.push(Transfer {

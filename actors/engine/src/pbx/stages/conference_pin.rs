@@ -7,9 +7,7 @@
 //! committed, only whether they were right; a call is over when the last party has left the room.
 
 use strowger_model::call::stage::{Conference, ConferencePin, InCallDtmfMode, Stage};
-use strowger_model::call::{
-    CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState,
-};
+use strowger_model::call::{CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, Extension, LegId, TenantId};
 use strowger_model::ivr::speech::Announcement;
@@ -37,21 +35,11 @@ impl StageHandler for ConferencePin {
             return;
         }
         let row = engine.state.calls.get(&call);
-        let mode = row.and_then(|row| {
-            engine.pin_for(
-                row,
-                row.caller().filter(|leg| leg.answered_at.is_some())?.id,
-            )
-        });
-        if matches!(mode, Some(InCallDtmfMode::RoomPins { participant, .. }) if participant.is_empty())
-        {
+        let mode = row.and_then(|row| engine.pin_for(row, row.caller().filter(|leg| leg.answered_at.is_some())?.id));
+        if matches!(mode, Some(InCallDtmfMode::RoomPins { participant, .. }) if participant.is_empty()) {
             engine.enter_room(call, false);
         } else {
-            engine.announce_and_hang_up(
-                call,
-                (self.language, Announcement::PinRefused),
-                TURNED_AWAY,
-            );
+            engine.announce_and_hang_up(call, (self.language, Announcement::PinRefused), TURNED_AWAY);
         }
     }
 }
@@ -61,12 +49,7 @@ impl Engine {
     /// `by`. Only a phone lets others into its own room, since a command can name anybody as `by`. Somebody
     /// must be there: a guest who is alone would wait for nobody. Into a full room nobody is passed on, whose
     /// call would end there.
-    pub(crate) fn room_transfer_rejection(
-        &self,
-        id: CallId,
-        number: &str,
-        by: Option<&Extension>,
-    ) -> Option<Cause> {
+    pub(crate) fn room_transfer_rejection(&self, id: CallId, number: &str, by: Option<&Extension>) -> Option<Cause> {
         let call = self.state.calls.get(&id)?;
         let spec = self.room_spec(&call.tenant, number)?;
         let by_phone = call.transfers.last().is_some_and(|last| last.request != 0);
@@ -79,8 +62,7 @@ impl Engine {
             return Some(Cause::EMPTY_ROOM);
         }
         let is_closed = inside.is_some_and(|inside| {
-            is_locked(inside)
-                || self.is_full_for(call, inside, participant_seats(inside, spec.people))
+            is_locked(inside) || self.is_full_for(call, inside, participant_seats(inside, spec.people))
         });
         is_closed.then_some(Cause::BUSY)
     }
@@ -121,14 +103,8 @@ impl Engine {
         let room = spec.name_for(number, by);
         let call = self.state.calls.get_mut(&id)?;
         call.greeting = greeting;
-        call.stage = Stage::ConferencePin(ConferencePin {
-            room,
-            wrong: 0,
-            is_told: false,
-            is_optional,
-            until,
-            language,
-        });
+        call.stage =
+            Stage::ConferencePin(ConferencePin { room, wrong: 0, is_told: false, is_optional, until, language });
         let first = call.legs.first_mut()?;
         first.want = DesiredLegState::Answer;
         let is_up = first.seen == ObservedLegState::Answered;
@@ -180,11 +156,7 @@ impl Engine {
     }
 
     pub(crate) fn moderator_pin_entered(&mut self, id: CallId, leg: LegId) {
-        let mode = self
-            .state
-            .calls
-            .get(&id)
-            .and_then(|call| self.pin_for(call, leg));
+        let mode = self.state.calls.get(&id).and_then(|call| self.pin_for(call, leg));
         if matches!(mode, Some(InCallDtmfMode::RoomPins { .. })) {
             self.enter_room(id, true);
         }
@@ -207,18 +179,10 @@ impl Engine {
         let most = self.room_spec(&tenant, &room).map_or(0, |room| room.people);
         let inside = self.call_in_room(&tenant, &room);
         if !is_moderator && inside.is_some_and(is_locked) {
-            return self.announce_and_hang_up(
-                id,
-                (language, Announcement::RoomLocked),
-                TURNED_AWAY,
-            );
+            return self.announce_and_hang_up(id, (language, Announcement::RoomLocked), TURNED_AWAY);
         }
         let inside = inside.map(|other| {
-            let most = if is_moderator {
-                most
-            } else {
-                participant_seats(other, most)
-            };
+            let most = if is_moderator { most } else { participant_seats(other, most) };
             (other.id, self.is_full_for(call, other, most))
         });
         match inside {
@@ -226,9 +190,7 @@ impl Engine {
                 self.open_room(id, leg, room);
                 self.take_seat(id, leg, is_moderator);
             }
-            Some((_, true)) => {
-                self.announce_and_hang_up(id, (language, Announcement::RoomFull), FULL)
-            }
+            Some((_, true)) => self.announce_and_hang_up(id, (language, Announcement::RoomFull), FULL),
             Some((other, _)) if self.may_enter_rooms(id) => {
                 self.join_room((id, leg), other);
                 self.take_seat(other, leg, is_moderator);
@@ -240,11 +202,7 @@ impl Engine {
     /// Nobody is in the room yet: its call is the one of the first party that comes.
     fn open_room(&mut self, id: CallId, leg: LegId, room: String) {
         self.prepare_room_recording(id, &room);
-        let stage = Stage::Conference(Conference {
-            parties: vec![leg],
-            room: Some(room),
-            ..Conference::default()
-        });
+        let stage = Stage::Conference(Conference { parties: vec![leg], room: Some(room), ..Conference::default() });
         self.set_stage(id, stage);
         self.party_event(id, "call.party_added", leg);
     }
@@ -282,11 +240,7 @@ impl Engine {
         self.party_event(other, "call.party_added", leg);
         self.record_join(id, Some(other));
         let ending = (Disposition::Answered, Cause::NORMAL);
-        let is_empty = self
-            .state
-            .calls
-            .get(&id)
-            .is_some_and(|call| !call.legs.iter().any(LegRow::is_live));
+        let is_empty = self.state.calls.get(&id).is_some_and(|call| !call.legs.iter().any(LegRow::is_live));
         if is_empty {
             self.close_call(id, ending);
         } else {
@@ -317,10 +271,7 @@ impl Engine {
         if has_tones {
             conference.note(true);
         }
-        let (first, people) = (
-            conference.parties.first().copied(),
-            conference.parties.len(),
-        );
+        let (first, people) = (conference.parties.first().copied(), conference.parties.len());
         let Some(first) = first else {
             return self.clear_call(id, (Disposition::Answered, Cause::NORMAL));
         };
@@ -348,16 +299,9 @@ impl Engine {
 
     /// Says in an event who has come to a talk of several, or gone.
     pub(crate) fn party_event(&mut self, id: CallId, kind: &str, leg: LegId) {
-        let parties = self
-            .state
-            .calls
-            .get(&id)
-            .map_or(0, |call| call.connected_legs().count());
+        let parties = self.state.calls.get(&id).map_or(0, |call| call.connected_legs().count());
         let parties = u64::try_from(parties).unwrap_or(u64::MAX);
-        let fields = [
-            ("leg", Value::from(leg.to_string())),
-            ("parties", parties.into()),
-        ];
+        let fields = [("leg", Value::from(leg.to_string())), ("parties", parties.into())];
         self.event(kind, id, fields);
     }
 }

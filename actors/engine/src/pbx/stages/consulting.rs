@@ -73,9 +73,7 @@ impl Engine {
             }
         } else if joins && call.consulting_leg() == Some(leg) {
             self.conference_consulted(id);
-        } else if is_code
-            && (call.consulting_leg() == Some(leg) || call.transferor_leg() == Some(leg))
-        {
+        } else if is_code && (call.consulting_leg() == Some(leg) || call.transferor_leg() == Some(leg)) {
             self.cancel_consult(id);
         } else if is_code {
             self.await_number(id, leg);
@@ -104,11 +102,7 @@ impl Engine {
             return;
         };
         call.move_leg_first(other);
-        call.stage = Stage::Consulting(Consulting {
-            asks: leg,
-            asked: None,
-            until,
-        });
+        call.stage = Stage::Consulting(Consulting { asks: leg, asked: None, until });
         call.update_hold_time(now);
         self.state.set_deadline(until, Deadline::Call(id));
     }

@@ -22,10 +22,7 @@ impl StageHandler for EchoTest {
     }
 
     fn on_playback_finished(&self, engine: &mut Engine, call: CallId) {
-        let stage = Stage::EchoTest(Self {
-            intro: None,
-            ..*self
-        });
+        let stage = Stage::EchoTest(Self { intro: None, ..*self });
         engine.set_stage(call, stage);
     }
 }

@@ -19,12 +19,7 @@ use crate::call::stages::playback::PlaybackStage;
 impl PlaybackStage for FeatureCodeReport {}
 
 impl Engine {
-    pub(crate) fn run_feature_code(
-        &mut self,
-        id: CallId,
-        code: FeatureCode,
-        station: &TenantKey<Extension>,
-    ) {
+    pub(crate) fn run_feature_code(&mut self, id: CallId, code: FeatureCode, station: &TenantKey<Extension>) {
         self.mark_phone_reachable(station);
         let agent = self.agent_at(station);
         let result = match agent.clone() {
@@ -43,22 +38,13 @@ impl Engine {
         self.play_feature_result(id, report);
     }
 
-    pub(crate) fn report_no_task(
-        &mut self,
-        id: CallId,
-        station: &TenantKey<Extension>,
-        why: &Rejection,
-    ) {
+    pub(crate) fn report_no_task(&mut self, id: CallId, station: &TenantKey<Extension>, why: &Rejection) {
         let agent = self.agent_at(station);
-        let row = agent
-            .as_ref()
-            .and_then(|agent| self.state.agents.get(agent));
+        let row = agent.as_ref().and_then(|agent| self.state.agents.get(agent));
         let mut said = vec![ReportPhrase::Refused];
         match (why, row) {
             (Rejection::CallersWait(waiting), _) => {
-                said.push(ReportPhrase::Waiting(
-                    u16::try_from(*waiting).unwrap_or(u16::MAX),
-                ));
+                said.push(ReportPhrase::Waiting(u16::try_from(*waiting).unwrap_or(u16::MAX)));
             }
             (_, Some(row)) => said.extend(self.state_said(row)),
             (_, None) => said.push(ReportPhrase::NoAgent),
@@ -118,28 +104,15 @@ impl Engine {
     }
 
     /// Carries out a code that concerns an extension; `None` if it concerns the agent there.
-    fn phones_code(
-        &mut self,
-        code: &FeatureCode,
-        station: &TenantKey<Extension>,
-    ) -> Option<Result<(), Rejection>> {
+    fn phones_code(&mut self, code: &FeatureCode, station: &TenantKey<Extension>) -> Option<Result<(), Rejection>> {
         Some(match code {
             FeatureCode::Forward(when, to) => {
-                let changes = vec![ForwardChange {
-                    when: *when,
-                    to: to.clone(),
-                }];
-                let wish = ForwardRequest {
-                    changes,
-                    ..ForwardRequest::default()
-                };
+                let changes = vec![ForwardChange { when: *when, to: to.clone() }];
+                let wish = ForwardRequest { changes, ..ForwardRequest::default() };
                 self.set_forwards(station, wish)
             }
             FeatureCode::ForwardNone => {
-                let wish = ForwardRequest {
-                    anew: true,
-                    ..ForwardRequest::default()
-                };
+                let wish = ForwardRequest { anew: true, ..ForwardRequest::default() };
                 self.set_forwards(station, wish)
             }
             FeatureCode::FollowMe { on, number } => {
@@ -172,12 +145,7 @@ impl Engine {
     }
 
     /// The words after the tone.
-    fn said_after(
-        &self,
-        code: &FeatureCode,
-        agent: Option<&TenantKey<AgentId>>,
-        is_done: bool,
-    ) -> Vec<ReportPhrase> {
+    fn said_after(&self, code: &FeatureCode, agent: Option<&TenantKey<AgentId>>, is_done: bool) -> Vec<ReportPhrase> {
         let refused = (!is_done).then_some(ReportPhrase::Refused);
         let of_phone = match code {
             FeatureCode::Forward(_, Some(to)) => {
@@ -187,10 +155,7 @@ impl Engine {
             FeatureCode::ForwardNone => vec![ReportPhrase::ForwardsEnded],
             FeatureCode::FollowMe { on, number } => {
                 let digits = number.clone().map(ReportPhrase::Digits);
-                [ReportPhrase::FollowMe(*on)]
-                    .into_iter()
-                    .chain(digits)
-                    .collect()
+                [ReportPhrase::FollowMe(*on)].into_iter().chain(digits).collect()
             }
             FeatureCode::DoNotDisturb(true) => vec![ReportPhrase::Silent],
             FeatureCode::DoNotDisturb(false) => vec![ReportPhrase::Rings],
@@ -271,11 +236,7 @@ impl Engine {
             }
             AgentState::WrapUp => vec![ReportPhrase::WrapUp],
         };
-        said.extend(
-            agent
-                .awaits_outcome()
-                .then_some(ReportPhrase::ChooseOutcome),
-        );
+        said.extend(agent.awaits_outcome().then_some(ReportPhrase::ChooseOutcome));
         if !agent.signed_in {
             said.extend([ReportPhrase::Afterwards, ReportPhrase::SignedOut]);
         } else if let Some(reason) = agent.next_pause() {
@@ -287,10 +248,7 @@ impl Engine {
 }
 
 fn named(text: &str, place: usize) -> ReportPhrase {
-    ReportPhrase::Name {
-        text: text.to_owned(),
-        place: u16::try_from(place).unwrap_or(u16::MAX),
-    }
+    ReportPhrase::Name { text: text.to_owned(), place: u16::try_from(place).unwrap_or(u16::MAX) }
 }
 
 /// The reason of a pause, if the site lists it.

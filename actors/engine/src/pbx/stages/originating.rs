@@ -30,8 +30,7 @@ impl StageHandler for Originating {
         let rings = |leg: &LegRow| leg.is_live() && leg.want == DesiredLegState::Alert;
         if row.is_some_and(|row| !row.legs.iter().any(rings)) {
             // A campaign or case would take the refusal for the customer's.
-            let is_plain = engine.has_level(3)
-                && row.is_some_and(|row| row.task.is_none() && row.case.is_none());
+            let is_plain = engine.has_level(3) && row.is_some_and(|row| row.task.is_none() && row.case.is_none());
             let ending = match ended.cause.filter(|cause| is_plain && cause.status >= 400) {
                 Some(cause) if matches!(cause.status, 486 | 600) => (Disposition::Busy, cause),
                 Some(cause) => (Disposition::Abandoned, cause),

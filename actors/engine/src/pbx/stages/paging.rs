@@ -78,13 +78,8 @@ impl Engine {
         for leg in call.legs.iter_mut().skip(1) {
             leg.answers = true;
         }
-        for after_ms in [
-            limits::PAGE_GATHER_MS,
-            limits::PAGE_RING_MS,
-            limits::PAGE_MS,
-        ] {
-            self.state
-                .set_deadline(since.plus(after_ms), Deadline::Call(id));
+        for after_ms in [limits::PAGE_GATHER_MS, limits::PAGE_RING_MS, limits::PAGE_MS] {
+            self.state.set_deadline(since.plus(after_ms), Deadline::Call(id));
         }
         None
     }
@@ -116,10 +111,7 @@ impl Engine {
             call.answered_at = pager.answered_at;
             return self.clear_call(id, ending);
         }
-        if pager.want == DesiredLegState::Alert
-            && any_listens
-            && (!any_rings || elapsed_ms >= limits::PAGE_GATHER_MS)
-        {
+        if pager.want == DesiredLegState::Alert && any_listens && (!any_rings || elapsed_ms >= limits::PAGE_GATHER_MS) {
             pager.want = DesiredLegState::Answer;
             call.answered_at = Some(now);
         }

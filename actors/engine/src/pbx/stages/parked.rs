@@ -36,10 +36,7 @@ impl StageHandler for Parked {
     }
 
     fn on_deadline(&self, engine: &mut Engine, call: CallId) {
-        if self
-            .announcement
-            .is_some_and(|one| one.until <= engine.state.meta.now)
-        {
+        if self.announcement.is_some_and(|one| one.until <= engine.state.meta.now) {
             engine.finish_slot_announcement(call);
         }
         if self.until <= engine.state.meta.now {

@@ -27,12 +27,7 @@ impl PlaybackStage for SlotReservation {
 
 impl Engine {
     /// Parks the transferred party at a slot or lot.
-    pub(crate) fn park_by_transfer(
-        &mut self,
-        id: CallId,
-        number: &str,
-        by: &Caller,
-    ) -> Result<(), Cause> {
+    pub(crate) fn park_by_transfer(&mut self, id: CallId, number: &str, by: &Caller) -> Result<(), Cause> {
         let tenant = &self.state.calls.get(&id).ok_or(Cause::FAILURE)?.tenant;
         if self.park_timeout_ms(tenant, number).is_some() {
             return self.park_at(id, number);
@@ -41,19 +36,10 @@ impl Engine {
         let transfer = self.last_transfer(id).ok_or(Cause::FAILURE)?;
         // The recall, BLF and the CDR find the slot here.
         transfer.to.clone_from(&slot);
-        let (leg, until) = (
-            transfer.leg,
-            self.state.meta.now.plus(limits::FINAL_PROMPT_MS),
-        );
+        let (leg, until) = (transfer.leg, self.state.meta.now.plus(limits::FINAL_PROMPT_MS));
         self.park_at(id, &slot)?;
-        if let Some(Stage::Parked(parked)) =
-            self.state.calls.get_mut(&id).map(|call| &mut call.stage)
-        {
-            parked.announcement = Some(SlotAnnouncement {
-                leg,
-                language,
-                until,
-            });
+        if let Some(Stage::Parked(parked)) = self.state.calls.get_mut(&id).map(|call| &mut call.stage) {
+            parked.announcement = Some(SlotAnnouncement { leg, language, until });
         }
         self.state.set_deadline(until, Deadline::Call(id));
         Ok(())
@@ -61,20 +47,11 @@ impl Engine {
 
     /// A phone has dialled a lot as the first step of an attended transfer.
     pub(crate) fn reserve_slot(&mut self, id: CallId, lot: &str) -> Result<(), Cause> {
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|_| self.has_party_on_hold(id))
-            .ok_or(Cause::NOTHING_THERE)?;
+        let call = self.state.calls.get(&id).filter(|_| self.has_party_on_hold(id)).ok_or(Cause::NOTHING_THERE)?;
         let (slot, language) = self.allocate_slot(&call.tenant, lot, &call.from)?;
         let until = self.state.meta.now.plus(limits::TRANSFER_RING_MS);
         let call = self.state.calls.get_mut(&id).ok_or(Cause::FAILURE)?;
-        call.stage = Stage::SlotReserved(SlotReservation {
-            slot,
-            language,
-            until,
-        });
+        call.stage = Stage::SlotReserved(SlotReservation { slot, language, until });
         call.answer_first_leg();
         self.state.set_deadline(until, Deadline::Call(id));
         Ok(())
@@ -83,9 +60,7 @@ impl Engine {
     /// Releases the parker, as after any other transfer.
     pub(crate) fn finish_slot_announcement(&mut self, id: CallId) {
         let now = self.state.meta.now;
-        if let Some(Stage::Parked(parked)) =
-            self.state.calls.get_mut(&id).map(|call| &mut call.stage)
-        {
+        if let Some(Stage::Parked(parked)) = self.state.calls.get_mut(&id).map(|call| &mut call.stage) {
             parked.announcement = None;
         }
         if let Some(transfer) = self.last_transfer(id) {
@@ -96,31 +71,14 @@ impl Engine {
     }
 
     /// With `announce_call`, calls a parker who has left without hearing the slot.
-    pub(crate) fn call_parker(
-        &mut self,
-        parked: CallId,
-        slot: &str,
-        announcement: SlotAnnouncement,
-    ) -> Option<()> {
+    pub(crate) fn call_parker(&mut self, parked: CallId, slot: &str, announcement: SlotAnnouncement) -> Option<()> {
         let parked = self.state.calls.get(&parked)?;
-        self.site(&parked.tenant)?
-            .parking
-            .get(slot)
-            .filter(|spec| spec.announce_call)?;
-        let extension = self
-            .party_at(parked, parked.leg(announcement.leg)?)
-            .extension?;
+        self.site(&parked.tenant)?.parking.get(slot).filter(|spec| spec.announce_call)?;
+        let extension = self.party_at(parked, parked.leg(announcement.leg)?).extension?;
         let targets = self.extension_targets(&(parked.tenant.clone(), extension.clone()));
         let (address, epoch, node) = self.pick_anchor().filter(|_| !targets.is_empty())?;
         let from = Caller::from_extension(extension.clone());
-        let arrived = CallArrived::new(
-            parked.tenant.clone(),
-            address,
-            node,
-            epoch,
-            from,
-            slot.to_owned(),
-        );
+        let arrived = CallArrived::new(parked.tenant.clone(), address, node, epoch, from, slot.to_owned());
         let mut call = self.new_call(arrived);
         let (id, until) = (call.id, self.state.meta.now.plus(limits::FINAL_PROMPT_MS));
         call.legs.clear();
@@ -142,25 +100,15 @@ impl Engine {
     }
 
     /// The first free slot of a lot, and the parker's language.
-    fn allocate_slot(
-        &self,
-        tenant: &TenantId,
-        lot: &str,
-        by: &Caller,
-    ) -> Result<(String, Language), Cause> {
+    fn allocate_slot(&self, tenant: &TenantId, lot: &str, by: &Caller) -> Result<(String, Language), Cause> {
         if self.parked_by(tenant, &by.number) >= limits::PARKED_PER_PARTY {
             return Err(Cause::MANY_PARKED);
         }
         let taken = self.taken_slots(tenant);
         let mut slots = self.site(tenant).ok_or(Cause::FAILURE)?.parking.iter();
-        let free = slots.find(|(slot, spec)| {
-            spec.lot.as_deref() == Some(lot) && !taken.contains(slot.as_str())
-        });
+        let free = slots.find(|(slot, spec)| spec.lot.as_deref() == Some(lot) && !taken.contains(slot.as_str()));
         let (slot, _) = free.ok_or(Cause::PLACE_TAKEN)?;
-        let station = (
-            tenant.clone(),
-            by.extension.clone().ok_or(Cause::FORBIDDEN)?,
-        );
+        let station = (tenant.clone(), by.extension.clone().ok_or(Cause::FORBIDDEN)?);
         Ok((slot.clone(), self.station_language(&station)))
     }
 }

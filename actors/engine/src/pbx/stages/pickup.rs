@@ -5,9 +5,7 @@
 //! then, the caller hears the tone of a refused feature code.
 
 use strowger_model::call::stage::{Pickup, Stage};
-use strowger_model::call::{
-    Cause, ConfirmationTone, DesiredLegState, Disposition, LegRole, ObservedLegState,
-};
+use strowger_model::call::{Cause, ConfirmationTone, DesiredLegState, Disposition, LegRole, ObservedLegState};
 use strowger_model::ids::{CallId, LegId};
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
@@ -77,16 +75,12 @@ impl Engine {
         };
         let call = self.state.calls.get(&other);
         let call = call.filter(|call| {
-            call.is_ringing()
-                || call.parked_slot().is_some()
-                || self.may_pick_up_queued(call, &extension)
+            call.is_ringing() || call.parked_slot().is_some() || self.may_pick_up_queued(call, &extension)
         });
         let Some(call) = call else {
             return false;
         };
-        let queued_for = call
-            .is_waiting()
-            .then(|| (call.tenant.clone(), extension.clone()));
+        let queued_for = call.is_waiting().then(|| (call.tenant.clone(), extension.clone()));
         if self.recalled_from_slot(call).is_some() {
             self.set_transfer_progress(other, TransferProgress::Over(Cause::NORMAL));
         }
@@ -110,10 +104,7 @@ impl Engine {
     fn replace_leg(&mut self, (id, caller): (CallId, LegId), other: CallId, old: LegId) -> bool {
         let now = self.state.meta.now;
         let call = self.state.calls.get(&other);
-        let call = call.filter(|call| {
-            call.connected_legs()
-                .any(|leg| leg.id == old && leg.is_live())
-        });
+        let call = call.filter(|call| call.connected_legs().any(|leg| leg.id == old && leg.is_live()));
         let call = call.filter(|call| call.legs.len() < limits::LEGS_PER_CALL);
         let Some((call, leg)) = call.and_then(|call| Some((call, call.leg(old)?))) else {
             return false;

@@ -22,12 +22,7 @@ impl StageHandler for TrainingTurn {
 
     fn on_deadline(&self, engine: &mut Engine, call: CallId) {
         let now = engine.state.meta.now;
-        if engine
-            .state
-            .calls
-            .get(&call)
-            .is_some_and(|row| now.since(row.started_at) >= limits::TRAINING_CALL_MS)
-        {
+        if engine.state.calls.get(&call).is_some_and(|row| now.since(row.started_at) >= limits::TRAINING_CALL_MS) {
             engine.clear_call(call, ANSWERED);
         } else if self.prompt.is_none() && self.until <= now {
             engine.training_turn(call, self.played, Turn::Caller);
@@ -41,12 +36,7 @@ impl StageHandler for TrainingTurn {
     }
 
     fn on_dtmf(&self, engine: &mut Engine, call: CallId, key: DtmfDigit) {
-        if engine
-            .state
-            .calls
-            .get(&call)
-            .is_some_and(|row| row.ends_training_reply(key))
-        {
+        if engine.state.calls.get(&call).is_some_and(|row| row.ends_training_reply(key)) {
             engine.training_turn(call, self.played, Turn::Caller);
         }
     }
@@ -66,30 +56,20 @@ impl Engine {
             return;
         };
         (call.recording.id, call.recording.began_at) = (Some(recording), now);
-        self.state
-            .batch
-            .recordings
-            .extend(RecordingRow::for_call(call, None));
+        self.state.batch.recordings.extend(RecordingRow::for_call(call, None));
         let fields = [
-            (
-                "agent",
-                Value::from(call.placed_by.as_ref().map(ToString::to_string)),
-            ),
+            ("agent", Value::from(call.placed_by.as_ref().map(ToString::to_string))),
             ("recording", recording.to_string().into()),
         ];
         self.event("training.answered", id, fields);
-        self.state
-            .set_deadline(now.plus(limits::TRAINING_CALL_MS), Deadline::Call(id));
+        self.state.set_deadline(now.plus(limits::TRAINING_CALL_MS), Deadline::Call(id));
         self.training_turn(id, 0, Turn::Trainee);
     }
 
     /// The call ends when the script has run out, or has been removed from the site.
     fn training_turn(&mut self, id: CallId, played: usize, turn: Turn) {
         let next = self.state.calls.get(&id).and_then(|call| {
-            let spec = self
-                .site(&call.tenant)?
-                .training
-                .get(&call.training.as_ref()?.scenario)?;
+            let spec = self.site(&call.tenant)?.training.get(&call.training.as_ref()?.scenario)?;
             let prompt = match turn {
                 Turn::Caller => Some(*spec.turns.get(played)?),
                 Turn::Trainee => None,

@@ -12,9 +12,7 @@ use strowger_model::ids::{CallId, MailboxName, RecordingId};
 use strowger_model::ivr::flow::MenuAnswer;
 use strowger_model::limits;
 use strowger_model::time::TimeMs;
-use strowger_model::voicemail::mailbox::{
-    CallerRecording, GreetingKind, MailboxAudio, VoicemailKey, VoicemailRow,
-};
+use strowger_model::voicemail::mailbox::{CallerRecording, GreetingKind, MailboxAudio, VoicemailKey, VoicemailRow};
 use strowger_model::voicemail::stages::common::END;
 
 use crate::Engine;
@@ -47,11 +45,7 @@ fn speaks_on(answer: &MenuAnswer) -> bool {
 impl Engine {
     /// The caller hears a tone, and speaks from now on. Returns the stage in which the call goes on, or
     /// `None` if the call is gone.
-    pub(crate) fn start_mailbox_recording<S: MailboxStage>(
-        &mut self,
-        id: CallId,
-        stage: S,
-    ) -> Option<S> {
+    pub(crate) fn start_mailbox_recording<S: MailboxStage>(&mut self, id: CallId, stage: S) -> Option<S> {
         let speaking = self.begin_speaking(id, stage.mailbox(), stage.recorded_greeting())?;
         Some(stage.with_record_phase(speaking, Some(MailboxAudio::Tone)))
     }
@@ -66,11 +60,7 @@ impl Engine {
         if speaking.is_done {
             return RecordTransition::Waits;
         }
-        let speaking = if speaks_on(answer) {
-            Some(speaking)
-        } else {
-            self.end_speaking(id, speaking)
-        };
+        let speaking = if speaks_on(answer) { Some(speaking) } else { self.end_speaking(id, speaking) };
         match speaking {
             Some(speaking) => RecordTransition::GoesOn(stage.with_record_phase(speaking, None)),
             None => RecordTransition::TooLittle(stage),
@@ -123,22 +113,11 @@ impl Engine {
         };
         self.state.batch.recordings.push(row.recording());
         self.state.messages.insert(row);
-        let longest_ms = if is_greeting {
-            limits::GREETING_MS_MAX
-        } else {
-            limits::MESSAGE_MS_MAX
-        };
+        let longest_ms = if is_greeting { limits::GREETING_MS_MAX } else { limits::MESSAGE_MS_MAX };
         let until = now.plus(longest_ms);
         self.state.set_deadline(until, Deadline::Call(id));
-        let spoken = CallerRecording {
-            recording,
-            since: now,
-        };
-        Some(VoiceCapture {
-            spoken,
-            is_done: false,
-            until,
-        })
+        let spoken = CallerRecording { recording, since: now };
+        Some(VoiceCapture { spoken, is_done: false, until })
     }
 
     /// The caller has finished, and waits until the sound is safe. `None` if there is too little of it to
@@ -150,11 +129,7 @@ impl Engine {
         }
         let until = self.state.meta.now.plus(limits::MESSAGE_SAVED_MS);
         self.state.set_deadline(until, Deadline::Call(id));
-        Some(VoiceCapture {
-            is_done: true,
-            until,
-            ..speaking
-        })
+        Some(VoiceCapture { is_done: true, until, ..speaking })
     }
 
     /// The message or greeting that the caller speaks now.

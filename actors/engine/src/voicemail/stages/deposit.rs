@@ -37,21 +37,13 @@ impl MailboxStage for VoicemailDeposit {
     }
 
     fn with_record_phase(self, speaking: VoiceCapture, hears: Option<MailboxAudio>) -> Self {
-        Self {
-            step: DepositStep::Speaks(speaking),
-            hears,
-            ..self
-        }
+        Self { step: DepositStep::Speaks(speaking), hears, ..self }
     }
 }
 
 impl Engine {
     /// The first party of a call comes to a mailbox. Returns how the call ends if there is none.
-    pub(crate) fn route_to_mailbox(
-        &mut self,
-        id: CallId,
-        mailbox: &MailboxName,
-    ) -> Option<(Disposition, Cause)> {
+    pub(crate) fn route_to_mailbox(&mut self, id: CallId, mailbox: &MailboxName) -> Option<(Disposition, Cause)> {
         let now = self.state.meta.now;
         let key = (self.state.calls.get(&id)?.tenant.clone(), mailbox.clone());
         let Some(language) = self.mailbox_spec(&key).map(|spec| spec.language) else {
@@ -61,17 +53,9 @@ impl Engine {
         let (step, hears) = if self.accepts_voicemail_from(id, mailbox) {
             let greeting = self.greeting_of(&key, GreetingKind::Unavailable);
             let hears = greeting.unwrap_or_else(|| {
-                let operator = self
-                    .site(&key.0)
-                    .and_then(|site| site.voicemail_operator(mailbox));
+                let operator = self.site(&key.0).and_then(|site| site.voicemail_operator(mailbox));
                 let hint = operator.map(|_| VoicemailPrompt::Operator);
-                MailboxAudio::Words(
-                    language,
-                    [VoicemailPrompt::Greeting]
-                        .into_iter()
-                        .chain(hint)
-                        .collect(),
-                )
+                MailboxAudio::Words(language, [VoicemailPrompt::Greeting].into_iter().chain(hint).collect())
             });
             (DepositStep::Greeted, hears)
         } else {
@@ -103,12 +87,7 @@ impl Engine {
         }
     }
 
-    pub(crate) fn handle_deposit_input(
-        &mut self,
-        id: CallId,
-        leaving: VoicemailDeposit,
-        answer: &MenuAnswer,
-    ) {
+    pub(crate) fn handle_deposit_input(&mut self, id: CallId, leaving: VoicemailDeposit, answer: &MenuAnswer) {
         match leaving.step {
             // Others may have filled the mailbox meanwhile.
             DepositStep::Greeted if !self.accepts_voicemail_from(id, &leaving.mailbox) => {
@@ -119,15 +98,11 @@ impl Engine {
                     self.leaves(id, leaving);
                 }
             }
-            DepositStep::Speaks(speaking) => {
-                match self.handle_record_input(id, (leaving, speaking), answer) {
-                    RecordTransition::Waits => {}
-                    RecordTransition::GoesOn(leaving) => self.leaves(id, leaving),
-                    RecordTransition::TooLittle(leaving) => {
-                        self.announce_deposit_result(id, leaving, false)
-                    }
-                }
-            }
+            DepositStep::Speaks(speaking) => match self.handle_record_input(id, (leaving, speaking), answer) {
+                RecordTransition::Waits => {}
+                RecordTransition::GoesOn(leaving) => self.leaves(id, leaving),
+                RecordTransition::TooLittle(leaving) => self.announce_deposit_result(id, leaving, false),
+            },
             DepositStep::Told => self.clear_call(id, ANSWERED),
         }
     }
@@ -138,35 +113,14 @@ impl Engine {
         }
     }
 
-    pub(crate) fn announce_deposit_result(
-        &mut self,
-        id: CallId,
-        leaving: VoicemailDeposit,
-        is_safe: bool,
-    ) {
-        let what = if is_safe {
-            VoicemailPrompt::Saved
-        } else {
-            VoicemailPrompt::Unsaved
-        };
+    pub(crate) fn announce_deposit_result(&mut self, id: CallId, leaving: VoicemailDeposit, is_safe: bool) {
+        let what = if is_safe { VoicemailPrompt::Saved } else { VoicemailPrompt::Unsaved };
         self.last_words(id, leaving, what);
     }
 
     /// The caller hears these words. Then the call ends.
-    pub(crate) fn last_words(
-        &mut self,
-        id: CallId,
-        leaving: VoicemailDeposit,
-        what: VoicemailPrompt,
-    ) {
+    pub(crate) fn last_words(&mut self, id: CallId, leaving: VoicemailDeposit, what: VoicemailPrompt) {
         let hears = Some(MailboxAudio::Words(leaving.language, vec![what]));
-        self.leaves(
-            id,
-            VoicemailDeposit {
-                step: DepositStep::Told,
-                hears,
-                ..leaving
-            },
-        );
+        self.leaves(id, VoicemailDeposit { step: DepositStep::Told, hears, ..leaving });
     }
 }

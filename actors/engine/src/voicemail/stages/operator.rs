@@ -9,18 +9,10 @@ use crate::Engine;
 
 impl Engine {
     /// Returns false unless the input asks for the operator. What the caller has said so far is delivered.
-    pub(crate) fn zero_out(
-        &mut self,
-        id: CallId,
-        deposit: &VoicemailDeposit,
-        answer: &MenuAnswer,
-    ) -> bool {
+    pub(crate) fn zero_out(&mut self, id: CallId, deposit: &VoicemailDeposit, answer: &MenuAnswer) -> bool {
         let is_zero = matches!(answer, MenuAnswer::Key(key) if key.as_char() == '0');
         let call = self.state.calls.get(&id).filter(|_| is_zero);
-        let Some(operator) = call
-            .and_then(|call| self.deposit_operator(call, deposit))
-            .cloned()
-        else {
+        let Some(operator) = call.and_then(|call| self.deposit_operator(call, deposit)).cloned() else {
             return false;
         };
         let now = self.state.meta.now;

@@ -34,10 +34,7 @@ impl StageHandler for VoicemailPreview {
     fn on_deadline(&self, _engine: &mut Engine, _call: CallId) {}
 
     fn on_playback_finished(&self, engine: &mut Engine, call: CallId) {
-        if !engine.hears_next_message(call, self)
-            && !engine.needs_no_call(call)
-            && !engine.end_barred_callback(call)
-        {
+        if !engine.hears_next_message(call, self) && !engine.needs_no_call(call) && !engine.end_barred_callback(call) {
             engine.dial_behind_message(call, self);
         }
     }
@@ -51,22 +48,12 @@ impl StageHandler for VoicemailPreview {
 
 impl Engine {
     /// The agent has answered, and hears the message first.
-    pub(crate) fn start_voicemail_preview(
-        &mut self,
-        id: CallId,
-        agent: &AgentId,
-        message: RecordingId,
-    ) {
+    pub(crate) fn start_voicemail_preview(&mut self, id: CallId, agent: &AgentId, message: RecordingId) {
         let since = self.state.meta.now;
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        call.stage = Stage::VoicemailPreview(VoicemailPreview {
-            agent: agent.clone(),
-            message,
-            since,
-            missing: None,
-        });
+        call.stage = Stage::VoicemailPreview(VoicemailPreview { agent: agent.clone(), message, since, missing: None });
         let key = (call.tenant.clone(), agent.clone());
         self.count_agent_time(&key);
         if let Some(agent) = self.state.agents.get_mut(&key) {
@@ -88,12 +75,8 @@ impl Engine {
         let Some((call, message)) = self.state.calls.get_mut(&id).zip(next) else {
             return false;
         };
-        call.stage = Stage::VoicemailPreview(VoicemailPreview {
-            agent: hearing.agent.clone(),
-            message,
-            since,
-            missing: None,
-        });
+        call.stage =
+            Stage::VoicemailPreview(VoicemailPreview { agent: hearing.agent.clone(), message, since, missing: None });
         true
     }
 

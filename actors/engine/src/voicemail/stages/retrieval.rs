@@ -44,28 +44,16 @@ impl MailboxStage for VoicemailRetrieval {
     }
 
     fn with_record_phase(self, speaking: VoiceCapture, hears: Option<MailboxAudio>) -> Self {
-        Self {
-            step: RetrievalStep::Speaks(speaking),
-            hears,
-            ..self
-        }
+        Self { step: RetrievalStep::Speaks(speaking), hears, ..self }
     }
 }
 
 impl Engine {
     /// Somebody wants to hear the messages of an extension: at its own phone, or at another one, where a PIN
     /// is needed.
-    pub(crate) fn start_voicemail_retrieval(
-        &mut self,
-        id: CallId,
-        at: &TenantKey<Extension>,
-        of: Option<Extension>,
-    ) {
+    pub(crate) fn start_voicemail_retrieval(&mut self, id: CallId, at: &TenantKey<Extension>, of: Option<Extension>) {
         let now = self.state.meta.now;
-        let mut shared = self
-            .site(&at.0)
-            .map(|site| site.mailboxes.shared_with(&at.1))
-            .unwrap_or_default();
+        let mut shared = self.site(&at.0).map(|site| site.mailboxes.shared_with(&at.1)).unwrap_or_default();
         let of = of.filter(|of| *of != at.1);
         let mailbox = match shared.first() {
             Some(first) if of.is_none() && !self.has_mailbox(at) => first.clone(),
@@ -76,9 +64,7 @@ impl Engine {
         let is_own = of.is_none() || is_member;
         let key = (at.0.clone(), mailbox);
         let is_extensions = self.has_mailbox(&(at.0.clone(), key.1.as_str().into()));
-        let spec = self
-            .mailbox_spec(&key)
-            .filter(|_| is_extensions || is_member);
+        let spec = self.mailbox_spec(&key).filter(|_| is_extensions || is_member);
         let has_changed_pin = self.changed_voicemail_pin(&key).is_some();
         let spec = spec.map(|spec| (spec.language, spec.pin.is_some() || has_changed_pin));
         let answered = self.state.calls.get_mut(&id).and_then(|call| {
@@ -131,21 +117,12 @@ impl Engine {
             let spec = self.mailbox_spec(&(call.tenant.clone(), name.clone()));
             let caller = call.from.extension.as_ref();
             tenures.has_custody_of(NameKind::Extension, name.as_str(), id.0)
-                && spec.is_some_and(|spec| {
-                    !needs_membership || caller.is_some_and(|own| spec.members.contains(own))
-                })
+                && spec.is_some_and(|spec| !needs_membership || caller.is_some_and(|own| spec.members.contains(own)))
         })
     }
 
-    fn temporary_greeting(
-        &self,
-        id: CallId,
-        retrieval: &VoicemailRetrieval,
-    ) -> Option<&VoicemailRow> {
-        let key = (
-            self.state.calls.get(&id)?.tenant.clone(),
-            retrieval.mailbox.clone(),
-        );
+    fn temporary_greeting(&self, id: CallId, retrieval: &VoicemailRetrieval) -> Option<&VoicemailRow> {
+        let key = (self.state.calls.get(&id)?.tenant.clone(), retrieval.mailbox.clone());
         self.personal_greeting(&key, GreetingKind::Temporary)
     }
 
@@ -173,10 +150,7 @@ impl Engine {
         let Some(call) = self.state.calls.get(&id) else {
             return;
         };
-        let keys: Vec<_> = collecting
-            .boxes()
-            .map(|name| (call.tenant.clone(), name.clone()))
-            .collect();
+        let keys: Vec<_> = collecting.boxes().map(|name| (call.tenant.clone(), name.clone())).collect();
         let first = self
             .first_own_voicemail(&(call.tenant.clone(), collecting.mailbox.clone()))
             .filter(|_| !collecting.is_member)
@@ -187,21 +161,11 @@ impl Engine {
             .filter(|message| message.mailbox != collecting.mailbox || message.id.0 >= first)
             .partition(|message| message.heard_at.is_none());
         let count = |messages: usize| u16::try_from(messages).unwrap_or(u16::MAX);
-        let words = VoicemailPrompt::Count {
-            new: count(new.len()),
-            heard: count(heard.len()),
-        };
-        let reminder = self
-            .temporary_greeting(id, &collecting)
-            .map(|_| VoicemailPrompt::TemporaryActive);
+        let words = VoicemailPrompt::Count { new: count(new.len()), heard: count(heard.len()) };
+        let reminder = self.temporary_greeting(id, &collecting).map(|_| VoicemailPrompt::TemporaryActive);
         let words = reminder.into_iter().chain([words]).collect();
         let messages = new.into_iter().chain(heard).map(|message| message.id);
-        let collecting = VoicemailRetrieval {
-            messages: messages.collect(),
-            place: 0,
-            failed: 0,
-            ..collecting
-        };
+        let collecting = VoicemailRetrieval { messages: messages.collect(), place: 0, failed: 0, ..collecting };
         self.set_retrieval_stage(id, collecting.with_prompts(RetrievalStep::Counted, words));
     }
 
@@ -220,9 +184,7 @@ impl Engine {
     /// True after so many wrong PINs for one of these extensions that none is taken.
     fn is_pin_barred(&self, extensions: &[TenantKey<Extension>]) -> bool {
         let now = self.state.meta.now;
-        let rows = extensions
-            .iter()
-            .filter_map(|key| self.state.usage.get(key));
+        let rows = extensions.iter().filter_map(|key| self.state.usage.get(key));
         let mut wrong = rows.map(|row| row.recent_wrong_pins(now));
         wrong.any(|wrong| wrong >= limits::MAILBOX_PINS)
     }

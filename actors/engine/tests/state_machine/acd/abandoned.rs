@@ -25,8 +25,7 @@ fn gives_up(world: &mut World, from: &str, to: &str) -> CallId {
 fn listed(world: &World) -> Vec<(String, u32, u64)> {
     world.state(|state| {
         let rows = state.unreached.values();
-        rows.map(|row| (row.from.number.clone(), row.times, row.waited_ms))
-            .collect()
+        rows.map(|row| (row.from.number.clone(), row.times, row.waited_ms)).collect()
     })
 }
 
@@ -36,13 +35,9 @@ fn customer_who_gives_up_twice_has_one_row_until_somebody_talks() {
     gives_up(&mut world, CUSTOMER, "4008");
     gives_up(&mut world, "1005", "4008");
     let last = gives_up(&mut world, CUSTOMER, "4008");
-    let latest =
-        world.state(|state| Vec::from_iter(state.unreached.values().map(|row| row.last_call)));
+    let latest = world.state(|state| Vec::from_iter(state.unreached.values().map(|row| row.last_call)));
     assert_eq!(latest, [Some(last), None]);
-    let both = [
-        (CUSTOMER.to_string(), 2, 20_000),
-        ("1005".to_string(), 1, 10_000),
-    ];
+    let both = [(CUSTOMER.to_string(), 2, 20_000), ("1005".to_string(), 1, 10_000)];
     assert_eq!(listed(&world), both);
     world.copy = Copy::restored(&world.copy.rows);
     assert_eq!(listed(&world), both, "also after a restart");
@@ -60,10 +55,7 @@ fn customer_who_gives_up_twice_has_one_row_until_somebody_talks() {
 fn talk_for_one_client_company_reaches_nobody_for_another() {
     let mut site = site();
     for (name, queue) in [("acme", "support"), ("zeta", "sales")] {
-        let spec = ClientSpec {
-            queues: [QueueName::from(queue)].into(),
-            ..ClientSpec::default()
-        };
+        let spec = ClientSpec { queues: [QueueName::from(queue)].into(), ..ClientSpec::default() };
         site.clients.insert(ClientName::from(name), spec);
     }
     let mut world = World::with_site(site);
@@ -115,10 +107,7 @@ fn caller_who_gave_up_is_put_among_the_callbacks_once() {
     let elsewhere = gives_up(&mut world, "1006", "4009");
     let wish = Action::CallBack { caller: elsewhere };
     let refused = world.act(wish);
-    assert!(
-        refusal(&refused).to_string().contains("no callbacks"),
-        "{refused:?}"
-    );
+    assert!(refusal(&refused).to_string().contains("no callbacks"), "{refused:?}");
 }
 
 #[test]
@@ -163,10 +152,7 @@ fn supervisors_are_told_why_each_caller_waits() {
         })
     };
     assert_eq!(told(&world, first), Some("nobody_at_work"));
-    world.act(Action::Prioritize {
-        call: second,
-        weight: 1_000,
-    });
+    world.act(Action::Prioritize { call: second, weight: 1_000 });
     let order = world.state(|state| {
         let next = state.callers_in_order(&queue_key("support")).into_iter();
         next.map(|call| call.id).collect::<Vec<_>>()

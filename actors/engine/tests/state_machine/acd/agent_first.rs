@@ -91,15 +91,8 @@ fn the_agent_answers_then_the_customer_and_both_talk_at_once() {
     let (mut world, origin) = world();
     works(&mut world, "bob");
     let (call, leg) = asked(&world, origin);
-    assert_eq!(
-        (world.word(call).as_str(), world.agent("bob")),
-        ("offered", AgentState::Offered)
-    );
-    assert_eq!(
-        world.row(call).legs.len(),
-        1,
-        "the customer is not rung yet"
-    );
+    assert_eq!((world.word(call).as_str(), world.agent("bob")), ("offered", AgentState::Offered));
+    assert_eq!(world.row(call).legs.len(), 1, "the customer is not rung yet");
     let shown = world.state(|state| {
         let row = &state.calls[&call];
         state.presented_caller_id(row, &row.legs[0].role).number
@@ -111,11 +104,7 @@ fn the_agent_answers_then_the_customer_and_both_talk_at_once() {
     assert_eq!(world.seen[&call].legs[&leg].audio, Audio::Ringing);
     let row = stands(&world, origin).expect("it stands until the customer answers");
     assert_eq!((row.attempts, row.state.as_str()), (1, "dialling"));
-    assert_eq!(
-        world.figure("support").entered,
-        1,
-        "only the call that took it"
-    );
+    assert_eq!(world.figure("support").entered, 1, "only the call that took it");
     world.advance(4_000);
     let customer = world.leg_at(call, DESK);
     world.answers(call, customer);
@@ -128,17 +117,11 @@ fn the_agent_answers_then_the_customer_and_both_talk_at_once() {
     world.leaves(call);
     assert_eq!(world.agent("bob"), AgentState::WrapUp);
     let cdr = world.cdr(call);
-    assert_eq!(
-        (cdr.disposition, cdr.talk_ms, cdr.wait_ms()),
-        (Disposition::Answered, 9_000, Some(0))
-    );
+    assert_eq!((cdr.disposition, cdr.talk_ms, cdr.wait_ms()), (Disposition::Answered, 9_000, Some(0)));
     assert_eq!(cdr.agent.as_ref().map(|agent| agent.as_str()), Some("bob"));
     assert_eq!(cdr.callback, Some(origin));
     let figure = world.figure("support");
-    assert_eq!(
-        (figure.entered, figure.answered, figure.callback_taken),
-        (2, 1, 1)
-    );
+    assert_eq!((figure.entered, figure.answered, figure.callback_taken), (2, 1, 1));
     assert_eq!((figure.offers, figure.missed), (1, 0));
     let own = world.agent_figure("bob");
     assert_eq!((own.answered, own.offers, own.missed), (1, 1, 0));
@@ -166,16 +149,9 @@ fn a_missed_offer_goes_to_the_next_agent_and_is_no_attempt() {
     assert_eq!(row.attempts, 0);
     // Bob declines: only when both have missed it is amy asked again.
     world.ends(second, leg, Cause::BUSY);
-    assert_eq!(
-        stands(&world, origin).map(|row| row.state),
-        Some(CallbackState::Waiting)
-    );
+    assert_eq!(stands(&world, origin).map(|row| row.state), Some(CallbackState::Waiting));
     world.advance(4_999);
-    assert_eq!(
-        world.agent("amy"),
-        AgentState::Offered,
-        "her five seconds are over"
-    );
+    assert_eq!(world.agent("amy"), AgentState::Offered, "her five seconds are over");
     let prefix = own(&world, origin).0.to_be_bytes();
     let why = world.copy.rows.scan(Table::Explanation, &prefix, None, 9);
     assert_eq!(why.len(), 1, "each offer is explained");
@@ -257,10 +233,7 @@ fn a_customer_without_a_phone_costs_an_attempt() {
     let (call, leg) = asked(&world, origin);
     world.answers(call, leg);
     let cdr = world.cdr(call);
-    assert_eq!(
-        (cdr.disposition, cdr.cause),
-        (Disposition::Failed, Cause::NOT_REGISTERED)
-    );
+    assert_eq!((cdr.disposition, cdr.cause), (Disposition::Failed, Cause::NOT_REGISTERED));
     assert_eq!(world.agent("bob"), AgentState::Ready);
     assert_eq!(stands(&world, origin).map(|row| row.attempts), Some(1));
 }
@@ -275,11 +248,7 @@ fn an_agent_who_hangs_up_first_takes_the_call_from_the_customer() {
     assert_eq!(world.cdr(call).disposition, Disposition::NoAnswer);
     assert!(!world.is_live(call), "{customer} has ended too");
     let cdr = world.cdr(call);
-    assert_eq!(
-        cdr.calling_and_called(),
-        ("4008", "1005"),
-        "the exchange has called"
-    );
+    assert_eq!(cdr.calling_and_called(), ("4008", "1005"), "the exchange has called");
     assert!(!cdr.is_abandoned());
     assert_eq!(world.agent("bob"), AgentState::Ready);
     assert_eq!(stands(&world, origin).map(|row| row.attempts), Some(1));
@@ -308,10 +277,7 @@ fn a_node_that_dies_in_any_state_dials_nobody_twice() {
     assert_eq!((row.attempts, row.state.as_str()), (1, "resting"));
     let restored = Copy::restored(&world.copy.rows);
     assert_eq!(restored.words(), world.copy.words());
-    assert_eq!(
-        restored.state.read().check_invariants(),
-        Vec::<String>::new()
-    );
+    assert_eq!(restored.state.read().check_invariants(), Vec::<String>::new());
 }
 
 #[test]
@@ -321,19 +287,13 @@ fn a_cancelled_callback_stops_ringing_everywhere() {
     let (call, _) = asked(&world, origin);
     world.act(Action::Withdraw { callback: origin });
     world.run();
-    assert_eq!(
-        (world.word(call).as_str(), world.agent("bob")),
-        ("over", AgentState::Ready)
-    );
+    assert_eq!((world.word(call).as_str(), world.agent("bob")), ("over", AgentState::Ready));
     assert_eq!(attempts_recorded(&world, origin), 0);
 
     let (mut world, origin, call) = dialling();
     world.act(Action::Withdraw { callback: origin });
     world.run();
-    assert_eq!(
-        (world.word(call).as_str(), world.agent("bob")),
-        ("over", AgentState::Ready)
-    );
+    assert_eq!((world.word(call).as_str(), world.agent("bob")), ("over", AgentState::Ready));
     assert_eq!(world.cdr(call).disposition, Disposition::NoAnswer);
 
     // A supervisor hangs up the ringing call: the agent is not rung again at once.
@@ -542,9 +502,5 @@ fn an_agent_hears_the_announcement_while_the_customer_rings() {
     world.run();
     let customer = world.leg_at(call, DESK);
     world.answers(call, customer);
-    assert_eq!(
-        world.row(call).pending_whisper(),
-        None,
-        "the customer is not kept waiting"
-    );
+    assert_eq!(world.row(call).pending_whisper(), None, "the customer is not kept waiting");
 }

@@ -6,9 +6,7 @@ use strowger_model::call::reconcile::{
     Audio, CallObserved, Effect, LegObserved, LegPhase, reconcile_plan, whisper_to_play,
 };
 use strowger_model::call::stage::{Bridged, Stage};
-use strowger_model::call::{
-    CallRow, Cause, DesiredLegState, Disposition, LegRole, ObservedLegState,
-};
+use strowger_model::call::{CallRow, Cause, DesiredLegState, Disposition, LegRole, ObservedLegState};
 use strowger_model::command::{Action, Command, Reply};
 use strowger_model::ids::{AgentId, BlobId, CallId, LegId, QueueName};
 use strowger_model::site::{Site, Strategy, Target};
@@ -101,11 +99,7 @@ fn an_agent_hears_the_announcement_before_both_are_bridged() {
     seen.greeted = true;
 
     seen.legs.get_mut(&far).expect("it is up").announced = true;
-    assert_eq!(
-        heard(&row, &seen),
-        [(caller, Audio::Bridge(far)), (far, Audio::Bridge(caller))],
-        "both at once"
-    );
+    assert_eq!(heard(&row, &seen), [(caller, Audio::Bridge(far)), (far, Audio::Bridge(caller))], "both at once");
 }
 
 #[test]
@@ -188,11 +182,7 @@ fn a_caller_left_during_the_announcement_gets_the_next_agent() {
         world.ends(id, far, cause);
 
         let row = world.row(id);
-        assert_eq!(
-            (row.agent.clone(), row.answered_at),
-            (None, None),
-            "{cause:?}"
-        );
+        assert_eq!((row.agent.clone(), row.answered_at), (None, None), "{cause:?}");
         assert!(row.leg(caller).is_some_and(|leg| leg.is_live()));
         assert_eq!(row.visit.as_ref().map(|visit| visit.order), order);
         assert_eq!(world.offered_to(id).as_deref(), Some("cat"), "{cause:?}");
@@ -209,11 +199,7 @@ fn a_caller_left_during_the_announcement_gets_the_next_agent() {
         assert_eq!(cdr.disposition, Disposition::Answered);
         assert_eq!((cdr.wait_ms(), cdr.talk_ms), (Some(1_000), 3_000));
         let figure = world.figure("support");
-        assert_eq!(
-            (figure.entered, figure.answered),
-            (2, 1),
-            "each caller once"
-        );
+        assert_eq!((figure.entered, figure.answered), (2, 1), "each caller once");
         assert_eq!(world.agent_figure("amy").answered, 0);
     }
 }
@@ -394,8 +380,7 @@ fn node_death_during_a_late_answer_notice_leaves_one_record() {
     assert_eq!(world.agent("amy"), AgentState::Ready);
     let orphaned_leg = world.state(|state| {
         let mut rows = state.orphaned_legs.values();
-        rows.find(|row| row.call == call)
-            .map(|row| row.checkpoint.is_some())
+        rows.find(|row| row.call == call).map(|row| row.checkpoint.is_some())
     });
     assert_eq!(orphaned_leg, Some(true), "a survivor ends her leg");
 }
@@ -408,18 +393,10 @@ fn an_answer_at_the_end_of_the_offer_has_one_outcome() {
         let leg = world.far_leg(call);
         world.now += 15_000;
         let tick = Command::Tick;
-        let answer = Command::CallObserved {
-            call,
-            epoch: world.row(call).epoch,
-            observations: vec![answered(leg)],
-        };
+        let answer = Command::CallObserved { call, epoch: world.row(call).epoch, observations: vec![answered(leg)] };
         world.set_phase(call, leg, LegPhase::Proposed);
         // One entry: the same stamp for both, in either order.
-        let both = if answer_first {
-            [answer, tick]
-        } else {
-            [tick, answer]
-        };
+        let both = if answer_first { [answer, tick] } else { [tick, answer] };
         world.propose_all(&both);
         world.run();
         let figure = world.figure("support");
@@ -434,10 +411,7 @@ fn an_answer_at_the_end_of_the_offer_has_one_outcome() {
             assert_eq!(amy, AgentActivity::Idle);
             assert_eq!((figure.answered, figure.missed), (0, 1));
         }
-        assert_ne!(
-            row.leg(leg).map(|leg| leg.seen),
-            Some(ObservedLegState::Fresh)
-        );
+        assert_ne!(row.leg(leg).map(|leg| leg.seen), Some(ObservedLegState::Fresh));
         world.leaves(call);
         let _ = world.cdr(call);
     }

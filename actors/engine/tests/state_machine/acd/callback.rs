@@ -3,9 +3,7 @@
 use strowger_model::acd::agent::AgentState;
 use strowger_model::acd::callback::CallbackState;
 use strowger_model::call::{Caller, Cause, Disposition, LegRole};
-use strowger_model::command::{
-    Action, CallArrived, Command, CrmChange, Observation, Rejection, Reply,
-};
+use strowger_model::command::{Action, CallArrived, Command, CrmChange, Observation, Rejection, Reply};
 use strowger_model::ids::{CallId, QueueName};
 use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::site::{Callback, CallbackOrder, SegmentSpec, Site, Target};
@@ -77,10 +75,7 @@ fn a_callback_is_dialled_in_its_turn_and_served_like_a_caller() {
     assert_eq!(world.figure("support").callback_taken, 1);
     bob_works(&mut world);
     let call = attempt(&world, origin).expect("bob is free for it");
-    assert_eq!(
-        (world.word(call), world.agent("bob")),
-        ("dialling".into(), AgentState::Offered)
-    );
+    assert_eq!((world.word(call), world.agent("bob")), ("dialling".into(), AgentState::Offered));
     let leg = world.leg_at(call, "sip:1005@desk");
     let shown = world.state(|state| {
         let row = &state.calls[&call];
@@ -96,10 +91,7 @@ fn a_callback_is_dialled_in_its_turn_and_served_like_a_caller() {
     world.advance(9_000);
     world.leaves(call);
     let cdr = world.cdr(call);
-    assert_eq!(
-        (cdr.disposition, cdr.talk_ms),
-        (Disposition::Answered, 9_000)
-    );
+    assert_eq!((cdr.disposition, cdr.talk_ms), (Disposition::Answered, 9_000));
     assert_eq!(cdr.callback, Some(origin));
     assert!(world.state(|state| state.callbacks.is_empty()));
     world.advance(3_600_000);
@@ -183,9 +175,7 @@ fn earlier_callers_are_served_first_and_later_ones_after() {
 fn an_unreached_customer_is_tried_again_and_then_given_up() {
     let mut world = world();
     world.register("1005", "desk", 36_000);
-    world
-        .phones
-        .insert("sip:1005@desk".into(), Phone::Refuses(486));
+    world.phones.insert("sip:1005@desk".into(), Phone::Refuses(486));
     let origin = taken(&mut world, "1005");
     bob_works(&mut world);
     assert_eq!(world.agent("bob"), AgentState::Ready);
@@ -197,15 +187,9 @@ fn an_unreached_customer_is_tried_again_and_then_given_up() {
     let call = attempt(&world, origin).expect("the second attempt");
     world.advance(60_000);
     assert_eq!(world.agent("bob"), AgentState::Ready);
-    assert!(
-        world.state(|state| state.callbacks.is_empty()),
-        "two were allowed"
-    );
+    assert!(world.state(|state| state.callbacks.is_empty()), "two were allowed");
     assert_eq!(world.cdr(call).disposition, Disposition::NoAnswer);
-    let attempts = world
-        .cdrs()
-        .into_iter()
-        .filter(|cdr| cdr.callback == Some(origin));
+    let attempts = world.cdrs().into_iter().filter(|cdr| cdr.callback == Some(origin));
     assert_eq!(attempts.count(), 2, "one record per attempt");
     world.advance(3_600_000);
     assert_eq!(world.cdrs().len(), 3);
@@ -224,14 +208,8 @@ fn node_death_while_dialling_costs_one_attempt() {
     assert_eq!(attempt(&world, origin), None);
     assert_eq!(world.cdr(call).disposition, Disposition::NodeLost);
     let restored = Copy::restored(&world.copy.rows);
-    assert_eq!(
-        restored.state.read().check_invariants(),
-        Vec::<String>::new()
-    );
-    assert_eq!(
-        *restored.state.read().callbacks,
-        world.state(|state| state.callbacks.clone())
-    );
+    assert_eq!(restored.state.read().check_invariants(), Vec::<String>::new());
+    assert_eq!(*restored.state.read().callbacks, world.state(|state| state.callbacks.clone()));
     world.advance(60_000);
     let again = attempt(&world, origin).expect("a survivor tries again");
     assert_ne!(world.row(again).owner, owner);
@@ -244,15 +222,10 @@ fn an_agent_who_signs_out_is_not_offered_the_dialled_customer() {
     let origin = taken(&mut world, "1005");
     bob_works(&mut world);
     let call = attempt(&world, origin).expect("bob is free for it");
-    world.act(Action::SignOut {
-        agent: "bob".into(),
-    });
+    world.act(Action::SignOut { agent: "bob".into() });
     let leg = world.leg_at(call, "sip:1005@desk");
     world.answers(call, leg);
-    assert_eq!(
-        (world.word(call).as_str(), world.offered_to(call)),
-        ("queued", None)
-    );
+    assert_eq!((world.word(call).as_str(), world.offered_to(call)), ("queued", None));
     world.leaves(call);
     assert_eq!(world.cdr(call).disposition, Disposition::Abandoned);
     assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
@@ -272,18 +245,13 @@ fn callers_are_told_a_place_behind_the_callbacks_before_them() {
     world.advance(1_000);
     let origin = taken(&mut world, "1006");
     let last = world.call("1007", "4008");
-    assert_eq!(
-        (place(&world, first), place(&world, last)),
-        (Some(1), Some(3))
-    );
+    assert_eq!((place(&world, first), place(&world, last)), (Some(1), Some(3)));
     // While a callback rests because its customer was not reached, the next caller has its place.
     world.leaves(first);
     bob_works(&mut world);
     assert_eq!(world.offered_to(last).as_deref(), Some("bob"));
     assert_eq!(place(&world, last), Some(1));
-    world.act(Action::SignOut {
-        agent: "bob".into(),
-    });
+    world.act(Action::SignOut { agent: "bob".into() });
     let leg = world.leg_at(last, "sip:1002@bob");
     world.ends(last, leg, Cause::BUSY);
     world.advance(60_000);
@@ -296,10 +264,7 @@ fn a_place_among_thousands_of_callbacks_is_found_at_once() {
     use std::collections::BTreeMap;
     use strowger_model::acd::assignment::PriorityFactors;
     use strowger_model::acd::callback::{CallbackIndex, CallbackRow};
-    let from = |n: u64| Caller {
-        number: n.to_string(),
-        ..crate::harness::caller("via-out")
-    };
+    let from = |n: u64| Caller { number: n.to_string(), ..crate::harness::caller("via-out") };
     let row = |n: u64| CallbackRow {
         id: CallId(n),
         tenant: tenant(),
@@ -329,13 +294,8 @@ fn a_place_among_thousands_of_callbacks_is_found_at_once() {
     let line = index.waiting_line(&queue).expect("many wait");
     let now = strowger_model::time::TimeMs(60_000);
     for later in 0..100_000 {
-        let claim = PriorityFactors {
-            order: 20_000 + later,
-            entered_at: now,
-            weight: 0,
-            slope: 1,
-            age_max_ms: 600_000,
-        };
+        let claim =
+            PriorityFactors { order: 20_000 + later, entered_at: now, weight: 0, slope: 1, age_max_ms: 600_000 };
         assert_eq!(line.count_ahead(0, &claim, now), 10_000);
     }
     let each = begun.elapsed() / 100_000;
@@ -385,10 +345,7 @@ fn a_callback_without_a_prefix_finds_its_way_out_by_the_routes() {
             site.numbering.trunk_prefix = "1".to_owned();
             (site.routes[0].prefix, site.routes[0].strip) = (prefix.to_owned(), strip);
             let mut world = World::with_site(site);
-            let from = Caller {
-                number: number.to_owned(),
-                ..crate::harness::caller("+19175550123")
-            };
+            let from = Caller { number: number.to_owned(), ..crate::harness::caller("+19175550123") };
             let origin = arrives_over_trunk(&mut world, from);
             world.advance(6_000);
             press(&mut world, origin);
@@ -499,11 +456,7 @@ fn an_operator_can_cancel_a_callback_in_any_state() {
     assert!(matches!(refusal(&gone), Rejection::NotFound(_)), "{gone:?}");
     // One of another tenant.
     let origin = taken(&mut world, "1005");
-    let foreign = world.propose(Command::Act {
-        id: String::new(),
-        tenant: "other".into(),
-        action: withdraw(origin),
-    });
+    let foreign = world.propose(Command::Act { id: String::new(), tenant: "other".into(), action: withdraw(origin) });
     assert!(matches!(refusal(&foreign), Rejection::NotFound(_)));
     // Dialling: the phone stops ringing, the agent is free.
     bob_works(&mut world);
@@ -560,10 +513,7 @@ fn a_customer_who_calls_again_takes_the_callbacks_place() {
     assert!(world.state(|state| state.callbacks.contains_key(&origin)));
     world.leaves(sales);
     let again = world.call("1005", "4008");
-    assert_eq!(
-        (place(&world, again), place(&world, between)),
-        (Some(1), Some(2))
-    );
+    assert_eq!((place(&world, again), place(&world, between)), (Some(1), Some(2)));
     assert!(world.state(|state| state.callbacks.is_empty()));
     assert_eq!(withdrawn(&world), [origin.to_string()]);
     bob_works(&mut world);
@@ -598,10 +548,7 @@ fn nobody_takes_up_a_callback_by_claiming_a_number() {
     let mut world = world();
     let origin = taken(&mut world, "1005");
     let row = world.state(|state| state.addresses[&address(1)].clone());
-    let from = Caller {
-        extension: None,
-        ..crate::harness::caller("1005")
-    };
+    let from = Caller { extension: None, ..crate::harness::caller("1005") };
     world.propose(Command::CallArrived(CallArrived {
         tenant: tenant(),
         address: address(1),
@@ -667,34 +614,21 @@ fn web_callbacks_are_limited_per_number_and_per_day() {
     site.accounts.insert(account.clone(), spec);
     let mut world = World::with_site(site);
     let is_admitted = |world: &mut World, number: &str| {
-        let request = WebCallback {
-            tenant: tenant(),
-            account: account.clone(),
-            number: number.parse().expect("E.164"),
-        };
+        let request =
+            WebCallback { tenant: tenant(), account: account.clone(), number: number.parse().expect("E.164") };
         let command = Command::WebCallback(request);
         let replies = [world.propose(command.clone()), world.propose(command)];
         assert_eq!(replies[0], replies[1], "a retry is not counted");
-        let pending: Vec<CallId> =
-            world.state(|state| state.callbacks.values().map(|row| row.id).collect());
+        let pending: Vec<CallId> = world.state(|state| state.callbacks.values().map(|row| row.id).collect());
         assert_eq!(pending.len(), usize::from(replies[0] == Reply::Done));
         for callback in pending {
             world.act(Action::Withdraw { callback });
         }
         replies[0] == Reply::Done
     };
-    let numbers = [
-        "+494023125100",
-        "+493023125100",
-        "+493023125100",
-        "+493023125100",
-        "+493023125101",
-        "+493023125102",
-    ];
-    assert_eq!(
-        numbers.map(|number| is_admitted(&mut world, number)),
-        [false, true, true, false, true, false]
-    );
+    let numbers =
+        ["+494023125100", "+493023125100", "+493023125100", "+493023125100", "+493023125101", "+493023125102"];
+    assert_eq!(numbers.map(|number| is_admitted(&mut world, number)), [false, true, true, false, true, false]);
     world.advance(86_400_000);
     assert!(is_admitted(&mut world, "+493023125100"));
 }

@@ -39,11 +39,7 @@ fn times(days: u64) -> Vec<OpenTimes> {
         let begin = BEGIN + day * DAY;
         (TimeMs(begin + HOUR), TimeMs(begin + 4 * HOUR))
     });
-    vec![OpenTimes {
-        name: HoursName::from("office"),
-        until: TimeMs(BEGIN + days * DAY),
-        open: open.collect(),
-    }]
+    vec![OpenTimes { name: HoursName::from("office"), until: TimeMs(BEGIN + days * DAY), open: open.collect() }]
 }
 
 fn apply(world: &mut World, site: Site, base: u64, times: Vec<OpenTimes>) {
@@ -80,11 +76,7 @@ fn doing(world: &World, origin: CallId) -> &'static str {
 
 fn say(world: &mut World, open: Option<bool>, for_ms: u64) {
     let until = TimeMs(world.now + for_ms);
-    let said = world.act(Action::Override {
-        hours: HoursName::from("office"),
-        open,
-        until,
-    });
+    let said = world.act(Action::Override { hours: HoursName::from("office"), open, until });
     assert_eq!(said, Reply::Done);
     world.run();
 }
@@ -124,19 +116,10 @@ fn a_pause_that_ends_after_closing_lasts_until_the_next_opening() {
 
     let origin = taken(&mut world, "1090");
     let row = world.state(|state| state.callbacks[&origin].clone());
-    assert!(
-        matches!(row.state, CallbackState::Resting { .. }),
-        "{row:?}"
-    );
-    world
-        .phones
-        .insert("sip:door@127.0.0.90".into(), Phone::Rings);
+    assert!(matches!(row.state, CallbackState::Resting { .. }), "{row:?}");
+    world.phones.insert("sip:door@127.0.0.90".into(), Phone::Rings);
     world.advance(40_000);
-    assert_eq!(
-        doing(&world, origin),
-        "waiting",
-        "its pause ended after closing"
-    );
+    assert_eq!(doing(&world, origin), "waiting", "its pause ended after closing");
     assert_eq!(world.agent("eve"), AgentState::Ready);
     world.advance(DAY + HOUR - (world.now - BEGIN));
     assert_eq!(doing(&world, origin), "dialling");
@@ -191,11 +174,7 @@ fn callback_hours_outlive_a_restart_and_change_with_the_site() {
     assert_eq!(restarted.words(), world.copy.words());
     let call = world.state(|state| state.callbacks[&origin].state.call());
     let leg = world.leg_at(call.expect("it is dialled"), "sip:door@127.0.0.90");
-    world.ends(
-        call.expect("it is dialled"),
-        leg,
-        strowger_model::call::Cause::BUSY,
-    );
+    world.ends(call.expect("it is dialled"), leg, strowger_model::call::Cause::BUSY);
     // The next site has no such hours: at any time.
     let mut always = site();
     always.hours.clear();

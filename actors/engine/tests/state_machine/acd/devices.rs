@@ -28,10 +28,7 @@ fn a_talk_survives_its_node_while_another_phone_is_told_to_stop() {
     // The mobile is dead: its leg has not ended when the node dies.
     world.set_phase(call, desk, LegPhase::Proposed);
     world.observe(call, vec![answered(desk)]);
-    assert_eq!(
-        world.row(call).leg(mobile).map(|leg| leg.seen),
-        Some(ObservedLegState::Fresh)
-    );
+    assert_eq!(world.row(call).leg(mobile).map(|leg| leg.seen), Some(ObservedLegState::Fresh));
     let owner = world.row(call).owner;
     world.node_down(owner.0, 1);
     world.reconcile();
@@ -48,10 +45,7 @@ fn an_agent_who_declines_on_one_phone_is_rung_on_the_other() {
     let desk = world.leg_at(call, "sip:1001@desk");
     world.ends(call, desk, Cause::from_status(603));
     assert_eq!(world.offered_to(call).as_deref(), Some("amy"));
-    assert_eq!(
-        (world.agent("amy"), missed(&world, "amy")),
-        (AgentState::Offered, 0)
-    );
+    assert_eq!((world.agent("amy"), missed(&world, "amy")), (AgentState::Offered, 0));
     let mobile = world.leg_at(call, "sip:1001@mobile");
     world.answers(call, mobile);
     assert_eq!(world.agent("amy"), AgentState::Talking);
@@ -62,21 +56,14 @@ fn an_offer_declined_on_every_phone_is_missed_once() {
     // It does not matter which phone ends last, and whether that one was reachable.
     for statuses in [[603, 603], [486, 603], [603, 408], [408, 603]] {
         let (mut world, call) = offered();
-        for (at, status) in ["sip:1001@desk", "sip:1001@mobile"]
-            .into_iter()
-            .zip(statuses)
-        {
+        for (at, status) in ["sip:1001@desk", "sip:1001@mobile"].into_iter().zip(statuses) {
             assert_eq!(missed(&world, "amy"), 0, "{statuses:?}");
             let leg = world.leg_at(call, at);
             world.ends(call, leg, Cause::from_status(status));
         }
         assert_eq!(missed(&world, "amy"), 1, "{statuses:?}");
         assert_eq!(world.agent("amy"), AgentState::Ready, "{statuses:?}");
-        assert_eq!(
-            world.offered_to(call).as_deref(),
-            Some("bob"),
-            "{statuses:?}"
-        );
+        assert_eq!(world.offered_to(call).as_deref(), Some("bob"), "{statuses:?}");
     }
 }
 
@@ -91,16 +78,10 @@ fn a_pause_given_in_a_call_is_known_until_it_begins() {
         })
     };
     assert_eq!(next(&world), None);
-    world.act(Action::Pause {
-        agent: agent_key("amy").1,
-        reason: "lunch".to_owned(),
-    });
+    world.act(Action::Pause { agent: agent_key("amy").1, reason: "lunch".to_owned() });
     assert_eq!(world.agent("amy"), AgentState::Talking);
     assert_eq!(next(&world).as_deref(), Some("lunch"));
     world.leaves(call);
     world.advance(10_000);
-    assert_eq!(
-        (world.agent("amy"), next(&world)),
-        (AgentState::Paused, None)
-    );
+    assert_eq!((world.agent("amy"), next(&world)), (AgentState::Paused, None));
 }

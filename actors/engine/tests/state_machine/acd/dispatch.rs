@@ -28,17 +28,13 @@ fn at_device(name: &str, place: u32, queues: &[&str]) -> (AgentId, AgentSpec) {
 fn centre(names: &[&str], with: impl FnOnce(&mut Site)) -> World {
     let mut site = site();
     let named = (0u32..).zip(names);
-    site.agents = named
-        .map(|(place, name)| at_device(name, place, &["support"]))
-        .collect();
+    site.agents = named.map(|(place, name)| at_device(name, place, &["support"])).collect();
     with(&mut site);
     World::with_site(site)
 }
 
 fn queue<'s>(site: &'s mut Site, name: &str) -> &'s mut QueueSpec {
-    site.queues
-        .get_mut(&QueueName::from(name))
-        .expect("in the site")
+    site.queues.get_mut(&QueueName::from(name)).expect("in the site")
 }
 
 fn support(site: &mut Site) -> &mut QueueSpec {
@@ -51,9 +47,7 @@ fn agent(name: &str) -> AgentId {
 
 fn skill(site: &mut Site, name: &str, levels: &[(&str, u8)]) {
     let spec = site.agents.get_mut(&agent(name)).expect("in the site");
-    let levels = levels
-        .iter()
-        .map(|(skill, level)| (SkillName::from(*skill), *level));
+    let levels = levels.iter().map(|(skill, level)| (SkillName::from(*skill), *level));
     spec.skills = levels.collect();
 }
 
@@ -80,10 +74,7 @@ fn all_answer(world: &mut World, names: &[&str]) {
 
 fn explanations(world: &World, call: CallId) -> Vec<RoutingExplanation> {
     let key = call.0.to_be_bytes();
-    let rows = world
-        .copy
-        .rows
-        .scan(Table::Explanation, &key, None, usize::MAX);
+    let rows = world.copy.rows.scan(Table::Explanation, &key, None, usize::MAX);
     let rows = rows.iter().map(|(_, value)| decode_row(value));
     rows.map(|row| row.expect("of this version")).collect()
 }
@@ -151,19 +142,12 @@ fn random_leaves_nobody_out() {
     for name in served(&mut world, &[1_000; 200]) {
         *counts.entry(name).or_default() += 1;
     }
-    assert!(
-        counts.len() == 4 && counts.values().all(|n| *n >= 20),
-        "{counts:?}"
-    );
+    assert!(counts.len() == 4 && counts.values().all(|n| *n >= 20), "{counts:?}");
 }
 
 #[test]
 fn with_equal_calls_the_fair_strategies_spread_them_evenly() {
-    for strategy in [
-        Strategy::LongestIdle,
-        Strategy::RoundRobin,
-        Strategy::FewestCalls,
-    ] {
+    for strategy in [Strategy::LongestIdle, Strategy::RoundRobin, Strategy::FewestCalls] {
         let names = ["a", "b", "c", "d", "e"];
         let mut world = centre(&names, |site| {
             support(site).strategy = strategy;
@@ -176,10 +160,7 @@ fn with_equal_calls_the_fair_strategies_spread_them_evenly() {
         }
         let (least, most) = (counts.values().min(), counts.values().max());
         let spread = most.zip(least).map(|(most, least)| most - least);
-        assert!(
-            spread.is_some_and(|spread| spread <= 2),
-            "{strategy:?} {counts:?}"
-        );
+        assert!(spread.is_some_and(|spread| spread <= 2), "{strategy:?} {counts:?}");
     }
 }
 
@@ -189,21 +170,13 @@ fn ring_all_offers_to_everybody_and_the_first_answer_wins() {
     let mut world = centre(&names, |site| support(site).strategy = Strategy::RingAll);
     let call = world.call("anonymous", "4008");
     assert_eq!(world.offered_to_all(call), names);
-    let (a, b) = (
-        world.leg_at(call, "sip:a@127.0.0.91"),
-        world.leg_at(call, "sip:b@127.0.0.91"),
-    );
+    let (a, b) = (world.leg_at(call, "sip:a@127.0.0.91"), world.leg_at(call, "sip:b@127.0.0.91"));
     let both = vec![crate::harness::answered(b), crate::harness::answered(a)];
     world.observe(call, both);
     let row = world.row(call);
     assert_eq!(row.agent, Some(agent("b")));
     for leg in row.legs.iter().skip(1).filter(|leg| leg.id != b) {
-        assert_eq!(
-            leg.want,
-            DesiredLegState::End(Cause::ELSEWHERE),
-            "{:?}",
-            leg.role
-        );
+        assert_eq!(leg.want, DesiredLegState::End(Cause::ELSEWHERE), "{:?}", leg.role);
     }
     world.run();
     assert_eq!(world.agent("a"), AgentState::Ready);
@@ -219,9 +192,7 @@ fn ring_all_offers_to_everybody_and_the_first_answer_wins() {
 
 #[test]
 fn ring_all_goes_on_at_the_others_when_one_declines() {
-    let mut world = centre(&["a", "b"], |site| {
-        support(site).strategy = Strategy::RingAll
-    });
+    let mut world = centre(&["a", "b"], |site| support(site).strategy = Strategy::RingAll);
     let call = world.call("anonymous", "4008");
     let a = world.leg_at(call, "sip:a@127.0.0.91");
     world.ends(call, a, Cause::BUSY);
@@ -256,10 +227,9 @@ fn each_step_lets_more_agents_serve_and_is_an_event() {
             step(60, Some(""), &[], &["night"]),
         ];
         skill(site, "a", &[("lang", 1)]);
-        for (name, queues, team, levels) in [
-            ("b", "sales", None, &[("lang", 1)][..]),
-            ("c", "other", Some("night"), &[]),
-        ] {
+        for (name, queues, team, levels) in
+            [("b", "sales", None, &[("lang", 1)][..]), ("c", "other", Some("night"), &[])]
+        {
             let spec = site.agents.get_mut(&agent(name)).expect("in the site");
             spec.queues = [QueueName::from(queues)].into();
             spec.team = team.map(TeamName::from);
@@ -267,9 +237,7 @@ fn each_step_lets_more_agents_serve_and_is_an_event() {
         }
     });
     let calls: Vec<CallId> = (0..3).map(|_| world.call("anonymous", "4008")).collect();
-    let offered = |world: &World| -> Vec<Option<String>> {
-        calls.iter().map(|call| world.offered_to(*call)).collect()
-    };
+    let offered = |world: &World| -> Vec<Option<String>> { calls.iter().map(|call| world.offered_to(*call)).collect() };
     let some = |name: &str| Some(name.to_string());
     world.advance(19_999);
     assert_eq!(offered(&world), [None, None, None]);
@@ -281,20 +249,9 @@ fn each_step_lets_more_agents_serve_and_is_an_event() {
     world.agent_answers(calls[1]);
     world.advance(20_000);
     assert_eq!(offered(&world), [None, None, some("c")]);
-    let told: Vec<_> = world
-        .events()
-        .into_iter()
-        .filter(|e| e.kind == "call.relaxed")
-        .collect();
-    assert_eq!(
-        told.len(),
-        3 + 2 + 1,
-        "each caller who still waits, at each step"
-    );
-    let steps: Vec<u32> = calls
-        .iter()
-        .map(|call| explanations(&world, *call)[0].step)
-        .collect();
+    let told: Vec<_> = world.events().into_iter().filter(|e| e.kind == "call.relaxed").collect();
+    assert_eq!(told.len(), 3 + 2 + 1, "each caller who still waits, at each step");
+    let steps: Vec<u32> = calls.iter().map(|call| explanations(&world, *call)[0].step).collect();
     assert_eq!(steps, [1, 2, 3]);
 }
 
@@ -306,15 +263,9 @@ fn age_goes_before_score_and_score_counts_over_all_queues() {
         queue(site, "sales").slope = 3;
         queue(site, "sales").wrap_ms = 0;
         let both = ["support", "sales"].map(QueueName::from);
-        site.agents
-            .get_mut(&agent("a"))
-            .expect("in the site")
-            .queues = both.into();
+        site.agents.get_mut(&agent("a")).expect("in the site").queues = both.into();
     });
-    world.act(Action::Pause {
-        agent: agent("a"),
-        reason: "coffee".into(),
-    });
+    world.act(Action::Pause { agent: agent("a"), reason: "coffee".into() });
     let sales = world.call("1002", "4009");
     world.advance(2_000);
     let support = world.call("anonymous", "4008");
@@ -328,10 +279,7 @@ fn age_goes_before_score_and_score_counts_over_all_queues() {
         let mut all = [sales, support, vip].into_iter();
         let call = all.find(|call| world.is_live(*call) && world.offered_to(*call).is_some());
         let call = call.expect("somebody is offered");
-        world.act(Action::Pause {
-            agent: agent("a"),
-            reason: "coffee".into(),
-        });
+        world.act(Action::Pause { agent: agent("a"), reason: "coffee".into() });
         world.agent_answers(call);
         world.leaves(call);
         world.run();
@@ -367,9 +315,7 @@ fn as_many_as_can_be_are_served_by_one_entry() {
     let mut closed = None;
     let mut world = centre(&names, |site| {
         closed = Some(site.clone());
-        site.agents
-            .values_mut()
-            .for_each(|agent| agent.queues.clear());
+        site.agents.values_mut().for_each(|agent| agent.queues.clear());
     });
     let calls: Vec<CallId> = (0..12).map(|_| world.call("anonymous", "4008")).collect();
     let entry = world.index;
@@ -408,10 +354,7 @@ fn a_caller_waits_for_one_agent_and_then_for_any() {
     assert_eq!(world.offered_to(call).as_deref(), Some("b"));
     let why = explanations(&world, call).pop().expect("explained");
     assert!(why.meant);
-    assert!(
-        why.excluded.contains(&(agent("a"), Exclusion::Meant)),
-        "{why:?}"
-    );
+    assert!(why.excluded.contains(&(agent("a"), Exclusion::Meant)), "{why:?}");
     let (mut world, _, call) = begin();
     world.advance(9_999);
     assert_eq!(world.offered_to(call), None);
@@ -454,16 +397,10 @@ fn nobody_waits_for_an_agent_who_cannot_come() {
     world.act(Action::SignOut { agent: agent("b") });
     let call = world.call("anonymous", "4008");
     let reply = prefer(&mut world, call, "a");
-    assert!(
-        matches!(refusal(&reply), Rejection::Conflict(_)),
-        "signed out"
-    );
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "signed out");
     world.sign_in("a");
     let reply = prefer(&mut world, call, "a");
-    assert!(
-        matches!(refusal(&reply), Rejection::Conflict(_)),
-        "nothing is granted"
-    );
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "nothing is granted");
     let gone = CallId::from_parts(1, 9);
     let reply = prefer(&mut world, gone, "a");
     assert!(matches!(refusal(&reply), Rejection::NotFound(_)));
@@ -482,32 +419,18 @@ fn an_agent_who_missed_a_caller_is_skipped_while_others_work() {
     assert_eq!(world.offered_to(call), None);
     assert_eq!(world.agent("b"), AgentState::Ready);
     world.act(Action::SignOut { agent: agent("a") });
-    assert_eq!(
-        world.offered_to(call).as_deref(),
-        Some("b"),
-        "nobody else is left"
-    );
+    assert_eq!(world.offered_to(call).as_deref(), Some("b"), "nobody else is left");
 }
 
 fn pauses() -> Vec<PauseSpec> {
-    let pause = |reason: &str, limit_ms, productive| PauseSpec {
-        reason: reason.into(),
-        limit_ms,
-        productive,
-    };
-    vec![
-        pause("lunch", Some(60_000), false),
-        pause("training", None, true),
-    ]
+    let pause = |reason: &str, limit_ms, productive| PauseSpec { reason: reason.into(), limit_ms, productive };
+    vec![pause("lunch", Some(60_000), false), pause("training", None, true)]
 }
 
 #[test]
 fn a_pause_needs_a_listed_reason_and_may_last_too_long() {
     let mut world = centre(&["a"], |site| site.pauses = pauses());
-    let pause = |reason: &str| Action::Pause {
-        agent: agent("a"),
-        reason: reason.into(),
-    };
+    let pause = |reason: &str| Action::Pause { agent: agent("a"), reason: reason.into() };
     let reply = world.act(pause("coffee"));
     let Rejection::Conflict(why) = refusal(&reply) else {
         panic!("{reply:?}");
@@ -518,15 +441,8 @@ fn a_pause_needs_a_listed_reason_and_may_last_too_long() {
     assert_eq!(paused.as_deref(), Some("lunch"), "the first one listed");
     assert_eq!(world.act(pause("lunch")), Reply::Done);
     let overdue = |world: &World| {
-        let told = world
-            .events()
-            .into_iter()
-            .filter(|e| e.kind == "agent.pause_overdue")
-            .count();
-        (
-            told,
-            world.state(|state| state.agents[&agent_key("a")].overdue),
-        )
+        let told = world.events().into_iter().filter(|e| e.kind == "agent.pause_overdue").count();
+        (told, world.state(|state| state.agents[&agent_key("a")].overdue))
     };
     world.advance(59_999);
     assert_eq!(overdue(&world), (0, false));
@@ -545,11 +461,7 @@ fn a_pause_needs_a_listed_reason_and_may_last_too_long() {
 
 #[test]
 fn feature_codes_choose_the_reason_by_its_place() {
-    let table = [
-        ("*13", Some("lunch")),
-        ("*132", Some("training")),
-        ("*133", None),
-    ];
+    let table = [("*13", Some("lunch")), ("*132", Some("training")), ("*133", None)];
     for (code, reason) in table {
         let mut site = site();
         site.pauses = pauses();
@@ -566,20 +478,8 @@ fn feature_codes_choose_the_reason_by_its_place() {
 #[test]
 fn manual_wrap_up_follows_the_call_and_lasts_until_another_state() {
     let mut world = centre(&["bob"], |site| support(site).wrap_ms = 0);
-    let wrap_up = || Action::StartWrapUp {
-        agent: agent("bob"),
-    };
-    let last = |world: &World| {
-        world.state(|state| {
-            Some(
-                state.agents[&agent_key("bob")]
-                    .workplace
-                    .last
-                    .as_ref()?
-                    .call,
-            )
-        })
-    };
+    let wrap_up = || Action::StartWrapUp { agent: agent("bob") };
+    let last = |world: &World| world.state(|state| Some(state.agents[&agent_key("bob")].workplace.last.as_ref()?.call));
     let call = world.call("anonymous", "4008");
     world.agent_answers(call);
     let waiting = world.call("anonymous", "4008");
@@ -590,30 +490,19 @@ fn manual_wrap_up_follows_the_call_and_lasts_until_another_state() {
     assert_eq!(world.offered_to(waiting), None);
     world.leaves(waiting);
     world.advance(600_000);
-    assert_eq!(
-        (world.agent("bob"), last(&world)),
-        (AgentState::WrapUp, Some(call))
-    );
-    world.act(Action::Pause {
-        agent: agent("bob"),
-        reason: String::new(),
-    });
+    assert_eq!((world.agent("bob"), last(&world)), (AgentState::WrapUp, Some(call)));
+    world.act(Action::Pause { agent: agent("bob"), reason: String::new() });
     assert_eq!(world.agent("bob"), AgentState::Paused);
 
     world.act(wrap_up());
-    assert_eq!(
-        (world.agent("bob"), last(&world)),
-        (AgentState::WrapUp, None)
-    );
+    assert_eq!((world.agent("bob"), last(&world)), (AgentState::WrapUp, None));
     world.advance(limits::WRAP_MAX_MS);
     assert_eq!(world.agent("bob"), AgentState::Ready);
 
     let call = world.call("anonymous", "4008");
     world.agent_answers(call);
     world.act(wrap_up());
-    world.act(Action::Ready {
-        agent: agent("bob"),
-    });
+    world.act(Action::Ready { agent: agent("bob") });
     world.leaves(call);
     assert_eq!(world.agent("bob"), AgentState::Ready);
 }
@@ -641,35 +530,21 @@ fn wrap_up_is_the_agents_own_and_grows_by_action_and_by_phone() {
     });
     world.register("1002", "desk", 7_200);
     world.sign_in("bob");
-    let extend = |by_ms| Action::ExtendWrapUp {
-        agent: agent("bob"),
-        by_ms,
-    };
+    let extend = |by_ms| Action::ExtendWrapUp { agent: agent("bob"), by_ms };
     let reply = world.act(extend(1_000));
-    assert!(
-        matches!(refusal(&reply), Rejection::Conflict(_)),
-        "not in wrap-up"
-    );
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "not in wrap-up");
     let call = world.call("anonymous", "4008");
     world.agent_answers(call);
     world.leaves(call);
     world.advance(20_000);
-    assert_eq!(
-        world.agent("bob"),
-        AgentState::WrapUp,
-        "30 s, not the queue's 10"
-    );
+    assert_eq!(world.agent("bob"), AgentState::WrapUp, "30 s, not the queue's 10");
     assert_eq!(world.act(extend(5_000)), Reply::Done);
     let base = world.state(|state| state.sites[&crate::harness::tenant()].version);
     world.apply_site(site(), base);
     world.call("1002", "*15");
     world.advance(10_000 + 5_000 + limits::WRAP_EXTENSION_MS - 1);
     let waiting = world.call("anonymous", "4008");
-    assert_eq!(
-        world.offered_to(waiting),
-        None,
-        "no change of the site ends it"
-    );
+    assert_eq!(world.offered_to(waiting), None, "no change of the site ends it");
     world.advance(1);
     assert_eq!(world.offered_to(waiting).as_deref(), Some("bob"));
     world.agent_answers(waiting);
@@ -687,9 +562,7 @@ fn the_times_of_the_states_add_up_to_the_time_at_work() {
     world.advance(3_000);
     world.agent_answers(call);
     world.advance(7_000);
-    world.act(Action::SignOut {
-        agent: agent("bob"),
-    });
+    world.act(Action::SignOut { agent: agent("bob") });
     world.advance(2_000);
     world.leaves(call);
     let ended = world.now;
@@ -711,10 +584,7 @@ fn each_assignment_is_explained_for_ever_and_in_few_bytes() {
             skill(site, name, &[("lang", 2)]);
         }
     });
-    world.act(Action::Pause {
-        agent: agent("c"),
-        reason: "coffee".into(),
-    });
+    world.act(Action::Pause { agent: agent("c"), reason: "coffee".into() });
     world.advance(4_000);
     let call = world.call("anonymous", "4008");
     world.advance(15_000);
@@ -724,28 +594,16 @@ fn each_assignment_is_explained_for_ever_and_in_few_bytes() {
     let why = explanations(&world, call);
     assert_eq!(why.len(), 2);
     let (first, second) = (&why[0], &why[1]);
-    assert_eq!(
-        (first.winners.as_slice(), second.winners.as_slice()),
-        (&[agent("a")][..], &[agent("b")][..])
-    );
+    assert_eq!((first.winners.as_slice(), second.winners.as_slice()), (&[agent("a")][..], &[agent("b")][..]));
     let considered: Vec<&AgentId> = first.candidates.iter().map(|one| &one.agent).collect();
     assert_eq!(considered, [&agent("a"), &agent("b")]);
     assert_eq!(first.candidates[0].idle_ms, 4_000);
-    assert_eq!(
-        first.excluded,
-        [
-            (agent("c"), Exclusion::State(AgentState::Paused)),
-            (agent("d"), Exclusion::Skills),
-        ]
-    );
+    assert_eq!(first.excluded, [(agent("c"), Exclusion::State(AgentState::Paused)), (agent("d"), Exclusion::Skills),]);
     assert_eq!(second.excluded[0], (agent("a"), Exclusion::Missed));
     assert_eq!((second.waited_ms, second.score), (15_000, 20_000));
     assert_eq!(second.weight, 5);
     assert_eq!(first.counts.members, 3);
-    assert!(
-        why.iter()
-            .all(|one| encode_row(one).len() <= limits::EXPLANATION_BYTES)
-    );
+    assert!(why.iter().all(|one| encode_row(one).len() <= limits::EXPLANATION_BYTES));
     assert_eq!(first.index, first.leg.index());
 }
 
@@ -774,13 +632,6 @@ fn a_score_is_given_to_waiting_callers_only_and_within_bounds() {
     assert_eq!(world.act(weigh(call, i64::MAX)), Reply::Done);
     let given = world.row(call).visit.map(|visit| visit.priority);
     assert_eq!(given, Some(limits::PRIORITY_MAX));
-    let reply = world.propose(Command::Act {
-        id: String::new(),
-        tenant: "elsewhere".into(),
-        action: weigh(call, 1),
-    });
-    assert!(
-        matches!(refusal(&reply), Rejection::NotFound(_)),
-        "another's call"
-    );
+    let reply = world.propose(Command::Act { id: String::new(), tenant: "elsewhere".into(), action: weigh(call, 1) });
+    assert!(matches!(refusal(&reply), Rejection::NotFound(_)), "another's call");
 }

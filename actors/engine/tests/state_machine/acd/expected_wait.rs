@@ -35,14 +35,7 @@ fn days() -> Vec<Day> {
     let lognormal = Spread::Lognormal(minutes(3.0), 0.8);
     let even = Spread::Lognormal(minutes(3.0), 0.4);
     let tired = Some(Spread::Exponential(minutes(8.0)));
-    let day = |name, agents, load, talk, patience, queues| Day {
-        name,
-        agents,
-        load,
-        talk,
-        patience,
-        queues,
-    };
+    let day = |name, agents, load, talk, patience, queues| Day { name, agents, load, talk, patience, queues };
     vec![
         day("5 agents, lognormal", 5, 88.0, lognormal, None, 1),
         day("5 agents, exponential", 5, 88.0, exponential, None, 1),
@@ -53,14 +46,7 @@ fn days() -> Vec<Day> {
         day("10 agents, callers leave", 10, 130.0, lognormal, tired, 1),
         day("30 agents, callers leave", 30, 130.0, exponential, tired, 1),
         day("10 agents, two queues", 10, 88.0, lognormal, None, 2),
-        day(
-            "20 agents, three queues, callers leave",
-            20,
-            130.0,
-            lognormal,
-            tired,
-            3,
-        ),
+        day("20 agents, three queues, callers leave", 20, 130.0, lognormal, tired, 3),
     ]
 }
 
@@ -90,8 +76,7 @@ fn play(seed: u64, day: &Day, callers: usize) -> Vec<Told> {
         centre.step();
     }
     let told = centre.calls.into_values();
-    told.filter(|one| one.expected_ms.is_some() && one.waited_ms >= Some(WAITED_MIN_MS))
-        .collect()
+    told.filter(|one| one.expected_ms.is_some() && one.waited_ms >= Some(WAITED_MIN_MS)).collect()
 }
 
 /// The median error: how far off the estimate is, as a part of the true wait.
@@ -111,16 +96,12 @@ fn median_error(told: &[Told]) -> f64 {
 fn middle_wait_s(told: &[Told]) -> f64 {
     let mut waits: Vec<u64> = told.iter().filter_map(|one| one.waited_ms).collect();
     waits.sort_unstable();
-    waits
-        .get(waits.len() / 2)
-        .map_or(f64::NAN, |ms| *ms as f64 / 1_000.0)
+    waits.get(waits.len() / 2).map_or(f64::NAN, |ms| *ms as f64 / 1_000.0)
 }
 
 /// The sum of the estimates over the sum of the true waits.
 fn bias(told: &[Told]) -> f64 {
-    let sum = |of: fn(&Told) -> Option<u64>| -> f64 {
-        told.iter().filter_map(of).map(|ms| ms as f64).sum()
-    };
+    let sum = |of: fn(&Told) -> Option<u64>| -> f64 { told.iter().filter_map(of).map(|ms| ms as f64).sum() };
     sum(|one| one.expected_ms) / sum(|one| one.waited_ms)
 }
 
@@ -149,18 +130,9 @@ fn rehearse(seed: u64, callers: usize, each_max: f64) {
         all.extend(told);
     }
     let error = median_error(&all);
-    println!(
-        "  all: {:.1} % of {} callers, told/true {:.2}",
-        error * 100.0,
-        all.len(),
-        bias(&all)
-    );
+    println!("  all: {:.1} % of {} callers, told/true {:.2}", error * 100.0, all.len(), bias(&all));
     assert!(all.len() > callers, "callers waited");
-    assert!(
-        error <= 0.25,
-        "seed {seed}: the median error is {:.1} %",
-        error * 100.0
-    );
+    assert!(error <= 0.25, "seed {seed}: the median error is {:.1} %", error * 100.0);
 }
 
 #[test]

@@ -104,8 +104,7 @@ impl Books {
                 Doing::Offered(call) => {
                     let told = &centre.calls[&call];
                     if told.agent.as_ref() == Some(agent) {
-                        book.doing =
-                            Doing::Talking(call, told.entered + told.waited_ms.unwrap_or(0));
+                        book.doing = Doing::Talking(call, told.entered + told.waited_ms.unwrap_or(0));
                         book.calls += 1;
                     } else if told.agent.is_some() {
                         // Another agent was faster: nothing is counted for this one.
@@ -137,12 +136,8 @@ impl Books {
             if centre.calls[call].agent.is_some() || !centre.world.is_live(*call) {
                 continue;
             }
-            let offered: BTreeSet<AgentId> = centre
-                .world
-                .offered_to_all(*call)
-                .iter()
-                .map(|name| AgentId::from(name.as_str()))
-                .collect();
+            let offered: BTreeSet<AgentId> =
+                centre.world.offered_to_all(*call).iter().map(|name| AgentId::from(name.as_str())).collect();
             let is_new = |agent: &&AgentId| self.all[*agent].doing != Doing::Offered(*call);
             if offered.is_empty() {
                 passed = true;
@@ -151,10 +146,7 @@ impl Books {
                 self.offer(*call, &offered);
             }
         }
-        assert!(
-            !passed || self.free().is_empty(),
-            "a caller waits beside a free agent"
-        );
+        assert!(!passed || self.free().is_empty(), "a caller waits beside a free agent");
     }
 
     fn offer(&mut self, call: CallId, offered: &BTreeSet<AgentId>) {
@@ -162,9 +154,7 @@ impl Books {
         self.assigned += 1;
         self.choices += usize::from(free.len() > 1);
         let names: BTreeSet<AgentId> = free.iter().map(|(agent, _)| agent.clone()).collect();
-        let first = free
-            .iter()
-            .min_by_key(|(agent, book)| (self.turn(book), agent.clone()));
+        let first = free.iter().min_by_key(|(agent, book)| (self.turn(book), agent.clone()));
         let right = match self.strategy {
             Strategy::RingAll => *offered == names,
             Strategy::Random => offered.len() == 1 && offered.is_subset(&names),
@@ -235,10 +225,7 @@ fn every_strategy_holds_its_order(assigned: usize, seed: u64) {
             );
             let first = books.inversions.first();
             assert_eq!(first, None, "seed {seed} {strategy:?}");
-            assert_eq!(
-                books.overtaken, 0,
-                "seed {seed} {strategy:?}: callers in order"
-            );
+            assert_eq!(books.overtaken, 0, "seed {seed} {strategy:?}: callers in order");
             choices += books.choices;
             if strategy != Strategy::Random {
                 continue;
@@ -246,10 +233,7 @@ fn every_strategy_holds_its_order(assigned: usize, seed: u64) {
             for (agent, (drawn, mean, variance)) in &books.drawn {
                 let off = (drawn - mean) / variance.sqrt();
                 // Five times the standard deviation: by chance, once in two million draws.
-                assert!(
-                    off.abs() < 5.0,
-                    "seed {seed}: {agent} {drawn} times, not {mean:.0}"
-                );
+                assert!(off.abs() < 5.0, "seed {seed}: {agent} {drawn} times, not {mean:.0}");
             }
         }
         assert!(choices > assigned / 4, "there was something to choose");
@@ -257,20 +241,9 @@ fn every_strategy_holds_its_order(assigned: usize, seed: u64) {
 }
 
 fn equal_calls_are_spread_evenly(assigned: usize, seed: u64) {
-    for strategy in [
-        Strategy::LongestIdle,
-        Strategy::RoundRobin,
-        Strategy::FewestCalls,
-        Strategy::LeastTalk,
-    ] {
+    for strategy in [Strategy::LongestIdle, Strategy::RoundRobin, Strategy::FewestCalls, Strategy::LeastTalk] {
         for load in [0.6, 0.95] {
-            let books = play(
-                strategy,
-                Spread::Constant(TALK_MS),
-                load,
-                assigned / 2,
-                seed,
-            );
+            let books = play(strategy, Spread::Constant(TALK_MS), load, assigned / 2, seed);
             let counts: Vec<u64> = books.all.values().map(|book| book.calls).collect();
             println!(
                 "seed {seed}, {strategy:?}, load {load}: handled {counts:?}, largest spread at \

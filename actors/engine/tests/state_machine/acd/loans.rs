@@ -8,12 +8,8 @@ use strowger_model::ids::QueueName;
 use crate::harness::{World, agent_key, refusal, site, tenant};
 
 fn lend(world: &mut World, queue: &str, for_ms: Option<u64>) -> Reply {
-    let reply = world.propose(Command::AgentLoan {
-        tenant: tenant(),
-        agent: "dan".into(),
-        queue: queue.into(),
-        for_ms,
-    });
+    let reply =
+        world.propose(Command::AgentLoan { tenant: tenant(), agent: "dan".into(), queue: queue.into(), for_ms });
     world.run();
     reply
 }
@@ -26,10 +22,7 @@ fn loans(world: &World) -> usize {
 fn a_lent_agent_serves_without_the_skill_until_the_loan_expires() {
     let mut world = World::at_work(&["dan"]);
     let mut skilled = site();
-    let support = skilled
-        .queues
-        .get_mut(&QueueName::from("support"))
-        .expect("a queue");
+    let support = skilled.queues.get_mut(&QueueName::from("support")).expect("a queue");
     support.skills = SkillRule::parse("french").expect("a rule");
     world.apply_site(skilled, 1);
     let call = world.call("anonymous", "4008");
@@ -41,30 +34,18 @@ fn a_lent_agent_serves_without_the_skill_until_the_loan_expires() {
     world.advance(15_000);
     assert_eq!(loans(&world), 1, "renewed");
     world.advance(5_000);
-    assert_eq!(
-        (loans(&world), world.agent("dan")),
-        (0, AgentState::Talking)
-    );
+    assert_eq!((loans(&world), world.agent("dan")), (0, AgentState::Talking));
     world.leaves(call);
     world.advance(10_000);
     let next = world.call("anonymous", "4008");
-    assert_eq!(
-        (world.offered_to(next), world.agent("dan")),
-        (None, AgentState::Ready)
-    );
+    assert_eq!((world.offered_to(next), world.agent("dan")), (None, AgentState::Ready));
 }
 
 #[test]
 fn a_loan_needs_another_existing_queue() {
     let mut world = World::at_work(&["dan"]);
-    assert!(matches!(
-        refusal(&lend(&mut world, "sales", Some(1))),
-        Rejection::Conflict(_)
-    ));
-    assert!(matches!(
-        refusal(&lend(&mut world, "extra", Some(1))),
-        Rejection::NotFound(_)
-    ));
+    assert!(matches!(refusal(&lend(&mut world, "sales", Some(1))), Rejection::Conflict(_)));
+    assert!(matches!(refusal(&lend(&mut world, "extra", Some(1))), Rejection::NotFound(_)));
     let mut larger = site();
     larger.queues.insert("extra".into(), Default::default());
     world.apply_site(larger, 1);

@@ -1,9 +1,7 @@
 //! Per-queue login, pause and penalty.
 
 use strowger_model::acd::agent::AgentState;
-use strowger_model::acd::membership::MembershipChange::{
-    Join, Leave, Pause, Penalty, SetPauses, Unpause,
-};
+use strowger_model::acd::membership::MembershipChange::{Join, Leave, Pause, Penalty, SetPauses, Unpause};
 use strowger_model::acd::membership::{MembershipChange, QueueLogin};
 use strowger_model::command::{Action, Reply};
 use strowger_model::ids::{AgentId, QueueName};
@@ -15,10 +13,7 @@ use crate::harness::{World, agent_key, refusal, site, tenant};
 fn start(agents: &[&str], edit: impl FnOnce(&mut Site)) -> World {
     let (mut world, mut site) = (World::at_work(agents), site());
     for id in ["amy", "bob"] {
-        site.agents
-            .get_mut(&AgentId::from(id))
-            .expect("an agent")
-            .queues = [support(), sales()].into();
+        site.agents.get_mut(&AgentId::from(id)).expect("an agent").queues = [support(), sales()].into();
     }
     edit(&mut site);
     world.apply_site(site, 1);
@@ -34,10 +29,7 @@ fn sales() -> QueueName {
 }
 
 fn change(world: &mut World, agent: &str, change: MembershipChange) {
-    assert_eq!(
-        world.act(Action::Membership(agent.into(), change)),
-        Reply::Done
-    );
+    assert_eq!(world.act(Action::Membership(agent.into(), change)), Reply::Done);
     world.run();
 }
 
@@ -50,10 +42,7 @@ fn ready(world: &World) -> [usize; 2] {
 fn a_member_added_paused_is_not_rung() {
     let mut world = start(&[], |_| {});
     let call = world.call("anonymous", "4008");
-    let login = QueueLogin {
-        paused: Some("lunch".into()),
-        ..QueueLogin::default()
-    };
+    let login = QueueLogin { paused: Some("lunch".into()), ..QueueLogin::default() };
     change(&mut world, "amy", Join(support(), login.into()));
     assert_eq!(world.agent("amy"), AgentState::Paused);
     change(&mut world, "amy", Join(sales(), Box::default()));
@@ -72,10 +61,7 @@ fn changes_affect_only_the_named_queue() {
         (Pause(Some(sales()), String::new()), ([1, 0], Ready)),
         (Pause(Some(support()), String::new()), ([0, 0], Paused)),
         (SetPauses(vec![sales()], None), ([0, 1], Ready)),
-        (
-            SetPauses(vec![sales(), support()], Some(String::new())),
-            ([0, 0], Paused),
-        ),
+        (SetPauses(vec![sales(), support()], Some(String::new())), ([0, 0], Paused)),
         (Unpause(None), ([1, 1], Ready)),
         (Pause(None, String::new()), ([0, 0], Paused)),
         (Unpause(Some(sales())), ([0, 1], Ready)),
@@ -94,9 +80,7 @@ fn ready_ends_the_pauses_of_a_not_ready_agent() {
     let mut world = start(&["amy"], |_| {});
     for (queue, expected) in [(sales(), [1, 0]), (support(), [1, 1])] {
         change(&mut world, "amy", Pause(Some(queue), String::new()));
-        world.act(Action::Ready {
-            agent: "amy".into(),
-        });
+        world.act(Action::Ready { agent: "amy".into() });
         assert_eq!(ready(&world), expected);
     }
 }
@@ -104,15 +88,9 @@ fn ready_ends_the_pauses_of_a_not_ready_agent() {
 #[test]
 fn joining_another_queue_is_a_loan() {
     let mut world = start(&[], |_| {});
-    refusal(&world.act(Action::Membership(
-        "dan".into(),
-        Join(support(), Box::default()),
-    )));
+    refusal(&world.act(Action::Membership("dan".into(), Join(support(), Box::default()))));
     assert_eq!(world.agent("dan"), AgentState::SignedOut);
-    let login = QueueLogin {
-        may_lend: true,
-        ..QueueLogin::default()
-    };
+    let login = QueueLogin { may_lend: true, ..QueueLogin::default() };
     change(&mut world, "dan", Join(support(), login.into()));
     assert_eq!(ready(&world), [1, 0]);
     change(&mut world, "dan", Leave(support()));
@@ -122,12 +100,7 @@ fn joining_another_queue_is_a_loan() {
 
 #[test]
 fn the_lowest_penalty_rings_first() {
-    for strategy in [
-        Strategy::LongestIdle,
-        Strategy::RingAll,
-        Strategy::Random,
-        Strategy::Linear,
-    ] {
+    for strategy in [Strategy::LongestIdle, Strategy::RingAll, Strategy::Random, Strategy::Linear] {
         let mut world = start(&["amy", "bob"], |site| {
             site.queues.get_mut(&support()).expect("a queue").strategy = strategy;
         });
@@ -143,17 +116,9 @@ fn the_lowest_penalty_rings_first() {
 fn leaving_a_queue_stops_overflow_through_it() {
     let mut world = start(&["dan"], |site| {
         site.queues.insert("extra".into(), Default::default());
-        site.agents
-            .get_mut(&AgentId::from("dan"))
-            .expect("an agent")
-            .queues
-            .insert("extra".into());
-        site.queues.get_mut(&support()).expect("a queue").relax = vec![RelaxStep {
-            after_ms: 1_000,
-            skills: None,
-            queues: [sales()].into(),
-            teams: [].into(),
-        }];
+        site.agents.get_mut(&AgentId::from("dan")).expect("an agent").queues.insert("extra".into());
+        site.queues.get_mut(&support()).expect("a queue").relax =
+            vec![RelaxStep { after_ms: 1_000, skills: None, queues: [sales()].into(), teams: [].into() }];
     });
     change(&mut world, "dan", Leave(sales()));
     let call = world.call("anonymous", "4008");
@@ -170,8 +135,7 @@ fn a_reset_keeps_statistics() {
     world.agent_answers(call);
     for (queue, expected) in [(sales(), 1), (support(), 0)] {
         assert_eq!(world.act(Action::ResetQueue(queue)), Reply::Done);
-        let calls =
-            world.state(|state| state.agents[&agent_key("amy")].memberships[&support()].calls);
+        let calls = world.state(|state| state.agents[&agent_key("amy")].memberships[&support()].calls);
         assert_eq!((calls, world.figure("support").answered), (expected, 1));
     }
 }

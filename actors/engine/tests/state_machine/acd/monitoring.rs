@@ -23,12 +23,7 @@ use crate::pbx::transfer::{hangs_up, hears, phones, refer, talk, transfers};
 const SUPERVISOR: &str = "sip:1006@desk";
 
 fn listen(call: CallId, mode: MonitorMode) -> Action {
-    Action::Listen {
-        call,
-        at: Extension::from("1006"),
-        mode,
-        whisper_to: None,
-    }
+    Action::Listen { call, at: Extension::from("1006"), mode, whisper_to: None }
 }
 
 /// The supervisor's phone answers by itself.
@@ -62,11 +57,7 @@ fn act_for(world: &mut World, queue: &str, action: Action) -> Reply {
         extension: None,
     };
     let lasts_ms = None;
-    let made = world.propose(Command::TokenCreate {
-        spec,
-        lasts_ms,
-        options: Default::default(),
-    });
+    let made = world.propose(Command::TokenCreate { spec, lasts_ms, options: Default::default() });
     let Reply::Token { token, .. } = made else {
         panic!("no token: {made:?}");
     };
@@ -74,11 +65,7 @@ fn act_for(world: &mut World, queue: &str, action: Action) -> Reply {
 }
 
 fn give(world: &mut World, author: Author, action: Action) -> Reply {
-    let act = Command::Act {
-        id: String::new(),
-        tenant: tenant(),
-        action,
-    };
+    let act = Command::Act { id: String::new(), tenant: tenant(), action };
     world.propose(Command::Given(AuthoredCommand {
         author,
         what: "call listen".to_string(),
@@ -90,12 +77,7 @@ fn give(world: &mut World, author: Author, action: Action) -> Reply {
 }
 
 /// The party that a phone is shown that shows `told` now.
-fn shown(
-    world: &World,
-    call: CallId,
-    leg: LegId,
-    told: Option<&PresentedParty>,
-) -> Option<PresentedParty> {
+fn shown(world: &World, call: CallId, leg: LegId, told: Option<&PresentedParty>) -> Option<PresentedParty> {
     world.state(|state| {
         let row = &state.calls[&call];
         state.connected_party_update(told, row, row.leg(leg)?)
@@ -126,11 +108,7 @@ fn caller_never_hears_a_whisper() {
     hangs_up(&mut world, call, caller);
     let cdr = world.cdr(call);
     assert_eq!(cdr.legs.len(), 2, "the record names no listener");
-    assert!(
-        cdr.segments
-            .iter()
-            .all(|one| one.party != LegRole::Supervisor("1006".into()))
-    );
+    assert!(cdr.segments.iter().all(|one| one.party != LegRole::Supervisor("1006".into())));
 }
 
 #[test]
@@ -216,11 +194,7 @@ fn customer_who_goes_on_elsewhere_never_hears_a_whisper() {
         let (customer, amy) = (world.caller_leg(call), world.far_leg(call));
         let own = listens(&mut world, call, MonitorMode::Whispers);
         let (other, caller, called) = talk(&mut world, from, to);
-        let (line, colleague, joined) = if customer_moves {
-            (caller, called, other)
-        } else {
-            (called, caller, call)
-        };
+        let (line, colleague, joined) = if customer_moves { (caller, called, other) } else { (called, caller, call) };
         connect(&mut world, (other, line), (call, amy));
         assert_eq!(hears(&world, joined, customer), mix([colleague]));
         assert_eq!(hears(&world, joined, colleague), mix([customer, own]));
@@ -311,10 +285,7 @@ fn phone_says_so_in_every_talk_and_no_longer_than_that() {
     assert_eq!(shown(&world, call, caller, None), None);
     let own = listens(&mut world, call, MonitorMode::Hears);
     let told = shown(&world, call, caller, None).expect("somebody listens");
-    assert_eq!(
-        (&*told.before, &*told.shown.number),
-        ("Monitored: ", "05550")
-    );
+    assert_eq!((&*told.before, &*told.shown.number), ("Monitored: ", "05550"));
     hangs_up(&mut world, call, own);
     assert_eq!(shown(&world, call, caller, None), None);
     let plain = shown(&world, call, caller, Some(&told)).expect("the words have to go");
@@ -363,12 +334,7 @@ fn nobody_listens_where_nobody_talks() {
     assert_eq!(refusal(&early), &Rejection::Conflict(why));
     let far = world.far_leg(call);
     world.answers(call, far);
-    let party = Action::Listen {
-        call,
-        at: Extension::from("1002"),
-        mode: MonitorMode::Hears,
-        whisper_to: None,
-    };
+    let party = Action::Listen { call, at: Extension::from("1002"), mode: MonitorMode::Hears, whisper_to: None };
     let own = world.act(party);
     let why = format!("1002 takes part in {call} already");
     assert_eq!(refusal(&own), &Rejection::Conflict(why));
@@ -390,10 +356,7 @@ fn a_queue_supervisor_monitors_its_campaign_calls() {
     crate::outbound::tasks::picks_up(&mut world, call, "1001");
     world.answers(call, crate::outbound::tasks::customer(&world, call));
     world.register("1006", "desk", 3_600);
-    assert!(matches!(
-        act_for(&mut world, "sales", listen(call, MonitorMode::Hears)),
-        Reply::Refused(_)
-    ));
+    assert!(matches!(act_for(&mut world, "sales", listen(call, MonitorMode::Hears)), Reply::Refused(_)));
     let reply = act_for(&mut world, "support", listen(call, MonitorMode::Hears));
     world.run();
     assert_eq!(world.row(call).listeners.len(), 1, "{reply:?}");
@@ -430,11 +393,7 @@ fn a_whisper_may_name_a_consulted_party_but_no_customer() {
     let own = listens(&mut world, call, MonitorMode::Hears);
     let reply = whisper_to(&mut world, call, customer);
     assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
-    let consult = Action::Consult {
-        call,
-        to: "1005".to_owned(),
-        by: None,
-    };
+    let consult = Action::Consult { call, to: "1005".to_owned(), by: None };
     assert_eq!(world.act(consult), Reply::Done);
     world.run();
     let consulted = world.leg_at(call, "sip:1005@desk");

@@ -32,10 +32,7 @@ fn start(world: &mut World, queue: Option<&str>) {
         calls: 0,
         callbacks: 0,
     };
-    assert_eq!(
-        world.propose(Command::OutageStart(Box::new(row))),
-        Reply::Done
-    );
+    assert_eq!(world.propose(Command::OutageStart(Box::new(row))), Reply::Done);
 }
 
 fn hear_notice(world: &mut World, call: CallId) {
@@ -63,24 +60,15 @@ fn only_matching_callers_hear_the_notice_until_it_expires() {
 #[test]
 fn an_indirect_caller_gets_one_notice_and_one_offer() {
     let mut site = site();
-    let group = RingGroupSpec {
-        otherwise: Some(Target::Queue("support".into())),
-        ..RingGroupSpec::default()
-    };
+    let group = RingGroupSpec { otherwise: Some(Target::Queue("support".into())), ..RingGroupSpec::default() };
     site.ring_groups.insert("front".into(), group);
-    site.numbers.insert(
-        "600".into(),
-        crate::ivr::menu::number(Target::Group("front".into())),
-    );
+    site.numbers.insert("600".into(), crate::ivr::menu::number(Target::Group("front".into())));
     for queue in [None, Some("support")] {
         let mut world = World::with_site(site.clone());
         start(&mut world, queue);
         let call = world.call("+4930555001", "600");
         hear_notice(&mut world, call);
-        assert!(matches!(
-            hears(&world, call, world.caller_leg(call)),
-            Audio::Say(..)
-        ));
+        assert!(matches!(hears(&world, call, world.caller_leg(call)), Audio::Say(..)));
         world.advance(limits::OUTAGE_OFFER_MS);
         assert_eq!(world.word(call), "queued");
         assert_eq!(world.state(|state| state.outages["outage_1"].calls), 1);
@@ -90,18 +78,11 @@ fn an_indirect_caller_gets_one_notice_and_one_offer() {
 #[test]
 fn a_queue_without_callback_settings_calls_back_and_retries() {
     let mut site = site();
-    site.queues
-        .entry("support".into())
-        .or_default()
-        .treatment
-        .callback = None;
+    site.queues.entry("support".into()).or_default().treatment.callback = None;
     let mut world = World::with_site(site.clone());
     start(&mut world, None);
     let call = world.call("+4930555001", "4008");
-    let (leg, key) = (
-        world.caller_leg(call),
-        DtmfDigit::parse('1').expect("a key"),
-    );
+    let (leg, key) = (world.caller_leg(call), DtmfDigit::parse('1').expect("a key"));
     world.observe(call, vec![Observation::KeyPressed { leg, key }]);
     world.run();
     assert_eq!(world.cdr(call).disposition, Disposition::CallbackTaken);
@@ -111,10 +92,7 @@ fn a_queue_without_callback_settings_calls_back_and_retries() {
     world.sign_in("bob");
     for (after_ms, attempts) in [(0, 0), (limits::OUTAGE_CALLBACK_DELAY_MS, 1), (900_000, 2)] {
         world.advance(after_ms);
-        assert_eq!(
-            world.state(|state| state.callbacks[&call].attempts),
-            attempts
-        );
+        assert_eq!(world.state(|state| state.callbacks[&call].attempts), attempts);
     }
 }
 
@@ -122,10 +100,7 @@ fn a_queue_without_callback_settings_calls_back_and_retries() {
 fn an_outage_can_be_ended_early() {
     let mut world = World::new();
     start(&mut world, Some("support"));
-    assert_eq!(
-        world.propose(Command::OutageEnd("outage_1".into())),
-        Reply::Done
-    );
+    assert_eq!(world.propose(Command::OutageEnd("outage_1".into())), Reply::Done);
     let call = world.call("+4930555002", "4008");
     assert_eq!(world.word(call), "queued");
 }

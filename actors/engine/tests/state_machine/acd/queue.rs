@@ -17,10 +17,8 @@ fn agent(name: &str) -> AgentId {
 fn callers_are_served_in_the_order_they_came() {
     let mut world = World::at_work(&[]);
     let calls: Vec<_> = (0..4).map(|_| world.call("anonymous", "4008")).collect();
-    let places: Vec<_> = calls
-        .iter()
-        .map(|call| world.state(|state| state.queue_position(&state.calls[call])))
-        .collect();
+    let places: Vec<_> =
+        calls.iter().map(|call| world.state(|state| state.queue_position(&state.calls[call]))).collect();
     assert_eq!(places, [Some(1), Some(2), Some(3), Some(4)]);
     world.sign_in("bob");
     world.run();
@@ -33,10 +31,7 @@ fn callers_are_served_in_the_order_they_came() {
         world.advance(10_000);
     }
     let figure = world.figure("support");
-    assert_eq!(
-        (figure.entered, figure.answered, figure.abandoned),
-        (4, 4, 0)
-    );
+    assert_eq!((figure.entered, figure.answered, figure.abandoned), (4, 4, 0));
     assert_eq!((figure.talk_ms, figure.hold_ms), (4_000, 0));
     assert_eq!(figure.answered_wait_ms, 11_000 + 22_000 + 33_000);
 }
@@ -78,22 +73,16 @@ fn a_missed_caller_keeps_the_place_and_the_next_agent_is_asked() {
     let mut world = World::at_work(&["bob", "cat"]);
     let first = world.call("anonymous", "4008");
     assert_eq!(world.offered_to(first).as_deref(), Some("bob"));
-    world.act(Action::Pause {
-        agent: agent("cat"),
-        reason: "lunch".into(),
-    });
+    world.act(Action::Pause { agent: agent("cat"), reason: "lunch".into() });
     let second = world.call("anonymous", "4008");
     world.advance(15_000);
-    let position =
-        |world: &World, call| world.state(|state| state.queue_position(&state.calls[&call]));
+    let position = |world: &World, call| world.state(|state| state.queue_position(&state.calls[&call]));
     assert_eq!(position(&world, first), Some(1));
     assert_eq!(position(&world, second), Some(2));
     // Bob has just missed the first caller, so bob is offered the second one meanwhile.
     assert_eq!(world.offered_to(first), None);
     assert_eq!(world.offered_to(second).as_deref(), Some("bob"));
-    world.act(Action::Ready {
-        agent: agent("cat"),
-    });
+    world.act(Action::Ready { agent: agent("cat") });
     world.run();
     assert_eq!(world.offered_to(first).as_deref(), Some("cat"));
     world.agent_answers(first);
@@ -124,9 +113,7 @@ fn too_many_missed_offers_pause_the_agent() {
     assert_eq!(world.agent("bob"), AgentState::Paused);
     world.advance(120_000);
     assert_eq!(world.offered_to(first), None);
-    world.act(Action::Ready {
-        agent: agent("bob"),
-    });
+    world.act(Action::Ready { agent: agent("bob") });
     world.run();
     assert_eq!(world.offered_to(first).as_deref(), Some("bob"));
 }
@@ -143,11 +130,7 @@ fn a_refused_offer_is_missed_and_a_failed_phone_rests() {
     let leg = world.far_leg(call);
     world.ends(call, leg, Cause::BUSY);
     assert_eq!(world.agent("bob"), AgentState::Ready);
-    assert_eq!(
-        world.offered_to(call),
-        None,
-        "bob has just refused this caller"
-    );
+    assert_eq!(world.offered_to(call), None, "bob has just refused this caller");
     let missed = world.state(|state| state.agents[&agent_key("bob")].missed);
     assert_eq!(missed, 1, "a failed phone is not the agent's fault");
 }
@@ -164,10 +147,7 @@ fn a_caller_who_leaves_during_an_offer_frees_the_agent() {
     assert_eq!(world.agent("bob"), AgentState::Ready);
     let figure = world.figure("support");
     assert_eq!((figure.entered, figure.abandoned), (1, 1));
-    assert_eq!(
-        world.state(|state| state.agents[&agent_key("bob")].missed),
-        0
-    );
+    assert_eq!(world.state(|state| state.agents[&agent_key("bob")].missed), 0);
 }
 
 #[test]
@@ -180,11 +160,7 @@ fn an_answer_that_crosses_the_end_of_the_offer_is_let_go() {
     world.set_phase(call, leg, LegPhase::Proposed);
     world.observe(call, vec![answered(leg)]);
     assert_eq!(world.word(call), "queued");
-    assert_eq!(
-        world.agent("bob"),
-        AgentState::Offered,
-        "until the leg has ended"
-    );
+    assert_eq!(world.agent("bob"), AgentState::Offered, "until the leg has ended");
     world.run();
     assert_eq!(world.row(call).legs[1].seen, ObservedLegState::Ended);
     assert_eq!(world.agent("bob"), AgentState::Ready);
@@ -206,24 +182,12 @@ fn answer_at_the_ring_timeout_has_one_outcome() {
         world.run();
         world.leaves(call);
         let (figure, cdr) = (world.figure("support"), world.cdr(call));
-        let outcome = (
-            figure.answered,
-            figure.abandoned,
-            cdr.disposition,
-            cdr.agent.is_some(),
-        );
+        let outcome = (figure.answered, figure.abandoned, cdr.disposition, cdr.agent.is_some());
         let is_answered = outcome == (1, 0, Disposition::Answered, true);
         let is_missed = outcome == (0, 1, Disposition::Abandoned, false);
         // An answer that is committed before the timeout's tick may still win.
-        let is_allowed = if answer_ms < 15_000 {
-            is_answered
-        } else {
-            is_missed || (is_answered && !ticks_first)
-        };
-        assert!(
-            is_allowed,
-            "{answer_ms} ms, tick first: {ticks_first}: {outcome:?}"
-        );
+        let is_allowed = if answer_ms < 15_000 { is_answered } else { is_missed || (is_answered && !ticks_first) };
+        assert!(is_allowed, "{answer_ms} ms, tick first: {ticks_first}: {outcome:?}");
     }
 }
 
@@ -236,21 +200,13 @@ fn a_caller_who_leaves_as_the_agent_answers_counts_once() {
         world.set_phase(call, near, LegPhase::Gone);
         world.set_phase(call, far, LegPhase::Proposed);
         let left = crate::harness::ended(near, Cause::NORMAL);
-        let both = if caller_first {
-            vec![left, answered(far)]
-        } else {
-            vec![answered(far), left]
-        };
+        let both = if caller_first { vec![left, answered(far)] } else { vec![answered(far), left] };
         world.observe(call, both);
         world.run();
         let figure = world.figure("support");
         let expected = if caller_first { (0, 1) } else { (1, 0) };
         assert_eq!((figure.answered, figure.abandoned), expected);
-        let word = if caller_first {
-            "abandoned"
-        } else {
-            "answered"
-        };
+        let word = if caller_first { "abandoned" } else { "answered" };
         assert_eq!(world.cdr(call).disposition.as_str(), word);
     }
 }
@@ -267,9 +223,7 @@ fn wrap_up_ends_by_time_or_by_command() {
         let waiting = world.call("anonymous", "4008");
         assert_eq!(world.offered_to(waiting), None);
         if by_command {
-            world.act(Action::Ready {
-                agent: agent("bob"),
-            });
+            world.act(Action::Ready { agent: agent("bob") });
             world.run();
         } else {
             world.advance(9_999);
@@ -295,9 +249,7 @@ fn signing_out_in_a_call_takes_effect_when_it_ends() {
     let mut world = World::at_work(&["bob"]);
     let call = world.call("anonymous", "4008");
     world.agent_answers(call);
-    world.act(Action::SignOut {
-        agent: agent("bob"),
-    });
+    world.act(Action::SignOut { agent: agent("bob") });
     assert_eq!(world.agent("bob"), AgentState::Talking);
     assert_eq!(world.word(call), "bridged");
     world.leaves(call);
@@ -312,10 +264,7 @@ fn a_pause_in_a_call_takes_effect_after_wrap_up() {
     let call = world.call("anonymous", "4008");
     world.agent_answers(call);
     let reason = "lunch".to_string();
-    world.act(Action::Pause {
-        agent: agent("bob"),
-        reason,
-    });
+    world.act(Action::Pause { agent: agent("bob"), reason });
     assert_eq!(world.agent("bob"), AgentState::Talking);
     world.leaves(call);
     world.advance(10_000);
@@ -338,10 +287,7 @@ fn a_pause_in_a_dialled_call_begins_after_it() {
         if by_phone {
             world.call("1002", "*13");
         } else {
-            world.act(Action::Pause {
-                agent: agent("bob"),
-                reason: "lunch".to_string(),
-            });
+            world.act(Action::Pause { agent: agent("bob"), reason: "lunch".to_string() });
         }
         world.advance(60_000);
         assert_eq!(shown(&world), (AgentState::Talking, true), "{by_phone}");
@@ -408,18 +354,11 @@ fn all_phones_of_an_agent_ring_and_one_answer_wins() {
     assert_eq!(world.row(call).legs.len(), 3);
     let desk = world.leg_at(call, "sip:1002@desk");
     world.ends(call, desk, Cause::BUSY);
-    assert_eq!(
-        world.offered_to(call).as_deref(),
-        Some("bob"),
-        "the other rings on"
-    );
+    assert_eq!(world.offered_to(call).as_deref(), Some("bob"), "the other rings on");
     let mobile = world.leg_at(call, "sip:1002@mobile");
     world.answers(call, mobile);
     assert_eq!(world.word(call), "bridged");
-    assert_eq!(
-        world.state(|state| state.agents[&agent_key("bob")].calls),
-        1
-    );
+    assert_eq!(world.state(|state| state.agents[&agent_key("bob")].calls), 1);
 }
 
 #[test]
@@ -429,10 +368,7 @@ fn an_agent_with_a_fixed_device_may_sign_in_elsewhere() {
     world.leg_at(call, "sip:eve@127.0.0.91");
     world.leaves(call);
     let extension = Some("1005".into());
-    world.act(Action::SignIn {
-        agent: agent("eve"),
-        extension,
-    });
+    world.act(Action::SignIn { agent: agent("eve"), extension });
     let call = world.call("anonymous", "4008");
     world.leg_at(call, "sip:eve@127.0.0.91");
     world.leaves(call);
@@ -444,23 +380,15 @@ fn an_agent_with_a_fixed_device_may_sign_in_elsewhere() {
 #[test]
 fn two_agents_cannot_sit_at_one_phone() {
     let mut world = World::at_work(&["bob"]);
-    let at = |extension: &str| Action::SignIn {
-        agent: agent("amy"),
-        extension: Some(extension.into()),
-    };
+    let at = |extension: &str| Action::SignIn { agent: agent("amy"), extension: Some(extension.into()) };
     let taken = world.act(at("1002"));
     assert!(matches!(refusal(&taken), Rejection::Conflict(_)));
     let unknown = world.act(at("9999"));
     assert!(matches!(refusal(&unknown), Rejection::NotFound(_)));
-    world.act(Action::SignOut {
-        agent: agent("bob"),
-    });
+    world.act(Action::SignOut { agent: agent("bob") });
     assert_eq!(world.act(at("1002")), Reply::Done);
     let home = world.sign_in("bob");
-    assert!(
-        matches!(refusal(&home), Rejection::Conflict(_)),
-        "bob's extension is taken"
-    );
+    assert!(matches!(refusal(&home), Rejection::Conflict(_)), "bob's extension is taken");
 }
 
 #[test]
@@ -468,15 +396,10 @@ fn actions_that_make_no_sense_are_refused() {
     let mut world = World::new();
     let reply = world.sign_in("nobody");
     assert!(matches!(refusal(&reply), Rejection::NotFound(_)));
-    let reply = world.act(Action::Ready {
-        agent: agent("bob"),
-    });
+    let reply = world.act(Action::Ready { agent: agent("bob") });
     assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
     let reason = String::new();
-    let reply = world.act(Action::Pause {
-        agent: agent("bob"),
-        reason,
-    });
+    let reply = world.act(Action::Pause { agent: agent("bob"), reason });
     assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
 }
 
@@ -495,9 +418,7 @@ fn an_agent_of_two_queues_gets_the_first_caller() {
 #[test]
 fn a_caller_whom_nobody_takes_waits_on_in_a_bounded_row() {
     let mut world = World::at_work(&[]);
-    world
-        .phones
-        .insert("sip:1004@desk".into(), Phone::Refuses(486));
+    world.phones.insert("sip:1004@desk".into(), Phone::Refuses(486));
     world.sign_in("dan");
     let call = world.call("1002", "4009");
     let caller = world.caller_leg(call);
@@ -517,19 +438,11 @@ fn a_caller_whom_nobody_takes_waits_on_in_a_bounded_row() {
 #[test]
 fn a_command_with_an_id_gets_an_outcome_event() {
     let mut world = World::at_work(&["bob"]);
-    let (tenant, action) = (
-        crate::harness::tenant(),
-        Action::Ready {
-            agent: agent("cat"),
-        },
-    );
+    let (tenant, action) = (crate::harness::tenant(), Action::Ready { agent: agent("cat") });
     let id = "cmd-1".to_string();
     world.propose(Command::Act { id, tenant, action });
     let last = world.events().pop().expect("an event");
-    assert_eq!(
-        (last.kind.as_str(), last.entity.as_str()),
-        ("command.outcome", "cmd-1")
-    );
+    assert_eq!((last.kind.as_str(), last.entity.as_str()), ("command.outcome", "cmd-1"));
 }
 
 #[test]
@@ -538,10 +451,7 @@ fn the_queue_and_the_agents_agree_about_who_waits() {
     let calls: Vec<_> = (0..3).map(|_| world.call("anonymous", "4008")).collect();
     world.agent_answers(calls[0]);
     world.state(|state| {
-        let waiting: Vec<_> = state
-            .waiting_calls(&queue_key("support"))
-            .map(|call| call.id)
-            .collect();
+        let waiting: Vec<_> = state.waiting_calls(&queue_key("support")).map(|call| call.id).collect();
         assert_eq!(waiting, calls[1..]);
         let bob = &state.agents[&agent_key("bob")];
         assert_eq!(bob.activity, AgentActivity::Talking(calls[0]));
@@ -556,9 +466,7 @@ fn place_is_that_in_the_order_of_service() {
         world.advance(1_000);
         call
     });
-    let places = |world: &World| {
-        calls.map(|call| world.state(|state| state.queue_position(&state.calls[&call])))
-    };
+    let places = |world: &World| calls.map(|call| world.state(|state| state.queue_position(&state.calls[&call])));
     assert_eq!(places(&world), [Some(1), Some(2), Some(3)]);
     let (call, weight) = (calls[2], 100);
     world.act(Action::Prioritize { call, weight });

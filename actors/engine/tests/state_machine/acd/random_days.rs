@@ -104,30 +104,19 @@ fn plan() -> impl Strategy<Value = Plan> {
         prop_oneof![Just(0u64), Just(20u64)],
         prop_oneof![Just(0u32), Just(2u32)],
     );
-    let line = line.prop_map(
-        |(strategy, rule, step, weight, slope, age_max_s, sticky_s, missed_max)| Line {
-            strategy,
-            rule,
-            step,
-            weight,
-            slope,
-            age_max_s,
-            sticky_s,
-            missed_max,
-        },
-    );
-    let person = (
-        1..16u8,
-        [0..4u8, 0..4u8, 0..4u8],
-        any::<bool>(),
-        prop_oneof![Just(None), Just(Some(0)), Just(Some(5u64))],
-    );
-    let person = person.prop_map(|(queues, levels, team, wrap_s)| Person {
-        queues,
-        levels,
-        team,
-        wrap_s,
+    let line = line.prop_map(|(strategy, rule, step, weight, slope, age_max_s, sticky_s, missed_max)| Line {
+        strategy,
+        rule,
+        step,
+        weight,
+        slope,
+        age_max_s,
+        sticky_s,
+        missed_max,
     });
+    let person =
+        (1..16u8, [0..4u8, 0..4u8, 0..4u8], any::<bool>(), prop_oneof![Just(None), Just(Some(0)), Just(Some(5u64))]);
+    let person = person.prop_map(|(queues, levels, team, wrap_s)| Person { queues, levels, team, wrap_s });
     let lines = prop::collection::vec(line, QUEUES.len());
     let people = prop::collection::vec(person, AGENTS.len());
     (lines, people).prop_map(|(lines, people)| Plan { lines, people })
@@ -162,10 +151,7 @@ fn relax(kind: u8) -> Vec<RelaxStep> {
     };
     match kind {
         0 => vec![step(10_000, Some(0), None, false)],
-        1 => vec![
-            step(5_000, None, Some("q0"), false),
-            step(20_000, Some(0), None, true),
-        ],
+        1 => vec![step(5_000, None, Some("q0"), false), step(20_000, Some(0), None, true)],
         2 => vec![step(8_000, Some(2), Some("q1"), false)],
         3 => vec![step(1_000, None, None, true)],
         _ => Vec::new(),
@@ -213,38 +199,22 @@ fn site_of(plan: &Plan, turn: u8) -> Site {
         spec.place = (place * 5) % 8;
         spec.wrap_ms = person.wrap_s.map(|s| s * 1_000);
         spec.team = person.team.then(|| TeamName::from("night"));
-        let levels = SKILLS
-            .iter()
-            .zip(person.levels)
-            .filter(|(_, level)| *level > 0);
-        spec.skills = levels
-            .map(|(skill, level)| (SkillName::from(*skill), level))
-            .collect();
+        let levels = SKILLS.iter().zip(person.levels).filter(|(_, level)| *level > 0);
+        spec.skills = levels.map(|(skill, level)| (SkillName::from(*skill), level)).collect();
         site.agents.insert(AgentId::from(name), spec);
     }
     site
 }
 
-fn pick(
-    world: &World,
-    n: u8,
-    wanted: impl Fn(&strowger_model::call::CallRow) -> bool,
-) -> Option<CallId> {
+fn pick(world: &World, n: u8, wanted: impl Fn(&strowger_model::call::CallRow) -> bool) -> Option<CallId> {
     world.state(|state| {
-        let all: Vec<CallId> = state
-            .calls
-            .values()
-            .filter(|call| wanted(call))
-            .map(|call| call.id)
-            .collect();
+        let all: Vec<CallId> = state.calls.values().filter(|call| wanted(call)).map(|call| call.id).collect();
         all.get(usize::from(n) % all.len().max(1)).copied()
     })
 }
 
 fn is_offered(call: &strowger_model::call::CallRow) -> bool {
-    call.visit
-        .as_ref()
-        .is_some_and(|visit| !visit.offers.is_empty())
+    call.visit.as_ref().is_some_and(|visit| !visit.offers.is_empty())
 }
 
 /// A leg that rings at an agent of an offered call.
@@ -252,9 +222,11 @@ fn ringing(world: &World, n: u8) -> Option<(CallId, strowger_model::ids::LegId)>
     let call = pick(world, n, is_offered)?;
     let row = world.row(call);
     let mut legs = row.legs.iter().skip(1);
-    let leg = legs.find(|leg| leg.seen == ObservedLegState::Fresh && row.visit.as_ref().is_some_and(|visit| {
+    let leg = legs.find(|leg| {
+        leg.seen == ObservedLegState::Fresh && row.visit.as_ref().is_some_and(|visit| {
         matches!(&leg.role, strowger_model::call::LegRole::Agent(agent) if visit.offer_to(agent).is_some())
-    }))?;
+    })
+    })?;
     Some((call, leg.id))
 }
 
@@ -283,20 +255,11 @@ fn play(world: &mut World, plan: &Plan, step: &Step) {
             let agent = AgentId::from(AGENTS[usize::from(agent)]);
             world.act(match what {
                 0 => Action::SignOut { agent },
-                1 => Action::Pause {
-                    agent,
-                    reason: "coffee".into(),
-                },
-                2 => Action::ExtendWrapUp {
-                    agent,
-                    by_ms: 10_000,
-                },
+                1 => Action::Pause { agent, reason: "coffee".into() },
+                2 => Action::ExtendWrapUp { agent, by_ms: 10_000 },
                 3 => Action::Ready { agent },
                 6 => Action::StartWrapUp { agent },
-                _ => Action::SignIn {
-                    agent,
-                    extension: None,
-                },
+                _ => Action::SignIn { agent, extension: None },
             });
         }
         Step::Prioritize { call, weight } => {
@@ -393,12 +356,8 @@ fn days_of(seed: u64, wanted: usize, check_every: u64, counts: &Counts) {
     let mut bytes = [0u8; 32];
     bytes[..8].copy_from_slice(&seed.to_le_bytes());
     let rng = TestRng::from_seed(RngAlgorithm::ChaCha, &bytes);
-    let config = ProptestConfig {
-        failure_persistence: None,
-        cases: 1,
-        max_shrink_iters: 300,
-        ..ProptestConfig::default()
-    };
+    let config =
+        ProptestConfig { failure_persistence: None, cases: 1, max_shrink_iters: 300, ..ProptestConfig::default() };
     let mut runner = TestRunner::new_with_rng(config, rng);
     let days = (plan(), prop::collection::vec(step(), 400));
     let mut played = 0;
@@ -429,10 +388,5 @@ fn a_million_assignments_are_as_the_reference_says() {
     let wanted = from_environment("STROWGER_ASSIGNMENTS", 1_000_000);
     let wanted = usize::try_from(wanted).expect("a number that fits");
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
-    many_days(
-        wanted,
-        from_environment("STROWGER_SEED", 2),
-        256,
-        processors,
-    );
+    many_days(wanted, from_environment("STROWGER_SEED", 2), 256, processors);
 }

@@ -36,19 +36,11 @@ fn calling_again_in_time_takes_up_the_place_and_the_turn() {
     assert_eq!(line(&world, "support"), ["1006"]);
     world.advance(59_999);
     let again = world.call("1005", "4008");
-    assert_eq!(
-        (place(&world, again), place(&world, second)),
-        (Some(1), Some(2))
-    );
+    assert_eq!((place(&world, again), place(&world, second)), (Some(1), Some(2)));
     assert_eq!(kept(&world), 0, "a place is taken up once");
     let resumed = world.events();
-    let resumed = resumed
-        .iter()
-        .find(|event| event.kind == "call.place_resumed");
-    assert_eq!(
-        resumed.map(|event| &*event.entity),
-        Some(&*again.to_string())
-    );
+    let resumed = resumed.iter().find(|event| event.kind == "call.place_resumed");
+    assert_eq!(resumed.map(|event| &*event.entity), Some(&*again.to_string()));
     world.register("1002", "bob", 36_000);
     world.sign_in("bob");
     assert_eq!(world.offered_to(again).as_deref(), Some("bob"));
@@ -57,19 +49,10 @@ fn calling_again_in_time_takes_up_the_place_and_the_turn() {
     world.advance(5_000);
     world.leaves(again);
     let (left, served) = (world.cdr(first), world.cdr(again));
-    assert_eq!(
-        (left.disposition, left.wait_ms()),
-        (Disposition::Abandoned, Some(21_000))
-    );
-    assert_eq!(
-        (served.disposition, served.wait_ms()),
-        (Disposition::Answered, Some(0))
-    );
+    assert_eq!((left.disposition, left.wait_ms()), (Disposition::Abandoned, Some(21_000)));
+    assert_eq!((served.disposition, served.wait_ms()), (Disposition::Answered, Some(0)));
     let figure = world.figure("support");
-    assert_eq!(
-        (figure.entered, figure.abandoned, figure.answered),
-        (3, 1, 1)
-    );
+    assert_eq!((figure.entered, figure.abandoned, figure.answered), (3, 1, 1));
 }
 
 #[test]
@@ -121,10 +104,7 @@ fn a_place_is_for_one_call_and_of_two_the_better_is_kept() {
     assert_eq!(kept(&world), 1);
     let again = world.call("1005", "4008");
     let once_more = world.call("1005", "4008");
-    assert_eq!(
-        (place(&world, again), place(&world, once_more)),
-        (Some(1), Some(3))
-    );
+    assert_eq!((place(&world, again), place(&world, once_more)), (Some(1), Some(3)));
     // Leaving again keeps the same place again.
     world.leaves(again);
     let back = world.call("1005", "4008");
@@ -172,8 +152,7 @@ fn a_call_lost_with_its_node_and_a_restart_cost_no_place() {
     let mut world = World::new();
     let first = world.call("1005", "4008");
     let owner = world.row(first).owner;
-    let survivor = (1..=6)
-        .find(|at| world.state(|state| state.holder(crate::site::address(*at)) != Some(owner)));
+    let survivor = (1..=6).find(|at| world.state(|state| state.holder(crate::site::address(*at)) != Some(owner)));
     let survivor = survivor.expect("three nodes share the addresses");
     world.invite_at(survivor, "1006", "4008");
     // No other node can have the address, and calls do not move to other addresses.
@@ -188,10 +167,7 @@ fn a_call_lost_with_its_node_and_a_restart_cost_no_place() {
     let restarted = Copy::restored(&world.copy.rows);
     let places = world.state(|state| state.places.clone());
     assert_eq!(*restarted.state.read().places, places);
-    assert_eq!(
-        restarted.state.read().check_invariants(),
-        Vec::<String>::new()
-    );
+    assert_eq!(restarted.state.read().check_invariants(), Vec::<String>::new());
     assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
     let again = world.invite_at(survivor, "1005", "4008");
     assert!(matches!(again, strowger_model::command::Reply::Call { .. }));

@@ -16,16 +16,8 @@ use crate::pbx::transfer::{hangs_up, transfers};
 pub fn ask(into: &str) -> FlowStep {
     FlowStep::Ask(CollectSpec {
         accept: Vec::new(),
-        prompt: Prompt {
-            sound: BlobId([30; 32]),
-            file: String::new(),
-            text: None,
-        },
-        digits: DigitRule::Any {
-            least: 1,
-            most: 1,
-            into: into.to_string(),
-        },
+        prompt: Prompt { sound: BlobId([30; 32]), file: String::new(), text: None },
+        digits: DigitRule::Any { least: 1, most: 1, into: into.to_string() },
         wait_ms: 5_000,
         tries: 1,
         otherwise: IvrTarget::HangUp,
@@ -46,8 +38,7 @@ fn world() -> World {
         ask("settled"),
         FlowStep::Go(IvrTarget::HangUp),
     ];
-    site.flows
-        .insert("satisfaction".into(), FlowSpec::new(steps));
+    site.flows.insert("satisfaction".into(), FlowSpec::new(steps));
     for queue in site.queues.values_mut() {
         queue.survey = Some("satisfaction".into());
     }

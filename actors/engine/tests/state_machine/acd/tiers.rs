@@ -31,10 +31,7 @@ fn lee_calls(world: &mut World, tier: &str) -> CallId {
 #[test]
 fn customers_of_a_tier_hear_its_greeting() {
     let greeting = Some(BlobId([9; 32]));
-    let spec = TierSpec {
-        greeting,
-        ..TierSpec::default()
-    };
+    let spec = TierSpec { greeting, ..TierSpec::default() };
     let mut world = World::with_site(with("vip", spec));
     let call = lee_calls(&mut world, "vip");
     assert_eq!(world.row(call).greeting, greeting);
@@ -47,10 +44,7 @@ fn customers_of_a_tier_hear_its_greeting() {
 #[test]
 fn customers_of_a_tier_wait_for_their_own_agent() {
     for (tier, waits) in [("vip", true), ("gold", false)] {
-        let spec = TierSpec {
-            own_agent_ms: Some(20_000),
-            ..TierSpec::default()
-        };
+        let spec = TierSpec { own_agent_ms: Some(20_000), ..TierSpec::default() };
         let mut world = World::with_site(with("vip", spec));
         for (agent, extension) in [("bob", "1002"), ("amy", "1001")] {
             world.register(extension, "desk", 3_600);
@@ -72,10 +66,7 @@ fn customers_of_a_tier_wait_for_their_own_agent() {
 
 #[test]
 fn a_tier_with_a_goal_has_a_service_level_of_its_own() {
-    let spec = TierSpec {
-        goal_ms: Some(5_000),
-        ..TierSpec::default()
-    };
+    let spec = TierSpec { goal_ms: Some(5_000), ..TierSpec::default() };
     let mut world = World::with_site(with("vip", spec));
     let figures = |world: &World, tier: &str| -> Option<StatsCounters> {
         let key = (tenant(), Subject::Tier(tier.to_owned()));

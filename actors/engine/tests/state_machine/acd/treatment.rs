@@ -40,9 +40,7 @@ fn press(world: &mut World, call: CallId, c: char) {
 fn exits(world: &World, call: CallId) -> Vec<(String, ExitCause)> {
     let row = world.row(call);
     let exits = row.exits.iter();
-    exits
-        .map(|exit| (exit.queue.to_string(), exit.cause))
-        .collect()
+    exits.map(|exit| (exit.queue.to_string(), exit.cause)).collect()
 }
 
 #[test]
@@ -78,10 +76,7 @@ fn a_caller_hears_place_and_estimated_wait() {
     assert_eq!(told(&world, second), (Some(1), Some(3)));
     let third = world.call("anonymous", "4008");
     assert_eq!(told(&world, third), (Some(2), Some(6)));
-    assert_eq!(
-        world.row(third).visit.and_then(|visit| visit.expected_ms),
-        Some(360_000)
-    );
+    assert_eq!(world.row(third).visit.and_then(|visit| visit.expected_ms), Some(360_000));
     world.agent_answers(second);
     world.advance(50_000);
     world.leaves(second);
@@ -124,11 +119,7 @@ fn callers_of_queues_that_share_agents_count_in_the_estimate() {
     };
     let known = world.state(told);
     assert!(known.is_some());
-    assert_eq!(
-        told(&restarted.state.read()),
-        known,
-        "a restart gives the same estimate"
-    );
+    assert_eq!(told(&restarted.state.read()), known, "a restart gives the same estimate");
 }
 
 #[test]
@@ -141,27 +132,18 @@ fn the_advert_is_played_on_request_and_costs_no_place() {
     press(&mut world, first, '5');
     let row = world.row(first);
     assert_eq!(row.visit.map(|visit| visit.adverts), Some(1));
-    assert_eq!(
-        world.figure("support").adverts,
-        1,
-        "other keys mean nothing"
-    );
+    assert_eq!(world.figure("support").adverts, 1, "other keys mean nothing");
     let place = |call| world.state(|state| state.queue_position(&state.calls[&call]));
     assert_eq!((place(first), place(second)), (Some(1), Some(2)));
     let heard = world.state(|state| {
-        use strowger_model::call::reconcile::{
-            CallObserved, Effect, LegObserved, LegPhase, reconcile_plan,
-        };
+        use strowger_model::call::reconcile::{CallObserved, Effect, LegObserved, LegPhase, reconcile_plan};
         let row = &state.calls[&second];
         let leg = row.legs[0].id;
         let mut row = row.clone();
         if let Some(visit) = &mut row.visit {
             visit.adverts = 1;
         }
-        let mut observed = CallObserved {
-            greeted: true,
-            ..CallObserved::default()
-        };
+        let mut observed = CallObserved { greeted: true, ..CallObserved::default() };
         let up = LegObserved {
             known: false,
             phase: LegPhase::Up,
@@ -174,12 +156,10 @@ fn the_advert_is_played_on_request_and_costs_no_place() {
             informed: false,
         };
         observed.legs.insert(leg, up);
-        reconcile_plan(Some(&row), &observed)
-            .into_iter()
-            .find_map(|effect| match effect {
-                Effect::Hear(_, audio) => Some(audio),
-                _ => None,
-            })
+        reconcile_plan(Some(&row), &observed).into_iter().find_map(|effect| match effect {
+            Effect::Hear(_, audio) => Some(audio),
+            _ => None,
+        })
     });
     assert_eq!(heard, Some(Audio::Advert(advert)));
 }
@@ -191,10 +171,7 @@ fn a_key_leads_to_another_queue_and_keeps_the_place_by_arrival() {
     let other = world.call("1005", "4009");
     world.advance(4_000);
     press(&mut world, first, '0');
-    assert_eq!(
-        exits(&world, first),
-        [("support".to_owned(), ExitCause::Key)]
-    );
+    assert_eq!(exits(&world, first), [("support".to_owned(), ExitCause::Key)]);
     let place = |call| world.state(|state| state.queue_position(&state.calls[&call]));
     assert_eq!((place(first), place(other)), (Some(1), Some(2)));
     let (support, sales) = (world.figure("support"), world.figure("sales"));
@@ -219,20 +196,10 @@ fn the_longest_wait_ends_even_while_a_caller_is_offered() {
     assert!(exits(&world, call).is_empty());
     world.advance(1);
     world.run();
-    assert_eq!(
-        exits(&world, call),
-        [("support".to_owned(), ExitCause::MaxWait)]
-    );
+    assert_eq!(exits(&world, call), [("support".to_owned(), ExitCause::MaxWait)]);
     assert_eq!(world.offered_to(call), None);
-    assert_eq!(
-        world.figure("support").missed,
-        0,
-        "nothing is held against bob"
-    );
-    assert_eq!(
-        world.state(|state| state.check_invariants()),
-        Vec::<String>::new()
-    );
+    assert_eq!(world.figure("support").missed, 0, "nothing is held against bob");
+    assert_eq!(world.state(|state| state.check_invariants()), Vec::<String>::new());
 }
 
 #[test]
@@ -240,18 +207,12 @@ fn a_full_queue_and_one_without_agents_send_on() {
     let mut full = world(|treatment| treatment.max_length = Some((2, queue("sales"))));
     let calls: Vec<CallId> = (0..3).map(|_| full.call("anonymous", "4008")).collect();
     assert!(exits(&full, calls[1]).is_empty());
-    assert_eq!(
-        exits(&full, calls[2]),
-        [("support".to_owned(), ExitCause::Full)]
-    );
+    assert_eq!(exits(&full, calls[2]), [("support".to_owned(), ExitCause::Full)]);
     assert_eq!(full.figure("support").overflowed, 1);
 
     let mut unstaffed = world(|treatment| treatment.unstaffed = Some(queue("sales")));
     let call = unstaffed.call("anonymous", "4008");
-    assert_eq!(
-        exits(&unstaffed, call),
-        [("support".to_owned(), ExitCause::Unstaffed)]
-    );
+    assert_eq!(exits(&unstaffed, call), [("support".to_owned(), ExitCause::Unstaffed)]);
     unstaffed.register("1002", "bob", 36_000);
     unstaffed.sign_in("bob");
     let call = unstaffed.call("anonymous", "4008");
@@ -274,10 +235,7 @@ fn a_caller_may_leave_the_queue_for_an_extension() {
     world.advance(5_000);
     world.leaves(call);
     let cdr = world.cdr(call);
-    assert_eq!(
-        (cdr.disposition, cdr.talk_ms, cdr.queue),
-        (Disposition::Answered, 5_000, None)
-    );
+    assert_eq!((cdr.disposition, cdr.talk_ms, cdr.queue), (Disposition::Answered, 5_000, None));
     let figure = world.figure("support");
     assert_eq!((figure.overflowed, figure.answered), (1, 0));
     assert_eq!(figure.talk_ms, 0, "that talk is not the queue's");
@@ -300,11 +258,7 @@ fn queues_that_send_callers_in_circles_are_found() {
     let sales = site.queues.get_mut(&QueueName::from("sales"));
     let sales = sales.expect("the site has it");
     sales.treatment.exit = Some((key('0'), queue("support")));
-    assert_eq!(
-        find_overflow_loop(&site),
-        None,
-        "a key is pressed on purpose"
-    );
+    assert_eq!(find_overflow_loop(&site), None, "a key is pressed on purpose");
     let sales = site.queues.get_mut(&QueueName::from("sales"));
     let sales = sales.expect("the site has it");
     sales.treatment.unstaffed = Some(queue("support"));
@@ -312,21 +266,12 @@ fn queues_that_send_callers_in_circles_are_found() {
         let names: Vec<String> = way.iter().map(ToString::to_string).collect();
         names.join(" ")
     };
-    assert_eq!(
-        find_overflow_loop(&site).map(names).as_deref(),
-        Some("sales support sales")
-    );
+    assert_eq!(find_overflow_loop(&site).map(names).as_deref(), Some("sales support sales"));
     let sales = site.queues.get_mut(&QueueName::from("sales"));
     let sales = sales.expect("the site has it");
     sales.treatment.unstaffed = Some(Target::Group("office".into()));
     assert_eq!(find_overflow_loop(&site), None);
-    let office = RingGroupSpec {
-        otherwise: Some(queue("support")),
-        ..RingGroupSpec::default()
-    };
+    let office = RingGroupSpec { otherwise: Some(queue("support")), ..RingGroupSpec::default() };
     site.ring_groups.insert("office".into(), office);
-    assert!(
-        find_overflow_loop(&site).is_some(),
-        "nobody answers the group"
-    );
+    assert!(find_overflow_loop(&site).is_some(), "nobody answers the group");
 }

@@ -32,12 +32,7 @@ fn checked(agents: &[&str]) -> World {
 
 fn seen(world: &mut World, phone: PhoneName, failed: Option<u16>) -> Reply {
     let tenant = tenant();
-    let reply = world.propose(Command::PhoneSeen(PhoneProbeResult {
-        tenant,
-        phone,
-        failed,
-        contact: None,
-    }));
+    let reply = world.propose(Command::PhoneSeen(PhoneProbeResult { tenant, phone, failed, contact: None }));
     let restarted = Copy::restored(&world.copy.rows);
     assert_eq!(restarted.words(), world.copy.words());
     reply
@@ -68,14 +63,10 @@ fn a_silent_phone_is_offered_nothing_until_it_answers() {
     assert!(waits(&world, call), "a refresh proves nothing");
     assert_eq!(seen(&mut world, desk("1002"), None), Reply::Done);
     assert_eq!(world.word(call), "offered");
-    let told = world
-        .events()
-        .into_iter()
-        .filter(|event| event.entity == "bob");
+    let told = world.events().into_iter().filter(|event| event.entity == "bob");
     let told: Vec<String> = told.map(|event| format!("{:?}", event.fields)).collect();
     assert!(
-        told.iter()
-            .any(|fields| fields.contains("phone does not answer")),
+        told.iter().any(|fields| fields.contains("phone does not answer")),
         "the change of state says why: {told:?}"
     );
 }
@@ -127,10 +118,7 @@ fn an_offer_that_meets_silence_takes_the_phone_away() {
         world.phones.insert(uri, Phone::Rings);
         assert!(waits(&world, call));
         let key = (tenant(), desk("1002"));
-        assert_eq!(
-            world.state(|state| state.is_phone_unreachable(&key)),
-            failing
-        );
+        assert_eq!(world.state(|state| state.is_phone_unreachable(&key)), failing);
         world.advance(limits::UNREACHABLE_MS + limits::MISSED_SKIP_MS);
         assert_eq!(waits(&world, call), failing, "{status}");
         if failing {

@@ -7,16 +7,15 @@ use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::{Caller, Cause, DesiredLegState, Disposition, LegRole};
 use strowger_model::command::{Action, Command, Observation, Reply, TaskChange};
 use strowger_model::conversation::{
-    ConversationChange, ConversationParty, Medium, MessageContent, MessageSender, MessageStatus,
-    OutboundMessage, read,
+    ConversationChange, ConversationParty, Medium, MessageContent, MessageSender, MessageStatus, OutboundMessage, read,
 };
 use strowger_model::fax::header;
 use strowger_model::ids::{AccountId, CallId, LegId, TaskId, TrunkName};
 use strowger_model::ivr::flow::bot::{BotFailure, BotReport, BotStatus};
 use strowger_model::outbound::compliance::read_compliance;
 use strowger_model::site::{
-    AccountSpec, BotStep, CampaignSpec, DiallingMode, FaxSpec, FlowSpec, FlowStep, IvrTarget, Site,
-    StreamSpec, WeightedEntry,
+    AccountSpec, BotStep, CampaignSpec, DiallingMode, FaxSpec, FlowSpec, FlowStep, IvrTarget, Site, StreamSpec,
+    WeightedEntry,
 };
 use strowger_model::time::TimeMs;
 use strowger_model::trunk::UNREACHABLE;
@@ -25,17 +24,10 @@ use crate::acd::callback;
 use crate::harness::{World, tenant};
 use crate::outbound::tasks::{add, change, check_counts, task, world_with};
 
-const NO_ROUTE: Cause = Cause {
-    status: 404,
-    q850: 3,
-};
+const NO_ROUTE: Cause = Cause { status: 404, q850: 3 };
 
-const MODES: [DiallingMode; 4] = [
-    DiallingMode::Preview,
-    DiallingMode::Progressive,
-    DiallingMode::Predictive,
-    DiallingMode::Agentless,
-];
+const MODES: [DiallingMode; 4] =
+    [DiallingMode::Preview, DiallingMode::Progressive, DiallingMode::Predictive, DiallingMode::Agentless];
 
 /// A campaign with one attempt per lead. If it is agentless, its callees talk to a bot.
 struct Dialer {
@@ -51,22 +43,11 @@ impl Dialer {
         Self::with_campaign(mode, leads, |site, _| adjust(site))
     }
 
-    fn with_campaign(
-        mode: DiallingMode,
-        leads: u32,
-        adjust: impl FnOnce(&mut Site, &mut CampaignSpec),
-    ) -> Self {
+    fn with_campaign(mode: DiallingMode, leads: u32, adjust: impl FnOnce(&mut Site, &mut CampaignSpec)) -> Self {
         let mut world = world_with(|site, spec| {
-            let bot = BotStep {
-                bot: "ada".into(),
-                handover: Vec::new(),
-                otherwise: IvrTarget::HangUp,
-            };
+            let bot = BotStep { bot: "ada".into(), handover: Vec::new(), otherwise: IvrTarget::HangUp };
             site.bots.insert("ada".into(), StreamSpec::default());
-            site.flows.insert(
-                "talk".into(),
-                FlowSpec::new(vec![FlowStep::Bot(bot), FlowStep::Go(IvrTarget::HangUp)]),
-            );
+            site.flows.insert("talk".into(), FlowSpec::new(vec![FlowStep::Bot(bot), FlowStep::Go(IvrTarget::HangUp)]));
             (spec.pace, spec.attempts, spec.pause_ms) = (mode, 1, 60_000);
             if mode == DiallingMode::Agentless {
                 (spec.content.lines, spec.content.per_minute) = (2, 1_200);
@@ -74,15 +55,8 @@ impl Dialer {
             }
             adjust(site, spec);
         });
-        let tasks = (0..leads)
-            .map(|n| add(&mut world, &format!("+86106234{n:04}")))
-            .collect();
-        Self {
-            world,
-            mode,
-            tasks,
-            invites: Vec::new(),
-        }
+        let tasks = (0..leads).map(|n| add(&mut world, &format!("+86106234{n:04}"))).collect();
+        Self { world, mode, tasks, invites: Vec::new() }
     }
 
     /// Asks for calls half a second later. Agents answer at once.
@@ -90,18 +64,12 @@ impl Dialer {
         let (world, key) = (&mut self.world, (tenant(), "check".into()));
         world.advance(500);
         let (now, is_paced) = (TimeMs(world.now), self.mode == DiallingMode::Progressive);
-        let next = |agent: &str| TaskChange::Next {
-            agent: agent.into(),
-            campaign: None,
-            is_paced,
-        };
+        let next = |agent: &str| TaskChange::Next { agent: agent.into(), campaign: None, is_paced };
         let requests = match self.mode {
             DiallingMode::Agentless => vec![TaskChange::Agentless("check".into())],
-            DiallingMode::Predictive => Vec::from_iter(
-                world
-                    .state(|state| state.plan_pace(&key, now))
-                    .map(TaskChange::Pace),
-            ),
+            DiallingMode::Predictive => {
+                Vec::from_iter(world.state(|state| state.plan_pace(&key, now)).map(TaskChange::Pace))
+            }
             DiallingMode::Preview | DiallingMode::Progressive => vec![next("amy"), next("bob")],
         };
         for request in requests {
@@ -118,9 +86,7 @@ impl Dialer {
     fn run(&mut self, seconds: u32, carrier: impl Fn(&str, &str) -> Cause) {
         for _ in 0..seconds * 2 {
             self.round();
-            while let Some((call, leg, LegRole::Trunk(trunk, number))) =
-                ringing(&self.world).into_iter().next()
-            {
+            while let Some((call, leg, LegRole::Trunk(trunk, number))) = ringing(&self.world).into_iter().next() {
                 let at = self.world.row(call).leg(leg).expect("ringing").started_at.0;
                 self.world.ends(call, leg, carrier(trunk.as_str(), &number));
                 self.invites.push((at, trunk.to_string(), number));
@@ -130,22 +96,16 @@ impl Dialer {
     }
 
     fn spent(&self) -> u32 {
-        self.tasks
-            .iter()
-            .map(|id| task(&self.world, *id).tries)
-            .sum()
+        self.tasks.iter().map(|id| task(&self.world, *id).tries).sum()
     }
 
     fn blocked_by(&self) -> String {
-        let why = self
-            .world
-            .state(|state| state.campaign_blocked_by(state.site(&tenant())?, &"check".into()));
+        let why = self.world.state(|state| state.campaign_blocked_by(state.site(&tenant())?, &"check".into()));
         why.unwrap_or_default()
     }
 
     fn is_open(&self) -> bool {
-        self.world
-            .state(|state| state.trunk_outage(&(tenant(), "out".into())).is_some())
+        self.world.state(|state| state.trunk_outage(&(tenant(), "out".into())).is_some())
     }
 
     /// The first callee answers, and the bot reports.
@@ -160,35 +120,19 @@ impl Dialer {
         let leg = self.world.row(call).legs[0].id;
         let (prompt, report) = (
             self.world.row(call).prompts,
-            BotReport {
-                status,
-                error: "insufficient_quota".to_owned(),
-                ..BotReport::default()
-            },
+            BotReport { status, error: "insufficient_quota".to_owned(), ..BotReport::default() },
         );
-        self.world.observe(
-            call,
-            vec![Observation::Bot {
-                leg,
-                prompt,
-                report,
-            }],
-        );
+        self.world.observe(call, vec![Observation::Bot { leg, prompt, report }]);
         self.world.run();
     }
 }
 
 fn ringing(world: &World) -> Vec<(CallId, LegId, LegRole)> {
     world.state(|state| {
-        let legs = state
-            .calls
-            .values()
-            .flat_map(|call| call.legs.iter().map(|leg| (call.id, leg)));
-        legs.filter(|(_, leg)| {
-            leg.is_live() && leg.target.is_some() && leg.want == DesiredLegState::Alert
-        })
-        .map(|(call, leg)| (call, leg.id, leg.role.clone()))
-        .collect()
+        let legs = state.calls.values().flat_map(|call| call.legs.iter().map(|leg| (call.id, leg)));
+        legs.filter(|(_, leg)| leg.is_live() && leg.target.is_some() && leg.want == DesiredLegState::Alert)
+            .map(|(call, leg)| (call, leg.id, leg.role.clone()))
+            .collect()
     })
 }
 
@@ -211,19 +155,13 @@ fn customer() -> Caller {
 #[test]
 fn an_outage_spends_no_attempt_in_any_mode() {
     let causes = [503, 407, 402, 403, 500, 480].map(Cause::from_status);
-    for cause in causes
-        .into_iter()
-        .chain([Cause::SILENCE, UNREACHABLE, NO_ROUTE])
-    {
+    for cause in causes.into_iter().chain([Cause::SILENCE, UNREACHABLE, NO_ROUTE]) {
         for mode in MODES {
             let (mut dialer, case) = (Dialer::new(mode, 6, |_| {}), format!("{mode:?} {cause:?}"));
             dialer.run(12, |_, _| cause);
             assert_eq!(dialer.spent(), 0, "{case}");
             assert!(dialer.invites.len() <= 6, "{case}: {:?}", dialer.invites);
-            assert!(
-                dialer.blocked_by().contains("trunk out to recover"),
-                "{case}"
-            );
+            assert!(dialer.blocked_by().contains("trunk out to recover"), "{case}");
             if mode == DiallingMode::Predictive {
                 let days = read_compliance(&dialer.world.copy.rows, &(tenant(), "check".into()));
                 let day = days.first().copied().unwrap_or_default();
@@ -232,44 +170,23 @@ fn an_outage_spends_no_attempt_in_any_mode() {
             }
             dialer.invites.clear();
             dialer.run(15, |_, _| Cause::BUSY);
-            assert_eq!(
-                (dialer.spent(), dialer.invites.len(), dialer.is_open()),
-                (6, 6, false),
-                "{case}"
-            );
+            assert_eq!((dialer.spent(), dialer.invites.len(), dialer.is_open()), (6, 6, false), "{case}");
         }
     }
 }
 
 #[test]
 fn a_bad_number_fails_alone() {
-    let unallocated = Cause {
-        status: 503,
-        q850: 1,
-    };
-    for (cause, calls) in [
-        (Cause::FAILURE, 3..=4),
-        (Cause::FORBIDDEN, 1..=1),
-        (unallocated, 1..=1),
-    ] {
+    let unallocated = Cause { status: 503, q850: 1 };
+    for (cause, calls) in [(Cause::FAILURE, 3..=4), (Cause::FORBIDDEN, 1..=1), (unallocated, 1..=1)] {
         for mode in MODES {
             let mut dialer = Dialer::new(mode, 4, |_| {});
             for _ in 0..12 {
-                dialer.run(1, |_, number| {
-                    if number.ends_with("0000") {
-                        cause
-                    } else {
-                        Cause::BUSY
-                    }
-                });
+                dialer.run(1, |_, number| if number.ends_with("0000") { cause } else { Cause::BUSY });
                 assert!(!dialer.is_open(), "{mode:?} {cause:?}");
             }
             assert_eq!(dialer.spent(), 4, "{mode:?} {cause:?}");
-            assert!(
-                calls.contains(&(dialer.invites.len() - 3)),
-                "{:?}",
-                dialer.invites
-            );
+            assert!(calls.contains(&(dialer.invites.len() - 3)), "{:?}", dialer.invites);
         }
     }
 }
@@ -281,10 +198,7 @@ fn a_lone_bad_number_is_not_dialled_for_ever() {
         dialer.world.advance(400_000);
         dialer.run(1, |_, _| Cause::FAILURE);
     }
-    assert_eq!(
-        (dialer.spent(), dialer.invites.len(), dialer.is_open()),
-        (1, 21, false)
-    );
+    assert_eq!((dialer.spent(), dialer.invites.len(), dialer.is_open()), (1, 21, false));
 }
 
 #[test]
@@ -293,9 +207,7 @@ fn retry_after_holds_only_automatic_calls_and_ringing_ends_it() {
     dialer.round();
     let (call, leg, _) = ringing(&dialer.world).remove(0);
     let response = CarrierResponse::Final("503 Overloaded".to_owned(), Some(20));
-    dialer
-        .world
-        .observe(call, vec![Observation::Carrier { leg, response }]);
+    dialer.world.observe(call, vec![Observation::Carrier { leg, response }]);
     dialer.world.ends(call, leg, Cause::FAILURE);
     dialer.run(19, |_, _| panic!("dialled before Retry-After"));
     assert!(dialer.blocked_by().ends_with("503 Overloaded"));
@@ -305,9 +217,7 @@ fn retry_after_holds_only_automatic_calls_and_ringing_ends_it() {
     dialer.world.advance(2_000);
     dialer.round();
     let ((call, leg, _), response) = (ringing(&dialer.world).remove(0), CarrierResponse::Ringing);
-    dialer
-        .world
-        .observe(call, vec![Observation::Carrier { leg, response }]);
+    dialer.world.observe(call, vec![Observation::Carrier { leg, response }]);
     assert!(dialer.is_open());
     dialer.world.advance(1_000);
     assert!(!dialer.is_open());
@@ -317,24 +227,10 @@ fn retry_after_holds_only_automatic_calls_and_ringing_ends_it() {
 fn a_healthy_trunk_takes_over() {
     let mut dialer = Dialer::new(DiallingMode::Progressive, 16, |site| {
         add_backup(site);
-        site.routes[0]
-            .trunks
-            .push(WeightedEntry::unweighted("backup".into()));
+        site.routes[0].trunks.push(WeightedEntry::unweighted("backup".into()));
     });
-    dialer.run(5, |trunk, _| {
-        if trunk == "out" {
-            Cause::FORBIDDEN
-        } else {
-            Cause::BUSY
-        }
-    });
-    let over = |name: &str| {
-        dialer
-            .invites
-            .iter()
-            .filter(|invite| invite.1 == name)
-            .count()
-    };
+    dialer.run(5, |trunk, _| if trunk == "out" { Cause::FORBIDDEN } else { Cause::BUSY });
+    let over = |name: &str| dialer.invites.iter().filter(|invite| invite.1 == name).count();
     assert_eq!((dialer.spent(), over("backup"), over("out")), (16, 16, 5));
     assert!(dialer.is_open() && dialer.blocked_by().is_empty());
 }
@@ -343,10 +239,7 @@ fn a_healthy_trunk_takes_over() {
 fn cps_out_paces_outbound_calls_only() {
     for mode in MODES {
         let mut dialer = Dialer::new(mode, 5, |site| {
-            site.trunks
-                .get_mut(&TrunkName::from("out"))
-                .expect("a trunk")
-                .cps_out = 1;
+            site.trunks.get_mut(&TrunkName::from("out")).expect("a trunk").cps_out = 1;
         });
         dialer.round();
         let inbound = callback::arrives_over_trunk(&mut dialer.world, customer());
@@ -354,14 +247,7 @@ fn cps_out_paces_outbound_calls_only() {
         dialer.world.call("1005", "0123456");
         dialer.run(10, |_, _| Cause::BUSY);
         assert_eq!((dialer.spent(), dialer.invites.len()), (5, 6), "{mode:?}");
-        assert!(
-            dialer
-                .invites
-                .windows(2)
-                .all(|pair| pair[1].0 >= pair[0].0 + 1_000),
-            "{:?}",
-            dialer.invites
-        );
+        assert!(dialer.invites.windows(2).all(|pair| pair[1].0 >= pair[0].0 + 1_000), "{:?}", dialer.invites);
     }
 }
 
@@ -390,9 +276,7 @@ fn a_failed_bot_stops_its_campaign_until_a_probe_succeeds() {
     dialer.run(60, |_, _| panic!("dialled without a bot"));
     assert!(dialer.spent() == 0 && dialer.blocked_by().contains("bot ada"));
     assert!(!task(&dialer.world, dialer.tasks[0]).is_reached);
-    dialer
-        .world
-        .propose(Command::BotRecovered(tenant(), "ada".into()));
+    dialer.world.propose(Command::BotRecovered(tenant(), "ada".into()));
     for _ in 0..3 {
         dialer.round();
         let call = dialer.talk(BotStatus::Active);
@@ -400,12 +284,7 @@ fn a_failed_bot_stops_its_campaign_until_a_probe_succeeds() {
         dialer.world.run();
         assert_eq!(dialer.world.cdr(call).disposition, Disposition::Answered);
     }
-    assert!(
-        dialer
-            .tasks
-            .iter()
-            .all(|id| task(&dialer.world, *id).is_reached)
-    );
+    assert!(dialer.tasks.iter().all(|id| task(&dialer.world, *id).is_reached));
 }
 
 #[test]
@@ -424,9 +303,7 @@ fn a_task_that_a_working_bot_rejects_again_spends_its_attempt() {
     };
     let rejection = BotStatus::Failed(BotFailure::Disconnected);
     next_session(&mut dialer, rejection.clone());
-    dialer
-        .world
-        .propose(Command::BotRecovered(tenant(), "ada".into()));
+    dialer.world.propose(Command::BotRecovered(tenant(), "ada".into()));
     let call = next_session(&mut dialer, BotStatus::Active);
     dialer.world.act(Action::Hangup { call });
     dialer.world.run();
@@ -465,26 +342,14 @@ fn a_callback_outlasts_an_outage() {
 fn a_fax_outlasts_an_outage() {
     let account = AccountId::new(Medium::Fax, "office");
     let mut dialer = Dialer::new(DiallingMode::Agentless, 0, |site| {
-        site.accounts
-            .insert(account.clone(), AccountSpec::new(Medium::Fax));
-        site.faxes.insert(
-            "office".into(),
-            FaxSpec {
-                attempts: 1,
-                ..FaxSpec::default()
-            },
-        );
+        site.accounts.insert(account.clone(), AccountSpec::new(Medium::Fax));
+        site.faxes.insert("office".into(), FaxSpec { attempts: 1, ..FaxSpec::default() });
     });
     let mut content = MessageContent::text("page".to_owned());
-    content
-        .headers
-        .insert(header::DIAL.to_owned(), "0123456".to_owned());
+    content.headers.insert(header::DIAL.to_owned(), "0123456".to_owned());
     let fax = OutboundMessage {
         account,
-        to: ConversationParty {
-            address: "+8610123456".to_owned(),
-            ..ConversationParty::default()
-        },
+        to: ConversationParty { address: "+8610123456".to_owned(), ..ConversationParty::default() },
         subject: String::new(),
         content,
         sender: MessageSender::Automatic,
@@ -495,20 +360,12 @@ fn a_fax_outlasts_an_outage() {
         queue: None,
     };
     let change = Box::new(ConversationChange::Start(fax));
-    let Reply::Conversation(sent) = dialer.world.propose(Command::Conversation {
-        tenant: tenant(),
-        change,
-    }) else {
+    let Reply::Conversation(sent) = dialer.world.propose(Command::Conversation { tenant: tenant(), change }) else {
         panic!("the fax was refused");
     };
-    let status = |world: &World| {
-        read::message(&world.copy.rows, sent.message).map(|fax| (fax.status, fax.attempts))
-    };
+    let status = |world: &World| read::message(&world.copy.rows, sent.message).map(|fax| (fax.status, fax.attempts));
     dialer.run(20, |_, _| Cause::FAILURE);
-    assert_eq!(
-        (status(&dialer.world), dialer.invites.len()),
-        (Some((MessageStatus::Queued, 0)), 5)
-    );
+    assert_eq!((status(&dialer.world), dialer.invites.len()), (Some((MessageStatus::Queued, 0)), 5));
     dialer.run(15, |_, _| Cause::BUSY);
     assert_eq!(status(&dialer.world), Some((MessageStatus::Failed, 1)));
 }

@@ -4,9 +4,7 @@ use strowger_model::call::hangup_prompt::HangupPrompt;
 use strowger_model::call::quality::LegQuality;
 use strowger_model::call::reconcile::LegPhase;
 use strowger_model::call::stage::{Bridged, Stage};
-use strowger_model::call::{
-    Cause, Codec, ConfirmationTone, DesiredLegState, Disposition, LegRole, ObservedLegState,
-};
+use strowger_model::call::{Cause, Codec, ConfirmationTone, DesiredLegState, Disposition, LegRole, ObservedLegState};
 use strowger_model::command::codec::{decode_command, is_proposer_local};
 use strowger_model::command::{Action, Command, Observation, Rejection, Reply};
 use strowger_model::ids::{AgentId, NodeId};
@@ -41,11 +39,7 @@ fn an_answered_call_is_bridged_and_recorded_with_its_talk_time() {
     assert_eq!(cdr.disposition, Disposition::Answered);
     assert_eq!((cdr.talk_ms, cdr.cause), (30_000, Cause::NORMAL));
     assert_eq!(cdr.legs.len(), 2);
-    assert!(
-        cdr.legs
-            .iter()
-            .all(|leg| leg.seen == ObservedLegState::Ended)
-    );
+    assert!(cdr.legs.iter().all(|leg| leg.seen == ObservedLegState::Ended));
     assert!(cdr.legs.iter().all(|leg| leg.checkpoint.is_none()));
     assert!(world.seen.is_empty(), "the owner has forgotten the call");
 }
@@ -56,11 +50,7 @@ fn a_record_says_how_each_leg_sounded() {
     let call = world.call("1001", "1005");
     let far = world.far_leg(call);
     world.answers(call, far);
-    let silence = LegQuality {
-        silent_ms: 9_000,
-        no_sound: true,
-        ..LegQuality::default()
-    };
+    let silence = LegQuality { silent_ms: 9_000, no_sound: true, ..LegQuality::default() };
     let mut end = ended(far, Cause::NORMAL);
     if let Observation::LegEnded { quality, .. } = &mut end {
         *quality = Some(silence);
@@ -105,12 +95,7 @@ fn change_of_codec_stands_in_the_row_and_outlasts_a_hold() {
     world.phones.insert("sip:1005@desk".into(), Phone::Answers);
     let call = world.call("1001", "1005");
     let far = world.far_leg(call);
-    let changed = Observation::LegHeld {
-        leg: far,
-        held: false,
-        codec: Some(Codec::G722),
-        checkpoint: vec![4, 5],
-    };
+    let changed = Observation::LegHeld { leg: far, held: false, codec: Some(Codec::G722), checkpoint: vec![4, 5] };
     for observation in [changed, held(far, true)] {
         world.observe(call, vec![observation]);
         let row = world.row(call);
@@ -138,9 +123,7 @@ fn a_phones_refusal_reaches_the_caller_as_a_suitable_status() {
     ];
     for (status, disposition, told) in table {
         let mut world = two_phones();
-        world
-            .phones
-            .insert("sip:1005@desk".into(), Phone::Refuses(status));
+        world.phones.insert("sip:1005@desk".into(), Phone::Refuses(status));
         let call = world.call("1001", "1005");
         let cdr = world.cdr(call);
         assert_eq!(cdr.disposition, disposition, "phone said {status}");
@@ -167,15 +150,9 @@ fn reports_of_phones_and_calls_concern_one_node() {
     let call = world.call("1001", "1005");
     world.leaves(call);
     world.propose(Command::RecordingKeys { keys: Vec::new() });
-    world.propose(Command::RecordingCopies {
-        node: NodeId(1),
-        copies: Vec::new(),
-    });
-    let commands: Vec<&[u8]> = world
-        .log
-        .iter()
-        .flat_map(|(_, batch)| batch.iter().map(|one| one.command.as_slice()))
-        .collect();
+    world.propose(Command::RecordingCopies { node: NodeId(1), copies: Vec::new() });
+    let commands: Vec<&[u8]> =
+        world.log.iter().flat_map(|(_, batch)| batch.iter().map(|one| one.command.as_slice())).collect();
     let mut own = 0;
     for command in commands {
         let reports = matches!(
@@ -263,17 +240,10 @@ fn only_the_holder_of_the_address_at_its_epoch_admits_calls() {
     };
     let row = world.state(|state| state.addresses[&crate::harness::address(1)].clone());
     let holder = row.holder.expect("three nodes are up").0;
-    for stale in [
-        arrived(holder, row.epoch + 1),
-        arrived(holder % 3 + 1, row.epoch),
-    ] {
+    for stale in [arrived(holder, row.epoch + 1), arrived(holder % 3 + 1, row.epoch)] {
         assert_eq!(world.propose(stale), Reply::Refused(Rejection::Stale));
     }
-    assert_eq!(
-        world.cdrs().len(),
-        before,
-        "a stale sender leaves no record"
-    );
+    assert_eq!(world.cdrs().len(), before, "a stale sender leaves no record");
     let known = world.propose(arrived(holder, row.epoch));
     assert!(matches!(known, Reply::Call { .. }));
 }
@@ -284,20 +254,13 @@ fn two_contacts_ring_and_the_first_answer_wins() {
     world.register("1005", "mobile", 3_600);
     let call = world.call("1001", "1005");
     assert_eq!(world.row(call).legs.len(), 3);
-    let (desk, mobile) = (
-        world.leg_at(call, "sip:1005@desk"),
-        world.leg_at(call, "sip:1005@mobile"),
-    );
+    let (desk, mobile) = (world.leg_at(call, "sip:1005@desk"), world.leg_at(call, "sip:1005@mobile"));
     world.answers(call, mobile);
     let row = world.row(call);
     assert_eq!(row.stage, Stage::Bridged(Bridged { far: mobile }));
     let other = row.leg(desk).expect("it stays in the row");
     assert_eq!(other.want, DesiredLegState::End(Cause::ELSEWHERE));
-    assert_eq!(
-        other.seen,
-        ObservedLegState::Ended,
-        "the owner has cancelled it"
-    );
+    assert_eq!(other.seen, ObservedLegState::Ended, "the owner has cancelled it");
     world.leaves(call);
     assert_eq!(world.cdr(call).legs.len(), 3);
 }
@@ -307,16 +270,9 @@ fn crossed_answers_leave_one_bridge() {
     let mut world = two_phones();
     world.register("1005", "mobile", 3_600);
     let call = world.call("1001", "1005");
-    let (desk, mobile) = (
-        world.leg_at(call, "sip:1005@desk"),
-        world.leg_at(call, "sip:1005@mobile"),
-    );
+    let (desk, mobile) = (world.leg_at(call, "sip:1005@desk"), world.leg_at(call, "sip:1005@mobile"));
     for leg in [desk, mobile] {
-        world.set_phase(
-            call,
-            leg,
-            strowger_model::call::reconcile::LegPhase::Proposed,
-        );
+        world.set_phase(call, leg, strowger_model::call::reconcile::LegPhase::Proposed);
     }
     world.observe(call, vec![answered(desk), answered(mobile)]);
     world.run();
@@ -348,11 +304,7 @@ fn a_cancel_that_crosses_the_answer_is_no_answered_call() {
     let (near, far) = (world.caller_leg(call), world.far_leg(call));
     world.observe(call, vec![answered(far)]);
     assert_eq!(world.word(call), "bridged");
-    world.set_phase(
-        call,
-        far,
-        strowger_model::call::reconcile::LegPhase::Proposed,
-    );
+    world.set_phase(call, far, strowger_model::call::reconcile::LegPhase::Proposed);
     world.ends(call, near, Cause::CANCELLED);
     let cdr = world.cdr(call);
     assert_eq!(cdr.disposition, Disposition::Abandoned);
@@ -371,9 +323,7 @@ fn hold_and_resume_show_and_keep_the_newest_dialog() {
     world.observe(call, vec![held(near, false)]);
     assert_eq!(world.word(call), "bridged");
     let kinds: Vec<String> = world.events().into_iter().map(|event| event.kind).collect();
-    let turns = kinds
-        .iter()
-        .filter(|kind| kind.starts_with("call.h") || *kind == "call.resumed");
+    let turns = kinds.iter().filter(|kind| kind.starts_with("call.h") || *kind == "call.resumed");
     assert_eq!(turns.count(), 2, "one event for each change");
 }
 
@@ -394,14 +344,7 @@ fn observations_repeated_or_late_change_nothing() {
 
 #[test]
 fn an_operator_ends_a_call_in_any_stage() {
-    let stages = [
-        "ringing",
-        "bridged",
-        "held",
-        "queued",
-        "offered",
-        "announcing",
-    ];
+    let stages = ["ringing", "bridged", "held", "queued", "offered", "announcing"];
     for stage in stages {
         let mut world = two_phones();
         world.register("1002", "desk", 3_600);
@@ -545,21 +488,15 @@ fn a_caller_who_is_declined_hears_busy() {
         world.ends(call, leg, Cause::from_status(status));
     }
     let cdr = world.cdr(call);
-    assert_eq!(
-        (cdr.disposition, cdr.cause),
-        (Disposition::Rejected, Cause::BUSY)
-    );
+    assert_eq!((cdr.disposition, cdr.cause), (Disposition::Rejected, Cause::BUSY));
 }
 
 #[test]
 fn a_call_is_hung_up_by_its_own_tenant_only() {
     let mut world = two_phones();
     let call = world.call("1001", "1005");
-    let hang_up = |tenant: &str| Command::Act {
-        id: String::new(),
-        tenant: tenant.into(),
-        action: Action::Hangup { call },
-    };
+    let hang_up =
+        |tenant: &str| Command::Act { id: String::new(), tenant: tenant.into(), action: Action::Hangup { call } };
     let other = world.propose(hang_up("beta"));
     assert!(matches!(refusal(&other), Rejection::NotFound(_)));
     assert_eq!(world.word(call), "ringing");

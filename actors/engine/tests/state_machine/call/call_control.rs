@@ -18,20 +18,14 @@ pub fn customer_first(from: &str) -> Dial {
 }
 
 fn dial(world: &mut World, wish: Dial) -> Reply {
-    let reply = world.propose(Command::Dial {
-        id: String::new(),
-        tenant: tenant(),
-        wish,
-    });
+    let reply = world.propose(Command::Dial { id: String::new(), tenant: tenant(), wish });
     world.run();
     reply
 }
 
 pub fn placed(world: &mut World, wish: Dial) -> CallId {
     let reply = dial(world, wish);
-    let Reply::Call { call, .. } = reply else {
-        panic!("{reply:?}")
-    };
+    let Reply::Call { call, .. } = reply else { panic!("{reply:?}") };
     call
 }
 
@@ -49,10 +43,7 @@ fn shown_to_last(world: &World, call: CallId) -> String {
 }
 
 fn redirect(world: &mut World, call: CallId, to: &str) -> Reply {
-    let reply = world.act(Action::Redirect {
-        call,
-        to: to.to_owned(),
-    });
+    let reply = world.act(Action::Redirect { call, to: to.to_owned() });
     world.run();
     reply
 }
@@ -60,19 +51,14 @@ fn redirect(world: &mut World, call: CallId, to: &str) -> Reply {
 /// The ringing and answer events of a call, with their extensions and agents.
 fn party_events(world: &World, call: CallId) -> Vec<String> {
     let events = world.events().into_iter().filter(|event| {
-        event.entity == call.to_string()
-            && ["call.ringing", "call.answered"].contains(&event.kind.as_str())
+        event.entity == call.to_string() && ["call.ringing", "call.answered"].contains(&event.kind.as_str())
     });
     events
         .map(|event| {
-            event
-                .fields
-                .iter()
-                .skip(1)
-                .fold(event.kind.clone(), |line, (_, value)| match value {
-                    Value::Text(text) => format!("{line} {text}"),
-                    _ => line,
-                })
+            event.fields.iter().skip(1).fold(event.kind.clone(), |line, (_, value)| match value {
+                Value::Text(text) => format!("{line} {text}"),
+                _ => line,
+            })
         })
         .collect()
 }
@@ -88,18 +74,12 @@ fn customer_first_call_becomes_an_outbound_call_of_the_extension() {
     answer_last(&mut world, call);
     assert_eq!(shown_to_last(&world, call), "30123456");
     answer_last(&mut world, call);
-    assert_eq!(
-        party_events(&world, call),
-        ["call.ringing 1001 amy", "call.answered 1001 amy"]
-    );
+    assert_eq!(party_events(&world, call), ["call.ringing 1001 amy", "call.answered 1001 amy"]);
     world.advance(5_000);
     world.leaves(call);
     let cdr = world.cdr(call);
     assert!(cdr.is_outbound());
-    assert_eq!(
-        (cdr.disposition, cdr.talk_ms, cdr.agent),
-        (Disposition::Answered, 5_000, Some("amy".into()))
-    );
+    assert_eq!((cdr.disposition, cdr.talk_ms, cdr.agent), (Disposition::Answered, 5_000, Some("amy".into())));
 }
 
 #[test]
@@ -112,20 +92,13 @@ fn customer_first_call_enters_a_queue() {
     world.ends(call, customer, Cause::NORMAL);
     let cdr = world.cdr(call);
     assert!(cdr.is_outbound());
-    assert_eq!(
-        (cdr.disposition, cdr.queue),
-        (Disposition::Answered, Some("sales".into()))
-    );
+    assert_eq!((cdr.disposition, cdr.queue), (Disposition::Answered, Some("sales".into())));
 }
 
 #[test]
 fn unconnected_customer_first_calls_have_the_right_disposition() {
     let mut world = World::at_work(&[]);
-    for expected in [
-        Disposition::Busy,
-        Disposition::NoAnswer,
-        Disposition::Abandoned,
-    ] {
+    for expected in [Disposition::Busy, Disposition::NoAnswer, Disposition::Abandoned] {
         let mut wish = customer_first("1001");
         wish.options.timeout_ms = Some(2_000);
         let call = placed(&mut world, wish);
@@ -145,22 +118,12 @@ fn unconnected_customer_first_calls_have_the_right_disposition() {
 #[test]
 fn customer_first_obeys_limits_and_the_dnc_list() {
     let mut site = crate::site::site();
-    site.extensions
-        .get_mut(&Extension::from("1001"))
-        .expect("it exists")
-        .calls_out = Some(1);
+    site.extensions.get_mut(&Extension::from("1001")).expect("it exists").calls_out = Some(1);
     let mut world = World::with_site(site);
     world.register("1001", "desk", 3_600);
     for to in ["110", "0112", "*11", "1002"] {
-        let wish = Dial {
-            to: to.to_owned(),
-            ..customer_first("4008")
-        };
-        assert_eq!(
-            dial(&mut world, wish),
-            refused(ControlError::NotExternal),
-            "{to}"
-        );
+        let wish = Dial { to: to.to_owned(), ..customer_first("4008") };
+        assert_eq!(dial(&mut world, wish), refused(ControlError::NotExternal), "{to}");
     }
     placed(&mut world, customer_first("1001"));
     for (from, error) in [
@@ -170,16 +133,9 @@ fn customer_first_obeys_limits_and_the_dnc_list() {
     ] {
         assert_eq!(dial(&mut world, customer_first(from)), refused(error));
     }
-    let entry = NewOptOut {
-        number: CUSTOMER.parse().expect("valid"),
-        why: String::new(),
-        call: None,
-    };
+    let entry = NewOptOut { number: CUSTOMER.parse().expect("valid"), why: String::new(), call: None };
     crate::outbound::tasks::change(&mut world, TaskChange::OptOut(vec![entry]));
-    assert_eq!(
-        dial(&mut world, customer_first("4008")),
-        refused(ControlError::DoNotCall)
-    );
+    assert_eq!(dial(&mut world, customer_first("4008")), refused(ControlError::DoNotCall));
 }
 
 #[test]
@@ -201,19 +157,11 @@ fn redirect_moves_queued_and_ringing_callers() {
     answer_last(&mut world, call);
     assert_eq!(
         party_events(&world, call),
-        [
-            "call.ringing 1001 amy",
-            "call.ringing 1002",
-            "call.ringing 1003",
-            "call.answered 1003"
-        ]
+        ["call.ringing 1001 amy", "call.ringing 1002", "call.ringing 1003", "call.answered 1003"]
     );
     world.leaves(call);
     let cdr = world.cdr(call);
-    assert_eq!(
-        (cdr.disposition, cdr.exits[0].cause),
-        (Disposition::Answered, ExitCause::Redirect)
-    );
+    assert_eq!((cdr.disposition, cdr.exits[0].cause), (Disposition::Answered, ExitCause::Redirect));
 }
 
 #[test]
@@ -245,30 +193,14 @@ fn dtmf_goes_to_the_connected_remote_party() {
     let send = |agent: Option<&str>| Action::SendDtmf {
         call,
         leg: None,
-        sequence: DtmfSequence {
-            digits: "1w".repeat(32),
-            duration_ms: 100,
-            is_received: false,
-        },
+        sequence: DtmfSequence { digits: "1w".repeat(32), duration_ms: 100, is_received: false },
         agent: agent.map(AgentId::from),
     };
     assert_eq!(world.act(send(None)), refused(ControlError::NoDtmfLeg));
     answer_last(&mut world, call);
-    assert_eq!(
-        world.act(send(Some("bob"))),
-        refused(ControlError::NoDtmfLeg)
-    );
-    assert_eq!(
-        [None, Some("amy")].map(|agent| world.act(send(agent))),
-        [Reply::Done, Reply::Done]
-    );
-    assert!(
-        world
-            .row(call)
-            .dtmf
-            .iter()
-            .all(|one| one.leg == world.caller_leg(call))
-    );
+    assert_eq!(world.act(send(Some("bob"))), refused(ControlError::NoDtmfLeg));
+    assert_eq!([None, Some("amy")].map(|agent| world.act(send(agent))), [Reply::Done, Reply::Done]);
+    assert!(world.row(call).dtmf.iter().all(|one| one.leg == world.caller_leg(call)));
     assert_eq!(world.act(send(None)), refused(ControlError::DtmfBacklog));
     world.advance(60_000);
     assert_eq!(world.act(send(None)), Reply::Done);
@@ -282,11 +214,9 @@ pub fn click_to_dial() -> Dial {
 #[test]
 fn hangup_by_command_cancels_an_unanswered_outbound_call() {
     let mut world = World::at_work(&[]);
-    for (wish, has_first_answered) in [
-        (click_to_dial(), false),
-        (click_to_dial(), true),
-        (customer_first("1001"), false),
-    ] {
+    for (wish, has_first_answered) in
+        [(click_to_dial(), false), (click_to_dial(), true), (customer_first("1001"), false)]
+    {
         let call = placed(&mut world, wish);
         if has_first_answered {
             answer_last(&mut world, call);
@@ -294,10 +224,7 @@ fn hangup_by_command_cancels_an_unanswered_outbound_call() {
         assert_eq!(world.act(Action::Hangup { call }), Reply::Done);
         world.run();
         let cdr = world.cdr(call);
-        assert_eq!(
-            (cdr.disposition, cdr.cause),
-            (Disposition::Abandoned, Cause::CANCELLED)
-        );
+        assert_eq!((cdr.disposition, cdr.cause), (Disposition::Abandoned, Cause::CANCELLED));
         assert_eq!(cdr.direction().as_str(), "out");
     }
 }
@@ -309,14 +236,8 @@ fn click_to_dial_records_a_busy_extension() {
     let own = world.far_leg(call);
     world.ends(call, own, Cause::BUSY);
     let cdr = world.cdr(call);
-    assert_eq!(
-        (cdr.disposition, cdr.cause),
-        (Disposition::Busy, Cause::BUSY)
-    );
-    assert_eq!(
-        (cdr.direction().as_str(), cdr.calling_and_called().1),
-        ("out", "30123456")
-    );
+    assert_eq!((cdr.disposition, cdr.cause), (Disposition::Busy, Cause::BUSY));
+    assert_eq!((cdr.direction().as_str(), cdr.calling_and_called().1), ("out", "30123456"));
 }
 
 #[test]
@@ -340,20 +261,8 @@ fn sent_digits_stay_out_of_events_and_diagnostics() {
     let call = placed(&mut world, click_to_dial());
     answer_last(&mut world, call);
     answer_last(&mut world, call);
-    let sequence = DtmfSequence {
-        digits: "47*11".to_owned(),
-        duration_ms: 100,
-        is_received: false,
-    };
-    assert_eq!(
-        world.act(Action::SendDtmf {
-            call,
-            leg: None,
-            sequence,
-            agent: None
-        }),
-        Reply::Done
-    );
+    let sequence = DtmfSequence { digits: "47*11".to_owned(), duration_ms: 100, is_received: false };
+    assert_eq!(world.act(Action::SendDtmf { call, leg: None, sequence, agent: None }), Reply::Done);
     let row = world.row(call);
     world.leaves(call);
     let text = format!("{row:?} {:?} {:?}", world.cdr(call), world.events());

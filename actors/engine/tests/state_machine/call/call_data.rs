@@ -14,29 +14,16 @@ fn centre(attributes: Vec<Attribute>) -> World {
     let ask = FlowStep::Ask(CollectSpec {
         accept: Vec::new(),
         prompt: sound(1),
-        digits: DigitRule::Any {
-            least: 2,
-            most: 2,
-            into: "account".into(),
-        },
+        digits: DigitRule::Any { least: 2, most: 2, into: "account".into() },
         wait_ms: 5_000,
         tries: 1,
         otherwise: IvrTarget::HangUp,
     });
-    let mut steps = vec![
-        ask,
-        FlowStep::Set {
-            name: "_balance".into(),
-            to: "9".into(),
-        },
-    ];
+    let mut steps = vec![ask, FlowStep::Set { name: "_balance".into(), to: "9".into() }];
     steps.extend(attributes.into_iter().map(FlowStep::Assign));
     steps.push(FlowStep::Go(IvrTarget::To(queue("support"))));
     site.flows.insert("order".into(), FlowSpec::new(steps));
-    let bob = site
-        .agents
-        .get_mut(&AgentId::from("bob"))
-        .expect("in the site");
+    let bob = site.agents.get_mut(&AgentId::from("bob")).expect("in the site");
     bob.skills.insert("german".into(), 3);
     let mut world = world(site);
     let mut customer = profile("42", &[]);
@@ -54,25 +41,14 @@ fn call(world: &mut World, from: &str, account: &str) -> CallId {
 
 #[test]
 fn flow_sets_customer_and_priority_and_its_input_reaches_the_cdr() {
-    let mut world = centre(vec![
-        Attribute::Customer("{account}".into()),
-        Attribute::Priority(7),
-    ]);
-    for (from, account, customer, priority) in
-        [(LEE, "42", Some("42".into()), 57), ("1005", "43", None, 7)]
-    {
+    let mut world = centre(vec![Attribute::Customer("{account}".into()), Attribute::Priority(7)]);
+    for (from, account, customer, priority) in [(LEE, "42", Some("42".into()), 57), ("1005", "43", None, 7)] {
         let call = call(&mut world, from, account);
-        assert_eq!(
-            world.row(call).visit.map(|visit| visit.priority),
-            Some(priority)
-        );
+        assert_eq!(world.row(call).visit.map(|visit| visit.priority), Some(priority));
         world.leaves(call);
         let cdr = world.cdr(call);
         assert_eq!(cdr.customer, customer);
-        assert_eq!(
-            cdr.data,
-            [("account".to_owned(), account.to_owned())].into()
-        );
+        assert_eq!(cdr.data, [("account".to_owned(), account.to_owned())].into());
     }
 }
 
@@ -83,16 +59,9 @@ fn skill_of_a_call_applies_while_somebody_at_work_has_it() {
     world.sign_in("amy");
     world.advance(1_000);
     world.sign_in("bob");
-    let (first, second) = (
-        call(&mut world, "1005", "11"),
-        call(&mut world, "1006", "12"),
-    );
+    let (first, second) = (call(&mut world, "1005", "11"), call(&mut world, "1006", "12"));
     assert_eq!(world.offered_to(first).as_deref(), Some("bob"));
-    let delay = world.state(|state| {
-        state
-            .live_wait_reason(&state.calls[&second])
-            .map(|delay| delay.as_str())
-    });
+    let delay = world.state(|state| state.live_wait_reason(&state.calls[&second]).map(|delay| delay.as_str()));
     assert_eq!(delay, Some("skills"));
     let plain = world.call("1007", "4008");
     assert_eq!(world.offered_to(plain).as_deref(), Some("amy"));

@@ -7,15 +7,7 @@ use strowger_model::ids::{CallId, LegId};
 use crate::harness::World;
 
 fn control(world: &mut World, call: CallId, leg: LegId, action: LegAction) {
-    assert_eq!(
-        world.act(Action::Leg {
-            call,
-            leg,
-            action,
-            agent: None
-        }),
-        Reply::Done
-    );
+    assert_eq!(world.act(Action::Leg { call, leg, action, agent: None }), Reply::Done);
 }
 
 fn talking(world: &mut World, from: &str, to: &str) -> (CallId, LegId) {
@@ -31,13 +23,7 @@ fn answering_a_leg_calls_its_phone_again_with_auto_answer() {
     let call = world.call("1001", "1002");
     let leg = world.far_leg(call);
     control(&mut world, call, leg, LegAction::Answer);
-    assert!(
-        world
-            .row(call)
-            .legs
-            .iter()
-            .any(|new| new.answers && new.after == Some(leg))
-    );
+    assert!(world.row(call).legs.iter().any(|new| new.answers && new.after == Some(leg)));
 }
 
 #[test]
@@ -49,10 +35,7 @@ fn a_leg_is_held_resumed_and_hung_up() {
         assert_eq!(world.row(call).leg(leg).map(|row| row.held), Some(is_held));
     }
     control(&mut world, call, leg, LegAction::Hangup);
-    assert!(matches!(
-        world.row(call).leg(leg).expect("live").want,
-        DesiredLegState::End(_)
-    ));
+    assert!(matches!(world.row(call).leg(leg).expect("live").want, DesiredLegState::End(_)));
 }
 
 #[test]
@@ -64,10 +47,7 @@ fn call_data_is_merged_and_an_empty_value_deletes() {
         world.act(Action::SetData { call, data });
     }
     world.leaves(call);
-    assert_eq!(
-        world.cdr(call).data,
-        [("order".to_owned(), "7".to_owned())].into()
-    );
+    assert_eq!(world.cdr(call).data, [("order".to_owned(), "7".to_owned())].into());
 }
 
 #[test]
@@ -76,11 +56,7 @@ fn only_the_party_of_both_calls_can_connect_them() {
     let (call, _) = talking(&mut world, "1001", "1002");
     let (consult, _) = talking(&mut world, "1002", "1003");
     for (by, is_accepted) in [("1001", false), ("1002", true)] {
-        let reply = world.act(Action::Connect {
-            call,
-            consult,
-            by: by.into(),
-        });
+        let reply = world.act(Action::Connect { call, consult, by: by.into() });
         assert_eq!(reply == Reply::Done, is_accepted, "{by}: {reply:?}");
         world.run();
     }

@@ -35,33 +35,22 @@ fn busy_target_of_a_flow_is_announced_across_a_failover() {
     world.observe(call, vec![busy]);
     world.node_down(world.row(call).owner.0, 1);
     world.reconcile();
-    assert_eq!(
-        world.heard_before_bye[&caller],
-        announced(CallFailure::Busy)
-    );
+    assert_eq!(world.heard_before_bye[&caller], announced(CallFailure::Busy));
     assert_eq!(world.cdr(call).disposition, Disposition::Busy);
 }
 
 #[test]
 fn caller_returns_to_the_menu_and_hears_the_latest_reason() {
     let mut world = world(attendant());
-    world
-        .phones
-        .insert("sip:1002@desk".into(), Phone::Refuses(486));
+    world.phones.insert("sip:1002@desk".into(), Phone::Refuses(486));
     let call = world.call("+4930555", "5000");
     types(&mut world, call, "1001");
     world.advance(100);
     world.ends(call, world.far_leg(call), Cause::BUSY);
-    assert_eq!(
-        notice(&world, call),
-        Some(Announcement::TargetFailed(CallFailure::Busy))
-    );
+    assert_eq!(notice(&world, call), Some(Announcement::TargetFailed(CallFailure::Busy)));
     types(&mut world, call, "1001");
     world.ends(call, world.far_leg(call), Cause::NO_ANSWER);
-    assert_eq!(
-        notice(&world, call),
-        Some(Announcement::TargetFailed(CallFailure::Unavailable))
-    );
+    assert_eq!(notice(&world, call), Some(Announcement::TargetFailed(CallFailure::Unavailable)));
     types(&mut world, call, "2");
     types(&mut world, call, "1");
     assert_eq!(place(&world, call), "queue support");
@@ -83,10 +72,7 @@ fn failed_choice_is_no_self_service_and_silence_does_not_loop() {
     for keys in ["1008", "", ""] {
         types(&mut world, call, keys);
     }
-    let expected = Audio::Say(
-        Language::Zh,
-        Announcement::CallFailed(CallFailure::Unavailable),
-    );
+    let expected = Audio::Say(Language::Zh, Announcement::CallFailed(CallFailure::Unavailable));
     assert_eq!(world.heard_before_bye[&caller], expected);
 }
 
@@ -115,10 +101,7 @@ fn failed_transfer_reaches_voicemail_before_the_call_ends() {
         }
         match expected {
             Some(mailbox) => assert_eq!(world.row(call).menus[0].script.to_string(), mailbox),
-            None => assert_eq!(
-                world.heard_before_bye[&caller],
-                announced(CallFailure::Busy)
-            ),
+            None => assert_eq!(world.heard_before_bye[&caller], announced(CallFailure::Busy)),
         }
     }
 }

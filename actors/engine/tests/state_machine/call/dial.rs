@@ -85,25 +85,17 @@ fn the_extension_rings_first_and_then_the_other_side() {
     world.leaves(call);
     let cdr = world.cdr(call);
     assert_eq!((&*cdr.from, &*cdr.to), ("1001", "1002"));
-    assert_eq!(
-        (cdr.disposition, cdr.talk_ms),
-        (Disposition::Answered, 5_000)
-    );
+    assert_eq!((cdr.disposition, cdr.talk_ms), (Disposition::Answered, 5_000));
 }
 
 #[test]
 fn the_caller_learns_why_the_other_side_does_not_answer() {
     let mut world = phones();
-    world
-        .phones
-        .insert("sip:1002@desk".into(), Phone::Refuses(486));
+    world.phones.insert("sip:1002@desk".into(), Phone::Refuses(486));
     let call = begun(&mut world, "1001", "1002");
     answers(&mut world, call, "sip:1001@desk");
     let cdr = world.cdr(call);
-    assert_eq!(
-        (cdr.disposition, cdr.cause),
-        (Disposition::Busy, Cause::BUSY)
-    );
+    assert_eq!((cdr.disposition, cdr.cause), (Disposition::Busy, Cause::BUSY));
 }
 
 #[test]

@@ -26,18 +26,12 @@ fn a_transferred_call_is_warned_and_ends_on_time() {
     let third = world.leg_at(call, "sip:1006@desk");
     world.answers(call, third);
     world.advance(30_500);
-    assert_eq!(
-        hears(&world, call, near),
-        Audio::Tone(ConfirmationTone::Refused)
-    );
+    assert_eq!(hears(&world, call, near), Audio::Tone(ConfirmationTone::Refused));
     world.advance(29_000);
     assert_eq!(hears(&world, call, near), Audio::Bridge(third));
     world.advance(1_000);
     let cdr = world.cdr(call);
-    assert_eq!(
-        (cdr.disposition, cdr.cause),
-        (Disposition::Answered, Cause::MAX_DURATION)
-    );
+    assert_eq!((cdr.disposition, cdr.cause), (Disposition::Answered, Cause::MAX_DURATION));
 }
 
 #[test]

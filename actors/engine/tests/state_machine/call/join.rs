@@ -30,10 +30,7 @@ pub fn connect(world: &mut World, (call, leg): (CallId, LegId), other: (CallId, 
         leg,
         request: u32::try_from(world.index).expect("tests are short"),
         to: String::new(),
-        joins: Some(OtherLeg {
-            call: other.0,
-            leg: other.1,
-        }),
+        joins: Some(OtherLeg { call: other.0, leg: other.1 }),
     };
     world.observe(call, vec![referred]);
     world.run();
@@ -61,10 +58,7 @@ fn two_talks_become_one() {
         assert_eq!(told(&world, call, called), Some(200));
         assert!(!world.is_live(consult), "the phone is hung up on there");
         world.advance(limits::TRANSFER_LEFT_MS);
-        let left = world
-            .row(call)
-            .leg(called)
-            .is_some_and(|leg| !leg.is_live());
+        let left = world.row(call).leg(called).is_some_and(|leg| !leg.is_live());
         assert!(left, "a phone that stays is hung up on");
         world.advance(20_000);
         hangs_up(&mut world, call, asked);
@@ -98,29 +92,17 @@ fn whoever_called_in_both_talks_the_parties_are_connected() {
                 (call, own, other)
             });
             let [one, two] = calls;
-            let (here, there) = if asks_in_first {
-                (one, two)
-            } else {
-                (two, one)
-            };
+            let (here, there) = if asks_in_first { (one, two) } else { (two, one) };
             connect(&mut world, (here.0, here.1), (there.0, there.1));
             // The phone may be told in the call that ends.
-            assert_eq!(
-                told(&world, here.0, here.1),
-                Some(200),
-                "{first:?} {second:?}"
-            );
+            assert_eq!(told(&world, here.0, here.1), Some(200), "{first:?} {second:?}");
             world.advance(limits::TRANSFER_LEFT_MS);
             let live: Vec<CallId> = world.state(|state| state.calls.keys().copied().collect());
             assert_eq!(live.len(), 1, "{first:?} {second:?}");
             hear_each_other(&world, live[0], one.2, two.2);
             hangs_up(&mut world, live[0], one.2);
             assert!(!world.is_live(live[0]));
-            let joined = world
-                .cdrs()
-                .iter()
-                .filter(|cdr| cdr.joined.is_some())
-                .count();
+            let joined = world.cdrs().iter().filter(|cdr| cdr.joined.is_some()).count();
             assert_eq!(joined, 1, "{first:?} {second:?}");
         }
     }
@@ -184,13 +166,7 @@ fn connects_early(world: &mut World, at: u8, to: &str) -> Early {
     assert_eq!(world.word(call), "transferring");
     assert_eq!(told(world, call, called), Some(100));
     assert!(matches!(hears(world, call, caller), Audio::Music(_)));
-    Early {
-        call,
-        caller,
-        called,
-        consult,
-        rung,
-    }
+    Early { call, caller, called, consult, rung }
 }
 
 #[test]
@@ -198,9 +174,7 @@ fn colleague_who_still_rings_gets_the_party_on_the_same_leg() {
     for to in ["1003", "05550"] {
         let mut world = phones();
         let early = connects_early(&mut world, 1, to);
-        let Early {
-            call, caller, rung, ..
-        } = early;
+        let Early { call, caller, rung, .. } = early;
         assert_eq!(world.row(call).legs.len(), 3, "nobody is rung anew");
         assert!(world.seen[&call].legs[&rung].known, "no second INVITE");
         world.answers(call, rung);
@@ -208,10 +182,7 @@ fn colleague_who_still_rings_gets_the_party_on_the_same_leg() {
         assert_eq!(told(&world, call, early.called), Some(200));
         hangs_up(&mut world, call, caller);
         let cdr = world.cdr(early.consult);
-        assert_eq!(
-            (cdr.disposition, cdr.joined),
-            (Disposition::Abandoned, Some(call))
-        );
+        assert_eq!((cdr.disposition, cdr.joined), (Disposition::Abandoned, Some(call)));
     }
 }
 
@@ -219,13 +190,7 @@ fn colleague_who_still_rings_gets_the_party_on_the_same_leg() {
 fn party_comes_back_from_a_colleague_who_rang_on() {
     for (refusal, status) in [(Some(Cause::BUSY), 486), (None, 480)] {
         let mut world = phones();
-        let Early {
-            call,
-            caller,
-            called,
-            rung,
-            ..
-        } = connects_early(&mut world, 1, "1003");
+        let Early { call, caller, called, rung, .. } = connects_early(&mut world, 1, "1003");
         match refusal {
             Some(cause) => world.ends(call, rung, cause),
             None => world.advance(limits::TRANSFER_RING_MS),
@@ -252,9 +217,7 @@ fn colleague_who_rings_at_another_node_misses_no_call() {
 #[test]
 fn colleague_who_rang_on_is_rung_anew_after_node_death() {
     let mut world = phones();
-    let Early {
-        call, caller, rung, ..
-    } = connects_early(&mut world, 1, "1003");
+    let Early { call, caller, rung, .. } = connects_early(&mut world, 1, "1003");
     let epoch = world.row(call).epoch;
     world.node_down(1, 1);
     world.run();
@@ -350,10 +313,7 @@ fn registers_from(world: &mut World, extension: &str, host: u8) {
     world.propose(Command::Register(Register {
         tenant: tenant(),
         extension: Extension::from(extension),
-        flow: FlowRef {
-            remote: ([127, 0, 0, host], 5062).into(),
-            ..flow(1, 5062)
-        },
+        flow: FlowRef { remote: ([127, 0, 0, host], 5062).into(), ..flow(1, 5062) },
         call_id: format!("reg-{extension}"),
         cseq: 1,
         contacts: vec![contact],
@@ -474,31 +434,16 @@ fn old_owner_still_reports_a_party_that_hung_up() {
     let (call, caller, called) = talk(&mut world, "1001", "1002");
     let (consult, asks, asked) = talk_at(&mut world, 2, "1002", "1003");
     let epoch = world.row(consult).epoch;
-    let joins = Some(OtherLeg {
-        call: consult,
-        leg: asks,
-    });
-    let referred = Observation::Referred {
-        leg: called,
-        request: 7,
-        to: String::new(),
-        joins,
-    };
+    let joins = Some(OtherLeg { call: consult, leg: asks });
+    let referred = Observation::Referred { leg: called, request: 7, to: String::new(), joins };
     world.observe(call, vec![referred]);
     // The node of the other call has not seen that yet, and the colleague hangs up there.
     let reply = world.observe_under(consult, epoch, vec![ended(asked, Cause::NORMAL)]);
     assert_eq!(reply, Reply::Done);
     world.run();
     assert_eq!(world.cdr(call).transfers[0].consult, Some(consult));
-    let ended = world
-        .cdr(call)
-        .legs
-        .into_iter()
-        .find(|leg| leg.id == caller);
-    assert!(
-        ended.is_some_and(|leg| !leg.is_live()),
-        "the caller is told"
-    );
+    let ended = world.cdr(call).legs.into_iter().find(|leg| leg.id == caller);
+    assert!(ended.is_some_and(|leg| !leg.is_live()), "the caller is told");
     world.advance(60_000);
     assert!(world.state(|state| state.calls.is_empty()));
 }
@@ -519,10 +464,7 @@ fn extension_that_asked_outside_pays_for_that() {
         let extension = (tenant(), Extension::from(extension));
         world.state(|state| state.outbound_call_count(&extension))
     };
-    assert_eq!(
-        (calls_out(&world, "1001"), calls_out(&world, "1002")),
-        (0, 1)
-    );
+    assert_eq!((calls_out(&world, "1001"), calls_out(&world, "1002")), (0, 1));
     hangs_up(&mut world, call, caller);
     assert_eq!(calls_out(&world, "1002"), 0);
 }

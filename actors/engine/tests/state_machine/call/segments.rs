@@ -28,9 +28,7 @@ fn story(cdr: &CdrRow) -> Vec<String> {
         let ended_by = one.ended_by.as_ref().map(name).unwrap_or_default();
         let (kind, party) = (one.kind.as_str(), name(&one.party));
         let (from, to) = (seconds(one.from), seconds(to));
-        format!("{kind} {party} {with} {from}-{to} {ended_by}")
-            .trim_end()
-            .to_owned()
+        format!("{kind} {party} {with} {from}-{to} {ended_by}").trim_end().to_owned()
     };
     cdr.segments.iter().map(line).collect()
 }
@@ -50,12 +48,8 @@ fn record_tells_ring_talk_and_hold() {
     world.observe(call, vec![held(far, false)]);
     world.advance(20_000);
     world.leaves(call);
-    let expected = [
-        "ring 1005 caller 0-4",
-        "talk caller 1005 4-14",
-        "hold 1005 caller 14-20",
-        "talk caller 1005 20-40 caller",
-    ];
+    let expected =
+        ["ring 1005 caller 0-4", "talk caller 1005 4-14", "hold 1005 caller 14-20", "talk caller 1005 20-40 caller"];
     assert_eq!(story(&world.cdr(call)), expected);
 }
 
@@ -70,17 +64,11 @@ fn record_tells_of_agents_who_missed_the_caller() {
     let far = world.far_leg(call);
     world.ends(call, far, Cause::NORMAL);
     let story = story(&world.cdr(call));
-    let kinds: Vec<&str> = story
-        .iter()
-        .filter_map(|line| line.split(' ').next())
-        .collect();
+    let kinds: Vec<&str> = story.iter().filter_map(|line| line.split(' ').next()).collect();
     assert_eq!(kinds, ["queue", "ring", "ring", "talk"], "{story:?}");
     assert_eq!(story[0], "queue caller support 0-20");
     let ended_by = story[3].split(' ').next_back();
-    assert!(
-        ended_by.is_some_and(|name| name == "ann" || name == "bob"),
-        "{story:?}"
-    );
+    assert!(ended_by.is_some_and(|name| name == "ann" || name == "bob"), "{story:?}");
 }
 
 #[test]
@@ -97,9 +85,7 @@ fn phone_that_declines_ended_the_ringing() {
     let mut world = World::new();
     world.register("1001", "desk", 3_600);
     world.register("1005", "desk", 3_600);
-    world
-        .phones
-        .insert("sip:1005@desk".into(), Phone::Refuses(486));
+    world.phones.insert("sip:1005@desk".into(), Phone::Refuses(486));
     let call = world.call("1001", "1005");
     assert_eq!(story(&world.cdr(call)), ["ring 1005 caller 0-0 1005"]);
 }
@@ -115,26 +101,14 @@ fn record_tells_who_passed_the_caller_on() {
     world.answers(call, far);
     world.advance(10_000);
     let (leg, request, to) = (far, 1, "1003".to_owned());
-    world.observe(
-        call,
-        vec![Observation::Referred {
-            leg,
-            request,
-            to,
-            joins: None,
-        }],
-    );
+    world.observe(call, vec![Observation::Referred { leg, request, to, joins: None }]);
     world.run();
     world.advance(5_000);
     let third = world.leg_at(call, "sip:1003@desk");
     world.answers(call, third);
     world.advance(8_000);
     world.ends(call, third, Cause::NORMAL);
-    let expected = [
-        "ring 1002 caller 0-0",
-        "talk caller 1002 0-10 1002",
-        "ring 1003 caller 10-15",
-        "talk caller 1003 15-23 1003",
-    ];
+    let expected =
+        ["ring 1002 caller 0-0", "talk caller 1002 0-10 1002", "ring 1003 caller 10-15", "talk caller 1003 15-23 1003"];
     assert_eq!(story(&world.cdr(call)), expected);
 }

@@ -18,10 +18,7 @@ use crate::statistics::attribution;
 
 /// The total at a price of 1,000 per unit.
 fn billed(cdrs: &[CdrRow], per: PricedUnit) -> u64 {
-    let client = ClientSpec {
-        prices: vec![PriceSpec { per, amount: 1_000 }],
-        ..ClientSpec::default()
-    };
+    let client = ClientSpec { prices: vec![PriceSpec { per, amount: 1_000 }], ..ClientSpec::default() };
     let terms = BillingTerms::new(TimeMs(0), client, Default::default());
     let mut sums = StatementBuilder::default();
     for cdr in cdrs {
@@ -58,17 +55,9 @@ fn agentless_calls_are_billed_without_their_personal_data() {
         cdr.task = None;
         cdr.data.clear();
     }
-    let units = [
-        PricedUnit::Dial,
-        PricedUnit::AgentlessMinute,
-        PricedUnit::Survey,
-        PricedUnit::AgentHour,
-        PricedUnit::Call,
-    ];
-    assert_eq!(
-        units.map(|per| billed(&cdrs, per)),
-        [4_000, 3_000, 1_000, 0, 0]
-    );
+    let units =
+        [PricedUnit::Dial, PricedUnit::AgentlessMinute, PricedUnit::Survey, PricedUnit::AgentHour, PricedUnit::Call];
+    assert_eq!(units.map(|per| billed(&cdrs, per)), [4_000, 3_000, 1_000, 0, 0]);
 }
 
 #[test]
@@ -86,16 +75,8 @@ fn agent_hours_cover_dialling_talk_and_wrap_up() {
     world.advance(53_000);
     world.ends(call, leg, Cause::NORMAL);
     world.advance(60_000);
-    let units = [
-        PricedUnit::AgentHour,
-        PricedUnit::Dial,
-        PricedUnit::AgentlessMinute,
-    ];
-    assert_eq!(
-        units.map(|per| billed(&world.cdrs(), per)),
-        [20, 1_000, 0],
-        "73 s are 0.020 hours"
-    );
+    let units = [PricedUnit::AgentHour, PricedUnit::Dial, PricedUnit::AgentlessMinute];
+    assert_eq!(units.map(|per| billed(&world.cdrs(), per)), [20, 1_000, 0], "73 s are 0.020 hours");
 }
 
 #[test]
@@ -117,15 +98,10 @@ fn a_rerouted_dial_is_billed_only_if_its_invite_was_sent() {
         if is_sent {
             world.ends(call, first, Cause::from_status(503));
         } else {
-            world.observe(
-                call,
-                vec![Observation::leg_ended(first, Cause::from_status(503))],
-            );
+            world.observe(call, vec![Observation::leg_ended(first, Cause::from_status(503))]);
         }
         let legs = world.row(call).legs;
-        let second = legs
-            .iter()
-            .find(|leg| leg.is_live() && matches!(leg.role, LegRole::Trunk(..)));
+        let second = legs.iter().find(|leg| leg.is_live() && matches!(leg.role, LegRole::Trunk(..)));
         let second = second.expect("the other trunk is tried").id;
         world.answers(call, second);
         hangs_up(&mut world, call, second);
@@ -142,10 +118,7 @@ fn agent_hours_exclude_another_clients_queue() {
         number.target = Target::Queue("sales".into());
         site.numbers.insert("4077".into(), number);
         for client in site.clients.values_mut() {
-            client.prices = vec![PriceSpec {
-                per: PricedUnit::AgentHour,
-                amount: 1_000,
-            }];
+            client.prices = vec![PriceSpec { per: PricedUnit::AgentHour, amount: 1_000 }];
         }
     });
     let (call, callee, amy) = attribution::connect(&mut world, true);
@@ -159,11 +132,7 @@ fn agent_hours_exclude_another_clients_queue() {
         let site = state.site(&tenant()).expect("applied");
         terms(0, site).excluding([site.clients[&"zeta".into()].clone()])
     });
-    assert_eq!(
-        statement(&world, &[terms]).total(false),
-        16,
-        "Amy's minute is 0.016 hours"
-    );
+    assert_eq!(statement(&world, &[terms]).total(false), 16, "Amy's minute is 0.016 hours");
 }
 
 #[test]
@@ -173,9 +142,6 @@ fn a_marked_machine_is_a_dial_but_no_contact() {
     let call = talked(&mut world);
     for (outcome, totals) in [(MACHINE_OUTCOME, [1_000, 0]), ("order", [1_000, 1_000])] {
         choose(&mut world, call, outcome);
-        assert_eq!(
-            [PricedUnit::Dial, PricedUnit::Call].map(|per| billed(&world.cdrs(), per)),
-            totals
-        );
+        assert_eq!([PricedUnit::Dial, PricedUnit::Call].map(|per| billed(&world.cdrs(), per)), totals);
     }
 }

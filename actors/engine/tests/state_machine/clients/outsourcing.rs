@@ -30,10 +30,7 @@ fn an_answer_that_did_not_help_is_counted_once() {
             assert_eq!(tally.called_again, again, "{from}");
         }
         let record = world.cdr(call);
-        let noted = record
-            .counted
-            .iter()
-            .find(|one| one.fact == Fact::CalledAgain);
+        let noted = record.counted.iter().find(|one| one.fact == Fact::CalledAgain);
         let bob = Subject::Agent(AgentId::from("bob"));
         assert_eq!(noted.is_some_and(|one| one.has_subject(&bob)), again > 0);
     }
@@ -91,19 +88,9 @@ fn a_duty_goes_on_where_it_was_and_ends_with_the_site() {
         row.map(|row| (row.done, row.part))
     };
     let begun = progress(&world).expect("it begins with the site");
-    assert_eq!(
-        begun,
-        (world.index, u32::MAX),
-        "no event of the past is sent"
-    );
+    assert_eq!(begun, (world.index, u32::MAX), "no event of the past is sent");
     let done = |done: u64, part: u32| {
-        Command::Progress(JobCursor {
-            tenant: tenant(),
-            duty: duty.clone(),
-            done,
-            part,
-            node: NodeId(1),
-        })
+        Command::Progress(JobCursor { tenant: tenant(), duty: duty.clone(), done, part, node: NodeId(1) })
     };
     for (at, part, wanted) in [(900, 3, (900, 3)), (900, 1, (900, 3)), (901, 0, (901, 0))] {
         assert_eq!(world.propose(done(at, part)), Reply::Done);

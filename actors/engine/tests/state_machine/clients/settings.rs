@@ -2,9 +2,7 @@
 
 use strowger_model::call::Cause;
 use strowger_model::clients::storage::read_storage;
-use strowger_model::command::{
-    Action, Command, CrmChange, NewOptOut, RecordingChange, Reply, TaskChange,
-};
+use strowger_model::command::{Action, Command, CrmChange, NewOptOut, RecordingChange, Reply, TaskChange};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{CallId, ClientName};
 use strowger_model::limits::{DAY_MS, RECORDS_PRUNED_PER_TICK};
@@ -33,11 +31,7 @@ fn two_clients(change_acme: impl FnOnce(&mut ClientSpec)) -> Site {
     let (mut site, mut acme) = (site(), client("support", ACME, "order"));
     change_acme(&mut acme);
     site.workplace.outcomes = vec!["question".to_owned()];
-    site.clients = [
-        ("acme".into(), acme),
-        ("zeta".into(), client("sales", ZETA, "cancel")),
-    ]
-    .into();
+    site.clients = [("acme".into(), acme), ("zeta".into(), client("sales", ZETA, "cancel"))].into();
     site
 }
 
@@ -63,19 +57,11 @@ fn serve(world: &mut World, number: &str) -> CallId {
 
 fn choose(world: &mut World, call: CallId, agent: Option<&str>, outcome: &str) -> bool {
     Reply::Done
-        == world.act(Action::Outcome {
-            call,
-            agent: agent.map(Into::into),
-            outcome: outcome.to_owned(),
-            note: None,
-        })
+        == world.act(Action::Outcome { call, agent: agent.map(Into::into), outcome: outcome.to_owned(), note: None })
 }
 
 fn recordings(world: &World) -> Vec<RecordingRow> {
-    let rows = world
-        .copy
-        .rows
-        .scan(Table::Recording, &[], None, usize::MAX);
+    let rows = world.copy.rows.scan(Table::Recording, &[], None, usize::MAX);
     rows.iter().filter_map(|(_, row)| decode_row(row)).collect()
 }
 
@@ -85,14 +71,7 @@ fn recorded_calls(world: &World) -> Vec<CallId> {
 
 fn change_first_recording(world: &mut World, change: RecordingChange) {
     let recording = recordings(world)[0].id;
-    assert_eq!(
-        world.propose(Command::Recording {
-            tenant: tenant(),
-            recording,
-            change
-        }),
-        Reply::Done
-    );
+    assert_eq!(world.propose(Command::Recording { tenant: tenant(), recording, change }), Reply::Done);
     world.advance(61_000);
 }
 
@@ -101,8 +80,7 @@ fn another_clients_outcome_is_rejected() {
     let mut world = staffed(&two_clients(|_| {}));
     let call = serve(&mut world, ACME);
     for agent in [Some("bob"), None] {
-        let accepted =
-            ["cancel", "order", "question"].map(|name| choose(&mut world, call, agent, name));
+        let accepted = ["cancel", "order", "question"].map(|name| choose(&mut world, call, agent, name));
         assert_eq!(accepted, [false, true, true]);
     }
 }
@@ -125,11 +103,7 @@ fn a_statement_omits_outcomes_chosen_for_another_client() {
     let call = world.call(CALLER, ACME);
     world.agent_answers(call);
     world.advance(10_000);
-    world.act(Action::Transfer {
-        call,
-        to: ZETA.into(),
-        by: None,
-    });
+    world.act(Action::Transfer { call, to: ZETA.into(), by: None });
     world.run();
     world.agent_answers(call);
     assert!(choose(&mut world, call, Some("bob"), "order"));
@@ -138,10 +112,7 @@ fn a_statement_omits_outcomes_chosen_for_another_client() {
     world.leaves(call);
     for outcome in ["cancel", "question"] {
         assert!(choose(&mut world, call, Some("dan"), outcome));
-        assert_eq!(
-            statement(&world, &terms).outcomes,
-            [("order".to_owned(), 1)].into()
-        );
+        assert_eq!(statement(&world, &terms).outcomes, [("order".to_owned(), 1)].into());
     }
 }
 
@@ -155,10 +126,7 @@ fn toll_free_minutes_and_rental_are_costs() {
     world.agent_answers(internal);
     world.leaves(internal);
     let sums = statement(&world, &[terms(0, &site)]);
-    assert_eq!(
-        (&sums.charges[0].per, sums.charges[0].units),
-        (&PricedUnit::InboundMinute, 2)
-    );
+    assert_eq!((&sums.charges[0].per, sums.charges[0].units), (&PricedUnit::InboundMinute, 2));
     assert_eq!((sums.total(true), sums.total(false)), (150_080_000, 0));
 }
 
@@ -166,34 +134,22 @@ fn toll_free_minutes_and_rental_are_costs() {
 fn the_channel_quota_limits_only_the_clients_external_callers() {
     let mut world = staffed(&two_clients(|acme| acme.quotas.channels_in = Some(1)));
     let first = world.call(CALLER, ACME);
-    assert_eq!(
-        world.invite_at(2, "+4930555", ACME),
-        Reply::CallRefused(Cause::CLIENT_QUOTA)
-    );
+    assert_eq!(world.invite_at(2, "+4930555", ACME), Reply::CallRefused(Cause::CLIENT_QUOTA));
     assert_eq!(world.cdrs()[0].client, Some("acme".into()));
     world.call("+4930555", ZETA);
     world.call("1005", ACME);
     world.leaves(first);
-    assert!(matches!(
-        world.invite_at(2, "+4930555", ACME),
-        Reply::Call { .. }
-    ));
+    assert!(matches!(world.invite_at(2, "+4930555", ACME), Reply::Call { .. }));
 }
 
 #[test]
 fn a_full_storage_quota_stops_only_the_clients_recording() {
     let mut world = staffed(&two_clients(|_| {}));
     let before_quota = serve(&mut world, ACME);
-    assert_eq!(
-        world.apply_site(two_clients(|acme| acme.quotas.storage_mb = Some(2)), 1),
-        Reply::Site { version: 2 }
-    );
+    assert_eq!(world.apply_site(two_clients(|acme| acme.quotas.storage_mb = Some(2)), 1), Reply::Site { version: 2 });
     let [second, _, other] = [ACME, ACME, ZETA].map(|number| serve(&mut world, number));
     assert_eq!(recorded_calls(&world), [before_quota, second, other]);
-    assert_eq!(
-        read_storage(&world.copy.rows, &tenant(), &"acme".into()).bytes,
-        2_240_000
-    );
+    assert_eq!(read_storage(&world.copy.rows, &tenant(), &"acme".into()).bytes, 2_240_000);
     change_first_recording(&mut world, RecordingChange::Remove);
     let resumed = serve(&mut world, ACME);
     assert_eq!(recorded_calls(&world), [second, other, resumed]);
@@ -202,9 +158,7 @@ fn a_full_storage_quota_stops_only_the_clients_recording() {
 
 #[test]
 fn client_retention_spares_other_clients_and_legal_holds() {
-    let mut world = staffed(&two_clients(|acme| {
-        (acme.records_days, acme.recordings_days) = (Some(1), Some(1))
-    }));
+    let mut world = staffed(&two_clients(|acme| (acme.records_days, acme.recordings_days) = (Some(1), Some(1))));
     world.check_every = 0;
     // More than a page of CDRs that stay.
     for _ in 0..RECORDS_PRUNED_PER_TICK {
@@ -215,11 +169,7 @@ fn client_retention_spares_other_clients_and_legal_holds() {
     assert_eq!(world.cdrs().len(), RECORDS_PRUNED_PER_TICK + 3);
     world.advance(DAY_MS);
     world.advance(61_000);
-    let clients: Vec<_> = world
-        .cdrs()
-        .into_iter()
-        .filter_map(|cdr| cdr.client)
-        .collect();
+    let clients: Vec<_> = world.cdrs().into_iter().filter_map(|cdr| cdr.client).collect();
     assert_eq!(clients, [ClientName::from("zeta")]);
     assert_eq!(world.cdrs().len(), RECORDS_PRUNED_PER_TICK + 1);
     assert_eq!(recorded_calls(&world), [held, other]);
@@ -236,29 +186,18 @@ fn client_retention_deletes_only_its_campaigns_tasks() {
             campaign.client = Some(client.into());
         });
         let id = tasks::add(&mut world, CALLER);
-        let entry = NewOptOut {
-            number: CALLER.parse().expect("a number"),
-            why: String::new(),
-            call: None,
-        };
+        let entry = NewOptOut { number: CALLER.parse().expect("a number"), why: String::new(), call: None };
         tasks::change(&mut world, TaskChange::OptOut(vec![entry]));
         for (days, is_gone) in [(89, false), (2, expires)] {
             world.now += days * DAY_MS;
             world.in_bulk(|world| drop(world.propose(Command::Tick)));
-            assert_eq!(
-                read_task(&world.copy.rows, &tenant(), id).is_none(),
-                is_gone
-            );
+            assert_eq!(read_task(&world.copy.rows, &tenant(), id).is_none(), is_gone);
         }
     }
 }
 
 fn dnc_lists(world: &World) -> Vec<Option<ClientName>> {
-    let entries = dnc_entries(
-        &world.copy.rows,
-        &tenant(),
-        CALLER.parse().expect("a number"),
-    );
+    let entries = dnc_entries(&world.copy.rows, &tenant(), CALLER.parse().expect("a number"));
     entries.into_iter().map(|entry| entry.client).collect()
 }
 
@@ -266,42 +205,24 @@ fn dnc_lists(world: &World) -> Vec<Option<ClientName>> {
 fn a_clients_dnc_list_blocks_only_its_campaigns() {
     let mut world = tasks::world_with(|site, _| site.clients = two_clients(|_| {}).clients);
     let task = tasks::add(&mut world, CALLER);
-    let command = |change| Command::Crm {
-        id: String::new(),
-        tenant: tenant(),
-        change: CrmChange::Task(change),
-    };
+    let command = |change| Command::Crm { id: String::new(), tenant: tenant(), change: CrmChange::Task(change) };
     for (client, state) in [("zeta", TaskState::Due), ("acme", TaskState::Never)] {
-        let entries = vec![NewOptOut {
-            number: CALLER.parse().expect("a number"),
-            why: String::new(),
-            call: None,
-        }];
-        world.propose(command(TaskChange::ClientOptOut {
-            client: client.into(),
-            entries,
-        }));
+        let entries = vec![NewOptOut { number: CALLER.parse().expect("a number"), why: String::new(), call: None }];
+        world.propose(command(TaskChange::ClientOptOut { client: client.into(), entries }));
         assert_eq!(tasks::task(&world, task).state, state);
         let added = world.propose(command(TaskChange::Add(tasks::wish(CALLER))));
         assert_eq!(matches!(added, Reply::Refused(_)), client == "acme");
     }
-    assert_eq!(
-        dnc_lists(&world),
-        [Some("acme".into()), Some("zeta".into())]
-    );
-    world.propose(command(TaskChange::ClientOptIn {
-        client: "acme".into(),
-        number: CALLER.parse().expect("a number"),
-    }));
+    assert_eq!(dnc_lists(&world), [Some("acme".into()), Some("zeta".into())]);
+    world
+        .propose(command(TaskChange::ClientOptIn { client: "acme".into(), number: CALLER.parse().expect("a number") }));
     assert_eq!(dnc_lists(&world), [Some("zeta".into())]);
 }
 
 #[test]
 fn an_opt_out_in_a_call_is_global_unless_the_client_has_own_dnc() {
     for own_dnc in [false, true] {
-        let mut world = tasks::world_with(|site, _| {
-            site.clients = two_clients(|acme| acme.own_dnc = own_dnc).clients
-        });
+        let mut world = tasks::world_with(|site, _| site.clients = two_clients(|acme| acme.own_dnc = own_dnc).clients);
         tasks::add(&mut world, CALLER);
         let call = tasks::begun(&mut world, "amy");
         world.answers(call, world.row(call).legs[0].id);

@@ -8,8 +8,7 @@ use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{ClientSpec, PriceSpec, PricedUnit, RateSpec, Site};
 use strowger_model::statistics::counted::CountedFact;
 use strowger_model::statistics::statement::{
-    BillingTerms, Statement, StatementBuilder, StatementEntry, StatementFigure, StatementRow,
-    statement_key,
+    BillingTerms, Statement, StatementBuilder, StatementEntry, StatementFigure, StatementRow, statement_key,
 };
 use strowger_model::statistics::tally::Fact;
 use strowger_model::time::TimeMs;
@@ -39,10 +38,7 @@ pub fn outsourced(mut site: Site) -> Site {
     };
     site.clients.insert(acme(), spec);
     site.workplace.outcomes = vec!["order".to_string()];
-    site.tariff.rates = vec![RateSpec {
-        prefix: String::new(),
-        per_minute: 30_000,
-    }];
+    site.tariff.rates = vec![RateSpec { prefix: String::new(), per_minute: 30_000 }];
     site
 }
 
@@ -55,10 +51,7 @@ pub fn statement(world: &World, terms: &[BillingTerms]) -> Statement {
     let mut sums = StatementBuilder::default();
     let all = world.cdrs();
     for cdr in all.iter().filter(|cdr| cdr.client == Some(acme())) {
-        sums.add(
-            cdr,
-            BillingTerms::effective_at(terms, cdr.ended_at).expect("some hold"),
-        );
+        sums.add(cdr, BillingTerms::effective_at(terms, cdr.ended_at).expect("some hold"));
     }
     sums.finish(terms.last().expect("some hold"))
 }
@@ -76,12 +69,7 @@ fn order(world: &mut World) -> CdrRow {
     world.agent_answers(call);
     world.advance(61_000);
     world.leaves(call);
-    world.act(Action::Outcome {
-        call,
-        agent: Some(AgentId::from("amy")),
-        outcome: "order".to_string(),
-        note: None,
-    });
+    world.act(Action::Outcome { call, agent: Some(AgentId::from("amy")), outcome: "order".to_string(), note: None });
     world.advance(20_000);
     world.cdr(call)
 }
@@ -94,10 +82,7 @@ fn a_month_is_charged_by_the_prices_of_each_call() {
     world.advance(6_000);
     world.leaves(gave_up);
     let record = order(&mut world);
-    let wrapped = record
-        .counted
-        .iter()
-        .find(|one| one.fact == Fact::Wrapped(10_000));
+    let wrapped = record.counted.iter().find(|one| one.fact == Fact::Wrapped(10_000));
     assert!(wrapped.is_some(), "{:?}", record.counted);
 
     let mut dearer = site.clone();
@@ -139,10 +124,7 @@ fn a_month_is_charged_by_the_prices_of_each_call() {
             ("agent_minute", 400_000, 3),
         ]
     );
-    assert_eq!(
-        (sums.total(false), sums.total(true)),
-        (72_100_000, 1_200_000)
-    );
+    assert_eq!((sums.total(false), sums.total(true)), (72_100_000, 1_200_000));
 }
 
 #[test]
@@ -162,10 +144,7 @@ fn calls_outside_cost_the_client_of_their_extension() {
     assert_eq!(sums.count(StatementFigure::Contacts), 1);
     let outside = sums.charges.iter();
     let mut outside = outside.filter(|one| one.per == PricedUnit::TrunkMinute);
-    assert_eq!(
-        outside.next().map(|one| (one.price, one.units)),
-        Some((30_000, 2))
-    );
+    assert_eq!(outside.next().map(|one| (one.price, one.units)), Some((30_000, 2)));
 }
 
 #[test]
@@ -174,67 +153,32 @@ fn each_call_is_counted_once_whatever_its_queues() {
     let mut world = at_work(site.clone());
     let record = order(&mut world);
     let terms = terms(0, &site);
-    let fact = |s: u64, fact| CountedFact {
-        at: TimeMs(s * 1_000),
-        queue: Some("support".into()),
-        agent: None,
-        fact,
-    };
-    let answered = |wait_ms| Fact::Answered {
-        wait_ms,
-        in_target: true,
-    };
-    let gave_up = |short| Fact::Abandoned {
-        in_target: true,
-        short,
-    };
+    let fact = |s: u64, fact| CountedFact { at: TimeMs(s * 1_000), queue: Some("support".into()), agent: None, fact };
+    let answered = |wait_ms| Fact::Answered { wait_ms, in_target: true };
+    let gave_up = |short| Fact::Abandoned { in_target: true, short };
     let late = ["offered", "answered", "answered_late"];
     let table: [(&[CountedFact], &[&str]); 7] = [
         (&[], &[]),
         (&[fact(0, Fact::Closed)], &["closed"]),
-        (
-            &[fact(0, Fact::Entered), fact(20, answered(20_000))],
-            &["offered", "answered", "answered_in_target"],
-        ),
+        (&[fact(0, Fact::Entered), fact(20, answered(20_000))], &["offered", "answered", "answered_in_target"]),
         // The waits of both queues count together.
         (
-            &[
-                fact(0, Fact::Entered),
-                fact(15, Fact::Overflowed),
-                fact(15, Fact::Entered),
-                fact(21, answered(6_000)),
-            ],
+            &[fact(0, Fact::Entered), fact(15, Fact::Overflowed), fact(15, Fact::Entered), fact(21, answered(6_000))],
             &late,
         ),
         // The caller was passed on to a queue, and gave up there: an agent had answered.
         (
-            &[
-                fact(0, Fact::Entered),
-                fact(21, answered(21_000)),
-                fact(60, Fact::Entered),
-                fact(62, gave_up(true)),
-            ],
+            &[fact(0, Fact::Entered), fact(21, answered(21_000)), fact(60, Fact::Entered), fact(62, gave_up(true))],
             &late,
         ),
-        (
-            &[fact(0, Fact::Entered), fact(30, gave_up(false))],
-            &["offered", "abandoned"],
-        ),
+        (&[fact(0, Fact::Entered), fact(30, gave_up(false))], &["offered", "abandoned"]),
         (
             &[fact(0, Fact::Entered), fact(3, gave_up(true))],
-            &[
-                "offered",
-                "abandoned",
-                "abandoned_in_target",
-                "short_abandoned",
-            ],
+            &["offered", "abandoned", "abandoned_in_target", "short_abandoned"],
         ),
     ];
     for (counted, wanted) in table {
-        let record = CdrRow {
-            counted: counted.to_vec(),
-            ..record.clone()
-        };
+        let record = CdrRow { counted: counted.to_vec(), ..record.clone() };
         let entry = StatementEntry::from_cdr(&record, &terms);
         let always = ["calls", "contacts"];
         let figures = StatementFigure::ALL.into_iter();

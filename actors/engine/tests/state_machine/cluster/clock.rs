@@ -79,12 +79,7 @@ fn timings(mut disturb: impl FnMut(&mut World)) -> [u64; 4] {
     disturb(&mut world);
     let ring_s = lasts(&mut world, AgentState::Offered);
     let answered_at = cdr.answered_at.expect("answered");
-    [
-        ring_s,
-        answered_at.since(cdr.started_at),
-        cdr.ended_at.since(answered_at),
-        wrap_s,
-    ]
+    [ring_s, answered_at.since(cdr.started_at), cdr.ended_at.since(answered_at), wrap_s]
 }
 
 #[test]
@@ -96,11 +91,7 @@ fn timers_and_durations_survive_any_step() {
         for cause in [StepCause::Jump, StepCause::LateMajority, StepCause::Start] {
             let is_downtime = cause == StepCause::Start && by == 1_500;
             let seen = timings(|world| step(world, by, cause));
-            assert_eq!(
-                seen == expected,
-                !is_downtime,
-                "{by} ms, {cause:?}: {seen:?}"
-            );
+            assert_eq!(seen == expected, !is_downtime, "{by} ms, {cause:?}: {seen:?}");
         }
     }
 }
@@ -125,10 +116,7 @@ fn retention_ignores_a_jump_until_it_is_confirmed() {
         step(&mut world, by, cause);
         assert_eq!(cdrs_after(&mut world, 9 * DAY_MS), 1);
         assert_eq!(clock(&world).unconfirmed_ms, by.unsigned_abs());
-        assert_eq!(
-            world.propose(Command::ConfirmDate(before)),
-            Reply::Refused(Rejection::Stale)
-        );
+        assert_eq!(world.propose(Command::ConfirmDate(before)), Reply::Refused(Rejection::Stale));
         world.propose(Command::ConfirmDate(TimeMs(world.now)));
         assert_eq!(cdrs_after(&mut world, 0), 0);
     }

@@ -15,12 +15,7 @@ const THIRD: [u8; 16] = [1; 16];
 
 fn tell(world: &mut World, node: u64, hash: [u8; 16]) -> Reply {
     let index = world.state(|state| state.compare.index);
-    world.propose(Command::HashTold {
-        node: NodeId(node),
-        incarnation: 1,
-        index,
-        hash,
-    })
+    world.propose(Command::HashTold { node: NodeId(node), incarnation: 1, index, hash })
 }
 
 fn marked(world: &World) -> Vec<u64> {
@@ -72,10 +67,7 @@ fn a_marked_node_comes_up_no_more_until_it_was_removed() {
     assert_eq!(marked(&world), [2]);
     world.node_down(2, 1);
     let again = world.node_up(2, 2);
-    assert!(
-        matches!(refusal(&again), Rejection::Conflict(_)),
-        "{again:?}"
-    );
+    assert!(matches!(refusal(&again), Rejection::Conflict(_)), "{again:?}");
     let held = world.state(|state| {
         let rows = state.addresses.values();
         rows.filter(|row| row.holder == Some(NodeId(2))).count()
@@ -95,12 +87,7 @@ fn a_marked_node_comes_up_no_more_until_it_was_removed() {
 #[test]
 fn late_hashes_and_those_of_older_incarnations_are_refused() {
     let mut world = World::new();
-    let ask = |index: u64, incarnation: u64| Command::HashTold {
-        node: NodeId(1),
-        incarnation,
-        index,
-        hash: RIGHT,
-    };
+    let ask = |index: u64, incarnation: u64| Command::HashTold { node: NodeId(1), incarnation, index, hash: RIGHT };
     let stale = Reply::Refused(Rejection::Stale);
     assert_eq!(world.propose(ask(0, 1)), stale, "nobody has asked");
     world.propose(Command::Compare);
@@ -113,9 +100,7 @@ fn late_hashes_and_those_of_older_incarnations_are_refused() {
 /// These rows, with one caller too many counted in a queue.
 fn tampered(rows: &MemRows) -> MemRows {
     let key = stats_key(&tenant(), &Subject::Queue(queue_key("support").1));
-    let value = rows
-        .get(Table::Figure, &key)
-        .expect("the queue has figures");
+    let value = rows.get(Table::Figure, &key).expect("the queue has figures");
     let mut row: StatsRow = decode_row(&value).expect("of this version");
     row.tally.entered += 1;
     let mut rows = rows.clone();
@@ -147,15 +132,9 @@ fn a_copy_that_differs_changes_nothing_for_the_others() {
         wrong.apply(*meta, batch);
         healthy.apply(*meta, batch);
     }
-    assert_eq!(
-        healthy.machine.state_hash(),
-        world.copy.machine.state_hash()
-    );
+    assert_eq!(healthy.machine.state_hash(), world.copy.machine.state_hash());
     for copy in [&wrong, &healthy, &world.copy] {
-        assert!(
-            copy.state.read().diverged_at(NodeId(1)).is_some(),
-            "all judge alike, the wrong one too"
-        );
+        assert!(copy.state.read().diverged_at(NodeId(1)).is_some(), "all judge alike, the wrong one too");
     }
 }
 
@@ -167,10 +146,7 @@ fn repair_withdraws_the_verdict_on_a_diverged_node() {
         tell(&mut world, node, hash);
     }
     assert_eq!(marked(&world), [2]);
-    assert_eq!(
-        world.propose(Command::NodeRepair { node: NodeId(2) }),
-        Reply::Done
-    );
+    assert_eq!(world.propose(Command::NodeRepair { node: NodeId(2) }), Reply::Done);
     assert_eq!(tell(&mut world, 2, RIGHT), Reply::Done);
     assert!(marked(&world).is_empty());
 }

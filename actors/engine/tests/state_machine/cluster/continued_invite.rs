@@ -4,9 +4,7 @@ use strowger_model::call::reconcile::{CallObserved, Effect, reconcile_plan};
 use strowger_model::call::{Cause, Disposition};
 use strowger_model::command::{Action, Command};
 use strowger_model::ids::{CallId, LegId};
-use strowger_model::site::{
-    Account, EncryptionPolicy, FailoverMode, Site, TrunkSpec, WeightedEntry,
-};
+use strowger_model::site::{Account, EncryptionPolicy, FailoverMode, Site, TrunkSpec, WeightedEntry};
 
 use crate::call::call_control::{answer_last, click_to_dial, customer_first, placed};
 use crate::harness::{World, site};
@@ -60,18 +58,13 @@ fn a_hangup_during_the_takeover_cancels_the_original_invite() {
     let plan = reconcile_plan(Some(&world.row(call)), &CallObserved::default());
     assert!(plan.contains(&Effect::Resume(leg)), "{plan:?}");
     kill_owner(&mut world, call);
-    assert_eq!(
-        world.state(|state| state.orphaned_legs.get(&leg).map(|row| row.epoch)),
-        Some(epoch)
-    );
+    assert_eq!(world.state(|state| state.orphaned_legs.get(&leg).map(|row| row.epoch)), Some(epoch));
 }
 
 #[test]
 fn a_continued_customer_first_call_still_tries_the_next_destination() {
     let mut world = World::with_site(site_with(|trunk| {
-        trunk.destinations = (1..=3)
-            .map(|n| WeightedEntry::unweighted(format!("sip:127.0.0.8{n}")))
-            .collect();
+        trunk.destinations = (1..=3).map(|n| WeightedEntry::unweighted(format!("sip:127.0.0.8{n}"))).collect();
     }));
     world.register("1001", "desk", 3_600);
     let call = placed(&mut world, customer_first("1001"));
@@ -94,8 +87,7 @@ fn only_a_repeatable_invite_is_continued() {
         ("sips:192.0.2.1", false),
         ("sip:carrier.example", false),
     ] {
-        let direct =
-            site_with(|trunk| trunk.destinations = vec![WeightedEntry::unweighted(uri.to_owned())]);
+        let direct = site_with(|trunk| trunk.destinations = vec![WeightedEntry::unweighted(uri.to_owned())]);
         let proxied = site_with(|trunk| trunk.outbound_proxy = Some(uri.to_owned()));
         for site in [direct, proxied] {
             assert_eq!(is_continued(World::with_site(site)), expected, "{uri}");
@@ -104,10 +96,7 @@ fn only_a_repeatable_invite_is_continued() {
     for site in [
         site_with(|trunk| trunk.account = Some(Account::default())),
         site_with(|trunk| trunk.secure = EncryptionPolicy::Wanted),
-        Site {
-            takeover: FailoverMode::Reinvite,
-            ..site()
-        },
+        Site { takeover: FailoverMode::Reinvite, ..site() },
     ] {
         assert!(!is_continued(World::with_site(site.clone())));
         let mut world = World::with_site(site);

@@ -23,8 +23,7 @@ fn dual() -> World {
 
 /// Each address of a pair that is not held by the same node.
 fn apart(world: &World) -> Vec<u8> {
-    let is_apart =
-        |n: &u8| world.state(|state| state.holder(address(*n)) != state.holder(companion(*n)));
+    let is_apart = |n: &u8| world.state(|state| state.holder(address(*n)) != state.holder(companion(*n)));
     (1..=6).filter(is_apart).collect()
 }
 
@@ -35,10 +34,7 @@ fn both_addresses_of_a_pair_have_one_holder_always() {
     world.node_down(2, 1);
     assert!(apart(&world).is_empty());
     world.node_up(2, 2);
-    assert!(
-        apart(&world).is_empty(),
-        "and when the shares are evened out"
-    );
+    assert!(apart(&world).is_empty(), "and when the shares are evened out");
     let held = |world: &World, node| {
         let is_held = |n: &u8| world.state(|state| state.holder(address(*n))) == Some(NodeId(node));
         (1..=6).filter(is_held).count()
@@ -72,14 +68,8 @@ fn a_call_belongs_to_the_ipv4_address_of_a_pair() {
     world.state(|state| {
         assert_eq!(state.primary_address(companion(at)), address(at));
         assert_eq!(state.primary_address(address(at)), address(at));
-        assert_eq!(
-            state.local_address_for(address(at), companion(9)),
-            Some(companion(at))
-        );
-        assert_eq!(
-            state.local_address_for(address(at), address(9)),
-            Some(address(at))
-        );
+        assert_eq!(state.local_address_for(address(at), companion(9)), Some(companion(at)));
+        assert_eq!(state.local_address_for(address(at), address(9)), Some(address(at)));
     });
     let Reply::Call { call, .. } = world.invite_at(at, "1001", "1002") else {
         panic!("not admitted");
@@ -87,8 +77,7 @@ fn a_call_belongs_to_the_ipv4_address_of_a_pair() {
     world.run();
     // Its IPv6 address leaves the site, but a party may be there.
     world.apply_site(site(), 1);
-    let is_known =
-        |world: &World| world.state(|state| state.addresses.contains_key(&companion(at)));
+    let is_known = |world: &World| world.state(|state| state.addresses.contains_key(&companion(at)));
     assert!(is_known(&world));
     world.leaves(call);
     world.apply_site(site(), 2);

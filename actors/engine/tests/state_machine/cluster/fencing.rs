@@ -15,8 +15,7 @@ fn moved(bridged: bool) -> (World, CallId, u32) {
     let at = world.state(|state| {
         let mut rows = state.addresses.values();
         let row = rows.find(|row| row.holder == Some(NodeId(2)));
-        row.map(|row| row.address.to_string())
-            .expect("it holds some")
+        row.map(|row| row.address.to_string()).expect("it holds some")
     });
     let last = at.rsplit('.').next().and_then(|last| last.parse().ok());
     let Reply::Call { call, .. } = world.invite_at(last.expect("IPv4"), "anonymous", "4008") else {
@@ -42,11 +41,7 @@ fn timers_of_a_former_owner_end_nothing() {
     let legs: Vec<LegId> = world.row(call).legs.iter().map(|leg| leg.id).collect();
     for cause in [Cause::SILENCE, Cause::FAILURE] {
         for leg in &legs {
-            assert!(stale(&world.observe_under(
-                call,
-                before,
-                vec![ended(*leg, cause)]
-            )));
+            assert!(stale(&world.observe_under(call, before, vec![ended(*leg, cause)])));
         }
     }
     assert!(matches!(world.row(call).stage, Stage::Bridged { .. }));
@@ -60,15 +55,8 @@ fn timers_of_a_former_owner_end_nothing() {
 fn a_former_owner_cannot_change_the_session() {
     let (mut world, call, before) = moved(true);
     let caller = world.caller_leg(call);
-    let checkpoint = world
-        .row(call)
-        .leg(caller)
-        .and_then(|leg| leg.checkpoint.clone());
-    assert!(stale(&world.observe_under(
-        call,
-        before,
-        vec![held(caller, true)]
-    )));
+    let checkpoint = world.row(call).leg(caller).and_then(|leg| leg.checkpoint.clone());
+    assert!(stale(&world.observe_under(call, before, vec![held(caller, true)])));
     let leg = world.row(call).leg(caller).cloned().expect("it stands");
     assert_eq!((leg.held, leg.checkpoint), (false, checkpoint));
 
@@ -77,17 +65,9 @@ fn a_former_owner_cannot_change_the_session() {
     let caller = world.caller_leg(call);
     let fresh = world.row(call).leg(caller).map(|leg| leg.seen);
     if fresh == Some(ObservedLegState::Fresh) {
-        assert!(stale(&world.observe_under(
-            call,
-            before,
-            vec![answered(caller)]
-        )));
+        assert!(stale(&world.observe_under(call, before, vec![answered(caller)])));
         let seen = world.row(call).leg(caller).map(|leg| leg.seen);
-        assert_eq!(
-            seen,
-            Some(ObservedLegState::Fresh),
-            "the ports were the former owner's"
-        );
+        assert_eq!(seen, Some(ObservedLegState::Fresh), "the ports were the former owner's");
     }
 }
 
@@ -112,11 +92,7 @@ fn the_answer_of_a_phone_given_up_leads_nowhere() {
     assert_eq!(rang.seen, ObservedLegState::Ended);
     let now = world.far_leg(call);
     assert_ne!(now, rang.id);
-    assert!(stale(&world.observe_under(
-        call,
-        before,
-        vec![answered(rang.id)]
-    )));
+    assert!(stale(&world.observe_under(call, before, vec![answered(rang.id)])));
     assert_eq!(world.row(call).stage, Stage::Waiting);
     world.agent_answers(call);
     assert_eq!(world.row(call).stage, Stage::Bridged(Bridged { far: now }));
@@ -128,10 +104,7 @@ fn seen_late(world: &mut World, call: CallId, epoch: u32, age_ms: u64) -> Reply 
     world.propose(Command::CallObservedLate {
         call,
         epoch,
-        observations: vec![DelayedObservation {
-            age_ms,
-            observation,
-        }],
+        observations: vec![DelayedObservation { age_ms, observation }],
     })
 }
 
@@ -192,10 +165,7 @@ fn a_call_being_cleared_does_not_hold_up_a_drain() {
     });
     assert_eq!(world.row(call).stage, Stage::Clearing);
     let far = world.row(call).legs[1].id;
-    world.act(Action::Drain {
-        node: owner,
-        on: true,
-    });
+    world.act(Action::Drain { node: owner, on: true });
     let held = world.state(|state| {
         let mut rows = state.addresses.values();
         rows.any(|row| row.holder == Some(owner))

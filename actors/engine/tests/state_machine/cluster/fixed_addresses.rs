@@ -40,21 +40,14 @@ fn address_that_its_new_holder_may_not_have_is_not_served() {
     let (mut world, ..) = busy();
     let lost = world.state(|state| {
         let held = |address: &&IpAddr| state.holder(**address) == Some(NodeId(2));
-        *state
-            .addresses
-            .keys()
-            .find(held)
-            .expect("each node has one")
+        *state.addresses.keys().find(held).expect("each node has one")
     });
     calls_leave_addresses(&mut world);
     let served = |world: &World| world.state(|state| state.is_address_reachable(lost));
     world.advance(20_000);
     assert!(served(&world));
     world.node_down(2, 1);
-    assert!(
-        !served(&world),
-        "nobody knows yet whether the next one has it"
-    );
+    assert!(!served(&world), "nobody knows yet whether the next one has it");
     world.advance(20_000);
     assert!(served(&world));
 }
@@ -62,9 +55,7 @@ fn address_that_its_new_holder_may_not_have_is_not_served() {
 #[test]
 fn with_fixed_addresses_calls_may_move_to_a_drained_node() {
     let (mut world, calls, other) = busy();
-    world.propose(Command::Raise {
-        level: FEATURE_LEVEL,
-    });
+    world.propose(Command::Raise { level: FEATURE_LEVEL });
     calls_leave_addresses(&mut world);
     each_its_own(&mut world);
     for node in [1, 3] {
@@ -91,11 +82,7 @@ fn with_fixed_addresses_calls_move_to_those_of_the_survivors() {
     let before = world.row(calls[0]).epoch;
     let rang: Vec<LegId> = calls[1..].iter().map(|call| world.far_leg(*call)).collect();
     world.node_down(2, 1);
-    assert_eq!(
-        world.state(|state| state.holder(home)),
-        None,
-        "nobody can have it"
-    );
+    assert_eq!(world.state(|state| state.holder(home)), None, "nobody can have it");
     for call in &calls {
         let row = world.row(*call);
         let address = world.state(|state| state.addresses[&row.address].clone());
@@ -105,10 +92,7 @@ fn with_fixed_addresses_calls_move_to_those_of_the_survivors() {
         assert!(row.epoch > before, "what its old owner says is out of date");
     }
     let homes: BTreeSet<IpAddr> = calls.iter().map(|call| world.row(*call).address).collect();
-    assert!(
-        homes.len() > 1,
-        "spread over what the survivors hold: {homes:?}"
-    );
+    assert!(homes.len() > 1, "spread over what the survivors hold: {homes:?}");
     assert_eq!(world.agent("amy"), AgentState::Talking, "the talk goes on");
     for (call, leg) in calls[1..].iter().zip(rang) {
         let row = world.row(*call);
@@ -118,11 +102,7 @@ fn with_fixed_addresses_calls_move_to_those_of_the_survivors() {
             (left, teller)
         });
         assert_eq!(left.address, home, "its INVITE named this address");
-        assert_eq!(
-            teller,
-            Some((row.owner, row.address)),
-            "told before it is rung anew"
-        );
+        assert_eq!(teller, Some((row.owner, row.address)), "told before it is rung anew");
         assert_ne!(world.far_leg(*call), leg, "and rung anew");
     }
     assert!(world.is_live(other));
@@ -138,11 +118,7 @@ fn with_fixed_addresses_calls_move_to_those_of_the_survivors() {
     world.propose(stale);
     let far = world.far_leg(calls[0]);
     let is_held = world.row(calls[0]).leg(far).map(|leg| leg.held);
-    assert_eq!(
-        is_held,
-        Some(false),
-        "its old owner has nothing to say any more"
-    );
+    assert_eq!(is_held, Some(false), "its old owner has nothing to say any more");
 
     // The node comes back: its address is its own again, and the calls stay where they are.
     let owner = world.row(calls[0]).owner;
@@ -173,18 +149,13 @@ fn calls_do_not_move_again_when_their_old_address_does() {
     world.node_down(2, 1);
     let anchors = |world: &World| -> Vec<(IpAddr, u32)> {
         let all = calls.iter().chain([&other]);
-        all.map(|call| (world.row(*call).address, world.row(*call).epoch))
-            .collect()
+        all.map(|call| (world.row(*call).address, world.row(*call).epoch)).collect()
     };
     let moved = anchors(&world);
     for home in homes {
-        let holder = world
-            .state(|state| state.holder(home))
-            .expect("it is tried");
+        let holder = world.state(|state| state.holder(home)).expect("it is tried");
         world.bar(home, &[holder.0]);
-        let next = world
-            .state(|state| state.holder(home))
-            .expect("one is left");
+        let next = world.state(|state| state.holder(home)).expect("one is left");
         assert_ne!(next, holder);
         world.bar(home, &[next.0]);
         assert_eq!(world.state(|state| state.holder(home)), None);

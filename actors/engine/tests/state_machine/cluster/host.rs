@@ -22,31 +22,14 @@ fn says(world: &mut World, node: u64, address: IpAddr, why: Option<AddressBarRea
     let node = NodeId(node);
     let incarnation = world.state(|state| state.nodes[&node].incarnation);
     world.propose(match why {
-        Some(why) => Command::AddressBarred {
-            node,
-            incarnation,
-            address,
-            why,
-        },
-        None => Command::AddressFree {
-            node,
-            incarnation,
-            address,
-        },
+        Some(why) => Command::AddressBarred { node, incarnation, address, why },
+        None => Command::AddressFree { node, incarnation, address },
     })
 }
 
 fn told(world: &mut World, node: u64, network: &str, disk: DiskStatus) {
-    let host = HostReport {
-        networks: vec![network.parse().expect("a network")],
-        disk,
-        ..HostReport::default()
-    };
-    let told = Command::HostTold {
-        node: NodeId(node),
-        incarnation: 1,
-        host,
-    };
+    let host = HostReport { networks: vec![network.parse().expect("a network")], disk, ..HostReport::default() };
+    let told = Command::HostTold { node: NodeId(node), incarnation: 1, host };
     assert_eq!(world.propose(told), Reply::Done);
 }
 
@@ -86,11 +69,7 @@ fn a_pulled_cable_ends_no_call_if_no_other_node_can_help() {
     let trouble = |world: &World| world.state(|state| state.addresses[&at].trouble.clone());
     says(&mut world, first.0, at, Some(AddressBarReason::LinkDown));
     assert_eq!(holder(&world, at), Some(first));
-    assert_eq!(
-        trouble(&world),
-        Some(AddressBarReason::LinkDown),
-        "and it is known"
-    );
+    assert_eq!(trouble(&world), Some(AddressBarReason::LinkDown), "and it is known");
     assert!(world.is_live(call));
     says(&mut world, first.0, at, None);
     assert_eq!(trouble(&world), None);
@@ -102,12 +81,7 @@ fn an_address_of_another_machine_stays_barred_after_a_restart() {
     let mut world = World::new();
     let at = address(1);
     for node in 1..=3 {
-        says(
-            &mut world,
-            node,
-            at,
-            Some(AddressBarReason::Answers([2; 6])),
-        );
+        says(&mut world, node, at, Some(AddressBarReason::Answers([2; 6])));
     }
     world.node_down(1, 1);
     world.node_up(1, 2);
@@ -149,17 +123,11 @@ fn a_site_may_not_name_harmful_or_impossible_addresses() {
     }
     for address in ["198.51.100.7", "2001:db8::7"] {
         let far = refused(&mut world, FailoverMode::Address, address).expect("refused");
-        assert!(
-            far.contains("no network of the nodes (192.0.2.0/24)"),
-            "{far}"
-        );
+        assert!(far.contains("no network of the nodes (192.0.2.0/24)"), "{far}");
     }
     for (address, what) in [
         ("192.0.2.0", "the address of the network 192.0.2.0/24"),
-        (
-            "192.0.2.255",
-            "the broadcast address of the network 192.0.2.0/24",
-        ),
+        ("192.0.2.255", "the broadcast address of the network 192.0.2.0/24"),
     ] {
         for takeover in [FailoverMode::Address, FailoverMode::Reinvite] {
             let why = refused(&mut world, takeover, address).expect("refused");
@@ -167,10 +135,7 @@ fn a_site_may_not_name_harmful_or_impossible_addresses() {
         }
     }
     // Where addresses do not move they are the nodes' own.
-    assert_eq!(
-        refused(&mut world, FailoverMode::Reinvite, "192.0.2.4"),
-        None
-    );
+    assert_eq!(refused(&mut world, FailoverMode::Reinvite, "192.0.2.4"), None);
     let fine = site_at(FailoverMode::Address, &["192.0.2.50"]);
     assert_eq!(world.apply_site(fine, 2), Reply::Site { version: 3 });
 
@@ -220,24 +185,11 @@ fn a_node_with_a_full_disk_gives_its_addresses_away() {
 #[test]
 fn caller_is_told_before_the_beep_if_all_disks_are_full() {
     let mut world = World::with_site(mailbox::house());
-    for (node, words) in [
-        (1, VoicemailPrompt::Greeting),
-        (2, VoicemailPrompt::Greeting),
-        (3, VoicemailPrompt::Full),
-    ] {
-        let host = HostReport {
-            disk: DiskStatus::Full,
-            ..HostReport::default()
-        };
-        world.propose(Command::HostTold {
-            node: NodeId(node),
-            incarnation: 1,
-            host,
-        });
+    for (node, words) in [(1, VoicemailPrompt::Greeting), (2, VoicemailPrompt::Greeting), (3, VoicemailPrompt::Full)] {
+        let host = HostReport { disk: DiskStatus::Full, ..HostReport::default() };
+        world.propose(Command::HostTold { node: NodeId(node), incarnation: 1, host });
         let call = world.call("+4930555", "1001");
-        assert!(
-            matches!(mailbox::heard(&world, call), MailboxAudio::Words(_, heard) if heard == [words])
-        );
+        assert!(matches!(mailbox::heard(&world, call), MailboxAudio::Words(_, heard) if heard == [words]));
         world.leaves(call);
     }
 }
@@ -246,25 +198,12 @@ fn caller_is_told_before_the_beep_if_all_disks_are_full() {
 fn pinned_address_returns_and_stays_through_a_drain() {
     let mut world = World::new();
     let holder_with = |world: &mut World, pinned| {
-        let host = HostReport {
-            pinned,
-            ..HostReport::default()
-        };
-        world.propose(Command::HostTold {
-            node: NodeId(1),
-            incarnation: 1,
-            host,
-        });
+        let host = HostReport { pinned, ..HostReport::default() };
+        world.propose(Command::HostTold { node: NodeId(1), incarnation: 1, host });
         world.state(|state| state.holder(crate::harness::address(2)))
     };
-    world.act(strowger_model::command::Action::Drain {
-        node: NodeId(1),
-        on: true,
-    });
-    assert_eq!(
-        holder_with(&mut world, vec![crate::harness::address(2)]),
-        Some(NodeId(1))
-    );
+    world.act(strowger_model::command::Action::Drain { node: NodeId(1), on: true });
+    assert_eq!(holder_with(&mut world, vec![crate::harness::address(2)]), Some(NodeId(1)));
     assert_ne!(holder_with(&mut world, Vec::new()), Some(NodeId(1)));
 }
 
@@ -278,10 +217,7 @@ fn journalled_cdr_is_stored_once() {
     world.propose_all(&[command.clone(), command.clone()]);
     world.propose(command);
     assert_eq!(world.cdrs().len(), 1);
-    assert_eq!(
-        world.state(|state| state.recent_emergency_callers(state.meta.now).count()),
-        1
-    );
+    assert_eq!(world.state(|state| state.recent_emergency_callers(state.meta.now).count()), 1);
 }
 
 fn routed_site(address: &str) -> Site {
@@ -296,8 +232,7 @@ fn routed_address_must_be_outside_the_nodes_subnets() {
     for node in 1..=3 {
         told(&mut world, node, "192.0.2.4/24", DiskStatus::Fine);
     }
-    let error =
-        |address: &str| world.state(|state| state.site_address_error(&routed_site(address)));
+    let error = |address: &str| world.state(|state| state.site_address_error(&routed_site(address)));
     assert_eq!(error("198.51.100.7"), None);
     assert_eq!(error("2001:db8::7"), None);
     assert!(error("192.0.2.9").is_some_and(|why| why.contains("subnet 192.0.2.0/24")));
@@ -329,9 +264,6 @@ fn routed_outage_hands_over_until_the_last_node_keeps_the_address() {
             says(&mut world, before.0, at, Some(why.clone()));
             assert_eq!(holder(&world, at) == Some(before), is_last);
         }
-        assert_eq!(
-            world.state(|state| state.addresses[&at].trouble.clone()),
-            Some(why)
-        );
+        assert_eq!(world.state(|state| state.addresses[&at].trouble.clone()), Some(why));
     }
 }

@@ -37,10 +37,7 @@ fn queue_call() -> (World, CallId, LegId, LegId) {
 }
 
 fn lose(world: &mut World, call: CallId, leg: LegId) {
-    assert_eq!(
-        world.observe(call, vec![Observation::DialogLost { leg }]),
-        Reply::Done
-    );
+    assert_eq!(world.observe(call, vec![Observation::DialogLost { leg }]), Reply::Done);
     world.run();
 }
 
@@ -51,15 +48,7 @@ fn assert_music(world: &World, call: CallId, leg: LegId) {
 
 fn assert_counted_once(world: &World, call: CallId) {
     let queue = world.figure("support");
-    assert_eq!(
-        (
-            queue.entered,
-            queue.answered,
-            queue.departures(),
-            queue.missed
-        ),
-        (1, 1, 1, 0)
-    );
+    assert_eq!((queue.entered, queue.answered, queue.departures(), queue.missed), (1, 1, 1, 0));
     assert_eq!(world.cdrs().len(), 1);
     assert_eq!(world.cdr(call).disposition, Disposition::Answered);
 }
@@ -68,12 +57,7 @@ fn assert_counted_once(world: &World, call: CallId) {
 fn only_phones_in_reinvite_mode_are_recovered() {
     let eligible = |world: &World, call: CallId| -> Vec<bool> {
         let row = world.row(call);
-        world.state(|state| {
-            row.legs
-                .iter()
-                .map(|leg| state.can_recover_leg(&row, leg))
-                .collect()
-        })
+        world.state(|state| row.legs.iter().map(|leg| state.can_recover_leg(&row, leg)).collect())
     };
     let (world, call, ..) = queue_call();
     assert_eq!(eligible(&world, call), [false, true]);
@@ -123,13 +107,7 @@ fn requeued_caller_counts_once() {
 fn requeued_caller_precedes_higher_priorities() {
     let (mut world, call, _, amy) = queue_call();
     let vip = world.call("anonymous", "4008");
-    assert_eq!(
-        world.act(Action::Prioritize {
-            call: vip,
-            weight: 500
-        }),
-        Reply::Done
-    );
+    assert_eq!(world.act(Action::Prioritize { call: vip, weight: 500 }), Reply::Done);
     lose(&mut world, call, amy);
     world.ends(call, amy, Cause::SILENCE);
     world.sign_in("bob");
@@ -154,11 +132,7 @@ fn hangup_during_recovery_ends_the_call() {
 #[test]
 fn hold_by_command_outlasts_the_recovery() {
     let (mut world, call, caller, amy) = queue_call();
-    let hold = |on| Action::Hold {
-        call,
-        on,
-        agent: None,
-    };
+    let hold = |on| Action::Hold { call, on, agent: None };
     assert_eq!(world.act(hold(true)), Reply::Done);
     lose(&mut world, call, amy);
     assert_ne!(world.act(hold(false)), Reply::Done);

@@ -18,8 +18,7 @@ fn carrier(n: u8) -> IpAddr {
 fn with_carrier(hosts: &[u8]) -> Site {
     let mut site = site();
     site.service_addresses.truncate(3);
-    site.service_addresses
-        .extend(hosts.iter().copied().map(carrier));
+    site.service_addresses.extend(hosts.iter().copied().map(carrier));
     site
 }
 
@@ -30,17 +29,10 @@ fn cluster(level: u32, interfaces: [&str; 3], site: Site) -> World {
         world.node_up(node, 1);
         let own = own.replace('N', &node.to_string());
         let host = HostReport {
-            networks: own
-                .split(' ')
-                .map(|one| one.parse().expect("a subnet"))
-                .collect(),
+            networks: own.split(' ').map(|one| one.parse().expect("a subnet")).collect(),
             ..HostReport::default()
         };
-        world.propose(Command::HostTold {
-            node: NodeId(node),
-            incarnation: 1,
-            host,
-        });
+        world.propose(Command::HostTold { node: NodeId(node), incarnation: 1, host });
     }
     world.propose(Command::Raise { level });
     assert_eq!(world.apply_site(site, 0), Reply::Site { version: 1 });
@@ -54,16 +46,12 @@ fn holder(world: &World, address: IpAddr) -> u64 {
 }
 
 fn busy_nodes(world: &World) -> usize {
-    (1..=3)
-        .map(|n| holder(world, address(n)))
-        .collect::<BTreeSet<_>>()
-        .len()
+    (1..=3).map(|n| holder(world, address(n))).collect::<BTreeSet<_>>().len()
 }
 
 /// The carrier address of new calls at each phone address.
 fn facing(world: &World) -> [Option<IpAddr>; 3] {
-    [1, 2, 3]
-        .map(|n| world.state(|state| state.address_on_network(address(n), carrier(1), carrier(99))))
+    [1, 2, 3].map(|n| world.state(|state| state.address_on_network(address(n), carrier(1), carrier(99))))
 }
 
 fn carriers(hosts: [u8; 3]) -> [Option<IpAddr>; 3] {
@@ -79,27 +67,16 @@ fn queue_call(world: &mut World, at: u8) -> CallId {
 }
 
 fn bar(world: &mut World, node: u64, address: IpAddr, why: AddressBarReason) {
-    world.propose(Command::AddressBarred {
-        node: NodeId(node),
-        incarnation: 1,
-        address,
-        why,
-    });
+    world.propose(Command::AddressBarred { node: NodeId(node), incarnation: 1, address, why });
 }
 
 #[test]
 fn groups_are_spread_and_fail_over_together() {
     let mut world = cluster(3, [BOTH; 3], with_carrier(&[1, 2, 3]));
-    assert_eq!(
-        (facing(&world), busy_nodes(&world)),
-        (carriers([1, 2, 3]), 3)
-    );
+    assert_eq!((facing(&world), busy_nodes(&world)), (carriers([1, 2, 3]), 3));
     assert!(world.state(|state| state.addresses.values().all(|row| row.epoch == 1)));
     world.node_down(2, 1);
-    assert_eq!(
-        (facing(&world), busy_nodes(&world)),
-        (carriers([1, 2, 3]), 2)
-    );
+    assert_eq!((facing(&world), busy_nodes(&world)), (carriers([1, 2, 3]), 2));
 }
 
 #[test]
@@ -167,12 +144,7 @@ fn group_stays_whole_when_every_node_has_an_outage() {
         if dies {
             world.node_down(first, 1);
         } else {
-            bar(
-                &mut world,
-                first,
-                address(1),
-                AddressBarReason::NoBgpSession,
-            );
+            bar(&mut world, first, address(1), AddressBarReason::NoBgpSession);
         }
         assert_ne!(world.row(call).owner.0, first);
         assert_eq!(facing(&world), carriers([1, 2, 3]));
@@ -181,37 +153,20 @@ fn group_stays_whole_when_every_node_has_an_outage() {
             for node in (1..=3).filter(|node| *node != first) {
                 world.node_down(node, 1);
             }
-            assert_eq!(
-                world.row(call).owner.0,
-                first,
-                "the last node, even without a session"
-            );
+            assert_eq!(world.row(call).owner.0, first, "the last node, even without a session");
         }
     }
 }
 
 #[test]
 fn node_without_the_nic_is_the_last_resort() {
-    let mut world = cluster(
-        3,
-        ["127.0.1.101/24", "10.1.1.102/24", BOTH],
-        with_carrier(&[1]),
-    );
-    assert_eq!(
-        (holder(&world, address(1)), facing(&world)),
-        (3, carriers([1, 1, 1]))
-    );
+    let mut world = cluster(3, ["127.0.1.101/24", "10.1.1.102/24", BOTH], with_carrier(&[1]));
+    assert_eq!((holder(&world, address(1)), facing(&world)), (3, carriers([1, 1, 1])));
     bar(&mut world, 1, carrier(1), AddressBarReason::NoNetwork);
     world.node_down(3, 1);
-    assert_eq!(
-        (holder(&world, address(1)), holder(&world, carrier(1))),
-        (1, 2)
-    );
+    assert_eq!((holder(&world, address(1)), holder(&world, carrier(1))), (1, 2));
     world.node_up(3, 2);
-    assert_eq!(
-        (holder(&world, address(1)), facing(&world)),
-        (3, carriers([1, 1, 1]))
-    );
+    assert_eq!((holder(&world, address(1)), facing(&world)), (3, carriers([1, 1, 1])));
 }
 
 #[test]
@@ -222,28 +177,15 @@ fn reinvite_groups_follow_the_machines() {
     assert_eq!(facing(&world), carriers([1, 2, 3]));
 
     site.service_addresses = [1, 2, 3].map(|n| IpAddr::from([10, n, 0, 1])).into();
-    let world = cluster(
-        3,
-        ["10.1.0.1/24 10.2.0.9/24", "10.2.0.1/24", "10.3.0.1/24"],
-        site,
-    );
-    assert!(
-        world.state(|state| !state.has_groups()),
-        "a subnet per node is one network"
-    );
+    let world = cluster(3, ["10.1.0.1/24 10.2.0.9/24", "10.2.0.1/24", "10.3.0.1/24"], site);
+    assert!(world.state(|state| !state.has_groups()), "a subnet per node is one network");
 }
 
 #[test]
 fn one_declared_network_turns_inference_off() {
     let mut site = with_carrier(&[1]);
     let addresses = site.service_addresses.clone();
-    site.networks.insert(
-        "campus".into(),
-        NetworkSpec {
-            addresses,
-            peers: Vec::new(),
-        },
-    );
+    site.networks.insert("campus".into(), NetworkSpec { addresses, peers: Vec::new() });
     assert_eq!(busy_nodes(&cluster(3, [BOTH; 3], site)), 3);
 }
 
@@ -252,14 +194,12 @@ fn each_network_can_be_dual_stack() {
     let v6 = |network: u16, host: u16| IpAddr::from([0xfd00, network, 0, 0, 0, 0, 0, host]);
     let mut site = with_carrier(&[1, 2, 3]);
     for network in [2, 1] {
-        site.service_addresses
-            .extend((1..=3).map(|host| v6(network, host)));
+        site.service_addresses.extend((1..=3).map(|host| v6(network, host)));
     }
     let interfaces = format!("{BOTH} fd00:1::10N/64 fd00:2::10N/64");
     let world = cluster(3, [interfaces.as_str(); 3], site);
     for network in [1, 2] {
-        let chosen = world
-            .state(|state| state.address_on_network(address(2), v6(network, 3), v6(network, 99)));
+        let chosen = world.state(|state| state.address_on_network(address(2), v6(network, 3), v6(network, 99)));
         assert_eq!(chosen, Some(v6(network, 2)));
     }
 }

@@ -29,15 +29,13 @@ pub fn held(world: &World) -> BTreeMap<u64, usize> {
 pub fn epochs(world: &World) -> BTreeMap<IpAddr, (Option<NodeId>, u32)> {
     world.state(|state| {
         let rows = state.addresses.values();
-        rows.map(|row| (row.address, (row.holder, row.epoch)))
-            .collect()
+        rows.map(|row| (row.address, (row.holder, row.epoch))).collect()
     })
 }
 
 /// An address of each node.
 pub fn address_of(world: &World, node: u64) -> u8 {
-    let found =
-        (1..=6).find(|n| world.state(|state| state.holder(address(*n))) == Some(NodeId(node)));
+    let found = (1..=6).find(|n| world.state(|state| state.holder(address(*n))) == Some(NodeId(node)));
     found.expect("each node holds addresses")
 }
 
@@ -51,11 +49,7 @@ fn addresses_are_spread_and_survivors_take_those_of_a_dead_node() {
     for (address, (holder, epoch)) in epochs(&world) {
         let (held_by, at) = before[&address];
         let moved = held_by != holder;
-        assert_eq!(
-            epoch,
-            at + u32::from(moved),
-            "the epoch rises with the holder"
-        );
+        assert_eq!(epoch, at + u32::from(moved), "the epoch rises with the holder");
     }
     assert!(world.copy.wakes.take().contains(&Wake::Cluster));
     assert_eq!(world.node_down(2, 1), Reply::Done, "told twice");
@@ -153,29 +147,20 @@ fn calls_of_a_dead_node_go_on_at_the_new_address_holders() {
     let (mut world, calls, other) = busy();
     let rang: Vec<LegId> = calls[1..].iter().map(|call| world.far_leg(*call)).collect();
     let agents = world.offered_to(calls[1]);
-    let missed = |world: &World| {
-        world.state(|state| state.agents.values().map(|row| row.missed).sum::<u32>())
-    };
+    let missed = |world: &World| world.state(|state| state.agents.values().map(|row| row.missed).sum::<u32>());
     assert_eq!(missed(&world), 0);
     world.node_down(2, 1);
     for call in &calls {
         let row = world.row(*call);
         let address = world.state(|state| state.addresses[&row.address].clone());
-        assert_eq!(
-            (Some(row.owner), row.epoch),
-            (address.holder, address.epoch)
-        );
+        assert_eq!((Some(row.owner), row.epoch), (address.holder, address.epoch));
         assert_ne!(row.owner, NodeId(2));
     }
     assert_eq!(world.agent("amy"), AgentState::Talking, "the talk goes on");
     assert_eq!(world.offered_to(calls[1]), agents, "offered as before");
     for (call, leg) in calls[1..].iter().zip(rang) {
         let left = world.state(|state| state.orphaned_legs.get(&leg).cloned());
-        assert_eq!(
-            left.map(|row| row.call),
-            Some(*call),
-            "the phone that rang is cancelled"
-        );
+        assert_eq!(left.map(|row| row.call), Some(*call), "the phone that rang is cancelled");
         assert_ne!(world.far_leg(*call), leg, "and rung anew");
     }
     assert_eq!(missed(&world), 0, "nobody missed anything");
@@ -244,10 +229,7 @@ fn another_node_can_answer_only_a_stored_invite() {
 #[test]
 fn a_drained_node_gives_its_calls_away() {
     let (mut world, calls, other) = busy();
-    let reply = world.act(Action::Drain {
-        node: NodeId(2),
-        on: true,
-    });
+    let reply = world.act(Action::Drain { node: NodeId(2), on: true });
     assert_eq!(reply, Reply::Done);
     assert!(!held(&world).contains_key(&2), "{:?}", held(&world));
     for call in calls.iter().chain([&other]) {
@@ -305,11 +287,7 @@ fn a_restarted_node_holds_its_addresses_at_a_higher_epoch() {
     for (address, (holder, epoch)) in epochs(&world) {
         let (held_by, at) = before[&address];
         assert_eq!(holder, held_by);
-        assert_eq!(
-            epoch,
-            at + u32::from(holder == Some(NodeId(2))),
-            "{address}"
-        );
+        assert_eq!(epoch, at + u32::from(holder == Some(NodeId(2))), "{address}");
     }
     let kinds: Vec<String> = world.events().into_iter().map(|event| event.kind).collect();
     let ended = kinds.iter().position(|kind| kind == "call.ended");
@@ -381,9 +359,7 @@ fn a_draining_node_gives_away_what_it_holds_and_gets_nothing() {
 #[test]
 fn addresses_rest_where_every_node_is_drained() {
     let mut world = World::new();
-    world.propose(Command::Raise {
-        level: FEATURE_LEVEL,
-    });
+    world.propose(Command::Raise { level: FEATURE_LEVEL });
     world.node_down(3, 1);
     let drain = |world: &mut World, node: u64| {
         let node = NodeId(node);
@@ -394,11 +370,7 @@ fn addresses_rest_where_every_node_is_drained() {
     let before = epochs(&world);
     drain(&mut world, 2);
     world.propose(Command::Tick);
-    assert_eq!(
-        epochs(&world),
-        before,
-        "no node takes what it would give away"
-    );
+    assert_eq!(epochs(&world), before, "no node takes what it would give away");
     world.node_down(2, 1);
     assert_eq!(held(&world), BTreeMap::from([(1, 6)]), "node 1 serves");
 }
@@ -424,33 +396,19 @@ fn a_site_applied_again_keeps_counters_calls_and_stations() {
     let waiting = world.call("anonymous", "4008");
     let mut changed = site();
     changed.agents.remove(&AgentId::from("bob"));
-    changed
-        .queues
-        .values_mut()
-        .for_each(|queue| queue.wrap_ms = 0);
+    changed.queues.values_mut().for_each(|queue| queue.wrap_ms = 0);
     let spec = agent_spec(Some("1005"), &["support"], true);
     changed.agents.insert(AgentId::from("fay"), spec);
     assert_eq!(world.apply_site(changed, 1), Reply::Site { version: 2 });
     assert_eq!(world.word(call), "bridged");
     assert_eq!(world.word(waiting), "queued");
     assert_eq!(world.figure("support").answered, 1);
-    assert_eq!(
-        world.agent("bob"),
-        AgentState::Talking,
-        "bob stays until the call ends"
-    );
-    assert_eq!(
-        world.agent("fay"),
-        AgentState::NoPhone,
-        "signed in by the site"
-    );
+    assert_eq!(world.agent("bob"), AgentState::Talking, "bob stays until the call ends");
+    assert_eq!(world.agent("fay"), AgentState::NoPhone, "signed in by the site");
     world.leaves(call);
     assert_eq!(world.agent("bob"), AgentState::Ready);
     assert_eq!(world.offered_to(waiting), None, "bob has left the site");
-    assert_eq!(
-        world.apply_site(site_without_bob(), 2),
-        Reply::Site { version: 3 }
-    );
+    assert_eq!(world.apply_site(site_without_bob(), 2), Reply::Site { version: 3 });
     assert!(world.state(|state| !state.agents.contains_key(&agent_key("bob"))));
 }
 
@@ -497,17 +455,8 @@ fn addresses_come_and_go_with_the_sites_that_name_them() {
     let left: Vec<_> = world.state(|state| state.addresses.keys().copied().collect());
     assert_eq!(left, [address(1), address(2), address(6), address(7)]);
     let tenants = world.state(|state| {
-        let of = |domain: &str| {
-            state
-                .tenant_of(domain)
-                .map(|row| row.site.tenant.to_string())
-        };
-        [
-            of("BETA.example"),
-            of("acme.example"),
-            of("127.0.1.1"),
-            of("nobody.example"),
-        ]
+        let of = |domain: &str| state.tenant_of(domain).map(|row| row.site.tenant.to_string());
+        [of("BETA.example"), of("acme.example"), of("127.0.1.1"), of("nobody.example")]
     });
     let names: Vec<Option<&str>> = tenants.iter().map(Option::as_deref).collect();
     assert_eq!(names, [Some("beta"), Some("acme"), Some("acme"), None]);
@@ -522,13 +471,8 @@ fn the_secret_of_an_extension_leaves_the_site_with_it() {
     assert_eq!(secret(&world), Some(vec![7]), "kept while it stays");
     let mut changed = site();
     changed.extensions.remove(&Extension::from("1001"));
-    let command = SiteApply {
-        site: Arc::new(changed),
-        text: String::new(),
-        base: 2,
-        times: Vec::new(),
-        secrets: Vec::new(),
-    };
+    let command =
+        SiteApply { site: Arc::new(changed), text: String::new(), base: 2, times: Vec::new(), secrets: Vec::new() };
     world.propose(Command::SiteApply(command));
     assert_eq!(secret(&world), None);
 }
@@ -593,13 +537,7 @@ fn a_state_from_a_backup_ends_every_call_and_has_no_node() {
         assert_eq!(world.cdr(call).disposition, Disposition::NodeLost);
     }
     assert_eq!(world.cdrs().len(), 3);
-    let left = world.state(|state| {
-        (
-            state.nodes.len(),
-            state.orphaned_legs.len(),
-            state.calls.len(),
-        )
-    });
+    let left = world.state(|state| (state.nodes.len(), state.orphaned_legs.len(), state.calls.len()));
     assert_eq!(left, (0, 0, 0), "nodes, legs to end, calls");
     assert!(world.state(|state| state.addresses.values().all(|row| row.holder.is_none())));
     assert_eq!(world.agent("amy"), AgentState::Ready);

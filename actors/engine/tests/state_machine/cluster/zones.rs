@@ -12,11 +12,7 @@ use crate::harness::{World, address, tenant};
 fn report(world: &mut World, node: u64, change: impl FnOnce(&mut HostReport)) {
     let mut row = world.state(|state| state.nodes[&NodeId(node)].clone());
     change(&mut row.host);
-    let told = Command::HostTold {
-        node: row.id,
-        incarnation: row.incarnation,
-        host: row.host,
-    };
+    let told = Command::HostTold { node: row.id, incarnation: row.incarnation, host: row.host };
     assert_eq!(world.propose(told), Reply::Done);
 }
 
@@ -38,10 +34,7 @@ pub fn edit_site(world: &mut World, change: impl FnOnce(&mut Site)) {
         secrets: Vec::new(),
         times: world.state(|state| state.hours.values().map(|row| row.times.clone()).collect()),
     };
-    assert!(matches!(
-        world.propose(Command::SiteApply(apply)),
-        Reply::Site { .. }
-    ));
+    assert!(matches!(world.propose(Command::SiteApply(apply)), Reply::Site { .. }));
 }
 
 fn zoned() -> World {
@@ -55,9 +48,7 @@ fn zoned() -> World {
 /// All six addresses prefer `zone`, and are there.
 fn preferring(zone: &str) -> World {
     let mut world = zoned();
-    edit_site(&mut world, |site| {
-        site.preferred_zones = (1..=6).map(|n| (address(n), zone.to_owned())).collect()
-    });
+    edit_site(&mut world, |site| site.preferred_zones = (1..=6).map(|n| (address(n), zone.to_owned())).collect());
     world.advance(HOLD_DOWN_MS + 1_000);
     world
 }
@@ -96,10 +87,7 @@ fn addresses_fail_back_with_their_calls_after_the_hold_down() {
     world.advance(HOLD_DOWN_MS - 1_000);
     assert_eq!(in_south(&world), 0, "load balancing waits too");
     world.advance(2_000);
-    assert_eq!(
-        (in_south(&world), world.row(call).owner, world.word(call)),
-        (6, NodeId(3), state)
-    );
+    assert_eq!((in_south(&world), world.row(call).owner, world.word(call)), (6, NodeId(3), state));
     let settled = epochs(&world);
     world.leaves(call);
     world.advance(3 * HOLD_DOWN_MS);
@@ -120,10 +108,7 @@ fn each_restart_renews_the_hold_down() {
 fn draining_overrides_the_preferred_zone() {
     let mut world = preferring("south");
     for (on, later) in [(true, 0), (false, 6)] {
-        world.act(Action::Drain {
-            node: NodeId(3),
-            on,
-        });
+        world.act(Action::Drain { node: NodeId(3), on });
         assert_eq!(in_south(&world), 0);
         world.advance(2 * HOLD_DOWN_MS);
         assert_eq!(in_south(&world), later);
@@ -163,11 +148,7 @@ fn repeated_refusals_double_the_hold_down() {
     let mut world = preferring("south");
     for factor in [1, 2, 4] {
         world.bar(address(1), &[3]);
-        world.propose(Command::AddressFree {
-            node: NodeId(3),
-            incarnation: 1,
-            address: address(1),
-        });
+        world.propose(Command::AddressFree { node: NodeId(3), incarnation: 1, address: address(1) });
         world.advance(factor * HOLD_DOWN_MS - 1_000);
         assert_eq!(in_south(&world), 5);
         world.advance(2_000);
@@ -183,21 +164,12 @@ fn a_lost_zone_moves_each_address_and_call_once() {
         let at = address_of(&world, 1);
         let calls = [(); 4].map(|()| connect(&mut world, at));
         let before = epochs(&world);
-        assert_eq!(
-            world
-                .state(|state| state.failover_plan(NodeId(1), NodeId(3)))
-                .len(),
-            4
-        );
+        assert_eq!(world.state(|state| state.failover_plan(NodeId(1), NodeId(3))).len(), 4);
         world.node_down(1, 1);
         assert_eq!(calls.map(|call| world.row(call).owner), [NodeId(3); 4]);
         world.advance(1_000);
         world.node_down(2, 1);
-        assert!(
-            epochs(&world)
-                .iter()
-                .all(|(address, (_, epoch))| *epoch <= before[address].1 + 1)
-        );
+        assert!(epochs(&world).iter().all(|(address, (_, epoch))| *epoch <= before[address].1 + 1));
     }
 }
 

@@ -15,8 +15,8 @@ mod uploads;
 use proptest::prelude::*;
 use strowger_model::command::{Action, Command, Reply};
 use strowger_model::conversation::{
-    ConversationAction as Act, ConversationChange as Change, ConversationParty, ConversationReply,
-    ConversationRow, InboundMessage, Medium, MessageContent, MessageSender, read,
+    ConversationAction as Act, ConversationChange as Change, ConversationParty, ConversationReply, ConversationRow,
+    InboundMessage, Medium, MessageContent, MessageSender, read,
 };
 use strowger_model::ids::{AccountId, InteractionId};
 use strowger_model::site::{AccountSpec, Site};
@@ -32,10 +32,7 @@ const SMS: &str = "sms:main";
 
 fn with_accounts(mut site: Site) -> Site {
     for id in [CHAT, EMAIL, SMS].map(AccountId::from) {
-        let spec = AccountSpec {
-            queue: "support".into(),
-            ..AccountSpec::new(id.medium())
-        };
+        let spec = AccountSpec { queue: "support".into(), ..AccountSpec::new(id.medium()) };
         site.accounts.insert(id, spec);
     }
     site
@@ -43,10 +40,7 @@ fn with_accounts(mut site: Site) -> Site {
 
 fn configure(world: &mut World, site: Site) {
     let base = world.state(|state| state.sites[&tenant()].version);
-    assert_eq!(
-        world.apply_site(site, base),
-        Reply::Site { version: base + 1 }
-    );
+    assert_eq!(world.apply_site(site, base), Reply::Site { version: base + 1 });
     presence::connect_inboxes(world);
 }
 
@@ -69,10 +63,7 @@ fn at_level_2() -> World {
 }
 
 fn attempt(world: &mut World, change: Change) -> Result<ConversationReply, String> {
-    match world.propose(Command::Conversation {
-        tenant: tenant(),
-        change: Box::new(change),
-    }) {
+    match world.propose(Command::Conversation { tenant: tenant(), change: Box::new(change) }) {
         Reply::Conversation(reply) => Ok(reply),
         other => Err(format!("{other:?}")),
     }
@@ -83,16 +74,8 @@ fn commit(world: &mut World, change: Change) -> ConversationReply {
 }
 
 fn inbound(account: &str, from: &str, text: &str) -> InboundMessage {
-    let from = ConversationParty {
-        address: from.to_owned(),
-        ..ConversationParty::default()
-    };
-    InboundMessage {
-        account: account.into(),
-        from,
-        content: MessageContent::text(text),
-        ..InboundMessage::default()
-    }
+    let from = ConversationParty { address: from.to_owned(), ..ConversationParty::default() };
+    InboundMessage { account: account.into(), from, content: MessageContent::text(text), ..InboundMessage::default() }
 }
 
 fn receive(world: &mut World, message: InboundMessage) -> InteractionId {
@@ -104,20 +87,8 @@ fn write(world: &mut World, account: &str, from: &str) -> InteractionId {
 }
 
 /// Acts as an agent, or as a supervisor if `agent` is empty.
-fn try_act(
-    world: &mut World,
-    id: InteractionId,
-    agent: &str,
-    action: Act,
-) -> Result<ConversationReply, String> {
-    attempt(
-        world,
-        Change::Act {
-            id,
-            agent: (!agent.is_empty()).then(|| agent.into()),
-            action,
-        },
-    )
+fn try_act(world: &mut World, id: InteractionId, agent: &str, action: Act) -> Result<ConversationReply, String> {
+    attempt(world, Change::Act { id, agent: (!agent.is_empty()).then(|| agent.into()), action })
 }
 
 fn act(world: &mut World, id: InteractionId, agent: &str, action: Act) -> ConversationReply {
@@ -133,10 +104,7 @@ fn reply(text: &str) -> Act {
 }
 
 fn close() -> Act {
-    Act::Close {
-        outcome: None,
-        note: String::new(),
-    }
+    Act::Close { outcome: None, note: String::new() }
 }
 
 fn row(world: &World, id: InteractionId) -> ConversationRow {
@@ -147,38 +115,24 @@ fn row(world: &World, id: InteractionId) -> ConversationRow {
 fn status(world: &World, id: InteractionId) -> String {
     let row = row(world, id);
     let delay = world.state(|state| state.conversation_wait_reason(&row));
-    let detail = row
-        .assignee()
-        .map(|agent| agent.as_str())
-        .or(delay)
-        .or(row.closed().map(|(_, reason)| reason.as_str()));
+    let detail =
+        row.assignee().map(|agent| agent.as_str()).or(delay).or(row.closed().map(|(_, reason)| reason.as_str()));
     format!("{} {}", row.state(), detail.unwrap_or_default())
 }
 
 fn tally(world: &World, medium: Medium, queue: &str) -> StatsCounters {
     let key = (tenant(), Subject::ChannelQueue(medium, queue.into()));
-    world
-        .state(|state| state.figures.get(&key).map(|row| row.tally.clone()))
-        .unwrap_or_default()
+    world.state(|state| state.figures.get(&key).map(|row| row.tally.clone())).unwrap_or_default()
 }
 
 fn random_step(world: &mut World, ids: &mut Vec<InteractionId>, kind: u8, n: usize) {
     let agent = ["amy", "bob", "dan"][n % 3];
     match kind {
         3 if n.is_multiple_of(2) => presence::toggle_any(world, n / 2),
-        0..=3 => ids.push(write(
-            world,
-            [CHAT, EMAIL, SMS][n % 3],
-            &format!("v{}", n % 7),
-        )),
+        0..=3 => ids.push(write(world, [CHAT, EMAIL, SMS][n % 3], &format!("v{}", n % 7))),
         4 => drop(world.sign_in(agent)),
-        5 => drop(world.act(Action::SignOut {
-            agent: agent.into(),
-        })),
-        6 => drop(world.act(Action::Pause {
-            agent: agent.into(),
-            reason: String::new(),
-        })),
+        5 => drop(world.act(Action::SignOut { agent: agent.into() })),
+        6 => drop(world.act(Action::Pause { agent: agent.into(), reason: String::new() })),
         7 => world.advance(n as u64 * 500),
         8 => match world.state(|state| state.calls.keys().next().copied()) {
             Some(call) => world.leaves(call),
@@ -186,15 +140,7 @@ fn random_step(world: &mut World, ids: &mut Vec<InteractionId>, kind: u8, n: usi
                 world.call("anonymous", "4008");
             }
         },
-        9 => drop(commit(
-            world,
-            Change::Claim {
-                account: SMS.into(),
-                max: 2,
-                lease_ms: 1_000,
-                resend: false,
-            },
-        )),
+        9 => drop(commit(world, Change::Claim { account: SMS.into(), max: 2, lease_ms: 1_000, resend: false })),
         _ => {
             let actions = [
                 Act::Accept,
@@ -213,12 +159,7 @@ fn random_step(world: &mut World, ids: &mut Vec<InteractionId>, kind: u8, n: usi
                 Act::Merge(ids[n / 2 % ids.len()]),
                 Act::Spam,
             ];
-            let _ = try_act(
-                world,
-                ids[n % ids.len()],
-                "",
-                actions[usize::from(kind) - 10].clone(),
-            );
+            let _ = try_act(world, ids[n % ids.len()], "", actions[usize::from(kind) - 10].clone());
         }
     }
 }

@@ -3,8 +3,7 @@
 use strowger_model::command::{Command, CrmChange, NewOptOut, Reply, TaskChange};
 use strowger_model::conversation::sms::{Reassembly, SmsChange, SmsEnvelope, SmsPart};
 use strowger_model::conversation::{
-    ConversationChange, ConversationParty, Medium, MessageContent, MessageStatus, OutboundMessage,
-    SendResult, read,
+    ConversationChange, ConversationParty, Medium, MessageContent, MessageStatus, OutboundMessage, SendResult, read,
 };
 use strowger_model::limits::SMS_REDELIVERY_MS;
 use strowger_model::outbound::task::read_opt_out;
@@ -24,56 +23,27 @@ fn world() -> World {
 }
 
 fn change(world: &mut World, change: ConversationChange) -> Reply {
-    world.propose(Command::Conversation {
-        tenant: tenant(),
-        change: Box::new(change),
-    })
+    world.propose(Command::Conversation { tenant: tenant(), change: Box::new(change) })
 }
 
 /// Stores parts, and returns the texts that are pending then.
 fn store(world: &mut World, parts: &[(u8, &str)]) -> Vec<Vec<u8>> {
     for &(number, text) in parts {
-        let envelope = SmsEnvelope {
-            to: None,
-            account: ACCOUNT.into(),
-            from: NUMBER.into(),
-            reference: 1,
-            total: 2,
-        };
+        let envelope = SmsEnvelope { to: None, account: ACCOUNT.into(), from: NUMBER.into(), reference: 1, total: 2 };
         change(
             world,
-            ConversationChange::Sms(SmsChange::Part(
-                envelope,
-                number,
-                SmsPart {
-                    coding: 0,
-                    data: text.into(),
-                },
-            )),
+            ConversationChange::Sms(SmsChange::Part(envelope, number, SmsPart { coding: 0, data: text.into() })),
         );
     }
     world.state(|state| {
-        let pending = state
-            .sms_parts
-            .values()
-            .filter(|row| row.state == Reassembly::Pending);
-        pending
-            .map(|row| {
-                row.parts
-                    .values()
-                    .flat_map(|part| part.data.clone())
-                    .collect()
-            })
-            .collect()
+        let pending = state.sms_parts.values().filter(|row| row.state == Reassembly::Pending);
+        pending.map(|row| row.parts.values().flat_map(|part| part.data.clone()).collect()).collect()
     })
 }
 
 fn send(world: &mut World, to: &str, length: usize) -> Reply {
     let (to, content) = (
-        ConversationParty {
-            address: to.into(),
-            ..ConversationParty::default()
-        },
+        ConversationParty { address: to.into(), ..ConversationParty::default() },
         MessageContent::text("中".repeat(length)),
     );
     change(
@@ -103,40 +73,17 @@ fn a_redelivery_is_dropped_but_a_reused_reference_is_not() {
 #[test]
 fn an_opt_out_also_stops_what_is_in_the_outbox() {
     let mut world = world();
-    let Reply::Conversation(queued) = send(&mut world, NUMBER, 1_600) else {
-        panic!("it is within the limit")
-    };
-    change(
-        &mut world,
-        ConversationChange::Sms(SmsChange::Stop(
-            ACCOUNT.into(),
-            NUMBER.parse().expect("a number"),
-        )),
-    );
-    change(
-        &mut world,
-        ConversationChange::Claim {
-            account: ACCOUNT.into(),
-            max: 1,
-            lease_ms: 1_000,
-            resend: false,
-        },
-    );
+    let Reply::Conversation(queued) = send(&mut world, NUMBER, 1_600) else { panic!("it is within the limit") };
+    change(&mut world, ConversationChange::Sms(SmsChange::Stop(ACCOUNT.into(), NUMBER.parse().expect("a number"))));
+    change(&mut world, ConversationChange::Claim { account: ACCOUNT.into(), max: 1, lease_ms: 1_000, resend: false });
     assert_eq!(
         read::message(&world.copy.rows, queued.message).map(|message| message.status),
         Some(MessageStatus::Failed)
     );
-    for (to, length, reason) in [
-        (NUMBER, 1, "do-not-call"),
-        ("+4915112345671", 1_601, "limit is 1600"),
-        ("+8613800138000", 1, "destinations"),
-    ] {
-        assert!(
-            refusal(&send(&mut world, to, length))
-                .to_string()
-                .contains(reason),
-            "{reason}"
-        );
+    for (to, length, reason) in
+        [(NUMBER, 1, "do-not-call"), ("+4915112345671", 1_601, "limit is 1600"), ("+8613800138000", 1, "destinations")]
+    {
+        assert!(refusal(&send(&mut world, to, length)).to_string().contains(reason), "{reason}");
     }
 }
 
@@ -158,21 +105,11 @@ fn start_lifts_only_what_stop_added() {
             let (verb, name) = step.split_once('-').unwrap_or((step, "main"));
             let account = format!("sms:{name}").as_str().into();
             match verb {
-                "stop" => change(
-                    &mut world,
-                    ConversationChange::Sms(SmsChange::Stop(account, number)),
-                ),
-                "start" => change(
-                    &mut world,
-                    ConversationChange::Sms(SmsChange::Start(account, number)),
-                ),
+                "stop" => change(&mut world, ConversationChange::Sms(SmsChange::Stop(account, number))),
+                "start" => change(&mut world, ConversationChange::Sms(SmsChange::Start(account, number))),
                 _ => crate::crm::customers::crm(
                     &mut world,
-                    CrmChange::Task(TaskChange::OptOut(vec![NewOptOut {
-                        number,
-                        why: verb.to_owned(),
-                        call: None,
-                    }])),
+                    CrmChange::Task(TaskChange::OptOut(vec![NewOptOut { number, why: verb.to_owned(), call: None }])),
                 ),
             };
         }
@@ -183,33 +120,20 @@ fn start_lifts_only_what_stop_added() {
 
 #[test]
 fn accepted_parts_and_their_receipts_outlast_an_attempt() {
-    let claim = || ConversationChange::Claim {
-        account: ACCOUNT.into(),
-        max: 1,
-        lease_ms: 1_000,
-        resend: false,
-    };
+    let claim = || ConversationChange::Claim { account: ACCOUNT.into(), max: 1, lease_ms: 1_000, resend: false };
     let receipt = |part: &str, error: Option<&str>| ConversationChange::Receipt {
         account: ACCOUNT.into(),
         part: part.to_owned(),
         error: error.map(str::to_owned),
     };
-    for (error, status) in [
-        (None, MessageStatus::Delivered),
-        (Some("expired"), MessageStatus::Failed),
-    ] {
+    for (error, status) in [(None, MessageStatus::Delivered), (Some("expired"), MessageStatus::Failed)] {
         let mut world = world();
-        let Reply::Conversation(queued) = send(&mut world, NUMBER, 100) else {
-            panic!("it is within the limit")
-        };
+        let Reply::Conversation(queued) = send(&mut world, NUMBER, 100) else { panic!("it is within the limit") };
         let id = queued.message;
         let stored = |world: &World| read::message(&world.copy.rows, id).expect("stored");
         let settle = |result| ConversationChange::Settle(ACCOUNT.into(), id, result);
         let accepted = SmsChange::Accepted(ACCOUNT.into(), id, vec!["a".to_owned()]);
-        let retry = SendResult::Retry {
-            after_ms: 0,
-            error: "throttled".to_owned(),
-        };
+        let retry = SendResult::Retry { after_ms: 0, error: "throttled".to_owned() };
         for step in [claim(), ConversationChange::Sms(accepted), settle(retry)] {
             change(&mut world, step);
         }
@@ -220,9 +144,6 @@ fn accepted_parts_and_their_receipts_outlast_an_attempt() {
         for step in [claim(), settle(sent), receipt("b", None)] {
             change(&mut world, step);
         }
-        assert_eq!(
-            (stored(&world).status, stored(&world).accepted.len()),
-            (status, 0)
-        );
+        assert_eq!((stored(&world).status, stored(&world).accepted.len()), (status, 0));
     }
 }

@@ -1,9 +1,7 @@
 //! Appointments and on-site visits.
 
 use strowger_model::command::{CrmChange, Rejection, Reply};
-use strowger_model::crm::case::appointment::AppointmentChange::{
-    Book, Cancel, Complete, NoShow, Reschedule,
-};
+use strowger_model::crm::case::appointment::AppointmentChange::{Book, Cancel, Complete, NoShow, Reschedule};
 use strowger_model::crm::case::appointment::{
     AppointmentChange, AppointmentError, AppointmentSlot, AppointmentState, StationSpec,
 };
@@ -36,18 +34,10 @@ fn workshop() -> (World, [CaseId; 3]) {
 }
 
 pub fn slot(start: u64) -> AppointmentSlot {
-    AppointmentSlot {
-        station: "north".to_owned(),
-        start: TimeMs(start),
-        local_start: String::new(),
-    }
+    AppointmentSlot { station: "north".to_owned(), start: TimeMs(start), local_start: String::new() }
 }
 
-fn change(
-    world: &mut World,
-    id: CaseId,
-    change: AppointmentChange,
-) -> Result<(), AppointmentError> {
+fn change(world: &mut World, id: CaseId, change: AppointmentChange) -> Result<(), AppointmentError> {
     match crm(world, CrmChange::Appointment(id, change)) {
         Reply::Case { .. } => Ok(()),
         Reply::Refused(Rejection::Appointment(error)) => Err(error),
@@ -56,11 +46,7 @@ fn change(
 }
 
 fn events(world: &World, kind: &str) -> usize {
-    world
-        .events()
-        .iter()
-        .filter(|event| event.kind == kind)
-        .count()
+    world.events().iter().filter(|event| event.kind == kind).count()
 }
 
 #[test]
@@ -71,11 +57,7 @@ fn last_place_is_booked_once() {
         (a, Book(slot(world.now)), Err(AppointmentError::SlotStarted)),
         (a, Book(slot(at)), Ok(())),
         (a, Book(slot(at)), Ok(())),
-        (
-            a,
-            Book(slot(at + HOUR)),
-            Err(AppointmentError::AlreadyBooked),
-        ),
+        (a, Book(slot(at + HOUR)), Err(AppointmentError::AlreadyBooked)),
         (a, NoShow, Err(AppointmentError::NotStarted)),
         (b, Cancel, Err(AppointmentError::NotBooked)),
         (b, Book(slot(at)), FULL),
@@ -89,11 +71,7 @@ fn last_place_is_booked_once() {
         (b, Reschedule(slot(at + 24 * HOUR)), Ok(())),
         (b, Complete, Err(AppointmentError::NotStarted)),
     ] {
-        assert_eq!(
-            change(&mut world, id, request.clone()),
-            expected,
-            "{id} {request:?}"
-        );
+        assert_eq!(change(&mut world, id, request.clone()), expected, "{id} {request:?}");
     }
     assert_eq!(events(&world, "case.appointment_booked"), 2);
     assert_eq!(case(&world, a).appointments.len(), 1);
@@ -107,10 +85,7 @@ fn cancelling_closing_and_deleting_free_the_slot() {
     assert_eq!(change(&mut world, a, Cancel), Ok(()));
     assert_eq!(change(&mut world, b, book.clone()), Ok(()));
     turn(&mut world, b, CaseState::Closed);
-    assert_eq!(
-        change(&mut world, b, book.clone()),
-        Err(AppointmentError::CaseClosed)
-    );
+    assert_eq!(change(&mut world, b, book.clone()), Err(AppointmentError::CaseClosed));
     assert_eq!(change(&mut world, c, book.clone()), Ok(()));
     crm(&mut world, CrmChange::DeleteCase { case: c });
     assert_eq!(change(&mut world, a, book), Ok(()));
@@ -122,10 +97,7 @@ fn reminder_and_no_show_follow_a_reschedule_and_a_failover() {
     let (mut world, [id, ..]) = workshop();
     let now = world.now;
     assert_eq!(change(&mut world, id, Book(slot(now + 3 * HOUR))), Ok(()));
-    assert_eq!(
-        change(&mut world, id, Reschedule(slot(now + 5 * HOUR))),
-        Ok(())
-    );
+    assert_eq!(change(&mut world, id, Reschedule(slot(now + 5 * HOUR))), Ok(()));
     world.advance(2 * HOUR);
     assert_eq!(events(&world, "case.appointment_reminder"), 0);
     world.copy = Copy::restored(&world.copy.rows);
@@ -134,18 +106,12 @@ fn reminder_and_no_show_follow_a_reschedule_and_a_failover() {
     world.advance(3 * HOUR);
     assert!(case(&world, id).booking().is_some());
     world.advance(HOUR);
-    assert_eq!(
-        case(&world, id).appointments[0].state,
-        AppointmentState::NoShow
-    );
+    assert_eq!(case(&world, id).appointments[0].state, AppointmentState::NoShow);
     assert_eq!(events(&world, "case.appointment_no_show"), 1);
     for _ in 0..2 {
         assert_eq!(change(&mut world, id, Complete), Ok(()));
     }
-    let channels: Vec<Channel> = timeline(&world, "lee")
-        .iter()
-        .map(|one| one.channel)
-        .collect();
+    let channels: Vec<Channel> = timeline(&world, "lee").iter().map(|one| one.channel).collect();
     assert_eq!(channels, [Channel::Visit]);
 }
 
@@ -163,10 +129,7 @@ fn visit_with_a_known_reference_is_replaced() {
             outcome: None,
             note: String::new(),
         };
-        assert_eq!(
-            crm(&mut world, CrmChange::Visit(Box::new(visit))),
-            Reply::Done
-        );
+        assert_eq!(crm(&mut world, CrmChange::Visit(Box::new(visit))), Reply::Done);
         assert_eq!(timeline(&world, "lee").len(), expected);
     }
 }

@@ -2,13 +2,12 @@
 
 use strowger_model::command::{Command, CrmChange, Rejection, Reply};
 use strowger_model::conversation::{
-    ConversationChange, ConversationParty, InboundMessage, Medium, MessageContent, MessageId,
-    MessageStatus, read,
+    ConversationChange, ConversationParty, InboundMessage, Medium, MessageContent, MessageId, MessageStatus, read,
 };
 use strowger_model::crm::case::appointment::{AppointmentChange, StationSpec};
 use strowger_model::crm::case::{
-    ActionResult, ActionRun, CaseAction, CaseEdit, CaseEffect, CaseOwner, CaseSpec, CaseState,
-    CaseTrigger, NewCase, SlaDuration,
+    ActionResult, ActionRun, CaseAction, CaseEdit, CaseEffect, CaseOwner, CaseSpec, CaseState, CaseTrigger, NewCase,
+    SlaDuration,
 };
 use strowger_model::ids::{AccountId, CaseId};
 use strowger_model::operations::job::{Job, JobChange, JobState, JobStatus};
@@ -35,66 +34,32 @@ fn world(actions: Vec<CaseAction>) -> World {
         };
         site.records.cases.insert("repair".into(), spec);
         for medium in [Medium::Sms, Medium::Email] {
-            let account = AccountSpec {
-                queue: "support".into(),
-                ..AccountSpec::new(medium)
-            };
-            site.accounts
-                .insert(AccountId::new(medium, "main"), account);
+            let account = AccountSpec { queue: "support".into(), ..AccountSpec::new(medium) };
+            site.accounts.insert(AccountId::new(medium, "main"), account);
         }
-        site.records.stations.insert(
-            "north".to_owned(),
-            StationSpec {
-                remind: Some(SlaDuration::hours(2)),
-                ..StationSpec::default()
-            },
-        );
-        site.webhooks.insert(
-            "acme".into(),
-            WebhookSpec {
-                client: Some("acme".into()),
-                ..WebhookSpec::default()
-            },
-        );
+        site.records
+            .stations
+            .insert("north".to_owned(), StationSpec { remind: Some(SlaDuration::hours(2)), ..StationSpec::default() });
+        site.webhooks.insert("acme".into(), WebhookSpec { client: Some("acme".into()), ..WebhookSpec::default() });
     });
     put(&mut world, profile("lee", &[LEE]));
     world
 }
 
 fn action(name: &str, on: CaseTrigger, effect: CaseEffect) -> CaseAction {
-    CaseAction {
-        name: name.to_owned(),
-        on: Some(on),
-        effect,
-        ..CaseAction::default()
-    }
+    CaseAction { name: name.to_owned(), on: Some(on), effect, ..CaseAction::default() }
 }
 
 fn sms(on: CaseTrigger, text: &str) -> CaseAction {
-    CaseAction {
-        text: text.to_owned(),
-        ..action(
-            "sms",
-            on,
-            CaseEffect::Message(AccountId::new(Medium::Sms, "main")),
-        )
-    }
+    CaseAction { text: text.to_owned(), ..action("sms", on, CaseEffect::Message(AccountId::new(Medium::Sms, "main"))) }
 }
 
 fn texts(world: &World, id: CaseId) -> Vec<String> {
     let text = |run: ActionRun| match run.result? {
-        ActionResult::Done(made) => Some(
-            read::message(&world.copy.rows, MessageId::parse(&made)?)?
-                .content
-                .text,
-        ),
+        ActionResult::Done(made) => Some(read::message(&world.copy.rows, MessageId::parse(&made)?)?.content.text),
         ActionResult::Skipped(_) => None,
     };
-    case(world, id)
-        .actions
-        .into_iter()
-        .filter_map(text)
-        .collect()
+    case(world, id).actions.into_iter().filter_map(text).collect()
 }
 
 fn job_state(world: &World, run: &ActionRun) -> Option<JobState> {
@@ -102,31 +67,13 @@ fn job_state(world: &World, run: &ActionRun) -> Option<JobState> {
 }
 
 fn complete(world: &mut World, run: &ActionRun, order: &str) -> Reply {
-    crm(
-        world,
-        CrmChange::CaseJob(
-            run.queue(),
-            run.item(),
-            [("order".to_owned(), order.to_owned())].into(),
-        ),
-    )
+    crm(world, CrmChange::CaseJob(run.queue(), run.item(), [("order".to_owned(), order.to_owned())].into()))
 }
 
 #[test]
 fn response_is_stored_once_and_starts_the_next_action() {
-    let next = CaseAction {
-        on: None,
-        after: Some("order".to_owned()),
-        ..sms(CaseTrigger::Opened, "Order {order}")
-    };
-    let mut world = world(vec![
-        action(
-            "order",
-            CaseTrigger::Opened,
-            CaseEffect::Webhook("erp".into()),
-        ),
-        next,
-    ]);
+    let next = CaseAction { on: None, after: Some("order".to_owned()), ..sms(CaseTrigger::Opened, "Order {order}") };
+    let mut world = world(vec![action("order", CaseTrigger::Opened, CaseEffect::Webhook("erp".into())), next]);
     let id = open(&mut world, for_lee("repair"));
     let run = case(&world, id).actions.remove(0);
     assert_eq!(job_state(&world, &run), Some(JobState::Pending));
@@ -134,10 +81,7 @@ fn response_is_stored_once_and_starts_the_next_action() {
     // A former leader reports late.
     let late = JobStatus::new(Job::new(run.item(), id), JobState::Retrying, "timeout");
     world.propose(Command::Jobs(run.queue(), JobChange::Record(late)));
-    assert_eq!(
-        complete(&mut world, &run, "8"),
-        Reply::Refused(Rejection::Stale)
-    );
+    assert_eq!(complete(&mut world, &run, "8"), Reply::Refused(Rejection::Stale));
     assert_eq!(texts(&world, id), ["Order 7"]);
     assert_eq!(job_state(&world, &run), None);
 }
@@ -149,14 +93,7 @@ fn failed_action_is_a_dead_letter_until_its_case_is_corrected_or_deleted() {
     let [run, other] = ids.map(|id| case(&world, id).actions.remove(0));
     assert_eq!(job_state(&world, &run), Some(JobState::Failed));
     let fields = [("part".to_owned(), "pump".to_owned())].into();
-    edit(
-        &mut world,
-        CaseEdit {
-            case: ids[0],
-            fields,
-            ..CaseEdit::default()
-        },
-    );
+    edit(&mut world, CaseEdit { case: ids[0], fields, ..CaseEdit::default() });
     assert_eq!(job_state(&world, &run), Some(JobState::Pending));
     complete(&mut world, &run, "");
     assert_eq!(texts(&world, ids[0]), ["Part pump"]);
@@ -169,19 +106,9 @@ fn imported_case_skips_only_its_opening_actions() {
     let owner = CaseOwner::Agent("bob".into());
     let mut world = world(vec![
         sms(CaseTrigger::Opened, "Hello"),
-        action(
-            "escalate",
-            CaseTrigger::Overdue,
-            CaseEffect::Assign(owner.clone()),
-        ),
+        action("escalate", CaseTrigger::Overdue, CaseEffect::Assign(owner.clone())),
     ]);
-    let id = open(
-        &mut world,
-        NewCase {
-            skip_actions: true,
-            ..for_lee("repair")
-        },
-    );
+    let id = open(&mut world, NewCase { skip_actions: true, ..for_lee("repair") });
     assert!(case(&world, id).actions.is_empty());
     world.advance(3 * HOUR);
     let case = case(&world, id);
@@ -191,32 +118,18 @@ fn imported_case_skips_only_its_opening_actions() {
 #[test]
 fn restore_repeats_no_action_of_the_old_cluster() {
     let mut world = world(vec![
-        action(
-            "order",
-            CaseTrigger::Opened,
-            CaseEffect::Webhook("erp".into()),
-        ),
+        action("order", CaseTrigger::Opened, CaseEffect::Webhook("erp".into())),
         sms(CaseTrigger::Overdue, "Sorry"),
     ]);
     let missed = open(&mut world, for_lee("repair"));
     let due = Some(TimeMs(world.now + 3 * HOUR));
-    let later = open(
-        &mut world,
-        NewCase {
-            due,
-            ..for_lee("repair")
-        },
-    );
+    let later = open(&mut world, NewCase { due, ..for_lee("repair") });
     for command in restore_commands(TimeMs(world.now + 2 * HOUR)) {
         world.propose(command);
     }
     world.node_up(1, 2);
     world.advance(4 * HOUR);
-    let states: Vec<_> = case(&world, missed)
-        .actions
-        .iter()
-        .map(|run| job_state(&world, run))
-        .collect();
+    let states: Vec<_> = case(&world, missed).actions.iter().map(|run| job_state(&world, run)).collect();
     assert_eq!(states, [Some(JobState::Unknown); 2]);
     assert_eq!(texts(&world, later), ["Sorry"]);
 }
@@ -225,38 +138,18 @@ fn restore_repeats_no_action_of_the_old_cluster() {
 fn actions_without_a_recipient_or_for_another_client_are_skipped() {
     let mut world = world(vec![
         sms(CaseTrigger::Opened, "Hello"),
-        action(
-            "post",
-            CaseTrigger::Opened,
-            CaseEffect::Webhook("acme".into()),
-        ),
+        action("post", CaseTrigger::Opened, CaseEffect::Webhook("acme".into())),
     ]);
     let id = open(&mut world, NewCase::new("repair".into()));
     let runs = case(&world, id).actions;
-    assert_eq!(
-        runs.iter()
-            .filter(|run| matches!(run.result, Some(ActionResult::Skipped(_))))
-            .count(),
-        2,
-        "{runs:?}"
-    );
+    assert_eq!(runs.iter().filter(|run| matches!(run.result, Some(ActionResult::Skipped(_)))).count(), 2, "{runs:?}");
 }
 
 #[test]
 fn closing_ends_the_callback_but_not_the_survey_task() {
-    let mut world = world(vec![action(
-        "survey",
-        CaseTrigger::Closed,
-        CaseEffect::Task("check".into()),
-    )]);
+    let mut world = world(vec![action("survey", CaseTrigger::Closed, CaseEffect::Task("check".into()))]);
     let call_back = Some(TimeMs(world.now + HOUR));
-    let id = open(
-        &mut world,
-        NewCase {
-            call_back,
-            ..for_lee("repair")
-        },
-    );
+    let id = open(&mut world, NewCase { call_back, ..for_lee("repair") });
     for _ in 0..2 {
         turn(&mut world, id, CaseState::Closed);
     }
@@ -270,11 +163,7 @@ fn emails_go_to_the_customer_or_a_valid_third_party() {
         to: to.map(str::to_owned),
         subject: "Repair\n{id}".to_owned(),
         text: "It is {state}.".to_owned(),
-        ..action(
-            name,
-            CaseTrigger::Opened,
-            CaseEffect::Message(AccountId::new(Medium::Email, "main")),
-        )
+        ..action(name, CaseTrigger::Opened, CaseEffect::Message(AccountId::new(Medium::Email, "main")))
     };
     let mut world = world(vec![
         email("customer", None),
@@ -282,15 +171,12 @@ fn emails_go_to_the_customer_or_a_valid_third_party() {
         email("invalid", Some("{id}")),
     ]);
     let mut lee = profile("lee", &[LEE]);
-    lee.fields
-        .insert("email".to_owned(), "lee@example.com".to_owned());
+    lee.fields.insert("email".to_owned(), "lee@example.com".to_owned());
     put(&mut world, lee);
     let id = open(&mut world, for_lee("repair"));
     let runs = case(&world, id).actions;
     for (run, address) in runs.iter().zip(["lee@example.com", "dealer@example.com"]) {
-        let Some(ActionResult::Done(made)) = &run.result else {
-            panic!("{run:?}")
-        };
+        let Some(ActionResult::Done(made)) = &run.result else { panic!("{run:?}") };
         let message = MessageId::parse(made).expect("a message");
         let row = read::conversation(&world.copy.rows, message.conversation).expect("stored");
         assert_eq!(row.party.address, address);
@@ -305,11 +191,7 @@ fn emails_go_to_the_customer_or_a_valid_third_party() {
 fn rescheduling_cancels_the_reminder_task() {
     let trigger = CaseTrigger::AppointmentReminder;
     let direct = action("call", trigger, CaseEffect::Task("check".into()));
-    let chained = CaseAction {
-        on: None,
-        after: Some("sms".to_owned()),
-        ..direct.clone()
-    };
+    let chained = CaseAction { on: None, after: Some("sms".to_owned()), ..direct.clone() };
     for call in [direct, chained] {
         let mut world = world(vec![sms(trigger, "See you"), call]);
         let (id, now) = (open(&mut world, for_lee("repair")), world.now);
@@ -330,36 +212,19 @@ fn rescheduling_cancels_the_reminder_task() {
 fn clock_jump_withholds_outbound_actions_until_the_date_is_confirmed() {
     let mut world = world(vec![
         sms(CaseTrigger::Overdue, "Sorry"),
-        action(
-            "post",
-            CaseTrigger::Overdue,
-            CaseEffect::Webhook("erp".into()),
-        ),
-        action(
-            "escalate",
-            CaseTrigger::Overdue,
-            CaseEffect::Assign(CaseOwner::Agent("bob".into())),
-        ),
+        action("post", CaseTrigger::Overdue, CaseEffect::Webhook("erp".into())),
+        action("escalate", CaseTrigger::Overdue, CaseEffect::Assign(CaseOwner::Agent("bob".into()))),
     ]);
     let missed = open(&mut world, for_lee("repair"));
     boot_a_year_ahead(&mut world);
     world.advance(2 * HOUR);
     world.propose(Command::ConfirmDate(TimeMs(world.now)));
     let due = Some(TimeMs(world.now + HOUR));
-    let later = open(
-        &mut world,
-        NewCase {
-            due,
-            ..for_lee("repair")
-        },
-    );
+    let later = open(&mut world, NewCase { due, ..for_lee("repair") });
     world.advance(2 * HOUR);
     let runs = case(&world, missed).actions;
     let states: Vec<_> = runs.iter().map(|run| job_state(&world, run)).collect();
-    assert_eq!(
-        states,
-        [Some(JobState::Unknown), Some(JobState::Unknown), None]
-    );
+    assert_eq!(states, [Some(JobState::Unknown), Some(JobState::Unknown), None]);
     assert!(texts(&world, missed).is_empty());
     assert_eq!(texts(&world, later), ["Sorry"]);
 }
@@ -368,36 +233,20 @@ fn clock_jump_withholds_outbound_actions_until_the_date_is_confirmed() {
 fn once_per_repeats_an_action_only_for_a_new_value() {
     let mut world = world(vec![CaseAction {
         once_per: Some("{part}".to_owned()),
-        ..action(
-            "order",
-            CaseTrigger::Waiting,
-            CaseEffect::Webhook("erp".into()),
-        )
+        ..action("order", CaseTrigger::Waiting, CaseEffect::Webhook("erp".into()))
     }]);
     let id = open(&mut world, for_lee("repair"));
     let trigger = |world: &mut World, part: &str| {
         let fields = [("part".to_owned(), part.to_owned())].into();
-        edit(
-            world,
-            CaseEdit {
-                case: id,
-                fields,
-                ..CaseEdit::default()
-            },
-        );
+        edit(world, CaseEdit { case: id, fields, ..CaseEdit::default() });
         turn(world, id, CaseState::Waiting);
         turn(world, id, CaseState::Open);
-        case(world, id)
-            .actions
-            .pop()
-            .filter(|run| job_state(world, run).is_some())
+        case(world, id).actions.pop().filter(|run| job_state(world, run).is_some())
     };
     let is_obsolete = |world: &World, run: &ActionRun| {
         let site = world.state(|state| state.first_site().expect("a site").site.clone());
         let action = site.case_actions().next().expect("an action");
-        action
-            .obsolete_reason(&world.copy.rows, (&site, &case(world, id)), &run.item())
-            .is_some()
+        action.obsolete_reason(&world.copy.rows, (&site, &case(world, id)), &run.item()).is_some()
     };
     let [typo, run] = ["typo", "pump"].map(|part| trigger(&mut world, part).expect("a job"));
     assert!(is_obsolete(&world, &typo) && !is_obsolete(&world, &run));
@@ -416,12 +265,7 @@ fn delayed_confirmation_is_sent_only_for_the_current_booking() {
 
     let mut world = world(vec![sms(CaseTrigger::Booked, "Booked")]);
     let (id, at) = (open(&mut world, for_lee("repair")), world.now + 5 * HOUR);
-    for change in [
-        Book(slot(at)),
-        Cancel,
-        Book(slot(at)),
-        Reschedule(slot(at + HOUR)),
-    ] {
+    for change in [Book(slot(at)), Cancel, Book(slot(at)), Reschedule(slot(at + HOUR))] {
         crm(&mut world, CrmChange::Appointment(id, change));
     }
     let change = ConversationChange::Claim {
@@ -430,31 +274,19 @@ fn delayed_confirmation_is_sent_only_for_the_current_booking() {
         lease_ms: HOUR,
         resend: false,
     };
-    world.propose(Command::Conversation {
-        tenant: tenant(),
-        change: Box::new(change),
-    });
+    world.propose(Command::Conversation { tenant: tenant(), change: Box::new(change) });
     let status = |run: ActionRun| match run.result? {
-        ActionResult::Done(made) => {
-            Some(read::message(&world.copy.rows, MessageId::parse(&made)?)?.status)
-        }
+        ActionResult::Done(made) => Some(read::message(&world.copy.rows, MessageId::parse(&made)?)?.status),
         ActionResult::Skipped(_) => None,
     };
-    let statuses: Vec<_> = case(&world, id)
-        .actions
-        .into_iter()
-        .filter_map(status)
-        .collect();
+    let statuses: Vec<_> = case(&world, id).actions.into_iter().filter_map(status).collect();
     assert_eq!(statuses, [Failed, Failed, Sending]);
 }
 
 #[test]
 fn reversing_a_trigger_cancels_its_task() {
     let task = |name, on| action(name, on, CaseEffect::Task("check".into()));
-    let mut world = world(vec![
-        task("survey", CaseTrigger::Closed),
-        task("rebook", CaseTrigger::NoShow),
-    ]);
+    let mut world = world(vec![task("survey", CaseTrigger::Closed), task("rebook", CaseTrigger::NoShow)]);
     let id = open(&mut world, for_lee("repair"));
     for (state, tasks) in [(CaseState::Closed, 1), (CaseState::Open, 0)] {
         turn(&mut world, id, state);
@@ -478,33 +310,15 @@ fn reversing_a_trigger_cancels_its_task() {
 #[test]
 fn corrected_customer_is_texted_on_their_mobile() {
     let mut world = world(vec![
-        action(
-            "call",
-            CaseTrigger::Opened,
-            CaseEffect::Task("check".into()),
-        ),
+        action("call", CaseTrigger::Opened, CaseEffect::Task("check".into())),
         sms(CaseTrigger::Waiting, "{number}"),
     ]);
-    put(
-        &mut world,
-        profile("kim", &["+493062340001", "+4915162340002"]),
-    );
-    let id = open(
-        &mut world,
-        NewCase {
-            number: LEE.parse().ok(),
-            ..for_lee("repair")
-        },
-    );
+    put(&mut world, profile("kim", &["+493062340001", "+4915162340002"]));
+    let id = open(&mut world, NewCase { number: LEE.parse().ok(), ..for_lee("repair") });
     assert_eq!(check_counts(&world).remaining(), 1);
     edit(
         &mut world,
-        CaseEdit {
-            case: id,
-            customer: Some("kim".into()),
-            state: Some(CaseState::Waiting),
-            ..CaseEdit::default()
-        },
+        CaseEdit { case: id, customer: Some("kim".into()), state: Some(CaseState::Waiting), ..CaseEdit::default() },
     );
     assert_eq!(check_counts(&world).remaining(), 0);
     assert_eq!(texts(&world, id), ["+493062340001"]);
@@ -515,26 +329,17 @@ fn corrected_customer_is_texted_on_their_mobile() {
 #[test]
 fn third_partys_reply_is_not_the_customers() {
     let (technician, account) = ("+4915162340009", AccountId::new(Medium::Sms, "main"));
-    let mut world = world(vec![CaseAction {
-        to: Some(technician.to_owned()),
-        ..sms(CaseTrigger::Opened, "Visit {name}")
-    }]);
+    let mut world =
+        world(vec![CaseAction { to: Some(technician.to_owned()), ..sms(CaseTrigger::Opened, "Visit {name}") }]);
     open(&mut world, for_lee("repair"));
-    let from = ConversationParty {
-        address: technician.to_owned(),
-        name: String::new(),
-        claimed: String::new(),
-    };
+    let from = ConversationParty { address: technician.to_owned(), name: String::new(), claimed: String::new() };
     let reply = InboundMessage {
         account: account.clone(),
         from,
         content: MessageContent::text("I am off sick"),
         ..InboundMessage::default()
     };
-    world.propose(Command::Conversation {
-        tenant: tenant(),
-        change: Box::new(ConversationChange::Receive(reply)),
-    });
+    world.propose(Command::Conversation { tenant: tenant(), change: Box::new(ConversationChange::Receive(reply)) });
     let id = open(&mut world, for_lee("repair"));
     assert_eq!(texts(&world, id).len(), 1);
     let row = read::latest(&world.copy.rows, &tenant(), &account, technician).expect("the reply");

@@ -20,10 +20,7 @@ const HOUR: u64 = 3_600_000;
 /// Lee is a customer, and complaints are called back by the campaign `check`.
 fn world() -> World {
     let mut world = world_with(|site, _| {
-        let spec = CaseSpec {
-            campaign: Some("check".into()),
-            ..CaseSpec::default()
-        };
+        let spec = CaseSpec { campaign: Some("check".into()), ..CaseSpec::default() };
         site.records.cases.insert("complaint".into(), spec);
     });
     put(&mut world, profile("lee", &[LEE]));
@@ -54,11 +51,7 @@ fn a_promised_call_is_a_task_until_the_case_is_closed() {
     assert_eq!((first[0].due, &first[0].agent), (at, &Some(owner)));
 
     let later = at.plus(HOUR);
-    let change = CaseEdit {
-        case: id,
-        call_back: Some(later),
-        ..CaseEdit::default()
-    };
+    let change = CaseEdit { case: id, call_back: Some(later), ..CaseEdit::default() };
     edit(&mut world, change);
     let now = tasks_of(&world, id);
     assert_eq!((now.len(), now[0].id, now[0].due), (1, first[0].id, later));
@@ -77,10 +70,7 @@ fn a_call_for_a_case_is_noted_there_with_the_next_one() {
     world.register("1001", "desk", 3_600);
     let call = talked(&mut world);
     let called = case(&world, id);
-    assert_eq!(
-        (called.calls.as_slice(), called.content.call_back),
-        (&[call][..], None)
-    );
+    assert_eq!((called.calls.as_slice(), called.content.call_back), (&[call][..], None));
     choose(&mut world, call, "later");
     let next = tasks_of(&world, id)[0].due;
     assert!(next > TimeMs(world.now));
@@ -94,10 +84,7 @@ fn the_next_call_is_written_with_the_end_of_the_talk() {
     let id = add(&mut world, LEE);
     let call = talked(&mut world);
     let end = |due: TimeMs| {
-        let next = NewTask {
-            due: Some(due),
-            ..wish(LEE)
-        };
+        let next = NewTask { due: Some(due), ..wish(LEE) };
         CrmChange::EndTalk(Box::new(WrapUpSubmission {
             call,
             agent: Some(AgentId::from("amy")),
@@ -111,11 +98,7 @@ fn the_next_call_is_written_with_the_end_of_the_talk() {
     };
     let late = crm(&mut world, end(TimeMs(BEGIN)));
     assert!(matches!(late, Reply::Refused(_)), "{late:?}");
-    assert_eq!(
-        world.cdr(call).summary.outcome(),
-        None,
-        "nothing is written"
-    );
+    assert_eq!(world.cdr(call).summary.outcome(), None, "nothing is written");
     let at = TimeMs(world.now + HOUR);
     assert_eq!(crm(&mut world, end(at)), Reply::Done);
     assert_eq!(world.cdr(call).summary.outcome(), Some("order"));
@@ -137,11 +120,7 @@ fn time_promised_at_the_end_of_a_talk_counts() {
         let call = talked(&mut world);
         let next = TimeMs(world.now + HOUR);
         let other = other.map(|after| TimeMs(world.now + after));
-        let edit = CaseEdit {
-            case: id,
-            call_back: Some(next),
-            ..CaseEdit::default()
-        };
+        let edit = CaseEdit { case: id, call_back: Some(next), ..CaseEdit::default() };
         let end = WrapUpSubmission {
             call,
             agent: Some(AgentId::from("amy")),
@@ -149,10 +128,7 @@ fn time_promised_at_the_end_of_a_talk_counts() {
             note: None,
             offer: None,
             case: Some(CaseChange::Edit(edit)),
-            next: other.map(|at| NewTask {
-                due: Some(at),
-                ..wish(LEE)
-            }),
+            next: other.map(|at| NewTask { due: Some(at), ..wish(LEE) }),
             is_done: true,
         };
         let reply = crm(&mut world, CrmChange::EndTalk(Box::new(end)));
@@ -171,11 +147,7 @@ fn time_promised_at_the_end_of_a_talk_counts() {
 fn formulas_know_the_tasks_of_a_customer() {
     let mut world = world();
     let customer = Some(CustomerId::from("lee"));
-    let new = NewTask {
-        customer,
-        number: None,
-        ..wish(LEE)
-    };
+    let new = NewTask { customer, number: None, ..wish(LEE) };
     crm(&mut world, CrmChange::Task(TaskChange::Add(new)));
     let site = world.state(|state| state.site(&tenant()).cloned());
     let site = site.expect("a site is in force");

@@ -5,8 +5,8 @@ use strowger_model::acd::agent::AgentState;
 use strowger_model::call::Cause;
 use strowger_model::command::{CrmChange, Rejection, Reply, WrapUpSubmission};
 use strowger_model::crm::case::{
-    Case, CaseChange, CaseEdit, CaseList, CaseOwner, CaseSearch, CaseSpec, CaseState, CaseStep,
-    CaseStepTarget, NewCase, SlaDuration, find_cases, read_case,
+    Case, CaseChange, CaseEdit, CaseList, CaseOwner, CaseSearch, CaseSpec, CaseState, CaseStep, CaseStepTarget,
+    NewCase, SlaDuration, find_cases, read_case,
 };
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::facts::{CustomerFacts, RequiredFacts};
@@ -27,12 +27,7 @@ const HOUR: u64 = 3_600_000;
 /// The number of nobody known.
 const UNKNOWN: &str = "+8613800138000";
 
-const CASES: [Table; 4] = [
-    Table::Case,
-    Table::CaseIndex,
-    Table::CaseSum,
-    Table::History,
-];
+const CASES: [Table; 4] = [Table::Case, Table::CaseIndex, Table::CaseSum, Table::History];
 
 /// Outcomes, of which one opens a complaint. The queue support forces one.
 pub fn house() -> Site {
@@ -65,11 +60,7 @@ pub fn talked(world: &mut World) -> CallId {
 }
 
 pub fn for_lee(kind: &str) -> NewCase {
-    NewCase {
-        customer: Some(CustomerId::from("lee")),
-        agent: Some(AgentId::from("amy")),
-        ..NewCase::new(kind.into())
-    }
+    NewCase { customer: Some(CustomerId::from("lee")), agent: Some(AgentId::from("amy")), ..NewCase::new(kind.into()) }
 }
 
 fn change(world: &mut World, change: CaseChange) -> Reply {
@@ -89,11 +80,7 @@ pub fn edit(world: &mut World, edit: CaseEdit) -> Reply {
 
 pub fn turn(world: &mut World, case: CaseId, state: CaseState) -> Reply {
     let state = Some(state);
-    let wish = CaseEdit {
-        case,
-        state,
-        ..CaseEdit::default()
-    };
+    let wish = CaseEdit { case, state, ..CaseEdit::default() };
     edit(world, wish)
 }
 
@@ -102,12 +89,7 @@ pub fn case(world: &World, id: CaseId) -> Case {
 }
 
 pub fn cases_in(world: &World, list: CaseList) -> Vec<Case> {
-    let search = CaseSearch {
-        lists: vec![list],
-        most: 1_000,
-        look_at: 1_000,
-        ..CaseSearch::default()
-    };
+    let search = CaseSearch { lists: vec![list], most: 1_000, look_at: 1_000, ..CaseSearch::default() };
     find_cases(&world.copy.rows, &tenant(), &search, |_| true).cases
 }
 
@@ -180,16 +162,8 @@ fn cases_and_answers_sort_the_customer_at_once() {
     let mut site = house();
     let waits = Formula::parse("count(case, open) > 0").expect("a formula");
     site.standing.segments = vec![
-        SegmentSpec {
-            name: "waits".to_owned(),
-            when: Some(waits),
-            ..SegmentSpec::default()
-        },
-        SegmentSpec {
-            name: "all".to_owned(),
-            offer: "Offer the warranty".to_owned(),
-            ..SegmentSpec::default()
-        },
+        SegmentSpec { name: "waits".to_owned(), when: Some(waits), ..SegmentSpec::default() },
+        SegmentSpec { name: "all".to_owned(), offer: "Offer the warranty".to_owned(), ..SegmentSpec::default() },
     ];
     let mut world = world(site);
     let segments = |world: &World| -> Vec<String> {
@@ -212,11 +186,7 @@ fn cases_and_answers_sort_the_customer_at_once() {
     assert_eq!(reply, Reply::Done);
     let answer = world.cdr(call).summary.answer.expect("it is written down");
     assert_eq!(answer.result, OfferResult::Declined);
-    assert_eq!(
-        segments(&world),
-        ["all", "waits"],
-        "the outcome opens a case"
-    );
+    assert_eq!(segments(&world), ["all", "waits"], "the outcome opens a case");
     let id = cases_in(&world, CaseList::All)[0].id;
     turn(&mut world, id, CaseState::Closed);
     assert_eq!(segments(&world), ["all"]);
@@ -374,10 +344,7 @@ fn many_dates_at_once_are_told_in_portions() {
 #[test]
 fn cases_of_an_owner_who_leaves_go_to_somebody_else() {
     let mut site = site();
-    let spec = CaseSpec {
-        owner: Some(CaseOwner::Queue("support".into())),
-        ..CaseSpec::default()
-    };
+    let spec = CaseSpec { owner: Some(CaseOwner::Queue("support".into())), ..CaseSpec::default() };
     site.records.cases.insert("recall".into(), spec);
     let mut world = world(site.clone());
     let amys = Some(CaseOwner::Agent("amy".into()));
@@ -407,21 +374,12 @@ fn cases_of_an_owner_who_leaves_go_to_somebody_else() {
 #[test]
 fn edits_of_a_case_are_checked_and_kept_apart() {
     let mut site = site();
-    let steps = ["Check", "Answer"].map(|title| CaseStep {
-        title: title.to_owned(),
-        due: Some(SlaDuration::hours(3)),
-    });
-    let spec = CaseSpec {
-        steps: steps.into(),
-        ..CaseSpec::default()
-    };
+    let steps = ["Check", "Answer"].map(|title| CaseStep { title: title.to_owned(), due: Some(SlaDuration::hours(3)) });
+    let spec = CaseSpec { steps: steps.into(), ..CaseSpec::default() };
     site.records.cases.insert("recall".into(), spec);
     let mut world = world(site);
     let id = open(&mut world, for_lee("recall"));
-    let wish = || CaseEdit {
-        case: id,
-        ..CaseEdit::default()
-    };
+    let wish = || CaseEdit { case: id, ..CaseEdit::default() };
     let step = Some(CaseStepTarget::Next);
     let stepped = edit(&mut world, CaseEdit { step, ..wish() });
     assert_eq!(stepped, Reply::Case { id, version: 2 });
@@ -454,11 +412,7 @@ fn edits_of_a_case_are_checked_and_kept_apart() {
     world.advance(4 * HOUR);
     turn(&mut world, id, CaseState::Open);
     let again = case(&world, id).step_due;
-    assert_eq!(
-        again,
-        Some(TimeMs(world.now + 3 * HOUR)),
-        "as for a new one"
-    );
+    assert_eq!(again, Some(TimeMs(world.now + 3 * HOUR)), "as for a new one");
 }
 
 #[test]
@@ -472,16 +426,8 @@ fn lists_have_the_earliest_date_first_and_go_on() {
     let [late, early, over, other] = [at(9), at(3), at(1), at(5)];
     world.advance(10);
     turn(&mut world, over, CaseState::Closed);
-    let lists = [
-        CaseList::Customer("lee".into()),
-        CaseList::Owner(Some(CaseOwner::Agent("amy".into()))),
-    ];
-    let mut search = CaseSearch {
-        lists: lists.into(),
-        most: 3,
-        look_at: 100,
-        ..CaseSearch::default()
-    };
+    let lists = [CaseList::Customer("lee".into()), CaseList::Owner(Some(CaseOwner::Agent("amy".into())))];
+    let mut search = CaseSearch { lists: lists.into(), most: 3, look_at: 100, ..CaseSearch::default() };
     let mut seen: Vec<CaseId> = Vec::new();
     loop {
         let found = find_cases(&world.copy.rows, &tenant(), &search, |_| true);
@@ -505,10 +451,7 @@ fn customer_who_becomes_known_gets_the_case_of_the_call() {
     let mut world = world(house());
     let call = world.call("+8613800138000", "4008");
     world.agent_answers(call);
-    let new = NewCase {
-        call: Some(call),
-        ..NewCase::new("repair".into())
-    };
+    let new = NewCase { call: Some(call), ..NewCase::new("repair".into()) };
     let id = open(&mut world, new);
     assert_eq!(case(&world, id).content.customer, None);
     let customer = Some(CustomerId::from("lee"));
@@ -519,10 +462,7 @@ fn customer_who_becomes_known_gets_the_case_of_the_call() {
 /// Somebody unknown has complained, and calls again. Returns the case and the new call.
 fn unknown_calls_again(world: &mut World) -> (CaseId, CallId) {
     let call = world.call(UNKNOWN, "4008");
-    let new = NewCase {
-        call: Some(call),
-        ..NewCase::new("complaint".into())
-    };
+    let new = NewCase { call: Some(call), ..NewCase::new("complaint".into()) };
     let id = open(world, new);
     assert_eq!(case(world, id).content.number, UNKNOWN.parse().ok());
     world.leaves(call);
@@ -535,10 +475,7 @@ fn unknown_calls_again(world: &mut World) -> (CaseId, CallId) {
 fn unknown_caller_gets_a_card_with_the_earlier_complaint() {
     let mut world = world(house());
     let (id, call) = unknown_calls_again(&mut world);
-    let meet = CrmChange::Meet {
-        call,
-        profile: profile("", &[UNKNOWN]),
-    };
+    let meet = CrmChange::Meet { call, profile: profile("", &[UNKNOWN]) };
     let Reply::Customer { id: made, .. } = crm(&mut world, meet.clone()) else {
         panic!("no customer was made");
     };
@@ -547,10 +484,7 @@ fn unknown_caller_gets_a_card_with_the_earlier_complaint() {
     let list = CaseList::Number(UNKNOWN.parse().expect("a number"));
     assert!(cases_in(&world, list).is_empty(), "it is the customer's");
     let again = crm(&mut world, meet.clone());
-    assert!(
-        matches!(refusal(&again), Rejection::Conflict(_)),
-        "{again:?}"
-    );
+    assert!(matches!(refusal(&again), Rejection::Conflict(_)), "{again:?}");
     world.leaves(call);
     let late = crm(&mut world, meet);
     assert!(matches!(refusal(&late), Rejection::NotFound(_)), "{late:?}");
@@ -570,10 +504,7 @@ fn customer_on_the_list_since_the_complaint_gets_it_with_a_call() {
 fn complaint_from_a_claimed_number_is_not_the_customers() {
     let mut world = world(house());
     let call = world.call(&format!("claims {UNKNOWN}"), "4008");
-    let new = NewCase {
-        call: Some(call),
-        ..NewCase::new("complaint".into())
-    };
+    let new = NewCase { call: Some(call), ..NewCase::new("complaint".into()) };
     let id = open(&mut world, new);
     put(&mut world, profile("wang", &[UNKNOWN]));
     world.call(UNKNOWN, "4008");
@@ -583,10 +514,7 @@ fn complaint_from_a_claimed_number_is_not_the_customers() {
 #[test]
 fn customer_with_an_open_case_is_served_before_others() {
     let mut site = site();
-    let spec = CaseSpec {
-        priority: 40,
-        ..CaseSpec::default()
-    };
+    let spec = CaseSpec { priority: 40, ..CaseSpec::default() };
     site.records.cases.insert("complaint".into(), spec);
     let mut world = world(site);
     let priority = |world: &mut World| {
@@ -609,9 +537,7 @@ fn cases_go_with_their_customer() {
         let id = open(&mut world, for_lee("enquiry"));
         turn(&mut world, id, CaseState::Waiting);
     }
-    let delete = || CrmChange::Delete {
-        customer: "lee".into(),
-    };
+    let delete = || CrmChange::Delete { customer: "lee".into() };
     let mut portions = 0;
     while crm(&mut world, delete()) == Reply::More {
         portions += 1;

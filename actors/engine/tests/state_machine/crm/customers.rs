@@ -7,9 +7,7 @@ use proptest::prelude::*;
 use strowger_model::call::Disposition;
 use strowger_model::command::{CallArrived, Command, CrmChange, ImportBatch, Rejection, Reply};
 use strowger_model::crm::customer::read_customer;
-use strowger_model::crm::{
-    Customer, Direction, ImportRow, Interaction, Profile, RejectedRow, keys,
-};
+use strowger_model::crm::{Customer, Direction, ImportRow, Interaction, Profile, RejectedRow, keys};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{AgentId, CallId, CustomerId};
 use strowger_model::limits;
@@ -32,21 +30,14 @@ pub fn profile(id: &str, numbers: &[&str]) -> Profile {
         tier: None,
         tags: BTreeSet::new(),
         fields: BTreeMap::new(),
-        numbers: numbers
-            .iter()
-            .map(|number| number.parse().expect("a number"))
-            .collect(),
+        numbers: numbers.iter().map(|number| number.parse().expect("a number")).collect(),
         owner: None,
         client: None,
     }
 }
 
 pub fn crm(world: &mut World, change: CrmChange) -> Reply {
-    world.propose(Command::Crm {
-        id: String::new(),
-        tenant: tenant(),
-        change,
-    })
+    world.propose(Command::Crm { id: String::new(), tenant: tenant(), change })
 }
 
 pub fn put(world: &mut World, profile: Profile) -> Reply {
@@ -60,27 +51,18 @@ pub fn customer(world: &World, id: &str) -> Option<Customer> {
 
 pub fn timeline(world: &World, id: &str) -> Vec<Interaction> {
     let prefix = keys::timeline(&tenant(), &CustomerId::from(id));
-    let rows = world
-        .copy
-        .rows
-        .scan(Table::Interaction, &prefix, None, usize::MAX);
+    let rows = world.copy.rows.scan(Table::Interaction, &prefix, None, usize::MAX);
     let rows = rows.iter().map(|(_, row)| decode_row(row));
-    rows.map(|row| row.expect("a contact of this version"))
-        .collect()
+    rows.map(|row| row.expect("a contact of this version")).collect()
 }
 
 fn field(world: &World, call: CallId, name: &str) -> Option<String> {
-    let event = world
-        .events()
-        .into_iter()
-        .rfind(|event| event.kind == "call.customer" && event.entity == call.to_string())?;
-    event
-        .fields
-        .into_iter()
-        .find_map(|(field, value)| match value {
-            Value::Text(text) if field == name => Some(text),
-            _ => None,
-        })
+    let event =
+        world.events().into_iter().rfind(|event| event.kind == "call.customer" && event.entity == call.to_string())?;
+    event.fields.into_iter().find_map(|(field, value)| match value {
+        Value::Text(text) if field == name => Some(text),
+        _ => None,
+    })
 }
 
 /// Every row of these tables, to compare.
@@ -93,11 +75,7 @@ pub fn rows_of(rows: &MemRows, tables: &[Table]) -> Vec<(Table, Vec<u8>, Vec<u8>
     tables.iter().flat_map(read).collect()
 }
 
-const CUSTOMERS: [Table; 3] = [
-    Table::Customer,
-    Table::CustomerByNumber,
-    Table::CustomerByName,
-];
+const CUSTOMERS: [Table; 3] = [Table::Customer, Table::CustomerByNumber, Table::CustomerByName];
 
 #[test]
 fn a_caller_is_known_before_the_offer() {
@@ -158,10 +136,7 @@ fn the_end_of_a_call_writes_record_contact_and_customer_at_once() {
     let contact = timeline(&world, "lee").pop().expect("one contact");
     let cdr = world.cdr(call);
     assert_eq!(contact.call, Some(call));
-    assert_eq!(
-        (contact.at, contact.direction),
-        (cdr.started_at, Direction::In)
-    );
+    assert_eq!((contact.at, contact.direction), (cdr.started_at, Direction::In));
     assert_eq!((contact.wait_ms, contact.talk_ms), (2_000, 5_000));
     assert_eq!(contact.agent, Some(AgentId::from("amy")));
     assert_eq!(contact.disposition, Disposition::Answered);
@@ -236,10 +211,7 @@ fn of_several_customers_the_one_last_in_contact_is_picked() {
     let call = world.call(LEE, "4008");
     assert_eq!(field(&world, call, "customer").as_deref(), Some("ann"));
     assert_eq!(field(&world, call, "others").as_deref(), Some("ben,cem"));
-    let attach = |call, who: &str| CrmChange::Attach {
-        call,
-        customer: Some(CustomerId::from(who)),
-    };
+    let attach = |call, who: &str| CrmChange::Attach { call, customer: Some(CustomerId::from(who)) };
     assert_eq!(crm(&mut world, attach(call, "ben")), Reply::Done);
     let nobody = crm(&mut world, attach(call, "zoe"));
     assert!(matches!(refusal(&nobody), Rejection::NotFound(_)));
@@ -261,19 +233,10 @@ fn an_edit_of_an_older_version_is_refused() {
         profile.name = name.to_string();
         crm(world, CrmChange::Put { profile, expected })
     };
-    let at = |version| Reply::Customer {
-        id: CustomerId::from("lee"),
-        version,
-    };
-    assert!(matches!(
-        refusal(&edit(&mut world, "a", Some(1))),
-        Rejection::Conflict(_)
-    ));
+    let at = |version| Reply::Customer { id: CustomerId::from("lee"), version };
+    assert!(matches!(refusal(&edit(&mut world, "a", Some(1))), Rejection::Conflict(_)));
     assert_eq!(edit(&mut world, "a", Some(0)), at(1));
-    assert!(matches!(
-        refusal(&edit(&mut world, "b", Some(0))),
-        Rejection::Conflict(_)
-    ));
+    assert!(matches!(refusal(&edit(&mut world, "b", Some(0))), Rejection::Conflict(_)));
     assert_eq!(edit(&mut world, "b", Some(1)), at(2));
     assert_eq!(edit(&mut world, "b", Some(2)), at(2), "nothing changes");
     assert_eq!(edit(&mut world, "c", None), at(3));
@@ -321,9 +284,8 @@ fn numbers_and_names_that_change_leave_no_trace() {
     put(&mut world, other);
     put(&mut world, profile("lee", &[WANG, LEE]));
     put(&mut world, profile("lee", &[LEE, WANG]));
-    let keys = |rows: &[(Table, Vec<u8>, Vec<u8>)]| -> Vec<_> {
-        rows.iter().map(|row| (row.0, row.1.clone())).collect()
-    };
+    let keys =
+        |rows: &[(Table, Vec<u8>, Vec<u8>)]| -> Vec<_> { rows.iter().map(|row| (row.0, row.1.clone())).collect() };
     let again = rows_of(&world.copy.rows, &CUSTOMERS);
     assert_eq!(keys(&once), keys(&again));
 }
@@ -341,9 +303,7 @@ fn a_removed_customer_takes_the_timeline_along() {
     });
     assert_eq!(timeline(&world, "lee").len(), calls);
     let live = world.call(LEE, "4008");
-    let delete = || CrmChange::Delete {
-        customer: CustomerId::from("lee"),
-    };
+    let delete = || CrmChange::Delete { customer: CustomerId::from("lee") };
     assert_eq!(crm(&mut world, delete()), Reply::More);
     assert_eq!(crm(&mut world, delete()), Reply::Done);
     let gone = crm(&mut world, delete());
@@ -361,10 +321,7 @@ pub fn batch(offset: u64, ids: &[u64], last: bool) -> ImportBatch {
         count: u64::try_from(ids.len()).expect("few"),
         restart: false,
         last,
-        rows: ids
-            .iter()
-            .map(|id| profile(&format!("c{id}"), &[&format!("+8610{:08}", id + 1_000)]))
-            .collect(),
+        rows: ids.iter().map(|id| profile(&format!("c{id}"), &[&format!("+8610{:08}", id + 1_000)])).collect(),
         rejects: Vec::new(),
         unchanged: 0,
         columns: BTreeSet::new(),
@@ -388,37 +345,21 @@ fn an_import_repeats_nothing_and_leaves_no_gap() {
     let first = import(&mut world, batch(0, &[1, 2], false));
     assert_eq!((first.next, first.created), (2, 2));
     let rows = world.copy.rows.clone();
-    assert_eq!(
-        import(&mut world, batch(0, &[1, 2], false)),
-        first,
-        "asked again"
-    );
-    assert_eq!(
-        rows_of(&rows, &CUSTOMERS),
-        rows_of(&world.copy.rows, &CUSTOMERS)
-    );
+    assert_eq!(import(&mut world, batch(0, &[1, 2], false)), first, "asked again");
+    assert_eq!(rows_of(&rows, &CUSTOMERS), rows_of(&world.copy.rows, &CUSTOMERS));
     let gap = crm(&mut world, CrmChange::Import(batch(3, &[4], false)));
-    assert!(
-        refusal(&gap).to_string().contains("goes on at row 2"),
-        "{gap:?}"
-    );
+    assert!(refusal(&gap).to_string().contains("goes on at row 2"), "{gap:?}");
     world.copy = Copy::restored(&world.copy.rows);
     let mut rest = batch(2, &[2, 3], true);
     rest.count += 1;
-    let reject = RejectedRow {
-        line: 6,
-        reason: "no id".to_string(),
-    };
+    let reject = RejectedRow { line: 6, reason: "no id".to_string() };
     rest.rejects.push(reject.clone());
     let done = import(&mut world, rest);
     let counts = (done.created, done.updated, done.unchanged, done.rejected);
     assert_eq!((done.next, counts), (5, (3, 0, 1, 1)));
     assert!(done.ended_at.is_some());
     let prefix = keys::rejects(&tenant(), "file");
-    let kept = world
-        .copy
-        .rows
-        .scan(Table::CustomerImport, &prefix, None, 9);
+    let kept = world.copy.rows.scan(Table::CustomerImport, &prefix, None, 9);
     let kept: Vec<RejectedRow> = kept.iter().filter_map(|(_, row)| decode_row(row)).collect();
     assert_eq!(kept, [reject]);
 }
@@ -554,19 +495,12 @@ fn old_imports_make_room() {
         let mut one = batch(0, &[], true);
         one.import = format!("file{n}");
         one.count = 1;
-        one.rejects.push(RejectedRow {
-            line: 1,
-            reason: "no".to_string(),
-        });
+        one.rejects.push(RejectedRow { line: 1, reason: "no".to_string() });
         world.now += 1;
         import(&mut world, one);
     }
     let kept = rows_of(&world.copy.rows, &[Table::CustomerImport]);
-    assert_eq!(
-        kept.len(),
-        2 * limits::IMPORTS_KEPT,
-        "rows and their refused lines"
-    );
+    assert_eq!(kept.len(), 2 * limits::IMPORTS_KEPT, "rows and their refused lines");
 }
 
 #[test]
@@ -622,10 +556,7 @@ fn number(n: u8) -> String {
 }
 
 fn some_profile(id: u8, numbers: u8, tier: u8) -> Profile {
-    let own: Vec<String> = (0..3)
-        .filter(|bit| numbers >> bit & 1 == 1)
-        .map(number)
-        .collect();
+    let own: Vec<String> = (0..3).filter(|bit| numbers >> bit & 1 == 1).map(number).collect();
     let own: Vec<&str> = own.iter().map(String::as_str).collect();
     let mut profile = profile(&format!("c{id}"), &own);
     profile.tier = [None, Some("gold"), Some("lead")][usize::from(tier)].map(str::to_string);
@@ -692,10 +623,8 @@ fn take(world: &mut World, step: Step) {
 /// The rows of customers, their contacts and their calls must agree after every step.
 fn rows_fit(world: &World, removed: &BTreeSet<String>) {
     let rows = &world.copy.rows;
-    let customers: Vec<Customer> = rows_of(rows, &[Table::Customer])
-        .iter()
-        .map(|(_, _, row)| decode_row(row).expect("a customer"))
-        .collect();
+    let customers: Vec<Customer> =
+        rows_of(rows, &[Table::Customer]).iter().map(|(_, _, row)| decode_row(row).expect("a customer")).collect();
     let numbers: usize = customers.iter().map(|one| one.profile.numbers.len()).sum();
     let indexed = rows_of(rows, &[Table::CustomerByNumber]).len();
     assert_eq!(numbers, indexed, "a row for each number");
@@ -703,29 +632,17 @@ fn rows_fit(world: &World, removed: &BTreeSet<String>) {
         let profile = &one.profile;
         keys::by_names(&tenant(), &profile.name, &profile.id)
     });
-    assert_eq!(
-        names.count(),
-        rows_of(rows, &[Table::CustomerByName]).len(),
-        "a row for each beginning of a name"
-    );
-    let contacts: Vec<Interaction> = rows_of(rows, &[Table::Interaction])
-        .iter()
-        .map(|(_, _, row)| decode_row(row).expect("a contact"))
-        .collect();
+    assert_eq!(names.count(), rows_of(rows, &[Table::CustomerByName]).len(), "a row for each beginning of a name");
+    let contacts: Vec<Interaction> =
+        rows_of(rows, &[Table::Interaction]).iter().map(|(_, _, row)| decode_row(row).expect("a contact")).collect();
     let calls: BTreeSet<CallId> = contacts.iter().filter_map(|one| one.call).collect();
     assert_eq!(calls.len(), contacts.len(), "one contact of a call");
     let matched = world.cdrs().into_iter().filter(|cdr| {
         let who = cdr.customer.as_ref();
         who.is_some_and(|who| !removed.contains(who.as_str()))
     });
-    let kept = contacts
-        .iter()
-        .filter(|one| !removed.contains(one.customer.as_str()));
-    assert_eq!(
-        kept.count(),
-        matched.count(),
-        "a contact of each matched call"
-    );
+    let kept = contacts.iter().filter(|one| !removed.contains(one.customer.as_str()));
+    assert_eq!(kept.count(), matched.count(), "a contact of each matched call");
     crate::crm::segmentation::numbers_fit(world);
 }
 
@@ -761,25 +678,12 @@ proptest! {
 fn rejected_rows_expire() {
     let (mut world, mut file) = (World::new(), batch(0, &[], true));
     file.count = 1;
-    file.rejects.push(RejectedRow {
-        line: 1,
-        reason: format!("duplicate number {LEE}"),
-    });
+    file.rejects.push(RejectedRow { line: 1, reason: format!("duplicate number {LEE}") });
     import(&mut world, file);
-    for (wait, expected) in [
-        (limits::IMPORT_UNDO_MS - limits::DAY_MS, 1),
-        (limits::DAY_MS, 0),
-    ] {
+    for (wait, expected) in [(limits::IMPORT_UNDO_MS - limits::DAY_MS, 1), (limits::DAY_MS, 0)] {
         world.now += wait;
         world.advance(120_000);
         let prefix = keys::rejects(&tenant(), "file");
-        assert_eq!(
-            world
-                .copy
-                .rows
-                .scan(Table::CustomerImport, &prefix, None, 9)
-                .len(),
-            expected
-        );
+        assert_eq!(world.copy.rows.scan(Table::CustomerImport, &prefix, None, 9).len(), expected);
     }
 }

@@ -11,9 +11,7 @@ use strowger_model::crm::case::{CaseChange, NewCase};
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::erasure::{ManualAction, OriginalErasure};
 use strowger_model::crm::sharing::{SharedAddresses, shared_addresses};
-use strowger_model::crm::{
-    DataSubject, EraseBatch, EraseRequest, ErasureMatch, ErasureRow, RecordContent,
-};
+use strowger_model::crm::{DataSubject, EraseBatch, EraseRequest, ErasureMatch, ErasureRow, RecordContent};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{CallId, CustomerId, ErasureId, NodeId, QueueName, RecordingId};
 use strowger_model::outbound::task::NewTask;
@@ -21,9 +19,7 @@ use strowger_model::ports::{RowsRead, Table};
 use strowger_model::recording::RecordingRow;
 use strowger_model::recording::archive::ArchiveObject;
 use strowger_model::security::access::{AuditRow, Author};
-use strowger_model::site::{
-    AgentScriptChoice, AgentScriptSpec, AgentScriptStep, CampaignSpec, RecordRule,
-};
+use strowger_model::site::{AgentScriptChoice, AgentScriptSpec, AgentScriptStep, CampaignSpec, RecordRule};
 use strowger_model::time::TimeMs;
 use strowger_state::crm::personal_data::{ErasureAction, SubjectScanner, searched_tables};
 
@@ -44,15 +40,8 @@ fn world() -> World {
     support.expect("the site has it").record = Some(RecordRule::Always);
     let campaigns = &mut site.records.campaigns;
     campaigns.insert("check".into(), CampaignSpec::default());
-    let leads_on = AgentScriptChoice {
-        label: "moves house".to_owned(),
-        go: "why".to_owned(),
-    };
-    let why = AgentScriptStep {
-        id: "why".to_owned(),
-        say: "Why do you leave us?".to_owned(),
-        choices: vec![leads_on],
-    };
+    let leads_on = AgentScriptChoice { label: "moves house".to_owned(), go: "why".to_owned() };
+    let why = AgentScriptStep { id: "why".to_owned(), say: "Why do you leave us?".to_owned(), choices: vec![leads_on] };
     let steps = vec![why];
     let guides = &mut site.workplace.guides;
     guides.insert("leaving".to_owned(), AgentScriptSpec { steps });
@@ -83,9 +72,7 @@ fn talk(world: &mut World) -> CallId {
 
 pub fn begins(world: &mut World, customer: Option<&str>, number: Option<&str>) -> Reply {
     let has_key = world.copy.rows.scan(Table::Secret, &[], None, usize::MAX);
-    let has_key = has_key
-        .iter()
-        .any(|(key, _)| key.ends_with(b"erased people"));
+    let has_key = has_key.iter().any(|(key, _)| key.ends_with(b"erased people"));
     let wish = EraseRequest {
         customer: customer.map(CustomerId::from),
         number: number.map(|number| number.parse().expect("a number")),
@@ -113,19 +100,12 @@ fn found(world: &World, id: ErasureId, table: Table) -> Vec<ErasureMatch> {
     let (tenant, rows) = (tenant(), &world.copy.rows);
     let traces = SubjectScanner::new(&tenant, &site, &person);
     let page = rows.scan(table, &[], None, usize::MAX).into_iter();
-    let speaks = page
-        .filter(|(key, value)| traces.action_for(rows, table, key, value) != ErasureAction::Stays);
-    speaks
-        .map(|(key, _)| ErasureMatch::new(table, key))
-        .collect()
+    let speaks = page.filter(|(key, value)| traces.action_for(rows, table, key, value) != ErasureAction::Stays);
+    speaks.map(|(key, _)| ErasureMatch::new(table, key)).collect()
 }
 
 fn portion(erasure: ErasureId, found: &[ErasureMatch], is_last: bool) -> CrmChange {
-    CrmChange::EraseOn(EraseBatch {
-        erasure,
-        found: found.to_vec(),
-        next: found.last().filter(|_| !is_last).cloned(),
-    })
+    CrmChange::EraseOn(EraseBatch { erasure, found: found.to_vec(), next: found.last().filter(|_| !is_last).cloned() })
 }
 
 /// Removes the card of the person.
@@ -153,17 +133,14 @@ pub fn erase_as_previewed(world: &mut World, customer: &str) -> ErasureId {
     let known = read_customer(rows, &tenant, &customer.into()).expect("a customer");
     let shared = shared_addresses(rows, &site, &known, SharedAddresses::new());
     let mut preview =
-        SubjectScanner::new(&tenant, &site, &DataSubject::scoped(rows, &known, shared))
-            .preview(rows)
-            .erased;
+        SubjectScanner::new(&tenant, &site, &DataSubject::scoped(rows, &known, shared)).preview(rows).erased;
     crate::encoding::tables::assert_as_declared(&world.copy, "before the erasure");
     let id = begun(begins(world, Some(customer), None));
     goes_on(world, id);
     crate::encoding::tables::assert_as_declared(&world.copy, "after the erasure");
     let mut receipt = erasure(world, id).tables;
     // The erasure also redacts its own events.
-    let [expected, events] =
-        [&mut preview, &mut receipt].map(|all| all.remove("event").unwrap_or_default().redacted);
+    let [expected, events] = [&mut preview, &mut receipt].map(|all| all.remove("event").unwrap_or_default().redacted);
     assert!(expected < events);
     assert_eq!(receipt, preview);
     id
@@ -179,9 +156,7 @@ fn naming(world: &World, wanted: &[&[u8]]) -> Vec<(Table, String)> {
     let mut found = Vec::new();
     for table in Table::ALL {
         for (key, value) in world.copy.rows.scan(table, &[], None, usize::MAX) {
-            let there = wanted
-                .iter()
-                .filter(|part| has(&key, part) || has(&value, part));
+            let there = wanted.iter().filter(|part| has(&key, part) || has(&value, part));
             let there = there.map(|part| (table, String::from_utf8_lossy(part).into_owned()));
             found.extend(there);
         }
@@ -206,19 +181,12 @@ fn no_row_names_somebody_who_was_erased() {
     // An edit leaves a former version, and an entry in the audit trail.
     let mut anna = profile(ID, &[ANNA]);
     anna.name = "Anna Quill-Lee".to_owned();
-    let edit = CrmChange::Put {
-        profile: anna,
-        expected: None,
-    };
+    let edit = CrmChange::Put { profile: anna, expected: None };
     world.propose(Command::Given(AuthoredCommand {
         author: Author::Admin { renewals: 0 },
         what: "customer edit".to_owned(),
         on: ID.to_owned(),
-        command: Box::new(Command::Crm {
-            id: String::new(),
-            tenant: tenant(),
-            change: edit,
-        }),
+        command: Box::new(Command::Crm { id: String::new(), tenant: tenant(), change: edit }),
         reason: None,
         idempotency: None,
     }));
@@ -235,48 +203,30 @@ fn no_row_names_somebody_who_was_erased() {
     assert!(matches!(sold, Reply::Record { .. }), "{sold:?}");
     let (served, out) = (talk(&mut world), world.call("1005", &format!("0{ANNA}")));
     world.leaves(out);
-    world.act(Action::SignOut {
-        agent: agent_key("amy").1,
-    });
+    world.act(Action::SignOut { agent: agent_key("amy").1 });
     let gave_up = world.call(ANNA, "4008");
     world.advance(10_000);
     world.leaves(gave_up);
     leaves_message(&mut world, ANNA, "5000", 3_000);
     let kept = world.state(|state| {
         let (unreached, places) = (state.unreached.len(), state.places.len());
-        (
-            unreached,
-            places,
-            state.callbacks.len(),
-            state.messages.len(),
-        )
+        (unreached, places, state.callbacks.len(), state.messages.len())
     });
     assert_eq!(kept, (1, 1, 1, 1), "she is everywhere");
 
     let (before, figures) = (world.cdrs(), world.figure("support"));
     let id = erase_as_previewed(&mut world, ID);
     let number: u64 = ANNA[1..].parse().expect("digits");
-    let wanted: [&[u8]; 6] = [
-        ID.as_bytes(),
-        b"Anna Quill",
-        b"anna quill",
-        b"13912345678",
-        b"139 1234",
-        &number.to_be_bytes(),
-    ];
+    let wanted: [&[u8]; 6] =
+        [ID.as_bytes(), b"Anna Quill", b"anna quill", b"13912345678", b"139 1234", &number.to_be_bytes()];
     let settings = naming(&world, &wanted).into_iter();
-    let rest: Vec<_> = settings
-        .filter(|(table, _)| *table != Table::Site)
-        .collect();
+    let rest: Vec<_> = settings.filter(|(table, _)| *table != Table::Site).collect();
     assert!(rest.is_empty(), "{rest:?}");
 
     // Calls, times and costs add up as before.
     let after = world.cdrs();
     let sums = |row: &CdrRow| (row.call, row.talk_ms, row.disposition, row.legs.len());
-    assert_eq!(
-        after.iter().map(sums).collect::<Vec<_>>(),
-        before.iter().map(sums).collect::<Vec<_>>()
-    );
+    assert_eq!(after.iter().map(sums).collect::<Vec<_>>(), before.iter().map(sums).collect::<Vec<_>>());
     assert_eq!(world.figure("support"), figures);
     let record = world.cdr(served);
     assert_eq!((record.from.as_str(), record.to.as_str()), ("", "4008"));
@@ -286,15 +236,9 @@ fn no_row_names_somebody_who_was_erased() {
     assert_eq!(ben.profile.name, "Ben, brother of [erased]");
     let audit = world.copy.rows.scan(Table::Audit, &[], None, usize::MAX);
     let audit: AuditRow = decode_row(&audit[0].1).expect("an entry");
-    assert_eq!(
-        (audit.what.as_str(), audit.on.as_str()),
-        ("customer edit", "[erased]")
-    );
+    assert_eq!((audit.what.as_str(), audit.on.as_str()), ("customer edit", "[erased]"));
     let counts = erasure(&world, id).counts;
-    assert_eq!(
-        (counts.calls, counts.recordings, counts.messages),
-        (4, 1, 1)
-    );
+    assert_eq!((counts.calls, counts.recordings, counts.messages), (4, 1, 1));
 }
 
 #[test]
@@ -308,11 +252,7 @@ fn live_call_ends_first_and_later_words_are_not_kept() {
     assert!(world.is_live(call), "nobody is cut off");
     world.leaves(call);
     goes_on(&mut world, id);
-    let note = Action::Note {
-        call,
-        agent: Some(agent_key("amy").1),
-        text: "Anna Quill is angry".to_owned(),
-    };
+    let note = Action::Note { call, agent: Some(agent_key("amy").1), text: "Anna Quill is angry".to_owned() };
     world.act(note);
     is_unnamed(&world, &[b"Anna Quill", ID.as_bytes()]);
     let again = crm(&mut world, portion(id, &[], true));
@@ -340,11 +280,7 @@ fn nobody_is_dialled_while_the_erasure_searches() {
     tasks::add(&mut world, LEE);
     let id = begun(begins(&mut world, None, Some(LEE)));
     card_goes(&mut world, id);
-    let next = TaskChange::Next {
-        agent: "amy".into(),
-        campaign: None,
-        is_paced: false,
-    };
+    let next = TaskChange::Next { agent: "amy".into(), campaign: None, is_paced: false };
     let reply = tasks::change(&mut world, next);
     assert!(matches!(refusal(&reply), Rejection::NobodyDue(_)));
 }
@@ -394,13 +330,7 @@ fn held_recording_stays_until_it_is_released() {
     let mut world = world();
     let call = talk(&mut world);
     let recording = world.cdr(call).recording.expect("it was recorded");
-    let change = |world: &mut World, change| {
-        world.propose(Command::Recording {
-            tenant: tenant(),
-            recording,
-            change,
-        })
-    };
+    let change = |world: &mut World, change| world.propose(Command::Recording { tenant: tenant(), recording, change });
     let row = |world: &World, id: RecordingId| -> Option<RecordingRow> {
         let row = world.copy.rows.get(Table::Recording, &id.0.to_be_bytes());
         decode_row(&row?)
@@ -410,10 +340,7 @@ fn held_recording_stays_until_it_is_released() {
     goes_on(&mut world, id);
     assert_eq!(erasure(&world, id).held, [recording]);
     assert!(row(&world, recording).is_some());
-    assert_eq!(
-        change(&mut world, RecordingChange::Hold(false)),
-        Reply::Done
-    );
+    assert_eq!(change(&mut world, RecordingChange::Hold(false)), Reply::Done);
     assert_eq!(row(&world, recording), None);
 }
 
@@ -423,10 +350,7 @@ fn number_of_two_customers_stays_with_the_other_one() {
     put(&mut world, profile("zoe", &[ANNA]));
     let called = |world: &mut World, customer: &str| {
         let call = world.call(ANNA, "4008");
-        let attach = CrmChange::Attach {
-            call,
-            customer: Some(customer.into()),
-        };
+        let attach = CrmChange::Attach { call, customer: Some(customer.into()) };
         assert_eq!(crm(world, attach), Reply::Done);
         world.leaves(call);
         call
@@ -452,11 +376,7 @@ fn somebody_who_is_no_customer_is_erased_by_number() {
     let unknown = begins(&mut world, Some("zoe"), None);
     assert!(matches!(refusal(&unknown), Rejection::NotFound(_)));
     let id = begun(begins(&mut world, None, Some(LEE)));
-    assert_eq!(
-        begun(begins(&mut world, None, Some(LEE))),
-        id,
-        "once is enough"
-    );
+    assert_eq!(begun(begins(&mut world, None, Some(LEE))), id, "once is enough");
     goes_on(&mut world, id);
     is_unnamed(&world, &[&LEE.as_bytes()[1..]]);
     assert!(!naming(&world, &[ID.as_bytes()]).is_empty(), "others stay");
@@ -524,16 +444,8 @@ fn erasure_is_over_when_every_node_has_confirmed_it() {
     let index = erasure(&world, id).index;
     assert!(index > 0 && erasure(&world, id).person.is_none());
     let mut wiped = |node: u64, wiped: u64, awaits_postgres: bool| {
-        let host = HostReport {
-            awaits_postgres,
-            wiped,
-            ..HostReport::default()
-        };
-        let told = world.propose(Command::HostTold {
-            node: NodeId(node),
-            incarnation: 1,
-            host,
-        });
+        let host = HostReport { awaits_postgres, wiped, ..HostReport::default() };
+        let told = world.propose(Command::HostTold { node: NodeId(node), incarnation: 1, host });
         assert_eq!(told, Reply::Done);
         let rows = &world.copy.rows;
         let over = rows.scan(Table::Erased, &[], None, usize::MAX).len();
@@ -555,15 +467,8 @@ fn help_requests_and_command_errors_lose_the_name_and_id() {
     let mut world = world();
     let (agent, text) = (agent_key("amy").1, "ANNA QUILL is shouting".to_owned());
     assert_eq!(world.act(Action::Help { agent, text }), Reply::Done);
-    let change = CrmChange::Put {
-        profile: profile(ID, &[]),
-        expected: Some(9),
-    };
-    let reply = world.propose(Command::Crm {
-        id: "stale".to_owned(),
-        tenant: tenant(),
-        change,
-    });
+    let change = CrmChange::Put { profile: profile(ID, &[]), expected: Some(9) };
+    let reply = world.propose(Command::Crm { id: "stale".to_owned(), tenant: tenant(), change });
     assert!(refusal(&reply).to_string().contains(ID));
     erase_as_previewed(&mut world, ID);
     is_unnamed(&world, &[b"QUILL", ID.as_bytes()]);
@@ -572,12 +477,8 @@ fn help_requests_and_command_errors_lose_the_name_and_id() {
 #[test]
 fn reapplied_erasure_keeps_its_id_requester_and_client() {
     let mut world = world();
-    let original = OriginalErasure {
-        id: ErasureId(7),
-        asked_at: TimeMs(5),
-        by: "sue".to_owned(),
-        client: Some("acme".into()),
-    };
+    let original =
+        OriginalErasure { id: ErasureId(7), asked_at: TimeMs(5), by: "sue".to_owned(), client: Some("acme".into()) };
     let wish = EraseRequest {
         number: LEE.parse().ok(),
         marks: vec![[7; 16]],
@@ -589,12 +490,7 @@ fn reapplied_erasure_keeps_its_id_requester_and_client() {
     let row = erasure(&world, id);
     assert_eq!(
         (row.original_id, row.asked_at, row.by, row.client),
-        (
-            Some(original.id),
-            original.asked_at,
-            original.by,
-            original.client
-        )
+        (Some(original.id), original.asked_at, original.by, original.client)
     );
 }
 
@@ -618,15 +514,8 @@ fn confirmation_waits_only_for_the_persons_archive_objects() {
     goes_on(&mut world, id);
     let wiped = erasure(&world, id).index;
     for node in [1, 2, 3].map(NodeId) {
-        let host = HostReport {
-            wiped,
-            ..HostReport::default()
-        };
-        world.propose(Command::HostTold {
-            node,
-            incarnation: 1,
-            host,
-        });
+        let host = HostReport { wiped, ..HostReport::default() };
+        world.propose(Command::HostTold { node, incarnation: 1, host });
     }
     assert_eq!(erasure(&world, id).archive_objects, ["own"]);
     world.propose(Command::ArchivePurged(vec!["own".to_owned()]));

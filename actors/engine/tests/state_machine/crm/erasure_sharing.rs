@@ -34,10 +34,7 @@ fn holder(world: &mut World, id: &str, client: Option<&str>) {
 fn world() -> (World, [CallId; 3]) {
     let mut world = tasks::world_with(|site, campaign| {
         for (name, number) in [("acme", "4101"), ("beta", "4102")] {
-            let spec = ClientSpec {
-                numbers: [number.to_owned()].into(),
-                ..ClientSpec::default()
-            };
+            let spec = ClientSpec { numbers: [number.to_owned()].into(), ..ClientSpec::default() };
             site.clients.insert(name.into(), spec);
             let target = site.numbers["4008"].clone();
             site.numbers.insert(number.to_owned(), target);
@@ -58,11 +55,7 @@ fn has_task(world: &World) -> bool {
 }
 
 fn erase(world: &mut World, request: EraseRequest) {
-    let request = EraseRequest {
-        marks: vec![[7; 16]],
-        key: vec![1],
-        ..request
-    };
+    let request = EraseRequest { marks: vec![[7; 16]], key: vec![1], ..request };
     let id = begun(crm(world, CrmChange::Erase(request)));
     goes_on(world, id);
 }
@@ -72,16 +65,10 @@ fn events(world: &World, customer: &str) -> String {
     let (tenant, rows) = (tenant(), &world.copy.rows);
     let site = world.state(|state| Arc::clone(&state.sites[&tenant].site));
     let known = read_customer(rows, &tenant, &customer.into()).expect("a customer");
-    let person = DataSubject::scoped(
-        rows,
-        &known,
-        shared_addresses(rows, &site, &known, SharedAddresses::new()),
-    );
+    let person = DataSubject::scoped(rows, &known, shared_addresses(rows, &site, &known, SharedAddresses::new()));
     let traces = SubjectScanner::new(&tenant, &site, &person);
     let all = rows.scan(Table::Event, &[], None, usize::MAX);
-    let disclosed = all
-        .iter()
-        .filter_map(|(key, value)| traces.disclosed_event(rows, key, value));
+    let disclosed = all.iter().filter_map(|(key, value)| traces.disclosed_event(rows, key, value));
     format!("{:?}", Vec::from_iter(disclosed))
 }
 
@@ -124,12 +111,7 @@ fn an_unlinked_erasure_leaves_the_customers_rows_intact() {
         let (mut world, calls) = world();
         holder(&mut world, "C-2", Some("beta"));
         let linked = call(&mut world, "4102");
-        let stored = |world: &World| {
-            (
-                world.cdr(linked),
-                events(world, "C-2").matches(&linked.to_string()).count(),
-            )
-        };
+        let stored = |world: &World| (world.cdr(linked), events(world, "C-2").matches(&linked.to_string()).count());
         let before = stored(&world);
         assert!(events(&world, "C-2").contains(&calls[1].to_string()));
         let request = EraseRequest {
@@ -149,10 +131,7 @@ fn an_unlinked_erasure_leaves_the_customers_rows_intact() {
 #[test]
 fn a_reapplied_erasure_keeps_its_scope_whoever_has_the_number_now() {
     let partly = SharedAddresses::from([(LEE.to_owned(), ["acme".into()].into())]);
-    for (shared, expected) in [
-        (partly, [true, false, false]),
-        (SharedAddresses::new(), [true, false, true]),
-    ] {
+    for (shared, expected) in [(partly, [true, false, false]), (SharedAddresses::new(), [true, false, true])] {
         let (mut world, calls) = world();
         holder(&mut world, "C-1", Some("acme"));
         if shared.is_empty() {
@@ -184,19 +163,13 @@ fn an_export_has_no_event_of_a_relative() {
     }
     let calls = ids.map(|id| {
         let (call, customer) = (world.call(LEE, "4101"), Some(id.into()));
-        assert_eq!(
-            crm(&mut world, CrmChange::Attach { call, customer }),
-            Reply::Done
-        );
+        assert_eq!(crm(&mut world, CrmChange::Attach { call, customer }), Reply::Done);
         world.leaves(call);
         call.to_string()
     });
     for (own, other) in [(0, 1), (1, 0)] {
         let events = events(&world, ids[own]);
         assert!(events.contains(&calls[own]), "{events}");
-        assert!(
-            !events.contains(&calls[other]) && !events.contains(ids[other]),
-            "{events}"
-        );
+        assert!(!events.contains(&calls[other]) && !events.contains(ids[other]), "{events}");
     }
 }

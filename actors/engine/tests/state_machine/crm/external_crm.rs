@@ -8,8 +8,7 @@ use strowger_model::crm::case::{CaseChange, CaseSpec, NewCase};
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::history::versions;
 use strowger_model::crm::{
-    Customer, ExternalContact, HistorySubject, Profile, ScreenPop, ScreenPopResponse, WriteBack,
-    keys,
+    Customer, ExternalContact, HistorySubject, Profile, ScreenPop, ScreenPopResponse, WriteBack, keys,
 };
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{AgentId, CallId, CrmName, CustomerId, QueueName};
@@ -71,11 +70,7 @@ fn lee() -> ExternalContact {
 }
 
 fn crm(world: &mut World, change: CrmChange) -> Reply {
-    let reply = world.propose(Command::Crm {
-        id: String::new(),
-        tenant: tenant(),
-        change,
-    });
+    let reply = world.propose(Command::Crm { id: String::new(), tenant: tenant(), change });
     world.run();
     let broken = world.state(State::check_invariants);
     assert_eq!(broken, Vec::<String>::new());
@@ -85,12 +80,7 @@ fn crm(world: &mut World, change: CrmChange) -> Reply {
 /// The company's own system answers about the caller of a call.
 fn answers(world: &mut World, call: CallId, card: Option<ExternalContact>) -> Reply {
     let number = asked(world, call).number;
-    let answer = ScreenPopResponse {
-        crm: CrmName::from("own"),
-        number,
-        call,
-        card,
-    };
+    let answer = ScreenPopResponse { crm: CrmName::from("own"), number, call, card };
     crm(world, CrmChange::Card(answer))
 }
 
@@ -128,10 +118,7 @@ fn the_card_of_an_unknown_caller_counts_from_the_first_ring() {
     assert_eq!(row.visit.expect("in the queue").priority, 100);
     let lee = customer(&world, "7").expect("there is a copy");
     assert_eq!(lee.profile.numbers, [LEE.parse().expect("a number")]);
-    assert_eq!(
-        lee.fetched.expect("it was fetched").from,
-        CrmName::from("own")
-    );
+    assert_eq!(lee.fetched.expect("it was fetched").from, CrmName::from("own"));
 }
 
 #[test]
@@ -174,18 +161,12 @@ fn an_older_card_is_shown_while_a_new_one_is_awaited() {
 #[test]
 fn open_case_counts_in_the_queue_also_when_the_card_has_come() {
     let mut world = exchange_with(|site| {
-        let spec = CaseSpec {
-            priority: 40,
-            ..CaseSpec::default()
-        };
+        let spec = CaseSpec { priority: 40, ..CaseSpec::default() };
         site.records.cases.insert("complaint".into(), spec);
     });
     let first = world.call(LEE, "4008");
     answers(&mut world, first, Some(lee()));
-    let new = NewCase {
-        call: Some(first),
-        ..NewCase::new("complaint".into())
-    };
+    let new = NewCase { call: Some(first), ..NewCase::new("complaint".into()) };
     let opened = CrmChange::Case(Box::new(CaseChange::Open(new)));
     assert!(matches!(crm(&mut world, opened), Reply::Case { .. }));
     world.leaves(first);
@@ -249,16 +230,10 @@ fn a_call_of_two_client_companies_is_told_to_neither() {
     for is_shared in [false, true] {
         let mut world = exchange_with(|site| {
             let support = QueueName::from("support");
-            let zeta = ClientSpec {
-                queues: [support.clone()].into(),
-                ..ClientSpec::default()
-            };
+            let zeta = ClientSpec { queues: [support.clone()].into(), ..ClientSpec::default() };
             site.clients.insert("zeta".into(), zeta);
             if is_shared {
-                let acme = ClientSpec {
-                    numbers: ["4008".to_owned()].into(),
-                    ..ClientSpec::default()
-                };
+                let acme = ClientSpec { numbers: ["4008".to_owned()].into(), ..ClientSpec::default() };
                 site.clients.insert("acme".into(), acme);
             }
             let own = site.crms.get_mut(&CrmName::from("own"));
@@ -293,10 +268,7 @@ fn a_call_is_owed_once_after_its_last_wrap_up() {
     assert_eq!(calls, [call, lost]);
     let crm_name = CrmName::from("own");
     let calls = vec![rows[0].0];
-    let written = CrmChange::Written {
-        crm: crm_name,
-        calls,
-    };
+    let written = CrmChange::Written { crm: crm_name, calls };
     assert_eq!(crm(&mut world, written), Reply::Done);
     assert_eq!(owed(&world).len(), 1);
 }

@@ -71,28 +71,16 @@ fn customer(number: u64) -> Texts {
     });
     let contacts = (0..number % 9).map(|nth| {
         let outcome = one_of(&["complaint", "enquiry"]);
-        record(
-            nth * 25,
-            [("outcome", outcome), ("agent", "a1001".to_owned())],
-        )
+        record(nth * 25, [("outcome", outcome), ("agent", "a1001".to_owned())])
     });
     Texts {
         happened: None,
         fields: BTreeMap::from([
             ("tier", one_of(&["gold", "silver", "basic", "basic"])),
-            (
-                "region",
-                one_of(&["Berlin", "Kiel", "Ulm", "Trier", "Bremen"]),
-            ),
-            (
-                "last_purchase",
-                format!("202{}-0{}-15", number % 7, 1 + number % 9),
-            ),
+            ("region", one_of(&["Berlin", "Kiel", "Ulm", "Trier", "Bremen"])),
+            ("last_purchase", format!("202{}-0{}-15", number % 7, 1 + number % 9)),
         ]),
-        records: BTreeMap::from([
-            ("purchase", purchases.collect()),
-            ("contact", contacts.collect()),
-        ]),
+        records: BTreeMap::from([("purchase", purchases.collect()), ("contact", contacts.collect())]),
     }
 }
 
@@ -103,12 +91,7 @@ fn sort(count: u64) -> [u64; 5] {
     // The rows of real customers are read anew, which is not what is measured here.
     let customers: Vec<Texts> = (0..1_000).map(customer).collect();
     let mut found = [0; 5];
-    for customer in customers
-        .iter()
-        .cycle()
-        .zip(0..count)
-        .map(|(customer, _)| customer)
-    {
+    for customer in customers.iter().cycle().zip(0..count).map(|(customer, _)| customer) {
         for (formula, found) in formulas.iter().zip(&mut found) {
             let value = formula.eval(customer, &clock);
             let is_something = !matches!(value, Value::Missing | Value::YesNo(false));

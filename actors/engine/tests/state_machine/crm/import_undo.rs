@@ -1,8 +1,6 @@
 //! Undoing an import: what returns, what is spared, batches, erasure and expiry.
 
-use strowger_model::command::{
-    Command, CrmChange, ImportBatch, NewOptOut, Rejection, Reply, TaskChange,
-};
+use strowger_model::command::{Command, CrmChange, ImportBatch, NewOptOut, Rejection, Reply, TaskChange};
 use strowger_model::crm::journal::{ImportRun, JournalEntry, UndoSkipReason};
 use strowger_model::crm::record::read_record;
 use strowger_model::crm::{Interaction, PastContact, Profile, keys};
@@ -42,15 +40,8 @@ fn run(world: &World, id: ImportRunId) -> ImportRun {
 }
 
 fn journal(world: &World, id: ImportRunId) -> Vec<JournalEntry> {
-    let rows = world.copy.rows.scan(
-        Table::CustomerImport,
-        &keys::journal(&tenant(), id),
-        None,
-        usize::MAX,
-    );
-    rows.iter()
-        .map(|(_, row)| decode_row(row).expect("an entry"))
-        .collect()
+    let rows = world.copy.rows.scan(Table::CustomerImport, &keys::journal(&tenant(), id), None, usize::MAX);
+    rows.iter().map(|(_, row)| decode_row(row).expect("an entry")).collect()
 }
 
 /// Undoes a run, and returns why rows were spared.
@@ -58,13 +49,8 @@ fn undo(world: &mut World, id: ImportRunId) -> Vec<UndoSkipReason> {
     crm(world, CrmChange::UndoImport(id));
     world.advance(2_000);
     let (progress, left) = (run(world, id).undo.expect("it began"), journal(world, id));
-    assert_eq!(
-        (progress.remaining, progress.spared),
-        (0, left.len() as u64)
-    );
-    left.iter()
-        .map(|entry| entry.spared.expect("a reason"))
-        .collect()
+    assert_eq!((progress.remaining, progress.spared), (0, left.len() as u64));
+    left.iter().map(|entry| entry.spared.expect("a reason")).collect()
 }
 
 fn number(world: &World, id: &str) -> Option<String> {
@@ -77,24 +63,15 @@ fn created_rows_go_and_overwritten_ones_return() {
     imported(&mut world, file(vec![profile("lee", &[LEE])]));
     let snapshot = |world: &World| {
         let lee = customer(world, "lee").expect("there");
-        let indexes = rows_of(
-            &world.copy.rows,
-            &[Table::CustomerByNumber, Table::CustomerByName],
-        );
+        let indexes = rows_of(&world.copy.rows, &[Table::CustomerByNumber, Table::CustomerByName]);
         (lee.profile, lee.copied, indexes)
     };
     let before = snapshot(&world);
     let rows = [("lee", ANNA), ("new", ANNA), ("lee", BOB), ("new", BOB)];
-    let wrong = imported(
-        &mut world,
-        file(rows.map(|(id, number)| profile(id, &[number])).into()),
-    );
+    let wrong = imported(&mut world, file(rows.map(|(id, number)| profile(id, &[number])).into()));
     for _ in 0..2 {
         assert_eq!(undo(&mut world, wrong), []);
-        assert_eq!(
-            (snapshot(&world), customer(&world, "new")),
-            (before.clone(), None)
-        );
+        assert_eq!((snapshot(&world), customer(&world, "new")), (before.clone(), None));
     }
     let run = run(&world, wrong);
     assert_eq!(run.undo.map(|undo| undo.reverted), Some(run.changed));
@@ -105,20 +82,13 @@ fn rows_that_were_touched_since_are_spared() {
     use UndoSkipReason::{Deleted, Edited, InUse, Merged};
     let mut world = World::new();
     imported(&mut world, file(vec![profile("deleted", &[BOB])]));
-    let mut rows = ["edited", "deleted", "recreated", "from", "into"]
-        .map(|id| profile(id, &[]))
-        .to_vec();
+    let mut rows = ["edited", "deleted", "recreated", "from", "into"].map(|id| profile(id, &[])).to_vec();
     rows.extend([profile("called", &[LEE]), profile("calling", &[ANNA])]);
     let wrong = imported(&mut world, file(rows));
     world.advance(1);
     put(&mut world, profile("edited", &[BOB]));
     for id in ["deleted", "recreated"] {
-        crm(
-            &mut world,
-            CrmChange::Delete {
-                customer: id.into(),
-            },
-        );
+        crm(&mut world, CrmChange::Delete { customer: id.into() });
     }
     put(&mut world, profile("recreated", &[]));
     crm(&mut world, CrmChange::Merge("from".into(), "into".into()));
@@ -126,10 +96,7 @@ fn rows_that_were_touched_since_are_spared() {
     world.leaves(call);
     world.call(ANNA, "4008");
     let before = rows_of(&world.copy.rows, &[Table::Customer]);
-    assert_eq!(
-        undo(&mut world, wrong),
-        [Edited, Deleted, Edited, Merged, Merged, InUse, InUse]
-    );
+    assert_eq!(undo(&mut world, wrong), [Edited, Deleted, Edited, Merged, Merged, InUse, InUse]);
     assert_eq!(rows_of(&world.copy.rows, &[Table::Customer]), before);
 }
 
@@ -137,37 +104,21 @@ fn rows_that_were_touched_since_are_spared() {
 fn undoing_a_later_import_frees_the_spared_rows() {
     let mut world = World::new();
     let purchase = |id, price| record("purchase", id, Some("lee"), &[("price", price)]);
-    let purchases = |records: Vec<_>| ImportBatch {
-        count: records.len() as u64,
-        records,
-        restart: true,
-        ..batch(0, &[], true)
-    };
+    let purchases =
+        |records: Vec<_>| ImportBatch { count: records.len() as u64, records, restart: true, ..batch(0, &[], true) };
     let stored = |world: &World, id: &str| {
-        read_record(&world.copy.rows, &tenant(), &"purchase".into(), &id.into())
-            .map(|row| row.content)
+        read_record(&world.copy.rows, &tenant(), &"purchase".into(), &id.into()).map(|row| row.content)
     };
     let customers = imported(&mut world, file(vec![profile("lee", &[LEE])]));
     let first = imported(&mut world, purchases(vec![purchase("P1", "1")]));
-    let second = imported(
-        &mut world,
-        purchases(vec![purchase("P1", "2"), purchase("P2", "3")]),
-    );
+    let second = imported(&mut world, purchases(vec![purchase("P1", "2"), purchase("P2", "3")]));
     assert_eq!(undo(&mut world, customers), [UndoSkipReason::InUse]);
     assert_eq!(undo(&mut world, first), [UndoSkipReason::Edited]);
     assert_eq!(undo(&mut world, second), []);
-    assert_eq!(
-        (stored(&world, "P1"), stored(&world, "P2")),
-        (Some(purchase("P1", "1")), None)
-    );
+    assert_eq!((stored(&world, "P1"), stored(&world, "P2")), (Some(purchase("P1", "1")), None));
     assert_eq!(undo(&mut world, first), []);
     assert_eq!(undo(&mut world, customers), []);
-    let tables = [
-        Table::Customer,
-        Table::Record,
-        Table::RecordByCustomer,
-        Table::History,
-    ];
+    let tables = [Table::Customer, Table::Record, Table::RecordByCustomer, Table::History];
     assert_eq!(rows_of(&world.copy.rows, &tables), []);
 }
 
@@ -179,31 +130,12 @@ fn imported_contacts_are_undone() {
     put(&mut world, profile("anna", &[ANNA]));
     let days_ago = |days: u64| call.at.before(days * DAY_MS);
     let contacts = |at, moved_from| {
-        let contact = Interaction {
-            id: PastContact::id("7"),
-            customer: "anna".into(),
-            at,
-            call: None,
-            ..call.clone()
-        };
-        ImportBatch {
-            count: 1,
-            contacts: vec![PastContact {
-                contact,
-                moved_from,
-            }],
-            ..file(Vec::new())
-        }
+        let contact = Interaction { id: PastContact::id("7"), customer: "anna".into(), at, call: None, ..call.clone() };
+        ImportBatch { count: 1, contacts: vec![PastContact { contact, moved_from }], ..file(Vec::new()) }
     };
     let times = |world: &World| {
-        let times: Vec<_> = timeline(world, "anna")
-            .iter()
-            .map(|contact| contact.at)
-            .collect();
-        (
-            times,
-            customer(world, "anna").and_then(|row| row.last_contact_at),
-        )
+        let times: Vec<_> = timeline(world, "anna").iter().map(|contact| contact.at).collect();
+        (times, customer(world, "anna").and_then(|row| row.last_contact_at))
     };
     let first = imported(&mut world, contacts(days_ago(5), None));
     let second = imported(&mut world, contacts(days_ago(1), Some(days_ago(5))));
@@ -216,21 +148,12 @@ fn imported_contacts_are_undone() {
 #[test]
 fn only_the_imports_own_dnc_entries_go() {
     let mut world = World::new();
-    let numbers: [E164; 4] =
-        [LEE, ANNA, BOB, "+8613900000001"].map(|text| text.parse().expect("a number"));
+    let numbers: [E164; 4] = [LEE, ANNA, BOB, "+8613900000001"].map(|text| text.parse().expect("a number"));
     let [earlier, later, shared, _] = numbers;
-    let opt_out = |number| {
-        CrmChange::Task(TaskChange::OptOut(vec![NewOptOut {
-            number,
-            why: String::new(),
-            call: None,
-        }]))
-    };
+    let opt_out =
+        |number| CrmChange::Task(TaskChange::OptOut(vec![NewOptOut { number, why: String::new(), call: None }]));
     let flagging = |name: &str, numbers| {
-        let batch = ImportBatch {
-            import: name.to_owned(),
-            ..file(vec![profile(name, &[])])
-        };
+        let batch = ImportBatch { import: name.to_owned(), ..file(vec![profile(name, &[])]) };
         CrmChange::ImportWithDnc(Box::new(batch), numbers)
     };
     crm(&mut world, opt_out(earlier));
@@ -239,10 +162,7 @@ fn only_the_imports_own_dnc_entries_go() {
     };
     crm(&mut world, opt_out(later));
     crm(&mut world, flagging("other", vec![shared]));
-    assert_eq!(
-        undo(&mut world, wrong.run.expect("a run")),
-        [UndoSkipReason::Confirmed; 2]
-    );
+    assert_eq!(undo(&mut world, wrong.run.expect("a run")), [UndoSkipReason::Confirmed; 2]);
     let listed = numbers.map(|number| read_opt_out(&world.copy.rows, &tenant(), number).is_some());
     assert_eq!(listed, [true, true, true, false]);
 }
@@ -254,15 +174,9 @@ fn an_undo_stops_the_import_and_continues_after_a_restart() {
     imported(&mut world, part(0));
     let id = imported(&mut world, part(300));
     crm(&mut world, CrmChange::UndoImport(id));
-    assert!(matches!(
-        crm(&mut world, CrmChange::Import(part(600))),
-        Reply::Refused(_)
-    ));
+    assert!(matches!(crm(&mut world, CrmChange::Import(part(600))), Reply::Refused(_)));
     world.advance(1);
-    assert_eq!(
-        rows_of(&world.copy.rows, &[Table::Customer]).len() as u64,
-        600 - UNDO_IDLE_ROWS
-    );
+    assert_eq!(rows_of(&world.copy.rows, &[Table::Customer]).len() as u64, 600 - UNDO_IDLE_ROWS);
     world.copy = Copy::restored(&world.copy.rows);
     world.advance(1_000);
     assert_eq!(rows_of(&world.copy.rows, &[Table::Customer]), []);
@@ -278,10 +192,7 @@ fn an_undo_resurrects_no_erased_person() {
         file(
             vec![profile("overwritten", &[BOB]), profile("erased", &[])]
                 .into_iter()
-                .map(|row| Profile {
-                    name: "Wrong".to_owned(),
-                    ..row
-                })
+                .map(|row| Profile { name: "Wrong".to_owned(), ..row })
                 .collect(),
         ),
     );

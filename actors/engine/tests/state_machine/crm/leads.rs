@@ -18,11 +18,8 @@ use crate::harness::{World, refusal, tenant};
 
 /// An agent writes something about the lead from a call.
 fn write(world: &mut World, call: CallId, agent: &str, text: (&str, &str)) -> Reply {
-    let lead = LeadInput {
-        call,
-        agent: Some(AgentId::from(agent)),
-        fields: [(text.0.to_owned(), text.1.to_owned())].into(),
-    };
+    let lead =
+        LeadInput { call, agent: Some(AgentId::from(agent)), fields: [(text.0.to_owned(), text.1.to_owned())].into() };
     crm(world, CrmChange::Lead(Box::new(lead)))
 }
 
@@ -38,35 +35,15 @@ fn a_lead_grows_in_the_talk_and_goes_with_its_last_word() {
     let call = world.call(LEE, "4008");
     world.agent_answers(call);
     let reply = write(&mut world, call, "amy", ("owner", "amy"));
-    assert!(
-        matches!(refusal(&reply), Rejection::Conflict(_)),
-        "{reply:?}"
-    );
-    assert_eq!(
-        write(&mut world, call, "amy", ("interest", "warm")),
-        Reply::Done
-    );
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "{reply:?}");
+    assert_eq!(write(&mut world, call, "amy", ("interest", "warm")), Reply::Done);
     let reply = write(&mut world, call, "bob", ("interest", "hot"));
-    assert!(
-        matches!(refusal(&reply), Rejection::NotFound(_)),
-        "{reply:?}"
-    );
+    assert!(matches!(refusal(&reply), Rejection::NotFound(_)), "{reply:?}");
     let reply = write(&mut world, call, "amy", ("interest", "boiling"));
-    assert!(
-        matches!(refusal(&reply), Rejection::Conflict(_)),
-        "{reply:?}"
-    );
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "{reply:?}");
     world.leaves(call);
-    assert_eq!(
-        write(&mut world, call, "amy", ("note", "in May")),
-        Reply::Done
-    );
-    let wanted = [
-        ("interest", "warm"),
-        ("note", "in May"),
-        ("source", "call"),
-        ("stage", "new"),
-    ];
+    assert_eq!(write(&mut world, call, "amy", ("note", "in May")), Reply::Done);
+    let wanted = [("interest", "warm"), ("note", "in May"), ("source", "call"), ("stage", "new")];
     let wanted = wanted.map(|(name, text)| (name.to_owned(), text.to_owned()));
     assert_eq!(texts(&world, call), Some(wanted.into()));
     for name in ["interest", "note"] {
@@ -146,10 +123,7 @@ fn a_lead_comes_onto_the_list_of_its_agent_on_its_day() {
     world.agent_answers(again);
     assert_eq!(write(&mut world, again, "amy", ("next", "")), Reply::Done);
     assert!(due(&world, "amy").is_empty(), "the day was taken out");
-    assert_eq!(
-        write(&mut world, again, "amy", ("interest", "hot")),
-        Reply::Done
-    );
+    assert_eq!(write(&mut world, again, "amy", ("interest", "hot")), Reply::Done);
     assert_eq!(texts(&world, again), None);
     assert_eq!(texts(&world, call).expect("it stays")["interest"], "hot");
 }

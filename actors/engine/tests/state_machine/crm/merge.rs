@@ -57,11 +57,7 @@ fn purchases(world: &World, of: &str) -> Vec<Record> {
 
 /// A call for the campaign that a customer is to get.
 fn to_call(world: &mut World, id: &str) -> TaskId {
-    let wish = NewTask {
-        customer: Some(CustomerId::from(id)),
-        number: None,
-        ..wish(LEE)
-    };
+    let wish = NewTask { customer: Some(CustomerId::from(id)), number: None, ..wish(LEE) };
     match crm(world, CrmChange::Task(TaskChange::Add(wish))) {
         Reply::Task(TaskReply::Made { task, is_new: true }) => task,
         other => panic!("{other:?}"),
@@ -86,10 +82,7 @@ fn everything_of_a_customer_goes_over_in_one_commit() {
     let call = talked(&mut world);
     let live = world.call(LEE, "4008");
     let reply = merge(&mut world, "lee", "lea");
-    let done = Reply::Customer {
-        id: "lea".into(),
-        version: 2,
-    };
+    let done = Reply::Customer { id: "lea".into(), version: 2 };
     assert_eq!(reply, done);
     assert_eq!(merge(&mut world, "lee", "lea"), done, "it came again");
 
@@ -103,10 +96,7 @@ fn everything_of_a_customer_goes_over_in_one_commit() {
     let cases = cases.iter().map(|one| (one.id, one.version));
     assert_eq!(cases.collect::<Vec<_>>(), [(case, 2)]);
     let timeline = keys::timeline(&tenant(), &"lea".into());
-    let contacts = world
-        .copy
-        .rows
-        .scan(Table::Interaction, &timeline, None, usize::MAX);
+    let contacts = world.copy.rows.scan(Table::Interaction, &timeline, None, usize::MAX);
     let call_of = |(_, row): &(Vec<u8>, Vec<u8>)| decode_row::<Interaction>(row)?.call;
     let contacts: Vec<Option<CallId>> = contacts.iter().map(call_of).collect();
     assert_eq!(contacts, [Some(call)]);
@@ -144,16 +134,9 @@ fn many_purchases_go_over_in_portions_that_go_on_alone() {
     }
     numbers_fit(&world);
 
-    let delete = || CrmChange::Delete {
-        customer: "ann".into(),
-    };
+    let delete = || CrmChange::Delete { customer: "ann".into() };
     while crm(&mut world, delete()) == Reply::More {}
-    let tables = [
-        Table::Customer,
-        Table::Merged,
-        Table::Record,
-        Table::History,
-    ];
+    let tables = [Table::Customer, Table::Merged, Table::Record, Table::History];
     assert_eq!(rows_of(&world.copy.rows, &tables), [], "nothing stays");
 }
 
@@ -175,15 +158,8 @@ fn former_id_still_means_the_customer_who_has_everything() {
     let attached = crm(&mut world, CrmChange::Attach { call, customer });
     assert_eq!(attached, Reply::Done);
     assert_eq!(world.row(call).customer, lea());
-    let wish = NewTask {
-        customer: Some("lee".into()),
-        number: None,
-        ..wish(LEE)
-    };
-    let known = TaskReply::Made {
-        task: of_lea,
-        is_new: false,
-    };
+    let wish = NewTask { customer: Some("lee".into()), number: None, ..wish(LEE) };
+    let known = TaskReply::Made { task: of_lea, is_new: false };
     let added = crm(&mut world, CrmChange::Task(TaskChange::Add(wish)));
     assert_eq!(added, Reply::Task(known));
     numbers_fit(&world);
@@ -208,14 +184,8 @@ fn merging_goes_on_from_one_to_the_next_and_back() {
         assert_eq!((row.into.as_str(), row.taken_with), ("ann", 3), "{from}");
     }
     let reply = merge(&mut world, "ann", "lee");
-    assert!(
-        matches!(refusal(&reply), Rejection::Conflict(_)),
-        "{reply:?}"
-    );
-    let anew = CrmChange::Put {
-        profile: profile("lee", &[]),
-        expected: Some(0),
-    };
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "{reply:?}");
+    let anew = CrmChange::Put { profile: profile("lee", &[]), expected: Some(0) };
     crm(&mut world, anew);
     merge(&mut world, "ann", "lee");
     for from in ["lea", "ann"] {
@@ -254,11 +224,7 @@ fn source_that_still_has_two_takes_no_number_away() {
 #[test]
 fn promised_call_outlasts_one_that_nobody_has_promised() {
     let (mut world, [of_lee, of_lea]) = two();
-    let again = TaskChange::Again {
-        task: of_lee,
-        at: TimeMs(world.now + 3_600_000),
-        agent: Some("amy".into()),
-    };
+    let again = TaskChange::Again { task: of_lee, at: TimeMs(world.now + 3_600_000), agent: Some("amy".into()) };
     assert_eq!(crm(&mut world, CrmChange::Task(again)), Reply::Done);
     merge(&mut world, "lee", "lea");
     let states = [of_lee, of_lea].map(|id| task(&world, id).state.is_open());
@@ -269,11 +235,7 @@ fn promised_call_outlasts_one_that_nobody_has_promised() {
 #[test]
 fn somebody_who_refuses_calls_is_called_at_no_number() {
     let (mut world, [_, of_lea]) = two();
-    let wish = NewOptOut {
-        number: LEE.parse().expect("a number"),
-        why: "asked us".to_owned(),
-        call: None,
-    };
+    let wish = NewOptOut { number: LEE.parse().expect("a number"), why: "asked us".to_owned(), call: None };
     let refuses = CrmChange::Task(TaskChange::OptOut(vec![wish]));
     assert_eq!(crm(&mut world, refuses), Reply::Done);
     merge(&mut world, "lee", "lea");
@@ -296,10 +258,7 @@ fn customers_who_do_not_fit_stay_apart() {
     }
     for (from, into) in [("lee", "lee"), ("lee", "zoe"), ("zoe", "lee")] {
         let reply = merge(&mut world, from, into);
-        assert!(
-            matches!(refusal(&reply), Rejection::Conflict(_)),
-            "{from} {into}"
-        );
+        assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "{from} {into}");
     }
     let reply = merge(&mut world, "lee", "nobody");
     assert!(matches!(refusal(&reply), Rejection::NotFound(_)));
@@ -312,20 +271,11 @@ fn a_merged_id_is_free_only_for_a_new_customer() {
     put(&mut world, profile("lee", &[LEE]));
     put(&mut world, profile("lea", &[OTHER]));
     merge(&mut world, "lee", "lea");
-    let again = |expected| CrmChange::Put {
-        profile: profile("lee", &[LEE]),
-        expected,
-    };
+    let again = |expected| CrmChange::Put { profile: profile("lee", &[LEE]), expected };
     let reply = crm(&mut world, again(None));
-    assert!(
-        matches!(refusal(&reply), Rejection::Conflict(_)),
-        "{reply:?}"
-    );
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "{reply:?}");
     // They were two after all. The history goes on where it had ended.
-    let made = Reply::Customer {
-        id: "lee".into(),
-        version: 2,
-    };
+    let made = Reply::Customer { id: "lee".into(), version: 2 };
     assert_eq!(crm(&mut world, again(Some(0))), made);
     assert_eq!(merged(&world, "lee"), None);
     numbers_fit(&world);

@@ -8,8 +8,7 @@ use strowger_model::crm::facts::{CustomerFacts, RequiredFacts};
 use strowger_model::crm::formula::Formula;
 use strowger_model::crm::history::{as_of, versions};
 use strowger_model::crm::{
-    FieldSpec, FieldType, FieldValue, HistorySubject, KindSpec, RecordContent, Version,
-    VersionContent, WrittenBy,
+    FieldSpec, FieldType, FieldValue, HistorySubject, KindSpec, RecordContent, Version, VersionContent, WrittenBy,
 };
 use strowger_model::ids::{ClientName, CustomerId, KindName, QueueName};
 use strowger_model::limits::{DAY_MS, VERSIONS_KEPT};
@@ -24,21 +23,14 @@ use crate::harness::{World, refusal, site, tenant};
 const HISTORY: [Table; 2] = [Table::History, Table::HistoryByAge];
 const RECORDS: [Table; 2] = [Table::Record, Table::RecordByCustomer];
 
-pub fn record(
-    kind: &str,
-    id: &str,
-    customer: Option<&str>,
-    fields: &[(&str, &str)],
-) -> RecordContent {
+pub fn record(kind: &str, id: &str, customer: Option<&str>, fields: &[(&str, &str)]) -> RecordContent {
     let fields = fields.iter();
     RecordContent {
         kind: kind.into(),
         id: id.into(),
         customer: customer.map(CustomerId::from),
         client: None,
-        fields: fields
-            .map(|(name, text)| ((*name).to_owned(), (*text).to_owned()))
-            .collect(),
+        fields: fields.map(|(name, text)| ((*name).to_owned(), (*text).to_owned())).collect(),
     }
 }
 
@@ -55,41 +47,25 @@ fn records_are_checked_and_changed_by_version() {
     let mut world = World::new();
     put(&mut world, profile("lee", &[LEE]));
     let sold = |price: &str| record("purchase", "P1", Some("lee"), &[("price", price)]);
-    let at = |version| Reply::Record {
-        id: "P1".into(),
-        version,
-    };
+    let at = |version| Reply::Record { id: "P1".into(), version };
     assert_eq!(put_record(&mut world, sold("499"), Some(0)), at(1));
     assert_eq!(put_record(&mut world, sold("499"), None), at(1), "the same");
     assert_eq!(put_record(&mut world, sold("450"), Some(1)), at(2));
     let late = put_record(&mut world, sold("1"), Some(1));
-    assert!(
-        refusal(&late).to_string().contains("at version 2"),
-        "{late:?}"
-    );
+    assert!(refusal(&late).to_string().contains("at version 2"), "{late:?}");
     for (wrong, words) in [
         (sold("much"), "price is not an amount"),
-        (
-            record("boat", "B1", None, &[]),
-            "no such kind of record boat",
-        ),
-        (
-            record("purchase", "P2", Some("zoe"), &[]),
-            "no such customer zoe",
-        ),
+        (record("boat", "B1", None, &[]), "no such kind of record boat"),
+        (record("purchase", "P2", Some("zoe"), &[]), "no such customer zoe"),
     ] {
         let reply = put_record(&mut world, wrong, None);
         assert!(refusal(&reply).to_string().contains(words), "{reply:?}");
     }
-    let Reply::Record { id, .. } = put_record(&mut world, record("lead", "", None, &[]), None)
-    else {
+    let Reply::Record { id, .. } = put_record(&mut world, record("lead", "", None, &[]), None) else {
         panic!("a record without an id is given one");
     };
     assert!(id.as_str().starts_with("lead_"), "{id}");
-    let delete = || CrmChange::DeleteRecord {
-        kind: "purchase".into(),
-        id: "P1".into(),
-    };
+    let delete = || CrmChange::DeleteRecord { kind: "purchase".into(), id: "P1".into() };
     assert_eq!(crm(&mut world, delete()), Reply::Done);
     let gone = crm(&mut world, delete());
     assert!(matches!(refusal(&gone), Rejection::NotFound(_)));
@@ -105,15 +81,8 @@ fn history_says_what_a_customer_was_and_who_wrote_it() {
     world.advance(1_000);
     let mut moved = profile("lee", &[LEE]);
     moved.name = "Lee of Xian".to_owned();
-    let change = CrmChange::Put {
-        profile: moved,
-        expected: None,
-    };
-    let command = Command::Crm {
-        id: String::new(),
-        tenant: tenant(),
-        change,
-    };
+    let change = CrmChange::Put { profile: moved, expected: None };
+    let command = Command::Crm { id: String::new(), tenant: tenant(), change };
     world.propose(Command::Given(AuthoredCommand {
         author: Author::Admin { renewals: 0 },
         what: "customer edit".to_owned(),
@@ -125,11 +94,9 @@ fn history_says_what_a_customer_was_and_who_wrote_it() {
     let all = history(&world, &HistorySubject::Customer("lee".into()));
     let told: Vec<_> = all.iter().map(|one| (one.number, one.by.label())).collect();
     assert_eq!(told, [(2, Some("admin".to_owned())), (1, None)]);
-    for (at, name) in [
-        (TimeMs(world.now), Some("Lee of Xian")),
-        (begun.plus(999), Some("Name of lee")),
-        (begun.before(1), None),
-    ] {
+    for (at, name) in
+        [(TimeMs(world.now), Some("Lee of Xian")), (begun.plus(999), Some("Name of lee")), (begun.before(1), None)]
+    {
         let then = as_of(&all, at).map(|version| match &version.content {
             VersionContent::Customer(profile) => profile.name.as_str(),
             VersionContent::Record(_) | VersionContent::Case(_) => {
@@ -153,10 +120,7 @@ fn history_is_bounded_by_number_and_age() {
     }
     let kept = usize::try_from(VERSIONS_KEPT).expect("few");
     assert_eq!(rows_of(&world.copy.rows, &HISTORY).len(), 2 * kept);
-    let all = history(
-        &world,
-        &HistorySubject::Record("purchase".into(), "P1".into()),
-    );
+    let all = history(&world, &HistorySubject::Record("purchase".into(), "P1".into()));
     assert_eq!(all.len(), kept + 1, "with the present one");
     assert_eq!(all.last().map(|one| one.number), Some(6));
     world.check_every = 0;
@@ -183,9 +147,7 @@ fn removed_customer_takes_records_and_history_along() {
             put_record(&mut world, sold, None);
         }
     }
-    let delete = || CrmChange::Delete {
-        customer: "lee".into(),
-    };
+    let delete = || CrmChange::Delete { customer: "lee".into() };
     let mut portions = 1;
     while crm(&mut world, delete()) == Reply::More {
         portions += 1;
@@ -235,19 +197,14 @@ fn import_brings_records_of_customers_who_are_there() {
     let mut world = World::new();
     put(&mut world, profile("lee", &[LEE]));
     let mut file = batch(0, &[], true);
-    file.records = vec![
-        record("purchase", "P1", Some("lee"), &[("price", "5")]),
-        record("purchase", "P2", Some("zoe"), &[]),
-    ];
+    file.records =
+        vec![record("purchase", "P1", Some("lee"), &[("price", "5")]), record("purchase", "P2", Some("zoe"), &[])];
     file.count = 2;
     let done = import(&mut world, file.clone());
     assert_eq!((done.created, done.rejected), (1, 1));
     file.restart = true;
     assert_eq!(import(&mut world, file.clone()).unchanged, 1);
-    let all = history(
-        &world,
-        &HistorySubject::Record("purchase".into(), "P1".into()),
-    );
+    let all = history(&world, &HistorySubject::Record("purchase".into(), "P1".into()));
     assert_eq!(all[0].by, WrittenBy::Import("file".to_owned()));
     file.records[0].kind = "boat".into();
     let reply = crm(&mut world, CrmChange::Import(file));
@@ -286,20 +243,13 @@ fn facts_are_typed_in_the_order_of_time_and_linked() {
     site.records.customer_fields.push(age);
     let mut world = World::with_site(site.clone());
     let mut lee = profile("lee", &[LEE]);
-    lee.fields = BTreeMap::from([
-        ("age".to_owned(), "40".to_owned()),
-        ("city".to_owned(), "Xian".to_owned()),
-    ]);
+    lee.fields = BTreeMap::from([("age".to_owned(), "40".to_owned()), ("city".to_owned(), "Xian".to_owned())]);
     put(&mut world, lee);
     let model = [("model", "Washer 7"), ("warranty_months", "24")];
     put_record(&mut world, record("product", "WM-7", None, &model), None);
     for (id, date) in [("P1", "2026-03-01"), ("P2", "2024-05-01")] {
         let fields = [("date", date), ("product", "WM-7")];
-        put_record(
-            &mut world,
-            record("purchase", id, Some("lee"), &fields),
-            None,
-        );
+        put_record(&mut world, record("purchase", id, Some("lee"), &fields), None);
     }
     for _ in 0..2 {
         let call = world.call(LEE, "4008");
@@ -333,10 +283,8 @@ fn company() -> (World, Site) {
         FieldSpec::new("dealer", "Dealer", dealer),
         FieldSpec::new("last_lead", "Last idea", FieldType::Text),
     ];
-    let dealers = KindSpec {
-        title: "Dealer".to_owned(),
-        fields: vec![FieldSpec::new("city", "City", FieldType::Text)],
-    };
+    let dealers =
+        KindSpec { title: "Dealer".to_owned(), fields: vec![FieldSpec::new("city", "City", FieldType::Text)] };
     site.records.kinds.insert("dealer".into(), dealers);
     let mut world = World::with_site(site.clone());
     let mut lee = profile("lee", &[LEE]);
@@ -345,11 +293,7 @@ fn company() -> (World, Site) {
     let fields = [("age", "40"), ("dealer", "D1"), ("last_lead", "tea")];
     lee.fields = record("", "", None, &fields).fields;
     put(&mut world, lee);
-    put_record(
-        &mut world,
-        record("dealer", "D1", None, &[("city", "Xian")]),
-        None,
-    );
+    put_record(&mut world, record("dealer", "D1", None, &[("city", "Xian")]), None);
     let model = [("model", "Washer 7"), ("warranty_months", "24")];
     put_record(&mut world, record("product", "WM-7", None, &model), None);
     // The amounts are those that a table in German has as `1.000` and `1,234`.
@@ -409,10 +353,7 @@ fn only_facts_that_formulas_use_are_needed() {
     for (text, wanted) in [
         ("count(purchase, price > 5) > 1", "purchase"),
         ("tier == \"vip\" or last_contact < today", ""),
-        (
-            "if last_purchase < today then last_lead else name",
-            "purchase",
-        ),
+        ("if last_purchase < today then last_lead else name", "purchase"),
         ("dealer.city in [\"Xian\"]", "links"),
         ("round(1 + count(contact)) > 2 and not age < 3", "contacts"),
         ("last(purchase.product.model) is missing", "purchase links"),

@@ -9,13 +9,12 @@ use strowger_model::command::{Action, CrmChange, ImportBatch, Rejection, Reply};
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::formula::{Formula, Number};
 use strowger_model::crm::segmentation::{
-    DerivedValue, ProfileCounts, SegmentationBatch, SegmentationRound, SegmentationRow,
-    SegmentationRules, SegmentationStep, ThresholdScan, Thresholds, applied_index, counts_key,
-    customers_in, read_segmentation, segment_key, total_counts,
+    DerivedValue, ProfileCounts, SegmentationBatch, SegmentationRound, SegmentationRow, SegmentationRules,
+    SegmentationStep, ThresholdScan, Thresholds, applied_index, counts_key, customers_in, read_segmentation,
+    segment_key, total_counts,
 };
 use strowger_model::crm::{
-    Customer, DerivedProfile, FieldSpec, FieldType, Interaction, OfferResult, RecordContent, keys,
-    last_import,
+    Customer, DerivedProfile, FieldSpec, FieldType, Interaction, OfferResult, RecordContent, keys, last_import,
 };
 use strowger_model::encoding::{decode_row, encode_row};
 use strowger_model::ids::{AgentId, CallId, CustomerId};
@@ -32,12 +31,7 @@ fn formula(text: &str) -> Formula {
 }
 
 fn segment(name: &str, when: &str) -> SegmentSpec {
-    SegmentSpec {
-        name: name.to_owned(),
-        title: name.to_owned(),
-        when: Some(formula(when)),
-        ..SegmentSpec::default()
-    }
+    SegmentSpec { name: name.to_owned(), title: name.to_owned(), when: Some(formula(when)), ..SegmentSpec::default() }
 }
 
 /// A shop that has to know the region of its customers.
@@ -129,10 +123,7 @@ fn a_purchase_sorts_its_customer_at_once() {
     }
     let values = customer(&world, "lee").standing.values;
     assert_eq!(values["money"], DerivedValue::Number(Number::from_int(998)));
-    let change = CrmChange::DeleteRecord {
-        kind: "purchase".into(),
-        id: "P2".into(),
-    };
+    let change = CrmChange::DeleteRecord { kind: "purchase".into(), id: "P2".into() };
     assert_eq!(crm(&mut world, change), Reply::Done);
     assert_eq!(sorted(&world, "lee").0, "", "it was taken back");
     let customer = CustomerId::from("lee");
@@ -168,11 +159,7 @@ fn customers_of_an_older_program_are_counted_once() {
     let mut world = World::with_site(shop());
     for id in ["lee", "wang", "ann"] {
         put(&mut world, profile(id, &[]));
-        let row = Customer {
-            standing: DerivedProfile::default(),
-            touched: 0,
-            ..customer(&world, id)
-        };
+        let row = Customer { standing: DerivedProfile::default(), touched: 0, ..customer(&world, id) };
         let rows = &mut world.copy.rows;
         let (tenant, id) = (tenant(), &row.profile.id);
         let key = keys::customer(&tenant, id);
@@ -240,11 +227,7 @@ fn the_answer_to_an_offer_stands_in_contact_and_numbers() {
     put(&mut world, profile("lee", &[LEE]));
     buys(&mut world, "lee", "P1");
     buys(&mut world, "lee", "P2");
-    let answer = |call: CallId, result: OfferResult| Action::Offer {
-        call,
-        agent: Some(AgentId::from("amy")),
-        result,
-    };
+    let answer = |call: CallId, result: OfferResult| Action::Offer { call, agent: Some(AgentId::from("amy")), result };
     let counted = |world: &World| {
         let counts = total_counts(&world.copy.rows, &tenant());
         let of = |all: &std::collections::BTreeMap<String, i64>| all.get("regular").copied();
@@ -256,10 +239,7 @@ fn the_answer_to_an_offer_stands_in_contact_and_numbers() {
     assert_eq!(counted(&world), (None, None), "the talk may change it");
     // The agent clicks the customer who is there already.
     let same = Some(CustomerId::from("lee"));
-    let change = CrmChange::Attach {
-        call,
-        customer: same,
-    };
+    let change = CrmChange::Attach { call, customer: same };
     assert_eq!(crm(&mut world, change), Reply::Done);
     world.advance(60_000);
     world.leaves(call);
@@ -358,20 +338,11 @@ fn other_rules_sort_everybody_anew_in_portions() {
     assert_eq!(world.apply_site(shop(), 1), Reply::Site { version: 2 });
     let first = begin(&world);
     assert_eq!(sort(&mut world, first.clone()), Reply::Done);
-    assert_eq!(
-        refusal(&sort(&mut world, first)),
-        &Rejection::Stale,
-        "twice"
-    );
+    assert_eq!(refusal(&sort(&mut world, first)), &Rejection::Stale, "twice");
 
     let portion = next_portion(&world);
     assert_eq!(portion.changes.len(), SORTED_AT_ONCE);
-    assert!(
-        portion
-            .changes
-            .iter()
-            .any(|one| one.customer.as_str() == "c1")
-    );
+    assert!(portion.changes.iter().any(|one| one.customer.as_str() == "c1"));
     // Something happens to a customer before the portion is committed.
     buys(&mut world, "c1", "P1");
     buys(&mut world, "c1", "P2");
@@ -381,19 +352,13 @@ fn other_rules_sort_everybody_anew_in_portions() {
     numbers_fit(&world);
     let again = sort(&mut world, step.clone());
     assert_eq!(refusal(&again), &Rejection::Stale, "by another node");
-    let old = CrmChange::Sort {
-        site_version: 1,
-        step,
-    };
+    let old = CrmChange::Sort { site_version: 1, step };
     assert_eq!(refusal(&crm(&mut world, old)), &Rejection::Stale);
 
     loop {
         let portion = next_portion(&world);
         let is_last = portion.is_last;
-        assert_eq!(
-            sort(&mut world, SegmentationStep::Portion(portion)),
-            Reply::Done
-        );
+        assert_eq!(sort(&mut world, SegmentationStep::Portion(portion)), Reply::Done);
         if is_last {
             break;
         }
@@ -402,17 +367,9 @@ fn other_rules_sort_everybody_anew_in_portions() {
     assert_eq!((row.looked, row.changed), (500, 499));
     assert!(row.ended_at.is_some());
     let counts = total_counts(&world.copy.rows, &tenant());
-    assert_eq!(
-        (counts.segments["new"], counts.missing["region"]),
-        (499, 500)
-    );
+    assert_eq!((counts.segments["new"], counts.missing["region"]), (499, 500));
     numbers_fit(&world);
-    assert!(
-        world
-            .events()
-            .iter()
-            .any(|one| one.kind == "customer.all_sorted")
-    );
+    assert!(world.events().iter().any(|one| one.kind == "customer.all_sorted"));
 }
 
 #[test]
@@ -488,10 +445,7 @@ fn the_best_fifth_is_a_fifth_and_stays_so() {
     assert_eq!((row.changed, row.thresholds), (0, before));
 
     // On the same day others come, so that another fifth may be the best.
-    let more = ImportBatch {
-        import: "more".to_owned(),
-        ..batch(0, &[9_001], true)
-    };
+    let more = ImportBatch { import: "more".to_owned(), ..batch(0, &[9_001], true) };
     import(&mut world, more.clone());
     let wanted = |world: &World| {
         let imported_at = last_import(&world.copy.rows, &tenant());
@@ -506,10 +460,7 @@ fn the_best_fifth_is_a_fifth_and_stays_so() {
 
     // The same file again changes nobody.
     world.advance(1_000);
-    let again = ImportBatch {
-        restart: true,
-        ..more
-    };
+    let again = ImportBatch { restart: true, ..more };
     import(&mut world, again);
     assert!(row.round.covers(&wanted(&world)));
 }
@@ -543,10 +494,7 @@ fn key_field_is_effective_only_while_it_is_confirmed() {
     assert_eq!(total_counts(&world.copy.rows, &tenant()).effective, 0);
     put(&mut world, profile("lee", &[LEE]));
     let reply = crm(&mut world, confirm());
-    assert!(
-        matches!(refusal(&reply), Rejection::Conflict(_)),
-        "{reply:?}"
-    );
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "{reply:?}");
 }
 
 #[test]
@@ -554,9 +502,7 @@ fn key_field_is_effective_only_while_it_is_confirmed() {
 fn a_million_standings_take_less_than_a_minute() {
     let mut site = shop();
     let more = ["sum(purchase.price, age < 1 year) > 500", "money > 300"];
-    site.standing
-        .segments
-        .extend([segment("spender", more[0]), segment("good", more[1])]);
+    site.standing.segments.extend([segment("spender", more[0]), segment("good", more[1])]);
     let mut world = World::with_site_unchecked(site);
     fill(&mut world, 20_000);
     for n in 0..20_000 {

@@ -39,10 +39,7 @@ fn call_for_a_campaign_names_the_campaign() {
     let contacts = timeline(&world, "lee");
     assert_eq!(contacts.len(), 1);
     let contact = &contacts[0];
-    assert_eq!(
-        (contact.channel, contact.direction),
-        (Channel::Campaign, Direction::Out)
-    );
+    assert_eq!((contact.channel, contact.direction), (Channel::Campaign, Direction::Out));
     assert_eq!(contact.campaign, Some(CampaignName::from("check")));
     assert_eq!(contact.outcome.as_deref(), Some("order"));
 }
@@ -63,19 +60,11 @@ fn imported_contact_counts_for_segments_and_in_no_figure() {
     let counted = [Table::Cdr, Table::Figure, Table::Interval];
     let figures = rows_of(&world.copy.rows, &counted);
     let of_call = timeline(&world, "lee").remove(0);
-    let past = Interaction {
-        id: PastContact::id("7"),
-        at: of_call.at.before(DAY_MS),
-        call: None,
-        ..of_call.clone()
-    };
+    let past = Interaction { id: PastContact::id("7"), at: of_call.at.before(DAY_MS), call: None, ..of_call.clone() };
     let file = |contact: &Interaction| ImportBatch {
         count: 1,
         restart: true,
-        contacts: vec![PastContact {
-            contact: contact.clone(),
-            moved_from: None,
-        }],
+        contacts: vec![PastContact { contact: contact.clone(), moved_from: None }],
         ..batch(0, &[], true)
     };
     assert_eq!(import(&mut world, file(&past)).created, 1);

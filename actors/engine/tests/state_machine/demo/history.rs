@@ -39,10 +39,7 @@ fn synthetic_history_loads_once_and_only_into_the_demo() {
         tallies: Vec::new(),
     }));
     for (domain, cdrs) in [("example.org", 0), (DOMAIN, 1)] {
-        let mut world = World::with_site(Site {
-            domain: domain.to_owned(),
-            ..site()
-        });
+        let mut world = World::with_site(Site { domain: domain.to_owned(), ..site() });
         assert_eq!(world.propose(load.clone()) == Reply::Done, cdrs == 1);
         assert!(matches!(world.propose(load.clone()), Reply::Refused(_)));
         assert_eq!(world.cdrs().len(), cdrs);

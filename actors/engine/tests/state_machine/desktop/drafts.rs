@@ -19,10 +19,7 @@ use crate::rows::Copy;
 const MINUTE: u64 = 60_000;
 
 fn complaint(subject: &str) -> Option<CaseChange> {
-    Some(CaseChange::Open(NewCase {
-        subject: subject.to_owned(),
-        ..NewCase::new("complaint".into())
-    }))
+    Some(CaseChange::Open(NewCase { subject: subject.to_owned(), ..NewCase::new("complaint".into()) }))
 }
 
 /// Amy's screen sends what she has written so far.
@@ -50,10 +47,7 @@ fn draft_becomes_a_case_when_the_agent_leaves_the_talk() {
     let call = cases::talked(&mut world);
     types(&mut world, call, "It");
     types(&mut world, call, "It leaks");
-    assert!(
-        cases_in(&world, CaseList::All).is_empty(),
-        "Amy is still writing"
-    );
+    assert!(cases_in(&world, CaseList::All).is_empty(), "Amy is still writing");
     // Her browser is closed, and another node leads from here on.
     world.copy = Copy::restored(&world.copy.rows);
     world.advance(20 * MINUTE);
@@ -73,13 +67,7 @@ fn note_that_is_typed_on_stays_one_note() {
     let mut world = cases::world(cases::house());
     let id = open(&mut world, for_lee("complaint"));
     let call = cases::talked(&mut world);
-    let note = |text: &str| {
-        Some(CaseChange::Edit(CaseEdit {
-            case: id,
-            note: text.to_owned(),
-            ..CaseEdit::default()
-        }))
-    };
+    let note = |text: &str| Some(CaseChange::Edit(CaseEdit { case: id, note: text.to_owned(), ..CaseEdit::default() }));
     keeps(&mut world, call, note("The cust"));
     world.advance(20 * MINUTE);
     assert_eq!(case(&world, id).notes.len(), 1, "Amy has left the talk");
@@ -95,10 +83,7 @@ fn note_that_is_typed_on_stays_one_note() {
 fn promise_whose_time_is_over_by_then_is_told_at_once() {
     let mut world = cases::world(cases::house());
     let call = cases::talked(&mut world);
-    let new = NewCase {
-        call_back: Some(TimeMs(world.now + MINUTE)),
-        ..NewCase::new("complaint".into())
-    };
+    let new = NewCase { call_back: Some(TimeMs(world.now + MINUTE)), ..NewCase::new("complaint".into()) };
     keeps(&mut world, call, Some(CaseChange::Open(new)));
     world.advance(20 * MINUTE);
     let events = world.events();
@@ -176,10 +161,7 @@ fn call_for_a_case_keeps_the_promise_to_call() {
     let phone = world.leg_at(call, "sip:1001@desk");
     world.answers(call, phone);
     let customer = world.leg(call, |role| matches!(role, LegRole::Trunk(..)));
-    assert!(
-        case(&world, id).content.call_back.is_some(),
-        "it still rings"
-    );
+    assert!(case(&world, id).content.call_back.is_some(), "it still rings");
     world.answers(call, customer.id);
     world.advance(MINUTE);
     world.ends(call, customer.id, Cause::NORMAL);

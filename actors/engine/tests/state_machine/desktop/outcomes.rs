@@ -25,15 +25,9 @@ fn amy() -> AgentId {
 /// A script with two questions. The answer "again" leads back to the first one.
 pub(crate) fn guide() -> AgentScriptSpec {
     let step = |id: &str, choices: &[(&str, &str)]| {
-        let choices = choices.iter().map(|(label, go)| AgentScriptChoice {
-            label: (*label).to_owned(),
-            go: (*go).to_owned(),
-        });
-        AgentScriptStep {
-            id: id.to_owned(),
-            say: id.to_owned(),
-            choices: choices.collect(),
-        }
+        let choices =
+            choices.iter().map(|(label, go)| AgentScriptChoice { label: (*label).to_owned(), go: (*go).to_owned() });
+        AgentScriptStep { id: id.to_owned(), say: id.to_owned(), choices: choices.collect() }
     };
     let steps = vec![
         step("hello", &[("new", "how"), ("known", "end")]),
@@ -68,10 +62,7 @@ fn world(rule: OutcomeRule) -> World {
     let made = world.propose(Command::Crm {
         id: String::new(),
         tenant: tenant(),
-        change: CrmChange::Put {
-            profile,
-            expected: None,
-        },
+        change: CrmChange::Put { profile, expected: None },
     });
     assert!(matches!(made, Reply::Customer { .. }), "{made:?}");
     world
@@ -88,20 +79,11 @@ fn talked(world: &mut World) -> CallId {
 }
 
 fn chosen(call: CallId, outcome: &str) -> Action {
-    Action::Outcome {
-        call,
-        agent: Some(amy()),
-        outcome: outcome.to_owned(),
-        note: None,
-    }
+    Action::Outcome { call, agent: Some(amy()), outcome: outcome.to_owned(), note: None }
 }
 
 fn noted(call: CallId, text: &str) -> Action {
-    Action::Note {
-        call,
-        agent: Some(amy()),
-        text: text.to_owned(),
-    }
+    Action::Note { call, agent: Some(amy()), text: text.to_owned() }
 }
 
 /// The outcome in the record of a call.
@@ -122,20 +104,10 @@ fn forced_wrap_up_lasts_until_an_outcome_is_chosen() {
     let mut world = world(OutcomeRule::Forced);
     let call = talked(&mut world);
     world.advance(30_000);
-    assert_eq!(
-        world.agent("amy"),
-        AgentState::WrapUp,
-        "time alone is not enough"
-    );
-    for early in [
-        Action::Ready { agent: amy() },
-        Action::EndWrapUp { agent: amy() },
-    ] {
+    assert_eq!(world.agent("amy"), AgentState::WrapUp, "time alone is not enough");
+    for early in [Action::Ready { agent: amy() }, Action::EndWrapUp { agent: amy() }] {
         let reply = world.act(early);
-        assert!(
-            matches!(refusal(&reply), Rejection::Conflict(_)),
-            "{reply:?}"
-        );
+        assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "{reply:?}");
     }
     let next = world.call("anonymous", "4008");
     assert_eq!(world.offered_to(next), None);
@@ -179,9 +151,7 @@ fn agent_who_chooses_nothing_is_not_lost_for_ever() {
     assert_eq!(world.agent("amy"), AgentState::Ready);
     assert_eq!(recorded(&world, call).as_deref(), Some(NONE_GIVEN));
     let events = world.events();
-    let told = events
-        .iter()
-        .filter(|one| one.kind == "agent.outcome_missing");
+    let told = events.iter().filter(|one| one.kind == "agent.outcome_missing");
     assert_eq!(told.count(), 1);
     // It can still be made good, and the history stays.
     world.advance(1_000);
@@ -243,12 +213,7 @@ fn transferred_call_counts_one_outcome_per_agent() {
     world.sign_in("dan");
     world.agent_answers(call);
     let dan = AgentId::from("dan");
-    let by_dan = Action::Outcome {
-        call,
-        agent: Some(dan.clone()),
-        outcome: "complaint/broken".to_owned(),
-        note: None,
-    };
+    let by_dan = Action::Outcome { call, agent: Some(dan.clone()), outcome: "complaint/broken".to_owned(), note: None };
     assert_eq!(world.act(by_dan), Reply::Done);
     world.leaves(call);
     let quarter = quarter_of(world.cdr(call).ended_at);
@@ -300,11 +265,7 @@ fn last_note_holds_and_fills_no_trail() {
             author: Author::Admin { renewals: 0 },
             what: "call note".to_owned(),
             on: call.to_string(),
-            command: Box::new(Command::Act {
-                id: String::new(),
-                tenant: tenant(),
-                action: noted(call, text),
-            }),
+            command: Box::new(Command::Act { id: String::new(), tenant: tenant(), action: noted(call, text) }),
             reason: None,
             idempotency: None,
         });
@@ -320,10 +281,7 @@ fn last_note_holds_and_fills_no_trail() {
     assert_eq!(world.cdr(call).summary.joined_notes(), note);
     assert_eq!(contact(&world).note, note);
     let trail = world.copy.rows.scan(Table::Audit, &[], None, usize::MAX);
-    let trail: Vec<AuditRow> = trail
-        .iter()
-        .filter_map(|(_, row)| decode_row(row))
-        .collect();
+    let trail: Vec<AuditRow> = trail.iter().filter_map(|(_, row)| decode_row(row)).collect();
     assert_eq!(trail.len(), 1, "{trail:?}");
     let long = "x".repeat(limits::NOTE_BYTES + 1);
     let reply = world.act(noted(call, &long));
@@ -337,23 +295,11 @@ fn agents_write_about_their_own_talks_alone() {
     world.register("1002", "desk", 3_600);
     world.sign_in("bob");
     let other = Some(AgentId::from("bob"));
-    let outcome = Action::Outcome {
-        call,
-        agent: other.clone(),
-        outcome: "order".to_owned(),
-        note: None,
-    };
-    let note = Action::Note {
-        call,
-        agent: other,
-        text: "mine".to_owned(),
-    };
+    let outcome = Action::Outcome { call, agent: other.clone(), outcome: "order".to_owned(), note: None };
+    let note = Action::Note { call, agent: other, text: "mine".to_owned() };
     for action in [outcome, note] {
         let reply = world.act(action);
-        assert!(
-            matches!(refusal(&reply), Rejection::NotFound(_)),
-            "{reply:?}"
-        );
+        assert!(matches!(refusal(&reply), Rejection::NotFound(_)), "{reply:?}");
     }
     assert_eq!(world.cdr(call).summary.joined_notes(), "");
 }
@@ -367,11 +313,7 @@ fn nobody_writes_about_calls_of_another_tenant() {
         world.propose(Command::Act {
             id: String::new(),
             tenant,
-            action: Action::Note {
-                call,
-                agent: None,
-                text: text.to_owned(),
-            },
+            action: Action::Note { call, agent: None, text: text.to_owned() },
         })
     };
     for is_over in [false, true] {
@@ -383,10 +325,7 @@ fn nobody_writes_about_calls_of_another_tenant() {
         assert_eq!(write(&mut world, tenant(), call, "ours"), Reply::Done);
     }
     let reply = write(&mut world, tenant(), CallId(u64::MAX), "ours");
-    assert!(
-        matches!(refusal(&reply), Rejection::NotFound(_)),
-        "{reply:?}"
-    );
+    assert!(matches!(refusal(&reply), Rejection::NotFound(_)), "{reply:?}");
     assert_eq!(world.cdr(call).summary.joined_notes(), "ours");
 }
 
@@ -403,11 +342,7 @@ fn late_words_of_the_first_agent_leave_the_second_note() {
     refer(&mut world, call, amys, "1002");
     let bobs = world.leg_at(call, "sip:1002@desk");
     world.answers(call, bobs);
-    let note = Action::Note {
-        call,
-        agent: Some(AgentId::from("bob")),
-        text: "gets it".to_owned(),
-    };
+    let note = Action::Note { call, agent: Some(AgentId::from("bob")), text: "gets it".to_owned() };
     assert_eq!(world.act(note), Reply::Done);
     assert_eq!(world.act(noted(call, "wants a new parcel")), Reply::Done);
     world.leaves(call);
@@ -432,23 +367,12 @@ fn way_through_a_script_is_kept_with_the_contact() {
     };
     assert_eq!(world.act(way("order", &["new"])), Reply::Done);
     let circles = ["new", "again"].repeat(limits::GUIDE_ANSWERS);
-    for wrong in [
-        &["by post"][..],
-        &["new", "new"],
-        &["known", "new"],
-        &circles[..],
-    ] {
+    for wrong in [&["by post"][..], &["new", "new"], &["known", "new"], &circles[..]] {
         let reply = world.act(way("order", wrong));
-        assert!(
-            matches!(refusal(&reply), Rejection::Conflict(_)),
-            "{reply:?}"
-        );
+        assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "{reply:?}");
     }
     let reply = world.act(way("repair", &["new"]));
-    assert!(
-        matches!(refusal(&reply), Rejection::NotFound(_)),
-        "{reply:?}"
-    );
+    assert!(matches!(refusal(&reply), Rejection::NotFound(_)), "{reply:?}");
     world.leaves(call);
     assert_eq!(contact(&world).guides, "order: new");
     // The last answer may come when the caller has hung up.
@@ -461,10 +385,7 @@ fn way_through_a_script_is_kept_with_the_contact() {
 #[test]
 fn wrap_up_is_not_counted_while_the_exchange_stands_still() {
     let most_ms = limits::EVENTS_PRUNE_EVERY_MS;
-    for (rule, most_ms) in [
-        (OutcomeRule::default(), 10_000),
-        (OutcomeRule::Forced, most_ms),
-    ] {
+    for (rule, most_ms) in [(OutcomeRule::default(), 10_000), (OutcomeRule::Forced, most_ms)] {
         let mut world = world(rule);
         let call = talked(&mut world);
         // No tick comes for half an hour, and the first entry then is none either.

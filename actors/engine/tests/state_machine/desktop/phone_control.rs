@@ -23,15 +23,9 @@ fn ringing_phone_is_called_anew_once_it_is_free() {
     let answer = || Action::Answer { call, agent: amy() };
     assert_eq!(world.act(answer()), Reply::Done);
     let due = reconcile_plan(Some(&world.row(call)), &world.seen[&call]);
-    assert!(
-        due.contains(&Effect::End(first, Cause::ELSEWHERE)),
-        "{due:?}"
-    );
+    assert!(due.contains(&Effect::End(first, Cause::ELSEWHERE)), "{due:?}");
     let calls = |one: &Effect| matches!(one, Effect::Invite(_));
-    assert!(
-        !due.iter().any(calls),
-        "a phone with one line is busy: {due:?}"
-    );
+    assert!(!due.iter().any(calls), "a phone with one line is busy: {due:?}");
     world.run();
     let again = world.far_leg(call);
     assert_ne!(again, first);
@@ -68,11 +62,7 @@ fn hold_by_command_lasts_until_it_is_taken_back() {
     world.agent_answers(call);
     let own = world.far_leg(call);
     let caller = world.caller_leg(call);
-    let hold = |on| Action::Hold {
-        call,
-        on,
-        agent: amy(),
-    };
+    let hold = |on| Action::Hold { call, on, agent: amy() };
     assert_eq!(world.act(hold(true)), Reply::Done);
     world.run();
     assert!(matches!(hears(&world, call, caller), Audio::Music(_)));
@@ -87,10 +77,7 @@ fn hold_by_command_lasts_until_it_is_taken_back() {
 
     world.observe(call, vec![held(own, true)]);
     let reply = world.act(hold(false));
-    assert!(
-        matches!(refusal(&reply), Rejection::Conflict(_)),
-        "{reply:?}"
-    );
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "{reply:?}");
     world.observe(call, vec![held(own, false)]);
     assert_eq!(world.agent("amy"), AgentState::Talking);
 }
@@ -100,29 +87,17 @@ fn agent_who_hangs_up_lets_the_others_talk() {
     let mut world = phones();
     world.sign_in("amy");
     let (call, caller, _) = talk(&mut world, "1001", "1002");
-    let join = Action::Join {
-        call,
-        to: Some("1003".to_owned()),
-        by: Some("1001".into()),
-    };
+    let join = Action::Join { call, to: Some("1003".to_owned()), by: Some("1001".into()) };
     assert_eq!(world.act(join), Reply::Done);
     world.run();
     let third = world.far_leg(call);
     world.answers(call, third);
-    let leave = |agent: &str| Action::Leave {
-        call,
-        agent: AgentId::from(agent),
-    };
+    let leave = |agent: &str| Action::Leave { call, agent: AgentId::from(agent) };
     let other = world.act(leave("dan"));
     assert!(matches!(refusal(&other), Rejection::Conflict(_)));
     assert_eq!(world.act(leave("amy")), Reply::Done);
     world.run();
-    assert!(
-        world
-            .row(call)
-            .leg(caller)
-            .is_some_and(|leg| !leg.is_live())
-    );
+    assert!(world.row(call).leg(caller).is_some_and(|leg| !leg.is_live()));
     assert_eq!(world.word(call), "bridged");
 }
 
@@ -133,10 +108,7 @@ fn agent_who_declines_is_passed_over() {
         let call = world.call("anonymous", "4008");
         assert_eq!(world.offered_to(call).as_deref(), Some("amy"));
         let decline = match hangs_up {
-            true => Action::Leave {
-                call,
-                agent: AgentId::from("amy"),
-            },
+            true => Action::Leave { call, agent: AgentId::from("amy") },
             false => Action::Decline { call, agent: amy() },
         };
         assert_eq!(world.act(decline.clone()), Reply::Done);
@@ -156,15 +128,8 @@ fn declined_direct_call_goes_on_as_if_she_were_busy() {
     assert_eq!(world.act(decline(call)), Reply::Done);
     world.run();
     assert_eq!(world.cdr(call).disposition, Disposition::Busy);
-    let change = ForwardChange {
-        when: ForwardWhen::Busy,
-        to: Some("1003".to_owned()),
-    };
-    let wish = ForwardRequest {
-        anew: true,
-        changes: vec![change],
-        no_answer_ms: None,
-    };
+    let change = ForwardChange { when: ForwardWhen::Busy, to: Some("1003".to_owned()) };
+    let wish = ForwardRequest { anew: true, changes: vec![change], no_answer_ms: None };
     let extension = "1001".into();
     assert_eq!(world.act(Action::Forward { extension, wish }), Reply::Done);
     let call = world.call("1002", "1001");
@@ -183,17 +148,9 @@ fn agent_who_holds_by_command_hears_the_colleague_she_asks() {
     let call = world.call("anonymous", "4008");
     world.agent_answers(call);
     let own = world.far_leg(call);
-    let hold = Action::Hold {
-        call,
-        on: true,
-        agent: amy(),
-    };
+    let hold = Action::Hold { call, on: true, agent: amy() };
     assert_eq!(world.act(hold), Reply::Done);
-    let ask = Action::Consult {
-        call,
-        to: "1003".to_owned(),
-        by: Some("1001".into()),
-    };
+    let ask = Action::Consult { call, to: "1003".to_owned(), by: Some("1001".into()) };
     assert_eq!(world.act(ask), Reply::Done);
     world.run();
     let third = world.leg_at(call, "sip:1003@desk");
@@ -213,11 +170,7 @@ fn direct_talk_can_be_called_again_and_written_about() {
         let last = world.state(|state| state.agents[&key].workplace.last.clone());
         let last = last.map(|last| (last.call, last.number));
         assert_eq!(last, Some((call, "1002".to_owned())));
-        let note = Action::Note {
-            call,
-            agent: amy(),
-            text: "hot tea".to_owned(),
-        };
+        let note = Action::Note { call, agent: amy(), text: "hot tea".to_owned() };
         assert_eq!(world.act(note), Reply::Done);
         assert_eq!(world.cdr(call).summary.joined_notes(), "hot tea");
     }
@@ -228,24 +181,15 @@ fn call_for_help_stands_until_a_supervisor_reacts() {
     let mut world = World::at_work(&["amy"]);
     let call = world.call("anonymous", "4008");
     world.agent_answers(call);
-    let help = |text: &str| Action::Help {
-        agent: AgentId::from("amy"),
-        text: text.to_owned(),
-    };
-    let message = |text: &str| Action::Message {
-        agent: AgentId::from("amy"),
-        text: text.to_owned(),
-    };
+    let help = |text: &str| Action::Help { agent: AgentId::from("amy"), text: text.to_owned() };
+    let message = |text: &str| Action::Message { agent: AgentId::from("amy"), text: text.to_owned() };
     let stands = |world: &World| {
         let key = agent_key("amy");
         world.state(|state| state.agents[&key].workplace.clone())
     };
     assert_eq!(world.act(help("he shouts")), Reply::Done);
     let wanted = stands(&world).help.expect("she calls");
-    assert_eq!(
-        wanted.queue.map(|queue| queue.to_string()).as_deref(),
-        Some("support")
-    );
+    assert_eq!(wanted.queue.map(|queue| queue.to_string()).as_deref(), Some("support"));
     assert_eq!(world.act(message("I am with you")), Reply::Done);
     let after = stands(&world);
     assert_eq!(after.help, None);
@@ -253,13 +197,8 @@ fn call_for_help_stands_until_a_supervisor_reacts() {
     for _ in 0..20 {
         assert_eq!(world.act(message("again")), Reply::Done);
     }
-    assert_eq!(
-        stands(&world).messages.len(),
-        strowger_model::limits::MEMOS_PER_AGENT
-    );
-    let gone = Action::SignOut {
-        agent: AgentId::from("amy"),
-    };
+    assert_eq!(stands(&world).messages.len(), strowger_model::limits::MEMOS_PER_AGENT);
+    let gone = Action::SignOut { agent: AgentId::from("amy") };
     world.act(gone);
     let reply = world.act(message("where are you?"));
     assert!(matches!(refusal(&reply), Rejection::Conflict(_)));

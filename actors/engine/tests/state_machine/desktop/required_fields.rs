@@ -24,13 +24,7 @@ fn requiring_city(mut site: Site) -> World {
 }
 
 fn reasons(world: &World, call: CallId) -> Vec<FieldSkipReason> {
-    world
-        .cdr(call)
-        .summary
-        .skipped_fields
-        .iter()
-        .map(|one| one.reason)
-        .collect()
+    world.cdr(call).summary.skipped_fields.iter().map(|one| one.reason).collect()
 }
 
 #[test]
@@ -69,10 +63,7 @@ fn an_outcome_does_not_replace_the_skip_reason() {
     assert_eq!(world.cdr(call).summary.outcome(), None);
     assert_eq!(crm(&mut world, end(false)), Reply::Done);
     assert_eq!(world.agent("amy"), AgentState::WrapUp);
-    crm(
-        &mut world,
-        CrmChange::SkipFields("amy".into(), call, FieldSkipReason::Refused),
-    );
+    crm(&mut world, CrmChange::SkipFields("amy".into(), call, FieldSkipReason::Refused));
     assert_eq!(world.agent("amy"), AgentState::Ready);
     assert_eq!(reasons(&world, call), [FieldSkipReason::Refused]);
 }

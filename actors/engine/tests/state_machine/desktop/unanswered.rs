@@ -41,10 +41,8 @@ fn told(world: &World) -> Option<UnansweredCall> {
 #[test]
 fn agent_is_told_why_nobody_has_answered() {
     let busy = Phone::Refuses(486);
-    for (phone, wait_ms, cause) in [
-        (busy, 0, Cause::BUSY),
-        (Phone::Rings, limits::EXTENSION_RING_MS, Cause::NO_ANSWER),
-    ] {
+    for (phone, wait_ms, cause) in [(busy, 0, Cause::BUSY), (Phone::Rings, limits::EXTENSION_RING_MS, Cause::NO_ANSWER)]
+    {
         let mut world = World::at_work(&["amy"]);
         world.phones.insert("sip:1002@desk".into(), phone);
         let call = calls(&mut world, "1002");
@@ -76,11 +74,7 @@ fn agent_is_told_why_a_colleague_cannot_be_asked() {
     world.phones.insert("sip:1002@desk".into(), busy);
     let call = world.call("anonymous", "4008");
     world.agent_answers(call);
-    let asks = Action::Consult {
-        call,
-        to: "1002".to_owned(),
-        by: None,
-    };
+    let asks = Action::Consult { call, to: "1002".to_owned(), by: None };
     assert_eq!(world.act(asks), Reply::Done);
     world.run();
     assert_eq!(told(&world).map(|told| told.cause), Some(Cause::BUSY));

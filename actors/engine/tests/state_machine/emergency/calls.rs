@@ -11,8 +11,7 @@ use strowger_model::pbx::dial_pattern::DialPattern;
 use strowger_model::pbx::dial_plan::{Destination, emergency_service, route};
 use strowger_model::security::usage::UsageAnomaly;
 use strowger_model::site::{
-    AfterHoursAction, CallerId, ExtensionSpec, MailboxOwner, MailboxSpec, RouteSpec, Site,
-    TrunkSpec, WeightedEntry,
+    AfterHoursAction, CallerId, ExtensionSpec, MailboxOwner, MailboxSpec, RouteSpec, Site, TrunkSpec, WeightedEntry,
 };
 
 use crate::harness::{Phone, World, caller, refused_by_one_address, says_nothing, site, tenant};
@@ -34,11 +33,7 @@ fn no_route(channels: u32) -> Site {
         qualify_s: 0,
         ..TrunkSpec::default()
     };
-    site.trunks = [
-        ("a".into(), trunk("127.0.0.81")),
-        ("b".into(), trunk("127.0.0.82")),
-    ]
-    .into();
+    site.trunks = [("a".into(), trunk("127.0.0.81")), ("b".into(), trunk("127.0.0.82"))].into();
     site.routes = Vec::new();
     site.numbering.trunk_prefix = "0".to_string();
     site
@@ -58,22 +53,14 @@ fn in_use(world: &World, name: &str) -> usize {
 /// Where emergency services were rung, in order.
 fn rung(world: &World, call: CallId) -> Vec<String> {
     let legs = world.row(call).legs;
-    let legs = legs
-        .iter()
-        .filter(|leg| matches!(leg.role, LegRole::Trunk(..)));
-    legs.filter_map(|leg| Some(leg.target.as_ref()?.uri.clone()))
-        .collect()
+    let legs = legs.iter().filter(|leg| matches!(leg.role, LegRole::Trunk(..)));
+    legs.filter_map(|leg| Some(leg.target.as_ref()?.uri.clone())).collect()
 }
 
 #[test]
 fn an_emergency_number_needs_no_route_and_wins_over_extensions() {
     let mut site = no_route(1);
-    let line = ExtensionSpec {
-        contact: None,
-        qualify_s: Some(0),
-        calls_out: Some(0),
-        ..ExtensionSpec::default()
-    };
+    let line = ExtensionSpec { contact: None, qualify_s: Some(0), calls_out: Some(0), ..ExtensionSpec::default() };
     site.extensions.insert(Extension::from("112"), line.clone());
     site.extensions.insert(Extension::from("1001"), line);
     let mut world = World::with_site(site.clone());
@@ -134,11 +121,7 @@ fn house_answers_emergencies_only_while_it_is_open() {
 fn extension_1911_is_no_emergency_in_north_america() {
     let mut site = no_route(1);
     site.emergency = ["911".to_string()].into();
-    for (trunk_prefix, to, service) in [
-        ("1", "911", Some("911")),
-        ("1", "1911", None),
-        ("0", "0911", Some("911")),
-    ] {
+    for (trunk_prefix, to, service) in [("1", "911", Some("911")), ("1", "1911", None), ("0", "0911", Some("911"))] {
         site.numbering.trunk_prefix = trunk_prefix.to_string();
         assert_eq!(emergency_service(&site, to), service, "{to}");
     }
@@ -232,10 +215,7 @@ fn on_full_trunks_the_youngest_other_call_makes_room() {
 fn an_emergency_does_not_wait_for_the_call_that_makes_room() {
     let mut site = no_route(2);
     site.trunks.remove(&TrunkName::from("b"));
-    site.trunks
-        .get_mut(&TrunkName::from("a"))
-        .expect("it is there")
-        .cps = 0;
+    site.trunks.get_mut(&TrunkName::from("a")).expect("it is there").cps = 0;
     let mut world = World::with_site(site);
     world.register("1008", "desk", 3_600);
     world.phones.insert("sip:1008@desk".into(), Phone::Answers);
@@ -245,9 +225,7 @@ fn an_emergency_does_not_wait_for_the_call_that_makes_room() {
     assert_eq!(world.word(young), "bridged");
     // Its node does nothing for a while.
     let reply = world.invite_at(1, "1001", "112");
-    let Reply::Call { call, .. } = reply else {
-        panic!("{reply:?}")
-    };
+    let Reply::Call { call, .. } = reply else { panic!("{reply:?}") };
     assert_eq!(world.row(young).stage, Stage::Clearing);
     assert!(rung(&world, call).is_empty());
     world.now += limits::EMERGENCY_WAIT_MS;
@@ -264,10 +242,7 @@ fn an_emergency_does_not_wait_for_the_call_that_makes_room() {
 fn without_ports_the_youngest_call_at_the_address_makes_room() {
     let mut world = World::with_site(no_route(5));
     let [old, young, youngest] = ["1002", "1003", "1005"].map(|from| world.call(from, "4008"));
-    let Reply::Call {
-        call: elsewhere, ..
-    } = world.invite_at(2, "1004", "4008")
-    else {
+    let Reply::Call { call: elsewhere, .. } = world.invite_at(2, "1004", "4008") else {
         panic!("not admitted");
     };
     world.run();
@@ -380,10 +355,7 @@ fn stolen_password_does_not_occupy_the_whole_emergency_service() {
     let mut world = World::with_site(one_way_out(100));
     let calls: Vec<CallId> = (0..=most).map(|_| world.call("1001", "112")).collect();
     let is_out = |world: &World, call: &CallId| !rung(world, *call).is_empty();
-    assert_eq!(
-        calls.iter().filter(|call| is_out(&world, call)).count(),
-        most
-    );
+    assert_eq!(calls.iter().filter(|call| is_out(&world, call)).count(), most);
     let others = world.call("1002", "112");
     assert!(is_out(&world, &others));
     // It is not refused: it follows as soon as one of the others is over.
@@ -422,10 +394,7 @@ fn emergencies_one_after_the_other_end_few_calls() {
     let device = device.expect("a fixed device");
     site.extensions.insert("1003".into(), device);
     site.trunks.remove(&TrunkName::from("b"));
-    site.trunks
-        .get_mut(&TrunkName::from("a"))
-        .expect("it is there")
-        .cps = 0;
+    site.trunks.get_mut(&TrunkName::from("a")).expect("it is there").cps = 0;
     let mut world = World::with_site(site);
     let ended = |world: &mut World, from: &str| {
         let talk = world.call("via-a", "4008");
@@ -518,10 +487,7 @@ fn a_silent_way_is_left_ringing_while_the_next_is_tried() {
     world.observe(call, vec![says_nothing(silent)]);
     world.run();
     assert_eq!(rung(&world, call), [A, B]);
-    assert_eq!(
-        world.row(call).leg(silent).map(|leg| leg.seen),
-        Some(ObservedLegState::Fresh)
-    );
+    assert_eq!(world.row(call).leg(silent).map(|leg| leg.seen), Some(ObservedLegState::Fresh));
     world.set_phase(call, silent, LegPhase::Proposed);
     world.answers(call, silent);
     assert_eq!(world.word(call), "bridged");
@@ -576,9 +542,7 @@ fn the_limit_of_calls_outside_holds_for_the_whole_cluster() {
         .map(|n| {
             let reply = world.invite_at(1 + 2 * n, "1001", "05550");
             world.run();
-            let Reply::Call { call, .. } = reply else {
-                panic!("{reply:?}")
-            };
+            let Reply::Call { call, .. } = reply else { panic!("{reply:?}") };
             call
         })
         .collect();
@@ -596,10 +560,7 @@ fn the_limit_of_calls_outside_holds_for_the_whole_cluster() {
     world.node_down(1, 1);
     world.run();
     let key = (tenant(), Extension::from("1001"));
-    let live = [calls[1], again]
-        .iter()
-        .filter(|call| world.is_live(**call))
-        .count();
+    let live = [calls[1], again].iter().filter(|call| world.is_live(**call)).count();
     assert_eq!(world.state(|state| state.outbound_call_count(&key)), live);
 }
 
@@ -629,11 +590,7 @@ fn live_calls_have_a_limit_and_refusals_fill_no_disk() {
     };
     let recorded = refused(&mut world, limits::CROWDED_RECORDED);
     assert_eq!(recorded.0, limits::CROWDED_RECORDED as usize);
-    assert_eq!(
-        refused(&mut world, 50),
-        recorded,
-        "the others are only counted"
-    );
+    assert_eq!(refused(&mut world, 50), recorded, "the others are only counted");
     let told = world.events().into_iter();
     let told = told.filter(|event| event.kind == "extension.unusual" && event.entity == "1001");
     assert_eq!(told.count(), 1);
@@ -642,10 +599,7 @@ fn live_calls_have_a_limit_and_refusals_fill_no_disk() {
     let help = invite(&mut world, "1001", "112");
     assert!(matches!(help, Reply::Call { .. }), "an emergency passes");
     let colleague = invite(&mut world, "1002", "4008");
-    assert!(
-        matches!(colleague, Reply::Call { .. }),
-        "others have their own"
-    );
+    assert!(matches!(colleague, Reply::Call { .. }), "others have their own");
     world.in_bulk(|world| {
         for _ in 0..=limits::CALLS_PER_EXTENSION {
             let reply = invite(world, "1090", "4008");

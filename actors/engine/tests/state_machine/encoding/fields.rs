@@ -115,18 +115,12 @@ fn commands_and_the_site_may_have_other_fields() {
         add_unknown(fields(command, &["SiteApply", "site", "queues", "sales"]));
         add_unknown(fields(command, &["SiteApply", "site", "agents", "amy"]));
         remove(fields(command, &["SiteApply", "site"]), "music");
-        remove(
-            fields(command, &["SiteApply", "site", "queues", "sales"]),
-            "music",
-        );
+        remove(fields(command, &["SiteApply", "site", "queues", "sales"]), "music");
     });
     let mut without: Site = (*apply.site).clone();
     without.music = None;
     let sales = without.queues.get_mut(&QueueName::from("sales"));
     sales.expect("a queue").music = None;
-    let expected = Command::SiteApply(SiteApply {
-        site: Arc::new(without),
-        ..apply_site()
-    });
+    let expected = Command::SiteApply(SiteApply { site: Arc::new(without), ..apply_site() });
     assert_eq!(read, expected);
 }

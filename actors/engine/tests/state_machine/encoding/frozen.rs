@@ -27,10 +27,7 @@ use strowger_state::tables::{self, Declaration, Key, Visitor};
 struct RowType(Table, Listing);
 
 impl Visitor for RowType {
-    fn table<R: Serialize + DeserializeOwned, K: RowKey>(
-        &mut self,
-        table: &'static Declaration<R, K>,
-    ) {
+    fn table<R: Serialize + DeserializeOwned, K: RowKey>(&mut self, table: &'static Declaration<R, K>) {
         if table.table == self.0 && !matches!(table.key, Key::Raw(_)) {
             let name = strowger_kit::frozen::stored_name::<R>();
             self.1 = std::mem::take(&mut self.1).of::<R>(&name, encode_row, decode_row);

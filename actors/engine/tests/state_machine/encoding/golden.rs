@@ -57,11 +57,7 @@ fn apply(copy: &mut Copy, line: &str) -> BTreeSet<String> {
 /// Checks the hashes of a golden log, and that each command which its level adds succeeds in it.
 fn verify(text: &str, level: u32) {
     let (mut copy, mut covered, mut title) = (Copy::new(), BTreeSet::new(), "the first run");
-    assert!(
-        text.lines()
-            .last()
-            .is_some_and(|line| line.starts_with("hash "))
-    );
+    assert!(text.lines().last().is_some_and(|line| line.starts_with("hash ")));
     for line in text.lines() {
         if let Some(name) = line.strip_prefix("run ") {
             (copy, title) = (Copy::new(), name);
@@ -77,15 +73,11 @@ fn verify(text: &str, level: u32) {
             covered.extend(apply(&mut copy, line));
         }
     }
-    let added = DECLARED
-        .iter()
-        .filter(|(_, since)| level > 1 && **since == level);
+    let added = DECLARED.iter().filter(|(_, since)| level > 1 && **since == level);
     let missing: Vec<&str> = added
         .map(|(name, _)| *name)
         .filter(|name| !ROW_ENUMS.iter().any(|kind| name.starts_with(kind)))
-        .filter(|name| {
-            COMMAND_ENUMS.iter().any(|kind| name.contains(kind)) && !covered.contains(*name)
-        })
+        .filter(|name| COMMAND_ENUMS.iter().any(|kind| name.contains(kind)) && !covered.contains(*name))
         .collect();
     assert!(missing.is_empty(), "no core test succeeds with {missing:?}");
 }
@@ -120,8 +112,7 @@ fn captured_runs(path: &Path, level: u32) -> Vec<Run> {
     let module = test.splitn(3, "::").take(2).collect::<Vec<_>>().join("::");
     let text = std::fs::read_to_string(path).expect("a captured log");
     let lines: Vec<&str> = text.lines().collect();
-    let runs =
-        lines.chunk_by(|one, next| log_text::parse(one).0.index < log_text::parse(next).0.index);
+    let runs = lines.chunk_by(|one, next| log_text::parse(one).0.index < log_text::parse(next).0.index);
     runs.filter(|lines| lines[0].starts_with("entry 1 "))
         .filter_map(|lines| {
             let mut copy = Copy::new();
@@ -141,10 +132,7 @@ fn record_the_open_level() {
     let directory = std::env::var_os(log_text::CAPTURE).expect("captured logs");
     let entries = std::fs::read_dir(directory).expect("a directory");
     let paths: BTreeSet<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
-    let mut runs: Vec<Run> = paths
-        .iter()
-        .flat_map(|path| captured_runs(path, level))
-        .collect();
+    let mut runs: Vec<Run> = paths.iter().flat_map(|path| captured_runs(path, level)).collect();
     // Greedy set cover: the run that adds most per byte comes next.
     let mut text = String::new();
     let gain = |run: &&Run| (run.covers.len() << 32) / run.text.len();

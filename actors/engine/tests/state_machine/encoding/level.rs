@@ -57,15 +57,8 @@ fn reading(level: u32, rows: &MemRows) -> ExchangeMachine {
 }
 
 fn batch(commands: &[Command]) -> Vec<Proposal> {
-    let request = RequestId {
-        node: 1,
-        incarnation: 9,
-        sequence: 1,
-    };
-    let batch = commands.iter().map(|command| Proposal {
-        request,
-        command: encode_command(command),
-    });
+    let request = RequestId { node: 1, incarnation: 9, sequence: 1 };
+    let batch = commands.iter().map(|command| Proposal { request, command: encode_command(command) });
     batch.collect()
 }
 
@@ -109,20 +102,11 @@ fn a_level_outlives_a_restart() {
 fn a_program_stops_before_a_level_it_does_not_read() {
     let world = World::new();
     let old = reading(FEATURE_LEVEL, &world.copy.rows);
-    assert_eq!(
-        old.unsupported_level(&batch(&[Command::Tick, Command::Compare])),
-        None
-    );
-    assert_eq!(
-        old.unsupported_level(&batch(&[Command::Tick, raise()])),
-        Some(NEXT)
-    );
+    assert_eq!(old.unsupported_level(&batch(&[Command::Tick, Command::Compare])), None);
+    assert_eq!(old.unsupported_level(&batch(&[Command::Tick, raise()])), Some(NEXT));
     assert_eq!(old.unsupported_level(&[]), None);
     let new = reading(NEXT, &world.copy.rows);
-    assert_eq!(
-        new.unsupported_level(&batch(&[Command::Tick, raise()])),
-        None
-    );
+    assert_eq!(new.unsupported_level(&batch(&[Command::Tick, raise()])), None);
     // Rows written after that entry: a snapshot, or its own after a newer program ran on them.
     let world = raised();
     let old = reading(FEATURE_LEVEL, &world.copy.rows);
@@ -144,10 +128,7 @@ fn a_command_of_a_later_level_is_refused_as_unreadable() {
     let mut rows = world.copy.rows.clone();
     let meta = strowger_model::ports::RowsRead::get(&rows, Table::Meta, META_KEY);
     let meta: MetaRow = decode_row(&meta.expect("written")).expect("of this version");
-    let below = MetaRow {
-        feature_level: Command::Tick.feature_level() - 1,
-        ..meta
-    };
+    let below = MetaRow { feature_level: Command::Tick.feature_level() - 1, ..meta };
     rows.replace(Table::Meta, META_KEY, encode_row(&below));
     assert_eq!(world.propose(Command::Tick), Reply::Done);
     world.copy = Copy::restored(&rows);
@@ -161,20 +142,8 @@ fn the_level_of_a_command_follows_from_its_nested_variants() {
     use strowger_model::ids::{CallId, LegId};
     use strowger_model::levels::required_by;
 
-    let act = |action| Command::Act {
-        id: String::new(),
-        tenant: crate::harness::tenant(),
-        action,
-    };
+    let act = |action| Command::Act { id: String::new(), tenant: crate::harness::tenant(), action };
     let (call, leg, action) = (CallId(1), LegId(2), LegAction::Hold);
     assert_eq!(required_by(&act(Action::Hangup { call })), 1);
-    assert_eq!(
-        required_by(&act(Action::Leg {
-            call,
-            leg,
-            action,
-            agent: None
-        })),
-        2
-    );
+    assert_eq!(required_by(&act(Action::Leg { call, leg, action, agent: None })), 2);
 }

@@ -8,8 +8,7 @@ use strowger_kit::frozen::releases;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_state::table::RowKey;
 use strowger_state::tables::{
-    self, AnyTable, Client, Context, Declaration, Erasure, Key, PersonalData, Retention, Subject,
-    Visitor,
+    self, AnyTable, Client, Context, Declaration, Erasure, Key, PersonalData, Retention, Subject, Visitor,
 };
 
 use crate::rows::Copy;
@@ -22,37 +21,20 @@ pub fn assert_as_declared(copy: &Copy, title: &str) {
 struct StoredRows<'a>(&'a Copy, &'a str);
 
 impl Visitor for StoredRows<'_> {
-    fn table<R: Serialize + DeserializeOwned, K: RowKey>(
-        &mut self,
-        table: &'static Declaration<R, K>,
-    ) {
+    fn table<R: Serialize + DeserializeOwned, K: RowKey>(&mut self, table: &'static Declaration<R, K>) {
         let (rows, state) = (&self.0.rows, self.0.state.read());
         for (key, value) in &rows.scan(table.table, &[], None, usize::MAX) {
             let place = format!("{}: {:?} {}", self.1, table.table, key.escape_ascii());
             let row = table.decode(key, value).expect(&place);
             assert!(state.has_level(table.level), "{place} predates its level");
-            assert!(
-                table.key_of(&row).is_none_or(|own| own.bytes() == *key),
-                "{place} declares another key"
-            );
-            if matches!(
-                table.retention,
-                Retention::Cascade(_) | Retention::WithParent
-            ) {
-                let mut parents = state.sites.values().map(|current| {
-                    table.parent_of(
-                        &Context {
-                            site: &current.site,
-                            rows,
-                            key,
-                        },
-                        &row,
-                    )
-                });
+            assert!(table.key_of(&row).is_none_or(|own| own.bytes() == *key), "{place} declares another key");
+            if matches!(table.retention, Retention::Cascade(_) | Retention::WithParent) {
+                let mut parents = state
+                    .sites
+                    .values()
+                    .map(|current| table.parent_of(&Context { site: &current.site, rows, key }, &row));
                 assert!(
-                    parents
-                        .any(|parent| parent
-                            .is_none_or(|(table, key)| rows.get(table, &key).is_some())),
+                    parents.any(|parent| parent.is_none_or(|(table, key)| rows.get(table, &key).is_some())),
                     "{place} is an orphan"
                 );
             }
@@ -65,36 +47,19 @@ impl Visitor for StoredRows<'_> {
 struct Summary(Vec<(Table, u32, String)>);
 
 impl Visitor for Summary {
-    fn table<R: Serialize + DeserializeOwned, K: RowKey>(
-        &mut self,
-        table: &'static Declaration<R, K>,
-    ) {
+    fn table<R: Serialize + DeserializeOwned, K: RowKey>(&mut self, table: &'static Declaration<R, K>) {
         let (name, is_resident) = (table.table.name(), matches!(table.key, Key::Memory(_)));
-        let is_child = matches!(
-            table.retention,
-            Retention::Cascade(_) | Retention::WithParent
-        );
-        let inherits = matches!(table.client, Client::Inherited)
-            || matches!(table.subject, Subject::Inherited(_));
-        assert!(
-            table.parent.is_some() || !(is_child || inherits),
-            "{name} needs a parent"
-        );
+        let is_child = matches!(table.retention, Retention::Cascade(_) | Retention::WithParent);
+        let inherits = matches!(table.client, Client::Inherited) || matches!(table.subject, Subject::Inherited(_));
+        assert!(table.parent.is_some() || !(is_child || inherits), "{name} needs a parent");
         assert!(
             !(is_resident && matches!(table.retention, Retention::Cascade(_))),
             "{name}: cascades do not reach memory"
         );
-        if let Subject::Own(_, erasure)
-        | Subject::Inherited(erasure)
-        | Subject::Mentioned(erasure) = &table.subject
-        {
+        if let Subject::Own(_, erasure) | Subject::Inherited(erasure) | Subject::Mentioned(erasure) = &table.subject {
+            assert!(!matches!(table.retention, Retention::Forever), "{name} has personal data, and needs a retention");
             assert!(
-                !matches!(table.retention, Retention::Forever),
-                "{name} has personal data, and needs a retention"
-            );
-            assert!(
-                !is_resident
-                    || matches!(erasure, Erasure::Delete | Erasure::Edit(_) | Erasure::Keep),
+                !is_resident || matches!(erasure, Erasure::Delete | Erasure::Edit(_) | Erasure::Keep),
                 "{name}: this erasure does not reach memory"
             );
         }
@@ -105,11 +70,7 @@ impl Visitor for Summary {
             PersonalData::Retained => "retained",
             PersonalData::Mentioned => "redacted",
         };
-        self.0.push((
-            table.table,
-            table.level,
-            format!("{} | {} | {erasure}", table.contents, table.retention),
-        ));
+        self.0.push((table.table, table.level, format!("{} | {} | {erasure}", table.contents, table.retention)));
     }
 }
 
@@ -122,16 +83,9 @@ fn summary() -> Vec<(Table, u32, String)> {
 #[test]
 fn every_table_is_declared_once_with_the_level_of_its_release() {
     let (declared, sealed) = (summary(), releases::sealed_level());
-    assert_eq!(
-        declared.len(),
-        tables::all()
-            .map(|one| one.table())
-            .collect::<std::collections::BTreeSet<_>>()
-            .len()
-    );
+    assert_eq!(declared.len(), tables::all().map(|one| one.table()).collect::<std::collections::BTreeSet<_>>().len());
     let file = format!("../../tests/fixtures/level-{sealed}/tables.txt");
-    let released = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(file))
-        .expect("a fixture");
+    let released = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).expect("a fixture");
     for (table, level, _) in declared {
         assert_eq!(
             level <= sealed,
@@ -152,20 +106,14 @@ fn retention_page_lists_every_table() {
         }
     }
     lines.sort_by_key(|(cells, _)| cells.starts_with("Indexes") || cells.starts_with("Working"));
-    let lines = lines
-        .iter()
-        .map(|(cells, names)| format!("| {cells} | `{}` |", names.join("`, `")));
+    let lines = lines.iter().map(|(cells, names)| format!("| {cells} | `{}` |", names.join("`, `")));
     let expected = lines.collect::<Vec<_>>().join("\n");
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/operators/retention.md");
     let page = std::fs::read_to_string(&file).expect("the page");
     let (before, rest) = page.split_once(HEADER).expect("the table");
     let (listed, after) = rest.split_once("\n\n").expect("its end");
     if releases::is_recording() {
-        return std::fs::write(file, format!("{before}{HEADER}{expected}\n\n{after}"))
-            .expect("the page is writable");
+        return std::fs::write(file, format!("{before}{HEADER}{expected}\n\n{after}")).expect("the page is writable");
     }
-    assert!(
-        listed == expected,
-        "record the page with STROWGER_RECORD=1:\n{expected}\n"
-    );
+    assert!(listed == expected, "record the page with STROWGER_RECORD=1:\n{expected}\n");
 }

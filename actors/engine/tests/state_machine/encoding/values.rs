@@ -30,26 +30,15 @@ enum Doing {
 }
 
 fn record() -> Record {
-    Record {
-        name: "amy".to_owned(),
-        note: None,
-        doing: Doing::Waiting,
-        late: false,
-    }
+    Record { name: "amy".to_owned(), note: None, doing: Doing::Waiting, late: false }
 }
 
 #[test]
 fn records_are_message_pack_with_names() {
     let mut record = record();
-    assert_eq!(
-        encode(&record),
-        b"\x83\xa4name\xa3amy\xa4note\xc0\xa5doing\xa7Waiting"
-    );
+    assert_eq!(encode(&record), b"\x83\xa4name\xa3amy\xa4note\xc0\xa5doing\xa7Waiting");
     record.late = true;
-    record.doing = Doing::Talking {
-        since: 300,
-        by: None,
-    };
+    record.doing = Doing::Talking { since: 300, by: None };
     assert_eq!(
         encode(&record),
         b"\x84\xa4name\xa3amy\xa4note\xc0\xa5doing\x81\xa7Talking\x82\xa5since\xcd\x01\x2c\xa2by\xc0\xa4late\xc3"
@@ -90,12 +79,7 @@ fn every_kind_of_value_returns() {
     }
     returns((u64::MAX, i64::MIN, u128::MAX, i128::MIN, i8::MIN, u16::MAX));
     returns((1.5_f32, f64::MIN_POSITIVE, true, 'ß', ()));
-    returns([
-        "".to_owned(),
-        "é".repeat(15),
-        "x".repeat(32),
-        "x".repeat(256),
-    ]);
+    returns(["".to_owned(), "é".repeat(15), "x".repeat(32), "x".repeat(256)]);
     returns("x".repeat(70_000));
     for length in [0, 1, 15, 16, 255, 256, 65_536] {
         returns(vec![200_u8; length]);
@@ -105,25 +89,15 @@ fn every_kind_of_value_returns() {
     let addresses: [SocketAddr; 2] = [([127, 0, 0, 1], 5060).into(), ([9_u16; 8], 1).into()];
     returns(addresses);
     returns(addresses.map(|address| address.ip()));
-    returns((
-        Duration::from_nanos(1_234_567_890),
-        Arc::<str>::from("shared"),
-    ));
-    returns(
-        (1..=20_u8)
-            .map(|n| (n, IpAddr::from([n; 4])))
-            .collect::<BTreeMap<_, _>>(),
-    );
+    returns((Duration::from_nanos(1_234_567_890), Arc::<str>::from("shared")));
+    returns((1..=20_u8).map(|n| (n, IpAddr::from([n; 4]))).collect::<BTreeMap<_, _>>());
     returns(BTreeSet::from([3_u8, 200]));
     returns(BTreeMap::from([((1_u8, 2_u8), vec![[1_u64; 2]])]));
     returns([
         Doing::Waiting,
         Doing::Ringing(200),
         Doing::Moved(7, "desk".to_owned()),
-        Doing::Talking {
-            since: 1,
-            by: Some(2),
-        },
+        Doing::Talking { since: 1, by: Some(2) },
     ]);
     returns(record());
 }
@@ -145,10 +119,7 @@ fn fields_of_bytes_are_written_the_same_way_at_once() {
     for length in [0, 1, 255, 256, 70_000] {
         let some: Vec<u8> = (0..=255).cycle().take(length).collect();
         for perhaps in [None, Some(some.clone())] {
-            let whole = Whole {
-                some: some.clone(),
-                perhaps: perhaps.clone(),
-            };
+            let whole = Whole { some: some.clone(), perhaps: perhaps.clone() };
             let some = some.clone();
             assert_eq!(encode(&whole), encode(&ByteByByte { some, perhaps }));
             assert_eq!(decode::<Whole>(&encode(&whole)).ok(), Some(whole));
@@ -164,10 +135,7 @@ fn damaged_records_are_refused_with_a_reason() {
     }
     let why = |bytes: &[u8]| decode::<Record>(bytes).map_err(|why| why.to_string());
     let longer = [&whole[..], b"\0\0"].concat();
-    assert_eq!(
-        why(&longer),
-        Err("2 trailing bytes after the record".to_owned())
-    );
+    assert_eq!(why(&longer), Err("2 trailing bytes after the record".to_owned()));
     // The beginning of a list.
     assert!(decode::<Record>(&[&whole[..], b"\x91"].concat()).is_err());
     let short = b"\x81\xa4name\xa3amy";

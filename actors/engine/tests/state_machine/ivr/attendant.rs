@@ -5,9 +5,7 @@ use strowger_model::ivr::flow::MenuAnswer;
 use strowger_model::ivr::flow::dtmf::{CollectedInput, DigitCollector};
 use strowger_model::ivr::speech::{Announcement, DtmfDigit};
 use strowger_model::ivr::text::SpokenPart;
-use strowger_model::site::{
-    ClientSpec, DirectoryStep, ExtensionSpec, FlowSpec, FlowStep, IvrTarget, NamePart, Site,
-};
+use strowger_model::site::{ClientSpec, DirectoryStep, ExtensionSpec, FlowSpec, FlowStep, IvrTarget, NamePart, Site};
 
 use crate::harness::World;
 use crate::ivr::menu::{answers, flow, house, number, place, types, world};
@@ -19,11 +17,7 @@ fn spec<'s>(site: &'s mut Site, number: &str) -> &'s mut ExtensionSpec {
 /// Direct dial at 5000, and dial-by-name at 5002.
 pub fn attendant() -> Site {
     let mut site = house();
-    site.menus
-        .entry(MenuName::from("main"))
-        .or_default()
-        .attendant
-        .direct_dial = true;
+    site.menus.entry(MenuName::from("main")).or_default().attendant.direct_dial = true;
     spec(&mut site, "1001").name = Some("Ann Smith".into());
     spec(&mut site, "1002").name = Some("Bob Smith".into());
     let step = FlowStep::Directory(DirectoryStep {
@@ -64,27 +58,17 @@ fn direct_dial_reaches_nothing_but_permitted_extensions() {
     site.parking.insert("701".into(), Default::default());
     site.pages.insert("800".into(), Default::default());
     site.rooms.insert("900".into(), Default::default());
-    let client = ClientSpec {
-        numbers: ["5003".to_owned()].into(),
-        ..ClientSpec::default()
-    };
+    let client = ClientSpec { numbers: ["5003".to_owned()].into(), ..ClientSpec::default() };
     site.clients.insert("north".into(), client);
-    site.numbers
-        .insert("5003".into(), site.numbers["5000"].clone());
+    site.numbers.insert("5003".into(), site.numbers["5000"].clone());
     spec(&mut site, "1002").client = Some("north".into());
     spec(&mut site, "1090").no_direct_dial = true;
     let mut world = world(site);
-    for digits in [
-        "0301234", "112", "701", "800", "900", "4009", "*97", "*8", "*1001", "1002", "1090",
-    ] {
+    for digits in ["0301234", "112", "701", "800", "900", "4009", "*97", "*8", "*1001", "1002", "1090"] {
         for from in ["+4930555", "1001"] {
             let call = world.call(from, "5000");
             answers(&mut world, call, 1, MenuAnswer::Digits(digits.into()));
-            assert_eq!(
-                notice(&world, call),
-                Some(Announcement::InvalidExtension),
-                "{digits}"
-            );
+            assert_eq!(notice(&world, call), Some(Announcement::InvalidExtension), "{digits}");
             assert_eq!(world.row(call).legs.len(), 1);
             world.leaves(call);
         }
@@ -100,9 +84,7 @@ fn caller_continues_or_restarts_the_extension_after_a_failover() {
     spec(&mut site, "1010");
     let mut world = world(site);
     let call = world.call("+4930555", "5000");
-    let expects = world
-        .state(|state| state.expected_input(&state.calls[&call]))
-        .expect("a menu");
+    let expects = world.state(|state| state.expected_input(&state.calls[&call])).expect("a menu");
     let extension = |number: &str| MenuAnswer::Digits(number.into());
     let option = |key| MenuAnswer::Key(DtmfDigit::parse(key).expect("a digit"));
     for (kept, keys, expected) in [
@@ -115,16 +97,10 @@ fn caller_continues_or_restarts_the_extension_after_a_failover() {
     ] {
         let mut collector = DigitCollector::default();
         collector.resume(kept);
-        let answer = keys
-            .chars()
-            .filter_map(DtmfDigit::parse)
-            .find_map(|key| collector.push_digit(key, Some(&expects)));
+        let answer =
+            keys.chars().filter_map(DtmfDigit::parse).find_map(|key| collector.push_digit(key, Some(&expects)));
         let answer = answer.or_else(|| collector.on_timeout(&expects));
-        assert_eq!(
-            answer,
-            Some(CollectedInput::Answer(expected)),
-            "{kept} {keys}"
-        );
+        assert_eq!(answer, Some(CollectedInput::Answer(expected)), "{kept} {keys}");
     }
 }
 

@@ -12,22 +12,13 @@ use crate::ivr::menu::{extension, flow, number, place, queue, sound, world};
 
 fn site() -> Site {
     let mut site = crate::site::site();
-    site.bots.insert(
-        "ada".into(),
-        StreamSpec {
-            fields: ["intent".into()].into(),
-            ..StreamSpec::default()
-        },
-    );
+    site.bots.insert("ada".into(), StreamSpec { fields: ["intent".into()].into(), ..StreamSpec::default() });
     let bot = BotStep {
         bot: "ada".into(),
         handover: vec![IvrTarget::To(queue("support"))],
         otherwise: IvrTarget::To(queue("sales")),
     };
-    let steps = vec![
-        FlowStep::Bot(bot),
-        FlowStep::Go(IvrTarget::To(extension("1001"))),
-    ];
+    let steps = vec![FlowStep::Bot(bot), FlowStep::Go(IvrTarget::To(extension("1001")))];
     site.flows.insert("front".into(), FlowSpec::new(steps));
     site.numbers.insert("5001".into(), number(flow("front")));
     site
@@ -40,27 +31,9 @@ fn connected() -> (World, CallId) {
 }
 
 fn report(world: &mut World, call: CallId, prompt: u32, status: BotStatus) {
-    let data = [
-        ("intent".into(), "billing".into()),
-        ("verstat".into(), "passed".into()),
-    ]
-    .into();
-    let (leg, report) = (
-        world.caller_leg(call),
-        BotReport {
-            data,
-            status,
-            error: String::new(),
-        },
-    );
-    world.observe(
-        call,
-        vec![Observation::Bot {
-            leg,
-            prompt,
-            report,
-        }],
-    );
+    let data = [("intent".into(), "billing".into()), ("verstat".into(), "passed".into())].into();
+    let (leg, report) = (world.caller_leg(call), BotReport { data, status, error: String::new() });
+    world.observe(call, vec![Observation::Bot { leg, prompt, report }]);
 }
 
 #[test]
@@ -75,10 +48,7 @@ fn result_routes_the_call_with_the_declared_fields() {
         report(&mut world, call, 0, BotStatus::Completed);
         report(&mut world, call, 1, status);
         assert_eq!(place(&world, call), expected);
-        assert_eq!(
-            Vec::from_iter(world.row(call).data.variables.keys()),
-            ["intent"]
-        );
+        assert_eq!(Vec::from_iter(world.row(call).data.variables.keys()), ["intent"]);
     }
 }
 
@@ -92,10 +62,7 @@ fn session_survives_failover_and_an_edit_of_its_flow() {
     let row = world.row(call);
     assert_ne!(row.owner, owner);
     assert_eq!(row.steady_audio(&row.legs[0]), Audio::Bot(1));
-    assert_eq!(
-        row.ivr().expect("in the flow").run.values["intent"],
-        "billing"
-    );
+    assert_eq!(row.ivr().expect("in the flow").run.values["intent"], "billing");
     let mut edited = site();
     for flow in edited.flows.values_mut() {
         flow.steps.insert(0, FlowStep::Play(sound(21)));
@@ -108,10 +75,9 @@ fn session_survives_failover_and_an_edit_of_its_flow() {
 
 #[test]
 fn hangup_is_self_service_only_after_the_bot_responded() {
-    for (status, expected) in [
-        (BotStatus::Connecting, Disposition::Abandoned),
-        (BotStatus::Active, Disposition::SelfService),
-    ] {
+    for (status, expected) in
+        [(BotStatus::Connecting, Disposition::Abandoned), (BotStatus::Active, Disposition::SelfService)]
+    {
         let (mut world, call) = connected();
         report(&mut world, call, 1, status);
         world.leaves(call);
@@ -121,17 +87,9 @@ fn hangup_is_self_service_only_after_the_bot_responded() {
 
 #[test]
 fn commands_transfer_and_hang_up_a_bots_caller() {
-    for (to, expected) in [
-        ("support", "queue support"),
-        ("queue:sales", "queue sales"),
-        ("1001", "extension 1001"),
-    ] {
+    for (to, expected) in [("support", "queue support"), ("queue:sales", "queue sales"), ("1001", "extension 1001")] {
         let (mut world, call) = connected();
-        let transfer = |to: &str| Action::Transfer {
-            call,
-            to: to.to_owned(),
-            by: None,
-        };
+        let transfer = |to: &str| Action::Transfer { call, to: to.to_owned(), by: None };
         assert_ne!(world.act(transfer("0123456")), Reply::Done);
         assert_eq!(world.act(transfer(to)), Reply::Done);
         assert_eq!(place(&world, call), expected);

@@ -7,8 +7,8 @@ use strowger_model::ids::{CallId, MailboxName};
 use strowger_model::ivr::flow::MenuAnswer;
 use strowger_model::limits;
 use strowger_model::site::{
-    CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, LookupSource, LookupSpec, LookupStep,
-    MailboxOwner, MailboxSpec, MenuSpec, RecordStep, Script, Site, Target,
+    CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, LookupSource, LookupSpec, LookupStep, MailboxOwner,
+    MailboxSpec, MenuSpec, RecordStep, Script, Site, Target,
 };
 use strowger_model::voicemail::mailbox::MailboxAudio;
 
@@ -22,30 +22,20 @@ use crate::site::site;
 /// The menu at 5000, flows with one step each behind it, a mailbox for 1002, and questions after the talk.
 fn house() -> Site {
     let mut site = site();
-    let menu = MenuSpec {
-        prompt: sound(10),
-        ..MenuSpec::default()
-    };
+    let menu = MenuSpec { prompt: sound(10), ..MenuSpec::default() };
     site.menus.insert("main".into(), menu);
     let main = Target::Script(Script::Menu("main".into()));
     site.numbers.insert("5000".into(), number(main));
     let ask = FlowStep::Ask(CollectSpec {
         accept: Vec::new(),
         prompt: sound(21),
-        digits: DigitRule::Any {
-            least: 2,
-            most: 4,
-            into: "order".to_string(),
-        },
+        digits: DigitRule::Any { least: 2, most: 4, into: "order".to_string() },
         wait_ms: 5_000,
         tries: 2,
         otherwise: IvrTarget::HangUp,
     });
-    let look_up = LookupSpec {
-        from: LookupSource::Customers,
-        fields: vec!["name".to_string()],
-        ..LookupSpec::default()
-    };
+    let look_up =
+        LookupSpec { from: LookupSource::Customers, fields: vec!["name".to_string()], ..LookupSpec::default() };
     site.look_ups.insert("people".into(), look_up);
     let looks = FlowStep::LookUp(LookupStep {
         look_up: "people".into(),
@@ -54,10 +44,7 @@ fn house() -> Site {
         otherwise: IvrTarget::HangUp,
         unknown: None,
     });
-    let records = FlowStep::Record(RecordStep {
-        again: Some(sound(22)),
-        ..record(None)
-    });
+    let records = FlowStep::Record(RecordStep { again: Some(sound(22)), ..record(None) });
     for (name, dialled, step) in [
         ("order", "5001", ask),
         ("known", "5002", looks),
@@ -102,10 +89,7 @@ fn has_spoken(world: &mut World) -> CallId {
     passes(world, call);
     world.advance(3_000);
     passes(world, call);
-    let saves = world
-        .row(call)
-        .replicating_recording()
-        .expect("it is to be saved");
+    let saves = world.row(call).replicating_recording().expect("it is to be saved");
     let kept = Observation::SoundKept {
         leg: world.caller_leg(call),
         recording: saves.recording,
@@ -124,19 +108,13 @@ const STEPS: &[Way] = &[
     ("menu", |world| world.call("+4930555", "5000")),
     ("half typed digits", |world| {
         let call = world.call("+4930555", "5001");
-        let typed = Observation::DigitsTyped {
-            leg: world.caller_leg(call),
-            prompt: 1,
-            digits: "47".to_string(),
-        };
+        let typed = Observation::DigitsTyped { leg: world.caller_leg(call), prompt: 1, digits: "47".to_string() };
         world.observe(call, vec![typed]);
         call
     }),
     ("look-up", |world| world.call("+4930555", "5002")),
     ("say", |world| world.call("+4930555", "5003")),
-    ("question of a recording", |world| {
-        world.call("+4930555", "5004")
-    }),
+    ("question of a recording", |world| world.call("+4930555", "5004")),
     ("recording", |world| {
         let call = world.call("+4930555", "5004");
         passes(world, call);

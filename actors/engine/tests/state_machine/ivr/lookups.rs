@@ -11,8 +11,8 @@ use strowger_model::ivr::flow::lookup::LookupRequest;
 use strowger_model::keys::{lookup_secret, secret_key};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{
-    CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, LookupSource, LookupSpec, LookupStep,
-    Site, find_routing_loop,
+    CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, LookupSource, LookupSpec, LookupStep, Site,
+    find_routing_loop,
 };
 
 use crate::harness::{World, tenant};
@@ -39,11 +39,7 @@ fn look_up(key: &str) -> FlowStep {
 }
 
 fn if_sent() -> FlowStep {
-    FlowStep::When {
-        name: "state".to_owned(),
-        is: "sent".to_owned(),
-        go: IvrTarget::To(queue("support")),
-    }
+    FlowStep::When { name: "state".to_owned(), is: "sent".to_owned(), go: IvrTarget::To(queue("support")) }
 }
 
 /// The flow `order` at 5001 asks for an order and looks it up; `known` at 5002 looks up who calls.
@@ -53,11 +49,7 @@ fn house() -> Site {
     let ask = FlowStep::Ask(CollectSpec {
         accept: Vec::new(),
         prompt: sound(21),
-        digits: DigitRule::Any {
-            least: 2,
-            most: 4,
-            into: "order".to_owned(),
-        },
+        digits: DigitRule::Any { least: 2, most: 4, into: "order".to_owned() },
         wait_ms: 5_000,
         tries: 2,
         otherwise: IvrTarget::HangUp,
@@ -99,11 +91,7 @@ fn what_is_found_decides_where_the_call_goes() {
         let (question, prompt) = asked(&world, call);
         assert_eq!(question.key, "+4930555");
         let caller = world.row(call).caller().map(|leg| leg.seen);
-        assert_eq!(
-            caller,
-            Some(ObservedLegState::Fresh),
-            "nothing was played yet"
-        );
+        assert_eq!(caller, Some(ObservedLegState::Fresh), "nothing was played yet");
         answers(&mut world, call, prompt, answer.clone());
         assert_eq!(place(&world, call), wanted, "{answer:?}");
         let events = world.events();

@@ -10,8 +10,8 @@ use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::limits;
 use strowger_model::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen};
 use strowger_model::site::{
-    AfterHoursAction, CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, MenuSpec, NumberSpec,
-    Prompt, RecordRule, RingGroupSpec, Script, Site, Target, find_routing_loop,
+    AfterHoursAction, CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, MenuSpec, NumberSpec, Prompt, RecordRule,
+    RingGroupSpec, Script, Site, Target, find_routing_loop,
 };
 
 use crate::harness::World;
@@ -43,33 +43,15 @@ pub fn extension(number: &str) -> Target {
 }
 
 pub fn sound(byte: u8) -> Prompt {
-    Prompt {
-        sound: BlobId([byte; 32]),
-        file: String::new(),
-        text: None,
-    }
+    Prompt { sound: BlobId([byte; 32]), file: String::new(), text: None }
 }
 
 fn ask(byte: u8, digits: DigitRule, otherwise: IvrTarget) -> FlowStep {
-    FlowStep::Ask(CollectSpec {
-        accept: Vec::new(),
-        prompt: sound(byte),
-        digits,
-        wait_ms: 5_000,
-        tries: 2,
-        otherwise,
-    })
+    FlowStep::Ask(CollectSpec { accept: Vec::new(), prompt: sound(byte), digits, wait_ms: 5_000, tries: 2, otherwise })
 }
 
 pub fn number(target: Target) -> NumberSpec {
-    NumberSpec {
-        target,
-        public: true,
-        greeting: None,
-        hours: None,
-        record: None,
-        alerting: Default::default(),
-    }
+    NumberSpec { target, public: true, greeting: None, hours: None, record: None, alerting: Default::default() }
 }
 
 /// The menu `main` at 5000, and the flow `order` at 5001.
@@ -85,33 +67,20 @@ pub fn house() -> Site {
     let keys = keys.into_iter();
     let main = MenuSpec {
         prompt: sound(MENU),
-        keys: keys
-            .filter_map(|(key, way)| Some((DtmfDigit::parse(key)?, way)))
-            .collect(),
+        keys: keys.filter_map(|(key, way)| Some((DtmfDigit::parse(key)?, way))).collect(),
         wait_ms: 5_000,
         tries: 2,
         otherwise: IvrTarget::To(queue("sales")),
         ..MenuSpec::default()
     };
     site.menus.insert("main".into(), main);
-    let order = DigitRule::Any {
-        least: 2,
-        most: 4,
-        into: "order".to_string(),
-    };
+    let order = DigitRule::Any { least: 2, most: 4, into: "order".to_string() };
     let steps = vec![
         FlowStep::Play(sound(HELLO)),
         ask(ORDER, order, IvrTarget::Back),
-        FlowStep::When {
-            name: "order".to_string(),
-            is: "77".to_string(),
-            go: IvrTarget::To(extension("1002")),
-        },
+        FlowStep::When { name: "order".to_string(), is: "77".to_string(), go: IvrTarget::To(extension("1002")) },
         ask(CODE, DigitRule::Code(SECRET.to_string()), IvrTarget::HangUp),
-        FlowStep::Set {
-            name: "language".to_string(),
-            to: "en".to_string(),
-        },
+        FlowStep::Set { name: "language".to_string(), to: "en".to_string() },
         FlowStep::Go(IvrTarget::To(queue("support"))),
     ];
     site.flows.insert("order".into(), FlowSpec::new(steps));
@@ -142,11 +111,7 @@ fn heard(world: &World, call: CallId) -> u8 {
 /// The caller answers a prompt.
 pub fn answers(world: &mut World, call: CallId, prompt: u32, answer: MenuAnswer) {
     let leg = world.row(call).caller().expect("there is a caller").id;
-    let answered = Observation::MenuAnswered {
-        leg,
-        prompt,
-        answer,
-    };
+    let answered = Observation::MenuAnswered { leg, prompt, answer };
     world.observe(call, vec![answered]);
     world.run();
 }
@@ -288,15 +253,10 @@ fn callers_go_on_when_the_site_changes() {
     assert_eq!(heard(&world, secret), CODE);
     let mut site = house();
     let main = site.menus.remove(&MenuName::from("main"));
-    site.menus
-        .insert("welcome".into(), main.expect("the site has it"));
+    site.menus.insert("welcome".into(), main.expect("the site has it"));
     site.numbers.insert("5000".into(), number(menu("welcome")));
     let order = site.flows.get_mut(&FlowName::from("order"));
-    let open = DigitRule::Any {
-        least: 1,
-        most: 8,
-        into: "order".to_string(),
-    };
+    let open = DigitRule::Any { least: 1, most: 8, into: "order".to_string() };
     order.expect("the site has it").steps[3] = ask(ORDER, open, IvrTarget::HangUp);
     assert_eq!(world.apply_site(site, 1), Reply::Site { version: 2 });
     let begin = world.log.len();
@@ -349,8 +309,7 @@ fn callers_who_leave_or_are_let_go_have_a_record() {
     world.leaves(call);
     let cdr = world.cdr(call);
     assert_eq!(cdr.disposition, Disposition::Abandoned);
-    let stay =
-        |visit: &strowger_model::ivr::flow::MenuVisit| visit.to.map(|to| to.since(visit.from));
+    let stay = |visit: &strowger_model::ivr::flow::MenuVisit| visit.to.map(|to| to.since(visit.from));
     assert_eq!(cdr.menus.first().and_then(stay), Some(3_000));
     let call = world.call("+4930555", "5001");
     for keys in ["", "7777", "1", "2"] {
@@ -384,14 +343,8 @@ fn house_with_ways() -> Site {
 }
 
 fn forwards_all(world: &mut World, extension: &str, to: &str) {
-    let change = ForwardChange {
-        when: ForwardWhen::Always,
-        to: Some(to.to_owned()),
-    };
-    let wish = ForwardRequest {
-        changes: vec![change],
-        ..ForwardRequest::default()
-    };
+    let change = ForwardChange { when: ForwardWhen::Always, to: Some(to.to_owned()) };
+    let wish = ForwardRequest { changes: vec![change], ..ForwardRequest::default() };
     let extension = Extension::from(extension);
     assert_eq!(world.act(Action::Forward { extension, wish }), Reply::Done);
 }

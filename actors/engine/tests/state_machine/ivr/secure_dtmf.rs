@@ -29,12 +29,7 @@ fn card() -> SecureDtmfSpec {
     SecureDtmfSpec {
         title: "Card number".to_string(),
         sound: QUESTION,
-        check: SecureDtmfCheck {
-            least: 8,
-            most: 19,
-            has_check_digit: true,
-            look_up: None,
-        },
+        check: SecureDtmfCheck { least: 8, most: 19, has_check_digit: true, look_up: None },
         tries: 2,
         code: CODE.to_string(),
         ..SecureDtmfSpec::default()
@@ -76,22 +71,14 @@ fn served_at(mut site: Site) -> (World, CallId, LegId, LegId) {
 }
 
 fn by_command(call: CallId, secret: Option<&str>) -> Action {
-    Action::AskForSecret {
-        call,
-        secret: secret.map(str::to_string),
-        agent: Some(AgentId::from("amy")),
-    }
+    Action::AskForSecret { call, secret: secret.map(str::to_string), agent: Some(AgentId::from("amy")) }
 }
 
 /// The party that is asked gives this answer.
 fn answers(world: &mut World, call: CallId, answer: MenuAnswer) {
     let row = world.row(call);
     let (prompt, _) = row.prompt().expect("somebody is asked");
-    let answered = Observation::MenuAnswered {
-        leg: row.prompted_leg().expect("somebody is asked"),
-        prompt,
-        answer,
-    };
+    let answered = Observation::MenuAnswered { leg: row.prompted_leg().expect("somebody is asked"), prompt, answer };
     world.observe(call, vec![answered]);
     world.run();
 }
@@ -162,17 +149,11 @@ fn agents_learn_only_whether_secret_digits_are_right() {
 #[test]
 fn a_place_that_knows_the_customer_is_asked() {
     let mut spec = card();
-    spec.check.look_up = Some(SecureDtmfLookup {
-        look_up: "pins".into(),
-        key: "{caller}/{digits}".to_string(),
-        timeout_ms: 3_000,
-    });
+    spec.check.look_up =
+        Some(SecureDtmfLookup { look_up: "pins".into(), key: "{caller}/{digits}".to_string(), timeout_ms: 3_000 });
     let (mut world, call, _, amy) = served(spec);
     for (answer, outcome) in [
-        (
-            MenuAnswer::Code { is_right: true },
-            SecureDtmfOutcome::Valid,
-        ),
+        (MenuAnswer::Code { is_right: true }, SecureDtmfOutcome::Valid),
         // Another attempt would have no answer either.
         (MenuAnswer::Unchecked, SecureDtmfOutcome::Unchecked),
     ] {
@@ -260,11 +241,7 @@ fn only_people_of_the_house_ask_for_secret_digits() {
     let (call, _, called) = talk(&mut world, "1001", "1002");
     dials(&mut world, call, called, CODE);
     assert_eq!(world.word(call), "bridged");
-    let reply = world.act(Action::AskForSecret {
-        call,
-        secret: None,
-        agent: None,
-    });
+    let reply = world.act(Action::AskForSecret { call, secret: None, agent: None });
     assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
 }
 

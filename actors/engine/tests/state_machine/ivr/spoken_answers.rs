@@ -42,8 +42,7 @@ fn house(step: RecordStep) -> Site {
     let leave = FlowStep::Go(IvrTarget::To(queue("support")));
     let steps = vec![FlowStep::Record(step), leave];
     site.flows.insert("complaint".into(), FlowSpec::new(steps));
-    site.numbers
-        .insert("5001".into(), number(flow("complaint")));
+    site.numbers.insert("5001".into(), number(flow("complaint")));
     let owner = MailboxOwner::Queue(QueueName::from("support"));
     let mailbox = MailboxSpec::for_owner(owner.clone());
     site.mailboxes.all.insert(owner.mailbox(), mailbox);
@@ -57,11 +56,7 @@ fn heard(world: &World, call: CallId) -> Audio {
 pub fn answers(world: &mut World, call: CallId, answer: MenuAnswer) {
     let (prompt, _) = world.row(call).prompt().expect("the caller is asked");
     let leg = world.caller_leg(call);
-    let answered = Observation::MenuAnswered {
-        leg,
-        prompt,
-        answer,
-    };
+    let answered = Observation::MenuAnswered { leg, prompt, answer };
     world.observe(call, vec![answered]);
     world.run();
 }
@@ -80,26 +75,16 @@ fn speaks(world: &mut World, call: CallId, ms: u64) {
 
 /// The nodes have the sound, and know whether there is a voice in it.
 fn kept(world: &mut World, call: CallId, is_silent: bool) -> RecordingId {
-    let saves = world
-        .row(call)
-        .replicating_recording()
-        .expect("it is to be saved");
-    let kept = Observation::SoundKept {
-        leg: world.caller_leg(call),
-        recording: saves.recording,
-        is_safe: true,
-        is_silent,
-    };
+    let saves = world.row(call).replicating_recording().expect("it is to be saved");
+    let kept =
+        Observation::SoundKept { leg: world.caller_leg(call), recording: saves.recording, is_safe: true, is_silent };
     world.observe(call, vec![kept]);
     world.run();
     saves.recording
 }
 
 fn recordings(world: &World) -> Vec<RecordingRow> {
-    let page = world
-        .copy
-        .rows
-        .scan(Table::Recording, &[], None, usize::MAX);
+    let page = world.copy.rows.scan(Table::Recording, &[], None, usize::MAX);
     let rows = page.iter().filter_map(|(_, row)| decode_row(row));
     rows.collect()
 }
@@ -117,22 +102,13 @@ fn words_of_a_caller_are_recorded_and_the_flow_goes_on() {
     assert!(matches!(heard(&world, call), Audio::MenuPrompt(..)));
     assert_eq!(world.seen[&call].tape, None, "the question is not recorded");
     answers(&mut world, call, MenuAnswer::Silence);
-    assert!(matches!(
-        heard(&world, call),
-        Audio::Mailbox(MailboxAudio::Tone, _)
-    ));
+    assert!(matches!(heard(&world, call), Audio::Mailbox(MailboxAudio::Tone, _)));
     let tape = world.seen[&call].tape.clone().expect("it is recorded");
     assert_eq!(tape.silence_ms, Some(4_000));
     world.advance(3_000);
     // Another key than # does not end it.
     press(&mut world, call, '5');
-    assert_eq!(
-        world
-            .row(call)
-            .caller_recording()
-            .map(|spoken| spoken.recording),
-        Some(tape.recording)
-    );
+    assert_eq!(world.row(call).caller_recording().map(|spoken| spoken.recording), Some(tape.recording));
     press(&mut world, call, '#');
     assert_eq!(world.seen[&call].tape, None);
     assert_eq!(heard(&world, call), Audio::Silence);
@@ -167,10 +143,7 @@ fn callers_who_say_nothing_are_asked_again_and_led_on() {
 
 #[test]
 fn callers_hear_their_words_again_before_a_mailbox_gets_them() {
-    let step = RecordStep {
-        again: Some(sound(AGAIN)),
-        ..record(Some(RecordingOwner::Mailbox("support".into())))
-    };
+    let step = RecordStep { again: Some(sound(AGAIN)), ..record(Some(RecordingOwner::Mailbox("support".into()))) };
     let mut world = world(house(step));
     let call = world.call("+4930555", "5001");
     speaks(&mut world, call, 4_000);
@@ -195,10 +168,7 @@ fn callers_hear_their_words_again_before_a_mailbox_gets_them() {
 
 #[test]
 fn a_caller_who_speaks_anew_and_says_nothing_leaves_no_answer() {
-    let step = RecordStep {
-        again: Some(sound(AGAIN)),
-        ..record(None)
-    };
+    let step = RecordStep { again: Some(sound(AGAIN)), ..record(None) };
     let mut world = world(house(step));
     let call = world.call("+4930555", "5001");
     speaks(&mut world, call, 4_000);
@@ -264,10 +234,7 @@ fn a_place_in_another_queue_replaces_the_callback_for_a_message() {
     kept(&mut world, call, false);
     assert_eq!(place(&world, call), "queue sales");
     assert_eq!(queues(&world), [QueueName::from("support")]);
-    let (leg, key) = (
-        world.caller_leg(call),
-        DtmfDigit::parse('1').expect("a key"),
-    );
+    let (leg, key) = (world.caller_leg(call), DtmfDigit::parse('1').expect("a key"));
     world.observe(call, vec![Observation::KeyPressed { leg, key }]);
     world.run();
     assert_eq!(queues(&world), [QueueName::from("sales")]);
@@ -282,10 +249,7 @@ fn words_are_kept_though_the_caller_hangs_up() {
     let call = world.call("+4930555", "5001");
     answers(&mut world, call, MenuAnswer::Silence);
     world.advance(3_000);
-    let spoken = world
-        .row(call)
-        .caller_recording()
-        .expect("the caller speaks");
+    let spoken = world.row(call).caller_recording().expect("the caller speaks");
     world.leaves(call);
     let cdr = world.cdr(call);
     assert_eq!(cdr.menus[0].keys, [spoken.recording.to_string()]);
@@ -297,23 +261,11 @@ fn words_are_kept_though_the_caller_hangs_up() {
 
 #[test]
 fn room_for_words_is_bounded_and_strangers_get_half() {
-    let step = RecordStep {
-        longest_ms: limits::SPOKEN_MS / 2,
-        ..record(None)
-    };
+    let step = RecordStep { longest_ms: limits::SPOKEN_MS / 2, ..record(None) };
     let mut world = world(house(step));
-    for (from, speaks) in [
-        ("+4930555", true),
-        ("claims +4930556", false),
-        ("+4930557", true),
-        ("+4930558", false),
-    ] {
+    for (from, speaks) in [("+4930555", true), ("claims +4930556", false), ("+4930557", true), ("+4930558", false)] {
         let call = world.call(from, "5001");
         answers(&mut world, call, MenuAnswer::Silence);
-        assert_eq!(
-            world.row(call).caller_recording().is_some(),
-            speaks,
-            "{from}"
-        );
+        assert_eq!(world.row(call).caller_recording().is_some(), speaks, "{from}");
     }
 }

@@ -20,24 +20,15 @@ const BEFORE: BlobId = BlobId([1; 32]);
 
 /// "Your order is {order}. {gift}"
 fn text() -> TextSpec {
-    let value = |name: &str, kind| TextPart::Value {
-        name: name.to_string(),
-        kind,
-    };
+    let value = |name: &str, kind| TextPart::Value { name: name.to_string(), kind };
     TextSpec {
         voice: None,
         language: Some(Language::En),
         own_words: None,
         parts: vec![
-            TextPart::Fixed {
-                words: "Your order is ".to_string(),
-                sound: Some(BEFORE),
-            },
+            TextPart::Fixed { words: "Your order is ".to_string(), sound: Some(BEFORE) },
             value("order", ValueKind::Digits),
-            TextPart::Fixed {
-                words: ". ".to_string(),
-                sound: None,
-            },
+            TextPart::Fixed { words: ". ".to_string(), sound: None },
             value("gift", ValueKind::Text),
         ],
     }
@@ -46,28 +37,16 @@ fn text() -> TextSpec {
 /// At 5001 callers type their order, and hear it.
 fn house() -> Site {
     let mut site = site();
-    let prompt = |byte: u8, text: Option<TextSpec>| Prompt {
-        sound: BlobId([byte; 32]),
-        file: String::new(),
-        text,
-    };
+    let prompt = |byte: u8, text: Option<TextSpec>| Prompt { sound: BlobId([byte; 32]), file: String::new(), text };
     let question = CollectSpec {
         accept: Vec::new(),
         prompt: prompt(2, None),
-        digits: DigitRule::Any {
-            least: 2,
-            most: 4,
-            into: "order".to_string(),
-        },
+        digits: DigitRule::Any { least: 2, most: 4, into: "order".to_string() },
         wait_ms: 5_000,
         tries: 2,
         otherwise: IvrTarget::HangUp,
     };
-    let steps = vec![
-        FlowStep::Ask(question),
-        FlowStep::Play(prompt(3, Some(text()))),
-        FlowStep::Go(IvrTarget::HangUp),
-    ];
+    let steps = vec![FlowStep::Ask(question), FlowStep::Play(prompt(3, Some(text()))), FlowStep::Go(IvrTarget::HangUp)];
     site.flows.insert("order".into(), FlowSpec::new(steps));
     let number = NumberSpec {
         target: Target::Script(Script::Flow("order".into())),
@@ -96,18 +75,11 @@ fn caller_hears_what_was_typed_also_from_another_node() {
     let call = world.call("+4930555", "5001");
     let leg = world.row(call).caller().expect("there is a caller").id;
     let answer = MenuAnswer::Digits("0815".to_string());
-    let answered = Observation::MenuAnswered {
-        leg,
-        prompt: 1,
-        answer,
-    };
+    let answered = Observation::MenuAnswered { leg, prompt: 1, answer };
     world.observe(call, vec![answered]);
     world.run();
     // Nothing stands for the gift, which no step has set.
-    let parts = vec![
-        SpokenPart::Sound(BEFORE),
-        SpokenPart::Value(ValueKind::Digits, "0815".to_string()),
-    ];
+    let parts = vec![SpokenPart::Sound(BEFORE), SpokenPart::Value(ValueKind::Digits, "0815".to_string())];
     assert_eq!(said(&world, call), (parts.clone(), 2));
     let owner = world.row(call).owner;
     world.node_down(owner.0, 1);

@@ -9,9 +9,7 @@ use strowger_state::State;
 #[test]
 fn a_dry_run_of_a_log_gives_the_same_calls_agents_and_statistics() {
     let mut world = World::at_work(&["amy", "bob"]);
-    let calls: Vec<_> = (0..6)
-        .map(|n| world.call(&format!("555{n}"), "4008"))
-        .collect();
+    let calls: Vec<_> = (0..6).map(|n| world.call(&format!("555{n}"), "4008")).collect();
     world.agent_answers(calls[0]);
     world.advance(40_000);
     world.leaves(calls[2]);

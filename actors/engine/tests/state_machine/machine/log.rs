@@ -15,18 +15,11 @@ use crate::harness::{Phone, World, caller, tenant};
 use crate::rows::{Copy, MemRows, Recorder};
 
 fn request(node: u64, incarnation: u64, sequence: u64) -> RequestId {
-    RequestId {
-        node,
-        incarnation,
-        sequence,
-    }
+    RequestId { node, incarnation, sequence }
 }
 
 fn proposal(request: RequestId, command: &Command) -> Proposal {
-    Proposal {
-        request,
-        command: encode_command(command),
-    }
+    Proposal { request, command: encode_command(command) }
 }
 
 /// A call into the queue, as the node with the first address would propose it.
@@ -78,10 +71,7 @@ fn a_request_out_of_the_window_is_refused() {
     let forgotten = Reply::Refused(Rejection::Forgotten);
     assert_eq!(world.commit(vec![ask(1)]), std::slice::from_ref(&forgotten));
     assert_eq!(world.commit(vec![ask(2)]), [Reply::Done]);
-    let kept = world
-        .copy
-        .rows
-        .scan(Table::Reply, &2u64.to_be_bytes(), None, usize::MAX);
+    let kept = world.copy.rows.scan(Table::Reply, &2u64.to_be_bytes(), None, usize::MAX);
     assert_eq!(kept.len(), limits::REPLIES_PER_PROPOSER);
     world.copy = Copy::restored(&world.copy.rows);
     assert_eq!(world.commit(vec![ask(1)]), [forgotten]);
@@ -95,10 +85,7 @@ fn a_new_incarnation_of_a_proposer_starts_a_new_window() {
     assert_eq!(world.commit(vec![ask(2)]), [Reply::Done]);
     let stale = Reply::Refused(Rejection::Stale);
     assert_eq!(world.commit(vec![ask(1)]), std::slice::from_ref(&stale));
-    let kept = world
-        .copy
-        .rows
-        .scan(Table::Reply, &2u64.to_be_bytes(), None, usize::MAX);
+    let kept = world.copy.rows.scan(Table::Reply, &2u64.to_be_bytes(), None, usize::MAX);
     assert_eq!(kept.len(), 1, "replies of the older incarnation are gone");
     world.copy = Copy::restored(&world.copy.rows);
     assert_eq!(world.commit(vec![ask(1)]), [stale]);
@@ -107,10 +94,7 @@ fn a_new_incarnation_of_a_proposer_starts_a_new_window() {
 #[test]
 fn bytes_that_are_no_command_are_refused_and_answered_again() {
     let mut world = World::new();
-    let mut cut = encode_command(&Command::NodeDown {
-        node: NodeId(1),
-        incarnation: 1,
-    });
+    let mut cut = encode_command(&Command::NodeDown { node: NodeId(1), incarnation: 1 });
     cut.pop();
     for command in [Vec::new(), vec![9], vec![1], vec![1, 200], cut] {
         assert!(decode_command(&command).is_none());
@@ -138,10 +122,7 @@ fn wake_ups_wait_until_the_rows_can_be_read() {
     let mut world = World::new();
     world.copy.wakes.take();
     let command = proposal(request(2, 1, 1), &arrival(&world));
-    let meta = EntryMeta {
-        index: world.index + 1,
-        stamp_ms: world.now,
-    };
+    let meta = EntryMeta { index: world.index + 1, stamp_ms: world.now };
     let copy = &mut world.copy;
     copy.apply_unpublished(meta, &[command]);
     assert_eq!(copy.wakes.take(), []);
@@ -171,12 +152,7 @@ fn a_node_is_woken_for_calls_that_are_or_were_its_own() {
         if let Some(node) = node {
             machine = machine.for_node(NodeId(node));
         }
-        Copy {
-            machine,
-            state,
-            rows: MemRows::default(),
-            wakes,
-        }
+        Copy { machine, state, rows: MemRows::default(), wakes }
     };
     // The entries after which a node looks at the call.
     let woken = |node: Option<u64>| -> Vec<u64> {
@@ -221,15 +197,8 @@ fn told_late(world: &mut World) {
     assert!(matches!(world.row(talk).stage, Stage::Bridged { .. }));
     world.advance(20_000);
     let (leg, epoch) = (world.caller_leg(talk), world.row(talk).epoch);
-    let late = DelayedObservation {
-        age_ms: 7_000,
-        observation: crate::harness::ended(leg, Cause::NORMAL),
-    };
-    world.propose(Command::CallObservedLate {
-        call: talk,
-        epoch,
-        observations: vec![late],
-    });
+    let late = DelayedObservation { age_ms: 7_000, observation: crate::harness::ended(leg, Cause::NORMAL) };
+    world.propose(Command::CallObservedLate { call: talk, epoch, observations: vec![late] });
     world.run();
 }
 
@@ -237,9 +206,7 @@ fn told_late(world: &mut World) {
 pub fn short_day() -> World {
     let mut world = World::at_work(&["amy", "bob", "eve"]);
     world.phones.insert("sip:1003@desk".into(), Phone::Answers);
-    world
-        .phones
-        .insert("sip:1004@desk".into(), Phone::Refuses(486));
+    world.phones.insert("sip:1004@desk".into(), Phone::Refuses(486));
     let talk = world.call("1004", "1003");
     let mut queued: Vec<CallId> = Vec::new();
     for at in 1..=6 {
@@ -292,20 +259,14 @@ fn a_restart_anywhere_in_the_log_changes_nothing() {
         going_on = restarted;
         let _ = expected;
     }
-    assert_eq!(
-        going_on.machine.state_hash(),
-        world.copy.machine.state_hash()
-    );
+    assert_eq!(going_on.machine.state_hash(), world.copy.machine.state_hash());
 }
 
 #[test]
 fn events_carry_their_position_and_nothing_is_between_them() {
     let world = short_day();
     let rows = world.copy.rows.scan(Table::Event, &[], None, usize::MAX);
-    let positions: Vec<_> = rows
-        .iter()
-        .filter_map(|(key, _)| event_position(key))
-        .collect();
+    let positions: Vec<_> = rows.iter().filter_map(|(key, _)| event_position(key)).collect();
     assert_eq!(positions.len(), rows.len());
     for pair in positions.windows(2) {
         let next_in_entry = pair[1] == (pair[0].0, pair[0].1 + 1);

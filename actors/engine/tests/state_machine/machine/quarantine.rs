@@ -19,19 +19,15 @@ use crate::harness::{World, tenant};
 use crate::rows::Copy;
 
 /// Makes the matching steps panic, and counts the panics.
-fn poison(
-    copy: &mut Copy,
-    panics: impl Fn(&Step) -> bool + Send + Sync + 'static,
-) -> Arc<AtomicUsize> {
+fn poison(copy: &mut Copy, panics: impl Fn(&Step) -> bool + Send + Sync + 'static) -> Arc<AtomicUsize> {
     let count = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&count);
-    copy.machine
-        .set_failpoint(Some(Arc::new(move |step: &Step| {
-            if panics(step) {
-                counter.fetch_add(1, Relaxed);
-                resume_unwind(Box::new("injected panic"));
-            }
-        })));
+    copy.machine.set_failpoint(Some(Arc::new(move |step: &Step| {
+        if panics(step) {
+            counter.fetch_add(1, Relaxed);
+            resume_unwind(Box::new("injected panic"));
+        }
+    })));
     count
 }
 
@@ -49,24 +45,15 @@ fn kinds(world: &World) -> Vec<String> {
 }
 
 fn act(action: Action) -> Command {
-    Command::Act {
-        id: String::new(),
-        tenant: tenant(),
-        action,
-    }
+    Command::Act { id: String::new(), tenant: tenant(), action }
 }
 
 fn sign_out(agent: &str) -> Command {
-    act(Action::SignOut {
-        agent: agent.into(),
-    })
+    act(Action::SignOut { agent: agent.into() })
 }
 
 fn drain(node: u64) -> Command {
-    act(Action::Drain {
-        node: NodeId(node),
-        on: true,
-    })
+    act(Action::Drain { node: NodeId(node), on: true })
 }
 
 const SIGN_OUT: &str = "command Act.SignOut";
@@ -99,9 +86,7 @@ fn only_the_culprit_is_dropped_and_a_restarted_node_agrees() {
 fn a_panic_that_a_reload_cures_leaves_no_trace() {
     let (mut world, mut healthy) = (World::at_work(&["eve"]), World::at_work(&["eve"]));
     let is_first = AtomicBool::new(true);
-    let panics = poison(&mut world.copy, move |step| {
-        step.kind == ENTRY_FINISH && is_first.swap(false, Relaxed)
-    });
+    let panics = poison(&mut world.copy, move |step| step.kind == ENTRY_FINISH && is_first.swap(false, Relaxed));
     world.call("1001", "4008");
     healthy.call("1001", "4008");
     assert_eq!(panics.load(Relaxed), 1);
@@ -135,10 +120,7 @@ fn reloads_per_entry_and_subjects_per_kind_are_bounded() {
     let commands: Vec<_> = (0..250).map(|n| sign_out(&format!("a{n}"))).collect();
     for entry in commands.chunks(10) {
         world.propose_all(entry);
-        assert_eq!(
-            panics.swap(0, Relaxed),
-            1 + limits::QUARANTINE_PANICS_PER_ENTRY
-        );
+        assert_eq!(panics.swap(0, Relaxed), 1 + limits::QUARANTINE_PANICS_PER_ENTRY);
     }
     let subjects = world.state(|state| state.quarantine[SIGN_OUT].subjects.len());
     assert_eq!(subjects, limits::QUARANTINE_SUBJECTS_MAX);
@@ -169,8 +151,7 @@ fn a_stuck_call_ends_with_a_cdr_even_if_its_hangup_panics() {
     });
     let is_hangup = AtomicBool::new(true);
     poison(&mut world.copy, move |step| {
-        step.blocks == Some(BlockedCalls::Call(stuck))
-            || step.kind == CALL_TEARDOWN && is_hangup.swap(false, Relaxed)
+        step.blocks == Some(BlockedCalls::Call(stuck)) || step.kind == CALL_TEARDOWN && is_hangup.swap(false, Relaxed)
     });
     for backoff_ms in [0, 1_000, 2_000, 4_000] {
         assert!(!world.row(stuck).is_over());
@@ -206,17 +187,9 @@ fn a_node_on_which_every_step_panics_still_learns_that_it_diverged() {
     world.propose(Command::Compare);
     let (index, own) = (world.index, world.state(|state| state.compare.hash));
     for (node, incarnation, hash) in [(1, 1, own), (2, 2, [7; 16]), (3, 1, [7; 16])] {
-        world.propose(Command::HashTold {
-            node: NodeId(node),
-            incarnation,
-            index,
-            hash,
-        });
+        world.propose(Command::HashTold { node: NodeId(node), incarnation, index, hash });
     }
-    assert_eq!(
-        world.state(|state| state.diverged_at(NodeId(1))),
-        Some(index)
-    );
+    assert_eq!(world.state(|state| state.diverged_at(NodeId(1))), Some(index));
 }
 
 #[test]
@@ -257,16 +230,10 @@ impl Observer for PanickingObserver {
 
 #[test]
 fn the_observer_sees_no_failed_attempt_and_cannot_fail_an_entry() {
-    let (mut world, observer) = (
-        World::at_work(&["eve"]),
-        Arc::new(PanickingObserver::default()),
-    );
+    let (mut world, observer) = (World::at_work(&["eve"]), Arc::new(PanickingObserver::default()));
     world.copy.machine = world.copy.machine.with_observer(observer.clone());
     poison_finish(&mut world.copy, SIGN_OUT);
-    assert_eq!(
-        world.propose_all(&[sign_out("eve"), drain(2)])[1],
-        Reply::Done
-    );
+    assert_eq!(world.propose_all(&[sign_out("eve"), drain(2)])[1], Reply::Done);
     let counts = [&observer.entries, &observer.agents, &observer.resyncs];
     assert_eq!(counts.map(|count| count.load(Relaxed)), [1, 0, 1]);
 }

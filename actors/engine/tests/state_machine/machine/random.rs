@@ -22,8 +22,8 @@ use strowger_model::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen
 use strowger_model::pbx::parking::ParkSpec;
 use strowger_model::ports::Machine;
 use strowger_model::site::{
-    CallbackOrder, FailoverMode, FlowSpec, FlowStep, IvrTarget, MailboxOwner, MailboxSpec,
-    MenuSpec, NumberSpec, Prompt, RingGroupSpec, RingOrder, RoomSpec, Script, Site, Target,
+    CallbackOrder, FailoverMode, FlowSpec, FlowStep, IvrTarget, MailboxOwner, MailboxSpec, MenuSpec, NumberSpec,
+    Prompt, RingGroupSpec, RingOrder, RoomSpec, Script, Site, Target,
 };
 use strowger_model::time::TimeMs;
 
@@ -166,9 +166,8 @@ enum Step {
 
 const CALLERS: [&str; 6] = ["anonymous", "1001", "1002", "1005", "1006", "1007"];
 const DIALLED: [&str; 25] = [
-    "4008", "4008", "5000", "4009", "7000", "1001", "1003", "1005", "1006", "*11", "*12", "9",
-    "*8", "*81003", "701", "5001", "5002", "*97", "*161", "*162", "700", "7001", "7001", "*43",
-    "*280",
+    "4008", "4008", "5000", "4009", "7000", "1001", "1003", "1005", "1006", "*11", "*12", "9", "*8", "*81003", "701",
+    "5001", "5002", "*97", "*161", "*162", "700", "7001", "7001", "*43", "*280",
 ];
 const AGENTS: [&str; 5] = ["amy", "bob", "cat", "dan", "eve"];
 const NAMES: [&str; 2] = ["desk", "mobile"];
@@ -181,14 +180,7 @@ fn step() -> impl Strategy<Value = Step> {
         1 => Just(Phone::Crosses),
         1 => prop_oneof![Just(486), Just(503), Just(603)].prop_map(Phone::Refuses),
     ];
-    let status = prop_oneof![
-        Just(200u16),
-        Just(486),
-        Just(487),
-        Just(503),
-        Just(404),
-        Just(603)
-    ];
+    let status = prop_oneof![Just(200u16), Just(486), Just(487), Just(503), Just(404), Just(603)];
     prop_oneof![
         8 => (1..=6u8, 0..6u8, 0..25u8).prop_map(|(at, from, to)| Step::Call { at, from, to }),
         5 => (any::<u8>(), any::<u8>()).prop_map(|(call, leg)| Step::Answer { call, leg }),
@@ -242,15 +234,10 @@ fn centre() -> World {
 
 /// A parking lot, night mode, and a moderated room that is recorded.
 fn add_office_features(site: &mut Site) {
-    let slot = ParkSpec {
-        lot: Some("700".into()),
-        announce_call: true,
-        ..ParkSpec::default()
-    };
+    let slot = ParkSpec { lot: Some("700".into()), announce_call: true, ..ParkSpec::default() };
     site.parking.insert("702".into(), slot);
     for hours in site.hours.values_mut() {
-        (hours.night.code, hours.night.extensions) =
-            ("*280".into(), ["1001".into(), "1005".into()].into());
+        (hours.night.code, hours.night.extensions) = ("*280".into(), ["1001".into(), "1005".into()].into());
     }
     let room = RoomSpec {
         moderator_pin: Some("99".into()),
@@ -266,11 +253,7 @@ fn add_office_features(site: &mut Site) {
 fn busy_site() -> Site {
     let mut site = site();
     crate::ivr::secure_dtmf::add_card(&mut site);
-    site.agents
-        .get_mut(&AgentId::from("bob"))
-        .expect("an agent")
-        .outside
-        .number = Some("0884".to_owned());
+    site.agents.get_mut(&AgentId::from("bob")).expect("an agent").outside.number = Some("0884".to_owned());
     site.workplace.outcomes = ["order", "question"].map(str::to_owned).to_vec();
     let spec = HoursSpec {
         timezone: "UTC".to_string(),
@@ -308,10 +291,7 @@ fn busy_site() -> Site {
     add_menus(&mut site);
     let support = site.queues.get_mut(&QueueName::from("support"));
     support.expect("the site has it").survey = Some("office".into());
-    for owner in [
-        MailboxOwner::Extension(Extension::from("1005")),
-        MailboxOwner::Queue(QueueName::from("sales")),
-    ] {
+    for owner in [MailboxOwner::Extension(Extension::from("1005")), MailboxOwner::Queue(QueueName::from("sales"))] {
         let spec = MailboxSpec::for_owner(owner);
         site.mailboxes.all.insert(spec.owner.mailbox(), spec);
     }
@@ -340,10 +320,7 @@ fn add_menus(site: &mut Site) {
     site.menus.insert("main".into(), main);
     let steps = vec![
         FlowStep::Play(Prompt::default()),
-        FlowStep::During {
-            hours: HoursName::from("office"),
-            go: support,
-        },
+        FlowStep::During { hours: HoursName::from("office"), go: support },
         FlowStep::Go(IvrTarget::To(menu.clone())),
     ];
     site.flows.insert("office".into(), FlowSpec::new(steps));
@@ -365,11 +342,7 @@ fn add_menus(site: &mut Site) {
 fn by_caller(world: &World, call: CallId, answer: MenuAnswer, other: Observation) -> Observation {
     let row = world.row(call);
     match (row.prompt(), row.prompted_leg()) {
-        (Some((prompt, _)), Some(leg)) => Observation::MenuAnswered {
-            leg,
-            prompt,
-            answer,
-        },
+        (Some((prompt, _)), Some(leg)) => Observation::MenuAnswered { leg, prompt, answer },
         _ => other,
     }
 }
@@ -384,11 +357,7 @@ fn put_in_force(world: &mut World, site: Site) {
         text: "text".to_string(),
         base,
         secrets: Vec::new(),
-        times: vec![OpenTimes {
-            name: HoursName::from("office"),
-            until: begin(144),
-            open: open.collect(),
-        }],
+        times: vec![OpenTimes { name: HoursName::from("office"), until: begin(144), open: open.collect() }],
     }));
 }
 
@@ -435,11 +404,7 @@ fn play(world: &mut World, step: &Step) {
             let cause = Cause::from_status(status);
             report(world, call, leg, LegPhase::Gone, |leg| ended(leg, cause));
         }
-        Step::Hold {
-            call,
-            leg,
-            held: on,
-        } => {
+        Step::Hold { call, leg, held: on } => {
             report(world, call, leg, LegPhase::Up, |leg| held(leg, on));
         }
         Step::Refer { call, leg, to } => {
@@ -453,26 +418,21 @@ fn play(world: &mut World, step: &Step) {
                     _ => crate::pbx::consult::asks(world, call, leg, DIALLED[usize::from(to)]),
                 };
             }
-            report(world, call, leg, LegPhase::Up, |leg| {
-                Observation::Referred {
-                    leg,
-                    request,
-                    to: DIALLED[usize::from(to)].to_string(),
-                    joins: None,
-                }
+            report(world, call, leg, LegPhase::Up, |leg| Observation::Referred {
+                leg,
+                request,
+                to: DIALLED[usize::from(to)].to_string(),
+                joins: None,
             });
         }
         Step::Join { party } => {
             let pairs = parties(world).into_iter().flat_map(|(of, legs)| {
                 let others = legs.clone();
-                let pairs = legs
-                    .into_iter()
-                    .flat_map(move |one| others.clone().into_iter().map(move |other| (one, other)));
+                let pairs =
+                    legs.into_iter().flat_map(move |one| others.clone().into_iter().map(move |other| (one, other)));
                 pairs.map(move |pair| (of.clone(), pair))
             });
-            let pairs: Vec<_> = pairs
-                .filter(|(_, (one, two))| one.call != two.call)
-                .collect();
+            let pairs: Vec<_> = pairs.filter(|(_, (one, two))| one.call != two.call).collect();
             let Some((_, (own, other))) = pick(&pairs, party) else {
                 return;
             };
@@ -480,18 +440,12 @@ fn play(world: &mut World, step: &Step) {
             let request = u32::try_from(world.index).unwrap_or(u32::MAX);
             world.observe(
                 own.call,
-                vec![Observation::Referred {
-                    leg: own.leg,
-                    request,
-                    to: String::new(),
-                    joins: Some(other),
-                }],
+                vec![Observation::Referred { leg: own.leg, request, to: String::new(), joins: Some(other) }],
             );
         }
         Step::Replace { party } => {
             let legs = parties(world).into_iter();
-            let legs =
-                legs.flat_map(|(of, legs)| legs.into_iter().map(move |leg| (of.clone(), leg)));
+            let legs = legs.flat_map(|(of, legs)| legs.into_iter().map(move |leg| (of.clone(), leg)));
             let legs: Vec<_> = legs.collect();
             if let Some((of, leg)) = pick(&legs, party) {
                 world.invite(2, &of, "1003", Some(leg));
@@ -508,26 +462,13 @@ fn play(world: &mut World, step: &Step) {
         Step::Key { call } => {
             if let Some(call) = live_call(world, call) {
                 let legs = world.row(call).legs;
-                let leg = legs
-                    .iter()
-                    .find(|leg| leg.is_confirming())
-                    .unwrap_or(&legs[0])
-                    .id;
+                let leg = legs.iter().find(|leg| leg.is_confirming()).unwrap_or(&legs[0]).id;
                 let key = strowger_model::ivr::speech::DtmfDigit::parse('1').expect("a key");
                 let pressed = Observation::KeyPressed { leg, key };
                 let pressed = by_caller(world, call, MenuAnswer::Key(key), pressed);
                 let digits = format!("*{}", 1 + world.index % 5);
-                let control = world
-                    .row(call)
-                    .moderation()
-                    .map(|_| Observation::Dialled { leg, digits });
-                world.observe(
-                    call,
-                    vec![
-                        pressed,
-                        control.unwrap_or(Observation::ModeratorPinTyped { leg }),
-                    ],
-                );
+                let control = world.row(call).moderation().map(|_| Observation::Dialled { leg, digits });
+                world.observe(call, vec![pressed, control.unwrap_or(Observation::ModeratorPinTyped { leg })]);
             }
         }
         Step::Withdraw { callback } => {
@@ -544,24 +485,12 @@ fn play(world: &mut World, step: &Step) {
         Step::Agent { agent, what } => {
             world.act(agent_action(AGENTS[usize::from(agent)], what));
         }
-        Step::Register {
-            extension,
-            name,
-            expires_s,
-        } => {
+        Step::Register { extension, name, expires_s } => {
             let extension = (1_000 + u32::from(extension)).to_string();
             world.register(&extension, NAMES[usize::from(name)], expires_s);
         }
-        Step::Phone {
-            extension,
-            name,
-            does,
-        } => {
-            let uri = format!(
-                "sip:{}@{}",
-                1_000 + u32::from(extension),
-                NAMES[usize::from(name)]
-            );
+        Step::Phone { extension, name, does } => {
+            let uri = format!("sip:{}@{}", 1_000 + u32::from(extension), NAMES[usize::from(name)]);
             world.phones.insert(uri, does);
         }
         Step::Node { node, up } => node_turns(world, node, up),
@@ -591,19 +520,13 @@ fn play(world: &mut World, step: &Step) {
         Step::CustomerFirst { to } => {
             let before = world.cdrs().len();
             let wish = crate::call::call_control::customer_first(DIALLED[usize::from(to)]);
-            let reply = world.propose(Command::Dial {
-                id: String::new(),
-                tenant: crate::harness::tenant(),
-                wish,
-            });
+            let reply = world.propose(Command::Dial { id: String::new(), tenant: crate::harness::tenant(), wish });
             if let Reply::Call { call, .. } = reply {
                 world.arrived.push(call);
             } else {
                 let cdrs = world.cdrs();
-                world.refused += cdrs[before..]
-                    .iter()
-                    .filter(|cdr| cdr.legs.is_empty() && cdr.callback.is_none())
-                    .count();
+                world.refused +=
+                    cdrs[before..].iter().filter(|cdr| cdr.legs.is_empty() && cdr.callback.is_none()).count();
             }
         }
         Step::Redirect { call, to } => {
@@ -615,60 +538,34 @@ fn play(world: &mut World, step: &Step) {
         Step::Add { call, to } => {
             if let Some(call) = live_call(world, call) {
                 let to = DIALLED[usize::from(to)].to_string();
-                world.act(Action::Join {
-                    call,
-                    to: Some(to).filter(|to| !to.starts_with('*')),
-                    by: None,
-                });
+                world.act(Action::Join { call, to: Some(to).filter(|to| !to.starts_with('*')), by: None });
             }
         }
         Step::Listen { call, at, mode } => {
             if let Some(call) = live_call(world, call) {
                 let at = Extension::from((1_000 + u32::from(at)).to_string());
                 let mode = MonitorMode::ALL[usize::from(mode)];
-                world.act(Action::Listen {
-                    call,
-                    at,
-                    mode,
-                    whisper_to: None,
-                });
+                world.act(Action::Listen { call, at, mode, whisper_to: None });
             }
         }
-        Step::Forward {
-            extension,
-            when,
-            to,
-        } => {
+        Step::Forward { extension, when, to } => {
             let extension = Extension::from((1_000 + u32::from(extension)).to_string());
             let to = Some(DIALLED[usize::from(to)].to_string());
             world.act(match ForwardWhen::ALL.get(usize::from(when)).copied() {
-                None => Action::DoNotDisturb {
-                    extension,
-                    on: when == 4,
-                },
+                None => Action::DoNotDisturb { extension, on: when == 4 },
                 Some(when) => Action::Forward {
                     extension,
-                    wish: ForwardRequest {
-                        anew: false,
-                        changes: vec![ForwardChange { when, to }],
-                        no_answer_ms: None,
-                    },
+                    wish: ForwardRequest { anew: false, changes: vec![ForwardChange { when, to }], no_answer_ms: None },
                 },
             });
         }
         Step::Bar { node, at } => world.bar(address(at), &[u64::from(node)]),
-        Step::Site {
-            wrap_ms,
-            without,
-            leaves,
-        } => {
+        Step::Site { wrap_ms, without, leaves } => {
             let mut next = busy_site();
             if leaves {
                 next.takeover = FailoverMode::Reinvite;
             }
-            next.queues
-                .values_mut()
-                .for_each(|queue| queue.wrap_ms = wrap_ms);
+            next.queues.values_mut().for_each(|queue| queue.wrap_ms = wrap_ms);
             if let Some(name) = AGENTS.get(usize::from(without)) {
                 next.agents.remove(&AgentId::from(*name));
             }
@@ -676,11 +573,7 @@ fn play(world: &mut World, step: &Step) {
         }
         Step::Hours { open, ms } => {
             let until = TimeMs(world.now + ms);
-            world.act(Action::Override {
-                hours: HoursName::from("office"),
-                open,
-                until,
-            });
+            world.act(Action::Override { hours: HoursName::from("office"), open, until });
         }
         Step::Pass { ms } => world.advance(ms),
         Step::LateTick { ms } => {
@@ -710,20 +603,11 @@ fn report(
 
 fn agent_action(name: &str, what: u8) -> Action {
     let agent = AgentId::from(name);
-    let elsewhere = |extension: &str| Action::SignIn {
-        agent: agent.clone(),
-        extension: Some(extension.into()),
-    };
+    let elsewhere = |extension: &str| Action::SignIn { agent: agent.clone(), extension: Some(extension.into()) };
     match what {
-        0 | 1 => Action::SignIn {
-            agent,
-            extension: None,
-        },
+        0 | 1 => Action::SignIn { agent, extension: None },
         2 => Action::SignOut { agent },
-        3 => Action::Pause {
-            agent,
-            reason: "lunch".to_string(),
-        },
+        3 => Action::Pause { agent, reason: "lunch".to_string() },
         4 => Action::Ready { agent },
         5 => elsewhere("1005"),
         _ => {
@@ -743,9 +627,7 @@ fn agent_action(name: &str, what: u8) -> Action {
 /// A node comes or goes. The last one stays up, since no node would be left to report anything.
 fn node_turns(world: &mut World, node: u8, up: bool) {
     let others = (1..=3).filter(|other| *other != node);
-    let others_up = others
-        .filter_map(|other| incarnation(world, other))
-        .any(|(_, up)| up);
+    let others_up = others.filter_map(|other| incarnation(world, other)).any(|(_, up)| up);
     let Some((life, is_up)) = incarnation(world, node) else {
         return;
     };
@@ -761,9 +643,7 @@ fn close_down(world: &mut World) {
     world.reconcile();
     // While agents are at work callbacks go on dialling.
     for agent in AGENTS {
-        world.act(Action::SignOut {
-            agent: AgentId::from(agent),
-        });
+        world.act(Action::SignOut { agent: AgentId::from(agent) });
     }
     let left: Vec<CallId> = world.state(|state| state.calls.keys().copied().collect());
     for call in left {
@@ -809,10 +689,7 @@ fn a_queue_pickup_at_a_plain_extension_keeps_the_invariants() {
     check(&world);
     let mut cdrs = world.cdrs();
     cdrs.retain(|cdr| cdr.queue.is_some() && cdr.answered_at.is_some());
-    assert!(
-        matches!(&cdrs[..], [cdr] if cdr.agent.is_none()),
-        "{cdrs:#?}"
-    );
+    assert!(matches!(&cdrs[..], [cdr] if cdr.agent.is_none()), "{cdrs:#?}");
 }
 
 proptest! {
@@ -886,29 +763,14 @@ fn day(steps: &[Step], faults: &[u8]) -> String {
         world.reconcile();
     }
     let cdrs = world.cdrs().into_iter();
-    let records: Vec<_> = cdrs
-        .map(|cdr| {
-            (
-                cdr.from,
-                cdr.to,
-                cdr.disposition,
-                cdr.cause,
-                cdr.agent,
-                cdr.legs.len(),
-            )
-        })
-        .collect();
+    let records: Vec<_> =
+        cdrs.map(|cdr| (cdr.from, cdr.to, cdr.disposition, cdr.cause, cdr.agent, cdr.legs.len())).collect();
     world.state(|state| {
         let figures: Vec<_> = state.figures.values().collect();
         let calls: Vec<_> = state
             .calls
             .values()
-            .map(|call| {
-                (
-                    call.state().as_str(),
-                    call.visit.as_ref().map(|v| v.offers.clone()),
-                )
-            })
+            .map(|call| (call.state().as_str(), call.visit.as_ref().map(|v| v.offers.clone())))
             .collect();
         let agents: Vec<_> = state.agents.values().map(|agent| agent.shown).collect();
         format!("{records:#?} {figures:#?} {calls:#?} {agents:#?}")

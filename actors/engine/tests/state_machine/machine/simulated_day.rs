@@ -180,9 +180,7 @@ impl Rehearsal {
 
     /// When the next event is due, apart from the exchange's own deadlines.
     pub fn next_at(&self) -> u64 {
-        self.due
-            .peek()
-            .map_or(self.world.now, |Reverse((at, ..))| *at)
+        self.due.peek().map_or(self.world.now, |Reverse((at, ..))| *at)
     }
 
     /// Callers come in another rhythm from now on.
@@ -234,10 +232,7 @@ impl Rehearsal {
         let told = Told {
             queue,
             entered: self.world.now,
-            place: self
-                .world
-                .state(|state| state.queue_position(&row))
-                .unwrap_or_default(),
+            place: self.world.state(|state| state.queue_position(&row)).unwrap_or_default(),
             expected_ms: row.visit.and_then(|visit| visit.expected_ms),
             waited_ms: None,
             agent: None,
@@ -252,12 +247,7 @@ impl Rehearsal {
     }
 
     fn answer(&mut self, call: CallId, leg: LegId) {
-        let live = self.world.is_live(call)
-            && self
-                .world
-                .row(call)
-                .leg(leg)
-                .is_some_and(|leg| leg.is_live());
+        let live = self.world.is_live(call) && self.world.row(call).leg(leg).is_some_and(|leg| leg.is_live());
         if !live {
             return;
         }
@@ -271,8 +261,7 @@ impl Rehearsal {
         told.agent = row.agent.clone();
         let talk = self.lines[told.queue].talk;
         // The caller hangs up after the talk, not when patience would have ended.
-        self.due
-            .retain(|Reverse((_, _, event))| *event != Event::End(call));
+        self.due.retain(|Reverse((_, _, event))| *event != Event::End(call));
         let ends = now + self.chance.time(talk);
         self.at(ends, Event::End(call));
     }

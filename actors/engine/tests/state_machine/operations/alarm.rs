@@ -22,11 +22,7 @@ fn condition(key: &str, what: &str) -> NodeAlarm {
 }
 
 fn tell(world: &mut World, incarnation: u64, conditions: Vec<NodeAlarm>) -> Reply {
-    world.propose(Command::Conditions {
-        node: NodeId(1),
-        incarnation,
-        conditions,
-    })
+    world.propose(Command::Conditions { node: NodeId(1), incarnation, conditions })
 }
 
 fn told(world: &World) -> Vec<NodeAlarm> {
@@ -50,10 +46,7 @@ fn conditions_keep_their_time_and_end_when_the_node_restarts() {
     assert_eq!(again.words(), world.copy.words());
     world.node_down(1, 1);
     assert_eq!(told(&world).len(), 2, "they say why it died");
-    assert_eq!(
-        tell(&mut world, 1, Vec::new()),
-        Reply::Refused(Rejection::Stale)
-    );
+    assert_eq!(tell(&mut world, 1, Vec::new()), Reply::Refused(Rejection::Stale));
     world.node_up(1, 2);
     assert_eq!(told(&world), Vec::new());
     assert_eq!(
@@ -67,9 +60,7 @@ fn conditions_keep_their_time_and_end_when_the_node_restarts() {
 fn conditions_are_bounded_and_only_changes_are_events() {
     let mut world = World::empty();
     world.node_up(1, 1);
-    let many: Vec<NodeAlarm> = (0..1_000)
-        .map(|n| condition(&n.to_string(), &"ü".repeat(1_000)))
-        .collect();
+    let many: Vec<NodeAlarm> = (0..1_000).map(|n| condition(&n.to_string(), &"ü".repeat(1_000))).collect();
     tell(&mut world, 1, many.clone());
     let now = told(&world);
     assert_eq!(now.len(), limits::CONDITIONS_MAX);
@@ -94,11 +85,7 @@ fn a_cluster_alarm_is_raised_once_acknowledged_and_cleared() {
     let mut world = World::new();
     let (node, alarm) = (NodeId(1), condition("a", "x"));
     for _ in 0..2 {
-        world.propose(Command::Alarms {
-            node,
-            raised: vec![alarm.clone()],
-            cleared: Vec::new(),
-        });
+        world.propose(Command::Alarms { node, raised: vec![alarm.clone()], cleared: Vec::new() });
     }
     world.propose(Command::Acknowledge(AcknowledgementRow {
         code: alarm.code.clone(),
@@ -106,15 +93,8 @@ fn a_cluster_alarm_is_raised_once_acknowledged_and_cleared() {
         at: TimeMs(world.now),
         faults: [1].into(),
     }));
-    world.propose(Command::Alarms {
-        node,
-        raised: Vec::new(),
-        cleared: vec![(alarm.code, alarm.key)],
-    });
+    world.propose(Command::Alarms { node, raised: Vec::new(), cleared: vec![(alarm.code, alarm.key)] });
     let kinds = world.events().into_iter().map(|event| event.kind);
     let kinds: Vec<_> = kinds.filter(|kind| kind.starts_with("alarm.")).collect();
-    assert_eq!(
-        kinds,
-        ["alarm.raised", "alarm.acknowledged", "alarm.cleared"]
-    );
+    assert_eq!(kinds, ["alarm.raised", "alarm.acknowledged", "alarm.cleared"]);
 }

@@ -11,21 +11,11 @@ fn a_rejected_event_is_listed_once_until_it_is_removed() {
     let mut site = site();
     site.webhooks.insert("crm".into(), WebhookSpec::default());
     let mut world = World::with_site(site);
-    let delivery = Delivery::Event {
-        webhook: "crm".into(),
-        client: None,
-        position: (1, 0),
-        event: world.events().remove(0),
-    };
+    let delivery =
+        Delivery::Event { webhook: "crm".into(), client: None, position: (1, 0), event: world.events().remove(0) };
     let mut change = |change| -> Vec<(u64, bool)> {
         world.propose(Command::DeadLetters(change));
-        world.state(|state| {
-            state
-                .dead_letters
-                .values()
-                .map(|row| (row.id, row.is_resending))
-                .collect()
-        })
+        world.state(|state| state.dead_letters.values().map(|row| (row.id, row.is_resending)).collect())
     };
     let rejected = DeadLetterChange::Rejected(tenant(), Box::new(delivery), "HTTP 400".to_owned());
     let id = change(rejected.clone())[0].0;

@@ -2,9 +2,7 @@
 
 use strowger_model::command::{AuthoredCommand, Command, CrmChange, Dial, Reply};
 use strowger_model::limits::{EVENTS_PRUNE_EVERY_MS, IDEMPOTENCY_KEYS, IDEMPOTENCY_MS};
-use strowger_model::operations::idempotency::{
-    IdempotencyRow, KeyedRequest, KeyedResponse, KeyedStep, SealedPayload,
-};
+use strowger_model::operations::idempotency::{IdempotencyRow, KeyedRequest, KeyedResponse, KeyedStep, SealedPayload};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::security::access::Author;
 
@@ -15,11 +13,7 @@ use crate::harness::{World, tenant};
 const ADMIN: Author = Author::Admin { renewals: 0 };
 
 fn request(key: u32) -> KeyedRequest {
-    KeyedRequest {
-        key: u128::from(key).to_be_bytes(),
-        fingerprint: [0; 16],
-        execution: 1,
-    }
+    KeyedRequest { key: u128::from(key).to_be_bytes(), fingerprint: [0; 16], execution: 1 }
 }
 
 fn step(request: KeyedRequest, id: u64, command: Command) -> Command {
@@ -29,34 +23,17 @@ fn step(request: KeyedRequest, id: u64, command: Command) -> Command {
         on: String::new(),
         command: Box::new(command),
         reason: None,
-        idempotency: Some(Box::new(KeyedStep {
-            request,
-            id,
-            checkpoint: None,
-        })),
+        idempotency: Some(Box::new(KeyedStep { request, id, checkpoint: None })),
     })
 }
 
 fn complete(author: Author, key: u32, steps: u64, is_personal: bool) -> Command {
-    let response = Some(SealedPayload {
-        bytes: vec![1],
-        is_personal,
-    });
-    Command::CompleteRequest(Box::new(KeyedResponse {
-        author,
-        request: request(key),
-        steps,
-        status: 200,
-        response,
-    }))
+    let response = Some(SealedPayload { bytes: vec![1], is_personal });
+    Command::CompleteRequest(Box::new(KeyedResponse { author, request: request(key), steps, status: 200, response }))
 }
 
 fn dial() -> Command {
-    Command::Dial {
-        id: String::new(),
-        tenant: tenant(),
-        wish: Dial::new("1001".into(), "1002".to_owned()),
-    }
+    Command::Dial { id: String::new(), tenant: tenant(), wish: Dial::new("1001".into(), "1002".to_owned()) }
 }
 
 fn row(world: &World, key: u32) -> Option<IdempotencyRow> {
@@ -75,22 +52,10 @@ fn step_runs_once_and_other_executions_are_fenced() {
     let replies = world.propose_all(&[first.clone(), first.clone()]);
     assert!(matches!(replies[0], Reply::Call { .. }), "{replies:?}");
     assert_eq!(replies[0], replies[1]);
-    for other in [
-        KeyedRequest {
-            execution: 2,
-            ..request(1)
-        },
-        KeyedRequest {
-            fingerprint: [1; 16],
-            ..request(1)
-        },
-    ] {
+    for other in [KeyedRequest { execution: 2, ..request(1) }, KeyedRequest { fingerprint: [1; 16], ..request(1) }] {
         assert!(is_taken(&mut world, step(other, 0, dial())));
     }
-    assert!(
-        is_taken(&mut world, complete(ADMIN, 1, 0, false)),
-        "it has missed a step"
-    );
+    assert!(is_taken(&mut world, complete(ADMIN, 1, 0, false)), "it has missed a step");
     assert_eq!(world.propose(complete(ADMIN, 1, 1, false)), Reply::Done);
     assert!(is_taken(&mut world, complete(ADMIN, 1, 1, false)));
     assert!(is_taken(&mut world, step(request(1), 1, dial())));
@@ -106,10 +71,7 @@ fn keys_expire_with_their_index() {
     assert!(row(&world, 1).is_some());
     world.advance(2 * EVENTS_PRUNE_EVERY_MS);
     for table in [Table::Idempotency, Table::IdempotencyIndex] {
-        assert!(
-            world.copy.rows.scan(table, &[], None, 1).is_empty(),
-            "{table:?}"
-        );
+        assert!(world.copy.rows.scan(table, &[], None, 1).is_empty(), "{table:?}");
     }
 }
 
@@ -118,39 +80,24 @@ fn keys_expire_with_their_index() {
 fn author_at_the_limit_evicts_only_its_own_oldest_key() {
     let mut world = World::new();
     world.propose(complete(Author::Admin { renewals: 1 }, 0, 0, false));
-    let commands: Vec<_> = (1..=IDEMPOTENCY_KEYS + 1)
-        .map(|key| complete(ADMIN, key, 0, false))
-        .collect();
+    let commands: Vec<_> = (1..=IDEMPOTENCY_KEYS + 1).map(|key| complete(ADMIN, key, 0, false)).collect();
     world.in_bulk(|world| {
         for batch in commands.chunks(1_000) {
             world.propose_all(batch);
         }
     });
-    assert_eq!(
-        [0, 1, 2, IDEMPOTENCY_KEYS + 1].map(|key| row(&world, key).is_some()),
-        [true, false, true, true]
-    );
+    assert_eq!([0, 1, 2, IDEMPOTENCY_KEYS + 1].map(|key| row(&world, key).is_some()), [true, false, true, true]);
 }
 
 #[test]
 fn erasure_drops_the_response_but_keeps_the_key() {
     let mut world = World::new();
-    let put = CrmChange::Put {
-        profile: profile("C-anna-7", &[]),
-        expected: None,
-    };
+    let put = CrmChange::Put { profile: profile("C-anna-7", &[]), expected: None };
     let create = step(request(1), 0, Command::crm(tenant(), put));
-    world.propose_all(&[
-        create.clone(),
-        complete(ADMIN, 1, 1, true),
-        complete(ADMIN, 2, 0, false),
-    ]);
+    world.propose_all(&[create.clone(), complete(ADMIN, 1, 1, true), complete(ADMIN, 2, 0, false)]);
     erase_as_previewed(&mut world, "C-anna-7");
     is_unnamed(&world, &[b"C-anna-7"]);
-    assert_eq!(
-        [1, 2].map(|key| row(&world, key).expect("retained").response.is_some()),
-        [false, true]
-    );
+    assert_eq!([1, 2].map(|key| row(&world, key).expect("retained").response.is_some()), [false, true]);
     assert!(is_taken(&mut world, create));
     assert!(customer(&world, "C-anna-7").is_none());
 }

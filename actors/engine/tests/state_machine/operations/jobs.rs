@@ -4,8 +4,7 @@ use strowger_model::command::{Action, Command, Reply};
 use strowger_model::ids::NodeId;
 use strowger_model::limits::DAY_MS;
 use strowger_model::operations::job::{
-    DELETIONS_TARGET, EXPIRED, Job, JobChange, JobKind, JobRow, JobState, JobStatus, QueueId,
-    TARGET_REMOVED,
+    DELETIONS_TARGET, EXPIRED, Job, JobChange, JobKind, JobRow, JobState, JobStatus, QueueId, TARGET_REMOVED,
 };
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{CallLogTarget, CrmSpec, Site, WebhookSpec};
@@ -15,14 +14,8 @@ use crate::harness::{World, site};
 fn integrated_site() -> Site {
     let mut site = site();
     site.records_days = 2;
-    let webhook = WebhookSpec {
-        events: vec!["call.ended".to_owned()],
-        ..WebhookSpec::default()
-    };
-    let crm = CrmSpec {
-        calls: Some(CallLogTarget::Url("https://crm.example".to_owned())),
-        ..CrmSpec::default()
-    };
+    let webhook = WebhookSpec { events: vec!["call.ended".to_owned()], ..WebhookSpec::default() };
+    let crm = CrmSpec { calls: Some(CallLogTarget::Url("https://crm.example".to_owned())), ..CrmSpec::default() };
     site.webhooks.insert("shop".into(), webhook);
     site.crms.insert("shop".into(), crm);
     site
@@ -44,17 +37,11 @@ fn sweep_after(world: &mut World, ms: u64) {
 
 fn rows(world: &World, kind: JobKind) -> Vec<JobRow> {
     let queue = QueueId::new(kind, "shop");
-    [true, false]
-        .into_iter()
-        .flat_map(|is_open| queue.rows(&world.copy.rows, is_open))
-        .collect()
+    [true, false].into_iter().flat_map(|is_open| queue.rows(&world.copy.rows, is_open)).collect()
 }
 
 fn change(world: &mut World, change: JobChange) -> Reply {
-    world.propose(Command::Jobs(
-        QueueId::new(JobKind::Webhook, "shop"),
-        change,
-    ))
+    world.propose(Command::Jobs(QueueId::new(JobKind::Webhook, "shop"), change))
 }
 
 fn dead_letters(world: &World) -> u64 {
@@ -65,24 +52,13 @@ fn dead_letters(world: &World) -> u64 {
 fn event_stays_queued_beyond_the_log_and_then_fails() {
     let mut world = backlog();
     sweep_after(&mut world, DAY_MS * 11 / 10);
-    assert!(
-        world
-            .events()
-            .iter()
-            .all(|event| event.kind != "call.ended")
-    );
+    assert!(world.events().iter().all(|event| event.kind != "call.ended"));
     let row = rows(&world, JobKind::Webhook).remove(0);
-    assert_eq!(
-        (row.status.state, row.event.expect("a copy").kind.as_str()),
-        (JobState::Pending, "call.ended")
-    );
+    assert_eq!((row.status.state, row.event.expect("a copy").kind.as_str()), (JobState::Pending, "call.ended"));
     sweep_after(&mut world, DAY_MS * 21 / 10);
     let row = rows(&world, JobKind::Webhook).remove(0);
     assert_eq!((row.status.error.as_str(), row.event), (EXPIRED, None));
-    assert!(matches!(
-        change(&mut world, JobChange::Retry(vec![row.status.job])),
-        Reply::Jobs { changed: 0, .. }
-    ));
+    assert!(matches!(change(&mut world, JobChange::Retry(vec![row.status.job])), Reply::Jobs { changed: 0, .. }));
 }
 
 #[test]
@@ -98,39 +74,18 @@ fn write_back_fails_when_its_cdr_expires() {
 #[test]
 fn removed_targets_keep_their_jobs() {
     let mut world = backlog();
-    let orphaned = |world: &World| {
-        world.state(|state| {
-            state
-                .job_queues
-                .values()
-                .filter(|row| row.is_orphaned)
-                .count()
-        })
-    };
+    let orphaned = |world: &World| world.state(|state| state.job_queues.values().filter(|row| row.is_orphaned).count());
     world.apply_site(site(), 1);
     let status = rows(&world, JobKind::Webhook).remove(0).status;
-    assert_eq!(
-        (
-            status.error.as_str(),
-            dead_letters(&world),
-            orphaned(&world)
-        ),
-        (TARGET_REMOVED, 1, 1)
-    );
+    assert_eq!((status.error.as_str(), dead_letters(&world), orphaned(&world)), (TARGET_REMOVED, 1, 1));
     let retry = JobChange::Retry(vec![status.job.clone()]);
-    assert!(matches!(
-        change(&mut world, retry.clone()),
-        Reply::Jobs { changed: 0, .. }
-    ));
+    assert!(matches!(change(&mut world, retry.clone()), Reply::Jobs { changed: 0, .. }));
     world.apply_site(integrated_site(), 2);
     change(&mut world, retry);
     assert_eq!((dead_letters(&world), orphaned(&world)), (0, 0));
     let claim = JobStatus::new(status.job.clone(), JobState::Running, "");
     assert_eq!(change(&mut world, JobChange::Record(claim)), Reply::Done);
-    assert_eq!(
-        rows(&world, JobKind::Webhook)[0].status.state,
-        JobState::Running
-    );
+    assert_eq!(rows(&world, JobKind::Webhook)[0].status.state, JobState::Running);
     change(&mut world, JobChange::Done(status.job.item));
     assert_eq!(rows(&world, JobKind::Webhook), []);
 }
@@ -175,11 +130,5 @@ fn discarded_job_cannot_be_claimed() {
     change(&mut world, JobChange::Discard(vec![job.clone()]));
     let claim = JobChange::Record(JobStatus::new(job, JobState::Running, ""));
     assert!(matches!(change(&mut world, claim), Reply::Refused(_)));
-    assert_eq!(
-        (
-            dead_letters(&world),
-            rows(&world, JobKind::Webhook).remove(0).event
-        ),
-        (0, None)
-    );
+    assert_eq!((dead_letters(&world), rows(&world, JobKind::Webhook).remove(0).event), (0, None));
 }

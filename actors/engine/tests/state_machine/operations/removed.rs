@@ -23,20 +23,11 @@ fn populated() -> (World, Site) {
         (site.mailboxes, site.numbers) = (house.mailboxes, house.numbers);
     });
     for agent in ["amy", "bob"] {
-        world.act(Action::SignOut {
-            agent: agent.into(),
-        });
+        world.act(Action::SignOut { agent: agent.into() });
     }
-    world.act(Action::DoNotDisturb {
-        extension: "1001".into(),
-        on: true,
-    });
+    world.act(Action::DoNotDisturb { extension: "1001".into(), on: true });
     let until = TimeMs(world.now + limits::DAY_MS);
-    world.act(Action::Override {
-        hours: "office".into(),
-        open: Some(false),
-        until,
-    });
+    world.act(Action::Override { hours: "office".into(), open: Some(false), until });
     mailbox::leaves_message(&mut world, "+4930111", "1001", 5_000);
     mailbox::leaves_message(&mut world, "+4930222", "5000", 5_000);
     callback::taken(&mut world, "+4930333");
@@ -45,17 +36,12 @@ fn populated() -> (World, Site) {
     let phone = provisioning::spec(provisioning::mac(1), "1001");
     world.propose(provisioning::add(vec![phone]));
     provisioning::fetch(&mut world, 1, 9);
-    let site =
-        world.state(|state| Site::clone(state.site(&tenant()).expect("the test has set it up")));
+    let site = world.state(|state| Site::clone(state.site(&tenant()).expect("the test has set it up")));
     (world, site)
 }
 
 fn remove_everything(world: &mut World, site: &Site) {
-    let empty = Site {
-        tenant: tenant(),
-        service_addresses: site.service_addresses.clone(),
-        ..Site::default()
-    };
+    let empty = Site { tenant: tenant(), service_addresses: site.service_addresses.clone(), ..Site::default() };
     assert_eq!(world.apply_site(empty, 2), Reply::Site { version: 3 });
 }
 
@@ -63,24 +49,14 @@ pub fn roll_back(world: &mut World, site: &Site, version: u64) {
     let base = world.state(|state| state.sites[&tenant()].version);
     // The API sends the passwords of the earlier version along.
     let secrets = vec![("1001".into(), vec![7])];
-    let site = SiteApply {
-        site: site.clone().into(),
-        text: String::new(),
-        base,
-        secrets,
-        times: Vec::new(),
-    };
-    assert_eq!(
-        world.propose(Command::SiteRollback { site, version }),
-        Reply::Site { version: base + 1 }
-    );
+    let site = SiteApply { site: site.clone().into(), text: String::new(), base, secrets, times: Vec::new() };
+    assert_eq!(world.propose(Command::SiteRollback { site, version }), Reply::Site { version: base + 1 });
 }
 
 fn all_rows(world: &World) -> BTreeMap<(Table, Vec<u8>), Vec<u8>> {
     let rows = Table::ALL.into_iter().flat_map(|table| {
         let rows = world.copy.rows.scan(table, &[], None, usize::MAX);
-        rows.into_iter()
-            .map(move |(key, value)| ((table, key), value))
+        rows.into_iter().map(move |(key, value)| ((table, key), value))
     });
     rows.collect()
 }
@@ -89,8 +65,7 @@ fn all_rows(world: &World) -> BTreeMap<(Table, Vec<u8>), Vec<u8>> {
 fn rollback_restores_every_kind_of_row() {
     let (mut world, site) = populated();
     let before = all_rows(&world);
-    let overridden =
-        |world: &World| world.state(|state| state.hours.values().any(|row| row.spoken.is_some()));
+    let overridden = |world: &World| world.state(|state| state.hours.values().any(|row| row.spoken.is_some()));
     assert!(overridden(&world) && provisioning::stored(&world).is_some());
     remove_everything(&mut world, &site);
     assert!(world.state(|state| state.tokens.is_empty() && state.phones.is_empty()));
@@ -99,10 +74,8 @@ fn rollback_restores_every_kind_of_row() {
     let after = all_rows(&world);
     for (key, value) in &before {
         // Phones register again, and agents sign in again.
-        let is_transient = matches!(
-            key.0,
-            Table::Meta | Table::Timer | Table::Registration | Table::Agent | Table::Hours
-        );
+        let is_transient =
+            matches!(key.0, Table::Meta | Table::Timer | Table::Registration | Table::Agent | Table::Hours);
         assert!(is_transient || after.get(key) == Some(value), "{key:?}");
     }
     assert!(overridden(&world));
@@ -118,12 +91,7 @@ fn next_owner_of_a_name_inherits_nothing() {
     assert_eq!(mailbox::counts(&world, "1001"), (0, 0));
     world.state(|state| {
         assert!(state.tokens.is_empty() && state.phones.is_empty() && state.forwarding.is_empty());
-        assert!(
-            state
-                .messages
-                .values()
-                .all(|row| state.voicemail(row.id).is_none())
-        );
+        assert!(state.messages.values().all(|row| state.voicemail(row.id).is_none()));
     });
 }
 
@@ -134,17 +102,8 @@ fn retained_data_expires() {
     let mut retained_after = |ms| {
         world.now += ms;
         world.propose(Command::Tick);
-        world.state(|state| {
-            (
-                state.messages.len(),
-                state.callbacks.len(),
-                state.removed.len(),
-            )
-        })
+        world.state(|state| (state.messages.len(), state.callbacks.len(), state.removed.len()))
     };
-    assert_eq!(
-        retained_after(limits::REMOVED_KEPT_MS - limits::DAY_MS),
-        (2, 2, 4)
-    );
+    assert_eq!(retained_after(limits::REMOVED_KEPT_MS - limits::DAY_MS), (2, 2, 4));
     assert_eq!(retained_after(2 * limits::DAY_MS), (0, 0, 0));
 }

@@ -54,11 +54,7 @@ fn a_campaign_paused_by_a_user_stays_paused() {
     let campaign = "check".into();
     tasks::change(&mut world, TaskChange::Pause { campaign, on: true });
     restore(&mut world);
-    assert_eq!(
-        world.state(|state| state.meta.restore_hold.work.len()),
-        1,
-        "it is listed for review"
-    );
+    assert_eq!(world.state(|state| state.meta.restore_hold.work.len()), 1, "it is listed for review");
     resume_all(&mut world);
     assert_eq!(agentless::round(&mut world), []);
 }
@@ -66,16 +62,11 @@ fn a_campaign_paused_by_a_user_stays_paused() {
 #[test]
 fn callbacks_of_every_level_are_held_from_the_start() {
     let site = callback::world().state(|state| (*state.sites[&tenant()].site).clone());
-    for (level, is_dialling) in
-        (1..=FEATURE_LEVEL).flat_map(|level| [(level, false), (level, true)])
-    {
+    for (level, is_dialling) in (1..=FEATURE_LEVEL).flat_map(|level| [(level, false), (level, true)]) {
         let mut world = World::empty();
         world.node_up(1, 1);
         world.propose(Command::Raise { level });
-        assert_eq!(
-            world.apply_site(site.clone(), 0),
-            Reply::Site { version: 1 }
-        );
+        assert_eq!(world.apply_site(site.clone(), 0), Reply::Site { version: 1 });
         world.register("1005", "desk", 36_000);
         let origin = taken(&mut world, "1005");
         if is_dialling {
@@ -108,10 +99,9 @@ fn new_callbacks_are_neither_held_nor_discarded() {
 
 #[test]
 fn only_voicemail_from_the_backup_is_held() {
-    for (change, mailed) in [
-        (RestoreHoldChange::Resume(vec![HeldWork::Notifications]), 2),
-        (RestoreHoldChange::DiscardNotifications, 1),
-    ] {
+    for (change, mailed) in
+        [(RestoreHoldChange::Resume(vec![HeldWork::Notifications]), 2), (RestoreHoldChange::DiscardNotifications, 1)]
+    {
         let mut site = house();
         let mailbox = site.mailboxes.all.get_mut(&MailboxName::from("1002"));
         mailbox.expect("1002 has one").email = Some("anna@example.com".to_owned());

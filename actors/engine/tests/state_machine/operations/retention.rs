@@ -41,10 +41,7 @@ fn old_records_go_with_their_explanations_and_figures_stay() {
     let figures = (world.figure("support"), count(&world, Table::Interval));
     assert_eq!(world.cdrs().len(), 1);
     let ended_at = world.cdr(old).ended_at;
-    assert!(
-        count(&world, Table::Explanation) > 0,
-        "an agent was offered"
-    );
+    assert!(count(&world, Table::Explanation) > 0, "an agent was offered");
     world.advance(DAY_MS);
     refused(&mut world, 1);
     world.advance(DAY_MS - 60_000);
@@ -96,23 +93,10 @@ fn shifts_expire_with_the_records() {
     let today = u32::try_from(world.now / DAY_MS).expect("a day");
     let shift = |day: u32| {
         let start = TimeMs(u64::from(day) * DAY_MS);
-        let entries = vec![ShiftEntry {
-            start,
-            end: start.plus(DAY_MS / 3),
-            activity: None,
-        }];
-        ShiftRow {
-            tenant: site().tenant,
-            agent: "amy".into(),
-            day,
-            entries,
-        }
+        let entries = vec![ShiftEntry { start, end: start.plus(DAY_MS / 3), activity: None }];
+        ShiftRow { tenant: site().tenant, agent: "amy".into(), day, entries }
     };
-    world.propose(Command::Shifts(vec![
-        shift(today - 3),
-        shift(today),
-        shift(today + 9),
-    ]));
+    world.propose(Command::Shifts(vec![shift(today - 3), shift(today), shift(today + 9)]));
     assert_eq!(count(&world, Table::Shift), 3);
     world.advance(DAY_MS + DAY_MS / 24);
     assert_eq!(count(&world, Table::Shift), 2);

@@ -17,13 +17,7 @@ fn edited(world: &World, text: &str, edit: impl FnOnce(&mut Site)) -> SiteApply 
     let base = active(world);
     let mut site = Site::clone(&base.site);
     edit(&mut site);
-    SiteApply {
-        site: site.into(),
-        text: text.to_owned(),
-        base: base.version,
-        secrets: Vec::new(),
-        times: Vec::new(),
-    }
+    SiteApply { site: site.into(), text: text.to_owned(), base: base.version, secrets: Vec::new(), times: Vec::new() }
 }
 
 fn delta(world: &World, apply: SiteApply) -> Command {
@@ -44,16 +38,10 @@ fn a_delta_writes_the_same_rows_as_the_whole_site() {
         site.extensions.remove(&"1007".into());
         site.records_days = 90;
     });
-    assert_eq!(
-        reduced.propose(delta(&reduced, apply.clone())),
-        Reply::Site { version: 2 }
-    );
+    assert_eq!(reduced.propose(delta(&reduced, apply.clone())), Reply::Site { version: 2 });
     whole.propose(Command::SiteApply(apply));
     assert_eq!(active(&reduced), active(&whole));
-    assert_eq!(
-        reduced.state(|state| state.meta.hash),
-        whole.state(|state| state.meta.hash)
-    );
+    assert_eq!(reduced.state(|state| state.meta.hash), whole.state(|state| state.meta.hash));
 }
 
 #[test]
@@ -80,8 +68,7 @@ fn a_delta_does_not_grow_with_the_site() {
         let (mut world, text) = (World::new(), "[[agent]]\n".repeat(agents));
         world.propose(Command::SiteApply(edited(&world, &text, |site| {
             let eve = site.agents[&"eve".into()].clone();
-            site.agents
-                .extend((0..agents).map(|n| (format!("a{n}").into(), eve.clone())));
+            site.agents.extend((0..agents).map(|n| (format!("a{n}").into(), eve.clone())));
         })));
         let apply = edited(&world, &format!("#\n{text}"), |site| site.records_days = 90);
         encode_command(&delta(&world, apply)).len()
@@ -93,10 +80,7 @@ fn a_delta_does_not_grow_with_the_site() {
 fn kept_pools_rank_waiting_callers_by_the_new_weights() {
     for heavy in ["support", "sales"] {
         let mut world = World::new();
-        let calls = [
-            ("support", world.call("1005", "4008")),
-            ("sales", world.call("1006", "4009")),
-        ];
+        let calls = [("support", world.call("1005", "4008")), ("sales", world.call("1006", "4009"))];
         world.run();
         world.advance(10_000);
         let apply = edited(&world, "text", |site| {

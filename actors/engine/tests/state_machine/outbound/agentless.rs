@@ -6,8 +6,7 @@ use strowger_model::amd::AmdResult;
 use strowger_model::call::Cause;
 use strowger_model::command::{Command, NewOptOut, Observation, Reply, TaskChange, TaskReply};
 use strowger_model::conversation::{
-    ConversationChange, ConversationParty, InboundMessage, Medium, MessageContent, MessageId,
-    SendResult, read,
+    ConversationChange, ConversationParty, InboundMessage, Medium, MessageContent, MessageId, SendResult, read,
 };
 use strowger_model::ids::{AccountId, BlobId, CallId, NodeId, TaskId};
 use strowger_model::ivr::flow::MenuAnswer;
@@ -16,16 +15,13 @@ use strowger_model::outbound::recipient::TaskData;
 use strowger_model::outbound::response::{ResponseCounts, SurveyStatus};
 use strowger_model::outbound::task::{NewTask, TaskState};
 use strowger_model::site::{
-    AccountSpec, CampaignSpec, ClientSpec, DiallingMode, FlowSpec, FlowStep, IvrTarget, Site,
-    VariantSpec,
+    AccountSpec, CampaignSpec, ClientSpec, DiallingMode, FlowSpec, FlowStep, IvrTarget, Site, VariantSpec,
 };
 use strowger_model::time::TimeMs;
 
 use crate::acd::survey::ask;
 use crate::harness::{World, tenant};
-use crate::outbound::tasks::{
-    add, begun, change, check_counts, choose, customer, talked, task, wish, world_with,
-};
+use crate::outbound::tasks::{add, begun, change, check_counts, choose, customer, talked, task, wish, world_with};
 
 const HOUR: u64 = 3_600_000;
 
@@ -35,14 +31,8 @@ fn number(n: u32) -> String {
 
 pub fn ivr(adjust: impl FnOnce(&mut CampaignSpec)) -> World {
     world_with(|site, spec| {
-        site.flows.insert(
-            "poll".into(),
-            FlowSpec::new(vec![
-                ask("age"),
-                ask("score"),
-                FlowStep::Go(IvrTarget::HangUp),
-            ]),
-        );
+        site.flows
+            .insert("poll".into(), FlowSpec::new(vec![ask("age"), ask("score"), FlowStep::Go(IvrTarget::HangUp)]));
         (spec.pace, spec.content.per_minute) = (DiallingMode::Agentless, 1_200);
         spec.content.creative.flow = Some("poll".into());
         spec.content.questions = vec!["age".to_owned(), "score".to_owned()];
@@ -56,13 +46,7 @@ fn account() -> AccountId {
 
 fn mailing(adjust: impl FnOnce(&mut Site, &mut CampaignSpec)) -> World {
     world_with(|site, spec| {
-        site.accounts.insert(
-            account(),
-            AccountSpec {
-                queue: "support".into(),
-                ..AccountSpec::new(Medium::Email)
-            },
-        );
+        site.accounts.insert(account(), AccountSpec { queue: "support".into(), ..AccountSpec::new(Medium::Email) });
         (spec.pace, spec.content.per_minute) = (DiallingMode::Agentless, 1_200);
         spec.content.account = Some(account());
         spec.content.creative.text = Some("Hello {name}".to_owned());
@@ -78,18 +62,8 @@ fn try_add(world: &mut World, new: NewTask) -> Option<TaskId> {
 }
 
 fn subscriber(n: u32) -> NewTask {
-    let values = [
-        ("name".to_owned(), "王 {task}".to_owned()),
-        ("email".to_owned(), format!("user{n}@example.com")),
-    ];
-    NewTask {
-        number: None,
-        data: TaskData {
-            appointment: None,
-            values: values.into(),
-        },
-        ..wish(&number(n))
-    }
+    let values = [("name".to_owned(), "王 {task}".to_owned()), ("email".to_owned(), format!("user{n}@example.com"))];
+    NewTask { number: None, data: TaskData { appointment: None, values: values.into() }, ..wish(&number(n)) }
 }
 
 /// Runs a round, and returns all live calls.
@@ -105,67 +79,35 @@ fn answer(world: &mut World, call: CallId) {
 
 pub fn enter(world: &mut World, call: CallId, digit: &str) {
     let (leg, prompt) = (customer(world, call), world.row(call).prompts);
-    world.observe(
-        call,
-        vec![Observation::MenuAnswered {
-            leg,
-            prompt,
-            answer: MenuAnswer::Digits(digit.to_owned()),
-        }],
-    );
+    world.observe(call, vec![Observation::MenuAnswered { leg, prompt, answer: MenuAnswer::Digits(digit.to_owned()) }]);
     world.run();
 }
 
 pub fn detect(world: &mut World, call: CallId, result: AmdResult) {
-    world.observe(
-        call,
-        vec![Observation::Amd {
-            leg: customer(world, call),
-            result,
-        }],
-    );
+    world.observe(call, vec![Observation::Amd { leg: customer(world, call), result }]);
     world.run();
 }
 
 fn counts(world: &World) -> ResponseCounts {
-    world.state(|state| {
-        state.campaigns[&(tenant(), "check".into())]
-            .responses
-            .clone()
-    })
+    world.state(|state| state.campaigns[&(tenant(), "check".into())].responses.clone())
 }
 
 fn converse(world: &mut World, change: ConversationChange) -> Vec<MessageId> {
-    match world.propose(Command::Conversation {
-        tenant: tenant(),
-        change: Box::new(change),
-    }) {
+    match world.propose(Command::Conversation { tenant: tenant(), change: Box::new(change) }) {
         Reply::Conversation(reply) => reply.claimed,
         other => panic!("{other:?}"),
     }
 }
 
 fn claim(world: &mut World) -> Vec<MessageId> {
-    converse(
-        world,
-        ConversationChange::Claim {
-            account: account(),
-            max: 64,
-            lease_ms: HOUR,
-            resend: false,
-        },
-    )
+    converse(world, ConversationChange::Claim { account: account(), max: 64, lease_ms: HOUR, resend: false })
 }
 
 #[test]
 fn calls_respect_lines_rate_dnc_and_hours() {
     let mut world = ivr(|spec| (spec.content.lines, spec.content.per_minute) = (2, 60));
     let tasks = [0, 1, 2, 3].map(|n| add(&mut world, &number(n)));
-    let listed = NewOptOut {
-        number: number(0).parse().expect("a number"),
-        why: String::new(),
-        call: None,
-    };
+    let listed = NewOptOut { number: number(0).parse().expect("a number"), why: String::new(), call: None };
     change(&mut world, TaskChange::OptOut(vec![listed]));
     assert_eq!([(); 3].map(|()| round(&mut world).len()), [1, 2, 2]);
     let call = round(&mut world)[0];
@@ -173,10 +115,7 @@ fn calls_respect_lines_rate_dnc_and_hours() {
     world.ends(call, customer(&world, call), Cause::NORMAL);
     world.advance(11 * HOUR);
     assert!(round(&mut world).is_empty());
-    assert_eq!(
-        tasks.map(|id| task(&world, id).state.as_str()),
-        ["never", "done", "again", "due"]
-    );
+    assert_eq!(tasks.map(|id| task(&world, id).state.as_str()), ["never", "done", "again", "due"]);
     assert_eq!(check_counts(&world).reached, 1);
 }
 
@@ -187,10 +126,7 @@ fn a_survey_repeats_the_question_after_an_invalid_answer() {
         if let FlowStep::Ask(step) = &mut question {
             (step.accept, step.tries) = (vec![(1, 5)], 2);
         }
-        site.flows.insert(
-            "poll".into(),
-            FlowSpec::new(vec![question, FlowStep::Go(IvrTarget::HangUp)]),
-        );
+        site.flows.insert("poll".into(), FlowSpec::new(vec![question, FlowStep::Go(IvrTarget::HangUp)]));
         spec.pace = DiallingMode::Agentless;
         spec.content.creative.flow = Some("poll".into());
         (spec.content.questions, spec.content.quota) = (vec!["score".to_owned()], Some(1));
@@ -229,19 +165,9 @@ fn concurrent_respondents_never_overfill_a_quota() {
     }
     assert!(round(&mut world).is_empty());
     let (complete, over) = (Some(SurveyStatus::Complete), Some(SurveyStatus::OverQuota));
-    assert_eq!(
-        tasks.map(|id| task(&world, id).response.survey),
-        [complete, over, over, complete, None]
-    );
-    assert_eq!(
-        task(&world, tasks[2]).response.answers.len(),
-        1,
-        "screened out at once"
-    );
-    assert_eq!(
-        ["age=1", "age=2", "score=5"].map(|cell| counts(&world).cells[cell]),
-        [1, 1, 2]
-    );
+    assert_eq!(tasks.map(|id| task(&world, id).response.survey), [complete, over, over, complete, None]);
+    assert_eq!(task(&world, tasks[2]).response.answers.len(), 1, "screened out at once");
+    assert_eq!(["age=1", "age=2", "score=5"].map(|cell| counts(&world).cells[cell]), [1, 1, 2]);
 }
 
 #[test]
@@ -253,10 +179,7 @@ fn a_machine_is_retried_and_no_result_means_a_person() {
     detect(&mut world, calls[0], AmdResult::Machine);
     world.advance(5_000);
     detect(&mut world, calls[1], AmdResult::Machine);
-    assert_eq!(
-        world.row(calls[1]).ivr().map(|ivr| ivr.sound),
-        Some(BlobId([30; 32]))
-    );
+    assert_eq!(world.row(calls[1]).ivr().map(|ivr| ivr.sound), Some(BlobId([30; 32])));
     let machine = task(&world, tasks[0]);
     assert_eq!(
         (machine.state, machine.is_reached, machine.note.as_str()),
@@ -269,15 +192,11 @@ fn a_reminder_comes_once_and_never_after_its_appointment() {
     let mut world = ivr(|spec| spec.content.remind_ms = Some(HOUR));
     let now = world.now;
     let reminder = |hours: u64| NewTask {
-        data: TaskData {
-            appointment: Some(TimeMs(now + hours * HOUR)),
-            ..TaskData::default()
-        },
+        data: TaskData { appointment: Some(TimeMs(now + hours * HOUR)), ..TaskData::default() },
         ..wish(&number(0))
     };
     assert_eq!(try_add(&mut world, wish(&number(0))), None);
-    let [soon, at_night] =
-        [2, 14].map(|hours| try_add(&mut world, reminder(hours)).expect("added"));
+    let [soon, at_night] = [2, 14].map(|hours| try_add(&mut world, reminder(hours)).expect("added"));
     assert!(round(&mut world).is_empty());
     world.advance(HOUR);
     let call = round(&mut world)[0];
@@ -298,10 +217,7 @@ fn queued_messages_wait_for_the_hours_and_honour_an_opt_out() {
     (0..3).for_each(|_| drop(round(&mut world)));
     assert_eq!(counts(&world).messages["queued"], 20);
     for n in [0, 29] {
-        let from = ConversationParty {
-            address: format!("User{n}@example.com"),
-            ..ConversationParty::default()
-        };
+        let from = ConversationParty { address: format!("User{n}@example.com"), ..ConversationParty::default() };
         converse(
             &mut world,
             ConversationChange::Receive(InboundMessage {
@@ -318,21 +234,12 @@ fn queued_messages_wait_for_the_hours_and_honour_an_opt_out() {
     world.advance(13 * HOUR);
     let claimed = claim(&mut world);
     let first = read::message(&world.copy.rows, claimed[0]).expect("stored");
-    assert_eq!(
-        first.content.text,
-        "Hello 王 {task}\n\nReply STOP to opt out."
-    );
+    assert_eq!(first.content.text, "Hello 王 {task}\n\nReply STOP to opt out.");
     for id in claimed {
-        converse(
-            &mut world,
-            ConversationChange::Settle(account(), id, SendResult::Sent(Vec::new())),
-        );
+        converse(&mut world, ConversationChange::Settle(account(), id, SendResult::Sent(Vec::new())));
     }
     round(&mut world);
-    assert_eq!(
-        ["sent", "failed", "queued"].map(|status| counts(&world).messages[status]),
-        [19, 1, 9]
-    );
+    assert_eq!(["sent", "failed", "queued"].map(|status| counts(&world).messages[status]), [19, 1, 9]);
     assert_eq!(check_counts(&world).reached, 19);
 }
 
@@ -376,22 +283,13 @@ fn variants_follow_their_weights_and_a_corrected_outcome_counts_once() {
     for (outcome, converted) in [("order", 1), ("later", 0), ("order", 1)] {
         choose(&mut world, call, outcome);
         let funnel = counts(&world).variants[&drawn];
-        assert_eq!(
-            (funnel.attempted, funnel.reached, funnel.converted),
-            (1, 1, converted)
-        );
+        assert_eq!((funnel.attempted, funnel.reached, funnel.converted), (1, 1, converted));
     }
 }
 
 /// Raises the media CPU alarm on every node but one.
 fn overload_all_but(world: &mut World, spared: Option<NodeId>) {
-    let nodes: Vec<_> = world.state(|state| {
-        state
-            .nodes
-            .iter()
-            .map(|(id, row)| (*id, row.incarnation))
-            .collect()
-    });
+    let nodes: Vec<_> = world.state(|state| state.nodes.iter().map(|(id, row)| (*id, row.incarnation)).collect());
     for (node, incarnation) in nodes {
         let alarm = NodeAlarm {
             code: MEDIA_CPU.to_owned(),
@@ -415,23 +313,13 @@ fn campaign_calls_avoid_nodes_without_media_cpu() {
     for world in [&mut agentless, &mut staffed] {
         let id = add(world, &number(0));
         overload_all_but(world, None);
-        change(
-            world,
-            TaskChange::Next {
-                agent: "amy".into(),
-                campaign: None,
-                is_paced: false,
-            },
-        );
+        change(world, TaskChange::Next { agent: "amy".into(), campaign: None, is_paced: false });
         assert!(round(world).is_empty());
         assert_eq!(task(world, id).state, TaskState::Due);
         overload_all_but(world, Some(NodeId(1)));
     }
     let calls = (round(&mut agentless)[0], begun(&mut staffed, "amy"));
-    assert_eq!(
-        [agentless.row(calls.0).owner, staffed.row(calls.1).owner],
-        [NodeId(1); 2]
-    );
+    assert_eq!([agentless.row(calls.0).owner, staffed.row(calls.1).owner], [NodeId(1); 2]);
 }
 
 #[test]
@@ -458,10 +346,7 @@ fn a_busy_dialer_yields_to_a_failback() {
             }
             world.advance(5_000);
         }
-        assert_eq!(
-            world.state(|state| state.holder(address(1))),
-            Some(NodeId(3))
-        );
+        assert_eq!(world.state(|state| state.holder(address(1))), Some(NodeId(3)));
         assert!(!ringing.is_empty(), "the dialer continues");
     }
 }
@@ -471,13 +356,7 @@ fn only_a_contacted_lead_can_convert() {
     let mut world = ivr(|_| {});
     let lead = add(&mut world, &number(1));
     let convert = |world: &mut World| {
-        change(
-            world,
-            TaskChange::Convert {
-                task: lead,
-                converted: true,
-            },
-        );
+        change(world, TaskChange::Convert { task: lead, converted: true });
         task(world, lead).response.is_reported
     };
     assert!(!convert(&mut world));
@@ -492,14 +371,7 @@ fn a_campaign_waits_out_a_wrong_date() {
     try_add(&mut world, subscriber(1)).expect("a task");
     round(&mut world);
     let due = Some(strowger_model::time::TimeMs(world.now + 300 * HOUR));
-    try_add(
-        &mut world,
-        NewTask {
-            due,
-            ..subscriber(2)
-        },
-    )
-    .expect("a task");
+    try_add(&mut world, NewTask { due, ..subscriber(2) }).expect("a task");
     crate::cluster::clock::boot_a_year_ahead(&mut world);
     try_add(&mut world, subscriber(3)).expect("a task");
     round(&mut world);
@@ -516,15 +388,9 @@ fn campaigns_prefer_the_customers_own_address() {
     use strowger_model::outbound::recipient::campaign_email;
 
     let mut profile = crate::crm::customers::profile("C1", &[]);
-    for (field, address) in [
-        ("dealer_email", "dealer@d.example"),
-        ("email", "li@c.example"),
-    ] {
+    for (field, address) in [("dealer_email", "dealer@d.example"), ("email", "li@c.example")] {
         profile.fields.insert(field.to_owned(), address.to_owned());
         assert_eq!(campaign_email(&profile, 3).as_deref(), Some(address));
     }
-    assert_eq!(
-        campaign_email(&profile, 2).as_deref(),
-        Some("dealer@d.example")
-    );
+    assert_eq!(campaign_email(&profile, 2).as_deref(), Some("dealer@d.example"));
 }

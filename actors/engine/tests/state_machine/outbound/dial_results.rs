@@ -3,8 +3,7 @@
 use strowger_model::breaker::dial::CarrierResponse;
 use strowger_model::call::Cause;
 use strowger_model::command::{
-    Action, Command, CrmChange, LeadBatch, NewLead, NewOptOut, Observation, Reply, SiteApply,
-    TaskChange, TaskReply,
+    Action, Command, CrmChange, LeadBatch, NewLead, NewOptOut, Observation, Reply, SiteApply, TaskChange, TaskReply,
 };
 use strowger_model::ids::{CallId, TaskId};
 use strowger_model::limits::{DAY_MS, IDENTICAL_RESULTS, LEADS_PER_STEP};
@@ -20,8 +19,7 @@ use crate::crm::customers::{crm, profile, put};
 use crate::crm::erasure;
 use crate::harness::{World, ended, tenant};
 use crate::outbound::tasks::{
-    add, begun, change, check_counts, choose, customer, office, picks_up, talked, task, wish,
-    world_with,
+    add, begun, change, check_counts, choose, customer, office, picks_up, talked, task, wish, world_with,
 };
 
 const NUMBERS: [&str; 3] = ["+861062345670", "+861062345671", "+861062345672"];
@@ -34,10 +32,7 @@ fn number(text: &str) -> E164 {
 fn add_lead(world: &mut World, campaign: &str, numbers: &[&str]) -> TaskId {
     let mut new = NewLead::from(wish(numbers[0]));
     new.lead.alternates = numbers[1..].iter().copied().map(number).collect();
-    match change(
-        world,
-        TaskChange::Import(LeadBatch::new(campaign.into(), "all", vec![new])),
-    ) {
+    match change(world, TaskChange::Import(LeadBatch::new(campaign.into(), "all", vec![new]))) {
         Reply::Task(TaskReply::Imported(done)) => done.task.expect("a lead"),
         other => panic!("{other:?}"),
     }
@@ -48,13 +43,7 @@ fn ring(world: &mut World) -> CallId {
     let call = begun(world, "amy");
     picks_up(world, call, "1001");
     let leg = customer(world, call);
-    world.observe(
-        call,
-        vec![Observation::Carrier {
-            leg,
-            response: CarrierResponse::Ringing,
-        }],
-    );
+    world.observe(call, vec![Observation::Carrier { leg, response: CarrierResponse::Ringing }]);
     call
 }
 
@@ -66,11 +55,7 @@ fn fail(world: &mut World, cause: Cause) -> String {
 }
 
 fn is_nobody_due(world: &mut World) -> bool {
-    let next = TaskChange::Next {
-        agent: "amy".into(),
-        campaign: None,
-        is_paced: false,
-    };
+    let next = TaskChange::Next { agent: "amy".into(), campaign: None, is_paced: false };
     matches!(change(world, next), Reply::Refused(_))
 }
 
@@ -82,44 +67,20 @@ fn each_result_has_its_retry_rule() {
         (Cause::from_status(603), DialResult::Rejected, None),
         (Cause::UNKNOWN_NUMBER, DialResult::InvalidNumber, None),
         (Cause::from_status(410), DialResult::InvalidNumber, None),
-        (
-            Cause {
-                status: 503,
-                q850: 1,
-            },
-            DialResult::InvalidNumber,
-            None,
-        ),
+        (Cause { status: 503, q850: 1 }, DialResult::InvalidNumber, None),
         (Cause::NOT_HERE, DialResult::Failed, Some(5)),
     ] {
         let mut world = world_with(|_, spec| {
             spec.has_default_delays = true;
-            spec.redial = [
-                (DialResult::Rejected, Retry::Done),
-                (DialResult::Failed, Retry::Again(5 * MINUTE)),
-            ]
-            .into();
+            spec.redial = [(DialResult::Rejected, Retry::Done), (DialResult::Failed, Retry::Again(5 * MINUTE))].into();
         });
         let id = add(&mut world, NUMBERS[0]);
         fail(&mut world, cause);
         let task = task(&world, id);
-        let delay = task
-            .state
-            .is_open()
-            .then(|| (task.due.0 - world.now) / MINUTE);
-        assert_eq!(
-            (task.dial_result(), delay),
-            (Some(result), minutes),
-            "{cause:?}"
-        );
-        let stored_earlier = Attempt {
-            result: None,
-            ..task.attempts[0].clone()
-        };
-        assert_eq!(
-            stored_earlier.resolve_result(&world.copy.rows),
-            Some(result)
-        );
+        let delay = task.state.is_open().then(|| (task.due.0 - world.now) / MINUTE);
+        assert_eq!((task.dial_result(), delay), (Some(result), minutes), "{cause:?}");
+        let stored_earlier = Attempt { result: None, ..task.attempts[0].clone() };
+        assert_eq!(stored_earlier.resolve_result(&world.copy.rows), Some(result));
     }
 }
 
@@ -136,20 +97,11 @@ fn a_reserved_call_rings_out_or_is_cancelled() {
     ring(&mut world);
     change(
         &mut world,
-        TaskChange::OptOut(vec![NewOptOut {
-            number: number(NUMBERS[2]),
-            why: String::new(),
-            call: None,
-        }]),
+        TaskChange::OptOut(vec![NewOptOut { number: number(NUMBERS[2]), why: String::new(), call: None }]),
     );
     assert_eq!(
         ids.map(|id| task(&world, id).dial_result()),
-        [
-            DialResult::NoAnswer,
-            DialResult::Cancelled,
-            DialResult::Cancelled
-        ]
-        .map(Some)
+        [DialResult::NoAnswer, DialResult::Cancelled, DialResult::Cancelled].map(Some)
     );
 }
 
@@ -177,23 +129,13 @@ fn a_machine_mark_corrects_the_counts_both_ways() {
     let (id, key) = (add(&mut world, NUMBERS[0]), (tenant(), "check".into()));
     let call = talked(&mut world);
     assert_eq!(world.state(|state| state.surplus_allowance(&key)), 0);
-    for (outcome, people, state) in [
-        (MACHINE_OUTCOME, 0, TaskState::Again),
-        (MACHINE_OUTCOME, 0, TaskState::Again),
-        ("order", 1, TaskState::Done),
-    ] {
+    for (outcome, people, state) in
+        [(MACHINE_OUTCOME, 0, TaskState::Again), (MACHINE_OUTCOME, 0, TaskState::Again), ("order", 1, TaskState::Done)]
+    {
         choose(&mut world, call, outcome);
         let day = read_compliance(&world.copy.rows, &key)[0];
         let period = world.state(|state| state.campaigns[&key].dialer.answered);
-        assert_eq!(
-            [
-                day.answered,
-                1 - day.machines,
-                period,
-                check_counts(&world).reached
-            ],
-            [people; 4]
-        );
+        assert_eq!([day.answered, 1 - day.machines, period, check_counts(&world).reached], [people; 4]);
         assert_eq!(task(&world, id).state, state);
     }
     world.advance(MINUTE);
@@ -209,25 +151,15 @@ fn only_a_campaign_call_can_be_marked() {
     choose(&mut world, call, MACHINE_OUTCOME);
     world.leaves(call);
     let task = task(&world, id);
-    assert_eq!(
-        (task.dial_result(), task.is_reached, task.tries),
-        (Some(DialResult::Machine), false, 1)
-    );
+    assert_eq!((task.dial_result(), task.is_reached, task.tries), (Some(DialResult::Machine), false, 1));
     let call = world.call("anonymous", "4008");
-    let reply = world.act(Action::Outcome {
-        call,
-        agent: None,
-        outcome: MACHINE_OUTCOME.to_owned(),
-        note: None,
-    });
+    let reply = world.act(Action::Outcome { call, agent: None, outcome: MACHINE_OUTCOME.to_owned(), note: None });
     assert!(matches!(reply, Reply::Refused(_)), "{reply:?}");
 }
 
 #[test]
 fn retries_rotate_over_valid_numbers_and_never_covers_all() {
-    let mut world = world_with(|_, spec| {
-        (spec.attempts, spec.calls_per_customer, spec.pause_ms) = (9, 9, MINUTE)
-    });
+    let mut world = world_with(|_, spec| (spec.attempts, spec.calls_per_customer, spec.pause_ms) = (9, 9, MINUTE));
     add_lead(&mut world, "check", &NUMBERS);
     assert!(fail(&mut world, Cause::UNKNOWN_NUMBER).ends_with('0'));
     for digit in ['1', '2', '1'] {
@@ -238,10 +170,7 @@ fn retries_rotate_over_valid_numbers_and_never_covers_all() {
     let call = talked(&mut world);
     choose(&mut world, call, "no interest");
     for text in NUMBERS {
-        assert!(
-            read_opt_out(&world.copy.rows, &tenant(), number(text)).is_some(),
-            "{text}"
-        );
+        assert!(read_opt_out(&world.copy.rows, &tenant(), number(text)).is_some(), "{text}");
     }
 }
 
@@ -269,15 +198,8 @@ fn an_outage_of_404s_leaves_no_number_invalid() {
     }
     for id in ids {
         let task = task(&world, id);
-        let results: Vec<_> = task
-            .attempts
-            .iter()
-            .filter_map(Attempt::dial_result)
-            .collect();
-        assert_eq!(
-            (task.state, task.tries, results),
-            (TaskState::Again, 0, vec![DialResult::Failed; 2])
-        );
+        let results: Vec<_> = task.attempts.iter().filter_map(Attempt::dial_result).collect();
+        assert_eq!((task.state, task.tries, results), (TaskState::Again, 0, vec![DialResult::Failed; 2]));
     }
     check_counts(&world);
 }
@@ -290,25 +212,13 @@ fn the_weekly_cap_outlives_tasks_and_spans_campaigns_and_numbers() {
         site.records.campaigns.insert("other".into(), spec.clone());
     });
     put(&mut world, profile("lee", &[NUMBERS[2]]));
-    change(
-        &mut world,
-        TaskChange::Add(NewTask {
-            customer: Some("lee".into()),
-            ..wish(NUMBERS[2])
-        }),
-    );
+    change(&mut world, TaskChange::Add(NewTask { customer: Some("lee".into()), ..wish(NUMBERS[2]) }));
     // The agent declines, so this call is no attempt.
     let call = begun(&mut world, "amy");
     world.ends(call, world.leg_at(call, "sip:1001@desk"), Cause::BUSY);
     let frees_at = world.now + 7 * DAY_MS;
     fail(&mut world, Cause::BUSY);
-    while crm(
-        &mut world,
-        CrmChange::Delete {
-            customer: "lee".into(),
-        },
-    ) == Reply::More
-    {}
+    while crm(&mut world, CrmChange::Delete { customer: "lee".into() }) == Reply::More {}
     world.advance(MINUTE);
     let id = add_lead(&mut world, "other", &NUMBERS);
     fail(&mut world, Cause::BUSY);
@@ -330,10 +240,7 @@ fn an_erasure_removes_only_its_person_from_the_attempt_log() {
     }
     let id = erasure::begun(erasure::begins(&mut world, None, Some(NUMBERS[0])));
     erasure::goes_on(&mut world, id);
-    assert_eq!(
-        world.copy.rows.scan(Table::AttemptLog, &[], None, 9).len(),
-        2
-    );
+    assert_eq!(world.copy.rows.scan(Table::AttemptLog, &[], None, 9).len(), 2);
 }
 
 #[test]
@@ -356,11 +263,7 @@ fn a_dnc_outcome_needs_no_retry_rule() {
         let call = talked(&mut world);
         choose(&mut world, call, outcome);
         let entry = read_opt_out(&world.copy.rows, &tenant(), number(NUMBERS[0]));
-        assert_eq!(
-            [entry.is_some(), task(&world, id).state == TaskState::Never],
-            [is_listed; 2],
-            "{outcome}"
-        );
+        assert_eq!([entry.is_some(), task(&world, id).state == TaskState::Never], [is_listed; 2], "{outcome}");
     }
 }
 
@@ -375,10 +278,7 @@ fn a_reserved_call_presents_the_queues_number_instead_of_an_extension() {
         let call = ring(&mut world);
         let row = world.row(call);
         let role = &row.leg(customer(&world, call)).expect("ringing").role;
-        assert_eq!(
-            world.state(|state| state.presented_caller_id(&row, role).number),
-            expected
-        );
+        assert_eq!(world.state(|state| state.presented_caller_id(&row, role).number), expected);
     }
 }
 
@@ -387,21 +287,14 @@ fn relaxing_a_cap_releases_only_its_leads() {
     // The tenant's weekly cap, the campaign's, and the daily one.
     for caps in [(Some(1), None, 9), (None, Some(1), 9), (None, None, 1)] {
         let mut world = world_with(|site, spec| {
-            (
-                site.records.attempts_per_week,
-                spec.attempts_per_week,
-                spec.calls_per_customer,
-            ) = caps;
+            (site.records.attempts_per_week, spec.attempts_per_week, spec.calls_per_customer) = caps;
             spec.pause_ms = MINUTE;
         });
         add_lead(&mut world, "check", &NUMBERS[..1]);
         fail(&mut world, Cause::BUSY);
         // These fill the first step.
         for n in 0..LEADS_PER_STEP {
-            let scheduled = NewTask {
-                due: Some(TimeMs(world.now + DAY_MS)),
-                ..wish(&format!("+86106235{n:04}"))
-            };
+            let scheduled = NewTask { due: Some(TimeMs(world.now + DAY_MS)), ..wish(&format!("+86106235{n:04}")) };
             change(&mut world, TaskChange::Add(scheduled));
         }
         world.advance(MINUTE);

@@ -5,9 +5,7 @@ use strowger_model::acd::agent::AgentState;
 use strowger_model::amd::AmdResult;
 use strowger_model::call::reconcile::Audio;
 use strowger_model::call::{Cause, Disposition};
-use strowger_model::command::{
-    Action, Command, Observation, PacingPlan, Rejection, Reply, TaskChange, TaskReply,
-};
+use strowger_model::command::{Action, Command, Observation, PacingPlan, Rejection, Reply, TaskChange, TaskReply};
 use strowger_model::ids::{BlobId, CallId, CampaignName, TenantKey};
 use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::limits::DAY_MS;
@@ -30,20 +28,9 @@ fn key() -> TenantKey<CampaignName> {
 fn pace(world: &mut World, surplus: usize, reserved: &[&str]) -> Vec<CallId> {
     let after = world.state(|state| state.campaigns[&key()].dialer.last_call);
     let reserved = reserved.iter().map(|agent| (*agent).into()).collect();
-    change(
-        world,
-        TaskChange::Pace(PacingPlan {
-            campaign: key().1,
-            after,
-            surplus,
-            reserved,
-        }),
-    );
+    change(world, TaskChange::Pace(PacingPlan { campaign: key().1, after, surplus, reserved }));
     world.state(|state| {
-        let new = state
-            .calls
-            .values()
-            .filter(|call| call.task.is_some() && Some(call.id) > after);
+        let new = state.calls.values().filter(|call| call.task.is_some() && Some(call.id) > after);
         new.map(|call| call.id).collect()
     })
 }
@@ -83,13 +70,7 @@ fn callee_hangs_up(world: &mut World, call: CallId) {
 fn press(world: &mut World, call: CallId, digit: char) {
     let (row, key) = (world.row(call), DtmfDigit::parse(digit).expect("a digit"));
     assert!(world.state(|state| state.accepts_dtmf(&row, key)));
-    world.observe(
-        call,
-        vec![Observation::KeyPressed {
-            leg: row.legs[0].id,
-            key,
-        }],
-    );
+    world.observe(call, vec![Observation::KeyPressed { leg: row.legs[0].id, key }]);
     world.run();
 }
 
@@ -99,10 +80,7 @@ fn abandon(world: &mut World, call: CallId) {
     world.now += 1_800;
     world.propose(Command::Tick);
     let row = world.row(call);
-    assert_eq!(
-        row.steady_audio(&row.legs[0]),
-        Audio::MenuPrompt(MESSAGE, 0)
-    );
+    assert_eq!(row.steady_audio(&row.legs[0]), Audio::MenuPrompt(MESSAGE, 0));
 }
 
 fn report(world: &World) -> ComplianceRow {
@@ -135,10 +113,7 @@ fn amd_keeps_machines_from_agents_and_out_of_the_abandon_rate() {
     picks_up(&mut world, calls[1], "1001");
     callee_hangs_up(&mut world, calls[1]);
     let counts = report(&world);
-    assert_eq!(
-        (counts.answered, counts.machines, counts.abandoned),
-        (3, 1, 0)
-    );
+    assert_eq!((counts.answered, counts.machines, counts.abandoned), (3, 1, 0));
     assert_eq!(task(&world, machine).state, TaskState::Again);
 }
 
@@ -152,16 +127,8 @@ fn apply_admits_only_the_allowance() {
     assert_eq!((calls.len(), pace(&mut world, 5, &[]).len()), (2, 0));
     world.ends(calls[0], customer(&world, calls[0]), Cause::BUSY);
     assert_eq!(pace(&mut world, 5, &[]).len(), 1);
-    let stale = PacingPlan {
-        campaign: key().1,
-        after: Some(calls[1]),
-        surplus: 0,
-        reserved: vec!["amy".into()],
-    };
-    assert_eq!(
-        change(&mut world, TaskChange::Pace(stale)),
-        Reply::Refused(Rejection::Stale)
-    );
+    let stale = PacingPlan { campaign: key().1, after: Some(calls[1]), surplus: 0, reserved: vec!["amy".into()] };
+    assert_eq!(change(&mut world, TaskChange::Pace(stale)), Reply::Refused(Rejection::Stale));
 }
 
 #[test]
@@ -171,10 +138,7 @@ fn the_allowance_ends_before_its_period() {
     for (now, allowance) in [(end - 121_000, 2), (end - 100_000, 0), (end + 1, 0)] {
         world.now = now;
         world.in_bulk(|world| drop(world.propose(Command::Tick)));
-        assert_eq!(
-            world.state(|state| state.surplus_allowance(&key())),
-            allowance
-        );
+        assert_eq!(world.state(|state| state.surplus_allowance(&key())), allowance);
     }
 }
 
@@ -190,15 +154,9 @@ fn a_surplus_call_goes_to_the_next_agent_if_one_refuses() {
     world.advance(5_000);
     callee_hangs_up(&mut world, call);
     let cdr = world.cdr(call);
-    assert_eq!(
-        (cdr.disposition, cdr.agent, cdr.talk_ms),
-        (Disposition::Answered, Some("bob".into()), 5_000)
-    );
+    assert_eq!((cdr.disposition, cdr.agent, cdr.talk_ms), (Disposition::Answered, Some("bob".into()), 5_000));
     let done = task(&world, id);
-    assert_eq!(
-        (done.state, done.attempts[0].agent.as_str()),
-        (TaskState::Done, "bob")
-    );
+    assert_eq!((done.state, done.attempts[0].agent.as_str()), (TaskState::Done, "bob"));
     assert_eq!((report(&world).answered, report(&world).abandoned), (3, 0));
 }
 
@@ -231,9 +189,8 @@ fn the_abandon_message_is_timed_at_its_first_audio() {
         abandon(&mut world, call);
         world.now += delay_ms;
         let leg = customer(&world, call);
-        let seen = waited_ms.map_or(Observation::Confirmed { leg }, |waited_ms| {
-            Observation::AbandonMessageStarted { leg, waited_ms }
-        });
+        let seen = waited_ms
+            .map_or(Observation::Confirmed { leg }, |waited_ms| Observation::AbandonMessageStarted { leg, waited_ms });
         world.observe(call, vec![seen]);
         callee_hangs_up(&mut world, call);
         let day = report(&world);
@@ -271,10 +228,7 @@ fn node_failure_abandons_a_ringing_call_and_connects_an_answered_one() {
             callee_hangs_up(&mut world, call);
         }
         let (day, lost) = (report(&world), u64::from(!is_answered));
-        assert_eq!(
-            (day.answered, day.abandoned, day.interrupted),
-            (3, lost, lost)
-        );
+        assert_eq!((day.answered, day.abandoned, day.interrupted), (3, lost, lost));
         assert_eq!(task(&world, id).attempts.len(), 1);
         assert_eq!(pace(&mut world, 1, &[]), []);
     }
@@ -286,11 +240,7 @@ fn the_limit_holds_under_disturbances() {
         let mut simulation = Simulation::new(8, 20, seed);
         simulation.run_disturbed(32, is_greedy);
         assert!(simulation.calls().1 > 0, "no call was abandoned");
-        assert!(
-            simulation.peak_percent() <= 20.0,
-            "{}",
-            simulation.peak_percent()
-        );
+        assert!(simulation.peak_percent() <= 20.0, "{}", simulation.peak_percent());
     }
 }
 
@@ -304,10 +254,7 @@ fn a_preview_waits_until_the_agent_dials_or_skips() {
     assert_eq!(world.row(skipped).legs.len(), 1);
     world.advance(1_000);
     let first = task(&world, ids[0]);
-    assert_eq!(
-        (first.attempts.len(), first.note.as_str()),
-        (0, "skipped in preview")
-    );
+    assert_eq!((first.attempts.len(), first.note.as_str()), (0, "skipped in preview"));
     assert_eq!(world.agent("amy"), AgentState::Ready);
 
     let call = world.call("1001", "*10");
@@ -326,14 +273,8 @@ fn dropping_the_task_or_pausing_the_campaign_ends_a_preview() {
         let call = begun(&mut world, "amy");
         picks_up(&mut world, call, "1001");
         let cancel = match is_paused {
-            true => TaskChange::Pause {
-                campaign: key().1,
-                on: true,
-            },
-            false => TaskChange::Drop {
-                task: id,
-                why: String::new(),
-            },
+            true => TaskChange::Pause { campaign: key().1, on: true },
+            false => TaskChange::Drop { task: id, why: String::new() },
         };
         change(&mut world, cancel);
         world.advance(1_000);
@@ -347,24 +288,14 @@ fn dropping_the_task_or_pausing_the_campaign_ends_a_preview() {
 fn a_requested_preview_survives_failover_and_is_dialled_by_command() {
     let mut world = world_with(|_, _| {});
     add(&mut world, LEE);
-    let reply = change(
-        &mut world,
-        TaskChange::Preview {
-            confirm: true,
-            agent: "amy".into(),
-            campaign: None,
-        },
-    );
+    let reply = change(&mut world, TaskChange::Preview { confirm: true, agent: "amy".into(), campaign: None });
     let Reply::Task(TaskReply::Begun { call, .. }) = reply else {
         panic!("{reply:?}");
     };
     picks_up(&mut world, call, "1001");
     world.node_down(world.row(call).owner.0, 1);
     for (agent, legs) in [("bob", 1), ("amy", 2)] {
-        world.act(Action::Answer {
-            call,
-            agent: Some(agent.into()),
-        });
+        world.act(Action::Answer { call, agent: Some(agent.into()) });
         assert_eq!(world.row(call).legs.len(), legs, "{agent}");
     }
 }
@@ -384,13 +315,7 @@ fn blending_has_hysteresis() {
         (Some(0), false),
         (None, true),
     ] {
-        change(
-            &mut world,
-            TaskChange::Blend {
-                campaign: key().1,
-                sl_permille,
-            },
-        );
+        change(&mut world, TaskChange::Blend { campaign: key().1, sl_permille });
         let campaigns = world.state(|state| state.dialable_campaigns(&(tenant(), "amy".into())));
         assert_eq!(!campaigns.is_empty(), dials, "{sl_permille:?}");
     }
@@ -402,26 +327,14 @@ fn calling_hours_follow_the_callees_time_zone() {
     let mut world = world_with(|site, spec| {
         spec.dialer.local_hours = true;
         let hours = site.hours.get_mut(&spec.hours).expect("the hours");
-        hours.week.fill(vec![Span {
-            from: 9 * 60,
-            to: 18 * 60,
-        }]);
-        let zones = [
-            ("EST5EDT,M3.2.0,M11.1.0", "1 1212"),
-            ("PST8PDT,M3.2.0,M11.1.0", "1 1415"),
-        ];
-        site.records.callee_zones.0 = zones
-            .map(|(rule, prefixes)| (rule.to_owned(), prefixes.to_owned()))
-            .into();
+        hours.week.fill(vec![Span { from: 9 * 60, to: 18 * 60 }]);
+        let zones = [("EST5EDT,M3.2.0,M11.1.0", "1 1212"), ("PST8PDT,M3.2.0,M11.1.0", "1 1415")];
+        site.records.callee_zones.0 = zones.map(|(rule, prefixes)| (rule.to_owned(), prefixes.to_owned())).into();
     });
-    let [west, unknown, east] =
-        ["+14155550100", "+18005550100", "+12125550100"].map(|number| add(&mut world, number));
+    let [west, unknown, east] = ["+14155550100", "+18005550100", "+12125550100"].map(|number| add(&mut world, number));
     let call = begun(&mut world, "amy");
     assert_eq!(task(&world, east).call(), Some(call));
     for id in [west, unknown] {
-        assert_eq!(
-            task(&world, id).due.0,
-            BEGIN / DAY_MS * DAY_MS + 16 * 3_600_000
-        );
+        assert_eq!(task(&world, id).due.0, BEGIN / DAY_MS * DAY_MS + 16 * 3_600_000);
     }
 }

@@ -2,8 +2,8 @@
 
 use strowger_model::call::Cause;
 use strowger_model::command::{
-    LeadAction, LeadBatch, LeadsImported, ListChange, ListExpiry, ListSettings, NewLead, Rejection,
-    Reply, TaskChange, TaskReply,
+    LeadAction, LeadBatch, LeadsImported, ListChange, ListExpiry, ListSettings, NewLead, Rejection, Reply, TaskChange,
+    TaskReply,
 };
 use strowger_model::limits::{LEADS_PER_STEP, LIST_STEP_MS};
 use strowger_model::number::E164;
@@ -14,9 +14,7 @@ use strowger_model::pbx::business_hours::{HoursSpec, Span};
 
 use crate::crm::erasure;
 use crate::harness::{World, tenant};
-use crate::outbound::tasks::{
-    add, change, check_counts, choose, customer, picks_up, talked, task, wish, world_with,
-};
+use crate::outbound::tasks::{add, change, check_counts, choose, customer, picks_up, talked, task, wish, world_with};
 use crate::rows::Copy;
 
 fn world() -> World {
@@ -36,17 +34,10 @@ fn lead(id: &str, numbers: &[u32]) -> NewLead {
 }
 
 fn marked(action: LeadAction, id: &str, numbers: &[u32]) -> NewLead {
-    NewLead {
-        action,
-        ..lead(id, numbers)
-    }
+    NewLead { action, ..lead(id, numbers) }
 }
 
-fn import(
-    world: &mut World,
-    name: &str,
-    leads: impl IntoIterator<Item = NewLead>,
-) -> LeadsImported {
+fn import(world: &mut World, name: &str, leads: impl IntoIterator<Item = NewLead>) -> LeadsImported {
     let batch = LeadBatch::new("check".into(), name, Vec::from_iter(leads));
     match change(world, TaskChange::Import(batch)) {
         Reply::Task(TaskReply::Imported(done)) => *done,
@@ -60,17 +51,7 @@ fn lists(world: &World) -> Vec<LeadList> {
 
 fn manage(world: &mut World, index: usize, operation: ListChange) {
     let (_, campaign, list) = lists(world)[index].list_key();
-    assert_eq!(
-        change(
-            world,
-            TaskChange::ChangeList {
-                campaign,
-                list,
-                change: operation
-            }
-        ),
-        Reply::Done
-    );
+    assert_eq!(change(world, TaskChange::ChangeList { campaign, list, change: operation }), Reply::Done);
     check_counts(world);
 }
 
@@ -92,11 +73,7 @@ fn recycle(results: &str) -> ListChange {
 fn assert_dials(world: &mut World, expected: &[u32]) {
     let mut dialled = Vec::new();
     loop {
-        let next = TaskChange::Next {
-            agent: "amy".into(),
-            campaign: None,
-            is_paced: false,
-        };
+        let next = TaskChange::Next { agent: "amy".into(), campaign: None, is_paced: false };
         let (id, call) = match change(world, next) {
             Reply::Task(TaskReply::Begun { task, call }) => (task, call),
             Reply::Refused(Rejection::NobodyDue(_)) => break,
@@ -106,10 +83,7 @@ fn assert_dials(world: &mut World, expected: &[u32]) {
         picks_up(world, call, "1001");
         world.ends(call, customer(world, call), Cause::BUSY);
     }
-    assert_eq!(
-        dialled,
-        Vec::from_iter(expected.iter().copied().map(number))
-    );
+    assert_eq!(dialled, Vec::from_iter(expected.iter().copied().map(number)));
     check_counts(world);
 }
 
@@ -123,9 +97,7 @@ fn priority_leads_come_first_and_paused_lists_wait() {
     manage(&mut world, 1, set(|list| list.priority = Some(1)));
     manage(&mut world, 2, set(|list| list.is_paused = Some(true)));
     let mut urgent = [2, 6].map(|n| lead("", &[n]));
-    urgent
-        .iter_mut()
-        .for_each(|new| new.lead.is_priority = true);
+    urgent.iter_mut().for_each(|new| new.lead.is_priority = true);
     import(&mut world, "web", urgent);
     assert_dials(&mut world, &[2, 6, 4, 1, 3]);
     manage(&mut world, 2, set(|list| list.is_paused = Some(false)));
@@ -134,26 +106,14 @@ fn priority_leads_come_first_and_paused_lists_wait() {
 
 #[test]
 fn a_finished_lead_outlasts_its_list() {
-    for end in [
-        set(|list| list.expiry = Some(ListExpiry::Now)),
-        ListChange::Delete,
-    ] {
+    for end in [set(|list| list.expiry = Some(ListExpiry::Now)), ListChange::Delete] {
         let mut world = world();
-        import(
-            &mut world,
-            "monday",
-            [lead("A", &[1]), marked(LeadAction::Finish, "", &[2, 3])],
-        );
+        import(&mut world, "monday", [lead("A", &[1]), marked(LeadAction::Finish, "", &[2, 3])]);
         assert_dials(&mut world, &[1]);
         import(&mut world, "monday", [lead("C", &[4])]);
         manage(&mut world, 0, end);
         assert_dials(&mut world, &[]);
-        let again = [
-            lead("a", &[9]),
-            lead("", &[1]),
-            lead("", &[3, 2]),
-            lead("C", &[4]),
-        ];
+        let again = [lead("a", &[9]), lead("", &[1]), lead("", &[3, 2]), lead("C", &[4])];
         let done = import(&mut world, "tuesday", again);
         assert_eq!((done.made, done.skipped, done.refused.len()), (1, 2, 1));
         assert_dials(&mut world, &[4]);
@@ -163,16 +123,7 @@ fn a_finished_lead_outlasts_its_list() {
 #[test]
 fn a_later_file_corrects_finishes_and_blocks_leads() {
     let mut world = world();
-    import(
-        &mut world,
-        "monday",
-        [
-            lead("A", &[1]),
-            lead("B", &[2]),
-            lead("C", &[3]),
-            lead("", &[4, 5]),
-        ],
-    );
+    import(&mut world, "monday", [lead("A", &[1]), lead("B", &[2]), lead("C", &[3]), lead("", &[4, 5])]);
     let later = [
         lead("A", &[6]),
         marked(LeadAction::Finish, "", &[2]),
@@ -199,10 +150,7 @@ fn a_recycle_spares_blocked_and_sold_leads() {
     let mut world = world();
     import(&mut world, "monday", [1, 2, 3].map(|n| lead("", &[n])));
     assert_dials(&mut world, &[1, 2, 3]);
-    let later = [
-        marked(LeadAction::Finish, "", &[2]),
-        marked(LeadAction::DoNotCall, "", &[3]),
-    ];
+    let later = [marked(LeadAction::Finish, "", &[2]), marked(LeadAction::DoNotCall, "", &[3])];
     import(&mut world, "monday", later.clone());
     manage(&mut world, 0, recycle("busy dnc"));
     assert_dials(&mut world, &[1]);
@@ -218,11 +166,7 @@ fn a_closed_zone_is_skipped_and_a_deletion_runs_in_steps() {
         spec.abroad.insert("+861062341".to_owned(), "closed".into());
     });
     for first in [1_000, 1_100, 1_200] {
-        import(
-            &mut world,
-            "large",
-            (first..first + 100).map(|n| lead("", &[n])),
-        );
+        import(&mut world, "large", (first..first + 100).map(|n| lead("", &[n])));
     }
     import(&mut world, "large", [lead("", &[1])]);
     assert_dials(&mut world, &[1]);
@@ -241,11 +185,7 @@ fn a_closed_zone_is_skipped_and_a_deletion_runs_in_steps() {
 fn an_erasure_finds_a_lead_by_its_alternate_number() {
     let mut world = world();
     import(&mut world, "monday", [lead("A", &[1, 2])]);
-    let id = erasure::begun(erasure::begins(
-        &mut world,
-        None,
-        Some(&number(2).to_string()),
-    ));
+    let id = erasure::begun(erasure::begins(&mut world, None, Some(&number(2).to_string())));
     erasure::goes_on(&mut world, id);
     erasure::is_unnamed(&world, &[b"Springfield", b"861062340001"]);
     assert_eq!(lists(&world)[0].lanes, []);
@@ -267,10 +207,7 @@ fn a_lead_waits_for_its_own_time_zone_and_its_numbers() {
     let mut world = world_with(|site, spec| {
         (spec.attempts, spec.dialer.local_hours) = (1, true);
         let hours = site.hours.get_mut(&spec.hours).expect("the hours");
-        hours.week.fill(vec![Span {
-            from: 9 * 60,
-            to: 18 * 60,
-        }]);
+        hours.week.fill(vec![Span { from: 9 * 60, to: 18 * 60 }]);
         site.records.callee_zones.0 = [("EST5", "86"), ("PST8", "861062341")]
             .map(|(rule, prefixes)| (rule.to_owned(), prefixes.to_owned()))
             .into();
@@ -283,8 +220,7 @@ fn a_lead_waits_for_its_own_time_zone_and_its_numbers() {
     import(&mut world, "zones", leads);
     import(&mut world, "zones", [lead("", &[4])]);
     assert_eq!(lists(&world)[0].lanes.len(), 3);
-    let waits =
-        |world: &World| world.state(|state| state.awaits_calling_hours(&tenant(), &"check".into()));
+    let waits = |world: &World| world.state(|state| state.awaits_calling_hours(&tenant(), &"check".into()));
     assert!(!waits(&world));
     assert_dials(&mut world, &[3, 4]);
     assert!(waits(&world));
@@ -298,11 +234,7 @@ fn named(name: &str, phone: u32) -> NewLead {
 
 #[test]
 fn an_import_does_not_rewrite_another_lists_lead() {
-    for (first, second, made) in [
-        ("John Lee", "John Smith", 1),
-        ("", "", 1),
-        ("John Lee", "LEE, John", 0),
-    ] {
+    for (first, second, made) in [("John Lee", "John Smith", 1), ("", "", 1), ("John Lee", "LEE, John", 0)] {
         let mut world = world();
         import(&mut world, "v1", [named(first, 1)]);
         let done = import(&mut world, "v2", [named(second, 2)]);
@@ -316,14 +248,10 @@ fn an_import_does_not_rewrite_another_lists_lead() {
 fn a_row_without_a_number_closes_the_lead_with_its_id() {
     for action in [LeadAction::Finish, LeadAction::DoNotCall] {
         let mut world = world();
-        let batch = LeadBatch {
-            columns: vec!["Status".into()],
-            ..LeadBatch::new("check".into(), "monday", Vec::new())
-        };
+        let batch =
+            LeadBatch { columns: vec!["Status".into()], ..LeadBatch::new("check".into(), "monday", Vec::new()) };
         change(&mut world, TaskChange::Import(batch));
-        let id = import(&mut world, "monday", [lead("A", &[1, 2])])
-            .task
-            .expect("a lead");
+        let id = import(&mut world, "monday", [lead("A", &[1, 2])]).task.expect("a lead");
         let closing = ["A", "B"].map(|id| {
             let mut new = marked(action, id, &[9]);
             (new.task.number, new.lead.status) = (None, "X".into());
@@ -331,24 +259,16 @@ fn a_row_without_a_number_closes_the_lead_with_its_id() {
         });
         assert_eq!(import(&mut world, "tuesday", closing).refused.len(), 1);
         assert_dials(&mut world, &[]);
-        assert_eq!(
-            task(&world, id).lead.variable("status").as_deref(),
-            Some("X")
-        );
-        assert_eq!(
-            read_opt_out(&world.copy.rows, &tenant(), number(2)).is_some(),
-            action == LeadAction::DoNotCall
-        );
+        assert_eq!(task(&world, id).lead.variable("status").as_deref(), Some("X"));
+        assert_eq!(read_opt_out(&world.copy.rows, &tenant(), number(2)).is_some(), action == LeadAction::DoNotCall);
     }
 }
 
 #[test]
 fn a_lead_on_two_lists_is_dialled_from_the_active_one() {
-    for stop in [
-        ListChange::Delete,
-        set(|list| list.expiry = Some(ListExpiry::Now)),
-        set(|list| list.is_paused = Some(true)),
-    ] {
+    for stop in
+        [ListChange::Delete, set(|list| list.expiry = Some(ListExpiry::Now)), set(|list| list.is_paused = Some(true))]
+    {
         for (stopped, dialled) in [(0, 2), (1, 1)] {
             let mut world = world();
             import(&mut world, "nov", [named("Ann Lee", 1)]);
@@ -368,10 +288,7 @@ fn a_converted_lead_is_recycled_only_by_its_outcome() {
     choose(&mut world, call, "order");
     manage(&mut world, 0, recycle("answered"));
     assert_eq!(lists(&world)[0].recycled, 0);
-    let filter = RecycleFilter {
-        outcomes: vec!["order".into()],
-        ..RecycleFilter::default()
-    };
+    let filter = RecycleFilter { outcomes: vec!["order".into()], ..RecycleFilter::default() };
     manage(&mut world, 0, ListChange::Recycle(filter));
     assert_eq!(lists(&world)[0].recycled, 1);
 }
@@ -379,26 +296,18 @@ fn a_converted_lead_is_recycled_only_by_its_outcome() {
 #[test]
 fn a_cumulative_file_renews_the_suppression_but_not_the_call_history() {
     let mut world = world();
-    let id = import(&mut world, "daily", [lead("A", &[1])])
-        .task
-        .expect("a lead");
+    let id = import(&mut world, "daily", [lead("A", &[1])]).task.expect("a lead");
     assert_dials(&mut world, &[1]);
     let mut reimport_after = |days: u64| {
         world.now += days * 86_400_000;
         world.advance(1_000);
-        (
-            import(&mut world, "daily", [lead("A", &[1])]).skipped,
-            task(&world, id),
-        )
+        (import(&mut world, "daily", [lead("A", &[1])]).skipped, task(&world, id))
     };
     let renewed = reimport_after(100);
     assert_eq!((renewed.0, renewed.1.attempts.len()), (1, 1));
     assert_eq!(reimport_after(1), renewed);
     for _ in 0..3 {
         let (skipped, stored) = reimport_after(100);
-        assert_eq!(
-            (skipped, stored.attempts.len(), stored.lead.columns.len()),
-            (1, 0, 0)
-        );
+        assert_eq!((skipped, stored.attempts.len(), stored.lead.columns.len()), (1, 0, 0));
     }
 }

@@ -12,21 +12,11 @@ use crate::outbound::tasks::{change, customer, picks_up, wish, world_with};
 fn two_campaigns(pace: DiallingMode) -> World {
     let mut world = world_with(|site, spec| {
         spec.pace = pace;
-        site.records.campaigns.insert(
-            "other".into(),
-            CampaignSpec {
-                place: 1,
-                weight: Some(2),
-                ..spec.clone()
-            },
-        );
+        site.records.campaigns.insert("other".into(), CampaignSpec { place: 1, weight: Some(2), ..spec.clone() });
     });
     for (campaign, block) in [("check", 1), ("other", 2)] {
         let leads = (0..12).map(|n| wish(&format!("+86106234{block}{n:03}")).into());
-        change(
-            &mut world,
-            TaskChange::Import(LeadBatch::new(campaign.into(), "all", leads.collect())),
-        );
+        change(&mut world, TaskChange::Import(LeadBatch::new(campaign.into(), "all", leads.collect())));
     }
     world
 }
@@ -34,17 +24,8 @@ fn two_campaigns(pace: DiallingMode) -> World {
 /// The initials of the campaigns of the next calls.
 fn dial(world: &mut World, calls: usize, is_paced: bool) -> String {
     let initial = |_| {
-        let reply = change(
-            world,
-            TaskChange::Next {
-                agent: "amy".into(),
-                campaign: None,
-                is_paced,
-            },
-        );
-        let Reply::Task(TaskReply::Begun { call, .. }) = reply else {
-            panic!("{reply:?}")
-        };
+        let reply = change(world, TaskChange::Next { agent: "amy".into(), campaign: None, is_paced });
+        let Reply::Task(TaskReply::Begun { call, .. }) = reply else { panic!("{reply:?}") };
         picks_up(world, call, "1001");
         world.ends(call, customer(world, call), Cause::BUSY);
         world.cdr(call).task?.campaign.as_str().chars().next()
@@ -54,19 +35,10 @@ fn dial(world: &mut World, calls: usize, is_paced: bool) -> String {
 
 #[test]
 fn a_paused_campaign_does_not_catch_up() {
-    for (pace, is_paced) in [
-        (DiallingMode::Preview, false),
-        (DiallingMode::Progressive, true),
-    ] {
+    for (pace, is_paced) in [(DiallingMode::Preview, false), (DiallingMode::Progressive, true)] {
         let mut world = two_campaigns(pace);
         for (on, calls) in [(false, 4), (true, 0), (false, 4)] {
-            change(
-                &mut world,
-                TaskChange::Pause {
-                    campaign: "other".into(),
-                    on,
-                },
-            );
+            change(&mut world, TaskChange::Pause { campaign: "other".into(), on });
             let order = dial(&mut world, 6, is_paced);
             assert_eq!(order.matches('o').count(), calls, "{pace:?}: {order}");
         }
@@ -81,29 +53,16 @@ fn priority_leads_go_first_and_cost_no_turn() {
         new.lead.is_priority = true;
         new
     });
-    change(
-        &mut world,
-        TaskChange::Import(LeadBatch::new("check".into(), "web", leads.collect())),
-    );
+    change(&mut world, TaskChange::Import(LeadBatch::new("check".into(), "web", leads.collect())));
     assert_eq!(dial(&mut world, 6, true), "cccoco");
 }
 
 fn check_shares(agents: u32, limit: u32, minutes: u64) {
-    for (pace, weight) in [
-        (DiallingMode::Predictive, 3),
-        (DiallingMode::Progressive, 1),
-    ] {
-        let mut simulation =
-            Simulation::with_second_campaign(agents, limit, 1, Some((pace, weight)));
+    for (pace, weight) in [(DiallingMode::Predictive, 3), (DiallingMode::Progressive, 1)] {
+        let mut simulation = Simulation::with_second_campaign(agents, limit, 1, Some((pace, weight)));
         simulation.run(minutes);
-        let (dials, occupancy, peak) = (
-            simulation.dials(),
-            simulation.occupancy_percent(),
-            simulation.peak_percent(),
-        );
-        println!(
-            "with {pace:?}: dials {dials:?}, occupancy {occupancy:.1} %, peak abandon rate {peak:.2} %"
-        );
+        let (dials, occupancy, peak) = (simulation.dials(), simulation.occupancy_percent(), simulation.peak_percent());
+        println!("with {pace:?}: dials {dials:?}, occupancy {occupancy:.1} %, peak abandon rate {peak:.2} %");
         assert!(dials[1].abs_diff(weight * dials[0]) <= 8, "{dials:?}");
         assert!(occupancy > 60.0 && peak <= f64::from(limit));
     }

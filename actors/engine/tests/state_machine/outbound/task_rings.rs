@@ -3,9 +3,7 @@
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::call::Cause;
-use strowger_model::command::{
-    Action, AuthoredCommand, Command, CrmChange, Reply, TaskChange, TaskReply,
-};
+use strowger_model::command::{Action, AuthoredCommand, Command, CrmChange, Reply, TaskChange, TaskReply};
 use strowger_model::ids::{AgentId, CallId};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::security::access::{Author, Role, TokenSpec};
@@ -20,11 +18,7 @@ fn next(is_paced: bool) -> Command {
     Command::Crm {
         id: String::new(),
         tenant: tenant(),
-        change: CrmChange::Task(TaskChange::Next {
-            agent: AgentId::from("amy"),
-            campaign: None,
-            is_paced,
-        }),
+        change: CrmChange::Task(TaskChange::Next { agent: AgentId::from("amy"), campaign: None, is_paced }),
     }
 }
 
@@ -45,11 +39,7 @@ fn preview_without_confirmation_only_suppresses_auto_answer() {
     let reply = world.propose(Command::Crm {
         id: String::new(),
         tenant: tenant(),
-        change: CrmChange::Task(TaskChange::Preview {
-            agent,
-            campaign: None,
-            confirm: false,
-        }),
+        change: CrmChange::Task(TaskChange::Preview { agent, campaign: None, confirm: false }),
     });
     let call = world.row(call_of(&reply));
     assert!(call.is_originating() && !call.requests_auto_answer() && !call.is_preview());
@@ -72,11 +62,7 @@ fn only_the_agent_who_asks_need_not_pick_up() {
             is_client_admin: false,
             extension: None,
         };
-        let made = world.propose(Command::TokenCreate {
-            spec,
-            lasts_ms: None,
-            options: Default::default(),
-        });
+        let made = world.propose(Command::TokenCreate { spec, lasts_ms: None, options: Default::default() });
         let Reply::Token { token, .. } = made else {
             panic!("no token: {made:?}");
         };
@@ -99,10 +85,7 @@ fn phone_that_rings_for_a_campaign_answers_by_command() {
     add(&mut world, LEE);
     let call = begun(&mut world, "amy");
     let rings = world.leg_at(call, "sip:1001@desk");
-    let answer = Action::Answer {
-        call,
-        agent: Some(AgentId::from("amy")),
-    };
+    let answer = Action::Answer { call, agent: Some(AgentId::from("amy")) };
     assert_eq!(world.act(answer), Reply::Done);
     world.run();
     let anew = world.leg_at(call, "sip:1001@desk");
@@ -138,10 +121,7 @@ fn agent_who_hangs_up_given_calls_is_paused() {
         assert_eq!(world.agent("amy"), AgentState::Ready);
         let reply = world.propose(next(true));
         world.run();
-        let leave = Action::Leave {
-            call: call_of(&reply),
-            agent: AgentId::from("amy"),
-        };
+        let leave = Action::Leave { call: call_of(&reply), agent: AgentId::from("amy") };
         assert_eq!(world.act(leave), Reply::Done);
         world.run();
     }

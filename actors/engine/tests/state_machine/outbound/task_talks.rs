@@ -10,9 +10,7 @@ use strowger_model::outbound::task::read_opt_out;
 
 use crate::crm::customers::LEE;
 use crate::harness::{ended, tenant};
-use crate::outbound::tasks::{
-    add, begun, check_counts, choose, customer, picks_up, talked, task, world_with,
-};
+use crate::outbound::tasks::{add, begun, check_counts, choose, customer, picks_up, talked, task, world_with};
 
 #[test]
 fn outcome_is_owed_though_a_node_dies_as_the_talk_ends() {

@@ -7,8 +7,7 @@ use proptest::prelude::*;
 use strowger_model::acd::agent::AgentState;
 use strowger_model::call::{Cause, Disposition, LegRole};
 use strowger_model::command::{
-    Action, Command, CrmChange, NewOptOut, Rejection, Reply, SiteApply, TaskBatch, TaskChange,
-    TaskReply,
+    Action, Command, CrmChange, NewOptOut, Rejection, Reply, SiteApply, TaskBatch, TaskChange, TaskReply,
 };
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{AgentId, CallId, CampaignName, CaseId, HoursName, LegId, TaskId};
@@ -42,10 +41,7 @@ pub fn office() -> OpenTimes {
 }
 
 fn campaign() -> CampaignSpec {
-    let retry = [
-        ("later", Retry::Again(2 * DAY)),
-        ("no interest", Retry::Never),
-    ];
+    let retry = [("later", Retry::Again(2 * DAY)), ("no interest", Retry::Never)];
     CampaignSpec {
         queue: Some("support".into()),
         hours: "office".into(),
@@ -84,11 +80,7 @@ fn world() -> World {
 }
 
 pub fn change(world: &mut World, change: TaskChange) -> Reply {
-    let reply = world.propose(Command::Crm {
-        id: String::new(),
-        tenant: tenant(),
-        change: CrmChange::Task(change),
-    });
+    let reply = world.propose(Command::Crm { id: String::new(), tenant: tenant(), change: CrmChange::Task(change) });
     world.run();
     reply
 }
@@ -119,19 +111,11 @@ fn made(world: &mut World, wish: NewTask) -> TaskId {
 
 /// The order with which the exchange gives a call to an agent who is free.
 fn given(agent: &str) -> TaskChange {
-    TaskChange::Next {
-        agent: AgentId::from(agent),
-        campaign: None,
-        is_paced: true,
-    }
+    TaskChange::Next { agent: AgentId::from(agent), campaign: None, is_paced: true }
 }
 
 fn next(world: &mut World, agent: &str) -> Reply {
-    let next = TaskChange::Next {
-        agent: AgentId::from(agent),
-        campaign: None,
-        is_paced: false,
-    };
+    let next = TaskChange::Next { agent: AgentId::from(agent), campaign: None, is_paced: false };
     change(world, next)
 }
 
@@ -143,11 +127,7 @@ pub fn begun(world: &mut World, agent: &str) -> CallId {
 }
 
 fn opt_out(world: &mut World, number: &str) {
-    let wish = NewOptOut {
-        number: number.parse().expect("a number"),
-        why: String::new(),
-        call: None,
-    };
+    let wish = NewOptOut { number: number.parse().expect("a number"), why: String::new(), call: None };
     assert_eq!(change(world, TaskChange::OptOut(vec![wish])), Reply::Done);
 }
 
@@ -167,9 +147,7 @@ pub fn picks_up(world: &mut World, call: CallId, extension: &str) {
 
 /// The customer's phone, as it rings.
 pub fn customer(world: &World, call: CallId) -> LegId {
-    world
-        .leg(call, |role| matches!(role, LegRole::Trunk(..)))
-        .id
+    world.leg(call, |role| matches!(role, LegRole::Trunk(..))).id
 }
 
 /// Amy has talked with the customer of the next task for a minute.
@@ -185,12 +163,8 @@ pub fn talked(world: &mut World) -> CallId {
 }
 
 pub fn choose(world: &mut World, call: CallId, outcome: &str) {
-    let reply = world.act(Action::Outcome {
-        call,
-        agent: Some(AgentId::from("amy")),
-        outcome: outcome.to_owned(),
-        note: None,
-    });
+    let reply =
+        world.act(Action::Outcome { call, agent: Some(AgentId::from("amy")), outcome: outcome.to_owned(), note: None });
     assert_eq!(reply, Reply::Done);
 }
 
@@ -198,9 +172,7 @@ pub fn choose(world: &mut World, call: CallId, outcome: &str) {
 fn counted(world: &World) -> TaskCounts {
     let rows = &world.copy.rows;
     let tasks = rows.scan(Table::Task, &keys::tasks(&tenant()), None, usize::MAX);
-    let tasks = tasks
-        .iter()
-        .map(|(_, row)| decode_row::<Task>(row).expect("a task"));
+    let tasks = tasks.iter().map(|(_, row)| decode_row::<Task>(row).expect("a task"));
     let tasks: Vec<Task> = tasks.collect();
     let mut counts = TaskCounts::default();
     let mut index = BTreeSet::new();
@@ -266,10 +238,7 @@ fn a_customer_who_does_not_answer_is_called_so_often() {
         world.ends(call, leg, Cause::from_status(486));
         assert_eq!(task(&world, id).attempts.len(), attempt);
         let reply = next(&mut world, "amy");
-        assert!(
-            matches!(refusal(&reply), Rejection::NobodyDue(_)),
-            "{reply:?}"
-        );
+        assert!(matches!(refusal(&reply), Rejection::NobodyDue(_)), "{reply:?}");
         world.register("1001", "desk", 3_600);
         world.advance(HOUR);
         world.register("1001", "desk", 3_600);
@@ -305,10 +274,7 @@ fn a_dead_node_neither_loses_a_task_nor_dials_twice() {
                 assert_eq!(world.cdr(call).disposition, Disposition::NodeLost);
                 assert_eq!(word(&world, id), "again");
                 let reply = next(&mut world, "amy");
-                assert!(
-                    matches!(refusal(&reply), Rejection::NobodyDue(_)),
-                    "{reply:?}"
-                );
+                assert!(matches!(refusal(&reply), Rejection::NobodyDue(_)), "{reply:?}");
             }
             _ => {
                 assert_eq!(world.word(call), "bridged");
@@ -330,10 +296,7 @@ fn an_agent_who_does_not_pick_up_costs_no_attempt() {
     let own = world.leg_at(call, "sip:1001@desk");
     world.ends(call, own, Cause::from_status(486));
     let task = task(&world, id);
-    assert_eq!(
-        (task.state, task.attempts.len(), task.tries),
-        (TaskState::Due, 0, 0)
-    );
+    assert_eq!((task.state, task.attempts.len(), task.tries), (TaskState::Due, 0, 0));
     begun(&mut world, "bob");
     check_counts(&world);
 }
@@ -350,10 +313,7 @@ fn nobody_is_dialled_after_an_opt_out() {
     let reply = change(&mut world, TaskChange::Add(wish(LEE)));
     assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
     let number = LEE.parse().expect("a number");
-    assert_eq!(
-        change(&mut world, TaskChange::OptIn { number }),
-        Reply::Done
-    );
+    assert_eq!(change(&mut world, TaskChange::OptIn { number }), Reply::Done);
     add(&mut world, LEE);
     check_counts(&world);
 }
@@ -391,11 +351,7 @@ fn a_phone_takes_the_next_task_without_a_screen() {
 #[test]
 fn a_promised_call_waits_for_its_agent_first() {
     let mut world = world();
-    let promised = NewTask {
-        agent: Some(AgentId::from("amy")),
-        case: Some(CaseId(1)),
-        ..wish(LEE)
-    };
+    let promised = NewTask { agent: Some(AgentId::from("amy")), case: Some(CaseId(1)), ..wish(LEE) };
     change(&mut world, TaskChange::Add(promised));
     let reply = next(&mut world, "bob");
     assert!(matches!(refusal(&reply), Rejection::NobodyDue(_)));
@@ -412,8 +368,7 @@ fn free_agents_get_the_calls_of_a_progressive_campaign() {
         let agents = world.state(|state| state.agents.keys().cloned().collect::<Vec<_>>());
         let due = agents.iter().filter(|agent| {
             let campaigns = world.state(|state| state.dialable_campaigns(agent));
-            next_task_due(&world.copy.rows, agent, &campaigns)
-                .is_some_and(|due| due <= TimeMs(world.now))
+            next_task_due(&world.copy.rows, agent, &campaigns).is_some_and(|due| due <= TimeMs(world.now))
         });
         due.map(|(_, agent)| agent.to_string()).collect::<Vec<_>>()
     };
@@ -421,10 +376,7 @@ fn free_agents_get_the_calls_of_a_progressive_campaign() {
     let reply = change(&mut world, given("amy"));
     assert!(matches!(reply, Reply::Task(TaskReply::Begun { .. })));
     // The same order comes again from a node that has not seen the first one.
-    assert!(matches!(
-        refusal(&change(&mut world, given("amy"))),
-        Rejection::Conflict(_)
-    ));
+    assert!(matches!(refusal(&change(&mut world, given("amy"))), Rejection::Conflict(_)));
     assert_eq!(word(&world, id), "dialling");
     assert_eq!(free(&world), Vec::<String>::new());
 }
@@ -458,10 +410,7 @@ fn a_task_that_was_taken_off_the_list_stays_so() {
     let id = add(&mut world, LEE);
     let call = talked(&mut world);
     let why = "a mistake".to_owned();
-    assert_eq!(
-        change(&mut world, TaskChange::Drop { task: id, why }),
-        Reply::Done
-    );
+    assert_eq!(change(&mut world, TaskChange::Drop { task: id, why }), Reply::Done);
     choose(&mut world, call, "later");
     assert_eq!(word(&world, id), "done");
     check_counts(&world);
@@ -491,16 +440,10 @@ fn a_case_of_a_talk_gets_a_call_after_it() {
     let mut world = world();
     let id = add(&mut world, LEE);
     begun(&mut world, "amy");
-    let promised = NewTask {
-        case: Some(CaseId(1)),
-        ..wish(LEE)
-    };
+    let promised = NewTask { case: Some(CaseId(1)), ..wish(LEE) };
     assert_ne!(made(&mut world, promised), id);
     // Nobody else calls the customer meanwhile.
-    assert!(matches!(
-        refusal(&next(&mut world, "bob")),
-        Rejection::NobodyDue(_)
-    ));
+    assert!(matches!(refusal(&next(&mut world, "bob")), Rejection::NobodyDue(_)));
 }
 
 #[test]
@@ -509,16 +452,8 @@ fn a_rule_puts_a_customer_on_the_list_once() {
     let mut looked_at = 0;
     let mut listed = |world: &mut World| {
         looked_at += 1;
-        let wish = NewTask {
-            customer: Some("lee".into()),
-            number: None,
-            ..wish(LEE)
-        };
-        let round = ListScan {
-            begun_at: TimeMs(BEGIN),
-            looked_at,
-            ..ListScan::default()
-        };
+        let wish = NewTask { customer: Some("lee".into()), number: None, ..wish(LEE) };
+        let round = ListScan { begun_at: TimeMs(BEGIN), looked_at, ..ListScan::default() };
         let batch = TaskBatch {
             campaign: CampaignName::from("check"),
             tasks: vec![wish],
@@ -526,12 +461,7 @@ fn a_rule_puts_a_customer_on_the_list_once() {
             skip_reached: false,
         };
         match change(world, TaskChange::List(batch)) {
-            Reply::Task(TaskReply::Listed {
-                made,
-                known,
-                refused,
-                ..
-            }) => (made, known, refused.len()),
+            Reply::Task(TaskReply::Listed { made, known, refused, .. }) => (made, known, refused.len()),
             other => panic!("{other:?}"),
         }
     };
@@ -545,9 +475,7 @@ fn a_rule_puts_a_customer_on_the_list_once() {
     let round = world.state(|state| state.campaigns[&key].round.clone());
     assert_eq!(round.map(|round| round.made), Some(1));
     // With the customer, everything goes but the figures.
-    let delete = || CrmChange::Delete {
-        customer: "lee".into(),
-    };
+    let delete = || CrmChange::Delete { customer: "lee".into() };
     while crm(&mut world, delete()) == Reply::More {}
     assert_eq!(counted(&world).total(), 0);
 }
@@ -560,18 +488,12 @@ fn a_limit_for_one_customer_holds_up_nobody_else() {
             phone.limits.cost_per_day = Some(1_000_000);
         }
         let prefix = "+86".to_owned();
-        site.tariff.rates = vec![RateSpec {
-            prefix,
-            per_minute: 1,
-        }];
+        site.tariff.rates = vec![RateSpec { prefix, per_minute: 1 }];
     });
     let dear = add(&mut world, "+4930123456");
     let cheap = add(&mut world, LEE);
     begun(&mut world, "amy");
-    assert_eq!(
-        (word(&world, dear), word(&world, cheap)),
-        ("due", "dialling")
-    );
+    assert_eq!((word(&world, dear), word(&world, cheap)), ("due", "dialling"));
     check_counts(&world);
 }
 
@@ -581,23 +503,14 @@ fn a_client_at_its_limit_holds_up_no_other_campaign() {
         let mut acme = ClientSpec::default();
         acme.limits.calls = Some(0);
         site.clients.insert("acme".into(), acme);
-        let other = CampaignSpec {
-            place: 1,
-            ..campaign.clone()
-        };
+        let other = CampaignSpec { place: 1, ..campaign.clone() };
         site.records.campaigns.insert("other".into(), other);
         campaign.client = Some("acme".into());
     });
     add(&mut world, LEE);
     let reply = next(&mut world, "amy");
-    assert!(
-        matches!(refusal(&reply), Rejection::Conflict(_)),
-        "{reply:?}"
-    );
-    let other = NewTask {
-        campaign: CampaignName::from("other"),
-        ..wish("+861062345679")
-    };
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "{reply:?}");
+    let other = NewTask { campaign: CampaignName::from("other"), ..wish("+861062345679") };
     let other = made(&mut world, other);
     begun(&mut world, "amy");
     assert_eq!(word(&world, other), "dialling");
@@ -622,12 +535,7 @@ fn old_tasks_go_and_their_figures_stay() {
 }
 
 /// The numbers of the random runs.
-const NUMBERS: [&str; 4] = [
-    "+861062345678",
-    "+861062345679",
-    "+861062345680",
-    "+861062345681",
-];
+const NUMBERS: [&str; 4] = ["+861062345678", "+861062345679", "+861062345680", "+861062345681"];
 
 /// All that a random run has seen.
 #[derive(Default)]
@@ -647,16 +555,9 @@ impl Seen {
             let Some(task) = call.task.clone() else {
                 continue;
             };
-            let outside = call
-                .legs
-                .iter()
-                .filter(|leg| matches!(leg.role, LegRole::Trunk(..)));
+            let outside = call.legs.iter().filter(|leg| matches!(leg.role, LegRole::Trunk(..)));
             for leg in outside {
-                assert!(
-                    !leg.is_live() || ringing.insert(task.number),
-                    "{} is dialled twice",
-                    task.number
-                );
+                assert!(!leg.is_live() || ringing.insert(task.number), "{} is dialled twice", task.number);
                 if self.dialled.insert(leg.id, call.id).is_some() {
                     continue;
                 }
@@ -689,10 +590,7 @@ impl Seen {
             (12..=17, Some(call)) => {
                 // Whichever phone rings answers: first the agent's, then the customer's.
                 let row = world.row(call);
-                let rings = row
-                    .legs
-                    .iter()
-                    .find(|leg| leg.is_live() && leg.answered_at.is_none());
+                let rings = row.legs.iter().find(|leg| leg.is_live() && leg.answered_at.is_none());
                 if let Some(leg) = rings.map(|leg| leg.id) {
                     world.answers(call, leg);
                 }

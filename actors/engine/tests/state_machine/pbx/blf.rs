@@ -111,13 +111,7 @@ fn a_subscription_is_renewed_and_runs_out() {
     let first = rows(&world).remove(0);
     world.advance(500_000);
     let renewal = |cseq: u32, expires_s: u32| {
-        Command::Subscribe(Subscribe {
-            cseq,
-            expires_s,
-            dialog: vec![8],
-            is_renewal: true,
-            ..wish("a", "1002")
-        })
+        Command::Subscribe(Subscribe { cseq, expires_s, dialog: vec![8], is_renewal: true, ..wish("a", "1002") })
     };
     assert_eq!(world.propose(renewal(2, 600)), Reply::Done);
     let second = rows(&world).remove(0);
@@ -137,11 +131,7 @@ fn a_subscription_is_renewed_and_runs_out() {
     let gone = world.propose(renewal(4, 600));
     assert!(matches!(refusal(&gone), Rejection::NotFound(_)));
     subscribe(&mut world, "b", "1002");
-    let end = Subscribe {
-        expires_s: 0,
-        cseq: 2,
-        ..wish("b", "1002")
-    };
+    let end = Subscribe { expires_s: 0, cseq: 2, ..wish("b", "1002") };
     assert_eq!(world.propose(Command::Subscribe(end)), Reply::Done);
     assert_eq!(rows(&world), []);
 }
@@ -174,12 +164,7 @@ fn subscriptions_of_an_extension_are_bounded() {
     let all: Vec<Command> = all.collect();
     // In two entries, so that one half is older.
     for half in all.chunks(most / 2) {
-        assert!(
-            world
-                .propose_all(half)
-                .iter()
-                .all(|one| *one == Reply::Done)
-        );
+        assert!(world.propose_all(half).iter().all(|one| *one == Reply::Done));
     }
     let full = subscribe(&mut world, "x", "1003");
     assert!(matches!(refusal(&full), Rejection::Conflict(_)));
@@ -252,9 +237,7 @@ fn nobody_is_woken_for_extensions_that_nobody_watches() {
     assert!(woken(&world, "1002"), "a new subscription is told at once");
     world.invite_at(1, "1003", "1004");
     let wakes = world.copy.wakes.take();
-    let watched = wakes
-        .iter()
-        .filter(|wake| matches!(wake, Wake::Watched(..)));
+    let watched = wakes.iter().filter(|wake| matches!(wake, Wake::Watched(..)));
     assert_eq!(watched.count(), 0);
     world.run();
     // A call with one leg comes and goes in one entry each.
@@ -275,22 +258,16 @@ fn each_change_of_activity_wakes() {
     let numbers: Vec<String> = (1001..=1008).map(|n: u32| n.to_string()).collect();
     let now = |state: &State| -> Vec<ExtensionActivity> {
         let all = numbers.iter();
-        all.map(|number| state.activity_of(&extension(number)))
-            .collect()
+        all.map(|number| state.activity_of(&extension(number))).collect()
     };
     let (mut copy, mut changes) = (Copy::new(), 0);
     let mut before = now(&copy.state.read());
     for (meta, batch) in &world.log {
         let mut batch = batch.clone();
-        let is_site =
-            |one: &Proposal| matches!(decode_command(&one.command), Some(Command::SiteApply(_)));
+        let is_site = |one: &Proposal| matches!(decode_command(&one.command), Some(Command::SiteApply(_)));
         if copy.state.read().subscriptions.is_empty() && batch.iter().any(is_site) {
             let wishes = (1u64..).zip(&numbers).map(|(sequence, number)| Proposal {
-                request: RequestId {
-                    node: 9,
-                    incarnation: meta.index,
-                    sequence,
-                },
+                request: RequestId { node: 9, incarnation: meta.index, sequence },
                 command: encode_command(&Command::Subscribe(wish(number, number))),
             });
             batch.extend(wishes);

@@ -17,10 +17,7 @@ fn block(world: &mut World, patterns: &[&str]) {
         added_at: TimeMs(0),
         calls: 0,
     };
-    assert_eq!(
-        world.propose(Command::Block(patterns.iter().map(entry).collect())),
-        Reply::Done
-    );
+    assert_eq!(world.propose(Command::Block(patterns.iter().map(entry).collect())), Reply::Done);
 }
 
 fn is_blocked(world: &mut World, from: &str) -> bool {

@@ -37,11 +37,7 @@ fn asks_colleague(world: &mut World, call: CallId, asks: LegId) -> LegId {
 }
 
 fn joins(call: CallId, to: Option<&str>) -> Action {
-    Action::Join {
-        call,
-        to: to.map(str::to_string),
-        by: None,
-    }
+    Action::Join { call, to: to.map(str::to_string), by: None }
 }
 
 #[test]
@@ -64,10 +60,7 @@ fn three_talk_and_two_talk_on_whoever_leaves() {
         hangs_up(&mut world, call, stay[0]);
         assert!(!world.is_live(call), "{leaver}");
         let cdr = world.cdr(call);
-        assert_eq!(
-            (cdr.disposition, cdr.talk_ms),
-            (Disposition::Answered, 20_000)
-        );
+        assert_eq!((cdr.disposition, cdr.talk_ms), (Disposition::Answered, 20_000));
         let parts: Vec<&str> = cdr.segments.iter().map(|one| one.kind.as_str()).collect();
         let several = ["conference"; 3];
         let before = ["ring", "talk", "hold", "ring", "consult"];
@@ -112,11 +105,7 @@ fn agent_leaves_customer_and_colleague_talking() {
         dials(&mut world, call, amy, "*3");
         assert_eq!(world.agent("amy"), AgentState::Talking);
         world.advance(5_000);
-        let (first, second) = if customer_leaves {
-            (caller, amy)
-        } else {
-            (amy, caller)
-        };
+        let (first, second) = if customer_leaves { (caller, amy) } else { (amy, caller) };
         hangs_up(&mut world, call, first);
         all_talk(&world, call, &[second, third]);
         world.advance(5_000);

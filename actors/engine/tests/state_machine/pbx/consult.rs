@@ -48,18 +48,11 @@ fn colleague_is_asked_with_the_same_phone() {
     for caller_asks in [false, true] {
         let mut world = phones();
         let (call, caller, called) = talk(&mut world, "1001", "1002");
-        let (asks, waits, number) = if caller_asks {
-            (caller, called, "1001")
-        } else {
-            (called, caller, "1002")
-        };
+        let (asks, waits, number) = if caller_asks { (caller, called, "1001") } else { (called, caller, "1002") };
         dials(&mut world, call, asks, "*2");
         assert_eq!(world.word(call), "held");
         hears_music(&world, call, waits);
-        assert_eq!(
-            hears(&world, call, asks),
-            Audio::Tone(ConfirmationTone::Done)
-        );
+        assert_eq!(hears(&world, call, asks), Audio::Tone(ConfirmationTone::Done));
         world.advance(5_000);
         dials(&mut world, call, asks, "1003");
         let third = world.leg_at(call, "sip:1003@desk");
@@ -167,8 +160,7 @@ fn keys_say_nothing_where_nobody_may_be_passed_on() {
     // Nobody is asked whom this one would join.
     dials(&mut world, call, caller, "*3");
     hear_each_other(&world, call, caller, called);
-    let may =
-        |leg| world.state(|state| state.in_call_dial_mode(&state.calls[&call], leg).is_some());
+    let may = |leg| world.state(|state| state.in_call_dial_mode(&state.calls[&call], leg).is_some());
     assert_eq!([caller, called].map(may), [true, false]);
     // Anybody can press the keys of a door station.
     let (call, door, called) = talk(&mut world, "1090", "1002");
@@ -198,10 +190,7 @@ fn two_others_talk_on_when_the_customer_leaves() {
     let figure = world.agent_figure("amy");
     assert_eq!(figure.talk_ms + figure.hold_ms, 15_000, "with the customer");
     let cdr = world.cdr(call);
-    assert_eq!(
-        (cdr.disposition, cdr.talk_ms),
-        (Disposition::Answered, 20_000)
-    );
+    assert_eq!((cdr.disposition, cdr.talk_ms), (Disposition::Answered, 20_000));
 }
 
 #[test]
@@ -262,9 +251,7 @@ fn party_passed_on_is_taken_back_while_it_rings() {
 #[ignore = "make test-long PART=core"]
 fn questions_in_vain_do_not_fill_the_row() {
     let mut world = phones();
-    world
-        .phones
-        .insert("sip:1003@desk".into(), Phone::Refuses(486));
+    world.phones.insert("sip:1003@desk".into(), Phone::Refuses(486));
     let (call, caller, called) = talk(&mut world, "1001", "1002");
     world.in_bulk(|world| {
         for _ in 0..limits::LEGS_PER_CALL {
@@ -280,11 +267,7 @@ fn questions_in_vain_do_not_fill_the_row() {
 fn program_asks_connects_and_takes_back() {
     let mut world = phones();
     let (call, caller, called) = talk(&mut world, "1001", "1002");
-    let consult = |to: &str| Action::Consult {
-        call,
-        to: to.to_string(),
-        by: None,
-    };
+    let consult = |to: &str| Action::Consult { call, to: to.to_string(), by: None };
     for early in [Action::Complete { call }, Action::Reconnect { call }] {
         let words = Rejection::Conflict(format!("nobody is being asked in {call}"));
         assert_eq!(refusal(&world.act(early)), &words);

@@ -81,11 +81,7 @@ fn customers_have_names_and_trunks_are_told_none() {
         client: None,
     };
     let expected = None;
-    world.propose(Command::Crm {
-        id: String::new(),
-        tenant: tenant(),
-        change: CrmChange::Put { profile, expected },
-    });
+    world.propose(Command::Crm { id: String::new(), tenant: tenant(), change: CrmChange::Put { profile, expected } });
     let lee = Some(CustomerId::from("lee"));
     world.register("1008", "desk", 3_600);
     let call = world.call(LEE, "4010");

@@ -20,17 +20,13 @@ fn the_echo_survives_failover_and_times_out() {
     assert_eq!(hears(&world, call, leg), Audio::Mix([leg].into()));
     world.advance(limits::ECHO_TEST_MS);
     assert!(!world.is_live(call));
-    assert!(matches!(
-        world.invite_at(1, "+4930123", "*43"),
-        Reply::CallRefused(_)
-    ));
+    assert!(matches!(world.invite_at(1, "+4930123", "*43"), Reply::CallRefused(_)));
 }
 
 #[test]
 fn the_default_code_yields_to_a_number_of_the_site() {
     let mut site = site();
-    site.numbers
-        .insert("*43".into(), NumberSpec::new(Target::Queue("sales".into())));
+    site.numbers.insert("*43".into(), NumberSpec::new(Target::Queue("sales".into())));
     let mut world = World::with_site(site);
     let call = world.call("1001", "*43");
     assert!(world.row(call).is_waiting());

@@ -12,11 +12,7 @@ use crate::harness::{World, agent_key, site, tenant};
 /// Amy works at 1001, and may pause for lunch. Her queue wants one of two outcomes, and speaks Chinese.
 fn world() -> World {
     let mut site = site();
-    site.pauses = vec![PauseSpec {
-        reason: "lunch".to_string(),
-        limit_ms: None,
-        productive: false,
-    }];
+    site.pauses = vec![PauseSpec { reason: "lunch".to_string(), limit_ms: None, productive: false }];
     site.workplace.outcomes = vec!["order".to_string(), "complaint/late".to_string()];
     for queue in site.queues.values_mut() {
         queue.outcome = OutcomeRule::Forced;
@@ -43,45 +39,23 @@ fn dials(world: &mut World, code: &str) -> FeatureCodeReport {
 }
 
 fn name(text: &str, place: u16) -> ReportPhrase {
-    ReportPhrase::Name {
-        text: text.to_string(),
-        place,
-    }
+    ReportPhrase::Name { text: text.to_string(), place }
 }
 
 #[test]
 fn codes_say_what_holds_now() {
     let mut world = world();
     let table = [
-        (
-            "*14",
-            false,
-            vec![ReportPhrase::Refused, ReportPhrase::SignedOut],
-        ),
+        ("*14", false, vec![ReportPhrase::Refused, ReportPhrase::SignedOut]),
         ("*11", true, vec![ReportPhrase::Ready]),
         ("*13", true, vec![ReportPhrase::Paused, name("lunch", 1)]),
         ("*19", true, vec![ReportPhrase::Paused, name("lunch", 1)]),
-        (
-            "*132",
-            false,
-            vec![
-                ReportPhrase::Refused,
-                ReportPhrase::Paused,
-                name("lunch", 1),
-            ],
-        ),
+        ("*132", false, vec![ReportPhrase::Refused, ReportPhrase::Paused, name("lunch", 1)]),
         ("*14", true, vec![ReportPhrase::Ready]),
         ("*17", false, vec![ReportPhrase::NoLastCaller]),
         ("*18", true, vec![ReportPhrase::HelpCalled]),
         ("*78", true, vec![ReportPhrase::Silent]),
-        (
-            "*711002",
-            true,
-            vec![
-                ReportPhrase::ForwardsTo,
-                ReportPhrase::Digits("1002".to_string()),
-            ],
-        ),
+        ("*711002", true, vec![ReportPhrase::ForwardsTo, ReportPhrase::Digits("1002".to_string())]),
         ("*71777", false, vec![ReportPhrase::Refused]),
         ("*70", true, vec![ReportPhrase::ForwardsEnded]),
         ("*12", true, vec![ReportPhrase::SignedOut]),
@@ -106,10 +80,7 @@ fn phone_alone_leads_through_wrap_up() {
     world.advance(10_000);
     world.leaves(call);
     let amy = world.state(|state| state.agents[&agent_key("amy")].workplace.last.clone());
-    assert_eq!(
-        amy.map(|last| last.number),
-        Some("+861062345678".to_string())
-    );
+    assert_eq!(amy.map(|last| last.number), Some("+861062345678".to_string()));
     let station = (tenant(), "1001".into());
     let again = world.state(|state| state.last_caller(&station).map(str::to_string));
     assert_eq!(again.as_deref(), Some("+861062345678"), "*17 calls there");
@@ -117,14 +88,7 @@ fn phone_alone_leads_through_wrap_up() {
     let wrap_up = [ReportPhrase::WrapUp, ReportPhrase::ChooseOutcome];
     assert_eq!(dials(&mut world, "*19").said, wrap_up);
     let refused = dials(&mut world, "*14").said;
-    assert_eq!(
-        refused,
-        [
-            ReportPhrase::Refused,
-            ReportPhrase::WrapUp,
-            ReportPhrase::ChooseOutcome
-        ]
-    );
+    assert_eq!(refused, [ReportPhrase::Refused, ReportPhrase::WrapUp, ReportPhrase::ChooseOutcome]);
     let chosen = dials(&mut world, "*162").said;
     let late = name("complaint, late", 2);
     assert_eq!(chosen, [ReportPhrase::Outcome, late, ReportPhrase::WrapUp]);

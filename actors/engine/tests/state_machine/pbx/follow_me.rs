@@ -10,8 +10,7 @@ use strowger_model::ivr::speech::{Announcement, DtmfDigit};
 use strowger_model::limits;
 use strowger_model::pbx::follow_me::{FollowMeChange, FollowMeError};
 use strowger_model::site::{
-    CallbackOrder, MailboxOwner, MailboxSpec, NumberRule, NumberSpec, RingGroupSpec, RingOrder,
-    Site, Target,
+    CallbackOrder, MailboxOwner, MailboxSpec, NumberRule, NumberSpec, RingGroupSpec, RingOrder, Site, Target,
 };
 
 use crate::harness::{World, agent_spec, says_nothing, tenant};
@@ -30,10 +29,7 @@ fn office(change: impl FnOnce(&mut Site)) -> World {
         ..RingGroupSpec::default()
     };
     site.ring_groups.insert("both".into(), group);
-    site.numbers.insert(
-        "600".to_owned(),
-        NumberSpec::new(Target::Group("both".into())),
-    );
+    site.numbers.insert("600".to_owned(), NumberSpec::new(Target::Group("both".into())));
     let mut eve = agent_spec(None, &["support"], false);
     eve.outside.number = Some(MOBILE.to_owned());
     site.agents.insert("eve".into(), eve);
@@ -51,10 +47,7 @@ pub fn set(world: &mut World, extension: &str, numbers: &[&str], delay_ms: u64) 
         delay_ms: Some(delay_ms),
         ..FollowMeChange::default()
     };
-    world.act(Action::FollowMe {
-        extension: extension.into(),
-        change,
-    })
+    world.act(Action::FollowMe { extension: extension.into(), change })
 }
 
 fn following(delay_ms: u64) -> World {
@@ -98,27 +91,18 @@ fn only_digit_1_gives_the_mobile_the_call() {
     let call = world.call("via-a", "1008");
     let mobile = answer(&mut world, call, A1);
     press(&mut world, call, mobile, '5');
-    assert!(matches!(
-        hears(&world, call, mobile),
-        Audio::Say(_, Announcement::ConfirmCall)
-    ));
+    assert!(matches!(hears(&world, call, mobile), Audio::Say(_, Announcement::ConfirmCall)));
     assert_eq!(called(&world, call), [DESK, A1]);
     assert_eq!(world.row(call).legs[0].answered_at, None);
     restarts_equal(&world);
     world.advance(4_000);
     press(&mut world, call, mobile, '1');
     assert_eq!(called(&world, call), [A1]);
-    assert_eq!(
-        hears(&world, call, world.caller_leg(call)),
-        Audio::Bridge(mobile)
-    );
+    assert_eq!(hears(&world, call, world.caller_leg(call)), Audio::Bridge(mobile));
     world.advance(60_000);
     world.leaves(call);
     let cdr = world.cdr(call);
-    assert_eq!(
-        (cdr.talk_ms, cdr.direction()),
-        (60_000, CdrDirection::Through)
-    );
+    assert_eq!((cdr.talk_ms, cdr.direction()), (60_000, CdrDirection::Through));
 }
 
 #[test]
@@ -151,10 +135,7 @@ fn declining_skips_the_delay_and_then_is_busy() {
 fn dnd_and_unconditional_forwarding_come_first() {
     let mut world = following(0);
     dial_code(&mut world, "*78");
-    assert_eq!(
-        world.invite_at(1, "1005", "1008"),
-        Reply::CallRefused(Cause::BUSY)
-    );
+    assert_eq!(world.invite_at(1, "1005", "1008"), Reply::CallRefused(Cause::BUSY));
     dial_code(&mut world, "*711006");
     let call = world.call("1005", "1008");
     assert_eq!(called(&world, call), ["sip:1006@desk"]);
@@ -174,25 +155,13 @@ fn a_transfer_follows_an_unregistered_extension_at_once() {
 #[test]
 fn the_code_toggles_and_yields_to_existing_numbers() {
     let mut world = office(|site| {
-        site.numbers.insert(
-            "*211".to_owned(),
-            NumberSpec::new(Target::Extension("1006".into())),
-        );
+        site.numbers.insert("*211".to_owned(), NumberSpec::new(Target::Extension("1006".into())));
     });
-    for (code, is_on) in [
-        ("*21", false),
-        ("*21112", false),
-        ("*2195550", true),
-        ("*70", true),
-        ("*21", false),
-        ("*21", true),
-    ] {
+    for (code, is_on) in
+        [("*21", false), ("*21112", false), ("*2195550", true), ("*70", true), ("*21", false), ("*21", true)]
+    {
         dial_code(&mut world, code);
-        assert_eq!(
-            world.state(|state| state.follow_me_of(&(tenant(), "1008".into())).is_some()),
-            is_on,
-            "{code}"
-        );
+        assert_eq!(world.state(|state| state.follow_me_of(&(tenant(), "1008".into())).is_some()), is_on, "{code}");
     }
     let call = world.call("1008", "*211");
     assert_eq!(called(&world, call), ["sip:1006@desk"]);
@@ -203,30 +172,16 @@ fn invalid_lists_are_rejected() {
     let mut world = office(|_| {});
     let refused = |why| Reply::Refused(Rejection::FollowMe(why));
     for number in ["1008", "112", "9112", "*78", "4008", "600", "777", ""] {
-        assert_eq!(
-            set(&mut world, "1008", &[number], 0),
-            refused(FollowMeError::Number(number.to_owned()))
-        );
+        assert_eq!(set(&mut world, "1008", &[number], 0), refused(FollowMeError::Number(number.to_owned())));
     }
-    assert_eq!(
-        set(&mut world, "1008", &[MOBILE; 6], 0),
-        refused(FollowMeError::TooManyNumbers)
-    );
-    assert_eq!(
-        set(&mut world, "1008", &[MOBILE], u64::MAX),
-        refused(FollowMeError::Delay)
-    );
+    assert_eq!(set(&mut world, "1008", &[MOBILE; 6], 0), refused(FollowMeError::TooManyNumbers));
+    assert_eq!(set(&mut world, "1008", &[MOBILE], u64::MAX), refused(FollowMeError::Delay));
     assert!(world.state(|state| state.forwarding.is_empty()));
 }
 
 #[test]
 fn the_limits_of_the_extension_apply() {
-    let mut world = office(|site| {
-        site.extensions
-            .get_mut(&"1008".into())
-            .expect("an extension")
-            .calls_out = Some(1)
-    });
+    let mut world = office(|site| site.extensions.get_mut(&"1008".into()).expect("an extension").calls_out = Some(1));
     set(&mut world, "1008", &[MOBILE, "95551"], 0);
     let calls = [world.call("1005", "1008"), world.call("1006", "1008")];
     assert_eq!(called(&world, calls[0]), [DESK, A1]);
@@ -249,11 +204,7 @@ fn lists_and_diverted_mobiles_do_not_loop() {
 #[test]
 fn every_kind_of_outside_number_fails_over_and_counts_once() {
     for to in ["1008", "600", "4008"] {
-        let mut world = office(|site| {
-            site.trunks
-                .values_mut()
-                .for_each(|trunk| trunk.limits.calls_per_hour = Some(1))
-        });
+        let mut world = office(|site| site.trunks.values_mut().for_each(|trunk| trunk.limits.calls_per_hour = Some(1)));
         set(&mut world, "1008", &[MOBILE], 0);
         world.sign_in("eve");
         let call = world.call("1005", to);
@@ -269,14 +220,9 @@ fn every_kind_of_outside_number_fails_over_and_counts_once() {
 
 #[test]
 fn ringing_and_confirming_survive_a_node_failure() {
-    for (to, is_confirming) in [
-        ("1008", false),
-        ("1008", true),
-        ("1007", false),
-        ("600", false),
-        ("4008", false),
-        ("4008", true),
-    ] {
+    for (to, is_confirming) in
+        [("1008", false), ("1008", true), ("1007", false), ("600", false), ("4008", false), ("4008", true)]
+    {
         let mut world = following(0);
         set(&mut world, "1007", &[MOBILE], 0);
         world.sign_in("eve");
@@ -316,10 +262,7 @@ fn an_outside_agent_misses_or_serves_like_any_other() {
     world.advance(limits::MISSED_SKIP_MS);
     let mobile = answer(&mut world, call, A1);
     press(&mut world, call, mobile, '1');
-    assert_eq!(
-        world.state(|state| state.channels_in_use(&(tenant(), "a".into()))),
-        1
-    );
+    assert_eq!(world.state(|state| state.channels_in_use(&(tenant(), "a".into()))), 1);
     world.leaves(call);
     assert_eq!(world.agent("eve"), AgentState::WrapUp);
     let figure = world.agent_figure("eve");
@@ -328,11 +271,7 @@ fn an_outside_agent_misses_or_serves_like_any_other() {
 
 #[test]
 fn an_agent_behind_full_trunks_is_skipped() {
-    let mut world = office(|site| {
-        site.trunks
-            .values_mut()
-            .for_each(|trunk| trunk.channels = 1)
-    });
+    let mut world = office(|site| site.trunks.values_mut().for_each(|trunk| trunk.channels = 1));
     world.call("1006", "91");
     world.call("1008", "92");
     world.sign_in("eve");
@@ -347,20 +286,10 @@ fn an_agent_behind_full_trunks_is_skipped() {
 #[test]
 fn a_callback_waits_for_a_trunk_and_for_the_agents_confirmation() {
     let mut world = office(|site| {
-        let rules = site
-            .queues
-            .values_mut()
-            .filter_map(|queue| queue.treatment.callback.as_mut());
+        let rules = site.queues.values_mut().filter_map(|queue| queue.treatment.callback.as_mut());
         rules.for_each(|rule| rule.first = CallbackOrder::Agent);
     });
-    let enable = |world: &mut World, on| {
-        ["a", "b"].map(|name| {
-            world.act(Action::UseTrunk {
-                trunk: name.into(),
-                on,
-            })
-        })
-    };
+    let enable = |world: &mut World, on| ["a", "b"].map(|name| world.act(Action::UseTrunk { trunk: name.into(), on }));
     let first = world.call("1005", "4008");
     let caller = world.caller_leg(first);
     press(&mut world, first, caller, '1');
@@ -369,9 +298,7 @@ fn a_callback_waits_for_a_trunk_and_for_the_agents_confirmation() {
     assert!(world.state(|state| state.calls.is_empty()));
     enable(&mut world, true);
     world.advance(limits::UNREACHABLE_MS);
-    let call = world
-        .state(|state| state.calls.keys().copied().next())
-        .expect("the offer");
+    let call = world.state(|state| state.calls.keys().copied().next()).expect("the offer");
     let mobile = answer(&mut world, call, A1);
     assert_eq!(called(&world, call), [A1]);
     press(&mut world, call, mobile, '1');
@@ -402,8 +329,5 @@ fn a_failed_forward_to_a_mobile_reaches_voicemail() {
 fn a_barred_number_is_rejected() {
     let mut world = office(|site| site.tariff.numbers = vec![NumberRule::deny("")]);
     let why = FollowMeError::Number(MOBILE.to_owned());
-    assert_eq!(
-        set(&mut world, "1008", &[MOBILE], 0),
-        Reply::Refused(Rejection::FollowMe(why))
-    );
+    assert_eq!(set(&mut world, "1008", &[MOBILE], 0), Reply::Refused(Rejection::FollowMe(why)));
 }

@@ -67,12 +67,7 @@ fn forward_targets_are_tried_in_order() {
     let mut world = phones();
     let call = world.call("1001", "1002");
     // Nobody has 1999, and nobody is registered at 1007.
-    sends_on(
-        &mut world,
-        call,
-        "sip:1002@desk",
-        &["1999", "1007", "1003", "1004"],
-    );
+    sends_on(&mut world, call, "sip:1002@desk", &["1999", "1007", "1003", "1004"]);
     assert_eq!(rings(&world, call), ["sip:1003@desk"]);
     let leg = world.leg_at(call, "sip:1003@desk");
     world.ends(call, leg, Cause::BUSY);
@@ -80,10 +75,7 @@ fn forward_targets_are_tried_in_order() {
     let leg = world.leg_at(call, "sip:1004@desk");
     world.ends(call, leg, Cause::BUSY);
     let cdr = world.cdr(call);
-    assert_eq!(
-        (cdr.disposition, cdr.cause),
-        (Disposition::Busy, Cause::BUSY)
-    );
+    assert_eq!((cdr.disposition, cdr.cause), (Disposition::Busy, Cause::BUSY));
 }
 
 #[test]
@@ -210,10 +202,7 @@ fn dialling_the_own_number_rings_the_other_phone_or_is_busy() {
     let mut world = phones();
     world.phones.insert("sip:1001@desk".into(), Phone::Answers);
     let alone = world.invite_at(1, "1001", "1001");
-    assert_eq!(
-        alone,
-        strowger_model::command::Reply::CallRefused(Cause::BUSY)
-    );
+    assert_eq!(alone, strowger_model::command::Reply::CallRefused(Cause::BUSY));
     world.register("1001", "127.0.0.9", 3_600);
     let call = world.call("1001", "1001");
     assert_eq!(world.word(call), "bridged");

@@ -22,25 +22,15 @@ fn phones() -> World {
 }
 
 pub fn set(world: &mut World, extension: &str, changes: &[(ForwardWhen, &str)]) -> Reply {
-    let changes = changes.iter().map(|(when, to)| ForwardChange {
-        when: *when,
-        to: Some((*to).to_owned()),
-    });
-    let wish = ForwardRequest {
-        anew: true,
-        changes: changes.collect(),
-        no_answer_ms: None,
-    };
+    let changes = changes.iter().map(|(when, to)| ForwardChange { when: *when, to: Some((*to).to_owned()) });
+    let wish = ForwardRequest { anew: true, changes: changes.collect(), no_answer_ms: None };
     let extension = Extension::from(extension);
     world.act(Action::Forward { extension, wish })
 }
 
 fn disturb(world: &mut World, extension: &str, may: bool) {
     let extension = Extension::from(extension);
-    let done = world.act(Action::DoNotDisturb {
-        extension,
-        on: !may,
-    });
+    let done = world.act(Action::DoNotDisturb { extension, on: !may });
     assert_eq!(done, Reply::Done);
 }
 
@@ -86,17 +76,13 @@ fn each_kind_of_call_goes_where_its_forward_leads() {
     assert_eq!(forwarders(&world, call), ["1002"]);
     // The person declines, or the phone is busy.
     for status in [486, 603] {
-        world
-            .phones
-            .insert("sip:1002@desk".into(), Phone::Refuses(status));
+        world.phones.insert("sip:1002@desk".into(), Phone::Refuses(status));
         let call = world.call("1001", "1002");
         assert_eq!(rings(&world, call), ["1003"], "{status}");
         world.leaves(call);
     }
     // The phone does not answer at all, then it is not even registered.
-    world
-        .phones
-        .insert("sip:1002@desk".into(), Phone::Refuses(408));
+    world.phones.insert("sip:1002@desk".into(), Phone::Refuses(408));
     let call = world.call("1001", "1002");
     assert_eq!(rings(&world, call), ["1006"]);
     world.leaves(call);
@@ -104,11 +90,7 @@ fn each_kind_of_call_goes_where_its_forward_leads() {
     let call = world.call("1001", "1002");
     assert_eq!(rings(&world, call), ["1006"]);
     // The first one comes before all others.
-    set(
-        &mut world,
-        "1002",
-        &[(Always, "1005"), (Unreachable, "1006")],
-    );
+    set(&mut world, "1002", &[(Always, "1005"), (Unreachable, "1006")]);
     let call = world.call("1001", "1002");
     assert_eq!(rings(&world, call), ["1005"]);
 }
@@ -124,11 +106,9 @@ fn caller_waits_for_a_lost_phone_unless_the_call_leads_on() {
     set(&mut world, "1001", &[(Busy, "1004"), (NoAnswer, "1004")]);
     set(&mut world, "1003", &[(Unreachable, "1004")]);
     // The mailbox of 1002 takes the call.
-    for (extension, leads_on, word) in [
-        ("1001", false, "over"),
-        ("1002", true, "announcing"),
-        ("1003", true, "ringing"),
-    ] {
+    for (extension, leads_on, word) in
+        [("1001", false, "over"), ("1002", true, "announcing"), ("1003", true, "ringing")]
+    {
         let call = world.call("1006", extension);
         let row = world.row(call);
         let found = world.state(|state| state.has_unreachable_fallback(&row, &extension.into()));
@@ -196,11 +176,7 @@ fn so_many_extensions_forward_one_after_the_other() {
         world.register(&n.to_string(), "desk", 3_600);
     }
     for n in 1002..1008 {
-        set(
-            &mut world,
-            &n.to_string(),
-            &[(Always, &(n + 1).to_string())],
-        );
+        set(&mut world, &n.to_string(), &[(Always, &(n + 1).to_string())]);
     }
     let call = world.call("1001", "1002");
     let last = 1002 + limits::FORWARD_STEPS;
@@ -266,10 +242,7 @@ fn numbers_that_an_extension_cannot_dial_are_refused() {
     }
     let unknown = set(&mut world, "1999", &[(Busy, "1003")]);
     assert!(matches!(refusal(&unknown), Rejection::NotFound(_)));
-    let wish = ForwardRequest {
-        no_answer_ms: Some(limits::NO_ANSWER_MS_MAX + 1),
-        ..ForwardRequest::default()
-    };
+    let wish = ForwardRequest { no_answer_ms: Some(limits::NO_ANSWER_MS_MAX + 1), ..ForwardRequest::default() };
     let extension = Extension::from("1002");
     let refused = world.act(Action::Forward { extension, wish });
     assert!(matches!(refusal(&refused), Rejection::Conflict(_)));
@@ -289,8 +262,7 @@ fn phones_set_forwards_by_code_and_hear_of_it() {
         world.run();
         let key = (tenant(), Extension::from("1002"));
         let set = world.state(|state| state.forwarding.get(&key).cloned());
-        let done =
-            matches!(&tone, Audio::Report(report) if report.result == ConfirmationTone::Done);
+        let done = matches!(&tone, Audio::Report(report) if report.result == ConfirmationTone::Done);
         (done, set)
     };
     let (done, set) = dials("*721003");
@@ -307,10 +279,7 @@ fn phones_set_forwards_by_code_and_hear_of_it() {
     let (_, set) = dials("*731004");
     assert!(set.is_some());
     let (done, set) = dials("*73");
-    assert!(
-        done && set.is_none(),
-        "a code without a number ends its forward"
-    );
+    assert!(done && set.is_none(), "a code without a number ends its forward");
 }
 
 #[test]
@@ -379,11 +348,7 @@ fn call_that_a_phone_sends_to_a_wrong_number_goes_on() {
     }
     set(&mut world, "1003", &[(Busy, "1001"), (NoAnswer, "1004")]);
     // 1002 has a mailbox, and 1004 has nothing.
-    for (extension, word) in [
-        ("1002", "announcing"),
-        ("1003", "ringing"),
-        ("1004", "over"),
-    ] {
+    for (extension, word) in [("1002", "announcing"), ("1003", "ringing"), ("1004", "over")] {
         let call = world.call("1006", extension);
         let leg = world.far_leg(call);
         world.set_phase(call, leg, LegPhase::Gone);

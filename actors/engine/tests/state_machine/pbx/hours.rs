@@ -22,16 +22,9 @@ const DAY: u64 = 24 * HOUR;
 pub fn times(days: u64) -> OpenTimes {
     let spans = (0..days).flat_map(|day| {
         let begin = BEGIN + day * DAY;
-        [
-            (TimeMs(begin + HOUR), TimeMs(begin + 4 * HOUR)),
-            (TimeMs(begin + 5 * HOUR), TimeMs(begin + 10 * HOUR)),
-        ]
+        [(TimeMs(begin + HOUR), TimeMs(begin + 4 * HOUR)), (TimeMs(begin + 5 * HOUR), TimeMs(begin + 10 * HOUR))]
     });
-    OpenTimes {
-        name: HoursName::from("office"),
-        until: TimeMs(BEGIN + days * DAY),
-        open: spans.collect(),
-    }
+    OpenTimes { name: HoursName::from("office"), until: TimeMs(BEGIN + days * DAY), open: spans.collect() }
 }
 
 fn queue(name: &str) -> Target {
@@ -84,11 +77,7 @@ pub fn led_to(world: &mut World) -> String {
 
 pub fn say(world: &mut World, open: Option<bool>, for_ms: u64) -> Reply {
     let until = TimeMs(world.now + for_ms);
-    world.act(Action::Override {
-        hours: HoursName::from("office"),
-        open,
-        until,
-    })
+    world.act(Action::Override { hours: HoursName::from("office"), open, until })
 }
 
 #[test]
@@ -211,24 +200,16 @@ fn an_operator_opens_and_closes_for_a_while_and_no_longer() {
     assert!(matches!(refusal(&past), Rejection::Conflict(_)));
     let ever = say(&mut world, Some(true), 400 * DAY);
     assert!(matches!(refusal(&ever), Rejection::Conflict(_)));
-    let nobody = world.act(Action::Override {
-        hours: HoursName::from("other"),
-        open: Some(true),
-        until: TimeMs(world.now + 1),
-    });
+    let nobody =
+        world.act(Action::Override { hours: HoursName::from("other"), open: Some(true), until: TimeMs(world.now + 1) });
     assert!(matches!(refusal(&nobody), Rejection::NotFound(_)));
 }
 
 #[test]
 fn times_come_only_from_the_site_in_force_and_never_shorten() {
     let mut world = to_sales();
-    let set = |days, site_version| Command::HoursSet {
-        tenant: tenant(),
-        site_version,
-        times: vec![times(days)],
-    };
-    let until =
-        |world: &World| world.state(|state| state.hours.values().next().map(|row| row.times.until));
+    let set = |days, site_version| Command::HoursSet { tenant: tenant(), site_version, times: vec![times(days)] };
+    let until = |world: &World| world.state(|state| state.hours.values().next().map(|row| row.times.until));
     assert_eq!(until(&world), Some(TimeMs(BEGIN + 15 * DAY)));
     let stale = world.propose(set(30, 1));
     assert_eq!(refusal(&stale), &Rejection::Stale);

@@ -30,10 +30,7 @@ pub fn enters(world: &mut World, from: &str, is_moderator: bool) -> (CallId, Leg
     let typed = if is_moderator {
         Observation::ModeratorPinTyped { leg }
     } else {
-        Observation::PinTyped {
-            leg,
-            is_right: true,
-        }
+        Observation::PinTyped { leg, is_right: true }
     };
     world.observe(call, vec![typed]);
     world.run();
@@ -52,22 +49,13 @@ fn participants_wait_while_no_moderator_is_present() {
     refer(&mut world, room, one, "4999");
     assert!(matches!(hears(&world, room, two), Audio::Music(_)));
     let (third, _) = enters(&mut world, "1003", false);
-    assert_eq!(
-        world.cdr(third).disposition,
-        Disposition::Busy,
-        "the last seat is reserved"
-    );
+    assert_eq!(world.cdr(third).disposition, Disposition::Busy, "the last seat is reserved");
     let (_, moderator) = enters(&mut world, "1004", true);
     assert_eq!(hears(&world, room, one), mix(&[two, moderator]));
     dials(&mut world, room, moderator, "*2");
     hangs_up(&mut world, room, moderator);
     assert!(matches!(hears(&world, room, one), Audio::Music(_)));
-    assert!(
-        world
-            .row(room)
-            .moderation()
-            .is_some_and(|room| !room.is_locked)
-    );
+    assert!(world.row(room).moderation().is_some_and(|room| !room.is_locked));
 }
 
 #[test]
@@ -115,10 +103,5 @@ fn silence_at_an_optional_pin_enters_as_a_participant() {
     let mut world = office(true, false);
     let call = world.call("1001", "7000");
     world.advance(limits::PIN_TYPED_MS);
-    assert!(
-        world
-            .row(call)
-            .moderation()
-            .is_some_and(|room| room.is_waiting)
-    );
+    assert!(world.row(call).moderation().is_some_and(|room| room.is_waiting));
 }

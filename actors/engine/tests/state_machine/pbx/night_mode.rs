@@ -16,11 +16,8 @@ const HOUR: u64 = 3_600_000;
 /// Open in hours 1 to 4 and 5 to 10; it is hour 2.
 fn office(is_sticky: bool) -> World {
     let mut site = site_with(AfterHoursAction::To(Target::Queue("sales".into())));
-    site.hours.values_mut().next().expect("hours").night = NightModeSpec {
-        code: "*280".into(),
-        extensions: ["1001".into()].into(),
-        is_sticky,
-    };
+    site.hours.values_mut().next().expect("hours").night =
+        NightModeSpec { code: "*280".into(), extensions: ["1001".into()].into(), is_sticky };
     let mut world = World::new();
     apply(&mut world, site, 1, vec![times(15)]);
     world.advance(2 * HOUR);
@@ -43,16 +40,10 @@ fn only_listed_extensions_toggle_and_every_attempt_is_audited() {
         assert_eq!(led_to(&mut world), queue);
         let trail = world.copy.rows.scan(Table::Audit, &[], None, usize::MAX);
         let last: AuditRow = decode_row(&trail.last().expect("an entry").1).expect("a row");
-        assert_eq!(
-            (last.by, last.what.as_str()),
-            (format!("extension {by}"), what)
-        );
+        assert_eq!((last.by, last.what.as_str()), (format!("extension {by}"), what));
         assert_eq!(last.refused.is_some(), by == "1002");
     }
-    assert!(matches!(
-        world.invite_at(1, "+4930123", "*280"),
-        Reply::CallRefused(_)
-    ));
+    assert!(matches!(world.invite_at(1, "+4930123", "*280"), Reply::CallRefused(_)));
 }
 
 #[test]

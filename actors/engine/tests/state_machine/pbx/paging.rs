@@ -14,18 +14,12 @@ use crate::pbx::transfer::{hears, talk};
 fn office() -> World {
     let members = ["1001", "1002", "1003", "1004", "1005"];
     let mut site = site();
-    let mut page = PageSpec {
-        members: members.map(Extension::from).into(),
-        ..PageSpec::default()
-    };
+    let mut page = PageSpec { members: members.map(Extension::from).into(), ..PageSpec::default() };
     site.pages.insert("650".into(), page.clone());
     page.callers.insert("1002".into());
     site.pages.insert("651".into(), page);
     site.codes.intercom = "*60".into();
-    site.extensions
-        .entry("1003".into())
-        .or_default()
-        .no_intercom = true;
+    site.extensions.entry("1003".into()).or_default().no_intercom = true;
     let mut world = World::with_site(site);
     for extension in members {
         world.register(extension, "desk", 3_600);
@@ -66,11 +60,7 @@ fn auto_answer_needs_permission_and_an_idle_phone() {
         ("1001", "*601004", Cause::BUSY),
         ("1001", "*601005", Cause::BUSY),
     ] {
-        assert_eq!(
-            world.invite_at(1, from, to),
-            Reply::CallRefused(cause),
-            "{from} {to}"
-        );
+        assert_eq!(world.invite_at(1, from, to), Reply::CallRefused(cause), "{from} {to}");
     }
     for (to, is_automatic) in [("*601002", true), ("*601003", false)] {
         let call = world.call("1001", to);

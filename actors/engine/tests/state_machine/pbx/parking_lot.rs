@@ -17,11 +17,7 @@ use crate::pbx::transfer::{hangs_up, hears, refer, talk, told};
 fn office(announce_call: bool) -> World {
     let mut site = site();
     for slot in ["701", "702"] {
-        let spec = ParkSpec {
-            lot: Some("700".into()),
-            announce_call,
-            ..ParkSpec::default()
-        };
+        let spec = ParkSpec { lot: Some("700".into()), announce_call, ..ParkSpec::default() };
         site.parking.insert(slot.into(), spec);
     }
     let mut world = World::with_site(site);
@@ -44,24 +40,10 @@ fn audio(world: &World, call: CallId, leg: LegId) -> Audio {
 fn a_blind_transfer_completes_after_the_announcement_even_across_failover() {
     let mut world = office(false);
     let (call, caller, leg) = talk(&mut world, "1004", "1001");
-    world.observe(
-        call,
-        vec![Observation::Referred {
-            leg,
-            request: 1,
-            to: "700".into(),
-            joins: None,
-        }],
-    );
+    world.observe(call, vec![Observation::Referred { leg, request: 1, to: "700".into(), joins: None }]);
     world.node_down(world.row(call).owner.0, 1);
     assert_eq!(audio(&world, call, leg), announcement("701"));
-    assert_eq!(
-        world
-            .row(call)
-            .transfer_report_for(leg)
-            .map(|report| report.status),
-        Some(100)
-    );
+    assert_eq!(world.row(call).transfer_report_for(leg).map(|report| report.status), Some(100));
     world.run();
     assert_eq!(told(&world, call, leg), Some(200));
     world.advance(limits::TRANSFER_LEFT_MS);
@@ -69,10 +51,7 @@ fn a_blind_transfer_completes_after_the_announcement_even_across_failover() {
     subscribe(&mut world, "key", "701");
     assert!(woken(&world, "701"));
     world.observe(call, vec![ended(caller, Cause::NORMAL)]);
-    assert!(
-        woken(&world, "701"),
-        "the lamp goes out when the caller hangs up"
-    );
+    assert!(woken(&world, "701"), "the lamp goes out when the caller hangs up");
 }
 
 #[test]
@@ -93,10 +72,7 @@ fn an_attended_transfer_keeps_its_slot_and_a_full_lot_keeps_the_call() {
         assert_eq!(hears(&world, third, caller), Audio::Bridge(leg));
     }
     world.observe(third, vec![held(leg, true)]);
-    assert_eq!(
-        world.invite_at(1, "1003", "700"),
-        Reply::CallRefused(Cause::PLACE_TAKEN)
-    );
+    assert_eq!(world.invite_at(1, "1003", "700"), Reply::CallRefused(Cause::PLACE_TAKEN));
     connect(&mut world, (first, parker), (consult, line));
     assert_eq!(world.row(first).parked_slot(), Some("701"));
     assert!(!world.is_live(consult));

@@ -119,15 +119,8 @@ fn talk_goes_on_at_another_phone_of_the_same_party() {
     for is_caller in [true, false] {
         let mut world = phones();
         let (call, caller, called) = talk(&mut world, "1001", "1002");
-        let (own, other, from) = if is_caller {
-            (caller, called, "1001")
-        } else {
-            (called, caller, "1002")
-        };
-        assert_eq!(
-            replaces(&mut world, "1003", (call, own)),
-            Reply::CallRefused(Cause::FORBIDDEN)
-        );
+        let (own, other, from) = if is_caller { (caller, called, "1001") } else { (called, caller, "1002") };
+        assert_eq!(replaces(&mut world, "1003", (call, own)), Reply::CallRefused(Cause::FORBIDDEN));
         let Reply::Call { leg, .. } = replaces(&mut world, from, (call, own)) else {
             panic!("{from} may have the own call");
         };
@@ -316,11 +309,7 @@ fn one_party_cannot_take_all_parking_places() {
 }
 
 fn park(world: &mut World, call: CallId, place: Option<&str>) -> Reply {
-    world.act(Action::Park {
-        call,
-        place: place.map(ToString::to_string),
-        by: None,
-    })
+    world.act(Action::Park { call, place: place.map(ToString::to_string), by: None })
 }
 
 #[test]
@@ -336,12 +325,7 @@ fn command_parks_at_the_first_free_place() {
         assert_eq!(at.as_deref(), Some(place));
         // The phone has not asked, so it is let go at once, and told nothing about a transfer.
         world.advance(1);
-        assert!(
-            world
-                .row(*call)
-                .leg(*called)
-                .is_some_and(|leg| !leg.is_live())
-        );
+        assert!(world.row(*call).leg(*called).is_some_and(|leg| !leg.is_live()));
         assert_eq!(told(&world, *call, *called), None);
     }
     let (call, caller, called) = talks[2];
@@ -361,16 +345,9 @@ fn command_passes_a_party_on() {
     for (by, stays) in [(None, "1005"), (Some("1005"), "1002")] {
         let mut world = phones();
         let (call, caller, called) = talk(&mut world, "1005", "1002");
-        let transfer = |to: &str| Action::Transfer {
-            call,
-            to: to.to_string(),
-            by: by.map(Extension::from),
-        };
+        let transfer = |to: &str| Action::Transfer { call, to: to.to_string(), by: by.map(Extension::from) };
         let nobody = world.act(transfer("1999"));
-        assert!(
-            matches!(nobody, Reply::Refused(Rejection::Conflict(_))),
-            "{nobody:?}"
-        );
+        assert!(matches!(nobody, Reply::Refused(Rejection::Conflict(_))), "{nobody:?}");
         assert_eq!(world.act(transfer("1003")), Reply::Done);
         world.run();
         let third = world.leg_at(call, "sip:1003@desk");
@@ -378,42 +355,21 @@ fn command_passes_a_party_on() {
         let stays = if stays == "1005" { caller } else { called };
         hear_each_other(&world, call, stays, third);
         world.advance(1);
-        let live = world
-            .row(call)
-            .legs
-            .iter()
-            .filter(|leg| leg.is_live())
-            .count();
+        let live = world.row(call).legs.iter().filter(|leg| leg.is_live()).count();
         assert_eq!(live, 2);
     }
     let mut world = phones();
     let call = world.call("1005", "1002");
-    let early = world.act(Action::Transfer {
-        call,
-        to: "1003".to_string(),
-        by: None,
-    });
-    assert!(
-        matches!(early, Reply::Refused(Rejection::Conflict(_))),
-        "{early:?}"
-    );
+    let early = world.act(Action::Transfer { call, to: "1003".to_string(), by: None });
+    assert!(matches!(early, Reply::Refused(Rejection::Conflict(_))), "{early:?}");
 }
 
 #[test]
 fn command_passes_on_to_every_kind_of_number() {
-    for (to, word) in [
-        ("1003", "transferring"),
-        ("05550", "transferring"),
-        ("4009", "queued"),
-        ("701", "parked"),
-    ] {
+    for (to, word) in [("1003", "transferring"), ("05550", "transferring"), ("4009", "queued"), ("701", "parked")] {
         let mut world = phones();
         let (call, caller, _) = talk(&mut world, "1005", "1002");
-        let transfer = Action::Transfer {
-            call,
-            to: to.to_string(),
-            by: None,
-        };
+        let transfer = Action::Transfer { call, to: to.to_string(), by: None };
         assert_eq!(world.act(transfer), Reply::Done, "{to}");
         world.run();
         assert_eq!(world.word(call), word, "{to}");

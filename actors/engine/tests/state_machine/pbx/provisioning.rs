@@ -33,10 +33,7 @@ pub fn spec(mac: Mac, extension: &str) -> PhoneSpec {
 }
 
 pub fn add(phones: Vec<PhoneSpec>) -> Command {
-    Command::PhonesAdd {
-        phones,
-        replace: false,
-    }
+    Command::PhonesAdd { phones, replace: false }
 }
 
 fn added(added: u64, changed: u64) -> Reply {
@@ -60,11 +57,7 @@ pub fn fetch(world: &mut World, from: u8, offered: u8) -> Option<Vec<u8>> {
 }
 
 fn fetching(from: u8, offered: u8) -> Command {
-    Command::PhoneFetch {
-        phone: DESK,
-        from: IpAddr::from([192, 0, 2, from]),
-        secret: vec![offered],
-    }
+    Command::PhoneFetch { phone: DESK, from: IpAddr::from([192, 0, 2, from]), secret: vec![offered] }
 }
 
 /// The password by which the phone may log in.
@@ -94,9 +87,7 @@ fn an_answer_that_was_lost_is_given_again() {
     // The same phone asks two nodes at once.
     world.propose(Command::PhoneRenew { phone: DESK });
     let replies = world.propose_all(&[fetching(7, 3), fetching(7, 4)]);
-    let both = Reply::PhoneSettings {
-        secret: Some(vec![3]),
-    };
+    let both = Reply::PhoneSettings { secret: Some(vec![3]) };
     assert_eq!(replies, [both.clone(), both]);
 }
 
@@ -120,11 +111,7 @@ fn the_login_of_a_phone_ends_with_the_phone() {
     fetch(&mut world, 7, 1);
     world.propose(Command::PhoneRemove { phone: DESK });
     assert_eq!(stored(&world), None);
-    for command in [
-        fetching(7, 2),
-        Command::PhoneRemove { phone: DESK },
-        Command::PhoneRenew { phone: DESK },
-    ] {
+    for command in [fetching(7, 2), Command::PhoneRemove { phone: DESK }, Command::PhoneRenew { phone: DESK }] {
         let reply = world.propose(command);
         let wanted = Rejection::NotFound("phone 001565000001".to_string());
         assert_eq!(refusal(&reply), &wanted);
@@ -163,10 +150,7 @@ fn a_table_of_phones_is_added_whole_or_not_at_all() {
 fn a_table_given_again_changes_only_what_differs() {
     let mut world = world();
     fetch(&mut world, 7, 1);
-    let again = |phones| Command::PhonesAdd {
-        phones,
-        replace: true,
-    };
+    let again = |phones| Command::PhonesAdd { phones, replace: true };
     let same = spec(DESK, "1001");
     assert_eq!(world.propose(again(vec![same])), added(0, 0));
     let mut named = spec(DESK, "1001");
@@ -212,11 +196,7 @@ fn phones_go_with_their_last_extension() {
         specs.collect::<Vec<_>>()
     });
     let other = vec![Extension::from("1002")];
-    assert_eq!(
-        left,
-        [(mac(2), other)],
-        "it must not ring for the next 1001"
-    );
+    assert_eq!(left, [(mac(2), other)], "it must not ring for the next 1001");
     assert_eq!(stored(&world), None);
 }
 

@@ -12,10 +12,9 @@ use crate::harness::{World, flow, refusal, tenant};
 
 fn bindings(reply: &Reply) -> Vec<(String, u64)> {
     match reply {
-        Reply::Registered { now, bindings } => bindings
-            .iter()
-            .map(|one| (one.contact.clone(), one.expires_at.since(*now) / 1_000))
-            .collect(),
+        Reply::Registered { now, bindings } => {
+            bindings.iter().map(|one| (one.contact.clone(), one.expires_at.since(*now) / 1_000)).collect()
+        }
         other => panic!("not registered: {other:?}"),
     }
 }
@@ -44,16 +43,9 @@ fn contacts_come_refresh_and_run_out_one_by_one() {
     world.register("1001", "desk", 60);
     world.advance(70_000);
     let asked = world.propose(Command::Register(wish(1, Vec::new())));
-    assert_eq!(
-        bindings(&asked),
-        [],
-        "120 s after both came, both have run out"
-    );
+    assert_eq!(bindings(&asked), [], "120 s after both came, both have run out");
     assert!(world.state(|state| state.registrations.is_empty()));
-    let expired = world
-        .events()
-        .into_iter()
-        .filter(|event| event.kind == "phone.expired");
+    let expired = world.events().into_iter().filter(|event| event.kind == "phone.expired");
     assert_eq!(expired.count(), 1, "the extension became unreachable once");
 }
 
@@ -93,10 +85,7 @@ fn invalid_registrations_are_refused() {
     let mut world = World::new();
     for unknown in ["9999", "1090"] {
         let reply = world.register(unknown, "desk", 60);
-        assert!(
-            matches!(refusal(&reply), Rejection::NotFound(_)),
-            "{unknown}"
-        );
+        assert!(matches!(refusal(&reply), Rejection::NotFound(_)), "{unknown}");
     }
     let contact = |n: usize| ContactRequest {
         contact: format!("sip:{n}@desk"),
@@ -125,10 +114,7 @@ fn removing_all_leaves_nothing_and_a_long_wish_is_shortened() {
     let none = world.propose(Command::Register(all));
     assert_eq!(bindings(&none), []);
     let kinds: Vec<String> = world.events().into_iter().map(|event| event.kind).collect();
-    let phone: Vec<&String> = kinds
-        .iter()
-        .filter(|kind| kind.starts_with("phone."))
-        .collect();
+    let phone: Vec<&String> = kinds.iter().filter(|kind| kind.starts_with("phone.")).collect();
     assert_eq!(phone, ["phone.registered", "phone.left"]);
 }
 
@@ -205,12 +191,8 @@ fn the_preferred_contact_is_rung_first() {
     let contacts = vec![at("sip:low@desk", 100), at("sip:high@desk", 900)];
     world.propose(Command::Register(wish(1, contacts)));
     let call = world.call("1002", "1001");
-    let uris: Vec<String> = world
-        .row(call)
-        .legs
-        .iter()
-        .filter_map(|leg| leg.target.as_ref().map(|to| to.uri.clone()))
-        .collect();
+    let uris: Vec<String> =
+        world.row(call).legs.iter().filter_map(|leg| leg.target.as_ref().map(|to| to.uri.clone())).collect();
     assert_eq!(uris, ["sip:high@desk", "sip:low@desk"]);
 }
 
@@ -221,9 +203,7 @@ fn one_deadline_stands_however_often_a_phone_refreshes() {
         let rows = world.copy.rows.scan(Table::Timer, &[], None, usize::MAX);
         rows.len()
     };
-    world.propose(Command::Raise {
-        level: FEATURE_LEVEL,
-    });
+    world.propose(Command::Raise { level: FEATURE_LEVEL });
     let before = deadlines(&world);
     for _ in 0..200 {
         world.register("1001", "desk", 3_600);

@@ -14,13 +14,8 @@ use crate::harness::{Phone, World, forwards, site, tenant};
 fn group(ring: RingOrder, otherwise: Option<Target>) -> Site {
     let mut site = site();
     let members = ["1002", "1003", "1004"].map(Extension::from);
-    let spec = RingGroupSpec {
-        members: members.to_vec(),
-        ring,
-        ring_ms: 10_000,
-        otherwise,
-        ..RingGroupSpec::default()
-    };
+    let spec =
+        RingGroupSpec { members: members.to_vec(), ring, ring_ms: 10_000, otherwise, ..RingGroupSpec::default() };
     let name = GroupName::from("office");
     site.ring_groups.insert(name.clone(), spec);
     let number = NumberSpec {
@@ -131,35 +126,20 @@ fn call_ends_when_nobody_answers_and_nothing_follows() {
     let call = world.call("1001", "600");
     world.advance(10_000);
     let cdr = world.cdr(call);
-    assert_eq!(
-        (cdr.disposition, cdr.cause.status),
-        (Disposition::NoAnswer, 480)
-    );
+    assert_eq!((cdr.disposition, cdr.cause.status), (Disposition::NoAnswer, 480));
 }
 
 #[test]
 fn members_who_are_away_are_passed_over() {
     let mut world = phones(group(RingOrder::All, None));
     let forward = |when, to: &str| ForwardRequest {
-        changes: vec![ForwardChange {
-            when,
-            to: Some(to.to_owned()),
-        }],
+        changes: vec![ForwardChange { when, to: Some(to.to_owned()) }],
         ..ForwardRequest::default()
     };
-    world.act(Action::Forward {
-        extension: Extension::from("1002"),
-        wish: forward(ForwardWhen::Always, "1005"),
-    });
-    world.act(Action::DoNotDisturb {
-        extension: Extension::from("1003"),
-        on: true,
-    });
+    world.act(Action::Forward { extension: Extension::from("1002"), wish: forward(ForwardWhen::Always, "1005") });
+    world.act(Action::DoNotDisturb { extension: Extension::from("1003"), on: true });
     // This forward does not concern the group.
-    world.act(Action::Forward {
-        extension: Extension::from("1004"),
-        wish: forward(ForwardWhen::Busy, "1005"),
-    });
+    world.act(Action::Forward { extension: Extension::from("1004"), wish: forward(ForwardWhen::Busy, "1005") });
     let call = world.call("1001", "600");
     assert_eq!(rings(&world, call), ["1004"]);
     let leg = world.leg_at(call, "sip:1004@desk");
@@ -187,23 +167,15 @@ fn a_queue_follows_the_group() {
 #[test]
 fn a_forward_leads_to_a_group_and_names_the_forwarder() {
     let mut world = phones(group(RingOrder::All, None));
-    let change = ForwardChange {
-        when: ForwardWhen::Always,
-        to: Some("600".to_owned()),
-    };
-    let wish = ForwardRequest {
-        changes: vec![change],
-        ..ForwardRequest::default()
-    };
+    let change = ForwardChange { when: ForwardWhen::Always, to: Some("600".to_owned()) };
+    let wish = ForwardRequest { changes: vec![change], ..ForwardRequest::default() };
     let extension = Extension::from("1005");
     assert_eq!(world.act(Action::Forward { extension, wish }), Reply::Done);
     let call = world.call("1001", "1005");
     assert_eq!(rings(&world, call).len(), 3);
     world.leaves(call);
     let segments = world.cdr(call).segments;
-    let by = |one: &strowger_model::call::segment::Segment| {
-        one.forwarded_by == [Extension::from("1005")]
-    };
+    let by = |one: &strowger_model::call::segment::Segment| one.forwarded_by == [Extension::from("1005")];
     assert!(segments.iter().all(by), "{segments:#?}");
 }
 
@@ -240,14 +212,8 @@ fn a_forward_to_a_group_without_anybody_lets_the_phone_ring_on() {
     for extension in ["1001", "1005"] {
         world.register(extension, "desk", 3_600);
     }
-    let change = ForwardChange {
-        when: ForwardWhen::NoAnswer,
-        to: Some("600".to_owned()),
-    };
-    let wish = ForwardRequest {
-        changes: vec![change],
-        ..ForwardRequest::default()
-    };
+    let change = ForwardChange { when: ForwardWhen::NoAnswer, to: Some("600".to_owned()) };
+    let wish = ForwardRequest { changes: vec![change], ..ForwardRequest::default() };
     let extension = Extension::from("1005");
     assert_eq!(world.act(Action::Forward { extension, wish }), Reply::Done);
     let call = world.call("1001", "1005");
@@ -261,10 +227,7 @@ fn a_forward_to_a_group_without_anybody_lets_the_phone_ring_on() {
 fn groups_that_lead_round_are_found() {
     let mut site = group(RingOrder::All, None);
     let mut lead = |from: &str, to: &str| {
-        let spec = RingGroupSpec {
-            otherwise: Some(Target::Group(GroupName::from(to))),
-            ..RingGroupSpec::default()
-        };
+        let spec = RingGroupSpec { otherwise: Some(Target::Group(GroupName::from(to))), ..RingGroupSpec::default() };
         site.ring_groups.insert(GroupName::from(from), spec);
         find_group_loop(&site.ring_groups)
     };

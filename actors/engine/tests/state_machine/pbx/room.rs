@@ -17,16 +17,9 @@ use crate::pbx::transfer::{hangs_up, hears, refer, talk, told, transfers};
 /// Phones at 1001 to 1006, a room for three at 7000, and own rooms at 7100.
 fn house(pin: Option<&str>) -> World {
     let mut site = site();
-    let room = RoomSpec {
-        pin: pin.map(str::to_string),
-        people: 3,
-        ..RoomSpec::default()
-    };
+    let room = RoomSpec { pin: pin.map(str::to_string), people: 3, ..RoomSpec::default() };
     site.rooms.insert("7000".to_string(), room);
-    let own = RoomSpec {
-        personal: true,
-        ..RoomSpec::default()
-    };
+    let own = RoomSpec { personal: true, ..RoomSpec::default() };
     site.rooms.insert("7100".to_string(), own);
     let mut world = World::with_site(site);
     for extension in ["1001", "1002", "1003", "1004", "1005", "1006"] {
@@ -75,10 +68,7 @@ fn those_in_a_room_talk_until_the_last_one_leaves() {
     let cdr = world.cdr(room);
     assert_eq!(cdr.disposition, Disposition::Answered);
     assert_eq!(cdr.talk_ms, 5_000, "nobody talks who is alone");
-    let parties = cdr
-        .segments
-        .iter()
-        .filter(|one| one.kind.as_str() == "conference");
+    let parties = cdr.segments.iter().filter(|one| one.kind.as_str() == "conference");
     assert_eq!(parties.count(), 4);
 }
 
@@ -122,10 +112,7 @@ fn twenty_talk_and_the_next_one_hears_that_the_room_is_full() {
 fn one_extension_does_not_fill_a_room() {
     for (people, places) in [(20, limits::ROOM_PLACES_PER_EXTENSION), (3, 2), (2, 1)] {
         let mut site = site();
-        let spec = RoomSpec {
-            people,
-            ..RoomSpec::default()
-        };
+        let spec = RoomSpec { people, ..RoomSpec::default() };
         site.rooms.insert("7000".to_string(), spec);
         let mut world = World::with_site(site);
         let (room, _) = dials_room(&mut world, 1, "1001");
@@ -273,11 +260,7 @@ fn only_its_extension_lets_others_into_an_own_room() {
     all_talk(&world, call, &[caller, called]);
     assert!(matches!(hears(&world, room, alone), Audio::Music(_)));
     let (call, own, guest) = talk(&mut world, "1003", "1004");
-    let by_command = Action::Transfer {
-        call,
-        to: "7100".to_string(),
-        by: Some(Extension::from("1003")),
-    };
+    let by_command = Action::Transfer { call, to: "7100".to_string(), by: Some(Extension::from("1003")) };
     let reply = world.act(by_command);
     assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
     world.run();
@@ -291,32 +274,17 @@ fn nobody_gets_into_a_room_but_by_its_door() {
     let mut world = house(Some("1234"));
     let (call, caller, called) = talk(&mut world, "1001", "1002");
     world.phones.insert("sip:1006@desk".into(), Phone::Answers);
-    let listen = Action::Listen {
-        call,
-        at: Extension::from("1006"),
-        mode: MonitorMode::Hears,
-        whisper_to: None,
-    };
+    let listen = Action::Listen { call, at: Extension::from("1006"), mode: MonitorMode::Hears, whisper_to: None };
     assert_eq!(world.act(listen.clone()), Reply::Done);
     world.run();
     assert_eq!(world.row(call).listeners.len(), 1);
     refer(&mut world, call, called, "7000");
-    let typed = Observation::PinTyped {
-        leg: caller,
-        is_right: true,
-    };
+    let typed = Observation::PinTyped { leg: caller, is_right: true };
     world.observe(call, vec![typed]);
     world.run();
     assert_eq!(world.row(call).room(), Some("7000"));
-    assert!(
-        world.row(call).listeners.is_empty(),
-        "the supervisor is out"
-    );
-    let joins = Action::Join {
-        call,
-        to: Some("1006".to_string()),
-        by: None,
-    };
+    assert!(world.row(call).listeners.is_empty(), "the supervisor is out");
+    let joins = Action::Join { call, to: Some("1006".to_string()), by: None };
     for action in [listen, joins] {
         let reply = world.act(action);
         assert!(matches!(refusal(&reply), Rejection::Conflict(_)));

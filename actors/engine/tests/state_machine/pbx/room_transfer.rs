@@ -29,13 +29,7 @@ fn office(is_moderated: bool) -> World {
 }
 
 fn enter_pin(world: &mut World, call: CallId, leg: LegId) {
-    world.observe(
-        call,
-        vec![Observation::PinTyped {
-            leg,
-            is_right: true,
-        }],
-    );
+    world.observe(call, vec![Observation::PinTyped { leg, is_right: true }]);
     world.run();
 }
 
@@ -70,21 +64,14 @@ fn the_transferee_takes_the_seat_by_refer_or_api_in_either_direction() {
                 pair.reverse();
             }
             if by_api {
-                let action = Action::Connect {
-                    call: pair[0].0,
-                    consult: pair[1].0,
-                    by: Extension::from("1002"),
-                };
+                let action = Action::Connect { call: pair[0].0, consult: pair[1].0, by: Extension::from("1002") };
                 assert_eq!(world.act(action), Reply::Done);
                 world.run();
             } else {
                 connect(&mut world, pair[0], pair[1]);
             }
             assert_eq!(world.cdr(call).joined, Some(room));
-            assert_eq!(
-                transfers(&world, call),
-                [("1002".to_string(), "7000".to_string(), 200)]
-            );
+            assert_eq!(transfers(&world, call), [("1002".to_string(), "7000".to_string(), 200)]);
             world.node_down(world.row(room).owner.0, 1);
             world.run();
             let expected: Vec<LegId> = entered.iter().map(|one| one.1).chain([guest]).collect();

@@ -36,12 +36,7 @@ pub fn refer(world: &mut World, call: CallId, leg: LegId, to: &str) {
     let request = u32::try_from(world.index).expect("tests are short");
     let to = to.to_string();
     let joins = None;
-    let referred = Observation::Referred {
-        leg,
-        request,
-        to,
-        joins,
-    };
+    let referred = Observation::Referred { leg, request, to, joins };
     world.observe(call, vec![referred.clone()]);
     // The phone repeats its request to the next owner of the call.
     world.observe(call, vec![referred]);
@@ -133,10 +128,7 @@ fn party_passed_on_hears_on_while_its_phone_holds_and_resumes() {
 
 #[test]
 fn caller_passed_on_hears_ringing_where_a_site_has_no_music() {
-    let mut site = Site {
-        music: None,
-        ..site()
-    };
+    let mut site = Site { music: None, ..site() };
     for queue in site.queues.values_mut() {
         queue.music = None;
     }
@@ -221,11 +213,7 @@ fn events_tell_how_each_transfer_went() {
     let ended = events.filter(|event| event.kind == "call.transfer_ended");
     let told: Vec<_> = ended.map(|event| event.fields).collect();
     let wanted = [("1999", 404), ("1003", 486), ("1004", 200)].map(|(to, status)| {
-        let fields = [
-            ("by", Value::from("1002")),
-            ("to", Value::from(to)),
-            ("status", Value::Number(status)),
-        ];
+        let fields = [("by", Value::from("1002")), ("to", Value::from(to)), ("status", Value::Number(status))];
         let fields = fields.map(|(name, value)| (name.to_string(), value));
         fields.to_vec()
     });
@@ -271,10 +259,7 @@ fn call_ends_when_nobody_is_left_to_answer() {
     assert!(world.is_live(call));
     world.advance(limits::TRANSFER_RING_MS);
     let cdr = world.cdr(call);
-    assert_eq!(
-        (cdr.disposition, cdr.talk_ms),
-        (Disposition::Answered, 10_000)
-    );
+    assert_eq!((cdr.disposition, cdr.talk_ms), (Disposition::Answered, 10_000));
     assert_eq!(transfers(&world, call)[0].2, 480);
 }
 
@@ -286,10 +271,7 @@ fn everything_ends_when_the_party_passed_on_leaves() {
     world.advance(5_000);
     hangs_up(&mut world, call, caller);
     let cdr = world.cdr(call);
-    assert_eq!(
-        (cdr.disposition, cdr.talk_ms),
-        (Disposition::Answered, 10_000)
-    );
+    assert_eq!((cdr.disposition, cdr.talk_ms), (Disposition::Answered, 10_000));
     assert_eq!(transfers(&world, call)[0].2, 487);
 }
 
@@ -317,10 +299,7 @@ fn agent_is_free_after_the_transfer_and_the_caller_is_not_lost() {
     world.advance(1_000);
     world.leaves(call);
     let cdr = world.cdr(call);
-    assert_eq!(
-        cdr.queue.as_ref().map(|queue| queue.as_str()),
-        Some("support")
-    );
+    assert_eq!(cdr.queue.as_ref().map(|queue| queue.as_str()), Some("support"));
     assert_eq!(cdr.talk_ms, 11_000);
     assert_eq!(world.figure("support").answered, 2);
 }
@@ -372,10 +351,7 @@ fn caller_of_a_dead_phone_goes_back_to_the_front_of_the_queue() {
     world.advance(5_000);
     world.leaves(call);
     let cdr = world.cdr(call);
-    assert_eq!(
-        (cdr.disposition, cdr.talk_ms),
-        (Disposition::Answered, 15_000)
-    );
+    assert_eq!((cdr.disposition, cdr.talk_ms), (Disposition::Answered, 15_000));
     let passed = [("amy".to_string(), "queue:support".to_string(), 200)];
     assert_eq!(transfers(&world, call), passed);
 }
@@ -452,16 +428,10 @@ fn caller_is_passed_on_to_a_queue() {
     world.advance(5_000);
     world.leaves(call);
     let cdr = world.cdr(call);
-    assert_eq!(
-        cdr.queue.as_ref().map(|queue| queue.as_str()),
-        Some("sales")
-    );
+    assert_eq!(cdr.queue.as_ref().map(|queue| queue.as_str()), Some("sales"));
     assert_eq!(cdr.agent.as_ref().map(|agent| agent.as_str()), Some("dan"));
     assert_eq!((cdr.wait_ms(), cdr.talk_ms), (Some(3_000), 15_000));
-    let first = cdr
-        .transferred_talks()
-        .next()
-        .expect("the first talk is kept");
+    let first = cdr.transferred_talks().next().expect("the first talk is kept");
     assert_eq!(first.talk_ms, 10_000);
     assert_eq!(world.figure("support").talk_ms, 10_000);
     assert_eq!(world.figure("sales").talk_ms, 5_000);
@@ -571,11 +541,7 @@ fn transfer_outlives_the_node_at_every_moment() {
         world.node_down(owner.0, 1);
         world.run();
         assert_eq!(world.word(call), "transferring");
-        let contact = if refused {
-            "sip:1002@desk"
-        } else {
-            "sip:1003@desk"
-        };
+        let contact = if refused { "sip:1002@desk" } else { "sip:1003@desk" };
         let rung = world.leg_at(call, contact);
         world.answers(call, rung);
         assert_eq!(hears(&world, call, caller), Audio::Bridge(rung));

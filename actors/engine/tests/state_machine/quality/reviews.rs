@@ -25,12 +25,7 @@ const ADMIN: Author = Author::Admin { renewals: 0 };
 const NA: u8 = u8::MAX;
 
 pub fn card() -> Scorecard {
-    let criteria = [
-        ("greeting", 1, 1),
-        ("solution", 3, 3),
-        ("hold", 1, 1),
-        ("identity", 0, 1),
-    ];
+    let criteria = [("greeting", 1, 1), ("solution", 3, 3), ("hold", 1, 1), ("identity", 0, 1)];
     let criteria = criteria.map(|(name, weight, scale)| Criterion {
         name: name.to_owned(),
         weight,
@@ -39,56 +34,27 @@ pub fn card() -> Scorecard {
         critical: name == "identity",
         ..Criterion::default()
     });
-    Scorecard {
-        criteria: criteria.into(),
-        ..Scorecard::default()
-    }
+    Scorecard { criteria: criteria.into(), ..Scorecard::default() }
 }
 
 fn answers(ratings: &[u8]) -> CriterionRatings {
-    let names = card()
-        .criteria
-        .into_iter()
-        .map(|one| one.name)
-        .chain(["extra".to_owned()]);
-    names
-        .zip(
-            ratings
-                .iter()
-                .map(|rating| (*rating != NA).then_some(*rating)),
-        )
-        .collect()
+    let names = card().criteria.into_iter().map(|one| one.name).chain(["extra".to_owned()]);
+    names.zip(ratings.iter().map(|rating| (*rating != NA).then_some(*rating))).collect()
 }
 
 fn score(ratings: &[u8], revises: bool) -> Act {
-    Act::Score {
-        answers: answers(ratings),
-        feedback: "很好".to_owned(),
-        revises,
-    }
+    Act::Score { answers: answers(ratings), feedback: "很好".to_owned(), revises }
 }
 
 fn configure(world: &mut World, change: impl FnOnce(&mut Site, &mut SamplingRule)) {
-    let (mut site, mut rule) = (
-        site(),
-        SamplingRule {
-            scorecard: "service".to_owned(),
-            ..SamplingRule::default()
-        },
-    );
-    site.queues
-        .get_mut(&"support".into())
-        .expect("configured")
-        .record = Some(RecordRule::Always);
+    let (mut site, mut rule) = (site(), SamplingRule { scorecard: "service".to_owned(), ..SamplingRule::default() });
+    site.queues.get_mut(&"support".into()).expect("configured").record = Some(RecordRule::Always);
     site.quality.scorecards.insert("service".to_owned(), card());
     site.workplace.outcomes = vec!["complaint/late".to_owned()];
     change(&mut site, &mut rule);
     site.quality.sampling.insert("weekly".to_owned(), rule);
     let base = world.state(|state| state.sites[&tenant()].version);
-    assert_eq!(
-        world.apply_site(site, base),
-        Reply::Site { version: base + 1 }
-    );
+    assert_eq!(world.apply_site(site, base), Reply::Site { version: base + 1 });
 }
 
 fn staffed(change: impl FnOnce(&mut Site, &mut SamplingRule)) -> World {
@@ -150,26 +116,16 @@ fn open(world: &mut World, call: CallId, origin: Origin) -> Option<ReviewId> {
 }
 
 fn counted(world: &World) -> Vec<u64> {
-    scores(&world.copy.rows, TimeMs(0), TimeMs(u64::MAX))
-        .map(|row| row.grade.permille)
-        .collect()
+    scores(&world.copy.rows, TimeMs(0), TimeMs(u64::MAX)).map(|row| row.grade.permille).collect()
 }
 
 fn supervisor(world: &mut World) -> Author {
-    Author::Token(access::made(
-        world,
-        access::spec(Role::Supervisor, "sue"),
-        None,
-    ))
+    Author::Token(access::made(world, access::spec(Role::Supervisor, "sue"), None))
 }
 
 #[test]
 fn a_score_is_the_weighted_mean_unless_an_error_is_critical() {
-    let grade = |ratings: &[u8]| {
-        card()
-            .grade(&answers(ratings))
-            .map(|one| (one.permille, one.passed, one.critical))
-    };
+    let grade = |ratings: &[u8]| card().grade(&answers(ratings)).map(|one| (one.permille, one.passed, one.critical));
     assert_eq!(grade(&[1, 3, 1, 1]), Ok((1_000, true, false)));
     assert_eq!(grade(&[1, 2, 1, 1]), Ok((800, true, false)));
     assert_eq!(grade(&[1, 2, NA, 1]), Ok((750, false, false)));
@@ -186,13 +142,8 @@ fn a_score_is_the_weighted_mean_unless_an_error_is_critical() {
 
 #[test]
 fn rules_draw_their_share_independently() {
-    let rule = SamplingRule {
-        percent: 20,
-        ..SamplingRule::default()
-    };
-    let drawn = (0..10_000_u64)
-        .map(|index| index << 16)
-        .filter(|id| rule.is_sampled("a", *id));
+    let rule = SamplingRule { percent: 20, ..SamplingRule::default() };
+    let drawn = (0..10_000_u64).map(|index| index << 16).filter(|id| rule.is_sampled("a", *id));
     assert!((1_880..2_120).contains(&drawn.clone().count()));
     assert!((340..460).contains(&drawn.filter(|id| rule.is_sampled("b", *id)).count()));
 }
@@ -207,15 +158,11 @@ fn each_filter_narrows_the_sample() {
     assert!(!samples(|rule| rule.agents = ["bob".into()].into()));
     assert!(!samples(|rule| rule.teams = ["other".into()].into()));
     assert!(!samples(|rule| rule.channels = ["chat".to_owned()].into()));
-    assert!(!samples(
-        |rule| rule.direction = Some(strowger_model::crm::Direction::Out)
-    ));
+    assert!(!samples(|rule| rule.direction = Some(strowger_model::crm::Direction::Out)));
     assert!(!samples(|rule| rule.max_survey_score = Some(5)));
     for unrecorded in [false, true] {
         let mut world = staffed(|site, rule| {
-            site.queues
-                .values_mut()
-                .for_each(|queue| queue.record = None);
+            site.queues.values_mut().for_each(|queue| queue.record = None);
             rule.unrecorded = unrecorded;
         });
         assert_eq!(is_sampled(&mut world), unrecorded);
@@ -227,12 +174,7 @@ fn an_outcome_given_after_the_call_is_sampled() {
     let mut world = staffed(|_, rule| rule.outcomes = ["complaint".to_owned()].into());
     let call = talk(&mut world);
     assert_eq!(reviews(&world, call), []);
-    let outcome = Action::Outcome {
-        call,
-        agent: Some("amy".into()),
-        outcome: "complaint/late".to_owned(),
-        note: None,
-    };
+    let outcome = Action::Outcome { call, agent: Some("amy".into()), outcome: "complaint/late".to_owned(), note: None };
     assert_eq!(world.act(outcome), Reply::Done);
     assert_eq!(reviews(&world, call).len(), 1);
 }
@@ -240,10 +182,7 @@ fn an_outcome_given_after_the_call_is_sampled() {
 #[test]
 fn the_quota_is_a_rolling_window() {
     let mut world = staffed(|_, rule| (rule.max_per_agent, rule.days) = (Some(2), 1));
-    assert_eq!(
-        [(); 3].map(|()| is_sampled(&mut world)),
-        [true, true, false]
-    );
+    assert_eq!([(); 3].map(|()| is_sampled(&mut world)), [true, true, false]);
     world.advance(DAY_MS);
     world.register("1001", "desk", 3_600);
     world.sign_in("amy");
@@ -256,28 +195,14 @@ fn each_agent_of_a_transferred_call_is_reviewed_for_their_queue() {
     configure(&mut world, |_, _| {});
     let call = world.call(CALLER, "4008");
     world.agent_answers(call);
-    let leg = world.state(|state| {
-        state.calls[&call]
-            .legs
-            .iter()
-            .find(|leg| leg.role != LegRole::Caller)
-            .map(|leg| leg.id)
-    });
+    let leg =
+        world.state(|state| state.calls[&call].legs.iter().find(|leg| leg.role != LegRole::Caller).map(|leg| leg.id));
     transfer::refer(&mut world, call, leg.expect("the agent's leg"), "4009");
     world.agent_answers(call);
     world.leaves(call);
     world.advance(60_000);
-    let parts: Vec<_> = reviews(&world, call)
-        .into_iter()
-        .map(|row| (row.work.agent, row.work.queue))
-        .collect();
-    assert_eq!(
-        parts,
-        [
-            ("dan".into(), Some("sales".into())),
-            ("amy".into(), Some("support".into()))
-        ]
-    );
+    let parts: Vec<_> = reviews(&world, call).into_iter().map(|row| (row.work.agent, row.work.queue)).collect();
+    assert_eq!(parts, [("dan".into(), Some("sales".into())), ("amy".into(), Some("support".into()))]);
 }
 
 #[test]
@@ -285,35 +210,20 @@ fn a_revision_uses_the_original_scorecard_and_replaces_the_score() {
     let mut world = staffed(|_, _| {});
     let (call, sue) = (talk(&mut world), supervisor(&mut world));
     let id = reviews(&world, call)[0].id;
-    assert_eq!(
-        open(&mut world, call, Origin::Keyword("churn".to_owned())),
-        Some(id)
-    );
+    assert_eq!(open(&mut world, call, Origin::Keyword("churn".to_owned())), Some(id));
     assert_eq!(reviews(&world, call)[0].comments[0].by, "keyword:churn");
     assert!(!act(&mut world, sue, id, Act::DeleteComment(1)));
     assert!(act(&mut world, sue, id, score(&[1, 1, 1, 1], false)));
-    assert!(
-        !act(&mut world, ADMIN, id, score(&[1, 3, 1, 1], false)),
-        "two reviewers raced"
-    );
-    configure(&mut world, |site, _| {
-        site.quality
-            .scorecards
-            .values_mut()
-            .for_each(|card| card.criteria.truncate(1))
-    });
+    assert!(!act(&mut world, ADMIN, id, score(&[1, 3, 1, 1], false)), "two reviewers raced");
+    configure(&mut world, |site, _| site.quality.scorecards.values_mut().for_each(|card| card.criteria.truncate(1)));
     assert_eq!(counted(&world), [600]);
 
-    let disputes =
-        (0..=REVIEW_REPLIES).filter(|_| act(&mut world, sue, id, Act::Dispute("no".to_owned())));
+    let disputes = (0..=REVIEW_REPLIES).filter(|_| act(&mut world, sue, id, Act::Dispute("no".to_owned())));
     assert_eq!(disputes.count(), REVIEW_REPLIES);
     world.advance(1_000);
     assert!(act(&mut world, sue, id, score(&[1, 2, 1, 1], true)));
     assert!(act(&mut world, sue, id, Act::Acknowledge(String::new())));
-    assert_eq!(
-        (counted(&world), reviews(&world, call)[0].state),
-        (vec![800], ReviewState::Acknowledged)
-    );
+    assert_eq!((counted(&world), reviews(&world, call)[0].state), (vec![800], ReviewState::Acknowledged));
 
     assert!(!act(&mut world, sue, id, Act::Delete));
     assert!(act(&mut world, ADMIN, id, Act::Delete));
@@ -359,12 +269,7 @@ fn a_reviewer_edits_comments_and_answers_a_dispute() {
     let mut world = staffed(|_, _| {});
     let (call, sue) = (talk(&mut world), supervisor(&mut world));
     let id = open(&mut world, call, Origin::Manual).expect("opened");
-    assert!(act(
-        &mut world,
-        sue,
-        id,
-        Act::Comment(Some(2_000), "typo".to_owned())
-    ));
+    assert!(act(&mut world, sue, id, Act::Comment(Some(2_000), "typo".to_owned())));
     let comment = reviews(&world, call)[0].last_comment;
     for action in [
         Act::DeleteComment(comment),
@@ -376,8 +281,5 @@ fn a_reviewer_edits_comments_and_answers_a_dispute() {
     }
     let review = &reviews(&world, call)[0];
     assert!(review.comments.iter().all(|one| one.text != "typo"));
-    assert_eq!(
-        (review.state, review.replies.len()),
-        (ReviewState::Scored, 2)
-    );
+    assert_eq!((review.state, review.replies.len()), (ReviewState::Scored, 2));
 }

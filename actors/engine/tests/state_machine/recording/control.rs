@@ -3,13 +3,9 @@
 
 use strowger_model::call::Disposition;
 use strowger_model::call::reconcile::{Audio, Effect, reconcile_plan};
-use strowger_model::command::{
-    Action, Command, Dial, Observation, RecordingChange, Rejection, Reply,
-};
+use strowger_model::command::{Action, Command, Dial, Observation, RecordingChange, Rejection, Reply};
 use strowger_model::encoding::{decode_row, encode_row};
-use strowger_model::ids::{
-    AgentId, BlobId, CallId, Extension, LegId, NodeId, QueueName, RecordingId,
-};
+use strowger_model::ids::{AgentId, BlobId, CallId, Extension, LegId, NodeId, QueueName, RecordingId};
 use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::limits::{DAY_MS, RECORDING_REFUSED_MS, REVIEWS_PER_AGENT};
 use strowger_model::ports::{RowsRead, Table};
@@ -57,10 +53,7 @@ fn served(world: &mut World) -> CallId {
 
 /// The recordings that are kept, oldest first.
 fn kept(world: &World) -> Vec<RecordingRow> {
-    let rows = world
-        .copy
-        .rows
-        .scan(Table::Recording, &[], None, usize::MAX);
+    let rows = world.copy.rows.scan(Table::Recording, &[], None, usize::MAX);
     let rows = rows.iter().map(|(_, value)| decode_row(value));
     rows.map(|row| row.expect("a recording")).collect()
 }
@@ -93,11 +86,7 @@ fn record(world: &mut World, call: CallId, on: bool) -> Reply {
 }
 
 fn change(world: &mut World, recording: RecordingId, change: RecordingChange) -> Reply {
-    world.propose(Command::Recording {
-        tenant: tenant(),
-        recording,
-        change,
-    })
+    world.propose(Command::Recording { tenant: tenant(), recording, change })
 }
 
 #[test]
@@ -111,9 +100,7 @@ fn a_queue_records_its_calls_and_the_record_names_it() {
     let own = tape(&world, call).expect("it runs");
     assert_eq!(own.recording, id);
     assert!(own.customers.iter().eq([&caller]) && own.others.iter().eq([&amy]));
-    let row = kept(&world)
-        .pop()
-        .expect("its row is there from the beginning");
+    let row = kept(&world).pop().expect("its row is there from the beginning");
     assert_eq!((row.id, row.call, row.ended_at), (id, call, None));
     // Nobody hears the party on hold.
     world.observe(call, vec![held(amy, true)]);
@@ -148,10 +135,7 @@ fn callers_are_told_and_may_refuse() {
     let mut world = staffed(announced(RecordRule::Always));
     let waits = world.call("anonymous", "4008");
     let caller = world.caller_leg(waits);
-    assert!(
-        world.seen[&waits].legs[&caller].informed,
-        "told while waiting"
-    );
+    assert!(world.seen[&waits].legs[&caller].informed, "told while waiting");
     press(&mut world, waits, '9');
     world.agent_answers(waits);
     assert_eq!(tape(&world, waits), None);
@@ -351,10 +335,7 @@ fn never_holds_for_an_agent_who_is_not_signed_in() {
             let mut world = World::with_site(site);
             world.register("1001", "desk", 3_600);
             if works_elsewhere {
-                world.act(Action::SignIn {
-                    agent: AgentId::from("amy"),
-                    extension: Some(Extension::from("1005")),
-                });
+                world.act(Action::SignIn { agent: AgentId::from("amy"), extension: Some(Extension::from("1005")) });
             }
             let (call, ..) = talk(&mut world, "+495550", "4010");
             assert_eq!(tape(&world, call).is_some(), is_recorded);
@@ -411,15 +392,11 @@ fn agents_get_the_latest_marks_on_their_screens() {
         world.leaves(call);
         world.advance(10_000);
     }
-    let shown = |world: &World, agent: &str| {
-        world.state(|state| state.agents[&agent_key(agent)].workplace.reviewed.clone())
-    };
+    let shown =
+        |world: &World, agent: &str| world.state(|state| state.agents[&agent_key(agent)].workplace.reviewed.clone());
     // The first one is marked twice: it stands once, and last.
     for id in ids.iter().chain(&ids[..1]) {
-        let review = RecordingChange::Review {
-            mark: 5,
-            text: String::new(),
-        };
+        let review = RecordingChange::Review { mark: 5, text: String::new() };
         assert_eq!(change(&mut world, *id, review), Reply::Done);
     }
     let mut wanted = ids[2..].to_vec();
@@ -440,24 +417,12 @@ fn old_recordings_go_unless_somebody_holds_them() {
         world.leaves(call);
         world.advance(10_000);
     }
-    let review = RecordingChange::Review {
-        mark: 4,
-        text: "well done".to_owned(),
-    };
+    let review = RecordingChange::Review { mark: 4, text: "well done".to_owned() };
     assert_eq!(change(&mut world, ids[1], review), Reply::Done);
-    assert_eq!(
-        change(&mut world, ids[1], RecordingChange::Hold(true)),
-        Reply::Done
-    );
+    assert_eq!(change(&mut world, ids[1], RecordingChange::Hold(true)), Reply::Done);
     let reply = change(&mut world, ids[1], RecordingChange::Remove);
-    assert!(
-        matches!(refusal(&reply), Rejection::Conflict(_)),
-        "it is held"
-    );
-    assert_eq!(
-        change(&mut world, ids[0], RecordingChange::Remove),
-        Reply::Done
-    );
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "it is held");
+    assert_eq!(change(&mut world, ids[0], RecordingChange::Remove), Reply::Done);
     assert_eq!(kept(&world).len(), 2);
     world.advance(2 * DAY_MS + 120_000);
     let left = kept(&world);
@@ -521,20 +486,14 @@ fn a_recording_is_played_at_a_phone_and_keys_skip() {
 
 /// A node proposes a key for a recording.
 fn propose_key(world: &mut World, recording: RecordingId, key: u8) {
-    let keys = vec![SealedKey {
-        recording,
-        key: vec![key],
-    }];
+    let keys = vec![SealedKey { recording, key: vec![key] }];
     let reply = world.propose(Command::RecordingKeys { keys });
     assert_eq!(reply, Reply::Done);
 }
 
 /// A node says how many samples it has; `None` if its copy is damaged.
 fn has(world: &mut World, node: u64, recording: RecordingId, samples: Option<u64>) -> Reply {
-    world.propose(Command::RecordingCopies {
-        node: NodeId(node),
-        copies: vec![AudioReplica { recording, samples }],
-    })
+    world.propose(Command::RecordingCopies { node: NodeId(node), copies: vec![AudioReplica { recording, samples }] })
 }
 
 /// A recording whose call is over.
@@ -600,12 +559,7 @@ fn copies_spread_to_a_second_zone_once_it_is_up() {
     let id = recorded(&mut world);
     let need = |world: &World| {
         let row = kept(world).pop().expect("it is kept");
-        world.state(|state| {
-            (
-                state.is_under_replicated(&row),
-                state.next_replica_node(&row).map(|node| node.0),
-            )
-        })
+        world.state(|state| (state.is_under_replicated(&row), state.next_replica_node(&row).map(|node| node.0)))
     };
     crate::cluster::zones::set_zones(&mut world);
     has(&mut world, 1, id, Some(100));
@@ -664,13 +618,7 @@ fn no_archive_object_is_orphaned_by_races_or_retention() {
         world.propose(Command::RecordingArchived { recording, object }) == Reply::Done
     };
     let tombstones = |world: &World| -> Vec<u8> {
-        world
-            .copy
-            .rows
-            .scan(Table::Tombstone, &[], None, 9)
-            .into_iter()
-            .flat_map(|(name, _)| name)
-            .collect()
+        world.copy.rows.scan(Table::Tombstone, &[], None, 9).into_iter().flat_map(|(name, _)| name).collect()
     };
     let steps = [
         ("a", false, true),

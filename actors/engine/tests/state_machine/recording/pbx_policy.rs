@@ -21,25 +21,13 @@ use crate::pbx::transfer::{hangs_up, refer, talk};
 fn office(own: Option<RecordRule>, record: Option<RecordRule>) -> World {
     let mut site = site();
     for (extension, rule) in [("1001", own), ("1002", record)] {
-        site.extensions
-            .get_mut(&Extension::from(extension))
-            .expect("known")
-            .record = rule;
+        site.extensions.get_mut(&Extension::from(extension)).expect("known").record = rule;
     }
     site.routes[0].record = record;
-    let group = RingGroupSpec {
-        members: vec!["1003".into()],
-        record,
-        ..RingGroupSpec::default()
-    };
+    let group = RingGroupSpec { members: vec!["1003".into()], record, ..RingGroupSpec::default() };
     site.ring_groups.insert("desk".into(), group);
-    site.numbers
-        .insert("600".into(), NumberSpec::new(Target::Group("desk".into())));
-    let room = RoomSpec {
-        moderator_pin: Some("99".into()),
-        record,
-        ..RoomSpec::default()
-    };
+    site.numbers.insert("600".into(), NumberSpec::new(Target::Group("desk".into())));
+    let room = RoomSpec { moderator_pin: Some("99".into()), record, ..RoomSpec::default() };
     site.rooms.insert("7000".into(), room);
     site.recordings.notice = Some(BlobId([9; 32]));
     site.recordings.refuse_key = DtmfDigit::parse('9');
@@ -52,18 +40,12 @@ fn office(own: Option<RecordRule>, record: Option<RecordRule>) -> World {
 
 fn recorded(world: &World, call: CallId) -> BTreeSet<LegId> {
     let tape = world.seen[&call].tape.as_ref();
-    tape.map(|tape| &tape.customers | &tape.others)
-        .unwrap_or_default()
+    tape.map(|tape| &tape.customers | &tape.others).unwrap_or_default()
 }
 
 fn recordings(world: &World) -> Vec<RecordingRow> {
-    let rows = world
-        .copy
-        .rows
-        .scan(Table::Recording, &[], None, usize::MAX);
-    rows.iter()
-        .map(|(_, row)| decode_row(row).expect("a row"))
-        .collect()
+    let rows = world.copy.rows.scan(Table::Recording, &[], None, usize::MAX);
+    rows.iter().map(|(_, row)| decode_row(row).expect("a row")).collect()
 }
 
 #[test]
@@ -79,17 +61,9 @@ fn never_beats_always_beats_on_demand_from_any_source() {
         ] {
             let mut world = office(own, other);
             let (call, caller, _) = talk(&mut world, "1001", to);
-            assert_eq!(
-                recorded(&world, call).len(),
-                before,
-                "{to} {own:?} {other:?}"
-            );
+            assert_eq!(recorded(&world, call).len(), before, "{to} {own:?} {other:?}");
             dials(&mut world, call, caller, "*4");
-            assert_eq!(
-                recorded(&world, call).len(),
-                after_code,
-                "{to} {own:?} {other:?}"
-            );
+            assert_eq!(recorded(&world, call).len(), after_code, "{to} {own:?} {other:?}");
         }
     }
 }
@@ -132,13 +106,7 @@ fn a_rooms_recording_is_separate_from_its_first_callers() {
         let (room, leg, agent) = talk(&mut world, "+4930123", "4008");
         refer(&mut world, room, agent, "7000");
         hangs_up(&mut world, room, agent);
-        world.observe(
-            room,
-            vec![Observation::PinTyped {
-                leg,
-                is_right: true,
-            }],
-        );
+        world.observe(room, vec![Observation::PinTyped { leg, is_right: true }]);
         let (_, moderator) = enters(&mut world, "1001", true);
         hangs_up(&mut world, room, moderator);
         hangs_up(&mut world, room, leg);
@@ -146,10 +114,6 @@ fn a_rooms_recording_is_separate_from_its_first_callers() {
         assert_eq!(rows.len(), 1 + usize::from(rule.is_some()));
         assert_eq!(world.cdr(room).recording, Some(rows[0].id));
         assert!(rows[0].queue.is_some() && rows.iter().all(|row| row.ended_at.is_some()));
-        assert!(
-            rows[1..]
-                .iter()
-                .all(|row| row.to == "7000" && row.queue.is_none() && row.agents.is_empty())
-        );
+        assert!(rows[1..].iter().all(|row| row.to == "7000" && row.queue.is_none() && row.agents.is_empty()));
     }
 }

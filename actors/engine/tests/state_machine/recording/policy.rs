@@ -77,31 +77,13 @@ const MOVES: [Move; 9] = [
 fn set_rule(site: &mut Site, campaign: &mut CampaignSpec, source: Source, rule: RecordRule) {
     let rule = Some(rule);
     match source {
-        Source::Agent => {
-            site.agents
-                .get_mut(&"amy".into())
-                .expect("the test has set it up")
-                .record = rule
-        }
-        Source::Queue => {
-            site.queues
-                .get_mut(&"support".into())
-                .expect("the test has set it up")
-                .record = rule
-        }
-        Source::Client => {
-            site.clients
-                .get_mut(&"acme".into())
-                .expect("the test has set it up")
-                .record = rule
-        }
+        Source::Agent => site.agents.get_mut(&"amy".into()).expect("the test has set it up").record = rule,
+        Source::Queue => site.queues.get_mut(&"support".into()).expect("the test has set it up").record = rule,
+        Source::Client => site.clients.get_mut(&"acme".into()).expect("the test has set it up").record = rule,
         Source::Campaign => campaign.record = rule,
         Source::Number => {
             for number in ["4008", "4010", "5000"] {
-                site.numbers
-                    .get_mut(number)
-                    .expect("the test has set it up")
-                    .record = rule;
+                site.numbers.get_mut(number).expect("the test has set it up").record = rule;
             }
         }
     }
@@ -111,28 +93,14 @@ fn world(change: impl FnOnce(&mut Site, &mut CampaignSpec)) -> World {
     let mut world = tasks::world_with(|site, campaign| {
         let ivr = menu::house();
         (site.menus, site.flows, site.numbers) = (ivr.menus, ivr.flows, ivr.numbers);
-        let acme = ClientSpec {
-            queues: ["support".into()].into(),
-            ..ClientSpec::default()
-        };
+        let acme = ClientSpec { queues: ["support".into()].into(), ..ClientSpec::default() };
         site.clients.insert("acme".into(), acme);
-        site.extensions
-            .get_mut(&"1001".into())
-            .expect("the test has set it up")
-            .client = Some("acme".into());
-        site.parking.insert(
-            "701".into(),
-            ParkSpec {
-                return_ms: 60_000,
-                ..ParkSpec::default()
-            },
-        );
+        site.extensions.get_mut(&"1001".into()).expect("the test has set it up").client = Some("acme".into());
+        site.parking.insert("701".into(), ParkSpec { return_ms: 60_000, ..ParkSpec::default() });
         campaign.client = Some("acme".into());
         change(site, campaign);
     });
-    world.act(Action::SignOut {
-        agent: "bob".into(),
-    });
+    world.act(Action::SignOut { agent: "bob".into() });
     world.register("1004", "desk", 3_600);
     world.sign_in("dan");
     world
@@ -159,24 +127,13 @@ fn start(world: &mut World, how: Start) -> CallId {
             menu::types(world, call, "1");
         }
         Start::Forward => {
-            let change = ForwardChange {
-                when: ForwardWhen::Always,
-                to: Some("4008".into()),
-            };
-            let wish = ForwardRequest {
-                changes: vec![change],
-                ..ForwardRequest::default()
-            };
-            world.act(Action::Forward {
-                extension: "1008".into(),
-                wish,
-            });
+            let change = ForwardChange { when: ForwardWhen::Always, to: Some("4008".into()) };
+            let wish = ForwardRequest { changes: vec![change], ..ForwardRequest::default() };
+            world.act(Action::Forward { extension: "1008".into(), wish });
             world.call(CUSTOMER, "4010");
         }
         Start::Callback => {
-            world.act(Action::SignOut {
-                agent: "amy".into(),
-            });
+            world.act(Action::SignOut { agent: "amy".into() });
             callback::taken(world, CUSTOMER);
             world.sign_in("amy");
         }
@@ -199,16 +156,9 @@ fn start(world: &mut World, how: Start) -> CallId {
 /// Amy hands the customer to Dan. Returns the call in which the customer is then.
 fn hand_over(world: &mut World, call: CallId, how: Move) -> CallId {
     let row = world.row(call);
-    let own = if row.from.extension.is_some() {
-        LegRole::Caller
-    } else {
-        LegRole::Agent("amy".into())
-    };
+    let own = if row.from.extension.is_some() { LegRole::Caller } else { LegRole::Agent("amy".into()) };
     let leg = |is_amy: bool| -> LegId {
-        row.connected_legs()
-            .find(|leg| (leg.role == own) == is_amy)
-            .expect("the test has set it up")
-            .id
+        row.connected_legs().find(|leg| (leg.role == own) == is_amy).expect("the test has set it up").id
     };
     let (amy, customer, by) = (leg(true), leg(false), Some("1001".into()));
     match how {
@@ -221,49 +171,21 @@ fn hand_over(world: &mut World, call: CallId, how: Move) -> CallId {
             join::connect(world, (call, amy), other);
         }
         Move::Consult(to) => {
-            world.act(Action::Consult {
-                call,
-                to: to.into(),
-                by,
-            });
+            world.act(Action::Consult { call, to: to.into(), by });
             answer_all(world, call);
             world.act(Action::Complete { call });
         }
-        Move::Conference => {
-            _ = world.act(Action::Join {
-                call,
-                to: Some("1004".into()),
-                by,
-            })
-        }
+        Move::Conference => _ = world.act(Action::Join { call, to: Some("1004".into()), by }),
         Move::Park => {
-            world.act(Action::Park {
-                call,
-                place: None,
-                by,
-            });
+            world.act(Action::Park { call, place: None, by });
             world.run();
             world.call("1004", "701");
         }
     }
-    let call = world.state(|state| {
-        state
-            .call_of_leg(customer)
-            .expect("the test has set it up")
-            .id
-    });
+    let call = world.state(|state| state.call_of_leg(customer).expect("the test has set it up").id);
     answer_all(world, call);
-    let dan = [
-        LegRole::Agent("dan".into()),
-        LegRole::Extension("1004".into()),
-    ];
-    assert!(
-        world
-            .row(call)
-            .peers(customer)
-            .any(|leg| dan.contains(&leg.role)),
-        "{how:?}"
-    );
+    let dan = [LegRole::Agent("dan".into()), LegRole::Extension("1004".into())];
+    assert!(world.row(call).peers(customer).any(|leg| dan.contains(&leg.role)), "{how:?}");
     call
 }
 
@@ -273,10 +195,7 @@ fn is_recorded(world: &World, call: CallId) -> bool {
 
 fn for_each_case(check: impl Fn(Source, Start, Move)) {
     for (start, sources) in STARTS {
-        for (source, how) in sources
-            .iter()
-            .flat_map(|source| MOVES.map(|how| (*source, how)))
-        {
+        for (source, how) in sources.iter().flat_map(|source| MOVES.map(|how| (*source, how))) {
             println!("{source:?} {start:?} {how:?}");
             check(source, start, how);
         }
@@ -286,8 +205,7 @@ fn for_each_case(check: impl Fn(Source, Start, Move)) {
 #[test]
 fn always_follows_the_customer() {
     for_each_case(|source, begin, how| {
-        let mut world =
-            world(|site, campaign| set_rule(site, campaign, source, RecordRule::Always));
+        let mut world = world(|site, campaign| set_rule(site, campaign, source, RecordRule::Always));
         let call = start(&mut world, begin);
         assert!(is_recorded(&world, call));
         let call = hand_over(&mut world, call, how);
@@ -309,18 +227,14 @@ fn never_follows_the_customer() {
         let call = hand_over(&mut world, call, how);
         // An agent's rule protects that agent alone.
         let has_left = !matches!(how, Move::Stay | Move::Conference);
-        assert_eq!(
-            is_recorded(&world, call),
-            source == Source::Agent && has_left
-        );
+        assert_eq!(is_recorded(&world, call), source == Source::Agent && has_left);
     });
 }
 
 #[test]
 fn on_demand_starts_by_command_and_follows_the_customer() {
     for_each_case(|source, begin, how| {
-        let mut world =
-            world(|site, campaign| set_rule(site, campaign, source, RecordRule::OnDemand));
+        let mut world = world(|site, campaign| set_rule(site, campaign, source, RecordRule::OnDemand));
         let call = start(&mut world, begin);
         assert!(!is_recorded(&world, call));
         assert_eq!(world.act(Action::Record { call, on: true }), Reply::Done);
@@ -333,17 +247,12 @@ fn on_demand_starts_by_command_and_follows_the_customer() {
 #[test]
 fn pause_survives_every_transfer() {
     for how in MOVES {
-        let mut world =
-            world(|site, campaign| set_rule(site, campaign, Source::Queue, RecordRule::Always));
+        let mut world = world(|site, campaign| set_rule(site, campaign, Source::Queue, RecordRule::Always));
         let call = start(&mut world, Start::Queue);
         world.act(Action::Record { call, on: false });
         world.run();
         let call = hand_over(&mut world, call, how);
         assert!(!is_recorded(&world, call), "{how:?}");
-        assert_eq!(
-            world.act(Action::Record { call, on: true }),
-            Reply::Done,
-            "{how:?}"
-        );
+        assert_eq!(world.act(Action::Record { call, on: true }), Reply::Done, "{how:?}");
     }
 }

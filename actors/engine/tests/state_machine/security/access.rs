@@ -28,11 +28,7 @@ pub fn spec(role: Role, name: &str) -> TokenSpec {
 }
 
 fn create(spec: TokenSpec, lasts_ms: Option<u64>) -> Command {
-    Command::TokenCreate {
-        spec,
-        lasts_ms,
-        options: Default::default(),
-    }
+    Command::TokenCreate { spec, lasts_ms, options: Default::default() }
 }
 
 /// Makes a token as the operator does, with the admin token.
@@ -60,18 +56,14 @@ fn pause(agent: &str) -> Command {
     Command::Act {
         id: "x".to_string(),
         tenant: tenant(),
-        action: Action::Pause {
-            agent: AgentId::from(agent),
-            reason: "tea".to_string(),
-        },
+        action: Action::Pause { agent: AgentId::from(agent), reason: "tea".to_string() },
     }
 }
 
 fn trail(world: &World) -> Vec<AuditRow> {
     let rows = world.copy.rows.scan(Table::Audit, &[], None, usize::MAX);
     let rows = rows.iter().map(|(_, value)| decode_row(value));
-    rows.map(|row| row.expect("an entry of this version"))
-        .collect()
+    rows.map(|row| row.expect("an entry of this version")).collect()
 }
 
 fn conflict(reply: &Reply) -> &str {
@@ -85,14 +77,9 @@ fn conflict(reply: &Reply) -> &str {
 fn a_command_names_its_author_in_events_and_audit_trail() {
     let mut world = World::at_work(&["amy"]);
     let sue = made(&mut world, spec(Role::Supervisor, "sue"), None);
-    assert_eq!(
-        give(&mut world, Author::Token(sue), pause("amy")),
-        Reply::Done
-    );
+    assert_eq!(give(&mut world, Author::Token(sue), pause("amy")), Reply::Done);
     let events = world.events();
-    let told = events
-        .iter()
-        .find(|event| event.kind == "agent.state" && event.fields[0].1 == Value::from("paused"));
+    let told = events.iter().find(|event| event.kind == "agent.state" && event.fields[0].1 == Value::from("paused"));
     let author = told.expect("she is paused").fields.last().cloned();
     assert_eq!(author, Some(("author".to_string(), Value::from("sue"))));
     let reply = give(&mut world, Author::Token(sue), pause("nobody"));
@@ -116,11 +103,7 @@ fn a_command_names_its_author_in_events_and_audit_trail() {
 fn removal_of_a_node_is_noted_once() {
     let mut world = World::new();
     world.node_down(2, 1);
-    let remove = Command::Act {
-        id: String::new(),
-        tenant: tenant(),
-        action: Action::Forget { node: NodeId(2) },
-    };
+    let remove = Command::Act { id: String::new(), tenant: tenant(), action: Action::Forget { node: NodeId(2) } };
     // The first command notes the request, before the node leaves the group.
     for command in [Command::Tick, remove.clone()] {
         assert_eq!(give(&mut world, ADMIN, command), Reply::Done);
@@ -147,15 +130,9 @@ fn revoked_token_gives_no_command_from_its_revocation_on() {
         idempotency: None,
     });
     let replies = world.propose_all(&[revoke.clone(), late]);
-    assert_eq!(
-        replies,
-        [Reply::Done, Reply::Refused(Rejection::Unauthorized)]
-    );
+    assert_eq!(replies, [Reply::Done, Reply::Refused(Rejection::Unauthorized)]);
     assert_eq!(world.agent("amy").as_str(), "ready");
-    assert!(matches!(
-        refusal(&world.propose(revoke)),
-        Rejection::NotFound(_)
-    ));
+    assert!(matches!(refusal(&world.propose(revoke)), Rejection::NotFound(_)));
     assert_eq!(trail(&world).len(), 1, "only how it was made");
 }
 
@@ -165,10 +142,7 @@ fn a_token_ends_by_itself() {
     let token = made(&mut world, spec(Role::Reader, "board"), Some(DAY_MS));
     let author = Author::Token(token);
     world.advance(DAY_MS - 1);
-    assert_eq!(
-        world.state(|state| state.author_name(author)),
-        Some("board".into())
-    );
+    assert_eq!(world.state(|state| state.author_name(author)), Some("board".into()));
     world.advance(1);
     assert_eq!(world.state(|state| state.author_name(author)), None);
     assert!(world.state(|state| state.tokens.is_empty()));
@@ -288,10 +262,7 @@ fn audit_trail_is_kept_as_long_as_records() {
     });
     world.propose(long);
     let entry = trail(&world).pop().expect("noted");
-    assert_eq!(
-        (entry.what.len(), entry.on.len()),
-        (AUDIT_TEXT_BYTES, AUDIT_TEXT_BYTES)
-    );
+    assert_eq!((entry.what.len(), entry.on.len()), (AUDIT_TEXT_BYTES, AUDIT_TEXT_BYTES));
     world.advance(2 * DAY_MS - 60_000);
     give(&mut world, ADMIN, pause("nobody"));
     assert_eq!(trail(&world).len(), 2, "nothing goes early");
@@ -317,19 +288,10 @@ fn tokens_and_the_audit_log_outlast_a_wrong_date() {
 fn revoking_an_ami_token_deletes_its_secret() {
     let (mut world, spec) = (World::new(), spec(Role::Supervisor, "crm"));
     let key = secret_key(&tenant(), &spec.ami_secret_name());
-    let options = TokenOptions {
-        ami_secret: Some(vec![1]),
-        auto_answer: false,
-    };
-    let command = Command::TokenCreate {
-        spec,
-        lasts_ms: None,
-        options,
-    };
+    let options = TokenOptions { ami_secret: Some(vec![1]), auto_answer: false };
+    let command = Command::TokenCreate { spec, lasts_ms: None, options };
     assert_eq!(command.feature_level(), 3);
-    let Reply::Token { token, .. } = world.propose(command) else {
-        panic!("no token")
-    };
+    let Reply::Token { token, .. } = world.propose(command) else { panic!("no token") };
     assert_eq!(world.copy.rows.get(Table::Secret, &key), Some(vec![1]));
     world.propose(Command::TokenRevoke { token });
     assert_eq!(world.copy.rows.get(Table::Secret, &key), None);

@@ -17,16 +17,9 @@ const STRANGER: &str = "198.51.100.7";
 const OFFICE: &str = "127.0.0.9";
 
 fn notices(world: &mut World, source: &str, account: Option<&str>, why: BanReason) {
-    let suspect = Suspect {
-        source: source.parse().expect("an address"),
-        account: account.map(str::to_string),
-        why,
-        count: 100,
-    };
-    let reply = world.propose(Command::Suspects {
-        node: NodeId(1),
-        suspects: vec![suspect],
-    });
+    let suspect =
+        Suspect { source: source.parse().expect("an address"), account: account.map(str::to_string), why, count: 100 };
+    let reply = world.propose(Command::Suspects { node: NodeId(1), suspects: vec![suspect] });
     assert_eq!(reply, Reply::Done);
 }
 
@@ -95,10 +88,7 @@ fn phones_of_an_office_log_in_while_somebody_tries_all_accounts() {
         assert_eq!(hold(&world, source), Some(BanLevel::Logins));
         assert!(is_held_back(&world, source, "1002"));
     }
-    assert!(
-        !is_held_back(&world, OFFICE, "1001"),
-        "it has a phone there"
-    );
+    assert!(!is_held_back(&world, OFFICE, "1001"), "it has a phone there");
     assert!(is_held_back(&world, STRANGER, "1001"));
     restarts_equal(&world);
     // Somebody who goes on is banned.

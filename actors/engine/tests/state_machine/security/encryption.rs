@@ -28,10 +28,7 @@ fn register(world: &mut World, transport: Transport, cseq: u32) -> Reply {
 
 fn with(secure: EncryptionPolicy) -> Site {
     let mut site = site();
-    let spec = ExtensionSpec {
-        secure,
-        ..ExtensionSpec::default()
-    };
+    let spec = ExtensionSpec { secure, ..ExtensionSpec::default() };
     site.extensions.insert(Extension::from("1001"), spec);
     site
 }
@@ -39,9 +36,7 @@ fn with(secure: EncryptionPolicy) -> Site {
 /// The contacts of 1001.
 fn contacts(world: &World) -> Vec<String> {
     world.state(|state| {
-        let row = state
-            .registrations
-            .get(&(tenant(), Extension::from("1001")));
+        let row = state.registrations.get(&(tenant(), Extension::from("1001")));
         let bindings = row.into_iter().flat_map(|row| &row.bindings);
         bindings.map(|binding| binding.contact.clone()).collect()
     })
@@ -57,10 +52,7 @@ fn a_phone_in_the_clear_leaves_once_that_is_not_allowed() {
     assert_eq!(contacts(&world), ["sip:1001@tls"]);
     for transport in [Transport::Udp, Transport::Tcp, Transport::Ws] {
         let reply = register(&mut world, transport, 2);
-        assert!(
-            matches!(refusal(&reply), Rejection::Conflict(_)),
-            "{reply:?}"
-        );
+        assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "{reply:?}");
     }
     register(&mut world, Transport::Wss, 2);
     assert_eq!(contacts(&world), ["sip:1001@tls", "sip:1001@wss"]);
@@ -69,24 +61,12 @@ fn a_phone_in_the_clear_leaves_once_that_is_not_allowed() {
 #[test]
 fn the_site_says_whose_calls_have_to_be_encrypted() {
     let mut site = with(EncryptionPolicy::Required);
-    let trunk = TrunkSpec {
-        secure: EncryptionPolicy::Wanted,
-        ..TrunkSpec::default()
-    };
+    let trunk = TrunkSpec { secure: EncryptionPolicy::Wanted, ..TrunkSpec::default() };
     site.trunks.insert(TrunkName::from("out"), trunk);
-    assert_eq!(
-        site.encryption_for(&caller("1001")),
-        EncryptionPolicy::Required
-    );
+    assert_eq!(site.encryption_for(&caller("1001")), EncryptionPolicy::Required);
     assert_eq!(site.encryption_for(&caller("1002")), EncryptionPolicy::Off);
-    assert_eq!(
-        site.encryption_for(&caller("via-out")),
-        EncryptionPolicy::Wanted
-    );
-    assert_eq!(
-        site.encryption_for(&caller("anonymous")),
-        EncryptionPolicy::Off
-    );
+    assert_eq!(site.encryption_for(&caller("via-out")), EncryptionPolicy::Wanted);
+    assert_eq!(site.encryption_for(&caller("anonymous")), EncryptionPolicy::Off);
     assert_eq!(Cause::NOT_SECURE.status, 403);
 }
 

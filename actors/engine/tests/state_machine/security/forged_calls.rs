@@ -14,10 +14,7 @@ use crate::trunk::channels::restarts_equal;
 
 /// Somebody calls the queue over the trunk, whose address may be forged. Our answer has no ACK yet.
 fn calls(world: &mut World, ack: AckProof) -> Reply {
-    let call = CallArrived {
-        ack,
-        ..arrived(world, 1, caller("+4930555003"), "4008")
-    };
+    let call = CallArrived { ack, ..arrived(world, 1, caller("+4930555003"), "4008") };
     let reply = world.propose(Command::CallArrived(call));
     world.run();
     reply
@@ -42,16 +39,8 @@ fn caller_known_by_address_enters_the_queue_with_the_ack() {
     let mut world = World::at_work(&["bob"]);
     let call = id_of(&calls(&mut world, AckProof::Awaited));
     assert_eq!(world.word(call), "queued");
-    assert!(
-        world
-            .row(call)
-            .caller()
-            .is_some_and(|leg| leg.answered_at.is_some())
-    );
-    assert_eq!(
-        (world.agent("bob"), world.figure("support").entered),
-        (AgentState::Ready, 0)
-    );
+    assert!(world.row(call).caller().is_some_and(|leg| leg.answered_at.is_some()));
+    assert_eq!((world.agent("bob"), world.figure("support").entered), (AgentState::Ready, 0));
     restarts_equal(&world);
     acknowledges(&mut world, call);
     assert_eq!(world.offered_to(call).as_deref(), Some("bob"));
@@ -66,10 +55,7 @@ fn forged_caller_leaves_no_trace_in_a_queue() {
     world.advance(5_000);
     world.ends(call, leg, Cause::SILENCE);
     let record = world.cdr(call);
-    assert_eq!(
-        (record.disposition, record.queue),
-        (Disposition::Abandoned, None)
-    );
+    assert_eq!((record.disposition, record.queue), (Disposition::Abandoned, None));
     let unreached = world.state(|state| state.unreached.len());
     assert_eq!((unreached, world.figure("support").abandoned), (0, 0));
 }

@@ -39,10 +39,7 @@ pub fn arrived(world: &World, at: u8, from: Caller, to: &str) -> CallArrived {
 
 /// An INVITE of this caller at the first address.
 fn arrives(world: &mut World, from: Caller, to: &str, is_stranger: bool) -> Reply {
-    let call = CallArrived {
-        is_stranger,
-        ..arrived(world, 1, from, to)
-    };
+    let call = CallArrived { is_stranger, ..arrived(world, 1, from, to) };
     world.propose(Command::CallArrived(call))
 }
 
@@ -135,9 +132,8 @@ fn known_callers_go_before_strangers_who_wait_longer() {
     speaks(&mut world, first);
     world.advance(60_000);
     let known = world.call("+4930123", "4008");
-    let places = |world: &World| {
-        [first, known].map(|call| world.state(|state| state.queue_position(&state.calls[&call])))
-    };
+    let places =
+        |world: &World| [first, known].map(|call| world.state(|state| state.queue_position(&state.calls[&call])));
     assert_eq!(places(&world), [Some(2), Some(1)]);
     let priority = world.row(first).visit.map(|visit| visit.own_priority());
     assert_eq!(priority, Some(0), "as lists show it");
@@ -184,8 +180,7 @@ fn a_stranger_who_is_refused_leaves_no_record_and_no_event() {
         ("7777", Cause::FORBIDDEN),
         ("4010", Cause::NOT_REGISTERED),
     ] {
-        let before =
-            world.state(|state| state.guest_rejection(&tenant(), &caller("anonymous"), to));
+        let before = world.state(|state| state.guest_rejection(&tenant(), &caller("anonymous"), to));
         assert_eq!(before, Some(cause), "{to}");
         let reply = world.invite_at(1, "anonymous", to);
         assert_eq!(reply, Reply::CallRefused(cause), "{to}");
@@ -204,10 +199,7 @@ fn a_stranger_who_is_refused_leaves_no_record_and_no_event() {
 fn strangers_at_one_source_have_five_calls_over_all_nodes() {
     let mut world = World::new();
     let call = |world: &mut World, source: &str, at: u8| {
-        let call = CallArrived {
-            source: source.parse().ok(),
-            ..arrived(world, at, caller("anonymous"), "4008")
-        };
+        let call = CallArrived { source: source.parse().ok(), ..arrived(world, at, caller("anonymous"), "4008") };
         let reply = world.propose(Command::CallArrived(call));
         world.run();
         reply
@@ -254,10 +246,7 @@ fn failed_logins_are_events_of_a_bounded_number() {
         account: "1001".to_string(),
         count: 7,
     };
-    let reply = world.propose(Command::LoginsFailed {
-        node: NodeId(2),
-        failed: (0..100).map(failed).collect(),
-    });
+    let reply = world.propose(Command::LoginsFailed { node: NodeId(2), failed: (0..100).map(failed).collect() });
     assert_eq!(reply, Reply::Done);
     let events = world.events().split_off(before);
     assert_eq!(events.len(), FAILED_LOGINS_TOLD);

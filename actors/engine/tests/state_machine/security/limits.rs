@@ -17,9 +17,7 @@ use crate::effort::cases;
 use crate::harness::{Phone, World, caller, forwards, refusal};
 use crate::pbx::transfer::{refer, talk};
 use crate::site::{address, site, tenant};
-use crate::trunk::channels::{
-    A1, Step, is_out, play, refused_with, restarts_equal, rung, step, two_trunks,
-};
+use crate::trunk::channels::{A1, Step, is_out, play, refused_with, restarts_equal, rung, step, two_trunks};
 
 /// Trunks `a` and `b`, and these limits.
 fn limited(change: impl FnOnce(&mut Site)) -> World {
@@ -71,41 +69,13 @@ type Limited = (fn(&mut Site), Payer, Limit);
 #[test]
 fn each_limit_refuses_the_third_call() {
     let cases: [Limited; 8] = [
-        (
-            |site| of_trunk(site, "a").calls = Some(2),
-            Payer::Trunk("a".into()),
-            Limit::Calls,
-        ),
-        (
-            |site| of_trunk(site, "a").minutes_per_day = Some(2),
-            Payer::Trunk("a".into()),
-            Limit::MinutesPerDay,
-        ),
-        (
-            |site| own(site).calls_per_hour = Some(2),
-            payer("1001"),
-            Limit::CallsPerHour,
-        ),
-        (
-            |site| own(site).minutes_per_day = Some(2),
-            payer("1001"),
-            Limit::MinutesPerDay,
-        ),
-        (
-            |site| own(site).minutes_per_month = Some(2),
-            payer("1001"),
-            Limit::MinutesPerMonth,
-        ),
-        (
-            |site| own(site).cost_per_day = Some(89),
-            payer("1001"),
-            Limit::CostPerDay,
-        ),
-        (
-            |site| own(site).cost_per_month = Some(89),
-            payer("1001"),
-            Limit::CostPerMonth,
-        ),
+        (|site| of_trunk(site, "a").calls = Some(2), Payer::Trunk("a".into()), Limit::Calls),
+        (|site| of_trunk(site, "a").minutes_per_day = Some(2), Payer::Trunk("a".into()), Limit::MinutesPerDay),
+        (|site| own(site).calls_per_hour = Some(2), payer("1001"), Limit::CallsPerHour),
+        (|site| own(site).minutes_per_day = Some(2), payer("1001"), Limit::MinutesPerDay),
+        (|site| own(site).minutes_per_month = Some(2), payer("1001"), Limit::MinutesPerMonth),
+        (|site| own(site).cost_per_day = Some(89), payer("1001"), Limit::CostPerDay),
+        (|site| own(site).cost_per_month = Some(89), payer("1001"), Limit::CostPerMonth),
         (
             |site| {
                 let mut spec = ClientSpec::default();
@@ -119,10 +89,7 @@ fn each_limit_refuses_the_third_call() {
     ];
     for (change, payer, limit) in cases {
         let mut world = limited(|site| {
-            site.tariff.rates = vec![RateSpec {
-                prefix: String::new(),
-                per_minute: 30,
-            }];
+            site.tariff.rates = vec![RateSpec { prefix: String::new(), per_minute: 30 }];
             change(site);
         });
         let first = world.call("1001", "85550");
@@ -130,8 +97,7 @@ fn each_limit_refuses_the_third_call() {
         let third = world.invite_at(2, "1001", "85550");
         assert_eq!(refused_with(&third), limit.cause(), "{limit:?}");
         assert_eq!(hits(&world), [(payer.clone(), limit)]);
-        let foreseen =
-            world.state(|state| state.predict_rejection(&tenant(), &caller("1001"), "85550"));
+        let foreseen = world.state(|state| state.predict_rejection(&tenant(), &caller("1001"), "85550"));
         assert!(foreseen.is_some(), "{limit:?}");
         if matches!(payer, Payer::Extension(_)) {
             world.call("1002", "85550");
@@ -221,13 +187,7 @@ fn talk_ends_within_its_last_minute_after_a_tone() {
 fn minutes_that_did_not_begin_are_given_back() {
     let mut world = limited(|site| own(site).minutes_per_day = Some(100));
     let mut all = 0;
-    for (talk_ms, minutes) in [
-        (None, 0),
-        (Some(1_000), 1),
-        (Some(55_000), 1),
-        (Some(61_000), 2),
-        (Some(200_000), 4),
-    ] {
+    for (talk_ms, minutes) in [(None, 0), (Some(1_000), 1), (Some(55_000), 1), (Some(61_000), 2), (Some(200_000), 4)] {
         let call = world.call("1001", "85550");
         if let Some(talk_ms) = talk_ms {
             let leg = world.far_leg(call);
@@ -317,10 +277,8 @@ fn numbers_that_can_be_read_in_two_ways_do_not_go_out() {
 
 #[test]
 fn attempt_lost_with_its_node_counts_as_a_call() {
-    let cases: [fn(&mut Site); 2] = [
-        |site| own(site).calls_per_hour = Some(1),
-        |site| own(site).minutes_per_day = Some(1),
-    ];
+    let cases: [fn(&mut Site); 2] =
+        [|site| own(site).calls_per_hour = Some(1), |site| own(site).minutes_per_day = Some(1)];
     for change in cases {
         let mut world = limited(change);
         let call = world.call("1001", "85550");

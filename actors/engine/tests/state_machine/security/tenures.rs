@@ -16,10 +16,7 @@ use crate::voicemail::mailbox::{counts, house, leaves_message};
 
 fn apply(world: &mut World, site: Site) {
     let base = world.state(|state| state.sites[&tenant()].version);
-    assert_eq!(
-        world.apply_site(site, base),
-        Reply::Site { version: base + 1 }
-    );
+    assert_eq!(world.apply_site(site, base), Reply::Site { version: base + 1 });
 }
 
 fn without_amy() -> Site {
@@ -34,10 +31,7 @@ fn without_amy() -> Site {
 fn settle_in(world: &mut World, caller: &str) {
     leaves_message(world, caller, "1001", 5_000);
     access::made(world, access::spec(Role::Agent, caller), None);
-    world.act(Action::DoNotDisturb {
-        extension: "1001".into(),
-        on: true,
-    });
+    world.act(Action::DoNotDisturb { extension: "1001".into(), on: true });
 }
 
 /// The labels of the tokens and voicemail in use.
@@ -45,13 +39,7 @@ fn labels(world: &World) -> Vec<String> {
     let mailbox = (tenant(), "1001".into());
     world.state(|state| {
         let tokens = state.tokens.values().map(|row| row.spec.name.clone());
-        tokens
-            .chain(
-                state
-                    .voicemails_in(&mailbox)
-                    .map(|row| row.from.number.clone()),
-            )
-            .collect()
+        tokens.chain(state.voicemails_in(&mailbox).map(|row| row.from.number.clone())).collect()
     })
 }
 
@@ -101,14 +89,8 @@ fn the_next_agent_at_an_extension_gets_its_phone_but_no_voicemail() {
 
 fn support_for(client: &str) -> Site {
     let mut site = house();
-    site.clients = ["acme", "zeta"]
-        .map(|name| (name.into(), ClientSpec::default()))
-        .into();
-    site.clients
-        .entry(client.into())
-        .or_default()
-        .queues
-        .insert("support".into());
+    site.clients = ["acme", "zeta"].map(|name| (name.into(), ClientSpec::default())).into();
+    site.clients.entry(client.into()).or_default().queues.insert("support".into());
     site
 }
 
@@ -119,19 +101,11 @@ fn a_queue_leaves_voicemail_and_callbacks_with_its_previous_client() {
     callback::taken(&mut world, "+4930333");
     let in_use = |world: &World| {
         let callbacks = world.state(|state| {
-            state
-                .callbacks
-                .values()
-                .filter(|row| !matches!(row.state, CallbackState::Suspended { .. }))
-                .count()
+            state.callbacks.values().filter(|row| !matches!(row.state, CallbackState::Suspended { .. })).count()
         });
         (counts(world, "support").0, callbacks)
     };
-    for (site, wanted) in [
-        (support_for("zeta"), (1, 2)),
-        (house(), (1, 2)),
-        (support_for("acme"), (0, 0)),
-    ] {
+    for (site, wanted) in [(support_for("zeta"), (1, 2)), (house(), (1, 2)), (support_for("acme"), (0, 0))] {
         apply(&mut world, site);
         assert_eq!(in_use(&world), wanted);
     }
@@ -142,10 +116,7 @@ fn a_queue_leaves_voicemail_and_callbacks_with_its_previous_client() {
 #[test]
 fn a_predecessors_rows_stay_its_own_when_the_date_steps_back_or_terms_merge() {
     let mut world = World::with_site(house());
-    let (old, date) = (
-        leaves_message(&mut world, "+4930111", "1001", 5_000),
-        TimeMs(world.now),
-    );
+    let (old, date) = (leaves_message(&mut world, "+4930111", "1001", 5_000), TimeMs(world.now));
     clock::step_back_a_year(&mut world);
     for _ in 0..20 {
         apply(&mut world, without_amy());
@@ -157,12 +128,7 @@ fn a_predecessors_rows_stay_its_own_when_the_date_steps_back_or_terms_merge() {
         let is_own = [old, new].map(|call| tenures.has_holder_of(NameKind::Agent, "amy", call.0));
         assert_eq!(is_own, [false, true]);
         let terms = tenures.terms(NameKind::Agent, "amy");
-        assert!(
-            terms.len() < 20
-                && terms[0]
-                    .date_range(&state.meta.clock.reversals)
-                    .contains(&date)
-        );
+        assert!(terms.len() < 20 && terms[0].date_range(&state.meta.clock.reversals).contains(&date));
         assert!(tenures.terms(NameKind::Agent, "bob").is_empty());
     });
 }

@@ -5,8 +5,8 @@ use strowger_model::command::{Action, Command, Observation, Rejection, Reply};
 use strowger_model::pbx::registration::{ContactRequest, Register};
 use strowger_model::security::access::{Role, TokenSpec};
 use strowger_model::security::user::{
-    Credential, INVITATION_MS, NewUser, PIN_FAILURES_MAX, PIN_LOCKOUT_MS, PinHash, SESSION_MS,
-    SESSIONS_MAX, UserChange, UserRow,
+    Credential, INVITATION_MS, NewUser, PIN_FAILURES_MAX, PIN_LOCKOUT_MS, PinHash, SESSION_MS, SESSIONS_MAX,
+    UserChange, UserRow,
 };
 use strowger_model::site::{ClientSpec, Site};
 
@@ -29,10 +29,7 @@ fn world() -> World {
         is_client_admin: false,
         extension: None,
     };
-    let new = Box::new(NewUser {
-        access,
-        agent_number: None,
-    });
+    let new = Box::new(NewUser { access, agent_number: None });
     assert_eq!(world.propose(Command::UserAdd(new)), Reply::Done);
     world
 }
@@ -42,11 +39,7 @@ fn user(world: &World) -> UserRow {
 }
 
 fn command(world: &World, change: UserChange) -> Command {
-    Command::UserChange {
-        name: "amy".to_owned(),
-        revision: user(world).revision,
-        change,
-    }
+    Command::UserChange { name: "amy".to_owned(), revision: user(world).revision, change }
 }
 
 fn change(world: &mut World, change: UserChange) -> Reply {
@@ -54,12 +47,7 @@ fn change(world: &mut World, change: UserChange) -> Reply {
 }
 
 fn login(totp_step: Option<u64>, enrol: Option<Credential>) -> UserChange {
-    UserChange::Login {
-        hash: [2; 32],
-        source: "192.0.2.1".to_owned(),
-        totp_step,
-        enrol,
-    }
+    UserChange::Login { hash: [2; 32], source: "192.0.2.1".to_owned(), totp_step, enrol }
 }
 
 fn sessions(world: &World) -> usize {
@@ -76,13 +64,7 @@ fn sessions_are_limited_and_expire_like_invitations() {
     world.advance(SESSION_MS);
     assert_eq!(sessions(&world), 0);
     world.advance(INVITATION_MS);
-    assert_eq!(
-        change(
-            &mut world,
-            login(None, Some(Credential::Password(String::new())))
-        ),
-        STALE
-    );
+    assert_eq!(change(&mut world, login(None, Some(Credential::Password(String::new())))), STALE);
 }
 
 #[test]
@@ -92,8 +74,7 @@ fn a_login_loses_the_race_with_a_reset_or_the_same_totp_code() {
     change(&mut world, UserChange::Reset([3; 32]));
     assert_eq!(world.propose(verified), STALE);
     change(&mut world, UserChange::Totp(Some((vec![7], 10))));
-    let accepted = [None, Some(10), Some(11), Some(11)]
-        .map(|step| change(&mut world, login(step, None)) != STALE);
+    let accepted = [None, Some(10), Some(11), Some(11)].map(|step| change(&mut world, login(step, None)) != STALE);
     assert_eq!(accepted, [false, false, true, false]);
 }
 
@@ -130,9 +111,8 @@ fn hot_desking_locks_after_wrong_pins_and_replaces_the_previous_agent() {
     world.register("1002", "desk", 3_600);
     world.invite_at(1, "1002", "*11");
     world.run();
-    let signed_in = |world: &World| {
-        ["amy", "bob"].map(|id| world.state(|state| state.agents[&agent_key(id)].signed_in))
-    };
+    let signed_in =
+        |world: &World| ["amy", "bob"].map(|id| world.state(|state| state.agents[&agent_key(id)].signed_in));
     assert!(!hot_desk(&mut world, &[true]), "no PIN is set");
     change(&mut world, UserChange::Pin(PinHash::new("4711", [4; 32])));
     for _ in 0..PIN_FAILURES_MAX / 3 {
@@ -169,16 +149,9 @@ fn a_secret_is_stored_and_deleted() {
     let mut world = world();
     for sealed in [Some(b"sealed".to_vec()), None] {
         let is_set = sealed.is_some();
-        world.propose(Command::SecretSet {
-            tenant: tenant(),
-            name: "oauth".into(),
-            sealed,
-        });
+        world.propose(Command::SecretSet { tenant: tenant(), name: "oauth".into(), sealed });
         let secrets = world.copy.rows.scan(Table::Secret, &[], None, 9);
-        assert_eq!(
-            secrets.iter().any(|(_, value)| value.ends_with(b"sealed")),
-            is_set
-        );
+        assert_eq!(secrets.iter().any(|(_, value)| value.ends_with(b"sealed")), is_set);
     }
 }
 
@@ -210,30 +183,17 @@ fn register_both(world: &mut World) -> Command {
 
 fn contacts(world: &World) -> Vec<String> {
     world.state(|state| {
-        state
-            .registrations
-            .values()
-            .flat_map(|row| &row.bindings)
-            .map(|one| one.contact.clone())
-            .collect()
+        state.registrations.values().flat_map(|row| &row.bindings).map(|one| one.contact.clone()).collect()
     })
 }
 
 #[test]
 fn a_softphone_registration_ends_with_its_session() {
-    for end in [
-        UserChange::Disable,
-        UserChange::Remove,
-        UserChange::Logout,
-        UserChange::Reset([3; 32]),
-    ] {
+    for end in [UserChange::Disable, UserChange::Remove, UserChange::Logout, UserChange::Reset([3; 32])] {
         let mut world = world();
         let in_flight = register_both(&mut world);
         change(&mut world, end);
-        assert_eq!(
-            world.propose(in_flight),
-            Reply::Refused(Rejection::Unauthorized)
-        );
+        assert_eq!(world.propose(in_flight), Reply::Refused(Rejection::Unauthorized));
         assert_eq!(contacts(&world), ["sip:1001@desk"]);
     }
 }
@@ -256,12 +216,8 @@ fn a_sip_password_reset_drops_the_phones_but_not_the_softphone() {
     let mut world = world();
     register_both(&mut world);
     for (extension, reply) in [("1001", Reply::Done), ("1090", STALE), ("7", STALE)] {
-        let reset = Command::SipPasswordReset {
-            tenant: tenant(),
-            extension: extension.into(),
-            sealed: vec![8],
-            former: None,
-        };
+        let reset =
+            Command::SipPasswordReset { tenant: tenant(), extension: extension.into(), sealed: vec![8], former: None };
         assert_eq!(world.propose(reset), reply);
     }
     assert_eq!(contacts(&world), ["sip:1001@browser"]);
@@ -271,23 +227,15 @@ fn a_sip_password_reset_drops_the_phones_but_not_the_softphone() {
 fn office(client: &str) -> Site {
     let mut site = site();
     site.agents.remove(&"amy".into());
-    site.clients = ["acme", "zeta"]
-        .map(|name| (name.into(), ClientSpec::default()))
-        .into();
-    site.extensions
-        .get_mut(&"1001".into())
-        .expect("an extension")
-        .client = Some(client.into());
+    site.clients = ["acme", "zeta"].map(|name| (name.into(), ClientSpec::default())).into();
+    site.extensions.get_mut(&"1001".into()).expect("an extension").client = Some(client.into());
     site
 }
 
 fn add_portal_user(world: &mut World, name: &str, extension: &str) -> Reply {
     let mut access = crate::security::access::spec(Role::User, name);
     access.extension = Some(extension.into());
-    world.propose(Command::UserAdd(Box::new(NewUser {
-        access,
-        agent_number: None,
-    })))
+    world.propose(Command::UserAdd(Box::new(NewUser { access, agent_number: None })))
 }
 
 #[test]
@@ -322,16 +270,10 @@ fn a_portal_user_leaves_with_the_extension_and_returns_with_a_rollback() {
 #[test]
 fn only_the_first_portal_user_inherits_the_extensions_settings() {
     let mut world = World::with_site(office("acme"));
-    world.act(Action::DoNotDisturb {
-        extension: "1001".into(),
-        on: true,
-    });
+    world.act(Action::DoNotDisturb { extension: "1001".into(), on: true });
     for is_successor in [false, true] {
         add_portal_user(&mut world, "amy", "1001");
-        assert_eq!(
-            world.state(|state| state.forwarding.is_empty()),
-            is_successor
-        );
+        assert_eq!(world.state(|state| state.forwarding.is_empty()), is_successor);
         change(&mut world, UserChange::Remove);
     }
 }
@@ -343,21 +285,11 @@ fn a_new_role_fences_logins_and_keeps_credentials() {
     change(&mut world, login(None, password.clone()));
     change(&mut world, UserChange::Pin(PinHash::new("1234", [0; 32])));
     let verified = command(&world, login(None, None));
-    let access = TokenSpec {
-        role: Role::Supervisor,
-        agent: None,
-        ..user(&world).access
-    };
-    let new = Box::new(NewUser {
-        access,
-        agent_number: None,
-    });
+    let access = TokenSpec { role: Role::Supervisor, agent: None, ..user(&world).access };
+    let new = Box::new(NewUser { access, agent_number: None });
     assert_eq!(change(&mut world, UserChange::Access(new)), Reply::Done);
     assert_eq!((world.propose(verified), sessions(&world)), (STALE, 0));
     let amy = user(&world);
     assert!(amy.grant_id() > amy.id);
-    assert_eq!(
-        (amy.credential, amy.pin, amy.agent_number),
-        (password, None, None)
-    );
+    assert_eq!((amy.credential, amy.pin, amy.agent_number), (password, None, None));
 }

@@ -15,9 +15,7 @@ use strowger_model::quality::Contact;
 use strowger_model::quality::scorecard::SamplingRule;
 use strowger_model::quality::store::reviews_of;
 use strowger_model::recording::RecordingRow;
-use strowger_model::site::{
-    CampaignSpec, ClientSpec, OutcomeRule, RecordRule, Site, TranscriptionSpec,
-};
+use strowger_model::site::{CampaignSpec, ClientSpec, OutcomeRule, RecordRule, Site, TranscriptionSpec};
 use strowger_model::statistics::tally::{StatsCounters, Subject};
 use strowger_model::transcript::TranscriptRow;
 
@@ -39,31 +37,19 @@ pub fn world_with(change: impl FnOnce(&mut Site, &mut CampaignSpec)) -> World {
         let outcomes = site.workplace.outcomes.clone();
         *site = statements::outsourced(site.clone());
         site.workplace.outcomes = outcomes;
-        let zeta = ClientSpec {
-            queues: ["sales".into()].into(),
-            ..ClientSpec::default()
-        };
+        let zeta = ClientSpec { queues: ["sales".into()].into(), ..ClientSpec::default() };
         site.clients.insert("zeta".into(), zeta);
         let support = site.queues.get_mut(&"support".into()).expect("configured");
         (support.outcome, support.record) = (OutcomeRule::Forced, Some(RecordRule::Always));
         (campaign.record, campaign.wrap_ms) = (Some(RecordRule::Always), 10_000);
-        site.transcription
-            .insert("default".into(), TranscriptionSpec::default());
+        site.transcription.insert("default".into(), TranscriptionSpec::default());
         for (name, queue) in [("acme", "support"), ("zeta", "sales")] {
-            let spec = TranscriptionSpec {
-                queues: [queue.into()].into(),
-                ..TranscriptionSpec::default()
-            };
+            let spec = TranscriptionSpec { queues: [queue.into()].into(), ..TranscriptionSpec::default() };
             site.transcription.insert(name.into(), spec);
         }
-        site.quality
-            .scorecards
-            .insert("service".into(), reviews::card());
-        let rule = SamplingRule {
-            scorecard: "service".into(),
-            queues: ["support".into()].into(),
-            ..SamplingRule::default()
-        };
+        site.quality.scorecards.insert("service".into(), reviews::card());
+        let rule =
+            SamplingRule { scorecard: "service".into(), queues: ["support".into()].into(), ..SamplingRule::default() };
         site.quality.sampling.insert("all".into(), rule);
         change(site, campaign);
     });
@@ -83,11 +69,7 @@ pub fn connect(world: &mut World, is_campaign: bool) -> (CallId, LegId, LegId) {
     answer_all(world, call);
     world.advance(60_000);
     let legs: Vec<LegId> = world.row(call).connected_legs().map(|leg| leg.id).collect();
-    (
-        call,
-        legs[usize::from(is_campaign)],
-        legs[usize::from(!is_campaign)],
-    )
+    (call, legs[usize::from(is_campaign)], legs[usize::from(!is_campaign)])
 }
 
 fn act(world: &mut World, call: CallId, action: Action) {
@@ -97,10 +79,7 @@ fn act(world: &mut World, call: CallId, action: Action) {
 
 /// Acme's orders in its statistics and in its statement.
 fn orders(world: &World) -> (u64, u64) {
-    let subjects = [
-        Subject::Queue("support".into()),
-        Subject::Client("acme".into()),
-    ];
+    let subjects = [Subject::Queue("support".into()), Subject::Client("acme".into())];
     let quarters = subjects.iter().flat_map(|subject| world.outcomes(subject));
     let counted = quarters.filter_map(|(_, tally)| tally.calls.get("order").copied());
     let terms = world.state(|state| statements::terms(0, state.site(&tenant()).expect("applied")));
@@ -116,21 +95,15 @@ fn recording(world: &World, call: CallId) -> RecordingRow {
 
 fn reviewed(world: &World, call: CallId) -> Vec<String> {
     let reviews = reviews_of(&world.copy.rows, Contact::Call(call));
-    let agents: BTreeSet<_> = reviews
-        .iter()
-        .map(|review| review.work.agent.to_string())
-        .collect();
+    let agents: BTreeSet<_> = reviews.iter().map(|review| review.work.agent.to_string()).collect();
     agents.into_iter().collect()
 }
 
 #[test]
 fn campaign_calls_reach_their_queue_and_client() {
-    for (queue, attributed) in [
-        (Some("support"), Some("support")),
-        (Some("shared"), Some("shared")),
-        (Some("sales"), None),
-        (None, None),
-    ] {
+    for (queue, attributed) in
+        [(Some("support"), Some("support")), (Some("shared"), Some("shared")), (Some("sales"), None), (None, None)]
+    {
         let mut world = world_with(|site, campaign| {
             let spec = site.queues[&"sales".into()].clone();
             site.queues.insert("shared".into(), spec);
@@ -148,10 +121,7 @@ fn campaign_calls_reach_their_queue_and_client() {
         }
         let transcript = TranscriptRow::read(&world.copy.rows, recording.id).expect("queued");
         assert_eq!(transcript.pending_at.as_deref(), Some("acme"), "{queue:?}");
-        assert_eq!(
-            reviewed(&world, call).len(),
-            usize::from(queue == Some("support"))
-        );
+        assert_eq!(reviewed(&world, call).len(), usize::from(queue == Some("support")));
         assert_eq!(orders(&world), (1, 1), "{queue:?}");
         assert_eq!(world.figure("support"), StatsCounters::default());
         set_outcome(&mut world, call, None, "later");
@@ -204,25 +174,9 @@ fn hand_to_dan(world: &mut World, call: CallId, amy: LegId, how: Handover) {
         }
         Handover::MergeAndLeave => {
             act(world, call, Action::Consult { call, to, by });
-            act(
-                world,
-                call,
-                Action::Join {
-                    call,
-                    to: None,
-                    by: None,
-                },
-            );
+            act(world, call, Action::Join { call, to: None, by: None });
         }
-        Handover::AddAndLeave | Handover::AddAndStay => act(
-            world,
-            call,
-            Action::Join {
-                call,
-                to: Some(to),
-                by,
-            },
-        ),
+        Handover::AddAndLeave | Handover::AddAndStay => act(world, call, Action::Join { call, to: Some(to), by }),
     }
     world.advance(5_000);
     if matches!(how, Handover::MergeAndLeave | Handover::AddAndLeave) {
@@ -260,14 +214,7 @@ fn any_receiver_gets_wrap_up_statistics_and_a_review() {
                 assert_eq!(world.agent(agent), AgentState::Ready, "{agent}");
             }
             let dan = world.agent_figure("dan");
-            assert_eq!(
-                (
-                    dan.answered,
-                    dan.talk_ms,
-                    dan.wrap_ms + dan.outbound_wrap_ms
-                ),
-                (1, 20_000, 30_000)
-            );
+            assert_eq!((dan.answered, dan.talk_ms, dan.wrap_ms + dan.outbound_wrap_ms), (1, 20_000, 30_000));
             assert!(world.cdr(call).attribution().has_agent("dan"));
             assert!(recording(&world, call).attribution().has_agent("dan"));
             assert_eq!(reviewed(&world, call), ["amy", "dan"]);
@@ -340,10 +287,7 @@ fn an_api_outcome_survives_a_transfer() {
     hand_to_dan(&mut world, call, amy, Handover::Desktop);
     hangs_up(&mut world, call, customer);
     world.advance(20_000);
-    assert_eq!(
-        (world.agent("amy"), world.agent("dan")),
-        (AgentState::Ready, AgentState::WrapUp)
-    );
+    assert_eq!((world.agent("amy"), world.agent("dan")), (AgentState::Ready, AgentState::WrapUp));
     world.advance(OUTCOME_WAIT_MS);
     assert_eq!(world.cdr(call).summary.outcome(), Some("order"));
     set_outcome(&mut world, call, Some("dan"), "later");
@@ -390,10 +334,7 @@ fn a_call_keeps_its_outcome_when_its_queue_moves() {
         let row = world.state(|state| state.sites[&tenant()].clone());
         let mut site = Site::clone(&row.site);
         for (name, spec) in &mut site.clients {
-            spec.queues = (Some(name.as_str()) == owner)
-                .then(|| "support".into())
-                .into_iter()
-                .collect();
+            spec.queues = (Some(name.as_str()) == owner).then(|| "support".into()).into_iter().collect();
         }
         world.apply_site(site.clone(), row.version);
         if is_live {
@@ -403,12 +344,8 @@ fn a_call_keeps_its_outcome_when_its_queue_moves() {
         // The queue began without a client, so Acme has share 1 and Zeta share 2.
         let shares = |world: &World| {
             [1, 2].map(|share| {
-                let quarters =
-                    world.outcomes(&Subject::Queue("support".into()).share_subject(share));
-                quarters
-                    .iter()
-                    .map(|(_, tally)| tally.calls["order"])
-                    .sum::<u64>()
+                let quarters = world.outcomes(&Subject::Queue("support".into()).share_subject(share));
+                quarters.iter().map(|(_, tally)| tally.calls["order"]).sum::<u64>()
             })
         };
         assert_eq!(shares(&world), [1, 0]);
@@ -446,15 +383,8 @@ fn a_case_taken_by_another_clients_agent_goes_to_the_calls_queue() {
         let (call, customer, amy) = connect(&mut world, is_campaign);
         hand_to_dan(&mut world, call, amy, Handover::Desktop);
         hangs_up(&mut world, call, customer);
-        for (agent, owner) in [
-            ("dan", CaseOwner::Queue("support".into())),
-            ("amy", CaseOwner::Agent("amy".into())),
-        ] {
-            let new = NewCase {
-                call: Some(call),
-                agent: Some(agent.into()),
-                ..NewCase::new("complaint".into())
-            };
+        for (agent, owner) in [("dan", CaseOwner::Queue("support".into())), ("amy", CaseOwner::Agent("amy".into()))] {
+            let new = NewCase { call: Some(call), agent: Some(agent.into()), ..NewCase::new("complaint".into()) };
             let id = cases::open(&mut world, new);
             assert_eq!(cases::case(&world, id).content.owner, Some(owner));
         }
@@ -474,11 +404,7 @@ fn an_opt_out_in_another_clients_queue_follows_the_campaign() {
     hangs_up(&mut world, call, customer);
     assert!(world.cdr(call).attribution().has_queue("sales"));
     set_outcome(&mut world, call, Some("dan"), "no interest");
-    let entries = dnc_entries(
-        &world.copy.rows,
-        &tenant(),
-        CUSTOMER.parse().expect("a number"),
-    );
+    let entries = dnc_entries(&world.copy.rows, &tenant(), CUSTOMER.parse().expect("a number"));
     let lists: Vec<_> = entries.into_iter().map(|entry| entry.client).collect();
     assert_eq!(lists, [Some("acme".into())]);
 }

@@ -48,9 +48,7 @@ fn answers_and_abandons_are_compared_with_the_queues_target() {
         world.run();
         world.agent_answers(call);
         world.leaves(call);
-        world.act(Action::SignOut {
-            agent: AgentId::from("amy"),
-        });
+        world.act(Action::SignOut { agent: AgentId::from("amy") });
         world.run();
         let after = world.figure("support");
         let counted = (
@@ -204,15 +202,9 @@ fn each_fact_stands_in_the_quarter_in_which_it_happened() {
     world.leaves(call);
     world.advance(3 * QUARTER_MS);
     let quarters = world.quarters(&queue("support"));
-    let told: Vec<_> = quarters
-        .iter()
-        .map(|(at, t)| ((at - first) / QUARTER_MS, t.entered, t.answered, t.talk_ms))
-        .collect();
-    assert_eq!(
-        told,
-        [(0, 1, 0, 0), (1, 0, 1, 0), (2, 0, 0, QUARTER_MS)],
-        "entered, answered, talked"
-    );
+    let told: Vec<_> =
+        quarters.iter().map(|(at, t)| ((at - first) / QUARTER_MS, t.entered, t.answered, t.talk_ms)).collect();
+    assert_eq!(told, [(0, 1, 0, 0), (1, 0, 1, 0), (2, 0, 0, QUARTER_MS)], "entered, answered, talked");
 }
 
 #[test]
@@ -224,10 +216,7 @@ fn time_at_work_is_spread_over_its_quarters() {
     world.sign_in("bob");
     world.advance(2 * QUARTER_MS);
     let bob = AgentId::from("bob");
-    world.act(Action::Pause {
-        agent: bob.clone(),
-        reason: "lunch".into(),
-    });
+    world.act(Action::Pause { agent: bob.clone(), reason: "lunch".into() });
     world.advance(30_000);
     world.act(Action::SignOut { agent: bob });
     let told: Vec<_> = world
@@ -235,14 +224,7 @@ fn time_at_work_is_spread_over_its_quarters() {
         .iter()
         .map(|(at, t)| ((at - second) / QUARTER_MS, t.staffed_ms, t.paused_ms))
         .collect();
-    assert_eq!(
-        told,
-        [
-            (0, QUARTER_MS - 60_000, 0),
-            (1, QUARTER_MS, 0),
-            (2, 60_000 + 30_000, 30_000),
-        ]
-    );
+    assert_eq!(told, [(0, QUARTER_MS - 60_000, 0), (1, QUARTER_MS, 0), (2, 60_000 + 30_000, 30_000),]);
     let live = world.agent_figure("bob");
     assert_eq!(live.staffed_ms, 2 * QUARTER_MS + 30_000);
     assert_eq!(live.occupancy(), Some(0));

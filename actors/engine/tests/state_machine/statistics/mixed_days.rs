@@ -28,17 +28,12 @@ fn world() -> World {
         *site = statements::outsourced(menu::house());
         site.hours = hours;
         site.workplace.outcomes.push("question".into());
-        let acme = site
-            .clients
-            .get_mut(&"acme".into())
-            .expect("the test has set it up");
+        let acme = site.clients.get_mut(&"acme".into()).expect("the test has set it up");
         acme.numbers.insert("5000".into());
         acme.greeting = Some(GREETING);
         (campaign.client, campaign.wrap_ms) = (Some("acme".into()), OUTBOUND_WRAP_MS);
     });
-    world.act(Action::SignOut {
-        agent: "bob".into(),
-    });
+    world.act(Action::SignOut { agent: "bob".into() });
     world.register("1004", "desk", 3_600);
     world.sign_in("dan");
     world
@@ -52,15 +47,7 @@ fn talk(world: &mut World, call: CallId, (wait_ms, talk_ms): (u64, u64)) {
 
 pub fn set_outcome(world: &mut World, call: CallId, agent: Option<&str>, outcome: &str) {
     let (agent, outcome) = (agent.map(Into::into), outcome.into());
-    assert_eq!(
-        world.act(Action::Outcome {
-            call,
-            agent,
-            outcome,
-            note: None
-        }),
-        Reply::Done
-    );
+    assert_eq!(world.act(Action::Outcome { call, agent, outcome, note: None }), Reply::Done);
 }
 
 /// Amy takes an order, and transfers the caller to Dan, who answers a question after 2 s.
@@ -68,11 +55,7 @@ fn transferred(world: &mut World, from: &str, times: (u64, u64)) -> CallId {
     let call = world.call(from, "4008");
     talk(world, call, times);
     set_outcome(world, call, Some("amy"), "order");
-    world.act(Action::Transfer {
-        call,
-        to: "4009".into(),
-        by: None,
-    });
+    world.act(Action::Transfer { call, to: "4009".into(), by: None });
     world.run();
     talk(world, call, (2_000, 5_000));
     world.leaves(call);
@@ -89,12 +72,7 @@ struct Expected {
     orders: u64,
 }
 
-fn play(
-    world: &mut World,
-    expected: &mut Expected,
-    from: &str,
-    (kind, wait_ms, ms): (u8, u64, u64),
-) {
+fn play(world: &mut World, expected: &mut Expected, from: &str, (kind, wait_ms, ms): (u8, u64, u64)) {
     let Expected { amy, ivr, .. } = expected;
     match kind {
         0 => {
@@ -139,14 +117,9 @@ fn play(
         }
         _ => {
             let reason = if kind == 7 { "lunch" } else { "培训" };
-            world.act(Action::Pause {
-                agent: "amy".into(),
-                reason: reason.into(),
-            });
+            world.act(Action::Pause { agent: "amy".into(), reason: reason.into() });
             world.advance(ms);
-            world.act(Action::Ready {
-                agent: "amy".into(),
-            });
+            world.act(Action::Ready { agent: "amy".into() });
             amy.record_pause(reason, ms);
         }
     }
@@ -188,10 +161,9 @@ fn recomputed(cdrs: &[CdrRow], subject: &Subject) -> StatsCounters {
             Subject::Client(client) => cdr.client.as_ref() == Some(client) && one.queue.is_none(),
             Subject::Ivr(_) => one.queue.is_none() && one.agent.is_none(),
             // Acme got its queue before the first call.
-            Subject::QueueShare(_) => one
-                .queue
-                .clone()
-                .is_some_and(|queue| Subject::Queue(queue).share_subject(1) == *subject),
+            Subject::QueueShare(_) => {
+                one.queue.clone().is_some_and(|queue| Subject::Queue(queue).share_subject(1) == *subject)
+            }
             _ => one.has_subject(subject),
         });
         facts.for_each(|one| tally.record(one.fact));
@@ -250,13 +222,7 @@ fn transfer_keeps_first_wait_and_each_outcome() {
     let mut world = world();
     let call = transferred(&mut world, "+4930555", (12_000, 30_000));
     let cdr = world.cdr(call);
-    assert_eq!(
-        (
-            cdr.first_wait().expect("the test has set it up").ms,
-            cdr.total_wait_ms()
-        ),
-        (12_000, 14_000)
-    );
+    assert_eq!((cdr.first_wait().expect("the test has set it up").ms, cdr.total_wait_ms()), (12_000, 14_000));
     assert_eq!(cdr.first_answered_at(), Some(cdr.started_at.plus(12_000)));
     let outcomes = |world: &World| {
         let subjects = [
@@ -267,28 +233,20 @@ fn transfer_keeps_first_wait_and_each_outcome() {
         ];
         subjects.map(|subject| {
             let quarters = world.outcomes(&subject).into_iter();
-            quarters
-                .flat_map(|(_, tally)| tally.calls.into_keys())
-                .collect::<String>()
+            quarters.flat_map(|(_, tally)| tally.calls.into_keys()).collect::<String>()
         })
     };
     assert_eq!(outcomes(&world), ["order", "order", "question", "question"]);
     set_outcome(&mut world, call, None, "order");
-    assert_eq!(
-        outcomes(&world),
-        ["", "", "order", "order"],
-        "a supervisor overrides both"
-    );
+    assert_eq!(outcomes(&world), ["", "", "order", "order"], "a supervisor overrides both");
 }
 
 #[test]
 fn self_service_needs_an_input_and_no_queue() {
     let mut world = world();
-    for (keys, disposition) in [
-        ("", Disposition::Abandoned),
-        ("1", Disposition::Abandoned),
-        ("3", Disposition::SelfService),
-    ] {
+    for (keys, disposition) in
+        [("", Disposition::Abandoned), ("1", Disposition::Abandoned), ("3", Disposition::SelfService)]
+    {
         let call = world.call("+4930555", "5000");
         if !keys.is_empty() {
             menu::types(&mut world, call, keys);

@@ -84,13 +84,8 @@ fn figures_match_records(state: &State, cdrs: &[CdrRow]) {
                 wait_ms += answer.since(queued);
             }
         }
-        let exits = cdrs
-            .iter()
-            .flat_map(|cdr| &cdr.exits)
-            .chain(live().flat_map(|call| &call.exits));
-        entered += exits
-            .map(|exit| u64::from(exit.queue == *queue))
-            .sum::<u64>();
+        let exits = cdrs.iter().flat_map(|cdr| &cdr.exits).chain(live().flat_map(|call| &call.exits));
+        entered += exits.map(|exit| u64::from(exit.queue == *queue)).sum::<u64>();
         for call in live() {
             let Some(visit) = call.visit.as_ref().filter(|visit| visit.queue == *queue) else {
                 continue;
@@ -107,11 +102,7 @@ fn figures_match_records(state: &State, cdrs: &[CdrRow]) {
             figure.tally.talk_ms + figure.tally.hold_ms,
             figure.tally.answered_wait_ms,
         );
-        assert_eq!(
-            counted,
-            (entered, answered, talk_ms, wait_ms),
-            "queue {queue}"
-        );
+        assert_eq!(counted, (entered, answered, talk_ms, wait_ms), "queue {queue}");
     }
 }
 
@@ -139,18 +130,10 @@ fn facts_add_up(state: &State, cdrs: &[CdrRow]) {
         let mut told = StatsCounters::default();
         let own = noted.filter(|one| one.has_subject(subject));
         own.for_each(|one| told.record(one.fact));
-        let entry = |cdr: &CdrRow| {
-            cdr.menus
-                .first()
-                .map(|visit| Subject::Ivr(visit.script.to_string()))
-        };
-        let entered = cdrs
-            .iter()
-            .filter(|cdr| entry(cdr).as_ref() == Some(subject));
+        let entry = |cdr: &CdrRow| cdr.menus.first().map(|visit| Subject::Ivr(visit.script.to_string()));
+        let entered = cdrs.iter().filter(|cdr| entry(cdr).as_ref() == Some(subject));
         let facts = entered.flat_map(|cdr| &cdr.counted).map(|one| one.fact);
-        facts
-            .filter(|fact| matches!(fact, Fact::Ivr { .. }))
-            .for_each(|fact| told.record(fact));
+        facts.filter(|fact| matches!(fact, Fact::Ivr { .. })).for_each(|fact| told.record(fact));
         assert_eq!(of_calls(&told), of_calls(&figure.tally), "{subject}");
     }
 }
@@ -225,9 +208,5 @@ fn quarters_add_up(world: &World, state: &State, cdrs: &[CdrRow]) {
     // A transfer to a colleague counts for no queue, and a pickup at a plain extension for no agent.
     let taken_over = count_answers(state, cdrs, |one| one.queue.is_none());
     let picked_up = count_answers(state, cdrs, |one| one.agent.is_none());
-    assert_eq!(
-        by_queues + taken_over,
-        by_agents + picked_up,
-        "each answer is one agent's"
-    );
+    assert_eq!(by_queues + taken_over, by_agents + picked_up, "each answer is one agent's");
 }

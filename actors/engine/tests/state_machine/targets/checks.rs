@@ -3,9 +3,7 @@
 use strowger_model::command::{Command, Observation, Rejection, Reply};
 use strowger_model::ids::CallId;
 use strowger_model::ivr::flow::MenuAnswer;
-use strowger_model::site::{
-    FlowSpec, FlowStep, IvrTarget, Script, Site, Target, find_routing_loop,
-};
+use strowger_model::site::{FlowSpec, FlowStep, IvrTarget, Script, Site, Target, find_routing_loop};
 use strowger_model::statistics::tally::{Fact, Formula};
 use strowger_model::targets::canary::{CanaryRow, CanarySpec};
 use strowger_model::targets::metric::{Measurement, Metric, Sample};
@@ -24,12 +22,7 @@ fn go(name: &str) -> FlowStep {
 }
 
 fn goal() -> Goal {
-    Goal {
-        metric: Metric::Abandonment,
-        permille: 400,
-        min_sample: 3,
-        ..Goal::default()
-    }
+    Goal { metric: Metric::Abandonment, permille: 400, min_sample: 3, ..Goal::default() }
 }
 
 /// 4008 leads to `old`, 4077 through `front`. `new` falls back to `old`.
@@ -37,62 +30,34 @@ fn canary_site(percent: u64, is_sticky: bool) -> Site {
     let mut site = site();
     let queue = FlowStep::Go(IvrTarget::To(Target::Queue("support".into())));
     for (name, next) in [("old", queue), ("new", go("old")), ("front", go("old"))] {
-        site.flows
-            .insert(name.into(), FlowSpec::new(vec![ask(name), next]));
+        site.flows.insert(name.into(), FlowSpec::new(vec![ask(name), next]));
     }
     for (number, name) in [("4008", "old"), ("4077", "front")] {
         let mut spec = site.numbers["4008"].clone();
         spec.target = Target::Script(flow(name));
         site.numbers.insert(number.into(), spec);
     }
-    site.targets.insert(
-        "abandons".into(),
-        TargetSpec {
-            goal: goal(),
-            ..TargetSpec::default()
-        },
-    );
+    site.targets.insert("abandons".into(), TargetSpec { goal: goal(), ..TargetSpec::default() });
     let targets = ["abandons".to_owned()].into();
     site.canaries.insert(
         "trial".into(),
-        CanarySpec {
-            baseline: flow("old"),
-            candidate: flow("new"),
-            percent,
-            is_sticky,
-            targets,
-        },
+        CanarySpec { baseline: flow("old"), candidate: flow("new"), percent, is_sticky, targets },
     );
     site
 }
 
 fn canary(world: &World) -> CanaryRow {
-    world
-        .state(|state| state.canaries.values().next().cloned())
-        .expect("a canary")
+    world.state(|state| state.canaries.values().next().cloned()).expect("a canary")
 }
 
 fn script(world: &World, call: CallId) -> Script {
-    world
-        .row(call)
-        .ivr()
-        .expect("in the IVR")
-        .run
-        .script
-        .clone()
+    world.row(call).ivr().expect("in the IVR").run.script.clone()
 }
 
 fn press(world: &mut World, call: CallId) {
     let prompt = world.row(call).ivr().expect("in the IVR").run.prompt;
     let (leg, answer) = (world.caller_leg(call), MenuAnswer::Digits("1".into()));
-    world.observe(
-        call,
-        vec![Observation::MenuAnswered {
-            leg,
-            prompt,
-            answer,
-        }],
-    );
+    world.observe(call, vec![Observation::MenuAnswered { leg, prompt, answer }]);
     world.run();
 }
 
@@ -108,40 +73,22 @@ fn visit(world: &mut World, from: &str, gives_input: bool) -> bool {
 }
 
 fn change(world: &mut World, name: &str, change: TargetChange) -> Reply {
-    world.propose(Command::Target(
-        site().tenant,
-        name.into(),
-        Box::new(change),
-    ))
+    world.propose(Command::Target(site().tenant, name.into(), Box::new(change)))
 }
 
 fn apply(world: &mut World, site: Site) {
     let base = world.state(|state| state.sites[&site.tenant].version);
-    assert_eq!(
-        world.apply_site(site, base),
-        Reply::Site { version: base + 1 }
-    );
+    assert_eq!(world.apply_site(site, base), Reply::Site { version: base + 1 });
 }
 
 #[test]
 fn the_split_is_exact_and_the_baseline_is_not_judged() {
     let mut world = World::with_site(canary_site(30, false));
-    let taken: Vec<u32> = (0..20)
-        .filter(|_| visit(&mut world, "+4930555", true))
-        .collect();
+    let taken: Vec<u32> = (0..20).filter(|_| visit(&mut world, "+4930555", true)).collect();
     assert_eq!(taken, [0, 4, 7, 10, 14, 17]);
     let row = canary(&world);
-    assert_eq!(
-        row.candidate.sample("abandons"),
-        Sample { misses: 0, size: 6 }
-    );
-    assert_eq!(
-        row.baseline.sample("abandons"),
-        Sample {
-            misses: 14,
-            size: 14
-        }
-    );
+    assert_eq!(row.candidate.sample("abandons"), Sample { misses: 0, size: 6 });
+    assert_eq!(row.baseline.sample("abandons"), Sample { misses: 14, size: 14 });
     assert_eq!(row.rollback, None);
 }
 
@@ -163,10 +110,7 @@ fn a_rollback_needs_the_minimum_sample_and_holds_until_a_restart() {
         apply(&mut world, canary_site(100, false));
     }
     let reason = canary(&world).rollback.expect("rolled back").reason;
-    assert_eq!(
-        reason,
-        "target abandons breached: abandonment 100% over 3 calls, goal at most 40%"
-    );
+    assert_eq!(reason, "target abandons breached: abandonment 100% over 3 calls, goal at most 40%");
     press(&mut world, early);
     assert_eq!(script(&world, early), flow("old"));
     apply(&mut world, site());
@@ -174,25 +118,16 @@ fn a_rollback_needs_the_minimum_sample_and_holds_until_a_restart() {
     assert!(!visit(&mut world, "+4930555", false));
     change(&mut world, "trial", TargetChange::Restart);
     assert!(visit(&mut world, "+4930555", false));
-    assert_eq!(
-        canary(&world).candidate.sample("abandons"),
-        Sample { misses: 1, size: 1 }
-    );
+    assert_eq!(canary(&world).candidate.sample("abandons"), Sample { misses: 1, size: 1 });
 }
 
 #[test]
 fn early_abandons_are_weighed_against_active_calls() {
     let mut world = World::with_site(canary_site(100, false));
-    let calls: Vec<CallId> = (0..10)
-        .map(|n| world.call(&format!("+493055{n}"), "4008"))
-        .collect();
+    let calls: Vec<CallId> = (0..10).map(|n| world.call(&format!("+493055{n}"), "4008")).collect();
     for (ended, call) in (1..=5).zip(calls) {
         world.leaves(call);
-        assert_eq!(
-            canary(&world).rollback.is_some(),
-            ended == 5,
-            "{ended} of 10"
-        );
+        assert_eq!(canary(&world).rollback.is_some(), ended == 5, "{ended} of 10");
     }
 }
 
@@ -206,37 +141,20 @@ fn a_nested_flow_is_split_and_an_edit_resets_its_sample() {
         assert_eq!(script(&world, call), flow("new"));
     }
     world.leaves(calls[0]);
-    assert_eq!(
-        canary(&world).candidate.sample("abandons"),
-        Sample { misses: 1, size: 1 }
-    );
+    assert_eq!(canary(&world).candidate.sample("abandons"), Sample { misses: 1, size: 1 });
     let mut edited = canary_site(100, false);
-    edited
-        .flows
-        .insert("new".into(), FlowSpec::new(vec![go("old")]));
+    edited.flows.insert("new".into(), FlowSpec::new(vec![go("old")]));
     apply(&mut world, edited);
     world.leaves(calls[1]);
-    assert_eq!(
-        canary(&world).candidate.sample("abandons"),
-        Sample::default()
-    );
+    assert_eq!(canary(&world).candidate.sample("abandons"), Sample::default());
 }
 
 #[test]
 fn a_loop_through_the_candidate_is_found() {
     let mut site = canary_site(10, false);
-    for (name, next, loops) in [
-        ("front", "old", false),
-        ("new", "old", false),
-        ("new", "front", true),
-    ] {
-        site.flows
-            .insert(name.into(), FlowSpec::new(vec![go(next)]));
-        assert_eq!(
-            find_routing_loop(&site).is_some(),
-            loops,
-            "{name} to {next}"
-        );
+    for (name, next, loops) in [("front", "old", false), ("new", "old", false), ("new", "front", true)] {
+        site.flows.insert(name.into(), FlowSpec::new(vec![go(next)]));
+        assert_eq!(find_routing_loop(&site).is_some(), loops, "{name} to {next}");
     }
 }
 
@@ -247,23 +165,12 @@ fn each_day_counts_once_and_a_quiet_day_keeps_the_breach() {
         day: day.to_string(),
         from: TimeMs(day),
         to: TimeMs(day + 1),
-        measured: Measurement {
-            permille: Some(permille),
-            sample,
-        },
+        measured: Measurement { permille: Some(permille), sample },
     };
-    for (day, permille, sample, is_breached) in [
-        (1, 900, 2, false),
-        (2, 401, 3, true),
-        (2, 401, 3, true),
-        (3, 0, 2, true),
-        (4, 400, 3, false),
-    ] {
-        change(
-            &mut world,
-            "abandons",
-            TargetChange::Checked(goal(), check(day, permille, sample)),
-        );
+    for (day, permille, sample, is_breached) in
+        [(1, 900, 2, false), (2, 401, 3, true), (2, 401, 3, true), (3, 0, 2, true), (4, 400, 3, false)]
+    {
+        change(&mut world, "abandons", TargetChange::Checked(goal(), check(day, permille, sample)));
         assert_eq!(
             world.state(|state| state.targets.values().any(|row| row.breached_at.is_some())),
             is_breached,
@@ -273,49 +180,19 @@ fn each_day_counts_once_and_a_quiet_day_keeps_the_breach() {
     let kinds = world.events().into_iter().map(|event| event.kind);
     let kinds: Vec<_> = kinds.filter(|kind| kind.starts_with("target.")).collect();
     assert_eq!(kinds, ["target.breached", "target.recovered"]);
-    assert_eq!(
-        change(&mut world, "abandons", TargetChange::BreachMailed),
-        Reply::Done
-    );
+    assert_eq!(change(&mut world, "abandons", TargetChange::BreachMailed), Reply::Done);
     assert!(world.state(|state| state.targets.values().all(|row| !row.is_mail_due)));
     let outdated = TargetChange::Checked(Goal::default(), check(5, 900, 50));
-    assert_eq!(
-        change(&mut world, "abandons", outdated),
-        Reply::Refused(Rejection::Stale)
-    );
+    assert_eq!(change(&mut world, "abandons", outdated), Reply::Refused(Rejection::Stale));
 }
 
 #[test]
 fn service_level_misses_follow_the_formula() {
     for (fact, misses) in [
-        (
-            Fact::Answered {
-                wait_ms: 1,
-                in_target: true,
-            },
-            [0, 0, 0, 0],
-        ),
-        (
-            Fact::Answered {
-                wait_ms: 1,
-                in_target: false,
-            },
-            [1, 1, 1, 1],
-        ),
-        (
-            Fact::Abandoned {
-                in_target: true,
-                short: true,
-            },
-            [0, 0, 0, 1],
-        ),
-        (
-            Fact::Abandoned {
-                in_target: false,
-                short: false,
-            },
-            [0, 1, 1, 1],
-        ),
+        (Fact::Answered { wait_ms: 1, in_target: true }, [0, 0, 0, 0]),
+        (Fact::Answered { wait_ms: 1, in_target: false }, [1, 1, 1, 1]),
+        (Fact::Abandoned { in_target: true, short: true }, [0, 0, 0, 1]),
+        (Fact::Abandoned { in_target: false, short: false }, [0, 1, 1, 1]),
         (Fact::Overflowed, [0, 0, 1, 1]),
     ] {
         assert_eq!(
@@ -329,14 +206,8 @@ fn service_level_misses_follow_the_formula() {
 #[test]
 fn a_manual_rollback_stops_the_candidate() {
     let mut world = World::with_site(canary_site(100, false));
-    assert_eq!(
-        change(&mut world, "trial", TargetChange::RollbackMailed),
-        Reply::Refused(Rejection::Stale)
-    );
+    assert_eq!(change(&mut world, "trial", TargetChange::RollbackMailed), Reply::Refused(Rejection::Stale));
     change(&mut world, "trial", TargetChange::RollBack);
     assert!(!visit(&mut world, "+4930555", true));
-    assert_eq!(
-        change(&mut world, "trial", TargetChange::RollbackMailed),
-        Reply::Done
-    );
+    assert_eq!(change(&mut world, "trial", TargetChange::RollbackMailed), Reply::Done);
 }

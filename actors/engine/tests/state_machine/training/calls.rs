@@ -19,19 +19,11 @@ fn start(world: &mut World) -> Reply {
 
 fn ringing() -> (World, CallId, LegId) {
     let mut site = site();
-    site.training.insert(
-        "late".into(),
-        ScenarioSpec {
-            turns: vec![PROMPT],
-            ..ScenarioSpec::default()
-        },
-    );
+    site.training.insert("late".into(), ScenarioSpec { turns: vec![PROMPT], ..ScenarioSpec::default() });
     let mut world = World::with_site(site);
     world.register("1001", "desk", 3_600);
     world.sign_in("amy");
-    let Reply::Call { call, leg } = start(&mut world) else {
-        panic!("refused")
-    };
+    let Reply::Call { call, leg } = start(&mut world) else { panic!("refused") };
     world.run();
     (world, call, leg)
 }
@@ -41,11 +33,7 @@ fn the_script_takes_turns_and_counts_nowhere() {
     let (mut world, call, leg) = ringing();
     world.answers(call, leg);
     assert_eq!(world.agent("amy"), AgentState::Paused);
-    assert!(
-        refusal(&start(&mut world))
-            .to_string()
-            .contains("on a call")
-    );
+    assert!(refusal(&start(&mut world)).to_string().contains("on a call"));
     refer(&mut world, call, leg, "4008");
     assert!(world.row(call).visit.is_none());
     let key = DtmfDigit::parse('#').expect("a key");
@@ -58,12 +46,7 @@ fn the_script_takes_turns_and_counts_nowhere() {
     assert_eq!(row.duration_ms / 1_000, 120);
     assert_eq!(world.agent("amy"), AgentState::Ready);
     assert!(world.cdrs().is_empty());
-    assert!(
-        !world
-            .events()
-            .iter()
-            .any(|event| event.kind.starts_with("call."))
-    );
+    assert!(!world.events().iter().any(|event| event.kind.starts_with("call.")));
     let tally = world.agent_figure("amy");
     assert_eq!((tally.answered, tally.talk_ms, tally.busy_ms), (0, 0, 0));
 }
@@ -74,10 +57,7 @@ fn an_unanswered_call_is_no_missed_offer() {
     world.advance(300_000);
     let row = TrainingRow::read(&world.copy.rows, call).expect("it has ended");
     assert_eq!((row.recording, row.duration_ms), (None, 0));
-    assert_eq!(
-        (world.cdrs().len(), world.agent_figure("amy").missed),
-        (0, 0)
-    );
+    assert_eq!((world.cdrs().len(), world.agent_figure("amy").missed), (0, 0));
 }
 
 #[test]

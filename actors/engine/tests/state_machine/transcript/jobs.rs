@@ -7,36 +7,23 @@ use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{RecordRule, TranscriptionSpec};
 use strowger_model::transcript::card::mask_card_data;
 use strowger_model::transcript::text::{Phrase, TranscriptTokens, mask_digits};
-use strowger_model::transcript::{
-    KeywordHits, Speaker, TranscriptChange, TranscriptRow, Utterance,
-};
+use strowger_model::transcript::{KeywordHits, Speaker, TranscriptChange, TranscriptRow, Utterance};
 
 use crate::crm::erasure::{begins, begun, goes_on};
 use crate::harness::{World, site};
 
 /// Customer and agent take turns at each `|`.
 fn dialogue(text: &str) -> Vec<Utterance> {
-    let turns = text
-        .split('|')
-        .zip(Speaker::ALL.into_iter().cycle())
-        .zip(0..);
+    let turns = text.split('|').zip(Speaker::ALL.into_iter().cycle()).zip(0..);
     turns
-        .map(|((text, speaker), at)| Utterance {
-            speaker,
-            start_ms: at,
-            end_ms: at + 1,
-            text: text.to_owned(),
-        })
+        .map(|((text, speaker), at)| Utterance { speaker, start_ms: at, end_ms: at + 1, text: text.to_owned() })
         .collect()
 }
 
 fn finish(world: &mut World, id: RecordingId, text: &str) -> Reply {
     world.propose(Command::Transcript(
         id,
-        TranscriptChange::Done {
-            utterances: dialogue(text),
-            keywords: KeywordHits::new(),
-        },
+        TranscriptChange::Done { utterances: dialogue(text), keywords: KeywordHits::new() },
     ))
 }
 
@@ -44,12 +31,8 @@ fn finish(world: &mut World, id: RecordingId, text: &str) -> Reply {
 fn transcripts_and_jobs_go_with_their_recordings() {
     let mut site = site();
     site.recordings.days = 1;
-    site.queues
-        .get_mut(&QueueName::from("support"))
-        .expect("the queue")
-        .record = Some(RecordRule::Always);
-    site.transcription
-        .insert("stt".into(), TranscriptionSpec::default());
+    site.queues.get_mut(&QueueName::from("support")).expect("the queue").record = Some(RecordRule::Always);
+    site.transcription.insert("stt".into(), TranscriptionSpec::default());
     let mut world = World::with_site(site);
     world.register("1001", "desk", 3_600);
     world.sign_in("amy");
@@ -61,23 +44,16 @@ fn transcripts_and_jobs_go_with_their_recordings() {
         world.cdr(call).recording.expect("it is recorded")
     });
     let counts = |world: &World| {
-        [Table::Transcript, Table::TranscriptQueue]
-            .map(|table| world.copy.rows.scan(table, &[], None, 9).len())
+        [Table::Transcript, Table::TranscriptQueue].map(|table| world.copy.rows.scan(table, &[], None, 9).len())
     };
     assert_eq!(counts(&world), [3, 3]);
-    for (change, pending) in [
-        (TranscriptChange::Failed("HTTP 400".to_owned()), 2),
-        (TranscriptChange::Request, 3),
-    ] {
+    for (change, pending) in [(TranscriptChange::Failed("HTTP 400".to_owned()), 2), (TranscriptChange::Request, 3)] {
         world.propose(Command::Transcript(other, change));
         assert_eq!(counts(&world), [3, pending]);
     }
     finish(&mut world, erased, "This is Anna");
     finish(&mut world, other, "Ring her on 139 1234 5678");
-    assert_eq!(
-        finish(&mut world, other, "late"),
-        Reply::Refused(Rejection::Stale)
-    );
+    assert_eq!(finish(&mut world, other, "late"), Reply::Refused(Rejection::Stale));
     let erasure = begun(begins(&mut world, None, Some("+8613912345678")));
     goes_on(&mut world, erasure);
     finish(&mut world, erased, "This is Anna");
@@ -102,11 +78,7 @@ fn phrases_match_words_and_chinese_characters() {
         ("vip退款", Some(3)),
         ("款退", None),
     ] {
-        assert_eq!(
-            words.find(&Phrase::terms(query)[0]).map(|one| one.start_ms),
-            turn,
-            "{query}"
-        );
+        assert_eq!(words.find(&Phrase::terms(query)[0]).map(|one| one.start_ms), turn, "{query}");
     }
     assert!(Phrase::terms("* ?").is_empty());
 }
@@ -114,14 +86,8 @@ fn phrases_match_words_and_chinese_characters() {
 #[test]
 fn card_numbers_are_masked_however_they_are_spoken() {
     for (said, stored) in [
-        (
-            "It is 4111-1111-1111-1111, order 52",
-            "It is ****-****-****-****, order 52",
-        ),
-        (
-            "4111 1111|Go on|and forty two, oh nine",
-            "**** ****|Go on|and ** *, * *",
-        ),
+        ("It is 4111-1111-1111-1111, order 52", "It is ****-****-****-****, order 52"),
+        ("4111 1111|Go on|and forty two, oh nine", "**** ****|Go on|and ** *, * *"),
         ("卡号六二二二，零二幺幺３４５６。", "卡号****，********。"),
         ("6222，然后0211，對，三十四56", "****，然后****，對，*****"),
         ("4111, yeah, 1111, 2 o 22", "****, yeah, ****, * * **"),
@@ -140,35 +106,14 @@ fn expiry_dates_and_security_codes_are_masked() {
             "4111 1111 1111 1111, expiry 12/29, security code 737",
             "**** **** **** ****, expiry **/**, security code ***",
         ),
-        (
-            "4111111111111111, December 2029, 737",
-            "****************, ** ****, ***",
-        ),
-        (
-            "When does the card expire?|One moment. May twenty nine",
-            "When does the card expire?|One moment. ** ** *",
-        ),
-        (
-            "The CVV2?|seven|Go on|three seven|So that is 737. May I?",
-            "The CVV2?|*|Go on|* *|So that is ***. May I?",
-        ),
-        (
-            "Expiry and CVC?|12/29, the other is 737, no, 738",
-            "Expiry and CVC?|**/**, the other is ***, no, ***",
-        ),
+        ("4111111111111111, December 2029, 737", "****************, ** ****, ***"),
+        ("When does the card expire?|One moment. May twenty nine", "When does the card expire?|One moment. ** ** *"),
+        ("The CVV2?|seven|Go on|three seven|So that is 737. May I?", "The CVV2?|*|Go on|* *|So that is ***. May I?"),
+        ("Expiry and CVC?|12/29, the other is 737, no, 738", "Expiry and CVC?|**/**, the other is ***, no, ***"),
         ("737 is the security code", "*** is the security code"),
-        (
-            "My card expires 12/29. Come on 5 March",
-            "My card expires **/**. Come on 5 March",
-        ),
-        (
-            "信用卡有效期？|二九年十二月|背面后三位？|七三七",
-            "信用卡有效期？|**年**月|背面后三位？|***",
-        ),
-        (
-            "安全码是７３７，请在3月15日送货",
-            "安全码是***，请在3月15日送货",
-        ),
+        ("My card expires 12/29. Come on 5 March", "My card expires **/**. Come on 5 March"),
+        ("信用卡有效期？|二九年十二月|背面后三位？|七三七", "信用卡有效期？|**年**月|背面后三位？|***"),
+        ("安全码是７３７，请在3月15日送货", "安全码是***，请在3月15日送货"),
     ] {
         let mut said = dialogue(said);
         mask_card_data(&mut said, 12);
@@ -181,10 +126,7 @@ fn ordinary_dates_and_numbers_are_not_masked() {
     for (text, digits_min) in [
         ("It expires on 12/29", 12),
         ("I paid by card on 12/29, 737 euros", 12),
-        (
-            "I pay by card.|Fine. Your contract expires in March 2027",
-            12,
-        ),
+        ("I pay by card.|Fine. Your contract expires in March 2027", 12),
         ("We never ask for the security code. Your order is 4711", 12),
         ("我刷卡。|合同有效期到2027年3月", 12),
         ("security code 737", 0),

@@ -3,9 +3,7 @@
 use proptest::prelude::*;
 use strowger_model::call::cdr::CdrDirection;
 use strowger_model::call::reconcile::LegPhase;
-use strowger_model::call::{
-    CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState,
-};
+use strowger_model::call::{CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState};
 use strowger_model::command::{Action, Command, Reply};
 use strowger_model::ids::{CallId, Extension, LegId, NodeId, TrunkName};
 use strowger_model::limits;
@@ -39,18 +37,11 @@ fn trunk(hosts: &[&str], channels: u32) -> TrunkSpec {
 pub fn two_trunks(channels: u32) -> Site {
     let mut site = site();
     let hosts_a = ["127.0.0.81", "127.0.0.82"];
-    site.trunks = [
-        ("a".into(), trunk(&hosts_a, channels)),
-        ("b".into(), trunk(&["127.0.0.83"], channels)),
-    ]
-    .into();
+    site.trunks = [("a".into(), trunk(&hosts_a, channels)), ("b".into(), trunk(&["127.0.0.83"], channels))].into();
     let rule = |prefix: &str, trunks: &[&str]| RouteSpec {
         prefix: prefix.to_string(),
         strip: 1,
-        trunks: trunks
-            .iter()
-            .map(|name| WeightedEntry::unweighted(TrunkName::from(*name)))
-            .collect(),
+        trunks: trunks.iter().map(|name| WeightedEntry::unweighted(TrunkName::from(*name))).collect(),
         ..RouteSpec::default()
     };
     site.routes = vec![rule("9", &["a", "b"]), rule("8", &["a"])];
@@ -92,10 +83,7 @@ fn record_leaves_out_the_digit_for_an_outside_line() {
     let call = world.call("1001", "85550");
     world.leaves(call);
     let cdr = world.cdr(call);
-    assert_eq!(
-        (cdr.calling_and_called(), cdr.direction()),
-        (("1001", "5550"), CdrDirection::Out)
-    );
+    assert_eq!((cdr.calling_and_called(), cdr.direction()), (("1001", "5550"), CdrDirection::Out));
     assert!(!cdr.is_abandoned(), "nobody outside has");
 }
 
@@ -132,21 +120,14 @@ fn a_full_trunk_takes_no_call_in_either_direction() {
     assert_eq!(Cause::CONGESTION.q850, 34);
     assert_eq!(row(&world, "a", |row| (row.peak, row.refused)), (2, 2));
     let records = world.cdrs();
-    assert!(
-        records
-            .iter()
-            .all(|cdr| cdr.disposition == Disposition::Failed)
-    );
+    assert!(records.iter().all(|cdr| cdr.disposition == Disposition::Failed));
     world.leaves(first);
     assert_eq!(in_use(&world, "a"), 1);
     let again = world.call("1002", "85550");
     world.leaves(coming);
     world.leaves(again);
     assert_eq!(in_use(&world, "a"), 0);
-    assert_eq!(
-        row(&world, "a", |row| (row.peak, row.seized, row.doubtful)),
-        (2, 3, 0)
-    );
+    assert_eq!(row(&world, "a", |row| (row.peak, row.seized, row.doubtful)), (2, 3, 0));
 }
 
 #[test]
@@ -190,9 +171,7 @@ fn a_channel_is_seized_in_the_commit_that_makes_the_leg() {
         })
         .collect();
     let replies = world.propose_all(&arrivals);
-    let taken = replies
-        .iter()
-        .filter(|reply| matches!(reply, Reply::Call { .. }));
+    let taken = replies.iter().filter(|reply| matches!(reply, Reply::Call { .. }));
     assert_eq!(taken.count(), 60, "two hundred at once, one entry");
     assert_eq!(in_use(&world, "a"), 60);
     assert_eq!(row(&world, "a", |row| row.peak), 60);
@@ -209,27 +188,16 @@ fn failover_goes_to_the_next_destination_and_the_next_trunk() {
     let silent = world.leg(call, is_out).id;
     world.observe(call, vec![says_nothing(silent)]);
     assert_eq!(rung(&world, call), B1);
-    assert_eq!(
-        (in_use(&world, "a"), in_use(&world, "b")),
-        (1, 1),
-        "the silent attempt may still be counted there"
-    );
+    assert_eq!((in_use(&world, "a"), in_use(&world, "b")), (1, 1), "the silent attempt may still be counted there");
     world.run();
     assert_eq!(in_use(&world, "a"), 0, "taken back");
     assert_eq!(world.word(call), "bridged");
     world.leaves(call);
     let cdr = world.cdr(call);
     assert_eq!(cdr.disposition, Disposition::Answered);
-    let tried: Vec<_> = cdr
-        .legs
-        .iter()
-        .filter_map(|leg| Some((leg.target.as_ref()?.uri.as_str(), leg.cause?.status)))
-        .collect();
-    assert_eq!(
-        tried,
-        [(A1, 503), (A2, 408), (B1, 200)],
-        "one record, all attempts"
-    );
+    let tried: Vec<_> =
+        cdr.legs.iter().filter_map(|leg| Some((leg.target.as_ref()?.uri.as_str(), leg.cause?.status))).collect();
+    assert_eq!(tried, [(A1, 503), (A2, 408), (B1, 200)], "one record, all attempts");
     assert_eq!((in_use(&world, "a"), in_use(&world, "b")), (0, 0));
 }
 
@@ -279,10 +247,7 @@ fn when_every_way_fails_the_caller_may_try_again() {
     }
     let call = world.call("1001", "95550");
     let cdr = world.cdr(call);
-    assert_eq!(
-        (cdr.cause.status, cdr.disposition),
-        (503, Disposition::Failed)
-    );
+    assert_eq!((cdr.cause.status, cdr.disposition), (503, Disposition::Failed));
     assert_eq!(cdr.legs.len(), 4);
 }
 
@@ -317,10 +282,7 @@ fn a_silent_last_destination_goes_on() {
 #[test]
 fn no_second_sees_more_calls_than_allowed() {
     let mut site = two_trunks(1_000);
-    site.trunks
-        .get_mut(&TrunkName::from("a"))
-        .expect("there")
-        .cps = 3;
+    site.trunks.get_mut(&TrunkName::from("a")).expect("there").cps = 3;
     let mut world = World::with_site(site);
     let mut begun = Vec::new();
     for _ in 0..200 {
@@ -338,16 +300,12 @@ fn no_second_sees_more_calls_than_allowed() {
 #[test]
 fn the_far_end_sees_the_number_the_trunk_says() {
     let mut site = two_trunks(5);
-    site.trunks
-        .get_mut(&TrunkName::from("a"))
-        .expect("there")
-        .caller_id = CallerId::Fixed("4008".into());
+    site.trunks.get_mut(&TrunkName::from("a")).expect("there").caller_id = CallerId::Fixed("4008".into());
     let mut world = World::with_site(site);
     let call = world.call("1001", "85550");
     let shown = |world: &World, call: &CallRow| {
         let legs = call.legs.iter();
-        legs.map(|leg| world.state(|state| state.presented_caller_id(call, &leg.role).number))
-            .collect::<Vec<_>>()
+        legs.map(|leg| world.state(|state| state.presented_caller_id(call, &leg.role).number)).collect::<Vec<_>>()
     };
     let live = world.row(call);
     assert_eq!(shown(&world, &live), ["1001", "4008"]);
@@ -355,9 +313,7 @@ fn the_far_end_sees_the_number_the_trunk_says() {
 
 /// An answered call over trunk `a` whose owner is this node.
 fn talking_at(world: &mut World, node: u64, from: &str) -> CallId {
-    let at = (1..=6).find(|n| {
-        world.state(|state| state.holder(crate::harness::address(*n))) == Some(NodeId(node))
-    });
+    let at = (1..=6).find(|n| world.state(|state| state.holder(crate::harness::address(*n))) == Some(NodeId(node)));
     let reply = world.invite_at(at.expect("each node holds addresses"), from, "85550");
     let Reply::Call { call, .. } = reply else {
         panic!("not admitted: {reply:?}");
@@ -381,10 +337,7 @@ fn orphaned_legs(world: &World) -> Vec<LegId> {
 #[test]
 fn channels_of_a_dead_node_become_free_again() {
     let mut world = World::with_site(two_trunks(3));
-    let lost = [
-        talking_at(&mut world, 2, "1001"),
-        talking_at(&mut world, 2, "1002"),
-    ];
+    let lost = [talking_at(&mut world, 2, "1001"), talking_at(&mut world, 2, "1002")];
     let kept = talking_at(&mut world, 3, "1003");
     // No other node can have the addresses, and calls do not move to other addresses.
     for call in lost {
@@ -402,13 +355,7 @@ fn channels_of_a_dead_node_become_free_again() {
     let outward = world.state(|state| {
         let rows = state.orphaned_legs.values();
         rows.filter(|row| row.trunk.is_some())
-            .map(|row| {
-                (
-                    row.leg,
-                    row.checkpoint.clone(),
-                    state.orphaned_leg_owner(row),
-                )
-            })
+            .map(|row| (row.leg, row.checkpoint.clone(), state.orphaned_leg_owner(row)))
             .collect::<Vec<_>>()
     });
     assert_eq!(outward.len(), 2);
@@ -418,9 +365,7 @@ fn channels_of_a_dead_node_become_free_again() {
         assert_ne!(node, NodeId(2));
         assert_eq!(world.state(|state| state.holder(address)), Some(node));
     }
-    let told = Command::Released {
-        legs: vec![outward[0].0],
-    };
+    let told = Command::Released { legs: vec![outward[0].0] };
     assert_eq!(world.propose(told.clone()), Reply::Done);
     assert_eq!(world.propose(told), Reply::Done, "told twice");
     restarts_equal(&world);
@@ -430,10 +375,7 @@ fn channels_of_a_dead_node_become_free_again() {
     restarts_equal(&world);
     assert_eq!(in_use(&world, "a"), 1, "after a while it is given up");
     assert_eq!(row(&world, "a", |row| (row.doubtful, row.peak)), (1, 3));
-    let doubts = world
-        .events()
-        .into_iter()
-        .filter(|event| event.kind == "trunk.doubtful");
+    let doubts = world.events().into_iter().filter(|event| event.kind == "trunk.doubtful");
     assert_eq!(doubts.map(|event| event.entity).collect::<Vec<_>>(), ["a"]);
     assert!(orphaned_legs(&world).is_empty());
     assert!(world.is_live(kept));
@@ -561,9 +503,7 @@ pub fn play(world: &mut World, step: &Step) {
             }
         }
         Step::Far { which, does } => {
-            world
-                .phones
-                .insert([A1, A2, B1][usize::from(which)].into(), does);
+            world.phones.insert([A1, A2, B1][usize::from(which)].into(), does);
         }
         Step::Pass { ms } => world.advance(ms),
         Step::Owners => world.run(),
@@ -573,10 +513,7 @@ pub fn play(world: &mut World, step: &Step) {
 fn each_far(world: &mut World, call: Option<CallId>, act: impl Fn(&mut World, CallId, LegId)) {
     let Some(call) = call else { return };
     let legs = world.row(call).legs;
-    let fresh = legs
-        .iter()
-        .rev()
-        .find(|leg| is_out(&leg.role) && leg.seen == ObservedLegState::Fresh);
+    let fresh = legs.iter().rev().find(|leg| is_out(&leg.role) && leg.seen == ObservedLegState::Fresh);
     if let Some(leg) = fresh {
         act(world, call, leg.id);
     }

@@ -57,11 +57,7 @@ fn a_destination_that_is_down_is_tried_last() {
     let mut world = World::with_site(checked_every(30));
     assert_eq!(reach(&world), TrunkReachability::Unknown);
     see(&mut world, FIRST, Some(408));
-    assert_eq!(
-        reach(&world),
-        TrunkReachability::Unknown,
-        "the second may answer"
-    );
+    assert_eq!(reach(&world), TrunkReachability::Unknown, "the second may answer");
     assert_eq!(way(&mut world, "95550"), A2);
     see(&mut world, SECOND, Some(503));
     assert_eq!(reach(&world), TrunkReachability::Down);
@@ -73,19 +69,13 @@ fn a_destination_that_is_down_is_tried_last() {
     see(&mut world, FIRST, None);
     assert_eq!(reach(&world), TrunkReachability::Up);
     assert_eq!(way(&mut world, "95550"), A1);
-    assert_eq!(
-        (told(&world, "trunk.down"), told(&world, "trunk.up")),
-        (2, 1)
-    );
+    assert_eq!((told(&world, "trunk.down"), told(&world, "trunk.up")), (2, 1));
 }
 
 #[test]
 fn no_call_goes_out_over_a_trunk_out_of_use() {
     let mut world = World::with_site(two_trunks(5));
-    let using = |on| Action::UseTrunk {
-        trunk: TrunkName::from("a"),
-        on,
-    };
+    let using = |on| Action::UseTrunk { trunk: TrunkName::from("a"), on };
     assert_eq!(world.act(using(false)), Reply::Done);
     assert_eq!(way(&mut world, "95550"), B1, "the other trunk");
     let coming = world.call("via-a", "4008");
@@ -114,11 +104,7 @@ fn without_checks_calls_show_whether_a_destination_answers() {
     assert_eq!(rung(&world, call), A1, "somebody has to find out");
     let leg = world.leg(call, is_out).id;
     world.ends(call, leg, Cause::BUSY);
-    assert_eq!(
-        reach(&world),
-        TrunkReachability::Up,
-        "a busy far end has answered"
-    );
+    assert_eq!(reach(&world), TrunkReachability::Up, "a busy far end has answered");
     assert_eq!(told(&world, "trunk.up"), 1);
 }
 
@@ -177,11 +163,7 @@ fn caller_never_waits_long_for_a_dead_carrier() {
     let silent = (3_000, Some(TRUNK_SILENT_MS));
     assert_eq!(patience(&mut world, "85550"), silent);
     see(&mut world, FIRST, Some(408));
-    assert_eq!(
-        patience(&mut world, "85550"),
-        silent,
-        "the second may answer"
-    );
+    assert_eq!(patience(&mut world, "85550"), silent, "the second may answer");
     see(&mut world, SECOND, Some(408));
     let down = (TRUNK_DOWN_MS, Some(TRUNK_DOWN_MS));
     assert_eq!(patience(&mut world, "85550"), down);

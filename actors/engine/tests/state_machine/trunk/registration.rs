@@ -98,9 +98,7 @@ fn calls_use_a_trunk_last_that_is_not_registered() {
 #[test]
 fn failures_count_from_the_first_one() {
     let mut world = World::with_site(registering(TrunkAuth::Register));
-    let since = |world: &World| {
-        world.state(|state| state.trunks[&telco()].registration.as_ref()?.failing_since)
-    };
+    let since = |world: &World| world.state(|state| state.trunks[&telco()].registration.as_ref()?.failing_since);
     report(&mut world, false, true);
     let first = since(&world);
     assert!(first.is_some());
@@ -164,10 +162,7 @@ fn an_account_leaves_with_its_password_and_registration() {
 fn public_address_belongs_to_the_site_that_names_it() {
     let mut world = World::new();
     let mut behind = two_trunks(5);
-    behind.public = Some(NatSpec {
-        address: IpAddr::from([203, 0, 113, 5]),
-        ..NatSpec::default()
-    });
+    behind.public = Some(NatSpec { address: IpAddr::from([203, 0, 113, 5]), ..NatSpec::default() });
     let second = behind.public_ports().nth(1);
     assert_eq!(second, Some((behind.service_addresses[1], 5_061)));
     world.apply_site(behind, 1);

@@ -39,10 +39,7 @@ fn sent(world: &World, call: CallId) -> String {
 
 #[test]
 fn the_route_is_that_of_whoever_dials_forwards_or_transfers() {
-    for (by, other, expected) in [
-        ("1001", "1002", "95550123@private"),
-        ("1002", "1001", "5550123@out"),
-    ] {
+    for (by, other, expected) in [("1001", "1002", "95550123@private"), ("1002", "1001", "5550123@out")] {
         let mut world = office();
         let call = world.call(by, "05550123");
         assert_eq!(sent(&world, call), expected);
@@ -59,10 +56,7 @@ fn the_route_is_that_of_whoever_dials_forwards_or_transfers() {
 #[test]
 fn barring_applies_with_and_without_the_prepended_digits() {
     for dialled in ["06660123", "000442079460123"] {
-        assert_eq!(
-            office().invite_at(1, "1001", dialled),
-            Reply::CallRefused(Cause::NUMBER_CLOSED)
-        );
+        assert_eq!(office().invite_at(1, "1001", dialled), Reply::CallRefused(Cause::NUMBER_CLOSED));
     }
 }
 

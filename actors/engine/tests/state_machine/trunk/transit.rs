@@ -8,9 +8,7 @@ use strowger_model::command::{Command, DestinationProbeResult, Observation, Repl
 use strowger_model::ids::{CallId, Extension, TrunkName};
 use strowger_model::limits;
 use strowger_model::pbx::dial_plan::{Destination, route};
-use strowger_model::site::{
-    CallerId, NumberSpec, RouteSpec, Site, Target, TrunkSpec, WeightedEntry,
-};
+use strowger_model::site::{CallerId, NumberSpec, RouteSpec, Site, Target, TrunkSpec, WeightedEntry};
 
 use crate::harness::{Phone, World, caller, site, tenant};
 
@@ -23,10 +21,7 @@ const MOBILE: &str = "sip:01711234@127.0.0.83:5060";
 fn beside_old() -> Site {
     let mut site = site();
     let trunk = |hosts: &[&str]| TrunkSpec {
-        destinations: hosts
-            .iter()
-            .map(|host| WeightedEntry::unweighted(format!("sip:{host}:5060")))
-            .collect(),
+        destinations: hosts.iter().map(|host| WeightedEntry::unweighted(format!("sip:{host}:5060"))).collect(),
         qualify_s: 0,
         ..TrunkSpec::default()
     };
@@ -196,15 +191,7 @@ fn phone_passes_on_to_a_number_that_leads_outside() {
     let to = "4100".to_string();
     let request = 1;
     let leg = far;
-    world.observe(
-        call,
-        vec![Observation::Referred {
-            leg,
-            request,
-            to,
-            joins: None,
-        }],
-    );
+    world.observe(call, vec![Observation::Referred { leg, request, to, joins: None }]);
     world.run();
     assert_eq!(dialled(&world, call), [MOBILE]);
 }
@@ -230,10 +217,7 @@ fn emergency_call_never_goes_back() {
 
 #[test]
 fn number_shown_outside_is_one_of_the_house() {
-    let own = |strip, prepend: &str| CallerId::Own {
-        strip,
-        prepend: prepend.to_string(),
-    };
+    let own = |strip, prepend: &str| CallerId::Own { strip, prepend: prepend.to_string() };
     let fixed = CallerId::Fixed("+49305550".to_string());
     for (rule, from, to, shown) in [
         (CallerId::default(), "+4930123450", "4100", "+4930123450"),

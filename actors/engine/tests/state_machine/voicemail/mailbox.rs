@@ -7,9 +7,7 @@ use strowger_model::call::cdr::{AnsweredBy, CdrDirection};
 use strowger_model::call::reconcile::Audio;
 use strowger_model::call::{Cause, Disposition, LegRole};
 use strowger_model::command::{Command, Dial, Observation, Reply, VoicemailChange};
-use strowger_model::ids::{
-    AgentId, CallId, Extension, LegId, MailboxName, NodeId, QueueName, RecordingId, TenantId,
-};
+use strowger_model::ids::{AgentId, CallId, Extension, LegId, MailboxName, NodeId, QueueName, RecordingId, TenantId};
 use strowger_model::ivr::flow::MenuAnswer;
 use strowger_model::ivr::speech::{Announcement, DtmfDigit, Language};
 use strowger_model::limits;
@@ -35,10 +33,7 @@ pub fn house() -> Site {
         MailboxOwner::Queue(QueueName::from("support")),
     ];
     for owner in owners {
-        let spec = MailboxSpec {
-            pin: Some("4711".to_string()),
-            ..MailboxSpec::for_owner(owner)
-        };
+        let spec = MailboxSpec { pin: Some("4711".to_string()), ..MailboxSpec::for_owner(owner) };
         site.mailboxes.all.insert(spec.owner.mailbox(), spec);
     }
     let number = NumberSpec {
@@ -92,11 +87,7 @@ fn answers(world: &mut World, call: CallId, answer: MenuAnswer) {
     let row = world.row(call);
     let (prompt, _) = row.prompt().expect("the caller is in a mailbox");
     let leg = row.caller().expect("there is a caller").id;
-    let answered = Observation::MenuAnswered {
-        leg,
-        prompt,
-        answer,
-    };
+    let answered = Observation::MenuAnswered { leg, prompt, answer };
     world.observe(call, vec![answered]);
     world.run();
 }
@@ -109,17 +100,9 @@ fn press(world: &mut World, call: CallId, key: char) {
 /// Two nodes have what the caller has spoken, or not.
 fn saved(world: &mut World, call: CallId, is_safe: bool) {
     let row = world.row(call);
-    let recording = row
-        .replicating_recording()
-        .expect("it is to be saved")
-        .recording;
+    let recording = row.replicating_recording().expect("it is to be saved").recording;
     let leg = row.caller().expect("there is a caller").id;
-    let kept = Observation::SoundKept {
-        leg,
-        recording,
-        is_safe,
-        is_silent: false,
-    };
+    let kept = Observation::SoundKept { leg, recording, is_safe, is_silent: false };
     world.observe(call, vec![kept]);
     world.run();
 }
@@ -139,14 +122,8 @@ pub fn leaves_message(world: &mut World, from: &str, to: &str, ms: u64) -> CallI
 
 /// Reports whether the messages that await screening are silent.
 pub fn screen(world: &mut World, is_silent: bool) {
-    let pending: Vec<_> = world.state(|state| {
-        state
-            .messages
-            .values()
-            .filter(|row| row.is_unscreened)
-            .map(|row| row.id)
-            .collect()
-    });
+    let pending: Vec<_> =
+        world.state(|state| state.messages.values().filter(|row| row.is_unscreened).map(|row| row.id).collect());
     for message in pending {
         world.propose(Command::VoicemailScreened { message, is_silent });
     }
@@ -161,10 +138,7 @@ fn sounds(world: &World) -> usize {
 
 #[test]
 fn a_message_is_saved_once_two_nodes_have_it() {
-    for (is_safe, told) in [
-        (true, VoicemailPrompt::Saved),
-        (false, VoicemailPrompt::Unsaved),
-    ] {
+    for (is_safe, told) in [(true, VoicemailPrompt::Saved), (false, VoicemailPrompt::Unsaved)] {
         let mut world = world();
         let call = world.call("1005", "1002");
         assert_eq!(world.word(call), "ringing");
@@ -202,10 +176,7 @@ fn messages_end_by_themselves_and_short_ones_are_none() {
     world.advance(limits::NO_ANSWER_MS);
     answers(&mut world, call, MenuAnswer::Silence);
     world.advance(limits::MESSAGE_MS_MAX);
-    assert!(
-        world.row(call).replicating_recording().is_some(),
-        "it was long enough"
-    );
+    assert!(world.row(call).replicating_recording().is_some(), "it was long enough");
     world.advance(limits::MESSAGE_SAVED_MS);
     assert_eq!(heard(&world, call), words([VoicemailPrompt::Unsaved]));
     world.leaves(call);
@@ -227,26 +198,16 @@ fn the_owner_hears_messages_deletes_them_and_passes_them_on() {
     answers(&mut world, call, MenuAnswer::Silence);
     assert!(matches!(heard(&world, call), MailboxAudio::Spoken(_)));
     answers(&mut world, call, MenuAnswer::Silence);
-    assert_eq!(
-        heard(&world, call),
-        words([VoicemailPrompt::Choices, VoicemailPrompt::KeepChoice])
-    );
+    assert_eq!(heard(&world, call), words([VoicemailPrompt::Choices, VoicemailPrompt::KeepChoice]));
     assert_eq!(counts(&world, "1002"), (1, 1));
     press(&mut world, call, '3');
     let next = words([VoicemailPrompt::Deleted, from("1006")]);
     assert_eq!(heard(&world, call), next);
     press(&mut world, call, '5');
     answers(&mut world, call, MenuAnswer::Digits("1001".to_string()));
-    let end = words([
-        VoicemailPrompt::PassedOn,
-        VoicemailPrompt::NoMore,
-        VoicemailPrompt::OptionsChoice,
-    ]);
+    let end = words([VoicemailPrompt::PassedOn, VoicemailPrompt::NoMore, VoicemailPrompt::OptionsChoice]);
     assert_eq!(heard(&world, call), end);
-    assert_eq!(
-        (counts(&world, "1002"), counts(&world, "1001")),
-        ((0, 0), (1, 0))
-    );
+    assert_eq!((counts(&world, "1002"), counts(&world, "1001")), ((0, 0), (1, 0)));
     answers(&mut world, call, MenuAnswer::Silence);
     assert_eq!(world.cdr(call).disposition, Disposition::Answered);
 }
@@ -257,29 +218,16 @@ fn an_owner_speaks_a_greeting_that_callers_hear() {
     let call = world.call("1002", "*97");
     let mut spoken = Vec::new();
     // Nobody can say that the second one is safe, so the first one stays.
-    for (is_safe, told) in [
-        (true, VoicemailPrompt::GreetingSaved),
-        (false, VoicemailPrompt::Refused),
-    ] {
+    for (is_safe, told) in [(true, VoicemailPrompt::GreetingSaved), (false, VoicemailPrompt::Refused)] {
         press(&mut world, call, '9');
         assert_eq!(heard(&world, call), words([VoicemailPrompt::Speak]));
         answers(&mut world, call, MenuAnswer::Silence);
         world.advance(4_000);
         press(&mut world, call, '#');
-        let saves = world
-            .row(call)
-            .replicating_recording()
-            .expect("it is to be saved");
+        let saves = world.row(call).replicating_recording().expect("it is to be saved");
         spoken.push(saves.recording);
         saved(&mut world, call, is_safe);
-        assert_eq!(
-            heard(&world, call),
-            words([
-                told,
-                VoicemailPrompt::NoMore,
-                VoicemailPrompt::OptionsChoice
-            ])
-        );
+        assert_eq!(heard(&world, call), words([told, VoicemailPrompt::NoMore, VoicemailPrompt::OptionsChoice]));
     }
     world.leaves(call);
     assert_eq!(counts(&world, "1002"), (0, 0), "it is no message");
@@ -289,11 +237,7 @@ fn an_owner_speaks_a_greeting_that_callers_hear() {
     assert_eq!(heard(&world, call), MailboxAudio::Spoken(spoken[0]));
     world.leaves(call);
     // Without it callers hear the usual one again.
-    let change = |change| Command::Message {
-        tenant: tenant(),
-        message: spoken[0],
-        change,
-    };
+    let change = |change| Command::Message { tenant: tenant(), message: spoken[0], change };
     let passed_on = change(VoicemailChange::PassOn("1001".into()));
     assert!(matches!(world.propose(passed_on), Reply::Refused(_)));
     let removed = change(VoicemailChange::Remove);
@@ -374,10 +318,7 @@ fn the_sender_is_called_back_as_phones_dial() {
         ..Numbering::default()
     };
     // Behind the digit for an outside line, and as inside the country.
-    for (strip, numbering, dialled) in [
-        (1, Numbering::default(), "+4930555"),
-        (0, country, "030555"),
-    ] {
+    for (strip, numbering, dialled) in [(1, Numbering::default(), "+4930555"), (0, country, "030555")] {
         let mut site = house();
         site.numbering = numbering;
         site.routes[0].strip = strip;
@@ -518,18 +459,11 @@ fn a_full_mailbox_takes_none_and_strangers_fill_half_of_it() {
         let first = state.voicemails_in(&mailbox).next();
         first.map(|row| row.id)
     });
-    let remove = |message: RecordingId| Command::Message {
-        tenant: tenant(),
-        message,
-        change: VoicemailChange::Remove,
-    };
+    let remove = |message: RecordingId| Command::Message { tenant: tenant(), message, change: VoicemailChange::Remove };
     let first = first.expect("it is full");
     assert_eq!(world.propose(remove(first)), Reply::Done);
     assert!(matches!(world.propose(remove(first)), Reply::Refused(_)));
-    for (from, hears) in [
-        (stranger, VoicemailPrompt::Full),
-        (customer, VoicemailPrompt::Greeting),
-    ] {
+    for (from, hears) in [(stranger, VoicemailPrompt::Full), (customer, VoicemailPrompt::Greeting)] {
         let call = world.call(from, "5000");
         assert_eq!(heard(&world, call), words([hears]));
     }
@@ -541,10 +475,7 @@ fn one_extension_fills_a_quarter_of_a_mailbox() {
     for _ in 0..limits::MESSAGES_PER_MAILBOX / 4 {
         leaves_message(&mut world, "1003", "5000", 2_500);
     }
-    for (from, hears) in [
-        ("1003", VoicemailPrompt::Full),
-        ("1004", VoicemailPrompt::Greeting),
-    ] {
+    for (from, hears) in [("1003", VoicemailPrompt::Full), ("1004", VoicemailPrompt::Greeting)] {
         let call = world.call(from, "5000");
         assert_eq!(heard(&world, call), words([hears]));
     }
@@ -574,11 +505,7 @@ fn a_message_is_mailed_once_if_the_site_names_an_address() {
             due.collect::<Vec<_>>()
         })
     };
-    let change = |message, change| Command::Message {
-        tenant: tenant(),
-        message,
-        change,
-    };
+    let change = |message, change| Command::Message { tenant: tenant(), message, change };
     leaves_message(&mut world, "1005", "5000", 2_500);
     assert!(due(&world).is_empty(), "the queue has no address");
     leaves_message(&mut world, "1005", "1002", 2_500);
@@ -648,18 +575,10 @@ fn message_without_sound_stays_new_and_its_owner_is_told() {
             panic!("the message is played");
         };
         sounds.push(sound);
-        let missing = Observation::SoundMissing {
-            leg: world.caller_leg(call),
-            sound,
-            is_lost,
-        };
+        let missing = Observation::SoundMissing { leg: world.caller_leg(call), sound, is_lost };
         world.observe(call, vec![missing]);
         world.run();
-        let told = words([
-            VoicemailPrompt::Missing,
-            VoicemailPrompt::Choices,
-            VoicemailPrompt::KeepChoice,
-        ]);
+        let told = words([VoicemailPrompt::Missing, VoicemailPrompt::Choices, VoicemailPrompt::KeepChoice]);
         assert_eq!(heard(&world, call), told);
         assert_eq!(counts(&world, "1002"), (1, 0));
         assert_eq!(lost(&world, "1002"), usize::from(is_lost));
@@ -670,14 +589,8 @@ fn message_without_sound_stays_new_and_its_owner_is_told() {
     assert_eq!(counts(&world, "1002"), (1, 0));
     world.leaves(call);
     // The folder of an old machine is put back.
-    let copy = AudioReplica {
-        recording: sounds[0],
-        samples: Some(24_000),
-    };
-    let found = Command::RecordingCopies {
-        node: NodeId(1),
-        copies: vec![copy],
-    };
+    let copy = AudioReplica { recording: sounds[0], samples: Some(24_000) };
+    let found = Command::RecordingCopies { node: NodeId(1), copies: vec![copy] };
     assert_eq!(world.propose(found), Reply::Done);
     assert_eq!((counts(&world, "1002"), lost(&world, "1002")), ((1, 0), 0));
 }
@@ -709,11 +622,7 @@ fn message_that_a_phone_could_not_play_is_new_again() {
     world.run();
     world.answers(call, leg);
     assert_eq!(counts(&world, "1002"), (0, 1));
-    let missing = Observation::SoundMissing {
-        leg,
-        sound,
-        is_lost: false,
-    };
+    let missing = Observation::SoundMissing { leg, sound, is_lost: false };
     world.observe(call, vec![missing]);
     assert_eq!(told(&world, call), Some(Announcement::SoundMissing));
     world.run();
@@ -735,11 +644,7 @@ fn agent_hears_that_no_sound_is_there_before_the_customer_rings() {
         let Audio::Replay(sound, ..) = hears(&world, offer, leg) else {
             panic!("the message is played");
         };
-        let missing = Observation::SoundMissing {
-            leg,
-            sound,
-            is_lost,
-        };
+        let missing = Observation::SoundMissing { leg, sound, is_lost };
         world.observe(offer, vec![missing]);
         assert_eq!(told(&world, offer), Some(Announcement::SoundMissing));
         world.run();
@@ -764,10 +669,7 @@ fn hears_uncalled(from: &str) -> (World, CallId, LegId) {
     let offer = offer(&world);
     let leg = world.leg_at(offer, "sip:1002@desk");
     world.answers(offer, leg);
-    assert!(
-        matches!(hears(&world, offer, leg), Audio::Replay(..)),
-        "{from}"
-    );
+    assert!(matches!(hears(&world, offer, leg), Audio::Replay(..)), "{from}");
     (world, offer, leg)
 }
 
@@ -827,10 +729,7 @@ fn record_says_who_has_answered_and_where_the_call_went() {
     ] {
         let cdr = world.cdr(call);
         assert_eq!(cdr.disposition, Disposition::Answered);
-        assert_eq!(
-            (cdr.answered_by(), cdr.direction()),
-            (Some(answered_by), course)
-        );
+        assert_eq!((cdr.answered_by(), cdr.direction()), (Some(answered_by), course));
     }
 }
 

@@ -18,10 +18,8 @@ impl StageView for OutageNotice {
             _ if !call.is_caller_leg(leg) => Audio::Silence,
             (Some(notice), _) => Audio::MenuPrompt(notice, 0),
             (None, Some(language)) => {
-                let offer = QueueAnnouncement {
-                    callback: DtmfDigit::parse(CALLBACK_DIGIT),
-                    ..QueueAnnouncement::default()
-                };
+                let offer =
+                    QueueAnnouncement { callback: DtmfDigit::parse(CALLBACK_DIGIT), ..QueueAnnouncement::default() };
                 Audio::Say(language, Announcement::Waiting(offer))
             }
             (None, None) => Audio::Silence,
@@ -40,7 +38,6 @@ impl CallRow {
 
     /// True if this digit requests a callback now. It also works during the notice.
     pub fn accepts_outage_callback(&self, key: DtmfDigit) -> bool {
-        key.as_char() == CALLBACK_DIGIT
-            && matches!(&self.stage, Stage::Outage(stage) if stage.offer.is_some())
+        key.as_char() == CALLBACK_DIGIT && matches!(&self.stage, Stage::Outage(stage) if stage.offer.is_some())
     }
 }

@@ -11,19 +11,11 @@ pub struct Waiting;
 impl StageView for Waiting {
     fn state(&self, call: &CallRow) -> CallState {
         let visit = call.visit.as_ref();
-        if visit.is_some_and(|visit| !visit.offers.is_empty()) {
-            CallState::Offered
-        } else {
-            CallState::Queued
-        }
+        if visit.is_some_and(|visit| !visit.offers.is_empty()) { CallState::Offered } else { CallState::Queued }
     }
 
     fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio {
-        if call.is_caller_leg(leg) {
-            waiting_audio(call, observed)
-        } else {
-            Audio::Silence
-        }
+        if call.is_caller_leg(leg) { waiting_audio(call, observed) } else { Audio::Silence }
     }
 
     fn survives_failover(&self, _call: &CallRow) -> bool {

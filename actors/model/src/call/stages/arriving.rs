@@ -33,10 +33,7 @@ impl CallRow {
     pub fn set_forwarders(&mut self, by: Vec<Extension>) {
         if let Stage::Arriving(arriving) = &mut self.stage {
             arriving.forwarded_by = by;
-        } else if let Stage::Outage(OutageNotice {
-            next: Some(next), ..
-        }) = &mut self.stage
-        {
+        } else if let Stage::Outage(OutageNotice { next: Some(next), .. }) = &mut self.stage {
             next.forwarded_by = by;
         } else if let Some(visit) = &mut self.visit {
             visit.forwarded_by = by;

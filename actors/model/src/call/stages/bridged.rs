@@ -16,20 +16,14 @@ impl Stage {
 
 impl StageView for Bridged {
     fn state(&self, call: &CallRow) -> CallState {
-        if call.is_held() {
-            CallState::Held
-        } else {
-            CallState::Bridged
-        }
+        if call.is_held() { CallState::Held } else { CallState::Bridged }
     }
 
     fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio {
         match whisper_to_play(call, observed) {
             // While the agent hears the announcement, the caller goes on hearing the queue's audio.
             Some(_) if call.is_caller_leg(leg) => waiting_audio(call, observed),
-            Some(announcement) if call.whisper_leg() == Some(leg.id) => {
-                Audio::Whisper(announcement)
-            }
+            Some(announcement) if call.whisper_leg() == Some(leg.id) => Audio::Whisper(announcement),
             _ => bridged_audio(call, leg),
         }
     }

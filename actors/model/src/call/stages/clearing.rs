@@ -25,9 +25,7 @@ impl CallRow {
     /// The result for the CDR. A caller who is cleared out of a queue has abandoned it, whichever rule did it.
     pub fn recorded_ending(&self, ending: (Disposition, Cause)) -> (Disposition, Cause) {
         match ending.0 {
-            Disposition::Rejected | Disposition::Failed | Disposition::NoAnswer
-                if self.is_waiting() =>
-            {
+            Disposition::Rejected | Disposition::Failed | Disposition::NoAnswer if self.is_waiting() => {
                 (Disposition::Abandoned, ending.1)
             }
             Disposition::Answered if self.is_failed_bot_call() => (Disposition::Failed, ending.1),

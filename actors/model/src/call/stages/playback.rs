@@ -16,11 +16,7 @@ impl<T: PlaybackAudio> StageView for T {
     }
 
     fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio {
-        if call.is_caller_leg(leg) {
-            self.playback_audio(call, observed)
-        } else {
-            Audio::Silence
-        }
+        if call.is_caller_leg(leg) { self.playback_audio(call, observed) } else { Audio::Silence }
     }
 
     fn survives_failover(&self, _call: &CallRow) -> bool {

@@ -10,19 +10,12 @@ use crate::time::TimeMs;
 
 impl Stage {
     pub fn ringing(until: TimeMs) -> Self {
-        Self::Ringing(Ringing {
-            until,
-            ..Ringing::default()
-        })
+        Self::Ringing(Ringing { until, ..Ringing::default() })
     }
 
     pub fn ringing_group(until: TimeMs, group: GroupRing) -> Self {
         let group = Some(group);
-        Self::Ringing(Ringing {
-            until,
-            group,
-            ..Ringing::default()
-        })
+        Self::Ringing(Ringing { until, group, ..Ringing::default() })
     }
 }
 
@@ -55,30 +48,21 @@ impl CallRow {
 
     /// True while an external leg waits to be redialled after a node failure.
     pub fn awaits_redial(&self) -> bool {
-        self.ringing()
-            .is_some_and(|ringing| !ringing.redial.is_empty())
+        self.ringing().is_some_and(|ringing| !ringing.redial.is_empty())
     }
 }
 
 impl StageView for Ringing {
     fn state(&self, call: &CallRow) -> CallState {
-        if call.is_transferring() {
-            CallState::Transferring
-        } else {
-            CallState::Ringing
-        }
+        if call.is_transferring() { CallState::Transferring } else { CallState::Ringing }
     }
 
     fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio {
         let consulting = call.consulting_leg();
         let early = observed.early.and_then(|early| call.leg(early));
-        let early =
-            early.filter(|early| early.seen == ObservedLegState::Fresh && early.id != leg.id);
+        let early = early.filter(|early| early.seen == ObservedLegState::Fresh && early.id != leg.id);
         let progress = early.map_or(Audio::Ringing, |early| Audio::Bridge(early.id));
-        let has_early_session = observed
-            .legs
-            .get(&leg.id)
-            .is_some_and(|seen| seen.told_early);
+        let has_early_session = observed.legs.get(&leg.id).is_some_and(|seen| seen.told_early);
         match call.caller() {
             // Attended transfer: the party that consults hears the ringing tone or early media.
             _ if consulting == Some(leg.id) => progress,
@@ -86,18 +70,12 @@ impl StageView for Ringing {
             Some(caller) if caller.id == leg.id && call.was_originated() => progress,
             // Sent on from a queue, or passed on: the caller was answered before, and hears music
             // until the next answer.
-            Some(caller) if caller.id == leg.id && leg.seen == ObservedLegState::Answered => {
-                call.hold_audio()
-            }
+            Some(caller) if caller.id == leg.id && leg.seen == ObservedLegState::Answered => call.hold_audio(),
             // After our 183 the phone makes no ringback of its own, even if the early media has ended.
             Some(caller) if caller.id == leg.id && has_early_session => progress,
-            Some(caller) if caller.id == leg.id => {
-                observed.early.map_or(Audio::Silence, Audio::Bridge)
-            }
+            Some(caller) if caller.id == leg.id => observed.early.map_or(Audio::Silence, Audio::Bridge),
             // The new leg with early media is bridged. A party that has passed the caller on gets silence.
-            Some(caller)
-                if observed.early == Some(leg.id) && leg.seen == ObservedLegState::Fresh =>
-            {
+            Some(caller) if observed.early == Some(leg.id) && leg.seen == ObservedLegState::Fresh => {
                 Audio::Bridge(consulting.unwrap_or(caller.id))
             }
             _ => Audio::Silence,

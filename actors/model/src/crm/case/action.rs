@@ -161,8 +161,7 @@ impl CaseAction {
     /// The hash of its `once_per` value. Unset counts as a value too.
     pub fn once_key(&self, rows: &dyn RowsRead, site: &Site, case: &Case) -> Option<u32> {
         let template = self.once_per.as_ref()?;
-        let value =
-            render_case_template(template, &case_variables(rows, site, case)).unwrap_or_default();
+        let value = render_case_template(template, &case_variables(rows, site, case)).unwrap_or_default();
         let [a, b, c, d, ..] = *blake3::hash(value.as_bytes()).as_bytes();
         Some(u32::from_be_bytes([a, b, c, d]))
     }
@@ -177,14 +176,11 @@ impl CaseAction {
         let key = self.once_key(rows, site, case)?;
         let trigger = site.case_kind(&case.content.kind)?.root_trigger(&self.name);
         if !case.is_open() && trigger != Some(CaseTrigger::Closed) {
-            return Some(
-                "the case was closed first; discard the job, or reopen the case and retry",
-            );
+            return Some("the case was closed first; discard the job, or reopen the case and retry");
         }
         let run = case.actions.iter().find(|run| run.item() == item)?;
-        (run.once_key? != key).then_some(
-            "its `once_per` value has changed; discard the job and trigger the action again",
-        )
+        (run.once_key? != key)
+            .then_some("its `once_per` value has changed; discard the job and trigger the action again")
     }
 
     /// True if the case meets its conditions. An empty value matches an unset field.
@@ -192,9 +188,7 @@ impl CaseAction {
         let built_in = case.content.built_in_fields();
         self.when.iter().all(|(name, wanted)| {
             let own = built_in.iter().find(|(own, _)| *own == name.as_str());
-            let value = own
-                .map(|(_, value)| value)
-                .or_else(|| case.content.fields.get(name));
+            let value = own.map(|(_, value)| value).or_else(|| case.content.fields.get(name));
             value.map_or("", String::as_str) == wanted.as_str()
         })
     }
@@ -203,10 +197,7 @@ impl CaseAction {
 impl CaseSpec {
     /// True if an action confirms or reminds of the booked appointment.
     pub fn announces_booking(&self, action: &str) -> bool {
-        matches!(
-            self.root_trigger(action),
-            Some(CaseTrigger::Booked | CaseTrigger::AppointmentReminder)
-        )
+        matches!(self.root_trigger(action), Some(CaseTrigger::Booked | CaseTrigger::AppointmentReminder))
     }
 
     /// The trigger at the head of an action's `after` chain.
@@ -220,9 +211,7 @@ impl CaseSpec {
     /// The action that a job runs, unless the site has removed it or changed its target.
     pub fn action_of(&self, queue: &QueueId, job: &Job) -> Option<&CaseAction> {
         let (_, name) = job.item.split_once('.')?;
-        self.actions
-            .iter()
-            .find(|action| action.name == name && action.effect.queue() == *queue)
+        self.actions.iter().find(|action| action.name == name && action.effect.queue() == *queue)
     }
 }
 
@@ -269,34 +258,17 @@ impl ActionRun {
 /// The values for a case's templates. Only `name` and `subject` may be empty; other unset values are missing.
 pub fn case_variables(rows: &dyn RowsRead, site: &Site, case: &Case) -> Variables {
     let (content, mut values) = (&case.content, Variables::new());
-    let customer = content
-        .customer
-        .as_ref()
-        .and_then(|id| read_customer(rows, &case.tenant, id));
+    let customer = content.customer.as_ref().and_then(|id| read_customer(rows, &case.tenant, id));
     let profile = customer.as_ref().map(|customer| &customer.profile);
     let number = content.number.or_else(|| profile?.numbers.first().copied());
     let derived = [
         ("id", Some(case.id.to_string())),
-        (
-            "due",
-            content
-                .due
-                .map(|due| site.clock(due).format_date(Date::Time(due))),
-        ),
+        ("due", content.due.map(|due| site.clock(due).format_date(Date::Time(due)))),
         ("name", profile.map(|profile| profile.name.clone())),
         ("number", number.map(|number| number.to_string())),
-        (
-            "email",
-            profile.and_then(|profile| own_emails(profile).pop_first()),
-        ),
-        (
-            "appointment",
-            case.appointment().map(|one| one.local_start.clone()),
-        ),
-        (
-            "station",
-            case.appointment().map(|one| one.station.to_string()),
-        ),
+        ("email", profile.and_then(|profile| own_emails(profile).pop_first())),
+        ("appointment", case.appointment().map(|one| one.local_start.clone())),
+        ("station", case.appointment().map(|one| one.station.to_string())),
     ];
     let derived = derived.map(|(name, value)| (name, value.unwrap_or_default()));
     for (name, value) in content.built_in_fields().into_iter().chain(derived) {
@@ -305,15 +277,10 @@ pub fn case_variables(rows: &dyn RowsRead, site: &Site, case: &Case) -> Variable
         }
     }
     values.extend(content.fields.clone());
-    for field in site
-        .case_kind(&content.kind)
-        .into_iter()
-        .flat_map(|spec| &spec.fields)
-    {
+    for field in site.case_kind(&content.kind).into_iter().flat_map(|spec| &spec.fields) {
         if let FieldType::Link(kind) = &field.form
             && let Some(id) = content.fields.get(&field.name)
-            && let Some(record) =
-                read_record(rows, &case.tenant, kind, &RecordId::from(id.as_str()))
+            && let Some(record) = read_record(rows, &case.tenant, kind, &RecordId::from(id.as_str()))
         {
             for (name, value) in record.content.fields {
                 values.insert(format!("{}.{name}", field.name), value);
@@ -328,13 +295,8 @@ pub fn case_variables(rows: &dyn RowsRead, site: &Site, case: &Case) -> Variable
 /// # Errors
 /// A variable has no value.
 pub fn render_case_template(template: &str, values: &Variables) -> Result<String, String> {
-    match placeholders(template)
-        .flatten()
-        .find(|name| !values.contains_key(*name))
-    {
-        Some(name) => Err(format!(
-            "the case has no value for `{name}`; set it and retry"
-        )),
+    match placeholders(template).flatten().find(|name| !values.contains_key(*name)) {
+        Some(name) => Err(format!("the case has no value for `{name}`; set it and retry")),
         None => render_template(template, values),
     }
 }

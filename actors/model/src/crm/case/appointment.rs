@@ -150,12 +150,7 @@ impl Case {
     /// Identifies its upcoming booking. It changes with every new slot.
     pub fn booking_tag(&self, now: TimeMs) -> Option<String> {
         let booking = self.booking().filter(|one| one.start > now)?;
-        Some(format!(
-            "{} {}.{}",
-            self.id,
-            self.appointments.len(),
-            booking.rescheduled
-        ))
+        Some(format!("{} {}.{}", self.id, self.appointments.len(), booking.rescheduled))
     }
 
     /// Frees a slot that has not started. A past one still takes its outcome.
@@ -185,10 +180,7 @@ impl Case {
     /// The fields that such events add.
     pub fn appointment_fields(&self) -> [(&'static str, Value); 2] {
         let last = self.appointment();
-        [
-            ("station", last.map(|one| one.station.clone()).into()),
-            ("start", last.map(|one| one.start.rfc3339()).into()),
-        ]
+        [("station", last.map(|one| one.station.clone()).into()), ("start", last.map(|one| one.start.rfc3339()).into())]
     }
 
     /// Its index keys: every appointment by start, and the booked one by station, start and end.
@@ -206,12 +198,7 @@ impl Case {
 }
 
 /// True while the booking with this tag is upcoming and unchanged.
-pub fn is_current_booking(
-    rows: &(impl RowsRead + ?Sized),
-    tenant: &TenantId,
-    tag: &str,
-    now: TimeMs,
-) -> bool {
+pub fn is_current_booking(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, tag: &str, now: TimeMs) -> bool {
     tag.split(' ')
         .next()
         .and_then(|id| read_case(rows, tenant, id.parse().ok()?)?.booking_tag(now))

@@ -74,11 +74,7 @@ pub fn count_cases(
     let mut all: BTreeMap<String, CaseCount> = BTreeMap::new();
     let clock = site.clock(to);
     let mut left = most;
-    for part in [
-        CaseSubset::Open,
-        CaseSubset::Opened(from, to),
-        CaseSubset::Closed(from, to),
-    ] {
+    for part in [CaseSubset::Open, CaseSubset::Opened(from, to), CaseSubset::Closed(from, to)] {
         let mut is_whole = true;
         for_each_case(rows, &site.tenant, part, |case| {
             is_whole = left > 0;

@@ -63,15 +63,9 @@ impl CaseList {
         let is_unknown = content.customer.is_none() && case.is_proven;
         let number = content.number.filter(|_| is_unknown);
         let number = number.map(Self::Number);
-        let always = [
-            Self::All,
-            Self::Owner(content.owner.clone()),
-            Self::Kind(content.kind.clone()),
-        ];
+        let always = [Self::All, Self::Owner(content.owner.clone()), Self::Kind(content.kind.clone())];
         let external = case.external_id.clone().map(Self::External);
-        let others = [customer, client, queue, number, external]
-            .into_iter()
-            .flatten();
+        let others = [customer, client, queue, number, external].into_iter().flatten();
         always.into_iter().chain(others).collect()
     }
 }
@@ -117,41 +111,23 @@ pub fn index_rows(case: &Case) -> Vec<Vec<u8>> {
     let lists = lists.map(|list| [list.prefix(tenant), place.clone()].concat());
     let opened = at(index_prefix(tenant, b'n', ""), case.opened_at, case.id);
     let kind = &case.content.kind;
-    let timer = case
-        .next_date()
-        .map(|date| at(timers(tenant, kind), date, case.id));
-    let calls = case
-        .calls
-        .iter()
-        .map(|call| append(of_call(tenant, *call), case.id.0.to_be_bytes()));
-    lists
-        .chain([opened])
-        .chain(timer)
-        .chain(calls)
-        .chain(case.appointment_keys())
-        .collect()
+    let timer = case.next_date().map(|date| at(timers(tenant, kind), date, case.id));
+    let calls = case.calls.iter().map(|call| append(of_call(tenant, *call), case.id.0.to_be_bytes()));
+    lists.chain([opened]).chain(timer).chain(calls).chain(case.appointment_keys()).collect()
 }
 
 fn of_call(tenant: &TenantId, call: CallId) -> Vec<u8> {
     index_prefix(tenant, b'l', &call.to_string())
 }
 
-pub fn cases_of_call(
-    rows: &(impl RowsRead + ?Sized),
-    tenant: &TenantId,
-    call: CallId,
-) -> Vec<Case> {
+pub fn cases_of_call(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, call: CallId) -> Vec<Case> {
     let page = rows.scan(Table::CaseIndex, &of_call(tenant, call), None, PAGE);
     let ids = page.iter().filter_map(|(key, _)| id_of(key));
     ids.filter_map(|id| read_case(rows, tenant, id)).collect()
 }
 
 /// The earliest date of a kind's open cases.
-pub fn first_due(
-    rows: &(impl RowsRead + ?Sized),
-    tenant: &TenantId,
-    kind: &KindName,
-) -> Option<TimeMs> {
+pub fn first_due(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, kind: &KindName) -> Option<TimeMs> {
     let mut prefix = CaseList::Kind(kind.clone()).prefix(tenant);
     prefix.push(0);
     let page = rows.scan(Table::CaseIndex, &prefix, None, 1);
@@ -167,19 +143,13 @@ pub fn due_cases(
     (now, most): (TimeMs, usize),
 ) -> Vec<Case> {
     let page = rows.scan(Table::CaseIndex, &timers(tenant, kind), None, most);
-    let due = page
-        .iter()
-        .filter(|(key, _)| time_of(key).is_some_and(|time| time <= now));
+    let due = page.iter().filter(|(key, _)| time_of(key).is_some_and(|time| time <= now));
     let ids = due.filter_map(|(key, _)| id_of(key));
     ids.filter_map(|id| read_case(rows, tenant, id)).collect()
 }
 
 /// The first time at which owners of this kind's cases are to be told of a date.
-pub fn next_timer(
-    rows: &(impl RowsRead + ?Sized),
-    tenant: &TenantId,
-    kind: &KindName,
-) -> Option<TimeMs> {
+pub fn next_timer(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, kind: &KindName) -> Option<TimeMs> {
     let page = rows.scan(Table::CaseIndex, &timers(tenant, kind), None, 1);
     page.first().and_then(|(key, _)| time_of(key))
 }
@@ -251,12 +221,7 @@ pub struct CaseMatches {
 
 impl CaseSearch {
     /// The next places in all lists together.
-    fn places(
-        &self,
-        rows: &(impl RowsRead + ?Sized),
-        tenant: &TenantId,
-        after: Option<&[u8]>,
-    ) -> Vec<Vec<u8>> {
+    fn places(&self, rows: &(impl RowsRead + ?Sized), tenant: &TenantId, after: Option<&[u8]>) -> Vec<Vec<u8>> {
         let first: Vec<u8> = self.is_over.map(u8::from).into_iter().collect();
         // A place before the first one that is wanted leads nowhere.
         let after = after.filter(|after| *after > first.as_slice());

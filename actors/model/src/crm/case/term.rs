@@ -83,12 +83,7 @@ impl SlaDuration {
     /// When it is over if it begins at `from`. With opening hours, minutes and hours pass only while these are
     /// open, and the term of two days ends when they close on the second day after `from` on which they open. If
     /// they hardly ever open, the clock alone counts.
-    pub fn deadline(
-        self,
-        from: TimeMs,
-        open: Option<&OpenTimes>,
-        clock: &ZonedClock<'_>,
-    ) -> TimeMs {
+    pub fn deadline(self, from: TimeMs, open: Option<&OpenTimes>, clock: &ZonedClock<'_>) -> TimeMs {
         let plain = from.plus(self.as_ms());
         let Some(open) = open else {
             return plain;
@@ -155,21 +150,14 @@ mod tests {
             let begins = day * limits::DAY_MS;
             (TimeMs(begins + 9 * HOUR), TimeMs(begins + 17 * HOUR))
         });
-        OpenTimes {
-            name: HoursName::from("office"),
-            until: TimeMs(WEEK_MS),
-            open: open.collect(),
-        }
+        OpenTimes { name: HoursName::from("office"), until: TimeMs(WEEK_MS), open: open.collect() }
     }
 
     #[test]
     fn terms_are_read_as_people_write_them() {
-        for (text, shown) in [
-            ("2 days", "2 days"),
-            ("1 day", "1 day"),
-            (" 90  minutes ", "90 minutes"),
-            ("1 hours", "1 hour"),
-        ] {
+        for (text, shown) in
+            [("2 days", "2 days"), ("1 day", "1 day"), (" 90  minutes ", "90 minutes"), ("1 hours", "1 hour")]
+        {
             let term = SlaDuration::parse(text).unwrap_or_else(|| panic!("{text} is a term"));
             assert_eq!(term.to_string(), shown);
         }
@@ -208,8 +196,7 @@ mod tests {
         };
         let clock = ZonedClock::utc(TimeMs(0));
         for (days, from, wanted) in [(1, 0, 2), (2, 4, 9), (6, 0, 9)] {
-            let end =
-                SlaDuration::days(days).deadline(midnight(from).plus(HOUR), Some(&open), &clock);
+            let end = SlaDuration::days(days).deadline(midnight(from).plus(HOUR), Some(&open), &clock);
             assert_eq!(end, midnight(wanted), "{days} days from day {from}");
         }
     }
@@ -217,10 +204,7 @@ mod tests {
     #[test]
     fn hours_that_never_open_leave_the_clock() {
         let clock = ZonedClock::utc(TimeMs(0));
-        let closed = OpenTimes {
-            open: Vec::new(),
-            ..office()
-        };
+        let closed = OpenTimes { open: Vec::new(), ..office() };
         for term in [SlaDuration::days(2), SlaDuration::hours(3)] {
             let wanted = TimeMs(term.as_ms());
             assert_eq!(term.deadline(TimeMs(0), Some(&closed), &clock), wanted);

@@ -13,9 +13,7 @@ use crate::conversation::Medium;
 use crate::crm::case::{Case, CaseState};
 use crate::crm::customer::text_of;
 use crate::crm::field::{FieldSpec, FieldType, FieldValue, find_spec};
-use crate::crm::formula::{
-    Date, FormulaSchema, FormulaSource, Number, Span, Type, Value, ZonedClock,
-};
+use crate::crm::formula::{Date, FormulaSchema, FormulaSource, Number, Span, Type, Value, ZonedClock};
 use crate::crm::record::OWN_FIELDS;
 use crate::crm::segmentation::{add_derived_names, derived_value};
 use crate::crm::{Channel, Direction, Interaction, OfferResult, Record};
@@ -83,10 +81,7 @@ impl FormulaSource for CustomerFacts<'_> {
         }
         let records = self.records(&KindName::from(kind)).iter().rev();
         for record in records.take(most) {
-            take(&RecordFacts {
-                facts: self,
-                record,
-            });
+            take(&RecordFacts { facts: self, record });
         }
     }
 }
@@ -240,19 +235,9 @@ impl FormulaSchema for Site {
             return Some(all);
         };
         if kind == CONTACT {
-            let texts = [
-                "disposition",
-                "queue",
-                "agent",
-                "outcome",
-                "note",
-                "campaign",
-            ];
+            let texts = ["disposition", "queue", "agent", "outcome", "note", "campaign"];
             let mut all = BTreeMap::from(texts.map(|name| own(name, Type::Text)));
-            let channels = Channel::ALL
-                .into_iter()
-                .chain(Medium::ALL.map(Channel::Digital))
-                .map(Channel::as_str);
+            let channels = Channel::ALL.into_iter().chain(Medium::ALL.map(Channel::Digital)).map(Channel::as_str);
             let directions = [Direction::In, Direction::Out].map(Direction::as_str);
             let results = OfferResult::ALL.map(OfferResult::as_str);
             all.extend([
@@ -294,10 +279,7 @@ impl FormulaSchema for Site {
 
 impl Site {
     pub fn clock(&self, now: TimeMs) -> ZonedClock<'_> {
-        ZonedClock {
-            now,
-            offsets: &self.tariff.offsets,
-        }
+        ZonedClock { now, offsets: &self.tariff.offsets }
     }
 }
 
@@ -323,11 +305,7 @@ fn fields_of_cases(site: &Site) -> BTreeMap<String, Type> {
 /// One of several texts; any text if there are none to choose from.
 fn one_of(texts: impl IntoIterator<Item = impl ToString>) -> Type {
     let texts: Vec<String> = texts.into_iter().map(|text| text.to_string()).collect();
-    if texts.is_empty() {
-        Type::Text
-    } else {
-        Type::Choice(texts)
-    }
+    if texts.is_empty() { Type::Text } else { Type::Choice(texts) }
 }
 
 /// The names of fields with their types, and those of the records that they name.

@@ -196,11 +196,7 @@ impl ExprNode {
 
     /// The text of this part within one whose words belong together like this.
     fn within(&self, bond: Bond) -> String {
-        if self.bond() < bond {
-            format!("({self})")
-        } else {
-            self.to_string()
-        }
+        if self.bond() < bond { format!("({self})") } else { self.to_string() }
     }
 }
 
@@ -232,11 +228,7 @@ impl fmt::Display for ExprNode {
             Expr::Among(among) => {
                 let value = among.value.within(Bond::Sum);
                 let not = if among.is_not { "not " } else { "" };
-                write!(
-                    out,
-                    "{value} {not}in [{}]",
-                    row(&among.list, Bond::Sum, ", ")
-                )
+                write!(out, "{value} {not}in [{}]", row(&among.list, Bond::Sum, ", "))
             }
             Expr::Missing { of, is_not } => {
                 let not = if *is_not { "not " } else { "" };
@@ -244,39 +236,22 @@ impl fmt::Display for ExprNode {
             }
             Expr::Reckon(first, steps) => {
                 let is_product = self.bond() == Bond::Product;
-                let bond = if is_product {
-                    Bond::Single
-                } else {
-                    Bond::Product
-                };
+                let bond = if is_product { Bond::Single } else { Bond::Product };
                 out.write_str(&first.within(bond))?;
-                steps
-                    .iter()
-                    .try_for_each(|step| write!(out, " {} {}", step.sign, step.part.within(bond)))
+                steps.iter().try_for_each(|step| write!(out, " {} {}", step.sign, step.part.within(bond)))
             }
             Expr::Choose(choice) => {
-                let IfExpr {
-                    when,
-                    then,
-                    otherwise,
-                } = &**choice;
+                let IfExpr { when, then, otherwise } = &**choice;
                 let (when, then) = (when.within(Bond::Either), then.within(Bond::Either));
                 write!(out, "if {when} then {then} else {otherwise}")
             }
             Expr::Call(function, given) => {
-                let found = Function::ALL
-                    .into_iter()
-                    .find(|(_, known)| known == function);
+                let found = Function::ALL.into_iter().find(|(_, known)| known == function);
                 let name = found.map_or("", |(name, _)| name);
                 write!(out, "{name}({})", row(given, Bond::Choice, ", "))
             }
             Expr::Records(records) => {
-                write!(
-                    out,
-                    "{}({}",
-                    records.fold.as_str(),
-                    records.qualified_name()
-                )?;
+                write!(out, "{}({}", records.fold.as_str(), records.qualified_name())?;
                 if let Some(only) = &records.only {
                     write!(out, ", {only}")?;
                 }

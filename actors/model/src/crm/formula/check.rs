@@ -3,9 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::ast::{
-    AggregateExpr, AggregateFn, ArithOp, ArithStep, CompareOp, Comparison, Expr, ExprNode, Function,
-};
+use super::ast::{AggregateExpr, AggregateFn, ArithOp, ArithStep, CompareOp, Comparison, Expr, ExprNode, Function};
 use super::number::Number;
 use super::value::{Value, quoted, truncate};
 use super::{FormulaError, FormulaSchema, Type};
@@ -39,12 +37,7 @@ struct Check<'n> {
 
 impl<'n> Check<'n> {
     fn new(names: &'n dyn FormulaSchema) -> Self {
-        Self {
-            names,
-            fields: names.fields(None).unwrap_or_default(),
-            kind: None,
-            faults: Vec::new(),
-        }
+        Self { names, fields: names.fields(None).unwrap_or_default(), kind: None, faults: Vec::new() }
     }
 
     fn found(mut self) -> Vec<FormulaError> {
@@ -96,10 +89,7 @@ impl<'n> Check<'n> {
             Expr::Choose(choice) => {
                 self.condition(&choice.when);
                 let (then, otherwise) = (self.part(&choice.then), self.part(&choice.otherwise));
-                self.alike(
-                    (&choice.then, then.as_ref()),
-                    (&choice.otherwise, otherwise.as_ref()),
-                );
+                self.alike((&choice.then, then.as_ref()), (&choice.otherwise, otherwise.as_ref()));
                 then.or(otherwise)
             }
             Expr::Call(function, given) => self.call(*function, given),
@@ -139,9 +129,7 @@ impl<'n> Check<'n> {
     fn instead(&self, name: &str) -> String {
         let is_choice = |is: &Type| match is {
             Type::Choice(choices) => choices.iter().any(|one| one.eq_ignore_ascii_case(name)),
-            Type::YesNo | Type::Number | Type::Text | Type::Texts | Type::Date | Type::Span => {
-                false
-            }
+            Type::YesNo | Type::Number | Type::Text | Type::Texts | Type::Date | Type::Span => false,
         };
         if self.fields.values().any(is_choice) {
             return format!("put \"{name}\" in double quotes");
@@ -206,8 +194,7 @@ impl<'n> Check<'n> {
                 _ => self.condition(part),
             }
             if let Expr::Compare(comparison) = &part.expr {
-                equal =
-                    Some(&**comparison).filter(|comparison| comparison.test == CompareOp::Equal);
+                equal = Some(&**comparison).filter(|comparison| comparison.test == CompareOp::Equal);
             }
         }
     }
@@ -231,16 +218,8 @@ impl<'n> Check<'n> {
                         Some(Type::YesNo | Type::Number | Type::Date | Type::Span) => false,
                     };
                     if let Some(is) = is.filter(|_| !is_text) {
-                        let what = format!(
-                            "`{}` is {}, but `{test}` compares strings",
-                            short(part),
-                            noun(&is)
-                        );
-                        self.fault(
-                            part.at,
-                            what,
-                            "use a string, or compare with `==`, `<` or `>`",
-                        );
+                        let what = format!("`{}` is {}, but `{test}` compares strings", short(part), noun(&is));
+                        self.fault(part.at, what, "use a string, or compare with `==`, `<` or `>`");
                     }
                 }
             }
@@ -258,23 +237,16 @@ impl<'n> Check<'n> {
         }
         self.alike(left, right);
         for ((part, is), (other, _)) in [(left, right), (right, left)] {
-            let (Some(Type::Choice(choices)), Expr::Known(Value::Text(text))) = (is, &other.expr)
-            else {
+            let (Some(Type::Choice(choices)), Expr::Known(Value::Text(text))) = (is, &other.expr) else {
                 continue;
             };
-            if choices
-                .iter()
-                .any(|choice| choice.eq_ignore_ascii_case(text))
-            {
+            if choices.iter().any(|choice| choice.eq_ignore_ascii_case(text)) {
                 continue;
             }
             let known = choices.iter().map(String::as_str);
             let next = match nearest(text, known.clone()) {
                 Some(near) => format!("did you mean {}?", quoted(near)),
-                None => format!(
-                    "valid values: {}",
-                    known.map(quoted).collect::<Vec<_>>().join(", ")
-                ),
+                None => format!("valid values: {}", known.map(quoted).collect::<Vec<_>>().join(", ")),
             };
             let what = format!("`{}` can never be {}", short(part), quoted(text));
             self.fault(other.at, what, next);
@@ -293,11 +265,7 @@ impl<'n> Check<'n> {
         let next = next.or_else(|| advice((right, of_right), (left, of_left)));
         let next = next.unwrap_or_else(|| String::from("use values of the same type"));
         let (of_left, of_right) = (noun(of_left), noun(of_right));
-        let what = format!(
-            "`{}` is {of_left}, but `{}` is {of_right}",
-            short(left),
-            short(right)
-        );
+        let what = format!("`{}` is {of_left}, but `{}` is {of_right}", short(left), short(right));
         self.fault(right.at, what, next);
     }
 
@@ -321,11 +289,7 @@ impl<'n> Check<'n> {
                     }
                     _ => String::from("use numbers, or a date and a duration such as `30 days`"),
                 };
-                let what = format!(
-                    "cannot apply `{sign}` to {} and {}",
-                    noun(&left),
-                    noun(&right)
-                );
+                let what = format!("cannot apply `{sign}` to {} and {}", noun(&left), noun(&right));
                 self.fault(part.at, what, next);
             }
         }
@@ -364,21 +328,13 @@ impl<'n> Check<'n> {
     }
 
     fn records(&mut self, at: usize, records: &AggregateExpr) -> Option<Type> {
-        let AggregateExpr {
-            fold,
-            kind,
-            field,
-            only,
-        } = records;
+        let AggregateExpr { fold, kind, field, only } = records;
         let Some(fields) = self.names.fields(Some(kind)) else {
             let kinds = self.names.kinds();
             let known = kinds.iter().map(String::as_str);
             let next = match nearest(kind, known.clone()) {
                 Some(near) => format!("did you mean `{near}`?"),
-                None => format!(
-                    "available record types: {}",
-                    known.collect::<Vec<_>>().join(", ")
-                ),
+                None => format!("available record types: {}", known.collect::<Vec<_>>().join(", ")),
             };
             self.fault(at, format!("unknown record type `{kind}`"), next);
             return None;
@@ -396,10 +352,7 @@ impl<'n> Check<'n> {
         self.kind = None;
         let wrong = is.as_ref().filter(|is| **is != Type::Number);
         if let (AggregateFn::Sum, Some(other)) = (fold, wrong) {
-            let what = format!(
-                "`{kind}.{field}` is {}, but `sum` requires a number",
-                noun(other)
-            );
+            let what = format!("`{kind}.{field}` is {}, but `sum` requires a number", noun(other));
             self.fault(at, what, format!("use `count({kind})`, or a numeric field"));
             return None;
         }
@@ -410,10 +363,7 @@ impl<'n> Check<'n> {
 type Typed<'p> = (&'p ExprNode, Option<&'p Type>);
 
 /// The advice for somebody who compares values of these types, if it is for this order of them.
-fn advice(
-    (left, of_left): (&ExprNode, &Type),
-    (right, of_right): (&ExprNode, &Type),
-) -> Option<String> {
+fn advice((left, of_left): (&ExprNode, &Type), (right, of_right): (&ExprNode, &Type)) -> Option<String> {
     let is_written = matches!(right.expr, Expr::Known(_));
     let right_text = match &right.expr {
         Expr::Known(Value::Text(text)) => Some(text),
@@ -457,9 +407,7 @@ fn advice(
 fn plain(is: &Type) -> Type {
     match is {
         Type::Choice(_) => Type::Text,
-        Type::YesNo | Type::Number | Type::Text | Type::Texts | Type::Date | Type::Span => {
-            is.clone()
-        }
+        Type::YesNo | Type::Number | Type::Text | Type::Texts | Type::Date | Type::Span => is.clone(),
     }
 }
 

@@ -159,9 +159,7 @@ impl ZonedClock<'_> {
                 let ms = |time: TimeMs| i64::try_from(time.0).unwrap_or(i64::MAX);
                 ms(to) - ms(from)
             }
-            (Date::Day(_), _) | (_, Date::Day(_)) => {
-                (i64::from(self.day(to)) - i64::from(self.day(from))) * DAY_MS
-            }
+            (Date::Day(_), _) | (_, Date::Day(_)) => (i64::from(self.day(to)) - i64::from(self.day(from))) * DAY_MS,
         }
     }
 
@@ -179,15 +177,11 @@ impl ZonedClock<'_> {
                 let end = self.add_span(from, right);
                 end.map_or(Ordering::Less, |end| self.compare_dates(to, end))
             }
-            (Span::Months(_) | Span::Ms(_), Span::Between(..)) => {
-                self.compare_spans(right, left).reverse()
-            }
+            (Span::Months(_) | Span::Ms(_), Span::Between(..)) => self.compare_spans(right, left).reverse(),
             (Span::Months(_), Span::Ms(_)) | (Span::Ms(_), Span::Months(_)) => {
                 let today = self.today();
                 let end = self.add_span(today, left);
-                end.map_or(Ordering::Greater, |end| {
-                    self.compare_spans(Span::Between(today, end), right)
-                })
+                end.map_or(Ordering::Greater, |end| self.compare_spans(Span::Between(today, end), right))
             }
         }
     }
@@ -196,9 +190,7 @@ impl ZonedClock<'_> {
     /// the last one of its month. A whole day moves by whole days.
     pub(super) fn add_span(&self, date: Date, by: Span) -> Option<Date> {
         match (date, by) {
-            (_, Span::Between(from, to)) => {
-                self.add_span(date, Span::Ms(self.ms_between(from, to)))
-            }
+            (_, Span::Between(from, to)) => self.add_span(date, Span::Ms(self.ms_between(from, to))),
             (_, Span::Months(months)) => {
                 let by = jiff::Span::new().try_months(months).ok()?;
                 let end = calendar(self.day(date))?.checked_add(by).ok()?;
@@ -256,9 +248,7 @@ impl ZonedClock<'_> {
 /// So many milliseconds in the largest unit of which they are a multiple, or which `fits`.
 fn in_units(ms: i64, fits: impl Fn(i64) -> bool) -> (i64, &'static str) {
     let units = [("day", DAY_MS), ("hour", HOUR_MS)];
-    let found = units
-        .into_iter()
-        .find(|(_, unit_ms)| ms % unit_ms == 0 || fits(*unit_ms));
+    let found = units.into_iter().find(|(_, unit_ms)| ms % unit_ms == 0 || fits(*unit_ms));
     let (unit, unit_ms) = found.unwrap_or(("minute", MINUTE_MS));
     (ms / unit_ms, unit)
 }
@@ -287,10 +277,7 @@ mod tests {
         // Half past five in the afternoon in UTC is half past one of the next day in Shanghai.
         let now = TimeMs(1_789_925_400_000);
         let shanghai = [(TimeMs(0), 8 * 3_600)];
-        let here = ZonedClock {
-            now,
-            offsets: &shanghai,
-        };
+        let here = ZonedClock { now, offsets: &shanghai };
         for (clock, today) in [(ZonedClock::utc(now), "2026-09-20"), (here, "2026-09-21")] {
             assert_eq!(clock.today(), day(today));
             assert_eq!(
@@ -299,10 +286,7 @@ mod tests {
             );
         }
         assert_eq!(here.format_date(Date::Time(now)), "2026-09-21 01:30");
-        assert_eq!(
-            here.compare_dates(Date::Time(now), day("2026-09-21")),
-            Ordering::Equal
-        );
+        assert_eq!(here.compare_dates(Date::Time(now), day("2026-09-21")), Ordering::Equal);
     }
 
     #[test]
@@ -321,10 +305,7 @@ mod tests {
         let years = |years| Span::Months(12 * years);
         assert_eq!(clock.compare_spans(grown, years(18)), Ordering::Equal);
         assert_eq!(clock.compare_spans(years(19), grown), Ordering::Greater);
-        assert_eq!(
-            clock.compare_spans(years(1), Span::Ms(365 * DAY_MS)),
-            Ordering::Equal
-        );
+        assert_eq!(clock.compare_spans(years(1), Span::Ms(365 * DAY_MS)), Ordering::Equal);
         let one_day = Span::Between(day("2026-01-01"), day("2026-01-02"));
         let hours = Span::Ms(36 * HOUR_MS);
         assert_eq!(clock.compare_spans(one_day, hours), Ordering::Less);
@@ -335,9 +316,7 @@ mod tests {
     #[test]
     fn lengths_of_time_are_told_in_fitting_units() {
         let clock = ZonedClock::utc(TimeMs(0));
-        let (begin, hour) = (Date::Time(TimeMs(0)), |hours: u64| {
-            Date::Time(TimeMs(hours * 3_600_000 + 1))
-        });
+        let (begin, hour) = (Date::Time(TimeMs(0)), |hours: u64| Date::Time(TimeMs(hours * 3_600_000 + 1)));
         for (span, text) in [
             (Span::Months(24), "2 years"),
             (Span::Months(18), "18 months"),

@@ -7,8 +7,7 @@ use std::cmp::Ordering;
 
 use super::FormulaSource;
 use super::ast::{
-    AggregateExpr, AggregateFn, ArithOp, ArithStep, CompareOp, Comparison, Expr, ExprNode,
-    Function, InList,
+    AggregateExpr, AggregateFn, ArithOp, ArithStep, CompareOp, Comparison, Expr, ExprNode, Function, InList,
 };
 use super::date::{Date, Span, ZonedClock};
 use super::number::Number;
@@ -54,11 +53,7 @@ impl Evaluator<'_> {
             Expr::Reckon(first, steps) => self.reckon(first, steps, source),
             Expr::Choose(choice) => {
                 let is_so = self.eval_condition(&choice.when, source);
-                let part = if is_so {
-                    &choice.then
-                } else {
-                    &choice.otherwise
-                };
+                let part = if is_so { &choice.then } else { &choice.otherwise };
                 self.eval(part, source)
             }
             Expr::Call(function, given) => self.call(*function, given, source),
@@ -91,12 +86,7 @@ impl Evaluator<'_> {
         !value.is_missing() && is_there != among.is_not
     }
 
-    fn reckon<'v>(
-        &self,
-        first: &'v ExprNode,
-        steps: &'v [ArithStep],
-        source: &'v dyn FormulaSource,
-    ) -> Value<'v> {
+    fn reckon<'v>(&self, first: &'v ExprNode, steps: &'v [ArithStep], source: &'v dyn FormulaSource) -> Value<'v> {
         let first = self.eval(first, source);
         steps.iter().fold(first, |left, step| {
             let right = self.eval(&step.part, source);
@@ -131,23 +121,14 @@ impl Evaluator<'_> {
         }
     }
 
-    fn call<'v>(
-        &self,
-        function: Function,
-        given: &'v [ExprNode],
-        source: &'v dyn FormulaSource,
-    ) -> Value<'v> {
+    fn call<'v>(&self, function: Function, given: &'v [ExprNode], source: &'v dyn FormulaSource) -> Value<'v> {
         let mut values = given.iter().map(|part| self.eval(part, source));
         let first = values.next().unwrap_or_default();
         let number = match (function, &first) {
             (Function::Min, _) => return self.best(first, values, Ordering::Less),
             (Function::Max, _) => return self.best(first, values, Ordering::Greater),
-            (Function::DaysSince, Value::Date(date)) => {
-                Some(Number::from_int(self.clock.days_since(*date)))
-            }
-            (Function::Part(part), Value::Date(date)) => {
-                self.clock.part(*date, part).map(Number::from_int)
-            }
+            (Function::DaysSince, Value::Date(date)) => Some(Number::from_int(self.clock.days_since(*date))),
+            (Function::Part(part), Value::Date(date)) => self.clock.part(*date, part).map(Number::from_int),
             (Function::Round, Value::Number(number)) => {
                 let places = match values.next() {
                     Some(Value::Number(places)) => u32::try_from(places.trunc()).unwrap_or(0),
@@ -161,12 +142,7 @@ impl Evaluator<'_> {
     }
 
     /// The value that is smaller or greater than all others, as `wanted` says. Missing ones do not count.
-    fn best<'v>(
-        &self,
-        first: Value<'v>,
-        others: impl Iterator<Item = Value<'v>>,
-        wanted: Ordering,
-    ) -> Value<'v> {
+    fn best<'v>(&self, first: Value<'v>, others: impl Iterator<Item = Value<'v>>, wanted: Ordering) -> Value<'v> {
         others.fold(first, |best, other| {
             let is_better = best.is_missing() || other.compare(&best, self.clock) == Some(wanted);
             if is_better { other } else { best }
@@ -194,12 +170,7 @@ impl Evaluator<'_> {
     }
 
     /// Shows the records that a function is about.
-    fn each(
-        &self,
-        records: &AggregateExpr,
-        source: &dyn FormulaSource,
-        take: &mut dyn FnMut(&dyn FormulaSource),
-    ) {
+    fn each(&self, records: &AggregateExpr, source: &dyn FormulaSource, take: &mut dyn FnMut(&dyn FormulaSource)) {
         let mut left = self.records_max;
         source.for_each_record(&records.kind, self.records_max, &mut |record| {
             if left == 0 {

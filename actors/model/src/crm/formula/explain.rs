@@ -29,34 +29,17 @@ impl fmt::Display for ExplanationLine {
             Some(false) => ": no",
             None => "",
         };
-        write!(
-            out,
-            "{:indent$}{}{answer}",
-            "",
-            self.text,
-            indent = 2 * self.depth
-        )
+        write!(out, "{:indent$}{}{answer}", "", self.text, indent = 2 * self.depth)
     }
 }
 
-pub(super) fn explain(
-    root: &ExprNode,
-    work: &Evaluator<'_>,
-    source: &dyn FormulaSource,
-) -> Vec<ExplanationLine> {
-    let mut story = Story {
-        work,
-        source,
-        reasons: Vec::new(),
-    };
+pub(super) fn explain(root: &ExprNode, work: &Evaluator<'_>, source: &dyn FormulaSource) -> Vec<ExplanationLine> {
+    let mut story = Story { work, source, reasons: Vec::new() };
     match work.eval(root, source) {
         Value::YesNo(_) => story.condition(root, 0),
-        Value::Missing
-        | Value::Number(_)
-        | Value::Text(_)
-        | Value::Texts(_)
-        | Value::Date(_)
-        | Value::Span(_) => story.value(root, 0),
+        Value::Missing | Value::Number(_) | Value::Text(_) | Value::Texts(_) | Value::Date(_) | Value::Span(_) => {
+            story.value(root, 0)
+        }
     }
     story.reasons
 }
@@ -120,11 +103,7 @@ impl Story<'_> {
         if let Some(reason) = self.reasons.get_mut(first) {
             reason.text.insert_str(0, "if ");
         }
-        if self.work.eval_condition(&choice.when, self.source) {
-            &choice.then
-        } else {
-            &choice.otherwise
-        }
+        if self.work.eval_condition(&choice.when, self.source) { &choice.then } else { &choice.otherwise }
     }
 
     /// A condition with the values that are compared in it.
@@ -133,11 +112,7 @@ impl Story<'_> {
             Expr::Compare(comparison) => {
                 let (left, right) = (&comparison.left, &comparison.right);
                 let test = comparison.test;
-                format!(
-                    "{} {test} {}",
-                    self.side(left, right),
-                    self.side(right, left)
-                )
+                format!("{} {test} {}", self.side(left, right), self.side(right, left))
             }
             Expr::Among(among) => {
                 let list: Vec<String> = among.list.iter().map(|part| self.told(part)).collect();
@@ -158,9 +133,7 @@ impl Story<'_> {
     /// One side of a comparison. A number that is compared with `days_since(…)` is one of days.
     fn side(&self, part: &ExprNode, other: &ExprNode) -> String {
         match (&part.expr, &other.expr) {
-            (Expr::Known(Value::Number(number)), Expr::Call(Function::DaysSince, _)) => {
-                days(*number)
-            }
+            (Expr::Known(Value::Number(number)), Expr::Call(Function::DaysSince, _)) => days(*number),
             _ => self.told(part),
         }
     }
@@ -199,10 +172,6 @@ fn label(part: &ExprNode) -> String {
 }
 
 fn days(number: Number) -> String {
-    let plural = if number == Number::from_int(1) {
-        ""
-    } else {
-        "s"
-    };
+    let plural = if number == Number::from_int(1) { "" } else { "s" };
     format!("{number} day{plural}")
 }

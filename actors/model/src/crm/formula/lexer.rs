@@ -72,13 +72,12 @@ const FOREIGN: [(char, &str); 11] = [
 ];
 
 /// Advice for a comma where none can stand.
-pub(super) const COMMA: &str =
-    "write numbers as 1000 or 12.50, and join conditions with `and` or `or`";
+pub(super) const COMMA: &str = "write numbers as 1000 or 12.50, and join conditions with `and` or `or`";
 
 /// Words that mean something by themselves, so that a field of this name needs backticks.
 const OWN: [&str; 18] = [
-    "and", "or", "not", "in", "is", "if", "then", "else", "yes", "no", "true", "false", "today",
-    "now", "missing", "contains", "begins", "age",
+    "and", "or", "not", "in", "is", "if", "then", "else", "yes", "no", "true", "false", "today", "now", "missing",
+    "contains", "begins", "age",
 ];
 
 pub(super) fn is_keyword(word: &str) -> bool {
@@ -90,19 +89,12 @@ pub(super) fn quote_identifier(name: &str) -> String {
     let begins = name.chars().next().is_some_and(is_letter);
     let is_usual = |letter: char| is_of_name(letter) && usual(letter) == letter;
     let is_plain = begins && !is_keyword(name) && name.chars().all(is_usual);
-    if is_plain {
-        name.to_owned()
-    } else {
-        format!("`{name}`")
-    }
+    if is_plain { name.to_owned() } else { format!("`{name}`") }
 }
 
 pub(super) fn tokenize(text: &str) -> Result<Vec<SpannedToken>, FormulaError> {
     let letters: Vec<char> = text.chars().collect();
-    let mut letters = Letters {
-        rest: &letters,
-        at: 0,
-    };
+    let mut letters = Letters { rest: &letters, at: 0 };
     let mut words = Vec::new();
     while let Some(letter) = letters.rest.first() {
         if letter.is_whitespace() {
@@ -227,11 +219,7 @@ impl Letters<'_> {
             return Ok(None);
         };
         let next = "write dates as 2026-12-24, and put spaces around operators";
-        Err(FormulaError::new(
-            self.at,
-            format!("`{day}` looks like a date"),
-            next,
-        ))
+        Err(FormulaError::new(self.at, format!("`{day}` looks like a date"), next))
     }
 
     /// Something like `24.12.2026` or `12/24/26`, which would be read as numbers.
@@ -242,10 +230,7 @@ impl Letters<'_> {
         let word: String = ahead.take_while(is_of_day).collect();
         let sign = word.chars().find(|one| !one.is_ascii_digit())?;
         let lengths: Vec<usize> = word.split(sign).map(str::len).collect();
-        let is_day = matches!(
-            lengths[..],
-            [4, 1..=2, 1..=2] | [1..=2, 1..=2, 2] | [1..=2, 1..=2, 4]
-        );
+        let is_day = matches!(lengths[..], [4, 1..=2, 1..=2] | [1..=2, 1..=2, 2] | [1..=2, 1..=2, 4]);
         is_day.then_some(word)
     }
 
@@ -279,11 +264,7 @@ impl Letters<'_> {
         let number = number.and_then(|whole| Number::from_parts(whole, &decimals));
         let Some(number) = number else {
             let next = "use numbers up to 9 trillion, with at most 6 decimal places";
-            return Err(FormulaError::new(
-                self.at,
-                "number has too many digits",
-                next,
-            ));
+            return Err(FormulaError::new(self.at, "number has too many digits", next));
         };
         self.pass(length);
         Ok(FormulaToken::Number(number))
@@ -294,11 +275,7 @@ impl Letters<'_> {
 fn misread(at: usize, whole: &str, decimals: &str) -> Option<FormulaError> {
     if whole.len() > 1 && whole.starts_with('0') {
         let next = format!("quote postal codes and phone numbers: \"{whole}\"");
-        return Some(FormulaError::new(
-            at,
-            format!("`{whole}` has a leading zero"),
-            next,
-        ));
+        return Some(FormulaError::new(at, format!("`{whole}` has a leading zero"), next));
     }
     // Half of the world writes 1.000 for a thousand.
     let is_unclear = whole != "0" && decimals.len() == 3 && decimals.ends_with('0');

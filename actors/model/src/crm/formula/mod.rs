@@ -57,13 +57,7 @@ pub trait FormulaSource {
 
     /// Shows the records of a kind that belong to this one, the newest first. It ends after `most` of them:
     /// those behind do not count, and reading them for each function of a formula could take minutes.
-    fn for_each_record(
-        &self,
-        _kind: &str,
-        _most: usize,
-        _take: &mut dyn FnMut(&dyn FormulaSource),
-    ) {
-    }
+    fn for_each_record(&self, _kind: &str, _most: usize, _take: &mut dyn FnMut(&dyn FormulaSource)) {}
 }
 
 /// The names that the formulas of a site can use.
@@ -110,11 +104,7 @@ pub struct FormulaError {
 impl FormulaError {
     /// A fault behind so many letters.
     fn new(before: usize, what: impl Into<String>, next: impl Into<String>) -> Self {
-        Self {
-            at: before + 1,
-            what: what.into(),
-            next: next.into(),
-        }
+        Self { at: before + 1, what: what.into(), next: next.into() }
     }
 }
 
@@ -130,14 +120,7 @@ pub struct Formula {
 /// The formula without a text, which is never true and has no value.
 impl Default for Formula {
     fn default() -> Self {
-        Self {
-            text: String::new(),
-            root: ExprNode {
-                at: 0,
-                expr: Expr::Known(Value::Missing),
-            },
-            records_max: 0,
-        }
+        Self { text: String::new(), root: ExprNode { at: 0, expr: Expr::Known(Value::Missing) }, records_max: 0 }
     }
 }
 
@@ -171,11 +154,7 @@ impl Formula {
 
     /// The reasons for its value, part by part: which condition was true, and with which values. These are the
     /// customer's, so only somebody who may see them gets the reasons.
-    pub fn explain(
-        &self,
-        source: &dyn FormulaSource,
-        clock: &ZonedClock<'_>,
-    ) -> Vec<ExplanationLine> {
+    pub fn explain(&self, source: &dyn FormulaSource, clock: &ZonedClock<'_>) -> Vec<ExplanationLine> {
         explain::explain(&self.root, &self.work(clock), source)
     }
 
@@ -200,10 +179,7 @@ impl Formula {
     }
 
     fn work<'c>(&self, clock: &'c ZonedClock<'c>) -> Evaluator<'c> {
-        Evaluator {
-            clock,
-            records_max: self.records_max,
-        }
+        Evaluator { clock, records_max: self.records_max }
     }
 }
 
@@ -225,9 +201,6 @@ impl<'de> Deserialize<'de> for Formula {
     fn deserialize<D: Deserializer<'de>>(reader: D) -> Result<Self, D::Error> {
         let text = String::deserialize(reader)?;
         let read = Self::parse(&text);
-        Ok(read.unwrap_or_else(|_| Self {
-            text,
-            ..Self::default()
-        }))
+        Ok(read.unwrap_or_else(|_| Self { text, ..Self::default() }))
     }
 }

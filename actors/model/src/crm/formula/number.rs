@@ -12,9 +12,7 @@ const PLACES: u32 = 6;
 const ONE: i64 = 10_i64.pow(PLACES);
 
 /// A number or an amount of money, in millionths. Its largest value is about nine trillion.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Number(pub i64);
 
@@ -40,9 +38,8 @@ impl Number {
     /// The number with this whole part and these decimals. Decimals beyond the sixth are left out.
     pub(super) fn from_parts(whole: u64, decimals: &str) -> Option<Self> {
         let digits = decimals.bytes().chain(std::iter::repeat(b'0'));
-        let millionths = digits.take(PLACES as usize).fold(0, |sum, digit| {
-            sum * 10 + i64::from(digit.saturating_sub(b'0'))
-        });
+        let millionths =
+            digits.take(PLACES as usize).fold(0, |sum, digit| sum * 10 + i64::from(digit.saturating_sub(b'0')));
         let whole = i64::try_from(whole).ok()?.checked_mul(ONE)?;
         whole.checked_add(millionths).map(Self)
     }
@@ -79,11 +76,7 @@ impl Number {
 fn quotient(number: i128, by: i128) -> Option<i64> {
     let (whole, rest) = (number.checked_div(by)?, number.checked_rem(by)?);
     let is_half = rest.unsigned_abs() * 2 >= by.unsigned_abs();
-    let away = if is_half {
-        number.signum() * by.signum()
-    } else {
-        0
-    };
+    let away = if is_half { number.signum() * by.signum() } else { 0 };
     i64::try_from(whole + away).ok()
 }
 
@@ -132,19 +125,12 @@ mod tests {
     #[test]
     fn money_is_rounded_as_people_do_it() {
         let number = |text: &str| Number::parse(text).expect(text);
-        for (from, places, to) in [
-            ("2.5", 0, "3"),
-            ("-2.5", 0, "-3"),
-            ("2.49", 0, "2"),
-            ("0.125", 2, "0.13"),
-            ("0.125", 9, "0.125"),
-        ] {
+        for (from, places, to) in
+            [("2.5", 0, "3"), ("-2.5", 0, "-3"), ("2.49", 0, "2"), ("0.125", 2, "0.13"), ("0.125", 9, "0.125")]
+        {
             assert_eq!(number(from).rounded(places), Some(number(to)), "{from}");
         }
-        assert_eq!(
-            number("2").checked_div(number("3")),
-            Some(number("0.666667"))
-        );
+        assert_eq!(number("2").checked_div(number("3")), Some(number("0.666667")));
         assert_eq!(number("2").checked_div(number("0")), None);
         assert_eq!(Number(i64::MAX).checked_add(Number(1)), None);
         assert_eq!(Number(i64::MAX).checked_mul(number("2")), None);

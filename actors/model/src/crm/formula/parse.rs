@@ -4,8 +4,7 @@ use std::borrow::Cow;
 
 use super::FormulaError;
 use super::ast::{
-    AggregateExpr, AggregateFn, ArithOp, ArithStep, CompareOp, Comparison, Expr, ExprNode,
-    Function, IfExpr, InList,
+    AggregateExpr, AggregateFn, ArithOp, ArithStep, CompareOp, Comparison, Expr, ExprNode, Function, IfExpr, InList,
 };
 use super::date::Span;
 use super::lexer::{COMMA, FormulaToken, SpannedToken, is_keyword, tokenize};
@@ -37,10 +36,7 @@ const SLIPS: [(&str, &str); 13] = [
     ("than", "use `>` or `<`"),
     ("eur", "omit the currency, as in 100"),
     ("usd", "omit the currency, as in 100"),
-    (
-        "between",
-        "use two comparisons, such as `price >= 10 and price <= 20`",
-    ),
+    ("between", "use two comparisons, such as `price >= 10 and price <= 20`"),
     ("empty", "use `is missing`"),
     ("null", "use `is missing`"),
 ];
@@ -48,30 +44,18 @@ const SLIPS: [(&str, &str); 13] = [
 pub(super) fn parse(text: &str) -> Result<ParsedFormula, FormulaError> {
     if text.len() > limits::FORMULA_BYTES {
         let what = format!("the formula is longer than {} bytes", limits::FORMULA_BYTES);
-        return Err(FormulaError::new(
-            0,
-            what,
-            "shorten it, or split it into two formulas",
-        ));
+        return Err(FormulaError::new(0, what, "shorten it, or split it into two formulas"));
     }
     let words = tokenize(text)?;
     if words.is_empty() {
         let next = "write a condition such as `tier == \"gold\"`, or a value such as `sum(purchase.price)`";
         return Err(FormulaError::new(0, "the formula is empty", next));
     }
-    let mut parser = Parser {
-        ahead: &words,
-        end: text.trim_end().chars().count(),
-        depth: 0,
-        is_of_records: false,
-        repeated: 0,
-    };
+    let mut parser =
+        Parser { ahead: &words, end: text.trim_end().chars().count(), depth: 0, is_of_records: false, repeated: 0 };
     let root = parser.any()?;
     match parser.ahead.first() {
-        None => Ok(ParsedFormula {
-            root,
-            repeated: parser.repeated,
-        }),
+        None => Ok(ParsedFormula { root, repeated: parser.repeated }),
         Some(found) => Err(left_over(found)),
     }
 }
@@ -80,9 +64,7 @@ pub(super) fn parse(text: &str) -> Result<ParsedFormula, FormulaError> {
 fn left_over(found: &SpannedToken) -> FormulaError {
     let next = match &found.word {
         FormulaToken::Name(name) => {
-            let slip = SLIPS
-                .into_iter()
-                .find(|(slip, _)| slip.eq_ignore_ascii_case(name));
+            let slip = SLIPS.into_iter().find(|(slip, _)| slip.eq_ignore_ascii_case(name));
             slip.map_or(
                 "join conditions with `and` or `or`, put strings in double quotes, and put names \
                  with spaces in backticks",
@@ -93,16 +75,11 @@ fn left_over(found: &SpannedToken) -> FormulaError {
         FormulaToken::Sign(")" | "]") => "remove it, or add the opening bracket",
         FormulaToken::Sign("(" | "[") => "remove it, or add `and`, `or` or an operator before it",
         FormulaToken::Sign(_) => "compare two values at a time: `price > 10 and price < 20`",
-        FormulaToken::Quoted(_)
-        | FormulaToken::Text(_)
-        | FormulaToken::Number(_)
-        | FormulaToken::Date(_) => "add an operator before it, such as `==` or `>`",
+        FormulaToken::Quoted(_) | FormulaToken::Text(_) | FormulaToken::Number(_) | FormulaToken::Date(_) => {
+            "add an operator before it, such as `==` or `>`"
+        }
     };
-    FormulaError::new(
-        found.at,
-        format!("unexpected `{}`", truncate(&found.text)),
-        next,
-    )
+    FormulaError::new(found.at, format!("unexpected `{}`", truncate(&found.text)), next)
 }
 
 struct Parser<'w> {
@@ -179,11 +156,7 @@ impl Parser<'_> {
     fn deeper(&mut self, read: fn(&mut Self) -> Read) -> Read {
         if self.depth == limits::FORMULA_DEPTH {
             let next = "simplify it, or split it into two formulas";
-            return Err(FormulaError::new(
-                self.at(),
-                "the formula is nested too deeply",
-                next,
-            ));
+            return Err(FormulaError::new(self.at(), "the formula is nested too deeply", next));
         }
         self.depth += 1;
         let part = read(self)?;
@@ -205,12 +178,7 @@ impl Parser<'_> {
     }
 
     /// One operand, or several with `word` between them.
-    fn joined(
-        &mut self,
-        word: &str,
-        read: fn(&mut Self) -> Read,
-        join: fn(Vec<ExprNode>) -> Expr,
-    ) -> Read {
+    fn joined(&mut self, word: &str, read: fn(&mut Self) -> Read, join: fn(Vec<ExprNode>) -> Expr) -> Read {
         let at = self.at();
         let first = read(self)?;
         if !self.next_is_word(word) {
@@ -248,17 +216,10 @@ impl Parser<'_> {
             Expr::Missing { of, is_not }
         } else if is {
             // As in the flows of a site: `when = "state", is = "sent"`.
-            let test = if is_not {
-                CompareOp::Unequal
-            } else {
-                CompareOp::Equal
-            };
+            let test = if is_not { CompareOp::Unequal } else { CompareOp::Equal };
             return self.compare(at, left, test);
         } else if is_not {
-            return Err(self.missing(
-                "`in`",
-                "use `not in [\"…\"]`, or put `not` before the condition",
-            ));
+            return Err(self.missing("`in`", "use `not in [\"…\"]`, or put `not` before the condition"));
         } else {
             return Ok(left);
         };
@@ -272,10 +233,7 @@ impl Parser<'_> {
     }
 
     fn take_test(&mut self) -> Result<Option<CompareOp>, FormulaError> {
-        if let Some(test) = CompareOp::ALL
-            .into_iter()
-            .find(|test| self.take_sign(test.as_str()))
-        {
+        if let Some(test) = CompareOp::ALL.into_iter().find(|test| self.take_sign(test.as_str())) {
             return Ok(Some(test));
         }
         if self.take_word("contains") {
@@ -297,11 +255,7 @@ impl Parser<'_> {
             return Err(self.missing("a list", next));
         }
         let list = self.list("]")?;
-        Ok(Expr::Among(Box::new(InList {
-            value,
-            is_not,
-            list,
-        })))
+        Ok(Expr::Among(Box::new(InList { value, is_not, list })))
     }
 
     /// Parts with commas between them, up to the end of their bracket.
@@ -425,11 +379,7 @@ impl Parser<'_> {
             }
             "not" => {
                 let next = "put it before the whole comparison: `not tier == \"gold\"`";
-                return Err(FormulaError::new(
-                    at,
-                    "`not` is not allowed inside a comparison",
-                    next,
-                ));
+                return Err(FormulaError::new(at, "`not` is not allowed inside a comparison", next));
             }
             _ if is_keyword(name) => {
                 let what = format!("expected a value before `{name}`");
@@ -447,11 +397,7 @@ impl Parser<'_> {
         let then = self.any()?;
         self.word("else")?;
         let otherwise = self.any()?;
-        let expr = Expr::Choose(Box::new(IfExpr {
-            when,
-            then,
-            otherwise,
-        }));
+        let expr = Expr::Choose(Box::new(IfExpr { when, then, otherwise }));
         Ok(ExprNode { at, expr })
     }
 
@@ -476,11 +422,7 @@ impl Parser<'_> {
                 Some(near) => format!("did you mean `{near}`?"),
                 None => format!("use one of {}", known.collect::<Vec<_>>().join(", ")),
             };
-            return Err(FormulaError::new(
-                at,
-                format!("unknown function `{name}`"),
-                next,
-            ));
+            return Err(FormulaError::new(at, format!("unknown function `{name}`"), next));
         };
         let given = self.list(")")?;
         if given.len() > function.max_args() {
@@ -509,13 +451,8 @@ impl Parser<'_> {
         match (fold, field) {
             (AggregateFn::Count, "") => {}
             (AggregateFn::Count, _) => {
-                let next =
-                    format!("use `count({kind})` or `count({kind}, {field} is not missing)`");
-                return Err(FormulaError::new(
-                    at,
-                    "`count` takes a record type, not a field",
-                    next,
-                ));
+                let next = format!("use `count({kind})` or `count({kind}, {field} is not missing)`");
+                return Err(FormulaError::new(at, "`count` takes a record type, not a field", next));
             }
             (AggregateFn::Sum | AggregateFn::First | AggregateFn::Last, "") => {
                 let what = format!("`{name}` requires a record field");
@@ -533,21 +470,12 @@ impl Parser<'_> {
             None
         } else {
             let next = format!("use `{name}({named}, CONDITION)`");
-            return Err(FormulaError::new(
-                self.at(),
-                "expected a comma before the record filter",
-                next,
-            ));
+            return Err(FormulaError::new(self.at(), "expected a comma before the record filter", next));
         };
         self.close(")")?;
         self.repeated += ahead.len() - self.ahead.len();
         let (kind, field) = (kind.to_owned(), field.to_owned());
-        let expr = Expr::Records(Box::new(AggregateExpr {
-            fold,
-            kind,
-            field,
-            only,
-        }));
+        let expr = Expr::Records(Box::new(AggregateExpr { fold, kind, field, only }));
         Ok(ExprNode { at, expr })
     }
 }

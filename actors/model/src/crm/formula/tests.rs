@@ -87,10 +87,7 @@ fn type_of(value: &Value<'_>) -> Type {
 /// The cells of a line of a table, without the backticks around code.
 fn cells(line: &'static str) -> Vec<&'static str> {
     let cells = line.trim_matches('|').split('|').map(str::trim);
-    let code = |cell: &'static str| {
-        cell.strip_prefix('`')
-            .and_then(|rest| rest.strip_suffix('`'))
-    };
+    let code = |cell: &'static str| cell.strip_prefix('`').and_then(|rest| rest.strip_suffix('`'));
     cells.map(|cell| code(cell).unwrap_or(cell)).collect()
 }
 
@@ -117,10 +114,7 @@ fn record(names: &[&str], values: &[&'static str]) -> Made {
     let Value::Date(happened) = literal(values[0]) else {
         panic!("{} is no day", values[0]);
     };
-    let mut record = Made {
-        happened: Some(happened),
-        ..Made::default()
-    };
+    let mut record = Made { happened: Some(happened), ..Made::default() };
     for (name, value) in names.iter().zip(values).skip(1) {
         let value = literal(value);
         record.types.insert((*name).to_owned(), type_of(&value));
@@ -151,26 +145,11 @@ static CUSTOMER: LazyLock<Made> = LazyLock::new(|| {
         customer.records.insert(kind.to_owned(), records);
     };
     let purchase = ["purchase", "product", "price"];
-    add(
-        "purchase",
-        rows(purchase)
-            .iter()
-            .map(|row| record(&purchase, row))
-            .collect(),
-    );
+    add("purchase", rows(purchase).iter().map(|row| record(&purchase, row)).collect());
     let contact = ["contact", "outcome"];
-    add(
-        "contact",
-        rows(contact)
-            .iter()
-            .map(|row| record(&contact, row))
-            .collect(),
-    );
+    add("contact", rows(contact).iter().map(|row| record(&contact, row)).collect());
     let case = ["case", "subject", "open"];
-    add(
-        "case",
-        rows(case).iter().map(|row| record(&case, row)).collect(),
-    );
+    add("case", rows(case).iter().map(|row| record(&case, row)).collect());
     customer
 });
 
@@ -178,11 +157,7 @@ static CUSTOMER: LazyLock<Made> = LazyLock::new(|| {
 fn examples_of_the_page_are_true() {
     for [text, answer] in rows(["Formula", "For this customer"]) {
         let formula = formula(text);
-        assert_eq!(
-            formula.check(&*CUSTOMER),
-            Vec::<FormulaError>::new(),
-            "{text}"
-        );
+        assert_eq!(formula.check(&*CUSTOMER), Vec::<FormulaError>::new(), "{text}");
         let value = formula.eval(&*CUSTOMER, &clock());
         assert_eq!(value.display(&clock()), answer, "{text}");
     }
@@ -217,20 +192,11 @@ fn explanations_read_like_sentences() {
         ("newsletter", &["newsletter: yes"][..]),
         ("email is missing", &["email is missing: yes"]),
         ("email == \"a\"", &["email missing == \"a\": no"]),
-        (
-            "not region in [\"Bonn\"]",
-            &["not this: yes", "  region \"Berlin\" in [\"Bonn\"]: no"],
-        ),
-        (
-            "days_since(today + 1 day) < 1",
-            &["today + 1 day in 1 day < 1 day: yes"],
-        ),
+        ("not region in [\"Bonn\"]", &["not this: yes", "  region \"Berlin\" in [\"Bonn\"]: no"]),
+        ("days_since(today + 1 day) < 1", &["today + 1 day in 1 day < 1 day: yes"]),
         ("days_since(last_purchase)", &["last purchase 410 days ago"]),
         ("count(case) * 2", &["count(case) 2 * 2 = 4"]),
-        (
-            "if tier == \"gold\" then discount else 0",
-            &["if tier \"gold\" == \"gold\": yes", "discount 0.05"],
-        ),
+        ("if tier == \"gold\" then discount else 0", &["if tier \"gold\" == \"gold\": yes", "discount 0.05"]),
     ] {
         let reasons = formula(text).explain(&*CUSTOMER, &clock());
         let lines: Vec<String> = reasons.iter().map(ToString::to_string).collect();
@@ -284,13 +250,7 @@ fn what_cannot_be_worked_out_is_missing() {
         let formula = formula(text);
         assert_eq!(formula.eval(&*CUSTOMER, &clock()), Value::Missing, "{text}");
     }
-    for text in [
-        "name == 5",
-        "name < 5",
-        "name != 5",
-        "nothing",
-        "not 1 / 0 != 1 and nothing",
-    ] {
+    for text in ["name == 5", "name < 5", "name != 5", "nothing", "not 1 / 0 != 1 and nothing"] {
         assert!(!formula(text).matches(&*CUSTOMER, &clock()), "{text}");
     }
 }
@@ -367,10 +327,7 @@ fn values_that_do_not_fit_are_found() {
         ("max(1, name) > 1", 1),
         ("tier == gold or tier == silver", 2),
         ("tier == \"gold\" or \"silver\" or \"basic\"", 2),
-        (
-            "last(contact.outcome) == \"complaint\" and age is missing",
-            1,
-        ),
+        ("last(contact.outcome) == \"complaint\" and age is missing", 1),
         ("count(contact, age > 5 days and tier == \"gold\") > 0", 1),
         ("tier == \"GOLD\" and tier in [\"silver\"]", 0),
     ] {
@@ -383,24 +340,12 @@ fn values_that_do_not_fit_are_found() {
 fn advice_leads_to_what_was_meant() {
     for (text, advice) in [
         ("TIER == \"gold\"", "did you mean `tier`?"),
-        (
-            "days_since(last_purchase) > 1 year",
-            "use `today - last_purchase` instead of `days_since(last_purchase)`",
-        ),
-        (
-            "1 year < days_since(last_purchase)",
-            "use `today - last_purchase` instead of `days_since(last_purchase)`",
-        ),
+        ("days_since(last_purchase) > 1 year", "use `today - last_purchase` instead of `days_since(last_purchase)`"),
+        ("1 year < days_since(last_purchase)", "use `today - last_purchase` instead of `days_since(last_purchase)`"),
         ("zip == discount", "compare it with a number"),
         ("newsletter == 1", "write yes or no without quotes"),
-        (
-            "tier != \"gold\" and \"silver\"",
-            "write the full comparison: `… == \"silver\"`",
-        ),
-        (
-            "today + discount > now",
-            "use numbers, or a date and a duration such as `30 days`",
-        ),
+        ("tier != \"gold\" and \"silver\"", "write the full comparison: `… == \"silver\"`"),
+        ("today + discount > now", "use numbers, or a date and a duration such as `30 days`"),
     ] {
         let faults = formula(text).check_condition(&*CUSTOMER);
         let next: Vec<&str> = faults.iter().map(|fault| fault.next.as_str()).collect();
@@ -421,14 +366,9 @@ fn messages_stay_short_however_long_the_formula_is() {
 #[test]
 fn a_time_lies_in_the_day_of_the_companys_clock() {
     let offsets = [(TimeMs(0), 10 * 3_600)];
-    let ahead = ZonedClock {
-        now: NOW,
-        offsets: &offsets,
-    };
+    let ahead = ZonedClock { now: NOW, offsets: &offsets };
     let mut customer = Made::default();
-    customer
-        .fields
-        .insert("seen".to_owned(), Value::Date(Date::Time(NOW)));
+    customer.fields.insert("seen".to_owned(), Value::Date(Date::Time(NOW)));
     let seen = formula("seen == 2026-09-22 and days_since(seen) == 0 and seen <= now");
     assert!(seen.matches(&customer, &ahead));
     assert!(!seen.matches(&customer, &clock()));
@@ -561,17 +501,10 @@ fn written() -> impl Strategy<Value = String> {
             pair.prop_map(|(left, sign, right)| format!("({left}) {sign} ({right})")),
             inner.clone().prop_map(|part| format!("not ({part})")),
             inner.clone().prop_map(|part| format!("-({part})")),
-            inner
-                .clone()
-                .prop_map(|part| format!("({part}) is not missing")),
-            inner
-                .clone()
-                .prop_map(|part| format!("({part}) not in [1, {part}]")),
-            inner
-                .clone()
-                .prop_map(|part| format!("max({part}, days_since({part}))")),
-            (inner.clone(), inner.clone())
-                .prop_map(|(when, then)| format!("if {when} then {then} else 1")),
+            inner.clone().prop_map(|part| format!("({part}) is not missing")),
+            inner.clone().prop_map(|part| format!("({part}) not in [1, {part}]")),
+            inner.clone().prop_map(|part| format!("max({part}, days_since({part}))")),
+            (inner.clone(), inner.clone()).prop_map(|(when, then)| format!("if {when} then {then} else 1")),
         ]
     })
 }
@@ -584,16 +517,10 @@ fn try_all(text: &str) -> Result<(), TestCaseError> {
     };
     formula.check_condition(customer);
     let value = formula.eval(customer, &clock());
-    prop_assert_eq!(
-        formula.matches(customer, &clock()),
-        value == Value::YesNo(true)
-    );
+    prop_assert_eq!(formula.matches(customer, &clock()), value == Value::YesNo(true));
     let reasons = formula.explain(customer, &clock());
     if let (Value::YesNo(is_so), false) = (&value, text.contains("if")) {
-        prop_assert_eq!(
-            reasons.first().and_then(|reason| reason.holds),
-            Some(*is_so)
-        );
+        prop_assert_eq!(reasons.first().and_then(|reason| reason.holds), Some(*is_so));
     }
     let shown = formula.root.to_string();
     let again = Formula::parse(&shown);

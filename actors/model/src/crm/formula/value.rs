@@ -60,9 +60,7 @@ impl Value<'_> {
         let is_empty = match &self {
             Self::Text(text) => text.is_empty(),
             Self::Texts(texts) => texts.is_empty(),
-            Self::Missing | Self::YesNo(_) | Self::Number(_) | Self::Date(_) | Self::Span(_) => {
-                false
-            }
+            Self::Missing | Self::YesNo(_) | Self::Number(_) | Self::Date(_) | Self::Span(_) => false,
         };
         if is_empty { Self::Missing } else { self }
     }
@@ -97,11 +95,7 @@ impl Value<'_> {
 
     /// True if a text has `part` in it, or if one of several texts is `part`.
     pub(super) fn contains(&self, part: &Value<'_>) -> bool {
-        self.has(
-            part,
-            |text, part| text.contains(part),
-            |one, part| one == part,
-        )
+        self.has(part, |text, part| text.contains(part), |one, part| one == part)
     }
 
     /// True if a text, or one of several, begins with `start`.
@@ -112,24 +106,15 @@ impl Value<'_> {
 
     /// Compares a text with a part as `whole` says, or each of several texts as `each` says. Both get small
     /// letters.
-    fn has(
-        &self,
-        part: &Value<'_>,
-        whole: impl Fn(&str, &str) -> bool,
-        each: impl Fn(&str, &str) -> bool,
-    ) -> bool {
+    fn has(&self, part: &Value<'_>, whole: impl Fn(&str, &str) -> bool, each: impl Fn(&str, &str) -> bool) -> bool {
         let Value::Text(part) = part else {
             return false;
         };
         let part = part.to_ascii_lowercase();
         match self {
             Self::Text(text) => whole(&text.to_ascii_lowercase(), &part),
-            Self::Texts(texts) => texts
-                .iter()
-                .any(|text| each(&text.to_ascii_lowercase(), &part)),
-            Self::Missing | Self::YesNo(_) | Self::Number(_) | Self::Date(_) | Self::Span(_) => {
-                false
-            }
+            Self::Texts(texts) => texts.iter().any(|text| each(&text.to_ascii_lowercase(), &part)),
+            Self::Missing | Self::YesNo(_) | Self::Number(_) | Self::Date(_) | Self::Span(_) => false,
         }
     }
 
@@ -152,11 +137,7 @@ impl Value<'_> {
 
 /// A text in quotes that it does not contain.
 pub(super) fn quoted(text: &str) -> String {
-    if text.contains('"') {
-        format!("'{text}'")
-    } else {
-        format!("\"{text}\"")
-    }
+    if text.contains('"') { format!("'{text}'") } else { format!("\"{text}\"") }
 }
 
 /// The beginning of a text, in one line.

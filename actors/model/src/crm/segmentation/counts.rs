@@ -74,14 +74,8 @@ impl ProfileCounts {
     pub fn for_offer_result(segment: &str, result: OfferResult) -> Self {
         let one = BTreeMap::from([(segment.to_owned(), 1)]);
         match result {
-            OfferResult::Taken => Self {
-                taken: one,
-                ..Self::default()
-            },
-            OfferResult::Declined => Self {
-                declined: one,
-                ..Self::default()
-            },
+            OfferResult::Taken => Self { taken: one, ..Self::default() },
+            OfferResult::Declined => Self { declined: one, ..Self::default() },
         }
     }
 
@@ -131,11 +125,7 @@ pub fn counts_key(tenant: &TenantId, client: Option<&ClientName>) -> Vec<u8> {
     tagged_key(tenant, COUNTS, client.map_or("", ClientName::as_str))
 }
 
-pub fn client_counts(
-    rows: &(impl RowsRead + ?Sized),
-    tenant: &TenantId,
-    client: &ClientName,
-) -> ProfileCounts {
+pub fn client_counts(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, client: &ClientName) -> ProfileCounts {
     let row = rows.get(Table::Standing, &counts_key(tenant, Some(client)));
     row.and_then(|row| decode_row(&row)).unwrap_or_default()
 }
@@ -156,10 +146,7 @@ mod tests {
     #[test]
     fn what_is_added_and_taken_away_leaves_nothing() {
         let mut one = ProfileCounts::for_offer_result("best", OfferResult::Taken);
-        one.add(
-            &ProfileCounts::for_offer_result("best", OfferResult::Declined),
-            2,
-        );
+        one.add(&ProfileCounts::for_offer_result("best", OfferResult::Declined), 2);
         one.customers = 1;
         one.missing.insert("region".to_owned(), 1);
         let mut sum = ProfileCounts::default();

@@ -25,8 +25,8 @@ pub use self::counts::{ProfileCounts, client_counts, counts_key, total_counts};
 pub use self::names::{BaseSchema, SEGMENTS};
 pub(in crate::crm) use self::names::{add_derived_names, derived_value};
 pub use self::sorting::{
-    SegmentationBatch, SegmentationRound, SegmentationRow, SegmentationStep, SegmentedCustomer,
-    ThresholdScan, applied_index, customers_in, read_segmentation, segment_key, segmentation_key,
+    SegmentationBatch, SegmentationRound, SegmentationRow, SegmentationStep, SegmentedCustomer, ThresholdScan,
+    applied_index, customers_in, read_segmentation, segment_key, segmentation_key,
 };
 use self::spread::ValueDistributions;
 pub use self::spread::{Threshold, Thresholds};
@@ -115,9 +115,7 @@ impl DerivedValue {
         match self {
             Self::Text(text) => text.clone(),
             // A day is the same by every clock.
-            Self::Number(_) | Self::Day(_) | Self::Yes(_) => {
-                self.value().display(&ZonedClock::utc(TimeMs(0)))
-            }
+            Self::Number(_) | Self::Day(_) | Self::Yes(_) => self.value().display(&ZonedClock::utc(TimeMs(0))),
         }
     }
 }
@@ -173,34 +171,20 @@ impl<'s> SegmentationRules<'s> {
             let same = values.iter().find(|value| value.name == one.by)?;
             (known.formula == same.formula.text()).then_some((one.name.as_str(), known.least))
         });
-        Self {
-            site,
-            needs,
-            least: least.collect(),
-            values,
-        }
+        Self { site, needs, least: least.collect(), values }
     }
 
     /// The same rules for customers who have just been made: nothing belongs to them yet.
     #[must_use]
     pub fn for_new_customers(self) -> Self {
-        let needs = RequiredFacts {
-            links: self.needs.links,
-            ..RequiredFacts::default()
-        };
+        let needs = RequiredFacts { links: self.needs.links, ..RequiredFacts::default() };
         Self { needs, ..self }
     }
 
     /// The same rules with everything that another formula needs.
     #[must_use]
     pub fn with_formula(mut self, formula: &Formula) -> Self {
-        let RequiredFacts {
-            kinds,
-            contacts,
-            cases,
-            tasks,
-            links,
-        } = RequiredFacts::for_formulas(self.site, [formula]);
+        let RequiredFacts { kinds, contacts, cases, tasks, links } = RequiredFacts::for_formulas(self.site, [formula]);
         self.needs.kinds.extend(kinds);
         self.needs.contacts |= contacts;
         self.needs.cases |= cases;
@@ -220,12 +204,7 @@ impl<'s> SegmentationRules<'s> {
     }
 
     /// The facts about a customer, with values and segments as they are now, whatever was worked out before.
-    pub fn facts(
-        &self,
-        rows: &(impl RowsRead + ?Sized),
-        mut customer: Customer,
-        now: TimeMs,
-    ) -> CustomerFacts<'s> {
+    pub fn facts(&self, rows: &(impl RowsRead + ?Sized), mut customer: Customer, now: TimeMs) -> CustomerFacts<'s> {
         let fields = &self.site.records.customer_fields;
         customer.standing = DerivedProfile {
             missing: names_of(customer.profile.missing_fields(fields)),
@@ -249,28 +228,16 @@ impl<'s> SegmentationRules<'s> {
         facts
     }
 
-    pub fn derive_profile(
-        &self,
-        rows: &(impl RowsRead + ?Sized),
-        customer: Customer,
-        now: TimeMs,
-    ) -> DerivedProfile {
+    pub fn derive_profile(&self, rows: &(impl RowsRead + ?Sized), customer: Customer, now: TimeMs) -> DerivedProfile {
         self.segmented(rows, customer, now).standing
     }
 
     /// A customer with the standing as it is now.
-    pub fn segmented(
-        &self,
-        rows: &(impl RowsRead + ?Sized),
-        customer: Customer,
-        now: TimeMs,
-    ) -> Customer {
+    pub fn segmented(&self, rows: &(impl RowsRead + ?Sized), customer: Customer, now: TimeMs) -> Customer {
         let mut customer = self.facts(rows, customer, now).customer;
         let standing = &mut customer.standing;
         let own = self.site.standing.segments.iter();
-        let own: Vec<&SegmentSpec> = own
-            .filter(|one| standing.segments.contains(&one.name))
-            .collect();
+        let own: Vec<&SegmentSpec> = own.filter(|one| standing.segments.contains(&one.name)).collect();
         standing.tier = own.iter().find_map(|one| one.tier.clone());
         let offer = own.iter().find(|one| !one.offer.is_empty());
         standing.strategy = offer.map(|one| one.name.clone());
@@ -283,9 +250,7 @@ impl<'s> SegmentationRules<'s> {
             return true;
         }
         let least = self.least.get(spec.name.as_str());
-        number_of(facts, &spec.by)
-            .zip(least.copied())
-            .is_some_and(|(own, least)| own >= least)
+        number_of(facts, &spec.by).zip(least.copied()).is_some_and(|(own, least)| own >= least)
     }
 
     /// Notes the value of a customer for each segment that takes only the best.

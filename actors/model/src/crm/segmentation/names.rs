@@ -29,11 +29,7 @@ fn is_worked_out(site: &Site, name: &str) -> bool {
 }
 
 /// Something that was worked out about a customer; `None` for a name that means something else.
-pub(in crate::crm) fn derived_value<'c>(
-    site: &Site,
-    customer: &'c Customer,
-    name: &str,
-) -> Option<Value<'c>> {
+pub(in crate::crm) fn derived_value<'c>(site: &Site, customer: &'c Customer, name: &str) -> Option<Value<'c>> {
     let standing = &customer.standing;
     let value = match standing.values.get(name) {
         Some(worth) => worth.value(),

@@ -195,10 +195,7 @@ impl SegmentationBatch {
             let is_counted = customer.touched > 0;
             let standing = rules.derive_profile(rows, customer, now);
             if standing != before || !is_counted {
-                self.changes.push(SegmentedCustomer {
-                    customer: id,
-                    standing,
-                });
+                self.changes.push(SegmentedCustomer { customer: id, standing });
             }
         }
         self.is_last = is_end;
@@ -261,10 +258,7 @@ pub fn segmentation_key(tenant: &TenantId) -> Vec<u8> {
 }
 
 /// The last look at all customers; `None` if there was none yet.
-pub fn read_segmentation(
-    rows: &(impl RowsRead + ?Sized),
-    tenant: &TenantId,
-) -> Option<SegmentationRow> {
+pub fn read_segmentation(rows: &(impl RowsRead + ?Sized), tenant: &TenantId) -> Option<SegmentationRow> {
     decode_row(&rows.get(Table::Standing, &segmentation_key(tenant))?)
 }
 
@@ -295,9 +289,6 @@ pub fn customers_in(
     let prefix = segment_members(tenant, segment);
     let after = after.map(|id| segment_key(tenant, segment, id));
     let page = rows.scan(Table::CustomerBySegment, &prefix, after.as_deref(), most);
-    let ids = page
-        .iter()
-        .filter_map(|(key, _)| keys::id_after(key, prefix.len()));
-    ids.filter_map(|id| read_customer(rows, tenant, &id))
-        .collect()
+    let ids = page.iter().filter_map(|(key, _)| keys::id_after(key, prefix.len()));
+    ids.filter_map(|id| read_customer(rows, tenant, &id)).collect()
 }

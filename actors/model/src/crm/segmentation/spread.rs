@@ -59,10 +59,7 @@ impl Spread {
         let Some(value) = value else {
             return;
         };
-        let class = self.classes.entry(class_of(value)).or_insert(Class {
-            customers: 0,
-            least: value,
-        });
+        let class = self.classes.entry(class_of(value)).or_insert(Class { customers: 0, least: value });
         class.customers += 1;
         class.least = class.least.min(value);
     }
@@ -77,10 +74,7 @@ impl Spread {
     fn least(&self, percent: u64, before: Option<Number>) -> Option<Number> {
         if let Some(before) = before {
             let first = class_of(before);
-            let above = self
-                .classes
-                .range(first..)
-                .map(|(_, class)| class.customers);
+            let above = self.classes.range(first..).map(|(_, class)| class.customers);
             let wanted = u128::from(self.customers) * u128::from(percent);
             if self.distance(above.sum(), percent) * u128::from(STABLE) <= wanted {
                 return Some(before);
@@ -135,10 +129,7 @@ mod tests {
         let sizes = sizes.flat_map(|size| [size - 1, size, size + size / 3]);
         let mut values: Vec<i64> = sizes.flat_map(|size| [size, -size]).collect();
         values.sort_unstable();
-        let classes: Vec<i64> = values
-            .iter()
-            .map(|value| class_of(Number(*value)))
-            .collect();
+        let classes: Vec<i64> = values.iter().map(|value| class_of(Number(*value))).collect();
         assert!(classes.is_sorted(), "{classes:?}");
         assert_ne!(class_of(Number(64)), class_of(Number(65)));
     }
@@ -147,21 +138,12 @@ mod tests {
     fn the_best_fifth_is_a_fifth() {
         for (what, values, wanted) in [
             ("all differ", (1..=1_000).collect::<Vec<i64>>(), 790..=810),
-            (
-                "most have nothing",
-                [vec![0; 900], vec![5; 100]].concat(),
-                5..=5,
-            ),
-            (
-                "some are not known",
-                [vec![-1; 80], vec![7; 20]].concat(),
-                7..=7,
-            ),
+            ("most have nothing", [vec![0; 900], vec![5; 100]].concat(), 5..=5),
+            ("some are not known", [vec![-1; 80], vec![7; 20]].concat(), 7..=7),
         ] {
             let least = spreads(values.into_iter()).cutoff("best", 20, None);
             let least = least.expect(what);
-            let is_wanted = Number::from_int(*wanted.start()) <= least
-                && least <= Number::from_int(*wanted.end());
+            let is_wanted = Number::from_int(*wanted.start()) <= least && least <= Number::from_int(*wanted.end());
             assert!(is_wanted, "{what}: {least}");
         }
         let alike = spreads([3; 100].into_iter());

@@ -8,19 +8,11 @@ use crate::fax::FaxCall;
 
 impl StageView for FaxCall {
     fn state(&self, _call: &CallRow) -> CallState {
-        if self.leg.is_some() {
-            CallState::Announcing
-        } else {
-            CallState::Ringing
-        }
+        if self.leg.is_some() { CallState::Announcing } else { CallState::Ringing }
     }
 
     fn audio(&self, _call: &CallRow, leg: &LegRow, _observed: &CallObserved) -> Audio {
-        if self.leg == Some(leg.id) {
-            Audio::Fax
-        } else {
-            Audio::Silence
-        }
+        if self.leg == Some(leg.id) { Audio::Fax } else { Audio::Silence }
     }
 
     /// The modem's state is lost with its node.

@@ -74,13 +74,10 @@ impl BotStatus {
             Self::Failed(BotFailure::Timeout) => ("timeout", "timed out"),
             Self::Failed(BotFailure::Idle) => ("idle", "was silent for too long"),
             Self::Failed(BotFailure::MaxDuration) => ("max_duration", "reached its time limit"),
-            Self::Failed(BotFailure::InvalidMessage) => {
-                ("invalid_message", "sent an invalid message")
+            Self::Failed(BotFailure::InvalidMessage) => ("invalid_message", "sent an invalid message"),
+            Self::Failed(BotFailure::InvalidHandover) => {
+                ("invalid_handover", "chose a destination that is not in `handover`")
             }
-            Self::Failed(BotFailure::InvalidHandover) => (
-                "invalid_handover",
-                "chose a destination that is not in `handover`",
-            ),
         }
     }
 }
@@ -99,9 +96,7 @@ impl fmt::Display for BotStatus {
 impl MenuVisit {
     /// Whether the caller entered DTMF or talked to a working bot.
     pub fn has_input(&self) -> bool {
-        let worked = |session: &BotSession| {
-            !matches!(session.status, BotStatus::Connecting | BotStatus::Failed(_))
-        };
+        let worked = |session: &BotSession| !matches!(session.status, BotStatus::Connecting | BotStatus::Failed(_));
         !self.keys.is_empty() || self.bots.iter().any(worked)
     }
 }
@@ -122,23 +117,13 @@ impl ScriptRun {
         bot: &str,
         report: BotReport,
     ) -> (BotStatus, Option<IvrAction>) {
-        let BotReport {
-            mut data,
-            mut status,
-            ..
-        } = report;
-        data.retain(|name, _| {
-            site.bots
-                .get(bot)
-                .is_some_and(|spec| spec.fields.contains(name))
-        });
+        let BotReport { mut data, mut status, .. } = report;
+        data.retain(|name, _| site.bots.get(bot).is_some_and(|spec| spec.fields.contains(name)));
         self.values.append(&mut data);
         let step = self.locate_bot(site, bot);
         let mut chosen = None;
         if let BotStatus::Handover(to) = &status {
-            let mut allowed = step
-                .into_iter()
-                .flat_map(|step| step.handover.iter().chain([&step.otherwise]));
+            let mut allowed = step.into_iter().flat_map(|step| step.handover.iter().chain([&step.otherwise]));
             chosen = allowed.find(|way| way.to_string() == *to);
             if chosen.is_none() {
                 status = BotStatus::Failed(BotFailure::InvalidHandover);
@@ -162,9 +147,7 @@ impl ScriptRun {
         };
         let steps = site.flows.get(name)?.steps.iter().enumerate();
         let own = steps.filter(|(_, step)| matches!(step, FlowStep::Bot(step) if step.bot == bot));
-        self.step = own
-            .map(|(index, _)| index)
-            .min_by_key(|index| index.abs_diff(self.step))?;
+        self.step = own.map(|(index, _)| index).min_by_key(|index| index.abs_diff(self.step))?;
         self.bot_step(site)
     }
 }

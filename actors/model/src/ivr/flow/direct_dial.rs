@@ -31,9 +31,7 @@ enum DialPrompt {
 impl DirectDial {
     /// True if an extension starts with these digits.
     pub fn is_prefix(&self, digits: &str) -> bool {
-        self.extensions
-            .iter()
-            .any(|number| number.starts_with(digits))
+        self.extensions.iter().any(|number| number.starts_with(digits))
     }
 
     pub fn is_extension(&self, digits: &str) -> bool {
@@ -42,17 +40,11 @@ impl DirectDial {
 
     /// True if the input needs no timeout. An unknown number does, or its remaining digits would select options.
     pub(super) fn is_complete(&self, digits: &str) -> bool {
-        let mut longer = self
-            .extensions
-            .iter()
-            .filter(|number| number.len() > digits.len());
+        let mut longer = self.extensions.iter().filter(|number| number.len() > digits.len());
         if longer.any(|number| number.starts_with(digits)) {
             return false;
         }
-        let is_overlong = self
-            .extensions
-            .iter()
-            .all(|number| number.len() < digits.len());
+        let is_overlong = self.extensions.iter().all(|number| number.len() < digits.len());
         self.is_option(digits)
             || self.is_extension(digits)
             || is_overlong && self.is_type_ahead(digits)
@@ -67,9 +59,7 @@ impl DirectDial {
         };
         let is_single = digits.len() == 1 && !self.is_extension(digits);
         match self.prompt {
-            DialPrompt::Menu { .. }
-                if is_single || self.is_option(digits) || self.is_type_ahead(digits) =>
-            {
+            DialPrompt::Menu { .. } if is_single || self.is_option(digits) || self.is_type_ahead(digits) => {
                 (MenuAnswer::Key(first), rest.as_str())
             }
             DialPrompt::Question if !first.as_char().is_ascii_digit() => (MenuAnswer::Silence, ""),
@@ -94,19 +84,14 @@ impl DirectDial {
         let DialPrompt::Menu { submenus, .. } = &self.prompt else {
             return false;
         };
-        let resembles =
-            |number: &String| number.len() == digits.len() && number.get(..1) == digits.get(..1);
-        digits.starts_with(|first: char| submenus.contains(first))
-            && !self.extensions.iter().any(resembles)
+        let resembles = |number: &String| number.len() == digits.len() && number.get(..1) == digits.get(..1);
+        digits.starts_with(|first: char| submenus.contains(first)) && !self.extensions.iter().any(resembles)
     }
 }
 
 impl IvrTransition {
     pub(super) fn for_extension(extension: Extension) -> Self {
-        Self {
-            chosen: Some(extension.to_string()),
-            next: IvrAction::Leaves(Target::Extension(extension)),
-        }
+        Self { chosen: Some(extension.to_string()), next: IvrAction::Leaves(Target::Extension(extension)) }
     }
 }
 
@@ -114,13 +99,10 @@ impl ScriptRun {
     /// The settings of the menu or flow, if the current prompt has direct dial.
     fn direct_dial_spec<'s>(&self, site: &'s Site) -> Option<&'s AttendantSpec> {
         match &self.script {
-            Script::Menu(name) => {
-                Some(&site.menus.get(name)?.attendant).filter(|spec| spec.direct_dial)
-            }
+            Script::Menu(name) => Some(&site.menus.get(name)?.attendant).filter(|spec| spec.direct_dial),
             Script::Flow(name) => {
                 let flow = site.flows.get(name)?;
-                flow.has_direct_dial_at(self.step)
-                    .then_some(&flow.attendant)
+                flow.has_direct_dial_at(self.step).then_some(&flow.attendant)
             }
             Script::Mailbox(_) | Script::Fax(_) => None,
         }
@@ -128,10 +110,7 @@ impl ScriptRun {
 
     /// The time to start dialling after a `play` step, unless another one follows.
     pub(super) fn direct_dial_wait_ms(&self, site: &Site) -> u64 {
-        match (
-            self.direct_dial_spec(site),
-            self.flow_steps(site).get(self.step + 1),
-        ) {
+        match (self.direct_dial_spec(site), self.flow_steps(site).get(self.step + 1)) {
             (None, _) | (_, Some(FlowStep::Play(_))) => 0,
             (Some(spec), _) => spec.digit_timeout_ms,
         }
@@ -141,7 +120,10 @@ impl ScriptRun {
         let timeout_ms = self.direct_dial_spec(site)?.digit_timeout_ms;
         let prompt = match self.present(site)? {
             Present::Menu(menu) => {
-                let submenus = menu.keys.iter().filter(|(_, way)| matches!(way, IvrTarget::To(Target::Script(script)) if script.is_ivr()));
+                let submenus = menu
+                    .keys
+                    .iter()
+                    .filter(|(_, way)| matches!(way, IvrTarget::To(Target::Script(script)) if script.is_ivr()));
                 DialPrompt::Menu {
                     options: menu.keys.keys().map(|key| key.as_char()).collect(),
                     submenus: submenus.map(|(key, _)| key.as_char()).collect(),
@@ -150,15 +132,8 @@ impl ScriptRun {
             Present::Step(FlowStep::Ask(_)) => DialPrompt::Question,
             Present::Step(_) => DialPrompt::Playback,
         };
-        let dialable = site
-            .extensions
-            .iter()
-            .filter(|(_, spec)| spec.is_dialable_for(self.client.as_ref()));
-        Some(DirectDial {
-            extensions: dialable.map(|(number, _)| number.to_string()).collect(),
-            prompt,
-            timeout_ms,
-        })
+        let dialable = site.extensions.iter().filter(|(_, spec)| spec.is_dialable_for(self.client.as_ref()));
+        Some(DirectDial { extensions: dialable.map(|(number, _)| number.to_string()).collect(), prompt, timeout_ms })
     }
 
     /// `None` if the answer is no attempt to dial an extension.

@@ -60,12 +60,7 @@ impl ScriptRun {
                 SpokenPart::Announcement(language, Announcement::DirectoryChoice),
             ])
         });
-        offer.unwrap_or_else(|| {
-            vec![SpokenPart::Announcement(
-                language,
-                Announcement::DirectorySearch(step.part),
-            )]
-        })
+        offer.unwrap_or_else(|| vec![SpokenPart::Announcement(language, Announcement::DirectorySearch(step.part))])
     }
 
     pub(super) fn handle_directory_input(
@@ -74,17 +69,14 @@ impl ScriptRun {
         answer: &MenuAnswer,
         (site, is_open): (&Site, IsOpen<'_>),
     ) -> IvrTransition {
-        let is_key =
-            |wanted: char| matches!(answer, MenuAnswer::Key(key) if key.as_char() == wanted);
+        let is_key = |wanted: char| matches!(answer, MenuAnswer::Key(key) if key.as_char() == wanted);
         let mut is_new_match = false;
         if let Some(offered) = self.offered.take() {
             // The extension may have been removed, unlisted or reassigned meanwhile.
             let spec = site.extensions.get(&offered.extension);
-            let is_current =
-                spec.is_some_and(|spec| self.is_directory_match(spec, step, &offered.digits));
+            let is_current = spec.is_some_and(|spec| self.is_directory_match(spec, step, &offered.digits));
             if is_key(NEXT) || !is_current {
-                is_new_match =
-                    self.offer_next_match(site, step, offered.digits, Some(&offered.extension));
+                is_new_match = self.offer_next_match(site, step, offered.digits, Some(&offered.extension));
             } else if is_key(ACCEPT) {
                 return IvrTransition::for_extension(offered.extension);
             } else {
@@ -104,9 +96,7 @@ impl ScriptRun {
 
     fn is_directory_match(&self, spec: &ExtensionSpec, step: &DirectoryStep, digits: &str) -> bool {
         spec.is_dialable_for(self.client.as_ref())
-            && spec
-                .searchable_name()
-                .is_some_and(|name| name_matches(name, step.part, digits))
+            && spec.searchable_name().is_some_and(|name| name_matches(name, step.part, digits))
     }
 
     /// False, with a notice, if no match is left.
@@ -117,13 +107,11 @@ impl ScriptRun {
         digits: String,
         after: Option<&Extension>,
     ) -> bool {
-        let found = site.extensions.iter().find(|(extension, spec)| {
-            Some(*extension) > after && self.is_directory_match(spec, step, &digits)
-        });
-        self.offered = found.map(|(extension, _)| DirectoryMatch {
-            digits,
-            extension: extension.clone(),
-        });
+        let found = site
+            .extensions
+            .iter()
+            .find(|(extension, spec)| Some(*extension) > after && self.is_directory_match(spec, step, &digits));
+        self.offered = found.map(|(extension, _)| DirectoryMatch { digits, extension: extension.clone() });
         self.notice = match (found, after) {
             (Some(_), _) => None,
             (None, Some(_)) => Some(Announcement::DirectoryNoMore),

@@ -102,11 +102,7 @@ impl DigitCollector {
 
     /// Takes in a key. Returns the answer that it completes. `expects` is `None` while it is not known
     /// which question comes next.
-    pub fn push_digit(
-        &mut self,
-        key: DtmfDigit,
-        expects: Option<&ExpectedInput>,
-    ) -> Option<CollectedInput> {
+    pub fn push_digit(&mut self, key: DtmfDigit, expects: Option<&ExpectedInput>) -> Option<CollectedInput> {
         let is_surplus = std::mem::take(&mut self.is_full) && key.as_char() == COMPLETE;
         if is_surplus || self.hides_more {
             return None;
@@ -122,22 +118,16 @@ impl DigitCollector {
                 Some(self.done(MenuAnswer::Silence))
             }
             Some(ExpectedInput::Key) => Some(self.done(MenuAnswer::Key(key))),
-            Some(ExpectedInput::Only(wanted)) => {
-                (*wanted == Some(key)).then(|| self.done(MenuAnswer::Key(key)))
+            Some(ExpectedInput::Only(wanted)) => (*wanted == Some(key)).then(|| self.done(MenuAnswer::Key(key))),
+            Some(ExpectedInput::AnyOf(digits)) => {
+                digits.contains(key.as_char()).then(|| self.done(MenuAnswer::Key(key)))
             }
-            Some(ExpectedInput::AnyOf(digits)) => digits
-                .contains(key.as_char())
-                .then(|| self.done(MenuAnswer::Key(key))),
             Some(ExpectedInput::Pin(_)) => self.type_digit(key, limits::ANSWER_DIGITS, Use::Secret),
             Some(ExpectedInput::Digits(most)) => self.type_digit(key, *most, Use::Value),
             Some(ExpectedInput::Code(code)) => self.type_digit(key, code.len(), Use::Code(code)),
-            Some(ExpectedInput::Secret(asked)) => {
-                self.type_digit(key, asked.check.most, Use::Secret)
-            }
+            Some(ExpectedInput::Secret(asked)) => self.type_digit(key, asked.check.most, Use::Secret),
             Some(ExpectedInput::DirectDial(dial)) => self.dial_digit(key.as_char(), dial),
-            Some(ExpectedInput::Outdated) => {
-                self.type_digit(key, limits::ANSWER_DIGITS, Use::Code(NO_CODE))
-            }
+            Some(ExpectedInput::Outdated) => self.type_digit(key, limits::ANSWER_DIGITS, Use::Code(NO_CODE)),
         }
     }
 
@@ -187,20 +177,14 @@ impl DigitCollector {
     /// The direct-dial digits so far. After a failover, the caller may have continued or started again.
     pub fn dialled(&self, dial: &DirectDial) -> String {
         let continued = format!("{}{}", self.kept, self.digits);
-        let has_continued = self.digits.is_empty()
-            || dial.is_extension(&continued) && !dial.is_extension(&self.digits);
-        if has_continued {
-            continued
-        } else {
-            self.digits.clone()
-        }
+        let has_continued = self.digits.is_empty() || dial.is_extension(&continued) && !dial.is_extension(&self.digits);
+        if has_continued { continued } else { self.digits.clone() }
     }
 
     fn dial_digit(&mut self, key: char, dial: &DirectDial) -> Option<CollectedInput> {
         if key.is_ascii_digit() {
             self.digits.push(key);
-            let may_continue =
-                !self.kept.is_empty() && dial.is_prefix(&format!("{}{}", self.kept, self.digits));
+            let may_continue = !self.kept.is_empty() && dial.is_prefix(&format!("{}{}", self.kept, self.digits));
             if may_continue || !dial.is_complete(&self.digits) {
                 return None;
             }
@@ -263,9 +247,7 @@ impl DigitCollector {
                 (self.is_done, self.hides_more) = (true, true);
                 return CollectedInput::Secret(digits.into());
             }
-            Use::Code(code) => MenuAnswer::Code {
-                is_right: digits == code,
-            },
+            Use::Code(code) => MenuAnswer::Code { is_right: digits == code },
             Use::Value => MenuAnswer::Digits(digits),
         };
         self.done(answer)
@@ -286,11 +268,7 @@ mod tests {
     use crate::site::SecureDtmfCheck;
 
     /// Presses these keys. Returns the answers that they complete.
-    fn press(
-        answering: &mut DigitCollector,
-        keys: &str,
-        expects: &ExpectedInput,
-    ) -> Vec<CollectedInput> {
+    fn press(answering: &mut DigitCollector, keys: &str, expects: &ExpectedInput) -> Vec<CollectedInput> {
         let keys = keys.chars().filter_map(DtmfDigit::parse);
         let answers = keys.filter_map(|key| answering.push_digit(key, Some(expects)));
         answers.collect()
@@ -310,20 +288,12 @@ mod tests {
         let mut answering = DigitCollector::default();
         assert_eq!(press(&mut answering, "12*34#", &expects), [digits("1234")]);
         answering.next_prompt();
-        assert_eq!(
-            answering.drain_type_ahead(&expects),
-            None,
-            "# was no answer"
-        );
+        assert_eq!(answering.drain_type_ahead(&expects), None, "# was no answer");
         assert_eq!(press(&mut answering, "56#", &expects), [digits("56")]);
         answering.next_prompt();
         assert!(press(&mut answering, "7", &expects).is_empty() && answering.has_partial_input());
         assert_eq!(answering.on_timeout(&expects), Some(digits("7")));
-        assert_eq!(
-            answering.on_timeout(&expects),
-            None,
-            "one answer for a prompt"
-        );
+        assert_eq!(answering.on_timeout(&expects), None, "one answer for a prompt");
         answering.next_prompt();
         assert_eq!(answering.on_timeout(&expects), silence());
     }
@@ -358,22 +328,14 @@ mod tests {
         let expects = ExpectedInput::Code("4711".to_owned());
         for (keys, is_right) in [("4711", true), ("4712", false), ("47#", false)] {
             let answers = press(&mut DigitCollector::default(), keys, &expects);
-            assert_eq!(
-                answers,
-                [CollectedInput::from(MenuAnswer::Code { is_right })],
-                "{keys}"
-            );
+            assert_eq!(answers, [CollectedInput::from(MenuAnswer::Code { is_right })], "{keys}");
         }
     }
 
     #[test]
     fn secret_digits_are_given_whole_to_be_checked() {
         let expects = ExpectedInput::Secret(SecureDtmfPrompt {
-            check: SecureDtmfCheck {
-                least: 4,
-                most: 6,
-                ..SecureDtmfCheck::default()
-            },
+            check: SecureDtmfCheck { least: 4, most: 6, ..SecureDtmfCheck::default() },
             values: BTreeMap::new(),
             wants_values: false,
         });
@@ -395,14 +357,7 @@ mod tests {
     #[test]
     fn digits_for_a_question_that_is_gone_are_not_told() {
         let mut answering = DigitCollector::default();
-        assert!(
-            press(
-                &mut answering,
-                "47",
-                &ExpectedInput::Code("4711".to_owned())
-            )
-            .is_empty()
-        );
+        assert!(press(&mut answering, "47", &ExpectedInput::Code("4711".to_owned())).is_empty());
         for expects in [ExpectedInput::Outdated, ExpectedInput::Nothing] {
             answering.next_prompt();
             assert!(press(&mut answering, "47", &ExpectedInput::Outdated).is_empty());
@@ -416,10 +371,7 @@ mod tests {
         let hash = DtmfDigit::parse('#').map(MenuAnswer::Key).expect("a key");
         let hash = CollectedInput::from(hash);
         let mut answering = DigitCollector::default();
-        assert_eq!(
-            press(&mut answering, "12", &ExpectedInput::Digits(2)),
-            [digits("12")]
-        );
+        assert_eq!(press(&mut answering, "12", &ExpectedInput::Digits(2)), [digits("12")]);
         answering.next_prompt();
         answering.prompt_finished();
         assert_eq!(press(&mut answering, "#", &ExpectedInput::Key), [hash]);
@@ -456,11 +408,7 @@ mod tests {
         let next = answering.drain_type_ahead(&ExpectedInput::Digits(3));
         assert_eq!(next, Some(digits("234")));
         answering.next_prompt();
-        assert_eq!(
-            answering.drain_type_ahead(&ExpectedInput::Key),
-            None,
-            "none are left"
-        );
+        assert_eq!(answering.drain_type_ahead(&ExpectedInput::Key), None, "none are left");
     }
 
     #[test]

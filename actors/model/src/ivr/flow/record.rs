@@ -71,12 +71,7 @@ impl ScriptRun {
         }
     }
 
-    pub(super) fn handle_record_input(
-        &mut self,
-        site: &Site,
-        is_open: IsOpen<'_>,
-        answer: &MenuAnswer,
-    ) -> IvrAction {
+    pub(super) fn handle_record_input(&mut self, site: &Site, is_open: IsOpen<'_>, answer: &MenuAnswer) -> IvrAction {
         let key = answer.key().map(DtmfDigit::as_char);
         self.take = match (self.take, key) {
             (RecordPhase::Asked, _) | (RecordPhase::Chooses, Some(ANEW)) => RecordPhase::Speaks,
@@ -86,19 +81,10 @@ impl ScriptRun {
             (RecordPhase::Chooses, _) => return self.pass(site, is_open),
             (RecordPhase::Hears, _) => RecordPhase::Chooses,
         };
-        self.stop(if self.take == RecordPhase::Chooses {
-            IvrAction::Hears
-        } else {
-            IvrAction::Speaks
-        })
+        self.stop(if self.take == RecordPhase::Chooses { IvrAction::Hears } else { IvrAction::Speaks })
     }
 
-    pub fn finish_recording(
-        &mut self,
-        site: &Site,
-        is_open: IsOpen<'_>,
-        taken: RecordResult,
-    ) -> IvrTransition {
+    pub fn finish_recording(&mut self, site: &Site, is_open: IsOpen<'_>, taken: RecordResult) -> IvrTransition {
         let Some(step) = self.record_step(site) else {
             return self.restart(site, is_open);
         };

@@ -93,9 +93,7 @@ impl SecureDtmfPrompt {
             MenuAnswer::Found(_) if !self.wants_values => MenuAnswer::Code { is_right: true },
             MenuAnswer::Unknown => MenuAnswer::Code { is_right: false },
             MenuAnswer::Found(_) | MenuAnswer::Code { .. } | MenuAnswer::Unchecked => answer,
-            MenuAnswer::Silence | MenuAnswer::Key(_) | MenuAnswer::Digits(_) => {
-                MenuAnswer::Unchecked
-            }
+            MenuAnswer::Silence | MenuAnswer::Key(_) | MenuAnswer::Digits(_) => MenuAnswer::Unchecked,
         }
     }
 }
@@ -174,23 +172,13 @@ mod tests {
     #[test]
     fn neither_digits_nor_needless_values_are_shown_or_kept() {
         let pin = asked(false, Some("{digits}"));
-        let shown = format!(
-            "{:?} {:?}",
-            judged(&pin, "4711"),
-            SecretDigits::from("4711".to_owned())
-        );
+        let shown = format!("{:?} {:?}", judged(&pin, "4711"), SecretDigits::from("4711".to_owned()));
         assert!(!shown.contains("4711"), "{shown}");
         let found = MenuAnswer::Found([("state".to_owned(), "open".to_owned())].into());
         let right = MenuAnswer::Code { is_right: true };
         assert_eq!(pin.filter_response(found.clone()), right);
-        assert_eq!(
-            pin.filter_response(MenuAnswer::Silence),
-            MenuAnswer::Unchecked
-        );
-        let flow = SecureDtmfPrompt {
-            wants_values: true,
-            ..pin
-        };
+        assert_eq!(pin.filter_response(MenuAnswer::Silence), MenuAnswer::Unchecked);
+        let flow = SecureDtmfPrompt { wants_values: true, ..pin };
         assert_eq!(flow.filter_response(found.clone()), found);
     }
 }

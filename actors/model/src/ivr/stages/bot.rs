@@ -16,11 +16,7 @@ impl CallRow {
         let bot = self.ivr().and_then(|ivr| ivr.bot.clone());
         if let Some((bot, visit)) = bot.zip(self.menus.last_mut()) {
             let status = BotStatus::Connecting;
-            push_bounded(
-                &mut visit.bots,
-                limits::ANSWERS_PER_MENU,
-                BotSession { bot, status },
-            );
+            push_bounded(&mut visit.bots, limits::ANSWERS_PER_MENU, BotSession { bot, status });
         }
     }
 }

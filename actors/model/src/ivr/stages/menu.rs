@@ -35,9 +35,7 @@ impl StageView for Ivr {
         match (self.run.take, &self.spoken, &self.text) {
             (RecordPhase::Speaks, ..) => Audio::Mailbox(MailboxAudio::Tone, prompt),
             (RecordPhase::Saves, ..) => Audio::Silence,
-            (RecordPhase::Hears, Some(spoken), _) => {
-                Audio::Mailbox(MailboxAudio::Spoken(spoken.recording()), prompt)
-            }
+            (RecordPhase::Hears, Some(spoken), _) => Audio::Mailbox(MailboxAudio::Spoken(spoken.recording()), prompt),
             (RecordPhase::Asked | RecordPhase::Chooses | RecordPhase::Hears, _, Some(text)) => {
                 Audio::Text(text.clone(), prompt)
             }
@@ -54,21 +52,14 @@ impl StageView for Ivr {
 
 impl Ivr {
     /// The stay of a caller at the step that the run has reached; `None` if the caller does not stay.
-    pub fn from_run(
-        run: &ScriptRun,
-        next: &IvrAction,
-        spoken: Option<SpokenAnswer>,
-        site: &Site,
-    ) -> Option<Self> {
+    pub fn from_run(run: &ScriptRun, next: &IvrAction, spoken: Option<SpokenAnswer>, site: &Site) -> Option<Self> {
         let (prompt, wait_ms, asks) = match next {
             IvrAction::Hears => match run.current_prompt(site) {
                 Some((prompt, wait_ms)) => (Some(prompt), wait_ms, None),
                 None => (None, run.directory_step(site)?.wait_ms, None),
             },
             IvrAction::LooksUp => (None, 0, Some(run.pending_lookup(site)?)),
-            IvrAction::Speaks if run.take == RecordPhase::Speaks => {
-                (None, run.record_step(site)?.longest_ms, None)
-            }
+            IvrAction::Speaks if run.take == RecordPhase::Speaks => (None, run.record_step(site)?.longest_ms, None),
             IvrAction::Speaks | IvrAction::Bot => (None, 0, None),
             IvrAction::Leaves(_) | IvrAction::Ends | IvrAction::Gone => return None,
         };
@@ -76,9 +67,7 @@ impl Ivr {
             run: run.clone(),
             sound: prompt.map_or(NO_AUDIO, |prompt| prompt.sound),
             wait_ms,
-            text: run
-                .composed_prompt(site)
-                .filter(|_| *next == IvrAction::Hears),
+            text: run.composed_prompt(site).filter(|_| *next == IvrAction::Hears),
             asks,
             typed: String::new(),
             spoken,
@@ -114,10 +103,7 @@ impl CallRow {
     /// True where the keys of the caller are answers, which may be secret: in a menu, flow or mailbox, at the door
     /// of a conference room, and while a party of a talk types secret digits.
     pub fn is_collecting_digits(&self) -> bool {
-        let is_asked = matches!(
-            self.stage,
-            Stage::Ivr(_) | Stage::ConferencePin(_) | Stage::SecureDtmf(_)
-        );
+        let is_asked = matches!(self.stage, Stage::Ivr(_) | Stage::ConferencePin(_) | Stage::SecureDtmf(_));
         is_asked || self.mailbox().is_some()
     }
 
@@ -126,11 +112,7 @@ impl CallRow {
     pub fn consecutive_overflows(&self) -> usize {
         let chosen = self.menus.iter().rev().find(|visit| visit.has_input());
         let since = chosen.and_then(|visit| visit.to).unwrap_or_default();
-        let since_redirect = self
-            .exits
-            .iter()
-            .rev()
-            .take_while(|exit| exit.cause != crate::call::ExitCause::Redirect);
+        let since_redirect = self.exits.iter().rev().take_while(|exit| exit.cause != crate::call::ExitCause::Redirect);
         since_redirect.filter(|exit| exit.at >= since).count()
     }
 

@@ -22,14 +22,11 @@ impl SpokenAnswer {
     pub fn row(&self, call: &CallRow, ended_at: Option<TimeMs>) -> RecordingRow {
         let queue = match &self.owner {
             Some(RecordingOwner::Queue(queue)) => Some(queue),
-            Some(RecordingOwner::Mailbox(_)) | None => {
-                call.survey.as_ref().map(|survey| &survey.queue)
-            }
+            Some(RecordingOwner::Mailbox(_)) | None => call.survey.as_ref().map(|survey| &survey.queue),
         };
         let attribution = call.attribution();
-        let campaign_queue = attribution
-            .campaign_queue
-            .filter(|_| queue.is_none() && attribution.routed_queues().next().is_none());
+        let campaign_queue =
+            attribution.campaign_queue.filter(|_| queue.is_none() && attribution.routed_queues().next().is_none());
         let queue = queue.or(campaign_queue);
         RecordingRow {
             queue: queue.cloned(),

@@ -14,10 +14,7 @@ const OPT_OUT_DIGIT: char = '9';
 impl Audio {
     /// True if the call must be told when this starts to play.
     pub fn may_be_abandon_message(&self) -> bool {
-        matches!(
-            self,
-            Self::MenuPrompt(_, 0) | Self::Say(_, Announcement::NoAgent)
-        )
+        matches!(self, Self::MenuPrompt(_, 0) | Self::Say(_, Announcement::NoAgent))
     }
 }
 

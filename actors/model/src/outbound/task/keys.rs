@@ -34,12 +34,7 @@ pub fn client_dnc_lists(tenant: &TenantId) -> Vec<u8> {
 /// Prefix of a client's DNC list, or of the global one.
 pub fn dnc_list(tenant: &TenantId, client: Option<&ClientName>) -> Vec<u8> {
     match client {
-        Some(client) => [
-            client_dnc_lists(tenant).as_slice(),
-            client.as_str().as_bytes(),
-            &[0],
-        ]
-        .concat(),
+        Some(client) => [client_dnc_lists(tenant).as_slice(), client.as_str().as_bytes(), &[0]].concat(),
         None => opt_outs(tenant),
     }
 }
@@ -156,18 +151,12 @@ pub fn index_rows(task: &Task) -> Vec<Vec<u8>> {
     for number in task.known_numbers() {
         rows.push(newest_first(by_number(tenant, number), id));
     }
-    rows.extend(
-        lead.list
-            .map(|list| list_member(tenant, list, (lead.line, id))),
-    );
+    rows.extend(lead.list.map(|list| list_member(tenant, list, (lead.line, id))));
     for one in &lead.memberships {
         rows.push(list_member(tenant, one.list, (one.line, id)));
     }
     for hash in lead.id_hashes() {
-        rows.push(newest_first(
-            by_external_id(tenant, &task.campaign, hash),
-            id,
-        ));
+        rows.push(newest_first(by_external_id(tenant, &task.campaign, hash), id));
     }
     if let Some(customer) = &task.customer {
         rows.push(newest_first(by_customer(tenant, customer), id));

@@ -39,11 +39,7 @@ impl StageView for Conference {
         }
         let seen = observed.legs.get(&leg.id);
         if seen.is_some_and(|seen| seen.noticed < self.notices) {
-            let tone = if self.last_has_gone {
-                ConfirmationTone::Refused
-            } else {
-                ConfirmationTone::Done
-            };
+            let tone = if self.last_has_gone { ConfirmationTone::Refused } else { ConfirmationTone::Done };
             return Audio::Notice(tone, self.notices);
         }
         let mut others = self.others(call, leg.id);
@@ -66,9 +62,7 @@ impl StageView for Conference {
 
     fn missing_party(&self, call: &CallRow) -> Option<&'static str> {
         let is_live = |leg: &LegId| call.leg(*leg).is_some_and(LegRow::is_live);
-        let is_first_here = call
-            .caller()
-            .is_some_and(|first| self.parties.contains(&first.id));
+        let is_first_here = call.caller().is_some_and(|first| self.parties.contains(&first.id));
         let fewest = if self.room.is_some() { 1 } else { 2 };
         let are_here = self.parties.iter().all(is_live) && self.parties.len() >= fewest;
         (!(are_here && is_first_here)).then_some("parties")
@@ -130,10 +124,7 @@ impl CallRow {
             return None;
         }
         if self.conference().is_none() {
-            self.stage = Stage::Conference(Conference {
-                parties,
-                ..Conference::default()
-            });
+            self.stage = Stage::Conference(Conference { parties, ..Conference::default() });
         }
         self.conference_mut()
     }

@@ -10,22 +10,14 @@ use crate::call_state::CallState;
 
 impl StageView for Paging {
     fn state(&self, call: &CallRow) -> CallState {
-        if call.answered_at.is_some() {
-            CallState::Announcing
-        } else {
-            CallState::Ringing
-        }
+        if call.answered_at.is_some() { CallState::Announcing } else { CallState::Ringing }
     }
 
     fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio {
         let Some(pager) = call.caller().filter(|pager| pager.answered_at.is_some()) else {
             return Audio::Silence;
         };
-        if observed
-            .legs
-            .get(&leg.id)
-            .is_none_or(|seen| seen.noticed == 0)
-        {
+        if observed.legs.get(&leg.id).is_none_or(|seen| seen.noticed == 0) {
             return Audio::Notice(ConfirmationTone::Done, 1);
         }
         // The pager's mix is empty, which keeps RTP flowing to that phone.

@@ -12,11 +12,7 @@ use crate::time::TimeMs;
 impl Stage {
     /// A party waits at a parking place, until then at most.
     pub fn parked(place: String, until: TimeMs) -> Self {
-        Self::Parked(Parked {
-            place,
-            until,
-            announcement: None,
-        })
+        Self::Parked(Parked { place, until, announcement: None })
     }
 }
 
@@ -28,14 +24,8 @@ impl StageView for Parked {
     fn audio(&self, call: &CallRow, leg: &LegRow, _observed: &CallObserved) -> Audio {
         if call.is_caller_leg(leg) {
             call.hold_audio()
-        } else if let Some(announcement) = self
-            .announcement
-            .filter(|_| call.is_announcing_slot_to(leg.id))
-        {
-            Audio::Report(FeatureCodeReport::parking_slot(
-                announcement.language,
-                &self.place,
-            ))
+        } else if let Some(announcement) = self.announcement.filter(|_| call.is_announcing_slot_to(leg.id)) {
+            Audio::Report(FeatureCodeReport::parking_slot(announcement.language, &self.place))
         } else {
             Audio::Silence
         }

@@ -21,12 +21,7 @@ pub fn skipped(key: DtmfDigit, at_ms: u64) -> Option<u64> {
 impl Stage {
     /// A recording is played from its beginning.
     pub fn replaying(recording: RecordingId, now: TimeMs) -> Self {
-        Self::Replaying(RecordingPlayback {
-            recording,
-            from_ms: 0,
-            since: now,
-            skips: 0,
-        })
+        Self::Replaying(RecordingPlayback { recording, from_ms: 0, since: now, skips: 0 })
     }
 }
 

@@ -31,8 +31,7 @@ impl StageView for TrainingTurn {
 
 impl CallRow {
     pub fn ends_training_reply(&self, key: DtmfDigit) -> bool {
-        key.as_char() == '#'
-            && matches!(&self.stage, Stage::Training(turn) if turn.prompt.is_none())
+        key.as_char() == '#' && matches!(&self.stage, Stage::Training(turn) if turn.prompt.is_none())
     }
 
     /// The script is recorded on the customer's channel, and the trainee on the other.

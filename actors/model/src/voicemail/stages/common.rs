@@ -19,11 +19,7 @@ impl VoiceCapture {
 }
 
 /// The audio that the caller hears in a mailbox. The first key ends it.
-pub(crate) fn mailbox_audio(
-    call: &CallRow,
-    observed: &CallObserved,
-    hears: Option<&MailboxAudio>,
-) -> Audio {
+pub(crate) fn mailbox_audio(call: &CallRow, observed: &CallObserved, hears: Option<&MailboxAudio>) -> Audio {
     let is_answered = observed.answering == Some(call.prompts);
     match hears.filter(|_| !is_answered) {
         Some(sound) => Audio::Mailbox(sound.clone(), call.prompts),

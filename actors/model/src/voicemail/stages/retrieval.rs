@@ -38,20 +38,13 @@ impl VoicemailRetrieval {
             | RetrievalStep::Options
             | RetrievalStep::NewPin
             | RetrievalStep::NoMore => limits::ANSWER_WAIT_MS,
-            RetrievalStep::Counted
-            | RetrievalStep::Announced
-            | RetrievalStep::Played
-            | RetrievalStep::Asked => 0,
+            RetrievalStep::Counted | RetrievalStep::Announced | RetrievalStep::Played | RetrievalStep::Asked => 0,
             RetrievalStep::Speaks(_) => limits::GREETING_MS_MAX,
         }
     }
 
     pub fn with_prompts(self, step: RetrievalStep, words: Vec<VoicemailPrompt>) -> Self {
         let hears = Some(MailboxAudio::Words(self.language, words));
-        Self {
-            step,
-            hears,
-            ..self
-        }
+        Self { step, hears, ..self }
     }
 }

@@ -12,59 +12,30 @@ const WEEKS_MAX: usize = 5;
 
 /// Charts the daily totals after their history, each week by interval, and any backtest.
 pub fn forecast(file: &Path, subject: &str, forecast: &Forecast) -> Result<(), Failure> {
-    let days: Vec<&[CallVolume]> = forecast
-        .intervals
-        .chunk_by(|one, other| day(&one.start) == day(&other.start))
-        .collect();
-    let dates = forecast
-        .history
-        .iter()
-        .chain(days.iter().filter_map(|day| day.first()));
+    let days: Vec<&[CallVolume]> =
+        forecast.intervals.chunk_by(|one, other| day(&one.start) == day(&other.start)).collect();
+    let dates = forecast.history.iter().chain(days.iter().filter_map(|day| day.first()));
     let labels: Vec<String> = dates.map(|one| label(day(&one.start))).collect();
     let actual = forecast.history.iter().map(|day| Some(day.calls));
-    let totals = days
-        .iter()
-        .map(|day| Some(day.iter().map(|one| one.calls).sum::<f64>()));
+    let totals = days.iter().map(|day| Some(day.iter().map(|one| one.calls).sum::<f64>()));
     let series = vec![
         Series::new("Actual", Mark::Bar, Colour::Grey, actual.clone()),
-        Series::new(
-            "Forecast",
-            Mark::Bar,
-            Colour::Blue,
-            actual.map(|_| None).chain(totals),
-        ),
+        Series::new("Forecast", Mark::Bar, Colour::Blue, actual.map(|_| None).chain(totals)),
     ];
-    let mut sections = vec![section(
-        "Daily volume",
-        vec![Chart::new("Calls per day", &labels, series)],
-    )];
+    let mut sections = vec![section("Daily volume", vec![Chart::new("Calls per day", &labels, series)])];
     if forecast.intervals.len() > days.len() {
         let weeks = days.chunks(7).take(WEEKS_MAX).map(|week| {
             let week: Vec<CallVolume> = week.concat();
             let labels: Vec<String> = week.iter().map(|one| label(&one.start)).collect();
-            let calls = Series::new(
-                "Forecast",
-                Mark::Line,
-                Colour::Blue,
-                week.iter().map(|one| Some(one.calls)),
-            );
-            Chart::new(
-                &format!("Calls per {} minutes", forecast.interval_min),
-                &labels,
-                vec![calls],
-            )
+            let calls = Series::new("Forecast", Mark::Line, Colour::Blue, week.iter().map(|one| Some(one.calls)));
+            Chart::new(&format!("Calls per {} minutes", forecast.interval_min), &labels, vec![calls])
         });
         sections.push(section("Intraday volume", weeks.collect()));
     }
     if let Some((_total, origins)) = forecast.backtest.split_last() {
         let labels: Vec<String> = origins.iter().map(|one| label(&one.origin)).collect();
         let series = vec![
-            Series::new(
-                "Forecast",
-                Mark::Line,
-                Colour::Blue,
-                origins.iter().map(|one| Some(100.0 * one.wape)),
-            ),
+            Series::new("Forecast", Mark::Line, Colour::Blue, origins.iter().map(|one| Some(100.0 * one.wape))),
             Series::new(
                 "Four-week mean",
                 Mark::Line,
@@ -72,10 +43,7 @@ pub fn forecast(file: &Path, subject: &str, forecast: &Forecast) -> Result<(), F
                 origins.iter().map(|one| Some(100.0 * one.baseline_wape)),
             ),
         ];
-        sections.push(section(
-            "Backtest",
-            vec![Chart::new("WAPE in % by origin", &labels, series)],
-        ));
+        sections.push(section("Backtest", vec![Chart::new("WAPE in % by origin", &labels, series)]));
     }
     write(file, ("Call forecast", subject), sections, &forecast.notes)
 }
@@ -83,51 +51,25 @@ pub fn forecast(file: &Path, subject: &str, forecast: &Forecast) -> Result<(), F
 /// Charts scheduled and needed agents for each pool and day.
 pub fn coverage(file: &Path, period: &str, coverage: &Coverage) -> Result<(), Failure> {
     let chart = |intervals: &[CoverageInterval]| {
-        let labels: Vec<String> = intervals
-            .iter()
-            .map(|one| one.start.get(11..).unwrap_or_default().to_owned())
-            .collect();
+        let labels: Vec<String> =
+            intervals.iter().map(|one| one.start.get(11..).unwrap_or_default().to_owned()).collect();
         let series = vec![
-            Series::new(
-                "Scheduled",
-                Mark::Bar,
-                Colour::Blue,
-                intervals.iter().map(|one| Some(one.scheduled)),
-            ),
+            Series::new("Scheduled", Mark::Bar, Colour::Blue, intervals.iter().map(|one| Some(one.scheduled))),
             Series::new(
                 "Shortfall",
                 Mark::Bar,
                 Colour::Orange,
-                intervals
-                    .iter()
-                    .map(|one| one.surplus.filter(|surplus| *surplus < 0.0).map(f64::abs)),
+                intervals.iter().map(|one| one.surplus.filter(|surplus| *surplus < 0.0).map(f64::abs)),
             ),
-            Series::new(
-                "Needed",
-                Mark::Line,
-                Colour::Black,
-                intervals.iter().map(|one| one.needed.map(f64::from)),
-            ),
+            Series::new("Needed", Mark::Line, Colour::Black, intervals.iter().map(|one| one.needed.map(f64::from))),
         ];
-        Chart::new(
-            &format!("Agents on {}", day(&intervals[0].start)),
-            &labels,
-            series,
-        )
+        Chart::new(&format!("Agents on {}", day(&intervals[0].start)), &labels, series)
     };
-    let pools = coverage
-        .intervals
-        .chunk_by(|one, other| one.queues == other.queues)
-        .map(|pool| {
-            let days = pool.chunk_by(|one, other| day(&one.start) == day(&other.start));
-            section(&pool[0].queues.join(", "), days.map(chart).collect())
-        });
-    write(
-        file,
-        ("Shift coverage", period),
-        pools.collect(),
-        &coverage.notes,
-    )
+    let pools = coverage.intervals.chunk_by(|one, other| one.queues == other.queues).map(|pool| {
+        let days = pool.chunk_by(|one, other| day(&one.start) == day(&other.start));
+        section(&pool[0].queues.join(", "), days.map(chart).collect())
+    });
+    write(file, ("Shift coverage", period), pools.collect(), &coverage.notes)
 }
 
 fn day(start: &str) -> &str {
@@ -140,11 +82,7 @@ fn label(start: &str) -> String {
 }
 
 fn section(title: &str, charts: Vec<Chart>) -> Section {
-    Section {
-        title: title.to_owned(),
-        charts,
-        ..Section::default()
-    }
+    Section { title: title.to_owned(), charts, ..Section::default() }
 }
 
 fn write(
@@ -161,8 +99,6 @@ fn write(
         footer: notes.iter().map(Cell::new).collect(),
         ..Document::default()
     };
-    let written = document
-        .html()
-        .and_then(|html| std::fs::write(file, html).map_err(|error| error.to_string()));
+    let written = document.html().and_then(|html| std::fs::write(file, html).map_err(|error| error.to_string()));
     written.map_err(|why| Failure::unwritten(file, why))
 }

@@ -60,15 +60,8 @@ pub struct ForecastArgs {
 
 impl ForecastArgs {
     /// The first day and the number of days.
-    fn horizon(
-        &self,
-        today: impl FnOnce() -> Result<Date, Failure>,
-    ) -> Result<(Option<String>, Option<u16>), Failure> {
-        let Some(text) = self
-            .period
-            .as_ref()
-            .or(self.to.as_ref().and(self.from.as_ref()))
-        else {
+    fn horizon(&self, today: impl FnOnce() -> Result<Date, Failure>) -> Result<(Option<String>, Option<u16>), Failure> {
+        let Some(text) = self.period.as_ref().or(self.to.as_ref().and(self.from.as_ref())) else {
             return Ok((self.from.clone(), self.days));
         };
         let today = today()?;
@@ -85,14 +78,9 @@ impl ForecastArgs {
             end = parse(to)?.0;
         }
         let days = (end - first).get_days();
-        let count = u16::try_from(days)
-            .ok()
-            .filter(|days| (1..=HORIZON_DAYS_MAX).contains(days));
+        let count = u16::try_from(days).ok().filter(|days| (1..=HORIZON_DAYS_MAX).contains(days));
         let count = count.ok_or_else(|| {
-            Failure::usage(
-                format!("the period has {days} days"),
-                format!("use 1 to {HORIZON_DAYS_MAX}"),
-            )
+            Failure::usage(format!("the period has {days} days"), format!("use 1 to {HORIZON_DAYS_MAX}"))
         })?;
         // Here `14d` looks ahead, like `--days 14`.
         let is_length = self.period.is_some() && text.trim().ends_with(['d', 'D']);
@@ -118,12 +106,7 @@ pub struct FormatArgs {
 
 impl FormatArgs {
     /// Reads a history or forecast file.
-    pub fn read(
-        &self,
-        file: &Path,
-        zone: Option<&TimeZone>,
-        queue: Option<&str>,
-    ) -> Result<Series, Failure> {
+    pub fn read(&self, file: &Path, zone: Option<&TimeZone>, queue: Option<&str>) -> Result<Series, Failure> {
         let args = TableArgs {
             file: file.to_owned(),
             dry_run: false,
@@ -136,8 +119,7 @@ impl FormatArgs {
         let log = CallLog::read(&source, &options, &zone.cloned().unwrap_or(TimeZone::UTC));
         if let Some(log) = log.map_err(|error| args.failure(error))? {
             if let Some(queue) = queue {
-                log.require_queue(queue)
-                    .map_err(|error| args.failure(error))?;
+                log.require_queue(queue).map_err(|error| args.failure(error))?;
             }
             return Ok(log.series(zone, queue));
         }
@@ -147,8 +129,7 @@ impl FormatArgs {
                 "omit it, or use an Asterisk log",
             ));
         }
-        let table = Table::open(&source, &series::schema(), &options)
-            .map_err(|error| args.failure(error))?;
+        let table = Table::open(&source, &series::schema(), &options).map_err(|error| args.failure(error))?;
         let series = Series::read(&table, zone).map_err(|error| args.failure(error))?;
         if table.ignored().is_empty() {
             print_notes(&table.notes);
@@ -175,35 +156,19 @@ pub(in crate::cli) fn run(
     })?;
     let (forecast, subject): (Forecast, String) = if let Some(file) = &args.history {
         let from = from.as_deref().map(date).transpose()?;
-        let request = Request {
-            from,
-            days,
-            backtest: args.backtest,
-            zone: args.timezone.clone(),
-        };
-        let series = args
-            .format
-            .read(file, args.timezone.as_ref(), args.queue.as_deref())?;
-        let forecast = forecast::forecast(&series, &holidays, &request)
-            .map_err(|error| table::failure("SW0890", file, error))?;
-        (
-            forecast,
-            file.file_name().unwrap_or_default().display().to_string(),
-        )
+        let request = Request { from, days, backtest: args.backtest, zone: args.timezone.clone() };
+        let series = args.format.read(file, args.timezone.as_ref(), args.queue.as_deref())?;
+        let forecast =
+            forecast::forecast(&series, &holidays, &request).map_err(|error| table::failure("SW0890", file, error))?;
+        (forecast, file.file_name().unwrap_or_default().display().to_string())
     } else {
         let dates: Vec<String> = holidays.keys().map(Date::to_string).collect();
-        let seconds = args
-            .interval
-            .as_deref()
-            .and_then(|text| crate::text::duration_s(text).ok());
+        let seconds = args.interval.as_deref().and_then(|text| crate::text::duration_s(text).ok());
         let query = [
             ("queue", args.queue.clone()),
             ("from", from),
             ("days", days.map(|days| days.to_string())),
-            (
-                "interval_min",
-                seconds.map(|seconds| (seconds / 60).to_string()),
-            ),
+            ("interval_min", seconds.map(|seconds| (seconds / 60).to_string())),
             ("holidays", (!dates.is_empty()).then(|| dates.join(","))),
             ("backtest", Some(args.backtest.to_string())),
         ];
@@ -224,15 +189,12 @@ pub(in crate::cli) fn run(
 }
 
 fn date(text: &str) -> Result<Date, Failure> {
-    let time = local_time::parse(text.trim(), None)
-        .map_err(|error| Failure::usage(error.what, "write it like 2026-03-02"))?;
+    let time =
+        local_time::parse(text.trim(), None).map_err(|error| Failure::usage(error.what, "write it like 2026-03-02"))?;
     Ok(time.date())
 }
 
-fn holidays(
-    args: &ForecastArgs,
-    session: impl Fn() -> Result<Session, Failure>,
-) -> Result<Holidays, Failure> {
+fn holidays(args: &ForecastArgs, session: impl Fn() -> Result<Session, Failure>) -> Result<Holidays, Failure> {
     let mut holidays = Holidays::new();
     for value in &args.holidays {
         if !value.contains(char::is_alphabetic) {
@@ -241,10 +203,7 @@ fn holidays(
             }
             continue;
         }
-        let file = TableArgs {
-            file: value.into(),
-            ..TableArgs::default()
-        };
+        let file = TableArgs { file: value.into(), ..TableArgs::default() };
         let schema = forecast::holiday_schema();
         let mut options = match args.history {
             Some(_) => file.options_in(Locale::default(), &args.format.notation),
@@ -270,18 +229,13 @@ mod tests {
     #[test]
     fn a_period_sets_the_horizon() {
         let horizon = |line: &str| {
-            let command =
-                ForecastArgs::augment_args(clap::Command::new("forecast").no_binary_name(true));
-            let args = ForecastArgs::from_arg_matches(&command.get_matches_from(line.split(' ')))
-                .expect("arguments");
+            let command = ForecastArgs::augment_args(clap::Command::new("forecast").no_binary_name(true));
+            let args = ForecastArgs::from_arg_matches(&command.get_matches_from(line.split(' '))).expect("arguments");
             args.horizon(|| Ok(jiff::civil::date(2026, 3, 30))).ok()
         };
         let from = |day: &str, days| Some((Some(day.to_owned()), Some(days)));
         assert_eq!(horizon("--period next-week"), from("2026-04-06", 7));
-        assert_eq!(
-            horizon("--from tomorrow --to 2026-04-02"),
-            from("2026-03-31", 2)
-        );
+        assert_eq!(horizon("--from tomorrow --to 2026-04-02"), from("2026-03-31", 2));
         assert_eq!(horizon("--period 14d"), Some((None, Some(14))));
         assert_eq!(horizon("--from today --to today"), None);
         assert_eq!(horizon("--period 400d"), None);

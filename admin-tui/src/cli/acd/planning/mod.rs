@@ -15,16 +15,8 @@ use crate::text::sanitise;
 /// Parses a share below 100 %: `30%`, `30` or `0.3`.
 fn share(text: &str) -> Result<f64, String> {
     let number = text.trim_end_matches('%').trim().parse::<f64>().ok();
-    let share = number.map(|number| {
-        if text.ends_with('%') || number >= 1.0 {
-            number / 100.0
-        } else {
-            number
-        }
-    });
-    share
-        .filter(|share| (0.0..1.0).contains(share))
-        .ok_or_else(|| "use a percentage below 100, such as 30%".to_owned())
+    let share = number.map(|number| if text.ends_with('%') || number >= 1.0 { number / 100.0 } else { number });
+    share.filter(|share| (0.0..1.0).contains(share)).ok_or_else(|| "use a percentage below 100, such as 30%".to_owned())
 }
 
 fn print_notes(notes: &[String]) {
@@ -34,10 +26,7 @@ fn print_notes(notes: &[String]) {
 }
 
 fn print_list(output: Output, shape: &Shape, items: &[impl Serialize]) -> Result<Exit, Failure> {
-    let items: Vec<Value> = items
-        .iter()
-        .map(|item| readable(output, json!(item)))
-        .collect();
+    let items: Vec<Value> = items.iter().map(|item| readable(output, json!(item))).collect();
     crate::cli::print(&render::list(output, shape, &items))
 }
 

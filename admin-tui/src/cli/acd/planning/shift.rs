@@ -63,33 +63,20 @@ pub struct ShiftFilterArgs {
 
 impl ShiftFilterArgs {
     fn filter<R>(self, request: Request<R>) -> Request<R> {
-        request.params(&[
-            ("period", self.period),
-            ("queue", self.queue),
-            ("agent", self.agent),
-        ])
+        request.params(&[("period", self.period), ("queue", self.queue), ("agent", self.agent)])
     }
 }
 
 pub(in crate::cli) fn run(session: &Session, verb: ShiftVerb) -> Result<Exit, Failure> {
     match verb {
         ShiftVerb::Import { table, notation } => import(session, &table, &notation),
-        ShiftVerb::List(selection) => {
-            session.list(selection.filter(ops::shift_list()), &shape::SHIFT)
-        }
-        ShiftVerb::Adherence(selection) => {
-            session.list(selection.filter(ops::shift_adherence()), &shape::ADHERENCE)
-        }
+        ShiftVerb::List(selection) => session.list(selection.filter(ops::shift_list()), &shape::SHIFT),
+        ShiftVerb::Adherence(selection) => session.list(selection.filter(ops::shift_adherence()), &shape::ADHERENCE),
         ShiftVerb::Remove(selection) => {
             let removed = session.client.call(selection.filter(ops::shift_remove()))?;
             session.one(&shape::SHIFTS_REMOVED, &removed)
         }
-        ShiftVerb::Coverage {
-            period,
-            queue,
-            shrinkage,
-            chart,
-        } => {
+        ShiftVerb::Coverage { period, queue, shrinkage, chart } => {
             let query = [
                 ("period", Some(period.clone())),
                 ("queue", queue),
@@ -101,9 +88,7 @@ pub(in crate::cli) fn run(session: &Session, verb: ShiftVerb) -> Result<Exit, Fa
             }
             print_notes(&coverage.notes);
             if session.output == Output::Table {
-                coverage
-                    .intervals
-                    .retain(|one| one.needed > Some(0) || one.scheduled > 0.0);
+                coverage.intervals.retain(|one| one.needed > Some(0) || one.scheduled > 0.0);
             }
             print_list(session.output, &shape::COVERAGE, &coverage.intervals)
         }
@@ -126,10 +111,7 @@ fn import(session: &Session, args: &TableArgs, notation: &NotationArgs) -> Resul
     let summary: Value = table::send(
         session,
         &ops::shift_import().json(),
-        &ShiftImport {
-            shifts: shifts.collect(),
-            dry_run: args.dry_run,
-        },
+        &ShiftImport { shifts: shifts.collect(), dry_run: args.dry_run },
     )
     .map_err(|failure| in_file(args, failure))?;
     table::print_result(session, &table, &shape::SHIFTS_IMPORTED, summary)
@@ -137,17 +119,8 @@ fn import(session: &Session, args: &TableArgs, notation: &NotationArgs) -> Resul
 
 /// Reports a line that the node has rejected like any other error in the file.
 fn in_file(args: &TableArgs, mut failure: Failure) -> Failure {
-    if let Failure::Answered {
-        exit,
-        status: Some(422),
-        problem,
-    } = &mut failure
-    {
-        let line = problem
-            .place
-            .take()
-            .unwrap_or_default()
-            .replace("line ", ":");
+    if let Failure::Answered { exit, status: Some(422), problem } = &mut failure {
+        let line = problem.place.take().unwrap_or_default().replace("line ", ":");
         problem.place = Some(format!("{}{line}", args.file.display()));
         *exit = Exit::InvalidFile;
     }

@@ -64,34 +64,19 @@ pub struct StaffingArgs {
 pub fn run(output: Output, args: &StaffingArgs) -> Result<Exit, Failure> {
     let is_trunk = args.blocking.is_some() || args.channels.is_some();
     let solve = |erlangs: f64| {
-        if is_trunk {
-            args.trunk(erlangs)
-        } else {
-            args.queue(erlangs)
-        }
+        if is_trunk { args.trunk(erlangs) } else { args.queue(erlangs) }
     };
     let Some(file) = &args.forecast else {
         let erlangs = match args.erlangs {
             Some(erlangs) => erlangs,
             None => args.calls.unwrap_or(0.0) * args.handling_s()? / args.interval,
         };
-        let shape = if is_trunk {
-            &shape::TRUNK_SIZE
-        } else {
-            &shape::STAFFING
-        };
-        return crate::cli::print(&render::one(
-            output,
-            shape,
-            &readable(output, solve(erlangs)?),
-        ));
+        let shape = if is_trunk { &shape::TRUNK_SIZE } else { &shape::STAFFING };
+        return crate::cli::print(&render::one(output, shape, &readable(output, solve(erlangs)?)));
     };
     let series = args.format.read(file, None, None)?;
     if series.interval_min > 60 {
-        let what = format!(
-            "the file's {}-minute intervals hide the peaks",
-            series.interval_min
-        );
+        let what = format!("the file's {}-minute intervals hide the peaks", series.interval_min);
         return Err(Failure::usage(what, "use intervals of at most an hour"));
     }
     print_notes(&series.notes);
@@ -102,35 +87,17 @@ pub fn run(output: Output, args: &StaffingArgs) -> Result<Exit, Failure> {
         row["calls"] = json!(calls);
         rows.push(row);
     }
-    print_list(
-        output,
-        if is_trunk {
-            &shape::TRUNK_INTERVAL
-        } else {
-            &shape::STAFFING_INTERVAL
-        },
-        &rows,
-    )
+    print_list(output, if is_trunk { &shape::TRUNK_INTERVAL } else { &shape::STAFFING_INTERVAL }, &rows)
 }
 
 impl StaffingArgs {
     fn handling_s(&self) -> Result<f64, Failure> {
-        self.aht.ok_or_else(|| {
-            Failure::usage(
-                "the average handling time is missing",
-                "give it like --aht 180s",
-            )
-        })
+        self.aht.ok_or_else(|| Failure::usage("the average handling time is missing", "give it like --aht 180s"))
     }
 
     fn queue(&self, erlangs: f64) -> Result<Value, Failure> {
         let (handling_s, (goal, target_s)) = (self.handling_s()?, self.target);
-        let load = Load {
-            calls_per_s: erlangs / handling_s,
-            handling_s,
-            target_s,
-            patience_s: self.patience,
-        };
+        let load = Load { calls_per_s: erlangs / handling_s, handling_s, target_s, patience_s: self.patience };
         if load.calls_per_s * self.patience.unwrap_or(0.0) > f64::from(BACKLOG_MAX) {
             return Err(Failure::usage(
                 format!("more than {BACKLOG_MAX} calls arrive within the patience"),
@@ -140,15 +107,10 @@ impl StaffingArgs {
         let shrinkage = self.shrinkage.unwrap_or(0.0);
         let suffices = |agents| {
             let service = load.service(agents);
-            service.service_level >= goal
-                && rounded(service.occupancy, 9) <= self.max_occupancy.unwrap_or(1.0)
+            service.service_level >= goal && rounded(service.occupancy, 9) <= self.max_occupancy.unwrap_or(1.0)
         };
-        let given = self
-            .agents
-            .map(|agents| erlang::after_shrinkage(agents.into(), shrinkage));
-        let available = given
-            .or_else(|| erlang::min_servers(suffices))
-            .ok_or_else(|| too_large(erlangs, "agents"))?;
+        let given = self.agents.map(|agents| erlang::after_shrinkage(agents.into(), shrinkage));
+        let available = given.or_else(|| erlang::min_servers(suffices)).ok_or_else(|| too_large(erlangs, "agents"))?;
         let service = load.service(available);
         Ok(json!({
             "model": if self.patience.is_some() { "Erlang A" } else { "Erlang C" },
@@ -166,13 +128,10 @@ impl StaffingArgs {
     }
 
     fn trunk(&self, erlangs: f64) -> Result<Value, Failure> {
-        let needed = self.blocking.and_then(|limit| {
-            erlang::min_servers(|channels| erlang::blocking(channels, erlangs) <= limit)
-        });
-        let channels = self
-            .channels
-            .or(needed)
-            .ok_or_else(|| too_large(erlangs, "channels"))?;
+        let needed = self
+            .blocking
+            .and_then(|limit| erlang::min_servers(|channels| erlang::blocking(channels, erlangs) <= limit));
+        let channels = self.channels.or(needed).ok_or_else(|| too_large(erlangs, "channels"))?;
         Ok(
             json!({"model": "Erlang B", "erlangs": rounded(erlangs, 4), "channels": channels, "blocking": erlang::blocking(channels, erlangs)}),
         )
@@ -187,18 +146,12 @@ fn too_large(erlangs: f64, servers: &str) -> Failure {
 }
 
 fn amount(text: &str) -> Result<f64, String> {
-    let number = text
-        .parse::<f64>()
-        .ok()
-        .filter(|number| (0.0..=CALLS_MAX).contains(number));
+    let number = text.parse::<f64>().ok().filter(|number| (0.0..=CALLS_MAX).contains(number));
     number.ok_or_else(|| format!("use a number from 0 to {CALLS_MAX}"))
 }
 
 fn positive_share(text: &str) -> Result<f64, String> {
-    share(text)
-        .ok()
-        .filter(|share| *share > 0.0)
-        .ok_or_else(|| "use a percentage above 0% and below 100%".to_owned())
+    share(text).ok().filter(|share| *share > 0.0).ok_or_else(|| "use a percentage above 0% and below 100%".to_owned())
 }
 
 /// The seconds in `180`, `3:00`, `2.5m` or `2m30s`.
@@ -208,31 +161,19 @@ fn seconds(text: &str) -> Option<f64> {
         Some(60.0 * amount(minutes).ok()? + amount(seconds).ok()?)
     };
     let with_units = || Some(text.parse::<jiff::SignedDuration>().ok()?.as_secs_f64());
-    amount(text)
-        .ok()
-        .or_else(clock)
-        .or_else(with_units)
-        .filter(|seconds| (0.0..=86_400.0).contains(seconds))
+    amount(text).ok().or_else(clock).or_else(with_units).filter(|seconds| (0.0..=86_400.0).contains(seconds))
 }
 
 fn duration(text: &str) -> Result<f64, &'static str> {
-    seconds(text)
-        .filter(|seconds| *seconds >= 1.0)
-        .ok_or("use a duration from 1s to 24h, such as 180s or 30m")
+    seconds(text).filter(|seconds| *seconds >= 1.0).ok_or("use a duration from 1s to 24h, such as 180s or 30m")
 }
 
 /// A bare `30` could mean minutes or seconds.
 fn interval(text: &str) -> Result<f64, &'static str> {
-    if text.ends_with(char::is_alphabetic) {
-        duration(text)
-    } else {
-        Err("give a unit, such as 30m or 1h")
-    }
+    if text.ends_with(char::is_alphabetic) { duration(text) } else { Err("give a unit, such as 30m or 1h") }
 }
 
 fn target(text: &str) -> Result<(f64, f64), &'static str> {
-    let target = text
-        .split_once('/')
-        .and_then(|(goal, threshold)| positive_share(goal).ok().zip(seconds(threshold)));
+    let target = text.split_once('/').and_then(|(goal, threshold)| positive_share(goal).ok().zip(seconds(threshold)));
     target.ok_or("use a percentage below 100 and a time, such as 80/20 for 80 % within 20 s")
 }

@@ -21,11 +21,7 @@ pub(super) fn check_recording_audio(cluster: &Cluster) -> Check {
              directory if you have a copy; otherwise they expire with the retention period"
         ));
     }
-    let weight = if messages > 0 {
-        Outcome::Warning
-    } else {
-        Outcome::Note
-    };
+    let weight = if messages > 0 { Outcome::Warning } else { Outcome::Note };
     let fine = "no audio files missing".to_owned();
     check("recordings have their sound", &lost, fine).counts_as(weight)
 }

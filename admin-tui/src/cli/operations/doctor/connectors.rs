@@ -23,13 +23,7 @@ pub(super) fn run(session: &Session, alarms: &[Alarm]) -> Result<Option<Check>, 
         return Ok(Some(check(NAME, &failing, String::new())));
     }
     let pending = actors.iter().filter(|actor| actor.state != "running");
-    let pending: Vec<String> = pending
-        .map(|actor| format!("{} is {}", actor.id, actor.state))
-        .collect();
+    let pending: Vec<String> = pending.map(|actor| format!("{} is {}", actor.id, actor.state)).collect();
     let fine = format!("{} running, no failures reported", actors.len());
-    Ok(Some(
-        check(NAME, &pending, fine)
-            .counts_as(Outcome::Unknown)
-            .needs_quorum(alarms),
-    ))
+    Ok(Some(check(NAME, &pending, fine).counts_as(Outcome::Unknown).needs_quorum(alarms)))
 }

@@ -9,8 +9,7 @@ use crate::text;
 /// `None` if continuous backup is not configured.
 pub(super) fn run(cluster: &Cluster, alarms: &[Alarm], zone: &TimeZone) -> Option<Check> {
     let name = "continuous backup";
-    let found =
-        |text: &str, outcome| check(name, &[text.to_owned()], String::new()).counts_as(outcome);
+    let found = |text: &str, outcome| check(name, &[text.to_owned()], String::new()).counts_as(outcome);
     for (code, outcome) in [("SW0470", Outcome::Wrong), ("SW0471", Outcome::Warning)] {
         if let Some(alarm) = with_remedy(alarms, code).first() {
             return Some(found(alarm, outcome));

@@ -9,17 +9,9 @@ use crate::cli::Session;
 
 /// Asks every given node, since each has its own routing table. `None` if there is nothing to report.
 pub(super) fn run(session: &Session) -> Option<Check> {
-    let lists = (0..session.client.access().endpoints.len()).filter_map(|index| {
-        session
-            .client
-            .get_from::<Vec<Trunk>>(index, ops::trunk_list().target())
-            .ok()
-    });
-    let warnings: BTreeSet<String> = lists
-        .flatten()
-        .filter_map(|trunk| trunk.unreachable)
-        .collect();
+    let lists = (0..session.client.access().endpoints.len())
+        .filter_map(|index| session.client.get_from::<Vec<Trunk>>(index, ops::trunk_list().target()).ok());
+    let warnings: BTreeSet<String> = lists.flatten().filter_map(|trunk| trunk.unreachable).collect();
     let warnings: Vec<String> = warnings.into_iter().collect();
-    (!warnings.is_empty())
-        .then(|| check("trunk routes", &warnings, String::new()).counts_as(Outcome::Warning))
+    (!warnings.is_empty()).then(|| check("trunk routes", &warnings, String::new()).counts_as(Outcome::Warning))
 }

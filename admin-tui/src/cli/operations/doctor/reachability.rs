@@ -8,11 +8,7 @@ use super::{Check, Outcome, check, with_remedy};
 /// Many phones that lose their registration together are told in an alarm, and so are phones whose service address is gone.
 pub(super) fn check_registrations(alarms: &[Alarm]) -> Check {
     let fine = "no mass loss of registrations";
-    told_in(
-        alarms,
-        &["SW0645", "SW0647"],
-        ("phones stay registered", fine),
-    )
+    told_in(alarms, &["SW0645", "SW0647"], ("phones stay registered", fine))
 }
 
 /// Talks that are silent in both directions or in one. Those that raise no alarm, such as calls from one machine, are
@@ -20,24 +16,20 @@ pub(super) fn check_registrations(alarms: &[Alarm]) -> Check {
 pub(super) fn check_call_audio(alarms: &[Alarm], calls: &[CallAudioQuality]) -> Check {
     let (name, fine) = ("talks have sound", "no calls with missing audio");
     let told = told_in(alarms, &["SW0644", "SW0636"], (name, fine));
-    let lacks =
-        |call: &&CallAudioQuality| !call.no_sound_from.is_empty() || !call.no_sound_to.is_empty();
+    let lacks = |call: &&CallAudioQuality| !call.no_sound_from.is_empty() || !call.no_sound_to.is_empty();
     let silent = calls.iter().filter(lacks).count();
     if told.outcome != Outcome::Fine || silent == 0 {
         return told;
     }
     let all = calls.len();
-    let what =
-        format!("one-way or no audio on {silent} of {all} active calls; see `strowger call list`");
+    let what = format!("one-way or no audio on {silent} of {all} active calls; see `strowger call list`");
     check(name, &[what], String::new()).counts_as(Outcome::Warning)
 }
 
 /// Callers from outside who are refused, mostly because the site lacks an address or number of a carrier; or who get no
 /// answer at a service address. A node without quorum or with a full disk refuses them too.
 pub(super) fn check_inbound_calls(alarms: &[Alarm]) -> Check {
-    let codes = [
-        "SW0654", "SW0655", "SW0646", "SW0635", "SW0623", "SW0605", "SW0126",
-    ];
+    let codes = ["SW0654", "SW0655", "SW0646", "SW0635", "SW0623", "SW0605", "SW0126"];
     let fine = "no recent rejections";
     told_in(alarms, &codes, ("callers reach your numbers", fine))
 }
@@ -45,18 +37,10 @@ pub(super) fn check_inbound_calls(alarms: &[Alarm]) -> Check {
 /// A check, with its name and its words for a good result, that finds the alarms of these codes. Without a critical
 /// one it is a warning.
 fn told_in(alarms: &[Alarm], codes: &[&str], (name, fine): (&'static str, &str)) -> Check {
-    let is_critical =
-        |alarm: &Alarm| codes.contains(&alarm.code.as_str()) && alarm.severity != "warning";
-    let told: Vec<String> = codes
-        .iter()
-        .flat_map(|code| with_remedy(alarms, code))
-        .collect();
+    let is_critical = |alarm: &Alarm| codes.contains(&alarm.code.as_str()) && alarm.severity != "warning";
+    let told: Vec<String> = codes.iter().flat_map(|code| with_remedy(alarms, code)).collect();
     let found = check(name, &told, fine.to_owned());
-    if alarms.iter().any(is_critical) {
-        found
-    } else {
-        found.counts_as(Outcome::Warning)
-    }
+    if alarms.iter().any(is_critical) { found } else { found.counts_as(Outcome::Warning) }
 }
 
 #[cfg(test)]

@@ -18,14 +18,7 @@ pub(super) fn run(session: &Session) -> Option<Check> {
         Outcome::Note
     };
     let found: Vec<String> = copies.iter().filter_map(finding).collect();
-    Some(
-        check(
-            "reporting database",
-            &found,
-            "at most 10 s behind".to_owned(),
-        )
-        .counts_as(outcome),
-    )
+    Some(check("reporting database", &found, "at most 10 s behind".to_owned()).counts_as(outcome))
 }
 
 fn finding(copy: &ReportingCopy) -> Option<String> {

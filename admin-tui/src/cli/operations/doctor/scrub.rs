@@ -11,17 +11,8 @@ const NAME: &str = "scrub";
 /// Enough for a pass over several terabytes.
 const OVERDUE: SignedDuration = SignedDuration::from_hours(30 * 24);
 
-pub(super) fn last_completed(
-    nodes: &[Node],
-    alarms: &[Alarm],
-    now: Timestamp,
-    zone: &TimeZone,
-) -> Check {
-    for (code, outcome) in [
-        ("SW0465", Outcome::Wrong),
-        ("SW0462", Outcome::Warning),
-        ("SW0466", Outcome::Warning),
-    ] {
+pub(super) fn last_completed(nodes: &[Node], alarms: &[Alarm], now: Timestamp, zone: &TimeZone) -> Check {
+    for (code, outcome) in [("SW0465", Outcome::Wrong), ("SW0462", Outcome::Warning), ("SW0466", Outcome::Warning)] {
         let faults = with_remedy(alarms, code);
         if !faults.is_empty() {
             return check(NAME, &faults, String::new()).counts_as(outcome);
@@ -32,25 +23,15 @@ pub(super) fn last_completed(
         (None, Some(_)) => format!("{} not completed yet", node.id),
         (None, None) => format!("no response from {}", node.id),
     };
-    let mut times = nodes
-        .iter()
-        .filter_map(|node| node.scrubbed_at.as_ref()?.parse::<Timestamp>().ok());
+    let mut times = nodes.iter().filter_map(|node| node.scrubbed_at.as_ref()?.parse::<Timestamp>().ok());
     let outcome = if times.any(|at| now.duration_since(at) > OVERDUE) {
         Outcome::Warning
-    } else if nodes
-        .iter()
-        .any(|node| node.applied.is_none() || node.detail.is_some())
-    {
+    } else if nodes.iter().any(|node| node.applied.is_none() || node.detail.is_some()) {
         Outcome::Unknown
     } else if nodes.iter().any(|node| node.scrubbed_at.is_none()) {
         Outcome::Note
     } else {
         Outcome::Fine
     };
-    check(
-        NAME,
-        &nodes.iter().map(describe).collect::<Vec<_>>(),
-        String::new(),
-    )
-    .counts_as(outcome)
+    check(NAME, &nodes.iter().map(describe).collect::<Vec<_>>(), String::new()).counts_as(outcome)
 }

@@ -27,11 +27,7 @@ fn node(id: &str, applied: u64, hash: &str) -> Node {
 
 #[test]
 fn hashes_differ_only_at_the_same_entry() {
-    let equal = [
-        node("node_1", 7, "aa"),
-        node("node_2", 7, "aa"),
-        node("node_3", 8, "bb"),
-    ];
+    let equal = [node("node_1", 7, "aa"), node("node_2", 7, "aa"), node("node_3", 8, "bb")];
     assert_eq!(states_are_equal(&equal).outcome, Outcome::Fine);
     assert!(applied_differs(&equal));
     let split = [node("node_1", 7, "aa"), node("node_2", 7, "ab")];
@@ -60,13 +56,7 @@ fn each_check_finds_its_fault() {
     assert_eq!(one_leader(&nodes).outcome, Outcome::Wrong);
     assert_eq!(lag_is_small(&nodes).outcome, Outcome::Wrong);
     assert_eq!(one_version(&nodes).outcome, Outcome::Wrong);
-    let mut figures = CallStats {
-        offered: 5,
-        answered: 3,
-        abandoned: 1,
-        waiting: 1,
-        ..CallStats::default()
-    };
+    let mut figures = CallStats { offered: 5, answered: 3, abandoned: 1, waiting: 1, ..CallStats::default() };
     assert_eq!(figures_add_up(&[figures.clone()]).outcome, Outcome::Fine);
     figures.node_lost = 1;
     assert_eq!(figures_add_up(&[figures]).outcome, Outcome::Wrong);
@@ -84,24 +74,15 @@ fn certificate_that_ends_soon_is_found() {
     assert_eq!(fine.detail, "earliest expiry 2027-03-01 08:00:00+08");
     let late = at("2027-02-01T00:00:00Z", "UTC");
     assert_eq!(late.outcome, Outcome::Wrong);
-    assert_eq!(
-        late.detail,
-        "the certificate of node_1 expires 2027-03-01 00:00:00Z"
-    );
+    assert_eq!(late.detail, "the certificate of node_1 expires 2027-03-01 00:00:00Z");
 }
 
 #[test]
 fn warnings_fail_no_check_and_critical_alarms_do() {
-    let alarm = |severity: &str| Alarm {
-        severity: severity.to_owned(),
-        ..Alarm::default()
-    };
+    let alarm = |severity: &str| Alarm { severity: severity.to_owned(), ..Alarm::default() };
     let outcome = |severities: &[&str]| {
         let alarms = severities.iter().map(|severity| alarm(severity)).collect();
-        let overview = Overview {
-            alarms,
-            ..Overview::default()
-        };
+        let overview = Overview { alarms, ..Overview::default() };
         no_alarms(&overview).outcome
     };
     assert_eq!(outcome(&[]), Outcome::Fine);
@@ -122,10 +103,7 @@ fn trunk_that_is_down_is_named_with_the_reason() {
         (check.outcome, check.detail)
     };
     let refused = "telco is down (registrar: 401 Unauthorized)".to_owned();
-    assert_eq!(
-        found(trunk("down", Some("401 Unauthorized"))),
-        (Outcome::Wrong, refused)
-    );
+    assert_eq!(found(trunk("down", Some("401 Unauthorized"))), (Outcome::Wrong, refused));
     assert_eq!(found(trunk("registering", None)).0, Outcome::Warning);
     assert_eq!(found(trunk("up", None)).0, Outcome::Fine);
     let still = Trunk {
@@ -135,10 +113,7 @@ fn trunk_that_is_down_is_named_with_the_reason() {
     let detail = "telco is up (until its registration expires; registrar: \
                       401 Unauthorized: user or password is wrong)";
     assert_eq!(found(still.clone()), (Outcome::Warning, detail.to_owned()));
-    let well = Trunk {
-        answer: Some("200 OK".to_owned()),
-        ..still
-    };
+    let well = Trunk { answer: Some("200 OK".to_owned()), ..still };
     assert_eq!(found(well).0, Outcome::Fine);
     let unknown = (Outcome::Unknown, "telco has no status yet".to_owned());
     assert_eq!(found(trunk("unknown", None)), unknown);
@@ -153,16 +128,10 @@ fn trunk_that_is_down_is_named_with_the_reason() {
 
 #[test]
 fn recordings_with_one_copy_are_a_warning() {
-    let alarm = Alarm {
-        code: "SW0643".to_owned(),
-        what: "12 recordings have only one copy".to_owned(),
-        ..Alarm::default()
-    };
+    let alarm =
+        Alarm { code: "SW0643".to_owned(), what: "12 recordings have only one copy".to_owned(), ..Alarm::default() };
     let found = recordings_are_doubled(3, std::slice::from_ref(&alarm));
-    assert_eq!(
-        (found.outcome, found.detail),
-        (Outcome::Warning, alarm.what)
-    );
+    assert_eq!((found.outcome, found.detail), (Outcome::Warning, alarm.what));
     assert_eq!(recordings_are_doubled(3, &[]).outcome, Outcome::Fine);
 }
 
@@ -201,12 +170,7 @@ fn wrong_password_of_a_phone_that_is_missing_is_told() {
 }
 
 fn alarm(code: &str, what: &str) -> Alarm {
-    Alarm {
-        code: code.to_owned(),
-        what: what.to_owned(),
-        next: "mend it".to_owned(),
-        ..Alarm::default()
-    }
+    Alarm { code: code.to_owned(), what: what.to_owned(), next: "mend it".to_owned(), ..Alarm::default() }
 }
 
 pub(super) fn cluster(backup_at: Option<&str>) -> Cluster {
@@ -261,62 +225,34 @@ fn an_exchange_without_a_site_is_not_fine() {
 fn unmeasured_facts_are_unknown() {
     let mut nodes = [node("node_1", 1, "aa"), node("node_2", 2, "bb")];
     assert_eq!(states_are_equal(&nodes).outcome, Outcome::Unknown);
-    assert_eq!(
-        lag_is_small(&nodes).needs_all(&nodes).outcome,
-        Outcome::Fine
-    );
+    assert_eq!(lag_is_small(&nodes).needs_all(&nodes).outcome, Outcome::Fine);
     nodes[1].applied = None;
-    assert_eq!(
-        lag_is_small(&nodes).needs_all(&nodes).outcome,
-        Outcome::Unknown
-    );
+    assert_eq!(lag_is_small(&nodes).needs_all(&nodes).outcome, Outcome::Unknown);
 }
 
 #[test]
 fn expiring_sip_certificate_is_found() {
-    let nodes = [Node {
-        sip_certificate_ends_at: Some("2026-06-20T00:00:00Z".into()),
-        ..node("node_1", 1, "aa")
-    }];
+    let nodes = [Node { sip_certificate_ends_at: Some("2026-06-20T00:00:00Z".into()), ..node("node_1", 1, "aa") }];
     let at = |now: &str| certificates_last(&nodes, now.parse().expect("a time"), &TimeZone::UTC);
-    assert!(
-        at("2026-06-01T00:00:00Z")
-            .detail
-            .starts_with("earliest expiry 2026-06-20")
-    );
+    assert!(at("2026-06-01T00:00:00Z").detail.starts_with("earliest expiry 2026-06-20"));
     assert_eq!(at("2026-06-10T00:00:00Z").outcome, Outcome::Wrong);
 }
 
 #[test]
 fn acknowledgement_does_not_hide_a_broken_invariant() {
-    let alarms = vec![Alarm {
-        acknowledged_by: Some("ops".to_owned()),
-        ..alarm("SW0406", "a call has no leg")
-    }];
-    let overview = Overview {
-        alarms,
-        ..Overview::default()
-    };
+    let alarms = vec![Alarm { acknowledged_by: Some("ops".to_owned()), ..alarm("SW0406", "a call has no leg") }];
+    let overview = Overview { alarms, ..Overview::default() };
     assert_eq!(no_alarms(&overview).outcome, Outcome::Note);
     assert_eq!(invariants_hold(&overview).outcome, Outcome::Wrong);
 }
 
 #[test]
 fn a_partitioned_node_does_not_claim_that_quorum_is_lost() {
-    let mut nodes = ["node_1", "node_2", "node_3"].map(|id| Node {
-        role: "voter".to_owned(),
-        ..node(id, 5, "a")
-    });
+    let mut nodes = ["node_1", "node_2", "node_3"].map(|id| Node { role: "voter".to_owned(), ..node(id, 5, "a") });
     nodes[1].applied = None;
     assert_eq!(one_leader(&nodes).detail, PARTITIONED);
-    assert_eq!(
-        nodes_answer(&nodes).needs_leader(&nodes).outcome,
-        Outcome::Unknown
-    );
+    assert_eq!(nodes_answer(&nodes).needs_leader(&nodes).outcome, Outcome::Unknown);
     nodes[2].applied = None;
     assert!(one_leader(&nodes).detail.contains("quorum is lost"));
-    assert_eq!(
-        nodes_answer(&nodes).needs_leader(&nodes).outcome,
-        Outcome::Wrong
-    );
+    assert_eq!(nodes_answer(&nodes).needs_leader(&nodes).outcome, Outcome::Wrong);
 }

@@ -10,17 +10,13 @@ const NAME: &str = "zones";
 /// `None` for a cluster without zones, or a scoped login.
 pub(super) fn run(session: &Session, nodes: &[Node], alarms: &[Alarm]) -> Option<Check> {
     let unzoned = nodes.iter().filter(|node| node.zone.is_none());
-    let mut problems: Vec<String> = unzoned
-        .map(|node| format!("{} has no zone", node.id))
-        .collect();
+    let mut problems: Vec<String> = unzoned.map(|node| format!("{} has no zone", node.id)).collect();
     if problems.len() == nodes.len() {
         return None;
     }
     problems.extend(with_remedy(alarms, "SW1239"));
     Some(match visible(session, ops::zone_list()) {
-        Ok(zones) => assess(&zones?, problems)
-            .needs_leader(nodes)
-            .needs_quorum(alarms),
+        Ok(zones) => assess(&zones?, problems).needs_leader(nodes).needs_quorum(alarms),
         Err(failure) => unknown(failure.to_string()),
     })
 }
@@ -30,21 +26,13 @@ fn assess(zones: &[Zone], problems: Vec<String>) -> Check {
     if !found.is_empty() {
         return check(NAME, &[found.join("; ")], String::new()).counts_as(Outcome::Warning);
     }
-    if zones
-        .iter()
-        .any(|zone| zone.recordings_at_risk.is_none() || zone.attachments_at_risk.is_none())
-    {
-        let why =
-            "quorum and service survive the loss of any one zone; counting the copies timed out";
+    if zones.iter().any(|zone| zone.recordings_at_risk.is_none() || zone.attachments_at_risk.is_none()) {
+        let why = "quorum and service survive the loss of any one zone; counting the copies timed out";
         return unknown(why.to_owned());
     }
     let names: Vec<&str> = zones.iter().map(|zone| zone.name.as_str()).collect();
     let names = names.join(", ");
-    check(
-        NAME,
-        &[],
-        format!("the cluster survives the loss of any one of {names}"),
-    )
+    check(NAME, &[], format!("the cluster survives the loss of any one of {names}"))
 }
 
 fn unknown(why: String) -> Check {
@@ -55,10 +43,7 @@ fn unknown(why: String) -> Check {
 fn loss(zone: &Zone) -> Option<String> {
     let mut costs = Vec::new();
     if zone.loses_quorum {
-        costs.push(format!(
-            "quorum ({} of {} voters left)",
-            zone.voters_left, zone.voters
-        ));
+        costs.push(format!("quorum ({} of {} voters left)", zone.voters_left, zone.voters));
     }
     if !zone.addresses_at_risk.is_empty() {
         costs.push(format!("service ({})", zone.addresses_at_risk.join(", ")));
@@ -92,10 +77,7 @@ mod tests {
         };
         let beside_south = |north| assess(&[north, safe("south")], Vec::new());
         assert_eq!(beside_south(safe("north")).outcome, Outcome::Fine);
-        let uncounted = Zone {
-            recordings_at_risk: None,
-            ..safe("north")
-        };
+        let uncounted = Zone { recordings_at_risk: None, ..safe("north") };
         assert_eq!(beside_south(uncounted).outcome, Outcome::Unknown);
         let found = beside_south(Zone {
             voters: 3,
@@ -105,9 +87,6 @@ mod tests {
             ..safe("north")
         });
         assert_eq!(found.outcome, Outcome::Warning);
-        assert_eq!(
-            found.detail,
-            "losing north would cost quorum (1 of 3 voters left) and data (voicemails: 4)"
-        );
+        assert_eq!(found.detail, "losing north would cost quorum (1 of 3 voters left) and data (voicemails: 4)");
     }
 }

@@ -27,10 +27,7 @@ impl Carrier {
     fn of(text: &str) -> Result<Self, Failure> {
         let text = text.trim();
         if let Some(keys) = presets::keys(text)? {
-            let account = text
-                .split(':')
-                .nth(1)
-                .filter(|_| keys.contains(presets::SECRET));
+            let account = text.split(':').nth(1).filter(|_| keys.contains(presets::SECRET));
             return Ok(Self {
                 account: account.map(str::to_owned),
                 servers: Vec::new(),
@@ -61,20 +58,13 @@ impl Carrier {
 
     /// A carrier whose calls are known by its addresses. Calls to it follow its name, if it has one.
     fn by_address(host: &str) -> Result<Self, Failure> {
-        let with_port = if host.contains(':') {
-            host.to_owned()
-        } else {
-            format!("{host}:5060")
-        };
+        let with_port = if host.contains(':') { host.to_owned() } else { format!("{host}:5060") };
         let found = with_port.to_socket_addrs().into_iter().flatten();
         let mut found: Vec<SocketAddr> = found.filter(SocketAddr::is_ipv4).collect();
         found.dedup();
         if found.is_empty() {
             let what = format!("cannot resolve the carrier's server \"{host}\" to an IPv4 address");
-            return Err(Failure::usage(
-                what,
-                "use its IP address, such as 192.0.2.50",
-            ));
+            return Err(Failure::usage(what, "use its IP address, such as 192.0.2.50"));
         }
         let is_name = host.chars().any(char::is_alphabetic);
         Ok(Self {

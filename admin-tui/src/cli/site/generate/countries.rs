@@ -32,16 +32,8 @@ impl Country {
         let code = text.trim().trim_start_matches('+').trim_start_matches("00");
         let is_code = (1..=3).contains(&code.len()) && code.bytes().all(|b| b.is_ascii_digit());
         if !is_code {
-            return Err(Failure::usage(
-                format!("unknown country \"{text}\""),
-                "use its calling code, such as 49",
-            ));
+            return Err(Failure::usage(format!("unknown country \"{text}\""), "use its calling code, such as 49"));
         }
-        Ok(Self {
-            code: code.to_owned(),
-            zone: None,
-            trunk: "0",
-            abroad: "00",
-        })
+        Ok(Self { code: code.to_owned(), zone: None, trunk: "0", abroad: "00" })
     }
 }

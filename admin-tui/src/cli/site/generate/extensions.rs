@@ -42,12 +42,7 @@ impl<'r> ExtensionRange<'r> {
         let (first, last) = range.split_once('-').unwrap_or((range, range));
         let (prefix, from) = split(first)?;
         let (other, to) = split(last)?;
-        let run = Self {
-            prefix,
-            width: from.len(),
-            first: from.parse().ok()?,
-            last: to.parse().ok()?,
-        };
+        let run = Self { prefix, width: from.len(), first: from.parse().ok()?, last: to.parse().ok()? };
         let fits = prefix == other && from.len() == to.len() && run.first <= run.last;
         fits.then_some(run)
     }
@@ -78,10 +73,7 @@ impl ExtensionRoster {
     pub(super) fn parse(text: &str, options: &Options) -> Result<Self, Failure> {
         let path = Path::new(text.trim());
         let ending = path.extension().unwrap_or_default();
-        if ["csv", "tsv", "txt", "xlsx"]
-            .iter()
-            .any(|known| ending.eq_ignore_ascii_case(known))
-        {
+        if ["csv", "tsv", "txt", "xlsx"].iter().any(|known| ending.eq_ignore_ascii_case(known)) {
             return Self::read(path, options);
         }
         Self::ranges(&super::parts(text))
@@ -95,17 +87,13 @@ impl ExtensionRoster {
                 return Err(Failure::usage(what, next));
             }
         }
-        Ok(Self {
-            ranges: ranges.iter().map(|range| range.trim().to_owned()).collect(),
-            ..Self::default()
-        })
+        Ok(Self { ranges: ranges.iter().map(|range| range.trim().to_owned()).collect(), ..Self::default() })
     }
 
     /// Reads an extension table, in which passwords are optional.
     pub(super) fn read(path: &Path, options: &Options) -> Result<Self, Failure> {
         let failure = |error| table::failure("SW0904", path, error);
-        let table = Table::open(&atomic_import::source(path)?, &pbx::extensions(), options)
-            .map_err(failure)?;
+        let table = Table::open(&atomic_import::source(path)?, &pbx::extensions(), options).map_err(failure)?;
         table.require(&["extension"]).map_err(failure)?;
         let (mut listed, mut known) = (Vec::new(), BTreeSet::new());
         let (file, mut columns) = (path.display().to_string(), table.report());
@@ -121,47 +109,30 @@ impl ExtensionRoster {
             listed.push(user);
         }
         if listed.is_empty() {
-            return Err(failure(Error::new(
-                "the file has no extensions, or only disabled ones",
-                "add a row for each",
-            )));
+            return Err(failure(Error::new("the file has no extensions, or only disabled ones", "add a row for each")));
         }
-        Ok(Self {
-            listed,
-            file,
-            columns,
-            ..Self::default()
-        })
+        Ok(Self { listed, file, columns, ..Self::default() })
     }
 
     /// Gives every caller ID a DID, as site validation requires, and drops those that cannot be one.
     pub(super) fn assign_dids(&mut self, main: &str) {
-        let extensions: BTreeSet<String> = self
-            .listed
-            .iter()
-            .map(|user| user.extension.clone())
-            .collect();
+        let extensions: BTreeSet<String> = self.listed.iter().map(|user| user.extension.clone()).collect();
         for user in &mut self.listed {
             let Some(written) = user.caller_id.take() else {
                 continue;
             };
             let number = super::number(Some(&written.replace("(0)", "")), &Self::default()).ok();
-            let Some(number) = number.filter(|number| {
-                significant(number).len() >= DID_DIGITS && !extensions.contains(number)
-            }) else {
-                user.notes.push(format!(
-                    "caller ID \"{written}\" ignored: it is not an external number"
-                ));
+            let Some(number) =
+                number.filter(|number| significant(number).len() >= DID_DIGITS && !extensions.contains(number))
+            else {
+                user.notes.push(format!("caller ID \"{written}\" ignored: it is not an external number"));
                 continue;
             };
             let mut known = std::iter::once(main).chain(self.dids.keys().map(String::as_str));
             let known = known.find(|known| is_same_did(known, &number));
             let number = known.map_or(number, str::to_owned);
             if number != main {
-                self.dids
-                    .entry(number.clone())
-                    .or_default()
-                    .push(user.extension.clone());
+                self.dids.entry(number.clone()).or_default().push(user.extension.clone());
             }
             user.caller_id = Some(number);
         }
@@ -170,33 +141,21 @@ impl ExtensionRoster {
     /// How the table was read, and what was not carried over.
     pub(super) fn report(&self) -> Vec<String> {
         let mut lines = self.columns.clone();
-        lines.extend(
-            self.listed
-                .iter()
-                .flat_map(|user| user.warnings(&self.file)),
-        );
+        lines.extend(self.listed.iter().flat_map(|user| user.warnings(&self.file)));
         if !self.dids.is_empty() {
-            lines.push(
-                "added a [[number]] for each outbound caller ID; check their targets".to_owned(),
-            );
+            lines.push("added a [[number]] for each outbound caller ID; check their targets".to_owned());
         }
         lines
     }
 
     /// The extensions that are written to the site file instead of the table.
     pub(super) fn inline_ranges(&self) -> Vec<String> {
-        [
-            self.ranges.clone(),
-            runs(self.listed.iter().filter(|user| !needs_table(user))),
-        ]
-        .concat()
+        [self.ranges.clone(), runs(self.listed.iter().filter(|user| !needs_table(user)))].concat()
     }
 
     pub(super) fn contains(&self, number: &str) -> bool {
-        let in_range =
-            |range: &String| ExtensionRange::parse(range).is_some_and(|run| run.has(number));
-        self.listed.iter().any(|person| person.extension == number)
-            || self.ranges.iter().any(in_range)
+        let in_range = |range: &String| ExtensionRange::parse(range).is_some_and(|run| run.has(number));
+        self.listed.iter().any(|person| person.extension == number) || self.ranges.iter().any(in_range)
     }
 
     /// True if the site needs an extension table.
@@ -209,18 +168,10 @@ impl ExtensionRoster {
         if !self.listed.is_empty() {
             let people = self.listed.iter().take(count);
             return people
-                .map(|person| {
-                    (
-                        person.extension.clone(),
-                        person.name.as_deref().unwrap_or_default(),
-                    )
-                })
+                .map(|person| (person.extension.clone(), person.name.as_deref().unwrap_or_default()))
                 .collect();
         }
-        let runs = self
-            .ranges
-            .iter()
-            .filter_map(|range| ExtensionRange::parse(range));
+        let runs = self.ranges.iter().filter_map(|range| ExtensionRange::parse(range));
         let names = runs.flat_map(ExtensionRange::names).take(count);
         names.map(|extension| (extension, "")).collect()
     }
@@ -275,27 +226,17 @@ fn is_same_did(one: &str, other: &str) -> bool {
 }
 
 fn check(extension: &str, before: &BTreeSet<String>) -> Result<(), Error> {
-    let invalid = |next: &str| {
-        Err(Error::new(
-            format!("invalid extension \"{extension}\""),
-            next,
-        ))
-    };
+    let invalid = |next: &str| Err(Error::new(format!("invalid extension \"{extension}\""), next));
     if super::named("extension", extension).is_err() {
         return invalid("use letters, digits and . - _ + * #");
     }
     let looks_numeric = extension.starts_with(char::is_numeric)
-        && extension
-            .chars()
-            .all(|char| char.is_numeric() || "OoIl".contains(char));
+        && extension.chars().all(|char| char.is_numeric() || "OoIl".contains(char));
     if looks_numeric && !extension.bytes().all(|byte| byte.is_ascii_digit()) {
         return invalid("replace look-alike characters with the digits 0 to 9");
     }
     if before.contains(extension) {
-        return Err(Error::new(
-            format!("duplicate extension {extension}"),
-            "remove one of the rows",
-        ));
+        return Err(Error::new(format!("duplicate extension {extension}"), "remove one of the rows"));
     }
     pbx::check_new_extension(extension)
 }
@@ -318,11 +259,7 @@ fn runs<'p>(people: impl Iterator<Item = &'p User>) -> Vec<String> {
         }
     }
     let run = |(first, last): (String, String)| {
-        if first == last {
-            first
-        } else {
-            format!("{first}-{last}")
-        }
+        if first == last { first } else { format!("{first}-{last}") }
     };
     runs.into_iter().map(run).collect()
 }

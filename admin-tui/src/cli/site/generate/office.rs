@@ -13,9 +13,7 @@ pub(super) fn reception(plan: &Plan) -> String {
 pub(super) fn text(plan: &Plan) -> String {
     let is_taken = |number: u64| {
         let number = number.to_string();
-        plan.people.contains(&number)
-            || plan.people.dids.contains_key(&number)
-            || plan.number == number
+        plan.people.contains(&number) || plan.people.dids.contains_key(&number) || plan.number == number
     };
     // The parking number, its slots and the conference room are consecutive.
     let room = |park| park + PARKING_SLOTS + 1;

@@ -12,10 +12,7 @@ const PRESETS: [(&str, &str); 6] = [
     ("twilio:NAME", include_str!("presets/twilio.toml")),
     ("telnyx:USER", include_str!("presets/telnyx.toml")),
     ("telekom:NUMBER:LOGIN", include_str!("presets/telekom.toml")),
-    (
-        "telekom-companyflex:NUMBER:ID",
-        include_str!("presets/telekom-companyflex.toml"),
-    ),
+    ("telekom-companyflex:NUMBER:ID", include_str!("presets/telekom-companyflex.toml")),
     ("sipgate:SIP_ID", include_str!("presets/sipgate.toml")),
     ("e1-gateway:IP", include_str!("presets/e1-gateway.toml")),
 ];
@@ -23,38 +20,23 @@ const PRESETS: [(&str, &str); 6] = [
 /// The trunk keys for a `--trunk` value; `None` if it names no preset.
 pub(super) fn keys(text: &str) -> Result<Option<String>, Failure> {
     let given: Vec<&str> = text.split(':').collect();
-    let preset = PRESETS
-        .iter()
-        .find(|(usage, _)| usage.split(':').next() == given.first().copied());
+    let preset = PRESETS.iter().find(|(usage, _)| usage.split(':').next() == given.first().copied());
     // A host may be named like a preset.
     let is_host_and_port = matches!(given[..], [_, port] if port.parse::<u16>().is_ok());
     let Some((usage, keys)) = preset.filter(|_| !is_host_and_port) else {
         return Ok(None);
     };
     let values = || usage.split(':').zip(&given).skip(1);
-    if given.len() != usage.split(':').count()
-        || !values().all(|(name, value)| is_valid(name, value))
-    {
-        return Err(Failure::usage(
-            format!("invalid trunk preset \"{text}\""),
-            format!("use --trunk {usage}"),
-        ));
+    if given.len() != usage.split(':').count() || !values().all(|(name, value)| is_valid(name, value)) {
+        return Err(Failure::usage(format!("invalid trunk preset \"{text}\""), format!("use --trunk {usage}")));
     }
-    let keys =
-        format!("# Preset from published settings; not tested against the real service.\n{keys}");
-    Ok(Some(values().fold(keys, |keys, (name, value)| {
-        keys.replace(&format!("{{{name}}}"), value)
-    })))
+    let keys = format!("# Preset from published settings; not tested against the real service.\n{keys}");
+    Ok(Some(values().fold(keys, |keys, (name, value)| keys.replace(&format!("{{{name}}}"), value))))
 }
 
 fn is_valid(name: &str, value: &str) -> bool {
     match name {
         "IP" => value.parse::<Ipv4Addr>().is_ok(),
-        _ => {
-            !value.is_empty()
-                && value
-                    .bytes()
-                    .all(|byte| byte.is_ascii_alphanumeric() || b"+-_".contains(&byte))
-        }
+        _ => !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-_".contains(&byte)),
     }
 }

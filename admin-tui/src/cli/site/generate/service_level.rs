@@ -31,10 +31,7 @@ impl ServiceLevel {
     /// Its name in the site file, and what it means.
     pub(super) fn formula(self) -> (&'static str, &'static str) {
         match self {
-            Self::Patient => (
-                "SL-C",
-                "answered within target / (offered - short abandons)",
-            ),
+            Self::Patient => ("SL-C", "answered within target / (offered - short abandons)"),
             Self::Offered => ("SL-D", "answered within target / offered"),
             Self::Answered => ("SL-A", "answered within target / answered"),
         }

@@ -29,10 +29,7 @@ fn the_documented_example_is_what_the_command_writes() {
     }
     let documented = std::fs::read_to_string(path).expect("the example");
     let hint = "STROWGER_RECORD=1 cargo test -p strowger the_documented_example";
-    assert!(
-        text == documented,
-        "docs/small-company.toml is old: {hint}\n{text}"
-    );
+    assert!(text == documented, "docs/small-company.toml is old: {hint}\n{text}");
 }
 
 #[test]
@@ -40,17 +37,11 @@ fn number_of_the_company_is_shown_to_those_it_calls() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let mut wanted = wanted(folder.path());
     let text = made(&wanted).expect("possible");
-    assert!(
-        text.contains("\ncaller_id = \"fixed:+4930123450\""),
-        "{text}"
-    );
+    assert!(text.contains("\ncaller_id = \"fixed:+4930123450\""), "{text}");
     wanted.number = None;
     wanted.force = true;
     let text = made(&wanted).expect("possible");
-    assert!(
-        text.contains("\n# caller_id = "),
-        "4008 is no number outside: {text}"
-    );
+    assert!(text.contains("\n# caller_id = "), "4008 is no number outside: {text}");
 }
 
 #[test]
@@ -77,10 +68,7 @@ fn an_existing_file_is_replaced_only_by_force() {
     let mut wanted = wanted(folder.path());
     std::fs::write(&wanted.file, "mine").expect("written");
     let failure = made(&wanted).expect_err("refused");
-    assert_eq!(
-        (failure.exit(), &*failure.problem().code),
-        (Exit::Refused, "SW0921")
-    );
+    assert_eq!((failure.exit(), &*failure.problem().code), (Exit::Refused, "SW0921"));
     let kept = std::fs::read_to_string(&wanted.file).expect("there");
     assert_eq!(kept, "mine");
     wanted.force = true;
@@ -95,10 +83,7 @@ fn phones_of_another_exchange_keep_their_passwords() {
         201,,Anna Schmidt,novm,s3cret1\n202,,王小明,novm,s3cret2\n203,,Lager,novm,\n204,,,novm,\n\
         205,,,novm,\n";
     std::fs::write(&table, rows).expect("written");
-    let wanted = NewSite {
-        extensions_file: Some(table),
-        ..wanted(folder.path())
-    };
+    let wanted = NewSite { extensions_file: Some(table), ..wanted(folder.path()) };
     let text = made(&wanted).expect("possible");
     for part in [
         "[[extension]]\nfile = \"site-extensions.csv\"\n",
@@ -122,24 +107,12 @@ fn caller_ids_get_a_did_and_settings_reach_the_table() {
     let rows = "Line,OutboundCallerID,VMEnable,VMPIN\n31,030 123450,1,0815\n32,030 123452,0,\n33,hidden,0,\n";
     std::fs::write(&table, rows).expect("written");
     let map = vec![("Line".to_owned(), "extension".to_owned())];
-    let text = made(&NewSite {
-        extensions_file: Some(table),
-        map,
-        ..wanted(folder.path())
-    })
-    .expect("possible");
+    let text = made(&NewSite { extensions_file: Some(table), map, ..wanted(folder.path()) }).expect("possible");
     assert_eq!(text.matches("[[number]]").count(), 2, "{text}");
-    assert!(
-        text.contains("number = \"030123452\"\ntarget = \"extension:32\""),
-        "{text}"
-    );
+    assert!(text.contains("number = \"030123452\"\ntarget = \"extension:32\""), "{text}");
     assert!(text.contains("range = \"33\""), "{text}");
-    let table =
-        std::fs::read_to_string(folder.path().join("site-extensions.csv")).expect("written");
-    assert!(
-        table.ends_with("\n31,,,+4930123450,,yes,0815\n32,,,030123452,,,\n"),
-        "{table}"
-    );
+    let table = std::fs::read_to_string(folder.path().join("site-extensions.csv")).expect("written");
+    assert!(table.ends_with("\n31,,,+4930123450,,yes,0815\n32,,,030123452,,,\n"), "{table}");
 }
 
 #[test]
@@ -148,23 +121,12 @@ fn a_wrong_table_is_refused_with_its_line() {
     let table = folder.path().join("bulk.csv");
     for (rows, place, words) in [
         ("room,name\n1,a\n", "bulk.csv:1", "missing column extension"),
-        (
-            "extension,secret\n201,a\n201,b\n",
-            "bulk.csv:3",
-            "duplicate extension",
-        ),
-        (
-            "extension;secret\n20 1;a\n",
-            "bulk.csv:2",
-            "invalid extension",
-        ),
+        ("extension,secret\n201,a\n201,b\n", "bulk.csv:3", "duplicate extension"),
+        ("extension;secret\n20 1;a\n", "bulk.csv:2", "invalid extension"),
         ("extension,secret\n", "bulk.csv", "no extensions"),
     ] {
         std::fs::write(&table, rows).expect("written");
-        let wanted = NewSite {
-            extensions_file: Some(table.clone()),
-            ..wanted(folder.path())
-        };
+        let wanted = NewSite { extensions_file: Some(table.clone()), ..wanted(folder.path()) };
         let problem = made(&wanted).expect_err(words).problem();
         assert!(problem.what.contains(words), "{problem:?}");
         let told = problem.place.expect("a place");
@@ -183,26 +145,11 @@ fn facts_that_do_not_fit_are_refused() {
     type Change = fn(&mut NewSite);
     let changes: [(Change, &str); 6] = [
         (|site| site.name = Some("\" &".to_owned()), "invalid name"),
-        (
-            |site| site.country = Some("Atlantis".to_owned()),
-            "unknown country",
-        ),
-        (
-            |site| site.extensions = vec!["1020-1001".to_owned()],
-            "invalid extension range",
-        ),
-        (
-            |site| site.number = Some("1005".to_owned()),
-            "already an extension",
-        ),
-        (
-            |site| site.number = Some("call me".to_owned()),
-            "invalid number",
-        ),
-        (
-            |site| site.address = vec!["host".to_owned()],
-            "invalid IPv4 address",
-        ),
+        (|site| site.country = Some("Atlantis".to_owned()), "unknown country"),
+        (|site| site.extensions = vec!["1020-1001".to_owned()], "invalid extension range"),
+        (|site| site.number = Some("1005".to_owned()), "already an extension"),
+        (|site| site.number = Some("call me".to_owned()), "invalid number"),
+        (|site| site.address = vec!["host".to_owned()], "invalid IPv4 address"),
     ];
     for (change, words) in changes {
         let what = plan(change).map(|_| ()).expect_err(words);
@@ -220,10 +167,7 @@ fn facts_that_do_not_fit_are_refused() {
     assert_eq!(usual.domain, "mller-shne-gmbh.invalid");
     assert_eq!(usual.number, "4000");
     let country = usual.country.expect("known");
-    assert_eq!(
-        (country.zone, country.trunk),
-        (Some("America/New_York"), "1")
-    );
+    assert_eq!((country.zone, country.trunk), (Some("America/New_York"), "1"));
 }
 
 #[test]
@@ -249,10 +193,7 @@ fn a_wrong_answer_is_asked_for_again() {
         "host",
         "192.0.2.10",
     ];
-    let mut site = NewSite {
-        file: folder.path().join("site.toml"),
-        ..NewSite::default()
-    };
+    let mut site = NewSite { file: folder.path().join("site.toml"), ..NewSite::default() };
     let known = Known::default();
     let mut input = std::io::Cursor::new(answers.map(|answer| format!("{answer}\n")).concat());
     site.ask(&known, &mut input).expect("every answer is there");
@@ -292,8 +233,5 @@ fn the_cluster_says_where_phones_find_it() {
     let named = super::place(&own, &known).expect("an address");
     assert_eq!(named, place(&["192.0.2.2"], "reinvite"));
     known.site = toml::Table::new();
-    assert_eq!(
-        known.place(),
-        place(&["192.0.2.1", "192.0.2.2"], "reinvite")
-    );
+    assert_eq!(known.place(), place(&["192.0.2.1", "192.0.2.2"], "reinvite"));
 }

@@ -14,17 +14,9 @@ pub(super) fn render_site(plan: &Plan) -> String {
         tenant(plan),
         extensions(plan),
         number(plan) + &dids(plan),
-        queue(plan)
-            + &plan
-                .template
-                .map(|template| template.text(plan))
-                .unwrap_or_default(),
+        queue(plan) + &plan.template.map(|template| template.text(plan)).unwrap_or_default(),
         agents(plan),
-        if is_office(plan) {
-            trunk(plan)
-        } else {
-            hours() + "\n" + &trunk(plan)
-        },
+        if is_office(plan) { trunk(plan) } else { hours() + "\n" + &trunk(plan) },
     ];
     parts.join("\n")
 }
@@ -86,18 +78,14 @@ domain = \"{domain}\"
     );
     if is_office(plan) {
         let reception = office::reception(plan);
-        text.push_str(&format!(
-            "voicemail_operator = \"extension:{reception}\"    # for callers who press 0\n"
-        ));
+        text.push_str(&format!("voicemail_operator = \"extension:{reception}\"    # for callers who press 0\n"));
     }
     match &plan.timezone {
         Some(zone) => text.push_str(&format!("timezone = \"{zone}\"\n")),
         None => text.push_str("# timezone = \"Europe/Berlin\"\n"),
     }
     let Some(country) = &plan.country else {
-        text.push_str(
-            "# country = \"49\"    # required to dial emergency numbers and numbers starting with + or 00\n",
-        );
+        text.push_str("# country = \"49\"    # required to dial emergency numbers and numbers starting with + or 00\n");
         return text;
     };
     text.push_str(&format!("country = \"{}\"\n", country.code));
@@ -121,9 +109,7 @@ fn extensions(plan: &Plan) -> String {
         ));
     }
     if !ranges.is_empty() {
-        text.push_str(
-            "# Extensions. Passwords are generated and shown when this file is applied.\n",
-        );
+        text.push_str("# Extensions. Passwords are generated and shown when this file is applied.\n");
     }
     for range in ranges {
         text.push_str(&format!("[[extension]]\nrange = \"{range}\"\n"));
@@ -197,11 +183,7 @@ fn agents(plan: &Plan) -> String {
 ",
     );
     for (extension, name) in plan.people.first(AGENTS) {
-        let name = if name.is_empty() {
-            String::new()
-        } else {
-            format!("    # {}", sanitise(name))
-        };
+        let name = if name.is_empty() { String::new() } else { format!("    # {}", sanitise(name)) };
         text.push_str(&format!(
             "\n[[agent]]\nid = \"a{extension}\"{name}\nextension = \"{extension}\"\n\
              queues = [\"{queue}\"]\n"
@@ -226,11 +208,7 @@ fn hours() -> String {
 
 fn trunk(plan: &Plan) -> String {
     let is_there = !plan.trunks.is_empty();
-    let trunks = if is_there {
-        plan.trunks.clone()
-    } else {
-        vec![Carrier::example()]
-    };
+    let trunks = if is_there { plan.trunks.clone() } else { vec![Carrier::example()] };
     let lines = match trunks.len() {
         1 => "SIP trunk",
         _ => "SIP trunks",
@@ -269,15 +247,10 @@ name = \"{name}\"
             way = way_to(&name, carrier)
         ));
     }
-    let names: Vec<String> = carrier::with_trunk_names(&trunks)
-        .map(|(name, _)| name)
-        .collect();
+    let names: Vec<String> = carrier::with_trunk_names(&trunks).map(|(name, _)| name).collect();
     let way = match names.as_slice() {
         [only] => format!("trunk = \"{only}\""),
-        _ => format!(
-            "trunks = {}    # failover order",
-            list(names.iter().cloned())
-        ),
+        _ => format!("trunks = {}    # failover order", list(names.iter().cloned())),
     };
     text.push_str(&format!("[[route]]\nprefix = \"9\"\nstrip = 1\n{way}\n"));
     if is_there {
@@ -296,11 +269,7 @@ fn way_to(name: &str, carrier: &Carrier) -> String {
     let servers = &carrier.servers;
     let Some(account) = &carrier.account else {
         let (servers, sources) = (servers.iter().cloned(), carrier.sources.iter().cloned());
-        return format!(
-            "destinations = {}\nsources = {}\n",
-            list(servers),
-            list(sources)
-        );
+        return format!("destinations = {}\nsources = {}\n", list(servers), list(sources));
     };
     let (registrar, secret) = (servers.concat(), carrier::secret_file(name));
     format!(

@@ -10,9 +10,7 @@ use strowger_model::encoding::decode;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::Site;
 
-use super::{
-    Change, Checkpoint, CopyError, Projected, Selection, Sink, SourceKey, limits, sources,
-};
+use super::{Change, Checkpoint, CopyError, Projected, Selection, Sink, SourceKey, limits, sources};
 use crate::tables::{self, Projector};
 
 /// Advances a copy towards `view`, which must continue its checkpoint. False if only the cursor has moved, past no
@@ -51,12 +49,7 @@ pub(crate) struct Batch<'a> {
 
 impl<'a> Batch<'a> {
     /// Restarts the backfill if the copy was made by a different projector.
-    pub fn new(
-        sink: &'a mut dyn Sink,
-        checkpoint: &'a mut Checkpoint,
-        rows: &'a dyn RowsRead,
-        site: &Site,
-    ) -> Self {
+    pub fn new(sink: &'a mut dyn Sink, checkpoint: &'a mut Checkpoint, rows: &'a dyn RowsRead, site: &Site) -> Self {
         let projector = Projector::new(site);
         let fingerprint = projector.fingerprint();
         if checkpoint.projector != fingerprint {
@@ -66,12 +59,7 @@ impl<'a> Batch<'a> {
             (checkpoint.scanned, checkpoint.percent) = (0, 0);
             checkpoint.unreadable.clear();
         }
-        Self {
-            sink,
-            checkpoint,
-            rows,
-            projector,
-        }
+        Self { sink, checkpoint, rows, projector }
     }
 
     /// Scans one batch of rows. True once all scans have finished.
@@ -92,11 +80,7 @@ impl<'a> Batch<'a> {
             };
             let start = successor(&after);
             // One version of a large site has megabytes.
-            let limit = if table == Table::Site {
-                1
-            } else {
-                limits::SCAN_ROWS
-            };
+            let limit = if table == Table::Site { 1 } else { limits::SCAN_ROWS };
             let (mut changes, mut is_done) = (Vec::new(), false);
             while !is_done && changes.len() < limits::CHUNK_ROWS && has_room(count, bytes) {
                 let page = self.rows.scan(table, &[], after.as_deref(), limit);
@@ -106,11 +90,7 @@ impl<'a> Batch<'a> {
                 after = page.last().map(|(key, _)| key.clone());
                 changes.extend(page.into_iter().map(|(key, value)| (key, Some(value))));
             }
-            let end = if is_done {
-                vec![number + 1]
-            } else {
-                successor(&after)
-            };
+            let end = if is_done { vec![number + 1] } else { successor(&after) };
             self.write(table, &Selection::Range(start, end), &changes)?;
             self.checkpoint.scanned += changes.len() as u64;
             if !is_done {
@@ -166,12 +146,7 @@ impl<'a> Batch<'a> {
         Ok(())
     }
 
-    fn write(
-        &mut self,
-        source: Table,
-        old: &Selection,
-        changes: &[Change],
-    ) -> Result<(), CopyError> {
+    fn write(&mut self, source: Table, old: &Selection, changes: &[Change]) -> Result<(), CopyError> {
         let mut new = BTreeMap::<&str, Vec<Projected>>::new();
         let (is_cdr, is_indexed) = (source == Table::Cdr, self.sink.indexed().contains(&source));
         for change @ (key, value) in changes {
@@ -196,14 +171,11 @@ impl<'a> Batch<'a> {
                 continue;
             };
             for row in rows {
-                new.entry(row.table.name)
-                    .or_default()
-                    .push((id.clone(), row.values));
+                new.entry(row.table.name).or_default().push((id.clone(), row.values));
             }
         }
         for table in tables::fed_by(source) {
-            self.sink
-                .replace(table, old, &new.remove(table.name).unwrap_or_default())?;
+            self.sink.replace(table, old, &new.remove(table.name).unwrap_or_default())?;
         }
         if is_indexed && !is_cdr {
             self.index(source, changes, None)?;
@@ -211,25 +183,14 @@ impl<'a> Batch<'a> {
         Ok(())
     }
 
-    fn index(
-        &mut self,
-        source: Table,
-        changes: &[Change],
-        cdr: Option<&CdrRow>,
-    ) -> Result<(), CopyError> {
-        match (
-            guarded(|| self.sink.index(self.rows, source, changes, cdr)),
-            changes,
-        ) {
+    fn index(&mut self, source: Table, changes: &[Change], cdr: Option<&CdrRow>) -> Result<(), CopyError> {
+        match (guarded(|| self.sink.index(self.rows, source, changes, cdr)), changes) {
             (Some(result), _) => result,
             (None, [(key, _)]) => {
                 self.skip(source, key)?;
-                self.sink
-                    .index(self.rows, source, &[(key.clone(), None)], None)
+                self.sink.index(self.rows, source, &[(key.clone(), None)], None)
             }
-            (None, _) => changes
-                .chunks(1)
-                .try_for_each(|one| self.index(source, one, None)),
+            (None, _) => changes.chunks(1).try_for_each(|one| self.index(source, one, None)),
         }
     }
 
@@ -265,8 +226,5 @@ fn estimate_percent(view: &JournalView<'_>, checkpoint: &Checkpoint, all: &BTree
         }
     }
     let percent = u64::saturating_sub(total, left) * 100 / u64::max(total, 1);
-    u8::try_from(percent)
-        .unwrap_or(u8::MAX)
-        .max(checkpoint.percent)
-        .min(99)
+    u8::try_from(percent).unwrap_or(u8::MAX).max(checkpoint.percent).min(99)
 }

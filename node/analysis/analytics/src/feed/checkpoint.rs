@@ -46,11 +46,7 @@ pub struct Progress {
 impl Checkpoint {
     /// A copy that follows the journal from here, and has yet to scan everything.
     pub fn start(view: &JournalView<'_>) -> Self {
-        Self {
-            cursor: view.position().index,
-            seen: view.position(),
-            ..Self::default()
-        }
+        Self { cursor: view.position().index, seen: view.position(), ..Self::default() }
     }
 
     pub fn from_json(text: &str) -> Option<Self> {
@@ -71,11 +67,7 @@ impl Checkpoint {
             index: self.cursor,
             is_current: self.cursor >= target,
             pending: tables.map(Table::name).collect(),
-            percent: if self.scans.is_empty() {
-                100
-            } else {
-                self.percent
-            },
+            percent: if self.scans.is_empty() { 100 } else { self.percent },
             rows: self.scanned,
             skipped: self.unreadable.len(),
         }

@@ -44,20 +44,16 @@ impl CopyError {
         let Self::Sqlite(error) = self else {
             return false;
         };
-        matches!(
-            error.sqlite_error_code(),
-            Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase)
-        )
+        matches!(error.sqlite_error_code(), Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase))
     }
 }
 
 impl From<CopyError> for OperatorError {
     fn from(error: CopyError) -> Self {
         let (code, next) = match error {
-            CopyError::Backfilling(_) | CopyError::Behind => (
-                code::REPORTING_INCOMPLETE,
-                "try again later; `strowger reporting status` shows the progress",
-            ),
+            CopyError::Backfilling(_) | CopyError::Behind => {
+                (code::REPORTING_INCOMPLETE, "try again later; `strowger reporting status` shows the progress")
+            }
             CopyError::Unreadable(_)
             | CopyError::LowDisk
             | CopyError::WalFull
@@ -65,10 +61,9 @@ impl From<CopyError> for OperatorError {
             | CopyError::Io(_)
             | CopyError::Sqlite(_)
             | CopyError::Postgres(_)
-            | CopyError::OtherCluster(_) => (
-                code::REPORTING_FAILED,
-                "check `strowger reporting status`, or use another node",
-            ),
+            | CopyError::OtherCluster(_) => {
+                (code::REPORTING_FAILED, "check `strowger reporting status`, or use another node")
+            }
         };
         Self::new(code, error.to_string(), next)
     }

@@ -48,12 +48,7 @@ pub(crate) trait Sink {
         values: &[String],
     ) -> Result<Vec<SourceKey>, CopyError>;
 
-    fn replace(
-        &mut self,
-        table: &TableDecl,
-        old: &Selection,
-        new: &[Projected],
-    ) -> Result<(), CopyError>;
+    fn replace(&mut self, table: &TableDecl, old: &Selection, new: &[Projected]) -> Result<(), CopyError>;
 
     /// Called between rows, so that a server does not take a slow batch for a frozen node.
     fn keep_alive(&mut self) -> Result<(), CopyError> {
@@ -66,13 +61,7 @@ pub(crate) trait Sink {
     }
 
     /// Updates that index. A single CDR may come already decoded.
-    fn index(
-        &mut self,
-        _: &dyn RowsRead,
-        _: Table,
-        _: &[Change],
-        _: Option<&CdrRow>,
-    ) -> Result<(), CopyError> {
+    fn index(&mut self, _: &dyn RowsRead, _: Table, _: &[Change], _: Option<&CdrRow>) -> Result<(), CopyError> {
         Ok(())
     }
 }
@@ -94,11 +83,8 @@ pub(crate) fn current_site(state: &SharedState) -> Option<Arc<Site>> {
 /// The DDL of a table's indexes, which both engines accept. `target` is its qualified name.
 pub(crate) fn index_ddl(table: &TableDecl, target: &str, has_column: fn(&str) -> bool) -> String {
     let by_source = tables::Index::on(&["_source"]);
-    let indexes = table
-        .indexes
-        .iter()
-        .filter(|index| index.columns.iter().copied().all(has_column))
-        .chain([&by_source]);
+    let indexes =
+        table.indexes.iter().filter(|index| index.columns.iter().copied().all(has_column)).chain([&by_source]);
     let statements: Vec<String> = indexes
         .map(|index| {
             let first = index.columns.first().filter(|_| index.is_sparse);

@@ -19,16 +19,10 @@ impl Analytics {
     pub async fn run_sqlite(self: Arc<Self>, alarms: NodeAlarms) {
         // Threads of its own show the feed's CPU time. Without them, it shares the caller's.
         let side = SideRuntime::strict("reporting-feed");
-        let runtime = side
-            .as_ref()
-            .map_or_else(|_| Handle::current(), |side| side.handle().clone());
+        let runtime = side.as_ref().map_or_else(|_| Handle::current(), |side| side.handle().clone());
         let mut head = self.cluster.journal_head();
         loop {
-            self.sqlite
-                .health
-                .lock()
-                .behind_since
-                .get_or_insert_with(Instant::now);
+            self.sqlite.health.lock().behind_since.get_or_insert_with(Instant::now);
             sleep_until(aligned_deadline(limits::BATCH_INTERVAL)).await;
             head.mark_unchanged();
             if self.drain_sqlite(&runtime, &alarms).await {
@@ -55,19 +49,9 @@ impl Analytics {
     pub async fn run_postgres(self: Arc<Self>, alarms: NodeAlarms) {
         while let Some(postgres) = self.postgres.get() {
             let began = Instant::now();
-            let has_more = self
-                .blocking(|own| own.postgres.get().is_some_and(PostgresCopy::step))
-                .await;
-            let alarm = postgres
-                .health
-                .lock()
-                .alarm("PostgreSQL's reporting database");
-            set_alarm(
-                &alarms,
-                code::REPORTING_POSTGRES,
-                alarm,
-                "check the database, and [reporting] in the node file",
-            );
+            let has_more = self.blocking(|own| own.postgres.get().is_some_and(PostgresCopy::step)).await;
+            let alarm = postgres.health.lock().alarm("PostgreSQL's reporting database");
+            set_alarm(&alarms, code::REPORTING_POSTGRES, alarm, "check the database, and [reporting] in the node file");
             if has_more {
                 self.yield_to_calls(began).await;
             } else {
@@ -84,14 +68,8 @@ impl Analytics {
             let result = join(runtime.spawn(async move { own.sqlite.step() })).await;
             let alarm = self.sqlite.health.lock().alarm("the reporting database");
             // The disk and the store have their own alarms.
-            let alarm =
-                alarm.filter(|_| !matches!(result, Err(CopyError::LowDisk | CopyError::Store(_))));
-            set_alarm(
-                alarms,
-                code::REPORTING_FAILED,
-                alarm,
-                "check `strowger reporting status`",
-            );
+            let alarm = alarm.filter(|_| !matches!(result, Err(CopyError::LowDisk | CopyError::Store(_))));
+            set_alarm(alarms, code::REPORTING_FAILED, alarm, "check `strowger reporting status`");
             match result {
                 Ok(progress) if !progress.is_current => {}
                 Ok(progress) if progress.has_work() => self.yield_to_calls(began).await,

@@ -29,27 +29,15 @@ type Response = Result<Vec<ReportingCopy>, String>;
 
 impl Analytics {
     /// Runs a request on any node.
-    pub async fn request(
-        self: &Arc<Self>,
-        node: NodeId,
-        request: PeerRequest,
-        timeout: Duration,
-    ) -> Response {
+    pub async fn request(self: &Arc<Self>, node: NodeId, request: PeerRequest, timeout: Duration) -> Response {
         if node.0 == self.cluster.node() {
             return self.execute(request).await;
         }
         let mut frame = vec![REPORTING];
         encoding::encode_into(&request, &mut frame);
-        let response = self
-            .cluster
-            .call(node.0, RequestPriority::Bulk, frame, timeout)
-            .await;
-        let decoded = response
-            .ok()
-            .and_then(|bytes| encoding::decode(&bytes).ok());
-        decoded.unwrap_or_else(|| {
-            Err("the node does not respond, or runs an older version".to_owned())
-        })
+        let response = self.cluster.call(node.0, RequestPriority::Bulk, frame, timeout).await;
+        let decoded = response.ok().and_then(|bytes| encoding::decode(&bytes).ok());
+        decoded.unwrap_or_else(|| Err("the node does not respond, or runs an older version".to_owned()))
     }
 
     pub async fn serve(self: &Arc<Self>, body: &[u8]) -> Vec<u8> {
@@ -69,8 +57,6 @@ impl Analytics {
                 .await
                 .ok_or("its node file has no `postgres` in [reporting]")?,
         };
-        result
-            .map(|()| self.status())
-            .map_err(|error| error.to_string())
+        result.map(|()| self.status()).map_err(|error| error.to_string())
     }
 }

@@ -42,20 +42,8 @@ struct Control {
 }
 
 impl PostgresCopy {
-    pub fn new(
-        cluster: Cluster,
-        state: SharedState,
-        config: PostgresConfig,
-        stop: CancellationToken,
-    ) -> Self {
-        Self {
-            cluster,
-            state,
-            config,
-            stop,
-            session: FairMutex::default(),
-            health: Mutex::default(),
-        }
+    pub fn new(cluster: Cluster, state: SharedState, config: PostgresConfig, stop: CancellationToken) -> Self {
+        Self { cluster, state, config, stop, session: FairMutex::default(), health: Mutex::default() }
     }
 
     /// Feeds one batch, or observes the node that does. True if this node has more to write.
@@ -65,13 +53,11 @@ impl PostgresCopy {
         let mut health = self.health.lock();
         match outcome {
             Ok((control, has_more)) => {
-                let progress = control
-                    .checkpoint
-                    .map_or_else(Progress::default, |at| at.progress(0));
+                let progress = control.checkpoint.map_or_else(Progress::default, |at| at.progress(0));
                 health.record(began, &Ok(progress));
                 health.behind_since = began.checked_sub(control.since_sync);
-                health.other_writer = Some(control.writer)
-                    .filter(|writer| !writer.is_empty() && *writer != self.node());
+                health.other_writer =
+                    Some(control.writer).filter(|writer| !writer.is_empty() && *writer != self.node());
                 has_more
             }
             Err(error) => {
@@ -96,10 +82,7 @@ impl PostgresCopy {
         Ok(())
     }
 
-    fn transaction<T>(
-        &self,
-        work: impl FnOnce(&mut Session) -> Result<T, CopyError>,
-    ) -> Result<T, CopyError> {
+    fn transaction<T>(&self, work: impl FnOnce(&mut Session) -> Result<T, CopyError>) -> Result<T, CopyError> {
         let mut slot = self.session.lock();
         let mut session = match slot.take() {
             Some(session) => session,

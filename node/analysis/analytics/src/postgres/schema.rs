@@ -15,15 +15,12 @@ pub(super) struct Catalog(BTreeMap<String, (u32, Vec<String>)>);
 /// Creates the feed's own table and row, if they are missing.
 pub(super) fn bootstrap(session: &mut Session, cluster: &str) -> Result<(), CopyError> {
     // Unlike `to_regclass`, the catalog's tables show what another node has just committed.
-    let exists =
-        "EXISTS (SELECT FROM pg_tables WHERE schemaname = 'strowger' AND tablename = '_feed')";
+    let exists = "EXISTS (SELECT FROM pg_tables WHERE schemaname = 'strowger' AND tablename = '_feed')";
     if session.holds(exists)? && session.holds("EXISTS (SELECT FROM strowger._feed)")? {
         return Ok(());
     }
     if !session.holds("current_setting('server_encoding') = 'UTF8'")? {
-        return Err(CopyError::Postgres(
-            "the database's encoding must be UTF8".to_owned(),
-        ));
+        return Err(CopyError::Postgres("the database's encoding must be UTF8".to_owned()));
     }
     session.script("SELECT pg_advisory_xact_lock(hashtext('strowger'))")?;
     // IF NOT EXISTS would need the privilege even where an administrator has created the schema.
@@ -53,11 +50,7 @@ pub(super) fn qualified(table: &TableDecl) -> String {
 
 /// The public columns, with their positions in a projected row.
 pub(super) fn columns(table: &TableDecl) -> impl Iterator<Item = (usize, &Column)> {
-    table
-        .columns
-        .iter()
-        .enumerate()
-        .filter(|(_, column)| !column.is_internal())
+    table.columns.iter().enumerate().filter(|(_, column)| !column.is_internal())
 }
 
 impl Catalog {
@@ -86,15 +79,9 @@ impl Catalog {
     /// Adds the missing tables, columns and indexes.
     pub fn migrate(&self, session: &mut Session) -> Result<(), CopyError> {
         for table in tables::ALL {
-            let existing = self
-                .0
-                .get(table.name)
-                .map(|(_, columns)| columns.as_slice());
+            let existing = self.0.get(table.name).map(|(_, columns)| columns.as_slice());
             if existing.is_some_and(|columns| !columns.iter().any(|name| name == "_source")) {
-                let why = format!(
-                    "table strowger.{} has no column _source: rename or drop it",
-                    table.name
-                );
+                let why = format!("table strowger.{} has no column _source: rename or drop it", table.name);
                 return Err(CopyError::Postgres(why));
             }
             session.ddl(&ddl(table, existing))?;
@@ -107,30 +94,20 @@ impl Catalog {
 fn ddl(table: &TableDecl, existing: Option<&[String]>) -> String {
     let name = qualified(table);
     let missing: Vec<String> = columns(table)
-        .filter(|(_, column)| {
-            !existing
-                .unwrap_or_default()
-                .iter()
-                .any(|has| has == column.name)
-        })
+        .filter(|(_, column)| !existing.unwrap_or_default().iter().any(|has| has == column.name))
         .map(|(_, column)| format!("\"{}\" {}", column.name, column.kind.postgres()))
         .collect();
     let comment = |on: String, doc: &str| format!("COMMENT ON {on} IS $doc${doc}$doc$;");
     let mut statements = vec![
         match existing {
-            None => format!(
-                "CREATE TABLE {name} ({}, _source bytea NOT NULL);",
-                missing.join(", ")
-            ),
+            None => format!("CREATE TABLE {name} ({}, _source bytea NOT NULL);", missing.join(", ")),
             Some(_) if missing.is_empty() => String::new(),
             Some(_) => format!("ALTER TABLE {name} ADD {};", missing.join(", ADD ")),
         },
         index_ddl(table, &name, |column| !column.starts_with('_')),
         comment(format!("TABLE {name}"), table.doc),
     ];
-    statements.extend(
-        columns(table)
-            .map(|(_, column)| comment(format!("COLUMN {name}.\"{}\"", column.name), column.doc)),
-    );
+    statements
+        .extend(columns(table).map(|(_, column)| comment(format!("COLUMN {name}.\"{}\"", column.name), column.doc)));
     statements.concat()
 }

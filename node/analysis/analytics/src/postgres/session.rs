@@ -42,24 +42,14 @@ impl Session {
             .tcp_user_timeout(limits::CONNECT_TIMEOUT)
             .keepalives_idle(limits::CONNECT_TIMEOUT)
             .keepalives_interval(limits::BATCH_INTERVAL)
-            .ssl_mode(if settings.uses_tls {
-                SslMode::Require
-            } else {
-                SslMode::Disable
-            });
+            .ssl_mode(if settings.uses_tls { SslMode::Require } else { SslMode::Disable });
         if let Some(password) = &settings.password {
             config.password(password);
         }
         let tls = tls_config(&settings.authorities).map_err(CopyError::Postgres)?;
-        let mut driver = Driver {
-            connection: Box::pin(std::future::pending()),
-            stop: stop.clone(),
-            last_request: Instant::now(),
-        };
-        let (client, connection) = driver.run(
-            limits::CONNECT_TIMEOUT,
-            config.connect(MakeRustlsConnect::new(tls)),
-        )?;
+        let mut driver =
+            Driver { connection: Box::pin(std::future::pending()), stop: stop.clone(), last_request: Instant::now() };
+        let (client, connection) = driver.run(limits::CONNECT_TIMEOUT, config.connect(MakeRustlsConnect::new(tls)))?;
         driver.connection = Box::pin(connection);
         Ok(Self { client, driver })
     }
@@ -75,28 +65,16 @@ impl Session {
     }
 
     pub fn script(&mut self, sql: &str) -> Result<(), CopyError> {
-        self.driver
-            .run(limits::STATEMENT_TIMEOUT, self.client.batch_execute(sql))
+        self.driver.run(limits::STATEMENT_TIMEOUT, self.client.batch_execute(sql))
     }
 
     pub fn ddl(&mut self, sql: &str) -> Result<(), CopyError> {
-        let sql = format!(
-            "SET LOCAL statement_timeout = {}; {sql}",
-            limits::DDL_TIMEOUT.as_millis()
-        );
-        self.driver
-            .run(limits::DDL_TIMEOUT, self.client.batch_execute(&sql))
+        let sql = format!("SET LOCAL statement_timeout = {}; {sql}", limits::DDL_TIMEOUT.as_millis());
+        self.driver.run(limits::DDL_TIMEOUT, self.client.batch_execute(&sql))
     }
 
-    pub fn query(
-        &mut self,
-        sql: &str,
-        parameters: &[Parameter<'_>],
-    ) -> Result<Vec<Row>, CopyError> {
-        self.driver.run(
-            limits::STATEMENT_TIMEOUT,
-            self.client.query_typed(sql, parameters),
-        )
+    pub fn query(&mut self, sql: &str, parameters: &[Parameter<'_>]) -> Result<Vec<Row>, CopyError> {
+        self.driver.run(limits::STATEMENT_TIMEOUT, self.client.query_typed(sql, parameters))
     }
 
     pub fn idle_time(&self) -> Duration {
@@ -105,18 +83,12 @@ impl Session {
 
     /// Evaluates a boolean expression.
     pub fn holds(&mut self, condition: &str) -> Result<bool, CopyError> {
-        Ok(!self
-            .query(&format!("SELECT 1 WHERE {condition}"), &[])?
-            .is_empty())
+        Ok(!self.query(&format!("SELECT 1 WHERE {condition}"), &[])?.is_empty())
     }
 }
 
 impl Driver {
-    fn run<T>(
-        &mut self,
-        timeout: Duration,
-        request: impl Future<Output = Result<T, Error>>,
-    ) -> Result<T, CopyError> {
+    fn run<T>(&mut self, timeout: Duration, request: impl Future<Output = Result<T, Error>>) -> Result<T, CopyError> {
         self.last_request = Instant::now();
         let failed = |why: &str| CopyError::Postgres(why.to_owned());
         Handle::current().block_on(async {

@@ -29,10 +29,7 @@ pub struct Provenance {
 impl Provenance {
     /// That of a result which may show anybody.
     pub fn unknown() -> Self {
-        Self {
-            values: BTreeSet::from([BTreeSet::new()]),
-            ..Self::default()
-        }
+        Self { values: BTreeSet::from([BTreeSet::new()]), ..Self::default() }
     }
 
     /// True if no erasure can affect the result.
@@ -60,9 +57,7 @@ impl Provenance {
             let Some(names) = self.columns.get(table.name) else {
                 continue;
             };
-            let read: Vec<_> = columns(table)
-                .filter(|column| names.contains(column.name))
-                .collect();
+            let read: Vec<_> = columns(table).filter(|column| names.contains(column.name)).collect();
             scan::values(db, table, &read, &mut |one| {
                 found.extend(one.fact().filter(|fact| wanted.contains(fact)));
             })?;

@@ -17,27 +17,15 @@ pub(super) struct SourceValue<'a> {
 impl SourceValue<'_> {
     pub fn fact(&self) -> Option<u64> {
         let mut hasher = blake3::Hasher::new();
-        hasher
-            .update(self.text.as_bytes())
-            .update(&[0])
-            .update(self.holder?);
-        hasher
-            .finalize()
-            .as_bytes()
-            .first_chunk()
-            .copied()
-            .map(u64::from_be_bytes)
+        hasher.update(self.text.as_bytes()).update(&[0]).update(self.holder?);
+        hasher.finalize().as_bytes().first_chunk().copied().map(u64::from_be_bytes)
     }
 }
 
 /// The words of a text in lower case, separated by single spaces.
 pub(super) fn normalise(text: &str) -> String {
     let words = text.split(|letter: char| !letter.is_alphanumeric());
-    words
-        .filter(|word| !word.is_empty())
-        .collect::<Vec<_>>()
-        .join(" ")
-        .to_lowercase()
+    words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ").to_lowercase()
 }
 
 pub(super) fn values(
@@ -50,12 +38,7 @@ pub(super) fn values(
         return Ok(());
     }
     let names: Vec<&str> = columns.iter().map(|column| column.name).collect();
-    let mut holders = vec![
-        "customer_id",
-        "customer_number",
-        "customer_address",
-        "number",
-    ];
+    let mut holders = vec!["customer_id", "customer_number", "customer_address", "number"];
     holders.retain(|name| table.position(name).is_some());
     holders.push("_source");
     let mut statement = db.prepare(&format!(
@@ -73,11 +56,7 @@ pub(super) fn values(
             };
             parts(text, column.kind, &mut |part, is_key| {
                 let is_personal = !is_key && column.sensitivity != Sensitivity::Plain;
-                visit(SourceValue {
-                    text: normalise(part),
-                    column,
-                    holder: is_personal.then_some(holder),
-                });
+                visit(SourceValue { text: normalise(part), column, holder: is_personal.then_some(holder) });
             });
         }
     }
@@ -86,8 +65,7 @@ pub(super) fn values(
 
 /// The normalised values of records without a customer, such as products and dealers.
 pub(super) fn master_data(db: &Connection, visit: &mut dyn FnMut(&str)) -> rusqlite::Result<()> {
-    let mut statement =
-        db.prepare("SELECT record_id, fields FROM records WHERE customer_id IS NULL")?;
+    let mut statement = db.prepare("SELECT record_id, fields FROM records WHERE customer_id IS NULL")?;
     let mut rows = statement.query(())?;
     while let Some(row) = rows.next()? {
         for (index, kind) in [Type::Text, Type::Json].into_iter().enumerate() {

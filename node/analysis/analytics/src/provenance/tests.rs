@@ -9,11 +9,7 @@ fn database(erased: &[&str]) -> Connection {
     let db = Connection::open_in_memory().expect("opened");
     for table in tables() {
         let names: Vec<_> = table.columns.iter().map(|column| column.name).collect();
-        let ddl = format!(
-            "CREATE TABLE {} ([{}], _source)",
-            table.name,
-            names.join("], [")
-        );
+        let ddl = format!("CREATE TABLE {} ([{}], _source)", table.name, names.join("], ["));
         db.execute_batch(&ddl).expect(table.name);
     }
     db.execute_batch(
@@ -27,8 +23,7 @@ fn database(erased: &[&str]) -> Connection {
     .expect("inserted");
     for id in erased {
         for table in ["customers", "records"] {
-            db.execute(&format!("DELETE FROM {table} WHERE customer_id = ?"), [*id])
-                .expect("deleted");
+            db.execute(&format!("DELETE FROM {table} WHERE customer_id = ?"), [*id]).expect("deleted");
         }
     }
     db
@@ -78,16 +73,10 @@ fn a_result_is_stale_without_the_person_it_shows() {
 fn a_shared_value_needs_one_holder_in_an_aggregate_and_all_in_a_list() {
     let list = "SELECT fields ->> 'region' FROM customers";
     assert_eq!(staleness(list), [false, true, true, true]);
-    assert_eq!(
-        staleness(&format!("{list} GROUP BY 1")),
-        [false, false, false, true]
-    );
+    assert_eq!(staleness(&format!("{list} GROUP BY 1")), [false, false, false, true]);
 }
 
 #[test]
 fn untraceable_text_is_stale_after_any_erasure() {
-    assert_eq!(
-        staleness("SELECT hex(fields ->> 'street') FROM customers"),
-        [true; 4]
-    );
+    assert_eq!(staleness("SELECT hex(fields ->> 'street') FROM customers"), [true; 4]);
 }

@@ -45,15 +45,8 @@ pub fn trace(db: &Connection, sql: &str, rows: &[Vec<Value>]) -> Result<Provenan
     for table in tables_in(sql) {
         let mut columns = columns_in(sql, table);
         columns.retain(|column| is_visible_text(column));
-        for column in columns
-            .iter()
-            .filter(|column| column.sensitivity != Sensitivity::Plain)
-        {
-            provenance
-                .columns
-                .entry(table.name.to_owned())
-                .or_default()
-                .insert(column.name.to_owned());
+        for column in columns.iter().filter(|column| column.sensitivity != Sensitivity::Plain) {
+            provenance.columns.entry(table.name.to_owned()).or_default().insert(column.name.to_owned());
         }
         reads.push((table, columns));
     }
@@ -95,10 +88,7 @@ impl Tracer {
                 continue;
             };
             let words: Vec<&str> = text.split(' ').filter(|_| !is_figure(cell)).collect();
-            for phrase in phrases(&words)
-                .map(|(_, phrase)| phrase)
-                .chain([text.clone()])
-            {
+            for phrase in phrases(&words).map(|(_, phrase)| phrase).chain([text.clone()]) {
                 tracer.origins.entry(phrase).or_default();
                 if tracer.origins.len() > PHRASES_MAX {
                     return None;
@@ -110,9 +100,7 @@ impl Tracer {
 
     /// A cell's normalised text, unless it is masked, or is a count or sum.
     fn text(&self, cell: &Value) -> Option<String> {
-        let is_long = cell
-            .as_u64()
-            .is_some_and(|number| number.to_string().len() > FIGURE_DIGITS_MAX);
+        let is_long = cell.as_u64().is_some_and(|number| number.to_string().len() > FIGURE_DIGITS_MAX);
         let text = match cell {
             Value::String(text) => normalise(text),
             Value::Number(number) if is_long || !self.is_aggregate => {
@@ -185,36 +173,29 @@ impl Tracer {
             .filter(|(index, word)| !matched.contains(index) && !self.words.contains(**word))
             .map(|(_, word)| *word)
             .collect();
-        (rest.len() <= FIGURE_DIGITS_MAX && rest.bytes().all(|byte| byte.is_ascii_digit()))
-            .then_some(origins)
+        (rest.len() <= FIGURE_DIGITS_MAX && rest.bytes().all(|byte| byte.is_ascii_digit())).then_some(origins)
     }
 
     fn origin(&self, phrase: &str) -> Option<&Origin> {
-        self.origins.get(phrase).filter(|one| {
-            one.is_plain || one.is_master_data || !one.facts.is_empty() || !one.ids.is_empty()
-        })
+        self.origins
+            .get(phrase)
+            .filter(|one| one.is_plain || one.is_master_data || !one.facts.is_empty() || !one.ids.is_empty())
     }
 }
 
 fn is_visible_text(column: &Column) -> bool {
     column.kind == Type::Json
-        || column.kind == Type::Text
-            && !matches!(column.sensitivity, Sensitivity::Name | Sensitivity::Content)
+        || column.kind == Type::Text && !matches!(column.sensitivity, Sensitivity::Name | Sensitivity::Content)
 }
 
 /// True for a number, month, date or time, which is personal only if somebody holds exactly that value.
 fn is_figure(cell: &Value) -> bool {
-    cell.as_str().is_none_or(|text| {
-        text.parse::<Date>().is_ok() || format!("{text}-01").parse::<Date>().is_ok()
-    })
+    cell.as_str().is_none_or(|text| text.parse::<Date>().is_ok() || format!("{text}-01").parse::<Date>().is_ok())
 }
 
 /// The runs of consecutive words, with their positions.
 fn phrases<'a>(words: &'a [&'a str]) -> impl Iterator<Item = (Range<usize>, String)> + 'a {
     (1..=PHRASE_WORDS_MAX).flat_map(move |length| {
-        words
-            .windows(length)
-            .enumerate()
-            .map(move |(start, run)| (start..start + length, run.join(" ")))
+        words.windows(length).enumerate().map(move |(start, run)| (start..start + length, run.join(" ")))
     })
 }

@@ -10,9 +10,9 @@ const DATE_TYPES: [&str; 5] = ["date", "time", "datetime", "timestamp", "timesta
 pub(super) fn equivalent(error: &str, sql: &str) -> Option<&'static str> {
     let error = error.to_ascii_lowercase();
     match error.strip_prefix("no such function: ") {
-        Some("date_trunc") => Some(
-            "in SQLite, use date(x), date(x, 'start of month') or strftime('%Y-%m-%d %H:00', x)",
-        ),
+        Some("date_trunc") => {
+            Some("in SQLite, use date(x), date(x, 'start of month') or strftime('%Y-%m-%d %H:00', x)")
+        }
         Some("date_part" | "to_char" | "date_format" | "year" | "month" | "hour") => {
             Some("in SQLite, use strftime(), as in strftime('%Y-%m', x)")
         }
@@ -40,24 +40,20 @@ pub fn dialect_warnings(sql: &str) -> Vec<String> {
             (_, Some("cast")) => has_cast |= before == "as" && DATE_TYPES.contains(&word),
             (
                 _,
-                Some(
-                    "date" | "time" | "datetime" | "julianday" | "unixepoch" | "strftime"
-                    | "timediff" | "local_time",
-                ),
+                Some("date" | "time" | "datetime" | "julianday" | "unixepoch" | "strftime" | "timediff" | "local_time"),
             ) => {}
             _ => has_literal |= is_iso_time(word),
         }
     }
-    let cast = has_cast.then_some(
-        "in SQLite, CAST to a date or time type yields only the year; use date(x) or datetime(x)",
+    let cast =
+        has_cast.then_some("in SQLite, CAST to a date or time type yields only the year; use date(x) or datetime(x)");
+    let literal = has_literal.then_some(
+        "times compare as text, so a literal with T selects the wrong rows; write a space, or wrap it in datetime()",
     );
-    let literal = has_literal.then_some("times compare as text, so a literal with T selects the wrong rows; write a space, or wrap it in datetime()");
     cast.into_iter().chain(literal).map(str::to_owned).collect()
 }
 
 fn is_iso_time(token: &str) -> bool {
-    let parts = token
-        .strip_prefix('\'')
-        .and_then(|text| text.split_once('t'));
+    let parts = token.strip_prefix('\'').and_then(|text| text.split_once('t'));
     parts.is_some_and(|(day, _)| day.parse::<Date>().is_ok())
 }

@@ -29,25 +29,16 @@ pub enum QueryError {
 
 impl QueryError {
     pub(super) fn invalid(what: impl Into<String>, next: impl Into<String>) -> Self {
-        Self::Invalid {
-            what: what.into(),
-            position: None,
-            next: next.into(),
-        }
+        Self::Invalid { what: what.into(), position: None, next: next.into() }
     }
 
     pub(super) fn not_select() -> Self {
-        Self::invalid(
-            "queries are read-only: only SELECT is allowed",
-            "start the statement with SELECT or WITH",
-        )
+        Self::invalid("queries are read-only: only SELECT is allowed", "start the statement with SELECT or WITH")
     }
 
     pub(super) fn from_sqlite(error: Error, job: &Job) -> Self {
         let (code, what, offset) = match error {
-            Error::SqlInputError {
-                error, msg, offset, ..
-            } => (error.code, msg, usize::try_from(offset).ok()),
+            Error::SqlInputError { error, msg, offset, .. } => (error.code, msg, usize::try_from(offset).ok()),
             Error::SqliteFailure(failure, _) => (failure.code, error.to_string(), None),
             other => (ErrorCode::Unknown, other.to_string(), None),
         };
@@ -56,25 +47,17 @@ impl QueryError {
             ErrorCode::OutOfMemory => Self::Memory,
             ErrorCode::TooBig => Self::ValueSize,
             ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase => Self::Corrupt,
-            ErrorCode::Unknown
-            | ErrorCode::TypeMismatch
-            | ErrorCode::AuthorizationForStatementDenied => {
+            ErrorCode::Unknown | ErrorCode::TypeMismatch | ErrorCode::AuthorizationForStatementDenied => {
                 // SQLite reports no offset for an unknown table.
                 let table = || text::find(&job.sql, what.strip_prefix("no such table: ")?);
-                let position = offset
-                    .or_else(table)
-                    .and_then(|offset| text::position(&job.sql, offset));
+                let position = offset.or_else(table).and_then(|offset| text::position(&job.sql, offset));
                 let next = match suggestion(&what, &job.sql) {
                     Some(name) => format!("did you mean {name}?"),
                     None => dialect::equivalent(&what, &job.sql)
                         .unwrap_or("correct the SQL; `strowger query --schema [TABLE]` lists tables and columns")
                         .to_owned(),
                 };
-                Self::Invalid {
-                    what,
-                    position,
-                    next,
-                }
+                Self::Invalid { what, position, next }
             }
             _ => Self::Unavailable(what),
         }
@@ -107,23 +90,15 @@ impl From<QueryError> for OperatorError {
             )
         };
         match error {
-            QueryError::Invalid {
-                what,
-                position,
-                next,
-            } => Self {
-                place: position,
-                ..Self::new(code::QUERY_INVALID, what, next)
-            },
+            QueryError::Invalid { what, position, next } => {
+                Self { place: position, ..Self::new(code::QUERY_INVALID, what, next) }
+            }
             QueryError::Timeout(seconds) => limit(
                 format!("the query exceeded its time limit of {seconds} s"),
                 "select a shorter period, and check its joins and recursion",
             ),
             QueryError::Memory => limit(
-                format!(
-                    "the query exceeded its memory limit of {} MB",
-                    limits::MEMORY_MB
-                ),
+                format!("the query exceeded its memory limit of {} MB", limits::MEMORY_MB),
                 "sort or group fewer rows and columns",
             ),
             QueryError::ResultSize => limit(
@@ -135,13 +110,10 @@ impl From<QueryError> for OperatorError {
                 ),
                 "aggregate, add LIMIT, or select a shorter period",
             ),
-            QueryError::ValueSize => limit(
-                format!("a value exceeds the limit of {} MB", limits::VALUE_MB),
-                "build shorter strings",
-            ),
-            QueryError::Corrupt => {
-                unavailable("the reporting database is corrupt and will be rebuilt")
+            QueryError::ValueSize => {
+                limit(format!("a value exceeds the limit of {} MB", limits::VALUE_MB), "build shorter strings")
             }
+            QueryError::Corrupt => unavailable("the reporting database is corrupt and will be rebuilt"),
             QueryError::Unavailable(why) => unavailable(&why),
         }
     }

@@ -25,49 +25,30 @@ pub(super) fn flags() -> FunctionFlags {
 pub(super) fn add_public(db: &Connection, timezone: &str) -> Result<()> {
     let zone = TimeZone::get(timezone).unwrap_or(TimeZone::UTC);
     add_text_function(db, "local_time", move |text| {
-        let utc = || {
-            Offset::UTC
-                .to_timestamp(text.parse::<DateTime>().ok()?)
-                .ok()
-        };
+        let utc = || Offset::UTC.to_timestamp(text.parse::<DateTime>().ok()?).ok();
         let instant = text.parse().ok().or_else(utc)?;
-        Some(
-            zone.to_datetime(instant)
-                .strftime("%Y-%m-%d %H:%M:%S")
-                .to_string(),
-        )
+        Some(zone.to_datetime(instant).strftime("%Y-%m-%d %H:%M:%S").to_string())
     })
 }
 
-pub(super) fn add_internal(
-    db: &Connection,
-    sets: Vec<NameRanges>,
-    masking: &Masking,
-) -> Result<()> {
+pub(super) fn add_internal(db: &Connection, sets: Vec<NameRanges>, masking: &Masking) -> Result<()> {
     let sets = Arc::new(sets);
     for (name, needs_all) in [("_any", false), ("_all", true)] {
         let sets = Arc::clone(&sets);
-        db.create_scalar_function(name, -1, flags(), move |call| {
-            Ok(is_in_scope(call, &sets, needs_all) == Some(true))
-        })?;
+        db.create_scalar_function(
+            name,
+            -1,
+            flags(),
+            move |call| Ok(is_in_scope(call, &sets, needs_all) == Some(true)),
+        )?;
     }
     let key = RandomState::new();
-    for (name, json_name, hides_all) in [
-        ("_mask", "_mask_json", false),
-        ("_hide", "_hide_json", true),
-    ] {
-        let masker = Masker {
-            masking: masking.clone(),
-            hides_all,
-        };
+    for (name, json_name, hides_all) in [("_mask", "_mask_json", false), ("_hide", "_hide_json", true)] {
+        let masker = Masker { masking: masking.clone(), hides_all };
         let (of_json, key) = (masker.clone(), key.clone());
         add_text_function(db, name, move |text| {
             let shown = masker.text(text);
-            Some(if shown == text {
-                shown
-            } else {
-                format!("{shown}{TAG}{:0TAG_DIGITS$x}", key.hash_one(text))
-            })
+            Some(if shown == text { shown } else { format!("{shown}{TAG}{:0TAG_DIGITS$x}", key.hash_one(text)) })
         })?;
         add_text_function(db, json_name, move |text| {
             let mut value = serde_json::from_str(text).ok()?;
@@ -83,11 +64,7 @@ pub(super) fn strip_tags(text: &str) -> String {
     let mut parts = text.split(TAG);
     let mut stripped = parts.next().unwrap_or_default().to_owned();
     for part in parts {
-        let digits = part
-            .bytes()
-            .take(TAG_DIGITS)
-            .take_while(u8::is_ascii_hexdigit)
-            .count();
+        let digits = part.bytes().take(TAG_DIGITS).take_while(u8::is_ascii_hexdigit).count();
         stripped.push_str(&part[digits..]);
     }
     stripped
@@ -98,9 +75,7 @@ fn add_text_function(
     name: &str,
     function: impl Fn(&str) -> Option<String> + Send + 'static,
 ) -> Result<()> {
-    db.create_scalar_function(name, 1, flags(), move |call| {
-        Ok(call.get_raw(0).as_str().ok().and_then(&function))
-    })
+    db.create_scalar_function(name, 1, flags(), move |call| Ok(call.get_raw(0).as_str().ok().and_then(&function)))
 }
 
 /// The arguments are a set's index, comma-separated names, an id or time, and optionally the last time of a span.
@@ -108,17 +83,9 @@ fn is_in_scope(call: &Context<'_>, sets: &[NameRanges], needs_all: bool) -> Opti
     let number = |index| u64::try_from(call.get_raw(index).as_i64().ok()?).ok();
     let set = sets.get(usize::try_from(number(0)?).ok()?)?;
     let (first, last) = (number(2)?, number(call.len() - 1)?);
-    let mut names = call
-        .get_raw(1)
-        .as_str()
-        .unwrap_or_default()
-        .split_terminator(',');
+    let mut names = call.get_raw(1).as_str().unwrap_or_default().split_terminator(',');
     let is_covered = |name: &str| set.covers(name, first, last);
-    Some(if needs_all {
-        names.all(is_covered)
-    } else {
-        names.any(is_covered)
-    })
+    Some(if needs_all { names.all(is_covered) } else { names.any(is_covered) })
 }
 
 #[derive(Clone)]
@@ -140,10 +107,7 @@ impl Masker {
             Some((_, domain)) => format!("{HIDDEN}@{domain}"),
             None => word.to_owned(),
         };
-        without_numbers
-            .split_inclusive(' ')
-            .map(without_mailbox)
-            .collect()
+        without_numbers.split_inclusive(' ').map(without_mailbox).collect()
     }
 
     fn json(&self, value: &mut Value) {

@@ -8,18 +8,11 @@ use super::functions::flags;
 
 pub(super) fn add(db: &Connection) -> Result<()> {
     let functions: [fn(f64) -> f64; 5] = [f64::floor, f64::ceil, f64::sqrt, f64::ln, f64::exp];
-    for (name, function) in ["floor", "ceil", "sqrt", "ln", "exp"]
-        .into_iter()
-        .zip(functions)
-    {
-        db.create_scalar_function(name, 1, flags(), move |call| {
-            Ok(number(call, 0).map(function))
-        })?;
+    for (name, function) in ["floor", "ceil", "sqrt", "ln", "exp"].into_iter().zip(functions) {
+        db.create_scalar_function(name, 1, flags(), move |call| Ok(number(call, 0).map(function)))?;
     }
     db.create_scalar_function("power", 2, flags(), |call| {
-        Ok(number(call, 0)
-            .zip(number(call, 1))
-            .map(|(base, exponent)| base.powf(exponent)))
+        Ok(number(call, 0).zip(number(call, 1)).map(|(base, exponent)| base.powf(exponent)))
     })?;
     db.create_aggregate_function("median", 1, flags(), Percentile)?;
     db.create_aggregate_function("percentile", 2, flags(), Percentile)
@@ -44,48 +37,28 @@ struct Sample {
 
 impl Aggregate<Sample, Option<f64>> for Percentile {
     fn init(&self, call: &mut Context<'_>) -> Result<Sample> {
-        let percent = if call.len() == 2 {
-            number(call, 1)
-        } else {
-            Some(50.0)
-        };
+        let percent = if call.len() == 2 { number(call, 1) } else { Some(50.0) };
         match percent.filter(|percent| (0.0..=100.0).contains(percent)) {
-            Some(percent) => Ok(Sample {
-                percent,
-                values: Vec::new(),
-            }),
-            None => Err(Error::UserFunctionError(
-                "the second argument of percentile() must be from 0 to 100".into(),
-            )),
+            Some(percent) => Ok(Sample { percent, values: Vec::new() }),
+            None => Err(Error::UserFunctionError("the second argument of percentile() must be from 0 to 100".into())),
         }
     }
 
     fn step(&self, call: &mut Context<'_>, sample: &mut Sample) -> Result<()> {
         // SQLite's heap limit does not cover this memory.
         if size_of_val(sample.values.as_slice()) as u64 >= super::limits::MEMORY_MB << 20 {
-            return Err(Error::SqliteFailure(
-                rusqlite::ffi::Error::new(rusqlite::ffi::SQLITE_NOMEM),
-                None,
-            ));
+            return Err(Error::SqliteFailure(rusqlite::ffi::Error::new(rusqlite::ffi::SQLITE_NOMEM), None));
         }
         sample.values.extend(number(call, 0));
         Ok(())
     }
 
     fn finalize(&self, _: &mut Context<'_>, sample: Option<Sample>) -> Result<Option<f64>> {
-        Ok(sample.and_then(
-            |Sample {
-                 percent,
-                 mut values,
-             }| {
-                values.sort_unstable_by(f64::total_cmp);
-                let rank = percent / 100.0 * values.len().checked_sub(1)? as f64;
-                let (low, high) = (
-                    *values.get(rank as usize)?,
-                    *values.get(rank.ceil() as usize)?,
-                );
-                Some(low + (high - low) * rank.fract())
-            },
-        ))
+        Ok(sample.and_then(|Sample { percent, mut values }| {
+            values.sort_unstable_by(f64::total_cmp);
+            let rank = percent / 100.0 * values.len().checked_sub(1)? as f64;
+            let (low, high) = (*values.get(rank as usize)?, *values.get(rank.ceil() as usize)?);
+            Some(low + (high - low) * rank.fract())
+        }))
     }
 }

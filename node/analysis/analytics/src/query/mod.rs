@@ -80,30 +80,15 @@ impl Job {
 
     /// Sets the time zone, `:now` and the [`PERIOD_PARAMETERS`].
     #[must_use]
-    pub fn with_period(
-        mut self,
-        (from, to): (TimeMs, TimeMs),
-        now: TimeMs,
-        zone: &TimeZone,
-    ) -> Self {
+    pub fn with_period(mut self, (from, to): (TimeMs, TimeMs), now: TimeMs, zone: &TimeZone) -> Self {
         let day = |at: TimeMs| {
             let instant = at.timestamp();
-            zone.to_datetime(instant.unwrap_or(jiff::Timestamp::MAX))
-                .date()
-                .to_string()
+            zone.to_datetime(instant.unwrap_or(jiff::Timestamp::MAX)).date().to_string()
         };
-        let values = [
-            format_time(from),
-            format_time(to),
-            day(from),
-            day(to.before(1)),
-        ];
-        self.parameters
-            .extend(PERIOD_PARAMETERS.map(str::to_owned).into_iter().zip(values));
+        let values = [format_time(from), format_time(to), day(from), day(to.before(1))];
+        self.parameters.extend(PERIOD_PARAMETERS.map(str::to_owned).into_iter().zip(values));
         self.parameters.insert(":now".to_owned(), format_time(now));
-        zone.iana_name()
-            .unwrap_or("UTC")
-            .clone_into(&mut self.timezone);
+        zone.iana_name().unwrap_or("UTC").clone_into(&mut self.timezone);
         self
     }
 }
@@ -115,16 +100,8 @@ pub fn validate(sql: &str) -> Result<Vec<String>, QueryError> {
     if let Some(columns) = VALID.lock().get(sql) {
         return Ok(columns.clone());
     }
-    let job = Job {
-        path: None,
-        ..Job::new("", sql)
-    }
-    .with_period((TimeMs(0), TimeMs(1)), TimeMs(0), &TimeZone::UTC);
-    let columns = if is_standard(sql) {
-        execute(&job)?.columns
-    } else {
-        process::run(&job, &|| false)?.columns
-    };
+    let job = Job { path: None, ..Job::new("", sql) }.with_period((TimeMs(0), TimeMs(1)), TimeMs(0), &TimeZone::UTC);
+    let columns = if is_standard(sql) { execute(&job)?.columns } else { process::run(&job, &|| false)?.columns };
     let mut valid = VALID.lock();
     if valid.len() >= limits::VALIDATED_MAX {
         valid.clear();

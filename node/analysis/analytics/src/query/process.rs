@@ -38,25 +38,16 @@ pub fn run(job: &Job, is_cancelled: &dyn Fn() -> bool) -> Result<Rows, QueryErro
 }
 
 /// Runs a job in this `strowgerd`. The process has ended on return.
-pub fn run_in(
-    program: &Path,
-    job: &Job,
-    is_cancelled: &dyn Fn() -> bool,
-) -> Result<Rows, QueryError> {
+pub fn run_in(program: &Path, job: &Job, is_cancelled: &dyn Fn() -> bool) -> Result<Rows, QueryError> {
     let failed = |error: io::Error| QueryError::Unavailable(format!("query process: {error}"));
     let (mut child, mut link) = spawn(program).map_err(failed)?;
     let output = exchange(&mut link, job, is_cancelled);
     // It may have exited already.
     let _ = child.kill();
     let status = child.wait().map_err(failed)?;
-    let output = output
-        .map_err(failed)?
-        .ok_or(QueryError::Timeout(job.timeout.as_secs()))?;
-    serde_json::from_slice(&output).unwrap_or_else(|_| {
-        Err(QueryError::Unavailable(format!(
-            "its process ended with {status}"
-        )))
-    })
+    let output = output.map_err(failed)?.ok_or(QueryError::Timeout(job.timeout.as_secs()))?;
+    serde_json::from_slice(&output)
+        .unwrap_or_else(|_| Err(QueryError::Unavailable(format!("its process ended with {status}"))))
 }
 
 fn spawn(program: &Path) -> io::Result<(Child, UnixStream)> {
@@ -76,11 +67,7 @@ fn spawn(program: &Path) -> io::Result<(Child, UnixStream)> {
 }
 
 /// The child's output; `None` after a timeout or cancellation.
-fn exchange(
-    link: &mut UnixStream,
-    job: &Job,
-    is_cancelled: &dyn Fn() -> bool,
-) -> io::Result<Option<Vec<u8>>> {
+fn exchange(link: &mut UnixStream, job: &Job, is_cancelled: &dyn Fn() -> bool) -> io::Result<Option<Vec<u8>>> {
     let deadline = Instant::now() + job.timeout;
     link.set_write_timeout(Some(job.timeout.max(POLL)))?;
     link.set_read_timeout(Some(POLL))?;
@@ -115,18 +102,8 @@ fn read_job() -> io::Result<Job> {
         (Resource::Data, limits::PROCESS_BYTES),
         (Resource::Core, 0),
     ] {
-        let limit = Some(
-            getrlimit(resource)
-                .maximum
-                .map_or(limit, |hard| hard.min(limit)),
-        );
-        setrlimit(
-            resource,
-            Rlimit {
-                current: limit,
-                maximum: limit,
-            },
-        )?;
+        let limit = Some(getrlimit(resource).maximum.map_or(limit, |hard| hard.min(limit)));
+        setrlimit(resource, Rlimit { current: limit, maximum: limit })?;
     }
     // A site change waits for validation, which is short.
     if job.path.is_some() {
@@ -136,8 +113,6 @@ fn read_job() -> io::Result<Job> {
     // The OOM killer should spare the daemon. A container may forbid this.
     let _ = std::fs::write("/proc/self/oom_score_adj", "1000");
     let pragma = format!("PRAGMA hard_heap_limit = {}", limits::MEMORY_MB << 20);
-    Connection::open_in_memory()
-        .and_then(|db| db.query_row(&pragma, [], |_| Ok(())))
-        .map_err(io::Error::other)?;
+    Connection::open_in_memory().and_then(|db| db.query_row(&pragma, [], |_| Ok(()))).map_err(io::Error::other)?;
     Ok(job)
 }

@@ -22,13 +22,7 @@ use super::{Job, PERIOD_PARAMETERS, QueryError, Rows, functions, limits, text, v
 const PROGRESS_STEPS: i32 = 10_000;
 
 /// Functions that reach files, pointers or the log.
-const DENIED_FUNCTIONS: [&str; 5] = [
-    "load_extension",
-    "fts3_tokenizer",
-    "fts5",
-    "rtreecheck",
-    "sqlite_log",
-];
+const DENIED_FUNCTIONS: [&str; 5] = ["load_extension", "fts3_tokenizer", "fts5", "rtreecheck", "sqlite_log"];
 
 /// What the authorizer saw.
 #[derive(Default)]
@@ -46,15 +40,11 @@ pub fn execute(job: &Job) -> Result<Rows, QueryError> {
         let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
         let db = Connection::open_with_flags(path, flags)?;
         db.execute_batch("PRAGMA temp_store = MEMORY; PRAGMA cache_size = -16384; BEGIN")?;
-        let is_complete: bool =
-            db.query_row("SELECT is_complete FROM _feed", [], |row| row.get(0))?;
+        let is_complete: bool = db.query_row("SELECT is_complete FROM _feed", [], |row| row.get(0))?;
         Ok((db, is_complete))
     };
     let (db, is_complete) = open().map_err(|error| setup_failure(error, job))?;
-    Ok(Rows {
-        is_partial: !is_complete,
-        ..execute_on(db, job)?
-    })
+    Ok(Rows { is_partial: !is_complete, ..execute_on(db, job)? })
 }
 
 /// The same on an open database.
@@ -66,10 +56,9 @@ pub fn execute_on(mut db: Connection, job: &Job) -> Result<Rows, QueryError> {
         .map_err(|error| setup_failure(error, job))?;
     let rows = fetch(&db, job).map_err(|error| match error {
         // SQLite may evaluate an expression before the view's filter, and quote a hidden row's value.
-        QueryError::Invalid { .. } if !job.viewer.filters.is_empty() => QueryError::invalid(
-            "an SQL expression failed",
-            "run the SQL with `strowger query` to see the error",
-        ),
+        QueryError::Invalid { .. } if !job.viewer.filters.is_empty() => {
+            QueryError::invalid("an SQL expression failed", "run the SQL with `strowger query` to see the error")
+        }
         other => other,
     })?;
     Ok(Rows { rows, ..compiled })
@@ -83,16 +72,10 @@ fn compile(job: &Job) -> Result<Rows, QueryError> {
     let statement = prepare(&db, job);
     let Accesses { reads, denied } = std::mem::take(&mut *accesses.lock());
     let statement = denied.map_or(statement, Err)?;
-    let mut parameters =
-        (1..=statement.parameter_count()).filter_map(|index| statement.parameter_name(index));
+    let mut parameters = (1..=statement.parameter_count()).filter_map(|index| statement.parameter_name(index));
     let uses_period = parameters.any(|name| PERIOD_PARAMETERS.contains(&name));
     let columns = unique_names(statement.column_names());
-    Ok(Rows {
-        columns,
-        reads,
-        uses_period,
-        ..Rows::default()
-    })
+    Ok(Rows { columns, reads, uses_period, ..Rows::default() })
 }
 
 /// Creates the views, and then permits nothing but reading.
@@ -110,9 +93,7 @@ fn restrict(db: &mut Connection, job: &Job, views: &str) -> rusqlite::Result<Arc
     db.progress_handler(PROGRESS_STEPS, Some(move || Instant::now() >= deadline))?;
     let accesses = Arc::<Mutex<Accesses>>::default();
     let shared = Arc::clone(&accesses);
-    db.authorizer(Some(move |context: AuthContext<'_>| {
-        shared.lock().authorize(context.action)
-    }))?;
+    db.authorizer(Some(move |context: AuthContext<'_>| shared.lock().authorize(context.action)))?;
     Ok(accesses)
 }
 
@@ -123,21 +104,12 @@ impl Accesses {
                 format!("access to {table_name} is not allowed"),
                 "`strowger query --schema` lists the tables",
             ),
-            AuthAction::Read {
-                table_name,
-                column_name,
-            } => {
-                self.reads
-                    .entry(table_name.to_ascii_lowercase())
-                    .or_default()
-                    .insert(column_name.to_owned());
+            AuthAction::Read { table_name, column_name } => {
+                self.reads.entry(table_name.to_ascii_lowercase()).or_default().insert(column_name.to_owned());
                 return Authorization::Allow;
             }
             AuthAction::Function { function_name } if DENIED_FUNCTIONS.contains(&function_name) => {
-                QueryError::invalid(
-                    format!("function {function_name} is not allowed"),
-                    "remove it",
-                )
+                QueryError::invalid(format!("function {function_name} is not allowed"), "remove it")
             }
             AuthAction::Select | AuthAction::Recursive | AuthAction::Function { .. } => {
                 return Authorization::Allow;
@@ -152,9 +124,7 @@ impl Accesses {
 /// True for the tables that every SQLite database has, other than the JSON functions.
 fn is_built_in(table: &str) -> bool {
     let table = table.to_ascii_lowercase();
-    ["sqlite_", "pragma_", "dbstat", "fts3", "fts4", "fts5"]
-        .iter()
-        .any(|prefix| table.starts_with(prefix))
+    ["sqlite_", "pragma_", "dbstat", "fts3", "fts4", "fts5"].iter().any(|prefix| table.starts_with(prefix))
 }
 
 fn prepare<'d>(db: &'d Connection, job: &Job) -> Result<Statement<'d>, QueryError> {
@@ -167,14 +137,9 @@ fn prepare<'d>(db: &'d Connection, job: &Job) -> Result<Statement<'d>, QueryErro
         let name = statement.parameter_name(index).unwrap_or("?");
         let Some(value) = job.parameters.get(name) else {
             let next = format!("use {} or :now", PERIOD_PARAMETERS.join(", "));
-            return Err(QueryError::invalid(
-                format!("unknown parameter {name}"),
-                next,
-            ));
+            return Err(QueryError::invalid(format!("unknown parameter {name}"), next));
         };
-        statement
-            .raw_bind_parameter(index, value.as_str())
-            .map_err(failed)?;
+        statement.raw_bind_parameter(index, value.as_str()).map_err(failed)?;
     }
     Ok(statement)
 }

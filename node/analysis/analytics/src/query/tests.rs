@@ -11,12 +11,7 @@ fn run(job: &Job) -> Result<Rows, QueryError> {
     let db = Connection::open_in_memory().expect("opened");
     for table in tables() {
         let names: Vec<_> = table.columns.iter().map(|column| column.name).collect();
-        db.execute_batch(&format!(
-            "CREATE TABLE {} ([{}])",
-            table.name,
-            names.join("], [")
-        ))
-        .expect(table.name);
+        db.execute_batch(&format!("CREATE TABLE {} ([{}])", table.name, names.join("], ["))).expect(table.name);
     }
     db.execute_batch(
         r#"CREATE TABLE _feed (is_complete);
@@ -37,10 +32,7 @@ fn run(job: &Job) -> Result<Rows, QueryError> {
 }
 
 fn rows(viewer: &Viewer, sql: &str) -> Value {
-    let job = Job {
-        viewer: viewer.clone(),
-        ..Job::new("", sql)
-    };
+    let job = Job { viewer: viewer.clone(), ..Job::new("", sql) };
     json!(run(&job).expect(sql).rows)
 }
 
@@ -67,16 +59,10 @@ fn only_one_select_on_documented_tables_is_accepted() {
         ("SELECT * FROM _feed", "no such table"),
         ("SELECT _id FROM calls", "no such column"),
         ("SELECT _mask('+493011115678')", "no such function"),
-        (
-            "WITH calls AS (SELECT 1 FROM main.calls) SELECT count(*) FROM calls",
-            "no such table",
-        ),
+        ("WITH calls AS (SELECT 1 FROM main.calls) SELECT count(*) FROM calls", "no such table"),
         ("SELECT json('{')", "malformed JSON"),
         ("SELECT randomblob(1e9)", "a value exceeds"),
-        (
-            "WITH n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT i FROM n",
-            "the result exceeds",
-        ),
+        ("WITH n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT i FROM n", "the result exceeds"),
     ] {
         let error = OperatorError::from(run(&Job::new("", sql)).expect_err(sql)).to_string();
         assert!(error.contains(expected), "{sql}: {error}");
@@ -92,13 +78,7 @@ fn periods_follow_the_time_zone_and_columns_are_unique() {
     assert_eq!(result.columns[..2], ["a", "a:2"]);
     assert_eq!(
         json!(result.rows),
-        json!([[
-            "2026-10-31 16:00:00.000",
-            "2026-11-02 00:00:00",
-            "2026-11-01",
-            1.5,
-            "0a"
-        ]])
+        json!([["2026-10-31 16:00:00.000", "2026-11-02 00:00:00", "2026-11-01", 1.5, "0a"]])
     );
 }
 
@@ -109,59 +89,33 @@ fn a_reused_name_shows_only_its_own_term() {
     filter.agents = filter.queues.clone();
     for (client, calls) in [(None, 1), (Some(NameRanges::default()), 0)] {
         filter.client = client;
-        let viewer = Viewer {
-            filters: vec![filter.clone()],
-            ..Viewer::default()
-        };
-        let counts: Vec<_> = tables()
-            .map(|table| format!("(SELECT count(*) FROM {})", table.name))
-            .collect();
-        assert_eq!(
-            rows(&viewer, &format!("SELECT {}", counts.join(" + "))),
-            json!([[calls + 1]])
-        );
+        let viewer = Viewer { filters: vec![filter.clone()], ..Viewer::default() };
+        let counts: Vec<_> = tables().map(|table| format!("(SELECT count(*) FROM {})", table.name)).collect();
+        assert_eq!(rows(&viewer, &format!("SELECT {}", counts.join(" + "))), json!([[calls + 1]]));
     }
 }
 
 #[test]
 fn masking_precedes_the_sql_and_keeps_values_distinct() {
-    let masking = Masking {
-        numbers: PrivacyLevel::LastFour,
-        hides_fields: true,
-        ..Masking::default()
-    };
-    let viewer = Viewer {
-        masking,
-        ..Viewer::default()
-    };
+    let masking = Masking { numbers: PrivacyLevel::LastFour, hides_fields: true, ..Masking::default() };
+    let viewer = Viewer { masking, ..Viewer::default() };
     let sql = "SELECT count(*), from_number || 'a', from_number LIKE '+49%', call_data ->> 'pin' FROM calls GROUP BY 2 ORDER BY 1";
-    assert_eq!(
-        rows(&viewer, sql),
-        json!([[1, "****5678a", 0, "****"], [2, "****5678a", 0, null]])
-    );
+    assert_eq!(rows(&viewer, sql), json!([[1, "****5678a", 0, "****"], [2, "****5678a", 0, null]]));
 }
 
 #[test]
 fn the_audit_text_has_no_literals_and_names_all_tables() {
-    let sql = "SELECT \"name\" -- Anna\nFROM customers WHERE name IN ('Anna', \"Anna\", 王) OR number = +4930123456 LIMIT 10";
-    assert_eq!(
-        audit_text(sql),
-        "SELECT \"name\" FROM customers WHERE name IN (?, ?, ?) OR number = +? LIMIT 10"
-    );
+    let sql =
+        "SELECT \"name\" -- Anna\nFROM customers WHERE name IN ('Anna', \"Anna\", 王) OR number = +4930123456 LIMIT 10";
+    assert_eq!(audit_text(sql), "SELECT \"name\" FROM customers WHERE name IN (?, ?, ?) OR number = +? LIMIT 10");
     let long = audit_text(&format!("SELECT {} 1 FROM customers", "1, ".repeat(200)));
-    assert!(
-        long.starts_with("[customers] SELECT") && long.len() == 256,
-        "{long}"
-    );
+    assert!(long.starts_with("[customers] SELECT") && long.len() == 256, "{long}");
 }
 
 #[test]
 fn percentiles_interpolate_and_ignore_null() {
     let sql = "SELECT median(value), percentile(value, 75), median(NULL), floor(-1.5), power('2', 3) FROM json_each('[4, null, 1, 2, 3]')";
-    assert_eq!(
-        rows(&Viewer::default(), sql),
-        json!([[2.5, 3.25, null, -2.0, 8.0]])
-    );
+    assert_eq!(rows(&Viewer::default(), sql), json!([[2.5, 3.25, null, -2.0, 8.0]]));
 }
 
 /// The viewer of queue `y`, or of the client that owns it.
@@ -169,15 +123,9 @@ fn scoped(client: Option<&str>) -> Viewer {
     let mut filter = RowFilter::default();
     filter.queues.add("y", [0], |_| true);
     if let Some(name) = client {
-        filter
-            .client
-            .get_or_insert_default()
-            .add(name, [0], |_| true);
+        filter.client.get_or_insert_default().add(name, [0], |_| true);
     }
-    Viewer {
-        filters: vec![filter],
-        ..Viewer::default()
-    }
+    Viewer { filters: vec![filter], ..Viewer::default() }
 }
 
 #[test]
@@ -189,10 +137,7 @@ fn each_part_of_a_transferred_call_counts_for_its_own_queue() {
         }
     }
     assert_eq!(
-        rows(
-            &scoped(Some("beta")),
-            "SELECT client, customer_id FROM outcomes ORDER BY 2"
-        ),
+        rows(&scoped(Some("beta")), "SELECT client, customer_id FROM outcomes ORDER BY 2"),
         json!([["beta", null], ["beta", "C2"]])
     );
 }

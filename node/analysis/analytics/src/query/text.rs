@@ -40,29 +40,17 @@ pub fn audit_text(sql: &str) -> String {
 
 /// The columns of a table that a statement names, or all if it has a wildcard.
 pub(crate) fn columns_in(sql: &str, table: &'static TableDecl) -> Vec<&'static Column> {
-    let has_wildcard = tokens(sql)
-        .zip(tokens(sql).skip(1))
-        .any(|((_, before), (_, token))| {
-            token == "*"
-                && ["select", "distinct", "all", ",", "."]
-                    .iter()
-                    .any(|word| word.eq_ignore_ascii_case(before))
-        });
-    views::columns(table)
-        .filter(|column| has_wildcard || find(sql, column.name).is_some())
-        .collect()
+    let has_wildcard = tokens(sql).zip(tokens(sql).skip(1)).any(|((_, before), (_, token))| {
+        token == "*" && ["select", "distinct", "all", ",", "."].iter().any(|word| word.eq_ignore_ascii_case(before))
+    });
+    views::columns(table).filter(|column| has_wildcard || find(sql, column.name).is_some()).collect()
 }
 
 /// True if any part of a statement groups or aggregates rows.
 pub(crate) fn is_aggregate(sql: &str) -> bool {
-    tokens(sql)
-        .zip(tokens(sql).skip(1))
-        .any(|((_, token), (_, next))| {
-            matches!(
-                (token.to_ascii_lowercase().as_str(), next),
-                ("group", _) | ("count" | "sum" | "total" | "avg", "(")
-            )
-        })
+    tokens(sql).zip(tokens(sql).skip(1)).any(|((_, token), (_, next))| {
+        matches!((token.to_ascii_lowercase().as_str(), next), ("group", _) | ("count" | "sum" | "total" | "avg", "("))
+    })
 }
 
 fn is_declared(name: &str) -> bool {
@@ -79,28 +67,16 @@ pub(super) fn check(sql: &str) -> Result<(), QueryError> {
     }
     // SQLite would ignore the rest.
     if sql.contains('\0') {
-        return Err(QueryError::invalid(
-            "the SQL contains a NUL character",
-            "save it as UTF-8",
-        ));
+        return Err(QueryError::invalid("the SQL contains a NUL character", "save it as UTF-8"));
     }
     let mut rest = tokens(sql).skip_while(|(_, token)| *token == ";");
     let Some((_, first)) = rest.next() else {
-        return Err(QueryError::invalid(
-            "the SQL is empty",
-            "pass a SELECT statement",
-        ));
+        return Err(QueryError::invalid("the SQL is empty", "pass a SELECT statement"));
     };
-    if OTHER_STATEMENTS
-        .split(' ')
-        .any(|word| word.eq_ignore_ascii_case(first))
-    {
+    if OTHER_STATEMENTS.split(' ').any(|word| word.eq_ignore_ascii_case(first)) {
         return Err(QueryError::not_select());
     }
-    match rest
-        .skip_while(|(_, token)| *token != ";")
-        .find(|(_, token)| *token != ";")
-    {
+    match rest.skip_while(|(_, token)| *token != ";").find(|(_, token)| *token != ";") {
         None => Ok(()),
         Some((offset, _)) => Err(QueryError::Invalid {
             what: "only one statement is allowed".to_owned(),
@@ -117,18 +93,13 @@ pub(crate) fn tables_in(sql: &str) -> impl Iterator<Item = &'static TableDecl> {
 
 /// The offset of an identifier.
 pub(super) fn find(sql: &str, name: &str) -> Option<usize> {
-    let found =
-        tokens(sql).find(|(_, token)| token.trim_matches(QUOTES).eq_ignore_ascii_case(name));
+    let found = tokens(sql).find(|(_, token)| token.trim_matches(QUOTES).eq_ignore_ascii_case(name));
     found.map(|(offset, _)| offset)
 }
 
 pub(super) fn position(sql: &str, offset: usize) -> Option<String> {
     let (line, start) = sql.get(..offset)?.split('\n').enumerate().last()?;
-    Some(format!(
-        "line {}, column {}",
-        line + 1,
-        start.chars().count() + 1
-    ))
+    Some(format!("line {}, column {}", line + 1, start.chars().count() + 1))
 }
 
 /// The tokens with their offsets, without whitespace and comments.
@@ -138,11 +109,7 @@ pub(super) fn tokens(sql: &str) -> impl Iterator<Item = (usize, &str)> {
     let mut offset = 0;
     let all = std::iter::from_fn(move || {
         let rest = sql[offset..].trim_start_matches(is_space);
-        let through = |skip: usize, end: &str| {
-            rest[skip..]
-                .find(end)
-                .map_or(rest.len(), |at| skip + at + end.len())
-        };
+        let through = |skip: usize, end: &str| rest[skip..].find(end).map_or(rest.len(), |at| skip + at + end.len());
         let length = match rest.chars().next()? {
             '-' if rest.starts_with("--") => through(2, "\n"),
             '/' if rest.starts_with("/*") => through(2, "*/"),

@@ -65,10 +65,7 @@ impl RowFilter {
     ) -> bool {
         let has_queue = |queue: &&str| self.queues.covers(queue, id, id);
         match &self.client {
-            Some(own) => {
-                client.is_some_and(|name| own.covers(name, id, id))
-                    && routed_queues.iter().all(has_queue)
-            }
+            Some(own) => client.is_some_and(|name| own.covers(name, id, id)) && routed_queues.iter().all(has_queue),
             None => routed_queues.iter().chain(&campaign_queue).any(has_queue),
         }
     }
@@ -76,19 +73,10 @@ impl RowFilter {
 
 impl NameRanges {
     /// Tabulates a rule whose result changes only at `bounds`.
-    pub fn add(
-        &mut self,
-        name: &str,
-        bounds: impl IntoIterator<Item = u64>,
-        is_visible: impl Fn(u64) -> bool,
-    ) {
+    pub fn add(&mut self, name: &str, bounds: impl IntoIterator<Item = u64>, is_visible: impl Fn(u64) -> bool) {
         let bounds: BTreeSet<u64> = bounds.into_iter().chain([0, u64::MAX]).collect();
         let mut ranges: Vec<Range<u64>> = Vec::new();
-        for (&start, &end) in bounds
-            .iter()
-            .zip(bounds.iter().skip(1))
-            .filter(|(start, _)| is_visible(**start))
-        {
+        for (&start, &end) in bounds.iter().zip(bounds.iter().skip(1)).filter(|(start, _)| is_visible(**start)) {
             match ranges.last_mut() {
                 Some(last) if last.end == start => last.end = end,
                 _ => ranges.push(start..end),

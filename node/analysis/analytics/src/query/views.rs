@@ -39,12 +39,7 @@ pub(super) fn for_viewer(viewer: &Viewer) -> (String, Vec<NameRanges>) {
         if viewer.hides_customers && table.scope == Scope::Customer {
             conditions.push("t.customer_id IS NULL AND t.client IS NULL".to_owned());
         }
-        conditions.extend(
-            viewer
-                .filters
-                .iter()
-                .filter_map(|filter| sets.condition(table.scope, filter)),
-        );
+        conditions.extend(viewer.filters.iter().filter_map(|filter| sets.condition(table.scope, filter)));
         // Any WHERE clause would disable SQLite's fast count(*).
         let filter = match conditions.is_empty() {
             true => String::new(),
@@ -52,39 +47,20 @@ pub(super) fn for_viewer(viewer: &Viewer) -> (String, Vec<NameRanges>) {
         };
         let value = |column: &Column| {
             let shown = masked(column, &viewer.masking);
-            viewer.filters.iter().fold(shown, |shown, filter| {
-                sets.for_client(table.scope, column, filter, shown)
-            })
+            viewer.filters.iter().fold(shown, |shown, filter| sets.for_client(table.scope, column, filter, shown))
         };
-        sql += &view(
-            table,
-            value,
-            &format!("FROM main.\"{}\" t {filter}", table.name),
-        );
+        sql += &view(table, value, &format!("FROM main.\"{}\" t {filter}", table.name));
     }
     (sql, sets.0)
 }
 
-fn view(
-    table: &'static TableDecl,
-    mut value: impl FnMut(&Column) -> String,
-    source: &str,
-) -> String {
-    let list: Vec<String> = columns(table)
-        .map(|column| format!("{} AS \"{}\"", value(column), column.name))
-        .collect();
-    format!(
-        "CREATE TEMP VIEW \"{}\" AS SELECT {} {source};",
-        table.name,
-        list.join(", ")
-    )
+fn view(table: &'static TableDecl, mut value: impl FnMut(&Column) -> String, source: &str) -> String {
+    let list: Vec<String> = columns(table).map(|column| format!("{} AS \"{}\"", value(column), column.name)).collect();
+    format!("CREATE TEMP VIEW \"{}\" AS SELECT {} {source};", table.name, list.join(", "))
 }
 
 fn masked(column: &Column, masking: &Masking) -> String {
-    let (masks_numbers, is_json) = (
-        masking.numbers != PrivacyLevel::Full,
-        column.kind == Type::Json,
-    );
+    let (masks_numbers, is_json) = (masking.numbers != PrivacyLevel::Full, column.kind == Type::Json);
     let function = match column.sensitivity {
         Sensitivity::Content if is_json && masking.hides_fields => "_hide_json",
         Sensitivity::Content if !is_json && masking.hides_text => "_hide",
@@ -122,18 +98,15 @@ impl Sets {
         Some(match (scope, &filter.client) {
             (Scope::Contact, None) => self.any(queues, "t._queues", "t._id"),
             (Scope::Segment, None) => self.any(queues, "coalesce(t.queue, t._queues)", "t._id"),
-            (Scope::Contact | Scope::Segment, Some(client)) => {
-                self.owned(client, queues, "t._routed_queues")
+            (Scope::Contact | Scope::Segment, Some(client)) => self.owned(client, queues, "t._routed_queues"),
+            (Scope::QueuePart, Some(client)) => {
+                [self.any(queues, "t.queue", "t._id"), self.owned(client, queues, "t._routed_queues")].join(" OR ")
             }
-            (Scope::QueuePart, Some(client)) => [
-                self.any(queues, "t.queue", "t._id"),
-                self.owned(client, queues, "t._routed_queues"),
-            ]
-            .join(" OR "),
             (Scope::QueuePart | Scope::Score, None) => self.any(queues, "t.queue", "t._id"),
             (Scope::Score, Some(client)) => self.any(client, "t.client", "t._id"),
             (Scope::Case, None) => {
-                let changed = "(SELECT coalesce(c.closed_at, c.updated_at) FROM main.cases c WHERE c.case_id = t.case_id)";
+                let changed =
+                    "(SELECT coalesce(c.closed_at, c.updated_at) FROM main.cases c WHERE c.case_id = t.case_id)";
                 [
                     self.any(queues, "t.queue", "t._id"),
                     self.any(&filter.owners, "t.owner", "t._id"),
@@ -158,13 +131,7 @@ impl Sets {
     }
 
     /// Hides what is not the client's own in a row that it sees.
-    fn for_client(
-        &mut self,
-        scope: Scope,
-        column: &Column,
-        filter: &RowFilter,
-        value: String,
-    ) -> String {
+    fn for_client(&mut self, scope: Scope, column: &Column, filter: &RowFilter, value: String) -> String {
         let Some(client) = &filter.client else {
             return value;
         };
@@ -177,9 +144,7 @@ impl Sets {
             (Scope::QueuePart, "client") => {
                 return format!("'{}'", client.first_name().replace('\'', "''"));
             }
-            (Scope::QueuePart, name)
-                if name == "campaign" || column.sensitivity != Sensitivity::Plain =>
-            {
+            (Scope::QueuePart, name) if name == "campaign" || column.sensitivity != Sensitivity::Plain => {
                 self.owned(client, &filter.queues, "t._routed_queues")
             }
             _ => return value,
@@ -188,11 +153,7 @@ impl Sets {
     }
 
     fn owned(&mut self, client: &NameRanges, queues: &NameRanges, column: &str) -> String {
-        format!(
-            "{} AND _all({}, {column}, t._id)",
-            self.any(client, "t.client", "t._id"),
-            self.add(queues)
-        )
+        format!("{} AND _all({}, {column}, t._id)", self.any(client, "t.client", "t._id"), self.add(queues))
     }
 
     fn any(&mut self, set: &NameRanges, names: &str, at: &str) -> String {

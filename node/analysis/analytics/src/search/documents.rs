@@ -17,31 +17,17 @@ use crate::tables::callback_number;
 
 /// A call's wrap-up notes.
 pub fn call_notes(row: &CdrRow) -> Vec<String> {
-    let notes = row
-        .summary
-        .notes
-        .iter()
-        .map(|note| &note.text)
-        .chain([&row.summary.note]);
+    let notes = row.summary.notes.iter().map(|note| &note.text).chain([&row.summary.note]);
     notes.filter(|note| !note.is_empty()).cloned().collect()
 }
 
 /// A conversation's subject, messages, attachment names and notes.
 pub fn conversation_texts(rows: &dyn RowsRead, row: &ConversationRow) -> Vec<String> {
     let mut texts = vec![row.subject.clone(), row.note.clone()];
-    let ids = (1..=row.messages).map(|seq| MessageId {
-        conversation: row.id,
-        seq,
-    });
+    let ids = (1..=row.messages).map(|seq| MessageId { conversation: row.id, seq });
     for message in ids.filter_map(|id| read::message(rows, id)) {
         texts.push(message.content.text);
-        texts.extend(
-            message
-                .content
-                .attachments
-                .into_iter()
-                .map(|file| file.name),
-        );
+        texts.extend(message.content.attachments.into_iter().map(|file| file.name));
     }
     texts
 }
@@ -49,32 +35,22 @@ pub fn conversation_texts(rows: &dyn RowsRead, row: &ConversationRow) -> Vec<Str
 /// A case's subject, notes, fields and callback number.
 pub fn case_texts(row: &Case, number: Option<E164>) -> Vec<String> {
     let notes = row.notes.iter().map(|note| &note.text);
-    let texts = [&row.content.subject]
-        .into_iter()
-        .chain(notes)
-        .chain(row.content.fields.values());
-    texts
-        .cloned()
-        .chain(number.map(|number| number.to_string()))
-        .collect()
+    let texts = [&row.content.subject].into_iter().chain(notes).chain(row.content.fields.values());
+    texts.cloned().chain(number.map(|number| number.to_string())).collect()
 }
 
 /// What each speaker said. A phrase may span a pause.
 pub fn transcript_texts(row: &TranscriptRow) -> Vec<String> {
     let said = |speaker| {
         let own = row.utterances.iter().filter(|one| one.speaker == speaker);
-        own.map(|one| one.text.as_str())
-            .collect::<Vec<_>>()
-            .join(" ")
+        own.map(|one| one.text.as_str()).collect::<Vec<_>>().join(" ")
     };
     Speaker::ALL.map(said).into()
 }
 
 impl Document {
     fn add_texts(&mut self, texts: &[String]) {
-        texts
-            .iter()
-            .for_each(|text| self.add_text(Zone::Text, text));
+        texts.iter().for_each(|text| self.add_text(Zone::Text, text));
     }
 
     fn add_attribution(&mut self, attribution: Attribution<'_>) {
@@ -92,9 +68,7 @@ impl Document {
         for leg in &row.legs {
             match &leg.role {
                 LegRole::Agent(agent) => self.add(Field::Agent, agent.as_str()),
-                LegRole::Extension(number) | LegRole::Supervisor(number) => {
-                    self.add_party(number.as_str())
-                }
+                LegRole::Extension(number) | LegRole::Supervisor(number) => self.add_party(number.as_str()),
                 LegRole::Trunk(_, number) => self.add_party(number),
                 LegRole::Caller => {}
             }
@@ -108,9 +82,7 @@ impl Document {
         for counted in &row.counted {
             self.add_names(Field::Queue, &counted.queue);
             self.add_names(Field::Agent, &counted.agent);
-            let figures = DrillDownStat::ALL
-                .into_iter()
-                .filter(|figure| figure.counts(counted.fact));
+            let figures = DrillDownStat::ALL.into_iter().filter(|figure| figure.counts(counted.fact));
             self.add_all(Field::Counted, figures.map(DrillDownStat::as_str));
         }
         for outcome in row.counted_outcomes() {
@@ -118,17 +90,11 @@ impl Document {
             self.add_names(Field::Queue, outcome.queue);
             self.add_names(Field::Agent, [outcome.agent]);
         }
-        self.add_names(
-            Field::Outcome,
-            row.summary.outcomes.iter().map(|outcome| &outcome.name),
-        );
+        self.add_names(Field::Outcome, row.summary.outcomes.iter().map(|outcome| &outcome.name));
         self.add_names(Field::Disposition, [row.disposition.as_str()]);
         self.add_all(Field::Trunk, &row.trunk);
         self.add_all(Field::Ivr, row.menus.first().map(|visit| &visit.script));
-        self.add_all(
-            Field::Canary,
-            row.canaries.iter().filter_map(|mark| mark.run),
-        );
+        self.add_all(Field::Canary, row.canaries.iter().filter_map(|mark| mark.run));
         self.add_all(Field::Abandoned, row.is_abandoned().then_some(""));
         self.add_all(Field::HasCustomer, row.customer.as_ref().map(|_| ""));
         self.add_pairs();

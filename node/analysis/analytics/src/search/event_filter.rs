@@ -17,19 +17,11 @@ pub(super) struct EventFilter<'a> {
 impl<'a> EventFilter<'a> {
     pub fn new(person: &'a DataSubject) -> Self {
         let numbers = person.numbers.iter().chain(&person.shared);
-        let texts = person
-            .emails
-            .iter()
-            .chain(person.claimed())
-            .chain([&person.name]);
-        let words = texts
-            .map(String::as_str)
-            .chain(person.ids().map(CustomerId::as_str));
+        let texts = person.emails.iter().chain(person.claimed()).chain([&person.name]);
+        let words = texts.map(String::as_str).chain(person.ids().map(CustomerId::as_str));
         Self {
             // In a text, a leading `+` counts towards the minimum length.
-            endings: numbers
-                .map(|number| last_digits(&number.to_string(), DIGITS_MIN - 1))
-                .collect(),
+            endings: numbers.map(|number| last_digits(&number.to_string(), DIGITS_MIN - 1)).collect(),
             words: words.filter(|word| !word.is_empty()).collect(),
         }
     }
@@ -50,15 +42,8 @@ impl<'a> EventFilter<'a> {
                 [] => break,
             };
         }
-        let has_word = |word: &&str| {
-            event
-                .windows(word.len())
-                .any(|part| part.eq_ignore_ascii_case(word.as_bytes()))
-        };
-        self.endings
-            .iter()
-            .any(|ending| digits.contains(ending.as_str()))
-            || self.words.iter().any(has_word)
+        let has_word = |word: &&str| event.windows(word.len()).any(|part| part.eq_ignore_ascii_case(word.as_bytes()));
+        self.endings.iter().any(|ending| digits.contains(ending.as_str())) || self.words.iter().any(has_word)
     }
 }
 

@@ -28,18 +28,12 @@ pub struct SearchIndex<'a> {
 
 impl<'a> SearchIndex<'a> {
     pub fn new(analytics: &'a Analytics) -> Self {
-        Self {
-            analytics: Some(analytics),
-            ..Self::default()
-        }
+        Self { analytics: Some(analytics), ..Self::default() }
     }
 
     /// The index in a complete copy.
     pub fn from_connection(db: Rc<Connection>) -> Self {
-        Self {
-            snapshot: OnceCell::from(Some(db)),
-            ..Self::default()
-        }
+        Self { snapshot: OnceCell::from(Some(db)), ..Self::default() }
     }
 
     /// True if it is complete and no lookup has failed.
@@ -59,9 +53,7 @@ impl<'a> SearchIndex<'a> {
         match query {
             Query::Everything => None,
             Query::Nothing => Some(Vec::new()),
-            Query::Match(expression) => {
-                self.read(|db| collection.ids(db, expression, range, newest_first, limit))
-            }
+            Query::Match(expression) => self.read(|db| collection.ids(db, expression, range, newest_first, limit)),
         }
     }
 
@@ -93,16 +85,11 @@ impl<'a> SearchIndex<'a> {
 
     /// The rows with any of those.
     pub fn named(&self, field: Field, is_selected: impl Fn(&str) -> bool) -> Query {
-        self.names(field, is_selected)
-            .map_or(Query::Everything, |names| Query::one_of(field, names))
+        self.names(field, is_selected).map_or(Query::Everything, |names| Query::one_of(field, names))
     }
 
     fn read<T>(&self, read: impl FnOnce(&Connection) -> rusqlite::Result<T>) -> Option<T> {
-        let db = self
-            .snapshot
-            .get_or_init(|| self.open())
-            .as_ref()
-            .filter(|_| !self.has_failed.get())?;
+        let db = self.snapshot.get_or_init(|| self.open()).as_ref().filter(|_| !self.has_failed.get())?;
         read(db)
             .map_err(|error| {
                 self.has_failed.set(true);
@@ -115,11 +102,7 @@ impl<'a> SearchIndex<'a> {
 
     fn open(&self) -> Option<Rc<Connection>> {
         let analytics = self.analytics?;
-        let timeout = if analytics.progress().pending.is_empty() {
-            CATCH_UP
-        } else {
-            CATCH_UP_BACKFILL
-        };
+        let timeout = if analytics.progress().pending.is_empty() { CATCH_UP } else { CATCH_UP_BACKFILL };
         analytics.snapshot(timeout).map(Rc::new)
     }
 }

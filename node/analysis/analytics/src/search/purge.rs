@@ -57,27 +57,19 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("index");
         let db = Connection::open(&path)?;
-        db.execute_batch(&format!(
-            "PRAGMA secure_delete = ON; PRAGMA synchronous = OFF; {}",
-            schema()
-        ))?;
+        db.execute_batch(&format!("PRAGMA secure_delete = ON; PRAGMA synchronous = OFF; {}", schema()))?;
         let put = |id, text: &str| {
             let mut document = Document::default();
             document.add_text(Zone::Text, text);
             Collection::Calls.replace(&db, id, Some(&document))
         };
         // Terms are prefix-compressed, so only the end of a word is stored for certain.
-        let has = |end: &str| {
-            String::from_utf8_lossy(&std::fs::read(&path).expect("the file")).contains(end)
-        };
+        let has = |end: &str| String::from_utf8_lossy(&std::fs::read(&path).expect("the file")).contains(end);
         for (id, word) in [(1, "acornfeather"), (2, "zinniaflower")] {
             put(id, word)?;
         }
         for id in 10..60 {
-            put(
-                id,
-                &Vec::from_iter((0..60).map(|n| format!("filler{id}x{n}padding"))).join(" "),
-            )?;
+            put(id, &Vec::from_iter((0..60).map(|n| format!("filler{id}x{n}padding"))).join(" "))?;
         }
         // An interrupted purge has already copied the first word.
         Purge::default().merge(&db, 2)?;

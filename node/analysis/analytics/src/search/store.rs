@@ -22,13 +22,8 @@ pub enum Collection {
     Rows,
 }
 
-pub(super) const COLLECTIONS: [Collection; 5] = [
-    Collection::Calls,
-    Collection::Conversations,
-    Collection::Cases,
-    Collection::Recordings,
-    Collection::Rows,
-];
+pub(super) const COLLECTIONS: [Collection; 5] =
+    [Collection::Calls, Collection::Conversations, Collection::Cases, Collection::Recordings, Collection::Rows];
 
 pub(super) fn schema() -> String {
     let options = "content='', contentless_delete=1, detail=none, tokenize=ascii";
@@ -52,28 +47,18 @@ impl Collection {
         }
     }
 
-    pub(super) fn replace(
-        self,
-        db: &Connection,
-        id: u64,
-        document: Option<&Document>,
-    ) -> Result<()> {
+    pub(super) fn replace(self, db: &Connection, id: u64, document: Option<&Document>) -> Result<()> {
         let (table, rowid) = (self.name(), rowid(id));
         let Some(document) = document else {
-            return db
-                .prepare_cached(&format!("DELETE FROM {table} WHERE rowid = ?"))?
-                .execute([rowid])
-                .map(drop);
+            return db.prepare_cached(&format!("DELETE FROM {table} WHERE rowid = ?"))?.execute([rowid]).map(drop);
         };
         for (field, name) in &document.names {
             db.prepare_cached("INSERT OR IGNORE INTO _search_names VALUES (?, ?)")?
                 .execute(params![*field as u8, name])?;
         }
-        db.prepare_cached(&format!(
-            "INSERT OR REPLACE INTO {table} (rowid, terms) VALUES (?, ?)"
-        ))?
-        .execute(params![rowid, document.terms])
-        .map(drop)
+        db.prepare_cached(&format!("INSERT OR REPLACE INTO {table} (rowid, terms) VALUES (?, ?)"))?
+            .execute(params![rowid, document.terms])
+            .map(drop)
     }
 
     pub(super) fn ids(
@@ -85,52 +70,41 @@ impl Collection {
         limit: usize,
     ) -> Result<Vec<u64>> {
         let order = if newest_first { "DESC" } else { "ASC" };
-        let sql = format!(
-            "SELECT rowid FROM {} (?) WHERE rowid >= ? AND rowid < ? ORDER BY rowid {order}",
-            self.name()
-        );
+        let sql =
+            format!("SELECT rowid FROM {} (?) WHERE rowid >= ? AND rowid < ? ORDER BY rowid {order}", self.name());
         db.prepare_cached(&sql)?
-            .query_map(
-                params![expression, rowid(range.start), rowid(range.end)],
-                |row| row.get(0).map(i64::cast_unsigned),
-            )?
+            .query_map(params![expression, rowid(range.start), rowid(range.end)], |row| {
+                row.get(0).map(i64::cast_unsigned)
+            })?
             .take(limit)
             .collect()
     }
 }
 
 /// Replaces a document of [`Collection::Rows`]. Most writes change only counters, and are skipped.
-pub(super) fn replace_row(
-    db: &Connection,
-    table: Table,
-    key: &[u8],
-    document: Option<Document>,
-) -> Result<()> {
+pub(super) fn replace_row(db: &Connection, table: Table, key: &[u8], document: Option<Document>) -> Result<()> {
     let document = document.filter(|document| !document.terms.is_empty());
-    let new_hash = document
-        .as_ref()
-        .map(|document| hash(document.terms.as_bytes()).cast_signed());
+    let new_hash = document.as_ref().map(|document| hash(document.terms.as_bytes()).cast_signed());
     let old: Option<(i64, i64)> = db
         .prepare_cached("SELECT id, hash FROM _search_keys WHERE source = ? AND key = ?")?
-        .query_row(params![table as u8, key], |row| {
-            Ok((row.get(0)?, row.get(1)?))
-        })
+        .query_row(params![table as u8, key], |row| Ok((row.get(0)?, row.get(1)?)))
         .optional()?;
     if let Some((id, old_hash)) = old {
         if new_hash == Some(old_hash) {
             return Ok(());
         }
-        db.prepare_cached("DELETE FROM _search_keys WHERE id = ?")?
-            .execute([id])?;
+        db.prepare_cached("DELETE FROM _search_keys WHERE id = ?")?.execute([id])?;
         Collection::Rows.replace(db, id.cast_unsigned(), None)?;
     }
     let Some(mut document) = document else {
         return Ok(());
     };
     document.add(Field::Table, table.name());
-    let id = db
-        .prepare_cached("INSERT INTO _search_keys (source, key, hash) VALUES (?, ?, ?)")?
-        .insert(params![table as u8, key, new_hash])?;
+    let id = db.prepare_cached("INSERT INTO _search_keys (source, key, hash) VALUES (?, ?, ?)")?.insert(params![
+        table as u8,
+        key,
+        new_hash
+    ])?;
     Collection::Rows.replace(db, id.cast_unsigned(), Some(&document))
 }
 
@@ -145,12 +119,7 @@ fn within(table: Table, query: &Query) -> Option<String> {
 }
 
 /// The keys of a table's matching rows, in no particular order.
-pub(super) fn keys(
-    db: &Connection,
-    table: Table,
-    query: &Query,
-    limit: usize,
-) -> Result<Vec<Vec<u8>>> {
+pub(super) fn keys(db: &Connection, table: Table, query: &Query, limit: usize) -> Result<Vec<Vec<u8>>> {
     let Some(expression) = within(table, query) else {
         return Ok(Vec::new());
     };
@@ -161,18 +130,15 @@ pub(super) fn keys(
 }
 
 /// The key of a contact ends in its inverted time and id.
-pub(super) fn contacts(
-    db: &Connection,
-    query: &Query,
-    before: u128,
-    limit: u16,
-) -> Result<Vec<Vec<u8>>> {
+pub(super) fn contacts(db: &Connection, query: &Query, before: u128, limit: u16) -> Result<Vec<Vec<u8>>> {
     let Some(expression) = within(Table::Interaction, query) else {
         return Ok(Vec::new());
     };
-    db.prepare_cached(&format!("SELECT key FROM {MATCHING_ROWS} WHERE substr(key, -16) > ? ORDER BY substr(key, -16) LIMIT ?"))?
-        .query_map(params![expression, (!before).to_be_bytes().as_slice(), limit], |row| row.get(0))?
-        .collect()
+    db.prepare_cached(&format!(
+        "SELECT key FROM {MATCHING_ROWS} WHERE substr(key, -16) > ? ORDER BY substr(key, -16) LIMIT ?"
+    ))?
+    .query_map(params![expression, (!before).to_be_bytes().as_slice(), limit], |row| row.get(0))?
+    .collect()
 }
 
 pub(super) fn names(db: &Connection, field: Field) -> Result<Vec<String>> {
@@ -191,9 +157,7 @@ mod tests {
     fn put(db: &Connection, collection: Collection, id: u64, text: &str) {
         let mut document = Document::default();
         document.add_text(Zone::Text, text);
-        collection
-            .replace(db, id, Some(&document))
-            .expect("a write");
+        collection.replace(db, id, Some(&document)).expect("a write");
     }
 
     #[test]
@@ -220,16 +184,8 @@ mod tests {
             (Query::digits("815"), vec![1]),
             (Query::digits("7815"), vec![]),
         ] {
-            let Query::Match(expression) = query else {
-                panic!("{query:?}")
-            };
-            assert_eq!(
-                collection
-                    .ids(&db, &expression, 1..4, true, 9)
-                    .expect("ids"),
-                wanted,
-                "{expression}"
-            );
+            let Query::Match(expression) = query else { panic!("{query:?}") };
+            assert_eq!(collection.ids(&db, &expression, 1..4, true, 9).expect("ids"), wanted, "{expression}");
         }
     }
 }

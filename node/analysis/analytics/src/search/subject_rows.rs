@@ -36,31 +36,15 @@ pub struct SubjectRows<'a> {
 }
 
 impl<'a> SubjectRows<'a> {
-    pub fn new(
-        rows: &'a dyn RowsRead,
-        index: SearchIndex<'a>,
-        tenant: &'a TenantId,
-        person: &'a DataSubject,
-    ) -> Self {
-        Self {
-            rows,
-            index,
-            tenant,
-            person,
-            direct: OnceCell::new(),
-            with_children: OnceCell::new(),
-        }
+    pub fn new(rows: &'a dyn RowsRead, index: SearchIndex<'a>, tenant: &'a TenantId, person: &'a DataSubject) -> Self {
+        Self { rows, index, tenant, person, direct: OnceCell::new(), with_children: OnceCell::new() }
     }
 
     fn candidates(&self, table: Table) -> Option<&BTreeSet<Vec<u8>>> {
         let inherits = subjects::find(table)?.inherits;
         let direct = self.direct.get_or_init(|| self.find_direct()).as_ref()?;
         match inherits {
-            true => self
-                .with_children
-                .get_or_init(|| self.find_children(direct))
-                .as_ref()?
-                .get(&table),
+            true => self.with_children.get_or_init(|| self.find_children(direct)).as_ref()?.get(&table),
             false => direct.get(&table),
         }
     }
@@ -71,69 +55,43 @@ impl<'a> SubjectRows<'a> {
         let numbers = person.numbers.iter().chain(&person.shared);
         let identity = Query::any([
             Query::one_of(Field::Customer, person.ids()),
-            Query::one_of(
-                Field::Address,
-                addresses().map(|address| address.to_lowercase()),
-            ),
+            Query::one_of(Field::Address, addresses().map(|address| address.to_lowercase())),
             Query::any(numbers.map(|number| Query::number(&number.to_string()))),
             Query::is(Field::Erased, ""),
         ]);
-        let names = addresses()
-            .chain([&person.name])
-            .map(String::as_str)
-            .chain(person.ids().map(CustomerId::as_str));
+        let names = addresses().chain([&person.name]).map(String::as_str).chain(person.ids().map(CustomerId::as_str));
         let named = names
             .filter(|name| !name.is_empty())
             .map(|name| Query::all(audit_words(name).map(|word| Query::is(Field::Word, word))));
         let audited = Query::any(named.chain([identity.clone()]));
         let mut found = Candidates::new();
         for table in TABLES.iter().map(|one| one.table) {
-            let query = if table == Table::Audit {
-                &audited
-            } else {
-                &identity
-            };
+            let query = if table == Table::Audit { &audited } else { &identity };
             // A name may consist of punctuation.
             if *query != Query::Everything {
-                found.insert(
-                    table,
-                    self.index
-                        .keys(table, query, usize::MAX)?
-                        .into_iter()
-                        .collect(),
-                );
+                found.insert(table, self.index.keys(table, query, usize::MAX)?.into_iter().collect());
             }
         }
         // An anonymous case is erased with the conversation that opened it.
         for table in [Table::Conversation, Table::ClosedConversation] {
-            let case =
-                |key: &Vec<u8>| decode_row::<ConversationRow>(&self.rows.get(table, key)?)?.case;
+            let case = |key: &Vec<u8>| decode_row::<ConversationRow>(&self.rows.get(table, key)?)?.case;
             let cases: Vec<_> = found.get(&table)?.iter().filter_map(case).collect();
-            found
-                .get_mut(&Table::Case)?
-                .extend(cases.into_iter().map(|id| case_key(self.tenant, id)));
+            found.get_mut(&Table::Case)?.extend(cases.into_iter().map(|id| case_key(self.tenant, id)));
         }
         Some(found)
     }
 
     fn find_children(&self, direct: &Candidates) -> Option<Candidates> {
         let mut found = direct.clone();
-        let mut links: Vec<_> = self
-            .person
-            .ids()
-            .map(|id| link(Table::Customer, &keys::customer(self.tenant, id)))
-            .collect();
+        let mut links: Vec<_> =
+            self.person.ids().map(|id| link(Table::Customer, &keys::customer(self.tenant, id))).collect();
         for (table, keys) in direct {
             links.extend(keys.iter().filter_map(|key| self.link_to(*table, key)));
         }
         while !links.is_empty() {
             let batch = links.split_off(links.len().saturating_sub(LINKS_AT_ONCE));
             let query = Query::any(batch.iter().map(|link| Query::is(Field::Parent, link)));
-            for table in TABLES
-                .iter()
-                .filter(|one| one.inherits)
-                .map(|one| one.table)
-            {
+            for table in TABLES.iter().filter(|one| one.inherits).map(|one| one.table) {
                 for key in self.index.keys(table, &query, usize::MAX)? {
                     if found.get_mut(&table)?.insert(key.clone()) {
                         links.extend(self.link_to(table, &key));
@@ -147,10 +105,7 @@ impl<'a> SubjectRows<'a> {
     fn link_to(&self, table: Table, key: &[u8]) -> Option<Vec<u8>> {
         Some(match table {
             Table::Cdr => call_link(CDR.read(self.rows, key)?.call),
-            Table::Conversation => link(
-                Table::ClosedConversation,
-                &Vec::from_iter(key.iter().map(|byte| !byte)),
-            ),
+            Table::Conversation => link(Table::ClosedConversation, &Vec::from_iter(key.iter().map(|byte| !byte))),
             _ => link(table, key),
         })
     }
@@ -172,12 +127,9 @@ impl RowsRead for SubjectRows<'_> {
         let Some(keys) = prefix.is_empty().then(|| self.candidates(table)).flatten() else {
             return self.rows.scan(table, prefix, after, limit);
         };
-        keys.range::<[u8], _>((
-            after.map_or(Bound::Unbounded, Bound::Excluded),
-            Bound::Unbounded,
-        ))
-        .filter_map(|key| Some((key.clone(), self.rows.get(table, key)?)))
-        .take(limit)
-        .collect()
+        keys.range::<[u8], _>((after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded))
+            .filter_map(|key| Some((key.clone(), self.rows.get(table, key)?)))
+            .take(limit)
+            .collect()
     }
 }

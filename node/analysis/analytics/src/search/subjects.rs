@@ -60,26 +60,20 @@ pub(super) fn find(table: Table) -> Option<&'static SubjectTable> {
 struct Collector(Vec<SubjectTable>);
 
 impl Visitor for Collector {
-    fn table<R: Serialize + DeserializeOwned, K: RowKey>(
-        &mut self,
-        declared: &'static Declaration<R, K>,
-    ) {
-        let (Subject::Own(_, erasure) | Subject::Inherited(erasure) | Subject::Mentioned(erasure)) =
-            &declared.subject
+    fn table<R: Serialize + DeserializeOwned, K: RowKey>(&mut self, declared: &'static Declaration<R, K>) {
+        let (Subject::Own(_, erasure) | Subject::Inherited(erasure) | Subject::Mentioned(erasure)) = &declared.subject
         else {
             return;
         };
         let table = declared.table;
-        let is_opaque =
-            matches!(erasure, Erasure::Custom(_) | Erasure::Edit(_)) && !CUSTOM.contains(&table);
+        let is_opaque = matches!(erasure, Erasure::Custom(_) | Erasure::Edit(_)) && !CUSTOM.contains(&table);
         // Tables in memory are small, but an open conversation has children on disk.
         if is_opaque || matches!(declared.key, Key::Memory(_)) && table != Table::Conversation {
             return;
         }
         self.0.push(SubjectTable {
             table,
-            inherits: matches!(declared.subject, Subject::Inherited(_))
-                || table == Table::Recording,
+            inherits: matches!(declared.subject, Subject::Inherited(_)) || table == Table::Recording,
             describe: Box::new(move |rows, key, value| describe(declared, rows, key, value)),
         });
     }
@@ -115,26 +109,14 @@ pub(super) fn describe_row<R: Serialize + DeserializeOwned + 'static, K: RowKey>
     if let Subject::Own(identity, _) = declared.subject {
         let identity = identity(&at, row);
         document.add_all(Field::Customer, identity.customer);
-        document.add_all(
-            Field::Address,
-            identity.emails.iter().map(|address| address.to_lowercase()),
-        );
-        identity
-            .numbers
-            .iter()
-            .for_each(|number| document.add_number(number));
+        document.add_all(Field::Address, identity.emails.iter().map(|address| address.to_lowercase()));
+        identity.numbers.iter().for_each(|number| document.add_number(number));
     } else if let Some((table, key)) = declared.parent_of(&at, row) {
         document.add(Field::Parent, link(table, &key));
     }
-    if matches!(
-        declared.table,
-        Table::ConversationMessage | Table::ConversationDraft
-    ) {
+    if matches!(declared.table, Table::ConversationMessage | Table::ConversationDraft) {
         rewrite_strings(value, |_, text| {
-            document.add_all(
-                Field::Address,
-                mentioned_addresses(text).map(str::to_lowercase),
-            );
+            document.add_all(Field::Address, mentioned_addresses(text).map(str::to_lowercase));
             None
         });
     }
@@ -147,9 +129,7 @@ pub(super) fn describe_row<R: Serialize + DeserializeOwned + 'static, K: RowKey>
 fn mentions(value: &[u8]) -> Document {
     let document = RefCell::new(Document::default());
     rewrite_strings(value, |_, text| {
-        text.bytes()
-            .filter(u8::is_ascii_digit)
-            .nth(DIGITS_MIN - 2)?;
+        text.bytes().filter(u8::is_ascii_digit).nth(DIGITS_MIN - 2)?;
         redact_numbers(text, |number| {
             document.borrow_mut().add_number(number);
             false
@@ -177,9 +157,7 @@ fn add_custom(document: &mut Document, rows: &dyn RowsRead, row: &dyn Any) {
         match &row.content {
             VersionContent::Case(case) => {
                 document.add_all(Field::Customer, &case.customer);
-                case.number
-                    .iter()
-                    .for_each(|number| document.add_number(&number.to_string()));
+                case.number.iter().for_each(|number| document.add_number(&number.to_string()));
             }
             VersionContent::Record(record) => document.add_all(Field::Customer, &record.customer),
             VersionContent::Customer(_) => {}
@@ -203,14 +181,8 @@ fn add_searchable(document: &mut Document, row: &dyn Any) {
 
 /// Splits a text wherever an erasure may see a word boundary, which includes each non-ASCII character.
 pub(super) fn audit_words(text: &str) -> impl Iterator<Item = String> {
-    let words = text
-        .split(|letter: char| !letter.is_ascii_alphanumeric())
-        .filter(|word| !word.is_empty());
-    words.map(str::to_ascii_lowercase).chain(
-        text.chars()
-            .filter(|letter| !letter.is_ascii())
-            .map(String::from),
-    )
+    let words = text.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+    words.map(str::to_ascii_lowercase).chain(text.chars().filter(|letter| !letter.is_ascii()).map(String::from))
 }
 
 /// The value of [`Field::Parent`] in a row's children.

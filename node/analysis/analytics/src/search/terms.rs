@@ -198,11 +198,7 @@ impl Query {
     }
 
     pub fn one_of(field: Field, values: impl IntoIterator<Item = impl ToString>) -> Self {
-        Self::any(
-            values
-                .into_iter()
-                .map(|value| Self::is(field, value.to_string())),
-        )
+        Self::any(values.into_iter().map(|value| Self::is(field, value.to_string())))
     }
 
     /// Calls that have one of the listed values for each attribute.
@@ -210,21 +206,13 @@ impl Query {
         let (mut parts, mut covered) = (Vec::new(), Vec::new());
         for (at, (field, values)) in conditions.iter().enumerate() {
             for (other_at, (other_field, others)) in conditions.iter().enumerate().take(at) {
-                let is_paired =
-                    field != other_field && PAIRED.contains(field) && PAIRED.contains(other_field);
+                let is_paired = field != other_field && PAIRED.contains(field) && PAIRED.contains(other_field);
                 if !is_paired || values.len() * others.len() > PAIRS_MAX {
                     continue;
                 }
                 let mut pairs = Vec::new();
-                for one in values
-                    .iter()
-                    .map(|value| attribute(*field, value.as_bytes()))
-                {
-                    pairs.extend(
-                        others
-                            .iter()
-                            .map(|other| one.and(attribute(*other_field, other.as_bytes()))),
-                    );
+                for one in values.iter().map(|value| attribute(*field, value.as_bytes())) {
+                    pairs.extend(others.iter().map(|other| one.and(attribute(*other_field, other.as_bytes()))));
                 }
                 parts.push(Self::any(pairs.into_iter().map(Self::term)));
                 covered.extend([at, other_at]);
@@ -265,20 +253,12 @@ impl Query {
         let prefix = words.pop_if(|_| phrase.is_prefix());
         let prefix = prefix.map(|prefix| Self::Match(format!("\"{}\"*", word(zone, prefix))));
         let pairs = bigrams(&words).map(|pair| Self::term(word(zone, &pair)));
-        Self::all(
-            pairs
-                .chain(words.iter().map(|one| Self::term(word(zone, one))))
-                .chain(prefix),
-        )
+        Self::all(pairs.chain(words.iter().map(|one| Self::term(word(zone, one)))).chain(prefix))
     }
 
     /// Customers whose name contains this lower-case text.
     pub fn substring(text: &str) -> Self {
-        Self::all(
-            name_grams(text)
-                .iter()
-                .map(|gram| Self::is(Field::NameGram, gram)),
-        )
+        Self::all(name_grams(text).iter().map(|gram| Self::is(Field::NameGram, gram)))
     }
 
     pub fn all(parts: impl IntoIterator<Item = Self>) -> Self {
@@ -321,11 +301,7 @@ pub fn digit_runs(text: &str) -> Vec<(usize, String)> {
             _ => Some(letter).filter(char::is_ascii_digit),
         };
         let Some(digit) = digit else {
-            gap = if " -/().".contains(letter) {
-                gap.saturating_add(1)
-            } else {
-                usize::MAX
-            };
+            gap = if " -/().".contains(letter) { gap.saturating_add(1) } else { usize::MAX };
             continue;
         };
         match runs.last_mut().filter(|_| gap <= SEPARATORS_MAX) {
@@ -339,9 +315,7 @@ pub fn digit_runs(text: &str) -> Vec<(usize, String)> {
 
 /// FNV-1a, which is stable between builds.
 pub(super) fn hash<'b>(bytes: impl IntoIterator<Item = &'b u8>) -> u64 {
-    bytes.into_iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
-        (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3)
-    })
+    bytes.into_iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3))
 }
 
 /// The hash of a field and value. A collision only adds a candidate.
@@ -367,11 +341,7 @@ fn attribute(field: Field, value: &[u8]) -> Attribute {
 }
 
 fn word(zone: Zone, word: &str) -> String {
-    format!(
-        "{}{}",
-        char::from(zone as u8),
-        &word[..word.floor_char_boundary(WORD_BYTES)]
-    )
+    format!("{}{}", char::from(zone as u8), &word[..word.floor_char_boundary(WORD_BYTES)])
 }
 
 fn grams(digits: &str) -> impl Iterator<Item = &str> {
@@ -381,22 +351,12 @@ fn grams(digits: &str) -> impl Iterator<Item = &str> {
 /// Pairs of adjacent characters in scripts without spaces, where single ones are too common to narrow a search.
 fn bigrams(words: &[&str]) -> impl Iterator<Item = String> {
     let is_character = |word: &&str| !word.is_ascii() && word.chars().count() == 1;
-    words
-        .windows(2)
-        .filter(move |pair| pair.iter().all(is_character))
-        .map(|pair| pair.concat())
+    words.windows(2).filter(move |pair| pair.iter().all(is_character)).map(|pair| pair.concat())
 }
 
 /// Trigrams, and each non-ASCII character, since a Chinese name may have only two.
 fn name_grams(name: &str) -> Vec<String> {
     let letters: Vec<char> = name.chars().collect();
-    let singles = letters
-        .iter()
-        .filter(|letter| !letter.is_ascii())
-        .map(char::to_string);
-    letters
-        .windows(3)
-        .map(String::from_iter)
-        .chain(singles)
-        .collect()
+    let singles = letters.iter().filter(|letter| !letter.is_ascii()).map(char::to_string);
+    letters.windows(3).map(String::from_iter).chain(singles).collect()
 }

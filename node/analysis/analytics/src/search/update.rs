@@ -20,17 +20,12 @@ use crate::feed::Change;
 const VERSION: u32 = 5;
 
 pub(crate) fn schema() -> String {
-    format!(
-        "/* terms {VERSION} of {:?} */ {}",
-        sources(),
-        store::schema()
-    )
+    format!("/* terms {VERSION} of {:?} */ {}", sources(), store::schema())
 }
 
 /// The tables that it follows. All searchable text is personal data.
 pub(crate) fn sources() -> &'static [Table] {
-    static SOURCES: LazyLock<Vec<Table>> =
-        LazyLock::new(|| subjects::TABLES.iter().map(|one| one.table).collect());
+    static SOURCES: LazyLock<Vec<Table>> = LazyLock::new(|| subjects::TABLES.iter().map(|one| one.table).collect());
     &SOURCES
 }
 
@@ -47,47 +42,29 @@ pub(crate) fn update(
         return replace_call(db, rows, key, Some(document));
     }
     update_subjects(db, rows, table, changes)?;
-    let leading_ids = changes
-        .iter()
-        .filter_map(|(key, _)| key.first_chunk().copied().map(u64::from_be_bytes));
+    let leading_ids = changes.iter().filter_map(|(key, _)| key.first_chunk().copied().map(u64::from_be_bytes));
     // FTS5 starts a new segment whenever a rowid falls, so ids are sorted.
     match table {
-        Table::Conversation | Table::ConversationMessage => {
-            update_conversations(db, rows, leading_ids.collect())
-        }
-        Table::ClosedConversation => {
-            update_conversations(db, rows, leading_ids.map(|key| !key).collect())
-        }
+        Table::Conversation | Table::ConversationMessage => update_conversations(db, rows, leading_ids.collect()),
+        Table::ClosedConversation => update_conversations(db, rows, leading_ids.map(|key| !key).collect()),
         Table::Recording | Table::Transcript => leading_ids.into_iter().try_for_each(|id| {
-            let document = RECORDING
-                .read(rows, &id.to_be_bytes())
-                .map(|row| Document::recording(rows, &row));
+            let document = RECORDING.read(rows, &id.to_be_bytes()).map(|row| Document::recording(rows, &row));
             Collection::Recordings.replace(db, id, document.as_ref())
         }),
         Table::Case => changes.iter().try_for_each(|(key, value)| {
-            let document = value
-                .as_deref()
-                .and_then(decode_row)
-                .map(|row| Document::case(rows, &row));
+            let document = value.as_deref().and_then(decode_row).map(|row| Document::case(rows, &row));
             Collection::Cases.replace(db, trailing_id(key), document.as_ref())
         }),
         _ => Ok(()),
     }
 }
 
-fn update_subjects(
-    db: &Connection,
-    rows: &dyn RowsRead,
-    table: Table,
-    changes: &[Change],
-) -> Result<()> {
+fn update_subjects(db: &Connection, rows: &dyn RowsRead, table: Table, changes: &[Change]) -> Result<()> {
     let Some(declared) = subjects::find(table) else {
         return Ok(());
     };
     for (key, value) in changes {
-        let document = value
-            .as_ref()
-            .map(|value| (declared.describe)(rows, key, value));
+        let document = value.as_ref().map(|value| (declared.describe)(rows, key, value));
         if table == Table::Cdr {
             replace_call(db, rows, key, document)?;
         } else {
@@ -97,12 +74,7 @@ fn update_subjects(
     Ok(())
 }
 
-fn replace_call(
-    db: &Connection,
-    rows: &dyn RowsRead,
-    key: &[u8],
-    document: Option<Document>,
-) -> Result<()> {
+fn replace_call(db: &Connection, rows: &dyn RowsRead, key: &[u8], document: Option<Document>) -> Result<()> {
     Collection::Calls.replace(db, trailing_id(key), document.as_ref())?;
     if let Some(call) = document.and_then(|document| document.erased_call) {
         mark_recordings(db, rows, call)?;
@@ -112,12 +84,7 @@ fn replace_call(
 
 /// An erased CDR no longer names the person, so it cannot lead the erasure to its remaining recordings.
 fn mark_recordings(db: &Connection, rows: &dyn RowsRead, call: CallId) -> Result<()> {
-    for key in store::keys(
-        db,
-        Table::Recording,
-        &Query::is(Field::Parent, call_link(call)),
-        usize::MAX,
-    )? {
+    for key in store::keys(db, Table::Recording, &Query::is(Field::Parent, call_link(call)), usize::MAX)? {
         let value = rows.get(Table::Recording, &key);
         update_subjects(db, rows, Table::Recording, &[(key, value)])?;
     }
@@ -127,14 +94,9 @@ fn mark_recordings(db: &Connection, rows: &dyn RowsRead, call: CallId) -> Result
 /// Indexes the stored customer id, not the one after merges: a merge can be undone without a write here.
 fn update_conversations(db: &Connection, rows: &dyn RowsRead, ids: BTreeSet<u64>) -> Result<()> {
     for id in ids {
-        let row = CONVERSATION
-            .read(rows, &id.to_be_bytes())
-            .or_else(|| CLOSED_CONVERSATION.read(rows, &(!id).to_be_bytes()));
-        Collection::Conversations.replace(
-            db,
-            id,
-            row.map(|row| Document::conversation(rows, &row)).as_ref(),
-        )?;
+        let row =
+            CONVERSATION.read(rows, &id.to_be_bytes()).or_else(|| CLOSED_CONVERSATION.read(rows, &(!id).to_be_bytes()));
+        Collection::Conversations.replace(db, id, row.map(|row| Document::conversation(rows, &row)).as_ref())?;
     }
     Ok(())
 }

@@ -72,18 +72,11 @@ impl Files {
             DirBuilder::new().mode(0o700).create(&self.directory)?;
         }
         remove(path)?;
-        File::options()
-            .write(true)
-            .create_new(true)
-            .mode(0o600)
-            .open(path)
-            .map(drop)
+        File::options().write(true).create_new(true).mode(0o600).open(path).map(drop)
     }
 
     pub fn remove(&self) -> io::Result<()> {
-        [&self.database, &self.wal, &self.shm, &self.vacuumed]
-            .into_iter()
-            .try_for_each(|path| remove(path))
+        [&self.database, &self.wal, &self.shm, &self.vacuumed].into_iter().try_for_each(|path| remove(path))
     }
 
     /// Replaces the closed database. It is unlinked first, so that no crash leaves it without its WAL.
@@ -104,13 +97,11 @@ impl Files {
     }
 
     pub fn stamp(&self) -> Stamp {
-        let [database, wal, shm] =
-            [&self.database, &self.wal, &self.shm].map(|path| fs::metadata(path).ok());
+        let [database, wal, shm] = [&self.database, &self.wal, &self.shm].map(|path| fs::metadata(path).ok());
         Stamp {
             inodes: [&database, &wal, &shm].map(|file| file.as_ref().map(MetadataExt::ino)),
             // Readers write to the shared memory.
-            contents: [database, wal]
-                .map(|file| file.map(|file| (file.len(), file.mtime(), file.mtime_nsec()))),
+            contents: [database, wal].map(|file| file.map(|file| (file.len(), file.mtime(), file.mtime_nsec()))),
         }
     }
 }

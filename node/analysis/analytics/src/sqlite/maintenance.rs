@@ -15,8 +15,7 @@ impl SqliteCopy {
         let mut purged = self.purged.lock();
         if *purged < upto {
             match self.vacuum() {
-                result @ (Ok(())
-                | Err(CopyError::Behind | CopyError::WalFull | CopyError::Store(_))) => result?,
+                result @ (Ok(()) | Err(CopyError::Behind | CopyError::WalFull | CopyError::Store(_))) => result?,
                 Err(error) => self.rebuild(&format!("it cannot be purged: {error}"))?,
             }
             *purged = upto;
@@ -51,9 +50,7 @@ impl SqliteCopy {
         reader.execute_batch("COMMIT")?;
         reader.execute(
             "VACUUM INTO ?",
-            [target
-                .to_str()
-                .ok_or_else(|| io::Error::from(io::ErrorKind::InvalidFilename))?],
+            [target.to_str().ok_or_else(|| io::Error::from(io::ErrorKind::InvalidFilename))?],
         )?;
         drop(reader);
         File::open(target)?.sync_all()?;
@@ -88,8 +85,6 @@ impl SqliteCopy {
 
     fn require_room(&self, bytes: u64) -> Result<(), CopyError> {
         let space = DiskSpace::measure(self.cluster.data_dir())?;
-        has_room(space, bytes)
-            .then_some(())
-            .ok_or(CopyError::LowDisk)
+        has_room(space, bytes).then_some(()).ok_or(CopyError::LowDisk)
     }
 }

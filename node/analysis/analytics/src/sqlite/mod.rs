@@ -114,9 +114,7 @@ impl SqliteCopy {
     fn step_locked(&self, slot: &mut Option<Writer>) -> Result<Progress, CopyError> {
         let began = Instant::now();
         let result = match self.feed(slot) {
-            Err(error) if error.is_corruption() => self
-                .discard(slot, "it is corrupt")
-                .and_then(|()| self.feed(slot)),
+            Err(error) if error.is_corruption() => self.discard(slot, "it is corrupt").and_then(|()| self.feed(slot)),
             result => result,
         };
         if let Some(writer) = slot {
@@ -136,9 +134,7 @@ impl SqliteCopy {
             self.discard(slot, "the disk is full")?;
         }
         let head = *self.cluster.journal_head().borrow();
-        let is_idle = slot
-            .as_ref()
-            .is_some_and(|writer| !writer.checkpoint.progress(head).has_work());
+        let is_idle = slot.as_ref().is_some_and(|writer| !writer.checkpoint.progress(head).has_work());
         if !is_idle && !has_room(space, 0) {
             return Err(CopyError::LowDisk);
         }
@@ -146,11 +142,7 @@ impl SqliteCopy {
         let (writer, index) = (self.open(slot, &view)?, view.position().index);
         if writer.checkpoint.seen.index > index {
             let progress = writer.checkpoint.progress(index);
-            return if progress.has_work() {
-                Err(CopyError::Behind)
-            } else {
-                Ok(progress)
-            };
+            return if progress.has_work() { Err(CopyError::Behind) } else { Ok(progress) };
         }
         if self.files.wal_bytes() > limits::WAL_BACKFILL_BYTES {
             truncate_wal(&writer.db)?;
@@ -162,13 +154,7 @@ impl SqliteCopy {
         let (site, mut checkpoint) = (feed::current_site(&self.state), writer.checkpoint.clone());
         let may_backfill = wal_bytes <= limits::WAL_BACKFILL_BYTES;
         let transaction = writer.db.transaction()?;
-        if feed::advance(
-            &mut SqliteSink(&transaction),
-            &mut checkpoint,
-            &view,
-            site.as_deref(),
-            may_backfill,
-        )? {
+        if feed::advance(&mut SqliteSink(&transaction), &mut checkpoint, &view, site.as_deref(), may_backfill)? {
             sink::save(&transaction, &checkpoint)?;
         }
         transaction.commit()?;
@@ -177,27 +163,17 @@ impl SqliteCopy {
     }
 
     /// The writer of a file that the journal can continue, which may be a new one.
-    fn open<'s>(
-        &self,
-        slot: &'s mut Option<Writer>,
-        view: &JournalView<'_>,
-    ) -> Result<&'s mut Writer, CopyError> {
+    fn open<'s>(&self, slot: &'s mut Option<Writer>, view: &JournalView<'_>) -> Result<&'s mut Writer, CopyError> {
         let existed = self.files.database.exists();
         if slot.is_none() && existed {
             let db = self.files.open()?;
             let stamp = Stamp::default();
-            *slot = sink::load(&db, self.identity())?.map(|checkpoint| Writer {
-                db,
-                checkpoint,
-                stamp,
-            });
+            *slot = sink::load(&db, self.identity())?.map(|checkpoint| Writer { db, checkpoint, stamp });
         }
         let usable = slot.take().filter(|writer| {
             let Checkpoint { cursor, seen, .. } = writer.checkpoint;
             // A power loss can undo applied entries, which the node then applies again.
-            let awaits_replay = || {
-                seen.index > view.position().index && seen.index <= self.cluster.stats().last_log
-            };
+            let awaits_replay = || seen.index > view.position().index && seen.index <= self.cluster.stats().last_log;
             view.continues(cursor, seen) || awaits_replay()
         });
         if let Some(writer) = usable {
@@ -216,19 +192,12 @@ impl SqliteCopy {
         }
         transaction.commit()?;
         let stamp = Stamp::default();
-        Ok(slot.insert(Writer {
-            db,
-            checkpoint,
-            stamp,
-        }))
+        Ok(slot.insert(Writer { db, checkpoint, stamp }))
     }
 
     /// The writer's cache would hide what another program has done to the files.
     fn discard_if_touched(&self, slot: &mut Option<Writer>) -> Result<(), CopyError> {
-        if slot
-            .as_ref()
-            .is_none_or(|writer| writer.stamp == self.files.stamp())
-        {
+        if slot.as_ref().is_none_or(|writer| writer.stamp == self.files.stamp()) {
             return Ok(());
         }
         self.discard(slot, "another program changed or deleted its files")

@@ -4,9 +4,7 @@ use rusqlite::{Connection, ToSql, params_from_iter};
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::ports::{RowsRead, Table};
 
-use crate::feed::{
-    Change, Checkpoint, CopyError, Projected, Selection, Sink, SourceKey, index_ddl,
-};
+use crate::feed::{Change, Checkpoint, CopyError, Projected, Selection, Sink, SourceKey, index_ddl};
 use crate::search;
 use crate::tables::{self, TableDecl};
 
@@ -18,14 +16,9 @@ pub(super) fn schema() -> String {
     ];
     for table in tables::ALL {
         let columns = table.columns.iter();
-        let columns: Vec<_> = columns
-            .map(|column| format!("\"{}\" {}", column.name, column.kind.sqlite()))
-            .collect();
+        let columns: Vec<_> = columns.map(|column| format!("\"{}\" {}", column.name, column.kind.sqlite())).collect();
         let name = format!("\"{}\"", table.name);
-        statements.push(format!(
-            "CREATE TABLE {name} ({}, _source BLOB);",
-            columns.join(", ")
-        ));
+        statements.push(format!("CREATE TABLE {name} ({}, _source BLOB);", columns.join(", ")));
         statements.push(index_ddl(table, &name, |_| true));
     }
     statements.push(search::schema());
@@ -67,10 +60,7 @@ impl Sink for SqliteSink<'_> {
         column: &str,
         values: &[String],
     ) -> Result<Vec<SourceKey>, CopyError> {
-        let sql = format!(
-            "SELECT _source FROM \"{}\" WHERE \"{column}\" = ?",
-            table.name
-        );
+        let sql = format!("SELECT _source FROM \"{}\" WHERE \"{column}\" = ?", table.name);
         let (mut select, mut sources) = (self.0.prepare_cached(&sql)?, Vec::new());
         for value in values {
             for source in select.query_map([value], |row| row.get(0))? {
@@ -80,17 +70,9 @@ impl Sink for SqliteSink<'_> {
         Ok(sources)
     }
 
-    fn replace(
-        &mut self,
-        table: &TableDecl,
-        old: &Selection,
-        new: &[Projected],
-    ) -> Result<(), CopyError> {
+    fn replace(&mut self, table: &TableDecl, old: &Selection, new: &[Projected]) -> Result<(), CopyError> {
         let name = table.name;
-        let delete = |condition: &str| {
-            self.0
-                .prepare_cached(&format!("DELETE FROM \"{name}\" WHERE {condition}"))
-        };
+        let delete = |condition: &str| self.0.prepare_cached(&format!("DELETE FROM \"{name}\" WHERE {condition}"));
         match old {
             // New history sorts last, so one probe usually saves a DELETE per key.
             Selection::Keys(keys) if !has_rows_between(self.0, name, keys)? => {}
@@ -108,9 +90,7 @@ impl Sink for SqliteSink<'_> {
             return Ok(());
         }
         let places = "?, ".repeat(table.columns.len());
-        let mut insert = self
-            .0
-            .prepare_cached(&format!("INSERT INTO \"{name}\" VALUES ({places}?)"))?;
+        let mut insert = self.0.prepare_cached(&format!("INSERT INTO \"{name}\" VALUES ({places}?)"))?;
         for (source, values) in new {
             let cells = values.iter().map(|value| value as &dyn ToSql);
             insert.execute(params_from_iter(cells.chain([source as &dyn ToSql])))?;
@@ -140,19 +120,12 @@ mod tests {
     #[test]
     fn replace_deletes_exactly_the_selected_keys() {
         let table = tables::find("calls").expect("declared");
-        for (keys, left) in [
-            (vec![], 2),
-            (vec![5, 6], 2),
-            (vec![1, 5], 2),
-            (vec![4, 5], 1),
-            (vec![2, 1], 1),
-            (vec![2], 1),
-        ] {
+        for (keys, left) in
+            [(vec![], 2), (vec![5, 6], 2), (vec![1, 5], 2), (vec![4, 5], 1), (vec![2, 1], 1), (vec![2], 1)]
+        {
             let db = Connection::open_in_memory().expect("opened");
-            db.execute_batch(
-                "CREATE TABLE calls (_source BLOB); INSERT INTO calls VALUES (x'02'), (x'04')",
-            )
-            .expect("created");
+            db.execute_batch("CREATE TABLE calls (_source BLOB); INSERT INTO calls VALUES (x'02'), (x'04')")
+                .expect("created");
             let old = Selection::Keys(keys.iter().map(|key| vec![*key]).collect());
             SqliteSink(&db).replace(table, &old, &[]).expect("replaced");
             let count = db.query_row("SELECT count(*) FROM calls", (), |row| row.get::<_, i64>(0));

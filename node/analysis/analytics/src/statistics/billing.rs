@@ -47,18 +47,10 @@ impl ChannelBilling<'_> {
         }
     }
 
-    fn each_interval<T: Counters>(
-        &self,
-        medium: Medium,
-        queue: &QueueName,
-        mut take: impl FnMut(T, &BillingTerms),
-    ) {
+    fn each_interval<T: Counters>(&self, medium: Medium, queue: &QueueName, mut take: impl FnMut(T, &BillingTerms)) {
         let subject = Subject::ChannelQueue(medium, queue.clone());
         let share = ClientShare::for_subject(self.tenures, self.client, &subject);
-        let first = share.clone().map(|share| ClientShare {
-            number: Some(0),
-            ..share
-        });
+        let first = share.clone().map(|share| ClientShare { number: Some(0), ..share });
         let of = (T::TABLE, self.tenant, &subject);
         for_each_row(self.rows, of, self.month, |quarter, total: T| {
             let end = quarter.plus(QUARTER_MS);
@@ -73,9 +65,7 @@ impl ChannelBilling<'_> {
                 return;
             };
             let mut bill = |share: &ClientShare, total: T| {
-                if let Some(part) =
-                    share.part_of_interval(self.rows, (self.tenant, &subject), quarter, total)
-                {
+                if let Some(part) = share.part_of_interval(self.rows, (self.tenant, &subject), quarter, total) {
                     take(part, prices);
                 }
             };

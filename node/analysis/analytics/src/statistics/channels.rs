@@ -14,8 +14,7 @@ use strowger_model::time::TimeMs;
 use strowger_state::State;
 
 use super::{
-    Group, Rule, StatsGrouping, StatsInterval, StatsSource, Waiting, period_bounds, scan, source,
-    tenant_zone,
+    Group, Rule, StatsGrouping, StatsInterval, StatsSource, Waiting, period_bounds, scan, source, tenant_zone,
 };
 use crate::statistics::visibility::Visibility;
 
@@ -31,11 +30,7 @@ pub fn source_of_agent(state: &State, agent: &AgentRow, now: TimeMs) -> StatsSou
     source.running.clear();
     source.group.parts = subjects
         .into_iter()
-        .filter(|subject| {
-            state
-                .figures
-                .contains_key(&(agent.tenant.clone(), subject.clone()))
-        })
+        .filter(|subject| state.figures.contains_key(&(agent.tenant.clone(), subject.clone())))
         .map(|subject| (subject, false))
         .collect();
     source
@@ -43,27 +38,18 @@ pub fn source_of_agent(state: &State, agent: &AgentRow, now: TimeMs) -> StatsSou
 
 /// Every channel that has counters or an account.
 pub(super) fn groups(state: &State, of: StatsGrouping) -> Vec<Group> {
-    let is_channel = |key: &&(TenantId, Subject)| {
-        matches!(key.1, Subject::ChannelQueue(..) | Subject::ChannelAgent(..))
-    };
-    let mut subjects: BTreeSet<(TenantId, Subject)> =
-        state.figures.keys().filter(is_channel).cloned().collect();
+    let is_channel =
+        |key: &&(TenantId, Subject)| matches!(key.1, Subject::ChannelQueue(..) | Subject::ChannelAgent(..));
+    let mut subjects: BTreeSet<(TenantId, Subject)> = state.figures.keys().filter(is_channel).cloned().collect();
     for row in state.sites.values() {
         for (id, spec) in &row.site.accounts {
-            subjects.insert((
-                row.site.tenant.clone(),
-                Subject::ChannelQueue(id.medium(), spec.queue.clone()),
-            ));
+            subjects.insert((row.site.tenant.clone(), Subject::ChannelQueue(id.medium(), spec.queue.clone())));
         }
     }
     let groups = subjects.into_iter().filter_map(|(tenant, subject)| {
         let (medium, owner, queue) = match (&subject, of) {
-            (Subject::ChannelQueue(medium, queue), StatsGrouping::Channel) => {
-                (*medium, queue.as_str(), Some(queue))
-            }
-            (Subject::ChannelAgent(medium, agent), StatsGrouping::AgentChannel) => {
-                (*medium, agent.as_str(), None)
-            }
+            (Subject::ChannelQueue(medium, queue), StatsGrouping::Channel) => (*medium, queue.as_str(), Some(queue)),
+            (Subject::ChannelAgent(medium, agent), StatsGrouping::AgentChannel) => (*medium, agent.as_str(), None),
             _ => return None,
         };
         let name = format!("{}:{owner}", medium.as_str());
@@ -75,25 +61,13 @@ pub(super) fn groups(state: &State, of: StatsGrouping) -> Vec<Group> {
 
 /// The queue's formula with its accounts' threshold. A queue without an account gets transfers from all of them.
 fn rule(site: &Site, medium: Medium, queue: Option<&QueueName>) -> Rule {
-    let accounts = || {
-        site.accounts
-            .iter()
-            .filter(|(id, _)| id.medium() == medium)
-            .map(|(_, spec)| spec)
-    };
+    let accounts = || site.accounts.iter().filter(|(id, _)| id.medium() == medium).map(|(_, spec)| spec);
     let has_own = accounts().any(|spec| Some(&spec.queue) == queue);
-    let mut targets = accounts()
-        .filter(|spec| !has_own || Some(&spec.queue) == queue)
-        .map(|spec| spec.sl_ms);
-    let first = targets
-        .next()
-        .unwrap_or_else(|| AccountSpec::new(medium).sl_ms);
+    let mut targets = accounts().filter(|spec| !has_own || Some(&spec.queue) == queue).map(|spec| spec.sl_ms);
+    let first = targets.next().unwrap_or_else(|| AccountSpec::new(medium).sl_ms);
     Rule {
         target_ms: targets.all(|target| target == first).then_some(first),
-        ..queue.map_or_else(
-            || Rule::shared(Some(site)),
-            |queue| Rule::of(Some(site), queue),
-        )
+        ..queue.map_or_else(|| Rule::shared(Some(site)), |queue| Rule::of(Some(site), queue))
     }
 }
 
@@ -104,26 +78,15 @@ pub(super) fn waiting(state: &State, group: &Group, now: TimeMs) -> Vec<(TimeMs,
     };
     let count = state.conversations_waiting(&(group.tenant.clone(), queue.clone()), *medium);
     let entry = |row: &ConversationRow| {
-        let visit = row
-            .queue_entry()
-            .filter(|_| row.is_in_line() && row.queue == *queue && row.medium() == *medium)?;
+        let visit = row.queue_entry().filter(|_| row.is_in_line() && row.queue == *queue && row.medium() == *medium)?;
         let spec = state.site(&group.tenant)?.accounts.get(&row.account);
         let target_ms = spec.map_or_else(|| AccountSpec::new(*medium).sl_ms, |spec| spec.sl_ms);
         // A revisit was not counted as offered, so the service level must not deduct it.
         let is_undecided = !row.counts.is_revisit && now.since(visit.entered_at) <= target_ms;
-        let one = Waiting {
-            all: 1,
-            in_time: u64::from(is_undecided),
-            returned: u64::from(row.counts.is_revisit),
-        };
+        let one = Waiting { all: 1, in_time: u64::from(is_undecided), returned: u64::from(row.counts.is_revisit) };
         Some((visit.entered_at, one))
     };
-    state
-        .conversations
-        .values()
-        .filter_map(entry)
-        .take(count)
-        .collect()
+    state.conversations.values().filter_map(entry).take(count).collect()
 }
 
 /// Adds the fields that only channels have.
@@ -158,20 +121,12 @@ pub fn board_sources(
     reader: &dyn Visibility,
     is_visible: impl Fn(&str) -> bool,
 ) -> Vec<BoardSource> {
-    let groups = groups(state, StatsGrouping::Channel)
-        .into_iter()
-        .filter(|group| is_visible(&group.name));
+    let groups = groups(state, StatsGrouping::Channel).into_iter().filter(|group| is_visible(&group.name));
     let sources = groups.filter_map(|group| {
-        let spec = state
-            .site(&group.tenant)?
-            .queues
-            .get(&QueueName::from(owner(&group.name)))?;
+        let spec = state.site(&group.tenant)?.queues.get(&QueueName::from(owner(&group.name)))?;
         let zone = tenant_zone(state, &group.tenant);
         let source = source(state, StatsGrouping::Channel, group, zone, now, reader);
-        Some(BoardSource {
-            source,
-            goal_permille: spec.sl_percent.unwrap_or(SL_PERCENT) * 10,
-        })
+        Some(BoardSource { source, goal_permille: spec.sl_percent.unwrap_or(SL_PERCENT) * 10 })
     });
     sources.collect()
 }
@@ -179,13 +134,7 @@ pub fn board_sources(
 impl BoardSource {
     /// Reads today's intervals.
     pub fn read(&self, rows: &dyn RowsRead, now: TimeMs) -> BoardChannel {
-        let StatsSource {
-            group,
-            zone,
-            waiting,
-            in_time,
-            ..
-        } = &self.source;
+        let StatsSource { group, zone, waiting, in_time, .. } = &self.source;
         let service = |from: TimeMs| {
             let mut sum = StatsCounters::default();
             for (subject, _) in &group.parts {
@@ -200,17 +149,13 @@ impl BoardSource {
                     },
                 );
             }
-            let undecided: u64 = in_time
-                .iter()
-                .map(|entered| u64::from(*entered >= from))
-                .sum();
+            let undecided: u64 = in_time.iter().map(|entered| u64::from(*entered >= from)).sum();
             BoardService {
                 offered: sum.entered,
                 answered: sum.answered,
                 abandoned: sum.abandoned,
                 abandoned_permille: permille(sum.abandoned, sum.entered),
-                sl_permille: sum
-                    .service_level(group.rule.formula, sum.entered.saturating_sub(undecided)),
+                sl_permille: sum.service_level(group.rule.formula, sum.entered.saturating_sub(undecided)),
                 asa_ms: sum.mean_wait_ms(),
                 aht_ms: sum.talk_ms.checked_div(sum.handled),
             }

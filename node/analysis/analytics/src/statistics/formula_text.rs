@@ -15,14 +15,12 @@ fn seconds(ms: u64) -> String {
 
 /// Says which callers are divided by which.
 pub(super) fn service_level(rule: Rule) -> String {
-    let within = rule.target_ms.map_or_else(
-        || "within the queue's target".to_owned(),
-        |target| format!("within {}", seconds(target)),
-    );
-    let short = rule.short_ms.map_or_else(
-        || "within the short-abandon threshold".to_owned(),
-        |short| format!("within {}", seconds(short)),
-    );
+    let within = rule
+        .target_ms
+        .map_or_else(|| "within the queue's target".to_owned(), |target| format!("within {}", seconds(target)));
+    let short = rule
+        .short_ms
+        .map_or_else(|| "within the short-abandon threshold".to_owned(), |short| format!("within {}", seconds(short)));
     match rule.formula {
         Formula::A => format!("answered {within}, divided by all answered"),
         Formula::B => {
@@ -41,24 +39,14 @@ mod tests {
 
     #[test]
     fn each_formula_says_what_is_divided_by_what() {
-        let rule = |formula, target_ms, short_ms| Rule {
-            formula,
-            target_ms,
-            short_ms,
-        };
+        let rule = |formula, target_ms, short_ms| Rule { formula, target_ms, short_ms };
         for (rule, words) in [
             (
                 rule(Formula::C, Some(20_000), Some(5_000)),
                 "answered within 20 s, divided by all offered except those abandoned within 5 s",
             ),
-            (
-                rule(Formula::D, None, None),
-                "answered within the queue's target, divided by all offered",
-            ),
-            (
-                rule(Formula::A, Some(1_500), None),
-                "answered within 1.500 s, divided by all answered",
-            ),
+            (rule(Formula::D, None, None), "answered within the queue's target, divided by all offered"),
+            (rule(Formula::A, Some(1_500), None), "answered within 1.500 s, divided by all answered"),
         ] {
             assert_eq!(service_level(rule), words);
         }

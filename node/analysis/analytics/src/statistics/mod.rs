@@ -31,8 +31,8 @@ use strowger_model::ids::{AgentId, ClientName, QueueName, TenantId};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{ClientSpec, Site};
 use strowger_model::statistics::tally::{
-    Formula, QUARTER_MS, StatsCounters, Subject, interval_key, interval_quarter, permille,
-    quarter_of, stats_key, wait_bucket_bound_ms,
+    Formula, QUARTER_MS, StatsCounters, Subject, interval_key, interval_quarter, permille, quarter_of, stats_key,
+    wait_bucket_bound_ms,
 };
 use strowger_model::time::TimeMs;
 use strowger_state::State;
@@ -70,17 +70,9 @@ impl Rule {
     fn of_several<'q>(site: Option<&Site>, queues: impl Iterator<Item = &'q QueueName>) -> Self {
         let rules = queues.map(|queue| Self::of(site, queue));
         let shared = rules.reduce(|shared, next| Self {
-            formula: if shared.formula == next.formula {
-                shared.formula
-            } else {
-                Formula::default()
-            },
-            target_ms: shared
-                .target_ms
-                .filter(|target| Some(*target) == next.target_ms),
-            short_ms: shared
-                .short_ms
-                .filter(|short| Some(*short) == next.short_ms),
+            formula: if shared.formula == next.formula { shared.formula } else { Formula::default() },
+            target_ms: shared.target_ms.filter(|target| Some(*target) == next.target_ms),
+            short_ms: shared.short_ms.filter(|short| Some(*short) == next.short_ms),
         });
         shared.unwrap_or_default()
     }
@@ -97,12 +89,7 @@ struct Group {
 
 impl Group {
     fn single(tenant: &TenantId, name: &str, rule: Rule, subject: Subject) -> Self {
-        Self {
-            tenant: tenant.clone(),
-            name: name.to_owned(),
-            rule,
-            parts: vec![(subject, false)],
-        }
+        Self { tenant: tenant.clone(), name: name.to_owned(), rule, parts: vec![(subject, false)] }
     }
 
     fn of_agent(state: &State, tenant: &TenantId, agent: &AgentId) -> Self {
@@ -111,12 +98,7 @@ impl Group {
     }
 
     /// The share to which the reader, or the client that this group is, limits one of its subjects.
-    fn share(
-        &self,
-        state: &State,
-        subject: &Subject,
-        reader: &dyn Visibility,
-    ) -> Option<ClientShare> {
+    fn share(&self, state: &State, subject: &Subject, reader: &dyn Visibility) -> Option<ClientShare> {
         reader.client_share(subject).or_else(|| {
             let (Subject::Client(client), _) = self.parts.last()? else {
                 return None;
@@ -171,8 +153,7 @@ fn agent_keys(state: &State) -> std::collections::BTreeSet<(TenantId, AgentId)> 
 
 fn agents(state: &State) -> Vec<Group> {
     let keys = agent_keys(state).into_iter();
-    keys.map(|(tenant, agent)| Group::of_agent(state, &tenant, &agent))
-        .collect()
+    keys.map(|(tenant, agent)| Group::of_agent(state, &tenant, &agent)).collect()
 }
 
 /// Teams with their present members. Agents without a team are left out.
@@ -206,9 +187,10 @@ fn clients(state: &State) -> Vec<Group> {
         let queues = spec.queues.iter();
         let tenures = state.tenures(tenant);
         let owner = tenures.as_queue_owner(Some(name));
-        let former = tenures.queue_owners.iter().filter(|(queue, owners)| {
-            !spec.queues.contains(*queue) && owners.share_of(&owner).is_some()
-        });
+        let former = tenures
+            .queue_owners
+            .iter()
+            .filter(|(queue, owners)| !spec.queues.contains(*queue) && owners.share_of(&owner).is_some());
         Group {
             tenant: tenant.clone(),
             name: name.to_string(),
@@ -231,23 +213,16 @@ fn tiers(state: &State) -> Vec<Group> {
         };
         let site = state.site(tenant);
         let goal = site.and_then(|site| site.tier_spec(Some(tier.as_str()))?.goal_ms);
-        let rule = Rule {
-            target_ms: goal,
-            ..Rule::shared(site.map(|site| &**site))
-        };
+        let rule = Rule { target_ms: goal, ..Rule::shared(site.map(|site| &**site)) };
         Some(Group::single(tenant, tier, rule, subject.clone()))
     });
     known.collect()
 }
 
 fn ivr_entries(state: &State) -> Vec<Group> {
-    let entries = state
-        .figures
-        .keys()
-        .filter(|(_, subject)| matches!(subject, Subject::Ivr(_)));
-    let groups = entries.map(|(tenant, subject)| {
-        Group::single(tenant, subject.name(), Rule::default(), subject.clone())
-    });
+    let entries = state.figures.keys().filter(|(_, subject)| matches!(subject, Subject::Ivr(_)));
+    let groups =
+        entries.map(|(tenant, subject)| Group::single(tenant, subject.name(), Rule::default(), subject.clone()));
     groups.collect()
 }
 
@@ -288,12 +263,7 @@ fn live_tally(state: &State, tenant: &TenantId, subject: &Subject, now: TimeMs) 
 
 /// The time that an agent has spent in the present state, by quarters of an hour. It is not
 /// stored yet.
-fn running(
-    state: &State,
-    tenant: &TenantId,
-    subject: &Subject,
-    now: TimeMs,
-) -> Vec<(TimeMs, StatsCounters)> {
+fn running(state: &State, tenant: &TenantId, subject: &Subject, now: TimeMs) -> Vec<(TimeMs, StatsCounters)> {
     let Subject::Agent(agent) = subject else {
         return Vec::new();
     };
@@ -307,12 +277,7 @@ pub fn live(state: &State, of: StatsGrouping, now: TimeMs) -> Vec<CallStats> {
 }
 
 /// The same without what is hidden from a reader.
-pub fn live_for(
-    state: &State,
-    of: StatsGrouping,
-    now: TimeMs,
-    reader: &dyn Visibility,
-) -> Vec<CallStats> {
+pub fn live_for(state: &State, of: StatsGrouping, now: TimeMs, reader: &dyn Visibility) -> Vec<CallStats> {
     let groups = groups(state, of).into_iter();
     groups
         .map(|group| {
@@ -336,13 +301,9 @@ fn in_time(state: &State, queue: &(TenantId, QueueName), now: TimeMs) -> Vec<Tim
     let Some(spec) = site.and_then(|site| site.queues.get(&queue.1)) else {
         return Vec::new();
     };
-    let visits = state
-        .waiting_calls(queue)
-        .filter_map(|call| call.visit.as_ref());
+    let visits = state.waiting_calls(queue).filter_map(|call| call.visit.as_ref());
     let entered = visits.map(|visit| visit.entered_at);
-    entered
-        .filter(|entered| now.since(*entered) <= spec.sl_ms)
-        .collect()
+    entered.filter(|entered| now.since(*entered) <= spec.sl_ms).collect()
 }
 
 #[derive(Clone, Copy, Default)]
@@ -362,12 +323,7 @@ impl Waiting {
     }
 }
 
-fn sum(
-    state: &State,
-    group: &Group,
-    now: TimeMs,
-    reader: &dyn Visibility,
-) -> (StatsCounters, Waiting) {
+fn sum(state: &State, group: &Group, now: TimeMs, reader: &dyn Visibility) -> (StatsCounters, Waiting) {
     let mut sum = StatsCounters::default();
     let mut waiting = Waiting::default();
     for (subject, outside_queues) in &group.parts {
@@ -380,11 +336,7 @@ fn sum(
         if let Some(hidden) = reader.hidden_in_share(subject) {
             tally.subtract(&hidden.counted);
         }
-        sum.add(&if *outside_queues {
-            tally.outside_queues()
-        } else {
-            tally
-        });
+        sum.add(&if *outside_queues { tally.outside_queues() } else { tally });
         if let Subject::Queue(queue) = subject
             && share.as_ref().is_none_or(ClientShare::is_current)
         {
@@ -404,12 +356,7 @@ fn sum(
 }
 
 /// Live figures of all tenants together, of the queues and agents that `counts` names.
-pub fn total(
-    state: &State,
-    now: TimeMs,
-    reader: &dyn Visibility,
-    counts: impl Fn(&Subject) -> bool,
-) -> CallStats {
+pub fn total(state: &State, now: TimeMs, reader: &dyn Visibility, counts: impl Fn(&Subject) -> bool) -> CallStats {
     let mut sum_all = StatsCounters::default();
     let mut waiting_all = Waiting::default();
     let mut rules = Vec::new();
@@ -435,10 +382,7 @@ fn shown(tally: &StatsCounters, waiting: Waiting, rule: Rule) -> CallStats {
     let offered = tally.departures() + waiting.all - waiting.returned;
     let judged = offered.saturating_sub(waiting.in_time);
     let level = |formula| tally.service_level(formula, judged);
-    let pause = |(reason, ms): (&String, &u64)| PauseTime {
-        reason: reason.clone(),
-        paused_ms: *ms,
-    };
+    let pause = |(reason, ms): (&String, &u64)| PauseTime { reason: reason.clone(), paused_ms: *ms };
     CallStats {
         offered,
         answered: tally.answered,
@@ -494,10 +438,7 @@ fn shown(tally: &StatsCounters, waiting: Waiting, rule: Rule) -> CallStats {
         waits: tally
             .waits
             .iter()
-            .map(|(class, count)| WaitBucket {
-                le_ms: wait_bucket_bound_ms(*class),
-                count: *count,
-            })
+            .map(|(class, count)| WaitBucket { le_ms: wait_bucket_bound_ms(*class), count: *count })
             .collect(),
         ..CallStats::default()
     }
@@ -541,34 +482,23 @@ impl StatsSource {
     pub fn restrict(&mut self, reader: &dyn Visibility) {
         for (subject, _) in &self.group.parts {
             if let Some(hidden) = reader.hidden_in_share(subject) {
-                self.running
-                    .retain(|(quarter, _)| !hidden.hides_quarter(*quarter));
+                self.running.retain(|(quarter, _)| !hidden.hides_quarter(*quarter));
                 self.hidden.insert(subject.clone(), hidden);
             }
         }
     }
 
     /// The part of a stored interval that the reader gets.
-    fn visible<T: Counters>(
-        &self,
-        rows: &dyn RowsRead,
-        subject: &Subject,
-        quarter: TimeMs,
-        total: T,
-    ) -> Option<T> {
+    fn visible<T: Counters>(&self, rows: &dyn RowsRead, subject: &Subject, quarter: TimeMs, total: T) -> Option<T> {
         match self.shares.get(subject) {
             _ if self.hides(subject, quarter) => None,
-            Some(share) => {
-                share.part_of_interval(rows, (&self.group.tenant, subject), quarter, total)
-            }
+            Some(share) => share.part_of_interval(rows, (&self.group.tenant, subject), quarter, total),
             None => Some(total),
         }
     }
 
     fn hides(&self, subject: &Subject, at: TimeMs) -> bool {
-        self.hidden
-            .get(subject)
-            .is_some_and(|hidden| hidden.hides_quarter(quarter_of(at)))
+        self.hidden.get(subject).is_some_and(|hidden| hidden.hides_quarter(quarter_of(at)))
     }
 
     /// Skips the outcomes, which cost as many reads as the counters.
@@ -584,21 +514,14 @@ impl StatsSource {
 }
 
 /// The part of the state that intervals need. It is cheap, since it is read under the lock.
-pub fn sources(
-    state: &State,
-    wanted: &IntervalSelection,
-    now: TimeMs,
-    reader: &dyn Visibility,
-) -> Vec<StatsSource> {
+pub fn sources(state: &State, wanted: &IntervalSelection, now: TimeMs, reader: &dyn Visibility) -> Vec<StatsSource> {
     let mut zones: BTreeMap<TenantId, TimeZone> = BTreeMap::new();
     let groups = groups(state, wanted.of).into_iter();
     groups
         .filter(|group| wanted.name.as_ref().is_none_or(|name| *name == group.name))
         .map(|group| {
             let zone = zones.entry(group.tenant.clone());
-            let zone = zone
-                .or_insert_with(|| tenant_zone(state, &group.tenant))
-                .clone();
+            let zone = zone.or_insert_with(|| tenant_zone(state, &group.tenant)).clone();
             source(state, wanted.of, group, zone, now, reader)
         })
         .collect()
@@ -616,25 +539,10 @@ pub fn source_of_queues(
         tenant: site.tenant.clone(),
         name: String::new(),
         // A removed queue has no rule to disagree with.
-        rule: Rule::of_several(
-            Some(site),
-            queues
-                .iter()
-                .filter(|queue| site.queues.contains_key(*queue)),
-        ),
-        parts: queues
-            .iter()
-            .map(|queue| (Subject::Queue(queue.clone()), false))
-            .collect(),
+        rule: Rule::of_several(Some(site), queues.iter().filter(|queue| site.queues.contains_key(*queue))),
+        parts: queues.iter().map(|queue| (Subject::Queue(queue.clone()), false)).collect(),
     };
-    source(
-        state,
-        StatsGrouping::Queue,
-        group,
-        tenant_zone(state, &site.tenant),
-        now,
-        reader,
-    )
+    source(state, StatsGrouping::Queue, group, tenant_zone(state, &site.tenant), now, reader)
 }
 
 fn source(
@@ -707,10 +615,7 @@ pub fn tenant_zone(state: &State, tenant: &TenantId) -> TimeZone {
 
 /// One response would have to read too many quarters of an hour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "the query covers more than {} 15-minute intervals",
-    limits::QUARTERS_READ_MAX
-)]
+#[error("the query covers more than {} 15-minute intervals", limits::QUARTERS_READ_MAX)]
 pub struct TooManyIntervals;
 
 /// The figures of each interval in which something was counted, by group and time.
@@ -891,21 +796,14 @@ pub fn format_time(at: TimeMs, zone: &TimeZone, form: &str) -> String {
 
 /// How a service level with this target is counted, in words.
 pub fn describe_service_level(formula: Formula, target_ms: u64) -> String {
-    formula_text::service_level(Rule {
-        formula,
-        target_ms: Some(target_ms),
-        short_ms: None,
-    })
+    formula_text::service_level(Rule { formula, target_ms: Some(target_ms), short_ms: None })
 }
 
 /// Like [`parse_time`], and also the start of `today` or `yesterday`.
 pub fn parse_relative_time(text: &str, now: TimeMs, zone: &TimeZone) -> Option<TimeMs> {
     match text {
         "today" => Some(day_start(now, zone)),
-        "yesterday" => Some(day_start(
-            TimeMs(day_start(now, zone).0.checked_sub(1)?),
-            zone,
-        )),
+        "yesterday" => Some(day_start(TimeMs(day_start(now, zone).0.checked_sub(1)?), zone)),
         _ => parse_time(text, zone),
     }
 }
@@ -922,9 +820,7 @@ pub fn parse_time(text: &str, zone: &TimeZone) -> Option<TimeMs> {
 
 pub fn default_span(by: StatsInterval) -> SignedDuration {
     match by {
-        StatsInterval::Quarter | StatsInterval::Hour | StatsInterval::Whole => {
-            SignedDuration::from_hours(24)
-        }
+        StatsInterval::Quarter | StatsInterval::Hour | StatsInterval::Whole => SignedDuration::from_hours(24),
         StatsInterval::Day => SignedDuration::from_hours(31 * 24),
         StatsInterval::Month => SignedDuration::from_hours(366 * 24),
     }

@@ -20,8 +20,7 @@ type Calls = BTreeMap<String, u64>;
 /// counts for one of them, also if it came without a queue.
 pub(super) fn subjects(of: StatsGrouping, group: &Group) -> Vec<Subject> {
     let all = group.parts.iter().map(|(subject, _)| subject);
-    let own =
-        all.filter(|subject| of != StatsGrouping::Tenant || matches!(subject, Subject::Agent(_)));
+    let own = all.filter(|subject| of != StatsGrouping::Tenant || matches!(subject, Subject::Agent(_)));
     own.cloned().collect()
 }
 
@@ -58,11 +57,7 @@ pub(super) fn tree(outcomes: &Calls) -> Vec<OutcomeCount> {
         let group = groups.entry(first).or_default();
         group.calls = group.calls.saturating_add(*calls);
         if first != name {
-            group.below.push(OutcomeCount {
-                outcome: name.clone(),
-                calls: *calls,
-                below: Vec::new(),
-            });
+            group.below.push(OutcomeCount { outcome: name.clone(), calls: *calls, below: Vec::new() });
         }
     }
     let groups = groups.into_iter().map(|(name, mut group)| {
@@ -98,11 +93,7 @@ mod tests {
 
     #[test]
     fn a_group_has_the_sum_of_all_below_it() {
-        let counted = [
-            ("complaint/broken", 2),
-            ("complaint/late/by post", 3),
-            ("order", 4),
-        ];
+        let counted = [("complaint/broken", 2), ("complaint/late/by post", 3), ("order", 4)];
         let counted = counted.map(|(name, calls)| (name.to_owned(), calls));
         let tree = tree(&counted.into());
         assert_eq!(told(&tree), [("complaint", 5), ("order", 4)]);
@@ -140,11 +131,7 @@ mod tests {
             let at = TimeMs(quarter * QUARTER_MS);
             (interval_key(&tenant, subject, at), encode_row(&tally))
         };
-        let rows = [
-            row(&queue, 4, "order"),
-            row(&agent, 4, "order"),
-            row(&agent, 9, "question"),
-        ];
+        let rows = [row(&queue, 4, "order"), row(&agent, 4, "order"), row(&agent, 9, "question")];
         let rows = Rows(rows.into());
         let group = Group {
             tenant: tenant.clone(),

@@ -11,11 +11,7 @@ pub fn parse(text: &str, now: TimeMs, zone: &TimeZone) -> Option<(TimeMs, TimeMs
     let today = now.to_zoned(zone.clone()).date();
     let (first, end) = strowger_planning::period::parse(text, today)?;
     let start = |day: Date| {
-        let ms = day
-            .to_zoned(zone.clone())
-            .ok()?
-            .timestamp()
-            .as_millisecond();
+        let ms = day.to_zoned(zone.clone()).ok()?.timestamp().as_millisecond();
         u64::try_from(ms).ok().map(TimeMs)
     };
     Some((start(first)?, start(end)?))
@@ -46,15 +42,7 @@ mod tests {
             let local = [from, to].map(|at| format_time(at, &zone, "%Y-%m-%d %H:%M"));
             assert_eq!(local, wanted.map(|day| format!("{day} 00:00")), "{text}");
         }
-        for text in [
-            "",
-            "0d",
-            "2026-02-30",
-            "2026-W54",
-            "today..yesterday",
-            "1900-01",
-            "昨天",
-        ] {
+        for text in ["", "0d", "2026-02-30", "2026-W54", "today..yesterday", "1900-01", "昨天"] {
             assert_eq!(parse(text, now, &zone), None, "{text}");
         }
     }

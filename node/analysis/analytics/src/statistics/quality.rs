@@ -12,9 +12,7 @@ use strowger_model::statistics::tally::Subject;
 use strowger_model::time::TimeMs;
 
 use crate::statistics::visibility::scored_contact;
-use crate::statistics::{
-    IntervalSelection, StatsGrouping, StatsSource, format_time, period_bounds,
-};
+use crate::statistics::{IntervalSelection, StatsGrouping, StatsSource, format_time, period_bounds};
 
 /// The totals of each group, by name.
 pub fn totals_by_group(
@@ -27,11 +25,9 @@ pub fn totals_by_group(
     for row in rows {
         let name = match by {
             ScoresBy::Agent => Some(row.agent.to_string()),
-            ScoresBy::Team => site
-                .agents
-                .get(&row.agent)
-                .and_then(|agent| agent.team.as_ref())
-                .map(ToString::to_string),
+            ScoresBy::Team => {
+                site.agents.get(&row.agent).and_then(|agent| agent.team.as_ref()).map(ToString::to_string)
+            }
             ScoresBy::Queue => row.queue.map(|queue| queue.to_string()),
             ScoresBy::Client => row.client.map(|client| client.to_string()),
             ScoresBy::Channel => Some(row.channel),
@@ -41,16 +37,12 @@ pub fn totals_by_group(
             ScoresBy::Total => Some("total".to_owned()),
             ScoresBy::Criterion => {
                 for (name, grade) in row.criteria {
-                    sums.entry(format!("{}/{name}", row.scorecard))
-                        .or_default()
-                        .count(grade);
+                    sums.entry(format!("{}/{name}", row.scorecard)).or_default().count(grade);
                 }
                 continue;
             }
         };
-        sums.entry(name.unwrap_or_default())
-            .or_default()
-            .count(row.grade);
+        sums.entry(name.unwrap_or_default()).or_default().count(row.grade);
     }
     let totals = sums.into_iter().map(|(name, sum)| QualityScores {
         name,
@@ -64,15 +56,8 @@ pub fn totals_by_group(
 }
 
 /// Makes [`crate::statistics::intervals`] include quality scores. Live views skip this read.
-pub fn with_scores(
-    rows: &dyn RowsRead,
-    mut sources: Vec<StatsSource>,
-    wanted: &IntervalSelection,
-) -> Vec<StatsSource> {
-    let Some(from) = sources
-        .first()
-        .map(|first| period_bounds(wanted.from, wanted.by, &first.zone).0)
-    else {
+pub fn with_scores(rows: &dyn RowsRead, mut sources: Vec<StatsSource>, wanted: &IntervalSelection) -> Vec<StatsSource> {
+    let Some(from) = sources.first().map(|first| period_bounds(wanted.from, wanted.by, &first.zone).0) else {
         return sources;
     };
     for score in scores(rows, from, wanted.to) {
@@ -81,14 +66,10 @@ pub fn with_scores(
                 || source.group.parts.iter().any(|(subject, _)| {
                     counts_for(&score, subject)
                         && source.shares.get(subject).is_none_or(|share| {
-                            share.number
-                                == Some(share.owners.share_at(scored_contact(rows, &score)))
+                            share.number == Some(share.owners.share_at(scored_contact(rows, &score)))
                         })
                         && !source.hides(subject, score.at)
-                        && !source
-                            .hidden
-                            .get(subject)
-                            .is_some_and(|hidden| hidden.hides_score(rows, &score))
+                        && !source.hidden.get(subject).is_some_and(|hidden| hidden.hides_score(rows, &score))
                 })
             {
                 source.grades.push((score.at, score.grade));
@@ -103,12 +84,8 @@ fn counts_for(score: &ScoreRow, subject: &Subject) -> bool {
         Subject::Queue(queue) => score.queue.as_ref() == Some(queue),
         Subject::Agent(agent) => score.agent == *agent,
         Subject::Client(client) => score.client.as_ref() == Some(client),
-        Subject::ChannelQueue(medium, queue) => {
-            score.channel == medium.as_str() && score.queue.as_ref() == Some(queue)
-        }
-        Subject::ChannelAgent(medium, agent) => {
-            score.channel == medium.as_str() && score.agent == *agent
-        }
+        Subject::ChannelQueue(medium, queue) => score.channel == medium.as_str() && score.queue.as_ref() == Some(queue),
+        Subject::ChannelAgent(medium, agent) => score.channel == medium.as_str() && score.agent == *agent,
         Subject::Tier(_) | Subject::Ivr(_) | Subject::QueueShare(_) => false,
     }
 }

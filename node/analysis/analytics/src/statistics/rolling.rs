@@ -47,9 +47,8 @@ impl RollingStats {
         // All queue actors start together; the first one loads for the others.
         static LOADING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
         let _turn = LOADING.lock().await;
-        let missing: Vec<TenantQueue> = queues(&state.read())
-            .filter(|queue| self.0.current(queue, now).is_none())
-            .collect();
+        let missing: Vec<TenantQueue> =
+            queues(&state.read()).filter(|queue| self.0.current(queue, now).is_none()).collect();
         // The totals of a node that is catching up with the log are those of the past.
         if missing.is_empty() || now.since(state.read().meta.now) >= limits::LOG_TIME_LATE_MS {
             return;
@@ -58,34 +57,14 @@ impl RollingStats {
         strowger_supervisor::blocking(move || recent.rebuild(&state, &*rows, &missing, now)).await;
     }
 
-    fn rebuild(
-        &self,
-        state: &SharedState,
-        rows: &dyn RowsRead,
-        queues: &[TenantQueue],
-        now: TimeMs,
-    ) {
-        let day = |queue: &TenantQueue| {
-            period_bounds(
-                now,
-                StatsInterval::Day,
-                &tenant_zone(&state.read(), &queue.0),
-            )
-        };
+    fn rebuild(&self, state: &SharedState, rows: &dyn RowsRead, queues: &[TenantQueue], now: TimeMs) {
+        let day = |queue: &TenantQueue| period_bounds(now, StatsInterval::Day, &tenant_zone(&state.read(), &queue.0));
         let quarters = [2, 1, 0].map(|back| quarter_of(now).before(back * QUARTER_MS));
-        let first = queues
-            .iter()
-            .map(|queue| day(queue).0)
-            .fold(quarters[0], TimeMs::min);
+        let first = queues.iter().map(|queue| day(queue).0).fold(quarters[0], TimeMs::min);
         for (queue, past) in pasts(state, rows, queues, first) {
             let (from, to) = day(&queue);
-            let samples = quarters.map(|at| Sample {
-                at,
-                counters: past.at(at),
-                gauges: None,
-            });
-            self.0
-                .rebuild(queue, (from..to, past.at(from)), samples.into(), now);
+            let samples = quarters.map(|at| Sample { at, counters: past.at(at), gauges: None });
+            self.0.rebuild(queue, (from..to, past.at(from)), samples.into(), now);
         }
     }
 
@@ -107,9 +86,8 @@ impl RollingStats {
         for queue in queues {
             let (from, then) = self.0.lock().get(queue)?.baseline(span, now)?;
             let hidden = reader.hidden_statistics(&Subject::Queue(queue.1.clone()));
-            let then = hidden
-                .filter(|hidden| hidden.reaches_past(from))
-                .map_or(then, |hidden| Counters::of(&hidden.baseline));
+            let then =
+                hidden.filter(|hidden| hidden.reaches_past(from)).map_or(then, |hidden| Counters::of(&hidden.baseline));
             sum.add(&Counters::for_queue(state, queue).minus(then).tally());
             let came = in_time(state, queue, now).into_iter();
             in_time_all += came.filter(|came| *came >= from).count();
@@ -123,10 +101,7 @@ impl RollingStats {
         let judged = sum.entered.saturating_sub(in_time_all);
         let gone = sum.abandoned.saturating_mul(1_000);
         let going_on = u64::try_from(going_on).unwrap_or(u64::MAX);
-        let over = StatsCounters {
-            answered: sum.answered.saturating_sub(going_on),
-            ..sum.clone()
-        };
+        let over = StatsCounters { answered: sum.answered.saturating_sub(going_on), ..sum.clone() };
         Some(BoardService {
             offered: sum.entered,
             answered: sum.answered,
@@ -145,12 +120,7 @@ impl RollingStats {
         if hidden.is_some_and(|hidden| hidden.reaches_past(now.before(4 * QUARTER_MS))) {
             return BoardTrend::default();
         }
-        let seen: Vec<Gauges> = self
-            .0
-            .lock()
-            .get(queue)
-            .map(|window| window.trend().collect())
-            .unwrap_or_default();
+        let seen: Vec<Gauges> = self.0.lock().get(queue).map(|window| window.trend().collect()).unwrap_or_default();
         let seen = &seen[seen.len().saturating_sub(limits::TREND_MINUTES)..];
         BoardTrend {
             waiting: seen.iter().map(|one| one.waiting).collect(),
@@ -179,20 +149,14 @@ fn pasts(
 ) -> BTreeMap<TenantQueue, Past> {
     let all = |queues: &[TenantQueue]| -> Vec<Counters> {
         let state = state.read();
-        queues
-            .iter()
-            .map(|queue| Counters::for_queue(&state, queue))
-            .collect()
+        queues.iter().map(|queue| Counters::for_queue(&state, queue)).collect()
     };
     let mut found = BTreeMap::new();
     let mut left = queues.to_vec();
     for _ in 0..limits::PAST_TRIES {
         let before = all(&left);
         std::thread::sleep(limits::ROWS_SETTLE);
-        let read: Vec<_> = left
-            .iter()
-            .map(|queue| quarters_of(rows, queue, from))
-            .collect();
+        let read: Vec<_> = left.iter().map(|queue| quarters_of(rows, queue, from)).collect();
         let after = all(&left);
         let mut again = Vec::new();
         for (((queue, now), after), quarters) in left.into_iter().zip(before).zip(after).zip(read) {
@@ -216,15 +180,9 @@ fn quarters_of(rows: &dyn RowsRead, queue: &TenantQueue, from: TimeMs) -> Vec<(T
     let mut found = Vec::new();
     let mut left = limits::QUARTERS_READ_MAX;
     // A day never has so many.
-    let _ = scan(
-        rows,
-        of,
-        times,
-        &mut left,
-        |quarter, tally: StatsCounters| {
-            found.push((quarter, Counters::of(&tally)));
-        },
-    );
+    let _ = scan(rows, of, times, &mut left, |quarter, tally: StatsCounters| {
+        found.push((quarter, Counters::of(&tally)));
+    });
     found
 }
 
@@ -237,11 +195,7 @@ mod tests {
     const MINUTE_MS: u64 = 60_000;
 
     fn answered(entered: u64) -> StatsCounters {
-        StatsCounters {
-            entered,
-            answered: entered,
-            ..StatsCounters::default()
-        }
+        StatsCounters { entered, answered: entered, ..StatsCounters::default() }
     }
 
     fn queue() -> TenantQueue {
@@ -251,10 +205,8 @@ mod tests {
     #[test]
     fn past_is_what_was_counted_without_what_followed() {
         let quarter = |n: u64, entered| (TimeMs(n * QUARTER_MS), Counters::of(&answered(entered)));
-        let past = Past {
-            now: Counters::of(&answered(100)),
-            quarters: vec![quarter(4, 10), quarter(5, 20), quarter(6, 3)],
-        };
+        let past =
+            Past { now: Counters::of(&answered(100)), quarters: vec![quarter(4, 10), quarter(5, 20), quarter(6, 3)] };
         let at = |n: u64| past.at(TimeMs(n * QUARTER_MS)).tally().entered;
         assert_eq!([at(3), at(5), at(6), at(7)], [67, 77, 97, 100]);
     }
@@ -262,25 +214,12 @@ mod tests {
     #[test]
     fn mean_handling_time_does_not_fall_when_a_talk_begins() {
         let mut row = StatsRow::new(queue().0, Subject::Queue(queue().1));
-        row.tally = StatsCounters {
-            talk_ms: 120_000,
-            ..answered(3)
-        };
+        row.tally = StatsCounters { talk_ms: 120_000, ..answered(3) };
         let mut state = State::default();
         state.figures.insert(row);
-        let (recent, counters, now) = (
-            RollingStats::default(),
-            Counters::default(),
-            TimeMs(5 * MINUTE_MS),
-        );
-        let sample = Sample {
-            at: TimeMs(MINUTE_MS),
-            counters,
-            gauges: None,
-        };
-        recent
-            .0
-            .rebuild(queue(), (TimeMs(0)..now, counters), vec![sample], now);
+        let (recent, counters, now) = (RollingStats::default(), Counters::default(), TimeMs(5 * MINUTE_MS));
+        let sample = Sample { at: TimeMs(MINUTE_MS), counters, gauges: None };
+        recent.0.rebuild(queue(), (TimeMs(0)..now, counters), vec![sample], now);
         // The last one was answered before the time that the figure is of.
         for (began, mean_ms) in [(None, 40_000), (Some(2), 60_000), (Some(0), 40_000)] {
             let began = began.map(|minutes| TimeMs(minutes * MINUTE_MS));

@@ -64,9 +64,7 @@ impl ClientShare {
         quarter: TimeMs,
         total: T,
     ) -> Option<T> {
-        self.part_of(subject, total, |share| {
-            decode_row(&rows.get(T::TABLE, &interval_key(tenant, share, quarter))?)
-        })
+        self.part_of(subject, total, |share| decode_row(&rows.get(T::TABLE, &interval_key(tenant, share, quarter))?))
     }
 }
 

@@ -51,9 +51,7 @@ impl TargetMeter {
             zone: tenant_zone(state, &site.tenant),
             site,
             now,
-            queues: queues
-                .map(|(_, name)| QueueName::from(name.as_str()))
-                .collect(),
+            queues: queues.map(|(_, name)| QueueName::from(name.as_str())).collect(),
             hidden: BTreeMap::new(),
             days: BTreeMap::new(),
         })
@@ -64,19 +62,13 @@ impl TargetMeter {
     pub fn restricted(mut self, reader: &dyn Visibility) -> Self {
         for queue in &self.queues {
             let hidden = reader.hidden_statistics(&Subject::Queue(queue.clone()));
-            self.hidden
-                .extend(hidden.map(|hidden| (queue.clone(), hidden)));
+            self.hidden.extend(hidden.map(|hidden| (queue.clone(), hidden)));
         }
         self
     }
 
     /// The result for each day of a period that has begun, oldest first.
-    pub fn daily(
-        &mut self,
-        rows: &dyn RowsRead,
-        goal: &Goal,
-        (mut at, to): Span,
-    ) -> Vec<TargetMeasurement> {
+    pub fn daily(&mut self, rows: &dyn RowsRead, goal: &Goal, (mut at, to): Span) -> Vec<TargetMeasurement> {
         let mut all = Vec::new();
         while at < to && at <= self.now {
             let day = self.window(rows, goal, at, goal.days);
@@ -87,32 +79,17 @@ impl TargetMeter {
     }
 
     /// The result over `days` days, of which the last contains `at`.
-    pub fn window(
-        &mut self,
-        rows: &dyn RowsRead,
-        goal: &Goal,
-        at: TimeMs,
-        days: u32,
-    ) -> TargetMeasurement {
+    pub fn window(&mut self, rows: &dyn RowsRead, goal: &Goal, at: TimeMs, days: u32) -> TargetMeasurement {
         let to = period_bounds(at, StatsInterval::Day, &self.zone).1;
         let (mut from, mut tally, mut sample) = (to, StatsCounters::default(), Sample::default());
         for _ in 0..days {
             let day = period_bounds(from.before(1), StatsInterval::Day, &self.zone);
             for queue in self.queues.iter().filter(|queue| goal.covers(Some(queue))) {
                 let cached = self.days.entry((queue.clone(), day.0));
-                let own = cached.or_insert_with(|| {
-                    read_day(rows, &self.site, queue, day, self.hidden.get(queue))
-                });
+                let own = cached.or_insert_with(|| read_day(rows, &self.site, queue, day, self.hidden.get(queue)));
                 // Callers who are still waiting have missed nothing yet.
-                let offered = if day.1 > self.now {
-                    own.departures()
-                } else {
-                    own.entered
-                };
-                sample = sample.plus(
-                    goal.metric
-                        .sample(own, self.site.sl_formula(queue), offered),
-                );
+                let offered = if day.1 > self.now { own.departures() } else { own.entered };
+                sample = sample.plus(goal.metric.sample(own, self.site.sl_formula(queue), offered));
                 tally.add(own);
             }
             from = day.0;
@@ -122,16 +99,7 @@ impl TargetMeter {
             metric => (metric.measure(sample), sample.misses),
         };
         let day = format_time(at, &self.zone, "%Y-%m-%d");
-        TargetMeasurement {
-            check: TargetCheck {
-                day,
-                from,
-                to,
-                measured,
-            },
-            misses,
-            tally,
-        }
+        TargetMeasurement { check: TargetCheck { day, from, to, measured }, misses, tally }
     }
 }
 
@@ -143,11 +111,7 @@ fn read_day(
     hidden: Option<&HiddenStatistics>,
 ) -> StatsCounters {
     let (mut sum, mut left) = (StatsCounters::default(), limits::QUARTERS_READ_MAX);
-    let of = (
-        Table::Interval,
-        &site.tenant,
-        &Subject::Queue(queue.clone()),
-    );
+    let of = (Table::Interval, &site.tenant, &Subject::Queue(queue.clone()));
     // One day cannot reach the limit.
     let _ = scan(rows, of, day, &mut left, |quarter, tally: StatsCounters| {
         if !hidden.is_some_and(|hidden| hidden.hides_quarter(quarter)) {
@@ -168,14 +132,6 @@ fn quality(
         let hidden = row.queue.as_ref().and_then(|queue| hidden.get(queue));
         goal.covers(row.queue.as_ref()) && !hidden.is_some_and(|one| one.hides_score(rows, row))
     });
-    let sum: ScoreSum = own
-        .inspect(|row| misses += u64::from(row.grade.permille < goal.permille))
-        .collect();
-    (
-        Measurement {
-            permille: sum.mean(),
-            sample: sum.reviews,
-        },
-        misses,
-    )
+    let sum: ScoreSum = own.inspect(|row| misses += u64::from(row.grade.permille < goal.permille)).collect();
+    (Measurement { permille: sum.mean(), sample: sum.reviews }, misses)
 }

@@ -8,121 +8,32 @@ fn at(text: &str) -> TimeMs {
 
 #[test]
 fn callers_within_target_do_not_lower_service_level() {
-    let rule = Rule {
-        formula: Formula::C,
-        target_ms: Some(20_000),
-        short_ms: Some(5_000),
-    };
-    let tally = StatsCounters {
-        answered: 3,
-        answered_in_target: 3,
-        ..StatsCounters::default()
-    };
+    let rule = Rule { formula: Formula::C, target_ms: Some(20_000), short_ms: Some(5_000) };
+    let tally = StatsCounters { answered: 3, answered_in_target: 3, ..StatsCounters::default() };
     for (all, in_time, level) in [(0, 0, 1_000), (2, 2, 1_000), (2, 1, 750), (3, 0, 500)] {
-        let figures = shown(
-            &tally,
-            Waiting {
-                all,
-                in_time,
-                returned: 0,
-            },
-            rule,
-        );
+        let figures = shown(&tally, Waiting { all, in_time, returned: 0 }, rule);
         assert_eq!(figures.sl_permille, Some(level), "{all} wait");
         assert_eq!((figures.offered, figures.waiting), (3 + all, all));
     }
-    let rush = Waiting {
-        all: 9,
-        in_time: 9,
-        returned: 0,
-    };
-    assert_eq!(
-        shown(&StatsCounters::default(), rush, rule).sl_permille,
-        None
-    );
+    let rush = Waiting { all: 9, in_time: 9, returned: 0 };
+    assert_eq!(shown(&StatsCounters::default(), rush, rule).sl_permille, None);
 }
 
 #[test]
 fn intervals_begin_and_end_by_the_clock_of_the_tenant() {
     let table = [
-        (
-            "UTC",
-            StatsInterval::Quarter,
-            "2026-11-22T04:44:59Z",
-            "2026-11-22T04:30:00Z",
-            "2026-11-22T04:45:00Z",
-        ),
-        (
-            "Asia/Shanghai",
-            StatsInterval::Day,
-            "2026-11-22T15:59:59Z",
-            "2026-11-21T16:00:00Z",
-            "2026-11-22T16:00:00Z",
-        ),
-        (
-            "Asia/Shanghai",
-            StatsInterval::Day,
-            "2026-11-22T16:00:00Z",
-            "2026-11-22T16:00:00Z",
-            "2026-11-23T16:00:00Z",
-        ),
-        (
-            "Asia/Kolkata",
-            StatsInterval::Hour,
-            "2026-11-22T04:40:00Z",
-            "2026-11-22T04:30:00Z",
-            "2026-11-22T05:30:00Z",
-        ),
-        (
-            "Asia/Kathmandu",
-            StatsInterval::Hour,
-            "2026-11-22T04:10:00Z",
-            "2026-11-22T03:15:00Z",
-            "2026-11-22T04:15:00Z",
-        ),
+        ("UTC", StatsInterval::Quarter, "2026-11-22T04:44:59Z", "2026-11-22T04:30:00Z", "2026-11-22T04:45:00Z"),
+        ("Asia/Shanghai", StatsInterval::Day, "2026-11-22T15:59:59Z", "2026-11-21T16:00:00Z", "2026-11-22T16:00:00Z"),
+        ("Asia/Shanghai", StatsInterval::Day, "2026-11-22T16:00:00Z", "2026-11-22T16:00:00Z", "2026-11-23T16:00:00Z"),
+        ("Asia/Kolkata", StatsInterval::Hour, "2026-11-22T04:40:00Z", "2026-11-22T04:30:00Z", "2026-11-22T05:30:00Z"),
+        ("Asia/Kathmandu", StatsInterval::Hour, "2026-11-22T04:10:00Z", "2026-11-22T03:15:00Z", "2026-11-22T04:15:00Z"),
         // The day with 25 hours, its repeated hour, and the day with 23.
-        (
-            "Europe/Berlin",
-            StatsInterval::Day,
-            "2026-10-25T12:00:00Z",
-            "2026-10-24T22:00:00Z",
-            "2026-10-25T23:00:00Z",
-        ),
-        (
-            "Europe/Berlin",
-            StatsInterval::Hour,
-            "2026-10-25T00:30:00Z",
-            "2026-10-25T00:00:00Z",
-            "2026-10-25T01:00:00Z",
-        ),
-        (
-            "Europe/Berlin",
-            StatsInterval::Hour,
-            "2026-10-25T01:30:00Z",
-            "2026-10-25T01:00:00Z",
-            "2026-10-25T02:00:00Z",
-        ),
-        (
-            "Europe/Berlin",
-            StatsInterval::Day,
-            "2026-03-29T12:00:00Z",
-            "2026-03-28T23:00:00Z",
-            "2026-03-29T22:00:00Z",
-        ),
-        (
-            "Europe/Berlin",
-            StatsInterval::Month,
-            "2026-03-29T12:00:00Z",
-            "2026-02-28T23:00:00Z",
-            "2026-03-31T22:00:00Z",
-        ),
-        (
-            "Asia/Shanghai",
-            StatsInterval::Month,
-            "2026-12-31T16:00:00Z",
-            "2026-12-31T16:00:00Z",
-            "2027-01-31T16:00:00Z",
-        ),
+        ("Europe/Berlin", StatsInterval::Day, "2026-10-25T12:00:00Z", "2026-10-24T22:00:00Z", "2026-10-25T23:00:00Z"),
+        ("Europe/Berlin", StatsInterval::Hour, "2026-10-25T00:30:00Z", "2026-10-25T00:00:00Z", "2026-10-25T01:00:00Z"),
+        ("Europe/Berlin", StatsInterval::Hour, "2026-10-25T01:30:00Z", "2026-10-25T01:00:00Z", "2026-10-25T02:00:00Z"),
+        ("Europe/Berlin", StatsInterval::Day, "2026-03-29T12:00:00Z", "2026-03-28T23:00:00Z", "2026-03-29T22:00:00Z"),
+        ("Europe/Berlin", StatsInterval::Month, "2026-03-29T12:00:00Z", "2026-02-28T23:00:00Z", "2026-03-31T22:00:00Z"),
+        ("Asia/Shanghai", StatsInterval::Month, "2026-12-31T16:00:00Z", "2026-12-31T16:00:00Z", "2027-01-31T16:00:00Z"),
     ];
     for (zone, by, moment, from, to) in table {
         let found = period_bounds(at(moment), by, &TimeZone::get(zone).expect("known"));
@@ -133,10 +44,7 @@ fn intervals_begin_and_end_by_the_clock_of_the_tenant() {
 #[test]
 fn a_moment_is_a_time_or_a_day_of_the_zone() {
     let zone = TimeZone::get("Asia/Shanghai").expect("known");
-    assert_eq!(
-        parse_time("2026-11-22", &zone),
-        Some(at("2026-11-21T16:00:00Z"))
-    );
+    assert_eq!(parse_time("2026-11-22", &zone), Some(at("2026-11-21T16:00:00Z")));
     let local = parse_time("2026-11-22 08:00", &zone);
     assert_eq!(local, Some(at("2026-11-22T00:00:00Z")));
     let same = parse_time("2026-11-22T08:00:00+08:00", &zone);
@@ -150,8 +58,5 @@ fn a_moment_is_a_time_or_a_day_of_the_zone() {
 fn yesterday_starts_at_local_midnight() {
     let zone = TimeZone::get("Europe/Berlin").expect("a zone");
     let now = parse_time("2026-03-30 00:30", &zone).expect("a time");
-    assert_eq!(
-        parse_relative_time("yesterday", now, &zone),
-        parse_time("2026-03-29", &zone)
-    );
+    assert_eq!(parse_relative_time("yesterday", now, &zone), parse_time("2026-03-29", &zone));
 }

@@ -28,9 +28,7 @@ impl HiddenStatistics {
     /// True if a hidden period overlaps the 15-minute interval that starts at `quarter`.
     pub fn hides_quarter(&self, quarter: TimeMs) -> bool {
         let end = quarter.plus(QUARTER_MS);
-        self.periods
-            .iter()
-            .any(|period| period.start < end && quarter < period.end)
+        self.periods.iter().any(|period| period.start < end && quarter < period.end)
     }
 
     /// True if a score is for another holder's work.
@@ -57,8 +55,7 @@ pub trait Visibility {
 
     /// What remains hidden once [`Self::client_share`] is applied. A client sees all of its own share.
     fn hidden_in_share(&self, subject: &Subject) -> Option<HiddenStatistics> {
-        self.hidden_statistics(subject)
-            .filter(|_| self.client_share(subject).is_none())
+        self.hidden_statistics(subject).filter(|_| self.client_share(subject).is_none())
     }
 }
 
@@ -73,8 +70,6 @@ impl Visibility for Unrestricted {
 
 /// The id that decides whose work a score is for: its contact's or, if that is unknown, the review's.
 pub fn scored_contact(rows: &dyn RowsRead, score: &ScoreRow) -> u64 {
-    let contact = score
-        .contact
-        .or_else(|| Some(read_review(rows, score.review)?.work.contact));
+    let contact = score.contact.or_else(|| Some(read_review(rows, score.review)?.work.contact));
     contact.map_or(score.review.0, Contact::number)
 }

@@ -86,8 +86,5 @@ table! {
 pub(super) fn interval_of(key: &[u8]) -> Option<(&str, TimeMs)> {
     let mut parts = key.split(|byte| *byte == 0);
     parts.nth(1).filter(|kind| *kind == b"agent")?;
-    Some((
-        std::str::from_utf8(parts.next()?).ok()?,
-        interval_quarter(key)?,
-    ))
+    Some((std::str::from_utf8(parts.next()?).ok()?, interval_quarter(key)?))
 }

@@ -185,29 +185,16 @@ pub(super) fn project(projector: &Projector, rows: &dyn RowsRead, cdr: &CdrRow) 
     out.extend(queue_visits::project(projector, &contact, cdr));
     let outcomes = cdr.counted_outcomes();
     for (count, one) in (1..).zip(&outcomes) {
-        out.push(outcome_row(
-            &contact,
-            &one.name,
-            Some(&one.agent),
-            one.queue.as_ref(),
-            outcomes.len() == count,
-        ));
+        out.push(outcome_row(&contact, &one.name, Some(&one.agent), one.queue.as_ref(), outcomes.len() == count));
     }
-    let survey = cdr
-        .survey
-        .as_ref()
-        .filter(|survey| !survey.answers.is_empty());
+    let survey = cdr.survey.as_ref().filter(|survey| !survey.answers.is_empty());
     out.extend(survey.map(|survey| survey_row(&contact, survey)));
     out
 }
 
 fn timeline(cdr: &CdrRow) -> Vec<TimelineSegment<'_>> {
     let visits = cdr.menus.iter().map(|visit| TimelineSegment {
-        kind: if matches!(visit.script, Script::Mailbox(_)) {
-            "voicemail"
-        } else {
-            "ivr"
-        },
+        kind: if matches!(visit.script, Script::Mailbox(_)) { "voicemail" } else { "ivr" },
         from: visit.from,
         to: visit.to.unwrap_or(cdr.ended_at),
         party: &visit.party,
@@ -234,12 +221,7 @@ fn timeline(cdr: &CdrRow) -> Vec<TimelineSegment<'_>> {
 fn agent_of<'r>(cdr: &'r CdrRow, role: &'r LegRole) -> Option<&'r AgentId> {
     match role {
         LegRole::Agent(agent) => Some(agent),
-        LegRole::Caller => cdr
-            .counted
-            .iter()
-            .find(|one| matches!(one.fact, Fact::Outbound { .. }))?
-            .agent
-            .as_ref(),
+        LegRole::Caller => cdr.counted.iter().find(|one| matches!(one.fact, Fact::Outbound { .. }))?.agent.as_ref(),
         LegRole::Extension(_) | LegRole::Trunk(..) | LegRole::Supervisor(_) => None,
     }
 }
@@ -257,13 +239,8 @@ fn customer_number(projector: &Projector, cdr: &CdrRow) -> Option<E164> {
 }
 
 fn hold_ms(cdr: &CdrRow) -> u64 {
-    let holds = cdr
-        .segments
-        .iter()
-        .filter(|segment| segment.kind == SegmentKind::Hold);
-    let total: u64 = holds
-        .map(|hold| hold.to.unwrap_or(cdr.ended_at).since(hold.from))
-        .sum();
+    let holds = cdr.segments.iter().filter(|segment| segment.kind == SegmentKind::Hold);
+    let total: u64 = holds.map(|hold| hold.to.unwrap_or(cdr.ended_at).since(hold.from)).sum();
     total.min(cdr.talk_ms)
 }
 
@@ -276,11 +253,7 @@ fn wrap_up_ms(cdr: &CdrRow) -> u64 {
 }
 
 fn mos(cdr: &CdrRow) -> Option<f64> {
-    let measured = cdr
-        .legs
-        .iter()
-        .filter_map(|leg| leg.quality.as_ref())
-        .filter(|quality| quality.from.is_known());
+    let measured = cdr.legs.iter().filter_map(|leg| leg.quality.as_ref()).filter(|quality| quality.from.is_known());
     let worst = measured.map(|quality| quality.from.mos.0).min()?;
     Some(divided(worst.into(), 100))
 }

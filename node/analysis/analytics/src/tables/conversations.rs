@@ -76,16 +76,8 @@ contact_table! {
     }
 }
 
-pub(super) fn project(
-    projector: &Projector,
-    rows: &dyn RowsRead,
-    row: &ConversationRow,
-) -> Vec<Row> {
-    if matches!(
-        row.closed(),
-        Some((_, CloseReason::Imported | CloseReason::Spam))
-    ) && row.agents.is_empty()
-    {
+pub(super) fn project(projector: &Projector, rows: &dyn RowsRead, row: &ConversationRow) -> Vec<Row> {
+    if matches!(row.closed(), Some((_, CloseReason::Imported | CloseReason::Spam))) && row.agents.is_empty() {
         return Vec::new();
     }
     let contact = Contact {
@@ -103,13 +95,7 @@ pub(super) fn project(
     };
     let mut out = vec![conversation_row(&contact, row)];
     if let Some(outcome) = row.outcome.as_ref().filter(|_| row.closed().is_some()) {
-        out.push(outcome_row(
-            &contact,
-            outcome,
-            row.agent.as_ref(),
-            Some(&row.queue),
-            true,
-        ));
+        out.push(outcome_row(&contact, outcome, row.agent.as_ref(), Some(&row.queue), true));
     }
     if let Some(score) = row.score {
         let survey = Survey {

@@ -203,30 +203,19 @@ table! {
     }
 }
 
-pub(super) fn project_visit(
-    projector: &Projector,
-    rows: &dyn RowsRead,
-    row: &Interaction,
-) -> Vec<Row> {
+pub(super) fn project_visit(projector: &Projector, rows: &dyn RowsRead, row: &Interaction) -> Vec<Row> {
     Vec::from_iter((row.channel == Channel::Visit).then(|| visit_row(projector, rows, row)))
 }
 
 pub(super) fn project_customer(row: &Customer) -> Vec<Row> {
-    let segments = row
-        .standing
-        .segments
-        .iter()
-        .map(|segment| membership_row(row, segment));
+    let segments = row.standing.segments.iter().map(|segment| membership_row(row, segment));
     once(customer_row(row)).chain(segments).collect()
 }
 
 pub(super) fn project_case(projector: &Projector, rows: &dyn RowsRead, row: &Case) -> Vec<Row> {
     let calls = row.calls.iter().map(|call| case_call_row(row, *call));
     let appointments = row.appointments.iter().map(|one| appointment_row(row, one));
-    once(case_row(projector, rows, row))
-        .chain(calls)
-        .chain(appointments)
-        .collect()
+    once(case_row(projector, rows, row)).chain(calls).chain(appointments).collect()
 }
 
 /// A case's own number, or else its customer's main number.

@@ -108,18 +108,12 @@ impl Column {
 impl Index {
     /// An index of all rows.
     pub const fn on(columns: &'static [&'static str]) -> Self {
-        Self {
-            columns,
-            is_sparse: false,
-        }
+        Self { columns, is_sparse: false }
     }
 
     /// An index of the rows whose first column is set.
     pub const fn sparse(columns: &'static [&'static str]) -> Self {
-        Self {
-            columns,
-            is_sparse: true,
-        }
+        Self { columns, is_sparse: true }
     }
 }
 

@@ -136,8 +136,6 @@ table! {
 }
 
 pub(super) fn project(projector: &Projector, task: &Task) -> Vec<Row> {
-    let attempts = (1..)
-        .zip(&task.attempts)
-        .map(|(sequence, attempt)| attempt_row(projector, task, sequence, attempt));
+    let attempts = (1..).zip(&task.attempts).map(|(sequence, attempt)| attempt_row(projector, task, sequence, attempt));
     once(lead_row(projector, task)).chain(attempts).collect()
 }

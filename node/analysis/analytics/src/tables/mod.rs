@@ -26,9 +26,7 @@ use strowger_model::ports::Table;
 
 pub use self::crm::callback_number;
 pub use self::declaration::{Column, Index, Scope, Sensitivity, TableDecl, Type};
-pub use self::projector::{
-    Dependency, Projector, Row, SOURCES, UnreadableRow, dependents, is_projected,
-};
+pub use self::projector::{Dependency, Projector, Row, SOURCES, UnreadableRow, dependents, is_projected};
 pub use self::value::{Value, format_time};
 
 /// Every table, in the order of the reference page.
@@ -66,7 +64,5 @@ pub fn find(name: &str) -> Option<&'static TableDecl> {
 
 /// The tables that a replicated table projects to.
 pub fn fed_by(source: Table) -> impl Iterator<Item = &'static TableDecl> {
-    ALL.iter()
-        .copied()
-        .filter(move |table| table.sources.contains(&source))
+    ALL.iter().copied().filter(move |table| table.sources.contains(&source))
 }

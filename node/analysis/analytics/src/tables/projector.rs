@@ -26,11 +26,7 @@ static SCHEMA: LazyLock<String> = LazyLock::new(|| {
     let tables: Vec<String> = ALL
         .iter()
         .map(|table| {
-            let columns: Vec<_> = table
-                .columns
-                .iter()
-                .map(|column| (column.name, column.kind))
-                .collect();
+            let columns: Vec<_> = table.columns.iter().map(|column| (column.name, column.kind)).collect();
             format!("{} {columns:?} {:?}", table.name, table.indexes)
         })
         .collect();
@@ -85,23 +81,13 @@ pub struct UnreadableRow;
 impl Projector {
     /// Takes the site's time zone and numbering plan.
     pub fn new(site: &Site) -> Self {
-        Self {
-            zone: TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC),
-            numbering: site.numbering.clone(),
-        }
+        Self { zone: TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC), numbering: site.numbering.clone() }
     }
 
     /// Differs whenever the same source rows would project differently.
     pub fn fingerprint(&self) -> String {
         let mut hasher = blake3::Hasher::new();
-        hasher.update(
-            format!(
-                "{REVISION} {:?} {:?}",
-                self.zone.iana_name(),
-                self.numbering
-            )
-            .as_bytes(),
-        );
+        hasher.update(format!("{REVISION} {:?} {:?}", self.zone.iana_name(), self.numbering).as_bytes());
         hasher.update(SCHEMA.as_bytes());
         hasher.finalize().to_string()
     }
@@ -116,9 +102,7 @@ impl Projector {
     ) -> Result<Vec<Row>, UnreadableRow> {
         Ok(match table {
             Table::Cdr => self.project_cdr(rows, &read(value)?),
-            Table::Conversation | Table::ClosedConversation => {
-                conversations::project(self, rows, &read(value)?)
-            }
+            Table::Conversation | Table::ClosedConversation => conversations::project(self, rows, &read(value)?),
             Table::QualityScore => vec![reviews::project(self, rows, &read(value)?)],
             Table::AgentSpan => vec![agents::state_row(self, &read(value)?)],
             Table::Interval => match agents::interval_of(key) {
@@ -152,9 +136,7 @@ pub fn is_projected(table: Table, key: &[u8]) -> bool {
         Table::Interval => agents::interval_of(key).is_some(),
         Table::Merged => merged_id_of(key).is_some(),
         // The key ends with the inverted ID, which rules out calls and conversations.
-        Table::Interaction => key
-            .last_chunk()
-            .is_some_and(|id| !u64::from_be_bytes(*id) & PastContact::FROM_FILE != 0),
+        Table::Interaction => key.last_chunk().is_some_and(|id| !u64::from_be_bytes(*id) & PastContact::FROM_FILE != 0),
         _ => SOURCES.contains(&table),
     }
 }
@@ -174,35 +156,20 @@ pub fn dependents(table: Table, key: &[u8]) -> Vec<Dependency> {
         ),
         // A case may show its customer's number, and a visit their client. The ID follows the tenant in the key.
         Table::Customer => (
-            key.splitn(2, |byte| *byte == 0)
-                .nth(1)
-                .map(|id| String::from_utf8_lossy(id).into_owned()),
-            vec![
-                (&crm::CASES, "customer_id"),
-                (&crm::ON_SITE_VISITS, "customer_id"),
-            ],
+            key.splitn(2, |byte| *byte == 0).nth(1).map(|id| String::from_utf8_lossy(id).into_owned()),
+            vec![(&crm::CASES, "customer_id"), (&crm::ON_SITE_VISITS, "customer_id")],
         ),
         // Reviews are stored newest first.
         Table::Review => (
-            key.first_chunk()
-                .map(|id| ReviewId(!u64::from_be_bytes(*id)).to_string()),
+            key.first_chunk().map(|id| ReviewId(!u64::from_be_bytes(*id)).to_string()),
             vec![(&reviews::REVIEWS, "review_id")],
         ),
-        Table::Site => (
-            site::tenant_of(key).map(str::to_owned),
-            vec![(&site::SITE, "tenant")],
-        ),
+        Table::Site => (site::tenant_of(key).map(str::to_owned), vec![(&site::SITE, "tenant")]),
         _ => return Vec::new(),
     };
     columns
         .into_iter()
-        .filter_map(|(table, column)| {
-            Some(Dependency {
-                table,
-                column,
-                value: value.clone()?,
-            })
-        })
+        .filter_map(|(table, column)| Some(Dependency { table, column, value: value.clone()? }))
         .collect()
 }
 

@@ -85,32 +85,19 @@ pub(super) fn project(projector: &Projector, contact: &Contact<'_>, cdr: &CdrRow
             });
         }
         // An agent may still be wrapping up when the caller is back in the same queue.
-        let follows_answer = matches!(
-            counted.fact,
-            Fact::Talked { .. } | Fact::Wrapped(_) | Fact::Transferred
-        );
-        let candidates = visits
-            .iter_mut()
-            .filter(|visit| visit.entry.queue == counted.queue);
-        if let Some(visit) = candidates.max_by_key(|visit| {
-            (
-                follows_answer && visit.agent() == counted.agent.as_ref(),
-                visit.sequence,
-            )
-        }) {
+        let follows_answer = matches!(counted.fact, Fact::Talked { .. } | Fact::Wrapped(_) | Fact::Transferred);
+        let candidates = visits.iter_mut().filter(|visit| visit.entry.queue == counted.queue);
+        if let Some(visit) =
+            candidates.max_by_key(|visit| (follows_answer && visit.agent() == counted.agent.as_ref(), visit.sequence))
+        {
             visit.tally.record(counted.fact);
-            visit.departure = visit
-                .departure
-                .or(result(counted.fact).map(|result| (counted, result)));
+            visit.departure = visit.departure.or(result(counted.fact).map(|result| (counted, result)));
         }
     }
     if let Some(last) = visits.last_mut() {
         last.is_last = true;
     }
-    visits
-        .iter()
-        .map(|visit| visit_row(contact, projector, cdr, visit))
-        .collect()
+    visits.iter().map(|visit| visit_row(contact, projector, cdr, visit)).collect()
 }
 
 impl Visit<'_> {
@@ -129,9 +116,7 @@ impl Visit<'_> {
 
     fn exit<'c>(&self, cdr: &'c CdrRow) -> Option<&'c QueueExit> {
         let (counted, _) = self.departure.filter(|_| self.tally.overflowed > 0)?;
-        cdr.exits
-            .iter()
-            .find(|exit| exit.at == counted.at && Some(&exit.queue) == counted.queue.as_ref())
+        cdr.exits.iter().find(|exit| exit.at == counted.at && Some(&exit.queue) == counted.queue.as_ref())
     }
 }
 

@@ -48,8 +48,6 @@ table! {
 
 pub(super) fn project(projector: &Projector, rows: &dyn RowsRead, score: &ScoreRow) -> Row {
     let review = read_review(rows, score.review);
-    let contact = score
-        .contact
-        .or(review.as_ref().map(|review| review.work.contact));
+    let contact = score.contact.or(review.as_ref().map(|review| review.work.contact));
     review_row(projector, score, review.as_ref(), contact)
 }

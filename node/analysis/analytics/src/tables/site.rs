@@ -103,50 +103,23 @@ table! {
 
 pub(super) fn project(row: &SiteRow) -> Vec<Row> {
     let (site, mut out) = (&*row.site, vec![site_row(row)]);
-    out.extend(
-        site.agents
-            .iter()
-            .map(|(id, spec)| agent_row(site, id, spec)),
-    );
-    out.extend(
-        site.queues
-            .iter()
-            .map(|(name, spec)| queue_row(site, name, spec)),
-    );
-    out.extend(
-        site.records
-            .campaigns
-            .iter()
-            .map(|(name, spec)| campaign_row(site, name, spec)),
-    );
+    out.extend(site.agents.iter().map(|(id, spec)| agent_row(site, id, spec)));
+    out.extend(site.queues.iter().map(|(name, spec)| queue_row(site, name, spec)));
+    out.extend(site.records.campaigns.iter().map(|(name, spec)| campaign_row(site, name, spec)));
     out.extend(site.trunks.iter().map(|(name, spec)| trunk_row(name, spec)));
-    out.extend(
-        site.records
-            .customer_fields
-            .iter()
-            .map(|field| field_row("customer", None, field)),
-    );
+    out.extend(site.records.customer_fields.iter().map(|field| field_row("customer", None, field)));
     for (kind, spec) in site.kinds() {
-        out.extend(
-            spec.fields
-                .iter()
-                .map(|field| field_row("record", Some(kind), field)),
-        );
+        out.extend(spec.fields.iter().map(|field| field_row("record", Some(kind), field)));
     }
     for (kind, spec) in site.case_kinds() {
-        out.extend(
-            spec.fields
-                .iter()
-                .map(|field| field_row("case", Some(kind), field)),
-        );
+        out.extend(spec.fields.iter().map(|field| field_row("case", Some(kind), field)));
     }
     out
 }
 
 /// True unless a later version is stored. The version ends the key.
 pub(super) fn is_current(rows: &dyn RowsRead, key: &[u8]) -> bool {
-    key.split_last_chunk::<8>()
-        .is_some_and(|(tenant, _)| rows.scan(Table::Site, tenant, Some(key), 1).is_empty())
+    key.split_last_chunk::<8>().is_some_and(|(tenant, _)| rows.scan(Table::Site, tenant, Some(key), 1).is_empty())
 }
 
 pub(super) fn tenant_of(key: &[u8]) -> Option<&str> {

@@ -111,23 +111,15 @@ convert! {
 }
 
 /// A JSON object of texts. Empty ones are omitted, so that `->>` gives NULL for them.
-pub(super) fn json_object<K: AsRef<str>, V: AsRef<str>>(
-    fields: impl IntoIterator<Item = (K, V)>,
-) -> Value {
-    let filled = fields
-        .into_iter()
-        .filter(|(_, text)| !text.as_ref().is_empty());
-    let object: serde_json::Value = filled
-        .map(|(name, text)| (without_nul(name.as_ref()), without_nul(text.as_ref())))
-        .collect();
+pub(super) fn json_object<K: AsRef<str>, V: AsRef<str>>(fields: impl IntoIterator<Item = (K, V)>) -> Value {
+    let filled = fields.into_iter().filter(|(_, text)| !text.as_ref().is_empty());
+    let object: serde_json::Value =
+        filled.map(|(name, text)| (without_nul(name.as_ref()), without_nul(text.as_ref()))).collect();
     Value::Json(object.to_string())
 }
 
 pub(super) fn json_array<T: ToString>(items: impl IntoIterator<Item = T>) -> Value {
-    let array: serde_json::Value = items
-        .into_iter()
-        .map(|item| without_nul(&item.to_string()))
-        .collect();
+    let array: serde_json::Value = items.into_iter().map(|item| without_nul(&item.to_string())).collect();
     Value::Json(array.to_string())
 }
 

@@ -14,22 +14,8 @@ use super::{CallLog, CallResult, LoggedCall, SKIPPED_TITLES, check_size, seconds
 /// The columns of `cdr_csv`, which writes no header. The last is optional.
 const MASTER: &str = "accountcode,src,dst,dcontext,clid,channel,dstchannel,lastapp,lastdata,start,answer,end,\
     duration,billsec,disposition,amaflags,uniqueid";
-const REQUIRED: [&str; 6] = [
-    "channel",
-    "lastapp",
-    "lastdata",
-    "duration",
-    "billsec",
-    "disposition",
-];
-const DISPOSITIONS: [&str; 6] = [
-    "answered",
-    "noanswer",
-    "busy",
-    "failed",
-    "congestion",
-    "cancel",
-];
+const REQUIRED: [&str; 6] = ["channel", "lastapp", "lastdata", "duration", "billsec", "disposition"];
+const DISPOSITIONS: [&str; 6] = ["answered", "noanswer", "busy", "failed", "congestion", "cancel"];
 /// Rows of one channel that are further apart are separate calls, since channel names are reused.
 const ROW_GAP_S: i64 = 600;
 /// Fewer calls may all be answered at once by chance.
@@ -59,25 +45,16 @@ impl Layout {
     /// Recognises a header, or a record of `Master.csv`.
     pub(super) fn detect(first: Row) -> Option<Self> {
         let mut columns: Vec<String> = first.cells.iter().map(|text| fold(text)).collect();
-        let has_header = REQUIRED
-            .into_iter()
-            .all(|name| columns.iter().any(|column| column == name));
+        let has_header = REQUIRED.into_iter().all(|name| columns.iter().any(|column| column == name));
         if !has_header {
             columns = MASTER.split(',').map(str::to_owned).collect();
         }
-        let start_column = columns
-            .iter()
-            .position(|column| matches!(column.as_str(), "start" | "calldate" | "starttime"))?;
-        let layout = Self {
-            columns,
-            start_column,
-            first,
-            has_header,
-        };
+        let start_column =
+            columns.iter().position(|column| matches!(column.as_str(), "start" | "calldate" | "starttime"))?;
+        let layout = Self { columns, start_column, first, has_header };
         let is_cdr = has_header
             || (layout.cell(&layout.first, "channel")?.contains('/')
-                && DISPOSITIONS
-                    .contains(&fold(layout.cell(&layout.first, "disposition")?).as_str()));
+                && DISPOSITIONS.contains(&fold(layout.cell(&layout.first, "disposition")?).as_str()));
         is_cdr.then_some(layout)
     }
 
@@ -93,10 +70,7 @@ impl Layout {
             let text = cell(name);
             match ['.', ','].map(|mark| number::parse(text, decimal_mark.unwrap_or(mark))) {
                 [Some(point), Some(comma)] if point != comma => {
-                    let what = format!(
-                        "the decimal mark in {name} \"{}\" is ambiguous",
-                        excerpt(text)
-                    );
+                    let what = format!("the decimal mark in {name} \"{}\" is ambiguous", excerpt(text));
                     Err(Error::new(what, "use --decimal point or --decimal comma").at(row.line))
                 }
                 [Some(value), _] | [None, Some(value)] => Ok(seconds(&value).unwrap_or(0)),
@@ -108,27 +82,14 @@ impl Layout {
             return Err(invalid(row, "disposition", "", "ANSWERED"));
         }
         let is_queue = fold(cell("lastapp")) == "queue";
-        let queue = cell("lastdata")
-            .split([',', '|'])
-            .next()
-            .filter(|_| is_queue);
+        let queue = cell("lastdata").split([',', '|']).next().filter(|_| is_queue);
         // The dial plan's own Answer() also makes a row ANSWERED, but without a member's channel.
         let is_answered = fold(cell("disposition")) == "answered";
         let is_pre_answered = is_answered && is_queue && self.cell(row, "dstchannel") == Some("");
         Ok(Cdr {
-            key: [
-                cell("channel"),
-                cell("uniqueid"),
-                cell("src"),
-                queue.unwrap_or_default(),
-            ]
-            .join("|"),
+            key: [cell("channel"), cell("uniqueid"), cell("src"), queue.unwrap_or_default()].join("|"),
             queue: queue.map(str::to_owned),
-            number: if is_queue {
-                String::new()
-            } else {
-                cell("dst").to_owned()
-            },
+            number: if is_queue { String::new() } else { cell("dst").to_owned() },
             duration_s,
             talk_s: (is_answered && !is_pre_answered).then_some(billed_s),
             is_pre_answered,
@@ -136,12 +97,7 @@ impl Layout {
     }
 }
 
-pub(super) fn read(
-    table: &RawTable,
-    layout: &Layout,
-    options: &Options,
-    zone: &TimeZone,
-) -> Result<CallLog, Error> {
+pub(super) fn read(table: &RawTable, layout: &Layout, options: &Options, zone: &TimeZone) -> Result<CallLog, Error> {
     let mut log = CallLog::default();
     let mut known: BTreeMap<(String, i64), usize> = BTreeMap::new();
     let mut order: Option<DateOrder> = None;
@@ -153,10 +109,7 @@ pub(super) fn read(
         if row.line < layout.first.line || (layout.has_header && row.cells == layout.first.cells) {
             continue;
         }
-        let start = row
-            .cells
-            .get(layout.start_column)
-            .map_or("", String::as_str);
+        let start = row.cells.get(layout.start_column).map_or("", String::as_str);
         let at = instant(start, zone);
         // Only a file that a spreadsheet has rewritten needs this second pass.
         if at.is_none() && order.is_none() {
@@ -168,10 +121,7 @@ pub(super) fn read(
         let row = layout.parse(&row, options.decimal_mark)?;
         // Rotated files may overlap or be out of order, so the channel's latest call may be the wrong one.
         let until = (row.key.clone(), at.as_second() + ROW_GAP_S);
-        let nearest = known
-            .range(..=until)
-            .next_back()
-            .filter(|((key, _), _)| *key == row.key);
+        let nearest = known.range(..=until).next_back().filter(|((key, _), _)| *key == row.key);
         let same = nearest.map(|(_, index)| *index).filter(|index| {
             let call = &log.calls[*index];
             (at.as_second() - call.at.as_second()).abs() <= call.wait_s.unwrap_or(0) + ROW_GAP_S
@@ -201,16 +151,9 @@ pub(super) fn read(
 }
 
 fn retain_queue_calls(log: &mut CallLog) {
-    let others = log
-        .calls
-        .iter()
-        .filter(|call| call.queue.is_empty())
-        .count();
+    let others = log.calls.iter().filter(|call| call.queue.is_empty()).count();
     if others == log.calls.len() {
-        log.note(
-            others,
-            "no CDR ends in Queue(), so all calls count as inbound",
-        );
+        log.note(others, "no CDR ends in Queue(), so all calls count as inbound");
     } else {
         log.calls.retain(|call| !call.queue.is_empty());
         log.note(others, "calls that did not end in Queue() are left out");
@@ -219,12 +162,9 @@ fn retain_queue_calls(log: &mut CallLog) {
 
 /// Whether the dial plan answers before the queue: most abandoned calls were answered, or no phone ever rang.
 fn answers_first(calls: &[LoggedCall], pre_answered: usize) -> bool {
-    let mut answered = calls
-        .iter()
-        .filter(|call| call.result == CallResult::Answered);
+    let mut answered = calls.iter().filter(|call| call.result == CallResult::Answered);
     let count = answered.clone().count();
-    2 * pre_answered > calls.len() - count
-        || (count >= EVIDENCE_CALLS && answered.all(|call| call.wait_s <= Some(1)))
+    2 * pre_answered > calls.len() - count || (count >= EVIDENCE_CALLS && answered.all(|call| call.wait_s <= Some(1)))
 }
 
 /// The wait lasts from the earliest row until the answer, or else until the last row ends.

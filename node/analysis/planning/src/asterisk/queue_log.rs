@@ -23,10 +23,7 @@ pub(super) fn detect(table: &RawTable) -> bool {
     table.head().enumerate().any(|(index, row)| {
         parse(&row.cells.join("|")).is_some_and(|entry| {
             (index == 0 && table.separator() == Some('|'))
-                || matches!(
-                    entry.event,
-                    "QUEUESTART" | "ENTERQUEUE" | "ADDMEMBER" | "RINGNOANSWER"
-                )
+                || matches!(entry.event, "QUEUESTART" | "ENTERQUEUE" | "ADDMEMBER" | "RINGNOANSWER")
         })
     })
 }
@@ -41,10 +38,7 @@ fn parse(text: &str) -> Option<Entry<'_>> {
         event: fields.next()?,
         data: fields.collect(),
     };
-    entry
-        .event
-        .starts_with(char::is_alphabetic)
-        .then_some(entry)
+    entry.event.starts_with(char::is_alphabetic).then_some(entry)
 }
 
 #[derive(Default)]
@@ -66,8 +60,7 @@ struct LogReader {
 }
 
 pub(super) fn read(table: &RawTable) -> Result<CallLog, Error> {
-    let (mut reader, mut first, mut last) =
-        (LogReader::default(), None::<Timestamp>, Timestamp::MIN);
+    let (mut reader, mut first, mut last) = (LogReader::default(), None::<Timestamp>, Timestamp::MIN);
     let lines = sorted_lines(table, &mut reader.log)?;
     let (mut this_second, mut duplicates) = (BTreeSet::<&str>::new(), 0);
     for (_, text) in &lines {
@@ -83,18 +76,11 @@ pub(super) fn read(table: &RawTable) -> Result<CallLog, Error> {
         }
         // A member may pause twice in a second, and repeating that second changes nothing.
         reader.follow_member(&entry, *first.get_or_insert(entry.at));
-        check_size(
-            reader
-                .log
-                .calls
-                .len()
-                .max(reader.log.presence.len() + reader.members.len()),
-        )?;
+        check_size(reader.log.calls.len().max(reader.log.presence.len() + reader.members.len()))?;
     }
     let mut log = reader.log;
     for (name, member) in reader.members {
-        log.presence
-            .extend(member.available_since.map(|since| (name, since, last)));
+        log.presence.extend(member.available_since.map(|since| (name, since, last)));
     }
     log.is_queue_log = true;
     log.note(duplicates, "duplicate calls are counted once");
@@ -151,21 +137,12 @@ impl LogReader {
             "TRANSFER" | "BLINDTRANSFER" | "ATTENDEDTRANSFER" => (None, 3),
             _ => return,
         };
-        let Some(call) = self
-            .open
-            .get(&key)
-            .and_then(|index| self.log.calls.get_mut(*index))
-        else {
+        let Some(call) = self.open.get(&key).and_then(|index| self.log.calls.get_mut(*index)) else {
             self.orphans += usize::from(result.is_some());
             return;
         };
         let elapsed = entry.at.as_second() - call.at.as_second() - call.wait_s.unwrap_or(0);
-        let duration = entry
-            .data
-            .get(field)
-            .copied()
-            .and_then(seconds)
-            .or(Some(elapsed.clamp(0, 86_400)));
+        let duration = entry.data.get(field).copied().and_then(seconds).or(Some(elapsed.clamp(0, 86_400)));
         match result {
             Some(result) => (call.result, call.wait_s) = (result, duration),
             None => call.talk_s = duration,
@@ -180,19 +157,13 @@ impl LogReader {
         if matches!(entry.member, "" | "NONE") {
             return;
         }
-        let is_login = matches!(
-            entry.event,
-            "ADDMEMBER" | "AGENTLOGIN" | "AGENTCALLBACKLOGIN"
-        );
+        let is_login = matches!(entry.event, "ADDMEMBER" | "AGENTLOGIN" | "AGENTCALLBACKLOGIN");
         let is_unpause = matches!(entry.event, "UNPAUSE" | "UNPAUSEALL");
         // A static member never logs in.
-        let member = self
-            .members
-            .entry(entry.member.to_owned())
-            .or_insert_with(|| Member {
-                available_since: (!is_login && !is_unpause).then_some(log_start),
-                ..Member::default()
-            });
+        let member = self.members.entry(entry.member.to_owned()).or_insert_with(|| Member {
+            available_since: (!is_login && !is_unpause).then_some(log_start),
+            ..Member::default()
+        });
         match entry.event {
             _ if is_login => {
                 member.queues.insert(entry.queue.to_owned());
@@ -212,9 +183,7 @@ impl LogReader {
         if !member.is_paused && !member.is_logged_out {
             member.available_since.get_or_insert(entry.at);
         } else if let Some(since) = member.available_since.take() {
-            self.log
-                .presence
-                .push((entry.member.to_owned(), since, entry.at));
+            self.log.presence.push((entry.member.to_owned(), since, entry.at));
         }
     }
 }

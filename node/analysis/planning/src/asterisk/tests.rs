@@ -20,47 +20,26 @@ const MASTER: &str = r#""","555","s","in","""Li, A"" <555>","SIP/t-1","SIP/2-2",
 "#;
 
 fn read(text: &str) -> Result<Option<CallLog>, Error> {
-    CallLog::read(
-        &Source::from(text.as_bytes()),
-        &Options::default(),
-        &TimeZone::UTC,
-    )
+    CallLog::read(&Source::from(text.as_bytes()), &Options::default(), &TimeZone::UTC)
 }
 
 #[test]
 fn queue_log_and_cdrs_give_the_same_calls() {
     let [log, cdrs] = [QUEUE_LOG, MASTER].map(|text| read(text).expect("valid").expect("a log"));
-    let calls: Vec<_> = log
-        .calls
-        .iter()
-        .map(|call| (call.result, call.wait_s, call.talk_s))
-        .collect();
-    assert_eq!(
-        calls,
-        [(Answered, Some(20), Some(60)), (Abandoned, Some(40), None)]
-    );
+    let calls: Vec<_> = log.calls.iter().map(|call| (call.result, call.wait_s, call.talk_s)).collect();
+    assert_eq!(calls, [(Answered, Some(20), Some(60)), (Abandoned, Some(40), None)]);
     assert_eq!(log.calls, cdrs.calls);
     let (_, from, to) = &log.presence[0];
     assert_eq!(to.as_second() - from.as_second(), 90);
     let points: Vec<_> = cdrs.series(None, None).points().collect();
-    assert_eq!(
-        points,
-        [(jiff::civil::date(2027, 1, 15).at(8, 0, 0, 0), 2.0)]
-    );
+    assert_eq!(points, [(jiff::civil::date(2027, 1, 15).at(8, 0, 0, 0), 2.0)]);
 }
 
 #[test]
 fn other_tables_pass_and_damaged_lines_are_named() {
-    assert!(
-        read("start,calls\n2027-01-15 08:00,3\n")
-            .expect("valid")
-            .is_none()
-    );
+    assert!(read("start,calls\n2027-01-15 08:00,3\n").expect("valid").is_none());
     for (text, line) in [(QUEUE_LOG, 9), (MASTER, 5)] {
-        assert_eq!(
-            read(&format!("{text}18000")).expect_err("damaged").line,
-            Some(line)
-        );
+        assert_eq!(read(&format!("{text}18000")).expect_err("damaged").line, Some(line));
     }
 }
 
@@ -81,11 +60,7 @@ fn logs_saved_by_editors_and_spreadsheets_give_the_same_calls() {
             .replace(";t", ",t")
             .replace("2027-01-15", "15.01.2027"),
     ] {
-        assert_eq!(
-            read(&text).expect(&text).expect(&text).calls,
-            expected,
-            "{text}"
-        );
+        assert_eq!(read(&text).expect(&text).expect(&text).calls, expected, "{text}");
     }
     let error = read(&MASTER.replace("2027-01-15", "1/2/2027")).expect_err("ambiguous");
     assert!(error.next.contains("--date-order"), "{error}");
@@ -97,11 +72,7 @@ fn logs_saved_by_editors_and_spreadsheets_give_the_same_calls() {
 fn rotated_logs_may_overlap_and_be_in_any_order() {
     let log = |text: &str| read(text).expect("valid").expect("a log");
     let (older, newer) = QUEUE_LOG.split_at(QUEUE_LOG.find("1800000030").expect("a line"));
-    for text in [
-        format!("{newer}{older}"),
-        format!("{older}{QUEUE_LOG}"),
-        QUEUE_LOG.repeat(2),
-    ] {
+    for text in [format!("{newer}{older}"), format!("{older}{QUEUE_LOG}"), QUEUE_LOG.repeat(2)] {
         assert_eq!(log(&text).calls, log(QUEUE_LOG).calls);
         assert_eq!(log(&text).presence, log(QUEUE_LOG).presence);
     }
@@ -114,14 +85,7 @@ fn rotated_logs_may_overlap_and_be_in_any_order() {
 fn one_queues_series_spans_the_whole_log() {
     let text = format!("{QUEUE_LOG}1800001900|2.1|help|NONE|ENTERQUEUE||557|1\n");
     let log = read(&text).expect("valid").expect("a log");
-    let calls: Vec<f64> = log
-        .series(None, Some("sales"))
-        .points()
-        .map(|(_, calls)| calls)
-        .collect();
+    let calls: Vec<f64> = log.series(None, Some("sales")).points().map(|(_, calls)| calls).collect();
     assert_eq!(calls, [2.0, 0.0]);
-    assert_eq!(
-        log.require_queue("x").expect_err("unknown").next,
-        "use one of: help, sales"
-    );
+    assert_eq!(log.require_queue("x").expect_err("unknown").next, "use one of: help, sales");
 }

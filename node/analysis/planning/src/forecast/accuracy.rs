@@ -21,8 +21,7 @@ impl At {
     /// Mean calls if so many weekdays are open from 8 o'clock until `close`.
     fn open(self, weekdays: usize, close: f64) -> f64 {
         let index = weekday(self.date);
-        let shape =
-            40.0 + 60.0 * gaussian(self.hour - 10.5, 1.5) + 40.0 * gaussian(self.hour - 15.0, 2.0);
+        let shape = 40.0 + 60.0 * gaussian(self.hour - 10.5, 1.5) + 40.0 * gaussian(self.hour - 15.0, 2.0);
         f64::from(index < weekdays && (8.0..close).contains(&self.hour))
             * shape
             * [1.25, 1.05, 1.0, 1.0, 0.9, 0.6, 0.4][index]
@@ -49,10 +48,7 @@ struct Random(u64);
 
 impl Random {
     fn uniform(&mut self) -> f64 {
-        self.0 = self
-            .0
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1_442_695_040_888_963_407);
+        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (f64::from((self.0 >> 32) as u32) + 0.5) / 2_f64.powi(32)
     }
 
@@ -79,11 +75,7 @@ fn generate(mean: Mean, weeks: i64, seed: u16) -> (Series, Date) {
     for day in -7 * weeks..28 {
         let (date, noise) = (add_days(origin, day), 1.0 + 0.05 * random.normal());
         for slot in 0..48 {
-            let at = At {
-                date,
-                day,
-                hour: f64::from(slot) / 2.0,
-            };
+            let at = At { date, day, hour: f64::from(slot) / 2.0 };
             calls.insert(at_minute(date, 30 * slot), random.poisson(noise * mean(at)));
         }
     }
@@ -100,13 +92,7 @@ fn ratio(mean: Mean, weeks: i64) -> f64 {
         let baselines = backtest::four_week_means(&series, origin);
         for date in (0..28).map(|day| add_days(origin, day)) {
             let error_of = |forecast: &[f64]| -> f64 {
-                series
-                    .day(date)
-                    .iter()
-                    .flatten()
-                    .zip(forecast)
-                    .map(|(actual, calls)| (actual - calls).abs())
-                    .sum()
+                series.day(date).iter().flatten().zip(forecast).map(|(actual, calls)| (actual - calls).abs()).sum()
             };
             error += error_of(&model.day(date));
             baseline_error += error_of(&baselines[weekday(date)]);
@@ -133,33 +119,15 @@ fn new_opening_hours_are_followed() {
         1.05,
         26,
         &[
-            ("evenings open for four weeks", |at| {
-                at.open(5, at.since(28, 18.0, 21.0))
-            }),
-            ("evenings open for a week", |at| {
-                at.open(5, at.since(7, 18.0, 21.0))
-            }),
-            ("evenings open, small queue", |at| {
-                at.open(5, at.since(28, 18.0, 21.0)) / 20.0
-            }),
-            ("evenings closed for four weeks", |at| {
-                at.open(5, at.since(28, 21.0, 18.0))
-            }),
-            ("evenings closed, stray calls", |at| {
-                2.0 + at.open(5, at.since(24, 21.0, 18.0))
-            }),
-            ("Saturdays open for three weeks", |at| {
-                at.open(at.since(21, 5, 6), 18.0)
-            }),
-            ("Saturdays closed for two weeks", |at| {
-                at.open(at.since(14, 6, 5), 18.0)
-            }),
-            ("busier afternoons", |at| {
-                at.times(1.5, at.day >= -28 && at.hour >= 14.0)
-            }),
-            ("busier Fridays", |at| {
-                at.times(1.5, at.day >= -35 && weekday(at.date) == 4)
-            }),
+            ("evenings open for four weeks", |at| at.open(5, at.since(28, 18.0, 21.0))),
+            ("evenings open for a week", |at| at.open(5, at.since(7, 18.0, 21.0))),
+            ("evenings open, small queue", |at| at.open(5, at.since(28, 18.0, 21.0)) / 20.0),
+            ("evenings closed for four weeks", |at| at.open(5, at.since(28, 21.0, 18.0))),
+            ("evenings closed, stray calls", |at| 2.0 + at.open(5, at.since(24, 21.0, 18.0))),
+            ("Saturdays open for three weeks", |at| at.open(at.since(21, 5, 6), 18.0)),
+            ("Saturdays closed for two weeks", |at| at.open(at.since(14, 6, 5), 18.0)),
+            ("busier afternoons", |at| at.times(1.5, at.day >= -28 && at.hour >= 14.0)),
+            ("busier Fridays", |at| at.times(1.5, at.day >= -35 && weekday(at.date) == 4)),
         ],
     );
 }
@@ -171,26 +139,14 @@ fn level_shifts_are_followed() {
         26,
         &[
             ("steady", At::office),
-            ("down 80 % for three weeks", |at| {
-                at.times(0.2, at.day >= -21)
-            }),
-            ("down 80 % for five weeks", |at| {
-                at.times(0.2, at.day >= -35)
-            }),
-            ("down 80 %, small queue", |at| {
-                at.times(0.2, at.day >= -28) / 20.0
-            }),
+            ("down 80 % for three weeks", |at| at.times(0.2, at.day >= -21)),
+            ("down 80 % for five weeks", |at| at.times(0.2, at.day >= -35)),
+            ("down 80 %, small queue", |at| at.times(0.2, at.day >= -28) / 20.0),
             ("doubled for a week", |at| at.times(2.0, at.day >= -7)),
             ("up 15 % for four weeks", |at| at.times(1.15, at.day >= -28)),
-            ("growing 2 % a week", |at| {
-                at.office() * 1.02_f64.powf(at.day as f64 / 7.0)
-            }),
-            ("a surge that has ended", |at| {
-                at.times(2.0, (-25..-4).contains(&at.day))
-            }),
-            ("closed for the last two weeks", |at| {
-                at.times(0.01, (-14..0).contains(&at.day))
-            }),
+            ("growing 2 % a week", |at| at.office() * 1.02_f64.powf(at.day as f64 / 7.0)),
+            ("a surge that has ended", |at| at.times(2.0, (-25..-4).contains(&at.day))),
+            ("closed for the last two weeks", |at| at.times(0.01, (-14..0).contains(&at.day))),
         ],
     );
 }
@@ -202,15 +158,9 @@ fn monthly_peaks_are_predicted() {
         26,
         &[
             ("the 15th doubles", |at| at.times(2.0, at.date.day() == 15)),
-            ("last two days × 1.8", |at| {
-                at.times(1.8, at.date.days_in_month() - at.date.day() < 2)
-            }),
-            ("first Monday doubles", |at| {
-                at.times(2.0, at.date.day() <= 7 && weekday(at.date) == 0)
-            }),
-            ("decay after the 1st", |at| {
-                at.office() * (1.0 + 1.5 * 0.7_f64.powi(at.date.day().into()))
-            }),
+            ("last two days × 1.8", |at| at.times(1.8, at.date.days_in_month() - at.date.day() < 2)),
+            ("first Monday doubles", |at| at.times(2.0, at.date.day() <= 7 && weekday(at.date) == 0)),
+            ("decay after the 1st", |at| at.office() * (1.0 + 1.5 * 0.7_f64.powi(at.date.day().into()))),
         ],
     );
 }
@@ -222,29 +172,17 @@ fn yearly_seasons_are_predicted_from_two_years() {
         104,
         &[
             ("yearly wave of ±40 %", |at| at.office() * at.season()),
-            ("the same, with a level shift", |at| {
-                at.times(0.6, at.day >= -100) * at.season()
-            }),
+            ("the same, with a level shift", |at| at.times(0.6, at.day >= -100) * at.season()),
             ("December × 1.8", |at| at.times(1.8, at.date.month() == 12)),
         ],
     );
-    assert_ratios(
-        1.05,
-        104,
-        &[("one surge last year", |at| {
-            at.times(2.0, (-360..-330).contains(&at.day))
-        })],
-    );
+    assert_ratios(1.05, 104, &[("one surge last year", |at| at.times(2.0, (-360..-330).contains(&at.day)))]);
 }
 
 #[test]
 fn the_four_week_mean_replaces_a_model_that_keeps_losing() {
-    let drifting_peak: Mean =
-        |at| at.office() * (0.5 + 2.0 * gaussian(at.hour - 16.0 - at.day as f64 / 25.0, 1.0));
-    for (mean, choice) in [
-        (drifting_peak, "using the four-week mean"),
-        (At::office, "using the model"),
-    ] {
+    let drifting_peak: Mean = |at| at.office() * (0.5 + 2.0 * gaussian(at.hour - 16.0 - at.day as f64 / 25.0, 1.0));
+    for (mean, choice) in [(drifting_peak, "using the four-week mean"), (At::office, "using the model")] {
         let (series, origin) = generate(mean, 26, 0);
         let mut model = Model::fit(&series, &Holidays::new(), origin).expect("enough history");
         let note = model.validate(&series);
@@ -256,11 +194,7 @@ fn the_four_week_mean_replaces_a_model_that_keeps_losing() {
 
 #[test]
 fn a_day_that_was_closed_every_year_is_forecast_as_closed() {
-    let (series, origin) = generate(
-        |at| at.times(0.0, (at.date.month(), at.date.day()) == (12, 25)),
-        104,
-        0,
-    );
+    let (series, origin) = generate(|at| at.times(0.0, (at.date.month(), at.date.day()) == (12, 25)), 104, 0);
     let model = Model::fit(&series, &Holidays::new(), origin).expect("enough history");
     let calls = |day| model.day(date(2025, 12, day)).iter().sum::<f64>();
     assert!(calls(25) < 1.0 && calls(23) > 1_000.0);

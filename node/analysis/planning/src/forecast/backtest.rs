@@ -79,11 +79,7 @@ impl Fold {
             });
             errors.sum()
         };
-        Some(Self {
-            origin,
-            has_changed: model.has_changed_recently(),
-            days: (0..days).map(day).collect(),
-        })
+        Some(Self { origin, has_changed: model.has_changed_recently(), days: (0..days).map(day).collect() })
     }
 
     fn first_days(&self, days: i64) -> Errors {
@@ -101,14 +97,8 @@ pub struct Validation {
 impl Validation {
     pub fn run(series: &Series, model: &Model) -> Self {
         let end = add_days(model.history.end.date(), 1);
-        let fold = |week: i64| {
-            Fold::new(
-                series,
-                &model.holidays,
-                add_days(end, -7 * week),
-                VALIDATION_DAYS.min(7 * week),
-            )
-        };
+        let fold =
+            |week: i64| Fold::new(series, &model.holidays, add_days(end, -7 * week), VALIDATION_DAYS.min(7 * week));
         let folds: Vec<Fold> = (1..=VALIDATION_WEEKS).rev().filter_map(fold).collect();
         Self::of(&folds, end, model.has_changed_recently())
     }
@@ -116,31 +106,21 @@ impl Validation {
     /// Uses only what was known before `end`. After a recent change, the baseline mixes old and new weeks.
     fn of(folds: &[Fold], end: Date, has_changed: bool) -> Self {
         let latest = folds.iter().rev().take(VALIDATION_WEEKS as usize);
-        let errors: Vec<Errors> = latest
-            .map(|fold| fold.first_days(days_between(fold.origin, end).min(VALIDATION_DAYS)))
-            .collect();
+        let errors: Vec<Errors> =
+            latest.map(|fold| fold.first_days(days_between(fold.origin, end).min(VALIDATION_DAYS))).collect();
         let total: Errors = errors.iter().copied().sum();
         let loses = |errors: &Errors| errors.fallback < errors.model;
         Self {
             weeks: errors.len(),
             total,
-            prefers_baseline: !has_changed
-                && errors.len() >= 3
-                && loses(&total)
-                && errors.iter().take(3).all(loses),
+            prefers_baseline: !has_changed && errors.len() >= 3 && loses(&total) && errors.iter().take(3).all(loses),
         }
     }
 
     pub fn note(&self) -> String {
-        let Errors {
-            calls,
-            model,
-            fallback,
-            ..
-        } = self.total;
+        let Errors { calls, model, fallback, .. } = self.total;
         if calls <= 0.0 {
-            return "the forecast error is unknown: a backtest needs five weeks of history"
-                .to_owned();
+            return "the forecast error is unknown: a backtest needs five weeks of history".to_owned();
         }
         format!(
             "backtest of the last {} week(s): the model's error (WAPE) is {:.1} %, the four-week mean's {:.1} %; using the {}",
@@ -157,12 +137,7 @@ impl Validation {
 }
 
 /// One row for each weekly origin, and the total. Only intervals with a value are scored.
-pub fn run(
-    series: &Series,
-    holidays: &Holidays,
-    before: Date,
-    days: Option<u16>,
-) -> Result<Vec<Backtest>, Error> {
+pub fn run(series: &Series, holidays: &Holidays, before: Date, days: Option<u16>) -> Result<Vec<Backtest>, Error> {
     let (first, last) = series.extent(before).unwrap_or_default();
     let span = days_between(first.date(), last.date()) + 1;
     let horizon = days.map_or(if span < TRAINING_DAYS + 28 { 7 } else { 28 }, i64::from);
@@ -183,13 +158,9 @@ pub fn run(
         }
     }
     if rows.is_empty() {
-        let next = format!(
-            "it needs calls over {TRAINING_DAYS} days to learn from, and {horizon} more to compare with"
-        );
-        return Err(Error::new(
-            format!("too little history for a backtest: {span} days"),
-            next,
-        ));
+        let next =
+            format!("it needs calls over {TRAINING_DAYS} days to learn from, and {horizon} more to compare with");
+        return Err(Error::new(format!("too little history for a backtest: {span} days"), next));
     }
     rows.push(scored.into_iter().sum::<Errors>().row("total".to_owned()));
     Ok(rows)
@@ -197,25 +168,12 @@ pub fn run(
 
 /// The baseline of each weekday from Monday on, from the days before `origin`.
 pub fn four_week_means(series: &Series, origin: Date) -> [Vec<f64>; 7] {
-    std::array::from_fn(|index| {
-        four_week_mean(
-            series,
-            add_days(origin, ((index + 7 - weekday(origin)) % 7) as i64),
-        )
-    })
+    std::array::from_fn(|index| four_week_mean(series, add_days(origin, ((index + 7 - weekday(origin)) % 7) as i64)))
 }
 
 fn four_week_mean(series: &Series, date: Date) -> Vec<f64> {
     let dates = (1..=52).map(|week| add_days(date, -7 * week));
     let weeks: Vec<Vec<Option<f64>>> = dates.map(|date| series.day(date)).collect();
-    let mean = |slot: usize| {
-        weighted_mean(
-            weeks
-                .iter()
-                .filter_map(|day| Some((1.0, day[slot]?)))
-                .take(4),
-            0.0,
-        )
-    };
+    let mean = |slot: usize| weighted_mean(weeks.iter().filter_map(|day| Some((1.0, day[slot]?))).take(4), 0.0);
     (0..series.minutes().len()).map(mean).collect()
 }

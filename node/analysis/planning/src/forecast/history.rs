@@ -21,15 +21,7 @@ const SUSTAINED_DAYS: usize = 11;
 const STRAY_SHARE: f64 = 0.04;
 /// The recent weeks that define what is typical.
 const TYPICAL_WEEKS: usize = 7;
-const WEEKDAYS: [&str; 7] = [
-    "Monday",
-    "Tuesday",
-    "Wednesday",
-    "Thursday",
-    "Friday",
-    "Saturday",
-    "Sunday",
-];
+const WEEKDAYS: [&str; 7] = ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
 
 pub struct Day {
     pub date: Date,
@@ -77,78 +69,44 @@ impl History {
             );
             Error::new(format!("too little history: {what}"), next)
         };
-        let (start, end) = series
-            .extent(before)
-            .ok_or_else(|| too_short("no calls before the first forecast day".to_owned()))?;
+        let (start, end) =
+            series.extent(before).ok_or_else(|| too_short("no calls before the first forecast day".to_owned()))?;
         let span = (days_between(start.date(), end.date()) + 1).min(HISTORY_DAYS_MAX);
         let dates = (1 - span..=0).map(|offset| add_days(end.date(), offset));
         let mut raw: Vec<RawDay> = dates.map(|date| (date, series.day(date))).collect();
-        let has_calls = |day: &&RawDay| {
-            !holidays.contains_key(&day.0) && day.1.iter().flatten().any(|calls| *calls > 0.0)
-        };
+        let has_calls =
+            |day: &&RawDay| !holidays.contains_key(&day.0) && day.1.iter().flatten().any(|calls| *calls > 0.0);
         let open = raw.iter().filter(has_calls).count();
         if span < HISTORY_DAYS_MIN || open < OPEN_DAYS_MIN {
-            return Err(too_short(format!(
-                "{span} day(s) up to {}, {open} with calls",
-                end.date()
-            )));
+            return Err(too_short(format!("{span} day(s) up to {}, {open} with calls", end.date())));
         }
         let old_hours = hours::restate(&mut raw, holidays);
         let typical = std::array::from_fn(|index| TypicalDay::new(&raw, holidays, index));
-        let mut history = Self {
-            days: Vec::new(),
-            typical,
-            end,
-            ends_midday: false,
-            filled_days: 0,
-            old_hours,
-        };
+        let mut history = Self { days: Vec::new(), typical, end, ends_midday: false, filled_days: 0, old_hours };
         for (date, values) in raw {
             let is_holiday = holidays.contains_key(&date);
             let mut calls: Vec<f64> = values.iter().map(|value| value.unwrap_or(0.0)).collect();
             let typical = &history.typical[weekday(date)];
-            let gaps = if is_holiday {
-                Vec::new()
-            } else {
-                typical.gaps(&values)
-            };
+            let gaps = if is_holiday { Vec::new() } else { typical.gaps(&values) };
             history.ends_midday = gaps.last() == Some(&(calls.len() - 1));
             if !gaps.is_empty() && typical.fill(&mut calls, &gaps) {
                 history.filled_days += 1;
             }
             let age = days_between(date, end.date()) as f64;
-            history.days.push(Day {
-                date,
-                age,
-                total: calls.iter().sum(),
-                calls,
-                is_holiday,
-                is_low: false,
-            });
+            history.days.push(Day { date, age, total: calls.iter().sum(), calls, is_holiday, is_low: false });
         }
         history.mark_closures();
         Ok(history)
     }
 
     fn mark_closures(&mut self) {
-        let regular = self
-            .days
-            .iter()
-            .enumerate()
-            .filter(|(_, day)| self.is_regular(day.date));
-        let ratios: Vec<(usize, f64)> = regular
-            .map(|(index, day)| (index, day.total / self.typical[weekday(day.date)].total))
-            .collect();
-        let open: Vec<&(usize, f64)> = ratios
-            .iter()
-            .filter(|(index, ratio)| *ratio > STRAY_SHARE && !self.days[*index].is_holiday)
-            .collect();
+        let regular = self.days.iter().enumerate().filter(|(_, day)| self.is_regular(day.date));
+        let ratios: Vec<(usize, f64)> =
+            regular.map(|(index, day)| (index, day.total / self.typical[weekday(day.date)].total)).collect();
+        let open: Vec<&(usize, f64)> =
+            ratios.iter().filter(|(index, ratio)| *ratio > STRAY_SHARE && !self.days[*index].is_holiday).collect();
         for (index, ratio) in &ratios {
-            let near = window(
-                &open,
-                open.partition_point(|day| day.0 < *index),
-                SUSTAINED_DAYS,
-            );
+            let near = window(&open, open.partition_point(|day| day.0 < *index), SUSTAINED_DAYS);
             let level = median(near.iter().map(|day| day.1)).unwrap_or(1.0);
             self.days[*index].is_low = *ratio < CLOSED_SHARE * level.min(1.0);
         }
@@ -156,10 +114,7 @@ impl History {
 
     /// Whether the model learns from this day.
     pub fn is_normal(&self, day: &Day) -> bool {
-        !day.is_holiday
-            && day.total > 0.0
-            && !day.is_low
-            && self.typical[weekday(day.date)].since <= Some(day.date)
+        !day.is_holiday && day.total > 0.0 && !day.is_low && self.typical[weekday(day.date)].since <= Some(day.date)
     }
 
     /// Whether a day's weekday is open and busy enough to be modelled, and already was then.
@@ -170,31 +125,24 @@ impl History {
 
     /// The normal days of regular weekdays.
     pub fn modelled_days(&self) -> impl Iterator<Item = &Day> {
-        self.days
-            .iter()
-            .filter(|day| self.is_normal(day) && self.is_regular(day.date))
+        self.days.iter().filter(|day| self.is_normal(day) && self.is_regular(day.date))
     }
 
     /// About when the opening hours or days last changed.
     pub fn hours_changed(&self) -> Option<Date> {
         let weekdays = self.typical.iter().filter_map(|typical| typical.since);
-        weekdays
-            .chain(self.old_hours.map(|date| add_days(date, 1)))
-            .max()
+        weekdays.chain(self.old_hours.map(|date| add_days(date, 1))).max()
     }
 
     /// Whether the history shows a closure on a day that is normally open.
     pub fn was_closed(&self, date: Date) -> bool {
         let found = self.days.binary_search_by_key(&date, |day| day.date);
-        found.is_ok_and(|index| self.days[index].is_low)
-            && !(self.ends_midday && date == self.end.date())
+        found.is_ok_and(|index| self.days[index].is_low) && !(self.ends_midday && date == self.end.date())
     }
 
     /// The last earlier day that is normally open.
     pub fn previous_regular(&self, date: Date) -> Option<Date> {
-        (1..=7)
-            .map(|days| add_days(date, -days))
-            .find(|date| self.is_regular(*date))
+        (1..=7).map(|days| add_days(date, -days)).find(|date| self.is_regular(*date))
     }
 
     pub fn notes(&self) -> Vec<String> {
@@ -205,31 +153,18 @@ impl History {
                 self.days.len()
             ));
         }
-        let closed = WEEKDAYS
-            .into_iter()
-            .zip(&self.typical)
-            .filter(|(_, typical)| typical.total <= 0.0);
+        let closed = WEEKDAYS.into_iter().zip(&self.typical).filter(|(_, typical)| typical.total <= 0.0);
         let closed: Vec<&str> = closed.map(|(name, _)| name).collect();
         if !closed.is_empty() {
             notes.push(format!("assumed closed on {}", closed.join(", ")));
         }
-        let ignored: Vec<&Day> = self
-            .days
-            .iter()
-            .filter(|day| !day.is_holiday && day.is_low && day.age < YEAR_DAYS)
-            .collect();
+        let ignored: Vec<&Day> =
+            self.days.iter().filter(|day| !day.is_holiday && day.is_low && day.age < YEAR_DAYS).collect();
         if let Some(latest) = ignored.last() {
-            notes.push(format!(
-                "ignored {} closed or missing day(s), most recently {}",
-                ignored.len(),
-                latest.date
-            ));
+            notes.push(format!("ignored {} closed or missing day(s), most recently {}", ignored.len(), latest.date));
         }
         if self.filled_days > 0 {
-            notes.push(format!(
-                "estimated missing intervals on {} day(s)",
-                self.filled_days
-            ));
+            notes.push(format!("estimated missing intervals on {} day(s)", self.filled_days));
         }
         notes
     }
@@ -238,28 +173,15 @@ impl History {
 impl TypicalDay {
     fn new(raw: &[RawDay], holidays: &Holidays, index: usize) -> Self {
         let total = |day: &RawDay| day.1.iter().flatten().sum::<f64>();
-        let weeks: Vec<(&[RawDay], f64)> = raw
-            .rchunks(7)
-            .map(|week| (week, week.iter().map(total).sum()))
-            .collect();
+        let weeks: Vec<(&[RawDay], f64)> = raw.rchunks(7).map(|week| (week, week.iter().map(total).sum())).collect();
         let usual = median(weeks.iter().take(52).map(|week| week.1)).unwrap_or(0.0);
         let open = weeks.iter().filter(|week| week.1 > STRAY_SHARE * usual);
-        let weekly = median(
-            open.clone()
-                .filter(|week| week.0.len() == 7)
-                .take(TYPICAL_WEEKS)
-                .map(|week| week.1),
-        )
-        .unwrap_or(usual);
+        let weekly = median(open.clone().filter(|week| week.0.len() == 7).take(TYPICAL_WEEKS).map(|week| week.1))
+            .unwrap_or(usual);
         // Each day with its total in a week of the usual volume, so that a level shift scales all weekdays alike.
         let days = open.filter_map(|(week, sum)| {
-            let day = week
-                .iter()
-                .find(|day| weekday(day.0) == index && !holidays.contains_key(&day.0))?;
-            Some((
-                day,
-                total(day) * if week.len() == 7 { weekly / sum } else { 1.0 },
-            ))
+            let day = week.iter().find(|day| weekday(day.0) == index && !holidays.contains_key(&day.0))?;
+            Some((day, total(day) * if week.len() == 7 { weekly / sum } else { 1.0 }))
         });
         let mut days: Vec<(&RawDay, f64)> = days.take(2 * TYPICAL_WEEKS).collect();
         let changed = weeks_since_change(&days);
@@ -269,41 +191,21 @@ impl TypicalDay {
         // The upper median, so that one closure in two weeks does not count.
         let middle = |values: Vec<f64>| values.get(values.len() / 2).copied().unwrap_or(0.0);
         let slots = 0..raw.first().map_or(0, |(_, values)| values.len());
-        let calls = slots.map(|slot| {
-            middle(sorted(
-                days.iter().map(|(_, values)| values[slot].unwrap_or(0.0)),
-            ))
-        });
+        let calls = slots.map(|slot| middle(sorted(days.iter().map(|(_, values)| values[slot].unwrap_or(0.0)))));
         let totals: Vec<f64> = days.iter().map(|day| total(day)).collect();
         let median = middle(sorted(scaled.into_iter()));
         let is_regular = median >= REGULAR_CALLS;
         // A busy day on a quiet weekday was a special opening.
-        let quiet = totals
-            .iter()
-            .filter(|total| **total < REGULAR_CALLS + 2.0 * median);
-        let total = if is_regular {
-            median
-        } else {
-            weighted_mean(quiet.map(|total| (1.0, *total)), 0.0)
-        };
-        Self {
-            calls: calls.collect(),
-            total,
-            is_regular,
-            since,
-        }
+        let quiet = totals.iter().filter(|total| **total < REGULAR_CALLS + 2.0 * median);
+        let total = if is_regular { median } else { weighted_mean(quiet.map(|total| (1.0, *total)), 0.0) };
+        Self { calls: calls.collect(), total, is_regular, since }
     }
 
     /// The missing intervals that cannot plausibly have been without calls.
     fn gaps(&self, values: &[Option<f64>]) -> Vec<usize> {
-        let missing: Vec<usize> = (0..values.len())
-            .filter(|slot| values[*slot].is_none())
-            .collect();
+        let missing: Vec<usize> = (0..values.len()).filter(|slot| values[*slot].is_none()).collect();
         let runs = missing.chunk_by(|one, next| one + 1 == *next);
-        runs.filter(|run| self.calls_in(run) >= GAP_CALLS)
-            .flatten()
-            .copied()
-            .collect()
+        runs.filter(|run| self.calls_in(run) >= GAP_CALLS).flatten().copied().collect()
     }
 
     fn calls_in(&self, slots: &[usize]) -> f64 {
@@ -338,8 +240,7 @@ fn weeks_since_change(days: &[(&RawDay, f64)]) -> Option<usize> {
         };
         // Public holidays can close a weekday twice in a row, as at Christmas and New Year.
         let latest = new[0].0.0;
-        let may_be_holidays =
-            *weeks == 2 && (weekday(latest) < 5 || !(3..365).contains(&latest.day_of_year()));
+        let may_be_holidays = *weeks == 2 && (weekday(latest) < 5 || !(3..365).contains(&latest.day_of_year()));
         exceeds(new, old) || exceeds(old, new) && !may_be_holidays
     })
 }

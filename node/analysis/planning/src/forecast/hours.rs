@@ -22,11 +22,8 @@ pub fn restate(raw: &mut [RawDay], holidays: &Holidays) -> Option<Date> {
     let is_widespread = |(weeks, least): &(usize, usize)| {
         let mut counts = vec![0; raw.first().map_or(0, |day| day.1.len())];
         for days in weekdays.iter().filter(|days| days.len() > weeks + 1) {
-            let latest: Vec<Vec<f64>> =
-                days[..*weeks].iter().map(|day| calls(&raw[*day])).collect();
-            let newer: Vec<f64> = (0..counts.len())
-                .map(|slot| latest.iter().map(|day| day[slot]).sum())
-                .collect();
+            let latest: Vec<Vec<f64>> = days[..*weeks].iter().map(|day| calls(&raw[*day])).collect();
+            let newer: Vec<f64> = (0..counts.len()).map(|slot| latest.iter().map(|day| day[slot]).sum()).collect();
             if changes(&calls(&raw[days[weeks + 1]]), &newer, &latest).is_empty() {
                 continue;
             }
@@ -37,35 +34,19 @@ pub fn restate(raw: &mut [RawDay], holidays: &Holidays) -> Option<Date> {
         }
         counts.iter().any(|count| count >= least)
     };
-    let weeks = FEWER_WEEKS
-        .into_iter()
-        .find(is_widespread)
-        .map_or(WEEKS, |(weeks, _)| weeks);
-    weekdays
-        .iter()
-        .filter_map(|days| restate_weekday(raw, days, weeks))
-        .max()
+    let weeks = FEWER_WEEKS.into_iter().find(is_widespread).map_or(WEEKS, |(weeks, _)| weeks);
+    weekdays.iter().filter_map(|days| restate_weekday(raw, days, weeks)).max()
 }
 
 /// The indexes of a weekday's complete days with calls, newest first.
 fn open_days(raw: &[RawDay], holidays: &Holidays, index: usize) -> Vec<usize> {
-    let is_open = |day: &RawDay| {
-        weekday(day.0) == index
-            && !holidays.contains_key(&day.0)
-            && sum(&calls(day)) >= 2.0 * GAP_CALLS
-    };
-    let mut days: Vec<usize> = (0..raw.len())
-        .rev()
-        .filter(|day| is_open(&raw[*day]))
-        .collect();
+    let is_open =
+        |day: &RawDay| weekday(day.0) == index && !holidays.contains_key(&day.0) && sum(&calls(day)) >= 2.0 * GAP_CALLS;
+    let mut days: Vec<usize> = (0..raw.len()).rev().filter(|day| is_open(&raw[*day])).collect();
     if let [last, previous, ..] = days[..]
         && last + 1 == raw.len()
     {
-        let end = raw[last]
-            .1
-            .iter()
-            .rposition(Option::is_some)
-            .map_or(0, |slot| slot + 1);
+        let end = raw[last].1.iter().rposition(Option::is_some).map_or(0, |slot| slot + 1);
         if sum(&calls(&raw[previous])[end..]) >= GAP_CALLS {
             days.remove(0);
         }
@@ -74,23 +55,14 @@ fn open_days(raw: &[RawDay], holidays: &Holidays, index: usize) -> Vec<usize> {
 }
 
 fn restate_weekday(raw: &mut [RawDay], days: &[usize], weeks: usize) -> Option<Date> {
-    let latest: Vec<Vec<f64>> = days
-        .iter()
-        .take(weeks)
-        .map(|day| calls(&raw[*day]))
-        .collect();
+    let latest: Vec<Vec<f64>> = days.iter().take(weeks).map(|day| calls(&raw[*day])).collect();
     let mut newer = vec![0.0; latest.first()?.len()];
     let mut last_old_day = None;
     for (week, index) in days.iter().enumerate() {
         let changes_of = |index: &usize| changes(&calls(&raw[*index]), &newer, &latest);
         // A single short day was a holiday or an outage.
-        let had_other_hours = || {
-            days.len() > week + 1
-                && days[week..]
-                    .iter()
-                    .take(WEEKS)
-                    .all(|index| !changes_of(index).is_empty())
-        };
+        let had_other_hours =
+            || days.len() > week + 1 && days[week..].iter().take(WEEKS).all(|index| !changes_of(index).is_empty());
         if week >= weeks && (last_old_day.is_some() || had_other_hours()) {
             last_old_day.get_or_insert(raw[*index].0);
             for (slot, value) in changes_of(index) {
@@ -109,20 +81,15 @@ fn restate_weekday(raw: &mut [RawDay], days: &[usize], weeks: usize) -> Option<D
 fn changes(old: &[f64], newer: &[f64], latest: &[Vec<f64>]) -> Vec<(usize, f64)> {
     let busy = |day: &[f64]| CLOSED_SHARE * day.iter().copied().fold(0.0, f64::max);
     let (old_busy, newer_busy) = (busy(old), busy(newer));
-    let shared = old
-        .iter()
-        .zip(newer)
-        .filter(|(old, new)| **old > old_busy && **new > newer_busy);
+    let shared = old.iter().zip(newer).filter(|(old, new)| **old > old_busy && **new > newer_busy);
     let Some(scale) = median(shared.map(|(old, new)| old / new)) else {
         return Vec::new();
     };
     let expected: Vec<f64> = newer.iter().map(|calls| scale * calls).collect();
     let share = |day: &[f64], span: &Range<usize>| sum(&day[span.clone()]) / sum(day);
-    let opened = closed_spans(old, &expected).into_iter().filter(|span| {
-        latest
-            .iter()
-            .all(|day| share(day, span) > share(newer, span) / 3.0)
-    });
+    let opened = closed_spans(old, &expected)
+        .into_iter()
+        .filter(|span| latest.iter().all(|day| share(day, span) > share(newer, span) / 3.0));
     let spans = opened.chain(closed_spans(&expected, old));
     spans.flatten().map(|slot| (slot, expected[slot])).collect()
 }
@@ -130,9 +97,7 @@ fn changes(old: &[f64], newer: &[f64], latest: &[Vec<f64>]) -> Vec<(usize, f64)>
 /// The spans in which `day` is closed and `other` is open.
 fn closed_spans(day: &[f64], other: &[f64]) -> Vec<Range<usize>> {
     let least = GAP_CALLS.max(SPAN_SHARE * sum(other));
-    let closed: Vec<usize> = (0..day.len())
-        .filter(|slot| day[*slot] <= CLOSED_SHARE * other[*slot])
-        .collect();
+    let closed: Vec<usize> = (0..day.len()).filter(|slot| day[*slot] <= CLOSED_SHARE * other[*slot]).collect();
     closed
         .chunk_by(|one, next| one + 1 == *next)
         .map(|run| run[0]..run[0] + run.len())

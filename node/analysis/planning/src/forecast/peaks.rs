@@ -40,13 +40,8 @@ pub struct Peaks {
 impl Peaks {
     /// Greedily picks the rules that explain most of the residuals of log(calls).
     pub fn fit(residuals: &[(Date, f64)], noise: f64, is_business_day: [bool; 7]) -> Self {
-        let mut peaks = Self {
-            is_business_day,
-            rules: Vec::new(),
-        };
-        let days = residuals
-            .iter()
-            .map(|(date, residual)| (peaks.position(*date), date.month(), *residual));
+        let mut peaks = Self { is_business_day, rules: Vec::new() };
+        let days = residuals.iter().map(|(date, residual)| (peaks.position(*date), date.month(), *residual));
         let mut days: Vec<(Position, i8, f64)> = days.collect();
         while peaks.rules.len() < RULES_MAX {
             let scored = candidates().filter_map(|rule| {
@@ -55,9 +50,7 @@ impl Peaks {
                 Some((score(&matching, noise)?, rule))
             });
             // Of equal gains, the first and simplest rule wins.
-            let Some(((_, effect), rule)) =
-                scored.min_by(|one, other| other.0.0.total_cmp(&one.0.0))
-            else {
+            let Some(((_, effect), rule)) = scored.min_by(|one, other| other.0.0.total_cmp(&one.0.0)) else {
                 break;
             };
             for day in days.iter_mut().filter(|day| rule.matches(&day.0)) {
@@ -70,24 +63,15 @@ impl Peaks {
 
     pub fn effect(&self, date: Date) -> f64 {
         let position = self.position(date);
-        self.rules
-            .iter()
-            .filter(|(rule, _)| rule.matches(&position))
-            .map(|(_, effect)| effect)
-            .sum()
+        self.rules.iter().filter(|(rule, _)| rule.matches(&position)).map(|(_, effect)| effect).sum()
     }
 
     fn position(&self, date: Date) -> Position {
         let (day, last, index) = (date.day(), date.days_in_month(), weekday(date) as i8);
-        let is_open =
-            |other: &i8| self.is_business_day[(index + other - day).rem_euclid(7) as usize];
+        let is_open = |other: &i8| self.is_business_day[(index + other - day).rem_euclid(7) as usize];
         let only = |number: i8| number..=number;
         let if_open = |numbers| if is_open(&day) { numbers } else { only(0) };
-        let closed = |step: i8| {
-            (1..7)
-                .take_while(|days| !is_open(&(day + step * days)))
-                .count() as i8
-        };
+        let closed = |step: i8| (1..7).take_while(|days| !is_open(&(day + step * days))).count() as i8;
         [
             only(day),
             only(last - day + 1),
@@ -107,15 +91,8 @@ fn candidates() -> impl Iterator<Item = Rule> {
     (0..7).flat_map(|extra| {
         (0..if extra == 0 { COUNTS } else { CONSECUTIVE }).flat_map(move |count| {
             // Only dates are counted beyond the first or last ten days.
-            let last = if (1..CONSECUTIVE).contains(&count) {
-                10
-            } else {
-                31
-            };
-            (1..=last - extra).map(move |first| Rule {
-                count,
-                days: first..=first + extra,
-            })
+            let last = if (1..CONSECUTIVE).contains(&count) { 10 } else { 31 };
+            (1..=last - extra).map(move |first| Rule { count, days: first..=first + extra })
         })
     })
 }
@@ -131,6 +108,5 @@ fn score(days: &[(i8, f64)], noise: f64) -> Option<(f64, f64)> {
     let months: BTreeSet<i8> = agreeing().map(|day| day.0).collect();
     let months_min = if effect / noise > ERRORS { 2 } else { 3 };
     let gain = days.iter().map(|day| day.1.abs() - (day.1 - effect).abs());
-    (months.len() >= months_min && 5 * agreeing().count() >= 4 * days.len())
-        .then(|| (gain.sum(), effect))
+    (months.len() >= months_min && 5 * agreeing().count() >= 4 * days.len()).then(|| (gain.sum(), effect))
 }

@@ -31,24 +31,16 @@ impl Season {
     /// Fits log(calls) without weekly and monthly effects, oldest first. `None` if the years do not agree.
     pub fn fit(values: &[(Date, f64)]) -> Option<Self> {
         let first = values.first()?.0;
-        let values: Vec<(usize, f64)> = values
-            .iter()
-            .map(|(date, value)| (days_between(first, *date) as usize, *value))
-            .collect();
+        let values: Vec<(usize, f64)> =
+            values.iter().map(|(date, value)| (days_between(first, *date) as usize, *value)).collect();
         let span = values.last()?.0;
         if span < SPAN_DAYS_MIN {
             return None;
         }
-        let dates: Vec<usize> = (0..=span)
-            .map(|day| day_of_year(add_days(first, day as i64)))
-            .collect();
+        let dates: Vec<usize> = (0..=span).map(|day| day_of_year(add_days(first, day as i64))).collect();
         let error = |path: &[f64], strength: f64| -> f64 {
             let rest = |(day, value): &(usize, f64)| value - strength * path[*day];
-            values
-                .iter()
-                .zip(values.iter().skip(LAG))
-                .map(|(one, later)| (rest(later) - rest(one)).abs())
-                .sum()
+            values.iter().zip(values.iter().skip(LAG)).map(|(one, later)| (rest(later) - rest(one)).abs()).sum()
         };
         let mut best = (ERROR_SHARE_MAX * error(&vec![0.0; span + 1], 0.0), None);
         for width in WIDTHS {
@@ -58,12 +50,7 @@ impl Season {
                 by_date[dates[day + 1]].push((day + 1, change));
             }
             let mean = |date: usize, except: usize| {
-                weighted_mean(
-                    by_date[date]
-                        .iter()
-                        .map(|(day, change)| (f64::from(*day != except), *change)),
-                    0.0,
-                )
+                weighted_mean(by_date[date].iter().map(|(day, change)| (f64::from(*day != except), *change)), 0.0)
             };
             let from_others = running_sum((0..=span).map(|day| mean(dates[day], day)));
             let drift = weighted_mean((0..YEAR).map(|date| (1.0, mean(date, 0))), 0.0);
@@ -73,8 +60,7 @@ impl Season {
                     // The mean of all years is more reliable than that of the others (Spearman-Brown).
                     let years = span as f64 / YEAR as f64;
                     let strength = years * strength / (years - 1.0 + strength);
-                    let effects =
-                        running_sum((0..YEAR).map(|date| strength * (mean(date, 0) - drift)));
+                    let effects = running_sum((0..YEAR).map(|date| strength * (mean(date, 0) - drift)));
                     best = (error, Some(Self(effects)));
                 }
             }
@@ -93,27 +79,14 @@ pub fn annual_event(ratios: &BTreeMap<Date, f64>, noise: f64, date: Date) -> Opt
     let weekday = date.weekday();
     let anniversaries: [&dyn Fn(Date) -> Option<Date>; 3] = [
         &|month| month.with().day(date.day()).build().ok(),
-        &|month| {
-            month
-                .nth_weekday_of_month((date.day() + 6) / 7, weekday)
-                .ok()
-        },
-        &|month| {
-            month
-                .nth_weekday_of_month(-1, weekday)
-                .ok()
-                .filter(|_| date.days_in_month() - date.day() < 7)
-        },
+        &|month| month.nth_weekday_of_month((date.day() + 6) / 7, weekday).ok(),
+        &|month| month.nth_weekday_of_month(-1, weekday).ok().filter(|_| date.days_in_month() - date.day() < 7),
     ];
     let limit = (EVENT_DEVIATIONS * noise).exp();
     anniversaries.into_iter().find_map(|anniversary| {
-        let months =
-            (1..=4).filter_map(|years| Date::new(date.year() - years, date.month(), 1).ok());
-        let past: Vec<f64> = months
-            .filter_map(|month| ratios.get(&anniversary(month)?).copied())
-            .collect();
-        let stands_out = past.iter().all(|ratio| *ratio > limit)
-            || past.iter().all(|ratio| *ratio < 1.0 / limit);
+        let months = (1..=4).filter_map(|years| Date::new(date.year() - years, date.month(), 1).ok());
+        let past: Vec<f64> = months.filter_map(|month| ratios.get(&anniversary(month)?).copied()).collect();
+        let stands_out = past.iter().all(|ratio| *ratio > limit) || past.iter().all(|ratio| *ratio < 1.0 / limit);
         median(past.iter().copied()).filter(|_| past.len() >= 2 && stands_out)
     })
 }
@@ -131,12 +104,7 @@ fn daily_changes(values: &[(usize, f64)], days: usize, width: f64) -> Vec<f64> {
         let near = &cleaned[at.saturating_sub(reach)..cleaned.len().min(at + reach)];
         // The floor bridges closures.
         weighted_mean(
-            near.iter().map(|(other, value)| {
-                (
-                    gaussian(day.abs_diff(*other) as f64, width).max(1e-9),
-                    *value,
-                )
-            }),
+            near.iter().map(|(other, value)| (gaussian(day.abs_diff(*other) as f64, width).max(1e-9), *value)),
             0.0,
         )
     });

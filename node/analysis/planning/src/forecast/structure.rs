@@ -35,22 +35,12 @@ pub struct Structure {
 impl Structure {
     pub fn fit(history: &History) -> Self {
         let totals = history.typical.each_ref().map(|typical| typical.total);
-        let values = history
-            .modelled_days()
-            .map(|day| (day.date, (day.total / totals[weekday(day.date)]).ln()));
+        let values = history.modelled_days().map(|day| (day.date, (day.total / totals[weekday(day.date)]).ln()));
         let mut values: Values = values.collect();
-        let last_year = history
-            .modelled_days()
-            .filter(|day| day.age >= YEAR_DAYS)
-            .count()..;
+        let last_year = history.modelled_days().filter(|day| day.age >= YEAR_DAYS).count()..;
         let rest = residuals(&values[last_year.clone()]);
         let weekdays: [f64; 7] = std::array::from_fn(|index| {
-            median(
-                rest.iter()
-                    .filter(|day| weekday(day.0) == index)
-                    .map(|day| day.1),
-            )
-            .unwrap_or(0.0)
+            median(rest.iter().filter(|day| weekday(day.0) == index).map(|day| day.1)).unwrap_or(0.0)
         });
         subtract(&mut values, |date| weekdays[weekday(date)]);
 
@@ -64,29 +54,12 @@ impl Structure {
         let noise = noise(&residuals(&values[last_year.clone()]));
         let mut shifts = shifts(&values[last_year], noise);
         shifts.extend(shifts.last().and_then(|shift| reversal(&values, *shift)));
-        let mut structure = Self {
-            peaks,
-            season,
-            shifts,
-            ratios: BTreeMap::new(),
-            noise,
-        };
+        let mut structure = Self { peaks, season, shifts, ratios: BTreeMap::new(), noise };
         if history.days.len() >= season::SPAN_DAYS_MIN {
-            for day in history
-                .days
-                .iter()
-                .filter(|day| history.is_regular(day.date))
-            {
-                let (at, index) = (
-                    values.partition_point(|one| one.0 < day.date),
-                    weekday(day.date),
-                );
-                let log = level(window(&values, at, LEVEL_DAYS))
-                    + weekdays[index]
-                    + structure.recurring(day.date);
-                structure
-                    .ratios
-                    .insert(day.date, day.total / totals[index] / log.exp());
+            for day in history.days.iter().filter(|day| history.is_regular(day.date)) {
+                let (at, index) = (values.partition_point(|one| one.0 < day.date), weekday(day.date));
+                let log = level(window(&values, at, LEVEL_DAYS)) + weekdays[index] + structure.recurring(day.date);
+                structure.ratios.insert(day.date, day.total / totals[index] / log.exp());
             }
         }
         structure
@@ -94,11 +67,7 @@ impl Structure {
 
     /// The monthly and yearly effects on log(calls).
     pub fn recurring(&self, date: Date) -> f64 {
-        self.peaks.effect(date)
-            + self
-                .season
-                .as_ref()
-                .map_or(0.0, |season| season.effect(date))
+        self.peaks.effect(date) + self.season.as_ref().map_or(0.0, |season| season.effect(date))
     }
 
     /// See [`season::annual_event`].
@@ -129,8 +98,7 @@ fn level(values: &[(Date, f64)]) -> f64 {
 
 fn residuals(values: &[(Date, f64)]) -> Values {
     let days = values.iter().enumerate();
-    days.map(|(at, (date, value))| (*date, value - level(window(values, at, LEVEL_DAYS))))
-        .collect()
+    days.map(|(at, (date, value))| (*date, value - level(window(values, at, LEVEL_DAYS)))).collect()
 }
 
 fn noise(residuals: &[(Date, f64)]) -> f64 {
@@ -144,45 +112,24 @@ fn shifts(values: &[(Date, f64)], noise: f64) -> Values {
         side.iter().map(|day| (day.1 - level).abs()).sum()
     };
     let splits = (SHIFT_DAYS_MIN..=values.len().saturating_sub(SHIFT_DAYS_MIN)).filter_map(|at| {
-        let (from, to) = (
-            at.saturating_sub(SIDE_DAYS),
-            values.len().min(at + SIDE_DAYS),
-        );
+        let (from, to) = (at.saturating_sub(SIDE_DAYS), values.len().min(at + SIDE_DAYS));
         let (before, after) = (&values[from..at], &values[at..to]);
         let old = level(before);
         let size = level(after) - old;
-        let agreeing = after
-            .iter()
-            .filter(|day| (day.1 - old) / size > 0.5)
-            .count();
+        let agreeing = after.iter().filter(|day| (day.1 - old) / size > 0.5).count();
         (size.abs() > SHIFT_MIN.max(SHIFT_DEVIATIONS * noise) && 6 * agreeing >= 5 * after.len())
-            .then(|| {
-                (
-                    cost(&values[from..to]) - cost(before) - cost(after),
-                    at,
-                    size,
-                )
-            })
+            .then(|| (cost(&values[from..to]) - cost(before) - cost(after), at, size))
     });
     let Some((_, at, size)) = splits.max_by(|one, other| one.0.total_cmp(&other.0)) else {
         return Vec::new();
     };
-    [
-        shifts(&values[..at], noise),
-        vec![(values[at].0, size)],
-        shifts(&values[at..], noise),
-    ]
-    .concat()
+    [shifts(&values[..at], noise), vec![(values[at].0, size)], shifts(&values[at..], noise)].concat()
 }
 
 /// The end of a short surge or lull. Two days back at the earlier level are enough to show it.
 fn reversal(values: &[(Date, f64)], (since, size): (Date, f64)) -> Option<(Date, f64)> {
     let after = &values[values.partition_point(|day| day.0 < since)..];
     let shifted = level(after);
-    let back = after
-        .iter()
-        .rev()
-        .take_while(|day| (0.7..1.3).contains(&((shifted - day.1) / size)))
-        .count();
+    let back = after.iter().rev().take_while(|day| (0.7..1.3).contains(&((shifted - day.1) / size))).count();
     (back >= 2 && after.len() <= 2 * LEVEL_DAYS).then(|| (after[after.len() - back].0, -size))
 }

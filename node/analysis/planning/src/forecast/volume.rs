@@ -75,9 +75,7 @@ impl Volume {
             date: day.date,
             age: day.age,
             phase: phase(day.date),
-            follows_closure: history
-                .previous_regular(day.date)
-                .is_some_and(|date| history.was_closed(date)),
+            follows_closure: history.previous_regular(day.date).is_some_and(|date| history.was_closed(date)),
             segment: structure.segment(day.date),
             log_calls: day.total.ln() - structure.recurring(day.date),
             terms: [0.0, fallback[weekday(day.date)].ln(), 0.0, 0.0],
@@ -92,24 +90,18 @@ impl Volume {
             level: 0.0,
             deviation: 0.0,
         };
-        volume.refit(LEVEL, |volume, point| {
-            volume.level_at(point.segment, point.age, LONG_DAYS)
-        });
+        volume.refit(LEVEL, |volume, point| volume.level_at(point.segment, point.age, LONG_DAYS));
         let mut noise = 0.0;
         for _ in 0..ROUNDS {
             noise = robust_deviation(volume.points.iter().map(Point::residual)).max(0.01);
             for point in &mut volume.points {
                 point.huber = (HUBER * noise / point.residual().abs()).min(1.0);
             }
-            volume.refit(LEVEL, |volume, point| {
-                volume.level_at(point.segment, point.age, SMOOTHING_DAYS)
-            });
+            volume.refit(LEVEL, |volume, point| volume.level_at(point.segment, point.age, SMOOTHING_DAYS));
             let weekdays: [f64; 7] = std::array::from_fn(|index| volume.weekday_effect(index));
             volume.refit(WEEKDAY, |_, point| weekdays[weekday(point.date)]);
             volume.refit(MONTH, |volume, point| volume.month_effect(point.phase));
-            volume.refit(REBOUND, |volume, point| {
-                volume.rebound(point.follows_closure)
-            });
+            volume.refit(REBOUND, |volume, point| volume.rebound(point.follows_closure));
         }
         volume.project(noise);
         volume
@@ -120,12 +112,8 @@ impl Volume {
         let segment = self.structure.shifts.len();
         let long = self.level_at(segment, 0.0, LONG_DAYS);
         let newest = self.points.last().map_or(0.0, |point| point.age);
-        let recent = self
-            .points
-            .iter()
-            .filter(|point| point.segment == segment && point.age < newest + SHIFT_DAYS);
-        let shift =
-            median(recent.map(|point| point.residual() + point.terms[LEVEL] - long)).unwrap_or(0.0);
+        let recent = self.points.iter().filter(|point| point.segment == segment && point.age < newest + SHIFT_DAYS);
+        let shift = median(recent.map(|point| point.residual() + point.terms[LEVEL] - long)).unwrap_or(0.0);
         let evidence = (shift / (SHIFT_DEVIATIONS * noise)).powi(4);
         self.level = long + shift * evidence / (1.0 + evidence);
         // About half of the latest deviation is noise.
@@ -133,8 +121,7 @@ impl Volume {
         if let Some((since, size)) = self.structure.shifts.last() {
             // A return to the level before the previous shift needs no confirmation.
             let previous = self.structure.shifts.iter().rev().nth(1);
-            let is_return =
-                previous.is_some_and(|(_, other)| (other + size).abs() < size.abs() / 2.0);
+            let is_return = previous.is_some_and(|(_, other)| (other + size).abs() < size.abs() / 2.0);
             let trust = ((days_between(*since, self.last) + 1) as f64 / CONFIRMED_DAYS).powi(2);
             if !is_return && trust < 1.0 {
                 let doubt = (trust + (1.0 - trust) * (-size).exp()).ln();
@@ -146,11 +133,7 @@ impl Volume {
 
     /// The calls of a normal day, past or future.
     pub fn total(&self, date: Date, follows_closure: bool) -> f64 {
-        let Some(same_weekday) = self
-            .points
-            .iter()
-            .find(|point| weekday(point.date) == weekday(date))
-        else {
+        let Some(same_weekday) = self.points.iter().find(|point| weekday(point.date) == weekday(date)) else {
             return self.fallback[weekday(date)];
         };
         let ahead = days_between(self.last, date) as f64;
@@ -174,26 +157,18 @@ impl Volume {
     }
 
     fn refit(&mut self, term: usize, estimate: impl Fn(&Self, &Point) -> f64) {
-        let values: Vec<f64> = self
-            .points
-            .iter()
-            .map(|point| estimate(self, point))
-            .collect();
+        let values: Vec<f64> = self.points.iter().map(|point| estimate(self, point)).collect();
         for (point, value) in self.points.iter_mut().zip(values) {
             point.terms[term] = value;
         }
     }
 
     fn level_at(&self, segment: usize, age: f64, half_life: f64) -> f64 {
-        self.smooth(LEVEL, 0.0, |point| {
-            f64::from(point.segment == segment) * decay(point.age - age, half_life)
-        })
+        self.smooth(LEVEL, 0.0, |point| f64::from(point.segment == segment) * decay(point.age - age, half_life))
     }
 
     fn weekday_effect(&self, index: usize) -> f64 {
-        self.smooth(WEEKDAY, 0.0, |point| {
-            f64::from(weekday(point.date) == index) * decay(point.age, WEEKDAY_DAYS)
-        })
+        self.smooth(WEEKDAY, 0.0, |point| f64::from(weekday(point.date) == index) * decay(point.age, WEEKDAY_DAYS))
     }
 
     fn month_effect(&self, phase: f64) -> f64 {
@@ -204,21 +179,12 @@ impl Volume {
     }
 
     fn rebound(&self, follows_closure: bool) -> f64 {
-        if follows_closure {
-            self.smooth(REBOUND, 1.0, |point| f64::from(point.follows_closure))
-        } else {
-            0.0
-        }
+        if follows_closure { self.smooth(REBOUND, 1.0, |point| f64::from(point.follows_closure)) } else { 0.0 }
     }
 
     /// The kernel-weighted mean of what the other terms leave unexplained.
     fn smooth(&self, term: usize, prior: f64, kernel: impl Fn(&Point) -> f64) -> f64 {
-        let pair = |point: &Point| {
-            (
-                kernel(point) * point.size * point.huber,
-                point.residual() + point.terms[term],
-            )
-        };
+        let pair = |point: &Point| (kernel(point) * point.size * point.huber, point.residual() + point.terms[term]);
         weighted_mean(self.points.iter().map(pair), prior)
     }
 }

@@ -42,15 +42,13 @@ impl<'r> Engine<'r> {
     /// An agent has one break per cycle, at a random point that is the same in every scenario.
     fn schedule_break(&mut self, agent: &'r AgentId, cycle: u64) {
         let (rehearsal, run) = (self.rehearsal, self.breaks.run);
-        let hash =
-            blake3::hash(format!("{} {run} {agent} {cycle}", rehearsal.options.seed).as_bytes());
+        let hash = blake3::hash(format!("{} {run} {agent} {cycle}", rehearsal.options.seed).as_bytes());
         let [high, low, ..] = *hash.as_bytes();
         let cycles = cycle as f64 + f64::from(u16::from_be_bytes([high, low])) / 65_536.0;
         let offset = (cycles * BREAK_MS as f64 / rehearsal.shrinkage) as u64;
         let at = rehearsal.traffic.start.saturating_add(offset);
         if at < rehearsal.traffic.end {
-            self.agenda
-                .add(at, Event::Break(agent, BreakStep::Due(cycle)));
+            self.agenda.add(at, Event::Break(agent, BreakStep::Due(cycle)));
         }
     }
 
@@ -63,36 +61,24 @@ impl<'r> Engine<'r> {
             }
         }
         let owed = self.breaks.owed_ms.remove(agent).unwrap_or(BREAK_MS);
-        let row = self
-            .state
-            .agents
-            .get(&(self.site.tenant.clone(), agent.clone()));
+        let row = self.state.agents.get(&(self.site.tenant.clone(), agent.clone()));
         let Some(row) = row.filter(|row| row.signed_in) else {
             return;
         };
-        let (is_requested, has_begun) = (
-            row.paused.is_some(),
-            self.state.agent_state(row) == AgentState::Paused,
-        );
+        let (is_requested, has_begun) = (row.paused.is_some(), self.state.agent_state(row) == AgentState::Paused);
         let (wait_ms, left_ms) = match (owed, is_requested) {
             (0, false) => return,
             (0, true) => {
-                return self.handle(Event::Act(Action::Ready {
-                    agent: agent.clone(),
-                }));
+                return self.handle(Event::Act(Action::Ready { agent: agent.clone() }));
             }
             (_, false) => {
-                self.handle(Event::Act(Action::Pause {
-                    agent: agent.clone(),
-                    reason: String::new(),
-                }));
+                self.handle(Event::Act(Action::Pause { agent: agent.clone(), reason: String::new() }));
                 (1, owed)
             }
             (_, true) if has_begun => (owed, 0),
             (_, true) => (POLL_MS, owed),
         };
         self.breaks.owed_ms.insert(agent, left_ms);
-        self.agenda
-            .add(self.now + wait_ms, Event::Break(agent, BreakStep::Check));
+        self.agenda.add(self.now + wait_ms, Event::Break(agent, BreakStep::Check));
     }
 }

@@ -3,9 +3,7 @@
 use std::collections::VecDeque;
 
 use strowger_model::call::{Cause, DesiredLegState, LegRole};
-use strowger_model::command::{
-    Command, CrmChange, Observation, Rejection, Reply, TaskBatch, TaskChange,
-};
+use strowger_model::command::{Command, CrmChange, Observation, Rejection, Reply, TaskBatch, TaskChange};
 use strowger_model::ids::{CallId, CampaignName, LegId, TenantKey};
 use strowger_model::limits::TASKS_PER_COMMAND;
 use strowger_model::outbound::task::NewTask;
@@ -48,17 +46,10 @@ impl<'r> Engine<'r> {
         for (name, leads) in &self.rehearsal.options.workload.leads {
             if let Some(spec) = agent_campaign(self.site, name).filter(|_| *leads > 0) {
                 let key = (self.site.tenant.clone(), CampaignName::from(name.as_str()));
-                self.run.idle_campaigns.insert(
-                    key.1.clone(),
-                    "check its hours, and that its agents have extensions".to_owned(),
-                );
-                self.dialers.push(Dialer {
-                    key,
-                    spec,
-                    leads_left: *leads,
-                    resumes_at: 0,
-                    samples: VecDeque::new(),
-                });
+                self.run
+                    .idle_campaigns
+                    .insert(key.1.clone(), "check its hours, and that its agents have extensions".to_owned());
+                self.dialers.push(Dialer { key, spec, leads_left: *leads, resumes_at: 0, samples: VecDeque::new() });
             }
         }
         self.dialers.sort_by_key(|dialer| dialer.spec.place);
@@ -69,11 +60,7 @@ impl<'r> Engine<'r> {
         for dialer in &mut dialers {
             self.add_leads(dialer);
             self.blend(dialer);
-            if self.now
-                >= dialer
-                    .resumes_at
-                    .max(self.state.campaign_held_until(&dialer.key).0)
-            {
+            if self.now >= dialer.resumes_at.max(self.state.campaign_held_until(&dialer.key).0) {
                 self.dial(dialer);
             }
         }
@@ -83,19 +70,11 @@ impl<'r> Engine<'r> {
     fn dial(&mut self, dialer: &mut Dialer<'r>) {
         let (key, is_paced) = (&dialer.key, dialer.spec.pace == DiallingMode::Progressive);
         let changes: Vec<TaskChange> = if dialer.spec.pace == DiallingMode::Predictive {
-            Vec::from_iter(
-                self.state
-                    .plan_pace(key, TimeMs(self.now))
-                    .map(TaskChange::Pace),
-            )
+            Vec::from_iter(self.state.plan_pace(key, TimeMs(self.now)).map(TaskChange::Pace))
         } else {
             let ready = self.state.ready_for_campaign(key).into_iter();
             ready
-                .map(|(_, agent)| TaskChange::Next {
-                    agent,
-                    campaign: (!is_paced).then(|| key.1.clone()),
-                    is_paced,
-                })
+                .map(|(_, agent)| TaskChange::Next { agent, campaign: (!is_paced).then(|| key.1.clone()), is_paced })
                 .collect()
         };
         for change in changes {
@@ -113,24 +92,15 @@ impl<'r> Engine<'r> {
 
     /// Tops up the call list, so that leads that are never dialled cost nothing.
     fn add_leads(&mut self, dialer: &mut Dialer<'r>) {
-        let due = self
-            .state
-            .campaigns
-            .get(&dialer.key)
-            .map_or(0, |row| row.counts.due);
+        let due = self.state.campaigns.get(&dialer.key).map_or(0, |row| row.counts.due);
         if dialer.leads_left == 0 || due >= 100 {
             return;
         }
-        let (count, campaign) = (
-            dialer.leads_left.min(TASKS_PER_COMMAND),
-            dialer.key.1.clone(),
-        );
+        let (count, campaign) = (dialer.leads_left.min(TASKS_PER_COMMAND), dialer.key.1.clone());
         let lead = |index: usize| NewTask {
             campaign: campaign.clone(),
             customer: None,
-            number: format!("+{}202{}", self.site.numbering.country, 5_000_000 + index)
-                .parse()
-                .ok(),
+            number: format!("+{}202{}", self.site.numbering.country, 5_000_000 + index).parse().ok(),
             due: None,
             case: None,
             agent: None,
@@ -140,47 +110,28 @@ impl<'r> Engine<'r> {
         let tasks: Vec<NewTask> = (self.leads..self.leads + count).map(lead).collect();
         self.leads += count;
         dialer.leads_left -= count;
-        self.change_tasks(TaskChange::List(TaskBatch {
-            campaign,
-            tasks,
-            round: None,
-            skip_reached: false,
-        }));
+        self.change_tasks(TaskChange::List(TaskBatch { campaign, tasks, round: None, skip_reached: false }));
     }
 
     fn blend(&mut self, dialer: &mut Dialer<'r>) -> Option<()> {
         let (spec, now) = (dialer.spec, self.now);
         let queue = spec.dialer.blend_below_percent.and(spec.queue.as_ref())?;
-        let row = self
-            .state
-            .figures
-            .get(&(dialer.key.0.clone(), Subject::Queue(queue.clone())));
+        let row = self.state.figures.get(&(dialer.key.0.clone(), Subject::Queue(queue.clone())));
         let mut recent = row.map(|row| row.tally.clone()).unwrap_or_default();
-        if dialer
-            .samples
-            .back()
-            .is_none_or(|(at, _)| at + MINUTE <= now)
-        {
+        if dialer.samples.back().is_none_or(|(at, _)| at + MINUTE <= now) {
             dialer.samples.retain(|(at, _)| at + BLEND_WINDOW_MS >= now);
             dialer.samples.push_back((now, recent.clone()));
         }
         recent.subtract(&dialer.samples.front()?.1);
-        let sl_permille =
-            recent.service_level(self.site.queues.get(queue)?.sl_formula, recent.departures());
+        let sl_permille = recent.service_level(self.site.queues.get(queue)?.sl_formula, recent.departures());
         if self.state.crosses_blend_threshold(&dialer.key, sl_permille) {
-            self.change_tasks(TaskChange::Blend {
-                campaign: dialer.key.1.clone(),
-                sl_permille,
-            });
+            self.change_tasks(TaskChange::Blend { campaign: dialer.key.1.clone(), sl_permille });
         }
         Some(())
     }
 
     fn change_tasks(&mut self, change: TaskChange) -> Reply {
-        self.apply(Command::crm(
-            self.site.tenant.clone(),
-            CrmChange::Task(change),
-        ))
+        self.apply(Command::crm(self.site.tenant.clone(), CrmChange::Task(change)))
     }
 
     /// Schedules what the callee and the agent's phone do next.
@@ -192,35 +143,27 @@ impl<'r> Engine<'r> {
         let (mut call, mut ended) = (self.outbound.remove(&id).unwrap_or_default(), Vec::new());
         for leg in row.legs.iter().filter(|leg| leg.is_live()) {
             match (leg.want, &leg.role) {
-                (DesiredLegState::End(cause), _) => {
-                    ended.push(Observation::leg_ended(leg.id, cause))
-                }
+                (DesiredLegState::End(cause), _) => ended.push(Observation::leg_ended(leg.id, cause)),
                 _ if call.rung.contains(&leg.id) => continue,
                 (_, LegRole::Trunk(trunk, _)) if !self.is_reachable(trunk) => {
                     ended.push(Observation::leg_ended(leg.id, Cause::FAILURE))
                 }
                 (_, LegRole::Trunk(..)) => {
                     self.run.dials += 1;
-                    self.run.idle_campaigns.retain(|name, _| {
-                        row.task.as_ref().is_none_or(|task| task.campaign != *name)
-                    });
+                    self.run
+                        .idle_campaigns
+                        .retain(|name, _| row.task.as_ref().is_none_or(|task| task.campaign != *name));
                     let [answer, ring] = self.dice.roll("dial", self.run.dials);
                     if answer * 100.0 < f64::from(workload.answer_percent) {
                         let at = now + RING_MS.0 + (ring * (RING_MS.1 - RING_MS.0) as f64) as u64;
                         self.agenda.add(at, Event::Answer(id, leg.id));
-                        self.agenda
-                            .add(at + CALLEE_PATIENCE_MS, Event::CalleeGivesUp(id, leg.id));
+                        self.agenda.add(at + CALLEE_PATIENCE_MS, Event::CalleeGivesUp(id, leg.id));
                     } else {
-                        self.agenda
-                            .add(now + RING_MS.1, Event::CalleeGivesUp(id, leg.id));
+                        self.agenda.add(now + RING_MS.1, Event::CalleeGivesUp(id, leg.id));
                     }
                 }
                 _ => {
-                    let ring_ms = if row.requests_auto_answer() {
-                        0
-                    } else {
-                        self.rehearsal.options.ring
-                    };
+                    let ring_ms = if row.requests_auto_answer() { 0 } else { self.rehearsal.options.ring };
                     self.agenda.add(now + ring_ms, Event::Answer(id, leg.id));
                 }
             }
@@ -229,10 +172,7 @@ impl<'r> Engine<'r> {
         if row.answered_at.is_some() && !std::mem::replace(&mut call.is_connected, true) {
             self.run.connects += 1;
             let [talk] = self.dice.roll("connect", self.run.connects);
-            self.agenda.add(
-                now + exponential(workload.outbound_talk, talk),
-                Event::EndCall(id),
-            );
+            self.agenda.add(now + exponential(workload.outbound_talk, talk), Event::EndCall(id));
         }
         self.outbound.insert(id, call);
         if !ended.is_empty() {
@@ -242,17 +182,9 @@ impl<'r> Engine<'r> {
 
     /// Ends a campaign call that has not connected.
     pub(super) fn give_up(&mut self, id: CallId, leg: LegId) {
-        let row = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|row| row.answered_at.is_none());
+        let row = self.state.calls.get(&id).filter(|row| row.answered_at.is_none());
         if let Some(callee) = row.and_then(|row| row.leg(leg)).filter(|leg| leg.is_live()) {
-            let cause = if callee.answered_at.is_some() {
-                Cause::NORMAL
-            } else {
-                Cause::from_status(480)
-            };
+            let cause = if callee.answered_at.is_some() { Cause::NORMAL } else { Cause::from_status(480) };
             self.observe(id, vec![Observation::leg_ended(leg, cause)]);
         }
     }

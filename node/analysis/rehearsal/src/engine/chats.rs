@@ -2,8 +2,8 @@
 
 use strowger_model::command::{Command, Reply};
 use strowger_model::conversation::{
-    ConversationAction, ConversationChange, ConversationParty, ConversationPhase, InboundMessage,
-    Medium, MessageContent,
+    ConversationAction, ConversationChange, ConversationParty, ConversationPhase, InboundMessage, Medium,
+    MessageContent,
 };
 use strowger_model::ids::{AccountId, InteractionId};
 
@@ -32,10 +32,7 @@ impl Engine<'_> {
                 let [pick, within, handle] = self.dice.roll(account.as_str(), index as u64);
                 let like = &callers[(pick * callers.len() as f64) as usize];
                 let window = like.at - like.at % SPREAD_MS;
-                let (from, to) = (
-                    window.max(traffic.start),
-                    (window + SPREAD_MS).min(traffic.end),
-                );
+                let (from, to) = (window.max(traffic.start), (window + SPREAD_MS).min(traffic.end));
                 let at = from + (within * to.saturating_sub(from) as f64) as u64;
                 let visitor = Visitor {
                     account: account.clone(),
@@ -51,10 +48,7 @@ impl Engine<'_> {
         self.run.chats += 1;
         let message = InboundMessage {
             account: visitor.account.clone(),
-            from: ConversationParty {
-                address: format!("visitor{}", self.run.chats),
-                ..ConversationParty::default()
-            },
+            from: ConversationParty { address: format!("visitor{}", self.run.chats), ..ConversationParty::default() },
             content: MessageContent::text("Hello"),
             ..InboundMessage::default()
         };
@@ -68,15 +62,11 @@ impl Engine<'_> {
         for (id, visitor) in std::mem::take(&mut self.visitors) {
             match self.state.conversations.get(&id).map(|row| &row.phase) {
                 None => {}
-                Some(ConversationPhase::Active(since)) => self
-                    .agenda
-                    .add(since.0 + visitor.handle_ms, Event::CloseChat(id)),
+                Some(ConversationPhase::Active(since)) => {
+                    self.agenda.add(since.0 + visitor.handle_ms, Event::CloseChat(id))
+                }
                 Some(_) if visitor.leaves_at <= self.now => {
-                    self.change_chat(ConversationChange::Act {
-                        id,
-                        agent: None,
-                        action: ConversationAction::Leave,
-                    });
+                    self.change_chat(ConversationChange::Act { id, agent: None, action: ConversationAction::Leave });
                     self.close_chat(id);
                 }
                 Some(_) => self.visitors.push((id, visitor)),
@@ -86,22 +76,12 @@ impl Engine<'_> {
 
     pub(super) fn close_chat(&mut self, id: InteractionId) {
         if self.state.conversations.contains_key(&id) {
-            let action = ConversationAction::Close {
-                outcome: None,
-                note: String::new(),
-            };
-            self.change_chat(ConversationChange::Act {
-                id,
-                agent: None,
-                action,
-            });
+            let action = ConversationAction::Close { outcome: None, note: String::new() };
+            self.change_chat(ConversationChange::Act { id, agent: None, action });
         }
     }
 
     fn change_chat(&mut self, change: ConversationChange) -> Reply {
-        self.apply(Command::Conversation {
-            tenant: self.site.tenant.clone(),
-            change: Box::new(change),
-        })
+        self.apply(Command::Conversation { tenant: self.site.tenant.clone(), change: Box::new(change) })
     }
 }

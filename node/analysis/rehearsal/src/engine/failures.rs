@@ -24,36 +24,18 @@ impl<'r> Engine<'r> {
     }
 
     pub(super) fn is_reachable(&self, trunk: &TrunkName) -> bool {
-        self.has_quorum()
-            && !self
-                .down
-                .iter()
-                .any(|down| matches!(down, Component::Trunk(name) if name == trunk))
+        self.has_quorum() && !self.down.iter().any(|down| matches!(down, Component::Trunk(name) if name == trunk))
     }
 
     pub(super) fn fail(&mut self, component: &'r Component) {
         self.down.push(component);
         let is_cut = |row: &&CallRow| {
-            let mut trunks = row
-                .legs
-                .iter()
-                .filter(|leg| leg.is_live())
-                .filter_map(|leg| State::trunk_of(row, leg));
+            let mut trunks = row.legs.iter().filter(|leg| leg.is_live()).filter_map(|leg| State::trunk_of(row, leg));
             trunks.any(|(_, trunk)| !self.is_reachable(&trunk))
         };
-        let cut: Vec<CallId> = self
-            .state
-            .calls
-            .values()
-            .filter(is_cut)
-            .map(|row| row.id)
-            .collect();
+        let cut: Vec<CallId> = self.state.calls.values().filter(is_cut).map(|row| row.id).collect();
         for id in cut {
-            if self
-                .live
-                .get_mut(&id)
-                .is_some_and(|call| !std::mem::replace(&mut call.is_counted, true))
-            {
+            if self.live.get_mut(&id).is_some_and(|call| !std::mem::replace(&mut call.is_counted, true)) {
                 self.run.count(Outcome::Dropped);
                 self.run.lost[totals::interval(&self.rehearsal.intervals, self.now)] += 1;
             }
@@ -62,14 +44,8 @@ impl<'r> Engine<'r> {
         if let Component::Node(number) = *component {
             let node = NodeId(number.into());
             let owned: Vec<CallId> = self.state.calls_of(node).map(|row| row.id).collect();
-            self.apply(Command::NodeDown {
-                node,
-                incarnation: self.incarnation(number),
-            });
-            self.run.failed_over += owned
-                .iter()
-                .filter(|id| self.state.calls.contains_key(*id))
-                .count() as u64;
+            self.apply(Command::NodeDown { node, incarnation: self.incarnation(number) });
+            self.run.failed_over += owned.iter().filter(|id| self.state.calls.contains_key(*id)).count() as u64;
             let legs = self.state.orphaned_legs.keys().copied().collect();
             self.apply(Command::Released { legs });
         }
@@ -88,18 +64,11 @@ impl<'r> Engine<'r> {
 
     pub(super) fn has_quorum(&self) -> bool {
         let nodes = self.rehearsal.options.nodes;
-        let up = (1..=nodes).filter(|node| {
-            self.down
-                .iter()
-                .all(|down| **down != Component::Node(*node))
-        });
+        let up = (1..=nodes).filter(|node| self.down.iter().all(|down| **down != Component::Node(*node)));
         2 * up.count() > usize::from(nodes)
     }
 
     fn incarnation(&self, node: u8) -> u64 {
-        self.state
-            .nodes
-            .get(&NodeId(node.into()))
-            .map_or(0, |row| row.incarnation)
+        self.state.nodes.get(&NodeId(node.into())).map_or(0, |row| row.incarnation)
     }
 }

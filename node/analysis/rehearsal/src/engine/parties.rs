@@ -1,8 +1,6 @@
 //! The modelled callers and phones: what they do when the state machine changes their call.
 
-use strowger_model::call::{
-    CallRow, Cause, Codec, DesiredLegState, LegRole, LegRow, ObservedLegState,
-};
+use strowger_model::call::{CallRow, Cause, Codec, DesiredLegState, LegRole, LegRow, ObservedLegState};
 use strowger_model::call_state::CallState;
 use strowger_model::command::{Action, Observation};
 use strowger_model::ids::{CallId, LegId, QueueName};
@@ -98,20 +96,9 @@ impl<'r> LiveCall<'r> {
     }
 
     /// Schedules the caller's next action, if the call has entered another phase.
-    fn plan(
-        &mut self,
-        row: &CallRow,
-        now: u64,
-        model: &ModelSite,
-        options: &RehearseOptions,
-        agenda: &mut Agenda<'r>,
-    ) {
+    fn plan(&mut self, row: &CallRow, now: u64, model: &ModelSite, options: &RehearseOptions, agenda: &mut Agenda<'r>) {
         let phase = Phase::of(row);
-        let Some(leg) = row
-            .caller()
-            .map(|leg| leg.id)
-            .filter(|_| phase != self.phase)
-        else {
+        let Some(leg) = row.caller().map(|leg| leg.id).filter(|_| phase != self.phase) else {
             return;
         };
         (self.phase, self.serial) = (phase, self.serial + 1);
@@ -120,49 +107,24 @@ impl<'r> LiveCall<'r> {
         let observe = |observation| Event::Observe(row.id, serial, observation);
         match self.phase {
             Phase::Idle => {}
-            Phase::Talking if self.is_transferred => {
-                agenda.add(now + caller.talk_ms.div_ceil(2), hang_up)
-            }
+            Phase::Talking if self.is_transferred => agenda.add(now + caller.talk_ms.div_ceil(2), hang_up),
             Phase::Talking => {
                 // This holds if the transfer is refused, or answered at once.
                 agenda.add(now + caller.talk_ms, hang_up);
                 if let Some(to) = self.transfer_target(row, options) {
                     (self.is_transferred, self.abandons_at) = (true, None);
-                    agenda.add(
-                        now + caller.talk_ms / 2,
-                        Event::Act(Action::Transfer {
-                            call: row.id,
-                            to,
-                            by: None,
-                        }),
-                    );
+                    agenda.add(now + caller.talk_ms / 2, Event::Act(Action::Transfer { call: row.id, to, by: None }));
                 }
             }
             Phase::Voicemail => agenda.add(now + VOICEMAIL_MS, hang_up),
             Phase::Announcement => agenda.add(now + ANNOUNCEMENT_MS, hang_up),
             Phase::Whisper(leg) => {
-                let length = row
-                    .announcement
-                    .and_then(|id| model.audio_ms.get(&id).copied());
-                agenda.add(
-                    now + length.unwrap_or(ANNOUNCEMENT_MS),
-                    observe(Observation::Introduced { leg }),
-                );
+                let length = row.announcement.and_then(|id| model.audio_ms.get(&id).copied());
+                agenda.add(now + length.unwrap_or(ANNOUNCEMENT_MS), observe(Observation::Introduced { leg }));
             }
             Phase::Saving => {
-                let recording = row
-                    .replicating_recording()
-                    .map(|spoken| spoken.recording)
-                    .unwrap_or_default();
-                agenda.add(
-                    now,
-                    observe(Observation::SoundKept {
-                        leg,
-                        recording,
-                        is_safe: true,
-                        is_silent: false,
-                    }),
-                );
+                let recording = row.replicating_recording().map(|spoken| spoken.recording).unwrap_or_default();
+                agenda.add(now, observe(Observation::SoundKept { leg, recording, is_safe: true, is_silent: false }));
             }
             Phase::Prompt(prompt) => match self.respond(row, (leg, prompt), now, model) {
                 (at, Some(response)) => agenda.add(at, observe(response)),
@@ -177,9 +139,7 @@ impl<'r> LiveCall<'r> {
             "" if options.workload.transfer.is_empty() => return None,
             "" => {
                 let [draw] = Dice::of(self.party.caller).roll("transfer", 0);
-                options
-                    .workload
-                    .transfer_target(&row.visit.as_ref()?.queue, draw)?
+                options.workload.transfer_target(&row.visit.as_ref()?.queue, draw)?
             }
             recorded => recorded,
         };
@@ -202,13 +162,7 @@ impl<'r> LiveCall<'r> {
         };
         if self.party.priority != 0 {
             let weight = visit.priority.saturating_add(self.party.priority);
-            agenda.add(
-                now,
-                Event::Act(Action::Prioritize {
-                    call: row.id,
-                    weight,
-                }),
-            );
+            agenda.add(now, Event::Act(Action::Prioritize { call: row.id, weight }));
         }
         if caller.callback_draw * 100.0 < f64::from(options.callback_percent)
             && let Some(queue) = model.site.queues.get(&visit.queue)
@@ -216,10 +170,7 @@ impl<'r> LiveCall<'r> {
             && !offer.messages_only
             && let Some(leg) = row.caller()
         {
-            let press = Observation::KeyPressed {
-                leg: leg.id,
-                key: offer.key,
-            };
+            let press = Observation::KeyPressed { leg: leg.id, key: offer.key };
             let at = now + offer.after_ms + CALLBACK_DECISION_MS;
             agenda.add(at, Event::Observe(row.id, self.serial, press));
         }
@@ -236,23 +187,11 @@ impl<'r> LiveCall<'r> {
         let Some(ivr) = row.ivr() else {
             return (now, None);
         };
-        let Party {
-            caller,
-            route,
-            dtmf,
-            ..
-        } = self.party;
+        let Party { caller, route, dtmf, .. } = self.party;
         let expects = ivr.run.expected_input(&model.site);
-        let heard = now
-            + model
-                .audio_ms
-                .get(&ivr.sound)
-                .copied()
-                .unwrap_or(ANNOUNCEMENT_MS);
-        let is_question = matches!(
-            expects,
-            ExpectedInput::Key | ExpectedInput::Digits(_) | ExpectedInput::DirectDial(_)
-        );
+        let heard = now + model.audio_ms.get(&ivr.sound).copied().unwrap_or(ANNOUNCEMENT_MS);
+        let is_question =
+            matches!(expects, ExpectedInput::Key | ExpectedInput::Digits(_) | ExpectedInput::DirectDial(_));
         let answer = match (take_dtmf(&mut self.dtmf_left, &expects), caller.unqueued_ms) {
             (Some(answer), _) => answer,
             (None, Some(length)) if is_question || ivr.bot.is_some() => {
@@ -260,14 +199,7 @@ impl<'r> LiveCall<'r> {
             }
             (None, _) if ivr.bot.is_some() => {
                 let report = route.navigator.bot_report(&model.site, &ivr.run);
-                return (
-                    now + BOT_MS,
-                    Some(Observation::Bot {
-                        leg,
-                        prompt,
-                        report,
-                    }),
-                );
+                return (now + BOT_MS, Some(Observation::Bot { leg, prompt, report }));
             }
             (None, _) if is_question && !dtmf.is_empty() && route.navigator.queue.is_none() => {
                 return (heard, None);
@@ -282,14 +214,7 @@ impl<'r> LiveCall<'r> {
             _ if is_question => heard + ivr.wait_ms,
             _ => heard,
         };
-        (
-            at,
-            Some(Observation::MenuAnswered {
-                leg,
-                prompt,
-                answer,
-            }),
-        )
+        (at, Some(Observation::MenuAnswered { leg, prompt, answer }))
     }
 }
 
@@ -305,9 +230,7 @@ impl Engine<'_> {
             return self.react_outbound(id);
         }
         if let Some(party) = row.callback.and_then(|origin| self.callbacks.get(&origin)) {
-            self.live
-                .entry(id)
-                .or_insert_with(|| LiveCall::new(*party, true));
+            self.live.entry(id).or_insert_with(|| LiveCall::new(*party, true));
         }
         let Some(rung) = self.live.get(&id).map(|call| call.rung) else {
             return self.hang_up(id);
@@ -325,12 +248,8 @@ impl Engine<'_> {
                     observations.push(Observation::leg_ended(leg.id, Cause::FAILURE))
                 }
                 _ => match self.ring_ms(leg) {
-                    0 if !std::mem::replace(&mut is_picked_up, true) => {
-                        observations.push(answered(leg.id))
-                    }
-                    ms if leg.id > rung => {
-                        self.agenda.add(self.now + ms, Event::Answer(id, leg.id))
-                    }
+                    0 if !std::mem::replace(&mut is_picked_up, true) => observations.push(answered(leg.id)),
+                    ms if leg.id > rung => self.agenda.add(self.now + ms, Event::Answer(id, leg.id)),
                     _ => {}
                 },
             }
@@ -343,13 +262,7 @@ impl Engine<'_> {
             self.callbacks.insert(id, call.party);
         }
         if observations.is_empty() {
-            call.plan(
-                row,
-                self.now,
-                &self.centre.model,
-                self.rehearsal.options,
-                &mut self.agenda,
-            );
+            call.plan(row, self.now, &self.centre.model, self.rehearsal.options, &mut self.agenda);
         } else {
             self.observe(id, observations);
         }
@@ -358,15 +271,7 @@ impl Engine<'_> {
     fn ring_ms(&self, leg: &LegRow) -> u64 {
         match &leg.role {
             LegRole::Trunk(..) => EXTERNAL_RING_MS,
-            LegRole::Agent(agent)
-                if self
-                    .site
-                    .agents
-                    .get(agent)
-                    .is_some_and(|agent| agent.auto_answer) =>
-            {
-                0
-            }
+            LegRole::Agent(agent) if self.site.agents.get(agent).is_some_and(|agent| agent.auto_answer) => 0,
             _ => self.rehearsal.options.ring,
         }
     }
@@ -382,16 +287,10 @@ impl Engine<'_> {
     pub(super) fn hang_up(&mut self, id: CallId) {
         let legs = self.state.calls.legs(id);
         let cause = |leg: &LegRow| {
-            if leg.answered_at.is_some() {
-                Cause::NORMAL
-            } else {
-                Cause::CANCELLED
-            }
+            if leg.answered_at.is_some() { Cause::NORMAL } else { Cause::CANCELLED }
         };
-        let observations: Vec<_> = legs
-            .filter(|leg| leg.is_live())
-            .map(|leg| Observation::leg_ended(leg.id, cause(leg)))
-            .collect();
+        let observations: Vec<_> =
+            legs.filter(|leg| leg.is_live()).map(|leg| Observation::leg_ended(leg.id, cause(leg))).collect();
         self.observe(id, observations);
     }
 }

@@ -29,11 +29,7 @@ impl Outcome {
     /// Each with its JSON key and its label.
     pub const ALL: [(Self, &'static str, &'static str); 11] = [
         (Self::Answered, "answered", "Answered in a queue"),
-        (
-            Self::AnsweredElsewhere,
-            "answered_elsewhere",
-            "Answered elsewhere",
-        ),
+        (Self::AnsweredElsewhere, "answered_elsewhere", "Answered elsewhere"),
         (Self::Abandoned, "abandoned", "Abandoned"),
         (Self::Callback, "callback", "Callback accepted"),
         (Self::Voicemail, "voicemail", "Voicemail"),
@@ -46,18 +42,13 @@ impl Outcome {
     ];
 
     pub(super) fn of(cdr: &CdrRow) -> Self {
-        let last_script = cdr
-            .menus
-            .last()
-            .filter(|visit| visit.to == Some(cdr.ended_at) && cdr.queue.is_none());
+        let last_script = cdr.menus.last().filter(|visit| visit.to == Some(cdr.ended_at) && cdr.queue.is_none());
         match cdr.disposition {
             Disposition::NodeLost => Self::Dropped,
             Disposition::CallbackTaken => Self::Callback,
             _ if cdr.answered_at.is_some() && cdr.queue.is_some() => Self::Answered,
             _ if cdr.answered_at.is_some() => Self::AnsweredElsewhere,
-            _ if last_script.is_some_and(|visit| visit.script.mailbox().is_some()) => {
-                Self::Voicemail
-            }
+            _ if last_script.is_some_and(|visit| visit.script.mailbox().is_some()) => Self::Voicemail,
             _ if cdr.cause == Cause::CLOSED => Self::Closed,
             Disposition::Busy
             | Disposition::NoAnswer
@@ -107,11 +98,7 @@ pub struct Run {
 
 impl Run {
     pub(super) fn new(intervals: usize) -> Self {
-        Self {
-            intervals: vec![StatsCounters::default(); intervals],
-            lost: vec![0; intervals],
-            ..Self::default()
-        }
+        Self { intervals: vec![StatsCounters::default(); intervals], lost: vec![0; intervals], ..Self::default() }
     }
 
     pub(super) fn count(&mut self, outcome: Outcome) {
@@ -127,30 +114,17 @@ impl Run {
         }
     }
 
-    pub(super) fn count_interval(
-        &mut self,
-        interval: usize,
-        subject: &Subject,
-        tally: &StatsCounters,
-    ) {
+    pub(super) fn count_interval(&mut self, interval: usize, subject: &Subject, tally: &StatsCounters) {
         if matches!(subject, Subject::Queue(_)) {
             self.intervals[interval].add(tally);
         }
     }
 
     pub(super) fn count_agents(&mut self, state: &State, now: TimeMs) {
-        for row in state
-            .figures
-            .values()
-            .filter(|row| matches!(row.subject, Subject::Agent(_)))
-        {
+        for row in state.figures.values().filter(|row| matches!(row.subject, Subject::Agent(_))) {
             self.agents.add(&row.tally);
         }
-        for (_, tally) in state
-            .agents
-            .values()
-            .flat_map(|agent| uncounted_time(agent, now))
-        {
+        for (_, tally) in state.agents.values().flat_map(|agent| uncounted_time(agent, now)) {
             self.agents.add(&tally);
         }
     }
@@ -169,7 +143,5 @@ impl Run {
 
 /// The report interval that contains `at`. The last one includes the time in which the remaining calls end.
 pub(super) fn interval(starts: &[u64], at: u64) -> usize {
-    starts
-        .partition_point(|start| *start <= at)
-        .saturating_sub(1)
+    starts.partition_point(|start| *start <= at).saturating_sub(1)
 }

@@ -1,8 +1,6 @@
 //! Addresses: the recipients of an inbound e-mail, and internationalised domains (RFC 5891).
 
-use strowger_model::conversation::{
-    InboundMessage, MailEnvelope, is_same_address, participants, read,
-};
+use strowger_model::conversation::{InboundMessage, MailEnvelope, is_same_address, participants, read};
 use strowger_model::limits::{LABEL_BYTES, MAIL_RECIPIENTS};
 use strowger_platform::mail_server::is_address;
 
@@ -12,20 +10,12 @@ use crate::channels::connector::Session;
 pub(super) fn envelope(header: &mail_parser::Message<'_>) -> Box<MailEnvelope> {
     let addresses = |field: Option<&mail_parser::Address<'_>>, max: usize| -> Vec<String> {
         let mailboxes = field.into_iter().flat_map(|field| field.iter());
-        let all = mailboxes
-            .filter_map(|mailbox| mailbox.address())
-            .map(str::to_lowercase);
-        all.filter(|one| one.len() <= LABEL_BYTES && is_address(one))
-            .take(max)
-            .collect()
+        let all = mailboxes.filter_map(|mailbox| mailbox.address()).map(str::to_lowercase);
+        all.filter(|one| one.len() <= LABEL_BYTES && is_address(one)).take(max).collect()
     };
     let to = addresses(header.to(), MAIL_RECIPIENTS);
     let cc = addresses(header.cc(), MAIL_RECIPIENTS - to.len());
-    Box::new(MailEnvelope {
-        to,
-        cc,
-        ..MailEnvelope::default()
-    })
+    Box::new(MailEnvelope { to, cc, ..MailEnvelope::default() })
 }
 
 /// Spells a reply's addresses as its conversation does, since mail clients convert to and from Punycode.
@@ -35,16 +25,11 @@ pub(super) fn match_spelling(session: &Session, message: &mut InboundMessage) ->
         .into_iter()
         .chain(&mut envelope.to)
         .chain(&mut envelope.cc);
-    let mut international = all
-        .filter(|one| !one.is_ascii() || one.contains("xn--"))
-        .peekable();
+    let mut international = all.filter(|one| !one.is_ascii() || one.contains("xn--")).peekable();
     international.peek()?;
     let rows = session.context.cluster.rows();
     let mut known = vec![session.spec.email.address.clone()];
-    if let Some(row) = message
-        .conversation
-        .and_then(|id| read::conversation(&*rows, id))
-    {
+    if let Some(row) = message.conversation.and_then(|id| read::conversation(&*rows, id)) {
         known.push(row.party.address.clone());
         known.extend(participants::addresses(&*rows, &row));
     }
@@ -57,23 +42,15 @@ pub(super) fn match_spelling(session: &Session, message: &mut InboundMessage) ->
 }
 
 /// The candidate that is this address, in Unicode or Punycode.
-pub(super) fn find<'a>(
-    mut candidates: impl Iterator<Item = &'a String>,
-    address: &str,
-) -> Option<String> {
+pub(super) fn find<'a>(mut candidates: impl Iterator<Item = &'a String>, address: &str) -> Option<String> {
     let address = to_punycode(address);
-    candidates
-        .find(|one| is_same_address(&to_punycode(one), &address))
-        .cloned()
+    candidates.find(|one| is_same_address(&to_punycode(one), &address)).cloned()
 }
 
 /// Encodes the domain. Only a non-ASCII local part then needs SMTPUTF8.
 pub(super) fn to_punycode(address: &str) -> String {
-    let parts = address
-        .rsplit_once('@')
-        .filter(|(_, domain)| !domain.is_ascii());
-    let encoded = parts
-        .and_then(|(local, domain)| Some(format!("{local}@{}", url::Host::parse(domain).ok()?)));
+    let parts = address.rsplit_once('@').filter(|(_, domain)| !domain.is_ascii());
+    let encoded = parts.and_then(|(local, domain)| Some(format!("{local}@{}", url::Host::parse(domain).ok()?)));
     encoded.unwrap_or_else(|| address.to_owned())
 }
 
@@ -85,9 +62,6 @@ mod tests {
     fn both_spellings_of_a_domain_are_one_address() {
         let known = "Info@bücher.example".to_owned();
         assert_eq!(to_punycode(&known), "Info@xn--bcher-kva.example");
-        assert_eq!(
-            find([&known].into_iter(), "info@xn--bcher-kva.example").as_ref(),
-            Some(&known)
-        );
+        assert_eq!(find([&known].into_iter(), "info@xn--bcher-kva.example").as_ref(), Some(&known));
     }
 }

@@ -14,26 +14,16 @@ pub(super) enum Origin {
 impl Origin {
     pub fn classify(header: &Message<'_>, address: &str) -> Self {
         let value = |name: &str| {
-            let found = header
-                .headers_raw()
-                .find(|(field, _)| field.eq_ignore_ascii_case(name));
+            let found = header.headers_raw().find(|(field, _)| field.eq_ignore_ascii_case(name));
             found.map(|(_, value)| value.trim().to_ascii_lowercase())
         };
         let is = |name: &str, prefixes: &[&str]| {
             value(name).is_some_and(|value| prefixes.iter().any(|prefix| value.starts_with(prefix)))
         };
         let has = |names: &[&str]| names.iter().any(|name| value(name).is_some());
-        let local = address
-            .split('@')
-            .next()
-            .unwrap_or_default()
-            .replace(['-', '_', '.'], "");
-        let report = header
-            .content_type()
-            .and_then(|media| media.attribute("report-type"));
-        if report == Some("delivery-status")
-            || ["mailerdaemon", "postmaster"].contains(&local.as_str())
-        {
+        let local = address.split('@').next().unwrap_or_default().replace(['-', '_', '.'], "");
+        let report = header.content_type().and_then(|media| media.attribute("report-type"));
+        if report == Some("delivery-status") || ["mailerdaemon", "postmaster"].contains(&local.as_str()) {
             return Self::Machine;
         }
         // Exchange marks out-of-office notices as auto-generated, but so do ticket systems that relay a person's reply.
@@ -53,10 +43,6 @@ impl Origin {
             || !address.contains('@')
             || local.contains("noreply")
             || local.contains("donotreply");
-        if is_machine {
-            Self::Machine
-        } else {
-            Self::Person
-        }
+        if is_machine { Self::Machine } else { Self::Person }
     }
 }

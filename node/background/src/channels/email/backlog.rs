@@ -59,14 +59,9 @@ impl Backlog {
 
     /// Takes over a listing that started at UID `first`.
     pub fn update(&mut self, first: u32, listing: Listing) {
-        let cut = listing
-            .messages
-            .keys()
-            .next_back()
-            .filter(|_| listing.is_truncated);
+        let cut = listing.messages.keys().next_back().filter(|_| listing.is_truncated);
         self.listed_to = cut.copied().unwrap_or(u32::MAX);
-        self.pending
-            .retain(|uid, _| *uid < first || listing.messages.contains_key(uid));
+        self.pending.retain(|uid, _| *uid < first || listing.messages.contains_key(uid));
         for (uid, listed) in listing.messages {
             self.pending.entry(uid).or_default().listed = listed;
         }
@@ -86,15 +81,8 @@ impl Backlog {
     /// The UIDs to download now. Those that keep failing come last, since they may break the connection.
     pub fn due(&self) -> Vec<u32> {
         let now = Some(Instant::now());
-        let mut due: Vec<_> = self
-            .pending
-            .iter()
-            .filter(|(_, one)| one.retry_at <= now)
-            .collect();
-        due.sort_by_key(|(_, one)| {
-            one.retry_at
-                .filter(|_| one.failures >= limits::FAILURES_BEFORE_ALARM)
-        });
+        let mut due: Vec<_> = self.pending.iter().filter(|(_, one)| one.retry_at <= now).collect();
+        due.sort_by_key(|(_, one)| one.retry_at.filter(|_| one.failures >= limits::FAILURES_BEFORE_ALARM));
         due.into_iter().map(|(uid, _)| *uid).collect()
     }
 
@@ -168,8 +156,7 @@ impl Backlog {
     /// Forgets the oldest gap up to a UID in which the server lists nothing; false if there is none.
     fn forget_empty_gap(&mut self, up_to: u32) -> bool {
         let empty = self.cursor.gaps.iter().position(|gap| {
-            *gap.end() <= up_to.min(self.listed_to)
-                && self.pending.range(gap.clone()).next().is_none()
+            *gap.end() <= up_to.min(self.listed_to) && self.pending.range(gap.clone()).next().is_none()
         });
         empty.map(|index| self.cursor.gaps.remove(index)).is_some()
     }

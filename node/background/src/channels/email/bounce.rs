@@ -2,8 +2,7 @@
 
 use mail_parser::MimeHeaders;
 use strowger_model::conversation::{
-    ConversationChange, FailedRecipient, Message, MessageId, MessageStatus, SendResult,
-    participants, read,
+    ConversationChange, FailedRecipient, Message, MessageId, MessageStatus, SendResult, participants, read,
 };
 use strowger_model::limits::MAIL_RECIPIENTS;
 use strowger_service::conversation;
@@ -16,12 +15,8 @@ use crate::channels::connector::Session;
 use crate::delivery::smtp::reply::enhanced_status;
 
 /// The fields of the returned message that may identify it.
-const ID_HEADERS: [&str; 4] = [
-    thread::ID_HEADER,
-    "X-Microsoft-Original-Message-ID",
-    "X-Google-Original-Message-ID",
-    "Message-ID",
-];
+const ID_HEADERS: [&str; 4] =
+    [thread::ID_HEADER, "X-Microsoft-Original-Message-ID", "X-Google-Original-Message-ID", "Message-ID"];
 
 /// A delivery status notification.
 pub(super) struct DsnReport {
@@ -47,39 +42,24 @@ impl DsnReport {
         if !header.is_content_type("multipart", "report") {
             return None;
         }
-        let mut parts = files
-            .iter()
-            .skip_while(|file| !file.media_type.ends_with("delivery-status"));
+        let mut parts = files.iter().skip_while(|file| !file.media_type.ends_with("delivery-status"));
         let status = String::from_utf8_lossy(&parts.next()?.bytes)
             .replace("\r\n", "\n")
             .replace("\n ", " ")
             .replace("\n\t", " ");
         field(&status, "Action")?;
         let (mut ids, mut returned_text) = (Vec::new(), String::new());
-        if let Some((original, body)) = parts.next().and_then(|file| mime::split(&file.bytes).ok())
-        {
+        if let Some((original, body)) = parts.next().and_then(|file| mime::split(&file.bytes).ok()) {
             ids.extend(ID_HEADERS.iter().filter_map(|name| {
                 let mut fields = original.headers_raw();
-                Some(unbracket(
-                    fields
-                        .find(|(field, _)| field.eq_ignore_ascii_case(name))?
-                        .1,
-                ))
+                Some(unbracket(fields.find(|(field, _)| field.eq_ignore_ascii_case(name))?.1))
             }));
             // Servers truncate what they return.
             returned_text = mime::decode(&original, body).body.text;
         }
         ids.extend(header.in_reply_to().as_text().map(unbracket));
-        let bounces = status
-            .split("\n\n")
-            .filter_map(Bounce::parse)
-            .take(MAIL_RECIPIENTS)
-            .collect();
-        Some(Self {
-            ids,
-            returned_text,
-            bounces,
-        })
+        let bounces = status.split("\n\n").filter_map(Bounce::parse).take(MAIL_RECIPIENTS).collect();
+        Some(Self { ids, returned_text, bounces })
     }
 
     /// Commits the failure. False if the report concerns no message of this account.
@@ -90,25 +70,18 @@ impl DsnReport {
             // The conversation was deleted, and the report would bring its text back.
             let mut texts = self.ids.iter().chain([&self.returned_text]);
             let id = texts.find_map(|text| thread::token_in(&context.vault, text));
-            return Ok(
-                id.is_some_and(|id| read::conversation(&*context.cluster.rows(), id).is_none())
-            );
+            return Ok(id.is_some_and(|id| read::conversation(&*context.cluster.rows(), id).is_none()));
         };
         let mut failed = Vec::new();
         for bounce in self.bounces {
-            let named = bounce
-                .recipients
-                .iter()
-                .find_map(|one| address::find(recipients.iter(), one));
+            let named = bounce.recipients.iter().find_map(|one| address::find(recipients.iter(), one));
             // Otherwise only a forwarding target or a list member is gone.
             let recipient = match (recipients.as_slice(), bounce.recipients.is_empty()) {
                 ([only], true) => Some(only.clone()),
                 _ => named,
             };
             if bounce.is_hard
-                && let Some(subscriber) = recipient
-                    .as_ref()
-                    .and_then(|one| Subscriber::of(session, one))
+                && let Some(subscriber) = recipient.as_ref().and_then(|one| Subscriber::of(session, one))
             {
                 subscriber.suppress(context, "hard bounce").await?;
             }
@@ -122,15 +95,8 @@ impl DsnReport {
             return Ok(true);
         };
         if recipients.len() > 1 {
-            conversation::propose(
-                context,
-                ConversationChange::Bounced(account.clone(), message.id, failed),
-            )
-            .await?;
-        } else if matches!(
-            message.status,
-            MessageStatus::Sending | MessageStatus::Unknown
-        ) {
+            conversation::propose(context, ConversationChange::Bounced(account.clone(), message.id, failed)).await?;
+        } else if matches!(message.status, MessageStatus::Sending | MessageStatus::Unknown) {
             conversation::settle(context, account, message.id, SendResult::Failed(failure)).await?;
         } else if let Some(id) = message.parts.keys().next() {
             conversation::record_receipt(context, account, id, Some(failure)).await?;
@@ -141,14 +107,10 @@ impl DsnReport {
     /// The bounced message and its recipients.
     fn find_message(&self, session: &Session) -> Option<(Message, Vec<String>)> {
         let rows = session.context.cluster.rows();
-        let id = self
-            .ids
-            .iter()
-            .find_map(|id| thread::find_sent(session, id));
+        let id = self.ids.iter().find_map(|id| thread::find_sent(session, id));
         let quoted = || thread::token_in(&session.context.vault, &self.returned_text);
         let conversation = id.map(|id| id.conversation).or_else(quoted)?;
-        let row =
-            read::conversation(&*rows, conversation).filter(|row| row.account == session.id)?;
+        let row = read::conversation(&*rows, conversation).filter(|row| row.account == session.id)?;
         let message = match id {
             Some(id) => read::message(&*rows, id)?,
             // The token names only the conversation: take the latest message whose text was returned.
@@ -161,17 +123,10 @@ impl DsnReport {
                 })
                 .max_by_key(|message| {
                     let mut returned = self.returned_text.split_whitespace();
-                    message
-                        .content
-                        .text
-                        .split_whitespace()
-                        .all(|word| returned.next() == Some(word))
+                    message.content.text.split_whitespace().all(|word| returned.next() == Some(word))
                 })?,
         };
-        let recipients = participants::envelope_of(&row, &message)
-            .recipients()
-            .cloned()
-            .collect();
+        let recipients = participants::envelope_of(&row, &message).recipients().cloned().collect();
         Some((message, recipients))
     }
 }
@@ -180,34 +135,20 @@ impl Bounce {
     /// Parses a group of per-recipient fields; `None` unless it reports a failure.
     fn parse(group: &str) -> Option<Self> {
         field(group, "Action").filter(|action| action.eq_ignore_ascii_case("failed"))?;
-        let reasons = [field(group, "Diagnostic-Code"), field(group, "Status")]
-            .into_iter()
-            .flatten();
+        let reasons = [field(group, "Diagnostic-Code"), field(group, "Status")].into_iter().flatten();
         let diagnostic = reasons.clone().next().unwrap_or("no reason given");
-        let recipients = [
-            field(group, "Original-Recipient"),
-            field(group, "Final-Recipient"),
-        ]
-        .into_iter()
-        .flatten();
+        let recipients = [field(group, "Original-Recipient"), field(group, "Final-Recipient")].into_iter().flatten();
         Some(Self {
-            recipients: recipients
-                .filter_map(|value| value.rsplit(';').next())
-                .map(unbracket)
-                .collect(),
+            recipients: recipients.filter_map(|value| value.rsplit(';').next()).map(unbracket).collect(),
             failure: mime::label(&format!("bounced: {diagnostic}")),
-            is_hard: reasons
-                .filter_map(enhanced_status)
-                .any(|code| matches!(code, [5, 1, 1..=3 | 6 | 10])),
+            is_hard: reasons.filter_map(enhanced_status).any(|code| matches!(code, [5, 1, 1..=3 | 6 | 10])),
         })
     }
 }
 
 fn field<'a>(fields: &'a str, name: &str) -> Option<&'a str> {
     let mut fields = fields.lines().filter_map(|line| line.split_once(':'));
-    fields
-        .find(|(field, _)| field.eq_ignore_ascii_case(name))
-        .map(|(_, value)| value.trim())
+    fields.find(|(field, _)| field.eq_ignore_ascii_case(name)).map(|(_, value)| value.trim())
 }
 
 fn unbracket(value: &str) -> String {

@@ -5,8 +5,7 @@ use lettre::address::{Address, Envelope};
 use lettre::message::header::{ContentTransferEncoding, ContentType, HeaderName, HeaderValue};
 use lettre::message::{Attachment, IntoBody, Mailbox, MessageBuilder, MultiPart, SinglePart};
 use strowger_model::conversation::{
-    ConversationRow, MailEnvelope, Message, MessageId, MessageSender, is_same_address,
-    participants, read,
+    ConversationRow, MailEnvelope, Message, MessageId, MessageSender, is_same_address, participants, read,
 };
 use strowger_service::conversation::participant_mask::ParticipantMask;
 
@@ -21,21 +20,13 @@ pub(super) fn compose(
     files: Vec<(strowger_model::conversation::Attachment, Vec<u8>)>,
 ) -> Result<lettre::Message, String> {
     let envelope = participants::envelope_of(row, message);
-    let parent = envelope
-        .parent
-        .and_then(|id| read::message(&*session.context.cluster.rows(), id));
-    let header = header(
-        session,
-        row,
-        message,
-        addressing(session, &envelope, message)?,
-    );
+    let parent = envelope.parent.and_then(|id| read::message(&*session.context.cluster.rows(), id));
+    let header = header(session, row, message, addressing(session, &envelope, message)?);
     let token = thread::token(&session.context.vault, row.id);
     let mut blocks = vec![message.content.text.trim_end().to_owned()];
     blocks.extend((!envelope.signature.is_empty()).then(|| format!("-- \n{}", envelope.signature)));
     if let Some(mut cited) = parent.and_then(|parent| citation(session, row, &envelope, &parent)) {
-        let mut mask =
-            ParticipantMask::new(&*session.context.cluster.rows(), row, envelope.masking);
+        let mut mask = ParticipantMask::new(&*session.context.cluster.rows(), row, envelope.masking);
         // The header shows these anyway.
         for address in envelope.recipients().chain([&envelope.from]) {
             mask.exempt(address);
@@ -45,10 +36,7 @@ pub(super) fn compose(
     }
     blocks.retain(|block| !block.is_empty());
     // Servers disagree on whether a bare CR ends a line.
-    let text = blocks
-        .join("\n\n")
-        .replace("\r\n", "\n")
-        .replace('\r', "\n");
+    let text = blocks.join("\n\n").replace("\r\n", "\n").replace('\r', "\n");
     let text = SinglePart::plain(format!("{}\n\n[ref:{token}]", text.trim_end()));
     if files.is_empty() {
         return header.singlepart(text).map_err(|why| why.to_string());
@@ -56,29 +44,18 @@ pub(super) fn compose(
     let mut body = MultiPart::mixed().singlepart(text);
     for (file, bytes) in files {
         // Composite types must not be encoded in base64 (RFC 2045 §6.4).
-        let is_composite = ["message/", "multipart/"]
-            .iter()
-            .any(|prefix| file.media_type.starts_with(prefix));
-        let claimed = ContentType::parse(&file.media_type)
-            .ok()
-            .filter(|_| !is_composite);
+        let is_composite = ["message/", "multipart/"].iter().any(|prefix| file.media_type.starts_with(prefix));
+        let claimed = ContentType::parse(&file.media_type).ok().filter(|_| !is_composite);
         let media_type = claimed.map_or_else(|| ContentType::parse("application/octet-stream"), Ok);
         let content = bytes.into_body(Some(ContentTransferEncoding::Base64));
-        body = body.singlepart(
-            Attachment::new(label(&file.name))
-                .body(content, media_type.map_err(|why| why.to_string())?),
-        );
+        body = body
+            .singlepart(Attachment::new(label(&file.name)).body(content, media_type.map_err(|why| why.to_string())?));
     }
     header.multipart(body).map_err(|why| why.to_string())
 }
 
 /// The forwarded or quoted message.
-fn citation(
-    session: &Session,
-    row: &ConversationRow,
-    envelope: &MailEnvelope,
-    parent: &Message,
-) -> Option<String> {
+fn citation(session: &Session, row: &ConversationRow, envelope: &MailEnvelope, parent: &Message) -> Option<String> {
     let original = participants::envelope_of(row, parent);
     let from = match (original.from.as_str(), original.from_name.as_str()) {
         ("", _) => session.spec.email.address.clone(),
@@ -89,50 +66,29 @@ fn citation(
     let at = parent.at.timestamp()?.to_zoned(zone);
     let date = at.strftime("%Y-%m-%d %H:%M %:z");
     // The token of another conversation would attract the answer.
-    let lines = parent
-        .content
-        .text
-        .lines()
-        .filter(|line| !line.trim_start_matches(['>', ' ']).starts_with("[ref:"));
+    let lines = parent.content.text.lines().filter(|line| !line.trim_start_matches(['>', ' ']).starts_with("[ref:"));
     if envelope.is_forward {
         let (subject, to) = (label(&row.subject), original.to.join(", "));
         let text = lines.collect::<Vec<_>>().join("\n");
         let fields = format!("From: {from}\nDate: {date}\nSubject: {subject}\nTo: {to}");
-        return Some(format!(
-            "---------- Forwarded message ----------\n{fields}\n\n{text}"
-        ));
+        return Some(format!("---------- Forwarded message ----------\n{fields}\n\n{text}"));
     }
     let quoted: String = lines.flat_map(|line| ["\n> ", line]).collect();
-    envelope
-        .is_quoting
-        .then(|| format!("On {date}, {from} wrote:{quoted}"))
+    envelope.is_quoting.then(|| format!("On {date}, {from} wrote:{quoted}"))
 }
 
 /// `From`, `To` and `Cc`, and the SMTP envelope, which leaves out those who already have the message.
-fn addressing(
-    session: &Session,
-    envelope: &MailEnvelope,
-    message: &Message,
-) -> Result<MessageBuilder, String> {
-    let parse = |one: &str| {
-        address::to_punycode(one)
-            .parse::<Address>()
-            .map_err(|_| format!("invalid address {one}"))
-    };
+fn addressing(session: &Session, envelope: &MailEnvelope, message: &Message) -> Result<MessageBuilder, String> {
+    let parse = |one: &str| address::to_punycode(one).parse::<Address>().map_err(|_| format!("invalid address {one}"));
     let (spec, mut pending) = (&session.spec.email, Vec::new());
     let from = parse(&spec.address)?;
     let alias = spec.aliases.iter().find(|alias| **alias == envelope.from);
     let author = parse(alias.unwrap_or(&spec.address))?;
-    let mut header =
-        lettre::Message::builder().from(Mailbox::new(spec.display_name.clone(), author));
+    let mut header = lettre::Message::builder().from(Mailbox::new(spec.display_name.clone(), author));
     // An erased recipient has no address.
     for one in envelope.recipients().filter(|one| one.contains('@')) {
         let (parsed, failed) = (parse(one)?, &message.undelivered);
-        if failed.is_empty()
-            || failed
-                .iter()
-                .any(|failed| is_same_address(&failed.address, one))
-        {
+        if failed.is_empty() || failed.iter().any(|failed| is_same_address(&failed.address, one)) {
             pending.push(parsed.clone());
         }
         header = match envelope.to.contains(one) {
@@ -145,12 +101,7 @@ fn addressing(
     Ok(header.envelope(smtp))
 }
 
-fn header(
-    session: &Session,
-    row: &ConversationRow,
-    message: &Message,
-    addressed: MessageBuilder,
-) -> MessageBuilder {
+fn header(session: &Session, row: &ConversationRow, message: &Message, addressed: MessageBuilder) -> MessageBuilder {
     let is_forward = message.content.envelope.is_forward;
     let is_reply = message.id.seq > 1;
     let mut subject = label(&row.subject);
@@ -167,11 +118,7 @@ fn header(
         header = header.in_reply_to(parent).references(references);
     }
     if message.sender == MessageSender::Automatic {
-        let kind = if is_reply {
-            "auto-replied"
-        } else {
-            "auto-generated"
-        };
+        let kind = if is_reply { "auto-replied" } else { "auto-generated" };
         fields.push(("Auto-Submitted", kind.to_owned()));
         fields.push(("X-Auto-Response-Suppress", "OOF, AutoReply".to_owned()));
         if row.campaign.is_some() {
@@ -179,33 +126,23 @@ fn header(
         }
     }
     for (name, value) in fields {
-        header = header.raw_header(HeaderValue::new(
-            HeaderName::new_from_ascii_str(name),
-            value,
-        ));
+        header = header.raw_header(HeaderValue::new(HeaderName::new_from_ascii_str(name), value));
     }
     header
 }
 
 /// The chain up to the parent; without one, up to the latest e-mail of the customer's thread, or else our first one.
 fn references(session: &Session, reply: &Message) -> Option<String> {
-    let (rows, id, envelope) = (
-        session.context.cluster.rows(),
-        reply.id,
-        &reply.content.envelope,
-    );
-    let last = envelope
-        .parent
-        .map_or(id.seq.saturating_sub(1), |parent| parent.seq);
+    let (rows, id, envelope) = (session.context.cluster.rows(), reply.id, &reply.content.envelope);
+    let last = envelope.parent.map_or(id.seq.saturating_sub(1), |parent| parent.seq);
     let mut earlier = (1..=last)
         .rev()
         .filter_map(|seq| read::message(&*rows, MessageId { seq, ..id }))
         .filter(|message| envelope.is_side || !message.content.envelope.is_side);
     earlier.find_map(|mut message| match message.sender {
         MessageSender::Customer => message.content.headers.remove("thread"),
-        MessageSender::Agent(_) | MessageSender::Automatic | MessageSender::Note(_) => {
-            (message.id.seq == 1 || Some(message.id) == envelope.parent)
-                .then(|| format!("<{}>", thread::message_id(session, message.id)))
-        }
+        MessageSender::Agent(_) | MessageSender::Automatic | MessageSender::Note(_) => (message.id.seq == 1
+            || Some(message.id) == envelope.parent)
+            .then(|| format!("<{}>", thread::message_id(session, message.id))),
     })
 }

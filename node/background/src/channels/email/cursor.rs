@@ -49,11 +49,7 @@ impl Cursor {
         if self.last < self.replay_to || !self.gaps.is_empty() {
             fields.push(self.replay_to.to_string());
         }
-        fields.extend(
-            self.gaps
-                .iter()
-                .map(|gap| format!("{}:{}", gap.start(), gap.end())),
-        );
+        fields.extend(self.gaps.iter().map(|gap| format!("{}:{}", gap.start(), gap.end())));
         fields.join(" ")
     }
 

@@ -28,11 +28,7 @@ impl MailDates {
         let header = raw.get(..limits::HEADER_BYTES).unwrap_or(raw).to_vec();
         let arrived = download.listed.arrived_at.map_or(now, |at| at.min(now));
         let parsed = blocking(move || Self::parse(&header, arrived)).await;
-        parsed.unwrap_or(Self {
-            arrived,
-            received: None,
-            written: None,
-        })
+        parsed.unwrap_or(Self { arrived, received: None, written: None })
     }
 
     /// Decides whether it is queued, so it ignores the sender's clock.
@@ -56,16 +52,9 @@ impl MailDates {
             let seconds = u64::try_from(date.is_valid().then(|| date.to_timestamp())?).ok()?;
             (seconds >= EARLIEST_DATE_S).then_some(arrived.min(TimeMs(seconds * 1_000)))
         };
-        let received = header
-            .received_all()
-            .find_map(Received::date)
-            .and_then(plausible);
+        let received = header.received_all().find_map(Received::date).and_then(plausible);
         let written = header.date().copied().and_then(plausible);
-        Ok(Self {
-            arrived,
-            received,
-            written,
-        })
+        Ok(Self { arrived, received, written })
     }
 }
 
@@ -75,17 +64,13 @@ mod tests {
 
     #[test]
     fn a_wrong_date_header_does_not_age_a_delivery() {
-        let [y2001, y2020, now] =
-            [978_307_200_000, 1_577_836_800_000, 1_800_000_000_000].map(TimeMs);
+        let [y2001, y2020, now] = [978_307_200_000, 1_577_836_800_000, 1_800_000_000_000].map(TimeMs);
         let hops = "Received: by mx.example.com; Wed, 1 Jan 2020 00:00:00 +0000\n\
             Received: by pc.example.org; Mon, 1 Jan 2001 00:00:00 +0000\n";
         for (trace, expected) in [("", [now, y2001, y2001]), (hops, [y2020, y2020, y2001])] {
             let raw = format!("{trace}Date: 1 Jan 2001 00:00:00 +0000\n\n");
             let dates = MailDates::parse(raw.as_bytes(), now).expect("a header");
-            assert_eq!(
-                [dates.delivered(), dates.original(), dates.earliest()],
-                expected
-            );
+            assert_eq!([dates.delivered(), dates.original(), dates.earliest()], expected);
         }
     }
 }

@@ -20,9 +20,7 @@ pub(super) fn base64_prefix(encoded: &[u8]) -> (Vec<u8>, &[u8]) {
     for line in lines(encoded) {
         let text = line.trim_ascii();
         // Prose without punctuation is valid base64, so spaces are tolerated only within the data.
-        let is_valid = text
-            .iter()
-            .all(|byte| is_data(byte) || !may_end && byte.is_ascii_whitespace());
+        let is_valid = text.iter().all(|byte| is_data(byte) || !may_end && byte.is_ascii_whitespace());
         if !is_valid || after_blank && !text.len().is_multiple_of(4) {
             break;
         }
@@ -63,11 +61,7 @@ fn join_encoded_words(mut rest: &str) -> String {
             rest = run.split_at(1).1;
             continue;
         };
-        let errors = |bytes: &[u8]| {
-            decode_text(bytes, Some(charset))
-                .matches(char::REPLACEMENT_CHARACTER)
-                .count()
-        };
+        let errors = |bytes: &[u8]| decode_text(bytes, Some(charset)).matches(char::REPLACEMENT_CHARACTER).count();
         let mut separate = errors(&joined);
         rest = after;
         while let Some((next, bytes, after)) = encoded_word(rest.trim_start())
@@ -107,9 +101,7 @@ pub(super) fn quoted_printable(encoded: &[u8]) -> Vec<u8> {
         while let Some((&first, tail)) = rest.split_first() {
             let mut byte = [0];
             (byte[0], rest) = match tail.split_at_checked(2) {
-                Some((digits, after))
-                    if first == b'=' && hex::decode_to_slice(digits, &mut byte).is_ok() =>
-                {
+                Some((digits, after)) if first == b'=' && hex::decode_to_slice(digits, &mut byte).is_ok() => {
                     (byte[0], after)
                 }
                 _ => (first, tail),
@@ -132,26 +124,13 @@ pub(super) fn decode_text(bytes: &[u8], charset: Option<&str>) -> String {
         String::from_utf8_lossy(bytes).into_owned()
     } else {
         let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
-        detector.feed(
-            bytes.get(..SAMPLE_BYTES).unwrap_or(bytes),
-            bytes.len() <= SAMPLE_BYTES,
-        );
-        detector
-            .guess(None, Utf8Detection::Deny)
-            .decode(bytes)
-            .0
-            .into_owned()
+        detector.feed(bytes.get(..SAMPLE_BYTES).unwrap_or(bytes), bytes.len() <= SAMPLE_BYTES);
+        detector.guess(None, Utf8Detection::Deny).decode(bytes).0.into_owned()
     };
-    text.strip_prefix('\u{feff}')
-        .map(str::to_owned)
-        .unwrap_or(text)
+    text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text)
 }
 
 /// It is 7-bit, and so passes for UTF-8 but for its escapes into JIS X 0208.
 fn is_iso_2022_jp(bytes: &[u8]) -> bool {
-    bytes.is_ascii()
-        && bytes.contains(&0x1b)
-        && bytes
-            .windows(3)
-            .any(|three| matches!(three, b"\x1b$B" | b"\x1b$@"))
+    bytes.is_ascii() && bytes.contains(&0x1b) && bytes.windows(3).any(|three| matches!(three, b"\x1b$B" | b"\x1b$@"))
 }

@@ -29,9 +29,7 @@ const BLOCKS: &[&str] = &[
     "tr",
     "ul",
 ];
-const INLINE: &[&str] = &[
-    "a", "b", "code", "del", "em", "i", "s", "strike", "strong", "sub", "sup", "td", "th", "u",
-];
+const INLINE: &[&str] = &["a", "b", "code", "del", "em", "i", "s", "strike", "strong", "sub", "sup", "td", "th", "u"];
 /// Elements whose content is raw text that a reader does not see.
 const HIDDEN: &[&str] = &["iframe", "noembed", "noscript", "script", "style", "title"];
 /// Elements that a sibling closes implicitly.
@@ -60,46 +58,26 @@ pub(super) fn sanitise(source: &str, mut image_name: impl FnMut(&str) -> Option<
             }
             Token::EndTag(tag) => {
                 is_hidden = false;
-                let depth = output
-                    .open
-                    .iter()
-                    .rposition(|(name, _)| name.as_bytes() == tag.name.as_slice());
+                let depth = output.open.iter().rposition(|(name, _)| name.as_bytes() == tag.name.as_slice());
                 output.close_to(depth.unwrap_or(usize::MAX));
             }
-            Token::String(text) if !is_hidden => {
-                output.characters(&String::from_utf8_lossy(&text.value))
-            }
+            Token::String(text) if !is_hidden => output.characters(&String::from_utf8_lossy(&text.value)),
             _ => {}
         }
     }
     output.close_to(0);
-    Body {
-        text: output.text,
-        html: Some(output.html),
-    }
+    Body { text: output.text, html: Some(output.html) }
 }
 
 pub(crate) fn escape(text: &str) -> String {
-    text.replace('&', "&amp;")
-        .replace('<', "&lt;")
-        .replace('>', "&gt;")
-        .replace('"', "&quot;")
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
 impl Output {
-    fn start(
-        &mut self,
-        name: &str,
-        tag: &StartTag<()>,
-        image_name: &mut impl FnMut(&str) -> Option<String>,
-    ) {
+    fn start(&mut self, name: &str, tag: &StartTag<()>, image_name: &mut impl FnMut(&str) -> Option<String>) {
         let attribute = |wanted: &str| {
-            let (_, value) = tag
-                .attributes
-                .iter()
-                .find(|(key, _)| key.as_slice() == wanted.as_bytes())?;
-            Some(String::from_utf8_lossy(&value.value).trim().to_owned())
-                .filter(|value| !value.is_empty())
+            let (_, value) = tag.attributes.iter().find(|(key, _)| key.as_slice() == wanted.as_bytes())?;
+            Some(String::from_utf8_lossy(&value.value).trim().to_owned()).filter(|value| !value.is_empty())
         };
         match name {
             "br" | "hr" => {
@@ -115,11 +93,7 @@ impl Output {
             "td" | "th" => self.space(),
             _ => {}
         }
-        let Some(&name) = BLOCKS
-            .iter()
-            .chain(INLINE)
-            .find(|allowed| **allowed == name)
-        else {
+        let Some(&name) = BLOCKS.iter().chain(INLINE).find(|allowed| **allowed == name) else {
             return;
         };
         if OPTIONAL_END.contains(&name) && self.open.last().is_some_and(|(last, _)| *last == name) {
@@ -129,33 +103,19 @@ impl Output {
         if self.open.len() >= limits::HTML_DEPTH {
             return;
         }
-        let is_safe = |url: &String| {
-            SCHEMES
-                .iter()
-                .any(|scheme| url.to_ascii_lowercase().starts_with(scheme))
-        };
+        let is_safe = |url: &String| SCHEMES.iter().any(|scheme| url.to_ascii_lowercase().starts_with(scheme));
         let link = attribute("href").filter(|url| name == "a" && is_safe(url));
         self.html += &match &link {
-            Some(url) => format!(
-                r#"<a href="{}" target="_blank" rel="noopener noreferrer">"#,
-                escape(url)
-            ),
+            Some(url) => format!(r#"<a href="{}" target="_blank" rel="noopener noreferrer">"#, escape(url)),
             None => format!("<{name}>"),
         };
         self.open.push((name, link));
     }
 
     fn close_to(&mut self, depth: usize) {
-        for (name, link) in self
-            .open
-            .split_off(depth.min(self.open.len()))
-            .into_iter()
-            .rev()
-        {
+        for (name, link) in self.open.split_off(depth.min(self.open.len())).into_iter().rev() {
             self.html += &format!("</{name}>");
-            if let Some(url) =
-                link.filter(|url| !self.text.ends_with(url.trim_start_matches("mailto:")))
-            {
+            if let Some(url) = link.filter(|url| !self.text.ends_with(url.trim_start_matches("mailto:"))) {
                 self.text += &format!(" <{url}>");
             }
             self.break_line(name);
@@ -180,10 +140,7 @@ impl Output {
     }
 
     fn space(&mut self) {
-        if self
-            .text
-            .ends_with(|last: char| !last.is_ascii_whitespace())
-        {
+        if self.text.ends_with(|last: char| !last.is_ascii_whitespace()) {
             self.text.push(' ');
         }
     }

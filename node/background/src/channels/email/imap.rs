@@ -118,9 +118,7 @@ impl Authenticator for Xoauth2 {
 impl Imap {
     pub async fn open(session: &Session) -> Result<Self, String> {
         let spec = &session.spec.email;
-        let login = secret(session, None)
-            .await?
-            .ok_or("no password or OAuth credential")?;
+        let login = secret(session, None).await?.ok_or("no password or OAuth credential")?;
         let client = connect(session).await?;
         let authenticated = match &login {
             Secret::Password(password) => client.login(spec.user(), password).await,
@@ -141,22 +139,17 @@ impl Imap {
         let capabilities = connection.capabilities().await.map_err(describe)?;
         if capabilities.has_str("ID") {
             // NetEase refuses SELECT from clients that have not identified themselves (RFC 2971).
-            let _ = connection
-                .run_command_and_check_ok(r#"ID ("name" "Strowger")"#)
-                .await;
+            let _ = connection.run_command_and_check_ok(r#"ID ("name" "Strowger")"#).await;
         }
         let selected = connection.select(modified_utf7(spec.folder())).await;
-        let selected = selected.map_err(|error| {
-            format!("cannot open folder {}: {}", spec.folder(), describe(error))
-        })?;
+        let selected =
+            selected.map_err(|error| format!("cannot open folder {}: {}", spec.folder(), describe(error)))?;
         Ok(Self {
             connection,
             has_idle: capabilities.has_str("IDLE"),
             has_news: false,
             highest_uid: selected.uid_next.unwrap_or(0).saturating_sub(1),
-            uid_validity: selected
-                .uid_validity
-                .ok_or("the server sent no UIDVALIDITY")?,
+            uid_validity: selected.uid_validity.ok_or("the server sent no UIDVALIDITY")?,
         })
     }
 
@@ -172,27 +165,13 @@ impl Imap {
                 }
             }
             // Unsolicited flag updates have no size.
-            Reply::Fetched(fetched) if fetched.size.is_some() => {
-                listing.add(cursor, fetched.uid, fetched.metadata())
-            }
+            Reply::Fetched(fetched) if fetched.size.is_some() => listing.add(cursor, fetched.uid, fetched.metadata()),
             Reply::Fetched(_) | Reply::Done(_) | Reply::Continue | Reply::Other => {}
         };
         let is_history = cursor.last < cursor.baseline;
         let unseen = if is_history { " UNSEEN" } else { "" };
-        let searched = self
-            .execute(
-                &format!("UID SEARCH UID {first}:*{unseen}"),
-                limit,
-                &mut collect,
-            )
-            .await?;
-        let fetched = self
-            .execute(
-                &format!("UID FETCH {first}:* {METADATA}"),
-                limit,
-                &mut collect,
-            )
-            .await?;
+        let searched = self.execute(&format!("UID SEARCH UID {first}:*{unseen}"), limit, &mut collect).await?;
+        let fetched = self.execute(&format!("UID FETCH {first}:* {METADATA}"), limit, &mut collect).await?;
         // One corrupt message fails a `FETCH` that lists the others.
         if searched.is_err() {
             fetched?;
@@ -201,34 +180,22 @@ impl Imap {
     }
 
     /// The UIDs of the undeleted messages in a range, in ascending order.
-    pub async fn search(
-        &mut self,
-        range: RangeInclusive<u32>,
-        only_unseen: bool,
-    ) -> Result<Vec<u32>, String> {
+    pub async fn search(&mut self, range: RangeInclusive<u32>, only_unseen: bool) -> Result<Vec<u32>, String> {
         let unseen = if only_unseen { " UNSEEN" } else { "" };
-        let command = format!(
-            "UID SEARCH UID {}:{} UNDELETED{unseen}",
-            range.start(),
-            range.end()
-        );
+        let command = format!("UID SEARCH UID {}:{} UNDELETED{unseen}", range.start(), range.end());
         let mut found = Vec::new();
         let collect = |reply: Reply| {
             if let Reply::Found(uids) = reply {
                 found.extend(uids.into_iter().filter(|uid| range.contains(uid)));
             }
         };
-        self.execute(&command, limits::RESPONSE_TIMEOUT, collect)
-            .await??;
+        self.execute(&command, limits::RESPONSE_TIMEOUT, collect).await??;
         found.sort_unstable();
         Ok(found)
     }
 
     /// The metadata of these messages, without those that the server omits or refuses.
-    pub async fn metadata_of(
-        &mut self,
-        uids: &[u32],
-    ) -> Result<BTreeMap<u32, ListedMessage>, String> {
+    pub async fn metadata_of(&mut self, uids: &[u32]) -> Result<BTreeMap<u32, ListedMessage>, String> {
         let set: Vec<String> = uids.iter().map(u32::to_string).collect();
         let command = format!("UID FETCH {} {METADATA}", set.join(","));
         let mut found = BTreeMap::new();
@@ -239,9 +206,7 @@ impl Imap {
                 found.extend(fetched.metadata().map(|listed| (fetched.uid, listed)));
             }
         };
-        let _refusal = self
-            .execute(&command, limits::RESPONSE_TIMEOUT, collect)
-            .await?;
+        let _refusal = self.execute(&command, limits::RESPONSE_TIMEOUT, collect).await?;
         Ok(found)
     }
 
@@ -261,12 +226,7 @@ impl Imap {
     }
 
     /// An `OK` without data is a refusal: it does not prove that the message was expunged.
-    async fn fetch<T>(
-        &mut self,
-        uid: u32,
-        items: &str,
-        pick: impl Fn(Fetched) -> Option<T>,
-    ) -> Refusable<T> {
+    async fn fetch<T>(&mut self, uid: u32, items: &str, pick: impl Fn(Fetched) -> Option<T>) -> Refusable<T> {
         let mut found = None;
         let collect = |reply: Reply| {
             if let Reply::Fetched(fetched) = reply
@@ -275,22 +235,11 @@ impl Imap {
                 found = pick(fetched);
             }
         };
-        let status = self
-            .execute(
-                &format!("UID FETCH {uid} {items}"),
-                limits::TRANSFER_TIMEOUT,
-                collect,
-            )
-            .await?;
+        let status = self.execute(&format!("UID FETCH {uid} {items}"), limits::TRANSFER_TIMEOUT, collect).await?;
         Ok(status.and(found.ok_or_else(|| "the server sent no content".to_owned())))
     }
 
-    async fn execute(
-        &mut self,
-        command: &str,
-        limit: Duration,
-        mut collect: impl FnMut(Reply),
-    ) -> Refusable<()> {
+    async fn execute(&mut self, command: &str, limit: Duration, mut collect: impl FnMut(Reply)) -> Refusable<()> {
         let tag = self.send(command).await?;
         loop {
             match with_timeout(limit, self.read(&tag)).await? {
@@ -302,9 +251,7 @@ impl Imap {
 
     /// Marks a message as read, unless the folder is read-only.
     pub async fn mark_seen(&mut self, uid: u32) -> Result<(), String> {
-        let tag = self
-            .send(&format!("UID STORE {uid} +FLAGS.SILENT (\\Seen)"))
-            .await?;
+        let tag = self.send(&format!("UID STORE {uid} +FLAGS.SILENT (\\Seen)")).await?;
         self.finish(&tag).await
     }
 
@@ -340,10 +287,7 @@ impl Imap {
                 return Ok(());
             }
         }
-        self.connection
-            .run_command_untagged("DONE")
-            .await
-            .map_err(describe)?;
+        self.connection.run_command_untagged("DONE").await.map_err(describe)?;
         self.finish(&tag).await
     }
 
@@ -353,33 +297,17 @@ impl Imap {
 
     /// Awaits the end of a command whose status does not matter.
     async fn finish(&mut self, tag: &RequestId) -> Result<(), String> {
-        while !matches!(
-            with_timeout(limits::RESPONSE_TIMEOUT, self.read(tag)).await?,
-            Reply::Done(_)
-        ) {}
+        while !matches!(with_timeout(limits::RESPONSE_TIMEOUT, self.read(tag)).await?, Reply::Done(_)) {}
         Ok(())
     }
 
     async fn read(&mut self, expected: &RequestId) -> Result<Reply, String> {
-        let response = self
-            .connection
-            .read_response()
-            .await
-            .map_err(describe)?
-            .ok_or(CLOSED)?;
+        let response = self.connection.read_response().await.map_err(describe)?.ok_or(CLOSED)?;
         Ok(match response.parsed() {
             Response::Fetch(_, items) => Reply::Fetched(Fetched::of(items)),
-            Response::Done {
-                tag,
-                status: Status::Ok,
-                ..
-            } if tag == expected => Reply::Done(Ok(())),
+            Response::Done { tag, status: Status::Ok, .. } if tag == expected => Reply::Done(Ok(())),
             Response::Done { tag, outcome, .. } if tag == expected => {
-                let text = outcome
-                    .information
-                    .as_deref()
-                    .unwrap_or("command rejected")
-                    .to_owned();
+                let text = outcome.information.as_deref().unwrap_or("command rejected").to_owned();
                 // Any further command would prolong the throttling.
                 if suggested_backoff(&text).is_some() {
                     return Err(text);
@@ -387,14 +315,8 @@ impl Imap {
                 Reply::Done(Err(text))
             }
             Response::MailboxData(MailboxDatum::Search(uids)) => Reply::Found(uids.clone()),
-            Response::Data {
-                status: Status::Bye,
-                outcome,
-            } => {
-                return Err(format!(
-                    "{CLOSED}: {}",
-                    outcome.information.as_deref().unwrap_or("BYE")
-                ));
+            Response::Data { status: Status::Bye, outcome } => {
+                return Err(format!("{CLOSED}: {}", outcome.information.as_deref().unwrap_or("BYE")));
             }
             Response::Continue(_) => Reply::Continue,
             other => {
@@ -426,9 +348,7 @@ impl Fetched {
                     let has = |name: &str| flags.iter().any(|flag| flag.eq_ignore_ascii_case(name));
                     (fetched.is_seen, fetched.is_deleted) = (has("\\Seen"), has("\\Deleted"));
                 }
-                AttributeValue::BodySection { data, .. } => {
-                    fetched.body = data.as_deref().map(<[u8]>::to_vec)
-                }
+                AttributeValue::BodySection { data, .. } => fetched.body = data.as_deref().map(<[u8]>::to_vec),
                 _ => {}
             }
         }
@@ -439,11 +359,7 @@ impl Fetched {
 /// The delay in the `Suggested Backoff Time: N milliseconds` of Microsoft 365.
 pub(super) fn suggested_backoff(error: &str) -> Option<Duration> {
     let text = error.to_ascii_lowercase();
-    let number = text
-        .split_once("backoff time:")?
-        .1
-        .split_whitespace()
-        .next()?;
+    let number = text.split_once("backoff time:")?.1.split_whitespace().next()?;
     Some(Duration::from_millis(number.parse().ok()?).min(limits::THROTTLING_MAX))
 }
 
@@ -456,15 +372,9 @@ fn internal_date(text: &str) -> Option<TimeMs> {
 /// Connects, and reads the greeting.
 async fn connect(session: &Session) -> Result<Client<Stream>, String> {
     let url = session.spec.email.imap.as_deref().unwrap_or_default();
-    let Endpoint {
-        host,
-        port,
-        encryption,
-    } = Endpoint::imap(url).ok_or("invalid IMAP URL")?;
+    let Endpoint { host, port, encryption } = Endpoint::imap(url).ok_or("invalid IMAP URL")?;
     let failed = |why: std::io::Error| format!("cannot connect to {host}:{port}: {why}");
-    let mut socket = TcpStream::connect((host.as_str(), port))
-        .await
-        .map_err(failed)?;
+    let mut socket = TcpStream::connect((host.as_str(), port)).await.map_err(failed)?;
     socket.set_nodelay(true).map_err(failed)?;
     if encryption == Encryption::StartTls {
         let mut client = Client::new(socket);
@@ -489,9 +399,7 @@ async fn connect(session: &Session) -> Result<Client<Stream>, String> {
 fn describe(error: impl Into<Error>) -> String {
     match error.into() {
         // A parse error quotes the response, which may contain mail.
-        Error::Io(error) if error.kind() == std::io::ErrorKind::Other => {
-            "invalid IMAP response".to_owned()
-        }
+        Error::Io(error) if error.kind() == std::io::ErrorKind::Other => "invalid IMAP response".to_owned(),
         Error::Io(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => CLOSED.to_owned(),
         Error::Io(error) => error.to_string(),
         // The library wraps the server's text in debug output.

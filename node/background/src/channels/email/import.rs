@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use strowger_model::conversation::{
-    Attachment, ConversationAction, InboundMessage, InboundRouting, MailEnvelope, MessageContent,
-    MessageId, MessageSender, read,
+    Attachment, ConversationAction, InboundMessage, InboundRouting, MailEnvelope, MessageContent, MessageId,
+    MessageSender, read,
 };
 use strowger_model::limits::{ATTACHMENT_BYTES, OPEN_CONVERSATIONS};
 use strowger_model::time::TimeMs;
@@ -114,33 +114,17 @@ pub(super) async fn import(
     if matches!(purpose, Purpose::History(_)) {
         tracing::warn!(account = %session.id, uid = position.uid, why, "left an e-mail out of the history");
     } else {
-        set_aside(
-            session,
-            download.raw.clone(),
-            position,
-            format!("{why} (UID {})", position.uid),
-        )
-        .await?;
+        set_aside(session, download.raw.clone(), position, format!("{why} (UID {})", position.uid)).await?;
     }
     Ok(Outcome::Unreadable)
 }
 
 pub(super) fn open_conversations(session: &Session) -> usize {
-    session
-        .context
-        .state
-        .read()
-        .open_conversations(&session.tenant, &session.id)
+    session.context.state.read().open_conversations(&session.tenant, &session.id)
 }
 
 /// Decides a message's conversation, queue and routing.
-fn classify(
-    session: &Session,
-    email: &mut Email,
-    verdict: Verdict,
-    position: &Position,
-    purpose: Purpose,
-) {
+fn classify(session: &Session, email: &mut Email, verdict: Verdict, position: &Position, purpose: Purpose) {
     let message = &mut email.message;
     message.account = session.id.clone();
     message.cursor = Some(position.cursor.clone());
@@ -155,18 +139,13 @@ fn classify(
         message.content.notices.extend(arrival_notice(session, at));
     }
     // A flagged reply to our own mail is a false positive.
-    let is_spam = verdict
-        .spam
-        .unwrap_or(verdict.is_flagged && message.conversation.is_none());
+    let is_spam = verdict.spam.unwrap_or(verdict.is_flagged && message.conversation.is_none());
     if is_spam && session.context.has_level(3) {
         message.routing = InboundRouting::Spam;
     } else if let Purpose::History(at) = purpose {
         // Erasure finds a conversation by its party, so our own mail is filed under its recipient.
         let recipient = email.recipient.take().filter(|_| is_own(session, message));
-        message.routing = InboundRouting::History {
-            at,
-            is_sent: recipient.is_some(),
-        };
+        message.routing = InboundRouting::History { at, is_sent: recipient.is_some() };
         if let Some(recipient) = recipient {
             message.from = recipient;
         }
@@ -178,16 +157,11 @@ fn classify(
 fn arrival_notice(session: &Session, at: TimeMs) -> Option<String> {
     let at = at.timestamp()?.to_zoned(session.context.zone());
     let date = at.strftime("%Y-%m-%d %H:%M");
-    Some(format!(
-        "This e-mail arrived on {date}, before the mailbox was connected."
-    ))
+    Some(format!("This e-mail arrived on {date}, before the mailbox was connected."))
 }
 
 fn is_own(session: &Session, message: &InboundMessage) -> bool {
-    message
-        .from
-        .address
-        .eq_ignore_ascii_case(&session.spec.email.address)
+    message.from.address.eq_ignore_ascii_case(&session.spec.email.address)
 }
 
 async fn commit(
@@ -205,8 +179,7 @@ async fn commit(
             return Ok(Outcome::Skipped);
         }
         if report.record(session).await? {
-            conversation::set_cursor(context, &session.id, message.cursor.unwrap_or_default())
-                .await?;
+            conversation::set_cursor(context, &session.id, message.cursor.unwrap_or_default()).await?;
             return Ok(Outcome::Stored);
         }
     }
@@ -214,11 +187,7 @@ async fn commit(
         return Ok(Outcome::Skipped);
     }
     let party = (&session.tenant, &session.id, message.from.address.as_str());
-    if message
-        .dedup
-        .as_ref()
-        .is_some_and(|id| read::is_received(&*context.cluster.rows(), party, id))
-    {
+    if message.dedup.as_ref().is_some_and(|id| read::is_received(&*context.cluster.rows(), party, id)) {
         return Ok(Outcome::Duplicate);
     }
     if !is_history {
@@ -266,7 +235,9 @@ async fn upload(
     if download.is_oversized() {
         files.clear();
         let mib = limits::EMAIL_BYTES >> 20;
-        content.notices.push(format!("This e-mail exceeds {mib} MiB, so its attachments were left out. It remains in the mailbox."));
+        content.notices.push(format!(
+            "This e-mail exceeds {mib} MiB, so its attachments were left out. It remains in the mailbox."
+        ));
     }
     if !context.has_level(3) {
         for notice in std::mem::take(&mut content.notices) {
@@ -275,28 +246,18 @@ async fn upload(
         // Without the overflow, a refused message is retried at once, and would pile up uploads.
         inbound::check(context, message, &files)?;
     } else if download.raw.len() > ATTACHMENT_BYTES {
-        content
-            .notices
-            .push("The original is too large to keep. It remains in the mailbox.".to_owned());
+        content.notices.push("The original is too large to keep. It remains in the mailbox.".to_owned());
     } else if !download.is_oversized() {
         let raw = download.raw.clone().into();
-        content.original =
-            Some(conversation::upload(context, None, Attachment::ORIGINAL, RFC822, raw).await?);
+        content.original = Some(conversation::upload(context, None, Attachment::ORIGINAL, RFC822, raw).await?);
     }
     inbound::attach(context, &mut message.content, files).await
 }
 
 /// Lists a message as a problem, with whatever its header reveals.
-pub(super) async fn set_aside(
-    session: &Session,
-    raw: Vec<u8>,
-    position: &Position,
-    why: String,
-) -> Result<(), String> {
+pub(super) async fn set_aside(session: &Session, raw: Vec<u8>, position: &Position, why: String) -> Result<(), String> {
     let header = raw.get(..limits::HEADER_BYTES).unwrap_or(&raw).to_vec();
-    let (mut from, subject) = blocking(move || parse::summary(&header))
-        .await
-        .unwrap_or_default();
+    let (mut from, subject) = blocking(move || parse::summary(&header)).await.unwrap_or_default();
     if from.address.is_empty() {
         parse::UNKNOWN_SENDER.clone_into(&mut from.address);
     }
@@ -304,9 +265,7 @@ pub(super) async fn set_aside(
         account: session.id.clone(),
         from,
         subject,
-        content: MessageContent::text(
-            "[This e-mail could not be imported. The original remains in the mailbox.]",
-        ),
+        content: MessageContent::text("[This e-mail could not be imported. The original remains in the mailbox.]"),
         dedup: Some(position.id.clone()),
         cursor: Some(position.cursor.clone()),
         routing: InboundRouting::SetAside(mime::label(&why)),
@@ -314,50 +273,28 @@ pub(super) async fn set_aside(
     };
     if (1..=ATTACHMENT_BYTES).contains(&raw.len()) {
         let original = File::new(Attachment::ORIGINAL, RFC822, raw);
-        inbound::attach(&session.context, &mut message.content, vec![original])
-            .await
-            .map_err(reason)?;
+        inbound::attach(&session.context, &mut message.content, vec![original]).await.map_err(reason)?;
     }
-    conversation::receive(&session.context, message)
-        .await
-        .map(drop)
-        .map_err(reason)
+    conversation::receive(&session.context, message).await.map(drop).map_err(reason)
 }
 
 /// Not acknowledging such a sender ends loops with unmarked responders.
 fn is_recent_sender(session: &Session, message: &InboundMessage) -> bool {
     let (rows, now) = (session.context.cluster.rows(), session.context.now().0);
     let previous = read::latest(&*rows, &session.tenant, &session.id, &message.from.address);
-    previous
-        .is_some_and(|row| now.saturating_sub(row.updated_at.0) < limits::AUTO_REPLY_INTERVAL_MS)
+    previous.is_some_and(|row| now.saturating_sub(row.updated_at.0) < limits::AUTO_REPLY_INTERVAL_MS)
 }
 
 /// Acknowledges a new conversation in a second commit, below feature level 3.
 async fn auto_reply(session: &Session, received: MessageId) {
-    let is_open = session
-        .context
-        .state
-        .read()
-        .conversations
-        .contains_key(&received.conversation);
-    let Some(text) = session
-        .spec
-        .email
-        .auto_reply
-        .as_ref()
-        .filter(|_| received.seq == 1 && is_open)
-    else {
+    let is_open = session.context.state.read().conversations.contains_key(&received.conversation);
+    let Some(text) = session.spec.email.auto_reply.as_ref().filter(|_| received.seq == 1 && is_open) else {
         return;
     };
     let dedup = Some(format!("auto-reply {received}"));
-    let action = ConversationAction::Send {
-        sender: MessageSender::Automatic,
-        content: MessageContent::text(text),
-        dedup,
-    };
-    if let Err(refused) =
-        conversation::act(&session.context, received.conversation, None, action).await
-    {
+    let action =
+        ConversationAction::Send { sender: MessageSender::Automatic, content: MessageContent::text(text), dedup };
+    if let Err(refused) = conversation::act(&session.context, received.conversation, None, action).await {
         tracing::warn!(%received, error = refused.0.what, "cannot queue an auto-reply");
     }
 }

@@ -34,8 +34,7 @@ impl Connector for Receiver {
     const ACTIVITY: &'static str = "IMAP";
 
     async fn run(&self, session: &Session) -> Result<Infallible, String> {
-        let mut imap =
-            with_timeout(limits::RESPONSE_TIMEOUT, Box::pin(Imap::open(session))).await?;
+        let mut imap = with_timeout(limits::RESPONSE_TIMEOUT, Box::pin(Imap::open(session))).await?;
         let cursor = resume(session, &mut imap).await?;
         let (mut known, committed) = (self.folder.lock().await, cursor.encode());
         known.take_if(|folder| folder.committed != committed);
@@ -49,10 +48,7 @@ impl Connector for Receiver {
         let mut quiet_listings = 0_u32;
         loop {
             if session.context.has_level(3) {
-                folder
-                    .passes
-                    .follow_settings(&folder.backlog.cursor)
-                    .await?;
+                folder.passes.follow_settings(&folder.backlog.cursor).await?;
             }
             let first = folder.backlog.list_from();
             let listing = imap.list(first, &folder.backlog.cursor).await?;
@@ -64,14 +60,7 @@ impl Connector for Receiver {
             let next_pass = folder.passes.run(&mut imap, &folder.backlog.cursor).await?;
             if due.is_empty() {
                 session.report_success();
-                imap.wait(
-                    folder
-                        .backlog
-                        .next_in()
-                        .min(next_pass)
-                        .min(RELIST_BACKOFF.delay(quiet_listings)),
-                )
-                .await?;
+                imap.wait(folder.backlog.next_in().min(next_pass).min(RELIST_BACKOFF.delay(quiet_listings))).await?;
                 quiet_listings = quiet_listings.saturating_add(1);
             }
             if imap.has_news {
@@ -89,45 +78,27 @@ impl Connector for Receiver {
 async fn resume(session: &Session, imap: &mut Imap) -> Result<Cursor, String> {
     let (context, spec) = (&session.context, &session.spec.email);
     // Two mailboxes may have the same UIDVALIDITY.
-    let mailbox = [
-        spec.imap.as_deref().unwrap_or_default(),
-        spec.user(),
-        spec.folder(),
-    ]
-    .join("\n");
-    let folder = format!(
-        "{:.16}/{}",
-        blake3::hash(mailbox.as_bytes()).to_string(),
-        imap.uid_validity
-    );
+    let mailbox = [spec.imap.as_deref().unwrap_or_default(), spec.user(), spec.folder()].join("\n");
+    let folder = format!("{:.16}/{}", blake3::hash(mailbox.as_bytes()).to_string(), imap.uid_validity);
     let previous = conversation::cursor(context, &session.id).and_then(|text| Cursor::parse(&text));
-    let is_same_mailbox = previous
-        .as_ref()
-        .is_some_and(|cursor| cursor.folder.split('/').next() == folder.split('/').next());
+    let is_same_mailbox =
+        previous.as_ref().is_some_and(|cursor| cursor.folder.split('/').next() == folder.split('/').next());
     let stored = previous.filter(|cursor| cursor.folder == folder);
     let is_rewound = conversation::is_rewound(context, &session.id);
     if let Some(cursor) = stored.clone().filter(|_| !is_rewound) {
         return Ok(cursor);
     }
-    let listing = imap
-        .list(imap.highest_uid.max(1), &Cursor::default())
-        .await?;
+    let listing = imap.list(imap.highest_uid.max(1), &Cursor::default()).await?;
     let highest = listing.highest.max(imap.highest_uid);
     let is_new = stored.is_none();
-    let mut cursor = stored.unwrap_or(Cursor {
-        folder,
-        baseline: highest,
-        ..Cursor::default()
-    });
+    let mut cursor = stored.unwrap_or(Cursor { folder, baseline: highest, ..Cursor::default() });
     if is_new && context.has_level(3) {
         passes::begin(session, &mut cursor, is_same_mailbox).await?;
     }
     if is_rewound {
         cursor.replay_to = highest;
     }
-    conversation::set_cursor(context, &session.id, cursor.encode())
-        .await
-        .map_err(reason)?;
+    conversation::set_cursor(context, &session.id, cursor.encode()).await.map_err(reason)?;
     Ok(cursor)
 }
 
@@ -185,19 +156,12 @@ impl Folder {
     }
 
     /// Commits a message with the cursor. False if it is to stay unread.
-    async fn store(
-        &mut self,
-        uid: u32,
-        download: Download,
-        erased: &mut ErasedSenders,
-    ) -> Result<bool, String> {
+    async fn store(&mut self, uid: u32, download: Download, erased: &mut ErasedSenders) -> Result<bool, String> {
         let (session, cursor, position) = (&self.session, &self.backlog.cursor, self.position(uid));
         let (listed, is_old) = (download.listed, self.passes.is_old(download.listed));
         let novelty = ReplayStatus::classify(!is_old && uid <= cursor.replay_to, listed);
         let is_late = is_old || uid <= cursor.replay_to.max(cursor.last);
-        if self.is_unwanted(listed)
-            || is_late && erased.covers(session, &download.raw, listed).await?
-        {
+        if self.is_unwanted(listed) || is_late && erased.covers(session, &download.raw, listed).await? {
             tracing::info!(account = %session.id, uid, "skipped an e-mail that is deleted, too old, or from an erased person");
             self.backlog.complete(uid);
             return Ok(false);
@@ -225,10 +189,7 @@ impl Folder {
 
     async fn give_up(&mut self, uid: u32) -> Result<(), String> {
         let error = self.backlog.pending.get(&uid).map_or("", |one| &one.error);
-        let (position, why) = (
-            self.position(uid),
-            format!("cannot download UID {uid}: {error}"),
-        );
+        let (position, why) = (self.position(uid), format!("cannot download UID {uid}: {error}"));
         import::set_aside(&self.session, Vec::new(), &position, why).await?;
         self.backlog.complete(uid);
         self.committed = position.cursor;
@@ -238,20 +199,14 @@ impl Folder {
     async fn commit_cursor(&mut self) -> Result<(), String> {
         let (session, cursor) = (&self.session, self.encode(None));
         if cursor != self.committed {
-            conversation::set_cursor(&session.context, &session.id, cursor.clone())
-                .await
-                .map_err(reason)?;
+            conversation::set_cursor(&session.context, &session.id, cursor.clone()).await.map_err(reason)?;
             self.committed = cursor;
         }
         Ok(())
     }
 
     fn position(&self, uid: u32) -> Position {
-        Position {
-            uid,
-            cursor: self.encode(Some(uid)),
-            id: self.backlog.cursor.message_id(uid),
-        }
+        Position { uid, cursor: self.encode(Some(uid)), id: self.backlog.cursor.message_id(uid) }
     }
 
     fn encode(&self, completed: Option<u32>) -> String {
@@ -261,19 +216,13 @@ impl Folder {
 
     fn update_alarm(&self) {
         let (alarms, account) = (&self.session.context.conditions, self.session.id.as_str());
-        let mut stuck = self
-            .backlog
-            .pending
-            .iter()
-            .filter(|(_, one)| one.failures >= limits::FAILURES_BEFORE_ALARM);
+        let mut stuck = self.backlog.pending.iter().filter(|(_, one)| one.failures >= limits::FAILURES_BEFORE_ALARM);
         let Some((uid, first)) = stuck.next() else {
             return alarms.clear(code::MAIL_UNFETCHED, account);
         };
         let (count, error) = (1 + stuck.count(), redact(&printable(&first.error)));
-        let what =
-            format!("{account} cannot download {count} of its e-mails, first UID {uid}: {error}");
-        let next =
-            "downloads are retried; if this persists, check the unread mail in a mail client";
+        let what = format!("{account} cannot download {count} of its e-mails, first UID {uid}: {error}");
+        let next = "downloads are retried; if this persists, check the unread mail in a mail client";
         alarms.warning(code::MAIL_UNFETCHED, account, what, next);
     }
 }

@@ -74,10 +74,7 @@ pub(super) fn split(raw: &[u8]) -> Result<(Message<'static>, &[u8]), String> {
     for line in lines(raw) {
         length += line.len();
         if length > limits::HEADER_BYTES {
-            return Err(format!(
-                "the header exceeds the limit of {} bytes",
-                limits::HEADER_BYTES
-            ));
+            return Err(format!("the header exceeds the limit of {} bytes", limits::HEADER_BYTES));
         }
         if matches!(line, b"\r\n" | b"\n") {
             break;
@@ -85,29 +82,18 @@ pub(super) fn split(raw: &[u8]) -> Result<(Message<'static>, &[u8]), String> {
     }
     if length == raw.len() {
         // Without a blank line before it, the body begins at the first line that is no header field.
-        length = lines(raw)
-            .take_while(|line| is_header_line(line))
-            .map(<[u8]>::len)
-            .sum();
+        length = lines(raw).take_while(|line| is_header_line(line)).map(<[u8]>::len).sum();
     }
     let (header, body) = raw.split_at(length);
     let text = repair_header(&decode_text(header, None)) + "\r\n\r\n";
-    let parsed = MessageParser::default()
-        .parse_headers(text.as_bytes())
-        .map(Message::into_owned);
-    let empty = || Message {
-        parts: vec![MessagePart::default()],
-        ..Message::default()
-    };
+    let parsed = MessageParser::default().parse_headers(text.as_bytes()).map(Message::into_owned);
+    let empty = || Message { parts: vec![MessagePart::default()], ..Message::default() };
     Ok((parsed.unwrap_or_else(empty), body))
 }
 
 /// The content and attachments of a message.
 pub(super) fn decode(header: &Message<'_>, body: &[u8]) -> Content {
-    let mut walk = Walk {
-        is_report: header.is_content_type("multipart", "report"),
-        ..Walk::default()
-    };
+    let mut walk = Walk { is_report: header.is_content_type("multipart", "report"), ..Walk::default() };
     let root = walk.part(header, body, 0);
     let mut body = walk.render(root);
     if let Some(fallback) = walk.fallback.take().filter(|_| body.text.trim().is_empty()) {
@@ -117,11 +103,7 @@ pub(super) fn decode(header: &Message<'_>, body: &[u8]) -> Content {
         body = walk.render(fallback);
     }
     walk.files.sort_by_key(|(rank, _)| *rank);
-    Content {
-        body,
-        files: walk.files.into_iter().map(|(_, file)| file).collect(),
-        notices: walk.notices,
-    }
+    Content { body, files: walk.files.into_iter().map(|(_, file)| file).collect(), notices: walk.notices }
 }
 
 /// A header value as one line of limited length.
@@ -140,14 +122,8 @@ impl Walk {
             return Node::Empty;
         }
         let media = header.content_type();
-        let media_type =
-            media.and_then(|media| Some(format!("{}/{}", media.ctype(), media.subtype()?)));
-        let media_type = label(
-            &media_type
-                .as_deref()
-                .unwrap_or("text/plain")
-                .to_ascii_lowercase(),
-        );
+        let media_type = media.and_then(|media| Some(format!("{}/{}", media.ctype(), media.subtype()?)));
+        let media_type = label(&media_type.as_deref().unwrap_or("text/plain").to_ascii_lowercase());
         if !media_type.starts_with("multipart/") {
             return self.leaf(header, &media_type, body, depth);
         }
@@ -175,9 +151,7 @@ impl Walk {
         let (parts, levels) = (limits::MIME_PARTS, limits::MIME_DEPTH);
         let fits = self.parts <= parts && depth <= levels;
         if !fits {
-            self.notice(&format!(
-                "Content beyond {parts} MIME parts or {levels} levels was left out."
-            ));
+            self.notice(&format!("Content beyond {parts} MIME parts or {levels} levels was left out."));
         }
         fits
     }
@@ -190,29 +164,18 @@ impl Walk {
             _ => (body.to_vec(), b"".as_slice()),
         };
         let name = label(header.attachment_name().unwrap_or_default());
-        let is_inline = !header
-            .content_disposition()
-            .is_some_and(|value| value.is_attachment());
+        let is_inline = !header.content_disposition().is_some_and(|value| value.is_attachment());
         if is_inline && name.is_empty() && matches!(media_type, "text/plain" | "text/html") {
-            let charset = header
-                .content_type()
-                .and_then(|media| media.attribute("charset"));
+            let charset = header.content_type().and_then(|media| media.attribute("charset"));
             let mut text = decode_text(&bytes, charset);
             if !rest.is_empty() {
                 text = format!("{text}\n{}", decode_text(rest, charset));
             }
-            return if media_type == "text/html" {
-                Node::Html(text)
-            } else {
-                Node::Text(text)
-            };
+            return if media_type == "text/html" { Node::Html(text) } else { Node::Text(text) };
         }
         let file = self.file(&name, media_type, bytes);
         if !rest.is_empty() {
-            self.notice(&format!(
-                "{} has invalid base64, and may be incomplete.",
-                file.name
-            ));
+            self.notice(&format!("{} has invalid base64, and may be incomplete.", file.name));
         }
         if self.is_report {
             self.files.push((Rank::Attachment, file));
@@ -229,11 +192,7 @@ impl Walk {
             } else {
                 self.files.push((Rank::Attachment, file));
             }
-            self.images.extend(
-                header
-                    .content_id()
-                    .map(|id| (id.to_ascii_lowercase(), name)),
-            );
+            self.images.extend(header.content_id().map(|id| (id.to_ascii_lowercase(), name)));
         }
         Node::Empty
     }
@@ -246,36 +205,20 @@ impl Walk {
             "message/rfc822" => "eml",
             "text/calendar" => "ics",
             "text/plain" | "text/rfc822-headers" | "message/delivery-status" => "txt",
-            other => other
-                .rsplit('/')
-                .next()
-                .filter(|subtype| subtype.len() <= 4)
-                .unwrap_or("bin"),
+            other => other.rsplit('/').next().filter(|subtype| subtype.len() <= 4).unwrap_or("bin"),
         };
-        File::new(
-            &format!("attachment-{}.{extension}", self.files.len() + 1),
-            media_type,
-            bytes,
-        )
+        File::new(&format!("attachment-{}.{extension}", self.files.len() + 1), media_type, bytes)
     }
 
     /// Adds an embedded image, and returns its unique name. A long thread repeats its logos, so copies are dropped.
     fn embed(&mut self, mut image: File) -> String {
-        if let Some((_, same)) = self
-            .files
-            .iter()
-            .find(|(_, file)| file.bytes == image.bytes)
-        {
+        if let Some((_, same)) = self.files.iter().find(|(_, file)| file.bytes == image.bytes) {
             return same.name.clone();
         }
         if self.files.iter().any(|(_, file)| file.name == image.name) {
             image.name = label(&format!("{}-{}", self.files.len() + 1, image.name));
         }
-        let rank = if image.bytes.len() < LOGO_BYTES {
-            Rank::Logo
-        } else {
-            Rank::Image
-        };
+        let rank = if image.bytes.len() < LOGO_BYTES { Rank::Logo } else { Rank::Image };
         let name = image.name.clone();
         self.files.push((rank, image));
         name
@@ -283,18 +226,13 @@ impl Walk {
 
     /// Shows an attached message in place. One attached to that stays a file, so the work is linear.
     fn forward(&mut self, file: File, depth: usize) -> Node {
-        let parsed = split(&file.bytes)
-            .ok()
-            .filter(|(header, _)| !self.in_forward && !header.headers().is_empty());
+        let parsed = split(&file.bytes).ok().filter(|(header, _)| !self.in_forward && !header.headers().is_empty());
         let Some((header, body)) = parsed else {
             self.files.push((Rank::Attachment, file));
             return Node::Empty;
         };
         self.in_forward = true;
-        let parts = vec![
-            Node::Text(forward_heading(&header)),
-            self.part(&header, body, depth + 1),
-        ];
+        let parts = vec![Node::Text(forward_heading(&header)), self.part(&header, body, depth + 1)];
         self.in_forward = false;
         self.files.push((Rank::Container, file));
         Node::Sequence(parts)
@@ -307,16 +245,10 @@ impl Walk {
                 self.files.push((Rank::Attachment, named));
             }
         }
-        let body = content
-            .html
-            .map(Node::Html)
-            .or(content.text.map(Node::Text));
+        let body = content.html.map(Node::Html).or(content.text.map(Node::Text));
         self.fallback = Some(body.unwrap_or(Node::Empty));
         if content.is_partial {
-            self.notice(&format!(
-                "{} could be unpacked only in part.",
-                container.name
-            ));
+            self.notice(&format!("{} could be unpacked only in part.", container.name));
             self.files.push((Rank::Container, container));
         }
     }
@@ -324,17 +256,12 @@ impl Walk {
     fn render(&mut self, node: Node) -> Body {
         match node {
             Node::Empty => Body::default(),
-            Node::Text(text) => Body {
-                text: text.replace("\r\n", "\n").replace('\0', ""),
-                html: None,
-            },
+            Node::Text(text) => Body { text: text.replace("\r\n", "\n").replace('\0', ""), html: None },
             Node::Html(mut source) => {
                 if markup_bytes(&source) > limits::HTML_BYTES {
                     self.notice("The HTML was shortened, and is attached in full as message.html.");
-                    self.files.push((
-                        Rank::Attachment,
-                        File::new("message.html", "text/html", source.clone().into_bytes()),
-                    ));
+                    self.files
+                        .push((Rank::Attachment, File::new("message.html", "text/html", source.clone().into_bytes())));
                     source.truncate(source.floor_char_boundary(limits::HTML_BYTES));
                 }
                 html::sanitise(&source, |url| self.image_name(url))
@@ -353,9 +280,7 @@ impl Walk {
     fn image_name(&mut self, url: &str) -> Option<String> {
         let (scheme, rest) = url.split_once(':')?;
         if scheme.eq_ignore_ascii_case("cid") {
-            let name = self
-                .images
-                .get(&rest.to_ascii_lowercase().replace("%40", "@"))?;
+            let name = self.images.get(&rest.to_ascii_lowercase().replace("%40", "@"))?;
             return (name.len() <= limits::IMAGE_NAME_BYTES).then(|| name.clone());
         }
         if !scheme.eq_ignore_ascii_case("data") || !self.admit(0) {
@@ -381,11 +306,7 @@ fn data_url(rest: &str) -> Option<(String, Vec<u8>)> {
     let (head, payload) = rest.split_once(',')?;
     let head = head.to_ascii_lowercase();
     let media_type = head.trim_end().strip_suffix("base64")?.split(';').next()?;
-    let media_type = if media_type.contains('/') {
-        media_type
-    } else {
-        "application/octet-stream"
-    };
+    let media_type = if media_type.contains('/') { media_type } else { "application/octet-stream" };
     // Percent escapes are hexadecimal like those of quoted-printable.
     let unescaped = quoted_printable(payload.replace('=', "%3D").replace('%', "=").as_bytes());
     Some((label(media_type), base64_decode(&unescaped)?))
@@ -394,10 +315,7 @@ fn data_url(rest: &str) -> Option<(String, Vec<u8>)> {
 /// The size of HTML without its pasted images.
 fn markup_bytes(source: &str) -> usize {
     let payloads = source.split(";base64,").skip(1);
-    source.len()
-        - payloads
-            .filter_map(|rest| rest.find(['"', '\'', '<', '>']))
-            .sum::<usize>()
+    source.len() - payloads.filter_map(|rest| rest.find(['"', '\'', '<', '>'])).sum::<usize>()
 }
 
 fn forward_heading(header: &Message<'_>) -> String {
@@ -405,18 +323,14 @@ fn forward_heading(header: &Message<'_>) -> String {
         let all = field.into_iter().flat_map(|field| field.iter());
         let all = all.map(|one| {
             let address = one.address().unwrap_or_default();
-            one.name()
-                .map_or_else(|| address.to_owned(), |name| format!("{name} <{address}>"))
+            one.name().map_or_else(|| address.to_owned(), |name| format!("{name} <{address}>"))
         });
         all.collect::<Vec<_>>().join(", ")
     };
     let mut heading = format!("\n{FORWARDED}\n");
     for (name, value) in [
         ("From", mailboxes(header.from())),
-        (
-            "Date",
-            header.header_raw("Date").unwrap_or_default().to_owned(),
-        ),
+        ("Date", header.header_raw("Date").unwrap_or_default().to_owned()),
         ("Subject", header.subject().unwrap_or_default().to_owned()),
         ("To", mailboxes(header.to())),
         ("Cc", mailboxes(header.cc())),
@@ -430,36 +344,20 @@ fn forward_heading(header: &Message<'_>) -> String {
 
 /// Alternatives are ordered from plainest to richest.
 fn choose(mut alternatives: Vec<Body>) -> Body {
-    let html = alternatives
-        .iter_mut()
-        .rev()
-        .find_map(|body| body.html.take());
+    let html = alternatives.iter_mut().rev().find_map(|body| body.html.take());
     // Only the text will be stored, and the plain part may say just "Please view as HTML".
-    if html
-        .as_ref()
-        .is_some_and(|html| html.len() > limits::BODY_BYTES)
-    {
+    if html.as_ref().is_some_and(|html| html.len() > limits::BODY_BYTES) {
         alternatives.sort_by_key(|body| std::cmp::Reverse(body.text.len()));
     }
-    Body {
-        html,
-        ..alternatives.into_iter().next().unwrap_or_default()
-    }
+    Body { html, ..alternatives.into_iter().next().unwrap_or_default() }
 }
 
 fn join(parts: &[Body]) -> Body {
     let texts: Vec<&str> = parts.iter().map(|part| part.text.as_str()).collect();
-    let markup = |part: &Body| {
-        part.html
-            .clone()
-            .unwrap_or_else(|| format!("<pre>{}</pre>", html::escape(&part.text)))
-    };
+    let markup = |part: &Body| part.html.clone().unwrap_or_else(|| format!("<pre>{}</pre>", html::escape(&part.text)));
     let has_html = parts.iter().any(|part| part.html.is_some());
     let fits = texts.iter().map(|text| text.len()).sum::<usize>() <= limits::HTML_BYTES;
-    Body {
-        text: texts.join("\n"),
-        html: (has_html && fits).then(|| parts.iter().map(markup).collect()),
-    }
+    Body { text: texts.join("\n"), html: (has_html && fits).then(|| parts.iter().map(markup).collect()) }
 }
 
 /// The parts between boundaries, up to the first beyond the limit. The closing boundary may be missing.
@@ -467,17 +365,11 @@ fn sections<'a>(body: &'a [u8], boundary: &str) -> Option<Vec<&'a [u8]>> {
     let delimiter = format!("--{boundary}");
     let (mut parts, mut start, mut offset) = (Vec::new(), None::<usize>, 0);
     for line in lines(body) {
-        let suffix = line
-            .strip_prefix(delimiter.as_bytes())
-            .map(<[u8]>::trim_ascii);
+        let suffix = line.strip_prefix(delimiter.as_bytes()).map(<[u8]>::trim_ascii);
         if let Some(suffix @ (b"" | b"--")) = suffix {
             if let Some(part) = start.and_then(|start| body.get(start..offset)) {
                 // The preceding line break belongs to the boundary.
-                parts.push(
-                    part.strip_suffix(b"\r\n")
-                        .or(part.strip_suffix(b"\n"))
-                        .unwrap_or(part),
-                );
+                parts.push(part.strip_suffix(b"\r\n").or(part.strip_suffix(b"\n")).unwrap_or(part));
             }
             if (!suffix.is_empty() && start.is_some()) || parts.len() > limits::MIME_PARTS {
                 return Some(parts);
@@ -491,8 +383,6 @@ fn sections<'a>(body: &'a [u8], boundary: &str) -> Option<Vec<&'a [u8]>> {
 }
 
 fn is_header_line(line: &[u8]) -> bool {
-    let after_name = line
-        .iter()
-        .find(|byte| **byte == b':' || !byte.is_ascii_graphic());
+    let after_name = line.iter().find(|byte| **byte == b':' || !byte.is_ascii_graphic());
     after_name == Some(&b':') || line.first().is_some_and(u8::is_ascii_whitespace)
 }

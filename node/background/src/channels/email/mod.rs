@@ -37,12 +37,7 @@ pub(crate) async fn run(session: &Session) {
         if session.spec.email.imap.is_none() {
             return;
         }
-        let is_held = |state: &State| {
-            state
-                .meta
-                .restore_hold
-                .covers_account(&session.tenant, &session.id)
-        };
+        let is_held = |state: &State| state.meta.restore_hold.covers_account(&session.tenant, &session.id);
         loop {
             session.context.until(|state| !is_held(state)).await;
             // The node may not have applied the hold yet.
@@ -67,14 +62,7 @@ async fn secret(session: &Session, rejected: Option<String>) -> Result<Option<Se
 }
 
 fn roots(session: &Session) -> Result<Vec<CertificateDer<'static>>, String> {
-    parse_ca_certificates(
-        session
-            .spec
-            .email
-            .authorities
-            .as_deref()
-            .unwrap_or_default(),
-    )
+    parse_ca_certificates(session.spec.email.authorities.as_deref().unwrap_or_default())
 }
 
 #[cfg(test)]

@@ -39,19 +39,16 @@ pub(super) fn parse(raw: &[u8]) -> Result<Email, String> {
     let mut decoded = mime::decode(&header, encoded);
     let report = DsnReport::parse(&header, &decoded.files);
     // Some servers send bounces from a bare MAILER-DAEMON.
-    let daemon = report.as_ref().map(|_| ConversationParty {
-        address: "mailer-daemon".to_owned(),
-        ..ConversationParty::default()
-    });
+    let daemon = report
+        .as_ref()
+        .map(|_| ConversationParty { address: "mailer-daemon".to_owned(), ..ConversationParty::default() });
     let from = match party(&header).or(daemon) {
         Some(from) => from,
         None if header.subject().is_none() && header.header_raw("From").is_none() => {
             return Err("no valid sender address".to_owned());
         }
         None => {
-            decoded
-                .notices
-                .push("This e-mail has no valid sender address to reply to.".to_owned());
+            decoded.notices.push("This e-mail has no valid sender address to reply to.".to_owned());
             ConversationParty {
                 address: UNKNOWN_SENDER.to_owned(),
                 name: label(header.header_raw("From").unwrap_or_default()),
@@ -65,28 +62,13 @@ pub(super) fn parse(raw: &[u8]) -> Result<Email, String> {
     content.envelope = super::address::envelope(&header);
     // Some devices reuse one Message-ID, so a duplicate must also have the same date, subject and body.
     let dedup = header.message_id().map(|id| {
-        let fields = [
-            id,
-            header.header_raw("Date").unwrap_or_default(),
-            header.subject().unwrap_or_default(),
-        ];
-        blake3::Hasher::new()
-            .update(fields.join("\n").as_bytes())
-            .update(encoded)
-            .finalize()
-            .to_string()
+        let fields = [id, header.header_raw("Date").unwrap_or_default(), header.subject().unwrap_or_default()];
+        blake3::Hasher::new().update(fields.join("\n").as_bytes()).update(encoded).finalize().to_string()
     });
     let subject = label(header.subject().unwrap_or_default());
     Ok(Email {
         origin: Origin::classify(&header, &from.address),
-        message: InboundMessage {
-            from,
-            subject,
-            content,
-            dedup,
-            thread,
-            ..InboundMessage::default()
-        },
+        message: InboundMessage { from, subject, content, dedup, thread, ..InboundMessage::default() },
         recipient: mailbox(header.to()),
         files,
         report,
@@ -95,17 +77,10 @@ pub(super) fn parse(raw: &[u8]) -> Result<Email, String> {
 
 /// Cuts decoded content down to the limits of a message, with a notice for each loss.
 fn fit(decoded: mime::Content) -> (MessageContent, Vec<File>) {
-    let mime::Content {
-        mut body,
-        mut files,
-        mut notices,
-    } = decoded;
+    let mime::Content { mut body, mut files, mut notices } = decoded;
     let mut text = body.text.trim().to_owned();
     if text.len() > BODY_BYTES - NOTICES_BYTES {
-        files.insert(
-            0,
-            File::new("message.txt", "text/plain", text.clone().into_bytes()),
-        );
+        files.insert(0, File::new("message.txt", "text/plain", text.clone().into_bytes()));
         text.truncate(text.floor_char_boundary(BODY_BYTES - NOTICES_BYTES));
         notices.push("The text was shortened, and is attached in full as message.txt.".to_owned());
     }
@@ -124,25 +99,16 @@ fn fit(decoded: mime::Content) -> (MessageContent, Vec<File>) {
     }
     if !omitted.is_empty() {
         let (mib, names) = (ATTACHMENT_BYTES >> 20, omitted.join(", "));
-        notices.push(label(&format!(
-            "Attachments beyond {ATTACHMENTS} files or {mib} MiB were left out: {names}"
-        )));
+        notices.push(label(&format!("Attachments beyond {ATTACHMENTS} files or {mib} MiB were left out: {names}")));
     }
-    let content = MessageContent {
-        html: body.html,
-        notices,
-        ..MessageContent::text(text)
-    };
+    let content = MessageContent { html: body.html, notices, ..MessageContent::text(text) };
     (content, kept)
 }
 
 /// The sender and subject of a message whose body is unusable.
 pub(super) fn summary(raw: &[u8]) -> Result<(ConversationParty, String), String> {
     let (header, _) = mime::split(raw)?;
-    Ok((
-        party(&header).unwrap_or_default(),
-        label(header.subject().unwrap_or_default()),
-    ))
+    Ok((party(&header).unwrap_or_default(), label(header.subject().unwrap_or_default())))
 }
 
 /// `Reply-To` wins, because contact forms send every customer's mail from one address.
@@ -150,10 +116,7 @@ fn party(header: &Message<'_>) -> Option<ConversationParty> {
     let (from, reply_to) = (mailbox(header.from()), mailbox(header.reply_to()));
     match (from, reply_to) {
         (Some(from), Some(reply_to)) if from.address != reply_to.address => {
-            Some(ConversationParty {
-                claimed: from.address,
-                ..reply_to
-            })
+            Some(ConversationParty { claimed: from.address, ..reply_to })
         }
         (from, reply_to) => from.or(reply_to).or_else(|| mailbox(header.sender())),
     }
@@ -161,10 +124,7 @@ fn party(header: &Message<'_>) -> Option<ConversationParty> {
 
 fn mailbox(field: Option<&Address<'_>>) -> Option<ConversationParty> {
     field?.iter().find_map(|mailbox| {
-        let address = mailbox
-            .address()
-            .filter(|address| is_address(address))?
-            .to_lowercase();
+        let address = mailbox.address().filter(|address| is_address(address))?.to_lowercase();
         Some(ConversationParty {
             address,
             name: label(mailbox.name().unwrap_or_default()),
@@ -175,18 +135,12 @@ fn mailbox(field: Option<&Address<'_>>) -> Option<ConversationParty> {
 
 /// The message's own id, then its ancestors from parent to root.
 fn thread_keys(header: &Message<'_>) -> Vec<String> {
-    let lists = [header.in_reply_to(), header.references()]
-        .map(|field| field.as_text_list().unwrap_or_default());
-    let ancestors = lists
-        .into_iter()
-        .flat_map(|list| list.iter().rev())
-        .map(|id| &**id);
+    let lists = [header.in_reply_to(), header.references()].map(|field| field.as_text_list().unwrap_or_default());
+    let ancestors = lists.into_iter().flat_map(|list| list.iter().rev()).map(|id| &**id);
     let mut keys: Vec<String> = Vec::new();
     for id in header.message_id().into_iter().chain(ancestors) {
         let is_valid = (1..=MESSAGE_ID_BYTES).contains(&id.len())
-            && id
-                .bytes()
-                .all(|byte| byte.is_ascii_graphic() && !b"<>".contains(&byte));
+            && id.bytes().all(|byte| byte.is_ascii_graphic() && !b"<>".contains(&byte));
         if is_valid && !keys.iter().any(|key| key == id) {
             // At the limit, the last slot ends up with the root.
             keys.truncate(THREAD_KEYS - 1);
@@ -199,17 +153,10 @@ fn thread_keys(header: &Message<'_>) -> Vec<String> {
 /// The fields that agents see. `thread` is the `References` value of a reply.
 fn metadata(header: &Message<'_>, thread: &[String]) -> BTreeMap<String, String> {
     let addresses = |field: Option<&Address<'_>>| {
-        let all = field
-            .into_iter()
-            .flat_map(|field| field.iter())
-            .filter_map(|mailbox| mailbox.address());
+        let all = field.into_iter().flat_map(|field| field.iter()).filter_map(|mailbox| mailbox.address());
         label(&all.collect::<Vec<_>>().join(", "))
     };
-    let chain = thread
-        .iter()
-        .take(limits::REFERENCES as usize)
-        .rev()
-        .map(|id| format!("<{id}>"));
+    let chain = thread.iter().take(limits::REFERENCES as usize).rev().map(|id| format!("<{id}>"));
     let fields = [
         ("from", addresses(header.from())),
         ("to", addresses(header.to())),
@@ -218,9 +165,5 @@ fn metadata(header: &Message<'_>, thread: &[String]) -> BTreeMap<String, String>
         ("date", label(header.header_raw("Date").unwrap_or_default())),
         ("thread", chain.collect::<Vec<_>>().join(" ")),
     ];
-    fields
-        .into_iter()
-        .filter(|(_, value)| !value.is_empty())
-        .map(|(name, value)| (name.to_owned(), value))
-        .collect()
+    fields.into_iter().filter(|(_, value)| !value.is_empty()).map(|(name, value)| (name.to_owned(), value)).collect()
 }

@@ -55,11 +55,7 @@ pub(super) struct Passes {
 }
 
 /// Leaves the existing mail of a folder to the passes. After a mere change of UIDVALIDITY, the start stays.
-pub(super) async fn begin(
-    session: &Session,
-    cursor: &mut Cursor,
-    is_same_mailbox: bool,
-) -> Result<(), String> {
+pub(super) async fn begin(session: &Session, cursor: &mut Cursor, is_same_mailbox: bool) -> Result<(), String> {
     let mut passes = Passes::load(session);
     let (state, now) = (&mut passes.state, session.context.now());
     if !is_same_mailbox {
@@ -97,10 +93,7 @@ impl Passes {
             // The account was connected at level 2, so its cursor covers the backlog.
             state.folder.clone_from(&cursor.folder);
             state.connected_at = self.session.context.now();
-            state.backlog = MailPass {
-                position: all.end,
-                ..all
-            };
+            state.backlog = MailPass { position: all.end, ..all };
         }
         let start = start_date(&self.session).unwrap_or(state.default_start);
         if start < state.start {
@@ -108,18 +101,11 @@ impl Passes {
             self.work.clear();
         }
         let retention_ms = retention_ms(&self.session);
-        if retention_ms > state.retention_ms
-            && state.history.take_if(|pass| pass.skipped > 0).is_some()
-        {
+        if retention_ms > state.retention_ms && state.history.take_if(|pass| pass.skipped > 0).is_some() {
             self.work.clear();
         }
         (state.start, state.retention_ms) = (start, retention_ms);
-        state.history = self
-            .session
-            .spec
-            .email
-            .import_history
-            .then_some(state.history.unwrap_or(all));
+        state.history = self.session.spec.email.import_history.then_some(state.history.unwrap_or(all));
         self.commit().await
     }
 
@@ -147,10 +133,7 @@ impl Passes {
 
     /// Runs a slice of the most urgent pass, and returns the time until the next one.
     pub async fn run(&mut self, imap: &mut Imap, cursor: &Cursor) -> Result<Duration, String> {
-        let next = KINDS
-            .into_iter()
-            .map(|kind| (self.due_in(kind, cursor), kind))
-            .min();
+        let next = KINDS.into_iter().map(|kind| (self.due_in(kind, cursor), kind)).min();
         let Some((_, kind)) = next.filter(|(delay, _)| delay.is_zero()) else {
             return Ok(next.map_or(Duration::MAX, |(delay, _)| delay));
         };
@@ -162,8 +145,7 @@ impl Passes {
             tracing::info!(account = %self.session.id, error = redact(error), "cannot import older e-mail yet");
             // A download that hangs may take a fifth of the connector's time at most.
             let spent = started.elapsed().saturating_sub(limits::PASS_SLICE);
-            work.retry_at =
-                Some(Instant::now() + RETRY_BACKOFF.delay(work.failures).max(spent * 4));
+            work.retry_at = Some(Instant::now() + RETRY_BACKOFF.delay(work.failures).max(spent * 4));
             // The message may have been expunged.
             work.uids.clear();
         }
@@ -201,34 +183,20 @@ impl Passes {
         if kind != Kind::History {
             return self.pass(kind).end;
         }
-        let queueing = [self.state.backlog, self.state.overflow]
-            .into_iter()
-            .filter(|pass| !pass.is_done());
+        let queueing = [self.state.backlog, self.state.overflow].into_iter().filter(|pass| !pass.is_done());
         let gap = cursor.gaps.first().map(|gap| gap.start().saturating_sub(1));
-        queueing
-            .map(|pass| pass.position)
-            .chain(gap)
-            .fold(self.pass(kind).end.min(cursor.last), u32::min)
+        queueing.map(|pass| pass.position).chain(gap).fold(self.pass(kind).end.min(cursor.last), u32::min)
     }
 
     fn is_paused(&self, kind: Kind) -> bool {
-        let Session {
-            context,
-            tenant,
-            id,
-            ..
-        } = &self.session;
+        let Session { context, tenant, id, .. } = &self.session;
         match kind {
             Kind::Overflow => import::open_conversations(&self.session) >= OPEN_CONVERSATIONS,
             Kind::Backlog => import::open_conversations(&self.session) >= BACKLOG_CONVERSATIONS,
             // History is linked to customers only as it is stored.
             Kind::History => {
                 read::is_indexing_emails(&*context.cluster.rows(), tenant)
-                    || context
-                        .state
-                        .read()
-                        .history_import_pause(tenant, id)
-                        .is_some()
+                    || context.state.read().history_import_pause(tenant, id).is_some()
             }
         }
     }
@@ -241,12 +209,9 @@ impl Passes {
         (pass, work): (&mut MailPass, &mut Work),
     ) -> Refusable<()> {
         if work.uids.is_empty() {
-            let uids = imap
-                .search(pass.position + 1..=pass.end, kind == Kind::Backlog)
-                .await?;
+            let uids = imap.search(pass.position + 1..=pass.end, kind == Kind::Backlog).await?;
             pass.remaining = uids.len() as u64;
-            work.uids
-                .extend(uids.into_iter().take(limits::LISTED_MESSAGES));
+            work.uids.extend(uids.into_iter().take(limits::LISTED_MESSAGES));
         }
         let bound = self.bound(kind, cursor);
         let batch = work.uids.iter().copied().take_while(|uid| *uid <= bound);
@@ -261,10 +226,7 @@ impl Passes {
             let listed = metadata.get(&uid).copied();
             if listed.is_some_and(|listed| !self.wants(kind, listed, uid <= cursor.baseline)) {
                 tracing::debug!(account = %self.session.id, uid, "skipped an e-mail that was handled elsewhere");
-            } else if listed
-                .and_then(|listed| listed.arrived_at)
-                .is_some_and(|at| at < oldest)
-            {
+            } else if listed.and_then(|listed| listed.arrived_at).is_some_and(|at| at < oldest) {
                 pass.skipped += 1;
             } else if work.failures >= limits::PASS_ATTEMPTS {
                 self.give_up(kind, cursor, uid).await?;
@@ -275,21 +237,15 @@ impl Passes {
                     Err(refusal) => return Ok(Err(refusal)),
                 };
                 match Box::pin(self.store(kind, cursor, uid, download)).await? {
-                    Outcome::Stored | Outcome::Duplicate if kind != Kind::History => {
-                        imap.mark_seen(uid).await?
-                    }
+                    Outcome::Stored | Outcome::Duplicate if kind != Kind::History => imap.mark_seen(uid).await?,
                     Outcome::Full => return Ok(Err("too many open conversations".to_owned())),
                     Outcome::Unreadable => pass.failed += 1,
                     Outcome::TooOld => pass.skipped += 1,
-                    Outcome::Stored
-                    | Outcome::Duplicate
-                    | Outcome::Incomplete
-                    | Outcome::Skipped => {}
+                    Outcome::Stored | Outcome::Duplicate | Outcome::Incomplete | Outcome::Skipped => {}
                 }
             }
             work.uids.pop_front();
-            (pass.position, pass.remaining, work.failures) =
-                (uid, pass.remaining.saturating_sub(1), 0);
+            (pass.position, pass.remaining, work.failures) = (uid, pass.remaining.saturating_sub(1), 0);
             if started.elapsed() >= limits::PASS_SLICE || self.is_paused(kind) {
                 break;
             }
@@ -312,13 +268,7 @@ impl Passes {
         match kind {
             Kind::Overflow => TimeMs(0),
             Kind::Backlog => self.state.start,
-            Kind::History => TimeMs(
-                self.session
-                    .context
-                    .now()
-                    .0
-                    .saturating_sub(self.state.retention_ms),
-            ),
+            Kind::History => TimeMs(self.session.context.now().0.saturating_sub(self.state.retention_ms)),
         }
     }
 
@@ -342,13 +292,7 @@ impl Passes {
         result
     }
 
-    async fn store(
-        &mut self,
-        kind: Kind,
-        cursor: &Cursor,
-        uid: u32,
-        download: Download,
-    ) -> Result<Outcome, String> {
+    async fn store(&mut self, kind: Kind, cursor: &Cursor, uid: u32, download: Download) -> Result<Outcome, String> {
         let dates = MailDates::read(&self.session, &download).await;
         let at = match kind {
             Kind::History => dates.original(),
@@ -357,11 +301,7 @@ impl Passes {
         if at < self.oldest(kind) {
             return Ok(Outcome::TooOld);
         }
-        if self
-            .erased
-            .covers(&self.session, &download.raw, download.listed)
-            .await?
-        {
+        if self.erased.covers(&self.session, &download.raw, download.listed).await? {
             return Ok(Outcome::Skipped);
         }
         let purpose = match kind {
@@ -370,18 +310,8 @@ impl Passes {
             Kind::Backlog => Purpose::New,
             Kind::Overflow => Purpose::Overflow,
         };
-        let novelty = ReplayStatus::classify(
-            kind != Kind::History && uid <= cursor.replay_to,
-            download.listed,
-        );
-        import::import(
-            &self.session,
-            download,
-            &position(cursor, uid),
-            purpose,
-            novelty,
-        )
-        .await
+        let novelty = ReplayStatus::classify(kind != Kind::History && uid <= cursor.replay_to, download.listed);
+        import::import(&self.session, download, &position(cursor, uid), purpose, novelty).await
     }
 
     async fn give_up(&self, kind: Kind, cursor: &Cursor, uid: u32) -> Result<(), String> {
@@ -389,21 +319,12 @@ impl Passes {
         if kind == Kind::History {
             return Ok(());
         }
-        import::set_aside(
-            &self.session,
-            Vec::new(),
-            &position(cursor, uid),
-            format!("cannot download UID {uid}"),
-        )
-        .await
+        import::set_aside(&self.session, Vec::new(), &position(cursor, uid), format!("cannot download UID {uid}")).await
     }
 
     async fn commit(&mut self) -> Result<(), String> {
         if self.state != self.committed {
-            let next = MailImport {
-                revision: self.state.revision + 1,
-                ..self.state.clone()
-            };
+            let next = MailImport { revision: self.state.revision + 1, ..self.state.clone() };
             conversation::set_mail_import(&self.session.context, &self.session.id, next.clone())
                 .await
                 .map_err(reason)?;
@@ -415,19 +336,13 @@ impl Passes {
 
 /// The cursor does not move, but a commit that carries it respects the hold after a restore.
 fn position(cursor: &Cursor, uid: u32) -> Position {
-    Position {
-        uid,
-        cursor: cursor.encode(),
-        id: cursor.message_id(uid),
-    }
+    Position { uid, cursor: cursor.encode(), id: cursor.message_id(uid) }
 }
 
 fn start_date(session: &Session) -> Option<TimeMs> {
     let date: Date = session.spec.email.start_date.as_ref()?.parse().ok()?;
     let midnight = date.to_zoned(session.context.zone()).ok()?.timestamp();
-    Some(TimeMs(
-        u64::try_from(midnight.as_millisecond()).unwrap_or(0),
-    ))
+    Some(TimeMs(u64::try_from(midnight.as_millisecond()).unwrap_or(0)))
 }
 
 fn retention_ms(session: &Session) -> u64 {

@@ -20,7 +20,8 @@ use crate::channels::limits;
 /// How far the mail server's clock may be ahead when read mail is compared with an erasure, ms.
 const CLOCK_SKEW_MS: u64 = 3_600_000;
 
-const WARNING: &str = "This e-mail was imported after a restore, and was already marked as read. It may have been answered.";
+const WARNING: &str =
+    "This e-mail was imported after a restore, and was already marked as read. It may have been answered.";
 
 /// Whether the cluster before a restore may have handled a message.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -52,43 +53,28 @@ pub(super) struct ErasedSenders {
 
 impl ErasedSenders {
     /// True if the message arrived before its sender was erased. Later mail is a new contact.
-    pub async fn covers(
-        &mut self,
-        session: &Session,
-        raw: &[u8],
-        listed: ListedMessage,
-    ) -> Result<bool, String> {
+    pub async fn covers(&mut self, session: &Session, raw: &[u8], listed: ListedMessage) -> Result<bool, String> {
         self.refresh(session).await?;
         let context = &session.context;
-        let key = context
-            .vault
-            .tombstone_key(&*context.cluster.rows(), &session.tenant);
+        let key = context.vault.tombstone_key(&*context.cluster.rows(), &session.tenant);
         let Some(key) = key.filter(|_| !self.times.is_empty()) else {
             return Ok(false);
         };
         let (raw, own) = (raw.to_vec(), session.spec.email.address.clone());
         // A message that breaks the parser is set aside afterwards.
-        let addresses = blocking(move || Ok(addresses(&raw, &own)))
-            .await
-            .unwrap_or_default();
+        let addresses = blocking(move || Ok(addresses(&raw, &own))).await.unwrap_or_default();
         let client = session.site.client_of_queue(&session.spec.queue);
         let mut marks = Vec::new();
         for address in addresses {
             marks.push(key.hash_email(&address));
             let unlinked = [None, client].map(|client| key.hash_unlinked(&address, client));
-            if unlinked.iter().any(|mark| self.times.contains_key(mark))
-                && !is_linked(session, address).await?
-            {
+            if unlinked.iter().any(|mark| self.times.contains_key(mark)) && !is_linked(session, address).await? {
                 marks.extend(unlinked);
             }
         }
         let times = marks.iter().filter_map(|mark| self.times.get(mark));
         let skew_ms = if listed.is_seen { CLOCK_SKEW_MS } else { 0 };
-        Ok(times.max().is_some_and(|erased| {
-            listed
-                .arrived_at
-                .is_none_or(|at| at <= erased.plus(skew_ms))
-        }))
+        Ok(times.max().is_some_and(|erased| listed.arrived_at.is_none_or(|at| at <= erased.plus(skew_ms))))
     }
 
     async fn refresh(&mut self, session: &Session) -> Result<(), String> {
@@ -100,15 +86,9 @@ impl ErasedSenders {
         if !self.is_loaded {
             conversation::wait_readable(context, index).await;
             let prefix = keys::completed_erasures(&session.tenant);
-            let confirmed = read_blocking(context, move |rows| {
-                rows.scan(Table::Erased, &prefix, None, usize::MAX)
-            });
+            let confirmed = read_blocking(context, move |rows| rows.scan(Table::Erased, &prefix, None, usize::MAX));
             let confirmed = confirmed.await.map_err(reason)?;
-            erasures.extend(
-                confirmed
-                    .iter()
-                    .filter_map(|(_, row)| decode_row::<ErasureRow>(row)),
-            );
+            erasures.extend(confirmed.iter().filter_map(|(_, row)| decode_row::<ErasureRow>(row)));
             self.is_loaded = true;
         }
         if let Some(client) = session.site.client_of_queue(&session.spec.queue) {
@@ -128,16 +108,11 @@ impl ErasedSenders {
 /// True if mail from this address would be linked to a customer who is not being erased.
 async fn is_linked(session: &Session, address: String) -> Result<bool, String> {
     let tenant = session.tenant.clone();
-    let holders = read_blocking(&session.context, move |rows| {
-        customers_at(rows, &tenant, &address)
-    });
+    let holders = read_blocking(&session.context, move |rows| customers_at(rows, &tenant, &address));
     let mut holders = holders.await.map_err(reason)?;
     let state = session.context.state.read();
     holders.retain(|holder| {
-        let mut erased = state
-            .erasures
-            .values()
-            .filter_map(|row| row.person.as_ref());
+        let mut erased = state.erasures.values().filter_map(|row| row.person.as_ref());
         holder.is_visible_to(session.site.client_of_queue(&session.spec.queue))
             && !erased.any(|person| person.is_customer(Some(&holder.profile.id)))
     });
@@ -152,8 +127,7 @@ fn addresses(raw: &[u8], own: &str) -> Vec<String> {
     let mut found = vec![from.address, from.claimed];
     if is_own || parse::parse(raw).is_ok_and(|email| email.report.is_some()) {
         let text = String::from_utf8_lossy(head);
-        let words =
-            text.split(|letter: char| letter.is_whitespace() || "<>()\",;:".contains(letter));
+        let words = text.split(|letter: char| letter.is_whitespace() || "<>()\",;:".contains(letter));
         found.extend(words.filter(|word| word.contains('@')).map(str::to_owned));
     }
     found
@@ -166,9 +140,7 @@ pub(super) async fn warn_agent(session: &Session, received: MessageId) {
         content: MessageContent::text(WARNING),
         dedup: Some(format!("restore {received}")),
     };
-    if let Err(refused) =
-        conversation::act(&session.context, received.conversation, None, action).await
-    {
+    if let Err(refused) = conversation::act(&session.context, received.conversation, None, action).await {
         tracing::warn!(%received, error = refused.0.what, "cannot add a note to a reimported e-mail");
     }
 }

@@ -6,14 +6,7 @@ use strowger_model::ids::QueueName;
 use strowger_model::site::EmailRule;
 
 /// Where mail servers record the envelope recipient, which reveals an alias or Bcc.
-const RECIPIENT_HEADERS: [&str; 6] = [
-    "to",
-    "cc",
-    "bcc",
-    "delivered-to",
-    "x-original-to",
-    "envelope-to",
-];
+const RECIPIENT_HEADERS: [&str; 6] = ["to", "cc", "bcc", "delivered-to", "x-original-to", "envelope-to"];
 const SENDER_HEADERS: [&str; 2] = ["from", "reply-to"];
 
 /// What the rules decide. Each value comes from the first matching rule that sets it.
@@ -31,29 +24,17 @@ pub(super) fn evaluate(rules: &[EmailRule], header: &Message<'_>) -> Verdict {
         .headers_raw()
         .map(|(name, raw)| {
             let value = MessageStream::new(raw.as_bytes()).parse_unstructured();
-            (
-                name.to_ascii_lowercase(),
-                value.as_text().unwrap_or_default().to_lowercase(),
-            )
+            (name.to_ascii_lowercase(), value.as_text().unwrap_or_default().to_lowercase())
         })
         .collect();
-    let has = |wanted: &str, text: &str| {
-        fields
-            .iter()
-            .any(|(name, value)| name == wanted && value.contains(text))
-    };
-    let (to, from) = (
-        addresses(header, &RECIPIENT_HEADERS),
-        addresses(header, &SENDER_HEADERS),
-    );
+    let has = |wanted: &str, text: &str| fields.iter().any(|(name, value)| name == wanted && value.contains(text));
+    let (to, from) = (addresses(header, &RECIPIENT_HEADERS), addresses(header, &SENDER_HEADERS));
     let matching: Vec<&EmailRule> = rules
         .iter()
         .filter(|rule| {
-            holds(&rule.to, |pattern| {
-                to.iter().any(|one| matches_glob(pattern, one))
-            }) && holds(&rule.from, |pattern| {
-                from.iter().any(|one| matches_glob(pattern, one))
-            }) && holds(&rule.subject, |text| has("subject", text))
+            holds(&rule.to, |pattern| to.iter().any(|one| matches_glob(pattern, one)))
+                && holds(&rule.from, |pattern| from.iter().any(|one| matches_glob(pattern, one)))
+                && holds(&rule.subject, |text| has("subject", text))
                 && holds(&rule.headers, |(name, text)| has(name, text))
         })
         .collect();
@@ -75,11 +56,7 @@ fn addresses(header: &Message<'_>, names: &[&str]) -> Vec<String> {
         if names.iter().any(|wanted| name.eq_ignore_ascii_case(wanted)) {
             let value = MessageStream::new(raw.as_bytes()).parse_address();
             let mailboxes = value.as_address().into_iter().flat_map(|list| list.iter());
-            found.extend(
-                mailboxes
-                    .filter_map(|one| one.address())
-                    .map(str::to_lowercase),
-            );
+            found.extend(mailboxes.filter_map(|one| one.address()).map(str::to_lowercase));
         }
     }
     found
@@ -116,35 +93,18 @@ mod tests {
                 priority: Some(50),
                 ..EmailRule::default()
             },
-            EmailRule {
-                headers: vec![("list-id".into(), String::new())],
-                spam: Some(true),
-                ..EmailRule::default()
-            },
+            EmailRule { headers: vec![("list-id".into(), String::new())], spam: Some(true), ..EmailRule::default() },
         ];
         let vip = "From: Li <LI@vip.example>\nSubject: Re: =?UTF-8?B?6K6i5Y2V?=\n";
         for (raw, expected) in [
             (vip.to_owned(), (Some("vip"), Some(50), None)),
-            (
-                format!("Delivered-To: billing+7@example.com\n{vip}"),
-                (Some("billing"), Some(50), None),
-            ),
-            (
-                vip.replace("vip.example", "vip.example.org"),
-                (None, None, None),
-            ),
-            (
-                "From: li@vip.example\nLIST-ID: <news>\n".to_owned(),
-                (None, None, Some(true)),
-            ),
+            (format!("Delivered-To: billing+7@example.com\n{vip}"), (Some("billing"), Some(50), None)),
+            (vip.replace("vip.example", "vip.example.org"), (None, None, None)),
+            ("From: li@vip.example\nLIST-ID: <news>\n".to_owned(), (None, None, Some(true))),
         ] {
             let verdict = evaluate(&rules, &mime::split(raw.as_bytes()).expect("a header").0);
             assert_eq!(
-                (
-                    verdict.queue.as_ref().map(QueueName::as_str),
-                    verdict.priority,
-                    verdict.spam
-                ),
+                (verdict.queue.as_ref().map(QueueName::as_str), verdict.priority, verdict.spam),
                 expected,
                 "{raw}"
             );

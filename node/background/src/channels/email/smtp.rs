@@ -21,12 +21,7 @@ impl Transport for Client {
         self.check(session).await
     }
 
-    async fn send(
-        &self,
-        session: &Session,
-        row: &ConversationRow,
-        message: &Message,
-    ) -> Result<Vec<String>, Failure> {
+    async fn send(&self, session: &Session, row: &ConversationRow, message: &Message) -> Result<Vec<String>, Failure> {
         let files = session.attachments(message).await?;
         let own_id = thread::message_id(session, message.id);
         let (account, row, copy) = (session.clone(), row.clone(), message.clone());
@@ -50,9 +45,7 @@ async fn record_rejected(
     ids: Vec<String>,
     rejected: Vec<(String, Failure)>,
 ) -> Failure {
-    let is_deferred = rejected
-        .iter()
-        .any(|(_, failure)| failure.scope == Scope::Temporary);
+    let is_deferred = rejected.iter().any(|(_, failure)| failure.scope == Scope::Temporary);
     let recipients: Vec<FailedRecipient> = rejected
         .into_iter()
         .map(|(to, failure)| FailedRecipient {
@@ -71,11 +64,7 @@ async fn record_rejected(
 
 impl Account for Session {
     fn server(&self) -> Result<Server, String> {
-        Ok(Server {
-            url: self.spec.email.smtp.clone(),
-            ehlo_name: None,
-            authorities: roots(self)?,
-        })
+        Ok(Server { url: self.spec.email.smtp.clone(), ehlo_name: None, authorities: roots(self)? })
     }
 
     async fn login(&self, rejected: Option<String>) -> Result<Option<(String, Secret)>, String> {

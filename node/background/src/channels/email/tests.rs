@@ -14,16 +14,11 @@ const HTML: &str = r#"<html><head><title>hidden</title><base href="https://remot
 const FROM: &str = "From: a@example.org\n";
 
 fn message(rest: &str) -> InboundMessage {
-    parse(format!("{FROM}{rest}").as_bytes())
-        .expect(rest)
-        .message
+    parse(format!("{FROM}{rest}").as_bytes()).expect(rest).message
 }
 
 fn multipart(subtype: &str, parts: &[&str]) -> Email {
-    let raw = format!(
-        "{FROM}Content-Type: multipart/{subtype}; boundary=b\n\n--b\n{}\n--b--\n",
-        parts.join("\n--b\n")
-    );
+    let raw = format!("{FROM}Content-Type: multipart/{subtype}; boundary=b\n\n--b\n{}\n--b--\n", parts.join("\n--b\n"));
     parse(raw.as_bytes()).expect("readable")
 }
 
@@ -33,20 +28,12 @@ fn names(email: &Email) -> Vec<&str> {
 
 #[test]
 fn broken_mail_keeps_its_text_and_says_what_is_missing() {
-    let nested: String = (0..50)
-        .map(|n| format!("Content-Type: multipart/mixed; boundary={n}\n\n--{n}\n"))
-        .collect();
+    let nested: String = (0..50).map(|n| format!("Content-Type: multipart/mixed; boundary={n}\n\n--{n}\n")).collect();
     let files = ["Content-Type: application/pdf\n\nx"; 51].join("\n--b\n");
     let parts = "--b\n\nx\n".repeat(500);
     for (part, notice) in [
-        (
-            "Content-Type: multipart/mixed\n\ntext",
-            "boundary is missing",
-        ),
-        (
-            "Content-Type: application/pdf\nContent-Transfer-Encoding: base64\n\n???",
-            "invalid base64",
-        ),
+        ("Content-Type: multipart/mixed\n\ntext", "boundary is missing"),
+        ("Content-Type: application/pdf\nContent-Transfer-Encoding: base64\n\n???", "invalid base64"),
         (nested.as_str(), "20 levels"),
         (parts.as_str(), "200 MIME parts"),
         (files.as_str(), "left out: attachment-51.pdf"),
@@ -58,21 +45,14 @@ fn broken_mail_keeps_its_text_and_says_what_is_missing() {
         );
     }
     let anonymous = parse(b"From: Anna\n\nhello").expect("readable");
-    assert_eq!(
-        (anonymous.origin, anonymous.message.content.notices.len()),
-        (Origin::Machine, 1)
-    );
+    assert_eq!((anonymous.origin, anonymous.message.content.notices.len()), (Origin::Machine, 1));
     assert!(parse(b"not an e-mail").is_err());
 }
 
 #[test]
 fn a_footer_after_base64_stays_text() {
     for footer in ["-- \nScanned.", "Scanned by Gateway", "Scanned"] {
-        let text = message(&format!(
-            "Content-Transfer-Encoding: base64\n\naGVsbG8h\n\n{footer}\n"
-        ))
-        .content
-        .text;
+        let text = message(&format!("Content-Transfer-Encoding: base64\n\naGVsbG8h\n\n{footer}\n")).content.text;
         assert_eq!(text, format!("hello!\n{footer}"));
     }
 }
@@ -81,30 +61,21 @@ fn a_footer_after_base64_stays_text() {
 fn embedded_images_become_attachments() {
     let logo = "Content-Type: image/png; name=logo.png\nContent-ID: <Logo@x>\n\n<svg/>";
     let mut parts = vec![logo; 60];
-    parts.insert(0, "Content-Type: text/html\n\n<img src='data:image/png;base64,R0lGODlhAQ%3D='> <img src='cid:Logo@x'>");
-    let email = multipart("related", &parts);
-    assert_eq!(
-        email.message.content.text,
-        "[image: attachment-2.png] [image: logo.png]"
+    parts.insert(
+        0,
+        "Content-Type: text/html\n\n<img src='data:image/png;base64,R0lGODlhAQ%3D='> <img src='cid:Logo@x'>",
     );
-    let types: Vec<&str> = email
-        .files
-        .iter()
-        .map(|file| file.media_type.as_str())
-        .collect();
+    let email = multipart("related", &parts);
+    assert_eq!(email.message.content.text, "[image: attachment-2.png] [image: logo.png]");
+    let types: Vec<&str> = email.files.iter().map(|file| file.media_type.as_str()).collect();
     assert_eq!(types, ["application/octet-stream", "image/gif"]);
     assert!(email.message.content.notices.is_empty());
 }
 
 #[test]
 fn oversized_html_replaces_its_plain_stub() {
-    let table = format!(
-        "Content-Type: text/html\n\n<table>{}<tr><td>total",
-        "<tr><td>1</td></tr>".repeat(15_000)
-    );
-    let content = multipart("alternative", &["\nPlease view as HTML", &table])
-        .message
-        .content;
+    let table = format!("Content-Type: text/html\n\n<table>{}<tr><td>total", "<tr><td>1</td></tr>".repeat(15_000));
+    let content = multipart("alternative", &["\nPlease view as HTML", &table]).message.content;
     assert!(content.text.ends_with("total") && content.html.is_none());
     assert_eq!(content.notices.len(), 1);
 }
@@ -128,10 +99,7 @@ fn winmail_is_unpacked_and_kept_only_if_damaged() {
         (0x6_9002, b""),
         (0x1_8010, b"A~1\0"),
         (0x6_800f, b"content"),
-        (
-            0x6_9005,
-            b"\x01\0\0\0\x1f\0\x07\x37\x01\0\0\0\x06\0\0\0\xa2\x8b\x55\x53\0\0\0\0",
-        ),
+        (0x6_9005, b"\x01\0\0\0\x1f\0\x07\x37\x01\0\0\0\x06\0\0\0\xa2\x8b\x55\x53\0\0\0\0"),
     ];
     for (id, value) in attributes {
         tnef.push(2);
@@ -149,14 +117,8 @@ fn winmail_is_unpacked_and_kept_only_if_damaged() {
 #[test]
 fn sloppy_encodings_are_repaired() {
     assert_eq!(message("\n\x1b$BF|K\\\x1b(B").content.text, "日本");
-    for subject in [
-        "=?UTF-8?B?6K6i5Q==?=\n =?utf-8?Q?=8D=95?=",
-        "=?gbk?Q?=B6=A9=B5?= =?gbk?Q?=A5?=",
-    ] {
-        assert_eq!(
-            message(&format!("Subject: Re: {subject} 7\n\nx")).subject,
-            "Re: 订单 7"
-        );
+    for subject in ["=?UTF-8?B?6K6i5Q==?=\n =?utf-8?Q?=8D=95?=", "=?gbk?Q?=B6=A9=B5?= =?gbk?Q?=A5?="] {
+        assert_eq!(message(&format!("Subject: Re: {subject} 7\n\nx")).subject, "Re: 订单 7");
     }
     for name in ["a.pdf", "\"a.pdf\""] {
         let part = format!("Content-Disposition: attachment; filename=\r\n {name}\r\n\r\nx");
@@ -166,15 +128,8 @@ fn sloppy_encodings_are_repaired() {
 
 #[test]
 fn html_loses_its_active_content() {
-    let content = message(&format!(
-        "Content-Type: text/html\n\n{}",
-        HTML.replace('\n', "")
-    ))
-    .content;
-    assert_eq!(
-        content.text,
-        "Markup <b> [image: logo]\nbad good <https://shop.invalid/?a=\"b\">"
-    );
+    let content = message(&format!("Content-Type: text/html\n\n{}", HTML.replace('\n', ""))).content;
+    assert_eq!(content.text, "Markup <b> [image: logo]\nbad good <https://shop.invalid/?a=\"b\">");
     assert_eq!(
         content.html.expect("HTML"),
         "<div>Markup &lt;b&gt; [image: logo]</div><a>bad</a> \

@@ -12,40 +12,21 @@ const SIGNATURE_LETTERS: usize = 10;
 
 /// A conversation's token, such as `int_0000000001A2B-k3x9q2m7ab`.
 pub(super) fn token(vault: &Vault, id: InteractionId) -> String {
-    format!(
-        "{id}-{:.SIGNATURE_LETTERS$}",
-        vault.derive_name(&format!("e-mail thread {id}"))
-    )
+    format!("{id}-{:.SIGNATURE_LETTERS$}", vault.derive_name(&format!("e-mail thread {id}")))
 }
 
 /// The Message-ID of an outbound message, without angle brackets. A resent message keeps it.
 pub(super) fn message_id(session: &Session, id: MessageId) -> String {
-    let domain = session
-        .spec
-        .email
-        .address
-        .rsplit('@')
-        .next()
-        .filter(|domain| domain.is_ascii());
-    format!(
-        "{}.{}@{}",
-        token(&session.context.vault, id.conversation),
-        id.seq,
-        domain.unwrap_or("strowger.invalid")
-    )
+    let domain = session.spec.email.address.rsplit('@').next().filter(|domain| domain.is_ascii());
+    format!("{}.{}@{}", token(&session.context.vault, id.conversation), id.seq, domain.unwrap_or("strowger.invalid"))
 }
 
 /// The outbound message with this Message-ID, which is ours or the one that the SMTP server assigned.
 pub(super) fn find_sent(session: &Session, message_id: &str) -> Option<MessageId> {
     let local = message_id.split('@').next()?;
-    let (rows, account) = (
-        session.context.cluster.rows(),
-        (&session.tenant, &session.id),
-    );
+    let (rows, account) = (session.context.cluster.rows(), (&session.tenant, &session.id));
     // The alias comes first, since it follows a merge.
-    let known = [message_id, local]
-        .into_iter()
-        .find_map(|id| read::sent_message(&*rows, account, id));
+    let known = [message_id, local].into_iter().find_map(|id| read::sent_message(&*rows, account, id));
     known.or_else(|| {
         Some(MessageId {
             conversation: token_in(&session.context.vault, local)?,
@@ -55,27 +36,15 @@ pub(super) fn find_sent(session: &Session, message_id: &str) -> Option<MessageId
 }
 
 /// The conversation whose message or token an e-mail quotes.
-pub(super) fn find_conversation(
-    session: &Session,
-    message: &InboundMessage,
-) -> Option<InteractionId> {
-    let mut places = message
-        .thread
-        .iter()
-        .chain([&message.subject, &message.content.text]);
+pub(super) fn find_conversation(session: &Session, message: &InboundMessage) -> Option<InteractionId> {
+    let mut places = message.thread.iter().chain([&message.subject, &message.content.text]);
     let by_token = places.find_map(|text| token_in(&session.context.vault, text));
-    by_token.or_else(|| {
-        message
-            .thread
-            .iter()
-            .find_map(|id| Some(find_sent(session, id)?.conversation))
-    })
+    by_token.or_else(|| message.thread.iter().find_map(|id| Some(find_sent(session, id)?.conversation)))
 }
 
 /// The conversation of the first valid token in a text.
 pub(super) fn token_in(vault: &Vault, text: &str) -> Option<InteractionId> {
-    let mut words =
-        text.split(|letter: char| !letter.is_ascii_alphanumeric() && !matches!(letter, '_' | '-'));
+    let mut words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && !matches!(letter, '_' | '-'));
     words.find_map(|word| {
         let id: InteractionId = word.split_once('-')?.0.parse().ok()?;
         (word == token(vault, id)).then_some(id)

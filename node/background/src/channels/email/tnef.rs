@@ -41,9 +41,7 @@ pub(super) struct Tnef {
 /// `None` if the bytes are not TNEF.
 pub(super) fn unpack(bytes: &[u8]) -> Option<Tnef> {
     let mut tnef = Tnef::default();
-    let is_damaged = tnef
-        .read_attributes(Input(bytes.strip_prefix(SIGNATURE)?))
-        .is_none();
+    let is_damaged = tnef.read_attributes(Input(bytes.strip_prefix(SIGNATURE)?)).is_none();
     tnef.is_partial |= is_damaged;
     tnef.files.retain(|file| !file.bytes.is_empty());
     Some(tnef)
@@ -59,10 +57,7 @@ impl Tnef {
             match id {
                 ATT_BODY => self.text = Some(string(PT_STRING8, value)),
                 ATT_ATTACH_REND_DATA if self.files.len() >= limits::MIME_PARTS => return None,
-                ATT_ATTACH_REND_DATA => {
-                    self.files
-                        .push(File::new("", "application/octet-stream", Vec::new()))
-                }
+                ATT_ATTACH_REND_DATA => self.files.push(File::new("", "application/octet-stream", Vec::new())),
                 ATT_ATTACH_TITLE => self.files.last_mut()?.name = string(PT_STRING8, value),
                 ATT_ATTACH_DATA => self.files.last_mut()?.bytes = value.to_vec(),
                 ATT_MSG_PROPS | ATT_ATTACHMENT => {
@@ -133,7 +128,6 @@ impl<'a> Input<'a> {
     /// A value of a fixed size, or else one with a length prefix. Both are padded to four bytes.
     fn value(&mut self, size: Option<usize>) -> Option<&'a [u8]> {
         let length = size.or_else(|| self.long())?;
-        self.take(length.checked_next_multiple_of(4)?)?
-            .get(..length)
+        self.take(length.checked_next_multiple_of(4)?)?.get(..length)
     }
 }

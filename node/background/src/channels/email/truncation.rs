@@ -18,12 +18,7 @@ pub(super) type ShortDownload = Option<(usize, Instant)>;
 
 impl SizeCheck {
     /// Fails if the download must be repeated. One that stays short is accepted in the end, with a note for the agent.
-    pub fn check(
-        &mut self,
-        raw: &[u8],
-        size: u32,
-        earlier: &mut ShortDownload,
-    ) -> Result<Option<String>, String> {
+    pub fn check(&mut self, raw: &[u8], size: u32, earlier: &mut ShortDownload) -> Result<Option<String>, String> {
         if size > limits::EMAIL_BYTES {
             // Only its beginning was requested.
             return Ok(None);
@@ -41,19 +36,15 @@ impl SizeCheck {
                 return Err(error.clone());
             }
         }
-        self.exact = if length == size {
-            self.exact.saturating_add(1)
-        } else {
-            0
-        };
-        Ok(error.map(|error| format!("This e-mail may be incomplete: {error}. The original remains unread in the mailbox.")))
+        self.exact = if length == size { self.exact.saturating_add(1) } else { 0 };
+        Ok(error.map(|error| {
+            format!("This e-mail may be incomplete: {error}. The original remains unread in the mailbox.")
+        }))
     }
 }
 
 fn has_body(raw: &[u8]) -> bool {
-    raw.trim_ascii()
-        .split(|byte| *byte == b'\n')
-        .any(|line| matches!(line, [] | [b'\r']))
+    raw.trim_ascii().split(|byte| *byte == b'\n').any(|line| matches!(line, [] | [b'\r']))
 }
 
 #[cfg(test)]
@@ -79,9 +70,6 @@ mod tests {
             assert!(sizes.check(&MAIL[..length], 19, &mut earlier).is_err());
             tokio::time::advance(limits::TRUNCATION_TIMEOUT).await;
         }
-        assert!(matches!(
-            sizes.check(&MAIL[..9], 19, &mut earlier),
-            Ok(Some(_))
-        ));
+        assert!(matches!(sizes.check(&MAIL[..9], 19, &mut earlier), Ok(Some(_))));
     }
 }

@@ -28,12 +28,10 @@ impl Subscriber {
         let key = E164::from_digits(token.split_once('-')?.0)?;
         let site = context.site().ok()?;
         let clients = site.clients.keys().cloned().map(Some).chain([None]);
-        clients
-            .map(|client| Self { key, client })
-            .find(|candidate| {
-                let expected = candidate.token(&context.vault);
-                expected.as_bytes().ct_eq(token.as_bytes()).into()
-            })
+        clients.map(|client| Self { key, client }).find(|candidate| {
+            let expected = candidate.token(&context.vault);
+            expected.as_bytes().ct_eq(token.as_bytes()).into()
+        })
     }
 
     /// Commits the address to the DNC list. Idempotent.
@@ -47,17 +45,11 @@ impl Subscriber {
 
     pub(super) fn of(session: &Session, address: &str) -> Option<Self> {
         let site = session.context.site().ok()?;
-        Some(Self {
-            key: address_key(address)?,
-            client: site.client_of_queue(&session.spec.queue).cloned(),
-        })
+        Some(Self { key: address_key(address)?, client: site.client_of_queue(&session.spec.queue).cloned() })
     }
 
     fn token(&self, vault: &Vault) -> String {
-        let (key, client) = (
-            self.key.to_string(),
-            self.client.as_ref().map_or("", ClientName::as_str),
-        );
+        let (key, client) = (self.key.to_string(), self.client.as_ref().map_or("", ClientName::as_str));
         let signature = vault.derive_name(&format!("unsubscribe {key} {client}"));
         format!("{}-{signature}", key.trim_start_matches('+'))
     }
@@ -72,15 +64,8 @@ pub(super) fn headers(session: &Session, recipient: &str) -> Vec<(&'static str, 
         .map(|subscriber| subscriber.token(&context.vault));
     let public = || context.site().ok()?.web.as_ref().map(Web::origin);
     let origin = spec.unsubscribe_url.clone().or_else(public);
-    let link = origin
-        .zip(token.as_ref())
-        .map(|(origin, token)| format!("<{origin}/unsubscribe/{token}>"));
-    let one_click = link.is_some().then(|| {
-        (
-            "List-Unsubscribe-Post",
-            "List-Unsubscribe=One-Click".to_owned(),
-        )
-    });
+    let link = origin.zip(token.as_ref()).map(|(origin, token)| format!("<{origin}/unsubscribe/{token}>"));
+    let one_click = link.is_some().then(|| ("List-Unsubscribe-Post", "List-Unsubscribe=One-Click".to_owned()));
     // Without IMAP, nothing would read the request.
     let mailto = spec.imap.is_some().then(|| {
         let token = token.map_or_else(String::new, |token| format!("%20{token}"));
@@ -98,16 +83,11 @@ pub(super) async fn handle_mailto(
     has_files: bool,
 ) -> Result<(), ApiError> {
     let subject = message.subject.replace("%20", " ");
-    let subscriber = subject
-        .split_whitespace()
-        .find_map(|word| Subscriber::from_token(&session.context, word));
+    let subscriber = subject.split_whitespace().find_map(|word| Subscriber::from_token(&session.context, word));
     if let Some(subscriber) = subscriber {
-        subscriber
-            .suppress(&session.context, "unsubscribed by e-mail")
-            .await?;
-        let is_bare = !has_files
-            && subject.split_whitespace().count() <= 2
-            && keywords::is_bare_opt_out(&message.content.text);
+        subscriber.suppress(&session.context, "unsubscribed by e-mail").await?;
+        let is_bare =
+            !has_files && subject.split_whitespace().count() <= 2 && keywords::is_bare_opt_out(&message.content.text);
         if is_bare && message.routing == InboundRouting::Queue {
             message.routing = InboundRouting::Store;
         }

@@ -5,8 +5,8 @@ use std::time::Duration;
 use strowger_dialplan::{numbering, phone};
 use strowger_model::conversation::sms::{ANSWER_HEADER, OPT_OUT_HEADER, SmsChange, TO_HEADER};
 use strowger_model::conversation::{
-    ConversationChange, ConversationParty, ConversationRow, InboundMessage, InboundRouting,
-    Message, MessageContent, MessageSender, keywords, participants, read,
+    ConversationChange, ConversationParty, ConversationRow, InboundMessage, InboundRouting, Message, MessageContent,
+    MessageSender, keywords, participants, read,
 };
 use strowger_model::ids::AccountId;
 use strowger_model::number::E164;
@@ -34,21 +34,13 @@ pub struct Account<'a> {
 
 impl<'a> Account<'a> {
     pub fn from_session(session: &'a Session) -> Self {
-        Self {
-            context: &session.context,
-            site: &session.site,
-            id: &session.id,
-            spec: &session.spec,
-        }
+        Self { context: &session.context, site: &session.site, id: &session.id, spec: &session.spec }
     }
 
     /// A sender in E.164 form, unless it is a short code or a name. Carriers often omit the `+`.
     pub fn address(self, sender: &str, is_national: bool) -> String {
         let sender = sender.trim();
-        let mut readings = [
-            numbering::e164(&self.site.numbering, sender),
-            E164::from_digits(sender),
-        ];
+        let mut readings = [numbering::e164(&self.site.numbering, sender), E164::from_digits(sender)];
         // Where national numbers are written with a trunk prefix, digits without one are international.
         let numbering = &self.site.numbering;
         if !is_national
@@ -58,11 +50,7 @@ impl<'a> Account<'a> {
         {
             readings.reverse();
         }
-        match readings
-            .into_iter()
-            .flatten()
-            .find(|number| sender.len() > 7 && phone::is_possible(*number))
-        {
+        match readings.into_iter().flatten().find(|number| sender.len() > 7 && phone::is_possible(*number)) {
             Some(number) => number.to_string(),
             None if sender.is_empty() => "anonymous".to_owned(),
             None => sender.chars().take(limits::ID_CHARACTERS).collect(),
@@ -72,12 +60,8 @@ impl<'a> Account<'a> {
     /// The number that a text was sent to, if the account's `from` is another number.
     pub fn other_number(self, to: &str) -> Option<String> {
         let address = self.address(to, false);
-        let [own, other] =
-            [&self.spec.sms.from, &address].map(|one| one.trim_start_matches(['+', '0']));
-        let are_numbers = own
-            .bytes()
-            .chain(other.bytes())
-            .all(|byte| byte.is_ascii_digit());
+        let [own, other] = [&self.spec.sms.from, &address].map(|one| one.trim_start_matches(['+', '0']));
+        let are_numbers = own.bytes().chain(other.bytes()).all(|byte| byte.is_ascii_digit());
         // Carriers add or drop prefixes.
         let is_other = are_numbers && !own.ends_with(other) && !other.ends_with(own);
         is_other.then_some(address)
@@ -86,10 +70,9 @@ impl<'a> Account<'a> {
     /// The number that the customer last wrote to before this message, which keeps it stable across attempts.
     pub fn sender(self, row: &ConversationRow, message: &Message) -> String {
         let rows = self.context.cluster.rows();
-        let last = participants::recent(&*rows, row)
-            .find(|one| one.id < message.id && one.sender == MessageSender::Customer);
-        last.and_then(|mut one| one.content.headers.remove(TO_HEADER))
-            .unwrap_or_else(|| self.spec.sms.from.clone())
+        let last =
+            participants::recent(&*rows, row).find(|one| one.id < message.id && one.sender == MessageSender::Customer);
+        last.and_then(|mut one| one.content.headers.remove(TO_HEADER)).unwrap_or_else(|| self.spec.sms.from.clone())
     }
 
     /// Stores a text, given its sender and [`Self::other_number`].
@@ -116,26 +99,16 @@ impl<'a> Account<'a> {
     ) -> Result<Option<InboundMessage>, ApiError> {
         let mut inbound = self.inbound(from, id);
         let party = (&self.site.tenant, self.id, from);
-        if inbound
-            .dedup
-            .as_ref()
-            .is_some_and(|id| read::is_received(&*self.context.cluster.rows(), party, id))
-        {
+        if inbound.dedup.as_ref().is_some_and(|id| read::is_received(&*self.context.cluster.rows(), party, id)) {
             return Ok(None);
         }
         let is_signal = |word: &str| signal.is_some_and(|signal| signal.eq_ignore_ascii_case(word));
         let keyword = text.trim_matches(|letter: char| !letter.is_alphanumeric());
-        let is_start = is_signal("START")
-            || START_WORDS
-                .iter()
-                .any(|word| keyword.eq_ignore_ascii_case(word));
+        let is_start = is_signal("START") || START_WORDS.iter().any(|word| keyword.eq_ignore_ascii_case(word));
         let (is_stop, is_flagged) = (self.spec.sms.is_stop(&text), is_signal("STOP"));
         let is_answer = keywords::is_ambiguous_stop(&text) && self.awaits_answer(from);
         // The carrier may know keywords that the account does not.
-        let is_keyword = is_stop
-            || keyword
-                .chars()
-                .all(|letter| letter.is_lowercase() || letter.is_uppercase());
+        let is_keyword = is_stop || keyword.chars().all(|letter| letter.is_lowercase() || letter.is_uppercase());
         inbound.content = MessageContent::text(text);
         let headers = &mut inbound.content.headers;
         headers.extend(to.map(|to| (TO_HEADER.to_owned(), to)));
@@ -151,14 +124,10 @@ impl<'a> Account<'a> {
                 inbound.routing = InboundRouting::Store;
             }
             if is_flagged && self.context.has_level(3) {
-                inbound
-                    .content
-                    .headers
-                    .insert(OPT_OUT_HEADER.to_owned(), "STOP".to_owned());
+                inbound.content.headers.insert(OPT_OUT_HEADER.to_owned(), "STOP".to_owned());
             }
         } else if is_start && self.context.has_level(3) {
-            self.commit(SmsChange::Start(self.id.clone(), number))
-                .await?;
+            self.commit(SmsChange::Start(self.id.clone(), number)).await?;
         }
         Ok(Some(inbound))
     }
@@ -178,13 +147,7 @@ impl<'a> Account<'a> {
     }
 
     /// Stores unreadable data as an attachment.
-    pub async fn set_aside(
-        self,
-        from: &str,
-        data: &[u8],
-        id: Option<&str>,
-        reason: &str,
-    ) -> Result<(), ApiError> {
+    pub async fn set_aside(self, from: &str, data: &[u8], id: Option<&str>, reason: &str) -> Result<(), ApiError> {
         let mut inbound = self.inbound(from, id);
         inbound.routing = InboundRouting::SetAside(reason.to_owned());
         let file = File::new("sms.bin", "application/octet-stream", data.to_vec());
@@ -194,22 +157,15 @@ impl<'a> Account<'a> {
     fn inbound(self, from: &str, id: Option<&str>) -> InboundMessage {
         InboundMessage {
             account: self.id.clone(),
-            from: ConversationParty {
-                address: from.to_owned(),
-                ..ConversationParty::default()
-            },
-            dedup: id
-                .filter(|id| (1..=limits::ID_CHARACTERS).contains(&id.len()))
-                .map(str::to_owned),
+            from: ConversationParty { address: from.to_owned(), ..ConversationParty::default() },
+            dedup: id.filter(|id| (1..=limits::ID_CHARACTERS).contains(&id.len())).map(str::to_owned),
             ..InboundMessage::default()
         }
     }
 
     /// Returns once this node has applied the change.
     pub async fn commit(self, change: SmsChange) -> Result<(), ApiError> {
-        conversation::propose(self.context, ConversationChange::Sms(change))
-            .await
-            .map(drop)
+        conversation::propose(self.context, ConversationChange::Sms(change)).await.map(drop)
     }
 
     /// Records a receipt; false if no message has this id.
@@ -219,19 +175,10 @@ impl<'a> Account<'a> {
     }
 
     /// How long the carrier may hold a text: `max`, but a campaign's only until its calling hours close.
-    pub fn validity(
-        self,
-        row: &ConversationRow,
-        message: &Message,
-        max: Duration,
-    ) -> Result<Duration, Failure> {
+    pub fn validity(self, row: &ConversationRow, message: &Message, max: Duration) -> Result<Duration, Failure> {
         let (now, rows) = (self.context.now(), self.context.cluster.rows());
         let limit = now.plus(max.as_secs() * 1_000);
-        let deadline = self
-            .context
-            .state
-            .read()
-            .delivery_deadline(&*rows, row, message, limit);
+        let deadline = self.context.state.read().delivery_deadline(&*rows, row, message, limit);
         match deadline.unwrap_or(limit).since(now) / 1_000 {
             0 => Err(Failure::temporary("the calling hours have closed")),
             seconds => Ok(Duration::from_secs(seconds)),

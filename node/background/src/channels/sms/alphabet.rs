@@ -36,44 +36,26 @@ pub fn encode(text: &str, alphabet: SmsAlphabet) -> EncodedSms {
         }
     });
     if let Some(characters) = gsm.collect::<Option<Vec<_>>>() {
-        return EncodedSms {
-            coding: DEFAULT,
-            parts: split(characters, 160, 153),
-        };
+        return EncodedSms { coding: DEFAULT, parts: split(characters, 160, 153) };
     }
     let characters = text.chars().map(|character| {
         let mut units = [0; 2];
-        let bytes = character
-            .encode_utf16(&mut units)
-            .iter()
-            .flat_map(|unit| unit.to_be_bytes());
+        let bytes = character.encode_utf16(&mut units).iter().flat_map(|unit| unit.to_be_bytes());
         (bytes.collect::<Vec<u8>>(), character.len_utf16())
     });
-    EncodedSms {
-        coding: UCS2,
-        parts: split(characters.collect(), 70, 67),
-    }
+    EncodedSms { coding: UCS2, parts: split(characters.collect(), 70, 67) }
 }
 
 fn septets(character: char) -> Option<Vec<u8>> {
-    let basic = BASIC
-        .chars()
-        .zip(0..=u8::MAX)
-        .find(|(known, code)| *known == character && *code != ESCAPE);
+    let basic = BASIC.chars().zip(0..=u8::MAX).find(|(known, code)| *known == character && *code != ESCAPE);
     let extended = EXTENSION.iter().find(|(known, _)| *known == character);
-    basic
-        .map(|(_, code)| vec![code])
-        .or(extended.map(|(_, code)| vec![ESCAPE, *code]))
+    basic.map(|(_, code)| vec![code]).or(extended.map(|(_, code)| vec![ESCAPE, *code]))
 }
 
 /// Each character comes with its size over the air.
 fn split(characters: Vec<(Vec<u8>, usize)>, single: usize, concatenated: usize) -> Vec<Vec<u8>> {
     let total: usize = characters.iter().map(|(_, size)| size).sum();
-    let capacity = if total <= single {
-        single
-    } else {
-        concatenated
-    };
+    let capacity = if total <= single { single } else { concatenated };
     let (mut parts, mut part, mut used) = (Vec::new(), Vec::new(), 0);
     for (bytes, size) in characters {
         if used + size > capacity {
@@ -98,11 +80,7 @@ pub fn decode(data: &[u8], coding: u8, alphabet: SmsAlphabet) -> Option<String> 
             encoding_rs::WINDOWS_1252
         }
         // Some SMSCs label GSM-7 as IA5, in which no text has these control characters.
-        1 if data.is_ascii()
-            && data
-                .iter()
-                .any(|byte| *byte < b' ' && !byte.is_ascii_whitespace()) =>
-        {
+        1 if data.is_ascii() && data.iter().any(|byte| *byte < b' ' && !byte.is_ascii_whitespace()) => {
             return Some(decode_gsm(data));
         }
         1 | 3 => encoding_rs::WINDOWS_1252,
@@ -120,16 +98,10 @@ pub fn decode(data: &[u8], coding: u8, alphabet: SmsAlphabet) -> Option<String> 
 fn decode_gsm(data: &[u8]) -> String {
     let (mut text, mut is_escaped) = (String::new(), false);
     for &septet in data {
-        let extended = EXTENSION
-            .iter()
-            .find(|(_, code)| is_escaped && *code == septet);
+        let extended = EXTENSION.iter().find(|(_, code)| is_escaped && *code == septet);
         is_escaped = septet == ESCAPE;
         if !is_escaped {
-            text.extend(
-                extended
-                    .map(|(character, _)| *character)
-                    .or(BASIC.chars().nth(septet.into())),
-            );
+            text.extend(extended.map(|(character, _)| *character).or(BASIC.chars().nth(septet.into())));
         }
     }
     text
@@ -152,25 +124,15 @@ mod tests {
         ] {
             let encoded = encode(&text, SmsAlphabet::Gsm);
             assert_eq!(encoded.coding, coding, "{text}");
-            assert_eq!(
-                encoded.parts.iter().map(Vec::len).collect::<Vec<_>>(),
-                sizes,
-                "{text}"
-            );
-            let decoded = encoded
-                .parts
-                .iter()
-                .map(|part| decode(part, coding, SmsAlphabet::Gsm));
+            assert_eq!(encoded.parts.iter().map(Vec::len).collect::<Vec<_>>(), sizes, "{text}");
+            let decoded = encoded.parts.iter().map(|part| decode(part, coding, SmsAlphabet::Gsm));
             assert_eq!(decoded.collect::<Option<String>>(), Some(text));
         }
     }
 
     #[test]
     fn the_default_alphabet_is_the_carriers() {
-        assert_eq!(
-            encode("@_à[", SmsAlphabet::Gsm).parts,
-            [b"\x00\x11\x7f\x1b\x3c"]
-        );
+        assert_eq!(encode("@_à[", SmsAlphabet::Gsm).parts, [b"\x00\x11\x7f\x1b\x3c"]);
         assert_eq!(encode("@_à[", SmsAlphabet::Latin1).parts, [b"@_\xe0["]);
         assert_eq!(encode("€", SmsAlphabet::Latin1).coding, UCS2);
         assert_eq!(decode(b"\x01\x02", 4, SmsAlphabet::Gsm), None);

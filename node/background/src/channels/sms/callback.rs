@@ -36,19 +36,14 @@ impl Callback<'_> {
     /// Authenticates and commits the callback. Returns the account's protocol.
     pub async fn handle(&self, context: &NodeContext) -> Result<SmsProtocol, ApiError> {
         let denied = || {
-            let next = "check the account name, and the `token` parameter or, for Twilio, `callback_url` and the auth token";
+            let next =
+                "check the account name, and the `token` parameter or, for Twilio, `callback_url` and the auth token";
             ApiError::new(code::FORBIDDEN, "SMS callback authentication failed", next)
         };
         let id = AccountId::new(Medium::Sms, self.account);
         let site = context.site().map_err(|_| denied())?;
-        let account = Account {
-            context,
-            site: &site,
-            id: &id,
-            spec: site.accounts.get(&id).ok_or_else(denied)?,
-        };
-        if !secret(context, &site, &id).is_ok_and(|password| self.is_authentic(account, &password))
-        {
+        let account = Account { context, site: &site, id: &id, spec: site.accounts.get(&id).ok_or_else(denied)? };
+        if !secret(context, &site, &id).is_ok_and(|password| self.is_authentic(account, &password)) {
             return Err(denied());
         }
         let fields = self.fields()?;
@@ -66,36 +61,23 @@ impl Callback<'_> {
 
     /// A query parameter, which need not be UTF-8.
     fn parameter(&self, name: &str) -> Vec<u8> {
-        let value = self
-            .query()
-            .split('&')
-            .find_map(|pair| pair.strip_prefix(name)?.strip_prefix('='));
+        let value = self.query().split('&').find_map(|pair| pair.strip_prefix(name)?.strip_prefix('='));
         percent_decode_str(&value.unwrap_or_default().replace('+', " ")).collect()
     }
 
     fn is_authentic(&self, account: Account<'_>, password: &str) -> bool {
         match account.spec.sms.protocol {
             SmsProtocol::Smpp => false,
-            SmsProtocol::Kannel | SmsProtocol::Http => token(password)
-                .as_bytes()
-                .ct_eq(&self.parameter("token"))
-                .into(),
+            SmsProtocol::Kannel | SmsProtocol::Http => {
+                token(password).as_bytes().ct_eq(&self.parameter("token")).into()
+            }
             SmsProtocol::Twilio => {
                 // Twilio may drop the port before it signs.
                 let origin = origin(account);
-                let portless = origin
-                    .rsplit_once(':')
-                    .filter(|(_, port)| port.parse::<u16>().is_ok())
-                    .map(|(rest, _)| rest);
+                let portless =
+                    origin.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok()).map(|(rest, _)| rest);
                 let mut origins = portless.into_iter().chain([origin.as_str()]);
-                origins.any(|origin| {
-                    is_signed(
-                        password,
-                        format!("{origin}{}", self.target),
-                        self.body,
-                        self.signature,
-                    )
-                })
+                origins.any(|origin| is_signed(password, format!("{origin}{}", self.target), self.body, self.signature))
             }
         }
     }
@@ -103,19 +85,13 @@ impl Callback<'_> {
     /// The query and the body together.
     fn fields(&self) -> Result<Value, ApiError> {
         let form = |bytes: &[u8]| -> Map<String, Value> {
-            form_urlencoded::parse(bytes)
-                .into_owned()
-                .map(|(name, value)| (name, value.into()))
-                .collect()
+            form_urlencoded::parse(bytes).into_owned().map(|(name, value)| (name, value.into())).collect()
         };
         let mut fields = form(self.query().as_bytes());
         match parse_json(self.body) {
             Ok(Value::Object(object)) => fields.extend(object),
             _ if matches!(self.body.trim_ascii_start().first(), Some(b'{' | b'[')) => {
-                return Err(ApiError::bad_request(
-                    "the body is not a JSON object",
-                    "send one message per request",
-                ));
+                return Err(ApiError::bad_request("the body is not a JSON object", "send one message per request"));
             }
             _ => fields.extend(form(self.body)),
         }
@@ -124,10 +100,7 @@ impl Callback<'_> {
 
     async fn receive(&self, account: Account<'_>, fields: &Value) -> Result<(), ApiError> {
         let sms = &account.spec.sms;
-        let (from, id) = (
-            account.address(&required(sms, fields, "from")?, false),
-            field(sms, fields, "id"),
-        );
+        let (from, id) = (account.address(&required(sms, fields, "from")?, false), field(sms, fields, "id"));
         let mut text = match required(sms, fields, "text") {
             Err(_) if fields["MediaUrl0"].is_string() => String::new(),
             text => text?,
@@ -136,22 +109,15 @@ impl Callback<'_> {
             let data = self.parameter("text");
             match fields["coding"].as_str() {
                 Some("1") => {
-                    return account
-                        .set_aside(&from, &data, id.as_deref(), "binary SMS")
-                        .await;
+                    return account.set_aside(&from, &data, id.as_deref(), "binary SMS").await;
                 }
-                Some("2") => {
-                    text = alphabet::decode(&data, alphabet::UCS2, SmsAlphabet::Gsm).unwrap_or(text)
-                }
+                Some("2") => text = alphabet::decode(&data, alphabet::UCS2, SmsAlphabet::Gsm).unwrap_or(text),
                 _ => {}
             }
         }
         let signal = fields["OptOutType"].as_str();
         let to = field(sms, fields, "to").and_then(|to| account.other_number(&to));
-        match account
-            .admit((&from, to), text, id.as_deref(), signal)
-            .await?
-        {
+        match account.admit((&from, to), text, id.as_deref(), signal).await? {
             Some(inbound) => mms::receive(account, inbound, fields).await,
             None => Ok(()),
         }
@@ -167,9 +133,7 @@ async fn record_receipt(account: Account<'_>, fields: &Value) -> Result<(), ApiE
         (SmsProtocol::Kannel, "16") => "rejected",
         (_, status) => status,
     };
-    let own = fields["strowger_id"]
-        .as_str()
-        .filter(|_| !sms.fields.contains_key("sent_id"));
+    let own = fields["strowger_id"].as_str().filter(|_| !sms.fields.contains_key("sent_id"));
     let id = own.map_or_else(|| required(sms, fields, "id"), |id| Ok(id.to_owned()))?;
     let error = field(sms, fields, "error");
     if gateway_errors::is_unsubscribed(sms, error.as_deref())
@@ -182,11 +146,7 @@ async fn record_receipt(account: Account<'_>, fields: &Value) -> Result<(), ApiE
     };
     for _ in 0..limits::RECEIPT_ATTEMPTS {
         let mut number = 1;
-        while number < u8::MAX
-            && account
-                .receipt(&part_id(&id, number), failure.clone())
-                .await?
-        {
+        while number < u8::MAX && account.receipt(&part_id(&id, number), failure.clone()).await? {
             number += 1;
         }
         if number > 1 {
@@ -206,11 +166,7 @@ pub(super) fn part_id(id: &str, number: u8) -> String {
 /// Where the gateway reports on the message `id`.
 pub(super) fn receipt_url(account: Account<'_>, password: &str, id: &str) -> String {
     let name: String = form_urlencoded::byte_serialize(account.id.name().as_bytes()).collect();
-    let url = format!(
-        "{}/sms/{}/receipt",
-        origin(account),
-        name.replace('+', "%20")
-    );
+    let url = format!("{}/sms/{}/receipt", origin(account), name.replace('+', "%20"));
     let query = format!("token={}&strowger_id={id}", token(password));
     match account.spec.sms.protocol {
         SmsProtocol::Twilio => url,
@@ -222,13 +178,7 @@ pub(super) fn receipt_url(account: Account<'_>, password: &str, id: &str) -> Str
 
 fn origin(account: Account<'_>) -> String {
     let public = account.site.web.as_ref().map(|web| web.origin());
-    account
-        .spec
-        .sms
-        .callback_url
-        .clone()
-        .or(public)
-        .unwrap_or_default()
+    account.spec.sms.callback_url.clone().or(public).unwrap_or_default()
 }
 
 /// URLs end up in logs, so they carry a hash of the password.
@@ -242,9 +192,7 @@ fn is_signed(password: &str, mut content: String, body: &[u8], signature: &[u8])
     form.sort();
     content.extend(form.into_iter().flat_map(|(name, value)| [name, value]));
     let key = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, password.as_bytes());
-    STANDARD
-        .decode(signature)
-        .is_ok_and(|tag| hmac::verify(&key, content.as_bytes(), &tag).is_ok())
+    STANDARD.decode(signature).is_ok_and(|tag| hmac::verify(&key, content.as_bytes(), &tag).is_ok())
 }
 
 fn field_name<'a>(sms: &'a SmsSpec, name: &'a str) -> &'a str {
@@ -263,10 +211,7 @@ fn field_name<'a>(sms: &'a SmsSpec, name: &'a str) -> &'a str {
 /// A field of a callback or response, by the gateway's name or dotted path.
 pub(super) fn field(sms: &SmsSpec, fields: &Value, name: &str) -> Option<String> {
     let name = field_name(sms, name);
-    match fields
-        .get(name)
-        .or_else(|| fields.pointer(&format!("/{}", name.replace('.', "/"))))?
-    {
+    match fields.get(name).or_else(|| fields.pointer(&format!("/{}", name.replace('.', "/"))))? {
         Value::String(text) => Some(text.clone()),
         Value::Number(number) => Some(number.to_string()),
         _ => None,
@@ -275,21 +220,13 @@ pub(super) fn field(sms: &SmsSpec, fields: &Value, name: &str) -> Option<String>
 
 fn required(sms: &SmsSpec, fields: &Value, name: &str) -> Result<String, ApiError> {
     let path = field_name(sms, name);
-    if path.split_once(".0").is_some_and(|(list, _)| {
-        fields
-            .pointer(&format!("/{}/1", list.replace('.', "/")))
-            .is_some()
-    }) {
-        return Err(ApiError::bad_request(
-            "the callback has several messages",
-            "send one message per request",
-        ));
+    if path
+        .split_once(".0")
+        .is_some_and(|(list, _)| fields.pointer(&format!("/{}/1", list.replace('.', "/"))).is_some())
+    {
+        return Err(ApiError::bad_request("the callback has several messages", "send one message per request"));
     }
-    let missing = || {
-        ApiError::bad_request(
-            format!("the callback has no field \"{path}\""),
-            "check the account's `fields`",
-        )
-    };
+    let missing =
+        || ApiError::bad_request(format!("the callback has no field \"{path}\""), "check the account's `fields`");
     field(sms, fields, name).ok_or_else(missing)
 }

@@ -9,9 +9,7 @@ use serde_json::Value;
 use strowger_model::conversation::{ConversationRow, Message};
 use strowger_model::site::{SmsAlphabet, SmsProtocol, SmsSpec};
 use strowger_platform::failure::{Failure, Scope};
-use strowger_platform::http_client::{
-    Client, Destinations, Response, oauth, parse_ca_certificates, parse_json,
-};
+use strowger_platform::http_client::{Client, Destinations, Response, oauth, parse_ca_certificates, parse_json};
 
 use super::account::Account;
 use super::callback::{part_id, receipt_url};
@@ -20,8 +18,7 @@ use super::{alphabet, gateway_errors, limits};
 use crate::channels::connector::Session;
 use crate::channels::outbox::Transport;
 
-const TWILIO: &str =
-    "To={to}&From={from}&Body={text}&StatusCallback={receipt_url}&ValidityPeriod={validity_s}";
+const TWILIO: &str = "To={to}&From={from}&Body={text}&StatusCallback={receipt_url}&ValidityPeriod={validity_s}";
 /// The mask selects delivered, undelivered and rejected.
 const KANNEL: &str = "?username={user}&password={password}&from={from}&to={to}&text={text}\
     &charset=UTF-8&coding={coding}&validity={validity_min}&dlr-mask=19&dlr-url={receipt_url}";
@@ -42,17 +39,10 @@ impl Transport for Gateway {
         self.check_health(session).await
     }
 
-    async fn send(
-        &self,
-        session: &Session,
-        row: &ConversationRow,
-        message: &Message,
-    ) -> Result<Vec<String>, Failure> {
+    async fn send(&self, session: &Session, row: &ConversationRow, message: &Message) -> Result<Vec<String>, Failure> {
         let result = self.submit(session, row, message).await;
         if session.spec.sms.protocol == SmsProtocol::Twilio
-            && result
-                .as_ref()
-                .is_err_and(|failure| failure.scope == Scope::UnknownOutcome)
+            && result.as_ref().is_err_and(|failure| failure.scope == Scope::UnknownOutcome)
         {
             self.checks.store(limits::HEALTH_CHECKS, Ordering::Relaxed);
         }
@@ -68,11 +58,7 @@ impl Gateway {
         message: &Message,
     ) -> Result<Vec<String>, Failure> {
         let (account, sms) = (Account::from_session(session), &session.spec.sms);
-        let max = if sms.protocol == SmsProtocol::Twilio {
-            limits::TWILIO_VALIDITY
-        } else {
-            limits::VALIDITY
-        };
+        let max = if sms.protocol == SmsProtocol::Twilio { limits::TWILIO_VALIDITY } else { limits::VALIDITY };
         let validity = account.validity(row, message, max)?;
         let password = session.secret().map_err(Failure::provider)?;
         let request = Request::new(account, &password, row, message, validity);
@@ -92,8 +78,8 @@ impl Gateway {
             }
             .replace(&password, "***")
         };
-        let id = gateway_errors::classify(sms, &response, &body, &text, redact)?
-            .unwrap_or_else(|| message.id.to_string());
+        let id =
+            gateway_errors::classify(sms, &response, &body, &text, redact)?.unwrap_or_else(|| message.id.to_string());
         Ok((1..=parts).map(|number| part_id(&id, number)).collect())
     }
 
@@ -120,17 +106,10 @@ impl Gateway {
             }
             Err(failure) => failure,
         };
-        Err(Failure {
-            scope: Scope::Provider,
-            ..failure
-        })
+        Err(Failure { scope: Scope::Provider, ..failure })
     }
 
-    async fn execute(
-        &self,
-        session: &Session,
-        request: Request,
-    ) -> Result<(Response, String), Failure> {
+    async fn execute(&self, session: &Session, request: Request) -> Result<(Response, String), Failure> {
         let shared = self.client.get_or_init(|| client(&session.spec.sms));
         let mut client = shared.clone().map_err(Failure::provider)?;
         client.authenticate(session.credential());
@@ -140,11 +119,7 @@ impl Gateway {
 
 /// A client with the account's trust store and egress rule, but without its credential.
 pub fn client(sms: &SmsSpec) -> Result<Client, String> {
-    let destinations = if sms.inside {
-        Destinations::Any
-    } else {
-        Destinations::Public
-    };
+    let destinations = if sms.inside { Destinations::Any } else { Destinations::Public };
     let roots = parse_ca_certificates(sms.authorities.as_deref().unwrap_or_default())?;
     Ok(Client::new(&roots, destinations))
 }
@@ -169,13 +144,7 @@ struct Request {
 }
 
 impl Request {
-    fn new(
-        account: Account<'_>,
-        password: &str,
-        row: &ConversationRow,
-        message: &Message,
-        validity: Duration,
-    ) -> Self {
+    fn new(account: Account<'_>, password: &str, row: &ConversationRow, message: &Message, validity: Duration) -> Self {
         let sms = &account.spec.sms;
         let (from, to) = (account.sender(row, message), row.party.address.as_str());
         let template = match sms.protocol {
@@ -219,8 +188,7 @@ impl Request {
         };
         Self {
             url,
-            authorization: basic_auth(account, password)
-                .filter(|_| !template.contains("{password}")),
+            authorization: basic_auth(account, password).filter(|_| !template.contains("{password}")),
             body,
             parts: u8::try_from(encoded.parts.len()).unwrap_or(u8::MAX),
         }
@@ -228,21 +196,11 @@ impl Request {
 
     /// Returns the response, and as much of its body as arrived.
     fn send(&self, client: &Client) -> Result<(Response, String), Failure> {
-        let header = self
-            .authorization
-            .as_deref()
-            .map(|value| ("Authorization", value));
-        let body = self
-            .body
-            .as_ref()
-            .map(|(media_type, text)| (*media_type, text.as_str()));
+        let header = self.authorization.as_deref().map(|value| ("Authorization", value));
+        let body = self.body.as_ref().map(|(media_type, text)| (*media_type, text.as_str()));
         let mut response = client.send_as(&self.url, header.as_slice(), body, limits::TIMEOUT)?;
         let mut body = Vec::new();
-        let _ = response
-            .body_mut()
-            .as_reader()
-            .take(limits::RESPONSE_BYTES)
-            .read_to_end(&mut body);
+        let _ = response.body_mut().as_reader().take(limits::RESPONSE_BYTES).read_to_end(&mut body);
         Ok((response, String::from_utf8_lossy(&body).into_owned()))
     }
 }

@@ -13,8 +13,7 @@ const ACCOUNT_WORDS: &str = "balance|credit|funds|quota|throttl|rate limit|too m
     credential|api key|account suspended|account is suspended|account disabled|account barred";
 /// They describe a bad recipient with one of these words, and none of the next.
 const RECIPIENT_WORDS: &str = "recipient|receiver|destination|msisdn|number|phone";
-const SENDER_WORDS: &str =
-    "sender|source|originator|from|account|verif|permi|enabled|allowed|missing";
+const SENDER_WORDS: &str = "sender|source|originator|from|account|verif|permi|enabled|allowed|missing";
 
 /// Returns the gateway's id of an accepted text, if it assigns one. `text` is the raw body, and `redact` removes
 /// what it echoes of the request.
@@ -27,13 +26,10 @@ pub fn classify(
 ) -> Result<Option<String>, Failure> {
     let (status, code) = (response.status(), error_code(sms, body));
     let has_ids = sms.protocol == SmsProtocol::Twilio || sms.fields.contains_key("sent_id");
-    let id = field(sms, body, "sent_id")
-        .filter(|id| has_ids && (1..=limits::ID_CHARACTERS).contains(&id.len()));
+    let id = field(sms, body, "sent_id").filter(|id| has_ids && (1..=limits::ID_CHARACTERS).contains(&id.len()));
     let is_rejected = !status.is_success() || code.is_some() || id.is_none() && reports_error(body);
-    let is_confirmed = id.is_some()
-        || !has_ids && (sms.protocol != SmsProtocol::Kannel || !text.trim().is_empty());
-    let is_doubtful =
-        id.is_none() && field(sms, body, "error").is_some_and(|error| is_error_text(&error));
+    let is_confirmed = id.is_some() || !has_ids && (sms.protocol != SmsProtocol::Kannel || !text.trim().is_empty());
+    let is_doubtful = id.is_none() && field(sms, body, "error").is_some_and(|error| is_error_text(&error));
     if is_confirmed && !is_rejected && !is_doubtful {
         return Ok(id);
     }
@@ -47,9 +43,7 @@ pub fn classify(
     let blames_recipient = code.is_none() && mentions(RECIPIENT_WORDS) && !mentions(SENDER_WORDS);
     failure.scope = match (code.as_deref().and_then(twilio_scope), status.as_u16()) {
         (Some(scope), _) => scope,
-        (_, 200..=299 | 400..=499)
-            if (is_rejected || is_doubtful) && code.is_none() && mentions(ACCOUNT_WORDS) =>
-        {
+        (_, 200..=299 | 400..=499) if (is_rejected || is_doubtful) && code.is_none() && mentions(ACCOUNT_WORDS) => {
             Scope::Provider
         }
         (_, 200..=299) if !is_rejected => {
@@ -88,13 +82,11 @@ fn twilio_scope(code: &str) -> Option<Scope> {
     match code.parse::<u32>().ok()? {
         // An inactive, unfunded or suspended account; rate limits, daily limits and full queues; a sender or
         // callback URL that is invalid or unregistered.
-        10_001 | 20_003 | 20_005 | 30_002 | 30_037 | 14_107 | 20_429 | 21_611 | 30_001 | 30_022
-        | 63_038 | 21_603 | 21_609 | 21_659 | 21_660 | 30_032 | 30_034 => Some(Scope::Provider),
+        10_001 | 20_003 | 20_005 | 30_002 | 30_037 | 14_107 | 20_429 | 21_611 | 30_001 | 30_022 | 63_038 | 21_603
+        | 21_609 | 21_659 | 21_660 | 30_032 | 30_034 => Some(Scope::Provider),
         // An invalid, unreachable or unsubscribed recipient. Geo permissions, trial limits, routes and content filters
         // may affect a whole campaign, so they are not listed.
-        21_211 | 21_265..=21_268 | 21_610 | 21_614 | 21_635 | 30_003..=30_006 => {
-            Some(Scope::Permanent)
-        }
+        21_211 | 21_265..=21_268 | 21_610 | 21_614 | 21_635 | 30_003..=30_006 => Some(Scope::Permanent),
         _ => None,
     }
 }
@@ -115,16 +107,7 @@ fn is_error_text(text: &str) -> bool {
 
 /// The description of an error. Other fields may state the remaining balance, so they are only a fallback.
 fn describe(sms: &SmsSpec, body: &Value, text: &str) -> String {
-    let names = [
-        "error",
-        "error.message",
-        "message",
-        "description",
-        "errors.0.description",
-        "errors.0.detail",
-    ];
+    let names = ["error", "error.message", "message", "description", "errors.0.description", "errors.0.detail"];
     let fields = names.into_iter().filter_map(|name| field(sms, body, name));
-    fields
-        .reduce(|all, next| format!("{all}: {next}"))
-        .unwrap_or_else(|| text.to_owned())
+    fields.reduce(|all, next| format!("{all}: {next}")).unwrap_or_else(|| text.to_owned())
 }

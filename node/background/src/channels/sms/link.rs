@@ -73,16 +73,12 @@ impl Link {
                 () = sleep(limits::TIMEOUT) => Err("the SMSC did not respond".to_owned()),
             },
         };
-        result
-            .inspect_err(|reason| self.close(reason))
-            .map_err(Failure::unknown_outcome)
+        result.inspect_err(|reason| self.close(reason)).map_err(Failure::unknown_outcome)
     }
 
     /// Ends the session, once [`Self::read`] has stopped. The SMSC redelivers whatever arrives meanwhile.
     pub async fn unbind(&self) -> Option<()> {
-        self.write(self.next_pdu(pdu::UNBIND, Vec::new()))
-            .await
-            .ok()?;
+        self.write(self.next_pdu(pdu::UNBIND, Vec::new())).await.ok()?;
         let mut reader = self.reader.lock().await;
         while Pdu::read(&mut *reader).await.ok()?.command != pdu::UNBIND | pdu::RESPONSE {}
         self.writer.lock().await.shutdown().await.ok()
@@ -90,12 +86,7 @@ impl Link {
 
     fn next_pdu(&self, command: u32, body: Vec<u8>) -> Pdu {
         let sequence = self.sequence.fetch_add(1, Ordering::Relaxed) % 0x7fff_ffff + 1;
-        Pdu {
-            command,
-            status: pdu::OK,
-            sequence,
-            body,
-        }
+        Pdu { command, status: pdu::OK, sequence, body }
     }
 
     pub async fn write(&self, pdu: Pdu) -> Result<(), String> {
@@ -104,9 +95,7 @@ impl Link {
             writer.write_all(&pdu.to_bytes()).await?;
             writer.flush().await
         };
-        let written = timeout(limits::TIMEOUT, writing)
-            .await
-            .map_err(|_| "the SMSC stopped reading")?;
+        let written = timeout(limits::TIMEOUT, writing).await.map_err(|_| "the SMSC stopped reading")?;
         written.map_err(|error| format!("connection to the SMSC lost: {error}"))
     }
 
@@ -118,9 +107,7 @@ impl Link {
     ) -> Result<Infallible, String> {
         let mut reader = self.reader.lock().await;
         loop {
-            let pdu = Pdu::read(&mut *reader)
-                .await
-                .map_err(|error| format!("connection to the SMSC lost: {error}"))?;
+            let pdu = Pdu::read(&mut *reader).await.map_err(|error| format!("connection to the SMSC lost: {error}"))?;
             match pdu.command {
                 pdu::RESPONSE.. => {
                     let waiting = self.pending.lock().remove(&pdu.sequence);
@@ -129,16 +116,9 @@ impl Link {
                     }
                 }
                 pdu::DELIVER_SM | pdu::DATA_SM => {
-                    let (delivery, busy) =
-                        (Delivery::parse(&pdu), pdu.response(pdu::TEMPORARY_ERROR));
-                    let queue = if delivery
-                        .as_ref()
-                        .is_some_and(|delivery| delivery.is_receipt)
-                    {
-                        receipts
-                    } else {
-                        texts
-                    };
+                    let (delivery, busy) = (Delivery::parse(&pdu), pdu.response(pdu::TEMPORARY_ERROR));
+                    let queue =
+                        if delivery.as_ref().is_some_and(|delivery| delivery.is_receipt) { receipts } else { texts };
                     if queue.try_send((pdu, delivery)).is_err() {
                         self.write(busy).await?;
                     }
@@ -146,8 +126,7 @@ impl Link {
                 pdu::ENQUIRE_LINK => self.write(pdu.response(pdu::OK)).await?,
                 pdu::UNBIND => {
                     self.write(pdu.response(pdu::OK)).await?;
-                    let _ =
-                        timeout(limits::UNBIND_TIMEOUT, self.writer.lock().await.shutdown()).await;
+                    let _ = timeout(limits::UNBIND_TIMEOUT, self.writer.lock().await.shutdown()).await;
                     return Err("the SMSC ended the bind".to_owned());
                 }
                 pdu::ALERT_NOTIFICATION => {}

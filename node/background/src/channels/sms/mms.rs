@@ -22,14 +22,8 @@ use crate::channels::inbound::store;
 static DOWNLOADS: Semaphore = Semaphore::const_new(limits::MMS_CONCURRENT);
 
 /// Stores a message with the media, if any, that its callback names.
-pub async fn receive(
-    account: Account<'_>,
-    mut inbound: InboundMessage,
-    fields: &Value,
-) -> Result<(), ApiError> {
-    let links: Vec<&str> = (0..u16::MAX)
-        .map_while(|index| fields[format!("MediaUrl{index}")].as_str())
-        .collect();
+pub async fn receive(account: Account<'_>, mut inbound: InboundMessage, fields: &Value) -> Result<(), ApiError> {
+    let links: Vec<&str> = (0..u16::MAX).map_while(|index| fields[format!("MediaUrl{index}")].as_str()).collect();
     if !links.is_empty() {
         // A picture says more than the keyword beside it.
         inbound.routing = InboundRouting::Queue;
@@ -48,11 +42,7 @@ pub async fn receive(
     store(account.context, inbound, Vec::new()).await.map(drop)
 }
 
-async fn store_with_media(
-    account: Account<'_>,
-    mut inbound: InboundMessage,
-    links: &[&str],
-) -> Result<(), String> {
+async fn store_with_media(account: Account<'_>, mut inbound: InboundMessage, links: &[&str]) -> Result<(), String> {
     let downloader = Downloader::new(account)?;
     let _permit = tokio::time::timeout(limits::MMS_TIMEOUT, DOWNLOADS.acquire())
         .await
@@ -71,10 +61,7 @@ async fn store_with_media(
             }
         }
     }
-    store(account.context, inbound, files)
-        .await
-        .map(drop)
-        .map_err(|refused| refused.0.what)
+    store(account.context, inbound, files).await.map(drop).map_err(|refused| refused.0.what)
 }
 
 #[derive(Clone)]
@@ -92,18 +79,11 @@ impl Downloader {
     fn new(account: Account<'_>) -> Result<Self, String> {
         let anonymous = gateway::client(&account.spec.sms)?;
         let mut authenticated = anonymous.clone();
-        authenticated.authenticate(
-            account
-                .context
-                .credential(&account.site.tenant, account.id.to_string()),
-        );
+        authenticated.authenticate(account.context.credential(&account.site.tenant, account.id.to_string()));
         Ok(Self {
             api: Url::parse(&account.spec.endpoint).map_err(|why| why.to_string())?,
             authenticated,
-            authorization: gateway::basic_auth(
-                account,
-                &secret(account.context, account.site, account.id)?,
-            ),
+            authorization: gateway::basic_auth(account, &secret(account.context, account.site, account.id)?),
             anonymous,
             deadline: Instant::now() + limits::MMS_TIMEOUT,
         })
@@ -115,10 +95,7 @@ impl Downloader {
         let mut status = 0;
         for _ in 0..limits::MMS_REQUESTS {
             let response = self.request(&url)?;
-            let location = response
-                .headers()
-                .get("location")
-                .and_then(|value| url.join(value.to_str().ok()?).ok());
+            let location = response.headers().get("location").and_then(|value| url.join(value.to_str().ok()?).ok());
             status = response.status().as_u16();
             match (status, location) {
                 (200, _) => return Ok(response),
@@ -132,17 +109,10 @@ impl Downloader {
     }
 
     fn request(&self, url: &Url) -> Result<Response, String> {
-        let timeout = self
-            .deadline
-            .checked_duration_since(Instant::now())
-            .ok_or("timed out")?;
+        let timeout = self.deadline.checked_duration_since(Instant::now()).ok_or("timed out")?;
         if url.origin() == self.api.origin() {
-            let header = self
-                .authorization
-                .as_deref()
-                .map(|value| ("Authorization", value));
-            self.authenticated
-                .send(url.as_str(), header.as_slice(), None, timeout)
+            let header = self.authorization.as_deref().map(|value| ("Authorization", value));
+            self.authenticated.send(url.as_str(), header.as_slice(), None, timeout)
         } else if !["https", self.api.scheme()].contains(&url.scheme()) {
             Err("not an HTTPS URL".to_owned())
         } else if url.host() == self.api.host() {
@@ -155,15 +125,8 @@ impl Downloader {
 
 fn read_file(mut response: Response, number: usize, room: u64) -> Result<File, String> {
     let body = response.body_mut();
-    let media_type = format!(
-        "{:.100}",
-        body.mime_type().unwrap_or("application/octet-stream")
-    );
-    let bytes = body
-        .with_config()
-        .limit(room)
-        .read_to_vec()
-        .map_err(|why| describe_error(&why))?;
+    let media_type = format!("{:.100}", body.mime_type().unwrap_or("application/octet-stream"));
+    let bytes = body.with_config().limit(room).read_to_vec().map_err(|why| describe_error(&why))?;
     if bytes.is_empty() {
         return Err("empty response".to_owned());
     }
@@ -173,16 +136,8 @@ fn read_file(mut response: Response, number: usize, room: u64) -> Result<File, S
         (_, "pdf") => "pdf",
         ("audio", "mpeg") => "mp3",
         (_, "quicktime") => "mov",
-        (
-            _,
-            known @ ("jpeg" | "jpg" | "png" | "gif" | "webp" | "heic" | "mp4" | "3gpp" | "amr"
-            | "ogg"),
-        ) => known,
+        (_, known @ ("jpeg" | "jpg" | "png" | "gif" | "webp" | "heic" | "mp4" | "3gpp" | "amr" | "ogg")) => known,
         _ => "bin",
     };
-    Ok(File::new(
-        &format!("mms-{number}.{extension}"),
-        &media_type,
-        bytes,
-    ))
+    Ok(File::new(&format!("mms-{number}.{extension}"), &media_type, bytes))
 }

@@ -28,10 +28,7 @@ use crate::channels::connector::Session;
 pub(crate) async fn run(session: &Session) {
     if session.spec.sms.protocol == SmsProtocol::Smpp {
         let (bound, link) = tokio::sync::watch::channel(None);
-        tokio::join!(
-            session.supervise(smpp::Smpp { bound }),
-            session.run_outbox(submit::Submitter::new(link))
-        );
+        tokio::join!(session.supervise(smpp::Smpp { bound }), session.run_outbox(submit::Submitter::new(link)));
     } else {
         session.run_outbox(gateway::Gateway::default()).await;
     }

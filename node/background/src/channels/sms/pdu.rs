@@ -71,9 +71,7 @@ impl Pdu {
 
     pub fn to_bytes(&self) -> Vec<u8> {
         let length = u32::try_from(HEADER_BYTES + self.body.len()).unwrap_or(u32::MAX);
-        let mut bytes = [length, self.command, self.status, self.sequence]
-            .map(u32::to_be_bytes)
-            .concat();
+        let mut bytes = [length, self.command, self.status, self.sequence].map(u32::to_be_bytes).concat();
         bytes.extend(&self.body);
         bytes
     }
@@ -86,11 +84,7 @@ impl Pdu {
     pub fn response(&self, status: u32) -> Self {
         let has_message_id = matches!(self.command, DELIVER_SM | DATA_SM);
         Self {
-            command: if status == INVALID_COMMAND {
-                RESPONSE
-            } else {
-                self.command | RESPONSE
-            },
+            command: if status == INVALID_COMMAND { RESPONSE } else { self.command | RESPONSE },
             status,
             sequence: self.sequence,
             body: vec![0; usize::from(has_message_id)],
@@ -113,14 +107,7 @@ pub struct Segment {
 }
 
 /// The body of `submit_sm`, which requests a receipt.
-pub fn submit(
-    from: &str,
-    to: &str,
-    coding: u8,
-    segment: Segment,
-    data: &[u8],
-    validity: Option<Duration>,
-) -> Vec<u8> {
+pub fn submit(from: &str, to: &str, coding: u8, segment: Segment, data: &[u8], validity: Option<Duration>) -> Vec<u8> {
     let [_, reference] = segment.reference.to_be_bytes();
     let (esm_class, mut user_data) = match segment.total {
         1 => (0, Vec::new()),
@@ -160,11 +147,7 @@ fn address(text: &str) -> Vec<u8> {
 
 /// A string that ends at a NUL, or with its field.
 pub fn c_string(bytes: &[u8]) -> String {
-    bytes
-        .iter()
-        .take_while(|byte| **byte != 0)
-        .map(|byte| char::from(*byte))
-        .collect()
+    bytes.iter().take_while(|byte| **byte != 0).map(|byte| char::from(*byte)).collect()
 }
 
 /// A `deliver_sm` or `data_sm`.
@@ -198,12 +181,7 @@ impl Delivery {
             let _registered_delivery = fields.byte()?;
             (fields.byte()?, fields.take(0)?)
         } else {
-            let _unused = (
-                fields.take(2)?,
-                fields.string()?,
-                fields.string()?,
-                fields.take(2)?,
-            );
+            let _unused = (fields.take(2)?, fields.string()?, fields.string()?, fields.take(2)?);
             let (coding, _default_message) = (fields.byte()?, fields.byte()?);
             (coding, fields.prefixed()?)
         };
@@ -213,11 +191,8 @@ impl Delivery {
         }
         let tlv = |tag: u16| tlvs.get(&tag).copied().filter(|value| !value.is_empty());
         data = tlv(MESSAGE_PAYLOAD).unwrap_or(data);
-        let mut segment = concatenation(
-            &[SAR_REFERENCE, SAR_TOTAL, SAR_NUMBER]
-                .map(|tag| tlv(tag).unwrap_or_default())
-                .concat(),
-        );
+        let mut segment =
+            concatenation(&[SAR_REFERENCE, SAR_TOTAL, SAR_NUMBER].map(|tag| tlv(tag).unwrap_or_default()).concat());
         if esm_class & UDHI != 0 {
             let mut user_data = Fields(data);
             let mut header = Fields(user_data.prefixed()?);
@@ -237,9 +212,7 @@ impl Delivery {
             coding,
             data: data.to_vec(),
             segment,
-            id: tlv(RECEIPTED_MESSAGE_ID)
-                .map(c_string)
-                .filter(|id| !id.is_empty()),
+            id: tlv(RECEIPTED_MESSAGE_ID).map(c_string).filter(|id| !id.is_empty()),
             state: tlv(MESSAGE_STATE).and_then(|value| value.first().copied()),
         })
     }
@@ -252,11 +225,7 @@ fn concatenation(value: &[u8]) -> Option<Segment> {
         [high, low, total, number] => (u16::from_be_bytes([high, low]), total, number),
         _ => return None,
     };
-    (total > 1 && (1..=total).contains(&number)).then_some(Segment {
-        reference,
-        total,
-        number,
-    })
+    (total > 1 && (1..=total).contains(&number)).then_some(Segment { reference, total, number })
 }
 
 /// The unread rest of a body.
@@ -289,13 +258,8 @@ impl<'a> Fields<'a> {
 
     fn address(&mut self) -> Option<String> {
         let (ton, _npi, address) = (self.byte()?, self.byte()?, self.string()?);
-        let lacks_plus =
-            ton == TON_INTERNATIONAL && address.starts_with(|first| matches!(first, '1'..='9'));
-        Some(if lacks_plus {
-            format!("+{address}")
-        } else {
-            address
-        })
+        let lacks_plus = ton == TON_INTERNATIONAL && address.starts_with(|first| matches!(first, '1'..='9'));
+        Some(if lacks_plus { format!("+{address}") } else { address })
     }
 }
 
@@ -305,32 +269,12 @@ mod tests {
 
     #[test]
     fn only_a_complete_pdu_parses() {
-        let segment = Segment {
-            reference: 7,
-            total: 2,
-            number: 1,
-        };
-        let body = submit(
-            "+4915112345678",
-            "Acme",
-            8,
-            segment,
-            b"\x4e\x2d",
-            Some(limits::VALIDITY),
-        );
-        let parse = |body: &[u8]| {
-            Delivery::parse(&Pdu {
-                command: DELIVER_SM,
-                status: OK,
-                sequence: 1,
-                body: body.to_vec(),
-            })
-        };
+        let segment = Segment { reference: 7, total: 2, number: 1 };
+        let body = submit("+4915112345678", "Acme", 8, segment, b"\x4e\x2d", Some(limits::VALIDITY));
+        let parse =
+            |body: &[u8]| Delivery::parse(&Pdu { command: DELIVER_SM, status: OK, sequence: 1, body: body.to_vec() });
         let whole = parse(&body).expect("same layout as submit_sm");
-        assert_eq!(
-            (whole.from.as_str(), whole.segment),
-            ("+4915112345678", Some(segment))
-        );
+        assert_eq!((whole.from.as_str(), whole.segment), ("+4915112345678", Some(segment)));
         assert_eq!(whole.data, b"\x4e\x2d");
         assert!((0..body.len()).all(|length| parse(&body[..length]).is_none()));
     }

@@ -16,39 +16,18 @@ const GAP: &str = "[…]";
 pub async fn flush(account: Account<'_>, bound_at: TimeMs) -> Result<(), ApiError> {
     let now = account.context.now();
     let is_due = |row: &&SmsPartsRow| {
-        let is_ready = row.parts.len() == usize::from(row.envelope.total)
-            || now.since(row.at.max(bound_at)) >= SMS_REASSEMBLY_MS;
+        let is_ready =
+            row.parts.len() == usize::from(row.envelope.total) || now.since(row.at.max(bound_at)) >= SMS_REASSEMBLY_MS;
         is_ready && row.state == Reassembly::Pending && row.envelope.account == *account.id
     };
-    let due: Vec<SmsPartsRow> = account
-        .context
-        .state
-        .read()
-        .sms_parts
-        .values()
-        .filter(is_due)
-        .cloned()
-        .collect();
+    let due: Vec<SmsPartsRow> = account.context.state.read().sms_parts.values().filter(is_due).cloned().collect();
     for row in due {
-        let (from, id) = (
-            row.envelope.from.as_str(),
-            format!("parts {} {}", row.id, row.parts.len()),
-        );
+        let (from, id) = (row.envelope.from.as_str(), format!("parts {} {}", row.id, row.parts.len()));
         match join(&row, account.spec.sms.alphabet) {
-            Some(text) => {
-                account
-                    .receive((from, row.envelope.to.clone()), text, Some(&id))
-                    .await?
-            }
+            Some(text) => account.receive((from, row.envelope.to.clone()), text, Some(&id)).await?,
             None => {
-                let data: Vec<u8> = row
-                    .parts
-                    .values()
-                    .flat_map(|part| part.data.clone())
-                    .collect();
-                account
-                    .set_aside(from, &data, Some(&id), "binary SMS")
-                    .await?;
+                let data: Vec<u8> = row.parts.values().flat_map(|part| part.data.clone()).collect();
+                account.set_aside(from, &data, Some(&id), "binary SMS").await?;
             }
         }
         account.commit(SmsChange::Finished(row.id)).await?;
@@ -58,20 +37,13 @@ pub async fn flush(account: Account<'_>, bound_at: TimeMs) -> Result<(), ApiErro
 
 /// Adjacent parts are decoded together, because senders split surrogate pairs and escape sequences.
 fn join(row: &SmsPartsRow, alphabet: SmsAlphabet) -> Option<String> {
-    let parts: Vec<_> = (1..=row.envelope.total)
-        .map(|number| row.parts.get(&number))
-        .collect();
-    let runs =
-        parts.chunk_by(|one, next| one.map(|part| part.coding) == next.map(|part| part.coding));
+    let parts: Vec<_> = (1..=row.envelope.total).map(|number| row.parts.get(&number)).collect();
+    let runs = parts.chunk_by(|one, next| one.map(|part| part.coding) == next.map(|part| part.coding));
     runs.map(|run| {
         let Some(Some(first)) = run.first() else {
             return Some(GAP.to_owned());
         };
-        let data: Vec<u8> = run
-            .iter()
-            .flatten()
-            .flat_map(|part| part.data.clone())
-            .collect();
+        let data: Vec<u8> = run.iter().flatten().flat_map(|part| part.data.clone()).collect();
         alphabet::decode(&data, first.coding, alphabet)
     })
     .collect()
@@ -85,26 +57,12 @@ mod tests {
 
     #[test]
     fn split_characters_are_joined_and_gaps_marked() {
-        let part = |coding, data: &[u8]| SmsPart {
-            coding,
-            data: data.to_vec(),
-        };
+        let part = |coding, data: &[u8]| SmsPart { coding, data: data.to_vec() };
         let row = SmsPartsRow {
             id: 1,
             tenant: "acme".into(),
-            envelope: SmsEnvelope {
-                account: "sms:main".into(),
-                from: String::new(),
-                reference: 1,
-                total: 4,
-                to: None,
-            },
-            parts: [
-                (1, part(8, b"\xd8\x3d")),
-                (2, part(8, b"\xde\x00")),
-                (4, part(0, b"end")),
-            ]
-            .into(),
+            envelope: SmsEnvelope { account: "sms:main".into(), from: String::new(), reference: 1, total: 4, to: None },
+            parts: [(1, part(8, b"\xd8\x3d")), (2, part(8, b"\xde\x00")), (4, part(0, b"end"))].into(),
             at: TimeMs(0),
             state: Reassembly::Pending,
         };

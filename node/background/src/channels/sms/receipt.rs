@@ -27,26 +27,16 @@ impl Receipt {
             Some(error) => format!("{reason} (carrier error {error:.32})"),
             None => reason.to_owned(),
         };
-        Some(Self {
-            id,
-            failure: Some(failure),
-        })
+        Some(Self { id, failure: Some(failure) })
     }
 
     /// The TLV repeats the id of `submit_sm_resp`, so only an id in the text is converted.
     pub fn from_smpp(delivery: &Delivery, form: ReceiptIds) -> Option<Self> {
         // Many SMSCs write ASCII but echo the coding of the original message.
-        let coding = if delivery.data.first() == Some(&0) {
-            alphabet::UCS2
-        } else {
-            alphabet::DEFAULT
-        };
-        let text =
-            alphabet::decode(&delivery.data, coding, SmsAlphabet::Latin1)?.to_ascii_lowercase();
+        let coding = if delivery.data.first() == Some(&0) { alphabet::UCS2 } else { alphabet::DEFAULT };
+        let text = alphabet::decode(&delivery.data, coding, SmsAlphabet::Latin1)?.to_ascii_lowercase();
         let field = |name: &str| {
-            let mut words = text
-                .split([' ', '\0', '\r', '\n'])
-                .take_while(|word| !word.starts_with("text:"));
+            let mut words = text.split([' ', '\0', '\r', '\n']).take_while(|word| !word.starts_with("text:"));
             words.find_map(|word| word.strip_prefix(name))
         };
         let converted = field("id:").and_then(|id| match form {
@@ -54,10 +44,7 @@ impl Receipt {
             ReceiptIds::Decimal => id.parse::<u128>().ok().map(|id| format!("{id:x}")),
             ReceiptIds::Hex => u128::from_str_radix(id, 16).ok().map(|id| id.to_string()),
         });
-        let id = converted
-            .as_deref()
-            .or(delivery.id.as_deref())
-            .or(field("id:"))?;
+        let id = converted.as_deref().or(delivery.id.as_deref()).or(field("id:"))?;
         let status = match delivery.state {
             Some(2) => "delivered",
             Some(3) => "expired",
@@ -72,10 +59,7 @@ impl Receipt {
 
 /// SMSCs vary case and zero padding between response and receipt.
 pub fn normalise(id: &str) -> String {
-    format!(
-        "{:0>1}",
-        id.trim().trim_start_matches('0').to_ascii_lowercase()
-    )
+    format!("{:0>1}", id.trim().trim_start_matches('0').to_ascii_lowercase())
 }
 
 #[cfg(test)]
@@ -83,14 +67,7 @@ mod tests {
     use super::*;
 
     fn parse(text: &str, form: ReceiptIds) -> Option<Receipt> {
-        Receipt::from_smpp(
-            &Delivery {
-                data: text.into(),
-                coding: alphabet::UCS2,
-                ..Delivery::default()
-            },
-            form,
-        )
+        Receipt::from_smpp(&Delivery { data: text.into(), coding: alphabet::UCS2, ..Delivery::default() }, form)
     }
 
     #[test]
@@ -101,38 +78,19 @@ mod tests {
             ("77", "0000000077", ReceiptIds::Same),
             ("0000FF", "0000000255", ReceiptIds::Decimal),
             ("255", "00FF", ReceiptIds::Hex),
-            (
-                "FFFFFFFFFFFFFFFFFF",
-                "4722366482869645213695",
-                ReceiptIds::Decimal,
-            ),
+            ("FFFFFFFFFFFFFFFFFF", "4722366482869645213695", ReceiptIds::Decimal),
             (uuid, uuid, ReceiptIds::Same),
             (uuid, uuid, ReceiptIds::Hex),
         ] {
-            let receipt = parse(
-                &format!("id:{receipted} sub:001 stat:DELIVRD err:000 Text:"),
-                form,
-            );
-            assert_eq!(
-                receipt,
-                Some(Receipt {
-                    id: normalise(submitted),
-                    failure: None
-                })
-            );
+            let receipt = parse(&format!("id:{receipted} sub:001 stat:DELIVRD err:000 Text:"), form);
+            assert_eq!(receipt, Some(Receipt { id: normalise(submitted), failure: None }));
         }
     }
 
     #[test]
     fn only_final_states_count() {
-        assert_eq!(
-            parse("id:1 stat:ENROUTE text: stat:DELIVRD", ReceiptIds::Same),
-            None
-        );
+        assert_eq!(parse("id:1 stat:ENROUTE text: stat:DELIVRD", ReceiptIds::Same), None);
         let failed = parse("id:1 stat:UNDELIV err:011", ReceiptIds::Same).expect("final");
-        assert_eq!(
-            failed.failure.as_deref(),
-            Some("undeliverable (carrier error 011)")
-        );
+        assert_eq!(failed.failure.as_deref(), Some("undeliverable (carrier error 011)"));
     }
 }

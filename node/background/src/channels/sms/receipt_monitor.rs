@@ -52,11 +52,7 @@ impl ReceiptMonitor {
         }
         // A delivery clears the texts before it.
         self.watched.drain(..self.watched.len() - errors.len());
-        errors.retain(|error| {
-            error
-                .as_ref()
-                .is_none_or(|error| streak_limit(protocol, error).is_some())
-        });
+        errors.retain(|error| error.as_ref().is_none_or(|error| streak_limit(protocol, error).is_some()));
         let error = errors.chunk_by(|a, b| a == b).find_map(|run| {
             let error = run.first()?.as_ref()?;
             (self.fault.is_some() || run.len() >= streak_limit(protocol, error)?).then_some(error)
@@ -76,9 +72,7 @@ impl ReceiptMonitor {
             None => limits::RETRY_PAUSE,
         };
         match &self.fault {
-            Some((error, _)) if !pause.is_zero() => {
-                Err(Failure::provider(error.as_str()).with_retry_after(pause))
-            }
+            Some((error, _)) if !pause.is_zero() => Err(Failure::provider(error.as_str()).with_retry_after(pause)),
             _ => Ok(()),
         }
     }
@@ -86,19 +80,14 @@ impl ReceiptMonitor {
     /// Returns the pause, which counts from the last watched text.
     fn trip(&mut self, error: &str) -> Duration {
         let probes = self.fault.as_ref().map_or(0, |(_, probes)| probes + 1);
-        let elapsed = self
-            .watched
-            .last()
-            .map_or(Duration::ZERO, |(_, sent)| sent.elapsed());
+        let elapsed = self.watched.last().map_or(Duration::ZERO, |(_, sent)| sent.elapsed());
         self.fault = Some((error.to_owned(), probes));
         self.watched.clear();
         PROBE_BACKOFF.delay(probes).saturating_sub(elapsed)
     }
 
     fn has_timed_out(&self) -> bool {
-        self.watched
-            .first()
-            .is_some_and(|(_, sent)| sent.elapsed() >= limits::RECEIPT_TIMEOUT)
+        self.watched.first().is_some_and(|(_, sent)| sent.elapsed() >= limits::RECEIPT_TIMEOUT)
     }
 }
 
@@ -124,30 +113,17 @@ mod tests {
 
     /// The seconds at which texts leave in 100 s. Those before second 80 get `code`; a receipt takes 2 s.
     async fn sent_at(code: u32) -> Vec<u32> {
-        let (mut monitor, mut sent, mut due) =
-            (ReceiptMonitor::default(), Vec::new(), Instant::now());
+        let (mut monitor, mut sent, mut due) = (ReceiptMonitor::default(), Vec::new(), Instant::now());
         for now in 0..100 {
             let read = |id: MessageId| {
-                let status = if id.seq < 80 {
-                    MessageStatus::Failed
-                } else {
-                    MessageStatus::Delivered
-                };
-                (id.seq + 2 <= now).then(|| {
-                    (
-                        status,
-                        Some(format!("undeliverable (carrier error {code})")),
-                    )
-                })
+                let status = if id.seq < 80 { MessageStatus::Failed } else { MessageStatus::Delivered };
+                (id.seq + 2 <= now).then(|| (status, Some(format!("undeliverable (carrier error {code})"))))
             };
             if due <= Instant::now() {
                 if let Err(failure) = monitor.check(SmsProtocol::Twilio, read) {
                     due = Instant::now() + failure.retry_after.expect("a pause");
                 } else {
-                    monitor.watch(MessageId {
-                        seq: now,
-                        ..MessageId::default()
-                    });
+                    monitor.watch(MessageId { seq: now, ..MessageId::default() });
                     sent.push(now);
                 }
             }

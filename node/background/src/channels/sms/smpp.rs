@@ -35,9 +35,7 @@ impl Connector for Smpp {
     async fn run(&self, session: &Session) -> Result<Infallible, String> {
         let sms = &session.spec.sms;
         let bind = pdu::bind(&sms.user, &session.secret()?, &sms.system_type);
-        let link = Arc::new(Link::new(
-            with_timeout(limits::TIMEOUT, connect(session)).await?,
-        ));
+        let link = Arc::new(Link::new(with_timeout(limits::TIMEOUT, connect(session)).await?));
         let (texts, queued_texts) = mpsc::channel(limits::WINDOW);
         let (receipts, queued_receipts) = mpsc::channel(limits::WINDOW);
         let reading = async {
@@ -48,8 +46,7 @@ impl Connector for Smpp {
         };
         let working = async {
             let response = link.request(pdu::BIND_TRANSCEIVER, bind).await;
-            let response =
-                response.map_err(|failure| link.close_reason().unwrap_or(failure.message))?;
+            let response = response.map_err(|failure| link.close_reason().unwrap_or(failure.message))?;
             if !response.is_success() {
                 let failure = smpp_status::classify(response.status);
                 return Err(format!("the SMSC refused the bind: {failure}"));
@@ -84,20 +81,10 @@ async fn connect(session: &Session) -> Result<Either<TcpStream, TlsStream<TcpStr
     if scheme == "smpp" {
         return Ok(Either::Left(socket));
     }
-    let host = address
-        .rsplit_once(':')
-        .unwrap_or_default()
-        .0
-        .trim_matches(['[', ']']);
+    let host = address.rsplit_once(':').unwrap_or_default().0.trim_matches(['[', ']']);
     let name = ServerName::try_from(host.to_owned()).map_err(|error| error.to_string())?;
-    let config = tls_config(&parse_ca_certificates(
-        session.spec.sms.authorities.as_deref().unwrap_or_default(),
-    )?)?;
-    TlsConnector::from(Arc::new(config))
-        .connect(name, socket)
-        .await
-        .map(Either::Right)
-        .map_err(failed)
+    let config = tls_config(&parse_ca_certificates(session.spec.sms.authorities.as_deref().unwrap_or_default())?)?;
+    TlsConnector::from(Arc::new(config)).connect(name, socket).await.map(Either::Right).map_err(failed)
 }
 
 struct Bind<'a> {
@@ -128,10 +115,7 @@ impl Bind<'_> {
             let status = response.map_err(|failure| failure.message)?.status;
             // An SMSC that throttles keepalives, or does not implement them, has still kept the bind.
             if ![pdu::OK, pdu::THROTTLED, pdu::INVALID_COMMAND].contains(&status) {
-                return Err(format!(
-                    "the SMSC refused a keepalive: {}",
-                    smpp_status::classify(status)
-                ));
+                return Err(format!("the SMSC refused a keepalive: {}", smpp_status::classify(status)));
             }
             if !self.is_refusing.load(Ordering::Relaxed) {
                 self.session.report_success();
@@ -140,10 +124,7 @@ impl Bind<'_> {
         }
     }
 
-    async fn receive_texts(
-        &self,
-        mut queue: mpsc::Receiver<UnackedPdu>,
-    ) -> Result<Infallible, String> {
+    async fn receive_texts(&self, mut queue: mpsc::Receiver<UnackedPdu>) -> Result<Infallible, String> {
         let bound_at: TimeMs = self.account.context.now();
         loop {
             if let Err(ApiError(fault)) = reassembly::flush(self.account, bound_at).await {
@@ -159,34 +140,12 @@ impl Bind<'_> {
 
     async fn store(&self, pdu: &Pdu, delivery: Option<Delivery>) -> Result<(), ApiError> {
         let account = self.account;
-        let Some(Delivery {
-            is_national,
-            from,
-            to,
-            coding,
-            data,
-            segment,
-            id,
-            ..
-        }) = delivery
-        else {
-            return account
-                .set_aside(
-                    &account.address("", false),
-                    &pdu.body,
-                    None,
-                    "malformed SMPP PDU",
-                )
-                .await;
+        let Some(Delivery { is_national, from, to, coding, data, segment, id, .. }) = delivery else {
+            return account.set_aside(&account.address("", false), &pdu.body, None, "malformed SMPP PDU").await;
         };
         let from = account.address(&from, is_national);
         let to = account.other_number(&to);
-        if let Some(Segment {
-            reference,
-            total,
-            number,
-        }) = segment.filter(|_| data.len() <= SMS_PART_BYTES)
-        {
+        if let Some(Segment { reference, total, number }) = segment.filter(|_| data.len() <= SMS_PART_BYTES) {
             let envelope = SmsEnvelope {
                 account: account.id.clone(),
                 from,
@@ -194,26 +153,17 @@ impl Bind<'_> {
                 total,
                 to: to.filter(|_| account.context.has_level(3)),
             };
-            return account
-                .commit(SmsChange::Part(envelope, number, SmsPart { coding, data }))
-                .await;
+            return account.commit(SmsChange::Part(envelope, number, SmsPart { coding, data })).await;
         }
         // Zeros are a placeholder, and would make every text a duplicate.
         let id = id.filter(|id| normalise(id) != "0");
         match alphabet::decode(&data, coding, account.spec.sms.alphabet) {
             Some(text) => account.receive((&from, to), text, id.as_deref()).await,
-            None => {
-                account
-                    .set_aside(&from, &data, id.as_deref(), "binary SMS")
-                    .await
-            }
+            None => account.set_aside(&from, &data, id.as_deref(), "binary SMS").await,
         }
     }
 
-    async fn receive_receipts(
-        &self,
-        mut queue: mpsc::Receiver<UnackedPdu>,
-    ) -> Result<Infallible, String> {
+    async fn receive_receipts(&self, mut queue: mpsc::Receiver<UnackedPdu>) -> Result<Infallible, String> {
         loop {
             // Not every SMSC redelivers receipts, so those that have arrived are recorded before a rebind.
             let (pdu, delivery) = tokio::select! {
@@ -221,12 +171,11 @@ impl Bind<'_> {
                 Some(receipt) = queue.recv() => receipt,
                 reason = self.link.closed() => return Err(reason),
             };
-            let recorded = match delivery.and_then(|delivery| {
-                Receipt::from_smpp(&delivery, self.account.spec.sms.receipt_ids)
-            }) {
-                Some(receipt) => self.record(receipt).await,
-                None => Ok(()),
-            };
+            let recorded =
+                match delivery.and_then(|delivery| Receipt::from_smpp(&delivery, self.account.spec.sms.receipt_ids)) {
+                    Some(receipt) => self.record(receipt).await,
+                    None => Ok(()),
+                };
             if let Err(reason) = self.acknowledge(&pdu, recorded).await {
                 self.link.close(&reason);
             }
@@ -249,12 +198,6 @@ impl Bind<'_> {
         if let Err(ApiError(fault)) = &committed {
             tracing::warn!(account = %self.account.id, reason = %fault.what, "asking the SMSC to redeliver");
         }
-        self.link
-            .write(pdu.response(if committed.is_ok() {
-                pdu::OK
-            } else {
-                pdu::TEMPORARY_ERROR
-            }))
-            .await
+        self.link.write(pdu.response(if committed.is_ok() { pdu::OK } else { pdu::TEMPORARY_ERROR })).await
     }
 }

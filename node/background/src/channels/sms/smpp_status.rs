@@ -9,9 +9,7 @@ pub fn classify(status: u32) -> Failure {
     use Scope::{Permanent, Provider, Unclassified, UnclassifiedTemporary};
     let (scope, meaning) = match status {
         0x01 => (Unclassified, "invalid message length"),
-        0x0b | 0x33 | 0x34 | 0x40 | 0x44 | 0x50 | 0x51 | 0x106 => {
-            (Permanent, "invalid destination address")
-        }
+        0x0b | 0x33 | 0x34 | 0x40 | 0x44 | 0x50 | 0x51 | 0x106 => (Permanent, "invalid destination address"),
         0x65 | 0x66 | 0x103 => (Unclassified, "message rejected"),
         0x104 => (Unclassified, "invalid data coding"),
         pdu::INVALID_VALIDITY => (UnclassifiedTemporary, "invalid validity period"),

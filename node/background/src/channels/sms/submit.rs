@@ -32,30 +32,20 @@ impl Transport for Submitter {
 
     async fn ready(&self, _: &Session) -> Result<(), Failure> {
         self.pacer.wait().await;
-        let is_bound = |link: &Option<Arc<Link>>| {
-            link.as_ref()
-                .is_some_and(|link| link.close_reason().is_none())
-        };
+        let is_bound = |link: &Option<Arc<Link>>| link.as_ref().is_some_and(|link| link.close_reason().is_none());
         // The bind has its own alarm.
         let _ = self.link.clone().wait_for(is_bound).await;
         Ok(())
     }
 
-    async fn send(
-        &self,
-        session: &Session,
-        row: &ConversationRow,
-        message: &Message,
-    ) -> Result<Vec<String>, Failure> {
+    async fn send(&self, session: &Session, row: &ConversationRow, message: &Message) -> Result<Vec<String>, Failure> {
         let (account, sms) = (Account::from_session(session), &session.spec.sms);
         let validity = account.validity(row, message, limits::VALIDITY)?;
         let from = account.sender(row, message);
         let encoded = alphabet::encode(&message.content.text, sms.alphabet);
         let total = u8::try_from(encoded.parts.len()).unwrap_or(u8::MAX);
         // Stable across attempts, so that the handset can join their parts.
-        let reference =
-            u16::try_from((message.id.conversation.0 % 251 + u64::from(message.id.seq)) % 256)
-                .unwrap_or(0);
+        let reference = u16::try_from((message.id.conversation.0 % 251 + u64::from(message.id.seq)) % 256).unwrap_or(0);
         let remembered = self.accepted.lock().remove(&message.id);
         let mut ids = remembered.unwrap_or_else(|| message.accepted.clone());
         if ids.len() >= encoded.parts.len() {
@@ -66,20 +56,9 @@ impl Transport for Submitter {
             commit_progress(account, message.id, &ids).await?;
         }
         for (data, number) in encoded.parts.iter().zip(1..=total).skip(ids.len()) {
-            let segment = Segment {
-                reference,
-                total,
-                number,
-            };
+            let segment = Segment { reference, total, number };
             let body = |validity: Option<Duration>| {
-                pdu::submit(
-                    &from,
-                    &row.party.address,
-                    encoded.coding,
-                    segment,
-                    data,
-                    validity,
-                )
+                pdu::submit(&from, &row.party.address, encoded.coding, segment, data, validity)
             };
             match self.submit(session, validity, body).await {
                 Ok(id) => ids.push(id),
@@ -102,11 +81,7 @@ impl Transport for Submitter {
 
 impl Submitter {
     pub fn new(link: watch::Receiver<Option<Arc<Link>>>) -> Self {
-        Self {
-            link,
-            pacer: Pacer::default(),
-            accepted: Mutex::default(),
-        }
+        Self { link, pacer: Pacer::default(), accepted: Mutex::default() }
     }
 
     /// Submits one part, and returns its id.
@@ -147,11 +122,7 @@ impl Submitter {
 }
 
 /// Retries through a loss of quorum, since only this node knows the ids.
-async fn commit_progress(
-    account: Account<'_>,
-    id: MessageId,
-    ids: &[String],
-) -> Result<(), Failure> {
+async fn commit_progress(account: Account<'_>, id: MessageId, ids: &[String]) -> Result<(), Failure> {
     let change = SmsChange::Accepted(account.id.clone(), id, ids.to_vec());
     while let Err(refused) = account.commit(change.clone()).await {
         if ![code::NO_QUORUM, code::OUTCOME_UNKNOWN, code::BUSY].contains(&&*refused.0.code) {

@@ -33,17 +33,10 @@ pub fn map_customer(
     let look_up = look_up.and_then(|look_up| site.look_ups.get(look_up));
     let look_up = look_up.ok_or("no lookup is configured for this CRM")?;
     let columns = spec.columns(&look_up.fields);
-    let header =
-        CustomerColumns::from_names(columns.iter().map(|(here, _)| here), &customer_kind(site))?;
+    let header = CustomerColumns::from_names(columns.iter().map(|(here, _)| here), &customer_kind(site))?;
     let text = |there: &str| answer.get(there).map_or("", String::as_str);
-    let cells = columns
-        .iter()
-        .map(|(_, there)| text(there).to_owned())
-        .collect();
-    let mut row = header.line(&Row {
-        cells,
-        ..Row::default()
-    })?;
+    let cells = columns.iter().map(|(_, there)| text(there).to_owned()).collect();
+    let mut row = header.line(&Row { cells, ..Row::default() })?;
     let missing = columns.iter().filter(|(_, there)| text(there).is_empty());
     let missing = missing.map(|(_, there)| format!("the response has no {there}"));
     let mut doubts: Vec<String> = missing.collect();
@@ -59,10 +52,7 @@ pub fn map_customer(
     }
     let profile = profile_from_line(site, row)?;
     doubts.extend(without_effect(site, &profile));
-    Ok(MappedCustomer {
-        card: ExternalContact { profile, columns },
-        doubts,
-    })
+    Ok(MappedCustomer { card: ExternalContact { profile, columns }, doubts })
 }
 
 /// Leaves out the values that cannot be kept, and says which.
@@ -119,24 +109,12 @@ mod tests {
     fn site(spec: CrmSpec) -> Site {
         let mut site = Site::default();
         let fields = ["number", "person.name", "level", "manager", "phone", "city"];
-        let look_up = LookupSpec {
-            fields: fields.map(str::to_owned).to_vec(),
-            ..LookupSpec::default()
-        };
+        let look_up = LookupSpec { fields: fields.map(str::to_owned).to_vec(), ..LookupSpec::default() };
         site.look_ups.insert("people".into(), look_up);
         site.tiers.insert("gold".to_owned(), 50);
-        let fields = [
-            ("id", "number"),
-            ("name", "person.name"),
-            ("tier", "level"),
-            ("owner", "manager"),
-        ];
+        let fields = [("id", "number"), ("name", "person.name"), ("tier", "level"), ("owner", "manager")];
         let fields = fields.map(|(here, there)| (here.to_owned(), there.to_owned()));
-        let spec = CrmSpec {
-            card: Some("people".into()),
-            fields: fields.into(),
-            ..spec
-        };
+        let spec = CrmSpec { card: Some("people".into()), fields: fields.into(), ..spec };
         site.crms.insert("own".into(), spec);
         site
     }
@@ -160,22 +138,11 @@ mod tests {
         ];
         let MappedCustomer { card, doubts } = map(&site, &answer).expect("a customer");
         let profile = card.profile;
-        assert_eq!(
-            (profile.id.as_str(), profile.name.as_str()),
-            ("4711", "Lee")
-        );
+        assert_eq!((profile.id.as_str(), profile.name.as_str()), ("4711", "Lee"));
         assert_eq!(profile.tier.as_deref(), Some("silver"));
         assert_eq!(profile.numbers.len(), 1);
-        assert!(
-            card.columns.contains("city"),
-            "what is empty there goes here"
-        );
-        for words in [
-            "no city",
-            "\"soon\"",
-            "[[tier]] silver",
-            "unknown agent amy",
-        ] {
+        assert!(card.columns.contains("city"), "what is empty there goes here");
+        for words in ["no city", "\"soon\"", "[[tier]] silver", "unknown agent amy"] {
             let is_told = doubts.iter().any(|doubt| doubt.contains(words));
             assert!(is_told, "{words}: {doubts:?}");
         }
@@ -199,17 +166,10 @@ mod tests {
 
     #[test]
     fn customers_of_a_clients_own_system_belong_to_the_client() {
-        let queues = |names: &[&str]| -> BTreeSet<QueueName> {
-            names.iter().map(|name| QueueName::from(*name)).collect()
-        };
-        let named = CrmSpec {
-            client: Some("acme".into()),
-            ..CrmSpec::default()
-        };
-        let by_queues = CrmSpec {
-            queues: queues(&["main", "night"]),
-            ..CrmSpec::default()
-        };
+        let queues =
+            |names: &[&str]| -> BTreeSet<QueueName> { names.iter().map(|name| QueueName::from(*name)).collect() };
+        let named = CrmSpec { client: Some("acme".into()), ..CrmSpec::default() };
+        let by_queues = CrmSpec { queues: queues(&["main", "night"]), ..CrmSpec::default() };
         for (own, of_client, wanted) in [
             (CrmSpec::default(), queues(&["main"]), None),
             (named, queues(&["main"]), Some("acme")),
@@ -217,10 +177,7 @@ mod tests {
             (by_queues, queues(&["main"]), None),
         ] {
             let mut site = site(own);
-            let acme = ClientSpec {
-                queues: of_client,
-                ..ClientSpec::default()
-            };
+            let acme = ClientSpec { queues: of_client, ..ClientSpec::default() };
             site.clients.insert("acme".into(), acme);
             let card = map(&site, &[("number", "7")]).expect("a customer").card;
             let client = card.profile.client.as_ref().map(ClientName::as_str);
@@ -233,10 +190,7 @@ mod tests {
     fn an_answer_without_id_is_no_customer() {
         let told = map(&site(CrmSpec::default()), &[("level", "gold")]);
         assert_eq!(told, Err("missing id".to_owned()));
-        let limited = site(CrmSpec {
-            queues: ["main".into()].into(),
-            ..CrmSpec::default()
-        });
+        let limited = site(CrmSpec { queues: ["main".into()].into(), ..CrmSpec::default() });
         let told = map(&limited, &[("level", "gold")]);
         assert_eq!(told, Err("missing id".to_owned()));
         let found = map(&limited, &[("number", "7")]).expect("a customer");

@@ -30,11 +30,7 @@ fn may_hear(site: &Site, spec: &CrmSpec, record: &CdrRow) -> bool {
     let attribution = record.attribution();
     let is_clients = spec.client.is_some() && spec.client.as_ref() == attribution.client;
     let campaign_queue = attribution.campaign_queue.filter(|_| !is_clients);
-    spec.queues.is_empty()
-        || attribution
-            .inbound_queues()
-            .chain(campaign_queue)
-            .all(is_own)
+    spec.queues.is_empty() || attribution.inbound_queues().chain(campaign_queue).all(is_own)
 }
 
 /// The message about a call with this record, for this system. `link` makes the link to its recording.
@@ -97,10 +93,7 @@ mod tests {
             "exits": [], "transfers": transfers, "legs": [], "recording": 9,
         });
         let record: CdrRow = encoding::decode(&encoding::encode(&row)).expect("a record");
-        let staff = CrmSpec {
-            queues: ["staff".into()].into(),
-            ..CrmSpec::default()
-        };
+        let staff = CrmSpec { queues: ["staff".into()].into(), ..CrmSpec::default() };
         let name = CrmName::from("own");
         let mut site = Site::default();
         site.crms.insert("staff".into(), staff);
@@ -116,15 +109,10 @@ mod tests {
             "progress": {"Over": {"status": 200, "q850": 16}},
             "talk": {"queue": "staff", "queued_at": 0, "agent": "a1", "answered_at": 1, "talk_ms": 1},
         }]);
-        for (queue, transfers, hears) in [
-            (Some("sales"), &json!([]), true),
-            (Some("sales"), &passed_on, false),
-            (None, &passed_on, true),
-        ] {
-            let own = CrmSpec {
-                queues: queue.into_iter().map(QueueName::from).collect(),
-                ..CrmSpec::default()
-            };
+        for (queue, transfers, hears) in
+            [(Some("sales"), &json!([]), true), (Some("sales"), &passed_on, false), (None, &passed_on, true)]
+        {
+            let own = CrmSpec { queues: queue.into_iter().map(QueueName::from).collect(), ..CrmSpec::default() };
             let told = told(own, transfers);
             assert_eq!(told["recording"].is_null(), !hears, "{queue:?}: {told}");
             assert!(told["customer"].is_null(), "{told}");

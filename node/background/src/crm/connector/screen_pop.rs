@@ -59,11 +59,7 @@ pub async fn run(cards: ScreenPopLookup, wakes: WakeHub) {
 
 impl ScreenPopLookup {
     /// The questions that are to be asked now. `asked` has those that were, as long as their calls last.
-    fn wanted(
-        &self,
-        woken: &BTreeSet<Wake>,
-        asked: &mut BTreeSet<(CallId, CrmName)>,
-    ) -> Vec<PopRequest> {
+    fn wanted(&self, woken: &BTreeSet<Wake>, asked: &mut BTreeSet<(CallId, CrmName)>) -> Vec<PopRequest> {
         let state = self.state.read();
         asked.retain(|(call, _)| state.calls.contains_key(call));
         let mut calls: Vec<&CallRow> = Vec::new();
@@ -80,12 +76,7 @@ impl ScreenPopLookup {
             let card = call.card.clone().filter(|card| card.is_wanted)?;
             let site = state.site(&call.tenant).cloned()?;
             let is_new = asked.insert((call.id, card.from.clone()));
-            is_new.then(|| PopRequest {
-                tenant: call.tenant.clone(),
-                site,
-                call: call.id,
-                card,
-            })
+            is_new.then(|| PopRequest { tenant: call.tenant.clone(), site, call: call.id, card })
         };
         calls.into_iter().filter_map(question).collect()
     }
@@ -95,19 +86,10 @@ impl ScreenPopLookup {
         if card.is_none() && asked.card.until.is_none() {
             return;
         }
-        let answer = ScreenPopResponse {
-            crm: asked.card.from,
-            number: asked.card.number,
-            call: asked.call,
-            card,
-        };
+        let answer = ScreenPopResponse { crm: asked.card.from, number: asked.card.number, call: asked.call, card };
         let command = Command::crm(asked.tenant, CrmChange::Card(answer));
         // The call goes on by itself if this is lost, and the next one asks again.
-        if let Err(why) = self
-            .commands
-            .propose(&command, limits::COMMIT_DEADLINE)
-            .await
-        {
+        if let Err(why) = self.commands.propose(&command, limits::COMMIT_DEADLINE).await {
             tracing::debug!(%why, call = %asked.call, "cannot commit screen pop data");
         }
     }
@@ -129,11 +111,7 @@ impl ScreenPopLookup {
             Ok(mapped) => Some(mapped.card),
             Err(why) => {
                 let crm = name.as_str();
-                tracing::warn!(
-                    crm,
-                    why,
-                    "CRM response is not a valid customer: try `strowger customer fetch`"
-                );
+                tracing::warn!(crm, why, "CRM response is not a valid customer: try `strowger customer fetch`");
                 None
             }
         }

@@ -41,25 +41,18 @@ impl WriteBackTarget {
         credential: Credential,
     ) -> Result<Self, String> {
         let secret = secret.ok_or("secret missing; reapply the site file with its secret files")?;
-        let vouching: Vec<CertificateDer<'_>> =
-            parse_ca_certificates(spec.authorities.as_deref().unwrap_or_default())?;
+        let vouching: Vec<CertificateDer<'_>> = parse_ca_certificates(spec.authorities.as_deref().unwrap_or_default())?;
         match &spec.calls {
             None => Err("no write-back destination (`calls`) is configured".to_owned()),
             Some(CallLogTarget::Url(url)) => {
                 let key = signing_key(secret).ok_or("invalid signing secret")?;
-                let post = WebhookClient::new(url, key, spec.inside, &vouching)
-                    .with_credential(credential);
+                let post = WebhookClient::new(url, key, spec.inside, &vouching).with_credential(credential);
                 Ok(Self::Http(Arc::new(post)))
             }
             Some(CallLogTarget::Line(address)) => {
                 let asks = LookupSpec::default();
                 let host = LineLookup::new(address, &name.secret(), &asks, secret, &vouching)?;
-                Ok(Self::Line(Box::new(Mutex::new(ProgramWriter {
-                    host,
-                    name: name.clone(),
-                    lines: None,
-                    last: 0,
-                }))))
+                Ok(Self::Line(Box::new(Mutex::new(ProgramWriter { host, name: name.clone(), lines: None, last: 0 }))))
             }
         }
     }
@@ -93,9 +86,7 @@ impl ProgramWriter {
         let was_open = self.lines.is_some();
         match self.write_once(call).await {
             // The program may have been started anew since the last call.
-            Err(failure) if was_open && failure.scope != Scope::Permanent => {
-                self.write_once(call).await
-            }
+            Err(failure) if was_open && failure.scope != Scope::Permanent => self.write_once(call).await,
             written => written,
         }
     }
@@ -111,9 +102,7 @@ impl ProgramWriter {
         let line = format!("{{\"id\": {number}, \"write\": {name}, \"call\": {call}}}");
         let sent = lines.send(line).await;
         sent.map_err(|why| Failure::provider(why.to_string()))?;
-        let said = read_reply(&mut lines)
-            .await
-            .map_err(Failure::unclassified)?;
+        let said = read_reply(&mut lines).await.map_err(Failure::unclassified)?;
         let is_meant = said.get("id").and_then(Value::as_u64) == Some(number);
         let refused = said.get("refused").and_then(Value::as_str);
         let answer = match (said.get("written"), refused) {

@@ -27,9 +27,7 @@ use super::target::WriteBackTarget;
 use crate::crm::limits;
 use crate::delivery::dead_letters;
 use crate::delivery::http_post::WebhookMessage;
-use crate::jobs::{
-    Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit,
-};
+use crate::jobs::{Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit};
 
 /// Writes calls while this node leads.
 pub async fn run(context: Arc<NodeContext>) {
@@ -51,19 +49,12 @@ fn crms(context: &NodeContext) -> Vec<Crm> {
     };
     let crms = site.crms.iter().filter_map(|(name, spec)| {
         let (host, own) = (spec.calls.as_ref()?.host(), name.secret());
-        let sealed = context.cluster.rows().get(
-            Table::Secret,
-            &secret_key(&site.tenant, &lookup_secret(&own)),
-        );
+        let sealed = context.cluster.rows().get(Table::Secret, &secret_key(&site.tenant, &lookup_secret(&own)));
         Some(Crm {
             tenant: site.tenant.clone(),
             name: name.clone(),
             spec: spec.clone(),
-            secret: sealed.and_then(|sealed| {
-                context
-                    .vault
-                    .open_lookup(&site.tenant, (&own, &host), &sealed)
-            }),
+            secret: sealed.and_then(|sealed| context.vault.open_lookup(&site.tenant, (&own, &host), &sealed)),
         })
     });
     crms.collect()
@@ -83,12 +74,7 @@ impl Queue for WriteBackQueue {
         let alarm = format!("calls are waiting for write-back to CRM {name}");
         Spec {
             concurrency: self.target.as_ref().map_or(1, WriteBackTarget::concurrency),
-            ..Spec::new(
-                JobKind::Crm,
-                name,
-                alarm,
-                "check the CRM; write-back is retried automatically",
-            )
+            ..Spec::new(JobKind::Crm, name, alarm, "check the CRM; write-back is retried automatically")
         }
     }
 
@@ -96,11 +82,8 @@ impl Queue for WriteBackQueue {
         let (rows, now) = (self.context.cluster.rows(), self.context.now());
         let (mut batch, mut read_to) = (Batch::default(), self.read_to.lock());
         let prefix = keys::write_backs(&self.crm.tenant, &self.crm.name);
-        for (key, value) in scan_all(&*rows, Table::Owed, prefix, read_to.clone()).take(fetch.limit)
-        {
-            if let Some(((.., number), row)) =
-                keys::parse_write_back(&key).zip(decode_row::<WriteBack>(&value))
-            {
+        for (key, value) in scan_all(&*rows, Table::Owed, prefix, read_to.clone()).take(fetch.limit) {
+            if let Some(((.., number), row)) = keys::parse_write_back(&key).zip(decode_row::<WriteBack>(&value)) {
                 // A row from the future was written before the date stepped back.
                 let wait_ms = row.since.plus(limits::OWED_AFTER_MS).since(now);
                 if (1..=2 * limits::OWED_AFTER_MS).contains(&wait_ms) {
@@ -115,11 +98,8 @@ impl Queue for WriteBackQueue {
     }
 
     async fn run(&self, job: &Job, _: &Attempt) -> Result<Outcome, Failure> {
-        let record = job
-            .entity
-            .parse()
-            .ok()
-            .and_then(|call| cdr_search::find_by_call(&*self.context.cluster.rows(), call));
+        let record =
+            job.entity.parse().ok().and_then(|call| cdr_search::find_by_call(&*self.context.cluster.rows(), call));
         let (_, record) = record.ok_or_else(|| Failure::permanent(EXPIRED))?;
         if record.is_erased {
             return Ok(Outcome::Obsolete);
@@ -132,24 +112,15 @@ impl Queue for WriteBackQueue {
     async fn settle(&self, job: &Job, verdict: &Verdict) -> bool {
         let Crm { tenant, name, .. } = &self.crm;
         if let (Verdict::Failed(reason), Ok(call)) = (verdict, job.entity.parse()) {
-            if QueueId::new(JobKind::Crm, name.as_str())
-                .row(&*self.context.cluster.rows(), &job.item)
-                .is_some()
-            {
+            if QueueId::new(JobKind::Crm, name.as_str()).row(&*self.context.cluster.rows(), &job.item).is_some() {
                 return true;
             }
-            let delivery = Delivery::Call {
-                crm: name.clone(),
-                call,
-            };
+            let delivery = Delivery::Call { crm: name.clone(), call };
             if !dead_letters::add(&self.context, tenant, delivery, reason).await {
                 return false;
             }
         }
-        let change = CrmChange::Written {
-            crm: name.clone(),
-            calls: Vec::from_iter(job.write_back_number()),
-        };
+        let change = CrmChange::Written { crm: name.clone(), calls: Vec::from_iter(job.write_back_number()) };
         commit(&self.context, &Command::crm(tenant.clone(), change)).await
     }
 }
@@ -158,12 +129,7 @@ impl WriteBackQueue {
     fn new(context: Arc<NodeContext>, crm: Crm) -> Self {
         let credential = context.credential(&crm.tenant, format!("crm:{}", crm.name));
         Self {
-            target: WriteBackTarget::from_spec(
-                &crm.name,
-                &crm.spec,
-                crm.secret.as_deref(),
-                credential,
-            ),
+            target: WriteBackTarget::from_spec(&crm.name, &crm.spec, crm.secret.as_deref(), credential),
             context,
             crm,
             read_to: Mutex::default(),
@@ -173,18 +139,10 @@ impl WriteBackQueue {
     fn message(&self, record: &CdrRow) -> WebhookMessage {
         let (context, Crm { name, spec, .. }) = (&self.context, &self.crm);
         let ends_at = context.now().plus(u64::from(spec.link_days) * DAY_MS);
-        let body = message(
-            &context.site().unwrap_or_default(),
-            (name, spec),
-            record,
-            |recording, links| {
-                let path = path_until(context, recording, ends_at);
-                (format!("{links}{path}"), ends_at)
-            },
-        );
-        WebhookMessage {
-            id: message::id(record),
-            body: body.to_string(),
-        }
+        let body = message(&context.site().unwrap_or_default(), (name, spec), record, |recording, links| {
+            let path = path_until(context, recording, ends_at);
+            (format!("{links}{path}"), ends_at)
+        });
+        WebhookMessage { id: message::id(record), body: body.to_string() }
     }
 }

@@ -29,32 +29,15 @@ pub(super) fn sync(
     let (job, deadline) = (taking.job, Instant::now() + limits::COPY_TIME);
     let (source, is_json) = (&job.spec.json, job.spec.json.items.is_some());
     let mut client = Client::new(authorities, Destinations::Any);
-    client.authenticate(
-        taking
-            .context
-            .credential(&job.tenant, format!("copy:{}", job.name)),
-    );
+    client.authenticate(taking.context.credential(&job.tenant, format!("copy:{}", job.name)));
     let bearer = secret.map(|secret| format!("Bearer {secret}"));
-    let accept = if is_json {
-        "application/json"
-    } else {
-        "text/csv, */*;q=0.1"
-    };
-    let mut url =
-        Url::parse(url).map_err(|why| SyncAbort::Failed(format!("invalid URL: {why}")))?;
+    let accept = if is_json { "application/json" } else { "text/csv, */*;q=0.1" };
+    let mut url = Url::parse(url).map_err(|why| SyncAbort::Failed(format!("invalid URL: {why}")))?;
     let (mut rows, mut count, mut visited) = (JsonRows::new(), 0, HashSet::new());
     for page in 1..=limits::COPY_PAGES {
-        let failed = |why: String| {
-            SyncAbort::Failed(if page == 1 {
-                why
-            } else {
-                format!("page {page}: {why}")
-            })
-        };
+        let failed = |why: String| SyncAbort::Failed(if page == 1 { why } else { format!("page {page}: {why}") });
         if !visited.insert(blake3::hash(url.as_str().as_bytes())) {
-            return Err(failed(
-                "the pagination leads back to an earlier page".to_owned(),
-            ));
+            return Err(failed("the pagination leads back to an earlier page".to_owned()));
         }
         let is_whole_file = page == 1 && !is_json;
         let previous = job.mark().filter(|_| is_whole_file);
@@ -102,10 +85,7 @@ pub(super) fn sync(
             None => return taking.finish(&mark.unwrap_or_default(), None),
         }
     }
-    Err(SyncAbort::Failed(format!(
-        "the source has more than {} pages",
-        limits::COPY_PAGES
-    )))
+    Err(SyncAbort::Failed(format!("the source has more than {} pages", limits::COPY_PAGES)))
 }
 
 /// A page, read completely before any of it is imported.
@@ -164,29 +144,18 @@ fn header<'r>(response: &'r Response, name: &str) -> Option<&'r str> {
 
 /// The name and value of the header that makes the next request conditional.
 fn validator(response: &Response) -> Option<String> {
-    [
-        ("etag", "If-None-Match"),
-        ("last-modified", "If-Modified-Since"),
-    ]
-    .into_iter()
-    .find_map(|(name, condition)| Some(format!("{condition} {}", header(response, name)?)))
+    [("etag", "If-None-Match"), ("last-modified", "If-Modified-Since")]
+        .into_iter()
+        .find_map(|(name, condition)| Some(format!("{condition} {}", header(response, name)?)))
 }
 
-fn read_body(
-    taking: &SyncImporter<'_>,
-    response: &mut Response,
-    is_json: bool,
-) -> Result<Body, Failure> {
+fn read_body(taking: &SyncImporter<'_>, response: &mut Response, is_json: bool) -> Result<Body, Failure> {
     if !is_json {
         return download(taking.context, response.body_mut().as_reader())
             .map(Body::File)
             .map_err(|why| Failure::provider(why.to_string()));
     }
-    let body = response
-        .body_mut()
-        .with_config()
-        .limit(limits::COPY_PAGE_BYTES)
-        .read_to_vec();
+    let body = response.body_mut().with_config().limit(limits::COPY_PAGE_BYTES).read_to_vec();
     body.map_err(|why| describe_error(&why))
         .and_then(|body| parse_json(&body))
         .map(Body::Json)
@@ -198,9 +167,5 @@ fn columns(source: &JsonSource, item: &Value) -> Map<String, Value> {
     if source.fields.is_empty() {
         return item.as_object().cloned().unwrap_or_default();
     }
-    source
-        .fields
-        .iter()
-        .filter_map(|(column, path)| Some((column.clone(), field(item, path)?.clone())))
-        .collect()
+    source.fields.iter().filter_map(|(column, path)| Some((column.clone(), field(item, path)?.clone()))).collect()
 }

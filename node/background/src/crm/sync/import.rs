@@ -58,11 +58,7 @@ impl<'o> SyncImporter<'o> {
             hasher: RandomState::new(),
             refused: 0,
             opt_outs: Vec::new(),
-            batch: ImportBatch {
-                import: job.name.import_id(),
-                restart: true,
-                ..ImportBatch::default()
-            },
+            batch: ImportBatch { import: job.name.import_id(), restart: true, ..ImportBatch::default() },
         }
     }
 
@@ -116,8 +112,7 @@ impl<'o> SyncImporter<'o> {
         }
         self.batch.count += 1;
         let changes = self.batch.rows.len() + self.batch.rejects.len();
-        let is_full = changes >= limits::IMPORT_COMMAND_ROWS
-            || self.batch.unchanged >= limits::COPY_NOTED_ROWS;
+        let is_full = changes >= limits::IMPORT_COMMAND_ROWS || self.batch.unchanged >= limits::COPY_NOTED_ROWS;
         if is_full {
             self.commit(None)?;
         }
@@ -146,11 +141,7 @@ impl<'o> SyncImporter<'o> {
             return Err(about("duplicate ID".to_owned()));
         }
         let profile = profile_from_line(&self.job.site, row).map_err(about)?;
-        self.opt_outs.extend(do_not_call::unlisted_numbers(
-            &*self.rows,
-            &self.job.tenant,
-            &profile,
-        ));
+        self.opt_outs.extend(do_not_call::unlisted_numbers(&*self.rows, &self.job.tenant, &profile));
         let known = read_customer(&*self.rows, &self.job.tenant, &profile.id);
         if let Some(known) = known {
             if known.copied.get(&self.batch.import) == Some(&profile.digest()) {
@@ -169,11 +160,7 @@ impl<'o> SyncImporter<'o> {
     /// While a row is refused, that one stays: otherwise the row would be in no list of refused ones any more, and
     /// would not come again when the exchange could take it.
     pub fn finish(mut self, mark: &str, before: Option<&str>) -> Result<(), SyncAbort> {
-        let mark = if self.refused == 0 {
-            mark
-        } else {
-            before.unwrap_or_default()
-        };
+        let mark = if self.refused == 0 { mark } else { before.unwrap_or_default() };
         self.commit(Some(self.job.kept(mark)))
     }
 
@@ -199,10 +186,7 @@ impl<'o> SyncImporter<'o> {
         let mut batch = std::mem::replace(&mut self.batch, next);
         batch.last = mark.is_some();
         batch.mark = mark.unwrap_or_default();
-        for change in do_not_call::global_list_changes(
-            &std::mem::take(&mut self.opt_outs),
-            do_not_call::FLAGGED,
-        ) {
+        for change in do_not_call::global_list_changes(&std::mem::take(&mut self.opt_outs), do_not_call::FLAGGED) {
             self.propose(change)?;
         }
         self.propose(CrmChange::Import(batch))

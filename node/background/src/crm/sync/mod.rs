@@ -45,10 +45,7 @@ impl SyncJob {
     /// All tables that a site wants copied.
     pub fn all(site: &Arc<Site>, rows: &(impl RowsRead + ?Sized)) -> Vec<Self> {
         let jobs = site.copies.iter().map(|(name, spec)| {
-            let row = rows.get(
-                Table::CustomerImport,
-                &keys::import(&site.tenant, &name.import_id()),
-            );
+            let row = rows.get(Table::CustomerImport, &keys::import(&site.tenant, &name.import_id()));
             Self {
                 tenant: site.tenant.clone(),
                 name: name.clone(),
@@ -91,12 +88,7 @@ impl SyncJob {
 
     /// Distinguishes the states of this source from those of others, and of rows that were read in another way.
     fn origin(&self) -> String {
-        let Site {
-            numbering,
-            timezone,
-            records,
-            ..
-        } = &*self.site;
+        let Site { numbering, timezone, records, .. } = &*self.site;
         let read_by = (numbering, timezone, &records.customer_fields);
         let origin = blake3::hash(&encode(&(&self.spec.from, read_by)));
         format!("{} ", &origin.to_hex()[..16])
@@ -109,9 +101,7 @@ pub async fn run(context: Arc<NodeContext>) {
     let mut every = crate::ticker(limits::COPY_LOOK);
     loop {
         if told.is_empty() {
-            context
-                .until_configured(|site| !site.copies.is_empty())
-                .await;
+            context.until_configured(|site| !site.copies.is_empty()).await;
         }
         every.tick().await;
         run_once(&context, context.now(), &mut told).await;
@@ -137,10 +127,7 @@ fn jobs(context: &NodeContext) -> Vec<SyncJob> {
     }
     let sites = context.state.read().all_sites();
     let rows = context.cluster.rows();
-    sites
-        .iter()
-        .flat_map(|site| SyncJob::all(site, &*rows))
-        .collect()
+    sites.iter().flat_map(|site| SyncJob::all(site, &*rows)).collect()
 }
 
 async fn copy(context: &Arc<NodeContext>, job: SyncJob) {
@@ -159,16 +146,10 @@ async fn copy(context: &Arc<NodeContext>, job: SyncJob) {
     // The host may have written anything into it.
     let why = why.replace(char::is_control, " ");
     tracing::warn!(copy = name.as_str(), why, "CRM sync failed");
-    let change = CrmChange::Copy {
-        copy: name,
-        note: SyncUpdate::Failed(why),
-    };
+    let change = CrmChange::Copy { copy: name, note: SyncUpdate::Failed(why) };
     let command = Command::crm(tenant, change);
     // If it cannot be noted now, the copy is tried again sooner than it should be.
-    let _ = context
-        .commands
-        .propose(&command, limits::COMMIT_DEADLINE)
-        .await;
+    let _ = context.commands.propose(&command, limits::COMMIT_DEADLINE).await;
 }
 
 /// Raises an alarm for each table that could not be copied several times, and ends those that are over.

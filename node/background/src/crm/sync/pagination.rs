@@ -6,21 +6,11 @@ use strowger_platform::lookup::answers::field;
 use url::Url;
 
 /// Where common APIs put the next page's URL: OData, Salesforce, HubSpot, JSON:API, HAL, Zendesk, Django.
-const NEXT_URL_FIELDS: [&str; 7] = [
-    "@odata.nextLink",
-    "nextRecordsUrl",
-    "paging.next.link",
-    "links.next",
-    "_links.next.href",
-    "next_page",
-    "next",
-];
+const NEXT_URL_FIELDS: [&str; 7] =
+    ["@odata.nextLink", "nextRecordsUrl", "paging.next.link", "links.next", "_links.next.href", "next_page", "next"];
 
 /// Cursors with their query parameters: HubSpot, whose link is optional, and Google.
-const CURSOR_FIELDS: [(&str, &str); 2] = [
-    ("paging.next.after", "after"),
-    ("nextPageToken", "pageToken"),
-];
+const CURSOR_FIELDS: [(&str, &str); 2] = [("paging.next.after", "after"), ("nextPageToken", "pageToken")];
 
 /// Names of fields, in lower case and without punctuation, that reveal further pages.
 const MORE_FLAGS: &str = "hasmore more morerecords hasnext hasnextpage moreitemsincollection";
@@ -32,29 +22,17 @@ const TOTALS: &str = "total totalsize totalcount totalresults totalitems odataco
 /// The customers on a page.
 pub(super) fn items<'b>(source: &JsonSource, body: &'b Value) -> Result<&'b Vec<Value>, String> {
     let path = source.items.as_deref().unwrap_or(".");
-    let found = if path == "." {
-        Some(body)
-    } else {
-        field(body, path)
-    };
-    found
-        .and_then(Value::as_array)
-        .ok_or_else(|| format!("the response has no array at \"{path}\"; check `items`"))
+    let found = if path == "." { Some(body) } else { field(body, path) };
+    found.and_then(Value::as_array).ok_or_else(|| format!("the response has no array at \"{path}\"; check `items`"))
 }
 
 /// The target with the relation `next` in a Link header (RFC 8288 §3).
 pub(super) fn next_link(header: &str) -> Option<String> {
     header.split('<').skip(1).find_map(|link| {
         let (target, parameters) = link.split_once('>')?;
-        let mut parameters = parameters
-            .split([';', ','])
-            .filter_map(|parameter| parameter.split_once('='));
-        let (_, relations) =
-            parameters.find(|(name, _)| name.trim().eq_ignore_ascii_case("rel"))?;
-        relations
-            .split([' ', '"'])
-            .any(|relation| relation.eq_ignore_ascii_case("next"))
-            .then(|| target.to_owned())
+        let mut parameters = parameters.split([';', ',']).filter_map(|parameter| parameter.split_once('='));
+        let (_, relations) = parameters.find(|(name, _)| name.trim().eq_ignore_ascii_case("rel"))?;
+        relations.split([' ', '"']).any(|relation| relation.eq_ignore_ascii_case("next")).then(|| target.to_owned())
     })
 }
 
@@ -69,21 +47,16 @@ pub(super) fn next_page(
         Value::Null | Value::Bool(false) => None,
         Value::String(text) => (!text.is_empty()).then(|| Ok(text.clone())),
         Value::Number(number) => Some(Ok(number.to_string())),
-        _ => Some(Err(format!(
-            "\"{path}\" is neither a URL nor a cursor; check `next_page`"
-        ))),
+        _ => Some(Err(format!("\"{path}\" is neither a URL nor a cursor; check `next_page`"))),
     };
     let Some(parameter) = source.page_parameter.as_deref() else {
         return match &source.next_page {
             Some(path) => at(path).or(link.map(Ok)),
-            None => link
-                .map(Ok)
-                .or_else(|| NEXT_URL_FIELDS.into_iter().find_map(at))
-                .or_else(|| {
-                    CURSOR_FIELDS.into_iter().find_map(|(path, parameter)| {
-                        Some(at(path)?.map(|cursor| with_parameter(url, parameter, &cursor)))
-                    })
-                }),
+            None => link.map(Ok).or_else(|| NEXT_URL_FIELDS.into_iter().find_map(at)).or_else(|| {
+                CURSOR_FIELDS
+                    .into_iter()
+                    .find_map(|(path, parameter)| Some(at(path)?.map(|cursor| with_parameter(url, parameter, &cursor))))
+            }),
         }
         .transpose();
     };
@@ -92,9 +65,7 @@ pub(super) fn next_page(
         None if items(source, body)?.is_empty() => None,
         None => {
             let current = url.query_pairs().find(|(name, _)| name == parameter);
-            let current: u64 = current
-                .and_then(|(_, number)| number.parse().ok())
-                .unwrap_or(1);
+            let current: u64 = current.and_then(|(_, number)| number.parse().ok()).unwrap_or(1);
             Some(current.saturating_add(1).to_string())
         }
     };
@@ -104,10 +75,7 @@ pub(super) fn next_page(
 fn with_parameter(url: &Url, parameter: &str, value: &str) -> String {
     let mut next = url.clone();
     let others = url.query_pairs().filter(|(name, _)| name != parameter);
-    next.query_pairs_mut()
-        .clear()
-        .extend_pairs(others)
-        .append_pair(parameter, value);
+    next.query_pairs_mut().clear().extend_pairs(others).append_pair(parameter, value);
     next.into()
 }
 
@@ -118,9 +86,7 @@ pub(super) fn check_last(body: &Value, rows: usize, is_first: bool) -> Result<()
     let find = |names: &str, matches: &dyn Fn(&Value) -> bool| {
         fields.iter().find_map(|&(name, value)| {
             let plain = name.replace(|letter: char| !letter.is_alphabetic(), "");
-            let is_known = names
-                .split(' ')
-                .any(|known| known.eq_ignore_ascii_case(&plain));
+            let is_known = names.split(' ').any(|known| known.eq_ignore_ascii_case(&plain));
             (is_known && matches(value)).then_some(name)
         })
     };
@@ -131,9 +97,7 @@ pub(super) fn check_last(body: &Value, rows: usize, is_first: bool) -> Result<()
     let is_set = |value: &Value| {
         value.as_str().is_some_and(|text| !text.is_empty())
             || value.as_u64() > Some(0)
-            || value
-                .as_object()
-                .is_some_and(|fields| fields.values().any(Value::is_string))
+            || value.as_object().is_some_and(|fields| fields.values().any(Value::is_string))
     };
     // Once pages have been followed, a total may have changed meanwhile, and some APIs always return a cursor.
     let hint = find(SUCCESSORS, &is_set)
@@ -158,9 +122,7 @@ fn collect_metadata<'b>(value: &'b Value, fields: &mut Vec<(&'b str, &'b Value)>
 
 /// Resolves a reference. It must keep the origin, because requests carry credentials.
 pub(super) fn resolve(base: &Url, reference: &str) -> Result<Url, String> {
-    let next = base
-        .join(reference)
-        .map_err(|why| format!("invalid URL of the next page: {why}"))?;
+    let next = base.join(reference).map_err(|why| format!("invalid URL of the next page: {why}"))?;
     if next.origin() != base.origin() {
         return Err("the next page is on another host, port or scheme".to_owned());
     }
@@ -177,26 +139,11 @@ mod tests {
     fn each_style_leads_to_the_next_page() {
         let url = Url::parse("https://crm.example/c?n=2").expect("a URL");
         for (path, parameter, body, expected) in [
-            (
-                None,
-                None,
-                json!({"@odata.nextLink": "https://crm.example/c?s=2"}),
-                Some("/c?s=2"),
-            ),
+            (None, None, json!({"@odata.nextLink": "https://crm.example/c?s=2"}), Some("/c?s=2")),
             (None, None, json!({"nextRecordsUrl": "/q/2"}), Some("/q/2")),
             (None, None, json!({"next": null}), None),
-            (
-                Some("a.b"),
-                None,
-                json!({"a": {"b": "?p=2"}}),
-                Some("/c?p=2"),
-            ),
-            (
-                Some("a"),
-                Some("after"),
-                json!({"a": "x&y"}),
-                Some("/c?n=2&after=x%26y"),
-            ),
+            (Some("a.b"), None, json!({"a": {"b": "?p=2"}}), Some("/c?p=2")),
+            (Some("a"), Some("after"), json!({"a": "x&y"}), Some("/c?n=2&after=x%26y")),
             (Some("a"), Some("after"), json!({"a": ""}), None),
             (None, Some("page"), json!([{}]), Some("/c?n=2&page=2")),
             (None, Some("n"), json!([{}]), Some("/c?n=3")),
@@ -209,21 +156,10 @@ mod tests {
             };
             let next = next_page(&source, &url, &body, None).expect("valid");
             let next = next.map(|next| resolve(&url, &next).expect("same origin").to_string());
-            assert_eq!(
-                next,
-                expected.map(|path| format!("https://crm.example{path}")),
-                "{body}"
-            );
+            assert_eq!(next, expected.map(|path| format!("https://crm.example{path}")), "{body}");
         }
-        assert_eq!(
-            next_link("</1>; rel=prev, </3?f=a,b>; REL=\"last next\"").as_deref(),
-            Some("/3?f=a,b")
-        );
-        for other in [
-            "//other.example/c",
-            "http://crm.example/c",
-            "https://crm.example:8443/",
-        ] {
+        assert_eq!(next_link("</1>; rel=prev, </3?f=a,b>; REL=\"last next\"").as_deref(), Some("/3?f=a,b"));
+        for other in ["//other.example/c", "http://crm.example/c", "https://crm.example:8443/"] {
             assert!(resolve(&url, other).is_err(), "{other}");
         }
     }

@@ -51,10 +51,7 @@ fn secret(context: &NodeContext, job: &SyncJob) -> Result<Option<String>, SyncAb
         return Ok(None);
     }
     let missing = "secret missing; reapply the site file with its secret files";
-    match context
-        .vault
-        .host_secret(&*context.cluster.rows(), &job.site, &job.name.secret())
-    {
+    match context.vault.host_secret(&*context.cluster.rows(), &job.site, &job.name.secret()) {
         Some(secret) => Ok(Some(secret)),
         None => Err(SyncAbort::Failed(missing.to_owned())),
     }
@@ -84,15 +81,12 @@ fn from_file(mut taking: SyncImporter<'_>, name: &str) -> Result<(), SyncAbort> 
 
 /// Spools a response to an unnamed file, because the reader makes several passes.
 pub(super) fn download(context: &NodeContext, mut body: impl Read) -> Result<File, Error> {
-    let mut file =
-        tempfile::tempfile_in(context.gauges.data_dir().unwrap_or_else(std::env::temp_dir))?;
+    let mut file = tempfile::tempfile_in(context.gauges.data_dir().unwrap_or_else(std::env::temp_dir))?;
     while std::io::copy(&mut body.by_ref().take(1 << 20), &mut file)? > 0
         && file.metadata()?.len() <= limits::COPY_BYTES
     {
         if context.stop.is_cancelled() || !context.gauges.has_disk_space() {
-            return Err(Error::other(
-                "the node is stopping, or the disks are nearly full",
-            ));
+            return Err(Error::other("the node is stopping, or the disks are nearly full"));
         }
     }
     Ok(file)
@@ -100,32 +94,17 @@ pub(super) fn download(context: &NodeContext, mut body: impl Read) -> Result<Fil
 
 /// Imports the rows of a CSV file or workbook.
 pub(super) fn import_file(taking: &mut SyncImporter<'_>, file: File) -> Result<(), SyncAbort> {
-    if file
-        .metadata()
-        .is_ok_and(|file| file.len() > limits::COPY_BYTES)
-    {
-        return Err(SyncAbort::Failed(
-            "the source exceeds the size limit".to_owned(),
-        ));
+    if file.metadata().is_ok_and(|file| file.len() > limits::COPY_BYTES) {
+        return Err(SyncAbort::Failed("the source exceeds the size limit".to_owned()));
     }
     let failed = |error: strowger_formats::table::Error| SyncAbort::Failed(error.to_string());
-    let options = Options {
-        locale: locale(&taking.job.site),
-        ..Options::default()
-    };
+    let options = Options { locale: locale(&taking.job.site), ..Options::default() };
     let schema = customer_schema(&customer_kind(&taking.job.site));
     let table =
-        strowger_formats::table::Table::open(&Source::File(Arc::new(file)), &schema, &options)
-            .map_err(failed)?;
-    table
-        .require(&["id"])
-        .map_err(|_| SyncAbort::Failed("missing column id".to_owned()))?;
+        strowger_formats::table::Table::open(&Source::File(Arc::new(file)), &schema, &options).map_err(failed)?;
+    table.require(&["id"]).map_err(|_| SyncAbort::Failed("missing column id".to_owned()))?;
     for note in &table.notes {
-        tracing::info!(
-            copy = taking.job.name.as_str(),
-            note,
-            "CRM sync file notice"
-        );
+        tracing::info!(copy = taking.job.name.as_str(), note, "CRM sync file notice");
     }
     let columns = CustomerColumns::from_table(&table, &options.locale);
     let names = columns.names();
@@ -172,10 +151,7 @@ pub(super) struct JsonRows {
 
 impl JsonRows {
     pub(super) fn new() -> Self {
-        Self {
-            layouts: BTreeMap::new(),
-            names: BTreeSet::from(["id".to_owned()]),
-        }
+        Self { layouts: BTreeMap::new(), names: BTreeSet::from(["id".to_owned()]) }
     }
 
     pub(super) fn import(
@@ -186,9 +162,10 @@ impl JsonRows {
     ) -> Result<(), SyncAbort> {
         let keys: Vec<String> = row.keys().cloned().collect();
         self.layouts.retain(|known, _| *known == keys);
-        let columns = self.layouts.entry(keys).or_insert_with(|| {
-            CustomerColumns::from_names(row.keys(), &customer_kind(&taking.job.site))
-        });
+        let columns = self
+            .layouts
+            .entry(keys)
+            .or_insert_with(|| CustomerColumns::from_names(row.keys(), &customer_kind(&taking.job.site)));
         let columns = columns.clone().map_err(SyncAbort::Failed)?;
         self.names.extend(columns.names());
         taking.add_row(&self.names, number, line_of(&columns, number, row))
@@ -196,20 +173,10 @@ impl JsonRows {
 }
 
 /// A row in JSON as it would stand in a file.
-fn line_of(
-    columns: &CustomerColumns,
-    number: u64,
-    row: &Map<String, Value>,
-) -> Result<CustomerLine, String> {
-    let texts = row
-        .iter()
-        .map(|(name, value)| text(value).ok_or_else(|| format!("{name} contains nested values")));
+fn line_of(columns: &CustomerColumns, number: u64, row: &Map<String, Value>) -> Result<CustomerLine, String> {
+    let texts = row.iter().map(|(name, value)| text(value).ok_or_else(|| format!("{name} contains nested values")));
     let texts: Vec<String> = texts.collect::<Result<_, _>>()?;
-    columns.line(&Row {
-        line: number,
-        cells: texts,
-        ..Row::default()
-    })
+    columns.line(&Row { line: number, cells: texts, ..Row::default() })
 }
 
 /// A value in JSON as text, several of them with commas between.

@@ -45,11 +45,7 @@ impl Connection {
     pub async fn open(account: &impl Account) -> Result<Self, Failure> {
         let opened = timeout(limits::SMTP_REPLY_TIMEOUT, Box::pin(log_in(account))).await;
         let smtp = opened.unwrap_or_else(|_| Err("the SMTP login timed out".to_owned()));
-        Ok(Self {
-            smtp: Box::new(smtp.map_err(Failure::provider)?),
-            opened_at: Instant::now(),
-            has_delivered: false,
-        })
+        Ok(Self { smtp: Box::new(smtp.map_err(Failure::provider)?), opened_at: Instant::now(), has_delivered: false })
     }
 
     pub async fn is_alive(&mut self) -> bool {
@@ -69,24 +65,16 @@ impl Connection {
     }
 
     /// Goes on without a refused recipient if `may_skip` allows it for the scope of the refusal.
-    pub async fn submit(
-        &mut self,
-        message: &Message,
-        may_skip: fn(Scope) -> bool,
-    ) -> Result<Completed, Refusal> {
+    pub async fn submit(&mut self, message: &Message, may_skip: fn(Scope) -> bool) -> Result<Completed, Refusal> {
         let (envelope, content) = (message.envelope(), message.formatted());
         let parameters = match self.parameters(message, &content) {
             Ok(parameters) => parameters,
             Err(unsupported) => return Ok(Err(unsupported)),
         };
-        self.command(Phase::Mail, Mail::new(envelope.from().cloned(), parameters))
-            .await?;
+        self.command(Phase::Mail, Mail::new(envelope.from().cloned(), parameters)).await?;
         let (mut rejected, mut retriable) = (Vec::new(), None);
         for to in envelope.to() {
-            let Err(refusal) = self
-                .command(Phase::Rcpt, Rcpt::new(to.clone(), Vec::new()))
-                .await
-            else {
+            let Err(refusal) = self.command(Phase::Rcpt, Rcpt::new(to.clone(), Vec::new())).await else {
                 continue;
             };
             let failure = refusal.classify();
@@ -113,12 +101,8 @@ impl Connection {
         // Some servers echo an address, which looks like a Message-ID.
         let mut addresses = envelope.to().iter().chain(envelope.from());
         let id = reply.message().find_map(assigned_id);
-        let id =
-            id.filter(|id| !addresses.any(|address| id.eq_ignore_ascii_case(address.as_ref())));
-        Ok(Ok(Accepted {
-            id: id.map(str::to_owned),
-            rejected,
-        }))
+        let id = id.filter(|id| !addresses.any(|address| id.eq_ignore_ascii_case(address.as_ref())));
+        Ok(Ok(Accepted { id: id.map(str::to_owned), rejected }))
     }
 
     /// The extensions that a message needs (RFC 6531, RFC 6152).
@@ -133,11 +117,9 @@ impl Connection {
         ];
         let negotiate = |(extension, parameter): (Extension, MailParameter)| {
             let is_supported = self.smtp.server_info().supports_feature(extension);
-            is_supported.then_some(parameter).ok_or_else(|| {
-                Failure::permanent(format!(
-                    "the message needs {extension}, which the server lacks"
-                ))
-            })
+            is_supported
+                .then_some(parameter)
+                .ok_or_else(|| Failure::permanent(format!("the message needs {extension}, which the server lacks")))
         };
         needed.into_iter().flatten().map(negotiate).collect()
     }
@@ -153,20 +135,12 @@ impl Connection {
         let reply = await_reply(Phase::EndOfData, limits::SMTP_TRANSFER_TIMEOUT, reply).await;
         reply.map_err(|refusal| match is_complete.load(Ordering::Relaxed) {
             true => refusal,
-            false => Refusal {
-                phase: Phase::Data,
-                ..refusal
-            },
+            false => Refusal { phase: Phase::Data, ..refusal },
         })
     }
 
     async fn command(&mut self, phase: Phase, command: impl Display) -> Result<Response, Refusal> {
-        await_reply(
-            phase,
-            limits::SMTP_REPLY_TIMEOUT,
-            self.smtp.command(command),
-        )
-        .await
+        await_reply(phase, limits::SMTP_REPLY_TIMEOUT, self.smtp.command(command)).await
     }
 }
 
@@ -195,9 +169,8 @@ fn describe(error: &Error) -> String {
 async fn log_in(account: &impl Account) -> Result<AsyncSmtpConnection, String> {
     let (server, login) = (account.server()?, account.login(None).await?);
     let endpoint = Endpoint::smtp(&server.url).ok_or("invalid SMTP URL")?;
-    let mut smtp = connect(&server, &endpoint)
-        .await
-        .map_err(|error| format!("cannot connect to {}: {error}", server.url))?;
+    let mut smtp =
+        connect(&server, &endpoint).await.map_err(|error| format!("cannot connect to {}: {error}", server.url))?;
     // A relay that trusts our address offers no AUTH.
     let known = [Mechanism::Plain, Mechanism::Login, Mechanism::Xoauth2];
     let offered = smtp.server_info().get_auth_mechanism(&known);
@@ -213,24 +186,13 @@ async fn log_in(account: &impl Account) -> Result<AsyncSmtpConnection, String> {
     };
     if let Secret::Token(token) = secret {
         account.login(Some(token)).await?;
-        return Err(format!(
-            "XOAUTH2 authentication failed: {}",
-            describe(&error)
-        ));
+        return Err(format!("XOAUTH2 authentication failed: {}", describe(&error)));
     }
     Err(format!("authentication failed: {}", describe(&error)))
 }
 
 async fn connect(server: &Server, endpoint: &Endpoint) -> Result<AsyncSmtpConnection, String> {
-    let hello = server
-        .ehlo_name
-        .clone()
-        .map(ClientId::Domain)
-        .unwrap_or_default();
-    let stream = Stream::open(endpoint, &server.authorities, &hello)
-        .await
-        .map_err(|error| error.to_string())?;
-    AsyncSmtpConnection::connect_with_transport(Box::new(stream), &hello)
-        .await
-        .map_err(|error| describe(&error))
+    let hello = server.ehlo_name.clone().map(ClientId::Domain).unwrap_or_default();
+    let stream = Stream::open(endpoint, &server.authorities, &hello).await.map_err(|error| error.to_string())?;
+    AsyncSmtpConnection::connect_with_transport(Box::new(stream), &hello).await.map_err(|error| describe(&error))
 }

@@ -41,10 +41,7 @@ pub trait Account: Sync {
     fn server(&self) -> Result<Server, String>;
 
     /// The user and secret, if any. A `rejected` token is replaced, since it may have been revoked.
-    fn login(
-        &self,
-        rejected: Option<String>,
-    ) -> impl Future<Output = Result<Option<(String, Secret)>, String>> + Send;
+    fn login(&self, rejected: Option<String>) -> impl Future<Output = Result<Option<(String, Secret)>, String>> + Send;
 }
 
 /// A connection between two transactions.
@@ -63,10 +60,7 @@ pub struct Client {
 impl Client {
     /// A client that quits after `idle_timeout` without use.
     pub fn new(idle_timeout: Duration) -> Self {
-        Self {
-            idle: Arc::default(),
-            idle_timeout,
-        }
+        Self { idle: Arc::default(), idle_timeout }
     }
 
     /// Makes sure of a live, authenticated connection.
@@ -86,24 +80,13 @@ impl Client {
     ///
     /// # Errors
     /// The classified reply. If only some recipients are rejected, the others get the message and the error is permanent.
-    pub async fn send(
-        &self,
-        account: &impl Account,
-        message: &Message,
-    ) -> Result<Option<String>, Failure> {
-        let Accepted { id, rejected } = self
-            .submit(account, message, |scope| scope == Scope::Permanent)
-            .await?;
-        let rejected: Vec<String> = rejected
-            .iter()
-            .map(|(to, failure)| format!("{to} ({})", failure.message))
-            .collect();
+    pub async fn send(&self, account: &impl Account, message: &Message) -> Result<Option<String>, Failure> {
+        let Accepted { id, rejected } = self.submit(account, message, |scope| scope == Scope::Permanent).await?;
+        let rejected: Vec<String> =
+            rejected.iter().map(|(to, failure)| format!("{to} ({})", failure.message)).collect();
         match rejected.is_empty() {
             true => Ok(id),
-            false => Err(Failure::permanent(format!(
-                "{PARTIAL} {}",
-                rejected.join(", ")
-            ))),
+            false => Err(Failure::permanent(format!("{PARTIAL} {}", rejected.join(", ")))),
         }
     }
 
@@ -111,11 +94,7 @@ impl Client {
     ///
     /// # Errors
     /// The classified reply, if no recipient has the message or the outcome is unknown.
-    pub async fn send_partially(
-        &self,
-        account: &impl Account,
-        message: &Message,
-    ) -> Result<Accepted, Failure> {
+    pub async fn send_partially(&self, account: &impl Account, message: &Message) -> Result<Accepted, Failure> {
         self.submit(account, message, |_| true).await
     }
 
@@ -146,8 +125,7 @@ impl Client {
         let failure = refusal.classify();
         // The fault may be the session's, such as an expired token.
         let is_suspect = !matches!(failure.scope, Scope::Permanent | Scope::Temporary)
-            && (connection.has_delivered
-                || connection.opened_at.elapsed() > limits::SMTP_PROBE_SESSION);
+            && (connection.has_delivered || connection.opened_at.elapsed() > limits::SMTP_PROBE_SESSION);
         if refusal.ends_session() {
             return Err(failure);
         }
@@ -160,10 +138,7 @@ impl Client {
     }
 
     fn park(&self, connection: Connection) -> Idle {
-        let closing = quit_at(
-            Instant::now() + self.idle_timeout,
-            Arc::downgrade(&self.idle),
-        );
+        let closing = quit_at(Instant::now() + self.idle_timeout, Arc::downgrade(&self.idle));
         let timer = AbortOnDropHandle::new(tokio::spawn(closing));
         Idle { connection, timer }
     }

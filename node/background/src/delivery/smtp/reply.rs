@@ -18,26 +18,11 @@ const SENDER_FAULTS: &[&str] = &[
     "sending quota",
 ];
 /// These concern the account, unless the reply also mentions the recipient's mailbox.
-const RATE_LIMITS: &[&str] = &[
-    "quota",
-    "throttl",
-    "rate limit",
-    "ratelimit",
-    "limit exceeded",
-    "limit reached",
-    "too many m",
-    "too much mail",
-];
+const RATE_LIMITS: &[&str] =
+    &["quota", "throttl", "rate limit", "ratelimit", "limit exceeded", "limit reached", "too many m", "too much mail"];
 const RECIPIENT_FAULTS: &[&str] = &["mailbox", "over quota", "greylist", "graylist"];
 /// Without these or an enhanced status code, a 550 may as well mean that the account is suspended.
-const BAD_ADDRESS: &[&str] = &[
-    "no such",
-    "unknown",
-    "invalid",
-    "not found",
-    "not exist",
-    "unrouteable",
-];
+const BAD_ADDRESS: &[&str] = &["no such", "unknown", "invalid", "not found", "not exist", "unrouteable"];
 /// A shorter id could be guessed to forge a bounce, and a longer one would not fit on a header line.
 const ID_BYTES: RangeInclusive<usize> = 8..=900;
 
@@ -66,9 +51,7 @@ impl Refusal {
         match (self.code, self.phase) {
             (Some(code), _) => Failure::new(self.scope(code), text),
             // RFC 1047.
-            (None, Phase::EndOfData) => {
-                Failure::unknown_outcome(format!("the SMTP server did not confirm it: {text}"))
-            }
+            (None, Phase::EndOfData) => Failure::unknown_outcome(format!("the SMTP server did not confirm it: {text}")),
             (None, Phase::Mail) => Failure::provider(text),
             (None, Phase::Rcpt | Phase::Data) => Failure::unclassified(text),
         }
@@ -86,19 +69,12 @@ impl Refusal {
 
     fn scope(&self, code: u16) -> Scope {
         // An address could contain any of the phrases.
-        let words = self
-            .text
-            .split_whitespace()
-            .filter(|word| !word.contains('@'));
+        let words = self.text.split_whitespace().filter(|word| !word.contains('@'));
         let text = words.collect::<Vec<_>>().join(" ").to_lowercase();
         let mentions = |phrases: &[&str]| phrases.iter().any(|phrase| text.contains(phrase));
         let status = enhanced_status(&text).map(|[_, subject, detail]| (subject, detail));
         let (is_rcpt, is_transient) = (self.phase == Phase::Rcpt, code < 500);
-        let item = if is_transient {
-            Scope::Temporary
-        } else {
-            Scope::Permanent
-        };
+        let item = if is_transient { Scope::Temporary } else { Scope::Permanent };
         if self.phase == Phase::Mail
             || matches!(code, 421 | 432 | 454 | 530 | 534 | 535 | 538)
             || status.is_some_and(is_account_status)
@@ -128,36 +104,23 @@ impl Refusal {
 
 /// The sender's address, quota or login, or the mail system. Details above 30 are those of Exchange Online.
 fn is_account_status(status: (u16, u16)) -> bool {
-    matches!(
-        status,
-        (1, 7 | 8 | 90) | (2, 251..=255) | (3, 1 | 2 | 5) | (4, 5) | (7, 8..=14 | 57 | 60)
-    )
+    matches!(status, (1, 7 | 8 | 90) | (2, 251..=255) | (3, 1 | 2 | 5) | (4, 5) | (7, 8..=14 | 57 | 60))
 }
 
 /// The class, subject and detail of the first enhanced status code of a failure.
 pub fn enhanced_status(text: &str) -> Option<[u16; 3]> {
     text.split([' ', '-', '#', '(', ')']).find_map(|word| {
         let numbers: Option<Vec<u16>> = word.split('.').map(|part| part.parse().ok()).collect();
-        <[u16; 3]>::try_from(numbers?)
-            .ok()
-            .filter(|[class, ..]| matches!(class, 4 | 5))
+        <[u16; 3]>::try_from(numbers?).ok().filter(|[class, ..]| matches!(class, 4 | 5))
     })
 }
 
 /// The id in a 250 reply: Outlook names the rewritten Message-ID, and Amazon SES its local part.
 pub(super) fn assigned_id(line: &str) -> Option<&str> {
     let mut words = line.split_whitespace();
-    let bracketed = words
-        .clone()
-        .find_map(|word| word.strip_prefix('<')?.strip_suffix('>'));
-    let id = bracketed.or_else(|| {
-        words
-            .next_back()
-            .filter(|word| word.contains(char::is_numeric))
-    })?;
-    let is_plain = id
-        .bytes()
-        .all(|byte| byte.is_ascii_graphic() && !b"<>[]".contains(&byte));
+    let bracketed = words.clone().find_map(|word| word.strip_prefix('<')?.strip_suffix('>'));
+    let id = bracketed.or_else(|| words.next_back().filter(|word| word.contains(char::is_numeric)))?;
+    let is_plain = id.bytes().all(|byte| byte.is_ascii_graphic() && !b"<>[]".contains(&byte));
     (is_plain && ID_BYTES.contains(&id.len())).then_some(id)
 }
 
@@ -186,21 +149,13 @@ mod tests {
             (EndOfData, "554 5.2.2 QuotaExceededException", Provider),
             (EndOfData, "451 4.3.0 Local error", Provider),
             (EndOfData, "451 4.7.1 Greylisted", Temporary),
-            (
-                EndOfData,
-                "451 4.7.1 Try again later",
-                Scope::UnclassifiedTemporary,
-            ),
+            (EndOfData, "451 4.7.1 Try again later", Scope::UnclassifiedTemporary),
             (EndOfData, "554 5.6.0 Content rejected", Unclassified),
             (EndOfData, "552 5.3.4 Too large", Permanent),
             (EndOfData, "554 Transaction failed", Unclassified),
             (EndOfData, "timed out", UnknownOutcome),
         ] {
-            let refusal = Refusal {
-                phase,
-                code: text[..3].parse().ok(),
-                text: text.to_owned(),
-            };
+            let refusal = Refusal { phase, code: text[..3].parse().ok(), text: text.to_owned() };
             assert_eq!(refusal.classify().scope, scope, "{text}");
         }
     }
@@ -208,10 +163,7 @@ mod tests {
     #[test]
     fn the_servers_id_is_found() {
         for (line, id) in [
-            (
-                "2.0.0 OK <AB12@mx.example> [Hostname=mx1]",
-                Some("AB12@mx.example"),
-            ),
+            ("2.0.0 OK <AB12@mx.example> [Hostname=mx1]", Some("AB12@mx.example")),
             ("Ok 0100018c-000000", Some("0100018c-000000")),
             ("2.0.0 Message accepted", None),
         ] {

@@ -15,8 +15,7 @@ use rustls_pki_types::{CertificateDer, ServerName};
 use strowger_platform::http_client::tls_config;
 use strowger_platform::mail_server::{Encryption, Endpoint};
 use tokio::io::{
-    AsyncBufRead, AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader,
-    ReadBuf,
+    AsyncBufRead, AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader, ReadBuf,
 };
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
@@ -56,24 +55,16 @@ impl Stream {
             Either::Left(socket)
         } else {
             let name = ServerName::try_from(endpoint.host.clone()).map_err(io::Error::other)?;
-            let tls =
-                TlsConnector::from(Arc::new(tls_config(authorities).map_err(io::Error::other)?));
+            let tls = TlsConnector::from(Arc::new(tls_config(authorities).map_err(io::Error::other)?));
             Either::Right(tls.connect(name, socket).await?)
         };
-        Ok(Self {
-            socket: BufReader::new(socket),
-            peer,
-            greeting,
-            column: 0,
-        })
+        Ok(Self { socket: BufReader::new(socket), peer, greeting, column: 0 })
     }
 }
 
 /// Each address has its own timeout, so that a dead one does not hide the others.
 async fn dial(endpoint: &Endpoint) -> io::Result<TcpStream> {
-    let addresses: Vec<SocketAddr> = lookup_host((endpoint.host.clone(), endpoint.port))
-        .await?
-        .collect();
+    let addresses: Vec<SocketAddr> = lookup_host((endpoint.host.clone(), endpoint.port)).await?.collect();
     let mut result = Err(io::Error::other("the host has no address"));
     for address in addresses {
         let connected = timeout(limits::MAIL_REACHED, TcpStream::connect(address)).await;
@@ -89,17 +80,10 @@ async fn dial(endpoint: &Endpoint) -> io::Result<TcpStream> {
 async fn start_tls(socket: &mut TcpStream, hello: &ClientId) -> io::Result<()> {
     let (reader, mut writer) = socket.split();
     let mut lines = BufReader::new(reader.take(limits::SMTP_PLAINTEXT_BYTES)).lines();
-    for command in [
-        String::new(),
-        format!("EHLO {hello}\r\n"),
-        "STARTTLS\r\n".to_owned(),
-    ] {
+    for command in [String::new(), format!("EHLO {hello}\r\n"), "STARTTLS\r\n".to_owned()] {
         writer.write_all(command.as_bytes()).await?;
         loop {
-            let line = lines
-                .next_line()
-                .await?
-                .unwrap_or_else(|| "connection closed".to_owned());
+            let line = lines.next_line().await?.unwrap_or_else(|| "connection closed".to_owned());
             if !line.starts_with('2') {
                 return Err(io::Error::other(format!("STARTTLS failed: {line:.500}")));
             }
@@ -118,11 +102,7 @@ impl AsyncTokioStream for Stream {
 }
 
 impl AsyncRead for Stream {
-    fn poll_read(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        out: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
+    fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, out: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         if !this.greeting.is_empty() {
             return Pin::new(&mut this.greeting).poll_read(context, out);
@@ -143,11 +123,7 @@ impl AsyncRead for Stream {
 }
 
 impl AsyncWrite for Stream {
-    fn poll_write(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
+    fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.get_mut().socket).poll_write(context, bytes)
     }
 

@@ -21,14 +21,8 @@ impl Report<'_> {
                 (t("Agent", "坐席"), Cell::new(label)),
                 (t("Scheduled", "排班时长"), duration(scheduled)),
                 (t("Not worked", "缺岗"), duration(scheduled - adherent)),
-                (
-                    t("Unscheduled work", "班外工作"),
-                    duration(worked - adherent),
-                ),
-                (
-                    t("Adherence", "遵时率"),
-                    percent(permille(adherent, scheduled)),
-                ),
+                (t("Unscheduled work", "班外工作"), duration(worked - adherent)),
+                (t("Adherence", "遵时率"), percent(permille(adherent, scheduled))),
                 (t("Conformance", "工时达成率"), percent(conformance)),
             ]
         };
@@ -36,10 +30,7 @@ impl Report<'_> {
         for one in &agents {
             let times = [one.scheduled_ms, one.adherent_ms, one.worked_ms];
             total = std::array::from_fn(|index| total[index] + times[index]);
-            let label = one
-                .name
-                .as_ref()
-                .map(|name| format!("{name} ({})", one.agent));
+            let label = one.name.as_ref().map(|name| format!("{name} ({})", one.agent));
             rows.push(row(label.as_deref().unwrap_or(&one.agent), times));
         }
         if rows.len() > 1 {
@@ -49,9 +40,6 @@ impl Report<'_> {
             "Adherence is the share of scheduled call time that was worked. Conformance also counts work at other times.",
             "遵时率是排班接听时间内实际工作的比例；工时达成率另计入班外工作。",
         );
-        Ok(Section::from_table(
-            labelled_table(t("Schedule adherence", "排班遵时"), rows),
-            note,
-        ))
+        Ok(Section::from_table(labelled_table(t("Schedule adherence", "排班遵时"), rows), note))
     }
 }

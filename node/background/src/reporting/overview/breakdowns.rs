@@ -40,20 +40,10 @@ impl Report<'_> {
                 (t("Wrap-up", "话后整理"), duration(tally.outbound_wrap_ms)),
             ]
         };
-        let campaigns = totals
-            .campaigns
-            .iter()
-            .map(|(name, tally)| row(name, name, tally));
-        let title = t(
-            "Total, including manual and case calls",
-            "合计（含手动和工单外呼）",
-        );
-        let total = (totals.outbound.outbound > 0 && !self.is_by_queue())
-            .then(|| row(title, "", &totals.outbound));
-        self.section(
-            labelled_table(t("Outbound", "外呼"), campaigns.chain(total)),
-            "",
-        )
+        let campaigns = totals.campaigns.iter().map(|(name, tally)| row(name, name, tally));
+        let title = t("Total, including manual and case calls", "合计（含手动和工单外呼）");
+        let total = (totals.outbound.outbound > 0 && !self.is_by_queue()).then(|| row(title, "", &totals.outbound));
+        self.section(labelled_table(t("Outbound", "外呼"), campaigns.chain(total)), "")
     }
 
     fn outcome_section(&self, totals: &CdrTotals) -> Section {
@@ -75,24 +65,14 @@ impl Report<'_> {
             "每通电话按坐席各计一次，计入客户当前所属的各细分，以及其工单或线索中的各产品。",
         );
         let mut section = self.section(labelled_table(t("Outcomes", "服务小结"), rows), note);
-        let titles = [
-            t("Outcomes by segment", "按客户细分"),
-            t("Segment", "客户细分"),
-        ];
+        let titles = [t("Outcomes by segment", "按客户细分"), t("Segment", "客户细分")];
         section.tables.push(
-            self.cross_table(titles, "segment", &totals.segments, |name| {
-                Some(self.site.segment(name)?.title.clone())
-            }),
+            self.cross_table(titles, "segment", &totals.segments, |name| Some(self.site.segment(name)?.title.clone())),
         );
-        let (titles, rows) = (
-            [t("Outcomes by product", "按产品"), t("Product", "产品")],
-            self.context.cluster.rows(),
-        );
+        let (titles, rows) = ([t("Outcomes by product", "按产品"), t("Product", "产品")], self.context.cluster.rows());
         section
             .tables
-            .push(self.cross_table(titles, "product", &totals.products, |id| {
-                product_title(&*rows, &self.site, id)
-            }));
+            .push(self.cross_table(titles, "product", &totals.products, |id| product_title(&*rows, &self.site, id)));
         section
     }
 
@@ -104,32 +84,17 @@ impl Report<'_> {
         title_of: impl Fn(&str) -> Option<String>,
     ) -> Table {
         let t = translator(self.request.language);
-        let columns: BTreeSet<&str> = groups
-            .values()
-            .flat_map(Outcomes::keys)
-            .map(String::as_str)
-            .collect();
+        let columns: BTreeSet<&str> = groups.values().flat_map(Outcomes::keys).map(String::as_str).collect();
         let mut heads = vec![head, t("Total", "合计")];
         heads.extend(columns.iter().copied());
         let rows = groups.iter().map(|(name, outcomes)| {
             let calls = |count: u64, outcome: &str| {
-                let filters = [
-                    ("counted", "outcomes"),
-                    ("outcome", outcome),
-                    (filter, name.as_str()),
-                ];
+                let filters = [("counted", "outcomes"), ("outcome", outcome), (filter, name.as_str())];
                 self.selected_calls(count, self.request.period, &filters)
             };
             let title = title_of(name).filter(|title| !title.is_empty());
-            let mut row = vec![
-                Cell::new(title.as_ref().unwrap_or(name)),
-                calls(outcomes.values().sum(), ""),
-            ];
-            row.extend(
-                columns
-                    .iter()
-                    .map(|outcome| calls(outcomes.get(*outcome).copied().unwrap_or(0), outcome)),
-            );
+            let mut row = vec![Cell::new(title.as_ref().unwrap_or(name)), calls(outcomes.values().sum(), "")];
+            row.extend(columns.iter().map(|outcome| calls(outcomes.get(*outcome).copied().unwrap_or(0), outcome)));
             row
         });
         Table::new(title, &heads, rows)
@@ -141,11 +106,7 @@ impl Report<'_> {
         let rows = totals.trunks.iter().map(|(name, trunk)| {
             let spec = self.site.trunks.get(&TrunkName::from(name.as_str()));
             let channels = spec.map_or_else(|| Cell::new(NONE), |spec| Cell::new(spec.channels));
-            let calls = self.calls(
-                trunk.calls,
-                self.request.period,
-                &[("trunk", name.as_str())],
-            );
+            let calls = self.calls(trunk.calls, self.request.period, &[("trunk", name.as_str())]);
             let peak = peaks(&trunk.legs, &[self.request.period]).pop();
             let mut row = vec![
                 (t("Trunk", "中继"), Cell::new(name)),
@@ -154,10 +115,7 @@ impl Report<'_> {
                 (t("Channels", "通道数"), channels),
                 (t("Inbound time", "呼入时长"), duration(trunk.inbound_ms)),
                 (t("Outbound time", "呼出时长"), duration(trunk.outbound_ms)),
-                (
-                    t("Billable minutes", "计费分钟"),
-                    Cell::new(trunk.billed_minutes),
-                ),
+                (t("Billable minutes", "计费分钟"), Cell::new(trunk.billed_minutes)),
             ];
             if self.request.sees_costs {
                 let costs = [
@@ -165,10 +123,7 @@ impl Report<'_> {
                     (t("Toll-free cost", "被叫付费"), trunk.inbound_cost),
                     (t("Rental", "月租"), trunk.rental),
                 ];
-                let total = costs
-                    .iter()
-                    .map(|(_, amount)| *amount)
-                    .fold(0, u64::saturating_add);
+                let total = costs.iter().map(|(_, amount)| *amount).fold(0, u64::saturating_add);
                 let costs = costs.into_iter().chain([(cost.trim_end(), total)]);
                 row.extend(costs.map(|(head, amount)| (head, Cell::new(format_amount(amount)))));
             }
@@ -181,15 +136,9 @@ impl Report<'_> {
         let mut section = self.section(labelled_table(t("Trunks", "中继"), rows), note);
         if !totals.trunks.is_empty() {
             let legs = totals.trunks.values().flat_map(|trunk| &trunk.legs);
-            let values = peaks(legs, &self.intervals)
-                .into_iter()
-                .map(|peak| Some(peak as f64));
+            let values = peaks(legs, &self.intervals).into_iter().map(|peak| Some(peak as f64));
             let series = Series::new(t("All trunks", "全部中继"), Mark::Bar, Colour::Blue, values);
-            section.charts.push(Chart::new(
-                t("Peak channels in use", "通道并发峰值"),
-                &self.labels(),
-                vec![series],
-            ));
+            section.charts.push(Chart::new(t("Peak channels in use", "通道并发峰值"), &self.labels(), vec![series]));
         }
         section
     }

@@ -30,30 +30,16 @@ impl Report<'_> {
             return None;
         }
         let t = translator(self.request.language);
-        let tiles =
-            HEADS
-                .into_iter()
-                .zip(figures(&totals.all))
-                .map(|((english, chinese), value)| Tile {
-                    label: t(english, chinese).to_owned(),
-                    value,
-                    detail: String::new(),
-                });
-        let campaigns = totals
-            .campaigns
-            .iter()
-            .map(|(name, counts)| (self.campaign_cell(name.as_ref()), counts));
-        let hours = totals
-            .hours
-            .iter()
-            .map(|(hour, counts)| (Cell::new(hour), counts));
+        let tiles = HEADS.into_iter().zip(figures(&totals.all)).map(|((english, chinese), value)| Tile {
+            label: t(english, chinese).to_owned(),
+            value,
+            detail: String::new(),
+        });
+        let campaigns = totals.campaigns.iter().map(|(name, counts)| (self.campaign_cell(name.as_ref()), counts));
+        let hours = totals.hours.iter().map(|(hour, counts)| (Cell::new(hour), counts));
         let agents = totals.agents.iter().filter(|(id, _)| {
             self.has_agent(id.as_str())
-                && self.request.scope.sees_intervals(
-                    &self.context.state.read(),
-                    StatsGrouping::Agent,
-                    id.as_str(),
-                )
+                && self.request.scope.sees_intervals(&self.context.state.read(), StatsGrouping::Agent, id.as_str())
         });
         let agents = agents.map(|(id, counts)| (self.agent_label(id.as_str()), counts));
         let note = t(
@@ -65,10 +51,7 @@ impl Report<'_> {
             tiles: tiles.collect(),
             charts: self.hourly_charts(totals),
             tables: vec![
-                self.figure_table(
-                    [t("By campaign", "按活动"), t("Campaign", "外呼活动")],
-                    campaigns,
-                ),
+                self.figure_table([t("By campaign", "按活动"), t("Campaign", "外呼活动")], campaigns),
                 self.result_table(totals),
                 self.figure_table([t("By agent", "按坐席"), t("Agent", "坐席")], agents),
                 Table {
@@ -90,18 +73,10 @@ impl Report<'_> {
         Cell::link(name, calls.href)
     }
 
-    fn figure_table<'t>(
-        &self,
-        [title, head]: [&str; 2],
-        rows: impl Iterator<Item = (Cell, &'t DialCounts)>,
-    ) -> Table {
+    fn figure_table<'t>(&self, [title, head]: [&str; 2], rows: impl Iterator<Item = (Cell, &'t DialCounts)>) -> Table {
         let t = translator(self.request.language);
         let heads = HEADS.map(|(english, chinese)| t(english, chinese));
-        let rows = rows.map(|(name, counts)| {
-            [(head, name)]
-                .into_iter()
-                .chain(heads.into_iter().zip(figures(counts)))
-        });
+        let rows = rows.map(|(name, counts)| [(head, name)].into_iter().chain(heads.into_iter().zip(figures(counts))));
         labelled_table(title, rows)
     }
 
@@ -133,51 +108,32 @@ impl Report<'_> {
         let t = translator(self.request.language);
         let labels: Vec<String> = (0..24).map(|hour| format!("{hour:02}:00")).collect();
         let bars = |name: &str, colour: Colour, value: fn(&DialCounts) -> f64| {
-            Series::new(
-                name,
-                Mark::Bar,
-                colour,
-                labels.iter().map(|hour| totals.hours.get(hour).map(value)),
-            )
+            Series::new(name, Mark::Bar, colour, labels.iter().map(|hour| totals.hours.get(hour).map(value)))
         };
         let volume = vec![
-            bars(t("Contacts", "有效接通"), Colour::Blue, |hour| {
-                hour.contacts() as f64
-            }),
-            bars(t("Other dials", "其他拨号"), Colour::Grey, |hour| {
-                (hour.dials - hour.contacts()) as f64
-            }),
+            bars(t("Contacts", "有效接通"), Colour::Blue, |hour| hour.contacts() as f64),
+            bars(t("Other dials", "其他拨号"), Colour::Grey, |hour| (hour.dials - hour.contacts()) as f64),
         ];
         let rate = bars(t("Contact rate", "有效接通率"), Colour::Green, |hour| {
             100.0 * hour.contacts() as f64 / hour.dials as f64
         });
         vec![
             Chart::new(t("Dials by hour", "各小时拨号量"), &labels, volume),
-            Chart::new(
-                t("Contact rate by hour", "各小时有效接通率"),
-                &labels,
-                vec![rate],
-            )
-            .percent(),
+            Chart::new(t("Contact rate by hour", "各小时有效接通率"), &labels, vec![rate]).percent(),
         ]
     }
 
     fn penetration_table(&self) -> Table {
         let (t, client) = (translator(self.request.language), self.client());
         let campaigns = self.site.records.campaigns.iter().filter(|(_, spec)| {
-            let has_queue = spec
-                .queue
-                .as_ref()
-                .is_some_and(|queue| self.queues.contains(queue));
+            let has_queue = spec.queue.as_ref().is_some_and(|queue| self.queues.contains(queue));
             (has_queue || !self.is_by_queue())
                 && (client.is_none() || self.site.client_of_campaign(spec) == client.as_ref())
         });
         let (state, mut rows) = (self.context.state.read(), Vec::new());
         for (name, _) in campaigns {
             let lists = state.lists_of(&self.site.tenant, name);
-            for list in lists
-                .filter(|list| !list.is_deleted() && self.request.scope.sees_list(&self.site, list))
-            {
+            for list in lists.filter(|list| !list.is_deleted() && self.request.scope.sees_list(&self.site, list)) {
                 let (counts, leads) = (&list.counts, list.counts.tasks.total());
                 let penetration = permille(counts.attempted, leads);
                 rows.push([
@@ -193,11 +149,7 @@ impl Report<'_> {
             }
         }
         Table {
-            text_columns: 2,
-            ..labelled_table(
-                t("List penetration to date", "名单渗透率（截至目前）"),
-                rows,
-            )
+            text_columns: 2, ..labelled_table(t("List penetration to date", "名单渗透率（截至目前）"), rows)
         }
     }
 }
@@ -231,8 +183,7 @@ mod tests {
             sales: 3,
             agent_ms: 7_200_000,
         };
-        let rates =
-            |counts: &DialCounts| [2, 4, 6].map(|at: usize| figures(counts)[at].text.clone());
+        let rates = |counts: &DialCounts| [2, 4, 6].map(|at: usize| figures(counts)[at].text.clone());
         assert_eq!(rates(&counts), ["25.0%", "40.0%", "1.50"]);
         assert_eq!(rates(&DialCounts::default()), [NONE; 3]);
     }

@@ -108,26 +108,11 @@ impl Report<'_> {
 
 impl<'r> Pass<'r> {
     fn new(report: &'r Report<'r>, rows: &'r dyn RowsRead) -> Self {
-        let tariffs = terms::tariffs(
-            rows,
-            (&report.site.tenant, report.site_version),
-            report.request.period,
-        );
+        let tariffs = terms::tariffs(rows, (&report.site.tenant, report.site_version), report.request.period);
         let mut totals = CdrTotals::default();
         report.add_rentals(&mut totals, &tariffs);
-        let scope = report
-            .request
-            .scope
-            .row_filter(&report.context.state.read());
-        Self {
-            report,
-            rows,
-            scope,
-            tariffs,
-            calls: 0,
-            categories: BTreeMap::new(),
-            totals,
-        }
+        let scope = report.request.scope.row_filter(&report.context.state.read());
+        Self { report, rows, scope, tariffs, calls: 0, categories: BTreeMap::new(), totals }
     }
 
     /// Outcomes count when a call ends, which may be the day after it started.
@@ -142,9 +127,7 @@ impl<'r> Pass<'r> {
         if !analytics.progress().pending.is_empty() {
             return Err("a backfill is pending".into());
         }
-        analytics
-            .catch_up(limits::OVERVIEW_CATCH_UP)?
-            .require_complete()?;
+        analytics.catch_up(limits::OVERVIEW_CATCH_UP)?.require_complete()?;
         let db = analytics.read()?;
         digest::scan(&db, self.starts(), |call| self.add_call(&call))?;
         let calls = self.categories.values().flat_map(|one| &one.calls);
@@ -158,44 +141,27 @@ impl<'r> Pass<'r> {
 
     fn read_cdrs(mut self) -> Self {
         let (rows, tenant, starts) = (self.rows, &self.report.site.tenant, self.starts());
-        let filter = CdrSearchFilter {
-            from: Some(starts.start),
-            to: Some(starts.end),
-            ..CdrSearchFilter::default()
-        };
+        let filter = CdrSearchFilter { from: Some(starts.start), to: Some(starts.end), ..CdrSearchFilter::default() };
         let mut scan = CdrScan::begin(filter, Order::OldestFirst(None), rows);
         loop {
-            let flow = scan
-                .next_batch(rows, limits::PAGE_MAX)
-                .iter()
-                .try_for_each(|(_, cdr)| {
-                    self.add_call(&CallDigest::new(cdr, || {
-                        Some(canonical_id(rows, tenant, cdr.customer.clone()?))
-                    }))
-                });
+            let flow = scan.next_batch(rows, limits::PAGE_MAX).iter().try_for_each(|(_, cdr)| {
+                self.add_call(&CallDigest::new(cdr, || Some(canonical_id(rows, tenant, cdr.customer.clone()?))))
+            });
             if flow.is_break() || scan.next_cursor().is_none() {
                 break;
             }
         }
         self.add_products(|_| true);
         let Ok(()) = self.add_segments::<Infallible>(|id| {
-            Ok(read_customer(rows, tenant, id)
-                .map(|one| one.standing.segments)
-                .unwrap_or_default())
+            Ok(read_customer(rows, tenant, id).map(|one| one.standing.segments).unwrap_or_default())
         });
         self
     }
 
     fn add_call(&mut self, call: &CallDigest<'_>) -> ControlFlow<()> {
         let (report, (from, to)) = (self.report, self.report.request.period);
-        let is_in_scope = |scope: &RowFilter| {
-            scope.has_contact(
-                call.call,
-                call.client,
-                &call.routed_queues,
-                call.campaign_queue,
-            )
-        };
+        let is_in_scope =
+            |scope: &RowFilter| scope.has_contact(call.call, call.client, &call.routed_queues, call.campaign_queue);
         let client = report.request.client.as_deref();
         if !self.scope.iter().all(is_in_scope) || client.is_some() && client != call.client {
             return ControlFlow::Continue(());
@@ -207,9 +173,7 @@ impl<'r> Pass<'r> {
         }
         if (from..to).contains(&call.ended_at) {
             if !report.is_by_queue()
-                || call
-                    .campaign_queue
-                    .is_some_and(|queue| report.queues.contains(&QueueName::from(queue)))
+                || call.campaign_queue.is_some_and(|queue| report.queues.contains(&QueueName::from(queue)))
             {
                 self.add_outbound(call);
             }
@@ -231,8 +195,7 @@ impl<'r> Pass<'r> {
         if call.dials > 0
             && let Some(cdr) = read_cdr(self.rows, CallId(call.call))
         {
-            self.report
-                .add_dials(&mut self.totals.dials, self.rows, &cdr);
+            self.report.add_dials(&mut self.totals.dials, self.rows, &cdr);
         }
     }
 
@@ -246,10 +209,7 @@ impl<'r> Pass<'r> {
         });
         for outcome in selected {
             *entry(&mut self.totals.outcomes, &outcome.name) += 1;
-            let category = entry(
-                &mut self.categories,
-                outcome.name.split('/').next().unwrap_or_default(),
-            );
+            let category = entry(&mut self.categories, outcome.name.split('/').next().unwrap_or_default());
             category.calls.push(CallId(call.call));
             if let Some(customer) = call.customer.as_ref().filter(|_| request.sees_segments) {
                 *category.customers.entry(customer.clone()).or_default() += 1;
@@ -267,10 +227,7 @@ impl<'r> Pass<'r> {
         }
     }
 
-    fn add_segments<E>(
-        &mut self,
-        segments: impl Fn(&CustomerId) -> Result<BTreeSet<String>, E>,
-    ) -> Result<(), E> {
+    fn add_segments<E>(&mut self, segments: impl Fn(&CustomerId) -> Result<BTreeSet<String>, E>) -> Result<(), E> {
         for (name, category) in &self.categories {
             for (customer, count) in &category.customers {
                 for segment in segments(customer)? {
@@ -286,9 +243,7 @@ impl<'r> Pass<'r> {
         let terms = BillingTerms::effective_at(&self.tariffs, call.ended_at);
         for (index, leg) in call.legs.iter().enumerate() {
             let trunk = entry(&mut self.totals.trunks, leg.trunk);
-            let is_first = call.legs[..index]
-                .iter()
-                .all(|earlier| earlier.trunk != leg.trunk);
+            let is_first = call.legs[..index].iter().all(|earlier| earlier.trunk != leg.trunk);
             trunk.calls += u64::from(is_counted && is_first);
             trunk.legs.extend(leg.span);
             let Some(ms) = leg.span.and(leg.connected_ms).filter(|_| is_counted) else {
@@ -299,9 +254,7 @@ impl<'r> Pass<'r> {
                 false => (&mut trunk.inbound_ms, &mut trunk.inbound_cost),
             };
             *time += ms;
-            if let Some(charge) =
-                terms.and_then(|terms| terms.minute_charge(&leg.rated_number, leg.is_outbound, ms))
-            {
+            if let Some(charge) = terms.and_then(|terms| terms.minute_charge(&leg.rated_number, leg.is_outbound, ms)) {
                 trunk.billed_minutes += charge.units;
                 *cost = cost.saturating_add(charge.sum());
             }
@@ -319,9 +272,7 @@ fn entry<'m, V: Default>(map: &'m mut BTreeMap<String, V>, key: &str) -> &'m mut
 
 /// The highest number of concurrent legs in each of these consecutive intervals.
 pub(super) fn peaks<'l>(legs: impl IntoIterator<Item = &'l Span>, intervals: &[Span]) -> Vec<i64> {
-    let changes = legs
-        .into_iter()
-        .flat_map(|(from, to)| [(*from, 1), (*to, -1)]);
+    let changes = legs.into_iter().flat_map(|(from, to)| [(*from, 1), (*to, -1)]);
     let mut changes: Vec<(TimeMs, i64)> = changes.collect();
     changes.sort_unstable();
     let (mut changes, mut level) = (changes.into_iter().peekable(), 0_i64);

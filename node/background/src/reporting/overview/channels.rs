@@ -14,9 +14,7 @@ use crate::reporting::format::{channel, duration, labelled_table, percent, trans
 impl Report<'_> {
     pub(super) fn channel_section(&self) -> Result<Option<Section>, String> {
         let t = translator(self.request.language);
-        let queues = self.totals(StatsGrouping::Channel, |name| {
-            self.queues.contains(&QueueName::from(owner(name)))
-        })?;
+        let queues = self.totals(StatsGrouping::Channel, |name| self.queues.contains(&QueueName::from(owner(name))))?;
         let count = |messages: Option<u64>| Cell::new(messages.unwrap_or(0));
         let rows = queues.iter().map(|one| {
             let goal = self.goal(&QueueName::from(owner(&one.name)));
@@ -29,18 +27,14 @@ impl Report<'_> {
                 (t("Service level", "服务水平"), service_level(one, goal)),
                 (t("Threshold", "时限"), duration(one.sl_target_ms)),
                 (t("ASA", "平均应答速度"), duration(one.asa_ms)),
-                (
-                    t("First response", "首次响应"),
-                    duration(one.first_response_ms),
-                ),
+                (t("First response", "首次响应"), duration(one.first_response_ms)),
                 (t("AHT", "平均处理时长"), duration(one.aht_ms)),
                 (t("Messages in", "收到消息"), count(one.messages_in)),
                 (t("Messages out", "发出消息"), count(one.messages_out)),
                 (t("CSAT", "满意度"), percent(one.satisfied_permille)),
             ]
         });
-        let mut section =
-            Section::from_table(labelled_table(t("Digital channels", "数字渠道"), rows), "");
+        let mut section = Section::from_table(labelled_table(t("Digital channels", "数字渠道"), rows), "");
         if let Some(section) = &mut section {
             section.tables.push(self.agent_channel_table()?);
         }
@@ -49,9 +43,7 @@ impl Report<'_> {
 
     fn agent_channel_table(&self) -> Result<Table, String> {
         let t = translator(self.request.language);
-        let mut agents = self.totals(StatsGrouping::AgentChannel, |name| {
-            self.has_agent(owner(name))
-        })?;
+        let mut agents = self.totals(StatsGrouping::AgentChannel, |name| self.has_agent(owner(name)))?;
         agents.retain(|one| one.offers + one.answered + one.talk_ms > 0);
         let rows = agents.iter().map(|one| {
             [
@@ -65,10 +57,7 @@ impl Report<'_> {
                 (t("CSAT", "满意度"), percent(one.satisfied_permille)),
             ]
         });
-        Ok(labelled_table(
-            t("Conversations by agent", "坐席会话"),
-            rows,
-        ))
+        Ok(labelled_table(t("Conversations by agent", "坐席会话"), rows))
     }
 
     fn channel_title(&self, figures: &CallStats) -> Cell {

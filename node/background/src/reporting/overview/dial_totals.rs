@@ -66,14 +66,8 @@ impl Report<'_> {
         let is_converted = result == DialResult::Answered && self.is_conversion(rows, row);
         for counts in [
             &mut totals.all,
-            totals
-                .campaigns
-                .entry(row.attribution().campaign.cloned())
-                .or_default(),
-            totals
-                .hours
-                .entry(format_time(row.started_at, &self.zone, "%H:00"))
-                .or_default(),
+            totals.campaigns.entry(row.attribution().campaign.cloned()).or_default(),
+            totals.hours.entry(format_time(row.started_at, &self.zone, "%H:00")).or_default(),
         ] {
             counts.add_call(dials, result);
             counts.conversions += u64::from(is_converted);
@@ -96,14 +90,9 @@ impl Report<'_> {
         };
         let outcomes = row.final_outcomes();
         let names = outcomes.iter().map(|outcome| outcome.name.as_str());
-        self.site
-            .campaign(&own.campaign)
-            .is_some_and(|spec| spec.content.meets_goal(names, &row.data))
+        self.site.campaign(&own.campaign).is_some_and(|spec| spec.content.meets_goal(names, &row.data))
             || read_task(rows, &row.tenant, own.id).is_some_and(|task| {
-                let last = task
-                    .attempts
-                    .iter()
-                    .rfind(|attempt| attempt.dial_result() == Some(DialResult::Answered));
+                let last = task.attempts.iter().rfind(|attempt| attempt.dial_result() == Some(DialResult::Answered));
                 task.response.is_reported
                     && !task.response.meets_goal
                     && last.is_some_and(|attempt| attempt.call == row.call)

@@ -106,52 +106,31 @@ impl<'c> Report<'c> {
     fn new(context: &'c NodeContext, request: Request) -> Result<Self, String> {
         let now = context.now();
         let state = context.state.read();
-        let row = state
-            .first_site()
-            .ok_or("no site configuration has been applied")?;
+        let row = state.first_site().ok_or("no site configuration has been applied")?;
         let (site, site_version) = (Arc::clone(&row.site), row.version);
         let zone = statistics::tenant_zone(&state, &site.tenant);
         let counted = statistics::subjects(&state, StatsGrouping::Queue).into_iter();
         let counted = counted.map(|(_, name)| QueueName::from(name.as_str()));
         let tenures = Arc::clone(&row.tenures);
-        let owner =
-            tenures.as_queue_owner(request.client.as_deref().map(ClientName::from).as_ref());
+        let owner = tenures.as_queue_owner(request.client.as_deref().map(ClientName::from).as_ref());
         let queues = counted.chain(site.queues.keys().cloned()).filter(|queue| {
             let client = site.client_of_queue(queue).map(ClientName::as_str);
             let owners = tenures.queue_owners.get(queue);
             let has_share = owners.is_some_and(|owners| owners.share_of(&owner).is_some());
-            request
-                .scope
-                .sees_intervals(&state, StatsGrouping::Queue, queue.as_str())
-                && request
-                    .queue
-                    .as_deref()
-                    .is_none_or(|name| name == queue.as_str())
+            request.scope.sees_intervals(&state, StatsGrouping::Queue, queue.as_str())
+                && request.queue.as_deref().is_none_or(|name| name == queue.as_str())
                 && (request.client.is_none() || request.client.as_deref() == client || has_share)
         });
         let queues = queues.collect();
         drop(state);
         let (by, intervals) = intervals(request.period, request.by, &zone)?;
-        Ok(Self {
-            context,
-            request,
-            site,
-            site_version,
-            tenures,
-            zone,
-            now,
-            by,
-            intervals,
-            queues,
-        })
+        Ok(Self { context, request, site, site_version, tenures, zone, now, by, intervals, queues })
     }
 
     fn document(&self) -> Result<Document, String> {
         let t = translator(self.request.language);
         let totals = self.cdr_totals();
-        let campaigns = totals
-            .as_ref()
-            .and_then(|totals| self.campaign_section(&totals.dials));
+        let campaigns = totals.as_ref().and_then(|totals| self.campaign_section(&totals.dials));
         let mut sections = self.opening_sections(campaigns)?;
         sections.extend(self.target_section());
         sections.extend(self.queue_section()?);
@@ -163,10 +142,7 @@ impl<'c> Report<'c> {
         sections.extend(self.training_section());
         let mut warnings = Vec::new();
         if self.has_synthetic_calls() {
-            warnings.push(t(
-                "This period includes synthetic demo history.",
-                "本周期包含演示用的合成历史数据。",
-            ));
+            warnings.push(t("This period includes synthetic demo history.", "本周期包含演示用的合成历史数据。"));
         }
         match totals {
             Some(totals) => sections.extend(self.breakdowns(&totals)),
@@ -182,9 +158,7 @@ impl<'c> Report<'c> {
             ));
         }
         let mut agents = self.site.agents.iter();
-        if agents.any(|(id, spec)| {
-            !spec.queues.is_disjoint(&self.queues) && !self.has_agent(id.as_str())
-        }) {
+        if agents.any(|(id, spec)| !spec.queues.is_disjoint(&self.queues) && !self.has_agent(id.as_str())) {
             warnings.push(t("Staffing, occupancy and the agent table cover dedicated agents only. Calls and handling time include shared agents.", "人力、占用率和坐席表仅含专属坐席；通话量和处理时长包含共享坐席。"));
         }
         let generated = format_time(self.now, &self.zone, "%Y-%m-%d %H:%M");
@@ -194,10 +168,7 @@ impl<'c> Report<'c> {
             subtitle: self.subtitle(),
             warnings: warnings.into_iter().map(str::to_owned).collect(),
             sections,
-            footer: vec![Cell::new(format!(
-                "{} {generated}",
-                t("Generated", "生成时间")
-            ))],
+            footer: vec![Cell::new(format!("{} {generated}", t("Generated", "生成时间")))],
             ..Document::default()
         })
     }
@@ -205,20 +176,14 @@ impl<'c> Report<'c> {
     /// Synthetic CDRs precede all others, so the period's first one tells.
     fn has_synthetic_calls(&self) -> bool {
         let (rows, (from, to)) = (self.context.cluster.rows(), self.request.period);
-        let filter = CdrSearchFilter {
-            from: Some(from),
-            to: Some(to),
-            ..CdrSearchFilter::default()
-        };
+        let filter = CdrSearchFilter { from: Some(from), to: Some(to), ..CdrSearchFilter::default() };
         let first = CdrScan::begin(filter, Order::OldestFirst(None), &*rows).next_batch(&*rows, 1);
         first.iter().any(|(_, cdr)| cdr.is_synthetic())
     }
 
     fn subtitle(&self) -> String {
         let (from, to) = self.request.period;
-        let mut days = [from, to.before(1)]
-            .map(|at| format_time(at, &self.zone, "%Y-%m-%d"))
-            .to_vec();
+        let mut days = [from, to.before(1)].map(|at| format_time(at, &self.zone, "%Y-%m-%d")).to_vec();
         days.dedup();
         let queues: Vec<&str> = self.queues.iter().map(QueueName::as_str).collect();
         let subject = match self.is_whole_site() {
@@ -235,12 +200,8 @@ impl<'c> Report<'c> {
     }
 
     fn has_agent(&self, id: &str) -> bool {
-        let spec = self
-            .site
-            .agents
-            .get(&strowger_model::ids::AgentId::from(id));
-        let spec =
-            spec.filter(|spec| staffing::counts_for(&self.site, self.client().as_ref(), spec));
+        let spec = self.site.agents.get(&strowger_model::ids::AgentId::from(id));
+        let spec = spec.filter(|spec| staffing::counts_for(&self.site, self.client().as_ref(), spec));
         self.is_whole_site() || spec.is_some_and(|spec| !spec.queues.is_disjoint(&self.queues))
     }
 
@@ -251,11 +212,7 @@ impl<'c> Report<'c> {
     }
 
     fn visibility(&self) -> ClientFilter<'_> {
-        ClientFilter {
-            reader: &self.request.scope,
-            tenures: &self.tenures,
-            client: self.client(),
-        }
+        ClientFilter { reader: &self.request.scope, tenures: &self.tenures, client: self.client() }
     }
 
     /// The end of the newest call that retention may have removed from this report.
@@ -272,21 +229,11 @@ impl<'c> Report<'c> {
 
     fn wanted(&self, of: StatsGrouping, by: StatsInterval) -> IntervalSelection {
         let (from, to) = self.request.period;
-        IntervalSelection {
-            of,
-            name: None,
-            by,
-            from,
-            to,
-        }
+        IntervalSelection { of, name: None, by, from, to }
     }
 
     /// The period's totals for each selected subject that the reader may see.
-    fn totals(
-        &self,
-        of: StatsGrouping,
-        is_wanted: impl Fn(&str) -> bool,
-    ) -> Result<Vec<CallStats>, String> {
+    fn totals(&self, of: StatsGrouping, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<CallStats>, String> {
         let mut list = Vec::new();
         staffing::each_interval(
             self.context,
@@ -309,21 +256,10 @@ impl<'c> Report<'c> {
     /// A count that links to the calls in `span` that match `filters`.
     fn calls(&self, count: u64, (from, to): Span, filters: &[(&str, &str)]) -> Cell {
         let (from, to) = (from.rfc3339(), to.rfc3339());
-        let common = [
-            ("from", from.as_str()),
-            ("to", to.as_str()),
-            ("language", self.request.language.as_str()),
-        ];
-        let link = |origin| {
-            url(
-                &format!("{origin}{}", ops::call_history_page()),
-                filters.iter().copied().chain(common),
-            )
-        };
-        Cell::link(
-            count,
-            self.request.origin.as_ref().filter(|_| count > 0).map(link),
-        )
+        let common = [("from", from.as_str()), ("to", to.as_str()), ("language", self.request.language.as_str())];
+        let link =
+            |origin| url(&format!("{origin}{}", ops::call_history_page()), filters.iter().copied().chain(common));
+        Cell::link(count, self.request.origin.as_ref().filter(|_| count > 0).map(link))
     }
 
     /// Like [`Self::calls`], within the selected queue and client.
@@ -341,10 +277,7 @@ impl<'c> Report<'c> {
             _ if days(self.request.period) > 1 => "%m-%d %H:%M",
             _ => "%H:%M",
         };
-        self.intervals
-            .iter()
-            .map(|(from, _)| format_time(*from, &self.zone, form))
-            .collect()
+        self.intervals.iter().map(|(from, _)| format_time(*from, &self.zone, form)).collect()
     }
 }
 
@@ -353,25 +286,14 @@ fn days((from, to): Span) -> u64 {
     (to.since(from) + DAY_MS / 2) / DAY_MS
 }
 
-fn intervals(
-    period: Span,
-    by: Option<StatsInterval>,
-    zone: &TimeZone,
-) -> Result<(StatsInterval, Vec<Span>), String> {
-    let by = by.unwrap_or(if days(period) <= 3 {
-        StatsInterval::Hour
-    } else {
-        StatsInterval::Day
-    });
+fn intervals(period: Span, by: Option<StatsInterval>, zone: &TimeZone) -> Result<(StatsInterval, Vec<Span>), String> {
+    let by = by.unwrap_or(if days(period) <= 3 { StatsInterval::Hour } else { StatsInterval::Day });
     let most = match by {
         StatsInterval::Day => limits::OVERVIEW_DAYS_MAX,
         _ => limits::OVERVIEW_INTRADAY_DAYS_MAX,
     };
     if days(period) > most {
-        return Err(format!(
-            "the period has {} days; the limit at this interval is {most}",
-            days(period)
-        ));
+        return Err(format!("the period has {} days; the limit at this interval is {most}", days(period)));
     }
     let (mut at, mut all) = (period.0, Vec::new());
     while at < period.1 {
@@ -397,8 +319,7 @@ mod tests {
             ("2026-10..2026-11", Some(StatsInterval::Hour), None),
             ("2025-01..2026-01", None, None),
         ] {
-            let period =
-                strowger_analytics::statistics::period::parse(text, TimeMs(0), &zone).expect(text);
+            let period = strowger_analytics::statistics::period::parse(text, TimeMs(0), &zone).expect(text);
             let found = intervals(period, by, &zone).ok().map(|(_, all)| all.len());
             assert_eq!(found, count, "{text}");
         }

@@ -21,9 +21,7 @@ impl Report<'_> {
                     .as_deref()
                     .is_none_or(|name| score.queue.as_ref().is_some_and(|own| own.as_str() == name))
         };
-        let selected: Vec<ScoreRow> = scores(&*rows, request.period.0, request.period.1)
-            .filter(is_selected)
-            .collect();
+        let selected: Vec<ScoreRow> = scores(&*rows, request.period.0, request.period.1).filter(is_selected).collect();
         let table = |title: &str, head: &str, by: ScoresBy| {
             let mut groups = totals_by_group(selected.iter().cloned(), by, &self.site, &self.zone);
             groups.retain(|group| by != ScoresBy::Agent || self.has_agent(&group.name));
@@ -39,10 +37,7 @@ impl Report<'_> {
                     (t("Reviews", "质检数"), Cell::link(group.reviews, link)),
                     (t("Score", "质检得分"), percent(group.score_permille)),
                     (t("Passed", "合格率"), percent(group.passed_permille)),
-                    (
-                        t("Critical errors", "致命错误"),
-                        Cell::new(group.critical_errors),
-                    ),
+                    (t("Critical errors", "致命错误"), Cell::new(group.critical_errors)),
                 ]
             });
             labelled_table(title, lines)
@@ -51,25 +46,11 @@ impl Report<'_> {
             "By the date of scoring, without calibrations and training calls.",
             "按评分日期统计，不含校准和培训通话。",
         );
-        let mut section = Section::from_table(
-            table(
-                t("Quality reviews", "质检"),
-                t("Queue", "技能组"),
-                ScoresBy::Queue,
-            ),
-            note,
-        )?;
+        let mut section =
+            Section::from_table(table(t("Quality reviews", "质检"), t("Queue", "技能组"), ScoresBy::Queue), note)?;
         section.tables.extend([
-            table(
-                t("Quality by agent", "坐席质检"),
-                t("Agent", "坐席"),
-                ScoresBy::Agent,
-            ),
-            table(
-                t("Quality by criterion", "评分项得分"),
-                t("Criterion", "评分项"),
-                ScoresBy::Criterion,
-            ),
+            table(t("Quality by agent", "坐席质检"), t("Agent", "坐席"), ScoresBy::Agent),
+            table(t("Quality by criterion", "评分项得分"), t("Criterion", "评分项"), ScoresBy::Criterion),
         ]);
         Some(section)
     }
@@ -77,27 +58,15 @@ impl Report<'_> {
     /// The review list behind a queue's or agent's row.
     fn reviews_link(&self, by: ScoresBy, name: &str) -> Option<String> {
         let request = &self.request;
-        let origin = request
-            .origin
-            .as_ref()
-            .filter(|_| !name.is_empty() && by != ScoresBy::Criterion)?;
-        let (queue, agent) = if by == ScoresBy::Queue {
-            (name, "")
-        } else {
-            (request.queue.as_deref().unwrap_or_default(), name)
-        };
-        let period = [request.period.0, request.period.1.before(1)]
-            .map(|at| format_time(at, &self.zone, "%Y-%m-%d"))
-            .join("..");
+        let origin = request.origin.as_ref().filter(|_| !name.is_empty() && by != ScoresBy::Criterion)?;
+        let (queue, agent) =
+            if by == ScoresBy::Queue { (name, "") } else { (request.queue.as_deref().unwrap_or_default(), name) };
+        let period =
+            [request.period.0, request.period.1.before(1)].map(|at| format_time(at, &self.zone, "%Y-%m-%d")).join("..");
         let client = request.client.as_deref().unwrap_or_default();
         Some(url(
             &format!("{origin}/review"),
-            [
-                ("period", period.as_str()),
-                ("queue", queue),
-                ("agent", agent),
-                ("client", client),
-            ],
+            [("period", period.as_str()), ("queue", queue), ("agent", agent), ("client", client)],
         ))
     }
 }

@@ -15,9 +15,7 @@ use crate::reporting::format::{NONE, duration, labelled_table, percent, translat
 impl Report<'_> {
     pub(super) fn queue_section(&self) -> Result<Option<Section>, String> {
         let t = translator(self.request.language);
-        let queues = self.totals(StatsGrouping::Queue, |name| {
-            self.queues.contains(&QueueName::from(name))
-        })?;
+        let queues = self.totals(StatsGrouping::Queue, |name| self.queues.contains(&QueueName::from(name)))?;
         let rows = queues.iter().filter_map(|one| {
             let calls = |count, name| self.counted_calls(count, name, ("queue", &one.name));
             let goal = self.goal(&QueueName::from(one.name.as_str()));
@@ -34,10 +32,7 @@ impl Report<'_> {
                 (t("Answered late", "超时接听"), calls(late, "answered_late")),
                 (t("Abandoned", "放弃"), calls(one.abandoned, "abandoned")),
                 (t("Overflowed", "溢出"), calls(one.overflowed, "overflowed")),
-                (
-                    t("Callbacks", "预约回呼"),
-                    calls(one.callback_taken, "callback_taken"),
-                ),
+                (t("Callbacks", "预约回呼"), calls(one.callback_taken, "callback_taken")),
                 (t("Transfers", "转接"), calls(one.transfers, "transfers")),
                 (t("Service level", "服务水平"), service_level(one, goal)),
                 (t("Goal", "目标"), Cell::new(target)),
@@ -49,10 +44,7 @@ impl Report<'_> {
             // A removed queue is listed only while it has calls.
             (goal.is_some() || one.offered > 0).then_some(row)
         });
-        Ok(Section::from_table(
-            labelled_table(t("Queues", "技能组"), rows),
-            "",
-        ))
+        Ok(Section::from_table(labelled_table(t("Queues", "技能组"), rows), ""))
     }
 
     pub(super) fn agent_section(&self) -> Result<Option<Section>, String> {
@@ -72,10 +64,7 @@ impl Report<'_> {
                 (t("Wrap-up", "话后整理"), duration(one.wrap_ms)),
                 (t("AHT", "平均处理时长"), duration(one.aht_ms)),
                 (t("Outbound", "外呼"), calls(one.outbound, "outbound")),
-                (
-                    t("Outbound talk", "外呼通话"),
-                    duration(one.outbound_talk_ms),
-                ),
+                (t("Outbound talk", "外呼通话"), duration(one.outbound_talk_ms)),
                 (t("Signed in", "签入"), duration(one.staffed_ms)),
                 (t("Not ready", "示忙"), duration(one.paused_ms)),
                 (t("Occupancy", "占用率"), percent(one.occupancy_permille)),
@@ -109,17 +98,14 @@ impl Report<'_> {
             "" => t("No reason", "无原因"),
             reason => reason,
         }));
-        let rows = agents
-            .iter()
-            .filter(|one| !one.pauses.is_empty())
-            .map(|one| {
-                let mut row = vec![self.agent_label(&one.name)];
-                row.extend(reasons.iter().map(|reason| {
-                    let pause = one.pauses.iter().find(|pause| pause.reason == *reason);
-                    duration(pause.map(|pause| pause.paused_ms))
-                }));
-                row
-            });
+        let rows = agents.iter().filter(|one| !one.pauses.is_empty()).map(|one| {
+            let mut row = vec![self.agent_label(&one.name)];
+            row.extend(reasons.iter().map(|reason| {
+                let pause = one.pauses.iter().find(|pause| pause.reason == *reason);
+                duration(pause.map(|pause| pause.paused_ms))
+            }));
+            row
+        });
         Table::new(t("Not ready time by reason", "示忙原因"), &heads, rows)
     }
 
@@ -131,19 +117,11 @@ impl Report<'_> {
             [
                 (t("Entry point", "入口"), Cell::new(&one.name)),
                 (t("Calls", "通话"), calls(one.ivr_calls, "")),
-                (
-                    t("Self-service", "自助服务"),
-                    calls(one.self_service, "self_service"),
-                ),
-                (
-                    t("Containment", "自助率"),
-                    percent(one.containment_permille),
-                ),
+                (t("Self-service", "自助服务"), calls(one.self_service, "self_service")),
+                (t("Containment", "自助率"), percent(one.containment_permille)),
             ]
         });
-        Ok(self
-            .is_whole_site()
-            .then(|| self.section(labelled_table("IVR", rows), "")))
+        Ok(self.is_whole_site().then(|| self.section(labelled_table("IVR", rows), "")))
     }
 
     /// A section with one table, which says so if the table is empty.

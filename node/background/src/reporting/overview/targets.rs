@@ -10,44 +10,23 @@ use crate::reporting::format::{duration, percent, translator};
 
 impl Report<'_> {
     pub(super) fn target_section(&self) -> Option<Section> {
-        let mut meter =
-            TargetMeter::new(&self.context.state.read(), self.now)?.restricted(&self.request.scope);
+        let mut meter = TargetMeter::new(&self.context.state.read(), self.now)?.restricted(&self.request.scope);
         let (rows, period) = (self.context.cluster.rows(), self.request.period);
         let (mut summary, mut breaches) = (Vec::new(), Vec::new());
-        for (name, spec) in self
-            .site
-            .targets
-            .iter()
-            .filter(|(_, spec)| self.has_target(spec))
-        {
+        for (name, spec) in self.site.targets.iter().filter(|(_, spec)| self.has_target(spec)) {
             let goal = &spec.goal;
             let mut judged = meter.daily(&*rows, goal, period);
-            judged.retain(|day| {
-                day.check.to <= self.now && goal.is_met(day.check.measured).is_some()
-            });
+            judged.retain(|day| day.check.to <= self.now && goal.is_met(day.check.measured).is_some());
             let count = judged.len();
             judged.retain(|day| goal.is_met(day.check.measured) == Some(false));
-            let whole = meter.window(
-                &*rows,
-                goal,
-                period.1.before(1),
-                u32::try_from(days(period)).ok()?,
-            );
-            let mut row = vec![
-                Cell::new(name),
-                Cell::new(&spec.owner),
-                Cell::new(self.goal_label(goal)),
-            ];
+            let whole = meter.window(&*rows, goal, period.1.before(1), u32::try_from(days(period)).ok()?);
+            let mut row = vec![Cell::new(name), Cell::new(&spec.owner), Cell::new(self.goal_label(goal))];
             row.extend(self.result_cells(name, goal, &whole));
             row.push(Cell::new(goal.days));
             row.push(Cell::new(format!("{} / {count}", count - judged.len())));
             summary.push(row);
             for day in &judged {
-                let mut row = vec![
-                    Cell::new(name),
-                    Cell::new(&day.check.day),
-                    Cell::new(self.influences(spec, day)),
-                ];
+                let mut row = vec![Cell::new(name), Cell::new(&day.check.day), Cell::new(self.influences(spec, day))];
                 row.extend(self.result_cells(name, goal, day));
                 breaches.push(row);
             }
@@ -70,23 +49,13 @@ impl Report<'_> {
             t("Days met", "达标天数"),
         ];
         let mut section = Section::from_table(
-            Table {
-                text_columns: 3,
-                ..Table::new(t("Targets", "目标"), &heads, summary)
-            },
+            Table { text_columns: 3, ..Table::new(t("Targets", "目标"), &heads, summary) },
             t(
                 "The result covers this report's period. Each day is judged over the window that ends with it.",
                 "结果按本报表周期计算；每天是否达标，按截至当天的考核窗口判定。",
             ),
         )?;
-        let heads = [
-            target,
-            t("Day", "日期"),
-            t("Drivers and process steps", "影响因素"),
-            result,
-            sample,
-            misses,
-        ];
+        let heads = [target, t("Day", "日期"), t("Drivers and process steps", "影响因素"), result, sample, misses];
         section.tables.push(Table {
             text_columns: 3,
             is_collapsed: breaches.len() > 10,
@@ -97,8 +66,7 @@ impl Report<'_> {
 
     fn has_target(&self, spec: &TargetSpec) -> bool {
         let queues = &spec.goal.queues;
-        self.is_whole_site()
-            || self.client().is_none() && !queues.is_empty() && queues.is_subset(&self.queues)
+        self.is_whole_site() || self.client().is_none() && !queues.is_empty() && queues.is_subset(&self.queues)
     }
 
     fn result_cells(
@@ -108,10 +76,7 @@ impl Report<'_> {
         TargetMeasurement { check, misses, .. }: &TargetMeasurement,
     ) -> [Cell; 3] {
         [
-            Cell {
-                is_below_goal: goal.is_met(check.measured) == Some(false),
-                ..percent(check.measured.permille)
-            },
+            Cell { is_below_goal: goal.is_met(check.measured) == Some(false), ..percent(check.measured.permille) },
             Cell::new(check.measured.sample),
             self.calls(*misses, (check.from, check.to), &[("target", name)]),
         ]
@@ -126,11 +91,7 @@ impl Report<'_> {
             Metric::Csat => t("CSAT", "满意度"),
             Metric::Quality => t("Quality", "质检得分"),
         };
-        let bound = if goal.metric.has_ceiling() {
-            '≤'
-        } else {
-            '≥'
-        };
+        let bound = if goal.metric.has_ceiling() { '≤' } else { '≥' };
         format!("{metric} {bound} {}", percent(Some(goal.permille)).text)
     }
 
@@ -148,9 +109,6 @@ impl Report<'_> {
             };
             Some(format!("{label} {}", cell.text))
         });
-        drivers
-            .chain(spec.process.iter().cloned())
-            .collect::<Vec<_>>()
-            .join(" · ")
+        drivers.chain(spec.process.iter().cloned()).collect::<Vec<_>>().join(" · ")
     }
 }

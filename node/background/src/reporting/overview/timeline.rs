@@ -29,25 +29,16 @@ impl Interval {
 /// A service level, marked if it misses the goal.
 pub(super) fn service_level(figures: &CallStats, goal: Option<u64>) -> Cell {
     Cell {
-        is_below_goal: figures
-            .sl_permille
-            .zip(goal)
-            .is_some_and(|(level, goal)| level < goal),
+        is_below_goal: figures.sl_permille.zip(goal).is_some_and(|(level, goal)| level < goal),
         ..percent(figures.sl_permille)
     }
 }
 
 impl Report<'_> {
     /// The inbound summary and charts, and the outbound view, which replaces them if there were no inbound calls.
-    pub(super) fn opening_sections(
-        &self,
-        mut campaigns: Option<Section>,
-    ) -> Result<Vec<Section>, String> {
+    pub(super) fn opening_sections(&self, mut campaigns: Option<Section>) -> Result<Vec<Section>, String> {
         let t = translator(self.request.language);
-        let mut total = self
-            .queue_sum(StatsInterval::Whole)?
-            .pop()
-            .unwrap_or_default();
+        let mut total = self.queue_sum(StatsInterval::Whole)?.pop().unwrap_or_default();
         let counted = self.queue_sum(self.by)?.into_iter();
         let mut by_start: BTreeMap<_, _> = counted.map(|one| (one.from_at.clone(), one)).collect();
         let agents = self.wanted(StatsGrouping::Agent, self.by);
@@ -57,10 +48,7 @@ impl Report<'_> {
             &self.request.scope,
             |id| self.has_agent(id),
             |agent| {
-                staffing::add_agent_time(
-                    by_start.entry(agent.from_at.clone()).or_default(),
-                    &agent,
-                );
+                staffing::add_agent_time(by_start.entry(agent.from_at.clone()).or_default(), &agent);
                 staffing::add_agent_time(&mut total, &agent);
             },
         )?;
@@ -70,19 +58,11 @@ impl Report<'_> {
             figures: by_start.remove(&Some(span.0.into())).unwrap_or_default(),
         };
         let intervals: Vec<Interval> = self.intervals.iter().map(interval).collect();
-        let goals: BTreeSet<u64> = self
-            .queues
-            .iter()
-            .filter_map(|queue| self.goal(queue))
-            .collect();
+        let goals: BTreeSet<u64> = self.queues.iter().filter_map(|queue| self.goal(queue)).collect();
         let goal = goals.first().copied().filter(|_| goals.len() == 1);
         let [volume, service, staff] = self.charts(&intervals, goal);
-        if let Some(mut outbound) =
-            campaigns.take_if(|_| total.offered + total.answered + total.abandoned == 0)
-        {
-            outbound
-                .charts
-                .extend((total.staffed_ms > 0).then_some(staff));
+        if let Some(mut outbound) = campaigns.take_if(|_| total.offered + total.answered + total.abandoned == 0) {
+            outbound.charts.extend((total.staffed_ms > 0).then_some(staff));
             return Ok(vec![outbound]);
         }
         let charts = Section {
@@ -92,13 +72,11 @@ impl Report<'_> {
             note: t(
                 "A call is offered in the interval it arrives, and answered or abandoned in the one its wait ends.",
                 "呼入计入到达时段，接听和放弃计入等待结束的时段。",
-            ).to_owned(),
+            )
+            .to_owned(),
             ..Section::default()
         };
-        Ok([self.summary(&total, goal), charts]
-            .into_iter()
-            .chain(campaigns)
-            .collect())
+        Ok([self.summary(&total, goal), charts].into_iter().chain(campaigns).collect())
     }
 
     fn queue_sum(&self, by: StatsInterval) -> Result<Vec<CallStats>, String> {
@@ -110,61 +88,31 @@ impl Report<'_> {
             &self.visibility(),
         );
         let rows = self.context.cluster.rows();
-        let list = statistics::intervals(
-            &*rows,
-            vec![source.without_outcomes()],
-            &self.wanted(StatsGrouping::Queue, by),
-        );
+        let list =
+            statistics::intervals(&*rows, vec![source.without_outcomes()], &self.wanted(StatsGrouping::Queue, by));
         list.map_err(|why| why.to_string())
     }
 
     fn summary(&self, total: &CallStats, goal: Option<u64>) -> Section {
         let t = translator(self.request.language);
-        let calls =
-            |count, name| self.selected_calls(count, self.request.period, &[("counted", name)]);
+        let calls = |count, name| self.selected_calls(count, self.request.period, &[("counted", name)]);
         let share = |count| percent(permille(count, total.offered)).text;
         let detail = |label: &str, value: Cell| format!("{label} {}", value.text);
         let target = match goal.zip(total.sl_target_ms) {
-            Some((goal, ms)) => format!(
-                "{} {}% / {} {}",
-                t("Goal", "目标"),
-                goal / 10,
-                ms / 1_000,
-                t("s", "秒")
-            ),
+            Some((goal, ms)) => format!("{} {}% / {} {}", t("Goal", "目标"), goal / 10, ms / 1_000, t("s", "秒")),
             None => t("Goals are per queue", "目标见各技能组").to_owned(),
         };
         let longest = detail(t("Slowest answer", "最慢应答"), duration(total.wait_max_ms));
         let talk = detail(t("Talk time", "通话时长"), duration(total.talk_ms));
         let staffed = detail(t("Signed in", "签入时长"), duration(total.staffed_ms));
         let tiles = [
-            (
-                t("Offered", "呼入"),
-                calls(total.offered, "offered"),
-                String::new(),
-            ),
-            (
-                t("Answered", "接听"),
-                calls(total.answered, "answered"),
-                share(total.answered),
-            ),
-            (
-                t("Abandoned", "放弃"),
-                calls(total.abandoned, "abandoned"),
-                share(total.abandoned),
-            ),
-            (
-                t("Service level", "服务水平"),
-                service_level(total, goal),
-                target,
-            ),
+            (t("Offered", "呼入"), calls(total.offered, "offered"), String::new()),
+            (t("Answered", "接听"), calls(total.answered, "answered"), share(total.answered)),
+            (t("Abandoned", "放弃"), calls(total.abandoned, "abandoned"), share(total.abandoned)),
+            (t("Service level", "服务水平"), service_level(total, goal), target),
             (t("ASA", "平均应答速度"), duration(total.asa_ms), longest),
             (t("AHT", "平均处理时长"), duration(total.aht_ms), talk),
-            (
-                t("Occupancy", "占用率"),
-                percent(total.occupancy_permille),
-                staffed,
-            ),
+            (t("Occupancy", "占用率"), percent(total.occupancy_permille), staffed),
         ];
         let terms = t(
             "ASA: average speed of answer. AHT: average handling time. ▼ marks a missed goal. Service level formula:",
@@ -176,13 +124,7 @@ impl Report<'_> {
         };
         Section {
             title: t("Summary", "概览").to_owned(),
-            tiles: tiles
-                .map(|(label, value, detail)| Tile {
-                    label: label.to_owned(),
-                    value,
-                    detail,
-                })
-                .into(),
+            tiles: tiles.map(|(label, value, detail)| Tile { label: label.to_owned(), value, detail }).into(),
             note: format!("{terms} {formula}"),
             ..Section::default()
         }
@@ -192,83 +134,47 @@ impl Report<'_> {
         let (t, labels) = (translator(self.request.language), self.labels());
         let past = || intervals.iter().take_while(|one| one.elapsed_ms > 0);
         let calls = |name, mark, colour, count: fn(&CallStats) -> u64| {
-            Series::new(
-                name,
-                mark,
-                colour,
-                past().map(|one| Some(count(&one.figures) as f64)),
-            )
+            Series::new(name, mark, colour, past().map(|one| Some(count(&one.figures) as f64)))
         };
         let agents = |name, colour, ms: fn(&CallStats) -> u64| {
-            Series::new(
-                name,
-                Mark::Bar,
-                colour,
-                past().map(|one| Some(one.agents(ms(&one.figures)))),
-            )
+            Series::new(name, Mark::Bar, colour, past().map(|one| Some(one.agents(ms(&one.figures)))))
         };
         let volume = vec![
-            calls(t("Answered", "接听"), Mark::Bar, Colour::Blue, |one| {
-                one.answered
-            }),
-            calls(t("Abandoned", "放弃"), Mark::Bar, Colour::Orange, |one| {
-                one.abandoned
-            }),
+            calls(t("Answered", "接听"), Mark::Bar, Colour::Blue, |one| one.answered),
+            calls(t("Abandoned", "放弃"), Mark::Bar, Colour::Orange, |one| one.abandoned),
             calls(t("Other", "其他"), Mark::Bar, Colour::Grey, |one| {
                 one.overflowed + one.callback_taken + one.node_lost
             }),
-            calls(t("Offered", "呼入"), Mark::Line, Colour::Black, |one| {
-                one.offered
-            }),
+            calls(t("Offered", "呼入"), Mark::Line, Colour::Black, |one| one.offered),
         ];
         let scaled = |permille: u64| permille as f64 / 10.0;
         let levels = past().map(|one| one.figures.sl_permille.map(scaled));
-        let mut service = vec![Series::new(
-            t("Achieved", "实际"),
-            Mark::Line,
-            Colour::Blue,
-            levels,
-        )];
+        let mut service = vec![Series::new(t("Achieved", "实际"), Mark::Line, Colour::Blue, levels)];
         service.extend(goal.map(|goal| {
             let values = intervals.iter().map(|_| Some(scaled(goal)));
             Series::new(t("Goal", "目标"), Mark::Dashed, Colour::Black, values)
         }));
         let staff = vec![
-            agents(t("Handling calls", "处理通话"), Colour::Blue, |one| {
-                one.busy_ms
+            agents(t("Handling calls", "处理通话"), Colour::Blue, |one| one.busy_ms),
+            agents(t("Ready or other work", "示闲或其他工作"), Colour::Green, |one| {
+                one.staffed_ms.saturating_sub(one.busy_ms + one.paused_ms)
             }),
-            agents(
-                t("Ready or other work", "示闲或其他工作"),
-                Colour::Green,
-                |one| one.staffed_ms.saturating_sub(one.busy_ms + one.paused_ms),
-            ),
             agents(t("Not ready", "示忙"), Colour::Grey, |one| one.paused_ms),
         ];
         [
             Chart::new(t("Call volume", "话务量"), &labels, volume),
             Chart::new(t("Service level", "服务水平"), &labels, service).percent(),
-            Chart::new(
-                t(
-                    "Staffing (average agents signed in)",
-                    "人力（平均签入坐席数）",
-                ),
-                &labels,
-                staff,
-            ),
+            Chart::new(t("Staffing (average agents signed in)", "人力（平均签入坐席数）"), &labels, staff),
         ]
     }
 
     fn interval_table(&self, intervals: &[Interval], goal: Option<u64>) -> Table {
         let t = translator(self.request.language);
         let empty = CallStats::default();
-        let active = intervals
-            .iter()
-            .zip(self.labels())
-            .filter(|(one, _)| one.figures != empty);
+        let active = intervals.iter().zip(self.labels()).filter(|(one, _)| one.figures != empty);
         let rows = active.map(|(interval, label)| {
             let one = &interval.figures;
-            let calls =
-                |count, name| self.selected_calls(count, interval.span, &[("counted", name)]);
+            let calls = |count, name| self.selected_calls(count, interval.span, &[("counted", name)]);
             let agents = format!("{:.1}", interval.agents(one.staffed_ms));
             [
                 (t("Interval", "时段"), Cell::new(label)),
@@ -283,8 +189,7 @@ impl Report<'_> {
             ]
         });
         Table {
-            is_collapsed: true,
-            ..labelled_table(t("Values and calls per interval", "各时段数据与通话"), rows)
+            is_collapsed: true, ..labelled_table(t("Values and calls per interval", "各时段数据与通话"), rows)
         }
     }
 }

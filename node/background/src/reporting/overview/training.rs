@@ -21,10 +21,7 @@ impl Report<'_> {
                 (t("Agent", "坐席"), self.agent_label(line.agent.as_str())),
                 (t("Training calls", "培训通话"), Cell::new(line.calls)),
                 (t("Missed", "未接"), Cell::new(line.missed)),
-                (
-                    t("Training time", "培训时长"),
-                    duration(Some(line.duration_ms)),
-                ),
+                (t("Training time", "培训时长"), duration(Some(line.duration_ms))),
                 (t("Scored", "已评分"), Cell::new(line.scored)),
                 (t("Mean score", "平均得分"), percent(line.score_permille)),
             ]

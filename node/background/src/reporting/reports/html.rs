@@ -11,11 +11,7 @@ use crate::reporting::overview::{self, Request};
 use crate::reporting::statements::site_language;
 
 /// Writes the file. A client's report shows what that client's token would.
-pub(super) async fn render_file(
-    context: &Arc<NodeContext>,
-    due: &Due,
-    scope: AccessScope,
-) -> Result<Ready, String> {
+pub(super) async fn render_file(context: &Arc<NodeContext>, due: &Due, scope: AccessScope) -> Result<Ready, String> {
     let request = {
         let state = context.state.read();
         Request {
@@ -34,9 +30,5 @@ pub(super) async fn render_file(
     let writing = export_with(Arc::clone(context), move |_, path| {
         std::fs::write(path, document.html()?).map_err(|why| why.to_string())
     });
-    Ok(Ready {
-        made: writing.await?,
-        name: due.file(),
-        kind: strowger_formats::document::MEDIA_TYPE,
-    })
+    Ok(Ready { made: writing.await?, name: due.file(), kind: strowger_formats::document::MEDIA_TYPE })
 }

@@ -58,12 +58,7 @@ impl ExportTable {
         }
     }
 
-    fn write_figures(
-        &self,
-        context: &NodeContext,
-        wanted: &IntervalSelection,
-        path: &Path,
-    ) -> Result<(), String> {
+    fn write_figures(&self, context: &NodeContext, wanted: &IntervalSelection, path: &Path) -> Result<(), String> {
         let now = context.now();
         let sources = statistics::sources(&context.state.read(), wanted, now, &self.scope);
         let sources = statistics::quality::with_scores(&*context.cluster.rows(), sources, wanted);
@@ -81,33 +76,16 @@ impl ExportTable {
         for one in &list {
             let mut row = report_columns::row(one).map_err(|why| why.to_string())?;
             let agent = AgentId::from(one.name.as_str());
-            row["agent_name"] = site
-                .as_ref()
-                .and_then(|site| view::acd::agent_name(site, &agent))
-                .into();
+            row["agent_name"] = site.as_ref().and_then(|site| view::acd::agent_name(site, &agent)).into();
             sheet.add(&row)?;
         }
         sheet.finish(path, &report_columns::stat_definitions())
     }
 
-    fn write_calls(
-        &self,
-        rows: &dyn RowsRead,
-        (from, to): (TimeMs, TimeMs),
-        path: &Path,
-    ) -> Result<(), String> {
-        let filter = CdrSearchFilter {
-            scope: self.scope.clone(),
-            from: Some(from),
-            to: Some(to),
-            ..CdrSearchFilter::default()
-        };
-        let mut sheet = Sheet::create(
-            path,
-            self.format,
-            ("Calls", report_columns::cdr_columns()),
-            &self.zone,
-        )?;
+    fn write_calls(&self, rows: &dyn RowsRead, (from, to): (TimeMs, TimeMs), path: &Path) -> Result<(), String> {
+        let filter =
+            CdrSearchFilter { scope: self.scope.clone(), from: Some(from), to: Some(to), ..CdrSearchFilter::default() };
+        let mut sheet = Sheet::create(path, self.format, ("Calls", report_columns::cdr_columns()), &self.zone)?;
         let mut search = CdrScan::begin(filter, Order::OldestFirst(None), rows);
         let mut left = limits::REPORT_ROWS_MAX;
         while left > 0 {
@@ -116,8 +94,7 @@ impl ExportTable {
             for (key, row) in &found {
                 let record = serde_json::to_string(&view::call::cdr(key, row));
                 let record = record.map(|record| self.mask.redact_json(record));
-                let record =
-                    record.and_then(|record| serde_json::from_str::<serde_json::Value>(&record));
+                let record = record.and_then(|record| serde_json::from_str::<serde_json::Value>(&record));
                 sheet.add(&record.map_err(|why| why.to_string())?)?;
             }
             if search.next_cursor().is_none() {
@@ -128,10 +105,7 @@ impl ExportTable {
     }
 }
 
-pub async fn export_table(
-    context: Arc<NodeContext>,
-    table: ExportTable,
-) -> Result<TempReport, String> {
+pub async fn export_table(context: Arc<NodeContext>, table: ExportTable) -> Result<TempReport, String> {
     export_with(context, move |context, path| table.write(context, path)).await
 }
 
@@ -219,18 +193,10 @@ impl Due {
             // Statements have files of their own.
             ReportOf::Calls | ReportOf::Statement => None,
         };
-        let figures = of.map(|of| IntervalSelection {
-            of,
-            name: None,
-            by: self.interval(),
-            from: self.from,
-            to: self.to,
-        });
+        let figures =
+            of.map(|of| IntervalSelection { of, name: None, by: self.interval(), from: self.from, to: self.to });
         ExportTable {
-            contents: figures.map_or(
-                ExportContents::Calls(self.from, self.to),
-                ExportContents::Figures,
-            ),
+            contents: figures.map_or(ExportContents::Calls(self.from, self.to), ExportContents::Figures),
             scope,
             mask,
             format: self.spec.format,
@@ -311,10 +277,7 @@ mod tests {
         let root = tempfile::tempdir().expect("a folder");
         let path = root.path().join("calls.csv");
         let period = (TimeMs(1), TimeMs(60_000));
-        for (shows, number) in [
-            (PrivacyLevel::Full, "+4915112345678"),
-            (PrivacyLevel::LastFour, "****5678"),
-        ] {
+        for (shows, number) in [(PrivacyLevel::Full, "+4915112345678"), (PrivacyLevel::LastFour, "****5678")] {
             let table = ExportTable {
                 contents: ExportContents::Calls(period.0, period.1),
                 scope: AccessScope::Everything,
@@ -322,9 +285,7 @@ mod tests {
                 format: ReportFormat::Csv,
                 zone: TimeZone::UTC,
             };
-            table
-                .write_calls(&OneCall, period, &path)
-                .expect("it is written");
+            table.write_calls(&OneCall, period, &path).expect("it is written");
             let text = std::fs::read_to_string(&path).expect("a file");
             assert!(text.contains(number), "{text}");
         }
@@ -336,10 +297,7 @@ mod tests {
         let due = |every| Due {
             tenant: "t".into(),
             name: "acme".into(),
-            spec: ReportSpec {
-                every,
-                ..ReportSpec::default()
-            },
+            spec: ReportSpec { every, ..ReportSpec::default() },
             zone: zone.clone(),
             // Midnight there.
             from: TimeMs(1_793_462_400_000),
@@ -376,9 +334,7 @@ mod tests {
         }
         std::fs::write(folder.join("other 00000.csv"), "x").expect("written");
         let files = std::fs::read_dir(&folder).expect("there").flatten();
-        let names: Vec<String> = files
-            .map(|file| file.file_name().to_string_lossy().into_owned())
-            .collect();
+        let names: Vec<String> = files.map(|file| file.file_name().to_string_lossy().into_owned()).collect();
         assert_eq!(names.len(), limits::REPORT_FILES_KEPT + 1);
         assert!(!names.contains(&"daily 00002.csv".to_owned()));
     }

@@ -24,9 +24,7 @@ use strowger_supervisor::task;
 use super::{Due, Ready, clear, content_type, export_table, html, place, saved, statement};
 use crate::delivery::email::{EmailAttachment, OutboundEmail, SmtpSender, connect};
 use crate::delivery::report_files::report_dir;
-use crate::jobs::{
-    Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit,
-};
+use crate::jobs::{Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit};
 use crate::reporting::limits;
 
 /// Delivers the site's reports while this node leads.
@@ -69,10 +67,7 @@ impl Queue for ReportQueue {
     fn spec(&self) -> Spec {
         let alarm = format!("report {} failed", self.name);
         let remedy = "check [mail] in the node file, and the disk";
-        Spec {
-            timeout: limits::REPORT_TIMEOUT,
-            ..Spec::new(JobKind::Report, self.name.as_str(), alarm, remedy)
-        }
+        Spec { timeout: limits::REPORT_TIMEOUT, ..Spec::new(JobKind::Report, self.name.as_str(), alarm, remedy) }
     }
 
     async fn fetch(&self, fetch: Fetch<'_>) -> Result<Batch, Failure> {
@@ -80,10 +75,7 @@ impl Queue for ReportQueue {
         let id = QueueId::new(JobKind::Report, self.name.as_str());
         let mut next = next_period(&self.context.state.read(), &self.tenant, &self.name);
         let (mut jobs, mut again_in) = (Vec::new(), None);
-        while let Some(due) = next
-            .take()
-            .filter(|due| !is_held(&self.context.state.read(), due))
-        {
+        while let Some(due) = next.take().filter(|due| !is_held(&self.context.state.read(), due)) {
             let (job, end) = (job_of(&due), due.to);
             let wait = Duration::from_millis(end.plus(limits::REPORT_AFTER_MS).since(now));
             if !wait.is_zero() {
@@ -94,10 +86,7 @@ impl Queue for ReportQueue {
             next = id.row(&*rows, &job.item).and_then(|_| due.containing(end));
             jobs.push(job);
         }
-        Ok(Batch {
-            again_in,
-            ..fetch.batch(jobs)
-        })
+        Ok(Batch { again_in, ..fetch.batch(jobs) })
     }
 
     async fn run(&self, job: &Job, attempt: &Attempt) -> Result<Outcome, Failure> {
@@ -106,21 +95,15 @@ impl Queue for ReportQueue {
             let state = self.context.state.read();
             let next = next_period(&state, &self.tenant, &self.name);
             let due = next.as_ref().and_then(|next| period_of(job, next));
-            let (next, due) = next
-                .zip(due)
-                .ok_or_else(|| Failure::permanent("the report or its period no longer exists"))?;
+            let (next, due) =
+                next.zip(due).ok_or_else(|| Failure::permanent("the report or its period no longer exists"))?;
             if is_held(&state, &due) {
                 return Ok(Outcome::Postponed(limits::REPORT_RECHECK));
             }
             // A retried dead letter lies behind the cursor.
-            if due.to >= next.to
-                && now.since(due.to) > limits::REPORTS_LATE_MS
-                && state.has_level(3)
-            {
+            if due.to >= next.to && now.since(due.to) > limits::REPORTS_LATE_MS && state.has_level(3) {
                 let days = limits::REPORTS_LATE_MS / DAY_MS;
-                return Err(Failure::permanent(format!(
-                    "more than {days} days late, so its data may have expired"
-                )));
+                return Err(Failure::permanent(format!("more than {days} days late, so its data may have expired")));
             }
             due
         };
@@ -143,11 +126,7 @@ impl Queue for ReportQueue {
 
 impl ReportQueue {
     async fn deliver(&self, due: &Due, job: &Job, attempt: &Attempt) -> Result<(), Failure> {
-        let folder = due
-            .spec
-            .folder
-            .as_ref()
-            .filter(|_| !self.placed.lock().contains(&due.to));
+        let folder = due.spec.folder.as_ref().filter(|_| !self.placed.lock().contains(&due.to));
         let is_mailed = !due.spec.email.is_empty();
         if is_mailed && folder.is_none() {
             // Probing a server that is down should not cost a report.
@@ -155,20 +134,11 @@ impl ReportQueue {
         }
         let files = self.render(due, job).await?;
         // Placing moves the files.
-        let attachments = if is_mailed {
-            Some(attachments(&files).await)
-        } else {
-            None
-        };
+        let attachments = if is_mailed { Some(attachments(&files).await) } else { None };
         if let Some(folder) = folder {
-            let (folder, prefix) = (
-                report_dir(&self.context).join(folder),
-                format!("{} ", due.name),
-            );
+            let (folder, prefix) = (report_dir(&self.context).join(folder), format!("{} ", due.name));
             let placing = task::spawn_blocking(move || {
-                files
-                    .iter()
-                    .try_for_each(|file| place(file.made.path(), &folder, &file.name, &prefix))
+                files.iter().try_for_each(|file| place(file.made.path(), &folder, &file.name, &prefix))
             });
             placing.await.map_err(disk_failure)?.map_err(disk_failure)?;
             self.placed.lock().insert(due.to);
@@ -183,10 +153,7 @@ impl ReportQueue {
             to: &due.spec.email,
             id: format!("report.{}", id.to_hex()),
             subject,
-            text: attachments
-                .iter()
-                .flat_map(|file| [file.name.as_str(), "\n"])
-                .collect(),
+            text: attachments.iter().flat_map(|file| [file.name.as_str(), "\n"]).collect(),
         };
         let sender = connect(self.sender.as_ref()).await?;
         attempt.claim().await?;
@@ -196,8 +163,7 @@ impl ReportQueue {
     async fn render(&self, due: &Due, job: &Job) -> Result<Vec<Ready>, Failure> {
         let _turn = self.rendering.lock().await;
         self.render_files(due).await.map_err(|why| {
-            let is_backfilling =
-                due.spec.saved.is_some() && !self.context.analytics.progress().pending.is_empty();
+            let is_backfilling = due.spec.saved.is_some() && !self.context.analytics.progress().pending.is_empty();
             if is_backfilling || !self.context.gauges.has_disk_space() {
                 Failure::provider(why)
             } else if job.attempts + 1 < limits::RENDER_ATTEMPTS {
@@ -222,9 +188,7 @@ impl ReportQueue {
             (scope, Mask::new(due.spec.shows, site))
         };
         if let Some(name) = &due.spec.saved {
-            return Ok(vec![
-                saved::render_file(&self.context, due, name, &scope, &mask).await?,
-            ]);
+            return Ok(vec![saved::render_file(&self.context, due, name, &scope, &mask).await?]);
         }
         if due.spec.format == ReportFormat::Html {
             return Ok(vec![html::render_file(&self.context, due, scope).await?]);
@@ -237,9 +201,7 @@ impl ReportQueue {
 
 /// The period at a report's cursor.
 fn next_period(state: &State, tenant: &TenantId, name: &ReportName) -> Option<Due> {
-    let cursor = state
-        .progress
-        .get(&(tenant.clone(), ClusterJob::Report(name.clone())))?;
+    let cursor = state.progress.get(&(tenant.clone(), ClusterJob::Report(name.clone())))?;
     let at = TimeMs(cursor.done);
     let report = Due {
         tenant: tenant.clone(),
@@ -259,15 +221,11 @@ fn job_of(due: &Due) -> Job {
 /// A job keeps its period, even if `every` or the time zone has changed since.
 fn period_of(job: &Job, report: &Due) -> Option<Due> {
     let last_noon = TimeMs(job.item.parse().ok()?).before(DAY_MS / 2);
-    [ReportEvery::Day, ReportEvery::Week, ReportEvery::Month]
-        .into_iter()
-        .find_map(|every| {
-            let mut report = report.clone();
-            report.spec.every = every;
-            report
-                .containing(last_noon)
-                .filter(|due| due.period() == job.entity)
-        })
+    [ReportEvery::Day, ReportEvery::Week, ReportEvery::Month].into_iter().find_map(|every| {
+        let mut report = report.clone();
+        report.spec.every = every;
+        report.containing(last_noon).filter(|due| due.period() == job.entity)
+    })
 }
 
 fn is_held(state: &State, due: &Due) -> bool {
@@ -277,20 +235,14 @@ fn is_held(state: &State, due: &Due) -> bool {
 async fn attachments(files: &[Ready]) -> Result<Vec<EmailAttachment>, Failure> {
     let (mut attachments, mut size) = (Vec::new(), 0);
     for file in files {
-        size += std::fs::metadata(file.made.path())
-            .map_err(disk_failure)?
-            .len();
+        size += std::fs::metadata(file.made.path()).map_err(disk_failure)?.len();
         if size > limits::REPORT_MAIL_BYTES {
-            return Err(Failure::permanent(
-                "too large to send by e-mail; set `folder` or use longer intervals",
-            ));
+            return Err(Failure::permanent("too large to send by e-mail; set `folder` or use longer intervals"));
         }
         attachments.push(EmailAttachment {
             name: file.name.clone(),
             kind: file.kind,
-            bytes: tokio::fs::read(file.made.path())
-                .await
-                .map_err(disk_failure)?,
+            bytes: tokio::fs::read(file.made.path()).await.map_err(disk_failure)?,
         });
     }
     Ok(attachments)
@@ -339,8 +291,7 @@ mod tests {
     fn a_restore_holds_only_periods_that_may_have_been_mailed() {
         let (mut state, mut day) = (State::default(), day());
         let hold = &mut state.meta.restore_hold;
-        hold.work
-            .insert(strowger_model::operations::restore_hold::HeldWork::Notifications);
+        hold.work.insert(strowger_model::operations::restore_hold::HeldWork::Notifications);
         hold.at = day.to;
         let next = day.clone().containing(day.to).expect("a day");
         assert!(is_held(&state, &day) && !is_held(&state, &next));

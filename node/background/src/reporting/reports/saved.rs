@@ -35,20 +35,11 @@ pub(super) async fn render_file(
     mask: &Mask,
 ) -> Result<Ready, String> {
     let site = context.site().map_err(|error| error.0.what)?;
-    let spec = site
-        .saved_reports
-        .get(name)
-        .ok_or("the saved report no longer exists")?;
-    let report = SavedReport {
-        name: name.as_str(),
-        spec,
-    };
+    let spec = site.saved_reports.get(name).ok_or("the saved report no longer exists")?;
+    let report = SavedReport { name: name.as_str(), spec };
     let (mut viewer, language) = {
         let state = context.state.read();
-        (
-            viewer(&state, Role::Supervisor, scope, mask),
-            site_language(&state),
-        )
+        (viewer(&state, Role::Supervisor, scope, mask), site_language(&state))
     };
     let erasure = personal_reports::last_erasure(&context.state.read());
     // A stored file outlives the retention of its source rows.
@@ -59,26 +50,17 @@ pub(super) async fn render_file(
     }
     let mut job = report.job(context, viewer, (due.from, due.to));
     job.timeout = TIMEOUT_MAX;
-    let mut result = context
-        .run_sql(job, QueryKind::Saved, false)
-        .await
-        .map_err(|error| error.0.what)?;
+    let mut result = context.run_sql(job, QueryKind::Saved, false).await.map_err(|error| error.0.what)?;
     if let Some(folder) = &due.spec.folder {
         hide_customer_ids(&mut result);
         let (folder, file) = (report_dir(context).join(folder), due.file());
         let (analytics, sql) = (Arc::clone(&context.analytics), spec.sql.clone());
         let marking = task::spawn_blocking(move || -> Result<QueryResult, String> {
             let (sql, rows) = (sql.as_str(), result.rows.as_slice());
-            let traced = analytics
-                .read_complete()
-                .and_then(|db| at_low_priority(move || provenance::trace(&db, sql, rows)));
-            personal_reports::mark(
-                &folder,
-                &file,
-                erasure,
-                traced.map_err(|why| why.to_string())?,
-            )
-            .map_err(|why| format!("report directory: {why}"))?;
+            let traced =
+                analytics.read_complete().and_then(|db| at_low_priority(move || provenance::trace(&db, sql, rows)));
+            personal_reports::mark(&folder, &file, erasure, traced.map_err(|why| why.to_string())?)
+                .map_err(|why| format!("report directory: {why}"))?;
             Ok(result)
         });
         result = marking.await.map_err(|why| why.to_string())??;
@@ -98,27 +80,16 @@ pub(super) async fn render_file(
         .await
     } else {
         let due = due.clone();
-        export_with(Arc::clone(context), move |_, path| {
-            write_sheet(path, &due, result)
-        })
-        .await
+        export_with(Arc::clone(context), move |_, path| write_sheet(path, &due, result)).await
     };
-    Ok(Ready {
-        made: made?,
-        name: due.file(),
-        kind: content_type(format),
-    })
+    Ok(Ready { made: made?, name: due.file(), kind: content_type(format) })
 }
 
 /// Done on the result, because joins on a masked ID could use no index.
 fn hide_customer_ids(result: &mut QueryResult) {
     for row in &mut result.rows {
         for (name, value) in result.columns.iter().zip(row) {
-            if ["customer_id", "merged_from"]
-                .iter()
-                .any(|id| name.starts_with(id))
-                && value.is_string()
-            {
+            if ["customer_id", "merged_from"].iter().any(|id| name.starts_with(id)) && value.is_string() {
                 *value = HIDDEN.into();
             }
         }
@@ -127,31 +98,14 @@ fn hide_customer_ids(result: &mut QueryResult) {
 
 fn write_sheet(path: &Path, due: &Due, result: QueryResult) -> Result<(), String> {
     if due.spec.format == ReportFormat::Csv && !result.warnings.is_empty() {
-        return Err(format!(
-            "{}; use xlsx or html, which can show this warning",
-            result.warnings.join("; ")
-        ));
+        return Err(format!("{}; use xlsx or html, which can show this warning", result.warnings.join("; ")));
     }
-    let columns = result.columns.iter().map(|name| Column {
-        title: name.clone(),
-        field: name.clone(),
-        kind: Kind::Any,
-    });
-    let mut sheet = Sheet::create(
-        path,
-        due.spec.format,
-        ("Report", columns.collect()),
-        &due.zone,
-    )?;
+    let columns =
+        result.columns.iter().map(|name| Column { title: name.clone(), field: name.clone(), kind: Kind::Any });
+    let mut sheet = Sheet::create(path, due.spec.format, ("Report", columns.collect()), &due.zone)?;
     for row in result.rows {
-        sheet.add(&Value::Object(
-            result.columns.iter().cloned().zip(row).collect(),
-        ))?;
+        sheet.add(&Value::Object(result.columns.iter().cloned().zip(row).collect()))?;
     }
-    let notes: Vec<_> = result
-        .warnings
-        .into_iter()
-        .map(|warning| ("Warning".to_owned(), warning))
-        .collect();
+    let notes: Vec<_> = result.warnings.into_iter().map(|warning| ("Warning".to_owned(), warning)).collect();
     sheet.finish(path, &notes)
 }

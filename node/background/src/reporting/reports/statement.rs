@@ -9,18 +9,12 @@ use super::{Due, Ready, export_with};
 use crate::reporting::statements::{self, StatementAudience, StatementFileFormat};
 
 /// Makes the files. Their readers are outside the house, so they do not tell what calls cost it.
-pub(super) async fn render_files(
-    context: &Arc<NodeContext>,
-    due: &Due,
-) -> Result<Vec<Ready>, String> {
+pub(super) async fn render_files(context: &Arc<NodeContext>, due: &Due) -> Result<Vec<Ready>, String> {
     let client = due.spec.client.as_ref();
     let client = client.ok_or("the report has no `client` set")?;
     let (month, reader) = {
         let state = context.state.read();
-        let reader = StatementAudience {
-            language: statements::site_language(&state),
-            sees_costs: false,
-        };
+        let reader = StatementAudience { language: statements::site_language(&state), sees_costs: false };
         (BillingMonth::containing(&state, client, due.from), reader)
     };
     let month = month.ok_or("no site configuration has been applied")?;

@@ -20,17 +20,15 @@ pub(super) fn stats(statement: &Statement, language: Language) -> Vec<StatementF
             ("messages_in", "count", Some(sum.messages_in), t("messages in", "收到消息"), t("from customers", "来自客户")),
             ("messages_out", "count", Some(sum.messages_out), t("messages out", "发出消息"), t("including automatic ones", "含自动消息")),
         ];
-        figures.extend(
-            lines.map(|(name, unit, value, title, words)| StatementFigure {
-                name: format!("{}_{name}", medium.as_str()),
-                part: medium.as_str().to_owned(),
-                title: title.to_owned(),
-                words: words.to_owned(),
-                value,
-                unit: unit.to_owned(),
-                calls: None,
-            }),
-        );
+        figures.extend(lines.map(|(name, unit, value, title, words)| StatementFigure {
+            name: format!("{}_{name}", medium.as_str()),
+            part: medium.as_str().to_owned(),
+            title: title.to_owned(),
+            words: words.to_owned(),
+            value,
+            unit: unit.to_owned(),
+            calls: None,
+        }));
     }
     figures
 }

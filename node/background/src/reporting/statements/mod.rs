@@ -28,9 +28,7 @@ use strowger_model::ports::{RowsRead, Table};
 use strowger_model::quality::score::scores;
 use strowger_model::security::tenure::Tenures;
 use strowger_model::site::{ReportFormat, Site};
-use strowger_model::statistics::statement::{
-    BillingTerms, Statement, StatementBuilder, StatementRow, statement_key,
-};
+use strowger_model::statistics::statement::{BillingTerms, Statement, StatementBuilder, StatementRow, statement_key};
 use strowger_model::time::TimeMs;
 use strowger_service::NodeContext;
 use strowger_service::call::cdr_search::{CdrScan, CdrSearchFilter, Order};
@@ -52,10 +50,7 @@ fn reckon(rows: &dyn RowsRead, tenures: &Tenures, excerpt: StatementCalls) -> St
     let Some(last) = excerpt.terms.last() else {
         return Statement::default();
     };
-    let filter = CdrSearchFilter {
-        statement: Some(Arc::clone(&excerpt)),
-        ..CdrSearchFilter::default()
-    };
+    let filter = CdrSearchFilter { statement: Some(Arc::clone(&excerpt)), ..CdrSearchFilter::default() };
     let mut search = CdrScan::begin(filter, Order::OldestFirst(None), rows);
     let mut sums = StatementBuilder::default();
     let conversations = ChannelBilling {
@@ -74,12 +69,9 @@ fn reckon(rows: &dyn RowsRead, tenures: &Tenures, excerpt: StatementCalls) -> St
             }
         }
         if search.next_cursor().is_none() {
-            let own = scores(rows, excerpt.from, excerpt.to)
-                .filter(|score| score.client.as_ref() == Some(&excerpt.client));
-            return Statement {
-                quality: own.collect(),
-                ..sums.finish(last)
-            };
+            let own =
+                scores(rows, excerpt.from, excerpt.to).filter(|score| score.client.as_ref() == Some(&excerpt.client));
+            return Statement { quality: own.collect(), ..sums.finish(last) };
         }
     }
 }
@@ -114,12 +106,7 @@ impl GeneratedStatement {
     }
 
     /// Writes it into a file. Blocks for as long as the disk takes.
-    pub fn write(
-        &self,
-        form: StatementFileFormat,
-        reader: StatementAudience,
-        path: &Path,
-    ) -> Result<(), String> {
+    pub fn write(&self, form: StatementFileFormat, reader: StatementAudience, path: &Path) -> Result<(), String> {
         let (statement, zone) = (self.view(reader), &self.month.zone);
         match form {
             StatementFileFormat::Page => {
@@ -135,10 +122,7 @@ impl GeneratedStatement {
     }
 }
 
-pub async fn generate(
-    context: &Arc<NodeContext>,
-    month: BillingMonth,
-) -> Result<GeneratedStatement, String> {
+pub async fn generate(context: &Arc<NodeContext>, month: BillingMonth) -> Result<GeneratedStatement, String> {
     let permit = MAKING.acquire().await.map_err(|why| why.to_string())?;
     let context = Arc::clone(context);
     let making = task::spawn_blocking(move || {
@@ -194,10 +178,7 @@ fn again(context: &NodeContext, month: &BillingMonth) -> Option<GeneratedStateme
 ///
 /// # Errors
 /// Why it cannot be made or kept: for example, records of the month may be gone.
-pub async fn finalise(
-    context: &Arc<NodeContext>,
-    month: BillingMonth,
-) -> Result<GeneratedStatement, String> {
+pub async fn finalise(context: &Arc<NodeContext>, month: BillingMonth) -> Result<GeneratedStatement, String> {
     // While a mail server takes no letters, this comes again and again.
     if let Some(made) = again(context, &month) {
         return Ok(made);
@@ -205,9 +186,7 @@ pub async fn finalise(
     let mut made = generate(context, month).await?;
     if made.sent.is_none() {
         let (made_at, mut statement) = made.counted()?;
-        statement
-            .inbound
-            .take_if(|_| !context.state.read().has_level(2));
+        statement.inbound.take_if(|_| !context.state.read().has_level(2));
         let row = StatementRow {
             tenant: made.month.tenant.clone(),
             client: made.month.client.clone(),

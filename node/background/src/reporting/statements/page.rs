@@ -14,25 +14,11 @@ use super::words::{LABELS, label, translate};
 const NAME: &str = "page.html";
 
 /// The parts of a statement that have figures, in their order.
-pub(super) const PARTS: [&str; 10] = [
-    "volume",
-    "service",
-    "work",
-    "quality",
-    "outcomes",
-    "chat",
-    "sms",
-    "connector",
-    "email",
-    "fax",
-];
+pub(super) const PARTS: [&str; 10] =
+    ["volume", "service", "work", "quality", "outcomes", "chat", "sms", "connector", "email", "fax"];
 
 /// The page as HTML.
-pub(super) fn render(
-    statement: &Statement,
-    language: Language,
-    zone: &TimeZone,
-) -> Result<String, Error> {
+pub(super) fn render(statement: &Statement, language: Language, zone: &TimeZone) -> Result<String, Error> {
     let words = LABELS.iter();
     let words = words.map(|(name, words)| ((*name).to_owned(), translate(*words, language).into()));
     let words: serde_json::Map<String, serde_json::Value> = words.collect();
@@ -55,10 +41,7 @@ pub(super) fn render(
     };
     let paid = [&statement.total, &statement.total_per_contact];
     let spent = [&statement.cost, &statement.cost_per_contact];
-    let bills = [
-        bill("prices", &statement.prices, paid),
-        bill("costs", &statement.costs, spent),
-    ];
+    let bills = [bill("prices", &statement.prices, paid), bill("costs", &statement.costs, spent)];
     let contents = json!({
         "language": translate(["en", "zh-CN"], language),
         "words": words,

@@ -25,23 +25,13 @@ struct Rows<'s> {
     money: Format,
 }
 
-pub(super) fn write(
-    statement: &Statement,
-    language: Language,
-    zone: &TimeZone,
-    path: &Path,
-) -> Result<(), XlsxError> {
+pub(super) fn write(statement: &Statement, language: Language, zone: &TimeZone, path: &Path) -> Result<(), XlsxError> {
     let mut book = Workbook::new();
     fill(book.add_worksheet(), statement, language, zone)?;
     book.save(path)
 }
 
-fn fill(
-    sheet: &mut Worksheet,
-    statement: &Statement,
-    language: Language,
-    zone: &TimeZone,
-) -> Result<(), XlsxError> {
+fn fill(sheet: &mut Worksheet, statement: &Statement, language: Language, zone: &TimeZone) -> Result<(), XlsxError> {
     sheet.set_name(&statement.month)?;
     for (column, width) in [(0, 36.0), (1, 14.0), (2, 14.0), (3, 16.0)] {
         sheet.set_column_width(column, width)?;
@@ -111,18 +101,11 @@ impl Rows<'_> {
         self.text(0, &month)?;
         self.row += 1;
         if !statement.made_at.is_empty() {
-            self.text(
-                0,
-                &format!("{made} {}", format_time(&statement.made_at, zone)),
-            )?;
+            self.text(0, &format!("{made} {}", format_time(&statement.made_at, zone)))?;
             self.row += 1;
         }
         let number = vec![statement.number.clone()];
-        for (name, lines) in [
-            ("number", &number),
-            ("issuer", &statement.issuer),
-            ("address", &statement.address),
-        ] {
+        for (name, lines) in [("number", &number), ("issuer", &statement.issuer), ("address", &statement.address)] {
             self.title(0, &label(name, self.language))?;
             for line in lines {
                 self.text(1, line)?;
@@ -137,11 +120,7 @@ impl Rows<'_> {
         Ok(())
     }
 
-    fn figures<'f>(
-        &mut self,
-        part: &str,
-        lines: impl Iterator<Item = &'f StatementFigure>,
-    ) -> Result<(), XlsxError> {
+    fn figures<'f>(&mut self, part: &str, lines: impl Iterator<Item = &'f StatementFigure>) -> Result<(), XlsxError> {
         let mut lines = lines.peekable();
         if lines.peek().is_none() {
             return Ok(());
@@ -193,12 +172,8 @@ impl Rows<'_> {
         self.row += 1;
         for line in lines {
             self.text(0, &line.title)?;
-            let hours = line
-                .hours
-                .as_ref()
-                .and_then(|hours| hours.parse::<f64>().ok());
-            self.sheet
-                .write_number(self.row, 1, hours.unwrap_or(number(line.units)))?;
+            let hours = line.hours.as_ref().and_then(|hours| hours.parse::<f64>().ok());
+            self.sheet.write_number(self.row, 1, hours.unwrap_or(number(line.units)))?;
             self.money(2, &line.price)?;
             self.money(3, &line.sum)?;
             self.row += 1;

@@ -51,11 +51,7 @@ pub(super) fn format_value(value: Option<u64>, unit: &str) -> String {
 fn list(month: &BillingMonth, figure: Figure, outcome: Option<&str>) -> String {
     let mut path = "/v1/cdrs?client=".to_owned();
     escape(month.client.as_str(), &mut path);
-    let (month, figure, most) = (
-        month.name(),
-        figure.as_str(),
-        limits::STATEMENT_CALLS_LISTED,
-    );
+    let (month, figure, most) = (month.name(), figure.as_str(), limits::STATEMENT_CALLS_LISTED);
     path.push_str(&format!("&month={month}&statement={figure}&limit={most}"));
     if let Some(outcome) = outcome {
         path.push_str("&outcome=");
@@ -89,8 +85,7 @@ pub(super) fn statement(made: &GeneratedStatement, reader: StatementAudience) ->
     };
     // Without records there is nothing to open.
     let has_records = made.deleted_to.is_none();
-    let calls =
-        |figure: Figure, outcome: Option<&str>| has_records.then(|| list(month, figure, outcome));
+    let calls = |figure: Figure, outcome: Option<&str>| has_records.then(|| list(month, figure, outcome));
     shown.currency.clone_from(&sums.currency);
     shown.figures = figures_of(sums, language, calls);
     shown.outcomes = outcomes_of(sums, language, calls);
@@ -104,9 +99,7 @@ pub(super) fn statement(made: &GeneratedStatement, reader: StatementAudience) ->
     let total = |is_cost| {
         let total = sums.total(is_cost);
         // With conversations, the charges are not those of calls alone.
-        let each = total
-            .checked_div(contacts)
-            .filter(|_| is_cost || sums.channels.is_empty());
+        let each = total.checked_div(contacts).filter(|_| is_cost || sums.channels.is_empty());
         (Some(rounded(total)), each.map(rounded))
     };
     shown.prices = charges(false);
@@ -132,10 +125,7 @@ fn letterhead(made: &GeneratedStatement) -> api::Statement {
         [] => vec![name.to_owned()],
         lines => lines.to_vec(),
     };
-    let address = site
-        .clients
-        .get(&month.client)
-        .map(|spec| spec.address.as_slice());
+    let address = site.clients.get(&month.client).map(|spec| spec.address.as_slice());
     api::Statement {
         number: format!("{}-{}", month.name(), month.client),
         issuer: or_name(&site.issuer, month.tenant.as_str()),
@@ -164,11 +154,7 @@ fn figures_of(
         }
     });
     shown
-        .chain(
-            super::quality::stats(sums, language)
-                .into_iter()
-                .filter(|_| sums.quality.reviews > 0),
-        )
+        .chain(super::quality::stats(sums, language).into_iter().filter(|_| sums.quality.reviews > 0))
         .chain(super::channels::stats(sums, language))
         .collect()
 }
@@ -191,25 +177,11 @@ fn outcomes_of(
     let mut all: Vec<(&String, u64)> = sums.outcomes.iter().map(|(name, n)| (name, *n)).collect();
     all.sort_by_key(|(_, count)| Reverse(*count));
     let chosen = all.into_iter().map(|(name, count)| {
-        let title = if name == NONE_GIVEN {
-            label("none_given", language)
-        } else {
-            name.clone()
-        };
-        line(
-            name,
-            title,
-            count,
-            calls(Figure::Contacts, Some(name.as_str())),
-        )
+        let title = if name == NONE_GIVEN { label("none_given", language) } else { name.clone() };
+        line(name, title, count, calls(Figure::Contacts, Some(name.as_str())))
     });
     let without = Figure::WithoutOutcome;
-    let last = line(
-        without.as_str(),
-        label(without.as_str(), language),
-        sums.count(without),
-        calls(without, None),
-    );
+    let last = line(without.as_str(), label(without.as_str(), language), sums.count(without), calls(without, None));
     chosen.chain([last]).collect()
 }
 
@@ -233,9 +205,7 @@ fn charge_of(
         sum: format_amount(charge.sum()),
         calls: match &charge.per {
             PricedUnit::Month | PricedUnit::TrunkRental(_) => None,
-            PricedUnit::TrunkMinute | PricedUnit::InboundMinute | PricedUnit::AgentHour => {
-                calls(Figure::Calls, None)
-            }
+            PricedUnit::TrunkMinute | PricedUnit::InboundMinute | PricedUnit::AgentHour => calls(Figure::Calls, None),
             PricedUnit::Dial => calls(Figure::Dialled, None),
             PricedUnit::AgentlessMinute => calls(Figure::Agentless, None),
             PricedUnit::Survey => calls(Figure::CompletedSurveys, None),
@@ -266,11 +236,7 @@ fn changes(sent: &Statement, now: &Statement, language: Language) -> Vec<Stateme
     let total = change(label("total", language), total(sent), total(now));
     let [before, after] = [sent, now].map(|sums| super::quality::stats(sums, language));
     let quality = before.into_iter().zip(after).filter_map(|(sent, now)| {
-        change(
-            now.title,
-            format_value(sent.value, &sent.unit),
-            format_value(now.value, &now.unit),
-        )
+        change(now.title, format_value(sent.value, &sent.unit), format_value(now.value, &now.unit))
     });
     lines.chain(quality).chain(outcomes).chain(total).collect()
 }
@@ -278,9 +244,7 @@ fn changes(sent: &Statement, now: &Statement, language: Language) -> Vec<Stateme
 /// A time as pages show it: by the clock of the site.
 pub(super) fn format_time(time: &str, zone: &TimeZone) -> String {
     let time = strowger_analytics::statistics::parse_time(time, zone);
-    time.map_or_else(String::new, |time| {
-        strowger_analytics::statistics::format_time(time, zone, "%Y-%m-%d %H:%M")
-    })
+    time.map_or_else(String::new, |time| strowger_analytics::statistics::format_time(time, zone, "%Y-%m-%d %H:%M"))
 }
 
 #[cfg(test)]
@@ -289,10 +253,7 @@ mod tests {
 
     #[test]
     fn outcome_rows_have_distinct_titles() {
-        let sums = Statement {
-            outcomes: [(NONE_GIVEN.to_owned(), 2)].into(),
-            ..Statement::default()
-        };
+        let sums = Statement { outcomes: [(NONE_GIVEN.to_owned(), 2)].into(), ..Statement::default() };
         for language in Language::ALL {
             let rows = outcomes_of(&sums, language, |_, _| None);
             assert_ne!(rows[0].title, rows[1].title);

@@ -70,8 +70,7 @@ client = "acme"
 
 /// Facts of a call that ended then: each number stands for another course.
 fn facts(course: u64, ended_at: u64) -> Value {
-    let fact =
-        |ago: u64, fact: Value| json!({ "at": ended_at - ago, "queue": "main", "fact": fact });
+    let fact = |ago: u64, fact: Value| json!({ "at": ended_at - ago, "queue": "main", "fact": fact });
     let entered = fact(2 * MINUTE, json!("Entered"));
     let answered = |wait_ms: u64| {
         let answered = json!({ "Answered": { "wait_ms": wait_ms, "in_target": true } });
@@ -150,12 +149,7 @@ fn exchange() -> (Kept, BillingMonth) {
 }
 
 /// The records that the link behind a figure lists.
-fn listed(
-    rows: &Kept,
-    month: &BillingMonth,
-    figure: StatementFigure,
-    outcome: Option<&str>,
-) -> Vec<CdrRow> {
+fn listed(rows: &Kept, month: &BillingMonth, figure: StatementFigure, outcome: Option<&str>) -> Vec<CdrRow> {
     let filter = CdrSearchFilter {
         client: Some("acme".to_owned()),
         outcome: outcome.map(str::to_owned),
@@ -175,11 +169,7 @@ fn count(rows: &[CdrRow]) -> u64 {
 #[test]
 fn every_figure_equals_the_records_behind_it() {
     let (rows, month) = exchange();
-    let sums = reckon(
-        &rows,
-        &Tenures::default(),
-        StatementCalls::read(&rows, &month, None),
-    );
+    let sums = reckon(&rows, &Tenures::default(), StatementCalls::read(&rows, &month, None));
     for figure in StatementFigure::ALL {
         let calls = listed(&rows, &month, figure, None);
         assert_eq!(sums.count(figure), count(&calls), "{}", figure.as_str());
@@ -193,19 +183,14 @@ fn every_figure_equals_the_records_behind_it() {
 
     let minutes = contacts.iter().map(|row| row.talk_ms.div_ceil(MINUTE));
     let spent_ms = talk_ms + sums.wrap_ms;
-    let later =
-        strowger_analytics::statistics::parse_time("2026-11-20", &month.zone).expect("a day");
+    let later = strowger_analytics::statistics::parse_time("2026-11-20", &month.zone).expect("a day");
     let early = contacts.iter().filter(|row| row.ended_at < later);
     let early = u64::try_from(early.count()).expect("few");
     let wanted = [
         (PricedUnit::Call, 800_000, early),
         (PricedUnit::Call, 900_000, count(&contacts) - early),
         (PricedUnit::Minute, 35_000, minutes.sum::<u64>()),
-        (
-            PricedUnit::Outcome("order".to_owned()),
-            5_000_000,
-            count(&orders),
-        ),
+        (PricedUnit::Outcome("order".to_owned()), 5_000_000, count(&orders)),
         (PricedUnit::Month, 500_000_000, 1),
         (PricedUnit::AgentMinute, 400_000, spent_ms.div_ceil(MINUTE)),
     ];
@@ -227,17 +212,10 @@ fn every_figure_equals_the_records_behind_it() {
 fn november(at: &str) -> GeneratedStatement {
     let (rows, month) = exchange();
     let at = strowger_analytics::statistics::parse_time(at, &month.zone).expect("a time");
-    let sums = reckon(
-        &rows,
-        &Tenures::default(),
-        StatementCalls::read(&rows, &month, None),
-    );
+    let sums = reckon(&rows, &Tenures::default(), StatementCalls::read(&rows, &month, None));
     GeneratedStatement {
         title: "Acme <Ltd>".to_owned(),
-        site: Arc::new(Site {
-            issuer: vec!["Example Ltd".to_owned(), "1 High Street".to_owned()],
-            ..Site::default()
-        }),
+        site: Arc::new(Site { issuer: vec!["Example Ltd".to_owned(), "1 High Street".to_owned()], ..Site::default() }),
         now: Some((at, sums)),
         deleted_to: None,
         sent: None,
@@ -245,10 +223,7 @@ fn november(at: &str) -> GeneratedStatement {
     }
 }
 
-const HOUSE: StatementAudience = StatementAudience {
-    language: Language::En,
-    sees_costs: true,
-};
+const HOUSE: StatementAudience = StatementAudience { language: Language::En, sees_costs: true };
 
 #[test]
 fn a_statement_says_what_has_changed_since_it_was_sent() {
@@ -289,25 +264,15 @@ fn the_page_and_the_sheet_have_the_same_numbers() {
     let made = november("2026-11-30 12:00");
     for language in Language::ALL {
         for sees_costs in [true, false] {
-            let reader = StatementAudience {
-                language,
-                sees_costs,
-            };
+            let reader = StatementAudience { language, sees_costs };
             let shown = made.view(reader);
             assert!(!shown.is_over);
             assert_eq!(shown.cost.is_some(), sees_costs);
             let path = folder.path().join("page");
-            made.write(StatementFileFormat::Page, reader, &path)
-                .expect("written");
+            made.write(StatementFileFormat::Page, reader, &path).expect("written");
             let page = std::fs::read_to_string(&path).expect("there");
             let total = shown.total.expect("it has prices");
-            for wanted in [
-                "Acme &lt;Ltd&gt;",
-                "2026-11-acme",
-                "1 High Street",
-                "A4",
-                total.as_str(),
-            ] {
+            for wanted in ["Acme &lt;Ltd&gt;", "2026-11-acme", "1 High Street", "A4", total.as_str()] {
                 assert!(page.contains(wanted), "{wanted}: {page}");
             }
             for line in &shown.figures {
@@ -315,8 +280,7 @@ fn the_page_and_the_sheet_have_the_same_numbers() {
                 let cell = format!(">{told}</td>");
                 assert!(page.contains(&cell), "{}: {page}", line.name);
             }
-            made.write(StatementFileFormat::Sheet, reader, &path)
-                .expect("written");
+            made.write(StatementFileFormat::Sheet, reader, &path).expect("written");
             let sheet = std::fs::read(&path).expect("there");
             assert!(sheet.starts_with(b"PK"), "a workbook is a ZIP archive");
         }
@@ -344,15 +308,7 @@ fn a_month_is_named_by_the_clock_of_the_site() {
         let found = month(text).expect(text);
         assert_eq!((found.from, found.name()), (now, "2026-11".to_owned()));
     }
-    for text in [
-        "",
-        "2026",
-        "2026-13",
-        "2026-1",
-        "2026-11-01",
-        "last",
-        "+026-11",
-    ] {
+    for text in ["", "2026", "2026-13", "2026-1", "2026-11-01", "last", "+026-11"] {
         assert!(month(text).is_none(), "{text}");
     }
 }
@@ -363,10 +319,7 @@ fn a_move_below_level_3_is_billed_the_same_after_a_later_one() {
     let subject = Subject::ChannelQueue(Medium::Sms, "main".into());
     for (day, handled) in [(1, 1), (25, 10)] {
         let key = interval_key(&month.tenant, &subject, month.from.plus(day * DAY));
-        let tally = StatsCounters {
-            handled,
-            ..StatsCounters::default()
-        };
+        let tally = StatsCounters { handled, ..StatsCounters::default() };
         rows.0.insert((Table::Interval, key), encode_row(&tally));
     }
     // Version 2 gave the queue to zeta, and version 3 is the first change that shares record.
@@ -374,10 +327,7 @@ fn a_move_below_level_3_is_billed_the_same_after_a_later_one() {
     excerpt.terms[1].client.queues.clear();
     let owners = json!({"since_version": 3, "periods": [[0, ["zeta", 0]], [9, ["acme", 0]]]});
     let moved = json!({"names": {}, "queue_owners": {"main": owners}});
-    for tenures in [
-        Tenures::default(),
-        serde_json::from_value(moved).expect("valid"),
-    ] {
+    for tenures in [Tenures::default(), serde_json::from_value(moved).expect("valid")] {
         let statement = reckon(&rows, &tenures, excerpt.clone());
         assert_eq!(statement.channels[&Medium::Sms].handled, 1);
     }

@@ -34,18 +34,8 @@ pub(super) struct LineDefinition {
     chinese: Texts,
 }
 
-const fn line(
-    part: &'static str,
-    value: LineValue,
-    english: Option<Texts>,
-    chinese: Texts,
-) -> LineDefinition {
-    LineDefinition {
-        part,
-        value,
-        english,
-        chinese,
-    }
+const fn line(part: &'static str, value: LineValue, english: Option<Texts>, chinese: Texts) -> LineDefinition {
+    LineDefinition { part, value, english, chinese }
 }
 
 /// All lines, in their order. Outcomes and money have lines of their own.
@@ -177,8 +167,7 @@ pub(super) fn unit(per: &PricedUnit, language: Language) -> String {
         PricedUnit::Minute => ["billable minutes", "通话（分钟）"],
         PricedUnit::Outcome(name) => return name.clone(),
         PricedUnit::Conversation(medium) => {
-            return channel(*medium, language).to_owned()
-                + &translate([" conversations", "会话（次）"], language);
+            return channel(*medium, language).to_owned() + &translate([" conversations", "会话（次）"], language);
         }
         PricedUnit::SmsPart => ["SMS parts sent", "发送短信（条）"],
         PricedUnit::Dial => ["dials", "拨号（次）"],
@@ -186,16 +175,10 @@ pub(super) fn unit(per: &PricedUnit, language: Language) -> String {
         PricedUnit::Survey => ["completed surveys", "完成问卷（份）"],
         PricedUnit::AgentHour => ["agent hours", "坐席工时（小时）"],
         PricedUnit::Month => ["monthly fee", "月费"],
-        PricedUnit::AgentMinute => [
-            "agent minutes, including wrap-up",
-            "坐席工时（分钟，含话后整理）",
-        ],
+        PricedUnit::AgentMinute => ["agent minutes, including wrap-up", "坐席工时（分钟，含话后整理）"],
         PricedUnit::InboundMinute => ["toll-free inbound minutes", "被叫付费呼入（分钟）"],
         PricedUnit::TrunkRental(trunk) => {
-            return format!(
-                "{} {trunk}",
-                translate(["trunk rental", "中继月租"], language)
-            );
+            return format!("{} {trunk}", translate(["trunk rental", "中继月租"], language));
         }
         PricedUnit::TrunkMinute => ["outbound minutes", "外线呼出（分钟）"],
     };

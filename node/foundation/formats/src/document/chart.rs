@@ -71,19 +71,9 @@ pub struct Series {
 
 impl Series {
     /// A series. Missing and non-finite values leave a gap.
-    pub fn new(
-        name: &str,
-        mark: Mark,
-        colour: Colour,
-        values: impl IntoIterator<Item = Option<f64>>,
-    ) -> Self {
+    pub fn new(name: &str, mark: Mark, colour: Colour, values: impl IntoIterator<Item = Option<f64>>) -> Self {
         let valid = |value: Option<f64>| value.filter(|value| value.is_finite());
-        Self {
-            name: name.to_owned(),
-            mark,
-            colour,
-            values: values.into_iter().map(valid).collect(),
-        }
+        Self { name: name.to_owned(), mark, colour, values: values.into_iter().map(valid).collect() }
     }
 
     fn at(&self, index: usize) -> Option<f64> {
@@ -117,34 +107,22 @@ impl Chart {
 
     /// Fixes the axis at 0 to 100 %.
     pub fn percent(self) -> Self {
-        Self {
-            is_percent: true,
-            ..self
-        }
+        Self { is_percent: true, ..self }
     }
 
     /// Slants labels that do not fit, instead of skipping some: a reader cannot infer a name from its neighbours.
     pub fn categorical(self) -> Self {
-        Self {
-            is_categorical: true,
-            ..self
-        }
+        Self { is_categorical: true, ..self }
     }
 
     /// Leaves the title to screen readers, for a chart below a heading that repeats it.
     pub fn without_caption(self) -> Self {
-        Self {
-            shows_title: false,
-            ..self
-        }
+        Self { shows_title: false, ..self }
     }
 
     /// The length of the longest label, if they are slanted.
     fn slanted_width(&self) -> Option<f64> {
-        let widths = self
-            .labels
-            .iter()
-            .map(|label| label.chars().map(letter_width).sum::<f64>());
+        let widths = self.labels.iter().map(|label| label.chars().map(letter_width).sum::<f64>());
         let widest = widths.fold(0.0, f64::max);
         (self.is_categorical && widest > self.slot()).then_some(widest.min(SLANTED_WIDTH_MAX))
     }
@@ -163,17 +141,11 @@ impl Chart {
             html += &format!(r#"<span><i style="border-top:{border} {colour}"></i>{name}</span>"#);
         }
         let height = 240.0 + self.slanted_width().unwrap_or(0.0) / SQRT_2;
-        html += &format!(
-            r#"</figcaption><svg viewBox="0 0 1100 {height:.0}" role="img" aria-label="{title}">"#
-        );
+        html += &format!(r#"</figcaption><svg viewBox="0 0 1100 {height:.0}" role="img" aria-label="{title}">"#);
         let axis = self.axis();
         html += &self.axes(axis);
         html += &self.bars(axis);
-        for series in self
-            .series
-            .iter()
-            .filter(|series| matches!(series.mark, Mark::Line | Mark::Dashed))
-        {
+        for series in self.series.iter().filter(|series| matches!(series.mark, Mark::Line | Mark::Dashed)) {
             html += &self.line(series, axis);
         }
         html += &self.tooltips();
@@ -187,46 +159,25 @@ impl Chart {
     /// The shortest axis with round, whole steps that covers all values.
     fn axis(&self) -> Axis {
         if self.is_percent {
-            return Axis {
-                low: 0.0,
-                high: 100.0,
-            };
+            return Axis { low: 0.0, high: 100.0 };
         }
         let (below, above) = (self.extent(-1.0), self.extent(1.0));
         // Zero is a grid line, so values on both sides may need one more step.
         let count = STEPS - u8::from(below > 0.0 && above > 0.0);
         let least = ((below + above) / f64::from(count)).max(1.0);
         let magnitude = 10_f64.powf(least.log10().floor());
-        let steps = [1.0, 1.5, 2.0, 2.5, 3.0, 4.0, 5.0, 8.0, 10.0]
-            .map(|factor| (factor * magnitude).ceil());
-        let step = steps
-            .into_iter()
-            .find(|step| *step >= least)
-            .unwrap_or(least);
+        let steps = [1.0, 1.5, 2.0, 2.5, 3.0, 4.0, 5.0, 8.0, 10.0].map(|factor| (factor * magnitude).ceil());
+        let step = steps.into_iter().find(|step| *step >= least).unwrap_or(least);
         let low = -(below / step).ceil() * step;
-        Axis {
-            low,
-            high: low + step * f64::from(STEPS),
-        }
+        Axis { low, high: low + step * f64::from(STEPS) }
     }
 
     /// The greatest distance from zero in the direction of `sign`.
     fn extent(&self, sign: f64) -> f64 {
         let distance = |value: f64| (value * sign).max(0.0);
-        let stack = |index| {
-            self.stacked()
-                .filter_map(|series| series.at(index))
-                .map(distance)
-                .sum::<f64>()
-        };
-        let values = self
-            .series
-            .iter()
-            .flat_map(|series| series.values.iter().flatten().copied());
-        (0..self.labels.len())
-            .map(stack)
-            .chain(values.map(distance))
-            .fold(0.0, f64::max)
+        let stack = |index| self.stacked().filter_map(|series| series.at(index)).map(distance).sum::<f64>();
+        let values = self.series.iter().flat_map(|series| series.values.iter().flatten().copied());
+        (0..self.labels.len()).map(stack).chain(values.map(distance)).fold(0.0, f64::max)
     }
 
     fn unit(&self) -> &'static str {
@@ -247,40 +198,25 @@ impl Chart {
             let value = axis.low + (axis.high - axis.low) / f64::from(STEPS) * f64::from(step);
             let y = axis.y(value);
             // The margin has room for six digits.
-            let value = if value.abs() < 1e6 {
-                value.to_string()
-            } else {
-                format!("{}M", value / 1e6)
-            };
+            let value = if value.abs() < 1e6 { value.to_string() } else { format!("{}M", value / 1e6) };
             svg += &format!(r#"<path class="grid" d="M{LEFT} {y:.1}h{WIDTH}"/>"#);
-            svg += &format!(
-                r#"<text x="{LEFT}" y="{y:.1}" dx="-8" dy="4" text-anchor="end">{value}{unit}</text>"#
-            );
+            svg += &format!(r#"<text x="{LEFT}" y="{y:.1}" dx="-8" dy="4" text-anchor="end">{value}{unit}</text>"#);
         }
         svg + &self.label_texts()
     }
 
     fn label_texts(&self) -> String {
         let (mut svg, slanted) = (String::new(), self.slanted_width());
-        let most = if self.is_categorical {
-            SLANTED_LABELS_MAX
-        } else {
-            LABELS_MAX
-        };
+        let most = if self.is_categorical { SLANTED_LABELS_MAX } else { LABELS_MAX };
         let every = self.labels.len().div_ceil(most).max(1);
         for (index, label) in self.labels.iter().enumerate().step_by(every) {
             let x = self.centre(index);
             let (width, placement) = match slanted {
                 Some(width) => (
                     width.min(x * SQRT_2 - 2.0 * LETTER_WIDTH),
-                    format!(
-                        r#"dx="-6" dy="12" text-anchor="end" transform="rotate(-45 {x:.1} {BOTTOM})""#
-                    ),
+                    format!(r#"dx="-6" dy="12" text-anchor="end" transform="rotate(-45 {x:.1} {BOTTOM})""#),
                 ),
-                None => (
-                    self.slot() * every as f64,
-                    r#"dy="20" text-anchor="middle""#.to_owned(),
-                ),
+                None => (self.slot() * every as f64, r#"dy="20" text-anchor="middle""#.to_owned()),
             };
             let label = escape(&shorten(label, width));
             svg += &format!(r#"<text x="{x:.1}" y="{BOTTOM}" {placement}>{label}</text>"#);
@@ -294,16 +230,11 @@ impl Chart {
             let (start, end) = (axis.y(base), axis.y(base + value));
             let (y, height, fill) = (start.min(end), (start - end).abs(), series.colour.css());
             if height > 0.0 {
-                svg += &format!(
-                    r#"<rect x="{x:.2}" y="{y:.1}" width="{width:.2}" height="{height:.1}" fill="{fill}"/>"#
-                );
+                svg +=
+                    &format!(r#"<rect x="{x:.2}" y="{y:.1}" width="{width:.2}" height="{height:.1}" fill="{fill}"/>"#);
             }
         };
-        let grouped = || {
-            self.series
-                .iter()
-                .filter(|series| series.mark == Mark::GroupedBar)
-        };
+        let grouped = || self.series.iter().filter(|series| series.mark == Mark::GroupedBar);
         let share = width / grouped().count().max(1) as f64;
         for index in 0..self.labels.len() {
             let (x, mut below, mut above) = (self.centre(index) - width / 2.0, 0.0, 0.0);
@@ -314,13 +245,7 @@ impl Chart {
                 *base += value;
             }
             for (place, series) in grouped().enumerate() {
-                bar(
-                    series,
-                    x + share * place as f64,
-                    share,
-                    0.0,
-                    series.at(index).unwrap_or(0.0),
-                );
+                bar(series, x + share * place as f64, share, 0.0, series.at(index).unwrap_or(0.0));
             }
         }
         svg
@@ -338,16 +263,10 @@ impl Chart {
             path += &format!("{pen}{x:.1} {y:.1}");
             pen = 'L';
             if series.mark == Mark::Line {
-                dots += &format!(
-                    r#"<circle cx="{x:.1}" cy="{y:.1}" r="{radius:.1}" fill="{colour}"/>"#
-                );
+                dots += &format!(r#"<circle cx="{x:.1}" cy="{y:.1}" r="{radius:.1}" fill="{colour}"/>"#);
             }
         }
-        let class = if series.mark == Mark::Dashed {
-            "line dashed"
-        } else {
-            "line"
-        };
+        let class = if series.mark == Mark::Dashed { "line dashed" } else { "line" };
         format!(r#"<path class="{class}" stroke="{colour}" d="{path}"/>{dots}"#)
     }
 
@@ -363,9 +282,7 @@ impl Chart {
                 }
             }
             let (x, text) = (self.centre(index) - width / 2.0, escape(&text));
-            svg += &format!(
-                r#"<rect class="hover" x="{x:.2}" y="{y}" width="{width:.2}" height="{HEIGHT}">"#
-            );
+            svg += &format!(r#"<rect class="hover" x="{x:.2}" y="{y}" width="{width:.2}" height="{HEIGHT}">"#);
             svg += &format!("<title>{text}</title></rect>");
         }
         svg
@@ -404,18 +321,11 @@ fn shorten(label: &str, width: f64) -> String {
 }
 
 fn letter_width(letter: char) -> f64 {
-    if letter.is_ascii() {
-        LETTER_WIDTH
-    } else {
-        2.0 * LETTER_WIDTH
-    }
+    if letter.is_ascii() { LETTER_WIDTH } else { 2.0 * LETTER_WIDTH }
 }
 
 fn escape(text: &str) -> String {
-    text.replace('&', "&amp;")
-        .replace('<', "&lt;")
-        .replace('>', "&gt;")
-        .replace('"', "&quot;")
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
 #[cfg(test)]
@@ -424,8 +334,7 @@ mod tests {
 
     fn chart(mark: Mark, series: &[&[f64]]) -> Chart {
         let labels = vec![String::new(); series[0].len()];
-        let one =
-            |values: &&[f64]| Series::new("", mark, Colour::Blue, values.iter().copied().map(Some));
+        let one = |values: &&[f64]| Series::new("", mark, Colour::Blue, values.iter().copied().map(Some));
         Chart::new("", &labels, series.iter().map(one).collect())
     }
 
@@ -439,14 +348,8 @@ mod tests {
     #[test]
     fn bars_stack_in_proportion() {
         let html = chart(Mark::Bar, &[&[30.0], &[10.0]]).html();
-        assert!(
-            html.contains(r#"y="62.0" width="64.00" height="150.0""#),
-            "{html}"
-        );
-        assert!(
-            html.contains(r#"y="12.0" width="64.00" height="50.0""#),
-            "{html}"
-        );
+        assert!(html.contains(r#"y="62.0" width="64.00" height="150.0""#), "{html}");
+        assert!(html.contains(r#"y="12.0" width="64.00" height="50.0""#), "{html}");
     }
 
     #[test]

@@ -125,11 +125,7 @@ impl Cell {
 
     /// A link, or plain text without a target.
     pub fn link(text: impl ToString, href: Option<String>) -> Self {
-        Self {
-            text: text.to_string(),
-            href,
-            ..Self::default()
-        }
+        Self { text: text.to_string(), href, ..Self::default() }
     }
 }
 
@@ -157,13 +153,7 @@ pub struct Field {
 
 impl Field {
     pub fn new(kind: &'static str, name: &str, label: &'static str, value: &str) -> Self {
-        Self {
-            kind,
-            name: name.to_owned(),
-            label,
-            value: value.to_owned(),
-            options: Vec::new(),
-        }
+        Self { kind, name: name.to_owned(), label, value: value.to_owned(), options: Vec::new() }
     }
 }
 
@@ -175,20 +165,12 @@ mod tests {
     fn text_never_becomes_markup() {
         let text = "\"><b>王";
         let row = vec![Cell::link(text, Some(text.to_owned()))];
-        let mut section =
-            Section::from_table(Table::new(text, &[text], [row]), text).expect("rows");
+        let mut section = Section::from_table(Table::new(text, &[text], [row]), text).expect("rows");
         let series = Series::new(text, Mark::Bar, Colour::Blue, [Some(1.0)]);
         section.charts = vec![Chart::new(text, &[text.to_owned()], vec![series])];
-        let document = Document {
-            title: text.to_owned(),
-            sections: vec![section],
-            ..Document::default()
-        };
+        let document = Document { title: text.to_owned(), sections: vec![section], ..Document::default() };
         let html = document.html().expect("rendered");
         assert!(!html.contains("<b>"), "{html}");
-        assert!(
-            html.contains("<svg") && html.contains("&lt;b&gt;王"),
-            "{html}"
-        );
+        assert!(html.contains("<svg") && html.contains("&lt;b&gt;王"), "{html}");
     }
 }

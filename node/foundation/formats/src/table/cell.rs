@@ -12,17 +12,13 @@ pub fn needs_guard(text: &str) -> bool {
     // Text that already looks guarded must survive the round trip.
     let text = text.trim_start_matches('\'');
     let is_number = text.bytes().all(|byte| byte.is_ascii_digit());
-    text.starts_with(['=', '+', '-', '@'])
-        || (is_number && text.len() > 1 && (text.starts_with('0') || text.len() > 8))
+    text.starts_with(['=', '+', '-', '@']) || (is_number && text.len() > 1 && (text.starts_with('0') || text.len() > 8))
 }
 
 /// True for text that a spreadsheet would run as a formula, other than phone numbers and negative amounts.
 pub fn is_formula(text: &str) -> bool {
     let text = text.trim_start();
-    let is_numeric = |rest: &str| {
-        rest.chars()
-            .all(|char| char.is_ascii_digit() || " .,".contains(char))
-    };
+    let is_numeric = |rest: &str| rest.chars().all(|char| char.is_ascii_digit() || " .,".contains(char));
     match text.strip_prefix(['+', '-']) {
         Some(rest) => !rest.split(" +").all(is_numeric),
         None => text.starts_with(['=', '@']),
@@ -31,50 +27,30 @@ pub fn is_formula(text: &str) -> bool {
 
 /// Removes the apostrophe of [`needs_guard`], or the `="007"` that other exporters use.
 pub(crate) fn unguard(text: &str) -> &str {
-    let formula = text
-        .strip_prefix("=\"")
-        .and_then(|rest| rest.strip_suffix('"'));
+    let formula = text.strip_prefix("=\"").and_then(|rest| rest.strip_suffix('"'));
     let guarded = text.strip_prefix('\'').filter(|rest| needs_guard(rest));
-    guarded
-        .or(formula.filter(|rest| !rest.contains('"')))
-        .unwrap_or(text)
+    guarded.or(formula.filter(|rest| !rest.contains('"'))).unwrap_or(text)
 }
 
 /// Yes or no, in several languages.
 pub fn parse_bool(text: &str) -> Option<bool> {
     match text.trim().to_lowercase().as_str() {
-        "yes" | "y" | "true" | "1" | "x" | "ja" | "wahr" | "oui" | "vrai" | "是" | "有" | "对"
-        | "✓" => Some(true),
-        "no" | "n" | "false" | "0" | "nein" | "falsch" | "non" | "faux" | "否" | "无" | "没有" => {
-            Some(false)
-        }
+        "yes" | "y" | "true" | "1" | "x" | "ja" | "wahr" | "oui" | "vrai" | "是" | "有" | "对" | "✓" => Some(true),
+        "no" | "n" | "false" | "0" | "nein" | "falsch" | "non" | "faux" | "否" | "无" | "没有" => Some(false),
         _ => None,
     }
 }
 
 /// True for what people write instead of leaving a cell empty.
 pub fn is_placeholder(text: &str) -> bool {
-    let words = [
-        "",
-        "na",
-        "nan",
-        "none",
-        "null",
-        "unknown",
-        "ka",
-        "keine",
-        "unbekannt",
-        "无",
-    ];
+    let words = ["", "na", "nan", "none", "null", "unknown", "ka", "keine", "unbekannt", "无"];
     !text.starts_with('#') && words.contains(&fold(text).as_str())
 }
 
 /// True for a spreadsheet's error value.
 pub(crate) fn is_error(text: &str) -> bool {
-    let errors = [
-        "#DIV/0!", "#N/A", "#NAME?", "#NULL!", "#NUM!", "#REF!", "#VALUE!", "#SPILL!", "#NV",
-        "#WERT!", "#BEZUG!",
-    ];
+    let errors =
+        ["#DIV/0!", "#N/A", "#NAME?", "#NULL!", "#NUM!", "#REF!", "#VALUE!", "#SPILL!", "#NV", "#WERT!", "#BEZUG!"];
     errors.contains(&text)
 }
 
@@ -90,11 +66,7 @@ pub fn contains_phone(text: &str) -> bool {
         let mut orders = [DateOrder::DayFirst, DateOrder::MonthFirst].into_iter();
         word.contains(['.', '/', '-']) && orders.any(|order| date::parse(word, order).is_some())
     };
-    let text = text
-        .split(' ')
-        .filter(|word| !is_date(word) && !word.contains('@'))
-        .collect::<Vec<_>>()
-        .join(" ");
+    let text = text.split(' ').filter(|word| !is_date(word) && !word.contains('@')).collect::<Vec<_>>().join(" ");
     let mut runs = text.split(|char: char| char.is_alphabetic() || ",;:".contains(char));
     runs.any(|run| count_digits(run) >= PHONE_DIGITS)
 }
@@ -109,21 +81,13 @@ pub fn split_phones(text: &str) -> Vec<String> {
     if is_placeholder(text) {
         return Vec::new();
     }
-    let text = [":::", " or ", " oder "]
-        .iter()
-        .fold(text.to_owned(), |text, word| text.replace(word, ";"));
+    let text = [":::", " or ", " oder "].iter().fold(text.to_owned(), |text, word| text.replace(word, ";"));
     let mut numbers = Vec::new();
-    for part in text
-        .split([';', '|', '\n', '，', '、', '；'])
-        .filter(|part| !is_placeholder(part))
-    {
+    for part in text.split([';', '|', '\n', '，', '、', '；']).filter(|part| !is_placeholder(part)) {
         // These also occur within a number, so they separate only where both sides are long enough.
         let mut pieces = vec![part.to_owned()];
         for separator in [",", "/", " +"] {
-            pieces = pieces
-                .iter()
-                .flat_map(|piece| split_long(piece, separator))
-                .collect();
+            pieces = pieces.iter().flat_map(|piece| split_long(piece, separator)).collect();
         }
         for piece in &pieces {
             let words = piece.split_whitespace();
@@ -142,15 +106,9 @@ fn split_long(text: &str, separator: &str) -> Vec<String> {
     let mut last_digits = 0;
     for piece in text.split(separator) {
         match pieces.last_mut() {
-            Some(last) if last_digits.min(count_digits(piece)) < PHONE_DIGITS => {
-                last.extend([separator, piece])
-            }
+            Some(last) if last_digits.min(count_digits(piece)) < PHONE_DIGITS => last.extend([separator, piece]),
             last => {
-                let plus = if last.is_some() && separator == " +" {
-                    "+"
-                } else {
-                    ""
-                };
+                let plus = if last.is_some() && separator == " +" { "+" } else { "" };
                 pieces.push(format!("{plus}{piece}"));
                 last_digits = 0;
             }

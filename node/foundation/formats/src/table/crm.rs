@@ -10,15 +10,15 @@ pub const CUSTOMER_ID: &str =
     "customerid customernumber customerno kundennummer kundennr kundenid kdnr 客户编号 客户号";
 
 /// Headings of a do-not-call flag, as [`fold`] returns them.
-pub const DO_NOT_CALL: &str = "donotcall dnc donotphone donotcontact donotallowphonecalls nichtanrufen anrufsperre 勿扰 禁止外呼";
+pub const DO_NOT_CALL: &str =
+    "donotcall dnc donotphone donotcontact donotallowphonecalls nichtanrufen anrufsperre 勿扰 禁止外呼";
 
 /// The most columns that a node accepts in an import.
 const WIDE_COLUMNS: usize = 72;
 
 const COUNTRY_CODE: &str = "phonecode countrycode dialcode callingcode ländervorwahl";
 const AREA_CODE: &str = "areacode npa vorwahl 区号";
-const FULL_NAME: &str =
-    "fullname customername contactname displayname kundenname 姓名 客户姓名 客户名称 名称";
+const FULL_NAME: &str = "fullname customername contactname displayname kundenname 姓名 客户姓名 客户名称 名称";
 const LAST_NAME: &str = "lastname surname familyname nachname familienname 姓";
 /// Parts of the name. The dot keeps them apart from a site's own fields.
 const FIRST: &str = "name.first";
@@ -33,18 +33,12 @@ const PHONE_QUALIFIERS: &str = "numbers number nummer num no nr value home busin
 
 /// The field `number`, from every column with phone numbers.
 pub fn phone_field() -> Field {
-    Field {
-        pattern: Some(is_phone_heading),
-        ..Field::new("number", "").repeated()
-    }
+    Field { pattern: Some(is_phone_heading), ..Field::new("number", "").repeated() }
 }
 
 /// The fields `country_code` and `area_code`, for lists that split their numbers.
 pub fn prefix_fields() -> [Field; 2] {
-    [
-        Field::new("country_code", COUNTRY_CODE),
-        Field::new("area_code", AREA_CODE),
-    ]
+    [Field::new("country_code", COUNTRY_CODE), Field::new("area_code", AREA_CODE)]
 }
 
 fn is_phone_heading(folded: &str) -> bool {
@@ -52,8 +46,7 @@ fn is_phone_heading(folded: &str) -> bool {
     if folded.len() - letters.len() > 2 {
         return false;
     }
-    let mut is_phone =
-        ["number", "numbers", "contactnumber", "contactno", "号码"].contains(&letters.as_str());
+    let mut is_phone = ["number", "numbers", "contactnumber", "contactno", "号码"].contains(&letters.as_str());
     let mut rest = letters.as_str();
     while !rest.is_empty() {
         let strip = |words: &str| words.split(' ').find_map(|word| rest.strip_prefix(word));
@@ -67,12 +60,7 @@ fn is_phone_heading(folded: &str) -> bool {
 }
 
 /// Prepends the codes from their own columns to a number that lacks them.
-pub fn with_prefixes(
-    number: &str,
-    country: Option<&str>,
-    area: Option<&str>,
-    locale: &Locale,
-) -> String {
+pub fn with_prefixes(number: &str, country: Option<&str>, area: Option<&str>, locale: &Locale) -> String {
     if number.starts_with('+') || number.starts_with("00") {
         return number.to_owned();
     }
@@ -97,9 +85,7 @@ pub fn is_flagged(text: &str) -> bool {
 
 /// Whether a customer's fields include a do-not-call flag that is set.
 pub fn forbids_calls(fields: &BTreeMap<String, String>) -> bool {
-    fields
-        .iter()
-        .any(|(name, text)| is_one_of(DO_NOT_CALL, name) && is_flagged(text))
+    fields.iter().any(|(name, text)| is_one_of(DO_NOT_CALL, name) && is_flagged(text))
 }
 
 /// The `built_in` fields together with those that the site declares, which also match by title.
@@ -109,10 +95,7 @@ pub fn schema_with<'k>(
 ) -> Schema {
     let mut schema = Schema::new(built_in);
     for one in declared {
-        let index = schema
-            .fields
-            .iter()
-            .position(|field| field.name == one.name);
+        let index = schema.fields.iter().position(|field| field.name == one.name);
         let synonyms = match one.name.as_str() {
             "city" => "town ort stadt wohnort 城市",
             "product" => "produkt artikel 产品",
@@ -120,10 +103,7 @@ pub fn schema_with<'k>(
             "price" => "preis amount betrag 价格 金额",
             _ => "",
         };
-        let mut field = index.map_or_else(
-            || Field::new(&one.name, synonyms),
-            |index| schema.fields.remove(index),
-        );
+        let mut field = index.map_or_else(|| Field::new(&one.name, synonyms), |index| schema.fields.remove(index));
         field.synonyms.insert(0, one.title.clone());
         field.form = match one.form.as_str() {
             "number" => CellFormat::Number,
@@ -138,22 +118,12 @@ pub fn schema_with<'k>(
 
 pub fn record_schema(kind: &Kind) -> Schema {
     let customer = Field::new("customer", &format!("{CUSTOMER_ID} kunde 客户"));
-    schema_with(
-        [
-            Field::new("id", "recordid nr 编号"),
-            customer,
-            Field::new("client", ""),
-        ],
-        &kind.fields,
-    )
+    schema_with([Field::new("id", "recordid nr 编号"), customer, Field::new("client", "")], &kind.fields)
 }
 
 pub fn customer_schema(kind: &Kind) -> Schema {
     let built_in = [
-        Field::new(
-            "id",
-            &format!("{CUSTOMER_ID} recordid contactid leadid vendorleadcode nr 编号"),
-        ),
+        Field::new("id", &format!("{CUSTOMER_ID} recordid contactid leadid vendorleadcode nr 编号")),
         Field::new("name", &format!("{FULL_NAME} {LAST_NAME}")),
         Field::new(FIRST, "firstname givenname forename vorname 名"),
         Field::new(MIDDLE, "middlename"),
@@ -162,23 +132,15 @@ pub fn customer_schema(kind: &Kind) -> Schema {
         Field::new("tags", "tag"),
         Field::new("owner", ""),
         Field::new("client", ""),
-        Field::new(
-            "email",
-            "emailaddress email1 email1value mail emailadresse 邮箱 电子邮件 电子邮箱",
-        ),
+        Field::new("email", "emailaddress email1 email1value mail emailadresse 邮箱 电子邮件 电子邮箱"),
     ];
-    Schema {
-        keeps_unknown: true,
-        adjust: Some(keep_name_parts),
-        ..schema_with(built_in, &kind.fields)
-    }
+    Schema { keeps_unknown: true, adjust: Some(keep_name_parts), ..schema_with(built_in, &kind.fields) }
 }
 
 /// With both a full and a last name, the former may be a company's, so the parts stay fields of their own.
 fn keep_name_parts(headings: &[String], fields: &mut [Option<String>]) {
-    let is_spare = |(heading, field): (&String, &Option<String>)| {
-        is_one_of(LAST_NAME, heading) && field.as_ref() == Some(heading)
-    };
+    let is_spare =
+        |(heading, field): (&String, &Option<String>)| is_one_of(LAST_NAME, heading) && field.as_ref() == Some(heading);
     if headings.iter().zip(&*fields).any(is_spare) {
         for (heading, field) in headings.iter().zip(fields) {
             if matches!(field.as_deref(), Some(FIRST | MIDDLE)) {
@@ -190,23 +152,13 @@ fn keep_name_parts(headings: &[String], fields: &mut [Option<String>]) {
 
 /// Joins the parts of a name. `last` may already be the full name.
 pub fn full_name(first: &str, middle: &str, last: &str) -> String {
-    let is_chinese = |text: &str| {
-        text.chars()
-            .all(|char| ('\u{4e00}'..='\u{9fff}').contains(&char))
-    };
-    if last == first
-        || last.starts_with(&format!("{first} "))
-        || last.ends_with(&format!(" {first}"))
-    {
+    let is_chinese = |text: &str| text.chars().all(|char| ('\u{4e00}'..='\u{9fff}').contains(&char));
+    if last == first || last.starts_with(&format!("{first} ")) || last.ends_with(&format!(" {first}")) {
         last.to_owned()
     } else if is_chinese(first) && is_chinese(last) {
         format!("{last}{middle}{first}")
     } else {
-        [first, middle, last]
-            .into_iter()
-            .filter(|part| !part.is_empty())
-            .collect::<Vec<_>>()
-            .join(" ")
+        [first, middle, last].into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
     }
 }
 
@@ -224,70 +176,41 @@ impl CustomerColumns {
     pub fn from_table(table: &Table, locale: &Locale) -> Self {
         // Address books export dozens of empty columns, which would exceed a customer's fields.
         let is_wide = table.columns.len() > WIDE_COLUMNS;
-        let fields: Vec<Option<String>> = table
-            .columns
-            .iter()
-            .map(|column| column.field.clone().filter(|_| column.has_data || !is_wide))
-            .collect();
-        let position = |words| {
-            fields
-                .iter()
-                .position(|field| field.as_ref().is_some_and(|field| is_one_of(words, field)))
-        };
-        Self {
-            prefixes: [COUNTRY_CODE, AREA_CODE].map(position),
-            fields,
-            locale: locale.clone(),
-        }
+        let fields: Vec<Option<String>> =
+            table.columns.iter().map(|column| column.field.clone().filter(|_| column.has_data || !is_wide)).collect();
+        let position =
+            |words| fields.iter().position(|field| field.as_ref().is_some_and(|field| is_one_of(words, field)));
+        Self { prefixes: [COUNTRY_CODE, AREA_CODE].map(position), fields, locale: locale.clone() }
     }
 
     /// For named values that do not come from a file, such as a lookup's response.
     ///
     /// # Errors
     /// A field occurs twice, or the ID is missing.
-    pub fn from_names(
-        names: impl IntoIterator<Item = impl AsRef<str>>,
-        kind: &Kind,
-    ) -> Result<Self, String> {
-        let names: Vec<String> = names
-            .into_iter()
-            .map(|name| name.as_ref().trim().to_owned())
-            .collect();
-        let fields = customer_schema(kind)
-            .resolve(&names, &[])
-            .map_err(|Error { what, .. }| what)?;
+    pub fn from_names(names: impl IntoIterator<Item = impl AsRef<str>>, kind: &Kind) -> Result<Self, String> {
+        let names: Vec<String> = names.into_iter().map(|name| name.as_ref().trim().to_owned()).collect();
+        let fields = customer_schema(kind).resolve(&names, &[]).map_err(|Error { what, .. }| what)?;
         if !fields.iter().flatten().any(|field| field == "id") {
             return Err("missing column id".to_owned());
         }
-        Ok(Self {
-            fields,
-            prefixes: [None; 2],
-            locale: Locale::default(),
-        })
+        Ok(Self { fields, prefixes: [None; 2], locale: Locale::default() })
     }
 
     /// The customer's fields that the columns supply.
     pub fn names(&self) -> BTreeSet<String> {
-        let names = self.fields.iter().flatten().map(|name| {
-            if [FIRST, MIDDLE].contains(&name.as_str()) {
-                "name"
-            } else {
-                name
-            }
-        });
+        let names = self
+            .fields
+            .iter()
+            .flatten()
+            .map(|name| if [FIRST, MIDDLE].contains(&name.as_str()) { "name" } else { name });
         names.map(str::to_owned).collect()
     }
 
     /// The customer in a row.
     pub fn line(&self, row: &Row) -> Result<CustomerLine, String> {
         check(row, self.fields.len())?;
-        let mut line = CustomerLine {
-            line: row.line,
-            ..CustomerLine::default()
-        };
-        let [country, area] = self
-            .prefixes
-            .map(|index| Some(row.cells.get(index?)?.as_str()));
+        let mut line = CustomerLine { line: row.line, ..CustomerLine::default() };
+        let [country, area] = self.prefixes.map(|index| Some(row.cells.get(index?)?.as_str()));
         let (mut first, mut middle) = ("", "");
         for (field, text) in self.fields.iter().zip(&row.cells) {
             let text = text.trim();
@@ -302,9 +225,7 @@ impl CustomerColumns {
                 Some("client") => line.client = Some(text.to_owned()),
                 Some("tags") => line.tags = split_values(text),
                 Some("number") => line.numbers.extend(
-                    cell::split_phones(text)
-                        .iter()
-                        .map(|number| with_prefixes(number, country, area, &self.locale)),
+                    cell::split_phones(text).iter().map(|number| with_prefixes(number, country, area, &self.locale)),
                 ),
                 Some(name) => drop(line.fields.insert(name.to_owned(), text.to_owned())),
             }
@@ -317,10 +238,7 @@ impl CustomerColumns {
 /// The record in a row of a table that was opened with [`record_schema`].
 pub fn record_line(table: &Table, row: &Row) -> Result<RecordLine, String> {
     check(row, table.columns.len())?;
-    let mut line = RecordLine {
-        line: row.line,
-        ..RecordLine::default()
-    };
+    let mut line = RecordLine { line: row.line, ..RecordLine::default() };
     for (column, text) in table.columns.iter().zip(row.cells.iter().cloned()) {
         match column.field.as_deref().filter(|_| !text.is_empty()) {
             None => {}
@@ -337,10 +255,7 @@ pub fn record_line(table: &Table, row: &Row) -> Result<RecordLine, String> {
 fn check(row: &Row, width: usize) -> Result<(), String> {
     match &row.error {
         Some(error) => Err(error.clone()),
-        None if row.cells.len() < width => Err(format!(
-            "{} fields, but the header has {width}",
-            row.cells.len()
-        )),
+        None if row.cells.len() < width => Err(format!("{} fields, but the header has {width}", row.cells.len())),
         None => Ok(()),
     }
 }

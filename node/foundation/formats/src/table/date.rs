@@ -35,42 +35,27 @@ const CENTURY_PIVOT: i16 = 50;
 
 /// The date, and the time of day that follows it as written (possibly empty).
 pub fn parse(text: &str, order: DateOrder) -> Option<(Date, &str)> {
-    let hour = text
-        .split_once(':')
-        .map(|(before, _)| before.trim_end_matches(|char: char| char.is_ascii_digit()));
+    let hour = text.split_once(':').map(|(before, _)| before.trim_end_matches(|char: char| char.is_ascii_digit()));
     let (day, time) = text.split_at(hour.unwrap_or(text).len());
     let mut named = None;
     for word in day.to_lowercase().split(|char: char| !char.is_alphabetic()) {
         let starts = |names: &str| names.split(' ').any(|name| name.starts_with(word));
-        let is_filler = [
-            "", "t", "at", "of", "st", "nd", "rd", "th", "年", "月", "日",
-        ]
-        .contains(&word);
+        let is_filler = ["", "t", "at", "of", "st", "nd", "rd", "th", "年", "月", "日"].contains(&word);
         if !is_filler && !starts(WEEKDAYS) {
-            named = Some(
-                (1..)
-                    .zip(MONTHS)
-                    .find(|(_, names)| word.len() >= 3 && starts(names))?
-                    .0,
-            );
+            named = Some((1..).zip(MONTHS).find(|(_, names)| word.len() >= 3 && starts(names))?.0);
         }
     }
     let parts = day.split(|char: char| !char.is_ascii_digit());
     let parts: Vec<&str> = parts.filter(|part| !part.is_empty()).take(4).collect();
-    let order = if day.contains('年') {
-        DateOrder::YearFirst
-    } else {
-        order
-    };
+    let order = if day.contains('年') { DateOrder::YearFirst } else { order };
     let (year, month, day) = match (&parts[..], named, order) {
         (&[year, day], Some(_), _) if year.len() == 4 => (year, "", day),
         (&[day, year], Some(_), _) => (year, "", day),
         (&[all], None, _) if all.len() == 8 => (&all[..4], &all[4..6], &all[6..]),
-        (&[year, month, day], None, _) if year.len() == 4 || order == DateOrder::YearFirst => {
+        (&[year, month, day], None, _) if year.len() == 4 || order == DateOrder::YearFirst => (year, month, day),
+        (&[day, month, year], None, DateOrder::DayFirst) | (&[month, day, year], None, DateOrder::MonthFirst) => {
             (year, month, day)
         }
-        (&[day, month, year], None, DateOrder::DayFirst)
-        | (&[month, day, year], None, DateOrder::MonthFirst) => (year, month, day),
         _ => return None,
     };
     let year = match (year.len(), year.parse::<i16>().ok()?) {
@@ -91,10 +76,8 @@ pub fn normalize(text: &str, order: DateOrder) -> Option<String> {
     }
     let compact = time.replace(char::is_whitespace, "").replace("Uhr", "");
     let mut forms = ["%H:%M", "%H:%M:%S", "%I:%M%p", "%I:%M:%S%p"].into_iter();
-    Some(
-        match forms.find_map(|form| Time::strptime(form, &compact).ok()) {
-            Some(time) => format!("{date} {time}"),
-            None => format!("{date} {time}"),
-        },
-    )
+    Some(match forms.find_map(|form| Time::strptime(form, &compact).ok()) {
+        Some(time) => format!("{date} {time}"),
+        None => format!("{date} {time}"),
+    })
 }

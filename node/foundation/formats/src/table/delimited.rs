@@ -26,11 +26,7 @@ enum Quoted<'t> {
 
 impl Delimited {
     pub fn new(lines: Lines, separator: char) -> Self {
-        Self {
-            lines,
-            separator,
-            ahead: VecDeque::new(),
-        }
+        Self { lines, separator, ahead: VecDeque::new() }
     }
 
     fn read(&mut self) -> Result<Option<Row>, Error> {
@@ -41,10 +37,7 @@ impl Delimited {
         let Some((line, mut text)) = next else {
             return Ok(None);
         };
-        let mut row = Row {
-            line,
-            ..Row::default()
-        };
+        let mut row = Row { line, ..Row::default() };
         let mut start = 0;
         while start <= text.len() {
             let rest = text[start..].trim_start_matches(' ');
@@ -66,10 +59,7 @@ impl Delimited {
                     }
                     // `"Bob" Smith` is ordinary text.
                     if is_quoted && plain.0.matches('"').count() % 2 == 1 {
-                        row.error = Some(format!(
-                            "column {}: the quote is never closed",
-                            row.cells.len() + 1
-                        ));
+                        row.error = Some(format!("column {}: the quote is never closed", row.cells.len() + 1));
                     }
                     plain
                 }
@@ -83,8 +73,7 @@ impl Delimited {
             }
         }
         if text.contains(MALFORMED) {
-            row.error =
-                Some("invalid characters for the file's encoding; see --encoding".to_owned());
+            row.error = Some("invalid characters for the file's encoding; see --encoding".to_owned());
         }
         Ok(Some(row))
     }
@@ -126,11 +115,7 @@ impl Delimited {
                 Quoted::Open => {}
                 Quoted::Stray => break,
                 Quoted::Closed(..) => {
-                    text.extend(
-                        self.ahead
-                            .drain(..=index)
-                            .map(|(_, line)| format!("\n{line}")),
-                    );
+                    text.extend(self.ahead.drain(..=index).map(|(_, line)| format!("\n{line}")));
                     return Ok(true);
                 }
             }

@@ -55,7 +55,8 @@ const CHINESE_REQUESTS: &str = "不要再打 不要打电话 不要打電話 不
 const CHINESE_QUALIFIERS: &str = "点 點 午 早上 晚上 周 星期 今天 上班 不在 不是 非黑 移出";
 
 /// Prepositions that make a number a time of day.
-const TIME_BOUNDS: &str = "before after until till til between past at vor nach bis ab zwischen antes después despues hasta";
+const TIME_BOUNDS: &str =
+    "before after until till til between past at vor nach bis ab zwischen antes después despues hasta";
 const TIMES: &str = "am pm uhr oclock noon lunch dinner morning afternoon evening night early late today tonight tomorrow \
     weekend weekday monday tuesday wednesday thursday friday saturday sunday mon tue wed thu fri sat sun morgen vormittag \
     mittag nachmittag abend heute wochenende montag dienstag mittwoch donnerstag freitag samstag sonntag hoy mañana tarde \
@@ -66,8 +67,7 @@ const FILLERS: &str = "me him her them us again back please on in during the thi
 /// Words that limit a request to a condition, a number or another channel.
 const CONDITIONS: &str = "before until till during unless if when while yet work office home cell mobile email emails mail \
     sms text texts newsletter vor bis antes hasta";
-const COMPANY_WORDS: &str =
-    "inc llc ltd corp co gmbh group holdings logistics services solutions systems consulting";
+const COMPANY_WORDS: &str = "inc llc ltd corp co gmbh group holdings logistics services solutions systems consulting";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Phrase {
@@ -81,39 +81,18 @@ enum Phrase {
 }
 
 static PHRASES: LazyLock<BTreeMap<String, Phrase>> = LazyLock::new(|| {
-    let mut phrases: BTreeMap<String, Phrase> = dnc_phrases()
-        .map(|label| (label.to_owned(), Phrase::Label))
-        .collect();
-    for (patterns, kind) in [
-        (HINTS, Phrase::Hint),
-        (REMOVALS, Phrase::Removal),
-        (REQUESTS, Phrase::Request),
-    ] {
-        phrases.extend(
-            patterns
-                .iter()
-                .copied()
-                .flat_map(expand)
-                .map(|text| (text, kind)),
-        );
+    let mut phrases: BTreeMap<String, Phrase> = dnc_phrases().map(|label| (label.to_owned(), Phrase::Label)).collect();
+    for (patterns, kind) in [(HINTS, Phrase::Hint), (REMOVALS, Phrase::Removal), (REQUESTS, Phrase::Request)] {
+        phrases.extend(patterns.iter().copied().flat_map(expand).map(|text| (text, kind)));
     }
     phrases
 });
 
 /// The folded phrases of a pattern.
 fn expand(pattern: &str) -> Vec<String> {
-    pattern
-        .split(' ')
-        .fold(vec![String::new()], |starts, choices| {
-            starts
-                .iter()
-                .flat_map(|start| {
-                    choices
-                        .split('|')
-                        .map(move |word| format!("{start}{}", fold(word)))
-                })
-                .collect()
-        })
+    pattern.split(' ').fold(vec![String::new()], |starts, choices| {
+        starts.iter().flat_map(|start| choices.split('|').map(move |word| format!("{start}{}", fold(word)))).collect()
+    })
 }
 
 /// The strictest mark in a text. Outside notes, a label counts only at the end of a clause, and is doubtful.
@@ -125,19 +104,13 @@ pub(crate) fn mark_in(text: &str, is_note: bool) -> Option<Mark> {
     if !is_note {
         text = text.replace(" - ", ";").replace([')', ']', '*', ':'], ";");
     }
-    text.split([',', ';', '!', '\n', '，', '。', '；'])
-        .filter_map(|clause| clause_mark(clause, is_note))
-        .max()
+    text.split([',', ';', '!', '\n', '，', '。', '；']).filter_map(|clause| clause_mark(clause, is_note)).max()
 }
 
 fn clause_mark(clause: &str, is_note: bool) -> Option<Mark> {
     let contains = |parts: &str| parts.split(' ').any(|part| clause.contains(part));
     if !clause.is_ascii() && contains(CHINESE_REQUESTS) {
-        return Some(if contains(CHINESE_QUALIFIERS) {
-            Mark::Doubtful
-        } else {
-            Mark::Dnc
-        });
+        return Some(if contains(CHINESE_QUALIFIERS) { Mark::Doubtful } else { Mark::Dnc });
     }
     let words = clause.split(|char: char| !char.is_alphanumeric());
     let words: Vec<String> = words.filter(|word| !word.is_empty()).map(fold).collect();
@@ -152,31 +125,13 @@ fn clause_mark(clause: &str, is_note: bool) -> Option<Mark> {
         match kind {
             Phrase::Label if !is_note => after.is_empty().then_some(Mark::Doubtful),
             Phrase::Label if after.first().is_some_and(|word| is_in(COMPANY_WORDS, word)) => None,
-            Phrase::Label
-                if before
-                    .last()
-                    .is_some_and(|word| is_in("from off at for", word)) =>
-            {
-                Some(Mark::Doubtful)
-            }
+            Phrase::Label if before.last().is_some_and(|word| is_in("from off at for", word)) => Some(Mark::Doubtful),
             Phrase::Request | Phrase::Hint if is_schedule(after) => None,
             // German word order: "vor 17 Uhr nicht anrufen".
-            Phrase::Request
-                if after.is_empty() && has_any(phrase, "anrufen") && is_schedule(before) =>
-            {
-                None
-            }
-            Phrase::Request if (1..=after.len().min(4)).any(|end| is_schedule(&after[..end])) => {
-                Some(Mark::Doubtful)
-            }
+            Phrase::Request if after.is_empty() && has_any(phrase, "anrufen") && is_schedule(before) => None,
+            Phrase::Request if (1..=after.len().min(4)).any(|end| is_schedule(&after[..end])) => Some(Mark::Doubtful),
             // "Could not be contacted" is a dial result.
-            Phrase::Request
-                if before
-                    .last()
-                    .is_some_and(|word| is_in("could can konnte", word)) =>
-            {
-                None
-            }
+            Phrase::Request if before.last().is_some_and(|word| is_in("could can konnte", word)) => None,
             _ if kind == Phrase::Hint || is_conditional => Some(Mark::Doubtful),
             _ => Some(Mark::Dnc),
         }
@@ -193,10 +148,7 @@ fn leading_phrase(words: &[String]) -> Option<(Phrase, usize)> {
     let (mut text, mut found) = (String::new(), None);
     for (index, word) in words.iter().enumerate() {
         text.push_str(word);
-        match PHRASES
-            .range::<str, _>((Bound::Included(text.as_str()), Bound::Unbounded))
-            .next()
-        {
+        match PHRASES.range::<str, _>((Bound::Included(text.as_str()), Bound::Unbounded)).next() {
             Some((_, Phrase::Label)) if matches!(found, Some((Phrase::Request, _))) => {}
             Some((phrase, kind)) if *phrase == text => found = Some((*kind, index + 1)),
             Some((phrase, _)) if phrase.starts_with(&text) => {}
@@ -212,9 +164,7 @@ fn has_any(words: &[String], list: &str) -> bool {
 
 fn is_negated(kind: Phrase, before: &[String]) -> bool {
     let word = before.iter().rfind(|word| !is_in("on the a", word));
-    word.is_some_and(|word| {
-        is_in("not dont non kein", word) || word == "no" && kind == Phrase::Label
-    })
+    word.is_some_and(|word| is_in("not dont non kein", word) || word == "no" && kind == Phrase::Label)
 }
 
 /// True for the rest of "DNC: no" or "DNC scrubbed".
@@ -237,9 +187,7 @@ fn is_schedule(words: &[String]) -> bool {
             || is_bounded && unit.is_empty() && word.len() <= 2
     };
     words.iter().any(is_time)
-        && words
-            .iter()
-            .all(|word| is_time(word) || is_in(TIME_BOUNDS, word) || is_in(FILLERS, word))
+        && words.iter().all(|word| is_time(word) || is_in(TIME_BOUNDS, word) || is_in(FILLERS, word))
 }
 
 #[cfg(test)]

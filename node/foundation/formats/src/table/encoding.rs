@@ -24,11 +24,7 @@ pub fn detect(source: &Source, locale: &Locale) -> Result<&'static Encoding, Err
         return Ok(encoding);
     }
     for (parity, encoding) in [(1, UTF_16LE), (0, UTF_16BE)] {
-        let zeros = head
-            .iter()
-            .skip(parity)
-            .step_by(2)
-            .filter(|byte| **byte == 0);
+        let zeros = head.iter().skip(parity).step_by(2).filter(|byte| **byte == 0);
         if zeros.count() > head.len() / 8 {
             return Ok(encoding);
         }
@@ -40,8 +36,7 @@ pub fn detect(source: &Source, locale: &Locale) -> Result<&'static Encoding, Err
         // The invalid rows are rejected individually.
         return Ok(UTF_8);
     }
-    let is_mac_letter =
-        |pair: &[u8]| pair[0].is_ascii_alphabetic() && MAC_LETTERS.contains(&pair[1]);
+    let is_mac_letter = |pair: &[u8]| pair[0].is_ascii_alphabetic() && MAC_LETTERS.contains(&pair[1]);
     if evidence.iter().all(|byte| *byte < 0xe0) && evidence.windows(2).any(is_mac_letter) {
         return Ok(MACINTOSH);
     }
@@ -127,8 +122,7 @@ impl Lines {
         let length = bytes.len();
         let mut buffer = " ".repeat(4_096);
         loop {
-            let (result, read, written) =
-                decoder.decode_to_str_without_replacement(bytes, &mut buffer, length == 0);
+            let (result, read, written) = decoder.decode_to_str_without_replacement(bytes, &mut buffer, length == 0);
             self.text.push_str(&buffer[..written]);
             bytes = &bytes[read..];
             match result {

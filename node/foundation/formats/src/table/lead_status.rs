@@ -25,11 +25,11 @@ const DNC: &str = "dncl dncc dncw qdnc dnd dontcall dontcontact donotcallagain d
     robinsonliste sperrliste werbesperre nichtmehranrufen nepasappeler nollamar 黑名单 请勿来电 免打扰";
 
 /// Words that do so only as a whole status or heading.
-const DNC_ALONE: &str =
-    "nocall nocalls never stop remove suppress suppressed suppression tps ctps robinson gesperrt";
+const DNC_ALONE: &str = "nocall nocalls never stop remove suppress suppressed suppression tps ctps robinson gesperrt";
 
 /// Values of a consent column that give no consent, besides a no.
-const NO_CONSENT: &str = "f revoked withdrawn denied declined refused expired pending missing notgiven widerrufen 不同意";
+const NO_CONSENT: &str =
+    "f revoked withdrawn denied declined refused expired pending missing notgiven widerrufen 不同意";
 
 /// Headings of a flag that permits calls.
 const CALLABLE: &str = "callable oktocall cancall maycall callallowed allowcalls";
@@ -109,8 +109,7 @@ impl DncColumn {
     pub fn of(heading: &str) -> Self {
         let folded = fold(heading);
         let has_any = |words: &str| words.split(' ').any(|word| folded.contains(word));
-        let is_dnc =
-            dnc_phrases().any(|phrase| folded.contains(phrase)) || is_in(DNC_ALONE, &folded);
+        let is_dnc = dnc_phrases().any(|phrase| folded.contains(phrase)) || is_in(DNC_ALONE, &folded);
         let is_risk = mentions_dnc(heading)
             || has_any("litigat litigious complainer revoked noconsent consentwithdrawn tcparisk");
         let is_detail = has_any("date time url text language source note proof check scrub")
@@ -123,8 +122,7 @@ impl DncColumn {
             Self::Permission
         } else if is_risk && !is_dnc && !has_any("check scrub") {
             Self::Risk
-        } else if has_any("consent optin optedin permissiontocall einwilligung 同意") && !is_detail
-        {
+        } else if has_any("consent optin optedin permissiontocall einwilligung 同意") && !is_detail {
             Self::Consent
         } else if has_any(
             "comment note remark reason why tag flag status dispo phone bemerkung notiz kommentar notas comentario observaci 备注",
@@ -144,11 +142,7 @@ impl DncColumn {
     pub fn is_marked(self, text: &str) -> bool {
         match self {
             Self::Flag => {
-                crm::is_flagged(text)
-                    && !is_in(
-                        "f ok clean clear callable notlisted 00 00000000",
-                        &fold(text),
-                    )
+                crm::is_flagged(text) && !is_in("f ok clean clear callable notlisted 00 00000000", &fold(text))
             }
             Self::Permission => cell::parse_bool(text) == Some(false) || mentions_dnc(text),
             Self::Notes => mentions_dnc(text),
@@ -164,11 +158,7 @@ impl DncColumn {
     pub fn doubt(self, heading: &str, text: &str) -> Option<String> {
         let lacks_consent = || {
             cell::parse_bool(text).map_or_else(
-                || {
-                    cell::is_placeholder(text)
-                        || is_in(NO_CONSENT, &fold(text))
-                        || mark_in(text, true).is_some()
-                },
+                || cell::is_placeholder(text) || is_in(NO_CONSENT, &fold(text)) || mark_in(text, true).is_some(),
                 |is_given| !is_given,
             )
         };
@@ -182,9 +172,7 @@ impl DncColumn {
             }
             _ => return None,
         };
-        Some(format!(
-            "{what}: column \"{heading:.40}\" has \"{text:.80}\""
-        ))
+        Some(format!("{what}: column \"{heading:.40}\" has \"{text:.80}\""))
     }
 }
 
@@ -197,10 +185,7 @@ mod tests {
         for (statuses, expected) in [
             ("NEW|na|B|No Answer|", Some(LeadTreatment::Dial)),
             ("SALE|ni|DC|Not interested", Some(LeadTreatment::Finished)),
-            (
-                "dnc|DNCL|D.N.C.|Do Not Call|don't call|OPT_OUT|Federal DNC|ＤＮＣ|勿扰",
-                Some(LeadTreatment::Dnc),
-            ),
+            ("dnc|DNCL|D.N.C.|Do Not Call|don't call|OPT_OUT|Federal DNC|ＤＮＣ|勿扰", Some(LeadTreatment::Dnc)),
             ("CBHOLD|HOT|not DNC", None),
         ] {
             for status in statuses.split('|') {
@@ -225,11 +210,7 @@ mod tests {
         ] {
             let column = DncColumn::of(heading);
             assert!(!column.is_marked(text), "{heading}: {text}");
-            assert_eq!(
-                column.doubt(heading, text).is_some(),
-                expected,
-                "{heading}: {text}"
-            );
+            assert_eq!(column.doubt(heading, text).is_some(), expected, "{heading}: {text}");
         }
     }
 
@@ -250,11 +231,7 @@ mod tests {
             ("company", "DNC Holdings", false),
             ("last_name", "Robinson", false),
         ] {
-            assert_eq!(
-                DncColumn::of(heading).is_marked(text),
-                expected,
-                "{heading}: {text}"
-            );
+            assert_eq!(DncColumn::of(heading).is_marked(text), expected, "{heading}: {text}");
         }
     }
 }

@@ -14,25 +14,16 @@ pub const MEMORY_BYTES: usize = 192 << 20;
 pub(crate) const HEADER_ROWS: usize = 30;
 
 pub(crate) fn row_too_long() -> Error {
-    Error::new(
-        "a row is too long: the limit is 1 MiB",
-        "shorten it, or check that the file is a table",
-    )
+    Error::new("a row is too long: the limit is 1 MiB", "shorten it, or check that the file is a table")
 }
 
 pub(crate) fn too_many_columns() -> Error {
-    Error::new(
-        format!("more than {COLUMNS} columns"),
-        "remove unused columns, or put one entry on each line",
-    )
+    Error::new(format!("more than {COLUMNS} columns"), "remove unused columns, or put one entry on each line")
 }
 
 pub(crate) fn too_large() -> Error {
     Error::new(
-        format!(
-            "the file holds more than {} MiB of text",
-            MEMORY_BYTES >> 20
-        ),
+        format!("the file holds more than {} MiB of text", MEMORY_BYTES >> 20),
         "split it, or save it as a CSV file",
     )
 }

@@ -9,24 +9,13 @@ use crate::table::encoding::{self, Lines};
 use crate::table::header::{self, Header};
 use crate::table::notation::{Dialect, Evidence, Notation};
 use crate::table::source::{Grid, NUMERIC};
-use crate::table::{
-    CellFormat, Error, Locale, Schema, Source, cell, fold, number, vcard, workbook,
-};
+use crate::table::{CellFormat, Error, Locale, Schema, Source, cell, fold, number, vcard, workbook};
 
 /// The columns that a reject file appends. They are dropped when it is imported.
 pub const REJECT_COLUMNS: [&str; 2] = ["line", "reason"];
 
 /// Labels of a totals row.
-const TOTALS: [&str; 8] = [
-    "total",
-    "totals",
-    "grandtotal",
-    "sum",
-    "summe",
-    "gesamt",
-    "合计",
-    "总计",
-];
+const TOTALS: [&str; 8] = ["total", "totals", "grandtotal", "sum", "summe", "gesamt", "合计", "总计"];
 
 /// The site's locale, and the user's overrides of what is otherwise detected.
 #[derive(Clone, Debug, Default)]
@@ -76,10 +65,7 @@ pub struct Row {
 
 impl Row {
     pub fn non_empty_cells(&self) -> impl Iterator<Item = &str> {
-        self.cells
-            .iter()
-            .map(String::as_str)
-            .filter(|text| !text.is_empty())
+        self.cells.iter().map(String::as_str).filter(|text| !text.is_empty())
     }
 }
 
@@ -122,23 +108,12 @@ impl Table {
         let fit = |sheet: &Candidate| (!sheet.is_hidden, sheet.header.known.min(2));
         sheets.sort_by_key(|sheet| std::cmp::Reverse(fit(sheet)));
         let chosen = sheets.remove(0);
-        let headings = |sheet: &Candidate| {
-            sheet
-                .header
-                .row
-                .as_ref()
-                .map(|row| fold(&row.cells.concat()))
-        };
+        let headings = |sheet: &Candidate| sheet.header.row.as_ref().map(|row| fold(&row.cells.concat()));
         for other in sheets {
             let name = other.name.as_deref().unwrap_or_default();
-            if !other.is_hidden
-                && (other.header.known > chosen.header.known
-                    || headings(&other) == headings(&chosen))
-            {
-                let what = format!(
-                    "sheets \"{}\" and \"{name}\" both have matching columns",
-                    chosen.name.unwrap_or_default()
-                );
+            if !other.is_hidden && (other.header.known > chosen.header.known || headings(&other) == headings(&chosen)) {
+                let what =
+                    format!("sheets \"{}\" and \"{name}\" both have matching columns", chosen.name.unwrap_or_default());
                 return Err(Error::new(what, "import one at a time with --sheet NAME"));
             }
             notes.push(format!("ignored sheet \"{name}\"; choose it with --sheet"));
@@ -147,35 +122,16 @@ impl Table {
     }
 
     /// Reads every non-empty sheet, hidden ones included.
-    pub fn open_all(
-        source: &Source,
-        schema: &Schema,
-        options: &Options,
-    ) -> Result<Vec<Self>, Error> {
+    pub fn open_all(source: &Source, schema: &Schema, options: &Options) -> Result<Vec<Self>, Error> {
         let (sheets, notes) = sheets(source, schema, options)?;
-        sheets
-            .into_iter()
-            .map(|sheet| Self::scan(sheet, notes.clone(), schema, options))
-            .collect()
+        sheets.into_iter().map(|sheet| Self::scan(sheet, notes.clone(), schema, options)).collect()
     }
 
-    fn scan(
-        sheet: Candidate,
-        mut notes: Vec<String>,
-        schema: &Schema,
-        options: &Options,
-    ) -> Result<Self, Error> {
-        let Header {
-            row: header,
-            titles,
-            ..
-        } = sheet.header;
-        let mut headings = header
-            .as_ref()
-            .map_or_else(Vec::new, |row| row.cells.clone());
+    fn scan(sheet: Candidate, mut notes: Vec<String>, schema: &Schema, options: &Options) -> Result<Self, Error> {
+        let Header { row: header, titles, .. } = sheet.header;
+        let mut headings = header.as_ref().map_or_else(Vec::new, |row| row.cells.clone());
         while headings.pop_if(|heading| heading.is_empty()).is_some() {}
-        let is_reject_file =
-            headings.len() > 2 && headings.ends_with(&REJECT_COLUMNS.map(str::to_owned));
+        let is_reject_file = headings.len() > 2 && headings.ends_with(&REJECT_COLUMNS.map(str::to_owned));
         headings.truncate(headings.len() - if is_reject_file { 2 } else { 0 });
         // A workbook's cells cannot shift, so one beyond the header is merely an unnamed column.
         if header.is_none() || (sheet.grid.separator().is_none() && !is_reject_file) {
@@ -184,38 +140,24 @@ impl Table {
             }
         }
         let line = header.as_ref().map_or(1, |row| row.line);
-        let fields = schema
-            .resolve(&headings, &options.map)
-            .map_err(|error| error.at(line))?;
-        let columns =
-            (1..headings.len() + 1)
-                .zip(headings)
-                .zip(fields)
-                .map(|((number, heading), field)| Column {
-                    is_mapped: options.map.iter().any(|(column, _)| {
-                        fold(column) == fold(&heading) || column.parse() == Ok(number)
-                    }),
-                    heading: if heading.is_empty() {
-                        format!("column {number}")
-                    } else {
-                        heading
-                    },
-                    is_verbatim: schema
-                        .fields
-                        .iter()
-                        .any(|one| one.is_verbatim && Some(&one.name) == field.as_ref()),
-                    form: schema
-                        .fields
-                        .iter()
-                        .find(|one| Some(&one.name) == field.as_ref())
-                        .map_or(CellFormat::Text, |one| one.form),
-                    field,
-                    ..Column::default()
-                });
+        let fields = schema.resolve(&headings, &options.map).map_err(|error| error.at(line))?;
+        let columns = (1..headings.len() + 1).zip(headings).zip(fields).map(|((number, heading), field)| Column {
+            is_mapped: options
+                .map
+                .iter()
+                .any(|(column, _)| fold(column) == fold(&heading) || column.parse() == Ok(number)),
+            heading: if heading.is_empty() { format!("column {number}") } else { heading },
+            is_verbatim: schema.fields.iter().any(|one| one.is_verbatim && Some(&one.name) == field.as_ref()),
+            form: schema
+                .fields
+                .iter()
+                .find(|one| Some(&one.name) == field.as_ref())
+                .map_or(CellFormat::Text, |one| one.form),
+            field,
+            ..Column::default()
+        });
         if !titles.is_empty() {
-            notes.push(format!(
-                "the header is on line {line}; the lines above it were skipped"
-            ));
+            notes.push(format!("the header is on line {line}; the lines above it were skipped"));
         }
         let written_width = header::written_width(&sheet.grid, header.as_ref()).max(columns.len());
         let mut table = Self {
@@ -239,10 +181,7 @@ impl Table {
     }
 
     fn settle_columns(&mut self, options: &Options) -> Result<Dialect, Error> {
-        let evidence = self
-            .columns
-            .iter()
-            .map(|column| (Evidence::new(column.form, &self.locale), false));
+        let evidence = self.columns.iter().map(|column| (Evidence::new(column.form, &self.locale), false));
         let mut evidence: Vec<(Evidence, bool)> = evidence.collect();
         let (mut count, mut last_line, mut joined) = (0, 0, None);
         for row in self.data_rows() {
@@ -259,29 +198,20 @@ impl Table {
             }
         }
         (self.row_count, self.last_line) = (count, last_line);
-        self.notes.extend(joined.map(|(line, rows)| {
-            format!("line {line}: an unquoted comma was read as text (such rows: {rows})")
-        }));
+        self.notes.extend(
+            joined.map(|(line, rows)| format!("line {line}: an unquoted comma was read as text (such rows: {rows})")),
+        );
         let separator = self.separator();
         let dialect = Dialect::new(separator, evidence.iter().map(|(one, _)| one), options);
         for (column, (evidence, has_data)) in self.columns.iter_mut().zip(evidence) {
             column.has_data = has_data;
-            column.notation = evidence.resolve(
-                &format!("column \"{}\"", column.heading),
-                options,
-                &dialect,
-                &mut self.notes,
-            )?;
+            column.notation =
+                evidence.resolve(&format!("column \"{}\"", column.heading), options, &dialect, &mut self.notes)?;
         }
         Ok(dialect)
     }
 
-    fn settle_date_headings(
-        &mut self,
-        field: &str,
-        options: &Options,
-        dialect: &Dialect,
-    ) -> Result<(), Error> {
+    fn settle_date_headings(&mut self, field: &str, options: &Options, dialect: &Dialect) -> Result<(), Error> {
         let line = self.header.as_ref().map_or(1, |row| row.line);
         let headings: Vec<&mut String> = self
             .columns
@@ -309,23 +239,13 @@ impl Table {
 
     /// The rows below the header, without repetitions of it.
     fn data_rows(&self) -> impl Iterator<Item = Result<Row, Error>> {
-        let is_header = |row: &Row| {
-            self.header
-                .as_ref()
-                .is_some_and(|header| row.line <= header.line || row.cells == header.cells)
-        };
+        let is_header =
+            |row: &Row| self.header.as_ref().is_some_and(|header| row.line <= header.line || row.cells == header.cells);
         // A reject file guards every column.
         let is_verbatim = move |index: usize| {
-            !self.is_reject_file
-                && self
-                    .columns
-                    .get(index)
-                    .is_some_and(|column| column.is_verbatim)
+            !self.is_reject_file && self.columns.get(index).is_some_and(|column| column.is_verbatim)
         };
-        let rows = self
-            .grid
-            .rows_with(is_verbatim)
-            .filter(move |row| !row.as_ref().is_ok_and(is_header));
+        let rows = self.grid.rows_with(is_verbatim).filter(move |row| !row.as_ref().is_ok_and(is_header));
         rows.map(|row| Ok(self.fit(row?)))
     }
 
@@ -338,8 +258,7 @@ impl Table {
         // A correction may have shifted the two appended cells.
         if self.is_reject_file && row.cells.len() > width {
             trim(&mut row, width + 2);
-            row.cells
-                .truncate(width.max(row.cells.len().saturating_sub(2)));
+            row.cells.truncate(width.max(row.cells.len().saturating_sub(2)));
         }
         // Unquoted commas, as in `Meyer, Anna`, are joined only if they explain the surplus exactly.
         if !self.is_reject_file && row.cells.len() == self.written_width + row.continuations.len() {
@@ -357,9 +276,7 @@ impl Table {
         if row.cells.len() > width {
             let count = row.cells.len();
             let advice = "quote cells that contain the separator";
-            row.error.get_or_insert(format!(
-                "{count} fields, but the header has {width}; {advice}"
-            ));
+            row.error.get_or_insert(format!("{count} fields, but the header has {width}; {advice}"));
         } else if self.grid.separator().is_none() {
             row.cells.resize(width, String::new());
         }
@@ -383,16 +300,12 @@ impl Table {
                 }
             }
             let is_total = |text: &str| TOTALS.contains(&fold(text).as_str());
-            if row.line == self.last_line
-                && !self.is_reject_file
-                && row.non_empty_cells().next().is_some_and(is_total)
+            if row.line == self.last_line && !self.is_reject_file && row.non_empty_cells().next().is_some_and(is_total)
             {
                 row.error = Some("this looks like a totals row".to_owned());
             }
             if row.error.is_none()
-                && row
-                    .non_empty_cells()
-                    .all(|text| text.chars().all(|sign| "-=_`|+ ".contains(sign)))
+                && row.non_empty_cells().all(|text| text.chars().all(|sign| "-=_`|+ ".contains(sign)))
                 && row.non_empty_cells().next().is_some()
             {
                 row.error = Some("this looks like a separator line".to_owned());
@@ -404,9 +317,7 @@ impl Table {
     /// The non-empty cells of a field, from left to right.
     pub fn values<'r>(&self, row: &'r Row, field: &str) -> impl Iterator<Item = &'r str> {
         let cells = self.columns.iter().zip(&row.cells);
-        let cells = cells.filter(move |(column, text)| {
-            column.field.as_deref() == Some(field) && !text.is_empty()
-        });
+        let cells = cells.filter(move |(column, text)| column.field.as_deref() == Some(field) && !text.is_empty());
         cells.map(|(_, text)| text.as_str())
     }
 
@@ -417,9 +328,7 @@ impl Table {
 
     /// Whether a column supplies this field.
     pub fn has(&self, field: &str) -> bool {
-        self.columns
-            .iter()
-            .any(|column| column.field.as_deref() == Some(field))
+        self.columns.iter().any(|column| column.field.as_deref() == Some(field))
     }
 
     /// Checks that a column supplies at least one of these fields.
@@ -427,21 +336,9 @@ impl Table {
         if any_of.iter().any(|field| self.has(field)) {
             return Ok(());
         }
-        let found: Vec<String> = self
-            .columns
-            .iter()
-            .take(12)
-            .map(|column| cell::excerpt(&column.heading))
-            .collect();
-        let what = format!(
-            "missing column {}; found: {}",
-            any_of.join(" or "),
-            found.join(", ")
-        );
-        let next = format!(
-            "name it in the header row, or use --map COLUMN={}",
-            any_of.first().unwrap_or(&"FIELD")
-        );
+        let found: Vec<String> = self.columns.iter().take(12).map(|column| cell::excerpt(&column.heading)).collect();
+        let what = format!("missing column {}; found: {}", any_of.join(" or "), found.join(", "));
+        let next = format!("name it in the header row, or use --map COLUMN={}", any_of.first().unwrap_or(&"FIELD"));
         Err(Error::new(what, next).at(self.header.as_ref().map_or(1, |row| row.line)))
     }
 
@@ -451,38 +348,20 @@ impl Table {
 
     /// The headings of ignored columns that have data.
     pub fn ignored(&self) -> Vec<&str> {
-        let ignored = self
-            .columns
-            .iter()
-            .filter(|column| column.field.is_none() && column.has_data);
+        let ignored = self.columns.iter().filter(|column| column.field.is_none() && column.has_data);
         ignored.map(|column| column.heading.as_str()).collect()
     }
 
     /// Lines that tell the user how the table was understood.
     pub fn report(&self) -> Vec<String> {
-        let mut lines: Vec<String> = self
-            .sheet
-            .iter()
-            .map(|name| format!("sheet \"{name}\""))
-            .collect();
+        let mut lines: Vec<String> = self.sheet.iter().map(|name| format!("sheet \"{name}\"")).collect();
         for column in self.columns.iter().filter(|column| column.has_data) {
-            let notation = column
-                .notation
-                .map(|notation| format!(" ({})", notation.flag()))
-                .unwrap_or_default();
-            lines.extend(
-                column
-                    .field
-                    .iter()
-                    .map(|field| format!("  {} -> {field}{notation}", column.heading)),
-            );
+            let notation = column.notation.map(|notation| format!(" ({})", notation.flag())).unwrap_or_default();
+            lines.extend(column.field.iter().map(|field| format!("  {} -> {field}{notation}", column.heading)));
         }
         let ignored = self.ignored();
         if !ignored.is_empty() {
-            lines.push(format!(
-                "ignored columns: {}; assign them with --map COLUMN=FIELD",
-                ignored.join(", ")
-            ));
+            lines.push(format!("ignored columns: {}; assign them with --map COLUMN=FIELD", ignored.join(", ")));
         }
         lines.extend(self.notes.iter().cloned());
         lines
@@ -494,19 +373,14 @@ impl Column {
     fn normalize(&self, text: &mut String, locale: &Locale) -> Result<(), String> {
         if let Some(digits) = text.strip_prefix(NUMERIC) {
             *text = match self.form {
-                CellFormat::Number | CellFormat::Money => {
-                    number::canonical(digits.trim_end_matches('%'))
-                }
+                CellFormat::Number | CellFormat::Money => number::canonical(digits.trim_end_matches('%')),
                 CellFormat::Text | CellFormat::Date => digits.to_owned(),
             };
         } else if self.field.is_some() && !self.is_verbatim && cell::is_error(text) {
             return Err("is a spreadsheet error".to_owned());
         } else if self.form == CellFormat::Text {
             return Ok(());
-        } else if let Some(value) = self
-            .notation
-            .and_then(|notation| notation.parse(self.form, text))
-        {
+        } else if let Some(value) = self.notation.and_then(|notation| notation.parse(self.form, text)) {
             *text = value;
         } else if let Some(value) = locale.normalize(self.form, text) {
             if let Some(notation) = self.notation {
@@ -529,60 +403,29 @@ pub(crate) fn grids(source: &Source, options: &Options) -> Result<Vec<Grid>, Err
 }
 
 /// The non-empty sheets, at least one, and notes on the file. The format is detected by content.
-fn sheets(
-    source: &Source,
-    schema: &Schema,
-    options: &Options,
-) -> Result<(Vec<Candidate>, Vec<String>), Error> {
+fn sheets(source: &Source, schema: &Schema, options: &Options) -> Result<(Vec<Candidate>, Vec<String>), Error> {
     let mut notes = Vec::new();
-    let candidate = |name, is_hidden, grid| Candidate {
-        name,
-        is_hidden,
-        header: header::find(&grid, schema, options),
-        grid,
-    };
+    let candidate =
+        |name, is_hidden, grid| Candidate { name, is_hidden, header: header::find(&grid, schema, options), grid };
     let mut sheets: Vec<Candidate> = match source.reader().fill_buf()? {
         [b'P', b'K', 3, 4, ..] => {
             let sheets = workbook::read(source)?.into_iter();
-            sheets
-                .map(|sheet| candidate(Some(sheet.name), sheet.is_hidden, Grid::Packed(sheet.rows)))
-                .collect()
+            sheets.map(|sheet| candidate(Some(sheet.name), sheet.is_hidden, Grid::Packed(sheet.rows))).collect()
         }
         [0xd0, 0xcf, 0x11, 0xe0, ..] => {
-            return Err(Error::new(
-                "this is an .xls or password-protected workbook",
-                "save it as .xlsx or as CSV",
-            ));
+            return Err(Error::new("this is an .xls or password-protected workbook", "save it as .xlsx or as CSV"));
         }
         [0x1f, 0x8b, ..] => {
-            return Err(Error::new(
-                "the file is compressed",
-                "unpack it with gunzip",
-            ));
+            return Err(Error::new("the file is compressed", "unpack it with gunzip"));
         }
         [b'%', b'P', b'D', b'F', ..] | [b'{', b'\\', b'r', b't', b'f', ..] => {
-            return Err(Error::new(
-                "the file is a document, not a table",
-                "save it as .xlsx or as CSV",
-            ));
+            return Err(Error::new("the file is a document, not a table", "save it as .xlsx or as CSV"));
         }
-        _ => vec![candidate(
-            None,
-            false,
-            text(source, schema, options, &mut notes)?,
-        )],
+        _ => vec![candidate(None, false, text(source, schema, options, &mut notes)?)],
     };
     if let Some(wanted) = &options.sheet {
-        let names: Vec<String> = sheets
-            .iter()
-            .filter_map(|sheet| sheet.name.clone())
-            .collect();
-        sheets.retain(|sheet| {
-            sheet
-                .name
-                .as_ref()
-                .is_none_or(|name| name.eq_ignore_ascii_case(wanted))
-        });
+        let names: Vec<String> = sheets.iter().filter_map(|sheet| sheet.name.clone()).collect();
+        sheets.retain(|sheet| sheet.name.as_ref().is_none_or(|name| name.eq_ignore_ascii_case(wanted)));
         if sheets.is_empty() {
             return Err(Error::new(
                 format!("no sheet is named \"{wanted}\""),
@@ -597,36 +440,21 @@ fn sheets(
     Ok((sheets, notes))
 }
 
-fn text(
-    source: &Source,
-    schema: &Schema,
-    options: &Options,
-    notes: &mut Vec<String>,
-) -> Result<Grid, Error> {
+fn text(source: &Source, schema: &Schema, options: &Options, notes: &mut Vec<String>) -> Result<Grid, Error> {
     let encoding = match &options.encoding {
-        Some(label) => Encoding::for_label(label.as_bytes()).ok_or_else(|| {
-            Error::new(
-                format!("unknown encoding \"{label}\""),
-                "use a name such as gb18030",
-            )
-        })?,
+        Some(label) => Encoding::for_label(label.as_bytes())
+            .ok_or_else(|| Error::new(format!("unknown encoding \"{label}\""), "use a name such as gb18030"))?,
         None => encoding::detect(source, &options.locale)?,
     };
     if encoding != UTF_8 {
-        notes.push(format!(
-            "reading the file as {}; override with --encoding",
-            encoding.name()
-        ));
+        notes.push(format!("reading the file as {}; override with --encoding", encoding.name()));
     }
     let mut lines = Lines::new(source, encoding);
     while let Some((_, line)) = lines.read()? {
         if line.trim().eq_ignore_ascii_case("BEGIN:VCARD") {
             let (rows, ignored) = vcard::read(Lines::new(source, encoding))?;
             if !ignored.is_empty() {
-                notes.push(format!(
-                    "ignored vCard properties: {}",
-                    Vec::from_iter(ignored).join(", ")
-                ));
+                notes.push(format!("ignored vCard properties: {}", Vec::from_iter(ignored).join(", ")));
             }
             return Ok(Grid::Packed(rows));
         } else if !line.trim().is_empty() {

@@ -45,25 +45,17 @@ pub struct Error {
 impl Error {
     /// An error without a line.
     pub fn new(what: impl Into<String>, next: impl Into<String>) -> Self {
-        Self {
-            line: None,
-            what: what.into(),
-            next: next.into(),
-        }
+        Self { line: None, what: what.into(), next: next.into() }
     }
 
     #[must_use]
     pub fn at(self, line: u64) -> Self {
-        Self {
-            line: Some(line),
-            ..self
-        }
+        Self { line: Some(line), ..self }
     }
 
     /// `file` or `file:line`.
     pub fn location(&self, file: impl fmt::Display) -> String {
-        self.line
-            .map_or_else(|| file.to_string(), |line| format!("{file}:{line}"))
+        self.line.map_or_else(|| file.to_string(), |line| format!("{file}:{line}"))
     }
 }
 
@@ -78,9 +70,6 @@ impl fmt::Display for Error {
 
 impl From<std::io::Error> for Error {
     fn from(error: std::io::Error) -> Self {
-        Self::new(
-            format!("cannot read the file: {error}"),
-            "check the path and its permissions",
-        )
+        Self::new(format!("cannot read the file: {error}"), "check the path and its permissions")
     }
 }

@@ -5,18 +5,14 @@ use crate::table::date::{self, DateOrder};
 use crate::table::{CellFormat, Error, Options, number};
 
 /// Calling codes of countries that write a decimal comma, outside continental Europe.
-const DECIMAL_COMMA: [&str; 13] = [
-    "7", "27", "54", "55", "56", "57", "58", "62", "84", "90", "591", "595", "598",
-];
+const DECIMAL_COMMA: [&str; 13] = ["7", "27", "54", "55", "56", "57", "58", "62", "84", "90", "591", "595", "598"];
 const EUROPEAN_POINT: [&str; 4] = ["London", "Dublin", "Malta", "Zurich"];
 
 /// Calling codes of countries that write the year first.
 const YEAR_FIRST: [&str; 7] = ["36", "46", "81", "82", "86", "370", "886"];
 
 /// Calling codes of countries that write dates with dots. A date with slashes is local only if its file is.
-const DOTTED_DATES: [&str; 13] = [
-    "7", "40", "41", "43", "47", "48", "49", "90", "358", "359", "380", "420", "421",
-];
+const DOTTED_DATES: [&str; 13] = ["7", "40", "41", "43", "47", "48", "49", "90", "358", "359", "380", "420", "421"];
 
 /// Sweden writes the year first, but also `3/4 2025`.
 const SWEDEN: &str = "46";
@@ -39,22 +35,12 @@ impl Locale {
             CellFormat::Date => self.date_order(text).map(Notation::Date),
             _ => Some(Notation::Decimal(self.decimal_mark())),
         };
-        local
-            .into_iter()
-            .chain(Notation::candidates(form, self))
-            .find_map(|notation| notation.parse(form, text))
+        local.into_iter().chain(Notation::candidates(form, self)).find_map(|notation| notation.parse(form, text))
     }
 
     fn decimal_mark(&self) -> char {
-        let is_continental = self
-            .timezone
-            .strip_prefix("Europe/")
-            .is_some_and(|city| !EUROPEAN_POINT.contains(&city));
-        if is_continental || DECIMAL_COMMA.contains(&self.country.as_str()) {
-            ','
-        } else {
-            '.'
-        }
+        let is_continental = self.timezone.strip_prefix("Europe/").is_some_and(|city| !EUROPEAN_POINT.contains(&city));
+        if is_continental || DECIMAL_COMMA.contains(&self.country.as_str()) { ',' } else { '.' }
     }
 
     /// The order of a date written like `sample`; `None` if that notation is not used here.
@@ -66,10 +52,7 @@ impl Locale {
             Some(DateOrder::DayFirst)
         } else if ["1", "63"].contains(&country) {
             Some(DateOrder::MonthFirst)
-        } else if country.is_empty()
-            || YEAR_FIRST.contains(&country)
-            || DOTTED_DATES.contains(&country)
-        {
+        } else if country.is_empty() || YEAR_FIRST.contains(&country) || DOTTED_DATES.contains(&country) {
             None
         } else {
             Some(DateOrder::DayFirst)
@@ -82,8 +65,7 @@ impl Locale {
         // Spreadsheets in all of these countries separate with semicolons.
         let is_day_first = DOTTED_DATES.contains(&country) || country == SWEDEN;
         let agrees = dialect.separator == Some(';') || dialect.has_decimal_mark(',');
-        let contradicts = dialect.separator == Some(',')
-            || (dialect.has_decimal_mark('.') && country != SWITZERLAND);
+        let contradicts = dialect.separator == Some(',') || (dialect.has_decimal_mark('.') && country != SWITZERLAND);
         (is_day_first && agrees && !contradicts).then_some(DateOrder::DayFirst)
     }
 
@@ -118,14 +100,8 @@ impl Notation {
             CellFormat::Text => Vec::new(),
             CellFormat::Number | CellFormat::Money => vec![Self::Decimal('.'), Self::Decimal(',')],
             CellFormat::Date => {
-                let year_first = YEAR_FIRST
-                    .contains(&locale.country.as_str())
-                    .then_some(DateOrder::YearFirst);
-                [DateOrder::DayFirst, DateOrder::MonthFirst]
-                    .into_iter()
-                    .chain(year_first)
-                    .map(Self::Date)
-                    .collect()
+                let year_first = YEAR_FIRST.contains(&locale.country.as_str()).then_some(DateOrder::YearFirst);
+                [DateOrder::DayFirst, DateOrder::MonthFirst].into_iter().chain(year_first).map(Self::Date).collect()
             }
         }
     }
@@ -157,9 +133,7 @@ impl Notation {
 
 /// The character after a date's first number.
 fn date_delimiter(text: &str) -> Option<char> {
-    text.chars()
-        .skip_while(|char| !char.is_numeric())
-        .find(|char| !char.is_numeric())
+    text.chars().skip_while(|char| !char.is_numeric()).find(|char| !char.is_numeric())
 }
 
 /// What a whole file says about its notation.
@@ -170,19 +144,10 @@ pub(crate) struct Dialect {
 }
 
 impl Dialect {
-    pub fn new<'e>(
-        separator: Option<char>,
-        columns: impl Iterator<Item = &'e Evidence>,
-        options: &Options,
-    ) -> Self {
-        let chosen = options
-            .decimal_mark
-            .map(|mark| (Notation::Decimal(mark), None));
+    pub fn new<'e>(separator: Option<char>, columns: impl Iterator<Item = &'e Evidence>, options: &Options) -> Self {
+        let chosen = options.decimal_mark.map(|mark| (Notation::Decimal(mark), None));
         let proven = columns.flat_map(|column| &column.proven).copied();
-        Self {
-            separator,
-            proven: proven.chain(chosen).collect(),
-        }
+        Self { separator, proven: proven.chain(chosen).collect() }
     }
 
     fn has_decimal_mark(&self, mark: char) -> bool {
@@ -210,9 +175,7 @@ impl Dialect {
         let proven: Vec<Notation> = possible.iter().copied().filter(is_proven).collect();
         let local = match proven[..] {
             [only] => return Some((only, "the file's other dates")),
-            [] => locale
-                .date_order(sample)
-                .or_else(|| locale.date_order_of_file(self)),
+            [] => locale.date_order(sample).or_else(|| locale.date_order_of_file(self)),
             _ => locale.date_order(sample),
         };
         Some((Notation::Date(local?), country))
@@ -242,10 +205,7 @@ impl Evidence {
     }
 
     pub fn add(&mut self, line: u64, text: &str) {
-        let readings = self
-            .candidates
-            .iter()
-            .map(|(notation, _)| notation.parse(self.form, text));
+        let readings = self.candidates.iter().map(|(notation, _)| notation.parse(self.form, text));
         let readings: Vec<Option<String>> = readings.collect();
         let Some(first) = readings.iter().flatten().next() else {
             return;
@@ -266,10 +226,7 @@ impl Evidence {
 
     /// A notation that fits every cell.
     pub fn first_possible(&self) -> Option<Notation> {
-        let found = self
-            .candidates
-            .iter()
-            .find(|(_, excluded)| excluded.is_none());
+        let found = self.candidates.iter().find(|(_, excluded)| excluded.is_none());
         found.map(|(notation, _)| *notation)
     }
 
@@ -283,22 +240,13 @@ impl Evidence {
     ) -> Result<Option<Notation>, Error> {
         let (chosen, subject) = match self.form {
             CellFormat::Text => return Ok(None),
-            CellFormat::Date => (
-                options.date_order.map(Notation::Date),
-                "the order of day and month",
-            ),
-            CellFormat::Number | CellFormat::Money => (
-                options.decimal_mark.map(Notation::Decimal),
-                "the decimal mark",
-            ),
+            CellFormat::Date => (options.date_order.map(Notation::Date), "the order of day and month"),
+            CellFormat::Number | CellFormat::Money => (options.decimal_mark.map(Notation::Decimal), "the decimal mark"),
         };
         let (None, Some((line, sample))) = (chosen, &self.ambiguous) else {
             return Ok(chosen);
         };
-        let possible = self
-            .candidates
-            .iter()
-            .filter(|(_, excluded)| excluded.is_none());
+        let possible = self.candidates.iter().filter(|(_, excluded)| excluded.is_none());
         let possible: Vec<Notation> = possible.map(|(notation, _)| *notation).collect();
         if let [only] = possible[..] {
             return Ok(Some(only));
@@ -306,38 +254,16 @@ impl Evidence {
         let assumed = dialect.assume(self.form, sample, &possible, &options.locale);
         let mut what = format!("{place}: {subject} in \"{sample}\" is ambiguous");
         if let Some((notation, reason)) = assumed.filter(|(one, _)| possible.contains(one)) {
-            notes.push(format!(
-                "line {line}, {what}; assuming {} from {reason}",
-                notation.flag()
-            ));
+            notes.push(format!("line {line}, {what}; assuming {} from {reason}", notation.flag()));
             return Ok(Some(notation));
         }
         if let [(_, Some(one)), (_, Some(other)), ..] = self.candidates[..]
             && one != other
         {
-            what = format!(
-                "{what}, because lines {} and {} disagree",
-                one.min(other),
-                one.max(other)
-            );
+            what = format!("{what}, because lines {} and {} disagree", one.min(other), one.max(other));
         }
-        let flags: Vec<&str> = self
-            .candidates
-            .iter()
-            .map(|(notation, _)| notation.flag())
-            .collect();
-        let example = if self.form == CellFormat::Date {
-            "2026-03-04"
-        } else {
-            "1299.00"
-        };
-        Err(Error::new(
-            what,
-            format!(
-                "use {}, or write the values like {example}",
-                flags.join(" or ")
-            ),
-        )
-        .at(*line))
+        let flags: Vec<&str> = self.candidates.iter().map(|(notation, _)| notation.flag()).collect();
+        let example = if self.form == CellFormat::Date { "2026-03-04" } else { "1299.00" };
+        Err(Error::new(what, format!("use {}, or write the values like {example}", flags.join(" or "))).at(*line))
     }
 }

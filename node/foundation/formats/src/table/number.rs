@@ -16,10 +16,7 @@ pub fn parse(text: &str, mark: char) -> Option<String> {
     };
     let text = text.trim();
     if let Some((mantissa, exponent)) = text.split_once(['e', 'E']) {
-        return Some(format!(
-            "{sign}{}",
-            scientific(&mantissa.replace(mark, "."), exponent.parse().ok()?)?
-        ));
+        return Some(format!("{sign}{}", scientific(&mantissa.replace(mark, "."), exponent.parse().ok()?)?));
     }
     let (whole, fraction) = text.split_once(mark).unwrap_or((text, ""));
     let mut groups = whole.split(|char: char| char.is_whitespace() || ".,'’".contains(char));
@@ -42,16 +39,10 @@ pub fn parse(text: &str, mark: char) -> Option<String> {
 
 /// `None` unless the mantissa has all whole digits: `1.38E+10` is a spreadsheet's rounding.
 fn scientific(mantissa: &str, exponent: i8) -> Option<String> {
-    let decimals = mantissa
-        .split_once('.')
-        .map_or(0, |(_, fraction)| fraction.len());
-    let decimals = decimals
-        .checked_add_signed(-isize::from(exponent))
-        .filter(|decimals| *decimals <= 15)?;
+    let decimals = mantissa.split_once('.').map_or(0, |(_, fraction)| fraction.len());
+    let decimals = decimals.checked_add_signed(-isize::from(exponent)).filter(|decimals| *decimals <= 15)?;
     let value: f64 = format!("{mantissa}e{exponent}").parse().ok()?;
-    value
-        .is_sign_positive()
-        .then(|| canonical(&format!("{value:.decimals$}")))
+    value.is_sign_positive().then(|| canonical(&format!("{value:.decimals$}")))
 }
 
 /// Like [`parse`], for an amount with an optional currency, such as `€ 12,-` or `(12.50 USD)`.
@@ -60,13 +51,10 @@ pub fn amount(text: &str, mark: char) -> Option<String> {
     let (first, last) = (text.find(is_digit)?, text.rfind(is_digit)?);
     let (before, after) = (&text[..first], &text[last + 1..]);
     let is_currency = |text: &str| {
-        let is_ignored =
-            |char: char| char.is_whitespace() || MINUS.contains(&char) || "+().,".contains(char);
+        let is_ignored = |char: char| char.is_whitespace() || MINUS.contains(&char) || "+().,".contains(char);
         let word = text.replace(is_ignored, "").to_lowercase();
-        let is_dollar = [
-            "us$", "a$", "au$", "ar$", "c$", "ca$", "hk$", "mx$", "nt$", "nz$", "s$", "cn¥",
-        ]
-        .contains(&word.as_str());
+        let is_dollar =
+            ["us$", "a$", "au$", "ar$", "c$", "ca$", "hk$", "mx$", "nt$", "nz$", "s$", "cn¥"].contains(&word.as_str());
         let word = word.replace(|char| SYMBOLS.contains(char), "");
         is_dollar || word.is_empty() || CURRENCIES.split(' ').any(|known| known == word)
     };
@@ -80,10 +68,7 @@ pub fn amount(text: &str, mark: char) -> Option<String> {
     let sign = if is_negative { "-" } else { "" };
     // `.50 €` starts with its fraction, and `Fr. 50` does not.
     let is_fraction = before.ends_with(['.', ',']) && !before.contains(char::is_alphabetic);
-    parse(
-        &format!("{sign}{}", &text[first - usize::from(is_fraction)..=last]),
-        mark,
-    )
+    parse(&format!("{sign}{}", &text[first - usize::from(is_fraction)..=last]), mark)
 }
 
 /// Makes a number with a decimal point mean the same in every locale: `1.234` becomes `1.2340`.

@@ -23,22 +23,15 @@ const COLUMNS: [&str; 11] = [
     "unlisted",
 ];
 
-const EXTENSION: &str =
-    "extensionnumber extensionno ext extn exten nebenstelle durchwahl 分机 分机号";
+const EXTENSION: &str = "extensionnumber extensionno ext extn exten nebenstelle durchwahl 分机 分机号";
 
 pub fn extensions() -> Schema {
-    let verbatim = |field: Field| Field {
-        is_verbatim: true,
-        ..field
-    };
+    let verbatim = |field: Field| Field { is_verbatim: true, ..field };
     let fields = [
         Field::new("extension", &format!("{EXTENSION} number")),
         verbatim(Field::new("password", "passwd pwd passwort kennwort 密码")),
         // It takes precedence: FreePBX's `password` is the user's login, not the SIP password.
-        verbatim(Field::new(
-            "secret",
-            "authpassword sippassword sipsecret devinfosecret registrationpassword",
-        )),
+        verbatim(Field::new("secret", "authpassword sippassword sipsecret devinfosecret registrationpassword")),
         Field::new("name", "displayname fullname 姓名"),
         Field::new("first_name", "vorname"),
         Field::new("last_name", "surname nachname"),
@@ -46,11 +39,7 @@ pub fn extensions() -> Schema {
         Field::new("emergency_caller_id", "emergencycid devinfoemergencycid"),
         Field::new("pickup", "namedpickupgroup pickupgroup").repeated(),
         Field::new("call_group", "namedcallgroup").repeated(),
-        Field::new(
-            "voicemail",
-            "voicemailenable voicemailenabled enablevoicemail vmenable vmenabled vm",
-        )
-        .repeated(),
+        Field::new("voicemail", "voicemailenable voicemailenabled enablevoicemail vmenable vmenabled vm").repeated(),
         Field::new("voicemail_pin", "voicemailvmpwd vmpwd vmpin pin"),
         Field::new("voicemail_email", "emailaddress email"),
         Field::new("voicemail_notify", "vmemailoptions"),
@@ -60,15 +49,11 @@ pub fn extensions() -> Schema {
         Field::new("enabled", ""),
         Field::new("unlisted", "hideinphonebook dontshowextinphbk"),
     ];
-    Schema {
-        adjust: Some(adjust),
-        ..Schema::new(fields.into_iter().chain(call_handling::fields()))
-    }
+    Schema { adjust: Some(adjust), ..Schema::new(fields.into_iter().chain(call_handling::fields())) }
 }
 
 fn adjust(headings: &[String], fields: &mut [Option<String>]) {
-    let is_outbound =
-        |heading: &str| matches!(fold(heading).as_str(), "outboundcid" | "outboundcallerid");
+    let is_outbound = |heading: &str| matches!(fold(heading).as_str(), "outboundcid" | "outboundcallerid");
     let has_outbound = headings.iter().any(|heading| is_outbound(heading));
     let has_voicemail = fields.iter().flatten().any(|field| field == "voicemail");
     // FreePBX's `callerid` is the internal one, but outranks `outboundcid` by name.
@@ -86,11 +71,7 @@ fn adjust(headings: &[String], fields: &mut [Option<String>]) {
 /// Checks that an extension table has the required columns.
 pub fn require_extensions(table: &Table) -> Result<(), Error> {
     table.require(&["extension"])?;
-    if omits_passwords(table) {
-        Ok(())
-    } else {
-        table.require(&["password", "secret"])
-    }
+    if omits_passwords(table) { Ok(()) } else { table.require(&["password", "secret"]) }
 }
 
 /// Recent versions of 3CX export voicemail settings, but no SIP credentials.
@@ -111,26 +92,19 @@ pub fn phones() -> Schema {
 
 /// Checks that a phone table has the required columns.
 pub fn require_phones(table: &Table) -> Result<(), Error> {
-    ["mac", "extension", "model"]
-        .into_iter()
-        .try_for_each(|field| table.require(&[field]))
+    ["mac", "extension", "model"].into_iter().try_for_each(|field| table.require(&[field]))
 }
 
 /// Passes a row that the reader found no fault with.
 pub fn check_row(row: &Row) -> Result<(), Error> {
-    row.error.as_ref().map_or(Ok(()), |why| {
-        Err(Error::new(why, "correct the row").at(row.line))
-    })
+    row.error.as_ref().map_or(Ok(()), |why| Err(Error::new(why, "correct the row").at(row.line)))
 }
 
 /// Checks that a new extension is not a spreadsheet's rendering of a number, such as `3.001` or `NaN`.
 pub fn check_new_extension(text: &str) -> Result<(), Error> {
     match text.parse::<f64>() {
         Ok(value) if text.contains('.') || !value.is_finite() => Err(Error::new(
-            format!(
-                "extension \"{}\" is not a whole number",
-                cell::excerpt(text)
-            ),
+            format!("extension \"{}\" is not a whole number", cell::excerpt(text)),
             "format the column as text and enter the digits",
         )),
         _ => Ok(()),
@@ -153,20 +127,14 @@ fn flag(table: &Table, row: &Row, field: &str) -> Result<Option<bool>, Error> {
     match (cell::parse_bool(integer(text)), fold(text).as_str()) {
         (Some(value), _) => Ok(Some(value)),
         (None, "checked") => Ok(Some(true)),
-        (None, word @ ("enabled" | "disabled")) => {
-            Ok(Some((word == "disabled") == (field == "disabled")))
-        }
+        (None, word @ ("enabled" | "disabled")) => Ok(Some((word == "disabled") == (field == "disabled"))),
         _ if cell::is_placeholder(text) => Ok(None),
         _ => Err(invalid_cell(row, field, text, "use 1 or 0, or yes or no")),
     }
 }
 
 fn invalid_cell(row: &Row, field: &str, text: &str, next: &str) -> Error {
-    Error::new(
-        format!("invalid {field} value \"{}\"", cell::excerpt(text)),
-        next,
-    )
-    .at(row.line)
+    Error::new(format!("invalid {field} value \"{}\"", cell::excerpt(text)), next).at(row.line)
 }
 
 fn is_digits(text: &str) -> bool {
@@ -217,21 +185,13 @@ impl User {
         let Some(extension) = value("extension").map(integer) else {
             return invalid("the extension is missing", "add it, or remove the row");
         };
-        if extension.contains(['E', 'e'])
-            && extension.contains(['.', '+'])
-            && extension.parse::<f64>().is_ok()
-        {
+        if extension.contains(['E', 'e']) && extension.contains(['.', '+']) && extension.parse::<f64>().is_ok() {
             return invalid(
-                &format!(
-                    "extension \"{}\" is in scientific notation",
-                    cell::excerpt(extension)
-                ),
+                &format!("extension \"{}\" is in scientific notation", cell::excerpt(extension)),
                 "format the column as text and enter the digits",
             );
         }
-        if flag(table, row, "disabled")? == Some(true)
-            || flag(table, row, "enabled")? == Some(false)
-        {
+        if flag(table, row, "disabled")? == Some(true) || flag(table, row, "enabled")? == Some(false) {
             return Ok(Self {
                 line: row.line,
                 extension: extension.to_owned(),
@@ -240,43 +200,27 @@ impl User {
                 ..Self::default()
             });
         }
-        let parts: Vec<&str> = value("first_name")
-            .into_iter()
-            .chain(value("last_name"))
-            .collect();
+        let parts: Vec<&str> = value("first_name").into_iter().chain(value("last_name")).collect();
         let mut user = Self {
             line: row.line,
             extension: extension.to_owned(),
             password: value("secret").or(value("password")).map(str::to_owned),
             expects_password: !omits_passwords(table),
-            name: value("name")
-                .map(str::to_owned)
-                .or_else(|| (!parts.is_empty()).then(|| parts.join(" "))),
+            name: value("name").map(str::to_owned).or_else(|| (!parts.is_empty()).then(|| parts.join(" "))),
             ..Self::default()
         };
         let mut cut_off = table.columns.iter().skip(row.cells.len());
-        if user.password.is_none()
-            && cut_off.any(|column| column.field.as_deref() == Some("password"))
-        {
-            return invalid(
-                "the password is missing",
-                "give the row as many fields as the header",
-            );
+        if user.password.is_none() && cut_off.any(|column| column.field.as_deref() == Some("password")) {
+            return invalid("the password is missing", "give the row as many fields as the header");
         }
-        for (what, text) in [
-            ("invalid password", &user.password),
-            ("invalid name", &user.name),
-        ] {
-            if text.as_ref().is_some_and(|text| {
-                text.chars().count() > TEXT_MAX || text.contains(char::is_control)
-            }) {
+        for (what, text) in [("invalid password", &user.password), ("invalid name", &user.name)] {
+            if text.as_ref().is_some_and(|text| text.chars().count() > TEXT_MAX || text.contains(char::is_control)) {
                 return invalid(what, "use up to 64 printable characters");
             }
         }
         user.read_account(table, row);
         user.caller_id = value("caller_id").and_then(|text| user.read_caller_id(text));
-        user.emergency_caller_id =
-            value("emergency_caller_id").and_then(|text| user.read_caller_id(text));
+        user.emergency_caller_id = value("emergency_caller_id").and_then(|text| user.read_caller_id(text));
         user.read_pickup(table, row);
         user.read_voicemail(table, row);
         user.is_unlisted = flag(table, row, "unlisted")? == Some(true);
@@ -287,44 +231,32 @@ impl User {
 
     /// The notes, each with file, line and extension.
     pub fn warnings(&self, file: &str) -> Vec<String> {
-        self.notes
-            .iter()
-            .map(|note| format!("{file}:{}: extension {}: {note}", self.line, self.extension))
-            .collect()
+        self.notes.iter().map(|note| format!("{file}:{}: extension {}: {note}", self.line, self.extension)).collect()
     }
 
     fn read_account(&mut self, table: &Table, row: &Row) {
         let value = |field: &str| table.value(row, field);
         if value("password").is_some_and(|login| Some(login) != self.password.as_deref()) {
-            self.notes
-                .push("`password` ignored: `secret` is the SIP password".to_owned());
+            self.notes.push("`password` ignored: `secret` is the SIP password".to_owned());
         }
         if value("auth_id").is_some_and(|id| integer(id) != self.extension) {
-            self.notes.push("authentication ID ignored: set the phone to authenticate with the extension number".to_owned());
+            self.notes
+                .push("authentication ID ignored: set the phone to authenticate with the extension number".to_owned());
         }
         if let Some(tech) = value("tech").filter(|tech| !fold(tech).ends_with("sip")) {
             self.expects_password = false;
-            self.notes.push(format!(
-                "technology \"{}\" ignored: it becomes a SIP extension",
-                cell::excerpt(tech)
-            ));
+            self.notes.push(format!("technology \"{}\" ignored: it becomes a SIP extension", cell::excerpt(tech)));
         }
     }
 
     /// Takes a bare number, or Asterisk's `"Name" <number>`.
     fn read_caller_id(&mut self, text: &str) -> Option<String> {
-        let number = match text
-            .strip_suffix('>')
-            .and_then(|rest| rest.rsplit_once('<'))
-        {
+        let number = match text.strip_suffix('>').and_then(|rest| rest.rsplit_once('<')) {
             Some((_, number)) if number == self.extension => return None,
             Some((name, number)) => {
                 let name = name.trim_matches(['"', ' ']);
                 if !name.is_empty() && Some(name) != self.name.as_deref() {
-                    self.notes.push(format!(
-                        "caller ID name \"{}\" ignored",
-                        cell::excerpt(name)
-                    ));
+                    self.notes.push(format!("caller ID name \"{}\" ignored", cell::excerpt(name)));
                 }
                 number.trim()
             }
@@ -334,82 +266,48 @@ impl User {
     }
 
     fn read_pickup(&mut self, table: &Table, row: &Row) {
-        let lists = table
-            .values(row, "pickup")
-            .chain(table.values(row, "call_group"));
+        let lists = table.values(row, "pickup").chain(table.values(row, "call_group"));
         let groups = lists.flat_map(|list| list.split(',')).map(|group| {
-            let words = integer(group)
-                .split(|char: char| !char.is_alphanumeric() && !".-_+*#".contains(char));
-            words
-                .filter(|word| !word.is_empty())
-                .collect::<Vec<_>>()
-                .join("-")
+            let words = integer(group).split(|char: char| !char.is_alphanumeric() && !".-_+*#".contains(char));
+            words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-")
         });
         let mut groups: Vec<String> = groups.filter(|group| !group.is_empty()).collect();
-        self.pickup = groups
-            .iter()
-            .find(|group| group.chars().count() <= TEXT_MAX)
-            .cloned();
+        self.pickup = groups.iter().find(|group| group.chars().count() <= TEXT_MAX).cloned();
         groups.retain(|group| Some(group) != self.pickup.as_ref());
         groups.sort();
         groups.dedup();
         if !groups.is_empty() {
-            self.notes.push(format!(
-                "pickup groups {} ignored: an extension has only one",
-                groups.join(", ")
-            ));
+            self.notes.push(format!("pickup groups {} ignored: an extension has only one", groups.join(", ")));
         }
     }
 
     fn read_voicemail(&mut self, table: &Table, row: &Row) {
-        let (pin, email) = (
-            table.value(row, "voicemail_pin").map(integer),
-            table.value(row, "voicemail_email"),
-        );
+        let (pin, email) = (table.value(row, "voicemail_pin").map(integer), table.value(row, "voicemail_email"));
         // FreePBX writes the voicemail context, or `novm`.
         let is_on = |text: &str| {
             cell::parse_bool(integer(text)).unwrap_or_else(|| {
-                !cell::is_placeholder(text)
-                    && !["novm", "disabled", "off"].contains(&fold(text).as_str())
+                !cell::is_placeholder(text) && !["novm", "disabled", "off"].contains(&fold(text).as_str())
             })
         };
         let has_settings = pin.or(email).is_some();
-        let flag = table
-            .values(row, "voicemail")
-            .map(is_on)
-            .reduce(|one, other| one && other);
+        let flag = table.values(row, "voicemail").map(is_on).reduce(|one, other| one && other);
         self.voicemail = flag.unwrap_or(has_settings && !table.has("voicemail"));
         if !self.voicemail {
-            self.notes.extend(
-                has_settings.then(|| "PIN and e-mail address ignored: voicemail is off".to_owned()),
-            );
+            self.notes.extend(has_settings.then(|| "PIN and e-mail address ignored: voicemail is off".to_owned()));
             return;
         }
-        self.pin = pin
-            .filter(|pin| is_digits(pin) && (4..=12).contains(&pin.len()))
-            .map(str::to_owned);
+        self.pin = pin.filter(|pin| is_digits(pin) && (4..=12).contains(&pin.len())).map(str::to_owned);
         if pin.is_some() && self.pin.is_none() {
-            self.notes
-                .push("voicemail PIN ignored: use 4 to 12 digits".to_owned());
+            self.notes.push("voicemail PIN ignored: use 4 to 12 digits".to_owned());
         }
         let notifies = table.value(row, "voicemail_notify").is_none_or(is_on);
-        let addresses = email
-            .unwrap_or_default()
-            .split([',', ';', '|'])
-            .map(str::trim);
+        let addresses = email.unwrap_or_default().split([',', ';', '|']).map(str::trim);
         for address in addresses.filter(|address| !address.is_empty()) {
             if notifies && self.email.is_none() && is_email(address) {
                 self.email = Some(address.to_owned());
             } else {
-                let why = if notifies {
-                    "a voicemail box takes one valid address"
-                } else {
-                    "notification is off"
-                };
-                self.notes.push(format!(
-                    "e-mail address \"{}\" ignored: {why}",
-                    cell::excerpt(address)
-                ));
+                let why = if notifies { "a voicemail box takes one valid address" } else { "notification is off" };
+                self.notes.push(format!("e-mail address \"{}\" ignored: {why}", cell::excerpt(address)));
             }
         }
     }
@@ -418,16 +316,11 @@ impl User {
 fn is_email(text: &str) -> bool {
     let is_dotted = |text: &str, signs: &str| {
         text.split('.').all(|part| {
-            (1..64).contains(&part.len())
-                && part
-                    .chars()
-                    .all(|char| char.is_alphanumeric() || signs.contains(char))
+            (1..64).contains(&part.len()) && part.chars().all(|char| char.is_alphanumeric() || signs.contains(char))
         })
     };
     text.len() < 255
-        && text
-            .split_once('@')
-            .is_some_and(|(user, domain)| is_dotted(user, "_+-'&=") && is_dotted(domain, "-"))
+        && text.split_once('@').is_some_and(|(user, domain)| is_dotted(user, "_+-'&=") && is_dotted(domain, "-"))
 }
 
 /// The header and rows of a table that reads back as `users`, without trailing unused columns.
@@ -449,15 +342,10 @@ pub fn records<'u>(users: impl IntoIterator<Item = &'u User>) -> Vec<Vec<&'u str
         .map(Option::unwrap_or_default)
     };
     let rows: Vec<[&str; 11]> = users.into_iter().map(cells).collect();
-    let used = rows
-        .iter()
-        .filter_map(|row| row.iter().rposition(|text| !text.is_empty()));
+    let used = rows.iter().filter_map(|row| row.iter().rposition(|text| !text.is_empty()));
     let last = used.fold(1, usize::max);
     let header: [&str; 11] = COLUMNS;
-    std::iter::once(header)
-        .chain(rows)
-        .map(|row| row[..=last].to_vec())
-        .collect()
+    std::iter::once(header).chain(rows).map(|row| row[..=last].to_vec()).collect()
 }
 
 #[cfg(test)]
@@ -466,11 +354,7 @@ mod tests {
     use crate::table::{Options, Source};
 
     fn user(text: &str) -> Result<User, Error> {
-        let table = Table::open(
-            &Source::from(text.as_bytes()),
-            &extensions(),
-            &Options::default(),
-        )?;
+        let table = Table::open(&Source::from(text.as_bytes()), &extensions(), &Options::default())?;
         require_extensions(&table)?;
         let row = table.rows().next().expect("a row")?;
         User::read(&table, &row)
@@ -517,11 +401,7 @@ mod tests {
             ("Disabled", "soon", None),
         ] {
             let user = user(&format!("Number,AuthPassword,{column}\n31,pw,{text}\n"));
-            assert_eq!(
-                user.ok().map(|user| user.is_disabled),
-                wanted,
-                "{column} {text}"
-            );
+            assert_eq!(user.ok().map(|user| user.is_disabled), wanted, "{column} {text}");
         }
     }
 
@@ -531,12 +411,7 @@ mod tests {
         for (columns, cells, rule, notes) in [
             (freepbx, "force,yes,force,yes,disabled", Some("always"), 0),
             (freepbx, "never,never,never,never,enabled", Some("never"), 0),
-            (
-                freepbx,
-                "dontcare,no,dontcare,no,enabled",
-                Some("on-demand"),
-                0,
-            ),
+            (freepbx, "dontcare,no,dontcare,no,enabled", Some("on-demand"), 0),
             (freepbx, "force,force,dontcare,dontcare,disabled", None, 1),
             ("recording_in_external", "force", None, 1),
             ("RecordCalls,RecordExternal", "1,0", Some("always"), 0),
@@ -558,17 +433,7 @@ mod tests {
 
     #[test]
     fn a_float_is_never_an_extension() {
-        assert_eq!(
-            user("extension,password\n3100.0,a\n")
-                .expect("valid")
-                .extension,
-            "3100"
-        );
-        assert_eq!(
-            user("extension,password\n3.1E+03,a\n")
-                .expect_err("rounded")
-                .line,
-            Some(2)
-        );
+        assert_eq!(user("extension,password\n3100.0,a\n").expect("valid").extension, "3100");
+        assert_eq!(user("extension,password\n3.1E+03,a\n").expect_err("rounded").line, Some(2));
     }
 }

@@ -18,13 +18,10 @@ impl RawTable {
         let mut tables = Vec::new();
         for grid in table::grids(source, options)? {
             match grid {
-                Grid::Text { encoding, .. } => tables.extend(header::SEPARATORS.map(|separator| {
-                    Self(Grid::Text {
-                        source: source.clone(),
-                        encoding,
-                        separator,
-                    })
-                })),
+                Grid::Text { encoding, .. } => tables.extend(
+                    header::SEPARATORS
+                        .map(|separator| Self(Grid::Text { source: source.clone(), encoding, separator })),
+                ),
                 Grid::Packed(_) => tables.push(Self(grid)),
             }
         }
@@ -44,11 +41,7 @@ impl RawTable {
     pub fn rows(&self) -> impl Iterator<Item = Result<Row, Error>> {
         self.0.rows().map(|row| -> Result<Row, Error> {
             let mut row = row?;
-            for text in row
-                .cells
-                .iter_mut()
-                .filter(|text| text.starts_with(NUMERIC))
-            {
+            for text in row.cells.iter_mut().filter(|text| text.starts_with(NUMERIC)) {
                 text.remove(0);
             }
             Ok(row)
@@ -59,12 +52,7 @@ impl RawTable {
     ///
     /// # Errors
     /// The order is ambiguous.
-    pub fn date_order(
-        &self,
-        column: usize,
-        options: &Options,
-        notes: &mut Vec<String>,
-    ) -> Result<DateOrder, Error> {
+    pub fn date_order(&self, column: usize, options: &Options, notes: &mut Vec<String>) -> Result<DateOrder, Error> {
         let mut evidence = Evidence::new(CellFormat::Date, &options.locale);
         for row in self.rows() {
             let row = row?;
@@ -73,8 +61,7 @@ impl RawTable {
             }
         }
         let dialect = Dialect::new(self.separator(), std::iter::once(&evidence), options);
-        let notation =
-            evidence.resolve(&format!("column {}", column + 1), options, &dialect, notes)?;
+        let notation = evidence.resolve(&format!("column {}", column + 1), options, &dialect, notes)?;
         Ok(match notation.or_else(|| evidence.first_possible()) {
             Some(Notation::Date(order)) => order,
             Some(Notation::Decimal(_)) | None => DateOrder::DayFirst,

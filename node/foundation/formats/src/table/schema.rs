@@ -48,10 +48,7 @@ impl Field {
     /// The same field, taken from every matching column.
     #[must_use]
     pub fn repeated(self) -> Self {
-        Self {
-            repeats: true,
-            ..self
-        }
+        Self { repeats: true, ..self }
     }
 
     #[must_use]
@@ -66,9 +63,7 @@ impl Field {
         }
         let folded = Some(fold(heading)).filter(|folded| !folded.is_empty())?;
         let mut known = std::iter::once(&self.name).chain(&self.synonyms);
-        let rank = known
-            .position(|known| fold(known) == folded)
-            .map(|rank| rank + 1);
+        let rank = known.position(|known| fold(known) == folded).map(|rank| rank + 1);
         rank.or_else(|| self.pattern?(&folded).then_some(usize::MAX))
     }
 }
@@ -90,53 +85,31 @@ pub struct Schema {
 impl Schema {
     /// A schema that ignores other columns.
     pub fn new(fields: impl IntoIterator<Item = Field>) -> Self {
-        Self {
-            fields: fields.into_iter().collect(),
-            ..Self::default()
-        }
+        Self { fields: fields.into_iter().collect(), ..Self::default() }
     }
 
     /// The field that this heading or name stands for.
     pub fn find(&self, heading: &str) -> Option<&Field> {
-        let ranked = self
-            .fields
-            .iter()
-            .filter_map(|field| Some((field.rank(heading)?, field)));
+        let ranked = self.fields.iter().filter_map(|field| Some((field.rank(heading)?, field)));
         ranked.min_by_key(|(rank, _)| *rank).map(|(_, field)| field)
     }
 
     /// The field of each column; `None` for ignored ones. `map` is as in [`crate::table::Options::map`].
-    pub(crate) fn resolve(
-        &self,
-        headings: &[String],
-        map: &[(String, String)],
-    ) -> Result<Vec<Option<String>>, Error> {
-        let mapped = map
-            .iter()
-            .map(|(column, field)| Ok((position(headings, column)?, self.target(field)?)));
+    pub(crate) fn resolve(&self, headings: &[String], map: &[(String, String)]) -> Result<Vec<Option<String>>, Error> {
+        let mapped = map.iter().map(|(column, field)| Ok((position(headings, column)?, self.target(field)?)));
         let mapped: Vec<(usize, Option<String>)> = mapped.collect::<Result<_, Error>>()?;
-        let is_mapped = |name: &str| {
-            mapped
-                .iter()
-                .any(|(_, target)| target.as_deref() == Some(name))
-        };
+        let is_mapped = |name: &str| mapped.iter().any(|(_, target)| target.as_deref() == Some(name));
         let mut fields: Vec<Option<String>> = vec![None; headings.len()];
         let mut matches = Vec::new();
         for (index, heading) in headings.iter().enumerate() {
             if mapped.iter().all(|(column, _)| *column != index) && !heading.is_empty() {
-                fields[index] =
-                    (self.keeps_unknown && !is_mapped(heading)).then(|| heading.clone());
-                matches.extend(
-                    self.find(heading)
-                        .map(|field| (field.rank(heading), index, field)),
-                );
+                fields[index] = (self.keeps_unknown && !is_mapped(heading)).then(|| heading.clone());
+                matches.extend(self.find(heading).map(|field| (field.rank(heading), index, field)));
             }
         }
         for (rank, index, field) in &matches {
             // Equally good matches are both assigned, and reported as duplicates below.
-            let is_beaten = matches
-                .iter()
-                .any(|(better, _, other)| other.name == field.name && better < rank);
+            let is_beaten = matches.iter().any(|(better, _, other)| other.name == field.name && better < rank);
             if field.repeats || !(is_beaten || is_mapped(&field.name)) {
                 fields[*index] = Some(field.name.clone());
             }
@@ -148,19 +121,10 @@ impl Schema {
             fields[column] = target;
         }
         for (index, name) in fields.iter().enumerate().filter(|(_, name)| name.is_some()) {
-            let repeats = self
-                .fields
-                .iter()
-                .any(|field| field.repeats && Some(&field.name) == name.as_ref());
+            let repeats = self.fields.iter().any(|field| field.repeats && Some(&field.name) == name.as_ref());
             if !repeats && fields[..index].contains(name) {
-                let next = format!(
-                    "rename or remove it, or ignore it with --map {}=-",
-                    index + 1
-                );
-                return Err(Error::new(
-                    format!("duplicate column \"{}\"", headings[index]),
-                    next,
-                ));
+                let next = format!("rename or remove it, or ignore it with --map {}=-", index + 1);
+                return Err(Error::new(format!("duplicate column \"{}\"", headings[index]), next));
             }
         }
         Ok(fields)
@@ -172,11 +136,7 @@ impl Schema {
             Some(field) => Ok(Some(field.name.clone())),
             None if self.keeps_unknown => Ok(Some(name.to_owned())),
             None => {
-                let names: Vec<&str> = self
-                    .fields
-                    .iter()
-                    .map(|field| field.name.as_str())
-                    .collect();
+                let names: Vec<&str> = self.fields.iter().map(|field| field.name.as_str()).collect();
                 let next = format!("use one of {}, or - to ignore the column", names.join(", "));
                 Err(Error::new(format!("--map: unknown field \"{name}\""), next))
             }
@@ -186,18 +146,8 @@ impl Schema {
 
 fn position(headings: &[String], column: &str) -> Result<usize, Error> {
     let exact = headings.iter().position(|heading| heading == column);
-    let folded = || {
-        headings
-            .iter()
-            .position(|heading| fold(heading) == fold(column))
-    };
-    let numbered = || {
-        column
-            .parse::<usize>()
-            .ok()?
-            .checked_sub(1)
-            .filter(|index| *index < headings.len())
-    };
+    let folded = || headings.iter().position(|heading| fold(heading) == fold(column));
+    let numbered = || column.parse::<usize>().ok()?.checked_sub(1).filter(|index| *index < headings.len());
     exact.or_else(folded).or_else(numbered).ok_or_else(|| {
         let next = format!("use a column number, or one of: {}", headings.join(", "));
         Error::new(format!("--map: the file has no column \"{column}\""), next)
@@ -206,9 +156,5 @@ fn position(headings: &[String], column: &str) -> Result<usize, Error> {
 
 /// A heading in lower case, without spaces and punctuation.
 pub fn fold(heading: &str) -> String {
-    heading
-        .chars()
-        .filter(|char| char.is_alphanumeric())
-        .flat_map(char::to_lowercase)
-        .collect()
+    heading.chars().filter(|char| char.is_alphanumeric()).flat_map(char::to_lowercase).collect()
 }

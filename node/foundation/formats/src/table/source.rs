@@ -35,11 +35,7 @@ impl Source {
             return Ok(Self::File(Arc::new(file)));
         }
         let mut bytes = Vec::new();
-        if file
-            .take(limits::MEMORY_BYTES as u64)
-            .read_to_end(&mut bytes)?
-            == limits::MEMORY_BYTES
-        {
+        if file.take(limits::MEMORY_BYTES as u64).read_to_end(&mut bytes)? == limits::MEMORY_BYTES {
             return Err(limits::too_large());
         }
         Ok(Self::Bytes(bytes.into()))
@@ -93,10 +89,7 @@ pub(crate) struct PackedRows(Vec<(u64, Box<str>)>);
 impl PackedRows {
     /// Adds a row, and deducts its size from `budget`.
     pub fn push(&mut self, line: u64, cells: &[String], budget: &mut usize) -> Result<(), Error> {
-        let cells: Vec<String> = cells
-            .iter()
-            .map(|cell| cell.trim().replace('\0', ""))
-            .collect();
+        let cells: Vec<String> = cells.iter().map(|cell| cell.trim().replace('\0', "")).collect();
         let text = cells.join("\0");
         if text.len() > limits::ROW_BYTES {
             return Err(limits::row_too_long().at(line));
@@ -111,11 +104,7 @@ impl PackedRows {
 /// One sheet.
 #[derive(Debug)]
 pub(crate) enum Grid {
-    Text {
-        source: Source,
-        encoding: &'static Encoding,
-        separator: char,
-    },
+    Text { source: Source, encoding: &'static Encoding, separator: char },
     Packed(PackedRows),
 }
 
@@ -126,22 +115,13 @@ impl Grid {
     }
 
     /// The same, with formula guards left in place in the verbatim columns.
-    pub fn rows_with(
-        &self,
-        is_verbatim: impl Fn(usize) -> bool,
-    ) -> impl Iterator<Item = Result<Row, Error>> {
+    pub fn rows_with(&self, is_verbatim: impl Fn(usize) -> bool) -> impl Iterator<Item = Result<Row, Error>> {
         let rows: Box<dyn Iterator<Item = Result<Row, Error>>> = match self {
-            Self::Text {
-                source,
-                encoding,
-                separator,
-            } => Box::new(Delimited::new(Lines::new(source, encoding), *separator)),
+            Self::Text { source, encoding, separator } => {
+                Box::new(Delimited::new(Lines::new(source, encoding), *separator))
+            }
             Self::Packed(rows) => Box::new(rows.0.iter().map(|(line, text)| {
-                Ok(Row {
-                    line: *line,
-                    cells: text.split('\0').map(str::to_owned).collect(),
-                    ..Row::default()
-                })
+                Ok(Row { line: *line, cells: text.split('\0').map(str::to_owned).collect(), ..Row::default() })
             })),
         };
         let rows = rows.map(move |row| -> Result<Row, Error> {
@@ -154,10 +134,7 @@ impl Grid {
             }
             Ok(row)
         });
-        rows.filter(|row| {
-            !row.as_ref()
-                .is_ok_and(|row| row.non_empty_cells().next().is_none())
-        })
+        rows.filter(|row| !row.as_ref().is_ok_and(|row| row.non_empty_cells().next().is_none()))
     }
 
     pub fn separator(&self) -> Option<char> {

@@ -33,13 +33,8 @@ struct Card {
 
 /// The table, and the properties that it leaves out.
 pub fn read(mut lines: Lines) -> Result<(PackedRows, BTreeSet<String>), Error> {
-    let (mut rows, mut ignored, mut budget) =
-        (PackedRows::default(), BTreeSet::new(), limits::MEMORY_BYTES);
-    rows.push(
-        0,
-        &COLUMNS.map(|(_, heading)| heading.to_owned()),
-        &mut budget,
-    )?;
+    let (mut rows, mut ignored, mut budget) = (PackedRows::default(), BTreeSet::new(), limits::MEMORY_BYTES);
+    rows.push(0, &COLUMNS.map(|(_, heading)| heading.to_owned()), &mut budget)?;
     let invalid = |what: &str, line| Error::new(what, "export the contacts again").at(line);
     let (mut card, mut next): (Option<Card>, _) = (None, lines.read()?);
     while let Some((line, mut text)) = next {
@@ -48,34 +43,21 @@ pub fn read(mut lines: Lines) -> Result<(PackedRows, BTreeSet<String>), Error> {
             continue;
         };
         let head = head.to_ascii_uppercase();
-        let name = head
-            .split(';')
-            .next()
-            .and_then(|name| name.rsplit('.').next());
+        let name = head.split(';').next().and_then(|name| name.rsplit('.').next());
         match (name.unwrap_or_default(), &mut card) {
-            ("BEGIN", None) => {
-                card = Some(Card {
-                    line,
-                    ..Card::default()
-                })
-            }
+            ("BEGIN", None) => card = Some(Card { line, ..Card::default() }),
             ("BEGIN", Some(_)) => break,
             (_, None) => return Err(invalid("a property is outside any vCard", line)),
             ("END", Some(done)) => {
                 let names = [&done.cells[0], &done.structured_name, &done.cells[1]];
-                let name = names
-                    .into_iter()
-                    .find(|name| !name.is_empty())
-                    .cloned()
-                    .unwrap_or_default();
+                let name = names.into_iter().find(|name| !name.is_empty()).cloned().unwrap_or_default();
                 done.cells[0] = name;
                 rows.push(done.line, &done.cells, &mut budget)?;
                 card = None;
             }
             ("VERSION" | "PRODID" | "REV", _) => {}
             (name, Some(card)) => {
-                let value = decode(&head, value)
-                    .ok_or_else(|| invalid("invalid characters in the vCard", line))?;
+                let value = decode(&head, value).ok_or_else(|| invalid("invalid characters in the vCard", line))?;
                 if !card.add(name, &head, &value) && ignored.len() < limits::COLUMNS {
                     ignored.insert(name.to_owned());
                 }
@@ -93,11 +75,7 @@ pub fn read(mut lines: Lines) -> Result<(PackedRows, BTreeSet<String>), Error> {
 
 /// Appends the continuation lines to `text`, and returns the line after them.
 fn unfold(lines: &mut Lines, text: &mut String) -> Result<Option<(u64, String)>, Error> {
-    let head = text
-        .split(':')
-        .next()
-        .unwrap_or_default()
-        .to_ascii_uppercase();
+    let head = text.split(':').next().unwrap_or_default().to_ascii_uppercase();
     while let Some((number, line)) = lines.read()? {
         if head.contains("QUOTED-PRINTABLE") && text.ends_with('=') {
             text.pop();
@@ -118,9 +96,7 @@ fn decode(head: &str, value: &str) -> Option<String> {
     if !head.contains("QUOTED-PRINTABLE") || !value.is_ascii() {
         return (!value.contains(MALFORMED)).then(|| value.to_owned());
     }
-    let charset = head
-        .split(';')
-        .find_map(|parameter| parameter.strip_prefix("CHARSET="));
+    let charset = head.split(';').find_map(|parameter| parameter.strip_prefix("CHARSET="));
     let encoding = charset.map_or(Some(UTF_8), |label| Encoding::for_label(label.as_bytes()))?;
     let bytes = quoted_printable::decode(value, ParseMode::Robust).ok()?;
     let text = encoding.decode_without_bom_handling_and_without_replacement(&bytes)?;
@@ -133,13 +109,7 @@ fn components(value: &str) -> Vec<String> {
     while let Some(char) = chars.next() {
         match char {
             ';' => parts.push(std::mem::take(&mut part)),
-            '\\' => part.extend(chars.next().map(|char| {
-                if matches!(char, 'n' | 'N') {
-                    '\n'
-                } else {
-                    char
-                }
-            })),
+            '\\' => part.extend(chars.next().map(|char| if matches!(char, 'n' | 'N') { '\n' } else { char })),
             _ => part.push(char),
         }
     }

@@ -19,26 +19,17 @@ pub fn read(source: &Source) -> Result<Vec<Sheet>, Error> {
     check_sizes(source)?;
     let mut book = Xlsx::new(source.reader()).map_err(invalid)?;
     let sheets = book.sheets_metadata().to_vec();
-    let sheets = sheets
-        .into_iter()
-        .filter(|sheet| sheet.typ == SheetType::WorkSheet);
+    let sheets = sheets.into_iter().filter(|sheet| sheet.typ == SheetType::WorkSheet);
     let mut budget = limits::MEMORY_BYTES;
     let sheets = sheets.map(|sheet| {
         let rows = rows(&mut book, &sheet.name, &mut budget)?;
-        Ok(Sheet {
-            name: sheet.name,
-            is_hidden: sheet.visible != SheetVisible::Visible,
-            rows,
-        })
+        Ok(Sheet { name: sheet.name, is_hidden: sheet.visible != SheetVisible::Visible, rows })
     });
     sheets.collect()
 }
 
 fn invalid(why: impl Display) -> Error {
-    Error::new(
-        format!("invalid workbook: {why}"),
-        "save it as .xlsx or as CSV",
-    )
+    Error::new(format!("invalid workbook: {why}"), "save it as .xlsx or as CSV")
 }
 
 /// Rejects a decompression bomb before the XML parser allocates for it.
@@ -51,12 +42,7 @@ fn check_sizes(source: &Source) -> Result<(), Error> {
             continue;
         }
         // Sheets are streamed and mostly markup; other parts are loaded whole.
-        let mut budget = limits::MEMORY_BYTES
-            * if name.starts_with(b"xl/worksheets/") {
-                10
-            } else {
-                1
-            };
+        let mut budget = limits::MEMORY_BYTES * if name.starts_with(b"xl/worksheets/") { 10 } else { 1 };
         let (mut part, mut run) = (BufReader::new(part), 0);
         while let buffer @ [_, ..] = part.fill_buf().map_err(invalid)? {
             let length = buffer.len();
@@ -71,27 +57,16 @@ fn check_sizes(source: &Source) -> Result<(), Error> {
     Ok(())
 }
 
-fn rows(
-    book: &mut Xlsx<impl Read + Seek>,
-    name: &str,
-    budget: &mut usize,
-) -> Result<PackedRows, Error> {
+fn rows(book: &mut Xlsx<impl Read + Seek>, name: &str, budget: &mut usize) -> Result<PackedRows, Error> {
     let merged = book.merge_cells_by_sheet_name(name).map_err(invalid)?;
-    let merged: BTreeMap<(u32, u32), u32> =
-        merged.iter().map(|area| (area.start, area.end.0)).collect();
+    let merged: BTreeMap<(u32, u32), u32> = merged.iter().map(|area| (area.start, area.end.0)).collect();
     let mut reader = book.worksheet_cells_reader(name).map_err(invalid)?;
     // A cell that is merged downwards applies to each of its rows: its last row and text, by column.
     let mut spans: BTreeMap<usize, (u32, String)> = BTreeMap::new();
     let (mut rows, mut cells, mut current) = (PackedRows::default(), Vec::new(), 0);
     while let Some((cell, style)) = reader.next_cell_with_style_id().map_err(invalid)? {
-        let format = reader
-            .styles()
-            .get(style)
-            .and_then(|style| style.number_format.as_ref());
-        let text = text(
-            cell.get_value(),
-            format.map_or("", |format| &format.format_code),
-        );
+        let format = reader.styles().get(style).and_then(|style| style.number_format.as_ref());
+        let text = text(cell.get_value(), format.map_or("", |format| &format.format_code));
         if text.is_empty() {
             continue;
         }
@@ -133,18 +108,13 @@ fn text(value: &DataRef<'_>, format: &str) -> String {
             format!("{NUMERIC}{}%", significant(float * 100.0))
         }
         DataRef::Float(float) => number(&significant(*float), format),
-        DataRef::String(text) | DataRef::DateTimeIso(text) | DataRef::DurationIso(text) => {
-            plain(text)
-        }
+        DataRef::String(text) | DataRef::DateTimeIso(text) | DataRef::DurationIso(text) => plain(text),
         DataRef::SharedString(text) => plain(text),
         DataRef::Bool(true) => "yes".to_owned(),
         DataRef::Bool(false) => "no".to_owned(),
         DataRef::DateTime(time) if time.is_datetime() && time.as_f64() >= 1.0 => {
             let (year, month, day, ..) = time.to_ymd_hms_milli();
-            let text = format!(
-                "{year:04}-{month:02}-{day:02} {}",
-                clock(time.as_f64().fract())
-            );
+            let text = format!("{year:04}-{month:02}-{day:02} {}", clock(time.as_f64().fract()));
             text.trim_end_matches(" 00:00").to_owned()
         }
         DataRef::DateTime(time) => clock(time.as_f64()),
@@ -160,19 +130,13 @@ fn significant(float: f64) -> String {
 
 fn clock(days: f64) -> String {
     let seconds = (days * 86_400.0).round() as u64;
-    let text = format!(
-        "{:02}:{:02}:{:02}",
-        seconds / 3_600,
-        seconds / 60 % 60,
-        seconds % 60
-    );
+    let text = format!("{:02}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60);
     text.strip_suffix(":00").unwrap_or(&text).to_owned()
 }
 
 /// Applies formats that make an integer an identifier, such as `00000`, `\+0` or `"C-"0000`.
 fn number(digits: &str, format: &str) -> String {
-    let is_mask =
-        !format.contains(['.', ',', ';', '[', '_', '*', '?', '@']) && format.ends_with(['0', '#']);
+    let is_mask = !format.contains(['.', ',', ';', '[', '_', '*', '?', '@']) && format.ends_with(['0', '#']);
     if !is_mask || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
         return format!("{NUMERIC}{digits}");
     }
@@ -188,11 +152,7 @@ fn number(digits: &str, format: &str) -> String {
     let first = mask.iter().position(|(_, is_digit)| *is_digit);
     let (mut digits, mut reversed) = (digits.chars().rev(), Vec::new());
     for (index, (char, is_digit)) in mask.into_iter().enumerate().rev() {
-        reversed.extend(if is_digit {
-            digits.next().or((char == '0').then_some('0'))
-        } else {
-            Some(char)
-        });
+        reversed.extend(if is_digit { digits.next().or((char == '0').then_some('0')) } else { Some(char) });
         if Some(index) == first {
             reversed.extend(&mut digits);
         }

@@ -18,18 +18,8 @@ fn schema() -> Schema {
 }
 
 fn options(country: &str) -> Options {
-    let timezone = if country == "49" {
-        "Europe/Berlin"
-    } else {
-        "UTC"
-    };
-    Options {
-        locale: Locale {
-            country: country.to_owned(),
-            timezone: timezone.to_owned(),
-        },
-        ..Options::default()
-    }
+    let timezone = if country == "49" { "Europe/Berlin" } else { "UTC" };
+    Options { locale: Locale { country: country.to_owned(), timezone: timezone.to_owned() }, ..Options::default() }
 }
 
 fn open(bytes: impl AsRef<[u8]>, options: &Options) -> Result<Table, Error> {

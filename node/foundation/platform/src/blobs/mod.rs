@@ -38,10 +38,7 @@ impl Blobs {
     pub fn new(data: &std::path::Path) -> Arc<Self> {
         let store = BlobStore::new(data.join("blobs"));
         store.remove_partial_files();
-        Arc::new(Self {
-            store,
-            came: Arc::default(),
-        })
+        Arc::new(Self { store, came: Arc::default() })
     }
 
     /// The files of this node.
@@ -63,9 +60,7 @@ impl Blobs {
         loop {
             let offset = u64::try_from(bytes.len()).unwrap_or(u64::MAX);
             let request = PeerRequest::Piece(id, offset);
-            let asked =
-                send_request::<BlobChunk>(cluster, node, &request, limits::BLOB_PIECE_DEADLINE)
-                    .await;
+            let asked = send_request::<BlobChunk>(cluster, node, &request, limits::BLOB_PIECE_DEADLINE).await;
             let Some(BlobChunk(Some(piece))) = asked else {
                 return false;
             };
@@ -92,10 +87,7 @@ impl Blobs {
         if ids.is_empty() {
             return true;
         }
-        let voters = cluster
-            .members()
-            .into_iter()
-            .filter(|member| member.role == Role::Voter);
+        let voters = cluster.members().into_iter().filter(|member| member.role == Role::Voter);
         let voters: Vec<NodeNumber> = voters.map(|member| member.node).collect();
         let own = cluster.node();
         let request = PeerRequest::Hold(ids.iter().copied().collect());
@@ -104,8 +96,7 @@ impl Blobs {
             let (cluster, request) = (cluster.clone(), request.clone());
             asking.spawn(async move {
                 let deadline = limits::REQUEST_TIMEOUT / 2;
-                send_request::<BlobsPresent>(&cluster, node, &request, deadline).await
-                    == Some(BlobsPresent(true))
+                send_request::<BlobsPresent>(&cluster, node, &request, deadline).await == Some(BlobsPresent(true))
             });
         }
         let mut held = usize::from(voters.contains(&own));
@@ -121,12 +112,7 @@ impl Blobs {
     }
 
     /// Fetches the blobs that the sites in force name and this node lacks, for ever.
-    pub async fn repair(
-        self: Arc<Self>,
-        cluster: Cluster,
-        state: SharedState,
-        stop: CancellationToken,
-    ) {
+    pub async fn repair(self: Arc<Self>, cluster: Cluster, state: SharedState, stop: CancellationToken) {
         let mut complete: BTreeSet<BlobId> = BTreeSet::new();
         let began = Instant::now();
         loop {
@@ -141,11 +127,7 @@ impl Blobs {
                     tracing::warn!(blob = %id, "no reachable node has this audio file");
                 }
             }
-            let pause = if is_early {
-                EARLY_INTERVAL
-            } else {
-                limits::BLOB_REPAIR_INTERVAL
-            };
+            let pause = if is_early { EARLY_INTERVAL } else { limits::BLOB_REPAIR_INTERVAL };
             tokio::select! {
                 () = stop.cancelled() => return,
                 () = tokio::time::sleep(pause) => {}
@@ -160,10 +142,7 @@ impl Blobs {
         }
         for member in cluster.members() {
             let alive = matches!(member.liveness, Liveness::Alive { .. });
-            if alive
-                && member.node != cluster.node()
-                && self.fetch_from(cluster, member.node, id).await
-            {
+            if alive && member.node != cluster.node() && self.fetch_from(cluster, member.node, id).await {
                 tracing::info!(blob = %id, from = member.node, "audio file fetched");
                 return true;
             }

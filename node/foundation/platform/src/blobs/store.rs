@@ -29,9 +29,7 @@ impl BlobCheck {
     fn read(path: PathBuf, id: BlobId) -> Self {
         let content = match std::fs::read(&path) {
             Err(error) => Err(error.to_string()),
-            Ok(bytes) if *blake3::hash(&bytes).as_bytes() == id.0 => {
-                Ok(u64::try_from(bytes.len()).unwrap_or(u64::MAX))
-            }
+            Ok(bytes) if *blake3::hash(&bytes).as_bytes() == id.0 => Ok(u64::try_from(bytes.len()).unwrap_or(u64::MAX)),
             Ok(_) => Err("checksum mismatch".to_owned()),
         };
         Self { path, id, content }
@@ -76,9 +74,7 @@ impl BlobStore {
 
     pub fn path(&self, id: BlobId) -> PathBuf {
         let digits = hex::encode(id.0);
-        self.folder
-            .join(digits.get(..2).unwrap_or("00"))
-            .join(digits)
+        self.folder.join(digits.get(..2).unwrap_or("00")).join(digits)
     }
 
     /// Stores bytes under their hash, synced. Does nothing if they are stored already.
@@ -199,18 +195,9 @@ mod tests {
         let store = BlobStore::new(folder.path().join("blobs"));
         let id = store.put(b"hello there").await.expect("stored");
         assert_eq!(store.put(b"hello there").await.expect("again"), id);
-        assert_eq!(
-            store.get(id).await.as_deref(),
-            Some(b"hello there".as_slice())
-        );
-        assert_eq!(
-            store.read_range(id, 6, 3).await.as_deref(),
-            Some(b"the".as_slice())
-        );
-        assert_eq!(
-            store.read_range(id, 99, 3).await.as_deref(),
-            Some(b"".as_slice())
-        );
+        assert_eq!(store.get(id).await.as_deref(), Some(b"hello there".as_slice()));
+        assert_eq!(store.read_range(id, 6, 3).await.as_deref(), Some(b"the".as_slice()));
+        assert_eq!(store.read_range(id, 99, 3).await.as_deref(), Some(b"".as_slice()));
         assert!(store.get(BlobId([7; 32])).await.is_none());
         let draft = store.path(id).with_file_name("draft.1.7");
         std::fs::write(&draft, b"hel").expect("a draft");

@@ -18,46 +18,20 @@ const RETAIN_DAYS: u64 = 7;
 const INTERVAL_S: u64 = 10;
 /// Alibaba OSS and Tencent COS, which refuse path-style requests.
 const VIRTUAL_HOST_DOMAINS: [&str; 2] = [".aliyuncs.com", ".myqcloud.com"];
-const S3_KEYS: [&str; 6] = [
-    "bucket",
-    "region",
-    "access_key",
-    "secret_key_file",
-    "ca_file",
-    "addressing_style",
-];
+const S3_KEYS: [&str; 6] = ["bucket", "region", "access_key", "secret_key_file", "ca_file", "addressing_style"];
 
-pub(super) fn read(
-    section: &mut Section<'_, '_>,
-    folder: &Path,
-) -> Result<Option<Archive>, OperatorError> {
-    let after_days = section
-        .number("after_days", 0..=36_500)?
-        .map_or(AFTER_DAYS, |days| days.value);
+pub(super) fn read(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<Archive>, OperatorError> {
+    let after_days = section.number("after_days", 0..=36_500)?.map_or(AFTER_DAYS, |days| days.value);
     let backend = read_backend("archive", section, folder, after_days != AFTER_DAYS)?;
-    Ok(backend.map(|backend| Archive {
-        backend,
-        after_days,
-    }))
+    Ok(backend.map(|backend| Archive { backend, after_days }))
 }
 
-pub(super) fn read_backup(
-    section: &mut Section<'_, '_>,
-    folder: &Path,
-) -> Result<Option<Settings>, OperatorError> {
-    let retain_days = section
-        .number("retain_days", 1..=90)?
-        .map_or(RETAIN_DAYS, |days| days.value);
-    let interval_s = section
-        .number("interval_s", 1..=INTERVAL_S)?
-        .map_or(INTERVAL_S, |seconds| seconds.value);
+pub(super) fn read_backup(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<Settings>, OperatorError> {
+    let retain_days = section.number("retain_days", 1..=90)?.map_or(RETAIN_DAYS, |days| days.value);
+    let interval_s = section.number("interval_s", 1..=INTERVAL_S)?.map_or(INTERVAL_S, |seconds| seconds.value);
     let is_required = (retain_days, interval_s) != (RETAIN_DAYS, INTERVAL_S);
     let backend = read_backend("backup", section, folder, is_required)?;
-    Ok(backend.map(|backend| Settings {
-        backend,
-        retain_days,
-        interval: Duration::from_secs(interval_s),
-    }))
+    Ok(backend.map(|backend| Settings { backend, retain_days, interval: Duration::from_secs(interval_s) }))
 }
 
 fn read_backend(
@@ -99,15 +73,7 @@ fn read_s3(
     folder: &Path,
 ) -> Result<S3, OperatorError> {
     let invalid = |place: &str, what: &str, next: &str| invalid(name, place, what, next);
-    let [
-        Some(bucket),
-        region,
-        Some(access_key),
-        Some(secret_file),
-        ca_file,
-        style,
-    ] = keys
-    else {
+    let [Some(bucket), region, Some(access_key), Some(secret_file), ca_file, style] = keys else {
         return Err(invalid(
             &endpoint.place,
             "S3 keys are missing",
@@ -117,16 +83,10 @@ fn read_s3(
     let content = |file: &Located<String>| read_file(name, file, folder);
     let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "-._".contains(letter);
     if !bucket.value.chars().all(is_allowed) {
-        return Err(invalid(
-            &bucket.place,
-            "invalid bucket name",
-            "use the bucket name without a path",
-        ));
+        return Err(invalid(&bucket.place, "invalid bucket name", "use the bucket name without a path"));
     }
     let region = region.map_or_else(|| "us-east-1".to_owned(), |region| region.value);
-    let url: Option<Url> = format!("{}/", endpoint.value.trim_end_matches('/'))
-        .parse()
-        .ok();
+    let url: Option<Url> = format!("{}/", endpoint.value.trim_end_matches('/')).parse().ok();
     let style = read_style(name, style, url.as_ref())?;
     let bucket = url.and_then(|url| Bucket::new(url, style, bucket.value, region).ok());
     let roots = ca_file.map(|file| parse_roots(name, &file, &content(&file)?));
@@ -138,27 +98,16 @@ fn read_s3(
                 "use a URL such as \"https://s3.example.com\"",
             )
         })?,
-        credentials: Credentials::new(
-            access_key.value,
-            content(&secret_file)?.trim_start_matches('\u{feff}').trim(),
-        ),
+        credentials: Credentials::new(access_key.value, content(&secret_file)?.trim_start_matches('\u{feff}').trim()),
         roots: roots.transpose()?.unwrap_or_default(),
     })
 }
 
-fn read_style(
-    name: &str,
-    style: Option<Located<String>>,
-    endpoint: Option<&Url>,
-) -> Result<UrlStyle, OperatorError> {
+fn read_style(name: &str, style: Option<Located<String>>, endpoint: Option<&Url>) -> Result<UrlStyle, OperatorError> {
     let domain = endpoint.and_then(Url::domain).unwrap_or_default();
     let Some(style) = style else {
         let is_virtual = VIRTUAL_HOST_DOMAINS.iter().any(|end| domain.ends_with(end));
-        return Ok(if is_virtual {
-            UrlStyle::VirtualHost
-        } else {
-            UrlStyle::Path
-        });
+        return Ok(if is_virtual { UrlStyle::VirtualHost } else { UrlStyle::Path });
     };
     let (what, next) = match style.value.as_str() {
         "path" => return Ok(UrlStyle::Path),
@@ -167,10 +116,7 @@ fn read_style(
             "virtual-hosted style needs a URL with a host name in `endpoint`".to_owned(),
             "use the store's DNS name, or \"path\"",
         ),
-        other => (
-            format!("invalid `addressing_style` {other:?}"),
-            "use \"path\" or \"virtual\"",
-        ),
+        other => (format!("invalid `addressing_style` {other:?}"), "use \"path\" or \"virtual\""),
     };
     Err(invalid(name, &style.place, &what, next))
 }

@@ -39,9 +39,7 @@ fn ours(section: &str, key: &str) -> Option<&'static str> {
     match (section, key) {
         ("[node]", "datadir" | "data_dir" | "path" | "directory") => Some("use `data`"),
         ("[node]", "number" | "node" | "name") => Some("use `id`, an integer"),
-        ("[listen]", "port" | "sip" | "sip_port" | "bindport") => {
-            Some("use `sip_udp` and `sip_tcp`")
-        }
+        ("[listen]", "port" | "sip" | "sip_port" | "bindport") => Some("use `sip_udp` and `sip_tcp`"),
         ("[listen]", "host" | "ip" | "bind" | "bindaddr" | "interface") => Some("use `address`"),
         ("[listen]", "http" | "https" | "http_port" | "web") => Some("use `api`"),
         ("[listen]", "rtpstart" | "rtpend" | "rtp_start" | "rtp_end" | "rtp_ports") => {
@@ -213,10 +211,7 @@ impl LogLevel {
 
     /// The word in the node file.
     pub fn as_str(self) -> &'static str {
-        Self::NAMES
-            .iter()
-            .find(|(_, level)| *level == self)
-            .map_or("info", |(name, _)| name)
+        Self::NAMES.iter().find(|(_, level)| *level == self).map_or("info", |(name, _)| name)
     }
 }
 
@@ -236,13 +231,9 @@ impl NodeConfig {
             let next = "specify a node file with --config; `strowgerd init` creates one";
             OperatorError::new(code::NODE_FILE_UNREADABLE, why, next).at(file.display().to_string())
         };
-        let length = std::fs::metadata(file)
-            .map_err(|error| unreadable(error.to_string()))?
-            .len();
+        let length = std::fs::metadata(file).map_err(|error| unreadable(error.to_string()))?.len();
         if length > limits::NODE_FILE_BYTES_MAX {
-            return Err(unreadable(format!(
-                "the node file is too large ({length} bytes)"
-            )));
+            return Err(unreadable(format!("the node file is too large ({length} bytes)")));
         }
         let text = std::fs::read_to_string(file).map_err(|error| unreadable(error.to_string()))?;
         Self::parse(file, &text, std::env::vars())
@@ -255,9 +246,7 @@ impl NodeConfig {
         variables: impl Iterator<Item = (String, String)>,
     ) -> Result<Self, OperatorError> {
         let name = file.display().to_string();
-        let folder = file
-            .parent()
-            .filter(|parent| !parent.as_os_str().is_empty());
+        let folder = file.parent().filter(|parent| !parent.as_os_str().is_empty());
         let folder = folder.unwrap_or(Path::new("."));
         let variables = environment::relevant(variables);
         let overrides = environment::overrides(&variables)?;
@@ -284,17 +273,9 @@ fn read(
     let mut node = section("node")?;
     let id = node.number("id", 1..=NODE_NUMBER_MAX)?.map(|id| id.value);
     let id = id.ok_or_else(|| {
-        OperatorError::new(
-            code::NODE_FILE_VALUE,
-            "[node] is missing `id`",
-            "add id = 1",
-        )
-        .at(node.location())
+        OperatorError::new(code::NODE_FILE_VALUE, "[node] is missing `id`", "add id = 1").at(node.location())
     })?;
-    let data = folder.join(
-        node.text("data")?
-            .map_or_else(|| "data".to_owned(), |data| data.value),
-    );
+    let data = folder.join(node.text("data")?.map_or_else(|| "data".to_owned(), |data| data.value));
     let witness = node.flag("witness")?.unwrap_or(false);
     let zone = read_zone(&mut node)?;
     let moved = read_moved(&mut node)?;
@@ -408,9 +389,7 @@ fn read_listen(section: &mut Section<'_, '_>) -> Result<ListenConfig, OperatorEr
     let mut port = |key: &'static str, default: u16| -> Result<u16, OperatorError> {
         // Only a listener that is off by default can be turned off.
         let port = section.number(key, u64::from(default.min(1))..=u64::from(u16::MAX))?;
-        Ok(port
-            .and_then(|port| u16::try_from(port.value).ok())
-            .unwrap_or(default))
+        Ok(port.and_then(|port| u16::try_from(port.value).ok()).unwrap_or(default))
     };
     let own: IpAddr = parsed(&address, "an IP address such as \"192.0.2.1\"")?;
     if own.is_unspecified() || own.is_multicast() {
@@ -434,9 +413,7 @@ fn read_listen(section: &mut Section<'_, '_>) -> Result<ListenConfig, OperatorEr
         csta_tls: port("csta_tls", 0)?,
         ws_open: section.flag("ws_open")?.unwrap_or(false),
         rtp_in_kernel: section.flag("rtp_in_kernel")?.unwrap_or(true),
-        rtp: section
-            .text("rtp")?
-            .map_or(Ok(20_000..=29_999), |rtp| port_range(&rtp))?,
+        rtp: section.text("rtp")?.map_or(Ok(20_000..=29_999), |rtp| port_range(&rtp))?,
     })
 }
 
@@ -457,13 +434,8 @@ fn read_limits(section: &mut Section<'_, '_>) -> Result<LimitsConfig, OperatorEr
     let trusted = section.texts("trusted_sources")?.unwrap_or_default();
     let wanted = "a network such as \"192.0.2.0/24\"";
     Ok(LimitsConfig {
-        per_source_rps: per_source_rps
-            .and_then(|rate| u32::try_from(rate.value).ok())
-            .unwrap_or(200),
-        trusted_sources: trusted
-            .iter()
-            .map(|text| parsed(text, wanted))
-            .collect::<Result<_, _>>()?,
+        per_source_rps: per_source_rps.and_then(|rate| u32::try_from(rate.value).ok()).unwrap_or(200),
+        trusted_sources: trusted.iter().map(|text| parsed(text, wanted)).collect::<Result<_, _>>()?,
     })
 }
 
@@ -472,8 +444,7 @@ fn read_hep(section: &mut Section<'_, '_>) -> Result<Option<String>, OperatorErr
         return Ok(None);
     };
     let uri = strowger_sip::message::Uri::parse(&format!("sip:{}", text.value));
-    let Some(uri) = uri.filter(|uri| uri.port != Some(0) && !text.value.contains(['@', ';', '?']))
-    else {
+    let Some(uri) = uri.filter(|uri| uri.port != Some(0) && !text.value.contains(['@', ';', '?'])) else {
         let what = format!("invalid HEP collector \"{}\"", text.value);
         let next = "use HOST or HOST:PORT, such as \"homer.example:9060\"";
         return Err(OperatorError::new(code::NODE_FILE_VALUE, what, next).at(text.place));
@@ -500,32 +471,24 @@ fn read_log(section: &mut Section<'_, '_>, folder: &Path) -> Result<LogConfig, O
         file: file.map(|file| folder.join(file.value)),
         level,
         size_mb: size_mb.map_or(limits::LOG_MB, |size| size.value),
-        keep: keep
-            .and_then(|keep| u32::try_from(keep.value).ok())
-            .unwrap_or(limits::LOGS_KEPT),
+        keep: keep.and_then(|keep| u32::try_from(keep.value).ok()).unwrap_or(limits::LOGS_KEPT),
         ladder: section.flag("ladder")?.unwrap_or(true),
         hep: read_hep(section)?,
         numbers: section.flag("numbers")?.unwrap_or(false),
     })
 }
 
-fn read_mail(
-    section: &mut Section<'_, '_>,
-    folder: &Path,
-) -> Result<Option<MailConfig>, OperatorError> {
+fn read_mail(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<MailConfig>, OperatorError> {
     let mut written = |key| outbound::text(section, key);
     let (server, from) = (written("server")?, written("from")?);
     let (user, file) = (written("user")?, written("password_file")?);
-    let alarms_to = written("alarms_to")?
-        .map(|list| read_recipients(list, server.is_some()))
-        .transpose()?;
+    let alarms_to = written("alarms_to")?.map(|list| read_recipients(list, server.is_some())).transpose()?;
     let options = outbound::MailOptions::read(section)?;
     let Some(server) = server else {
         return Ok(None);
     };
-    let wrong = |what: String, next: &str, place: String| {
-        Err(OperatorError::new(code::NODE_FILE_VALUE, what, next).at(place))
-    };
+    let wrong =
+        |what: String, next: &str, place: String| Err(OperatorError::new(code::NODE_FILE_VALUE, what, next).at(place));
     if !mail_server::is_server_url(&server.value) {
         let what = "`server` in [mail] is not a valid SMTP URL".to_owned();
         let next = "use a URL such as \"smtps://mail.example\"";
@@ -533,11 +496,7 @@ fn read_mail(
     }
     let Some(from) = from.filter(|from| mail_server::is_address(&from.value)) else {
         let next = "set an address such as from = \"pbx@example.com\"";
-        return wrong(
-            "[mail] requires a valid sender address".to_owned(),
-            next,
-            server.place,
-        );
+        return wrong("[mail] requires a valid sender address".to_owned(), next, server.place);
     };
     let login = match (user, file) {
         (None, None) => None,
@@ -569,37 +528,25 @@ fn read_mail(
 }
 
 fn read_recipients(list: Located<String>, has_server: bool) -> Result<Vec<String>, OperatorError> {
-    let recipients: Vec<String> = list
-        .value
-        .split(',')
-        .map(|one| one.trim().to_owned())
-        .collect();
+    let recipients: Vec<String> = list.value.split(',').map(|one| one.trim().to_owned()).collect();
     let (what, next) = match recipients.iter().find(|one| !mail_server::is_address(one)) {
-        Some(invalid) => (
-            format!("invalid e-mail address \"{invalid}\" in `alarms_to`"),
-            "separate addresses with commas",
-        ),
-        None if !has_server => (
-            "`alarms_to` needs a mail server".to_owned(),
-            "set `server` and `from` in [mail]",
-        ),
+        Some(invalid) => {
+            (format!("invalid e-mail address \"{invalid}\" in `alarms_to`"), "separate addresses with commas")
+        }
+        None if !has_server => ("`alarms_to` needs a mail server".to_owned(), "set `server` and `from` in [mail]"),
         None => return Ok(recipients),
     };
     Err(OperatorError::new(code::NODE_FILE_VALUE, what, next).at(list.place))
 }
 
-fn read_tls(
-    section: &mut Section<'_, '_>,
-    folder: &Path,
-) -> Result<Option<TlsFiles>, OperatorError> {
+fn read_tls(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<TlsFiles>, OperatorError> {
     let mut written = |key| outbound::text(section, key);
     match (written("certificate")?, written("key")?) {
         (None, None) => Ok(None),
         // Files that cannot be used are an alarm: phones in the clear need none of them.
-        (Some(certificate), Some(key)) => Ok(Some(TlsFiles {
-            certificate: folder.join(certificate.value),
-            key: folder.join(key.value),
-        })),
+        (Some(certificate), Some(key)) => {
+            Ok(Some(TlsFiles { certificate: folder.join(certificate.value), key: folder.join(key.value) }))
+        }
         (Some(one), None) | (None, Some(one)) => {
             let what = "[tls] needs `certificate` and `key`";
             let fault = OperatorError::new(code::NODE_FILE_VALUE, what, "set both or neither");
@@ -622,15 +569,10 @@ mod tests;
 pub const USUAL_PROGRAM: &str = "espeak-ng -v {voice} -s 150 --stdin --stdout";
 
 fn invalid(section: &str, place: &str, what: &str, next: &str) -> OperatorError {
-    OperatorError::new(code::NODE_FILE_VALUE, format!("[{section}]: {what}"), next)
-        .at(place.to_owned())
+    OperatorError::new(code::NODE_FILE_VALUE, format!("[{section}]: {what}"), next).at(place.to_owned())
 }
 
-fn read_file(
-    section: &str,
-    file: &Located<String>,
-    folder: &Path,
-) -> Result<String, OperatorError> {
+fn read_file(section: &str, file: &Located<String>, folder: &Path) -> Result<String, OperatorError> {
     std::fs::read_to_string(folder.join(&file.value)).map_err(|why| {
         let what = format!("cannot read {}: {why}", file.value);
         let next = "make it readable by the daemon's user";

@@ -31,12 +31,11 @@ impl fmt::Debug for Oidc {
 impl Oidc {
     /// True for an HTTPS URL, or an HTTP URL on loopback.
     pub fn is_secure_url(url: &str) -> bool {
-        url.parse::<Uri>()
-            .is_ok_and(|uri| match (uri.scheme_str(), uri.host()) {
-                (Some("https"), Some(_)) => true,
-                (Some("http"), Some(host)) => is_loopback_host(host),
-                _ => false,
-            })
+        url.parse::<Uri>().is_ok_and(|uri| match (uri.scheme_str(), uri.host()) {
+            (Some("https"), Some(_)) => true,
+            (Some("http"), Some(host)) => is_loopback_host(host),
+            _ => false,
+        })
     }
 }
 
@@ -50,28 +49,16 @@ fn invalid(place: &str, what: &str, next: &str) -> OperatorError {
     super::invalid("oidc", place, what, next)
 }
 
-pub(super) fn read(
-    mut section: Section<'_, '_>,
-    folder: &Path,
-) -> Result<Option<Oidc>, OperatorError> {
+pub(super) fn read(mut section: Section<'_, '_>, folder: &Path) -> Result<Option<Oidc>, OperatorError> {
     let place = section.location();
     let mut text = |key| outbound::text(&mut section, key);
-    let keys = [
-        text("issuer")?,
-        text("client_id")?,
-        text("client_secret_file")?,
-        text("ca_file")?,
-    ];
+    let keys = [text("issuer")?, text("client_id")?, text("client_secret_file")?, text("ca_file")?];
     section.finish()?;
     if keys.iter().all(Option::is_none) {
         return Ok(None);
     }
     let [Some(issuer), Some(client_id), secret_file, ca_file] = keys else {
-        return Err(invalid(
-            &place,
-            "keys are missing",
-            "set `issuer` and `client_id`",
-        ));
+        return Err(invalid(&place, "keys are missing", "set `issuer` and `client_id`"));
     };
     if !Oidc::is_secure_url(&issuer.value) {
         return Err(invalid(

@@ -15,10 +15,7 @@ use crate::toml_reader::{Located, Section};
 
 type Text = Option<Located<String>>;
 
-pub(super) fn text(
-    section: &mut Section<'_, '_>,
-    key: &'static str,
-) -> Result<Text, OperatorError> {
+pub(super) fn text(section: &mut Section<'_, '_>, key: &'static str) -> Result<Text, OperatorError> {
     Ok(section.text(key)?.filter(|text| !text.value.is_empty()))
 }
 
@@ -28,11 +25,7 @@ pub(super) fn invalid(at: &Located<String>, what: &str, next: &str) -> OperatorE
 
 pub(super) fn content(file: &Located<String>, folder: &Path) -> Result<String, OperatorError> {
     let text = std::fs::read_to_string(folder.join(&file.value)).map_err(|why| {
-        invalid(
-            file,
-            &format!("cannot read {}: {why}", file.value),
-            "make it readable by the daemon's user",
-        )
+        invalid(file, &format!("cannot read {}: {why}", file.value), "make it readable by the daemon's user")
     })?;
     Ok(text.trim_start_matches('\u{feff}').trim_end().to_owned())
 }
@@ -47,34 +40,18 @@ pub(super) fn authorities(
     roots.ok_or_else(|| invalid(file, "`ca_file` has no certificate", "specify a PEM file"))
 }
 
-pub(super) fn read_proxy(
-    section: &mut Section<'_, '_>,
-    folder: &Path,
-) -> Result<Option<ProxySettings>, OperatorError> {
-    let (url, user, file) = (
-        text(section, "url")?,
-        text(section, "user")?,
-        text(section, "password_file")?,
-    );
+pub(super) fn read_proxy(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<ProxySettings>, OperatorError> {
+    let (url, user, file) = (text(section, "url")?, text(section, "user")?, text(section, "password_file")?);
     let rules = section.texts("no_proxy")?.unwrap_or_default();
     section.allow_only([])?;
     let Some(url) = url else {
         let stray = user.as_ref().or(file.as_ref()).or(rules.first());
-        return stray.map_or(Ok(None), |key| {
-            Err(invalid(
-                key,
-                "[proxy] is missing `url`",
-                "add it, or remove the section",
-            ))
-        });
+        return stray
+            .map_or(Ok(None), |key| Err(invalid(key, "[proxy] is missing `url`", "add it, or remove the section")));
     };
     if let Some(rule) = rules.iter().find(|rule| !is_exception(&rule.value)) {
         let what = format!("invalid entry \"{}\" in `no_proxy`", rule.value);
-        return Err(invalid(
-            rule,
-            &what,
-            "use one domain, IP address or network per entry",
-        ));
+        return Err(invalid(rule, &what, "use one domain, IP address or network per entry"));
     }
     let bad_url = || {
         invalid(
@@ -83,9 +60,7 @@ pub(super) fn read_proxy(
             "use a URL such as \"http://proxy.example:3128\", with any login in `user` and `password_file`",
         )
     };
-    let server = proxy::parse(&url.value)
-        .filter(|server| server.username().is_none())
-        .ok_or_else(bad_url)?;
+    let server = proxy::parse(&url.value).filter(|server| server.username().is_none()).ok_or_else(bad_url)?;
     let server = match (user, file) {
         (None, None) => server,
         (Some(user), Some(file)) => Proxy::builder(server.protocol())
@@ -140,11 +115,7 @@ impl MailOptions {
         })
     }
 
-    pub(super) fn apply(
-        self,
-        mut mail: MailConfig,
-        folder: &Path,
-    ) -> Result<MailConfig, OperatorError> {
+    pub(super) fn apply(self, mut mail: MailConfig, folder: &Path) -> Result<MailConfig, OperatorError> {
         mail.oauth = self.oauth(&mail, folder)?;
         if let Some(name) = self.hostname {
             if DnsName::try_from(name.value.as_str()).is_err() {
@@ -170,48 +141,27 @@ impl MailOptions {
     }
 
     fn oauth(&self, mail: &MailConfig, folder: &Path) -> Result<Option<OAuth>, OperatorError> {
-        let keys = [
-            &self.token_url,
-            &self.client_id,
-            &self.scope,
-            &self.refresh_token_file,
-        ];
+        let keys = [&self.token_url, &self.client_id, &self.scope, &self.refresh_token_file];
         let Some(first) = keys.into_iter().flatten().next() else {
             return Ok(None);
         };
-        let (Some(url), Some(client_id), Some((_, secret))) =
-            (&self.token_url, &self.client_id, &mail.login)
-        else {
-            let next =
-                "set `token_url`, `client_id`, `user`, and `password_file` with the client secret";
-            return Err(invalid(
-                first,
-                "the XOAUTH2 settings in [mail] are incomplete",
-                next,
-            ));
+        let (Some(url), Some(client_id), Some((_, secret))) = (&self.token_url, &self.client_id, &mail.login) else {
+            let next = "set `token_url`, `client_id`, `user`, and `password_file` with the client secret";
+            return Err(invalid(first, "the XOAUTH2 settings in [mail] are incomplete", next));
         };
         let is_safe = url::Url::parse(&url.value).is_ok_and(|url| {
-            let is_loopback =
-                matches!(url.host(), Some(url::Host::Ipv4(address)) if address.is_loopback());
+            let is_loopback = matches!(url.host(), Some(url::Host::Ipv4(address)) if address.is_loopback());
             url.scheme() == "https" || (url.scheme() == "http" && is_loopback)
         });
         if !is_safe {
-            return Err(invalid(
-                url,
-                "invalid `token_url` in [mail]",
-                "use an https URL",
-            ));
+            return Err(invalid(url, "invalid `token_url` in [mail]", "use an https URL"));
         }
         Ok(Some(OAuth {
             token_url: url.value.clone(),
             client_id: client_id.value.clone(),
             client_secret: secret.clone(),
             scope: self.scope.as_ref().map(|scope| scope.value.clone()),
-            refresh_token: self
-                .refresh_token_file
-                .as_ref()
-                .map(|file| content(file, folder))
-                .transpose()?,
+            refresh_token: self.refresh_token_file.as_ref().map(|file| content(file, folder)).transpose()?,
             authorities: Vec::new(),
         }))
     }

@@ -27,42 +27,25 @@ pub struct PostgresConfig {
 
 impl std::fmt::Debug for PostgresConfig {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(
-            out,
-            "{}@{}:{}/{}",
-            self.user, self.host, self.port, self.database
-        )
+        write!(out, "{}@{}:{}/{}", self.user, self.host, self.port, self.database)
     }
 }
 
-pub(super) fn read(
-    mut section: Section<'_, '_>,
-    folder: &Path,
-) -> Result<Option<PostgresConfig>, OperatorError> {
+pub(super) fn read(mut section: Section<'_, '_>, folder: &Path) -> Result<Option<PostgresConfig>, OperatorError> {
     let url = text(&mut section, "postgres")?;
     let password_file = text(&mut section, "password_file")?;
     let ca_file = text(&mut section, "ca_file")?;
     section.finish()?;
     let Some(url) = url else {
         return password_file.or(ca_file).map_or(Ok(None), |key| {
-            Err(invalid(
-                &key,
-                "[reporting] is missing `postgres`",
-                "add it, or remove the section",
-            ))
+            Err(invalid(&key, "[reporting] is missing `postgres`", "add it, or remove the section"))
         });
     };
     let mut config = parse(&url, ca_file.is_some())?;
-    config.password = password_file
-        .map(|file| content(&file, folder))
-        .transpose()?;
+    config.password = password_file.map(|file| content(&file, folder)).transpose()?;
     if let Some(file) = ca_file {
         if !config.uses_tls {
-            return Err(invalid(
-                &file,
-                "`ca_file` needs TLS",
-                "remove it, or sslmode=disable",
-            ));
+            return Err(invalid(&file, "`ca_file` needs TLS", "remove it, or sslmode=disable"));
         }
         config.authorities = super::outbound::authorities(&file, folder)?;
     }
@@ -80,35 +63,22 @@ fn parse(written: &Located<String>, has_ca: bool) -> Result<PostgresConfig, Oper
         return Err(malformed());
     }
     if url.password().is_some() || url.query_pairs().any(|(key, _)| key == "password") {
-        return Err(invalid(
-            written,
-            "the `postgres` URL has a password",
-            "move it to `password_file`",
-        ));
+        return Err(invalid(written, "the `postgres` URL has a password", "move it to `password_file`"));
     }
     let part = |text: &str| {
         let decoded = percent_decode_str(text).decode_utf8().ok();
-        decoded
-            .filter(|text| !text.is_empty())
-            .map(String::from)
-            .ok_or_else(malformed)
+        decoded.filter(|text| !text.is_empty()).map(String::from).ok_or_else(malformed)
     };
     let host = part(url.host_str().unwrap_or_default().trim_matches(['[', ']']))?;
-    let is_local = host == "localhost"
-        || host.starts_with('/')
-        || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
+    let is_local =
+        host == "localhost" || host.starts_with('/') || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
     let uses_tls = match url.query() {
         None => has_ca || !is_local,
         Some("sslmode=verify-full" | "sslmode=require") => true,
         Some("sslmode=disable") => false,
         Some(_) => {
-            let next =
-                "use only sslmode=verify-full or sslmode=disable, with a private CA in `ca_file`";
-            return Err(invalid(
-                written,
-                "unsupported parameter in the `postgres` URL",
-                next,
-            ));
+            let next = "use only sslmode=verify-full or sslmode=disable, with a private CA in `ca_file`";
+            return Err(invalid(written, "unsupported parameter in the `postgres` URL", next));
         }
     };
     Ok(PostgresConfig {
@@ -127,45 +97,20 @@ mod tests {
     use super::*;
 
     fn parsed(url: &str) -> Result<PostgresConfig, OperatorError> {
-        parse(
-            &Located {
-                value: url.to_owned(),
-                place: String::new(),
-            },
-            false,
-        )
+        parse(&Located { value: url.to_owned(), place: String::new() }, false)
     }
 
     #[test]
     fn tls_is_the_default_beyond_this_machine() {
         for (url, expected, uses_tls) in [
-            (
-                "postgresql://a%40b@db.example/x",
-                "a@b@db.example:5432/x",
-                true,
-            ),
-            (
-                "postgres://a@db.example:6/x?sslmode=disable",
-                "a@db.example:6/x",
-                false,
-            ),
+            ("postgresql://a%40b@db.example/x", "a@b@db.example:5432/x", true),
+            ("postgres://a@db.example:6/x?sslmode=disable", "a@db.example:6/x", false),
             ("postgres://a@[::1]/x", "a@::1:5432/x", false),
-            (
-                "postgres://a@%2Frun%2Fpostgresql/x",
-                "a@/run/postgresql:5432/x",
-                false,
-            ),
-            (
-                "postgres://a@localhost/x?sslmode=require",
-                "a@localhost:5432/x",
-                true,
-            ),
+            ("postgres://a@%2Frun%2Fpostgresql/x", "a@/run/postgresql:5432/x", false),
+            ("postgres://a@localhost/x?sslmode=require", "a@localhost:5432/x", true),
         ] {
             let config = parsed(url).expect(url);
-            assert_eq!(
-                (format!("{config:?}").as_str(), config.uses_tls),
-                (expected, uses_tls)
-            );
+            assert_eq!((format!("{config:?}").as_str(), config.uses_tls), (expected, uses_tls));
         }
     }
 

@@ -40,16 +40,12 @@ pub(super) fn read(
         })
     });
     let command = hook.text("command")?.filter(|text| !text.value.is_empty());
-    let timeout_s = hook
-        .number("timeout_s", 1..=120)?
-        .map_or(10, |seconds| seconds.value);
+    let timeout_s = hook.number("timeout_s", 1..=120)?.map_or(10, |seconds| seconds.value);
     hook.finish()?;
     Ok(RoutingConfig {
         bgp_peers: peers.collect::<Result<_, _>>()?,
-        hook: command.map(|command| HookConfig {
-            command: folder.join(command.value),
-            timeout: Duration::from_secs(timeout_s),
-        }),
+        hook: command
+            .map(|command| HookConfig { command: folder.join(command.value), timeout: Duration::from_secs(timeout_s) }),
     })
 }
 

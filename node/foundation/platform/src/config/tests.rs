@@ -25,9 +25,7 @@ level = "info"
 "#;
 
 fn parse(text: &str, vars: &[(&str, &str)]) -> Result<NodeConfig, OperatorError> {
-    let vars = vars
-        .iter()
-        .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
+    let vars = vars.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
     NodeConfig::parse(Path::new("/etc/strowger/node.toml"), text, vars)
 }
 
@@ -38,10 +36,7 @@ fn the_documented_file_is_read_with_paths_relative_to_it() {
     assert_eq!(config.data, Path::new("/etc/strowger/data"));
     assert_eq!(config.listen.rtp, 20_000..=29_999);
     assert_eq!(config.limits.trusted_sources.len(), 1);
-    assert_eq!(
-        config.log.file.as_deref(),
-        Some(Path::new("/etc/strowger/log/strowgerd.log"))
-    );
+    assert_eq!(config.log.file.as_deref(), Some(Path::new("/etc/strowger/log/strowgerd.log")));
 }
 
 /// The complete file in the documentation is valid and names every key, and its values are the
@@ -62,10 +57,7 @@ fn documented_node_file_has_the_default_values() {
         let (section, key) = name.split_once('.').expect(name);
         let shown = example.get(section).and_then(toml::Value::as_table);
         let is_shown = shown.is_some_and(|keys| keys.contains_key(key));
-        assert!(
-            is_shown,
-            "docs/reference/node-file.md lacks `{key}` of [{section}]"
-        );
+        assert!(is_shown, "docs/reference/node-file.md lacks `{key}` of [{section}]");
     }
 }
 
@@ -108,15 +100,9 @@ fn mail_needs_a_server_a_sender_and_a_readable_password() {
 #[test]
 fn a_certificate_of_ones_own_needs_both_files() {
     let read = |lines: &str| parse(&format!("{FULL}[tls]\n{lines}"), &[]);
-    let (one, two) = (
-        "certificate = \"sip.pem\"\n",
-        "key = \"/etc/ssl/sip.key\"\n",
-    );
+    let (one, two) = ("certificate = \"sip.pem\"\n", "key = \"/etc/ssl/sip.key\"\n");
     let tls = read(&format!("{one}{two}")).expect("valid").tls;
-    let files = TlsFiles {
-        certificate: "/etc/strowger/sip.pem".into(),
-        key: "/etc/ssl/sip.key".into(),
-    };
+    let files = TlsFiles { certificate: "/etc/strowger/sip.pem".into(), key: "/etc/ssl/sip.key".into() };
     assert_eq!(tls, Some(files));
     for lines in [one, two] {
         assert_eq!(read(lines).expect_err(lines).code, "SW0104");
@@ -132,96 +118,30 @@ fn all_but_id_and_address_have_defaults() {
 
 #[test]
 fn the_environment_wins() {
-    let vars = [
-        ("STROWGER__LISTEN__API", "9090"),
-        ("STROWGER__LOG__LEVEL", "debug"),
-        ("STROWGER_API", "http://elsewhere"),
-    ];
+    let vars =
+        [("STROWGER__LISTEN__API", "9090"), ("STROWGER__LOG__LEVEL", "debug"), ("STROWGER_API", "http://elsewhere")];
     let config = parse(FULL, &vars).expect("valid");
-    assert_eq!(
-        (config.listen.api, config.log.level),
-        (9090, LogLevel::Debug)
-    );
+    assert_eq!((config.listen.api, config.log.level), (9090, LogLevel::Debug));
 }
 
 #[test]
 fn mistakes_are_named_with_their_place() {
     let edit = |from: &str, to: &str| parse(&FULL.replace(from, to), &[]);
     let table = [
-        (
-            edit("sip_udp", "sip_upd"),
-            "SW0103",
-            "node.toml:7",
-            "did you mean `sip_udp`?",
-        ),
-        (
-            edit("[log]", "[logs]"),
-            "SW0103",
-            "node.toml:18",
-            "did you mean `log`?",
-        ),
-        (
-            edit("api = 8080", "api = 80800"),
-            "SW0104",
-            "node.toml:12",
-            "use 1 to 65535",
-        ),
-        (
-            edit("api = 8080", "api = \"x\""),
-            "SW0104",
-            "node.toml:12",
-            "an integer",
-        ),
-        (
-            edit("20000-29999", "29999-20000"),
-            "SW0104",
-            "node.toml:14",
-            "20000-29999",
-        ),
-        (
-            edit("127.0.0.1/32", "127.0.0.1/99"),
-            "SW0104",
-            "node.toml:17",
-            "network",
-        ),
-        (
-            edit("\"info\"", "\"loud\""),
-            "SW0104",
-            "node.toml:20",
-            "trace",
-        ),
-        (
-            edit("id = 2", "id = 0"),
-            "SW0104",
-            "node.toml:3",
-            "use 1 to",
-        ),
-        (
-            edit("id = 2", "name_servers = [\"dns.example\"]\nid = 2"),
-            "SW0104",
-            "node.toml:3",
-            "192.0.2.53",
-        ),
-        (
-            edit("id = 2", "bgp_peers = [\"10.9.0.1\"]\nid = 2"),
-            "SW0104",
-            "node.toml:3",
-            "NETWORK=ROUTER",
-        ),
+        (edit("sip_udp", "sip_upd"), "SW0103", "node.toml:7", "did you mean `sip_udp`?"),
+        (edit("[log]", "[logs]"), "SW0103", "node.toml:18", "did you mean `log`?"),
+        (edit("api = 8080", "api = 80800"), "SW0104", "node.toml:12", "use 1 to 65535"),
+        (edit("api = 8080", "api = \"x\""), "SW0104", "node.toml:12", "an integer"),
+        (edit("20000-29999", "29999-20000"), "SW0104", "node.toml:14", "20000-29999"),
+        (edit("127.0.0.1/32", "127.0.0.1/99"), "SW0104", "node.toml:17", "network"),
+        (edit("\"info\"", "\"loud\""), "SW0104", "node.toml:20", "trace"),
+        (edit("id = 2", "id = 0"), "SW0104", "node.toml:3", "use 1 to"),
+        (edit("id = 2", "name_servers = [\"dns.example\"]\nid = 2"), "SW0104", "node.toml:3", "192.0.2.53"),
+        (edit("id = 2", "bgp_peers = [\"10.9.0.1\"]\nid = 2"), "SW0104", "node.toml:3", "NETWORK=ROUTER"),
         (edit("id = 2", ""), "SW0104", "node.toml:2", "add id = 1"),
         (edit("id = 2", "id = = 2"), "SW0102", "node.toml:3", "TOML"),
-        (
-            parse(FULL, &[("STROWGER__LISTEN__APY", "1")]),
-            "SW0103",
-            "STROWGER__LISTEN__APY",
-            "did you mean",
-        ),
-        (
-            parse(FULL, &[("STROWGER__LISTEN__API", "x")]),
-            "SW0104",
-            "STROWGER__LISTEN__API",
-            "an integer",
-        ),
+        (parse(FULL, &[("STROWGER__LISTEN__APY", "1")]), "SW0103", "STROWGER__LISTEN__APY", "did you mean"),
+        (parse(FULL, &[("STROWGER__LISTEN__API", "x")]), "SW0104", "STROWGER__LISTEN__API", "an integer"),
     ];
     for (result, code, place, words) in table {
         let fault = result.expect_err(code);
@@ -252,41 +172,19 @@ fn a_missing_file_is_named() {
 fn incomplete_archive_sections_are_refused() {
     let s3 = "access_key = 'a'\nsecret_key_file = '/dev/null'\n";
     for (keys, error) in [
-        (
-            "after_days = 7".to_owned(),
-            "exactly one archive destination",
-        ),
-        (
-            "directory = 'a'\nbucket = 'b'".to_owned(),
-            "exactly one archive destination",
-        ),
+        ("after_days = 7".to_owned(), "exactly one archive destination"),
+        ("directory = 'a'\nbucket = 'b'".to_owned(), "exactly one archive destination"),
         ("directroy = 'a'\nafter_days = 7".to_owned(), "directroy"),
-        (
-            "endpoint = 'https://s3.example'".to_owned(),
-            "S3 keys are missing",
-        ),
-        (
-            format!("{s3}endpoint = 's3.example'\nbucket = 'b'"),
-            "not an HTTP",
-        ),
-        (
-            format!("{s3}endpoint = 'https://s3.example'\nbucket = 'b/c'"),
-            "bucket name",
-        ),
-        (
-            format!(
-                "{s3}endpoint = 'http://192.0.2.1'\nbucket = 'b'\naddressing_style = 'virtual'"
-            ),
-            "host name",
-        ),
+        ("endpoint = 'https://s3.example'".to_owned(), "S3 keys are missing"),
+        (format!("{s3}endpoint = 's3.example'\nbucket = 'b'"), "not an HTTP"),
+        (format!("{s3}endpoint = 'https://s3.example'\nbucket = 'b/c'"), "bucket name"),
+        (format!("{s3}endpoint = 'http://192.0.2.1'\nbucket = 'b'\naddressing_style = 'virtual'"), "host name"),
         (
             format!("{s3}endpoint = 'http://s3.example'\nbucket = 'b'\naddressing_style = 'dns'"),
             "invalid `addressing_style`",
         ),
     ] {
-        let fault = parse(&format!("{FULL}[archive]\n{keys}"), &[])
-            .expect_err(error)
-            .to_string();
+        let fault = parse(&format!("{FULL}[archive]\n{keys}"), &[]).expect_err(error).to_string();
         assert!(fault.contains(error), "{fault}");
     }
 }

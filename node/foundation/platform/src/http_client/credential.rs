@@ -38,18 +38,12 @@ impl Credential {
         send: impl Fn(Option<(&str, &str)>) -> Result<Response<B>, String>,
     ) -> Result<Response<B>, String> {
         let site = self.state.read().site(&self.tenant).cloned();
-        let found = site
-            .as_ref()
-            .and_then(|site| site.credential_of(&self.integration));
+        let found = site.as_ref().and_then(|site| site.credential_of(&self.integration));
         let Some((site, (name, spec))) = site.as_ref().zip(found) else {
             return send(None);
         };
         let origin = |url: &str| Url::parse(url).ok().map(|url| url.origin());
-        if site
-            .integration_url(&self.integration)
-            .and_then(|url| origin(&url))
-            != origin(url)
-        {
+        if site.integration_url(&self.integration).and_then(|url| origin(&url)) != origin(url) {
             return Err(format!("credential {name} belongs to another host"));
         }
         let bearer = |token: &str| send(Some((AUTHORIZATION, format!("Bearer {token}").as_str())));
@@ -73,32 +67,22 @@ impl Credential {
     }
 
     /// An access token other than `rejected`, for XOAUTH2 at `servers`; `None` without a credential. Blocks.
-    pub fn sasl_token(
-        &self,
-        servers: &str,
-        rejected: Option<&str>,
-    ) -> Result<Option<String>, String> {
+    pub fn sasl_token(&self, servers: &str, rejected: Option<&str>) -> Result<Option<String>, String> {
         let site = self.state.read().site(&self.tenant).cloned();
-        let found = site
-            .as_ref()
-            .and_then(|site| site.credential_of(&self.integration));
+        let found = site.as_ref().and_then(|site| site.credential_of(&self.integration));
         let Some((site, (name, spec))) = site.as_ref().zip(found) else {
             return Ok(None);
         };
         if site.integration_url(&self.integration).as_deref() != Some(servers) {
             return Err(format!("credential {name} belongs to another host"));
         }
-        self.access_token(name, &self.oauth(site, name, spec)?, rejected)
-            .map(Some)
+        self.access_token(name, &self.oauth(site, name, spec)?, rejected).map(Some)
     }
 
     fn open(&self, site: &Site, name: &str, secret: &LookUpName) -> Result<String, String> {
         let secret = self.vault.host_secret(&*self.cluster.rows(), site, secret);
-        secret.ok_or_else(|| {
-            format!(
-                "secret of credential {name} missing; reapply the site file with its secret files"
-            )
-        })
+        secret
+            .ok_or_else(|| format!("secret of credential {name} missing; reapply the site file with its secret files"))
     }
 
     fn oauth(&self, site: &Site, name: &str, spec: &CredentialSpec) -> Result<OAuth, String> {
@@ -115,12 +99,7 @@ impl Credential {
         })
     }
 
-    fn access_token(
-        &self,
-        name: &str,
-        oauth: &OAuth,
-        rejected: Option<&str>,
-    ) -> Result<String, String> {
+    fn access_token(&self, name: &str, oauth: &OAuth, rejected: Option<&str>) -> Result<String, String> {
         let row = Extension::from(format!("oauth {name}"));
         oauth.access_token(rejected, self.replicated(&row), |tokens| {
             if oauth.refresh_token.is_some() {
@@ -140,17 +119,12 @@ impl Credential {
         });
         if committed.recv_timeout(limits::TOKEN_COMMIT).is_err() {
             let integration = &self.integration;
-            tracing::warn!(
-                integration,
-                "OAuth refresh token not replicated yet; retrying"
-            );
+            tracing::warn!(integration, "OAuth refresh token not replicated yet; retrying");
         }
     }
 
     fn replicated(&self, row: &Extension) -> Option<Tokens> {
-        let plain = self
-            .vault
-            .named_secret(&*self.cluster.rows(), &self.tenant, row)?;
+        let plain = self.vault.named_secret(&*self.cluster.rows(), &self.tenant, row)?;
         serde_json::from_slice(&plain).ok()
     }
 
@@ -163,13 +137,8 @@ impl Credential {
             sealed: Some(self.vault.seal_named(&self.tenant, &row, &plain)),
         };
         let commands = CommandClient::new(Arc::new(self.cluster.clone()));
-        while self
-            .replicated(&row)
-            .is_none_or(|stored| stored.grant != tokens.grant || stored.serial < tokens.serial)
-            && commands
-                .propose(&command, limits::TOKEN_REQUEST)
-                .await
-                .is_err()
+        while self.replicated(&row).is_none_or(|stored| stored.grant != tokens.grant || stored.serial < tokens.serial)
+            && commands.propose(&command, limits::TOKEN_REQUEST).await.is_err()
         {
             tokio::time::sleep(limits::TOKEN_REQUEST / 10).await;
         }

@@ -62,12 +62,8 @@ impl OAuth {
         let failed = |why: &str| format!("OAuth token request failed: {why}");
         let grant = self.grant();
         let entry = Arc::clone(CACHE.lock().entry(grant.clone()).or_default());
-        let mut tokens = entry
-            .try_lock_for(limits::TOKEN_REQUEST)
-            .ok_or_else(|| failed(LATE))?;
-        if let Some(newer) =
-            replicated.filter(|other| other.grant == grant && other.serial > tokens.serial)
-        {
+        let mut tokens = entry.try_lock_for(limits::TOKEN_REQUEST).ok_or_else(|| failed(LATE))?;
+        if let Some(newer) = replicated.filter(|other| other.grant == grant && other.serial > tokens.serial) {
             *tokens = newer;
         }
         if wall().0 >= tokens.renew_at_ms || rejected == Some(tokens.access.as_str()) {
@@ -81,20 +77,14 @@ impl OAuth {
     fn grant(&self) -> String {
         let (secret, scope) = match &self.refresh_token {
             Some(token) => (token, ""),
-            None => (
-                &self.client_secret,
-                self.scope.as_deref().unwrap_or_default(),
-            ),
+            None => (&self.client_secret, self.scope.as_deref().unwrap_or_default()),
         };
         let identity = format!("{}\n{}\n{secret}\n{scope}", self.token_url, self.client_id);
         blake3::hash(identity.as_bytes()).to_string()
     }
 
     fn renew(&self, previous: &Tokens) -> Result<Tokens, String> {
-        let refresh = previous
-            .refresh
-            .as_deref()
-            .or(self.refresh_token.as_deref());
+        let refresh = previous.refresh.as_deref().or(self.refresh_token.as_deref());
         let mut form = match refresh {
             Some(token) => vec![("grant_type", "refresh_token"), ("refresh_token", token)],
             None => vec![("grant_type", "client_credentials")],
@@ -105,19 +95,14 @@ impl OAuth {
         let (mut status, mut reply) = self.post(&form, Some(&login))?;
         // §2.3.1 requires Basic, but many servers read the client only from the form.
         if status < 429 && !reply["access_token"].is_string() && reply["error"] != "invalid_grant" {
-            form.extend([
-                ("client_id", self.client_id.as_str()),
-                ("client_secret", self.client_secret.as_str()),
-            ]);
+            form.extend([("client_id", self.client_id.as_str()), ("client_secret", self.client_secret.as_str())]);
             (status, reply) = self.post(&form, None)?;
         }
         let text = |field: &str| reply[field].as_str().filter(|text| !text.is_empty());
         let Some(access) = text("access_token").filter(|_| status < 300) else {
             return Err(describe_rejection(status, &reply));
         };
-        let lifetime_s = reply["expires_in"]
-            .as_u64()
-            .or_else(|| text("expires_in")?.parse().ok());
+        let lifetime_s = reply["expires_in"].as_u64().or_else(|| text("expires_in")?.parse().ok());
         // Renew after 90% of the lifetime.
         let usable_ms = lifetime_s.unwrap_or(DEFAULT_LIFETIME_S).saturating_mul(900);
         Ok(Tokens {
@@ -130,24 +115,13 @@ impl OAuth {
     }
 
     fn post(&self, form: &[(&str, &str)], login: Option<&str>) -> Result<(u16, Value), String> {
-        let mut request = agent(&self.authorities)
-            .post(&self.token_url)
-            .header("Accept", "application/json");
+        let mut request = agent(&self.authorities).post(&self.token_url).header("Accept", "application/json");
         if let Some(login) = login {
             request = request.header("Authorization", login);
         }
-        let request = request
-            .config()
-            .timeout_global(Some(limits::TOKEN_REQUEST))
-            .build();
-        let mut response = request
-            .send_form(form.iter().copied())
-            .map_err(|why| describe_error(&why))?;
-        let body = response
-            .body_mut()
-            .with_config()
-            .limit(limits::TOKEN_RESPONSE_BYTES)
-            .read_to_vec();
+        let request = request.config().timeout_global(Some(limits::TOKEN_REQUEST)).build();
+        let mut response = request.send_form(form.iter().copied()).map_err(|why| describe_error(&why))?;
+        let body = response.body_mut().with_config().limit(limits::TOKEN_RESPONSE_BYTES).read_to_vec();
         let reply = parse_json(&body.map_err(|why| describe_error(&why))?).unwrap_or_default();
         Ok((response.status().as_u16(), reply))
     }
@@ -168,9 +142,7 @@ fn describe_rejection(status: u16, reply: &Value) -> String {
         };
         format!("AADSTS{code}{meaning}")
     });
-    let details: Vec<String> = std::iter::once(format!("HTTP {status}"))
-        .chain(causes)
-        .collect();
+    let details: Vec<String> = std::iter::once(format!("HTTP {status}")).chain(causes).collect();
     format!("{error} ({})", details.join(", "))
 }
 
@@ -180,7 +152,8 @@ mod tests {
 
     #[test]
     fn an_entra_error_code_reaches_the_alarm() {
-        let reply = serde_json::json!({"error": "invalid_client", "error_description": "s3cret", "error_codes": [7_000_222]});
+        let reply =
+            serde_json::json!({"error": "invalid_client", "error_description": "s3cret", "error_codes": [7_000_222]});
         assert_eq!(
             crate::failure::redact(&describe_rejection(401, &reply)),
             "invalid_client (HTTP 401, AADSTS7000222: the client secret has expired)"

@@ -49,12 +49,8 @@ pub(super) fn select(uri: &Uri, config: &Config) -> Option<Proxy> {
 }
 
 fn is_private(uri: &Uri, config: &Config) -> bool {
-    let timeout = NextTimeout {
-        after: DNS_TIMEOUT.into(),
-        reason: ureq::Timeout::Resolve,
-        per_read: None,
-        per_write: None,
-    };
+    let timeout =
+        NextTimeout { after: DNS_TIMEOUT.into(), reason: ureq::Timeout::Resolve, per_read: None, per_write: None };
     let found = DefaultResolver::default().resolve(uri, config, timeout);
     found.is_ok_and(|found| found.iter().any(|address| is_internal(address.ip())))
 }
@@ -69,11 +65,8 @@ pub(crate) fn parse(url: &str) -> Option<Proxy> {
 
 impl ProxySettings {
     fn from_variables(variable: impl Fn(&str) -> Option<String>) -> Self {
-        let read = |name: &str| {
-            variable(name)
-                .or_else(|| variable(&name.to_uppercase()))
-                .filter(|value| !value.is_empty())
-        };
+        let read =
+            |name: &str| variable(name).or_else(|| variable(&name.to_uppercase())).filter(|value| !value.is_empty());
         let proxy = |name: &str| {
             let proxy = parse(&read(name)?);
             if proxy.is_none() {
@@ -86,21 +79,13 @@ impl ProxySettings {
             http: proxy("http_proxy"),
             https: proxy("https_proxy"),
             is_inherited: true,
-            no_proxy: no_proxy
-                .split([',', ' '])
-                .filter(|rule| !rule.is_empty())
-                .map(str::to_owned)
-                .collect(),
+            no_proxy: no_proxy.split([',', ' ']).filter(|rule| !rule.is_empty()).map(str::to_owned).collect(),
         }
     }
 
     fn select(&self, uri: &Uri) -> Option<&Proxy> {
         let host = uri.host()?.trim_matches(['[', ']']).to_ascii_lowercase();
-        let mut rules =
-            self.no_proxy
-                .iter()
-                .map(String::as_str)
-                .chain(["localhost", "127.0.0.0/8", "::1"]);
+        let mut rules = self.no_proxy.iter().map(String::as_str).chain(["localhost", "127.0.0.0/8", "::1"]);
         match uri.scheme_str() {
             _ if rules.any(|rule| covers(rule, &host)) => None,
             Some("https") => self.https.as_ref(),
@@ -116,13 +101,10 @@ fn covers(rule: &str, host: &str) -> bool {
     }
     if let Ok(address) = host.parse::<IpAddr>() {
         return rule.parse::<IpAddr>() == Ok(address)
-            || rule
-                .parse::<IpNet>()
-                .is_ok_and(|network| network.contains(&address));
+            || rule.parse::<IpNet>().is_ok_and(|network| network.contains(&address));
     }
     let domain = rule.trim_start_matches(['*', '.']).to_ascii_lowercase();
-    host.strip_suffix(domain.as_str())
-        .is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
+    host.strip_suffix(domain.as_str()).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
 }
 
 #[cfg(test)]
@@ -147,11 +129,7 @@ mod tests {
             ("https://[2001:db8::1]/", None),
             ("https://127.0.0.9/", None),
         ] {
-            assert_eq!(
-                settings.select(&url.parse().expect(url)).map(Proxy::port),
-                port,
-                "{url}"
-            );
+            assert_eq!(settings.select(&url.parse().expect(url)).map(Proxy::port), port, "{url}");
         }
         assert_eq!(parse("socks5://proxy.example"), None);
         assert_eq!(parse("http://proxy.example:99999"), None);
@@ -159,16 +137,10 @@ mod tests {
 
     #[test]
     fn private_hosts_are_recognised() {
-        for (url, expected) in [
-            ("https://10.1.2.3/", true),
-            ("http://[fd00::1]:81/", true),
-            ("https://192.0.2.1/", false),
-        ] {
-            assert_eq!(
-                is_private(&url.parse().expect(url), &Config::default()),
-                expected,
-                "{url}"
-            );
+        for (url, expected) in
+            [("https://10.1.2.3/", true), ("http://[fd00::1]:81/", true), ("https://192.0.2.1/", false)]
+        {
+            assert_eq!(is_private(&url.parse().expect(url), &Config::default()), expected, "{url}");
         }
     }
 }

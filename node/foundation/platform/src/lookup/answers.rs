@@ -22,11 +22,7 @@ impl LookupResult {
     /// key is unknown.
     pub fn from_fields(spec: &LookupSpec, found: &Fields) -> Self {
         let wanted = spec.values(found);
-        if wanted.is_empty() {
-            Self::Unknown
-        } else {
-            Self::Found(wanted)
-        }
+        if wanted.is_empty() { Self::Unknown } else { Self::Found(wanted) }
     }
 
     /// The same for an answer in JSON. A dot in the name of a field leads into an object or a list.
@@ -79,19 +75,8 @@ mod tests {
 
     #[test]
     fn wanted_fields_are_found_also_within_others() {
-        let fields = [
-            "state",
-            "total",
-            "paid",
-            "customer.name",
-            "items.1.id",
-            "a.b",
-            "phones",
-        ];
-        let spec = LookupSpec {
-            fields: fields.map(str::to_owned).to_vec(),
-            ..LookupSpec::default()
-        };
+        let fields = ["state", "total", "paid", "customer.name", "items.1.id", "a.b", "phones"];
+        let spec = LookupSpec { fields: fields.map(str::to_owned).to_vec(), ..LookupSpec::default() };
         let answer = json!({
             "state": "sent     ", "total": 12.5, "paid": true, "password": "precious",
             "customer": {"name": "Wang\nWei"}, "items": [{"id": 7}, {"id": 8}], "a.b": "dots",
@@ -109,12 +94,7 @@ mod tests {
         let wanted = wanted.map(|(name, text)| (name.to_owned(), text.to_owned()));
         let found = LookupResult::from_json(&spec, &answer);
         assert_eq!(found, LookupResult::Found(BTreeMap::from(wanted)));
-        for nothing in [
-            json!(null),
-            json!({}),
-            json!([]),
-            json!({"error": "unknown"}),
-        ] {
+        for nothing in [json!(null), json!({}), json!([]), json!({"error": "unknown"})] {
             let found = LookupResult::from_json(&spec, &nothing);
             assert_eq!(found, LookupResult::Unknown, "{nothing}");
         }

@@ -113,10 +113,7 @@ impl CircuitBreaker {
             source,
             own: Semaphore::new(usize::try_from(spec.at_once).unwrap_or(1)),
             all,
-            kept: Mutex::new(Kept {
-                lasts: Duration::from_millis(spec.keep_ms),
-                answers: BTreeMap::new(),
-            }),
+            kept: Mutex::new(Kept { lasts: Duration::from_millis(spec.keep_ms), answers: BTreeMap::new() }),
             failures: AtomicU32::new(0),
             is_down: AtomicBool::new(false),
             refused: AtomicU32::new(0),
@@ -149,8 +146,7 @@ impl CircuitBreaker {
             self.counts.spared.fetch_add(1, Ordering::Relaxed);
             return Err(DOWN.to_owned());
         }
-        self.within(until, self.source.query_secret(key, until))
-            .await
+        self.within(until, self.source.query_secret(key, until)).await
     }
 
     /// Asks by itself whether the source answers again, in the way in which callers have asked last.
@@ -158,9 +154,7 @@ impl CircuitBreaker {
         let last = self.last_key.lock().clone();
         if last.is_empty() {
             // A host that knows secret digits may take no other questions.
-            return self
-                .within(until, self.source.query_secret(NOBODYS, until))
-                .await;
+            return self.within(until, self.source.query_secret(NOBODYS, until)).await;
         }
         self.query(&last, until).await
     }
@@ -296,19 +290,13 @@ mod tests {
                 tokio::time::sleep_until(until).await;
                 return Err(LATE.to_owned());
             }
-            Ok(LookupResult::Found(
-                [("state".to_owned(), key.to_owned())].into(),
-            ))
+            Ok(LookupResult::Found([("state".to_owned(), key.to_owned())].into()))
         }
     }
 
     fn guarded(at_once: u32) -> (CircuitBreaker, Arc<AtomicU64>) {
         let asked = Arc::new(AtomicU64::new(0));
-        let spec = LookupSpec {
-            at_once,
-            keep_ms: 30_000,
-            ..LookupSpec::default()
-        };
+        let spec = LookupSpec { at_once, keep_ms: 30_000, ..LookupSpec::default() };
         let source = Box::new(Desk(Arc::clone(&asked)));
         let all = Arc::new(Semaphore::new(100));
         (CircuitBreaker::new(source, &spec, all), asked)

@@ -37,12 +37,7 @@ impl LookupCircuit for CustomerLookup {
 }
 
 /// The customer with this id or number. Of several with one number, the one most recently in contact.
-fn find(
-    rows: &dyn RowsRead,
-    tenant: &TenantId,
-    numbering: &Numbering,
-    key: &str,
-) -> Option<Customer> {
+fn find(rows: &dyn RowsRead, tenant: &TenantId, numbering: &Numbering, key: &str) -> Option<Customer> {
     let with_id = read_customer(rows, tenant, &CustomerId::from(key));
     with_id.or_else(|| {
         let number = numbering::e164(numbering, key)?;

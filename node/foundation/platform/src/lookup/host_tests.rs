@@ -18,24 +18,15 @@ const AMPLE: Duration = Duration::from_secs(5);
 const SECRET: &str = "geheim";
 
 fn spec() -> LookupSpec {
-    LookupSpec {
-        fields: vec!["state".to_owned()],
-        ..LookupSpec::default()
-    }
+    LookupSpec { fields: vec!["state".to_owned()], ..LookupSpec::default() }
 }
 
 fn found(state: &str) -> Result<LookupResult, String> {
-    Ok(LookupResult::Found(
-        [("state".to_owned(), state.to_owned())].into(),
-    ))
+    Ok(LookupResult::Found([("state".to_owned(), state.to_owned())].into()))
 }
 
 /// Asks, and checks that this takes no longer than the caller waits.
-async fn ask(
-    source: &dyn LookupCircuit,
-    key: &str,
-    wait: Duration,
-) -> Result<LookupResult, String> {
+async fn ask(source: &dyn LookupCircuit, key: &str, wait: Duration) -> Result<LookupResult, String> {
     let begun = Instant::now();
     let answer = source.query(key, begun + wait).await;
     let took = begun.elapsed();
@@ -68,12 +59,7 @@ async fn web(mut stream: TcpStream) -> Option<()> {
     let mut lines = BufReader::new(read).lines();
     let first = lines.next_line().await.ok()??;
     let mut has_secret = false;
-    while let Some(line) = lines
-        .next_line()
-        .await
-        .ok()?
-        .filter(|line| !line.is_empty())
-    {
+    while let Some(line) = lines.next_line().await.ok()?.filter(|line| !line.is_empty()) {
         has_secret |= line.eq_ignore_ascii_case("authorization: bearer geheim");
     }
     let key = first.split(' ').nth(1)?.strip_prefix("/orders/")?;
@@ -85,10 +71,7 @@ async fn web(mut stream: TcpStream) -> Option<()> {
         "senseless" => ("422 Unprocessable Content", String::new()),
         "foreign" => ("403 Forbidden", String::new()),
         "often" => ("429 Too Many Requests\r\nRetry-After: 30", String::new()),
-        "later" => (
-            "503 Service Unavailable\r\nRetry-After: 3600",
-            String::new(),
-        ),
+        "later" => ("503 Service Unavailable\r\nRetry-After: 3600", String::new()),
         "broken" => ("500 Internal Server Error", String::new()),
         "elsewhere" => ("302 Found\r\nLocation: /orders/471100", String::new()),
         "long" => ("200 OK", " ".repeat(limits::LOOK_UP_ANSWER_BYTES + 1)),
@@ -166,13 +149,9 @@ async fn keys_that_a_healthy_host_refuses_harm_no_other_caller() {
     let (address, connections) = listen(web).await;
     let url = format!("http://{address}/orders/{{key}}");
     let until = || Instant::now() + AMPLE;
-    for (key, fails) in [
-        ("senseless", false),
-        ("foreign", false),
-        ("elsewhere", false),
-        ("broken", true),
-        ("html", true),
-    ] {
+    for (key, fails) in
+        [("senseless", false), ("foreign", false), ("elsewhere", false), ("broken", true), ("html", true)]
+    {
         let http = Box::new(HttpLookup::new(&url, &spec(), Some(SECRET), &[]));
         let guarded = CircuitBreaker::new(http, &spec(), Arc::new(Semaphore::new(8)));
         for _ in 0..limits::LOOK_UP_FAILURES {
@@ -214,10 +193,7 @@ async fn operators_learn_that_a_host_tells_nothing_for_long() {
     }
     assert!(moved.is_rejecting_all() && !moved.take_recovered());
     assert_eq!(moved.query_cached("471100", until()).await, found("471100"));
-    assert!(
-        moved.take_recovered() && !moved.take_recovered(),
-        "told once"
-    );
+    assert!(moved.take_recovered() && !moved.take_recovered(), "told once");
 }
 
 /// Speaks the line protocol, and answers as the keys ask for.
@@ -350,10 +326,7 @@ async fn callers_go_where_the_flow_says_whatever_a_host_does() {
         ] {
             let answer = for_flow(ask(&**source, key, wait).await);
             let script = find_script(&site, "known").expect("the site has it");
-            let walker = SimulatedCaller {
-                number: Some(key.to_owned()),
-                ..SimulatedCaller::default()
-            };
+            let walker = SimulatedCaller { number: Some(key.to_owned()), ..SimulatedCaller::default() };
             let walked = simulate(&site, script, walker, (&|_| true, &|_| answer.clone()));
             assert_eq!(walked.ends, wanted, "{kind} {key}");
             println!("{kind}, {key}: {answer:?}, and the caller comes to {wanted}");
@@ -399,11 +372,9 @@ async fn sql(folder: &std::path::Path) -> (Program, String) {
          [orders]\nsqlite = shop.db\nquery = SELECT state, '50%' FROM orders WHERE id = {{key}}\n\
          [people]\ncsv = people.csv\ncolumn = number\n"
     );
-    for (name, text) in [
-        ("sql.ini", config.as_str()),
-        ("sql.secret", "geheim\n"),
-        ("people.csv", "number,state\n1,away\n"),
-    ] {
+    for (name, text) in
+        [("sql.ini", config.as_str()), ("sql.secret", "geheim\n"), ("people.csv", "number,state\n1,away\n")]
+    {
         std::fs::write(folder.join(name), text).expect("a temporary folder is writable");
     }
     let make = "import sqlite3; made = sqlite3.connect('shop.db'); made.executescript(\
@@ -425,11 +396,7 @@ async fn the_program_for_databases_answers_on_the_line() {
     let orders = line_to(&address, SECRET);
     assert_eq!(ask(&orders, "471100", AMPLE).await, found("sent"));
     let injected = ask(&orders, "1 OR 1=1", AMPLE).await;
-    assert_eq!(
-        injected,
-        Ok(LookupResult::Unknown),
-        "the key is no part of the query"
-    );
+    assert_eq!(injected, Ok(LookupResult::Unknown), "the key is no part of the query");
     let other = LineLookup::new(&address, &"other".into(), &spec(), SECRET, &[]).expect("no TLS");
     assert!(ask(&other, "1", AMPLE).await.is_err());
     let told = ask(&line_to(&address, "guessed"), "1", AMPLE).await;

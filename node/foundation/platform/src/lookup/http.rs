@@ -48,12 +48,7 @@ impl From<String> for Failure {
 
 impl HttpLookup {
     /// The address `url` with a key in it. Without `authorities`, the system's CA store applies.
-    pub fn new(
-        url: &str,
-        spec: &LookupSpec,
-        secret: Option<&str>,
-        authorities: &[CertificateDer<'_>],
-    ) -> Self {
+    pub fn new(url: &str, spec: &LookupSpec, secret: Option<&str>, authorities: &[CertificateDer<'_>]) -> Self {
         Self {
             client: Client::new(authorities, Destinations::Any),
             url: url.to_owned(),
@@ -70,12 +65,7 @@ impl HttpLookup {
     }
 
     /// Asks at an address: with a body by POST, and without one by GET.
-    async fn ask_at(
-        &self,
-        url: String,
-        body: Option<String>,
-        until: Instant,
-    ) -> Result<LookupResult, String> {
+    async fn ask_at(&self, url: String, body: Option<String>, until: Instant) -> Result<LookupResult, String> {
         let client = self.client.clone();
         let (bearer, spec) = (self.bearer.clone(), self.spec.clone());
         let left = until.saturating_duration_since(Instant::now());
@@ -109,8 +99,7 @@ impl LookupCircuit for HttpLookup {
 
     async fn query_secret(&self, key: &str, until: Instant) -> Result<LookupResult, String> {
         let body = json!({"key": key}).to_string();
-        self.ask_at(self.url.replace(KEY, ""), Some(body), until)
-            .await
+        self.ask_at(self.url.replace(KEY, ""), Some(body), until).await
     }
 
     fn backoff_until(&self) -> Option<Instant> {
@@ -199,10 +188,7 @@ mod tests {
         for (told, wanted) in [
             ("30", Some(Duration::from_secs(30))),
             ("86400", Some(limits::LOOK_UP_LEFT_ALONE)),
-            (
-                "Thu, 31 Dec 2099 23:59:59 GMT",
-                Some(limits::LOOK_UP_LEFT_ALONE),
-            ),
+            ("Thu, 31 Dec 2099 23:59:59 GMT", Some(limits::LOOK_UP_LEFT_ALONE)),
             ("Thu, 31 Dec 2009 23:59:59 GMT", Some(Duration::ZERO)),
             ("soon", None),
         ] {

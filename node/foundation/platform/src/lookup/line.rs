@@ -76,11 +76,8 @@ impl LineLookup {
         secret: &str,
         authorities: &[CertificateDer<'_>],
     ) -> Result<Self, String> {
-        let tls = if authorities.is_empty() {
-            None
-        } else {
-            Some(tls(address, authorities).map_err(|why| why.to_string())?)
-        };
+        let tls =
+            if authorities.is_empty() { None } else { Some(tls(address, authorities).map_err(|why| why.to_string())?) };
         Ok(Self {
             address: address.to_owned(),
             name: name.clone(),
@@ -108,9 +105,7 @@ impl LineLookup {
     pub async fn connect(&self) -> Result<LineConnection, String> {
         let stream = TcpStream::connect(&self.address).await;
         let stream = stream.map_err(|why| why.to_string())?;
-        let probes = TcpKeepalive::new()
-            .with_time(PROBE_EVERY)
-            .with_interval(PROBE_EVERY);
+        let probes = TcpKeepalive::new().with_time(PROBE_EVERY).with_interval(PROBE_EVERY);
         // Without these the connection is slower, or is lost sooner.
         let _ = SockRef::from(&stream).set_tcp_keepalive(&probes);
         let _ = stream.set_nodelay(true);
@@ -134,22 +129,14 @@ impl LineLookup {
     }
 
     /// Asks on the connection that stands. `None` if that is lost before the answer.
-    async fn ask_once(
-        &self,
-        (key, is_secret): (&str, bool),
-        until: Instant,
-    ) -> Option<Result<LookupResult, String>> {
+    async fn ask_once(&self, (key, is_secret): (&str, bool), until: Instant) -> Option<Result<LookupResult, String>> {
         let link = match timeout_at(until, self.link()).await {
             Ok(Ok(link)) => link,
             Ok(Err(why)) => return Some(Err(why)),
             Err(_) => return Some(Err(LATE.to_owned())),
         };
         let (answer, answered) = oneshot::channel();
-        let asked = LineRequest {
-            key: key.to_owned(),
-            is_secret,
-            answer,
-        };
+        let asked = LineRequest { key: key.to_owned(), is_secret, answer };
         let asking = async {
             link.send(asked).await.ok()?;
             answered.await.ok()
@@ -225,29 +212,21 @@ pub async fn read_reply(lines: &mut LineConnection) -> Result<Value, String> {
 /// The error that a host tells, on one line.
 fn error_in(said: &Value) -> Option<String> {
     let error = said.get("error").filter(|error| !error.is_null())?;
-    let words = error
-        .as_str()
-        .map_or_else(|| error.to_string(), single_line);
+    let words = error.as_str().map_or_else(|| error.to_string(), single_line);
     Some(words.chars().take(WORDS).collect())
 }
 
 /// Proves that we know the secret, without telling it: its HMAC-SHA-256 (RFC 2104) of the challenge, in
 /// hexadecimal digits.
 pub fn challenge_response(secret: &str, challenge: &str) -> String {
-    let mut mac: Hmac<Sha256> =
-        Hmac::new_from_slice(secret.as_bytes()).expect("HMAC takes a key of any length");
+    let mut mac: Hmac<Sha256> = Hmac::new_from_slice(secret.as_bytes()).expect("HMAC takes a key of any length");
     mac.update(challenge.as_bytes());
     hex::encode(mac.finalize().into_bytes())
 }
 
 /// Sends questions and takes in answers, until the connection is lost, or given up and nobody waits for
 /// an answer any more.
-async fn talk(
-    mut lines: LineConnection,
-    mut asked: mpsc::Receiver<LineRequest>,
-    name: LookUpName,
-    spec: LookupSpec,
-) {
+async fn talk(mut lines: LineConnection, mut asked: mpsc::Receiver<LineRequest>, name: LookUpName, spec: LookupSpec) {
     let mut waiting: BTreeMap<u64, ReplySender> = BTreeMap::new();
     let mut last = 0;
     loop {

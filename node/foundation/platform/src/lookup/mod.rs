@@ -81,12 +81,7 @@ pub struct Lookups {
 
 impl Lookups {
     /// Those of the sites in this state. They are asked on the runtime of the caller of this method.
-    pub fn new(
-        cluster: Cluster,
-        state: SharedState,
-        vault: Arc<Vault>,
-        conditions: NodeAlarms,
-    ) -> Arc<Self> {
+    pub fn new(cluster: Cluster, state: SharedState, vault: Arc<Vault>, conditions: NodeAlarms) -> Arc<Self> {
         Arc::new(Self {
             cluster,
             state,
@@ -108,11 +103,7 @@ impl Lookups {
     }
 
     /// Answers whether secret digits are right: something is found if they are. Nothing of that is kept.
-    pub async fn query_secret(
-        self: Arc<Self>,
-        tenant: TenantId,
-        question: SecretCheckRequest,
-    ) -> MenuAnswer {
+    pub async fn query_secret(self: Arc<Self>, tenant: TenantId, question: SecretCheckRequest) -> MenuAnswer {
         let until = Instant::now() + Duration::from_millis(question.timeout_ms);
         let runtime = self.runtime.clone();
         let asking = runtime.spawn(async move {
@@ -155,15 +146,8 @@ impl Lookups {
     }
 
     /// Queries a key, bypassing the cache and an open breaker.
-    pub async fn query_uncached(
-        &self,
-        tenant: &TenantId,
-        name: &str,
-        key: &str,
-    ) -> Result<LookupResult, String> {
-        let look_up = self
-            .look_up(&(tenant.clone(), LookUpName::from(name)))
-            .ok_or(GONE)?;
+    pub async fn query_uncached(&self, tenant: &TenantId, name: &str, key: &str) -> Result<LookupResult, String> {
+        let look_up = self.look_up(&(tenant.clone(), LookUpName::from(name))).ok_or(GONE)?;
         let (asked, wanted) = (Arc::clone(&look_up), key.to_owned());
         let until = Instant::now() + limits::LOOK_UP_TEST;
         let asking = async move { asked.query(&wanted, until).await };
@@ -205,12 +189,7 @@ impl Lookups {
     }
 
     /// Raises the alarm if a host refuses one key after the other, and ends it when it tells something again.
-    fn tell_refusals(
-        &self,
-        name: &LookUpName,
-        look_up: &CircuitBreaker,
-        answer: &Result<LookupResult, String>,
-    ) {
+    fn tell_refusals(&self, name: &LookUpName, look_up: &CircuitBreaker, answer: &Result<LookupResult, String>) {
         match answer {
             Ok(LookupResult::Refused(why)) if look_up.is_rejecting_all() => self.tell(name, why),
             Ok(_) if look_up.take_recovered() => {
@@ -300,11 +279,10 @@ impl Lookups {
             let why = "secret missing; reapply the site file with its secret files";
             return Box::new(Unusable(why.to_owned()));
         }
-        let authorities =
-            match parse_ca_certificates(spec.authorities.as_deref().unwrap_or_default()) {
-                Ok(authorities) => authorities,
-                Err(why) => return Box::new(Unusable(why)),
-            };
+        let authorities = match parse_ca_certificates(spec.authorities.as_deref().unwrap_or_default()) {
+            Ok(authorities) => authorities,
+            Err(why) => return Box::new(Unusable(why)),
+        };
         match &spec.from {
             LookupSource::Customers => Box::new(CustomerLookup {
                 cluster: self.cluster.clone(),

@@ -38,11 +38,8 @@ impl S3 {
     pub(super) fn put(&self, name: &str, content: &[u8]) -> io::Result<()> {
         let mut action = self.bucket.put_object(Some(&self.credentials), name);
         // Object Lock requires a checksum, and this is the one that older stores support too.
-        action
-            .headers_mut()
-            .insert("content-md5", STANDARD.encode(Md5::digest(content)));
-        self.request(Method::PUT, action, content, 0)?
-            .confirmation()
+        action.headers_mut().insert("content-md5", STANDARD.encode(Md5::digest(content)));
+        self.request(Method::PUT, action, content, 0)?.confirmation()
     }
 
     pub(super) fn get(&self, name: &str, bytes_max: u64) -> io::Result<Vec<u8>> {
@@ -95,10 +92,7 @@ impl S3 {
                 return Ok(());
             }
             if versions == previous {
-                return Err(io::Error::new(
-                    LOCKED,
-                    "the store confirms the deletion, but still lists the object",
-                ));
+                return Err(io::Error::new(LOCKED, "the store confirms the deletion, but still lists the object"));
             }
             for version in &versions {
                 let mut reply = self.delete_version(name, version)?;
@@ -150,17 +144,9 @@ impl S3 {
         self.request(Method::GET, action, &[], LISTING_BYTES)
     }
 
-    fn request<'a>(
-        &self,
-        method: Method,
-        mut action: impl S3Action<'a>,
-        body: &[u8],
-        limit: u64,
-    ) -> io::Result<Reply> {
+    fn request<'a>(&self, method: Method, mut action: impl S3Action<'a>, body: &[u8], limit: u64) -> io::Result<Reply> {
         let failed = |why: ureq::Error| io::Error::other(http_client::describe_error(&why));
-        let mut request = Request::builder()
-            .method(method)
-            .uri(action.sign(TRANSFER_TIMEOUT).as_str());
+        let mut request = Request::builder().method(method).uri(action.sign(TRANSFER_TIMEOUT).as_str());
         for (name, value) in action.headers_mut().iter() {
             request = request.header(name, value);
         }
@@ -171,12 +157,7 @@ impl S3 {
             .timeout_recv_response(Some(RESPONSE_TIMEOUT))
             .timeout_global(Some(TRANSFER_TIMEOUT));
         let mut response = agent.run(request.build()).map_err(failed)?;
-        let body = response
-            .body_mut()
-            .with_config()
-            .limit(limit + ERROR_BYTES)
-            .read_to_vec()
-            .map_err(failed)?;
+        let body = response.body_mut().with_config().limit(limit + ERROR_BYTES).read_to_vec().map_err(failed)?;
         Ok(Reply { response, body })
     }
 }
@@ -199,10 +180,7 @@ impl Reply {
     /// A successful write has no document. One with status 200 is an error, or a proxy's page.
     fn confirmation(&self) -> io::Result<()> {
         let text = self.text().to_lowercase();
-        if !self.response.status().is_success()
-            || text.contains("<error>")
-            || text.contains("<html")
-        {
+        if !self.response.status().is_success() || text.contains("<error>") || text.contains("<html") {
             return Err(self.error());
         }
         Ok(())
@@ -214,9 +192,7 @@ impl Reply {
         let (code, message) = (field(&text, "Code"), redact(&field(&text, "Message")));
         let generic = Failure::from_http(&self.response, "");
         // S3 answers many faults of the account with 400.
-        let is_account = ["Token", "Authorization", "Quota", "Bucket"]
-            .iter()
-            .any(|word| code.contains(word));
+        let is_account = ["Token", "Authorization", "Quota", "Bucket"].iter().any(|word| code.contains(word));
         let scope = match generic.scope {
             _ if code == "EntityTooLarge" || status == 413 => Scope::Permanent,
             _ if is_account => Scope::Provider,
@@ -232,10 +208,7 @@ impl Reply {
             "NoSuchKey" | "NoSuchVersion" => ErrorKind::NotFound,
             _ => ErrorKind::Other,
         };
-        io::Error::new(
-            kind,
-            Failure::new(scope, message).with_retry_after(generic.retry_after),
-        )
+        io::Error::new(kind, Failure::new(scope, message).with_retry_after(generic.retry_after))
     }
 }
 

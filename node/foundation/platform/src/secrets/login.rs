@@ -22,25 +22,14 @@ impl Vault {
     }
 
     /// True if `key` answers AMI's MD5 `challenge` for this token.
-    pub fn verify_ami_key(
-        &self,
-        rows: &dyn RowsRead,
-        token: &TokenRow,
-        challenge: &str,
-        key: &str,
-    ) -> bool {
-        let Some(secret) =
-            self.named_secret(rows, &token.spec.tenant, &token.spec.ami_secret_name())
-        else {
+    pub fn verify_ami_key(&self, rows: &dyn RowsRead, token: &TokenRow, challenge: &str, key: &str) -> bool {
+        let Some(secret) = self.named_secret(rows, &token.spec.tenant, &token.spec.ami_secret_name()) else {
             return false;
         };
         let mut input = format!("{challenge}{}.", token.id).into_bytes();
         input.extend(secret);
         let digest: [u8; 16] = Md5::digest(&input).into();
-        hex::encode(digest)
-            .as_bytes()
-            .ct_eq(key.to_ascii_lowercase().as_bytes())
-            .into()
+        hex::encode(digest).as_bytes().ct_eq(key.to_ascii_lowercase().as_bytes()).into()
     }
 
     /// Seals a pending single sign-on for the browser.

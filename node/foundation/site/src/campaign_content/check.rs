@@ -24,13 +24,12 @@ impl SiteReader<'_> {
         variants(spec, part)?;
         templates(spec, part)?;
         client(site, spec, part)?;
-        let set: Vec<&str> = steps(site)
-            .flat_map(|(_, step)| variables_set(site, step))
-            .collect();
+        let set: Vec<&str> = steps(site).flat_map(|(_, step)| variables_set(site, step)).collect();
         let place = part.key_location("questions").unwrap_or_default();
-        spec.content.questions.iter().try_for_each(|name| {
-            check_reference("flow variable", name, &place, set.iter().copied())
-        })
+        spec.content
+            .questions
+            .iter()
+            .try_for_each(|name| check_reference("flow variable", name, &place, set.iter().copied()))
     }
 }
 
@@ -39,17 +38,9 @@ pub(super) fn check_variable_value<'n>(
     text: &Located<String>,
     known: impl Iterator<Item = &'n String> + Clone,
 ) -> Result<(), OperatorError> {
-    let parts = text
-        .value
-        .split_once('=')
-        .filter(|(_, value)| !value.is_empty() && value.trim() == *value);
-    let (name, _) = parts.ok_or_else(|| {
-        invalid_value(
-            text,
-            "a question with an answer",
-            "write it as \"score=5\", without spaces",
-        )
-    })?;
+    let parts = text.value.split_once('=').filter(|(_, value)| !value.is_empty() && value.trim() == *value);
+    let (name, _) = parts
+        .ok_or_else(|| invalid_value(text, "a question with an answer", "write it as \"score=5\", without spaces"))?;
     check_reference("question", name, &text.place, known.map(String::as_str))
 }
 
@@ -59,55 +50,24 @@ fn invalid(part: &Part<'_, '_>, key: &str, what: String, next: &str) -> Operator
 
 fn applicable(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
     let content = &spec.content;
-    let (is_text, is_email) = (
-        content.account.is_some(),
-        content.medium() == Some(Medium::Email),
-    );
+    let (is_text, is_email) = (content.account.is_some(), content.medium() == Some(Medium::Email));
     let can_detect = content.creative.flow.is_some() || spec.pace == DiallingMode::Predictive;
     let voice_keys = "flow trunk caller_id record script pop outcome retry redial attempts pause_s ring_s conversion";
     let rules = [
-        (
-            content.is_agentless(),
-            "pace agents skills wrap_s weight",
-            "in an agentless campaign",
-        ),
+        (content.is_agentless(), "pace agents skills wrap_s weight", "in an agentless campaign"),
         (is_text, voice_keys, "in an SMS or e-mail campaign"),
         (is_email, "sms", "with `email`"),
         (!is_email, "subject", "without `email`"),
         (!is_text, "text", "without `sms` or `email`"),
-        (
-            !content.is_agentless(),
-            "per_minute remind_s",
-            "without `flow`, `sms` or `email`",
-        ),
-        (
-            content.remind_ms.is_some(),
-            "when",
-            "with `remind_s`: appointments come from the call list",
-        ),
-        (
-            content.amd && !can_detect,
-            "amd",
-            "without `flow` or `pace = \"predictive\"`",
-        ),
+        (!content.is_agentless(), "per_minute remind_s", "without `flow`, `sms` or `email`"),
+        (content.remind_ms.is_some(), "when", "with `remind_s`: appointments come from the call list"),
+        (content.amd && !can_detect, "amd", "without `flow` or `pace = \"predictive\"`"),
         (!content.amd, "amd_flow", "without `amd = true`"),
-        (
-            content.quota.is_none() && content.quotas.is_empty(),
-            "quota_flow",
-            "without a quota",
-        ),
+        (content.quota.is_none() && content.quotas.is_empty(), "quota_flow", "without a quota"),
     ];
     for (holds, keys, why) in rules {
-        if let Some(key) = keys
-            .split(' ')
-            .find(|key| holds && part.key_location(key).is_some())
-        {
-            return Err(invalid(
-                part,
-                key,
-                format!("`{key}` cannot be used {why}"),
-                "remove it",
-            ));
+        if let Some(key) = keys.split(' ').find(|key| holds && part.key_location(key).is_some()) {
+            return Err(invalid(part, key, format!("`{key}` cannot be used {why}"), "remove it"));
         }
     }
     Ok(())
@@ -116,12 +76,7 @@ fn applicable(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorEr
 fn variants(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
     let (content, base) = (&spec.content, &spec.content.creative);
     if let count @ (1 | 5..) = content.variants.len() {
-        return Err(invalid(
-            part,
-            "variants",
-            format!("invalid number of variants: {count}"),
-            "use two to four",
-        ));
+        return Err(invalid(part, "variants", format!("invalid number of variants: {count}"), "use two to four"));
     }
     for variant in &content.variants {
         let own = &variant.creative;
@@ -129,22 +84,11 @@ fn variants(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorErro
             ("flow", own.flow.is_some() && base.flow.is_none()),
             ("text", own.text.is_some() && base.text.is_none()),
             ("subject", own.subject.is_some() && base.subject.is_none()),
-            (
-                "script",
-                variant.script.is_some() && content.account.is_some(),
-            ),
+            ("script", variant.script.is_some() && content.account.is_some()),
         ];
         if let Some((key, _)) = stray.iter().find(|(_, is_stray)| *is_stray) {
-            let what = format!(
-                "variant {} overrides `{key}`, which the campaign does not have",
-                variant.name
-            );
-            return Err(invalid(
-                part,
-                "variants",
-                what,
-                "remove it from the variant",
-            ));
+            let what = format!("variant {} overrides `{key}`, which the campaign does not have", variant.name);
+            return Err(invalid(part, "variants", what, "remove it from the variant"));
         }
     }
     Ok(())
@@ -162,12 +106,7 @@ fn templates(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorErr
                 Some(Some(name)) => format!("`{key}` uses the unknown variable `{name:.40}`"),
             };
             let next = format!("use {}, or add it to `fields`", known.join(", "));
-            return Err(invalid(
-                part,
-                if place == 0 { key } else { "variants" },
-                what,
-                &next,
-            ));
+            return Err(invalid(part, if place == 0 { key } else { "variants" }, what, &next));
         }
     }
     Ok(())
@@ -175,19 +114,11 @@ fn templates(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorErr
 
 /// Replies and opt-outs belong to the account's client, so a text campaign must have the same one.
 fn client(site: &Site, spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
-    let Some((id, account)) = spec
-        .content
-        .account
-        .as_ref()
-        .and_then(|id| site.accounts.get_key_value(id))
-    else {
+    let Some((id, account)) = spec.content.account.as_ref().and_then(|id| site.accounts.get_key_value(id)) else {
         return Ok(());
     };
     let (key, client) = (id.medium().as_str(), site.client_of_campaign(spec));
-    if let Some(owner) = site
-        .client_of_queue(&account.queue)
-        .filter(|owner| Some(*owner) != client)
-    {
+    if let Some(owner) = site.client_of_queue(&account.queue).filter(|owner| Some(*owner) != client) {
         return Err(invalid(
             part,
             key,
@@ -195,9 +126,7 @@ fn client(site: &Site, spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), O
             "set the campaign's `client`, or use another account",
         ));
     }
-    let has_budget = client
-        .and_then(|name| site.clients.get(name))
-        .is_some_and(|client| client.limits.limits_cost());
+    let has_budget = client.and_then(|name| site.clients.get(name)).is_some_and(|client| client.limits.limits_cost());
     match (has_budget, spec.content.message_cost) {
         (true, None) => Err(invalid(
             part,

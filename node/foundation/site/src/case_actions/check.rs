@@ -4,9 +4,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use strowger_model::conversation::Medium;
 use strowger_model::crm::case::action::VARIABLES;
-use strowger_model::crm::case::{
-    CaseAction, CaseEffect, CaseOwner, CaseSpec, CaseState, CaseTrigger,
-};
+use strowger_model::crm::case::{CaseAction, CaseEffect, CaseOwner, CaseSpec, CaseState, CaseTrigger};
 use strowger_model::crm::field::{FieldType, find_spec};
 use strowger_model::ids::{AccountId, ClientName, LookUpName, WebhookName};
 use strowger_model::ivr::flow::lookup::placeholders;
@@ -25,12 +23,7 @@ impl SiteReader<'_> {
             if let Some(spec) = site.records.cases.get(kind)
                 && let Some(action) = spec.actions.iter().find(|one| one.name == name.value)
             {
-                let check = ActionCheck {
-                    site,
-                    spec,
-                    action,
-                    place: &name.place,
-                };
+                let check = ActionCheck { site, spec, action, place: &name.place };
                 check.effect()?;
                 check.conditions()?;
                 check.templates()?;
@@ -50,20 +43,11 @@ struct ActionCheck<'s> {
 
 impl ActionCheck<'_> {
     fn error(&self, what: &str, next: &str) -> OperatorError {
-        value_error(
-            format!("action {}: {what}", self.action.name),
-            next,
-            self.place,
-        )
+        value_error(format!("action {}: {what}", self.action.name), next, self.place)
     }
 
     /// Checks a name that has no section of its own.
-    fn among<'k>(
-        &self,
-        what: &str,
-        name: &str,
-        known: impl Iterator<Item = &'k str>,
-    ) -> Result<(), OperatorError> {
+    fn among<'k>(&self, what: &str, name: &str, known: impl Iterator<Item = &'k str>) -> Result<(), OperatorError> {
         let known: BTreeSet<&str> = known.collect();
         if known.contains(name) {
             return Ok(());
@@ -73,55 +57,29 @@ impl ActionCheck<'_> {
     }
 
     fn step(&self, title: &str) -> Result<(), OperatorError> {
-        self.among(
-            "step",
-            title,
-            self.spec.steps.iter().map(|step| step.title.as_str()),
-        )
+        self.among("step", title, self.spec.steps.iter().map(|step| step.title.as_str()))
     }
 
     fn field(&self, name: &str) -> Result<(), OperatorError> {
-        self.among(
-            "case field",
-            name,
-            self.spec.fields.iter().map(|field| field.name.as_str()),
-        )
+        self.among("case field", name, self.spec.fields.iter().map(|field| field.name.as_str()))
     }
 
     fn effect(&self) -> Result<(), OperatorError> {
         let (site, action, place) = (self.site, self.action, self.place);
         action.store.keys().try_for_each(|name| self.field(name))?;
         match &action.effect {
-            CaseEffect::Step(_) | CaseEffect::State(_)
-                if action.on == Some(CaseTrigger::Closed) =>
-            {
-                Err(self.error(
-                    "a closed case keeps its state and step, since reopening it could loop",
-                    "use another trigger",
-                ))
-            }
+            CaseEffect::Step(_) | CaseEffect::State(_) if action.on == Some(CaseTrigger::Closed) => Err(self
+                .error("a closed case keeps its state and step, since reopening it could loop", "use another trigger")),
             CaseEffect::Assign(_) | CaseEffect::State(_) | CaseEffect::Task(_) => Ok(()),
             CaseEffect::Step(title) => self.step(title),
             CaseEffect::Message(id) => {
-                let known = site
-                    .accounts
-                    .keys()
-                    .filter(|own| own.medium() == id.medium());
-                check_reference(
-                    id.medium().as_str(),
-                    id.name(),
-                    place,
-                    known.map(AccountId::name),
-                )?;
+                let known = site.accounts.keys().filter(|own| own.medium() == id.medium());
+                check_reference(id.medium().as_str(), id.name(), place, known.map(AccountId::name))?;
                 let is_valid = |to: &str| match id.medium() == Medium::Email {
                     true => address_key(to).is_some(),
                     false => to.parse::<E164>().is_ok(),
                 };
-                if action
-                    .to
-                    .as_deref()
-                    .is_none_or(|to| to.contains('{') || is_valid(to))
-                {
+                if action.to.as_deref().is_none_or(|to| to.contains('{') || is_valid(to)) {
                     return Ok(());
                 }
                 Err(self.error(
@@ -129,25 +87,13 @@ impl ActionCheck<'_> {
                     "use one address for e-mail, or a number such as +4930123450 for SMS",
                 ))
             }
-            CaseEffect::Webhook(name) => check_reference(
-                "webhook",
-                name.as_str(),
-                place,
-                site.webhooks.keys().map(WebhookName::as_str),
-            ),
+            CaseEffect::Webhook(name) => {
+                check_reference("webhook", name.as_str(), place, site.webhooks.keys().map(WebhookName::as_str))
+            }
             CaseEffect::Lookup(name) => {
-                check_reference(
-                    "look_up",
-                    name.as_str(),
-                    place,
-                    site.look_ups.keys().map(LookUpName::as_str),
-                )?;
+                check_reference("look_up", name.as_str(), place, site.look_ups.keys().map(LookUpName::as_str))?;
                 action.store.values().try_for_each(|field| {
-                    let known = site
-                        .look_ups
-                        .get(name)
-                        .into_iter()
-                        .flat_map(|spec| &spec.fields);
+                    let known = site.look_ups.get(name).into_iter().flat_map(|spec| &spec.fields);
                     self.among("lookup field", field, known.map(String::as_str))
                 })
             }
@@ -157,34 +103,19 @@ impl ActionCheck<'_> {
     /// Refuses conditions that no case can meet.
     fn conditions(&self) -> Result<(), OperatorError> {
         if let Some(after) = &self.action.after {
-            self.among(
-                "action",
-                after,
-                self.spec.actions.iter().map(|one| one.name.as_str()),
-            )?;
+            self.among("action", after, self.spec.actions.iter().map(|one| one.name.as_str()))?;
         }
         for (name, value) in &self.action.when {
             match name.as_str() {
                 "step" => self.step(value)?,
-                "state" => self.among(
-                    "state",
-                    value,
-                    CaseState::ALL.into_iter().map(CaseState::as_str),
-                )?,
+                "state" => self.among("state", value, CaseState::ALL.into_iter().map(CaseState::as_str))?,
                 "owner" | "client" if value.is_empty() => {}
-                "client" => self.among(
-                    "client",
-                    value,
-                    self.site.clients.keys().map(ClientName::as_str),
-                )?,
-                "owner"
-                    if CaseOwner::parse(value).is_some_and(|owner| self.site.has_owner(&owner)) => {
-                }
+                "client" => self.among("client", value, self.site.clients.keys().map(ClientName::as_str))?,
+                "owner" if CaseOwner::parse(value).is_some_and(|owner| self.site.has_owner(&owner)) => {}
                 "owner" => {
-                    return Err(self.error(
-                        &format!("unknown owner `{value}`"),
-                        "use agent:ID, team:NAME or queue:NAME",
-                    ));
+                    return Err(
+                        self.error(&format!("unknown owner `{value}`"), "use agent:ID, team:NAME or queue:NAME")
+                    );
                 }
                 _ => self.field(name)?,
             }
@@ -204,23 +135,14 @@ impl ActionCheck<'_> {
         for field in &self.spec.fields {
             known.push(field.name.clone());
             if let FieldType::Link(kind) = &field.form {
-                let linked = self
-                    .site
-                    .kind(kind)
-                    .into_iter()
-                    .flat_map(|spec| &spec.fields);
+                let linked = self.site.kind(kind).into_iter().flat_map(|spec| &spec.fields);
                 known.extend(linked.map(|own| format!("{}.{}", field.name, own.name)));
             }
         }
         let action = self.action;
-        for template in action.to.iter().chain(&action.once_per).chain([
-            &action.subject,
-            &action.text,
-            &action.key,
-        ]) {
+        for template in action.to.iter().chain(&action.once_per).chain([&action.subject, &action.text, &action.key]) {
             for name in placeholders(template) {
-                let name =
-                    name.ok_or_else(|| self.error("unclosed `{`", "add the closing brace"))?;
+                let name = name.ok_or_else(|| self.error("unclosed `{`", "add the closing brace"))?;
                 self.among("variable", name, known.iter().map(String::as_str))?;
             }
         }
@@ -232,19 +154,12 @@ impl ActionCheck<'_> {
         let mut chains = VecDeque::from([(self.action, self.action.name.clone())]);
         let mut visited = BTreeSet::new();
         while let Some((last, chain)) = chains.pop_front() {
-            for next in self
-                .spec
-                .actions
-                .iter()
-                .filter(|next| can_trigger(self.spec, last, next))
-            {
+            for next in self.spec.actions.iter().filter(|next| can_trigger(self.spec, last, next)) {
                 let chain = format!("{chain} -> {}", next.name);
                 if next.name == self.action.name {
                     let what = format!("case actions would loop: {chain}");
                     let remedy = "remove one of them, or limit it to a step or owner with `when`";
-                    return Err(
-                        OperatorError::new(code::CASE_ACTION_LOOP, what, remedy).at(self.place)
-                    );
+                    return Err(OperatorError::new(code::CASE_ACTION_LOOP, what, remedy).at(self.place));
                 }
                 if visited.insert(&next.name) {
                     chains.push_back((next, chain));
@@ -260,13 +175,10 @@ fn can_trigger(spec: &CaseSpec, first: &CaseAction, next: &CaseAction) -> bool {
     let on = |trigger: CaseTrigger| next.on == Some(trigger);
     let allows = |key: &str, value: &str| next.when.get(key).is_none_or(|wanted| wanted == value);
     let by_effect = match &first.effect {
-        CaseEffect::Assign(owner) => {
-            on(CaseTrigger::Assigned) && allows("owner", &owner.to_string())
-        }
+        CaseEffect::Assign(owner) => on(CaseTrigger::Assigned) && allows("owner", &owner.to_string()),
         CaseEffect::Step(title) => {
             let has_deadline = spec.step(title).is_some_and(|step| step.due.is_some());
-            allows("step", title)
-                && (on(CaseTrigger::Step) || has_deadline && on(CaseTrigger::StepLate))
+            allows("step", title) && (on(CaseTrigger::Step) || has_deadline && on(CaseTrigger::StepLate))
         }
         CaseEffect::State(CaseState::Open) => on(CaseTrigger::Resumed),
         CaseEffect::State(CaseState::Waiting) => on(CaseTrigger::Waiting),

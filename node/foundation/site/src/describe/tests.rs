@@ -17,24 +17,13 @@ fn topic<'r>(report: &'r SiteReport, title: &str) -> &'r [String] {
 fn the_site_of_a_small_company_is_complete() {
     let site = read("site.toml", SMALL_COMPANY, &BTreeMap::new());
     let report = report(&site.expect("valid").site);
-    assert_eq!(
-        topic(&report, "Numbers"),
-        ["+4930123450 routes to queue main; public (guest calls allowed)"]
-    );
+    assert_eq!(topic(&report, "Numbers"), ["+4930123450 routes to queue main; public (guest calls allowed)"]);
     assert_eq!(
         topic(&report, "Queues"),
-        [
-            "main: agents a1001 at 1001, a1002 at 1002, a1003 at 1003; ring timeout 15 s; routes to extension \
-             1001 when unstaffed"
-        ]
+        ["main: agents a1001 at 1001, a1002 at 1002, a1003 at 1003; ring timeout 15 s; routes to extension \
+             1001 when unstaffed"]
     );
-    assert_eq!(
-        topic(&report, "Phones"),
-        [
-            "registering extensions: 1001-1020",
-            "SIP server: 192.0.2.10 or 192.0.2.20"
-        ]
-    );
+    assert_eq!(topic(&report, "Phones"), ["registering extensions: 1001-1020", "SIP server: 192.0.2.10 or 192.0.2.20"]);
     assert_eq!(
         topic(&report, "External calls"),
         [
@@ -157,22 +146,15 @@ steps = [
     let report = report(&site.expect("valid").site);
     assert_eq!(
         topic(&report, "IVR menus"),
-        [
-            "main: plays hello.wav; 1 routes to queue main, 9 repeats the prompt; on no input hangs up"
-        ]
+        ["main: plays hello.wav; 1 routes to queue main, 9 repeats the prompt; on no input hangs up"]
     );
     assert_eq!(
         topic(&report, "IVR flows"),
-        [
-            "order: collects order with hello.wav (on no input goes back), then routes to menu main if order \
-             is 4711, then routes to extension 1001"
-        ]
+        ["order: collects order with hello.wav (on no input goes back), then routes to menu main if order \
+             is 4711, then routes to extension 1001"]
     );
     let missing = report.missing.join("\n");
-    assert!(
-        missing.contains("nothing routes to flow order"),
-        "{missing}"
-    );
+    assert!(missing.contains("nothing routes to flow order"), "{missing}");
     assert!(!missing.contains("routes to menu main"), "{missing}");
 }
 

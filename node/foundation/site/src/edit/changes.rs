@@ -32,17 +32,13 @@ pub fn changes(old: &Settings, new: &Settings) -> Vec<String> {
                 for (key, old, new) in differences(old, new) {
                     compare(&mut lines, &format!("~ {object}: {key}"), key, (old, new));
                 }
-            } else if let Some(values) = old
-                .or(new)
-                .filter(|values| !(name.is_empty() && values.is_empty()))
-            {
+            } else if let Some(values) = old.or(new).filter(|values| !(name.is_empty() && values.is_empty())) {
                 let sign = if new.is_some() { '+' } else { '-' };
                 lines.push(format!("{sign} {object}{}", summary(values)));
             }
         }
     }
-    let replaced =
-        differences(&old.files, &new.files).filter(|(_, old, new)| old.is_some() && new.is_some());
+    let replaced = differences(&old.files, &new.files).filter(|(_, old, new)| old.is_some() && new.is_some());
     lines.extend(replaced.map(|(path, ..)| format!("~ file {path} replaced")));
     if lines.len() > LINES_MAX {
         let omitted = lines.split_off(LINES_MAX).len();
@@ -52,31 +48,20 @@ pub fn changes(old: &Settings, new: &Settings) -> Vec<String> {
 }
 
 /// Of a list of tables, such as the steps of a flow, only the items that differ are shown.
-fn compare(
-    lines: &mut Vec<String>,
-    prefix: &str,
-    key: &str,
-    values: (Option<&Value>, Option<&Value>),
-) {
+fn compare(lines: &mut Vec<String>, prefix: &str, key: &str, values: (Option<&Value>, Option<&Value>)) {
     match values {
         (Some(Value::Array(old)), Some(Value::Array(new))) if old.iter().any(Value::is_object) => {
-            let tail = old
-                .iter()
-                .rev()
-                .zip(new.iter().rev())
-                .take_while(|(old, new)| old == new)
-                .count();
+            let tail = old.iter().rev().zip(new.iter().rev()).take_while(|(old, new)| old == new).count();
             for index in 0..old.len().max(new.len()) - tail {
-                let [old, new] =
-                    [old, new].map(|items| items.get(index).filter(|_| index + tail < items.len()));
+                let [old, new] = [old, new].map(|items| items.get(index).filter(|_| index + tail < items.len()));
                 if old != new {
                     compare(lines, &format!("{prefix}[{}]", index + 1), key, (old, new));
                 }
             }
         }
         (old, new) => {
-            let [old, new] = [old, new]
-                .map(|value| value.map_or_else(|| "unset".to_owned(), |value| display(key, value)));
+            let [old, new] =
+                [old, new].map(|value| value.map_or_else(|| "unset".to_owned(), |value| display(key, value)));
             lines.push(format!("{prefix} {old} → {new}"));
         }
     }
@@ -126,10 +111,7 @@ fn display(key: &str, value: &Value) -> String {
 
 /// Reduces a URL to its origin: user info, path and query can all hold a token.
 pub(super) fn without_credentials(text: &str) -> String {
-    let Some((scheme, rest)) = text
-        .split_once("://")
-        .filter(|(scheme, _)| !scheme.contains(' '))
-    else {
+    let Some((scheme, rest)) = text.split_once("://").filter(|(scheme, _)| !scheme.contains(' ')) else {
         return text.to_owned();
     };
     let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
@@ -165,10 +147,6 @@ mod tests {
                 "~ webhook w: url https://a.example/*** → https://a.example/***",
             ]
         );
-        assert!(
-            !changes(&Settings::default(), &new)
-                .concat()
-                .contains("2222")
-        );
+        assert!(!changes(&Settings::default(), &new).concat().contains("2222"));
     }
 }

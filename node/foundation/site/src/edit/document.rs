@@ -13,10 +13,7 @@ pub(super) fn to_json(item: &Item) -> Json {
         Item::Table(table) => object(table),
         Item::ArrayOfTables(tables) => tables.iter().map(|table| object(table)).collect(),
         Item::Value(Value::InlineTable(table)) => object(table),
-        Item::Value(Value::Array(items)) => items
-            .iter()
-            .map(|item| to_json(&Item::Value(item.clone())))
-            .collect(),
+        Item::Value(Value::Array(items)) => items.iter().map(|item| to_json(&Item::Value(item.clone()))).collect(),
         Item::Value(Value::String(text)) => text.value().as_str().into(),
         Item::Value(Value::Integer(number)) => (*number.value()).into(),
         Item::Value(Value::Float(number)) => (*number.value()).into(),
@@ -29,23 +26,15 @@ fn toml(value: &Json) -> Value {
     match value {
         Json::Null => "".into(),
         Json::Bool(flag) => (*flag).into(),
-        Json::Number(number) => number
-            .as_i64()
-            .map_or_else(|| number.as_f64().unwrap_or(f64::NAN).into(), Value::from),
+        Json::Number(number) => number.as_i64().map_or_else(|| number.as_f64().unwrap_or(f64::NAN).into(), Value::from),
         Json::String(text) => text.into(),
         Json::Array(items) => items.iter().map(toml).collect(),
-        Json::Object(table) => table
-            .iter()
-            .map(|(key, value)| (key.as_str(), toml(value)))
-            .collect(),
+        Json::Object(table) => table.iter().map(|(key, value)| (key.as_str(), toml(value))).collect(),
     }
 }
 
 pub(super) fn values(table: &dyn TableLike) -> Values {
-    table
-        .iter()
-        .map(|(key, item)| (key.to_owned(), to_json(item)))
-        .collect()
+    table.iter().map(|(key, item)| (key.to_owned(), to_json(item))).collect()
 }
 
 /// The tables of a section, as written.
@@ -54,17 +43,11 @@ pub(super) fn entries(document: &DocumentMut, section: &str) -> Vec<Values> {
         Some(Json::Array(tables)) => tables,
         other => other.into_iter().collect(),
     };
-    tables
-        .into_iter()
-        .filter_map(|table| serde_json::from_value(table).ok())
-        .collect()
+    tables.into_iter().filter_map(|table| serde_json::from_value(table).ok()).collect()
 }
 
 /// A `[[section]]`, which is created or converted from inline form if necessary.
-pub(super) fn tables<'d>(
-    document: &'d mut DocumentMut,
-    section: &str,
-) -> Result<&'d mut ArrayOfTables, OperatorError> {
+pub(super) fn tables<'d>(document: &'d mut DocumentMut, section: &str) -> Result<&'d mut ArrayOfTables, OperatorError> {
     if !document.contains_array_of_tables(section) {
         let comments = comments_of(document, section);
         let inline = document.remove(section).unwrap_or_default();
@@ -74,21 +57,14 @@ pub(super) fn tables<'d>(
         }
         document.insert(section, Item::ArrayOfTables(tables));
     }
-    document
-        .get_mut(section)
-        .and_then(Item::as_array_of_tables_mut)
-        .ok_or_else(|| malformed(section))
+    document.get_mut(section).and_then(Item::as_array_of_tables_mut).ok_or_else(|| malformed(section))
 }
 
 /// The same for a `[section]`.
 pub(super) fn singleton<'d>(document: &'d mut DocumentMut, section: &str) -> Option<&'d mut Table> {
     if !document.contains_table(section) {
         let comments = comments_of(document, section);
-        let mut table = document
-            .remove(section)
-            .unwrap_or_default()
-            .into_table()
-            .unwrap_or_default();
+        let mut table = document.remove(section).unwrap_or_default().into_table().unwrap_or_default();
         add_comments(&mut table, &comments);
         document.insert(section, Item::Table(table));
     }
@@ -96,18 +72,11 @@ pub(super) fn singleton<'d>(document: &'d mut DocumentMut, section: &str) -> Opt
 }
 
 pub(super) fn malformed(section: &str) -> OperatorError {
-    invalid(
-        format!("section `{section}` cannot be edited by name"),
-        "edit the site file and use `strowger site apply`",
-    )
+    invalid(format!("section `{section}` cannot be edited by name"), "edit the site file and use `strowger site apply`")
 }
 
 /// Adds a table after the section's last one, and returns its index.
-pub(super) fn append(
-    document: &mut DocumentMut,
-    section: &str,
-    mut table: Table,
-) -> Result<usize, OperatorError> {
+pub(super) fn append(document: &mut DocumentMut, section: &str, mut table: Table) -> Result<usize, OperatorError> {
     let tables = tables(document, section)?;
     if tables.is_empty() {
         table.set_position(Some(isize::MAX));
@@ -117,11 +86,7 @@ pub(super) fn append(
 }
 
 /// Removes a table. The comments above it stay, since they may introduce a whole group.
-pub(super) fn remove(
-    document: &mut DocumentMut,
-    section: &str,
-    index: usize,
-) -> Result<(), OperatorError> {
+pub(super) fn remove(document: &mut DocumentMut, section: &str, index: usize) -> Result<(), OperatorError> {
     let removed = tables(document, section)?.remove(index);
     let comments = raw(removed.decor().prefix());
     if !comments.contains('#') {
@@ -132,9 +97,7 @@ pub(super) fn remove(
         Item::ArrayOfTables(tables) => tables.iter_mut().collect(),
         Item::None | Item::Value(_) => Vec::new(),
     });
-    let next = all
-        .filter(|table| table.position() > removed.position())
-        .min_by_key(|table| table.position());
+    let next = all.filter(|table| table.position() > removed.position()).min_by_key(|table| table.position());
     if let Some(next) = next {
         let prefix = format!("{comments}{}", raw(next.decor().prefix()));
         next.decor_mut().set_prefix(prefix);
@@ -147,10 +110,7 @@ pub(super) fn remove(
 
 /// A table with the same keys in the same order, without comments or a position.
 pub(super) fn clone_bare(table: &Table) -> Table {
-    table
-        .iter()
-        .map(|(key, item)| (key, toml(&to_json(item))))
-        .collect()
+    table.iter().map(|(key, item)| (key, toml(&to_json(item)))).collect()
 }
 
 /// Sets a key, or removes it for `null`. The comments of a removed key move above the table.
@@ -178,10 +138,7 @@ fn update(table: &mut dyn TableLike, key: &str, value: &Json) {
         for key in values(old).keys().chain(new.keys()) {
             update(old, key, new.get(key).unwrap_or(&Json::Null));
         }
-        if let Some(inline) = item
-            .as_inline_table_mut()
-            .filter(|inline| !inline.to_string().contains('\n'))
-        {
+        if let Some(inline) = item.as_inline_table_mut().filter(|inline| !inline.to_string().contains('\n')) {
             inline.fmt();
         }
         return;
@@ -223,23 +180,13 @@ fn comments_of(table: &Table, key: &str) -> String {
     let mut decor = vec![table.key(key).and_then(|key| key.leaf_decor().prefix())];
     if let Some(value) = table.get(key).and_then(Item::as_value) {
         if let Some(items) = value.as_array() {
-            decor.extend(
-                items
-                    .iter()
-                    .flat_map(|item| [item.decor().prefix(), item.decor().suffix()]),
-            );
+            decor.extend(items.iter().flat_map(|item| [item.decor().prefix(), item.decor().suffix()]));
             decor.push(Some(items.trailing()));
         }
         decor.push(value.decor().suffix());
     }
-    let lines = decor
-        .into_iter()
-        .flat_map(|text| raw(text).lines())
-        .map(str::trim);
-    lines
-        .filter(|line| !line.is_empty())
-        .flat_map(|line| [line, "\n"])
-        .collect()
+    let lines = decor.into_iter().flat_map(|text| raw(text).lines()).map(str::trim);
+    lines.filter(|line| !line.is_empty()).flat_map(|line| [line, "\n"]).collect()
 }
 
 fn add_comments(table: &mut Table, comments: &str) {

@@ -18,29 +18,19 @@ use crate::range;
 pub(super) fn normalise(section: &Section, name: &str) -> Result<String, OperatorError> {
     let kind = section.name;
     if !section.is_list && !name.is_empty() {
-        return Err(invalid(
-            format!("[{kind}] takes no name"),
-            &format!("use {kind}.KEY"),
-        ));
+        return Err(invalid(format!("[{kind}] takes no name"), &format!("use {kind}.KEY")));
     }
     if section.is_list && name.is_empty() && !section.allows_unnamed() {
-        return Err(invalid(
-            format!("the {kind} name is missing"),
-            &format!("use {kind}.NAME.KEY"),
-        ));
+        return Err(invalid(format!("the {kind} name is missing"), &format!("use {kind}.NAME.KEY")));
     }
     if kind == "holiday" && !name.contains(':') {
-        return Err(invalid(
-            format!("invalid holiday {name:?}"),
-            "use HOURS:DATE, such as office:2027-01-01",
-        ));
+        return Err(invalid(format!("invalid holiday {name:?}"), "use HOURS:DATE, such as office:2027-01-01"));
     }
     Ok(canonical(section, name))
 }
 
 fn canonical(section: &Section, name: &str) -> String {
-    let digits = numbering::strip_separators(name)
-        .filter(|digits| section.name == "number" && !digits.is_empty());
+    let digits = numbering::strip_separators(name).filter(|digits| section.name == "number" && !digits.is_empty());
     digits.unwrap_or_else(|| name.to_owned())
 }
 
@@ -59,11 +49,7 @@ pub(super) fn names(section: &Section, values: &Values) -> Vec<String> {
     {
         return vec![format!("{client}:{name}")];
     }
-    match section
-        .identity_keys()
-        .iter()
-        .find_map(|key| Some((*key, string(values, key)?)))
-    {
+    match section.identity_keys().iter().find_map(|key| Some((*key, string(values, key)?))) {
         None | Some(("file", _)) => Vec::new(),
         Some(("range" | "extension", text)) => range::expand(text).unwrap_or_default(),
         Some((_, name)) => vec![canonical(section, name)],
@@ -74,9 +60,7 @@ pub(super) fn names(section: &Section, values: &Values) -> Vec<String> {
 pub(super) fn unique_names(section: &Section, entries: &[Values]) -> Vec<String> {
     let mut taken = BTreeSet::from([String::new()]);
     let unique = entries.iter().enumerate().map(|(index, values)| {
-        let own = names(section, values)
-            .pop()
-            .filter(|name| taken.insert(name.clone()));
+        let own = names(section, values).pop().filter(|name| taken.insert(name.clone()));
         own.unwrap_or_else(|| format!("#{}", index + 1))
     });
     unique.collect()
@@ -90,19 +74,11 @@ pub(super) fn assign(section: &Section, table: &mut Table, name: &str, site: &Si
             set("hours", hours);
             set("date", date);
         }
-        ("outcome" | "contact", Some((client, name)))
-            if site.clients.contains_key(&ClientName::from(client)) =>
-        {
+        ("outcome" | "contact", Some((client, name))) if site.clients.contains_key(&ClientName::from(client)) => {
             set("name", name);
             set("client", client);
         }
-        ("route", _)
-            if name
-                .chars()
-                .all(|digit| digit.is_ascii_digit() || digit == '+') =>
-        {
-            set("prefix", name)
-        }
+        ("route", _) if name.chars().all(|digit| digit.is_ascii_digit() || digit == '+') => set("prefix", name),
         ("mailbox", _) if site.queues.contains_key(&QueueName::from(name)) => set("queue", name),
         ("faq", _) if name.is_empty() => {}
         _ => {
@@ -124,11 +100,7 @@ pub(super) fn split(
 ) -> usize {
     let original = tables.remove(index);
     let copy = document::clone_bare(&original);
-    let parts = [
-        &names[..member],
-        &names[member..=member],
-        &names[member + 1..],
-    ];
+    let parts = [&names[..member], &names[member..=member], &names[member + 1..]];
     let parts = parts.into_iter().filter(|part| !part.is_empty());
     let own = index + usize::from(member > 0);
     for ((part, mut table), at) in parts.zip([original, copy.clone(), copy]).zip(index..) {
@@ -150,37 +122,18 @@ pub(super) fn split(
 /// If the holiday `name` lies within a date range of this table, lists that day separately.
 pub(super) fn split_dates(table: &mut Table, name: &str) -> Option<()> {
     let values = document::values(table);
-    let day: Date = name
-        .strip_prefix(string(&values, "hours")?)?
-        .strip_prefix(':')?
-        .parse()
-        .ok()?;
-    let mut dates: Vec<String> = strings(values.get("date"))
-        .into_iter()
-        .map(str::to_owned)
-        .collect();
+    let day: Date = name.strip_prefix(string(&values, "hours")?)?.strip_prefix(':')?.parse().ok()?;
+    let mut dates: Vec<String> = strings(values.get("date")).into_iter().map(str::to_owned).collect();
     let (index, first, last) = dates.iter().enumerate().find_map(|(index, range)| {
         let (first, last) = range.split_once("..")?;
         let (first, last): (Date, Date) = (first.trim().parse().ok()?, last.trim().parse().ok()?);
-        (first..=last)
-            .contains(&day)
-            .then_some((index, first, last))
+        (first..=last).contains(&day).then_some((index, first, last))
     })?;
-    let parts = [
-        (first, day.yesterday().ok()?),
-        (day, day),
-        (day.tomorrow().ok()?, last),
-    ];
+    let parts = [(first, day.yesterday().ok()?), (day, day), (day.tomorrow().ok()?, last)];
     let parts = parts.into_iter().filter(|(from, to)| from <= to);
     dates.splice(
         index..=index,
-        parts.map(|(from, to)| {
-            if from == to {
-                from.to_string()
-            } else {
-                format!("{from}..{to}")
-            }
-        }),
+        parts.map(|(from, to)| if from == to { from.to_string() } else { format!("{from}..{to}") }),
     );
     document::set(table, "date", &dates.into());
     Some(())

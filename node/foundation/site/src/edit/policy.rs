@@ -30,11 +30,7 @@ const DELEGATED: [(&str, &str, &str); 12] = [
          subject footer fields remind_s questions quota quotas quota_flow amd amd_flow variants conversion",
         "when open_max repeat_days",
     ),
-    (
-        "agent",
-        "name extension queues skills wrap_s auto_answer",
-        "team",
-    ),
+    ("agent", "name extension queues skills wrap_s auto_answer", "team"),
     ("extension", "name call_waiting", "pickup"),
     (
         "queue",
@@ -55,15 +51,7 @@ const DELEGATED: [(&str, &str, &str); 12] = [
     ("pause", "", "limit_s productive"),
 ];
 
-const TARGET_KEYS: [&str; 7] = [
-    "target",
-    "closed",
-    "exit",
-    "overflow",
-    "no_agents",
-    "keys",
-    "otherwise",
-];
+const TARGET_KEYS: [&str; 7] = ["target", "closed", "exit", "overflow", "no_agents", "keys", "otherwise"];
 
 /// Objects by section. In sections that are not delegated they are keyed by position, so that order counts.
 type Snapshot = BTreeMap<String, Objects>;
@@ -107,41 +95,25 @@ impl Editor {
             .keys()
             .map(|key| &key.1)
             .chain(provisioned)
-            .chain(
-                state
-                    .users
-                    .values()
-                    .filter_map(|user| user.access.extension.as_ref()),
-            )
+            .chain(state.users.values().filter_map(|user| user.access.extension.as_ref()))
             .cloned()
             .collect();
-        editor.logins = state
-            .users
-            .values()
-            .filter_map(|user| user.access.agent.clone())
-            .collect();
+        editor.logins = state.users.values().filter_map(|user| user.access.agent.clone()).collect();
         // A member's extension gives access to the shared box.
         let boxes = active.site.mailboxes.all.values();
-        editor
-            .with_voicemail
-            .extend(boxes.flat_map(|spec| &spec.members).cloned());
+        editor.with_voicemail.extend(boxes.flat_map(|spec| &spec.members).cloned());
         for row in state.messages.values() {
             let number = row.mailbox.as_str();
             if row.removal.is_none() {
                 editor.with_voicemail.insert(number.into());
             }
-            let term = active
-                .tenures
-                .term_at(NameKind::Extension, number, row.id.0);
+            let term = active.tenures.term_at(NameKind::Extension, number, row.id.0);
             if term.is_none_or(|term| !term.ownership.has_kind(NameKind::Agent)) {
                 editor.with_private_voicemail.insert(number.into());
             }
         }
         for (_, number) in state.forwarding.keys() {
-            if state
-                .forwarding_chain(&active.site, number, number.as_str())
-                .is_external
-            {
+            if state.forwarding_chain(&active.site, number, number.as_str()).is_external {
                 editor.forwarded_outside.insert(number.clone());
             }
         }
@@ -152,12 +124,7 @@ impl Editor {
     ///
     /// # Errors
     /// An invalid edit, or [`code::FORBIDDEN`] with a predicate such as "may not change queue sales".
-    pub fn edit(
-        &self,
-        draft: &mut Draft,
-        edits: &[SiteEdit],
-        uploads: &Files,
-    ) -> Result<(), OperatorError> {
+    pub fn edit(&self, draft: &mut Draft, edits: &[SiteEdit], uploads: &Files) -> Result<(), OperatorError> {
         if self.is_admin {
             return edits.iter().try_for_each(|edit| {
                 draft.apply(edit, uploads)?;
@@ -180,17 +147,9 @@ impl Editor {
         // A client's new extensions are subject to its spending limits.
         if let Some(client) = &self.client {
             let section = schema::section("extension")?;
-            for name in draft
-                .objects(section)?
-                .keys()
-                .filter(|name| !scope.exists("extension", name))
-            {
+            for name in draft.objects(section)?.keys().filter(|name| !scope.exists("extension", name)) {
                 let index = draft.isolate(section, name)?;
-                document::set(
-                    draft.table(section, index)?,
-                    "client",
-                    &client.as_str().into(),
-                );
+                document::set(draft.table(section, index)?, "client", &client.as_str().into());
             }
         }
         self.check_diff(&scope, draft)
@@ -199,11 +158,7 @@ impl Editor {
     /// Checks a supervisor's rollback, which may restore the audio files of the earlier version.
     pub fn check_rollback(&self, active: &Draft, mut earlier: Draft) -> Result<(), OperatorError> {
         let tables = active.table_paths();
-        let mut files = earlier
-            .site
-            .files
-            .iter()
-            .filter(|(path, _)| !tables.contains(path));
+        let mut files = earlier.site.files.iter().filter(|(path, _)| !tables.contains(path));
         if files.any(|(path, id)| active.site.files.get(path).is_some_and(|other| other != id)) {
             return Err(forbidden("replace files"));
         }
@@ -246,10 +201,7 @@ impl Editor {
         for path in edit.values.keys() {
             let key = section.key(path)?.0.name;
             if !self.may_set(section.name, key) {
-                return Err(forbidden(&format!(
-                    "change `{key}` of {} {name}",
-                    section.name
-                )));
+                return Err(forbidden(&format!("change `{key}` of {} {name}", section.name)));
             }
         }
         Ok(())
@@ -299,19 +251,13 @@ impl Editor {
     ) -> Result<(), OperatorError> {
         let is_shared = old.is_some() && !scope.owns(section, name);
         if is_shared && section == "agent" && scope.is_protected(name) {
-            return Err(forbidden(&format!(
-                "claim unassigned agent {name}, who has a login or voicemail box"
-            )));
+            return Err(forbidden(&format!("claim unassigned agent {name}, who has a login or voicemail box")));
         }
         let is_whole = old.is_none() || new.is_none();
         let none = Values::new();
         for (key, old, new) in differences(old.unwrap_or(&none), new.unwrap_or(&none)) {
             let client = self.client.as_ref().map(ClientName::as_str);
-            if is_whole
-                && key == "client"
-                && client.is_some()
-                && old.or(new).and_then(Value::as_str) == client
-            {
+            if is_whole && key == "client" && client.is_some() && old.or(new).and_then(Value::as_str) == client {
                 continue;
             }
             if !self.may_set(section, key) || is_shared && key != "queues" {
@@ -320,20 +266,14 @@ impl Editor {
             let is_audio = schema::section(section)?.key(key)?.0.kind == "audio";
             let (old, new) = (strings(old), strings(new));
             let added = new.iter().filter(|one| !old.contains(one));
-            let left = old
-                .iter()
-                .filter(|one| key == "queues" && !new.contains(one));
+            let left = old.iter().filter(|one| key == "queues" && !new.contains(one));
             for value in added.chain(left) {
                 if is_audio && !value.starts_with(SITE_SPOKEN) && !draft.audio.contains(*value) {
-                    return Err(forbidden(&format!(
-                        "refer to file {value:?}: upload audio, or enter text for TTS"
-                    )));
+                    return Err(forbidden(&format!("refer to file {value:?}: upload audio, or enter text for TTS")));
                 }
                 if !scope.can_refer(key, value) {
                     let reason = scope.rejection_reason(key, value);
-                    return Err(forbidden(&format!(
-                        "use {value:?} in `{key}` of {section} {name}{reason}"
-                    )));
+                    return Err(forbidden(&format!("use {value:?} in `{key}` of {section} {name}{reason}")));
                 }
             }
         }
@@ -347,26 +287,12 @@ fn is_delegated(section: &str) -> bool {
 
 fn snapshot(draft: &Draft) -> Result<Snapshot, OperatorError> {
     let mut snapshot = Snapshot::new();
-    for (section, _) in draft
-        .document
-        .iter()
-        .filter(|(section, _)| !is_delegated(section))
-    {
-        let entries = document::entries(&draft.document, section)
-            .into_iter()
-            .enumerate();
-        snapshot.insert(
-            section.to_owned(),
-            entries
-                .map(|(index, values)| (index.to_string(), values))
-                .collect(),
-        );
+    for (section, _) in draft.document.iter().filter(|(section, _)| !is_delegated(section)) {
+        let entries = document::entries(&draft.document, section).into_iter().enumerate();
+        snapshot.insert(section.to_owned(), entries.map(|(index, values)| (index.to_string(), values)).collect());
     }
     for (section, ..) in DELEGATED {
-        snapshot.insert(
-            section.to_owned(),
-            draft.objects(schema::section(section)?)?,
-        );
+        snapshot.insert(section.to_owned(), draft.objects(schema::section(section)?)?);
     }
     Ok(snapshot)
 }
@@ -377,16 +303,10 @@ pub(super) fn differences<'m, V: PartialEq>(
     new: &'m BTreeMap<String, V>,
 ) -> impl Iterator<Item = (&'m str, Option<&'m V>, Option<&'m V>)> {
     let keys: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
-    let entries = keys
-        .into_iter()
-        .map(move |key| (key.as_str(), old.get(key), new.get(key)));
+    let entries = keys.into_iter().map(move |key| (key.as_str(), old.get(key), new.get(key)));
     entries.filter(|(_, old, new)| old != new)
 }
 
 fn forbidden(action: &str) -> OperatorError {
-    OperatorError::new(
-        code::FORBIDDEN,
-        format!("may not {action}"),
-        "ask an administrator",
-    )
+    OperatorError::new(code::FORBIDDEN, format!("may not {action}"), "ask an administrator")
 }

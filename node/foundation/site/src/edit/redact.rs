@@ -41,10 +41,7 @@ mod tests {
         let text = "[[room]]\nname = 'board' # was 4711\nmoderator_pin = '4711'\n\
             [[flow]]\nsteps = [{secret = true, is = '4711'}]\n[[webhook]]\nurl = 'https://a.example/4711'\n";
         let shown = redact_site_text(text).expect("TOML");
-        assert!(
-            shown.contains("board") && shown.contains("a.example"),
-            "{shown}"
-        );
+        assert!(shown.contains("board") && shown.contains("a.example"), "{shown}");
         assert!(!shown.contains("4711"), "{shown}");
     }
 }

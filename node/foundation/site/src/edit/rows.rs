@@ -18,9 +18,7 @@ struct Row {
 
 fn present<const N: usize>(pairs: [(&str, &Option<String>); N]) -> Values {
     let pairs = pairs.into_iter();
-    pairs
-        .filter_map(|(key, value)| Some((key.to_owned(), value.clone()?.into())))
-        .collect()
+    pairs.filter_map(|(key, value)| Some((key.to_owned(), value.clone()?.into()))).collect()
 }
 
 fn unlisted(is_set: bool) -> Option<(String, serde_json::Value)> {
@@ -31,24 +29,13 @@ impl Draft {
     /// The paths of the extension tables.
     pub fn table_paths(&self) -> Vec<String> {
         let entries = document::entries(&self.document, "extension");
-        entries
-            .iter()
-            .filter_map(|values| Some(string(values, "file")?.to_owned()))
-            .collect()
+        entries.iter().filter_map(|values| Some(string(values, "file")?.to_owned())).collect()
     }
 
     pub(super) fn row_objects(&self, section: &str) -> Result<Objects, OperatorError> {
         Ok(match section {
-            "extension" => self
-                .rows()?
-                .into_iter()
-                .map(|row| (row.number, row.extension))
-                .collect(),
-            "mailbox" => self
-                .rows()?
-                .into_iter()
-                .filter_map(|row| Some((row.number, row.mailbox?)))
-                .collect(),
+            "extension" => self.rows()?.into_iter().map(|row| (row.number, row.extension)).collect(),
+            "mailbox" => self.rows()?.into_iter().filter_map(|row| Some((row.number, row.mailbox?))).collect(),
             _ => Objects::new(),
         })
     }
@@ -97,16 +84,11 @@ impl Draft {
             .into_iter()
             .chain(unlisted(spec.is_unlisted))
             .collect(),
-            mailbox: mailbox
-                .as_ref()
-                .map(|spec| present([("pin", &spec.pin), ("email", &spec.email)])),
+            mailbox: mailbox.as_ref().map(|spec| present([("pin", &spec.pin), ("email", &spec.email)])),
             source: None,
         });
         let mut rows: Vec<Row> = imported.collect();
-        for (index, mut shared) in document::entries(&self.document, "extension")
-            .into_iter()
-            .enumerate()
-        {
+        for (index, mut shared) in document::entries(&self.document, "extension").into_iter().enumerate() {
             let Some(serde_json::Value::String(path)) = shared.remove("file") else {
                 continue;
             };
@@ -122,9 +104,7 @@ impl Draft {
                 extension.extend(unlisted(user.is_unlisted));
                 rows.push(Row {
                     extension,
-                    mailbox: user
-                        .voicemail
-                        .then(|| present([("pin", &user.pin), ("email", &user.email)])),
+                    mailbox: user.voicemail.then(|| present([("pin", &user.pin), ("email", &user.email)])),
                     number: user.extension,
                     source: Some((index, path.clone())),
                 });
@@ -134,10 +114,7 @@ impl Draft {
     }
 
     fn users(&self, path: &str) -> Result<Vec<User>, OperatorError> {
-        let bytes = self
-            .files
-            .get(path)
-            .ok_or_else(|| document::malformed("extension"))?;
+        let bytes = self.files.get(path).ok_or_else(|| document::malformed("extension"))?;
         Ok(users::read_table(&self.site, path, bytes)?.0)
     }
 }

@@ -40,47 +40,27 @@ pub(super) fn sections() -> &'static [Section] {
 }
 
 pub(super) fn section(name: &str) -> Result<&'static Section, OperatorError> {
-    SECTIONS
-        .iter()
-        .find(|section| section.name == name)
-        .ok_or_else(|| {
-            let next = match nearest(name, SECTIONS.iter().map(|section| section.name)) {
-                Some(near) => format!("did you mean `{near}`?"),
-                None => {
-                    "use a site file section, such as agent, queue, number, hours, holiday or menu"
-                        .to_owned()
-                }
-            };
-            OperatorError::new(
-                code::SITE_UNKNOWN_KEY,
-                format!("unknown section `{name}`"),
-                next,
-            )
-        })
+    SECTIONS.iter().find(|section| section.name == name).ok_or_else(|| {
+        let next = match nearest(name, SECTIONS.iter().map(|section| section.name)) {
+            Some(near) => format!("did you mean `{near}`?"),
+            None => "use a site file section, such as agent, queue, number, hours, holiday or menu".to_owned(),
+        };
+        OperatorError::new(code::SITE_UNKNOWN_KEY, format!("unknown section `{name}`"), next)
+    })
 }
 
 impl Section {
-    pub(crate) fn new<S: Clone>(
-        header: &'static str,
-        tables: &[&[SiteKey<S>]],
-        defaults: &S,
-    ) -> Self {
+    pub(crate) fn new<S: Clone>(header: &'static str, tables: &[&[SiteKey<S>]], defaults: &S) -> Self {
         let keys = tables.iter().copied().flatten().map(|key| Key {
             name: key.name,
             kind: key.describe_type(defaults),
-            default: key
-                .format_value(defaults)
-                .filter(|shown| !key.needed && !matches!(shown.as_str(), "" | "none")),
+            default: key.format_value(defaults).filter(|shown| !key.needed && !matches!(shown.as_str(), "" | "none")),
             excludes: alternatives(tables, key.name),
             example: key.example,
             description: key.meaning,
             is_required: key.needed,
         });
-        Self {
-            name: header.trim_matches(['[', ']']),
-            is_list: header.starts_with("[["),
-            keys: keys.collect(),
-        }
+        Self { name: header.trim_matches(['[', ']']), is_list: header.starts_with("[["), keys: keys.collect() }
     }
 
     /// The keys that name an object; a new object gets the first.
@@ -96,9 +76,7 @@ impl Section {
             "mailbox" => &["extension", "queue"],
             "holiday" => &["hours", "date", "file"],
             _ => {
-                let found = NAMING_KEYS
-                    .iter()
-                    .find(|name| self.keys.iter().any(|key| key.name == **name));
+                let found = NAMING_KEYS.iter().find(|name| self.keys.iter().any(|key| key.name == **name));
                 found.map(std::slice::from_ref).unwrap_or_default()
             }
         }
@@ -111,8 +89,7 @@ impl Section {
 
     /// True if its objects need no unique name.
     pub(super) fn allows_unnamed(&self) -> bool {
-        self.is_list
-            && (self.identity_keys().is_empty() || matches!(self.name, "faq" | "rate" | "route"))
+        self.is_list && (self.identity_keys().is_empty() || matches!(self.name, "faq" | "rate" | "route"))
     }
 
     /// True if no site is valid without it.
@@ -122,27 +99,19 @@ impl Section {
 
     /// Resolves `KEY`, or `KEY.ENTRY` of a table.
     pub(super) fn key<'p>(&self, path: &'p str) -> Result<(&Key, Option<&'p str>), OperatorError> {
-        let (name, entry) = path
-            .split_once('.')
-            .map_or((path, None), |(name, entry)| (name, Some(entry)));
+        let (name, entry) = path.split_once('.').map_or((path, None), |(name, entry)| (name, Some(entry)));
         if self.is_fixed(name) {
             let what = format!("`{name}` identifies the {} and cannot be set", self.name);
             return Err(invalid(what, "add a new one, and remove the old one"));
         }
         let key = self.keys.iter().find(|key| key.name == name);
-        let key = key
-            .filter(|key| entry.is_none() || key.kind == "table")
-            .ok_or_else(|| {
-                let next = match nearest(name, self.keys.iter().map(|key| key.name)) {
-                    Some(near) => format!("did you mean `{near}`?"),
-                    None => format!("see `strowger site explain {}`", self.name),
-                };
-                OperatorError::new(
-                    code::SITE_UNKNOWN_KEY,
-                    format!("unknown {} key `{path}`", self.name),
-                    next,
-                )
-            })?;
+        let key = key.filter(|key| entry.is_none() || key.kind == "table").ok_or_else(|| {
+            let next = match nearest(name, self.keys.iter().map(|key| key.name)) {
+                Some(near) => format!("did you mean `{near}`?"),
+                None => format!("see `strowger site explain {}`", self.name),
+            };
+            OperatorError::new(code::SITE_UNKNOWN_KEY, format!("unknown {} key `{path}`", self.name), next)
+        })?;
         Ok((key, entry))
     }
 }
@@ -166,39 +135,20 @@ impl Key {
         if self.example.parse::<bool>().is_ok() {
             return vec!["true".to_owned(), "false".to_owned()];
         }
-        self.kind
-            .split('`')
-            .skip(1)
-            .step_by(2)
-            .map(str::to_owned)
-            .collect()
+        self.kind.split('`').skip(1).step_by(2).map(str::to_owned).collect()
     }
 
     /// Converts text from a command line or form to the type of this key, or of its `entry`.
-    pub(super) fn coerce(
-        &self,
-        entry: Option<&str>,
-        value: &Value,
-    ) -> Result<Value, OperatorError> {
+    pub(super) fn coerce(&self, entry: Option<&str>, value: &Value) -> Result<Value, OperatorError> {
         let Some(text) = value.as_str().map(str::trim) else {
             return Ok(value.clone());
         };
-        let items = || {
-            text.split([',', '，', '、'])
-                .map(str::trim)
-                .filter(|item| !item.is_empty())
-        };
-        let literal = || {
-            text.parse::<toml_edit::Value>()
-                .ok()
-                .map(|value| document::to_json(&value.into()))
-        };
+        let items = || text.split([',', '，', '、']).map(str::trim).filter(|item| !item.is_empty());
+        let literal = || text.parse::<toml_edit::Value>().ok().map(|value| document::to_json(&value.into()));
         let coerced = match self.example.chars().next() {
             _ if text.is_empty() => Some(Value::Null),
             _ if entry.is_some() => Some(scalar(text)),
-            Some('"' | '\'') => literal()
-                .filter(Value::is_string)
-                .or_else(|| Some(text.into())),
+            Some('"' | '\'') => literal().filter(Value::is_string).or_else(|| Some(text.into())),
             Some('[' | '{') if text.starts_with(['[', '{']) => literal(),
             Some('[') => Some(items().collect::<Value>()),
             Some('{') => {
@@ -206,9 +156,7 @@ impl Key {
                     let (name, value) = item.split_once('=')?;
                     Some((name.trim().to_owned(), scalar(value.trim())))
                 });
-                pairs
-                    .collect::<Option<serde_json::Map<_, _>>>()
-                    .map(Value::Object)
+                pairs.collect::<Option<serde_json::Map<_, _>>>().map(Value::Object)
             }
             _ => literal(),
         };
@@ -221,6 +169,5 @@ impl Key {
 
 fn scalar(text: &str) -> Value {
     let text = text.trim_matches('"');
-    text.parse::<i64>()
-        .map_or_else(|_| text.into(), Value::from)
+    text.parse::<i64>().map_or_else(|_| text.into(), Value::from)
 }

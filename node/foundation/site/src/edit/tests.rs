@@ -72,22 +72,14 @@ queues = ["main", "sales"]
 
 fn open(read: &ParsedSite) -> Draft {
     let mut draft = Draft::new(Arc::new(read.site.clone()), &read.text).expect("TOML");
-    draft.files = read
-        .site
-        .files
-        .iter()
-        .map(|(path, id)| (path.clone(), read.blobs[id].clone()))
-        .collect();
+    draft.files = read.site.files.iter().map(|(path, id)| (path.clone(), read.blobs[id].clone())).collect();
     draft
 }
 
 fn original() -> ParsedSite {
     let people = "extension,password,name,voicemail,voicemail_pin\n2001,precious1,Ann,yes,4711\n2002,precious2,Bob,,\n";
     let files = Files::from([("people.csv".to_owned(), people.into())]);
-    let spec = ExtensionSpec {
-        name: Some("Cy".to_owned()),
-        ..ExtensionSpec::default()
-    };
+    let spec = ExtensionSpec { name: Some("Cy".to_owned()), ..ExtensionSpec::default() };
     let imported = ImportedExtensions::from([("3001".into(), (spec, None))]);
     crate::read_with_imports("site.toml", SITE, &files, &imported).expect("valid")
 }
@@ -95,106 +87,50 @@ fn original() -> ParsedSite {
 /// Applies `OP SECTION NAME KEY=VALUE…`.
 fn run(editor: &Editor, line: &str) -> Result<ParsedSite, OperatorError> {
     let words: Vec<&str> = line.split(' ').collect();
-    let values: BTreeMap<_, _> = words
-        .iter()
-        .filter_map(|word| word.split_once('='))
-        .collect();
+    let values: BTreeMap<_, _> = words.iter().filter_map(|word| word.split_once('=')).collect();
     let edit = json!({ "op": words[0], "section": words[1], "name": words[2], "values": values });
     let mut draft = open(&original());
     let uploads = Files::from([("../new.wav".to_owned(), crate::tests::wav())]);
-    editor.edit(
-        &mut draft,
-        &[serde_json::from_value(edit).expect("an edit")],
-        &uploads,
-    )?;
+    editor.edit(&mut draft, &[serde_json::from_value(edit).expect("an edit")], &uploads)?;
     crate::read_with_imports("site.toml", &draft.text(), &draft.files, &draft.imported)
 }
 
 fn admin() -> Editor {
-    Editor {
-        is_admin: true,
-        ..Editor::default()
-    }
+    Editor { is_admin: true, ..Editor::default() }
 }
 
 fn sales() -> Editor {
-    Editor {
-        queues: Some(["sales".into()].into()),
-        ..Editor::default()
-    }
+    Editor { queues: Some(["sales".into()].into()), ..Editor::default() }
 }
 
 #[test]
 fn an_edit_changes_one_object_and_keeps_all_comments() {
     for (line, diff) in [
         ("update queue main ring_s=", "~ queue main: ring_s 5 → 15"),
-        (
-            "add_items agent s1 queues=main",
-            "~ agent s1: queues sales → main,sales",
-        ),
-        (
-            "remove_items agent s1 queues=sales",
-            "~ agent s1: queues sales → none",
-        ),
-        (
-            "update agent s2 skills.french=5",
-            "~ agent s2: skills french=2 → french=5",
-        ),
+        ("add_items agent s1 queues=main", "~ agent s1: queues sales → main,sales"),
+        ("remove_items agent s1 queues=sales", "~ agent s1: queues sales → none"),
+        ("update agent s2 skills.french=5", "~ agent s2: skills french=2 → french=5"),
         ("delete agent s3", "- agent s3"),
         ("delete agent amy", "- agent amy"),
-        (
-            "create agent li name=李娜 extension=1006",
-            "+ extension 1006; + agent li",
-        ),
-        (
-            "update extension 1003 name=42",
-            "~ extension 1003: name none → 42",
-        ),
-        (
-            "update extension 2001 name=\"]#",
-            "~ extension 2001: name Ann → \"]#",
-        ),
+        ("create agent li name=李娜 extension=1006", "+ extension 1006; + agent li"),
+        ("update extension 1003 name=42", "~ extension 1003: name none → 42"),
+        ("update extension 2001 name=\"]#", "~ extension 2001: name Ann → \"]#"),
         ("delete extension 2001", "- extension 2001; - mailbox 2001"),
-        (
-            "update extension 3001 calls_out=2",
-            "~ extension 3001: calls_out 4 → 2",
-        ),
+        ("update extension 3001 calls_out=2", "~ extension 3001: calls_out 4 → 2"),
         ("delete extension 3001", "- extension 3001"),
-        (
-            "update mailbox 2001 language=zh",
-            "~ mailbox 2001: language en → zh",
-        ),
-        (
-            "update number 4101 target=queue:main",
-            "~ number 4101: target queue:sales → queue:main",
-        ),
-        (
-            "update hours office tue=9:00-17:00",
-            "~ hours office: tue closed → 09:00-17:00",
-        ),
+        ("update mailbox 2001 language=zh", "~ mailbox 2001: language en → zh"),
+        ("update number 4101 target=queue:main", "~ number 4101: target queue:sales → queue:main"),
+        ("update hours office tue=9:00-17:00", "~ hours office: tue closed → 09:00-17:00"),
         (
             "delete holiday office:2027-05-01",
             "~ hours office: holidays 2027-01-01 closed,2027-05-01 closed,2027-05-02 closed → 2027-01-01 closed,2027-05-02 closed",
         ),
-        (
-            "update tenant  records_days=30",
-            "~ tenant t: records_days 180 → 30",
-        ),
+        ("update tenant  records_days=30", "~ tenant t: records_days 180 → 30"),
     ] {
         let read = run(&admin(), line).expect(line);
-        assert_eq!(
-            difference(Some(&original().site), &read.site)
-                .lines
-                .join("; "),
-            diff
-        );
+        assert_eq!(difference(Some(&original().site), &read.site).lines.join("; "), diff);
         for (_, comment) in SITE.lines().filter_map(|line| line.split_once('#')) {
-            assert_eq!(
-                read.text.matches(comment).count(),
-                1,
-                "{line}: {}",
-                read.text
-            );
+            assert_eq!(read.text.matches(comment).count(), 1, "{line}: {}", read.text);
         }
     }
     let read = run(&admin(), "update queue main ring_s=20").expect("valid");
@@ -223,11 +159,7 @@ fn supervisors_are_limited_to_their_scope() {
         ("create agent li queues=sales extension=1006", true, true),
         ("update agent s1 extension=1002", true, true),
         ("remove_items agent both queues=sales", true, true),
-        (
-            "create menu shop say=Hi keys.1=queue:sales otherwise=hang_up",
-            true,
-            true,
-        ),
+        ("create menu shop say=Hi keys.1=queue:sales otherwise=hang_up", true, true),
         ("update queue main ring_s=5", true, false),
         ("update queue sales weight=9", true, false),
         ("update queue sales no_agents=queue:main", true, false),
@@ -251,11 +183,7 @@ fn supervisors_are_limited_to_their_scope() {
         for (editor, is_permitted) in [(Editor::default(), unscoped), (sales(), scoped)] {
             let fault = run(&editor, line).err();
             let found = fault.as_ref().map(|fault| &*fault.code);
-            assert_eq!(
-                found,
-                (!is_permitted).then_some(code::FORBIDDEN),
-                "{line}: {editor:?} {fault:?}"
-            );
+            assert_eq!(found, (!is_permitted).then_some(code::FORBIDDEN), "{line}: {editor:?} {fault:?}");
         }
     }
 }
@@ -263,47 +191,27 @@ fn supervisors_are_limited_to_their_scope() {
 #[test]
 fn supervisors_read_and_roll_back_only_what_they_may_edit() {
     let draft = open(&original());
-    let boxes = Editor::default()
-        .list(&draft, 1, "mailbox", None)
-        .expect("permitted");
-    assert_eq!(
-        json!(boxes.objects),
-        json!([{ "name": "2001", "values": {} }])
-    );
+    let boxes = Editor::default().list(&draft, 1, "mailbox", None).expect("permitted");
+    assert_eq!(json!(boxes.objects), json!([{ "name": "2001", "values": {} }]));
     let queues = sales().list(&draft, 1, "queue", None).expect("permitted");
     let choices: Vec<_> = queues.keys.iter().map(|key| &key.choices).collect();
-    assert!(
-        !json!([queues.objects, choices])
-            .to_string()
-            .contains("main")
-    );
+    assert!(!json!([queues.objects, choices]).to_string().contains("main"));
     for (line, is_permitted) in [
         ("update agent s2 name=Sam", true),
         ("update queue main ring_s=9", false),
         ("update tenant  records_days=30", false),
     ] {
         let active = open(&run(&admin(), line).expect(line));
-        assert_eq!(
-            sales().check_rollback(&active, open(&original())).is_ok(),
-            is_permitted,
-            "{line}"
-        );
+        assert_eq!(sales().check_rollback(&active, open(&original())).is_ok(), is_permitted, "{line}");
     }
 }
 
 #[test]
 fn an_unassigned_agent_with_voicemail_cannot_be_claimed() {
-    for (line, is_permitted) in [
-        ("create agent li extension=2001", false),
-        ("create agent li extension=1002", true),
-    ] {
+    for (line, is_permitted) in [("create agent li extension=2001", false), ("create agent li extension=1002", true)] {
         let mut draft = open(&run(&admin(), line).expect(line));
         let edit = json!({"op": "update", "section": "agent", "name": "li", "values": {"queues": "sales"}});
-        let result = sales().edit(
-            &mut draft,
-            &[serde_json::from_value(edit).expect("an edit")],
-            &Files::new(),
-        );
+        let result = sales().edit(&mut draft, &[serde_json::from_value(edit).expect("an edit")], &Files::new());
         assert_eq!(result.is_ok(), is_permitted, "{line}");
     }
 }
@@ -319,30 +227,13 @@ fn outcomes_need_an_unscoped_supervisor() {
 #[test]
 fn history_shows_only_what_the_editor_may_read() {
     for (line, expected, is_in_scope) in [
-        (
-            "update queue sales ring_s=9",
-            "~ queue sales: ring_s unset → 9",
-            true,
-        ),
-        (
-            "update queue main ring_s=9",
-            "~ queue main: ring_s 5 → 9",
-            false,
-        ),
-        (
-            "update mailbox 2001 pin=8642",
-            "~ mailbox 2001: pin *** → ***",
-            false,
-        ),
+        ("update queue sales ring_s=9", "~ queue sales: ring_s unset → 9", true),
+        ("update queue main ring_s=9", "~ queue main: ring_s 5 → 9", false),
+        ("update mailbox 2001 pin=8642", "~ mailbox 2001: pin *** → ***", false),
     ] {
-        let drafts = [
-            open(&original()),
-            open(&run(&admin(), line).expect("valid")),
-        ];
+        let drafts = [open(&original()), open(&run(&admin(), line).expect("valid"))];
         let [all, scoped] = [admin(), sales()].map(|editor| {
-            let [old, new] = drafts
-                .each_ref()
-                .map(|draft| editor.settings(draft).expect("readable"));
+            let [old, new] = drafts.each_ref().map(|draft| editor.settings(draft).expect("readable"));
             changes::changes(&old, &new)
         });
         assert!(all.iter().any(|line| line == expected), "{all:?}");
@@ -355,9 +246,7 @@ fn history_shows_only_what_the_editor_may_read() {
 fn every_section_can_be_listed_edited_removed_and_added() {
     use crate::reference::tests::{example, files};
     let files = files();
-    let parse = |text: &str| {
-        crate::read_with_imports("site.toml", text, &files, &ImportedExtensions::new())
-    };
+    let parse = |text: &str| crate::read_with_imports("site.toml", text, &files, &ImportedExtensions::new());
     let read = parse(&example()).expect("valid");
     let sections = admin().sections();
     assert_eq!(sections.len(), schema::sections().len());
@@ -378,22 +267,12 @@ fn every_section_can_be_listed_edited_removed_and_added() {
                 .map(|key| (key.name.clone(), key.example.as_str().into()))
                 .collect(),
         };
-        draft
-            .apply(&edit(EditOp::Update, &object.name), &Files::new())
-            .expect(kind);
+        draft.apply(&edit(EditOp::Update, &object.name), &Files::new()).expect(kind);
         if section.can_remove {
-            draft
-                .apply(&edit(EditOp::Delete, &object.name), &Files::new())
-                .expect(kind);
+            draft.apply(&edit(EditOp::Delete, &object.name), &Files::new()).expect(kind);
             assert!(!list(&draft).objects.contains(object), "{kind}");
-            let name = if object.name.starts_with('#') {
-                ""
-            } else {
-                object.name.as_str()
-            };
-            draft
-                .apply(&edit(EditOp::Create, name), &Files::new())
-                .expect(kind);
+            let name = if object.name.starts_with('#') { "" } else { object.name.as_str() };
+            draft.apply(&edit(EditOp::Create, name), &Files::new()).expect(kind);
         }
         assert_eq!(list(&draft).objects, before.objects, "{kind}");
     }

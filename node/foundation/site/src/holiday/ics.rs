@@ -26,10 +26,7 @@ struct Event {
 /// The days from the year `since` on. Recurrences end with the year `horizon`.
 pub(super) fn dates(bytes: &[u8], since: i16, horizon: i16) -> Result<BTreeSet<Date>, Error> {
     if bytes.len() > limits::CALENDAR_BYTES_MAX {
-        return Err(Error::new(
-            "the calendar is larger than 2 MiB",
-            "export only the holidays",
-        ));
+        return Err(Error::new("the calendar is larger than 2 MiB", "export only the holidays"));
     }
     let events = events(properties(bytes)?)?;
     let mut rules = events.iter().filter_map(|event| event.find("RRULE"));
@@ -46,10 +43,7 @@ pub(super) fn dates(bytes: &[u8], since: i16, horizon: i16) -> Result<BTreeSet<D
         }
     }
     let mut dates = BTreeSet::new();
-    for event in events
-        .iter()
-        .filter(|event| event.value("STATUS") != Some("CANCELLED"))
-    {
+    for event in events.iter().filter(|event| event.value("STATUS") != Some("CANCELLED")) {
         let start = event
             .find("DTSTART")
             .ok_or_else(|| Error::new("the event has no DTSTART", "add its date").at(event.line))?;
@@ -58,12 +52,7 @@ pub(super) fn dates(bytes: &[u8], since: i16, horizon: i16) -> Result<BTreeSet<D
         let (uid, is_override) = (event.value("UID"), event.find("RECURRENCE-ID").is_some());
         for start in event.starts(start, since, horizon)? {
             if is_override || !overridden.contains(&(uid, start)) {
-                dates.extend(
-                    start
-                        .series(1.day())
-                        .take(length)
-                        .filter(|date| date.year() >= since),
-                );
+                dates.extend(start.series(1.day()).take(length).filter(|date| date.year() >= since));
             }
             if dates.len() > limits::HOLIDAYS_MAX {
                 return Err(too_many(event.line));
@@ -74,26 +63,16 @@ pub(super) fn dates(bytes: &[u8], since: i16, horizon: i16) -> Result<BTreeSet<D
 }
 
 fn too_many(line: u64) -> Error {
-    Error::new(
-        "too many holidays",
-        format!("use at most {} days", limits::HOLIDAYS_MAX),
-    )
-    .at(line)
+    Error::new("too many holidays", format!("use at most {} days", limits::HOLIDAYS_MAX)).at(line)
 }
 
 fn malformed(what: impl Into<String>, line: u64) -> Error {
-    Error::new(
-        what,
-        "export the calendar again as an iCalendar (.ics) file",
-    )
-    .at(line)
+    Error::new(what, "export the calendar again as an iCalendar (.ics) file").at(line)
 }
 
 fn properties(bytes: &[u8]) -> Result<Vec<Property>, Error> {
     // All that is interpreted is ASCII, so a fold within a UTF-8 sequence does no harm.
-    let text = String::from_utf8_lossy(bytes)
-        .replace("\r\n", "\n")
-        .to_ascii_uppercase();
+    let text = String::from_utf8_lossy(bytes).replace("\r\n", "\n").to_ascii_uppercase();
     let mut lines: Vec<(u64, String)> = Vec::new();
     for (line, text) in (1..).zip(text.trim_start_matches('\u{feff}').split(['\n', '\r'])) {
         match (text.strip_prefix([' ', '\t']), lines.last_mut()) {
@@ -128,10 +107,7 @@ fn events(properties: Vec<Property>) -> Result<Vec<Event>, Error> {
         let line = property.line;
         match (parent, property.name.as_str(), property.value.as_str()) {
             ("VCALENDAR", "BEGIN", "VEVENT") => {
-                events.push(Event {
-                    line,
-                    properties: Vec::new(),
-                });
+                events.push(Event { line, properties: Vec::new() });
                 open.push(property);
             }
             ("", "BEGIN", "VCALENDAR")
@@ -150,9 +126,7 @@ fn events(properties: Vec<Property>) -> Result<Vec<Event>, Error> {
                 let Some(event) = events.last_mut() else {
                     continue;
                 };
-                if ["DTSTART", "DTEND", "DURATION", "RRULE"].contains(&name)
-                    && event.find(name).is_some()
-                {
+                if ["DTSTART", "DTEND", "DURATION", "RRULE"].contains(&name) && event.find(name).is_some() {
                     return Err(malformed(format!("duplicate {name}"), line));
                 }
                 event.properties.push(property);
@@ -161,10 +135,7 @@ fn events(properties: Vec<Property>) -> Result<Vec<Event>, Error> {
         }
     }
     match open.last() {
-        Some(begin) => Err(malformed(
-            format!("END:{} is missing", begin.value),
-            begin.line,
-        )),
+        Some(begin) => Err(malformed(format!("END:{} is missing", begin.value), begin.line)),
         None if events.is_empty() => Err(malformed("the calendar has no events", 1)),
         None => Ok(events),
     }
@@ -172,9 +143,7 @@ fn events(properties: Vec<Property>) -> Result<Vec<Event>, Error> {
 
 impl Event {
     fn find(&self, name: &str) -> Option<&Property> {
-        self.properties
-            .iter()
-            .find(|property| property.name == name)
+        self.properties.iter().find(|property| property.name == name)
     }
 
     fn value(&self, name: &str) -> Option<&str> {
@@ -185,20 +154,11 @@ impl Event {
     fn length(&self, start: Date) -> Result<usize, Error> {
         let days = match (self.find("DTEND"), self.find("DURATION")) {
             (None, None) => 1,
-            (Some(end), _) => {
-                usize::try_from((end.date(&end.value)? - start).get_days()).map_err(|_| {
-                    Error::new("the event ends before it starts", "correct DTEND").at(end.line)
-                })?
-            }
+            (Some(end), _) => usize::try_from((end.date(&end.value)? - start).get_days())
+                .map_err(|_| Error::new("the event ends before it starts", "correct DTEND").at(end.line))?,
             (None, Some(duration)) => {
                 let days = [('D', 1), ('W', 7)].into_iter().find_map(|(unit, days)| {
-                    duration
-                        .value
-                        .strip_prefix('P')?
-                        .strip_suffix(unit)?
-                        .parse::<usize>()
-                        .ok()?
-                        .checked_mul(days)
+                    duration.value.strip_prefix('P')?.strip_suffix(unit)?.parse::<usize>().ok()?.checked_mul(days)
                 });
                 days.ok_or_else(|| duration.unsupported("use whole days, such as P2D"))?
             }
@@ -214,25 +174,16 @@ impl Event {
         let mut starts = self.listed("RDATE")?;
         starts.insert(start);
         if let Some(property) = self.find("RRULE") {
-            let rule =
-                Rule::parse(&property.value, start).map_err(|error| error.at(property.line))?;
+            let rule = Rule::parse(&property.value, start).map_err(|error| error.at(property.line))?;
             // An occurrence may extend over the turn of the year.
-            starts.extend(
-                rule.occurrences(horizon)
-                    .filter(|date| date.year() >= since - 1),
-            );
+            starts.extend(rule.occurrences(horizon).filter(|date| date.year() >= since - 1));
         }
         Ok(&starts - &self.listed("EXDATE")?)
     }
 
     fn listed(&self, name: &str) -> Result<BTreeSet<Date>, Error> {
-        let lists = self
-            .properties
-            .iter()
-            .filter(|property| property.name == name);
-        lists
-            .flat_map(|list| list.value.split(',').map(move |text| list.date(text)))
-            .collect()
+        let lists = self.properties.iter().filter(|property| property.name == name);
+        lists.flat_map(|list| list.value.split(',').map(move |text| list.date(text))).collect()
     }
 }
 
@@ -241,29 +192,16 @@ impl Property {
     fn date(&self, text: &str) -> Result<Date, Error> {
         let text = text.strip_suffix("T000000").unwrap_or(text);
         if text.contains('T') {
-            return Err(self.unsupported(
-                "make it an all-day event, or use a [[holiday]] with `date` and `open`",
-            ));
+            return Err(self.unsupported("make it an all-day event, or use a [[holiday]] with `date` and `open`"));
         }
         let date = text.parse::<Date>().ok().filter(|_| text.len() == 8);
         date.ok_or_else(|| {
-            Error::new(
-                format!("invalid date \"{}\" in {}", cell::excerpt(text), self.name),
-                "use YYYYMMDD",
-            )
-            .at(self.line)
+            Error::new(format!("invalid date \"{}\" in {}", cell::excerpt(text), self.name), "use YYYYMMDD")
+                .at(self.line)
         })
     }
 
     fn unsupported(&self, next: &str) -> Error {
-        Error::new(
-            format!(
-                "{}:{} is not supported",
-                self.name,
-                cell::excerpt(&self.value)
-            ),
-            next,
-        )
-        .at(self.line)
+        Error::new(format!("{}:{} is not supported", self.name, cell::excerpt(&self.value)), next).at(self.line)
     }
 }

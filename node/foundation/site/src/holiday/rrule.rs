@@ -29,13 +29,7 @@ impl Rule {
                 "use a rule such as FREQ=YEARLY;BYMONTH=11;BYDAY=4TH, or list the dates",
             )
         };
-        let mut rule = Self {
-            start,
-            interval: 1,
-            count: usize::MAX,
-            until: Date::MAX,
-            ..Self::default()
-        };
+        let mut rule = Self { start, interval: 1, count: usize::MAX, until: Date::MAX, ..Self::default() };
         for part in text.split(';').filter(|part| !part.is_empty()) {
             rule.set(part).ok_or_else(|| unsupported(part))?;
         }
@@ -56,9 +50,7 @@ impl Rule {
     fn set(&mut self, part: &str) -> Option<()> {
         let positive = |text: &str| text.parse::<usize>().ok().filter(|number| *number > 0);
         let list = |text: &str, min: i8, max: i8| {
-            text.split(',')
-                .map(|text| ordinal(text, min, max))
-                .collect::<Option<BTreeSet<i8>>>()
+            text.split(',').map(|text| ordinal(text, min, max)).collect::<Option<BTreeSet<i8>>>()
         };
         match part.split_once('=')? {
             ("FREQ", "YEARLY") | ("WKST", _) => {}
@@ -68,9 +60,7 @@ impl Rule {
             ("BYMONTH", text) => self.months = list(text, 1, 12)?,
             ("BYMONTHDAY", text) => self.days = list(text, -31, 31)?,
             ("BYSETPOS", text) => self.positions = list(text, -31, 31)?,
-            ("BYDAY", text) => {
-                self.weekdays = text.split(',').map(weekday).collect::<Option<_>>()?
-            }
+            ("BYDAY", text) => self.weekdays = text.split(',').map(weekday).collect::<Option<_>>()?,
             _ => return None,
         }
         Some(())
@@ -79,30 +69,20 @@ impl Rule {
     /// The occurrences after the start, which counts as the first, through the year `horizon`.
     pub(super) fn occurrences(&self, horizon: i16) -> impl Iterator<Item = Date> {
         let years = (self.start.year()..=horizon).step_by(self.interval);
-        let dates = years
-            .flat_map(move |year| self.in_year(year))
-            .filter(move |date| *date > self.start);
-        dates
-            .take_while(move |date| *date <= self.until)
-            .take(self.count - 1)
+        let dates = years.flat_map(move |year| self.in_year(year)).filter(move |date| *date > self.start);
+        dates.take_while(move |date| *date <= self.until).take(self.count - 1)
     }
 
     fn in_year(&self, year: i16) -> BTreeSet<Date> {
-        let dates = self
-            .months
-            .iter()
-            .flat_map(|month| (1..=31).filter_map(move |day| Date::new(year, *month, day).ok()));
+        let dates =
+            self.months.iter().flat_map(|month| (1..=31).filter_map(move |day| Date::new(year, *month, day).ok()));
         let dates: BTreeSet<Date> = dates.filter(|date| self.matches(*date)).collect();
         if self.positions.is_empty() {
             return dates;
         }
         let chosen = self.positions.iter().filter_map(|position| {
             let index = usize::from(position.unsigned_abs()) - 1;
-            if *position > 0 {
-                dates.iter().nth(index)
-            } else {
-                dates.iter().nth_back(index)
-            }
+            if *position > 0 { dates.iter().nth(index) } else { dates.iter().nth_back(index) }
         });
         chosen.copied().collect()
     }
@@ -111,30 +91,18 @@ impl Rule {
         let (day, left) = (date.day(), date.days_in_month() - date.day());
         let weekday = date.weekday().to_monday_zero_offset();
         let is_day = self.days.contains(&day) || self.days.contains(&(-1 - left));
-        let is_weekday = [0, 1 + (day - 1) / 7, -1 - left / 7]
-            .into_iter()
-            .any(|nth| self.weekdays.contains(&(nth, weekday)));
+        let is_weekday =
+            [0, 1 + (day - 1) / 7, -1 - left / 7].into_iter().any(|nth| self.weekdays.contains(&(nth, weekday)));
         (self.days.is_empty() || is_day) && (self.weekdays.is_empty() || is_weekday)
     }
 }
 
 fn ordinal(text: &str, min: i8, max: i8) -> Option<i8> {
-    text.parse::<i8>()
-        .ok()
-        .filter(|number| *number != 0 && (min..=max).contains(number))
+    text.parse::<i8>().ok().filter(|number| *number != 0 && (min..=max).contains(number))
 }
 
 fn weekday(text: &str) -> Option<(i8, i8)> {
-    let (nth, weekday) = WEEKDAYS
-        .into_iter()
-        .zip(0..)
-        .find_map(|(name, weekday)| Some((text.strip_suffix(name)?, weekday)))?;
-    Some((
-        if nth.is_empty() {
-            0
-        } else {
-            ordinal(nth, -5, 5)?
-        },
-        weekday,
-    ))
+    let (nth, weekday) =
+        WEEKDAYS.into_iter().zip(0..).find_map(|(name, weekday)| Some((text.strip_suffix(name)?, weekday)))?;
+    Some((if nth.is_empty() { 0 } else { ordinal(nth, -5, 5)? }, weekday))
 }

@@ -33,10 +33,7 @@ fn opened_countries_are_told_as_they_are() {
     let germany = "country = \"DE\"";
     let of_all = format!("{germany}\ncountries = [\"AT\"]\nnumbers_open = [\"0900 1\"]");
     let of_all = describe_allowed(&site(&of_all, "", "").expect("valid"));
-    assert!(
-        of_all.contains("domestic numbers and AT, +499001;"),
-        "{of_all}"
-    );
+    assert!(of_all.contains("domestic numbers and AT, +499001;"), "{of_all}");
     let own = site(germany, "countries = [\"AT\", \"CH\"]", "").expect("valid");
     assert_eq!(describe_exceptions(&own), ["1001 may also call AT, CH"]);
     let everywhere = site(germany, "countries = [\"all\"]", "").expect("valid");
@@ -98,16 +95,8 @@ fn closed_short_numbers_stay_closed_however_they_are_written() {
         let keys = format!("country = \"{country}\"\ncountries = [\"all\"]");
         let own = site(&keys, "", "").expect("valid");
         let abroad = site("country = \"US\"\ncountries = [\"all\"]", "", "").expect("valid");
-        let Numbering {
-            country: code,
-            trunk_prefix,
-            international_prefix,
-            ..
-        } = &own.numbering;
-        let whole = [
-            format!("+{code}{short}"),
-            format!("+{code}{trunk_prefix}{short}"),
-        ];
+        let Numbering { country: code, trunk_prefix, international_prefix, .. } = &own.numbering;
+        let whole = [format!("+{code}{short}"), format!("+{code}{trunk_prefix}{short}")];
         for number in &whole {
             assert!(!may(&abroad, "1001", number), "{number} from abroad");
         }
@@ -145,10 +134,7 @@ fn whole_numbers_that_begin_like_services_are_open() {
 fn site_without_country_closes_all_country_codes() {
     let plain = site("", "", "").expect("valid");
     let told = describe_allowed(&plain);
-    assert!(
-        told.contains("with +, 00 or 011 are barred") && told.contains("country"),
-        "{told}"
-    );
+    assert!(told.contains("with +, 00 or 011 are barred") && told.contains("country"), "{told}");
     let listed = "countries = [\"AT\"]\nnumbers_open = [\"0113\"]\nnumbers_closed = [\"0900\"]";
     let of_all = site(listed, "", "").expect("valid");
     assert!(
@@ -175,21 +161,15 @@ fn site_without_country_closes_all_country_codes() {
         assert_eq!(may(&own, "1001", number), is_listed, "own: {number}");
         assert!(may(&plain, "1002", number), "a fixed device: {number}");
     }
-    assert_eq!(
-        barring_reason(&plain, "0044207"),
-        "it may be international, since [tenant] has no country"
-    );
+    assert_eq!(barring_reason(&plain, "0044207"), "it may be international, since [tenant] has no country");
 }
 
 #[test]
 fn site_without_country_opens_all_abroad_when_told_to() {
     let all = site("countries = [\"all\"]", "", "").expect("valid");
-    for (number, is_open) in [
-        ("00442071234567", true),
-        ("+18765550100", true),
-        ("00449011234567", false),
-        ("011442071234567", false),
-    ] {
+    for (number, is_open) in
+        [("00442071234567", true), ("+18765550100", true), ("00449011234567", false), ("011442071234567", false)]
+    {
         assert_eq!(may(&all, "1001", number), is_open, "{number}");
     }
 }
@@ -218,10 +198,7 @@ target = "outside:90043123456"
     for (number, is_open) in [("0043123456", true), ("0043123457", false), ("1180", true)] {
         assert_eq!(may(&site, "1001", number), is_open, "{number}");
     }
-    assert_eq!(
-        describe_allowed(&site),
-        "international and premium-rate numbers are barred for extensions"
-    );
+    assert_eq!(describe_allowed(&site), "international and premium-rate numbers are barred for extensions");
 }
 
 #[test]
@@ -306,10 +283,7 @@ per_minute = "0.035"
     let extension = &site.extensions[&Extension::from("1001")];
     assert_eq!(extension.limits, wanted);
     assert_eq!(extension.client, Some(ClientName::from("acme")));
-    let three = LimitSpec {
-        calls: Some(3),
-        ..wanted
-    };
+    let three = LimitSpec { calls: Some(3), ..wanted };
     assert_eq!(site.clients[&ClientName::from("acme")].limits, three);
     assert_eq!(site.trunks[&TrunkName::from("telco")].limits, three);
     assert_eq!(site.tariff.price("+49301"), Some(35_000));
@@ -333,12 +307,7 @@ fn a_changed_price_is_told_with_its_numbers() {
 fn mistakes_about_limits_are_told() {
     for (tenant, extension, more, words) in [
         ("currency = \"euro\"", "", "", "not a currency"),
-        (
-            "",
-            "cost_per_day = \"1,50\"",
-            "",
-            "use a value such as \"20.00\"",
-        ),
+        ("", "cost_per_day = \"1,50\"", "", "use a value such as \"20.00\""),
         ("", "cost_per_day = \"1.0000001\"", "", "a valid amount"),
         ("", "countries = [\"Austria\"]", "", "a known country"),
         ("", "hours_out = \"office\"", "", "unknown hours `office`"),
@@ -358,12 +327,7 @@ fn mistakes_about_limits_are_told() {
 
 #[test]
 fn amounts_are_shown_as_people_write_them() {
-    for (millionths, text) in [
-        (0, "0.00"),
-        (7_500_000, "7.50"),
-        (35_000, "0.035"),
-        (1_234_567_890, "1234.56789"),
-    ] {
+    for (millionths, text) in [(0, "0.00"), (7_500_000, "7.50"), (35_000, "0.035"), (1_234_567_890, "1234.56789")] {
         assert_eq!(format_amount(millionths), text);
     }
 }

@@ -10,11 +10,7 @@ pub(crate) fn parse(site: &Site, text: &str) -> Option<Result<Target, String>> {
     let (kind, name) = text.split_once(':')?;
     let number = match kind {
         "parking" => name.to_owned(),
-        "night" => site
-            .hours
-            .get(&HoursName::from(name))
-            .map(|spec| spec.night.code.clone())
-            .unwrap_or_default(),
+        "night" => site.hours.get(&HoursName::from(name)).map(|spec| spec.night.code.clone()).unwrap_or_default(),
         "dnd" => BlfToggle::Dnd.number(site, name),
         "signed_in" => BlfToggle::SignedIn.number(site, name),
         "not_ready" => BlfToggle::NotReady.number(site, name),

@@ -51,8 +51,5 @@ pub fn url(site: &Site, phone: Mac, model: Option<&ResolvedModel>, ports: Ports)
     }
     let address = settings::servers(site, phone).next()?;
     let file = model.map_or("", |known| known.model.maker.url_file_name());
-    Some(format!(
-        "http://{}/{file}",
-        SocketAddr::new(address, ports.files)
-    ))
+    Some(format!("http://{}/{file}", SocketAddr::new(address, ports.files)))
 }

@@ -38,10 +38,7 @@ impl PhoneVendor {
             Self::Yealink | Self::Fanvil => before.is_empty() && ending == "cfg",
             Self::Grandstream => before == "cfg" && ending == "xml",
             Self::Poly => ["", "poly"].contains(&before) && ending == "cfg",
-            Self::Snom => {
-                (before.is_empty() || before.starts_with("snom"))
-                    && ["htm", "xml"].contains(&ending)
-            }
+            Self::Snom => (before.is_empty() || before.starts_with("snom")) && ["htm", "xml"].contains(&ending),
         }
     }
 
@@ -91,14 +88,7 @@ const fn model(
     (lines, keys): (usize, usize),
     template: &'static str,
 ) -> Model {
-    Model {
-        name,
-        phones,
-        maker,
-        lines,
-        keys,
-        template,
-    }
+    Model { name, phones, maker, lines, keys, template }
 }
 
 use PhoneVendor::{Fanvil, Grandstream, Poly, Snom, Yealink};
@@ -144,19 +134,14 @@ impl ResolvedModel {
 pub fn find_model(site: &Site, name: &str) -> Option<ResolvedModel> {
     let own = site.provisioning.models.get(name);
     let model = built_in(own.map_or(name, |own| &own.like))?;
-    Some(ResolvedModel {
-        model,
-        own: own.map(|own| own.template),
-    })
+    Some(ResolvedModel { model, own: own.map(|own| own.template) })
 }
 
 pub fn names(site: &Site) -> Vec<Cow<'_, str>> {
     let own = site.provisioning.models.keys();
     let own = own.filter(|name| built_in(name).is_none());
     let built_in = MODELS.iter().map(|model| Cow::Borrowed(model.name));
-    built_in
-        .chain(own.map(|name| name.as_str().into()))
-        .collect()
+    built_in.chain(own.map(|name| name.as_str().into())).collect()
 }
 
 /// The name of a file that a phone asks for, if it has a hardware address.
@@ -190,12 +175,8 @@ impl RequestedFile {
 
     /// The master file that points a Poly phone to its settings, if that is what it asks for.
     pub fn master_file(&self, maker: PhoneVendor) -> Option<String> {
-        (maker == Poly && self.before.is_empty()).then(|| {
-            format!(
-                "<?xml version=\"1.0\"?>\n<APPLICATION CONFIG_FILES=\"poly{}.cfg\"/>\n",
-                self.mac
-            )
-        })
+        (maker == Poly && self.before.is_empty())
+            .then(|| format!("<?xml version=\"1.0\"?>\n<APPLICATION CONFIG_FILES=\"poly{}.cfg\"/>\n", self.mac))
     }
 
     /// Whether Yealink phones ask by this name for what all phones of one model share, such as
@@ -228,18 +209,11 @@ mod tests {
 
     #[test]
     fn poly_master_file_names_the_settings() {
-        let [master, settings] = ["/0004f2abcdef.cfg", "/poly0004f2abcdef.cfg"]
-            .map(|path| RequestedFile::from_path(path).expect(path));
+        let [master, settings] =
+            ["/0004f2abcdef.cfg", "/poly0004f2abcdef.cfg"].map(|path| RequestedFile::from_path(path).expect(path));
         assert!(master.is_device_config(Poly) && settings.is_device_config(Poly));
-        assert!(
-            master
-                .master_file(Poly)
-                .is_some_and(|text| text.contains("\"poly0004f2abcdef.cfg\""))
-        );
-        assert_eq!(
-            (settings.master_file(Poly), master.master_file(Yealink)),
-            (None, None)
-        );
+        assert!(master.master_file(Poly).is_some_and(|text| text.contains("\"poly0004f2abcdef.cfg\"")));
+        assert_eq!((settings.master_file(Poly), master.master_file(Yealink)), (None, None));
     }
 
     #[test]
@@ -257,17 +231,10 @@ mod tests {
         ] {
             assert_eq!(RequestedFile::from_path(path), None, "{path}");
         }
-        for path in [
-            "/001565abcdef.boot",
-            "/cfg001565abcdef.bin",
-            "/y000000000044.cfg",
-            "/firmware001565abcdef.rom",
-        ] {
+        for path in ["/001565abcdef.boot", "/cfg001565abcdef.bin", "/y000000000044.cfg", "/firmware001565abcdef.rom"] {
             let asked = RequestedFile::from_path(path).expect(path);
             let makers = [Yealink, Fanvil, Grandstream, Snom];
-            let own = makers
-                .into_iter()
-                .find(|maker| asked.is_device_config(*maker));
+            let own = makers.into_iter().find(|maker| asked.is_device_config(*maker));
             assert_eq!(own, None, "{path}");
             assert_eq!(asked.is_shared(), path.starts_with("/y"), "{path}");
         }
@@ -278,10 +245,7 @@ mod tests {
         let mut site = Site::default();
         let template = BlobId([1; 32]);
         for name in ["snom-d7xx", "reception"] {
-            let own = strowger_model::site::PhoneModel {
-                like: "yealink-t4x".to_owned(),
-                template,
-            };
+            let own = strowger_model::site::PhoneModel { like: "yealink-t4x".to_owned(), template };
             site.provisioning.models.insert(name.to_owned(), own);
             let known = find_model(&site, name).expect(name);
             assert_eq!((known.model.maker, known.own), (Yealink, Some(template)));

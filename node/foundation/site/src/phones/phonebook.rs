@@ -41,24 +41,15 @@ impl Phonebook {
     }
 
     pub(super) fn for_phone(site: &Site, phone: &PhoneSpec, server: SocketAddr) -> Option<Self> {
-        Some(Self::new(
-            format!("{server}/{}", phone.mac),
-            entries(site, phone)?,
-        ))
+        Some(Self::new(format!("{server}/{}", phone.mac), entries(site, phone)?))
     }
 }
 
 /// The phone whose phonebook a path names: `MAC/phonebook.xml`, or Poly's `MAC-directory.xml`.
 pub fn requested_by(path: &str) -> Option<Mac> {
-    let stem = path
-        .strip_suffix("-directory.xml")
-        .or_else(|| path.strip_suffix(FILE_NAME)?.strip_suffix('/'))?;
+    let stem = path.strip_suffix("-directory.xml").or_else(|| path.strip_suffix(FILE_NAME)?.strip_suffix('/'))?;
     // Every Poly phone also asks for the global directory, which must not count as guessing a MAC address.
-    stem.rsplit('/')
-        .next()?
-        .parse()
-        .ok()
-        .filter(|mac| *mac != Mac([0; 6]))
+    stem.rsplit('/').next()?.parse().ok().filter(|mac| *mac != Mac([0; 6]))
 }
 
 /// A phone's phonebook in its vendor's XML format; `None` if the site has none.
@@ -70,14 +61,9 @@ pub fn document(site: &Site, phone: &PhoneSpec, vendor: PhoneVendor) -> Option<S
         PhoneVendor::Poly => ("<directory><item_list>", "</item_list></directory>"),
         PhoneVendor::Snom => ("<tbook complete=\"true\" e=\"2\">", "</tbook>"),
     };
-    let items: String = entries(site, phone)?
-        .iter()
-        .enumerate()
-        .map(|(index, entry)| item(vendor, index, entry))
-        .collect();
-    Some(format!(
-        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n{open}\n{items}{close}\n"
-    ))
+    let items: String =
+        entries(site, phone)?.iter().enumerate().map(|(index, entry)| item(vendor, index, entry)).collect();
+    Some(format!("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n{open}\n{items}{close}\n"))
 }
 
 fn item(vendor: PhoneVendor, index: usize, entry: &PhonebookEntry) -> String {
@@ -88,9 +74,7 @@ fn item(vendor: PhoneVendor, index: usize, entry: &PhonebookEntry) -> String {
     let [name, number] = [&name, &entry.number].map(|text| escaped(text, TemplateEscaping::Xml));
     match vendor {
         PhoneVendor::Yealink | PhoneVendor::Fanvil => {
-            format!(
-                "<DirectoryEntry><Name>{name}</Name><Telephone>{number}</Telephone></DirectoryEntry>\n"
-            )
+            format!("<DirectoryEntry><Name>{name}</Name><Telephone>{number}</Telephone></DirectoryEntry>\n")
         }
         PhoneVendor::Grandstream => format!(
             "<Contact><FirstName>{name}</FirstName><LastName></LastName><Phone type=\"Work\">\
@@ -105,18 +89,12 @@ fn item(vendor: PhoneVendor, index: usize, entry: &PhonebookEntry) -> String {
 
 fn entries(site: &Site, phone: &PhoneSpec) -> Option<Vec<PhonebookEntry>> {
     site.provisioning.has_phonebook.then(|| {
-        let lines = phone
-            .extensions
-            .iter()
-            .filter_map(|line| site.extensions.get(line));
+        let lines = phone.extensions.iter().filter_map(|line| site.extensions.get(line));
         let clients: BTreeSet<_> = lines.map(|spec| spec.client.as_ref()).collect();
         let mut entries: Vec<_> = listed(site)
             .filter(|(client, ..)| clients.contains(client))
             .take(PHONEBOOK_ENTRIES)
-            .map(|(_, name, number)| PhonebookEntry {
-                name: name.to_owned(),
-                number: number.to_owned(),
-            })
+            .map(|(_, name, number)| PhonebookEntry { name: name.to_owned(), number: number.to_owned() })
             .collect();
         entries.sort_by_cached_key(|entry| entry.name.to_lowercase());
         entries
@@ -125,19 +103,14 @@ fn entries(site: &Site, phone: &PhoneSpec) -> Option<Vec<PhonebookEntry>> {
 
 /// The client, name and number of every entry, contacts first. An extension without a name takes its agent's.
 fn listed(site: &Site) -> impl Iterator<Item = (Option<&ClientName>, &str, &str)> {
-    let agents: BTreeMap<_, _> = site
-        .agents
-        .values()
-        .filter_map(|agent| agent.extension.as_ref().zip(agent.name.as_deref()))
-        .collect();
+    let agents: BTreeMap<_, _> =
+        site.agents.values().filter_map(|agent| agent.extension.as_ref().zip(agent.name.as_deref())).collect();
     let extensions = site.extensions.iter().filter_map(move |(number, spec)| {
         let name = spec.name.as_deref().or(agents.get(number).copied())?;
         (!spec.is_unlisted).then_some((spec.client.as_ref(), name, number.as_str()))
     });
     let contacts = site.provisioning.contacts.values();
-    contacts
-        .map(|one| (one.client.as_ref(), one.name.as_str(), one.number.as_str()))
-        .chain(extensions)
+    contacts.map(|one| (one.client.as_ref(), one.name.as_str(), one.number.as_str())).chain(extensions)
 }
 
 /// Names each phonebook that is too long for a phone.
@@ -208,31 +181,11 @@ mod tests {
     fn names_are_escaped_and_fit_the_vendors_fields() {
         let site = read(SITE).site;
         for (vendor, line, wanted) in [
-            (
-                PhoneVendor::Yealink,
-                "31",
-                "<Name>Zoë &lt;R&amp;D&gt;</Name><Telephone>31<",
-            ),
-            (
-                PhoneVendor::Fanvil,
-                "31",
-                "<FanvilIPPhoneDirectory>\n<DirectoryEntry><Name>taxi<",
-            ),
-            (
-                PhoneVendor::Grandstream,
-                "31",
-                "<FirstName>Zoë &lt;R&amp;D&gt;<",
-            ),
-            (
-                PhoneVendor::Snom,
-                "31",
-                "index=\"1\"><name>Zoë &lt;R&amp;D&gt;<",
-            ),
-            (
-                PhoneVendor::Poly,
-                "41",
-                "<fn>北京市朝阳区建国门外大街一</fn><ct>41<",
-            ),
+            (PhoneVendor::Yealink, "31", "<Name>Zoë &lt;R&amp;D&gt;</Name><Telephone>31<"),
+            (PhoneVendor::Fanvil, "31", "<FanvilIPPhoneDirectory>\n<DirectoryEntry><Name>taxi<"),
+            (PhoneVendor::Grandstream, "31", "<FirstName>Zoë &lt;R&amp;D&gt;<"),
+            (PhoneVendor::Snom, "31", "index=\"1\"><name>Zoë &lt;R&amp;D&gt;<"),
+            (PhoneVendor::Poly, "41", "<fn>北京市朝阳区建国门外大街一</fn><ct>41<"),
         ] {
             let text = document(&site, &phone(line), vendor).expect("enabled");
             assert!(text.contains(wanted), "{text}");
@@ -242,38 +195,20 @@ mod tests {
     #[test]
     fn phones_keep_their_contacts_unless_the_site_opts_in() {
         let off = read(&SITE.replace("phonebook = true", ""));
-        assert!(
-            off.ineffective
-                .concat()
-                .contains("[[contact]] has no effect")
-        );
+        assert!(off.ineffective.concat().contains("[[contact]] has no effect"));
         assert_eq!(document(&off.site, &phone("31"), PhoneVendor::Poly), None);
         let on = read(SITE).site;
         for model in MODELS {
-            assert!(
-                configuration(&off.site, model.name).len() < configuration(&on, model.name).len()
-            );
+            assert!(configuration(&off.site, model.name).len() < configuration(&on, model.name).len());
         }
     }
 
     #[test]
     fn excess_entries_and_unroutable_contacts_are_reported() {
-        let parsed = read(&format!(
-            "{SITE}[[extension]]\nrange = '2000-3499'\nname = '{}'\n",
-            "\"".repeat(60)
-        ));
+        let parsed = read(&format!("{SITE}[[extension]]\nrange = '2000-3499'\nname = '{}'\n", "\"".repeat(60)));
         let warnings = parsed.ineffective.concat();
         assert!(warnings.contains("has 1502 entries"), "{warnings}");
-        assert_eq!(
-            warnings.matches("no route matches").count(),
-            1,
-            "{warnings}"
-        );
-        assert_eq!(
-            configuration(&parsed.site, "snom-d7xx")
-                .matches("<item ")
-                .count(),
-            PHONEBOOK_ENTRIES
-        );
+        assert_eq!(warnings.matches("no route matches").count(), 1, "{warnings}");
+        assert_eq!(configuration(&parsed.site, "snom-d7xx").matches("<item ").count(), PHONEBOOK_ENTRIES);
     }
 }

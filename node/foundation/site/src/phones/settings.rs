@@ -106,11 +106,7 @@ impl Settings {
             .collect();
         lines.first()?;
         let spare = (lines.len() + 1..=model.lines).collect();
-        let wanted = if phone.lamps.is_empty() {
-            &site.provisioning.lamps
-        } else {
-            &phone.lamps
-        };
+        let wanted = if phone.lamps.is_empty() { &site.provisioning.lamps } else { &phone.lamps };
         let is_other = |target: &&Target| match target {
             Target::Extension(extension) => !phone.extensions.contains(extension),
             Target::Queue(_) | Target::Group(_) | Target::Outside(_) | Target::Script(_) => true,
@@ -131,25 +127,17 @@ impl Settings {
             login: login_name(phone.mac),
             password,
             servers: servers(site, phone.mac)
-                .map(|address| Server {
-                    address: format_host(address),
-                    port: ports.sip,
-                    tls_port: ports.tls,
-                })
+                .map(|address| Server { address: format_host(address), port: ports.sip, tls_port: ports.tls })
                 .collect(),
             secure: secure.max().unwrap_or(EncryptionPolicy::Off).as_str(),
             authority: authority.unwrap_or_default(),
             expires_s: limits::PHONE_EXPIRES_S,
             auto_answer: phone.auto_answer,
-            lamps: lamps
-                .map(|(key, (number, label))| BlfKey { key, number, label })
-                .collect(),
+            lamps: lamps.map(|(key, (number, label))| BlfKey { key, number, label }).collect(),
             pickup: site.codes.pickup.clone(),
             messages: site.codes.messages.clone(),
             zone: Zone::from_name(&site.timezone),
-            phonebook: first.and_then(|first| {
-                Phonebook::for_phone(site, phone, SocketAddr::new(first, ports.files))
-            }),
+            phonebook: first.and_then(|first| Phonebook::for_phone(site, phone, SocketAddr::new(first, ports.files))),
             lines,
             spare,
         })
@@ -158,27 +146,11 @@ impl Settings {
     /// Settings with everything that there may be, to try templates with.
     pub fn sample() -> Self {
         let text = |text: &str| text.to_owned();
-        let line = |number, extension: &str, label: &str| Line {
-            number,
-            extension: text(extension),
-            label: text(label),
-        };
-        let server = |address: &str| Server {
-            address: text(address),
-            port: 5060,
-            tls_port: 5061,
-        };
-        let lamp = |key, number: &str| BlfKey {
-            key,
-            number: text(number),
-            label: text("Workshop"),
-        };
-        let change = |month, hour| DstTransition {
-            month,
-            week: 5,
-            weekday: 0,
-            hour,
-        };
+        let line =
+            |number, extension: &str, label: &str| Line { number, extension: text(extension), label: text(label) };
+        let server = |address: &str| Server { address: text(address), port: 5060, tls_port: 5061 };
+        let lamp = |key, number: &str| BlfKey { key, number: text(number), label: text("Workshop") };
+        let change = |month, hour| DstTransition { month, week: 5, weekday: 0, hour };
         Self {
             mac: text("001565abcdef"),
             model: text("yealink-t4x"),
@@ -196,21 +168,14 @@ impl Settings {
             messages: text("*97"),
             phonebook: Some(Phonebook::new(
                 text("192.0.2.10:8088/001565abcdef"),
-                vec![PhonebookEntry {
-                    name: text("Meyer & Sons"),
-                    number: text("+4930123499"),
-                }],
+                vec![PhonebookEntry { name: text("Meyer & Sons"), number: text("+4930123499") }],
             )),
             zone: Zone {
                 name: text("Europe/Berlin"),
                 rule: text("CET-1CEST,M3.5.0,M10.5.0/3"),
                 offset_s: 3_600,
                 offset: text("+1"),
-                summer: Some(DstRule {
-                    extra_s: 3_600,
-                    begins: change(3, 2),
-                    ends: change(10, 3),
-                }),
+                summer: Some(DstRule { extra_s: 3_600, begins: change(3, 2), ends: change(10, 3) }),
             },
         }
     }
@@ -219,11 +184,7 @@ impl Settings {
 /// The default network's addresses in the order in which a phone is to use them. Each phone begins with
 /// another one, so that the nodes share the phones. Where there are IPv4 addresses, phones get these.
 pub fn servers(site: &Site, phone: Mac) -> impl Iterator<Item = IpAddr> {
-    let all = site
-        .addresses_by_network()
-        .into_iter()
-        .next()
-        .unwrap_or_default();
+    let all = site.addresses_by_network().into_iter().next().unwrap_or_default();
     let has_v4 = all.iter().any(IpAddr::is_ipv4);
     let addresses = all.iter().copied();
     let addresses: Vec<IpAddr> = addresses.filter(|one| one.is_ipv4() == has_v4).collect();
@@ -251,10 +212,9 @@ pub fn blf_target(site: &Site, target: &Target) -> Option<(String, String)> {
             let (_, name) = target.split_once(':')?;
             Some((number, name.to_owned()))
         }
-        Target::Outside(number) => Some((
-            number.clone(),
-            super::feature_keys::label(site, number).unwrap_or_else(|| number.clone()),
-        )),
+        Target::Outside(number) => {
+            Some((number.clone(), super::feature_keys::label(site, number).unwrap_or_else(|| number.clone())))
+        }
     }
 }
 
@@ -295,10 +255,7 @@ mod tests {
             numbers: [("4008".to_owned(), leads_to_main)].into(),
             ..Site::default()
         };
-        let owners = [
-            MailboxOwner::Extension("1002".into()),
-            MailboxOwner::Queue("main".into()),
-        ];
+        let owners = [MailboxOwner::Extension("1002".into()), MailboxOwner::Queue("main".into())];
         let boxes = owners.map(|owner| (owner.mailbox(), MailboxSpec::for_owner(owner)));
         site.mailboxes.all = boxes.into();
         site.provisioning.lamps = vec![
@@ -325,8 +282,7 @@ mod tests {
 
     fn lamps(phone: &PhoneSpec, model: &str) -> Vec<(usize, String)> {
         let model = built_in(model).expect(model);
-        let settings = Settings::for_phone(&site(), phone, model, Ports::default(), None)
-            .expect("it has a line");
+        let settings = Settings::for_phone(&site(), phone, model, Ports::default(), None).expect("it has a line");
         let lamps = settings.lamps.into_iter();
         lamps.map(|lamp| (lamp.key, lamp.number)).collect()
     }
@@ -348,9 +304,7 @@ mod tests {
     #[test]
     fn lines_are_the_extensions_that_are_there() {
         let model = built_in("yealink-t4x").expect("built in");
-        let of = |extensions| {
-            Settings::for_phone(&site(), &phone(extensions), model, Ports::default(), None)
-        };
+        let of = |extensions| Settings::for_phone(&site(), &phone(extensions), model, Ports::default(), None);
         let settings = of(&["gone", "1002", "1001"]).expect("it has lines");
         let lines = settings.lines.iter();
         let lines: Vec<_> = lines.map(|line| (line.number, &*line.extension)).collect();
@@ -363,10 +317,7 @@ mod tests {
     fn a_phone_is_as_careful_as_its_most_careful_extension() {
         let mut site = site();
         site.service_addresses.push(IpAddr::from([0xfd00; 8]));
-        let secured = site
-            .extensions
-            .get_mut(&Extension::from("1002"))
-            .expect("there");
+        let secured = site.extensions.get_mut(&Extension::from("1002")).expect("there");
         secured.secure = EncryptionPolicy::Wanted;
         let model = built_in("yealink-t4x").expect("built in");
         let of = |extensions| {
@@ -382,11 +333,7 @@ mod tests {
 
     #[test]
     fn phones_begin_with_different_addresses() {
-        let of = |mac| {
-            servers(&site(), mac)
-                .map(|one| one.to_string())
-                .collect::<Vec<_>>()
-        };
+        let of = |mac| servers(&site(), mac).map(|one| one.to_string()).collect::<Vec<_>>();
         assert_eq!(of(PHONE).len(), 3);
         let next = Mac([0x00, 0x15, 0x65, 0, 0, 2]);
         assert_eq!(of(PHONE)[1], of(next)[0]);

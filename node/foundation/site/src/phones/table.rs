@@ -47,17 +47,12 @@ pub fn parse_request(site: &Site, wish: PhoneRequest) -> Result<PhoneSpec, Phone
         lamps: lamps.collect::<Result<_, _>>()?,
         auto_answer: wish.auto_answer,
     };
-    spec.validate()
-        .map_err(|what| (what, "correct the value".to_owned()))?;
+    spec.validate().map_err(|what| (what, "correct the value".to_owned()))?;
     if let Some(what) = spec.unknown_reference(site) {
         let next = "see `strowger extension list`, or add it to the site file first";
         return Err((format!("{what} does not exist"), next.to_owned()));
     }
-    if let Some(silent) = spec
-        .lamps
-        .iter()
-        .find(|one| blf_target(site, one).is_none())
-    {
+    if let Some(silent) = spec.lamps.iter().find(|one| blf_target(site, one).is_none()) {
         let next = format!("add a [[number]] with target = \"{silent}\" to the site file first");
         return Err((format!("no number routes to {silent}"), next));
     }
@@ -66,8 +61,7 @@ pub fn parse_request(site: &Site, wish: PhoneRequest) -> Result<PhoneSpec, Phone
         there.is_some_and(|there| there.contact.is_some())
     };
     if let Some(fixed) = spec.extensions.iter().find(is_fixed) {
-        let what =
-            format!("extension {fixed} is a static device and does not accept registrations");
+        let what = format!("extension {fixed} is a static device and does not accept registrations");
         let next = "use another extension, or remove its `contact` from the site file";
         return Err((what, next.to_owned()));
     }
@@ -95,46 +89,23 @@ fn target(site: &Site, text: &str) -> Result<Target, PhoneValidationError> {
 }
 
 /// Reads a table of phones. Also returns warnings.
-pub fn read_table(
-    site: &Site,
-    sheet: Sheet<'_>,
-) -> Result<(Vec<PhoneSpec>, Vec<String>), InvalidSheet> {
+pub fn read_table(site: &Site, sheet: Sheet<'_>) -> Result<(Vec<PhoneSpec>, Vec<String>), InvalidSheet> {
     let mut lines = BTreeMap::new();
-    sheet.read(
-        site,
-        &pbx::phones(),
-        pbx::require_phones,
-        PHONES_PER_COMMAND,
-        |table, row| {
-            let phone = parse_request(site, wish_of(table, row)?)
-                .map_err(|(what, next)| Error::new(what, next))?;
-            if let Some(before) = lines.insert(phone.mac, row.line) {
-                return Err(Error::new(
-                    format!("phone {} is already on line {before}", phone.mac),
-                    "remove one of them",
-                ));
-            }
-            Ok(phone)
-        },
-    )
+    sheet.read(site, &pbx::phones(), pbx::require_phones, PHONES_PER_COMMAND, |table, row| {
+        let phone = parse_request(site, wish_of(table, row)?).map_err(|(what, next)| Error::new(what, next))?;
+        if let Some(before) = lines.insert(phone.mac, row.line) {
+            return Err(Error::new(format!("phone {} is already on line {before}", phone.mac), "remove one of them"));
+        }
+        Ok(phone)
+    })
 }
 
 fn wish_of(table: &Table, row: &Row) -> Result<PhoneRequest, Error> {
     let text = |field: &str| table.value(row, field).unwrap_or_default();
-    let words = |field: &str| {
-        text(field)
-            .split_whitespace()
-            .map(pbx::integer)
-            .map(str::to_owned)
-            .collect()
-    };
+    let words = |field: &str| text(field).split_whitespace().map(pbx::integer).map(str::to_owned).collect();
     let flag = table.value(row, "auto_answer").unwrap_or("no");
-    let auto_answer = cell::parse_bool(flag).ok_or_else(|| {
-        Error::new(
-            format!("invalid auto_answer value \"{flag}\""),
-            "use yes or no",
-        )
-    })?;
+    let auto_answer = cell::parse_bool(flag)
+        .ok_or_else(|| Error::new(format!("invalid auto_answer value \"{flag}\""), "use yes or no"))?;
     Ok(PhoneRequest {
         mac: text("mac").to_owned(),
         extensions: words("extension"),
@@ -158,15 +129,9 @@ mod tests {
 
     fn site() -> Site {
         let extensions = ["1001", "1002"].map(|one| (one.into(), ExtensionSpec::default()));
-        let door = ExtensionSpec {
-            contact: Some("sip:door@192.0.2.60".to_owned()),
-            ..ExtensionSpec::default()
-        };
+        let door = ExtensionSpec { contact: Some("sip:door@192.0.2.60".to_owned()), ..ExtensionSpec::default() };
         let door = ("1003".into(), door);
-        Site {
-            extensions: extensions.into_iter().chain([door]).collect(),
-            ..Site::default()
-        }
+        Site { extensions: extensions.into_iter().chain([door]).collect(), ..Site::default() }
     }
 
     #[test]
@@ -178,18 +143,12 @@ mod tests {
         let [hall, desk] = phones.as_slice() else {
             panic!("two phones: {phones:?}");
         };
-        assert_eq!(
-            (hall.label.as_str(), hall.auto_answer),
-            ("Hall, left", true)
-        );
+        assert_eq!((hall.label.as_str(), hall.auto_answer), ("Hall, left", true));
         assert_eq!((desk.extensions.len(), desk.lamps.len()), (2, 1));
         let short = read_table(&site(), "p.csv", "mac,extension,model\n");
         assert_eq!(short.expect("valid"), []);
         let german = "MAC Address;Extension;Model\r\n001565abcdef;1001;yealink-t4x\r\n";
-        assert_eq!(
-            read_table(&site(), "p.csv", german).expect("valid").len(),
-            1
-        );
+        assert_eq!(read_table(&site(), "p.csv", german).expect("valid").len(), 1);
     }
 
     #[test]
@@ -209,10 +168,9 @@ mod tests {
         };
         let phone = parse_request(&site, wish("mailbox:1001")).expect("valid");
         assert_eq!(phone.lamps[0].to_string(), "mailbox:1001");
-        for (lamp, why) in [
-            ("mailbox:1002", "mailbox:1002 does not exist"),
-            ("queue:lost", "no number routes to queue:lost"),
-        ] {
+        for (lamp, why) in
+            [("mailbox:1002", "mailbox:1002 does not exist"), ("queue:lost", "no number routes to queue:lost")]
+        {
             let (what, _) = parse_request(&site, wish(lamp)).expect_err(lamp);
             assert_eq!(what, why);
         }
@@ -225,50 +183,23 @@ mod tests {
             ("", 1, "empty"),
             ("mac,extension\n", 1, "missing column model"),
             ("001565abcde,1001,yealink-t4x\n", 2, "is not a MAC address"),
-            (
-                "001565abcdef,9999,yealink-t4x\n",
-                2,
-                "extension 9999 does not exist",
-            ),
-            (
-                "001565abcdef,1003,yealink-t4x\n",
-                2,
-                "extension 1003 is a static device",
-            ),
+            ("001565abcdef,9999,yealink-t4x\n", 2, "extension 9999 does not exist"),
+            ("001565abcdef,1003,yealink-t4x\n", 2, "extension 1003 is a static device"),
             ("001565abcdef,,yealink-t4x\n", 2, "needs 1 to 12 extensions"),
-            (
-                "001565abcdef,1001,yealink-t4\n",
-                2,
-                "did you mean `yealink-t4x`",
-            ),
+            ("001565abcdef,1001,yealink-t4\n", 2, "did you mean `yealink-t4x`"),
             ("001565abcdef,1001,phone\n", 2, "use one of yealink-t2x"),
-            (
-                "001565abcdef,1001 1002,grandstream-gxp16xx\n",
-                2,
-                "at most 1",
-            ),
+            ("001565abcdef,1001 1002,grandstream-gxp16xx\n", 2, "at most 1"),
             (&*format!("{good}\n{good}\n"), 3, "is already on line 2"),
-            (
-                &*format!("{good}\n001565abcdee,1001\n"),
-                3,
-                "unknown phone model",
-            ),
+            (&*format!("{good}\n001565abcdee,1001\n"), 3, "unknown phone model"),
         ] {
-            let text = if line == 1 {
-                rows.to_owned()
-            } else {
-                format!("mac,extension,model\n{rows}")
-            };
+            let text = if line == 1 { rows.to_owned() } else { format!("mac,extension,model\n{rows}") };
             let fault = read_table(&site(), "p.csv", &text).expect_err(why);
             let place = format!("p.csv:{line}");
             assert_eq!(fault.place.as_deref(), Some(&*place), "{fault}");
             assert!(fault.to_string().contains(why), "{fault}");
         }
         let odd = "mac,extension,model,lamps,auto_answer\n";
-        for (rest, why) in [
-            (",maybe", "use yes or no"),
-            ("1002,", "use extension:NUMBER"),
-        ] {
+        for (rest, why) in [(",maybe", "use yes or no"), ("1002,", "use extension:NUMBER")] {
             let text = format!("{odd}{good},{rest}\n");
             let fault = read_table(&site(), "p.csv", &text).expect_err(why);
             assert!(fault.to_string().contains(why), "{fault}");

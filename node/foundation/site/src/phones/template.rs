@@ -18,27 +18,16 @@ use crate::limits;
 ///
 /// # Errors
 /// The line of the template, and why it cannot be used.
-pub fn render(
-    template: &str,
-    form: TemplateEscaping,
-    settings: &Settings,
-) -> Result<String, (usize, String)> {
+pub fn render(template: &str, form: TemplateEscaping, settings: &Settings) -> Result<String, (usize, String)> {
     let place = |error: &Error| (error.line().unwrap_or(1), words(error));
     let mut engine = Environment::new();
     engine.set_undefined_behavior(UndefinedBehavior::SemiStrict);
     engine.set_debug(true);
-    let entries = settings
-        .phonebook
-        .as_ref()
-        .map_or(0, |book| book.entries.len());
+    let entries = settings.phonebook.as_ref().map_or(0, |book| book.entries.len());
     let extra = entries * limits::PHONEBOOK_ENTRY_BUDGET;
     engine.set_fuel(Some(limits::TEMPLATE_FUEL + extra as u64));
     engine.set_recursion_limit(limits::TEMPLATE_DEPTH);
-    let syntax = SyntaxConfig::builder()
-        .trim_blocks(true)
-        .lstrip_blocks(true)
-        .keep_trailing_newline(true)
-        .build();
+    let syntax = SyntaxConfig::builder().trim_blocks(true).lstrip_blocks(true).keep_trailing_newline(true).build();
     engine.set_syntax(syntax.map_err(|error| place(&error))?);
     engine.set_formatter(move |out, _, value| {
         let text = escaped(&value.to_string(), form);
@@ -66,8 +55,7 @@ fn words(error: &Error) -> String {
 pub(super) fn escaped(value: &str, form: TemplateEscaping) -> String {
     let mut text = String::with_capacity(value.len());
     // XML 1.0 §2.2 also excludes these two noncharacters.
-    let is_legal =
-        |letter: &char| !letter.is_control() && !matches!(letter, '\u{fffe}' | '\u{ffff}');
+    let is_legal = |letter: &char| !letter.is_control() && !matches!(letter, '\u{fffe}' | '\u{ffff}');
     for letter in value.chars().filter(is_legal) {
         let name = match letter {
             _ if form == TemplateEscaping::Lines => None,
@@ -98,10 +86,7 @@ mod tests {
     const ODD: &str = "a&b<c>\"d\"'e' #;=%{{f}}{% g %}\\ü";
 
     fn with_password(password: Option<&str>) -> Settings {
-        Settings {
-            password: password.map(str::to_owned),
-            ..Settings::sample()
-        }
+        Settings { password: password.map(str::to_owned), ..Settings::sample() }
     }
 
     /// The files of all models, as they are stored beside the templates.
@@ -118,10 +103,7 @@ mod tests {
                 std::fs::write(&path, &text).expect("the repository is writable");
             }
             let golden = std::fs::read_to_string(&path).expect(&path);
-            assert!(
-                text == golden,
-                "{path} differs: look, and record with STROWGER_RECORD=1"
-            );
+            assert!(text == golden, "{path} differs: look, and record with STROWGER_RECORD=1");
         }
     }
 
@@ -134,23 +116,13 @@ mod tests {
             let text = render(template, form, &with_password(Some(ODD))).expect("valid");
             let found = match form {
                 TemplateEscaping::Lines => text.contains(&format!(".password = {ODD}\n")),
-                TemplateEscaping::Xml => text
-                    .split(['<', '>', '"'])
-                    .any(|value| value == escaped(ODD, form)),
+                TemplateEscaping::Xml => text.split(['<', '>', '"']).any(|value| value == escaped(ODD, form)),
             };
             assert!(found, "{}: {text}", model.name);
         }
         let xml = escaped(ODD, TemplateEscaping::Xml);
-        let read = [
-            ("&lt;", "<"),
-            ("&gt;", ">"),
-            ("&quot;", "\""),
-            ("&apos;", "'"),
-            ("&amp;", "&"),
-        ];
-        let read = read
-            .iter()
-            .fold(xml, |text, (from, to)| text.replace(from, to));
+        let read = [("&lt;", "<"), ("&gt;", ">"), ("&quot;", "\""), ("&apos;", "'"), ("&amp;", "&")];
+        let read = read.iter().fold(xml, |text, (from, to)| text.replace(from, to));
         assert_eq!(read, ODD);
     }
 
@@ -169,11 +141,7 @@ mod tests {
             assert_eq!(rest, without.lines().collect::<Vec<_>>(), "{}", model.name);
             assert!(with.lines().count() > rest.len(), "{}", model.name);
         }
-        let bare = render(
-            "{{ password }}",
-            TemplateEscaping::Lines,
-            &with_password(None),
-        );
+        let bare = render("{{ password }}", TemplateEscaping::Lines, &with_password(None));
         assert!(bare.is_err(), "a phone would lose its password: {bare:?}");
     }
 
@@ -181,10 +149,7 @@ mod tests {
     fn phones_encrypt_where_the_site_wants_it() {
         for (name, expected) in [
             ("yealink-t4x", "account.1.sip_server.1.transport_type = 2\n"),
-            (
-                "yealink-t4x",
-                "static.trusted_certificates.url = http://192.0.2.10:8088/ca.crt\n",
-            ),
+            ("yealink-t4x", "static.trusted_certificates.url = http://192.0.2.10:8088/ca.crt\n"),
             ("yealink-t4x", "account.1.srtp_encryption = 1\n"),
             ("fanvil-x", "<RegisterPort>5061</RegisterPort>"),
             ("fanvil-x", "<Transport>3</Transport>"),
@@ -195,16 +160,10 @@ mod tests {
             ("grandstream-gxp16xx", "<P183>1</P183>"),
             ("snom-d7xx", ">192.0.2.10:5061;transport=tls</user_host>"),
             ("snom-d7xx", "<user_srtp idx=\"1\" perm=\"\">on</user_srtp>"),
-            (
-                "snom-d7xx",
-                "<certificate url=\"http://192.0.2.10:8088/ca.crt\"/>",
-            ),
+            ("snom-d7xx", "<certificate url=\"http://192.0.2.10:8088/ca.crt\"/>"),
         ] {
             let known = super::super::models::find_model(&Default::default(), name).expect(name);
-            let settings = Settings {
-                secure: "wanted",
-                ..Settings::sample()
-            };
+            let settings = Settings { secure: "wanted", ..Settings::sample() };
             let template = known.template().expect("built in");
             let text = render(template, known.model.maker.escaping(), &settings).expect("valid");
             assert!(text.contains(expected), "{name} lacks {expected}: {text}");
@@ -216,18 +175,13 @@ mod tests {
     fn a_value_stays_on_its_line() {
         let mut settings = Settings::sample();
         settings.password = Some("a\r\naccount.1.enable = 0".to_owned());
-        let text = render(
-            "password = {{ password }}\n",
-            TemplateEscaping::Lines,
-            &settings,
-        );
+        let text = render("password = {{ password }}\n", TemplateEscaping::Lines, &settings);
         assert_eq!(text.as_deref(), Ok("password = aaccount.1.enable = 0\n"));
     }
 
     #[test]
     fn mistakes_of_a_template_are_named_with_their_line() {
-        let endless =
-            "{% for a in range(9999) %}{% for b in range(9999) %}x{% endfor %}{% endfor %}";
+        let endless = "{% for a in range(9999) %}{% for b in range(9999) %}x{% endfor %}{% endfor %}";
         let large = "{{ 'x' * 300000 }}";
         for (template, line, why) in [
             ("a\n{{ pasword }}", 2, "pasword"),
@@ -237,10 +191,7 @@ mod tests {
         ] {
             let found = render(template, TemplateEscaping::Xml, &Settings::sample());
             let (place, what) = found.expect_err(template);
-            assert!(
-                place == line && what.contains(why),
-                "{template}: {place} {what}"
-            );
+            assert!(place == line && what.contains(why), "{template}: {place} {what}");
         }
     }
 }

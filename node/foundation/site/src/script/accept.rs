@@ -9,37 +9,22 @@ use strowger_platform::toml_reader::Located;
 use crate::read::{invalid_value, value_error};
 
 /// Reads numbers and ranges such as `1-5,9`.
-pub(super) fn parse(
-    text: Option<&Located<String>>,
-    digits: &DigitRule,
-) -> Result<Vec<(u32, u32)>, OperatorError> {
+pub(super) fn parse(text: Option<&Located<String>>, digits: &DigitRule) -> Result<Vec<(u32, u32)>, OperatorError> {
     let Some(text) = text else {
         return Ok(Vec::new());
     };
     let DigitRule::Any { most, .. } = digits else {
-        return Err(value_error(
-            "`accept` cannot be combined with `secret`",
-            "remove it",
-            text.place.clone(),
-        ));
+        return Err(value_error("`accept` cannot be combined with `secret`", "remove it", text.place.clone()));
     };
     let range = |item: &str| {
         let (low, high) = item.split_once('-').unwrap_or((item, item));
         let bounds: Option<(u32, u32)> = low.trim().parse().ok().zip(high.trim().parse().ok());
         let Some((low, high)) = bounds.filter(|(low, high)| low <= high) else {
-            return Err(invalid_value(
-                text,
-                "a valid list of answers",
-                "use numbers and ranges, such as \"1-5,9\"",
-            ));
+            return Err(invalid_value(text, "a valid list of answers", "use numbers and ranges, such as \"1-5,9\""));
         };
         if high.to_string().len() > *most {
             let what = format!("the answer {high} is longer than `digits` allows");
-            return Err(value_error(
-                what,
-                "raise `digits`, or change `accept`",
-                text.place.clone(),
-            ));
+            return Err(value_error(what, "raise `digits`, or change `accept`", text.place.clone()));
         }
         Ok((low, high))
     };
@@ -51,23 +36,15 @@ pub(crate) fn suffix(ask: &CollectSpec) -> String {
     if ask.accept.is_empty() {
         return String::new();
     }
-    let ranges = ask.accept.iter().map(|(low, high)| {
-        if low == high {
-            low.to_string()
-        } else {
-            format!("{low}-{high}")
-        }
-    });
+    let ranges =
+        ask.accept.iter().map(|(low, high)| if low == high { low.to_string() } else { format!("{low}-{high}") });
     format!(" (accept {})", ranges.collect::<Vec<_>>().join(","))
 }
 
 /// Limits survey questions without `accept` to the choices that they offer.
 pub(crate) fn apply_survey_defaults(site: &mut Site) {
     for (name, index, _) in unrestricted_questions(site) {
-        let steps = site
-            .flows
-            .get_mut(&name)
-            .and_then(|flow| flow.steps.get_mut(index..));
+        let steps = site.flows.get_mut(&name).and_then(|flow| flow.steps.get_mut(index..));
         if let Some([FlowStep::Ask(ask), rest @ ..]) = steps {
             ask.accept = super::offered::answers(ask, rest);
         }
@@ -77,7 +54,9 @@ pub(crate) fn apply_survey_defaults(site: &mut Site) {
 /// Warns of the questions whose choices are unknown.
 pub(crate) fn survey_warnings(site: &Site) -> Vec<String> {
     let warnings = unrestricted_questions(site).into_iter().map(|(name, _, variable)| {
-        format!("flow {name}: survey question `{variable}` stores any digit; list its answers, such as accept = \"1-5\"")
+        format!(
+            "flow {name}: survey question `{variable}` stores any digit; list its answers, such as accept = \"1-5\""
+        )
     });
     warnings.collect()
 }
@@ -86,10 +65,7 @@ pub(crate) fn survey_warnings(site: &Site) -> Vec<String> {
 fn unrestricted_questions(site: &Site) -> Vec<(FlowName, usize, String)> {
     let mut questions = Vec::new();
     for (name, flow) in &site.flows {
-        let is_post_call = site
-            .queues
-            .values()
-            .any(|queue| queue.survey.as_ref() == Some(name));
+        let is_post_call = site.queues.values().any(|queue| queue.survey.as_ref() == Some(name));
         for (index, step) in flow.steps.iter().enumerate() {
             let mut campaigns = site.records.campaigns.values();
             if let FlowStep::Ask(ask) = step

@@ -26,15 +26,12 @@ macro_rules! attendant_keys {
         )
         .since(3);
 
-        pub(super) const $digit_timeout: SiteKey<$spec> = SiteKey::<$spec>::seconds(
-            "digit_timeout_s",
-            "2",
-            1..=10,
-            "inter-digit timeout of direct dial",
-            |spec| &mut spec.attendant.digit_timeout_ms,
-        )
-        .since(3)
-        .requires("direct_dial");
+        pub(super) const $digit_timeout: SiteKey<$spec> =
+            SiteKey::<$spec>::seconds("digit_timeout_s", "2", 1..=10, "inter-digit timeout of direct dial", |spec| {
+                &mut spec.attendant.digit_timeout_ms
+            })
+            .since(3)
+            .requires("direct_dial");
 
         pub(super) const $language: SiteKey<$spec> = SiteKey::<$spec>::text(
             "language",
@@ -74,12 +71,8 @@ pub(crate) const DIRECTORY_NAME: ExtensionKey = ExtensionKey::text(
     "first and last name in Latin letters, for dial-by-name; defaults to `name`",
     |_, extension, text| {
         let name = &text.value;
-        if spelling(name).is_empty()
-            || name.chars().count() > DIRECTORY_NAME_MAX
-            || name.contains(char::is_control)
-        {
-            let next =
-                format!("use up to {DIRECTORY_NAME_MAX} Latin letters, such as \"Wei Zhang\"");
+        if spelling(name).is_empty() || name.chars().count() > DIRECTORY_NAME_MAX || name.contains(char::is_control) {
+            let next = format!("use up to {DIRECTORY_NAME_MAX} Latin letters, such as \"Wei Zhang\"");
             return Err(invalid_value(&text, "a name that callers can spell", &next));
         }
         extension.directory_name = Some(text.value);
@@ -91,9 +84,7 @@ pub(crate) const DIRECTORY_NAME: ExtensionKey = ExtensionKey::text(
 
 /// Rejects `direct_dial` on a flow in which it would have no effect.
 pub(super) fn check_direct_dial(flow: &FlowSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
-    if !flow.attendant.direct_dial
-        || (0..flow.steps.len()).any(|step| flow.has_direct_dial_at(step))
-    {
+    if !flow.attendant.direct_dial || (0..flow.steps.len()).any(|step| flow.has_direct_dial_at(step)) {
         return Ok(());
     }
     Err(value_error(
@@ -106,22 +97,13 @@ pub(super) fn check_direct_dial(flow: &FlowSpec, part: &Part<'_, '_>) -> Result<
 /// Reports a directory that is empty, or has names that callers cannot spell.
 pub(crate) fn directory_warning(site: &Site) -> Option<String> {
     super::steps(site).find(|(_, step)| matches!(step, FlowStep::Directory(_)))?;
-    let listed = site
-        .extensions
-        .iter()
-        .filter_map(|(number, spec)| Some((number.as_str(), spec.searchable_name()?)));
+    let listed = site.extensions.iter().filter_map(|(number, spec)| Some((number.as_str(), spec.searchable_name()?)));
     if listed.clone().next().is_none() {
         return Some("dial-by-name finds nobody: set `name` on the extensions".to_owned());
     }
-    let missing = range::collapse(
-        listed
-            .filter(|(_, name)| spelling(name).is_empty())
-            .map(|(number, _)| number),
-    );
+    let missing = range::collapse(listed.filter(|(_, name)| spelling(name).is_empty()).map(|(number, _)| number));
     let missing = missing.join(", ");
-    (!missing.is_empty()).then(|| {
-        format!("dial-by-name cannot find {missing}: set `directory_name` in Latin letters")
-    })
+    (!missing.is_empty()).then(|| format!("dial-by-name cannot find {missing}: set `directory_name` in Latin letters"))
 }
 
 pub(super) fn misplaced_variable(text: &Located<String>) -> OperatorError {
@@ -158,17 +140,11 @@ impl SiteReader<'_> {
                 candidates
             }
             _ => {
-                return invalid(
-                    "start with extension:, mailbox:, queue:, ring_group:, menu: or flow:",
-                );
+                return invalid("start with extension:, mailbox:, queue:, ring_group:, menu: or flow:");
             }
         };
         self.require_level("go", VARIABLE_TARGET_LEVEL, text.place);
-        Ok(VariableTarget {
-            template: text.value,
-            candidates,
-            otherwise,
-        })
+        Ok(VariableTarget { template: text.value, candidates, otherwise })
     }
 
     fn targets_matching(&self, prefix: &str, suffix: &str) -> Vec<IvrTarget> {
@@ -179,17 +155,10 @@ impl SiteReader<'_> {
         scripts.sort();
         let matches = |target: &Target| {
             let name = target.to_string();
-            let value = name
-                .strip_prefix(prefix)
-                .and_then(|rest| rest.strip_suffix(suffix));
+            let value = name.strip_prefix(prefix).and_then(|rest| rest.strip_suffix(suffix));
             value.is_some_and(|value| !value.is_empty())
         };
-        queues
-            .chain(groups)
-            .chain(scripts.into_iter().map(Target::Script))
-            .filter(matches)
-            .map(IvrTarget::To)
-            .collect()
+        queues.chain(groups).chain(scripts.into_iter().map(Target::Script)).filter(matches).map(IvrTarget::To).collect()
     }
 }
 

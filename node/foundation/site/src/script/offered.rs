@@ -31,21 +31,11 @@ pub(super) fn answers(ask: &CollectSpec, rest: &[FlowStep]) -> Vec<(u32, u32)> {
             _ => None,
         })
         .collect();
-    let stated = ask
-        .prompt
-        .text
-        .as_ref()
-        .and_then(|_| stated_choices(&ask.prompt.file, max));
-    let Some(mut choices) = stated.or_else(|| is_menu(ask, &branches, rest).then(BTreeSet::new))
-    else {
+    let stated = ask.prompt.text.as_ref().and_then(|_| stated_choices(&ask.prompt.file, max));
+    let Some(mut choices) = stated.or_else(|| is_menu(ask, &branches, rest).then(BTreeSet::new)) else {
         return Vec::new();
     };
-    choices.extend(
-        branches
-            .iter()
-            .map(|(key, _)| *key)
-            .filter(|key| *key <= max),
-    );
+    choices.extend(branches.iter().map(|(key, _)| *key).filter(|key| *key <= max));
     let mut ranges: Vec<(u32, u32)> = Vec::new();
     for choice in choices {
         match ranges.last_mut() {
@@ -58,15 +48,8 @@ pub(super) fn answers(ask: &CollectSpec, rest: &[FlowStep]) -> Vec<(u32, u32)> {
 
 /// True if keys 1 and 2 lead to different targets, and input without a branch is treated like no input.
 fn is_menu(ask: &CollectSpec, branches: &[(u32, &IvrTarget)], rest: &[FlowStep]) -> bool {
-    let target = |wanted: u32| {
-        branches
-            .iter()
-            .find(|(key, _)| *key == wanted)
-            .map(|(_, go)| *go)
-    };
-    target(1)
-        .zip(target(2))
-        .is_some_and(|(one, two)| one != two)
+    let target = |wanted: u32| branches.iter().find(|(key, _)| *key == wanted).map(|(_, go)| *go);
+    target(1).zip(target(2)).is_some_and(|(one, two)| one != two)
         && matches!(rest.get(branches.len()), Some(FlowStep::Go(go)) if *go == ask.otherwise || *go == IvrTarget::Repeat)
 }
 
@@ -79,33 +62,21 @@ fn stated_choices(text: &str, max: u32) -> Option<BTreeSet<u32>> {
     let (mut choices, mut is_exact, mut is_offering) = (BTreeSet::new(), false, false);
     for sentence in text.split(['.', '?', '!', '。', '？', '！']) {
         let words = tokens(sentence);
-        let numbers: Vec<(usize, u32)> = (0..words.len())
-            .filter_map(|at| Some((at, number_at(&words, at)?)))
-            .collect();
+        let numbers: Vec<(usize, u32)> = (0..words.len()).filter_map(|at| Some((at, number_at(&words, at)?))).collect();
         let (mut found, mut is_explicit) = (BTreeSet::new(), false);
         for (&(start, low), &(end, high)) in numbers.iter().zip(numbers.iter().skip(1)) {
             let link = &words[end - 1..end];
-            let is_range =
-                has_any(link, RANGE) || has_any(link, "and") && has_any(&words[..start], "between");
+            let is_range = has_any(link, RANGE) || has_any(link, "and") && has_any(&words[..start], "between");
             if is_range {
                 found.extend(low.min(high)..=low.max(high).min(max));
             }
             is_explicit |= low <= max && (is_range || end == start + 2 && has_any(link, OR));
         }
-        let has_label = numbers
-            .iter()
-            .any(|(at, _)| is_followed_by(&words, *at, "for is means"));
-        is_offering |= has_any(&words, PRESS)
-            || has_any(&words, "scale")
-            || !is_quantity && (is_explicit || has_label);
+        let has_label = numbers.iter().any(|(at, _)| is_followed_by(&words, *at, "for is means"));
+        is_offering |= has_any(&words, PRESS) || has_any(&words, "scale") || !is_quantity && (is_explicit || has_label);
         if is_offering {
             choices.extend(found);
-            choices.extend(
-                numbers
-                    .iter()
-                    .map(|(_, key)| *key)
-                    .filter(|key| *key <= max),
-            );
+            choices.extend(numbers.iter().map(|(_, key)| *key).filter(|key| *key <= max));
             is_exact |= is_explicit;
         }
     }
@@ -120,41 +91,25 @@ fn stated_choices(text: &str, max: u32) -> Option<BTreeSet<u32>> {
 /// Runs of ASCII letters or digits, and every other character alone.
 fn tokens(text: &str) -> Vec<String> {
     let letters: Vec<char> = text.chars().collect();
-    let runs =
-        letters.chunk_by(|one, next| one.is_ascii_alphanumeric() && next.is_ascii_alphanumeric());
-    runs.map(String::from_iter)
-        .filter(|token| !token.trim().is_empty())
-        .collect()
+    let runs = letters.chunk_by(|one, next| one.is_ascii_alphanumeric() && next.is_ascii_alphanumeric());
+    runs.map(String::from_iter).filter(|token| !token.trim().is_empty()).collect()
 }
 
 fn number_at(words: &[String], at: usize) -> Option<u32> {
-    let word = words
-        .get(at)
-        .filter(|_| !is_followed_by(words, at, UNITS))?;
-    let position = |names: &str| {
-        (0..)
-            .zip(names.split(' '))
-            .find_map(|(number, name)| (name == word).then_some(number))
-    };
+    let word = words.get(at).filter(|_| !is_followed_by(words, at, UNITS))?;
+    let position =
+        |names: &str| (0..).zip(names.split(' ')).find_map(|(number, name)| (name == word).then_some(number));
     // Chinese numerals also occur within ordinary words, such as 一般.
-    let is_key = has_any(&words[at.saturating_sub(1)..at], "按 到 至 或")
-        || is_followed_by(words, at, "到 至");
-    word.parse()
-        .ok()
-        .or(position(ENGLISH_NUMBERS))
-        .or(position(CHINESE_NUMBERS).filter(|_| is_key))
+    let is_key = has_any(&words[at.saturating_sub(1)..at], "按 到 至 或") || is_followed_by(words, at, "到 至");
+    word.parse().ok().or(position(ENGLISH_NUMBERS)).or(position(CHINESE_NUMBERS).filter(|_| is_key))
 }
 
 fn is_followed_by(words: &[String], at: usize, list: &str) -> bool {
-    words
-        .get(at + 1..at + 2)
-        .is_some_and(|next| has_any(next, list))
+    words.get(at + 1..at + 2).is_some_and(|next| has_any(next, list))
 }
 
 fn has_any(words: &[String], list: &str) -> bool {
-    words
-        .iter()
-        .any(|word| list.split(' ').any(|one| one == word))
+    words.iter().any(|word| list.split(' ').any(|one| one == word))
 }
 
 #[cfg(test)]
@@ -166,19 +121,10 @@ mod tests {
         for (text, expected) in [
             ("Press 1 or 2.", "12"),
             ("Rate us 1 to 5", "12345"),
-            (
-                "Question 7. Give us a mark between one and four, or press nine to skip.",
-                "12349",
-            ),
+            ("Question 7. Give us a mark between one and four, or press nine to skip.", "12349"),
             ("If you are under 40, press 1, otherwise 2.", "12"),
-            (
-                "Did you order in the last 3 months? Press 1 to confirm or 2 to deny.",
-                "12",
-            ),
-            (
-                "How satisfied are you, from 1 for not at all, to 5 for very?",
-                "12345",
-            ),
+            ("Did you order in the last 3 months? Press 1 to confirm or 2 to deny.", "12"),
+            ("How satisfied are you, from 1 for not at all, to 5 for very?", "12345"),
             ("Press 1 for poor, or 5 for excellent.", "12345"),
             ("Press 1 for 18 to 34, 2 for 35 to 54, 3 for older.", "123"),
             ("On a scale of 0-10?", "0123456789"),
@@ -191,11 +137,7 @@ mod tests {
             ("", ""),
         ] {
             let choices = stated_choices(text, 9).unwrap_or_default();
-            assert_eq!(
-                choices.iter().map(u32::to_string).collect::<String>(),
-                expected,
-                "{text}"
-            );
+            assert_eq!(choices.iter().map(u32::to_string).collect::<String>(), expected, "{text}");
         }
     }
 
@@ -203,39 +145,17 @@ mod tests {
     fn branches_count_only_if_they_cover_the_answers() {
         let ask = CollectSpec {
             prompt: Default::default(),
-            digits: DigitRule::Any {
-                least: 1,
-                most: 1,
-                into: "q".to_owned(),
-            },
+            digits: DigitRule::Any { least: 1, most: 1, into: "q".to_owned() },
             accept: Vec::new(),
             wait_ms: 1,
             tries: 1,
             otherwise: IvrTarget::HangUp,
         };
-        let when = |is: &str, go| FlowStep::When {
-            name: "q".to_owned(),
-            is: is.to_owned(),
-            go,
-        };
-        let offered = |second, last| {
-            answers(
-                &ask,
-                &[
-                    when("1", IvrTarget::Back),
-                    when("2", second),
-                    FlowStep::Go(last),
-                ],
-            )
-        };
+        let when = |is: &str, go| FlowStep::When { name: "q".to_owned(), is: is.to_owned(), go };
+        let offered =
+            |second, last| answers(&ask, &[when("1", IvrTarget::Back), when("2", second), FlowStep::Go(last)]);
         assert_eq!(offered(IvrTarget::Repeat, IvrTarget::HangUp), [(1, 2)]);
-        assert!(
-            offered(IvrTarget::Back, IvrTarget::HangUp).is_empty(),
-            "only low scores branch"
-        );
-        assert!(
-            offered(IvrTarget::Repeat, IvrTarget::Back).is_empty(),
-            "other answers lead on"
-        );
+        assert!(offered(IvrTarget::Back, IvrTarget::HangUp).is_empty(), "only low scores branch");
+        assert!(offered(IvrTarget::Repeat, IvrTarget::Back).is_empty(), "other answers lead on");
     }
 }

@@ -13,13 +13,8 @@ use crate::naming::value_error;
 /// How long callers may speak unless the site says otherwise, ms.
 pub(super) const SPEAK_MS: u64 = 60_000;
 
-pub(super) const KIND: Kind = kind(
-    "record",
-    &["otherwise"],
-    &[
-        "play", "say", "ask", "again", "for", "speak_s", "wait_s", "tries",
-    ],
-);
+pub(super) const KIND: Kind =
+    kind("record", &["otherwise"], &["play", "say", "ask", "again", "for", "speak_s", "wait_s", "tries"]);
 
 pub(crate) const KEYS: &[DraftKey] = &[
     DraftKey::bound(
@@ -62,21 +57,11 @@ pub(crate) const KEYS: &[DraftKey] = &[
         },
     )
     .since(1),
-    DraftKey::seconds(
-        "speak_s",
-        "60",
-        5..=300,
-        "maximum recording length",
-        |step| &mut step.speak_ms,
-    )
-    .since(1),
+    DraftKey::seconds("speak_s", "60", 5..=300, "maximum recording length", |step| &mut step.speak_ms).since(1),
 ];
 
 /// The step that a draft describes, once its keys were checked.
-pub(super) fn build_step(
-    draft: FlowStepDraft,
-    part: &Part<'_, '_>,
-) -> Result<FlowStep, OperatorError> {
+pub(super) fn build_step(draft: FlowStepDraft, part: &Part<'_, '_>) -> Result<FlowStep, OperatorError> {
     let questions = ["ask", "say", "play"].into_iter();
     let questions = questions.filter(|key| part.key_location(key).is_some());
     let (1, Some(prompt), Some(into)) = (questions.count(), draft.prompt, draft.record) else {
@@ -114,9 +99,7 @@ pub(super) fn format_step(step: &RecordStep) -> String {
 /// A menu or flow with a text that would say the id of a recording, and the name of that value.
 pub(super) fn find_spoken_recording_id(site: &Site) -> Option<(Script, String)> {
     let steps = || site.flows.values().flat_map(|flow| &flow.steps);
-    let is_recorded = |name: &str| {
-        steps().any(|step| matches!(step, FlowStep::Record(record) if record.into == name))
-    };
+    let is_recorded = |name: &str| steps().any(|step| matches!(step, FlowStep::Record(record) if record.into == name));
     let mut said = say::spoken_variables(site).filter(|(_, name)| is_recorded(name));
     said.next().map(|(script, name)| (script, name.to_owned()))
 }

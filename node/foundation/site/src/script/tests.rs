@@ -63,9 +63,7 @@ fn to_extension(number: &str) -> IvrTarget {
 
 #[test]
 fn menus_and_flows_are_read_as_they_are_written() {
-    let site = site(&format!("{MENU_MAIN}{FLOW_ORDER}"))
-        .expect("valid")
-        .site;
+    let site = site(&format!("{MENU_MAIN}{FLOW_ORDER}")).expect("valid").site;
     let menu = &site.menus[&MenuName::from("main")];
     let key = |key| DtmfDigit::parse(key).and_then(|key| menu.keys.get(&key));
     assert_eq!(key('2'), Some(&to_extension("1001")));
@@ -82,11 +80,7 @@ fn menus_and_flows_are_read_as_they_are_written() {
         FlowStep::Ask(ask) => (ask.digits.clone(), ask.tries),
         _ => panic!("{step:?}"),
     };
-    let any = DigitRule::Any {
-        least: 6,
-        most: 10,
-        into: "order".to_owned(),
-    };
+    let any = DigitRule::Any { least: 6, most: 10, into: "order".to_owned() };
     assert_eq!(asked(order), (any, ANSWER_TRIES));
     assert_eq!(asked(code), (DigitRule::Code("4711".to_owned()), 1));
     let is_order = |step: &FlowStep| {
@@ -102,16 +96,11 @@ fn menus_and_flows_are_read_as_they_are_written() {
 
 #[test]
 fn a_changed_menu_is_listed_with_what_changed() {
-    let before = site(&format!("{MENU_MAIN}{FLOW_ORDER}"))
-        .expect("valid")
-        .site;
+    let before = site(&format!("{MENU_MAIN}{FLOW_ORDER}")).expect("valid").site;
     let changed = MENU_MAIN.replace("9 = \"repeat\"", "9 = \"extension:1003\"");
     let after = site(&format!("{changed}{FLOW_ORDER}")).expect("valid").site;
     let lines = difference(Some(&before), &after).lines.join("\n");
-    assert!(
-        lines.contains("menu main") && lines.contains("9=extension:1003"),
-        "{lines}"
-    );
+    assert!(lines.contains("menu main") && lines.contains("9=extension:1003"), "{lines}");
     assert!(!lines.contains("flow order"), "{lines}");
 }
 
@@ -119,37 +108,12 @@ fn a_changed_menu_is_listed_with_what_changed() {
 const MISTAKES: &[(&str, &str, u32, &str)] = &[
     ("queue:main", "queue:sales", 4, "unknown queue `sales`"),
     ("flow:order", "flow:ordr", 4, "did you mean `order`?"),
-    (
-        "play = \"hello.wav\"\n",
-        "play = \"helo.wav\"\n",
-        3,
-        "helo.wav",
-    ),
+    ("play = \"hello.wav\"\n", "play = \"helo.wav\"\n", 3, "helo.wav"),
     ("play = \"hello.wav\"\n", "", 1, "either `play` or `say`"),
-    (
-        "{play = \"hello.wav\"}",
-        "{ask = \"Hello!\", otherwise = \"back\"}",
-        11,
-        "requires `digits` and `into`",
-    ),
-    (
-        "{play = \"hello.wav\"}",
-        "{say = \"Hello!\", play = \"hello.wav\"}",
-        11,
-        "`say` cannot be combined with `play`",
-    ),
-    (
-        "{play = \"hello.wav\"}",
-        "{record = \"name\", otherwise = \"back\"}",
-        11,
-        "requires exactly one prompt",
-    ),
-    (
-        "{play = \"hello.wav\"}",
-        "{play = \"hello.wav\", record = \"name\"}",
-        11,
-        "is missing `otherwise`",
-    ),
+    ("{play = \"hello.wav\"}", "{ask = \"Hello!\", otherwise = \"back\"}", 11, "requires `digits` and `into`"),
+    ("{play = \"hello.wav\"}", "{say = \"Hello!\", play = \"hello.wav\"}", 11, "`say` cannot be combined with `play`"),
+    ("{play = \"hello.wav\"}", "{record = \"name\", otherwise = \"back\"}", 11, "requires exactly one prompt"),
+    ("{play = \"hello.wav\"}", "{play = \"hello.wav\", record = \"name\"}", 11, "is missing `otherwise`"),
     (
         "{play = \"hello.wav\"}",
         "{play = \"hello.wav\", record = \"name\", digits = \"4\", otherwise = \"back\"}",
@@ -164,60 +128,20 @@ const MISTAKES: &[(&str, &str, u32, &str)] = &[
     ),
     ("2 = \"extension", "20 = \"extension", 4, "not a DTMF digit"),
     ("= \"hang_up\"\n", "= \"repeat\"\n", 7, "would loop forever"),
-    (
-        "= \"hang_up\"\n",
-        "= \"menu:main\"\n",
-        1,
-        "menu:main → menu:main",
-    ),
-    (
-        "= \"hang_up\"\n",
-        "= \"queue:main\"\n",
-        1,
-        "routing loop on no input",
-    ),
-    (
-        "  {go = \"menu:main\"},\n",
-        "",
-        10,
-        "ends without a destination",
-    ),
-    (
-        "{play = \"hello.wav\"}",
-        "{go = \"back\"}",
-        12,
-        "unreachable step",
-    ),
+    ("= \"hang_up\"\n", "= \"menu:main\"\n", 1, "menu:main → menu:main"),
+    ("= \"hang_up\"\n", "= \"queue:main\"\n", 1, "routing loop on no input"),
+    ("  {go = \"menu:main\"},\n", "", 10, "ends without a destination"),
+    ("{play = \"hello.wav\"}", "{go = \"back\"}", 12, "unreachable step"),
     ("{play = \"hello.wav\"}", "{}", 11, "has no action"),
-    (
-        "digits = \"6-10\", ",
-        "",
-        12,
-        "requires `digits` and `into`",
-    ),
+    ("digits = \"6-10\", ", "", 12, "requires `digits` and `into`"),
     ("\"6-10\"", "\"10-6\"", 12, "not a valid digit count"),
     ("\"6-10\"", "\"1-99\"", 12, "not a valid digit count"),
     ("is = \"4711\", ", "", 14, "only be compared with `is`"),
     ("\"4711\"", "\"47a1\"", 14, "not a valid PIN"),
     (", otherwise = \"back\"", "", 12, "is missing `otherwise`"),
-    (
-        "to = \"en\"",
-        "to = \"en\", wait_s = 3",
-        15,
-        "cannot be combined with `set`",
-    ),
-    (
-        "when = \"order\"",
-        "when = \"ordre\"",
-        8,
-        "did you mean `order`?",
-    ),
-    (
-        "hours = \"office\"",
-        "hours = \"night\"",
-        16,
-        "unknown hours `night`",
-    ),
+    ("to = \"en\"", "to = \"en\", wait_s = 3", 15, "cannot be combined with `set`"),
+    ("when = \"order\"", "when = \"ordre\"", 8, "did you mean `order`?"),
+    ("hours = \"office\"", "hours = \"night\"", 16, "unknown hours `night`"),
     ("steps = [", "step = [", 10, "did you mean `steps`?"),
 ];
 
@@ -229,10 +153,7 @@ fn mistakes_in_menus_and_flows_are_told_with_their_line() {
         assert_ne!(text, good, "{written}");
         let told = site(&text).map(|_| ()).expect_err(instead).to_string();
         let place = format!("site.toml:{line}:");
-        assert!(
-            told.contains(&place) && told.contains(words),
-            "{instead}: {told}"
-        );
+        assert!(told.contains(&place) && told.contains(words), "{instead}: {told}");
     }
 }
 
@@ -317,26 +238,16 @@ fn mistakes_in_texts_are_told() {
 fn a_text_can_stand_where_a_sound_file_can() {
     let number = "greeting = \"say: Welcome\"\n";
     let site = |greeting: &str| {
-        let rest = REST.replace(
-            "menu:main\"\npublic = true\n",
-            &format!("queue:main\"\n{greeting}"),
-        );
+        let rest = REST.replace("menu:main\"\npublic = true\n", &format!("queue:main\"\n{greeting}"));
         let sounds = BTreeMap::from([("hello.wav".to_owned(), super::super::tests::wav())]);
-        read(
-            "site.toml",
-            &format!("{MENU_MAIN}{FLOW_ORDER}{rest}"),
-            &sounds,
-        )
+        read("site.toml", &format!("{MENU_MAIN}{FLOW_ORDER}{rest}"), &sounds)
     };
     let read = site(number).expect("valid");
     let greeting = read.site.numbers["4000"].greeting.expect("written");
     assert!(read.blobs.contains_key(&greeting));
     let refused = site(&number.replace("Welcome", "{order}")).map(|_| ());
     let told = refused.expect_err("nobody has typed it").to_string();
-    assert!(
-        told.contains("only allowed in IVR menu and flow prompts"),
-        "{told}"
-    );
+    assert!(told.contains("only allowed in IVR menu and flow prompts"), "{told}");
 }
 
 #[test]
@@ -358,15 +269,9 @@ fn a_queue_names_the_flow_that_asks_after_the_talk() {
 fn accept_lists_the_valid_answers() {
     let survey = |keys: &str| {
         let flow = FLOW_ORDER.replace("digits = \"6-10\"", &format!("digits = \"1-2\"{keys}"));
-        site(&format!(
-            "{MENU_MAIN}{flow}[[queue]]\nname = \"rated\"\nsurvey = \"order\"\n"
-        ))
-        .map(|read| read.site)
+        site(&format!("{MENU_MAIN}{flow}[[queue]]\nname = \"rated\"\nsurvey = \"order\"\n")).map(|read| read.site)
     };
-    assert_eq!(
-        accept::survey_warnings(&survey("").expect("valid")).len(),
-        1
-    );
+    assert_eq!(accept::survey_warnings(&survey("").expect("valid")).len(), 1);
     let strict = survey(", accept = \"1-10, 99\"").expect("valid");
     assert!(accept::survey_warnings(&strict).is_empty());
     let step = &strict.flows[&FlowName::from("order")].steps[1];
@@ -374,23 +279,11 @@ fn accept_lists_the_valid_answers() {
     let FlowStep::Ask(ask) = step else {
         panic!("{step:?}");
     };
-    for (input, stored) in [
-        ("0", None),
-        ("05", Some("5")),
-        ("11", None),
-        ("99", Some("99")),
-    ] {
+    for (input, stored) in [("0", None), ("05", Some("5")), ("11", None), ("99", Some("99"))] {
         assert_eq!(ask.accepted_value(input).as_deref(), stored);
     }
-    for (value, hint) in [
-        ("", "ranges"),
-        ("5-1", "ranges"),
-        ("1,#", "ranges"),
-        ("1-100", "raise `digits`"),
-    ] {
-        let error = survey(&format!(", accept = \"{value}\""))
-            .expect_err(value)
-            .to_string();
+    for (value, hint) in [("", "ranges"), ("5-1", "ranges"), ("1,#", "ranges"), ("1-100", "raise `digits`")] {
+        let error = survey(&format!(", accept = \"{value}\"")).expect_err(value).to_string();
         assert!(error.contains(hint), "{error}");
     }
 }

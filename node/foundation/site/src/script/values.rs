@@ -31,9 +31,7 @@ pub(crate) fn variables_set<'s>(site: &'s Site, step: &'s FlowStep) -> Vec<&'s s
         FlowStep::LookUp(step) => fields(site, &step.look_up),
         FlowStep::Bot(step) => {
             let spec = site.bots.get(&step.bot).into_iter();
-            spec.flat_map(|spec| &spec.fields)
-                .map(String::as_str)
-                .collect()
+            spec.flat_map(|spec| &spec.fields).map(String::as_str).collect()
         }
         FlowStep::Record(step) => vec![step.into.as_str()],
         FlowStep::Play(_)
@@ -49,9 +47,7 @@ pub(crate) fn variables_set<'s>(site: &'s Site, step: &'s FlowStep) -> Vec<&'s s
 pub(super) fn variables_used(step: &FlowStep) -> Vec<&str> {
     match step {
         FlowStep::When { name, .. } => vec![name.as_str()],
-        FlowStep::Assign(Attribute::Customer(text) | Attribute::Sms(_, text)) => {
-            placeholders(text).flatten().collect()
-        }
+        FlowStep::Assign(Attribute::Customer(text) | Attribute::Sms(_, text)) => placeholders(text).flatten().collect(),
         FlowStep::GoVariable(step) => placeholders(&step.template).flatten().collect(),
         FlowStep::LookUp(step) => placeholders(&step.key).flatten().collect(),
         FlowStep::Ask(ask) => match &ask.digits {

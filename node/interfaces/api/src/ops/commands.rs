@@ -83,18 +83,10 @@ pub static COMMANDS: &[Operation] = &[
 ];
 
 const fn action(name: &'static str, tag: &'static str, grants: [Grant; 3]) -> Operation {
-    Operation {
-        name,
-        command: Some(tag),
-        access: Access::Roles(grants),
-        ..*command::OPERATION
-    }
+    Operation { name, command: Some(tag), access: Access::Roles(grants), ..*command::OPERATION }
 }
 
 /// Also grants a command to the role `user`.
 const fn portal(command: Operation) -> Operation {
-    Operation {
-        flags: &[Flag::Essential, Flag::Portal],
-        ..command
-    }
+    Operation { flags: &[Flag::Essential, Flag::Portal], ..command }
 }

@@ -43,8 +43,7 @@ pub struct Operation {
 impl Operation {
     /// Its unique id: the `type` of a command, or else `METHOD PATH`.
     pub fn id(&self) -> String {
-        self.command
-            .map_or_else(|| format!("{} {}", self.method, self.path), str::to_owned)
+        self.command.map_or_else(|| format!("{} {}", self.method, self.path), str::to_owned)
     }
 }
 

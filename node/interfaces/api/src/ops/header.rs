@@ -9,13 +9,7 @@ use utoipa::OpenApi;
         description = "The REST API of a Strowger node, version 1. The response header `Strowger-Unknown-Inputs` names \
             unknown query parameters and body fields; send `Prefer: handling=strict` to have them refused."
     ),
-    components(schemas(
-        crate::ErrorBody,
-        crate::Event,
-        super::StatsGrouping,
-        super::StatsInterval,
-        super::Format
-    ))
+    components(schemas(crate::ErrorBody, crate::Event, super::StatsGrouping, super::StatsInterval, super::Format))
 )]
 struct Description;
 

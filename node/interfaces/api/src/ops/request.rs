@@ -20,12 +20,7 @@ pub struct Request<R = Value, B = ()> {
 
 impl<R, B> Request<R, B> {
     pub(super) fn new(method: &'static str, target: String, declared: &'static [QueryFn]) -> Self {
-        Self {
-            method,
-            target,
-            declared,
-            types: PhantomData,
-        }
+        Self { method, target, declared, types: PhantomData }
     }
 
     /// The HTTP method.
@@ -40,12 +35,7 @@ impl<R, B> Request<R, B> {
 
     /// Adds a query parameter. Debug builds panic unless the operation declares it.
     pub fn param(mut self, name: &str, value: impl Display) -> Self {
-        append(
-            &mut self.target,
-            self.declared,
-            name,
-            Some(&value.to_string()),
-        );
+        append(&mut self.target, self.declared, name, Some(&value.to_string()));
         self
     }
 
@@ -92,11 +82,7 @@ impl<R, B> Display for Request<R, B> {
 fn append(target: &mut String, declared: &[QueryFn], name: &str, value: Option<&str>) {
     // Every operation accepts `numbers`, which masks the response.
     debug_assert!(
-        name == "numbers"
-            || declared
-                .iter()
-                .flat_map(|query| query())
-                .any(|one| one.name == name),
+        name == "numbers" || declared.iter().flat_map(|query| query()).any(|one| one.name == name),
         "{target} has no parameter {name}"
     );
     if let Some(value) = value {
@@ -107,11 +93,7 @@ fn append(target: &mut String, declared: &[QueryFn], name: &str, value: Option<&
 
 /// Escapes a path segment or query value.
 pub fn percent_encode(text: &str) -> String {
-    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
-        .remove(b'-')
-        .remove(b'_')
-        .remove(b'.')
-        .remove(b'~');
+    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
     utf8_percent_encode(text, RESERVED).to_string()
 }
 

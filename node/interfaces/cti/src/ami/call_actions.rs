@@ -15,13 +15,7 @@ impl Manager {
         let calls = self.session.calls();
         let channel = named(&calls, request)?;
         let (call, leg) = (channel.call.id.to_string(), channel.leg.id.to_string());
-        self.session
-            .command(Action::CallLeg {
-                call,
-                leg,
-                action: LegAction::Hangup,
-            })
-            .await?;
+        self.session.command(Action::CallLeg { call, leg, action: LegAction::Hangup }).await?;
         response.done("Channel Hungup")
     }
 
@@ -33,14 +27,9 @@ impl Manager {
         let peer = match *bridged(channel.call).as_slice() {
             [own, peer] | [peer, own] if own.leg.id == channel.leg.id => peer,
             [] => {
-                let to = request
-                    .get("Exten")
-                    .ok_or("Exten not specified")?
-                    .to_owned();
+                let to = request.get("Exten").ok_or("Exten not specified")?.to_owned();
                 let call = channel.call.id.to_string();
-                self.session
-                    .command(Action::CallRedirect { call, to })
-                    .await?;
+                self.session.command(Action::CallRedirect { call, to }).await?;
                 return response.done("Redirect successful");
             }
             _ => return Err("Redirect failed: the channel is not in a two-party call".into()),
@@ -68,11 +57,7 @@ impl Manager {
     }
 
     /// Pauses both directions, whatever the `Direction`. Unmuting never starts a recording.
-    pub(super) async fn mute_recording(
-        &self,
-        request: &Request,
-        response: &mut Response,
-    ) -> Outcome {
+    pub(super) async fn mute_recording(&self, request: &Request, response: &mut Response) -> Outcome {
         let on = boolean(request.get("State").ok_or("No state specified")?) == Some(false);
         let calls = self.session.calls();
         let channel = named(&calls, request)?;
@@ -80,17 +65,14 @@ impl Manager {
             return Err("Cannot set mute flag".into());
         }
         let call = channel.call.id.to_string();
-        self.session
-            .command(Action::CallRecord { call, on })
-            .await?;
+        self.session.command(Action::CallRecord { call, on }).await?;
         response.success();
         Ok(())
     }
 
     pub(super) async fn transfer(&self, request: &Request, consult: bool) -> Outcome {
         let calls = self.session.calls();
-        self.transfer_by(named(&calls, request)?, request, consult)
-            .await
+        self.transfer_by(named(&calls, request)?, request, consult).await
     }
 
     async fn transfer_by(&self, by: Channel<'_>, request: &Request, consult: bool) -> Outcome {
@@ -98,34 +80,17 @@ impl Manager {
         // Clients end the number with # to skip Asterisk's digit timeout.
         let to = to.trim_end_matches('#').to_owned();
         if by.leg.extension.is_none() && by.leg.agent.is_none() {
-            return Err(
-                "Transfer failed: only the party that an extension talks to can be transferred"
-                    .into(),
-            );
+            return Err("Transfer failed: only the party that an extension talks to can be transferred".into());
         }
         if !self.session.can_transfer_as(by.leg)? {
             return Err("Permission denied".into());
         }
-        let (call, by) = (
-            by.call.id.to_string(),
-            by.leg.extension.as_ref().map(ToString::to_string),
-        );
-        self.session
-            .command(Action::CallTransfer {
-                call,
-                to,
-                by,
-                consult,
-            })
-            .await?;
+        let (call, by) = (by.call.id.to_string(), by.leg.extension.as_ref().map(ToString::to_string));
+        self.session.command(Action::CallTransfer { call, to, by, consult }).await?;
         Ok(())
     }
 
-    pub(super) async fn cancel_transfer(
-        &self,
-        request: &Request,
-        response: &mut Response,
-    ) -> Outcome {
+    pub(super) async fn cancel_transfer(&self, request: &Request, response: &mut Response) -> Outcome {
         let call = named(&self.session.calls(), request)?.call.id.to_string();
         self.session.command(Action::CallReconnect { call }).await?;
         response.done("CancelAtxfer successfully queued")
@@ -135,9 +100,7 @@ impl Manager {
         let name = stored_name(request.get("Variable").ok_or("No variable specified")?)?;
         let call = named(&self.session.calls(), request)?.call.id.to_string();
         let data = [(name, request.get("Value").unwrap_or_default().to_owned())].into();
-        self.session
-            .command(Action::CallData { call, data })
-            .await?;
+        self.session.command(Action::CallData { call, data }).await?;
         response.done("Variable Set")
     }
 }
@@ -148,9 +111,7 @@ pub(super) fn stored_name(name: &str) -> Outcome<String> {
         return Ok(ACCOUNT_CODE.to_owned());
     }
     if name.contains('(') && !name.starts_with("CDR(") {
-        return Err(Failure(format!(
-            "Dialplan function {name} is not supported"
-        )));
+        return Err(Failure(format!("Dialplan function {name} is not supported")));
     }
     Ok(name.trim_start_matches('_').to_owned())
 }
@@ -162,7 +123,6 @@ pub(super) fn all(calls: &[Arc<Call>]) -> impl Iterator<Item = Channel<'_>> {
 /// The channel with the name or `Uniqueid` in the `Channel` header.
 pub(super) fn named<'c>(calls: &'c [Arc<Call>], request: &Request) -> Outcome<Channel<'c>> {
     let name = request.get("Channel").ok_or("No channel specified")?;
-    let found = all(calls)
-        .find(|channel| channel.name().eq_ignore_ascii_case(name) || channel.unique_id() == name);
+    let found = all(calls).find(|channel| channel.name().eq_ignore_ascii_case(name) || channel.unique_id() == name);
     found.ok_or_else(|| "No such channel".into())
 }

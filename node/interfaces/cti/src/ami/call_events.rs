@@ -14,8 +14,8 @@ use strowger_model::time::TimeMs;
 use self::dial::{begin_dial, dial_application, new_account_code};
 use super::cause::{UNDEFINED, cause_text, hangup_cause};
 use super::channel::{
-    ACCOUNT_CODE, Channel, ChannelState, INTERNAL, RECORDING, bridge_id, bridged, channels, find,
-    live_channels, main_channel, variables,
+    ACCOUNT_CODE, Channel, ChannelState, INTERNAL, RECORDING, bridge_id, bridged, channels, find, live_channels,
+    main_channel, variables,
 };
 use super::events::Events;
 use super::filter::Class;
@@ -37,12 +37,7 @@ struct Transition<'u> {
 }
 
 pub(super) fn translate(update: &Update, events: &mut Events) {
-    let was_live = live(
-        update
-            .calls
-            .iter()
-            .filter_map(|change| change.before.as_deref()),
-    );
+    let was_live = live(update.calls.iter().filter_map(|change| change.before.as_deref()));
     let is_live = live(update.calls.iter().map(|change| &*change.after));
     let transitions = update.calls.iter().map(|change| Transition {
         at: update.at,
@@ -68,20 +63,14 @@ pub(super) fn translate(update: &Update, events: &mut Events) {
 }
 
 fn live<'u>(calls: impl Iterator<Item = &'u Call>) -> Live<'u> {
-    calls
-        .flat_map(live_channels)
-        .map(|channel| (channel.leg.id, channel))
-        .collect()
+    calls.flat_map(live_channels).map(|channel| (channel.leg.id, channel)).collect()
 }
 
 impl<'u> Transition<'u> {
     fn proceed(&self, events: &mut Events) {
-        let new: Vec<Channel<'u>> = channels(self.after)
-            .filter(|channel| self.is_new(*channel))
-            .collect();
+        let new: Vec<Channel<'u>> = channels(self.after).filter(|channel| self.is_new(*channel)).collect();
         let is_dialled = |channel: &Channel<'_>| {
-            channel.leg.is_outgoing
-                && main_channel(self.after).is_none_or(|main| main.leg.id != channel.leg.id)
+            channel.leg.is_outgoing && main_channel(self.after).is_none_or(|main| main.leg.id != channel.leg.id)
         };
         for channel in new.iter().filter(|channel| !is_dialled(channel)) {
             events.begin_call(self.after.id);
@@ -90,32 +79,23 @@ impl<'u> Transition<'u> {
         self.variables(events);
         let ended: Vec<Channel<'u>> = self
             .continuing()
-            .filter(|channel| {
-                !channel.is_ringing() && self.previous(*channel).is_some_and(Channel::is_ringing)
-            })
+            .filter(|channel| !channel.is_ringing() && self.previous(*channel).is_some_and(Channel::is_ringing))
             .collect();
         self.end_dials(&ended, events);
         if ended.iter().any(|channel| channel.leg.is_answered) {
             events.place_originate_result(self.after.id);
         }
         self.leave_queue(events);
-        for channel in live_channels(self.after)
-            .filter(|channel| !channel.leg.is_outgoing && channel.state == ChannelState::Up)
+        for channel in
+            live_channels(self.after).filter(|channel| !channel.leg.is_outgoing && channel.state == ChannelState::Up)
         {
-            if self
-                .previous(channel)
-                .is_none_or(|old| old.state != ChannelState::Up)
-            {
+            if self.previous(channel).is_none_or(|old| old.state != ChannelState::Up) {
                 events.add_for(Class::Call, "Newstate", channel);
             }
         }
         self.join_queue(events);
         dial_application(&new, events);
-        for channel in new
-            .iter()
-            .copied()
-            .filter(|channel| channel.leg.is_outgoing)
-        {
+        for channel in new.iter().copied().filter(|channel| channel.leg.is_outgoing) {
             if is_dialled(&channel) {
                 new_channel(channel, events);
             }
@@ -128,11 +108,7 @@ impl<'u> Transition<'u> {
         self.agent_connect(events);
         self.enter_bridge(events);
         self.holds(events);
-        for channel in self
-            .continuing()
-            .chain(new)
-            .filter(|channel| !self.is_live.contains_key(&channel.leg.id))
-        {
+        for channel in self.continuing().chain(new).filter(|channel| !self.is_live.contains_key(&channel.leg.id)) {
             hang_up(channel, events);
         }
     }
@@ -151,9 +127,7 @@ impl<'u> Transition<'u> {
         for channel in live_channels(self.after) {
             let was_holding = self.previous(channel).is_some_and(Channel::is_holding);
             if channel.is_holding() && !was_holding {
-                events
-                    .add_for(Class::Call, "Hold", channel)
-                    .put("MusicClass", "default");
+                events.add_for(Class::Call, "Hold", channel).put("MusicClass", "default");
             } else if was_holding && !channel.is_holding() {
                 events.add_for(Class::Call, "Unhold", channel);
             }
@@ -166,19 +140,12 @@ impl<'u> Transition<'u> {
 
     /// The latest state of a channel that this call had.
     fn current(&self, old: Channel<'u>) -> Channel<'u> {
-        self.is_live
-            .get(&old.leg.id)
-            .copied()
-            .or_else(|| find(self.after, old.leg.id))
-            .unwrap_or(old)
+        self.is_live.get(&old.leg.id).copied().or_else(|| find(self.after, old.leg.id)).unwrap_or(old)
     }
 
     /// The channels that were live before, as they are now.
     fn continuing(&self) -> impl Iterator<Item = Channel<'u>> {
-        self.before
-            .into_iter()
-            .flat_map(live_channels)
-            .map(move |old| self.current(old))
+        self.before.into_iter().flat_map(live_channels).map(move |old| self.current(old))
     }
 
     /// A rejected call begins and ends in one entry.
@@ -197,19 +164,12 @@ impl<'u> Transition<'u> {
         if self.before.and_then(main_channel).is_none() {
             set_variable(channel, "STROWGER_CALL", self.after.id, events);
         }
-        let old = self
-            .before
-            .filter(|call| main_channel(call).is_some())
-            .map(variables)
-            .unwrap_or_default();
+        let old = self.before.filter(|call| main_channel(call).is_some()).map(variables).unwrap_or_default();
         let mut new = variables(self.after);
         for name in old.keys() {
             new.entry(name.clone()).or_default();
         }
-        for (name, value) in new
-            .iter()
-            .filter(|(name, value)| old.get(*name) != Some(*value))
-        {
+        for (name, value) in new.iter().filter(|(name, value)| old.get(*name) != Some(*value)) {
             if name == RECORDING && !value.is_empty() {
                 application(channel, "MixMonitor", value, events);
             }
@@ -219,14 +179,9 @@ impl<'u> Transition<'u> {
 
     fn leave_queue(&self, events: &mut Events) -> Option<()> {
         let (before, after) = (self.before?, self.after);
-        let visit = waiting(before)
-            .filter(|old| waiting(after).is_none_or(|new| new.order != old.order))?;
+        let visit = waiting(before).filter(|old| waiting(after).is_none_or(|new| new.order != old.order))?;
         let caller = self.current(channels(before).next()?);
-        let is_same_visit = after
-            .row
-            .visit
-            .as_ref()
-            .is_some_and(|new| new.order == visit.order);
+        let is_same_visit = after.row.visit.as_ref().is_some_and(|new| new.order == visit.order);
         let (position, count) = match is_same_visit {
             true => (after.position, after.queue_length),
             false => (before.position, before.queue_length.saturating_sub(1)),
@@ -252,11 +207,8 @@ impl<'u> Transition<'u> {
     }
 
     fn join_queue(&self, events: &mut Events) -> Option<()> {
-        let visit = waiting(self.after).filter(|new| {
-            self.before
-                .and_then(waiting)
-                .is_none_or(|old| old.order != new.order)
-        })?;
+        let visit =
+            waiting(self.after).filter(|new| self.before.and_then(waiting).is_none_or(|old| old.order != new.order))?;
         let caller = channels(self.after).next()?;
         application(caller, "Queue", visit.queue.as_str(), events);
         events
@@ -279,9 +231,8 @@ impl<'u> Transition<'u> {
     }
 
     fn agent_complete(&self, is_transfer: bool, events: &mut Events) {
-        let has_caller_left = channels(self.after)
-            .next()
-            .is_some_and(|caller| !caller.leg.is_live() && caller.cleared_with().is_none());
+        let has_caller_left =
+            channels(self.after).next().is_some_and(|caller| !caller.leg.is_live() && caller.cleared_with().is_none());
         let reason = match (is_transfer, has_caller_left) {
             (true, _) => "transfer",
             (false, true) => "caller",
@@ -290,10 +241,7 @@ impl<'u> Transition<'u> {
         for agent in missing(&self.old_bridge, &self.new_bridge) {
             if let Some(mut event) = agent_event("AgentComplete", agent, events) {
                 let talk_ms = self.at.since(agent.call.row.answered_at.unwrap_or(self.at));
-                event
-                    .put("HoldTime", wait_s(agent.call))
-                    .put("TalkTime", talk_ms / 1_000)
-                    .put("Reason", reason);
+                event.put("HoldTime", wait_s(agent.call)).put("TalkTime", talk_ms / 1_000).put("Reason", reason);
             }
         }
     }
@@ -302,23 +250,16 @@ impl<'u> Transition<'u> {
         let mut size = self.old_bridge.len();
         for channel in missing(&self.old_bridge, &self.new_bridge) {
             size -= 1;
-            events
-                .add(Class::Call, "BridgeLeave")
-                .bridge("", self.after, size)
-                .channel("", channel);
+            events.add(Class::Call, "BridgeLeave").bridge("", self.after, size).channel("", channel);
         }
         if !self.old_bridge.is_empty() && self.new_bridge.is_empty() {
-            events
-                .add(Class::Call, "BridgeDestroy")
-                .bridge("", self.after, 0);
+            events.add(Class::Call, "BridgeDestroy").bridge("", self.after, 0);
         }
     }
 
     fn enter_bridge(&self, events: &mut Events) {
         if self.old_bridge.is_empty() && !self.new_bridge.is_empty() {
-            events
-                .add(Class::Call, "BridgeCreate")
-                .bridge("", self.after, 0);
+            events.add(Class::Call, "BridgeCreate").bridge("", self.after, 0);
         }
         let mut entering = missing(&self.new_bridge, &self.old_bridge);
         while let Some(channel) = entering.pop() {
@@ -332,16 +273,10 @@ impl<'u> Transition<'u> {
     /// Reports a transfer once the transferor has handed over.
     fn transfer(&self, events: &mut Events) -> Option<()> {
         let old = handed_over(self.before?);
-        let transfer = handed_over(self.after)
-            .filter(|new| old.is_none_or(|old| (old.leg, old.at) != (new.leg, new.at)))?;
-        let transferor = *self
-            .old_bridge
-            .iter()
-            .find(|channel| channel.leg.id == transfer.leg)?;
-        let transferee = *self
-            .old_bridge
-            .iter()
-            .find(|channel| channel.leg.id != transfer.leg)?;
+        let transfer =
+            handed_over(self.after).filter(|new| old.is_none_or(|old| (old.leg, old.at) != (new.leg, new.at)))?;
+        let transferor = *self.old_bridge.iter().find(|channel| channel.leg.id == transfer.leg)?;
+        let transferee = *self.old_bridge.iter().find(|channel| channel.leg.id != transfer.leg)?;
         if !transfer.asks_first && transfer.consult.is_none() {
             events
                 .add(Class::Call, "BlindTransfer")
@@ -354,14 +289,10 @@ impl<'u> Transition<'u> {
                 .put("Extension", &self.after.transferred_to);
         } else if !self.after.row.is_over() {
             // Of two merged calls, the one that continues reports it.
-            let mut consult = self
-                .was_live
-                .values()
-                .copied()
-                .filter(|channel| Some(channel.call.id) == transfer.consult);
-            let second = consult
-                .find(|channel| channel.leg.extension == transferor.leg.extension)
-                .unwrap_or(transferor);
+            let mut consult =
+                self.was_live.values().copied().filter(|channel| Some(channel.call.id) == transfer.consult);
+            let second =
+                consult.find(|channel| channel.leg.extension == transferor.leg.extension).unwrap_or(transferor);
             let target = live_channels(self.after)
                 .filter(|channel| ![transfer.leg, transferee.leg.id].contains(&channel.leg.id))
                 .max_by_key(|channel| channel.leg.is_answered);
@@ -385,10 +316,7 @@ impl<'u> Transition<'u> {
 fn new_channel(channel: Channel<'_>, events: &mut Events) {
     // Connectors recognise a dialled channel by the extension `s`.
     let fresh = match channel.leg.is_outgoing {
-        true => Channel {
-            exten: "s",
-            ..channel.with_state(ChannelState::Down)
-        },
+        true => Channel { exten: "s", ..channel.with_state(ChannelState::Down) },
         false => channel.with_state(ChannelState::Ring).unconnected(),
     };
     events.add_for(Class::Call, "Newchannel", fresh);
@@ -406,10 +334,7 @@ fn application(channel: Channel<'_>, name: &str, argument: &str, events: &mut Ev
 }
 
 fn set_variable(channel: Channel<'_>, name: &str, value: impl Display, events: &mut Events) {
-    events
-        .add_for(Class::Dialplan, "VarSet", channel)
-        .put("Variable", name)
-        .put("Value", value);
+    events.add_for(Class::Dialplan, "VarSet", channel).put("Variable", name).put("Value", value);
 }
 
 fn hang_up(channel: Channel<'_>, events: &mut Events) {
@@ -417,10 +342,7 @@ fn hang_up(channel: Channel<'_>, events: &mut Events) {
     events.end_setup(channel.call.id);
     // Asterisk sends this when a channel's dialplan ends.
     if channel.state != ChannelState::Ringing && channel.dialled_by().is_none() {
-        events
-            .add_for(Class::Call, "SoftHangupRequest", channel)
-            .put("Cause", Cause::NORMAL.q850)
-            .tech_cause(cause);
+        events.add_for(Class::Call, "SoftHangupRequest", channel).put("Cause", Cause::NORMAL.q850).tech_cause(cause);
     }
     events
         .add_for(Class::Call, "Hangup", channel)
@@ -431,12 +353,7 @@ fn hang_up(channel: Channel<'_>, events: &mut Events) {
 
 /// Begins an event if the channel is that of a queue's agent.
 fn agent_event<'e>(name: &str, agent: Channel<'_>, events: &'e mut Events) -> Option<Message<'e>> {
-    let visit = agent
-        .call
-        .row
-        .visit
-        .as_ref()
-        .filter(|_| agent.leg.agent.is_some())?;
+    let visit = agent.call.row.visit.as_ref().filter(|_| agent.leg.agent.is_some())?;
     let (member, interface) = member_names(&agent.leg.member, &agent.leg.name, agent.endpoint());
     let mut event = events.add(Class::Agent, name);
     event
@@ -449,11 +366,7 @@ fn agent_event<'e>(name: &str, agent: Channel<'_>, events: &'e mut Events) -> Op
 }
 
 fn missing<'u>(channels: &[Channel<'u>], from: &[Channel<'_>]) -> Vec<Channel<'u>> {
-    channels
-        .iter()
-        .copied()
-        .filter(|channel| from.iter().all(|other| other.leg.id != channel.leg.id))
-        .collect()
+    channels.iter().copied().filter(|channel| from.iter().all(|other| other.leg.id != channel.leg.id)).collect()
 }
 
 fn waiting(call: &Call) -> Option<&QueueEntry> {
@@ -464,36 +377,25 @@ fn wait_s(call: &Call) -> u64 {
     call.row
         .answered_at
         .zip(call.row.visit.as_ref())
-        .map_or(0, |(answered_at, visit)| {
-            answered_at.since(visit.entered_at) / 1_000
-        })
+        .map_or(0, |(answered_at, visit)| answered_at.since(visit.entered_at) / 1_000)
 }
 
 fn handed_over(call: &Call) -> Option<&Transfer> {
     call.row.transfers.last().filter(|last| {
         call.row.consulting_leg().is_none()
-            && matches!(
-                last.progress,
-                TransferProgress::Rings | TransferProgress::Over(Cause::NORMAL)
-            )
+            && matches!(last.progress, TransferProgress::Rings | TransferProgress::Over(Cause::NORMAL))
     })
 }
 
 /// The `DialStatus` of a channel that has stopped ringing.
 pub(super) fn dial_status(channel: Channel<'_>) -> &'static str {
-    let has_caller_left = channel.call.row.ending.is_some_and(|(disposition, cause)| {
-        disposition != Disposition::NoAnswer && cause != Cause::NO_ANSWER
-    });
-    let is_replaced = channel
+    let has_caller_left = channel
         .call
         .row
-        .legs
-        .iter()
-        .any(|other| other.after == Some(channel.leg.id));
-    match (
-        channel.cleared_with(),
-        channel.leg.ended.map(|cause| cause.status),
-    ) {
+        .ending
+        .is_some_and(|(disposition, cause)| disposition != Disposition::NoAnswer && cause != Cause::NO_ANSWER);
+    let is_replaced = channel.call.row.legs.iter().any(|other| other.after == Some(channel.leg.id));
+    match (channel.cleared_with(), channel.leg.ended.map(|cause| cause.status)) {
         (Some(Cause::ELSEWHERE), _) => "CANCEL",
         _ if channel.leg.is_answered && !channel.row.late => "ANSWER",
         (_, Some(486 | 600 | 603)) => "BUSY",

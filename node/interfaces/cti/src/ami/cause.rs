@@ -10,20 +10,12 @@ pub(super) const UNDEFINED: u16 = 0;
 
 /// The cause of a channel that has ended. The status is 200 unless its INVITE failed.
 pub(super) fn hangup_cause(channel: Channel<'_>) -> Cause {
-    let own = channel
-        .cleared_with()
-        .or(channel.leg.ended)
-        .unwrap_or(Cause::NORMAL);
+    let own = channel.cleared_with().or(channel.leg.ended).unwrap_or(Cause::NORMAL);
     let is_up = channel.state == ChannelState::Up;
     let q850 = if channel.has_hung_up() {
         let row = &channel.call.row;
-        let is_abandoned =
-            row.visit.is_some() && matches!(row.ending, Some((Disposition::Abandoned, _)));
-        if is_up && is_abandoned && own == Cause::NORMAL {
-            UNDEFINED
-        } else {
-            from_sip(own, is_up)
-        }
+        let is_abandoned = row.visit.is_some() && matches!(row.ending, Some((Disposition::Abandoned, _)));
+        if is_up && is_abandoned && own == Cause::NORMAL { UNDEFINED } else { from_sip(own, is_up) }
     } else {
         // Dial() passes a caller's cancel on to the phones, and a phone's refusal back to the caller.
         let other = match channel.state {

@@ -45,17 +45,13 @@ pub(super) struct Channel<'c> {
 /// All channels of a call, including ended ones.
 pub(super) fn channels(call: &Call) -> impl Iterator<Item = Channel<'_>> {
     let rows = call.row.legs.iter().filter(|row| !row.is_monitor());
-    let is_transferred = call
+    let is_transferred =
+        call.row.transfers.last().is_some_and(|last| last.talk.is_some() || call.row.is_transferring());
+    let redirected = call
         .row
-        .transfers
-        .last()
-        .is_some_and(|last| last.talk.is_some() || call.row.is_transferring());
-    let redirected = call.row.redirected_to.as_deref().filter(|_| {
-        call.row
-            .transfers
-            .last()
-            .is_none_or(|last| last.at < call.row.returned_at)
-    });
+        .redirected_to
+        .as_deref()
+        .filter(|_| call.row.transfers.last().is_none_or(|last| last.at < call.row.returned_at));
     let exten = match redirected {
         Some(target) => target,
         None if is_transferred => call.transferred_to.as_str(),
@@ -68,15 +64,7 @@ pub(super) fn channels(call: &Call) -> impl Iterator<Item = Channel<'_>> {
             false if row.want == DesiredLegState::Answer => ChannelState::Up,
             false => ChannelState::Ring,
         };
-        Channel {
-            call,
-            leg,
-            row,
-            state,
-            exten,
-            dial_context: None,
-            is_connected: true,
-        }
+        Channel { call, leg, row, state, exten, dial_context: None, is_connected: true }
     })
 }
 
@@ -85,75 +73,44 @@ pub(super) fn live_channels(call: &Call) -> impl Iterator<Item = Channel<'_>> {
 }
 
 pub(super) fn find(call: &Call, leg: LegId) -> Option<Channel<'_>> {
-    channels(call)
-        .filter(|channel| channel.leg.id == leg)
-        .max_by_key(|channel| channel.leg.is_live())
+    channels(call).filter(|channel| channel.leg.id == leg).max_by_key(|channel| channel.leg.is_live())
 }
 
 /// The channel that began a call, and gives it its `Linkedid`. While a click-to-dial rings several phones, there is none yet.
 fn root(call: &Call) -> Option<Channel<'_>> {
     let originating = || channels(call).filter(|channel| channel.is_originating());
     match originating().count() {
-        0 => channels(call)
-            .filter(|channel| channel.row.epochs == 0)
-            .min_by_key(|channel| channel.leg.id),
+        0 => channels(call).filter(|channel| channel.row.epochs == 0).min_by_key(|channel| channel.leg.id),
         1 => originating().next(),
-        _ if call.row.customer_first.is_some() => {
-            originating().max_by_key(|channel| channel.leg.id)
-        }
+        _ if call.row.customer_first.is_some() => originating().max_by_key(|channel| channel.leg.id),
         _ => originating().find(|channel| channel.row.role == LegRole::Caller),
     }
 }
 
 /// The channel on which a call's variables are reported.
 pub(super) fn main_channel(call: &Call) -> Option<Channel<'_>> {
-    Some(root(call)?)
-        .filter(|root| root.leg.is_live())
-        .or_else(|| live_channels(call).next())
+    Some(root(call)?).filter(|root| root.leg.is_live()).or_else(|| live_channels(call).next())
 }
 
 /// Call data and the recording.
 pub(super) fn variables(call: &Call) -> Variables {
     let mut variables = call.variables.clone();
     variables.remove(CHANNEL_ID);
-    variables.extend(
-        call.row
-            .recording
-            .id
-            .map(|id| (RECORDING.to_owned(), id.to_string())),
-    );
+    variables.extend(call.row.recording.id.map(|id| (RECORDING.to_owned(), id.to_string())));
     variables
 }
 
 /// The channels in a call's bridge. During a consult, these are still the first two parties.
 pub(super) fn bridged(call: &Call) -> Vec<Channel<'_>> {
     let legs: Vec<LegId> = match call.row.consulting_leg() {
-        Some(consulting) => call
-            .row
-            .caller()
-            .map(|first| first.id)
-            .into_iter()
-            .chain([consulting])
-            .collect(),
-        None => call
-            .row
-            .connected_legs()
-            .chain(call.row.secure_dtmf_legs())
-            .map(|leg| leg.id)
-            .collect(),
+        Some(consulting) => call.row.caller().map(|first| first.id).into_iter().chain([consulting]).collect(),
+        None => call.row.connected_legs().chain(call.row.secure_dtmf_legs()).map(|leg| leg.id).collect(),
     };
-    legs.into_iter()
-        .filter_map(|leg| find(call, leg))
-        .filter(|channel| channel.leg.is_live())
-        .collect()
+    legs.into_iter().filter_map(|leg| find(call, leg)).filter(|channel| channel.leg.is_live()).collect()
 }
 
 pub(super) fn bridge_id(call: &Call) -> String {
-    format!(
-        "00000000-0000-0000-{:04x}-{:012x}",
-        call.id.0 >> 48,
-        call.id.0 & 0xffff_ffff_ffff
-    )
+    format!("00000000-0000-0000-{:04x}-{:012x}", call.id.0 >> 48, call.id.0 & 0xffff_ffff_ffff)
 }
 
 /// The extension or agent in `PJSIP/1001`, `SIP/1001`, `Local/1001@context/n` or `Agent/ann`.
@@ -168,10 +125,7 @@ impl<'c> Channel<'c> {
     }
 
     pub(super) fn unconnected(self) -> Self {
-        Self {
-            is_connected: false,
-            ..self
-        }
+        Self { is_connected: false, ..self }
     }
 
     pub(super) fn endpoint(self) -> &'c str {
@@ -188,10 +142,7 @@ impl<'c> Channel<'c> {
     }
 
     pub(super) fn unique_id(self) -> String {
-        self.leg
-            .assigned_id
-            .clone()
-            .unwrap_or_else(|| unique_id(self.leg.started_at, self.leg.id))
+        self.leg.assigned_id.clone().unwrap_or_else(|| unique_id(self.leg.started_at, self.leg.id))
     }
 
     pub(super) fn linked_id(self) -> String {
@@ -203,11 +154,7 @@ impl<'c> Channel<'c> {
     }
 
     pub(super) fn context(self) -> &'static str {
-        let own = if self.is_internal() {
-            INTERNAL
-        } else {
-            EXTERNAL
-        };
+        let own = if self.is_internal() { INTERNAL } else { EXTERNAL };
         self.dial_context.unwrap_or(own)
     }
 
@@ -226,10 +173,7 @@ impl<'c> Channel<'c> {
         self.leg.is_outgoing
             && is_own
             && is_first
-            && !call
-                .legs
-                .iter()
-                .any(|leg| leg.role == LegRole::Caller && leg.target.is_none())
+            && !call.legs.iter().any(|leg| leg.role == LegRole::Caller && leg.target.is_none())
     }
 
     /// The cause with which we are ending it; `None` also if its party hung up first.
@@ -264,22 +208,14 @@ impl<'c> Channel<'c> {
         if !self.leg.is_outgoing || self.is_originating() || self.is_supervisor() {
             return None;
         }
-        let consulting = self
-            .call
-            .row
-            .consulting_leg()
-            .and_then(|leg| find(self.call, leg));
+        let consulting = self.call.row.consulting_leg().and_then(|leg| find(self.call, leg));
         let mut candidates = consulting.into_iter().chain(channels(self.call));
         candidates.find(|other| other.leg.id != self.leg.id && other.state != ChannelState::Ringing)
     }
 
     /// The connected line.
     pub(super) fn peer(self) -> Option<Self> {
-        let is_first = self
-            .call
-            .legs
-            .first()
-            .is_some_and(|first| first.id == self.leg.id);
+        let is_first = self.call.legs.first().is_some_and(|first| first.id == self.leg.id);
         if !is_first {
             return self.dialled_by().or_else(|| channels(self.call).next());
         }
@@ -287,17 +223,11 @@ impl<'c> Channel<'c> {
         if let Some(other) = bridged(self.call).into_iter().find(is_other) {
             return Some(other);
         }
-        let others = || {
-            channels(self.call)
-                .skip(1)
-                .filter(|other| other.leg.is_answered || !other.is_originating())
-        };
+        let others = || channels(self.call).skip(1).filter(|other| other.leg.is_answered || !other.is_originating());
         let mut ringing = others().filter(|other| other.is_ringing());
         match ringing.next() {
             // Of several parties that ring, none is the connected line yet.
-            Some(first) => ringing
-                .all(|other| other.leg.number == first.leg.number)
-                .then_some(first),
+            Some(first) => ringing.all(|other| other.leg.number == first.leg.number).then_some(first),
             None => others().max_by_key(|other| other.leg.is_answered && !other.row.late),
         }
     }
@@ -306,9 +236,7 @@ impl<'c> Channel<'c> {
     pub(super) fn connected_line(self) -> (&'c str, &'c str) {
         self.peer()
             .filter(|_| self.is_connected)
-            .map_or(("", ""), |peer| {
-                (peer.leg.number.as_str(), peer.leg.name.as_str())
-            })
+            .map_or(("", ""), |peer| (peer.leg.number.as_str(), peer.leg.name.as_str()))
     }
 
     pub(super) fn account_code(self) -> &'c str {
@@ -333,22 +261,14 @@ pub(super) fn or_unknown(text: &str) -> &str {
 
 impl Message<'_> {
     /// Adds the standard headers of a channel, if there is one.
-    pub(super) fn channel<'c>(
-        &mut self,
-        prefix: &str,
-        channel: impl Into<Option<Channel<'c>>>,
-    ) -> &mut Self {
+    pub(super) fn channel<'c>(&mut self, prefix: &str, channel: impl Into<Option<Channel<'c>>>) -> &mut Self {
         let Some(channel) = channel.into() else {
             return self;
         };
         let (number, name) = channel.connected_line();
         self.put_as(prefix, "Channel", channel.name())
             .put_as(prefix, "ChannelState", channel.state as u8)
-            .put_as(
-                prefix,
-                "ChannelStateDesc",
-                format_args!("{:?}", channel.state),
-            )
+            .put_as(prefix, "ChannelStateDesc", format_args!("{:?}", channel.state))
             .put_as(prefix, "CallerIDNum", or_unknown(&channel.leg.number))
             .put_as(prefix, "CallerIDName", or_unknown(&channel.leg.name))
             .put_as(prefix, "ConnectedLineNum", or_unknown(number))
@@ -365,11 +285,7 @@ impl Message<'_> {
     pub(super) fn bridge(&mut self, prefix: &str, call: &Call, size: usize) -> &mut Self {
         self.put_as(prefix, "BridgeUniqueid", bridge_id(call))
             .put_as(prefix, "BridgeType", "basic")
-            .put_as(
-                prefix,
-                "BridgeTechnology",
-                if size > 2 { "softmix" } else { "simple_bridge" },
-            )
+            .put_as(prefix, "BridgeTechnology", if size > 2 { "softmix" } else { "simple_bridge" })
             .put_as(prefix, "BridgeCreator", "<unknown>")
             .put_as(prefix, "BridgeName", "<unknown>")
             .put_as(prefix, "BridgeNumChannels", size)

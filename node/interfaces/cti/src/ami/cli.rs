@@ -10,20 +10,14 @@ use super::response::{Outcome, Response};
 use super::status::{application, bridge_of};
 use super::system::ASTERISK_VERSION;
 
-const SUPPORTED: &str =
-    "core show version, core show uptime, core show calls, core show channels, queue show";
+const SUPPORTED: &str = "core show version, core show uptime, core show calls, core show channels, queue show";
 
 impl Manager {
     pub(super) fn cli_command(&self, request: &Request, response: &mut Response) -> Outcome {
         let command = request.get("Command").ok_or("No command provided")?;
         let (result, lines) = match self.cli_output(&command.to_ascii_lowercase())? {
             Some(lines) => ("Success", lines),
-            None => (
-                "Error",
-                vec![format!(
-                    "No such command '{command}' (supported: {SUPPORTED})"
-                )],
-            ),
+            None => ("Error", vec![format!("No such command '{command}' (supported: {SUPPORTED})")]),
         };
         let mut message = response.begin("Response", result);
         message.put("Message", "Command output follows");
@@ -38,25 +32,16 @@ impl Manager {
 
     fn cli_output(&self, command: &str) -> Outcome<Option<Vec<String>>> {
         let words: Vec<&str> = command.split_whitespace().collect();
-        let uptime = |[system, reload]: [String; 2]| {
-            vec![
-                format!("System uptime: {system}"),
-                format!("Last reload: {reload}"),
-            ]
-        };
+        let uptime =
+            |[system, reload]: [String; 2]| vec![format!("System uptime: {system}"), format!("Last reload: {reload}")];
         Ok(Some(match words.as_slice() {
-            ["core", "show", "version"] => vec![format!(
-                "Asterisk {ASTERISK_VERSION} compatible, Strowger {}",
-                strowger_platform::VERSION
-            )],
+            ["core", "show", "version"] => {
+                vec![format!("Asterisk {ASTERISK_VERSION} compatible, Strowger {}", strowger_platform::VERSION)]
+            }
             ["core", "show", "uptime"] => uptime(self.uptimes_s().map(duration)),
-            ["core", "show", "uptime", "seconds"] => {
-                uptime(self.uptimes_s().map(|seconds| seconds.to_string()))
-            }
+            ["core", "show", "uptime", "seconds"] => uptime(self.uptimes_s().map(|seconds| seconds.to_string())),
             ["core", "show", "calls"] => self.channel_counts()?.split_off(1),
-            ["core", "show", "channels"] => {
-                [self.channel_lines(false)?, self.channel_counts()?].concat()
-            }
+            ["core", "show", "channels"] => [self.channel_lines(false)?, self.channel_counts()?].concat(),
             ["core", "show", "channels", "count"] => self.channel_counts()?,
             ["core", "show", "channels", "concise"] => self.channel_lines(true)?,
             ["queue", "show"] => self.queue_lines(None)?,
@@ -80,19 +65,13 @@ impl Manager {
         let columns = |name: &str, location: &str, state: &str, running: &str| {
             format!("{name:64.64} {location:32.32} {state:7.7} {running:30.30}")
         };
-        let mut lines = Vec::from_iter(
-            (!is_concise).then(|| columns("Channel", "Location", "State", "Application(Data)")),
-        );
+        let mut lines =
+            Vec::from_iter((!is_concise).then(|| columns("Channel", "Location", "State", "Application(Data)")));
         for channel in all(&calls) {
             let (name, state) = (channel.name(), format!("{:?}", channel.state));
             let (running, argument) = application(channel);
-            let running = if running.is_empty() {
-                "(None)"
-            } else {
-                running
-            };
-            let (context, exten, account) =
-                (channel.context(), channel.exten, channel.account_code());
+            let running = if running.is_empty() { "(None)" } else { running };
+            let (context, exten, account) = (channel.context(), channel.exten, channel.account_code());
             if is_concise {
                 let seconds = (now.since(channel.leg.started_at) / 1_000).to_string();
                 let (bridge, id) = (bridge_of(channel), channel.unique_id());
@@ -114,12 +93,7 @@ impl Manager {
                 ];
                 lines.push(fields.map(|field| field.replace('!', " ")).join("!"));
             } else {
-                lines.push(columns(
-                    &name,
-                    &format!("{exten}@{context}:1"),
-                    &state,
-                    &format!("{running}({argument})"),
-                ));
+                lines.push(columns(&name, &format!("{exten}@{context}:1"), &state, &format!("{running}({argument})")));
             }
         }
         Ok(lines)
@@ -130,9 +104,7 @@ impl Manager {
         let now_s = self.cti.context.now().0 / 1_000;
         let mut lines = Vec::new();
         for queue in self.queues(only)? {
-            let max = queue
-                .max_length
-                .map_or_else(|| "unlimited".to_owned(), |max| max.to_string());
+            let max = queue.max_length.map_or_else(|| "unlimited".to_owned(), |max| max.to_string());
             let [level, level2] = queue.service_levels();
             lines.push(format!(
                 "{} has {} calls (max {max}) in '{}' strategy ({}s holdtime, {}s talktime), \
@@ -147,10 +119,8 @@ impl Manager {
                 queue.totals.abandoned,
                 queue.target_s
             ));
-            let staff: Vec<String> = members(&agents, &queue.name)
-                .iter()
-                .map(|member| member_line(member, now_s))
-                .collect();
+            let staff: Vec<String> =
+                members(&agents, &queue.name).iter().map(|member| member_line(member, now_s)).collect();
             let callers: Vec<String> = self
                 .callers(&calls, &queue.name)
                 .iter()
@@ -175,10 +145,7 @@ impl Manager {
             lines.push(String::new());
         }
         if lines.is_empty() {
-            lines.push(only.map_or_else(
-                || "No queues.".to_owned(),
-                |name| format!("No such queue: {name}."),
-            ));
+            lines.push(only.map_or_else(|| "No queues.".to_owned(), |name| format!("No such queue: {name}.")));
         }
         Ok(lines)
     }
@@ -196,9 +163,7 @@ fn member_line(member: &Member<'_>, now_s: u64) -> String {
         (member.penalty > 0).then(|| format!("with penalty {}", member.penalty)),
         Some("(ringinuse disabled) (dynamic)".to_owned()),
         member.is_in_call.then(|| "(in call)".to_owned()),
-        member
-            .paused
-            .map(|reason| format!("(paused:{reason} {})", ago(member.last_pause_s))),
+        member.paused.map(|reason| format!("(paused:{reason} {})", ago(member.last_pause_s))),
         Some(format!("({})", member.device_state.1)),
         Some(match member.calls {
             0 => "has taken no calls yet".to_owned(),
@@ -211,13 +176,7 @@ fn member_line(member: &Member<'_>, now_s: u64) -> String {
 
 fn duration(mut seconds: u64) -> String {
     let mut parts = Vec::new();
-    for (unit, length) in [
-        ("week", 604_800),
-        ("day", 86_400),
-        ("hour", 3_600),
-        ("minute", 60),
-        ("second", 1),
-    ] {
+    for (unit, length) in [("week", 604_800), ("day", 86_400), ("hour", 3_600), ("minute", 60), ("second", 1)] {
         if seconds >= length || length == 1 && parts.is_empty() {
             parts.push(plural(seconds / length, unit));
             seconds %= length;
@@ -234,9 +193,6 @@ fn plural(count: u64, noun: &str) -> String {
 mod tests {
     #[test]
     fn uptime_omits_empty_units() {
-        assert_eq!(
-            [0, 60, 86_402].map(super::duration),
-            ["0 seconds", "1 minute", "1 day, 2 seconds"]
-        );
+        assert_eq!([0, 60, 86_402].map(super::duration), ["0 seconds", "1 minute", "1 day, 2 seconds"]);
     }
 }

@@ -33,11 +33,7 @@ pub(super) struct Delivery {
 }
 
 impl Manager {
-    pub(super) async fn send_events(
-        &mut self,
-        batch: &Batch,
-        connection: &mut Connection,
-    ) -> io::Result<()> {
+    pub(super) async fn send_events(&mut self, batch: &Batch, connection: &mut Connection) -> io::Result<()> {
         let events = render(batch, self.delivery.dialplan, &self.filters);
         let (text, mut sent) = (events.text(), 0);
         for &(entry, offset) in events.entries() {
@@ -50,11 +46,7 @@ impl Manager {
                 Entry::Originated(index, id) => {
                     let mut results = String::new();
                     let update = batch.updates.get(index);
-                    for call in update
-                        .into_iter()
-                        .flat_map(|update| &update.originated)
-                        .filter(|call| call.id == id)
-                    {
+                    for call in update.into_iter().flat_map(|update| &update.originated).filter(|call| call.id == id) {
                         self.finish_originate(call, &mut results);
                     }
                     if !results.is_empty() {
@@ -72,11 +64,7 @@ impl Manager {
 
 impl Delivery {
     pub(super) fn for_user(name: Option<&str>) -> Self {
-        Self {
-            dialplan: name.map(Dialplan::for_user).unwrap_or_default(),
-            second_start: Instant::now(),
-            gaps: 0,
-        }
+        Self { dialplan: name.map(Dialplan::for_user).unwrap_or_default(), second_start: Instant::now(), gaps: 0 }
     }
 
     fn take_gap(&mut self, sessions: usize) -> bool {
@@ -120,15 +108,10 @@ mod tests {
     #[test]
     fn sessions_with_equal_filters_share_their_text() {
         let update = Update {
-            extensions: ["1001", "1002"]
-                .map(|number| (Extension::from(number), Presence::Idle))
-                .to_vec(),
+            extensions: ["1001", "1002"].map(|number| (Extension::from(number), Presence::Idle)).to_vec(),
             ..Update::default()
         };
-        let batch = Batch {
-            updates: vec![update],
-            ..Batch::default()
-        };
+        let batch = Batch { updates: vec![update], ..Batch::default() };
         let select = |pattern: &str| {
             let mut filters = Filters::default();
             filters.add(pattern).expect("valid");
@@ -137,10 +120,7 @@ mod tests {
         assert!(Arc::ptr_eq(&select("1001"), &select("1001")));
         for (pattern, expected) in [("1001", [true, false]), ("!1001", [false, true])] {
             let events = select(pattern);
-            assert_eq!(
-                ["1001", "1002"].map(|number| events.text().contains(number)),
-                expected
-            );
+            assert_eq!(["1001", "1002"].map(|number| events.text().contains(number)), expected);
         }
     }
 

@@ -23,11 +23,7 @@ impl Dialplan {
     }
 
     /// The calling side of DialBegin, DialState and DialEnd.
-    pub(super) fn caller<'c>(
-        self,
-        caller: Option<Channel<'c>>,
-        dialled: Channel<'c>,
-    ) -> Option<Channel<'c>> {
+    pub(super) fn caller<'c>(self, caller: Option<Channel<'c>>, dialled: Channel<'c>) -> Option<Channel<'c>> {
         if self == Self::Plain {
             return caller;
         }
@@ -36,9 +32,6 @@ impl Dialplan {
             false => "macro-dialout-trunk",
         };
         // FreePBX originates through a Local channel. The dialled channel stands in for it.
-        Some(Channel {
-            dial_context: Some(context),
-            ..caller.unwrap_or(dialled)
-        })
+        Some(Channel { dial_context: Some(context), ..caller.unwrap_or(dialled) })
     }
 }

@@ -32,16 +32,9 @@ pub(super) enum Entry {
 
 impl Events {
     pub(super) fn from_updates(updates: &[Update], dialplan: Dialplan) -> Self {
-        let mut events = Self {
-            dialplan,
-            ..Self::default()
-        };
+        let mut events = Self { dialplan, ..Self::default() };
         for (index, update) in updates.iter().enumerate() {
-            events.results = update
-                .originated
-                .iter()
-                .map(|call| (index, call.id))
-                .collect();
+            events.results = update.originated.iter().map(|call| (index, call.id)).collect();
             events = Self::serialise(update, events);
             for call in &update.originated {
                 events.place_originate_result(call.id);
@@ -85,12 +78,7 @@ impl Events {
     }
 
     /// Begins an event with the headers of `channel`.
-    pub(super) fn add_for(
-        &mut self,
-        class: Class,
-        name: &str,
-        channel: Channel<'_>,
-    ) -> Message<'_> {
+    pub(super) fn add_for(&mut self, class: Class, name: &str, channel: Channel<'_>) -> Message<'_> {
         let mut message = self.add(class, name);
         message.channel("", channel);
         message
@@ -131,12 +119,7 @@ impl Events {
 
     pub(super) fn filtered(&self, filters: &Filters) -> Self {
         let mut selected = Self::default();
-        let ends = self
-            .entries
-            .iter()
-            .skip(1)
-            .map(|(_, start)| *start)
-            .chain([self.text.len()]);
+        let ends = self.entries.iter().skip(1).map(|(_, start)| *start).chain([self.text.len()]);
         for (&(entry, start), end) in self.entries.iter().zip(ends) {
             let text = &self.text[start..end];
             if !matches!(entry, Entry::Event(class) if !filters.passes(class, text)) {

@@ -18,16 +18,8 @@ use crate::view::Presence;
 impl Manager {
     pub(super) fn extension_state(&self, request: &Request, response: &mut Response) -> Outcome {
         let number = request.get("Exten").ok_or("Extension not specified")?;
-        let presence = self
-            .presences(Some(number))?
-            .pop()
-            .map(|(_, presence)| presence);
-        put_status(
-            response.success().put("Message", "Extension Status"),
-            number,
-            request.get("Context"),
-            presence,
-        );
+        let presence = self.presences(Some(number))?.pop().map(|(_, presence)| presence);
+        put_status(response.success().put("Message", "Extension Status"), number, request.get("Context"), presence);
         Ok(())
     }
 
@@ -35,22 +27,14 @@ impl Manager {
         let presences = self.presences(None)?;
         response.start_list("Extension Statuses will follow");
         for (number, presence) in presences {
-            put_status(
-                &mut response.item("ExtensionStatus"),
-                number.as_str(),
-                None,
-                Some(presence),
-            );
+            put_status(&mut response.item("ExtensionStatus"), number.as_str(), None, Some(presence));
         }
         response.end_list("ExtensionStateListComplete")
     }
 
     pub(super) fn endpoints(&self, response: &mut Response) -> Outcome {
         let presences = self.presences(None)?;
-        let (contacts, active) = (
-            self.contacts(None).unwrap_or_default(),
-            self.active_channels(),
-        );
+        let (contacts, active) = (self.contacts(None).unwrap_or_default(), self.active_channels());
         response.start_list("A listing of Endpoints follows, presented as EndpointList events");
         for (number, presence) in presences {
             let bindings = contacts.get(&number).map_or(&[][..], Vec::as_slice);
@@ -64,35 +48,18 @@ impl Manager {
                 .put("OutboundAuths", "")
                 .put("Contacts", contact_list(&number, bindings))
                 .put("DeviceState", names(presence).2)
-                .put(
-                    "ActiveChannels",
-                    active.get(&number).map_or("", String::as_str),
-                );
+                .put("ActiveChannels", active.get(&number).map_or("", String::as_str));
         }
         response.end_list("EndpointListComplete")
     }
 
     pub(super) fn endpoint(&self, request: &Request, response: &mut Response) -> Outcome {
-        let name = endpoint_in(
-            request
-                .get("Endpoint")
-                .ok_or("PJSIPShowEndpoint requires an endpoint name")?,
-        );
-        let (number, presence) = self
-            .presences(Some(name))?
-            .pop()
-            .ok_or_else(|| Failure(format!("Unable to retrieve endpoint {name}")))?;
-        let bindings = self
-            .contacts(Some(name))
-            .unwrap_or_default()
-            .remove(&number)
-            .unwrap_or_default();
+        let name = endpoint_in(request.get("Endpoint").ok_or("PJSIPShowEndpoint requires an endpoint name")?);
+        let (number, presence) =
+            self.presences(Some(name))?.pop().ok_or_else(|| Failure(format!("Unable to retrieve endpoint {name}")))?;
+        let bindings = self.contacts(Some(name)).unwrap_or_default().remove(&number).unwrap_or_default();
         let (_, site) = tenant_and_site(&self.cti.context)?;
-        let display = site
-            .extensions
-            .get(&number)
-            .and_then(|spec| spec.name.as_deref())
-            .unwrap_or_default();
+        let display = site.extensions.get(&number).and_then(|spec| spec.name.as_deref()).unwrap_or_default();
         response.start_list("Following are Events for each object associated with the Endpoint");
         response
             .item("EndpointDetail")
@@ -103,18 +70,12 @@ impl Manager {
             .put("Aors", &number)
             .put("Auth", &number)
             .put("DeviceState", names(presence).2)
-            .put(
-                "ActiveChannels",
-                self.active_channels().remove(&number).unwrap_or_default(),
-            );
+            .put("ActiveChannels", self.active_channels().remove(&number).unwrap_or_default());
         response
             .item("AorDetail")
             .put("ObjectType", "aor")
             .put("ObjectName", &number)
-            .put(
-                "Contacts",
-                contact_list(&number, &bindings).trim_end_matches(','),
-            )
+            .put("Contacts", contact_list(&number, &bindings).trim_end_matches(','))
             .put("TotalContacts", bindings.len())
             .put("ContactsRegistered", bindings.len())
             .put("EndpointName", &number);
@@ -142,10 +103,7 @@ impl Manager {
         let mut contacts = BTreeMap::new();
         for ((_, number), row) in &state.registrations {
             if only.is_none_or(|only| only == number.as_str()) {
-                let live = row
-                    .bindings
-                    .iter()
-                    .filter(|binding| binding.expires_at > now);
+                let live = row.bindings.iter().filter(|binding| binding.expires_at > now);
                 contacts.insert(number.clone(), live.cloned().collect());
             }
         }
@@ -157,16 +115,10 @@ impl Manager {
         let mut active: BTreeMap<Extension, Vec<String>> = BTreeMap::new();
         for channel in all(&self.session.calls()) {
             if let Some(number) = &channel.leg.extension {
-                active
-                    .entry(number.clone())
-                    .or_default()
-                    .push(channel.name());
+                active.entry(number.clone()).or_default().push(channel.name());
             }
         }
-        active
-            .into_iter()
-            .map(|(number, names)| (number, names.join(",")))
-            .collect()
+        active.into_iter().map(|(number, names)| (number, names.join(","))).collect()
     }
 
     /// The extensions in scope, or only one of them.
@@ -179,10 +131,8 @@ impl Manager {
                 if only.is_none_or(|only| only == number.as_str())
                     && scope.sees(&state, ScopedResource::Extension(number.as_str()))
                 {
-                    presences.push((
-                        number.clone(),
-                        Presence::for_extension(&state, &(tenant.clone(), number.clone())),
-                    ));
+                    presences
+                        .push((number.clone(), Presence::for_extension(&state, &(tenant.clone(), number.clone()))));
                 }
             }
         }
@@ -190,16 +140,9 @@ impl Manager {
     }
 }
 
-pub(super) fn put_status(
-    message: &mut Message<'_>,
-    number: &str,
-    context: Option<&str>,
-    presence: Option<Presence>,
-) {
+pub(super) fn put_status(message: &mut Message<'_>, number: &str, context: Option<&str>, presence: Option<Presence>) {
     let (status, text, _) = presence.map_or((-1, "Unknown", ""), names);
-    let hint = presence
-        .map(|_| format!("PJSIP/{number}"))
-        .unwrap_or_default();
+    let hint = presence.map(|_| format!("PJSIP/{number}")).unwrap_or_default();
     message
         .put("Exten", number)
         .put("Context", context.unwrap_or(INTERNAL))
@@ -209,10 +152,7 @@ pub(super) fn put_status(
 }
 
 fn contact_list(number: &Extension, bindings: &[Binding]) -> String {
-    bindings
-        .iter()
-        .flat_map(|binding| [number.as_str(), "/", binding.contact.as_str(), ","])
-        .collect()
+    bindings.iter().flat_map(|binding| [number.as_str(), "/", binding.contact.as_str(), ","]).collect()
 }
 
 fn list_contacts(response: &mut Response, number: &Extension, bindings: &[Binding]) {
@@ -221,21 +161,11 @@ fn list_contacts(response: &mut Response, number: &Extension, bindings: &[Bindin
             .item("ContactStatusDetail")
             .put("AOR", number)
             .put("URI", &binding.contact)
-            .put(
-                "UserAgent",
-                binding.user_agent.as_deref().unwrap_or("unknown"),
-            )
+            .put("UserAgent", binding.user_agent.as_deref().unwrap_or("unknown"))
             .put("RegExpire", binding.expires_at.0 / 1_000)
             .put("ViaAddress", binding.flow.remote)
             .put("CallID", &binding.call_id)
-            .put(
-                "Status",
-                if binding.is_silent {
-                    "Unreachable"
-                } else {
-                    "Reachable"
-                },
-            )
+            .put("Status", if binding.is_silent { "Unreachable" } else { "Reachable" })
             .put("RoundtripUsec", "N/A")
             .put("EndpointName", number)
             .put("ID", format!("{number};@{}", binding.contact))

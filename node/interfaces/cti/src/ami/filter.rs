@@ -24,15 +24,8 @@ pub(super) enum Class {
 }
 
 impl Class {
-    const ALL: [Self; 7] = [
-        Self::System,
-        Self::Call,
-        Self::Agent,
-        Self::User,
-        Self::Reporting,
-        Self::Dialplan,
-        Self::Security,
-    ];
+    const ALL: [Self; 7] =
+        [Self::System, Self::Call, Self::Agent, Self::User, Self::Reporting, Self::Dialplan, Self::Security];
 
     pub(super) fn privilege(self) -> &'static str {
         match self {
@@ -87,21 +80,12 @@ impl Filters {
     /// Sets the classes from a boolean, a number or a list. Returns whether any is on.
     pub(super) fn set_mask(&mut self, mask: &str) -> bool {
         let is_listed = |class: &Class| {
-            mask.split(',').any(|name| {
-                class
-                    .privilege()
-                    .split(',')
-                    .any(|own| own.eq_ignore_ascii_case(name.trim()))
-            })
+            mask.split(',').any(|name| class.privilege().split(',').any(|own| own.eq_ignore_ascii_case(name.trim())))
         };
         let bits: u32 = match (mask.parse::<u32>(), boolean(mask)) {
             (Ok(bits), _) => bits,
             (Err(_), Some(true)) => u32::MAX,
-            (Err(_), _) => Class::ALL
-                .into_iter()
-                .filter(is_listed)
-                .map(|class| class as u32)
-                .sum(),
+            (Err(_), _) => Class::ALL.into_iter().filter(is_listed).map(|class| class as u32).sum(),
         };
         self.muted = !bits;
         bits != 0

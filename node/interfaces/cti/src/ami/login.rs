@@ -50,48 +50,24 @@ pub(super) async fn log_in(
 }
 
 fn is_md5(request: &Request) -> bool {
-    request
-        .get("AuthType")
-        .is_some_and(|kind| kind.eq_ignore_ascii_case("md5"))
+    request.get("AuthType").is_some_and(|kind| kind.eq_ignore_ascii_case("md5"))
 }
 
-fn authenticate(
-    cti: Arc<Cti>,
-    connection: &mut Connection,
-    login: &Request,
-    challenge: &str,
-) -> Outcome<Manager> {
+fn authenticate(cti: Arc<Cti>, connection: &mut Connection, login: &Request, challenge: &str) -> Outcome<Manager> {
     let user = login.get("Username").unwrap_or_default();
     let key = login.get("Key").filter(|_| is_md5(login));
     let session = match key {
-        Some(key) => cti.login_with_key(
-            connection,
-            user.trim_end_matches(FREEPBX_SUFFIX),
-            (challenge, key),
-        ),
+        Some(key) => cti.login_with_key(connection, user.trim_end_matches(FREEPBX_SUFFIX), (challenge, key)),
         None => cti.login(connection, login.get("Secret").unwrap_or_default()),
     };
-    let session = session.map_err(
-        |refused| match (refused.0.code == code::UNAUTHORIZED, key) {
-            (true, None) => Failure::from("Authentication failed"),
-            (true, Some(_)) => Failure::from(
-                "Authentication failed: MD5 login needs a valid token created with --ami",
-            ),
-            (false, _) => Failure(format!(
-                "Authentication failed: {}",
-                Failure::from(refused).0
-            )),
-        },
-    )?;
+    let session = session.map_err(|refused| match (refused.0.code == code::UNAUTHORIZED, key) {
+        (true, None) => Failure::from("Authentication failed"),
+        (true, Some(_)) => Failure::from("Authentication failed: MD5 login needs a valid token created with --ami"),
+        (false, _) => Failure(format!("Authentication failed: {}", Failure::from(refused).0)),
+    })?;
     let mut filters = Filters::default();
     filters.set_mask(login.get("Events").unwrap_or("on"));
-    Ok(Manager {
-        cti,
-        session,
-        filters,
-        delivery: Delivery::for_user(login.get("Username")),
-        originates: Vec::new(),
-    })
+    Ok(Manager { cti, session, filters, delivery: Delivery::for_user(login.get("Username")), originates: Vec::new() })
 }
 
 impl Manager {

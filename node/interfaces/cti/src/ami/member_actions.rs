@@ -15,16 +15,9 @@ use crate::view::Agent;
 impl Manager {
     pub(super) async fn queue_add(&self, request: &Request, response: &mut Response) -> Outcome {
         let name = request.get("Queue").ok_or("'Queue' not specified.")?;
-        let interface = request
-            .get("Interface")
-            .ok_or("'Interface' not specified.")?;
-        let queue = self
-            .find_queue(name)?
-            .ok_or("Unable to add interface to queue: No such queue")?;
-        let agent = match (
-            self.find_agent(interface, request)?,
-            request.get("StateInterface"),
-        ) {
+        let interface = request.get("Interface").ok_or("'Interface' not specified.")?;
+        let queue = self.find_queue(name)?.ok_or("Unable to add interface to queue: No such queue")?;
+        let agent = match (self.find_agent(interface, request)?, request.get("StateInterface")) {
             (None, Some(device)) => self.find_agent(device, request)?,
             (agent, _) => agent,
         };
@@ -36,10 +29,7 @@ impl Manager {
         let join = Action::QueueJoin {
             agent: agent.id.to_string(),
             queue: queue.to_string(),
-            penalty: request
-                .get("Penalty")
-                .and_then(|penalty| penalty.parse().ok())
-                .unwrap_or(0),
+            penalty: request.get("Penalty").and_then(|penalty| penalty.parse().ok()).unwrap_or(0),
             paused: request.get("Paused").and_then(boolean) == Some(true),
             reason: text("Reason"),
             interface: text("Interface"),
@@ -51,33 +41,20 @@ impl Manager {
     }
 
     pub(super) async fn queue_remove(&self, request: &Request, response: &mut Response) -> Outcome {
-        let (name, interface) = request
-            .get("Queue")
-            .zip(request.get("Interface"))
-            .ok_or("Need 'Queue' and 'Interface' parameters.")?;
-        let queue = self
-            .find_queue(name)?
-            .ok_or("Unable to remove interface from queue: No such queue")?;
-        let (agent, _) = self
-            .find_member(interface, request)?
-            .ok_or("Unable to remove interface: Not there")?;
-        let leave = Action::QueueLeave {
-            agent: agent.id.to_string(),
-            queue: queue.to_string(),
-        };
+        let (name, interface) =
+            request.get("Queue").zip(request.get("Interface")).ok_or("Need 'Queue' and 'Interface' parameters.")?;
+        let queue = self.find_queue(name)?.ok_or("Unable to remove interface from queue: No such queue")?;
+        let (agent, _) = self.find_member(interface, request)?.ok_or("Unable to remove interface: Not there")?;
+        let leave = Action::QueueLeave { agent: agent.id.to_string(), queue: queue.to_string() };
         self.change_member(&agent, leave).await?;
         response.done("Removed interface from queue")
     }
 
     pub(super) async fn queue_pause(&self, request: &Request, response: &mut Response) -> Outcome {
         let paused = request.get("Paused").and_then(boolean);
-        let (interface, paused) = request
-            .get("Interface")
-            .zip(paused)
-            .ok_or("Need 'Interface' and 'Paused' parameters.")?;
-        let (agent, queue) = self
-            .find_member(interface, request)?
-            .ok_or("Interface not found")?;
+        let (interface, paused) =
+            request.get("Interface").zip(paused).ok_or("Need 'Interface' and 'Paused' parameters.")?;
+        let (agent, queue) = self.find_member(interface, request)?.ok_or("Interface not found")?;
         let pause = Action::QueuePause {
             agent: agent.id.to_string(),
             queue,
@@ -91,24 +68,14 @@ impl Manager {
         })
     }
 
-    pub(super) async fn queue_penalty(
-        &self,
-        request: &Request,
-        response: &mut Response,
-    ) -> Outcome {
-        let (interface, penalty) = request
-            .get("Interface")
-            .zip(request.get("Penalty"))
-            .ok_or("Need 'Interface' and 'Penalty' parameters.")?;
+    pub(super) async fn queue_penalty(&self, request: &Request, response: &mut Response) -> Outcome {
+        let (interface, penalty) =
+            request.get("Interface").zip(request.get("Penalty")).ok_or("Need 'Interface' and 'Penalty' parameters.")?;
         let ((agent, queue), penalty) = self
             .find_member(interface, request)?
             .zip(penalty.parse::<u32>().ok())
             .ok_or("Invalid interface, queuename or penalty")?;
-        let change = Action::QueuePenalty {
-            agent: agent.id.to_string(),
-            queue,
-            penalty,
-        };
+        let change = Action::QueuePenalty { agent: agent.id.to_string(), queue, penalty };
         self.change_member(&agent, change).await?;
         response.done("Interface penalty set successfully")
     }
@@ -127,15 +94,11 @@ impl Manager {
         let (tenant, site) = tenant_and_site(&self.cti.context)?;
         let bearer = self.session.principal()?;
         let state = self.cti.context.state.read();
-        let own = bearer
-            .agent()
-            .and_then(|id| state.agents.get(&(tenant, id)));
+        let own = bearer.agent().and_then(|id| state.agents.get(&(tenant, id)));
         let found = site.queues.keys().filter(|queue| {
             queue.as_str().eq_ignore_ascii_case(name)
                 && match own {
-                    Some(agent) => agent
-                        .queues(site.agents.get(&agent.id))
-                        .any(|served| served == *queue),
+                    Some(agent) => agent.queues(site.agents.get(&agent.id)).any(|served| served == *queue),
                     None => bearer.scope.has_queue(queue),
                 }
         });
@@ -143,11 +106,7 @@ impl Manager {
     }
 
     /// A member of `Queue` with that queue's name, or of any queue if the header is missing.
-    fn find_member(
-        &self,
-        interface: &str,
-        request: &Request,
-    ) -> Outcome<Option<(Arc<Agent>, Option<String>)>> {
+    fn find_member(&self, interface: &str, request: &Request) -> Outcome<Option<(Arc<Agent>, Option<String>)>> {
         let Some(agent) = self.find_agent(interface, request)? else {
             return Ok(None);
         };
@@ -155,9 +114,7 @@ impl Manager {
             let is_member = memberships(&agent).next().is_some();
             return Ok(is_member.then_some((agent, None)));
         };
-        let queue = self
-            .find_queue(name)?
-            .filter(|queue| Member::new(&agent, queue).is_some());
+        let queue = self.find_queue(name)?.filter(|queue| Member::new(&agent, queue).is_some());
         Ok(queue.map(|queue| (agent, Some(queue.to_string()))))
     }
 
@@ -165,10 +122,7 @@ impl Manager {
     fn find_agent(&self, interface: &str, request: &Request) -> Outcome<Option<Arc<Agent>>> {
         let mut agents = self.session.agents();
         let is_labelled = |agent: &Agent| {
-            agent
-                .memberships
-                .values()
-                .any(|member| member.labels.interface.as_deref() == Some(interface))
+            agent.memberships.values().any(|member| member.labels.interface.as_deref() == Some(interface))
         };
         // A label is free text, so it never takes precedence over an extension.
         match agents.iter().any(|agent| is_at(agent, interface)) {
@@ -179,18 +133,12 @@ impl Manager {
             return Ok(agents.pop());
         }
         let is_named = |agent: &Agent| {
-            request
-                .get("MemberName")
-                .is_some_and(|name| name == agent.name || name == agent.id.as_str())
+            request.get("MemberName").is_some_and(|name| name == agent.name || name == agent.id.as_str())
         };
-        let found = agents
-            .iter()
-            .find(|agent| agent.signed_in)
-            .or_else(|| agents.iter().find(|agent| is_named(agent)));
-        found.cloned().map(Some).ok_or_else(|| {
-            Failure(format!(
-                "Several agents share {interface}: use the interface Agent/ID"
-            ))
-        })
+        let found = agents.iter().find(|agent| agent.signed_in).or_else(|| agents.iter().find(|agent| is_named(agent)));
+        found
+            .cloned()
+            .map(Some)
+            .ok_or_else(|| Failure(format!("Several agents share {interface}: use the interface Agent/ID")))
     }
 }

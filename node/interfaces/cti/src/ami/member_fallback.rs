@@ -12,65 +12,31 @@ use crate::view::Agent;
 const LOAN_S: u64 = 24 * 3_600;
 
 impl Manager {
-    pub(super) async fn change_member_at_level_2(
-        &self,
-        current: &Agent,
-        action: Action,
-    ) -> Outcome {
+    pub(super) async fn change_member_at_level_2(&self, current: &Agent, action: Action) -> Outcome {
         let last = match action {
-            Action::QueueJoin {
-                agent,
-                queue,
-                paused,
-                reason,
-                ..
-            } => {
+            Action::QueueJoin { agent, queue, paused, reason, .. } => {
                 if !current.queues.contains(&QueueName::from(queue.as_str())) {
-                    self.session
-                        .start_loan(NewLoan {
-                            queue,
-                            agent: agent.clone(),
-                            for_s: LOAN_S,
-                        })
-                        .await?;
+                    self.session.start_loan(NewLoan { queue, agent: agent.clone(), for_s: LOAN_S }).await?;
                 }
                 if !current.signed_in {
-                    self.session
-                        .command(Action::AgentSignIn {
-                            agent: agent.clone(),
-                            extension: None,
-                        })
-                        .await?;
+                    self.session.command(Action::AgentSignIn { agent: agent.clone(), extension: None }).await?;
                 }
                 if !paused {
                     return Ok(());
                 }
-                Action::AgentPause {
-                    agent,
-                    reason: reason.unwrap_or_default(),
-                }
+                Action::AgentPause { agent, reason: reason.unwrap_or_default() }
             }
             Action::QueueLeave { agent, queue } => {
                 let (_, site) = tenant_and_site(&self.cti.context)?;
                 let name = QueueName::from(queue.as_str());
-                if !site
-                    .agents
-                    .get(&current.id)
-                    .is_some_and(|spec| spec.queues.contains(&name))
-                {
+                if !site.agents.get(&current.id).is_some_and(|spec| spec.queues.contains(&name)) {
                     return Ok(self.session.end_loan(queue, agent).await?);
                 }
                 Action::AgentSignOut { agent }
             }
-            Action::QueuePause {
-                agent,
-                paused: true,
-                reason,
-                ..
-            } => Action::AgentPause {
-                agent,
-                reason: reason.unwrap_or_default(),
-            },
+            Action::QueuePause { agent, paused: true, reason, .. } => {
+                Action::AgentPause { agent, reason: reason.unwrap_or_default() }
+            }
             Action::QueuePause { agent, .. } => Action::AgentReady { agent },
             other => other,
         };

@@ -36,16 +36,9 @@ impl<'a> Member<'a> {
             return None;
         }
         let own = agent.memberships.get(queue);
-        let endpoint = agent
-            .extension
-            .as_ref()
-            .map_or(agent.id.as_str(), |number| number.as_str());
+        let endpoint = agent.extension.as_ref().map_or(agent.id.as_str(), |number| number.as_str());
         let unlabelled = MemberLabels::default();
-        let (name, interface) = member_names(
-            own.map_or(&unlabelled, |own| &own.labels),
-            &agent.name,
-            endpoint,
-        );
+        let (name, interface) = member_names(own.map_or(&unlabelled, |own| &own.labels), &agent.name, endpoint);
         let epoch = |at: Option<TimeMs>| at.map_or(0, |at| at.0 / 1_000);
         let calls = own.map_or(0, |own| own.calls);
         Some(Self {
@@ -56,9 +49,7 @@ impl<'a> Member<'a> {
             state_interface: own.and_then(|own| own.labels.state_interface.as_deref()),
             penalty: own.map_or(0, |own| own.penalty),
             calls,
-            paused: own
-                .and_then(|own| own.paused.as_deref())
-                .or(agent.paused.as_deref()),
+            paused: own.and_then(|own| own.paused.as_deref()).or(agent.paused.as_deref()),
             is_in_call: matches!(agent.state, AgentState::Talking | AgentState::Held),
             device_state: device_state(agent),
             last_call_s: epoch(agent.last_call_at.filter(|_| calls > 0)),
@@ -73,10 +64,7 @@ impl<'a> Member<'a> {
             .put("Queue", self.queue)
             .put(name, &self.name)
             .put(interface, &self.interface)
-            .put(
-                "StateInterface",
-                self.state_interface.unwrap_or(&self.interface),
-            )
+            .put("StateInterface", self.state_interface.unwrap_or(&self.interface))
             .put("Membership", "dynamic")
             .put("Penalty", self.penalty)
             .put("CallsTaken", self.calls)
@@ -103,10 +91,7 @@ impl<'a> Member<'a> {
 }
 
 pub(super) fn members<'a>(agents: &'a [Arc<Agent>], queue: &'a QueueName) -> Vec<Member<'a>> {
-    agents
-        .iter()
-        .filter_map(|agent| Member::new(agent, queue))
-        .collect()
+    agents.iter().filter_map(|agent| Member::new(agent, queue)).collect()
 }
 
 pub(super) fn membership_events(change: &Change<Agent>, events: &mut Events) {
@@ -141,43 +126,24 @@ pub(super) fn status_events(change: &Change<Agent>, events: &mut Events) {
 
 /// `MemberName` and `Interface`.
 pub(super) fn member_names(labels: &MemberLabels, name: &str, endpoint: &str) -> (String, String) {
-    let interface = labels
-        .interface
-        .clone()
-        .unwrap_or_else(|| format!("PJSIP/{endpoint}"));
-    let default = if name.is_empty() {
-        interface.as_str()
-    } else {
-        name
-    };
-    (
-        labels.name.as_deref().unwrap_or(default).to_owned(),
-        interface,
-    )
+    let interface = labels.interface.clone().unwrap_or_else(|| format!("PJSIP/{endpoint}"));
+    let default = if name.is_empty() { interface.as_str() } else { name };
+    (labels.name.as_deref().unwrap_or(default).to_owned(), interface)
 }
 
 /// True if the interface or hint names the agent's id or extension.
 pub(super) fn is_at(agent: &Agent, interface: &str) -> bool {
     let endpoint = endpoint_in(interface.trim_start_matches("hint:"));
-    agent.id.as_str() == endpoint
-        || agent
-            .extension
-            .as_ref()
-            .is_some_and(|number| number.as_str() == endpoint)
+    agent.id.as_str() == endpoint || agent.extension.as_ref().is_some_and(|number| number.as_str() == endpoint)
 }
 
 pub(super) fn memberships(agent: &Agent) -> impl Iterator<Item = Member<'_>> {
-    agent
-        .queues
-        .iter()
-        .filter_map(move |queue| Member::new(agent, queue))
+    agent.queues.iter().filter_map(move |queue| Member::new(agent, queue))
 }
 
 fn device_state(agent: &Agent) -> (u8, &'static str) {
     match agent.state {
-        AgentState::Ready | AgentState::WrapUp | AgentState::Paused | AgentState::SignedOut => {
-            (1, "Not in use")
-        }
+        AgentState::Ready | AgentState::WrapUp | AgentState::Paused | AgentState::SignedOut => (1, "Not in use"),
         AgentState::Talking => (2, "In use"),
         AgentState::NoPhone => (5, "Unavailable"),
         AgentState::Offered => (6, "Ringing"),

@@ -16,10 +16,7 @@ pub struct Request(Vec<(String, String)>);
 /// # Errors
 /// The request is too long, or not UTF-8.
 pub fn decode(buffer: &mut BytesMut) -> io::Result<Option<Request>> {
-    let blank = buffer
-        .iter()
-        .take_while(|byte| matches!(byte, b'\r' | b'\n'))
-        .count();
+    let blank = buffer.iter().take_while(|byte| matches!(byte, b'\r' | b'\n')).count();
     buffer.advance(blank);
     let mut length = 0;
     let is_complete = buffer.split_inclusive(|byte| *byte == b'\n').any(|line| {
@@ -34,14 +31,9 @@ pub fn decode(buffer: &mut BytesMut) -> io::Result<Option<Request>> {
         return Ok(None);
     }
     let bytes = buffer.split_to(length);
-    let text = std::str::from_utf8(&bytes)
-        .map_err(|_| invalid("Message is not valid UTF-8".to_owned()))?;
+    let text = std::str::from_utf8(&bytes).map_err(|_| invalid("Message is not valid UTF-8".to_owned()))?;
     let headers = text.lines().filter_map(|line| line.split_once(':'));
-    Ok(Some(Request(
-        headers
-            .map(|(name, value)| (name.trim().to_owned(), value.trim().to_owned()))
-            .collect(),
-    )))
+    Ok(Some(Request(headers.map(|(name, value)| (name.trim().to_owned(), value.trim().to_owned())).collect())))
 }
 
 impl Request {
@@ -90,11 +82,8 @@ impl<'b> Message<'b> {
         self.0.push_str(": ");
         let start = self.0.len();
         let _ = write!(self.0, "{value}");
-        let is_break =
-            |letter: char| letter.is_control() || matches!(letter, '\u{2028}' | '\u{2029}');
-        let is_plain = self.0.as_bytes()[start..]
-            .iter()
-            .all(|byte| matches!(byte, b' '..=b'~'));
+        let is_break = |letter: char| letter.is_control() || matches!(letter, '\u{2028}' | '\u{2029}');
+        let is_plain = self.0.as_bytes()[start..].iter().all(|byte| matches!(byte, b' '..=b'~'));
         if !is_plain && self.0[start..].contains(is_break) {
             let value = self.0.split_off(start);
             self.0.push_str(&value.replace(is_break, " "));
@@ -129,14 +118,8 @@ mod tests {
                 buffer.extend_from_slice(chunk);
                 requests.extend(std::iter::from_fn(|| decode(&mut buffer).expect("valid")));
             }
-            let values: Vec<_> = requests
-                .iter()
-                .map(|request| (request.get("Action"), request.get("Value")))
-                .collect();
-            assert_eq!(
-                values,
-                [(Some("Setvar"), Some("王: 伟")), (Some("Ping"), None)]
-            );
+            let values: Vec<_> = requests.iter().map(|request| (request.get("Action"), request.get("Value"))).collect();
+            assert_eq!(values, [(Some("Setvar"), Some("王: 伟")), (Some("Ping"), None)]);
         }
     }
 
@@ -150,10 +133,7 @@ mod tests {
             (padded(REQUEST_BYTES), Ok(true)),
             (padded(REQUEST_BYTES + 1), too_long),
             (vec![b'x'; REQUEST_BYTES + 1], too_long),
-            (
-                b"A: \xfc\r\n\r\n".to_vec(),
-                Err("Message is not valid UTF-8"),
-            ),
+            (b"A: \xfc\r\n\r\n".to_vec(), Err("Message is not valid UTF-8")),
         ] {
             let decoded = decode(&mut BytesMut::from(&wire[..]))
                 .map(|request| request.is_some())
@@ -172,11 +152,7 @@ mod tests {
     #[test]
     fn a_value_cannot_inject_a_header() {
         let mut text = String::new();
-        Message::new(&mut text, "Event", "Newchannel")
-            .put("CallerIDName", "王\r\nEvent: Hangup\u{2028}");
-        assert_eq!(
-            text,
-            "Event: Newchannel\r\nCallerIDName: 王  Event: Hangup \r\n\r\n"
-        );
+        Message::new(&mut text, "Event", "Newchannel").put("CallerIDName", "王\r\nEvent: Hangup\u{2028}");
+        assert_eq!(text, "Event: Newchannel\r\nCallerIDName: 王  Event: Hangup \r\n\r\n");
     }
 }

@@ -68,10 +68,7 @@ const ACTIONS: &[(&str, &str)] = &[
     ("Originate", "Click-to-dial"),
     ("PJSIPShowEndpoint", "Show an extension"),
     ("PJSIPShowEndpoints", "List extensions"),
-    (
-        "PJSIPShowRegistrationInboundContactStatuses",
-        "List registrations",
-    ),
+    ("PJSIPShowRegistrationInboundContactStatuses", "List registrations"),
     ("Ping", "Keepalive"),
     ("PlayDTMF", "Send a DTMF digit"),
     ("QueueAdd", "Log an agent in to a queue"),
@@ -110,26 +107,15 @@ pub(crate) async fn serve(cti: Arc<Cti>, mut connection: Connection) -> io::Resu
 }
 
 async fn converse(cti: Arc<Cti>, connection: &mut Connection) -> io::Result<()> {
-    connection
-        .write(format!("Asterisk Call Manager/{VERSION}\r\n").as_bytes())
-        .await?;
+    connection.write(format!("Asterisk Call Manager/{VERSION}\r\n").as_bytes()).await?;
     let mut input = BytesMut::new();
     let Some(mut manager) = login::log_in(cti, connection, &mut input).await? else {
         return Ok(());
     };
     let (mut is_reading, mut logoff) = (true, None);
     // A synchronous Originate gets its response even if a Logoff or a half-close follows it.
-    while is_reading
-        || manager
-            .originates
-            .iter()
-            .any(|originate| !originate.is_async)
-    {
-        let deadline = manager
-            .originates
-            .iter()
-            .filter_map(|originate| originate.deadline)
-            .min();
+    while is_reading || manager.originates.iter().any(|originate| !originate.is_async) {
+        let deadline = manager.originates.iter().filter_map(|originate| originate.deadline).min();
         let output = tokio::select! {
             // Events first: a stream of requests must not make a client fall behind.
             biased;
@@ -166,10 +152,7 @@ async fn converse(cti: Arc<Cti>, connection: &mut Connection) -> io::Result<()> 
 }
 
 /// `None` at the end of the stream. Cancel-safe.
-async fn next_request(
-    connection: &mut Connection,
-    input: &mut BytesMut,
-) -> io::Result<Option<Request>> {
+async fn next_request(connection: &mut Connection, input: &mut BytesMut) -> io::Result<Option<Request>> {
     loop {
         let request = decode(input)?;
         if request.is_some() || connection.read(input).await? == 0 {
@@ -179,25 +162,17 @@ async fn next_request(
 }
 
 fn action(request: &Request) -> String {
-    request
-        .get("Action")
-        .unwrap_or_default()
-        .to_ascii_lowercase()
+    request.get("Action").unwrap_or_default().to_ascii_lowercase()
 }
 
 async fn log_off(connection: &mut Connection, mut response: Response) -> io::Result<()> {
-    response
-        .begin("Response", "Goodbye")
-        .put("Message", "Thanks for all the fish.");
+    response.begin("Response", "Goodbye").put("Message", "Thanks for all the fish.");
     connection.write(response.text.as_bytes()).await
 }
 
 impl Manager {
     async fn execute(&mut self, request: &Request, response: &mut Response) -> Outcome {
-        if request
-            .get("ActionID")
-            .is_some_and(|id| id.len() > ACTION_ID_BYTES)
-        {
+        if request.get("ActionID").is_some_and(|id| id.len() > ACTION_ID_BYTES) {
             return Err(Failure(format!("ActionID exceeds {ACTION_ID_BYTES} bytes")));
         }
         match action(request).as_str() {
@@ -206,14 +181,8 @@ impl Manager {
             "mixmonitormute" => self.mute_recording(request, response).await,
             "playdtmf" => self.play_dtmf(request, response).await,
             "redirect" => self.redirect(request, response).await,
-            "blindtransfer" => self
-                .transfer(request, false)
-                .await
-                .and_then(|()| response.done("Transfer succeeded")),
-            "atxfer" => self
-                .transfer(request, true)
-                .await
-                .and_then(|()| response.done("Atxfer successfully queued")),
+            "blindtransfer" => self.transfer(request, false).await.and_then(|()| response.done("Transfer succeeded")),
+            "atxfer" => self.transfer(request, true).await.and_then(|()| response.done("Atxfer successfully queued")),
             "cancelatxfer" => self.cancel_transfer(request, response).await,
             "status" => self.status(request, response),
             "coreshowchannels" => self.show_channels(response),
@@ -245,20 +214,16 @@ impl Manager {
         match action(request).as_str() {
             "filter" => self.add_filter(request, response),
             "events" => {
-                let is_on = self
-                    .filters
-                    .set_mask(request.get("EventMask").ok_or("Invalid event mask")?);
-                response
-                    .success()
-                    .put("Events", if is_on { "On" } else { "Off" });
+                let is_on = self.filters.set_mask(request.get("EventMask").ok_or("Invalid event mask")?);
+                response.success().put("Events", if is_on { "On" } else { "Off" });
                 Ok(())
             }
             "ping" => {
                 let now = self.cti.context.now().0;
-                response.success().put("Ping", "Pong").put(
-                    "Timestamp",
-                    format!("{}.{:03}000", now / 1_000, now % 1_000),
-                );
+                response
+                    .success()
+                    .put("Ping", "Pong")
+                    .put("Timestamp", format!("{}.{:03}000", now / 1_000, now % 1_000));
                 Ok(())
             }
             "coresettings" => self.core_settings(response),
@@ -283,27 +248,17 @@ impl Manager {
     }
 
     fn add_filter(&mut self, request: &Request, response: &mut Response) -> Outcome {
-        if !request
-            .get("Operation")
-            .is_some_and(|operation| operation.eq_ignore_ascii_case("add"))
-        {
+        if !request.get("Operation").is_some_and(|operation| operation.eq_ignore_ascii_case("add")) {
             return Err("Unknown operation".into());
         }
         unsupported(request, &["MatchCriteria"])?;
-        self.filters
-            .add(request.get("Filter").ok_or("Filter not specified")?)
-            .map_err(Failure)?;
+        self.filters.add(request.get("Filter").ok_or("Filter not specified")?).map_err(Failure)?;
         response.done("Success")
     }
 }
 
 /// Rejects headers that would change the meaning of an action.
 fn unsupported(request: &Request, headers: &[&'static str]) -> Outcome {
-    let found = headers
-        .iter()
-        .copied()
-        .find(|&name| request.get(name).is_some());
-    found.map_or(Ok(()), |name| {
-        Err(Failure(format!("{name} is not supported")))
-    })
+    let found = headers.iter().copied().find(|&name| request.get(name).is_some());
+    found.map_or(Ok(()), |name| Err(Failure(format!("{name} is not supported"))))
 }

@@ -52,20 +52,10 @@ enum Reason {
 }
 
 impl Manager {
-    pub(super) async fn originate(
-        &mut self,
-        request: &Request,
-        response: &mut Response,
-    ) -> Outcome {
+    pub(super) async fn originate(&mut self, request: &Request, response: &mut Response) -> Outcome {
         let mut originate = Originate::parse(request)?;
-        let timeout: i64 = request
-            .get("Timeout")
-            .unwrap_or("30000")
-            .parse()
-            .map_err(|_| "Invalid timeout")?;
-        let timeout_ms = u64::try_from(timeout)
-            .ok()
-            .filter(|ms| (1..EXTENSION_RING_MS).contains(ms));
+        let timeout: i64 = request.get("Timeout").unwrap_or("30000").parse().map_err(|_| "Invalid timeout")?;
+        let timeout_ms = u64::try_from(timeout).ok().filter(|ms| (1..EXTENSION_RING_MS).contains(ms));
         let ringing = if originate.is_spy {
             self.spy(request, endpoint_in(&originate.channel)).await?
         } else if self.cti.context.has_level(3) {
@@ -85,21 +75,13 @@ impl Manager {
     }
 
     /// Returns the id of the new call.
-    async fn dial(
-        &self,
-        request: &Request,
-        channel: &str,
-        timeout_ms: Option<u64>,
-    ) -> Outcome<String> {
+    async fn dial(&self, request: &Request, channel: &str, timeout_ms: Option<u64>) -> Outcome<String> {
         let (site, bearer) = (self.cti.context.site()?, self.session.principal()?);
         let is_taken = |id: &str| all(&self.session.calls()).any(|live| live.unique_id() == id);
         if request.get("ChannelId").is_some_and(is_taken) {
             return Err("Originate failed: a live channel has this ChannelId".into());
         }
-        let (customer, second) = (
-            external_number(&site, channel),
-            second_party(&site, request)?,
-        );
+        let (customer, second) = (external_number(&site, channel), second_party(&site, request)?);
         let (extension, to) = match customer {
             Some(number) => (second.as_str(), number),
             None => (endpoint_in(channel), second.as_str()),
@@ -107,9 +89,7 @@ impl Manager {
         let hints = Hints::parse(request);
         let caller_id = hints.caller_ids.iter().rfind(|number| {
             self.cti.context.has_level(3)
-                && bearer
-                    .permitted_caller_id(&site, &Extension::from(extension), number)
-                    .is_some()
+                && bearer.permitted_caller_id(&site, &Extension::from(extension), number).is_some()
         });
         let dial = |auto_answer| Action::CallDial {
             extension: extension.to_owned(),
@@ -134,17 +114,9 @@ impl Manager {
     pub(super) async fn expire_originates(&mut self) {
         let now = Instant::now();
         for originate in &mut self.originates {
-            let is_due = originate
-                .deadline
-                .take_if(|deadline| *deadline <= now)
-                .is_some();
+            let is_due = originate.deadline.take_if(|deadline| *deadline <= now).is_some();
             let id = originate.call.clone();
-            if is_due
-                && self
-                    .session
-                    .calls()
-                    .iter()
-                    .any(|call| call.row.is_originating() && call.id.to_string() == id)
+            if is_due && self.session.calls().iter().any(|call| call.row.is_originating() && call.id.to_string() == id)
             {
                 // If this fails, the call's own ring timeout ends it.
                 let _ = self.session.command(Action::CallHangup { call: id }).await;
@@ -170,8 +142,7 @@ impl Manager {
     fn report_originate(&self, originate: Originate, reason: Reason, output: &mut String) {
         let (mut response, is_answered) = (originate.response, reason == Reason::Answered);
         if originate.is_async {
-            let (name, number) =
-                split_caller_id(originate.caller_id.as_deref().unwrap_or_default());
+            let (name, number) = split_caller_id(originate.caller_id.as_deref().unwrap_or_default());
             let [first, second] = originate.destination;
             response
                 .begin("Event", "OriginateResponse")
@@ -206,17 +177,12 @@ impl Originate {
             call: String::new(),
             deadline: None,
             is_async: request.get("Async").and_then(boolean) == Some(true),
-            is_spy: application.is_some_and(|name| {
-                name.eq_ignore_ascii_case("ChanSpy") || name.eq_ignore_ascii_case("ExtenSpy")
-            }),
-            channel: request
-                .get("Channel")
-                .ok_or("Channel not specified")?
-                .to_owned(),
+            is_spy: application
+                .is_some_and(|name| name.eq_ignore_ascii_case("ChanSpy") || name.eq_ignore_ascii_case("ExtenSpy")),
+            channel: request.get("Channel").ok_or("Channel not specified")?.to_owned(),
             channel_id: request.get("ChannelId").unwrap_or_default().to_owned(),
             caller_id: request.get("CallerID").map(str::to_owned),
-            destination: destination
-                .map(|(name, default)| (name, request.get(name).unwrap_or(default).to_owned())),
+            destination: destination.map(|(name, default)| (name, request.get(name).unwrap_or(default).to_owned())),
             response: Response::for_request(request),
         })
     }
@@ -226,16 +192,13 @@ impl Originate {
         let Some(first) = channels(call).next() else {
             return Reason::Failed;
         };
-        self.caller_id
-            .get_or_insert_with(|| format!("{} <{}>", first.leg.name, call.row.from.number));
+        self.caller_id.get_or_insert_with(|| format!("{} <{}>", first.leg.name, call.row.from.number));
         if first.row.role == LegRole::Caller || call.row.callee().is_some() {
             (self.channel, self.channel_id) = (first.name(), first.unique_id());
             return Reason::Answered;
         }
         // After a trunk failover, the last attempt has the result.
-        let last = channels(call)
-            .last()
-            .filter(|_| call.row.is_customer_first());
+        let last = channels(call).last().filter(|_| call.row.is_customer_first());
         match dial_status(last.unwrap_or(first)) {
             "BUSY" => Reason::Busy,
             "CONGESTION" => Reason::Congestion,
@@ -248,13 +211,10 @@ impl Originate {
     fn spy_result(&self, call: &Call) -> Option<Reason> {
         let at = endpoint_in(&self.channel);
         let has_leg = |want: DesiredLegState| {
-            let mut live = call
-                .row
-                .legs
-                .iter()
-                .filter(|leg| leg.is_live() && !call.is_over);
+            let mut live = call.row.legs.iter().filter(|leg| leg.is_live() && !call.is_over);
             live.any(|leg| {
-                leg.want == want && matches!(&leg.role, LegRole::Supervisor(own) | LegRole::Extension(own) if own.as_str() == at)
+                leg.want == want
+                    && matches!(&leg.role, LegRole::Supervisor(own) | LegRole::Extension(own) if own.as_str() == at)
             })
         };
         if has_leg(DesiredLegState::Answer) {

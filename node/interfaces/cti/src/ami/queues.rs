@@ -55,9 +55,10 @@ impl Manager {
                 .put("ServicelevelPerf2", level2)
                 .put("Weight", queue.weight);
             for member in members(&agents, &queue.name) {
-                if request.get("Member").is_none_or(|only| {
-                    only == member.name || only == member.interface || is_at(member.agent, only)
-                }) {
+                if request
+                    .get("Member")
+                    .is_none_or(|only| only == member.name || only == member.interface || is_at(member.agent, only))
+                {
                     member.put(&mut response.item("QueueMember"), ["Name", "Location"]);
                 }
             }
@@ -99,11 +100,7 @@ impl Manager {
 
     pub(super) async fn queue_reset(&self, request: &Request, response: &mut Response) -> Outcome {
         for queue in self.queues(request.get("Queue"))? {
-            self.session
-                .command(Action::QueueReset {
-                    queue: queue.live.name,
-                })
-                .await?;
+            self.session.command(Action::QueueReset { queue: queue.live.name }).await?;
         }
         response.done("Queue stats reset successfully")
     }
@@ -113,34 +110,23 @@ impl Manager {
         let (tenant, site) = tenant_and_site(&self.cti.context)?;
         let now = self.cti.context.now();
         let state = self.cti.context.state.read();
-        let statistics =
-            strowger_analytics::statistics::live_for(&state, StatsGrouping::Queue, now, &scope);
-        let queues = view::acd::queues(&state, now)
-            .into_iter()
-            .filter_map(|live| {
-                let name = QueueName::from(live.name.as_str());
-                if !scope.has_queue(&name)
-                    || only.is_some_and(|only| !only.eq_ignore_ascii_case(&live.name))
-                {
-                    return None;
-                }
-                let spec = site.queues.get(&name)?;
-                let row = state
-                    .figures
-                    .get(&(tenant.clone(), Subject::Queue(name.clone())));
-                Some(Queue {
-                    totals: totals(statistics.iter().find(|one| one.name == live.name)?, row),
-                    max_length: spec
-                        .treatment
-                        .max_length
-                        .as_ref()
-                        .map(|(length, _)| u64::from(*length)),
-                    target_s: spec.sl_ms / 1_000,
-                    weight: spec.weight,
-                    name,
-                    live,
-                })
-            });
+        let statistics = strowger_analytics::statistics::live_for(&state, StatsGrouping::Queue, now, &scope);
+        let queues = view::acd::queues(&state, now).into_iter().filter_map(|live| {
+            let name = QueueName::from(live.name.as_str());
+            if !scope.has_queue(&name) || only.is_some_and(|only| !only.eq_ignore_ascii_case(&live.name)) {
+                return None;
+            }
+            let spec = site.queues.get(&name)?;
+            let row = state.figures.get(&(tenant.clone(), Subject::Queue(name.clone())));
+            Some(Queue {
+                totals: totals(statistics.iter().find(|one| one.name == live.name)?, row),
+                max_length: spec.treatment.max_length.as_ref().map(|(length, _)| u64::from(*length)),
+                target_s: spec.sl_ms / 1_000,
+                weight: spec.weight,
+                name,
+                live,
+            })
+        });
         Ok(queues.collect())
     }
 
@@ -148,9 +134,7 @@ impl Manager {
     pub(super) fn callers<'c>(&self, calls: &'c [Arc<Call>], queue: &QueueName) -> Vec<Caller<'c>> {
         let now = self.cti.context.now();
         let state = self.cti.context.state.read();
-        let waiting = calls
-            .iter()
-            .filter(|call| call.queue.as_ref() == Some(queue));
+        let waiting = calls.iter().filter(|call| call.queue.as_ref() == Some(queue));
         let mut callers: Vec<Caller<'c>> = waiting
             .filter_map(|call| {
                 let visit = call.row.visit.as_ref()?;
@@ -189,10 +173,7 @@ impl Queue {
         let totals = &self.totals;
         [
             (totals.answered_in_target, totals.answered),
-            (
-                totals.answered_in_target + totals.abandoned_in_target,
-                totals.answered + totals.abandoned,
-            ),
+            (totals.answered_in_target + totals.abandoned_in_target, totals.answered + totals.abandoned),
         ]
         .map(|(part, all)| {
             let permille = (part * 1_000 + all / 2) / all.max(1);
@@ -204,9 +185,7 @@ impl Queue {
 /// The totals since the last reset, unless the reader sees less because the queue has changed owners since.
 fn totals(visible: &api::CallStats, row: Option<&StatsRow>) -> QueueTotals {
     row.and_then(|row| Some(QueueTotals::between(row.at_reset.as_ref()?, &row.tally)))
-        .filter(|recent| {
-            recent.answered <= visible.answered && recent.abandoned <= visible.abandoned
-        })
+        .filter(|recent| recent.answered <= visible.answered && recent.abandoned <= visible.abandoned)
         .unwrap_or(QueueTotals {
             answered: visible.answered,
             answered_in_target: visible.answered_in_target,

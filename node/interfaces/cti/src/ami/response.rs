@@ -36,10 +36,7 @@ pub(super) struct Response {
 
 impl Response {
     pub(super) fn for_request(request: &Request) -> Self {
-        Self {
-            action_id: request.get("ActionID").map(str::to_owned),
-            ..Self::default()
-        }
+        Self { action_id: request.get("ActionID").map(str::to_owned), ..Self::default() }
     }
 
     pub(super) fn begin(&mut self, kind: &str, name: &str) -> Message<'_> {
@@ -64,9 +61,7 @@ impl Response {
     }
 
     pub(super) fn start_list(&mut self, message: &str) {
-        self.success()
-            .put("EventList", "start")
-            .put("Message", message);
+        self.success().put("EventList", "start").put("Message", message);
     }
 
     pub(super) fn item(&mut self, event: &str) -> Message<'_> {

@@ -15,11 +15,7 @@ pub(super) fn translate(update: &Update, events: &mut Events) {
             continue;
         };
         if let Some(report) = reports.sent {
-            put_report(
-                &mut events.add(Class::Reporting, "RTCPSent"),
-                channel,
-                report,
-            );
+            put_report(&mut events.add(Class::Reporting, "RTCPSent"), channel, report);
         }
         if let Some(report) = reports.received {
             let mut event = events.add(Class::Reporting, "RTCPReceived");
@@ -40,8 +36,5 @@ fn put_report(event: &mut Message<'_>, channel: Channel<'_>, report: RtcpReport)
         .put("ReportCount", 1)
         .put("Report0FractionLost", report.fraction_lost)
         .put("Report0CumulativeLost", report.lost)
-        .put(
-            "Report0IAJitter",
-            u64::from(report.jitter_us) * clock_khz / 1_000,
-        );
+        .put("Report0IAJitter", u64::from(report.jitter_us) * clock_khz / 1_000);
 }

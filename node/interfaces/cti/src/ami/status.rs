@@ -7,9 +7,7 @@ use strowger_model::time::TimeMs;
 use super::Manager;
 use super::call_actions::{all, named};
 use super::call_events::dial_status;
-use super::channel::{
-    Channel, LANGUAGE, bridge_id, bridged, channels, live_channels, or_unknown, variables,
-};
+use super::channel::{Channel, LANGUAGE, bridge_id, bridged, channels, live_channels, or_unknown, variables};
 use super::message::{Request, boolean};
 use super::response::{Outcome, Response};
 
@@ -21,12 +19,8 @@ impl Manager {
             Some(_) => vec![named(&calls, request)?],
             None => all(&calls).collect(),
         };
-        let names: Vec<&str> = request
-            .get("Variables")
-            .into_iter()
-            .flat_map(|names| names.split(','))
-            .map(str::trim)
-            .collect();
+        let names: Vec<&str> =
+            request.get("Variables").into_iter().flat_map(|names| names.split(',')).map(str::trim).collect();
         if names.len() > strowger_model::limits::CALL_VARIABLES {
             return Err("Too many variables".into());
         }
@@ -56,10 +50,7 @@ impl Manager {
                 .put("Seconds", now.since(channel.leg.started_at) / 1_000);
             let values = match request.get("AllVariables").and_then(boolean) {
                 Some(true) => variables(channel.call),
-                _ => names
-                    .iter()
-                    .map(|&name| (name.to_owned(), variable(channel, name, now)))
-                    .collect(),
+                _ => names.iter().map(|&name| (name.to_owned(), variable(channel, name, now))).collect(),
             };
             for (name, value) in values {
                 item.put("Variable", format!("{name}={value}"));
@@ -75,12 +66,7 @@ impl Manager {
         for channel in all(&calls) {
             let (application, argument) = application(channel);
             let seconds = now.since(channel.leg.started_at) / 1_000;
-            let duration = format!(
-                "{:02}:{:02}:{:02}",
-                seconds / 3_600,
-                seconds / 60 % 60,
-                seconds % 60
-            );
+            let duration = format!("{:02}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60);
             response
                 .item("CoreShowChannel")
                 .channel("", channel)
@@ -95,11 +81,7 @@ impl Manager {
     pub(super) fn get_variable(&self, request: &Request, response: &mut Response) -> Outcome {
         self.session.authorize(ops::call_list::OPERATION)?;
         let name = request.get("Variable").ok_or("No variable specified")?;
-        let value = variable(
-            named(&self.session.calls(), request)?,
-            name,
-            self.cti.context.now(),
-        );
+        let value = variable(named(&self.session.calls(), request)?, name, self.cti.context.now());
         response.success().put("Variable", name).put("Value", value);
         Ok(())
     }
@@ -116,27 +98,17 @@ fn format_name(codec: Option<Codec>) -> &'static str {
 }
 
 fn is_bridged(channel: Channel<'_>) -> bool {
-    bridged(channel.call)
-        .iter()
-        .any(|other| other.leg.id == channel.leg.id)
+    bridged(channel.call).iter().any(|other| other.leg.id == channel.leg.id)
 }
 
 pub(super) fn bridge_of(channel: Channel<'_>) -> String {
-    if is_bridged(channel) {
-        bridge_id(channel.call)
-    } else {
-        String::new()
-    }
+    if is_bridged(channel) { bridge_id(channel.call) } else { String::new() }
 }
 
 /// The dialplan application that Asterisk would be running, with its argument.
 pub(super) fn application(channel: Channel<'_>) -> (&'static str, String) {
-    let is_first = channels(channel.call)
-        .next()
-        .is_some_and(|first| first.leg.id == channel.leg.id);
-    let callee = live_channels(channel.call)
-        .filter(|other| other.leg.id != channel.leg.id)
-        .last();
+    let is_first = channels(channel.call).next().is_some_and(|first| first.leg.id == channel.leg.id);
+    let callee = live_channels(channel.call).filter(|other| other.leg.id != channel.leg.id).last();
     match (&channel.call.row.visit, callee) {
         _ if channel.leg.agent.is_some() => ("AppQueue", "(Outgoing Line)".to_owned()),
         _ if !is_first || channel.is_ringing() => ("AppDial", "(Outgoing Line)".to_owned()),
@@ -154,10 +126,7 @@ fn variable(channel: Channel<'_>, name: &str, now: TimeMs) -> String {
         "DIALSTATUS" => channel
             .peer()
             .filter(|peer| {
-                !peer.is_ringing()
-                    && peer
-                        .dialled_by()
-                        .is_some_and(|caller| caller.leg.id == channel.leg.id)
+                !peer.is_ringing() && peer.dialled_by().is_some_and(|caller| caller.leg.id == channel.leg.id)
             })
             .map_or("", dial_status)
             .to_owned(),
@@ -173,14 +142,8 @@ fn variable(channel: Channel<'_>, name: &str, now: TimeMs) -> String {
         "CHANNEL(language)" => LANGUAGE.to_owned(),
         "EXTEN" => channel.exten.to_owned(),
         "CONTEXT" => channel.context().to_owned(),
-        "BRIDGEPEER" => channel
-            .peer()
-            .filter(|_| is_bridged(channel))
-            .map(Channel::name)
-            .unwrap_or_default(),
+        "BRIDGEPEER" => channel.peer().filter(|_| is_bridged(channel)).map(Channel::name).unwrap_or_default(),
         "STROWGER_CALL" => channel.call.id.to_string(),
-        _ => variables(channel.call)
-            .remove(name.trim_start_matches('_'))
-            .unwrap_or_default(),
+        _ => variables(channel.call).remove(name.trim_start_matches('_')).unwrap_or_default(),
     }
 }

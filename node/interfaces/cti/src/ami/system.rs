@@ -18,10 +18,7 @@ impl Manager {
             .success()
             .put("AMIversion", VERSION)
             .put("AsteriskVersion", ASTERISK_VERSION)
-            .put(
-                "SystemName",
-                format!("Strowger {}", strowger_platform::VERSION),
-            )
+            .put("SystemName", format!("Strowger {}", strowger_platform::VERSION))
             .put("CoreMaxCalls", 0)
             .put("CoreMaxLoadAvg", "0.000000")
             .put("CoreRunUser", "")
@@ -37,19 +34,16 @@ impl Manager {
     pub(super) fn core_status(&self, response: &mut Response) -> Outcome {
         let (processed, now) = (self.processed_calls()?, self.cti.context.now());
         let mut message = response.success();
-        for (prefix, age_s) in ["CoreStartup", "CoreReload"]
-            .into_iter()
-            .zip(self.uptimes_s())
-        {
+        for (prefix, age_s) in ["CoreStartup", "CoreReload"].into_iter().zip(self.uptimes_s()) {
             let at = now.before(age_s * 1_000).rfc3339();
-            message
-                .put_as(prefix, "Date", at.get(..10).unwrap_or_default())
-                .put_as(prefix, "Time", at.get(11..19).unwrap_or_default());
+            message.put_as(prefix, "Date", at.get(..10).unwrap_or_default()).put_as(
+                prefix,
+                "Time",
+                at.get(11..19).unwrap_or_default(),
+            );
         }
         // Asterisk counts channels here.
-        message
-            .put("CoreCurrentCalls", all(&self.session.calls()).count())
-            .put("CoreProcessedCalls", processed);
+        message.put("CoreCurrentCalls", all(&self.session.calls()).count()).put("CoreProcessedCalls", processed);
         Ok(())
     }
 
@@ -57,17 +51,12 @@ impl Manager {
         let mut headers = Vec::new();
         for (name, value) in request.headers() {
             // Some libraries serialise a whole event object, including its class.
-            if !matches!(
-                name.to_ascii_lowercase().as_str(),
-                "action" | "userevent" | "privilege"
-            ) {
+            if !matches!(name.to_ascii_lowercase().as_str(), "action" | "userevent" | "privilege") {
                 headers.push(format!("{name}: {value}"));
             }
         }
         let name = request.get("UserEvent").unwrap_or_default().to_owned();
-        self.session
-            .command(Action::UserEvent { name, headers })
-            .await?;
+        self.session.command(Action::UserEvent { name, headers }).await?;
         response.done("Event Sent")
     }
 
@@ -75,10 +64,7 @@ impl Manager {
     pub(super) fn uptimes_s(&self) -> [u64; 2] {
         let (uptime, now) = (self.cti.started.elapsed().as_secs(), self.cti.context.now());
         let state = self.cti.context.state.read();
-        let reloads = state
-            .sites
-            .values()
-            .map(|row| now.since(row.applied_at) / 1_000);
+        let reloads = state.sites.values().map(|row| now.since(row.applied_at) / 1_000);
         [uptime, reloads.fold(uptime, u64::min)]
     }
 
@@ -86,15 +72,9 @@ impl Manager {
     pub(super) fn processed_calls(&self) -> Outcome<u64> {
         let scope = self.session.authorize(ops::call_list::OPERATION)?.scope;
         let now = self.cti.context.now();
-        let queues = strowger_analytics::statistics::live_for(
-            &self.cti.context.state.read(),
-            StatsGrouping::Queue,
-            now,
-            &scope,
-        );
-        let visible = queues
-            .iter()
-            .filter(|queue| scope.has_queue(&queue.name.as_str().into()));
+        let queues =
+            strowger_analytics::statistics::live_for(&self.cti.context.state.read(), StatsGrouping::Queue, now, &scope);
+        let visible = queues.iter().filter(|queue| scope.has_queue(&queue.name.as_str().into()));
         Ok(visible.map(|queue| queue.offered).sum())
     }
 }

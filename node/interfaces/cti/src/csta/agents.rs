@@ -28,11 +28,7 @@ impl Services {
         let agent = self.agent_at(self.device(request, "device")?);
         let state = agent.as_deref().and_then(state);
         let entry = Element::new("agentStateEntry")
-            .with_all(
-                agent
-                    .as_ref()
-                    .map(|agent| Element::leaf("agentID", &agent.id)),
-            )
+            .with_all(agent.as_ref().map(|agent| Element::leaf("agentID", &agent.id)))
             .with_text("loggedOnState", state.is_some())
             .with(
                 Element::leaf("agentState", state.map_or("agentNull", |kind| kind.1))
@@ -43,13 +39,7 @@ impl Services {
     }
 
     pub async fn set_agent_state(&self, request: &Element) -> Response {
-        reject_unsupported(
-            request,
-            &[
-                ("password", "agentPasswordNotSupported"),
-                ("group", "agentGroupNotSupported"),
-            ],
-        )?;
+        reject_unsupported(request, &[("password", "agentPasswordNotSupported"), ("group", "agentGroupNotSupported")])?;
         let device = self.device(request, "device")?;
         let requested = required(request, "requestedAgentState")?;
         let seated = self.agent_at(device).map(|agent| agent.id.to_string());
@@ -58,23 +48,16 @@ impl Services {
             named => seated.filter(|seated| named.is_none_or(|named| named == seated)),
         };
         let agent = agent.ok_or_else(|| {
-            Failure::operation(
-                "invalidAgentIdentifier",
-                format!("no such agent at {device}: log on with an agentID"),
-            )
+            Failure::operation("invalidAgentIdentifier", format!("no such agent at {device}: log on with an agentID"))
         })?;
         let action = match requested {
-            "loggedOn" => Action::AgentSignIn {
-                agent,
-                extension: Some(device.to_owned()),
-            },
+            "loggedOn" => Action::AgentSignIn { agent, extension: Some(device.to_owned()) },
             "loggedOff" => Action::AgentSignOut { agent },
             "ready" => Action::AgentReady { agent },
             "workingAfterCall" => Action::AgentWrapUp { agent },
-            "notReady" => Action::AgentPause {
-                agent,
-                reason: request.value("reasonCode").unwrap_or_default().to_owned(),
-            },
+            "notReady" => {
+                Action::AgentPause { agent, reason: request.value("reasonCode").unwrap_or_default().to_owned() }
+            }
             _ => {
                 return Err(Failure::operation(
                     "agentStateNotSupported",
@@ -97,21 +80,15 @@ impl Services {
     /// The agent who is signed in at an extension, or else one who is assigned to it.
     pub fn agent_at(&self, extension: &str) -> Option<Arc<Agent>> {
         let agents = self.session.agents().into_iter();
-        agents
-            .filter(|agent| device(agent) == extension)
-            .min_by_key(|agent| state(agent).is_none())
+        agents.filter(|agent| device(agent) == extension).min_by_key(|agent| state(agent).is_none())
     }
 }
 
 /// The events of one change. An agent who moves to another phone logs off and on.
 pub(super) fn events(change: &Change<Agent>) -> Vec<Event> {
     let after = &*change.after;
-    let mut before = change
-        .before
-        .as_deref()
-        .filter(|before| state(before).is_some());
-    let left =
-        before.take_if(|before| state(after).is_none() || before.extension != after.extension);
+    let mut before = change.before.as_deref().filter(|before| state(before).is_some());
+    let left = before.take_if(|before| state(after).is_none() || before.extension != after.extension);
     let mut events = Vec::from_iter(left.map(|before| event(LOGGED_OFF, before)));
     let Some(kind) = state(after) else {
         return events;
@@ -119,9 +96,7 @@ pub(super) fn events(change: &Change<Agent>) -> Vec<Event> {
     if before.is_none() {
         events.push(event(LOGGED_ON, after));
     }
-    if before.is_none_or(|before| {
-        state(before) != Some(kind) || kind == NOT_READY && before.paused != after.paused
-    }) {
+    if before.is_none_or(|before| state(before) != Some(kind) || kind == NOT_READY && before.paused != after.paused) {
         events.push(event(kind, after));
     }
     events
@@ -132,15 +107,9 @@ fn event(kind: Kind, agent: &Agent) -> Event {
     Event {
         kind,
         call: None,
-        head: vec![
-            subject("agentDevice", device(agent)),
-            Element::leaf("agentID", &agent.id),
-        ],
+        head: vec![subject("agentDevice", device(agent)), Element::leaf("agentID", &agent.id)],
         tail: Vec::from_iter(reason(agent).filter(|_| kind == NOT_READY)),
-        observers: queues
-            .chain([device(agent).to_owned()])
-            .map(|device| (device, None))
-            .collect(),
+        observers: queues.chain([device(agent).to_owned()]).map(|device| (device, None)).collect(),
     }
 }
 
@@ -156,15 +125,9 @@ fn state(agent: &Agent) -> Option<Kind> {
 }
 
 fn device(agent: &Agent) -> &str {
-    agent
-        .extension
-        .as_ref()
-        .map_or("", |extension| extension.as_str())
+    agent.extension.as_ref().map_or("", |extension| extension.as_str())
 }
 
 fn reason(agent: &Agent) -> Option<Element> {
-    agent
-        .paused
-        .as_ref()
-        .and_then(|reason| private_data([Element::leaf("reasonCode", reason)]))
+    agent.paused.as_ref().and_then(|reason| private_data([Element::leaf("reasonCode", reason)]))
 }

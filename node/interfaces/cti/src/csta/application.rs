@@ -45,17 +45,12 @@ impl Application {
         let session = login.map_err(|refused| {
             let fault = refused.0;
             let (error, next) = match &*fault.code {
-                code::UNAUTHORIZED | code::LOGIN_FAILED | code::FORBIDDEN => (
-                    "invalidApplicationInfo",
-                    "send a valid token as the password",
-                ),
+                code::UNAUTHORIZED | code::LOGIN_FAILED | code::FORBIDDEN => {
+                    ("invalidApplicationInfo", "send a valid token as the password")
+                }
                 _ => ("serverResourcesBusy", &*fault.next),
             };
-            negative(
-                START,
-                error,
-                &format!("{}: {}; {next}", fault.code, fault.what),
-            )
+            negative(START, error, &format!("{}: {}; {next}", fault.code, fault.what))
         })?;
         let mut application = Self {
             id: format!("{:032X}", rand::random::<u128>()),
@@ -73,17 +68,9 @@ impl Application {
     /// Answers a request about the session; `None` for any other request.
     pub fn respond(&mut self, request: &Element) -> Option<Element> {
         Some(match &*request.name {
-            START => negative(
-                START,
-                "maxNumberSessions",
-                "this connection already has a session",
-            ),
+            START => negative(START, "maxNumberSessions", "this connection already has a session"),
             name @ (STOP | RESET) if request.value("sessionID") != Some(self.id.as_str()) => {
-                negative(
-                    name,
-                    "invalidSessionID",
-                    "use the sessionID of this connection",
-                )
+                negative(name, "invalidSessionID", "use the sessionID of this connection")
             }
             RESET => positive(RESET).with(self.reset(request)),
             STOP => {
@@ -103,12 +90,8 @@ impl Application {
     }
 
     fn reset(&mut self, request: &Element) -> Element {
-        let requested = request
-            .value("requestedSessionDuration")
-            .and_then(|text| text.parse().ok());
-        self.duration_s = requested
-            .unwrap_or(self.duration_s)
-            .clamp(1, CSTA_SESSION_MAX_S);
+        let requested = request.value("requestedSessionDuration").and_then(|text| text.parse().ok());
+        self.duration_s = requested.unwrap_or(self.duration_s).clamp(1, CSTA_SESSION_MAX_S);
         self.expires = Instant::now() + Duration::from_secs(self.duration_s);
         Element::leaf("actualSessionDuration", self.duration_s)
     }
@@ -121,9 +104,7 @@ fn version(request: &Element) -> Option<&str> {
     };
     let mut versions = list.children.iter().map(|version| version.text.trim());
     versions.find(|version| {
-        version
-            .strip_prefix(NAMESPACE)
-            .is_some_and(|rest| rest.is_empty() || rest.starts_with("/priv"))
+        version.strip_prefix(NAMESPACE).is_some_and(|rest| rest.is_empty() || rest.starts_with("/priv"))
     })
 }
 

@@ -25,27 +25,15 @@ impl Services {
         let (action, result) = match &*request.name {
             "MakeCall" => return self.make_call(request).await.map(Some),
             "ConsultationCall" => return self.consult(request).await.map(Some),
-            "AnswerCall" => (
-                self.on_leg(request, "callToBeAnswered", LegAction::Answer)?,
-                None,
-            ),
+            "AnswerCall" => (self.on_leg(request, "callToBeAnswered", LegAction::Answer)?, None),
             "HoldCall" => (self.on_leg(request, "callToBeHeld", LegAction::Hold)?, None),
-            "RetrieveCall" => (
-                self.on_leg(request, "callToBeRetrieved", LegAction::Resume)?,
-                None,
-            ),
-            "ClearConnection" => (
-                self.on_leg(request, "connectionToBeCleared", LegAction::Hangup)?,
-                None,
-            ),
+            "RetrieveCall" => (self.on_leg(request, "callToBeRetrieved", LegAction::Resume)?, None),
+            "ClearConnection" => (self.on_leg(request, "connectionToBeCleared", LegAction::Hangup)?, None),
             "ClearCall" => (clear(&self.call(request, "callToBeCleared")?), None),
             "SingleStepTransferCall" => {
                 let (call, by) = self.transferor(request, "activeCall")?;
                 let to = required(request, "transferredTo")?;
-                (
-                    transfer(&call, &by, to, false),
-                    Some(connection_id("transferredCall", &call.id, to)),
-                )
+                (transfer(&call, &by, to, false), Some(connection_id("transferredCall", &call.id, to)))
             }
             "SingleStepConferenceCall" => self.add_party(request)?,
             "TransferCall" | "ConferenceCall" | "ReconnectCall" => self.end_consult(request)?,
@@ -66,22 +54,12 @@ impl Services {
             Some("doNotPrompt") => true,
             Some("prompt") | None => false,
             Some(_) => {
-                return Err(Failure::operation(
-                    "invalidParameterValue",
-                    "autoOriginate must be prompt or doNotPrompt",
-                ));
+                return Err(Failure::operation("invalidParameterValue", "autoOriginate must be prompt or doNotPrompt"));
             }
         };
         let mut data = Variables::new();
-        for variable in request
-            .find("callData")
-            .into_iter()
-            .flat_map(|data| &data.children)
-        {
-            data.insert(
-                required(variable, "name")?.to_owned(),
-                variable.value("value").unwrap_or_default().to_owned(),
-            );
+        for variable in request.find("callData").into_iter().flat_map(|data| &data.children) {
+            data.insert(required(variable, "name")?.to_owned(), variable.value("value").unwrap_or_default().to_owned());
         }
         let dial = Action::CallDial {
             extension: device.to_owned(),
@@ -102,41 +80,26 @@ impl Services {
         let site = self.context.site()?;
         let dialled = Subscriber::without_context(to.to_owned());
         let resolve = move || Directory::from_site(&site).resolve(&site, &dialled);
-        let number = task::spawn_blocking(resolve)
-            .await
-            .unwrap_or_else(|_| to.to_owned());
-        if by.leg.is_some_and(|leg| {
-            self.context
-                .state
-                .read()
-                .is_blind_only(call.source.id, leg, &number)
-        }) {
+        let number = task::spawn_blocking(resolve).await.unwrap_or_else(|_| to.to_owned());
+        if by.leg.is_some_and(|leg| self.context.state.read().is_blind_only(call.source.id, leg, &number)) {
             return Err(Failure::operation(
                 "requestIncompatibleWithCalledDevice",
-                format!(
-                    "{to} is a queue, IVR, mailbox, room or parking slot: use SingleStepTransferCall"
-                ),
+                format!("{to} is a queue, IVR, mailbox, room or parking slot: use SingleStepTransferCall"),
             ));
         }
         self.session.command(transfer(&call, &by, to, true)).await?;
-        let id = self
-            .context
-            .state
-            .read()
-            .calls
-            .get(&call.source.id)
-            .map(consult_id);
-        let id =
-            id.ok_or_else(|| Failure::state("noActiveCall", format!("{} has ended", call.id)))?;
+        let id = self.context.state.read().calls.get(&call.source.id).map(consult_id);
+        let id = id.ok_or_else(|| Failure::state("noActiveCall", format!("{} has ended", call.id)))?;
         Ok(connection_id("initiatedCall", &id, &by.device))
     }
 
     /// The connection that transfers or consults.
     fn transferor(&self, request: &Element, name: &str) -> Result<(Call, Connection), Failure> {
         let (call, by) = self.connection(request, name)?;
-        let leg = by.leg.and_then(|leg| call.source.leg(leg)).ok_or_else(|| {
-            Failure::state("invalidConnectionState", "a queue cannot transfer a call")
-        })?;
+        let leg = by
+            .leg
+            .and_then(|leg| call.source.leg(leg))
+            .ok_or_else(|| Failure::state("invalidConnectionState", "a queue cannot transfer a call"))?;
         if !self.session.can_transfer_as(leg)? {
             return Err(Failure::operation(
                 "privilegeViolationSpecifiedDevice",
@@ -154,46 +117,23 @@ impl Services {
                 return Ok(clear(&call));
             }
             // The consulting party has one leg for both calls, so the held party's leg ends instead.
-            (LegAction::Hangup, leg) if row.consulting_leg() == leg => {
-                row.caller().map(|held| held.id)
-            }
-            (LegAction::Answer, _)
-                if !matches!(connection.state, State::Alerting | State::Initiated) =>
-            {
-                return Err(Failure::state(
-                    "noCallToAnswer",
-                    format!("{} is not ringing", connection.device),
-                ));
+            (LegAction::Hangup, leg) if row.consulting_leg() == leg => row.caller().map(|held| held.id),
+            (LegAction::Answer, _) if !matches!(connection.state, State::Alerting | State::Initiated) => {
+                return Err(Failure::state("noCallToAnswer", format!("{} is not ringing", connection.device)));
             }
             (_, leg) => leg,
         };
-        let leg = leg.ok_or_else(|| {
-            Failure::state("invalidConnectionState", "a queue cannot hold a call")
-        })?;
-        Ok(Action::CallLeg {
-            call: row.id.to_string(),
-            leg: leg.to_string(),
-            action,
-        })
+        let leg = leg.ok_or_else(|| Failure::state("invalidConnectionState", "a queue cannot hold a call"))?;
+        Ok(Action::CallLeg { call: row.id.to_string(), leg: leg.to_string(), action })
     }
 
     fn add_party(&self, request: &Element) -> Result<(Action, Option<Element>), Failure> {
-        if request
-            .value("participationType")
-            .is_some_and(|kind| kind != "active")
-        {
-            return Err(Failure::operation(
-                "invalidParticipationType",
-                "only active participation is supported",
-            ));
+        if request.value("participationType").is_some_and(|kind| kind != "active") {
+            return Err(Failure::operation("invalidParticipationType", "only active participation is supported"));
         }
         let (call, by) = self.connection(request, "activeCall")?;
         let to = required(request, "deviceToJoin")?;
-        let join = Action::CallJoin {
-            call: call.source.id.to_string(),
-            to: Some(to.to_owned()),
-            by: Some(by.device),
-        };
+        let join = Action::CallJoin { call: call.source.id.to_string(), to: Some(to.to_owned()), by: Some(by.device) };
         Ok((join, Some(connection_id("conferencedCall", &call.id, to))))
     }
 
@@ -202,10 +142,7 @@ impl Services {
         let (held, by) = self.connection(request, "heldCall")?;
         let (active, same) = self.connection(request, "activeCall")?;
         if by.device != same.device {
-            return Err(Failure::operation(
-                "notSameDevice",
-                "heldCall and activeCall must name the same device",
-            ));
+            return Err(Failure::operation("notSameDevice", "heldCall and activeCall must name the same device"));
         }
         if held.is_consult || held.id == active.id {
             return Err(Failure::operation(
@@ -213,32 +150,17 @@ impl Services {
                 "heldCall must be the original call, and activeCall the consult",
             ));
         }
-        let target = active
-            .connections
-            .iter()
-            .find(|one| one.device != by.device);
-        let transferred = Some(connection_id(
-            "transferredCall",
-            &held.id,
-            target.map_or(&active.called, |one| &one.device),
-        ));
+        let target = active.connections.iter().find(|one| one.device != by.device);
+        let transferred =
+            Some(connection_id("transferredCall", &held.id, target.map_or(&active.called, |one| &one.device)));
         let call = held.id.clone();
         Ok(match (&*request.name, held.source.id == active.source.id) {
             ("TransferCall", true) => (Action::CallComplete { call }, transferred),
-            ("TransferCall", false) => (
-                Action::CallConnect {
-                    call,
-                    consult: active.id,
-                    extension: by.device,
-                },
-                transferred,
-            ),
+            ("TransferCall", false) => {
+                (Action::CallConnect { call, consult: active.id, extension: by.device }, transferred)
+            }
             ("ConferenceCall", true) => (
-                Action::CallJoin {
-                    call,
-                    to: None,
-                    by: None,
-                },
+                Action::CallJoin { call, to: None, by: None },
                 Some(connection_id("conferenceCall", &held.id, &by.device)),
             ),
             (_, true) => (Action::CallReconnect { call }, None),
@@ -253,12 +175,7 @@ impl Services {
 }
 
 fn transfer(call: &Call, by: &Connection, to: &str, consult: bool) -> Action {
-    Action::CallTransfer {
-        call: call.source.id.to_string(),
-        to: to.to_owned(),
-        by: Some(by.device.clone()),
-        consult,
-    }
+    Action::CallTransfer { call: call.source.id.to_string(), to: to.to_owned(), by: Some(by.device.clone()), consult }
 }
 
 fn clear(cleared: &Call) -> Action {

@@ -5,10 +5,7 @@ use std::collections::BTreeMap;
 use strowger_model::call::{Cause, DesiredLegState, Disposition};
 use strowger_model::pbx::transfer::TransferProgress;
 
-use super::model::{
-    Call, Connection, State, connection_id, has_transferred, number_or_unknown, private_data,
-    subject,
-};
+use super::model::{Call, Connection, State, connection_id, has_transferred, number_or_unknown, private_data, subject};
 use super::xml::Element;
 use crate::view::{self, Change};
 
@@ -66,27 +63,15 @@ pub(super) struct Event {
 impl Event {
     /// The call that a transfer or conference has merged into this one.
     pub fn absorbed(&self) -> Option<&str> {
-        self.head
-            .iter()
-            .find(|one| one.name == "secondaryOldCall")?
-            .value("callID")
+        self.head.iter().find(|one| one.name == "secondaryOldCall")?.value("callID")
     }
 }
 
 /// The events of one log entry, if it changes a monitored call.
-pub(super) fn from_call_changes(
-    changes: &[Change<view::Call>],
-    is_monitored: impl Fn(&Call) -> bool,
-) -> Vec<Event> {
-    let before = changes
-        .iter()
-        .filter_map(|change| change.before.as_ref())
-        .flat_map(Call::project);
+pub(super) fn from_call_changes(changes: &[Change<view::Call>], is_monitored: impl Fn(&Call) -> bool) -> Vec<Event> {
+    let before = changes.iter().filter_map(|change| change.before.as_ref()).flat_map(Call::project);
     let mut before: BTreeMap<String, Call> = before.map(|call| (call.id.clone(), call)).collect();
-    let after: Vec<Call> = changes
-        .iter()
-        .flat_map(|change| Call::project(&change.after))
-        .collect();
+    let after: Vec<Call> = changes.iter().flat_map(|change| Call::project(&change.after)).collect();
     let mut events = Events(Vec::new());
     if !before.values().chain(&after).any(is_monitored) {
         return events.0;
@@ -107,24 +92,11 @@ pub(super) fn from_call_changes(
     }
     for target in &after {
         let old = before.remove(&target.id);
-        let connections = old
-            .as_ref()
-            .map(|old| old.connections.clone())
-            .unwrap_or_default();
-        events.advance(
-            Call {
-                connections,
-                ..target.clone()
-            },
-            target,
-            old.as_ref(),
-        );
+        let connections = old.as_ref().map(|old| old.connections.clone()).unwrap_or_default();
+        events.advance(Call { connections, ..target.clone() }, target, old.as_ref());
     }
     // What is left of `before` are the consults that have ended.
-    for call in before
-        .values()
-        .chain(after.iter().filter(|call| call.source.is_over))
-    {
+    for call in before.values().chain(after.iter().filter(|call| call.source.is_over)) {
         events.clear(call);
     }
     events.0
@@ -140,21 +112,8 @@ impl Events {
         self.push(call, CALL_CLEARED, head, tail, Vec::new());
     }
 
-    fn push(
-        &mut self,
-        call: &Call,
-        kind: Kind,
-        head: Vec<Element>,
-        tail: Vec<Element>,
-        observers: Observers,
-    ) {
-        self.0.push(Event {
-            call: Some(call.id.clone()),
-            kind,
-            head,
-            tail,
-            observers,
-        });
+    fn push(&mut self, call: &Call, kind: Kind, head: Vec<Element>, tail: Vec<Element>, observers: Observers) {
+        self.0.push(Event { call: Some(call.id.clone()), kind, head, tail, observers });
     }
 
     /// Reports a transfer, if a party has made one, and absorbs its consult call.
@@ -166,8 +125,7 @@ impl Events {
         target: &Call,
     ) {
         let row = &target.source.row;
-        let has_left =
-            |connection: &&Connection| connection.leg.is_some_and(|leg| has_transferred(row, leg));
+        let has_left = |connection: &&Connection| connection.leg.is_some_and(|leg| has_transferred(row, leg));
         let by = call.connections.iter().find(has_left).cloned();
         let Some(by) = by.filter(|_| !target.connections.is_empty()) else {
             return;
@@ -180,14 +138,9 @@ impl Events {
 
     /// Reports a consult that ended without a transfer: its parties were merged into the call, or cleared.
     fn end_consult(&mut self, call: &mut Call, mut consult: Call, target: &Call) {
-        let (by, consulted): (Vec<_>, Vec<_>) = consult
-            .connections
-            .iter()
-            .cloned()
-            .partition(|one| call.connection_at(&one.device).is_some());
-        let added = consulted
-            .iter()
-            .find(|one| target.connection_at(&one.device).is_some());
+        let (by, consulted): (Vec<_>, Vec<_>) =
+            consult.connections.iter().cloned().partition(|one| call.connection_at(&one.device).is_some());
+        let added = consulted.iter().find(|one| target.connection_at(&one.device).is_some());
         if let Some((by, added)) = by.first().zip(added) {
             self.release(call, target);
             return self.merge(CONFERENCED, call, Some(consult), (by, &added.number));
@@ -201,20 +154,10 @@ impl Events {
         }
     }
 
-    fn merge(
-        &mut self,
-        kind: Kind,
-        call: &mut Call,
-        secondary: Option<Call>,
-        (by, to): (&Connection, &str),
-    ) {
+    fn merge(&mut self, kind: Kind, call: &mut Call, secondary: Option<Call>, (by, to): (&Connection, &str)) {
         let (names, causes, state) = match kind == TRANSFERRED {
             true => (
-                [
-                    "transferringDevice",
-                    "transferredToDevice",
-                    "transferredConnections",
-                ],
+                ["transferringDevice", "transferredToDevice", "transferredConnections"],
                 ["singleStepTransfer", "transfer"],
                 State::Null,
             ),
@@ -227,43 +170,26 @@ impl Events {
         let mut head = vec![connection_id("primaryOldCall", &call.id, &by.device)];
         if let Some(secondary) = &secondary {
             head.push(connection_id("secondaryOldCall", &secondary.id, &by.device));
-            call.connections.extend(
-                secondary
-                    .connections
-                    .iter()
-                    .filter(|one| one.device != by.device)
-                    .cloned(),
-            );
+            call.connections.extend(secondary.connections.iter().filter(|one| one.device != by.device).cloned());
         }
         let observers = set_state(call, by, state);
         let items = call.connections.iter().map(|one| {
-            let old = secondary
-                .as_ref()
-                .filter(|old| old.connection_at(&one.device).is_some());
+            let old = secondary.as_ref().filter(|old| old.connection_at(&one.device).is_some());
             Element::new("connectionListItem")
                 .with(connection_id("newConnection", &call.id, &one.device))
                 .with_all(old.map(|old| connection_id("oldConnection", &old.id, &one.device)))
                 .with(number_or_unknown("deviceID", &one.number).inside(&["endpoint"]))
         });
-        head.extend([
-            subject(names[0], &by.number),
-            subject(names[1], to),
-            Element::new(names[2]).with_all(items),
-        ]);
-        let tail = vec![Element::leaf(
-            "cause",
-            causes[usize::from(secondary.is_some())],
-        )];
+        head.extend([subject(names[0], &by.number), subject(names[1], to), Element::new(names[2]).with_all(items)]);
+        let tail = vec![Element::leaf("cause", causes[usize::from(secondary.is_some())])];
         self.push(call, kind, head, tail, observers);
     }
 
     /// Reports the remaining differences between a call's connections and the target's.
     fn advance(&mut self, mut call: Call, target: &Call, old: Option<&Call>) {
         let row = &target.source.row;
-        if let Some((
-            Disposition::Busy | Disposition::NoAnswer | Disposition::Rejected | Disposition::Failed,
-            cause,
-        )) = row.ending
+        if let Some((Disposition::Busy | Disposition::NoAnswer | Disposition::Rejected | Disposition::Failed, cause)) =
+            row.ending
             && (target.connections.is_empty() || is_announcing_failure(target))
             && !old.is_some_and(is_announcing_failure)
         {
@@ -271,16 +197,11 @@ impl Events {
         }
         // A queue's monitor learns who answered before the call leaves it.
         for new in &target.connections {
-            let (kind, cause) = match (
-                call.connection_at(&new.device).map(|old| old.state),
-                new.state,
-            ) {
+            let (kind, cause) = match (call.connection_at(&new.device).map(|old| old.state), new.state) {
                 (Some(State::Initiated), State::Connected) => (ORIGINATED, "makeCall"),
                 (Some(State::Alerting), State::Connected) => (ESTABLISHED, "normal"),
                 (Some(State::Hold), State::Connected) => (RETRIEVED, "normal"),
-                (Some(State::Connected), State::Hold) if row.consulting_leg() == new.leg => {
-                    (HELD, "consultation")
-                }
+                (Some(State::Connected), State::Hold) if row.consulting_leg() == new.leg => (HELD, "consultation"),
                 (Some(State::Connected), State::Hold) => (HELD, "normal"),
                 _ => continue,
             };
@@ -289,23 +210,16 @@ impl Events {
         self.release(&mut call, target);
         let is_queued = target.source.queue.is_some();
         for new in &target.connections {
-            if call
-                .connection_at(&new.device)
-                .is_some_and(|old| old.state == new.state || old.state == State::Fail)
-            {
+            if call.connection_at(&new.device).is_some_and(|old| old.state == new.state || old.state == State::Fail) {
                 continue;
             }
             let is_first = old.is_none() && call.connections.is_empty();
-            let returns = old
-                .zip(new.leg)
-                .is_some_and(|(old, leg)| has_transferred(&old.source.row, leg));
+            let returns = old.zip(new.leg).is_some_and(|(old, leg)| has_transferred(&old.source.row, leg));
             let (kind, cause) = match new.state {
                 State::Initiated => (INITIATED, "makeCall"),
                 State::Queued => (QUEUED, "enteringDistribution"),
                 State::Alerting if is_queued => (DELIVERED, "distributed"),
-                State::Alerting if row.conference().is_some() => {
-                    (DELIVERED, "singleStepConference")
-                }
+                State::Alerting if row.conference().is_some() => (DELIVERED, "singleStepConference"),
                 State::Alerting => (DELIVERED, "newCall"),
                 State::Connected if is_first && target.is_consult => (ORIGINATED, "consultation"),
                 State::Connected if is_first => (ORIGINATED, "newCall"),
@@ -325,10 +239,7 @@ impl Events {
 
     /// Reports a single-step conference. The row does not say who asked for it: the last connected extension is named.
     fn add_party(&mut self, call: &mut Call, added: &Connection) {
-        let by = call
-            .connections
-            .iter()
-            .rfind(|one| one.state == State::Connected && one.device == one.number);
+        let by = call.connections.iter().rfind(|one| one.state == State::Connected && one.device == one.number);
         if let Some(by) = by.cloned() {
             set_state(call, added, added.state);
             self.merge(CONFERENCED, call, None, (&by, &added.number));
@@ -341,10 +252,7 @@ impl Events {
         gone.retain(|one| target.connection_at(&one.device).is_none());
         let row = &target.source.row;
         gone.sort_by_key(|one| {
-            one.leg.is_none_or(|leg| {
-                row.leg(leg)
-                    .is_some_and(|leg| matches!(leg.want, DesiredLegState::End(_)))
-            })
+            one.leg.is_none_or(|leg| row.leg(leg).is_some_and(|leg| matches!(leg.want, DesiredLegState::End(_))))
         });
         for connection in &gone {
             let mut others = target.connections.iter().skip(1);
@@ -358,9 +266,7 @@ impl Events {
                     }),
                     "redirected",
                 ),
-                State::Null | State::Initiated | State::Connected | State::Hold | State::Fail => {
-                    (None, "normal")
-                }
+                State::Null | State::Initiated | State::Connected | State::Hold | State::Fail => (None, "normal"),
             };
             let Some(next) = next else {
                 self.step(call, connection, CLEARED, "normalClearing");
@@ -392,10 +298,7 @@ impl Events {
             34 => "networkCongestion",
             _ => "destNotObtainable",
         };
-        let alerting = call
-            .connections
-            .iter()
-            .find(|one| one.state == State::Alerting);
+        let alerting = call.connections.iter().find(|one| one.state == State::Alerting);
         if let Some(connection) = alerting.or(call.connections.first()).cloned() {
             self.step(call, &connection, FAILED, cause);
         }
@@ -414,10 +317,7 @@ impl Events {
             FAILED => ("failedConnection", "failingDevice", State::Fail),
             _ => ("droppedConnection", "releasingDevice", State::Null),
         };
-        let mut head = vec![
-            connection_id(id, &call.id, &connection.device),
-            subject(device, &connection.number),
-        ];
+        let mut head = vec![connection_id(id, &call.id, &connection.device), subject(device, &connection.number)];
         let mut tail = vec![Element::leaf("cause", cause), call.linkage()];
         if kind == ORIGINATED {
             head.push(subject("calledDevice", &call.called));
@@ -425,9 +325,7 @@ impl Events {
             let queue = call.distributing_queue(connection);
             head.extend(route(call, queue.as_deref()));
             let acd = queue.filter(|_| kind != FAILED).map(|queue| {
-                Element::new(format!("{}PrivateData", kind.0))
-                    .in_namespace(super::AVAYA)
-                    .with_text("acdGroup", queue)
+                Element::new(format!("{}PrivateData", kind.0)).in_namespace(super::AVAYA).with_text("acdGroup", queue)
             });
             tail.extend(private_data(call.variables().into_iter().chain(acd)));
         }
@@ -437,16 +335,9 @@ impl Events {
 }
 
 fn route(call: &Call, queue: Option<&str>) -> [Element; 3] {
-    let redirection = queue.map_or_else(
-        || Element::new("notSpecified"),
-        |queue| Element::leaf("numberDialed", queue),
-    );
+    let redirection = queue.map_or_else(|| Element::new("notSpecified"), |queue| Element::leaf("numberDialed", queue));
     let [calling, called] = call.parties();
-    [
-        calling,
-        called,
-        redirection.inside(&["lastRedirectionDevice"]),
-    ]
+    [calling, called, redirection.inside(&["lastRedirectionDevice"])]
 }
 
 /// True while the caller hears why the call failed. Failed is reported when that begins.
@@ -456,22 +347,11 @@ fn is_announcing_failure(call: &Call) -> bool {
 
 /// Changes, adds or removes a connection, and returns the devices that observe it.
 fn set_state(call: &mut Call, connection: &Connection, state: State) -> Observers {
-    match call
-        .connections
-        .iter_mut()
-        .find(|one| one.device == connection.device)
-    {
+    match call.connections.iter_mut().find(|one| one.device == connection.device) {
         Some(known) => known.state = state,
-        None => call.connections.push(Connection {
-            state,
-            ..connection.clone()
-        }),
+        None => call.connections.push(Connection { state, ..connection.clone() }),
     }
-    let observers = call
-        .connections
-        .iter()
-        .map(|one| (one.device.clone(), Some(one.state)))
-        .collect();
+    let observers = call.connections.iter().map(|one| (one.device.clone(), Some(one.state))).collect();
     call.connections.retain(|one| one.state != State::Null);
     observers
 }

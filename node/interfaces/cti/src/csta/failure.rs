@@ -22,42 +22,27 @@ pub(super) struct Failure {
 impl Failure {
     /// The request is wrong.
     pub fn operation(value: &'static str, detail: impl Into<String>) -> Self {
-        Self {
-            category: "operation",
-            value,
-            detail: detail.into(),
-        }
+        Self { category: "operation", value, detail: detail.into() }
     }
 
     /// The request does not fit the state of its object.
     pub fn state(value: &'static str, detail: impl Into<String>) -> Self {
-        Self {
-            category: "stateIncompatibility",
-            ..Self::operation(value, detail)
-        }
+        Self { category: "stateIncompatibility", ..Self::operation(value, detail) }
     }
 
     /// A limit is reached, or the cluster is unavailable.
     pub fn resource(value: &'static str, detail: impl Into<String>) -> Self {
-        Self {
-            category: RESOURCE,
-            ..Self::operation(value, detail)
-        }
+        Self { category: RESOURCE, ..Self::operation(value, detail) }
     }
 
     pub fn missing(name: &str) -> Self {
-        Self::operation(
-            "invalidParameterValue",
-            format!("{name} is missing or empty"),
-        )
+        Self::operation("invalidParameterValue", format!("{name} is missing or empty"))
     }
 
     /// The message. The schema has no field for the explanation, so that is a comment.
     pub fn element(self) -> Element {
         let detail: String = self.detail.chars().take(DETAIL_CHARS).collect();
-        Element::new("CSTAErrorCode")
-            .with_text(self.category, self.value)
-            .with(Element::comment(&detail))
+        Element::new("CSTAErrorCode").with_text(self.category, self.value).with(Element::comment(&detail))
     }
 }
 
@@ -82,19 +67,10 @@ pub(super) fn required<'r>(request: &'r Element, name: &str) -> Result<&'r str, 
 }
 
 /// Rejects optional parameters that would otherwise be dropped, each with its error value.
-pub(super) fn reject_unsupported(
-    request: &Element,
-    parameters: &[(&str, &'static str)],
-) -> Result<(), Failure> {
+pub(super) fn reject_unsupported(request: &Element, parameters: &[(&str, &'static str)]) -> Result<(), Failure> {
     let is_set = |found: &Element| !found.children.is_empty() || !found.text.trim().is_empty();
-    match parameters
-        .iter()
-        .find(|(name, _)| request.find(name).is_some_and(is_set))
-    {
-        Some((name, value)) => Err(Failure::operation(
-            value,
-            format!("{name} is not supported: omit it"),
-        )),
+    match parameters.iter().find(|(name, _)| request.find(name).is_some_and(is_set)) {
+        Some((name, value)) => Err(Failure::operation(value, format!("{name} is not supported: omit it"))),
         None => Ok(()),
     }
 }

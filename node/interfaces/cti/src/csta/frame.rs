@@ -22,9 +22,7 @@ pub fn decode(input: &mut BytesMut) -> io::Result<Option<(InvokeId, BytesMut)>> 
     };
     let length = usize::from(u16::from_be_bytes([high, low]));
     if [major, minor] != [0, 0] || length < HEADER_BYTES || !invoke.iter().all(u8::is_ascii_digit) {
-        return Err(io::Error::other(
-            "invalid CSTA frame: send two zero bytes, the length and a four-digit invoke ID",
-        ));
+        return Err(io::Error::other("invalid CSTA frame: send two zero bytes, the length and a four-digit invoke ID"));
     }
     if input.len() < length {
         return Ok(None);
@@ -58,25 +56,14 @@ mod tests {
             assert_eq!(input.len(), length);
         }
         let mut input = BytesMut::from(&FRAME.repeat(2)[..]);
-        assert_eq!(
-            decode(&mut input).expect("valid"),
-            Some((*b"0042", BytesMut::from("<a/>")))
-        );
+        assert_eq!(decode(&mut input).expect("valid"), Some((*b"0042", BytesMut::from("<a/>"))));
         assert_eq!(&input[..], FRAME);
     }
 
     #[test]
     fn invalid_headers_are_refused() {
-        for header in [
-            b"\0\x01\0\x080001",
-            b"\0\0\0\x070001",
-            b"\0\0\0\x0800a1",
-            b"GET / HT",
-        ] {
-            assert!(
-                decode(&mut BytesMut::from(&header[..])).is_err(),
-                "{header:?}"
-            );
+        for header in [b"\0\x01\0\x080001", b"\0\0\0\x070001", b"\0\0\0\x0800a1", b"GET / HT"] {
+            assert!(decode(&mut BytesMut::from(&header[..])).is_err(), "{header:?}");
         }
     }
 

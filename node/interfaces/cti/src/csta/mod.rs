@@ -38,10 +38,7 @@ const NAMESPACE: &str = "http://www.ecma-international.org/standards/ecma-323/cs
 const AVAYA: &str = "http://www.avaya.com/csta";
 
 pub(crate) async fn serve(cti: Arc<Cti>, connection: Connection) -> io::Result<()> {
-    let mut link = Link {
-        connection,
-        input: BytesMut::new(),
-    };
+    let mut link = Link { connection, input: BytesMut::new() };
     while let Some((invoke, request)) = link.receive().await? {
         let started = request.map_err(Failure::element).and_then(|request| {
             if request.name != application::START {
@@ -68,11 +65,7 @@ pub(crate) async fn serve(cti: Arc<Cti>, connection: Connection) -> io::Result<(
     Ok(())
 }
 
-async fn run_session(
-    mut link: Link,
-    mut application: Application,
-    mut services: Services,
-) -> io::Result<()> {
+async fn run_session(mut link: Link, mut application: Application, mut services: Services) -> io::Result<()> {
     let mut status_check = interval(CSTA_STATUS_INTERVAL);
     status_check.set_missed_tick_behavior(MissedTickBehavior::Skip);
     let reason = loop {
@@ -138,8 +131,7 @@ impl Link {
     async fn receive(&mut self) -> io::Result<Option<(InvokeId, Result<Element, Failure>)>> {
         loop {
             if let Some((invoke, document)) = frame::decode(&mut self.input)? {
-                let invalid =
-                    |error| Failure::operation("generic", format!("invalid XML: {error}"));
+                let invalid = |error| Failure::operation("generic", format!("invalid XML: {error}"));
                 return Ok(Some((invoke, Element::parse(&document).map_err(invalid))));
             }
             if self.connection.read(&mut self.input).await? == 0 {

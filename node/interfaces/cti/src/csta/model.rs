@@ -58,8 +58,7 @@ impl Call {
     pub fn project(source: &Arc<view::Call>) -> Vec<Self> {
         let row = &source.row;
         let first = source.legs.first();
-        let caller =
-            first.filter(|leg| !leg.is_outgoing || leg.is_answered || row.is_originating());
+        let caller = first.filter(|leg| !leg.is_outgoing || leg.is_answered || row.is_originating());
         let mut main = Self {
             id: source.id.to_string(),
             source: Arc::clone(source),
@@ -68,9 +67,7 @@ impl Call {
             called: source.dialled.clone(),
             connections: Vec::new(),
         };
-        let consulting = row
-            .consulting_leg()
-            .filter(|leg| !source.is_over && !row.is_dialling_consult(*leg));
+        let consulting = row.consulting_leg().filter(|leg| !source.is_over && !row.is_dialling_consult(*leg));
         let mut consult = consulting.and_then(|leg| source.leg(leg)).map(|leg| Self {
             id: consult_id(row),
             is_consult: true,
@@ -89,54 +86,31 @@ impl Call {
                 main.add(leg, State::Hold);
             }
             let is_first = first.is_some_and(|first| first.id == leg.id);
-            consult
-                .as_mut()
-                .filter(|_| !is_first)
-                .unwrap_or(&mut main)
-                .add(leg, state);
+            consult.as_mut().filter(|_| !is_first).unwrap_or(&mut main).add(leg, state);
         }
         if let Some(queue) = source.queue.as_ref().filter(|_| !source.is_over) {
             let device = format!("{QUEUE}{queue}");
-            let queued = Connection {
-                number: device.clone(),
-                device,
-                leg: None,
-                state: State::Queued,
-            };
+            let queued = Connection { number: device.clone(), device, leg: None, state: State::Queued };
             // Before the agents, so that Queued precedes Delivered.
-            main.connections
-                .insert(main.connections.len().min(1), queued);
+            main.connections.insert(main.connections.len().min(1), queued);
         }
         std::iter::once(main).chain(consult).collect()
     }
 
     fn add(&mut self, leg: &Leg, state: State) {
-        let device = leg
-            .extension
-            .as_ref()
-            .map_or_else(|| leg.id.to_string(), ToString::to_string);
+        let device = leg.extension.as_ref().map_or_else(|| leg.id.to_string(), ToString::to_string);
         if self.connection_at(&device).is_none() {
-            self.connections.push(Connection {
-                device,
-                number: number(leg),
-                leg: Some(leg.id),
-                state,
-            });
+            self.connections.push(Connection { device, number: number(leg), leg: Some(leg.id), state });
         }
     }
 
     pub fn connection_at(&self, device: &str) -> Option<&Connection> {
-        self.connections
-            .iter()
-            .find(|connection| connection.device == device)
+        self.connections.iter().find(|connection| connection.device == device)
     }
 
     /// `callingDevice` and `calledDevice`.
     pub fn parties(&self) -> [Element; 2] {
-        [
-            subject("callingDevice", &self.calling),
-            subject("calledDevice", &self.called),
-        ]
+        [subject("callingDevice", &self.calling), subject("calledDevice", &self.called)]
     }
 
     /// The call's ID in the REST API and the CDR.
@@ -151,12 +125,7 @@ impl Call {
     /// The device ID of the queue that offered the call to this connection's agent.
     pub fn distributing_queue(&self, connection: &Connection) -> Option<String> {
         self.source.leg(connection.leg?)?.agent.as_ref()?;
-        let visit = self
-            .source
-            .row
-            .visit
-            .as_ref()
-            .filter(|_| !self.is_consult)?;
+        let visit = self.source.row.visit.as_ref().filter(|_| !self.is_consult)?;
         Some(format!("{QUEUE}{}", visit.queue))
     }
 
@@ -167,18 +136,12 @@ impl Call {
 
     pub fn variables(&self) -> Option<Element> {
         let variables = &self.source.variables;
-        let items = variables.iter().map(|(name, value)| {
-            Element::new("variable")
-                .with_text("name", name)
-                .with_text("value", value)
-        });
+        let items = variables
+            .iter()
+            .map(|(name, value)| Element::new("variable").with_text("name", name).with_text("value", value));
         let data = (!variables.is_empty()).then(|| Element::new("callData").with_all(items))?;
         let fits = data.document().len() <= CSTA_CALL_DATA_BYTES;
-        Some(if fits {
-            data
-        } else {
-            Element::new("callDataTooLarge")
-        })
+        Some(if fits { data } else { Element::new("callDataTooLarge") })
     }
 }
 
@@ -198,29 +161,21 @@ pub(super) fn has_transferred(row: &CallRow, leg: LegId) -> bool {
 }
 
 fn is_party(row: &CallRow, leg: &Leg) -> bool {
-    let is_ending = row
-        .legs
-        .iter()
-        .filter(|one| one.id == leg.id)
-        .all(|one| matches!(one.want, DesiredLegState::End(_)));
+    let is_ending =
+        row.legs.iter().filter(|one| one.id == leg.id).all(|one| matches!(one.want, DesiredLegState::End(_)));
     // The end of a leg in a consult decides what becomes of both calls, so it is reported with that result.
-    let is_held =
-        row.consulting_leg().is_some() && row.caller().is_some_and(|held| held.id == leg.id);
+    let is_held = row.consulting_leg().is_some() && row.caller().is_some_and(|held| held.id == leg.id);
     let decides = is_held || row.consult_peer(leg.id).is_some();
     leg.is_live() && (decides || !is_ending) && !has_transferred(row, leg.id)
 }
 
 fn number(leg: &Leg) -> String {
-    leg.extension
-        .as_ref()
-        .map_or_else(|| leg.number.clone(), ToString::to_string)
+    leg.extension.as_ref().map_or_else(|| leg.number.clone(), ToString::to_string)
 }
 
 /// A `ConnectionID` parameter.
 pub(super) fn connection_id(name: &'static str, call: &str, device: &str) -> Element {
-    Element::new(name)
-        .with_text("callID", call)
-        .with_text("deviceID", device)
+    Element::new(name).with_text("callID", call).with_text("deviceID", device)
 }
 
 /// A `SubjectDeviceID` parameter.

@@ -49,34 +49,22 @@ impl Monitors {
         let is_inverted = request.flag("invertFilter");
         let filter = request.find("requestedMonitorFilter");
         let passes = |kind: &Kind| filter.is_none_or(|filter| filter.flag(kind.1) == is_inverted);
-        let kinds = events::KINDS
-            .into_iter()
-            .chain(agents::KINDS)
-            .filter(passes)
-            .collect();
+        let kinds = events::KINDS.into_iter().chain(agents::KINDS).filter(passes).collect();
         self.started += 1;
         let id = self.started.to_string();
-        let response = Element::new("MonitorStartResponse")
-            .with_text(ID, &id)
-            .with_text("monitorExistingCalls", true);
+        let response = Element::new("MonitorStartResponse").with_text(ID, &id).with_text("monitorExistingCalls", true);
         if let MonitorObject::Call(call) = &object {
             self.follow(call, object.clone());
         }
         self.objects.insert(id.clone(), object.clone());
-        self.by_object
-            .entry(object)
-            .or_default()
-            .push(Monitor { id, kinds });
+        self.by_object.entry(object).or_default().push(Monitor { id, kinds });
         Ok(response)
     }
 
     pub fn stop(&mut self, request: &Element) -> Response {
         let id = required(request, ID)?;
         let object = self.objects.remove(id).ok_or_else(|| {
-            Failure::operation(
-                "invalidMonitorCrossRefID",
-                format!("this session has no monitor {id}"),
-            )
+            Failure::operation("invalidMonitorCrossRefID", format!("this session has no monitor {id}"))
         })?;
         let mut monitors = self.by_object.remove(&object).unwrap_or_default();
         monitors.retain(|monitor| monitor.id != id);
@@ -90,16 +78,9 @@ impl Monitors {
     pub fn reports(&mut self, update: &Update) -> Vec<Element> {
         let calls = events::from_call_changes(&update.calls, |call| self.observes(call));
         let mut reports = Vec::new();
-        for event in calls
-            .into_iter()
-            .chain(update.agents.iter().flat_map(agents::events))
-        {
+        for event in calls.into_iter().chain(update.agents.iter().flat_map(agents::events)) {
             for (device, state) in &event.observers {
-                reports.extend(self.address(
-                    &event,
-                    &MonitorObject::Device(device.clone()),
-                    *state,
-                ));
+                reports.extend(self.address(&event, &MonitorObject::Device(device.clone()), *state));
             }
             if let Some(call) = &event.call {
                 self.report_to_followers(call, &event, &mut reports);
@@ -109,29 +90,20 @@ impl Monitors {
     }
 
     fn observes(&self, call: &Call) -> bool {
-        let mut objects = call.connections.iter().flat_map(|one| {
-            [
-                MonitorObject::Device(one.device.clone()),
-                MonitorObject::CallsVia(one.device.clone()),
-            ]
-        });
-        self.followers.contains_key(&call.id)
-            || objects.any(|object| self.by_object.contains_key(&object))
+        let mut objects = call
+            .connections
+            .iter()
+            .flat_map(|one| [MonitorObject::Device(one.device.clone()), MonitorObject::CallsVia(one.device.clone())]);
+        self.followers.contains_key(&call.id) || objects.any(|object| self.by_object.contains_key(&object))
     }
 
     fn follow(&mut self, call: &str, object: MonitorObject) {
-        self.followers
-            .entry(call.to_owned())
-            .or_default()
-            .insert(object);
+        self.followers.entry(call.to_owned()).or_default().insert(object);
     }
 
     fn report_to_followers(&mut self, call: &str, event: &Event, reports: &mut Vec<Element>) {
         let inherited = event.absorbed().and_then(|old| self.followers.remove(old));
-        let devices = event
-            .observers
-            .iter()
-            .map(|(device, _)| MonitorObject::CallsVia(device.clone()));
+        let devices = event.observers.iter().map(|(device, _)| MonitorObject::CallsVia(device.clone()));
         for object in devices.chain(inherited.unwrap_or_default()) {
             if self.by_object.contains_key(&object) {
                 self.follow(call, object);
@@ -144,10 +116,7 @@ impl Monitors {
             return;
         }
         let followers = self.followers.remove(call).unwrap_or_default();
-        for object in followers
-            .iter()
-            .filter(|one| matches!(one, MonitorObject::Call(_)))
-        {
+        for object in followers.iter().filter(|one| matches!(one, MonitorObject::Call(_))) {
             for monitor in self.by_object.remove(object).unwrap_or_default() {
                 self.objects.remove(&monitor.id);
                 reports.push(Element::new("MonitorStop").with_text(ID, monitor.id));
@@ -164,9 +133,7 @@ impl Monitors {
                 Element::new(event.kind.0)
                     .with_text(ID, &monitor.id)
                     .with_all(event.head.iter().cloned())
-                    .with_all(
-                        state.map(|state| Element::leaf("localConnectionInfo", state.as_str())),
-                    )
+                    .with_all(state.map(|state| Element::leaf("localConnectionInfo", state.as_str())))
                     .with_all(event.tail.iter().cloned())
             })
             .collect()

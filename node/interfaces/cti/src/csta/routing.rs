@@ -64,11 +64,7 @@ impl Routing {
             if current == change.before.as_deref().and_then(visit) {
                 continue;
             }
-            requests.extend(
-                self.dialogs
-                    .remove(&change.after.id)
-                    .map(|dialog| dialog.message("RouteEnd")),
-            );
+            requests.extend(self.dialogs.remove(&change.after.id).map(|dialog| dialog.message("RouteEnd")));
             if let Some((current, call)) = current.zip(Call::project(&change.after).first()) {
                 requests.extend(self.open(call, current));
             }
@@ -79,11 +75,7 @@ impl Routing {
     fn open(&mut self, call: &Call, visit: Visit) -> Option<Element> {
         let registration = self.registrations.get(&visit.0)?.clone();
         self.serial += 1;
-        let dialog = Dialog {
-            id: self.serial.to_string(),
-            registration,
-            visit,
-        };
+        let dialog = Dialog { id: self.serial.to_string(), registration, visit };
         let queue = &dialog.visit.0;
         let request = dialog
             .message("RouteRequest")
@@ -110,10 +102,7 @@ impl Services {
         }
         let device = self.device_or_queue_number(request, "routeingDevice")?;
         if !device.starts_with(QUEUE) {
-            return Err(Failure::operation(
-                "requestIncompatibleWithDevice",
-                "routeingDevice must be a queue",
-            ));
+            return Err(Failure::operation("requestIncompatibleWithDevice", "routeingDevice must be a queue"));
         }
         self.routing.serial += 1;
         let next = self.routing.serial.to_string();
@@ -139,12 +128,7 @@ impl Services {
             messages.push(dialog.message("RouteEnd"));
         }
         let entry = self.session.calls().into_iter().find(|one| one.id == id);
-        let is_held = entry.is_some_and(|one| {
-            one.row
-                .visit
-                .as_ref()
-                .is_some_and(|visit| visit.route_until.is_some())
-        });
+        let is_held = entry.is_some_and(|one| one.row.visit.as_ref().is_some_and(|visit| visit.route_until.is_some()));
         let action = match target {
             Some(to) => Some(Action::CallRedirect { call, to }),
             None => is_held.then_some(Action::CallDistribute { call }),
@@ -160,8 +144,7 @@ impl Services {
     fn dialog(&self, id: &str) -> Result<(CallId, Dialog), Failure> {
         let open = self.session.calls().into_iter().find_map(|call| {
             let dialog = self.routing.dialogs.get(&call.id)?;
-            (dialog.id == id && visit(&call).as_ref() == Some(&dialog.visit))
-                .then(|| (call.id, dialog.clone()))
+            (dialog.id == id && visit(&call).as_ref() == Some(&dialog.visit)).then(|| (call.id, dialog.clone()))
         });
         open.ok_or_else(|| {
             Failure::operation(
@@ -174,15 +157,10 @@ impl Services {
 
 impl Dialog {
     fn message(&self, name: &'static str) -> Element {
-        Element::new(name)
-            .with_text("crossRefIdentifier", &self.id)
-            .with_text(REGISTRATION, &self.registration)
+        Element::new(name).with_text("crossRefIdentifier", &self.id).with_text(REGISTRATION, &self.registration)
     }
 }
 
 fn visit(call: &view::Call) -> Option<Visit> {
-    Some((
-        format!("{QUEUE}{}", call.queue.as_ref()?),
-        call.row.visit.as_ref()?.entered_at,
-    ))
+    Some((format!("{QUEUE}{}", call.queue.as_ref()?), call.row.visit.as_ref()?.entered_at))
 }

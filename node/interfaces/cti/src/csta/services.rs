@@ -21,15 +21,7 @@ use crate::session::Session;
 /// The services as `GetCSTAFeatures` lists them, in the schema's order.
 const FEATURES: [(&str, &[&str]); 7] = [
     ("capExchangeServList", &["getCSTAFeatures"]),
-    (
-        "systemStatServList",
-        &[
-            "systemRegister",
-            "systemStatusRegisterCancel",
-            "requestSystemStatus",
-            "systemStatus",
-        ],
-    ),
+    ("systemStatServList", &["systemRegister", "systemStatusRegisterCancel", "requestSystemStatus", "systemStatus"]),
     ("monitoringServList", &["monitorStart", "monitorStop"]),
     ("snapshotServList", &["snapshotCall", "snapshotDevice"]),
     (
@@ -76,9 +68,7 @@ pub(super) struct Services {
 impl Services {
     /// The positive or negative acknowledgement of a request.
     pub async fn respond(&mut self, request: &Element) -> Element {
-        self.dispatch(request)
-            .await
-            .unwrap_or_else(Failure::element)
+        self.dispatch(request).await.unwrap_or_else(Failure::element)
     }
 
     async fn dispatch(&mut self, request: &Element) -> Response {
@@ -86,9 +76,7 @@ impl Services {
         Ok(match &*request.name {
             "GetCSTAFeatures" => response.with_all(features()),
             "SystemStatus" => response,
-            "RequestSystemStatus" => {
-                response.with_text("systemStatus", status::current(&self.context))
-            }
+            "RequestSystemStatus" => response.with_text("systemStatus", status::current(&self.context)),
             "SystemRegister" => self.status.register(&self.context, request)?,
             "SystemRegisterCancel" => self.status.cancel(request)?,
             "RouteRegister" => self.register_route(request)?,
@@ -100,9 +88,9 @@ impl Services {
             "GetAgentState" => self.agent_state(request)?,
             "SetAgentState" => self.set_agent_state(request).await?,
             // DMCC clients ask for a device ID before they use a number. Ours is the number itself.
-            "GetDeviceId" | "GetThirdPartyDeviceId" => response
-                .in_namespace(AVAYA)
-                .with_text("device", required(request, "extension")?),
+            "GetDeviceId" | "GetThirdPartyDeviceId" => {
+                response.in_namespace(AVAYA).with_text("device", required(request, "extension")?)
+            }
             "ReleaseDeviceId" => response.in_namespace(AVAYA),
             "GetCallLinkageData" => {
                 // The parameter is Avaya's, but its type is CSTA's.
@@ -119,15 +107,11 @@ impl Services {
     fn start_monitor(&mut self, request: &Element) -> Response {
         self.session.authorize(ops::events::OPERATION)?;
         let object = match (request.find("callObject"), request.value("monitorType")) {
-            (Some(_), None | Some("call")) => {
-                MonitorObject::Call(self.call(request, "callObject")?.id)
-            }
+            (Some(_), None | Some("call")) => MonitorObject::Call(self.call(request, "callObject")?.id),
             (None, None | Some("device")) => {
                 MonitorObject::Device(self.device_or_queue_number(request, "deviceObject")?)
             }
-            (None, Some("call")) => {
-                MonitorObject::CallsVia(self.device_or_queue_number(request, "deviceObject")?)
-            }
+            (None, Some("call")) => MonitorObject::CallsVia(self.device_or_queue_number(request, "deviceObject")?),
             _ => {
                 return Err(Failure::operation(
                     "monitorTypeNotSupported",
@@ -146,15 +130,10 @@ impl Services {
         let items = calls.iter().flat_map(Call::project).filter_map(|call| {
             let others = call.connections.iter().filter(|one| one.device != device);
             let states = std::iter::once(call.connection_at(device)?).chain(others);
-            let states =
-                states.map(|one| Element::leaf("localConnectionState", one.state.as_str()));
+            let states = states.map(|one| Element::leaf("localConnectionState", one.state.as_str()));
             let item = Element::new("snapshotDeviceResponseInfo")
                 .with(connection_id("connectionIdentifier", &call.id, device))
-                .with(
-                    Element::new("compoundCallState")
-                        .with_all(states)
-                        .inside(&["localCallState"]),
-                );
+                .with(Element::new("compoundCallState").with_all(states).inside(&["localCallState"]));
             Some(item)
         });
         Ok(snapshot(items))
@@ -208,64 +187,40 @@ impl Services {
 
     fn can_see_queue(&self, queue: &str) -> Result<bool, Failure> {
         let scope = self.session.principal()?.scope;
-        let exists = self
-            .context
-            .site()?
-            .queues
-            .contains_key(&QueueName::from(queue));
+        let exists = self.context.site()?.queues.contains_key(&QueueName::from(queue));
         Ok(exists && scope.sees(&self.context.state.read(), ScopedResource::Queue(queue)))
     }
 
     /// The call of a `ConnectionID` parameter.
     pub fn call(&self, request: &Element, name: &str) -> Result<Call, Failure> {
-        let id = required(
-            request.find(name).ok_or_else(|| Failure::missing(name))?,
-            "callID",
-        )?;
+        let id = required(request.find(name).ok_or_else(|| Failure::missing(name))?, "callID")?;
         let source: Option<CallId> = id.split('-').next().and_then(|id| id.parse().ok());
-        let source = self
-            .session
-            .calls()
-            .into_iter()
-            .find(|call| Some(call.id) == source);
-        let call = source
-            .iter()
-            .flat_map(Call::project)
-            .find(|call| call.id == id && !call.connections.is_empty());
+        let source = self.session.calls().into_iter().find(|call| Some(call.id) == source);
+        let call = source.iter().flat_map(Call::project).find(|call| call.id == id && !call.connections.is_empty());
         call.ok_or_else(|| Failure::operation("invalidCallID", format!("no such live call {id}")))
     }
 
     /// The connection of a `ConnectionID` parameter. An external party may also be named by its number.
     pub fn connection(&self, request: &Element, name: &str) -> Result<(Call, Connection), Failure> {
         let call = self.call(request, name)?;
-        let device = required(
-            request.find(name).ok_or_else(|| Failure::missing(name))?,
-            "deviceID",
-        )?;
+        let device = required(request.find(name).ok_or_else(|| Failure::missing(name))?, "deviceID")?;
         let by_number = || call.connections.iter().find(|one| one.number == device);
         match call.connection_at(device).or_else(by_number).cloned() {
             Some(connection) => Ok((call, connection)),
-            None => Err(Failure::operation(
-                "invalidConnectionID",
-                format!("{device} is not in {}", call.id),
-            )),
+            None => Err(Failure::operation("invalidConnectionID", format!("{device} is not in {}", call.id))),
         }
     }
 }
 
 fn snapshot(items: impl Iterator<Item = Element>) -> Element {
-    Element::new("snapshotData")
-        .with_all(items)
-        .inside(&["crossRefIDorSnapshotData"])
+    Element::new("snapshotData").with_all(items).inside(&["crossRefIDorSnapshotData"])
 }
 
 fn features() -> [Element; 2] {
-    let services = FEATURES.map(|(list, names)| {
-        Element::new(list).with_all(names.iter().map(|name| Element::new(*name)))
-    });
-    let list = |name: &'static str, kinds: &[Kind]| {
-        Element::new(name).with_all(kinds.iter().map(|kind| Element::new(kind.1)))
-    };
+    let services =
+        FEATURES.map(|(list, names)| Element::new(list).with_all(names.iter().map(|name| Element::new(*name))));
+    let list =
+        |name: &'static str, kinds: &[Kind]| Element::new(name).with_all(kinds.iter().map(|kind| Element::new(kind.1)));
     [
         Element::new("supportedServices").with_all(services),
         Element::new("supportedEvents")

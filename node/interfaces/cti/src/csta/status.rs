@@ -21,26 +21,19 @@ impl StatusRegistration {
     pub fn register(&mut self, context: &NodeContext, request: &Element) -> Response {
         let others = ["requestSystemStatus", "switchingFunctionDevicesChanged"];
         if !request.flag("systemStatus") || others.iter().any(|name| request.flag(name)) {
-            return Err(Failure::operation(
-                "invalidParameterValue",
-                "set only systemStatus in requestTypes",
-            ));
+            return Err(Failure::operation("invalidParameterValue", "set only systemStatus in requestTypes"));
         }
         let is_inverted = request.flag("invertFilter");
         let filter = request.find("requestedStatusFilter");
         self.wanted = vec!["normal", "disabled"];
-        self.wanted
-            .retain(|status| filter.is_none_or(|filter| filter.flag(status) == is_inverted));
+        self.wanted.retain(|status| filter.is_none_or(|filter| filter.flag(status) == is_inverted));
         self.last = Some(current(context));
         Ok(Element::new("SystemRegisterResponse").with_text(ID, ONLY))
     }
 
     pub fn cancel(&mut self, request: &Element) -> Response {
         if required(request, ID)? != ONLY || self.last.take().is_none() {
-            return Err(Failure::operation(
-                "invalidCrossRefID",
-                "this session has no such system registration",
-            ));
+            return Err(Failure::operation("invalidCrossRefID", "this session has no such system registration"));
         }
         Ok(Element::new("SystemRegisterCancelResponse"))
     }
@@ -53,19 +46,12 @@ impl StatusRegistration {
     pub fn change(&mut self, context: &NodeContext) -> Option<Element> {
         let status = current(context);
         let last = std::mem::replace(self.last.as_mut()?, status);
-        (status != last && self.wanted.contains(&status)).then(|| {
-            Element::new("SystemStatus")
-                .with_text(ID, ONLY)
-                .with_text("systemStatus", status)
-        })
+        (status != last && self.wanted.contains(&status))
+            .then(|| Element::new("SystemStatus").with_text(ID, ONLY).with_text("systemStatus", status))
     }
 }
 
 /// The node's `systemStatus`.
 pub(super) fn current(context: &NodeContext) -> &'static str {
-    if context.unready_reasons().is_empty() {
-        "normal"
-    } else {
-        "disabled"
-    }
+    if context.unready_reasons().is_empty() { "normal" } else { "disabled" }
 }

@@ -25,18 +25,12 @@ pub struct Element {
 
 impl Element {
     pub fn new(name: impl Into<Cow<'static, str>>) -> Self {
-        Self {
-            name: name.into(),
-            ..Self::default()
-        }
+        Self { name: name.into(), ..Self::default() }
     }
 
     /// An element with text.
     pub fn leaf(name: &'static str, text: impl ToString) -> Self {
-        Self {
-            text: text.to_string(),
-            ..Self::new(name)
-        }
+        Self { text: text.to_string(), ..Self::new(name) }
     }
 
     /// A comment, for the developer who reads a trace.
@@ -59,9 +53,7 @@ impl Element {
 
     /// Wraps it in parents, given outermost first.
     pub fn inside(self, parents: &[&'static str]) -> Self {
-        parents
-            .iter()
-            .rfold(self, |child, name| Self::new(*name).with(child))
+        parents.iter().rfold(self, |child, name| Self::new(*name).with(child))
     }
 
     pub fn in_namespace(mut self, namespace: &'static str) -> Self {
@@ -71,13 +63,7 @@ impl Element {
 
     /// The first descendant of this name.
     pub fn find(&self, name: &str) -> Option<&Self> {
-        self.children.iter().find_map(|child| {
-            if child.name == name {
-                Some(child)
-            } else {
-                child.find(name)
-            }
-        })
+        self.children.iter().find_map(|child| if child.name == name { Some(child) } else { child.find(name) })
     }
 
     /// The trimmed text of that descendant, unless it is empty.
@@ -96,8 +82,7 @@ impl Element {
         // Clients written in C may count the terminator.
         let mut reader = Reader::from_str(text.trim_end_matches('\0'));
         reader.config_mut().expand_empty_elements = true;
-        Self::read(&mut reader)
-            .map_err(|error| format!("{error} near byte {}", reader.buffer_position()))
+        Self::read(&mut reader).map_err(|error| format!("{error} near byte {}", reader.buffer_position()))
     }
 
     fn read(reader: &mut Reader<&[u8]>) -> Result<Self, Box<dyn std::error::Error>> {
@@ -117,22 +102,15 @@ impl Element {
                 Event::CData(text) => current.text.push_str(&text),
                 Event::GeneralRef(entity) => match entity.resolve_char_ref()? {
                     Some(character) => current.text.push(character),
-                    None => current
-                        .text
-                        .push_str(resolve_xml_entity(&entity).ok_or("unknown entity")?),
+                    None => current.text.push_str(resolve_xml_entity(&entity).ok_or("unknown entity")?),
                 },
                 Event::DocType(_) => return Err("a DTD is not allowed".into()),
                 Event::Eof => break,
                 _ => {}
             }
         }
-        let is_complete =
-            parents.is_empty() && current.children.len() == 1 && current.text.trim().is_empty();
-        Ok(current
-            .children
-            .pop()
-            .filter(|_| is_complete)
-            .ok_or("expected one complete root element")?)
+        let is_complete = parents.is_empty() && current.children.len() == 1 && current.text.trim().is_empty();
+        Ok(current.children.pop().filter(|_| is_complete).ok_or("expected one complete root element")?)
     }
 
     /// The document with this root.
@@ -169,10 +147,7 @@ mod tests {
             ("<?xml version='1.0'?><a><b> 1 </b></a>\0", Some("1")),
             ("<c:a xmlns:c='u'><c:b type='x'>1</c:b></c:a>", Some("1")),
             ("<a><c><b>1</b></c><b>2</b></a>", Some("1")),
-            (
-                "<a><b>&lt; &#x738b;<!-- c --><![CDATA[&]]></b></a>",
-                Some("< 王&"),
-            ),
+            ("<a><b>&lt; &#x738b;<!-- c --><![CDATA[&]]></b></a>", Some("< 王&")),
             ("<a><b/></a>", None),
         ] {
             let root = Element::parse(document.as_bytes()).expect(document);
@@ -202,10 +177,7 @@ mod tests {
 
     #[test]
     fn written_text_cannot_become_markup() {
-        let root = Element::leaf("c", "<&\0")
-            .inside(&["a", "b"])
-            .in_namespace("u")
-            .with(Element::comment("-->"));
+        let root = Element::leaf("c", "<&\0").inside(&["a", "b"]).in_namespace("u").with(Element::comment("-->"));
         assert_eq!(
             root.document(),
             "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\

@@ -18,9 +18,7 @@ use strowger_platform::masking::Mask;
 use strowger_service::NodeContext;
 use strowger_service::error::ApiError;
 use strowger_service::idempotency::window_ms;
-use strowger_service::security::principal::{
-    AuditedAction, Principal, unauthorized, with_principal,
-};
+use strowger_service::security::principal::{AuditedAction, Principal, unauthorized, with_principal};
 
 use super::idempotency;
 use super::listen::{ConnectionAuth, Peer};
@@ -62,19 +60,15 @@ pub async fn admit(
         return next.run(request).await;
     }
     let Some(bearer) = bearer else {
-        let what = if is_without {
-            "missing access token"
-        } else {
-            "invalid, expired or revoked token"
-        };
+        let what = if is_without { "missing access token" } else { "invalid, expired or revoked token" };
         return login::challenge(&request, unauthorized(what));
     };
     // All answers pass here, and so do refusals, which may name what was asked for.
     let mask = match wanted(request.uri()) {
         PrivacyLevel::Full => bearer.mask.clone(),
-        less => Mask::for_role(&context.state.read(), bearer.role)
-            .at_most(less)
-            .hiding_content(bearer.mask.hides_content()),
+        less => {
+            Mask::for_role(&context.state.read(), bearer.role).at_most(less).hiding_content(bearer.mask.hides_content())
+        }
     };
     let (deed, handler) = match permit(&context, &bearer, &mut request).await {
         Ok(deed) => (deed, Ok(next)),
@@ -83,9 +77,7 @@ pub async fn admit(
     let serving = idempotency::serve(&context, (bearer.author, &secret), request, handler);
     let mut answer = with_principal(bearer, deed, serving).await.into_response();
     if let Some(ms) = window_ms(&context) {
-        answer
-            .headers_mut()
-            .insert(strowger_api::IDEMPOTENCY_WINDOW_HEADER, ms.into());
+        answer.headers_mut().insert(strowger_api::IDEMPOTENCY_WINDOW_HEADER, ms.into());
     }
     mask.mask_response(answer).await
 }
@@ -101,18 +93,10 @@ fn wanted(uri: &Uri) -> PrivacyLevel {
 }
 
 /// Checks that the bearer may do what the request asks for.
-async fn permit(
-    context: &NodeContext,
-    bearer: &Principal,
-    request: &mut Request,
-) -> Result<AuditedAction, ApiError> {
+async fn permit(context: &NodeContext, bearer: &Principal, request: &mut Request) -> Result<AuditedAction, ApiError> {
     let named = request.extract_parts::<RawPathParams>().await;
-    let named = named
-        .map_err(|error| ApiError::bad_request(error.to_string(), "send the path as UTF-8"))?;
-    let named: Vec<(String, String)> = named
-        .iter()
-        .map(|(name, value)| (name.to_owned(), value.to_owned()))
-        .collect();
+    let named = named.map_err(|error| ApiError::bad_request(error.to_string(), "send the path as UTF-8"))?;
+    let named: Vec<(String, String)> = named.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
     let path = request.extensions().get::<MatchedPath>();
     let path = path.map_or(request.uri().path(), MatchedPath::as_str);
     let action = context.permit(bearer, (request.method().as_str(), path), &named)?;
@@ -211,20 +195,10 @@ mod tests {
             headers.insert(header::HOST, host.parse().expect("a value"));
             is_named_by_address(&headers)
         };
-        for own in [
-            "127.0.0.1:8080",
-            "127.0.0.2",
-            "[::1]:8080",
-            "LocalHost:8080",
-        ] {
+        for own in ["127.0.0.1:8080", "127.0.0.2", "[::1]:8080", "LocalHost:8080"] {
             assert!(named(own), "{own}");
         }
-        for foreign in [
-            "evil.example",
-            "evil.example:8080",
-            "localhost.evil.example",
-            "",
-        ] {
+        for foreign in ["evil.example", "evil.example:8080", "localhost.evil.example", ""] {
             assert!(!named(foreign), "{foreign}");
         }
         assert!(is_named_by_address(&HeaderMap::new()));

@@ -17,11 +17,7 @@ use tokio::task::JoinError;
 use tokio_util::sync::CancellationToken;
 
 /// Answers 503 while this node is fenced or catching up, and if that begins during a read.
-pub async fn gate(
-    State(context): State<Arc<NodeContext>>,
-    request: Request,
-    next: Next,
-) -> Result<Response, ApiError> {
+pub async fn gate(State(context): State<Arc<NodeContext>>, request: Request, next: Next) -> Result<Response, ApiError> {
     let path = request.uri().path();
     if path == ops::metrics::OPERATION.path || path.starts_with("/health/") {
         return Ok(next.run(request).await);
@@ -46,16 +42,13 @@ fn guarded(body: Body, guard: CancellationToken) -> Body {
     if HttpBody::size_hint(&body).exact().is_some() {
         return body;
     }
-    Body::from_stream(stream::try_unfold(
-        (body.into_data_stream(), guard),
-        |(mut parts, guard)| async move {
-            let part = parts.next().await.transpose().map_err(io::Error::other)?;
-            if guard.is_cancelled() {
-                return Err(io::Error::other("the node became unavailable"));
-            }
-            Ok(part.map(|part| (part, (parts, guard))))
-        },
-    ))
+    Body::from_stream(stream::try_unfold((body.into_data_stream(), guard), |(mut parts, guard)| async move {
+        let part = parts.next().await.transpose().map_err(io::Error::other)?;
+        if guard.is_cancelled() {
+            return Err(io::Error::other("the node became unavailable"));
+        }
+        Ok(part.map(|part| (part, (parts, guard))))
+    }))
 }
 
 /// A body of the parts that `producer` sends. It is aborted if the producer unwinds, as after a failed read.
@@ -63,8 +56,7 @@ pub fn streamed(
     mut parts: mpsc::Receiver<io::Result<Bytes>>,
     producer: impl Future<Output = Result<(), JoinError>> + Send + 'static,
 ) -> Body {
-    let failure = stream::once(producer)
-        .filter_map(|ended| async move { ended.err().map(|why| Err(why.into())) });
+    let failure = stream::once(producer).filter_map(|ended| async move { ended.err().map(|why| Err(why.into())) });
     Body::from_stream(stream::poll_fn(move |task| parts.poll_recv(task)).chain(failure))
 }
 

@@ -49,9 +49,8 @@ impl Handler<Self, ApiState> for Erased {
 
 pub fn route(operation: &'static Operation, handler: ErasedHandler) -> Route {
     let method = operation.method.parse::<Method>().ok();
-    let filter: MethodFilter = method
-        .and_then(|method| method.try_into().ok())
-        .expect("operations declare standard methods");
+    let filter: MethodFilter =
+        method.and_then(|method| method.try_into().ok()).expect("operations declare standard methods");
     (operation, axum::routing::on(filter, Erased(handler)))
 }
 

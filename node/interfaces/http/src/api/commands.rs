@@ -27,16 +27,10 @@ routes! {
     command => command,
 }
 
-pub async fn command(
-    reader: Reader,
-    Body(command): Body<api::Command>,
-) -> Result<Json<api::CommandOutcome>, ApiError> {
+pub async fn command(reader: Reader, Body(command): Body<api::Command>) -> Result<Json<api::CommandOutcome>, ApiError> {
     let api::Command { id, action } = command;
     if id.is_empty() || id.chars().count() > WORDS_MAX {
-        return Err(ApiError::bad_request(
-            "the command id is empty or too long",
-            "use 1 to 128 characters",
-        ));
+        return Err(ApiError::bad_request("the command id is empty or too long", "use 1 to 128 characters"));
     }
     idempotency::prepare_response(&outcome(id.clone(), None, begins_later(&reader, &action)).0);
     execute(reader, id, action).await
@@ -58,24 +52,9 @@ pub(super) async fn execute(
             session::attach_customer(&reader, given, with).await?;
             None
         }
-        api::Action::CallDial {
-            extension,
-            to,
-            auto_answer,
-            data,
-            caller_id,
-            customer_first,
-            timeout_ms,
-        } => {
-            let request = api::NewCall {
-                from: extension,
-                to,
-                auto_answer,
-                data,
-                caller_id,
-                customer_first,
-                timeout_ms,
-            };
+        api::Action::CallDial { extension, to, auto_answer, data, caller_id, customer_first, timeout_ms } => {
+            let request =
+                api::NewCall { from: extension, to, auto_answer, data, caller_id, customer_first, timeout_ms };
             Some(dial::dial(&reader, given, request).await?)
         }
         api::Action::Note { .. }
@@ -86,17 +65,15 @@ pub(super) async fn execute(
             session::annotate_call(&reader, given, action).await?;
             None
         }
-        api::Action::TaskNext { .. }
-        | api::Action::TaskAgain { .. }
-        | api::Action::OptOut { .. } => tasks::run_task_command(&reader, given, action).await?,
+        api::Action::TaskNext { .. } | api::Action::TaskAgain { .. } | api::Action::OptOut { .. } => {
+            tasks::run_task_command(&reader, given, action).await?
+        }
         api::Action::KeyField { .. }
         | api::Action::CaseCall { .. }
         | api::Action::Confirm { .. }
         | api::Action::Lead { .. }
         | api::Action::LeadCall { .. }
-        | api::Action::FaqOpened { .. } => {
-            current_customer::execute(&reader, given, action).await?
-        }
+        | api::Action::FaqOpened { .. } => current_customer::execute(&reader, given, action).await?,
         _ => return act(reader, given, action).await,
     };
     Ok(outcome(id, call, false))
@@ -131,30 +108,18 @@ async fn act(
         Action::Park { call, .. } => Some(*call),
         _ => None,
     };
-    let act = Command::Act {
-        id: id.clone(),
-        tenant,
-        action,
-    };
+    let act = Command::Act { id: id.clone(), tenant, action };
     reader.commit(&act).await?;
     if let Some(call) = parked {
         // The next question is where.
         let is_there = |row: &CallRow| row.parked_slot().is_some();
-        reader
-            .wait_applied(&call, |row| row.is_none_or(is_there))
-            .await;
+        reader.wait_applied(&call, |row| row.is_none_or(is_there)).await;
     }
     Ok(outcome(id, None, later))
 }
 
 fn outcome(id: String, call: Option<CallId>, later: bool) -> Json<api::CommandOutcome> {
-    Json(api::CommandOutcome {
-        id,
-        outcome: "done".to_owned(),
-        error: None,
-        call: call.map(Into::into),
-        later,
-    })
+    Json(api::CommandOutcome { id, outcome: "done".to_owned(), error: None, call: call.map(Into::into), later })
 }
 
 /// True for a pause, wrap-up or sign-out that waits until the agent's call is over.
@@ -164,18 +129,13 @@ fn begins_later(reader: &Reader, action: &api::Action) -> bool {
         api::Action::AgentSignOut { agent } | api::Action::AgentWrapUp { agent } => (agent, false),
         _ => return false,
     };
-    reader
-        .agent_row(name)
-        .is_some_and(|row| match row.activity {
-            AgentActivity::Offered(_) | AgentActivity::Talking(_) => true,
-            AgentActivity::WrapUp(_) => {
-                is_pause
-                    && (row.manual_wrap_up.is_none()
-                        || row.awaits_outcome()
-                        || !row.missing_fields().is_empty())
-            }
-            AgentActivity::Idle => false,
-        })
+    reader.agent_row(name).is_some_and(|row| match row.activity {
+        AgentActivity::Offered(_) | AgentActivity::Talking(_) => true,
+        AgentActivity::WrapUp(_) => {
+            is_pause && (row.manual_wrap_up.is_none() || row.awaits_outcome() || !row.missing_fields().is_empty())
+        }
+        AgentActivity::Idle => false,
+    })
 }
 
 pub(super) fn parse_call_id(call: String) -> Result<CallId, ApiError> {
@@ -185,172 +145,77 @@ pub(super) fn parse_call_id(call: String) -> Result<CallId, ApiError> {
 fn wanted(reader: &Reader, action: api::Action) -> Result<Action, ApiError> {
     let now = reader.now();
     Ok(match action {
-        api::Action::AgentSignIn { agent, extension } => Action::SignIn {
-            agent: AgentId::from(agent),
-            extension: extension.map(Extension::from),
-        },
-        api::Action::AgentSignOut { agent } => Action::SignOut {
-            agent: AgentId::from(agent),
-        },
-        api::Action::AgentPause { agent, reason } => Action::Pause {
-            agent: AgentId::from(agent),
-            reason: reason.chars().take(WORDS_MAX).collect(),
-        },
-        api::Action::UserEvent { name, headers } => user_event(name, &headers)?,
-        api::Action::AgentReady { agent } => Action::Ready {
-            agent: AgentId::from(agent),
-        },
-        api::Action::CallTransfer {
-            call,
-            to,
-            by,
-            consult,
-        } => {
-            let (call, by) = (parse_call_id(call)?, by.map(Extension::from));
-            if consult {
-                Action::Consult { call, to, by }
-            } else {
-                Action::Transfer { call, to, by }
-            }
+        api::Action::AgentSignIn { agent, extension } => {
+            Action::SignIn { agent: AgentId::from(agent), extension: extension.map(Extension::from) }
         }
-        api::Action::CallConnect {
-            call,
-            consult,
-            extension,
-        } => Action::Connect {
+        api::Action::AgentSignOut { agent } => Action::SignOut { agent: AgentId::from(agent) },
+        api::Action::AgentPause { agent, reason } => {
+            Action::Pause { agent: AgentId::from(agent), reason: reason.chars().take(WORDS_MAX).collect() }
+        }
+        api::Action::UserEvent { name, headers } => user_event(name, &headers)?,
+        api::Action::AgentReady { agent } => Action::Ready { agent: AgentId::from(agent) },
+        api::Action::CallTransfer { call, to, by, consult } => {
+            let (call, by) = (parse_call_id(call)?, by.map(Extension::from));
+            if consult { Action::Consult { call, to, by } } else { Action::Transfer { call, to, by } }
+        }
+        api::Action::CallConnect { call, consult, extension } => Action::Connect {
             call: parse_call_id(call)?,
             consult: parse_call_id(consult)?,
             by: Extension::from(extension),
         },
-        api::Action::CallRedirect { call, to } => Action::Redirect {
-            call: parse_call_id(call)?,
-            to,
-        },
-        api::Action::CallDtmf {
-            call,
-            digits,
-            leg,
-            duration_ms,
-            receive,
-        } => Action::SendDtmf {
+        api::Action::CallRedirect { call, to } => Action::Redirect { call: parse_call_id(call)?, to },
+        api::Action::CallDtmf { call, digits, leg, duration_ms, receive } => Action::SendDtmf {
             call: parse_call_id(call)?,
             leg: leg.map(|leg| parse_id("leg", &leg)).transpose()?,
             sequence: super::call::dtmf::sequence(digits, duration_ms, receive)?,
             agent: reader.agent(),
         },
-        api::Action::CallComplete { call } => Action::Complete {
-            call: parse_call_id(call)?,
-        },
-        api::Action::CallReconnect { call } => Action::Reconnect {
-            call: parse_call_id(call)?,
-        },
-        api::Action::CallListen {
-            call,
-            at,
-            mode,
-            whisper_to,
-        } => Action::Listen {
+        api::Action::CallComplete { call } => Action::Complete { call: parse_call_id(call)? },
+        api::Action::CallReconnect { call } => Action::Reconnect { call: parse_call_id(call)? },
+        api::Action::CallListen { call, at, mode, whisper_to } => Action::Listen {
             call: parse_call_id(call)?,
             at: Extension::from(at),
             mode: monitoring_mode(mode.as_deref())?,
             whisper_to: whisper_to.map(|leg| parse_id("leg", &leg)).transpose()?,
         },
-        api::Action::CallJoin { call, to, by } => Action::Join {
-            call: parse_call_id(call)?,
-            to,
-            by: by.map(Extension::from),
-        },
-        api::Action::CallRecord { call, on } => Action::Record {
-            call: parse_call_id(call)?,
-            on,
-        },
-        api::Action::CallPark { call, place, by } => Action::Park {
-            call: parse_call_id(call)?,
-            place,
-            by: by.map(Extension::from),
-        },
-        api::Action::AgentWrapUp { agent } => Action::StartWrapUp {
-            agent: AgentId::from(agent),
-        },
-        api::Action::CallDistribute { call } => Action::Distribute {
-            call: parse_call_id(call)?,
-        },
-        api::Action::AgentExtendWrapUp { agent, by_s } => Action::ExtendWrapUp {
-            agent: AgentId::from(agent),
-            by_ms: by_s.saturating_mul(1_000),
-        },
-        api::Action::CallPrioritize { call, weight } => Action::Prioritize {
-            call: parse_call_id(call)?,
-            weight,
-        },
-        api::Action::CallData { call, data } => Action::SetData {
-            call: parse_call_id(call)?,
-            data,
-        },
-        api::Action::CallPrefer { call, agent } => Action::Prefer {
-            call: parse_call_id(call)?,
-            agent: AgentId::from(agent),
-        },
-        api::Action::NodeDrain { node } => Action::Drain {
-            node: parse_id("node", &node)?,
-            on: true,
-        },
-        api::Action::NodeUndrain { node } => Action::Drain {
-            node: parse_id("node", &node)?,
-            on: false,
-        },
-        api::Action::NodeRemove { node, .. } => Action::Forget {
-            node: parse_id("node", &node)?,
-        },
-        api::Action::HoursOverride {
-            open: Some(_),
-            for_s: None,
-            ..
-        } => {
-            return Err(ApiError::bad_request(
-                "a business hours override needs a duration",
-                "set for_s, in seconds",
-            ));
+        api::Action::CallJoin { call, to, by } => {
+            Action::Join { call: parse_call_id(call)?, to, by: by.map(Extension::from) }
+        }
+        api::Action::CallRecord { call, on } => Action::Record { call: parse_call_id(call)?, on },
+        api::Action::CallPark { call, place, by } => {
+            Action::Park { call: parse_call_id(call)?, place, by: by.map(Extension::from) }
+        }
+        api::Action::AgentWrapUp { agent } => Action::StartWrapUp { agent: AgentId::from(agent) },
+        api::Action::CallDistribute { call } => Action::Distribute { call: parse_call_id(call)? },
+        api::Action::AgentExtendWrapUp { agent, by_s } => {
+            Action::ExtendWrapUp { agent: AgentId::from(agent), by_ms: by_s.saturating_mul(1_000) }
+        }
+        api::Action::CallPrioritize { call, weight } => Action::Prioritize { call: parse_call_id(call)?, weight },
+        api::Action::CallData { call, data } => Action::SetData { call: parse_call_id(call)?, data },
+        api::Action::CallPrefer { call, agent } => {
+            Action::Prefer { call: parse_call_id(call)?, agent: AgentId::from(agent) }
+        }
+        api::Action::NodeDrain { node } => Action::Drain { node: parse_id("node", &node)?, on: true },
+        api::Action::NodeUndrain { node } => Action::Drain { node: parse_id("node", &node)?, on: false },
+        api::Action::NodeRemove { node, .. } => Action::Forget { node: parse_id("node", &node)? },
+        api::Action::HoursOverride { open: Some(_), for_s: None, .. } => {
+            return Err(ApiError::bad_request("a business hours override needs a duration", "set for_s, in seconds"));
         }
         api::Action::HoursOverride { hours, open, for_s } => Action::Override {
             hours: HoursName::from(hours),
             open,
             until: now.plus(for_s.unwrap_or(0).saturating_mul(1_000)),
         },
-        api::Action::CallbackCancel { callback } => Action::Withdraw {
-            callback: parse_id("callback", &callback)?,
-        },
-        api::Action::CallbackTake { caller } => Action::CallBack {
-            caller: parse_id("caller", &caller)?,
-        },
-        api::Action::TrunkUse { trunk, on } => Action::UseTrunk {
-            trunk: TrunkName::from(trunk),
-            on,
-        },
-        api::Action::ExtensionForward {
-            extension,
-            anew,
-            always,
-            busy,
-            no_answer,
-            unreachable,
-            no_answer_s,
-        } => Action::Forward {
-            extension: Extension::from(extension),
-            wish: forwarding::forward_request(
-                anew,
-                [always, busy, no_answer, unreachable],
-                no_answer_s,
-            ),
-        },
-        api::Action::ExtensionFollowMe {
-            extension,
-            enabled,
-            numbers,
-            delay_s,
-            ring_s,
-            confirm,
-        } => Action::FollowMe {
+        api::Action::CallbackCancel { callback } => Action::Withdraw { callback: parse_id("callback", &callback)? },
+        api::Action::CallbackTake { caller } => Action::CallBack { caller: parse_id("caller", &caller)? },
+        api::Action::TrunkUse { trunk, on } => Action::UseTrunk { trunk: TrunkName::from(trunk), on },
+        api::Action::ExtensionForward { extension, anew, always, busy, no_answer, unreachable, no_answer_s } => {
+            Action::Forward {
+                extension: Extension::from(extension),
+                wish: forwarding::forward_request(anew, [always, busy, no_answer, unreachable], no_answer_s),
+            }
+        }
+        api::Action::ExtensionFollowMe { extension, enabled, numbers, delay_s, ring_s, confirm } => Action::FollowMe {
             extension: Extension::from(extension),
             change: FollowMeChange {
                 enabled,
@@ -360,10 +225,9 @@ fn wanted(reader: &Reader, action: api::Action) -> Result<Action, ApiError> {
                 confirm,
             },
         },
-        api::Action::ExtensionDnd { extension, on } => Action::DoNotDisturb {
-            extension: Extension::from(extension),
-            on,
-        },
+        api::Action::ExtensionDnd { extension, on } => {
+            Action::DoNotDisturb { extension: Extension::from(extension), on }
+        }
         api::Action::CallHangup { call } => {
             let call = parse_call_id(call)?;
             // An agent's token hangs up only the agent's phone, not the whole call.
@@ -372,24 +236,10 @@ fn wanted(reader: &Reader, action: api::Action) -> Result<Action, ApiError> {
                 None => Action::Hangup { call },
             }
         }
-        api::Action::Answer { call } => Action::Answer {
-            call: parse_call_id(call)?,
-            agent: reader.agent(),
-        },
-        api::Action::Decline { call } => Action::Decline {
-            call: parse_call_id(call)?,
-            agent: reader.agent(),
-        },
-        api::Action::Hold { call } => Action::Hold {
-            call: parse_call_id(call)?,
-            on: true,
-            agent: reader.agent(),
-        },
-        api::Action::Resume { call } => Action::Hold {
-            call: parse_call_id(call)?,
-            on: false,
-            agent: reader.agent(),
-        },
+        api::Action::Answer { call } => Action::Answer { call: parse_call_id(call)?, agent: reader.agent() },
+        api::Action::Decline { call } => Action::Decline { call: parse_call_id(call)?, agent: reader.agent() },
+        api::Action::Hold { call } => Action::Hold { call: parse_call_id(call)?, on: true, agent: reader.agent() },
+        api::Action::Resume { call } => Action::Hold { call: parse_call_id(call)?, on: false, agent: reader.agent() },
         api::Action::CallLeg { call, leg, action } => Action::Leg {
             call: parse_call_id(call)?,
             leg: parse_id("leg", &leg)?,
@@ -401,29 +251,18 @@ fn wanted(reader: &Reader, action: api::Action) -> Result<Action, ApiError> {
             },
             agent: reader.agent(),
         },
-        api::Action::CallSecret { call, secret } => Action::AskForSecret {
-            call: parse_call_id(call)?,
-            secret,
-            agent: reader.agent(),
-        },
-        api::Action::WrapUpMore { agent, ms } => Action::ExtendWrapUp {
-            agent: AgentId::from(agent),
-            by_ms: ms,
-        },
-        api::Action::WrapUpDone { agent } => Action::EndWrapUp {
-            agent: AgentId::from(agent),
-        },
-        api::Action::Help { agent, text } => Action::Help {
-            agent: AgentId::from(agent),
-            text: text.unwrap_or_default().replace('\r', ""),
-        },
-        api::Action::HelpSeen { agent } => Action::HelpSeen {
-            agent: AgentId::from(agent),
-        },
-        api::Action::Message { agent, text } => Action::Message {
-            agent: AgentId::from(agent),
-            text: text.replace('\r', ""),
-        },
+        api::Action::CallSecret { call, secret } => {
+            Action::AskForSecret { call: parse_call_id(call)?, secret, agent: reader.agent() }
+        }
+        api::Action::WrapUpMore { agent, ms } => Action::ExtendWrapUp { agent: AgentId::from(agent), by_ms: ms },
+        api::Action::WrapUpDone { agent } => Action::EndWrapUp { agent: AgentId::from(agent) },
+        api::Action::Help { agent, text } => {
+            Action::Help { agent: AgentId::from(agent), text: text.unwrap_or_default().replace('\r', "") }
+        }
+        api::Action::HelpSeen { agent } => Action::HelpSeen { agent: AgentId::from(agent) },
+        api::Action::Message { agent, text } => {
+            Action::Message { agent: AgentId::from(agent), text: text.replace('\r', "") }
+        }
         // `execute` and `act` have dispatched these.
         api::Action::CallCustomer { .. }
         | api::Action::CallDial { .. }
@@ -446,10 +285,7 @@ fn wanted(reader: &Reader, action: api::Action) -> Result<Action, ApiError> {
         | api::Action::QueuePause { .. }
         | api::Action::QueuePenalty { .. }
         | api::Action::QueueReset { .. } => {
-            return Err(ApiError::bad_request(
-                "this command is not supported here",
-                "see /v1/openapi.json",
-            ));
+            return Err(ApiError::bad_request("this command is not supported here", "see /v1/openapi.json"));
         }
     })
 }
@@ -465,10 +301,7 @@ fn user_event(name: String, lines: &[String]) -> Result<Action, ApiError> {
             || RESERVED.contains(&name.to_ascii_lowercase().as_str())
         {
             let next = "use `Name: value`, with a name other than Event, Response, Privilege and UserEvent";
-            return Err(ApiError::bad_request(
-                format!("invalid header \"{line:.80}\""),
-                next,
-            ));
+            return Err(ApiError::bad_request(format!("invalid header \"{line:.80}\""), next));
         }
         headers.push((name.to_owned(), value.trim().to_owned()));
     }

@@ -67,27 +67,12 @@ pub async fn serve(
         (_, class) => (body_limit(class), None),
     };
     let (head, body) = request.into_parts();
-    let body = timeout(limits::REQUEST_TIMEOUT, buffer(body, limit))
-        .await
-        .ok()
-        .flatten();
-    let body = body.ok_or_else(|| {
-        ApiError::bad_request(
-            "the request body is incomplete or timed out",
-            "send it again",
-        )
-    })?;
+    let body = timeout(limits::REQUEST_TIMEOUT, buffer(body, limit)).await.ok().flatten();
+    let body =
+        body.ok_or_else(|| ApiError::bad_request("the request body is incomplete or timed out", "send it again"))?;
     let resource = operation.path.split('/').nth(2).unwrap_or_default();
     let is_personal = !IMPERSONAL.contains(&resource);
-    let write = KeyedWrite {
-        context,
-        author,
-        key,
-        is_personal,
-        head,
-        body,
-        handler,
-    };
+    let write = KeyedWrite { context, author, key, is_personal, head, body, handler };
     Box::pin(write.respond()).await
 }
 
@@ -97,22 +82,17 @@ fn key_of(
     request: &Request,
 ) -> Result<Option<(&'static Operation, RequestKey)>, ApiError> {
     let mut values = request.headers().get_all(IDEMPOTENCY_KEY_HEADER).iter();
-    let (Some(value), Some(path)) = (values.next(), request.extensions().get::<MatchedPath>())
-    else {
+    let (Some(value), Some(path)) = (values.next(), request.extensions().get::<MatchedPath>()) else {
         return Ok(None);
     };
     let operation = permissions::for_request(request.method().as_str(), path.as_str()).next();
-    let Some(operation) =
-        operation.filter(|one| one.takes_idempotency_key() && context.has_level(3))
-    else {
+    let Some(operation) = operation.filter(|one| one.takes_idempotency_key() && context.has_level(3)) else {
         return Ok(None);
     };
     // Some clients send it as a structured field, in quotes.
     let key = value.to_str().unwrap_or_default().trim_matches('"');
     if !(1..=IDEMPOTENCY_KEY_BYTES).contains(&key.len()) || values.next().is_some() {
-        let next = format!(
-            "send one key of 1 to {IDEMPOTENCY_KEY_BYTES} ASCII characters, such as a UUID"
-        );
+        let next = format!("send one key of 1 to {IDEMPOTENCY_KEY_BYTES} ASCII characters, such as a UUID");
         return Err(ApiError::bad_request("invalid Idempotency-Key", &next));
     }
     Ok(Some((operation, RequestKey::new(token, key))))

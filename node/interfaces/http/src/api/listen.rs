@@ -52,10 +52,7 @@ pub use self::eviction::ConnectionAuth;
 #[non_exhaustive]
 pub enum ListenError {
     #[error("SW0107: the REST API cannot listen on {address}: {source}")]
-    Bind {
-        address: SocketAddr,
-        source: io::Error,
-    },
+    Bind { address: SocketAddr, source: io::Error },
     #[error("SW0109: TLS setup failed for the REST API: {0}")]
     Tls(#[from] rustls::Error),
     /// The address needs TLS.
@@ -80,10 +77,7 @@ pub struct ConnectionBudget(Arc<OnceLock<Mutex<Places>>>);
 
 impl ApiListener {
     /// Binds `address`. On loopback no certificate is used.
-    pub async fn bind(
-        address: SocketAddr,
-        certificate: Option<Arc<Certificate>>,
-    ) -> Result<Self, ListenError> {
+    pub async fn bind(address: SocketAddr, certificate: Option<Arc<Certificate>>) -> Result<Self, ListenError> {
         let acceptor = match certificate {
             _ if address.ip().is_loopback() => None,
             Some(certificate) => Some(acceptor(certificate)?),
@@ -92,12 +86,7 @@ impl ApiListener {
         let bound = TcpListener::bind(address).await;
         let listener = bound.map_err(|source| ListenError::Bind { address, source })?;
         let bounds = Bounds::default();
-        Ok(Self {
-            listener,
-            acceptor,
-            bounds,
-            budget: ConnectionBudget::default(),
-        })
+        Ok(Self { listener, acceptor, bounds, budget: ConnectionBudget::default() })
     }
 
     /// Binds a service address, always with TLS. The address need not be on an interface yet.
@@ -106,11 +95,7 @@ impl ApiListener {
         certificate: Arc<Certificate>,
         budget: ConnectionBudget,
     ) -> io::Result<Self> {
-        let socket = if address.is_ipv4() {
-            TcpSocket::new_v4()?
-        } else {
-            TcpSocket::new_v6()?
-        };
+        let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
         // Linux applies IP_FREEBIND to both families.
         SockRef::from(&socket).set_freebind_v4(true)?;
         socket.set_reuseaddr(true)?;
@@ -126,19 +111,9 @@ impl ApiListener {
     /// Serves `app` until `stop`. Then the socket is closed, and each connection as soon as its
     /// present request is answered. WebSockets end by themselves.
     pub async fn serve(self, app: Router, stop: CancellationToken) {
-        let Self {
-            listener,
-            acceptor,
-            bounds,
-            budget,
-        } = self;
+        let Self { listener, acceptor, bounds, budget } = self;
         let places = budget.0.get_or_init(|| Mutex::new(Places::new(bounds)));
-        let host = Host {
-            acceptor,
-            app,
-            bounds,
-            stop: stop.clone(),
-        };
+        let host = Host { acceptor, app, bounds, stop: stop.clone() };
         let open = TaskTracker::new();
         tokio::select! {
             () = stop.cancelled() => {}
@@ -282,23 +257,14 @@ impl ConnectionSlot {
 #[derive(Debug)]
 enum Hold {
     /// One of the places for all clients.
-    Common {
-        held: Arc<Mutex<HashMap<IpAddr, Connections>>>,
-        source: IpAddr,
-        number: u64,
-    },
+    Common { held: Arc<Mutex<HashMap<IpAddr, Connections>>>, source: IpAddr, number: u64 },
     /// One of those for clients on this machine.
     Kept { _permit: OwnedSemaphorePermit },
 }
 
 impl Drop for Place {
     fn drop(&mut self) {
-        let Hold::Common {
-            held,
-            source,
-            number,
-        } = &self.hold
-        else {
+        let Hold::Common { held, source, number } = &self.hold else {
             return;
         };
         let mut held = held.lock();
@@ -336,9 +302,7 @@ impl Places {
         Some(Place {
             proven: ConnectionAuth::default(),
             gone: CancellationToken::new(),
-            hold: Hold::Kept {
-                _permit: kept?.ok()?,
-            },
+            hold: Hold::Kept { _permit: kept?.ok()? },
         })
     }
 
@@ -357,21 +321,9 @@ impl Places {
         self.accepted += 1;
         let number = self.accepted;
         let (proven, gone) = (ConnectionAuth::default(), CancellationToken::new());
-        let connection = Held {
-            permit,
-            proven: proven.clone(),
-            gone: gone.clone(),
-        };
+        let connection = Held { permit, proven: proven.clone(), gone: gone.clone() };
         held.entry(source).or_default().insert(number, connection);
-        Some(Place {
-            proven,
-            gone,
-            hold: Hold::Common {
-                held: Arc::clone(&self.held),
-                source,
-                number,
-            },
-        })
+        Some(Place { proven, gone, hold: Hold::Common { held: Arc::clone(&self.held), source, number } })
     }
 }
 
@@ -391,13 +343,8 @@ impl Host {
         };
         let proven = place.proven.clone();
         let slot = ConnectionSlot(Arc::new(Mutex::new(Some(place))));
-        let stream = Stream {
-            kind,
-            _slot: slot.clone(),
-        };
-        let Self {
-            app, bounds, stop, ..
-        } = self;
+        let stream = Stream { kind, _slot: slot.clone() };
+        let Self { app, bounds, stop, .. } = self;
         let asked = CancellationToken::new();
         let asks = asked.clone();
         let router = TowerToHyperService::new(app);
@@ -412,15 +359,11 @@ impl Host {
         let mut http = http1::Builder::new();
         // hyper starts this timer when it has sent a response, not only at the first byte of the
         // next request.
-        http.timer(TokioTimer::new())
-            .header_read_timeout(bounds.idle);
+        http.timer(TokioTimer::new()).header_read_timeout(bounds.idle);
         let connection = http.serve_connection(TokioIo::new(stream), service);
         let mut connection = pin!(connection.with_upgrades());
         let silence = async {
-            if timeout(bounds.first_request, asked.cancelled())
-                .await
-                .is_ok()
-            {
+            if timeout(bounds.first_request, asked.cancelled()).await.is_ok() {
                 pending::<()>().await;
             }
         };
@@ -464,21 +407,13 @@ struct Stream {
 type PlainOrTls = Either<TcpStream, Box<TlsStream<TcpStream>>>;
 
 impl AsyncRead for Stream {
-    fn poll_read(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
+    fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.get_mut().kind).poll_read(context, buffer)
     }
 }
 
 impl AsyncWrite for Stream {
-    fn poll_write(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
+    fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.get_mut().kind).poll_write(context, bytes)
     }
 
@@ -511,14 +446,8 @@ mod tests {
     const LONG: Duration = Duration::from_secs(600);
     /// Longer than [`SHORT`] by far.
     const LATE: Duration = Duration::from_secs(1);
-    const ROOMY: Bounds = Bounds {
-        connections: 8,
-        per_source: 8,
-        per_token: 8,
-        kept: 0,
-        first_request: LONG,
-        idle: LONG,
-    };
+    const ROOMY: Bounds =
+        Bounds { connections: 8, per_source: 8, per_token: 8, kept: 0, first_request: LONG, idle: LONG };
     const ANSWERED: &str = "HTTP/1.1 200 OK\r\n";
 
     /// An interface on a port of its own.
@@ -536,11 +465,7 @@ mod tests {
             let address = listening.listener.local_addr().expect("bound");
             let stop = CancellationToken::new();
             let serving = tokio::spawn(listening.serve(app, stop.clone()));
-            Self {
-                address,
-                stop,
-                serving,
-            }
+            Self { address, stop, serving }
         }
 
         async fn client(&self) -> TcpStream {
@@ -581,10 +506,7 @@ mod tests {
 
     #[tokio::test]
     async fn client_without_request_is_cut_off() {
-        let bounds = Bounds {
-            first_request: SHORT,
-            ..ROOMY
-        };
+        let bounds = Bounds { first_request: SHORT, ..ROOMY };
         let open = Open::new(bounds, app()).await;
         for begun in ["", "GET / HTTP/1.1\r\nHost:"] {
             let mut client = open.client().await;
@@ -595,11 +517,7 @@ mod tests {
 
     #[tokio::test]
     async fn client_is_cut_off_when_idle_but_not_before() {
-        let bounds = Bounds {
-            first_request: SHORT,
-            idle: LATE,
-            ..ROOMY
-        };
+        let bounds = Bounds { first_request: SHORT, idle: LATE, ..ROOMY };
         let open = Open::new(bounds, app()).await;
         let mut client = open.client().await;
         let own = client.local_addr().expect("connected").to_string();
@@ -613,12 +531,7 @@ mod tests {
 
     #[tokio::test]
     async fn websocket_outlives_request_limits_and_keeps_its_place() {
-        let bounds = Bounds {
-            connections: 1,
-            first_request: SHORT,
-            idle: SHORT,
-            ..ROOMY
-        };
+        let bounds = Bounds { connections: 1, first_request: SHORT, idle: SHORT, ..ROOMY };
         let go = Arc::new(Notify::new());
         let wait = Arc::clone(&go);
         let late = move |upgrade: WebSocketUpgrade| async move {
@@ -647,10 +560,7 @@ mod tests {
 
     #[tokio::test]
     async fn full_interface_closes_next_connection_until_one_leaves() {
-        let bounds = Bounds {
-            connections: 1,
-            ..ROOMY
-        };
+        let bounds = Bounds { connections: 1, ..ROOMY };
         let open = Open::new(bounds, app()).await;
         let mut first = open.client().await;
         assert!(ask(&mut first).await.starts_with(ANSWERED));
@@ -669,10 +579,7 @@ mod tests {
 
     #[tokio::test]
     async fn one_address_does_not_take_every_place() {
-        let bounds = Bounds {
-            per_source: 2,
-            ..ROOMY
-        };
+        let bounds = Bounds { per_source: 2, ..ROOMY };
         let open = Open::new(bounds, app()).await;
         let mut held = [open.client().await, open.client().await];
         for client in &mut held {
@@ -688,10 +595,7 @@ mod tests {
         let prove = |Extension(proven): Extension<ConnectionAuth>| async move {
             proven.mark_authenticated(ConnectionAuth::KEPT)
         };
-        let bounds = Bounds {
-            connections: 4,
-            ..ROOMY
-        };
+        let bounds = Bounds { connections: 4, ..ROOMY };
         let open = Open::new(bounds, Router::new().route("/", get(prove))).await;
         let mut operator = open.client_at(2).await;
         assert!(ask(&mut operator).await.starts_with(ANSWERED));
@@ -711,12 +615,7 @@ mod tests {
             proven.mark_authenticated(ConnectionAuth::KEPT);
             proven.set_token(Some(strowger_model::ids::TokenId(1)));
         };
-        let bounds = Bounds {
-            connections: 4,
-            per_source: 3,
-            per_token: 2,
-            ..ROOMY
-        };
+        let bounds = Bounds { connections: 4, per_source: 3, per_token: 2, ..ROOMY };
         let open = Open::new(bounds, Router::new().route("/", get(prove))).await;
         let mut held = Vec::new();
         // The last two come from an address that has its share, and when all places are taken.
@@ -731,11 +630,7 @@ mod tests {
 
     #[tokio::test]
     async fn places_are_kept_for_clients_on_this_machine() {
-        let bounds = Bounds {
-            connections: 0,
-            kept: 1,
-            ..ROOMY
-        };
+        let bounds = Bounds { connections: 0, kept: 1, ..ROOMY };
         let open = Open::new(bounds, app()).await;
         let mut first = open.client().await;
         assert!(ask(&mut first).await.starts_with(ANSWERED));
@@ -752,11 +647,7 @@ mod tests {
             "done"
         };
         let open = Open::new(ROOMY, app().route("/slow", get(slow))).await;
-        let (mut silent, mut idle, mut busy) = (
-            open.client().await,
-            open.client().await,
-            open.client().await,
-        );
+        let (mut silent, mut idle, mut busy) = (open.client().await, open.client().await, open.client().await);
         assert!(ask(&mut idle).await.starts_with(ANSWERED));
         let slowly = b"GET /slow HTTP/1.1\r\nHost: x\r\n\r\n";
         busy.write_all(slowly).await.expect("sent");

@@ -16,27 +16,15 @@ type Pending<T> = Pin<Box<dyn Future<Output = Result<T, ApiError>> + Send>>;
 
 /// `POST /v1/commands`.
 pub fn command(context: Arc<NodeContext>, command: api::Command) -> Pending<api::CommandOutcome> {
-    Box::pin(async move {
-        commands::command(Reader::new(context)?, Body(command))
-            .await
-            .map(|outcome| outcome.0)
-    })
+    Box::pin(async move { commands::command(Reader::new(context)?, Body(command)).await.map(|outcome| outcome.0) })
 }
 
 /// `POST /v1/loans`.
 pub fn start_loan(context: Arc<NodeContext>, loan: api::NewLoan) -> Pending<()> {
-    Box::pin(async move {
-        loans::start_loan(Reader::new(context)?, Body(loan))
-            .await
-            .map(drop)
-    })
+    Box::pin(async move { loans::start_loan(Reader::new(context)?, Body(loan)).await.map(drop) })
 }
 
 /// `DELETE /v1/loans/{queue}/{agent}`.
 pub fn end_loan(context: Arc<NodeContext>, queue_and_agent: (String, String)) -> Pending<()> {
-    Box::pin(async move {
-        loans::end_loan(Reader::new(context)?, Path(queue_and_agent))
-            .await
-            .map(drop)
-    })
+    Box::pin(async move { loans::end_loan(Reader::new(context)?, Path(queue_and_agent)).await.map(drop) })
 }

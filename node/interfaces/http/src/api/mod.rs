@@ -83,10 +83,7 @@ pub async fn serve(
         }
     }
     context.spawn("clock-offsets", |context| {
-        strowger_platform::clock::watch_skew(
-            NodeId(context.cluster.node()),
-            context.conditions.clone(),
-        )
+        strowger_platform::clock::watch_skew(NodeId(context.cluster.node()), context.conditions.clone())
     });
     context.spawn("invariants", watch_state);
     context.spawn("alarms", alarms::log_transitions);
@@ -98,14 +95,9 @@ pub async fn serve(
             Arc::clone(&certificate).run_renewal(context.conditions.clone())
         });
     }
-    context.spawn("crash-alarms", |context| {
-        strowger_platform::alarms::report_crashes(context.conditions.clone())
-    });
+    context.spawn("crash-alarms", |context| strowger_platform::alarms::report_crashes(context.conditions.clone()));
     context.spawn("conditions", |context| {
-        let life = (
-            NodeId(context.cluster.node()),
-            context.cluster.incarnation(),
-        );
+        let life = (NodeId(context.cluster.node()), context.cluster.incarnation());
         strowger_platform::alarms::run(
             context.conditions.clone(),
             context.commands.clone(),

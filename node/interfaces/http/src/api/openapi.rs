@@ -41,8 +41,7 @@ fn describe(operation: &Operation, components: &mut Components) -> Value {
     };
     let mut parameters = Vec::new();
     for (name, schema, description) in operation.parameters {
-        let mut parameter =
-            json!({"name": name, "in": "path", "required": true, "schema": schema(components)});
+        let mut parameter = json!({"name": name, "in": "path", "required": true, "schema": schema(components)});
         if !description.is_empty() {
             parameter["description"] = json!(description);
         }
@@ -67,8 +66,7 @@ fn describe(operation: &Operation, components: &mut Components) -> Value {
     }
     for &status in operation.errors {
         // A failed probe reports its checks, not an error.
-        let is_report =
-            operation.class == Class::Probe && status == StatusCode::SERVICE_UNAVAILABLE;
+        let is_report = operation.class == Class::Probe && status == StatusCode::SERVICE_UNAVAILABLE;
         responses[status.to_string()] = match is_report {
             true => json!({}),
             false => json!({"content": complete::content("ErrorBody")}),
@@ -123,10 +121,7 @@ mod tests {
     /// The commands of a conversation, which their route authorises as a whole.
     fn conversation_commands(description: &Value) -> Vec<String> {
         let mut found = Vec::new();
-        types(
-            &description["components"]["schemas"]["ConversationCommand"],
-            &mut found,
-        );
+        types(&description["components"]["schemas"]["ConversationCommand"], &mut found);
         found
     }
 
@@ -158,10 +153,7 @@ mod tests {
                 if matches!(command, "date" | "draft") || command.contains('/') {
                     continue;
                 }
-                let operation = if conversation_commands(&description)
-                    .iter()
-                    .any(|one| one == command)
-                {
+                let operation = if conversation_commands(&description).iter().any(|one| one == command) {
                     permissions::for_request("POST", "/v1/interactions/{id}/commands").next()
                 } else {
                     permissions::for_command(command)
@@ -180,20 +172,12 @@ mod tests {
     /// Any other would need a new override in integrators' generator configurations.
     #[test]
     fn responses_use_only_released_media_types() {
-        let released = [
-            "application/json",
-            "application/octet-stream",
-            "application/zip",
-            "audio/wav",
-        ];
+        let released = ["application/json", "application/octet-stream", "application/zip", "audio/wav"];
         let description = derive();
         for (path, item) in description["paths"].as_object().expect("paths") {
             let content = item["get"]["responses"]["200"]["content"].as_object();
             for (name, _) in content.into_iter().flatten() {
-                assert!(
-                    name.starts_with("text/") || released.contains(&name.as_str()),
-                    "{path}: {name}"
-                );
+                assert!(name.starts_with("text/") || released.contains(&name.as_str()), "{path}: {name}");
             }
         }
     }

@@ -162,20 +162,12 @@ impl StaticAsset {
     }
 }
 
-pub async fn serve_asset(
-    Bypass(context): Bypass,
-    headers: HeaderMap,
-    Path(name): Path<String>,
-) -> Response {
+pub async fn serve_asset(Bypass(context): Bypass, headers: HeaderMap, Path(name): Path<String>) -> Response {
     answer(&context, &headers, &name)
 }
 
 pub(super) fn page(name: &'static str) -> MethodRouter<ApiState> {
-    get(
-        move |Bypass(context): Bypass, headers: HeaderMap| async move {
-            answer(&context, &headers, name)
-        },
-    )
+    get(move |Bypass(context): Bypass, headers: HeaderMap| async move { answer(&context, &headers, name) })
 }
 
 pub(super) fn answer(context: &NodeContext, asked: &HeaderMap, name: &str) -> Response {
@@ -184,19 +176,13 @@ pub(super) fn answer(context: &NodeContext, asked: &HeaderMap, name: &str) -> Re
         false => "no-cache",
     };
     // During an upgrade, a page may ask for another build's version.
-    let versioned = name
-        .strip_prefix("v-")
-        .and_then(|rest| rest.split_once('/'));
+    let versioned = name.strip_prefix("v-").and_then(|rest| rest.split_once('/'));
     let name = versioned.map_or(name, |(_, name)| name);
     let mut files = FILES.iter().chain(LIBRARIES);
     let Some(file) = files.find(|file| file.name == name) else {
         return ApiError::not_found(format!("file {name}")).into_response();
     };
-    let policy = content_security_policy(
-        &node_addresses(context),
-        request_port(asked),
-        &context.websocket_urls(),
-    );
+    let policy = content_security_policy(&node_addresses(context), request_port(asked), &context.websocket_urls());
     let opener = HeaderName::from_static("cross-origin-opener-policy");
     let headers = [
         (header::CONTENT_TYPE, file.kind()),
@@ -222,11 +208,7 @@ pub(super) fn request_port(asked: &HeaderMap) -> Option<u16> {
 
 /// Says what a page may do: run and show the files of this node only, ask these nodes, signal at these
 /// addresses if it is a phone, and be part of no other page (CSP level 3).
-pub(super) fn content_security_policy(
-    nodes: &[IpAddr],
-    port: Option<u16>,
-    phones: &[String],
-) -> String {
+pub(super) fn content_security_policy(nodes: &[IpAddr], port: Option<u16>, phones: &[String]) -> String {
     let port = port.map(|port| format!(":{port}")).unwrap_or_default();
     let mut asks = "'self'".to_owned();
     // A policy cannot name an address of IPv6.
@@ -268,8 +250,7 @@ pub async fn cors(request: Request, next: Next) -> Response {
     if !headers.contains_key(header::ORIGIN) || !request.uri().path().starts_with("/v1/") {
         return next.run(request).await;
     }
-    let asks_leave = request.method() == Method::OPTIONS
-        && headers.contains_key(header::ACCESS_CONTROL_REQUEST_METHOD);
+    let asks_leave = request.method() == Method::OPTIONS && headers.contains_key(header::ACCESS_CONTROL_REQUEST_METHOD);
     let mut response = match asks_leave {
         true => StatusCode::NO_CONTENT.into_response(),
         false => next.run(request).await,
@@ -281,10 +262,7 @@ pub async fn cors(request: Request, next: Next) -> Response {
     say(header::ACCESS_CONTROL_ALLOW_ORIGIN, "*");
     say(header::ACCESS_CONTROL_EXPOSE_HEADERS, "*");
     if asks_leave {
-        say(
-            header::ACCESS_CONTROL_ALLOW_METHODS,
-            "GET, POST, PUT, PATCH, DELETE",
-        );
+        say(header::ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, PUT, PATCH, DELETE");
         say(
             header::ACCESS_CONTROL_ALLOW_HEADERS,
             "authorization, content-type, idempotency-key, prefer, strowger-reason",

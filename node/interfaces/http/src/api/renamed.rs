@@ -13,15 +13,11 @@ const DEPRECATED_AT: &str = "@1798675200";
 
 /// A router's own layers run after routing, hence the outer one.
 pub fn with_successors(router: Router) -> Router {
-    Router::new()
-        .fallback_service(router)
-        .layer(middleware::from_fn(rewrite))
+    Router::new().fallback_service(router).layer(middleware::from_fn(rewrite))
 }
 
 async fn rewrite(mut request: Request, next: Next) -> Response {
-    let successor = RENAMED
-        .iter()
-        .find_map(|(old, new)| translate(request.uri().path(), old, new));
+    let successor = RENAMED.iter().find_map(|(old, new)| translate(request.uri().path(), old, new));
     if let Some(uri) = declared_uri(request.uri()) {
         *request.uri_mut() = uri;
     }
@@ -37,9 +33,7 @@ async fn rewrite(mut request: Request, next: Next) -> Response {
 }
 
 fn declared_uri(uri: &Uri) -> Option<Uri> {
-    let mut target = RENAMED
-        .iter()
-        .find_map(|(old, new)| translate(uri.path(), new, old))?;
+    let mut target = RENAMED.iter().find_map(|(old, new)| translate(uri.path(), new, old))?;
     if let Some(query) = uri.query() {
         target.extend(["?", query]);
     }
@@ -51,23 +45,15 @@ fn declared_uri(uri: &Uri) -> Option<Uri> {
 /// If a path matches the template `from`, fills `to` with its parameters.
 fn translate(path: &str, from: &str, to: &str) -> Option<String> {
     // Every request tries every template, and most differ before their first parameter.
-    let mismatch = from
-        .bytes()
-        .zip(path.bytes())
-        .find(|(own, other)| own != other || *own == b'{');
+    let mismatch = from.bytes().zip(path.bytes()).find(|(own, other)| own != other || *own == b'{');
     if mismatch.is_some_and(|(own, _)| own != b'{') {
         return None;
     }
     let pairs = || from.split('/').zip(path.split('/'));
-    let is_match = pairs()
-        .all(|(name, value)| name == value || name.starts_with('{') && !value.is_empty())
+    let is_match = pairs().all(|(name, value)| name == value || name.starts_with('{') && !value.is_empty())
         && from.split('/').count() == path.split('/').count();
     is_match.then(|| {
-        let filled = to.split('/').map(|part| {
-            pairs()
-                .find(|(name, _)| *name == part)
-                .map_or(part, |(_, value)| value)
-        });
+        let filled = to.split('/').map(|part| pairs().find(|(name, _)| *name == part).map_or(part, |(_, value)| value));
         filled.collect::<Vec<_>>().join("/")
     })
 }
@@ -94,10 +80,7 @@ mod tests {
     #[test]
     fn rewriting_keeps_parameters_and_the_query() {
         let rewritten = |text| declared_uri(&Uri::from_static(text)).map(|uri| uri.to_string());
-        assert_eq!(
-            rewritten("/v1/voicemails/a%2Fb/audio?x=%2B").as_deref(),
-            Some("/v1/messages/a%2Fb/sound?x=%2B")
-        );
+        assert_eq!(rewritten("/v1/voicemails/a%2Fb/audio?x=%2B").as_deref(), Some("/v1/messages/a%2Fb/sound?x=%2B"));
         for other in ["/v1/voicemails/", "/v1/statistics/x", "/v1", "/v1/figures"] {
             assert_eq!(rewritten(other), None);
         }

@@ -12,9 +12,9 @@ use strowger_service::{NodeContext, error};
 
 use super::binding::Route;
 use super::{
-    acd, auth, availability, call, cluster, commands, conversation, crm, demo, desktop, fax, ivr,
-    operations, outbound, pages, pbx, quality, recording, search, security, site, statistics,
-    targets, training, transcript, trunk, voicemail,
+    acd, auth, availability, call, cluster, commands, conversation, crm, demo, desktop, fax, ivr, operations, outbound,
+    pages, pbx, quality, recording, search, security, site, statistics, targets, training, transcript, trunk,
+    voicemail,
 };
 use crate::limits;
 
@@ -77,10 +77,7 @@ fn declared(context: Arc<NodeContext>) -> Router {
     let of = |class| {
         let routes = routes.iter().filter(|(one, _)| one.class == class);
         routes.fold(Router::new(), |router, (one, handler)| {
-            router.route(
-                one.path,
-                super::unknown_inputs::checked(one, handler.clone()),
-            )
+            router.route(one.path, super::unknown_inputs::checked(one, handler.clone()))
         })
     };
     let limit = |class| DefaultBodyLimit::max(body_limit(class));
@@ -91,17 +88,11 @@ fn declared(context: Arc<NodeContext>) -> Router {
         .merge(of(Class::Message).layer(limit(Class::Message)))
         .merge(of(Class::Import).layer(limit(Class::Import)))
         .merge(of(Class::Upload).layer(limit(Class::Upload)))
-        .layer(middleware::from_fn_with_state(
-            Arc::clone(&context),
-            cluster::host_checks::require_disk_space,
-        ))
+        .layer(middleware::from_fn_with_state(Arc::clone(&context), cluster::host_checks::require_disk_space))
         .layer(middleware::from_fn(error::enforce_timeout))
         .merge(of(Class::Untimed).layer(limit(Class::Untimed)))
         .layer(middleware::map_response(error::rejection_to_json))
-        .layer(middleware::from_fn_with_state(
-            Arc::clone(&context),
-            auth::admit,
-        ));
+        .layer(middleware::from_fn_with_state(Arc::clone(&context), auth::admit));
     of(Class::Probe)
         // The path itself is the secret.
         .route("/listen/{pass}", get(recording::link::open))
@@ -122,10 +113,7 @@ fn declared(context: Arc<NodeContext>) -> Router {
         .merge(closed)
         .fallback(error::no_such_path)
         .method_not_allowed_fallback(error::no_such_method)
-        .layer(middleware::from_fn_with_state(
-            Arc::clone(&context),
-            availability::gate,
-        ))
+        .layer(middleware::from_fn_with_state(Arc::clone(&context), availability::gate))
         .layer(middleware::from_fn(pages::cors))
         .with_state(context.into())
 }

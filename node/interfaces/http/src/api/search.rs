@@ -23,17 +23,11 @@ pub(super) const QUERY_BYTES: usize = 256;
 /// Searches take turns, so that scans use at most one core.
 pub(super) static SEARCHING: Semaphore = Semaphore::const_new(1);
 
-pub async fn search(
-    reader: Reader,
-    Query(query): Query<FullTextQuery>,
-) -> Result<Json<SearchPage>, ApiError> {
+pub async fn search(reader: Reader, Query(query): Query<FullTextQuery>) -> Result<Json<SearchPage>, ApiError> {
     let reader = reader.with_queue_history();
     let request = validate(&reader, query).await?;
-    if request.kinds.contains(&SearchKind::Transcript) && reader.may_search(SearchKind::Transcript)
-    {
-        reader
-            .audit_once(format!("{} search", author_key(reader.author)))
-            .await?;
+    if request.kinds.contains(&SearchKind::Transcript) && reader.may_search(SearchKind::Transcript) {
+        reader.audit_once(format!("{} search", author_key(reader.author))).await?;
     }
     let permit = SEARCHING.acquire().await;
     let page = reader.blocking(move |reader| {
@@ -41,12 +35,8 @@ pub async fn search(
         reader.search(request)
     });
     let page = page.await??;
-    let ids: Vec<&str> = page
-        .hits
-        .iter()
-        .filter(|hit| hit.kind == SearchKind::Conversation)
-        .map(|hit| hit.id.as_str())
-        .collect();
+    let ids: Vec<&str> =
+        page.hits.iter().filter(|hit| hit.kind == SearchKind::Conversation).map(|hit| hit.id.as_str()).collect();
     reader.audit_history(&ids).await?;
     Ok(Json(page))
 }
@@ -61,10 +51,7 @@ async fn validate(reader: &Reader, query: FullTextQuery) -> Result<SearchRequest
     let terms = SearchTerm::parse(&query.q, &reader.site()?, &reader.mask);
     if !(1..=SEARCH_WORDS_MAX).contains(&terms.len()) {
         let what = format!("the search text has {} words or phrases", terms.len());
-        return Err(ApiError::bad_request(
-            what,
-            &format!("use 1 to {SEARCH_WORDS_MAX}; punctuation is ignored"),
-        ));
+        return Err(ApiError::bad_request(what, &format!("use 1 to {SEARCH_WORDS_MAX}; punctuation is ignored")));
     }
     let period = parse_range(query.from.as_deref(), query.to.as_deref(), &reader.zone())?;
     if period.is_empty() {
@@ -75,10 +62,7 @@ async fn validate(reader: &Reader, query: FullTextQuery) -> Result<SearchRequest
     }
     let cursor = non_blank(query.before).map_or(Ok(SearchCursor::START), |text| {
         SearchCursor::parse(&text).ok_or_else(|| {
-            ApiError::bad_request(
-                format!("invalid cursor {text:?}"),
-                "use the `cursor` of the previous page",
-            )
+            ApiError::bad_request(format!("invalid cursor {text:?}"), "use the `cursor` of the previous page")
         })
     });
     Ok(SearchRequest {
@@ -97,18 +81,12 @@ fn kinds(reader: &Reader, list: Option<String>) -> Result<Vec<SearchKind>, ApiEr
     let Some(list) = list else {
         return Ok(SearchKind::ALL.map(|(kind, _)| kind).into());
     };
-    let parse = |word: &str| match SearchKind::ALL
-        .into_iter()
-        .find(|(_, name)| *name == word.trim())
-    {
+    let parse = |word: &str| match SearchKind::ALL.into_iter().find(|(_, name)| *name == word.trim()) {
         Some((kind, _)) if reader.may_search(kind) => Ok(kind),
         Some((_, name)) => Err(reader.forbid(&format!("has no access to the text of {name}s"))),
         None => {
             let names = SearchKind::ALL.map(|(_, name)| name).join(", ");
-            Err(ApiError::bad_request(
-                format!("invalid kind {word:?}"),
-                &format!("use {names}"),
-            ))
+            Err(ApiError::bad_request(format!("invalid kind {word:?}"), &format!("use {names}")))
         }
     };
     list.split(',').map(parse).collect()

@@ -26,13 +26,8 @@ use crate::limits;
 const HEADER: &str = "strowger-unknown-inputs";
 
 /// Wraps an operation's handler. Browser pages are exempt, since they do not declare their form fields.
-pub fn checked(
-    operation: &'static Operation,
-    handler: MethodRouter<ApiState>,
-) -> MethodRouter<ApiState> {
-    if operation.flags.contains(&Flag::Unlisted)
-        && matches!(operation.response, Content::File("text/html", _))
-    {
+pub fn checked(operation: &'static Operation, handler: MethodRouter<ApiState>) -> MethodRouter<ApiState> {
+    if operation.flags.contains(&Flag::Unlisted) && matches!(operation.response, Content::File("text/html", _)) {
         return handler;
     }
     let cache: Arc<OnceLock<Arc<Inputs>>> = Arc::default();
@@ -57,21 +52,13 @@ async fn check(inputs: Arc<Inputs>, request: Request, next: Next) -> Result<Resp
     };
     let mut response = if is_strict && !unknown.is_empty() {
         let what = format!("unknown parameters or fields: {unknown}");
-        ApiError::new(
-            code::UNKNOWN_INPUT,
-            what,
-            "correct or remove them; see /v1/openapi.json",
-        )
-        .into_response()
+        ApiError::new(code::UNKNOWN_INPUT, what, "correct or remove them; see /v1/openapi.json").into_response()
     } else {
         next.run(request).await
     };
     let headers = response.headers_mut();
     if is_strict {
-        headers.append(
-            "preference-applied",
-            HeaderValue::from_static("handling=strict"),
-        );
+        headers.append("preference-applied", HeaderValue::from_static("handling=strict"));
     }
     if !unknown.is_empty()
         && let Ok(names) = HeaderValue::try_from(unknown)
@@ -83,20 +70,12 @@ async fn check(inputs: Arc<Inputs>, request: Request, next: Next) -> Result<Resp
 
 /// The first `handling` counts (RFC 7240 §2).
 fn prefers_strict(headers: &HeaderMap) -> bool {
-    let lists = headers
-        .get_all("prefer")
-        .iter()
-        .filter_map(|list| list.to_str().ok());
+    let lists = headers.get_all("prefer").iter().filter_map(|list| list.to_str().ok());
     lists
         .flat_map(|list| list.split(','))
         .filter_map(|preference| preference.split(';').next()?.split_once('='))
         .find(|(name, _)| name.trim().eq_ignore_ascii_case("handling"))
-        .is_some_and(|(_, value)| {
-            value
-                .trim()
-                .trim_matches('"')
-                .eq_ignore_ascii_case("strict")
-        })
+        .is_some_and(|(_, value)| value.trim().trim_matches('"').eq_ignore_ascii_case("strict"))
 }
 
 /// Reads the body within the route's limit. A read error is passed on, for the handler to report.
@@ -104,10 +83,7 @@ async fn buffer(request: Request) -> (Request, Bytes) {
     let (parts, body) = request.with_limited_body().into_parts();
     let (body, bytes) = match axum::body::to_bytes(body, usize::MAX).await {
         Ok(bytes) => (Body::from(bytes.clone()), bytes),
-        Err(error) => (
-            Body::from_stream(stream::iter([Err::<Bytes, _>(error)])),
-            Bytes::new(),
-        ),
+        Err(error) => (Body::from_stream(stream::iter([Err::<Bytes, _>(error)])), Bytes::new()),
     };
     (Request::from_parts(parts, body), bytes)
 }
@@ -127,8 +103,7 @@ impl Inputs {
             Content::File(..) => None,
             // Probes and streams have no timeout to end the wait for a body.
             Content::Unspecified
-                if operation.method == "GET"
-                    && matches!(operation.class, Class::Probe | Class::Untimed) =>
+                if operation.method == "GET" && matches!(operation.class, Class::Probe | Class::Untimed) =>
             {
                 None
             }
@@ -155,8 +130,7 @@ impl Inputs {
         let query = Query::<Vec<(String, String)>>::try_from_uri(uri);
         for (name, value) in query.map(|query| query.0).unwrap_or_default() {
             // Every operation can mask its response.
-            let is_known = name == "numbers" && value == "last4"
-                || !ignores_query && self.query.contains(&name);
+            let is_known = name == "numbers" && value == "last4" || !ignores_query && self.query.contains(&name);
             if !is_known {
                 report("query", &name);
             }
@@ -189,27 +163,11 @@ mod tests {
     #[test]
     fn fields_are_checked_in_variants_and_rows_but_not_in_maps() {
         let hold = json!({"id": "1", "type": "hold", "call": "c", "to": "1001"});
-        assert_eq!(
-            unknown(ops::command::OPERATION, "numbers=last4", &hold),
-            "body.to"
-        );
-        assert_eq!(
-            unknown(
-                ops::command::OPERATION,
-                "",
-                &json!({"type": "hlod", "call": "c"})
-            ),
-            ""
-        );
+        assert_eq!(unknown(ops::command::OPERATION, "numbers=last4", &hold), "body.to");
+        assert_eq!(unknown(ops::command::OPERATION, "", &json!({"type": "hlod", "call": "c"})), "");
         let rows = json!({"rows": [{"fields": {"any": "x"}}, {"nmae": "A"}, {"nmae": "B"}]});
-        assert_eq!(
-            unknown(ops::customer_import::OPERATION, "", &rows),
-            "body.rows.nmae"
-        );
-        assert_eq!(
-            unknown(ops::logout::OPERATION, "numbers=1", &json!({"all": 1})),
-            "body.all, query.numbers"
-        );
+        assert_eq!(unknown(ops::customer_import::OPERATION, "", &rows), "body.rows.nmae");
+        assert_eq!(unknown(ops::logout::OPERATION, "numbers=1", &json!({"all": 1})), "body.all, query.numbers");
     }
 
     #[test]
@@ -222,13 +180,8 @@ mod tests {
     #[test]
     fn the_header_is_escaped_and_bounded() {
         let logout = ops::logout::OPERATION;
-        assert_eq!(
-            unknown(logout, "", &json!({"a,\r\n": 1})),
-            "body.a%2C%0D%0A"
-        );
-        let many: Value = (0..99)
-            .map(|n| (format!("{n}{}", "王".repeat(99)), n))
-            .collect();
+        assert_eq!(unknown(logout, "", &json!({"a,\r\n": 1})), "body.a%2C%0D%0A");
+        let many: Value = (0..99).map(|n| (format!("{n}{}", "王".repeat(99)), n)).collect();
         let header = unknown(logout, "", &many);
         assert_eq!(header.split(", ").count(), limits::UNKNOWN_INPUTS_MAX);
         assert!(header.len() < 2_048);

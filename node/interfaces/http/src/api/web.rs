@@ -29,30 +29,16 @@ struct Desired {
 }
 
 pub(super) fn configured(context: &NodeContext) -> Option<Web> {
-    context
-        .state
-        .read()
-        .sites
-        .values()
-        .find_map(|row| row.site.web.clone())
+    context.state.read().sites.values().find_map(|row| row.site.web.clone())
 }
 
 fn desired(context: &NodeContext) -> Desired {
     let (web, node) = (configured(context), NodeId(context.cluster.node()));
     let secrets_version = context.cluster.rows().secrets_version();
     let state = context.state.read();
-    let held = state
-        .addresses
-        .values()
-        .filter(|row| row.holder == Some(node));
-    let addresses = held
-        .filter_map(|row| Some(SocketAddr::new(row.address, web.as_ref()?.port)))
-        .collect();
-    Desired {
-        web,
-        addresses,
-        secrets_version,
-    }
+    let held = state.addresses.values().filter(|row| row.holder == Some(node));
+    let addresses = held.filter_map(|row| Some(SocketAddr::new(row.address, web.as_ref()?.port))).collect();
+    Desired { web, addresses, secrets_version }
 }
 
 /// Follows the site, the service addresses and the installed certificate.
@@ -66,9 +52,7 @@ pub(super) async fn run(context: Arc<NodeContext>, budget: ConnectionBudget) {
         match load_certificate(&context, &resolver, current.web.as_ref()) {
             Some((severity, what)) => {
                 let next = "renew it, and run `strowger certificate install`";
-                context
-                    .conditions
-                    .raise(code::PUBLIC_CERTIFICATE, SUBJECT, severity, what, next);
+                context.conditions.raise(code::PUBLIC_CERTIFICATE, SUBJECT, severity, what, next);
             }
             None => {
                 context.conditions.clear(code::PUBLIC_CERTIFICATE, SUBJECT);
@@ -91,9 +75,7 @@ pub(super) async fn run(context: Arc<NodeContext>, budget: ConnectionBudget) {
         }
         if let Some(what) = failure {
             let next = "free the port, grant CAP_NET_BIND_SERVICE, or change `port` under [web]";
-            context
-                .conditions
-                .critical(code::WEB_LISTENER, SUBJECT, what, next);
+            context.conditions.critical(code::WEB_LISTENER, SUBJECT, what, next);
         } else {
             context.conditions.clear(code::WEB_LISTENER, SUBJECT);
         }
@@ -107,30 +89,18 @@ pub(super) async fn run(context: Arc<NodeContext>, budget: ConnectionBudget) {
 }
 
 /// Serves the installed certificate if it covers the name. Returns the alarm to raise, if any.
-fn load_certificate(
-    context: &NodeContext,
-    resolver: &Certificate,
-    web: Option<&Web>,
-) -> Option<(Severity, String)> {
+fn load_certificate(context: &NodeContext, resolver: &Certificate, web: Option<&Web>) -> Option<(Severity, String)> {
     let Some((Web { name, .. }, certificate)) = web.zip(installed(context)) else {
         resolver.set_public(None);
         return None;
     };
-    resolver.set_public(
-        certificate
-            .covers(name)
-            .then(|| (name.clone(), Arc::clone(&certificate.key))),
-    );
+    resolver.set_public(certificate.covers(name).then(|| (name.clone(), Arc::clone(&certificate.key))));
     if let Some(what) = certificate.rejection_reason(name, wall()) {
         return Some((Severity::Critical, what));
     }
     // ACME clients renew with a third of the lifetime left, which may be less than two weeks.
     let expiry = certificate.validity.end;
     let margin_ms = CERTIFICATE_ENDS_MS.min(expiry.since(certificate.validity.start) / 4);
-    (expiry.since(wall()) < margin_ms).then(|| {
-        (
-            Severity::Warning,
-            format!("the certificate for {name} expires {expiry}"),
-        )
-    })
+    (expiry.since(wall()) < margin_ms)
+        .then(|| (Severity::Warning, format!("the certificate for {name} expires {expiry}")))
 }

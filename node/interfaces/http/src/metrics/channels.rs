@@ -39,39 +39,16 @@ pub fn append(out: &mut String, state: &State, now: TimeMs) {
         add_retracted(state, one);
     }
     for (name, help, value) in QUEUES {
-        head(
-            out,
-            name,
-            if name.ends_with("_total") {
-                "counter"
-            } else {
-                "gauge"
-            },
-            help,
-        );
+        head(out, name, if name.ends_with("_total") { "counter" } else { "gauge" }, help);
         for (one, value) in queues.iter().filter_map(|one| Some((one, value(one)?))) {
             let (channel, queue) = one.name.split_once(':').unwrap_or_default();
-            line(
-                out,
-                name,
-                &[
-                    ("tenant", one.tenant.as_str()),
-                    ("queue", queue),
-                    ("channel", channel),
-                ],
-                value,
-            );
+            line(out, name, &[("tenant", one.tenant.as_str()), ("queue", queue), ("channel", channel)], value);
         }
     }
     for (name, help, value) in ACCOUNTS {
         head(out, name, "gauge", help);
         for row in state.accounts.values() {
-            line(
-                out,
-                name,
-                &[("account", row.id.as_str())],
-                value(row).unwrap_or(0),
-            );
+            line(out, name, &[("account", row.id.as_str())], value(row).unwrap_or(0));
         }
     }
 }

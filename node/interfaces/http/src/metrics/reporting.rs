@@ -14,19 +14,11 @@ pub fn append(out: &mut String, copies: &[ReportingCopy]) {
             }
         }
     };
-    gauge(
-        "strowger_reporting_lag_seconds",
-        "Lag of the reporting database.",
-        |copy| copy.lag_ms.map(seconds),
-    );
-    gauge(
-        "strowger_reporting_backfill_ratio",
-        "Estimated progress of its backfill.",
-        |copy| copy.backfill_percent.map(u64::from).map(hundredths),
-    );
-    gauge(
-        "strowger_reporting_bytes",
-        "Size of its SQLite file and WAL.",
-        |copy| copy.bytes.map(|bytes| bytes.to_string()),
-    );
+    gauge("strowger_reporting_lag_seconds", "Lag of the reporting database.", |copy| copy.lag_ms.map(seconds));
+    gauge("strowger_reporting_backfill_ratio", "Estimated progress of its backfill.", |copy| {
+        copy.backfill_percent.map(u64::from).map(hundredths)
+    });
+    gauge("strowger_reporting_bytes", "Size of its SQLite file and WAL.", |copy| {
+        copy.bytes.map(|bytes| bytes.to_string())
+    });
 }

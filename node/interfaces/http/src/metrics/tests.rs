@@ -7,11 +7,7 @@ use strowger_cluster::commits::CommitStats;
 use super::*;
 
 fn trunk(state: &str) -> api::Trunk {
-    api::Trunk {
-        name: state.to_owned(),
-        state: state.to_owned(),
-        ..api::Trunk::default()
-    }
+    api::Trunk { name: state.to_owned(), state: state.to_owned(), ..api::Trunk::default() }
 }
 
 /// The metrics of an exchange that has one of everything.
@@ -22,12 +18,7 @@ fn sample() -> String {
         offered: 3,
         answered: 2,
         answered_wait_ms: 20_250,
-        waits: [(100, 1), (23_782, 1)]
-            .map(|(le_ms, count)| api::WaitBucket {
-                le_ms: Some(le_ms),
-                count,
-            })
-            .to_vec(),
+        waits: [(100, 1), (23_782, 1)].map(|(le_ms, count)| api::WaitBucket { le_ms: Some(le_ms), count }).to_vec(),
         waiting: 1,
         ..api::CallStats::default()
     }];
@@ -35,29 +26,19 @@ fn sample() -> String {
         term: 4,
         applied: 99,
         clock_offset_ms: -1_250,
-        commits: CommitStats {
-            classes: [3, 2, 0, 0, 0, 0, 0, 0, 0, 0, 1],
-            sum_us: 9_012_345,
-        },
+        commits: CommitStats { classes: [3, 2, 0, 0, 0, 0, 0, 0, 0, 0, 1], sum_us: 9_012_345 },
         ..ClusterStats::default()
     };
     render(&MetricsSnapshot {
         figures: &figures,
         task_restarts: &[("blf".to_owned(), 0)],
         trunks: &["up", "down", "unknown"].map(trunk),
-        alarms: &[api::Alarm {
-            severity: "warning".to_owned(),
-            ..api::Alarm::default()
-        }],
+        alarms: &[api::Alarm { severity: "warning".to_owned(), ..api::Alarm::default() }],
         nodes: &BTreeMap::from([("up", 2), ("down", 1)]),
         leads: true,
         disk_free: Some(23),
         ca_expires_ms: Some(24_000),
-        cases: &[CaseSumRow {
-            open: 19,
-            overdue: 2,
-            ..CaseSumRow::new("t".into(), "complaint".into())
-        }],
+        cases: &[CaseSumRow { open: 19, overdue: 2, ..CaseSumRow::new("t".into(), "complaint".into()) }],
         calls: 5,
         registrations: 6,
         cluster: &cluster,
@@ -89,22 +70,13 @@ fn sample() -> String {
         phone_files: &[("password", 15)],
         look_ups: &[LookupCounts {
             name: "orders".to_owned(),
-            outcomes: [
-                ("found", 17),
-                ("unknown", 0),
-                ("kept", 18),
-                ("failed", 0),
-                ("spared", 0),
-            ],
+            outcomes: [("found", 17), ("unknown", 0), ("kept", 18), ("failed", 0), ("spared", 0)],
             took_ms: 1_250,
         }],
         forbidden: &BTreeMap::from([("board".to_owned(), 14)]),
         event_readers: 0,
         breaches: 0,
-        memory: Memory {
-            allocated: 21,
-            resident: 22,
-        },
+        memory: Memory { allocated: 21, resident: 22 },
     })
 }
 

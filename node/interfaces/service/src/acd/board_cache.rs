@@ -45,11 +45,6 @@ pub struct BoardCacheKey {
 
 impl BoardCacheKey {
     pub fn for_principal(bearer: &Principal, queue: Option<String>) -> Self {
-        Self {
-            scope: bearer.scope.clone(),
-            role: bearer.role,
-            hides_names: bearer.mask.hides_names(),
-            queue,
-        }
+        Self { scope: bearer.scope.clone(), role: bearer.role, hides_names: bearer.mask.hides_names(), queue }
     }
 }

@@ -39,8 +39,7 @@ impl LiveCache {
         let requested = Instant::now();
         let mut latest = self.frame.lock().await;
         let current = latest.clone().filter(|frame| {
-            requested < frame.at + limits::LIVE_FRAME
-                && frame.position.has_site_of(&context.state.read())
+            requested < frame.at + limits::LIVE_FRAME && frame.position.has_site_of(&context.state.read())
         });
         match current {
             Some(frame) => frame,
@@ -59,20 +58,12 @@ pub(crate) struct Frame {
 
 impl Frame {
     pub async fn take(context: &NodeContext) -> Self {
-        context
-            .recent
-            .load_missing(&context.state, &context.cluster, context.now())
-            .await;
+        context.recent.load_missing(&context.state, &context.cluster, context.now()).await;
         let (at, now) = (Instant::now(), context.now());
         let position = Position::of(&context.state.read());
         let (findings, sounds) = (context.all_findings(now), context.gauges.live_quality());
         let census = Census::take(&context.state.read(), now, sounds);
-        Self {
-            at,
-            census,
-            findings,
-            position,
-        }
+        Self { at, census, findings, position }
     }
 
     /// See [`api::LiveChanges::age_ms`].
@@ -123,18 +114,8 @@ pub(crate) struct LiveBoard {
 impl LiveBoard {
     pub fn replace(&mut self, mut board: api::Board, at: Instant) -> Result<(), ApiError> {
         let queues = std::mem::take(&mut board.queues);
-        let ranks: BTreeMap<&str, u32> = queues
-            .iter()
-            .map(|queue| queue.name.as_str())
-            .zip(0..)
-            .collect();
-        if !self
-            .queues
-            .rows
-            .keys()
-            .map(String::as_str)
-            .eq(ranks.keys().copied())
-        {
+        let ranks: BTreeMap<&str, u32> = queues.iter().map(|queue| queue.name.as_str()).zip(0..).collect();
+        if !self.queues.rows.keys().map(String::as_str).eq(ranks.keys().copied()) {
             self.queues = JsonRows::default();
         }
         for queue in &queues {
@@ -170,33 +151,16 @@ impl<K: Clone + Ord> LiveTable<K> {
         changed: Option<BTreeSet<K>>,
         may_drift: impl Fn(&R) -> bool,
     ) -> BTreeSet<K> {
-        let known = self
-            .refreshed
-            .zip(changed)
-            .filter(|_| self.position.has_site_of(state));
+        let known = self.refreshed.zip(changed).filter(|_| self.position.has_site_of(state));
         let Some((refreshed, mut keys)) = known else {
             *self = Self::default();
             return table.keys().cloned().collect();
         };
         let permille = refreshed.elapsed().as_micros() / limits::LIVE_SWEEP.as_millis();
-        let share = table
-            .len()
-            .saturating_mul(usize::try_from(permille).unwrap_or(usize::MAX))
-            / 1_000;
-        let count = if table.len() <= limits::LIVE_ROWS_WHOLE {
-            table.len()
-        } else {
-            (share + 1).min(table.len())
-        };
-        let from = self
-            .swept_to
-            .take()
-            .map_or(Bound::Unbounded, Bound::Excluded);
-        for (key, row) in table
-            .range((from, Bound::Unbounded))
-            .chain(table)
-            .take(count)
-        {
+        let share = table.len().saturating_mul(usize::try_from(permille).unwrap_or(usize::MAX)) / 1_000;
+        let count = if table.len() <= limits::LIVE_ROWS_WHOLE { table.len() } else { (share + 1).min(table.len()) };
+        let from = self.swept_to.take().map_or(Bound::Unbounded, Bound::Excluded);
+        for (key, row) in table.range((from, Bound::Unbounded)).chain(table).take(count) {
             keys.extend(may_drift(row).then(|| key.clone()));
             self.swept_to = Some(key.clone());
         }
@@ -236,12 +200,7 @@ impl JsonRows {
     }
 
     /// Completes a response with the changes after a cursor. The rows go into its `field`.
-    pub fn respond(
-        &self,
-        since: Option<&str>,
-        field: &str,
-        mut head: api::LiveChanges,
-    ) -> Result<Bytes, ApiError> {
+    pub fn respond(&self, since: Option<&str>, field: &str, mut head: api::LiveChanges) -> Result<Bytes, ApiError> {
         #[derive(Serialize)]
         struct Response<'a> {
             #[serde(flatten)]
@@ -249,12 +208,7 @@ impl JsonRows {
             #[serde(flatten)]
             rows: BTreeMap<&'a str, Vec<&'a RawValue>>,
         }
-        let position = since.and_then(|cursor| {
-            cursor
-                .strip_prefix(self.epoch.as_str())?
-                .parse::<u64>()
-                .ok()
-        });
+        let position = since.and_then(|cursor| cursor.strip_prefix(self.epoch.as_str())?.parse::<u64>().ok());
         let changed = position.and_then(|position| self.journal.since(position));
         head.cursor = format!("{}{}", self.epoch, self.journal.position());
         head.is_full = changed.is_none();
@@ -270,8 +224,7 @@ impl JsonRows {
             }
         }
         let rows = BTreeMap::from([(field, rows)]);
-        let json =
-            serde_json::to_vec(&Response { head, rows }).map_err(|error| internal_error(&error))?;
+        let json = serde_json::to_vec(&Response { head, rows }).map_err(|error| internal_error(&error))?;
         Ok(json.into())
     }
 }

@@ -23,9 +23,7 @@ use crate::security::principal::Principal;
 pub fn current_client(state: &State, agent: &AgentRow) -> Option<ClientName> {
     match (state.current_call_of(agent), &agent.activity) {
         (Some(call), _) => state.served_client(call),
-        (None, AgentActivity::WrapUp(_)) => {
-            state.last_client(&agent.tenant, agent.workplace.last.as_ref()?)
-        }
+        (None, AgentActivity::WrapUp(_)) => state.last_client(&agent.tenant, agent.workplace.last.as_ref()?),
         (None, _) => None,
     }
 }
@@ -36,12 +34,9 @@ pub fn visible_clients(state: &State, site: &Site, scope: &AccessScope) -> BTree
     match scope {
         AccessScope::Everything => site.clients.keys().cloned().collect(),
         AccessScope::Client(part) => [part.name.clone()].into(),
-        AccessScope::Queues(queues, _) => scope
-            .teams()
-            .map_or(queues, |teams| &teams.served)
-            .iter()
-            .filter_map(owner)
-            .collect(),
+        AccessScope::Queues(queues, _) => {
+            scope.teams().map_or(queues, |teams| &teams.served).iter().filter_map(owner).collect()
+        }
         AccessScope::Extension(_) => BTreeSet::new(),
         AccessScope::Agent(id, _) => {
             let Some(agent) = state.agents.get(&(site.tenant.clone(), id.clone())) else {
@@ -49,16 +44,10 @@ pub fn visible_clients(state: &State, site: &Site, scope: &AccessScope) -> BTree
             };
             match current_client(state, agent) {
                 Some(client) => [client].into(),
-                None if !agent.inbox.slots.is_empty() => agent
-                    .inbox
-                    .slots
-                    .keys()
-                    .filter_map(|id| owner(&state.conversations.get(id)?.queue))
-                    .collect(),
-                None => agent
-                    .queues(site.agents.get(id))
-                    .filter_map(owner)
-                    .collect(),
+                None if !agent.inbox.slots.is_empty() => {
+                    agent.inbox.slots.keys().filter_map(|id| owner(&state.conversations.get(id)?.queue)).collect()
+                }
+                None => agent.queues(site.agents.get(id)).filter_map(owner).collect(),
             }
         }
     }
@@ -66,9 +55,7 @@ pub fn visible_clients(state: &State, site: &Site, scope: &AccessScope) -> BTree
 
 /// True if a client's agent login must be refused, because the agent also serves another client.
 pub fn is_suspended(state: &State, access: &TokenSpec) -> bool {
-    let (Some(id), Some(employer), Some(site)) =
-        (&access.agent, &access.client, state.site(&access.tenant))
-    else {
+    let (Some(id), Some(employer), Some(site)) = (&access.agent, &access.client, state.site(&access.tenant)) else {
         return false;
     };
     let Some(agent) = site.agents.get(id) else {
@@ -77,34 +64,19 @@ pub fn is_suspended(state: &State, access: &TokenSpec) -> bool {
     let row = state.agents.get(&(access.tenant.clone(), id.clone()));
     let serves = |name: &QueueName| {
         row.is_some_and(|row| row.loans.contains_key(name))
-            || site
-                .queues
-                .get(name)
-                .is_some_and(|queue| queue.admits_agent(name, agent, usize::MAX))
+            || site.queues.get(name).is_some_and(|queue| queue.admits_agent(name, agent, usize::MAX))
     };
     // An agent who has just moved may still be on a call of the previous client.
     let is_finishing = |row: &AgentRow| {
-        let call = state.current_call_of(row).map(|call| call.id).or(row
-            .workplace
-            .last
-            .as_ref()
-            .map(|last| last.call));
-        call.is_some_and(|call| {
-            !state
-                .tenures(&access.tenant)
-                .has_custody_of(NameKind::Agent, id.as_str(), call.0)
-        }) && current_client(state, row).is_some_and(|client| client != *employer)
+        let call = state.current_call_of(row).map(|call| call.id).or(row.workplace.last.as_ref().map(|last| last.call));
+        call.is_some_and(|call| !state.tenures(&access.tenant).has_custody_of(NameKind::Agent, id.as_str(), call.0))
+            && current_client(state, row).is_some_and(|client| client != *employer)
     };
     row.is_some_and(is_finishing)
-        || site
-            .clients
-            .iter()
-            .any(|(name, spec)| name != employer && spec.queues.iter().any(serves))
+        || site.clients.iter().any(|(name, spec)| name != employer && spec.queues.iter().any(serves))
         || site.records.campaigns.values().any(|campaign| {
             campaign.admits_agent(id, agent)
-                && site
-                    .client_of_campaign(campaign)
-                    .is_some_and(|client| client != employer)
+                && site.client_of_campaign(campaign).is_some_and(|client| client != employer)
         })
 }
 
@@ -113,11 +85,7 @@ impl NodeContext {
     ///
     /// # Errors
     /// The client is unknown or out of scope.
-    pub fn requested_client(
-        &self,
-        site: &Site,
-        name: Option<&str>,
-    ) -> Result<Option<ClientName>, ApiError> {
+    pub fn requested_client(&self, site: &Site, name: Option<&str>) -> Result<Option<ClientName>, ApiError> {
         let scope = Principal::current()?.scope;
         let Some(name) = name else {
             return Ok(scope.client().cloned());
@@ -125,11 +93,7 @@ impl NodeContext {
         let visible = visible_clients(&self.state.read(), site, &scope);
         match visible.get(&ClientName::from(name)) {
             Some(client) => Ok(Some(client.clone())),
-            None => Err(ApiError::unknown_name(
-                "client",
-                name,
-                visible.iter().map(ClientName::as_str),
-            )),
+            None => Err(ApiError::unknown_name("client", name, visible.iter().map(ClientName::as_str))),
         }
     }
 
@@ -138,15 +102,9 @@ impl NodeContext {
             return Ok(());
         };
         let state = self.state.read();
-        if state
-            .tokens
-            .get(&id)
-            .is_some_and(|row| is_suspended(&state, &row.spec))
-        {
-            let mut refused = self.forbid(
-                bearer,
-                "belongs to a client, and is suspended while the agent serves another",
-            );
+        if state.tokens.get(&id).is_some_and(|row| is_suspended(&state, &row.spec)) {
+            let mut refused =
+                self.forbid(bearer, "belongs to a client, and is suspended while the agent serves another");
             "ask an administrator for a login without a client".clone_into(&mut refused.0.next);
             return Err(refused);
         }

@@ -31,35 +31,20 @@ pub async fn catch_read_error<T>(work: impl Future<Output = T>) -> Result<T, Api
     AssertUnwindSafe(work)
         .catch_unwind()
         .await
-        .map_err(|payload| {
-            ApiError::new(
-                code::UNDECODABLE,
-                strict::message(payload),
-                UNDECODABLE_NEXT,
-            )
-        })
+        .map_err(|payload| ApiError::new(code::UNDECODABLE, strict::message(payload), UNDECODABLE_NEXT))
 }
 
 impl NodeContext {
     /// Fails while this node is fenced or catching up.
     pub fn check_available(&self) -> Result<(), ApiError> {
-        self.cluster
-            .unavailable()
-            .map_or(Ok(()), |_| Err(self.unavailable()))
+        self.cluster.unavailable().map_or(Ok(()), |_| Err(self.unavailable()))
     }
 
     /// The 503 of a node that is fenced or catching up.
     pub fn unavailable(&self) -> ApiError {
-        let state = self
-            .cluster
-            .unavailable()
-            .unwrap_or(Unavailable::Installing);
+        let state = self.cluster.unavailable().unwrap_or(Unavailable::Installing);
         let what = format!("{} is {state}", NodeId(self.cluster.node()));
-        ApiError::new(
-            code::UNAVAILABLE,
-            what,
-            format!("use another node; {}", advice(&state)),
-        )
+        ApiError::new(code::UNAVAILABLE, what, format!("use another node; {}", advice(&state)))
     }
 
     /// Runs `work` while the rows are complete. Otherwise it is dropped, and so is a result that it has just produced.
@@ -76,11 +61,8 @@ impl NodeContext {
     }
 
     /// Like [`NodeContext::spawn`], for a job that acts on what it reads. See [`NodeContext::run_job`].
-    pub fn spawn_job<F>(
-        self: &Arc<Self>,
-        name: &'static str,
-        start: impl Fn(Arc<Self>) -> F + Send + Sync + 'static,
-    ) where
+    pub fn spawn_job<F>(self: &Arc<Self>, name: &'static str, start: impl Fn(Arc<Self>) -> F + Send + Sync + 'static)
+    where
         F: Future<Output = ()> + Send + 'static,
     {
         let start = Arc::new(start);
@@ -92,18 +74,11 @@ impl NodeContext {
 
     /// Runs a job until it returns. Incomplete rows or a failed read stop it like a crash, and it is restarted when the
     /// rows are complete again.
-    pub async fn run_job<F: Future<Output = ()>>(
-        self: Arc<Self>,
-        name: &'static str,
-        start: impl Fn(Arc<Self>) -> F,
-    ) {
+    pub async fn run_job<F: Future<Output = ()>>(self: Arc<Self>, name: &'static str, start: impl Fn(Arc<Self>) -> F) {
         loop {
             let mut job = Box::pin(start(Arc::clone(&self)));
             let work = async {
-                if tokio::time::timeout(RECOVERED_AFTER, &mut job)
-                    .await
-                    .is_err()
-                {
+                if tokio::time::timeout(RECOVERED_AFTER, &mut job).await.is_err() {
                     self.conditions.clear(code::UNDECODABLE, name);
                     job.await;
                 }
@@ -112,8 +87,7 @@ impl NodeContext {
                 Ok(()) => return,
                 Err(ApiError(fault)) if fault.code == code::UNDECODABLE => {
                     let what = format!("job {name} is stalled: {}", fault.what);
-                    self.conditions
-                        .warning(code::UNDECODABLE, name, what, fault.next);
+                    self.conditions.warning(code::UNDECODABLE, name, what, fault.next);
                     sleep(RETRY_INTERVAL).await;
                 }
                 Err(_) => sleep(RESUME_INTERVAL).await,
@@ -126,12 +100,7 @@ impl NodeContext {
         for (number, state) in self.cluster.unavailable_nodes() {
             let id = NodeId(number).to_string();
             if let Some(node) = nodes.iter_mut().find(|node| node.id == id) {
-                node.state = if state.is_catching_up() {
-                    "catching_up"
-                } else {
-                    "down"
-                }
-                .to_owned();
+                node.state = if state.is_catching_up() { "catching_up" } else { "down" }.to_owned();
                 node.detail = Some(state.to_string());
             }
         }
@@ -146,16 +115,8 @@ impl NodeContext {
                 if let Some(down) = found.iter_mut().find(|one| is_down(one)) {
                     down.next = next.to_owned();
                 }
-                if !found
-                    .iter()
-                    .any(|one| one.code == *code && one.about == node)
-                {
-                    found.push(Finding::new(
-                        code,
-                        &node,
-                        format!("{node} is fenced off: {cause}"),
-                        next,
-                    ));
+                if !found.iter().any(|one| one.code == *code && one.about == node) {
+                    found.push(Finding::new(code, &node, format!("{node} is fenced off: {cause}"), next));
                 }
             } else if state != Unavailable::Empty {
                 found.retain(|one| !is_down(one));
@@ -170,8 +131,7 @@ impl NodeContext {
 
 fn advice(state: &Unavailable) -> &'static str {
     if let Unavailable::Fenced { code, .. } = state {
-        return remedy(code)
-            .unwrap_or("check the node's log, and run `strowger explain` with the error code");
+        return remedy(code).unwrap_or("check the node's log, and run `strowger explain` with the error code");
     }
     "keep the other nodes running until it has caught up"
 }

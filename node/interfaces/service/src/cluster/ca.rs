@@ -27,9 +27,7 @@ pub async fn run(context: Arc<NodeContext>) {
         match expires.and_then(|expires| expiry_alarm(expires, context.now())) {
             Some((severity, what)) => {
                 let next = "replace it with `strowger ca rotate` and `strowger ca activate`";
-                context
-                    .conditions
-                    .raise(code::CA_EXPIRY, SUBJECT, severity, what, next);
+                context.conditions.raise(code::CA_EXPIRY, SUBJECT, severity, what, next);
             }
             None => context.conditions.clear(code::CA_EXPIRY, SUBJECT),
         }
@@ -50,10 +48,7 @@ pub async fn run(context: Arc<NodeContext>) {
 /// `ca.pem` without its fingerprint lines, which some phones cannot skip.
 pub(crate) fn bare_bundle(context: &NodeContext) -> String {
     let bundle = bootstrap::ca_bundle(&context.cluster.keyring().identity());
-    bundle
-        .split_inclusive('\n')
-        .filter(|line| !line.contains(':'))
-        .collect()
+    bundle.split_inclusive('\n').filter(|line| !line.contains(':')).collect()
 }
 
 fn expiry_alarm(expires: TimeMs, now: TimeMs) -> Option<(Severity, String)> {
@@ -75,9 +70,6 @@ mod tests {
         let alarm = |day: u64| expiry_alarm(TimeMs(1_000 * DAY_MS), TimeMs(day * DAY_MS));
         let severities = [820, 821, 971, 1_001].map(|day| alarm(day).map(|(severity, _)| severity));
         let critical = Some(Severity::Critical);
-        assert_eq!(
-            severities,
-            [None, Some(Severity::Warning), critical, critical]
-        );
+        assert_eq!(severities, [None, Some(Severity::Warning), critical, critical]);
     }
 }

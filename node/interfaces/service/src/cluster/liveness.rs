@@ -26,12 +26,7 @@ impl SignallingLiveness {
     pub fn describe_stall(&self) -> Option<String> {
         let last = *self.0.lock();
         let age = last?.elapsed();
-        (age >= OLD).then(|| {
-            format!(
-                "signalling and call processing have been stalled for {} s",
-                age.as_secs()
-            )
-        })
+        (age >= OLD).then(|| format!("signalling and call processing have been stalled for {} s", age.as_secs()))
     }
 }
 

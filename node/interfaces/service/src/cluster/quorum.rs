@@ -16,9 +16,7 @@ use crate::view::cluster::NodeReachability;
 use crate::{NodeContext, limits};
 
 #[derive(SmartDefault)]
-pub struct LastQuorum(
-    #[default(parking_lot::Mutex::new(Instant::now()))] parking_lot::Mutex<Instant>,
-);
+pub struct LastQuorum(#[default(parking_lot::Mutex::new(Instant::now()))] parking_lot::Mutex<Instant>);
 
 impl NodeContext {
     /// True while this node knows a leader and a majority confirms it.

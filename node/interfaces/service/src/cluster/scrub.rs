@@ -53,29 +53,19 @@ pub async fn run(context: Arc<NodeContext>, recordings: Arc<Recordings>, data: P
     let saved = tokio::fs::read(&file).await.unwrap_or_default();
     let checkpoint: Checkpoint = serde_json::from_slice(&saved).unwrap_or_default();
     context.cluster.set_scrubbed_ms(checkpoint.completed_ms);
-    let mut scrubber = Scrubber {
-        context,
-        recordings,
-        file,
-        checkpoint,
-    };
+    let mut scrubber = Scrubber { context, recordings, file, checkpoint };
     sleep(START_DELAY).await;
     loop {
         scrubber.verify_store().await;
         scrubber.verify_recordings().await;
         scrubber.checkpoint.completed_ms = Some(scrubber.context.now().0);
-        scrubber
-            .context
-            .cluster
-            .set_scrubbed_ms(scrubber.checkpoint.completed_ms);
+        scrubber.context.cluster.set_scrubbed_ms(scrubber.checkpoint.completed_ms);
         scrubber.save().await;
         tracing::info!("scrub completed");
         let next = Instant::now() + INTERVAL;
         while !scrubber.checkpoint.damaged.is_empty() && Instant::now() < next {
             sleep(RETRY).await;
-            scrubber
-                .verify_each(scrubber.checkpoint.damaged.clone())
-                .await;
+            scrubber.verify_each(scrubber.checkpoint.damaged.clone()).await;
         }
         sleep(next.saturating_duration_since(Instant::now())).await;
     }
@@ -107,10 +97,7 @@ impl Scrubber {
             }
         }
         conditions.clear(code::SCRUB_STORE, "");
-        let tables = scrub
-            .undecodable
-            .iter()
-            .map(|(table, rows)| format!("{rows} in {}", table.name()));
+        let tables = scrub.undecodable.iter().map(|(table, rows)| format!("{rows} in {}", table.name()));
         let tables: Vec<String> = tables.collect();
         if tables.is_empty() {
             return conditions.clear(code::UNDECODABLE, "");
@@ -121,21 +108,13 @@ impl Scrubber {
 
     async fn verify_recordings(&mut self) {
         loop {
-            let (rows, after, began) = (
-                self.context.cluster.rows(),
-                self.checkpoint.after.clone(),
-                Instant::now(),
-            );
-            let page =
-                blocking(move || rows.scan(Table::Recording, &[], after.as_deref(), PAGE)).await;
+            let (rows, after, began) = (self.context.cluster.rows(), self.checkpoint.after.clone(), Instant::now());
+            let page = blocking(move || rows.scan(Table::Recording, &[], after.as_deref(), PAGE)).await;
             throttle(began).await;
             self.checkpoint.after = page.last().map(|(key, _)| key.clone());
             let mut ids = BTreeSet::new();
             // Undecodable rows have their own alarm.
-            for (key, _) in page
-                .iter()
-                .filter(|(key, row)| is_readable(Table::Recording, key, row))
-            {
+            for (key, _) in page.iter().filter(|(key, row)| is_readable(Table::Recording, key, row)) {
                 ids.extend(key.first_chunk().copied().map(u64::from_be_bytes));
             }
             self.verify_each(ids).await;
@@ -160,18 +139,10 @@ impl Scrubber {
         if damaged.is_empty() {
             conditions.clear(code::SCRUB_RECORDINGS, &key);
         } else {
-            let named: Vec<String> = damaged
-                .iter()
-                .take(NAMED_MAX)
-                .map(|id| RecordingId(*id).to_string())
-                .collect();
-            let what = format!(
-                "damaged recordings without an intact replica: {} ({})",
-                damaged.len(),
-                named.join(", ")
-            );
-            let next =
-                "start any node that is down, and check the disk; see `strowger explain SW0466`";
+            let named: Vec<String> = damaged.iter().take(NAMED_MAX).map(|id| RecordingId(*id).to_string()).collect();
+            let what =
+                format!("damaged recordings without an intact replica: {} ({})", damaged.len(), named.join(", "));
+            let next = "start any node that is down, and check the disk; see `strowger explain SW0466`";
             conditions.warning(code::SCRUB_RECORDINGS, &key, what, next);
         }
         self.save().await;

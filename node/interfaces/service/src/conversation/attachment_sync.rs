@@ -59,9 +59,7 @@ pub async fn run(context: Arc<NodeContext>, mut wakes: WakeReader) {
         }
         sync.step().await;
         sync.report();
-        woken = timeout_at(sync.next_step_at(), wakes.next())
-            .await
-            .unwrap_or_default();
+        woken = timeout_at(sync.next_step_at(), wakes.next()).await.unwrap_or_default();
     }
 }
 
@@ -93,10 +91,7 @@ struct Orphan {
 impl AttachmentSync {
     /// Compares all rows with the directory, by name and size.
     async fn rescan(&mut self) {
-        let scan = self
-            .context
-            .attachments
-            .on_disk(|own| (own.missing(), own.orphans()));
+        let scan = self.context.attachments.on_disk(|own| (own.missing(), own.orphans()));
         let (missing, orphans) = scan.await;
         self.queue.extend(missing);
         match orphans {
@@ -107,12 +102,7 @@ impl AttachmentSync {
 
     /// Deletions bypass the queue, which can be hours long on a new node.
     async fn enqueue(&mut self, id: AttachmentId) {
-        if self
-            .context
-            .attachments
-            .on_disk(move |own| own.is_deleted(id))
-            .await
-        {
+        if self.context.attachments.on_disk(move |own| own.is_deleted(id)).await {
             self.add_orphan(id);
         } else {
             self.queue.insert(id);
@@ -122,11 +112,7 @@ impl AttachmentSync {
     fn add_orphan(&mut self, id: AttachmentId) {
         self.forget_failure(id);
         let index = self.context.state.read().meta.index;
-        self.orphans.push_back(Orphan {
-            id,
-            index,
-            since: Instant::now(),
-        });
+        self.orphans.push_back(Orphan { id, index, since: Instant::now() });
     }
 
     fn forget_failure(&mut self, id: AttachmentId) {
@@ -179,23 +165,13 @@ impl AttachmentSync {
     }
 
     async fn delete_orphans(&mut self) {
-        let archived = self
-            .context
-            .continuous_backup
-            .borrow()
-            .as_ref()
-            .map_or(u64::MAX, |progress| progress.index);
+        let archived = self.context.continuous_backup.borrow().as_ref().map_or(u64::MAX, |progress| progress.index);
         while let Some(Orphan { id, index, since }) = self.orphans.front().copied()
             && (index <= archived || since.elapsed() >= ARCHIVE_WAIT)
         {
             self.orphans.pop_front();
             // The daily rescan retries it, and an erasure is not confirmed meanwhile.
-            if let Err(why) = self
-                .context
-                .attachments
-                .on_disk(move |own| own.collect(id))
-                .await
-            {
+            if let Err(why) = self.context.attachments.on_disk(move |own| own.collect(id)).await {
                 tracing::warn!(%id, %why, "cannot delete attachment");
             }
         }
@@ -224,17 +200,11 @@ impl AttachmentSync {
             return;
         }
         self.alarm_at = None;
-        let (alarms, node) = (
-            &self.context.conditions,
-            NodeId(self.context.cluster.node()).to_string(),
-        );
+        let (alarms, node) = (&self.context.conditions, NodeId(self.context.cluster.node()).to_string());
         match self.queue.union(&self.failed).count() - self.lost.len() {
             0 => alarms.clear(code::ATTACHMENTS_PENDING, &node),
             pending => {
-                let cause = self
-                    .last_error
-                    .as_deref()
-                    .unwrap_or("replication is in progress");
+                let cause = self.last_error.as_deref().unwrap_or("replication is in progress");
                 let what = format!("attachments missing on {node}: {pending}; {cause}");
                 let next = "keep the other nodes running until this clears, and check the disk";
                 alarms.warning(code::ATTACHMENTS_PENDING, &node, what, next);
@@ -243,22 +213,8 @@ impl AttachmentSync {
         if self.lost.is_empty() {
             return alarms.clear(code::ATTACHMENT_LOST, "");
         }
-        let named: Vec<String> = self
-            .lost
-            .iter()
-            .take(NAMED_MAX)
-            .map(ToString::to_string)
-            .collect();
-        let what = format!(
-            "attachments without an intact replica: {} ({})",
-            self.lost.len(),
-            named.join(", ")
-        );
-        alarms.warning(
-            code::ATTACHMENT_LOST,
-            "",
-            what,
-            "copy them back; see `strowger explain SW1177`",
-        );
+        let named: Vec<String> = self.lost.iter().take(NAMED_MAX).map(ToString::to_string).collect();
+        let what = format!("attachments without an intact replica: {} ({})", self.lost.len(), named.join(", "));
+        alarms.warning(code::ATTACHMENT_LOST, "", what, "copy them back; see `strowger explain SW1177`");
     }
 }

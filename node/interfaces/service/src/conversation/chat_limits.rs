@@ -52,11 +52,7 @@ impl ChatLimits {
     ///
     /// # Errors
     /// The address or the node has too many.
-    pub fn connect(
-        &self,
-        address: IpAddr,
-        per_address: usize,
-    ) -> Result<ChatPermit, OperatorError> {
+    pub fn connect(&self, address: IpAddr, per_address: usize) -> Result<ChatPermit, OperatorError> {
         let (mut connections, source) = (self.connections.lock(), source_of(address));
         let per_node = descriptors::fd_budget().chat;
         if connections.values().sum::<usize>() >= per_node {
@@ -74,15 +70,10 @@ impl ChatLimits {
     ///
     /// # Errors
     /// The chat, the address or the node has too many.
-    pub fn upload(
-        &self,
-        address: IpAddr,
-        chat: InteractionId,
-    ) -> Result<UploadPermit<'_>, OperatorError> {
+    pub fn upload(&self, address: IpAddr, chat: InteractionId) -> Result<UploadPermit<'_>, OperatorError> {
         let (mut uploads, source) = (self.uploads.lock(), source_of(address));
         let own = uploads.values().filter(|other| **other == source).count();
-        if uploads.len() >= UPLOADS_MAX || own >= UPLOADS_PER_ADDRESS || uploads.contains_key(&chat)
-        {
+        if uploads.len() >= UPLOADS_MAX || own >= UPLOADS_PER_ADDRESS || uploads.contains_key(&chat) {
             return Err(exceeded("concurrent uploads"));
         }
         uploads.insert(chat, source);
@@ -102,9 +93,7 @@ impl ChatLimits {
         };
         let (mut rates, source, now) = (self.rates.lock(), source_of(address), Instant::now());
         let interval = Duration::from_secs(seconds) / limit.max(1);
-        let buckets = rates
-            .entry(rate)
-            .or_insert_with(|| Buckets::new(ADDRESSES_MAX, interval));
+        let buckets = rates.entry(rate).or_insert_with(|| Buckets::new(ADDRESSES_MAX, interval));
         if buckets.has_capacity(&source, limit, now) && buckets.add(source, limit, now) {
             return Ok(());
         }
@@ -128,9 +117,5 @@ impl Drop for UploadPermit<'_> {
 }
 
 fn exceeded(limit: &str) -> OperatorError {
-    OperatorError::new(
-        code::CHAT_RATE_LIMIT,
-        format!("the chat's limit of {limit} is reached"),
-        "try again later",
-    )
+    OperatorError::new(code::CHAT_RATE_LIMIT, format!("the chat's limit of {limit} is reached"), "try again later")
 }

@@ -16,9 +16,8 @@ use axum::body::Bytes;
 use strowger_audio::recording::attachments::Upload;
 use strowger_model::command::{Command, Reply};
 use strowger_model::conversation::{
-    AccountRow, Attachment, ConversationAction, ConversationChange as Change, ConversationReply,
-    ConversationRow, InboundMessage, MailImport, Message, MessageId, OutboundMessage, SendResult,
-    read,
+    AccountRow, Attachment, ConversationAction, ConversationChange as Change, ConversationReply, ConversationRow,
+    InboundMessage, MailImport, Message, MessageId, OutboundMessage, SendResult, read,
 };
 use strowger_model::ids::{AccountId, AgentId, AttachmentId, InteractionId};
 use strowger_platform::fault::code;
@@ -35,19 +34,13 @@ pub use self::push::{Subscription, Subscriptions};
 const PAGE_BYTES: usize = 16 << 20;
 
 /// Stores an inbound message.
-pub async fn receive(
-    context: &NodeContext,
-    message: InboundMessage,
-) -> Result<ConversationReply, ApiError> {
+pub async fn receive(context: &NodeContext, message: InboundMessage) -> Result<ConversationReply, ApiError> {
     require_room(context)?;
     propose(context, Change::Receive(message)).await
 }
 
 /// Queues an outbound message that answers nothing.
-pub async fn start(
-    context: &NodeContext,
-    message: OutboundMessage,
-) -> Result<ConversationReply, ApiError> {
+pub async fn start(context: &NodeContext, message: OutboundMessage) -> Result<ConversationReply, ApiError> {
     require_room(context)?;
     propose(context, Change::Start(message)).await
 }
@@ -71,12 +64,7 @@ pub async fn upload(
     content: Bytes,
 ) -> Result<Attachment, ApiError> {
     require_room(context)?;
-    let upload = Upload {
-        conversation,
-        name: name.to_owned(),
-        media_type: media_type.to_owned(),
-        content,
-    };
+    let upload = Upload { conversation, name: name.to_owned(), media_type: media_type.to_owned(), content };
     let commit = move |change: Change| async move {
         let reply = propose(context, change).await;
         reply.map(|reply| reply.attachment).map_err(|error| error.0)
@@ -85,11 +73,7 @@ pub async fn upload(
 }
 
 pub async fn download(context: &NodeContext, id: AttachmentId) -> Result<Vec<u8>, ApiError> {
-    context
-        .attachments
-        .read(id)
-        .await?
-        .ok_or_else(|| ApiError::not_found(format!("attachment {id}")))
+    context.attachments.read(id).await?.ok_or_else(|| ApiError::not_found(format!("attachment {id}")))
 }
 
 /// The committed position of an account's connector.
@@ -103,14 +87,8 @@ pub fn is_rewound(context: &NodeContext, account: &AccountId) -> bool {
 }
 
 /// Commits that position without a message.
-pub async fn set_cursor(
-    context: &NodeContext,
-    account: &AccountId,
-    cursor: String,
-) -> Result<(), ApiError> {
-    propose(context, Change::Cursor(account.clone(), cursor))
-        .await
-        .map(drop)
+pub async fn set_cursor(context: &NodeContext, account: &AccountId, cursor: String) -> Result<(), ApiError> {
+    propose(context, Change::Cursor(account.clone(), cursor)).await.map(drop)
 }
 
 /// The committed import state of a mailbox.
@@ -119,17 +97,8 @@ pub fn mail_import(context: &NodeContext, account: &AccountId) -> Option<MailImp
 }
 
 /// Commits the next revision of that state.
-pub async fn set_mail_import(
-    context: &NodeContext,
-    account: &AccountId,
-    import: MailImport,
-) -> Result<(), ApiError> {
-    propose(
-        context,
-        Change::MailImport(account.clone(), Box::new(import)),
-    )
-    .await
-    .map(drop)
+pub async fn set_mail_import(context: &NodeContext, account: &AccountId, import: MailImport) -> Result<(), ApiError> {
+    propose(context, Change::MailImport(account.clone(), Box::new(import))).await.map(drop)
 }
 
 /// Claims the messages that are due. One that is not settled within `lease` becomes unknown, or with `resend` is
@@ -142,17 +111,7 @@ pub async fn claim(
     resend: bool,
 ) -> Result<Vec<(ConversationRow, Message)>, ApiError> {
     let lease_ms = u64::try_from(lease.as_millis()).unwrap_or(u64::MAX);
-    let ids = propose(
-        context,
-        Change::Claim {
-            account: account.clone(),
-            max,
-            lease_ms,
-            resend,
-        },
-    )
-    .await?
-    .claimed;
+    let ids = propose(context, Change::Claim { account: account.clone(), max, lease_ms, resend }).await?.claimed;
     read_blocking(context, move |rows| {
         ids.into_iter()
             .filter_map(|id| read::conversation(rows, id.conversation).zip(read::message(rows, id)))
@@ -168,9 +127,7 @@ pub async fn settle(
     id: MessageId,
     result: SendResult,
 ) -> Result<(), ApiError> {
-    propose(context, Change::Settle(account.clone(), id, result))
-        .await
-        .map(drop)
+    propose(context, Change::Settle(account.clone(), id, result)).await.map(drop)
 }
 
 /// Commits a delivery receipt or bounce. False if no sent message has this id.
@@ -180,19 +137,12 @@ pub async fn record_receipt(
     provider_id: &str,
     error: Option<String>,
 ) -> Result<bool, ApiError> {
-    let change = Change::Receipt {
-        account: account.clone(),
-        part: provider_id.to_owned(),
-        error,
-    };
+    let change = Change::Receipt { account: account.clone(), part: provider_id.to_owned(), error };
     Ok(propose(context, change).await?.message.seq > 0)
 }
 
 /// An open or closed conversation.
-pub async fn conversation(
-    context: &NodeContext,
-    id: InteractionId,
-) -> Result<ConversationRow, ApiError> {
+pub async fn conversation(context: &NodeContext, id: InteractionId) -> Result<ConversationRow, ApiError> {
     read_blocking(context, move |rows| read::conversation(rows, id))
         .await?
         .ok_or_else(|| ApiError::not_found(format!("interaction {id}")))
@@ -211,8 +161,7 @@ pub async fn messages(
             && bytes < PAGE_BYTES
             && let Some(message) = read::messages(rows, id, seq, 1).pop()
         {
-            bytes +=
-                message.content.text.len() + message.content.html.as_ref().map_or(0, String::len);
+            bytes += message.content.text.len() + message.content.html.as_ref().map_or(0, String::len);
             seq = message.id.seq;
             page.push(message);
         }
@@ -224,27 +173,16 @@ pub async fn messages(
 /// Waits briefly until this node has stored the rows of a log entry.
 pub async fn wait_readable(context: &NodeContext, index: u64) {
     let mut applied = context.cluster.applied();
-    let _ = timeout(
-        limits::APPLY_WAIT,
-        applied.wait_for(|applied| *applied >= index),
-    )
-    .await;
+    let _ = timeout(limits::APPLY_WAIT, applied.wait_for(|applied| *applied >= index)).await;
 }
 
 pub fn too_large(what: String) -> ApiError {
-    ApiError::new(
-        code::MESSAGE_LIMIT,
-        what,
-        "shorten the message, or split it",
-    )
+    ApiError::new(code::MESSAGE_LIMIT, what, "shorten the message, or split it")
 }
 
 fn account_row(context: &NodeContext, account: &AccountId) -> Option<AccountRow> {
     let state = context.state.read();
-    state
-        .accounts
-        .get(&(tenant(&state)?, account.clone()))
-        .cloned()
+    state.accounts.get(&(tenant(&state)?, account.clone())).cloned()
 }
 
 fn require_room(context: &NodeContext) -> Result<(), ApiError> {
@@ -252,27 +190,16 @@ fn require_room(context: &NodeContext) -> Result<(), ApiError> {
         return Ok(());
     }
     let next = "free disk space; `strowger doctor` lists the affected nodes";
-    Err(ApiError::new(
-        code::DISK_FULL,
-        "the disks are nearly full, so new messages are rejected",
-        next,
-    ))
+    Err(ApiError::new(code::DISK_FULL, "the disks are nearly full, so new messages are rejected", next))
 }
 
 /// Commits a change that has no function of its own.
 pub async fn propose(context: &NodeContext, change: Change) -> Result<ConversationReply, ApiError> {
     change.check().map_err(too_large)?;
     if !context.state.read().has_level(2) {
-        return Err(ApiError::new(
-            code::REFUSED,
-            "conversations require feature level 2",
-            "upgrade all nodes first",
-        ));
+        return Err(ApiError::new(code::REFUSED, "conversations require feature level 2", "upgrade all nodes first"));
     }
-    let command = Command::Conversation {
-        tenant: tenant_and_site(context)?.0,
-        change: Box::new(change),
-    };
+    let command = Command::Conversation { tenant: tenant_and_site(context)?.0, change: Box::new(change) };
     let reply = match commit(context, &command, limits::COMMIT_DEADLINE).await? {
         Reply::Conversation(reply) => reply,
         other => return Err(unexpected_reply(&other)),

@@ -24,8 +24,7 @@ impl ParticipantMask {
         if level == PrivacyLevel::Full || row.medium() != Medium::Email {
             return Self::default();
         }
-        let mut addresses: BTreeSet<String> =
-            participants::addresses(rows, row).into_iter().collect();
+        let mut addresses: BTreeSet<String> = participants::addresses(rows, row).into_iter().collect();
         addresses.insert(row.party.claimed.to_lowercase());
         let mut names = BTreeSet::new();
         if level == PrivacyLevel::Nothing {
@@ -35,10 +34,7 @@ impl ParticipantMask {
                 names.insert((envelope.from_name, envelope.from.to_lowercase()));
             }
         }
-        let mut names: Vec<_> = names
-            .into_iter()
-            .filter(|(name, _)| name.len() > 1)
-            .collect();
+        let mut names: Vec<_> = names.into_iter().filter(|(name, _)| name.len() > 1).collect();
         names.sort_by_key(|(name, _)| Reverse(name.len()));
         Self { addresses, names }
     }
@@ -64,9 +60,7 @@ impl ParticipantMask {
         let local_parts = address_spans(text).filter_map(|span| {
             let found = text.get(span.clone())?;
             let length = found.rfind('@')?;
-            self.addresses
-                .contains(&found.to_lowercase())
-                .then_some((span.start, length))
+            self.addresses.contains(&found.to_lowercase()).then_some((span.start, length))
         });
         let mut masked = hide(text, local_parts);
         for (name, _) in &self.names {
@@ -104,26 +98,17 @@ mod tests {
 
     #[test]
     fn only_participants_are_masked() {
-        let people = [
-            ("Ann", "ann@a.example"),
-            ("李明", "li@a.example"),
-            ("Ben", "ben@a.example"),
-        ];
+        let people = [("Ann", "ann@a.example"), ("李明", "li@a.example"), ("Ben", "ben@a.example")];
         let mut mask = ParticipantMask {
             addresses: people.map(|(_, address)| address.to_owned()).into(),
-            names: people
-                .map(|(name, address)| (name.to_owned(), address.to_owned()))
-                .into(),
+            names: people.map(|(name, address)| (name.to_owned(), address.to_owned())).into(),
         };
         mask.exempt("Ben@a.example");
         let kept = "Annual joann@a.example Ben <ben@a.example>";
         let mut content = MessageContent::text(format!("Ann <ANN@a.example>, 李明写道 {kept}"));
         content.html = Some("<a href='mailto:li@a.example'>me</a>".to_owned());
         mask.redact_content(&mut content);
-        assert_eq!(
-            content.text,
-            format!("**** <****@a.example>, ****写道 {kept}")
-        );
+        assert_eq!(content.text, format!("**** <****@a.example>, ****写道 {kept}"));
         assert_eq!(content.html, None);
     }
 }

@@ -86,10 +86,7 @@ impl Presence {
     }
 
     pub(super) fn is_alive(&self, participant: &Participant, now: Instant) -> bool {
-        self.heartbeats
-            .lock()
-            .get(participant)
-            .is_some_and(|expiry| now < *expiry)
+        self.heartbeats.lock().get(participant).is_some_and(|expiry| now < *expiry)
     }
 
     pub(super) fn keep_alive(&self, participant: Participant, until: Instant) {
@@ -115,10 +112,7 @@ impl Presence {
             }
             Hint::Page(id, Page { url, is_repeat }) => {
                 let mut pages = self.pages.lock();
-                if pages
-                    .get(&id)
-                    .is_some_and(|known| is_repeat || *known == url)
-                {
+                if pages.get(&id).is_some_and(|known| is_repeat || *known == url) {
                     return None;
                 }
                 pages.insert(id, url);
@@ -130,9 +124,7 @@ impl Presence {
     /// Drops expired hints and the pages of closed chats. Returns the indicators that have timed out.
     fn expire(&self, state: &State, now: Instant) -> Vec<(InteractionId, Side)> {
         self.heartbeats.lock().retain(|_, expiry| now < *expiry);
-        self.pages
-            .lock()
-            .retain(|id, _| state.conversations.contains_key(id));
+        self.pages.lock().retain(|id, _| state.conversations.contains_key(id));
         let mut ended = Vec::new();
         self.typing.lock().retain(|key, (is_shown, raised)| {
             let is_expired = *raised + TYPING_TTL <= now;
@@ -157,9 +149,7 @@ pub fn set_typing(context: &NodeContext, id: InteractionId, side: Side, is_typin
 
 /// Handles a message of another node. False if it is not about presence.
 pub fn receive(context: &NodeContext, body: &[u8]) -> bool {
-    let hints: Option<Vec<Hint>> = body
-        .strip_prefix(&[TAG])
-        .and_then(|body| encoding::decode(body).ok());
+    let hints: Option<Vec<Hint>> = body.strip_prefix(&[TAG]).and_then(|body| encoding::decode(body).ok());
     hints.map(|hints| accept(context, hints)).is_some()
 }
 
@@ -175,10 +165,7 @@ pub async fn run(context: Arc<NodeContext>) {
         }
         let heartbeats = std::mem::take(&mut *presence.unsent_heartbeats.lock());
         let pages = std::mem::take(&mut *presence.unsent_pages.lock());
-        let mut hints: Vec<Hint> = heartbeats
-            .into_iter()
-            .map(|(one, ttl)| Hint::Heartbeat(one, ttl))
-            .collect();
+        let mut hints: Vec<Hint> = heartbeats.into_iter().map(|(one, ttl)| Hint::Heartbeat(one, ttl)).collect();
         hints.extend(pages.into_iter().map(|(id, page)| Hint::Page(id, page)));
         publish(&context, hints);
     }
@@ -187,12 +174,7 @@ pub async fn run(context: Arc<NodeContext>) {
 /// The number and incarnation of each node that is up.
 pub(super) fn live_nodes(context: &NodeContext) -> Vec<(u64, u64)> {
     let state = context.state.read();
-    state
-        .nodes
-        .values()
-        .filter(|row| row.up)
-        .map(|row| (row.id.0, row.incarnation))
-        .collect()
+    state.nodes.values().filter(|row| row.up).map(|row| (row.id.0, row.incarnation)).collect()
 }
 
 fn publish(context: &NodeContext, hints: Vec<Hint>) {
@@ -224,11 +206,7 @@ fn notify_other_side(context: &NodeContext, id: InteractionId, changed: Side) {
         Side::Agent => Some(WakeTopic::Conversation(id)),
         Side::Visitor => {
             let state = context.state.read();
-            state
-                .conversations
-                .get(&id)
-                .and_then(|row| row.assignee().cloned())
-                .map(WakeTopic::Inbox)
+            state.conversations.get(&id).and_then(|row| row.assignee().cloned()).map(WakeTopic::Inbox)
         }
     };
     if let Some(topic) = topic {

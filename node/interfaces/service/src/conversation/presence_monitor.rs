@@ -49,21 +49,14 @@ pub async fn report_inbox(context: &NodeContext, agent: &AgentId, ttl: Duration)
 pub async fn run(context: Arc<NodeContext>) {
     let mut monitor = Monitor::default();
     loop {
-        context
-            .until(|state| state.uses_chat() && state.has_level(3))
-            .await;
+        context.until(|state| state.uses_chat() && state.has_level(3)).await;
         sleep_until(beat::aligned_deadline(INTERVAL)).await;
         if !is_active_leader(&context) {
             monitor = Monitor::default();
             continue;
         }
         let committed: Vec<_> = context.state.read().chat_participants().collect();
-        let changes = monitor.changes(
-            &context.presence,
-            live_nodes(&context),
-            committed,
-            Instant::now(),
-        );
+        let changes = monitor.changes(&context.presence, live_nodes(&context), committed, Instant::now());
         for batch in changes.chunks(CONVERSATION_BATCH) {
             if !commit(&context, batch.to_vec()).await {
                 break;
@@ -79,8 +72,7 @@ async fn commit(context: &NodeContext, changes: Vec<(Participant, bool)>) -> boo
     };
     let change = Box::new(ConversationChange::Presence(changes));
     let command = Command::Conversation { tenant, change };
-    let Ok(Reply::Conversation(reply)) = context.commands.propose(&command, COMMIT_TIMEOUT).await
-    else {
+    let Ok(Reply::Conversation(reply)) = context.commands.propose(&command, COMMIT_TIMEOUT).await else {
         return false;
     };
     super::wait_readable(context, reply.index).await;
@@ -103,8 +95,7 @@ impl Monitor {
         committed: Vec<(Participant, bool)>,
         now: Instant,
     ) -> Vec<(Participant, bool)> {
-        let is_failover =
-            self.nodes.is_empty() || self.nodes.iter().any(|node| !nodes.contains(node));
+        let is_failover = self.nodes.is_empty() || self.nodes.iter().any(|node| !nodes.contains(node));
         self.nodes = nodes;
         let (silent, mut changes) = (std::mem::take(&mut self.silent), Vec::new());
         for (participant, is_connected) in committed {
@@ -132,8 +123,7 @@ mod tests {
 
     /// The seconds at which a visitor's presence changes, given its heartbeats and the failure of node 2.
     fn changes_at(heartbeats: &[u64], failure: u64) -> Vec<u64> {
-        let (presence, mut monitor, start) =
-            (Presence::default(), Monitor::default(), Instant::now());
+        let (presence, mut monitor, start) = (Presence::default(), Monitor::default(), Instant::now());
         let (visitor, mut seconds) = (Participant::Visitor(Default::default()), Vec::new());
         for second in 0..200 {
             let now = start + Duration::from_secs(second);

@@ -25,11 +25,7 @@ impl Subscriptions {
     /// Subscribes to the changes from now on.
     pub fn subscribe(&self, topic: WakeTopic) -> Subscription {
         let changes = Some(self.0.lock().entry(topic.clone()).or_default().subscribe());
-        Subscription {
-            all: self.clone(),
-            topic,
-            changes,
-        }
+        Subscription { all: self.clone(), topic, changes }
     }
 
     /// Wakes a topic's subscribers for a change that is not in the log.
@@ -69,10 +65,7 @@ impl Drop for Subscription {
     fn drop(&mut self) {
         self.changes = None;
         let mut topics = self.all.0.lock();
-        if topics
-            .get(&self.topic)
-            .is_some_and(watch::Sender::is_closed)
-        {
+        if topics.get(&self.topic).is_some_and(watch::Sender::is_closed) {
             topics.remove(&self.topic);
         }
     }

@@ -32,17 +32,9 @@ pub struct CustomerFilter {
 
 impl CustomerFilter {
     /// Returns the page, ordered by id unless `name` is the only filter. Blocks.
-    pub fn find(
-        &self,
-        rows: &dyn RowsRead,
-        index: &SearchIndex<'_>,
-        tenant: &TenantId,
-    ) -> Vec<Customer> {
+    pub fn find(&self, rows: &dyn RowsRead, index: &SearchIndex<'_>, tenant: &TenantId) -> Vec<Customer> {
         let after = self.after.as_ref();
-        let (prefix, start) = (
-            keys::customers(tenant),
-            after.map(|id| keys::customer(tenant, id)),
-        );
+        let (prefix, start) = (keys::customers(tenant), after.map(|id| keys::customer(tenant, id)));
         if let Some(email) = &self.email {
             let query = Query::is(Field::Email, email);
             let Some(mut found) = index.keys(Table::Customer, &query, PAGE_MAX) else {
@@ -51,11 +43,7 @@ impl CustomerFilter {
             };
             found.retain(|key| key.starts_with(&prefix));
             found.sort_unstable();
-            self.page(
-                found
-                    .iter()
-                    .filter_map(|key| decode_row(&rows.get(Table::Customer, key)?)),
-            )
+            self.page(found.iter().filter_map(|key| decode_row(&rows.get(Table::Customer, key)?)))
         } else if let Some(number) = self.numbers.first() {
             self.page(customers_by_number(rows, tenant, *number).into_iter())
         } else if let Some(segment) = &self.segment {
@@ -75,30 +63,17 @@ impl CustomerFilter {
     }
 
     fn page(&self, candidates: impl Iterator<Item = Customer>) -> Vec<Customer> {
-        candidates
-            .filter(|one| self.matches(one))
-            .take(self.limit)
-            .collect()
+        candidates.filter(|one| self.matches(one)).take(self.limit).collect()
     }
 
     fn matches(&self, customer: &Customer) -> bool {
         let (profile, segments) = (&customer.profile, &customer.standing.segments);
         // Chinese names have no word boundaries.
-        let has_name = |text: &str| {
-            fits(&profile.name, text) || !text.is_ascii() && profile.name.contains(text)
-        };
-        self.after
-            .as_ref()
-            .is_none_or(|id| profile.id.as_str() > id.as_str())
+        let has_name = |text: &str| fits(&profile.name, text) || !text.is_ascii() && profile.name.contains(text);
+        self.after.as_ref().is_none_or(|id| profile.id.as_str() > id.as_str())
             && self.numbers.iter().all(|one| profile.numbers.contains(one))
-            && self
-                .segment
-                .as_ref()
-                .is_none_or(|one| segments.contains(one))
+            && self.segment.as_ref().is_none_or(|one| segments.contains(one))
             && self.name.as_deref().is_none_or(has_name)
-            && self
-                .email
-                .as_ref()
-                .is_none_or(|one| own_emails(profile).contains(one))
+            && self.email.as_ref().is_none_or(|one| own_emails(profile).contains(one))
     }
 }

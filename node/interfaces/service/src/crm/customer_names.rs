@@ -37,16 +37,9 @@ pub struct CustomerNames {
     others: Others,
 }
 
-fn read(
-    rows: &dyn RowsRead,
-    tenant: &TenantId,
-    id: api::CustomerId,
-) -> Option<(api::CustomerId, Known)> {
+fn read(rows: &dyn RowsRead, tenant: &TenantId, id: api::CustomerId) -> Option<(api::CustomerId, Known)> {
     let profile = read_customer(rows, tenant, &CustomerId::from(id.as_str()))?.profile;
-    let known = Known {
-        name: profile.name,
-        tier: profile.tier,
-    };
+    let known = Known { name: profile.name, tier: profile.tier };
     (!known.name.is_empty()).then_some((id, known))
 }
 
@@ -55,10 +48,7 @@ impl CustomerNames {
     ///
     /// # Errors
     /// If the request carries no token.
-    pub async fn read(
-        context: &NodeContext,
-        mut ids: Vec<api::CustomerId>,
-    ) -> Result<Self, ApiError> {
+    pub async fn read(context: &NodeContext, mut ids: Vec<api::CustomerId>) -> Result<Self, ApiError> {
         let bearer = Principal::current()?;
         let site = context.site().ok();
         let tenant = site.as_ref().map(|site| site.tenant.clone());
@@ -128,8 +118,7 @@ pub async fn name_calls(context: &NodeContext, calls: &mut [api::Call]) -> Resul
             true => (None, customer),
             false => (customer, None),
         };
-        let (from_name, from_tier) =
-            people.name_and_tier(from, (call.from.as_str(), call.from_name.take()));
+        let (from_name, from_tier) = people.name_and_tier(from, (call.from.as_str(), call.from_name.take()));
         let (to_name, to_tier) = people.name_and_tier(to, (call.to.as_str(), call.to_name.take()));
         (call.from_name, call.to_name) = (from_name, to_name);
         call.tier = from_tier.or(to_tier);
@@ -163,9 +152,7 @@ pub async fn name_alarms(context: &NodeContext, alarms: &mut [api::Alarm]) -> Re
             }
         }
     }
-    let ids = callers
-        .values()
-        .filter_map(|(customer, _)| customer.clone());
+    let ids = callers.values().filter_map(|(customer, _)| customer.clone());
     let people = CustomerNames::read(context, ids.collect()).await?;
     for alarm in alarms.iter_mut().filter(|alarm| is_meant(alarm)) {
         let names = alarm.about.iter().map(|id| {
@@ -192,10 +179,7 @@ mod tests {
 
     #[test]
     fn names_that_came_with_calls_are_not_told_to_everybody() {
-        let lisa = ExtensionSpec {
-            name: Some("Lisa".to_owned()),
-            ..ExtensionSpec::default()
-        };
+        let lisa = ExtensionSpec { name: Some("Lisa".to_owned()), ..ExtensionSpec::default() };
         let mut site = Site::default();
         site.extensions.insert("1001".into(), lisa);
         for (others, wanted) in [

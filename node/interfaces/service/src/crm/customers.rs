@@ -55,10 +55,7 @@ pub async fn read_blocking<T: Send + 'static>(
 
 /// A number to look up. Unlike one to store, it may be impossible, since such numbers may have been stored before.
 pub fn parse_number(numbering: &Numbering, text: &str) -> Result<E164, String> {
-    let canonical = text
-        .parse::<E164>()
-        .ok()
-        .filter(|number| number.to_string() == text);
+    let canonical = text.parse::<E164>().ok().filter(|number| number.to_string() == text);
     canonical
         .map_or_else(|| phone::parse(numbering, text), Ok)
         .or_else(|why| numbering::e164(numbering, text).ok_or(why))
@@ -113,23 +110,13 @@ pub fn normalise_profile(
     before: Option<&Profile>,
 ) -> Result<Profile, String> {
     let mut numbers: Vec<E164> = Vec::new();
-    for text in written
-        .numbers
-        .iter()
-        .filter(|text| !text.trim().is_empty())
-    {
+    for text in written.numbers.iter().filter(|text| !text.trim().is_empty()) {
         if numbers.len() > core_limits::CUSTOMER_NUMBERS {
             // These are too many already, and a row may have thousands.
             break;
         }
         // An impossible number that is already stored does not prevent other edits.
-        let stored = || {
-            before?
-                .numbers
-                .iter()
-                .copied()
-                .find(|number| number.to_string() == *text)
-        };
+        let stored = || before?.numbers.iter().copied().find(|number| number.to_string() == *text);
         let number = phone::parse(&site.numbering, text).or_else(|why| stored().ok_or(why))?;
         if !numbers.contains(&number) {
             numbers.push(number);
@@ -157,11 +144,7 @@ pub fn normalise_profile(
 ///
 /// # Errors
 /// The state refuses it, or nobody can say what became of it.
-pub async fn propose(
-    context: &NodeContext,
-    id: Option<String>,
-    change: CrmChange,
-) -> Result<Reply, ApiError> {
+pub async fn propose(context: &NodeContext, id: Option<String>, change: CrmChange) -> Result<Reply, ApiError> {
     let id = id.unwrap_or_default();
     if id.chars().count() > WORDS_MAX {
         return Err(invalid_body("the command id is too long".to_owned()));
@@ -200,11 +183,7 @@ pub fn input_from_line(row: api::CustomerLine) -> Result<(CustomerId, CustomerIn
 }
 
 /// The customer with this id, or the only one with this telephone number. Somebody who was merged is the other one now.
-pub fn resolve_customer(
-    rows: &dyn RowsRead,
-    site: &Site,
-    text: &str,
-) -> Result<CustomerId, String> {
+pub fn resolve_customer(rows: &dyn RowsRead, site: &Site, text: &str) -> Result<CustomerId, String> {
     let id = CustomerId::from(text);
     if read_customer(rows, &site.tenant, &id).is_some() {
         return Ok(id);
@@ -218,8 +197,6 @@ pub fn resolve_customer(
     match found.as_slice() {
         [only] => Ok(only.profile.id.clone()),
         [] => Err(format!("unknown customer {text:.40}")),
-        _ => Err(format!(
-            "several customers have the number or address {text:.40}: specify a customer id"
-        )),
+        _ => Err(format!("several customers have the number or address {text:.40}: specify a customer id")),
     }
 }

@@ -53,18 +53,14 @@ pub fn normalise_value(site: &Site, form: &FieldType, text: &str) -> Result<Stri
         FieldType::Date => locale(site)
             .normalize(CellFormat::Date, text)
             .map(|date| date.chars().take_while(|char| *char != ' ').collect()),
-        FieldType::Yes => {
-            cell::parse_bool(text).map(|is_set| if is_set { "yes" } else { "no" }.to_owned())
-        }
+        FieldType::Yes => cell::parse_bool(text).map(|is_set| if is_set { "yes" } else { "no" }.to_owned()),
         FieldType::Choice(words) => {
             let wanted = text.to_lowercase();
             let same = words.iter().find(|word| word.as_str() == text);
             let like = || words.iter().find(|word| word.to_lowercase() == wanted);
             same.or_else(like).cloned()
         }
-        FieldType::Phone => phone::parse(&site.numbering, text)
-            .ok()
-            .map(|number| number.to_string()),
+        FieldType::Phone => phone::parse(&site.numbering, text).ok().map(|number| number.to_string()),
         FieldType::Email => text.rsplit_once('@').map(|(user, domain)| {
             let domain = domain.to_ascii_lowercase();
             format!("{user}@{domain}")
@@ -88,36 +84,22 @@ pub fn normalise_value(site: &Site, form: &FieldType, text: &str) -> Result<Stri
 }
 
 /// Restores what `mask` hid in the fields that a client read and now writes back.
-pub fn restore_masked(
-    mask: &Mask,
-    before: &BTreeMap<String, String>,
-    written: &mut BTreeMap<String, String>,
-) {
+pub fn restore_masked(mask: &Mask, before: &BTreeMap<String, String>, written: &mut BTreeMap<String, String>) {
     for (name, text) in written {
         *text = mask.restore_masked(text, before.get(name).map_or("", String::as_str));
     }
 }
 
 /// Applies a merge patch, in which `None` removes a field.
-pub fn patched(
-    before: &BTreeMap<String, String>,
-    patch: BTreeMap<String, Option<String>>,
-) -> BTreeMap<String, String> {
+pub fn patched(before: &BTreeMap<String, String>, patch: BTreeMap<String, Option<String>>) -> BTreeMap<String, String> {
     let mut fields = before.clone();
     fields.retain(|name, _| !patch.contains_key(name));
-    fields.extend(
-        patch
-            .into_iter()
-            .filter_map(|(name, text)| Some((name, text?))),
-    );
+    fields.extend(patch.into_iter().filter_map(|(name, text)| Some((name, text?))));
     fields
 }
 
 pub fn locale(site: &Site) -> Locale {
-    Locale {
-        country: site.numbering.country.clone(),
-        timezone: site.timezone.clone(),
-    }
+    Locale { country: site.numbering.country.clone(), timezone: site.timezone.clone() }
 }
 
 fn decimal(site: &Site, form: CellFormat, text: &str) -> Option<String> {
@@ -132,10 +114,7 @@ mod tests {
     use super::*;
 
     fn site(country: &str, zone: &str) -> Site {
-        let mut site = Site {
-            timezone: zone.to_owned(),
-            ..Site::default()
-        };
+        let mut site = Site { timezone: zone.to_owned(), ..Site::default() };
         site.numbering.country = country.to_owned();
         site.numbering.trunk_prefix = "0".to_owned();
         site.numbering.international_prefix = "00".to_owned();
@@ -173,11 +152,8 @@ mod tests {
     fn numbers_of_programs_mean_the_same_everywhere() {
         for site in [site("49", "Europe/Berlin"), site("86", "Asia/Shanghai")] {
             for (number, wanted) in [("1.234", "1.2340"), ("12.5", "12.5"), ("1234", "1234")] {
-                let kept = normalise_value(
-                    &site,
-                    &FieldType::Number,
-                    &strowger_formats::table::number::canonical(number),
-                );
+                let kept =
+                    normalise_value(&site, &FieldType::Number, &strowger_formats::table::number::canonical(number));
                 assert_eq!(kept.as_deref(), Ok(wanted), "at {}", site.timezone);
             }
         }
@@ -211,11 +187,7 @@ mod tests {
             (&words, "east", None),
             (&FieldType::Phone, "030 123456", Some("+4930123456")),
             (&FieldType::Phone, "soon", None),
-            (
-                &FieldType::Email,
-                " li@Example.COM ",
-                Some("li@example.com"),
-            ),
+            (&FieldType::Email, " li@Example.COM ", Some("li@example.com")),
             (&FieldType::Email, "li", None),
         ] {
             let kept = normalise_value(&here, form, text);
@@ -228,14 +200,11 @@ mod tests {
 
     #[test]
     fn old_values_stay_and_empty_ones_go() {
-        let fields = [
-            FieldSpec::new("age", "Age", FieldType::Number),
-            FieldSpec::new("price", "Price", FieldType::Money),
-        ];
+        let fields =
+            [FieldSpec::new("age", "Age", FieldType::Number), FieldSpec::new("price", "Price", FieldType::Money)];
         let texts = |all: &[(&str, &str)]| -> BTreeMap<String, String> {
             let all = all.iter();
-            all.map(|(name, text)| ((*name).to_owned(), (*text).to_owned()))
-                .collect()
+            all.map(|(name, text)| ((*name).to_owned(), (*text).to_owned())).collect()
         };
         let site = site("86", "Asia/Shanghai");
         let before = texts(&[("age", "old")]);
@@ -243,9 +212,6 @@ mod tests {
         let kept_now = normalise_fields(&site, &fields, &before, written);
         assert_eq!(kept_now, Ok(texts(&[("age", "old"), ("note", "any")])));
         let why = normalise_fields(&site, &fields, &before, texts(&[("age", "young")]));
-        assert_eq!(
-            why,
-            Err("Age: \"young\" is not a number such as 12.5".to_owned())
-        );
+        assert_eq!(why, Err("Age: \"young\" is not a number such as 12.5".to_owned()));
     }
 }

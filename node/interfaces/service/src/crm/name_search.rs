@@ -23,11 +23,7 @@ const FOLDED_MAX: char = '\u{ffff}';
 static VARIANTS: LazyLock<BTreeMap<char, Vec<char>>> = LazyLock::new(|| {
     let mut variants: BTreeMap<char, Vec<char>> = BTreeMap::new();
     for letter in '\u{80}'..=FOLDED_MAX {
-        if let Some(first) = fold(letter)
-            .first()
-            .copied()
-            .filter(|first| *first != letter)
-        {
+        if let Some(first) = fold(letter).first().copied().filter(|first| *first != letter) {
             variants.entry(first).or_default().push(letter);
         }
     }
@@ -47,8 +43,7 @@ pub fn by_name(
     // Several words of a name may match: the customer is listed at the first of them.
     let position = |one: &Customer| {
         let keys = keys::by_names(tenant, &one.profile.name, &one.profile.id);
-        keys.into_iter()
-            .find(|key| prefixes.iter().any(|prefix| key.starts_with(prefix)))
+        keys.into_iter().find(|key| prefixes.iter().any(|prefix| key.starts_with(prefix)))
     };
     let last = after.and_then(|id| read_customer(rows, tenant, id));
     let start = last.as_ref().and_then(position);
@@ -61,8 +56,7 @@ pub fn by_name(
         while found.len() < limit {
             let page = rows.scan(Table::CustomerByName, prefix, cursor.as_deref(), limit);
             for (key, _) in &page {
-                let customer =
-                    keys::id_of_name(key).and_then(|id| read_customer(rows, tenant, &id));
+                let customer = keys::id_of_name(key).and_then(|id| read_customer(rows, tenant, &id));
                 found.extend(customer.filter(|one| position(one).as_ref() == Some(key)));
             }
             if page.len() < limit {
@@ -95,8 +89,7 @@ fn stored_spellings(rows: &dyn RowsRead, tenant: &TenantId, query: &str) -> Vec<
             let mut longer = prefix.clone();
             longer.extend_from_slice(letter.encode_utf8(&mut [0; 4]).as_bytes());
             if next_key < longer {
-                let mut page =
-                    rows.scan(Table::CustomerByName, &prefix, Some(longer.as_slice()), 1);
+                let mut page = rows.scan(Table::CustomerByName, &prefix, Some(longer.as_slice()), 1);
                 let Some((key, _)) = page.pop() else { break };
                 next_key = key;
             }
@@ -114,9 +107,7 @@ fn candidates(query: &[char]) -> BTreeMap<char, Vec<char>> {
     let variants = query.first().and_then(|first| VARIANTS.get(first));
     let letters = leading(query).chain(variants.into_iter().flatten().copied());
     let letters = letters.chain([DOT_ABOVE]);
-    letters
-        .filter_map(|letter| Some((letter, consume(query, letter)?)))
-        .collect()
+    letters.filter_map(|letter| Some((letter, consume(query, letter)?))).collect()
 }
 
 /// The rest of a folded query after a stored character; `None` if that does not match.
@@ -137,10 +128,7 @@ fn consume(query: &[char], letter: char) -> Option<Vec<char>> {
 fn leading(query: &[char]) -> impl Iterator<Item = char> {
     // No script stacks more marks on a letter; the limit bounds the work for a junk query.
     const MARKS_MAX: usize = 4;
-    let marks = query
-        .iter()
-        .take(MARKS_MAX)
-        .take_while(|letter| canonical_combining_class(**letter) != 0);
+    let marks = query.iter().take(MARKS_MAX).take_while(|letter| canonical_combining_class(**letter) != 0);
     query.iter().copied().take(marks.count().max(1))
 }
 
@@ -177,11 +165,7 @@ mod tests {
             });
             let customer: Customer = serde_json::from_value(customer).expect("a customer");
             let id = &customer.profile.id;
-            rows.replace(
-                Table::Customer,
-                &keys::customer(&tenant, id),
-                encode_row(&customer),
-            );
+            rows.replace(Table::Customer, &keys::customer(&tenant, id), encode_row(&customer));
             for key in keys::by_names(&tenant, name, id) {
                 rows.replace(Table::CustomerByName, &key, Vec::new());
             }
@@ -214,13 +198,7 @@ mod tests {
 
     #[test]
     fn pages_list_each_customer_once_across_spellings() {
-        let names = [
-            "Mu\u{308}ller",
-            "Eva MÜLLER",
-            "Müller-MÜLLER",
-            "Muller",
-            "Möller",
-        ];
+        let names = ["Mu\u{308}ller", "Eva MÜLLER", "Müller-MÜLLER", "Muller", "Möller"];
         assert_eq!(search(&names, "müll"), names[..3]);
     }
 }

@@ -11,12 +11,7 @@ use crate::crm::name_search::{by_name, to_nfc};
 use crate::limits;
 
 /// Letters, and their spellings on keyboards that lack them.
-const SPELLINGS: [(&str, &[&str]); 4] = [
-    ("ä", &["ae", "a"]),
-    ("ö", &["oe", "o"]),
-    ("ü", &["ue", "u"]),
-    ("ß", &["ss"]),
-];
+const SPELLINGS: [(&str, &[&str]); 4] = [("ä", &["ae", "a"]), ("ö", &["oe", "o"]), ("ü", &["ue", "u"]), ("ß", &["ss"])];
 /// Spellings of a word that are looked for; further ones are left out.
 const SPELLINGS_MAX: usize = 16;
 
@@ -53,9 +48,7 @@ fn spellings(word: &str) -> Vec<String> {
     let word = word.to_lowercase();
     let mut all = vec![word.clone()];
     for (letter, others) in SPELLINGS {
-        let pairs = others
-            .iter()
-            .flat_map(|other| [(letter, *other), (*other, letter)]);
+        let pairs = others.iter().flat_map(|other| [(letter, *other), (*other, letter)]);
         for (from, to) in pairs {
             for (at, _) in word.match_indices(from) {
                 let (before, rest) = word.split_at(at);

@@ -12,11 +12,8 @@ pub fn city_of(site: &DesktopSpec, number: E164) -> Option<String> {
     let digits = number.trim_start_matches('+');
     // The longest beginning counts.
     let mut beginnings = (1..=digits.len()).rev().filter_map(|end| digits.get(..end));
-    let own = beginnings
-        .clone()
-        .find_map(|beginning| site.cities.get(beginning));
-    own.cloned()
-        .or_else(|| beginnings.find_map(known).map(str::to_owned))
+    let own = beginnings.clone().find_map(|beginning| site.cities.get(beginning));
+    own.cloned().or_else(|| beginnings.find_map(known).map(str::to_owned))
 }
 
 /// The city with this area code, written with the country code.
@@ -82,14 +79,8 @@ mod tests {
     #[test]
     fn longest_code_names_the_city() {
         let mut site = DesktopSpec::default();
-        let own = [
-            ("49216", "Kreis Viersen"),
-            ("441", "London"),
-            ("861062", "海淀"),
-        ];
-        site.cities = own
-            .map(|(code, city)| (code.to_owned(), city.to_owned()))
-            .into();
+        let own = [("49216", "Kreis Viersen"), ("441", "London"), ("861062", "海淀")];
+        site.cities = own.map(|(code, city)| (code.to_owned(), city.to_owned())).into();
         for (number, city) in [
             ("+861082345678", Some("北京")),
             ("+861062345678", Some("海淀")),

@@ -12,15 +12,8 @@ use crate::view::acd::agent_name;
 use crate::view::desktop::party_label;
 
 /// The consult in which `own` takes part; `None` for the party on hold.
-pub fn consult(
-    state: &State,
-    site: &Site,
-    call: &CallRow,
-    own: &LegRow,
-) -> Option<api::DeskConsult> {
-    let asking = call
-        .consulting_leg()
-        .filter(|leg| !call.is_dialling_consult(*leg))?;
+pub fn consult(state: &State, site: &Site, call: &CallRow, own: &LegRow) -> Option<api::DeskConsult> {
+    let asking = call.consulting_leg().filter(|leg| !call.is_dialling_consult(*leg))?;
     call.caller().filter(|held| held.id != own.id)?;
     let transfer = call.transfers.last()?;
     let incoming = asking != own.id;
@@ -34,11 +27,8 @@ pub fn consult(
 
 /// The colleague who transferred the call to `own`.
 pub fn transferred_by(state: &State, site: &Site, call: &CallRow, own: &LegRow) -> Option<String> {
-    call.caller()
-        .filter(|first| first.id != own.id && call.consulting_leg().is_none())?;
-    let transfer = call
-        .last_effective_transfer()
-        .filter(|last| last.leg != own.id)?;
+    call.caller().filter(|first| first.id != own.id && call.consulting_leg().is_none())?;
+    let transfer = call.last_effective_transfer().filter(|last| last.leg != own.id)?;
     let is_in_conference = call.connected_legs().any(|leg| leg.id == transfer.leg);
     (!is_in_conference).then(|| name_at(state, site, &transfer.by))
 }

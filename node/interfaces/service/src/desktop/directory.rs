@@ -27,11 +27,7 @@ pub fn search(
     let exact = folded(query.trim());
     let ready = ready_agents(state, site);
     let mut entries = people(state, site, own);
-    entries.extend(
-        site.queues
-            .keys()
-            .filter_map(|name| queue(state, site, name, &ready)),
-    );
+    entries.extend(site.queues.keys().filter_map(|name| queue(state, site, name, &ready)));
     entries.extend(services(state, site));
     if let Some(client) = client {
         let scope = AccessScope::for_client(state, client);
@@ -62,9 +58,7 @@ fn folded(text: &str) -> String {
         return text.to_ascii_lowercase();
     }
     let letters = text.chars().flat_map(fold);
-    letters
-        .filter(|letter| !is_combining_mark(*letter))
-        .collect()
+    letters.filter(|letter| !is_combining_mark(*letter)).collect()
 }
 
 /// Targets that are likely to answer come first.
@@ -82,9 +76,8 @@ fn rank(entry: &DeskDestination) -> u8 {
 /// Every extension, listed under the name of the agent who is signed in there.
 fn people(state: &State, site: &Site, own: &AgentId) -> Vec<DeskDestination> {
     let signed_in = state.agents.values().filter(|row| row.signed_in);
-    let seats: BTreeMap<&Extension, &AgentRow> = signed_in
-        .filter_map(|row| Some((row.extension.as_ref()?, row)))
-        .collect();
+    let seats: BTreeMap<&Extension, &AgentRow> =
+        signed_in.filter_map(|row| Some((row.extension.as_ref()?, row))).collect();
     let mut entries = Vec::with_capacity(site.extensions.len() + site.queues.len());
     for (number, spec) in &site.extensions {
         let agent = seats.get(number).copied();
@@ -106,18 +99,9 @@ fn people(state: &State, site: &Site, own: &AgentId) -> Vec<DeskDestination> {
     entries
 }
 
-fn presence(
-    state: &State,
-    site: &Site,
-    number: &Extension,
-    agent: Option<&AgentRow>,
-) -> &'static str {
+fn presence(state: &State, site: &Site, number: &Extension, agent: Option<&AgentRow>) -> &'static str {
     let key = (site.tenant.clone(), number.clone());
-    if state
-        .forwarding
-        .get(&key)
-        .is_some_and(|row| row.do_not_disturb)
-    {
+    if state.forwarding.get(&key).is_some_and(|row| row.do_not_disturb) {
         return "dnd";
     }
     match (state.activity_of(&key).state(), agent) {
@@ -144,17 +128,9 @@ fn ready_agents<'s>(state: &'s State, site: &'s Site) -> BTreeMap<&'s QueueName,
 }
 
 /// A queue is reached through its shortest number, so that the number's business hours apply.
-fn queue(
-    state: &State,
-    site: &Site,
-    name: &QueueName,
-    ready: &BTreeMap<&QueueName, u64>,
-) -> Option<DeskDestination> {
+fn queue(state: &State, site: &Site, name: &QueueName, ready: &BTreeMap<&QueueName, u64>) -> Option<DeskDestination> {
     let target = Target::Queue(name.clone());
-    let numbers = site
-        .numbers
-        .iter()
-        .filter(|(_, spec)| spec.target == target);
+    let numbers = site.numbers.iter().filter(|(_, spec)| spec.target == target);
     let (to, presence) = match numbers.min_by_key(|(number, _)| number.len()) {
         Some((number, spec)) => (number.clone(), closed(state, site, spec)),
         None if state.has_level(2) => (format!("queue:{name}"), None),
@@ -188,10 +164,7 @@ fn services(state: &State, site: &Site) -> Vec<DeskDestination> {
         };
         Some(entry(kind, name, number, closed(state, site, spec)))
     });
-    let rooms = site
-        .rooms
-        .keys()
-        .map(|number| entry("room", number, number, None));
+    let rooms = site.rooms.keys().map(|number| entry("room", number, number, None));
     numbers.chain(rooms).collect()
 }
 

@@ -54,11 +54,7 @@ impl FaqIndex {
         }
         let mut words: Vec<(String, Vec<Place>)> = words.into_iter().collect();
         words.sort_unstable_by(|one, other| one.0.cmp(&other.0));
-        let mut index = Self {
-            entries,
-            words,
-            ends: Vec::new(),
-        };
+        let mut index = Self { entries, words, ends: Vec::new() };
         let ends = (0..).zip(&index.words).flat_map(|(place, (word, _))| {
             let is_word = !word.starts_with(is_dense);
             let begins = word.char_indices().filter(move |_| is_word);
@@ -79,8 +75,7 @@ impl FaqIndex {
         let word = usize::try_from(*word).ok();
         let word = word.and_then(|word| self.words.get(word));
         let from = usize::try_from(*from).unwrap_or(usize::MAX);
-        word.and_then(|(word, _)| word.get(from..))
-            .unwrap_or_default()
+        word.and_then(|(word, _)| word.get(from..)).unwrap_or_default()
     }
 
     /// The entries that answer a question, best first. Without a question, the first ones of the site.
@@ -106,11 +101,7 @@ impl FaqIndex {
         let mut found: Vec<(u32, &FaqEntry)> = found.filter(|(score, _)| *score > 0).collect();
         // Stable: of equally good ones the first in the site comes first.
         found.sort_by_key(|(score, _)| Reverse(*score));
-        found
-            .into_iter()
-            .take(limit)
-            .map(|(_, entry)| entry)
-            .collect()
+        found.into_iter().take(limit).map(|(_, entry)| entry).collect()
     }
 
     /// The places of a part of a question, some of them several times.

@@ -30,33 +30,16 @@ pub struct Viewer<'a> {
 
 impl Viewer<'_> {
     /// The agent's recent calls before the CDR with the key `before`.
-    pub fn history(
-        &self,
-        rows: &dyn RowsRead,
-        index: &SearchIndex<'_>,
-        now: TimeMs,
-        before: u64,
-    ) -> DeskHistory {
+    pub fn history(&self, rows: &dyn RowsRead, index: &SearchIndex<'_>, now: TimeMs, before: u64) -> DeskHistory {
         let extension = self.personal_extension();
         let phone = extension.map(|own| Query::number(own.as_str()));
-        let candidates = Query::any(
-            phone
-                .into_iter()
-                .chain([Query::is(Field::Agent, self.agent.as_str())]),
-        );
+        let candidates = Query::any(phone.into_iter().chain([Query::is(Field::Agent, self.agent.as_str())]));
         history_page(rows, index, &candidates, now, before, |cdr| {
             let id = cdr.call.0;
-            if !self
-                .scope
-                .sees_own_row(id, cdr.client.as_ref(), |scope| scope.sees_cdr(cdr))
-            {
+            if !self.scope.sees_own_row(id, cdr.client.as_ref(), |scope| scope.sees_cdr(cdr)) {
                 return None;
             }
-            self.past_call(
-                rows,
-                cdr,
-                extension.filter(|own| self.scope.had_extension(own, id)),
-            )
+            self.past_call(rows, cdr, extension.filter(|own| self.scope.had_extension(own, id)))
         })
     }
 
@@ -68,12 +51,7 @@ impl Viewer<'_> {
         (users.count() == 1).then_some(own)
     }
 
-    fn past_call(
-        &self,
-        rows: &dyn RowsRead,
-        cdr: &CdrRow,
-        extension: Option<&Extension>,
-    ) -> Option<DeskPastCall> {
+    fn past_call(&self, rows: &dyn RowsRead, cdr: &CdrRow, extension: Option<&Extension>) -> Option<DeskPastCall> {
         // A queue offer that the agent missed went on to a colleague, and is not listed.
         let is_own = |leg: &&LegRow| match &leg.role {
             LegRole::Agent(agent) => agent == self.agent && leg.answered_at.is_some(),
@@ -86,21 +64,13 @@ impl Viewer<'_> {
         if cdr.is_erased || received.is_empty() && !attribution.has_agent(self.agent.as_str()) {
             return None;
         }
-        let connected = received
-            .iter()
-            .filter_map(|leg| Some(leg.ended_at.unwrap_or(cdr.ended_at).since(leg.answered_at?)));
+        let connected =
+            received.iter().filter_map(|leg| Some(leg.ended_at.unwrap_or(cdr.ended_at).since(leg.answered_at?)));
         let connected = connected.reduce(u64::saturating_add);
         let caller = Some(&cdr.from).filter(|_| !cdr.is_withheld);
-        let is_ours = self
-            .site
-            .extensions
-            .contains_key(&Extension::from(cdr.from.as_str()));
+        let is_ours = self.site.extensions.contains_key(&Extension::from(cdr.from.as_str()));
         // The receiver of an outbound call talks to the callee, not to the colleague who dialled.
-        let is_outbound = cdr.task.is_some()
-            || cdr
-                .counted
-                .iter()
-                .any(|one| matches!(one.fact, Fact::Outbound { .. }));
+        let is_outbound = cdr.task.is_some() || cdr.counted.iter().any(|one| matches!(one.fact, Fact::Outbound { .. }));
         let remote = if is_outbound { Some(&cdr.to) } else { caller };
         let (kind, number, talk_ms) = match connected {
             _ if cdr.callback.is_some() => ("out", caller, cdr.talk_ms),
@@ -113,15 +83,10 @@ impl Viewer<'_> {
         let customer = cdr.customer.as_ref().filter(|_| self.sees_names);
         let customer = customer.and_then(|id| read_customer(rows, &cdr.tenant, id));
         let colleague = || {
-            let spec = self
-                .site
-                .extensions
-                .get(&Extension::from(number?.as_str()))?;
+            let spec = self.site.extensions.get(&Extension::from(number?.as_str()))?;
             spec.name.clone()
         };
-        let queue = attribution
-            .queue_of(self.agent)
-            .or_else(|| attribution.queues().next());
+        let queue = attribution.queue_of(self.agent).or_else(|| attribution.queues().next());
         let outcome = cdr.summary.outcome_for(self.agent, attribution);
         Some(DeskPastCall {
             call: cdr.call.into(),

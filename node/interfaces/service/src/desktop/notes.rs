@@ -106,11 +106,7 @@ pub fn sanitise(text: &str) -> Result<String, ApiError> {
 }
 
 /// Gives the command that writes a text about a call, unless a later one comes before it may be written.
-pub async fn commit_debounced(
-    reader: &Reader,
-    about: (CallId, DraftKind),
-    command: Command,
-) -> Result<(), ApiError> {
+pub async fn commit_debounced(reader: &Reader, about: (CallId, DraftKind), command: Command) -> Result<(), ApiError> {
     let slot = reader.context.notes.slot(about)?;
     let number = slot.next();
     let reader = reader.clone();
@@ -133,9 +129,7 @@ pub async fn commit_final(
     (call, texts): (CallId, &[DraftKind]),
     command: &Command,
 ) -> Result<(), ApiError> {
-    let slots = texts
-        .iter()
-        .map(|typed| reader.context.notes.slot((call, *typed)));
+    let slots = texts.iter().map(|typed| reader.context.notes.slot((call, *typed)));
     let slots = slots.collect::<Result<Vec<Arc<Slot>>, ApiError>>()?;
     let mut turns = Vec::new();
     for slot in &slots {

@@ -38,10 +38,7 @@ impl SoftphonePorts {
     }
 
     fn ports(&self) -> WebPorts {
-        let usual = WebPorts {
-            ws: 5_080,
-            wss: 5_443,
-        };
+        let usual = WebPorts { ws: 5_080, wss: 5_443 };
         self.0.get().copied().unwrap_or(usual)
     }
 }
@@ -60,10 +57,7 @@ fn public_servers(site: &Site, host: &str, is_outside: bool, ports: WebPorts) ->
     let is_web = site.web.as_ref().is_some_and(|web| web.name == host);
     let url = |port: u16| format!("wss://{host}:{port}");
     match &site.public {
-        Some(public)
-            if is_outside
-                && (is_web || host == site.domain || host == public.address.to_string()) =>
-        {
+        Some(public) if is_outside && (is_web || host == site.domain || host == public.address.to_string()) => {
             site.public_wss_ports().map(url).collect()
         }
         _ if is_web => vec![url(ports.wss)],
@@ -80,18 +74,11 @@ impl NodeContext {
             let hosts = [
                 Some(site.domain.clone()),
                 site.web.as_ref().map(|web| web.name.clone()),
-                site.public
-                    .as_ref()
-                    .map(|public| public.address.to_string()),
+                site.public.as_ref().map(|public| public.address.to_string()),
             ];
             for host in hosts.iter().flatten() {
                 for is_outside in [false, true] {
-                    servers.extend(public_servers(
-                        site,
-                        host,
-                        is_outside,
-                        self.page_phones.ports(),
-                    ));
+                    servers.extend(public_servers(site, host, is_outside, self.page_phones.ports()));
                 }
             }
         }
@@ -101,29 +88,18 @@ impl NodeContext {
 
     /// The servers that a client can reach the way it has reached the API.
     fn servers_for(&self, site: &Site, client: IpAddr, headers: &HeaderMap) -> Vec<String> {
-        let host = headers
-            .get(header::HOST)
-            .and_then(|host| Authority::try_from(host.as_bytes()).ok());
-        let host = host
-            .map(|host| host.host().to_ascii_lowercase())
-            .unwrap_or_default();
+        let host = headers.get(header::HOST).and_then(|host| Authority::try_from(host.as_bytes()).ok());
+        let host = host.map(|host| host.host().to_ascii_lowercase()).unwrap_or_default();
         let mut inside = site.public.iter().flat_map(|public| &public.inside);
         let is_outside = client.is_ipv4() && !inside.any(|network| network.contains(&client));
         let servers = public_servers(site, &host, is_outside, self.page_phones.ports());
-        if servers.is_empty() {
-            self.internal_servers()
-        } else {
-            servers
-        }
+        if servers.is_empty() { self.internal_servers() } else { servers }
     }
 
     fn ice_servers(&self, site: &Site, extension: &str) -> Vec<api::IceServer> {
         let mut servers = Vec::new();
         for (name, spec) in &site.turn {
-            match self
-                .vault
-                .host_secret(&*self.cluster.rows(), site, &TurnSpec::secret(name))
-            {
+            match self.vault.host_secret(&*self.cluster.rows(), site, &TurnSpec::secret(name)) {
                 Some(secret) => servers.push(ice_server(spec, secret, extension, self.now())),
                 None => {
                     tracing::warn!(%name, "TURN secret missing; reapply the site file with its secret files")
@@ -137,10 +113,7 @@ impl NodeContext {
     /// others are left out, since the policy of a page cannot name them.
     fn internal_servers(&self) -> Vec<String> {
         let state = self.state.read();
-        let rows = state
-            .addresses
-            .values()
-            .filter(|row| row.address.is_ipv4() || row.lead().is_ipv6());
+        let rows = state.addresses.values().filter(|row| row.address.is_ipv4() || row.lead().is_ipv6());
         let mut rows: Vec<_> = rows.collect();
         rows.sort_unstable_by_key(|row| (row.network(), row.place, row.address));
         let ports = self.page_phones.ports();
@@ -156,22 +129,17 @@ pub async fn issue_credentials(
     headers: HeaderMap,
 ) -> Result<(axum::Extension<MaskExempt>, Json<api::DeskPhone>), ApiError> {
     let (context, bearer) = (&reader.context, &*reader);
-    let (Author::Token(token), AccessScope::Agent(..) | AccessScope::Extension(_)) =
-        (bearer.author, &bearer.scope)
+    let (Author::Token(token), AccessScope::Agent(..) | AccessScope::Extension(_)) = (bearer.author, &bearer.scope)
     else {
         let next = "log in as an agent or portal user";
-        return Err(ApiError::bad_request(
-            "the softphone requires the role agent or user",
-            next,
-        ));
+        return Err(ApiError::bad_request("the softphone requires the role agent or user", next));
     };
     let login = SoftphoneLogin::new(token, context.now());
     let site = context.site().ok();
     let found = site.and_then(|site| Some((login.extension(&context.state.read(), &site)?, site)));
     let Some((extension, site)) = found else {
         let what = "the login has no extension that accepts registrations";
-        let next =
-            "assign an extension that is not a static device (no `contact` in the site file)";
+        let next = "assign an extension that is not a static device (no `contact` in the site file)";
         return Err(ApiError::new(code::REFUSED, what, next));
     };
     let mut servers = context.servers_for(&site, client.ip().to_canonical(), &headers);

@@ -46,27 +46,16 @@ pub(super) struct Attempt {
 }
 
 impl Attempt {
-    pub(super) fn new(
-        key: RequestKey,
-        request: KeyedRequest,
-        is_personal: bool,
-        row: Option<&IdempotencyRow>,
-    ) -> Self {
+    pub(super) fn new(key: RequestKey, request: KeyedRequest, is_personal: bool, row: Option<&IdempotencyRow>) -> Self {
         Self {
             key,
             request,
             is_personal,
-            checkpoint: row
-                .and_then(|row| key.open(row.checkpoint.as_ref()))
-                .unwrap_or_default(),
+            checkpoint: row.and_then(|row| key.open(row.checkpoint.as_ref())).unwrap_or_default(),
             has_new_checkpoint: false,
             last_reply: row.and_then(|row| row.steps.last()?.reply.clone()),
             counts: BTreeMap::new(),
-            steps: row
-                .into_iter()
-                .flat_map(|row| &row.steps)
-                .map(|step| step.id)
-                .collect(),
+            steps: row.into_iter().flat_map(|row| &row.steps).map(|step| step.id).collect(),
             is_rejected: false,
             is_interrupted: false,
             superseded_at: None,
@@ -125,14 +114,8 @@ pub(crate) fn inherit<T>(work: impl Future<Output = T>) -> impl Future<Output = 
 pub(crate) fn step_for(command: &Command) -> Option<Box<KeyedStep>> {
     with_attempt(|attempt| {
         let id = attempt.step_id(&step_name(command)?);
-        let checkpoint = attempt
-            .has_new_checkpoint
-            .then(|| attempt.key.seal(&attempt.checkpoint, attempt.is_personal));
-        Some(Box::new(KeyedStep {
-            request: attempt.request,
-            id,
-            checkpoint: checkpoint.flatten(),
-        }))
+        let checkpoint = attempt.has_new_checkpoint.then(|| attempt.key.seal(&attempt.checkpoint, attempt.is_personal));
+        Some(Box::new(KeyedStep { request: attempt.request, id, checkpoint: checkpoint.flatten() }))
     })
     .flatten()
 }
@@ -170,31 +153,20 @@ fn step_name(command: &Command) -> Option<Vec<u8>> {
             ConversationChange::Act { id, .. } => encode(id),
             _ => Vec::new(),
         },
-        Command::Crm {
-            change: CrmChange::Import(batch),
-            ..
-        } => return Some(rows(batch)),
-        Command::Crm {
-            change: CrmChange::ImportWithDnc(batch, _),
-            ..
-        } => return Some(rows(batch)),
-        Command::Act {
-            action: Action::FollowMe { extension, .. },
-            ..
-        } => encode(extension),
+        Command::Crm { change: CrmChange::Import(batch), .. } => return Some(rows(batch)),
+        Command::Crm { change: CrmChange::ImportWithDnc(batch, _), .. } => return Some(rows(batch)),
+        Command::Act { action: Action::FollowMe { extension, .. }, .. } => encode(extension),
         // The state of a call may select another action for the same request.
         Command::Act { .. } => return Some(b"Act".to_vec()),
         Command::Jobs(..)
         | Command::DeadLetters(_)
         | Command::Crm {
-            change: CrmChange::Task(TaskChange::OptOut { .. } | TaskChange::ClientOptOut { .. }),
-            ..
+            change: CrmChange::Task(TaskChange::OptOut { .. } | TaskChange::ClientOptOut { .. }), ..
         } => blake3::hash(&encode(command)).as_bytes().to_vec(),
         _ => Vec::new(),
     };
     visit_names(command, &mut |part| {
-        let is_operation = matches!(part.owner, "Command" | "ConversationAction")
-            || part.owner.ends_with("Change");
+        let is_operation = matches!(part.owner, "Command" | "ConversationAction") || part.owner.ends_with("Change");
         if is_operation && part.field.is_none() {
             name.extend(part.variant.unwrap_or_default().bytes());
         }

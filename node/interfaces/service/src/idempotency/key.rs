@@ -15,10 +15,7 @@ pub struct RequestKey([u8; 32]);
 
 impl RequestKey {
     pub fn new(token: &str, key: &str) -> Self {
-        Self(blake3::derive_key(
-            "strowger idempotency key",
-            format!("{token}\n{key}").as_bytes(),
-        ))
+        Self(blake3::derive_key("strowger idempotency key", format!("{token}\n{key}").as_bytes()))
     }
 
     pub(super) fn row_key(&self) -> [u8; 16] {
@@ -28,17 +25,12 @@ impl RequestKey {
     /// Whitespace and the order of JSON fields are ignored, except in a body too large to parse twice.
     pub(super) fn fingerprint(&self, head: &Parts, body: &[u8]) -> [u8; 16] {
         let small = Some(body).filter(|body| body.len() <= BODY_BYTES);
-        let canonical = small
-            .and_then(|body| serde_json::from_slice::<Value>(body).ok())
-            .map(|mut json| {
-                json.sort_all_objects();
-                json.to_string().into_bytes()
-            });
+        let canonical = small.and_then(|body| serde_json::from_slice::<Value>(body).ok()).map(|mut json| {
+            json.sort_all_objects();
+            json.to_string().into_bytes()
+        });
         let (path, query) = (head.uri.path(), head.uri.query().unwrap_or_default());
-        self.digest(
-            &format!("{} {path}?{query}", head.method),
-            canonical.as_deref().unwrap_or(body),
-        )
+        self.digest(&format!("{} {path}?{query}", head.method), canonical.as_deref().unwrap_or(body))
     }
 
     pub(super) fn digest<const N: usize>(&self, label: &str, input: &[u8]) -> [u8; N] {
@@ -51,10 +43,8 @@ impl RequestKey {
     /// `None` if the value is too large to store.
     pub(super) fn seal(&self, value: &impl Serialize, is_personal: bool) -> Option<SealedPayload> {
         let plain = serde_json::to_vec(value).ok()?;
-        (plain.len() <= IDEMPOTENCY_PAYLOAD_BYTES).then(|| SealedPayload {
-            bytes: self.cipher().seal_secret(&[], &plain),
-            is_personal,
-        })
+        (plain.len() <= IDEMPOTENCY_PAYLOAD_BYTES)
+            .then(|| SealedPayload { bytes: self.cipher().seal_secret(&[], &plain), is_personal })
     }
 
     pub(super) fn open<T: DeserializeOwned>(&self, sealed: Option<&SealedPayload>) -> Option<T> {

@@ -43,16 +43,10 @@ pub fn window_ms(context: &NodeContext) -> Option<u64> {
 }
 
 /// The row of a key, at least as recent as the state in memory.
-pub async fn lookup(
-    context: &NodeContext,
-    key: RequestKey,
-) -> Result<Option<IdempotencyRow>, ApiError> {
+pub async fn lookup(context: &NodeContext, key: RequestKey) -> Result<Option<IdempotencyRow>, ApiError> {
     let index = context.state.read().meta.index;
     wait_readable(context, index).await;
-    read_blocking(context, move |rows| {
-        IdempotencyRow::by_key(rows, &key.row_key())
-    })
-    .await
+    read_blocking(context, move |rows| IdempotencyRow::by_key(rows, &key.row_key())).await
 }
 
 /// A buffered request with its key.
@@ -101,9 +95,7 @@ impl KeyedWrite<'_> {
                         "use a new key for a new request, and resend a retry unchanged",
                     ));
                 }
-                Some(row) if row.status.is_none() && Instant::now() < until => {
-                    sleep(limits::MAJORITY_LOOK).await
-                }
+                Some(row) if row.status.is_none() && Instant::now() < until => sleep(limits::MAJORITY_LOOK).await,
                 row => return Ok(row),
             }
         }
@@ -121,17 +113,8 @@ impl KeyedWrite<'_> {
     }
 
     /// Runs the handler. `None` if another attempt got ahead, so that the row must be read again.
-    async fn attempt(
-        &self,
-        request: KeyedRequest,
-        row: Option<&IdempotencyRow>,
-    ) -> Result<Option<Response>, ApiError> {
-        let attempt = Arc::new(Mutex::new(Attempt::new(
-            self.key,
-            request,
-            self.is_personal,
-            row,
-        )));
+    async fn attempt(&self, request: KeyedRequest, row: Option<&IdempotencyRow>) -> Result<Option<Response>, ApiError> {
+        let attempt = Arc::new(Mutex::new(Attempt::new(self.key, request, self.is_personal, row)));
         let mut response = match self.handler.clone() {
             Ok(next) => {
                 let copy = Request::from_parts(self.head.clone(), Body::from(self.body.clone()));
@@ -141,12 +124,7 @@ impl KeyedWrite<'_> {
         };
         let (steps, is_rejected, is_interrupted, superseded_at) = {
             let done = attempt.lock();
-            (
-                done.steps.len() as u64,
-                done.is_rejected,
-                done.is_interrupted,
-                done.superseded_at,
-            )
+            (done.steps.len() as u64, done.is_rejected, done.is_interrupted, done.superseded_at)
         };
         let status = response.status();
         let is_transient = is_interrupted || matches!(status.as_u16(), 401 | 429 | 503);
@@ -171,11 +149,7 @@ impl KeyedWrite<'_> {
     }
 
     /// The handler's checks have seen the request's own change, so their failure is not its result.
-    fn resumed_response(
-        &self,
-        row: &IdempotencyRow,
-        rerun: Response,
-    ) -> Result<Response, ApiError> {
+    fn resumed_response(&self, row: &IdempotencyRow, rerun: Response) -> Result<Response, ApiError> {
         let checkpoint = self.key.open::<Checkpoint>(row.checkpoint.as_ref());
         match checkpoint.and_then(|checkpoint| checkpoint.response) {
             Some(body) => Ok(response::prepared(body, row, rerun)),
@@ -192,9 +166,7 @@ impl KeyedWrite<'_> {
         response: Response,
     ) -> Result<Option<Response>, ApiError> {
         let (head, body) = response.into_parts();
-        let body = to_bytes(body, usize::MAX)
-            .await
-            .map_err(|error| internal_error(&error))?;
+        let body = to_bytes(body, usize::MAX).await.map_err(|error| internal_error(&error))?;
         // An error may quote a number or name.
         let is_personal = self.is_personal || !head.status.is_success();
         let command = Command::CompleteRequest(Box::new(KeyedResponse {
@@ -202,17 +174,11 @@ impl KeyedWrite<'_> {
             request,
             steps,
             status: head.status.as_u16(),
-            response: StoredResponse::new(&head, &body)
-                .and_then(|stored| self.key.seal(&stored, is_personal)),
+            response: StoredResponse::new(&head, &body).and_then(|stored| self.key.seal(&stored, is_personal)),
         }));
         let response = Response::from_parts(head, Body::from(body));
         let reply = match self.context.has_quorum() {
-            true => self
-                .context
-                .commands
-                .propose(&command, limits::IDEMPOTENCY_COMPLETE)
-                .await
-                .ok(),
+            true => self.context.commands.propose(&command, limits::IDEMPOTENCY_COMPLETE).await.ok(),
             false => None,
         };
         match reply {
@@ -227,9 +193,6 @@ impl KeyedWrite<'_> {
 
     /// A handler that committed nothing may have seen the change of a concurrent attempt.
     async fn unless_superseded(&self, response: Response) -> Result<Option<Response>, ApiError> {
-        Ok(lookup(self.context, self.key)
-            .await?
-            .is_none()
-            .then_some(response))
+        Ok(lookup(self.context, self.key).await?.is_none().then_some(response))
     }
 }

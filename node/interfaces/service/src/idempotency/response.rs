@@ -24,16 +24,11 @@ pub(super) struct StoredResponse {
 
 impl StoredResponse {
     pub(super) fn new(head: &Parts, body: &[u8]) -> Option<Self> {
-        let headers = head
-            .headers
-            .iter()
-            .filter(|(name, _)| **name != header::SET_COOKIE);
+        let headers = head.headers.iter().filter(|(name, _)| **name != header::SET_COOKIE);
         Some(Self {
             status: head.status.as_u16(),
             headers: headers
-                .filter_map(|(name, value)| {
-                    Some((name.to_string(), value.to_str().ok()?.to_owned()))
-                })
+                .filter_map(|(name, value)| Some((name.to_string(), value.to_str().ok()?.to_owned())))
                 .collect(),
             is_mask_exempt: head.extensions.get::<MaskExempt>().is_some(),
             body: std::str::from_utf8(body).ok()?.to_owned(),
@@ -46,9 +41,7 @@ impl IntoResponse for StoredResponse {
         let mut response = Response::new(Body::from(self.body));
         *response.status_mut() = StatusCode::from_u16(self.status).unwrap_or_default();
         for (name, value) in self.headers {
-            if let (Ok(name), Ok(value)) =
-                (HeaderName::try_from(name), HeaderValue::try_from(value))
-            {
+            if let (Ok(name), Ok(value)) = (HeaderName::try_from(name), HeaderValue::try_from(value)) {
                 response.headers_mut().append(name, value);
             }
         }
@@ -80,17 +73,12 @@ pub(super) fn unavailable(row: &IdempotencyRow) -> ApiError {
     };
     ApiError::new(
         code::IDEMPOTENT_RESPONSE_GONE,
-        format!(
-            "the request with this Idempotency-Key {outcome}, but its response is no longer available"
-        ),
+        format!("the request with this Idempotency-Key {outcome}, but its response is no longer available"),
         "read the current state; a new key would run the request again",
     )
 }
 
 pub(super) fn mark_replayed(mut response: Response) -> Response {
-    response.headers_mut().insert(
-        strowger_api::IDEMPOTENT_REPLAYED_HEADER,
-        HeaderValue::from_static("true"),
-    );
+    response.headers_mut().insert(strowger_api::IDEMPOTENT_REPLAYED_HEADER, HeaderValue::from_static("true"));
     response
 }

@@ -38,17 +38,11 @@ fn by_cause(findings: &[Finding], now: TimeMs) -> BTreeMap<Key, NodeAlarm> {
     });
     let mut alarms: Vec<NodeAlarm> = alarms.map(NodeAlarm::truncated).collect();
     alarms.sort_by_key(|alarm| alarm.severity);
-    alarms
-        .into_iter()
-        .map(|alarm| (key(&alarm), alarm))
-        .collect()
+    alarms.into_iter().map(|alarm| (key(&alarm), alarm)).collect()
 }
 
 /// Runs until the sender of `findings` is dropped.
-pub(crate) async fn publish(
-    context: Arc<NodeContext>,
-    mut findings: watch::Receiver<Vec<Finding>>,
-) {
+pub(crate) async fn publish(context: Arc<NodeContext>, mut findings: watch::Receiver<Vec<Finding>>) {
     let mut outage: Option<NodeAlarm> = None;
     let mut absent_since = BTreeMap::new();
     while findings.changed().await.is_ok() {
@@ -65,60 +59,26 @@ pub(crate) async fn publish(
         {
             outage = None;
         }
-        let committed: Vec<_> = context
-            .state
-            .read()
-            .alarms
-            .values()
-            .map(|alarm| (key(alarm), alarm.severity))
-            .collect();
-        let absent = committed
-            .iter()
-            .filter(|(key, _)| !active.contains_key(key));
-        absent_since = absent
-            .map(|(key, _)| {
-                (
-                    key.clone(),
-                    absent_since.remove(key).unwrap_or_else(Instant::now),
-                )
-            })
-            .collect();
+        let committed: Vec<_> =
+            context.state.read().alarms.values().map(|alarm| (key(alarm), alarm.severity)).collect();
+        let absent = committed.iter().filter(|(key, _)| !active.contains_key(key));
+        absent_since =
+            absent.map(|(key, _)| (key.clone(), absent_since.remove(key).unwrap_or_else(Instant::now))).collect();
         for (key, severity) in &committed {
-            if active
-                .get(key)
-                .is_some_and(|alarm| alarm.severity == *severity)
-            {
+            if active.get(key).is_some_and(|alarm| alarm.severity == *severity) {
                 active.remove(key);
             }
         }
-        let cleared = absent_since
-            .iter()
-            .filter(|(_, since)| since.elapsed() >= limits::ALARM_GONE);
-        let cleared: Vec<Key> = cleared
-            .map(|(key, _)| key.clone())
-            .take(CONDITIONS_MAX)
-            .collect();
+        let cleared = absent_since.iter().filter(|(_, since)| since.elapsed() >= limits::ALARM_GONE);
+        let cleared: Vec<Key> = cleared.map(|(key, _)| key.clone()).take(CONDITIONS_MAX).collect();
         if context.cluster.is_caught_up_leader() && !(active.is_empty() && cleared.is_empty()) {
-            report(
-                &context,
-                active.into_values().take(CONDITIONS_MAX).collect(),
-                cleared,
-            )
-            .await;
+            report(&context, active.into_values().take(CONDITIONS_MAX).collect(), cleared).await;
         }
     }
 }
 
 /// True if it was committed. Otherwise the next round repeats it.
 async fn report(context: &NodeContext, raised: Vec<NodeAlarm>, cleared: Vec<Key>) -> bool {
-    let command = Command::Alarms {
-        node: NodeId(context.cluster.node()),
-        raised,
-        cleared,
-    };
-    context
-        .commands
-        .propose(&command, limits::COMMIT_DEADLINE)
-        .await
-        .is_ok()
+    let command = Command::Alarms { node: NodeId(context.cluster.node()), raised, cleared };
+    context.commands.propose(&command, limits::COMMIT_DEADLINE).await.is_ok()
 }

@@ -33,8 +33,7 @@ pub struct ReferencedAudio {
 impl ReferencedAudio {
     pub fn visit_rows(&mut self, some: &CopiedRows) {
         for table in [Table::Message, Table::Recording] {
-            some.values(table)
-                .for_each(|value| self.visit_row(table, value));
+            some.values(table).for_each(|value| self.visit_row(table, value));
         }
     }
 
@@ -43,8 +42,7 @@ impl ReferencedAudio {
             let ended = decode_row::<VoicemailRow>(value).filter(|row| row.ended_at.is_some());
             self.messages.extend(ended.map(|row| row.id));
         } else if table == Table::Recording {
-            let local = decode_row::<RecordingRow>(value)
-                .filter(|row| !row.is_message && row.archived().is_none());
+            let local = decode_row::<RecordingRow>(value).filter(|row| !row.is_message && row.archived().is_none());
             let finished = local.filter(|row| row.ended_at.is_some() && !row.key.is_empty());
             self.recordings.extend(finished.map(|row| row.id));
         }
@@ -77,15 +75,7 @@ pub enum BackupFrameKind {
 
 impl BackupFrameKind {
     pub fn from_byte(byte: u8) -> Option<Self> {
-        let all = [
-            Self::Head,
-            Self::Rows,
-            Self::Blob,
-            Self::Piece,
-            Self::End,
-            Self::Message,
-            Self::Attachments,
-        ];
+        let all = [Self::Head, Self::Rows, Self::Blob, Self::Piece, Self::End, Self::Message, Self::Attachments];
         all.into_iter().find(|kind| *kind as u8 == byte)
     }
 }
@@ -125,18 +115,11 @@ pub struct BackupTrailer {
 /// # Errors
 /// [`code::BUSY`] while another backup is taken, [`code::REFUSED`] if the node is fenced off
 /// or has applied nothing.
-pub async fn stream(
-    context: &Arc<NodeContext>,
-    with_recordings: bool,
-) -> Result<Body, OperatorError> {
+pub async fn stream(context: &Arc<NodeContext>, with_recordings: bool) -> Result<Body, OperatorError> {
     let place = Arc::clone(&context.backups).try_acquire_owned();
     let place = place.map_err(|_| {
         let next = "wait for it to finish";
-        OperatorError::new(
-            code::BUSY,
-            "a backup of this node is already in progress",
-            next,
-        )
+        OperatorError::new(code::BUSY, "a backup of this node is already in progress", next)
     })?;
     if let Some(why) = context.cluster.fence_reason() {
         let next = "use a healthy node";
@@ -144,15 +127,11 @@ pub async fn stream(
     }
     let blobs = context.referenced_blobs();
     let copy = context.cluster.copy_rows().await;
-    let copy =
-        copy.map_err(|error| OperatorError::from_error(code::REFUSED, &error, "try another node"))?;
+    let copy = copy.map_err(|error| OperatorError::from_error(code::REFUSED, &error, "try another node"))?;
     let (give, mut take) = mpsc::channel::<Result<Bytes, std::io::Error>>(4);
     let context = Arc::clone(context);
     task::spawn(async move {
-        let mut sender = Sender {
-            give,
-            hasher: blake3::Hasher::new(),
-        };
+        let mut sender = Sender { give, hasher: blake3::Hasher::new() };
         let sent = tokio::select! {
             sent = send(&context, copy, blobs, with_recordings, &mut sender) => sent,
             () = context.stop.cancelled() => Err("the node is shutting down".to_owned()),
@@ -183,15 +162,10 @@ impl Sender {
         self.hasher.update(&frame);
         let sending = self.give.send(Ok(frame.into()));
         let sent = tokio::time::timeout(limits::BACKUP_STALL_MAX, sending).await;
-        sent.map_err(|_| "the client stalled".to_owned())?
-            .map_err(|_| "the client disconnected".to_owned())
+        sent.map_err(|_| "the client stalled".to_owned())?.map_err(|_| "the client disconnected".to_owned())
     }
 
-    async fn json(
-        &mut self,
-        kind: BackupFrameKind,
-        content: &impl Serialize,
-    ) -> Result<(), String> {
+    async fn json(&mut self, kind: BackupFrameKind, content: &impl Serialize) -> Result<(), String> {
         let text = serde_json::to_vec(content).map_err(|error| error.to_string())?;
         self.frame(kind, &text).await
     }
@@ -223,10 +197,7 @@ async fn send(
             meta = decode_row(found);
         }
         spoken.visit_rows(&some);
-        attachments.extend(
-            some.values(Table::Attachment)
-                .filter_map(AttachmentFile::from_row),
-        );
+        attachments.extend(some.values(Table::Attachment).filter_map(AttachmentFile::from_row));
         sender.frame(BackupFrameKind::Rows, &some.encoded()).await?;
     }
     drop(copy);
@@ -276,9 +247,7 @@ async fn send_attachments(
             sender.frame(BackupFrameKind::Piece, &[]).await?;
             continue;
         };
-        sender
-            .frame(BackupFrameKind::Piece, &attachment_header(&file))
-            .await?;
+        sender.frame(BackupFrameKind::Piece, &attachment_header(&file)).await?;
         for piece in content.chunks(limits::BLOB_PIECE_BYTES) {
             sender.frame(BackupFrameKind::Piece, piece).await?;
         }
@@ -288,11 +257,7 @@ async fn send_attachments(
 
 /// Sends the sound of these messages, passage by passage: all together they may be gigabytes. Returns how many are not
 /// whole on the nodes that answer.
-async fn send_messages(
-    context: &NodeContext,
-    all: &[RecordingId],
-    sender: &mut Sender,
-) -> Result<u64, String> {
+async fn send_messages(context: &NodeContext, all: &[RecordingId], sender: &mut Sender) -> Result<u64, String> {
     let cluster = &context.cluster;
     let mut silent = 0;
     for id in all {
@@ -301,9 +266,7 @@ async fn send_messages(
             continue;
         }
         // Also if nothing follows: a node that does not answer is waited for, and the reader has to hear something.
-        sender
-            .frame(BackupFrameKind::Message, &id.0.to_be_bytes())
-            .await?;
+        sender.frame(BackupFrameKind::Message, &id.0.to_be_bytes()).await?;
         let layout = Layout::find(cluster, *id).await;
         let (mut sent, count) = (0, layout.parts.len());
         for part in &layout.parts {

@@ -31,9 +31,7 @@ pub struct EventPage {
 impl EventPage {
     /// The events after a key, with their keys. An undecodable one is `None`.
     pub fn after(&self, key: &[u8]) -> &[(Vec<u8>, Option<EventRow>)] {
-        let start = self
-            .events
-            .partition_point(|(own, _)| own.as_slice() <= key);
+        let start = self.events.partition_point(|(own, _)| own.as_slice() <= key);
         self.events.split_at(start).1
     }
 
@@ -62,10 +60,7 @@ impl EventTail {
         let page = Arc::new(EventPage {
             applied,
             after: after.to_vec(),
-            events: stored
-                .into_iter()
-                .map(|(key, value)| (key, decode_row(&value)))
-                .collect(),
+            events: stored.into_iter().map(|(key, value)| (key, decode_row(&value))).collect(),
         });
         if !page.is_full() {
             *self.0.lock() = Some(Arc::clone(&page));
@@ -91,11 +86,7 @@ mod tests {
         let first = tail.read(&rows, 300, &key(297));
         assert!(tail.read(&rows, 300, &[]).is_full());
         assert!(Arc::ptr_eq(&first, &tail.read(&rows, 300, &key(299))));
-        let count = |rows: &MemRows, applied, after| {
-            tail.read(rows, applied, &key(after))
-                .after(&key(after))
-                .len()
-        };
+        let count = |rows: &MemRows, applied, after| tail.read(rows, applied, &key(after)).after(&key(after)).len();
         assert_eq!(count(&rows, 300, 299), 1);
         assert_eq!(count(&rows, 300, 290), 10);
         rows.lose(Table::Event, &key(295));

@@ -117,14 +117,8 @@ pub async fn read_jobs<T: Default + Send + 'static>(
     let (Ok(site), own) = (context.site(), Arc::clone(context)) else {
         return Ok(T::default());
     };
-    crate::crm::customers::read_blocking(context, move |rows| {
-        read(Inventory {
-            context: &own,
-            site: &site,
-            rows,
-        })
-    })
-    .await
+    crate::crm::customers::read_blocking(context, move |rows| read(Inventory { context: &own, site: &site, rows }))
+        .await
 }
 
 impl<'a> Inventory<'a> {
@@ -132,31 +126,15 @@ impl<'a> Inventory<'a> {
     pub fn queues(self) -> BTreeSet<QueueId> {
         let (state, site) = (self.context.state.read(), self.site);
         let mut queues: BTreeSet<QueueId> = state.job_queues.keys().cloned().collect();
-        queues.extend(
-            state
-                .dead_letters
-                .values()
-                .map(|row| queue_of(&row.delivery)),
-        );
+        queues.extend(state.dead_letters.values().map(|row| queue_of(&row.delivery)));
         let mut add = |kind, target: &str| {
             queues.insert(QueueId::new(kind, target));
         };
-        site.webhooks
-            .keys()
-            .for_each(|name| add(JobKind::Webhook, name.as_str()));
-        site.crms
-            .keys()
-            .for_each(|name| add(JobKind::Crm, name.as_str()));
-        site.reports
-            .keys()
-            .for_each(|name| add(JobKind::Report, name.as_str()));
-        site.transcription
-            .keys()
-            .for_each(|name| add(JobKind::Transcription, name));
-        state
-            .nodes
-            .keys()
-            .for_each(|id| add(JobKind::Archive, &id.to_string()));
+        site.webhooks.keys().for_each(|name| add(JobKind::Webhook, name.as_str()));
+        site.crms.keys().for_each(|name| add(JobKind::Crm, name.as_str()));
+        site.reports.keys().for_each(|name| add(JobKind::Report, name.as_str()));
+        site.transcription.keys().for_each(|name| add(JobKind::Transcription, name));
+        state.nodes.keys().for_each(|id| add(JobKind::Archive, &id.to_string()));
         state
             .accounts
             .keys()
@@ -183,40 +161,27 @@ impl<'a> Inventory<'a> {
             JobKind::Archive if queue.target == DELETIONS_TARGET => Some(self.deletions(queue)),
             JobKind::Archive => self.uploads(queue),
         };
-        let untried = source
-            .into_iter()
-            .flatten()
-            .filter(move |entry| queue.row(self.rows, &entry.status.job.item).is_none());
+        let untried =
+            source.into_iter().flatten().filter(move |entry| queue.row(self.rows, &entry.status.job.item).is_none());
         self.stored(queue, is_open).chain(untried)
     }
 
     /// Only those that have a row.
     pub fn stored(self, queue: &'a QueueId, is_open: bool) -> impl Iterator<Item = JobEntry> {
-        let rows = queue
-            .rows(self.rows, is_open)
-            .filter(|row| row.status.state != JobState::Discarded);
+        let rows = queue.rows(self.rows, is_open).filter(|row| row.status.state != JobState::Discarded);
         let entries = rows.map(move |row: JobRow| JobEntry {
             can_retry: row.can_retry(self.site),
-            dead_letter: (!is_open
-                || row.event.is_some() && row.is_detached && !row.status.error.is_empty())
-            .then_some(row.id),
+            dead_letter: (!is_open || row.event.is_some() && row.is_detached && !row.status.error.is_empty())
+                .then_some(row.id),
             status: row.status.clone(),
-            ..JobEntry::pending(queue, row.status.job, row.updated_at)
-                .with_event(row.event.as_ref())
+            ..JobEntry::pending(queue, row.status.job, row.updated_at).with_event(row.event.as_ref())
         });
-        self.legacy_letters(queue, is_open)
-            .into_iter()
-            .chain(entries)
+        self.legacy_letters(queue, is_open).into_iter().chain(entries)
     }
 
     /// Adds the campaign of a job's call, which costs a read.
     pub fn with_campaign(self, mut entry: JobEntry) -> JobEntry {
-        if let Some((_, cdr)) = entry
-            .entity
-            .parse()
-            .ok()
-            .and_then(|call| cdr_search::find_by_call(self.rows, call))
-        {
+        if let Some((_, cdr)) = entry.entity.parse().ok().and_then(|call| cdr_search::find_by_call(self.rows, call)) {
             entry.campaign = cdr.attribution().campaign.map(ToString::to_string);
         }
         entry
@@ -225,24 +190,17 @@ impl<'a> Inventory<'a> {
     fn legacy_letters(self, queue: &QueueId, is_open: bool) -> Vec<JobEntry> {
         let state = self.context.state.read();
         let own = state.dead_letters.values().filter(|row| {
-            row.is_resending == is_open
-                && row.delivery.receiver() == (queue.kind.as_str(), queue.target.as_str())
+            row.is_resending == is_open && row.delivery.receiver() == (queue.kind.as_str(), queue.target.as_str())
         });
         own.map(|row| {
             let (job, event) = match &row.delivery {
-                Delivery::Event {
-                    position, event, ..
-                } => (Job::for_event(*position, event), Some(event)),
+                Delivery::Event { position, event, .. } => (Job::for_event(*position, event), Some(event)),
                 Delivery::Call { call, .. } => (Job::new(call, call), None),
             };
             JobEntry {
                 status: JobStatus::new(
                     job.clone(),
-                    if is_open {
-                        JobState::Pending
-                    } else {
-                        JobState::Failed
-                    },
+                    if is_open { JobState::Pending } else { JobState::Failed },
                     &row.reason,
                 ),
                 dead_letter: Some(row.id),
@@ -255,40 +213,19 @@ impl<'a> Inventory<'a> {
     }
 
     fn cursor(self, job: ClusterJob) -> Option<(u64, u32)> {
-        self.context
-            .state
-            .read()
-            .progress
-            .get(&(self.site.tenant.clone(), job))
-            .map(|row| (row.done, row.part))
+        self.context.state.read().progress.get(&(self.site.tenant.clone(), job)).map(|row| (row.done, row.part))
     }
 
     fn events(self, queue: &'a QueueId) -> Option<Entries<'a>> {
         let Self { site, rows, .. } = self;
-        let (name, spec) = site
-            .webhooks
-            .iter()
-            .find(|(name, _)| name.as_str() == queue.target)?;
+        let (name, spec) = site.webhooks.iter().find(|(name, _)| name.as_str() == queue.target)?;
         let (index, part) = self.cursor(ClusterJob::Webhook(name.clone()))?;
-        let events = scan_all(
-            rows,
-            Table::Event,
-            Vec::new(),
-            Some(event_key(index, part).to_vec()),
-        );
+        let events = scan_all(rows, Table::Event, Vec::new(), Some(event_key(index, part).to_vec()));
         Some(Box::new(events.filter_map(move |(key, value)| {
-            let event =
-                decode_row::<EventRow>(&value).filter(|event| spec.subscribes_to(&event.kind))?;
+            let event = decode_row::<EventRow>(&value).filter(|event| spec.subscribes_to(&event.kind))?;
             let is_foreign = spec.client.is_some()
                 && EVENT
-                    .client_of(
-                        &Context {
-                            site,
-                            rows,
-                            key: &key,
-                        },
-                        &event,
-                    )
+                    .client_of(&Context { site, rows, key: &key }, &event)
                     .is_some_and(|own| Some(own) != spec.client);
             let job = Job::for_event(event_position(&key)?, &event);
             (!is_foreign).then(|| JobEntry::pending(queue, job, event.at).with_event(Some(&event)))
@@ -297,105 +234,63 @@ impl<'a> Inventory<'a> {
 
     fn write_backs(self, queue: &'a QueueId) -> Entries<'a> {
         let prefix = keys::write_backs(&self.site.tenant, &queue.target.as_str().into());
-        Box::new(
-            scan_all(self.rows, Table::Owed, prefix, None).filter_map(move |(key, value)| {
-                let row: WriteBack = decode_row(&value)?;
-                Some(JobEntry::pending(
-                    queue,
-                    Job::for_write_back(keys::parse_write_back(&key)?.2, &row),
-                    row.since,
-                ))
-            }),
-        )
+        Box::new(scan_all(self.rows, Table::Owed, prefix, None).filter_map(move |(key, value)| {
+            let row: WriteBack = decode_row(&value)?;
+            Some(JobEntry::pending(queue, Job::for_write_back(keys::parse_write_back(&key)?.2, &row), row.since))
+        }))
     }
 
     fn mail(self, queue: &'a QueueId) -> Entries<'a> {
         let state = self.context.state.read();
         if queue.kind == JobKind::Voicemail {
             let unsent = state.messages.values().filter(|row| row.is_to_mail);
-            let entries: Vec<_> = unsent
-                .map(|row| JobEntry::pending(queue, Job::for_voicemail(row), row.left_at))
-                .collect();
+            let entries: Vec<_> =
+                unsent.map(|row| JobEntry::pending(queue, Job::for_voicemail(row), row.left_at)).collect();
             return Box::new(entries.into_iter());
         }
         let faxes: Vec<_> = state.fax_mail.values().map(|row| row.id).collect();
         Box::new(faxes.into_iter().filter_map(move |id| {
-            Some(JobEntry::pending(
-                queue,
-                Job::new(id, id),
-                read::conversation(self.rows, id)?.started_at,
-            ))
+            Some(JobEntry::pending(queue, Job::new(id, id), read::conversation(self.rows, id)?.started_at))
         }))
     }
 
     fn report_periods(self, queue: &'a QueueId) -> Option<Entries<'a>> {
-        let (name, spec) = self
-            .site
-            .reports
-            .iter()
-            .find(|(name, _)| name.as_str() == queue.target)?;
+        let (name, spec) = self.site.reports.iter().find(|(name, _)| name.as_str() == queue.target)?;
         let zone = self.context.zone();
         let period = match spec.every {
             ReportEvery::Day => "today",
             ReportEvery::Week => "this-week",
             ReportEvery::Month => "this-month",
         };
-        let (mut end, now) = (
-            TimeMs(self.cursor(ClusterJob::Report(name.clone()))?.0),
-            self.context.confirmed_now(),
-        );
+        let (mut end, now) = (TimeMs(self.cursor(ClusterJob::Report(name.clone()))?.0), self.context.confirmed_now());
         Some(Box::new(std::iter::from_fn(move || {
-            let (from, to) = strowger_analytics::statistics::period::parse(period, end, &zone)
-                .filter(|(_, to)| *to <= now)?;
+            let (from, to) =
+                strowger_analytics::statistics::period::parse(period, end, &zone).filter(|(_, to)| *to <= now)?;
             end = to;
-            let job = Job::new(
-                format!("{:013}", to.0),
-                strowger_analytics::statistics::format_time(from, &zone, "%Y-%m-%d"),
-            );
+            let job =
+                Job::new(format!("{:013}", to.0), strowger_analytics::statistics::format_time(from, &zone, "%Y-%m-%d"));
             Some(JobEntry::pending(queue, job, to))
         })))
     }
 
     fn transcriptions(self, queue: &'a QueueId) -> Entries<'a> {
-        let keys = scan_all(
-            self.rows,
-            Table::TranscriptQueue,
-            queue_prefix(&queue.target),
-            None,
-        );
+        let keys = scan_all(self.rows, Table::TranscriptQueue, queue_prefix(&queue.target), None);
         Box::new(keys.filter_map(move |(key, _)| {
             let row = RECORDING.read(self.rows, key.last_chunk::<8>()?)?;
-            Some(JobEntry::pending(
-                queue,
-                Job::new(row.id, row.id),
-                row.ended_at?,
-            ))
+            Some(JobEntry::pending(queue, Job::new(row.id, row.id), row.ended_at?))
         }))
     }
 
     /// A recording's first holder uploads it.
     fn uploads(self, queue: &'a QueueId) -> Option<Entries<'a>> {
         let node: NodeId = queue.target.parse().ok()?;
-        let due = self
-            .context
-            .now()
-            .before(self.context.archive.get()?.after_days * DAY_MS);
+        let due = self.context.now().before(self.context.archive.get()?.after_days * DAY_MS);
         let recordings = scan_all(self.rows, Table::Recording, Vec::new(), None)
             .filter_map(|(_, value)| decode_row::<RecordingRow>(&value));
-        Some(Box::new(
-            recordings
-                .take_while(move |row| row.began_at <= due)
-                .filter_map(move |row| {
-                    let is_pending = !row.is_message
-                        && row.archived().is_none()
-                        && row.copies.first() == Some(&node);
-                    Some(JobEntry::pending(
-                        queue,
-                        Job::new(row.id, row.id),
-                        row.ended_at.filter(|_| is_pending)?,
-                    ))
-                }),
-        ))
+        Some(Box::new(recordings.take_while(move |row| row.began_at <= due).filter_map(move |row| {
+            let is_pending = !row.is_message && row.archived().is_none() && row.copies.first() == Some(&node);
+            Some(JobEntry::pending(queue, Job::new(row.id, row.id), row.ended_at.filter(|_| is_pending)?))
+        })))
     }
 
     /// A tombstone has no date.
@@ -403,11 +298,7 @@ impl<'a> Inventory<'a> {
         let now = self.context.now();
         Box::new(
             scan_all(self.rows, Table::Tombstone, Vec::new(), None).map(move |(name, _)| {
-                JobEntry::pending(
-                    queue,
-                    Job::for_deletion(&String::from_utf8_lossy(&name)),
-                    now,
-                )
+                JobEntry::pending(queue, Job::for_deletion(&String::from_utf8_lossy(&name)), now)
             }),
         )
     }
@@ -415,29 +306,20 @@ impl<'a> Inventory<'a> {
     fn messages(self, queue: &'a QueueId, is_open: bool) -> Entries<'a> {
         let account = AccountId::from(queue.target.as_str());
         let ids: Vec<MessageId> = if is_open {
-            read::outbox(
-                self.rows,
-                (&self.site.tenant, &account),
-                TimeMs(0),
-                usize::MAX,
-            )
-            .into_iter()
-            .map(|(_, id)| id)
-            .collect()
+            read::outbox(self.rows, (&self.site.tenant, &account), TimeMs(0), usize::MAX)
+                .into_iter()
+                .map(|(_, id)| id)
+                .collect()
         } else {
             let mut ids = read::problems(self.rows, None, usize::MAX);
             ids.sort_by_key(|id| (id.conversation, id.seq));
             ids
         };
         Box::new(ids.into_iter().filter_map(move |id| {
-            let row = read::conversation(self.rows, id.conversation)
-                .filter(|row| row.account == account)?;
+            let row = read::conversation(self.rows, id.conversation).filter(|row| row.account == account)?;
             let message = read::message(self.rows, id)?;
             let state = message_state(&message)?;
-            let job = Job {
-                attempts: message.attempts,
-                ..Job::new(id, row.id)
-            };
+            let job = Job { attempts: message.attempts, ..Job::new(id, row.id) };
             Some(JobEntry {
                 status: JobStatus::new(job.clone(), state, &message.error.unwrap_or_default()),
                 campaign: row.campaign.map(|name| name.to_string()),

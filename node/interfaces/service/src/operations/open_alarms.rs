@@ -64,11 +64,7 @@ impl OpenAlarms {
                 Some(alarm) => alarm.last = now,
                 None => {
                     new.push(one.clone());
-                    let alarm = OpenAlarm {
-                        since: now,
-                        last: now,
-                        what: one.what.clone(),
-                    };
+                    let alarm = OpenAlarm { since: now, last: now, what: one.what.clone() };
                     open.insert(cause, alarm);
                 }
             }
@@ -108,9 +104,7 @@ impl UnstartedNodes {
     /// Those that had time to start.
     fn findings(&self, now: TimeMs) -> Vec<Finding> {
         let known = self.0.lock();
-        let late = known
-            .iter()
-            .filter(|(_, since)| now.since(**since) >= limits::NEWCOMER_LATE_MS);
+        let late = known.iter().filter(|(_, since)| now.since(**since) >= limits::NEWCOMER_LATE_MS);
         let finding = |(node, since): (&NodeNumber, &TimeMs)| {
             let node = NodeId(*node);
             let what = format!("{node} joined the cluster but never started");
@@ -132,11 +126,7 @@ impl NodeContext {
     }
 
     /// The same from findings that several scopes share.
-    pub(crate) fn alarms_from(
-        &self,
-        mut found: Vec<Finding>,
-        scope: &AccessScope,
-    ) -> Vec<api::Alarm> {
+    pub(crate) fn alarms_from(&self, mut found: Vec<Finding>, scope: &AccessScope) -> Vec<api::Alarm> {
         let now = self.now();
         {
             let state = self.state.read();
@@ -144,11 +134,7 @@ impl NodeContext {
                 let covers = |row: &&AcknowledgementRow| {
                     self.began(one, now) <= row.at && row.faults.contains(&fingerprint(one))
                 };
-                one.acknowledged_by = state
-                    .acknowledgements
-                    .get(&one.code)
-                    .filter(covers)
-                    .map(|row| row.by.clone());
+                one.acknowledged_by = state.acknowledgements.get(&one.code).filter(covers).map(|row| row.by.clone());
             }
         }
         if !scope.is_unrestricted() {
@@ -158,9 +144,7 @@ impl NodeContext {
         if scope.is_client_scope() {
             found.iter_mut().for_each(Finding::redact_for_client);
         }
-        alarms(found, |code, cause| {
-            self.open_alarms.since(code, cause).unwrap_or(now)
-        })
+        alarms(found, |code, cause| self.open_alarms.since(code, cause).unwrap_or(now))
     }
 
     pub(crate) fn all_findings(&self, now: TimeMs) -> Vec<Finding> {
@@ -174,29 +158,14 @@ impl NodeContext {
 
     /// The start of a fault. If the state has none, each node notices it at a slightly different time.
     fn began(&self, finding: &Finding, now: TimeMs) -> TimeMs {
-        let noticed = || {
-            self.open_alarms
-                .since(&finding.code, &finding.cause)
-                .unwrap_or(now)
-        };
-        finding
-            .since
-            .unwrap_or_else(|| noticed().before(NOTICED_WITHIN_MS))
+        let noticed = || self.open_alarms.since(&finding.code, &finding.cause).unwrap_or(now);
+        finding.since.unwrap_or_else(|| noticed().before(NOTICED_WITHIN_MS))
     }
 
     fn peer_conditions(&self) -> Vec<Finding> {
         let state = self.state.read();
-        let peers = state
-            .nodes
-            .values()
-            .filter(|node| node.up && node.id.0 != self.cluster.node());
-        peers
-            .flat_map(|node| {
-                node.conditions
-                    .iter()
-                    .map(|one| Finding::from_node_alarm(node.id, one))
-            })
-            .collect()
+        let peers = state.nodes.values().filter(|node| node.up && node.id.0 != self.cluster.node());
+        peers.flat_map(|node| node.conditions.iter().map(|one| Finding::from_node_alarm(node.id, one))).collect()
     }
 
     /// Findings that are no condition of a node.
@@ -211,16 +180,14 @@ impl NodeContext {
         for node in state.nodes.values() {
             if let Some(index) = node.diverged {
                 let id = node.id;
-                let what =
-                    format!("the state of {id} diverged from the majority at log index {index}");
+                let what = format!("the state of {id} diverged from the majority at log index {index}");
                 let next = remedy("SW0403").unwrap_or(PAGE);
                 found.push(Finding::new("SW0403", id, what, next));
             }
         }
         if state.compare.undecided {
             let index = state.compare.index;
-            let what =
-                format!("node states diverged at log index {index}, and no state has a majority");
+            let what = format!("node states diverged at log index {index}, and no state has a majority");
             found.push(Finding::new(code::INVARIANT, "compare", what, PAGE));
         }
         found.extend(findings(&state, now));
@@ -240,19 +207,14 @@ impl NodeContext {
         }
         for node in self.cluster.amnesiac_nodes() {
             let node = NodeId(node);
-            let what =
-                format!("{node} restarted with stale data, missing writes it had acknowledged");
+            let what = format!("{node} restarted with stale data, missing writes it had acknowledged");
             let next = remedy("SW0407").unwrap_or(PAGE);
             found.push(Finding::new("SW0407", node, what, next));
         }
         let members = self.cluster.members();
         let reach = self.reachability(&members);
         if reach.cut_off {
-            let silent: Vec<String> = reach
-                .unreachable_nodes()
-                .iter()
-                .map(ToString::to_string)
-                .collect();
+            let silent: Vec<String> = reach.unreachable_nodes().iter().map(ToString::to_string).collect();
             let mut what = format!("{own} has no quorum: new calls are rejected");
             if !silent.is_empty() {
                 what.push_str(&format!("; no response from {}", silent.join(", ")));
@@ -268,9 +230,7 @@ impl NodeContext {
 /// Writes a line into the log when an alarm begins and when it is over.
 pub async fn log_transitions(context: Arc<NodeContext>) {
     let (latest, findings) = tokio::sync::watch::channel(Vec::new());
-    context.spawn("alarm-events", move |context| {
-        alarm_events::publish(context, findings.clone())
-    });
+    context.spawn("alarm-events", move |context| alarm_events::publish(context, findings.clone()));
     let mut every = beat::aligned_interval(limits::CHECK_INTERVAL);
     let (mut events, mut applied) = (context.cluster.events(), context.cluster.applied());
     let (mut found, mut unsettled_at) = (Vec::new(), Instant::now());
@@ -310,13 +270,7 @@ pub async fn log_transitions(context: Arc<NodeContext>) {
 }
 
 async fn threshold_exceeded(context: &NodeContext) -> Option<()> {
-    context
-        .gauges
-        .actors()?
-        .context
-        .threshold_exceeded
-        .notified()
-        .await;
+    context.gauges.actors()?.context.threshold_exceeded.notified().await;
     Some(())
 }
 
@@ -353,9 +307,7 @@ pub async fn acknowledge(
     let mut found = context.all_findings(now);
     found.retain(|one| one.code == code);
     let latest = found.iter().map(|one| context.began(one, now)).max();
-    let at = latest
-        .ok_or_else(|| ApiError::not_found(format!("active alarm {code}")))?
-        .max(now);
+    let at = latest.ok_or_else(|| ApiError::not_found(format!("active alarm {code}")))?.max(now);
     let row = AcknowledgementRow {
         code: code.clone(),
         by: String::new(),
@@ -363,16 +315,8 @@ pub async fn acknowledge(
         faults: found.iter().map(fingerprint).collect(),
     };
     context.commit(&Command::Acknowledge(row)).await?;
-    wait_applied(&context, |state| {
-        state
-            .acknowledgements
-            .get(&code)
-            .is_some_and(|row| row.at >= at)
-    })
-    .await;
-    Ok(Json(
-        serde_json::json!({ "code": code, "count": found.len() }),
-    ))
+    wait_applied(&context, |state| state.acknowledgements.get(&code).is_some_and(|row| row.at >= at)).await;
+    Ok(Json(serde_json::json!({ "code": code, "count": found.len() })))
 }
 
 fn fingerprint(finding: &Finding) -> u64 {

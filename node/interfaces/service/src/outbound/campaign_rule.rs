@@ -85,12 +85,7 @@ impl<'s> CampaignScan<'s> {
     }
 
     /// Looks at the customers after one.
-    pub fn next_batch(
-        &self,
-        rows: &dyn RowsRead,
-        after: Option<&CustomerId>,
-        most: &ScanLimits,
-    ) -> CandidateBatch {
+    pub fn next_batch(&self, rows: &dyn RowsRead, after: Option<&CustomerId>, most: &ScanLimits) -> CandidateBatch {
         let (begun, tenant) = (Instant::now(), &self.site.tenant);
         let prefix = keys::customers(tenant);
         let mut after = after.map(|id| keys::customer(tenant, id));
@@ -120,13 +115,7 @@ impl<'s> CampaignScan<'s> {
     }
 
     /// Notes a customer if the rule is about this one. True if there would be a task.
-    fn note(
-        &self,
-        rows: &dyn RowsRead,
-        customer: Customer,
-        portion: &mut CandidateBatch,
-        most: &ScanLimits,
-    ) -> bool {
+    fn note(&self, rows: &dyn RowsRead, customer: Customer, portion: &mut CandidateBatch, most: &ScanLimits) -> bool {
         let Some(found) = self.judge(rows, customer, most.is_trial) else {
             return false;
         };
@@ -151,39 +140,21 @@ impl<'s> CampaignScan<'s> {
         }
         let reasons = self.rule.explain(&facts, &clock);
         let customer = facts.customer;
-        Some(Candidate {
-            hindrance: self.hindrance(rows, &customer, is_trial),
-            reasons,
-            customer,
-        })
+        Some(Candidate { hindrance: self.hindrance(rows, &customer, is_trial), reasons, customer })
     }
 
-    fn hindrance(
-        &self,
-        rows: &dyn RowsRead,
-        customer: &Customer,
-        is_trial: bool,
-    ) -> Option<&'static str> {
+    fn hindrance(&self, rows: &dyn RowsRead, customer: &Customer, is_trial: bool) -> Option<&'static str> {
         let (tenant, profile) = (&self.site.tenant, &customer.profile);
-        let is_email = self
-            .site
-            .campaign(self.name)
-            .and_then(|spec| spec.content.medium())
-            == Some(Medium::Email);
-        let address = match is_email.then(|| {
-            campaign_email(profile, FEATURE_LEVEL).and_then(|address| address_key(&address))
-        }) {
-            Some(None) => return Some("no e-mail address"),
-            address => address.flatten(),
-        };
+        let is_email = self.site.campaign(self.name).and_then(|spec| spec.content.medium()) == Some(Medium::Email);
+        let address =
+            match is_email.then(|| campaign_email(profile, FEATURE_LEVEL).and_then(|address| address_key(&address))) {
+                Some(None) => return Some("no e-mail address"),
+                address => address.flatten(),
+            };
         let Some(number) = profile.numbers.first().or(address.as_ref()) else {
             return Some("no phone number");
         };
-        if address
-            .into_iter()
-            .chain([*number])
-            .any(|key| is_do_not_call(rows, self.site, self.name, key))
-        {
+        if address.into_iter().chain([*number]).any(|key| is_do_not_call(rows, self.site, self.name, key)) {
             return Some("on the do-not-call list");
         }
         let listed = task_keys::last_listed(tenant, &profile.id, self.name);

@@ -26,8 +26,7 @@ use crate::{NodeContext, limits};
 /// The number is not listed, or a commit fails.
 pub async fn remove(context: &NodeContext, number: E164) -> Result<(), ApiError> {
     let (_, site) = tenant_and_site(context)?;
-    let malformed =
-        read_blocking(context, move |rows| malformed_entries(rows, &site, number)).await?;
+    let malformed = read_blocking(context, move |rows| malformed_entries(rows, &site, number)).await?;
     for number in malformed.into_iter().chain([number]) {
         propose(context, None, CrmChange::Task(TaskChange::OptIn { number })).await?;
     }
@@ -64,11 +63,7 @@ pub fn missing_entries(rows: &dyn RowsRead, site: &Site, malformed: E164) -> Vec
     while why.len() > TASK_TEXT_BYTES {
         why.pop();
     }
-    let entry = |number| NewOptOut {
-        number,
-        why: why.clone(),
-        call: original.call,
-    };
+    let entry = |number| NewOptOut { number, why: why.clone(), call: original.call };
     numbers.into_iter().map(entry).collect()
 }
 
@@ -95,17 +90,13 @@ fn malformed_entries(rows: &dyn RowsRead, site: &Site, real: E164) -> BTreeSet<E
         let numbers = std::iter::successors(Some(*range.start()), next);
         found.extend(numbers.take_while(|number| range.contains(number)));
     }
-    found.retain(|number| {
-        phone::corrections(&site.numbering, *number).contains(&real) && is_listed(number)
-    });
+    found.retain(|number| phone::corrections(&site.numbering, *number).contains(&real) && is_listed(number));
     found
 }
 
 fn next_entry(rows: &dyn RowsRead, tenant: &TenantId, after: E164) -> Option<E164> {
     let (prefix, after) = (keys::opt_outs(tenant), keys::opt_out(tenant, after));
-    let (key, _) = rows
-        .scan(Table::OptOut, &prefix, Some(after.as_slice()), 1)
-        .pop()?;
+    let (key, _) = rows.scan(Table::OptOut, &prefix, Some(after.as_slice()), 1).pop()?;
     number_in_key(&key, &prefix)
 }
 
@@ -129,31 +120,19 @@ mod tests {
             call: None,
             sms_stops: BTreeSet::new(),
         };
-        rows.replace(
-            Table::OptOut,
-            &keys::opt_out(&site.tenant, number),
-            encode_row(&entry),
-        );
+        rows.replace(Table::OptOut, &keys::opt_out(&site.tenant, number), encode_row(&entry));
     }
 
     #[test]
     fn the_real_number_is_added_once_and_stays_removed() {
         let (site, mut rows) = (Site::default(), MemRows::default());
-        let [real, with_zero, with_extension, other] = [
-            "+442079460456",
-            "+4402079460456",
-            "+44207946045612",
-            "+4402079460457",
-        ]
-        .map(|text| text.parse::<E164>().expect(text));
+        let [real, with_zero, with_extension, other] =
+            ["+442079460456", "+4402079460456", "+44207946045612", "+4402079460457"]
+                .map(|text| text.parse::<E164>().expect(text));
         for number in [with_zero, with_extension, other] {
             add(&mut rows, &site, number);
         }
-        let expected = NewOptOut {
-            number: real,
-            why: "corrected from …0456: letter".to_owned(),
-            call: None,
-        };
+        let expected = NewOptOut { number: real, why: "corrected from …0456: letter".to_owned(), call: None };
         assert_eq!(missing_entries(&rows, &site, with_zero), [expected]);
         add(&mut rows, &site, real);
         assert!(missing_entries(&rows, &site, with_zero).is_empty());

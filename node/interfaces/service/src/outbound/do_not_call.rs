@@ -18,15 +18,10 @@ pub fn unlisted_numbers(rows: &dyn RowsRead, tenant: &TenantId, profile: &Profil
         return Vec::new();
     }
     let stored = read_customer(rows, tenant, &profile.id).map(|customer| customer.profile.numbers);
-    let numbers = profile
-        .numbers
-        .iter()
-        .copied()
-        .chain(stored.unwrap_or_default());
+    let numbers = profile.numbers.iter().copied().chain(stored.unwrap_or_default());
     numbers
         .filter(|number| {
-            read_opt_out(rows, tenant, *number)
-                .is_none_or(|entry| entry.is_from_import() || entry.is_from_sms())
+            read_opt_out(rows, tenant, *number).is_none_or(|entry| entry.is_from_import() || entry.is_from_sms())
         })
         .collect()
 }
@@ -46,18 +41,7 @@ pub fn global_list_changes(numbers: &[E164], why: &str) -> Vec<CrmChange> {
 
 /// The commands that add these numbers to a client's list, or to the global one.
 pub fn list_changes(client: Option<&ClientName>, numbers: &[E164], why: &str) -> Vec<CrmChange> {
-    let entry = |number: &E164| NewOptOut {
-        number: *number,
-        why: why.to_owned(),
-        call: None,
-    };
+    let entry = |number: &E164| NewOptOut { number: *number, why: why.to_owned(), call: None };
     let parts = numbers.chunks(OPT_OUTS_PER_COMMAND);
-    parts
-        .map(|part| {
-            CrmChange::Task(add_command(
-                client.cloned(),
-                part.iter().map(entry).collect(),
-            ))
-        })
-        .collect()
+    parts.map(|part| CrmChange::Task(add_command(client.cloned(), part.iter().map(entry).collect()))).collect()
 }

@@ -51,9 +51,7 @@ impl LeadParser<'_> {
     pub fn lead(&self, mut line: api::TaskLine, headings: &[String]) -> Result<ParsedLead, String> {
         let mut input = line.lead.take().unwrap_or_default();
         let action = action_of(&input)?;
-        let written = non_blank(line.number.take())
-            .into_iter()
-            .chain(std::mem::take(&mut input.alternates));
+        let written = non_blank(line.number.take()).into_iter().chain(std::mem::take(&mut input.alternates));
         let (numbers, mut warning) = match self.numbers(written) {
             // The ID may still identify the lead to close.
             Err(why)
@@ -81,12 +79,7 @@ impl LeadParser<'_> {
         self.add_variables(&lead, &mut line.data);
         let minimal = api::TaskLine {
             customer: line.customer.clone().filter(|_| primary.is_none()),
-            data: line
-                .data
-                .get(EMAIL)
-                .map(|address| (EMAIL.to_owned(), address.clone()))
-                .into_iter()
-                .collect(),
+            data: line.data.get(EMAIL).map(|address| (EMAIL.to_owned(), address.clone())).into_iter().collect(),
             ..api::TaskLine::default()
         };
         let is_oversized = lead.text_bytes() > LEAD_BYTES;
@@ -108,10 +101,7 @@ impl LeadParser<'_> {
             }
             parsed => parsed?,
         };
-        Ok(ParsedLead {
-            new: NewLead { task, lead, action },
-            warning,
-        })
+        Ok(ParsedLead { new: NewLead { task, lead, action }, warning })
     }
 
     /// A plain task.
@@ -122,9 +112,7 @@ impl LeadParser<'_> {
 
     /// Sets a lead's time zones from its columns. Returns warnings if the campaign uses local hours.
     fn add_time_zones(&self, lead: &mut Lead, number: Option<E164>) -> Vec<String> {
-        let is_nanp = number.map_or(self.site.numbering.country == "1", |number| {
-            number.to_string().starts_with("+1")
-        });
+        let is_nanp = number.map_or(self.site.numbering.country == "1", |number| number.to_string().starts_with("+1"));
         let now = i64::try_from(strowger_platform::alarms::wall().0).unwrap_or_default();
         let now = jiff::Timestamp::from_millisecond(now).unwrap_or_default();
         let (zones, warnings) = self.zones.borrow_mut().resolve(&lead.columns, is_nanp, now);
@@ -138,10 +126,7 @@ impl LeadParser<'_> {
     /// Takes the campaign's missing variables from a lead's columns.
     fn add_variables(&self, lead: &Lead, data: &mut Variables) {
         let spec = self.site.campaign(self.campaign);
-        for name in spec
-            .into_iter()
-            .flat_map(|spec| spec.content.list_columns())
-        {
+        for name in spec.into_iter().flat_map(|spec| spec.content.list_columns()) {
             if let Some(value) = lead.variable(name) {
                 data.entry(name.to_owned()).or_insert(value);
             }
@@ -149,10 +134,7 @@ impl LeadParser<'_> {
     }
 
     /// The distinct valid numbers, and a warning. It is an error if all are invalid.
-    fn numbers(
-        &self,
-        written: impl IntoIterator<Item = String>,
-    ) -> Result<(Vec<E164>, Option<String>), String> {
+    fn numbers(&self, written: impl IntoIterator<Item = String>) -> Result<(Vec<E164>, Option<String>), String> {
         let (mut numbers, mut invalid) = (Vec::new(), None);
         for text in written.into_iter().take(LEAD_NUMBERS + LEAD_OTHER_NUMBERS) {
             match phone::parse(&self.site.numbering, &text) {
@@ -164,8 +146,9 @@ impl LeadParser<'_> {
         let warning = match invalid {
             Some(why) if numbers.is_empty() => return Err(why),
             Some(why) => Some(format!("a number is skipped: {why}")),
-            None => (numbers.len() > LEAD_NUMBERS)
-                .then(|| format!("only the first {LEAD_NUMBERS} numbers are dialled")),
+            None => {
+                (numbers.len() > LEAD_NUMBERS).then(|| format!("only the first {LEAD_NUMBERS} numbers are dialled"))
+            }
         };
         Ok((numbers, warning))
     }
@@ -177,10 +160,7 @@ impl LeadParser<'_> {
                 .ok_or_else(|| format!("invalid time \"{text:.40}\""))
         });
         let data = task_data(line.data, &zone)?;
-        let (named, agent) = (
-            non_blank(line.customer).map(CustomerId::from),
-            non_blank(line.agent),
-        );
+        let (named, agent) = (non_blank(line.customer).map(CustomerId::from), non_blank(line.agent));
         if !self.reader.scope.is_unrestricted() {
             // A task shows its customer's number, so a scoped principal may name only the client's own customers.
             let is_own = |id: &CustomerId| {
@@ -190,10 +170,7 @@ impl LeadParser<'_> {
             if let Some(id) = named.as_ref().filter(|id| !is_own(id)) {
                 return Err(format!("no such customer {id}"));
             }
-            if let Some(id) = agent
-                .as_deref()
-                .filter(|id| !self.reader.sees(ScopedResource::Agent(id)))
-            {
+            if let Some(id) = agent.as_deref().filter(|id| !self.reader.sees(ScopedResource::Agent(id))) {
                 return Err(format!("no such agent {id}"));
             }
         }
@@ -215,56 +192,33 @@ impl LeadParser<'_> {
         }
         if let Some(spec) = self.site.campaign(self.campaign) {
             let now = strowger_platform::alarms::wall();
-            spec.content.check_recipient(
-                self.rows,
-                &self.site.tenant,
-                &task,
-                now,
-                FEATURE_LEVEL,
-            )?;
+            spec.content.check_recipient(self.rows, &self.site.tenant, &task, now, FEATURE_LEVEL)?;
         }
         Ok(task)
     }
 
     /// What the commit would refuse, so that a dry run finds it too.
     fn check_references(&self, task: &NewTask) -> Result<(), String> {
-        if let Some(agent) = task
-            .agent
-            .as_ref()
-            .filter(|agent| !self.site.agents.contains_key(*agent))
-        {
+        if let Some(agent) = task.agent.as_ref().filter(|agent| !self.site.agents.contains_key(*agent)) {
             return Err(format!("no such agent {agent}"));
         }
-        let customer = task.customer.as_ref().map(|id| {
-            self.customer(id)
-                .ok_or_else(|| format!("no such customer {id}"))
-        });
-        let has_primary = customer
-            .transpose()?
-            .is_some_and(|found| !found.profile.numbers.is_empty());
-        let medium = self
-            .site
-            .campaign(self.campaign)
-            .and_then(|spec| spec.content.medium());
+        let customer =
+            task.customer.as_ref().map(|id| self.customer(id).ok_or_else(|| format!("no such customer {id}")));
+        let has_primary = customer.transpose()?.is_some_and(|found| !found.profile.numbers.is_empty());
+        let medium = self.site.campaign(self.campaign).and_then(|spec| spec.content.medium());
         (task.number.is_some() || has_primary || medium == Some(Medium::Email))
             .then_some(())
             .ok_or_else(|| "no phone number".to_owned())
     }
 
     /// The customer with this number or address: the one with `id`, or else the only one for the campaign's client.
-    fn matching_customer(
-        &self,
-        id: Option<&str>,
-        number: Option<E164>,
-        data: &TaskData,
-    ) -> Option<CustomerId> {
+    fn matching_customer(&self, id: Option<&str>, number: Option<E164>, data: &TaskData) -> Option<CustomerId> {
         let mut found = match number {
             Some(number) => customers_by_number(self.rows, &self.site.tenant, number),
             None => customers_at(self.rows, &self.site.tenant, data.values.get(EMAIL)?),
         };
         found.retain(|one| {
-            one.is_visible_to(self.client())
-                && (one.profile.client.is_some() || !self.reader.scope.is_client_scope())
+            one.is_visible_to(self.client()) && (one.profile.client.is_some() || !self.reader.scope.is_client_scope())
         });
         let is_only = found.len() == 1;
         let mut ids = found.into_iter().map(|one| one.profile.id);
@@ -273,39 +227,26 @@ impl LeadParser<'_> {
 
     fn customer(&self, id: &CustomerId) -> Option<Customer> {
         let tenant = &self.site.tenant;
-        read_customer(
-            self.rows,
-            tenant,
-            &canonical_id(self.rows, tenant, id.clone()),
-        )
+        read_customer(self.rows, tenant, &canonical_id(self.rows, tenant, id.clone()))
     }
 
     fn client(&self) -> Option<&ClientName> {
-        self.site
-            .client_of_campaign(self.site.campaign(self.campaign)?)
+        self.site.client_of_campaign(self.site.campaign(self.campaign)?)
     }
 }
 
 fn action_of(input: &api::LeadRequest) -> Result<LeadAction, String> {
-    let status = input
-        .status
-        .as_deref()
-        .or_else(|| column(&input.columns, "status"))
-        .unwrap_or_default();
+    let status = input.status.as_deref().or_else(|| column(&input.columns, "status")).unwrap_or_default();
     let implied = || {
         let mut cells = input.columns.iter();
         let is_marked = cells.any(|(heading, text)| DncColumn::of(heading).is_marked(text));
-        is_marked
-            .then_some(LeadTreatment::Dnc)
-            .or_else(|| treatment_of(status))
+        is_marked.then_some(LeadTreatment::Dnc).or_else(|| treatment_of(status))
     };
     match input.treatment.or_else(implied) {
         Some(LeadTreatment::Dial) if input.treatment.is_none() => {
             let mut cells = input.columns.iter();
             match cells.find_map(|(heading, text)| DncColumn::of(heading).doubt(heading, text)) {
-                Some(doubt) => Err(format!(
-                    "{doubt}; omit the column, or set `treatment` to dial, finished or dnc"
-                )),
+                Some(doubt) => Err(format!("{doubt}; omit the column, or set `treatment` to dial, finished or dnc")),
                 None => Ok(LeadAction::Dial),
             }
         }
@@ -313,16 +254,12 @@ fn action_of(input: &api::LeadRequest) -> Result<LeadAction, String> {
         Some(LeadTreatment::Finished) => Ok(LeadAction::Finish),
         Some(LeadTreatment::Dnc) => Ok(LeadAction::DoNotCall),
         Some(LeadTreatment::Suppress) => Ok(LeadAction::Suppress),
-        None => Err(format!(
-            "unknown status \"{status:.40}\": set `treatment` to dial, finished or dnc"
-        )),
+        None => Err(format!("unknown status \"{status:.40}\": set `treatment` to dial, finished or dnc")),
     }
 }
 
 fn column<'c>(columns: &'c BTreeMap<String, String>, name: &str) -> Option<&'c str> {
-    let found = columns
-        .iter()
-        .find(|(heading, _)| heading.eq_ignore_ascii_case(name));
+    let found = columns.iter().find(|(heading, _)| heading.eq_ignore_ascii_case(name));
     found.map(|(_, text)| text.as_str())
 }
 
@@ -330,25 +267,13 @@ fn column<'c>(columns: &'c BTreeMap<String, String>, name: &str) -> Option<&'c s
 fn details(input: api::LeadRequest, row_id: Option<&str>, headings: &[String]) -> Lead {
     let part = |name| column(&input.columns, name).unwrap_or_default();
     let name = non_blank(input.name).unwrap_or_else(|| {
-        full_name(
-            part("first_name"),
-            "",
-            column(&input.columns, "last_name").unwrap_or(part("name")),
-        )
+        full_name(part("first_name"), "", column(&input.columns, "last_name").unwrap_or(part("name")))
     });
     let external_id = non_blank(input.external_id);
-    let weak_id = row_id
-        .filter(|_| !name.is_empty())
-        .map(|id| format!("{id} {name}"));
-    let mut columns: Vec<(String, String)> = input
-        .columns
-        .into_iter()
-        .filter(|(_, text)| !text.is_empty())
-        .collect();
+    let weak_id = row_id.filter(|_| !name.is_empty()).map(|id| format!("{id} {name}"));
+    let mut columns: Vec<(String, String)> = input.columns.into_iter().filter(|(_, text)| !text.is_empty()).collect();
     columns.sort_by_cached_key(|(heading, _)| headings.iter().position(|one| one == heading));
-    let cells = columns
-        .iter()
-        .filter(|(heading, text)| text.contains('@') && is_own_email(heading));
+    let cells = columns.iter().filter(|(heading, text)| text.contains('@') && is_own_email(heading));
     let texts = cells.map(|(_, text)| text).chain(&input.email);
     let mut emails: Vec<String> = texts
         .flat_map(|text| text.split([',', ';', ' ', '<', '>']))
@@ -358,10 +283,7 @@ fn details(input: api::LeadRequest, row_id: Option<&str>, headings: &[String]) -
     emails.sort();
     emails.dedup();
     Lead {
-        id_hash: external_id
-            .as_ref()
-            .or(weak_id.as_ref())
-            .map(|id| id_hash(id)),
+        id_hash: external_id.as_ref().or(weak_id.as_ref()).map(|id| id_hash(id)),
         external_id: external_id.unwrap_or_default(),
         status: input.status.unwrap_or_default(),
         name,
@@ -375,33 +297,22 @@ fn details(input: api::LeadRequest, row_id: Option<&str>, headings: &[String]) -
 fn is_own_email(heading: &str) -> bool {
     let folded = fold(heading);
     let has_any = |words: &str| words.split(' ').any(|word| folded.contains(word));
-    has_any("mail 邮 courriel correo")
-        && !has_any("owner agent dealer rep manager vendor broker referr")
+    has_any("mail 邮 courriel correo") && !has_any("owner agent dealer rep manager vendor broker referr")
 }
 
 /// Drops empty values, and normalises the e-mail address and the appointment.
 fn task_data(values: Variables, zone: &TimeZone) -> Result<TaskData, String> {
-    let values = values
-        .into_iter()
-        .filter_map(|(name, value)| Some((name, non_blank(Some(value))?)));
-    let mut data = TaskData {
-        appointment: None,
-        values: values.collect(),
-    };
+    let values = values.into_iter().filter_map(|(name, value)| Some((name, non_blank(Some(value))?)));
+    let mut data = TaskData { appointment: None, values: values.collect() };
     if let Some(address) = data.values.get_mut(EMAIL) {
         *address = address.trim().to_lowercase();
     }
     if let Some(text) = data.values.get_mut(APPOINTMENT) {
-        data.appointment =
-            strowger_analytics::statistics::parse_time(text, zone).filter(|_| text.contains(':'));
-        let local = text
-            .parse::<jiff::civil::DateTime>()
-            .or_else(|_| text.parse().map(|utc| zone.to_datetime(utc)));
+        data.appointment = strowger_analytics::statistics::parse_time(text, zone).filter(|_| text.contains(':'));
+        let local = text.parse::<jiff::civil::DateTime>().or_else(|_| text.parse().map(|utc| zone.to_datetime(utc)));
         let local = local.ok().filter(|_| data.appointment.is_some());
         let local = local.ok_or_else(|| {
-            format!(
-                "invalid appointment \"{text:.40}\": use a date and time such as 2027-03-01 09:30"
-            )
+            format!("invalid appointment \"{text:.40}\": use a date and time such as 2027-03-01 09:30")
         })?;
         *text = local.strftime("%Y-%m-%d %H:%M").to_string();
     }

@@ -39,9 +39,7 @@ impl Reader {
     /// True for a queue that an agent serves, or that is in another principal's scope.
     pub fn works_for(&self, site: &Site, queue: &QueueName) -> bool {
         match self.own_agent() {
-            Some(agent) => agent
-                .queues(site.agents.get(&agent.id))
-                .any(|own| own == queue),
+            Some(agent) => agent.queues(site.agents.get(&agent.id)).any(|own| own == queue),
             None => self.scope.has_queue(queue),
         }
     }
@@ -57,11 +55,7 @@ impl Reader {
         let index = || self.state().meta.index;
         let making = async {
             let mut list = self.agents();
-            list.retain(|agent| {
-                queue
-                    .as_ref()
-                    .is_none_or(|queue| agent.queues.contains(queue))
-            });
+            list.retain(|agent| queue.as_ref().is_none_or(|queue| agent.queues.contains(queue)));
             customer_names::name_agents(&self.context, &mut list).await?;
             let list = serde_json::to_vec(&list).map_err(|error| internal_error(&error))?;
             Ok::<Bytes, ApiError>(list.into())
@@ -78,18 +72,11 @@ impl Reader {
     /// The agents that the bearer sees.
     fn agents(&self) -> Vec<api::Agent> {
         let state = self.state();
-        state
-            .agents
-            .values()
-            .filter_map(|row| self.visible_agent(&state, row))
-            .collect()
+        state.agents.values().filter_map(|row| self.visible_agent(&state, row)).collect()
     }
 
     pub(super) fn visible_agent(&self, state: &State, row: &AgentRow) -> Option<api::Agent> {
-        if !self
-            .scope
-            .sees(state, ScopedResource::Agent(row.id.as_str()))
-        {
+        if !self.scope.sees(state, ScopedResource::Agent(row.id.as_str())) {
             return None;
         }
         let mut agent = view::acd::agent(state, row);
@@ -117,10 +104,7 @@ impl Reader {
         let mut list = {
             let state = self.state();
             let mut list = view::acd::callbacks(&state);
-            list.retain(|callback| {
-                self.scope
-                    .sees(&state, ScopedResource::Callback(&callback.id))
-            });
+            list.retain(|callback| self.scope.sees(&state, ScopedResource::Callback(&callback.id)));
             list
         };
         let ids = list.iter().filter_map(|callback| callback.customer.clone());
@@ -150,10 +134,7 @@ impl Reader {
         };
         let looked = self.context.boards.looks.get(scope.clone(), index, looking);
         let board = (*looked.await?).clone();
-        let shown = board
-            .queues
-            .iter()
-            .find(|one| Some(one.name.as_str()) == queue);
+        let shown = board.queues.iter().find(|one| Some(one.name.as_str()) == queue);
         let shown = shown.or(board.queues.first()).map(|one| one.name.clone());
         let board = self.complete_board(board, shown).await?;
         let board = serde_json::to_vec(&board).map_err(|error| internal_error(&error))?;
@@ -161,26 +142,17 @@ impl Reader {
     }
 
     fn board_viewer(&self) -> BoardViewer<'_> {
-        BoardViewer {
-            scope: &self.scope,
-            recent: &self.context.recent,
-            now: self.now(),
-        }
+        BoardViewer { scope: &self.scope, recent: &self.context.recent, now: self.now() }
     }
 
     /// The part of the board that depends only on the scope.
     pub(super) async fn scoped_board(&self, frame: &Frame) -> Result<api::Board, ApiError> {
         let channels = channels(&self.context, &self.scope).await?;
-        let alarms = self
-            .context
-            .alarms_from(frame.findings.clone(), &self.scope);
+        let alarms = self.context.alarms_from(frame.findings.clone(), &self.scope);
         let by = self.board_viewer();
         let mut board = board::board(&self.state(), &by, &frame.census, alarms);
         board.channels = channels;
-        self.context
-            .boards
-            .next_hour
-            .fill(&mut board.queues, by.now);
+        self.context.boards.next_hour.fill(&mut board.queues, by.now);
         Ok(board)
     }
 
@@ -205,9 +177,7 @@ impl Reader {
             (call.name, _) = people.name_and_tier(call.customer.as_ref(), told);
         }
         for agent in &mut board.notices {
-            agent
-                .reason
-                .take_if(|_| agent.why == "help" && self.hides_customers());
+            agent.reason.take_if(|_| agent.why == "help" && self.hides_customers());
         }
         name_alarms(&self.context, &mut board.alarms).await?;
         Ok(board)
@@ -239,15 +209,8 @@ impl Reader {
     /// Stores the audio of an outage notice on a quorum of nodes.
     pub async fn store_notice(&self, wav: &[u8]) -> Result<BlobId, OperatorError> {
         let stored = self.context.blobs.store().put(wav).await;
-        let id = stored.map_err(|error| {
-            OperatorError::new(code::DATA_FOLDER, error.to_string(), "free disk space")
-        })?;
-        if !self
-            .context
-            .blobs
-            .replicate(&self.context.cluster, &BTreeSet::from([id]))
-            .await
-        {
+        let id = stored.map_err(|error| OperatorError::new(code::DATA_FOLDER, error.to_string(), "free disk space"))?;
+        if !self.context.blobs.replicate(&self.context.cluster, &BTreeSet::from([id])).await {
             return Err(OperatorError::new(
                 code::BLOB_MAJORITY,
                 "cannot replicate the notice to a quorum of nodes",
@@ -258,25 +221,14 @@ impl Reader {
     }
 }
 
-async fn channels(
-    context: &NodeContext,
-    scope: &AccessScope,
-) -> Result<Vec<api::BoardChannel>, ApiError> {
+async fn channels(context: &NodeContext, scope: &AccessScope) -> Result<Vec<api::BoardChannel>, ApiError> {
     let now = context.now();
     let sources = {
         let state = context.state.read();
-        board_sources(&state, now, scope, |name| {
-            scope.sees_stats(&state, StatsGrouping::Channel, name)
-        })
+        board_sources(&state, now, scope, |name| scope.sees_stats(&state, StatsGrouping::Channel, name))
     };
     if sources.is_empty() {
         return Ok(Vec::new());
     }
-    read_blocking(context, move |rows| {
-        sources
-            .iter()
-            .map(|source| source.read(rows, now))
-            .collect()
-    })
-    .await
+    read_blocking(context, move |rows| sources.iter().map(|source| source.read(rows, now)).collect()).await
 }

@@ -22,20 +22,12 @@ impl Reader {
     }
 
     /// What an e-mail reply by `author` starts with.
-    pub fn reply_defaults(
-        &self,
-        row: &ConversationRow,
-        author: &str,
-    ) -> Option<api::ReplyDefaults> {
+    pub fn reply_defaults(&self, row: &ConversationRow, author: &str) -> Option<api::ReplyDefaults> {
         self.require_envelopes(row.medium()).ok()?;
         let site = self.site().ok()?;
         let (to, cc) = participants::reply_recipients(self.rows(), &site, row, None);
         Some(api::ReplyDefaults {
-            from: participants::reply_address(
-                self.rows(),
-                &site.accounts.get(&row.account)?.email,
-                row,
-            ),
+            from: participants::reply_address(self.rows(), &site.accounts.get(&row.account)?.email, row),
             signature: site.email_signature(&row.account, author),
             to: self.masked_addresses(to),
             cc: self.masked_addresses(cc),
@@ -62,11 +54,8 @@ impl Reader {
         let mut envelope = self.typed_envelope(row, new)?;
         if new.reply_all {
             let (_, cc) = self.default_recipients(row, &envelope)?;
-            let missing: Vec<String> = self
-                .masked_addresses(cc)
-                .into_iter()
-                .filter(|one| !envelope.is_addressed_to(one))
-                .collect();
+            let missing: Vec<String> =
+                self.masked_addresses(cc).into_iter().filter(|one| !envelope.is_addressed_to(one)).collect();
             envelope.cc.extend(missing);
         }
         Ok(envelope)
@@ -95,10 +84,7 @@ impl Reader {
             envelope.to = to;
         }
         if envelope.to.is_empty() {
-            return Err(ApiError::bad_request(
-                "the message has no recipient",
-                "give an address in `to`",
-            ));
+            return Err(ApiError::bad_request("the message has no recipient", "give an address in `to`"));
         }
         envelope.cc.extend(cc.into_iter().filter(|_| new.reply_all));
         envelope.dedup();
@@ -121,11 +107,7 @@ impl Reader {
                 continue;
             }
             let matching = |known: &[String]| -> Vec<String> {
-                known
-                    .iter()
-                    .filter(|known| mask_addresses(known).eq_ignore_ascii_case(one))
-                    .cloned()
-                    .collect()
+                known.iter().filter(|known| mask_addresses(known).eq_ignore_ascii_case(one)).cloned().collect()
             };
             let mut found = matching(expected);
             if found.is_empty() {
@@ -152,31 +134,17 @@ impl Reader {
     ) -> Result<ConversationAction, ApiError> {
         let Some(to) = to else {
             return match replaces {
-                Some(_) => Err(ApiError::bad_request(
-                    "`replaces` needs a corrected address",
-                    "give it in `to`",
-                )),
+                Some(_) => Err(ApiError::bad_request("`replaces` needs a corrected address", "give it in `to`")),
                 None => Ok(ConversationAction::Retry(seq)),
             };
         };
         self.require_envelopes(row.medium())?;
-        let message = read::message(
-            self.rows(),
-            MessageId {
-                conversation: row.id,
-                seq,
-            },
-        );
-        let failed: Vec<String> = message
-            .into_iter()
-            .flat_map(|message| message.undelivered)
-            .map(|one| one.address)
-            .collect();
+        let message = read::message(self.rows(), MessageId { conversation: row.id, seq });
+        let failed: Vec<String> =
+            message.into_iter().flat_map(|message| message.undelivered).map(|one| one.address).collect();
         Ok(ConversationAction::Readdress {
             seq,
-            replaces: self
-                .resolve_recipients(row, replaces.as_slice(), &failed)?
-                .pop(),
+            replaces: self.resolve_recipients(row, replaces.as_slice(), &failed)?.pop(),
             to: parse_email_address(&to)?,
         })
     }
@@ -189,10 +157,7 @@ impl Reader {
         let envelope = MailEnvelope {
             to: new.to.clone(),
             cc: new.cc.clone(),
-            parent: new.forward.or(new.reply_to).map(|seq| MessageId {
-                conversation: row.id,
-                seq,
-            }),
+            parent: new.forward.or(new.reply_to).map(|seq| MessageId { conversation: row.id, seq }),
             is_forward: new.forward.is_some(),
             is_quoting: new.quote,
             ..MailEnvelope::default()
@@ -209,10 +174,7 @@ impl Reader {
             ));
         }
         if envelope.is_forward && (new.reply_all || new.reply_to.is_some()) {
-            return Err(ApiError::bad_request(
-                "a forward cannot also be a reply",
-                "omit `reply_all` and `reply_to`",
-            ));
+            return Err(ApiError::bad_request("a forward cannot also be a reply", "omit `reply_all` and `reply_to`"));
         }
         Ok(envelope)
     }
@@ -222,10 +184,8 @@ impl Reader {
         row: &ConversationRow,
         envelope: &MailEnvelope,
     ) -> Result<(Vec<String>, Vec<String>), ApiError> {
-        let load = |id: MessageId| {
-            read::message(self.rows(), id)
-                .ok_or_else(|| ApiError::not_found(format!("message {id}")))
-        };
+        let load =
+            |id: MessageId| read::message(self.rows(), id).ok_or_else(|| ApiError::not_found(format!("message {id}")));
         let (parent, site) = (envelope.parent.map(load).transpose()?, self.site()?);
         Ok(match envelope.is_forward {
             true => (Vec::new(), Vec::new()),
@@ -238,9 +198,7 @@ impl Reader {
 pub fn parse_email_address(text: &str) -> Result<String, ApiError> {
     let text = text.trim();
     let named = text.strip_suffix('>').and_then(|rest| rest.split_once('<'));
-    let address = named
-        .filter(|(name, _)| !name.contains('@'))
-        .map_or(text, |(_, address)| address);
+    let address = named.filter(|(name, _)| !name.contains('@')).map_or(text, |(_, address)| address);
     match is_address(address) && !address.starts_with(HIDDEN) && !text.contains(char::is_control) {
         true => Ok(address.to_owned()),
         false => Err(ApiError::bad_request(

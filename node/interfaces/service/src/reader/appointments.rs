@@ -34,9 +34,7 @@ struct Calendar {
 impl Calendar {
     fn date_of(&self, at: TimeMs) -> Date {
         let stamp = at.timestamp();
-        self.zone
-            .to_datetime(stamp.unwrap_or(Timestamp::MAX))
-            .date()
+        self.zone.to_datetime(stamp.unwrap_or(Timestamp::MAX)).date()
     }
 
     /// The local time, with its UTC offset in the hour that DST repeats.
@@ -49,23 +47,18 @@ impl Calendar {
     }
 
     fn is_ambiguous(&self, local: &str) -> bool {
-        local
-            .parse::<DateTime>()
-            .is_ok_and(|local| self.zone.to_ambiguous_timestamp(local).is_ambiguous())
+        local.parse::<DateTime>().is_ok_and(|local| self.zone.to_ambiguous_timestamp(local).is_ambiguous())
     }
 
     /// The days from `first`, or today, to the booking horizon.
     fn days(&self, first: Option<Date>) -> impl Iterator<Item = Date> {
         let last = self.date_of(self.now.plus(u64::from(self.spec.horizon_days) * DAY_MS));
         let first = first.unwrap_or_else(|| self.date_of(self.now));
-        std::iter::successors(Some(first), |day| day.tomorrow().ok())
-            .take_while(move |day| *day <= last)
+        std::iter::successors(Some(first), |day| day.tomorrow().ok()).take_while(move |day| *day <= last)
     }
 
     fn starts(&self, day: Date) -> Vec<TimeMs> {
-        let earliest = self
-            .now
-            .plus(self.spec.notice.map_or(0, |notice| notice.as_ms()));
+        let earliest = self.now.plus(self.spec.notice.map_or(0, |notice| notice.as_ms()));
         let mut starts = slots_on(&self.hours, day, self.spec.slot.as_ms());
         starts.retain(|start| *start > earliest);
         starts
@@ -74,10 +67,7 @@ impl Calendar {
     fn parse_start(&self, text: &str) -> Result<TimeMs, ApiError> {
         if text.parse::<Timestamp>().is_err() && self.is_ambiguous(text) {
             let what = format!("{text:.40} is skipped or repeated by a DST change");
-            return Err(ApiError::bad_request(
-                what,
-                "add the UTC offset, or use the slot's `start_at`",
-            ));
+            return Err(ApiError::bad_request(what, "add the UTC offset, or use the slot's `start_at`"));
         }
         let start = parse_time(text, &self.zone).ok_or_else(|| {
             let next = "use a time such as \"2027-01-04 09:00\", or next";
@@ -93,11 +83,7 @@ impl Calendar {
     fn unavailable(&self, what: &str) -> ApiError {
         let name = &self.name;
         let next = format!("see `strowger appointment slots {name}`");
-        ApiError::new(
-            code::SLOT_UNAVAILABLE,
-            format!("station {name} has {what}"),
-            next,
-        )
+        ApiError::new(code::SLOT_UNAVAILABLE, format!("station {name} has {what}"), next)
     }
 }
 
@@ -106,11 +92,8 @@ impl Reader {
     pub fn stations(&self) -> Result<Vec<api::Station>, ApiError> {
         let site = self.site()?;
         let clients = visible_clients(&self.state(), &site, &self.scope);
-        let visible = site
-            .records
-            .stations
-            .iter()
-            .filter(|(_, spec)| spec.client.iter().all(|own| clients.contains(own)));
+        let visible =
+            site.records.stations.iter().filter(|(_, spec)| spec.client.iter().all(|own| clients.contains(own)));
         let stations = visible.filter_map(|(name, spec)| {
             Some(api::Station {
                 name: name.clone(),
@@ -132,17 +115,15 @@ impl Reader {
         days: usize,
     ) -> Result<Vec<api::AppointmentSlot>, ApiError> {
         let calendar = self.calendar(station)?;
-        let slots = calendar
-            .days(first)
-            .take(days)
-            .flat_map(|day| self.slot_bookings(&calendar, day))
-            .map(|(start, booked)| api::AppointmentSlot {
+        let slots = calendar.days(first).take(days).flat_map(|day| self.slot_bookings(&calendar, day)).map(
+            |(start, booked)| api::AppointmentSlot {
                 start_at: start.into(),
                 end_at: start.plus(calendar.spec.slot.as_ms()).into(),
                 local_start: calendar.local(start),
                 booked,
                 available: calendar.spec.capacity.saturating_sub(booked),
-            });
+            },
+        );
         Ok(slots.collect())
     }
 
@@ -157,11 +138,7 @@ impl Reader {
                 .ok_or_else(|| calendar.unavailable("no free slot"))?,
             text => calendar.parse_start(text)?,
         };
-        Ok(AppointmentSlot {
-            station: station.to_owned(),
-            start,
-            local_start: calendar.local(start),
-        })
+        Ok(AppointmentSlot { station: station.to_owned(), start, local_start: calendar.local(start) })
     }
 
     /// A page of the selected appointments between a position and a time. It may be short although more follow. Blocks.
@@ -175,22 +152,14 @@ impl Reader {
         let most = limits::APPOINTMENTS_READ;
         let positions = appointments_after(self.rows(), &self.tenant(), after, most + 1);
         let mut last = after;
-        for (read, (start, id)) in positions
-            .into_iter()
-            .take_while(|(start, _)| *start < to)
-            .enumerate()
-        {
+        for (read, (start, id)) in positions.into_iter().take_while(|(start, _)| *start < to).enumerate() {
             if read == most || page.appointments.len() >= limit {
                 page.next = Some(format!("{}-{}", last.0.0, last.1.0));
                 break;
             }
             if let Some(case) = self.row::<Case>(id) {
-                let own = case
-                    .appointments
-                    .iter()
-                    .filter(|one| one.start == start && is_selected(one));
-                page.appointments
-                    .extend(own.map(|one| view::crm::cases::appointment(&case, one)));
+                let own = case.appointments.iter().filter(|one| one.start == start && is_selected(one));
+                page.appointments.extend(own.map(|one| view::crm::cases::appointment(&case, one)));
             }
             last = (start, id);
         }
@@ -200,11 +169,7 @@ impl Reader {
     fn calendar(&self, name: &str) -> Result<Calendar, ApiError> {
         let (site, visible) = (self.site()?, self.stations()?);
         let known = visible.iter().map(|one| one.name.as_str());
-        let spec = site
-            .records
-            .stations
-            .get(name)
-            .filter(|_| visible.iter().any(|one| one.name == name));
+        let spec = site.records.stations.get(name).filter(|_| visible.iter().any(|one| one.name == name));
         let (spec, hours) = spec
             .and_then(|spec| Some((spec, site.hours.get(&spec.hours)?)))
             .ok_or_else(|| ApiError::unknown_name("station", name, known))?;
@@ -226,9 +191,7 @@ impl Reader {
         let period = (*first, last.plus(length));
         let bookings = station_bookings(self.rows(), &self.tenant(), &calendar.name, period);
         let count = |start: TimeMs| {
-            let overlapping = bookings
-                .iter()
-                .filter(|(from, to, _)| *from < start.plus(length) && *to > start);
+            let overlapping = bookings.iter().filter(|(from, to, _)| *from < start.plus(length) && *to > start);
             u32::try_from(overlapping.count()).unwrap_or(u32::MAX)
         };
         starts.iter().map(|start| (*start, count(*start))).collect()

@@ -48,27 +48,18 @@ impl Reader {
                 }
             })
         };
-        let heard = if heard.is_empty() {
-            String::new()
-        } else {
-            format!(" with {}", heard.join(" and "))
-        };
+        let heard = if heard.is_empty() { String::new() } else { format!(" with {}", heard.join(" and ")) };
         let mode = mode.as_deref().unwrap_or(MonitorMode::Hears.as_str());
         set_audit_target(&format!("{call}{heard}, {mode} at {at}"));
     }
 
     /// The selected live calls.
-    pub async fn calls(
-        &self,
-        is_selected: impl Fn(&api::Call) -> bool,
-    ) -> Result<Vec<api::Call>, ApiError> {
+    pub async fn calls(&self, is_selected: impl Fn(&api::Call) -> bool) -> Result<Vec<api::Call>, ApiError> {
         let (now, sounds) = (self.now(), self.context.gauges.live_quality());
         let mut list = {
             let state = self.state();
             let mut list = view::call::calls(&state, now, &sounds);
-            list.retain(|call| {
-                self.scope.sees(&state, ScopedResource::Call(&call.id)) && is_selected(call)
-            });
+            list.retain(|call| self.scope.sees(&state, ScopedResource::Call(&call.id)) && is_selected(call));
             for call in &mut list {
                 hide(&state, &self.scope, call);
             }
@@ -104,17 +95,10 @@ impl Reader {
     pub fn cdr(&self, row: &CdrRow, with_name: bool) -> api::Cdr {
         let cdr = view::call::cdr(&row.id.0.to_be_bytes(), row);
         let customer = row.customer.as_ref().filter(|_| with_name);
-        api::Cdr {
-            name: self.customer_name(&row.tenant, customer),
-            ..self.scope.withheld_in_cdr(row).redact(cdr)
-        }
+        api::Cdr { name: self.customer_name(&row.tenant, customer), ..self.scope.withheld_in_cdr(row).redact(cdr) }
     }
 
-    pub(super) fn customer_name(
-        &self,
-        tenant: &TenantId,
-        id: Option<&CustomerId>,
-    ) -> Option<String> {
+    pub(super) fn customer_name(&self, tenant: &TenantId, id: Option<&CustomerId>) -> Option<String> {
         let customer = read_customer(self.rows(), tenant, id.filter(|_| self.sees_names())?)?;
         Some(customer.profile.name).filter(|name| !name.is_empty())
     }
@@ -127,25 +111,16 @@ impl Reader {
 
     /// The next results of a search. Blocks.
     pub fn next_cdrs(&self, search: &mut CdrScan, limit: usize, with_names: bool) -> Vec<api::Cdr> {
-        let found = search
-            .next_indexed(self.rows(), &self.index(), Query::Everything, limit)
-            .into_iter();
+        let found = search.next_indexed(self.rows(), &self.index(), Query::Everything, limit).into_iter();
         found.map(|(_, row)| self.cdr(&row, with_names)).collect()
     }
 
     /// The number that is meant. The last caller of an agent can be called again by the code for that, and also
     /// by somebody who is shown only the end of the number.
-    pub fn resolve_redial(
-        &self,
-        tenant: &TenantId,
-        extension: &str,
-        to: String,
-    ) -> Result<String, ApiError> {
+    pub fn resolve_redial(&self, tenant: &TenantId, extension: &str, to: String) -> Result<String, ApiError> {
         let is_hidden = to.contains(HIDDEN) && !self.mask.shows_numbers();
         let state = self.state();
-        let code = state
-            .site(tenant)
-            .and_then(|site| FeatureCode::for_site(site, &to));
+        let code = state.site(tenant).and_then(|site| FeatureCode::for_site(site, &to));
         if code != Some(FeatureCode::CallAgain) && !is_hidden {
             return Ok(to);
         }
@@ -153,8 +128,7 @@ impl Reader {
         let last = state.last_caller(&station);
         // Agents see no other numbers that end like this one. Supervisors may mean somebody else.
         let is_agent = matches!(self.scope, AccessScope::Agent(..));
-        let last = last
-            .filter(|last| !is_hidden || is_agent && self.mask.redact_text(last) == to.as_str());
+        let last = last.filter(|last| !is_hidden || is_agent && self.mask.redact_text(last) == to.as_str());
         last.map(str::to_owned).ok_or_else(|| {
             let next = match is_hidden {
                 true => "the number is masked: schedule a callback instead",
@@ -167,26 +141,12 @@ impl Reader {
     /// Refuses a forward that would make a route end at an external number, which only administrators may configure.
     pub fn permit_forward(&self, action: &Action) -> Result<(), ApiError> {
         let (extension, numbers): (_, Vec<&String>) = match action {
-            Action::ExtensionForward {
-                extension,
-                always,
-                busy,
-                no_answer,
-                unreachable,
-                ..
-            } => (
-                extension,
-                [always, busy, no_answer, unreachable]
-                    .into_iter()
-                    .flatten()
-                    .collect(),
-            ),
-            Action::ExtensionFollowMe {
-                extension,
-                enabled: None | Some(true),
-                numbers,
-                ..
-            } => (extension, numbers.iter().flatten().collect()),
+            Action::ExtensionForward { extension, always, busy, no_answer, unreachable, .. } => {
+                (extension, [always, busy, no_answer, unreachable].into_iter().flatten().collect())
+            }
+            Action::ExtensionFollowMe { extension, enabled: None | Some(true), numbers, .. } => {
+                (extension, numbers.iter().flatten().collect())
+            }
             _ => return Ok(()),
         };
         let extension = Extension::from(extension.as_str());
@@ -196,30 +156,14 @@ impl Reader {
         };
         let chain = |by: &Extension, to: &str| state.forwarding_chain(&active.site, by, to);
         let is_diverted = |route: &ExtensionRoute| {
-            let is_overflow =
-                self.role == Role::Supervisor && matches!(route.source, RouteSource::Queue(_));
+            let is_overflow = self.role == Role::Supervisor && matches!(route.source, RouteSource::Queue(_));
             (is_overflow || active.delegated_routes.contains(route))
-                && chain(&route.extension, route.extension.as_str())
-                    .extensions
-                    .contains(&extension)
+                && chain(&route.extension, route.extension.as_str()).extensions.contains(&extension)
         };
         // Turning Follow Me on activates its stored list.
-        let activates = matches!(
-            action,
-            Action::ExtensionFollowMe {
-                enabled: Some(true),
-                numbers: None,
-                ..
-            }
-        );
-        let stored = state
-            .forwarding
-            .get(&(active.site.tenant.clone(), extension.clone()))
-            .filter(|_| activates);
-        let mut numbers = stored
-            .into_iter()
-            .flat_map(|row| &row.follow_me.numbers)
-            .chain(numbers);
+        let activates = matches!(action, Action::ExtensionFollowMe { enabled: Some(true), numbers: None, .. });
+        let stored = state.forwarding.get(&(active.site.tenant.clone(), extension.clone())).filter(|_| activates);
+        let mut numbers = stored.into_iter().flat_map(|row| &row.follow_me.numbers).chain(numbers);
         if numbers.any(|to| !to.is_empty() && chain(&extension, to).is_external)
             && active.site.extension_routes().iter().any(is_diverted)
         {
@@ -242,8 +186,7 @@ impl Reader {
         let record = self.row::<CdrRow>(call);
         let person = |tenant: &TenantId, customer: Option<&CustomerId>, number: &str| {
             let number = Some(number).filter(|number| !number.is_empty());
-            self.customer_name(tenant, customer)
-                .unwrap_or_else(|| number.unwrap_or("An anonymous caller").to_owned())
+            self.customer_name(tenant, customer).unwrap_or_else(|| number.unwrap_or("An anonymous caller").to_owned())
         };
         let state = self.state();
         // The site gives names to extensions, and agents have them there.
@@ -253,18 +196,15 @@ impl Reader {
             name.unwrap_or_else(|| agent.to_string())
         };
         // The customer of a call to the outside is the one who was called.
-        let names = |tenant: &TenantId,
-                     customer: Option<&CustomerId>,
-                     (from, to): (&str, Option<&str>)| CallSummariser {
-            caller: match to {
-                Some(_) => state
-                    .site(tenant)
-                    .map_or_else(|| from.to_owned(), |site| party_label(site, from)),
-                None => person(tenant, customer, from),
-            },
-            called: to.map(|to| person(tenant, customer, to)),
-            agent: &agent,
-        };
+        let names =
+            |tenant: &TenantId, customer: Option<&CustomerId>, (from, to): (&str, Option<&str>)| CallSummariser {
+                caller: match to {
+                    Some(_) => state.site(tenant).map_or_else(|| from.to_owned(), |site| party_label(site, from)),
+                    None => person(tenant, customer, from),
+                },
+                called: to.map(|to| person(tenant, customer, to)),
+                agent: &agent,
+            };
         let words = if let Some(row) = record {
             let to = Some(row.external_number()).filter(|to| !to.is_empty() && row.is_outbound());
             names(&row.tenant, row.customer.as_ref(), (&row.from, to)).summarise_cdr(&row)
@@ -292,8 +232,7 @@ impl Reader {
             found = call.ok_or_else(|| ApiError::not_found(format!("call {id}")))?;
         }
         // Shared agents may have been busy with another client's callers.
-        let is_visible =
-            |agent: &str| !self.scope.is_client_scope() || self.sees(ScopedResource::Agent(agent));
+        let is_visible = |agent: &str| !self.scope.is_client_scope() || self.sees(ScopedResource::Agent(agent));
         for one in &mut found {
             one.candidates.retain(|one| is_visible(&one.agent));
             one.excluded.retain(|one| is_visible(&one.agent));
@@ -322,12 +261,7 @@ impl Reader {
     }
 
     fn all_explanations(&self, id: u64) -> Vec<api::Explanation> {
-        let rows = scan_all(
-            self.rows(),
-            Table::Explanation,
-            id.to_be_bytes().into(),
-            None,
-        );
+        let rows = scan_all(self.rows(), Table::Explanation, id.to_be_bytes().into(), None);
         rows.take(limits::PAGE_MAX)
             .filter_map(|(_, value)| Some(view::acd::explanation(&decode_row(&value)?)))
             .collect()

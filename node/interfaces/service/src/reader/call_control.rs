@@ -26,10 +26,7 @@ impl Reader {
         if !site.extensions.contains_key(&from) && !self.scope.is_unrestricted() {
             return Err(self.forbid(&format!("has no access to {:.80}", request.from)));
         }
-        if let Some(ms) = request
-            .timeout_ms
-            .filter(|ms| !(1..=EXTENSION_RING_MS).contains(ms))
-        {
+        if let Some(ms) = request.timeout_ms.filter(|ms| !(1..=EXTENSION_RING_MS).contains(ms)) {
             return Err(ApiError::bad_request(
                 format!("invalid timeout_ms {ms}"),
                 &format!("use 1 to {EXTENSION_RING_MS}"),
@@ -58,10 +55,7 @@ impl Reader {
                 Err(self.forbid("may not send DTMF with `receive`"))
             }
             Action::CallDtmf { .. } => self.require_level(3, "sending DTMF"),
-            Action::CallListen {
-                whisper_to: Some(_),
-                ..
-            } => self.require_level(3, "whispering to a named leg"),
+            Action::CallListen { whisper_to: Some(_), .. } => self.require_level(3, "whispering to a named leg"),
             Action::CallRedirect { .. } => self.require_level(3, "redirecting a call"),
             _ => Ok(()),
         }
@@ -76,27 +70,20 @@ impl Principal {
         let is_same = |other: &str| to_e164(site, other) == Some(number);
         let is_default = site.extensions.contains_key(from)
             && external_numbers(site, &Caller::from_extension(from.clone())).contains(&number)
-            || site
-                .trunks
-                .values()
-                .any(|trunk| matches!(&trunk.caller_id, CallerId::Fixed(fixed) if is_same(fixed)));
+            || site.trunks.values().any(|trunk| matches!(&trunk.caller_id, CallerId::Fixed(fixed) if is_same(fixed)));
         let is_in_scope = |did: &str, target: &Target| match (&self.scope, target) {
             (AccessScope::Everything, _) => true,
             (AccessScope::Client(client), _) => site.client_of_number(did) == Some(&client.name),
             (_, Target::Extension(extension)) => extension == from,
-            (AccessScope::Agent(agent, _), Target::Queue(queue)) => site
-                .agents
-                .get(agent)
-                .is_some_and(|spec| spec.queues.contains(queue)),
+            (AccessScope::Agent(agent, _), Target::Queue(queue)) => {
+                site.agents.get(agent).is_some_and(|spec| spec.queues.contains(queue))
+            }
             (scope, Target::Queue(queue)) => scope.has_queue(queue),
             (_, Target::Group(_) | Target::Outside(_) | Target::Script(_)) => false,
         };
         let is_permitted = is_default
             || self.scope.is_unrestricted() && is_own_number(site, number)
-            || site
-                .numbers
-                .iter()
-                .any(|(did, spec)| is_in_scope(did, &spec.target) && is_same(did));
+            || site.numbers.iter().any(|(did, spec)| is_in_scope(did, &spec.target) && is_same(did));
         is_permitted.then_some(number)
     }
 }

@@ -19,16 +19,8 @@ const HEARTBEAT: Duration = Duration::from_secs(5);
 
 impl Reader {
     /// Like [`Self::inbox`], and keeps the inbox connected.
-    pub async fn follow_inbox(
-        &self,
-        id: AgentId,
-        after: Option<String>,
-    ) -> Result<api::AgentInbox, ApiError> {
-        let ttl = if after.is_some() {
-            STREAM_TTL
-        } else {
-            POLL_TTL
-        };
+    pub async fn follow_inbox(&self, id: AgentId, after: Option<String>) -> Result<api::AgentInbox, ApiError> {
+        let ttl = if after.is_some() { STREAM_TTL } else { POLL_TTL };
         let mut poll = Box::pin(self.inbox(id.clone(), after));
         loop {
             self.report_inbox(&id, ttl).await;
@@ -47,9 +39,7 @@ impl Reader {
 
     /// Shows or hides the agent's typing indicator, if the principal can reply in this chat.
     pub fn set_typing(&self, row: &ConversationRow, is_typing: bool) {
-        let can_reply = self
-            .agent()
-            .is_none_or(|own| row.is_active() && row.assignee() == Some(&own));
+        let can_reply = self.agent().is_none_or(|own| row.is_active() && row.assignee() == Some(&own));
         if is_open_chat(row) && can_reply {
             set_typing(&self.context, row.id, Side::Agent, is_typing);
         }
@@ -71,10 +61,7 @@ impl Reader {
             Role::Agent => self.agent().as_ref() == Some(id),
             Role::Admin | Role::Supervisor => {
                 let state = self.state();
-                state
-                    .agents
-                    .get(&key)
-                    .is_some_and(|row| MemoryRow::is_visible(row, self, &state))
+                state.agents.get(&key).is_some_and(|row| MemoryRow::is_visible(row, self, &state))
             }
             Role::Reader | Role::User | Role::Auditor => false,
         };

@@ -7,8 +7,8 @@ use std::time::Duration;
 use strowger_analytics::search::{Collection, Query};
 use strowger_api as api;
 use strowger_model::conversation::{
-    Attachment, AttachmentRow, CloseReason, ConversationAction, ConversationRow, Medium, Message,
-    MessageId, MessageSender, OutboundMessage, WakeTopic, read,
+    Attachment, AttachmentRow, CloseReason, ConversationAction, ConversationRow, Medium, Message, MessageId,
+    MessageSender, OutboundMessage, WakeTopic, read,
 };
 use strowger_model::ids::{AgentId, InteractionId};
 use strowger_model::time::TimeMs;
@@ -40,10 +40,7 @@ impl Reader {
         one.presence = self.chat_presence(row);
         one.agent_name = self.colleague_name(one.agent.as_deref());
         one.owner_name = self.colleague_name(one.owner.as_deref());
-        for (text, is_hidden) in [
-            (&mut one.name, !self.sees_names()),
-            (&mut one.subject, self.mask.hides_content()),
-        ] {
+        for (text, is_hidden) in [(&mut one.name, !self.sees_names()), (&mut one.subject, self.mask.hides_content())] {
             if is_hidden && !text.is_empty() {
                 HIDDEN.clone_into(text);
             }
@@ -57,14 +54,8 @@ impl Reader {
     }
 
     /// Operates on a conversation. An agent must hold it.
-    pub async fn act(
-        &self,
-        row: &ConversationRow,
-        action: ConversationAction,
-    ) -> Result<(), ApiError> {
-        conversation::act(&self.context, row.id, self.agent(), action)
-            .await
-            .map(drop)
+    pub async fn act(&self, row: &ConversationRow, action: ConversationAction) -> Result<(), ApiError> {
+        conversation::act(&self.context, row.id, self.agent(), action).await.map(drop)
     }
 
     /// The same, unless an inbound message follows message `seen`. One that crosses the commit reopens it.
@@ -76,27 +67,17 @@ impl Reader {
     ) -> Result<(), ApiError> {
         let id = row.id;
         let has_unseen = |last: u32| {
-            let mut later = (seen.saturating_add(1)..=last).rev().filter_map(|seq| {
-                read::message(
-                    self.rows(),
-                    MessageId {
-                        conversation: id,
-                        seq,
-                    },
-                )
-            });
-            later.any(|one| {
-                one.sender == MessageSender::Customer && !one.content.envelope.is_automatic
-            })
+            let mut later = (seen.saturating_add(1)..=last)
+                .rev()
+                .filter_map(|seq| read::message(self.rows(), MessageId { conversation: id, seq }));
+            later.any(|one| one.sender == MessageSender::Customer && !one.content.envelope.is_automatic)
         };
         if !has_unseen(row.messages) {
             let is_reversible = row.medium() != Medium::Chat
                 && self.context.has_level(3)
                 && matches!(
                     action,
-                    ConversationAction::Close { .. }
-                        | ConversationAction::Pending
-                        | ConversationAction::Snooze(_)
+                    ConversationAction::Close { .. } | ConversationAction::Pending | ConversationAction::Snooze(_)
                 );
             let reply = conversation::act(&self.context, id, self.agent(), action).await?;
             if !is_reversible || !has_unseen(reply.message.seq) {
@@ -104,11 +85,7 @@ impl Reader {
             }
             self.act(row, ConversationAction::Resume).await?;
         }
-        Err(ApiError::new(
-            code::REFUSED,
-            format!("{id} has a new message"),
-            "read it, then try again",
-        ))
+        Err(ApiError::new(code::REFUSED, format!("{id} has a new message"), "read it, then try again"))
     }
 
     /// Renders a conversation after a change, which may have moved it out of scope.
@@ -117,11 +94,7 @@ impl Reader {
     }
 
     /// Commits a `Send` action, and returns its message.
-    pub async fn reply(
-        &self,
-        row: &ConversationRow,
-        action: ConversationAction,
-    ) -> Result<Message, ApiError> {
+    pub async fn reply(&self, row: &ConversationRow, action: ConversationAction) -> Result<Message, ApiError> {
         let reply = conversation::act(&self.context, row.id, self.agent(), action).await?;
         self.set_typing(row, false);
         self.sent_message(reply.message).await
@@ -150,10 +123,7 @@ impl Reader {
         for message in &mut page {
             mask.redact_content(&mut message.content);
         }
-        Ok(page
-            .into_iter()
-            .map(|message| self.render_message(message))
-            .collect())
+        Ok(page.into_iter().map(|message| self.render_message(message)).collect())
     }
 
     pub fn render_message(&self, mut message: Message) -> api::ConversationMessage {
@@ -180,8 +150,7 @@ impl Reader {
     /// The messages whose delivery failed or is unknown. Blocks.
     pub fn undelivered_messages(&self, after: Option<MessageId>) -> impl Iterator<Item = Message> {
         let page = |after| read::problems(self.rows(), after, PAGE);
-        let pages =
-            std::iter::successors(Some(page(after)), move |ids| Some(page(Some(*ids.last()?))));
+        let pages = std::iter::successors(Some(page(after)), move |ids| Some(page(Some(*ids.last()?))));
         pages.flatten().filter_map(|id| self.row(id))
     }
 
@@ -197,9 +166,7 @@ impl Reader {
 
     pub async fn download(&self, row: &AttachmentRow) -> Result<Vec<u8>, ApiError> {
         if row.file.name == Attachment::ORIGINAL && !self.sees_originals() {
-            return Err(
-                self.forbid("may not download an original e-mail, whose addresses are not masked")
-            );
+            return Err(self.forbid("may not download an original e-mail, whose addresses are not masked"));
         }
         conversation::download(&self.context, row.file.id).await
     }
@@ -230,22 +197,9 @@ impl Reader {
                 .collect()
         };
         let (enough, deadline) = (found.len() + limit, Instant::now() + TIMEOUT);
-        let (index, query) = (
-            self.index(),
-            Query::all([
-                closed.unwrap_or(Query::Nothing),
-                self.conversation_scope_query(),
-            ]),
-        );
-        for id in candidates(
-            self.rows(),
-            &index,
-            Collection::Conversations,
-            query,
-            0..before.0,
-        )
-        .map(InteractionId)
-        {
+        let (index, query) =
+            (self.index(), Query::all([closed.unwrap_or(Query::Nothing), self.conversation_scope_query()]));
+        for id in candidates(self.rows(), &index, Collection::Conversations, query, 0..before.0).map(InteractionId) {
             let row = read::conversation(self.rows(), id);
             // Lower IDs started before this one closed, unless it is backdated by an import.
             if row
@@ -266,37 +220,20 @@ impl Reader {
         }
         found.sort_by_key(|row| Reverse((row.id, row.revision)));
         found.dedup_by_key(|row| row.id);
-        Ok(found
-            .iter()
-            .take(limit)
-            .map(|row| self.conversation(row))
-            .collect())
+        Ok(found.iter().take(limit).map(|row| self.conversation(row)).collect())
     }
 
     /// An agent's inbox. Long-polls while its version is `after`.
-    pub async fn inbox(
-        &self,
-        id: AgentId,
-        after: Option<String>,
-    ) -> Result<api::AgentInbox, ApiError> {
+    pub async fn inbox(&self, id: AgentId, after: Option<String>) -> Result<api::AgentInbox, ApiError> {
         let deadline = Instant::now() + TIMEOUT;
-        let mut changes = self
-            .context
-            .conversations
-            .subscribe(WakeTopic::Inbox(id.clone()));
+        let mut changes = self.context.conversations.subscribe(WakeTopic::Inbox(id.clone()));
         loop {
             let inbox = self.read_inbox(&id).await?;
             if after.as_ref() != Some(&inbox.version) {
                 return Ok(inbox);
             }
-            let changed = self
-                .context
-                .stop
-                .run_until_cancelled(timeout_at(deadline, changes.changed()))
-                .await;
-            if !matches!(changed, Some(Ok(())))
-                || self.context.remaining_validity(self.author).is_none()
-            {
+            let changed = self.context.stop.run_until_cancelled(timeout_at(deadline, changes.changed())).await;
+            if !matches!(changed, Some(Ok(()))) || self.context.remaining_validity(self.author).is_none() {
                 return Ok(inbox);
             }
         }
@@ -308,9 +245,7 @@ impl Reader {
             let state = self.state();
             let key = (tenant, id.clone());
             let agent = state.agents.get(&key);
-            let agent = agent
-                .filter(|row| MemoryRow::is_visible(*row, self, &state))
-                .cloned();
+            let agent = agent.filter(|row| MemoryRow::is_visible(*row, self, &state)).cloned();
             let ids = agent.iter().flat_map(|agent| agent.inbox.slots.keys());
             let mut owned = state.owned_conversations(&key);
             owned.retain(|row| row.assignee() != Some(id));
@@ -322,33 +257,21 @@ impl Reader {
                 .collect();
             (agent, rows, state.meta.index)
         };
-        let (agent, spec) = agent
-            .zip(site.agents.get(id))
-            .ok_or_else(|| ApiError::not_found(format!("agent {id}")))?;
+        let (agent, spec) = agent.zip(site.agents.get(id)).ok_or_else(|| ApiError::not_found(format!("agent {id}")))?;
         // The state in memory is ahead of the stored messages, which the desktop fetches next.
         conversation::wait_readable(&self.context, index).await;
         rows.retain(|row| self.scope.sees_conversation(row));
-        let accounts = site.accounts.iter().filter(|(_, account)| {
-            agent
-                .queues(Some(spec))
-                .any(|queue| account.queues().any(|own| own == queue))
-        });
-        let revisions: Vec<_> = rows
+        let accounts = site
+            .accounts
             .iter()
-            .map(|row| (row.id.0, row.revision, self.chat_presence(row)))
-            .collect();
-        let version = blake3::hash(&strowger_model::encoding::encode(&(
-            revisions,
-            agent.inbox.away,
-        )));
-        let (rows, owned): (Vec<_>, Vec<_>) =
-            rows.into_iter().partition(|row| row.assignee() == Some(id));
+            .filter(|(_, account)| agent.queues(Some(spec)).any(|queue| account.queues().any(|own| own == queue)));
+        let revisions: Vec<_> = rows.iter().map(|row| (row.id.0, row.revision, self.chat_presence(row))).collect();
+        let version = blake3::hash(&strowger_model::encoding::encode(&(revisions, agent.inbox.away)));
+        let (rows, owned): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row.assignee() == Some(id));
         Ok(api::AgentInbox {
             version: format!("v_{:.16}", version.to_hex().as_str()),
             away: agent.inbox.away,
-            capacity: Medium::ALL
-                .map(|medium| (medium.as_str().to_owned(), spec.capacity_for(medium) as u64))
-                .into(),
+            capacity: Medium::ALL.map(|medium| (medium.as_str().to_owned(), spec.capacity_for(medium) as u64)).into(),
             accounts: accounts.map(|(id, _)| id.to_string()).collect(),
             owned: owned.iter().map(|row| self.conversation(row)).collect(),
             interactions: rows.iter().map(|row| self.conversation(row)).collect(),

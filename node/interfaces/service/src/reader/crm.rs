@@ -2,9 +2,7 @@
 
 use strowger_api as api;
 use strowger_model::command::{CrmChange, Reply};
-use strowger_model::crm::case::{
-    CaseChange, CaseSearch, CountBy, count_cases, find_cases, read_case,
-};
+use strowger_model::crm::case::{CaseChange, CaseSearch, CountBy, count_cases, find_cases, read_case};
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::interaction::OnSiteVisit;
 use strowger_model::crm::merge::{canonical_id, merged_into};
@@ -20,9 +18,7 @@ use super::Reader;
 use crate::commit::{outcome_unknown, unexpected_reply, wait_stored};
 use crate::crm::customers::resolve_customer;
 use crate::error::ApiError;
-use crate::security::access_scope::{
-    CaseScope, ScopedResource, current_customer, customers_in_inbox,
-};
+use crate::security::access_scope::{CaseScope, ScopedResource, current_customer, customers_in_inbox};
 use crate::security::principal::Principal;
 use crate::{filters, limits, view};
 
@@ -47,8 +43,7 @@ impl Reader {
 
     /// A customer, by the current or a former id.
     pub fn customer(&self, id: &str) -> Option<Customer> {
-        self.sees(ScopedResource::Customer(id))
-            .then(|| self.any_customer(id))?
+        self.sees(ScopedResource::Customer(id)).then(|| self.any_customer(id))?
     }
 
     /// The customer of a visible case.
@@ -62,17 +57,13 @@ impl Reader {
 
     /// True for a customer in scope, or of the call that an agent is wrapping up.
     pub fn can_refer_to(&self, customer: &str) -> bool {
-        let current = self
-            .agent()
-            .and_then(|agent| current_customer(&self.state(), &agent));
-        current.is_some_and(|(id, _)| id.as_str() == customer)
-            || self.sees(ScopedResource::Customer(customer))
+        let current = self.agent().and_then(|agent| current_customer(&self.state(), &agent));
+        current.is_some_and(|(id, _)| id.as_str() == customer) || self.sees(ScopedResource::Customer(customer))
     }
 
     /// The customers of an agent's active conversations, each with its client.
     pub fn inbox_customers(&self) -> Vec<(CustomerId, Option<ClientName>)> {
-        self.agent()
-            .map_or_else(Vec::new, |agent| customers_in_inbox(&self.state(), &agent))
+        self.agent().map_or_else(Vec::new, |agent| customers_in_inbox(&self.state(), &agent))
     }
 
     /// Renders a record, or refuses one that is out of scope.
@@ -100,9 +91,7 @@ impl Reader {
             None => records_of_kind(rows, &tenant, kind, after.as_ref(), limit),
         };
         let visible = found.into_iter().filter_map(|row| self.admit(row));
-        visible
-            .map(|row| self.mask.redact_record(view::crm::record(&row)))
-            .collect()
+        visible.map(|row| self.mask.redact_record(view::crm::record(&row))).collect()
     }
 
     /// Commits an on-site visit, and renders its contact.
@@ -110,8 +99,7 @@ impl Reader {
         let (tenant, id) = (self.tenant(), PastContact::id(&visit.reference));
         let key = keys::interaction(&tenant, &visit.customer, visit.at, id);
         let prefix = keys::timeline(&tenant, &visit.customer).len();
-        self.propose(None, CrmChange::Visit(Box::new(visit)))
-            .await?;
+        self.propose(None, CrmChange::Visit(Box::new(visit))).await?;
         let found = wait_stored(&self.context, move |rows| {
             let contact: Interaction = decode_row(&rows.get(Table::Interaction, &key)?)?;
             Some(view::crm::interaction(key.get(prefix..)?, &contact))
@@ -120,39 +108,25 @@ impl Reader {
     }
 
     pub fn case_scope(&self) -> &CaseScope {
-        self.cases
-            .get_or_init(|| self.scope.case_scope(&self.state()))
+        self.cases.get_or_init(|| self.scope.case_scope(&self.state()))
     }
 
     /// Renders a page of the selected cases. Blocks.
-    pub fn cases(
-        &self,
-        site: &Site,
-        search: &CaseSearch,
-        is_selected: impl Fn(&Case) -> bool,
-    ) -> api::CasePage {
+    pub fn cases(&self, site: &Site, search: &CaseSearch, is_selected: impl Fn(&Case) -> bool) -> api::CasePage {
         let is_listed = |case: &Case| self.case_scope().sees(case) && is_selected(case);
         let found = find_cases(self.rows(), &site.tenant, search, is_listed);
         let render = |case| told(self, view::crm::listed_case(self.rows(), site, case));
-        api::CasePage {
-            cases: found.cases.iter().map(render).collect(),
-            next: found.next.map(hex::encode),
-        }
+        api::CasePage { cases: found.cases.iter().map(render).collect(), next: found.next.map(hex::encode) }
     }
 
     /// Counts the cases of a period. Blocks.
-    pub fn case_counts(
-        &self,
-        by: CountBy,
-        period: (TimeMs, TimeMs),
-    ) -> Result<Vec<api::CaseCount>, ApiError> {
+    pub fn case_counts(&self, by: CountBy, period: (TimeMs, TimeMs)) -> Result<Vec<api::CaseCount>, ApiError> {
         let (site, most) = (self.site()?, limits::CASES_COUNTED);
         let is_visible = |case: &Case| self.case_scope().sees(case);
-        let counts =
-            count_cases(self.rows(), &site, by, period, most, is_visible).ok_or_else(|| {
-                let what = format!("more than {most} cases in this period");
-                ApiError::bad_request(what, "choose a shorter period")
-            })?;
+        let counts = count_cases(self.rows(), &site, by, period, most, is_visible).ok_or_else(|| {
+            let what = format!("more than {most} cases in this period");
+            ApiError::bad_request(what, "choose a shorter period")
+        })?;
         Ok(view::crm::case_counts(self.rows(), &site, by, counts))
     }
 
@@ -166,12 +140,7 @@ impl Reader {
     }
 
     /// Renders a customer's card, with a page of the timeline. Blocks.
-    pub fn customer_card(
-        &self,
-        id: &str,
-        after: Option<Vec<u8>>,
-        limit: usize,
-    ) -> Option<api::CustomerCard> {
+    pub fn customer_card(&self, id: &str, after: Option<Vec<u8>>, limit: usize) -> Option<api::CustomerCard> {
         let (customer, site) = (self.customer(id)?, self.site().ok()?);
         let (rows, tenant, mask) = (self.rows(), self.tenant(), &self.mask);
         let own = &customer.profile.id;
@@ -209,9 +178,7 @@ impl Reader {
         change: CaseChange,
         notes: usize,
     ) -> Result<api::Case, ApiError> {
-        let reply = self
-            .propose(command, CrmChange::Case(Box::new(change)))
-            .await?;
+        let reply = self.propose(command, CrmChange::Case(Box::new(change))).await?;
         self.committed_case(reply, notes).await
     }
 
@@ -269,10 +236,7 @@ mod tests {
                 scope,
                 mask: Mask::default(),
             };
-            let case = api::Case {
-                name: Some("Ann".to_owned()),
-                ..api::Case::default()
-            };
+            let case = api::Case { name: Some("Ann".to_owned()), ..api::Case::default() };
             assert_eq!(told(&reader, case).name.as_deref(), wanted);
         }
     }

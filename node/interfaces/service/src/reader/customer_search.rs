@@ -16,11 +16,7 @@ use crate::{limits, view};
 
 impl Reader {
     /// Limits the customers that an agent may attach to a call, because attaching reveals the screen pop.
-    pub async fn permit_customer(
-        &self,
-        call: CallId,
-        customer: Option<&CustomerId>,
-    ) -> Result<(), ApiError> {
+    pub async fn permit_customer(&self, call: CallId, customer: Option<&CustomerId>) -> Result<(), ApiError> {
         let AccessScope::Agent(..) = &self.scope else {
             return Ok(());
         };
@@ -38,9 +34,7 @@ impl Reader {
         };
         let same = match number {
             Some((tenant, number, client)) => {
-                let same = read_blocking(&self.context, move |rows| {
-                    customers_by_number(rows, &tenant, number)
-                });
+                let same = read_blocking(&self.context, move |rows| customers_by_number(rows, &tenant, number));
                 let mut same = same.await?;
                 same.retain(|one| one.is_visible_to(client.as_ref()));
                 same
@@ -50,9 +44,7 @@ impl Reader {
         if same.iter().any(|one| one.profile.id == *customer) || self.may_attach(call, customer) {
             return Ok(());
         }
-        let why = format!(
-            "may only select customers matching the number of {call} or, once connected, its client"
-        );
+        let why = format!("may only select customers matching the number of {call} or, once connected, its client");
         Err(self.forbid(&why))
     }
 
@@ -71,9 +63,7 @@ impl Reader {
         self.permit_name_search()?;
         self.count_change()?;
         // A search by number would reveal masked digits.
-        let number = parse_number(&site.numbering, &text)
-            .ok()
-            .filter(|_| self.mask.shows_numbers());
+        let number = parse_number(&site.numbering, &text).ok().filter(|_| self.mask.shows_numbers());
         let found = read_blocking(&self.context, move |rows| {
             let id = canonical_id(rows, &tenant, CustomerId::from(text.as_str()));
             let mut found = Vec::from_iter(read_customer(rows, &tenant, &id));
@@ -108,9 +98,7 @@ impl SearchScope {
         let state = reader.state();
         let agent = state.agents.get(&(site.tenant.clone(), id.clone()))?;
         if let Some(call) = state.current_call_of(agent) {
-            let answered_at = state
-                .live_agent_leg(call, agent)
-                .and_then(|leg| leg.answered_at);
+            let answered_at = state.live_agent_leg(call, agent).and_then(|leg| leg.answered_at);
             return Some(Self {
                 clients: call.client.iter().cloned().collect(),
                 connected: answered_at.map(|_| call.id),
@@ -119,15 +107,8 @@ impl SearchScope {
         }
         let own = site.agents.get(id).filter(|_| agent.signed_in)?;
         let queues: BTreeSet<_> = agent.queues(Some(own)).cloned().collect();
-        let served = site
-            .clients
-            .iter()
-            .filter(|(_, spec)| !spec.queues.is_disjoint(&queues));
-        Some(Self {
-            clients: served.map(|(name, _)| name.clone()).collect(),
-            connected: None,
-            employer,
-        })
+        let served = site.clients.iter().filter(|(_, spec)| !spec.queues.is_disjoint(&queues));
+        Some(Self { clients: served.map(|(name, _)| name.clone()).collect(), connected: None, employer })
     }
 
     fn contains(&self, customer: &Customer) -> bool {

@@ -35,10 +35,7 @@ impl Reader {
             (None, AccessScope::Agent(own, _)) => own.to_string(),
             (
                 None,
-                AccessScope::Everything
-                | AccessScope::Queues(..)
-                | AccessScope::Client(_)
-                | AccessScope::Extension(_),
+                AccessScope::Everything | AccessScope::Queues(..) | AccessScope::Client(_) | AccessScope::Extension(_),
             ) => {
                 let next = "write /v1/desk?agent=ID";
                 return Err(ApiError::bad_request("no agent specified", next));
@@ -55,8 +52,7 @@ impl Reader {
             }
             found
         };
-        let (mut desk, rest) =
-            found.ok_or_else(|| ApiError::not_found(format!("agent {agent}")))?;
+        let (mut desk, rest) = found.ok_or_else(|| ApiError::not_found(format!("agent {agent}")))?;
         let (site, mask) = (rest.site(), self.mask.clone());
         let completing = read_blocking(&self.context, move |rows| {
             view::desktop::complete_desk(rows, &mut desk, rest, &mask);
@@ -71,8 +67,7 @@ impl Reader {
     /// The principal's agent, or a 400.
     pub fn require_agent(&self) -> Result<AgentId, ApiError> {
         let next = "log in as an agent, or use an agent token";
-        self.agent()
-            .ok_or_else(|| ApiError::bad_request("this list belongs to the agent desktop", next))
+        self.agent().ok_or_else(|| ApiError::bad_request("this list belongs to the agent desktop", next))
     }
 
     /// Searches the agent's directory.
@@ -128,20 +123,14 @@ impl Reader {
                 _ => scope.sees(&state, ScopedResource::Agent(&target.to)),
             });
         }
-        let found =
-            self.blocking(move |reader| screen_pop(reader.rows(), &site, &row, &reader.mask));
-        Ok(api::DeskInteraction {
-            targets,
-            ..found.await?
-        })
+        let found = self.blocking(move |reader| screen_pop(reader.rows(), &site, &row, &reader.mask));
+        Ok(api::DeskInteraction { targets, ..found.await? })
     }
 
     /// Restores the phone numbers in script answers, which the principal may have seen masked.
     pub fn unmask_answers(&self, script: &str, answers: Vec<String>) -> Vec<String> {
         let site = self.site().ok().filter(|_| !self.mask.shows_numbers());
-        let spec = site
-            .as_ref()
-            .and_then(|site| site.workplace.guides.get(script));
+        let spec = site.as_ref().and_then(|site| site.workplace.guides.get(script));
         let unmask = |answer: String| {
             let steps = spec.into_iter().flat_map(|spec| &spec.steps);
             let mut labels = steps.flat_map(|step| &step.choices).map(|one| &one.label);
@@ -184,8 +173,7 @@ impl Reader {
         let index = questions(&self.context, &site).await?;
         let mut known = index.entries().iter();
         let is_visible = visibility(&self.context, &site);
-        let Some(entry) = known.find(|entry| entry.question == question && is_visible(entry))
-        else {
+        let Some(entry) = known.find(|entry| entry.question == question && is_visible(entry)) else {
             // A text of any length would otherwise go through the log, and be kept.
             return Err(invalid_body("no such FAQ entry".to_owned()));
         };
@@ -195,10 +183,7 @@ impl Reader {
 }
 
 /// The usual questions of a site, ready to be searched.
-async fn questions(
-    context: &Arc<NodeContext>,
-    site: &Arc<Site>,
-) -> Result<Arc<FaqIndex>, ApiError> {
+async fn questions(context: &Arc<NodeContext>, site: &Arc<Site>) -> Result<Arc<FaqIndex>, ApiError> {
     let look = || {
         let (context, site) = (Arc::clone(context), Arc::clone(site));
         move |_: &dyn RowsRead| context.questions.index_for(&site, context.blobs.store())
@@ -222,12 +207,7 @@ async fn questions(
 /// Selects the shared entries, and those of the clients in the bearer's scope.
 fn visibility(context: &NodeContext, site: &Site) -> impl Fn(&FaqEntry) -> bool + use<> {
     let clients = visible_clients(&context.state.read(), site, &scope());
-    move |entry: &FaqEntry| {
-        entry
-            .client
-            .as_ref()
-            .is_none_or(|client| clients.contains(client))
-    }
+    move |entry: &FaqEntry| entry.client.as_ref().is_none_or(|client| clients.contains(client))
 }
 
 /// The key of an entry's view count. Clients may have the same question.

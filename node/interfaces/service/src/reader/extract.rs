@@ -36,10 +36,7 @@ impl Bypass {
 impl Unscoped {
     /// For the part of an operation that only principals without a scope may use.
     pub fn from_reader(reader: &Reader) -> Result<Arc<NodeContext>, ApiError> {
-        let context = reader
-            .scope
-            .is_unrestricted()
-            .then(|| Bypass::from_reader(reader));
+        let context = reader.scope.is_unrestricted().then(|| Bypass::from_reader(reader));
         context.ok_or_else(|| reader.forbid("is limited to a client, queues or an agent"))
     }
 }

@@ -35,10 +35,7 @@ impl Reader {
     async fn render_live_changes(&self, query: &LiveQuery) -> Result<Bytes, ApiError> {
         let cache = &self.context.boards.live;
         let frame = cache.frame(&self.context).await;
-        let (rights, since) = (
-            BoardCacheKey::for_principal(self, None),
-            query.since.as_deref(),
-        );
+        let (rights, since) = (BoardCacheKey::for_principal(self, None), query.since.as_deref());
         match query.list {
             api::LiveList::Board => {
                 let mut live = cache.boards.get(rights).lock_owned().await;
@@ -48,11 +45,7 @@ impl Reader {
                     live.replace(board, frame.at)?;
                 }
                 let board = self.live_board(&live, query.queue.clone()).await?;
-                let head = api::LiveChanges {
-                    board: Some(board),
-                    ranks: live.ranks.clone(),
-                    ..self.live_head(&frame)
-                };
+                let head = api::LiveChanges { board: Some(board), ranks: live.ranks.clone(), ..self.live_head(&frame) };
                 live.queues.respond(since, "queues", head)
             }
             api::LiveList::Agents => {
@@ -73,20 +66,11 @@ impl Reader {
     }
 
     fn live_head(&self, frame: &Frame) -> api::LiveChanges {
-        api::LiveChanges {
-            age_ms: frame.age_ms(&self.state()),
-            ..api::LiveChanges::default()
-        }
+        api::LiveChanges { age_ms: frame.age_ms(&self.state()), ..api::LiveChanges::default() }
     }
 
-    async fn live_board(
-        &self,
-        live: &LiveBoard,
-        queue: Option<String>,
-    ) -> Result<api::Board, ApiError> {
-        let shown = queue
-            .filter(|name| live.queues.contains(name))
-            .or_else(|| live.worst.clone());
+    async fn live_board(&self, live: &LiveBoard, queue: Option<String>) -> Result<api::Board, ApiError> {
+        let shown = queue.filter(|name| live.queues.contains(name)).or_else(|| live.worst.clone());
         self.complete_board(live.board.clone(), shown).await
     }
 
@@ -96,15 +80,11 @@ impl Reader {
         let position = {
             let state = self.state();
             let changed = changed_agents(&state, live);
-            let may_drift = |row: &AgentRow| {
-                row.shown == AgentState::NoPhone || state.current_call_of(row).is_some()
-            };
+            let may_drift = |row: &AgentRow| row.shown == AgentState::NoPhone || state.current_call_of(row).is_some();
             for key in live.stale_keys(&state, &state.agents, changed, may_drift) {
                 let row = state.agents.get(&key);
                 let agent = row.and_then(|row| self.visible_agent(&state, row));
-                let call = row
-                    .filter(|_| agent.is_some())
-                    .and_then(|row| state.current_call_of(row));
+                let call = row.filter(|_| agent.is_some()).and_then(|row| state.current_call_of(row));
                 match agent {
                     Some(agent) => agents.push(agent),
                     None => live.rows.remove(key.1.as_str()),
@@ -126,29 +106,18 @@ impl Reader {
         Ok(())
     }
 
-    async fn refresh_calls(
-        &self,
-        live: &mut LiveTable<CallId>,
-        frame: &Frame,
-    ) -> Result<(), ApiError> {
+    async fn refresh_calls(&self, live: &mut LiveTable<CallId>, frame: &Frame) -> Result<(), ApiError> {
         let now = self.now();
         let (mut calls, position) = {
             let state = self.state();
             // Waits, queue positions and audio faults change without a write.
             let mut volatile: BTreeSet<CallId> = frame.census.stuck.iter().copied().collect();
             let changed = state.calls.journal().since(live.position.calls);
-            let changed = changed.map(|ids| {
-                ids.chain(live.watched.keys())
-                    .chain(&volatile)
-                    .copied()
-                    .collect()
-            });
+            let changed = changed.map(|ids| ids.chain(live.watched.keys()).chain(&volatile).copied().collect());
             let mut rows = Vec::new();
             for id in live.stale_keys(&state, &state.calls, changed, |_| true) {
                 let row = state.calls.get(&id);
-                match row
-                    .filter(|row| self.scope.is_unrestricted() || self.scope.has_call(&state, row))
-                {
+                match row.filter(|row| self.scope.is_unrestricted() || self.scope.has_call(&state, row)) {
                     Some(row) => rows.push(row),
                     None => live.rows.remove(&id.to_string()),
                 }
@@ -172,16 +141,8 @@ impl Reader {
 
 /// The agents whose row or call has changed; `None` if a journal has overflowed.
 fn changed_agents(state: &State, live: &LiveAgents) -> Option<BTreeSet<TenantKey<AgentId>>> {
-    let calls: BTreeSet<CallId> = state
-        .calls
-        .journal()
-        .since(live.position.calls)?
-        .copied()
-        .collect();
-    let on_calls = live
-        .watched
-        .iter()
-        .filter_map(|(agent, call)| calls.contains(call).then_some(agent));
+    let calls: BTreeSet<CallId> = state.calls.journal().since(live.position.calls)?.copied().collect();
+    let on_calls = live.watched.iter().filter_map(|(agent, call)| calls.contains(call).then_some(agent));
     let agents = state.agents.journal().since(live.position.agents)?;
     Some(agents.chain(on_calls).cloned().collect())
 }

@@ -122,10 +122,7 @@ impl Reader {
     }
 
     /// Refuses objects that are out of scope, each given as kind and name.
-    pub fn permit_resources<'a>(
-        &self,
-        things: impl Iterator<Item = (&'a str, &'a str)>,
-    ) -> Result<(), ApiError> {
+    pub fn permit_resources<'a>(&self, things: impl Iterator<Item = (&'a str, &'a str)>) -> Result<(), ApiError> {
         self.context.permit_resources(self, things)
     }
 

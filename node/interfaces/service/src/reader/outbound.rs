@@ -21,20 +21,12 @@ use crate::view::outbound::{dialer, tasks};
 
 impl Reader {
     /// Renders the campaigns in the site's order, or only one.
-    pub async fn campaigns(
-        &self,
-        only: Option<&CampaignName>,
-    ) -> Result<Vec<api::Campaign>, ApiError> {
+    pub async fn campaigns(&self, only: Option<&CampaignName>) -> Result<Vec<api::Campaign>, ApiError> {
         let (site, now) = (self.site()?, self.now());
         let mut all: Vec<_> = site.records.campaigns.iter().collect();
-        all.retain(|(name, _)| {
-            only.is_none_or(|only| only == *name) && self.scope.sees_campaign(&site, name)
-        });
+        all.retain(|(name, _)| only.is_none_or(|only| only == *name) && self.scope.sees_campaign(&site, name));
         all.sort_by_key(|(_, spec)| spec.place);
-        let mut list: Vec<_> = all
-            .into_iter()
-            .map(|one| tasks::campaign(&self.state(), &site, one))
-            .collect();
+        let mut list: Vec<_> = all.into_iter().map(|one| tasks::campaign(&self.state(), &site, one)).collect();
         read_blocking(&self.context, move |rows| {
             for campaign in &mut list {
                 tasks::exclude_future_tasks(rows, (&site.tenant, now), campaign);
@@ -61,9 +53,7 @@ impl Reader {
             let done = preview.preview_batch(import, reader.rows(), batch);
             done.map(|done| (preview, done))
         });
-        result
-            .await?
-            .map_err(|refusal| ApiError::from_rejection(&refusal))
+        result.await?.map_err(|refusal| ApiError::from_rejection(&refusal))
     }
 
     /// Renders a campaign's compliance report. Blocks.
@@ -87,13 +77,7 @@ impl Reader {
 
     /// A parser for the rows of an upload. Use it within [`Self::blocking`].
     pub fn lead_parser<'a>(&'a self, site: &'a Site, campaign: &'a CampaignName) -> LeadParser<'a> {
-        LeadParser {
-            reader: self,
-            rows: self.rows(),
-            site,
-            campaign,
-            zones: std::cell::RefCell::default(),
-        }
+        LeadParser { reader: self, rows: self.rows(), site, campaign, zones: std::cell::RefCell::default() }
     }
 
     /// A campaign's newest visible list with this name.
@@ -101,18 +85,13 @@ impl Reader {
         let site = self.site().ok()?;
         let state = self.state();
         let lists = state.lists_of(&site.tenant, campaign);
-        lists
-            .filter(|list| list.name == name && self.scope.sees_list(&site, list))
-            .last()
-            .cloned()
+        lists.filter(|list| list.name == name && self.scope.sees_list(&site, list)).last().cloned()
     }
 
     /// True if an import would extend a list from before the campaign came into scope.
     pub fn is_list_name_taken(&self, site: &Site, campaign: &CampaignName, name: &str) -> bool {
         let state = self.state();
-        state
-            .list_named(&site.tenant, campaign, name)
-            .is_some_and(|list| !self.scope.sees_list(site, list))
+        state.list_named(&site.tenant, campaign, name).is_some_and(|list| !self.scope.sees_list(site, list))
     }
 
     /// Renders the leads of a list after a line and id, and returns the position of a full page's last. Blocks.
@@ -124,17 +103,11 @@ impl Reader {
     ) -> (Vec<api::Task>, Option<(u64, TaskId)>) {
         let prefix = keys::by_list(&list.tenant, list.id);
         let after = after.map(|position| keys::list_member(&list.tenant, list.id, position));
-        let index = self
-            .rows()
-            .scan(Table::TaskIndex, &prefix, after.as_deref(), limit);
-        let leads = index
-            .iter()
-            .filter_map(|(key, _)| self.row::<Task>(keys::id_of(key)?));
+        let index = self.rows().scan(Table::TaskIndex, &prefix, after.as_deref(), limit);
+        let leads = index.iter().filter_map(|(key, _)| self.row::<Task>(keys::id_of(key)?));
         let last = index.last().filter(|_| index.len() == limit);
         (
-            leads
-                .map(|task| self.task(&task.on_list(Some(list.id))))
-                .collect(),
+            leads.map(|task| self.task(&task.on_list(Some(list.id)))).collect(),
             last.and_then(|(key, _)| keys::position_of(key)),
         )
     }
@@ -156,8 +129,7 @@ impl Reader {
         let mut after = after.map(|id| keys::newest_first(list.to_vec(), id));
         let mut page = api::TaskPage::default();
         for _ in 0..limits::TASK_PAGES {
-            let found =
-                tasks_by_index(rows, tenant, (list, after.as_deref()), limits::PAGE_DEFAULT);
+            let found = tasks_by_index(rows, tenant, (list, after.as_deref()), limits::PAGE_DEFAULT);
             let Some(last) = found.last().map(|last| last.id) else {
                 page.next = None;
                 return page;

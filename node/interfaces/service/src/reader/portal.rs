@@ -20,22 +20,14 @@ impl Reader {
         })?;
         let (site, mailboxes) = (self.site()?, self.mailboxes());
         let key = (site.tenant.clone(), own.number.clone());
-        let name = site
-            .extensions
-            .get(&key.1)
-            .and_then(|spec| spec.name.as_ref());
+        let name = site.extensions.get(&key.1).and_then(|spec| spec.name.as_ref());
         let unset = ForwardingRow::new(key.0.clone(), key.1.clone());
         let state = self.state();
         let forwarding = state.forwarding.get(&key).unwrap_or(&unset);
-        let forwards = ForwardWhen::ALL.into_iter().filter_map(|when| {
-            Some((
-                when.as_str().to_owned(),
-                forwarding.target_for(when)?.to_owned(),
-            ))
-        });
-        let calls = state
-            .calls_at(&key)
-            .filter_map(|call| live_call(&state, &site, own, call));
+        let forwards = ForwardWhen::ALL
+            .into_iter()
+            .filter_map(|when| Some((when.as_str().to_owned(), forwarding.target_for(when)?.to_owned())));
+        let calls = state.calls_at(&key).filter_map(|call| live_call(&state, &site, own, call));
         Ok(api::Portal {
             extension: own.number.to_string(),
             name: name.unwrap_or(&self.name).clone(),
@@ -52,15 +44,11 @@ impl Reader {
 
     /// Refuses a portal user who would control another party's leg.
     pub fn permit_leg(&self, action: &api::Action) -> Result<(), ApiError> {
-        let (Some(own), api::Action::CallLeg { call, leg, .. }) = (self.scope.extension(), action)
-        else {
+        let (Some(own), api::Action::CallLeg { call, leg, .. }) = (self.scope.extension(), action) else {
             return Ok(());
         };
         let state = self.state();
-        let row = call
-            .parse()
-            .ok()
-            .and_then(|id: CallId| state.calls.get(&id));
+        let row = call.parse().ok().and_then(|id: CallId| state.calls.get(&id));
         if row.is_some_and(|row| own.legs(row).any(|one| one.id.to_string() == *leg)) {
             return Ok(());
         }
@@ -75,10 +63,7 @@ impl Reader {
         self.require_level(3, "the role user")?;
         let site = self.site()?;
         if !site.extensions.contains_key(number) {
-            return Err(ApiError::not_found(format!(
-                "extension {:.80}",
-                number.as_str()
-            )));
+            return Err(ApiError::not_found(format!("extension {:.80}", number.as_str())));
         }
         let mut agents = site.agents.iter();
         match agents.find(|(_, spec)| spec.extension.as_ref() == Some(number)) {
@@ -97,16 +82,9 @@ impl Reader {
             return Ok(None);
         };
         let state = self.state();
-        if let Some(name) = state
-            .extension_user(&access.tenant, number)
-            .map(UserRow::name)
-        {
+        if let Some(name) = state.extension_user(&access.tenant, number).map(UserRow::name) {
             let what = format!("extension {number} already has the user {name}");
-            return Err(ApiError::new(
-                code::REFUSED,
-                what,
-                "remove that user first, or choose another extension",
-            ));
+            return Err(ApiError::new(code::REFUSED, what, "remove that user first, or choose another extension"));
         }
         Ok(state.tenures(&access.tenant).succession(number, u64::MAX).map(|_| {
             format!(

@@ -43,20 +43,11 @@ impl Reader {
         let agent_may_play = |recording: &RecordingRow| {
             // Access follows the current configuration, unlike the criteria.
             let site = self.site().unwrap_or_default();
-            let card = site
-                .quality
-                .scorecards
-                .get(&review.scorecard)
-                .unwrap_or(&review.form);
+            let card = site.quality.scorecards.get(&review.scorecard).unwrap_or(&review.form);
             let cdr = read_cdr(self.rows(), recording.call);
-            card.agent_playback
-                && recording.agents.len() == 1
-                && cdr.is_none_or(|cdr| cdr.transfers.is_empty())
+            card.agent_playback && recording.agents.len() == 1 && cdr.is_none_or(|cdr| cdr.transfers.is_empty())
         };
-        let recording = review
-            .work
-            .recording
-            .and_then(|id| self.row::<RecordingRow>(id));
+        let recording = review.work.recording.and_then(|id| self.row::<RecordingRow>(id));
         recording
             .filter(|row| self.role != Role::Agent || agent_may_play(row))
             .ok_or_else(|| ApiError::not_found(format!("recording for {}", review.id)))
@@ -67,18 +58,11 @@ impl Reader {
         let work = self.state().reviewed_work(self.rows(), request);
         let work = work.map_err(|refusal| ApiError::from_rejection(&refusal))?;
         let why = "may not review work in another queue: name the agent of your own";
-        self.scope
-            .sees_work(&work)
-            .then_some(())
-            .ok_or_else(|| self.forbid(why))
+        self.scope.sees_work(&work).then_some(()).ok_or_else(|| self.forbid(why))
     }
 
     /// The reviews of an index, newest first. Blocks.
-    pub fn reviews(
-        &self,
-        index: ReviewIndex<'_>,
-        after: Option<ReviewId>,
-    ) -> impl Iterator<Item = ReviewRow> {
+    pub fn reviews(&self, index: ReviewIndex<'_>, after: Option<ReviewId>) -> impl Iterator<Item = ReviewRow> {
         reviews_by_index(self.rows(), index, after).filter_map(|row| self.admit(row))
     }
 

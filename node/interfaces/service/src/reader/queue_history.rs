@@ -15,10 +15,7 @@ impl Reader {
     #[must_use]
     pub fn with_queue_history(&self) -> Self {
         let served = self.scope.served_queues(&self.state());
-        Self {
-            served,
-            ..self.clone()
-        }
+        Self { served, ..self.clone() }
     }
 
     /// Finds a conversation for reading, with the reader for its messages and attachments. Unless it is the agent's
@@ -27,10 +24,7 @@ impl Reader {
         let reader = self.with_queue_history();
         let row = reader.find::<ConversationRow>(id)?;
         let is_own = self.scope.sees_conversation(&row);
-        if self
-            .agent()
-            .is_some_and(|agent| !is_own || !row.is_held_by(&agent))
-        {
+        if self.agent().is_some_and(|agent| !is_own || !row.is_held_by(&agent)) {
             set_audit_target(id);
             let key = format!("{} {}", author_key(self.author), row.id);
             let audited = self.audit_once(key).await;
@@ -69,10 +63,7 @@ impl Reader {
 
     pub(super) fn reads_conversation(&self, row: &ConversationRow) -> bool {
         self.scope.sees_conversation(row)
-            || self
-                .served
-                .as_ref()
-                .is_some_and(|served| self.scope.reads_in_queues(served, row))
+            || self.served.as_ref().is_some_and(|served| self.scope.reads_in_queues(served, row))
     }
 
     /// The index query for the conversations that this reader may see.

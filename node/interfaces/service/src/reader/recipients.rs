@@ -15,12 +15,7 @@ impl Reader {
         let clients = match owner {
             CaseOwner::Queue(queue) => Vec::from_iter(site.client_of_queue(queue)),
             CaseOwner::Agent(id) => served(&site, site.agents.get(id)),
-            CaseOwner::Team(team) => served(
-                &site,
-                site.agents
-                    .values()
-                    .filter(|one| one.team.as_ref() == Some(team)),
-            ),
+            CaseOwner::Team(team) => served(&site, site.agents.values().filter(|one| one.team.as_ref() == Some(team))),
         };
         self.permit_recipient(&clients, &owner.to_string())
     }
@@ -30,16 +25,9 @@ impl Reader {
         if self.scope.is_unrestricted() {
             return Ok(());
         }
-        let (site, talk) = (
-            self.site()?,
-            call.map(|id| self.writable_call(id)).transpose()?,
-        );
+        let (site, talk) = (self.site()?, call.map(|id| self.writable_call(id)).transpose()?);
         let mut clients = visible_clients(&self.state(), &site, &self.scope);
-        clients.extend(
-            self.inbox_customers()
-                .into_iter()
-                .filter_map(|(_, client)| client),
-        );
+        clients.extend(self.inbox_customers().into_iter().filter_map(|(_, client)| client));
         let of_call = talk.and_then(|talk| talk.client);
         let name = format!("client {:.40}", client.as_str());
         if of_call.map_or(!clients.contains(client), |own| own != *client) {
@@ -55,14 +43,8 @@ impl Reader {
             None => Vec::new(),
             Some(MailboxOwner::Queue(queue)) => Vec::from_iter(site.client_of_queue(queue)),
             Some(MailboxOwner::Extension(number)) => {
-                let owner = site
-                    .extensions
-                    .get(number)
-                    .and_then(|one| one.client.as_ref());
-                let agents = site
-                    .agents
-                    .values()
-                    .filter(|one| one.extension.as_ref() == Some(number));
+                let owner = site.extensions.get(number).and_then(|one| one.client.as_ref());
+                let agents = site.agents.values().filter(|one| one.extension.as_ref() == Some(number));
                 owner.map_or_else(|| served(&site, agents), |client| vec![client])
             }
         };
@@ -79,12 +61,7 @@ impl Reader {
     }
 }
 
-fn served<'s>(
-    site: &'s Site,
-    agents: impl IntoIterator<Item = &'s AgentSpec>,
-) -> Vec<&'s ClientName> {
+fn served<'s>(site: &'s Site, agents: impl IntoIterator<Item = &'s AgentSpec>) -> Vec<&'s ClientName> {
     let queues = agents.into_iter().flat_map(|agent| &agent.queues);
-    queues
-        .filter_map(|queue| site.client_of_queue(queue))
-        .collect()
+    queues.filter_map(|queue| site.client_of_queue(queue)).collect()
 }

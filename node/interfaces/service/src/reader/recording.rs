@@ -28,11 +28,7 @@ impl Reader {
     /// The row of a recording that the bearer sees, by its id or that of its call.
     pub fn find_recording(&self, id: &str) -> Result<RecordingRow, ApiError> {
         let of_call = || self.recording_of(id.parse().ok()?);
-        let row = id
-            .parse()
-            .ok()
-            .or_else(of_call)
-            .and_then(|id| self.row::<RecordingRow>(id));
+        let row = id.parse().ok().or_else(of_call).and_then(|id| self.row::<RecordingRow>(id));
         let row = row.ok_or_else(|| ApiError::not_found(format!("recording {id}")))?;
         set_audit_target(&row.id.to_string());
         Ok(row)
@@ -64,8 +60,7 @@ impl Reader {
 
     /// The numbers of a call that are withheld from the principal.
     pub fn withheld(&self, call: CallId) -> WithheldNumbers {
-        self.scope
-            .withheld_in(&self.context.state, self.rows(), call)
+        self.scope.withheld_in(&self.context.state, self.rows(), call)
     }
 
     /// Writes an audit entry, at most once an hour per key.
@@ -80,10 +75,8 @@ impl Reader {
 
     /// The audio of a visible recording or voicemail.
     pub async fn audio(&self, id: RecordingId, check_damage: bool) -> Result<Wav, ApiError> {
-        let mut audio = Wav::find(self.catalog(id)?, id)
-            .await
-            .map_err(|why| unavailable(id, &why))?
-            .ok_or_else(|| silent(id))?;
+        let mut audio =
+            Wav::find(self.catalog(id)?, id).await.map_err(|why| unavailable(id, &why))?.ok_or_else(|| silent(id))?;
         if check_damage {
             audio.layout.mark_damage(&self.context.cluster, id).await;
         }
@@ -109,9 +102,8 @@ impl Reader {
     pub fn recording(&self, row: &RecordingRow) -> api::Recording {
         let lost = self.state().has_lost_audio(row) || self.context.gauges.is_audio_lost(row.id);
         let cdr = self.row(row.call).map(|cdr| self.cdr(&cdr, true));
-        let (customer, name, outcome) = cdr
-            .map(|cdr| (cdr.customer, cdr.name, cdr.summary.outcome))
-            .unwrap_or_default();
+        let (customer, name, outcome) =
+            cdr.map(|cdr| (cdr.customer, cdr.name, cdr.summary.outcome)).unwrap_or_default();
         self.withheld(row.call).redact(api::Recording {
             lost,
             customer,
@@ -151,10 +143,7 @@ impl Reader {
         let row = self.find_recording(id)?;
         self.audit().await?;
         let link = PlaybackLink::new(row.id, self.author, self.now());
-        Ok(api::RecordingLink {
-            path: link.path(&self.context.vault),
-            expires_at: link.ends_at.into(),
-        })
+        Ok(api::RecordingLink { path: link.path(&self.context.vault), expires_at: link.ends_at.into() })
     }
 }
 
@@ -167,9 +156,5 @@ fn silent(id: RecordingId) -> ApiError {
 
 fn unavailable(id: RecordingId, why: &std::io::Error) -> ApiError {
     let what = format!("{id} cannot be read from the archive: {why}");
-    ApiError::new(
-        code::ARCHIVE,
-        what,
-        "check the archive storage and [archive] in the node file",
-    )
+    ApiError::new(code::ARCHIVE, what, "check the archive storage and [archive] in the node file")
 }

@@ -51,35 +51,20 @@ impl Reader {
         // Live rows come first, so that one which ends meanwhile is found twice rather than never.
         let (live, index, applied_to) = {
             let state = self.state();
-            (
-                self.live_floor(&state, at),
-                state.meta.index,
-                state.meta.now,
-            )
+            (self.live_floor(&state, at), state.meta.index, state.meta.now)
         };
         let is_cut_off = applied_to < at && self.require_quorum().await.is_err();
         wait_readable(&self.context, index).await;
         self.blocking(move |reader| -> Result<api::Replay, ApiError> {
-            let found = reader
-                .context
-                .analytics
-                .in_progress_at(at)
-                .map_err(OperatorError::from)?;
+            let found = reader.context.analytics.in_progress_at(at).map_err(OperatorError::from)?;
             let gaps = [
                 ("catching_up", !found.is_complete),
                 ("no_quorum", is_cut_off),
                 ("expired", reader.is_beyond_retention(&site, at)),
-                (
-                    "agent_states",
-                    live.needs_spans && reader.predates_spans(&found, at),
-                ),
+                ("agent_states", live.needs_spans && reader.predates_spans(&found, at)),
             ];
             Ok(api::Replay {
-                gaps: gaps
-                    .iter()
-                    .filter(|(_, holds)| *holds)
-                    .map(|(gap, _)| (*gap).to_owned())
-                    .collect(),
+                gaps: gaps.iter().filter(|(_, holds)| *holds).map(|(gap, _)| (*gap).to_owned()).collect(),
                 ..reader.render_floor(&reader.with_finished(live, &found), at)
             })
         })
@@ -87,27 +72,14 @@ impl Reader {
     }
 
     fn live_floor(&self, state: &State, at: TimeMs) -> FloorRows {
-        let calls = state
-            .calls
-            .values()
-            .filter(|call| call.started_at <= at && !call.recorded && call.training.is_none());
-        let calls = calls.map(|call| {
-            CdrRow::from_call(CdrId(0), call, OPEN, (Disposition::Answered, Cause::NORMAL))
-        });
-        let chats = state
-            .conversations
-            .values()
-            .filter(|row| row.medium() == Medium::Chat && row.started_at <= at);
-        let agents = state
-            .agents
-            .values()
-            .filter(|row| row.since <= at && row.shown != AgentState::SignedOut);
+        let calls =
+            state.calls.values().filter(|call| call.started_at <= at && !call.recorded && call.training.is_none());
+        let calls = calls.map(|call| CdrRow::from_call(CdrId(0), call, OPEN, (Disposition::Answered, Cause::NORMAL)));
+        let chats = state.conversations.values().filter(|row| row.medium() == Medium::Chat && row.started_at <= at);
+        let agents = state.agents.values().filter(|row| row.since <= at && row.shown != AgentState::SignedOut);
         FloorRows {
             calls: calls.filter(|cdr| self.scope.sees_cdr(cdr)).collect(),
-            chats: chats
-                .filter(|row| self.scope.sees_conversation(row))
-                .cloned()
-                .collect(),
+            chats: chats.filter(|row| self.scope.sees_conversation(row)).cloned().collect(),
             spans: agents.map(|row| (row.id.clone(), open_span(row))).collect(),
             needs_spans: state.agents.values().any(|row| row.since > at),
         }
@@ -115,28 +87,13 @@ impl Reader {
 
     fn with_finished(&self, mut floor: FloorRows, found: &RowsInProgress) -> FloorRows {
         let live: BTreeSet<_> = floor.calls.iter().map(|cdr| cdr.call).collect();
-        let calls = found
-            .calls
-            .iter()
-            .filter_map(|key| self.row_by_key::<CdrRow>(key));
-        floor
-            .calls
-            .extend(calls.filter(|cdr| !live.contains(&cdr.call)));
+        let calls = found.calls.iter().filter_map(|key| self.row_by_key::<CdrRow>(key));
+        floor.calls.extend(calls.filter(|cdr| !live.contains(&cdr.call)));
         let live: BTreeSet<_> = floor.chats.iter().map(|row| row.id).collect();
-        let chats = found
-            .chats
-            .iter()
-            .filter_map(|key| self.row_by_key::<ConversationRow>(key));
-        floor
-            .chats
-            .extend(chats.filter(|row| !live.contains(&row.id)));
-        let spans = found
-            .agent_states
-            .iter()
-            .filter_map(|key| self.stored_span(key));
-        floor
-            .spans
-            .extend(spans.map(|span| (span.agent.clone(), span)));
+        let chats = found.chats.iter().filter_map(|key| self.row_by_key::<ConversationRow>(key));
+        floor.chats.extend(chats.filter(|row| !live.contains(&row.id)));
+        let spans = found.agent_states.iter().filter_map(|key| self.stored_span(key));
+        floor.spans.extend(spans.map(|span| (span.agent.clone(), span)));
         floor
     }
 
@@ -148,27 +105,15 @@ impl Reader {
         let (mut waiting, mut contacts) = (Vec::new(), BTreeMap::new());
         let chats = floor.chats.iter().map(|row| {
             let agents = Vec::from_iter(timeline::chat_agent(row, at));
-            (
-                row.id.0,
-                self.replay_chat(row),
-                timeline::chat_waits(row),
-                agents,
-            )
+            (row.id.0, self.replay_chat(row), timeline::chat_waits(row), agents)
         });
-        let calls = floor.calls.iter().map(|cdr| {
-            (
-                cdr.call.0,
-                self.replay_call(cdr),
-                timeline::call_waits(cdr),
-                timeline::call_agents(cdr, at),
-            )
-        });
+        let calls = floor
+            .calls
+            .iter()
+            .map(|cdr| (cdr.call.0, self.replay_call(cdr), timeline::call_waits(cdr), timeline::call_agents(cdr, at)));
         // An agent's call replaces their chat.
         for (id, mut contact, waits, agents) in chats.chain(calls) {
-            let wait = waits
-                .into_iter()
-                .filter(|wait| wait.from <= at)
-                .max_by_key(|wait| wait.from);
+            let wait = waits.into_iter().filter(|wait| wait.from <= at).max_by_key(|wait| wait.from);
             let wait = wait.filter(|wait| self.scope.had_queue(wait.queue, id));
             contact.queue = wait.map(|wait| wait.queue.to_string());
             contacts.extend(agents.into_iter().map(|agent| (agent, contact.clone())));
@@ -177,30 +122,18 @@ impl Reader {
         waiting.sort_by_key(|wait: &api::ReplayWait| Reverse(wait.wait_ms));
         let state = self.state();
         let agents = floor.spans.values().filter_map(|span| {
-            let is_busy = matches!(
-                span.state,
-                AgentState::Offered | AgentState::Talking | AgentState::Held
-            );
+            let is_busy = matches!(span.state, AgentState::Offered | AgentState::Talking | AgentState::Held);
             Some(api::ReplayAgent {
                 contact: contacts.remove(&span.agent).filter(|_| is_busy),
                 ..self.replay_agent(&state, span, at)?
             })
         });
-        api::Replay {
-            at: at.into(),
-            agents: agents.collect(),
-            waiting,
-            ..api::Replay::default()
-        }
+        api::Replay { at: at.into(), agents: agents.collect(), waiting, ..api::Replay::default() }
     }
 
     fn replay_call(&self, cdr: &CdrRow) -> api::ReplayContact {
         let (from, to) = cdr.calling_and_called();
-        let number = if cdr.direction() == CdrDirection::Out {
-            to
-        } else {
-            from
-        };
+        let number = if cdr.direction() == CdrDirection::Out { to } else { from };
         self.scope.withheld_in_cdr(cdr).redact(api::ReplayContact {
             id: cdr.call.to_string(),
             channel: VOICE.to_owned(),
@@ -220,39 +153,23 @@ impl Reader {
     }
 
     /// `None` if the agent is out of scope, or was at the time.
-    fn replay_agent(
-        &self,
-        state: &State,
-        span: &AgentSpanRow,
-        at: TimeMs,
-    ) -> Option<api::ReplayAgent> {
+    fn replay_agent(&self, state: &State, span: &AgentSpanRow, at: TimeMs) -> Option<api::ReplayAgent> {
         let (kind, id, active) = (NameKind::Agent, span.agent.as_str(), state.first_site()?);
-        if !self.scope.sees(state, ScopedResource::Agent(id))
-            || !self.scope.sees_name_on(kind, id, at)
-        {
+        if !self.scope.sees(state, ScopedResource::Agent(id)) || !self.scope.sees_name_on(kind, id, at) {
             return None;
         }
         let is_predecessor = active.tenures.terms(kind, id).iter().any(|term| {
             term.holder != active.tenures.holder_of(kind, id)
                 && term.date_range(&state.meta.clock.reversals).contains(&at)
         });
-        let spec = active
-            .site
-            .agents
-            .get(&span.agent)
-            .filter(|_| !is_predecessor);
+        let spec = active.site.agents.get(&span.agent).filter(|_| !is_predecessor);
         let queues = spec.into_iter().flat_map(|spec| &spec.queues);
         Some(api::ReplayAgent {
             id: id.to_owned(),
             former: spec.is_none(),
             name: spec.and_then(|_| active.site.agent_name(&span.agent)),
-            team: spec
-                .and_then(|spec| spec.team.as_ref())
-                .map(ToString::to_string),
-            queues: queues
-                .filter(|queue| self.scope.has_queue(queue))
-                .map(QueueName::to_string)
-                .collect(),
+            team: spec.and_then(|spec| spec.team.as_ref()).map(ToString::to_string),
+            queues: queues.filter(|queue| self.scope.has_queue(queue)).map(QueueName::to_string).collect(),
             state: span.state.as_str().to_owned(),
             reason: span.reason.clone(),
             state_ms: at.since(span.from),
@@ -262,14 +179,8 @@ impl Reader {
     }
 
     fn is_beyond_retention(&self, site: &Site, at: TimeMs) -> bool {
-        let clients = site
-            .clients
-            .keys()
-            .filter(|name| self.scope.client().is_none_or(|own| own == *name));
-        let mut days = clients
-            .map(Some)
-            .chain([None])
-            .map(|client| u64::from(site.records_days_of(client)));
+        let clients = site.clients.keys().filter(|name| self.scope.client().is_none_or(|own| own == *name));
+        let mut days = clients.map(Some).chain([None]).map(|client| u64::from(site.records_days_of(client)));
         days.any(|days| days > 0 && self.now().since(at) > days * 86_400_000)
     }
 
@@ -277,14 +188,8 @@ impl Reader {
     /// older than any state.
     fn predates_spans(&self, found: &RowsInProgress, at: TimeMs) -> bool {
         let first = |table| self.rows().scan(table, &[], None, 1).pop();
-        let keys = first(Table::AgentSpan)
-            .map(|(key, _)| key)
-            .into_iter()
-            .chain(found.first_agent_state.clone());
-        let start = keys
-            .filter_map(|key| Some(self.stored_span(&key)?.to))
-            .min()
-            .unwrap_or(OPEN);
+        let keys = first(Table::AgentSpan).map(|(key, _)| key).into_iter().chain(found.first_agent_state.clone());
+        let start = keys.filter_map(|key| Some(self.stored_span(&key)?.to)).min().unwrap_or(OPEN);
         let first_call = first(Table::Cdr).and_then(|(_, row)| decode_row::<CdrRow>(&row));
         !self.has_level(3) || at < start && first_call.is_some_and(|cdr| cdr.ended_at < start)
     }
@@ -305,17 +210,11 @@ fn open_span(row: &AgentRow) -> AgentSpanRow {
 }
 
 /// `None` if the wait had ended.
-fn render_wait(
-    contact: api::ReplayContact,
-    wait: QueueWait<'_>,
-    at: TimeMs,
-) -> Option<api::ReplayWait> {
-    wait.end
-        .is_none_or(|(end, _)| at < end)
-        .then(|| api::ReplayWait {
-            contact,
-            wait_ms: at.since(wait.from),
-            total_ms: wait.end.map(|(end, _)| end.since(wait.from)),
-            result: wait.end.map(|(_, result)| result.as_str().to_owned()),
-        })
+fn render_wait(contact: api::ReplayContact, wait: QueueWait<'_>, at: TimeMs) -> Option<api::ReplayWait> {
+    wait.end.is_none_or(|(end, _)| at < end).then(|| api::ReplayWait {
+        contact,
+        wait_ms: at.since(wait.from),
+        total_ms: wait.end.map(|(end, _)| end.since(wait.from)),
+        result: wait.end.map(|(_, result)| result.as_str().to_owned()),
+    })
 }

@@ -23,17 +23,11 @@ impl Reader {
     pub fn list<R: MemoryRow>(&self) -> Vec<R> {
         let state = self.state();
         let rows = R::table(&state).values();
-        rows.filter(|row| row.is_visible(self, &state))
-            .cloned()
-            .collect()
+        rows.filter(|row| row.is_visible(self, &state)).cloned().collect()
     }
 
     /// Waits briefly until this node has applied a committed change to a row in memory.
-    pub async fn wait_applied<R: MemoryRow>(
-        &self,
-        key: &R::Key,
-        is_done: impl Fn(Option<&R>) -> bool,
-    ) {
+    pub async fn wait_applied<R: MemoryRow>(&self, key: &R::Key, is_done: impl Fn(Option<&R>) -> bool) {
         let check = |state: &State| {
             let row = R::table(state).get(key);
             is_done(row.filter(|row| row.is_visible(self, state)))
@@ -56,11 +50,7 @@ impl Reader {
     }
 
     /// The rows of a key range on disk, read lazily. Use it within [`Self::blocking`].
-    pub fn scan<R: DiskRow>(
-        &self,
-        prefix: Vec<u8>,
-        after: Option<Vec<u8>>,
-    ) -> impl Iterator<Item = R> {
+    pub fn scan<R: DiskRow>(&self, prefix: Vec<u8>, after: Option<Vec<u8>>) -> impl Iterator<Item = R> {
         scan_all(self.rows(), R::TABLE.table, prefix, after)
             .filter_map(|(key, value)| self.admit_at(&key, R::TABLE.decode(&key, &value)?))
     }

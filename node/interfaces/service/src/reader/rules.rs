@@ -8,14 +8,10 @@ use strowger_model::acd::outage::OutageRow;
 use strowger_model::acd::shift::ShiftRow;
 use strowger_model::call::CallRow;
 use strowger_model::call::cdr::{CdrRow, read_cdr};
-use strowger_model::conversation::{
-    AttachmentRow, ConversationRow, Message, MessageContent, MessageId, read,
-};
+use strowger_model::conversation::{AttachmentRow, ConversationRow, Message, MessageContent, MessageId, read};
 use strowger_model::crm::case::read_case;
 use strowger_model::crm::{Case, Customer, Interaction, Record};
-use strowger_model::ids::{
-    AttachmentId, CallId, CaseId, InteractionId, RecordingId, ReviewId, TaskId,
-};
+use strowger_model::ids::{AttachmentId, CallId, CaseId, InteractionId, RecordingId, ReviewId, TaskId};
 use strowger_model::number::DIGITS_MIN;
 use strowger_model::outbound::campaign::CampaignRow;
 use strowger_model::outbound::list::LeadList;
@@ -203,15 +199,8 @@ fn mask_message(row: &mut Message, mask: &Mask) {
     if !mask.shows_numbers() {
         row.error = row.error.as_deref().map(mask_addresses);
         let envelope = &mut *row.content.envelope;
-        let failed = row
-            .undelivered
-            .iter_mut()
-            .flat_map(|one| [&mut one.address, &mut one.error]);
-        for text in failed
-            .chain(&mut envelope.to)
-            .chain(&mut envelope.cc)
-            .chain([&mut envelope.from])
-        {
+        let failed = row.undelivered.iter_mut().flat_map(|one| [&mut one.address, &mut one.error]);
+        for text in failed.chain(&mut envelope.to).chain(&mut envelope.cc).chain([&mut envelope.from]) {
             *text = mask_addresses(text);
         }
         // Mail clients use the address as a display name.
@@ -222,9 +211,7 @@ fn mask_message(row: &mut Message, mask: &Mask) {
 /// Names cannot be told from other words, so a role that sees no names sees no text.
 fn mask_transcript(row: &mut TranscriptRow, mask: &Mask) {
     if mask.hides_names() || mask.hides_content() {
-        row.utterances
-            .iter_mut()
-            .for_each(|one| HIDDEN.clone_into(&mut one.text));
+        row.utterances.iter_mut().for_each(|one| HIDDEN.clone_into(&mut one.text));
     } else if !mask.shows_numbers() {
         mask_digits(&mut row.utterances, DIGITS_MIN);
     }

@@ -5,8 +5,7 @@ use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use strowger_analytics::search::{
-    Collection, Field, Query, SearchIndex, Zone, call_notes, case_texts, conversation_texts,
-    transcript_texts,
+    Collection, Field, Query, SearchIndex, Zone, call_notes, case_texts, conversation_texts, transcript_texts,
 };
 use strowger_analytics::tables::callback_number;
 use strowger_api::{SearchHit, SearchKind, SearchPage, ops};
@@ -67,11 +66,7 @@ impl SearchCursor {
             "x" => Some(u128::MAX),
             _ => u128::from_str_radix(part, 16).ok(),
         });
-        positions
-            .collect::<Option<Vec<_>>>()?
-            .try_into()
-            .ok()
-            .map(Self)
+        positions.collect::<Option<Vec<_>>>()?.try_into().ok().map(Self)
     }
 }
 
@@ -113,10 +108,7 @@ impl Reader {
         let (operation, is_hidden) = match kind {
             SearchKind::Call => (ops::cdr_page::OPERATION, false),
             SearchKind::Note => (ops::cdr_page::OPERATION, self.mask.hides_content()),
-            SearchKind::Conversation => (
-                ops::interaction_transcript::OPERATION,
-                self.mask.hides_content(),
-            ),
+            SearchKind::Conversation => (ops::interaction_transcript::OPERATION, self.mask.hides_content()),
             SearchKind::Case => (ops::case_show::OPERATION, self.mask.hides_names()),
             SearchKind::Transcript => (ops::transcript_show::OPERATION, self.mask.hides_names()),
         };
@@ -163,10 +155,7 @@ impl Search<'_> {
         let (mut examined, mut listed) = (self.request.cursor, self.request.cursor);
         let (mut hits, mut started) = (Vec::new(), None);
         let cursor = loop {
-            let heads = sources
-                .iter_mut()
-                .enumerate()
-                .filter_map(|(source, rows)| Some((rows.peek()?.at, source)));
+            let heads = sources.iter_mut().enumerate().filter_map(|(source, rows)| Some((rows.peek()?.at, source)));
             let Some((_, source)) = heads.max() else {
                 break None;
             };
@@ -178,10 +167,7 @@ impl Search<'_> {
                     // The positions of other candidates would reveal that hidden rows match.
                     break Some(listed);
                 }
-                hits.push(SearchHit {
-                    at: row.at.into(),
-                    ..hit
-                });
+                hits.push(SearchHit { at: row.at.into(), ..hit });
                 listed.0[source] = row.position;
             }
             examined.0[source] = row.position;
@@ -219,29 +205,14 @@ impl Search<'_> {
     ) -> Source<'s> {
         let before = u64::try_from(before).unwrap_or(u64::MAX);
         // The demo backdates cases, so their ids say nothing about their time.
-        let range = if collection == Collection::Cases {
-            0..before
-        } else {
-            self.ids.start..self.ids.end.min(before)
-        };
+        let range = if collection == Collection::Cases { 0..before } else { self.ids.start..self.ids.end.min(before) };
         let ids = candidates(self.reader.rows(), &self.index, collection, query, range);
-        Box::new(ids.filter_map(move |id| {
-            examine(id).map(|(at, hit)| Examined {
-                at,
-                position: id.into(),
-                hit,
-            })
-        }))
+        Box::new(ids.filter_map(move |id| examine(id).map(|(at, hit)| Examined { at, position: id.into(), hit })))
     }
 
     fn text_query(&self, zones: &[Zone]) -> Query {
-        let in_zones = |term: &SearchTerm| {
-            Query::any(
-                zones
-                    .iter()
-                    .map(|zone| term.index_query(*zone, &self.reader.mask)),
-            )
-        };
+        let in_zones =
+            |term: &SearchTerm| Query::any(zones.iter().map(|zone| term.index_query(*zone, &self.reader.mask)));
         Query::all(self.request.terms.iter().map(in_zones))
     }
 
@@ -254,11 +225,7 @@ impl Search<'_> {
     }
 
     fn customer_query(&self) -> Query {
-        self.request
-            .customer
-            .as_ref()
-            .map(|id| self.reader.customer_query(id))
-            .unwrap_or_default()
+        self.request.customer.as_ref().map(|id| self.reader.customer_query(id)).unwrap_or_default()
     }
 
     /// A result without its text; `None` unless it passes the filters. The first queue and agent are shown.
@@ -270,18 +237,9 @@ impl Search<'_> {
         agents: &[&AgentId],
         customer: Option<&CustomerId>,
     ) -> Option<SearchHit> {
-        let (request, customer) = (
-            &self.request,
-            customer.map(|id| self.reader.follow_merges(id.as_str())),
-        );
-        let passes = request
-            .queue
-            .as_ref()
-            .is_none_or(|name| queues.iter().any(|queue| queue.as_str() == name))
-            && request
-                .agent
-                .as_ref()
-                .is_none_or(|id| agents.iter().any(|agent| agent.as_str() == id))
+        let (request, customer) = (&self.request, customer.map(|id| self.reader.follow_merges(id.as_str())));
+        let passes = request.queue.as_ref().is_none_or(|name| queues.iter().any(|queue| queue.as_str() == name))
+            && request.agent.as_ref().is_none_or(|id| agents.iter().any(|agent| agent.as_str() == id))
             && (request.customer.is_none() || request.customer == customer);
         passes.then(|| SearchHit {
             kind,
@@ -304,13 +262,7 @@ impl Search<'_> {
         attribution: Attribution<'_>,
         customer: Option<&CustomerId>,
     ) -> Option<SearchHit> {
-        self.filtered(
-            kind,
-            id,
-            &Vec::from_iter(attribution.queues()),
-            &Vec::from_iter(attribution.agents()),
-            customer,
-        )
+        self.filtered(kind, id, &Vec::from_iter(attribution.queues()), &Vec::from_iter(attribution.agents()), customer)
     }
 
     /// Masks texts as JSON, exactly as in a response.
@@ -318,13 +270,7 @@ impl Search<'_> {
         if self.reader.mask.shows_numbers() {
             return Some(texts);
         }
-        serde_json::from_str(
-            &self
-                .reader
-                .mask
-                .redact_json(serde_json::to_string(&texts).ok()?),
-        )
-        .ok()
+        serde_json::from_str(&self.reader.mask.redact_json(serde_json::to_string(&texts).ok()?)).ok()
     }
 
     /// The result with its snippet; `None` unless the texts have all terms.
@@ -332,9 +278,7 @@ impl Search<'_> {
         let texts = self.masked(texts)?;
         let mut snippets = self.request.terms.iter().map(|term| term.snippet(&texts));
         let snippet = snippets.next()??;
-        snippets
-            .all(|other| other.is_some())
-            .then_some(SearchHit { snippet, ..hit })
+        snippets.all(|other| other.is_some()).then_some(SearchHit { snippet, ..hit })
     }
 
     fn calls(&self, before: u128) -> Option<Source<'_>> {
@@ -343,25 +287,15 @@ impl Search<'_> {
             return None;
         }
         let terms = self.request.terms.iter().map(|term| {
-            let notes = reader
-                .may_search(SearchKind::Note)
-                .then(|| term.index_query(Zone::Text, &reader.mask));
-            let fields = wants_calls.then(|| {
-                self.facets
-                    .term_query(reader.rows(), &self.index, &reader.scope, &term.in_call)
-            });
+            let notes = reader.may_search(SearchKind::Note).then(|| term.index_query(Zone::Text, &reader.mask));
+            let fields =
+                wants_calls.then(|| self.facets.term_query(reader.rows(), &self.index, &reader.scope, &term.in_call));
             Query::any(notes.into_iter().chain(fields))
         });
-        let query = Query::all(terms.chain([
-            self.attribution_query(reader.scope_query()),
-            self.customer_query(),
-        ]));
+        let query = Query::all(terms.chain([self.attribution_query(reader.scope_query()), self.customer_query()]));
         Some(self.source(Collection::Calls, query, before, move |id| {
             let row = CDR.read(reader.rows(), &id.to_be_bytes())?;
-            Some((
-                row.ended_at,
-                reader.admit(row).and_then(|row| self.call(&row)),
-            ))
+            Some((row.ended_at, reader.admit(row).and_then(|row| self.call(&row))))
         }))
     }
 
@@ -377,54 +311,33 @@ impl Search<'_> {
             if let Some(found) = each.find_map(|(index, note)| Some((index, term.snippet(note)?))) {
                 snippet.get_or_insert(found);
             } else if self.wants(SearchKind::Call)
-                && self
-                    .facets
-                    .matches(reader.rows(), &reader.scope, row, &term.in_call)
+                && self.facets.matches(reader.rows(), &reader.scope, row, &term.in_call)
             {
                 is_note = false;
             } else {
                 return None;
             }
         }
-        let kind = if is_note {
-            SearchKind::Note
-        } else {
-            SearchKind::Call
-        };
-        let mut hit = self.attributed(
-            kind,
-            row.call.to_string(),
-            row.attribution(),
-            row.customer.as_ref(),
-        )?;
+        let kind = if is_note { SearchKind::Note } else { SearchKind::Call };
+        let mut hit = self.attributed(kind, row.call.to_string(), row.attribution(), row.customer.as_ref())?;
         let (index, snippet) = snippet.unzip();
         // In the order of `call_notes`.
-        let mut written = row
-            .summary
-            .notes
-            .iter()
-            .filter(|note| !note.text.is_empty());
+        let mut written = row.summary.notes.iter().filter(|note| !note.text.is_empty());
         if let Some(agent) = index.and_then(|index| written.nth(index)?.agent.as_ref()) {
             hit.agent = Some(agent.to_string());
             hit.queue = row.attribution().queue_of(agent).map(ToString::to_string);
         }
         let snippet = snippet.unwrap_or_else(|| {
             let cdr = reader.cdr(row, true);
-            let parts = [
-                Some(format!("{} → {}", cdr.from, cdr.to)),
-                cdr.name,
-                Some(cdr.disposition),
-                cdr.summary.outcome,
-            ];
+            let parts =
+                [Some(format!("{} → {}", cdr.from, cdr.to)), cdr.name, Some(cdr.disposition), cdr.summary.outcome];
             Vec::from_iter(parts.into_iter().flatten()).join(", ")
         });
         Some(SearchHit { snippet, ..hit })
     }
 
     fn conversations(&self, before: u128) -> Option<Source<'_>> {
-        let reader = self
-            .wants(SearchKind::Conversation)
-            .then_some(self.reader)?;
+        let reader = self.wants(SearchKind::Conversation).then_some(self.reader)?;
         let mut zones = vec![Zone::Text];
         zones.extend(reader.sees_names().then_some(Zone::Name));
         zones.extend(reader.mask.shows_numbers().then_some(Zone::Address));
@@ -433,25 +346,16 @@ impl Search<'_> {
             self.attribution_query(reader.conversation_scope_query()),
             self.customer_query(),
         ]);
-        Some(
-            self.source(Collection::Conversations, query, before, move |id| {
-                let row = read::conversation(reader.rows(), InteractionId(id))?;
-                Some((
-                    row.started_at,
-                    reader.admit(row).and_then(|row| self.conversation(&row)),
-                ))
-            }),
-        )
+        Some(self.source(Collection::Conversations, query, before, move |id| {
+            let row = read::conversation(reader.rows(), InteractionId(id))?;
+            Some((row.started_at, reader.admit(row).and_then(|row| self.conversation(&row))))
+        }))
     }
 
     fn conversation(&self, row: &ConversationRow) -> Option<SearchHit> {
         let (reader, party) = (self.reader, &row.party);
-        let mut hit = self.attributed(
-            SearchKind::Conversation,
-            row.id.to_string(),
-            row.attribution(),
-            row.customer.as_ref(),
-        )?;
+        let mut hit =
+            self.attributed(SearchKind::Conversation, row.id.to_string(), row.attribution(), row.customer.as_ref())?;
         hit.channel = Some(row.medium().as_str().to_owned());
         hit.agent_name = reader.colleague_name(hit.agent.as_deref());
         hit.subject = Some(row.subject.clone());
@@ -461,35 +365,18 @@ impl Search<'_> {
             mask.redact(text);
         }
         texts.extend(reader.sees_names().then(|| party.name.clone()));
-        let is_shown = |address: &&String| {
-            reader.mask.shows_numbers() || !address.contains(char::is_alphabetic)
-        };
-        texts.extend(
-            [&party.address, &party.claimed]
-                .into_iter()
-                .filter(is_shown)
-                .cloned(),
-        );
+        let is_shown = |address: &&String| reader.mask.shows_numbers() || !address.contains(char::is_alphabetic);
+        texts.extend([&party.address, &party.claimed].into_iter().filter(is_shown).cloned());
         self.matched(hit, texts)
     }
 
     fn cases(&self, before: u128) -> Option<Source<'_>> {
         let reader = self.wants(SearchKind::Case).then_some(self.reader)?;
-        let client = reader
-            .scope
-            .is_client_scope()
-            .then(|| scope_query(&reader.scope));
-        let query = Query::all([
-            self.text_query(&[Zone::Text]),
-            self.customer_query(),
-            client.unwrap_or_default(),
-        ]);
+        let client = reader.scope.is_client_scope().then(|| scope_query(&reader.scope));
+        let query = Query::all([self.text_query(&[Zone::Text]), self.customer_query(), client.unwrap_or_default()]);
         Some(self.source(Collection::Cases, query, before, move |id| {
             let row = read_case(reader.rows(), &self.tenant, CaseId(id))?;
-            Some((
-                row.opened_at,
-                reader.admit(row).and_then(|row| self.case(&row)),
-            ))
+            Some((row.opened_at, reader.admit(row).and_then(|row| self.case(&row))))
         }))
     }
 
@@ -500,13 +387,8 @@ impl Search<'_> {
             Some(CaseOwner::Queue(queue)) => queues.insert(0, queue),
             Some(CaseOwner::Team(_)) | None => {}
         }
-        let hit = self.filtered(
-            SearchKind::Case,
-            row.id.to_string(),
-            &queues,
-            &agents,
-            row.content.customer.as_ref(),
-        )?;
+        let hit =
+            self.filtered(SearchKind::Case, row.id.to_string(), &queues, &agents, row.content.customer.as_ref())?;
         let number = match self.reader.scope.is_client_scope() {
             true => row.content.number,
             false => callback_number(self.reader.rows(), row),
@@ -517,28 +399,18 @@ impl Search<'_> {
     fn transcripts(&self, before: u128) -> Option<Source<'_>> {
         let reader = self.wants(SearchKind::Transcript).then_some(self.reader)?;
         let transcribed = Query::one_of(Field::State, ["pending", "done", "failed"]);
-        let query = Query::all([
-            self.text_query(&[Zone::Text]),
-            self.attribution_query(reader.scope_query()),
-            transcribed,
-        ]);
-        Some(
-            self.source(Collection::Recordings, query, before, move |id| {
-                let row = RECORDING.read(reader.rows(), &id.to_be_bytes())?;
-                Some((row.began_at, self.transcript(&row)))
-            }),
-        )
+        let query =
+            Query::all([self.text_query(&[Zone::Text]), self.attribution_query(reader.scope_query()), transcribed]);
+        Some(self.source(Collection::Recordings, query, before, move |id| {
+            let row = RECORDING.read(reader.rows(), &id.to_be_bytes())?;
+            Some((row.began_at, self.transcript(&row)))
+        }))
     }
 
     fn transcript(&self, recording: &RecordingRow) -> Option<SearchHit> {
         let row = self.reader.row::<TranscriptRow>(recording.id);
-        let row = row.filter(|_| {
-            recording.training.is_none() && self.reader.scope.sees_recording(recording)
-        })?;
-        let customer = self
-            .reader
-            .row::<CdrRow>(recording.call)
-            .and_then(|cdr| cdr.customer);
+        let row = row.filter(|_| recording.training.is_none() && self.reader.scope.sees_recording(recording))?;
+        let customer = self.reader.row::<CdrRow>(recording.call).and_then(|cdr| cdr.customer);
         let hit = self.attributed(
             SearchKind::Transcript,
             recording.id.to_string(),
@@ -551,51 +423,30 @@ impl Search<'_> {
     /// The contact history is stored by customer, so only the index can list it by time.
     fn contacts(&self, before: u128) -> Option<Source<'_>> {
         let reader = self.wants_contacts().then_some(self.reader)?;
-        let query = Query::all([
-            self.text_query(&[Zone::Text]),
-            self.customer_query(),
-            Query::is(Field::HasNote, ""),
-        ]);
+        let query = Query::all([self.text_query(&[Zone::Text]), self.customer_query(), Query::is(Field::HasNote, "")]);
         let position = |key: &Vec<u8>| key.last_chunk().map(|end| !u128::from_be_bytes(*end));
         let mut next = Some(before.min(u128::from(self.request.period.end.0) << 64));
         let pages = std::iter::from_fn(move || {
             let page = self.index.contacts(&query, next?, CONTACTS_AT_ONCE)?;
-            next = page
-                .get(usize::from(CONTACTS_AT_ONCE) - 1)
-                .and_then(position);
+            next = page.get(usize::from(CONTACTS_AT_ONCE) - 1).and_then(position);
             Some(page)
         });
         let rows = pages.flatten().filter_map(move |key| {
             let position = position(&key)?;
             let hit = reader.row_by_key(&key).and_then(|row| self.contact(row));
-            Some(Examined {
-                at: TimeMs(u64::try_from(position >> 64).ok()?),
-                position,
-                hit,
-            })
+            Some(Examined { at: TimeMs(u64::try_from(position >> 64).ok()?), position, hit })
         });
-        Some(Box::new(
-            rows.take_while(|row| row.at >= self.request.period.start),
-        ))
+        Some(Box::new(rows.take_while(|row| row.at >= self.request.period.start)))
     }
 
     /// A note is listed with its call or conversation for as long as that exists.
     fn contact(&self, row: Interaction) -> Option<SearchHit> {
         let is_duplicate = match row.call {
             Some(call) => self.reader.row::<CdrRow>(call).is_some(),
-            None => {
-                self.wants(SearchKind::Conversation)
-                    && self.reader.row::<ConversationRow>(row.id).is_some()
-            }
+            None => self.wants(SearchKind::Conversation) && self.reader.row::<ConversationRow>(row.id).is_some(),
         };
         let (queues, agents) = (Vec::from_iter(&row.queue), Vec::from_iter(&row.agent));
-        let hit = self.filtered(
-            SearchKind::Note,
-            row.id.to_string(),
-            &queues,
-            &agents,
-            Some(&row.customer),
-        );
+        let hit = self.filtered(SearchKind::Note, row.id.to_string(), &queues, &agents, Some(&row.customer));
         self.matched(hit.filter(|_| !is_duplicate)?, vec![row.note])
     }
 }

@@ -20,8 +20,7 @@ use crate::security::login::{self, credentials};
 use crate::security::principal::Principal;
 use crate::{limits, view};
 
-const OUT_OF_SCOPE: &str =
-    "may manage only users within its scope, such as agents whose queues are all in it";
+const OUT_OF_SCOPE: &str = "may manage only users within its scope, such as agents whose queues are all in it";
 
 impl Reader {
     /// True for an administrator, or a token with the auto-answer grant.
@@ -31,9 +30,7 @@ impl Reader {
 
     /// Encrypts a new token's secret for AMI's MD5 login.
     pub fn seal_ami_secret(&self, spec: &TokenSpec, secret: &str) -> Vec<u8> {
-        self.context
-            .vault
-            .seal_named(&spec.tenant, &spec.ami_secret_name(), secret.as_bytes())
+        self.context.vault.seal_named(&spec.tenant, &spec.ami_secret_name(), secret.as_bytes())
     }
 
     /// The users, each with the number of its sessions.
@@ -54,25 +51,14 @@ impl Reader {
 
     /// A user whom the principal may change, and who still has the `version` that it has read.
     pub fn managed_user(&self, name: &str, version: Option<u64>) -> Result<UserRow, ApiError> {
-        let user = self
-            .state()
-            .users
-            .get(&credentials::normalise_name(name))
-            .cloned();
+        let user = self.state().users.get(&credentials::normalise_name(name)).cloned();
         let client = self.scope.client().cloned();
         let user = user.filter(|user| client.is_none() || user.access.client == client);
         let user = user.ok_or_else(|| ApiError::not_found(format!("user {name:.80}")))?;
         self.authorise(&user.access)?;
         if version.is_some_and(|version| version != user.revision) {
-            let what = format!(
-                "user {} was changed or re-created in the meantime",
-                user.name()
-            );
-            return Err(ApiError::new(
-                code::USER_CHANGED,
-                what,
-                "review the user, and start again",
-            ));
+            let what = format!("user {} was changed or re-created in the meantime", user.name());
+            return Err(ApiError::new(code::USER_CHANGED, what, "review the user, and start again"));
         }
         Ok(user)
     }
@@ -89,11 +75,8 @@ impl Reader {
             self.check_succession(access)?;
         }
         let name = user.name();
-        let has_namesake = self
-            .state()
-            .tokens
-            .values()
-            .any(|row| !row.is_session && row.spec.name == name && *access != user.access);
+        let has_namesake =
+            self.state().tokens.values().any(|row| !row.is_session && row.spec.name == name && *access != user.access);
         if has_namesake {
             let what = format!("the token named {name} would keep its role and scope");
             return Err(ApiError::new(
@@ -118,31 +101,20 @@ impl Reader {
         self.check_portal_extension(access)?;
         let state = self.state();
         if is_suspended(&state, access) {
-            return Err(
-                self.forbid("may not give a client the login of an agent who also serves another")
-            );
+            return Err(self.forbid("may not give a client the login of an agent who also serves another"));
         }
         let Some(client) = self.scope.client() else {
             return Ok(());
         };
-        let tokens = state
-            .tokens
-            .values()
-            .filter(|row| !row.is_session)
-            .map(|row| &row.spec);
-        let users = state
-            .users
-            .values()
-            .filter(|user| Some(user.id) != edited)
-            .map(|user| &user.access);
+        let tokens = state.tokens.values().filter(|row| !row.is_session).map(|row| &row.spec);
+        let users = state.users.values().filter(|user| Some(user.id) != edited).map(|user| &user.access);
         // Command outcomes and audit entries are attributed by name.
-        if tokens.clone().chain(users.clone()).any(|other| {
-            !other.name.is_empty() && other.name == access.name && other.client != access.client
-        }) {
-            return Err(ApiError::bad_request(
-                format!("the name {} is taken", access.name),
-                "choose another name",
-            ));
+        if tokens
+            .clone()
+            .chain(users.clone())
+            .any(|other| !other.name.is_empty() && other.name == access.name && other.client != access.client)
+        {
+            return Err(ApiError::bad_request(format!("the name {} is taken", access.name), "choose another name"));
         }
         let owned = tokens
             .chain(users.filter(|user| user.agent.is_none()))
@@ -168,11 +140,7 @@ impl Reader {
         };
         if self.state().is_admin_lockout(author, user, &change) {
             let what = format!("user {} is the last administrator", user.name());
-            return Err(ApiError::new(
-                code::LAST_ADMIN,
-                what,
-                "make another active user an administrator first",
-            ));
+            return Err(ApiError::new(code::LAST_ADMIN, what, "make another active user an administrator first"));
         }
         let is_logout = matches!(change, UserChange::Logout);
         login::change(&self.context, user, change).await?;
@@ -206,16 +174,9 @@ impl Reader {
     pub fn limits(&self) -> Vec<api::Limit> {
         let now = self.now();
         let state = self.state();
-        let mut list = if self.scope.is_unrestricted() {
-            view::security::limits::limits(&state, now)
-        } else {
-            Vec::new()
-        };
-        list.extend(view::clients::quotas::usage(
-            &state,
-            self.rows(),
-            self.scope.client(),
-        ));
+        let mut list =
+            if self.scope.is_unrestricted() { view::security::limits::limits(&state, now) } else { Vec::new() };
+        list.extend(view::clients::quotas::usage(&state, self.rows(), self.scope.client()));
         list
     }
 }
@@ -228,16 +189,10 @@ pub(super) fn can_manage(state: &State, bearer: &Principal, access: &TokenSpec) 
     let Some(agent) = &access.agent else {
         return bearer.role == Role::Admin || bearer.scope.is_client_admin();
     };
-    let spec = state
-        .site(&access.tenant)
-        .and_then(|site| site.agents.get(agent));
+    let spec = state.site(&access.tenant).and_then(|site| site.agents.get(agent));
     let row = state.agents.get(&(access.tenant.clone(), agent.clone()));
     let loans = row.into_iter().flat_map(|row| row.loans.keys());
     let mut queues = spec.into_iter().flat_map(|spec| &spec.queues).chain(loans);
     (bearer.scope.is_unrestricted() || spec.is_some_and(|spec| !spec.queues.is_empty()))
-        && queues.all(|queue| {
-            bearer
-                .scope
-                .sees(state, ScopedResource::Queue(queue.as_str()))
-        })
+        && queues.all(|queue| bearer.scope.sees(state, ScopedResource::Queue(queue.as_str())))
 }

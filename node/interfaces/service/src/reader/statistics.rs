@@ -28,10 +28,7 @@ use crate::view::targets;
 impl Reader {
     /// The live statistics of one subject, or of all of a kind.
     pub fn live_statistics(&self, live: &StatisticsQuery) -> JsonResult<Vec<api::CallStats>> {
-        let (now, name) = (
-            self.now(),
-            self.resolve_filter(live.of, live.name.as_deref())?,
-        );
+        let (now, name) = (self.now(), self.resolve_filter(live.of, live.name.as_deref())?);
         let state = self.state();
         let mut list = strowger_analytics::statistics::live_for(&state, live.of, now, &self.scope);
         list.retain(|one| self.scope.sees_stats(&state, live.of, &one.name));
@@ -52,17 +49,13 @@ impl Reader {
             let state = self.state();
             let is_hidden = |name: &String| !self.scope.sees_intervals(&state, of, name);
             let is_hidden = wanted.name.as_ref().is_some_and(is_hidden);
-            (
-                strowger_analytics::statistics::sources(&state, &wanted, now, &self.scope),
-                is_hidden,
-            )
+            (strowger_analytics::statistics::sources(&state, &wanted, now, &self.scope), is_hidden)
         };
         if let (Some(name), true) = (&wanted.name, is_hidden || sources.is_empty()) {
             return Err(ApiError::not_found(format!("statistics for {name}")));
         }
         let list = read_blocking(&self.context, move |rows| {
-            let sources =
-                strowger_analytics::statistics::quality::with_scores(rows, sources, &wanted);
+            let sources = strowger_analytics::statistics::quality::with_scores(rows, sources, &wanted);
             strowger_analytics::statistics::intervals(rows, sources, &wanted)
         })
         .await?;
@@ -76,20 +69,12 @@ impl Reader {
     /// The queues or clients in the bearer's scope.
     pub fn subjects(&self, of: StatsGrouping) -> Vec<String> {
         let state = self.state();
-        let names = strowger_analytics::statistics::subjects(&state, of)
-            .into_iter()
-            .map(|(_, name)| name);
-        names
-            .filter(|name| self.scope.sees_stats(&state, of, name))
-            .collect()
+        let names = strowger_analytics::statistics::subjects(&state, of).into_iter().map(|(_, name)| name);
+        names.filter(|name| self.scope.sees_stats(&state, of, name)).collect()
     }
 
     /// The `queue_log` of a period, and the time up to which it is complete.
-    pub async fn queue_log(
-        &self,
-        period: Range<TimeMs>,
-        query: &LogPeriod,
-    ) -> Result<(String, TimeMs), ApiError> {
+    pub async fn queue_log(&self, period: Range<TimeMs>, query: &LogPeriod) -> Result<(String, TimeMs), ApiError> {
         let site = self.site()?;
         let snapshot = Snapshot::take(&self.context, &period, query.to.is_none()).await?;
         let is_visible = |id: &&AgentId| self.sees(ScopedResource::Agent(id.as_str()));
@@ -102,9 +87,7 @@ impl Reader {
             agents: site.agents.keys().filter(is_visible).cloned().collect(),
             site,
         };
-        let log = self
-            .blocking(move |reader| export.write(reader.rows(), &reader.context.queue_members))
-            .await??;
+        let log = self.blocking(move |reader| export.write(reader.rows(), &reader.context.queue_members)).await??;
         Ok((log, snapshot.until))
     }
 
@@ -120,10 +103,7 @@ impl Reader {
         month: BillingMonth,
         figure: Option<StatementFigure>,
     ) -> Result<StatementCalls, ApiError> {
-        read_blocking(&self.context, move |rows| {
-            StatementCalls::read(rows, &month, figure)
-        })
-        .await
+        read_blocking(&self.context, move |rows| StatementCalls::read(rows, &month, figure)).await
     }
 
     /// Renders the targets, or only one. Blocks.
@@ -132,9 +112,10 @@ impl Reader {
             return Vec::new();
         };
         let (site, now) = (Arc::clone(&meter.site), self.now());
-        let selected = site.targets.iter().filter(|(name, spec)| {
-            self.scope.sees_target(spec) && only.is_none_or(|only| only == *name)
-        });
+        let selected = site
+            .targets
+            .iter()
+            .filter(|(name, spec)| self.scope.sees_target(spec) && only.is_none_or(|only| only == *name));
         let list = selected.map(|(name, spec)| {
             let row = self.get(&(site.tenant.clone(), name.clone()));
             let today = meter.window(self.rows(), &spec.goal, now, 1);
@@ -149,24 +130,14 @@ impl Reader {
     /// Renders a target's daily results. Blocks.
     pub fn target_days(&self, spec: &TargetSpec, span: (TimeMs, TimeMs)) -> Vec<api::TargetDay> {
         let meter = self.meter().filter(|_| self.scope.sees_target(spec));
-        let days = meter
-            .into_iter()
-            .flat_map(|mut meter| meter.daily(self.rows(), &spec.goal, span));
-        days.map(|day| targets::day(spec, day, self.now()))
-            .collect()
+        let days = meter.into_iter().flat_map(|mut meter| meter.daily(self.rows(), &spec.goal, span));
+        days.map(|day| targets::day(spec, day, self.now())).collect()
     }
 
     /// Narrows a CDR filter to the calls that missed a goal.
-    pub async fn filter_misses(
-        &self,
-        filter: CdrSearchFilter,
-        goal: Goal,
-    ) -> Result<CdrSearchFilter, ApiError> {
+    pub async fn filter_misses(&self, filter: CdrSearchFilter, goal: Goal) -> Result<CdrSearchFilter, ApiError> {
         let (site, now) = (self.site()?, self.now());
-        read_blocking(&self.context, move |rows| {
-            filter.with_goal_misses(rows, site, goal, now)
-        })
-        .await
+        read_blocking(&self.context, move |rows| filter.with_goal_misses(rows, site, goal, now)).await
     }
 
     /// Renders a canary; `None` if it was removed from the site.

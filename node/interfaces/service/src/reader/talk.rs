@@ -47,19 +47,14 @@ impl Reader {
                     let key = tenant(&state).map(|tenant| (tenant, own.clone()));
                     let agent = key.as_ref().and_then(|key| state.agents.get(key));
                     let is_hidden = agent.is_some_and(|agent| {
-                        agent
-                            .workplace
-                            .last
-                            .as_ref()
-                            .is_some_and(|last| last.call == call)
+                        agent.workplace.last.as_ref().is_some_and(|last| last.call == call)
                             && !self.scope.sees_last_call(&state, agent)
                     });
                     !is_hidden && key.is_some_and(|key| state.is_agents_call(&key, call))
                 }
                 AccessScope::Queues(..) | AccessScope::Client(_) => {
                     let name = call.to_string();
-                    state.calls.contains_key(&call)
-                        && self.scope.sees(&state, ScopedResource::Call(&name))
+                    state.calls.contains_key(&call) && self.scope.sees(&state, ScopedResource::Call(&name))
                 }
             }
         };
@@ -80,9 +75,7 @@ impl Reader {
     pub fn writable_call(&self, call: CallId) -> Result<WritableCall, ApiError> {
         self.permit_call_write(call)?;
         let (site, live) = (self.site()?, self.state().calls.get(&call).cloned());
-        let number = live
-            .as_ref()
-            .map(|row| view::desktop::known_number(&site, row));
+        let number = live.as_ref().map(|row| view::desktop::known_number(&site, row));
         // Once the CDR is written, edits go there.
         if live.as_ref().is_none_or(|row| row.recorded)
             && let Some(row) = read_cdr(self.rows(), call)
@@ -121,21 +114,14 @@ impl Reader {
     }
 
     /// Searches the products of the call's client. Blocks.
-    pub fn products(
-        &self,
-        site: &Site,
-        talk: &WritableCall,
-        words: &str,
-        limit: usize,
-    ) -> Vec<api::DeskProduct> {
+    pub fn products(&self, site: &Site, talk: &WritableCall, words: &str, limit: usize) -> Vec<api::DeskProduct> {
         view::crm::products(self.rows(), site, (words, talk.client.as_ref()), limit)
     }
 
     /// The client whose DNC list gets an opt-out in this call.
     pub fn dnc_list_of(&self, talk: &WritableCall) -> Option<ClientName> {
         let tenant = self.tenant();
-        self.state()
-            .dnc_list_of_call(self.rows(), &tenant, talk.call)
+        self.state().dnc_list_of_call(self.rows(), &tenant, talk.call)
     }
 }
 

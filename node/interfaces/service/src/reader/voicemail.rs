@@ -28,11 +28,7 @@ impl Reader {
         let all = all.filter(|(_, spec)| may_hear(&state, self, spec));
         let shown = all.map(|(name, spec)| {
             let key = (tenant.clone(), name.clone());
-            let messages = || {
-                state
-                    .voicemails_in(&key)
-                    .filter(|row| !self.scope.hides_voicemail(row))
-            };
+            let messages = || state.voicemails_in(&key).filter(|row| !self.scope.hides_voicemail(row));
             let silent = messages().filter(|row| has_lost_audio(row, &lost));
             let count = |messages: usize| u64::try_from(messages).unwrap_or(u64::MAX);
             let of = match &spec.owner {
@@ -75,9 +71,7 @@ impl Reader {
             let own: Vec<&str> = own.map(|(name, _)| name.as_str()).collect();
             return Err(ApiError::unknown_name("mailbox", &name, own.into_iter()));
         };
-        let all = state
-            .voicemails_in(&key)
-            .filter(|row| !self.scope.hides_voicemail(row));
+        let all = state.voicemails_in(&key).filter(|row| !self.scope.hides_voicemail(row));
         let all = all.map(|row| {
             let mut message = shown(row, has_lost_audio(row, &lost));
             if row.from.hidden && self.scope.hides_withheld() {
@@ -96,11 +90,9 @@ impl Reader {
         let row = message.and_then(|message| state.voicemail_or_greeting(message));
         let row = row.filter(|row| {
             let spec = state.mailbox_spec(&(row.tenant.clone(), row.mailbox.clone()));
-            !self.scope.hides_voicemail(row)
-                && spec.is_some_and(|spec| may_hear(&state, self, spec))
+            !self.scope.hides_voicemail(row) && spec.is_some_and(|spec| may_hear(&state, self, spec))
         });
-        row.cloned()
-            .ok_or_else(|| ApiError::not_found(format!("voicemail {id}")))
+        row.cloned().ok_or_else(|| ApiError::not_found(format!("voicemail {id}")))
     }
 }
 
@@ -114,16 +106,10 @@ fn may_hear(state: &State, bearer: &Principal, spec: &MailboxSpec) -> bool {
 fn acts_for(state: &State, bearer: &Principal, owner: &MailboxOwner) -> bool {
     match owner {
         _ if bearer.role == Role::Admin => true,
-        MailboxOwner::Queue(queue) => bearer
-            .scope
-            .sees(state, ScopedResource::Queue(queue.as_str())),
+        MailboxOwner::Queue(queue) => bearer.scope.sees(state, ScopedResource::Queue(queue.as_str())),
         MailboxOwner::Extension(extension) => {
-            matches!(
-                bearer.scope,
-                AccessScope::Agent(..) | AccessScope::Extension(_)
-            ) && bearer
-                .scope
-                .sees(state, ScopedResource::Extension(extension.as_str()))
+            matches!(bearer.scope, AccessScope::Agent(..) | AccessScope::Extension(_))
+                && bearer.scope.sees(state, ScopedResource::Extension(extension.as_str()))
         }
     }
 }

@@ -39,11 +39,7 @@ fn seal(vault: &Vault, words: &str) -> String {
 impl PlaybackLink {
     /// A link for somebody who listens now: it works for an hour.
     pub fn new(recording: RecordingId, author: Author, now: TimeMs) -> Self {
-        Self {
-            recording,
-            ends_at: now.plus(limits::RECORDING_LINK_MS),
-            author,
-        }
+        Self { recording, ends_at: now.plus(limits::RECORDING_LINK_MS), author }
     }
 
     pub fn path(&self, vault: &Vault) -> String {
@@ -71,11 +67,7 @@ impl PlaybackLink {
 /// The path of a link for other programs, which works until then, or until the admin token is renewed.
 pub fn path_until(context: &NodeContext, recording: RecordingId, ends_at: TimeMs) -> String {
     let renewals = context.state.read().meta.admin_renewals;
-    let link = PlaybackLink {
-        recording,
-        ends_at,
-        author: Author::Admin { renewals },
-    };
+    let link = PlaybackLink { recording, ends_at, author: Author::Admin { renewals } };
     link.path(&context.vault)
 }
 
@@ -112,18 +104,9 @@ mod tests {
         let author = Author::Token(TokenId(77));
         let link = PlaybackLink::new(RecordingId(5), author, now);
         let others = [
-            PlaybackLink {
-                recording: RecordingId(6),
-                ..link
-            },
-            PlaybackLink {
-                ends_at: link.ends_at.plus(1),
-                ..link
-            },
-            PlaybackLink {
-                author: Author::Admin { renewals: 0 },
-                ..link
-            },
+            PlaybackLink { recording: RecordingId(6), ..link },
+            PlaybackLink { ends_at: link.ends_at.plus(1), ..link },
+            PlaybackLink { author: Author::Admin { renewals: 0 }, ..link },
         ];
         let own = text(&link, &vault);
         let (_, sealed) = own.rsplit_once('.').expect("its last part");

@@ -19,25 +19,17 @@ const PAGE: usize = 256;
 
 /// The calls and conversations that a scope may include.
 pub(crate) fn scope_query(scope: &AccessScope) -> Query {
-    scope_attribute(scope).map_or(Query::Everything, |(field, values)| {
-        Query::one_of(field, values)
-    })
+    scope_attribute(scope).map_or(Query::Everything, |(field, values)| Query::one_of(field, values))
 }
 
 /// Each of those has one of these values; `None` if the scope is unrestricted.
 pub(crate) fn scope_attribute(scope: &AccessScope) -> Option<(Field, Vec<String>)> {
     if let Some(teams) = scope.teams() {
-        return Some((
-            Field::Agent,
-            teams.agents.iter().map(ToString::to_string).collect(),
-        ));
+        return Some((Field::Agent, teams.agents.iter().map(ToString::to_string).collect()));
     }
     Some(match scope {
         AccessScope::Everything => return None,
-        AccessScope::Queues(queues, _) => (
-            Field::Queue,
-            queues.iter().map(ToString::to_string).collect(),
-        ),
+        AccessScope::Queues(queues, _) => (Field::Queue, queues.iter().map(ToString::to_string).collect()),
         AccessScope::Client(client) => (Field::Client, vec![client.name.to_string()]),
         AccessScope::Agent(agent, _) => (Field::Agent, vec![agent.to_string()]),
         AccessScope::Extension(_) => (Field::Agent, Vec::new()),
@@ -47,10 +39,7 @@ pub(crate) fn scope_attribute(scope: &AccessScope) -> Option<(Field, Vec<String>
 /// The rows of a customer, including those under the ids of merged duplicates.
 pub(crate) fn customer_query(rows: &dyn RowsRead, tenant: &TenantId, id: &CustomerId) -> Query {
     let former = merged_into(rows, tenant, id);
-    Query::one_of(
-        Field::Customer,
-        former.iter().map(|row| &row.from).chain([id]),
-    )
+    Query::one_of(Field::Customer, former.iter().map(|row| &row.from).chain([id]))
 }
 
 /// The ids that may match, newest first. Where the index cannot answer, it continues with every stored id. Blocks.
@@ -64,9 +53,7 @@ pub(crate) fn candidates<'a>(
     let pages = std::iter::from_fn(move || -> Option<Box<dyn Iterator<Item = u64> + 'a>> {
         let left = Some(std::mem::take(&mut range)).filter(|left| !left.is_empty())?;
         let Some(page) = index.ids(collection, &query, left.clone(), true, PAGE) else {
-            return Some(Box::new(
-                stored_ids(rows, collection, left.end).take_while(move |id| *id >= left.start),
-            ));
+            return Some(Box::new(stored_ids(rows, collection, left.end).take_while(move |id| *id >= left.start)));
         };
         if let Some(last) = page.get(PAGE - 1) {
             range = left.start..*last;
@@ -76,32 +63,18 @@ pub(crate) fn candidates<'a>(
     Box::new(pages.flatten())
 }
 
-fn stored_ids(
-    rows: &dyn RowsRead,
-    collection: Collection,
-    before: u64,
-) -> Box<dyn Iterator<Item = u64> + '_> {
+fn stored_ids(rows: &dyn RowsRead, collection: Collection, before: u64) -> Box<dyn Iterator<Item = u64> + '_> {
     let id = |(key, _): (Vec<u8>, Vec<u8>)| key.last_chunk().copied().map(u64::from_be_bytes);
     let all = |table| -> Vec<u64> {
-        scan_all(rows, table, Vec::new(), None)
-            .filter_map(id)
-            .take_while(|id| *id < before)
-            .collect()
+        scan_all(rows, table, Vec::new(), None).filter_map(id).take_while(|id| *id < before).collect()
     };
     match collection {
         Collection::Calls => Box::new(newest_first(rows, Table::Cdr, before).filter_map(id)),
-        Collection::Recordings => {
-            Box::new(newest_first(rows, Table::Recording, before).filter_map(id))
-        }
+        Collection::Recordings => Box::new(newest_first(rows, Table::Recording, before).filter_map(id)),
         Collection::Cases => Box::new(all(Table::Case).into_iter().rev()),
         Collection::Conversations => {
             let mut open = all(Table::Conversation);
-            let closed = scan_all(
-                rows,
-                Table::ClosedConversation,
-                Vec::new(),
-                Some((!before).to_be_bytes().into()),
-            );
+            let closed = scan_all(rows, Table::ClosedConversation, Vec::new(), Some((!before).to_be_bytes().into()));
             let mut closed = closed.filter_map(id).map(|id| !id).peekable();
             Box::new(std::iter::from_fn(move || {
                 let newest = *open.last().max(closed.peek())?;

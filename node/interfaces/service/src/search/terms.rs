@@ -33,10 +33,7 @@ impl SearchTerm {
     pub fn parse(text: &str, site: &Arc<Site>, mask: &Mask) -> Vec<Self> {
         let is_number = |word: &str| strip_separators(word).is_some();
         let mut parts = Vec::new();
-        for (part, is_quoted) in text
-            .split(['"', '“', '”'])
-            .zip([false, true].into_iter().cycle())
-        {
+        for (part, is_quoted) in text.split(['"', '“', '”']).zip([false, true].into_iter().cycle()) {
             let words: Vec<&str> = part.split_whitespace().collect();
             let groups = words.chunk_by(|one, next| is_quoted || is_number(one) && is_number(next));
             parts.extend(groups.map(|group| group.join(" ")));
@@ -68,12 +65,7 @@ impl SearchTerm {
     pub(crate) fn snippet(&self, texts: &[String]) -> Option<String> {
         texts.iter().find_map(|text| {
             let at = match &self.digits {
-                Some(digits) => {
-                    digit_runs(text)
-                        .iter()
-                        .find(|(_, run)| run.contains(digits))?
-                        .0
-                }
+                Some(digits) => digit_runs(text).iter().find(|(_, run)| run.contains(digits))?.0,
                 None => self.phrase.find_in(text)?,
             };
             Some(excerpt(text, at))
@@ -95,16 +87,9 @@ fn may_be_masked(phrase: &Phrase, mask: &Mask) -> bool {
         return false;
     }
     let text = phrase.words().collect::<Vec<_>>().join(" ");
-    let mut spoken = [Utterance {
-        speaker: Speaker::Customer,
-        start_ms: 0,
-        end_ms: 0,
-        text,
-    }];
+    let mut spoken = [Utterance { speaker: Speaker::Customer, start_ms: 0, end_ms: 0, text }];
     mask_digits(&mut spoken, 2);
-    spoken[0]
-        .text
-        .contains(|letter: char| letter == '*' || letter.is_ascii_digit())
+    spoken[0].text.contains(|letter: char| letter == '*' || letter.is_ascii_digit())
 }
 
 /// The digits that the national and international formats share.
@@ -116,34 +101,17 @@ fn significant_digits(site: &Site, number: &str) -> String {
         plan.international_prefix.clone(),
         plan.trunk_prefix.clone(),
     ];
-    let mut stripped = prefixes
-        .iter()
-        .filter(|prefix| !prefix.is_empty())
-        .filter_map(|prefix| number.strip_prefix(prefix.as_str()));
+    let mut stripped =
+        prefixes.iter().filter(|prefix| !prefix.is_empty()).filter_map(|prefix| number.strip_prefix(prefix.as_str()));
     let national = stripped.find(|digits| digits.len() >= NATIONAL_DIGITS_MIN);
-    national
-        .unwrap_or(number)
-        .trim_start_matches('+')
-        .to_owned()
+    national.unwrap_or(number).trim_start_matches('+').to_owned()
 }
 
 fn excerpt(text: &str, at: usize) -> String {
-    let start = text[..at]
-        .char_indices()
-        .rev()
-        .nth(SNIPPET_LEAD_CHARS)
-        .map_or(0, |(start, _)| start);
+    let start = text[..at].char_indices().rev().nth(SNIPPET_LEAD_CHARS).map_or(0, |(start, _)| start);
     let rest = &text[start..];
-    let end = rest
-        .char_indices()
-        .nth(SNIPPET_CHARS)
-        .map_or(rest.len(), |(end, _)| end);
+    let end = rest.char_indices().nth(SNIPPET_CHARS).map_or(rest.len(), |(end, _)| end);
     let ellipsis = |is_cut| if is_cut { "…" } else { "" };
     let words: Vec<&str> = rest[..end].split_whitespace().collect();
-    format!(
-        "{}{}{}",
-        ellipsis(start > 0),
-        words.join(" "),
-        ellipsis(end < rest.len())
-    )
+    format!("{}{}{}", ellipsis(start > 0), words.join(" "), ellipsis(end < rest.len()))
 }

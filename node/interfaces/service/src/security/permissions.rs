@@ -65,12 +65,8 @@ pub trait Permissions {
 
 impl Permissions for Operation {
     fn is_for_team_leads(&self) -> bool {
-        let is_scoped = matches!(
-            self.grant(Role::Supervisor),
-            Grant::Yes | Grant::Queues | Grant::House
-        );
-        self.access == Access::Public
-            || is_scoped && (is_listed(TEAM_LEAD, self) || is_listed(OWN_LOGIN, self))
+        let is_scoped = matches!(self.grant(Role::Supervisor), Grant::Yes | Grant::Queues | Grant::House);
+        self.access == Access::Public || is_scoped && (is_listed(TEAM_LEAD, self) || is_listed(OWN_LOGIN, self))
     }
 
     fn grant(&self, role: Role) -> Grant {
@@ -82,11 +78,7 @@ impl Permissions for Operation {
             (Role::Auditor, Access::Roles([supervisor, _, _])) => {
                 let is_read = self.method == "GET" && !is_listed(AUDITOR_EXCEPT, self);
                 let is_shared = supervisor != Grant::No && (is_read || is_listed(OWN_LOGIN, self));
-                if is_shared || is_listed(AUDITOR_ALSO, self) {
-                    Grant::Yes
-                } else {
-                    Grant::No
-                }
+                if is_shared || is_listed(AUDITOR_ALSO, self) { Grant::Yes } else { Grant::No }
             }
             (Role::User, _) if self.flags.contains(&Flag::Portal) => Grant::Own,
             (Role::User, _) | (_, Access::PerCommand) => Grant::No,
@@ -96,9 +88,7 @@ impl Permissions for Operation {
 
 /// Everything that has grants: the operations that need a token, and each command.
 pub fn all() -> impl Iterator<Item = &'static Operation> {
-    ops::all()
-        .filter(|one| matches!(one.access, Access::Roles(_)))
-        .chain(ops::COMMANDS)
+    ops::all().filter(|one| matches!(one.access, Access::Roles(_))).chain(ops::COMMANDS)
 }
 
 /// The operations of a method and path: several for commands, otherwise one, or none if it is
@@ -111,9 +101,7 @@ pub fn for_request(method: &str, path: &str) -> impl Iterator<Item = &'static Op
 
 /// The operation of a command, by its type.
 pub fn for_command(command: &str) -> Option<&'static Operation> {
-    ops::COMMANDS
-        .iter()
-        .find(|one| one.command == Some(command))
+    ops::COMMANDS.iter().find(|one| one.command == Some(command))
 }
 
 #[cfg(test)]
@@ -128,20 +116,11 @@ mod tests {
         for one in all() {
             let command = one.command.map(|command| format!(" `{command}`"));
             let command = command.unwrap_or_default();
-            let [supervisor, reader, agent, user, auditor] = [
-                Role::Supervisor,
-                Role::Reader,
-                Role::Agent,
-                Role::User,
-                Role::Auditor,
-            ]
-            .map(|role| one.grant(role).label());
+            let [supervisor, reader, agent, user, auditor] =
+                [Role::Supervisor, Role::Reader, Role::Agent, Role::User, Role::Auditor]
+                    .map(|role| one.grant(role).label());
             let (name, method, path) = (one.name, one.method, one.standard_path());
-            let lead = if one.is_for_team_leads() {
-                "teams"
-            } else {
-                "–"
-            };
+            let lead = if one.is_for_team_leads() { "teams" } else { "–" };
             text.push_str(&format!(
                 "| {name} | `{method} {path}`{command} | {supervisor} | {reader} | {agent} | {user} | {lead} | {auditor} |\n"
             ));
@@ -151,10 +130,7 @@ mod tests {
 
     #[test]
     fn the_page_shows_the_table() {
-        let path = concat!(
-            env!("CARGO_MANIFEST_DIR"),
-            "/../../../docs/reference/permissions.md"
-        );
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/reference/permissions.md");
         let page = std::fs::read_to_string(path).expect("the page");
         let (before, shown) = page.split_once("| Operation |").expect("it has the table");
         let end = shown.find("\n\n").map_or(shown.len(), |end| end + 1);
@@ -179,13 +155,9 @@ mod tests {
 
     #[test]
     fn auditor_changes_only_the_own_login() {
-        for one in all().filter(|one| one.method != "GET" && one.grant(Role::Auditor) != Grant::No)
-        {
+        for one in all().filter(|one| one.method != "GET" && one.grant(Role::Auditor) != Grant::No) {
             let harmless = ["/v1/session/", "/v1/logout", "/v1/query"];
-            assert!(
-                harmless.iter().any(|path| one.path.starts_with(path)),
-                "{one:?}"
-            );
+            assert!(harmless.iter().any(|path| one.path.starts_with(path)), "{one:?}");
         }
     }
 

@@ -31,17 +31,7 @@ use crate::idempotency;
 
 /// Fields of commands that name the thing concerned, in the order in which the audit trail shows
 /// them.
-const SUBJECTS: [&str; 9] = [
-    "call",
-    "callback",
-    "agent",
-    "customer",
-    "node",
-    "hours",
-    "extension",
-    "trunk",
-    "caller",
-];
+const SUBJECTS: [&str; 9] = ["call", "callback", "agent", "customer", "node", "hours", "extension", "trunk", "caller"];
 
 /// The person or program whose token a request carries.
 #[derive(Clone, Debug)]
@@ -76,11 +66,7 @@ tokio::task_local! {
 }
 
 /// Runs `answering` as the answer to a request of `bearer`.
-pub async fn with_principal<T>(
-    bearer: Principal,
-    deed: AuditedAction,
-    answering: impl Future<Output = T>,
-) -> T {
+pub async fn with_principal<T>(bearer: Principal, deed: AuditedAction, answering: impl Future<Output = T>) -> T {
     let deed = RefCell::new(deed);
     PRESENT.scope(Present { bearer, deed }, answering).await
 }
@@ -108,11 +94,7 @@ impl Principal {
         if self.scope.teams().is_some() {
             return TEAM_LEAD;
         }
-        let role = if self.scope.is_client_admin() {
-            Role::Admin
-        } else {
-            self.role
-        };
+        let role = if self.scope.is_client_admin() { Role::Admin } else { self.role };
         role.as_str()
     }
 
@@ -126,10 +108,7 @@ impl Principal {
 /// The things that the bearer of the present request sees; nothing if it carries no token.
 pub fn scope() -> AccessScope {
     let bearer = Principal::current();
-    bearer.map_or(
-        AccessScope::Queues(BTreeSet::new(), std::sync::Arc::default()),
-        |bearer| bearer.scope,
-    )
+    bearer.map_or(AccessScope::Queues(BTreeSet::new(), std::sync::Arc::default()), |bearer| bearer.scope)
 }
 
 /// Lets work of the present request go on even if nobody awaits the answer any more.
@@ -177,8 +156,7 @@ pub const AUDIT_FAILURE: &str = " failed with ";
 
 /// Marks the request's audit entry as failed. It gets only the code, since a message may quote personal data.
 pub fn set_audit_failure(code: &str) {
-    let _ =
-        PRESENT.try_with(|present| present.deed.borrow_mut().what.extend([AUDIT_FAILURE, code]));
+    let _ = PRESENT.try_with(|present| present.deed.borrow_mut().what.extend([AUDIT_FAILURE, code]));
 }
 
 pub fn unauthorized(what: &str) -> ApiError {
@@ -212,9 +190,7 @@ impl NodeContext {
             && let Ok(id) = id.parse::<TokenId>()
         {
             let row = state.tokens.get(&id).filter(|row| row.is_valid(now));
-            return row
-                .filter(|row| verify_secret(secret, &row.spec.hash))
-                .map(|row| of_row(&state, row));
+            return row.filter(|row| verify_secret(secret, &row.spec.hash)).map(|row| of_row(&state, row));
         }
         let renewals = state.meta.admin_renewals;
         drop(state);
@@ -227,9 +203,7 @@ impl NodeContext {
         let now = self.now();
         let state = self.state.read();
         match author {
-            Author::Admin { renewals } => {
-                (renewals == state.meta.admin_renewals).then(|| admin(renewals))
-            }
+            Author::Admin { renewals } => (renewals == state.meta.admin_renewals).then(|| admin(renewals)),
             Author::Token(id) => {
                 let row = state.tokens.get(&id).filter(|row| row.is_valid(now));
                 row.map(|row| of_row(&state, row))
@@ -246,11 +220,7 @@ impl NodeContext {
             Author::Admin { renewals } if renewals == state.meta.admin_renewals => None,
             Author::Admin { .. } => return None,
             Author::Token(id) => {
-                state
-                    .tokens
-                    .get(&id)
-                    .filter(|row| row.is_valid(now) && !is_suspended(&state, &row.spec))?
-                    .ends_at
+                state.tokens.get(&id).filter(|row| row.is_valid(now) && !is_suspended(&state, &row.spec))?.ends_at
             }
         };
         let left = ends_at.map(|end| Duration::from_millis(end.since(now)));
@@ -272,8 +242,8 @@ impl NodeContext {
         let mut operations = permissions::for_request(method, path);
         let first = operations.next();
         let mut all = first.into_iter().chain(operations);
-        let is_granted = bearer.role == Role::Admin
-            || path == ops::call_answer::OPERATION.path && self.may_auto_answer(bearer);
+        let is_granted =
+            bearer.role == Role::Admin || path == ops::call_answer::OPERATION.path && self.may_auto_answer(bearer);
         if !is_granted && !all.any(|one| one.permits(bearer.role, &bearer.scope)) {
             let what = first.map_or(path, |one| one.name);
             return Err(self.forbid(bearer, &format!("may not use `{what}`")));
@@ -309,16 +279,15 @@ impl NodeContext {
         let operation = permissions::for_command(if answers { "answer" } else { kind });
         let permits = |one: &Operation| one.permits(bearer.role, &bearer.scope);
         let name = operation.map_or(kind, |one| one.name);
-        let is_granted = (answers || kind == "answer")
-            && self.may_answer_leg(&bearer, text("call"), text("leg"));
+        let is_granted = (answers || kind == "answer") && self.may_answer_leg(&bearer, text("call"), text("leg"));
         if bearer.role != Role::Admin && !is_granted && !operation.is_some_and(permits) {
             return Err(self.forbid(&bearer, &format!("may not use `{name}`")));
         }
         // Signing in at an extension changes nothing about it. But the answer may name the agent who works
         // there, and a client company does not know those of others.
         let is_free = text("agent").is_some() && !bearer.scope.is_client_scope();
-        let dials_from_hot_desk = kind == "call_dial"
-            && text("extension").is_some_and(|extension| self.is_own_hot_desk(&bearer, extension));
+        let dials_from_hot_desk =
+            kind == "call_dial" && text("extension").is_some_and(|extension| self.is_own_hot_desk(&bearer, extension));
         let is_place = |name: &str| name == "extension" && (is_free || dials_from_hot_desk);
         if let (AccessScope::Agent(agent, _), Some(extension)) = (&bearer.scope, text("extension"))
             && text("agent").is_some()
@@ -360,14 +329,9 @@ impl NodeContext {
             let (call, leg) = (state.calls.get(&call?.parse::<CallId>().ok()?)?, leg?);
             let leg = call.legs.iter().find(|one| one.id.to_string() == leg)?;
             let extension = state.party_at(call, leg).extension?;
-            Some(
-                bearer
-                    .scope
-                    .sees(&state, ScopedResource::Extension(extension.as_str())),
-            )
+            Some(bearer.scope.sees(&state, ScopedResource::Extension(extension.as_str())))
         };
-        self.may_auto_answer(bearer)
-            && (bearer.scope.is_unrestricted() || is_in_scope() == Some(true))
+        self.may_auto_answer(bearer) && (bearer.scope.is_unrestricted() || is_in_scope() == Some(true))
     }
 
     /// True if the bearer is an agent who has signed in at this extension with a PIN.
@@ -376,10 +340,7 @@ impl NodeContext {
             return false;
         };
         let state = self.state.read();
-        state
-            .agents
-            .values()
-            .any(|row| row.id == *agent && row.hot_desks_at(extension))
+        state.agents.values().any(|row| row.id == *agent && row.hot_desks_at(extension))
     }
 
     /// True for the extension at which an agent works now, or unless signed in elsewhere.
@@ -389,10 +350,7 @@ impl NodeContext {
         let now = rows.find_map(|row| row.extension.clone());
         let mut sites = state.sites.values().map(|row| &row.site);
         let usual = sites.find_map(|site| site.agents.get(agent)?.extension.clone());
-        [now, usual]
-            .into_iter()
-            .flatten()
-            .any(|own| own.as_str() == extension)
+        [now, usual].into_iter().flatten().any(|own| own.as_str() == extension)
     }
 
     /// Refuses things that the bearer does not see.
@@ -421,13 +379,8 @@ impl NodeContext {
     /// The refusal of something that the bearer may not do, which is counted.
     pub fn forbid(&self, bearer: &Principal, why: &str) -> ApiError {
         self.forbidden.count(&bearer.name);
-        let what = format!(
-            "token {} with role {} {why}",
-            bearer.name,
-            bearer.role_name()
-        );
-        let next =
-            "use a token with the required role and scope; see docs/reference/permissions.md";
+        let what = format!("token {} with role {} {why}", bearer.name, bearer.role_name());
+        let next = "use a token with the required role and scope; see docs/reference/permissions.md";
         ApiError::new(code::FORBIDDEN, what, next)
     }
 }
@@ -437,8 +390,8 @@ fn judged_as<'f>(command: &str, scope: &AccessScope, field: &'f str) -> Option<&
     match (command, field) {
         // The call may be over. Then its record says whose it was.
         (
-            "note" | "outcome" | "offer" | "script" | "end_talk" | "key_field" | "confirm" | "lead"
-            | "task_again" | "opt_out",
+            "note" | "outcome" | "offer" | "script" | "end_talk" | "key_field" | "confirm" | "lead" | "task_again"
+            | "opt_out",
             "call",
         ) => None,
         // An agent may pick up or decline a caller who still waits, and say who it is.

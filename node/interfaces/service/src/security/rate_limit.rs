@@ -45,19 +45,10 @@ impl NodeContext {
         let Some(client) = bearer.scope.client() else {
             return Ok(());
         };
-        let quota = self
-            .state
-            .read()
-            .sites
-            .values()
-            .find_map(|row| row.site.clients.get(client)?.quotas.api_per_minute);
+        let quota =
+            self.state.read().sites.values().find_map(|row| row.site.clients.get(client)?.quotas.api_per_minute);
         let Some(quota) = quota else { return Ok(()) };
-        let fresh = || {
-            (
-                quota,
-                Buckets::new(1, Duration::from_secs(60) / quota.max(1)),
-            )
-        };
+        let fresh = || (quota, Buckets::new(1, Duration::from_secs(60) / quota.max(1)));
         let mut clients = self.allowance.clients.lock();
         let entry = clients.entry(client.clone()).or_insert_with(fresh);
         if entry.0 != quota {
@@ -109,13 +100,10 @@ impl NodeContext {
         let allowance = &self.allowance;
         let (given, most) = match bearer.scope {
             AccessScope::Agent(..) | AccessScope::Extension(_) => (&allowance.agents, AGENT.0),
-            AccessScope::Everything | AccessScope::Queues(..) | AccessScope::Client(_) => {
-                (&allowance.others, OTHERS.0)
-            }
+            AccessScope::Everything | AccessScope::Queues(..) | AccessScope::Client(_) => (&allowance.others, OTHERS.0),
         };
         let (mut given, now) = (given.lock(), Instant::now());
-        if given.has_capacity(&bearer.name, most, now) && given.add(bearer.name.clone(), most, now)
-        {
+        if given.has_capacity(&bearer.name, most, now) && given.add(bearer.name.clone(), most, now) {
             return Ok(());
         }
         let what = format!("token {} exceeded the command rate limit", bearer.name);

@@ -79,17 +79,11 @@ impl Export {
     ///
     /// # Errors
     /// The period has too many calls.
-    pub fn write(
-        &self,
-        rows: &dyn RowsRead,
-        checkpoint: &Mutex<MemberCheckpoint>,
-    ) -> Result<String, ApiError> {
+    pub fn write(&self, rows: &dyn RowsRead, checkpoint: &Mutex<MemberCheckpoint>) -> Result<String, ApiError> {
         let mut lines = self.agent_lines(rows, checkpoint);
         lines.extend(self.call_lines(rows)?);
         lines.sort_by_key(|(at, _)| *at);
-        Ok(lines.into_iter().fold(String::new(), |log, (at, line)| {
-            log + &format!("{}|{line}\n", at.0 / 1_000)
-        }))
+        Ok(lines.into_iter().fold(String::new(), |log, (at, line)| log + &format!("{}|{line}\n", at.0 / 1_000)))
     }
 
     fn call_lines(&self, rows: &dyn RowsRead) -> Result<Vec<Line>, ApiError> {
@@ -101,16 +95,11 @@ impl Export {
         let mut stays = self.stays(rows, start..end.plus(OVERRUN_MS))?;
         stays.extend(self.live.iter().flat_map(|cdr| self.stays_of(cdr)));
         // Callers who were ahead count for the positions, even if their calls ended before the period.
-        let exported = stays
-            .iter()
-            .filter(|stay| stay.lines.iter().any(is_exported));
+        let exported = stays.iter().filter(|stay| stay.lines.iter().any(is_exported));
         if let Some(first) = exported.map(|stay| stay.wait.start).min() {
             stays.extend(self.stays(rows, first.min(start)..start)?);
         }
-        Ok(with_positions(stays)
-            .into_iter()
-            .filter(is_exported)
-            .collect())
+        Ok(with_positions(stays).into_iter().filter(is_exported).collect())
     }
 
     /// The stays of the calls that ended within a range.
@@ -122,19 +111,13 @@ impl Export {
         let mut stays = Vec::new();
         while stays.len() <= CALLS_MAX {
             let page = scan_from(rows, next, PAGE_MAX);
-            let page: Vec<CdrRow> = page
-                .iter()
-                .filter_map(|(_, row)| decode_row::<CdrRow>(row))
-                .filter(|cdr| cdr.id.0 < end)
-                .collect();
+            let page: Vec<CdrRow> =
+                page.iter().filter_map(|(_, row)| decode_row::<CdrRow>(row)).filter(|cdr| cdr.id.0 < end).collect();
             let Some(last) = page.last() else {
                 return Ok(stays);
             };
             next = last.id.0 + 1;
-            for cdr in page
-                .iter()
-                .filter(|cdr| ended.contains(&cdr.ended_at) && !live.contains(&cdr.call))
-            {
+            for cdr in page.iter().filter(|cdr| ended.contains(&cdr.ended_at) && !live.contains(&cdr.call)) {
                 stays.extend(self.stays_of(cdr));
             }
         }
@@ -155,33 +138,18 @@ impl Export {
     /// The stay that the first of these facts begins.
     fn stay(&self, cdr: &CdrRow, facts: &[CountedFact]) -> Option<Stay> {
         let entered = facts.first().filter(|first| first.fact == Fact::Entered)?;
-        let queue = entered
-            .queue
-            .as_ref()
-            .filter(|queue| self.bearer.scope.had_queue(queue, cdr.call.0))?;
+        let queue = entered.queue.as_ref().filter(|queue| self.bearer.scope.had_queue(queue, cdr.call.0))?;
         let (id, number) = caller(cdr);
         let number = field(&self.bearer.mask.redact_text(number));
-        let mut lines = vec![self.line(
-            entered.at,
-            &id,
-            queue,
-            None,
-            format_args!("ENTERQUEUE||{number}|{ENTRY_POSITION}"),
-        )];
+        let mut lines =
+            vec![self.line(entered.at, &id, queue, None, format_args!("ENTERQUEUE||{number}|{ENTRY_POSITION}"))];
         for counted in facts {
             let (at, agent) = (counted.at, counted.agent.as_ref());
-            let exit = format!(
-                "{EXIT_POSITION}|{ENTRY_POSITION}|{}",
-                at.since(entered.at) / 1_000
-            );
+            let exit = format!("{EXIT_POSITION}|{ENTRY_POSITION}|{}", at.since(entered.at) / 1_000);
             let event = match counted.fact {
                 Fact::Answered { wait_ms, .. } => {
-                    let talk = talk_events(
-                        cdr,
-                        counted,
-                        entered.at..entered.at.plus(wait_ms).min(at),
-                        &self.bearer.mask,
-                    );
+                    let talk =
+                        talk_events(cdr, counted, entered.at..entered.at.plus(wait_ms).min(at), &self.bearer.mask);
                     lines.extend(talk.map(|(at, event)| self.line(at, &id, queue, agent, event)));
                     None
                 }
@@ -190,82 +158,46 @@ impl Export {
                 Fact::Overflowed => Some(format!("{}|{exit}", overflow(cdr, queue, at))),
                 Fact::Missed => {
                     let rang_ms = offer(cdr, agent, at).map_or(0, |leg| at.since(leg.started_at));
-                    lines.push(self.line(
-                        at,
-                        &id,
-                        queue,
-                        agent,
-                        format_args!("RINGNOANSWER|{rang_ms}"),
-                    ));
+                    lines.push(self.line(at, &id, queue, agent, format_args!("RINGNOANSWER|{rang_ms}")));
                     continue;
                 }
                 _ => continue,
             };
             lines.extend(event.map(|event| self.line(at, &id, queue, None, event)));
-            return Some(Stay {
-                queue: queue.clone(),
-                wait: entered.at..at,
-                lines,
-            });
+            return Some(Stay { queue: queue.clone(), wait: entered.at..at, lines });
         }
-        Some(Stay {
-            queue: queue.clone(),
-            wait: entered.at..cdr.ended_at,
-            lines,
-        })
+        Some(Stay { queue: queue.clone(), wait: entered.at..cdr.ended_at, lines })
     }
 
     /// Sign-ins, loans and pauses. Events name only the new state, so those before the period are read as well.
     fn agent_lines(&self, rows: &dyn RowsRead, checkpoint: &Mutex<MemberCheckpoint>) -> Vec<Line> {
-        let saved =
-            Some(checkpoint.lock().clone()).filter(|saved| saved.latest < self.period.start);
-        let MemberCheckpoint {
-            mut after,
-            mut latest,
-            mut members,
-        } = saved.unwrap_or_default();
+        let saved = Some(checkpoint.lock().clone()).filter(|saved| saved.latest < self.period.start);
+        let MemberCheckpoint { mut after, mut latest, mut members } = saved.unwrap_or_default();
         let mut lines = Vec::new();
         loop {
-            if latest.plus(CHECKPOINT_LAG_MS) < self.period.start && after > checkpoint.lock().after
-            {
-                *checkpoint.lock() = MemberCheckpoint {
-                    after: after.clone(),
-                    latest,
-                    members: members.clone(),
-                };
+            if latest.plus(CHECKPOINT_LAG_MS) < self.period.start && after > checkpoint.lock().after {
+                *checkpoint.lock() = MemberCheckpoint { after: after.clone(), latest, members: members.clone() };
             }
             let page = rows.scan(Table::Event, &[], after.as_deref(), PAGE_MAX);
             let Some((last, _)) = page.last() else {
                 return lines;
             };
             after = Some(last.clone());
-            for (position, event) in page
-                .iter()
-                .filter_map(|(key, row)| Some((event_id(key), decode_row::<EventRow>(row)?)))
+            for (position, event) in
+                page.iter().filter_map(|(key, row)| Some((event_id(key), decode_row::<EventRow>(row)?)))
             {
                 if event.at >= self.period.end {
                     return lines;
                 }
                 latest = latest.max(event.at);
                 let agent = AgentId::from(event.entity.as_str());
-                let spec = self
-                    .site
-                    .agents
-                    .get(&agent)
-                    .filter(|_| event.kind.starts_with("agent."));
+                let spec = self.site.agents.get(&agent).filter(|_| event.kind.starts_with("agent."));
                 let Some(spec) = spec else { continue };
-                for (queue, id, text) in members
-                    .entry(agent.clone())
-                    .or_default()
-                    .apply(&event, &spec.queues)
-                {
+                for (queue, id, text) in members.entry(agent.clone()).or_default().apply(&event, &spec.queues) {
                     if event.at >= self.period.start
                         && self.agents.contains(&agent)
                         && self.bearer.scope.had_queue(&queue, position)
-                        && self
-                            .bearer
-                            .scope
-                            .sees_name_at(NameKind::Agent, agent.as_str(), position)
+                        && self.bearer.scope.sees_name_at(NameKind::Agent, agent.as_str(), position)
                     {
                         lines.push(self.line(event.at, id, &queue, Some(&agent), text));
                     }
@@ -274,38 +206,21 @@ impl Export {
         }
     }
 
-    fn line(
-        &self,
-        at: TimeMs,
-        id: &str,
-        queue: &QueueName,
-        agent: Option<&AgentId>,
-        event: impl Display,
-    ) -> Line {
+    fn line(&self, at: TimeMs, id: &str, queue: &QueueName, agent: Option<&AgentId>, event: impl Display) -> Line {
         let member = agent.map_or_else(
             || "NONE".to_owned(),
             |agent| {
                 if self.has_names
-                    && let Some(name) = agent_name(&self.site, agent)
-                        .filter(|name| !name.is_empty() && self.agents.contains(agent))
+                    && let Some(name) =
+                        agent_name(&self.site, agent).filter(|name| !name.is_empty() && self.agents.contains(agent))
                 {
                     return field(&name);
                 }
-                let extension = self
-                    .site
-                    .agents
-                    .get(agent)
-                    .and_then(|spec| spec.extension.as_ref());
-                format!(
-                    "PJSIP/{}",
-                    field(extension.map_or(agent.as_str(), |extension| extension.as_str()))
-                )
+                let extension = self.site.agents.get(agent).and_then(|spec| spec.extension.as_ref());
+                format!("PJSIP/{}", field(extension.map_or(agent.as_str(), |extension| extension.as_str())))
             },
         );
-        (
-            at,
-            format!("{id}|{}|{member}|{event}", field(queue.as_str())),
-        )
+        (at, format!("{id}|{}|{member}|{event}", field(queue.as_str())))
     }
 }
 
@@ -329,11 +244,7 @@ struct Member {
 
 impl Member {
     /// Returns the queue, the call id column and the event of each line.
-    fn apply(
-        &mut self,
-        event: &EventRow,
-        permanent: &BTreeSet<QueueName>,
-    ) -> Vec<(QueueName, &'static str, String)> {
+    fn apply(&mut self, event: &EventRow, permanent: &BTreeSet<QueueName>) -> Vec<(QueueName, &'static str, String)> {
         let text = |name: &str| event.text(name).unwrap_or_default();
         let (before, old_pause) = (self.queues(permanent), self.pause.clone());
         let old_queue_pauses = self.queue_pauses.clone();
@@ -357,9 +268,7 @@ impl Member {
         // Not ready that results from per-queue pauses does not extend to a newly joined queue.
         if !before.is_empty()
             && after.len() > before.len()
-            && before
-                .iter()
-                .all(|queue| self.queue_pauses.contains_key(queue))
+            && before.iter().all(|queue| self.queue_pauses.contains_key(queue))
         {
             self.pause = None;
         }
@@ -367,24 +276,14 @@ impl Member {
         for queue in before.union(&after) {
             let (was, is) = (before.contains(queue), after.contains(queue));
             let (old, new) = (
-                old_queue_pauses
-                    .get(queue)
-                    .or(old_pause.as_ref())
-                    .filter(|_| was),
-                self.queue_pauses
-                    .get(queue)
-                    .or(self.pause.as_ref())
-                    .filter(|_| is),
+                old_queue_pauses.get(queue).or(old_pause.as_ref()).filter(|_| was),
+                self.queue_pauses.get(queue).or(self.pause.as_ref()).filter(|_| is),
             );
             if old.is_some() && old != new {
                 lines.push((queue.clone(), "NONE", "UNPAUSE|".to_owned()));
             }
             if was != is {
-                lines.push((
-                    queue.clone(),
-                    "MANAGER",
-                    if is { "ADDMEMBER|" } else { "REMOVEMEMBER|" }.to_owned(),
-                ));
+                lines.push((queue.clone(), "MANAGER", if is { "ADDMEMBER|" } else { "REMOVEMEMBER|" }.to_owned()));
             }
             if let Some(reason) = new.filter(|_| old != new) {
                 lines.push((queue.clone(), "NONE", format!("PAUSE|{reason}")));
@@ -404,11 +303,7 @@ impl Member {
     }
 
     fn queues(&self, permanent: &BTreeSet<QueueName>) -> BTreeSet<QueueName> {
-        permanent
-            .union(&self.loans)
-            .filter(|queue| self.is_signed_in && !self.left.contains(*queue))
-            .cloned()
-            .collect()
+        permanent.union(&self.loans).filter(|queue| self.is_signed_in && !self.left.contains(*queue)).cloned().collect()
     }
 }
 
@@ -416,10 +311,8 @@ impl Member {
 fn caller(cdr: &CdrRow) -> (String, &str) {
     // The demo's history has no legs.
     let caller = cdr.legs.first();
-    let id = caller.map_or_else(
-        || unique_id(cdr.started_at, LegId(cdr.call.0)),
-        |leg| unique_id(leg.started_at, leg.id),
-    );
+    let id =
+        caller.map_or_else(|| unique_id(cdr.started_at, LegId(cdr.call.0)), |leg| unique_id(leg.started_at, leg.id));
     let number = match caller.map_or(&LegRole::Caller, |leg| &leg.role) {
         LegRole::Trunk(_, number) => number.as_str(),
         LegRole::Extension(extension) => extension.as_str(),
@@ -430,10 +323,7 @@ fn caller(cdr: &CdrRow) -> (String, &str) {
 
 /// The event for an overflow. The key of EXITWITHKEY is not stored.
 fn overflow(cdr: &CdrRow, queue: &QueueName, at: TimeMs) -> &'static str {
-    let exit = cdr
-        .exits
-        .iter()
-        .find(|exit| exit.at == at && exit.queue == *queue);
+    let exit = cdr.exits.iter().find(|exit| exit.at == at && exit.queue == *queue);
     match exit.map(|exit| exit.cause) {
         Some(ExitCause::Key | ExitCause::Redirect) => "EXITWITHKEY|",
         Some(ExitCause::Unstaffed) => "EXITEMPTY",
@@ -443,51 +333,33 @@ fn overflow(cdr: &CdrRow, queue: &QueueName, at: TimeMs) -> &'static str {
 
 /// The leg of an agent's last offer up to a time; of several phones, the one that answered.
 fn offer<'c>(cdr: &'c CdrRow, agent: Option<&AgentId>, until: TimeMs) -> Option<&'c LegRow> {
-    let own = cdr.legs.iter().filter(|leg| {
-        matches!(&leg.role, LegRole::Agent(id) if Some(id) == agent) && leg.started_at <= until
-    });
+    let own = cdr
+        .legs
+        .iter()
+        .filter(|leg| matches!(&leg.role, LegRole::Agent(id) if Some(id) == agent) && leg.started_at <= until);
     own.max_by_key(|leg| (leg.started_at, leg.answered_at.is_some()))
 }
 
 /// CONNECT, and the event that ends the conversation.
-fn talk_events(
-    cdr: &CdrRow,
-    answer: &CountedFact,
-    wait: Range<TimeMs>,
-    mask: &Mask,
-) -> [(TimeMs, String); 2] {
+fn talk_events(cdr: &CdrRow, answer: &CountedFact, wait: Range<TimeMs>, mask: &Mask) -> [(TimeMs, String); 2] {
     let (answered_at, wait_s) = (wait.end, wait.end.since(wait.start) / 1_000);
     let leg = offer(cdr, answer.agent.as_ref(), answered_at);
-    let id = leg
-        .map(|leg| unique_id(leg.started_at, leg.id))
-        .unwrap_or_default();
+    let id = leg.map(|leg| unique_id(leg.started_at, leg.id)).unwrap_or_default();
     let ring_s = leg.map_or(0, |leg| answered_at.since(leg.started_at) / 1_000);
     let transfer = cdr.transfers.iter().find_map(|transfer| {
-        let talk = transfer
-            .talk
-            .as_ref()
-            .filter(|talk| talk.queued_at == Some(wait.start))?;
+        let talk = transfer.talk.as_ref().filter(|talk| talk.queued_at == Some(wait.start))?;
         Some((transfer, answered_at.plus(talk.talk_ms)))
     });
     let left_at = leg.and_then(|leg| leg.ended_at).unwrap_or(cdr.ended_at);
-    let hung_up = cdr
-        .legs
-        .first()
-        .filter(|caller| !matches!(caller.want, DesiredLegState::End(_)));
-    let hung_up_at = hung_up
-        .and_then(|caller| caller.ended_at)
-        .filter(|at| *at <= left_at);
+    let hung_up = cdr.legs.first().filter(|caller| !matches!(caller.want, DesiredLegState::End(_)));
+    let hung_up_at = hung_up.and_then(|caller| caller.ended_at).filter(|at| *at <= left_at);
     let (at, event) = match (transfer, hung_up_at) {
         (Some((transfer, at)), _) if transfer.asks_first || transfer.consult.is_some() => {
             (at, format!("ATTENDEDTRANSFER|BRIDGE|{}", cdr.call))
         }
-        (Some((transfer, at)), _) => (
-            at,
-            format!(
-                "BLINDTRANSFER|{}|from-internal",
-                field(&mask.redact_text(&transfer.to))
-            ),
-        ),
+        (Some((transfer, at)), _) => {
+            (at, format!("BLINDTRANSFER|{}|from-internal", field(&mask.redact_text(&transfer.to))))
+        }
         (None, Some(at)) => (at, "COMPLETECALLER".to_owned()),
         (None, None) => (left_at, "COMPLETEAGENT".to_owned()),
     };
@@ -495,10 +367,7 @@ fn talk_events(
         (answer.at, format!("CONNECT|{wait_s}|{id}|{ring_s}")),
         (
             talk_committed_at(cdr, answer, left_at),
-            format!(
-                "{event}|{wait_s}|{}|{ENTRY_POSITION}",
-                at.since(answered_at) / 1_000
-            ),
+            format!("{event}|{wait_s}|{}|{ENTRY_POSITION}", at.since(answered_at) / 1_000),
         ),
     ]
 }
@@ -506,10 +375,7 @@ fn talk_events(
 /// When the end of a conversation was committed; a leg's own end is backdated to its BYE. The talk is counted at a
 /// transfer or at the end of the call, which a survey postpones.
 fn talk_committed_at(cdr: &CdrRow, answer: &CountedFact, left_at: TimeMs) -> TimeMs {
-    let counted = cdr
-        .counted
-        .iter()
-        .filter(|one| matches!(one.fact, Fact::Talked { .. }) && one.agent == answer.agent);
+    let counted = cdr.counted.iter().filter(|one| matches!(one.fact, Fact::Talked { .. }) && one.agent == answer.agent);
     let menus = cdr.menus.iter().map(|visit| visit.from);
     counted
         .map(|one| one.at)
@@ -527,20 +393,13 @@ fn with_positions(mut stays: Vec<Stay>) -> Vec<Line> {
         let ahead = waiting.entry(stay.queue).or_default();
         ahead.retain(|left_at| *left_at > stay.wait.start);
         let entry = (ahead.len() + 1).to_string();
-        let exit = (ahead
-            .iter()
-            .filter(|left_at| **left_at > stay.wait.end)
-            .count()
-            + 1)
-        .to_string();
+        let exit = (ahead.iter().filter(|left_at| **left_at > stay.wait.end).count() + 1).to_string();
         ahead.push(stay.wait.end);
-        lines.extend(stay.lines.into_iter().map(|(at, line)| {
-            (
-                at,
-                line.replace(ENTRY_POSITION, &entry)
-                    .replace(EXIT_POSITION, &exit),
-            )
-        }));
+        lines.extend(
+            stay.lines
+                .into_iter()
+                .map(|(at, line)| (at, line.replace(ENTRY_POSITION, &entry).replace(EXIT_POSITION, &exit))),
+        );
     }
     lines
 }

@@ -50,9 +50,8 @@ pub fn viewer(state: &State, role: Role, scope: &AccessScope, mask: &Mask) -> Vi
         _ => true,
     };
     let is_scoped = !scope.is_unrestricted();
-    let hidden = query::tables().filter(|table| {
-        is_scoped && table.scope == Scope::Unscoped || !table.sources.iter().all(may_list)
-    });
+    let hidden = query::tables()
+        .filter(|table| is_scoped && table.scope == Scope::Unscoped || !table.sources.iter().all(may_list));
     let own_numbers = state.first_site().into_iter().flat_map(|row| {
         let numbers = row.site.numbers.keys().map(ToString::to_string);
         numbers.chain(row.site.extensions.keys().map(ToString::to_string))
@@ -85,33 +84,19 @@ impl NodeContext {
 
     /// Runs a query on everything that this node has applied. Dropping the future kills its process.
     /// `has_period` says that the user chose the period.
-    pub async fn run_sql(
-        &self,
-        job: Job,
-        kind: QueryKind,
-        has_period: bool,
-    ) -> Result<QueryResult, ApiError> {
+    pub async fn run_sql(&self, job: Job, kind: QueryKind, has_period: bool) -> Result<QueryResult, ApiError> {
         let slots = match kind {
             QueryKind::AdHoc | QueryKind::AdHocIncomplete => &self.query_slots.ad_hoc,
             QueryKind::Saved => &self.query_slots.saved,
         };
-        let Ok(Ok(slot)) =
-            tokio::time::timeout(limits::SLOT_WAIT, Arc::clone(slots).acquire_owned()).await
-        else {
-            return Err(unavailable(format!(
-                "this node is already running {} queries",
-                limits::AT_ONCE
-            )));
+        let Ok(Ok(slot)) = tokio::time::timeout(limits::SLOT_WAIT, Arc::clone(slots).acquire_owned()).await else {
+            return Err(unavailable(format!("this node is already running {} queries", limits::AT_ONCE)));
         };
         let (analytics, cancel) = (Arc::clone(&self.analytics), self.stop.child_token());
         let _on_drop = cancel.clone().drop_guard();
         let running = task::spawn_blocking(move || -> Result<QueryResult, ApiError> {
             let _slot = slot;
-            let wait = if analytics.progress().pending.is_empty() {
-                limits::CATCH_UP
-            } else {
-                limits::BACKFILL_WAIT
-            };
+            let wait = if analytics.progress().pending.is_empty() { limits::CATCH_UP } else { limits::BACKFILL_WAIT };
             let progress = analytics.catch_up(wait).map_err(OperatorError::from)?;
             if kind != QueryKind::AdHocIncomplete {
                 progress.require_complete().map_err(OperatorError::from)?;
@@ -122,21 +107,15 @@ impl NodeContext {
                 {
                     return ApiError(failure.into());
                 }
-                if cancel.is_cancelled() {
-                    unavailable("the node is shutting down")
-                } else {
-                    ApiError(error.into())
-                }
+                if cancel.is_cancelled() { unavailable("the node is shutting down") } else { ApiError(error.into()) }
             })?;
             if rows.is_partial && kind != QueryKind::AdHocIncomplete {
                 return Err(unavailable("the reporting database is being rebuilt"));
             }
             let mut warnings = Vec::new();
             if rows.is_partial || !progress.is_complete() {
-                warnings.push(format!(
-                    "incomplete result: the reporting database is catching up ({} %)",
-                    progress.percent
-                ));
+                warnings
+                    .push(format!("incomplete result: the reporting database is catching up ({} %)", progress.percent));
             }
             if progress.skipped > 0 {
                 warnings.push(format!(
@@ -147,18 +126,10 @@ impl NodeContext {
             let complete = warnings.is_empty();
             warnings.extend(query::dialect_warnings(&job.sql));
             if has_period && !rows.uses_period {
-                warnings.push(
-                    "the period has no effect: the SQL uses neither :from nor :to".to_owned(),
-                );
+                warnings.push("the period has no effect: the SQL uses neither :from nor :to".to_owned());
             }
-            warnings
-                .extend(query::tables().filter_map(|table| restriction(table, &job.viewer, &rows)));
-            Ok(QueryResult {
-                columns: rows.columns,
-                rows: rows.rows,
-                complete,
-                warnings,
-            })
+            warnings.extend(query::tables().filter_map(|table| restriction(table, &job.viewer, &rows)));
+            Ok(QueryResult { columns: rows.columns, rows: rows.rows, complete, warnings })
         });
         running.await?
     }

@@ -16,56 +16,27 @@ pub(crate) struct QueueWait<'r> {
 
 /// The waits of a call, in order.
 pub(crate) fn call_waits(cdr: &CdrRow) -> Vec<QueueWait<'_>> {
-    queue_waits(
-        cdr.counted
-            .iter()
-            .filter_map(|one| Some((one.at, one.queue.as_ref()?, one.fact))),
-    )
+    queue_waits(cdr.counted.iter().filter_map(|one| Some((one.at, one.queue.as_ref()?, one.fact))))
 }
 
 /// The waits of a chat. A return to the same queue is not counted, so it is known only while it lasts.
 pub(crate) fn chat_waits(row: &ConversationRow) -> Vec<QueueWait<'_>> {
-    let mut waits =
-        queue_waits(
-            row.counts
-                .facts
-                .iter()
-                .filter_map(|(at, subject, fact)| match subject {
-                    Subject::ChannelQueue(_, queue) => Some((TimeMs(*at), queue, *fact)),
-                    _ => None,
-                }),
-        );
-    waits.retain(|wait| wait.end.is_some());
-    waits.extend(row.queue_entry().map(|entry| QueueWait {
-        queue: &entry.queue,
-        from: entry.entered_at,
-        end: None,
+    let mut waits = queue_waits(row.counts.facts.iter().filter_map(|(at, subject, fact)| match subject {
+        Subject::ChannelQueue(_, queue) => Some((TimeMs(*at), queue, *fact)),
+        _ => None,
     }));
+    waits.retain(|wait| wait.end.is_some());
+    waits.extend(row.queue_entry().map(|entry| QueueWait { queue: &entry.queue, from: entry.entered_at, end: None }));
     waits
 }
 
 /// The agents who were ringing or connected in a call.
 pub(crate) fn call_agents(cdr: &CdrRow, at: TimeMs) -> Vec<&AgentId> {
-    let placed = cdr
-        .counted
-        .iter()
-        .find(|one| matches!(one.fact, Fact::Outbound { .. }));
-    let dialler = cdr
-        .task
-        .as_ref()
-        .filter(|task| task.has_agent())
-        .map(|task| &task.agent);
-    let legs = cdr
-        .legs
-        .iter()
-        .filter(|leg| (leg.started_at..leg.ended_at.unwrap_or(cdr.ended_at)).contains(&at));
-    let segments = cdr
-        .segments
-        .iter()
-        .filter(|one| (one.from..one.to.unwrap_or(cdr.ended_at)).contains(&at));
-    let roles = legs
-        .map(|leg| &leg.role)
-        .chain(segments.flat_map(|one| one.with.iter().chain([&one.party])));
+    let placed = cdr.counted.iter().find(|one| matches!(one.fact, Fact::Outbound { .. }));
+    let dialler = cdr.task.as_ref().filter(|task| task.has_agent()).map(|task| &task.agent);
+    let legs = cdr.legs.iter().filter(|leg| (leg.started_at..leg.ended_at.unwrap_or(cdr.ended_at)).contains(&at));
+    let segments = cdr.segments.iter().filter(|one| (one.from..one.to.unwrap_or(cdr.ended_at)).contains(&at));
+    let roles = legs.map(|leg| &leg.role).chain(segments.flat_map(|one| one.with.iter().chain([&one.party])));
     let agents = roles.filter_map(|role| match role {
         LegRole::Agent(agent) => Some(agent),
         LegRole::Caller => placed.and_then(|one| one.agent.as_ref()).or(dialler),
@@ -76,16 +47,10 @@ pub(crate) fn call_agents(cdr: &CdrRow, at: TimeMs) -> Vec<&AgentId> {
 
 /// The agent who had last accepted a chat.
 pub(crate) fn chat_agent(row: &ConversationRow, at: TimeMs) -> Option<&AgentId> {
-    row.counts
-        .facts
-        .iter()
-        .rev()
-        .find_map(|counted| match counted {
-            (time, Subject::ChannelAgent(_, agent), Fact::Answered { .. }) if *time <= at.0 => {
-                Some(agent)
-            }
-            _ => None,
-        })
+    row.counts.facts.iter().rev().find_map(|counted| match counted {
+        (time, Subject::ChannelAgent(_, agent), Fact::Answered { .. }) if *time <= at.0 => Some(agent),
+        _ => None,
+    })
 }
 
 /// The last instant of a call's last wait, or of the call if it never waited.
@@ -94,18 +59,12 @@ pub(crate) fn last_waiting_instant(cdr: &CdrRow) -> TimeMs {
     TimeMs(end.map_or(cdr.ended_at, |(at, _)| at).0.saturating_sub(1))
 }
 
-fn queue_waits<'r>(
-    facts: impl Iterator<Item = (TimeMs, &'r QueueName, Fact)>,
-) -> Vec<QueueWait<'r>> {
+fn queue_waits<'r>(facts: impl Iterator<Item = (TimeMs, &'r QueueName, Fact)>) -> Vec<QueueWait<'r>> {
     let mut waits = Vec::new();
     for (at, queue, fact) in facts {
         let result = match fact {
             Fact::Entered => {
-                waits.push(QueueWait {
-                    queue,
-                    from: at,
-                    end: None,
-                });
+                waits.push(QueueWait { queue, from: at, end: None });
                 continue;
             }
             Fact::Answered { .. } => Disposition::Answered,

@@ -8,9 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use strowger_background::jobs::{
-    Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit,
-};
+use strowger_background::jobs::{Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit};
 use strowger_model::command::Command;
 use strowger_model::operations::job::{DELETIONS_TARGET, QueueId};
 use strowger_model::ports::Table;
@@ -47,25 +45,14 @@ impl Queue for Deletions {
     fn spec(&self) -> Spec {
         Spec {
             concurrency: CONCURRENCY,
-            ..Spec::new(
-                JobKind::Archive,
-                DELETIONS_TARGET,
-                "recording archive: cannot delete",
-                REMEDY,
-            )
+            ..Spec::new(JobKind::Archive, DELETIONS_TARGET, "recording archive: cannot delete", REMEDY)
         }
     }
 
     async fn fetch(&self, fetch: Fetch<'_>) -> Result<Batch, Failure> {
         let (rows, now) = (self.context.cluster.rows(), Instant::now());
         let id = QueueId::new(JobKind::Archive, DELETIONS_TARGET);
-        let probe_index = self
-            .context
-            .state
-            .read()
-            .job_queues
-            .get(&id)
-            .map_or(0, |row| row.probe_index);
+        let probe_index = self.context.state.read().job_queues.get(&id).map_or(0, |row| row.probe_index);
         let mut sweep = self.sweep.lock();
         if probe_index > sweep.probe_index {
             sweep.probe_index = probe_index;
@@ -96,11 +83,8 @@ impl Queue for Deletions {
         if !self.has_tombstone(name) {
             return Ok(Outcome::Obsolete);
         }
-        let archive = self
-            .context
-            .archive
-            .get()
-            .ok_or_else(|| Failure::provider("the node file has no [archive] section"))?;
+        let archive =
+            self.context.archive.get().ok_or_else(|| Failure::provider("the node file has no [archive] section"))?;
         match archive.delete(name).await {
             Ok(()) => {}
             Err(why) if why.kind() == LOCKED => {
@@ -109,12 +93,7 @@ impl Queue for Deletions {
             }
             Err(why) => return Err(object_store::classify(why)),
         }
-        if !commit(
-            &self.context,
-            &Command::ArchivePurged(vec![name.to_owned()]),
-        )
-        .await
-        {
+        if !commit(&self.context, &Command::ArchivePurged(vec![name.to_owned()])).await {
             return Err(Failure::temporary("cannot commit the deletion"));
         }
         Ok(Outcome::Delivered)
@@ -131,38 +110,20 @@ impl Queue for Deletions {
 
 impl Deletions {
     pub(super) fn new(context: Arc<NodeContext>) -> Self {
-        Self {
-            context,
-            sweep: Mutex::default(),
-        }
+        Self { context, sweep: Mutex::default() }
     }
 
     fn has_tombstone(&self, name: &str) -> bool {
-        self.context
-            .cluster
-            .rows()
-            .get(Table::Tombstone, name.as_bytes())
-            .is_some()
+        self.context.cluster.rows().get(Table::Tombstone, name.as_bytes()).is_some()
     }
 
     fn defer(&self, name: &str, why: &std::io::Error) {
         let locked = &mut self.sweep.lock().locked;
         let attempts = locked.get(name).map_or(0, |(attempts, _)| *attempts);
-        locked.insert(
-            name.to_owned(),
-            (
-                attempts + 1,
-                Instant::now() + LOCKED_BACKOFF.delay(attempts),
-            ),
-        );
-        let what = format!(
-            "recording archive: cannot delete {} of its files: {why}",
-            locked.len()
-        );
+        locked.insert(name.to_owned(), (attempts + 1, Instant::now() + LOCKED_BACKOFF.delay(attempts)));
+        let what = format!("recording archive: cannot delete {} of its files: {why}", locked.len());
         let next = "check the bucket's Object Lock and s3:DeleteObjectVersion; deletion is retried";
-        self.context
-            .conditions
-            .warning(code::ARCHIVE, LOCKED_ALARM, what, next);
+        self.context.conditions.warning(code::ARCHIVE, LOCKED_ALARM, what, next);
     }
 }
 

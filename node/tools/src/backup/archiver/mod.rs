@@ -22,8 +22,5 @@ pub async fn run(context: Arc<NodeContext>, data: PathBuf) {
         }
     };
     let open = |context, ()| Deletions::new(context);
-    tokio::join!(
-        uploads,
-        strowger_background::jobs::run_on_leader(Arc::clone(&context), |_| vec![()], open)
-    );
+    tokio::join!(uploads, strowger_background::jobs::run_on_leader(Arc::clone(&context), |_| vec![()], open));
 }

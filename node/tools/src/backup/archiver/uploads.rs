@@ -11,9 +11,7 @@ use std::time::{Duration, Instant};
 use strowger_audio::recording::layout::{GapReason, Layout};
 use strowger_audio::recording::opus;
 use strowger_audio::recording::store::Store;
-use strowger_background::jobs::{
-    Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict,
-};
+use strowger_background::jobs::{Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict};
 use strowger_model::cluster::address::NodeRow;
 use strowger_model::command::{Command, Reply};
 use strowger_model::encoding::decode_row;
@@ -76,34 +74,22 @@ impl Queue for Uploads {
         Spec {
             timeout: TIMEOUT,
             debounce: INTERVAL,
-            ..Spec::new(
-                JobKind::Archive,
-                &self.node.to_string(),
-                "recording archive",
-                REMEDY,
-            )
+            ..Spec::new(JobKind::Archive, &self.node.to_string(), "recording archive", REMEDY)
         }
     }
 
     async fn fetch(&self, fetch: Fetch<'_>) -> Result<Batch, Failure> {
         let mut backlog = self.backlog.lock().await;
-        let again_in = backlog
-            .reviewed
-            .and_then(|at| INTERVAL.checked_sub(at.elapsed()));
+        let again_in = backlog.reviewed.and_then(|at| INTERVAL.checked_sub(at.elapsed()));
         if again_in.is_some() || !self.is_enabled() {
-            return Ok(Batch {
-                jobs: Vec::new(),
-                again_in,
-            });
+            return Ok(Batch { jobs: Vec::new(), again_in });
         }
         let next_due = self.scan(&mut backlog).await;
         let (mut jobs, mut overdue) = (Vec::new(), None);
         for (id, since) in backlog.pending.clone() {
             match self.step(id) {
                 Step::Upload(_) | Step::Release(_) => jobs.push(Job::new(id, id)),
-                Step::Wait if since.elapsed() > Duration::from_millis(DAY_MS) => {
-                    overdue = overdue.or(Some(id))
-                }
+                Step::Wait if since.elapsed() > Duration::from_millis(DAY_MS) => overdue = overdue.or(Some(id)),
                 Step::Wait => {}
                 Step::Done => drop(backlog.pending.remove(&id)),
             }
@@ -117,15 +103,8 @@ impl Queue for Uploads {
             alarms.clear(code::ARCHIVE, OVERDUE_ALARM);
         }
         backlog.reviewed = Some(Instant::now());
-        let again_in = if backlog.pending.is_empty() {
-            next_due
-        } else {
-            Some(INTERVAL)
-        };
-        Ok(Batch {
-            again_in,
-            ..fetch.batch(jobs)
-        })
+        let again_in = if backlog.pending.is_empty() { next_due } else { Some(INTERVAL) };
+        Ok(Batch { again_in, ..fetch.batch(jobs) })
     }
 
     async fn run(&self, job: &Job, _: &Attempt) -> Result<Outcome, Failure> {
@@ -138,15 +117,8 @@ impl Queue for Uploads {
             Step::Wait | Step::Done => return Ok(Outcome::Obsolete),
         }
         self.store.remove(id);
-        let copies = vec![AudioReplica {
-            recording: id,
-            samples: None,
-        }];
-        self.commit(Command::RecordingCopies {
-            node: self.node,
-            copies,
-        })
-        .await?;
+        let copies = vec![AudioReplica { recording: id, samples: None }];
+        self.commit(Command::RecordingCopies { node: self.node, copies }).await?;
         Ok(Outcome::Delivered)
     }
 
@@ -190,25 +162,13 @@ impl Uploads {
     /// Adds due recordings, whose ids rise with time. Returns when there will be more.
     async fn scan(&self, backlog: &mut Backlog) -> Option<Duration> {
         while backlog.pending.len() < PENDING_MAX {
-            let page = self.context.cluster.rows().scan(
-                Table::Recording,
-                &[],
-                backlog.cursor.as_deref(),
-                PAGE,
-            );
+            let page = self.context.cluster.rows().scan(Table::Recording, &[], backlog.cursor.as_deref(), PAGE);
             if page.is_empty() {
                 return None;
             }
             for (key, value) in page {
-                if let Some(row) = decode_row::<RecordingRow>(&value).filter(|row| !row.is_message)
-                {
-                    let began_at = self
-                        .context
-                        .state
-                        .read()
-                        .meta
-                        .clock
-                        .written_at(Some(row.id.0), row.began_at);
+                if let Some(row) = decode_row::<RecordingRow>(&value).filter(|row| !row.is_message) {
+                    let began_at = self.context.state.read().meta.clock.written_at(Some(row.id.0), row.began_at);
                     let wait = self.due_in(began_at);
                     if !wait.is_zero() {
                         return Some(wait);
@@ -243,24 +203,15 @@ impl Uploads {
         if self.uploader(&row, end) == Some(self.node) {
             return Step::Upload(Box::new(row));
         }
-        let is_empty =
-            self.context.state.read().replica_nodes(&row).is_empty() && !self.has_copy(&row);
-        if is_empty && self.context.now().since(end) >= limits::RECORDING_SINGLE_MS {
-            Step::Done
-        } else {
-            Step::Wait
-        }
+        let is_empty = self.context.state.read().replica_nodes(&row).is_empty() && !self.has_copy(&row);
+        if is_empty && self.context.now().since(end) >= limits::RECORDING_SINGLE_MS { Step::Done } else { Step::Wait }
     }
 
     /// `None` while a node that failed during the call is down: it may have audio that no other has.
     fn uploader(&self, row: &RecordingRow, end: TimeMs) -> Option<NodeId> {
         let state = self.context.state.read();
         let during = row.began_at..=end.plus(SETTLED_MS);
-        if state
-            .nodes
-            .values()
-            .any(|node| !node.up && !node.witness && during.contains(&node.since))
-        {
+        if state.nodes.values().any(|node| !node.up && !node.witness && during.contains(&node.since)) {
             return None;
         }
         let mut holders = row.copies.iter().copied();
@@ -271,16 +222,10 @@ impl Uploads {
     async fn upload(&self, row: &RecordingRow) -> Result<(), Failure> {
         let layout = Layout::find(&self.context.cluster, row.id).await;
         if layout.parts.iter().map(|part| part.samples).sum::<u64>() < row.samples {
-            return Err(Failure::temporary(
-                "part of the audio is not on any reachable node",
-            ));
+            return Err(Failure::temporary("part of the audio is not on any reachable node"));
         }
         // After a lost reply the object may exist, and Object Lock would keep a duplicate.
-        if let Some(object) = row
-            .archive
-            .as_ref()
-            .filter(|object| object.samples == layout.samples)
-        {
+        if let Some(object) = row.archive.as_ref().filter(|object| object.samples == layout.samples) {
             match self.archive.get(object).await.map_err(classify) {
                 Ok(_) => return self.announce(row.id, object, true).await,
                 Err(failure) if failure.retry_after.is_some() => return Err(failure),
@@ -296,19 +241,12 @@ impl Uploads {
         match stored.await {
             Err(why) if self.context.recordings().row(row.id).is_some() => Err(classify(why)),
             // For a recording that was deleted meanwhile, this renews the tombstone.
-            stored => self
-                .announce(row.id, &object, stored.is_ok())
-                .await
-                .and(stored.map_err(classify)),
+            stored => self.announce(row.id, &object, stored.is_ok()).await.and(stored.map_err(classify)),
         }
     }
 
     /// Encodes and announces the object. No name is announced twice, because it may have a tombstone by then.
-    async fn prepare(
-        &self,
-        row: &RecordingRow,
-        layout: &Layout,
-    ) -> Result<(ArchiveObject, Vec<u8>), Failure> {
+    async fn prepare(&self, row: &RecordingRow, layout: &Layout) -> Result<(ArchiveObject, Vec<u8>), Failure> {
         let announced = row.archive.as_ref().map(|object| &object.name);
         let serial = match self.backlog.lock().await.unfinished.get(&row.id) {
             Some((name, serial)) if announced == Some(name) => *serial,
@@ -319,40 +257,20 @@ impl Uploads {
         let object = describe(row, layout, &content);
         if announced != Some(&object.name) {
             self.announce(row.id, &object, false).await?;
-            self.backlog
-                .lock()
-                .await
-                .unfinished
-                .insert(row.id, (object.name.clone(), serial));
+            self.backlog.lock().await.unfinished.insert(row.id, (object.name.clone(), serial));
         }
         Ok((object, content))
     }
 
-    async fn announce(
-        &self,
-        recording: RecordingId,
-        object: &ArchiveObject,
-        is_verified: bool,
-    ) -> Result<(), Failure> {
-        let object = ArchiveObject {
-            is_verified,
-            ..object.clone()
-        };
-        self.commit(Command::RecordingArchived { recording, object })
-            .await
+    async fn announce(&self, recording: RecordingId, object: &ArchiveObject, is_verified: bool) -> Result<(), Failure> {
+        let object = ArchiveObject { is_verified, ..object.clone() };
+        self.commit(Command::RecordingArchived { recording, object }).await
     }
 
     async fn commit(&self, command: Command) -> Result<(), Failure> {
-        match self
-            .context
-            .commands
-            .propose(&command, limits::COMMIT_DEADLINE)
-            .await
-        {
+        match self.context.commands.propose(&command, limits::COMMIT_DEADLINE).await {
             Ok(Reply::Done) => Ok(()),
-            Ok(_) => Err(Failure::temporary(
-                "the recording was deleted, or uploaded by another node",
-            )),
+            Ok(_) => Err(Failure::temporary("the recording was deleted, or uploaded by another node")),
             Err(why) => Err(Failure::temporary(format!("cannot commit: {why}"))),
         }
     }
@@ -366,11 +284,7 @@ fn describe(row: &RecordingRow, layout: &Layout, content: &[u8]) -> ArchiveObjec
         is_failover: gap.why == GapReason::Takeover,
     });
     ArchiveObject {
-        name: format!(
-            "{:.10}/{}-{checksum:.12}.opus",
-            row.began_at.rfc3339(),
-            row.id
-        ),
+        name: format!("{:.10}/{}-{checksum:.12}.opus", row.began_at.rfc3339(), row.id),
         blake3: checksum,
         bytes: content.len() as u64,
         samples: layout.samples,

@@ -27,36 +27,24 @@ const PREFIXES: [&[u8]; 2] = [b"\x81\xacConversation", b"\x81\xa5Given"];
 const UNLISTED_MAX: usize = 32;
 
 /// Archives the uploads that these entries complete.
-pub(super) fn archive_logged(
-    context: &NodeContext,
-    timeline: &Repository,
-    entries: &[LogEntry],
-) -> io::Result<()> {
+pub(super) fn archive_logged(context: &NodeContext, timeline: &Repository, entries: &[LogEntry]) -> io::Result<()> {
     let files: Vec<AttachmentFile> = entries
         .iter()
         .flat_map(|entry| &entry.proposals)
-        .filter(|proposal| {
-            PREFIXES
-                .iter()
-                .any(|prefix| proposal.command.starts_with(prefix))
-        })
+        .filter(|proposal| PREFIXES.iter().any(|prefix| proposal.command.starts_with(prefix)))
         .filter_map(|proposal| completed_upload(&decode_command(&proposal.command)?))
         .collect();
     if files.len() > UNLISTED_MAX {
         return archive_missing(context, timeline, files);
     }
-    files
-        .into_iter()
-        .try_for_each(|file| archive(context, timeline, file))
+    files.into_iter().try_for_each(|file| archive(context, timeline, file))
 }
 
 /// Archives the stored attachments that the archive has lost, or that were unavailable before.
 pub(super) fn audit(context: &NodeContext, timeline: &Repository) -> io::Result<()> {
     let rows = context.cluster.rows();
     let stored = scan_all(&*rows, Table::Attachment, Vec::new(), None);
-    let files = stored
-        .filter_map(|(_, row)| AttachmentFile::from_row(&row))
-        .collect();
+    let files = stored.filter_map(|(_, row)| AttachmentFile::from_row(&row)).collect();
     archive_missing(context, timeline, files)
 }
 

@@ -40,11 +40,7 @@ impl Audio {
     /// The longest copy of each recording that has all its parts.
     pub(super) fn list(timeline: &Repository) -> io::Result<BTreeMap<RecordingId, Self>> {
         let mut found: BTreeMap<[u64; 3], u64> = BTreeMap::new();
-        for [id, samples, parts, _] in timeline
-            .list("audio")?
-            .iter()
-            .filter_map(|name| fields::<4>(name))
-        {
+        for [id, samples, parts, _] in timeline.list("audio")?.iter().filter_map(|name| fields::<4>(name)) {
             *found.entry([id, samples, parts]).or_default() += 1;
         }
         let mut longest = BTreeMap::new();
@@ -63,11 +59,7 @@ pub(super) fn blob_name(id: BlobId) -> String {
 }
 
 pub(super) fn list_blobs(timeline: &Repository) -> io::Result<BTreeSet<BlobId>> {
-    Ok(timeline
-        .list("blobs")?
-        .iter()
-        .filter_map(|name| name.parse().ok())
-        .collect())
+    Ok(timeline.list("blobs")?.iter().filter_map(|name| name.parse().ok()).collect())
 }
 
 /// Runs on the writer.
@@ -92,9 +84,7 @@ pub(super) async fn run(context: Arc<NodeContext>, timeline: Repository, interva
         match failure {
             Some(why) if caught_up.elapsed() >= lag_max(interval) => {
                 let what = format!("continuous backup of audio is behind: {why}");
-                context
-                    .conditions
-                    .warning(code::BACKUP_LAGS, ALARM, what, NEXT);
+                context.conditions.warning(code::BACKUP_LAGS, ALARM, what, NEXT);
             }
             Some(_) => {}
             None => {
@@ -103,11 +93,7 @@ pub(super) async fn run(context: Arc<NodeContext>, timeline: Repository, interva
             }
         }
         if matches!(result, Ok(0) | Err(_)) {
-            let _ = tokio::time::timeout(
-                interval,
-                context.until(|state| state.needed_blobs() != needed),
-            )
-            .await;
+            let _ = tokio::time::timeout(interval, context.until(|state| state.needed_blobs() != needed)).await;
         }
     }
 }
@@ -128,10 +114,7 @@ impl Uploader<'_> {
     /// Uploads for about one interval. Returns how many recordings it had no time for.
     async fn round(&mut self, needed: &BTreeSet<BlobId>, interval: Duration) -> io::Result<usize> {
         let mut archived = BTreeMap::new();
-        if self
-            .listed
-            .is_none_or(|at| at.elapsed() >= limits::AUDIO_RESCAN)
-        {
+        if self.listed.is_none_or(|at| at.elapsed() >= limits::AUDIO_RESCAN) {
             self.blobs = self.timeline.run(list_blobs).await?;
             archived = self.timeline.run(Audio::list).await?;
             (self.listed, self.cursor) = (Some(Instant::now()), None);
@@ -145,27 +128,16 @@ impl Uploader<'_> {
                 result = Err(io::Error::other(format!("{id} is missing on this node")));
                 continue;
             };
-            self.timeline
-                .run(move |timeline| timeline.put(&blob_name(id), &content))
-                .await?;
+            self.timeline.run(move |timeline| timeline.put(&blob_name(id), &content)).await?;
             self.blobs.insert(id);
         }
         let began = Instant::now();
-        let mut due: Vec<RecordingId> = self
-            .pending
-            .iter()
-            .filter(|(_, at)| **at <= began)
-            .map(|(id, _)| *id)
-            .collect();
+        let mut due: Vec<RecordingId> =
+            self.pending.iter().filter(|(_, at)| **at <= began).map(|(id, _)| *id).collect();
         while began.elapsed() < interval
             && let Some(id) = due.pop()
         {
-            match self
-                .context
-                .recordings()
-                .row(id)
-                .filter(|row| self.has_audio(row))
-            {
+            match self.context.recordings().row(id).filter(|row| self.has_audio(row)) {
                 Some(row) if row.ended_at.is_none() || row.samples == 0 => {}
                 // The nodes that have it are down, which has its own alarm.
                 Some(row) if !self.upload(&row).await? => {
@@ -181,25 +153,17 @@ impl Uploader<'_> {
 
     /// True if the nodes have audio of a recording, or may yet report some.
     fn has_audio(&self, row: &RecordingRow) -> bool {
-        let is_recent = row
-            .ended_at
-            .is_none_or(|end| self.context.now().since(end) < limits::RECORDING_SINGLE_MS);
+        let is_recent = row.ended_at.is_none_or(|end| self.context.now().since(end) < limits::RECORDING_SINGLE_MS);
         row.archived().is_none() && (is_recent || row.samples > 0 && !row.copies.is_empty())
     }
 
     /// Reads the next page of recordings, whose ids rise with time. True if more may follow.
     fn scan(&mut self, archived: &BTreeMap<RecordingId, Audio>) -> bool {
-        let page =
-            self.context
-                .cluster
-                .rows()
-                .scan(Table::Recording, &[], self.cursor.as_deref(), PAGE);
+        let page = self.context.cluster.rows().scan(Table::Recording, &[], self.cursor.as_deref(), PAGE);
         let is_full = page.len() == PAGE;
         for (key, value) in page {
             if let Some(row) = decode_row::<RecordingRow>(&value)
-                && archived
-                    .get(&row.id)
-                    .is_none_or(|audio| audio.samples < row.samples)
+                && archived.get(&row.id).is_none_or(|audio| audio.samples < row.samples)
                 && self.has_audio(&row)
             {
                 self.pending.insert(row.id, Instant::now());
@@ -214,11 +178,8 @@ impl Uploader<'_> {
         let (cluster, id) = (&self.context.cluster, row.id);
         let layout = Layout::find(cluster, id).await;
         let groups = layout.parts.chunks(limits::PART_BYTES / chunk::BYTES);
-        let audio = Audio {
-            id,
-            samples: layout.parts.iter().map(|part| part.samples).sum(),
-            parts: groups.len() as u64,
-        };
+        let audio =
+            Audio { id, samples: layout.parts.iter().map(|part| part.samples).sum(), parts: groups.len() as u64 };
         if audio.samples < row.samples {
             return Ok(false);
         }
@@ -236,9 +197,7 @@ impl Uploader<'_> {
                     None => {}
                 }
             }
-            self.timeline
-                .run(move |timeline| timeline.put(&audio.part(number), &content))
-                .await?;
+            self.timeline.run(move |timeline| timeline.put(&audio.part(number), &content)).await?;
         }
         Ok(true)
     }

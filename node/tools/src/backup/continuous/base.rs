@@ -47,17 +47,12 @@ pub(super) async fn maintain(
     let report = |key: &str, failure: Option<String>| match failure {
         Some(why) => {
             let what = format!("continuous backup, {key}: {why}");
-            context
-                .conditions
-                .warning(code::BACKUP_ARCHIVE_DAMAGED, key, what, NEXT);
+            context.conditions.warning(code::BACKUP_ARCHIVE_DAMAGED, key, what, NEXT);
         }
         None => context.conditions.clear(code::BACKUP_ARCHIVE_DAMAGED, key),
     };
     let own = head.clone();
-    let is_broken = match timeline
-        .run(|timeline| Catalog::load(timeline.clone(), own))
-        .await
-    {
+    let is_broken = match timeline.run(|timeline| Catalog::load(timeline.clone(), own)).await {
         Ok(catalog) => {
             report(audit_key, catalog.losses().into_iter().next());
             !catalog.reaches_head()
@@ -71,78 +66,43 @@ pub(super) async fn maintain(
         let taken = take(&context, &timeline, head.serial).await;
         report(base_key, taken.as_ref().err().map(ToString::to_string));
         if let Ok(base) = taken {
-            tracing::info!(
-                entry = base.point.index,
-                parts = base.parts,
-                "base backup archived"
-            );
+            tracing::info!(entry = base.point.index, parts = base.parts, "base backup archived");
             return Some(base);
         }
     }
     let own = Arc::clone(&context);
-    let audited = timeline
-        .run(move |timeline| attachments::audit(&own, timeline))
-        .await;
+    let audited = timeline.run(move |timeline| attachments::audit(&own, timeline)).await;
     report(attachments_key, audited.err().map(|why| why.to_string()));
     let recordings = context.recordings();
-    let is_local = move |id| {
-        recordings
-            .row(id)
-            .is_some_and(|row| row.archived().is_none())
-    };
-    let pruned = timeline
-        .run(move |timeline| prune(timeline, &head, is_local))
-        .await;
+    let is_local = move |id| recordings.row(id).is_some_and(|row| row.archived().is_none());
+    let pruned = timeline.run(move |timeline| prune(timeline, &head, is_local)).await;
     report(cleanup_key, pruned.err().map(|why| why.to_string()));
     None
 }
 
 async fn take(context: &Arc<NodeContext>, timeline: &Repository, id: u64) -> io::Result<Base> {
-    let mut copy = context
-        .cluster
-        .copy_rows()
-        .await
-        .map_err(io::Error::other)?;
-    let mut base = Base {
-        id,
-        node: context.cluster.node(),
-        build: context.cluster.build().clone(),
-        ..Base::default()
-    };
+    let mut copy = context.cluster.copy_rows().await.map_err(io::Error::other)?;
+    let mut base = Base { id, node: context.cluster.node(), build: context.cluster.build().clone(), ..Base::default() };
     // Minted ids are unique across kinds, so recordings and attachments share one list.
     let (mut referenced, mut files) = (Vec::<u64>::new(), Vec::new());
     while let Some(rows) = copy.next().await.map_err(io::Error::other)? {
         if base.parts == 0 {
             // It is the first table.
-            let meta = rows
-                .find(Table::Meta, META_KEY)
-                .and_then(decode_row::<MetaRow>);
+            let meta = rows.find(Table::Meta, META_KEY).and_then(decode_row::<MetaRow>);
             base.point = Checkpoint::from_meta(
-                &meta
-                    .ok_or_else(|| io::Error::other("the cluster state is not initialised yet"))?,
+                &meta.ok_or_else(|| io::Error::other("the cluster state is not initialised yet"))?,
             );
         }
-        let local = rows
-            .values(Table::Recording)
-            .filter_map(decode_row::<RecordingRow>);
-        referenced.extend(
-            local
-                .filter(|row| row.archived().is_none())
-                .map(|row| row.id.0),
-        );
-        for row in rows
-            .values(Table::Attachment)
-            .filter_map(decode_row::<AttachmentRow>)
-        {
+        let local = rows.values(Table::Recording).filter_map(decode_row::<RecordingRow>);
+        referenced.extend(local.filter(|row| row.archived().is_none()).map(|row| row.id.0));
+        for row in rows.values(Table::Attachment).filter_map(decode_row::<AttachmentRow>) {
             // The log may yet complete a reservation.
             referenced.push(row.file.id.0);
             files.extend(row.content_file());
         }
         base.parts += 1;
         let name = base.part(base.parts);
-        timeline
-            .run(move |timeline| timeline.put(&name, &rows.encoded()))
-            .await?;
+        timeline.run(move |timeline| timeline.put(&name, &rows.encoded())).await?;
     }
     drop(copy);
     let (name, context) = (base.part(0), Arc::clone(context));
@@ -156,21 +116,14 @@ async fn take(context: &Arc<NodeContext>, timeline: &Repository, id: u64) -> io:
 }
 
 /// Deletes what no base backup in `head` needs. `is_local` is true for recordings whose audio is still on the nodes.
-pub(super) fn prune(
-    timeline: &Repository,
-    head: &Head,
-    is_local: impl Fn(RecordingId) -> bool,
-) -> io::Result<()> {
+pub(super) fn prune(timeline: &Repository, head: &Head, is_local: impl Fn(RecordingId) -> bool) -> io::Result<()> {
     // A higher id belongs to a node that has taken over meanwhile.
-    let bases = timeline.delete_if("base", |[_, id, _]: [u64; 3]| {
-        id <= head.serial && head.bases.iter().all(|base| base.id != id)
-    });
+    let bases = timeline
+        .delete_if("base", |[_, id, _]: [u64; 3]| id <= head.serial && head.bases.iter().all(|base| base.id != id));
     let Some(oldest) = head.bases.first() else {
         return bases;
     };
-    let log = timeline.delete_if("log", |[_, last, _, _]: [u64; 4]| {
-        last <= oldest.point.index
-    });
+    let log = timeline.delete_if("log", |[_, last, _, _]: [u64; 4]| last <= oldest.point.index);
     let needed: BTreeSet<u64> = timeline.read(&oldest.part(0))?;
     let audio = timeline.delete_if("audio", |[id, ..]: [u64; 4]| {
         let id = RecordingId(id);

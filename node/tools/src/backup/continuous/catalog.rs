@@ -29,14 +29,7 @@ impl Segment {
 
     fn parse(name: &str) -> Option<Self> {
         let [first, index, at, hash] = fields(name)?;
-        Some(Self {
-            first,
-            end: Checkpoint {
-                index,
-                at: TimeMs(at),
-                hash,
-            },
-        })
+        Some(Self { first, end: Checkpoint { index, at: TimeMs(at), hash } })
     }
 }
 
@@ -68,11 +61,7 @@ pub(super) fn unreadable(why: io::Error) -> OperatorError {
     if is_damage(&why) {
         damaged(why.to_string())
     } else if why.kind() == io::ErrorKind::Unsupported {
-        OperatorError::new(
-            code::BACKUP_FORMAT,
-            why.to_string(),
-            "restore it with that version",
-        )
+        OperatorError::new(code::BACKUP_FORMAT, why.to_string(), "restore it with that version")
     } else {
         OperatorError::new(
             code::BACKUP_ARCHIVE_UNREACHABLE,
@@ -83,8 +72,7 @@ pub(super) fn unreadable(why: io::Error) -> OperatorError {
 }
 
 pub(super) fn damaged(what: String) -> OperatorError {
-    let next =
-        "recover the object from a copy of the archive, or restore another time with --until";
+    let next = "recover the object from a copy of the archive, or restore another time with --until";
     OperatorError::new(code::BACKUP_ARCHIVE_DAMAGED, what, next)
 }
 
@@ -102,12 +90,8 @@ impl Catalog {
         all.dedup();
         let Some(&newest) = all.last() else {
             let next = "check the destination, and specify the key of the cluster that wrote to it";
-            return Err(OperatorError::new(
-                code::BACKUP_KEY,
-                "there is no continuous backup for this key",
-                next,
-            )
-            .at(archive.location()));
+            return Err(OperatorError::new(code::BACKUP_KEY, "there is no continuous backup for this key", next)
+                .at(archive.location()));
         };
         let number = wanted.unwrap_or(newest);
         if !all.contains(&number) {
@@ -131,27 +115,14 @@ impl Catalog {
 
     pub(super) fn load(timeline: Repository, head: Head) -> io::Result<Self> {
         let start = head.bases.first().map_or(u64::MAX, |base| base.point.index);
-        let mut segments: Vec<Segment> = timeline
-            .list("log")?
-            .iter()
-            .filter_map(|name| Segment::parse(name))
-            .collect();
+        let mut segments: Vec<Segment> = timeline.list("log")?.iter().filter_map(|name| Segment::parse(name)).collect();
         segments.retain(|segment| segment.end.index > start);
         segments.sort_by_key(|segment| (segment.end.index, segment.first));
-        let ends = segments
-            .iter()
-            .map(|segment| segment.end)
-            .filter(|end| end.hash != 0);
-        let points = ends
-            .chain(head.bases.iter().map(|base| base.point))
-            .chain([head.point]);
+        let ends = segments.iter().map(|segment| segment.end).filter(|end| end.hash != 0);
+        let points = ends.chain(head.bases.iter().map(|base| base.point)).chain([head.point]);
         Ok(Self {
             checkpoints: points.map(|point| (point.index, point)).collect(),
-            base_parts: timeline
-                .list("base")?
-                .iter()
-                .map(|name| format!("base/{name}"))
-                .collect(),
+            base_parts: timeline.list("base")?.iter().map(|name| format!("base/{name}")).collect(),
             timeline,
             head,
             head_lost: None,
@@ -177,21 +148,13 @@ impl Catalog {
             self.timeline.location()
         );
         for (from, to) in self.windows() {
-            println!(
-                "window from={} until={} entries={}-{}",
-                from.at,
-                self.valid_until(to),
-                from.index,
-                to.index
-            );
+            println!("window from={} until={} entries={}-{}", from.at, self.valid_until(to), from.index, to.index);
         }
         for other in &self.other_timelines {
             println!("the archive also has timeline {other}: see it with --timeline {other}");
         }
         match self.losses() {
-            losses if !losses.is_empty() => {
-                Err(damaged(losses.join("; ")).at(self.timeline.location()))
-            }
+            losses if !losses.is_empty() => Err(damaged(losses.join("; ")).at(self.timeline.location())),
             _ if head.bases.is_empty() => Err(self.out_of_range(Target::Latest)),
             _ => Ok(()),
         }
@@ -199,35 +162,22 @@ impl Catalog {
 
     /// The last checkpoint. A writer may have died between a segment and the head.
     pub(super) fn last(&self) -> Checkpoint {
-        self.checkpoints
-            .values()
-            .next_back()
-            .copied()
-            .unwrap_or(self.head.point)
+        self.checkpoints.values().next_back().copied().unwrap_or(self.head.point)
     }
 
     /// The time until which the state at `point` is known to have lasted.
     pub(super) fn valid_until(&self, point: Checkpoint) -> TimeMs {
-        if point == self.head.point {
-            self.head.until
-        } else {
-            point.at
-        }
+        if point == self.head.point { self.head.until } else { point.at }
     }
 
     /// The segments with entries after `index`.
     fn after(&self, index: u64) -> &[Segment] {
-        &self.segments[self
-            .segments
-            .partition_point(|segment| segment.end.index <= index)..]
+        &self.segments[self.segments.partition_point(|segment| segment.end.index <= index)..]
     }
 
     /// The segments that contain the entry after `index`.
     pub(super) fn continuations(&self, index: u64) -> impl Iterator<Item = Segment> {
-        self.after(index)
-            .iter()
-            .copied()
-            .filter(move |segment| segment.first <= index + 1)
+        self.after(index).iter().copied().filter(move |segment| segment.first <= index + 1)
     }
 
     /// The last entry that follows `index` without a hole.
@@ -241,49 +191,24 @@ impl Catalog {
     /// The end and the description of the hole after `index`.
     pub(super) fn hole(&self, index: u64) -> (u64, String) {
         let (last, place) = match self.after(index).iter().min_by_key(|segment| segment.first) {
-            Some(next) => (
-                next.first.saturating_sub(1),
-                format!("before {}", next.name()),
-            ),
+            Some(next) => (next.first.saturating_sub(1), format!("before {}", next.name())),
             None => (self.last().index, "at the end of the log".to_owned()),
         };
-        (
-            last,
-            format!("log entries {} to {last} are missing {place}", index + 1),
-        )
+        (last, format!("log entries {} to {last} are missing {place}", index + 1))
     }
 
     fn missing_part(&self, base: &Base) -> Option<String> {
-        (1..=base.parts)
-            .map(|part| base.part(part))
-            .find(|name| !self.base_parts.contains(name))
+        (1..=base.parts).map(|part| base.part(part)).find(|name| !self.base_parts.contains(name))
     }
 
     /// Describes the objects that were written, and are missing.
     pub(super) fn losses(&self) -> Vec<String> {
-        let parts = self
-            .head
-            .bases
-            .iter()
-            .filter_map(|base| self.missing_part(base));
-        let mut losses: Vec<String> = self
-            .head_lost
-            .iter()
-            .cloned()
-            .chain(parts.map(|name| format!("{name} is missing")))
-            .collect();
-        let mut index = self.reach(
-            self.head
-                .bases
-                .first()
-                .map_or(u64::MAX, |base| base.point.index),
-        );
+        let parts = self.head.bases.iter().filter_map(|base| self.missing_part(base));
+        let mut losses: Vec<String> =
+            self.head_lost.iter().cloned().chain(parts.map(|name| format!("{name} is missing"))).collect();
+        let mut index = self.reach(self.head.bases.first().map_or(u64::MAX, |base| base.point.index));
         while index < self.last().index {
-            let gap = self
-                .head
-                .gaps
-                .iter()
-                .find(|gap| (gap.0..=gap.1).contains(&(index + 1)));
+            let gap = self.head.gaps.iter().find(|gap| (gap.0..=gap.1).contains(&(index + 1)));
             let (last, hole) = self.hole(index);
             losses.extend(gap.is_none().then_some(hole));
             index = self.reach(gap.map_or(last, |gap| gap.1));
@@ -294,20 +219,9 @@ impl Catalog {
     /// The restorable spans, oldest first.
     pub(super) fn windows(&self) -> Vec<Span> {
         let mut windows: Vec<Span> = Vec::new();
-        for base in self
-            .head
-            .bases
-            .iter()
-            .filter(|base| self.missing_part(base).is_none())
-        {
-            if windows
-                .last()
-                .is_none_or(|(_, end)| end.index < base.point.index)
-            {
-                let end = self
-                    .checkpoints
-                    .range(..=self.reach(base.point.index))
-                    .next_back();
+        for base in self.head.bases.iter().filter(|base| self.missing_part(base).is_none()) {
+            if windows.last().is_none_or(|(_, end)| end.index < base.point.index) {
+                let end = self.checkpoints.range(..=self.reach(base.point.index)).next_back();
                 windows.push((base.point, end.map_or(base.point, |(_, end)| *end)));
             }
         }
@@ -315,9 +229,7 @@ impl Catalog {
     }
 
     pub(super) fn reaches_head(&self) -> bool {
-        self.windows()
-            .last()
-            .is_some_and(|(_, end)| end.index >= self.head.point.index)
+        self.windows().last().is_some_and(|(_, end)| end.index >= self.head.point.index)
     }
 
     pub(super) fn out_of_range(&self, target: Target) -> OperatorError {
@@ -326,22 +238,15 @@ impl Catalog {
             Target::Time(at) => at.to_string(),
             Target::Entry(index) => format!("entry {index}"),
         };
-        let windows = self
-            .windows()
-            .into_iter()
-            .map(|(from, to)| format!("from {} to {}", from.at, self.valid_until(to)));
+        let windows =
+            self.windows().into_iter().map(|(from, to)| format!("from {} to {}", from.at, self.valid_until(to)));
         let next = match windows.collect::<Vec<_>>().join(", or ") {
             windows if windows.is_empty() => {
-                "this timeline has no complete base backup: use another timeline or backup"
-                    .to_owned()
+                "this timeline has no complete base backup: use another timeline or backup".to_owned()
             }
             windows => format!("set --until to a time {windows}"),
         };
-        OperatorError::new(
-            code::RESTORE_WINDOW,
-            format!("{what} is outside the recovery window"),
-            next,
-        )
+        OperatorError::new(code::RESTORE_WINDOW, format!("{what} is outside the recovery window"), next)
     }
 
     /// The spans between adjacent checkpoints that contain `target`, the best one last. There are several only if the
@@ -351,11 +256,7 @@ impl Catalog {
         let time = match target {
             Target::Latest => return vec![(last, last)],
             Target::Entry(index) => {
-                let span = self
-                    .checkpoints
-                    .range(..=index)
-                    .next_back()
-                    .zip(self.checkpoints.range(index..).next());
+                let span = self.checkpoints.range(..=index).next_back().zip(self.checkpoints.range(index..).next());
                 return Vec::from_iter(span.map(|((_, from), (_, to))| (*from, *to)));
             }
             Target::Time(time) => time,
@@ -365,10 +266,7 @@ impl Catalog {
         let mut found: Vec<(u64, Span)> = Vec::new();
         for (from, to) in points().zip(points().skip(1)) {
             if (from.at..to.at).contains(&time) {
-                found.push((
-                    time.since(from.at),
-                    (from, if from.at == time { from } else { to }),
-                ));
+                found.push((time.since(from.at), (from, if from.at == time { from } else { to })));
             } else if to.at < from.at && (to.at.before(NEAR_MS)..to.at).contains(&time) {
                 found.push((NEAR_MS, (from, to)));
             }
@@ -376,8 +274,7 @@ impl Catalog {
         if (last.at..=self.valid_until(last)).contains(&time) {
             found.push((0, (last, last)));
         }
-        let is_inside =
-            (points().next().unwrap_or(last).at..=self.valid_until(last)).contains(&time);
+        let is_inside = (points().next().unwrap_or(last).at..=self.valid_until(last)).contains(&time);
         found.retain(|(distance, _)| is_inside || *distance <= NEAR_MS);
         // The sort is stable, so of equals the later wins: the corrected clock is the likelier to be right.
         found.sort_by_key(|(distance, _)| std::cmp::Reverse(distance / NEAR_MS));

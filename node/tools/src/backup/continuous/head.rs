@@ -21,11 +21,7 @@ pub(super) struct Checkpoint {
 
 impl Checkpoint {
     pub(super) fn from_meta(meta: &MetaRow) -> Self {
-        Self {
-            index: meta.index,
-            at: meta.now,
-            hash: (u128::from_be_bytes(meta.hash) >> 64) as u64,
-        }
+        Self { index: meta.index, at: meta.now, hash: (u128::from_be_bytes(meta.hash) >> 64) as u64 }
     }
 }
 

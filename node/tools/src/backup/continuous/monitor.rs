@@ -10,8 +10,7 @@ use tokio::sync::watch;
 
 use super::head::Head;
 
-pub(super) const NEXT: &str =
-    "check the backup storage, and that [backup] names the same one in every node file";
+pub(super) const NEXT: &str = "check the backup storage, and that [backup] names the same one in every node file";
 /// Dropping the oldest samples can only overstate the lag.
 const SAMPLES_MAX: usize = 64;
 
@@ -32,8 +31,7 @@ impl Samples {
         context.continuous_backup.send_modify(|progress| {
             let Some(progress) = progress else { return };
             progress.index = head.map_or(0, |head| head.point.index);
-            progress.window =
-                head.and_then(|head| Some((head.window_start()?.point.at, head.until)));
+            progress.window = head.and_then(|head| Some((head.window_start()?.point.at, head.until)));
             while let Some(&(at, index)) = self.0.front()
                 && index <= progress.index
                 && progress.window.is_some()
@@ -51,18 +49,11 @@ pub(super) fn lag_max(interval: Duration) -> Duration {
 }
 
 /// Runs beside the writer, which may hang in a request. `failure` is the writer's last error.
-pub(super) async fn run(
-    context: &NodeContext,
-    interval: Duration,
-    failure: &watch::Sender<Option<String>>,
-) {
+pub(super) async fn run(context: &NodeContext, interval: Duration, failure: &watch::Sender<Option<String>>) {
     let mut changes = context.continuous_backup.subscribe();
     loop {
         let progress = changes.borrow_and_update().clone();
-        let Some(Progress {
-            confirmed, window, ..
-        }) = progress
-        else {
+        let Some(Progress { confirmed, window, .. }) = progress else {
             return;
         };
         let lag = confirmed.elapsed();
@@ -76,9 +67,7 @@ pub(super) async fn run(
                 (None, Some(_)) => "uploads are stalled".to_owned(),
             };
             let what = format!("continuous backup is {} s behind: {cause}", lag.as_secs());
-            context
-                .conditions
-                .critical(code::BACKUP_LAGS, "log", what, NEXT);
+            context.conditions.critical(code::BACKUP_LAGS, "log", what, NEXT);
         }
         let _ = tokio::time::timeout(left.unwrap_or(interval), changes.changed()).await;
     }

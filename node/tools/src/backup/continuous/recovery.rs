@@ -39,26 +39,15 @@ pub(crate) struct Recovery<'a> {
 
 impl<'a> Recovery<'a> {
     pub(crate) fn new(catalog: &'a Catalog, scratch: &'a Path) -> Self {
-        Self {
-            catalog,
-            scratch,
-            session: None,
-        }
+        Self { catalog, scratch, session: None }
     }
 
     /// Writes the rows as of `target` to the file `rows`.
-    pub(crate) fn export_rows(
-        &mut self,
-        target: Target,
-        rows: &Path,
-    ) -> Result<ExportedState, OperatorError> {
+    pub(crate) fn export_rows(&mut self, target: Target, rows: &Path) -> Result<ExportedState, OperatorError> {
         let catalog = self.catalog;
         if let (Target::Latest, Some(why)) = (target, &catalog.head_lost) {
             let next = format!("to restore what is left, add --until {}", catalog.last().at);
-            return Err(OperatorError {
-                next,
-                ..damaged(format!("{why}, so the end of the log is unknown"))
-            });
+            return Err(OperatorError { next, ..damaged(format!("{why}, so the end of the log is unknown")) });
         }
         let mut spans = catalog.locate(target);
         let (from, to) = spans.pop().ok_or_else(|| catalog.out_of_range(target))?;
@@ -71,17 +60,12 @@ impl<'a> Recovery<'a> {
         let gaps = catalog.head.gaps.iter().filter(|gap| gap.0 <= to.index);
         let after_gap = gaps.map(|gap| gap.1).max().unwrap_or(0);
         self.load(|base| (after_gap..=from.index).contains(&base))?;
-        let session = self
-            .session
-            .as_mut()
-            .ok_or_else(|| catalog.out_of_range(target))?;
+        let session = self.session.as_mut().ok_or_else(|| catalog.out_of_range(target))?;
         let mut exported = None;
         session.advance(to, |replay, before, after| {
             let is_beyond = match target {
                 Target::Latest => false,
-                Target::Time(time) => {
-                    after.at > time && (before.at <= time || after.at < before.at)
-                }
+                Target::Time(time) => after.at > time && (before.at <= time || after.at < before.at),
                 Target::Entry(index) => after.index > index,
             };
             if exported.is_some() || after.index < from.index {
@@ -94,10 +78,7 @@ impl<'a> Recovery<'a> {
                 replay.commit()
             }
         })?;
-        exported.map_or_else(
-            || export::rows(&session.replay, AsOf::Committed, rows).map_err(failed),
-            Ok,
-        )
+        exported.map_or_else(|| export::rows(&session.replay, AsOf::Committed, rows).map_err(failed), Ok)
     }
 
     /// The erasures after the entry `since` and the DNC lists, from the latest state that can be reached.
@@ -109,19 +90,10 @@ impl<'a> Recovery<'a> {
             return Ok(later);
         };
         warn_of_damage(session.advance(catalog.last(), |_, _, _| Ok(())))?;
-        warn_of_damage(
-            catalog
-                .head_lost
-                .clone()
-                .map_or(Ok(()), |why| Err(damaged(why))),
-        )?;
+        warn_of_damage(catalog.head_lost.clone().map_or(Ok(()), |why| Err(damaged(why))))?;
         if session.verified.index >= since {
             later
-                .read_replay(
-                    &session.replay,
-                    session.verified.index,
-                    catalog.valid_until(session.verified),
-                )
+                .read_replay(&session.replay, session.verified.index, catalog.valid_until(session.verified))
                 .map_err(failed)?;
         }
         Ok(later)
@@ -130,16 +102,9 @@ impl<'a> Recovery<'a> {
     /// Switches to the newest intact base backup whose index `fits`, if any fits.
     fn load(&mut self, fits: impl Fn(u64) -> bool) -> Result<(), OperatorError> {
         let (catalog, mut result) = (self.catalog, Ok(()));
-        for base in catalog
-            .head
-            .bases
-            .iter()
-            .rev()
-            .filter(|base| fits(base.point.index))
-        {
+        for base in catalog.head.bases.iter().rev().filter(|base| fits(base.point.index)) {
             warn_of_damage(result)?;
-            result = Session::load(catalog, base, self.scratch)
-                .map(|session| self.session = Some(session));
+            result = Session::load(catalog, base, self.scratch).map(|session| self.session = Some(session));
             if result.is_ok() {
                 break;
             }
@@ -152,9 +117,7 @@ impl<'a> Recovery<'a> {
         let bases = self.catalog.head.bases.iter();
         let parts = bases.flat_map(|base| (0..=base.parts).map(|part| base.part(part)));
         let mut names = parts.chain(self.catalog.segments.iter().map(|segment| segment.name()));
-        names
-            .try_for_each(|name| self.catalog.timeline.get(&name).map(drop))
-            .map_err(unreadable)
+        names.try_for_each(|name| self.catalog.timeline.get(&name).map(drop)).map_err(unreadable)
     }
 
     /// Fetches the audio and attachments of a restored state into `data`, or only verifies them. Also returns a
@@ -178,27 +141,19 @@ impl<'a> Recovery<'a> {
         // A rollback of the site needs the files of earlier versions.
         for id in &audio::list_blobs(timeline).map_err(unreadable)? | blobs {
             if let Some((content, data)) = get(&audio::blob_name(id), &mut losses)?.zip(data) {
-                BlobStore::new(data.join("blobs"))
-                    .put_blocking(&content)
-                    .map_err(failed)?;
+                BlobStore::new(data.join("blobs")).put_blocking(&content).map_err(failed)?;
             }
         }
-        let (archived, store) = (
-            Audio::list(timeline).map_err(unreadable)?,
-            data.map(Store::new),
-        );
+        let (archived, store) = (Audio::list(timeline).map_err(unreadable)?, data.map(Store::new));
         let settled = self.catalog.head.until.before(limits::RPO_MS);
         let (mut wanted, mut attached) = (Vec::new(), Vec::new());
         RowsFile::read(rows, |table, _, value| {
             if table == Table::Attachment {
                 attached.extend(AttachmentFile::from_row(value));
             }
-            let row = (table == Table::Recording)
-                .then(|| decode_row::<RecordingRow>(value))
-                .flatten();
+            let row = (table == Table::Recording).then(|| decode_row::<RecordingRow>(value)).flatten();
             if let Some(row) = row.filter(|row| row.archived().is_none()) {
-                let is_expected =
-                    !row.copies.is_empty() && row.ended_at.is_some_and(|end| end < settled);
+                let is_expected = !row.copies.is_empty() && row.ended_at.is_some_and(|end| end < settled);
                 wanted.push((row.id, if is_expected { row.samples } else { 0 }));
             }
         })
@@ -206,28 +161,15 @@ impl<'a> Recovery<'a> {
         losses.extend(super::attachments::restore(timeline, &attached, data)?);
         for (id, expected) in wanted {
             let mut samples = 0;
-            let names = archived
-                .get(&id)
-                .into_iter()
-                .flat_map(|audio| (1..=audio.parts).map(|part| audio.part(part)));
+            let names = archived.get(&id).into_iter().flat_map(|audio| (1..=audio.parts).map(|part| audio.part(part)));
             for name in names {
-                for passage in get(&name, &mut losses)?
-                    .unwrap_or_default()
-                    .chunks(chunk::BYTES)
-                {
-                    samples += chunk::ChunkHeader::parse(id, passage)
-                        .map_or(0, |place| u64::from(place.samples));
-                    store
-                        .iter()
-                        .try_for_each(|store| store.add(id, passage))
-                        .map_err(failed)?;
+                for passage in get(&name, &mut losses)?.unwrap_or_default().chunks(chunk::BYTES) {
+                    samples += chunk::ChunkHeader::parse(id, passage).map_or(0, |place| u64::from(place.samples));
+                    store.iter().try_for_each(|store| store.add(id, passage)).map_err(failed)?;
                 }
             }
             if samples > 0 {
-                store
-                    .iter()
-                    .try_for_each(|store| store.sync(id))
-                    .map_err(failed)?;
+                store.iter().try_for_each(|store| store.sync(id)).map_err(failed)?;
                 restored.insert(id, samples);
             }
             if samples < expected {
@@ -264,24 +206,13 @@ struct Session<'a> {
 impl<'a> Session<'a> {
     fn load(catalog: &'a Catalog, base: &'a Base, scratch: &Path) -> Result<Self, OperatorError> {
         let (state, machine) = export::machine();
-        let mut replay =
-            Replay::scratch(&scratch.join(format!("base-{}", base.id)), machine).map_err(failed)?;
+        let mut replay = Replay::scratch(&scratch.join(format!("base-{}", base.id)), machine).map_err(failed)?;
         for part in 1..=base.parts {
             let rows = catalog.timeline.get(&base.part(part)).map_err(unreadable)?;
             replay.add_rows(&rows).map_err(failed)?;
         }
-        let mut session = Self {
-            catalog,
-            base,
-            replay,
-            state,
-            index: base.point.index,
-            verified: base.point,
-        };
-        session
-            .replay
-            .load()
-            .map_err(|why| session.mismatch(&why))?;
+        let mut session = Self { catalog, base, replay, state, index: base.point.index, verified: base.point };
+        session.replay.load().map_err(|why| session.mismatch(&why))?;
         Ok(session)
     }
 
@@ -300,9 +231,7 @@ impl<'a> Session<'a> {
             let range = self.index + 1..=to.index.min(segment.end.index);
             for entry in entries.iter().filter(|entry| range.contains(&entry.index)) {
                 let before = self.point();
-                self.replay
-                    .apply(entry)
-                    .map_err(|why| self.mismatch(&why))?;
+                self.replay.apply(entry).map_err(|why| self.mismatch(&why))?;
                 let after = self.point();
                 applied(&mut self.replay, before, after).map_err(failed)?;
             }
@@ -314,10 +243,7 @@ impl<'a> Session<'a> {
             }
         }
         if self.point() != to {
-            return Err(self.mismatch(&format!(
-                "the replay does not reproduce the state hash of entry {}",
-                to.index
-            )));
+            return Err(self.mismatch(&format!("the replay does not reproduce the state hash of entry {}", to.index)));
         }
         Ok(())
     }
@@ -337,23 +263,11 @@ impl<'a> Session<'a> {
     }
 
     fn mismatch(&self, why: &str) -> OperatorError {
-        self.broken(
-            why.to_owned(),
-            &format!(
-                "restore with version {}, which took the base backup",
-                self.base.build
-            ),
-        )
+        self.broken(why.to_owned(), &format!("restore with version {}, which took the base backup", self.base.build))
     }
 
     fn broken(&self, what: String, remedy: &str) -> OperatorError {
-        let next = format!(
-            "{remedy}, or restore the last verified state with --until {}",
-            self.verified.at
-        );
-        OperatorError {
-            next,
-            ..damaged(what)
-        }
+        let next = format!("{remedy}, or restore the last verified state with --until {}", self.verified.at);
+        OperatorError { next, ..damaged(what) }
     }
 }

@@ -42,9 +42,7 @@ pub(crate) struct Repository {
 /// True if `directory` is the destination of a continuous backup.
 pub(crate) fn is_archive(directory: &Path) -> bool {
     let mut entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
-    entries.any(|entry| {
-        entry.file_name().to_string_lossy().starts_with(PREFIX) && entry.path().is_dir()
-    })
+    entries.any(|entry| entry.file_name().to_string_lossy().starts_with(PREFIX) && entry.path().is_dir())
 }
 
 /// True for a missing or corrupt object, as opposed to an outage.
@@ -70,10 +68,7 @@ impl Repository {
     }
 
     pub(super) fn timeline(&self, number: u64) -> Self {
-        Self {
-            prefix: format!("{}/{number}", self.prefix),
-            ..self.clone()
-        }
+        Self { prefix: format!("{}/{number}", self.prefix), ..self.clone() }
     }
 
     pub(crate) fn location(&self) -> String {
@@ -98,10 +93,7 @@ impl Repository {
     }
 
     pub(super) fn put(&self, name: &str, content: &[u8]) -> io::Result<()> {
-        self.at(name, |name| {
-            self.backend
-                .replace(name, &self.key.seal_secret(name.as_bytes(), content))
-        })
+        self.at(name, |name| self.backend.replace(name, &self.key.seal_secret(name.as_bytes(), content)))
     }
 
     pub(super) fn get(&self, name: &str) -> io::Result<Vec<u8>> {
@@ -110,9 +102,7 @@ impl Repository {
             // A restore reads thousands of objects, and S3 fails a request now and then.
             let sealed = get().or_else(|why| if is_damage(&why) { Err(why) } else { get() })?;
             let why = "truncated, altered or from another archive";
-            self.key
-                .open_secret(name.as_bytes(), &sealed)
-                .ok_or_else(|| io::Error::new(ErrorKind::InvalidData, why))
+            self.key.open_secret(name.as_bytes(), &sealed).ok_or_else(|| io::Error::new(ErrorKind::InvalidData, why))
         })
     }
 
@@ -138,9 +128,7 @@ impl Repository {
         names.sort_by_cached_key(numbers);
         let (mut result, mut locked) = (Ok(()), 0);
         for name in names {
-            match self.at(&format!("{directory}/{name}"), |name| {
-                self.backend.delete(name)
-            }) {
+            match self.at(&format!("{directory}/{name}"), |name| self.backend.delete(name)) {
                 Err(why) if [LOCKED, HIDDEN].contains(&why.kind()) && locked < LOCKED_MAX => {
                     locked += usize::from(why.kind() == LOCKED);
                     result = result.and(Err(why));
@@ -167,11 +155,7 @@ impl Repository {
 
     /// The timelines that have a saved head, in order.
     pub(super) fn timelines(&self) -> io::Result<Vec<u64>> {
-        let mut numbers: Vec<u64> = self
-            .list("timelines")?
-            .iter()
-            .filter_map(|name| name.parse().ok())
-            .collect();
+        let mut numbers: Vec<u64> = self.list("timelines")?.iter().filter_map(|name| name.parse().ok()).collect();
         numbers.sort_unstable();
         Ok(numbers)
     }

@@ -18,40 +18,15 @@ use super::repository::Repository;
 /// A timeline with a checkpoint every ten entries at these times, and base backups at these entries.
 fn timeline(times: &[u64], bases: &[u64]) -> (TempDir, Repository, Head) {
     let directory = tempfile::tempdir().expect("a directory");
-    let archive = Repository::new(
-        Backend::Directory(directory.path().into()),
-        &format!("swk1.{}", "07".repeat(32)),
-    );
+    let archive = Repository::new(Backend::Directory(directory.path().into()), &format!("swk1.{}", "07".repeat(32)));
     let (timeline, mut head) = (archive.expect("a key").timeline(1), Head::default());
     for (index, at) in (10..).step_by(10).zip(times) {
-        let point = Checkpoint {
-            index,
-            at: TimeMs(*at),
-            hash: 1,
-        };
-        timeline
-            .put(
-                &Segment {
-                    first: index - 9,
-                    end: point,
-                }
-                .name(),
-                b"",
-            )
-            .expect("written");
+        let point = Checkpoint { index, at: TimeMs(*at), hash: 1 };
+        timeline.put(&Segment { first: index - 9, end: point }.name(), b"").expect("written");
         (head.point, head.until, head.running_ms, head.serial) = (point, point.at, *at, index);
         if bases.contains(&index) {
-            let base = Base {
-                point,
-                id: index,
-                parts: 1,
-                running_ms: *at,
-                retention_at: point.at,
-                ..Base::default()
-            };
-            timeline
-                .put(&base.part(0), &encode(&vec![RecordingId::from_parts(1, 0)]))
-                .expect("written");
+            let base = Base { point, id: index, parts: 1, running_ms: *at, retention_at: point.at, ..Base::default() };
+            timeline.put(&base.part(0), &encode(&vec![RecordingId::from_parts(1, 0)])).expect("written");
             timeline.put(&base.part(1), b"").expect("written");
             head.bases.push(base);
         }
@@ -61,44 +36,24 @@ fn timeline(times: &[u64], bases: &[u64]) -> (TempDir, Repository, Head) {
 
 fn windows(timeline: &Repository, head: &Head) -> (Vec<(u64, u64)>, Vec<String>) {
     let catalog = Catalog::load(timeline.clone(), head.clone()).expect("listed");
-    let spans = catalog
-        .windows()
-        .into_iter()
-        .map(|(from, to)| (from.index, to.index));
+    let spans = catalog.windows().into_iter().map(|(from, to)| (from.index, to.index));
     (spans.collect(), catalog.losses())
 }
 
 #[test]
 fn pruning_keeps_the_whole_window_whatever_the_clock_says() {
-    let (_directory, timeline, mut head) =
-        timeline(&[1, 2, 3, 4, 5].map(|day| day * DAY_MS), &[10, 20, 30, 40]);
-    let [in_base, deleted, local, newer] =
-        [1, 2, 3, 25].map(|index| RecordingId::from_parts(index, 0));
+    let (_directory, timeline, mut head) = timeline(&[1, 2, 3, 4, 5].map(|day| day * DAY_MS), &[10, 20, 30, 40]);
+    let [in_base, deleted, local, newer] = [1, 2, 3, 25].map(|index| RecordingId::from_parts(index, 0));
     for id in [in_base, deleted, local, newer] {
-        timeline
-            .put(&format!("attachments/{}", id.0), b"")
-            .expect("written");
-        timeline
-            .put(
-                &Audio {
-                    id,
-                    samples: 1,
-                    parts: 1,
-                }
-                .part(1),
-                b"",
-            )
-            .expect("written");
+        timeline.put(&format!("attachments/{}", id.0), b"").expect("written");
+        timeline.put(&Audio { id, samples: 1, parts: 1 }.part(1), b"").expect("written");
     }
     head.expire(TimeMs(2 * DAY_MS), 3 * DAY_MS);
     assert_eq!(head.bases.len(), 4, "retention time is suspended");
     head.expire(TimeMs(365 * DAY_MS), 3 * DAY_MS);
     base::prune(&timeline, &head, |id| id == local).expect("pruned");
     assert_eq!(windows(&timeline, &head), (vec![(20, 50)], Vec::new()));
-    assert_eq!(
-        ["base", "log"].map(|kind| timeline.list(kind).expect("listed").len()),
-        [6, 3]
-    );
+    assert_eq!(["base", "log"].map(|kind| timeline.list(kind).expect("listed").len()), [6, 3]);
     let audio = Audio::list(&timeline).expect("listed");
     assert_eq!(Vec::from_iter(audio.into_keys()), [in_base, local, newer]);
     let is_kept = |id: RecordingId| timeline.get(&format!("attachments/{}", id.0)).is_ok();
@@ -108,9 +63,7 @@ fn pruning_keeps_the_whole_window_whatever_the_clock_says() {
 #[test]
 fn a_hole_splits_the_window_and_is_a_loss_unless_the_log_was_purged() {
     let (_directory, timeline, mut head) = timeline(&[1, 2, 3, 4, 5], &[10, 40]);
-    timeline
-        .delete_if("log", |[first, ..]: [u64; 4]| first == 21)
-        .expect("deleted");
+    timeline.delete_if("log", |[first, ..]: [u64; 4]| first == 21).expect("deleted");
     let (spans, losses) = windows(&timeline, &head);
     assert_eq!(spans, [(10, 20), (40, 50)]);
     assert!(losses[0].contains("21 to 30"), "{losses:?}");
@@ -123,30 +76,9 @@ fn a_new_fingerprint_a_gap_or_a_day_needs_a_base_backup() {
     let (_directory, _, head) = timeline(&[1, 2], &[10]);
     let (build, state) = (Build::default(), State::default());
     assert!(!base::is_due(&head, &build, &state));
-    assert!(base::is_due(
-        &head,
-        &Build {
-            fingerprint: Some("new".to_owned()),
-            ..Build::default()
-        },
-        &state
-    ));
-    assert!(base::is_due(
-        &Head {
-            gaps: vec![(11, 20)],
-            ..head.clone()
-        },
-        &build,
-        &state
-    ));
-    assert!(base::is_due(
-        &Head {
-            running_ms: DAY_MS + 1,
-            ..head
-        },
-        &build,
-        &state
-    ));
+    assert!(base::is_due(&head, &Build { fingerprint: Some("new".to_owned()), ..Build::default() }, &state));
+    assert!(base::is_due(&Head { gaps: vec![(11, 20)], ..head.clone() }, &build, &state));
+    assert!(base::is_due(&Head { running_ms: DAY_MS + 1, ..head }, &build, &state));
 }
 
 #[test]
@@ -165,13 +97,7 @@ fn a_time_is_found_where_the_clock_ran_through_it() {
         (repeated, 1_005, Some(40)),
     ] {
         let (_directory, timeline, head) = timeline(&seconds.map(|second| second * 1_000), &[10]);
-        let found = Catalog::load(timeline, head)
-            .expect("listed")
-            .locate(Target::Time(TimeMs(time * 1_000)));
-        assert_eq!(
-            found.last().map(|(from, _)| from.index),
-            expected,
-            "{time} in {seconds:?}"
-        );
+        let found = Catalog::load(timeline, head).expect("listed").locate(Target::Time(TimeMs(time * 1_000)));
+        assert_eq!(found.last().map(|(from, _)| from.index), expected, "{time} in {seconds:?}");
     }
 }

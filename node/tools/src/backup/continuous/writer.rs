@@ -32,11 +32,7 @@ pub async fn run(context: Arc<NodeContext>, settings: Settings) {
     let archive = Repository::new(settings.backend.clone(), &context.vault.export_key());
     let interval = settings.interval;
     context.continuous_backup.send_modify(|progress| {
-        progress.get_or_insert(Progress {
-            confirmed: Instant::now(),
-            index: 0,
-            window: None,
-        });
+        progress.get_or_insert(Progress { confirmed: Instant::now(), index: 0, window: None });
     });
     let mut writer = Writer {
         context: Arc::clone(&context),
@@ -49,28 +45,14 @@ pub async fn run(context: Arc<NodeContext>, settings: Settings) {
     let failure = watch::Sender::new(None);
     let rounds = async {
         loop {
-            let (began, written) = (
-                tokio::time::Instant::now(),
-                context.cluster.log_bytes_written(),
-            );
+            let (began, written) = (tokio::time::Instant::now(), context.cluster.log_bytes_written());
             let result = writer.round().await;
-            let has_window = writer
-                .seen
-                .0
-                .as_ref()
-                .and_then(Head::window_start)
-                .is_some();
-            let pause = if has_window || result.is_err() {
-                interval
-            } else {
-                STARTING
-            };
+            let has_window = writer.seen.0.as_ref().and_then(Head::window_start).is_some();
+            let pause = if has_window || result.is_err() { interval } else { STARTING };
             failure.send_replace(result.err().map(|why| why.to_string()));
             // An import can fill the log, and have it purged, within one interval.
-            let is_large =
-                || context.cluster.log_bytes_written() - written >= limits::PART_BYTES as u64;
-            let _ =
-                tokio::time::timeout_at(began + pause, context.cluster.wait_until(is_large)).await;
+            let is_large = || context.cluster.log_bytes_written() - written >= limits::PART_BYTES as u64;
+            let _ = tokio::time::timeout_at(began + pause, context.cluster.wait_until(is_large)).await;
         }
     };
     tokio::select! {
@@ -120,13 +102,9 @@ impl Writer {
             return Ok(());
         }
         self.samples.add(point.index);
-        let has_forked = found
-            .as_ref()
-            .map_or(Ok(false), |head| self.has_forked(head, point))?;
+        let has_forked = found.as_ref().map_or(Ok(false), |head| self.has_forked(head, point))?;
         self.observe(found.clone(), has_forked);
-        let is_writer = found
-            .as_ref()
-            .is_some_and(|head| head.writer == cluster.node());
+        let is_writer = found.as_ref().is_some_and(|head| head.writer == cluster.node());
         if !is_writer {
             self.resign();
             if !self.may_take_over(point)? {
@@ -138,17 +116,11 @@ impl Writer {
             ended => self.begin_timeline(ended, point).await?,
         };
         // Without quorum, the last entries are still shipped. Then the head stalls, so that another node takes over.
-        if point.index < head.point.index
-            || point.index == head.point.index && !is_current && head.serial > 0
-        {
+        if point.index < head.point.index || point.index == head.point.index && !is_current && head.serial > 0 {
             return Ok(());
         }
         let is_confirmed = is_writer && head.serial > 0;
-        head.until = if is_current {
-            now.max(point.at)
-        } else {
-            point.at
-        };
+        head.until = if is_current { now.max(point.at) } else { point.at };
         let head = self.publish(head, point).await?;
         // Of two nodes that take over at once, only one reads its own head in the next round.
         if is_confirmed {
@@ -159,8 +131,7 @@ impl Writer {
     }
 
     fn observe(&mut self, head: Option<Head>, has_forked: bool) {
-        self.samples
-            .confirm(&self.context, head.as_ref().filter(|_| !has_forked));
+        self.samples.confirm(&self.context, head.as_ref().filter(|_| !has_forked));
         if head != self.seen.0 {
             self.seen = (head, Instant::now());
         }
@@ -173,25 +144,15 @@ impl Writer {
 
     fn may_take_over(&self, point: Checkpoint) -> io::Result<bool> {
         let cluster = &self.context.cluster;
-        let is_up = |head: &Head| {
-            self.context
-                .state
-                .read()
-                .nodes
-                .get(&NodeId(head.writer))
-                .is_some_and(|node| node.up)
-        };
+        let is_up = |head: &Head| self.context.state.read().nodes.get(&NodeId(head.writer)).is_some_and(|node| node.up);
         let head = self.seen.0.as_ref();
-        let is_due =
-            self.is_stalled(2) || cluster.is_caught_up_leader() && !head.is_some_and(is_up);
+        let is_due = self.is_stalled(2) || cluster.is_caught_up_leader() && !head.is_some_and(is_up);
         if !is_due || !cluster.lease_valid() {
             return Ok(false);
         }
         // Another node may still have the entries that this one has purged.
         match head.filter(|head| head.point.index < point.index) {
-            Some(head) => {
-                Ok(entry_id(cluster, head.point.index + 1)?.is_some() || self.is_stalled(3))
-            }
+            Some(head) => Ok(entry_id(cluster, head.point.index + 1)?.is_some() || self.is_stalled(3)),
             None => Ok(true),
         }
     }
@@ -216,11 +177,7 @@ impl Writer {
             archive.timelines()
         });
         let timeline = earlier.await?.last().map_or(1, |last| last + 1);
-        tracing::info!(
-            timeline,
-            archive = self.archive.location(),
-            "continuous backup begins a timeline"
-        );
+        tracing::info!(timeline, archive = self.archive.location(), "continuous backup begins a timeline");
         Ok(Head {
             format: FORMAT,
             cluster: self.context.cluster.cluster_id().to_string(),
@@ -239,23 +196,14 @@ impl Writer {
         let retention_now = {
             let state = self.context.state.read();
             let site = state.first_site();
-            head.timezone = site
-                .map(|row| row.site.timezone.clone())
-                .unwrap_or_default();
+            head.timezone = site.map(|row| row.site.timezone.clone()).unwrap_or_default();
             state.retention_now()
         };
         if let Some(jobs) = &self.jobs {
             head.running_ms += u64::try_from(self.seen.1.elapsed().as_millis()).unwrap_or(0);
-            let completed = jobs
-                .completed
-                .clone()
-                .filter(|new| bases.iter().all(|known| known.id != new.id));
+            let completed = jobs.completed.clone().filter(|new| bases.iter().all(|known| known.id != new.id));
             let running_ms = head.running_ms;
-            head.bases.extend(completed.map(|base| Base {
-                running_ms,
-                retention_at: retention_now,
-                ..base
-            }));
+            head.bases.extend(completed.map(|base| Base { running_ms, retention_at: retention_now, ..base }));
         }
         head.expire(retention_now, self.settings.retain_days * DAY_MS);
         let context = Arc::clone(&self.context);
@@ -278,9 +226,7 @@ impl Writer {
         let Some(jobs) = &mut self.jobs else { return };
         let audio = jobs.audio.try_join_next().map(|ended| ended.map(|()| None));
         match audio.or_else(|| jobs.maintenance.try_join_next()) {
-            Some(Ok(completed)) => {
-                (jobs.completed, jobs.maintained) = (completed, Some(Instant::now()))
-            }
+            Some(Ok(completed)) => (jobs.completed, jobs.maintained) = (completed, Some(Instant::now())),
             // The supervisor raises the alarm, and restarts the writer.
             Some(Err(why)) if why.is_panic() => std::panic::resume_unwind(why.into_panic()),
             Some(Err(_)) | None => {}
@@ -291,65 +237,35 @@ impl Writer {
         let (timeline, interval) = (self.archive.timeline(head.timeline), self.settings.interval);
         let jobs = self.jobs.get_or_insert_default();
         if jobs.audio.is_empty() {
-            jobs.audio.spawn(audio::run(
-                Arc::clone(&self.context),
-                timeline.clone(),
-                interval,
-            ));
+            jobs.audio.spawn(audio::run(Arc::clone(&self.context), timeline.clone(), interval));
         }
-        let is_due = base::is_due(
-            head,
-            self.context.cluster.build(),
-            &self.context.state.read(),
-        );
-        let pause = if is_due {
-            interval
-        } else {
-            limits::AUDIT_INTERVALS * interval
-        };
+        let is_due = base::is_due(head, self.context.cluster.build(), &self.context.state.read());
+        let pause = if is_due { interval } else { limits::AUDIT_INTERVALS * interval };
         if jobs.maintenance.is_empty() && jobs.maintained.is_none_or(|at| at.elapsed() >= pause) {
-            jobs.maintenance.spawn(base::maintain(
-                Arc::clone(&self.context),
-                timeline,
-                head.clone(),
-                is_due,
-            ));
+            jobs.maintenance.spawn(base::maintain(Arc::clone(&self.context), timeline, head.clone(), is_due));
         }
     }
 
     /// Ends the jobs, whose alarms the next writer raises again if they still apply.
     fn resign(&mut self) {
         self.jobs = None;
-        self.context
-            .conditions
-            .clear(code::BACKUP_LAGS, audio::ALARM);
+        self.context.conditions.clear(code::BACKUP_LAGS, audio::ALARM);
         for key in base::ALARMS {
-            self.context
-                .conditions
-                .clear(code::BACKUP_ARCHIVE_DAMAGED, key);
+            self.context.conditions.clear(code::BACKUP_ARCHIVE_DAMAGED, key);
         }
     }
 }
 
 fn entry_id(cluster: &Cluster, index: u64) -> io::Result<Option<CopyPosition>> {
-    let entry = cluster
-        .read_log(index, index, 0)
-        .map_err(io::Error::other)?;
+    let entry = cluster.read_log(index, index, 0).map_err(io::Error::other)?;
     Ok(entry.map(|(_, id)| id))
 }
 
 /// Uploads the entries between the head and `point`, and moves the head there.
-fn ship(
-    context: &NodeContext,
-    timeline: &Repository,
-    head: &mut Head,
-    point: Checkpoint,
-) -> io::Result<()> {
+fn ship(context: &NodeContext, timeline: &Repository, head: &mut Head, point: Checkpoint) -> io::Result<()> {
     let (cluster, mut first) = (&context.cluster, head.point.index + 1);
     while first <= point.index {
-        let read = cluster
-            .read_log(first, point.index, limits::PART_BYTES)
-            .map_err(io::Error::other)?;
+        let read = cluster.read_log(first, point.index, limits::PART_BYTES).map_err(io::Error::other)?;
         let Some((entries, reached)) = read else {
             tracing::warn!(from = %head.point.at, "log entries were purged before continuous backup archived them; taking a new base backup");
             head.gaps.push((head.point.index + 1, point.index));
@@ -357,10 +273,7 @@ fn ship(
         };
         let end = match reached.index {
             index if index == point.index => point,
-            index => Checkpoint {
-                index,
-                ..Checkpoint::default()
-            },
+            index => Checkpoint { index, ..Checkpoint::default() },
         };
         attachments::archive_logged(context, timeline, &entries)?;
         timeline.put(&Segment { first, end }.name(), &encode(&entries))?;

@@ -24,24 +24,15 @@ pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), Oper
     }
     if options.discard_unapplied {
         let what = "--discard-unapplied applies to data directories only";
-        return Err(OperatorError::new(
-            code::USAGE,
-            what,
-            "omit the flag: a backup has no Raft log",
-        ));
+        return Err(OperatorError::new(code::USAGE, what, "omit the flag: a backup has no Raft log"));
     }
     let seal = read_key(options)?;
-    let chunks =
-        RowsFile::encoded_chunks(&from.join(ROWS)).map_err(|error| unreadable(from, &error))?;
-    let rows = chunks.flat_map(|chunk| {
-        match chunk
-            .map_err(|error| error.to_string())
-            .and_then(|bytes| raft::chunk(&bytes))
-        {
+    let chunks = RowsFile::encoded_chunks(&from.join(ROWS)).map_err(|error| unreadable(from, &error))?;
+    let rows =
+        chunks.flat_map(|chunk| match chunk.map_err(|error| error.to_string()).and_then(|bytes| raft::chunk(&bytes)) {
             Ok(rows) => rows.into_iter().map(Ok).collect(),
             Err(why) => vec![Err(why)],
-        }
-    });
+        });
     let counts = convert_rows(rows, seal.as_ref(), from, &to.join(ROWS))?;
     manifest.rows = counts.values().sum();
     manifest.feature_level = postcard::LEVEL;
@@ -60,18 +51,12 @@ fn read_key(options: &MigrateOptions) -> Result<Option<SealKey>, OperatorError> 
     let next = "set --key to the file written by `strowgerd backup --key-to`, or drop the passwords with --without-key";
     let Some(file) = &options.key else {
         let what = "the passwords in this backup are encrypted";
-        return options
-            .without_key
-            .then_some(None)
-            .ok_or_else(|| OperatorError::new(code::BACKUP_KEY, what, next));
+        return options.without_key.then_some(None).ok_or_else(|| OperatorError::new(code::BACKUP_KEY, what, next));
     };
-    let invalid = |what: String| {
-        OperatorError::new(code::BACKUP_KEY, what, next).at(file.display().to_string())
-    };
+    let invalid = |what: String| OperatorError::new(code::BACKUP_KEY, what, next).at(file.display().to_string());
     let text = std::fs::read_to_string(file).map_err(|error| invalid(error.to_string()))?;
     let key = SealKey::parse(text.trim());
-    key.map(Some)
-        .ok_or_else(|| invalid("not a backup key".to_owned()))
+    key.map(Some).ok_or_else(|| invalid("not a backup key".to_owned()))
 }
 
 /// Copies the audio files, and writes the manifest with the hash of the new rows.

@@ -14,9 +14,7 @@ use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::secrets::{SealKey, Vault};
 
 use super::postcard::{self, raft};
-use super::{
-    Counts, MigrateOptions, already_current, convert_rows, failed, unreadable, unwritable,
-};
+use super::{Counts, MigrateOptions, already_current, convert_rows, failed, unreadable, unwritable};
 
 /// Returns what was written, and the operator's next step.
 pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), OperatorError> {
@@ -24,27 +22,20 @@ pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), Oper
     let mut identity = read_identity(from)?;
     if options.key.is_some() || options.without_key {
         let what = "--key and --without-key apply to backups only";
-        return Err(OperatorError::new(
-            code::USAGE,
-            what,
-            "omit the flag: a data directory contains its key",
-        ));
+        return Err(OperatorError::new(code::USAGE, what, "omit the flag: a data directory contains its key"));
     }
     let store = RawStore::open(from).map_err(|error| unreadable(from, &error))?;
     let applied = store.applied().map_err(|error| unreadable(from, &error))?;
     let (taken, mut members) = raft::applied(&applied).map_err(|why| unreadable(from, &why))?;
     check_log(&store, taken.index, options)?;
     let own = members.remove_entry(&identity.node);
-    identity.seeds =
-        vec![own.ok_or_else(|| unreadable(from, &"the node is not a member of its cluster"))?];
+    identity.seeds = vec![own.ok_or_else(|| unreadable(from, &"the node is not a member of its cluster"))?];
     identity.founder = true;
 
     let seal = SealKey::parse(&Vault::new(|context| identity.derive_key(context)).export_key());
     let seal = seal.expect("a vault exports a valid key");
     let file = to.join("rows");
-    let rows = store
-        .rows()
-        .map(|row| row.map_err(|error| error.to_string()));
+    let rows = store.rows().map(|row| row.map_err(|error| error.to_string()));
     let counts = convert_rows(rows, Some(&seal), from, &file)?;
     copy_blobs(from, to)?;
     let founding = BootstrapSource {
@@ -76,19 +67,13 @@ fn read_identity(from: &Path) -> Result<Identity, OperatorError> {
         return Err(failed(from, &"not a data directory or a backup", next));
     }
     match identity::read_encoded(from).map_err(|error| unreadable(from, &error))? {
-        (identity::POSTCARD_VERSION, body) => {
-            postcard::identity(&body).map_err(|why| unreadable(from, &why))
-        }
+        (identity::POSTCARD_VERSION, body) => postcard::identity(&body).map_err(|why| unreadable(from, &why)),
         _ => Err(already_current(from)),
     }
 }
 
 /// Only the old version can apply its commands, and those after `applied` may have been acknowledged.
-fn check_log(
-    store: &RawStore,
-    applied: u64,
-    options: &MigrateOptions,
-) -> Result<(), OperatorError> {
+fn check_log(store: &RawStore, applied: u64, options: &MigrateOptions) -> Result<(), OperatorError> {
     let from = &options.from;
     let mut unapplied = 0;
     for entry in store.entries_after(applied) {
@@ -102,9 +87,7 @@ fn check_log(
         eprintln!("warning: discarding {unapplied} unapplied changes after log entry {applied}");
         return Ok(());
     }
-    let what = format!(
-        "{unapplied} changes after log entry {applied} were not applied before the node stopped"
-    );
+    let what = format!("{unapplied} changes after log entry {applied} were not applied before the node stopped");
     let next = "start the cluster with the old version and stop it while idle, or drop them with --discard-unapplied";
     Err(failed(from, &what, next))
 }
@@ -116,9 +99,7 @@ fn copy_blobs(from: &Path, to: &Path) -> Result<(), OperatorError> {
     for file in files.map_err(|error| unreadable(from, &error))? {
         file.content.map_err(|why| unreadable(&file.path, &why))?;
         let bytes = std::fs::read(&file.path).map_err(|error| unreadable(&file.path, &error))?;
-        target
-            .put_blocking(&bytes)
-            .map_err(|error| unwritable(to, &error))?;
+        target.put_blocking(&bytes).map_err(|error| unwritable(to, &error))?;
     }
     Ok(())
 }
@@ -128,11 +109,7 @@ fn check_state(rows: &dyn RowsRead, node: u64, data: &Path) -> Result<TimeMs, St
     let (state, mut machine) = crate::offline_machine();
     machine.restore(rows);
     let state = state.read();
-    if state
-        .nodes
-        .values()
-        .any(|row| row.id.0 == node && row.diverged.is_some())
-    {
+    if state.nodes.values().any(|row| row.id.0 == node && row.diverged.is_some()) {
         return Err("the node's state had diverged from its cluster".to_owned());
     }
     let blobs = BlobStore::new(data.join("blobs"));

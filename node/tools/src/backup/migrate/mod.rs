@@ -50,11 +50,7 @@ type Counts = BTreeMap<Table, u64>;
 pub fn migrate(options: &MigrateOptions) -> Result<(), OperatorError> {
     let (from, to) = (&options.from, &options.to);
     prepare_target(from, to)?;
-    let migrated = if from.join("manifest.json").exists() {
-        backup::migrate(options)
-    } else {
-        data::migrate(options)
-    };
+    let migrated = if from.join("manifest.json").exists() { backup::migrate(options) } else { data::migrate(options) };
     let (counts, next) = migrated.inspect_err(|_| clear(to))?;
     Owner::copy_permissions(from, to).map_err(|error| unwritable(to, &error))?;
     let tables = [
@@ -118,11 +114,7 @@ fn convert_rows(
             continue;
         };
         let converted = postcard::convert(table, key, &value, seal).map_err(|why| {
-            let what = format!(
-                "cannot convert {} \"{}\": {why}",
-                table.name(),
-                key.escape_ascii()
-            );
+            let what = format!("cannot convert {} \"{}\": {why}", table.name(), key.escape_ascii());
             unreadable(source, &what)
         })?;
         for (table, key, value) in converted {
@@ -139,25 +131,13 @@ fn failed(path: &Path, error: &dyn Display, next: &str) -> OperatorError {
 }
 
 fn unreadable(path: &Path, error: &dyn Display) -> OperatorError {
-    failed(
-        path,
-        error,
-        "migrate another node's data directory, or a backup with its key",
-    )
+    failed(path, error, "migrate another node's data directory, or a backup with its key")
 }
 
 fn unwritable(path: &Path, error: &dyn Display) -> OperatorError {
-    failed(
-        path,
-        error,
-        "check permissions and free disk space, then try again",
-    )
+    failed(path, error, "check permissions and free disk space, then try again")
 }
 
 fn already_current(path: &Path) -> OperatorError {
-    failed(
-        path,
-        &"it is already in the current format",
-        "no migration is needed",
-    )
+    failed(path, &"it is already in the current format", "no migration is needed")
 }

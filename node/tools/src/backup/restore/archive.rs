@@ -11,10 +11,7 @@ use strowger_platform::config::NodeConfig;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::object_store::Backend;
 
-use super::{
-    RestoreOptions, Restored, failed, found, missing, prepare, print_check, read_key_file,
-    select_later,
-};
+use super::{RestoreOptions, Restored, failed, found, missing, prepare, print_check, read_key_file, select_later};
 use crate::backup::Manifest;
 use crate::backup::continuous::{Catalog, Recovery, Repository, Target};
 use crate::backup::later::LaterState;
@@ -26,8 +23,7 @@ pub(super) fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
         None => configured(&NodeConfig::load(&options.config)?),
     };
     let next = "specify a backup with --from, or the destination of a continuous backup in [backup] of the node file";
-    let backend =
-        backend.ok_or_else(|| OperatorError::new(code::USAGE, "nothing to restore from", next))?;
+    let backend = backend.ok_or_else(|| OperatorError::new(code::USAGE, "nothing to restore from", next))?;
     let key_file = required_key(options)?;
     let catalog = open(backend, key_file, options.timeline)?;
     let (cluster, name, zone) = catalog.cluster();
@@ -43,9 +39,7 @@ pub(super) fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
     if options.list {
         return Ok(());
     }
-    let config = (!options.check)
-        .then(|| NodeConfig::load(&options.config))
-        .transpose()?;
+    let config = (!options.check).then(|| NodeConfig::load(&options.config)).transpose()?;
     let data = config.as_ref().map(|config| config.data.as_path());
     data.map_or(Ok(()), prepare)?;
     let scratch = Scratch::create(data)?;
@@ -55,38 +49,20 @@ pub(super) fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
     }
     let exported = recovery.export_rows(target, &rows)?;
     let manifest = exported.manifest(cluster, name, config.as_ref().map_or(1, |config| config.id));
-    let later = select_later(
-        options,
-        &manifest,
-        recovery.later_state(manifest.taken.index)?,
-    )?;
+    let later = select_later(options, &manifest, recovery.later_state(manifest.taken.index)?)?;
     // The files are staged, so that a failed download leaves the data directory ready for a retry.
-    let (samples, losses) =
-        recovery.fetch_files(&rows, &exported.blobs, data.map(|_| scratch.0.as_path()))?;
+    let (samples, losses) = recovery.fetch_files(&rows, &exported.blobs, data.map(|_| scratch.0.as_path()))?;
     let bytes = rows.metadata().map_err(failed)?.len();
     missing::accept(options, code::BACKUP_ARCHIVE_DAMAGED, &losses)?;
     let Some(config) = &config else {
         print_check(&manifest, bytes, &later, &losses);
         return Ok(());
     };
-    for directory in ["blobs", "recordings", "attachments"]
-        .into_iter()
-        .filter(|name| scratch.0.join(name).exists())
-    {
+    for directory in ["blobs", "recordings", "attachments"].into_iter().filter(|name| scratch.0.join(name).exists()) {
         std::fs::rename(scratch.0.join(directory), config.data.join(directory)).map_err(failed)?;
     }
     let old_key = Some(read_key_file(key_file)?.0);
-    found(
-        config,
-        Restored {
-            manifest,
-            rows,
-            bytes,
-            samples,
-            later,
-            old_key,
-        },
-    )
+    found(config, Restored { manifest, rows, bytes, samples, later, old_key })
 }
 
 /// For the restore of a plain backup: what the node file's archive knows of the time after the entry `since`.
@@ -98,10 +74,7 @@ pub(super) fn later_state(
     let Some((backend, key_file)) = configured(config).zip(key_file) else {
         return Ok(LaterState::after(since));
     };
-    let (catalog, scratch) = (
-        open(backend, key_file, None)?,
-        Scratch::create(Some(&config.data))?,
-    );
+    let (catalog, scratch) = (open(backend, key_file, None)?, Scratch::create(Some(&config.data))?);
     let mut recovery = Recovery::new(&catalog, &scratch.0);
     recovery.later_state(since)
 }
@@ -112,14 +85,8 @@ pub(super) fn named_later_state(
     directory: &Path,
     restored: &Manifest,
 ) -> Result<LaterState, OperatorError> {
-    let catalog = open(
-        Backend::Directory(directory.to_owned()),
-        required_key(options)?,
-        None,
-    )?;
-    let config = (!options.check)
-        .then(|| NodeConfig::load(&options.config))
-        .transpose()?;
+    let catalog = open(Backend::Directory(directory.to_owned()), required_key(options)?, None)?;
+    let config = (!options.check).then(|| NodeConfig::load(&options.config)).transpose()?;
     let scratch = Scratch::create(config.as_ref().map(|config| config.data.as_path()))?;
     let later = Recovery::new(&catalog, &scratch.0).later_state(restored.taken.index)?;
     if catalog.cluster().0 != restored.cluster || later.known.is_none() {
@@ -132,27 +99,16 @@ pub(super) fn named_later_state(
 
 fn required_key(options: &RestoreOptions) -> Result<&Path, OperatorError> {
     options.key.as_deref().ok_or_else(|| {
-        OperatorError::new(
-            code::BACKUP_KEY,
-            "a continuous backup is encrypted",
-            "specify the key with --key",
-        )
+        OperatorError::new(code::BACKUP_KEY, "a continuous backup is encrypted", "specify the key with --key")
     })
 }
 
 fn configured(config: &NodeConfig) -> Option<Backend> {
     strowger_platform::http_client::proxy::install(config.proxy.clone());
-    config
-        .backup
-        .as_ref()
-        .map(|settings| settings.backend.clone())
+    config.backup.as_ref().map(|settings| settings.backend.clone())
 }
 
-fn open(
-    backend: Backend,
-    key_file: &Path,
-    timeline: Option<u64>,
-) -> Result<Catalog, OperatorError> {
+fn open(backend: Backend, key_file: &Path, timeline: Option<u64>) -> Result<Catalog, OperatorError> {
     let archive = Repository::new(backend, &read_key_file(key_file)?.1);
     Catalog::open(&archive.expect("the key was parsed"), timeline)
 }
@@ -160,18 +116,15 @@ fn open(
 /// Without an offset, the time is in the site's `zone`.
 fn parse_time(text: &str, zone: &str) -> Result<TimeMs, OperatorError> {
     let local = || {
-        let zone = if zone.is_empty() {
-            TimeZone::UTC
-        } else {
-            TimeZone::get(zone).ok()?
-        };
+        let zone = if zone.is_empty() { TimeZone::UTC } else { TimeZone::get(zone).ok()? };
         // A date alone could mean its start or its end.
         let time: DateTime = text.parse().ok().filter(|_| text.contains(':'))?;
         zone.to_ambiguous_timestamp(time).unambiguous().ok()
     };
     let time = text.parse::<Timestamp>().ok().or_else(local);
     time.and_then(|time| time.as_millisecond().try_into().ok()).map(TimeMs).ok_or_else(|| {
-        let next = "use the site's local time, such as \"2026-03-01 14:30:00\", or add an offset: 2026-03-01T14:30:00+01:00";
+        let next =
+            "use the site's local time, such as \"2026-03-01 14:30:00\", or add an offset: 2026-03-01T14:30:00+01:00";
         OperatorError::new(code::USAGE, format!("invalid or ambiguous time \"{text}\""), next)
     })
 }
@@ -205,23 +158,10 @@ mod tests {
     #[test]
     fn a_time_has_an_offset_or_is_unambiguous_in_the_site_zone() {
         let parse = |text: &str| parse_time(text, "Europe/Berlin").ok().map(TimeMs::rfc3339);
-        for text in [
-            "2026-03-01 14:30",
-            "2026-03-01T13:30:00Z",
-            "2026-03-01T21:30:00+08:00",
-        ] {
-            assert_eq!(
-                parse(text).as_deref(),
-                Some("2026-03-01T13:30:00.000Z"),
-                "{text}"
-            );
+        for text in ["2026-03-01 14:30", "2026-03-01T13:30:00Z", "2026-03-01T21:30:00+08:00"] {
+            assert_eq!(parse(text).as_deref(), Some("2026-03-01T13:30:00.000Z"), "{text}");
         }
-        for text in [
-            "2026-10-25 02:30",
-            "2026-03-01",
-            "yesterday",
-            "1960-01-01T00:00:00Z",
-        ] {
+        for text in ["2026-10-25 02:30", "2026-03-01", "yesterday", "1960-01-01T00:00:00Z"] {
             assert_eq!(parse(text), None, "{text}");
         }
     }

@@ -41,23 +41,14 @@ pub(super) fn in_snapshot(manifest: &Manifest, from: &Path) -> io::Result<Vec<St
 }
 
 /// Fails with `code` if there are losses, or lists them all if the operator accepts them.
-pub(super) fn accept(
-    options: &RestoreOptions,
-    code: &'static str,
-    losses: &[String],
-) -> Result<(), OperatorError> {
+pub(super) fn accept(options: &RestoreOptions, code: &'static str, losses: &[String]) -> Result<(), OperatorError> {
     if options.allow_missing {
         for loss in losses {
             eprintln!("warning: not in this backup: {loss}");
         }
     } else if let Some(named) = losses.chunks(LOSSES_NAMED).next() {
-        let what = format!(
-            "the backup has missing or corrupt files ({}): {}",
-            losses.len(),
-            named.join(", ")
-        );
-        let next =
-            "use another backup, or add --allow-missing to restore all records without these files";
+        let what = format!("the backup has missing or corrupt files ({}): {}", losses.len(), named.join(", "));
+        let next = "use another backup, or add --allow-missing to restore all records without these files";
         return Err(OperatorError::new(code, what, next));
     }
     Ok(())

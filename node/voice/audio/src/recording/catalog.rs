@@ -86,16 +86,11 @@ impl Catalog {
         match content {
             Ok(content) => {
                 let reader = task::spawn_blocking(move || OpusReader::new(&content)).await??;
-                Ok(Layout {
-                    archived: Some(Arc::new(reader)),
-                    ..Layout::from_archive(object)
-                })
+                Ok(Layout { archived: Some(Arc::new(reader)), ..Layout::from_archive(object) })
             }
             Err(why) => {
                 tracing::warn!(%id, %why, "cannot read archived recording");
-                Some(Layout::find(&self.cluster, id).await)
-                    .filter(|local| !local.parts.is_empty())
-                    .ok_or(why)
+                Some(Layout::find(&self.cluster, id).await).filter(|local| !local.parts.is_empty()).ok_or(why)
             }
         }
     }
@@ -127,10 +122,7 @@ impl Catalog {
     pub async fn propose_keys(&self, recordings: BTreeSet<RecordingId>) {
         let is_without = |id: &RecordingId| self.row(*id).is_some_and(|row| row.key.is_empty());
         let without = recordings.into_iter().filter(is_without);
-        let keys = without.map(|recording| SealedKey {
-            recording,
-            key: self.vault.new_audio_key(recording),
-        });
+        let keys = without.map(|recording| SealedKey { recording, key: self.vault.new_audio_key(recording) });
         let keys: Vec<SealedKey> = keys.collect();
         if !keys.is_empty() {
             self.propose(&Command::RecordingKeys { keys }).await;
@@ -150,10 +142,7 @@ impl Catalog {
     pub async fn report_damage(&self, id: RecordingId, node: NodeNumber) {
         let row = self.row(id);
         if row.is_some_and(|row| row.copies.contains(&NodeId(node))) {
-            let copy = AudioReplica {
-                recording: id,
-                samples: None,
-            };
+            let copy = AudioReplica { recording: id, samples: None };
             self.commit_replicas(node, vec![copy]).await;
         }
     }

@@ -81,11 +81,7 @@ fn name(recording: RecordingId, place: &[u8]) -> Vec<u8> {
 
 /// Seals a passage and writes it: a byte of sound for the first channel, one for the second, and so on.
 pub fn seal(key: &AudioKey, recording: RecordingId, epoch: u32, at: u64, sound: &[u8]) -> Vec<u8> {
-    let place = ChunkHeader {
-        epoch,
-        at,
-        samples: u32::try_from(sound.len() / 2).unwrap_or(0),
-    };
+    let place = ChunkHeader { epoch, at, samples: u32::try_from(sound.len() / 2).unwrap_or(0) };
     let place = place.bytes();
     let sealed = key.seal(&name(recording, &place), sound);
     let mut bytes = place.clone();
@@ -134,11 +130,7 @@ mod tests {
         let (key, other_key) = (key(own), key(own));
         let mut bytes = seal(&key, own, 3, 12_800, &[1, 2, 3, 4]);
         assert_eq!(bytes.len(), HEAD + 4 + AudioKey::MORE);
-        let place = ChunkHeader {
-            epoch: 3,
-            at: 12_800,
-            samples: 2,
-        };
+        let place = ChunkHeader { epoch: 3, at: 12_800, samples: 2 };
         assert_eq!(ChunkHeader::parse(own, &bytes), Some(place));
         assert!(!bytes.windows(4).any(|part| part == [1, 2, 3, 4]), "sealed");
         // A file goes on behind a short passage.

@@ -88,9 +88,7 @@ pub struct Layout {
 
 impl Layout {
     /// Puts together what the nodes have.
-    pub fn from_chunks(
-        found: impl IntoIterator<Item = (NodeNumber, Vec<(u64, ChunkHeader)>)>,
-    ) -> Self {
+    pub fn from_chunks(found: impl IntoIterator<Item = (NodeNumber, Vec<(u64, ChunkHeader)>)>) -> Self {
         let mut known: BTreeMap<(u32, u64), Kept> = BTreeMap::new();
         let mut begun: BTreeMap<u32, u64> = BTreeMap::new();
         for (node, passages) in found {
@@ -116,11 +114,7 @@ impl Layout {
                 layout.leave_out(at.saturating_sub(end), before != epoch);
             }
             last = Some((epoch, at + samples));
-            layout.parts.push(LayoutChunk {
-                begins: layout.samples,
-                samples,
-                copies,
-            });
+            layout.parts.push(LayoutChunk { begins: layout.samples, samples, copies });
             layout.samples += samples;
         }
         layout
@@ -137,38 +131,19 @@ impl Layout {
         let gaps = object.gaps.iter().map(|gap| Gap {
             begins: gap.begins,
             samples: gap.samples,
-            why: if gap.is_failover {
-                GapReason::Takeover
-            } else {
-                GapReason::Pause
-            },
+            why: if gap.is_failover { GapReason::Takeover } else { GapReason::Pause },
         });
-        Self {
-            parts: parts.collect(),
-            gaps: gaps.collect(),
-            samples: object.samples,
-            archived: None,
-        }
+        Self { parts: parts.collect(), gaps: gaps.collect(), samples: object.samples, archived: None }
     }
 
     /// The audio of a part, interleaved. `None` if no intact copy is reachable, or the recording was deleted.
-    pub async fn audio(
-        &self,
-        part: &LayoutChunk,
-        catalog: &Catalog,
-        id: RecordingId,
-    ) -> Option<Vec<u8>> {
+    pub async fn audio(&self, part: &LayoutChunk, catalog: &Catalog, id: RecordingId) -> Option<Vec<u8>> {
         let Some(reader) = self.archived.clone() else {
             return part.audio(catalog, id).await;
         };
         catalog.row(id)?;
-        let (first, count) = (
-            usize::try_from(part.begins).ok()?,
-            usize::try_from(part.samples).ok()?,
-        );
-        task::spawn_blocking(move || reader.decode(first, count))
-            .await
-            .ok()?
+        let (first, count) = (usize::try_from(part.begins).ok()?, usize::try_from(part.samples).ok()?);
+        task::spawn_blocking(move || reader.decode(first, count)).await.ok()?
     }
 
     /// Reads every chunk from the nodes, and adds a gap for each unreadable one.
@@ -176,11 +151,7 @@ impl Layout {
         // The parts of an archived recording have no replicas, and its object is verified as a whole.
         for part in &self.parts {
             if !part.copies.is_empty() && part.fetch(cluster, id).await.passage.is_none() {
-                self.gaps.push(Gap {
-                    begins: part.begins,
-                    samples: part.samples,
-                    why: GapReason::Damage,
-                });
+                self.gaps.push(Gap { begins: part.begins, samples: part.samples, why: GapReason::Damage });
             }
         }
         self.gaps.sort_by_key(|gap| gap.begins);
@@ -199,17 +170,10 @@ impl Layout {
         if samples == 0 || self.parts.is_empty() {
             return;
         }
-        let mut pauses = self
-            .gaps
-            .iter_mut()
-            .filter(|gap| gap.why == GapReason::Pause);
+        let mut pauses = self.gaps.iter_mut().filter(|gap| gap.why == GapReason::Pause);
         match pauses.find(|gap| gap.samples.abs_diff(samples) <= TOLERATED) {
             Some(gap) => gap.why = GapReason::Damage,
-            None => self.gaps.push(Gap {
-                begins: self.samples,
-                samples,
-                why: GapReason::Damage,
-            }),
+            None => self.gaps.push(Gap { begins: self.samples, samples, why: GapReason::Damage }),
         }
     }
 
@@ -220,11 +184,7 @@ impl Layout {
         self.gaps.push(Gap {
             begins: self.samples,
             samples,
-            why: if is_other_owner {
-                GapReason::Takeover
-            } else {
-                GapReason::Pause
-            },
+            why: if is_other_owner { GapReason::Takeover } else { GapReason::Pause },
         });
         self.samples += samples.min(SILENCE);
     }
@@ -236,13 +196,7 @@ impl Layout {
                 return false;
             }
             let request = PeerRequest::Passages(id);
-            let found = send_request::<ChunkIndex>(
-                cluster,
-                member.node,
-                &request,
-                limits::RECORDED_DEADLINE,
-            )
-            .await;
+            let found = send_request::<ChunkIndex>(cluster, member.node, &request, limits::RECORDED_DEADLINE).await;
             if !found.is_some_and(|found| found.0.is_empty()) {
                 return false;
             }
@@ -268,8 +222,7 @@ impl Layout {
                 asking.spawn(async move {
                     let request = PeerRequest::Passages(id);
                     let deadline = limits::RECORDED_DEADLINE;
-                    let found =
-                        send_request::<ChunkIndex>(&cluster, member.node, &request, deadline).await;
+                    let found = send_request::<ChunkIndex>(&cluster, member.node, &request, deadline).await;
                     (member.node, found.map_or_else(Vec::new, |found| found.0))
                 });
             }
@@ -310,12 +263,7 @@ impl Layout {
     }
 
     /// The sound of a stretch, with both channels in one.
-    pub async fn mono_audio(
-        &self,
-        catalog: &Catalog,
-        id: RecordingId,
-        stretch: &Range<u64>,
-    ) -> Vec<i16> {
+    pub async fn mono_audio(&self, catalog: &Catalog, id: RecordingId, stretch: &Range<u64>) -> Vec<i16> {
         self.checked_mono_audio(catalog, id, stretch).await.0
     }
 
@@ -335,9 +283,7 @@ impl Layout {
                 is_complete = false;
                 continue;
             };
-            let samples = sound
-                .iter()
-                .map(|byte| RecordingChunk::decode_sample(*byte));
+            let samples = sound.iter().map(|byte| RecordingChunk::decode_sample(*byte));
             let one = samples.clone().step_by(2);
             let both = one.zip(samples.skip(1).step_by(2));
             let both = both.skip(count(first.saturating_sub(part.begins)));
@@ -390,9 +336,7 @@ impl LayoutChunk {
         let mut fetched = FetchedChunk::default();
         for (node, number) in &self.copies {
             let request = PeerRequest::Passage(id, *number);
-            let answer =
-                send_request::<BlobChunk>(cluster, *node, &request, limits::RECORDED_DEADLINE)
-                    .await;
+            let answer = send_request::<BlobChunk>(cluster, *node, &request, limits::RECORDED_DEADLINE).await;
             if fetched.take_in(id, *node, answer) {
                 break;
             }
@@ -424,11 +368,7 @@ mod tests {
 
     /// A passage of 1.6 seconds that begins after so many tenths of a second.
     fn place(epoch: u32, tenths: u64) -> ChunkHeader {
-        ChunkHeader {
-            epoch,
-            at: tenths * 800,
-            samples: 12_800,
-        }
+        ChunkHeader { epoch, at: tenths * 800, samples: 12_800 }
     }
 
     fn numbered(places: &[(u32, u64)]) -> Vec<(u64, ChunkHeader)> {
@@ -447,11 +387,7 @@ mod tests {
         let copies: Vec<usize> = layout.parts.iter().map(|part| part.copies.len()).collect();
         assert_eq!(copies, [2, 2, 1, 1, 1]);
         assert_eq!(layout.holders(), BTreeSet::new(), "each lacks something");
-        let gap = Gap {
-            begins: 48 * 800,
-            samples: 14 * 800,
-            why: GapReason::Takeover,
-        };
+        let gap = Gap { begins: 48 * 800, samples: 14 * 800, why: GapReason::Takeover };
         assert_eq!((layout.gaps, layout.samples), (vec![gap], 94 * 800));
     }
 
@@ -490,10 +426,7 @@ mod tests {
         while at < layout.samples {
             let stretch = layout.playback_range(at);
             let parts = layout.parts_of(&stretch).count();
-            assert!(
-                (1..=limits::REPLAYED_AT_ONCE).contains(&parts),
-                "{stretch:?}"
-            );
+            assert!((1..=limits::REPLAYED_AT_ONCE).contains(&parts), "{stretch:?}");
             assert!(stretch.start == at && stretch.end > at, "{stretch:?}");
             (at, fetched) = (stretch.end, fetched + parts);
         }
@@ -526,11 +459,7 @@ mod tests {
     #[test]
     fn a_node_with_every_passage_has_the_whole() {
         let all = [(1, 0), (1, 16), (2, 32)];
-        let found = [
-            (1, numbered(&all)),
-            (2, numbered(&all[..2])),
-            (3, numbered(&all)),
-        ];
+        let found = [(1, numbered(&all)), (2, numbered(&all[..2])), (3, numbered(&all))];
         assert_eq!(Layout::from_chunks(found).holders(), BTreeSet::from([1, 3]));
         assert_eq!(Layout::default().holders(), BTreeSet::new());
     }

@@ -23,21 +23,14 @@ fn chapters(gaps: &[Gap]) -> Vec<String> {
         let ms = gap.begins * 1_000 / RATE;
         let (hours, minutes, seconds) = (ms / 3_600_000, ms / 60_000 % 60, ms / 1_000 % 60);
         let place = format!("{hours:02}:{minutes:02}:{seconds:02}.{:03}", ms % 1_000);
-        [
-            format!("CHAPTER{number:03}={place}"),
-            format!("CHAPTER{number:03}NAME={}", gap.label()),
-        ]
+        [format!("CHAPTER{number:03}={place}"), format!("CHAPTER{number:03}NAME={}", gap.label())]
     };
     (1..).zip(gaps).flat_map(chapter).collect()
 }
 
 /// Sends the whole file to a reader, as fast as it takes it.
 pub async fn send(catalog: Catalog, id: RecordingId, layout: Layout, reader: OpusBodySender) {
-    if let Err(why) = encode(&catalog, id, &layout, rand::random(), &reader, |part| {
-        Ok(part.silence())
-    })
-    .await
-    {
+    if let Err(why) = encode(&catalog, id, &layout, rand::random(), &reader, |part| Ok(part.silence())).await {
         tracing::error!(%id, %why, "cannot encode recording");
         // The reader may have gone as well.
         let _ = reader.send(Err(why)).await;
@@ -48,20 +41,11 @@ pub async fn send(catalog: Catalog, id: RecordingId, layout: Layout, reader: Opu
 ///
 /// # Errors
 /// Some audio cannot be read. Unlike playback, this never substitutes silence.
-pub async fn encode_file(
-    catalog: &Catalog,
-    id: RecordingId,
-    layout: &Layout,
-    serial: u32,
-) -> io::Result<Vec<u8>> {
+pub async fn encode_file(catalog: &Catalog, id: RecordingId, layout: &Layout, serial: u32) -> io::Result<Vec<u8>> {
     // Room for every chunk, so that the encoder never waits.
     let (reader, mut chunks) = mpsc::channel(layout.parts.len() + 1);
-    let unreadable = |_: &LayoutChunk| {
-        Err(io::Error::new(
-            io::ErrorKind::InvalidData,
-            "some of its audio is unreadable",
-        ))
-    };
+    let unreadable =
+        |_: &LayoutChunk| Err(io::Error::new(io::ErrorKind::InvalidData, "some of its audio is unreadable"));
     encode(catalog, id, layout, serial, &reader, unreadable).await?;
     let mut file = Vec::new();
     while let Ok(chunk) = chunks.try_recv() {
@@ -84,16 +68,9 @@ async fn encode(
     for part in &layout.parts {
         let silent = usize::try_from(part.begins.saturating_sub(next) * 2).unwrap_or(0);
         next = part.begins + part.samples;
-        let sound = layout
-            .audio(part, catalog, id)
-            .await
-            .map_or_else(|| unreadable(part), Ok)?;
+        let sound = layout.audio(part, catalog, id).await.map_or_else(|| unreadable(part), Ok)?;
         let mut samples = vec![0; silent];
-        samples.extend(
-            sound
-                .iter()
-                .map(|byte| RecordingChunk::decode_sample(*byte)),
-        );
+        samples.extend(sound.iter().map(|byte| RecordingChunk::decode_sample(*byte)));
         // This takes milliseconds, too long for a thread that serves others as well.
         let encoding = task::spawn_blocking(move || {
             let bytes = file.write(&samples);
@@ -118,15 +95,8 @@ mod tests {
 
     #[test]
     fn gaps_are_chapters() {
-        let gap = Gap {
-            begins: 3_725 * RATE + 4,
-            samples: 2 * RATE,
-            why: GapReason::Pause,
-        };
-        let wanted = [
-            "CHAPTER001=01:02:05.000",
-            "CHAPTER001NAME=2 s are missing: pause",
-        ];
+        let gap = Gap { begins: 3_725 * RATE + 4, samples: 2 * RATE, why: GapReason::Pause };
+        let wanted = ["CHAPTER001=01:02:05.000", "CHAPTER001NAME=2 s are missing: pause"];
         assert_eq!(chapters(&[gap]), wanted);
     }
 }

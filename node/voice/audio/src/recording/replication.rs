@@ -94,9 +94,7 @@ fn is_news(row: &RecordingRow, holders: &BTreeSet<NodeId>, samples: u64) -> bool
 
 /// True if audio was captured, which gave the recording its key, and no node has reported a copy in time.
 fn is_unstored(row: &RecordingRow, now: TimeMs) -> bool {
-    let is_overdue = row
-        .ended_at
-        .is_some_and(|end| now.since(end) >= 2 * limits::RECORDING_SETTLED_MS);
+    let is_overdue = row.ended_at.is_some_and(|end| now.since(end) >= 2 * limits::RECORDING_SETTLED_MS);
     is_overdue && row.samples == 0 && !row.key.is_empty()
 }
 
@@ -198,9 +196,7 @@ impl Copier {
     fn nodes(&self) -> ReplicaTargets {
         let state = self.state.read();
         let nodes = state.nodes.values();
-        nodes
-            .map(|node| (node.id, node.accepts_replicas()))
-            .collect()
+        nodes.map(|node| (node.id, node.accepts_replicas())).collect()
     }
 
     /// The zones of the nodes that store recordings.
@@ -227,10 +223,7 @@ impl Copier {
         self.catalog.commit_replicas(self.node, seen.missing).await;
         self.absent.lock().extend(seen.absent);
         for row in &seen.unstored {
-            self.recordings.set_lost(
-                row,
-                Layout::is_missing_everywhere(&self.cluster, row.id).await,
-            );
+            self.recordings.set_lost(row, Layout::is_missing_everywhere(&self.cluster, row.id).await);
         }
         let elsewhere = self.compare(Care::Present, seen.present).await;
         let done = elsewhere.into_iter().map(|id| (id, ReplicaStatus::Done));
@@ -302,11 +295,7 @@ impl Copier {
                 if !is_unstored(row, now) {
                     self.recordings.set_lost(row, state.has_lost_audio(row));
                 }
-                (
-                    state.is_under_replicated(row),
-                    holders,
-                    state.next_replica_node(row),
-                )
+                (state.is_under_replicated(row), holders, state.next_replica_node(row))
             };
             rows.iter().map(judge).collect()
         };
@@ -346,10 +335,7 @@ impl Copier {
             Duty::Rest => {}
             Duty::Compare(Care::Present) => seen.present.push(row.id),
             Duty::Compare(Care::Absent) => seen.absent.push(row.id),
-            Duty::Report => seen.missing.push(AudioReplica {
-                recording: row.id,
-                samples: None,
-            }),
+            Duty::Report => seen.missing.push(AudioReplica { recording: row.id, samples: None }),
         }
         duty != Duty::Rest
     }
@@ -373,10 +359,7 @@ impl Copier {
             let compared = self.complete(care, recording).await;
             self.busy.lock().remove(&recording);
             match compared {
-                Some(Compared::Whole(samples)) => copies.push(AudioReplica {
-                    recording,
-                    samples: Some(samples),
-                }),
+                Some(Compared::Whole(samples)) => copies.push(AudioReplica { recording, samples: Some(samples) }),
                 Some(Compared::Elsewhere) => elsewhere.push(recording),
                 None => {}
             }
@@ -421,9 +404,7 @@ impl Copier {
         if !is_whole && !self.recordings.has_disk_space() {
             return None;
         }
-        let damaged = self
-            .on_disk(move |own| own.store().damaged_chunks(id))
-            .await?;
+        let damaged = self.on_disk(move |own| own.store().damaged_chunks(id)).await?;
         let (mut samples, mut missing) = (0, Vec::new());
         for part in &layout.parts {
             let own = part.copies.iter().filter(|(node, _)| *node == self.node);
@@ -453,12 +434,7 @@ impl Copier {
     /// Stores a fetched chunk, over the damaged one with this number, if there is one.
     /// Returns whether it is here then; `None` if the whole recording is to be left alone: it was deleted, the
     /// disk takes nothing, or a node that has the passage does not answer.
-    async fn store(
-        &self,
-        id: RecordingId,
-        fetched: FetchedChunk,
-        number: Option<u64>,
-    ) -> Option<bool> {
+    async fn store(&self, id: RecordingId, fetched: FetchedChunk, number: Option<u64>) -> Option<bool> {
         if !self.recordings.has_disk_space() || !catalog::row_exists(&*self.cluster.rows(), id) {
             return None;
         }
@@ -477,10 +453,7 @@ impl Copier {
         self.on_disk(write).await?.ok().map(|()| true)
     }
 
-    async fn on_disk<T: Send + 'static>(
-        &self,
-        work: impl FnOnce(&Recordings) -> T + Send + 'static,
-    ) -> Option<T> {
+    async fn on_disk<T: Send + 'static>(&self, work: impl FnOnce(&Recordings) -> T + Send + 'static) -> Option<T> {
         let recordings = Arc::clone(&self.recordings);
         let work = task::spawn_blocking(move || work(&recordings));
         work.await.ok()
@@ -491,7 +464,12 @@ impl Copier {
         if single == 0 || self.cluster.leader() != Some(self.node) {
             return self.conditions.clear(code::RECORDINGS_UNCOPIED, "");
         }
-        self.conditions.warning(code::RECORDINGS_UNCOPIED, "", format!("{single} recordings have only one replica"), "they are re-replicated automatically; check that other nodes are up and have free disk space");
+        self.conditions.warning(
+            code::RECORDINGS_UNCOPIED,
+            "",
+            format!("{single} recordings have only one replica"),
+            "they are re-replicated automatically; check that other nodes are up and have free disk space",
+        );
     }
 }
 
@@ -533,8 +511,8 @@ mod tests {
     async fn the_copy_rate_is_the_same_over_a_wan() {
         for round_trip in [0, 40, 150].map(std::time::Duration::from_millis) {
             let began = tokio::time::Instant::now();
-            let fetches = (0..limits::RECORDING_COPY_WINDOW)
-                .map(|_| async move { tokio::time::sleep(round_trip).await });
+            let fetches =
+                (0..limits::RECORDING_COPY_WINDOW).map(|_| async move { tokio::time::sleep(round_trip).await });
             assert_eq!(paced(fetches.collect()).await.len(), 8);
             assert_eq!(began.elapsed().as_millis(), 200);
         }
@@ -562,18 +540,10 @@ mod tests {
     #[test]
     fn a_copy_that_has_become_shorter_is_found() {
         let passages = |places: &[u64]| -> Vec<(u64, ChunkHeader)> {
-            let place = |at: &u64| ChunkHeader {
-                epoch: 1,
-                at: *at,
-                samples: 50,
-            };
+            let place = |at: &u64| ChunkHeader { epoch: 1, at: *at, samples: 50 };
             (0..).zip(places.iter().map(place)).collect()
         };
-        let found = [
-            (1, passages(&[0, 50])),
-            (2, passages(&[0])),
-            (3, passages(&[50])),
-        ];
+        let found = [(1, passages(&[0, 50])), (2, passages(&[0])), (3, passages(&[50]))];
         let layout = Layout::from_chunks(found);
         // The third has noted nothing, and the fourth does not answer.
         assert_eq!(short_of(&row(&[1, 2, 4]), &layout), [2]);

@@ -56,11 +56,7 @@ struct Turn {
 
 impl Turn {
     fn new(at: Instant) -> Self {
-        Self {
-            at,
-            retries: 0,
-            is_single: false,
-        }
+        Self { at, retries: 0, is_single: false }
     }
 }
 
@@ -87,12 +83,7 @@ pub struct ReplicationSchedule {
 impl ReplicationSchedule {
     /// An empty agenda. The first nodes that it is told of are a reason for a walk.
     pub fn new(now: Instant) -> Self {
-        Self {
-            open: BTreeMap::new(),
-            walk: None,
-            walked_at: now,
-            nodes: ReplicaTargets::new(),
-        }
+        Self { open: BTreeMap::new(), walk: None, walked_at: now, nodes: ReplicaTargets::new() }
     }
 
     /// Takes in the reasons to look at recordings: rows that have changed, and the nodes as they are now.
@@ -102,11 +93,7 @@ impl ReplicationSchedule {
         let is_due = self.walk.is_none() && since >= limits::RECORDINGS_CHECKED;
         if is_urgent || is_due {
             self.walked_at = now;
-            self.walk = Some(Walk {
-                after: None,
-                at: now,
-                is_slow: !is_urgent,
-            });
+            self.walk = Some(Walk { after: None, at: now, is_slow: !is_urgent });
         }
         if nodes != self.nodes {
             // A node may be back, or a disk may have room again.
@@ -136,11 +123,7 @@ impl ReplicationSchedule {
         let due = self.open.iter().rev().filter(|(_, turn)| turn.at <= now);
         let due = due.map(|(id, _)| *id).take(limits::RECORDINGS_PER_STEP);
         let due: Vec<RecordingId> = due.collect();
-        if due.is_empty() {
-            step
-        } else {
-            Some(ReplicaScan::At(due))
-        }
+        if due.is_empty() { step } else { Some(ReplicaScan::At(due)) }
     }
 
     /// Notes what a look has found. A recording that stays open is left alone for twice as long each time.
@@ -155,8 +138,7 @@ impl ReplicationSchedule {
                 }
                 ReplicaStatus::Open { is_single } => {
                     let turn = self.open.entry(*id).or_insert_with(|| Turn::new(now));
-                    let backoff =
-                        Backoff::new(limits::RECORDING_COMPARED, limits::RECORDING_LACKED);
+                    let backoff = Backoff::new(limits::RECORDING_COMPARED, limits::RECORDING_LACKED);
                     turn.at = now + backoff.delay(turn.retries);
                     turn.retries += 1;
                     turn.is_single = is_single;
@@ -204,16 +186,9 @@ mod tests {
     fn at_rest(now: Instant) -> ReplicationSchedule {
         let mut agenda = ReplicationSchedule::new(now);
         agenda.update(&BTreeSet::new(), nodes(true), now);
-        assert_eq!(
-            agenda.next_scan(now),
-            Some(ReplicaScan::After(None)),
-            "it has started"
-        );
+        assert_eq!(agenda.next_scan(now), Some(ReplicaScan::After(None)), "it has started");
         agenda.advance_sweep(Some(vec![1]), seconds(1), now);
-        assert_eq!(
-            agenda.next_scan(now),
-            Some(ReplicaScan::After(Some(vec![1])))
-        );
+        assert_eq!(agenda.next_scan(now), Some(ReplicaScan::After(Some(vec![1]))));
         agenda.advance_sweep(None, seconds(1), now);
         agenda
     }
@@ -235,10 +210,7 @@ mod tests {
         agenda.advance_sweep(Some(vec![1]), took, now);
         assert_eq!(agenda.next_scan(now + took * 1_000), None);
         let later = now + limits::RECORDINGS_CHECK_REST_MAX;
-        assert_eq!(
-            agenda.next_scan(later),
-            Some(ReplicaScan::After(Some(vec![1])))
-        );
+        assert_eq!(agenda.next_scan(later), Some(ReplicaScan::After(Some(vec![1]))));
     }
 
     #[test]
@@ -266,11 +238,7 @@ mod tests {
         let later = now + limits::RECORDINGS_LOOKED;
         assert_eq!(agenda.next_scan(later), Some(ReplicaScan::After(None)));
         agenda.advance_sweep(Some(vec![1]), seconds(1), later);
-        assert_eq!(
-            agenda.next_scan(later),
-            Some(ReplicaScan::At(vec![ID])),
-            "its turn"
-        );
+        assert_eq!(agenda.next_scan(later), Some(ReplicaScan::At(vec![ID])), "its turn");
     }
 
     #[test]
@@ -285,24 +253,14 @@ mod tests {
         for _ in 0..20 {
             assert_eq!(agenda.next_scan(now), Some(ReplicaScan::At(vec![ID])));
             agenda.record_results(&open, now);
-            assert_eq!(
-                (agenda.next_scan(now), agenda.under_replicated()),
-                (None, 1)
-            );
+            assert_eq!((agenda.next_scan(now), agenda.under_replicated()), (None, 1));
             now += limits::RECORDING_LACKED;
         }
         agenda.record_results(&open, now);
         agenda.update(&BTreeSet::new(), nodes(true), now);
-        assert_eq!(
-            agenda.next_scan(now),
-            Some(ReplicaScan::At(vec![ID])),
-            "there is room"
-        );
+        assert_eq!(agenda.next_scan(now), Some(ReplicaScan::At(vec![ID])), "there is room");
         agenda.record_results(&BTreeMap::from([(ID, ReplicaStatus::Done)]), now);
         now += limits::RECORDING_LACKED;
-        assert_eq!(
-            (agenda.next_scan(now), agenda.under_replicated()),
-            (None, 0)
-        );
+        assert_eq!((agenda.next_scan(now), agenda.under_replicated()), (None, 0));
     }
 }

@@ -18,9 +18,7 @@ use crate::recording::{chunk, limits};
 pub async fn verify(catalog: &Catalog, recordings: &Arc<Recordings>, id: RecordingId) -> bool {
     let node = catalog.cluster.node();
     let expected = || {
-        let row = catalog
-            .row(id)
-            .filter(|row| row.archived().is_none() && row.copies.contains(&NodeId(node)));
+        let row = catalog.row(id).filter(|row| row.archived().is_none() && row.copies.contains(&NodeId(node)));
         row.map_or(0, |row| row.samples)
     };
     if expected() == 0 {
@@ -31,11 +29,7 @@ pub async fn verify(catalog: &Catalog, recordings: &Arc<Recordings>, id: Recordi
         return true;
     }
     for part in Layout::find(&catalog.cluster, id).await.parts {
-        let (own, copies): (Vec<_>, Vec<_>) = part
-            .copies
-            .iter()
-            .copied()
-            .partition(|(holder, _)| *holder == node);
+        let (own, copies): (Vec<_>, Vec<_>) = part.copies.iter().copied().partition(|(holder, _)| *holder == node);
         // The recording may have been deleted meanwhile.
         if own.iter().any(|(_, number)| intact.contains(number)) || expected() == 0 {
             continue;
@@ -81,9 +75,7 @@ async fn read(recordings: &Arc<Recordings>, id: RecordingId) -> (BTreeSet<u64>, 
         let (own, mut step, began) = (Arc::clone(recordings), step.to_vec(), Instant::now());
         let checked = blocking(move || {
             step.retain(|(number, _)| {
-                own.store()
-                    .read_chunk(id, *number)
-                    .is_some_and(|bytes| chunk::verified_bytes(id, &bytes).is_some())
+                own.store().read_chunk(id, *number).is_some_and(|bytes| chunk::verified_bytes(id, &bytes).is_some())
             });
             step
         });
@@ -91,10 +83,6 @@ async fn read(recordings: &Arc<Recordings>, id: RecordingId) -> (BTreeSet<u64>, 
         throttle(began).await;
     }
     let mut parts = Layout::from_chunks([(0, all)]).parts;
-    parts.retain(|part| {
-        part.copies
-            .iter()
-            .any(|(_, number)| intact.contains(number))
-    });
+    parts.retain(|part| part.copies.iter().any(|(_, number)| intact.contains(number)));
     (intact, parts.iter().map(|part| part.samples).sum())
 }

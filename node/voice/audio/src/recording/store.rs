@@ -60,11 +60,7 @@ pub type Store = FileStore<RecordingId>;
 impl<I: FileId> FileStore<I> {
     /// The files in a data directory. Their folder is created when first needed.
     pub fn new(data: &Path) -> Self {
-        Self {
-            folder: data.join(I::DIRECTORY),
-            writing: Mutex::new(()),
-            id: PhantomData,
-        }
+        Self { folder: data.join(I::DIRECTORY), writing: Mutex::new(()), id: PhantomData }
     }
 
     pub(crate) fn path(&self, id: I) -> PathBuf {
@@ -173,9 +169,7 @@ impl Store {
     /// The recordings of which something is in one of these folders.
     pub fn list_dir(folder: &Path) -> Vec<RecordingId> {
         let files = std::fs::read_dir(folder).into_iter().flatten().flatten();
-        files
-            .filter_map(|file| file.file_name().to_str()?.parse().ok())
-            .collect()
+        files.filter_map(|file| file.file_name().to_str()?.parse().ok()).collect()
     }
 
     pub fn remove(&self, id: RecordingId) {
@@ -219,10 +213,7 @@ mod tests {
         store.replace(id, 1, &passages[1]).expect("written");
         store.sync(id).expect("a disk");
         assert_eq!(store.damaged_chunks(id), BTreeSet::new());
-        assert_eq!(
-            (store.chunks(id).len(), store.file_size(RecordingId(5))),
-            (3, None)
-        );
+        assert_eq!((store.chunks(id).len(), store.file_size(RecordingId(5))), (3, None));
     }
 
     #[test]
@@ -244,22 +235,15 @@ mod tests {
             let passage = store.read_chunk(id, number).expect("it is here");
             chunk::open(&key, id, &passage).map(|sound| sound.len())
         };
-        assert_eq!(
-            [0, 1, 2, 3].map(read),
-            [Some(600), Some(600), None, Some(600)]
-        );
+        assert_eq!([0, 1, 2, 3].map(read), [Some(600), Some(600), None, Some(600)]);
         let places = store.chunks(id).into_iter();
-        let places: Vec<_> = places
-            .map(|(n, place)| (n, place.epoch, place.at))
-            .collect();
+        let places: Vec<_> = places.map(|(n, place)| (n, place.epoch, place.at)).collect();
         assert_eq!(places, [(0, 1, 0), (1, 1, 300), (2, 1, 600), (3, 2, 900)]);
         assert_eq!(store.read_chunk(id, 4), None);
         store.add(other, &last).expect("written");
         let all = || -> BTreeSet<RecordingId> {
             let folders = store.dirs().into_iter();
-            folders
-                .flat_map(|folder| Store::list_dir(&folder))
-                .collect()
+            folders.flat_map(|folder| Store::list_dir(&folder)).collect()
         };
         assert_eq!(all(), BTreeSet::from([other, id]));
         store.remove(id);

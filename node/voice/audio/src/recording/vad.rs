@@ -67,10 +67,7 @@ impl Detector {
     /// Adds the two interleaved A-law channels of a chunk.
     pub(crate) fn push_chunk(&mut self, audio: &[u8]) {
         let decode = |byte: &u8| f64::from(RecordingChunk::decode_sample(*byte));
-        let mono: Vec<f64> = audio
-            .chunks(2)
-            .map(|pair| pair.iter().map(decode).sum())
-            .collect();
+        let mono: Vec<f64> = audio.chunks(2).map(|pair| pair.iter().map(decode).sum()).collect();
         self.push_samples(&mono);
     }
 
@@ -79,11 +76,7 @@ impl Detector {
             let mut energy = 0.0;
             for sample in frame {
                 // Second-order Butterworth sections at 8 kHz.
-                let high = biquad(
-                    &mut self.high_pass,
-                    [0.8703, -1.7406, -1.7238, 0.7575],
-                    *sample,
-                );
+                let high = biquad(&mut self.high_pass, [0.8703, -1.7406, -1.7238, 0.7575], *sample);
                 let band = biquad(&mut self.low_pass, [0.1675, 0.335, -0.557, 0.227], high);
                 energy += band * band;
             }
@@ -104,10 +97,7 @@ impl Detector {
         if audible < FLOOR_FRAMES.min(self.powers.len() * 3 / 4) {
             return AUDIBLE;
         }
-        let inner = self
-            .powers
-            .windows(3)
-            .filter(|frames| frames.iter().all(|power| *power > AUDIBLE));
+        let inner = self.powers.windows(3).filter(|frames| frames.iter().all(|power| *power > AUDIBLE));
         let mut powers: Vec<f64> = inner.filter_map(|frames| frames.get(1).copied()).collect();
         powers.sort_by(f64::total_cmp);
         powers.get(powers.len() / 5).copied().unwrap_or(AUDIBLE)
@@ -117,10 +107,7 @@ impl Detector {
 /// Transposed direct form II, with `b2 = b0`.
 fn biquad(state: &mut [f64; 2], [b0, b1, a1, a2]: [f64; 4], input: f64) -> f64 {
     let output = b0 * input + state[0];
-    *state = [
-        b1 * input - a1 * output + state[1],
-        b0 * input - a2 * output,
-    ];
+    *state = [b1 * input - a1 * output + state[1], b0 * input - a2 * output];
     output
 }
 
@@ -157,14 +144,7 @@ mod tests {
     #[test]
     fn silence_noise_hum_and_clicks_are_not_speech() {
         assert!(!has_speech(&[]));
-        for (rms, colour) in [
-            (0.0, 0.0),
-            (10.0, 0.0),
-            (100.0, 0.0),
-            (1_000.0, 0.0),
-            (30.0, 0.9),
-            (600.0, 0.9),
-        ] {
+        for (rms, colour) in [(0.0, 0.0), (10.0, 0.0), (100.0, 0.0), (1_000.0, 0.0), (30.0, 0.9), (600.0, 0.9)] {
             let mut line = noise(rms, colour);
             assert!(!has_speech(&line) && !has_speech(&line[..8_000]), "{rms}");
             line[20_000..20_100].fill(20_000.0);
@@ -176,8 +156,7 @@ mod tests {
             assert!(!has_speech(&line), "{rms} with packet loss, then no RTP");
         }
         for hz in [50.0, 60.0] {
-            let hum = (0..48_000)
-                .map(|n| 3_000.0 * (f64::from(n) * hz * std::f64::consts::TAU / 8e3).sin());
+            let hum = (0..48_000).map(|n| 3_000.0 * (f64::from(n) * hz * std::f64::consts::TAU / 8e3).sin());
             assert!(!has_speech(&hum.collect::<Vec<_>>()), "{hz} Hz");
         }
     }
@@ -194,27 +173,17 @@ mod tests {
                 for (sample, voice) in line[900..].iter_mut().zip(scaled(&word, level)) {
                     *sample += voice;
                 }
-                assert!(
-                    has_speech(&line) && has_speech(&line[..word.len() + 1_600]),
-                    "{digit} at {level}"
-                );
+                assert!(has_speech(&line) && has_speech(&line[..word.len() + 1_600]), "{digit} at {level}");
             }
         }
     }
 
     #[test]
     fn missing_audio_is_not_silence() {
-        let mut layout = Layout {
-            samples: 5 * RATE,
-            ..Layout::default()
-        };
+        let mut layout = Layout { samples: 5 * RATE, ..Layout::default() };
         assert!(is_complete(&layout, 5 * RATE + 800));
         assert!(!is_complete(&layout, 6 * RATE));
-        layout.gaps.push(Gap {
-            begins: RATE,
-            samples: RATE,
-            why: GapReason::Takeover,
-        });
+        layout.gaps.push(Gap { begins: RATE, samples: RATE, why: GapReason::Takeover });
         assert!(!is_complete(&layout, 5 * RATE));
     }
 }

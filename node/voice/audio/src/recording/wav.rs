@@ -79,9 +79,7 @@ fn tail(gaps: &[Gap]) -> Vec<u8> {
 
 /// The samples of a passage as a file has them.
 fn pcm(sound: &[u8]) -> Vec<u8> {
-    let samples = sound
-        .iter()
-        .map(|byte| RecordingChunk::decode_sample(*byte));
+    let samples = sound.iter().map(|byte| RecordingChunk::decode_sample(*byte));
     samples.flat_map(i16::to_le_bytes).collect()
 }
 
@@ -111,11 +109,7 @@ impl Wav {
     /// Finds a recording. `None` if no reachable node has any of its audio.
     pub async fn find(catalog: Catalog, id: RecordingId) -> std::io::Result<Option<Self>> {
         let layout = catalog.open(id).await?;
-        Ok((!layout.parts.is_empty()).then_some(Self {
-            catalog,
-            id,
-            layout,
-        }))
+        Ok((!layout.parts.is_empty()).then_some(Self { catalog, id, layout }))
     }
 
     /// Bytes of the whole file.
@@ -133,12 +127,7 @@ impl Wav {
     /// Sends the bytes of the file in this range to a reader, as fast as it takes them.
     pub async fn send(self, (from, to): (u64, u64), reader: WavBodySender) {
         let end = tail(&self.layout.gaps);
-        let mut cut = Cut {
-            at: 0,
-            from,
-            to,
-            reader,
-        };
+        let mut cut = Cut { at: 0, from, to, reader };
         if !cut.give(head(self.layout.samples, &end)).await {
             return;
         }
@@ -155,15 +144,8 @@ impl Wav {
                 return;
             }
             let skipped = usize::try_from(next.saturating_sub(part.begins) * 2).unwrap_or(0);
-            let sound = self
-                .layout
-                .audio(part, &self.catalog, self.id)
-                .await
-                .unwrap_or_else(|| part.silence());
-            if !cut
-                .give(pcm(sound.get(skipped..).unwrap_or_default()))
-                .await
-            {
+            let sound = self.layout.audio(part, &self.catalog, self.id).await.unwrap_or_else(|| part.silence());
+            if !cut.give(pcm(sound.get(skipped..).unwrap_or_default())).await {
                 return;
             }
             next = part.begins + part.samples;
@@ -186,12 +168,7 @@ mod tests {
             (9, 10, vec![9]),
         ] {
             let (reader, mut read) = mpsc::channel(9);
-            let mut cut = Cut {
-                at: 0,
-                from,
-                to,
-                reader,
-            };
+            let mut cut = Cut { at: 0, from, to, reader };
             for piece in [vec![0, 1, 2, 3], vec![], vec![4, 5, 6], vec![7, 8, 9]] {
                 if !cut.give(piece).await {
                     break;
@@ -208,21 +185,14 @@ mod tests {
 
     #[test]
     fn lengths_in_the_file_are_right() {
-        let gap = Gap {
-            begins: 800,
-            samples: 20_000,
-            why: GapReason::Takeover,
-        };
+        let gap = Gap { begins: 800, samples: 20_000, why: GapReason::Takeover };
         let tail = tail(&[gap, gap]);
         let head = head(8_000, &tail);
         assert_eq!(head.len() as u64, HEAD);
         let all = HEAD + 8_000 * FRAME + tail.len() as u64;
         assert_eq!(head[4..8], number(all - 8));
         let marks = 4 + 2 * 24;
-        assert_eq!(
-            (&tail[..4], &tail[4..8]),
-            (&b"cue "[..], &number(marks)[..])
-        );
+        assert_eq!((&tail[..4], &tail[4..8]), (&b"cue "[..], &number(marks)[..]));
         let list = &tail[8 + marks as usize..];
         assert_eq!((&list[..4], list.len() % 2), (&b"LIST"[..], 0));
         assert_eq!(list[4..8], number(list.len() as u64 - 8));

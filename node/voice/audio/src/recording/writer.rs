@@ -73,23 +73,13 @@ pub struct Recordings {
 impl Recordings {
     pub fn new(disk: Arc<DiskWatch>, is_witness: bool) -> Arc<Self> {
         let store = Store::new(disk.dir());
-        Arc::new(Self {
-            store,
-            disk,
-            quiet: Mutex::default(),
-            lost: Mutex::default(),
-            is_witness,
-        })
+        Arc::new(Self { store, disk, quiet: Mutex::default(), lost: Mutex::default(), is_witness })
     }
 
     /// Notes whether a recording has lost its sound, or a message.
     pub fn set_lost(&self, row: &RecordingRow, is_lost: bool) {
         let mut lost = self.lost.lock();
-        let same = if row.is_message {
-            &mut lost.messages
-        } else {
-            &mut lost.calls
-        };
+        let same = if row.is_message { &mut lost.messages } else { &mut lost.calls };
         if is_lost {
             same.insert(row.id);
         } else {
@@ -171,9 +161,7 @@ fn silence_behind(before: Duration, sound: &[u8]) -> Duration {
     let count = u64::try_from(sound.len() / 2).unwrap_or(u64::MAX);
     let loudness = |channel: usize| -> u64 {
         let bytes = sound.iter().skip(channel).step_by(2);
-        bytes
-            .map(|byte| u64::from(RecordingChunk::decode_sample(*byte).unsigned_abs()))
-            .sum()
+        bytes.map(|byte| u64::from(RecordingChunk::decode_sample(*byte).unsigned_abs())).sum()
     };
     let has_speech = || {
         let mut detector = Detector::default();
@@ -216,9 +204,7 @@ pub fn start(
         |(own, copies), coming| own.give_keys(coming, copies),
     );
     strowger_supervisor::spawn_consumer("recording-deletion", &own, wakes, Keeper::sweep);
-    strowger_supervisor::spawn_thread("recordings", move || {
-        own.write(&passages, &keyless, &copies)
-    });
+    strowger_supervisor::spawn_thread("recordings", move || own.write(&passages, &keyless, &copies));
     Ok(recorder)
 }
 
@@ -244,15 +230,8 @@ struct Rowless {
 
 impl Rowless {
     /// Takes in the next look, and says which recordings are to be deleted.
-    fn look(
-        &mut self,
-        recordings: BTreeSet<RecordingId>,
-        installed: Option<u64>,
-    ) -> BTreeSet<RecordingId> {
-        let now = Self {
-            recordings,
-            installed,
-        };
+    fn look(&mut self, recordings: BTreeSet<RecordingId>, installed: Option<u64>) -> BTreeSet<RecordingId> {
+        let now = Self { recordings, installed };
         let before = std::mem::replace(self, now);
         if installed.is_none() || installed != before.installed {
             return BTreeSet::new();
@@ -273,12 +252,7 @@ struct Search {
 impl Search {
     /// The folders to be searched now. After the start of the node, and if it is urgent, these are all that
     /// there are. Otherwise it is one at a time, and the search begins anew once a day.
-    fn next(
-        &mut self,
-        is_urgent: bool,
-        all: impl FnOnce() -> Vec<PathBuf>,
-        now: Instant,
-    ) -> Vec<PathBuf> {
+    fn next(&mut self, is_urgent: bool, all: impl FnOnce() -> Vec<PathBuf>, now: Instant) -> Vec<PathBuf> {
         let Some(begun) = self.begun.filter(|_| !is_urgent) else {
             self.begun = Some(now);
             self.left.clear();
@@ -310,24 +284,16 @@ impl Keeper {
 
     /// Seals a passage, writes it, and has it copied. Gives it back while its recording has no key. The sound
     /// of a recording that was deleted or refused is dropped.
-    fn record(
-        &self,
-        recorded: RecordingChunk,
-        copies: &mpsc::Sender<ReplicatedChunk>,
-    ) -> Option<RecordingChunk> {
+    fn record(&self, recorded: RecordingChunk, copies: &mpsc::Sender<ReplicatedChunk>) -> Option<RecordingChunk> {
         let (recording, epoch) = read_key(recorded.key);
         let key = match self.catalog.key_to_write(recording) {
             KeyState::Known(key) => key,
             KeyState::Awaited => return Some(recorded),
             KeyState::Gone => return None,
         };
-        let recorded = ReplicatedChunk {
-            recording,
-            passage: chunk::seal(&key, recording, epoch, recorded.at, &recorded.sound),
-        };
-        let is_written = self
-            .recordings
-            .write_chunks(std::slice::from_ref(&recorded));
+        let recorded =
+            ReplicatedChunk { recording, passage: chunk::seal(&key, recording, epoch, recorded.at, &recorded.sound) };
+        let is_written = self.recordings.write_chunks(std::slice::from_ref(&recorded));
         self.tell_stopped(!is_written);
         // While it waits for too many others, the copy is left out.
         if copies.try_send(recorded).is_err() {
@@ -413,8 +379,7 @@ impl Keeper {
             last = None;
             for node in &others {
                 let deadline = limits::RECORDED_DEADLINE;
-                let held =
-                    send_request::<BlobsPresent>(&self.cluster, *node, &request, deadline).await;
+                let held = send_request::<BlobsPresent>(&self.cluster, *node, &request, deadline).await;
                 if held == Some(BlobsPresent(true)) {
                     last = Some(*node);
                     break;
@@ -431,13 +396,8 @@ impl Keeper {
     fn has_replica_target(&self) -> bool {
         let (own, alive) = (self.cluster.node(), self.others(None));
         let state = self.state.read();
-        let mut servers = state
-            .nodes
-            .values()
-            .filter(|node| node.id.0 != own && !node.witness)
-            .peekable();
-        servers.peek().is_none()
-            || servers.any(|node| alive.contains(&node.id.0) && node.host.disk != DiskStatus::Full)
+        let mut servers = state.nodes.values().filter(|node| node.id.0 != own && !node.witness).peekable();
+        servers.peek().is_none() || servers.any(|node| alive.contains(&node.id.0) && node.host.disk != DiskStatus::Full)
     }
 
     /// The other live nodes, those in other zones first. Among equals, the one that took the last chunks leads, then those
@@ -450,17 +410,9 @@ impl Keeper {
         others.retain(|node| *node != own);
         let state = self.state.read();
         let is_remote = |node: NodeId| {
-            state.in_different_zones(node, NodeId(own))
-                && state.nodes.get(&node).is_some_and(|row| row.is_serving())
+            state.in_different_zones(node, NodeId(own)) && state.nodes.get(&node).is_some_and(|row| row.is_serving())
         };
-        others.sort_by_key(|node| {
-            (
-                !is_remote(NodeId(*node)),
-                Some(*node) != last,
-                *node < own,
-                *node,
-            )
-        });
+        others.sort_by_key(|node| (!is_remote(NodeId(*node)), Some(*node) != last, *node < own, *node));
         others
     }
 
@@ -556,9 +508,7 @@ mod tests {
 
     #[test]
     fn sound_is_deleted_only_if_its_row_stays_away() {
-        let ids = |ids: &[u64]| -> BTreeSet<RecordingId> {
-            ids.iter().copied().map(RecordingId).collect()
-        };
+        let ids = |ids: &[u64]| -> BTreeSet<RecordingId> { ids.iter().copied().map(RecordingId).collect() };
         let mut rowless = Rowless::default();
         // Each look: recordings without a row, snapshots installed so far, and what is deleted.
         for (missing, installed, gone) in [

@@ -39,11 +39,8 @@ macro_rules! folder {
 }
 
 /// The folders that are part of the program, by the code of their language.
-pub const FOLDERS: [(&str, PromptSetFiles<'static>); 3] = [
-    ("en", folder!("en")),
-    ("zh", folder!("zh")),
-    ("de", folder!("de")),
-];
+pub const FOLDERS: [(&str, PromptSetFiles<'static>); 3] =
+    [("en", folder!("en")), ("zh", folder!("zh")), ("de", folder!("de"))];
 
 /// The folder of the program for a language.
 pub fn built_in_files(code: &str) -> Option<PromptSetFiles<'static>> {
@@ -108,20 +105,12 @@ impl<'t> PromptSet<'t> {
     /// Reads a folder, and compares its examples with what the rules make.
     pub fn parse(folder: &PromptSetFiles<'t>) -> Result<Self, PromptSetError> {
         let rules = NumberRules::parse(folder.rules);
-        let rules =
-            rules.map_err(|mistake| PromptSetError::of_rules(mistake.line, mistake.what))?;
+        let rules = rules.map_err(|mistake| PromptSetError::of_rules(mistake.line, mistake.what))?;
         check_size(folder.words)?;
-        let own = Self {
-            rules,
-            words: parse_words(folder.words).collect(),
-        };
+        let own = Self { rules, words: parse_words(folder.words).collect() };
         for (line, example) in lines(folder.said) {
             let told = own.check(example);
-            told.map_err(|what| PromptSetError {
-                file: "said",
-                line,
-                what,
-            })?;
+            told.map_err(|what| PromptSetError { file: "said", line, what })?;
         }
         Ok(own)
     }
@@ -154,10 +143,7 @@ impl<'t> PromptSet<'t> {
     ///
     /// # Errors
     /// The rules for such values are missing or say two numbers alike, or one of their words is missing.
-    pub fn required_words(
-        &self,
-        kind: ValueKind,
-    ) -> Result<BTreeMap<&'t str, &'t str>, PromptSetError> {
+    pub fn required_words(&self, kind: ValueKind) -> Result<BTreeMap<&'t str, &'t str>, PromptSetError> {
         let mut names: BTreeSet<&'t str> = BTreeSet::new();
         for set in kind.required_rules() {
             if !self.rules.has_set(set) {
@@ -182,10 +168,7 @@ impl<'t> PromptSet<'t> {
         }
         let found = names.into_iter().map(|name| match self.words.get(name) {
             Some(text) => Ok((name, *text)),
-            None => Err(PromptSetError::of_words(
-                1,
-                format!("the rules refer to the missing word `{name}`"),
-            )),
+            None => Err(PromptSetError::of_words(1, format!("the rules refer to the missing word `{name}`"))),
         });
         found.collect()
     }
@@ -202,9 +185,7 @@ impl<'t> PromptSet<'t> {
                 (Some(_), None) => continue,
                 // The stored pack could not tell it from a prompt that falls back to English.
                 (Some(_), Some(OMITTED)) => {
-                    let what = format!(
-                        "`{name}` cannot be omitted with `-`: give it a text, or remove its line"
-                    );
+                    let what = format!("`{name}` cannot be omitted with `-`: give it a text, or remove its line");
                     return Err(PromptSetError::of_words(1, what));
                 }
                 _ => {}
@@ -212,28 +193,19 @@ impl<'t> PromptSet<'t> {
             names.insert(name);
             names.extend(self.rules.vocabulary(&quantity_rules(name)));
         }
-        let missing: Vec<&str> = names
-            .iter()
-            .copied()
-            .filter(|name| self.text(name).is_none())
-            .collect();
+        let missing: Vec<&str> = names.iter().copied().filter(|name| self.text(name).is_none()).collect();
         if !missing.is_empty() {
             let what = format!("the prompt pack lacks {}", missing.join(", "));
             return Err(PromptSetError::of_words(1, what));
         }
         self.told_apart(0..=110)?;
-        let texts = names
-            .into_iter()
-            .filter_map(|name| Some((name, self.text(name)?)));
+        let texts = names.into_iter().filter_map(|name| Some((name, self.text(name)?)));
         Ok(texts.filter(|(_, text)| *text != OMITTED).collect())
     }
 
     /// The words of these numbers. Rules say every number above their last one by that, so two numbers that are said
     /// alike tell that one rule is missing.
-    fn told_apart(
-        &self,
-        numbers: impl IntoIterator<Item = u64>,
-    ) -> Result<BTreeSet<&'t str>, PromptSetError> {
+    fn told_apart(&self, numbers: impl IntoIterator<Item = u64>) -> Result<BTreeSet<&'t str>, PromptSetError> {
         let (mut known, mut all) = (BTreeMap::new(), BTreeSet::new());
         for number in numbers {
             let Some(words) = self.rules.spell_out(NUMBER, number) else {
@@ -284,37 +256,18 @@ mod tests {
     fn german_system_prompts_agree_in_gender() {
         let german = PromptSet::parse(&built_in_files("de").expect("built in")).expect("valid");
         let pack = german.prompt_pack().expect("complete");
-        let said = |phrase: Phrase<'_>| {
-            join_words(
-                phrase
-                    .prompt_names(&german.rules)
-                    .into_iter()
-                    .map(|name| pack[name]),
-            )
-        };
+        let said =
+            |phrase: Phrase<'_>| join_words(phrase.prompt_names(&german.rules).into_iter().map(|name| pack[name]));
         let count = [VoicemailPrompt::Count { new: 1, heard: 2 }];
-        assert_eq!(
-            said(Phrase::Voicemail(&count)),
-            "Sie haben eine neue Nachricht. zwei alte Nachrichten."
-        );
-        assert_eq!(
-            said(Phrase::Report(&ReportPhrase::Waiting(1))),
-            "ein Anrufer wartet."
-        );
+        assert_eq!(said(Phrase::Voicemail(&count)), "Sie haben eine neue Nachricht. zwei alte Nachrichten.");
+        assert_eq!(said(Phrase::Report(&ReportPhrase::Waiting(1))), "ein Anrufer wartet.");
     }
 
     #[test]
     fn incomplete_prompt_pack_lists_what_it_lacks() {
         let german = built_in_files("de").expect("built in");
-        let words = german
-            .words
-            .replace("\nmail-pin ", "\n#")
-            .replace("\nclosed ", "\n#");
-        let lexicon = PromptSet::parse(&PromptSetFiles {
-            words: &words,
-            ..german
-        })
-        .expect("valid");
+        let words = german.words.replace("\nmail-pin ", "\n#").replace("\nclosed ", "\n#");
+        let lexicon = PromptSet::parse(&PromptSetFiles { words: &words, ..german }).expect("valid");
         let error = lexicon.prompt_pack().expect_err("incomplete");
         assert_eq!(error.what, "the prompt pack lacks closed, mail-pin");
     }
@@ -324,13 +277,8 @@ mod tests {
         let german = built_in_files("de").expect("built in");
         let has_prompt = |line: &str| {
             let words = german.words.replace("\nnight-on ", &format!("\n{line}\n#"));
-            let lexicon = PromptSet::parse(&PromptSetFiles {
-                words: &words,
-                ..german
-            })?;
-            lexicon
-                .prompt_pack()
-                .map(|pack| pack.contains_key("night-on"))
+            let lexicon = PromptSet::parse(&PromptSetFiles { words: &words, ..german })?;
+            lexicon.prompt_pack().map(|pack| pack.contains_key("night-on"))
         };
         assert_eq!(has_prompt(""), Ok(false));
         assert_eq!(has_prompt("night-on Gute Nacht."), Ok(true));
@@ -341,11 +289,7 @@ mod tests {
     fn amounts_need_only_the_rules_of_their_currency() {
         let german = built_in_files("de").expect("it is part of the program");
         let rules = german.rules.replace("%usd:", "%others:");
-        let folder = PromptSetFiles {
-            rules: &rules,
-            said: "",
-            ..german
-        };
+        let folder = PromptSetFiles { rules: &rules, said: "", ..german };
         let lexicon = PromptSet::parse(&folder).expect("valid");
         let needed = |currency| lexicon.required_words(ValueKind::Money(Some(currency)));
         assert!(needed(Currency::Eur).is_ok());
@@ -362,57 +306,25 @@ mod tests {
         };
         assert!(PromptSet::parse(&right).is_ok());
         for (folder, wanted) in [
-            (
-                PromptSetFiles {
-                    rules: "%number",
-                    ..right
-                },
-                "rules:1: expected a colon",
-            ),
-            (
-                PromptSetFiles {
-                    said: "number 1 = une",
-                    ..right
-                },
-                "said:1: the rules render 1 as \"un\"",
-            ),
-            (
-                PromptSetFiles {
-                    said: "\nnumber x = une",
-                    ..right
-                },
-                "said:2: the rules cannot render x",
-            ),
-            (
-                PromptSetFiles {
-                    said: "one = un",
-                    ..right
-                },
-                "said:1: expected an example",
-            ),
+            (PromptSetFiles { rules: "%number", ..right }, "rules:1: expected a colon"),
+            (PromptSetFiles { said: "number 1 = une", ..right }, "said:1: the rules render 1 as \"un\""),
+            (PromptSetFiles { said: "\nnumber x = une", ..right }, "said:2: the rules cannot render x"),
+            (PromptSetFiles { said: "one = un", ..right }, "said:1: expected an example"),
         ] {
             let told = PromptSet::parse(&folder).map(|_| ()).expect_err(wanted);
             assert!(told.to_string().starts_with(wanted), "{told}");
         }
         let (long, many) = (limits::TEXT_LETTERS_MAX + 1, limits::FOLDER_WORDS_MAX + 1);
         for (words, line) in [("x".repeat(long), 1), ("x\n".repeat(many), many)] {
-            let large = PromptSetFiles {
-                words: &words,
-                ..right
-            };
+            let large = PromptSetFiles { words: &words, ..right };
             let told = PromptSet::parse(&large).map(|_| ()).expect_err("large");
             assert_eq!((told.file, told.line), ("words", line), "{told}");
         }
         let lexicon = PromptSet::parse(&right).expect("valid");
-        let told = lexicon
-            .required_words(ValueKind::Date)
-            .expect_err("no rules");
+        let told = lexicon.required_words(ValueKind::Date).expect_err("no rules");
         assert_eq!(told.to_string(), "rules:1: unknown rule set `%date`");
         let told = lexicon.required_words(ValueKind::Digits).expect_err("no 3");
-        assert_eq!(
-            told.to_string(),
-            "rules:1: `%number` renders 3 the same as 2"
-        );
+        assert_eq!(told.to_string(), "rules:1: `%number` renders 3 the same as 2");
         let short = PromptSetFiles {
             rules: "%number: 0: =%digits=;\n%digits: 0; 1; 2; 3; 4; 5; 6; 7; 8; 9;",
             words: "0 zéro",
@@ -420,9 +332,6 @@ mod tests {
         };
         let lexicon = PromptSet::parse(&short).expect("valid");
         let told = lexicon.required_words(ValueKind::Text).expect_err("no 1");
-        assert_eq!(
-            told.to_string(),
-            "words:1: the rules refer to the missing word `1`"
-        );
+        assert_eq!(told.to_string(), "words:1: the rules refer to the missing word `1`");
     }
 }

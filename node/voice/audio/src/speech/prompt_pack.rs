@@ -26,25 +26,15 @@ pub enum Phrase<'a> {
 impl Phrase<'_> {
     pub fn prompt_names<'t>(self, language: impl Numerals<'t>) -> Vec<&'t str> {
         match self {
-            Self::Announcement(announcement) => {
-                speech::announcement_prompts(language, announcement)
-            }
-            Self::Voicemail(all) => all
-                .iter()
-                .flat_map(|one| voicemail_prompt_names(language, one))
-                .collect(),
+            Self::Announcement(announcement) => speech::announcement_prompts(language, announcement),
+            Self::Voicemail(all) => all.iter().flat_map(|one| voicemail_prompt_names(language, one)).collect(),
             Self::Report(said) => report_prompts(language, said),
         }
     }
 
     /// Its samples, without the prompts that the pack omits. `None` if nothing is left, if this node lacks a
     /// recording, or if they are too long.
-    pub fn render(
-        self,
-        pack: &CustomPromptSet,
-        sounds: &AudioCache,
-        built_in: &SystemPrompts,
-    ) -> Option<Vec<i16>> {
+    pub fn render(self, pack: &CustomPromptSet, sounds: &AudioCache, built_in: &SystemPrompts) -> Option<Vec<i16>> {
         let rules = NumberRules::parse(&pack.rules).ok()?;
         let mut samples = Vec::new();
         for name in self.prompt_names(&rules) {

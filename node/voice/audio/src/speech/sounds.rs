@@ -77,11 +77,7 @@ impl AudioCache {
     }
 
     pub fn with_capacity(blobs: Arc<dyn BlobSource>, bytes_max: usize) -> Self {
-        Self {
-            blobs,
-            clips: RwLock::default(),
-            bytes_max,
-        }
+        Self { blobs, clips: RwLock::default(), bytes_max }
     }
 
     /// Notifies one listener when a blob has arrived at this node.

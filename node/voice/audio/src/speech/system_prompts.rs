@@ -85,18 +85,12 @@ const ZH: &[(PromptToken, &[u8])] = with_system_prompts!("zh",
 
 /// The names of the system prompts. In the list of recordings they follow the words for values.
 pub(crate) fn names() -> impl Iterator<Item = PromptToken> {
-    EN.iter()
-        .map(|(word, _)| *word)
-        .skip_while(|word| *word != NOT_SPOKEN)
-        .skip(1)
+    EN.iter().map(|(word, _)| *word).skip_while(|word| *word != NOT_SPOKEN).skip(1)
 }
 
 /// The system prompt of this name, if a prompt pack may lack it.
 pub(crate) fn optional(name: &str) -> Option<PromptToken> {
-    names()
-        .skip_while(|word| *word != LAST_REQUIRED)
-        .skip(1)
-        .find(|word| *word == name)
+    names().skip_while(|word| *word != LAST_REQUIRED).skip(1).find(|word| *word == name)
 }
 
 fn recorded(language: Language) -> &'static [(PromptToken, &'static [u8])] {
@@ -163,9 +157,7 @@ fn written_text(
         own.or_else(|| {
             let words = value_prompts(text.language, (kind, value), timezone)?.into_iter();
             let language = text.language.unwrap_or_default();
-            Some(join_words(
-                words.map(|word| written(language, word).unwrap_or(word)),
-            ))
+            Some(join_words(words.map(|word| written(language, word).unwrap_or(word))))
         })
     };
     let part = |part: &TextPart| match part {
@@ -229,9 +221,7 @@ impl SystemPrompts {
 mod tests {
     use strowger_model::ivr::feature_code_result::{ReportPhrase, report_prompts};
     use strowger_model::ivr::numerals::number;
-    use strowger_model::ivr::speech::{
-        Announcement, DtmfDigit, QueueAnnouncement, announcement_prompts,
-    };
+    use strowger_model::ivr::speech::{Announcement, DtmfDigit, QueueAnnouncement, announcement_prompts};
     use strowger_model::voicemail::prompts::{VoicemailPrompt, voicemail_prompt_names};
 
     use super::*;
@@ -318,14 +308,8 @@ mod tests {
             advert: DtmfDigit::parse('2'),
             exit: DtmfDigit::parse('3'),
         };
-        let soon = QueueAnnouncement {
-            wait_min: Some(0),
-            ..QueueAnnouncement::default()
-        };
-        let later = QueueAnnouncement {
-            wait_min: Some(2),
-            ..QueueAnnouncement::default()
-        };
+        let soon = QueueAnnouncement { wait_min: Some(0), ..QueueAnnouncement::default() };
+        let later = QueueAnnouncement { wait_min: Some(2), ..QueueAnnouncement::default() };
         let announcements = [
             Announcement::Waiting(full),
             Announcement::Waiting(soon),
@@ -346,25 +330,17 @@ mod tests {
         for language in Language::ALL {
             let numbers = (0..=1_000).map(|n| n * n * n * 999);
             let numbers = (0..=999).chain(numbers).flat_map(|n| number(language, n));
-            let said = announcements
-                .iter()
-                .flat_map(|one| announcement_prompts(language, one));
+            let said = announcements.iter().flat_map(|one| announcement_prompts(language, one));
             let days = (1..=366).flat_map(|day| value_at(language, "date", day));
             let times = (0..1_440).flat_map(|minute| value_at(language, "time", minute));
             let amounts = ["$1.01", "€2.30", "€1", "¥3.45", "-7.5"];
-            let amounts = amounts
-                .into_iter()
-                .flat_map(|text| value(language, "money", text));
+            let amounts = amounts.into_iter().flat_map(|text| value(language, "money", text));
             let letters = value(language, "digits", "abcdefghijklmnopqrstuvwxyz");
             let in_mailbox = of_mailboxes();
-            let in_mailbox = in_mailbox
-                .iter()
-                .flat_map(|one| voicemail_prompt_names(language, one));
+            let in_mailbox = in_mailbox.iter().flat_map(|one| voicemail_prompt_names(language, one));
             let all = numbers.chain(said).chain(days).chain(times);
             let after_codes = of_codes();
-            let after_codes = after_codes
-                .iter()
-                .flat_map(|one| report_prompts(language, one));
+            let after_codes = after_codes.iter().flat_map(|one| report_prompts(language, one));
             let all = all.chain(amounts).chain(letters).chain(in_mailbox);
             let all = all.chain(after_codes);
             for word in all.chain([NOT_SPOKEN]) {
@@ -373,10 +349,7 @@ mod tests {
                 assert!(written(language, word).is_some(), "{language:?} {word}");
             }
         }
-        let whole = speech
-            .render_phrase(Language::En, Phrase::Announcement(&announcements[0]))
-            .len()
-            / 8;
+        let whole = speech.render_phrase(Language::En, Phrase::Announcement(&announcements[0])).len() / 8;
         assert!((3_000..20_000).contains(&whole), "{whole} ms");
     }
 
@@ -384,11 +357,7 @@ mod tests {
     fn each_text_has_a_recording_and_each_prompt_a_translation() {
         for (code, files) in lexicon::FOLDERS {
             let texts: BTreeMap<_, _> = lexicon::parse_words(files.words).collect();
-            assert_eq!(
-                names().find(|name| !texts.contains_key(name)),
-                None,
-                "{code}"
-            );
+            assert_eq!(names().find(|name| !texts.contains_key(name)), None, "{code}");
             if let Some(language) = Language::parse(code) {
                 let recordings: BTreeMap<_, _> = recorded(language).iter().copied().collect();
                 assert!(texts.keys().eq(recordings.keys()), "{code}");
@@ -399,13 +368,9 @@ mod tests {
     #[test]
     fn the_outage_callback_offer_leaves_time_to_press_the_digit() {
         for language in Language::ALL {
-            let offer =
-                SystemPrompts::load().render_words(language, &["press", "7", "for-callback"]);
+            let offer = SystemPrompts::load().render_words(language, &["press", "7", "for-callback"]);
             let ms = Clip::from_pcm(offer).duration_ms();
-            assert!(
-                ms + 2_000 < strowger_model::limits::OUTAGE_OFFER_MS,
-                "{language:?}: {ms}"
-            );
+            assert!(ms + 2_000 < strowger_model::limits::OUTAGE_OFFER_MS, "{language:?}: {ms}");
         }
     }
 
@@ -415,90 +380,35 @@ mod tests {
         ("number", "2", "two", "二"),
         ("number", "12", "twelve", "十二"),
         ("number", "205", "two hundred and five", "两百零五"),
-        (
-            "number",
-            "1,250",
-            "one thousand two hundred and fifty",
-            "一千二百五十",
-        ),
+        ("number", "1,250", "one thousand two hundred and fifty", "一千二百五十"),
         ("number", "2005", "two thousand and five", "两千零五"),
-        (
-            "number",
-            "-3.05",
-            "minus three point zero five",
-            "负三点零五",
-        ),
+        ("number", "-3.05", "minus three point zero five", "负三点零五"),
         ("number", "12,5", "twelve point five", "十二点五"),
         ("number", "34000", "thirty four thousand", "三万四千"),
-        (
-            "number",
-            "1200000",
-            "one million two hundred thousand",
-            "一百二十万",
-        ),
+        ("number", "1200000", "one million two hundred thousand", "一百二十万"),
         ("number", "300000000", "three hundred million", "三亿"),
         ("digits", "8-02 K", "eight zero two K", "八零二K"),
         ("text", "4711", "four seven one one", "四七一一"),
         ("text", "Anna", "Anna", "Anna"),
-        (
-            "money",
-            "$12.50",
-            "twelve dollars and fifty cents",
-            "十二美元五十美分",
-        ),
+        ("money", "$12.50", "twelve dollars and fifty cents", "十二美元五十美分"),
         ("money", "1 USD", "one dollar", "一美元"),
-        (
-            "money",
-            "2.05 €",
-            "two euros and five cents",
-            "两欧元零五欧分",
-        ),
+        ("money", "2.05 €", "two euros and five cents", "两欧元零五欧分"),
         ("money", "€0.01", "one cent", "一欧分"),
-        (
-            "money",
-            "¥320.50",
-            "three hundred and twenty point five yuan",
-            "三百二十元五角",
-        ),
-        (
-            "money",
-            "¥12.05",
-            "twelve point zero five yuan",
-            "十二元零五分",
-        ),
-        (
-            "money",
-            "¥12.02",
-            "twelve point zero two yuan",
-            "十二元零二分",
-        ),
+        ("money", "¥320.50", "three hundred and twenty point five yuan", "三百二十元五角"),
+        ("money", "¥12.05", "twelve point zero five yuan", "十二元零五分"),
+        ("money", "¥12.02", "twelve point zero two yuan", "十二元零二分"),
         ("money", "$-5", "minus five dollars", "负五美元"),
         ("cny", "2", "two yuan", "两元"),
         ("eur", "1,000.00", "one thousand euros", "一千欧元"),
         ("usd", "$0", "zero dollars", "零美元"),
-        (
-            "date",
-            "2026-12-24",
-            "December twenty fourth",
-            "十二月二十四号",
-        ),
+        ("date", "2026-12-24", "December twenty fourth", "十二月二十四号"),
         ("date", "2026-03-01", "March first", "三月一号"),
-        (
-            "date",
-            "2026-12-24T20:00:00Z",
-            "December twenty fifth",
-            "十二月二十五号",
-        ),
+        ("date", "2026-12-24T20:00:00Z", "December twenty fifth", "十二月二十五号"),
         ("date", "2026/10/31", "October thirty first", "十月三十一号"),
         ("time", "15:30", "three thirty p.m.", "下午三点三十分"),
         ("time", "00:05", "twelve oh five a.m.", "夜里零点零五分"),
         ("time", "2026-12-24 14:00", "two p.m.", "下午两点"),
-        (
-            "time",
-            "2026-12-24T01:10:00Z",
-            "nine ten a.m.",
-            "上午九点十分",
-        ),
+        ("time", "2026-12-24T01:10:00Z", "nine ten a.m.", "上午九点十分"),
     ];
 
     #[test]
@@ -510,10 +420,7 @@ mod tests {
                     voice: None,
                     language: Some(language),
                     own_words: None,
-                    parts: vec![TextPart::Value {
-                        name: "it".to_owned(),
-                        kind: ValueKind::parse(kind).expect(kind),
-                    }],
+                    parts: vec![TextPart::Value { name: "it".to_owned(), kind: ValueKind::parse(kind).expect(kind) }],
                 };
                 let said = render_text(&text, &values, "Asia/Shanghai");
                 assert_eq!(said, *wanted, "{kind} {value}");

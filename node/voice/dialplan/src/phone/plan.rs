@@ -44,29 +44,22 @@ impl Plan {
         // Bits 0 to 9 are the ranges with a significant leading zero, as in Italy.
         let starts_well = |starts: u128| !national.starts_with('0') || starts & 0x3ff != 0;
         subscribers.any(|&(length, starts)| length == national.len() && starts_well(starts))
-            || services
-                .any(|&(prefix, length)| length == national.len() && national.starts_with(prefix))
+            || services.any(|&(prefix, length)| length == national.len() && national.starts_with(prefix))
     }
 
     /// True for a full-length number in a fixed-line or mobile range. Guesses must pass this test.
     pub(super) fn is_plausible(&self, national: &str) -> bool {
-        let Some(start) = national
-            .get(..2)
-            .and_then(|start| start.parse::<u32>().ok())
-        else {
+        let Some(start) = national.get(..2).and_then(|start| start.parse::<u32>().ok()) else {
             return false;
         };
         let mut subscribers = self.subscribers.iter();
         national.len() >= self.typical_length
-            && subscribers
-                .any(|&(length, starts)| length == national.len() && (starts >> start) & 1 == 1)
+            && subscribers.any(|&(length, starts)| length == national.len() && (starts >> start) & 1 == 1)
     }
 
     /// The rest of a national number that starts with the trunk prefix.
     pub(super) fn strip_trunk_prefix<'n>(&self, national: &'n str) -> Option<&'n str> {
-        national
-            .strip_prefix(self.trunk_prefix)
-            .filter(|_| !self.trunk_prefix.is_empty())
+        national.strip_prefix(self.trunk_prefix).filter(|_| !self.trunk_prefix.is_empty())
     }
 
     /// The international form of a national number.

@@ -26,8 +26,7 @@ pub fn corrections(numbering: &Numbering, stored: E164) -> Vec<E164> {
         readings.extend(E164::from_digits(&format!("{country}{area}{national}")));
         readings.extend(E164::from_digits(&format!("{country}{digits}")));
     }
-    let heads =
-        (1..=EXTENSION_DIGITS_MAX).filter_map(|cut| digits.get(..digits.len().checked_sub(cut)?));
+    let heads = (1..=EXTENSION_DIGITS_MAX).filter_map(|cut| digits.get(..digits.len().checked_sub(cut)?));
     readings.extend(heads.filter_map(|head| validate(head).ok()));
     readings.retain(|number| is_plausible(*number));
     readings.sort_unstable();
@@ -43,26 +42,13 @@ pub fn malformed_ranges(numbering: &Numbering, real: E164) -> Vec<RangeInclusive
         return Vec::new();
     };
     let local = national.strip_prefix(area.as_str()).unwrap_or(national);
-    let exact = [
-        format!("{country}{digits}"),
-        format!("{country}{local}"),
-        national.to_owned(),
-    ];
+    let exact = [format!("{country}{digits}"), format!("{country}{local}"), national.to_owned()];
     let exact = exact.iter().filter_map(|form| E164::from_digits(form));
     let mut ranges: Vec<_> = exact.map(|number| number..=number).collect();
     for trunk_prefix in ["", plan.trunk_prefix] {
         for appended in 0..=EXTENSION_DIGITS_MAX {
-            let padded = |digit: &str| {
-                plan.number(&format!(
-                    "{trunk_prefix}{national}{}",
-                    digit.repeat(appended)
-                ))
-            };
-            ranges.extend(
-                padded("0")
-                    .zip(padded("9"))
-                    .map(|(first, last)| first..=last),
-            );
+            let padded = |digit: &str| plan.number(&format!("{trunk_prefix}{national}{}", digit.repeat(appended)));
+            ranges.extend(padded("0").zip(padded("9")).map(|(first, last)| first..=last));
         }
     }
     ranges

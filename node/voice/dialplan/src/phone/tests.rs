@@ -40,11 +40,7 @@ fn decoration_is_dropped() {
         "\u{202a}+49 89 99998123\u{202c}",
         "０８９－９９９９８１２３",
     ] {
-        assert_eq!(
-            parse(&site("DE"), text),
-            Ok(number("+498999998123")),
-            "{text}"
-        );
+        assert_eq!(parse(&site("DE"), text), Ok(number("+498999998123")), "{text}");
     }
 }
 
@@ -130,9 +126,6 @@ fn malformed_numbers_lead_to_the_real_one_and_back() {
         let (stored, real) = (number(stored), number(real));
         assert!(corrections(&site(name), stored).contains(&real), "{stored}");
         let ranges = malformed_ranges(&site(name), real);
-        assert!(
-            ranges.iter().any(|range| range.contains(&stored)),
-            "{stored}"
-        );
+        assert!(ranges.iter().any(|range| range.contains(&stored)), "{stored}");
     }
 }

@@ -41,9 +41,7 @@ pub(super) fn normalise(text: &str) -> String {
         | '\u{202a}'..='\u{202e}'
         | '\u{2060}'..='\u{2069}'
         | '\u{feff}' => None,
-        '\u{660}'..='\u{669}' | '\u{6f0}'..='\u{6f9}' => {
-            char::from_digit(u32::from(letter) & 0xf, 10)
-        }
+        '\u{660}'..='\u{669}' | '\u{6f0}'..='\u{6f9}' => char::from_digit(u32::from(letter) & 0xf, 10),
         '\u{2010}'..='\u{2015}' | '\u{2212}' | '\u{30fc}' => Some('-'),
         '\t' | '\u{a0}' | '\u{2000}'..='\u{200a}' | '\u{202f}' | '\u{3000}' => Some(' '),
         _ => Some(to_half_width(letter)),
@@ -53,10 +51,7 @@ pub(super) fn normalise(text: &str) -> String {
 
 /// The number in a normalised text, with its separators.
 pub(super) fn number_in(text: &str) -> Result<&str, Invalid> {
-    let text = text
-        .trim()
-        .trim_start_matches('=')
-        .trim_matches(['"', '\'', ' ']);
+    let text = text.trim().trim_start_matches('=').trim_matches(['"', '\'', ' ']);
     if text.contains(['e', 'E']) && text.replace(',', ".").parse::<f64>().is_ok() {
         return Err(Invalid::Scientific);
     }
@@ -77,8 +72,7 @@ fn strip_label(text: &str) -> Result<&str, Invalid> {
     };
     let start = text.find(|letter: char| letter.is_ascii_digit() || "+*#".contains(letter));
     let (label, number) = text.split_at(start.ok_or(Invalid::Syntax)?);
-    let is_attached =
-        label.ends_with(|last: char| last.is_ascii_alphabetic() || "-_".contains(last));
+    let is_attached = label.ends_with(|last: char| last.is_ascii_alphabetic() || "-_".contains(last));
     if is_attached && !number.starts_with('+') && !label.eq_ignore_ascii_case("tel") {
         return Err(Invalid::Syntax);
     }
@@ -105,8 +99,7 @@ fn is_remark(number: &str, suffix: &str) -> bool {
     if number.ends_with(['(', '[']) {
         return count_digits(suffix) <= REMARK_DIGITS_MAX;
     }
-    let is_apart = number.ends_with(' ')
-        || suffix.starts_with(|first: char| !first.is_ascii() || ",;".contains(first));
+    let is_apart = number.ends_with(' ') || suffix.starts_with(|first: char| !first.is_ascii() || ",;".contains(first));
     let masks_digits = suffix.chars().all(|letter| "xX*?… ".contains(letter));
     is_apart && !masks_digits && count_digits(suffix) == 0
 }

@@ -21,34 +21,22 @@ pub fn measure(sounds: &Sounds, scale: f64) {
     let mut offer_call = || {
         let is_admitted = engine.admit(MediaWorkload::Transcoding);
         if is_admitted {
-            let call = open_legs(
-                &engine,
-                &phones,
-                &[Codec::Opus, Codec::Pcmu],
-                sounds,
-                &mut lines,
-            );
+            let call = open_legs(&engine, &phones, &[Codec::Opus, Codec::Pcmu], sounds, &mut lines);
             engine.bridge(call[0], call[1]).expect("connects");
             legs.extend(call);
         }
         phones.talk(&lines, ARRIVAL_INTERVAL);
         is_admitted
     };
-    assert!(
-        (0..CALLS_MAX).any(|_| !offer_call()),
-        "admission control refused no call"
-    );
+    assert!((0..CALLS_MAX).any(|_| !offer_call()), "admission control refused no call");
     let (before, began) = (processor_time("self", "media-"), Instant::now());
     while began.elapsed() < hold {
         offer_call();
     }
-    let percent =
-        100.0 * (processor_time("self", "media-") - before).div_duration_f64(began.elapsed());
+    let percent = 100.0 * (processor_time("self", "media-") - before).div_duration_f64(began.elapsed());
     let missed = phones.hang_up();
     // Loss concealment replaces packets that the engine dropped, so the phones' count alone would hide them.
-    let accepted = legs
-        .iter()
-        .map(|leg| engine.stats(*leg).expect("open").packets_received);
+    let accepted = legs.iter().map(|leg| engine.stats(*leg).expect("open").packets_received);
     let dropped = missed.sent.saturating_sub(accepted.sum());
     engine.stop();
     drain.join().expect("took all events");

@@ -88,13 +88,7 @@ impl Phones {
         }
         let over = Arc::new(AtomicBool::new(false));
         let ear = socket.try_clone().expect("clones");
-        Self {
-            socket,
-            listener: listen(ear, &over),
-            over,
-            sent: 0,
-            rounds: 0,
-        }
+        Self { socket, listener: listen(ear, &over), over, sent: 0, rounds: 0 }
     }
 
     /// The address that all of them have.
@@ -167,9 +161,7 @@ fn key(since: usize, length: u32) -> [u8; 4] {
 
 fn listen(socket: UdpSocket, over: &Arc<AtomicBool>) -> JoinHandle<Received> {
     let over = Arc::clone(over);
-    socket
-        .set_read_timeout(Some(Duration::from_millis(50)))
-        .expect("sets");
+    socket.set_read_timeout(Some(Duration::from_millis(50))).expect("sets");
     std::thread::spawn(move || {
         let mut bytes = [0; 1_500];
         let mut received = Received::default();
@@ -199,8 +191,5 @@ pub fn processor_time(process: &str, prefix: &str) -> Duration {
 
 /// A number from the environment, or the usual one.
 pub fn setting(name: &str, usual: u64) -> u64 {
-    std::env::var(name)
-        .ok()
-        .and_then(|text| text.parse().ok())
-        .unwrap_or(usual)
+    std::env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(usual)
 }

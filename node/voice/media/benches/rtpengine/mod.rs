@@ -45,11 +45,7 @@ impl Rtpengine {
         control.connect((HOST, CONTROL)).expect("connects");
         let wait = Duration::from_millis(100);
         control.set_read_timeout(Some(wait)).expect("sets");
-        let mut engine = Self {
-            process,
-            control,
-            cookie: 0,
-        };
+        let mut engine = Self { process, control, cookie: 0 };
         let give_up = Instant::now() + PATIENCE;
         while engine.ask(&[("command", "ping")]).is_none() {
             assert!(Instant::now() < give_up, "rtpengine does not answer");
@@ -70,11 +66,7 @@ impl Rtpengine {
              m=audio {port} RTP/AVP 0\r\na=rtpmap:0 PCMU/8000\r\n"
         );
         let id = format!("call-{number}");
-        let caller = [
-            ("call-id", id.as_str()),
-            ("from-tag", "a"),
-            ("sdp", sdp.as_str()),
-        ];
+        let caller = [("call-id", id.as_str()), ("from-tag", "a"), ("sdp", sdp.as_str())];
         let offer = [&caller[..], &[("command", "offer")]].concat();
         let answer = [&caller[..], &[("command", "answer"), ("to-tag", "b")]].concat();
         [offer, answer].map(|command| {
@@ -94,9 +86,7 @@ impl Rtpengine {
         self.cookie += 1;
         let cookie = format!("{} ", self.cookie);
         let text = |text: &str| format!("{}:{text}", text.len());
-        let pairs = command
-            .iter()
-            .flat_map(|(key, value)| [text(key), text(value)]);
+        let pairs = command.iter().flat_map(|(key, value)| [text(key), text(value)]);
         let message = format!("{cookie}d{}e", pairs.collect::<String>());
         self.control.send(message.as_bytes()).ok()?;
         let mut bytes = [0; 4_096];

@@ -10,8 +10,7 @@ use std::error::Error;
 use rig::{LISTENER, Rig, TALKER, Timed};
 use strowger_media::Codec;
 
-const USAGE: &str =
-    "usage: replay recording|bridge|conference TALKER_PAYLOAD_TYPE LISTENER_PAYLOAD_TYPE";
+const USAGE: &str = "usage: replay recording|bridge|conference TALKER_PAYLOAD_TYPE LISTENER_PAYLOAD_TYPE";
 /// Time for the buffers to drain after the last packet.
 const DRAIN_MS: u64 = 400;
 
@@ -20,12 +19,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let [path, talker, listener] = arguments.as_slice() else {
         return Err(USAGE.into());
     };
-    let codec = |name: &str| {
-        Codec::ALL
-            .into_iter()
-            .find(|codec| name.parse() == Ok(codec.payload_type()))
-            .ok_or(USAGE)
-    };
+    let codec = |name: &str| Codec::ALL.into_iter().find(|codec| name.parse() == Ok(codec.payload_type())).ok_or(USAGE);
     let mut rig = Rig::new([codec(talker)?, codec(listener)?]);
     match path.as_str() {
         "recording" => rig.record(&[TALKER]),
@@ -40,19 +34,14 @@ fn main() -> Result<(), Box<dyn Error>> {
     for line in std::io::stdin().lines() {
         let line = line?;
         let (ms, bytes) = line.split_once(' ').ok_or("expected a time and a packet")?;
-        packets.push((
-            ms.parse()?,
-            bytes.split(' ').map(str::parse).collect::<Result<_, _>>()?,
-        ));
+        packets.push((ms.parse()?, bytes.split(' ').map(str::parse).collect::<Result<_, _>>()?));
     }
     packets.sort_by_key(|(ms, _)| *ms);
     rig.run(&packets, packets.last().map_or(0, |(ms, _)| ms + DRAIN_MS));
     if path == "recording" {
         println!("{:?}", rig.stop_recording());
     } else {
-        rig.received[1]
-            .iter()
-            .for_each(|(_, packet)| println!("{packet:?}"));
+        rig.received[1].iter().for_each(|(_, packet)| println!("{packet:?}"));
     }
     Ok(())
 }

@@ -39,24 +39,14 @@ impl Rig {
             media.engine.configure(leg, agreed).expect("configures");
             socket
         });
-        let mut rig = Self {
-            media,
-            sockets,
-            received: Default::default(),
-            start,
-            now_ms: 0,
-            sent: 0,
-        };
+        let mut rig = Self { media, sockets, received: Default::default(), start, now_ms: 0, sent: 0 };
         rig.step();
         rig
     }
 
     /// Records these legs on the first channel.
     pub fn record(&self, legs: &[LegKey]) {
-        self.media
-            .recorder
-            .record(RECORDING, 0, [legs, &[]])
-            .expect("records");
+        self.media.recorder.record(RECORDING, 0, [legs, &[]]).expect("records");
     }
 
     /// Runs until `end_ms`. The talker sends the packets that fall into this span; they are sorted by time.
@@ -90,21 +80,13 @@ impl Rig {
     fn step(&mut self) {
         let began = Instant::now();
         loop {
-            self.media
-                .run(self.start + Duration::from_millis(self.now_ms));
+            self.media.run(self.start + Duration::from_millis(self.now_ms));
             let totals = self.media.engine.totals();
-            let received = self
-                .received
-                .iter()
-                .map(|packets| packets.len() as u64)
-                .sum();
+            let received = self.received.iter().map(|packets| packets.len() as u64).sum();
             if (totals.packets_received, totals.packets_sent) == (self.sent, received) {
                 return;
             }
-            assert!(
-                began.elapsed() < TIMEOUT,
-                "a packet was dropped: {totals:?}"
-            );
+            assert!(began.elapsed() < TIMEOUT, "a packet was dropped: {totals:?}");
             let mut bytes = [0; 1_500];
             for (socket, packets) in self.sockets.iter().zip(&mut self.received) {
                 while let Ok(length) = socket.recv(&mut bytes) {

@@ -1,8 +1,7 @@
 //! Decodes GSM 06.10 in both of Asterisk's framings: headerless `.gsm`, and Microsoft's WAV49.
 
 use oxideav_gsm::{
-    DecoderState, FRAME_SAMPLES, GSM_BYTE_FRAME_LEN, MSGSM_BLOCK_LEN, MSGSM_BLOCK_SAMPLES,
-    UnpackedFrame,
+    DecoderState, FRAME_SAMPLES, GSM_BYTE_FRAME_LEN, MSGSM_BLOCK_LEN, MSGSM_BLOCK_SAMPLES, UnpackedFrame,
 };
 
 use super::{ClipError, check_length, check_rate, damaged_error};
@@ -11,10 +10,7 @@ use crate::resample::Resampler;
 
 /// Decodes frames of 33 bytes, each starting with a signature.
 pub(super) fn decode_raw(bytes: &[u8]) -> Result<Vec<i16>, ClipError> {
-    check_length(
-        bytes.len() / GSM_BYTE_FRAME_LEN * FRAME_SAMPLES,
-        SAMPLE_RATE,
-    )?;
+    check_length(bytes.len() / GSM_BYTE_FRAME_LEN * FRAME_SAMPLES, SAMPLE_RATE)?;
     let (mut decoder, mut pcm) = (DecoderState::new(), Vec::new());
     for frame in bytes.chunks(GSM_BYTE_FRAME_LEN) {
         let frame = UnpackedFrame::from_gsm_byte_frame(frame)
@@ -33,9 +29,7 @@ pub(super) fn decode_wav49(bytes: &[u8], rate: u32) -> Result<Vec<i16>, ClipErro
     }
     let (mut decoder, mut mono) = (DecoderState::new(), Resampler::new(rate));
     // Asterisk and SoX may count the RIFF pad byte in the chunk's length.
-    let blocks = bytes
-        .chunks(MSGSM_BLOCK_LEN)
-        .filter(|block| block.len() > 1);
+    let blocks = bytes.chunks(MSGSM_BLOCK_LEN).filter(|block| block.len() > 1);
     for (index, block) in blocks.enumerate() {
         let (first, second) = UnpackedFrame::pair_from_msgsm_block(block)
             .map_err(|_| damaged_error(index * MSGSM_BLOCK_SAMPLES, rate, "truncated GSM block"))?;

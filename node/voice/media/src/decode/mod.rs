@@ -60,10 +60,7 @@ pub(crate) fn read(name: &str, bytes: &[u8]) -> Result<Vec<i16>, ClipError> {
 pub(crate) fn damaged_error(samples: usize, rate: u32, why: &str) -> ClipError {
     let rate = usize::try_from(rate.max(1)).unwrap_or(1);
     let ms = samples % rate * 1_000 / rate;
-    ClipError::Damaged {
-        seconds: format!("{}.{ms:03}", samples / rate),
-        why: why.to_owned(),
-    }
+    ClipError::Damaged { seconds: format!("{}.{ms:03}", samples / rate), why: why.to_owned() }
 }
 
 pub(crate) fn check_length(samples: usize, rate: u32) -> Result<(), ClipError> {
@@ -78,16 +75,12 @@ fn check_rate(rate: u32) -> Result<(), ClipError> {
     if resample::is_supported(rate) {
         return Ok(());
     }
-    Err(ClipError::UnsupportedFormat(format!(
-        "sample rate {rate} Hz"
-    )))
+    Err(ClipError::UnsupportedFormat(format!("sample rate {rate} Hz")))
 }
 
 fn reason(error: &Error) -> String {
     match error {
-        Error::IoError(error) if error.kind() == ErrorKind::UnexpectedEof => {
-            "unexpected end of file".to_owned()
-        }
+        Error::IoError(error) if error.kind() == ErrorKind::UnexpectedEof => "unexpected end of file".to_owned(),
         Error::ResetRequired => "chained audio streams are not supported".to_owned(),
         _ => error.to_string(),
     }
@@ -122,10 +115,7 @@ fn probe(container: Container) -> Probe {
 }
 
 /// Decodes the default audio track with Symphonia.
-fn decode_container(
-    container: Container,
-    source: Box<dyn MediaSource + '_>,
-) -> Result<Vec<i16>, ClipError> {
+fn decode_container(container: Container, source: Box<dyn MediaSource + '_>) -> Result<Vec<i16>, ClipError> {
     let open_error = |error: Error| match error {
         Error::Unsupported(_) => container.unsupported(),
         other => damaged_error(0, 1, &reason(&other)),
@@ -149,11 +139,7 @@ fn decode_container(
     let decoder = symphonia::default::get_codecs().make_audio_decoder(params, &options);
     let decoder = decoder.map_err(open_error)?;
     // An MP4 container may state another rate than its codec produces, as with HE-AAC.
-    let rate = decoder
-        .codec_params()
-        .sample_rate
-        .or(params.sample_rate)
-        .unwrap_or(0);
+    let rate = decoder.codec_params().sample_rate.or(params.sample_rate).unwrap_or(0);
     check_rate(rate)?;
     let is_comparable = is_exact && params.sample_rate == Some(rate);
     let samples = track.num_frames.filter(|_| is_comparable).unwrap_or(0);

@@ -44,8 +44,7 @@ impl<'a> Riff<'a> {
         while let Some((header, body)) = rest.split_at_checked(8) {
             let (length, is_data) = (length_at(header, 4), header.starts_with(b"data"));
             // FFmpeg writes 0xffffffff, SoX and eSpeak about 0x7ffff000, and others 0.
-            let is_placeholder =
-                length > limits::AUDIO_FILE_BYTES_MAX || (length == 0 && !is_finalised);
+            let is_placeholder = length > limits::AUDIO_FILE_BYTES_MAX || (length == 0 && !is_finalised);
             let is_piped = is_data && is_placeholder;
             let length = if is_piped { body.len() } else { length };
             let Some(chunk) = body.get(..length) else {
@@ -55,11 +54,7 @@ impl<'a> Riff<'a> {
                 return Err(damaged_error(present, bytes_per_second, &why));
             };
             if is_data && format.len() >= 16 {
-                return Ok(Self {
-                    format,
-                    samples: chunk,
-                    is_piped,
-                });
+                return Ok(Self { format, samples: chunk, is_piped });
             }
             if header.starts_with(b"fmt ") {
                 format = chunk;
@@ -67,11 +62,7 @@ impl<'a> Riff<'a> {
             // Chunks are padded to even lengths.
             rest = body.get(length + length % 2..).unwrap_or_default();
         }
-        Err(damaged_error(
-            0,
-            1,
-            "the WAV file lacks a `fmt ` or `data` chunk",
-        ))
+        Err(damaged_error(0, 1, "the WAV file lacks a `fmt ` or `data` chunk"))
     }
 
     /// True for integer PCM or G.711 with an exact length.
@@ -107,15 +98,9 @@ impl<'a> Riff<'a> {
             _ => {}
         }
         // Symphonia skips a short final ADPCM block, so it is padded and the excess audio trimmed.
-        let padding = if is_adpcm {
-            length.next_multiple_of(block) - length
-        } else {
-            0
-        };
+        let padding = if is_adpcm { length.next_multiple_of(block) - length } else { 0 };
         let header = Cursor::new(self.header(is_adpcm, length + padding));
-        let file = header
-            .chain(self.samples)
-            .chain(repeat(0).take(padding as u64));
+        let file = header.chain(self.samples).chain(repeat(0).take(padding as u64));
         let mut pcm = decode_container(Container::Wav, Box::new(ReadOnlySource::new(file)))?;
         let excess = padding * 2 / channels * SAMPLE_RATE as usize / rate as usize;
         pcm.truncate(pcm.len().saturating_sub(excess));

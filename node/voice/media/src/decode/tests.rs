@@ -28,12 +28,7 @@ fn file(format: [u16; 3], rate: u32, body: &[u8]) -> Vec<u8> {
     let mut fmt = [tag.to_le_bytes(), channels.to_le_bytes()].concat();
     fmt.extend([rate.to_le_bytes(), (rate * u32::from(align)).to_le_bytes()].concat());
     fmt.extend([align.to_le_bytes(), bits.to_le_bytes()].concat());
-    let chunks = [
-        chunk(b"fmt ", &fmt),
-        chunk(b"LIST", b"odd"),
-        chunk(b"data", body),
-    ]
-    .concat();
+    let chunks = [chunk(b"fmt ", &fmt), chunk(b"LIST", b"odd"), chunk(b"data", body)].concat();
     chunk(b"RIFF", &[b"WAVE".as_slice(), &chunks].concat())
 }
 
@@ -43,18 +38,9 @@ fn pcm_and_g711_mono_and_stereo_are_read() {
     assert_eq!(read(&sixteen), Ok(vec![1, i16::MIN]));
     let stereo = file([PCM, 2, 16], 8_000, &[10, 0, 30, 0]);
     assert_eq!(read(&stereo), Ok(vec![20]));
-    assert_eq!(
-        read(&file([PCM, 1, 8], 8_000, &[128, 129])),
-        Ok(vec![0, 256])
-    );
-    assert_eq!(
-        read(&file([PCM, 1, 24], 8_000, &[9, 2, 1])),
-        Ok(vec![0x102])
-    );
-    assert_eq!(
-        read(&file([MU_LAW, 1, 8], 8_000, &[0xff, 0x00])),
-        Ok(vec![0, -32_124])
-    );
+    assert_eq!(read(&file([PCM, 1, 8], 8_000, &[128, 129])), Ok(vec![0, 256]));
+    assert_eq!(read(&file([PCM, 1, 24], 8_000, &[9, 2, 1])), Ok(vec![0x102]));
+    assert_eq!(read(&file([MU_LAW, 1, 8], 8_000, &[0xff, 0x00])), Ok(vec![0, -32_124]));
     assert_eq!(read(&file([A_LAW, 1, 8], 8_000, &[0xd5])), Ok(vec![8]));
     let slow = file([PCM, 1, 16], 16_000, &[0; 64]);
     assert_eq!(read(&slow).map(|pcm| pcm.len()), Ok(16));
@@ -86,10 +72,7 @@ fn float_and_stereo_g711_are_decoded() {
     assert_eq!(read(&single), Ok(vec![16_384]));
     let double = file([FLOAT, 1, 64], 8_000, &(-0.25_f64).to_le_bytes());
     assert_eq!(read(&double), Ok(vec![-8_192]));
-    assert_eq!(
-        read(&file([MU_LAW, 2, 8], 8_000, &[0, 0])),
-        Ok(vec![-32_124])
-    );
+    assert_eq!(read(&file([MU_LAW, 2, 8], 8_000, &[0, 0])), Ok(vec![-32_124]));
 }
 
 #[test]
@@ -108,15 +91,8 @@ fn piped_wav_is_read_to_its_end() {
 fn a_short_final_adpcm_block_is_decoded() {
     // IMA ADPCM, mono, 8 kHz, with 505 samples in a block of 256 bytes.
     let format = [0x11_u16, 1, 8_000, 0, 4_055, 0, 256, 4, 2, 505].map(u16::to_le_bytes);
-    let chunks = [
-        b"WAVE".to_vec(),
-        chunk(b"fmt ", &format.concat()),
-        chunk(b"data", &[0; 256 + 24]),
-    ];
-    assert_eq!(
-        read(&chunk(b"RIFF", &chunks.concat())),
-        Ok(vec![0; 505 + 41])
-    );
+    let chunks = [b"WAVE".to_vec(), chunk(b"fmt ", &format.concat()), chunk(b"data", &[0; 256 + 24])];
+    assert_eq!(read(&chunk(b"RIFF", &chunks.concat())), Ok(vec![0; 505 + 41]));
 }
 
 #[test]
@@ -142,16 +118,8 @@ fn rejections_name_the_format_or_fault() {
         ("a.wav", file([PCM, 0, 16], 8_000, &[0; 2]), "0 channels"),
         ("a.wav", file([PCM, 1, 64], 8_000, &[0; 8]), "64-bit PCM"),
         ("a.wav", file([PCM, 1, 16], 44_101, &[0; 2]), "44101 Hz"),
-        (
-            "a.WAV",
-            file([0x31, 2, 0], 8_000, &[0; 130]),
-            "multichannel",
-        ),
-        (
-            "a.WAV",
-            file([0x31, 1, 0], 8_000, &[0; 70]),
-            "truncated GSM",
-        ),
+        ("a.WAV", file([0x31, 2, 0], 8_000, &[0; 130]), "multichannel"),
+        ("a.WAV", file([0x31, 1, 0], 8_000, &[0; 70]), "truncated GSM"),
         ("a.WAV", file([0x31, 1, 0], 8_000, &[]), "no audio"),
         ("a.gsm", vec![0xd8; 40], "after 0.020 s"),
         ("a.gsm", vec![0; 33], "GSM frame"),

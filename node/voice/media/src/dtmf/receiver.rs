@@ -63,11 +63,7 @@ impl DigitReceiver {
     }
 
     /// Reads an event packet. It can end two digits: the one before, if its end packets were lost, and its own.
-    pub(crate) fn receive(
-        &mut self,
-        packet: &Packet<'_>,
-        now: Instant,
-    ) -> (EventPosition, [Option<ReceivedDigit>; 2]) {
+    pub(crate) fn receive(&mut self, packet: &Packet<'_>, now: Instant) -> (EventPosition, [Option<ReceivedDigit>; 2]) {
         let Some(mut report) = Report::parse(packet, now) else {
             return (EventPosition::Stray, [None, None]);
         };
@@ -80,9 +76,7 @@ impl DigitReceiver {
                 before = self.finish();
                 (self.previous, self.pending) = (self.latest, Some(0));
             }
-            EventPosition::Segment => {
-                self.pending = self.pending.map(|sum| sum.saturating_add(SEGMENT))
-            }
+            EventPosition::Segment => self.pending = self.pending.map(|sum| sum.saturating_add(SEGMENT)),
             EventPosition::Within => {
                 report.duration = report.duration.max(latest.duration);
                 report.end |= latest.end;
@@ -127,16 +121,10 @@ impl DigitReceiver {
             return EventPosition::Start;
         }
         if report.identity() == latest.identity() {
-            return if report.presses_again(latest) {
-                EventPosition::Start
-            } else {
-                EventPosition::Within
-            };
+            return if report.presses_again(latest) { EventPosition::Start } else { EventPosition::Within };
         }
         let step = report.timestamp.wrapping_sub(latest.timestamp);
-        let is_previous = self
-            .previous
-            .is_some_and(|previous| previous.identity() == report.identity());
+        let is_previous = self.previous.is_some_and(|previous| previous.identity() == report.identity());
         let is_repeated = is_previous && !report.marker && (report.end || step != 0);
         let is_reordered = !report.follows(latest) && (step as i32) <= 0;
         let is_full = !latest.end && latest.duration > SEGMENT / 2;

@@ -117,11 +117,7 @@ impl Assembler {
         self.push(0x61 | width as u8, (to, base), offset, 0);
     }
 
-    pub(super) fn store(
-        &mut self,
-        MemoryOperand(base, offset, width): MemoryOperand,
-        from: Register,
-    ) {
+    pub(super) fn store(&mut self, MemoryOperand(base, offset, width): MemoryOperand, from: Register) {
         self.push(0x63 | width as u8, (base, from), offset, 0);
     }
 
@@ -136,12 +132,7 @@ impl Assembler {
         self.store(place, from);
     }
 
-    pub(super) fn atomic(
-        &mut self,
-        how: Atomic,
-        MemoryOperand(base, offset, _): MemoryOperand,
-        with: Register,
-    ) {
+    pub(super) fn atomic(&mut self, how: Atomic, MemoryOperand(base, offset, _): MemoryOperand, with: Register) {
         self.push(0xdb, (base, with), offset, how as i32);
     }
 
@@ -204,16 +195,7 @@ impl Assembler {
     }
 
     fn push(&mut self, code: u8, (to, from): (Register, Register), offset: i16, immediate: i32) {
-        let (low, high) = if cfg!(target_endian = "little") {
-            (to, from)
-        } else {
-            (from, to)
-        };
-        self.instructions.push(Instruction {
-            code,
-            registers: (high as u8) << 4 | low as u8,
-            offset,
-            immediate,
-        });
+        let (low, high) = if cfg!(target_endian = "little") { (to, from) } else { (from, to) };
+        self.instructions.push(Instruction { code, registers: (high as u8) << 4 | low as u8, offset, immediate });
     }
 }

@@ -13,8 +13,7 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 use nix::ifaddrs::{InterfaceAddress, getifaddrs};
 use nix::net::if_::if_nametoindex;
 use rtnetlink::packet_core::{
-    NLM_F_ACK, NLM_F_CREATE, NLM_F_EXCL, NLM_F_REPLACE, NLM_F_REQUEST, NetlinkMessage,
-    NetlinkPayload,
+    NLM_F_ACK, NLM_F_CREATE, NLM_F_EXCL, NLM_F_REPLACE, NLM_F_REQUEST, NetlinkMessage, NetlinkPayload,
 };
 use rtnetlink::packet_route::route::{RouteAddress, RouteAttribute, RouteMessage, RouteType};
 use rtnetlink::packet_route::tc::{
@@ -51,15 +50,9 @@ impl Interfaces {
             Some((handle, UnixDatagram::bind_addr(&name.ok()?).ok()?))
         };
         let claimed = (1..=limits::KERNEL_RELAYS_MAX).find_map(claim);
-        let (handle, _claim) = claimed
-            .ok_or_else(|| io::Error::other("too many nodes on this host use the kernel relay"))?;
-        Ok(Self {
-            socket: Socket::new(NETLINK_ROUTE)?,
-            program,
-            handle,
-            _claim,
-            attached: BTreeSet::new(),
-        })
+        let (handle, _claim) =
+            claimed.ok_or_else(|| io::Error::other("too many nodes on this host use the kernel relay"))?;
+        Ok(Self { socket: Socket::new(NETLINK_ROUTE)?, program, handle, _claim, attached: BTreeSet::new() })
     }
 
     /// The interface by which the socket of a leg sends to its phone.
@@ -98,10 +91,7 @@ impl Interfaces {
     pub(super) fn add_qdisc(&self, interface: u32) -> io::Result<()> {
         let mut discipline = TcMessage::with_index(interface as i32);
         discipline.header.parent = TcHandle::CLSACT;
-        discipline.header.handle = TcHandle {
-            minor: 0,
-            ..TcHandle::CLSACT
-        };
+        discipline.header.handle = TcHandle { minor: 0, ..TcHandle::CLSACT };
         discipline.attributes = vec![TcAttribute::Kind("clsact".to_owned())];
         let discipline = RouteNetlinkMessage::NewQueueDiscipline(discipline);
         match self.ask(discipline, NLM_F_ACK | NLM_F_CREATE | NLM_F_EXCL) {
@@ -140,10 +130,7 @@ impl Interfaces {
 
     fn filter(&self, interface: u32) -> TcMessage {
         let mut filter = TcMessage::with_index(interface as i32);
-        filter.header.parent = TcHandle {
-            minor: TcHandle::MIN_INGRESS,
-            ..TcHandle::CLSACT
-        };
+        filter.header.parent = TcHandle { minor: TcHandle::MIN_INGRESS, ..TcHandle::CLSACT };
         filter.header.handle = u32::from(self.handle).into();
         filter.header.info = PRIORITY << 16 | u32::from((libc::ETH_P_IP as u16).to_be());
         filter.attributes = vec![TcAttribute::Kind(TcFilterBpf::KIND.to_owned())];
@@ -151,11 +138,7 @@ impl Interfaces {
     }
 
     /// Sends a request that has exactly one answer. `None` if that is a mere acknowledgement.
-    fn ask(
-        &self,
-        request: RouteNetlinkMessage,
-        flags: u16,
-    ) -> io::Result<Option<RouteNetlinkMessage>> {
+    fn ask(&self, request: RouteNetlinkMessage, flags: u16) -> io::Result<Option<RouteNetlinkMessage>> {
         let mut request = NetlinkMessage::from(request);
         request.header.flags = NLM_F_REQUEST | flags;
         request.finalize();
@@ -180,10 +163,7 @@ pub(super) fn interface_with(address: IpAddr) -> Option<u32> {
         let own = one.address.as_ref().and_then(|own| own.as_sockaddr_in());
         own.is_some_and(|own| own.ip() == address)
     };
-    let name = getifaddrs()
-        .ok()?
-        .find(has_it)
-        .map(|one| one.interface_name);
+    let name = getifaddrs().ok()?.find(has_it).map(|one| one.interface_name);
     let name = name.or_else(|| address.is_loopback().then(|| "lo".to_owned()))?;
     if_nametoindex(name.as_str()).ok()
 }

@@ -63,8 +63,7 @@ impl RtpBase {
         let kind = 0x8000 | u32::from(first.payload_type);
         self.kind.store(kind, Relaxed);
         self.sequence.store(sequence.into(), Relaxed);
-        self.timestamp
-            .store(first.timestamp.wrapping_sub(timestamp), Relaxed);
+        self.timestamp.store(first.timestamp.wrapping_sub(timestamp), Relaxed);
         self.ssrc.store(first.ssrc, Relaxed);
     }
 }
@@ -104,13 +103,7 @@ pub(crate) struct RelayEntry {
 
 impl RelayEntry {
     pub(super) fn new(relay: Arc<KernelRelay>, number: u32, ends: RtpEndpoints) -> Self {
-        Self {
-            relay,
-            number,
-            ends,
-            taken: 0,
-            lead: 0,
-        }
+        Self { relay, number, ends, taken: 0, lead: 0 }
     }
 
     pub(crate) fn endpoints(&self) -> RtpEndpoints {

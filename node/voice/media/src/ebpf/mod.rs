@@ -100,10 +100,7 @@ impl KernelRelay {
     }
 
     fn load(own: IpAddr) -> io::Result<(Arc<Self>, JoinHandle<()>)> {
-        let (table, records) = (
-            RelayIndexMap::new(limits::LANES)?,
-            RelayRecordMap::new(limits::LANES)?,
-        );
+        let (table, records) = (RelayIndexMap::new(limits::LANES)?, RelayRecordMap::new(limits::LANES)?);
         let scratch = system::create_scratch_map()?;
         let program = system::load_program(&program::assemble(&Maps {
             table: table.descriptor(),
@@ -120,19 +117,8 @@ impl KernelRelay {
             let _ = freed.try_send(number);
         }
         let (requests, inbox) = unbounded();
-        let relay = Arc::new(Self {
-            records,
-            free,
-            requests,
-            origin: (Instant::now(), system::monotonic_ns()),
-        });
-        let mut keeper = Keeper {
-            relay: Arc::clone(&relay),
-            table,
-            interfaces,
-            refused: BTreeSet::new(),
-            freed,
-        };
+        let relay = Arc::new(Self { records, free, requests, origin: (Instant::now(), system::monotonic_ns()) });
+        let mut keeper = Keeper { relay: Arc::clone(&relay), table, interfaces, refused: BTreeSet::new(), freed };
         let thread = Builder::new().name("media-kernel".to_owned());
         let run = move || strowger_supervisor::run_blocking("media-kernel", || keeper.run(&inbox));
         Ok((relay, thread.spawn(run)?))

@@ -174,13 +174,9 @@ fn expect_next_packet(code: &mut Assembler) {
     expect_on_wire(code, received(at::LENGTH, U16));
     code.compute(R1, Add, -(IP_HEADER as i32));
     expect_on_wire(code, received(at::UDP_LENGTH, U16));
-    each_field_of_rtp(
-        code,
-        offset_of!(RelayRecord, received),
-        |code, at, width| {
-            expect_on_wire(code, received(at, width));
-        },
-    );
+    each_field_of_rtp(code, offset_of!(RelayRecord, received), |code, at, width| {
+        expect_on_wire(code, received(at, width));
+    });
 }
 
 /// Writes the new headers to the scratch memory. The checksums are still the old ones.
@@ -218,10 +214,7 @@ fn count(code: &mut Assembler) {
     code.compute(COUNT, ShiftLeft, 3);
     code.compute(R1, Set, LANE);
     code.compute(R1, Add, COUNT);
-    code.store(
-        MemoryOperand(R1, offset_of!(RelayRecord, arrivals) as i16, U64),
-        R0,
-    );
+    code.store(MemoryOperand(R1, offset_of!(RelayRecord, arrivals) as i16, U64), R0);
     code.compute(R0, Set, STATE);
     code.compute(R1, Set, STATE);
     code.compute(R1, Add, 2);
@@ -240,15 +233,10 @@ fn send(code: &mut Assembler) {
     let udp = (helper::L4_CSUM_REPLACE, at::UDP_CHECKSUM);
     let optional = helper::F_MARK_MANGLED_0;
     let pseudo_header = optional | helper::F_PSEUDO_HDR;
-    for ((replace, checksum), changed, flags) in [
-        (ip, 0..at::PORTS, 0),
-        (udp, at::ADDRESSES..at::PORTS, pseudo_header),
-        (udp, at::PORTS..at::END, optional),
-    ] {
-        let (old, new) = (
-            Address(SCRATCH, RECEIVED + changed.start),
-            Address(SCRATCH, SENT + changed.start),
-        );
+    for ((replace, checksum), changed, flags) in
+        [(ip, 0..at::PORTS, 0), (udp, at::ADDRESSES..at::PORTS, pseudo_header), (udp, at::PORTS..at::END, optional)]
+    {
+        let (old, new) = (Address(SCRATCH, RECEIVED + changed.start), Address(SCRATCH, SENT + changed.start));
         let length = Number((changed.end - changed.start).into());
         code.call(helper::CSUM_DIFF, &[old, length, new, length, Number(0)]);
         let checksum = Number(ETHERNET_HEADER + i32::from(checksum));
@@ -262,11 +250,7 @@ fn send(code: &mut Assembler) {
 
 /// Computes in `R1` each field of the RTP header that the stream at this offset of the record has for the present
 /// packet. `then` is given the field's place in the headers.
-fn each_field_of_rtp(
-    code: &mut Assembler,
-    stream: usize,
-    then: impl Fn(&mut Assembler, i16, Width),
-) {
+fn each_field_of_rtp(code: &mut Assembler, stream: usize, then: impl Fn(&mut Assembler, i16, Width)) {
     let field = |offset: usize| MemoryOperand(LANE, (stream + offset) as i16, U32);
     load_count(code);
     code.load(R1, field(offset_of!(RtpBase, kind)));

@@ -81,12 +81,7 @@ impl RelayIndexMap {
     }
 
     fn change(&self, command: libc::c_int, key: &Key, value: u64) -> io::Result<()> {
-        let request = MapElement {
-            map: self.0.as_raw_fd() as u32,
-            padding: 0,
-            key: address(key),
-            value,
-        };
+        let request = MapElement { map: self.0.as_raw_fd() as u32, padding: 0, key: address(key), value };
         bpf(command, &request).map(drop)
     }
 }
@@ -165,24 +160,13 @@ pub(super) fn load_program(instructions: &[Instruction]) -> io::Result<OwnedFd> 
 pub(super) fn monotonic_ns() -> u64 {
     let mut time = libc::timespec::default();
     // SAFETY: writes one time value that lives during the call.
-    unsafe {
-        libc::syscall(
-            libc::SYS_clock_gettime,
-            libc::CLOCK_MONOTONIC,
-            &raw mut time,
-        )
-    };
+    unsafe { libc::syscall(libc::SYS_clock_gettime, libc::CLOCK_MONOTONIC, &raw mut time) };
     time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64
 }
 
 fn map<K, V>(kind: u32, entries: u32, flags: u32) -> io::Result<OwnedFd> {
-    let request = MapCreate {
-        kind,
-        key_bytes: size_of::<K>() as u32,
-        value_bytes: size_of::<V>() as u32,
-        entries,
-        flags,
-    };
+    let request =
+        MapCreate { kind, key_bytes: size_of::<K>() as u32, value_bytes: size_of::<V>() as u32, entries, flags };
     owned_fd(bpf(MAP_CREATE, &request)?)
 }
 

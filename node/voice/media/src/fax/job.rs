@@ -64,9 +64,7 @@ impl FaxError {
             Self::NoLibrary(_) => "run `apt install libspandsp2` on every node",
             Self::NoGhostscript => "run `apt install ghostscript` on every node, or send a TIFF",
             Self::Document(_) => "export the document as a new PDF, or split it",
-            Self::Process(_) => {
-                "check the node's memory and temporary directory, or use a smaller document"
-            }
+            Self::Process(_) => "check the node's memory and temporary directory, or use a smaller document",
         }
     }
 }

@@ -45,19 +45,12 @@ impl<'a> Message<'a> {
     pub fn send(self, socket: &UnixDatagram) -> io::Result<()> {
         let (kind, short, long, body): (u8, u16, u32, &[u8]) = match self {
             Self::Tick(samples) => (0, samples, 0, &[]),
-            Self::Audio {
-                sequence,
-                timestamp,
-                pcm,
-            } => (1, sequence, timestamp, pcm),
+            Self::Audio { sequence, timestamp, pcm } => (1, sequence, timestamp, pcm),
             Self::Udptl(datagram) => (2, 0, 0, datagram),
             Self::Transport(None) => (3, 0, 0, &[]),
-            Self::Transport(Some(t38)) => (
-                4,
-                t38.datagram_bytes,
-                t38.bit_rate.into(),
-                if t38.redundancy { &[1] } else { &[] },
-            ),
+            Self::Transport(Some(t38)) => {
+                (4, t38.datagram_bytes, t38.bit_rate.into(), if t38.redundancy { &[1] } else { &[] })
+            }
             Self::Stored => (5, 0, 0, &[]),
             Self::Hangup => (6, 0, 0, &[]),
         };
@@ -74,10 +67,7 @@ impl<'a> Message<'a> {
     ///
     /// # Errors
     /// None is waiting, or it is malformed.
-    pub fn receive(
-        socket: &UnixDatagram,
-        buffer: &'a mut [u8; MESSAGE_BYTES_MAX],
-    ) -> io::Result<Self> {
+    pub fn receive(socket: &UnixDatagram, buffer: &'a mut [u8; MESSAGE_BYTES_MAX]) -> io::Result<Self> {
         let length = socket.recv(buffer)?;
         Self::parse(&buffer[..length]).ok_or_else(|| io::ErrorKind::InvalidData.into())
     }
@@ -89,11 +79,7 @@ impl<'a> Message<'a> {
         let (short, long) = (u16::from_le_bytes(*short), u32::from_le_bytes(*long));
         Some(match kind {
             0 => Self::Tick(short),
-            1 => Self::Audio {
-                sequence: short,
-                timestamp: long,
-                pcm: body,
-            },
+            1 => Self::Audio { sequence: short, timestamp: long, pcm: body },
             2 => Self::Udptl(body),
             3 => Self::Transport(None),
             4 => Self::Transport(Some(T38 {
@@ -109,8 +95,5 @@ impl<'a> Message<'a> {
 }
 
 pub fn samples(pcm: &[u8]) -> impl Iterator<Item = i16> {
-    pcm.as_chunks()
-        .0
-        .iter()
-        .map(|pair| i16::from_le_bytes(*pair))
+    pcm.as_chunks().0.iter().map(|pair| i16::from_le_bytes(*pair))
 }

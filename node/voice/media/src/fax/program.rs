@@ -11,9 +11,7 @@ use std::process::{Child, Command, Stdio};
 
 use tempfile::TempDir;
 
-use crate::fax::job::{
-    FaxError, INPUT, JOB, Job, LIBRARY_VARIABLE, PDF, PNG, Report, Settings, TIFF,
-};
+use crate::fax::job::{FaxError, INPUT, JOB, Job, LIBRARY_VARIABLE, PDF, PNG, Report, Settings, TIFF};
 
 const REPORT_BYTES_MAX: u64 = 4_096;
 
@@ -44,9 +42,7 @@ impl Program {
 
     /// Checks that libspandsp and Ghostscript are installed.
     pub fn probe(&self) -> Result<(), FaxError> {
-        self.start(&Job::Probe, &[], Stdio::null())?
-            .report()
-            .map(drop)
+        self.start(&Job::Probe, &[], Stdio::null())?.report().map(drop)
     }
 
     /// Converts a PDF or TIFF to fax pages.
@@ -70,34 +66,21 @@ impl Program {
     }
 
     /// Starts a modem that sends `tiff`, or else receives. Returns it with its [link](crate::fax::link).
-    pub fn spawn_modem(
-        &self,
-        settings: Settings,
-        tiff: Option<&[u8]>,
-    ) -> Result<(Modem, UnixDatagram), FaxError> {
+    pub fn spawn_modem(&self, settings: Settings, tiff: Option<&[u8]>) -> Result<(Modem, UnixDatagram), FaxError> {
         let job = match tiff {
             Some(_) => Job::Send(settings),
             None => Job::Receive(settings),
         };
         let (ours, theirs) = UnixDatagram::pair()?;
         ours.set_nonblocking(true)?;
-        Ok((
-            self.start(&job, tiff.unwrap_or_default(), OwnedFd::from(theirs).into())?,
-            ours,
-        ))
+        Ok((self.start(&job, tiff.unwrap_or_default(), OwnedFd::from(theirs).into())?, ours))
     }
 
     fn start(&self, job: &Job, input: &[u8], link: Stdio) -> Result<Modem, FaxError> {
         let private = fs::Permissions::from_mode(0o700);
-        let directory = tempfile::Builder::new()
-            .prefix("strowger-fax")
-            .permissions(private)
-            .tempdir()?;
+        let directory = tempfile::Builder::new().prefix("strowger-fax").permissions(private).tempdir()?;
         fs::write(directory.path().join(INPUT), input)?;
-        fs::write(
-            directory.path().join(JOB),
-            serde_json::to_vec(job).map_err(std::io::Error::from)?,
-        )?;
+        fs::write(directory.path().join(JOB), serde_json::to_vec(job).map_err(std::io::Error::from)?)?;
         let inherited = ["PATH", "LD_LIBRARY_PATH", LIBRARY_VARIABLE].into_iter();
         let mut command = Command::new(&self.0);
         command
@@ -115,10 +98,7 @@ impl Program {
         }
         // The child parses untrusted input, and must not inherit the daemon's network capabilities.
         let _ = rustix::thread::clear_ambient_capability_set();
-        Ok(Modem {
-            child: command.spawn()?,
-            directory,
-        })
+        Ok(Modem { child: command.spawn()?, directory })
     }
 }
 

@@ -50,12 +50,7 @@ impl Leg {
     }
 
     /// Analyses a packet, or without one, the time in which none has come.
-    pub(super) fn run_amd(
-        &mut self,
-        audio: Option<(Codec, &[u8])>,
-        now: Instant,
-        sink: &mut LegEventSink,
-    ) {
+    pub(super) fn run_amd(&mut self, audio: Option<(Codec, &[u8])>, now: Instant, sink: &mut LegEventSink) {
         let Some(amd) = &mut self.amd else {
             return;
         };
@@ -71,10 +66,7 @@ impl Leg {
         };
         if let Some(result) = result {
             self.amd = None;
-            sink.emit(Event::Amd {
-                leg: self.key,
-                result,
-            });
+            sink.emit(Event::Amd { leg: self.key, result });
         }
     }
 }

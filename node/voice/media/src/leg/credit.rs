@@ -18,10 +18,7 @@ pub(super) struct SendCredit {
 
 impl Default for SendCredit {
     fn default() -> Self {
-        Self {
-            left: limits::UNHEARD_PACKETS,
-            rises_at: None,
-        }
+        Self { left: limits::UNHEARD_PACKETS, rises_at: None }
     }
 }
 

@@ -25,11 +25,7 @@ impl Leg {
 
     /// Makes this leg a source of a recording, unless it is one already.
     pub(crate) fn attach_track(&mut self, mut track: Track, now: Instant) {
-        if !self
-            .tracks
-            .iter()
-            .any(|present| present.writer.shares_ring_with(&track.writer))
-        {
+        if !self.tracks.iter().any(|present| present.writer.shares_ring_with(&track.writer)) {
             track.start(now);
             self.tracks.push(track);
         }
@@ -37,12 +33,7 @@ impl Leg {
 
     /// Passes the packet just received to recordings, mixes and the bot, none of which gets DTMF. `age` is how long it
     /// has waited for this worker, which is no delay of the network.
-    pub(crate) fn feed_listeners(
-        &mut self,
-        received: &ReceivedPacket<'_>,
-        age: Duration,
-        now: Instant,
-    ) {
+    pub(crate) fn feed_listeners(&mut self, received: &ReceivedPacket<'_>, age: Duration, now: Instant) {
         if self.tracks.is_empty() && self.jitter.is_none() && self.stream.is_none() {
             return;
         }
@@ -77,12 +68,9 @@ impl Leg {
             ReceivedPacket::Audio(codec, _) => Some(*codec),
             _ => self.media.map(|media| media.codec),
         };
-        let transcodes = codec
-            .zip(to.media)
-            .is_some_and(|(codec, media)| !codec.is_relay_compatible(media.codec));
+        let transcodes = codec.zip(to.media).is_some_and(|(codec, media)| !codec.is_relay_compatible(media.codec));
         let verdict = if transcodes || self.reorder.len() > 0 {
-            self.reorder
-                .push(received, self.arrival(Duration::ZERO, now))
+            self.reorder.push(received, self.arrival(Duration::ZERO, now))
         } else {
             Verdict::InOrder
         };
@@ -91,14 +79,7 @@ impl Leg {
             Verdict::Held => self.release_to(to, now, rules, batch, sink),
             Verdict::Late | Verdict::Duplicate if !is_event => self.stale_dropped += 1,
             Verdict::InOrder | Verdict::Late | Verdict::Duplicate => {
-                to.send(
-                    (self, self.continuity.stream_id()),
-                    received,
-                    now,
-                    rules,
-                    batch,
-                    sink,
-                );
+                to.send((self, self.continuity.stream_id()), received, now, rules, batch, sink);
             }
         }
     }
@@ -116,14 +97,7 @@ impl Leg {
             // Held and restored packets come on top of a batch that may be full.
             to.flush(batch, sink);
             for received in held.packets() {
-                to.send(
-                    (self, held.arrival.stream),
-                    &received,
-                    now,
-                    rules,
-                    batch,
-                    sink,
-                );
+                to.send((self, held.arrival.stream), &received, now, rules, batch, sink);
             }
             to.flush(batch, sink);
         }

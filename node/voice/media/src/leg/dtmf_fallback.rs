@@ -42,13 +42,8 @@ impl Leg {
             self.fallback.detector = None;
             return InbandDtmf::Absent;
         }
-        let detector = self
-            .fallback
-            .detector
-            .get_or_insert_with(|| Box::new(InbandDtmfDetector::new()));
-        detector.feed(codec, packet, now, |press| {
-            report(self.key, press, last_event, now, sink)
-        });
+        let detector = self.fallback.detector.get_or_insert_with(|| Box::new(InbandDtmfDetector::new()));
+        detector.feed(codec, packet, now, |press| report(self.key, press, last_event, now, sink));
         // Muting mere candidates would cut holes into voicemail.
         match detector.active_digit() {
             Some(_) => InbandDtmf::Held,
@@ -58,12 +53,7 @@ impl Leg {
 
     /// Reports a tone after which no more audio came.
     pub(super) fn expire_fallback_dtmf(&mut self, now: Instant, sink: &mut LegEventSink) {
-        if let Some(press) = self
-            .fallback
-            .detector
-            .as_mut()
-            .and_then(|detector| detector.expire(now))
-        {
+        if let Some(press) = self.fallback.detector.as_mut().and_then(|detector| detector.expire(now)) {
             report(self.key, press, self.fallback.last_event, now, sink);
         }
     }
@@ -78,10 +68,6 @@ fn report(
 ) {
     let span = Duration::from_millis(duration_ms.into()) + RESIDUE;
     if !last_event.is_some_and(|(event, at)| event == digit && now <= at + span) {
-        sink.emit(Event::InbandDigit {
-            leg,
-            digit,
-            duration_ms,
-        });
+        sink.emit(Event::InbandDigit { leg, digit, duration_ms });
     }
 }

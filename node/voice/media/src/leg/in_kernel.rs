@@ -41,9 +41,7 @@ pub(crate) struct OffloadPacket {
 impl OffloadPacket {
     /// `None` for a packet of a kind that the kernel does not relay.
     pub(crate) fn from_received(received: &ReceivedPacket<'_>) -> Option<Self> {
-        let ReceivedPacket::Audio(codec @ (Codec::Pcmu | Codec::Pcma | Codec::G722), packet) =
-            received
-        else {
+        let ReceivedPacket::Audio(codec @ (Codec::Pcmu | Codec::Pcma | Codec::G722), packet) = received else {
             return None;
         };
         let samples = packet.payload.len();
@@ -80,9 +78,7 @@ impl OffloadPacket {
 
 impl Leg {
     pub(crate) fn is_offloaded(&self) -> bool {
-        self.in_kernel
-            .as_ref()
-            .is_some_and(|own| own.last.is_some())
+        self.in_kernel.as_ref().is_some_and(|own| own.last.is_some())
     }
 
     /// Lets the kernel relay the packets that follow `last`, if it can. That one has just been sent to the phone of `to`.
@@ -149,13 +145,7 @@ impl Leg {
     }
 
     /// The slow round of an open lane. The lane is closed if the phone has paused, or if it leads the wrong way.
-    pub(crate) fn check_offload(
-        &mut self,
-        to: &mut Self,
-        now: Instant,
-        rules: &LegSettings,
-        sink: &mut LegEventSink,
-    ) {
+    pub(crate) fn check_offload(&mut self, to: &mut Self, now: Instant, rules: &LegSettings, sink: &mut LegEventSink) {
         self.sync_offload(to, now, sink);
         let is_recent = |at: Instant| now.saturating_duration_since(at) < limits::YIELD_AFTER;
         let goes_on = self.last_received.is_some_and(is_recent)
@@ -199,10 +189,8 @@ impl Leg {
     /// True if nobody else needs this leg's sound, and the phone of `to` is to hear it as it comes.
     fn may_leave_to_kernel(&self, to: &Self, now: Instant, rules: &LegSettings) -> bool {
         let is_clear = |leg: &Self| leg.srtp.is_none() && leg.link.is_none();
-        let is_needed = self.jitter.is_some()
-            || !self.tracks.is_empty()
-            || self.ear.is_some()
-            || self.ringing.is_some();
+        let is_needed =
+            self.jitter.is_some() || !self.tracks.is_empty() || self.ear.is_some() || self.ringing.is_some();
         let hears = to.media.is_some_and(|media| media.send && !media.fax);
         rules.kernel.is_some()
             && is_clear(self)
@@ -224,11 +212,7 @@ impl Leg {
         };
         let ends = RtpEndpoints { phone, local };
         if self.in_kernel.as_ref().map(|own| own.lane.endpoints()) != Some(ends) {
-            self.in_kernel = kernel.allocate_entry(ends).map(|lane| KernelOffload {
-                lane,
-                last: None,
-                noted_at: now,
-            });
+            self.in_kernel = kernel.allocate_entry(ends).map(|lane| KernelOffload { lane, last: None, noted_at: now });
         }
     }
 

@@ -27,10 +27,7 @@ impl Leg {
             return false;
         };
         // Any other leg may be unanswered, and RTP would stop its local ringback.
-        let is_connected = self.peer.is_some()
-            || self.jitter.is_some()
-            || !self.tracks.is_empty()
-            || media.goes_on;
+        let is_connected = self.peer.is_some() || self.jitter.is_some() || !self.tracks.is_empty() || media.goes_on;
         let is_needed = is_connected
             && media.send
             && media.receive
@@ -41,10 +38,7 @@ impl Leg {
         let packets_sent = self.figures.packets_sent;
         let keepalive = self.keepalive.get_or_insert_default();
         if !is_needed || packets_sent > keepalive.packets_sent {
-            *keepalive = Keepalive {
-                packets_sent,
-                ..Keepalive::default()
-            };
+            *keepalive = Keepalive { packets_sent, ..Keepalive::default() };
             return false;
         }
         let (first, longest) = limits::KEEPALIVE_INTERVAL.into_inner();
@@ -58,9 +52,7 @@ impl Leg {
     }
 
     pub(super) fn has_keepalive_frames(&self) -> bool {
-        self.keepalive
-            .as_ref()
-            .is_some_and(|keepalive| keepalive.frames > 0)
+        self.keepalive.as_ref().is_some_and(|keepalive| keepalive.frames > 0)
     }
 
     /// True if the frame that is due belongs to a burst.

@@ -34,11 +34,7 @@ impl FeatureCodeGuard {
     /// True if a key that sounds now is held back.
     fn would_hold(&self, digit: Digit, now: Instant) -> bool {
         let is_near = |last: Instant| now.saturating_duration_since(last) < limits::KEYS_APART;
-        if self.last.is_some_and(is_near) {
-            self.holds
-        } else {
-            self.is_on && digit.as_char() == STAR
-        }
+        if self.last.is_some_and(is_near) { self.holds } else { self.is_on && digit.as_char() == STAR }
     }
 
     /// Notes that a key sounds now. True if it is held back.
@@ -65,8 +61,7 @@ impl EventStart {
             && (previous.stream == self.stream || previous.timestamp == self.timestamp)
             && (self.timestamp.wrapping_sub(previous.timestamp) as i32) <= 0
         {
-            let elapsed =
-                outgoing::duration_to_samples(self.at.saturating_duration_since(previous.at));
+            let elapsed = outgoing::duration_to_samples(self.at.saturating_duration_since(previous.at));
             self.timestamp = previous.timestamp.wrapping_add(elapsed.max(1));
         }
         self
@@ -85,30 +80,15 @@ pub(super) enum InbandDtmf {
 
 /// Reports a press that has ended.
 fn ended(leg: LegKey, (digit, duration_ms): ReceivedDigit, is_held: bool) -> Event {
-    if is_held {
-        Event::HeldDigit {
-            leg,
-            digit,
-            duration_ms,
-        }
-    } else {
-        Event::Digit {
-            leg,
-            digit,
-            duration_ms,
-        }
-    }
+    if is_held { Event::HeldDigit { leg, digit, duration_ms } } else { Event::Digit { leg, digit, duration_ms } }
 }
 
 impl Leg {
     /// Says whether the far end may dial codes of the exchange during the talk that begins now. Keys before it
     /// are forgotten: they were for somebody else.
     pub(crate) fn intercept_feature_codes(&mut self, is_on: bool) {
-        self.codes = FeatureCodeGuard {
-            is_on,
-            is_over: !self.digits_received.is_digit_active(),
-            ..FeatureCodeGuard::default()
-        };
+        self.codes =
+            FeatureCodeGuard { is_on, is_over: !self.digits_received.is_digit_active(), ..FeatureCodeGuard::default() };
     }
 
     /// Queues a digit.
@@ -127,30 +107,18 @@ impl Leg {
         now: Instant,
         sink: &mut LegEventSink,
     ) -> bool {
-        let (position, presses) = self.digits_received.receive(
-            &Packet {
-                timestamp,
-                ..*packet
-            },
-            now,
-        );
+        let (position, presses) = self.digits_received.receive(&Packet { timestamp, ..*packet }, now);
         match position {
             EventPosition::Stray => return true,
             EventPosition::Within if self.codes.is_over => return true,
             EventPosition::Within => {}
             EventPosition::Start | EventPosition::Segment => {
-                let start = EventStart {
-                    stream: self.continuity.stream_id(),
-                    timestamp: packet.timestamp,
-                    at: now,
-                };
+                let start = EventStart { stream: self.continuity.stream_id(), timestamp: packet.timestamp, at: now };
                 self.event_start = Some(start.after(self.event_start));
                 self.codes.is_over = false;
             }
         }
-        packet.timestamp = self
-            .event_start
-            .map_or(packet.timestamp, |start| start.timestamp);
+        packet.timestamp = self.event_start.map_or(packet.timestamp, |start| start.timestamp);
         packet.marker = position == EventPosition::Start;
         let event = packet.payload.first();
         let digit = event.and_then(|event| Digit::from_event(*event));
@@ -193,17 +161,10 @@ impl Leg {
             (None, Some(digit)) => self.codes.would_hold(digit, now),
             (None, None) => return InbandDtmf::Absent,
         };
-        if is_held {
-            InbandDtmf::Held
-        } else {
-            InbandDtmf::Passes
-        }
+        if is_held { InbandDtmf::Held } else { InbandDtmf::Passes }
     }
 
-    #[allow(
-        clippy::too_many_arguments,
-        reason = "one step of `tick`, cut off for its length"
-    )]
+    #[allow(clippy::too_many_arguments, reason = "one step of `tick`, cut off for its length")]
     pub(super) fn send_dtmf_event(
         &mut self,
         media: &LegMedia,
@@ -215,11 +176,7 @@ impl Leg {
         sink: &mut LegEventSink,
     ) {
         let (mut payload, span, first) = match frame {
-            DtmfFrame::Event {
-                payload,
-                span,
-                first,
-            } => (payload, span, first),
+            DtmfFrame::Event { payload, span, first } => (payload, span, first),
             DtmfFrame::Pause => {
                 self.outgoing.skip(samples);
                 return;
@@ -254,11 +211,7 @@ impl Leg {
         let mut sound = [0; 480];
         let length = usize::try_from(samples).unwrap_or(0).min(sound.len());
         let sound = sound.get_mut(..length).unwrap_or_default();
-        if let DtmfFrame::Event {
-            payload: [event, _, high, low],
-            span,
-            ..
-        } = frame
+        if let DtmfFrame::Event { payload: [event, _, high, low], span, .. } = frame
             && let Some(digit) = Digit::from_event(event)
         {
             let pressed = u32::from(u16::from_be_bytes([high, low]));

@@ -24,20 +24,14 @@ impl Leg {
             | ReceivedPacket::Tone(codec, packet)
             | ReceivedPacket::Muted(codec, packet) => {
                 let mut buffer = [[0; 2]; MESSAGE_BYTES_MAX / 2];
-                let Some((law, pcm)) =
-                    Law::from_codec(*codec).zip(buffer.get_mut(..packet.payload.len()))
-                else {
+                let Some((law, pcm)) = Law::from_codec(*codec).zip(buffer.get_mut(..packet.payload.len())) else {
                     return;
                 };
                 for (sample, byte) in pcm.iter_mut().zip(packet.payload) {
                     *sample = g711::decode(law, *byte).to_le_bytes();
                 }
-                Message::Audio {
-                    sequence: packet.sequence,
-                    timestamp: packet.timestamp,
-                    pcm: pcm.as_flattened(),
-                }
-                .send(modem)
+                Message::Audio { sequence: packet.sequence, timestamp: packet.timestamp, pcm: pcm.as_flattened() }
+                    .send(modem)
             }
             ReceivedPacket::Lost(_) | ReceivedPacket::Pause(_) | ReceivedPacket::Event(..) => {
                 return;
@@ -58,10 +52,7 @@ impl Leg {
         };
         let mut buffer = [0; MESSAGE_BYTES_MAX];
         for _ in 0..BURST {
-            match (
-                Message::receive(&modem, &mut buffer),
-                self.target(due).filter(|_| media.send),
-            ) {
+            match (Message::receive(&modem, &mut buffer), self.target(due).filter(|_| media.send)) {
                 (Err(_), _) => break,
                 (Ok(Message::Udptl(datagram)), Some(target)) if media.fax => {
                     self.send_fax(datagram, target, batch, sink)

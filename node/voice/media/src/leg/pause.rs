@@ -41,11 +41,7 @@ pub(super) enum PacketContent {
 impl PacketContent {
     /// The content of a packet that has sound in this codec, or else a key if it is an event; `None` if nobody
     /// has agreed on its payload type.
-    pub(super) fn classify(
-        packet: &Packet<'_>,
-        codec: Option<Codec>,
-        is_event: bool,
-    ) -> Option<Self> {
+    pub(super) fn classify(packet: &Packet<'_>, codec: Option<Codec>, is_event: bool) -> Option<Self> {
         match codec {
             Some(codec) => Some(Self::Sound(coder::sample_count(codec, packet.payload))),
             None if is_event => Some(Self::Key),
@@ -81,12 +77,7 @@ pub(super) struct DtxTracker {
 impl DtxTracker {
     /// Takes note of a packet. False for one that is of no use: it is empty, or the pause to which it belongs is
     /// over, or has begun by now.
-    pub(super) fn observe(
-        &mut self,
-        packet: &Packet<'_>,
-        content: PacketContent,
-        now: Instant,
-    ) -> bool {
+    pub(super) fn observe(&mut self, packet: &Packet<'_>, content: PacketContent, now: Instant) -> bool {
         let number = (packet.ssrc, packet.sequence);
         match content {
             PacketContent::Key => {
@@ -110,10 +101,7 @@ impl DtxTracker {
                 return self.present(now).is_none();
             }
             PacketContent::Sound(samples) => {
-                if self
-                    .background
-                    .is_some_and(|(last, _)| is_before(number, last))
-                {
+                if self.background.is_some_and(|(last, _)| is_before(number, last)) {
                     return false;
                 }
                 self.are_known |= self.leaps_to(packet);
@@ -173,8 +161,7 @@ impl Leg {
     /// The far end that the phone of this leg hears makes a pause with this background, or none.
     pub(crate) fn set_comfort_noise(&mut self, from: &Self, background: Option<NoiseParams>) {
         let speaks_opus = |media: &LegMedia| media.codec == Codec::Opus;
-        let have_opus =
-            [&self.media, &from.media].map(|media| media.as_ref().is_some_and(speaks_opus));
+        let have_opus = [&self.media, &from.media].map(|media| media.as_ref().is_some_and(speaks_opus));
         // Between two of them the sound is not touched, and phones with Opus make the noise themselves.
         self.hear_background(background.filter(|_| have_opus != [true, true]));
     }
@@ -235,10 +222,7 @@ mod tests {
 
     impl FarEnd {
         fn new() -> Self {
-            Self {
-                pauses: DtxTracker::default(),
-                start: Instant::now(),
-            }
+            Self { pauses: DtxTracker::default(), start: Instant::now() }
         }
 
         fn at(&self, ms: u32) -> Instant {
@@ -247,14 +231,8 @@ mod tests {
 
         /// A packet with this number comes. Returns whether it is of use.
         fn sends(&mut self, ms: u32, sequence: u16, content: PacketContent) -> bool {
-            let packet = Packet {
-                marker: false,
-                payload_type: 0,
-                sequence,
-                timestamp: ms * 8,
-                ssrc: 1,
-                payload: &[50],
-            };
+            let packet =
+                Packet { marker: false, payload_type: 0, sequence, timestamp: ms * 8, ssrc: 1, payload: &[50] };
             let now = self.at(ms);
             self.pauses.observe(&packet, content, now)
         }
@@ -295,10 +273,7 @@ mod tests {
     fn empty_packets_do_not_end_a_pause() {
         let mut far = FarEnd::new();
         far.sends(0, 1, SOUND);
-        assert!(
-            far.sends(500, 2, PacketContent::Sound(0)),
-            "nothing is known yet"
-        );
+        assert!(far.sends(500, 2, PacketContent::Sound(0)), "nothing is known yet");
         far.sends(1_000, 3, SOUND);
         assert!(far.is_silent(1_500), "it has paused before");
         assert!(!far.sends(1_500, 4, PacketContent::Sound(0)) && far.is_silent(1_500));

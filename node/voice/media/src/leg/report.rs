@@ -27,10 +27,7 @@ impl Leg {
             return;
         }
         let known = self.remote_reports.reports;
-        if !self
-            .remote_reports
-            .read(bytes, self.outgoing.ssrc(), clock, now)
-        {
+        if !self.remote_reports.read(bytes, self.outgoing.ssrc(), clock, now) {
             self.figures.malformed_dropped += 1;
             sink.tally.malformed_dropped += 1;
             return;
@@ -50,17 +47,13 @@ impl Leg {
         let Some(target) = self.target(now).filter(|_| self.fax_since.is_none()) else {
             return;
         };
-        let to = self.rtcp_source.or_else(|| {
-            target
-                .port()
-                .checked_add(1)
-                .map(|port| SocketAddr::new(target.ip(), port))
-        });
+        let to =
+            self.rtcp_source.or_else(|| target.port().checked_add(1).map(|port| SocketAddr::new(target.ip(), port)));
         let steps = self.steps();
-        let received = self.reception.report().map(|report| ReceptionReport {
-            jitter: report.jitter.saturating_mul(steps),
-            ..report
-        });
+        let received = self
+            .reception
+            .report()
+            .map(|report| ReceptionReport { jitter: report.jitter.saturating_mul(steps), ..report });
         let packets = self.figures.packets_sent;
         let sent = (packets > self.sent_reported).then(|| SenderInfo {
             timestamp: self.outgoing.timestamp_at(now).wrapping_mul(steps),
@@ -73,17 +66,7 @@ impl Leg {
         self.sent_reported = packets;
         let mut buffer = [0; 256];
         let ours = self.outgoing.ssrc();
-        let written = self.remote_reports.write(
-            &mut buffer,
-            ours,
-            OutgoingReport {
-                sent,
-                received,
-                bye,
-            },
-            clock,
-            now,
-        );
+        let written = self.remote_reports.write(&mut buffer, ours, OutgoingReport { sent, received, bye }, clock, now);
         let written = written.and_then(|length| self.protect_rtcp(&mut buffer, length));
         // A browser takes reports at the port of its sound (RFC 5761).
         let (socket, to) = match self.is_webrtc() {

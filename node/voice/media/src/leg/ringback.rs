@@ -26,23 +26,17 @@ impl RingbackState {
     /// Notes a packet. One without a codec is comfort noise or DTMF.
     pub(super) fn observe(&mut self, codec: Option<Codec>, payload: &[u8], now: Instant) {
         let is_audible = |codec: Codec| match Law::from_codec(codec) {
-            Some(law) => payload
-                .iter()
-                .any(|byte| g711::decode(law, *byte).unsigned_abs() >= AUDIBLE),
+            Some(law) => payload.iter().any(|byte| g711::decode(law, *byte).unsigned_abs() >= AUDIBLE),
             // A fresh decoder adapts to a signal within milliseconds, and stays quiet without one.
             None if codec == Codec::G722 => {
                 let mut decoder = g722::Decoder::new();
-                payload
-                    .iter()
-                    .flat_map(|byte| decoder.decode(*byte))
-                    .any(|sample| sample.unsigned_abs() >= AUDIBLE)
+                payload.iter().flat_map(|byte| decoder.decode(*byte)).any(|sample| sample.unsigned_abs() >= AUDIBLE)
             }
             None => !payload.is_empty(),
         };
         self.was_audible = self.was_audible || codec.is_some_and(is_audible);
         if self.was_audible {
-            self.deadline =
-                now + codec.map_or(limits::EARLY_MEDIA_PAUSE, |_| limits::EARLY_MEDIA_TIMEOUT);
+            self.deadline = now + codec.map_or(limits::EARLY_MEDIA_PAUSE, |_| limits::EARLY_MEDIA_TIMEOUT);
         }
     }
 }
@@ -58,9 +52,10 @@ impl Leg {
 
     /// Starts or stops the ringback that this leg hears in place of `from`.
     pub(crate) fn update_ringback(&mut self, from: &Self, now: Instant) {
-        let due = from.ringing.as_ref().filter(|ringing| {
-            matches!(ringing.mode, Ringback::Always(_)) || now >= ringing.deadline
-        });
+        let due = from
+            .ringing
+            .as_ref()
+            .filter(|ringing| matches!(ringing.mode, Ringback::Always(_)) || now >= ringing.deadline);
         let Some(tone) = due.and_then(|ringing| ringing.mode.tone()) else {
             self.ringback = None;
             return;
@@ -83,15 +78,11 @@ mod tests {
     #[test]
     fn silent_g722_is_not_early_media() {
         let (now, mut encoder) = (Instant::now(), g722::Encoder::new());
-        let mut ringing = RingbackState {
-            mode: Ringback::Always(crate::ToneZone::default()),
-            was_audible: false,
-            deadline: now,
-        };
+        let mut ringing =
+            RingbackState { mode: Ringback::Always(crate::ToneZone::default()), was_audible: false, deadline: now };
         for (level, is_audible) in [(0, false), (0, false), (0, false), (4_000, true)] {
-            let payload: Vec<u8> = (0..160)
-                .map(|n| encoder.encode([if n % 20 < 10 { level } else { -level }; 2]))
-                .collect();
+            let payload: Vec<u8> =
+                (0..160).map(|n| encoder.encode([if n % 20 < 10 { level } else { -level }; 2])).collect();
             ringing.observe(Some(Codec::G722), &payload, now);
             assert_eq!(ringing.was_audible, is_audible);
         }

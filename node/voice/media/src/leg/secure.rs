@@ -19,9 +19,7 @@ impl Leg {
             self.counted = before.map_or_else(Vec::new, |before| before.inbound.rollovers());
             return;
         };
-        protection
-            .inbound
-            .restore_rollovers(std::mem::take(&mut self.counted));
+        protection.inbound.restore_rollovers(std::mem::take(&mut self.counted));
         let goes_on = before.is_some_and(|before| protection.continue_from(*before));
         if !goes_on {
             // Nobody knows what was sent with this key before, if it is not new.
@@ -57,11 +55,7 @@ impl Leg {
             return None;
         }
         let is_report = bytes.get(1).is_some_and(|kind| RTCP_TYPES.contains(kind));
-        let opened = if is_report {
-            srtp.inbound.unprotect_rtcp(bytes)
-        } else {
-            srtp.inbound.unprotect_rtp(bytes)
-        };
+        let opened = if is_report { srtp.inbound.unprotect_rtcp(bytes) } else { srtp.inbound.unprotect_rtp(bytes) };
         match opened {
             Ok(length) => {
                 if let Some(link) = &mut self.link {
@@ -100,10 +94,7 @@ impl Leg {
 
     /// Reports that the sequence numbers of the far end have begun anew.
     pub(super) fn report_rollover(&mut self, sink: &mut LegEventSink) {
-        let news = self
-            .srtp
-            .as_mut()
-            .and_then(|srtp| srtp.inbound.take_new_rollover());
+        let news = self.srtp.as_mut().and_then(|srtp| srtp.inbound.take_new_rollover());
         if let Some(rollover) = news {
             let leg = self.key;
             sink.emit(Event::RolledOver { leg, rollover });

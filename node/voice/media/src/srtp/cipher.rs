@@ -237,12 +237,7 @@ impl Cipher {
     }
 
     /// Encrypts a packet of RTCP. Returns its length with number and tag.
-    pub(super) fn protect_rtcp(
-        &self,
-        buffer: &mut [u8],
-        length: usize,
-        (ssrc, index): (u32, u32),
-    ) -> Option<usize> {
+    pub(super) fn protect_rtcp(&self, buffer: &mut [u8], length: usize, (ssrc, index): (u32, u32)) -> Option<usize> {
         let place = place((ssrc, u64::from(index)));
         let word = (index | ENCRYPTED).to_be_bytes();
         match self {
@@ -263,12 +258,7 @@ impl Cipher {
     }
 
     /// Opens a packet of RTCP. Returns its length without number and tag, and the number.
-    pub(super) fn unprotect_rtcp(
-        &self,
-        packet: &mut [u8],
-        mki: usize,
-        ssrc: u32,
-    ) -> Option<(usize, u32)> {
+    pub(super) fn unprotect_rtcp(&self, packet: &mut [u8], mki: usize, ssrc: u32) -> Option<(usize, u32)> {
         // Behind the packet stand the word and the name of the key. HMAC has its tag behind them, and AES-GCM
         // before.
         let end = match self {
@@ -398,10 +388,7 @@ mod tests {
             let sealed_length = cipher.protect_rtp(&mut buffer, (12, length), place);
             let wanted = bytes(sealed);
             assert_eq!((sealed_length, &buffer), (Some(wanted.len()), &wanted));
-            assert_eq!(
-                cipher.unprotect_rtp(&mut buffer, (12, 0), place),
-                Some(length)
-            );
+            assert_eq!(cipher.unprotect_rtp(&mut buffer, (12, 0), place), Some(length));
             assert_eq!(buffer[..length], bytes(packet));
 
             let (mut buffer, ssrc) = (bytes(report), 0x4d61_7273);

@@ -82,9 +82,7 @@ impl SrtpSender {
         if !window.is_new(index) {
             return None;
         }
-        let length = self
-            .packets
-            .protect_rtp(buffer, (header, length), (ssrc, index))?;
+        let length = self.packets.protect_rtp(buffer, (header, length), (ssrc, index))?;
         window.mark_seen(index);
         Some(length)
     }
@@ -153,10 +151,7 @@ impl SrtpReceiver {
         let [likeliest, ..] = candidates;
         let is_replay = |index: u64| heard.is_some_and(|heard| heard.is_replay(index, timestamp));
         let has_passed = likeliest.is_none_or(is_replay);
-        let mut possible = candidates
-            .into_iter()
-            .flatten()
-            .filter(|index| !is_replay(*index));
+        let mut possible = candidates.into_iter().flatten().filter(|index| !is_replay(*index));
         let cipher = &self.packets;
         let opened = possible.find_map(|index| {
             let length = cipher.unprotect_rtp(packet, (header, self.mki), (ssrc, index))?;
@@ -228,11 +223,7 @@ pub(crate) struct SrtpSession {
 
 impl SrtpSession {
     pub(crate) fn new(keys: SrtpKeys) -> Self {
-        Self {
-            keys,
-            outbound: SrtpSender::new(&keys.ours),
-            inbound: SrtpReceiver::new(&keys.theirs, keys.mki),
-        }
+        Self { keys, outbound: SrtpSender::new(&keys.ours), inbound: SrtpReceiver::new(&keys.theirs, keys.mki) }
     }
 
     /// Goes on where another one was, as far as the keys are the same. False if ours is new: then another

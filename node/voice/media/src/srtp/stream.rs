@@ -82,9 +82,7 @@ impl Span {
 
     fn extend(&mut self, index: u64, timestamp: u32) {
         self.highest = self.highest.max(index);
-        let ahead = timestamp
-            .wrapping_sub(self.earliest)
-            .saturating_sub(self.length);
+        let ahead = timestamp.wrapping_sub(self.earliest).saturating_sub(self.length);
         let behind = self.earliest.wrapping_sub(timestamp);
         if behind < ahead {
             self.earliest = timestamp;
@@ -108,14 +106,7 @@ pub(super) struct InboundStream {
 
 impl InboundStream {
     pub(super) fn new(ssrc: u32) -> Self {
-        Self {
-            ssrc,
-            packets: None,
-            reports: ReplayWindow::default(),
-            told: 0,
-            span: None,
-            former: Vec::new(),
-        }
+        Self { ssrc, packets: None, reports: ReplayWindow::default(), told: 0, span: None, former: Vec::new() }
     }
 
     /// Notes a packet. `recalled` is the count of rollovers that was written down before the first one.
@@ -128,24 +119,15 @@ impl InboundStream {
 
     /// Notes the timestamp of an authenticated packet.
     pub(super) fn record_timestamp(&mut self, index: u64, timestamp: u32) {
-        let length = if self.former.is_empty() {
-            UNSEEN_PAST
-        } else {
-            0
-        };
-        let first = Span {
-            highest: index,
-            earliest: timestamp.wrapping_sub(length),
-            length,
-        };
+        let length = if self.former.is_empty() { UNSEEN_PAST } else { 0 };
+        let first = Span { highest: index, earliest: timestamp.wrapping_sub(length), length };
         self.span.get_or_insert(first).extend(index, timestamp);
     }
 
     /// True if such a packet may have been received before.
     pub(super) fn is_replay(&self, index: u64, timestamp: u32) -> bool {
         let has_it = |span: &Span| span.contains(index, timestamp);
-        let may_restart =
-            self.former.len() < limits::SRTP_RESTARTS && !self.span.iter().any(has_it);
+        let may_restart = self.former.len() < limits::SRTP_RESTARTS && !self.span.iter().any(has_it);
         self.former.iter().any(has_it) || (self.has_passed(index) && !may_restart)
     }
 
@@ -192,12 +174,7 @@ pub(super) fn candidate_indexes(
         let kept = known.next.saturating_sub(1) / ROUND * ROUND + first;
         let is_other = |index: &u64| ![nearest, later].contains(&Some(*index));
         let reset = (first != kept).then_some(first);
-        return [
-            nearest,
-            later,
-            Some(kept).filter(is_other),
-            reset.filter(is_other),
-        ];
+        return [nearest, later, Some(kept).filter(is_other), reset.filter(is_other)];
     }
     match recalled {
         Some(recalled) if recalled.count > 0 => {
@@ -234,10 +211,7 @@ mod tests {
         let mut first = ReplayWindow::default();
         first.mark_seen(3);
         assert_eq!(first.index_of(65_535), None, "before the stream began");
-        let last = ReplayWindow {
-            next: NUMBERS,
-            passed: 1,
-        };
+        let last = ReplayWindow { next: NUMBERS, passed: 1 };
         assert_eq!(last.index_of(0), None, "the key is used up");
     }
 
@@ -264,10 +238,7 @@ mod tests {
         assert_eq!(heard.take_new_rollover(), None);
         heard.record_packet(65_536, 0);
         let told = Some(Rollover { ssrc: 7, count: 1 });
-        assert_eq!(
-            (heard.take_new_rollover(), heard.take_new_rollover()),
-            (told, None)
-        );
+        assert_eq!((heard.take_new_rollover(), heard.take_new_rollover()), (told, None));
         let mut resumed = InboundStream::new(7);
         resumed.record_packet(3 * ROUND, 3);
         assert_eq!(resumed.take_new_rollover(), None, "the others know it");

@@ -102,11 +102,7 @@ fn each_suite_carries_sound_and_reports() {
         }
         let mut small = packet(5, 11);
         let length = small.len();
-        assert_eq!(
-            outbound.protect_rtp(&mut small, length),
-            None,
-            "no room for a tag"
-        );
+        assert_eq!(outbound.protect_rtp(&mut small, length), None, "no room for a tag");
     }
 }
 
@@ -200,11 +196,7 @@ fn a_stream_is_read_on_after_a_long_silence() {
 #[test]
 fn a_new_key_keeps_what_belongs_to_the_other_one() {
     let [a, b, c] = [1, 2, 3].map(|byte| key(Suite::Counter80, byte));
-    let keys = |ours, theirs| SrtpKeys {
-        ours,
-        theirs,
-        mki: 0,
-    };
+    let keys = |ours, theirs| SrtpKeys { ours, theirs, mki: 0 };
     let mut first = SrtpSession::new(keys(a, b));
     assert!(sealed(&mut first.outbound, 5, 10).is_some());
     let mut second = SrtpSession::new(keys(a, c));

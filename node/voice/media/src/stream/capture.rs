@@ -51,15 +51,11 @@ impl Capture {
         if offset < 0 && !restarts {
             return;
         }
-        if matches!(
-            received,
-            ReceivedPacket::Pause(_) | ReceivedPacket::Event(..)
-        ) {
+        if matches!(received, ReceivedPacket::Pause(_) | ReceivedPacket::Event(..)) {
             return;
         }
         if offset > 0 && !restarts {
-            self.held
-                .push((packet.timestamp, OwnedPacket::new(received)));
+            self.held.push((packet.timestamp, OwnedPacket::new(received)));
         } else {
             self.release(restarts, now, emit);
             self.deliver(received, now, emit);
@@ -79,20 +75,15 @@ impl Capture {
     }
 
     fn offset(&self, timestamp: u32) -> i32 {
-        self.expected
-            .map_or(0, |expected| timestamp.wrapping_sub(expected).cast_signed())
+        self.expected.map_or(0, |expected| timestamp.wrapping_sub(expected).cast_signed())
     }
 
     /// Delivers held packets up to the next gap, or all of them with silence in the gaps.
     fn release(&mut self, skips_gaps: bool, now: Instant, emit: &mut Emit) {
         loop {
-            let offsets = self
-                .held
-                .iter()
-                .map(|(timestamp, _)| self.offset(*timestamp));
+            let offsets = self.held.iter().map(|(timestamp, _)| self.offset(*timestamp));
             let first = offsets.zip(0..).min();
-            let Some((offset, index)) = first.filter(|(offset, _)| skips_gaps || *offset <= 0)
-            else {
+            let Some((offset, index)) = first.filter(|(offset, _)| skips_gaps || *offset <= 0) else {
                 return;
             };
             let (_, packet) = self.held.swap_remove(index);
@@ -108,9 +99,7 @@ impl Capture {
         let mut samples = std::mem::take(&mut self.samples);
         received.decode(&mut self.decoder, &mut samples);
         let length = u32::try_from(samples.len()).unwrap_or(0);
-        self.expected = received
-            .packet()
-            .map(|packet| packet.timestamp.wrapping_add(length));
+        self.expected = received.packet().map(|packet| packet.timestamp.wrapping_add(length));
         self.position = now;
         self.write(samples.iter().copied(), emit);
         self.samples = samples;

@@ -23,13 +23,7 @@ pub(super) struct Playout {
 
 impl Playout {
     pub(super) fn new(inbox: Receiver<(Instant, Input)>, queued: Arc<AtomicUsize>) -> Self {
-        Self {
-            inbox,
-            queue: VecDeque::new(),
-            queued,
-            played: 0,
-            in_talkspurt: false,
-        }
+        Self { inbox, queue: VecDeque::new(), queued, played: 0, in_talkspurt: false }
     }
 
     /// Fills a frame with µ-law.

@@ -26,24 +26,14 @@ impl Tap {
     ///
     /// # Errors
     /// `Stopped`; the tap is then silent.
-    pub fn connect(
-        &mut self,
-        engine: &Engine,
-        channels: [&[LegKey]; 2],
-        now: Instant,
-    ) -> Result<(), MediaError> {
+    pub fn connect(&mut self, engine: &Engine, channels: [&[LegKey]; 2], now: Instant) -> Result<(), MediaError> {
         let before = std::mem::take(&mut self.0);
         let source = |ring: Arc<AudioRing>| {
-            let known = before
-                .iter()
-                .flatten()
-                .find(|(known, _)| Arc::ptr_eq(known, &ring));
+            let known = before.iter().flatten().find(|(known, _)| Arc::ptr_eq(known, &ring));
             let gate = known.map_or_else(|| ring.new_gate(now), |(_, gate)| Arc::clone(gate));
             (ring, gate)
         };
-        self.0 = engine
-            .rings(channels)?
-            .map(|rings| rings.into_iter().map(source).collect());
+        self.0 = engine.rings(channels)?.map(|rings| rings.into_iter().map(source).collect());
         Ok(())
     }
 

@@ -45,10 +45,7 @@ impl Identity {
             .build();
         Some(Self {
             fingerprint: hash(&certificate),
-            certificate: DtlsCertificate {
-                certificate,
-                private_key: key.serialize_der(),
-            },
+            certificate: DtlsCertificate { certificate, private_key: key.serialize_der() },
             config: Arc::new(config.ok()?),
         })
     }
@@ -115,11 +112,7 @@ impl Handshake {
     }
 
     /// Repeats what is due.
-    pub(super) fn tick(
-        &mut self,
-        now: Instant,
-        send: &mut dyn FnMut(&[u8]),
-    ) -> Result<(), DtlsError> {
+    pub(super) fn tick(&mut self, now: Instant, send: &mut dyn FnMut(&[u8])) -> Result<(), DtlsError> {
         if self.due.is_some_and(|due| due <= now) {
             self.dtls.handle_timeout(now)?;
             self.go_on(send)?;

@@ -49,10 +49,7 @@ impl Ice {
     /// Takes other credentials. The addresses that were proved stay until the browser has found another way
     /// (RFC 8445 §9).
     pub(super) fn set_credentials(&mut self, agreed: &WebRtcParams) {
-        *self = Self {
-            proved: std::mem::take(&mut self.proved),
-            ..Self::new(agreed)
-        };
+        *self = Self { proved: std::mem::take(&mut self.proved), ..Self::new(agreed) };
     }
 
     /// True for an address from which the browser has proved that it knows the credentials.
@@ -67,11 +64,7 @@ impl Ice {
 
     /// The answer to a check. `None` for anything else, and without the right credentials: nobody learns from
     /// us that there is a leg here.
-    pub(super) fn answer(
-        &mut self,
-        datagram: &[u8],
-        source: SocketAddr,
-    ) -> Option<BindingResponse> {
+    pub(super) fn answer(&mut self, datagram: &[u8], source: SocketAddr) -> Option<BindingResponse> {
         // The library writes about odd messages to the log, which strangers could fill.
         let read = || StunMessage::parse(datagram).ok();
         let check = tracing::dispatcher::with_default(&Dispatch::none(), read)?;
@@ -83,19 +76,13 @@ impl Ice {
         }
         let mut buffer = [0; ANSWER_MAX];
         let answer = StunMessage::binding_reply(check.trans_id(), source);
-        let length = answer
-            .to_bytes(Some(password), &mut buffer, hmac_sha1)
-            .ok()?;
+        let length = answer.to_bytes(Some(password), &mut buffer, hmac_sha1).ok()?;
         self.proved.retain(|known| *known != source);
         if self.proved.len() >= PROVED_MAX {
             self.proved.remove(0);
         }
         self.proved.push(source);
-        Some(BindingResponse {
-            buffer,
-            length,
-            is_chosen: check.use_candidate(),
-        })
+        Some(BindingResponse { buffer, length, is_chosen: check.use_candidate() })
     }
 }
 

@@ -123,13 +123,7 @@ impl WebRtcTransport {
     }
 
     /// Answers a check of the way.
-    fn check(
-        &mut self,
-        datagram: &[u8],
-        source: SocketAddr,
-        now: Instant,
-        socket: &UdpSocket,
-    ) -> DemuxResult {
+    fn check(&mut self, datagram: &[u8], source: SocketAddr, now: Instant, socket: &UdpSocket) -> DemuxResult {
         let Some(answer) = self.ice.answer(datagram, source) else {
             return DemuxResult::Refused;
         };
@@ -141,13 +135,7 @@ impl WebRtcTransport {
 
     /// Goes on with the handshake. Only from an address that was proved does it begin, so that nobody makes us
     /// calculate, or send our certificate to a victim.
-    fn shake(
-        &mut self,
-        datagram: &[u8],
-        source: SocketAddr,
-        now: Instant,
-        socket: &UdpSocket,
-    ) -> DemuxResult {
+    fn shake(&mut self, datagram: &[u8], source: SocketAddr, now: Instant, socket: &UdpSocket) -> DemuxResult {
         if !self.ice.is_verified(source) {
             return DemuxResult::Refused;
         }

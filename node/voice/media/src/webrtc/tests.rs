@@ -47,10 +47,7 @@ impl Browser {
         let made = params.self_signed(&key).expect("a certificate");
         Self {
             socket,
-            certificate: DtlsCertificate {
-                certificate: made.der().to_vec(),
-                private_key: key.serialize_der(),
-            },
+            certificate: DtlsCertificate { certificate: made.der().to_vec(), private_key: key.serialize_der() },
             srtp: None,
             sequence: 65_000,
         }
@@ -70,10 +67,7 @@ impl Browser {
     fn join(&self, engine: &Engine, leg: LegKey, agreed: WebRtcParams) -> SocketAddr {
         let open = engine.open(leg, [127, 0, 0, 1].into()).expect("opens");
         engine.connect_webrtc(leg, agreed).expect("open");
-        let media = LegMedia {
-            remote: None,
-            ..LegMedia::new(([127, 0, 0, 1], 9).into(), Codec::Pcmu)
-        };
+        let media = LegMedia { remote: None, ..LegMedia::new(([127, 0, 0, 1], 9).into(), Codec::Pcmu) };
         engine.configure(leg, media).expect("configures");
         SocketAddr::from(([127, 0, 0, 1], open.rtp_port))
     }
@@ -124,10 +118,7 @@ impl Browser {
                         assert_eq!(profile, SrtpProfile::AEAD_AES_256_GCM);
                         // As the other side has them.
                         let keys = derive_srtp_keys(profile, &material).expect("enough");
-                        let srtp = (
-                            SrtpSender::new(&keys.theirs),
-                            SrtpReceiver::new(&keys.ours, 0),
-                        );
+                        let srtp = (SrtpSender::new(&keys.theirs), SrtpReceiver::new(&keys.ours, 0));
                         self.srtp = Some(srtp);
                     }
                     Output::Timeout(_) => break,
@@ -161,9 +152,7 @@ impl Browser {
             let length = self.socket.recv(&mut buffer).expect("in time");
             if buffer[0] == 0x80 && !(192..=223).contains(&buffer[1]) {
                 let (_, inbound) = self.srtp.as_mut().expect("keys");
-                let length = inbound
-                    .unprotect_rtp(&mut buffer[..length])
-                    .expect("encrypted");
+                let length = inbound.unprotect_rtp(&mut buffer[..length]).expect("encrypted");
                 let ssrc = buffer[8..12].try_into().expect("four bytes");
                 return (u32::from_be_bytes(ssrc), buffer[12..length].to_vec());
             }
@@ -193,11 +182,7 @@ impl Phone {
         let own = socket.local_addr().expect("bound");
         let media = LegMedia::new(own, Codec::Pcmu);
         engine.configure(leg, media).expect("configures");
-        Self {
-            socket,
-            to: SocketAddr::from(([127, 0, 0, 1], open.rtp_port)),
-            sequence: 0,
-        }
+        Self { socket, to: SocketAddr::from(([127, 0, 0, 1], open.rtp_port)), sequence: 0 }
     }
 
     fn say(&mut self, byte: u8) {
@@ -214,10 +199,7 @@ impl Phone {
 }
 
 fn engine(first: u16) -> (Engine, EventReceiver) {
-    let config = EngineConfig {
-        ports: first..=first + 9,
-        ..EngineConfig::default()
-    };
+    let config = EngineConfig { ports: first..=first + 9, ..EngineConfig::default() };
     Engine::start(config).expect("starts")
 }
 
@@ -256,10 +238,7 @@ fn browser_and_phone_talk_and_go_on_with_another_node() {
 
     // The next node has the keys from the row. The browser neither checks nor shakes hands again.
     let (second, _events) = engine(31_110);
-    let agreed = WebRtcParams {
-        keys: Some(keys),
-        ..browser.media()
-    };
+    let agreed = WebRtcParams { keys: Some(keys), ..browser.media() };
     let at = browser.join(&second, here, agreed);
     let mut phone = Phone::join(&second, there);
     second.bridge(here, there).expect("bridges");
@@ -272,18 +251,11 @@ fn strangers_get_no_answer_to_anything() {
     let (engine, _events) = engine(31_120);
     let mut browser = Browser::new();
     let at = browser.join(&engine, LegKey(1), browser.media());
-    for proof in [
-        ("here:there", "another-password-of-24-l"),
-        ("here:nobody", PASSWORD),
-        ("nobody:there", PASSWORD),
-    ] {
+    for proof in [("here:there", "another-password-of-24-l"), ("here:nobody", PASSWORD), ("nobody:there", PASSWORD)] {
         assert!(!browser.check(at, proof, NOTHING), "{proof:?}");
     }
     // A handshake, plain sound, and a message of STUN that is no check.
-    browser
-        .socket
-        .set_read_timeout(Some(NOTHING))
-        .expect("sets");
+    browser.socket.set_read_timeout(Some(NOTHING)).expect("sets");
     let hello = [&[22, 254, 253][..], &[0; 60]].concat();
     let sound = [&packet(1)[..], &[7; 160]].concat();
     let other = [&[0, 17, 0, 0, 33, 18, 164, 66][..], &[0; 12]].concat();
@@ -300,10 +272,7 @@ fn strangers_get_no_answer_to_anything() {
 fn browser_with_another_certificate_gets_no_keys() {
     let (engine, events) = engine(31_130);
     let mut browser = Browser::new();
-    let agreed = WebRtcParams {
-        fingerprint: [1; 32],
-        ..browser.media()
-    };
+    let agreed = WebRtcParams { fingerprint: [1; 32], ..browser.media() };
     let at = browser.join(&engine, LegKey(1), agreed);
     browser.checks(at);
     let patience = Some(NOTHING * 5);

@@ -59,15 +59,9 @@ impl Worker {
     }
 
     /// Acts on a leg whose lane is open, and on the leg to which the lane leads.
-    fn with_lane(
-        &mut self,
-        slot: usize,
-        act: impl FnOnce(&mut Leg, &mut Leg, &LegSettings, &mut LegEventSink),
-    ) {
+    fn with_lane(&mut self, slot: usize, act: impl FnOnce(&mut Leg, &mut Leg, &LegSettings, &mut LegEventSink)) {
         let leg = self.legs.get(slot).and_then(Option::as_ref);
-        if let Some(peer) = leg
-            .filter(|leg| leg.is_offloaded())
-            .and_then(|leg| leg.peer)
+        if let Some(peer) = leg.filter(|leg| leg.is_offloaded()).and_then(|leg| leg.peer)
             && let Ok([Some(from), Some(to)]) = self.legs.get_disjoint_mut([slot, peer])
         {
             act(from, to, &self.rules, &mut self.sink);

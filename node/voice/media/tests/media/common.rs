@@ -4,9 +4,7 @@ use std::f64::consts::TAU;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::time::{Duration, Instant};
 
-use strowger_media::{
-    Codec, Engine, EngineConfig, Event, EventReceiver, Law, LegKey, LegMedia, Tone,
-};
+use strowger_media::{Codec, Engine, EngineConfig, Event, EventReceiver, Law, LegKey, LegMedia, Tone};
 
 /// Longest time an expected event may take, generous for a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(10);
@@ -21,12 +19,7 @@ pub fn local(last: u8) -> IpAddr {
 
 /// An engine on a port range of its own, so that tests may run beside each other.
 pub fn engine(ports: std::ops::RangeInclusive<u16>, workers: usize) -> (Engine, EventReceiver) {
-    Engine::start(EngineConfig {
-        workers,
-        ports,
-        ..EngineConfig::default()
-    })
-    .expect("starts")
+    Engine::start(EngineConfig { workers, ports, ..EngineConfig::default() }).expect("starts")
 }
 
 /// A received RTP packet.
@@ -56,9 +49,7 @@ impl Phone {
     /// Opens a leg for a new phone and configures it with the phone's address.
     pub fn join(engine: &Engine, key: u128, at: IpAddr, codec: Codec) -> Self {
         let phone = Self::open(engine, key, at);
-        engine
-            .configure(phone.leg, phone.media(codec))
-            .expect("configures");
+        engine.configure(phone.leg, phone.media(codec)).expect("configures");
         phone
     }
 
@@ -66,10 +57,7 @@ impl Phone {
     pub fn open(engine: &Engine, key: u128, at: IpAddr) -> Self {
         let leg = LegKey(key);
         let ports = engine.open(leg, at).expect("opens");
-        assert_eq!(
-            (ports.rtp_port % 2, ports.rtcp_port),
-            (0, ports.rtp_port + 1)
-        );
+        assert_eq!((ports.rtp_port % 2, ports.rtcp_port), (0, ports.rtp_port + 1));
         Self::at(leg, SocketAddr::new(at, ports.rtp_port))
     }
 
@@ -82,14 +70,7 @@ impl Phone {
     pub fn from_host(host: IpAddr, leg: LegKey, to: SocketAddr) -> Self {
         let socket = UdpSocket::bind((host, 0)).expect("binds");
         socket.set_read_timeout(Some(PATIENCE)).expect("sets");
-        Self {
-            socket,
-            leg,
-            to,
-            sequence: 65_530,
-            timestamp: 90_000,
-            ssrc: 0xabcd,
-        }
+        Self { socket, leg, to, sequence: 65_530, timestamp: 90_000, ssrc: 0xabcd }
     }
 
     pub fn media(&self, codec: Codec) -> LegMedia {
@@ -156,10 +137,7 @@ pub fn event<T>(events: &EventReceiver, wanted: impl Fn(&Event) -> Option<T>) ->
     let give_up = Instant::now() + PATIENCE;
     loop {
         let left = give_up.saturating_duration_since(Instant::now());
-        let event = events
-            .recv_timeout(left)
-            .expect("an event in time")
-            .expect("running");
+        let event = events.recv_timeout(left).expect("an event in time").expect("running");
         if let Some(found) = wanted(&event) {
             return found;
         }

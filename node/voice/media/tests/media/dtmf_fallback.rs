@@ -22,25 +22,9 @@ fn pin(codec: Codec, has_event: bool) -> Vec<Timed> {
             (((phase * row).sin() + (phase * 1_336.0).sin()) * level) as i16
         };
         let audio: Vec<i16> = (n * rate / 50..(n + 1) * rate / 50).map(sample).collect();
-        packets.push((
-            n * 20,
-            rtp(
-                codec.payload_type(),
-                packets.len() as u64,
-                n * step,
-                &coder.encode(&audio),
-            ),
-        ));
+        packets.push((n * 20, rtp(codec.payload_type(), packets.len() as u64, n * step, &coder.encode(&audio))));
         if has_event && [17, 29].contains(&n) {
-            packets.push((
-                n * 20,
-                rtp(
-                    101,
-                    packets.len() as u64,
-                    (n - 5) * step,
-                    &[5, 0x8a, 3, 192],
-                ),
-            ));
+            packets.push((n * 20, rtp(101, packets.len() as u64, (n - 5) * step, &[5, 0x8a, 3, 192])));
         }
     }
     packets
@@ -48,8 +32,7 @@ fn pin(codec: Codec, has_event: bool) -> Vec<Timed> {
 
 fn digits(rig: &mut Rig, packets: &[Timed]) -> String {
     rig.run(packets, 1_300);
-    let events =
-        std::iter::from_fn(|| rig.media.events.recv_timeout(Duration::ZERO).ok().flatten());
+    let events = std::iter::from_fn(|| rig.media.events.recv_timeout(Duration::ZERO).ok().flatten());
     events
         .filter_map(|event| match event {
             Event::Digit { digit, .. } | Event::InbandDigit { digit, .. } => Some(digit.as_char()),
@@ -61,20 +44,13 @@ fn digits(rig: &mut Rig, packets: &[Timed]) -> String {
 #[test]
 fn tones_are_digits_in_an_ivr() {
     for codec in Codec::ALL {
-        assert_eq!(
-            digits(&mut Rig::new([codec; 2]), &pin(codec, false)),
-            "2550",
-            "{codec:?}"
-        );
+        assert_eq!(digits(&mut Rig::new([codec; 2]), &pin(codec, false)), "2550", "{codec:?}");
     }
 }
 
 #[test]
 fn a_tone_beside_its_event_counts_once() {
-    assert_eq!(
-        digits(&mut Rig::new([Codec::Pcma; 2]), &pin(Codec::Pcma, true)),
-        "2550"
-    );
+    assert_eq!(digits(&mut Rig::new([Codec::Pcma; 2]), &pin(Codec::Pcma, true)), "2550");
 }
 
 #[test]

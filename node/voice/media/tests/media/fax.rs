@@ -13,12 +13,7 @@ fn gateway(engine: &Engine, key: u128) -> Phone {
 }
 
 fn to_fax(engine: &Engine, phone: &Phone) {
-    let media = LegMedia {
-        fax: true,
-        dtmf_payload_type: None,
-        dtmf_own_type: None,
-        ..phone.media(Codec::Pcma)
-    };
+    let media = LegMedia { fax: true, dtmf_payload_type: None, dtmf_own_type: None, ..phone.media(Codec::Pcma) };
     engine.configure(phone.leg, media).expect("configures");
     engine.stats(phone.leg).expect("carried out");
 }
@@ -63,9 +58,7 @@ fn datagrams_of_fax_pass_byte_for_byte_both_ways() {
     while let Some(event) = events.try_recv() {
         assert_eq!(missing(&event), None, "{event:?}");
     }
-    engine
-        .configure(a.leg, a.media(Codec::Pcma))
-        .expect("sound again");
+    engine.configure(a.leg, a.media(Codec::Pcma)).expect("sound again");
     event(&events, missing);
 }
 
@@ -85,20 +78,13 @@ fn fax_machine_behind_a_nat_is_known_by_one_datagram() {
 /// Its call would never end if nobody asked a machine without power whether it is there.
 #[test]
 fn long_silence_of_a_fax_machine_is_reported() {
-    let config = EngineConfig {
-        ports: 30_530..=30_539,
-        no_audio_after: Duration::from_millis(150),
-        ..EngineConfig::default()
-    };
+    let config =
+        EngineConfig { ports: 30_530..=30_539, no_audio_after: Duration::from_millis(150), ..EngineConfig::default() };
     let (engine, events) = Engine::start(config).expect("starts");
     let machine = gateway(&engine, 1);
-    event(&events, |event| {
-        matches!(event, Event::NoAudio { .. }).then_some(())
-    });
+    event(&events, |event| matches!(event, Event::NoAudio { .. }).then_some(()));
     machine.bytes(&[0, 1]);
-    event(&events, |event| {
-        matches!(event, Event::AudioBack { .. }).then_some(())
-    });
+    event(&events, |event| matches!(event, Event::AudioBack { .. }).then_some(()));
 }
 
 #[test]

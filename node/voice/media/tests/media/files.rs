@@ -43,21 +43,11 @@ fn tones_keep_frequency_and_length_in_every_form() {
 #[test]
 fn adpcm_aiff_m4a_and_g722_keep_pitch_and_duration() {
     let directory = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/sounds");
-    for name in [
-        "tone-ima.wav",
-        "tone-ms.wav",
-        "tone.aiff",
-        "tone-aac.m4a",
-        "tone-alac.m4a",
-        "tone.g722",
-    ] {
+    for name in ["tone-ima.wav", "tone-ms.wav", "tone.aiff", "tone-aac.m4a", "tone-alac.m4a", "tone.g722"] {
         let bytes = std::fs::read(directory.join(name)).expect(name);
         let clip = Clip::from_named_file(name, &bytes).expect(name);
         // AAC and ADPCM are padded to whole blocks.
-        assert!(
-            (1_000..1_060).contains(&clip.duration_ms()),
-            "{name}: {clip:?}"
-        );
+        assert!((1_000..1_060).contains(&clip.duration_ms()), "{name}: {clip:?}");
         let share = share(&clip.pcm()[400..7_600]);
         assert!(share > 0.95, "{name}: {share}");
     }
@@ -65,18 +55,12 @@ fn adpcm_aiff_m4a_and_g722_keep_pitch_and_duration() {
 
 #[test]
 fn gsm_and_wav49_decode_exactly_as_sox_does() {
-    let expected =
-        Clip::from_named_file("a.sln", include_bytes!("../sounds/tone-gsm.sln")).expect("valid");
+    let expected = Clip::from_named_file("a.sln", include_bytes!("../sounds/tone-gsm.sln")).expect("valid");
     let raw = include_bytes!("../sounds/tone.gsm").as_slice();
     let padded = include_bytes!("../sounds/tone.wav49").as_slice();
     let mut unpadded = padded[..60 + 25 * 65].to_vec();
     unpadded[56..60].copy_from_slice(&(25_u32 * 65).to_le_bytes());
-    for (name, bytes) in [
-        ("a.gsm", raw),
-        ("a.GSM", raw),
-        ("a.wav49", padded),
-        ("a.WAV", &unpadded),
-    ] {
+    for (name, bytes) in [("a.gsm", raw), ("a.GSM", raw), ("a.wav49", padded), ("a.WAV", &unpadded)] {
         let clip = Clip::from_named_file(name, bytes).expect(name);
         assert!(clip.pcm() == expected.pcm(), "{name}");
     }

@@ -19,14 +19,7 @@ const SECRET: u8 = 0x30;
 pub fn rtp(payload_type: u8, sequence: u64, timestamp: u64, payload: &[u8]) -> Vec<u8> {
     let sequence = (sequence as u16).wrapping_sub(12).to_be_bytes();
     let timestamp = (timestamp as u32).wrapping_sub(4_800).to_be_bytes();
-    [
-        &[0x80, payload_type][..],
-        &sequence,
-        &timestamp,
-        &[0, 0, 0, 1],
-        payload,
-    ]
-    .concat()
+    [&[0x80, payload_type][..], &sequence, &timestamp, &[0, 0, 0, 1], payload].concat()
 }
 
 /// A rising tone, so that no two packets are alike.
@@ -36,26 +29,18 @@ fn sweep(codec: Codec, count: u64) -> Vec<Timed> {
     let packet = |n: u64| {
         let audio: Vec<i16> = (n * rate / 50..(n + 1) * rate / 50).map(sample).collect();
         let timestamp = n * u64::from(codec.clock_rate()) / 50;
-        (
-            n * 20,
-            rtp(codec.payload_type(), n, timestamp, &coder.encode(&audio)),
-        )
+        (n * 20, rtp(codec.payload_type(), n, timestamp, &coder.encode(&audio)))
     };
     (0..count).map(packet).collect()
 }
 
 fn levels(count: u64, level: impl Fn(u64) -> u8) -> Vec<Timed> {
-    (0..count)
-        .map(|n| (n * 20, rtp(8, n, n * 160, &[level(n * 20); 160])))
-        .collect()
+    (0..count).map(|n| (n * 20, rtp(8, n, n * 160, &[level(n * 20); 160]))).collect()
 }
 
 /// Maps each packet's time to its arrival time.
 fn delayed(packets: &[Timed], arrival: impl Fn(u64) -> u64) -> Vec<Timed> {
-    let mut packets: Vec<Timed> = packets
-        .iter()
-        .map(|(ms, packet)| (arrival(*ms), packet.clone()))
-        .collect();
+    let mut packets: Vec<Timed> = packets.iter().map(|(ms, packet)| (arrival(*ms), packet.clone())).collect();
     packets.sort_by_key(|(ms, _)| *ms);
     packets
 }
@@ -93,14 +78,8 @@ fn times(packets: &[Timed]) -> Vec<u64> {
 
 /// The start and total length of a level in a recording, in milliseconds.
 fn span_of(audio: &[u8], level: u8) -> (usize, usize) {
-    let start = audio
-        .iter()
-        .position(|byte| *byte == level)
-        .expect("recorded");
-    (
-        start / 8,
-        audio.iter().filter(|byte| **byte == level).count() / 8,
-    )
+    let start = audio.iter().position(|byte| *byte == level).expect("recorded");
+    (start / 8, audio.iter().filter(|byte| **byte == level).count() / 8)
 }
 
 #[test]
@@ -115,10 +94,7 @@ fn recording_is_unchanged_by_stalls_reordering_and_duplicates() {
             ("reordering", overtaken(&packets, 110)),
             ("duplicates", delayed(&doubled, |ms| ms)),
         ] {
-            assert!(
-                record(codec, &impaired, 1_600) == clean,
-                "{codec:?}, {name}"
-            );
+            assert!(record(codec, &impaired, 1_600) == clean, "{codec:?}, {name}");
         }
     }
 }
@@ -143,14 +119,8 @@ fn recording_keeps_time_across_restarts_jumps_and_pauses() {
         }
         let audio = record(Codec::Pcma, &packets, 900 + pause_ms);
         let (start, length) = span_of(&audio, SECRET);
-        assert!(
-            start.abs_diff(430 + pause_ms as usize) <= 4,
-            "{name}: {start}"
-        );
-        assert!(
-            length >= 396 && span_of(&audio, PUBLIC).1 >= 396,
-            "{name}: {length}"
-        );
+        assert!(start.abs_diff(430 + pause_ms as usize) <= 4, "{name}: {start}");
+        assert!(length >= 396 && span_of(&audio, PUBLIC).1 >= 396, "{name}: {length}");
     }
 }
 
@@ -158,16 +128,9 @@ fn recording_keeps_time_across_restarts_jumps_and_pauses() {
 fn recording_follows_a_drifting_clock() {
     let packets = levels(1_000, |ms| if ms < 19_800 { SILENCE } else { PUBLIC });
     for percent in [99, 101] {
-        let audio = record(
-            Codec::Pcma,
-            &delayed(&packets, |ms| ms * percent / 100),
-            20_400,
-        );
+        let audio = record(Codec::Pcma, &delayed(&packets, |ms| ms * percent / 100), 20_400);
         let (start, length) = span_of(&audio, PUBLIC);
-        assert!(
-            start.abs_diff(198 * percent as usize + 30) <= 100,
-            "{percent}: {start}"
-        );
+        assert!(start.abs_diff(198 * percent as usize + 30) <= 100, "{percent}: {start}");
         assert_eq!(length, 200);
     }
 }
@@ -179,33 +142,14 @@ fn masked_audio_is_not_recorded_however_late_it_arrives() {
     for stall in [0..0, 400..900, 900..1_500, 400..1_500] {
         let packets = stalled(&packets, stall.clone());
         let mut rig = Rig::new([Codec::Pcma; 2]);
-        for (legs, until) in [
-            (&[TALKER][..], masked.start),
-            (&[], masked.end),
-            (&[TALKER], 2_100),
-        ] {
+        for (legs, until) in [(&[TALKER][..], masked.start), (&[], masked.end), (&[TALKER], 2_100)] {
             rig.record(legs);
             rig.run(&packets, until);
         }
         let audio = rig.stop_recording();
-        assert!(
-            audio
-                .iter()
-                .all(|byte| RecordingChunk::decode_sample(*byte) > 0),
-            "{stall:?}"
-        );
-        assert!(
-            audio[550 * 8..1_250 * 8]
-                .iter()
-                .all(|byte| *byte == SILENCE),
-            "{stall:?}"
-        );
-        assert!(
-            audio[1_300 * 8..2_000 * 8]
-                .iter()
-                .all(|byte| *byte == PUBLIC),
-            "{stall:?}"
-        );
+        assert!(audio.iter().all(|byte| RecordingChunk::decode_sample(*byte) > 0), "{stall:?}");
+        assert!(audio[550 * 8..1_250 * 8].iter().all(|byte| *byte == SILENCE), "{stall:?}");
+        assert!(audio[1_300 * 8..2_000 * 8].iter().all(|byte| *byte == PUBLIC), "{stall:?}");
     }
 }
 
@@ -221,17 +165,13 @@ fn masked_audio_of_a_mixed_leg_is_not_streamed() {
         engine.echo(TALKER).expect("mixes");
         rig.run(&packets, resumed);
         let mut tap = Tap::default();
-        tap.connect(&engine, [&[TALKER], &[]], at(resumed))
-            .expect("connects");
+        tap.connect(&engine, [&[TALKER], &[]], at(resumed)).expect("connects");
         for end in (resumed..1_900).step_by(20) {
             rig.run(&packets, end + 60);
             let [frame, _] = tap.read(at(end), at(end + 60)).expect("in time");
             // In µ-law, the secret is below 0x80 and silence is 0xff.
             let allowed = 0x80..=if end < 1_760 { 0xff } else { 0xc0 };
-            assert!(
-                frame.iter().all(|byte| allowed.contains(byte)),
-                "{stall:?} at {end}"
-            );
+            assert!(frame.iter().all(|byte| allowed.contains(byte)), "{stall:?} at {end}");
         }
     }
 }
@@ -241,11 +181,7 @@ fn a_stalled_source_does_not_delay_saving() {
     let mut rig = Rig::new([Codec::Pcma; 2]);
     rig.record(&[TALKER]);
     rig.run(&levels(60, |_| PUBLIC), 1_750);
-    let chunk = rig
-        .media
-        .passages
-        .recv_timeout(Duration::ZERO)
-        .expect("saved");
+    let chunk = rig.media.passages.recv_timeout(Duration::ZERO).expect("saved");
     assert_eq!(chunk.sound.len(), 2 * 1_200 * 8);
 }
 
@@ -260,36 +196,20 @@ fn transcoding_restores_the_order_and_delays_no_clean_stream() {
         assert!(payloads(&reordered) == payloads(&clean), "{codecs:?}");
     }
     let packets = overtaken(&sweep(opus, 30), 25);
-    assert_eq!(
-        times(&bridge([opus; 2], &packets)),
-        times(&packets),
-        "a relay holds nothing"
-    );
+    assert_eq!(times(&bridge([opus; 2], &packets)), times(&packets), "a relay holds nothing");
 }
 
 #[test]
 fn transcoding_waits_longer_after_reordering_and_less_after_loss() {
     let codecs = [Codec::G722, Codec::Pcma];
     let mut packets = sweep(Codec::G722, 100);
-    assert_eq!(
-        bridge(codecs, &overtaken(&packets, 70)).len(),
-        99,
-        "only the first is late"
-    );
+    assert_eq!(bridge(codecs, &overtaken(&packets, 70)).len(), 99, "only the first is late");
     packets.retain(|(ms, _)| ms % 80 != 20);
     let sent = bridge(codecs, &packets);
-    let waits: Vec<u64> = sent
-        .iter()
-        .zip(&packets)
-        .map(|(sent, came)| sent.0 - came.0)
-        .collect();
+    let waits: Vec<u64> = sent.iter().zip(&packets).map(|(sent, came)| sent.0 - came.0).collect();
     assert_eq!((waits[1], waits[73]), (20, 1));
     let sequence = |packet: &Timed| u16::from_be_bytes([packet.1[2], packet.1[3]]);
-    assert_eq!(
-        sequence(&sent[74]) - sequence(&sent[0]),
-        99,
-        "loss stays visible"
-    );
+    assert_eq!(sequence(&sent[74]) - sequence(&sent[0]), 99, "loss stays visible");
 }
 
 #[test]
@@ -314,9 +234,6 @@ fn packets_too_late_for_a_conference_are_still_recorded() {
     let mut rig = Rig::new([Codec::G722, Codec::Pcma]);
     rig.media.engine.mix(LISTENER, &[TALKER]).expect("mixes");
     rig.record(&[TALKER]);
-    rig.run(
-        &delayed(&packets, |ms| if ms == 1_400 { 1_490 } else { ms }),
-        1_900,
-    );
+    rig.run(&delayed(&packets, |ms| if ms == 1_400 { 1_490 } else { ms }), 1_900);
     assert!(rig.stop_recording() == record(Codec::G722, &packets, 1_900));
 }

@@ -11,8 +11,7 @@ use nix::sched::{CloneFlags, unshare};
 use rustix::thread::{CapabilitySet, CapabilitySets, capabilities, set_capabilities};
 use socket2::{Domain, Protocol, Socket, Type};
 use strowger_media::{
-    Codec, DtmfTransport, Engine, EngineConfig, Event, EventReceiver, LegMedia, PlayToken, Tone,
-    limits,
+    Codec, DtmfTransport, Engine, EngineConfig, Event, EventReceiver, LegMedia, PlayToken, Tone, limits,
 };
 
 /// The engine gets no more than these. The kernel judges a program more strictly then.
@@ -30,22 +29,15 @@ struct Talk {
 impl Talk {
     fn begin() -> Option<Self> {
         let all = capabilities(None).expect("Linux tells");
-        let is_whole_root = std::fs::read_to_string("/proc/self/uid_map")
-            .is_ok_and(|map| map.contains(&u32::MAX.to_string()));
-        if !all
-            .effective
-            .contains(OF_SERVICE | CapabilitySet::SYS_ADMIN)
-            || !is_whole_root
-        {
+        let is_whole_root =
+            std::fs::read_to_string("/proc/self/uid_map").is_ok_and(|map| map.contains(&u32::MAX.to_string()));
+        if !all.effective.contains(OF_SERVICE | CapabilitySet::SYS_ADMIN) || !is_whole_root {
             strowger_tests::prerequisite::missing("root, to load eBPF programs");
             return None;
         }
         unshare(CloneFlags::CLONE_NEWNET).expect("root may");
         run("ip link set lo up");
-        let config = EngineConfig {
-            in_kernel: Some(local(2)),
-            ..EngineConfig::default()
-        };
+        let config = EngineConfig { in_kernel: Some(local(2)), ..EngineConfig::default() };
         let effective = OF_SERVICE;
         set_capabilities(None, CapabilitySets { effective, ..all }).expect("fewer are allowed");
         let (engine, events) = Engine::start(config).expect("starts");
@@ -56,13 +48,7 @@ impl Talk {
         let b = Phone::join(&engine, 2, local(3), Codec::Pcmu);
         engine.bridge(a.leg, b.leg).expect("bridges");
         let last = None;
-        Some(Self {
-            engine,
-            events,
-            a,
-            b,
-            last,
-        })
+        Some(Self { engine, events, a, b, last })
     }
 
     /// A talk that the kernel relays in both directions.
@@ -92,10 +78,7 @@ impl Talk {
         assert_eq!((packet.payload_type, packet.payload), (0, vec![byte; 160]));
         self.b.talk(Codec::Pcmu, !byte);
         let packet = self.a.listen();
-        assert_eq!(
-            (packet.source, packet.payload),
-            (self.a.to, vec![!byte; 160])
-        );
+        assert_eq!((packet.source, packet.payload), (self.a.to, vec![!byte; 160]));
     }
 
     /// The next packet that `b` receives. It stands so many places behind the last one.
@@ -145,10 +128,7 @@ impl Talk {
 }
 
 fn run(line: &str) -> String {
-    let done = Command::new("sh")
-        .args(["-c", line])
-        .output()
-        .expect("runs");
+    let done = Command::new("sh").args(["-c", line]).output().expect("runs");
     assert!(done.status.success(), "{line}: {done:?}");
     String::from_utf8_lossy(&done.stdout).into_owned()
 }
@@ -160,11 +140,7 @@ fn stream_and_figures_are_the_same_as_with_the_worker() {
     };
     // Several times as many as the kernel may send without the worker.
     let before = talk.packets_in_kernel();
-    let received = talk
-        .engine
-        .stats(talk.a.leg)
-        .expect("open")
-        .packets_received;
+    let received = talk.engine.stats(talk.a.leg).expect("open").packets_received;
     for _ in 0..200 {
         talk.exchange();
         talk.packets_in_kernel();
@@ -246,11 +222,7 @@ fn phone_that_gets_another_port_hears_there_at_once() {
     };
     let new = Phone::at(talk.a.leg, talk.a.to).socket;
     let old = std::mem::replace(&mut talk.a.socket, new);
-    let received = talk
-        .engine
-        .stats(talk.a.leg)
-        .expect("open")
-        .packets_received;
+    let received = talk.engine.stats(talk.a.leg).expect("open").packets_received;
     for _ in 0..limits::MOVED_PORT_PACKETS {
         talk.a.talk(Codec::Pcmu, 1);
     }
@@ -258,10 +230,7 @@ fn phone_that_gets_another_port_hears_there_at_once() {
     talk.b.talk(Codec::Pcmu, 2);
     assert_eq!(talk.a.listen().payload, [2; 160]);
     old.set_nonblocking(true).expect("any socket can");
-    assert!(
-        old.recv(&mut [0; 200]).is_err(),
-        "the old port gets nothing"
-    );
+    assert!(old.recv(&mut [0; 200]).is_err(), "the old port gets nothing");
     talk.last = Some(talk.b.listen());
     talk.until_in_kernel();
 }
@@ -270,10 +239,7 @@ fn phone_that_gets_another_port_hears_there_at_once() {
 fn commands_hold_for_the_next_packet() {
     type Order = fn(&Talk);
     let hold: Order = |talk| {
-        let held = LegMedia {
-            send: false,
-            ..talk.b.media(Codec::Pcmu)
-        };
+        let held = LegMedia { send: false, ..talk.b.media(Codec::Pcmu) };
         talk.engine.configure(talk.b.leg, held).expect("open");
     };
     let part: Order = |talk| talk.engine.unbridge(talk.b.leg).expect("open");
@@ -284,11 +250,7 @@ fn commands_hold_for_the_next_packet() {
         };
         order(&talk);
         let before = talk.packets_in_kernel();
-        let received = talk
-            .engine
-            .stats(talk.a.leg)
-            .expect("open")
-            .packets_received;
+        let received = talk.engine.stats(talk.a.leg).expect("open").packets_received;
         for count in 1..=20 {
             talk.a.talk(Codec::Pcmu, 1);
             talk.a.wait_until_received(&talk.engine, received + count);
@@ -309,9 +271,7 @@ fn announcement_goes_on_in_the_same_stream() {
     for _ in 0..3 {
         talk.follows(1);
     }
-    event(&talk.events, |event| {
-        matches!(event, Event::PlayEnded { .. }).then_some(())
-    });
+    event(&talk.events, |event| matches!(event, Event::PlayEnded { .. }).then_some(()));
     talk.until_in_kernel();
 }
 
@@ -325,10 +285,7 @@ fn sound_that_the_worker_needs_or_changes_stays_with_it() {
     };
     let hear_tones: Order = |talk| {
         for phone in [&talk.a, &talk.b] {
-            let media = LegMedia {
-                keys: DtmfTransport::Tones,
-                ..phone.media(Codec::Pcmu)
-            };
+            let media = LegMedia { keys: DtmfTransport::Tones, ..phone.media(Codec::Pcmu) };
             talk.engine.configure(phone.leg, media).expect("open");
         }
     };
@@ -336,11 +293,7 @@ fn sound_that_the_worker_needs_or_changes_stays_with_it() {
         let media = talk.b.media(Codec::Pcma);
         talk.engine.configure(talk.b.leg, media).expect("open");
     };
-    for (order, codec) in [
-        (listen_in, Codec::Pcmu),
-        (hear_tones, Codec::Pcmu),
-        (other_law, Codec::Pcma),
-    ] {
+    for (order, codec) in [(listen_in, Codec::Pcmu), (hear_tones, Codec::Pcmu), (other_law, Codec::Pcma)] {
         let Some(mut talk) = Talk::in_kernel() else {
             return;
         };
@@ -361,8 +314,7 @@ fn checksums_stay_right_absent_or_wrong() {
     let Some(mut talk) = Talk::in_kernel() else {
         return;
     };
-    let [right, absent, wrong]: [fn(u16) -> u16; 3] =
-        [|sum| sum, |_| 0, |sum| if sum == 7 { 8 } else { 7 }];
+    let [right, absent, wrong]: [fn(u16) -> u16; 3] = [|sum| sum, |_| 0, |sum| if sum == 7 { 8 } else { 7 }];
     // A busy machine may close the lane between two packets. Then the worker has relayed some, and it is tried again.
     let began = Instant::now();
     loop {
@@ -409,11 +361,7 @@ fn filter_is_there_only_from_the_first_talk_to_the_stop() {
     let Some(mut talk) = Talk::begin() else {
         return;
     };
-    let filters = || {
-        run("tc filter show dev lo ingress")
-            .matches("strowgerd")
-            .count()
-    };
+    let filters = || run("tc filter show dev lo ingress").matches("strowgerd").count();
     assert_eq!(filters(), 0);
     talk.until_in_kernel();
     assert_eq!(filters(), 1);

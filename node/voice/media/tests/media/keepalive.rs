@@ -19,19 +19,12 @@ fn both_parties_get_silence_until_one_sends() {
     rig.media.engine.bridge(TALKER, LISTENER).expect("bridges");
     rig.run(&[], 1_000);
     assert_eq!(counts(&rig), [10, 10]);
-    assert!(
-        rig.received
-            .iter()
-            .flatten()
-            .all(|(_, packet)| packet[12..] == [0xd5; 160])
-    );
+    assert!(rig.received.iter().flatten().all(|(_, packet)| packet[12..] == [0xd5; 160]));
     // Speech begins within the second burst.
     rig.run(&[], 1_650);
     let before = counts(&rig);
     assert!((11..20).contains(&before[0]), "{before:?}");
-    let speech: Vec<_> = (0..150)
-        .map(|n| (1_651 + n * 20, rtp(8, n, n * 160, &[7; 160])))
-        .collect();
+    let speech: Vec<_> = (0..150).map(|n| (1_651 + n * 20, rtp(8, n, n * 160, &[7; 160]))).collect();
     rig.run(&speech, 4_650);
     assert_eq!(counts(&rig), [before[0], before[1] + 150]);
 }
@@ -41,24 +34,8 @@ fn held_and_unconfirmed_legs_get_rtp_only_afterwards() {
     let mut rig = Rig::new([Codec::Pcma; 2]);
     let engine = rig.media.engine.clone();
     engine.bridge(TALKER, LISTENER).expect("bridges");
-    engine
-        .configure(
-            TALKER,
-            LegMedia {
-                send: false,
-                ..media(&rig, 0)
-            },
-        )
-        .expect("open");
-    engine
-        .configure(
-            LISTENER,
-            LegMedia {
-                reach: AllowedHosts::Unconfirmed,
-                ..media(&rig, 1)
-            },
-        )
-        .expect("open");
+    engine.configure(TALKER, LegMedia { send: false, ..media(&rig, 0) }).expect("open");
+    engine.configure(LISTENER, LegMedia { reach: AllowedHosts::Unconfirmed, ..media(&rig, 1) }).expect("open");
     rig.run(&[(0, rtp(8, 0, 0, &[7; 160]))], 1_000);
     assert_eq!(counts(&rig), [0, 0]);
     engine.configure(TALKER, media(&rig, 0)).expect("open");
@@ -70,21 +47,11 @@ fn held_and_unconfirmed_legs_get_rtp_only_afterwards() {
 #[test]
 fn an_idle_leg_gets_srtp_after_failover_and_an_unanswered_one_nothing() {
     let mut rig = Rig::new([Codec::Pcma; 2]);
-    let resumed = LegMedia {
-        goes_on: true,
-        ..media(&rig, 0)
-    };
+    let resumed = LegMedia { goes_on: true, ..media(&rig, 0) };
     let keys = crate::srtp::keys(Suite::ALL[0], 1);
-    rig.media
-        .engine
-        .configure_with_srtp(TALKER, resumed, Some(keys))
-        .expect("open");
+    rig.media.engine.configure_with_srtp(TALKER, resumed, Some(keys)).expect("open");
     rig.run(&[], 1_000);
     assert_eq!(counts(&rig), [10, 0]);
     let is_protected = |packet: &[u8]| packet.len() > 172 && packet[12..172] != [0xd5; 160];
-    assert!(
-        rig.received[0]
-            .iter()
-            .all(|(_, packet)| is_protected(packet))
-    );
+    assert!(rig.received[0].iter().all(|(_, packet)| is_protected(packet)));
 }

@@ -8,8 +8,8 @@ use std::time::Duration;
 use crate::common::{PATIENCE, Phone, engine, event, local};
 use proptest::prelude::*;
 use strowger_media::{
-    Codec, Digit, Engine, EngineConfig, Event, EventReceiver, LegKey, LegMedia, MediaError,
-    OpenError, PlayToken, Repeat, StartError, Tone,
+    Codec, Digit, Engine, EngineConfig, Event, EventReceiver, LegKey, LegMedia, MediaError, OpenError, PlayToken,
+    Repeat, StartError, Tone,
 };
 
 fn closed(events: &EventReceiver, wanted: LegKey) {
@@ -21,25 +21,10 @@ fn closed(events: &EventReceiver, wanted: LegKey) {
 
 #[test]
 fn impossible_configurations_are_refused() {
-    let with = |workers, ports| {
-        Engine::start(EngineConfig {
-            workers,
-            ports,
-            ..Default::default()
-        })
-    };
-    assert!(matches!(
-        with(0, 30_300..=30_309),
-        Err(StartError::Workers(0))
-    ));
-    assert!(matches!(
-        with(65, 30_300..=30_309),
-        Err(StartError::Workers(65))
-    ));
-    assert!(matches!(
-        with(1, 30_301..=30_302),
-        Err(StartError::Ports { .. })
-    ));
+    let with = |workers, ports| Engine::start(EngineConfig { workers, ports, ..Default::default() });
+    assert!(matches!(with(0, 30_300..=30_309), Err(StartError::Workers(0))));
+    assert!(matches!(with(65, 30_300..=30_309), Err(StartError::Workers(65))));
+    assert!(matches!(with(1, 30_301..=30_302), Err(StartError::Ports { .. })));
 }
 
 #[test]
@@ -64,36 +49,20 @@ fn sound_has_priority_where_the_system_allows_it() {
 #[test]
 fn a_full_pool_says_so_and_a_closed_port_comes_again_last() {
     let (engine, events) = engine(30_300..=30_305, 1);
-    let ports: Vec<u16> = (1..=3)
-        .map(|key| engine.open(LegKey(key), local(2)).expect("free").rtp_port)
-        .collect();
+    let ports: Vec<u16> = (1..=3).map(|key| engine.open(LegKey(key), local(2)).expect("free").rtp_port).collect();
     let mut sorted = ports.clone();
     sorted.sort_unstable();
-    assert_eq!(
-        (sorted.as_slice(), engine.ports_in_use()),
-        (&[30_300, 30_302, 30_304][..], 3)
-    );
+    assert_eq!((sorted.as_slice(), engine.ports_in_use()), (&[30_300, 30_302, 30_304][..], 3));
     let refused = engine.open(LegKey(4), local(2));
-    assert!(
-        matches!(refused, Err(OpenError::PortsExhausted { pairs: 3, .. })),
-        "{refused:?}"
-    );
-    engine
-        .open(LegKey(5), local(3))
-        .expect("another address has its own ports");
+    assert!(matches!(refused, Err(OpenError::PortsExhausted { pairs: 3, .. })), "{refused:?}");
+    engine.open(LegKey(5), local(3)).expect("another address has its own ports");
     engine.close(LegKey(2)).expect("closes");
     closed(&events, LegKey(2));
     engine.close(LegKey(1)).expect("closes");
     closed(&events, LegKey(1));
     // The search continues behind the last port given.
-    assert_eq!(
-        engine.open(LegKey(6), local(2)).expect("free").rtp_port,
-        ports[0]
-    );
-    assert_eq!(
-        engine.open(LegKey(7), local(2)).expect("free").rtp_port,
-        ports[1]
-    );
+    assert_eq!(engine.open(LegKey(6), local(2)).expect("free").rtp_port, ports[0]);
+    assert_eq!(engine.open(LegKey(7), local(2)).expect("free").rtp_port, ports[1]);
     engine.stop();
     assert_eq!(engine.ports_in_use(), 0);
 }
@@ -102,9 +71,7 @@ fn a_full_pool_says_so_and_a_closed_port_comes_again_last() {
 fn ports_of_other_processes_are_passed_over() {
     let (engine, _events) = engine(30_310..=30_315, 1);
     let _rtcp = std::net::UdpSocket::bind((local(2), 30_311)).expect("binds");
-    let mut ports: Vec<u16> = (1..=2)
-        .map(|key| engine.open(LegKey(key), local(2)).expect("free").rtp_port)
-        .collect();
+    let mut ports: Vec<u16> = (1..=2).map(|key| engine.open(LegKey(key), local(2)).expect("free").rtp_port).collect();
     ports.sort_unstable();
     assert_eq!(ports, [30_312, 30_314]);
     assert_eq!(engine.ports_in_use(), 2);
@@ -116,31 +83,17 @@ fn ports_of_other_processes_are_passed_over() {
 #[test]
 fn a_given_port_is_opened_for_a_call_taken_over() {
     let (engine, events) = engine(30_320..=30_325, 1);
-    assert_eq!(
-        engine
-            .open_at(LegKey(1).into(), local(2), 30_322)
-            .expect("free")
-            .rtp_port,
-        30_322
-    );
+    assert_eq!(engine.open_at(LegKey(1).into(), local(2), 30_322).expect("free").rtp_port, 30_322);
     let refused = engine.open_at(LegKey(2).into(), local(2), 30_322);
-    assert!(matches!(
-        refused,
-        Err(OpenError::PortInUse { port: 30_322, .. })
-    ));
+    assert!(matches!(refused, Err(OpenError::PortInUse { port: 30_322, .. })));
     let refused = engine.open_at(LegKey(2).into(), local(2), 30_323);
     assert!(matches!(refused, Err(OpenError::PortOutOfRange(30_323))));
     engine.close(LegKey(1)).expect("closes");
     closed(&events, LegKey(1));
-    engine
-        .open_at(LegKey(2).into(), local(2), 30_322)
-        .expect("free again");
+    engine.open_at(LegKey(2).into(), local(2), 30_322).expect("free again");
     let coming = "192.0.2.1".parse().expect("an address");
     let early = engine.open_at(LegKey(3).into(), coming, 30_322);
-    assert!(
-        early.is_ok(),
-        "its address may still be elsewhere: {early:?}"
-    );
+    assert!(early.is_ok(), "its address may still be elsewhere: {early:?}");
 }
 
 #[test]
@@ -153,31 +106,16 @@ fn unknown_twice_opened_and_twice_closed_legs_get_clear_answers() {
     assert_eq!(engine.bridge(leg, other), unknown);
     assert_eq!(engine.mix(leg, &[other]), unknown);
     assert_eq!(engine.unbridge(leg), unknown);
-    assert_eq!(
-        engine.play(leg, Tone::Dial.clip(), Repeat::Once, PlayToken(1)),
-        unknown
-    );
+    assert_eq!(engine.play(leg, Tone::Dial.clip(), Repeat::Once, PlayToken(1)), unknown);
     assert_eq!(engine.stop_playing(leg), unknown);
     assert_eq!(engine.stats(leg), Err(MediaError::UnknownLeg(leg)));
     assert_eq!(engine.close(leg), unknown);
     engine.open(leg, local(2)).expect("opens");
-    assert!(matches!(
-        engine.open(leg, local(3)),
-        Err(OpenError::AlreadyOpen(LegKey(1)))
-    ));
+    assert!(matches!(engine.open(leg, local(3)), Err(OpenError::AlreadyOpen(LegKey(1)))));
     assert_eq!(engine.bridge(leg, leg), Err(MediaError::SameLeg(leg)));
-    assert_eq!(
-        engine.bridge(leg, other),
-        Err(MediaError::UnknownLeg(other))
-    );
-    let wrong = LegMedia {
-        payload_type: 128,
-        ..media
-    };
-    assert_eq!(
-        engine.configure(leg, wrong),
-        Err(MediaError::PayloadType(128))
-    );
+    assert_eq!(engine.bridge(leg, other), Err(MediaError::UnknownLeg(other)));
+    let wrong = LegMedia { payload_type: 128, ..media };
+    assert_eq!(engine.configure(leg, wrong), Err(MediaError::PayloadType(128)));
     assert_eq!(engine.close(leg), Ok(()));
     assert_eq!(engine.close(leg), unknown);
     closed(&events, leg);
@@ -187,10 +125,7 @@ fn unknown_twice_opened_and_twice_closed_legs_get_clear_answers() {
     engine.stop();
     closed(&events, other);
     assert_eq!(engine.stats(other), Err(MediaError::Stopped));
-    assert!(matches!(
-        engine.open(leg, local(2)),
-        Err(OpenError::Stopped)
-    ));
+    assert!(matches!(engine.open(leg, local(2)), Err(OpenError::Stopped)));
     assert_eq!(engine.ports_in_use(), 0);
     drop(engine);
     assert_eq!(events.recv_timeout(PATIENCE), Ok(None), "the end of events");
@@ -199,9 +134,7 @@ fn unknown_twice_opened_and_twice_closed_legs_get_clear_answers() {
 #[test]
 fn a_leg_bridged_anew_leaves_its_old_partner_alone() {
     let (engine, _events) = engine(30_340..=30_359, 2);
-    let mut phones: Vec<Phone> = (1..=3)
-        .map(|key| Phone::join(&engine, key, local(2), Codec::Pcmu))
-        .collect();
+    let mut phones: Vec<Phone> = (1..=3).map(|key| Phone::join(&engine, key, local(2), Codec::Pcmu)).collect();
     let legs: Vec<LegKey> = phones.iter().map(|phone| phone.leg).collect();
     engine.bridge(legs[0], legs[1]).expect("bridges");
     engine.bridge(legs[0], legs[2]).expect("bridges");
@@ -273,17 +206,10 @@ fn run(engine: &Engine, open: &mut HashSet<u128>, step: &Step) -> Result<(), Tes
         }
         Step::Configure(leg, on) => {
             let media = LegMedia::new((local(1), 9).into(), Codec::Pcma);
-            let media = LegMedia {
-                send: on,
-                receive: !on,
-                ..media
-            };
+            let media = LegMedia { send: on, receive: !on, ..media };
             (engine.configure(LegKey(leg), media), known(leg))
         }
-        Step::Bridge(a, b) => (
-            engine.bridge(LegKey(a), LegKey(b)),
-            a != b && known(a) && known(b),
-        ),
+        Step::Bridge(a, b) => (engine.bridge(LegKey(a), LegKey(b)), a != b && known(a) && known(b)),
         Step::Mix(leg, a, b) => {
             let sources = [a, b].map(LegKey);
             (engine.mix(LegKey(leg), &sources), known(leg))
@@ -292,10 +218,7 @@ fn run(engine: &Engine, open: &mut HashSet<u128>, step: &Step) -> Result<(), Tes
         Step::Play(leg, looped) => {
             let repeat = if looped { Repeat::Loop } else { Repeat::Once };
             let clip = Tone::Confirmation.clip();
-            (
-                engine.play(LegKey(leg), clip, repeat, PlayToken(1)),
-                known(leg),
-            )
+            (engine.play(LegKey(leg), clip, repeat, PlayToken(1)), known(leg))
         }
         Step::Stop(leg) => (engine.stop_playing(LegKey(leg)), known(leg)),
         Step::Digit(leg) => {

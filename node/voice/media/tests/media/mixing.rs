@@ -18,9 +18,7 @@ fn take(phone: &Phone) -> Vec<i16> {
     while let Some(packet) = phone.listen_for(Duration::from_millis(1)) {
         assert_eq!(packet.payload_type, 0, "only audio is mixed");
         let mut samples = vec![0; packet.payload.len()];
-        PcmuDecoder::new()
-            .decode_into(&packet.payload, &mut samples)
-            .expect("as many samples as bytes");
+        PcmuDecoder::new().decode_into(&packet.payload, &mut samples).expect("as many samples as bytes");
         sound.extend(samples);
     }
     sound
@@ -42,11 +40,7 @@ fn assert_received(phone: &Phone, wanted: &[u16]) {
     let sound = take(phone);
     for hz in TONES {
         let share = share(&sound, hz);
-        let fits = if wanted.contains(&hz) {
-            share > 0.3
-        } else {
-            share < 0.01
-        };
+        let fits = if wanted.contains(&hz) { share > 0.3 } else { share < 0.01 };
         assert!(fits, "{}: {share} of the sound has {hz} Hz", phone.leg);
     }
 }
@@ -170,10 +164,7 @@ fn held_and_closed_legs_leave_the_mix() {
 fn mix_of_nobody_is_silence_at_the_rate_of_the_leg() {
     let (engine, _events) = engine(30_450..=30_459, 1);
     let phone = Phone::open(&engine, 1, local(2));
-    let media = LegMedia {
-        ptime_ms: 30,
-        ..phone.media(Codec::Pcma)
-    };
+    let media = LegMedia { ptime_ms: 30, ..phone.media(Codec::Pcma) };
     engine.configure(phone.leg, media).expect("configures");
     engine.mix(phone.leg, &[LegKey(9)]).expect("mixes");
     let (first, second) = (phone.listen(), phone.listen());

@@ -137,9 +137,7 @@ fn tones_pass_between_opus_and_g711_over_a_loss() {
     };
     assert!(received.len() == PACKETS && received.windows(2).all(follows));
     let bytes = received.iter().flat_map(|packet| &packet.payload);
-    let sound: Vec<i16> = bytes
-        .map(|byte| RecordingChunk::decode_sample(*byte))
-        .collect();
+    let sound: Vec<i16> = bytes.map(|byte| RecordingChunk::decode_sample(*byte)).collect();
     let heard_there = share(&sound, 700.0, 8_000);
     assert!(heard_there > 0.95, "{heard_there}");
 
@@ -190,9 +188,7 @@ fn keys_keep_their_length_between_two_clock_rates() {
     skip(&mut full);
     full.raw(101, &[5, 0x8a, 30, 0]);
     let pressed = event(&events, |event| match event {
-        Event::Digit {
-            digit, duration_ms, ..
-        } => Some((digit.as_char(), *duration_ms)),
+        Event::Digit { digit, duration_ms, .. } => Some((digit.as_char(), *duration_ms)),
         _ => None,
     });
     assert_eq!(pressed, ('5', 160));

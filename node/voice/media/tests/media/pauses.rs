@@ -3,9 +3,7 @@
 use std::time::{Duration, Instant};
 
 use crate::common::{PATIENCE, Phone, local};
-use strowger_media::{
-    Codec, EngineConfig, Event, LegKey, RecordingChunk, RecordingKey, SimulatedEngine,
-};
+use strowger_media::{Codec, EngineConfig, Event, LegKey, RecordingChunk, RecordingKey, SimulatedEngine};
 
 /// A byte of loud speech in µ-law.
 const SPEECH: u8 = 0x10;
@@ -20,16 +18,9 @@ struct Line {
 
 impl Line {
     fn new() -> Self {
-        let config = EngineConfig {
-            ports: 30_690..=30_699,
-            ..EngineConfig::default()
-        };
+        let config = EngineConfig { ports: 30_690..=30_699, ..EngineConfig::default() };
         let now = Instant::now();
-        Self {
-            exchange: SimulatedEngine::new(config, now).expect("starts"),
-            now,
-            sent: 0,
-        }
+        Self { exchange: SimulatedEngine::new(config, now).expect("starts"), now, sent: 0 }
     }
 
     fn pass(&mut self, ms: u32) {
@@ -69,8 +60,7 @@ impl Line {
     /// True if this far end was missed since the last question.
     fn misses(&self, wanted: LegKey) -> bool {
         let events = std::iter::from_fn(|| self.exchange.events.try_recv());
-        let missing = events
-            .filter(|event| matches!(event, Event::AudioMissing { leg, .. } if *leg == wanted));
+        let missing = events.filter(|event| matches!(event, Event::AudioMissing { leg, .. } if *leg == wanted));
         missing.count() > 0
     }
 }
@@ -92,9 +82,7 @@ fn heard(phone: &Phone) -> (f64, usize) {
 
 /// The root of the mean square of samples in A-law.
 fn size(sound: &[u8]) -> f64 {
-    let squares = sound
-        .iter()
-        .map(|byte| f64::from(RecordingChunk::decode_sample(*byte)).powi(2));
+    let squares = sound.iter().map(|byte| f64::from(RecordingChunk::decode_sample(*byte)).powi(2));
     (squares.sum::<f64>() / sound.len() as f64).sqrt()
 }
 

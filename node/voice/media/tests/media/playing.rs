@@ -4,9 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::common::{Phone, engine, event, local};
-use strowger_media::{
-    Clip, Codec, EngineConfig, Event, Law, LegMedia, PlayToken, Repeat, SimulatedEngine, Tone,
-};
+use strowger_media::{Clip, Codec, EngineConfig, Event, Law, LegMedia, PlayToken, Repeat, SimulatedEngine, Tone};
 
 /// A clip whose samples are a ramp, so that each position in it can be recognised.
 fn ramp(samples: i16) -> Arc<Clip> {
@@ -15,9 +13,7 @@ fn ramp(samples: i16) -> Arc<Clip> {
 
 fn ended(event: &Event) -> Option<(PlayToken, bool)> {
     match event {
-        Event::PlayEnded {
-            token, complete, ..
-        } => Some((*token, *complete)),
+        Event::PlayEnded { token, complete, .. } => Some((*token, *complete)),
         _ => None,
     }
 }
@@ -28,23 +24,15 @@ fn a_clip_is_played_once_and_its_end_reported() {
     let a = Phone::join(&engine, 1, local(2), Codec::Pcma);
     let clip = ramp(700);
     let start = Instant::now();
-    engine
-        .play(a.leg, Arc::clone(&clip), Repeat::Once, PlayToken(7))
-        .expect("plays");
+    engine.play(a.leg, Arc::clone(&clip), Repeat::Once, PlayToken(7)).expect("plays");
     let packets: Vec<_> = (0..5).map(|_| a.listen()).collect();
     let first = packets[0].at - start;
-    assert!(
-        first < Duration::from_millis(250),
-        "the first packet took {first:?}"
-    );
+    assert!(first < Duration::from_millis(250), "the first packet took {first:?}");
     let received: Vec<u8> = packets.iter().flat_map(|p| p.payload.clone()).collect();
     assert_eq!(&received[..700], clip.encoded(Law::A));
     assert_eq!(&received[700..], [0xd5; 100]);
     assert_eq!(event(&events, ended), (PlayToken(7), true));
-    assert!(
-        a.listen_for(Duration::from_millis(60)).is_none(),
-        "silence behind the clip"
-    );
+    assert!(a.listen_for(Duration::from_millis(60)).is_none(), "silence behind the clip");
     assert!(packets[0].marker && packets[1..].iter().all(|p| !p.marker));
 }
 
@@ -64,27 +52,19 @@ fn timestamps_pass_while_nothing_is_played() {
     assert!(next.marker, "it begins after a pause (RFC 3551 §4.1)");
     let passed = Duration::from_micros(125) * next.timestamp.wrapping_sub(first.timestamp);
     let slack = Duration::from_millis(100);
-    assert!(
-        passed >= pause && passed < next.at - first.at + slack,
-        "{passed:?}"
-    );
+    assert!(passed >= pause && passed < next.at - first.at + slack, "{passed:?}");
 }
 
 #[test]
 fn a_clip_ends_in_time_where_nobody_can_be_sent_to() {
     let (engine, events) = engine(30_270..=30_279, 1);
     let a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
-    let nowhere = LegMedia {
-        remote: None,
-        ..a.media(Codec::Pcmu)
-    };
+    let nowhere = LegMedia { remote: None, ..a.media(Codec::Pcmu) };
     engine.configure(a.leg, nowhere).expect("configures");
     let play = |token| engine.play(a.leg, ramp(700), Repeat::Once, PlayToken(token));
     play(1).expect("plays");
     assert_eq!(event(&events, ended), (PlayToken(1), true));
-    engine
-        .configure(a.leg, a.media(Codec::Pcmu))
-        .expect("configures");
+    engine.configure(a.leg, a.media(Codec::Pcmu)).expect("configures");
     play(2).expect("plays");
     a.listen();
     assert_eq!(event(&events, ended), (PlayToken(2), true));
@@ -95,9 +75,7 @@ fn music_loops_without_a_gap_and_keeps_time() {
     let (engine, events) = engine(30_210..=30_219, 1);
     let a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
     let clip = ramp(1_000);
-    engine
-        .play(a.leg, Arc::clone(&clip), Repeat::Loop, PlayToken(1))
-        .expect("plays");
+    engine.play(a.leg, Arc::clone(&clip), Repeat::Loop, PlayToken(1)).expect("plays");
     let packets: Vec<_> = (0..50).map(|_| a.listen()).collect();
     let round = clip.encoded(Law::Mu);
     let wanted: Vec<u8> = round.iter().copied().cycle().take(50 * 160).collect();
@@ -105,10 +83,7 @@ fn music_loops_without_a_gap_and_keeps_time() {
     assert_eq!(received, wanted);
     for (n, packet) in (0u16..).zip(&packets) {
         assert_eq!(packet.sequence, packets[0].sequence.wrapping_add(n));
-        assert_eq!(
-            packet.timestamp,
-            packets[0].timestamp.wrapping_add(160 * u32::from(n))
-        );
+        assert_eq!(packet.timestamp, packets[0].timestamp.wrapping_add(160 * u32::from(n)));
     }
     // The schedule is absolute: a late packet does not delay the next ones. The limit is wide for
     // busy machines; a schedule that adds up delays of 1 ms per packet would be 49 ms off.
@@ -124,10 +99,7 @@ fn music_goes_on_after_a_hold_with_another_codec_and_port() {
     let a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
     engine.hold_music(a.leg, Tone::Dial.clip()).expect("plays");
     a.listen();
-    let held = LegMedia {
-        send: false,
-        ..a.media(Codec::Pcmu)
-    };
+    let held = LegMedia { send: false, ..a.media(Codec::Pcmu) };
     engine.configure(a.leg, held).expect("holds");
     let give_up = Instant::now() + crate::common::PATIENCE;
     while a.listen_for(Duration::from_millis(100)).is_some() {
@@ -156,9 +128,7 @@ fn playing_covers_the_relay_and_gives_it_back() {
     a.wait_until_received(&engine, 2);
     b.talk(Codec::Pcmu, 3);
     assert_eq!(a.listen().payload, vec![3; 160], "the other way is open");
-    engine
-        .play_tone(b.leg, Tone::Sine(440), Some(100), PlayToken(5))
-        .expect("plays");
+    engine.play_tone(b.leg, Tone::Sine(440), Some(100), PlayToken(5)).expect("plays");
     assert_eq!(event(&events, ended), (PlayToken(0), false), "replaced");
     assert_eq!(event(&events, ended), (PlayToken(5), true));
     a.talk(Codec::Pcmu, 4);
@@ -168,10 +138,7 @@ fn playing_covers_the_relay_and_gives_it_back() {
         assert_ne!(packet.payload, vec![2; 160], "covered audio is not heard");
         assert_eq!(packet.sequence, last.sequence.wrapping_add(1));
         let step = packet.timestamp.wrapping_sub(last.timestamp);
-        assert!(
-            (160..80_000).contains(&step),
-            "the timestamp jumped by {step}"
-        );
+        assert!((160..80_000).contains(&step), "the timestamp jumped by {step}");
         if packet.payload == vec![4; 160] {
             break packet;
         }
@@ -182,10 +149,7 @@ fn playing_covers_the_relay_and_gives_it_back() {
 
 #[test]
 fn late_frames_keep_the_timestamps_of_their_time() {
-    let config = EngineConfig {
-        ports: 30_260..=30_269,
-        ..EngineConfig::default()
-    };
+    let config = EngineConfig { ports: 30_260..=30_269, ..EngineConfig::default() };
     let start = Instant::now();
     let mut exchange = SimulatedEngine::new(config, start).expect("starts");
     let a = Phone::join(&exchange.engine, 1, local(2), Codec::Pcma);
@@ -193,9 +157,7 @@ fn late_frames_keep_the_timestamps_of_their_time() {
     let mut first = None;
     for (second, late_ms) in (0_u32..).zip([25, 90, 25, 70, 25]) {
         let begins = start + Duration::from_secs(second.into());
-        let played = exchange
-            .engine
-            .play(a.leg, ramp(320), Repeat::Once, PlayToken(1));
+        let played = exchange.engine.play(a.leg, ramp(320), Repeat::Once, PlayToken(1));
         played.expect("plays");
         exchange.run(begins);
         exchange.run(begins + Duration::from_millis(late_ms));
@@ -211,14 +173,9 @@ fn late_frames_keep_the_timestamps_of_their_time() {
 fn other_frame_lengths_are_kept() {
     let (engine, _events) = engine(30_230..=30_239, 1);
     let a = Phone::open(&engine, 1, local(2));
-    let media = LegMedia {
-        ptime_ms: 33,
-        ..a.media(Codec::Pcmu)
-    };
+    let media = LegMedia { ptime_ms: 33, ..a.media(Codec::Pcmu) };
     engine.configure(a.leg, media).expect("configures");
-    engine
-        .play(a.leg, ramp(1_000), Repeat::Loop, PlayToken(1))
-        .expect("plays");
+    engine.play(a.leg, ramp(1_000), Repeat::Loop, PlayToken(1)).expect("plays");
     let (first, second) = (a.listen(), a.listen());
     assert_eq!((first.payload.len(), second.payload.len()), (240, 240));
     assert_eq!(second.timestamp.wrapping_sub(first.timestamp), 240);
@@ -228,24 +185,14 @@ fn other_frame_lengths_are_kept() {
 fn playing_waits_until_the_leg_is_configured() {
     let (engine, events) = engine(30_240..=30_249, 1);
     let a = Phone::open(&engine, 1, local(2));
-    engine
-        .play(a.leg, ramp(160), Repeat::Once, PlayToken(3))
-        .expect("plays");
+    engine.play(a.leg, ramp(160), Repeat::Once, PlayToken(3)).expect("plays");
     engine.stats(a.leg).expect("carried out");
-    engine
-        .configure(a.leg, a.media(Codec::Pcmu))
-        .expect("configures");
+    engine.configure(a.leg, a.media(Codec::Pcmu)).expect("configures");
     assert_eq!(a.listen().payload.len(), 160);
     assert_eq!(event(&events, ended), (PlayToken(3), true));
     let empty = Arc::new(Clip::from_pcm(Vec::new()));
-    engine
-        .play(a.leg, empty, Repeat::Loop, PlayToken(4))
-        .expect("plays");
-    assert_eq!(
-        event(&events, ended),
-        (PlayToken(4), true),
-        "an empty clip ends at once"
-    );
+    engine.play(a.leg, empty, Repeat::Loop, PlayToken(4)).expect("plays");
+    assert_eq!(event(&events, ended), (PlayToken(4), true), "an empty clip ends at once");
 }
 
 #[test]
@@ -261,14 +208,9 @@ fn sender_reports_go_to_the_next_port_and_name_our_source() {
         .expect("a free pair");
     let mut a = Phone::open(&engine, 1, local(2));
     a.socket = rtp;
-    rtcp.set_read_timeout(Some(crate::common::PATIENCE))
-        .expect("sets");
-    engine
-        .configure(a.leg, a.media(Codec::Pcmu))
-        .expect("configures");
-    engine
-        .play(a.leg, ramp(1_000), Repeat::Loop, PlayToken(1))
-        .expect("plays");
+    rtcp.set_read_timeout(Some(crate::common::PATIENCE)).expect("sets");
+    engine.configure(a.leg, a.media(Codec::Pcmu)).expect("configures");
+    engine.play(a.leg, ramp(1_000), Repeat::Loop, PlayToken(1)).expect("plays");
     let received = a.listen();
     a.talk(Codec::Pcmu, 1);
     a.wait_until_received(&engine, 1);
@@ -289,9 +231,7 @@ fn phone_that_moved_is_sent_nothing_while_in_doubt() {
     // A phone that never sent audio cannot have moved.
     let b = Phone::join(&engine, 2, local(2), Codec::Pcmu);
     for phone in [&a, &b] {
-        engine
-            .hold_music(phone.leg, Tone::Dial.clip())
-            .expect("plays");
+        engine.hold_music(phone.leg, Tone::Dial.clip()).expect("plays");
     }
     for _ in 0..60 {
         a.talk(Codec::Pcmu, 1);

@@ -11,9 +11,7 @@ const KEY: RecordingKey = RecordingKey(77);
 /// The samples of a channel in the middle of a passage.
 fn channel(passage: &RecordingChunk, number: usize) -> Vec<i16> {
     let all = passage.sound.iter().skip(number).step_by(2);
-    let all: Vec<i16> = all
-        .map(|byte| RecordingChunk::decode_sample(*byte))
-        .collect();
+    let all: Vec<i16> = all.map(|byte| RecordingChunk::decode_sample(*byte)).collect();
     let quarter = all.len() / 4;
     all[quarter..3 * quarter].to_vec()
 }
@@ -23,11 +21,7 @@ fn assert_has(passage: &RecordingChunk, number: usize, wanted: &[u16]) {
     let sound = channel(passage, number);
     for hz in TONES {
         let share = share(&sound, hz);
-        let fits = if wanted.contains(&hz) {
-            share > 0.3
-        } else {
-            share < 0.01
-        };
+        let fits = if wanted.contains(&hz) { share > 0.3 } else { share < 0.01 };
         assert!(fits, "channel {number}: {share} of the sound has {hz} Hz");
     }
 }
@@ -40,9 +34,7 @@ fn bridged_pair_is_recorded_and_stays_on_the_relay() {
     let [caller, agent, third] = [0, 1, 2].map(|n| phones[n].leg);
     engine.bridge(caller, agent).expect("bridges");
     let (recorder, passages) = Recorder::start(&engine).expect("starts");
-    recorder
-        .record(KEY, 400, [&[caller], &[agent]])
-        .expect("records");
+    recorder.record(KEY, 400, [&[caller], &[agent]]).expect("records");
     talk(&mut phones[..2], 105);
     assert_eq!(engine.totals().legs_mixed, 0);
     let first = passages.recv_timeout(PATIENCE).expect("a passage");
@@ -53,9 +45,7 @@ fn bridged_pair_is_recorded_and_stays_on_the_relay() {
     // The relay passes on each packet as it came.
     assert_eq!(phones[0].listen().payload.len(), 160);
     // Somebody joins, and the caller leaves.
-    recorder
-        .record(KEY, 0, [&[], &[agent, third]])
-        .expect("goes on");
+    recorder.record(KEY, 0, [&[], &[agent, third]]).expect("goes on");
     talk(&mut phones, 85);
     let second = passages.recv_timeout(PATIENCE).expect("the next one");
     let samples = PASSAGE_BYTES as u64 / 2;

@@ -4,9 +4,7 @@
 use std::time::{Duration, Instant};
 
 use crate::common::{PATIENCE, Phone, engine, event, local};
-use strowger_media::{
-    AllowedHosts, Codec, Digit, Event, Law, LegMedia, MediaError, PlayToken, Repeat, Tone,
-};
+use strowger_media::{AllowedHosts, Codec, Digit, Event, Law, LegMedia, MediaError, PlayToken, Repeat, Tone};
 
 #[test]
 fn audio_passes_both_ways_with_our_address_and_our_ssrc() {
@@ -27,18 +25,12 @@ fn audio_passes_both_ways_with_our_address_and_our_ssrc() {
             a.talk(Codec::Pcmu, 0x33);
             let next = b.listen();
             assert_eq!(next.sequence, first.sequence.wrapping_add(n));
-            assert_eq!(
-                next.timestamp,
-                first.timestamp.wrapping_add(160 * u32::from(n))
-            );
+            assert_eq!(next.timestamp, first.timestamp.wrapping_add(160 * u32::from(n)));
             assert_eq!((next.ssrc, next.marker), (first.ssrc, false));
         }
         let stats = engine.stats(a.leg).expect("open");
         assert_eq!((stats.packets_received, stats.bytes_received), (20, 3_200));
-        assert_eq!(
-            (stats.packets_sent, stats.bytes_sent, stats.packets_lost),
-            (1, 160, 0)
-        );
+        assert_eq!((stats.packets_sent, stats.bytes_sent, stats.packets_lost), (1, 160, 0));
         let source = event(&events, |event| match event {
             Event::FirstPacket { leg, source } if *leg == a.leg => Some(*source),
             _ => None,
@@ -56,16 +48,10 @@ fn different_codecs_are_transcoded() {
     engine.bridge(a.leg, b.leg).expect("bridges");
     a.talk(Codec::Pcmu, 0xff);
     let received = b.listen();
-    assert_eq!(
-        (received.payload_type, received.payload),
-        (8, vec![0xd5; 160])
-    );
+    assert_eq!((received.payload_type, received.payload), (8, vec![0xd5; 160]));
     b.talk(Codec::Pcma, 0xd5);
     let received = a.listen();
-    assert_eq!(
-        (received.payload_type, received.payload),
-        (0, vec![0xfe; 160])
-    );
+    assert_eq!((received.payload_type, received.payload), (0, vec![0xfe; 160]));
     // A phone that offered both may send either.
     b.talk(Codec::Pcmu, 0x42);
     assert_eq!(a.listen().payload, vec![0x42; 160]);
@@ -80,42 +66,20 @@ fn a_held_leg_is_neither_sent_to_nor_heard() {
     a.talk(Codec::Pcmu, 1);
     let before = b.listen();
     let both = b.media(Codec::Pcmu);
-    engine
-        .configure(
-            b.leg,
-            LegMedia {
-                send: false,
-                ..both
-            },
-        )
-        .expect("holds");
+    engine.configure(b.leg, LegMedia { send: false, ..both }).expect("holds");
     a.talk(Codec::Pcmu, 2);
     a.wait_until_received(&engine, 2);
     engine.configure(b.leg, both).expect("resumes");
     engine.stats(b.leg).expect("carried out");
     a.talk(Codec::Pcmu, 3);
     let after = b.listen();
-    assert_eq!(
-        after.payload,
-        vec![3; 160],
-        "what was said during the hold is not heard"
-    );
+    assert_eq!(after.payload, vec![3; 160], "what was said during the hold is not heard");
     assert_eq!(after.ssrc, before.ssrc);
-    engine
-        .configure(
-            a.leg,
-            LegMedia {
-                receive: false,
-                ..a.media(Codec::Pcmu)
-            },
-        )
-        .expect("holds");
+    engine.configure(a.leg, LegMedia { receive: false, ..a.media(Codec::Pcmu) }).expect("holds");
     engine.stats(a.leg).expect("carried out");
     a.talk(Codec::Pcmu, 4);
     a.wait_until_received(&engine, 4);
-    engine
-        .configure(a.leg, a.media(Codec::Pcmu))
-        .expect("resumes");
+    engine.configure(a.leg, a.media(Codec::Pcmu)).expect("resumes");
     engine.stats(a.leg).expect("carried out");
     a.talk(Codec::Pcmu, 5);
     assert_eq!(b.listen().payload, vec![5; 160]);
@@ -133,20 +97,8 @@ fn packets_that_are_withheld_do_not_look_lost() {
     for reason in ["no bridge", "not sent to", "not heard"] {
         match reason {
             "no bridge" => engine.unbridge(a.leg),
-            "not sent to" => engine.configure(
-                b.leg,
-                LegMedia {
-                    send: false,
-                    ..of_b
-                },
-            ),
-            _ => engine.configure(
-                a.leg,
-                LegMedia {
-                    receive: false,
-                    ..of_a
-                },
-            ),
+            "not sent to" => engine.configure(b.leg, LegMedia { send: false, ..of_b }),
+            _ => engine.configure(a.leg, LegMedia { receive: false, ..of_a }),
         }
         .expect("parts them");
         let received = engine.stats(a.leg).expect("open").packets_received;
@@ -175,38 +127,23 @@ fn digits_pass_with_their_payload_type_and_are_reported_once() {
     let (engine, events) = engine(30_060..=30_069, 1);
     let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
     let b = Phone::open(&engine, 2, local(2));
-    let media = LegMedia {
-        dtmf_payload_type: Some(96),
-        ..b.media(Codec::Pcma)
-    };
+    let media = LegMedia { dtmf_payload_type: Some(96), ..b.media(Codec::Pcma) };
     engine.configure(b.leg, media).expect("configures");
     engine.bridge(a.leg, b.leg).expect("bridges");
     a.talk(Codec::Pcmu, 7);
     let audio = b.listen();
     a.timestamp += 160;
-    for (flags, length) in [
-        (0x0a, 160u16),
-        (0x0a, 320),
-        (0x8a, 480),
-        (0x8a, 480),
-        (0x8a, 480),
-    ] {
+    for (flags, length) in [(0x0a, 160u16), (0x0a, 320), (0x8a, 480), (0x8a, 480), (0x8a, 480)] {
         a.sequence = a.sequence.wrapping_add(1);
         let [high, low] = length.to_be_bytes();
         a.raw(101, &[11, flags, high, low]);
         let passed = b.listen();
-        assert_eq!(
-            (passed.payload_type, passed.payload),
-            (96, vec![11, flags, high, low])
-        );
+        assert_eq!((passed.payload_type, passed.payload), (96, vec![11, flags, high, low]));
         assert_eq!(passed.timestamp, audio.timestamp.wrapping_add(160));
     }
     a.timestamp += 320;
     a.talk(Codec::Pcmu, 8);
-    assert_eq!(
-        b.listen().timestamp,
-        audio.timestamp.wrapping_add(160 + 480)
-    );
+    assert_eq!(b.listen().timestamp, audio.timestamp.wrapping_add(160 + 480));
     engine.close(a.leg).expect("closes");
     let mut digits = Vec::new();
     event(&events, |event| match event {
@@ -226,11 +163,7 @@ fn digits_pass_with_their_payload_type_and_are_reported_once() {
     engine.close(c.leg).expect("closes");
     loop {
         match events.recv().expect("running") {
-            Event::Digit {
-                leg,
-                digit,
-                duration_ms,
-            } if leg == c.leg => {
+            Event::Digit { leg, digit, duration_ms } if leg == c.leg => {
                 digits.push((digit.as_char(), duration_ms));
             }
             Event::Closed { leg, .. } if leg == c.leg => break,
@@ -256,11 +189,7 @@ fn each_press_gives_one_event() {
     let mut keys = String::new();
     let stats = loop {
         match events.recv().expect("running") {
-            Event::Digit {
-                digit,
-                duration_ms: 40,
-                ..
-            } => keys.push(digit.as_char()),
+            Event::Digit { digit, duration_ms: 40, .. } => keys.push(digit.as_char()),
             Event::Closed { stats, .. } => break stats,
             Event::FirstPacket { .. } | Event::Measured { .. } => {}
             other => panic!("{other:?}"),
@@ -281,10 +210,7 @@ fn digits_are_sent_and_audio_goes_on_behind_them() {
     let star = Digit::from_char('*').expect("a key");
     engine.send_digit(b.leg, star, 60).expect("sends");
     let packets: Vec<_> = (0..5).map(|_| b.listen()).collect();
-    let lengths: Vec<u16> = packets
-        .iter()
-        .map(|p| u16::from_be_bytes([p.payload[2], p.payload[3]]))
-        .collect();
+    let lengths: Vec<u16> = packets.iter().map(|p| u16::from_be_bytes([p.payload[2], p.payload[3]])).collect();
     assert_eq!(lengths, [160, 320, 480, 480, 480]);
     let ends: Vec<bool> = packets.iter().map(|p| p.payload[1] & 0x80 != 0).collect();
     assert_eq!(ends, [false, false, true, true, true]);
@@ -301,15 +227,9 @@ fn digits_are_sent_and_audio_goes_on_behind_them() {
             break packet;
         }
     };
-    assert_eq!(
-        (after.sequence, after.marker),
-        (packets[4].sequence.wrapping_add(1), true)
-    );
+    assert_eq!((after.sequence, after.marker), (packets[4].sequence.wrapping_add(1), true));
     assert!(after.timestamp.wrapping_sub(packets[0].timestamp) >= 480);
-    let silent = LegMedia {
-        dtmf_payload_type: None,
-        ..b.media(Codec::Pcmu)
-    };
+    let silent = LegMedia { dtmf_payload_type: None, ..b.media(Codec::Pcmu) };
     engine.configure(b.leg, silent).expect("configures");
     let refused = engine.send_digit(b.leg, star, 60);
     assert_eq!(refused, Err(MediaError::NoTelephoneEvents(b.leg)));
@@ -324,9 +244,7 @@ fn source_is_learnt_by_five_packets_and_strangers_dropped() {
     let mut b = Phone::join(&engine, 2, local(2), Codec::Pcmu);
     engine.bridge(a.leg, b.leg).expect("bridges");
     // The phone's SDP names one address but it sends from another, as behind a NAT.
-    engine
-        .configure(a.leg, signalled.media(Codec::Pcmu))
-        .expect("configures");
+    engine.configure(a.leg, signalled.media(Codec::Pcmu)).expect("configures");
     engine.stats(a.leg).expect("carried out");
     for byte in 1..=6 {
         a.talk(Codec::Pcmu, byte);
@@ -345,9 +263,7 @@ fn source_is_learnt_by_five_packets_and_strangers_dropped() {
     while engine.stats(a.leg).expect("open").foreign_dropped < 10 {}
     assert_eq!(engine.totals().panics, 0);
     // After a new remote the source is learnt again.
-    engine
-        .configure(a.leg, stranger.media(Codec::Pcmu))
-        .expect("configures");
+    engine.configure(a.leg, stranger.media(Codec::Pcmu)).expect("configures");
     engine.stats(a.leg).expect("carried out");
     stranger.talk(Codec::Pcmu, 9);
     assert_eq!(b.listen().payload, vec![9; 160]);
@@ -369,9 +285,7 @@ fn what_is_no_rtp_is_counted_and_harmless() {
         &[0x80; 11],
         &[0x00; 50],
         &[0x8f, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0, 1, 0],
-        &[
-            0x90, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0, 1, 0xbe, 0xde, 0xff, 0xff,
-        ],
+        &[0x90, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0, 1, 0xbe, 0xde, 0xff, 0xff],
         &[0xa0, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0, 1, 1, 99],
     ];
     for bytes in bad {
@@ -403,22 +317,10 @@ fn silence_and_its_end_are_reported() {
     });
     assert!(for_ms >= 150 && start.elapsed() >= Duration::from_millis(140));
     a.talk(Codec::Pcmu, 1);
-    event(&events, |event| {
-        matches!(event, Event::AudioBack { .. }).then_some(())
-    });
+    event(&events, |event| matches!(event, Event::AudioBack { .. }).then_some(()));
     // A leg that we hold is not expected to send audio.
-    engine
-        .configure(
-            a.leg,
-            LegMedia {
-                receive: false,
-                ..a.media(Codec::Pcmu)
-            },
-        )
-        .expect("holds");
-    engine
-        .play_tone(a.leg, Tone::Dial, Some(400), PlayToken(1))
-        .expect("plays");
+    engine.configure(a.leg, LegMedia { receive: false, ..a.media(Codec::Pcmu) }).expect("holds");
+    engine.play_tone(a.leg, Tone::Dial, Some(400), PlayToken(1)).expect("plays");
     loop {
         match events.recv().expect("running") {
             Event::PlayEnded { complete: true, .. } => break,
@@ -427,9 +329,7 @@ fn silence_and_its_end_are_reported() {
         }
     }
     let clip = Tone::Dial.clip();
-    engine
-        .play(a.leg, clip, Repeat::Loop, PlayToken(2))
-        .expect("plays");
+    engine.play(a.leg, clip, Repeat::Loop, PlayToken(2)).expect("plays");
 }
 
 #[test]
@@ -438,20 +338,14 @@ fn keys_reach_each_side_under_its_own_number() {
     let caller = Phone::open(&engine, 1, local(2));
     let called = Phone::open(&engine, 2, local(2));
     for (phone, theirs, ours) in [(&caller, 96, 96), (&called, 97, 101)] {
-        let media = LegMedia {
-            dtmf_payload_type: Some(theirs),
-            dtmf_own_type: Some(ours),
-            ..phone.media(Codec::Pcmu)
-        };
+        let media = LegMedia { dtmf_payload_type: Some(theirs), dtmf_own_type: Some(ours), ..phone.media(Codec::Pcmu) };
         engine.configure(phone.leg, media).expect("configures");
     }
     engine.bridge(caller.leg, called.leg).expect("bridges");
     // The called phone sends with the payload type we asked for, or with its own.
-    for (from, number, to, wanted) in [
-        (&caller, 96, &called, 97),
-        (&called, 101, &caller, 96),
-        (&called, 97, &caller, 96),
-    ] {
+    for (from, number, to, wanted) in
+        [(&caller, 96, &called, 97), (&called, 101, &caller, 96), (&called, 97, &caller, 96)]
+    {
         from.raw(number, &[5, 0x8a, 1, 64]);
         let passed = to.listen();
         assert_eq!((passed.payload_type, passed.payload.len()), (wanted, 4));
@@ -462,22 +356,12 @@ fn keys_reach_each_side_under_its_own_number() {
 fn stranger_hears_nothing_before_ack_and_everything_after() {
     let (engine, _events) = engine(30_130..=30_139, 1);
     let phone = Phone::open(&engine, 1, local(2));
-    let unconfirmed = LegMedia {
-        reach: AllowedHosts::Unconfirmed,
-        ..phone.media(Codec::Pcmu)
-    };
-    engine
-        .configure(phone.leg, unconfirmed)
-        .expect("configures");
+    let unconfirmed = LegMedia { reach: AllowedHosts::Unconfirmed, ..phone.media(Codec::Pcmu) };
+    engine.configure(phone.leg, unconfirmed).expect("configures");
     let clip = std::sync::Arc::new(strowger_media::Clip::from_pcm((0..320).collect()));
-    engine
-        .play(phone.leg, clip.clone(), Repeat::Once, PlayToken(1))
-        .expect("plays");
+    engine.play(phone.leg, clip.clone(), Repeat::Once, PlayToken(1)).expect("plays");
     assert_eq!(phone.listen_for(Duration::from_millis(100)), None);
-    let confirmed = LegMedia {
-        reach: AllowedHosts::Signalling,
-        ..unconfirmed
-    };
+    let confirmed = LegMedia { reach: AllowedHosts::Signalling, ..unconfirmed };
     engine.configure(phone.leg, confirmed).expect("configures");
     let received = [phone.listen(), phone.listen()].map(|packet| packet.payload);
     assert_eq!(received.concat(), clip.encoded(Law::Mu));
@@ -490,11 +374,7 @@ fn third_host_neither_hears_nor_is_heard() {
     let mut other = Phone::join(&engine, 2, local(2), Codec::Pcmu);
     engine.bridge(victim.leg, other.leg).expect("bridges");
     // The phone signals from another host than its SDP names.
-    let media = LegMedia {
-        signalling: Some(local(77)),
-        reach: AllowedHosts::Signalling,
-        ..victim.media(Codec::Pcmu)
-    };
+    let media = LegMedia { signalling: Some(local(77)), reach: AllowedHosts::Signalling, ..victim.media(Codec::Pcmu) };
     engine.configure(victim.leg, media).expect("configures");
     let mut stranger = Phone::from_host(local(66), victim.leg, victim.to);
     for _ in 0..100 {
@@ -504,10 +384,7 @@ fn third_host_neither_hears_nor_is_heard() {
     other.wait_until_received(&engine, 100);
     let deadline = Instant::now() + PATIENCE;
     while engine.stats(victim.leg).expect("open").foreign_dropped < 100 {
-        assert!(
-            Instant::now() < deadline,
-            "packets of a third host are taken"
-        );
+        assert!(Instant::now() < deadline, "packets of a third host are taken");
         std::thread::yield_now();
     }
     for deaf in [&victim, &stranger, &other] {
@@ -521,15 +398,8 @@ fn host_that_was_only_named_gets_little_however_often() {
     let victim = Phone::open(&engine, 1, local(2));
     let mut other = Phone::join(&engine, 2, local(2), Codec::Pcmu);
     engine.bridge(victim.leg, other.leg).expect("bridges");
-    let named = LegMedia {
-        signalling: Some(local(77)),
-        reach: AllowedHosts::Claimed,
-        ..victim.media(Codec::Pcmu)
-    };
-    let own = LegMedia {
-        remote: Some((local(77), 4_000).into()),
-        ..named
-    };
+    let named = LegMedia { signalling: Some(local(77)), reach: AllowedHosts::Claimed, ..victim.media(Codec::Pcmu) };
+    let own = LegMedia { remote: Some((local(77), 4_000).into()), ..named };
     for round in 1..=5 {
         // The phone names its own host and then the other one again.
         for media in [own, named] {
@@ -558,9 +428,7 @@ fn silence_and_figures_are_told_by_themselves() {
     }
     a.bytes(&report);
     let before = event(&events, |event| match event {
-        Event::AudioMissing {
-            packets_received, ..
-        } => Some(*packets_received),
+        Event::AudioMissing { packets_received, .. } => Some(*packets_received),
         _ => None,
     });
     assert_eq!(before, 1);
@@ -571,7 +439,5 @@ fn silence_and_figures_are_told_by_themselves() {
     assert_eq!((stats.packets_received, stats.remote_reports), (1, 1));
     assert_eq!((stats.remote_highest, stats.remote_lost), (70_000, 3));
     a.talk(Codec::Pcmu, 2);
-    event(&events, |event| {
-        matches!(event, Event::AudioBack { .. }).then_some(())
-    });
+    event(&events, |event| matches!(event, Event::AudioBack { .. }).then_some(()));
 }

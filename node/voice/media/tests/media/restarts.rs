@@ -20,24 +20,12 @@ struct Bridge {
 
 impl Bridge {
     fn new() -> Self {
-        let config = EngineConfig {
-            ports: 32_400..=32_439,
-            ..EngineConfig::default()
-        };
+        let config = EngineConfig { ports: 32_400..=32_439, ..EngineConfig::default() };
         let now = Instant::now();
         let simulated = SimulatedEngine::new(config, now).expect("starts");
-        let [sender, listener] =
-            [1, 2].map(|key| Phone::join(&simulated.engine, key, local(1), Codec::Pcmu));
-        simulated
-            .engine
-            .bridge(sender.leg, listener.leg)
-            .expect("bridges");
-        Self {
-            simulated,
-            now,
-            sender,
-            listener,
-        }
+        let [sender, listener] = [1, 2].map(|key| Phone::join(&simulated.engine, key, local(1), Codec::Pcmu));
+        simulated.engine.bridge(sender.leg, listener.leg).expect("bridges");
+        Self { simulated, now, sender, listener }
     }
 
     /// Sends a packet, and lets 20 ms pass.
@@ -81,11 +69,7 @@ fn audio_resumes_after_any_restart() {
                 let case = format!("{packets} packets, {samples} samples, mixed: {is_mixed}");
                 let mut bridge = Bridge::new();
                 if is_mixed {
-                    bridge
-                        .simulated
-                        .engine
-                        .mix(bridge.listener.leg, &[bridge.sender.leg])
-                        .expect("mixes");
+                    bridge.simulated.engine.mix(bridge.listener.leg, &[bridge.sender.leg]).expect("mixes");
                 }
                 bridge.talk(SILENCE, 30);
                 bridge.jump(packets, samples);
@@ -96,14 +80,8 @@ fn audio_resumes_after_any_restart() {
                     (next.sequence.wrapping_sub(last.sequence) as i16) <= 0
                         || (next.timestamp.wrapping_sub(last.timestamp) as i32) <= 0
                 });
-                let loud = played
-                    .iter()
-                    .filter(|packet| packet.payload[80] < 0x20)
-                    .count();
-                assert!(
-                    loud >= if is_mixed { 23 } else { 26 },
-                    "{case}: {loud} of 30"
-                );
+                let loud = played.iter().filter(|packet| packet.payload[80] < 0x20).count();
+                assert!(loud >= if is_mixed { 23 } else { 26 }, "{case}: {loud} of 30");
             }
         }
     }
@@ -121,21 +99,11 @@ fn jump_if(bridge: &mut Bridge, is_due: bool, packets: i16, samples: i32) -> boo
 
 const QUIRKS: [(&str, Quirk); 9] = [
     ("none", |_, _| true),
-    ("shared timestamp", |bridge, n| {
-        jump_if(bridge, n == 0, 0, -960)
-    }),
-    ("timestamp jumps back", |bridge, n| {
-        jump_if(bridge, n == 0, 0, -160_000)
-    }),
-    ("timestamp advances within a digit", |bridge, _| {
-        jump_if(bridge, true, 0, 160)
-    }),
-    ("sequence restarts before a digit", |bridge, n| {
-        jump_if(bridge, n == 0, -1_000, 0)
-    }),
-    ("stream restarts within a digit", |bridge, n| {
-        jump_if(bridge, n == 2, 9_000, 0)
-    }),
+    ("shared timestamp", |bridge, n| jump_if(bridge, n == 0, 0, -960)),
+    ("timestamp jumps back", |bridge, n| jump_if(bridge, n == 0, 0, -160_000)),
+    ("timestamp advances within a digit", |bridge, _| jump_if(bridge, true, 0, 160)),
+    ("sequence restarts before a digit", |bridge, n| jump_if(bridge, n == 0, -1_000, 0)),
+    ("stream restarts within a digit", |bridge, n| jump_if(bridge, n == 2, 9_000, 0)),
     ("no end packets", |_, n| n < 3),
     ("only end packets", |_, n| n >= 3),
     ("audio restarts before a digit", |bridge, n| {
@@ -159,10 +127,7 @@ fn each_digit_is_reported_and_relayed_once() {
                     let [high, low] = ((n.min(3) + 1) * 160).to_be_bytes();
                     let flags = if n < 3 { 0x0a } else { 0x8a };
                     if quirk(&mut bridge, n) {
-                        bridge.send(
-                            if n == 0 { EVENT | marker } else { EVENT },
-                            &[event, flags, high, low],
-                        );
+                        bridge.send(if n == 0 { EVENT | marker } else { EVENT }, &[event, flags, high, low]);
                     }
                 }
                 bridge.jump(0, 960);
@@ -177,8 +142,7 @@ fn each_digit_is_reported_and_relayed_once() {
             // A strict receiver tells digits apart by a rising timestamp alone.
             let mut relayed = bridge.received();
             relayed.retain(|packet| packet.payload_type == EVENT);
-            relayed
-                .dedup_by(|next, last| (next.timestamp.wrapping_sub(last.timestamp) as i32) <= 0);
+            relayed.dedup_by(|next, last| (next.timestamp.wrapping_sub(last.timestamp) as i32) <= 0);
             let relayed: Vec<u8> = relayed.iter().map(|packet| packet.payload[0]).collect();
             assert_eq!(relayed, events, "{name}, {marker}");
         }
@@ -204,23 +168,14 @@ fn srtp_stream(key: &MasterKey, sequence: u16, timestamp: u32) -> Vec<Vec<u8>> {
 fn srtp_follows_a_restart_but_not_a_replay() {
     for suite in Suite::ALL {
         let key = MasterKey::new(suite, &vec![1; suite.key_bytes()]).expect("a key");
-        for (first, second, timestamp) in [
-            (5_000, 4_200, 32_000),
-            (5_000, 5_000, 3_000_000_000),
-            (65_500, 9_000, 32_000),
-            (100, 50_000, 32_000),
-        ] {
-            let packets = [
-                srtp_stream(&key, first, 0),
-                srtp_stream(&key, second, timestamp),
-            ]
-            .concat();
+        for (first, second, timestamp) in
+            [(5_000, 4_200, 32_000), (5_000, 5_000, 3_000_000_000), (65_500, 9_000, 32_000), (100, 50_000, 32_000)]
+        {
+            let packets = [srtp_stream(&key, first, 0), srtp_stream(&key, second, timestamp)].concat();
             let mut inbound = SrtpReceiver::new(&key, 0);
             for expected in [400, 0] {
                 let mut copies = packets.clone();
-                let opened = copies
-                    .iter_mut()
-                    .filter_map(|packet| inbound.unprotect_rtp(packet).ok());
+                let opened = copies.iter_mut().filter_map(|packet| inbound.unprotect_rtp(packet).ok());
                 assert_eq!(opened.count(), expected, "{first} to {second}");
             }
         }

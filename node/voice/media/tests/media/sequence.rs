@@ -16,9 +16,7 @@ fn sequence_numbers_never_go_back() {
         let phone = rig.sockets[1].local_addr().expect("bound");
         engine.close(LISTENER).expect("open");
         let ports = engine.open(LISTENER, phone.ip()).expect("opens");
-        rig.sockets[1]
-            .connect((phone.ip(), ports.rtp_port))
-            .expect("connects");
+        rig.sockets[1].connect((phone.ip(), ports.rtp_port)).expect("connects");
         // A new key and a new clock rate each start a stream.
         for (codec, key, until) in [
             (Codec::Pcma, None, 100),
@@ -31,9 +29,7 @@ fn sequence_numbers_never_go_back() {
                 ..LegMedia::new(phone, codec)
             };
             let keys = key.map(|seed| crate::srtp::keys(Suite::Counter80, seed));
-            engine
-                .configure_with_srtp(LISTENER, media, keys)
-                .expect("open");
+            engine.configure_with_srtp(LISTENER, media, keys).expect("open");
             engine.echo(LISTENER).expect("open");
             rig.run(&[], until);
         }
@@ -52,9 +48,6 @@ fn sequence_numbers_never_go_back() {
     assert_eq!(sources.len(), 7 * 4);
     for pair in packets.windows(2) {
         let [last, next] = [0, 1].map(|n| u16::from_be_bytes([pair[n][2], pair[n][3]]));
-        assert!(
-            (1..0x8000).contains(&next.wrapping_sub(last)),
-            "{last} to {next}"
-        );
+        assert!((1..0x8000).contains(&next.wrapping_sub(last)), "{last} to {next}");
     }
 }

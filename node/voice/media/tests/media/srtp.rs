@@ -7,8 +7,8 @@ use crate::common::{PATIENCE, Phone, TONES, engine, event, local, share};
 use audio_codec::{Decoder, pcmu::PcmuDecoder};
 use strowger_media::srtp::{SrtpReceiver, SrtpSender};
 use strowger_media::{
-    Codec, Engine, Event, Law, LegMedia, MasterKey, PlayToken, Recorder, RecordingChunk,
-    RecordingKey, SrtpKeys, Suite, Tone,
+    Codec, Engine, Event, Law, LegMedia, MasterKey, PlayToken, Recorder, RecordingChunk, RecordingKey, SrtpKeys, Suite,
+    Tone,
 };
 
 fn key(suite: Suite, byte: u8) -> MasterKey {
@@ -17,11 +17,7 @@ fn key(suite: Suite, byte: u8) -> MasterKey {
 
 /// The keys of a leg, as the engine has them.
 pub fn keys(suite: Suite, byte: u8) -> SrtpKeys {
-    SrtpKeys {
-        ours: key(suite, byte),
-        theirs: key(suite, byte + 100),
-        mki: 0,
-    }
+    SrtpKeys { ours: key(suite, byte), theirs: key(suite, byte + 100), mki: 0 }
 }
 
 /// A phone that encrypts.
@@ -35,14 +31,8 @@ impl Secure {
     fn join(engine: &Engine, number: u8, suite: Suite) -> Self {
         let phone = Phone::open(engine, u128::from(number), local(2));
         let (media, keys) = (phone.media(Codec::Pcmu), keys(suite, number));
-        engine
-            .configure_with_srtp(phone.leg, media, Some(keys))
-            .expect("configures");
-        Self {
-            phone,
-            outbound: SrtpSender::new(&keys.theirs),
-            inbound: SrtpReceiver::new(&keys.ours, 0),
-        }
+        engine.configure_with_srtp(phone.leg, media, Some(keys)).expect("configures");
+        Self { phone, outbound: SrtpSender::new(&keys.theirs), inbound: SrtpReceiver::new(&keys.ours, 0) }
     }
 
     /// The next 20 ms of sound, as they go over the wire.
@@ -84,9 +74,7 @@ impl Secure {
         let mut sound = Vec::new();
         while let Some((_, payload)) = self.listen(Duration::from_millis(1)) {
             let mut samples = vec![0; payload.len()];
-            PcmuDecoder::new()
-                .decode_into(&payload, &mut samples)
-                .expect("as many samples as bytes");
+            PcmuDecoder::new().decode_into(&payload, &mut samples).expect("as many samples as bytes");
             sound.extend(samples);
         }
         sound
@@ -96,11 +84,7 @@ impl Secure {
 fn has(sound: &[i16], wanted: &[u16]) -> bool {
     let fits = |hz: &u16| {
         let share = share(sound, *hz);
-        if wanted.contains(hz) {
-            share > 0.3
-        } else {
-            share < 0.01
-        }
+        if wanted.contains(hz) { share > 0.3 } else { share < 0.01 }
     };
     TONES.iter().all(fits)
 }
@@ -155,9 +139,7 @@ fn encrypted_sound_is_mixed_recorded_and_played() {
     engine.mix(third.phone.leg, &legs).expect("mixes");
     let (recorder, passages) = Recorder::start(&engine).expect("starts");
     let recording = RecordingKey(5);
-    recorder
-        .record(recording, 0, [&legs[..1], &legs[1..]])
-        .expect("records");
+    recorder.record(recording, 0, [&legs[..1], &legs[1..]]).expect("records");
     let tones = [TONES[0], TONES[1]].map(|hz| Tone::Sine(hz).clip());
     let start = Instant::now();
     for frame in 0..50 {
@@ -172,16 +154,12 @@ fn encrypted_sound_is_mixed_recorded_and_played() {
     let passage = passages.recv_timeout(PATIENCE).expect("a passage");
     for (number, hz) in [(0, TONES[0]), (1, TONES[1])] {
         let channel = passage.sound.iter().skip(number).step_by(2);
-        let channel: Vec<i16> = channel
-            .map(|byte| RecordingChunk::decode_sample(*byte))
-            .collect();
+        let channel: Vec<i16> = channel.map(|byte| RecordingChunk::decode_sample(*byte)).collect();
         let quarter = channel.len() / 4;
         assert!(has(&channel[quarter..3 * quarter], &[hz]), "{hz}");
     }
     let tone = Tone::Sine(TONES[2]);
-    engine
-        .play_tone(legs[0], tone, Some(200), PlayToken(1))
-        .expect("plays");
+    engine.play_tone(legs[0], tone, Some(200), PlayToken(1)).expect("plays");
     event(&events, |event| match event {
         Event::PlayEnded { token, .. } => (*token == PlayToken(1)).then_some(()),
         _ => None,
@@ -192,10 +170,7 @@ fn encrypted_sound_is_mixed_recorded_and_played() {
 #[test]
 fn no_keystream_is_used_twice() {
     let own = keys(Suite::Counter80, 1);
-    let changed = SrtpKeys {
-        theirs: key(Suite::Counter80, 77),
-        ..own
-    };
+    let changed = SrtpKeys { theirs: key(Suite::Counter80, 77), ..own };
     let mut used = BTreeSet::new();
     let mut streams = BTreeSet::new();
     // The first machine, the one that takes over, and that again after a restart.
@@ -206,24 +181,15 @@ fn no_keystream_is_used_twice() {
         let leg = secure.phone.leg;
         engine.bridge(leg, plain.leg).expect("bridges");
         let media = secure.phone.media(Codec::Pcmu);
-        let held = LegMedia {
-            receive: false,
-            ..media
-        };
+        let held = LegMedia { receive: false, ..media };
         let (mut sent, mut is_same_stream) = (0, false);
         // As joined, on hold, with a new key of the phone, and behind a time without encryption.
-        for (media, keys) in [
-            (media, Some(own)),
-            (held, Some(own)),
-            (media, Some(changed)),
-            (media, None),
-            (media, Some(own)),
-        ] {
+        for (media, keys) in
+            [(media, Some(own)), (held, Some(own)), (media, Some(changed)), (media, None), (media, Some(own))]
+        {
             // A duplicate that is still in the socket would be relayed in the clear.
             plain.wait_until_received(&engine, sent);
-            engine
-                .configure_with_srtp(leg, media, keys)
-                .expect("configures");
+            engine.configure_with_srtp(leg, media, keys).expect("configures");
             engine.stats(leg).expect("carried out");
             if keys.is_none() {
                 is_same_stream = false;
@@ -286,18 +252,13 @@ fn another_machine_reads_a_long_call_on() {
     });
     assert_eq!((rollover.ssrc, rollover.count), (secure.phone.ssrc, 1));
     first.stop();
-    for (ports, recalled, heard) in [
-        (30_666..=30_671, Vec::new(), false),
-        (30_672..=30_677, vec![rollover], true),
-    ] {
+    for (ports, recalled, heard) in [(30_666..=30_671, Vec::new(), false), (30_672..=30_677, vec![rollover], true)] {
         let (next, _events) = engine(ports, 1);
         let there = Phone::open(&next, 1, local(2));
         let media = secure.phone.media(Codec::Pcmu);
         let keys = Some(keys(Suite::Counter80, 1));
-        next.configure_with_srtp(there.leg, media, keys)
-            .expect("configures");
-        next.restore_rollovers(there.leg, recalled)
-            .expect("carried out");
+        next.configure_with_srtp(there.leg, media, keys).expect("configures");
+        next.restore_rollovers(there.leg, recalled).expect("carried out");
         next.stats(there.leg).expect("carried out");
         secure.phone.to = there.to;
         secure.talk(&[2; 160]);

@@ -32,10 +32,7 @@ fn key_sent_as_a_tone_is_heard_when_it_comes_back() {
     assert!(sound.iter().all(|packet| packet.payload_type == 8));
     let is_silent = |packet: &Rtp| packet.payload.iter().all(|byte| *byte == 0xd5);
     let silent: Vec<bool> = sound.iter().map(is_silent).collect();
-    assert_eq!(
-        silent,
-        [false, false, false, false, false, true, true, true]
-    );
+    assert_eq!(silent, [false, false, false, false, false, true, true, true]);
 
     repeat(&mut line, &sound);
     let heard = event(&events, |event| match event {
@@ -46,13 +43,8 @@ fn key_sent_as_a_tone_is_heard_when_it_comes_back() {
     // The phone gets keys as events, so it must not hear the tone as well.
     assert!(sound.iter().all(|_| is_silent(&phone.listen())));
 
-    let without_events = LegMedia {
-        dtmf_payload_type: None,
-        ..phone.media(Codec::Pcma)
-    };
-    engine
-        .configure(phone.leg, without_events)
-        .expect("configures");
+    let without_events = LegMedia { dtmf_payload_type: None, ..phone.media(Codec::Pcma) };
+    engine.configure(phone.leg, without_events).expect("configures");
     engine.stats(phone.leg).expect("carried out");
     repeat(&mut line, &sound);
     assert_eq!(phone.listen().payload, sound[0].payload);
@@ -96,9 +88,7 @@ fn last_key_of_a_number_does_not_reach_the_party_taken_back() {
         _ => None,
     });
     assert_eq!(pressed, '#');
-    engine
-        .intercept_feature_codes(phone.leg, true)
-        .expect("open");
+    engine.intercept_feature_codes(phone.leg, true).expect("open");
     engine.bridge(phone.leg, other.leg).expect("bridges");
     engine.stats(phone.leg).expect("carried out");
     end(&mut phone);
@@ -113,9 +103,7 @@ fn keys_that_may_be_a_code_do_not_reach_the_other_party() {
     let (engine, events) = engine(30_390..=30_399, 1);
     let mut phone = Phone::join(&engine, 1, local(2), Codec::Pcma);
     let mut other = Phone::join(&engine, 2, local(2), Codec::Pcma);
-    engine
-        .intercept_feature_codes(phone.leg, true)
-        .expect("open");
+    engine.intercept_feature_codes(phone.leg, true).expect("open");
     engine.bridge(phone.leg, other.leg).expect("bridges");
     let press = |phone: &mut Phone, code: u8| {
         phone.timestamp += 2_000;

@@ -60,9 +60,7 @@ fn heard(phone: &Phone, hz: f64, codec: Codec) -> f64 {
         assert_eq!(packet.payload_type, codec.payload_type());
         assert_eq!(packet.payload.len(), 160);
         let mut samples = vec![0; 400];
-        let count = decoder
-            .decode_into(&packet.payload, &mut samples)
-            .expect("has room");
+        let count = decoder.decode_into(&packet.payload, &mut samples).expect("has room");
         sound.extend_from_slice(&samples[..count]);
         if sound.len() >= PACKETS * length {
             break;
@@ -92,10 +90,7 @@ fn phones_with_g722_receive_each_packet_as_it_came() {
     for byte in [0x5a, 0x00, 0xff] {
         a.talk(Codec::G722, byte);
         let received = b.listen();
-        assert_eq!(
-            (received.payload_type, received.payload),
-            (9, vec![byte; 160])
-        );
+        assert_eq!((received.payload_type, received.payload), (9, vec![byte; 160]));
     }
     engine.stop();
     assert_eq!(engine.totals().packets_transcoded, 0);
@@ -111,10 +106,7 @@ fn tones_pass_between_g722_and_g711() {
         (&mut wide, packets(700.0, Codec::G722), Codec::G722),
         (&mut narrow, packets(1_100.0, Codec::Pcmu), Codec::Pcmu),
     ]);
-    let shares = [
-        heard(&narrow, 700.0, Codec::Pcmu),
-        heard(&wide, 1_100.0, Codec::G722),
-    ];
+    let shares = [heard(&narrow, 700.0, Codec::Pcmu), heard(&wide, 1_100.0, Codec::G722)];
     assert!(shares.iter().all(|share| *share > 0.98), "{shares:?}");
     engine.stop();
     assert!(engine.totals().packets_transcoded > 50);
@@ -135,9 +127,7 @@ fn music_mixes_and_recordings_work_with_g722() {
 
     let (recorder, passages) = Recorder::start(&engine).expect("starts");
     let key = RecordingKey(1);
-    recorder
-        .record(key, 0, [&[wide.leg], &[narrow.leg]])
-        .expect("records");
+    recorder.record(key, 0, [&[wide.leg], &[narrow.leg]]).expect("records");
     engine.mix(wide.leg, &[narrow.leg]).expect("mixes");
     engine.mix(narrow.leg, &[wide.leg]).expect("mixes");
     talk(&mut [
@@ -145,10 +135,7 @@ fn music_mixes_and_recordings_work_with_g722() {
         (&mut narrow, packets(1_100.0, Codec::Pcmu), Codec::Pcmu),
     ]);
     recorder.stop(key);
-    let shares = [
-        heard(&narrow, 700.0, Codec::Pcmu),
-        heard(&wide, 1_100.0, Codec::G722),
-    ];
+    let shares = [heard(&narrow, 700.0, Codec::Pcmu), heard(&wide, 1_100.0, Codec::G722)];
     assert!(shares.iter().all(|share| *share > 0.95), "{shares:?}");
     let passage = passages.recv().expect("a passage");
     let loudest = |channel: usize| {

@@ -8,10 +8,7 @@ const OTHER: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 8));
 
 /// The challenge of this verifier as a phone at [`PHONE`] sees it.
 fn challenged(verifier: &Verifier, algorithm: Algorithm, now: SystemTime) -> ClientChallenge {
-    let challenge = Challenge {
-        realm: "demo.invalid".to_owned(),
-        algorithms: vec![algorithm],
-    };
+    let challenge = Challenge { realm: "demo.invalid".to_owned(), algorithms: vec![algorithm] };
     let values = challenge.header_values(verifier, PHONE, now, false);
     ClientChallenge::parse(&values[0]).expect("our own challenge")
 }
@@ -21,12 +18,7 @@ fn answer_to(seen: &ClientChallenge, password: &str) -> DigestResponse {
     DigestResponse::parse(&value).expect("our own answer")
 }
 
-fn answer(
-    verifier: &Verifier,
-    algorithm: Algorithm,
-    password: &str,
-    now: SystemTime,
-) -> DigestResponse {
+fn answer(verifier: &Verifier, algorithm: Algorithm, password: &str, now: SystemTime) -> DigestResponse {
     answer_to(&challenged(verifier, algorithm, now), password)
 }
 
@@ -34,12 +26,7 @@ fn verdict(verifier: &Verifier, answer: &DigestResponse, now: SystemTime) -> Dig
     verdict_from(verifier, answer, PHONE, now)
 }
 
-fn verdict_from(
-    verifier: &Verifier,
-    answer: &DigestResponse,
-    source: IpAddr,
-    now: SystemTime,
-) -> DigestVerdict {
+fn verdict_from(verifier: &Verifier, answer: &DigestResponse, source: IpAddr, now: SystemTime) -> DigestVerdict {
     let secret = ha1(answer.algorithm, "1001", "demo.invalid", "secret");
     verifier.verify(answer, source, "REGISTER", &secret, now)
 }
@@ -48,10 +35,7 @@ fn verdict_from(
 fn the_example_of_rfc_7616_section_3_9_1() {
     for (algorithm, response) in [
         (Algorithm::Md5, "8ca523f5e9506fed4657c9700eebdbec"),
-        (
-            Algorithm::Sha256,
-            "753927fa0e85d155564e2e272a28d1802ca10daf4496794697cf8db5856cb6c1",
-        ),
+        (Algorithm::Sha256, "753927fa0e85d155564e2e272a28d1802ca10daf4496794697cf8db5856cb6c1"),
     ] {
         let answer = DigestResponse {
             user: "Mufasa".to_owned(),
@@ -64,12 +48,7 @@ fn the_example_of_rfc_7616_section_3_9_1() {
             nc: "00000001".to_owned(),
             cnonce: "f2/wE4q74E6zIJEtWaHKaf5wv/H5QzzpXusqGemxURZJ".to_owned(),
         };
-        let secret = ha1(
-            algorithm,
-            "Mufasa",
-            "http-auth@example.org",
-            "Circle of Life",
-        );
+        let secret = ha1(algorithm, "Mufasa", "http-auth@example.org", "Circle of Life");
         assert_eq!(response_hash(&answer, "GET", &secret).as_str(), response);
     }
 }
@@ -88,12 +67,7 @@ fn the_corrected_example_of_rfc_7616_section_3_9_2() {
         nc: "00000001".to_owned(),
         cnonce: "NTg6RKcb9boFIAS3KrFK9BGeh+iDa/sm6jUMp2wds69v".to_owned(),
     };
-    let secret = ha1(
-        answer.algorithm,
-        &answer.user,
-        &answer.realm,
-        "Secret, or not?",
-    );
+    let secret = ha1(answer.algorithm, &answer.user, &answer.realm, "Secret, or not?");
     assert_eq!(
         response_hash(&answer, "GET", &secret).as_str(),
         "3798d4131c277846293534c3edc11bd8a5e4cdcbff78b05db9d95eeb1cec68a5"
@@ -161,10 +135,7 @@ fn an_answer_without_qop_counts_once_and_uses_its_nonce_up() {
     let now = SystemTime::now();
     let verifier = Verifier::new();
     let seen = challenged(&verifier, Algorithm::Md5, now);
-    let old_phone = ClientChallenge {
-        qop: false,
-        ..seen.clone()
-    };
+    let old_phone = ClientChallenge { qop: false, ..seen.clone() };
     let answer = answer_to(&old_phone, "secret");
     assert_eq!(answer.qop, None);
     assert_eq!(verdict(&verifier, &answer, now), DigestVerdict::Good);
@@ -181,26 +152,13 @@ fn a_phone_goes_on_with_its_nonce_and_rising_counts() {
     let secret = ha1(Algorithm::Md5, "1001", "demo.invalid", "secret");
     for count in 1..=20 {
         answer.nc = format!("{count:08x}");
-        answer.response = response_hash(&answer, "REGISTER", &secret)
-            .as_str()
-            .to_owned();
-        assert_eq!(
-            verdict(&verifier, &answer, now),
-            DigestVerdict::Good,
-            "{count}"
-        );
-        assert_eq!(
-            verdict(&verifier, &answer, now),
-            DigestVerdict::Stale,
-            "{count}"
-        );
+        answer.response = response_hash(&answer, "REGISTER", &secret).as_str().to_owned();
+        assert_eq!(verdict(&verifier, &answer, now), DigestVerdict::Good, "{count}");
+        assert_eq!(verdict(&verifier, &answer, now), DigestVerdict::Stale, "{count}");
     }
 }
 
-const NONCE: Stamp = Stamp {
-    made_s: 0,
-    chance: 0,
-};
+const NONCE: Stamp = Stamp { made_s: 0, chance: 0 };
 
 #[test]
 fn counts_may_come_out_of_order_but_not_twice() {
@@ -222,10 +180,7 @@ fn counts_may_come_out_of_order_but_not_twice() {
 fn forgotten_nonces_are_refused() {
     let mut used = Used::default();
     let all = limits::NONCES_MAX as u64 + 10;
-    let nonce = |n: u64| Stamp {
-        made_s: n / 1_000,
-        chance: n as u32,
-    };
+    let nonce = |n: u64| Stamp { made_s: n / 1_000, chance: n as u32 };
     for n in 0..all {
         assert!(used.take(nonce(n), Count::Of(1), all / 1_000), "{n}");
     }
@@ -245,14 +200,8 @@ fn a_nonce_is_forgotten_once_it_is_too_old_to_be_taken() {
         assert!(used.order.len() as u64 <= age + 1, "at {made_s} s");
         assert_eq!(used.counts.len(), used.order.len());
     }
-    let oldest = Stamp {
-        made_s: 9 * age,
-        chance: 0,
-    };
-    assert!(
-        !used.take(oldest, Count::Of(1), 10 * age - 1),
-        "it may still be used"
-    );
+    let oldest = Stamp { made_s: 9 * age, chance: 0 };
+    assert!(!used.take(oldest, Count::Of(1), 10 * age - 1), "it may still be used");
 }
 
 #[test]
@@ -274,20 +223,13 @@ fn other_schemes_and_broken_values_are_not_answers() {
 fn the_uri_of_an_answer_names_what_the_request_names() {
     let ours = |host: &str| matches!(host, "demo.invalid" | "127.0.0.1" | "127.0.0.2");
     let named = |uri: &str, target: &str| {
-        let value = format!(
-            "Digest username=\"a\", realm=\"r\", nonce=\"n\", uri=\"{uri}\", response=\"x\""
-        );
+        let value = format!("Digest username=\"a\", realm=\"r\", nonce=\"n\", uri=\"{uri}\", response=\"x\"");
         let target = Uri::parse(target).expect("a URI");
-        DigestResponse::parse(&value)
-            .expect("an answer")
-            .matches_uri(&target, ours)
+        DigestResponse::parse(&value).expect("an answer").matches_uri(&target, ours)
     };
     for (uri, target) in [
         ("sip:4008@127.0.0.1", "sip:4008@127.0.0.1"),
-        (
-            "sip:4008@127.0.0.1:5060;transport=udp",
-            "sip:4008@127.0.0.1",
-        ),
+        ("sip:4008@127.0.0.1:5060;transport=udp", "sip:4008@127.0.0.1"),
         ("sips:%34008@DEMO.invalid", "sip:4008@demo.invalid"),
         ("sip:4008@demo.invalid", "sip:4008@127.0.0.2:5060"),
         ("sip:127.0.0.1:5060", "sip:4008@127.0.0.1:5060"),

@@ -34,10 +34,7 @@ impl EndpointConfig {
     pub fn new(token_key: [u8; 32]) -> Self {
         Self {
             token_key,
-            rate: RateLimits {
-                per_source_rps: 0,
-                trusted: Vec::new(),
-            },
+            rate: RateLimits { per_source_rps: 0, trusted: Vec::new() },
             connections_max: limits::CONNECTIONS_MAX,
             certificate: None,
             intervals: Intervals::default(),

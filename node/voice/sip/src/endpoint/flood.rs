@@ -39,9 +39,7 @@ impl EndpointCore {
         let invite = raw.starts_with(b"INVITE ").then(|| Head::read(raw));
         let refusal = invite.flatten().and_then(|head| {
             let via = TopVia::read(head.via, flow.remote).filter(|_| head.is_new())?;
-            let is_known = self
-                .table
-                .is_known(&TransactionKey::for_invite(via.branch, via.sent_by)?);
+            let is_known = self.table.is_known(&TransactionKey::for_invite(via.branch, via.sent_by)?);
             let is_refused = !is_known
                 && !self.handler.is_failover_pending(head.call_id)
                 && self.handler.should_shed(&Uri::parse(head.uri)?, room);
@@ -79,10 +77,7 @@ impl<'a> Head<'a> {
         }
         let mut lines = std::str::from_utf8(raw).ok()?.split('\n');
         let (_, uri) = lines.next()?.strip_suffix(" SIP/2.0\r")?.split_once(' ')?;
-        let mut head = Self {
-            uri,
-            ..Self::default()
-        };
+        let mut head = Self { uri, ..Self::default() };
         loop {
             let line = lines.next()?.strip_suffix('\r')?;
             if line.is_empty() {
@@ -129,10 +124,7 @@ impl<'a> Head<'a> {
 
     fn refusal(&self, via: &TopVia<'_>, source: SocketAddr) -> Bytes {
         let mut text = String::with_capacity(512);
-        text.extend([
-            "SIP/2.0 503 Service Unavailable\r\nVia: SIP/2.0/UDP ",
-            via.sent_by,
-        ]);
+        text.extend(["SIP/2.0 503 Service Unavailable\r\nVia: SIP/2.0/UDP ", via.sent_by]);
         for param in via.params.split(';') {
             text.extend([";", param]);
             // Writing to a string cannot fail.
@@ -170,11 +162,7 @@ impl<'a> TopVia<'a> {
             0 => sent_by.parse() == Ok(source),
             count => count == 1,
         };
-        (is_plain && goes_back).then_some(Self {
-            sent_by,
-            params,
-            branch,
-        })
+        (is_plain && goes_back).then_some(Self { sent_by, params, branch })
     }
 }
 
@@ -237,10 +225,7 @@ mod tests {
             (";rport", ""),
             (";rport", ";rport;rport"),
             ("one", &"long".repeat(BYTES_MAX)),
-            (
-                "f: ",
-                &format!("{}f: ", "v: a\r\n".repeat(FURTHER_VIAS_MAX)),
-            ),
+            ("f: ", &format!("{}f: ", "v: a\r\n".repeat(FURTHER_VIAS_MAX))),
             ("z9hG4bKa", "old"),
             ("z9hG4bKa", "z9hG4bKa, SIP/2.0/UDP other"),
             ("\r\n\r\n", "\r\n"),

@@ -138,9 +138,7 @@ pub struct IncomingRequest {
 
 impl std::fmt::Debug for IncomingRequest {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_tuple("IncomingRequest")
-            .field(&self.request.method)
-            .finish()
+        f.debug_tuple("IncomingRequest").field(&self.request.method).finish()
     }
 }
 
@@ -188,9 +186,7 @@ pub struct IncomingInvite {
 
 impl std::fmt::Debug for IncomingInvite {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_tuple("IncomingInvite")
-            .field(&self.request.headers.call_id())
-            .finish()
+        f.debug_tuple("IncomingInvite").field(&self.request.headers.call_id()).finish()
     }
 }
 
@@ -230,8 +226,7 @@ impl IncomingInvite {
     }
 
     pub fn trying(&self) {
-        self.core
-            .respond(&self.key, &response_to(&self.request, 100, "", None));
+        self.core.respond(&self.key, &response_to(&self.request, 100, "", None));
     }
 
     /// A response with all required headers, To tag included.
@@ -293,14 +288,9 @@ impl IncomingInvite {
                 return Err(StartError::Gone);
             }
             Some(true) => cell.lock().on_cancel(core),
-            Some(false) => core
-                .transport
-                .retain_flow(&self.flow, limits::CALL_FLOW_KEPT),
+            Some(false) => core.transport.retain_flow(&self.flow, limits::CALL_FLOW_KEPT),
         }
-        Ok(Leg {
-            token,
-            core: Arc::clone(core),
-        })
+        Ok(Leg { token, core: Arc::clone(core) })
     }
 }
 

@@ -31,12 +31,11 @@ use crate::timer::{Intervals, LegTimer, TimerEvent, Timers};
 use crate::token::{BRANCH_COOKIE, LegToken, TokenKey};
 use crate::trace::Tracer;
 use crate::transaction::{
-    Arrival, ClientOwner, SendClass, TransactionIo, TransactionKey, TransactionTable,
-    TransactionTableFull, renumber,
+    Arrival, ClientOwner, SendClass, TransactionIo, TransactionKey, TransactionTable, TransactionTableFull, renumber,
 };
 use crate::transport::{
-    BindError, BoundAddresses, Flow, Network, Peers, Ports, PublicAddress, SendStatus,
-    SourceRestriction, Transport, TransportHandler, VacatedListeners,
+    BindError, BoundAddresses, Flow, Network, Peers, Ports, PublicAddress, SendStatus, SourceRestriction, Transport,
+    TransportHandler, VacatedListeners,
 };
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
@@ -51,8 +50,7 @@ use tokio::sync::oneshot;
 pub(crate) const SUPPORTED: &str = "100rel, timer, replaces";
 
 /// The value of our Allow header.
-pub(crate) const ALLOW: &str =
-    "INVITE, ACK, BYE, CANCEL, OPTIONS, INFO, UPDATE, PRACK, REFER, REGISTER, SUBSCRIBE";
+pub(crate) const ALLOW: &str = "INVITE, ACK, BYE, CANCEL, OPTIONS, INFO, UPDATE, PRACK, REFER, REGISTER, SUBSCRIBE";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
@@ -85,9 +83,7 @@ pub struct Endpoint {
 
 impl std::fmt::Debug for Endpoint {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Endpoint")
-            .field("bound", &self.bound_addresses())
-            .finish()
+        f.debug_struct("Endpoint").field("bound", &self.bound_addresses()).finish()
     }
 }
 
@@ -151,25 +147,15 @@ impl Endpoint {
     }
 
     /// Serves a service address: UDP, and TCP when a port is given. Port 0 takes any.
-    pub fn bind(
-        &self,
-        ip: IpAddr,
-        udp_port: u16,
-        tcp_port: Option<u16>,
-    ) -> Result<BoundAddresses, BindError> {
-        let ports = Ports {
-            udp: udp_port,
-            tcp: tcp_port,
-            ..Ports::default()
-        };
+    pub fn bind(&self, ip: IpAddr, udp_port: u16, tcp_port: Option<u16>) -> Result<BoundAddresses, BindError> {
+        let ports = Ports { udp: udp_port, tcp: tcp_port, ..Ports::default() };
         self.bind_ports(ip, &ports)
     }
 
     /// The same over all protocols for which there is a port. If another program has the port for TLS or
     /// WebSocket, the address is served without it until it is free.
     pub fn bind_ports(&self, ip: IpAddr, ports: &Ports) -> Result<BoundAddresses, BindError> {
-        let receiver: Arc<dyn TransportHandler> =
-            Arc::clone(&self.core) as Arc<dyn TransportHandler>;
+        let receiver: Arc<dyn TransportHandler> = Arc::clone(&self.core) as Arc<dyn TransportHandler>;
         self.core.transport.bind(&receiver, ip, ports)
     }
 
@@ -270,8 +256,7 @@ impl Endpoint {
     /// Connects over plain TCP to a far end that may listen, unless there is a connection to it. True if
     /// there is one then. Takes as long as the system tries; dropping the future ends that.
     pub async fn connect(&self, flow: &Flow) -> bool {
-        let receiver: Arc<dyn TransportHandler> =
-            Arc::clone(&self.core) as Arc<dyn TransportHandler>;
+        let receiver: Arc<dyn TransportHandler> = Arc::clone(&self.core) as Arc<dyn TransportHandler>;
         self.core.transport.connect(&receiver, flow).await
     }
 
@@ -302,9 +287,7 @@ impl Endpoint {
     /// jumps.
     pub fn import(&self, dialog: Dialog, epoch: u32, sink: LegSink) -> Result<Leg, StartError> {
         let token = dialog.token;
-        let cell = Arc::new(Mutex::new(LegMachine::imported(
-            dialog, epoch, sink, &self.core,
-        )));
+        let cell = Arc::new(Mutex::new(LegMachine::imported(dialog, epoch, sink, &self.core)));
         self.core.add_leg(token, cell)?;
         Ok(self.leg_handle(token))
     }
@@ -318,11 +301,7 @@ impl Endpoint {
     /// [`StartError`]: `Gone` when the transaction table is full.
     pub fn restore_invite(
         &self,
-        RestoredInvite {
-            request,
-            flow,
-            reply,
-        }: RestoredInvite,
+        RestoredInvite { request, flow, reply }: RestoredInvite,
         (token, epoch): (LegToken, u32),
         sink: LegSink,
     ) -> Result<Leg, StartError> {
@@ -330,10 +309,7 @@ impl Endpoint {
         let key = TransactionKey::for_request(&request);
         let request = Arc::new(request);
         core.table.forget_answered(&key);
-        if matches!(
-            core.table.on_request(&**core, &key, &request, reply),
-            Arrival::Full
-        ) {
+        if matches!(core.table.on_request(&**core, &key, &request, reply), Arrival::Full) {
             return Err(StartError::Gone);
         }
         let machine = LegMachine::restored(core, (token, epoch), key.clone(), request, flow, sink);
@@ -359,10 +335,7 @@ impl Endpoint {
     }
 
     fn leg_handle(&self, token: LegToken) -> Leg {
-        Leg {
-            token,
-            core: Arc::clone(&self.core),
-        }
+        Leg { token, core: Arc::clone(&self.core) }
     }
 
     /// Sets the HEP correlation ID of a leg to the first known Call-ID among its call's legs.
@@ -400,19 +373,14 @@ impl Endpoint {
     /// bound.
     #[must_use]
     pub fn send_raw(&self, flow: &Flow, bytes: &Bytes) -> bool {
-        let receiver: Arc<dyn TransportHandler> =
-            Arc::clone(&self.core) as Arc<dyn TransportHandler>;
+        let receiver: Arc<dyn TransportHandler> = Arc::clone(&self.core) as Arc<dyn TransportHandler>;
         self.core.transport.send(&receiver, flow, bytes) != SendStatus::Elsewhere
     }
 
     /// Sends a request outside any leg (REGISTER, OPTIONS …) and waits for its final response.
     ///
     /// Adds Via, Call-ID, CSeq and From tag if they are missing.
-    pub async fn request(
-        &self,
-        mut request: Request,
-        flow: Flow,
-    ) -> Result<Response, RequestError> {
+    pub async fn request(&self, mut request: Request, flow: Flow) -> Result<Response, RequestError> {
         self.exchange(&mut request, flow).await
     }
 
@@ -530,10 +498,7 @@ impl EndpointCore {
             TimerEvent::Server(key, kind) => self.on_server_timer(&key, kind),
             TimerEvent::Client(key, kind, generation) => {
                 let stands = |token| self.leg(token).is_some();
-                match self
-                    .table
-                    .on_client_timer(self, &key, (kind, generation), stands)
-                {
+                match self.table.on_client_timer(self, &key, (kind, generation), stands) {
                     Some(ClientOwner::Leg(token)) => {
                         let method = key.method();
                         if let (Some(cell), Some(method)) = (self.leg(token), method) {
@@ -581,26 +546,17 @@ impl EndpointCore {
         }
     }
 
-    pub(crate) fn arm_leg(
-        &self,
-        token: LegToken,
-        timer: LegTimer,
-        generation: u32,
-        after: Duration,
-    ) {
-        self.timers
-            .arm(after, TimerEvent::Leg(token, timer, generation));
+    pub(crate) fn arm_leg(&self, token: LegToken, timer: LegTimer, generation: u32, after: Duration) {
+        self.timers.arm(after, TimerEvent::Leg(token, timer, generation));
     }
 
     pub(crate) fn respond(&self, key: &TransactionKey, response: &Response) {
-        self.table
-            .respond(self, key, response.status, response.to_bytes());
+        self.table.respond(self, key, response.status, response.to_bytes());
     }
 
     pub(crate) fn request_of(&self, response: &Response) -> Option<Request> {
         let (via, cseq) = (response.headers.via_ref()?, response.headers.cseq()?);
-        self.table
-            .request(&TransactionKey::for_client(via.branch()?, &cseq.method))
+        self.table.request(&TransactionKey::for_client(via.branch()?, &cseq.method))
     }
 
     /// True while this node serves our address of a flow.
@@ -632,16 +588,9 @@ impl EndpointCore {
 
     /// The same for the INVITE that begins a leg, which may be sent again with another number.
     /// Another node can work out its branch.
-    pub(crate) fn stamp_initial_invite(
-        &self,
-        request: &mut Request,
-        token: LegToken,
-        flow: &Flow,
-    ) -> String {
+    pub(crate) fn stamp_initial_invite(&self, request: &mut Request, token: LegToken, flow: &Flow) -> String {
         let number = request.headers.cseq().map_or(1, |cseq| cseq.number);
-        let branch = self
-            .tokens
-            .branch(token, orphaned::initial_branch_seed(number));
+        let branch = self.tokens.branch(token, orphaned::initial_branch_seed(number));
         self.put_via(request, &branch, flow);
         branch
     }
@@ -650,12 +599,7 @@ impl EndpointCore {
     /// the sender dies and another node sends the request as well, the far end takes that for a
     /// repetition (RFC 3261 §17.2.3). The number of the BYE is another one, because nobody knows which
     /// numbers a dead node has used.
-    pub(crate) fn stamp_deterministic(
-        &self,
-        request: &mut Request,
-        token: LegToken,
-        flow: &Flow,
-    ) -> String {
+    pub(crate) fn stamp_deterministic(&self, request: &mut Request, token: LegToken, flow: &Flow) -> String {
         let headers = &request.headers;
         let cseq = headers.cseq().filter(|_| request.method == Method::Ack);
         let number = cseq.map_or_else(String::new, |cseq| cseq.number.to_string());
@@ -675,9 +619,7 @@ impl EndpointCore {
     /// True for the address by which far ends beyond a router know us.
     fn is_public(&self, address: IpAddr) -> bool {
         let public = self.public.read();
-        public
-            .as_ref()
-            .is_some_and(|public| public.address == address)
+        public.as_ref().is_some_and(|public| public.address == address)
     }
 
     /// Our Contact for the far end of a flow, which is addressed by a URI of this scheme.
@@ -693,10 +635,7 @@ impl EndpointCore {
         let via = format!("SIP/2.0/{protocol} {host}:{port};rport;branch={branch}");
         let headers = &mut request.headers;
         headers.push_front(HeaderName::Via, via);
-        let sets_target = matches!(
-            request.method,
-            Method::Invite | Method::Update | Method::Notify
-        );
+        let sets_target = matches!(request.method, Method::Invite | Method::Update | Method::Notify);
         if sets_target && headers.get(&HeaderName::Contact).is_none() {
             headers.push(HeaderName::Contact, self.contact(flow, &request.uri.scheme));
         }
@@ -709,10 +648,7 @@ impl EndpointCore {
         let branch = format!("{BRANCH_COOKIE}{:032x}", rand::random::<u128>());
         let headers = &mut request.headers;
         if headers.get(&HeaderName::CallId).is_none() {
-            headers.push(
-                HeaderName::CallId,
-                format!("{:032x}", rand::random::<u128>()),
-            );
+            headers.push(HeaderName::CallId, format!("{:032x}", rand::random::<u128>()));
         }
         if headers.get(&HeaderName::CSeq).is_none() {
             headers.push(HeaderName::CSeq, format!("1 {}", request.method));

@@ -5,9 +5,7 @@ use super::{Endpoint, EndpointCore, RequestError};
 use crate::credentials::Credentials;
 use crate::dialog::{Dialog, Role};
 use crate::limits;
-use crate::message::{
-    HeaderName, Method, NameAddr, ReasonValue, Request, Response, Uri, new_request,
-};
+use crate::message::{HeaderName, Method, NameAddr, ReasonValue, Request, Response, Uri, new_request};
 use crate::token::LegToken;
 use crate::transaction::{ClientOwner, TransactionKey, renumber};
 use crate::transport::Flow;
@@ -57,8 +55,7 @@ impl Endpoint {
         credentials: Option<&Credentials>,
     ) -> Result<u16, RequestError> {
         let sent_by = dialog.flow.local;
-        self.end_moved_dialog((dialog, sent_by), epoch, q850, credentials)
-            .await
+        self.end_moved_dialog((dialog, sent_by), epoch, q850, credentials).await
     }
 
     /// The same from another address of ours than that at which the owner died. Our Via names the
@@ -114,10 +111,7 @@ impl Endpoint {
         headers.push(HeaderName::CSeq, format!("{number} CANCEL"));
         headers.push(HeaderName::Reason, ReasonValue::q850(invite.q850));
         let branch = tokens.branch(invite.token, initial_branch_seed(number));
-        let named = Flow {
-            local: invite.sent_by,
-            ..invite.flow
-        };
+        let named = Flow { local: invite.sent_by, ..invite.flow };
         core.put_via(&mut request, &branch, &named);
         let key = TransactionKey::for_client(&branch, &Method::Cancel);
         let owner = if named == invite.flow {
@@ -135,10 +129,7 @@ impl Endpoint {
         };
         for remote in &invite.others {
             // All share the branch of the INVITE, so that only one can be a transaction.
-            let flow = Flow {
-                remote: *remote,
-                ..invite.flow
-            };
+            let flow = Flow { remote: *remote, ..invite.flow };
             core.transmit(&flow, &request.to_bytes());
         }
         // If the transaction table is full, the far end rings until it gives up by itself.
@@ -180,15 +171,7 @@ impl EndpointCore {
             local_cseq: cseq.number,
             invite_cseq: cseq.number,
             acked: false,
-            ..Dialog::new(
-                token,
-                Role::Uac,
-                call_id,
-                local_tag,
-                (local, remote),
-                target,
-                flow,
-            )
+            ..Dialog::new(token, Role::Uac, call_id, local_tag, (local, remote), target, flow)
         };
         if !response.is_success() {
             // The ACK for a refusal belongs to the INVITE's transaction.
@@ -221,10 +204,7 @@ impl EndpointCore {
     /// Sends a BYE for a dialog that has no leg. Does nothing while one is under way: a far end that
     /// repeats its answer to an INVITE gets no second one.
     pub(crate) fn send_orphan_bye(&self, mut bye: OrphanBye) {
-        let named = Flow {
-            local: bye.sent_by,
-            ..bye.flow
-        };
+        let named = Flow { local: bye.sent_by, ..bye.flow };
         let branch = if bye.challenges == 0 {
             self.stamp_deterministic(&mut bye.request, bye.token, &named)
         } else {
@@ -282,7 +262,6 @@ const NOBODY_THERE: u16 = 41;
 
 fn bye_of(dialog: &mut Dialog, q850: u16) -> Request {
     let mut bye = dialog.request(Method::Bye);
-    bye.headers
-        .push(HeaderName::Reason, ReasonValue::q850(q850));
+    bye.headers.push(HeaderName::Reason, ReasonValue::q850(q850));
     bye
 }

@@ -4,15 +4,12 @@ use super::handler::{IncomingInvite, IncomingRequest, retry_after};
 use super::{ALLOW, EndpointCore, tagged_response};
 use crate::leg::RequestSource;
 use crate::limits;
-use crate::message::{
-    self, BodyContent, HeaderName, Message, Method, Request, Response, Scheme, response_to,
-};
+use crate::message::{self, BodyContent, HeaderName, Message, Method, Request, Response, Scheme, response_to};
 use crate::stats::DropReason;
 use crate::timer::TransactionTimer;
 use crate::token::LegToken;
 use crate::transaction::{
-    AckMatch, Arrival, CancelEffect, ClientOwner, SendClass, TransactionIo, TransactionKey,
-    response_flow,
+    AckMatch, Arrival, CancelEffect, ClientOwner, SendClass, TransactionIo, TransactionKey, response_flow,
 };
 use crate::transport::{FloodBudget, Flow, TlsClient, TlsServer, TransportHandler};
 use std::net::{IpAddr, SocketAddr};
@@ -53,11 +50,7 @@ struct Arrived<'a> {
 
 impl EndpointCore {
     pub(super) fn handle_message(&self, raw: &[u8], flow: Flow, injected: bool) {
-        let arrived = Arrived {
-            raw,
-            flow,
-            injected,
-        };
+        let arrived = Arrived { raw, flow, injected };
         let parsed = message::parse(raw);
         // The node that has passed it on keeps it.
         if let Ok(message) = &parsed
@@ -121,10 +114,7 @@ impl EndpointCore {
         };
         match self.leg(token) {
             Some(cell) => {
-                let invite = response
-                    .headers
-                    .cseq()
-                    .is_some_and(|c| c.method == Method::Invite);
+                let invite = response.headers.cseq().is_some_and(|c| c.method == Method::Invite);
                 if invite && response.is_success() {
                     cell.lock().on_response(self, response);
                 } else {
@@ -132,9 +122,7 @@ impl EndpointCore {
                 }
             }
             None => {
-                if !self.pass_on(token, arrived)
-                    && !self.end_orphaned(token, response, arrived.flow)
-                {
+                if !self.pass_on(token, arrived) && !self.end_orphaned(token, response, arrived.flow) {
                     self.stats.count_dropped(DropReason::UnmatchedResponse);
                 }
             }
@@ -196,16 +184,12 @@ impl EndpointCore {
     /// Refuses a request, and keeps nothing of it.
     fn put_off(&self, request: &Request, reply: &Flow, why: DropReason) {
         self.stats.count_dropped(why);
-        let busy =
-            response_to(request, 503, "", None).with_header(HeaderName::RetryAfter, retry_after());
+        let busy = response_to(request, 503, "", None).with_header(HeaderName::RetryAfter, retry_after());
         self.send(reply, &busy.to_bytes(), SendClass::Ordinary);
     }
 
     fn on_ack(&self, key: &TransactionKey, request: &Request, arrived: &Arrived<'_>) {
-        let token = request
-            .headers
-            .to_tag()
-            .and_then(|tag| self.tokens.from_tag(tag));
+        let token = request.headers.to_tag().and_then(|tag| self.tokens.from_tag(tag));
         match self.table.on_ack(self, key, token) {
             AckMatch::Refusal | AckMatch::Over => return,
             AckMatch::RefusedElsewhere(leg) => {
@@ -256,9 +240,7 @@ impl EndpointCore {
         request: &Arc<Request>,
         arrived: &Arrived<'_>,
     ) {
-        if let Some(response) =
-            Self::refusal(request, |status| response_to(request, status, "", None))
-        {
+        if let Some(response) = Self::refusal(request, |status| response_to(request, status, "", None)) {
             return self.respond(key, &response);
         }
         let known = token.and_then(|token| Some((token, self.leg(token)?)));
@@ -284,8 +266,7 @@ impl EndpointCore {
     }
 
     fn on_new_request(&self, key: TransactionKey, request: Arc<Request>, arrived: &Arrived<'_>) {
-        if let Some(response) = Self::refusal(&request, |status| tagged_response(&request, status))
-        {
+        if let Some(response) = Self::refusal(&request, |status| tagged_response(&request, status)) {
             return self.respond(&key, &response);
         }
         if self.table.is_merged(&key, &request) {
@@ -305,13 +286,9 @@ impl EndpointCore {
                 injected: arrived.injected,
                 settled: false,
             }),
-            Method::Register | Method::Subscribe => self.handler.on_request(IncomingRequest {
-                core,
-                key,
-                request,
-                flow,
-                settled: false,
-            }),
+            Method::Register | Method::Subscribe => {
+                self.handler.on_request(IncomingRequest { core, key, request, flow, settled: false })
+            }
             // An in-dialog method without a To tag names no dialog.
             _ => self.refuse(&key, &request, 481),
         }
@@ -345,10 +322,7 @@ impl EndpointCore {
             let least = limits::SESSION_INTERVAL_MIN_S.to_string();
             return Some(response(422).with_header(HeaderName::MinSe, least));
         }
-        if matches!(
-            request.method,
-            Method::Invite | Method::Update | Method::Prack
-        ) {
+        if matches!(request.method, Method::Invite | Method::Update | Method::Prack) {
             if message::classify_body(headers, &request.body) == BodyContent::Foreign {
                 let accepted = "application/sdp, multipart/mixed";
                 return Some(response(415).with_header(HeaderName::Accept, accepted));
@@ -358,9 +332,7 @@ impl EndpointCore {
                 || accept.iter().any(|range| {
                     // Gateways list their extra body types here, and forget SDP.
                     let kind = range.split('/').next().unwrap_or("").trim();
-                    ["", "*", "application", "multipart"]
-                        .iter()
-                        .any(|fits| kind.eq_ignore_ascii_case(fits))
+                    ["", "*", "application", "multipart"].iter().any(|fits| kind.eq_ignore_ascii_case(fits))
                 });
             if !takes_sdp {
                 return Some(response(406));
@@ -377,15 +349,12 @@ fn is_supported(method: &Method, tag: &str) -> bool {
         || tag.eq_ignore_ascii_case("100rel")
         || (*method == Method::Register && tag.eq_ignore_ascii_case("path"))
         || (*method == Method::Refer && tag.eq_ignore_ascii_case("norefersub"))
-        || (matches!(method, Method::Invite | Method::Refer)
-            && tag.eq_ignore_ascii_case("replaces"))
+        || (matches!(method, Method::Invite | Method::Refer) && tag.eq_ignore_ascii_case("replaces"))
 }
 
 /// True when the session interval asked for is below our minimum and the sender understands 422
 /// (RFC 4028 §9).
 fn too_short_session(headers: &message::Headers) -> bool {
     headers.has_token(&HeaderName::Supported, "timer")
-        && headers
-            .session_expires()
-            .is_some_and(|asked| asked.seconds < limits::SESSION_INTERVAL_MIN_S)
+        && headers.session_expires().is_some_and(|asked| asked.seconds < limits::SESSION_INTERVAL_MIN_S)
 }

@@ -23,11 +23,7 @@ impl RestoredInvite {
         };
         flow.connection = None;
         let reply = response_flow(&mut request, flow);
-        (request.method == Method::Invite).then_some(Self {
-            request,
-            flow,
-            reply,
-        })
+        (request.method == Method::Invite).then_some(Self { request, flow, reply })
     }
 
     #[must_use]

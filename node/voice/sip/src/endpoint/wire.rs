@@ -50,12 +50,7 @@ impl Endpoint {
 
 impl EndpointCore {
     /// Resends a pending request over another flow. It keeps its branch, so a peer that has it sees a retransmission.
-    pub(crate) fn resend(
-        &self,
-        key: &TransactionKey,
-        flow: Flow,
-        retarget: impl FnOnce(&mut Request),
-    ) {
+    pub(crate) fn resend(&self, key: &TransactionKey, flow: Flow, retarget: impl FnOnce(&mut Request)) {
         let Some(mut request) = self.table.request(key) else {
             return;
         };

@@ -15,19 +15,13 @@ pub fn early_media_supported() -> (HeaderName, String) {
 /// Asks the caller's network to let the early media of a provisional response through.
 pub(super) fn authorise(invite: &Request, response: &mut Response) {
     if values(&invite.headers).next().is_some() {
-        response
-            .headers
-            .push(HeaderName::from_text(NAME), "sendrecv");
+        response.headers.push(HeaderName::from_text(NAME), "sendrecv");
     }
 }
 
 fn values(headers: &Headers) -> impl Iterator<Item = String> {
-    let named = headers
-        .iter()
-        .filter(|(name, _)| name.as_str().eq_ignore_ascii_case(NAME));
-    named
-        .flat_map(|(_, value)| value.split(','))
-        .map(|value| value.trim().to_ascii_lowercase())
+    let named = headers.iter().filter(|(name, _)| name.as_str().eq_ignore_ascii_case(NAME));
+    named.flat_map(|(_, value)| value.split(',')).map(|value| value.trim().to_ascii_lowercase())
 }
 
 impl LegMachine {

@@ -45,9 +45,7 @@ impl LegMachine {
     /// is registered on now. With several registered flows it could be another phone's, so
     /// nothing changes.
     pub(super) fn follow_reconnect(&mut self, core: &EndpointCore) {
-        if !self.dialog.flow.protocol.is_reliable()
-            || core.transport.is_flow_alive(&self.dialog.flow)
-        {
+        if !self.dialog.flow.protocol.is_reliable() || core.transport.is_flow_alive(&self.dialog.flow) {
             return;
         }
         let ways = core.handler.flow_resolver(self.token).map(|ways| ways());
@@ -61,9 +59,7 @@ impl LegMachine {
     fn send_bye_request(&mut self, core: &EndpointCore) {
         let mut request = self.dialog.request(Method::Bye);
         if let Some(cause) = self.end_cause {
-            request
-                .headers
-                .push(HeaderName::Reason, ReasonValue::q850(cause));
+            request.headers.push(HeaderName::Reason, ReasonValue::q850(cause));
         }
         self.send_request(core, request);
     }
@@ -90,10 +86,9 @@ impl LegMachine {
             // No phone is registered over this flow, but the peer may be reachable all the same.
             ways.push(own);
         }
-        let next = ways.into_iter().find(|flow| {
-            !bye_delivery.tried.contains(flow)
-                && (core.transport.is_flow_alive(flow) || *flow == own)
-        });
+        let next = ways
+            .into_iter()
+            .find(|flow| !bye_delivery.tried.contains(flow) && (core.transport.is_flow_alive(flow) || *flow == own));
         if let Some(flow) = next {
             bye_delivery.tried.push(flow);
             self.dialog.flow = flow;

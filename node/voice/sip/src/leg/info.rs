@@ -26,12 +26,7 @@ pub(super) struct InfoQueue {
 }
 
 impl LegMachine {
-    pub(super) fn send_info(
-        &mut self,
-        core: &EndpointCore,
-        content_type: &str,
-        body: Bytes,
-    ) -> Result<(), LegError> {
+    pub(super) fn send_info(&mut self, core: &EndpointCore, content_type: &str, body: Bytes) -> Result<(), LegError> {
         let is_early = self.phase == Phase::Outgoing && self.infos.early.is_some();
         if self.phase != Phase::Up && !is_early {
             return Err(LegError::WrongState);
@@ -82,12 +77,7 @@ impl LegMachine {
             request.headers.push(HeaderName::ContentType, content_type);
             request.body = body;
             self.infos.is_open = true;
-            match self
-                .infos
-                .early
-                .as_ref()
-                .filter(|_| self.phase == Phase::Outgoing && self.router.is_some())
-            {
+            match self.infos.early.as_ref().filter(|_| self.phase == Phase::Outgoing && self.router.is_some()) {
                 Some(early) => {
                     let flow = early.request_flow(self.router.as_ref());
                     self.send_request_over(core, request, flow);

@@ -264,10 +264,7 @@ impl LegMachine {
 
     /// Puts that Contact on a request if the leg leads to a conference. Others get theirs with the Via.
     pub(super) fn set_focus_contact(&self, core: &EndpointCore, request: &mut Request) {
-        let has_contact = matches!(
-            request.method,
-            Method::Invite | Method::Update | Method::Notify
-        );
+        let has_contact = matches!(request.method, Method::Invite | Method::Update | Method::Notify);
         if has_contact && self.focus.is_some() {
             let headers = &mut request.headers;
             headers.set(HeaderName::Contact, self.contact(core));
@@ -276,11 +273,7 @@ impl LegMachine {
 
     /// The flow for our next request. An unanswered INVITE keeps the one it was given.
     pub(super) fn request_flow(&self) -> Flow {
-        self.dialog.request_flow(
-            self.router
-                .as_ref()
-                .filter(|_| self.phase != Phase::Outgoing),
-        )
+        self.dialog.request_flow(self.router.as_ref().filter(|_| self.phase != Phase::Outgoing))
     }
 
     /// Puts our Via and Contact on a dialog request and sends it in a new client transaction.
@@ -291,12 +284,7 @@ impl LegMachine {
         self.send_request_over(core, request, self.request_flow());
     }
 
-    pub(super) fn send_request_over(
-        &mut self,
-        core: &EndpointCore,
-        mut request: Request,
-        flow: Flow,
-    ) {
+    pub(super) fn send_request_over(&mut self, core: &EndpointCore, mut request: Request, flow: Flow) {
         self.set_focus_contact(core, &mut request);
         let is_first = self.challenges == 0 && self.is_first_bye_attempt();
         let branch = if request.method == Method::Bye && is_first {
@@ -390,13 +378,7 @@ impl LegMachine {
             481 => {
                 self.reject_pending(core, 487);
                 let q850 = self.end_cause;
-                self.finish(
-                    core,
-                    LegEvent::Ended {
-                        by: LegEndedBy::Peer,
-                        q850,
-                    },
-                );
+                self.finish(core, LegEvent::Ended { by: LegEndedBy::Peer, q850 });
             }
             _ => {}
         }
@@ -418,11 +400,7 @@ impl LegMachine {
         }
         // After a refusal, the PRACK for an earlier response may still come (RFC 3262 §3).
         if self.phase == Phase::Over && request.method != Method::Prack {
-            let status = if request.method == Method::Bye {
-                200
-            } else {
-                481
-            };
+            let status = if request.method == Method::Bye { 200 } else { 481 };
             return core.respond(key, &response_to(request, status, "", None));
         }
         if request.method != Method::Bye && !self.check_rate_limit(core) {
@@ -490,11 +468,7 @@ impl LegMachine {
         let ok = response_to(request, 200, "", None);
         if self.phase == Phase::Up && core.byes_wait {
             self.held_bye = Some((key.clone(), ok));
-            self.arm(
-                core,
-                LegTimer::HeldBye,
-                core.intervals.scale(limits::BYE_HELD),
-            );
+            self.arm(core, LegTimer::HeldBye, core.intervals.scale(limits::BYE_HELD));
         } else {
             core.respond(key, &ok);
         }
@@ -508,9 +482,7 @@ impl LegMachine {
             return;
         }
         let (by, q850) = match self.phase {
-            Phase::Ending | Phase::EndingOnAck | Phase::EndingOnAnswer => {
-                (LegEndedBy::Us, self.end_cause)
-            }
+            Phase::Ending | Phase::EndingOnAck | Phase::EndingOnAnswer => (LegEndedBy::Us, self.end_cause),
             _ => (LegEndedBy::Peer, request.headers.q850()),
         };
         self.finish(core, LegEvent::Ended { by, q850 });
@@ -641,17 +613,12 @@ impl Allowance {
     const FULL: u64 = limits::LEG_BURST_MAX as u64 * 1_000;
 
     fn new(now: Instant) -> Self {
-        Self {
-            left: Self::FULL,
-            filled_at: now,
-        }
+        Self { left: Self::FULL, filled_at: now }
     }
 
     fn take(&mut self, now: Instant) -> bool {
         let idle = now.saturating_duration_since(self.filled_at).as_millis();
-        let gained = u64::try_from(idle)
-            .unwrap_or(u64::MAX)
-            .saturating_mul(u64::from(limits::LEG_RATE_MAX));
+        let gained = u64::try_from(idle).unwrap_or(u64::MAX).saturating_mul(u64::from(limits::LEG_RATE_MAX));
         self.left = self.left.saturating_add(gained).min(Self::FULL);
         self.filled_at = now;
         match self.left.checked_sub(1_000) {
@@ -676,9 +643,7 @@ pub(super) fn adopt_dialog(dialog: Dialog, epoch: u32, core: &EndpointCore) -> D
 }
 
 pub(super) fn reason_headers(q850: Option<u16>) -> Vec<(HeaderName, String)> {
-    q850.map(|cause| (HeaderName::Reason, ReasonValue::q850(cause)))
-        .into_iter()
-        .collect()
+    q850.map(|cause| (HeaderName::Reason, ReasonValue::q850(cause))).into_iter().collect()
 }
 
 pub(super) fn sdp_version(sdp: &str) -> Option<u64> {

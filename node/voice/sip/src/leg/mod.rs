@@ -199,12 +199,8 @@ impl Leg {
         self.token
     }
 
-    fn with<T>(
-        &self,
-        act: impl FnOnce(&mut LegMachine, &EndpointCore) -> Result<T, LegError>,
-    ) -> Result<T, LegError> {
-        self.if_present(|machine| act(machine, &self.core))
-            .ok_or(LegError::Gone)?
+    fn with<T>(&self, act: impl FnOnce(&mut LegMachine, &EndpointCore) -> Result<T, LegError>) -> Result<T, LegError> {
+        self.if_present(|machine| act(machine, &self.core)).ok_or(LegError::Gone)?
     }
 
     /// Runs `act` with the leg locked; `None` if the leg is gone.
@@ -223,8 +219,7 @@ impl Leg {
     /// UAS: true if a provisional response has to carry our offer.
     #[must_use]
     pub fn needs_offer(&self) -> bool {
-        self.if_present(|machine| machine.needs_offer())
-            .unwrap_or(false)
+        self.if_present(|machine| machine.needs_offer()).unwrap_or(false)
     }
 
     /// Says with whom the peer is connected, by these headers. They stand in our responses to its
@@ -272,12 +267,7 @@ impl Leg {
     }
 
     /// UAS: refuses the INVITE with 300 to 699. `Ended{by: Us}` follows at once.
-    pub fn reject(
-        &self,
-        status: u16,
-        reason: &str,
-        headers: &[(HeaderName, String)],
-    ) -> Result<(), LegError> {
+    pub fn reject(&self, status: u16, reason: &str, headers: &[(HeaderName, String)]) -> Result<(), LegError> {
         self.with(|machine, core| machine.reject(core, status, reason, headers))
     }
 
@@ -384,8 +374,7 @@ impl Leg {
     /// True while a re-INVITE or UPDATE of the peer waits for our answer. The peer may cancel it.
     #[must_use]
     pub fn has_pending_reinvite(&self) -> bool {
-        self.if_present(|machine| machine.has_pending_reinvite())
-            .unwrap_or(false)
+        self.if_present(|machine| machine.has_pending_reinvite()).unwrap_or(false)
     }
 
     /// Refuses the peer's re-INVITE or UPDATE; the session stays as it was.
@@ -428,16 +417,14 @@ impl Leg {
     /// one: a machine that follows a script ends its call when another message comes than the next one of the script.
     #[must_use]
     pub fn supports_options(&self) -> bool {
-        self.if_present(|machine| machine.dialog.peer_options)
-            .unwrap_or(false)
+        self.if_present(|machine| machine.dialog.peer_options).unwrap_or(false)
     }
 
     /// UAS: true if [`Leg::probe_with_ok`] is possible: over UDP, for a peer that may not expect OPTIONS. Not after a re-INVITE
     /// of ours, and not for a leg that was taken over.
     #[must_use]
     pub fn can_probe_with_ok(&self) -> bool {
-        self.if_present(|machine| machine.can_probe_with_ok())
-            .unwrap_or(false)
+        self.if_present(|machine| machine.can_probe_with_ok()).unwrap_or(false)
     }
 
     /// UAS: repeats our answer, which the peer has acknowledged. If it is still there, it probably does so again, and
@@ -461,15 +448,13 @@ impl Leg {
     /// gone.
     #[must_use]
     pub fn has_response(&self) -> bool {
-        self.if_present(|machine| machine.has_response())
-            .unwrap_or(true)
+        self.if_present(|machine| machine.has_response()).unwrap_or(true)
     }
 
     /// True while our re-INVITE has had no final response, not even one that asks for a retry.
     #[must_use]
     pub fn is_reinvite_unanswered(&self) -> bool {
-        self.if_present(|machine| machine.is_reinvite_unanswered())
-            .unwrap_or(false)
+        self.if_present(|machine| machine.is_reinvite_unanswered()).unwrap_or(false)
     }
 
     #[must_use]

@@ -29,8 +29,7 @@ impl LegMachine {
         for mut uri in redirect_targets(response) {
             uri.headers.clear();
             uri.user = uri.user.or_else(|| dialog.remote_target.user.clone());
-            let is_new = uri != dialog.remote_target
-                && redirects.targets.iter().all(|(known, _)| *known != uri);
+            let is_new = uri != dialog.remote_target && redirects.targets.iter().all(|(known, _)| *known != uri);
             if is_new
                 && redirects.targets.len() < limits::REDIRECTS_MAX
                 && is_same_number(&uri, &dialog.remote.uri)
@@ -50,11 +49,7 @@ impl LegMachine {
         dialog.remote_target = uri.clone();
         request.uri = uri;
         // A digest covers the Request-URI, and our Contact depends on the flow.
-        for name in [
-            HeaderName::Authorization,
-            HeaderName::ProxyAuthorization,
-            HeaderName::Contact,
-        ] {
+        for name in [HeaderName::Authorization, HeaderName::ProxyAuthorization, HeaderName::Contact] {
             request.headers.remove(&name);
         }
         self.retry_invite(core, request);
@@ -66,12 +61,7 @@ impl LegMachine {
 fn is_same_number(one: &Uri, other: &Uri) -> bool {
     let [one, other] = [one, other].map(|uri| {
         let user = uri.user_text().unwrap_or_default();
-        user.split(';')
-            .next()
-            .unwrap_or("")
-            .trim_start_matches(['+', '0'])
-            .to_owned()
+        user.split(';').next().unwrap_or("").trim_start_matches(['+', '0']).to_owned()
     });
-    one == other
-        || one.len().min(other.len()) >= 7 && (one.ends_with(&other) || other.ends_with(&one))
+    one == other || one.len().min(other.len()) >= 7 && (one.ends_with(&other) || other.ends_with(&one))
 }

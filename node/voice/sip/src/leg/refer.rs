@@ -19,12 +19,7 @@ pub(super) struct Refer {
 }
 
 impl LegMachine {
-    pub(super) fn on_refer(
-        &mut self,
-        core: &EndpointCore,
-        key: &TransactionKey,
-        request: &Arc<Request>,
-    ) {
+    pub(super) fn on_refer(&mut self, core: &EndpointCore, key: &TransactionKey, request: &Arc<Request>) {
         let answer = |status| core.respond(key, &response_to(request, status, "", None));
         let number = request.headers.cseq_number();
         if self.phase != Phase::Up {
@@ -47,23 +42,12 @@ impl LegMachine {
             return answer(400);
         };
         let wants_no_reports = request.headers.has_token(&HeaderName::ReferSub, "false");
-        self.refer = Some(Refer {
-            number,
-            open: Some((key.clone(), Arc::clone(request))),
-            wants_reports: !wants_no_reports,
-        });
-        self.emit(LegEvent::Referred {
-            request: number,
-            to,
-            replaces,
-        });
+        self.refer =
+            Some(Refer { number, open: Some((key.clone(), Arc::clone(request))), wants_reports: !wants_no_reports });
+        self.emit(LegEvent::Referred { request: number, to, replaces });
     }
 
-    pub(super) fn answer_refer(
-        &mut self,
-        core: &EndpointCore,
-        status: u16,
-    ) -> Result<(), LegError> {
+    pub(super) fn answer_refer(&mut self, core: &EndpointCore, status: u16) -> Result<(), LegError> {
         let open = self.refer.as_mut().and_then(|refer| refer.open.take());
         let (key, request) = open.ok_or(LegError::WrongState)?;
         let mut response = final_response(&request, status);
@@ -77,21 +61,12 @@ impl LegMachine {
         Ok(())
     }
 
-    pub(super) fn notify_refer(
-        &mut self,
-        core: &EndpointCore,
-        number: u32,
-        status: u16,
-    ) -> Result<(), LegError> {
+    pub(super) fn notify_refer(&mut self, core: &EndpointCore, number: u32, status: u16) -> Result<(), LegError> {
         let is_open = |refer: &Refer| refer.open.is_some();
         let is_other = |refer: &Refer| refer.number != number && !is_open(refer);
         if self.refer.as_ref().is_none_or(is_other) {
             // The REFER was sent to the leg's old owner.
-            self.refer = Some(Refer {
-                number,
-                open: None,
-                wants_reports: true,
-            });
+            self.refer = Some(Refer { number, open: None, wants_reports: true });
         }
         let own = self.refer.as_ref().filter(|refer| refer.number == number);
         let wants_reports = own.is_none_or(|refer| refer.wants_reports);

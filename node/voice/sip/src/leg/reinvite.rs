@@ -12,11 +12,7 @@ use crate::transaction::renumber;
 use std::time::Duration;
 
 impl LegMachine {
-    pub(super) fn reinvite(
-        &mut self,
-        core: &EndpointCore,
-        sdp: Option<String>,
-    ) -> Result<(), LegError> {
+    pub(super) fn reinvite(&mut self, core: &EndpointCore, sdp: Option<String>) -> Result<(), LegError> {
         if self.phase != Phase::Up {
             return Err(LegError::WrongState);
         }
@@ -27,12 +23,7 @@ impl LegMachine {
         Ok(())
     }
 
-    pub(super) fn start_reinvite(
-        &mut self,
-        core: &EndpointCore,
-        sdp: Option<String>,
-        refresh: bool,
-    ) {
+    pub(super) fn start_reinvite(&mut self, core: &EndpointCore, sdp: Option<String>, refresh: bool) {
         // The peer would not expect an answer to its own INVITE any more.
         self.reminder = None;
         let before = (self.dialog.local_sdp.clone(), self.dialog.sdp_version);
@@ -80,8 +71,7 @@ impl LegMachine {
         let Some(calling) = &mut self.calling else {
             return;
         };
-        let retry = (longer || matches!(response.status, 491 | 500))
-            && calling.attempts < limits::GLARE_RETRIES_MAX;
+        let retry = (longer || matches!(response.status, 491 | 500)) && calling.attempts < limits::GLARE_RETRIES_MAX;
         if retry {
             calling.attempts += 1;
             calling.backing_off = true;
@@ -107,9 +97,7 @@ impl LegMachine {
         let wait = match (response.status, response.headers.retry_after()) {
             (422, _) => Duration::ZERO,
             // RFC 3261 §14.1: the owner of the Call-ID waits longer.
-            (491, _) if self.dialog.role == Role::Uac => {
-                Duration::from_millis(rand::random_range(210..=400_u64) * 10)
-            }
+            (491, _) if self.dialog.role == Role::Uac => Duration::from_millis(rand::random_range(210..=400_u64) * 10),
             (491, _) => Duration::from_millis(rand::random_range(0..=200_u64) * 10),
             (_, seconds) => Duration::from_secs(u64::from(seconds.unwrap_or(1).min(10))),
         };
@@ -161,16 +149,12 @@ impl LegMachine {
     }
 
     pub(super) fn is_reinvite_unanswered(&self) -> bool {
-        self.calling
-            .as_ref()
-            .is_some_and(|calling| !calling.answered && calling.attempts == 0)
+        self.calling.as_ref().is_some_and(|calling| !calling.answered && calling.attempts == 0)
     }
 
     /// True while an INVITE of ours blocks the peer's. One that waits for its retry after glare
     /// does not.
     pub(super) fn has_outgoing_invite(&self) -> bool {
-        self.calling
-            .as_ref()
-            .is_some_and(|calling| !calling.backing_off)
+        self.calling.as_ref().is_some_and(|calling| !calling.backing_off)
     }
 }

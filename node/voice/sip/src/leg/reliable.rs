@@ -113,11 +113,7 @@ fn rseq_of(response: &Response) -> Option<u32> {
 impl LegMachine {
     pub(super) fn needs_offer(&self) -> bool {
         let waits = self.phase == Phase::Incoming;
-        waits
-            && self
-                .reliable
-                .as_ref()
-                .is_some_and(ReliableProvisionals::needs_offer)
+        waits && self.reliable.as_ref().is_some_and(ReliableProvisionals::needs_offer)
     }
 
     /// Sends a provisional response reliably, after the PRACK for the last one.
@@ -159,11 +155,7 @@ impl LegMachine {
         }
         self.send_provisional(core, response);
         self.arm(core, LegTimer::RepeatReliable, interval);
-        self.arm(
-            core,
-            LegTimer::PrackOverdue,
-            core.intervals.transaction_timeout(),
-        );
+        self.arm(core, LegTimer::PrackOverdue, core.intervals.transaction_timeout());
     }
 
     /// Sends the last response again, because its PRACK has not come.
@@ -185,10 +177,7 @@ impl LegMachine {
         let Some(reliable) = &self.reliable else {
             return false;
         };
-        let last = self
-            .answering
-            .as_ref()
-            .and_then(|invite| invite.provisional.as_ref());
+        let last = self.answering.as_ref().and_then(|invite| invite.provisional.as_ref());
         let last = last.filter(|_| !reliable.is_open).cloned();
         if let Some(last) = last {
             self.send_reliable(core, last);
@@ -217,12 +206,7 @@ impl LegMachine {
     }
 
     /// Handles the peer's PRACK. It may answer our offer, or make one (RFC 3262 §5).
-    pub(super) fn on_prack(
-        &mut self,
-        core: &EndpointCore,
-        key: &TransactionKey,
-        request: &Arc<Request>,
-    ) {
+    pub(super) fn on_prack(&mut self, core: &EndpointCore, key: &TransactionKey, request: &Arc<Request>) {
         let answer = |status| core.respond(key, &response_to(request, status, "", None));
         let Some(of) = acknowledged(&request.headers) else {
             return answer(400);

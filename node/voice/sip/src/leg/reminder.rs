@@ -25,11 +25,7 @@ impl OkProbe {
     /// Keeps a 2xx with this CSeq; `None` if it is not to be repeated to this peer.
     pub(super) fn for_dialog(dialog: &Dialog, cseq: u32, ok: Bytes) -> Option<Self> {
         let is_wanted = dialog.flow.protocol == Protocol::Udp && !dialog.peer_options;
-        is_wanted.then_some(Self {
-            cseq,
-            ok,
-            is_open: false,
-        })
+        is_wanted.then_some(Self { cseq, ok, is_open: false })
     }
 }
 

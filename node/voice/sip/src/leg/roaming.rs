@@ -24,12 +24,7 @@ pub(crate) struct RequestSource {
 
 impl LegMachine {
     /// Call only for a request that has passed the dialog's checks.
-    pub(super) fn follow_source(
-        &mut self,
-        core: &EndpointCore,
-        source: RequestSource,
-        request: &Request,
-    ) {
+    pub(super) fn follow_source(&mut self, core: &EndpointCore, source: RequestSource, request: &Request) {
         if source.may_roam
             && let Some((flow, target)) = new_location(&self.dialog, source.flow, request)
             && self.move_to(core, flow, target).is_ok()
@@ -43,12 +38,7 @@ impl LegMachine {
         }
     }
 
-    pub(super) fn move_to(
-        &mut self,
-        core: &EndpointCore,
-        flow: Flow,
-        target: Uri,
-    ) -> Result<(), LegError> {
+    pub(super) fn move_to(&mut self, core: &EndpointCore, flow: Flow, target: Uri) -> Result<(), LegError> {
         let old = self.dialog.flow;
         // A route set is fixed for the dialog's lifetime, and our RTP ports are in one address family.
         if self.phase != Phase::Up

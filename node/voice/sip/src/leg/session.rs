@@ -14,32 +14,19 @@ use std::time::Duration;
 /// The session interval in seconds that we agree to, given the one a peer named. The answering
 /// side may shorten it (RFC 4028 §9), and none of our timers runs longer than the maximum.
 fn interval(named: u32) -> u32 {
-    named.clamp(
-        limits::SESSION_INTERVAL_MIN_S,
-        limits::SESSION_INTERVAL_MAX_S,
-    )
+    named.clamp(limits::SESSION_INTERVAL_MIN_S, limits::SESSION_INTERVAL_MAX_S)
 }
 
 impl LegMachine {
     /// Reads the session timer of the peer's INVITE or UPDATE, and writes ours into the 2xx.
-    pub(super) fn negotiate_session_timer(
-        &mut self,
-        core: &EndpointCore,
-        request: &Request,
-        ok: &mut Response,
-    ) {
+    pub(super) fn negotiate_session_timer(&mut self, core: &EndpointCore, request: &Request, ok: &mut Response) {
         let supported = request.headers.has_token(&HeaderName::Supported, "timer");
         let asked = request.headers.session_expires();
-        let is_long_enough =
-            |asked: &SessionExpires| supported || asked.seconds >= limits::SESSION_INTERVAL_MIN_S;
+        let is_long_enough = |asked: &SessionExpires| supported || asked.seconds >= limits::SESSION_INTERVAL_MIN_S;
         let Some(asked) = asked.filter(is_long_enough) else {
             // A request without Session-Expires ends the agreement (RFC 4028 §9), unless we send
             // the refreshes.
-            if self
-                .dialog
-                .session
-                .is_some_and(|session| !session.we_refresh)
-            {
+            if self.dialog.session.is_some_and(|session| !session.we_refresh) {
                 self.dialog.session = None;
             }
             return self.start_session_timer(core);
@@ -47,31 +34,21 @@ impl LegMachine {
         // The sender of a request is its UAC, whatever its role in the dialog. If a proxy has asked
         // for a sender that knows no timers, we refresh (RFC 4028 §9, table 2).
         let peer_refreshes = supported && asked.refresher_uac.unwrap_or(true);
-        let agreed = SessionExpires {
-            seconds: interval(asked.seconds),
-            refresher_uac: Some(peer_refreshes),
-        };
-        ok.headers
-            .push(HeaderName::SessionExpires, agreed.to_string());
+        let agreed = SessionExpires { seconds: interval(asked.seconds), refresher_uac: Some(peer_refreshes) };
+        ok.headers.push(HeaderName::SessionExpires, agreed.to_string());
         if supported {
             ok.headers.push(HeaderName::Require, "timer");
         }
-        self.dialog.session = Some(SessionTimer {
-            interval_s: agreed.seconds,
-            we_refresh: !peer_refreshes,
-        });
+        self.dialog.session = Some(SessionTimer { interval_s: agreed.seconds, we_refresh: !peer_refreshes });
         self.start_session_timer(core);
     }
 
     /// Reads the session timer in the 2xx to our INVITE or UPDATE.
     pub(super) fn accept_session_timer(&mut self, core: &EndpointCore, response: &Response) {
-        self.dialog.session = response
-            .headers
-            .session_expires()
-            .map(|agreed| SessionTimer {
-                interval_s: interval(agreed.seconds),
-                we_refresh: agreed.refresher_uac.unwrap_or(true),
-            });
+        self.dialog.session = response.headers.session_expires().map(|agreed| SessionTimer {
+            interval_s: interval(agreed.seconds),
+            we_refresh: agreed.refresher_uac.unwrap_or(true),
+        });
         self.start_session_timer(core);
     }
 
@@ -105,11 +82,7 @@ impl LegMachine {
             return self.arm(core, LegTimer::Refresh, core.intervals.t2);
         }
         // If this refresh brings no new agreement, there is time for another one.
-        self.arm(
-            core,
-            LegTimer::Refresh,
-            Duration::from_secs(u64::from(session.interval_s) / 4),
-        );
+        self.arm(core, LegTimer::Refresh, Duration::from_secs(u64::from(session.interval_s) / 4));
         self.send_refresh(core, session.interval_s, true);
     }
 
@@ -162,10 +135,7 @@ impl LegMachine {
     /// Asks for an interval, never below the minimum that the peer has named.
     fn ask_session(&self, request: &mut Request, seconds: u32, refresher_uac: Option<bool>) {
         let least = self.dialog.min_se_s;
-        let wanted = SessionExpires {
-            seconds: seconds.max(least),
-            refresher_uac,
-        };
+        let wanted = SessionExpires { seconds: seconds.max(least), refresher_uac };
         let headers = &mut request.headers;
         headers.set(HeaderName::SessionExpires, wanted.to_string());
         if least > 0 {
@@ -193,10 +163,6 @@ impl LegMachine {
     pub(super) fn apply_min_se(&self, request: &mut Request) {
         let before = request.headers.session_expires();
         let seconds = before.map_or(0, |before| before.seconds);
-        self.ask_session(
-            request,
-            seconds,
-            before.and_then(|before| before.refresher_uac),
-        );
+        self.ask_session(request, seconds, before.and_then(|before| before.refresher_uac));
     }
 }

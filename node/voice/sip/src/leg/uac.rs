@@ -76,23 +76,12 @@ pub(super) struct UacInvite {
 
 impl UacInvite {
     pub(super) fn new(request: Request, had_offer: bool) -> Self {
-        Self {
-            cseq: request.headers.cseq_number(),
-            request: Some(request),
-            had_offer,
-            ..Self::default()
-        }
+        Self { cseq: request.headers.cseq_number(), request: Some(request), had_offer, ..Self::default() }
     }
 
     /// An INVITE that another node sent; it is answered but not acknowledged yet.
     pub(super) fn answered(cseq: u32, had_offer: bool) -> Self {
-        Self {
-            cseq,
-            had_offer,
-            provisional: true,
-            answered: true,
-            ..Self::default()
-        }
+        Self { cseq, had_offer, provisional: true, answered: true, ..Self::default() }
     }
 
     pub(super) fn is_answered(&self) -> bool {
@@ -116,8 +105,7 @@ impl UacInvite {
     fn answer_in(&mut self, response: &Response) -> Option<String> {
         let early = std::mem::take(&mut self.early);
         let tag = response.headers.to_tag();
-        let same =
-            |(known, _): &(Option<String>, String)| known.is_none() || known.as_deref() == tag;
+        let same = |(known, _): &(Option<String>, String)| known.is_none() || known.as_deref() == tag;
         let before = || early.into_iter().rfind(same).map(|(_, sdp)| sdp);
         response.sdp().or_else(before)
     }
@@ -129,26 +117,13 @@ impl LegMachine {
         let tokens = &core.tokens;
         let mut local = spec.from.clone();
         local.params.clear();
-        let path: Vec<String> = spec
-            .route
-            .iter()
-            .take(limits::ROUTES_MAX)
-            .cloned()
-            .collect();
+        let path: Vec<String> = spec.route.iter().take(limits::ROUTES_MAX).cloned().collect();
         let (call_id, tag) = (tokens.call_id(spec.token), tokens.tag(spec.token));
         let (parties, target) = ((local, spec.to.clone()), spec.target.clone());
         let dialog = Dialog {
             route_set: path.clone(),
             path,
-            ..Dialog::new(
-                spec.token,
-                Role::Uac,
-                call_id,
-                tag,
-                parties,
-                target,
-                spec.flow,
-            )
+            ..Dialog::new(spec.token, Role::Uac, call_id, tag, parties, target, spec.flow)
         };
         let mut machine = Self::new(dialog, Phase::Outgoing, sink);
         machine.credentials = spec.credentials.clone();
@@ -185,13 +160,9 @@ impl LegMachine {
             return;
         }
         let cancelled = std::mem::replace(&mut calling.cancelled, true);
-        let via = calling
-            .request
-            .as_ref()
-            .and_then(|request| request.headers.via());
+        let via = calling.request.as_ref().and_then(|request| request.headers.via());
         if let Some(branch) = via.as_ref().and_then(|via| via.branch()) {
-            core.table
-                .stop_retransmitting(&TransactionKey::for_client(branch, &Method::Invite));
+            core.table.stop_retransmitting(&TransactionKey::for_client(branch, &Method::Invite));
         }
         if cancelled {
             self.finish_failed(core, 487, "Request Terminated");
@@ -204,17 +175,11 @@ impl LegMachine {
         let mut request = self.dialog.request(Method::Invite);
         request.headers.push(HeaderName::Allow, ALLOW);
         // A PRACK of ours carries no answer, so there must be no offer in a provisional response.
-        let supported = if self.phase == Phase::Outgoing && sdp.is_some() {
-            SUPPORTED
-        } else {
-            SUPPORTED_WITHIN
-        };
+        let supported = if self.phase == Phase::Outgoing && sdp.is_some() { SUPPORTED } else { SUPPORTED_WITHIN };
         request.headers.push(HeaderName::Supported, supported);
         self.add_session_expires(&mut request);
         if let Some(sdp) = sdp {
-            request
-                .headers
-                .push(HeaderName::ContentType, "application/sdp");
+            request.headers.push(HeaderName::ContentType, "application/sdp");
             request.body = Bytes::from(sdp.clone());
             self.record_local_sdp(Some(sdp));
         }
@@ -241,12 +206,7 @@ impl LegMachine {
         }
     }
 
-    pub(super) fn on_invite_response(
-        &mut self,
-        core: &EndpointCore,
-        number: u32,
-        response: &Response,
-    ) {
+    pub(super) fn on_invite_response(&mut self, core: &EndpointCore, number: u32, response: &Response) {
         if number != self.dialog.invite_cseq {
             if response.is_success() && self.phase == Phase::Up {
                 self.acknowledge_for_another(core, number, response);
@@ -386,9 +346,7 @@ impl LegMachine {
     }
 
     pub(super) fn cseq_floor(&self) -> u32 {
-        self.calling
-            .as_ref()
-            .map_or(0, |calling| calling.cseq_floor)
+        self.calling.as_ref().map_or(0, |calling| calling.cseq_floor)
     }
 
     /// Sends ACK and BYE for a 2xx from a further fork (RFC 3261 §13.2.2.4).
@@ -421,10 +379,7 @@ impl LegMachine {
     }
 
     fn on_refusal(&mut self, core: &EndpointCore, response: &Response) {
-        let cancelled = self
-            .calling
-            .as_ref()
-            .is_some_and(|calling| calling.cancelled);
+        let cancelled = self.calling.as_ref().is_some_and(|calling| calling.cancelled);
         let is_answered = !cancelled && self.answer_challenge(core, response);
         if is_answered
             || self.ask_again(core, response)
@@ -434,9 +389,7 @@ impl LegMachine {
             return;
         }
         let headers = &response.headers;
-        let q850 = headers
-            .q850()
-            .or(if cancelled { self.end_cause } else { None });
+        let q850 = headers.q850().or(if cancelled { self.end_cause } else { None });
         self.calling = None;
         let contacts = crate::registrar::redirect_targets(response);
         if !contacts.is_empty() {
@@ -457,9 +410,10 @@ impl LegMachine {
     /// After a 422, sends the INVITE again with a longer session interval; false if that is not
     /// possible.
     fn ask_again(&mut self, core: &EndpointCore, response: &Response) -> bool {
-        let waits = self.calling.as_ref().is_some_and(|calling| {
-            !calling.cancelled && calling.attempts < limits::SESSION_RETRIES_MAX
-        });
+        let waits = self
+            .calling
+            .as_ref()
+            .is_some_and(|calling| !calling.cancelled && calling.attempts < limits::SESSION_RETRIES_MAX);
         if !waits || !self.learn_min_se(response) {
             return false;
         }
@@ -511,10 +465,7 @@ impl LegMachine {
     }
 
     pub(super) fn has_response(&self) -> bool {
-        let waiting = self
-            .calling
-            .as_ref()
-            .filter(|_| self.phase == Phase::Outgoing);
+        let waiting = self.calling.as_ref().filter(|_| self.phase == Phase::Outgoing);
         waiting.is_none_or(|calling| calling.provisional)
     }
 
@@ -546,20 +497,11 @@ impl LegMachine {
     }
 
     fn finish_failed(&mut self, core: &EndpointCore, status: u16, reason: &str) {
-        let event = LegEvent::Failed {
-            status,
-            reason: reason.to_owned(),
-            retry_after_s: None,
-            q850: self.end_cause,
-        };
+        let event = LegEvent::Failed { status, reason: reason.to_owned(), retry_after_s: None, q850: self.end_cause };
         self.finish(core, event);
     }
 
-    pub(super) fn cancel(
-        &mut self,
-        core: &EndpointCore,
-        q850: Option<u16>,
-    ) -> Result<(), LegError> {
+    pub(super) fn cancel(&mut self, core: &EndpointCore, q850: Option<u16>) -> Result<(), LegError> {
         let calling = match &mut self.calling {
             Some(calling) if self.phase == Phase::Outgoing => calling,
             _ => return Err(LegError::WrongState),
@@ -576,10 +518,7 @@ impl LegMachine {
     }
 
     fn send_cancel(&mut self, core: &EndpointCore) {
-        let request = self
-            .calling
-            .as_ref()
-            .and_then(|calling| calling.request.as_ref());
+        let request = self.calling.as_ref().and_then(|calling| calling.request.as_ref());
         let Some(request) = request else {
             return;
         };
@@ -587,18 +526,11 @@ impl LegMachine {
         for (name, value) in reason_headers(self.end_cause) {
             cancel.headers.push(name, value);
         }
-        let branch = request
-            .headers
-            .via()
-            .and_then(|via| via.branch().map(str::to_owned));
+        let branch = request.headers.via().and_then(|via| via.branch().map(str::to_owned));
         let key = TransactionKey::for_client(&branch.unwrap_or_default(), &Method::Cancel);
         // If the transaction table is full, the timer below still ends the leg.
         let _ = core.send_request(&key, cancel, self.dialog.flow, ClientOwner::Nobody);
-        self.arm(
-            core,
-            LegTimer::CancelOverdue,
-            core.intervals.transaction_timeout(),
-        );
+        self.arm(core, LegTimer::CancelOverdue, core.intervals.transaction_timeout());
     }
 
     pub(super) fn ack(&mut self, core: &EndpointCore, sdp: Option<String>) -> Result<(), LegError> {
@@ -632,9 +564,7 @@ impl LegMachine {
         let mut ack = self.dialog.ack();
         // An ACK cannot be challenged, so it has the answers of its INVITE (RFC 3261 §22.1).
         for name in [HeaderName::Authorization, HeaderName::ProxyAuthorization] {
-            let answers = invite
-                .iter()
-                .flat_map(|invite| invite.headers.get_all(&name));
+            let answers = invite.iter().flat_map(|invite| invite.headers.get_all(&name));
             let answers: Vec<String> = answers.map(str::to_owned).collect();
             for answer in answers {
                 ack.headers.push(name.clone(), answer);

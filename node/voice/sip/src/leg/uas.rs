@@ -74,8 +74,7 @@ impl LegMachine {
         sink: LegSink,
     ) -> Self {
         let dialog = Dialog::from_invite(&request, token, core.tokens.tag(token), flow);
-        let mut machine =
-            Self::of_dialog(core, adopt_dialog(dialog, epoch, core), key, request, sink);
+        let mut machine = Self::of_dialog(core, adopt_dialog(dialog, epoch, core), key, request, sink);
         if let Some(reliable) = &mut machine.reliable {
             reliable.taken_over = true;
         }
@@ -92,16 +91,10 @@ impl LegMachine {
         let mut machine = Self::new(dialog, Phase::Incoming, sink);
         machine.reliable = ReliableProvisionals::for_invite(&request);
         // Zero is taken as "no limit": nobody places a call that is not to ring.
-        if let Some(seconds) = request
-            .headers
-            .expires()
-            .filter(|seconds| (1..=limits::INVITE_EXPIRES_MAX_S).contains(seconds))
+        if let Some(seconds) =
+            request.headers.expires().filter(|seconds| (1..=limits::INVITE_EXPIRES_MAX_S).contains(seconds))
         {
-            machine.arm(
-                core,
-                LegTimer::InviteExpired,
-                Duration::from_secs(seconds.into()),
-            );
+            machine.arm(core, LegTimer::InviteExpired, Duration::from_secs(seconds.into()));
         }
         machine.answering = Some(UasInvite::new(key, request));
         machine
@@ -114,12 +107,7 @@ impl LegMachine {
         }
     }
 
-    pub(super) fn ring(
-        &mut self,
-        core: &EndpointCore,
-        status: u16,
-        sdp: Option<String>,
-    ) -> Result<(), LegError> {
+    pub(super) fn ring(&mut self, core: &EndpointCore, status: u16, sdp: Option<String>) -> Result<(), LegError> {
         let contact = self.contact(core);
         let tag = self.dialog.local_tag.clone();
         if !(101..200).contains(&status) {
@@ -188,10 +176,7 @@ impl LegMachine {
         self.disarm(LegTimer::Provisional);
         self.disarm(LegTimer::RepeatReliable);
         self.disarm(LegTimer::PrackOverdue);
-        let is_told = self
-            .reliable
-            .as_ref()
-            .is_some_and(ReliableProvisionals::is_sdp_sent);
+        let is_told = self.reliable.as_ref().is_some_and(ReliableProvisionals::is_sdp_sent);
         self.send_ok(core, Some(sdp).filter(|_| !is_told));
         Ok(())
     }
@@ -208,11 +193,7 @@ impl LegMachine {
 
     /// Brings the leg into the state after [`Self::answer`] and its ACK, without sending
     /// anything.
-    pub(super) fn restore_answered(
-        &mut self,
-        core: &EndpointCore,
-        sdp: String,
-    ) -> Result<(), LegError> {
+    pub(super) fn restore_answered(&mut self, core: &EndpointCore, sdp: String) -> Result<(), LegError> {
         self.open_invite()?;
         self.phase = Phase::Up;
         if let Some(answering) = self.answering.take() {
@@ -286,10 +267,7 @@ impl LegMachine {
     /// Handles an ACK for a 2xx of ours.
     pub(crate) fn on_ack(&mut self, core: &EndpointCore, request: &Request) {
         let cseq = request.headers.cseq_number();
-        let matches = self
-            .answering
-            .as_ref()
-            .is_some_and(|answering| answering.awaits_ack() && answering.cseq == cseq);
+        let matches = self.answering.as_ref().is_some_and(|answering| answering.awaits_ack() && answering.cseq == cseq);
         if !self.is_from_peer(request) {
             return;
         }
@@ -305,10 +283,7 @@ impl LegMachine {
         self.reminder = answer.and_then(|(cseq, ok)| OkProbe::for_dialog(&self.dialog, cseq, ok));
         self.disarm(LegTimer::RetransmitOk);
         self.disarm(LegTimer::AckOverdue);
-        let early = self
-            .reliable
-            .as_mut()
-            .and_then(ReliableProvisionals::take_answer);
+        let early = self.reliable.as_mut().and_then(ReliableProvisionals::take_answer);
         let sdp = sdp.or(early);
         if sdp.is_some() {
             self.dialog.remote_sdp.clone_from(&sdp);
@@ -330,11 +305,7 @@ impl LegMachine {
     ) -> Result<(), LegError> {
         let tag = self.dialog.local_tag.clone();
         let answering = self.open_invite()?;
-        let status = if (300..700).contains(&status) {
-            status
-        } else {
-            500
-        };
+        let status = if (300..700).contains(&status) { status } else { 500 };
         let mut response = response_to(&answering.request, status, reason, Some(&tag));
         for (name, value) in headers {
             response.headers.push(name.clone(), value.as_str());
@@ -363,12 +334,7 @@ impl LegMachine {
     }
 
     /// Handles a re-INVITE (RFC 3261 §14.2).
-    pub(super) fn on_reinvite(
-        &mut self,
-        core: &EndpointCore,
-        key: &TransactionKey,
-        request: &Arc<Request>,
-    ) {
+    pub(super) fn on_reinvite(&mut self, core: &EndpointCore, key: &TransactionKey, request: &Arc<Request>) {
         // A peer that sends a re-INVITE has received our answer, even if its ACK was lost or went
         // to the leg's old owner (RFC 5407 §3.1.4). So it stands for the ACK, unless our 2xx carried
         // the offer: then only the ACK can answer it.
@@ -409,11 +375,7 @@ impl LegMachine {
         self.offered.is_some() || self.open_offer().is_ok()
     }
 
-    pub(super) fn accept_reinvite(
-        &mut self,
-        core: &EndpointCore,
-        sdp: Option<String>,
-    ) -> Result<(), LegError> {
+    pub(super) fn accept_reinvite(&mut self, core: &EndpointCore, sdp: Option<String>) -> Result<(), LegError> {
         if self.offered.is_some() {
             self.accept_pending_offer(core, sdp);
             return Ok(());
@@ -426,20 +388,12 @@ impl LegMachine {
         Ok(())
     }
 
-    pub(super) fn reject_reinvite(
-        &mut self,
-        core: &EndpointCore,
-        status: u16,
-    ) -> Result<(), LegError> {
+    pub(super) fn reject_reinvite(&mut self, core: &EndpointCore, status: u16) -> Result<(), LegError> {
         let is_update = self.offered.is_some();
         if !is_update {
             self.open_offer()?;
         }
-        let status = if (300..700).contains(&status) {
-            status
-        } else {
-            488
-        };
+        let status = if (300..700).contains(&status) { status } else { 488 };
         if is_update {
             self.reject_pending_offer(core, status);
         } else {

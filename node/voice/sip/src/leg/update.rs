@@ -22,12 +22,7 @@ pub(super) enum UpdatePurpose {
 
 impl LegMachine {
     /// Handles an UPDATE, or a PRACK with an offer (RFC 3311 §5.2).
-    pub(super) fn on_update(
-        &mut self,
-        core: &EndpointCore,
-        key: &TransactionKey,
-        request: &Arc<Request>,
-    ) {
+    pub(super) fn on_update(&mut self, core: &EndpointCore, key: &TransactionKey, request: &Arc<Request>) {
         if !matches!(self.phase, Phase::Incoming | Phase::Outgoing | Phase::Up) {
             return core.respond(key, &response_to(request, 481, "", None));
         }
@@ -62,10 +57,7 @@ impl LegMachine {
     fn awaits_their_answer(&self, request: &Request) -> bool {
         match self.phase {
             Phase::Outgoing => !self.is_answered_early(request),
-            Phase::Incoming => self
-                .reliable
-                .as_ref()
-                .is_some_and(ReliableProvisionals::awaits_answer),
+            Phase::Incoming => self.reliable.as_ref().is_some_and(ReliableProvisionals::awaits_answer),
             _ => {
                 let offers = |one: &UasInvite| one.awaits_ack() && !one.has_offer();
                 self.has_outgoing_invite() || self.answering.as_ref().is_some_and(offers)
@@ -78,10 +70,7 @@ impl LegMachine {
         match self.phase {
             Phase::Outgoing => false,
             // An answer in an ordinary provisional response may not have arrived.
-            Phase::Incoming => self
-                .reliable
-                .as_ref()
-                .is_none_or(ReliableProvisionals::owes_answer),
+            Phase::Incoming => self.reliable.as_ref().is_none_or(ReliableProvisionals::owes_answer),
             _ => {
                 let answering = self.answering.as_ref();
                 answering.is_some_and(|one| !one.awaits_ack())
@@ -90,13 +79,7 @@ impl LegMachine {
     }
 
     /// Sends the 200 to an UPDATE or PRACK, with our answer if it has an offer.
-    fn accept_update(
-        &mut self,
-        core: &EndpointCore,
-        key: &TransactionKey,
-        request: &Request,
-        sdp: Option<String>,
-    ) {
+    fn accept_update(&mut self, core: &EndpointCore, key: &TransactionKey, request: &Request, sdp: Option<String>) {
         let mut ok = response_to(request, 200, "", None);
         if request.method == Method::Update {
             let headers = &mut ok.headers;
@@ -138,11 +121,7 @@ impl LegMachine {
 
     /// From now on our responses to the peer's INVITE carry these headers, which say with whom it is
     /// connected. In a call that is up an UPDATE says so at once, if the peer takes any.
-    pub(super) fn set_connected_identity(
-        &mut self,
-        core: &EndpointCore,
-        identity: Vec<(HeaderName, String)>,
-    ) {
+    pub(super) fn set_connected_identity(&mut self, core: &EndpointCore, identity: Vec<(HeaderName, String)>) {
         self.is_identity_due |= self.identity != identity;
         self.identity = identity;
         self.send_identity_update(core);

@@ -25,11 +25,7 @@ impl NameAddr {
     /// An address without display name or parameters.
     #[must_use]
     pub fn new(uri: Uri) -> Self {
-        Self {
-            display: None,
-            uri,
-            params: String::new(),
-        }
+        Self { display: None, uri, params: String::new() }
     }
 
     /// Reads one address; `None` when it is beyond repair. A long display name is cut.
@@ -119,26 +115,15 @@ impl<'a> NameAddrRef<'a> {
                 return Self::parse_bare(text);
             }
             let name = trim(name);
-            if !name
-                .bytes()
-                .all(|byte| TOKEN.contains(byte) || BLANK.contains(byte))
-            {
+            if !name.bytes().all(|byte| TOKEN.contains(byte) || BLANK.contains(byte)) {
                 return None;
             }
-            let words = if name.is_empty() {
-                Display::None
-            } else {
-                Display::Words(name)
-            };
+            let words = if name.is_empty() { Display::None } else { Display::Words(name) };
             (words, rest)
         };
         let (uri, tail) = split_once(rest.strip_prefix('<')?, b'>')?;
         let params = trim(tail);
-        (params.is_empty() || valid_params(params)).then_some(Self {
-            display,
-            uri,
-            params,
-        })
+        (params.is_empty() || valid_params(params)).then_some(Self { display, uri, params })
     }
 
     /// Parses an address without angle brackets. Then every parameter belongs to the header, and
@@ -147,11 +132,7 @@ impl<'a> NameAddrRef<'a> {
         let (uri, params) = split_before(text, b';');
         let uri = uri.trim_end();
         let fits = !uri.contains(['?', ',']) && (params.is_empty() || valid_params(params));
-        fits.then_some(Self {
-            display: Display::None,
-            uri,
-            params,
-        })
+        fits.then_some(Self { display: Display::None, uri, params })
     }
 }
 
@@ -228,12 +209,7 @@ impl<'a> ViaRef<'a> {
             let (host, port) = parse_hostport(&joined)?;
             (Cow::Owned(host.to_owned()), port)
         };
-        Some(Self {
-            transport,
-            host,
-            port,
-            params,
-        })
+        Some(Self { transport, host, port, params })
     }
 
     fn has_valid_params(&self) -> bool {
@@ -293,10 +269,7 @@ impl CSeq {
             return None;
         }
         let number: u32 = number.parse().ok()?;
-        (number < 1 << 31).then(|| Self {
-            number,
-            method: super::Method::from_name(method),
-        })
+        (number < 1 << 31).then(|| Self { number, method: super::Method::from_name(method) })
     }
 }
 
@@ -314,9 +287,7 @@ impl ReasonValue {
         let (protocol, params) = split_before(text, b';');
         Some(Self {
             protocol: protocol.trim().to_owned(),
-            cause: param_of(params, "cause")
-                .flatten()
-                .and_then(|v| v.parse().ok()),
+            cause: param_of(params, "cause").flatten().and_then(|v| v.parse().ok()),
         })
     }
 
@@ -344,13 +315,8 @@ impl SessionExpires {
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let (seconds, params) = split_before(text, b';');
-        let refresher_uac = param_of(params, "refresher")
-            .flatten()
-            .map(|who| who.eq_ignore_ascii_case("uac"));
-        Some(Self {
-            seconds: seconds.trim().parse().ok()?,
-            refresher_uac,
-        })
+        let refresher_uac = param_of(params, "refresher").flatten().map(|who| who.eq_ignore_ascii_case("uac"));
+        Some(Self { seconds: seconds.trim().parse().ok()?, refresher_uac })
     }
 }
 
@@ -399,11 +365,7 @@ fn list_end(text: &str) -> usize {
 /// The text behind its first character, or behind the quoted string that it begins with. `None` if that is
 /// not closed.
 fn behind_mark(text: &str) -> Option<&str> {
-    if text.starts_with('"') {
-        text.get(quoted_end(text)?..)
-    } else {
-        text.get(1..)
-    }
+    if text.starts_with('"') { text.get(quoted_end(text)?..) } else { text.get(1..) }
 }
 
 /// The first parameter of `a=b;c`, and the rest from its `;` on. `None` if a quote in it is not closed.
@@ -474,9 +436,7 @@ pub(crate) fn params_iter(params: &str) -> impl Iterator<Item = (&str, Option<&s
 
 /// One parameter of `;a=b;c`: the outer `None` means absent, the inner one without a value.
 pub(crate) fn param_of<'a>(params: &'a str, name: &str) -> Option<Option<&'a str>> {
-    params_iter(params)
-        .find(|(n, _)| n.eq_ignore_ascii_case(name))
-        .map(|(_, value)| value)
+    params_iter(params).find(|(n, _)| n.eq_ignore_ascii_case(name)).map(|(_, value)| value)
 }
 
 pub(super) fn push_param(out: &mut String, name: &str, value: Option<&str>) {
@@ -518,7 +478,6 @@ pub(super) fn valid_params(params: &str) -> bool {
 fn valid_param(param: &str) -> bool {
     const QUOTED_ONLY: AsciiSet = AsciiSet::new(" \t,<>\"");
     let (name, value) = name_and_value(param);
-    let value_fits =
-        value.is_none_or(|v| !v.is_empty() && (v.starts_with('"') || !QUOTED_ONLY.matches_any(v)));
+    let value_fits = value.is_none_or(|v| !v.is_empty() && (v.starts_with('"') || !QUOTED_ONLY.matches_any(v)));
     !name.is_empty() && TOKEN.matches_all(name) && value_fits
 }

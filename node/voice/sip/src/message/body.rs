@@ -30,10 +30,7 @@ pub(crate) fn classify_body<'a>(headers: &Headers, body: &'a [u8]) -> BodyConten
     let disposition = headers.get(&HeaderName::ContentDisposition);
     let encoding = headers.get(&HeaderName::ContentEncoding);
     let part = Part {
-        content_type: headers
-            .get(&HeaderName::ContentType)
-            .filter(|kind| !kind.is_empty())
-            .map(Cow::Borrowed),
+        content_type: headers.get(&HeaderName::ContentType).filter(|kind| !kind.is_empty()).map(Cow::Borrowed),
         disposition: disposition.map(Cow::Borrowed),
         // Some senders name a character set here.
         encoded: !body.starts_with(b"v=0")
@@ -71,8 +68,7 @@ impl<'a> Part<'a, '_> {
 
     fn is_multipart(&self) -> bool {
         let kind = self.kind();
-        kind.get(..10)
-            .is_some_and(|start| start.eq_ignore_ascii_case("multipart/"))
+        kind.get(..10).is_some_and(|start| start.eq_ignore_ascii_case("multipart/"))
     }
 
     fn handling(&self) -> Option<&str> {
@@ -95,9 +91,7 @@ impl<'a> Part<'a, '_> {
     fn is_of_session(&self) -> bool {
         let disposition = self.disposition.as_deref().unwrap_or("session");
         let kind = disposition.split(';').next().unwrap_or_default().trim();
-        ["", "session", "render", "inline"]
-            .iter()
-            .any(|one| kind.eq_ignore_ascii_case(one))
+        ["", "session", "render", "inline"].iter().any(|one| kind.eq_ignore_ascii_case(one))
     }
 
     fn content(&self, depth: usize) -> BodyContent<'a> {
@@ -108,35 +102,24 @@ impl<'a> Part<'a, '_> {
         if is_description && self.is_of_session() && !self.encoded {
             return BodyContent::Description(self.body);
         }
-        if self.is_required() {
-            BodyContent::Foreign
-        } else {
-            BodyContent::Nothing
-        }
+        if self.is_required() { BodyContent::Foreign } else { BodyContent::Nothing }
     }
 
     fn content_of_parts(&self, depth: usize) -> BodyContent<'a> {
         let Some(boundary) = self.param("boundary").filter(|text| !text.is_empty()) else {
             return BodyContent::Nothing;
         };
-        let contents = parts(self.body, boundary.trim_end())
-            .into_iter()
-            .take(PARTS_MAX)
-            .map(|body| part(body).content(depth + 1));
+        let contents =
+            parts(self.body, boundary.trim_end()).into_iter().take(PARTS_MAX).map(|body| part(body).content(depth + 1));
         let contents: Vec<BodyContent<'a>> = contents.collect();
         let alternative = self.kind().eq_ignore_ascii_case("multipart/alternative");
         if !alternative && contents.contains(&BodyContent::Foreign) && !self.is_optional() {
             return BodyContent::Foreign;
         }
-        let is_description =
-            |content: &BodyContent<'_>| matches!(content, BodyContent::Description(_));
+        let is_description = |content: &BodyContent<'_>| matches!(content, BodyContent::Description(_));
         let mut descriptions = contents.into_iter().filter(is_description);
         // Among alternatives the sender prefers the last one (RFC 2046 §5.1.4).
-        let chosen = if alternative {
-            descriptions.next_back()
-        } else {
-            descriptions.next()
-        };
+        let chosen = if alternative { descriptions.next_back() } else { descriptions.next() };
         chosen.unwrap_or(BodyContent::Nothing)
     }
 }
@@ -151,9 +134,7 @@ fn parts<'a>(body: &'a [u8], boundary: &str) -> Vec<&'a [u8]> {
         let length = rest.iter().position(|byte| *byte == b'\n');
         let length = length.map_or(rest.len(), |end| end + 1);
         let line = rest.get(..length).unwrap_or_default().trim_ascii_end();
-        let mark = line
-            .strip_prefix(b"--")
-            .and_then(|line| line.strip_prefix(boundary.as_bytes()));
+        let mark = line.strip_prefix(b"--").and_then(|line| line.strip_prefix(boundary.as_bytes()));
         if matches!(mark, Some(b"" | b"--")) {
             if let Some(start) = begun.take() {
                 // The line break before a boundary belongs to the boundary.
@@ -214,9 +195,7 @@ fn part(text: &[u8]) -> Part<'_, 'static> {
         match HeaderName::from_text(name.trim()) {
             HeaderName::ContentType => part.content_type = Some(Cow::Owned(value.to_owned())),
             HeaderName::ContentDisposition => {
-                part.disposition = split_list(value)
-                    .next()
-                    .map(|first| Cow::Owned(first.to_owned()));
+                part.disposition = split_list(value).next().map(|first| Cow::Owned(first.to_owned()));
             }
             HeaderName::ContentEncoding => part.encoded = true,
             HeaderName::Other(name) if name.eq_ignore_ascii_case("Content-Transfer-Encoding") => {
@@ -265,10 +244,7 @@ mod tests {
             format!("{isup}{sdp}--b--").replace("\r\n", "\n"),
         ] {
             let found = mixed(kind, &body).expect("understood").expect("found");
-            assert_eq!(
-                found.trim_end().replace("\r\n", "\n"),
-                SDP.replace("\r\n", "\n")
-            );
+            assert_eq!(found.trim_end().replace("\r\n", "\n"), SDP.replace("\r\n", "\n"));
         }
         assert_eq!(mixed(kind, &format!("{isup}--b--")), Ok(None));
     }
@@ -276,10 +252,7 @@ mod tests {
     #[test]
     fn boundaries_and_part_headers_come_in_odd_forms() {
         for (kind, boundary) in [
-            (
-                "Multipart/Mixed; charset=x; BOUNDARY=\"a;b c?=\"",
-                "a;b c?=",
-            ),
+            ("Multipart/Mixed; charset=x; BOUNDARY=\"a;b c?=\"", "a;b c?="),
             ("multipart/related ; boundary = \"=_1:2/3\"", "=_1:2/3"),
             ("multipart/mixed;boundary=--x--", "--x--"),
             ("multipart/alternative;boundary=\"q\\\"q\"", "q\"q"),
@@ -291,11 +264,7 @@ mod tests {
                 "Content-Type: application/sdp\r\nContent-Transfer-Encoding: binary",
             ] {
                 let body = format!("--{boundary}  \r\n{head}\r\n\r\n{SDP}\r\n--{boundary}--\r\n");
-                assert_eq!(
-                    mixed(kind, &body),
-                    Ok(Some(SDP.to_owned())),
-                    "{kind} {head}"
-                );
+                assert_eq!(mixed(kind, &body), Ok(Some(SDP.to_owned())), "{kind} {head}");
             }
         }
     }
@@ -326,10 +295,7 @@ mod tests {
         };
         let kind = "multipart/mixed;boundary=b";
         assert!(matches!(mixed(kind, &part("")), Ok(Some(_))));
-        assert!(matches!(
-            mixed(kind, &part(";handling=optional")),
-            Ok(Some(_))
-        ));
+        assert!(matches!(mixed(kind, &part(";handling=optional")), Ok(Some(_))));
         assert_eq!(mixed(kind, &part(";handling=REQUIRED")), Err(()));
         // The same as the only part of a body.
         assert_eq!(mixed("text/plain", "x"), Err(()));

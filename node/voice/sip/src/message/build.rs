@@ -23,17 +23,9 @@ pub fn response_to(request: &Request, status: u16, reason: &str, to_tag: Option<
             _ => {}
         }
     }
-    let reason = if reason.is_empty() {
-        reason_phrase(status).to_owned()
-    } else {
-        reason.replace(char::is_control, "")
-    };
-    Response {
-        status,
-        reason,
-        headers,
-        body: Bytes::new(),
-    }
+    let reason =
+        if reason.is_empty() { reason_phrase(status).to_owned() } else { reason.replace(char::is_control, "") };
+    Response { status, reason, headers, body: Bytes::new() }
 }
 
 /// A request with only Max-Forwards set; the caller adds the rest.
@@ -41,12 +33,7 @@ pub fn response_to(request: &Request, status: u16, reason: &str, to_tag: Option<
 pub fn new_request(method: Method, uri: Uri) -> Request {
     let mut headers = Headers::new();
     headers.push(HeaderName::MaxForwards, "70");
-    Request {
-        method,
-        uri,
-        headers,
-        body: Bytes::new(),
-    }
+    Request { method, uri, headers, body: Bytes::new() }
 }
 
 #[must_use]

@@ -87,10 +87,7 @@ impl Headers {
     }
 
     pub(super) fn with_capacity(bytes: usize) -> Self {
-        Self {
-            fields: Vec::with_capacity(USUAL_FIELDS),
-            values: String::with_capacity(bytes),
-        }
+        Self { fields: Vec::with_capacity(USUAL_FIELDS), values: String::with_capacity(bytes) }
     }
 
     #[must_use]
@@ -183,11 +180,7 @@ impl Headers {
     /// True when a comma list of this name contains the token (in any case).
     #[must_use]
     pub fn has_token(&self, name: &HeaderName, token: &str) -> bool {
-        self.get_all(name).any(|value| {
-            value
-                .split(',')
-                .any(|t| t.trim().eq_ignore_ascii_case(token))
-        })
+        self.get_all(name).any(|value| value.split(',').any(|t| t.trim().eq_ignore_ascii_case(token)))
     }
 
     pub fn iter(&self) -> impl Iterator<Item = (&HeaderName, &str)> {
@@ -247,9 +240,7 @@ impl Headers {
     #[must_use]
     pub fn contact_uri(&self) -> Option<Uri> {
         let first = self.get(&HeaderName::Contact)?;
-        split_list(first)
-            .find_map(NameAddr::parse)
-            .map(|address| address.uri)
+        split_list(first).find_map(NameAddr::parse).map(|address| address.uri)
     }
 
     #[must_use]
@@ -274,8 +265,7 @@ impl Headers {
     /// Session-Expires (RFC 4028).
     #[must_use]
     pub fn session_expires(&self) -> Option<SessionExpires> {
-        self.get(&HeaderName::SessionExpires)
-            .and_then(SessionExpires::parse)
+        self.get(&HeaderName::SessionExpires).and_then(SessionExpires::parse)
     }
 
     /// The Q.850 cause of a Reason header (RFC 3326).

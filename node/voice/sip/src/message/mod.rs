@@ -251,12 +251,8 @@ mod tests {
 
     #[test]
     fn a_line_break_in_a_value_never_makes_a_header() {
-        let message = request("From: <sip:a@b>;tag=1\r\nTo: <sip:a@b>\r\nSubject: x\nEvil: y")
-            .expect("valid");
-        assert_eq!(
-            message.headers().get(&HeaderName::Subject),
-            Some("x Evil: y")
-        );
+        let message = request("From: <sip:a@b>;tag=1\r\nTo: <sip:a@b>\r\nSubject: x\nEvil: y").expect("valid");
+        assert_eq!(message.headers().get(&HeaderName::Subject), Some("x Evil: y"));
         let mut headers = Headers::new();
         headers.push(HeaderName::Subject, "a\r\nEvil: b");
         assert_eq!(headers.get(&HeaderName::Subject), Some("a  Evil: b"));
@@ -272,11 +268,7 @@ mod tests {
     #[test]
     fn addresses_are_read_and_written_back() {
         for (text, display, tag) in [
-            (
-                "\"A. \\\"B\\\" <C>\" <sip:a@b;x=y>;tag=1",
-                Some("A. \"B\" <C>"),
-                Some("1"),
-            ),
+            ("\"A. \\\"B\\\" <C>\" <sip:a@b;x=y>;tag=1", Some("A. \"B\" <C>"), Some("1")),
             ("Bob <sips:bob@[::1]:5061>;tag=2", Some("Bob"), Some("2")),
             ("sip:+49301234@h;tag=3", None, Some("3")),
             ("<tel:+4930;phone-context=x>", None, None),
@@ -284,20 +276,9 @@ mod tests {
             let address = NameAddr::parse(text).expect(text);
             assert_eq!(address.display.as_deref(), display, "{text}");
             assert_eq!(address.tag(), tag, "{text}");
-            assert_eq!(
-                NameAddr::parse(&address.to_string()),
-                Some(address),
-                "{text}"
-            );
+            assert_eq!(NameAddr::parse(&address.to_string()), Some(address), "{text}");
         }
-        for text in [
-            "",
-            "<>",
-            "<sip:a@b",
-            "\"open <sip:a@b>",
-            "a, b <sip:a@b>",
-            "sip:a@b?x=y",
-        ] {
+        for text in ["", "<>", "<sip:a@b", "\"open <sip:a@b>", "a, b <sip:a@b>", "sip:a@b?x=y"] {
             assert_eq!(NameAddr::parse_strict(text), None, "{text}");
         }
     }

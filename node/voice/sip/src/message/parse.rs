@@ -23,10 +23,7 @@ pub struct ParseError {
 
 impl ParseError {
     pub(crate) fn new(reason: &'static str, header: Option<&HeaderName>) -> Self {
-        Self {
-            reason,
-            header: header.map(|h| h.as_str().to_owned()),
-        }
+        Self { reason, header: header.map(|h| h.as_str().to_owned()) }
     }
 }
 
@@ -39,10 +36,7 @@ pub struct RejectedMessage {
 
 impl From<ParseError> for RejectedMessage {
     fn from(error: ParseError) -> Self {
-        Self {
-            error,
-            response: None,
-        }
+        Self { error, response: None }
     }
 }
 
@@ -58,9 +52,7 @@ pub fn parse(bytes: &[u8]) -> Result<Message, RejectedMessage> {
     let repaired = repair::line_endings(bytes);
     let bytes = repaired.as_deref().unwrap_or(bytes);
     let end = head_end(bytes);
-    let (head, body) = end
-        .and_then(|end| bytes.split_at_checked(end))
-        .unwrap_or((bytes, &[]));
+    let (head, body) = end.and_then(|end| bytes.split_at_checked(end)).unwrap_or((bytes, &[]));
     // The first way is much quicker, and nearly every message takes it.
     let head = str::from_utf8(head).map_or_else(|_| String::from_utf8_lossy(head), Cow::Borrowed);
     let (start, mut rest) = match first_line(&head) {
@@ -124,8 +116,7 @@ fn length_of(value: &str) -> Result<usize, ParseError> {
 
 /// Index right after the blank line.
 pub(crate) fn head_end(bytes: &[u8]) -> Option<usize> {
-    static BLANK_LINE: LazyLock<memchr::memmem::Finder<'_>> =
-        LazyLock::new(|| memchr::memmem::Finder::new("\r\n\r\n"));
+    static BLANK_LINE: LazyLock<memchr::memmem::Finder<'_>> = LazyLock::new(|| memchr::memmem::Finder::new("\r\n\r\n"));
     Some(BLANK_LINE.find(bytes)? + 4)
 }
 
@@ -155,9 +146,7 @@ fn first_line(text: &str) -> Option<(&str, &str)> {
 fn may_be_folded(text: &str) -> bool {
     let bytes = text.as_bytes();
     let pairs = bytes.iter().zip(bytes.get(1..).unwrap_or_default());
-    pairs.fold(false, |found, (byte, next)| {
-        found | ((*byte == b'\n') & ((*next == b' ') | (*next == b'\t')))
-    })
+    pairs.fold(false, |found, (byte, next)| found | ((*byte == b'\n') & ((*next == b' ') | (*next == b'\t'))))
 }
 
 /// Joins folded lines (RFC 3261 §7.3.1).
@@ -219,56 +208,31 @@ fn response(line: &str, mut headers: Headers, body: &[u8]) -> Result<Response, R
         headers = repair::headers(&headers);
         check(&headers)
     })?;
-    Ok(Response {
-        status,
-        reason: reason.to_owned(),
-        headers,
-        body,
-    })
+    Ok(Response { status, reason: reason.to_owned(), headers, body })
 }
 
-fn request(
-    start: &str,
-    headers: Headers,
-    body: &[u8],
-    fault: Option<ParseError>,
-) -> Result<Request, RejectedMessage> {
-    let version_at = start
-        .as_bytes()
-        .windows(4)
-        .rposition(|four| four == b"SIP/");
+fn request(start: &str, headers: Headers, body: &[u8], fault: Option<ParseError>) -> Result<Request, RejectedMessage> {
+    let version_at = start.as_bytes().windows(4).rposition(|four| four == b"SIP/");
     let version_at = version_at.ok_or(ParseError::new("not SIP", None))?;
     let version = start.get(version_at..).unwrap_or("");
     let method = Method::from_name(split_before(start, b' ').0);
-    let mut request = Request {
-        method,
-        uri: Uri::sip(None, "", None),
-        headers,
-        body: Bytes::new(),
-    };
+    let mut request = Request { method, uri: Uri::sip(None, "", None), headers, body: Bytes::new() };
     let method_fits = TOKEN.matches_all(request.method.as_str());
     if request.method.as_str().is_empty() || !method_fits {
         return Err(ParseError::new("malformed method", None).into());
     }
     let digits = version.strip_prefix("SIP/").unwrap_or("").trim_end();
     if digits != "2.0" {
-        return Err(refuse(
-            &request,
-            505,
-            ParseError::new("unknown protocol version", None),
-        ));
+        return Err(refuse(&request, 505, ParseError::new("unknown protocol version", None)));
     }
     if start.len() > limits::URI_BYTES_MAX + request.method.as_str().len() + "  SIP/2.0".len() {
         let error = ParseError::new("Request-URI too long", None);
         return Err(refuse(&request, 414, error));
     }
-    match fault
-        .map_or(Ok(()), Err)
-        .and_then(|()| request_uri(start))
-        .and_then(|uri| {
-            request.uri = uri;
-            checked_body(&mut request, body)
-        }) {
+    match fault.map_or(Ok(()), Err).and_then(|()| request_uri(start)).and_then(|uri| {
+        request.uri = uri;
+        checked_body(&mut request, body)
+    }) {
         Ok(body) => {
             request.body = body;
             Ok(request)
@@ -278,8 +242,7 @@ fn request(
 }
 
 fn checked_body(request: &mut Request, body: &[u8]) -> Result<Bytes, ParseError> {
-    let check =
-        |request: &Request| check_request(request).and_then(|()| body_of(&request.headers, body));
+    let check = |request: &Request| check_request(request).and_then(|()| body_of(&request.headers, body));
     check(request).or_else(|error| {
         // No call depends on an out-of-dialog OPTIONS, so its sender is told of the error.
         if request.method == Method::Options && request.headers.to_tag().is_none() {
@@ -296,11 +259,7 @@ fn request_uri(start: &str) -> Result<Uri, ParseError> {
         return Err(ParseError::new("malformed request line", None));
     };
     let uri = repair::uri(uri).ok_or(ParseError::new("malformed Request-URI", None))?;
-    if uri.headers.is_empty() {
-        Ok(uri)
-    } else {
-        Err(ParseError::new("Request-URI with headers", None))
-    }
+    if uri.headers.is_empty() { Ok(uri) } else { Err(ParseError::new("Request-URI with headers", None)) }
 }
 
 /// Builds the answer to a request that failed its check, if the request has a usable return
@@ -309,20 +268,11 @@ fn refuse(request: &Request, status: u16, error: ParseError) -> RejectedMessage 
     let headers = &request.headers;
     let answerable = request.method != Method::Ack
         && headers.get(&HeaderName::Via).is_some()
-        && [
-            HeaderName::CSeq,
-            HeaderName::CallId,
-            HeaderName::From,
-            HeaderName::To,
-        ]
-        .iter()
-        .any(|name| headers.get(name).is_some());
+        && [HeaderName::CSeq, HeaderName::CallId, HeaderName::From, HeaderName::To]
+            .iter()
+            .any(|name| headers.get(name).is_some());
     let response = answerable.then(|| {
-        let text = if status == 400 {
-            format!("Bad Request - {error}")
-        } else {
-            String::new()
-        };
+        let text = if status == 400 { format!("Bad Request - {error}") } else { String::new() };
         Box::new(response_to(request, status, &text, None))
     });
     RejectedMessage { error, response }
@@ -335,19 +285,12 @@ fn check_request(request: &Request) -> Result<(), ParseError> {
     if cseq.is_none_or(|cseq| cseq.method != request.method) {
         return Err(ParseError::new("method differs", Some(&HeaderName::CSeq)));
     }
-    let single = [
-        HeaderName::MaxForwards,
-        HeaderName::Expires,
-        HeaderName::ContentType,
-    ];
+    let single = [HeaderName::MaxForwards, HeaderName::Expires, HeaderName::ContentType];
     check_single(headers, &single)?;
     if let Some(value) = headers.get(&HeaderName::MaxForwards) {
         let fits = value.parse::<u32>().is_ok_and(|n| n <= 255);
         if !fits {
-            return Err(ParseError::new(
-                "out of range",
-                Some(&HeaderName::MaxForwards),
-            ));
+            return Err(ParseError::new("out of range", Some(&HeaderName::MaxForwards)));
         }
     }
     if headers.get(&HeaderName::Expires).is_some() && headers.expires().is_none() {
@@ -395,21 +338,14 @@ fn check_addresses(request: &Request) -> Result<(), ParseError> {
 fn check_address(value: &str, name: &HeaderName) -> Result<(), ParseError> {
     match NameAddr::len_without_name(value) {
         None => Err(ParseError::new("malformed address", Some(name))),
-        Some(length) if length > limits::URI_BYTES_MAX => {
-            Err(ParseError::new("address too long", Some(name)))
-        }
+        Some(length) if length > limits::URI_BYTES_MAX => Err(ParseError::new("address too long", Some(name))),
         Some(_) => Ok(()),
     }
 }
 
 /// Checks the headers that every message must have exactly once and well formed.
 fn check_common(headers: &Headers) -> Result<(), ParseError> {
-    let once = [
-        HeaderName::From,
-        HeaderName::To,
-        HeaderName::CallId,
-        HeaderName::CSeq,
-    ];
+    let once = [HeaderName::From, HeaderName::To, HeaderName::CallId, HeaderName::CSeq];
     check_single(headers, &once)?;
     for name in &once {
         if headers.get(name).is_none_or(str::is_empty) {
@@ -464,7 +400,5 @@ fn body_of(headers: &Headers, body: &[u8]) -> Result<Bytes, ParseError> {
         declared = Some(length);
     }
     let length = declared.unwrap_or(body.len());
-    body.get(..length)
-        .map(Bytes::copy_from_slice)
-        .ok_or_else(|| length_error("larger than the message"))
+    body.get(..length).map(Bytes::copy_from_slice).ok_or_else(|| length_error("larger than the message"))
 }

@@ -9,41 +9,24 @@ use super::{HeaderName, Headers, Method, Uri};
 
 /// The headers with repairable values rewritten, and unusable optional ones removed.
 pub(super) fn headers(headers: &Headers) -> Headers {
-    let is_register = headers
-        .cseq()
-        .is_some_and(|cseq| cseq.method == Method::Register);
+    let is_register = headers.cseq().is_some_and(|cseq| cseq.method == Method::Register);
     let mut out = Headers::new();
     for (name, value) in headers.iter() {
         let earlier = out.get(name);
         let repaired = match name {
-            HeaderName::MaxForwards | HeaderName::Expires | HeaderName::ContentType
-                if earlier.is_some() =>
-            {
-                None
-            }
+            HeaderName::MaxForwards | HeaderName::Expires | HeaderName::ContentType if earlier.is_some() => None,
             HeaderName::MaxForwards => Some(value.parse::<u8>().unwrap_or(70).to_string()),
             HeaderName::Expires => value.parse::<u32>().ok().map(|seconds| seconds.to_string()),
             // RFC 4475 §3.1.2.6 expects 400 for this one.
-            HeaderName::To if value.starts_with('"') && value.matches('"').count() == 1 => {
-                Some(value.to_owned())
-            }
+            HeaderName::To if value.starts_with('"') && value.matches('"').count() == 1 => Some(value.to_owned()),
             HeaderName::From | HeaderName::To => {
-                Some(address(value).unwrap_or_else(|| value.to_owned()))
-                    .filter(|value| earlier != Some(value.as_str()))
+                Some(address(value).unwrap_or_else(|| value.to_owned())).filter(|value| earlier != Some(value.as_str()))
             }
-            HeaderName::CallId | HeaderName::CSeq | HeaderName::ContentLength
-                if earlier == Some(value) =>
-            {
-                None
-            }
+            HeaderName::CallId | HeaderName::CSeq | HeaderName::ContentLength if earlier == Some(value) => None,
             // Without its Contact, a REGISTER would succeed as a query.
-            HeaderName::Contact if is_register => {
-                addresses(value).or_else(|| Some(value.to_owned()))
-            }
+            HeaderName::Contact if is_register => addresses(value).or_else(|| Some(value.to_owned())),
             HeaderName::Contact | HeaderName::Route | HeaderName::RecordRoute => addresses(value),
-            HeaderName::Via if earlier.is_none() => {
-                top_via(value).or_else(|| Some(value.to_owned()))
-            }
+            HeaderName::Via if earlier.is_none() => top_via(value).or_else(|| Some(value.to_owned())),
             _ => Some(value.to_owned()),
         };
         if let Some(value) = repaired {
@@ -65,31 +48,15 @@ pub(super) fn address(text: &str) -> Option<String> {
         None if text.contains('<') => text.match_indices('<').take(4).find_map(|(at, _)| {
             let (display, rest) = text.split_at_checked(at)?;
             let (target, params) = rest.get(1..)?.split_once('>')?;
-            let display =
-                Some(display.replace('"', "").trim().to_owned()).filter(|name| !name.is_empty());
-            Some((
-                display,
-                uri(target)?,
-                parameters(split_before(params, b';').1),
-            ))
+            let display = Some(display.replace('"', "").trim().to_owned()).filter(|name| !name.is_empty());
+            Some((display, uri(target)?, parameters(split_before(params, b';').1)))
         })?,
         None => {
             let (target, params) = split_before(text, b';');
-            (
-                None,
-                uri(target).filter(|uri| uri.headers.is_empty())?,
-                parameters(params),
-            )
+            (None, uri(target).filter(|uri| uri.headers.is_empty())?, parameters(params))
         }
     };
-    Some(
-        NameAddr {
-            display,
-            uri: target,
-            params,
-        }
-        .to_string(),
-    )
+    Some(NameAddr { display, uri: target, params }.to_string())
 }
 
 /// A URI without surrounding white space, an empty user or malformed parameters, and with its user escaped.
@@ -114,10 +81,9 @@ pub(super) fn uri(text: &str) -> Option<Uri> {
 
 fn parameters(text: &str) -> String {
     let usable = params_iter(text).filter_map(|(name, value)| match value {
-        Some(value) if name.eq_ignore_ascii_case("expires") => Some(format!(
-            ";{name}={}",
-            value.trim_matches('"').parse::<u32>().ok()?
-        )),
+        Some(value) if name.eq_ignore_ascii_case("expires") => {
+            Some(format!(";{name}={}", value.trim_matches('"').parse::<u32>().ok()?))
+        }
         None | Some("") => Some(format!(";{name}")),
         Some(value) => Some(format!(";{name}={value}")),
     });

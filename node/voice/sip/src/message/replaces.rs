@@ -67,11 +67,7 @@ mod tests {
             "sip:1003@h?Require=replaces&replaces=98732@sip.example.com;to-tag=r33th4x0r;from-tag=ff87ff",
         ] {
             let uri = Uri::parse(address).expect(address);
-            assert_eq!(
-                Replaces::from_uri(&uri),
-                Ok(Some(dialog.clone())),
-                "{address}"
-            );
+            assert_eq!(Replaces::from_uri(&uri), Ok(Some(dialog.clone())), "{address}");
         }
         let early = Replaces::parse("a;to-tag=1;from-tag=2;early-only");
         assert!(early.is_some_and(|early| early.early_only));
@@ -81,13 +77,7 @@ mod tests {
 
     #[test]
     fn half_a_dialog_is_refused() {
-        for value in [
-            "",
-            "a",
-            "a;to-tag=1",
-            ";to-tag=1;from-tag=2",
-            "a;to-tag;from-tag=2",
-        ] {
+        for value in ["", "a", "a;to-tag=1", ";to-tag=1;from-tag=2", "a;to-tag;from-tag=2"] {
             assert_eq!(Replaces::parse(value), None, "{value}");
         }
         let uri = Uri::parse("sip:h?Replaces=a").expect("an address");

@@ -21,9 +21,7 @@ impl AsciiSet {
     }
 
     pub(crate) const fn and_alphanumerics(self) -> Self {
-        self.and_range(b'0', b'9')
-            .and_range(b'a', b'z')
-            .and_range(b'A', b'Z')
+        self.and_range(b'0', b'9').and_range(b'a', b'z').and_range(b'A', b'Z')
     }
 
     pub(crate) const fn and_range(mut self, mut first: u8, last: u8) -> Self {
@@ -59,11 +57,7 @@ impl AsciiSet {
 pub(crate) fn trim(text: &str) -> &str {
     let text = text.trim_ascii();
     let is_plain = |byte: Option<&u8>| byte.is_none_or(u8::is_ascii_graphic);
-    if is_plain(text.as_bytes().first()) && is_plain(text.as_bytes().last()) {
-        text
-    } else {
-        text.trim()
-    }
+    if is_plain(text.as_bytes().first()) && is_plain(text.as_bytes().last()) { text } else { text.trim() }
 }
 
 /// The text before the first `separator`, and the rest, which is empty without one.

@@ -82,14 +82,7 @@ impl<'a> UriRef<'a> {
             SchemeRef::Other(_) => rest.len(),
         };
         (!rest.is_empty()).then_some(())?;
-        Some(Self {
-            scheme,
-            user: Some(rest.get(..cut)?),
-            host: "",
-            port: None,
-            params: rest.get(cut..)?,
-            headers: "",
-        })
+        Some(Self { scheme, user: Some(rest.get(..cut)?), host: "", port: None, params: rest.get(cut..)?, headers: "" })
     }
 
     fn parse_sip(scheme: SchemeRef<'a>, rest: &'a str) -> Option<Self> {
@@ -103,19 +96,11 @@ impl<'a> UriRef<'a> {
         let (hostport, tail) = BEHIND_PORT.split_before(rest);
         let (params, headers) = split_before(tail, b'?');
         let (host, port) = parse_hostport(hostport)?;
-        let is_malformed =
-            || params.contains(";;") || params.contains('@') || params.ends_with(';');
+        let is_malformed = || params.contains(";;") || params.contains('@') || params.ends_with(';');
         if !params.is_empty() && (is_malformed() || !valid_escapes(params)) {
             return None;
         }
-        Some(Self {
-            scheme,
-            user,
-            host,
-            port,
-            params,
-            headers,
-        })
+        Some(Self { scheme, user, host, port, params, headers })
     }
 }
 
@@ -186,11 +171,7 @@ impl Uri {
         let host = self.host.trim_start_matches('[').trim_end_matches(']');
         let wanted = self.transport();
         let is_tls = wanted.is_some_and(|wanted| wanted.eq_ignore_ascii_case("tls"));
-        let default = if is_tls || self.scheme == Scheme::Sips {
-            5061
-        } else {
-            5060
-        };
+        let default = if is_tls || self.scheme == Scheme::Sips { 5061 } else { 5060 };
         let ip: std::net::IpAddr = host.parse().ok()?;
         Some(std::net::SocketAddr::new(ip, self.port.unwrap_or(default)))
     }
@@ -229,15 +210,13 @@ impl Uri {
             && self.user.as_deref().map(unescape) == other.user.as_deref().map(unescape)
             && self.host.eq_ignore_ascii_case(&other.host)
             && self.port == other.port
-            && ["user", "ttl", "method", "maddr", "transport"]
-                .iter()
-                .all(
-                    |name| match (self.param(name).flatten(), other.param(name).flatten()) {
-                        (Some(a), Some(b)) => a.eq_ignore_ascii_case(b),
-                        (None, None) => true,
-                        _ => false,
-                    },
-                )
+            && ["user", "ttl", "method", "maddr", "transport"].iter().all(|name| {
+                match (self.param(name).flatten(), other.param(name).flatten()) {
+                    (Some(a), Some(b)) => a.eq_ignore_ascii_case(b),
+                    (None, None) => true,
+                    _ => false,
+                }
+            })
     }
 }
 
@@ -308,19 +287,15 @@ pub(super) fn unescape(text: &str) -> String {
 }
 
 fn parse_scheme(text: &str) -> Option<SchemeRef<'_>> {
-    for (name, scheme) in [
-        ("sip", SchemeRef::Sip),
-        ("sips", SchemeRef::Sips),
-        ("tel", SchemeRef::Tel),
-    ] {
+    for (name, scheme) in [("sip", SchemeRef::Sip), ("sips", SchemeRef::Sips), ("tel", SchemeRef::Tel)] {
         if text.eq_ignore_ascii_case(name) {
             return Some(scheme);
         }
     }
     let mut bytes = text.bytes();
     let first = bytes.next()?;
-    let valid = first.is_ascii_alphabetic()
-        && bytes.all(|b| b.is_ascii_alphanumeric() || matches!(b, b'+' | b'-' | b'.'));
+    let valid =
+        first.is_ascii_alphabetic() && bytes.all(|b| b.is_ascii_alphanumeric() || matches!(b, b'+' | b'-' | b'.'));
     valid.then_some(SchemeRef::Other(text))
 }
 
@@ -331,10 +306,7 @@ fn valid_user(user: &str) -> bool {
 fn valid_escapes(text: &str) -> bool {
     let bytes = text.as_bytes();
     bytes.iter().enumerate().all(|(at, &byte)| {
-        byte != b'%'
-            || bytes
-                .get(at + 1..at + 3)
-                .is_some_and(|pair| pair.iter().all(u8::is_ascii_hexdigit))
+        byte != b'%' || bytes.get(at + 1..at + 3).is_some_and(|pair| pair.iter().all(u8::is_ascii_hexdigit))
     })
 }
 
@@ -343,9 +315,7 @@ fn valid_escapes(text: &str) -> bool {
 fn is_ipv6(text: &str) -> bool {
     let is_address = |text: &str| text.parse::<std::net::Ipv6Addr>().is_ok();
     let ends_in_ipv4 = |(_, end): (&str, &str)| end.parse::<std::net::Ipv4Addr>().is_ok();
-    is_address(text)
-        || text.split_once(":::").is_some_and(ends_in_ipv4)
-            && is_address(&text.replacen(":::", "::", 1))
+    is_address(text) || text.split_once(":::").is_some_and(ends_in_ipv4) && is_address(&text.replacen(":::", "::", 1))
 }
 
 /// Reads `host[:port]`.

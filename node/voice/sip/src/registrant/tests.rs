@@ -35,11 +35,7 @@ struct Bench {
 impl Bench {
     fn new() -> Self {
         let now = Instant::now();
-        Self {
-            registrant: Registrant::new(account(), None, now),
-            now,
-            number: 0,
-        }
+        Self { registrant: Registrant::new(account(), None, now), now, number: 0 }
     }
 
     /// The next request. The time goes on until it is due.
@@ -104,14 +100,8 @@ fn a_challenge_is_answered_and_the_lifetime_kept() {
     let refresh = bench.request();
     assert_eq!(header(&refresh, &HeaderName::CallId), "one");
     assert_eq!(header(&refresh, &HeaderName::CSeq), "4 REGISTER");
-    assert_eq!(
-        header(&refresh, &HeaderName::Contact),
-        format!("<{CONTACT}>")
-    );
-    assert_eq!(
-        header(&refresh, &HeaderName::To),
-        "<sip:4930555010@carrier.example>"
-    );
+    assert_eq!(header(&refresh, &HeaderName::Contact), format!("<{CONTACT}>"));
+    assert_eq!(header(&refresh, &HeaderName::To), "<sip:4930555010@carrier.example>");
 }
 
 #[test]
@@ -135,10 +125,7 @@ fn pauses_grow_and_are_bounded() {
         assert_eq!(bench.silence(), seconds(pause));
     }
     let state = bench.registrant.state();
-    assert_eq!(
-        (&*state.answer, bench.is_registered()),
-        ("no answer", false)
-    );
+    assert_eq!((&*state.answer, bench.is_registered()), ("no answer", false));
     let later = [(HeaderName::RetryAfter, "900")];
     assert_eq!(bench.answer(503, &later), seconds(300));
     assert_eq!(bench.answer(200, &[]), seconds(150));
@@ -170,10 +157,7 @@ fn another_address_of_the_registrar_is_asked_at_once() {
     assert_eq!(bench.pause(), seconds(0));
     let second = bench.request();
     let number = |request: &Request| request.headers.cseq_number();
-    assert!(
-        number(&second) > number(&first),
-        "it may have arrived all the same"
-    );
+    assert!(number(&second) > number(&first), "it may have arrived all the same");
     let nonce = second.headers.get(&HeaderName::Authorization);
     assert_eq!(nonce, None, "the other address would refuse the nonce");
     assert!(!bench.registrant.state().is_failing);
@@ -198,10 +182,7 @@ fn a_wrong_password_waits_longer_and_says_so() {
 #[test]
 fn contacts_of_an_earlier_address_are_removed() {
     let mut bench = Bench::new();
-    let listed = [
-        "<sip:line@192.0.2.2:5060>;expires=90",
-        "<sip:line@192.0.2.1>;expires=200, <sip:other@192.0.2.2>",
-    ];
+    let listed = ["<sip:line@192.0.2.2:5060>;expires=90", "<sip:line@192.0.2.1>;expires=200, <sip:other@192.0.2.2>"];
     let listed = listed.map(|value| (HeaderName::Contact, value));
     assert_eq!(bench.answer(200, &listed), seconds(0));
     let tidy = bench.request();
@@ -269,11 +250,7 @@ fn expiry_of_a_rewritten_contact_is_honoured() {
         "<sip:desk@192.0.2.7>;expires=4, <sip:line@nat.example>;expires=20",
         "<sip:sbc-17@203.0.113.9>;expires=20",
     ] {
-        assert_eq!(
-            Bench::new().answer(200, &[(HeaderName::Contact, listed)]),
-            seconds(10),
-            "{listed}"
-        );
+        assert_eq!(Bench::new().answer(200, &[(HeaderName::Contact, listed)]), seconds(10), "{listed}");
     }
     let mut bench = Bench::new();
     bench.answer(200, &[(HeaderName::Expires, "0")]);

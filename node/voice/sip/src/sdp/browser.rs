@@ -78,14 +78,7 @@ impl WebRtcAttributes {
     /// Our side, with a name and password for checks that nobody can guess.
     #[must_use]
     pub fn new(name: String, password: String, fingerprint: [u8; 32]) -> Self {
-        Self {
-            name,
-            password,
-            fingerprint: Some(fingerprint),
-            setup: DtlsSetup::ActPass,
-            mid: None,
-            rtcp_mux: true,
-        }
+        Self { name, password, fingerprint: Some(fingerprint), setup: DtlsSetup::ActPass, mid: None, rtcp_mux: true }
     }
 
     /// True if checks go on with the same credentials. Others mean that the browser seeks another way (RFC 8839
@@ -157,11 +150,7 @@ impl WebRtcAttributes {
     }
 
     /// The lines of the section. Its address and port are the only place where we take sound.
-    pub(super) fn write_media_attributes(
-        &self,
-        media: &Media,
-        f: &mut fmt::Formatter<'_>,
-    ) -> fmt::Result {
+    pub(super) fn write_media_attributes(&self, media: &Media, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { name, password, .. } = self;
         let mid = self.mid.as_deref().unwrap_or(MID);
         write!(f, "a=mid:{mid}\r\na=rtcp-mux\r\n")?;
@@ -200,32 +189,21 @@ pub fn parse_webrtc(sdp: &str) -> Option<WebRtcAttributes> {
 
 /// Both sides of a session with a browser, `None` for another phone. Each side must be one: sound is never
 /// sealed by one side only.
-pub(super) fn negotiate_webrtc(
-    local: &LocalMedia,
-    theirs: &Media,
-) -> Result<Option<NegotiatedWebRtc>, OfferRejection> {
+pub(super) fn negotiate_webrtc(local: &LocalMedia, theirs: &Media) -> Result<Option<NegotiatedWebRtc>, OfferRejection> {
     match (&local.web, &theirs.web) {
         (None, None) => Ok(None),
-        (Some(ours), Some(theirs)) if theirs.is_whole() => Ok(Some(NegotiatedWebRtc {
-            ours: ours.clone(),
-            theirs: theirs.clone(),
-        })),
+        (Some(ours), Some(theirs)) if theirs.is_whole() => {
+            Ok(Some(NegotiatedWebRtc { ours: ours.clone(), theirs: theirs.clone() }))
+        }
         (Some(_), Some(_)) => Err(OfferRejection::NotWhole),
         (Some(_), None) | (None, Some(_)) => Err(OfferRejection::NoAudio),
     }
 }
 
 /// The section of a browser's offer that is answered.
-pub(super) fn select_webrtc_media<'a>(
-    offer: &'a Sdp,
-    local: &LocalMedia,
-) -> Result<SelectedMedia<'a>, OfferRejection> {
+pub(super) fn select_webrtc_media<'a>(offer: &'a Sdp, local: &LocalMedia) -> Result<SelectedMedia<'a>, OfferRejection> {
     let section = offer.audio().ok_or(OfferRejection::NoAudio)?;
-    Ok(SelectedMedia {
-        section,
-        srtp: None,
-        web: negotiate_webrtc(local, section)?,
-    })
+    Ok(SelectedMedia { section, srtp: None, web: negotiate_webrtc(local, section)? })
 }
 
 /// Makes a section of ours one for a browser, if the far end is one. In an answer to `theirs` the browser
@@ -243,9 +221,5 @@ pub(super) fn with_webrtc(local: &LocalMedia, plain: Media, theirs: Option<&Medi
         mid: their_mid.or_else(|| ours.mid.clone()),
         ..ours.clone()
     };
-    Media {
-        protocol: PROTOCOL.to_owned(),
-        web: Some(web),
-        ..plain
-    }
+    Media { protocol: PROTOCOL.to_owned(), web: Some(web), ..plain }
 }

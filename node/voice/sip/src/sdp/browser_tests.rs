@@ -86,10 +86,7 @@ fn offer_of_a_browser_is_answered_as_it_needs() {
         assert!(common.contains("a=ice-lite"), "it is said once for all");
         let theirs = answered.web.expect("a browser").theirs;
         assert_eq!((&*theirs.name, &*theirs.password), ("Vx+7", PASSWORD));
-        assert_eq!(
-            theirs.fingerprint.map(|hash| hash[..2] == [0x12, 0xdf]),
-            Some(true)
-        );
+        assert_eq!(theirs.fingerprint.map(|hash| hash[..2] == [0x12, 0xdf]), Some(true));
         // It is found by its checks, and an address of zeroes is no hold.
         assert_eq!(answered.remote, None);
         assert_eq!(answered.direction, Direction::SendRecv);
@@ -141,49 +138,22 @@ fn session_with_a_browser_is_the_same_until_way_or_key_change() {
 fn sound_is_never_sealed_by_one_side_only() {
     let plain = "v=0\r\no=- 1 1 IN IP4 192.0.2.9\r\ns=-\r\nc=IN IP4 192.0.2.9\r\nt=0 0\r\n\
                  m=audio 4000 RTP/AVP 0\r\n";
-    let phone = LocalMedia {
-        web: None,
-        ..local()
-    };
+    let phone = LocalMedia { web: None, ..local() };
     let hash = format!("a=fingerprint:sha-256 {HASH}\r\n");
     let without = |line: &str| chromium().replace(line, "");
     let changed = |from: &str, to: &str| chromium().replace(from, to);
     for (offer, local, expected) in [
         (chromium(), &phone, OfferRejection::NoAudio),
         (plain.to_owned(), &local(), OfferRejection::NoAudio),
-        (
-            changed("UDP/TLS/RTP/SAVPF", "RTP/SAVPF"),
-            &local(),
-            OfferRejection::NoAudio,
-        ),
+        (changed("UDP/TLS/RTP/SAVPF", "RTP/SAVPF"), &local(), OfferRejection::NoAudio),
         (without(&hash), &local(), OfferRejection::NotWhole),
-        (
-            without("a=rtcp-mux\r\n"),
-            &local(),
-            OfferRejection::NotWhole,
-        ),
-        (
-            without("a=ice-ufrag:Vx+7\r\n"),
-            &local(),
-            OfferRejection::NotWhole,
-        ),
-        (
-            changed(PASSWORD, "short"),
-            &local(),
-            OfferRejection::NotWhole,
-        ),
+        (without("a=rtcp-mux\r\n"), &local(), OfferRejection::NotWhole),
+        (without("a=ice-ufrag:Vx+7\r\n"), &local(), OfferRejection::NotWhole),
+        (changed(PASSWORD, "short"), &local(), OfferRejection::NotWhole),
         (changed("Vx+7", "a b c"), &local(), OfferRejection::NotWhole),
-        (
-            changed("sha-256", "sha-1"),
-            &local(),
-            OfferRejection::NotWhole,
-        ),
+        (changed("sha-256", "sha-1"), &local(), OfferRejection::NotWhole),
         (changed("12:DF", "12DF"), &local(), OfferRejection::NotWhole),
-        (
-            changed("actpass", "passive"),
-            &local(),
-            OfferRejection::NotWhole,
-        ),
+        (changed("actpass", "passive"), &local(), OfferRejection::NotWhole),
     ] {
         let refused = Err(NegotiateError::Refused(expected));
         assert_eq!(answer(&offer, local), refused, "{offer}");
@@ -193,16 +163,11 @@ fn sound_is_never_sealed_by_one_side_only() {
 
 #[test]
 fn browser_needs_no_keys_in_messages_on_any_line() {
-    for protection in [
-        SrtpPolicy::Off,
-        SrtpPolicy::Wanted(LocalSrtpKeys::draw()),
-        SrtpPolicy::Required(LocalSrtpKeys::draw()),
-    ] {
+    for protection in
+        [SrtpPolicy::Off, SrtpPolicy::Wanted(LocalSrtpKeys::draw()), SrtpPolicy::Required(LocalSrtpKeys::draw())]
+    {
         assert_eq!(check_srtp_policy(&chromium(), &protection), Ok(()));
-        let mut ours = LocalMedia {
-            protection,
-            ..local()
-        };
+        let mut ours = LocalMedia { protection, ..local() };
         let answered = answer(&chromium(), &ours).expect("fits");
         assert!(!answered.sdp.contains("a=crypto"), "{}", answered.sdp);
         assert!(answered.web.is_some() && answered.srtp.is_none());

@@ -150,9 +150,7 @@ fn choose<'a>(
     }
     let plain = || sound().find(|media| !media.is_secured());
     if *protection == SrtpPolicy::Off {
-        return plain()
-            .map(|media| (media, None))
-            .ok_or(OfferRejection::Encrypted);
+        return plain().map(|media| (media, None)).ok_or(OfferRejection::Encrypted);
     }
     for suite in in_force.into_iter().chain(Suite::ALL) {
         let with_it = |media: &'a Media| {
@@ -171,10 +169,7 @@ fn choose<'a>(
 }
 
 /// The same for our answer, with our own key.
-pub(super) fn select_for_answer<'a>(
-    offer: &'a Sdp,
-    local: &LocalMedia,
-) -> Result<SelectedMedia<'a>, OfferRejection> {
+pub(super) fn select_for_answer<'a>(offer: &'a Sdp, local: &LocalMedia) -> Result<SelectedMedia<'a>, OfferRejection> {
     let last = last_lines(local);
     let in_force = match last.as_slice() {
         [only] => Some(only.key.suite()),
@@ -190,40 +185,20 @@ pub(super) fn select_for_answer<'a>(
     let mut own = last.iter().map(|line| &line.key).chain(drawn);
     let own = own.find(|key| key.suite() == suite);
     let ours = *own.ok_or(OfferRejection::NoCommonSuite)?;
-    let answer = CryptoAttribute {
-        tag: line.tag,
-        key: ours,
-        mki: 0,
-    };
-    let keys = SrtpKeys {
-        ours,
-        theirs: line.key,
-        mki: line.mki,
-    };
-    Ok(SelectedMedia {
-        section,
-        srtp: Some((answer, keys)),
-        web: None,
-    })
+    let answer = CryptoAttribute { tag: line.tag, key: ours, mki: 0 };
+    let keys = SrtpKeys { ours, theirs: line.key, mki: line.mki };
+    Ok(SelectedMedia { section, srtp: Some((answer, keys)), web: None })
 }
 
 /// The keys on which an answer to our offer has agreed; `None` = sound in the clear.
-pub(super) fn keys_from_answer(
-    theirs: &Media,
-    local: &LocalMedia,
-) -> Result<Option<SrtpKeys>, OfferRejection> {
+pub(super) fn keys_from_answer(theirs: &Media, local: &LocalMedia) -> Result<Option<SrtpKeys>, OfferRejection> {
     let ours = last_lines(local);
     let agreed = |has_tag: bool| {
         ours.iter().find_map(|own| {
-            let fits = |line: &&CryptoAttribute| {
-                line.key.suite() == own.key.suite() && (line.tag == own.tag || !has_tag)
-            };
+            let fits =
+                |line: &&CryptoAttribute| line.key.suite() == own.key.suite() && (line.tag == own.tag || !has_tag);
             let line = theirs.crypto.iter().find(fits)?;
-            Some(SrtpKeys {
-                ours: own.key,
-                theirs: line.key,
-                mki: line.mki,
-            })
+            Some(SrtpKeys { ours: own.key, theirs: line.key, mki: line.mki })
         })
     };
     // Some phones number their lines anew.
@@ -250,11 +225,7 @@ pub(super) fn with_offer_keys(mut ours: Media, local: &LocalMedia) -> Media {
         Some(_) | None => {
             let of = |suite: &Suite| keys.0.iter().find(|key| key.suite() == *suite);
             let lines = (1..).zip(OFFERED.iter().filter_map(of));
-            let lines = lines.map(|(tag, key)| CryptoAttribute {
-                tag,
-                key: *key,
-                mki: 0,
-            });
+            let lines = lines.map(|(tag, key)| CryptoAttribute { tag, key: *key, mki: 0 });
             ours.crypto = lines.collect();
             if is_required {
                 ours.protocol = "RTP/SAVP".to_owned();

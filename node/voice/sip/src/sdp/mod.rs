@@ -13,8 +13,8 @@ pub use browser::{DtlsSetup, NegotiatedWebRtc, WebRtcAttributes, parse_webrtc};
 pub use crypto::{CryptoAttribute, LocalSrtpKeys, SrtpPolicy, check_srtp_policy};
 pub use fax::{ErrorCorrection, RateManagement, T38Params};
 pub use negotiate::{
-    LocalMedia, NegotiateError, NegotiatedMedia, OfferRejection, accept_answer, answer, codec_of,
-    is_telephone_event, offer, rollback_sdp,
+    LocalMedia, NegotiateError, NegotiatedMedia, OfferRejection, accept_answer, answer, codec_of, is_telephone_event,
+    offer, rollback_sdp,
 };
 pub use strowger_types::codec::Codec;
 pub use text::{SdpError, parse};
@@ -40,9 +40,7 @@ named_enum! {
 impl Direction {
     /// The direction with this name, in any case.
     fn parse(name: &str) -> Option<Self> {
-        Self::ALL
-            .into_iter()
-            .find(|direction| direction.as_str().eq_ignore_ascii_case(name))
+        Self::ALL.into_iter().find(|direction| direction.as_str().eq_ignore_ascii_case(name))
     }
 
     #[must_use]
@@ -149,9 +147,8 @@ impl Media {
     /// True for audio over RTP.
     #[must_use]
     pub fn is_audio(&self) -> bool {
-        let is_rtp = matches!(self.protocol.as_str(), "RTP/AVP" | "RTP/AVPF")
-            || self.is_secured()
-            || self.web.is_some();
+        let is_rtp =
+            matches!(self.protocol.as_str(), "RTP/AVP" | "RTP/AVPF") || self.is_secured() || self.web.is_some();
         self.kind == "audio" && is_rtp
     }
 
@@ -165,18 +162,9 @@ impl Media {
 
 impl fmt::Display for Sdp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Origin {
-            user,
-            session,
-            version,
-            address,
-        } = &self.origin;
+        let Origin { user, session, version, address } = &self.origin;
         let family = |address: &str| if address.contains(':') { "IP6" } else { "IP4" };
-        write!(
-            f,
-            "v=0\r\no={user} {session} {version} IN {} {address}\r\n",
-            family(address)
-        )?;
+        write!(f, "v=0\r\no={user} {session} {version} IN {} {address}\r\n", family(address))?;
         // Write the address of the sound at session level too, for phones that read only that.
         let common = self.stream().and_then(|stream| stream.address);
         let common = common.map_or_else(|| address.clone(), |ip| ip.to_string());
@@ -204,12 +192,7 @@ impl fmt::Display for Sdp {
                 continue;
             }
             for payload in &media.payloads {
-                let Payload {
-                    number,
-                    name,
-                    rate,
-                    fmtp,
-                } = payload;
+                let Payload { number, name, rate, fmtp } = payload;
                 // Opus always names two channels, whatever is sent (RFC 7587 §7).
                 let channels = if name == "opus" { "/2" } else { "" };
                 write!(f, "a=rtpmap:{number} {name}/{rate}{channels}\r\n")?;

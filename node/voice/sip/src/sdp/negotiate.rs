@@ -306,9 +306,7 @@ pub(super) fn last_audio(local: &LocalMedia) -> Option<Media> {
 /// mean nothing else than there (RFC 3264 §8.3.2).
 fn offered(local: &LocalMedia, known: &[Payload]) -> Vec<Payload> {
     let codecs = local.codecs.iter();
-    let mut payloads: Vec<Payload> = codecs
-        .map(|codec| payload(codec.payload_type(), *codec))
-        .collect();
+    let mut payloads: Vec<Payload> = codecs.map(|codec| payload(codec.payload_type(), *codec)).collect();
     if local.events {
         let rates: Vec<u32> = payloads.iter().map(|payload| payload.rate).collect();
         let events = EVENT_TYPES.into_iter();
@@ -320,17 +318,13 @@ fn offered(local: &LocalMedia, known: &[Payload]) -> Vec<Payload> {
         if !DYNAMIC.contains(&payload.number) {
             continue;
         }
-        let is_same = |known: &&Payload| {
-            known.rate == payload.rate && known.name.eq_ignore_ascii_case(&payload.name)
-        };
+        let is_same = |known: &&Payload| known.rate == payload.rate && known.name.eq_ignore_ascii_case(&payload.name);
         if let Some(same) = known.iter().find(is_same) {
             payload.number = same.number;
             continue;
         }
         let mut free = std::iter::once(payload.number).chain(DYNAMIC);
-        payload.number = free
-            .find(|number| !taken.contains(number))
-            .unwrap_or(payload.number);
+        payload.number = free.find(|number| !taken.contains(number)).unwrap_or(payload.number);
         taken.push(payload.number);
     }
     payloads
@@ -338,10 +332,7 @@ fn offered(local: &LocalMedia, known: &[Payload]) -> Vec<Payload> {
 
 fn agreed_direction(local: &LocalMedia, theirs: &Media) -> Direction {
     let (ours, theirs) = (local.direction, theirs.direction);
-    Direction::from_flags(
-        ours.sends() && theirs.receives(),
-        ours.receives() && theirs.sends(),
-    )
+    Direction::from_flags(ours.sends() && theirs.receives(), ours.receives() && theirs.sends())
 }
 
 fn remote_of(media: &Media) -> Option<SocketAddr> {
@@ -361,12 +352,7 @@ fn payload(number: u8, codec: Codec) -> Payload {
 }
 
 fn event(number: u8, rate: u32) -> Payload {
-    Payload {
-        number,
-        name: "telephone-event".to_owned(),
-        rate,
-        fmtp: Some("0-16".to_owned()),
-    }
+    Payload { number, name: "telephone-event".to_owned(), rate, fmtp: Some("0-16".to_owned()) }
 }
 
 fn audio(local: &LocalMedia, payloads: Vec<Payload>, direction: Direction) -> Media {
@@ -434,23 +420,14 @@ fn place_of(kind: &str, before: &[Media]) -> usize {
 /// Our sections for those of an offer: `ours` for `theirs`, and all others refused.
 fn in_place(offer: &Sdp, theirs: &Media, ours: &Media) -> Vec<Media> {
     let answer = |section: &Media| {
-        if std::ptr::eq(section, theirs) {
-            ours.clone()
-        } else {
-            refused(section)
-        }
+        if std::ptr::eq(section, theirs) { ours.clone() } else { refused(section) }
     };
     offer.media.iter().map(answer).collect()
 }
 
 /// A refused section: port 0, at least one format (RFC 3264 §6).
 fn refused(section: &Media) -> Media {
-    Media {
-        port: 0,
-        payloads: Vec::new(),
-        crypto: Vec::new(),
-        ..section.clone()
-    }
+    Media { port: 0, payloads: Vec::new(), crypto: Vec::new(), ..section.clone() }
 }
 
 /// Writes our SDP; the version rises only when it differs from the previous one.
@@ -460,15 +437,8 @@ fn write(local: &LocalMedia, media: Vec<Media>) -> String {
         Some(origin) => (origin.version, origin.address),
         None => (1, local.ip.to_string()),
     };
-    let mut sdp = Sdp {
-        origin: Origin {
-            user: "strowger".to_owned(),
-            session: local.session,
-            version,
-            address,
-        },
-        media,
-    };
+    let mut sdp =
+        Sdp { origin: Origin { user: "strowger".to_owned(), session: local.session, version, address }, media };
     let mut text = String::with_capacity(USUAL_BYTES);
     // Writing to a string cannot fail.
     let _ = write!(text, "{sdp}");

@@ -26,46 +26,24 @@ fn an_answer_picks_our_codec_and_their_event_type() {
     let answered = answer(OFFER, &local()).expect("fits");
     assert_eq!((answered.codec, answered.payload_type), (Codec::Pcmu, 0));
     assert_eq!(answered.telephone_event, Some(96));
-    assert_eq!(
-        answered.remote,
-        Some("192.0.2.1:4000".parse().expect("valid"))
-    );
+    assert_eq!(answered.remote, Some("192.0.2.1:4000".parse().expect("valid")));
     assert_eq!(answered.direction, Direction::SendRecv);
-    assert!(
-        answered.sdp.contains("m=audio 20000 RTP/AVP 0 96\r\n"),
-        "{}",
-        answered.sdp
-    );
-    assert!(
-        answered
-            .sdp
-            .contains("a=rtpmap:96 telephone-event/8000\r\n")
-    );
+    assert!(answered.sdp.contains("m=audio 20000 RTP/AVP 0 96\r\n"), "{}", answered.sdp);
+    assert!(answered.sdp.contains("a=rtpmap:96 telephone-event/8000\r\n"));
 }
 
 #[test]
 fn each_side_has_its_own_number_for_telephone_events() {
     let with = |formats: &str, maps: &[&str]| {
         let head = "v=0\r\no=a 1 1 IN IP4 192.0.2.1\r\ns=-\r\nc=IN IP4 192.0.2.1\r\nt=0 0\r\n";
-        let maps: String = maps
-            .iter()
-            .map(|map| format!("a=rtpmap:{map}\r\n"))
-            .collect();
+        let maps: String = maps.iter().map(|map| format!("a=rtpmap:{map}\r\n")).collect();
         format!("{head}m=audio 4000 RTP/AVP 0 {formats}\r\n{maps}")
     };
     for (formats, maps, expected) in [
         ("97", &["97 telephone-event/8000"][..], Some(97)),
         ("127", &["127 Telephone-Event/8000"], Some(127)),
-        (
-            "101 98",
-            &["101 telephone-event/48000", "98 telephone-event/8000"],
-            Some(98),
-        ),
-        (
-            "98 101",
-            &["98 telephone-event/8000", "101 telephone-event/48000"],
-            Some(98),
-        ),
+        ("101 98", &["101 telephone-event/48000", "98 telephone-event/8000"], Some(98)),
+        ("98 101", &["98 telephone-event/8000", "101 telephone-event/48000"], Some(98)),
         ("101", &["101 telephone-event/48000"], None),
         ("", &[], None),
     ] {
@@ -75,18 +53,12 @@ fn each_side_has_its_own_number_for_telephone_events() {
         let both = (answered.telephone_event, answered.own_telephone_event);
         assert_eq!(both, (expected, expected), "{formats}");
         // We offered 101, and they ask for their own number.
-        let offered = LocalMedia {
-            previous: Some(offer(&local())),
-            ..local()
-        };
+        let offered = LocalMedia { previous: Some(offer(&local())), ..local() };
         let accepted = accept_answer(&theirs, &offered).expect("fits");
         let both = (accepted.telephone_event, accepted.own_telephone_event);
         assert_eq!(both, (expected, Some(101)), "{formats}");
         // Our next offer keeps the agreed number.
-        let again = LocalMedia {
-            previous: Some(answered.sdp),
-            ..local()
-        };
+        let again = LocalMedia { previous: Some(answered.sdp), ..local() };
         let number = expected.unwrap_or(101);
         let line = format!("a=rtpmap:{number} telephone-event/8000\r\n");
         assert!(offer(&again).contains(&line), "{formats}");
@@ -95,11 +67,7 @@ fn each_side_has_its_own_number_for_telephone_events() {
 
 #[test]
 fn only_the_wanted_codecs_are_offered_and_accepted() {
-    let only = LocalMedia {
-        codecs: vec![Codec::Pcma],
-        events: false,
-        ..local()
-    };
+    let only = LocalMedia { codecs: vec![Codec::Pcma], events: false, ..local() };
     let ours = offer(&only);
     assert!(ours.contains("m=audio 20000 RTP/AVP 8\r\n"), "{ours}");
     let answered = answer(OFFER, &only).expect("fits");
@@ -119,19 +87,14 @@ fn only_the_wanted_codecs_are_offered_and_accepted() {
 
 #[test]
 fn g722_is_offered_and_accepted_with_a_clock_of_8000() {
-    let wide = LocalMedia {
-        codecs: vec![Codec::G722, Codec::Pcmu],
-        ..local()
-    };
+    let wide = LocalMedia { codecs: vec![Codec::G722, Codec::Pcmu], ..local() };
     let ours = offer(&wide);
     assert!(ours.contains("m=audio 20000 RTP/AVP 9 0 101\r\n"), "{ours}");
     assert!(ours.contains("a=rtpmap:9 G722/8000\r\n"), "{ours}");
     // With and without an `rtpmap`, and under another number.
-    for (formats, map, number) in [
-        ("8 9", "", 9),
-        ("9 8", "a=rtpmap:9 G722/8000\r\n", 9),
-        ("8 98", "a=rtpmap:98 g722/8000\r\n", 98),
-    ] {
+    for (formats, map, number) in
+        [("8 9", "", 9), ("9 8", "a=rtpmap:9 G722/8000\r\n", 9), ("8 98", "a=rtpmap:98 g722/8000\r\n", 98)]
+    {
         let theirs = OFFER.replace("AVP 8 0", &format!("AVP {formats}")) + map;
         let answered = answer(&theirs, &wide).expect("fits");
         let agreed = (answered.codec, answered.payload_type);
@@ -143,10 +106,7 @@ fn g722_is_offered_and_accepted_with_a_clock_of_8000() {
 
 #[test]
 fn opus_has_its_own_clock_and_numbers_that_stay() {
-    let full = LocalMedia {
-        codecs: vec![Codec::Opus, Codec::Pcmu],
-        ..local()
-    };
+    let full = LocalMedia { codecs: vec![Codec::Opus, Codec::Pcmu], ..local() };
     let ours = offer(&full);
     for line in [
         "m=audio 20000 RTP/AVP 107 0 101 102\r\n",
@@ -155,26 +115,11 @@ fn opus_has_its_own_clock_and_numbers_that_stay() {
     ] {
         assert!(ours.contains(line), "{ours}");
     }
-    let offered = LocalMedia {
-        previous: Some(ours),
-        ..full.clone()
-    };
+    let offered = LocalMedia { previous: Some(ours), ..full.clone() };
     for (number, map, event, own, again) in [
         // Keys at the clock rate of Opus, at that of G.711, and not at all.
-        (
-            111,
-            "97 telephone-event/48000",
-            (Some(97), 48_000),
-            102,
-            "111 0 101 97",
-        ),
-        (
-            111,
-            "97 telephone-event/8000",
-            (Some(97), 8_000),
-            101,
-            "111 0 97 102",
-        ),
+        (111, "97 telephone-event/48000", (Some(97), 48_000), 102, "111 0 101 97"),
+        (111, "97 telephone-event/8000", (Some(97), 8_000), 101, "111 0 97 102"),
         (101, "97 speex/8000", (None, 48_000), 102, "101 0 96 102"),
     ] {
         let theirs = OFFER.replace("AVP 8 0 96", &format!("AVP {number} 8 97"));
@@ -188,22 +133,12 @@ fn opus_has_its_own_clock_and_numbers_that_stay() {
         assert_eq!(types, (number, 107), "{map}");
         assert_eq!((accepted.telephone_event, accepted.event_rate), event);
         assert_eq!(accepted.own_telephone_event, Some(own), "{map}");
-        let next = LocalMedia {
-            previous: Some(answered.sdp),
-            ..full.clone()
-        };
+        let next = LocalMedia { previous: Some(answered.sdp), ..full.clone() };
         let next = offer(&next);
         assert!(next.contains(&format!("RTP/AVP {again}\r\n")), "{next}");
     }
-    let narrow = answer(
-        &OFFER.replace("a=ptime", "a=rtpmap:8 opus/8000\r\na=ptime"),
-        &full,
-    );
-    assert_eq!(
-        narrow.expect("fits").codec,
-        Codec::Pcmu,
-        "no Opus has that rate"
-    );
+    let narrow = answer(&OFFER.replace("a=ptime", "a=rtpmap:8 opus/8000\r\na=ptime"), &full);
+    assert_eq!(narrow.expect("fits").codec, Codec::Pcmu, "no Opus has that rate");
 }
 
 #[test]
@@ -215,11 +150,7 @@ fn directions_are_answered_with_their_mirror() {
         ("a=inactive", Direction::Inactive),
     ] {
         let offer = format!("{OFFER}{line}\r\n");
-        assert_eq!(
-            answer(&offer, &local()).expect("fits").direction,
-            expected,
-            "{line}"
-        );
+        assert_eq!(answer(&offer, &local()).expect("fits").direction, expected, "{line}");
     }
     let hold = OFFER.replace("c=IN IP4 192.0.2.1", "c=IN IP4 0.0.0.0");
     let held = answer(&hold, &local()).expect("fits");
@@ -228,15 +159,10 @@ fn directions_are_answered_with_their_mirror() {
 
 #[test]
 fn further_media_are_refused_in_place() {
-    let offer = OFFER.replace("m=audio", "m=video 5000 RTP/AVP 31\r\nm=audio")
-        + "m=image 6000 udptl t38\r\n";
+    let offer = OFFER.replace("m=audio", "m=video 5000 RTP/AVP 31\r\nm=audio") + "m=image 6000 udptl t38\r\n";
     let answered = answer(&offer, &local()).expect("fits");
     let sdp = parse(&answered.sdp).expect("ours");
-    let ports: Vec<_> = sdp
-        .media
-        .iter()
-        .map(|m| (m.kind.as_str(), m.port))
-        .collect();
+    let ports: Vec<_> = sdp.media.iter().map(|m| (m.kind.as_str(), m.port)).collect();
     assert_eq!(ports, [("video", 0), ("audio", 20_000), ("image", 0)]);
 }
 
@@ -315,23 +241,14 @@ fn terms_of_fax_are_read_as_gateways_write_them() {
 
 #[test]
 fn fax_is_answered_only_when_the_other_side_has_it() {
-    let with_fax = LocalMedia {
-        fax: Some(terms()),
-        ..local()
-    };
+    let with_fax = LocalMedia { fax: Some(terms()), ..local() };
     let image = "m=image 4100 udptl t38";
     let beside = |sound: &str| format!("{sound}\r\n{image}");
     for (sections, ports) in [
         (image.to_owned(), &[("image", 20_000)][..]),
-        (
-            beside("m=audio 0 RTP/AVP 0"),
-            &[("audio", 0), ("image", 20_000)],
-        ),
+        (beside("m=audio 0 RTP/AVP 0"), &[("audio", 0), ("image", 20_000)]),
         // An offer of both can do without fax.
-        (
-            beside("m=audio 4000 RTP/AVP 0"),
-            &[("audio", 20_000), ("image", 0)],
-        ),
+        (beside("m=audio 4000 RTP/AVP 0"), &[("audio", 20_000), ("image", 0)]),
     ] {
         let offer = fax_offer(&sections, &[]);
         let answered = answer(&offer, &with_fax).expect("fits");
@@ -358,24 +275,13 @@ fn fax_is_answered_only_when_the_other_side_has_it() {
 #[test]
 fn fax_takes_the_place_of_sound_and_gives_it_back() {
     let sound = offer(&local());
-    let with_fax = LocalMedia {
-        fax: Some(terms()),
-        previous: Some(sound.clone()),
-        ..local()
-    };
+    let with_fax = LocalMedia { fax: Some(terms()), previous: Some(sound.clone()), ..local() };
     let fax = offer(&with_fax);
     let section = "m=image 20000 udptl t38\r\na=T38FaxVersion:0\r\na=T38MaxBitRate:14400\r\n";
     assert!(fax.contains(section) && !fax.contains("m=audio"), "{fax}");
     assert!(fax.contains("o=strowger 77 2 "), "{fax}");
-    let theirs = T38Params {
-        datagram: Some(72),
-        ..terms()
-    };
-    let there = LocalMedia {
-        fax: Some(theirs.clone()),
-        port: 30_000,
-        ..local()
-    };
+    let theirs = T38Params { datagram: Some(72), ..terms() };
+    let there = LocalMedia { fax: Some(theirs.clone()), port: 30_000, ..local() };
     let answered = answer(&fax, &there).expect("fits");
     let agreed = accept_answer(&answered.sdp, &with_fax).expect("fits");
     assert_eq!(agreed.fax, Some(theirs));
@@ -384,10 +290,7 @@ fn fax_takes_the_place_of_sound_and_gives_it_back() {
         let refused = accept_answer(&fax_offer(refused, &[]), &with_fax);
         assert_eq!(refused, Err(NegotiateError::Refused(OfferRejection::NoFax)));
     }
-    let back = LocalMedia {
-        previous: Some(fax.clone()),
-        ..local()
-    };
+    let back = LocalMedia { previous: Some(fax.clone()), ..local() };
     let back = offer(&back);
     assert!(back.contains("m=audio 20000 ") && !back.contains("m=image"));
     assert!(back.contains("o=strowger 77 3 "), "{back}");
@@ -395,30 +298,17 @@ fn fax_takes_the_place_of_sound_and_gives_it_back() {
     // The offer of fax was refused: sound goes on, and the next change has a number of its own.
     let kept = rollback_sdp(&sound, &fax);
     assert_eq!(kept, sound.replace(" 77 1 ", " 77 2 "));
-    let held = LocalMedia {
-        direction: Direction::SendOnly,
-        previous: Some(kept),
-        ..local()
-    };
+    let held = LocalMedia { direction: Direction::SendOnly, previous: Some(kept), ..local() };
     assert!(offer(&held).contains("o=strowger 77 3 "));
 }
 
 #[test]
 fn peer_with_sections_for_sound_and_fax_keeps_both() {
-    let with_fax = LocalMedia {
-        fax: Some(terms()),
-        ..local()
-    };
+    let with_fax = LocalMedia { fax: Some(terms()), ..local() };
     let theirs = fax_offer("m=audio 0 RTP/AVP 0\r\nm=image 4100 udptl t38", &[]);
     let mut last = answer(&theirs, &with_fax).expect("fits").sdp;
-    for (ours, ports) in [
-        (local(), [("audio", 20_000), ("image", 0)]),
-        (with_fax, [("audio", 0), ("image", 20_000)]),
-    ] {
-        let ours = LocalMedia {
-            previous: Some(last),
-            ..ours
-        };
+    for (ours, ports) in [(local(), [("audio", 20_000), ("image", 0)]), (with_fax, [("audio", 0), ("image", 20_000)])] {
+        let ours = LocalMedia { previous: Some(last), ..ours };
         last = offer(&ours);
         let sdp = parse(&last).expect("ours");
         let found = sdp.media.iter().map(|m| (m.kind.as_str(), m.port));
@@ -436,10 +326,7 @@ fn what_does_not_fit_is_refused() {
         (video, OfferRejection::NoAudio),
         (secure, OfferRejection::Encrypted),
     ] {
-        assert_eq!(
-            answer(&offer, &local()),
-            Err(NegotiateError::Refused(expected))
-        );
+        assert_eq!(answer(&offer, &local()), Err(NegotiateError::Refused(expected)));
     }
 }
 
@@ -459,11 +346,7 @@ fn the_version_rises_only_on_a_change() {
 #[test]
 fn our_offer_is_understood_by_our_answer_and_back() {
     let ours = local();
-    let theirs = LocalMedia {
-        codecs: vec![Codec::Pcma],
-        port: 30_000,
-        ..local()
-    };
+    let theirs = LocalMedia { codecs: vec![Codec::Pcma], port: 30_000, ..local() };
     let answered = answer(&offer(&ours), &theirs).expect("fits");
     let agreed = accept_answer(&answered.sdp, &ours).expect("fits");
     assert_eq!((agreed.codec, agreed.payload_type), (Codec::Pcma, 8));
@@ -478,18 +361,9 @@ fn faults_name_their_line() {
         ("x=1\r\n", 1),
         ("v=0\r\no=broken\r\n", 2),
         ("v=0\r\nnonsense\r\n", 2),
-        (
-            "v=0\r\no=- 1 1 IN IP4 a\r\ns=-\r\nm=audio x RTP/AVP 0\r\n",
-            4,
-        ),
-        (
-            "v=0\r\no=- 1 1 IN IP4 a\r\ns=-\r\nm=audio 1 RTP/AVP 0\r\na=rtpmap:0\r\n",
-            5,
-        ),
-        (
-            "v=0\r\no=- 1 1 IN IP4 a\r\ns=-\r\nm=audio 1 RTP/AVP 0\r\n",
-            4,
-        ),
+        ("v=0\r\no=- 1 1 IN IP4 a\r\ns=-\r\nm=audio x RTP/AVP 0\r\n", 4),
+        ("v=0\r\no=- 1 1 IN IP4 a\r\ns=-\r\nm=audio 1 RTP/AVP 0\r\na=rtpmap:0\r\n", 5),
+        ("v=0\r\no=- 1 1 IN IP4 a\r\ns=-\r\nm=audio 1 RTP/AVP 0\r\n", 4),
     ] {
         assert_eq!(parse(text).expect_err("broken").line, line, "{text:?}");
     }

@@ -53,9 +53,7 @@ pub fn parse(text: &str) -> Result<Sdp, SdpError> {
             reader.line(kind.trim_ascii_start(), value).map_err(fault)?;
         }
     }
-    reader
-        .finish()
-        .map_err(|reason| SdpError { line: last, reason })
+    reader.finish().map_err(|reason| SdpError { line: last, reason })
 }
 
 /// The `o=` line of an SDP that we have written, without reading the rest.
@@ -126,9 +124,7 @@ impl<'t> Reader<'t> {
             "crypto" => section.media.crypto.extend(CryptoAttribute::parse(rest)),
             "fmtp" => {
                 let (number, params) = split_once(rest.trim(), b' ').unwrap_or((rest.trim(), ""));
-                section
-                    .fmtps
-                    .extend(number.parse().ok().map(|number| (number, params.trim())));
+                section.fmtps.extend(number.parse().ok().map(|number| (number, params.trim())));
             }
             _ => {
                 if let Some(fax) = &mut section.media.fax {
@@ -182,24 +178,16 @@ impl Section<'_> {
         let address = self.own_address.or(address);
         let (ip, hold) = address.unwrap_or((None, false));
         media.address = ip;
-        media.direction = self
-            .own_direction
-            .or(direction)
-            .unwrap_or(Direction::SendRecv);
+        media.direction = self.own_direction.or(direction).unwrap_or(Direction::SendRecv);
         if hold && media.web.is_none() {
             // This is the hold of RFC 2543: the writer has no address to receive at.
             media.direction = Direction::from_flags(media.direction.sends(), false);
         }
         media.ptime_ms = media.ptime_ms.or(ptime_ms);
         if media.protocol.starts_with("RTP/") || media.web.is_some() {
-            let numbers = media
-                .formats
-                .iter()
-                .filter_map(|format| format.parse::<u8>().ok())
-                .filter(|number| *number < 128);
-            media.payloads = numbers
-                .filter_map(|number| payload(number, &self.maps, &self.fmtps))
-                .collect();
+            let numbers =
+                media.formats.iter().filter_map(|format| format.parse::<u8>().ok()).filter(|number| *number < 128);
+            media.payloads = numbers.filter_map(|number| payload(number, &self.maps, &self.fmtps)).collect();
         }
         media
     }
@@ -215,16 +203,8 @@ fn payload(number: u8, maps: &[(u8, &str, u32)], fmtps: &[(u8, &str)]) -> Option
         (None, 18) => ("G729", 8_000),
         (None, _) => return None,
     };
-    let fmtp = fmtps
-        .iter()
-        .find(|(n, _)| *n == number)
-        .map(|(_, params)| (*params).to_owned());
-    Some(Payload {
-        number,
-        name: name.to_owned(),
-        rate,
-        fmtp,
-    })
+    let fmtp = fmtps.iter().find(|(n, _)| *n == number).map(|(_, params)| (*params).to_owned());
+    Some(Payload { number, name: name.to_owned(), rate, fmtp })
 }
 
 fn origin(value: &str) -> Result<Origin, &'static str> {
@@ -248,12 +228,7 @@ fn origin(value: &str) -> Result<Origin, &'static str> {
 /// The address, and whether it means hold.
 fn connection(value: &str) -> Option<(Option<IpAddr>, bool)> {
     let mut words = value.split_ascii_whitespace();
-    let literal = |word: &str| {
-        before_slash(word)
-            .trim_matches(['[', ']'])
-            .parse::<IpAddr>()
-            .ok()
-    };
+    let literal = |word: &str| before_slash(word).trim_matches(['[', ']']).parse::<IpAddr>().ok();
     let ip = words.clone().rev().find_map(literal);
     if ip.is_none() {
         // A host name.
@@ -266,14 +241,10 @@ fn connection(value: &str) -> Option<(Option<IpAddr>, bool)> {
 fn section<'t>(value: &'t str, fault: &mut Option<&'static str>) -> Section<'t> {
     let mut words = value.split_ascii_whitespace();
     let kind = words.next().unwrap_or("application").to_ascii_lowercase();
-    let mut port = words
-        .next()
-        .and_then(|port| before_slash(port).parse::<u16>().ok());
+    let mut port = words.next().and_then(|port| before_slash(port).parse::<u16>().ok());
     let protocol = words.next().unwrap_or("RTP/AVP");
     let mut profiles = ["RTP/AVP", "RTP/AVPF", "RTP/SAVP", "RTP/SAVPF"].into_iter();
-    let protocol = profiles
-        .find(|known| protocol.eq_ignore_ascii_case(known))
-        .unwrap_or(protocol);
+    let protocol = profiles.find(|known| protocol.eq_ignore_ascii_case(known)).unwrap_or(protocol);
     let mut formats: Vec<String> = words.map(str::to_owned).collect();
     if formats.is_empty() {
         // Our answer repeats the section, and must be well formed (RFC 3264 §6).
@@ -283,9 +254,7 @@ fn section<'t>(value: &'t str, fault: &mut Option<&'static str>) -> Section<'t> 
     if port.is_none() {
         fault.get_or_insert("m= line without a valid port and format");
     }
-    let has_t38 = formats
-        .iter()
-        .any(|format| format.eq_ignore_ascii_case("t38"));
+    let has_t38 = formats.iter().any(|format| format.eq_ignore_ascii_case("t38"));
     let is_fax = kind == "image" && protocol.eq_ignore_ascii_case("udptl") && has_t38;
     Section {
         media: Media {
@@ -312,9 +281,5 @@ fn rtpmap(value: &str) -> Option<(u8, &str, u32)> {
     let (number, encoding) = value.trim().split_once([' ', '\t'])?;
     let (name, rest) = split_once(encoding, b'/').unwrap_or((encoding, "8000"));
     let name = Some(name.trim()).filter(|name| !name.is_empty())?;
-    Some((
-        number.parse().ok()?,
-        name,
-        before_slash(rest).trim().parse().ok()?,
-    ))
+    Some((number.parse().ok()?, name, before_slash(rest).trim().parse().ok()?))
 }

@@ -46,17 +46,8 @@ pub(super) struct Exporter {
 impl Exporter {
     pub(super) fn start(collector: HepCollector, stats: &Arc<Stats>) -> Self {
         let (queue, queued) = mpsc::channel(limits::HEP_QUEUE_MAX);
-        strowger_supervisor::spawn_consumer(
-            "sip-hep",
-            &(collector, Arc::clone(stats)),
-            queued,
-            run,
-        );
-        Self {
-            queue,
-            stats: Arc::clone(stats),
-            first_legs: Mutex::default(),
-        }
+        strowger_supervisor::spawn_consumer("sip-hep", &(collector, Arc::clone(stats)), queued, run);
+        Self { queue, stats: Arc::clone(stats), first_legs: Mutex::default() }
     }
 
     pub(super) fn correlate(&self, call_id: &str, first_leg: &str) {
@@ -71,11 +62,7 @@ impl Exporter {
     }
 
     pub(super) fn export(&self, flow: &Flow, call_id: &str, bytes: Bytes, is_sent: bool) {
-        let first_leg = self
-            .first_legs
-            .lock()
-            .iter()
-            .find_map(|legs| legs.get(call_id).cloned());
+        let first_leg = self.first_legs.lock().iter().find_map(|legs| legs.get(call_id).cloned());
         let captured = Captured {
             correlation_id: first_leg.unwrap_or_else(|| call_id.to_owned()),
             since_epoch: UNIX_EPOCH.elapsed().unwrap_or_default(),
@@ -89,10 +76,7 @@ impl Exporter {
     }
 }
 
-async fn run(
-    (collector, stats): (HepCollector, Arc<Stats>),
-    mut queue: Inbox<mpsc::Receiver<Captured>>,
-) {
+async fn run((collector, stats): (HepCollector, Arc<Stats>), mut queue: Inbox<mpsc::Receiver<Captured>>) {
     let (mut socket, mut resolve_at) = (None, Instant::now());
     while let Some(captured) = queue.recv().await {
         if resolve_at <= Instant::now() {
@@ -115,16 +99,8 @@ async fn run(
 }
 
 async fn connect(address: &str) -> io::Result<UdpSocket> {
-    let remote = lookup_host(address)
-        .await?
-        .min_by_key(|one| one.is_ipv6())
-        .ok_or(io::ErrorKind::NotFound)?;
-    let socket = UdpSocket::bind(if remote.is_ipv4() {
-        "0.0.0.0:0"
-    } else {
-        "[::]:0"
-    })
-    .await?;
+    let remote = lookup_host(address).await?.min_by_key(|one| one.is_ipv6()).ok_or(io::ErrorKind::NotFound)?;
+    let socket = UdpSocket::bind(if remote.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" }).await?;
     socket.connect(remote).await?;
     Ok(socket)
 }
@@ -132,11 +108,7 @@ async fn connect(address: &str) -> io::Result<UdpSocket> {
 /// The packet; `None` if the message is too long for one.
 fn encode(captured: &Captured, agent_id: u32) -> Option<Vec<u8>> {
     let (flow, time) = (captured.flow, captured.since_epoch);
-    let (from, to) = if captured.is_sent {
-        (flow.local, flow.remote)
-    } else {
-        (flow.remote, flow.local)
-    };
+    let (from, to) = if captured.is_sent { (flow.local, flow.remote) } else { (flow.remote, flow.local) };
     let octets = |ip: IpAddr| match ip {
         IpAddr::V4(ip) => ip.octets().to_vec(),
         IpAddr::V6(ip) => ip.octets().to_vec(),
@@ -182,14 +154,8 @@ fn payload(bytes: &[u8]) -> String {
     let text = redact_secrets(&String::from_utf8_lossy(bytes));
     let (head, body) = text.split_once("\r\n\r\n").unwrap_or((&text, ""));
     let is_length = |line: &str| {
-        line.split_once(':').is_some_and(|(name, _)| {
-            HeaderName::from_text(name.trim()) == HeaderName::ContentLength
-        })
+        line.split_once(':').is_some_and(|(name, _)| HeaderName::from_text(name.trim()) == HeaderName::ContentLength)
     };
     let lines: Vec<&str> = head.split("\r\n").filter(|line| !is_length(line)).collect();
-    format!(
-        "{}\r\nContent-Length: {}\r\n\r\n{body}",
-        lines.join("\r\n"),
-        body.len()
-    )
+    format!("{}\r\nContent-Length: {}\r\n\r\n{body}", lines.join("\r\n"), body.len())
 }

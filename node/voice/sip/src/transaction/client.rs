@@ -88,12 +88,7 @@ impl ClientTx {
         self.request.method == Method::Invite
     }
 
-    pub(super) fn start(
-        &mut self,
-        wire: &dyn TransactionIo,
-        times: &Intervals,
-        key: &TransactionKey,
-    ) {
+    pub(super) fn start(&mut self, wire: &dyn TransactionIo, times: &Intervals, key: &TransactionKey) {
         self.transmit(wire, times, key);
         wire.arm(
             times.transaction_timeout(),
@@ -120,10 +115,7 @@ impl ClientTx {
         wire.send(&self.flow, &self.bytes, SendClass::Ordinary);
         if self.interval.is_zero() && !wire.is_reliable(&self.flow) {
             self.interval = times.t1;
-            wire.arm(
-                self.interval,
-                TimerEvent::Client(key.clone(), TransactionTimer::Retransmit, self.generation),
-            );
+            wire.arm(self.interval, TimerEvent::Client(key.clone(), TransactionTimer::Retransmit, self.generation));
         }
     }
 
@@ -140,20 +132,13 @@ impl ClientTx {
                 return Effect::Nothing;
             }
             if self.is_invite() && self.state == State::Calling {
-                wire.arm(
-                    RINGING_MAX,
-                    TimerEvent::Client(key.clone(), TransactionTimer::GiveUp, self.generation),
-                );
+                wire.arm(RINGING_MAX, TimerEvent::Client(key.clone(), TransactionTimer::GiveUp, self.generation));
             }
             self.state = State::Proceeding;
             return Effect::Deliver;
         }
-        let forget = |after| {
-            wire.arm(
-                after,
-                TimerEvent::Client(key.clone(), TransactionTimer::Forget, self.generation),
-            )
-        };
+        let forget =
+            |after| wire.arm(after, TimerEvent::Client(key.clone(), TransactionTimer::Forget, self.generation));
         if !self.is_invite() {
             if !waiting {
                 return Effect::Nothing;
@@ -215,11 +200,7 @@ impl ClientTx {
                     };
                     wire.arm(
                         self.interval,
-                        TimerEvent::Client(
-                            key.clone(),
-                            TransactionTimer::Retransmit,
-                            self.generation,
-                        ),
+                        TimerEvent::Client(key.clone(), TransactionTimer::Retransmit, self.generation),
                     );
                 }
                 Effect::Nothing

@@ -66,10 +66,7 @@ impl TransactionKey {
     fn new(text: &str) -> Self {
         // Its key is drawn by chance, so that no sender can choose branches with equal hashes.
         static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
-        Self {
-            hash: HASHER.hash_one(text),
-            text: text.into(),
-        }
+        Self { hash: HASHER.hash_one(text), text: text.into() }
     }
 
     pub(crate) fn method(&self) -> Option<Method> {
@@ -157,19 +154,13 @@ fn derived(request: &Request, method: Method) -> Request {
     if let Some(via) = request.headers.get(&HeaderName::Via) {
         out.headers.push_front(HeaderName::Via, via);
     }
-    for name in [
-        HeaderName::Route,
-        HeaderName::From,
-        HeaderName::To,
-        HeaderName::CallId,
-    ] {
+    for name in [HeaderName::Route, HeaderName::From, HeaderName::To, HeaderName::CallId] {
         for value in request.headers.get_all(&name) {
             out.headers.push(name.clone(), value);
         }
     }
     let number = request.headers.cseq_number();
-    out.headers
-        .push(HeaderName::CSeq, format!("{number} {method}"));
+    out.headers.push(HeaderName::CSeq, format!("{number} {method}"));
     out
 }
 

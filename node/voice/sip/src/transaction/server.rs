@@ -175,8 +175,7 @@ impl ServerTx {
         key: &TransactionKey,
         answered: Option<LegToken>,
     ) -> AckMatch {
-        let same =
-            |(ours, theirs): (LegToken, LegToken)| (ours.index, ours.n) == (theirs.index, theirs.n);
+        let same = |(ours, theirs): (LegToken, LegToken)| (ours.index, ours.n) == (theirs.index, theirs.n);
         match self.state {
             State::Accepted => AckMatch::Success,
             State::Completed => {
@@ -186,10 +185,7 @@ impl ServerTx {
                 if self.flow.protocol.is_reliable() {
                     return AckMatch::Over;
                 }
-                wire.arm(
-                    times.t4,
-                    TimerEvent::Server(key.clone(), TransactionTimer::Forget),
-                );
+                wire.arm(times.t4, TimerEvent::Server(key.clone(), TransactionTimer::Forget));
                 AckMatch::Refusal
             }
             // The ACK is for an answer that the leg's old owner sent with our tag.
@@ -217,10 +213,7 @@ impl ServerTx {
                 {
                     wire.send(&self.flow, last, self.class());
                     self.interval = times.backoff(self.interval);
-                    wire.arm(
-                        self.interval,
-                        TimerEvent::Server(key.clone(), TransactionTimer::Retransmit),
-                    );
+                    wire.arm(self.interval, TimerEvent::Server(key.clone(), TransactionTimer::Retransmit));
                 }
                 false
             }

@@ -84,9 +84,7 @@ impl TransactionTable {
             merged: (0..limits::SHARDS).map(|_| Mutex::default()).collect(),
             hasher: RandomState::new(),
             live: AtomicUsize::new(0),
-            by_source: (0..limits::SOURCE_COUNTERS)
-                .map(|_| AtomicUsize::new(0))
-                .collect(),
+            by_source: (0..limits::SOURCE_COUNTERS).map(|_| AtomicUsize::new(0)).collect(),
             times,
         }
     }
@@ -165,9 +163,7 @@ impl TransactionTable {
             return Arrival::Full;
         }
         of_source.fetch_add(1, Ordering::Relaxed);
-        shard
-            .servers
-            .insert(key.clone(), Box::new(ServerTx::new(request, flow)));
+        shard.servers.insert(key.clone(), Box::new(ServerTx::new(request, flow)));
         Arrival::New
     }
 
@@ -193,13 +189,7 @@ impl TransactionTable {
         false
     }
 
-    pub(crate) fn respond(
-        &self,
-        wire: &dyn TransactionIo,
-        key: &TransactionKey,
-        status: u16,
-        bytes: Bytes,
-    ) -> bool {
+    pub(crate) fn respond(&self, wire: &dyn TransactionIo, key: &TransactionKey, status: u16, bytes: Bytes) -> bool {
         let mut shard = self.shard(key).lock();
         let Some(server) = shard.servers.get_mut(key) else {
             return false;
@@ -211,12 +201,7 @@ impl TransactionTable {
     }
 
     /// Sends a response, and forgets the request.
-    pub(crate) fn respond_once(
-        &self,
-        wire: &dyn TransactionIo,
-        key: &TransactionKey,
-        bytes: &Bytes,
-    ) {
+    pub(crate) fn respond_once(&self, wire: &dyn TransactionIo, key: &TransactionKey, bytes: &Bytes) {
         let mut shard = self.shard(key).lock();
         if let Some(server) = shard.servers.get(key) {
             server.send_once(wire, bytes);
@@ -273,11 +258,7 @@ impl TransactionTable {
     /// Drops a server transaction that will never be answered here.
     pub(crate) fn abandon(&self, key: &TransactionKey) {
         let mut shard = self.shard(key).lock();
-        if shard
-            .servers
-            .get(key)
-            .is_some_and(|server| server.is_open())
-        {
+        if shard.servers.get(key).is_some_and(|server| server.is_open()) {
             self.remove_server(&mut shard, key);
         }
     }
@@ -286,11 +267,7 @@ impl TransactionTable {
     /// response may have been lost, and the leg comes back to give it again.
     pub(crate) fn forget_answered(&self, key: &TransactionKey) {
         let mut shard = self.shard(key).lock();
-        if shard
-            .servers
-            .get(key)
-            .is_some_and(|server| !server.is_open())
-        {
+        if shard.servers.get(key).is_some_and(|server| !server.is_open()) {
             self.remove_server(&mut shard, key);
         }
     }
@@ -352,19 +329,9 @@ impl TransactionTable {
     }
 
     /// Moves a client transaction to another flow, if it is still pending.
-    pub(crate) fn resend(
-        &self,
-        wire: &dyn TransactionIo,
-        key: &TransactionKey,
-        request: Request,
-        flow: Flow,
-    ) {
+    pub(crate) fn resend(&self, wire: &dyn TransactionIo, key: &TransactionKey, request: Request, flow: Flow) {
         let mut shard = self.shard(key).lock();
-        if let Some(client) = shard
-            .clients
-            .get_mut(key)
-            .filter(|client| client.is_pending())
-        {
+        if let Some(client) = shard.clients.get_mut(key).filter(|client| client.is_pending()) {
             client.resend(wire, &self.times, key, request, flow);
         }
     }
@@ -383,10 +350,7 @@ impl TransactionTable {
 
     pub(crate) fn request(&self, key: &TransactionKey) -> Option<Request> {
         let shard = self.shard(key).lock();
-        shard
-            .clients
-            .get(key)
-            .map(|client| client.request().clone())
+        shard.clients.get(key).map(|client| client.request().clone())
     }
 
     /// Handles a response. Returns the owner if there is something to deliver, or `None` when the
@@ -414,10 +378,7 @@ impl TransactionTable {
         stands: impl Fn(LegToken) -> bool,
     ) -> Option<ClientOwner> {
         let mut shard = self.shard(key).lock();
-        let client = shard
-            .clients
-            .get_mut(key)
-            .filter(|client| client.generation == generation)?;
+        let client = shard.clients.get_mut(key).filter(|client| client.generation == generation)?;
         // If the leg was dropped here, it has moved to another node, which handles its timeouts
         // now.
         if let ClientOwner::Leg(token) = client.owner
@@ -496,11 +457,7 @@ mod tests {
         let address = SocketAddr::from(([192, 0, 2, 1], 5_060));
         let [stale, current] = [request.clone(), request].map(|request| {
             let flow = Flow::udp(address, address);
-            assert!(
-                table
-                    .send(&wire, &key, request, flow, ClientOwner::Nobody)
-                    .is_ok()
-            );
+            assert!(table.send(&wire, &key, request, flow, ClientOwner::Nobody).is_ok());
             std::mem::take(&mut *wire.timers.lock())
         });
         for (timers, survives) in [(stale, true), (current, false)] {
@@ -521,18 +478,12 @@ mod tests {
         let Ok(Message::Request(request)) = parse(text.as_bytes()) else {
             panic!("no request: {text}");
         };
-        let (table, request) = (
-            TransactionTable::new(Intervals::default()),
-            Arc::new(request),
-        );
+        let (table, request) = (TransactionTable::new(Intervals::default()), Arc::new(request));
         let is_taken = |last: u8, number: usize| {
             let at = |address: [u8; 4]| SocketAddr::from((address, 5_060));
             let flow = Flow::udp(at([192, 0, 2, 1]), at([10, 0, 0, last]));
             let key = TransactionKey::new(&format!("{last}|{number}"));
-            matches!(
-                table.on_request(&Void::default(), &key, &request, flow),
-                Arrival::New
-            )
+            matches!(table.on_request(&Void::default(), &key, &request, flow), Arrival::New)
         };
         let garbage = (0..limits::TRANSACTIONS_MAX).take_while(|number| is_taken(1, *number));
         assert_eq!(garbage.count(), limits::TRANSACTIONS_SHARED);

@@ -75,12 +75,7 @@ impl ConnectionTable {
 
     /// Makes room for one more connection of this peer. `None` when there is no room; otherwise
     /// the tasks of the connections that were closed for it, already aborted.
-    pub(super) fn make_room(
-        &mut self,
-        peer: IpAddr,
-        trusted: bool,
-        now: Instant,
-    ) -> Option<Vec<JoinHandle<()>>> {
+    pub(super) fn make_room(&mut self, peer: IpAddr, trusted: bool, now: Instant) -> Option<Vec<JoinHandle<()>>> {
         let source = source_key(peer);
         let held = self.per_source.get(&source).copied().unwrap_or(0);
         let share = limits::CONNECTIONS_PER_SOURCE_MAX.min(self.places.div_ceil(2));
@@ -102,12 +97,7 @@ impl ConnectionTable {
 
     /// Closes the oldest unneeded connections of one source, or of the source that has most of
     /// them.
-    fn close_unneeded(
-        &mut self,
-        source: Option<IpAddr>,
-        count: usize,
-        now: Instant,
-    ) -> Vec<JoinHandle<()>> {
+    fn close_unneeded(&mut self, source: Option<IpAddr>, count: usize, now: Instant) -> Vec<JoinHandle<()>> {
         let mut unneeded: HashMap<IpAddr, Vec<(Instant, u64)>> = HashMap::new();
         for (id, connection) in &self.by_id {
             let from = source_key(connection.remote.ip());
@@ -117,9 +107,7 @@ impl ConnectionTable {
             }
         }
         let oldest = |held: &Vec<(Instant, u64)>| held.iter().min().copied();
-        let most = unneeded
-            .into_values()
-            .max_by_key(|held| (held.len(), std::cmp::Reverse(oldest(held))));
+        let most = unneeded.into_values().max_by_key(|held| (held.len(), std::cmp::Reverse(oldest(held))));
         let mut most = most.unwrap_or_default();
         most.sort_unstable();
         // Keep at least one of several: it may belong to the same phone that connects now.
@@ -139,8 +127,7 @@ impl ConnectionTable {
     pub(super) fn sweep(&mut self, now: Instant, is_peer: impl Fn(IpAddr) -> bool) -> usize {
         let idle = |connection: &Connection| {
             connection.accepted
-                && now.saturating_duration_since(connection.needed_at)
-                    >= limits::CONNECTION_UNNEEDED_MAX
+                && now.saturating_duration_since(connection.needed_at) >= limits::CONNECTION_UNNEEDED_MAX
                 && !is_peer(connection.remote.ip())
         };
         let idle = self.by_id.iter().filter(|(_, connection)| idle(connection));
@@ -155,9 +142,7 @@ impl ConnectionTable {
     pub(super) fn without_cert_request(&self) -> Vec<(u64, SocketAddr)> {
         let all = self.by_id.iter();
         let unasked = all.filter(|(_, connection)| connection.proof == PeerVerification::Unasked);
-        unasked
-            .map(|(id, connection)| (*id, connection.remote))
-            .collect()
+        unasked.map(|(id, connection)| (*id, connection.remote)).collect()
     }
 
     /// Marks a connection as needed for the time `lasts` from now.
@@ -218,12 +203,7 @@ mod tests {
     fn connect(table: &mut ConnectionTable, last: u8, port: u16, now: Instant) -> Option<u64> {
         let remote = SocketAddr::from(([10, 0, 0, last], port));
         table.make_room(remote.ip(), false, now)?;
-        let id = table.insert(
-            LOCAL,
-            remote,
-            mpsc::channel(1).0,
-            (ConnectionInitiator::Peer, now),
-        );
+        let id = table.insert(LOCAL, remote, mpsc::channel(1).0, (ConnectionInitiator::Peer, now));
         // Without a runtime there is no task to close.
         Some(id)
     }
@@ -245,9 +225,7 @@ mod tests {
     fn needed_connections_stay_and_new_ones_are_refused() {
         let (mut table, now) = (ConnectionTable::new(40), Instant::now());
         let hour = Duration::from_secs(3_600);
-        let ids: Vec<u64> = (0..40)
-            .filter_map(|port| connect(&mut table, 1 + port as u8 / 10, port, now))
-            .collect();
+        let ids: Vec<u64> = (0..40).filter_map(|port| connect(&mut table, 1 + port as u8 / 10, port, now)).collect();
         for id in &ids {
             table.keep_open(*id, now, hour);
         }
@@ -259,11 +237,7 @@ mod tests {
     #[test]
     fn peers_that_were_never_asked_for_a_proof_are_found() {
         let (mut table, now) = (ConnectionTable::new(40), Instant::now());
-        let proofs = [
-            PeerVerification::None,
-            PeerVerification::Unasked,
-            PeerVerification::Asked(Vec::new()),
-        ];
+        let proofs = [PeerVerification::None, PeerVerification::Unasked, PeerVerification::Asked(Vec::new())];
         let mut ids = Vec::new();
         for (port, proof) in (1..).zip(proofs) {
             let id = connect(&mut table, 1, port, now).expect("room");
@@ -277,8 +251,7 @@ mod tests {
     #[test]
     fn an_idle_connection_is_closed_soon_and_a_trunk_s_is_not() {
         let (mut table, now) = (ConnectionTable::new(40), Instant::now());
-        let [idle, registered, trunk] =
-            [1, 2, 3].map(|last| connect(&mut table, last, 1, now).expect("room"));
+        let [idle, registered, trunk] = [1, 2, 3].map(|last| connect(&mut table, last, 1, now).expect("room"));
         table.keep_open(registered, now, Duration::from_secs(600));
         let is_trunk = |ip: IpAddr| ip.to_string() == "10.0.0.3";
         table.sweep(now + limits::CONNECTION_UNNEEDED_MAX / 2, is_trunk);

@@ -64,10 +64,7 @@ impl Framer {
 
     fn message(&mut self) -> Result<Option<Frame>, ParseError> {
         let from = self.scanned.saturating_sub(3);
-        let found = self
-            .buffer
-            .get(from..)
-            .and_then(|rest| rest.windows(4).position(|w| w == b"\r\n\r\n"));
+        let found = self.buffer.get(from..).and_then(|rest| rest.windows(4).position(|w| w == b"\r\n\r\n"));
         let Some(found) = found else {
             self.scanned = self.buffer.len();
             if self.buffer.len() > limits::MESSAGE_BYTES_MAX {

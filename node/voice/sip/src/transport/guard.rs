@@ -57,9 +57,7 @@ impl Network {
     #[must_use]
     pub fn contains(&self, ip: IpAddr) -> bool {
         let (ours, theirs, width) = match (self.address, ip) {
-            (IpAddr::V4(a), IpAddr::V4(b)) => {
-                (u128::from(a.to_bits()), u128::from(b.to_bits()), 32)
-            }
+            (IpAddr::V4(a), IpAddr::V4(b)) => (u128::from(a.to_bits()), u128::from(b.to_bits()), 32),
             (IpAddr::V6(a), IpAddr::V6(b)) => (a.to_bits(), b.to_bits(), 128),
             _ => return false,
         };
@@ -86,14 +84,8 @@ pub struct Peers {
 
 impl Peers {
     #[must_use]
-    pub fn new(
-        addresses: impl IntoIterator<Item = IpAddr>,
-        networks: impl IntoIterator<Item = Network>,
-    ) -> Self {
-        Self {
-            addresses: addresses.into_iter().collect(),
-            networks: networks.into_iter().collect(),
-        }
+    pub fn new(addresses: impl IntoIterator<Item = IpAddr>, networks: impl IntoIterator<Item = Network>) -> Self {
+        Self { addresses: addresses.into_iter().collect(), networks: networks.into_iter().collect() }
     }
 
     fn contains(&self, ip: IpAddr) -> bool {
@@ -140,9 +132,7 @@ const SHORTEST_MESSAGE: usize = 100;
 
 impl Kind {
     fn of(message: &[u8]) -> Self {
-        let end = message
-            .iter()
-            .position(|byte| matches!(byte, b'\r' | b'\n'));
+        let end = message.iter().position(|byte| matches!(byte, b'\r' | b'\n'));
         let line = message.get(..end.unwrap_or(0)).unwrap_or_default();
         if message.len() < SHORTEST_MESSAGE {
             return Self::Junk;
@@ -181,10 +171,7 @@ struct Allowance {
 
 impl Allowance {
     fn new(now: Instant) -> Self {
-        Self {
-            left: [1.0; KINDS],
-            filled_at: now,
-        }
+        Self { left: [1.0; KINDS], filled_at: now }
     }
 
     /// Takes one message of this kind at `rate` messages a second.
@@ -235,12 +222,7 @@ impl Reserve {
     const SENT_MAX: u8 = 16;
 
     fn new(now: Instant) -> Self {
-        Self {
-            allowance: Allowance::new(now),
-            sent: Box::new([0; 256]),
-            since: now,
-            mixer: RandomState::new(),
-        }
+        Self { allowance: Allowance::new(now), sent: Box::new([0; 256]), since: now, mixer: RandomState::new() }
     }
 
     fn take(&mut self, port: u16, kind: Kind, rate: f64, now: Instant) -> bool {
@@ -289,17 +271,11 @@ pub(super) struct FloodGuard {
 
 impl FloodGuard {
     pub(super) fn new(limits: RateLimits) -> Self {
-        Self {
-            limits,
-            tables: Mutex::default(),
-        }
+        Self { limits, tables: Mutex::default() }
     }
 
     pub(super) fn trusts(&self, ip: IpAddr) -> bool {
-        self.limits
-            .trusted
-            .iter()
-            .any(|network| network.contains(ip))
+        self.limits.trusted.iter().any(|network| network.contains(ip))
     }
 
     pub(super) fn set_peers(&self, peers: Peers) {
@@ -369,8 +345,7 @@ impl FloodGuard {
             && known.until > now
         {
             return known.allowance.take(kind, rate, now)
-                && (tables.peers.contains(remote.ip())
-                    || tables.has_known_room(remote, (kind, rate), now));
+                && (tables.peers.contains(remote.ip()) || tables.has_known_room(remote, (kind, rate), now));
         }
         let ip = source_key(remote.ip());
         let is_peer = tables.peers.contains(remote.ip());
@@ -404,12 +379,7 @@ impl Tables {
 
     /// Takes a message of a known flow from what all known flows of its source have together. When
     /// that is used up, those that have sent little have the reserve.
-    fn has_known_room(
-        &mut self,
-        remote: SocketAddr,
-        (kind, rate): (Kind, f64),
-        now: Instant,
-    ) -> bool {
+    fn has_known_room(&mut self, remote: SocketAddr, (kind, rate): (Kind, f64), now: Instant) -> bool {
         let source = self.source(source_key(remote.ip()), now);
         if source.known.take(kind, rate * KNOWN_FACTOR, now) {
             return true;
@@ -463,24 +433,13 @@ mod tests {
 
     fn guard_of(per_source_rps: u32, trusted: &[&str]) -> FloodGuard {
         let trusted = trusted.iter().filter_map(|text| Network::parse(text));
-        FloodGuard::new(RateLimits {
-            per_source_rps,
-            trusted: trusted.collect(),
-        })
+        FloodGuard::new(RateLimits { per_source_rps, trusted: trusted.collect() })
     }
 
     /// How many of `count` messages sent at once are accepted.
-    fn taken(
-        guard: &FloodGuard,
-        from: SocketAddr,
-        at: Instant,
-        method: &str,
-        count: usize,
-    ) -> usize {
+    fn taken(guard: &FloodGuard, from: SocketAddr, at: Instant, method: &str, count: usize) -> usize {
         let message = message(method);
-        (0..count)
-            .filter(|_| guard.admit(from, at, &message))
-            .count()
+        (0..count).filter(|_| guard.admit(from, at, &message)).count()
     }
 
     #[test]
@@ -529,10 +488,7 @@ mod tests {
         assert_eq!(taken(&guard, from(1, 5001), now, "INVITE", 1), 0);
         assert_eq!(taken(&guard, from(1, 5000), now, "INVITE", 50), 20);
         let later = now + Duration::from_secs(61);
-        assert!(
-            taken(&guard, from(1, 5000), later, "INVITE", 50) > 20,
-            "no longer known"
-        );
+        assert!(taken(&guard, from(1, 5000), later, "INVITE", 50) > 20, "no longer known");
     }
 
     #[test]
@@ -544,8 +500,7 @@ mod tests {
         guard.set_bans([(source, SourceRestriction::Slowed)]);
         assert_eq!(taken(&guard, from(1, 4000), now, "REGISTER", 50), 16);
         // One of them may share its counter with the noisy one.
-        let quiet =
-            (5_001..5_005).filter(|port| taken(&guard, from(1, *port), now, "REGISTER", 1) == 1);
+        let quiet = (5_001..5_005).filter(|port| taken(&guard, from(1, *port), now, "REGISTER", 1) == 1);
         assert!(quiet.count() >= 3);
         assert!((5_010..5_014).any(|port| guard.admit_handshake(from(1, port), now)));
         guard.set_bans([(source, SourceRestriction::Banned)]);

@@ -61,12 +61,7 @@ impl Flow {
     /// A flow over this protocol. If that has connections, one is made when the flow is first used.
     #[must_use]
     pub fn new(protocol: Protocol, local: SocketAddr, remote: SocketAddr) -> Self {
-        Self {
-            protocol,
-            local,
-            remote,
-            connection: None,
-        }
+        Self { protocol, local, remote, connection: None }
     }
 
     #[must_use]
@@ -87,11 +82,7 @@ pub enum BindError {
     #[error("{0} is already bound")]
     AlreadyBound(IpAddr),
     #[error("cannot bind {protocol} {address}: {source}")]
-    System {
-        protocol: &'static str,
-        address: SocketAddr,
-        source: std::io::Error,
-    },
+    System { protocol: &'static str, address: SocketAddr, source: std::io::Error },
 }
 
 impl BindError {
@@ -146,9 +137,7 @@ pub fn connection_error(response: &Response) -> Option<&str> {
     let is_ours = response.status == 503 && response.reason == UNDELIVERED;
     is_ours.then(|| {
         let warning = response.headers.get(&HeaderName::Warning);
-        warning
-            .and_then(|text| text.split('"').nth(1))
-            .unwrap_or("connection failed")
+        warning.and_then(|text| text.split('"').nth(1)).unwrap_or("connection failed")
     })
 }
 
@@ -237,16 +226,11 @@ impl Transport {
         };
         let (udp_address, socket) = udp::open(SocketAddr::new(ip, ports.udp))?;
         let parts = (Arc::clone(self), Arc::clone(receiver), Arc::clone(&socket));
-        let receiving =
-            strowger_supervisor::spawn("sip-udp", &parts, move |(transport, receiver, socket)| {
-                udp::run(transport, receiver, socket, udp_address)
-            });
-        let mut served = Address {
-            tasks: vec![receiving],
-            listeners: Vec::new(),
-            udp: udp_address,
-            since: Instant::now(),
-        };
+        let receiving = strowger_supervisor::spawn("sip-udp", &parts, move |(transport, receiver, socket)| {
+            udp::run(transport, receiver, socket, udp_address)
+        });
+        let mut served =
+            Address { tasks: vec![receiving], listeners: Vec::new(), udp: udp_address, since: Instant::now() };
         let mut tcp_address = None;
         if let Some((address, listener)) = tcp_listener {
             tcp_address = Some(address);
@@ -268,13 +252,7 @@ impl Transport {
         });
         addresses.insert(ip, served);
         let [tls, ws, wss] = others;
-        Ok(BoundAddresses {
-            udp: udp_address,
-            tcp: tcp_address,
-            tls,
-            ws,
-            wss,
-        })
+        Ok(BoundAddresses { udp: udp_address, tcp: tcp_address, tls, ws, wss })
     }
 
     /// Listens at a further port of an address. If another program has the port, the address is served
@@ -379,11 +357,7 @@ impl Transport {
     }
 
     /// Connects to a peer that may listen, over plain TCP. True if there is a connection then.
-    pub(crate) async fn connect(
-        self: &Arc<Self>,
-        receiver: &Arc<dyn TransportHandler>,
-        flow: &Flow,
-    ) -> bool {
+    pub(crate) async fn connect(self: &Arc<Self>, receiver: &Arc<dyn TransportHandler>, flow: &Flow) -> bool {
         // A quiet node sends nothing, since another one may have the address.
         let may_connect = flow.protocol == Protocol::Tcp && !self.is_quiet();
         may_connect && tcp::ensure_connected(self, receiver, flow).await
@@ -422,9 +396,7 @@ impl Transport {
     ) -> SendStatus {
         match flow.protocol {
             Protocol::Udp => self.send_udp(flow, bytes),
-            Protocol::Tcp | Protocol::Tls | Protocol::Ws | Protocol::Wss => {
-                tcp::send(self, receiver, flow, bytes)
-            }
+            Protocol::Tcp | Protocol::Tls | Protocol::Ws | Protocol::Wss => tcp::send(self, receiver, flow, bytes),
         }
     }
 

@@ -41,10 +41,7 @@ mod tests {
         let public = PublicAddress {
             address: IpAddr::from([203, 0, 113, 5]),
             inside: vec![network("192.168.0.0/16"), network("fc00::/7")],
-            ports: BTreeMap::from([
-                (IpAddr::from([192, 168, 1, 10]), 5_060),
-                (IpAddr::from([192, 168, 1, 11]), 5_061),
-            ]),
+            ports: BTreeMap::from([(IpAddr::from([192, 168, 1, 10]), 5_060), (IpAddr::from([192, 168, 1, 11]), 5_061)]),
             others: BTreeMap::from([(([192, 168, 1, 10], 5_061).into(), 5_160)]),
         };
         let over_tls = SocketAddr::from(([192, 168, 1, 10], 5_061));

@@ -27,12 +27,8 @@ pub(super) fn acceptor(certificate: LocalCertResolver) -> Option<TlsAcceptor> {
     acceptor_with(certificate, None)
 }
 
-fn acceptor_with(
-    certificate: LocalCertResolver,
-    asked: Option<Arc<dyn ClientCertVerifier>>,
-) -> Option<TlsAcceptor> {
-    let config =
-        ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
+fn acceptor_with(certificate: LocalCertResolver, asked: Option<Arc<dyn ClientCertVerifier>>) -> Option<TlsAcceptor> {
+    let config = ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
     // This provider has all usual versions, so that there is no error.
     let config = config.ok()?;
     let config = match asked {
@@ -56,9 +52,7 @@ pub(super) async fn accept(
 ) -> std::io::Result<server::TlsStream<TcpStream>> {
     let asking = expected.first().and_then(|_| {
         let certificate = Arc::clone(&usual.config().cert_resolver);
-        let asked = OptionalClientCert {
-            authorities: authorities_of(expected),
-        };
+        let asked = OptionalClientCert { authorities: authorities_of(expected) };
         acceptor_with(certificate, Some(Arc::new(asked)))
     });
     asking.as_ref().unwrap_or(usual).accept(stream).await
@@ -75,10 +69,7 @@ fn authorities_of(expected: &[TlsClient]) -> Vec<DistinguishedName> {
 }
 
 /// Which of the far ends that are `expected` at its address a peer has proved to be.
-pub(super) fn verify_peer(
-    expected: &[TlsClient],
-    shown: Option<&[CertificateDer<'_>]>,
-) -> PeerVerification {
+pub(super) fn verify_peer(expected: &[TlsClient], shown: Option<&[CertificateDer<'_>]>) -> PeerVerification {
     if expected.is_empty() {
         return PeerVerification::Unasked;
     }
@@ -114,10 +105,7 @@ impl TlsServer {
             Some(ours) => config.with_client_cert_resolver(ours),
             None => config.with_no_client_auth(),
         };
-        Ok(Self {
-            name,
-            config: Arc::new(config),
-        })
+        Ok(Self { name, config: Arc::new(config) })
     }
 }
 
@@ -211,10 +199,7 @@ struct Known {
 }
 
 impl Known {
-    fn new(
-        authorities: RootCertStore,
-        known: Vec<CertificateDer<'static>>,
-    ) -> Result<Self, String> {
+    fn new(authorities: RootCertStore, known: Vec<CertificateDer<'static>>) -> Result<Self, String> {
         let usual = WebPkiServerVerifier::builder_with_provider(authorities.into(), provider());
         let usual = usual.build().map_err(|why| why.to_string())?;
         Ok(Self { usual, known })
@@ -241,32 +226,18 @@ impl ServerCertVerifier for Known {
     strowger_types::tls_signature_checks!();
 }
 
-pub(super) async fn connect_tls(
-    server: TlsServer,
-    stream: TcpStream,
-) -> Result<TlsStream<TcpStream>, String> {
+pub(super) async fn connect_tls(server: TlsServer, stream: TcpStream) -> Result<TlsStream<TcpStream>, String> {
     use rustls::AlertDescription::{HandshakeFailure, InsufficientSecurity, ProtocolVersion};
-    let connected = TlsConnector::from(server.config)
-        .connect(server.name, stream)
-        .await;
-    connected.map_err(|error| {
-        match error
-            .get_ref()
-            .and_then(|why| why.downcast_ref::<rustls::Error>())
-        {
-            Some(rustls::Error::InvalidCertificate(why)) => words(why),
-            Some(rustls::Error::AlertReceived(HandshakeFailure | InsufficientSecurity)) => {
-                "no common cipher suite, or our certificate was rejected".to_owned()
-            }
-            Some(rustls::Error::AlertReceived(ProtocolVersion)) => {
-                "the server supports neither TLS 1.2 nor 1.3".to_owned()
-            }
-            Some(rustls::Error::InvalidMessage(_)) => {
-                "the server does not speak TLS on this port".to_owned()
-            }
-            Some(other) => other.to_string(),
-            None => "the server closed the connection".to_owned(),
+    let connected = TlsConnector::from(server.config).connect(server.name, stream).await;
+    connected.map_err(|error| match error.get_ref().and_then(|why| why.downcast_ref::<rustls::Error>()) {
+        Some(rustls::Error::InvalidCertificate(why)) => words(why),
+        Some(rustls::Error::AlertReceived(HandshakeFailure | InsufficientSecurity)) => {
+            "no common cipher suite, or our certificate was rejected".to_owned()
         }
+        Some(rustls::Error::AlertReceived(ProtocolVersion)) => "the server supports neither TLS 1.2 nor 1.3".to_owned(),
+        Some(rustls::Error::InvalidMessage(_)) => "the server does not speak TLS on this port".to_owned(),
+        Some(other) => other.to_string(),
+        None => "the server closed the connection".to_owned(),
     })
 }
 
@@ -274,9 +245,7 @@ pub(super) async fn connect_tls(
 /// would change that with each attempt.
 fn words(why: &CertificateError) -> String {
     let text = match why {
-        CertificateError::Expired | CertificateError::ExpiredContext { .. } => {
-            "the certificate has expired"
-        }
+        CertificateError::Expired | CertificateError::ExpiredContext { .. } => "the certificate has expired",
         CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. } => {
             "the certificate is not yet valid"
         }

@@ -8,9 +8,7 @@
 use super::connections::{ConnectionInitiator, ConnectionTable, PeerVerification};
 use super::framer::{Frame, Framer};
 use super::turns::HandshakeLimiter;
-use super::{
-    BindError, Flow, Protocol, SendStatus, Transport, TransportHandler, UNDELIVERED, secure, web,
-};
+use super::{BindError, Flow, Protocol, SendStatus, Transport, TransportHandler, UNDELIVERED, secure, web};
 use crate::limits;
 use crate::message::{self, HeaderName, Message, Method};
 use crate::stats::DropReason;
@@ -51,15 +49,9 @@ impl Connections {
     pub(super) fn remove_local(&self, ip: IpAddr) -> Vec<JoinHandle<()>> {
         let mut table = self.table.lock();
         table.locals.retain(|address| address.ip() != ip);
-        let ids: Vec<u64> = table
-            .by_id
-            .iter()
-            .filter(|(_, connection)| connection.local.ip() == ip)
-            .map(|(id, _)| *id)
-            .collect();
-        ids.into_iter()
-            .filter_map(|id| table.remove(id).and_then(|connection| connection.task))
-            .collect()
+        let ids: Vec<u64> =
+            table.by_id.iter().filter(|(_, connection)| connection.local.ip() == ip).map(|(id, _)| *id).collect();
+        ids.into_iter().filter_map(|id| table.remove(id).and_then(|connection| connection.task)).collect()
     }
 
     /// Marks the connection of a flow as needed for the time `lasts`, because a phone has
@@ -80,14 +72,7 @@ impl Connections {
     pub(super) fn watch(&self, flow: &Flow) -> Option<watch::Receiver<()>> {
         let mut table = self.table.lock();
         let id = connection_of(&table, flow)?;
-        Some(
-            table
-                .by_id
-                .get_mut(&id)?
-                .open
-                .get_or_insert_default()
-                .subscribe(),
-        )
+        Some(table.by_id.get_mut(&id)?.open.get_or_insert_default().subscribe())
     }
 
     fn note_proof(&self, flow: &Flow, proof: PeerVerification) {
@@ -126,15 +111,8 @@ impl Connections {
     }
 }
 
-pub(super) fn listen(
-    address: SocketAddr,
-    protocol: Protocol,
-) -> Result<(SocketAddr, Arc<TcpListener>), BindError> {
-    let system = |source| BindError::System {
-        protocol: protocol.as_str(),
-        address,
-        source,
-    };
+pub(super) fn listen(address: SocketAddr, protocol: Protocol) -> Result<(SocketAddr, Arc<TcpListener>), BindError> {
+    let system = |source| BindError::System { protocol: protocol.as_str(), address, source };
     let open = || {
         let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
         socket.set_reuse_address(true)?;
@@ -192,11 +170,7 @@ async fn accept_loop(
             continue;
         }
         let trusted = transport.guard.trusts(remote.ip());
-        let room = transport
-            .tcp
-            .table
-            .lock()
-            .make_room(remote.ip(), trusted, now);
+        let room = transport.tcp.table.lock().make_room(remote.ip(), trusted, now);
         let Some(closed) = room else {
             transport.stats.count_dropped(DropReason::ConnectionLimit);
             continue;
@@ -212,17 +186,8 @@ async fn accept_loop(
         }
         let (writer, queue) = mpsc::channel(limits::WRITE_QUEUE_MAX);
         let id = table.insert(local, remote, writer, (ConnectionInitiator::Peer, now));
-        let flow = Flow {
-            connection: Some(id),
-            ..Flow::new(protocol, local, remote)
-        };
-        let task = attend(
-            Arc::clone(&transport),
-            Arc::clone(&receiver),
-            flow,
-            stream,
-            queue,
-        );
+        let flow = Flow { connection: Some(id), ..Flow::new(protocol, local, remote) };
+        let task = attend(Arc::clone(&transport), Arc::clone(&receiver), flow, stream, queue);
         let task = task::spawn(task);
         if let Some(connection) = table.by_id.get_mut(&id) {
             connection.task = Some(task);
@@ -246,10 +211,7 @@ async fn attend(
             serve(transport, receiver, flow, stream.into_split(), queue).await;
         }
         Protocol::Ws => {
-            Box::pin(web::serve_websocket(
-                transport, receiver, flow, stream, queue,
-            ))
-            .await;
+            Box::pin(web::serve_websocket(transport, receiver, flow, stream, queue)).await;
         }
         Protocol::Tls | Protocol::Wss => {
             Box::pin(attend_secure(transport, receiver, flow, stream, queue)).await;
@@ -269,11 +231,7 @@ async fn attend_secure(
         return remove_connection(&transport, &flow);
     };
     // Browsers would ask their users for a certificate.
-    let expected = if flow.protocol.is_websocket() {
-        Vec::new()
-    } else {
-        receiver.tls_clients_at(flow.remote)
-    };
+    let expected = if flow.protocol.is_websocket() { Vec::new() } else { receiver.tls_clients_at(flow.remote) };
     let accepting = secure::accept(&acceptor, &expected, stream);
     let accepting = transport.tcp.handshakes.run(accepting);
     let agreed = tokio::time::timeout(limits::HANDSHAKE_TIME_MAX, accepting).await;
@@ -345,16 +303,8 @@ fn enter(
         return None;
     }
     let (writer, queue) = mpsc::channel(limits::WRITE_QUEUE_MAX);
-    let id = table.insert(
-        flow.local,
-        flow.remote,
-        writer,
-        (ConnectionInitiator::Us, now),
-    );
-    let flow = Flow {
-        connection: Some(id),
-        ..*flow
-    };
+    let id = table.insert(flow.local, flow.remote, writer, (ConnectionInitiator::Us, now));
+    let flow = Flow { connection: Some(id), ..*flow };
     Some((id, flow, queue))
 }
 
@@ -428,11 +378,7 @@ async fn connect(
 }
 
 async fn dial(flow: &Flow) -> std::io::Result<TcpStream> {
-    let socket = if flow.local.is_ipv4() {
-        TcpSocket::new_v4()?
-    } else {
-        TcpSocket::new_v6()?
-    };
+    let socket = if flow.local.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
     // The peer must see the service address; the port does not matter.
     socket.bind(SocketAddr::new(flow.local.ip(), 0))?;
     let stream = socket.connect(flow.remote).await?;
@@ -440,9 +386,7 @@ async fn dial(flow: &Flow) -> std::io::Result<TcpStream> {
     let _ = stream.set_nodelay(true);
     // If this fails, it only costs time after the far end has lost its power.
     let _ = SockRef::from(&stream).set_tcp_user_timeout(Some(limits::UNTAKEN_MAX));
-    let keepalive = TcpKeepalive::new()
-        .with_time(limits::TCP_KEEPALIVE)
-        .with_interval(limits::UNTAKEN_MAX);
+    let keepalive = TcpKeepalive::new().with_time(limits::TCP_KEEPALIVE).with_interval(limits::UNTAKEN_MAX);
     let _ = SockRef::from(&stream).set_tcp_keepalive(&keepalive);
     Ok(stream)
 }
@@ -453,19 +397,12 @@ async fn greet(
     flow: &Flow,
     until: tokio::time::Instant,
 ) -> Result<tokio_rustls::client::TlsStream<TcpStream>, String> {
-    let server = receiver
-        .tls_server_at(flow.remote)
-        .ok_or("not a TLS server of any trunk")?;
-    let stream = tokio::time::timeout_at(until, dial(flow))
-        .await
-        .map_err(|_| "connection timed out")?;
+    let server = receiver.tls_server_at(flow.remote).ok_or("not a TLS server of any trunk")?;
+    let stream = tokio::time::timeout_at(until, dial(flow)).await.map_err(|_| "connection timed out")?;
     let stream = stream.map_err(|error| error.kind().to_string())?;
     let outcome = tokio::time::timeout_at(until, secure::connect_tls(server, stream)).await;
     let outcome = outcome.unwrap_or_else(|_| Err("no response from the server".to_owned()));
-    receiver.on_tls_handshake(
-        flow.remote,
-        outcome.as_ref().map(|_| ()).map_err(String::clone),
-    );
+    receiver.on_tls_handshake(flow.remote, outcome.as_ref().map(|_| ()).map_err(String::clone));
     outcome.map_err(|why| format!("TLS handshake failed: {why}"))
 }
 
@@ -499,10 +436,8 @@ fn undelivered(
         let there = |hop| Flow::new(flow.protocol, flow.local, hop);
         let sent = said.map(|hop| send(transport, receiver, &there(hop), &bytes));
         if sent != Some(SendStatus::Yes) && request.method != Method::Ack {
-            let response = message::response_to(&request, 503, UNDELIVERED, None).with_header(
-                HeaderName::Warning,
-                format!("399 strowger \"{}\"", why.replace('"', "'")),
-            );
+            let response = message::response_to(&request, 503, UNDELIVERED, None)
+                .with_header(HeaderName::Warning, format!("399 strowger \"{}\"", why.replace('"', "'")));
             receiver.on_message(&response.to_bytes(), flow);
         }
     }

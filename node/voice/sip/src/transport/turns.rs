@@ -46,10 +46,7 @@ mod tests {
 
     #[tokio::test]
     async fn other_tasks_do_not_wait_behind_all_handshakes() {
-        let (turns, done) = (
-            Arc::new(HandshakeLimiter::new(4)),
-            Arc::new(AtomicUsize::new(0)),
-        );
+        let (turns, done) = (Arc::new(HandshakeLimiter::new(4)), Arc::new(AtomicUsize::new(0)));
         let handshakes = (0..1_000).map(|_| {
             let (turns, done) = (Arc::clone(&turns), Arc::clone(&done));
             let work = async move { done.fetch_add(1, Ordering::Relaxed) };

@@ -25,11 +25,7 @@ pub(super) type Udp = AsyncFd<UdpSocket>;
 
 #[expect(deprecated, reason = "sound, since the socket owns its descriptor")]
 pub(super) fn open(address: SocketAddr) -> Result<(SocketAddr, Arc<Udp>), BindError> {
-    let system = |source| BindError::System {
-        protocol: "UDP",
-        address,
-        source,
-    };
+    let system = |source| BindError::System { protocol: "UDP", address, source };
     let open = || {
         let socket = Socket::new(Domain::for_address(address), Type::DGRAM, None)?;
         // A survivor takes over an address while a stopped process may still hold it.
@@ -62,11 +58,7 @@ pub(super) async fn run(
         }
         let now = Instant::now();
         let is_flooded = backlog.is_flooded(now);
-        let most = if is_flooded {
-            limits::FLOOD_BATCH_MAX
-        } else {
-            limits::RECEIVE_BATCH_MAX
-        };
+        let most = if is_flooded { limits::FLOOD_BATCH_MAX } else { limits::RECEIVE_BATCH_MAX };
         let (mut read, mut of_known, mut of_strangers) = (0, 0, 0);
         let mut is_empty = false;
         while read < most {
@@ -91,11 +83,7 @@ pub(super) async fn run(
             let flow = Flow::udp(local, remote);
             if is_flooded {
                 // Strangers have places of their own, so that they take none from trunks and phones.
-                let invites = if transport.guard.is_known(remote, now) {
-                    &mut of_known
-                } else {
-                    &mut of_strangers
-                };
+                let invites = if transport.guard.is_known(remote, now) { &mut of_known } else { &mut of_strangers };
                 if receiver.shed(bytes, flow, FloodBudget::after(*invites)) {
                     continue;
                 }
@@ -121,11 +109,7 @@ pub enum FloodBudget {
 
 impl FloodBudget {
     fn after(invites: usize) -> Self {
-        if invites < limits::FLOOD_INVITES_MAX {
-            Self::Left
-        } else {
-            Self::UsedUp
-        }
+        if invites < limits::FLOOD_INVITES_MAX { Self::Left } else { Self::UsedUp }
     }
 }
 

@@ -12,20 +12,8 @@ use socket2::{SockFilter, SockRef};
 use std::sync::Arc;
 use tokio::net::TcpListener;
 
-sockopt_impl!(
-    MinTtl,
-    SetOnly,
-    libc::IPPROTO_IP,
-    libc::IP_MINTTL,
-    libc::c_int
-);
-sockopt_impl!(
-    MinHopLimit,
-    SetOnly,
-    libc::IPPROTO_IPV6,
-    libc::IPV6_MINHOPCOUNT,
-    libc::c_int
-);
+sockopt_impl!(MinTtl, SetOnly, libc::IPPROTO_IP, libc::IP_MINTTL, libc::c_int);
+sockopt_impl!(MinHopLimit, SetOnly, libc::IPPROTO_IPV6, libc::IPV6_MINHOPCOUNT, libc::c_int);
 
 /// A service address that is not served here any more. Until this value is dropped, attempts to connect there
 /// get no answer, and no other process of this machine can serve the address.
@@ -42,17 +30,11 @@ impl VacatedListeners {
         // They are closed from the first to the last. The next holder tries plain TCP first: when that port is
         // free, the others must be free too, or phones over TLS are refused there.
         listeners.reverse();
-        let vacated = Self {
-            listeners,
-            connections: 0,
-        };
+        let vacated = Self { listeners, connections: 0 };
         for listener in &vacated.listeners {
             // The filter keeps nothing of any segment (BPF_RET with 0).
             let nothing = SockFilter::new(0x06, 0, 0, 0);
-            if SockRef::from(&**listener)
-                .attach_filter(&[nothing])
-                .is_err()
-            {
+            if SockRef::from(&**listener).attach_filter(&[nothing]).is_err() {
                 // Recent kernels require CAP_NET_ADMIN for that. A minimum TTL needs no privilege, and lets only
                 // neighbours that send the maximum through. They are accepted, and reset a moment later.
                 let _ = setsockopt(listener, MinTtl, &255);

@@ -2,10 +2,7 @@
 //!
 //! Browsers say from which page they connect; pages that nobody has admitted get no connection. Programs
 //! that are no browsers say nothing, and prove their password like any phone.
-#![allow(
-    clippy::result_large_err,
-    reason = "the crate for WebSocket wants the whole answer of a refusal"
-)]
+#![allow(clippy::result_large_err, reason = "the crate for WebSocket wants the whole answer of a refusal")]
 
 use super::tcp::{admit_message, remove_connection, run, send};
 use super::{Flow, Transport, TransportHandler};
@@ -96,10 +93,8 @@ fn refusal(status: StatusCode, why: &str) -> ErrorResponse {
     response
 }
 
-async fn write<S>(
-    mut writer: SplitSink<WebSocketStream<S>, Message>,
-    mut queue: mpsc::Receiver<Bytes>,
-) where
+async fn write<S>(mut writer: SplitSink<WebSocketStream<S>, Message>, mut queue: mpsc::Receiver<Bytes>)
+where
     S: AsyncRead + AsyncWrite + Unpin,
 {
     loop {

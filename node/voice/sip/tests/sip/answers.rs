@@ -41,24 +41,9 @@ async fn answer_given_in_a_183_holds_when_the_200_has_none() {
         (&[(183, "one", Some(2)), (200, "one", Some(2))], Some(2)),
         (&[(183, "one", Some(2)), (200, "one", Some(3))], Some(3)),
         // Several provisional responses: the last one counts.
-        (
-            &[
-                (183, "one", Some(2)),
-                (183, "one", Some(3)),
-                (180, "one", None),
-                (200, "one", None),
-            ],
-            Some(3),
-        ),
+        (&[(183, "one", Some(2)), (183, "one", Some(3)), (180, "one", None), (200, "one", None)], Some(3)),
         // Two phones rang: the one that answered counts.
-        (
-            &[
-                (183, "one", Some(2)),
-                (183, "two", Some(3)),
-                (200, "one", None),
-            ],
-            Some(2),
-        ),
+        (&[(183, "one", Some(2)), (183, "two", Some(3)), (200, "one", None)], Some(2)),
         (&[(183, "one", Some(2)), (200, "two", None)], None),
         (&[(200, "one", None)], None),
     ] {

@@ -1,8 +1,6 @@
 //! Two endpoints call each other over loopback, through every path of a leg.
 
-use crate::common::{
-    Events, SDP, Seen, Side, events, heir, next_token, sdp, side, side_with, spec,
-};
+use crate::common::{Events, SDP, Seen, Side, events, heir, next_token, sdp, side, side_with, spec};
 use strowger_sip::leg::{Leg, LegEndedBy, LegError, LegEvent};
 use strowger_sip::message::{HeaderName, Method, NameAddr, Uri, new_request};
 use strowger_sip::transport::Flow;
@@ -35,18 +33,11 @@ async fn ring_answer_ack_and_bye_from_either_side() {
         callee.ring(180, None).unwrap();
         assert_eq!(at_caller.next().await, LegEvent::Ringing);
         callee.ring(183, Some(sdp(2))).unwrap();
-        let early = LegEvent::Progress {
-            status: 183,
-            sdp: Some(sdp(2)),
-        };
+        let early = LegEvent::Progress { status: 183, sdp: Some(sdp(2)) };
         assert_eq!(at_caller.next().await, early);
         callee.answer(sdp(2)).unwrap();
         match at_caller.next().await {
-            LegEvent::Answered {
-                sdp: answer,
-                contact,
-                ..
-            } => {
+            LegEvent::Answered { sdp: answer, contact, .. } => {
                 assert_eq!(answer, Some(sdp(2)));
                 assert_eq!(contact.socket_address(), Some(b.address));
             }
@@ -56,11 +47,8 @@ async fn ring_answer_ack_and_bye_from_either_side() {
         assert_eq!(at_callee.next().await, LegEvent::Acked { sdp: None });
         let ends = if caller_ends { &caller } else { &callee };
         ends.bye(Some(16)).unwrap();
-        let (first, second) = if caller_ends {
-            (&mut at_callee, &mut at_caller)
-        } else {
-            (&mut at_caller, &mut at_callee)
-        };
+        let (first, second) =
+            if caller_ends { (&mut at_callee, &mut at_caller) } else { (&mut at_caller, &mut at_callee) };
         assert_eq!(first.next().await, ended(LegEndedBy::Peer, Some(16)));
         assert_eq!(second.next().await, ended(LegEndedBy::Us, Some(16)));
     }
@@ -72,18 +60,11 @@ async fn busy_unknown_and_other_refusals_reach_the_caller() {
     for status in [404, 480, 486, 503, 603] {
         let (_caller, mut at_caller) = a.call(b.address, Some(SDP.to_owned()));
         let (callee, mut at_callee) = b.incoming().await;
-        let headers = [
-            (HeaderName::RetryAfter, "7".to_owned()),
-            (HeaderName::Reason, "Q.850;cause=17".to_owned()),
-        ];
+        let headers = [(HeaderName::RetryAfter, "7".to_owned()), (HeaderName::Reason, "Q.850;cause=17".to_owned())];
         callee.reject(status, "Because", &headers).unwrap();
         assert_eq!(at_callee.next().await, ended(LegEndedBy::Us, None));
-        let expected = LegEvent::Failed {
-            status,
-            reason: "Because".to_owned(),
-            retry_after_s: Some(7),
-            q850: Some(17),
-        };
+        let expected =
+            LegEvent::Failed { status, reason: "Because".to_owned(), retry_after_s: Some(7), q850: Some(17) };
         assert_eq!(at_caller.next().await, expected);
     }
 }
@@ -103,10 +84,7 @@ async fn cancel_before_and_after_a_provisional_response() {
             caller.cancel().unwrap();
         }
         assert_eq!(at_callee.next().await, LegEvent::Cancelled);
-        assert!(matches!(
-            at_caller.next().await,
-            LegEvent::Failed { status: 487, .. }
-        ));
+        assert!(matches!(at_caller.next().await, LegEvent::Failed { status: 487, .. }));
         assert_eq!(callee.answer(sdp(2)), Err(LegError::WrongState));
     }
 }
@@ -126,10 +104,7 @@ async fn early_cancel_is_reported_to_the_leg() {
     let (sink, mut at_callee) = events();
     invite.accept(next_token(), sink).unwrap();
     assert_eq!(at_callee.next().await, LegEvent::Cancelled);
-    assert!(matches!(
-        at_caller.next().await,
-        LegEvent::Failed { status: 487, .. }
-    ));
+    assert!(matches!(at_caller.next().await, LegEvent::Failed { status: 487, .. }));
 }
 
 #[tokio::test]
@@ -165,10 +140,7 @@ async fn invite_without_offer_gets_it_in_the_200() {
     };
     assert_eq!(offer, Some(sdp(1)));
     caller.ack(Some(sdp(2))).unwrap();
-    assert_eq!(
-        at_callee.next().await,
-        LegEvent::Acked { sdp: Some(sdp(2)) }
-    );
+    assert_eq!(at_callee.next().await, LegEvent::Acked { sdp: Some(sdp(2)) });
     assert_eq!(callee.dialog().unwrap().remote_sdp, Some(sdp(2)));
 }
 
@@ -178,33 +150,18 @@ async fn reinvites_are_accepted_refused_and_refreshes_pass_unseen() {
     let (caller, mut at_caller, callee, mut at_callee) = up(&a, &b).await;
     caller.reinvite(Some(sdp(3))).unwrap();
     assert_eq!(caller.reinvite(Some(sdp(3))), Err(LegError::Busy));
-    assert_eq!(
-        at_callee.next().await,
-        LegEvent::Reinvited { sdp: Some(sdp(3)) }
-    );
+    assert_eq!(at_callee.next().await, LegEvent::Reinvited { sdp: Some(sdp(3)) });
     callee.accept_reinvite(Some(sdp(4))).unwrap();
-    assert_eq!(
-        at_caller.next().await,
-        LegEvent::ReinviteAnswered { sdp: Some(sdp(4)) }
-    );
+    assert_eq!(at_caller.next().await, LegEvent::ReinviteAnswered { sdp: Some(sdp(4)) });
     assert_eq!(at_callee.next().await, LegEvent::Acked { sdp: None });
     // An offer that repeats the last one changes nothing, and is answered without the owner.
     caller.reinvite(Some(sdp(3))).unwrap();
-    assert_eq!(
-        at_caller.next().await,
-        LegEvent::ReinviteAnswered { sdp: Some(sdp(4)) }
-    );
+    assert_eq!(at_caller.next().await, LegEvent::ReinviteAnswered { sdp: Some(sdp(4)) });
     assert_eq!(at_callee.next().await, LegEvent::Acked { sdp: None });
     callee.reinvite(Some(sdp(9))).unwrap();
-    assert_eq!(
-        at_caller.next().await,
-        LegEvent::Reinvited { sdp: Some(sdp(9)) }
-    );
+    assert_eq!(at_caller.next().await, LegEvent::Reinvited { sdp: Some(sdp(9)) });
     caller.reject_reinvite(488).unwrap();
-    assert_eq!(
-        at_callee.next().await,
-        LegEvent::ReinviteFailed { status: 488 }
-    );
+    assert_eq!(at_callee.next().await, LegEvent::ReinviteFailed { status: 488 });
     assert_eq!(callee.dialog().unwrap().local_sdp, Some(sdp(4)));
     caller.bye(None).unwrap();
     assert_eq!(at_callee.next().await, ended(LegEndedBy::Peer, None));
@@ -250,13 +207,8 @@ async fn glare_is_resolved_and_both_reinvites_get_through() {
 async fn info_and_options_inside_the_dialog() {
     let (a, b) = (side(), side());
     let (caller, mut at_caller, _callee, mut at_callee) = up(&a, &b).await;
-    caller
-        .send_info("application/dtmf-relay", "Signal=5\r\n")
-        .unwrap();
-    let info = LegEvent::Info {
-        content_type: "application/dtmf-relay".to_owned(),
-        body: "Signal=5\r\n".into(),
-    };
+    caller.send_info("application/dtmf-relay", "Signal=5\r\n").unwrap();
+    let info = LegEvent::Info { content_type: "application/dtmf-relay".to_owned(), body: "Signal=5\r\n".into() };
     assert_eq!(at_callee.next().await, info);
     assert_eq!(at_caller.next().await, LegEvent::Replied { status: 200 });
     caller.send_options().unwrap();
@@ -268,10 +220,7 @@ async fn the_same_calls_work_over_tcp() {
     let (a, b) = (side(), side());
     let (sink, mut at_caller) = events();
     let flow = Flow::tcp(a.tcp, b.tcp);
-    let caller = a
-        .endpoint
-        .invite(spec(flow, Some(SDP.to_owned())), sink)
-        .unwrap();
+    let caller = a.endpoint.invite(spec(flow, Some(SDP.to_owned())), sink).unwrap();
     let (callee, mut at_callee) = b.incoming().await;
     callee.ring(180, None).unwrap();
     callee.answer(sdp(2)).unwrap();
@@ -293,14 +242,8 @@ async fn refused_tcp_connection_ends_the_call_at_once() {
     drop(closed);
     let (sink, mut at_caller) = events();
     let flow = Flow::tcp(a.tcp, nobody);
-    let _caller = a
-        .endpoint
-        .invite(spec(flow, Some(SDP.to_owned())), sink)
-        .unwrap();
-    assert!(matches!(
-        at_caller.next().await,
-        LegEvent::Failed { status: 503, .. }
-    ));
+    let _caller = a.endpoint.invite(spec(flow, Some(SDP.to_owned())), sink).unwrap();
+    assert!(matches!(at_caller.next().await, LegEvent::Failed { status: 503, .. }));
 }
 
 #[tokio::test]
@@ -312,9 +255,7 @@ async fn a_leg_taken_over_by_another_endpoint_goes_on() {
     a.endpoint.shutdown().await;
     let new = side_with(false, |_| {});
     new.endpoint.unbind(crate::common::LOOPBACK).await;
-    new.endpoint
-        .bind(crate::common::LOOPBACK, a.address.port(), None)
-        .unwrap();
+    new.endpoint.bind(crate::common::LOOPBACK, a.address.port(), None).unwrap();
     let (sink, mut at_new) = events();
     let before = dialog.local_cseq;
     let leg = new.endpoint.import(dialog, 2, sink).unwrap();
@@ -338,9 +279,7 @@ async fn new_owner_acknowledges_an_answer_after_takeover() {
     a.endpoint.shutdown().await;
     let new = side();
     new.endpoint.unbind(crate::common::LOOPBACK).await;
-    new.endpoint
-        .bind(crate::common::LOOPBACK, a.address.port(), None)
-        .unwrap();
+    new.endpoint.bind(crate::common::LOOPBACK, a.address.port(), None).unwrap();
     let (sink, _at_new) = events();
     let leg = new.endpoint.import(dialog, 2, sink).unwrap();
     leg.ack(None).unwrap();
@@ -370,10 +309,7 @@ async fn callee_of_orphaned_dialog_gets_bye() {
             assert_eq!(at_callee.next().await, LegEvent::Acked { sdp: None });
         }
         let new = heir(&a).await;
-        assert_eq!(
-            new.endpoint.end_dialog(dialog.clone(), 2, 41, None).await,
-            Ok(200)
-        );
+        assert_eq!(new.endpoint.end_dialog(dialog.clone(), 2, 41, None).await, Ok(200));
         if !acked {
             assert_eq!(at_callee.next().await, LegEvent::Acked { sdp: None });
         }
@@ -403,19 +339,18 @@ async fn orphaned_invite_is_cancelled() {
     let new = heir(&a).await;
     let flow = Flow::udp(a.address, b.address);
     let sent = spec(flow, None);
-    new.endpoint
-        .cancel_orphaned(&strowger_sip::endpoint::OrphanedInvite {
-            token: caller.token(),
-            target: sent.target,
-            route: Vec::new(),
-            sent_by: flow.local,
-            flow,
-            others: Vec::new(),
-            from: sent.from,
-            to: sent.to,
-            q850: 26,
-            sent_max: 1,
-        });
+    new.endpoint.cancel_orphaned(&strowger_sip::endpoint::OrphanedInvite {
+        token: caller.token(),
+        target: sent.target,
+        route: Vec::new(),
+        sent_by: flow.local,
+        flow,
+        others: Vec::new(),
+        from: sent.from,
+        to: sent.to,
+        q850: 26,
+        sent_max: 1,
+    });
     assert_eq!(at_callee.next().await, LegEvent::Cancelled);
     assert_eq!(over(&new).await, caller.token());
 }
@@ -441,10 +376,7 @@ async fn messages_for_another_nodes_leg_reach_it() {
     // The owner's leg sends from the front's address, which the owner has not bound.
     let (sink, mut at_owner) = events();
     let flow = Flow::udp(front.address, phone.address);
-    let leg = owner
-        .endpoint
-        .invite(spec(flow, Some(SDP.to_owned())), sink)
-        .unwrap();
+    let leg = owner.endpoint.invite(spec(flow, Some(SDP.to_owned())), sink).unwrap();
     let token = leg.token();
     let relay = async {
         loop {
@@ -506,16 +438,10 @@ async fn a_quiet_node_sends_nothing_but_answers_bye() {
     assert_eq!(at_callee.next().await, ended(LegEndedBy::Us, Some(16)));
     let (_late, mut at_late) = b.call(a.address, Some(sdp(1)));
     let invite = a.invite().await;
-    let refusal = invite
-        .response(503)
-        .with_header(HeaderName::RetryAfter, "1");
+    let refusal = invite.response(503).with_header(HeaderName::RetryAfter, "1");
     invite.reject(&refusal);
     match at_late.next().await {
-        LegEvent::Failed {
-            status,
-            retry_after_s,
-            ..
-        } => assert_eq!((status, retry_after_s), (503, Some(1))),
+        LegEvent::Failed { status, retry_after_s, .. } => assert_eq!((status, retry_after_s), (503, Some(1))),
         other => panic!("new work shall hear that it may try elsewhere: {other:?}"),
     }
 }
@@ -531,11 +457,7 @@ async fn requests_outside_dialogs_are_answered() {
         request.headers.push(HeaderName::To, me);
         request
     };
-    let options = a
-        .endpoint
-        .request(request(Method::Options), flow)
-        .await
-        .unwrap();
+    let options = a.endpoint.request(request(Method::Options), flow).await.unwrap();
     assert_eq!(options.status, 200);
     assert!(options.headers.has_token(&HeaderName::Allow, "UPDATE"));
     let other = Method::from_name("PUBLISH");
@@ -549,10 +471,7 @@ async fn requests_outside_dialogs_are_answered() {
     extended.headers.push(HeaderName::Require, "outer-space");
     let refused = a.endpoint.request(extended, flow).await.unwrap();
     assert_eq!(refused.status, 420);
-    assert_eq!(
-        refused.headers.get(&HeaderName::Unsupported),
-        Some("outer-space")
-    );
+    assert_eq!(refused.headers.get(&HeaderName::Unsupported), Some("outer-space"));
     let (answer, ()) = tokio::join!(a.endpoint.request(request(Method::Register), flow), async {
         if let Seen::Request(incoming) = b.seen().await {
             let response = incoming.response(200);
@@ -567,23 +486,9 @@ async fn an_address_in_use_is_a_clear_error() {
     let a = side();
     let b = side_with(false, |_| {});
     b.endpoint.unbind(crate::common::LOOPBACK).await;
-    let error = b
-        .endpoint
-        .bind(crate::common::LOOPBACK, 0, Some(a.tcp.port()))
-        .unwrap_err();
-    assert!(
-        error.to_string().starts_with("cannot bind TCP 127.0.0.1:"),
-        "{error}"
-    );
+    let error = b.endpoint.bind(crate::common::LOOPBACK, 0, Some(a.tcp.port())).unwrap_err();
+    assert!(error.to_string().starts_with("cannot bind TCP 127.0.0.1:"), "{error}");
     assert!(a.endpoint.bind(crate::common::LOOPBACK, 0, None).is_err());
     a.endpoint.unbind(crate::common::LOOPBACK).await;
-    assert!(
-        b.endpoint
-            .bind(
-                crate::common::LOOPBACK,
-                a.address.port(),
-                Some(a.tcp.port())
-            )
-            .is_ok()
-    );
+    assert!(b.endpoint.bind(crate::common::LOOPBACK, a.address.port(), Some(a.tcp.port())).is_ok());
 }

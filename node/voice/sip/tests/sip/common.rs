@@ -6,9 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use strowger_sip::credentials::Credentials;
-use strowger_sip::endpoint::{
-    Endpoint, EndpointConfig, FlowResolver, Handler, IncomingInvite, IncomingRequest,
-};
+use strowger_sip::endpoint::{Endpoint, EndpointConfig, FlowResolver, Handler, IncomingInvite, IncomingRequest};
 use strowger_sip::leg::{Leg, LegEvent, LegSink, channel_sink};
 use strowger_sip::message::{Message, NameAddr, Request, Response, Uri, parse};
 use strowger_sip::timer::Intervals;
@@ -31,20 +29,12 @@ pub fn sdp(version: u32) -> String {
 
 /// T1 of 20 ms: 64·T1 is 1.28 s.
 pub fn intervals() -> Intervals {
-    Intervals {
-        t1: Duration::from_millis(20),
-        t2: Duration::from_millis(80),
-        t4: Duration::from_millis(100),
-    }
+    Intervals { t1: Duration::from_millis(20), t2: Duration::from_millis(80), t4: Duration::from_millis(100) }
 }
 
 pub fn next_token() -> LegToken {
     static NEXT: AtomicU64 = AtomicU64::new(1);
-    LegToken {
-        index: NEXT.fetch_add(1, Ordering::Relaxed),
-        n: 0,
-        epoch: 1,
-    }
+    LegToken { index: NEXT.fetch_add(1, Ordering::Relaxed), n: 0, epoch: 1 }
 }
 
 pub enum Seen {
@@ -117,11 +107,7 @@ impl Handler for Queue {
 
 /// An account that answers the realm `lines`.
 pub fn account() -> Credentials {
-    Credentials {
-        user: "co1".to_owned(),
-        password: "geheim".to_owned(),
-        realms: vec!["lines".to_owned()],
-    }
+    Credentials { user: "co1".to_owned(), password: "geheim".to_owned(), realms: vec!["lines".to_owned()] }
 }
 
 pub struct Side {
@@ -138,12 +124,7 @@ pub fn side_with(passes_on: bool, adjust: impl FnOnce(&mut EndpointConfig)) -> S
     adjust(&mut config);
     let endpoint = Endpoint::start(config, Arc::new(Queue(sender, passes_on)));
     let bound = endpoint.bind(LOOPBACK, 0, Some(0)).unwrap();
-    Side {
-        endpoint,
-        address: bound.udp,
-        tcp: bound.tcp.unwrap(),
-        seen: Mutex::new(receiver),
-    }
+    Side { endpoint, address: bound.udp, tcp: bound.tcp.unwrap(), seen: Mutex::new(receiver) }
 }
 
 pub fn side() -> Side {
@@ -155,18 +136,13 @@ pub async fn heir(of: &Side) -> Side {
     of.endpoint.shutdown().await;
     let new = side();
     new.endpoint.unbind(LOOPBACK).await;
-    new.endpoint
-        .bind(LOOPBACK, of.address.port(), None)
-        .unwrap();
+    new.endpoint.bind(LOOPBACK, of.address.port(), None).unwrap();
     new
 }
 
 impl Side {
     pub async fn seen(&self) -> Seen {
-        timeout(PATIENCE, self.seen.lock().await.recv())
-            .await
-            .unwrap()
-            .unwrap()
+        timeout(PATIENCE, self.seen.lock().await.recv()).await.unwrap().unwrap()
     }
 
     pub async fn invite(&self) -> IncomingInvite {
@@ -185,10 +161,7 @@ impl Side {
 
     pub fn call(&self, to: SocketAddr, sdp: Option<String>) -> (Leg, Events) {
         let (sink, events) = events();
-        let leg = self
-            .endpoint
-            .invite(spec(Flow::udp(self.address, to), sdp), sink)
-            .unwrap();
+        let leg = self.endpoint.invite(spec(Flow::udp(self.address, to), sdp), sink).unwrap();
         (leg, events)
     }
 }
@@ -220,11 +193,7 @@ pub fn events() -> (LegSink, Events) {
 
 impl Events {
     pub async fn next(&mut self) -> LegEvent {
-        timeout(PATIENCE, self.0.recv())
-            .await
-            .expect("an event in time")
-            .unwrap()
-            .1
+        timeout(PATIENCE, self.0.recv()).await.expect("an event in time").unwrap().1
     }
 
     pub fn try_next(&mut self) -> Option<LegEvent> {
@@ -239,9 +208,7 @@ pub struct Script {
 
 impl Script {
     pub async fn new() -> Self {
-        Self {
-            socket: UdpSocket::bind("127.0.0.1:0").await.unwrap(),
-        }
+        Self { socket: UdpSocket::bind("127.0.0.1:0").await.unwrap() }
     }
 
     pub fn address(&self) -> SocketAddr {
@@ -250,10 +217,7 @@ impl Script {
 
     pub async fn next(&self) -> (Message, SocketAddr) {
         let mut buffer = vec![0; 65_535];
-        let (length, from) = timeout(PATIENCE, self.socket.recv_from(&mut buffer))
-            .await
-            .expect("a message")
-            .unwrap();
+        let (length, from) = timeout(PATIENCE, self.socket.recv_from(&mut buffer)).await.expect("a message").unwrap();
         (parse(&buffer[..length]).expect("a valid message"), from)
     }
 
@@ -287,11 +251,7 @@ impl Script {
     /// A request text from this peer.
     pub fn text(&self, method: &str, cseq: u32, branch: &str, to_tag: &str, extra: &str) -> String {
         let me = self.address();
-        let tag = if to_tag.is_empty() {
-            String::new()
-        } else {
-            format!(";tag={to_tag}")
-        };
+        let tag = if to_tag.is_empty() { String::new() } else { format!(";tag={to_tag}") };
         format!(
             "{method} sip:x@127.0.0.1 SIP/2.0\r\n\
              Via: SIP/2.0/UDP {me};rport;branch=z9hG4bK{branch}\r\n\
@@ -305,10 +265,7 @@ impl Script {
     /// A request with an SDP body.
     pub fn with_sdp(&self, method: &str, cseq: u32, branch: &str, to_tag: &str) -> String {
         let text = sdp(cseq);
-        let body = format!(
-            "Content-Type: application/sdp\r\nContent-Length: {}\r\n\r\n{text}",
-            text.len()
-        );
+        let body = format!("Content-Type: application/sdp\r\nContent-Length: {}\r\n\r\n{text}", text.len());
         self.text(method, cseq, branch, to_tag, &body)
     }
 }

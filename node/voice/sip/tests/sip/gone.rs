@@ -26,15 +26,8 @@ async fn silent_phone_is_given_up_and_not_rung_later() {
         let began = Instant::now();
         let (_leg, mut events, invite) = unheard(&us, &script).await;
         assert_eq!(events.next().await, LegEvent::Timeout);
-        assert!(
-            began.elapsed() < Duration::from_millis(900),
-            "64 T1 is 1.28 s"
-        );
-        let (status, told) = if answers {
-            (200, "BYE")
-        } else {
-            (180, "CANCEL")
-        };
+        assert!(began.elapsed() < Duration::from_millis(900), "64 T1 is 1.28 s");
+        let (status, told) = if answers { (200, "BYE") } else { (180, "CANCEL") };
         let late = response_to(&invite, status, "", Some("late"));
         let late = late.with_header(HeaderName::Contact, format!("<sip:{}>", script.address()));
         script.send(late.to_bytes(), us.address).await;
@@ -75,10 +68,8 @@ async fn read(stream: &mut TcpStream, start: &str) -> Message {
                 return parse(&text.as_bytes()[at..end]).unwrap();
             }
         }
-        let length = timeout(crate::common::PATIENCE, stream.read(&mut chunk))
-            .await
-            .expect("something in time")
-            .unwrap();
+        let length =
+            timeout(crate::common::PATIENCE, stream.read(&mut chunk)).await.expect("something in time").unwrap();
         assert!(length > 0, "closed before {start}");
         held.extend_from_slice(&chunk[..length]);
     }
@@ -276,10 +267,7 @@ async fn bye_reaches_the_right_phone_of_an_extension() {
 async fn every_request_to_a_phone_behind_a_proxy_names_the_path() {
     let (us, proxy) = (side(), Script::new().await);
     let heir = side();
-    let path = [
-        format!("<sip:{};lr>", proxy.address()),
-        String::from("<sip:second.example;lr>"),
-    ];
+    let path = [format!("<sip:{};lr>", proxy.address()), String::from("<sip:second.example;lr>")];
     let (sink, mut events) = events();
     let mut spec = spec(Flow::udp(us.address, proxy.address()), Some(sdp(1)));
     spec.route = path.to_vec();
@@ -394,9 +382,7 @@ async fn lost_call_is_ended_from_another_address_by_the_same_bye() {
 
     let sent_by = dialog.flow.local;
     dialog.flow.local = other.address;
-    let ends = other
-        .endpoint
-        .end_moved_dialog((dialog, sent_by), 2, 41, None);
+    let ends = other.endpoint.end_moved_dialog((dialog, sent_by), 2, 41, None);
     let answers = async {
         loop {
             let (bye, from) = phone.request("BYE").await;
@@ -475,10 +461,7 @@ async fn a_description_in_one_part_of_a_body_is_taken() {
              --x\r\nContent-Type: application/isup\r\n\
              Content-Disposition: signal;handling={handling}\r\n\r\n01\r\n--x--\r\n"
         );
-        let extra = format!(
-            "c: multipart/mixed;boundary=x\r\nl: {}\r\n\r\n{body}",
-            body.len()
-        );
+        let extra = format!("c: multipart/mixed;boundary=x\r\nl: {}\r\n\r\n{body}", body.len());
         let invite = script.text("INVITE", 1, handling, "", &extra);
         script.send(invite, us.address).await;
         if taken {

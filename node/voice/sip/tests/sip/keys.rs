@@ -97,11 +97,7 @@ async fn take(us: &Side, phone: &Script, loss: &mut Loss) -> Vec<String> {
         }
         let number = request.headers.cseq().unwrap().number;
         let is_repeated = answered.contains(&number);
-        let status = if is_repeated || number > last {
-            200
-        } else {
-            500
-        };
+        let status = if is_repeated || number > last { 200 } else { 500 };
         if !is_repeated && status == 200 {
             last = number;
             keys.push(String::from_utf8(request.body.to_vec()).unwrap());
@@ -129,10 +125,7 @@ async fn each_arrives_once(count: usize) {
         let keys = bodies(number);
         press(&us, &phone, &tag, &keys, &mut loss).await;
         for key in &keys {
-            let expected = LegEvent::Info {
-                content_type: KIND.to_owned(),
-                body: key.clone().into(),
-            };
+            let expected = LegEvent::Info { content_type: KIND.to_owned(), body: key.clone().into() };
             assert_eq!(events.next().await, expected);
         }
         assert_eq!(events.try_next(), None, "none counts twice");

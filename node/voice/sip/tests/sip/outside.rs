@@ -19,11 +19,7 @@ async fn via_and_contact_name_the_router_only_outside() {
             ports: BTreeMap::from([(LOOPBACK, 5_061)]),
             others: BTreeMap::new(),
         }));
-        let known = if is_outside {
-            "203.0.113.5:5061".to_owned()
-        } else {
-            us.address.to_string()
-        };
+        let known = if is_outside { "203.0.113.5:5061".to_owned() } else { us.address.to_string() };
         let contact = format!("<sip:{known}>");
 
         let (leg, mut events) = us.call(script.address(), Some(SDP.to_owned()));

@@ -18,28 +18,19 @@ async fn requests_of_a_caller_in_takeover_are_ignored() {
     script.send(&invite, us.address).await;
     script.send(&cancel, us.address).await;
     // The answer to this OPTIONS shows that both were received.
-    script
-        .send(script.text("OPTIONS", 1, "b", "", END), us.address)
-        .await;
+    script.send(script.text("OPTIONS", 1, "b", "", END), us.address).await;
     let (first, _) = script.next().await;
     let Message::Response(first) = first else {
         panic!("nobody asks anything");
     };
     assert_eq!(first.headers.cseq().unwrap().method, Method::Options);
-    crate::common::AWAITED
-        .lock()
-        .unwrap()
-        .retain(|one| *one != call_id);
+    crate::common::AWAITED.lock().unwrap().retain(|one| *one != call_id);
     let (sink, mut events) = events();
     let flow = Flow::udp(us.address, script.address());
     let token = next_token();
     let leg = us
         .endpoint
-        .restore_invite(
-            RestoredInvite::parse(invite.as_bytes(), flow).expect("an INVITE"),
-            (token, 2),
-            sink,
-        )
+        .restore_invite(RestoredInvite::parse(invite.as_bytes(), flow).expect("an INVITE"), (token, 2), sink)
         .unwrap();
     script.send(&invite, us.address).await;
     script.send(&cancel, us.address).await;
@@ -88,19 +79,11 @@ async fn ack_for_the_old_owners_answer_does_not_end_the_call() {
     let (sink, mut events) = events();
     let leg = us
         .endpoint
-        .restore_invite(
-            RestoredInvite::parse(invite.as_bytes(), flow).expect("an INVITE"),
-            (token, 2),
-            sink,
-        )
+        .restore_invite(RestoredInvite::parse(invite.as_bytes(), flow).expect("an INVITE"), (token, 2), sink)
         .unwrap();
     // Some phones acknowledge a 2xx with the branch of the INVITE.
-    script
-        .send(script.text("ACK", 1, "a", &tag, END), us.address)
-        .await;
-    script
-        .send(script.text("OPTIONS", 1, "b", "", END), us.address)
-        .await;
+    script.send(script.text("ACK", 1, "a", &tag, END), us.address).await;
+    script.send(script.text("OPTIONS", 1, "b", "", END), us.address).await;
     script.response("OPTIONS", 200).await;
     leg.answer(sdp(2)).unwrap();
     script.response("INVITE", 200).await;
@@ -129,10 +112,7 @@ async fn bye_is_answered_after_commit_or_a_long_wait() {
         let bye = script.text("BYE", 2, "c", tag, END);
         us.endpoint.set_quiet(is_quiet);
         script.send(&bye, us.address).await;
-        let ended = LegEvent::Ended {
-            by: LegEndedBy::Peer,
-            q850: None,
-        };
+        let ended = LegEvent::Ended { by: LegEndedBy::Peer, q850: None };
         assert_eq!(events.next().await, ended);
         us.endpoint.set_quiet(false);
         script.send(&bye, us.address).await;

@@ -34,24 +34,9 @@ fn corpus() -> Vec<Vec<u8>> {
 /// Calls every accessor that the exchange uses on accepted messages; none may panic.
 fn touch(message: &Message) {
     let headers = message.headers();
-    let _ = (
-        headers.from(),
-        headers.to(),
-        headers.via(),
-        headers.cseq(),
-        headers.contact_uri(),
-    );
-    let _ = (
-        headers.from_tag(),
-        headers.to_tag(),
-        headers.session_expires(),
-        headers.q850(),
-    );
-    let _ = (
-        headers.retry_after(),
-        headers.expires(),
-        headers.max_forwards(),
-    );
+    let _ = (headers.from(), headers.to(), headers.via(), headers.cseq(), headers.contact_uri());
+    let _ = (headers.from_tag(), headers.to_tag(), headers.session_expires(), headers.q850());
+    let _ = (headers.retry_after(), headers.expires(), headers.max_forwards());
     if let Message::Request(request) = message {
         let _ = request.sdp().map(|text| sdp::parse(&text));
     }
@@ -179,20 +164,13 @@ fn changed_messages_end_nothing_and_leave_nothing() {
 #[test]
 fn agrees_with_another_parser_on_the_corpus() {
     /// Errors that leave the meaning clear, which only we accept.
-    const TOLERATED: &[&str] = &[
-        "Date in another time zone",
-        "two Max-Forwards",
-        "overflow in optional headers",
-    ];
+    const TOLERATED: &[&str] = &["Date in another time zone", "two Max-Forwards", "overflow in optional headers"];
     let limits = sipx_sip::Limits::datagram();
     let mut differ = Vec::new();
     for case in torture::cases() {
         let theirs = sipx_sip::parse_datagram(Bytes::from(case.bytes.clone()), &limits);
-        let theirs = theirs.is_ok_and(|message| {
-            sipx_sip::validate(&message)
-                .iter()
-                .all(sipx_sip::Finding::is_repairable)
-        });
+        let theirs =
+            theirs.is_ok_and(|message| sipx_sip::validate(&message).iter().all(sipx_sip::Finding::is_repairable));
         let ours = parse(&case.bytes).is_ok();
         if theirs != ours && !TOLERATED.contains(&case.name) {
             differ.push((ours, case.name));

@@ -19,10 +19,7 @@ impl Exchange {
     fn new(algorithm: Algorithm) -> Self {
         Self {
             side: side(),
-            challenge: Challenge {
-                realm: "demo.invalid".to_owned(),
-                algorithms: vec![algorithm],
-            },
+            challenge: Challenge { realm: "demo.invalid".to_owned(), algorithms: vec![algorithm] },
             verifier: Verifier::new(),
         }
     }
@@ -33,17 +30,13 @@ impl Exchange {
         };
         let secret = ha1(answer.algorithm, "1001", "demo.invalid", "right");
         let method = request.method.as_str();
-        let verdict = self
-            .verifier
-            .verify(&answer, LOOPBACK, method, &secret, SystemTime::now());
+        let verdict = self.verifier.verify(&answer, LOOPBACK, method, &secret, SystemTime::now());
         verdict == DigestVerdict::Good
     }
 
     fn challenged(&self, mut response: Response) -> Response {
         let now = SystemTime::now();
-        let values = self
-            .challenge
-            .header_values(&self.verifier, LOOPBACK, now, false);
+        let values = self.challenge.header_values(&self.verifier, LOOPBACK, now, false);
         for value in values {
             response.headers.push(HeaderName::WwwAuthenticate, value);
         }
@@ -51,19 +44,13 @@ impl Exchange {
     }
 
     async fn serve(&self) -> ! {
-        let bounds = ExpiryBounds {
-            min_s: 10,
-            max_s: 600,
-            default_s: 300,
-        };
+        let bounds = ExpiryBounds { min_s: 10, max_s: 600, default_s: 300 };
         let mut legs = Vec::new();
         loop {
             match self.side.seen().await {
                 Seen::Request(incoming) => {
                     let response = if self.admits(incoming.request()) {
-                        let Ok(RegisterRequest::Update(list)) =
-                            parse_register(incoming.request(), bounds)
-                        else {
+                        let Ok(RegisterRequest::Update(list)) = parse_register(incoming.request(), bounds) else {
                             panic!("an update");
                         };
                         let listed = list.iter().map(|binding| (binding, binding.expires_s));

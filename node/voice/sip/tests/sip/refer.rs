@@ -41,11 +41,7 @@ async fn accepted_refer_is_reported_on_to_its_end() {
     let refer = phone.text("REFER", 2, "r", &tag, &to("<sip:1003@demo.invalid>"));
     phone.send(&refer, exchange.address).await;
     match events.next().await {
-        LegEvent::Referred {
-            request: 2,
-            to,
-            replaces: None,
-        } => assert_eq!(to.user.as_deref(), Some("1003")),
+        LegEvent::Referred { request: 2, to, replaces: None } => assert_eq!(to.user.as_deref(), Some("1003")),
         other => panic!("{other:?}"),
     }
     leg.notify_refer(2, 100).unwrap();
@@ -64,10 +60,7 @@ async fn accepted_refer_is_reported_on_to_its_end() {
     let refer = phone.text("REFER", 3, "s", &tag, &to("sip:1004@demo.invalid"));
     phone.send(&refer, exchange.address).await;
     let again = events.next().await;
-    assert!(
-        matches!(again, LegEvent::Referred { request: 3, .. }),
-        "{again:?}"
-    );
+    assert!(matches!(again, LegEvent::Referred { request: 3, .. }), "{again:?}");
 }
 
 #[tokio::test]
@@ -100,10 +93,7 @@ async fn phone_without_reports_learns_the_failure_from_the_answer() {
         let refer = phone.text("REFER", cseq, &format!("r{cseq}"), &tag, &headers);
         phone.send(&refer, exchange.address).await;
         let referred = events.next().await;
-        assert!(
-            matches!(referred, LegEvent::Referred { .. }),
-            "{referred:?}"
-        );
+        assert!(matches!(referred, LegEvent::Referred { .. }), "{referred:?}");
         leg.notify_refer(cseq, outcome).unwrap();
         phone.response("REFER", answer).await;
     }
@@ -122,11 +112,7 @@ async fn refer_names_the_dialog_with_the_third_party() {
     let refer = phone.text("REFER", 2, "r", &tag, &to(address));
     phone.send(&refer, exchange.address).await;
     let referred = events.next().await;
-    let LegEvent::Referred {
-        replaces: Some(dialog),
-        ..
-    } = referred
-    else {
+    let LegEvent::Referred { replaces: Some(dialog), .. } = referred else {
         panic!("{referred:?}");
     };
     let parts = (&*dialog.call_id, &*dialog.to_tag, &*dialog.from_tag);
@@ -140,12 +126,7 @@ async fn refers_that_cannot_be_served_are_refused_at_once() {
     let replaces = "<sip:1003@demo.invalid?Replaces=a%40b%3Bto-tag%3D1>";
     let twice = format!("Refer-To: <sip:1@h>\r\n{}", to("<sip:2@h>"));
     let mut cseq = 2;
-    for (headers, status) in [
-        (to(replaces), 400),
-        (END.to_owned(), 400),
-        (to("1003"), 400),
-        (twice, 400),
-    ] {
+    for (headers, status) in [(to(replaces), 400), (END.to_owned(), 400), (to("1003"), 400), (twice, 400)] {
         let refer = phone.text("REFER", cseq, &format!("r{cseq}"), &tag, &headers);
         phone.send(&refer, exchange.address).await;
         phone.response("REFER", status).await;
@@ -157,20 +138,12 @@ async fn refers_that_cannot_be_served_are_refused_at_once() {
     phone.response("REFER", 481).await;
     assert!(events.try_next().is_none());
     // One that is unanswered when the leg ends is answered with that.
-    let refer = phone.text(
-        "REFER",
-        cseq + 1,
-        "last",
-        &tag,
-        &to("<sip:1003@demo.invalid>"),
-    );
+    let refer = phone.text("REFER", cseq + 1, "last", &tag, &to("<sip:1003@demo.invalid>"));
     phone.send(&refer, exchange.address).await;
     events.next().await;
     leg.bye(None).unwrap();
     let (bye, from) = phone.request("BYE").await;
-    phone
-        .send(response_to(&bye, 200, "", None).to_bytes(), from)
-        .await;
+    phone.send(response_to(&bye, 200, "", None).to_bytes(), from).await;
     phone.response("REFER", 481).await;
 }
 
@@ -187,9 +160,7 @@ async fn phone_that_knows_no_reports_keeps_its_call() {
     phone.send(unknown.to_bytes(), from).await;
     leg.send_options().unwrap();
     let (options, from) = phone.request("OPTIONS").await;
-    phone
-        .send(response_to(&options, 200, "", None).to_bytes(), from)
-        .await;
+    phone.send(response_to(&options, 200, "", None).to_bytes(), from).await;
     assert_eq!(events.next().await, LegEvent::Replied { status: 200 });
 }
 

@@ -30,9 +30,7 @@ fn rack(response: &Response) -> String {
 /// Reads on for a while, and returns the statuses that came for the INVITE.
 async fn statuses(script: &Script, us: &Side) -> Vec<u16> {
     tokio::time::sleep(Duration::from_millis(200)).await;
-    script
-        .send(script.text("OPTIONS", 99, "last", "", END), us.address)
-        .await;
+    script.send(script.text("OPTIONS", 99, "last", "", END), us.address).await;
     let mut statuses = Vec::new();
     loop {
         let (Message::Response(response), _) = script.next().await else {
@@ -59,9 +57,7 @@ async fn required_180_is_repeated_until_its_prack() {
     script.send(wrong, us.address).await;
     script.response("PRACK", 481).await;
     let right = format!("{}{END}", rack(&ringing));
-    script
-        .send(script.text("PRACK", 3, "c", tag, &right), us.address)
-        .await;
+    script.send(script.text("PRACK", 3, "c", tag, &right), us.address).await;
     script.response("PRACK", 200).await;
     assert!(statuses(&script, &us).await.is_empty());
     leg.answer(sdp(2)).unwrap();
@@ -82,14 +78,10 @@ async fn answer_waits_for_the_prack_of_our_sdp() {
     assert!(before.iter().all(|status| *status == 183), "{before:?}");
     let tag = early.headers.to_tag().unwrap();
     let prack = format!("{}{END}", rack(&early));
-    script
-        .send(script.text("PRACK", 2, "b", tag, &prack), us.address)
-        .await;
+    script.send(script.text("PRACK", 2, "b", tag, &prack), us.address).await;
     let answer = script.response("INVITE", 200).await;
     assert_eq!(answer.sdp(), None, "the caller has it already");
-    script
-        .send(script.text("ACK", 1, "c", tag, END), us.address)
-        .await;
+    script.send(script.text("ACK", 1, "c", tag, END), us.address).await;
     assert_eq!(events.next().await, LegEvent::Acked { sdp: None });
     assert_eq!(leg.dialog().unwrap().local_sdp, Some(sdp(2)));
 }
@@ -126,9 +118,7 @@ async fn hurried_answer_waits_five_seconds_for_a_prack() {
 async fn late_offer_is_answered_in_the_prack() {
     let (us, script) = (side(), Script::new().await);
     let text = format!("Require: 100rel\r\n{END}");
-    script
-        .send(script.text("INVITE", 1, "a", "", &text), us.address)
-        .await;
+    script.send(script.text("INVITE", 1, "a", "", &text), us.address).await;
     let (leg, mut events) = us.incoming().await;
     assert!(leg.needs_offer());
     leg.ring(180, None).unwrap();
@@ -139,15 +129,11 @@ async fn late_offer_is_answered_in_the_prack() {
     assert_eq!(ringing.sdp(), Some(sdp(5)));
     let tag = ringing.headers.to_tag().unwrap();
     let prack = described(&rack(&ringing), 6);
-    script
-        .send(script.text("PRACK", 2, "b", tag, &prack), us.address)
-        .await;
+    script.send(script.text("PRACK", 2, "b", tag, &prack), us.address).await;
     script.response("PRACK", 200).await;
     leg.answer(sdp(5)).unwrap();
     assert_eq!(script.response("INVITE", 200).await.sdp(), None);
-    script
-        .send(script.text("ACK", 1, "c", tag, END), us.address)
-        .await;
+    script.send(script.text("ACK", 1, "c", tag, END), us.address).await;
     let answer = Some(sdp(6));
     assert_eq!(events.next().await, LegEvent::Acked { sdp: answer });
 }
@@ -161,9 +147,7 @@ async fn offer_in_a_prack_is_answered_in_its_200() {
     let early = script.response("INVITE", 183).await;
     let tag = early.headers.to_tag().unwrap();
     let prack = described(&rack(&early), 7);
-    script
-        .send(script.text("PRACK", 2, "b", tag, &prack), us.address)
-        .await;
+    script.send(script.text("PRACK", 2, "b", tag, &prack), us.address).await;
     assert_eq!(events.next().await, LegEvent::EarlyOffer { sdp: sdp(7) });
     // Our 200 to the INVITE comes after that answer.
     leg.answer(sdp(2)).unwrap();
@@ -187,18 +171,12 @@ fn early(invite: &Request, script: &Script, (status, tag): (u16, &str), rseq: u3
 /// The next PRACK as tag, RAck and sequence number. It is answered.
 async fn prack(script: &Script, us: &Side) -> (String, String, u32) {
     let (prack, _) = script.request("PRACK").await;
-    script
-        .send(response_to(&prack, 200, "", None).to_bytes(), us.address)
-        .await;
+    script.send(response_to(&prack, 200, "", None).to_bytes(), us.address).await;
     let headers = &prack.headers;
     let tag = headers.to_tag().unwrap();
     assert_eq!(prack.uri.user.as_deref(), Some(tag), "sent to its Contact");
     let rack = headers.get(&HeaderName::RAck).unwrap();
-    (
-        tag.to_owned(),
-        rack.to_owned(),
-        headers.cseq().unwrap().number,
-    )
+    (tag.to_owned(), rack.to_owned(), headers.cseq().unwrap().number)
 }
 
 /// An endpoint with the timers of RFC 3261, so that nothing is repeated within a test.
@@ -225,10 +203,7 @@ async fn each_fork_gets_its_pracks_in_order() {
     let eighth = early(&invite, &script, (183, "one"), 8);
     let eighth = eighth.with_body("application/sdp", sdp(2));
     script.send(eighth.to_bytes(), us.address).await;
-    let progress = LegEvent::Progress {
-        status: 183,
-        sdp: Some(sdp(2)),
-    };
+    let progress = LegEvent::Progress { status: 183, sdp: Some(sdp(2)) };
     assert_eq!(events.next().await, progress);
     assert_eq!(prack(&script, &us).await, told("one", "8 1 INVITE", 3));
     let two = early(&invite, &script, (180, "two"), 1);
@@ -236,10 +211,7 @@ async fn each_fork_gets_its_pracks_in_order() {
     assert_eq!(events.next().await, LegEvent::Ringing);
     assert_eq!(prack(&script, &us).await, told("two", "1 1 INVITE", 2));
     let answer = response_to(&invite, 200, "", Some("one"))
-        .with_header(
-            HeaderName::Contact,
-            format!("<sip:one@{}>", script.address()),
-        )
+        .with_header(HeaderName::Contact, format!("<sip:one@{}>", script.address()))
         .with_body("application/sdp", sdp(3));
     script.send(answer.to_bytes(), us.address).await;
     match events.next().await {
@@ -318,9 +290,6 @@ async fn continued_invite_keeps_its_cseq_and_later_requests_jump() {
         assert_eq!(ack.headers.cseq().unwrap().number, 1);
         leg.reinvite(Some(sdp(2))).unwrap();
         let (reinvite, _) = script.request("INVITE").await;
-        assert_eq!(
-            reinvite.headers.cseq().unwrap().number,
-            300_001 + u32::from(is_reliable)
-        );
+        assert_eq!(reinvite.headers.cseq().unwrap().number, 300_001 + u32::from(is_reliable));
     }
 }

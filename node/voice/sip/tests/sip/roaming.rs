@@ -22,18 +22,11 @@ impl Call {
         let (leg, events, ok) = up(&us, &phone, headers).await;
         ROAMING.lock().unwrap().push(leg.token());
         let tag = ok.headers.to_tag().unwrap().to_owned();
-        Self {
-            us,
-            phone,
-            leg,
-            events,
-            tag,
-        }
+        Self { us, phone, leg, events, tag }
     }
 
     fn request(&self, method: &str, cseq: u32) -> String {
-        self.phone
-            .text(method, cseq, &format!("m{cseq}"), &self.tag, END)
+        self.phone.text(method, cseq, &format!("m{cseq}"), &self.tag, END)
     }
 
     /// Delivers a request as if another node had received it. True if the dialog follows.
@@ -52,19 +45,10 @@ async fn other_host() -> Script {
 #[tokio::test]
 async fn new_host_needs_a_target_refresh_and_new_port_any_request() {
     let (host, port) = (other_host().await, Script::new().await);
-    for (method, refreshes) in [
-        ("INVITE", true),
-        ("UPDATE", true),
-        ("INFO", false),
-        ("OPTIONS", false),
-    ] {
+    for (method, refreshes) in [("INVITE", true), ("UPDATE", true), ("INFO", false), ("OPTIONS", false)] {
         for (source, follows) in [(&host, refreshes), (&port, true)] {
             let call = Call::new("").await;
-            assert_eq!(
-                call.follows(&call.request(method, 2), Protocol::Udp, source),
-                follows,
-                "{method}"
-            );
+            assert_eq!(call.follows(&call.request(method, 2), Protocol::Udp, source), follows, "{method}");
         }
     }
 }
@@ -83,23 +67,15 @@ async fn stray_and_replayed_requests_move_nothing() {
     ] {
         assert!(!call.follows(&request, Protocol::Udp, &stray), "{request}");
     }
-    let names_another_host = call
-        .request("UPDATE", 9)
-        .replace("script@127.0.0.1", "script@127.0.0.2");
+    let names_another_host = call.request("UPDATE", 9).replace("script@127.0.0.1", "script@127.0.0.2");
     assert!(call.follows(&names_another_host, Protocol::Udp, &call.phone));
 }
 
 #[tokio::test]
 async fn unauthenticated_peers_and_proxies_keep_their_address() {
     let (guest, other) = (Call::new("").await, other_host().await);
-    ROAMING
-        .lock()
-        .unwrap()
-        .retain(|token| *token != guest.leg.token());
-    for call in [
-        guest,
-        Call::new("Record-Route: <sip:127.0.0.1;lr>\r\n").await,
-    ] {
+    ROAMING.lock().unwrap().retain(|token| *token != guest.leg.token());
+    for call in [guest, Call::new("Record-Route: <sip:127.0.0.1;lr>\r\n").await] {
         assert!(!call.follows(&call.request("UPDATE", 2), Protocol::Udp, &other));
     }
 }
@@ -116,14 +92,8 @@ async fn transport_changes_with_the_contact_but_never_downgrades() {
         (6, Protocol::Tcp, ";transport=tcp", false),
         (7, Protocol::Udp, "", false),
     ] {
-        let request = call
-            .request("UPDATE", cseq)
-            .replace(&contact, &format!("{contact}{parameter}"));
-        assert_eq!(
-            call.follows(&request, protocol, &call.phone),
-            follows,
-            "{request}"
-        );
+        let request = call.request("UPDATE", cseq).replace(&contact, &format!("{contact}{parameter}"));
+        assert_eq!(call.follows(&request, protocol, &call.phone), follows, "{request}");
     }
 }
 
@@ -135,8 +105,7 @@ async fn unanswered_probe_is_resent_to_the_new_address() {
     new.send(call.request("UPDATE", 2), call.us.address).await;
     let (resent, from) = new.request("OPTIONS").await;
     assert_eq!(resent.headers.cseq(), lost.headers.cseq());
-    new.send(response_to(&resent, 200, "", None).to_bytes(), from)
-        .await;
+    new.send(response_to(&resent, 200, "", None).to_bytes(), from).await;
     assert_eq!(call.events.next().await, LegEvent::Moved);
     assert_eq!(call.events.next().await, LegEvent::Replied { status: 200 });
 }

@@ -60,11 +60,7 @@ fn trusting(certificate: &CertificateDer<'static>) -> RootCertStore {
 struct OwnKey(Arc<CertifiedKey>, Option<Vec<u8>>);
 
 impl ResolvesClientCert for OwnKey {
-    fn resolve(
-        &self,
-        authorities: &[&[u8]],
-        _schemes: &[SignatureScheme],
-    ) -> Option<Arc<CertifiedKey>> {
+    fn resolve(&self, authorities: &[&[u8]], _schemes: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
         let own = self.1.as_deref();
         let is_shown = own.is_none_or(|own| authorities.contains(&own));
         is_shown.then(|| Arc::clone(&self.0))
@@ -123,33 +119,16 @@ fn exchange(server: Option<TlsServer>, adjust: impl FnOnce(&mut EndpointConfig))
     let (sender, seen) = unbounded_channel();
     let (certificate, key) = certificate();
     let shown = Arc::new(Shown(Mutex::new(key)));
-    let judge = Arc::new(Judge {
-        queue: Queue(sender, false),
-        server,
-        clients: Mutex::default(),
-        proved: Mutex::default(),
-    });
+    let judge =
+        Arc::new(Judge { queue: Queue(sender, false), server, clients: Mutex::default(), proved: Mutex::default() });
     let mut config = EndpointConfig::new(crate::common::KEY);
     config.intervals = crate::common::intervals();
     config.certificate = Some(Arc::clone(&shown) as Arc<dyn ResolvesServerCert>);
     adjust(&mut config);
     let endpoint = Endpoint::start(config, Arc::clone(&judge) as Arc<dyn Handler>);
-    let ports = Ports {
-        udp: 0,
-        tcp: Some(0),
-        tls: Some(0),
-        ws: Some(0),
-        wss: Some(0),
-    };
+    let ports = Ports { udp: 0, tcp: Some(0), tls: Some(0), ws: Some(0), wss: Some(0) };
     let bound = endpoint.bind_ports(LOOPBACK, &ports).unwrap();
-    Exchange {
-        endpoint,
-        bound,
-        shown,
-        certificate,
-        seen,
-        judge,
-    }
+    Exchange { endpoint, bound, shown, certificate, seen, judge }
 }
 
 impl Exchange {
@@ -182,10 +161,7 @@ async fn until(what: &str, mut is_so: impl FnMut() -> bool) {
     timeout(PATIENCE, looking).await.expect(what);
 }
 
-async fn connect(
-    to: SocketAddr,
-    trusted: &CertificateDer<'static>,
-) -> std::io::Result<TlsStream<TcpStream>> {
+async fn connect(to: SocketAddr, trusted: &CertificateDer<'static>) -> std::io::Result<TlsStream<TcpStream>> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
@@ -194,9 +170,7 @@ async fn connect(
         .with_no_client_auth();
     let stream = TcpStream::connect(to).await?;
     let name = ServerName::try_from(NAME).unwrap();
-    TlsConnector::from(Arc::new(config))
-        .connect(name, stream)
-        .await
+    TlsConnector::from(Arc::new(config)).connect(name, stream).await
 }
 
 /// A request of a phone that does not say where it is.
@@ -255,10 +229,7 @@ async fn phone_is_called_over_the_tls_connection_it_opened() {
     assert_eq!((flow.protocol, flow.local), (Protocol::Tls, tls));
     assert!(matches!(next(&mut phone).await, Message::Response(_)));
     for (target, contact) in [
-        (
-            "sip:1001@phone.invalid",
-            format!("<sip:{tls};transport=tls>"),
-        ),
+        ("sip:1001@phone.invalid", format!("<sip:{tls};transport=tls>")),
         ("sips:1001@phone.invalid", format!("<sips:{tls}>")),
     ] {
         let (sink, _events) = events();
@@ -272,10 +243,7 @@ async fn phone_is_called_over_the_tls_connection_it_opened() {
         assert_eq!(own, Some(contact.as_str()));
     }
     drop(phone);
-    until("the connection is gone", || {
-        !us.endpoint.is_flow_alive(&flow)
-    })
-    .await;
+    until("the connection is gone", || !us.endpoint.is_flow_alive(&flow)).await;
     let (sink, mut at_caller) = events();
     let _leg = us.endpoint.invite(spec(flow, Some(sdp(1))), sink).unwrap();
     // Nobody connects to a phone, and the caller need not wait to learn that.
@@ -322,11 +290,7 @@ async fn calls_go_only_to_a_server_that_proves_its_name() {
 }
 
 /// The far end `branch`, with a certificate for this host from this authority.
-fn branch(
-    host: &str,
-    authority: &CertificateDer<'static>,
-    pinned: Vec<CertificateDer<'static>>,
-) -> TlsClient {
+fn branch(host: &str, authority: &CertificateDer<'static>, pinned: Vec<CertificateDer<'static>>) -> TlsClient {
     let name = "branch".to_owned();
     TlsClient::new(name, &[host.to_owned()], trusting(authority), pinned).unwrap()
 }
@@ -372,10 +336,7 @@ async fn far_end_that_connects_is_known_by_its_certificate() {
         let shown = shown.map(|key| OwnKey(Arc::clone(key), None));
         let (_far, flow) = us.called_by(shown).await;
         assert_eq!(us.endpoint.is_peer_verified(&flow, "branch"), has_proved);
-        assert!(
-            !us.endpoint.is_peer_verified(&flow, "town"),
-            "another far end"
-        );
+        assert!(!us.endpoint.is_peer_verified(&flow, "town"), "another far end");
     }
 }
 
@@ -400,9 +361,7 @@ async fn unfinished_handshakes_keep_nobody_out() {
     let us = exchange(None, |config| config.connections_max = 16);
     let tls = us.bound.tls.unwrap();
     let mut junk = TcpStream::connect(tls).await.unwrap();
-    junk.write_all(b"OPTIONS sip:x SIP/2.0\r\n\r\n")
-        .await
-        .unwrap();
+    junk.write_all(b"OPTIONS sip:x SIP/2.0\r\n\r\n").await.unwrap();
     let failed = || us.dropped(DropReason::HandshakeFailed) == 1;
     until("it is counted", failed).await;
     let mut idle = Vec::new();
@@ -473,18 +432,12 @@ async fn address_is_served_while_another_program_has_its_tls_port() {
     us.endpoint.unbind(LOOPBACK).await;
     let other = std::net::TcpListener::bind((LOOPBACK, 0)).unwrap();
     let port = other.local_addr().unwrap();
-    let ports = Ports {
-        tls: Some(port.port()),
-        ..Ports::default()
-    };
+    let ports = Ports { tls: Some(port.port()), ..Ports::default() };
     let bound = us.endpoint.bind_ports(LOOPBACK, &ports).unwrap();
     assert_eq!(bound.tls, None);
     assert_eq!(us.endpoint.conflicting_ports(), [port]);
     drop(other);
-    until("the port is had", || {
-        us.endpoint.conflicting_ports().is_empty()
-    })
-    .await;
+    until("the port is had", || us.endpoint.conflicting_ports().is_empty()).await;
     let mut phone = connect(port, &us.certificate).await.unwrap();
     asks(&mut phone, 1).await;
 }
@@ -505,9 +458,7 @@ where
     if let Some(offered) = offered {
         headers.insert("Sec-WebSocket-Protocol", HeaderValue::from_static(offered));
     }
-    client_async(request, stream)
-        .await
-        .map(|(socket, _)| socket)
+    client_async(request, stream).await.map(|(socket, _)| socket)
 }
 
 async fn heard<S>(socket: &mut WebSocketStream<S>) -> Message
@@ -569,10 +520,7 @@ async fn pages_of_strangers_and_other_subprotocols_are_refused() {
         };
         assert_eq!(status, expected, "{from:?}");
     }
-    until("each is counted", || {
-        us.dropped(DropReason::HandshakeFailed) == 3
-    })
-    .await;
+    until("each is counted", || us.dropped(DropReason::HandshakeFailed) == 3).await;
 }
 
 #[tokio::test]

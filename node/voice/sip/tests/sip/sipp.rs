@@ -37,18 +37,7 @@ async fn sipp_calls_us() {
     let us = side_with(false, |config| config.intervals = Intervals::default());
     let folder = std::env::temp_dir();
     let mut sipp = tokio::process::Command::new("sipp")
-        .args([
-            "-sn",
-            "uac",
-            "-i",
-            "127.0.0.1",
-            "-m",
-            "60",
-            "-r",
-            "60",
-            "-d",
-            "20",
-        ])
+        .args(["-sn", "uac", "-i", "127.0.0.1", "-m", "60", "-r", "60", "-d", "20"])
         .args(["-timeout", "12s", "-timeout_error", "-nostdin"])
         .arg(us.address.to_string())
         .current_dir(folder)
@@ -82,14 +71,7 @@ async fn we_call_sipp() {
     let address = probe.address();
     drop(probe);
     let mut sipp = tokio::process::Command::new("sipp")
-        .args([
-            "-sn",
-            "uas",
-            "-i",
-            "127.0.0.1",
-            "-p",
-            &address.port().to_string(),
-        ])
+        .args(["-sn", "uas", "-i", "127.0.0.1", "-p", &address.port().to_string()])
         .args(["-m", "20", "-timeout", "12s", "-timeout_error", "-nostdin"])
         .current_dir(std::env::temp_dir())
         .stdin(Stdio::null())

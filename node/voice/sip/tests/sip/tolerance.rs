@@ -27,10 +27,7 @@ fn odd_headers_are_tolerated_in_requests_and_responses() {
         ("From: ", "From: \"Jo \"JJ\" <Doe>\" "),
         ("From: ", "From: \"Truncated na "),
         ("Contact: ", "Contact: Doe, Jo@home "),
-        (
-            "192.0.2.9>",
-            "192.0.2.9;;x=a b; >;expires=never;+sip.instance=<urn:x>",
-        ),
+        ("192.0.2.9>", "192.0.2.9;;x=a b; >;expires=never;+sip.instance=<urn:x>"),
         ("<sip:1002@a.example>", "< sip:@a.example >;"),
         ("tag=f", "tag=f;;epid="),
         ("z9hG4bKx", "z9hG4bKx;rport=;"),
@@ -39,26 +36,15 @@ fn odd_headers_are_tolerated_in_requests_and_responses() {
         ("INVITE sip", "\r\nINVITE sip"),
         ("\r\n", "\n"),
     ];
-    for (old, new) in extra
-        .map(|line| ("Subject: x", line))
-        .into_iter()
-        .chain(changed)
-    {
+    for (old, new) in extra.map(|line| ("Subject: x", line)).into_iter().chain(changed) {
         for start in ["INVITE sip:1002@a.example SIP/2.0", "SIP/2.0 200 OK"] {
             let text = format!("{start}\r\n{HEADERS}").replace(old, new) + SDP;
             let message = parse(text.as_bytes()).expect(&text);
             let headers = message.headers();
-            assert_eq!(
-                headers.from().unwrap().uri.to_string(),
-                "sip:1001@a.example",
-                "{text}"
-            );
+            assert_eq!(headers.from().unwrap().uri.to_string(), "sip:1001@a.example", "{text}");
             assert_eq!(headers.from_tag(), Some("f"), "{text}");
             assert_eq!(headers.via().unwrap().branch(), Some("z9hG4bKx"), "{text}");
-            assert_eq!(
-                headers.contact_uri().expect(&text).to_string(),
-                "sip:1001@192.0.2.9"
-            );
+            assert_eq!(headers.contact_uri().expect(&text).to_string(), "sip:1001@192.0.2.9");
             let body = match &message {
                 Message::Request(request) => request.sdp(),
                 Message::Response(response) => response.sdp(),
@@ -74,27 +60,18 @@ fn odd_sdp_lines_leave_the_audio_stream_intact() {
     for (old, new) in [
         ("m=audio", "m=audio 0 RTP/AVP\r\nm=audio"),
         ("m=audio", "m=video x\r\nm=\r\nm=audio"),
-        (
-            "m=audio",
-            "m=application 9 UDP/DTLS/SCTP data\r\na=fmtp:data x\r\nm=audio",
-        ),
+        ("m=audio", "m=application 9 UDP/DTLS/SCTP data\r\na=fmtp:data x\r\nm=audio"),
         ("m=audio 4000 RTP/AVP", "m=AUDIO  4000 rtp/avp"),
         ("v=0\r\n", "\u{feff}v=0\r\n \r\njunk\r\nxx=1\r\n"),
         ("o=- 1 1", "o=My Phone 1 1"),
         ("o=- 1 1 IN IP4 192.0.2.9\r\n", ""),
         ("c=IN IP4", "c=in ipv4"),
         ("101 telephone-event/8000", "101\ttelephone-event"),
-        (
-            "a=ptime",
-            "a=rtpmap:8\r\na=rtpmap:300 x/y\r\na=fmtp:\r\nc=\r\n a=ptime",
-        ),
+        ("a=ptime", "a=rtpmap:8\r\na=rtpmap:300 x/y\r\na=fmtp:\r\nc=\r\n a=ptime"),
         ("20\r\n", "20\r\n\0"),
     ] {
         let parsed = sdp::parse(&SDP.replace(old, new)).expect(new);
         assert_eq!(parsed.audio(), expected.audio(), "{new}");
-        assert!(
-            parsed.media.iter().all(|media| !media.formats.is_empty()),
-            "{new}"
-        );
+        assert!(parsed.media.iter().all(|media| !media.formats.is_empty()), "{new}");
     }
 }

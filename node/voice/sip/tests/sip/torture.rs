@@ -13,18 +13,12 @@ use tokio::sync::mpsc::unbounded_channel;
 #[tokio::test]
 async fn every_message_has_its_expected_outcome() {
     // The address is not bound, so everything sent comes back through the handler.
-    let flow = Flow::udp(
-        "127.0.0.1:5060".parse().unwrap(),
-        "127.0.0.2:5060".parse().unwrap(),
-    );
+    let flow = Flow::udp("127.0.0.1:5060".parse().unwrap(), "127.0.0.2:5060".parse().unwrap());
     let mut wrong = Vec::new();
     for case in torture::cases() {
         let (name, expected) = (case.name, case.outcome);
         let (sender, mut seen) = unbounded_channel();
-        let endpoint = Endpoint::start(
-            EndpointConfig::new(crate::common::KEY),
-            Arc::new(Queue(sender, true)),
-        );
+        let endpoint = Endpoint::start(EndpointConfig::new(crate::common::KEY), Arc::new(Queue(sender, true)));
         endpoint.inject(&case.bytes, flow);
         let dropped = |cause| endpoint.stats().dropped_total(cause) > 0;
         let outcome = match seen.try_recv() {
@@ -38,9 +32,7 @@ async fn every_message_has_its_expected_outcome() {
         };
         if outcome != expected {
             let error = parse(&case.bytes).err();
-            wrong.push(format!(
-                "{name}: {outcome:?}, expected {expected:?}; {error:?}"
-            ));
+            wrong.push(format!("{name}: {outcome:?}, expected {expected:?}; {error:?}"));
         }
         endpoint.shutdown().await;
     }
@@ -49,10 +41,7 @@ async fn every_message_has_its_expected_outcome() {
 
 fn status_of(bytes: &[u8]) -> u16 {
     let text = String::from_utf8_lossy(bytes);
-    text.split(' ')
-        .nth(1)
-        .and_then(|code| code.parse().ok())
-        .unwrap_or(0)
+    text.split(' ').nth(1).and_then(|code| code.parse().ok()).unwrap_or(0)
 }
 
 #[test]
@@ -65,14 +54,8 @@ fn whitespace_and_case_are_read_as_meant() {
     assert_eq!(headers.max_forwards(), Some(42));
     assert_eq!(headers.cseq().unwrap().number, 7);
     let via = headers.via().unwrap();
-    assert_eq!(
-        (via.host.as_str(), via.branch()),
-        ("198.51.100.7", Some("no-cookie"))
-    );
-    assert_eq!(
-        headers.list(&strowger_sip::message::HeaderName::Via).len(),
-        3
-    );
+    assert_eq!((via.host.as_str(), via.branch()), ("198.51.100.7", Some("no-cookie")));
+    assert_eq!(headers.list(&strowger_sip::message::HeaderName::Via).len(), 3);
     assert!(request.body.starts_with(b"v=0") && request.body.ends_with(b"198.51.100.7\r\n"));
 }
 

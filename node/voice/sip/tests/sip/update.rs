@@ -21,9 +21,7 @@ pub async fn up(us: &Side, script: &Script, lines: &str) -> (Leg, Events, Respon
     leg.answer(sdp(2)).unwrap();
     let answer = script.response("INVITE", 200).await;
     let tag = answer.headers.to_tag().unwrap();
-    script
-        .send(script.text("ACK", 1, "b", tag, END), us.address)
-        .await;
+    script.send(script.text("ACK", 1, "b", tag, END), us.address).await;
     assert_eq!(events.next().await, LegEvent::Acked { sdp: None });
     (leg, events, answer)
 }
@@ -43,15 +41,11 @@ async fn early_update_is_accepted_without_offer_only() {
     leg.ring(183, Some(sdp(2))).unwrap();
     let early = script.response("INVITE", 183).await;
     let tag = early.headers.to_tag().unwrap();
-    script
-        .send(script.text("UPDATE", 2, "b", tag, END), us.address)
-        .await;
+    script.send(script.text("UPDATE", 2, "b", tag, END), us.address).await;
     let accepted = script.response("UPDATE", 200).await;
     assert!(accepted.headers.contact_uri().is_some());
     // The 183 with our answer may not have arrived.
-    script
-        .send(script.with_sdp("UPDATE", 3, "c", tag), us.address)
-        .await;
+    script.send(script.with_sdp("UPDATE", 3, "c", tag), us.address).await;
     let refused = script.response("UPDATE", 500).await;
     assert!(refused.headers.retry_after().is_some());
     assert_eq!(events.try_next(), None);
@@ -72,10 +66,7 @@ async fn callee_changes_the_session_once_we_have_its_answer() {
     };
     let early = |rseq: &str| {
         response_to(&invite, 183, "", Some("one"))
-            .with_header(
-                HeaderName::Contact,
-                format!("<sip:one@{}>", script.address()),
-            )
+            .with_header(HeaderName::Contact, format!("<sip:one@{}>", script.address()))
             .with_header(HeaderName::Require, "100rel")
             .with_header(HeaderName::RSeq, rseq)
     };
@@ -89,9 +80,7 @@ async fn callee_changes_the_session_once_we_have_its_answer() {
     let described_early = early("2").with_body("application/sdp", sdp(2));
     script.send(described_early.to_bytes(), us.address).await;
     events.next().await;
-    script
-        .send(within("UPDATE", 3, &described("", 4)), us.address)
-        .await;
+    script.send(within("UPDATE", 3, &described("", 4)), us.address).await;
     assert_eq!(events.next().await, LegEvent::EarlyOffer { sdp: sdp(4) });
     leg.accept_reinvite(Some(sdp(5))).unwrap();
     assert_eq!(script.response("UPDATE", 200).await.sdp(), Some(sdp(5)));
@@ -149,14 +138,9 @@ async fn refusal_after_the_end_brings_no_new_refresh() {
 async fn telling_a_name_makes_no_phone_owe_a_refresh() {
     for (refresher, expected) in [("uac", None), ("uas", Some(true))] {
         let (us, script) = (side(), Script::new().await);
-        let timer = format!(
-            "Supported: timer\r\nAllow: UPDATE\r\nSession-Expires: 90;refresher={refresher}\r\n"
-        );
+        let timer = format!("Supported: timer\r\nAllow: UPDATE\r\nSession-Expires: 90;refresher={refresher}\r\n");
         let (leg, _events, _) = up(&us, &script, &timer).await;
-        leg.set_connected_identity(vec![(
-            HeaderName::PAssertedIdentity,
-            "<sip:1@h>".to_owned(),
-        )]);
+        leg.set_connected_identity(vec![(HeaderName::PAssertedIdentity, "<sip:1@h>".to_owned())]);
         let (update, _) = script.request("UPDATE").await;
         // This answer leaves the session timer out.
         answer(&us, &script, &update, 200).await;
@@ -177,10 +161,7 @@ async fn name_is_told_after_the_answer_to_an_offer() {
     script.send(offer, us.address).await;
     let offer = Some(sdp(3));
     assert_eq!(events.next().await, LegEvent::Reinvited { sdp: offer });
-    leg.set_connected_identity(vec![(
-        HeaderName::PAssertedIdentity,
-        "<sip:1@h>".to_owned(),
-    )]);
+    leg.set_connected_identity(vec![(HeaderName::PAssertedIdentity, "<sip:1@h>".to_owned())]);
     leg.accept_reinvite(Some(sdp(4))).unwrap();
     assert_eq!(script.response("UPDATE", 200).await.sdp(), Some(sdp(4)));
     let (update, _) = script.request("UPDATE").await;
@@ -218,9 +199,7 @@ async fn peer_is_told_with_whom_it_is_connected() {
                 // It is not told again before its ACK, as another exchange is open until then.
                 leg.set_connected_identity(identity("<sip:1003@h>"));
                 let tag = response.headers.to_tag().unwrap();
-                script
-                    .send(script.text("ACK", 1, "b", tag, END), us.address)
-                    .await;
+                script.send(script.text("ACK", 1, "b", tag, END), us.address).await;
             }
         }
         assert_eq!(events.next().await, LegEvent::Acked { sdp: None });

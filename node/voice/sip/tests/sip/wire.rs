@@ -1,8 +1,6 @@
 //! A scripted peer against one endpoint: lost messages, forks, order, streams.
 
-use crate::common::{
-    END, Events, SDP, Script, Seen, Side, events, next_token, sdp, side, side_with, spec,
-};
+use crate::common::{END, Events, SDP, Script, Seen, Side, events, next_token, sdp, side, side_with, spec};
 use strowger_sip::leg::{Leg, LegEndedBy, LegEvent};
 use strowger_sip::message::{HeaderName, Message, Request, Response, parse, response_to};
 use strowger_sip::stats::DropReason;
@@ -14,10 +12,7 @@ use tokio::net::TcpStream;
 /// The script's 200 to an INVITE.
 fn ok(invite: &Request, script: &Script, tag: &str) -> Response {
     response_to(invite, 200, "", Some(tag))
-        .with_header(
-            HeaderName::Contact,
-            format!("<sip:{tag}@{}>", script.address()),
-        )
+        .with_header(HeaderName::Contact, format!("<sip:{tag}@{}>", script.address()))
         .with_body("application/sdp", sdp(2))
 }
 
@@ -45,20 +40,14 @@ async fn further_forks_are_acknowledged_and_ended() {
     let (us, script) = (side(), Script::new().await);
     let (leg, mut events) = us.call(script.address(), Some(SDP.to_owned()));
     let (invite, _) = script.request("INVITE").await;
-    script
-        .send(ok(&invite, &script, "one").to_bytes(), us.address)
-        .await;
+    script.send(ok(&invite, &script, "one").to_bytes(), us.address).await;
     assert!(matches!(events.next().await, LegEvent::Answered { .. }));
-    script
-        .send(ok(&invite, &script, "two").to_bytes(), us.address)
-        .await;
+    script.send(ok(&invite, &script, "two").to_bytes(), us.address).await;
     let (ack, _) = script.request("ACK").await;
     assert_eq!(ack.headers.to_tag(), Some("two"));
     let (bye, _) = script.request("BYE").await;
     assert_eq!(bye.headers.to_tag(), Some("two"));
-    script
-        .send(response_to(&bye, 200, "", None).to_bytes(), us.address)
-        .await;
+    script.send(response_to(&bye, 200, "", None).to_bytes(), us.address).await;
     leg.ack(None).unwrap();
     let (ack, _) = script.request("ACK").await;
     assert_eq!(ack.headers.to_tag(), Some("one"));
@@ -70,25 +59,15 @@ async fn a_200_that_crosses_the_cancel_is_acknowledged_and_ended() {
     let (us, script) = (side(), Script::new().await);
     let (leg, mut events) = us.call(script.address(), Some(SDP.to_owned()));
     let (invite, _) = script.request("INVITE").await;
-    script
-        .send(
-            response_to(&invite, 180, "", Some("one")).to_bytes(),
-            us.address,
-        )
-        .await;
+    script.send(response_to(&invite, 180, "", Some("one")).to_bytes(), us.address).await;
     assert_eq!(events.next().await, LegEvent::Ringing);
     leg.cancel().unwrap();
     let (cancel, _) = script.request("CANCEL").await;
     assert_eq!(cancel.headers.via(), invite.headers.via());
-    script
-        .send(ok(&invite, &script, "one").to_bytes(), us.address)
-        .await;
+    script.send(ok(&invite, &script, "one").to_bytes(), us.address).await;
     script.request("ACK").await;
     script.request("BYE").await;
-    assert!(matches!(
-        events.next().await,
-        LegEvent::Failed { status: 487, .. }
-    ));
+    assert!(matches!(events.next().await, LegEvent::Failed { status: 487, .. }));
     assert_eq!(events.try_next(), None);
 }
 
@@ -98,10 +77,7 @@ async fn owner_ends_a_200_that_crossed_the_cancel() {
     for ends in [true, false] {
         let script = Script::new().await;
         let (sink, mut events) = events();
-        let mut spec = spec(
-            Flow::udp(us.address, script.address()),
-            Some(SDP.to_owned()),
-        );
+        let mut spec = spec(Flow::udp(us.address, script.address()), Some(SDP.to_owned()));
         spec.keeps_crossed = true;
         let leg = us.endpoint.invite(spec, sink).unwrap();
         let (invite, _) = script.request("INVITE").await;
@@ -136,9 +112,7 @@ async fn owner_ends_a_200_that_crossed_the_cancel() {
 #[tokio::test]
 async fn our_200_is_repeated_and_without_ack_the_leg_ends() {
     let (us, script) = (side(), Script::new().await);
-    script
-        .send(script.with_sdp("INVITE", 1, "a", ""), us.address)
-        .await;
+    script.send(script.with_sdp("INVITE", 1, "a", ""), us.address).await;
     let (leg, mut events) = us.incoming().await;
     leg.answer(sdp(2)).unwrap();
     for _ in 0..3 {
@@ -146,17 +120,9 @@ async fn our_200_is_repeated_and_without_ack_the_leg_ends() {
     }
     assert_eq!(events.next().await, LegEvent::AckTimeout);
     let (bye, _) = script.request("BYE").await;
-    script
-        .send(response_to(&bye, 200, "", None).to_bytes(), us.address)
-        .await;
+    script.send(response_to(&bye, 200, "", None).to_bytes(), us.address).await;
     let by = LegEndedBy::Lost;
-    assert_eq!(
-        events.next().await,
-        LegEvent::Ended {
-            by,
-            q850: Some(102)
-        }
-    );
+    assert_eq!(events.next().await, LegEvent::Ended { by, q850: Some(102) });
 }
 
 #[tokio::test]
@@ -209,17 +175,13 @@ async fn update_may_cross_our_answer_and_stands_for_no_ack() {
 #[tokio::test]
 async fn a_bye_on_command_waits_for_the_ack() {
     let (us, script) = (side(), Script::new().await);
-    script
-        .send(script.with_sdp("INVITE", 1, "a", ""), us.address)
-        .await;
+    script.send(script.with_sdp("INVITE", 1, "a", ""), us.address).await;
     let (leg, mut events) = us.incoming().await;
     leg.answer(sdp(2)).unwrap();
     leg.bye(None).unwrap();
     let answer = script.response("INVITE", 200).await;
     let tag = answer.headers.to_tag().unwrap();
-    script
-        .send(script.text("ACK", 1, "b", tag, END), us.address)
-        .await;
+    script.send(script.text("ACK", 1, "b", tag, END), us.address).await;
     assert_eq!(events.next().await, LegEvent::Acked { sdp: None });
     script.request("BYE").await;
 }
@@ -237,27 +199,14 @@ async fn retransmitted_requests_are_absorbed_and_old_ones_refused() {
     leg.answer(sdp(2)).unwrap();
     let answer = script.response("INVITE", 200).await;
     let tag = answer.headers.to_tag().unwrap();
-    script
-        .send(script.text("ACK", 5, "b", tag, END), us.address)
-        .await;
+    script.send(script.text("ACK", 5, "b", tag, END), us.address).await;
     assert_eq!(events.next().await, LegEvent::Acked { sdp: None });
-    script
-        .send(script.text("INFO", 4, "c", tag, END), us.address)
-        .await;
+    script.send(script.text("INFO", 4, "c", tag, END), us.address).await;
     script.response("INFO", 500).await;
-    let bye = script.text(
-        "BYE",
-        6,
-        "d",
-        tag,
-        "Reason: Q.850;cause=16\r\nContent-Length: 0\r\n\r\n",
-    );
+    let bye = script.text("BYE", 6, "d", tag, "Reason: Q.850;cause=16\r\nContent-Length: 0\r\n\r\n");
     script.send(&bye, us.address).await;
     script.response("BYE", 200).await;
-    let ended = LegEvent::Ended {
-        by: LegEndedBy::Peer,
-        q850: Some(16),
-    };
+    let ended = LegEvent::Ended { by: LegEndedBy::Peer, q850: Some(16) };
     assert_eq!(events.next().await, ended);
     script.send(&bye, us.address).await;
     script.response("BYE", 200).await;
@@ -267,28 +216,18 @@ async fn retransmitted_requests_are_absorbed_and_old_ones_refused() {
 #[tokio::test]
 async fn unknown_dialogs_and_merged_requests_are_refused() {
     let (us, script) = (side(), Script::new().await);
-    script
-        .send(script.text("BYE", 1, "a", "nobody", END), us.address)
-        .await;
+    script.send(script.text("BYE", 1, "a", "nobody", END), us.address).await;
     script.response("BYE", 481).await;
     let old = us.endpoint.token_key().tag(next_token());
-    script
-        .send(script.text("BYE", 1, "b", &old, END), us.address)
-        .await;
+    script.send(script.text("BYE", 1, "b", &old, END), us.address).await;
     // It names a call that is over.
     script.response("BYE", 200).await;
     assert!(matches!(us.seen().await, Seen::Unrouted(..)));
-    script
-        .send(script.text("CANCEL", 1, "c", "", END), us.address)
-        .await;
+    script.send(script.text("CANCEL", 1, "c", "", END), us.address).await;
     script.response("CANCEL", 481).await;
-    script
-        .send(script.with_sdp("INVITE", 2, "d", ""), us.address)
-        .await;
+    script.send(script.with_sdp("INVITE", 2, "d", ""), us.address).await;
     let _first = us.invite().await;
-    script
-        .send(script.with_sdp("INVITE", 2, "e", ""), us.address)
-        .await;
+    script.send(script.with_sdp("INVITE", 2, "e", ""), us.address).await;
     script.response("INVITE", 482).await;
 }
 
@@ -301,31 +240,19 @@ async fn session_timer_is_agreed_and_update_refreshes_it() {
          Content-Length: {}\r\n\r\n{text}",
         text.len()
     );
-    script
-        .send(script.text("INVITE", 1, "a", "", &extra), us.address)
-        .await;
+    script.send(script.text("INVITE", 1, "a", "", &extra), us.address).await;
     let (leg, mut events) = us.incoming().await;
     leg.answer(sdp(2)).unwrap();
     let answer = script.response("INVITE", 200).await;
-    assert_eq!(
-        answer.headers.get(&HeaderName::SessionExpires),
-        Some("1800;refresher=uac")
-    );
+    assert_eq!(answer.headers.get(&HeaderName::SessionExpires), Some("1800;refresher=uac"));
     let tag = answer.headers.to_tag().unwrap().to_owned();
-    script
-        .send(script.text("ACK", 1, "b", &tag, END), us.address)
-        .await;
+    script.send(script.text("ACK", 1, "b", &tag, END), us.address).await;
     assert_eq!(events.next().await, LegEvent::Acked { sdp: None });
     let extra = "Supported: timer\r\nSession-Expires: 1800;refresher=uac\r\n\
          Content-Length: 0\r\n\r\n";
-    script
-        .send(script.text("UPDATE", 2, "c", &tag, extra), us.address)
-        .await;
+    script.send(script.text("UPDATE", 2, "c", &tag, extra), us.address).await;
     let refreshed = script.response("UPDATE", 200).await;
-    assert_eq!(
-        refreshed.headers.get(&HeaderName::SessionExpires),
-        Some("1800;refresher=uac")
-    );
+    assert_eq!(refreshed.headers.get(&HeaderName::SessionExpires), Some("1800;refresher=uac"));
     let timer = leg.dialog().unwrap().session.unwrap();
     assert_eq!((timer.interval_s, timer.we_refresh), (1800, false));
     assert_eq!(events.try_next(), None);
@@ -340,9 +267,7 @@ fn patient() -> Side {
 async fn reinvited(us: &Side, script: &Script) -> (Leg, Events, Request) {
     let (leg, mut events) = us.call(script.address(), Some(SDP.to_owned()));
     let (invite, _) = script.request("INVITE").await;
-    script
-        .send(ok(&invite, script, "one").to_bytes(), us.address)
-        .await;
+    script.send(ok(&invite, script, "one").to_bytes(), us.address).await;
     assert!(matches!(events.next().await, LegEvent::Answered { .. }));
     leg.ack(None).unwrap();
     leg.reinvite(Some(sdp(2))).unwrap();
@@ -354,9 +279,7 @@ async fn reinvited(us: &Side, script: &Script) -> (Leg, Events, Request) {
 /// Checks that the far end has been sent nothing more: the next message it receives answers its
 /// own request.
 async fn heard_nothing_more(us: &Side, script: &Script) {
-    script
-        .send(script.text("OPTIONS", 9, "last", "", END), us.address)
-        .await;
+    script.send(script.text("OPTIONS", 9, "last", "", END), us.address).await;
     match script.next().await {
         (Message::Response(response), _) => {
             assert_eq!(response.headers.cseq().unwrap().number, 9);
@@ -369,17 +292,9 @@ async fn heard_nothing_more(us: &Side, script: &Script) {
 async fn a_peer_that_is_gone_ends_the_leg_on_481() {
     let (us, script) = (patient(), Script::new().await);
     let (_leg, mut events, again) = reinvited(&us, &script).await;
-    script
-        .send(response_to(&again, 481, "", None).to_bytes(), us.address)
-        .await;
-    assert_eq!(
-        events.next().await,
-        LegEvent::ReinviteFailed { status: 481 }
-    );
-    let ended = LegEvent::Ended {
-        by: LegEndedBy::Peer,
-        q850: None,
-    };
+    script.send(response_to(&again, 481, "", None).to_bytes(), us.address).await;
+    assert_eq!(events.next().await, LegEvent::ReinviteFailed { status: 481 });
+    let ended = LegEvent::Ended { by: LegEndedBy::Peer, q850: None };
     assert_eq!(events.next().await, ended);
     script.request("ACK").await;
     heard_nothing_more(&us, &script).await;
@@ -389,14 +304,8 @@ async fn a_peer_that_is_gone_ends_the_leg_on_481() {
 async fn a_peer_that_never_answers_a_reinvite_has_left() {
     let (us, script) = (side(), Script::new().await);
     let (_leg, mut events, _again) = reinvited(&us, &script).await;
-    assert_eq!(
-        events.next().await,
-        LegEvent::ReinviteFailed { status: 408 }
-    );
-    let ended = LegEvent::Ended {
-        by: LegEndedBy::Lost,
-        q850: None,
-    };
+    assert_eq!(events.next().await, LegEvent::ReinviteFailed { status: 408 });
+    let ended = LegEvent::Ended { by: LegEndedBy::Lost, q850: None };
     assert_eq!(events.next().await, ended);
     script.request("BYE").await;
 }
@@ -418,14 +327,9 @@ async fn a_bye_waits_for_the_answer_to_a_reinvite() {
             heard_nothing_more(&us, &script).await;
         } else {
             let (bye, _) = script.request("BYE").await;
-            script
-                .send(response_to(&bye, 200, "", None).to_bytes(), us.address)
-                .await;
+            script.send(response_to(&bye, 200, "", None).to_bytes(), us.address).await;
         }
-        let ended = LegEvent::Ended {
-            by: LegEndedBy::Us,
-            q850: Some(16),
-        };
+        let ended = LegEvent::Ended { by: LegEndedBy::Us, q850: Some(16) };
         assert_eq!(events.next().await, ended, "after {status}");
     }
 }
@@ -436,16 +340,8 @@ async fn a_bye_does_not_wait_for_a_peer_that_is_silent() {
     let (leg, mut events, _again) = reinvited(&us, &script).await;
     leg.bye(None).unwrap();
     let (bye, _) = script.request("BYE").await;
-    script
-        .send(response_to(&bye, 200, "", None).to_bytes(), us.address)
-        .await;
-    assert!(matches!(
-        events.next().await,
-        LegEvent::Ended {
-            by: LegEndedBy::Us,
-            ..
-        }
-    ));
+    script.send(response_to(&bye, 200, "", None).to_bytes(), us.address).await;
+    assert!(matches!(events.next().await, LegEvent::Ended { by: LegEndedBy::Us, .. }));
 }
 
 #[tokio::test]
@@ -455,9 +351,7 @@ async fn dropped_leg_stops_retransmitting() {
     for tag in ["one", "two"] {
         let (leg, mut events) = us.call(script.address(), Some(SDP.to_owned()));
         let (invite, _) = script.request("INVITE").await;
-        script
-            .send(ok(&invite, &script, tag).to_bytes(), us.address)
-            .await;
+        script.send(ok(&invite, &script, tag).to_bytes(), us.address).await;
         assert!(matches!(events.next().await, LegEvent::Answered { .. }));
         leg.ack(None).unwrap();
         script.request("ACK").await;
@@ -475,10 +369,7 @@ async fn dropped_leg_stops_retransmitting() {
             false => second += 1,
         }
     }
-    assert!(
-        last_of_first <= 4,
-        "repeated after {last_of_first} of {second}"
-    );
+    assert!(last_of_first <= 4, "repeated after {last_of_first} of {second}");
 }
 
 #[tokio::test]
@@ -491,17 +382,13 @@ async fn requests_follow_loose_and_strict_routes() {
              Content-Length: {}\r\n\r\n{text}",
             text.len()
         );
-        script
-            .send(script.text("INVITE", 1, "a", "", &extra), us.address)
-            .await;
+        script.send(script.text("INVITE", 1, "a", "", &extra), us.address).await;
         let (leg, mut events) = us.incoming().await;
         leg.answer(sdp(2)).unwrap();
         let answer = script.response("INVITE", 200).await;
         assert_eq!(answer.headers.get(&HeaderName::RecordRoute), Some(route));
         let tag = answer.headers.to_tag().unwrap().to_owned();
-        script
-            .send(script.text("ACK", 1, "b", &tag, END), us.address)
-            .await;
+        script.send(script.text("ACK", 1, "b", &tag, END), us.address).await;
         events.next().await;
         leg.bye(None).unwrap();
         let (bye, _) = script.request("BYE").await;
@@ -521,24 +408,13 @@ async fn requests_follow_loose_and_strict_routes() {
 #[tokio::test]
 async fn a_source_beyond_its_rate_is_dropped_and_counted() {
     let us = side_with(false, |config| {
-        config.rate = RateLimits {
-            per_source_rps: 10,
-            trusted: Vec::new(),
-        };
+        config.rate = RateLimits { per_source_rps: 10, trusted: Vec::new() };
     });
     let script = Script::new().await;
     for at in 0..80 {
-        script
-            .send(
-                script.text("OPTIONS", at, &format!("r{at}"), "", END),
-                us.address,
-            )
-            .await;
+        script.send(script.text("OPTIONS", at, &format!("r{at}"), "", END), us.address).await;
     }
-    while us.endpoint.stats().received_total()
-        + us.endpoint.stats().dropped_total(DropReason::RateLimited)
-        < 80
-    {
+    while us.endpoint.stats().received_total() + us.endpoint.stats().dropped_total(DropReason::RateLimited) < 80 {
         tokio::task::yield_now().await;
     }
     assert!(us.endpoint.stats().dropped_total(DropReason::RateLimited) >= 40);
@@ -564,10 +440,7 @@ async fn a_tcp_stream_is_framed_pinged_and_closed_when_broken() {
         read.extend_from_slice(&chunk[..length]);
     }
     assert!(read.starts_with(b"\r\n"), "the ping is answered first");
-    stream
-        .write_all(b"OPTIONS sip:x SIP/2.0\r\nno length\r\n\r\n")
-        .await
-        .unwrap();
+    stream.write_all(b"OPTIONS sip:x SIP/2.0\r\nno length\r\n\r\n").await.unwrap();
     while stream.read(&mut chunk).await.unwrap() > 0 {}
     assert_eq!(us.endpoint.stats().dropped_total(DropReason::BadFrame), 1);
 }
@@ -578,14 +451,9 @@ async fn garbage_is_survived() {
     for at in 0..=255_u8 {
         script.send(vec![at; usize::from(at)], us.address).await;
     }
-    script
-        .send(script.text("OPTIONS", 1, "alive", "", END), us.address)
-        .await;
+    script.send(script.text("OPTIONS", 1, "alive", "", END), us.address).await;
     let answer = script.response("OPTIONS", 200).await;
-    assert!(matches!(
-        parse(&answer.to_bytes()),
-        Ok(Message::Response(_))
-    ));
+    assert!(matches!(parse(&answer.to_bytes()), Ok(Message::Response(_))));
     let (_, _events) = events();
 }
 
@@ -594,9 +462,7 @@ async fn another_fork_cannot_end_the_leg() {
     let (us, script) = (side(), Script::new().await);
     let (leg, mut events) = us.call(script.address(), Some(SDP.to_owned()));
     let (invite, _) = script.request("INVITE").await;
-    script
-        .send(ok(&invite, &script, "one").to_bytes(), us.address)
-        .await;
+    script.send(ok(&invite, &script, "one").to_bytes(), us.address).await;
     assert!(matches!(events.next().await, LegEvent::Answered { .. }));
     leg.ack(None).unwrap();
     let tag = invite.headers.from_tag().unwrap();
@@ -605,32 +471,20 @@ async fn another_fork_cannot_end_the_leg() {
     let bye = bye.replace(&format!("script-{}", script.address().port()), call_id);
     script.send(&bye, us.address).await;
     script.response("BYE", 481).await;
-    let real = bye
-        .replace("tag=script", "tag=one")
-        .replace("z9hG4bKf", "z9hG4bKg");
+    let real = bye.replace("tag=script", "tag=one").replace("z9hG4bKf", "z9hG4bKg");
     script.send(&real, us.address).await;
     script.response("BYE", 200).await;
-    assert!(matches!(
-        events.next().await,
-        LegEvent::Ended {
-            by: LegEndedBy::Peer,
-            ..
-        }
-    ));
+    assert!(matches!(events.next().await, LegEvent::Ended { by: LegEndedBy::Peer, .. }));
 }
 
 #[tokio::test]
 async fn an_invite_nobody_answers_for_is_answered_500_and_not_kept() {
     let (us, script) = (side(), Script::new().await);
-    script
-        .send(script.with_sdp("INVITE", 1, "a", ""), us.address)
-        .await;
+    script.send(script.with_sdp("INVITE", 1, "a", ""), us.address).await;
     drop(us.invite().await);
     let refused = script.response("INVITE", 500).await;
     let tag = refused.headers.to_tag().unwrap();
-    script
-        .send(script.text("ACK", 1, "a", tag, END), us.address)
-        .await;
+    script.send(script.text("ACK", 1, "a", tag, END), us.address).await;
     while us.endpoint.transaction_count() > 0 {
         tokio::task::yield_now().await;
     }
@@ -653,9 +507,7 @@ async fn a_session_interval_below_our_least_is_refused_with_422() {
     let refused = script.response("INVITE", 422).await;
     assert_eq!(refused.headers.get(&HeaderName::MinSe), Some("90"));
     let tag = refused.headers.to_tag().unwrap().to_owned();
-    script
-        .send(script.text("ACK", 1, "a", &tag, END), us.address)
-        .await;
+    script.send(script.text("ACK", 1, "a", &tag, END), us.address).await;
     // The phone asks again with the interval it was told. A phone that does not understand 422
     // asks for a short one. Both are accepted.
     for (cseq, branch, seconds, supported) in [(2, "b", 90, timer), (3, "c", 60, "")] {
@@ -665,10 +517,7 @@ async fn a_session_interval_below_our_least_is_refused_with_422() {
         let (leg, _events) = us.incoming().await;
         leg.answer(sdp(2)).unwrap();
         let answer = script.response("INVITE", 200).await;
-        let agreed = answer
-            .headers
-            .session_expires()
-            .map(|agreed| agreed.seconds);
+        let agreed = answer.headers.session_expires().map(|agreed| agreed.seconds);
         assert_eq!(agreed, (!supported.is_empty()).then_some(90));
     }
 }
@@ -678,9 +527,7 @@ async fn a_422_of_the_peer_is_answered_with_the_interval_it_wants() {
     let (us, script) = (side(), Script::new().await);
     let (leg, mut events) = us.call(script.address(), Some(SDP.to_owned()));
     let too_small = |request: &Request, least: &str| {
-        response_to(request, 422, "", Some("one"))
-            .with_header(HeaderName::MinSe, least)
-            .to_bytes()
+        response_to(request, 422, "", Some("one")).with_header(HeaderName::MinSe, least).to_bytes()
     };
     let asked = |request: &Request| {
         let seconds = request.headers.session_expires().map(|asked| asked.seconds);
@@ -718,10 +565,7 @@ async fn messages_before_a_broken_frame_are_answered() {
     let one = script.text("OPTIONS", 1, "t1", "", END);
     let later = script.text("REGISTER", 2, "t2", "", END);
     let broken = "OPTIONS sip:x SIP/2.0\r\nno length\r\n\r\n";
-    stream
-        .write_all(format!("{one}{later}{broken}").as_bytes())
-        .await
-        .unwrap();
+    stream.write_all(format!("{one}{later}{broken}").as_bytes()).await.unwrap();
     // The second request is answered after a while, as one that waits for a commit is.
     let Seen::Request(register) = us.seen().await else {
         panic!("the REGISTER came before the break");
@@ -743,16 +587,12 @@ async fn a_dialog_flooded_with_requests_gets_503_and_others_go_on() {
     let mut tags = Vec::new();
     let mut legs = Vec::new();
     for script in [&script, &other] {
-        script
-            .send(script.with_sdp("INVITE", 1, "a", ""), us.address)
-            .await;
+        script.send(script.with_sdp("INVITE", 1, "a", ""), us.address).await;
         let (leg, mut events) = us.incoming().await;
         leg.answer(sdp(2)).unwrap();
         let tag = script.response("INVITE", 200).await;
         let tag = tag.headers.to_tag().unwrap().to_owned();
-        script
-            .send(script.text("ACK", 1, "b", &tag, END), us.address)
-            .await;
+        script.send(script.text("ACK", 1, "b", &tag, END), us.address).await;
         assert_eq!(events.next().await, LegEvent::Acked { sdp: None });
         tags.push(tag);
         legs.push((leg, events));
@@ -779,9 +619,7 @@ async fn a_dialog_flooded_with_requests_gets_503_and_others_go_on() {
     assert_eq!(counted, u64::from(refused));
     let reports = std::iter::from_fn(|| legs[0].1.try_next()).count();
     assert!(reports <= usize::try_from(FLOOD - refused).unwrap());
-    other
-        .send(other.text("INFO", 2, "i", &tags[1], END), us.address)
-        .await;
+    other.send(other.text("INFO", 2, "i", &tags[1], END), us.address).await;
     other.response("INFO", 200).await;
     // A dialog that floods us can still be ended.
     let bye = script.text("BYE", 2 + FLOOD, "bye", &tags[0], END);

@@ -69,11 +69,7 @@ impl FarEnd {
             (None, Some(_)) => FarEndTrust::Digest,
             (None, None) => FarEndTrust::Nothing,
         };
-        Self {
-            host,
-            proof,
-            ..Self::UNKNOWN
-        }
+        Self { host, proof, ..Self::UNKNOWN }
     }
 
     /// A far end that we call at `host`. Only registered phones have a flow in their target.
@@ -90,16 +86,9 @@ impl FarEnd {
         };
         let contact = match proof {
             FarEndTrust::Trunk => ReturnRoutability::Early,
-            FarEndTrust::Digest | FarEndTrust::Device | FarEndTrust::Nothing => {
-                ReturnRoutability::Confirmed
-            }
+            FarEndTrust::Digest | FarEndTrust::Device | FarEndTrust::Nothing => ReturnRoutability::Confirmed,
         };
-        Self {
-            host,
-            proof,
-            contact,
-            ..Self::UNKNOWN
-        }
+        Self { host, proof, contact, ..Self::UNKNOWN }
     }
 
     /// The hosts to exchange audio with, if the SDP names `remote`.
@@ -107,19 +96,13 @@ impl FarEnd {
         let elsewhere = remote.is_some_and(|remote| remote.ip() != self.host);
         match (self.proof, self.contact) {
             // The INVITE may be forged, and name a victim or an eavesdropper.
-            (FarEndTrust::Trunk, ReturnRoutability::Answered) if elsewhere => {
-                AllowedHosts::Unconfirmed
-            }
+            (FarEndTrust::Trunk, ReturnRoutability::Answered) if elsewhere => AllowedHosts::Unconfirmed,
             // Many trunks send nothing before the answer, and hear it ring for as long as that takes.
             (FarEndTrust::Trunk, ReturnRoutability::Early) => AllowedHosts::Described,
             (FarEndTrust::Digest | FarEndTrust::Trunk, _) if elsewhere => AllowedHosts::Claimed,
             (FarEndTrust::Digest | FarEndTrust::Trunk, _) => AllowedHosts::Described,
-            (FarEndTrust::Device, _) | (FarEndTrust::Nothing, ReturnRoutability::Confirmed) => {
-                AllowedHosts::Signalling
-            }
-            (FarEndTrust::Nothing, ReturnRoutability::Early | ReturnRoutability::Answered) => {
-                AllowedHosts::Unconfirmed
-            }
+            (FarEndTrust::Device, _) | (FarEndTrust::Nothing, ReturnRoutability::Confirmed) => AllowedHosts::Signalling,
+            (FarEndTrust::Nothing, ReturnRoutability::Early | ReturnRoutability::Answered) => AllowedHosts::Unconfirmed,
         }
     }
 
@@ -153,25 +136,11 @@ mod tests {
             (FarEndTrust::Trunk, other, [Described, Unconfirmed, Claimed]),
             (FarEndTrust::Device, own, [Signalling; 3]),
             (FarEndTrust::Device, other, [Signalling; 3]),
-            (
-                FarEndTrust::Nothing,
-                own,
-                [Unconfirmed, Unconfirmed, Signalling],
-            ),
-            (
-                FarEndTrust::Nothing,
-                other,
-                [Unconfirmed, Unconfirmed, Signalling],
-            ),
+            (FarEndTrust::Nothing, own, [Unconfirmed, Unconfirmed, Signalling]),
+            (FarEndTrust::Nothing, other, [Unconfirmed, Unconfirmed, Signalling]),
         ] {
             let reach = [Early, Answered, Confirmed].map(|contact| {
-                let far = FarEnd {
-                    host,
-                    proof,
-                    contact,
-                    goes_on: false,
-                    sequence_start: None,
-                };
+                let far = FarEnd { host, proof, contact, goes_on: false, sequence_start: None };
                 far.allowed_hosts(Some(SocketAddr::from((remote, 4_000))))
             });
             assert_eq!(reach, expected, "{proof:?} {remote:?}");

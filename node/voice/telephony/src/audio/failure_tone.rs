@@ -14,9 +14,7 @@ pub fn append(announcement: &Clip, failure: CallFailure, zone: ToneZone) -> Clip
         CallFailure::Unavailable | CallFailure::Other => Tone::Congestion(zone),
     };
     let cadence = tone.clip();
-    let repeated = cadence
-        .pcm()
-        .repeat(SAMPLES_MIN.div_ceil(cadence.pcm().len()));
+    let repeated = cadence.pcm().repeat(SAMPLES_MIN.div_ceil(cadence.pcm().len()));
     Clip::from_pcm([announcement.pcm(), repeated.as_slice()].concat())
 }
 
@@ -27,10 +25,9 @@ mod tests {
     #[test]
     fn the_national_tone_follows_the_announcement() {
         let zone = ToneZone::from_calling_code("44");
-        for (failure, tone, ms) in [
-            (CallFailure::Busy, Tone::Busy(zone), 3_250),
-            (CallFailure::Other, Tone::Congestion(zone), 4_000),
-        ] {
+        for (failure, tone, ms) in
+            [(CallFailure::Busy, Tone::Busy(zone), 3_250), (CallFailure::Other, Tone::Congestion(zone), 4_000)]
+        {
             let clip = append(&Clip::from_pcm(vec![7; 8_000]), failure, zone);
             assert!(clip.pcm().starts_with(&[7; 8_000]));
             assert!(clip.pcm().ends_with(tone.clip().pcm()));

@@ -72,41 +72,25 @@ impl MediaPolicy {
         }
         let fits = |codec: &Codec| !codec.is_wideband() || liked.contains(codec);
         let fitting: Vec<Codec> = self.codecs.iter().copied().filter(fits).collect();
-        if fitting.is_empty() {
-            self.codecs.clone()
-        } else {
-            fitting
-        }
+        if fitting.is_empty() { self.codecs.clone() } else { fitting }
     }
 
     /// The same for a session that goes on: those agreed `before` stay, even if the site has
     /// changed.
     pub fn reoffer_codecs(&self, before: Vec<Codec>) -> Vec<Codec> {
-        if self.codecs.is_empty() {
-            merge_codecs(before, &Codec::G711)
-        } else {
-            merge_codecs(before, &self.codecs)
-        }
+        if self.codecs.is_empty() { merge_codecs(before, &Codec::G711) } else { merge_codecs(before, &self.codecs) }
     }
 
     /// The codecs that the far end may offer.
     pub fn accepted_codecs(&self) -> &[Codec] {
-        if self.codecs.is_empty() {
-            self.usual
-        } else {
-            &self.codecs
-        }
+        if self.codecs.is_empty() { self.usual } else { &self.codecs }
     }
 }
 
 /// Codecs that may be agreed where the site names none. Phones may have any. A trunk has Opus only if
 /// the site names it, because few carriers take it.
 fn usual(is_trunk: bool) -> &'static [Codec] {
-    if is_trunk {
-        &Codec::UNNAMED
-    } else {
-        &Codec::ALL
-    }
+    if is_trunk { &Codec::UNNAMED } else { &Codec::ALL }
 }
 
 /// These codecs first, then the others of `more`.
@@ -168,46 +152,26 @@ mod tests {
                 keys: TrunkDtmfMode::Events,
                 secure: EncryptionPolicy::Off,
             };
-            assert_eq!(
-                terms.offer_codecs(liked.to_vec()),
-                offered,
-                "{own:?} {liked:?}"
-            );
+            assert_eq!(terms.offer_codecs(liked.to_vec()), offered, "{own:?} {liked:?}");
             assert_eq!(terms.reoffer_codecs(liked.to_vec()), resumed, "{own:?}");
         }
     }
 
     #[test]
     fn trunk_with_one_codec_takes_only_offers_that_have_it() {
-        let spec = TrunkSpec {
-            codecs: vec![A],
-            ..TrunkSpec::default()
-        };
+        let spec = TrunkSpec { codecs: vec![A], ..TrunkSpec::default() };
         let mut site = Site::default();
         site.trunks.insert("telco".into(), spec);
-        let from = |trunk: Option<&str>| Caller {
-            trunk: trunk.map(TrunkName::from),
-            ..Caller::from_extension("1001".into())
-        };
-        let offer = |codecs: &[Codec]| Offer {
-            sdp: None,
-            codecs: codecs.to_vec(),
-        };
+        let from =
+            |trunk: Option<&str>| Caller { trunk: trunk.map(TrunkName::from), ..Caller::from_extension("1001".into()) };
+        let offer = |codecs: &[Codec]| Offer { sdp: None, codecs: codecs.to_vec() };
         let over = from(Some("telco"));
         assert!(has_allowed_codec(&site, &over, &offer(&[U, A])));
         assert!(!has_allowed_codec(&site, &over, &offer(&[U])));
         assert!(has_allowed_codec(&site, &from(None), &offer(&[U])));
         assert!(has_allowed_codec(&site, &from(None), &offer(&[O])));
         site.trunks.insert("other".into(), TrunkSpec::default());
-        assert!(has_allowed_codec(
-            &site,
-            &from(Some("other")),
-            &offer(&[O, W])
-        ));
-        assert!(!has_allowed_codec(
-            &site,
-            &from(Some("other")),
-            &offer(&[O])
-        ));
+        assert!(has_allowed_codec(&site, &from(Some("other")), &offer(&[O, W])));
+        assert!(!has_allowed_codec(&site, &from(Some("other")), &offer(&[O])));
     }
 }

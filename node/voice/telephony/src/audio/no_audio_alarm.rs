@@ -89,10 +89,7 @@ impl Carriers {
                 conditions.clear(code::NO_SOUND, name.as_str());
                 continue;
             }
-            let what = format!(
-                "the last {} calls on trunk {name} had no audio from the carrier",
-                talks.len()
-            );
+            let what = format!("the last {} calls on trunk {name} had no audio from the carrier", talks.len());
             let next = format!(
                 "open {ports} (UDP) to the carrier in the firewall and forward them to the \
                  service addresses; behind NAT, set the public address under `[public]` in the \
@@ -119,8 +116,7 @@ impl Soundless {
     fn note(&mut self, seen: Seen, now: TimeMs) {
         let kept_ms = if self.stands() { STANDS_MS } else { WITHIN_MS };
         self.talks.extend(seen.silent);
-        self.talks
-            .retain(|_, talk| !seen.heard.contains(&talk.node) && now.distance(talk.at) < kept_ms);
+        self.talks.retain(|_, talk| !seen.heard.contains(&talk.node) && now.distance(talk.at) < kept_ms);
         while self.talks.len() > TALKS_MAX {
             // Later calls have higher ids.
             self.talks.pop_first();
@@ -133,14 +129,10 @@ impl Soundless {
         }
         let nodes: BTreeSet<NodeId> = self.talks.values().map(|talk| talk.node).collect();
         let nodes: Vec<String> = nodes.iter().map(NodeId::to_string).collect();
-        let what = format!(
-            "no audio in either direction on the last {} calls on {}",
-            self.talks.len(),
-            nodes.join(", ")
-        );
-        let next = format!(
-            "open {ports} (UDP) in the firewall, to and from the service addresses, for phones and carriers"
-        );
+        let what =
+            format!("no audio in either direction on the last {} calls on {}", self.talks.len(), nodes.join(", "));
+        let next =
+            format!("open {ports} (UDP) in the firewall, to and from the service addresses, for phones and carriers");
         conditions.critical(code::NO_SOUND, KEY, what, next);
     }
 }
@@ -194,20 +186,14 @@ fn look(state: &State, sounds: &HashMap<LegId, LiveQuality>) -> Seen {
         }
         // If the house is silent as well, a program may test the signalling.
         let is_told = |is_heard: bool| is_heard || house && !is_quiet;
-        let carriers = carriers
-            .into_iter()
-            .filter(|(_, is_heard)| is_told(*is_heard));
+        let carriers = carriers.into_iter().filter(|(_, is_heard)| is_told(*is_heard));
         let over = carriers.map(|(name, is_heard)| (name.clone(), call.id, is_heard));
         seen.over.extend(over);
         if unheard.len() < 2 {
             continue;
         }
         let contacts = unheard.iter().filter_map(|leg| leg.remote.as_deref());
-        let talk = Talk {
-            node: call.owner,
-            phones: contacts.filter_map(host).collect(),
-            at: state.meta.now,
-        };
+        let talk = Talk { node: call.owner, phones: contacts.filter_map(host).collect(), at: state.meta.now };
         seen.silent.insert(call.id, talk);
     }
     seen
@@ -239,30 +225,19 @@ mod tests {
 
     /// A look that finds one silent talk of these phones at a node.
     fn silent(call: u64, node: u64, phones: [&str; 2], at: TimeMs) -> Seen {
-        let talk = Talk {
-            node: NodeId(node),
-            phones: phones.map(str::to_owned).to_vec(),
-            at,
-        };
-        Seen {
-            silent: [(CallId(call), talk)].into(),
-            ..Seen::default()
-        }
+        let talk = Talk { node: NodeId(node), phones: phones.map(str::to_owned).to_vec(), at };
+        Seen { silent: [(CallId(call), talk)].into(), ..Seen::default() }
     }
 
     fn heard(node: u64) -> Seen {
-        Seen {
-            heard: [NodeId(node)].into(),
-            ..Seen::default()
-        }
+        Seen { heard: [NodeId(node)].into(), ..Seen::default() }
     }
 
     fn told(soundless: &Soundless) -> Vec<String> {
         let conditions = NodeAlarms::default();
         soundless.tell(&conditions, &named(Some(20_000..=29_999)), true);
         let list = conditions.list().into_iter();
-        list.map(|one| format!("{} {}; {}", one.code, one.what, one.next))
-            .collect()
+        list.map(|one| format!("{} {}; {}", one.code, one.what, one.next)).collect()
     }
 
     #[test]

@@ -23,11 +23,7 @@ const HYSTERESIS: u32 = 10;
 /// True if a new call that is not an emergency call must be refused.
 pub(crate) fn should_reject_call(shared: &Shared, site: &Site, line: (&Caller, &str)) -> bool {
     !shared.engine.admit(MediaWorkload::Relay)
-        && shared
-            .state
-            .read()
-            .emergency_callback_target(site, line, wall())
-            .is_none()
+        && shared.state.read().emergency_callback_target(site, line, wall()).is_none()
 }
 
 /// Without CPU for transcoding, restricts an outgoing leg to codecs that can be relayed to the caller's.
@@ -36,22 +32,13 @@ pub(crate) fn restrict_codecs(
     mut terms: MediaPolicy,
     callers: &[Codec],
 ) -> Result<MediaPolicy, Cause> {
-    if callers.is_empty()
-        || shared.engine.has_capacity(MediaWorkload::Transcoding)
-        || is_exempt(shared, &terms)
-    {
+    if callers.is_empty() || shared.engine.has_capacity(MediaWorkload::Transcoding) || is_exempt(shared, &terms) {
         return Ok(terms);
     }
     terms.codecs = terms.offer_codecs(callers.to_vec());
-    terms.codecs.retain(|codec| {
-        callers
-            .iter()
-            .any(|other| codec.is_relay_compatible(*other))
-    });
+    terms.codecs.retain(|codec| callers.iter().any(|other| codec.is_relay_compatible(*other)));
     if terms.codecs.is_empty() {
-        shared
-            .strangers
-            .count_rejection(GuestRejection::Transcoding);
+        shared.strangers.count_rejection(GuestRejection::Transcoding);
         return Err(Cause::CONGESTION);
     }
     Ok(terms)
@@ -65,29 +52,20 @@ pub(crate) fn admit_answer(
     other: Option<Codec>,
 ) -> Result<(), OpenError> {
     let is_relayed = |codec: &Codec| {
-        terms.accepted_codecs().contains(codec)
-            && codec.is_relay_compatible(other.unwrap_or(Codec::Pcmu))
+        terms.accepted_codecs().contains(codec) && codec.is_relay_compatible(other.unwrap_or(Codec::Pcmu))
     };
-    if offered.iter().any(is_relayed)
-        || shared.engine.admit(MediaWorkload::Transcoding)
-        || is_exempt(shared, terms)
-    {
+    if offered.iter().any(is_relayed) || shared.engine.admit(MediaWorkload::Transcoding) || is_exempt(shared, terms) {
         return Ok(());
     }
-    shared
-        .strangers
-        .count_rejection(GuestRejection::Transcoding);
+    shared.strangers.count_rejection(GuestRejection::Transcoding);
     Err(OpenError::CpuLimit)
 }
 
 fn is_exempt(shared: &Shared, terms: &MediaPolicy) -> bool {
     let state = shared.state.read();
     state.calls.get(&terms.call).is_none_or(|call| {
-        let is_answered = call
-            .caller()
-            .is_some_and(|leg| leg.seen == ObservedLegState::Answered);
-        let may_be_callback =
-            call.from.trunk.is_some() && state.recent_emergency_callers(wall()).next().is_some();
+        let is_answered = call.caller().is_some_and(|leg| leg.seen == ObservedLegState::Answered);
+        let may_be_callback = call.from.trunk.is_some() && state.recent_emergency_callers(wall()).next().is_some();
         is_answered || call.emergency.is_some() || may_be_callback
     })
 }
@@ -109,30 +87,18 @@ pub async fn run(shared: Arc<Shared>) {
             MediaWorkload::Transcoding => (Severity::Warning, "calls that need transcoding"),
             MediaWorkload::Relay => (Severity::Critical, "calls, except emergency calls,"),
         };
-        let what = format!(
-            "media CPU load reached {}%: new {calls} are refused",
-            work.limit()
-        );
-        let next =
-            "give phones and trunks a common codec, spread them over more nodes, or add cores";
-        shared.conditions.raise(
-            code::MEDIA_CPU,
-            MEDIA_CPU_KEY,
-            severity,
-            what,
-            next.to_owned(),
-        );
+        let what = format!("media CPU load reached {}%: new {calls} are refused", work.limit());
+        let next = "give phones and trunks a common codec, spread them over more nodes, or add cores";
+        shared.conditions.raise(code::MEDIA_CPU, MEDIA_CPU_KEY, severity, what, next.to_owned());
     }
 }
 
 /// The cheapest work that the alarm reports as refused.
 fn refused_at(load: u32, before: Option<MediaWorkload>) -> Option<MediaWorkload> {
-    [MediaWorkload::Relay, MediaWorkload::Transcoding]
-        .into_iter()
-        .find(|work| {
-            let margin = if before == Some(*work) { HYSTERESIS } else { 0 };
-            load + margin >= work.limit()
-        })
+    [MediaWorkload::Relay, MediaWorkload::Transcoding].into_iter().find(|work| {
+        let margin = if before == Some(*work) { HYSTERESIS } else { 0 };
+        load + margin >= work.limit()
+    })
 }
 
 #[cfg(test)]
@@ -143,15 +109,9 @@ mod tests {
     fn alarm_escalates_and_does_not_flap() {
         let (warning, critical) = (Some(MediaWorkload::Transcoding), Some(MediaWorkload::Relay));
         let mut refused = None;
-        for (load, expected) in [
-            (59, None),
-            (60, warning),
-            (55, warning),
-            (80, critical),
-            (72, critical),
-            (65, warning),
-            (49, None),
-        ] {
+        for (load, expected) in
+            [(59, None), (60, warning), (55, warning), (80, critical), (72, critical), (65, warning), (49, None)]
+        {
             refused = refused_at(load, refused);
             assert_eq!(refused, expected, "{load}");
         }

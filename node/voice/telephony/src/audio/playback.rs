@@ -26,30 +26,18 @@ pub fn leg_key(leg: LegId) -> LegKey {
 }
 
 pub fn tone_zone(shared: &Shared, leg: LegId) -> ToneZone {
-    let zone = shared.with_call(leg, |state, call| {
-        Some(ToneZone::from_calling_code(
-            &state.site(&call.tenant)?.numbering.country,
-        ))
-    });
+    let zone = shared
+        .with_call(leg, |state, call| Some(ToneZone::from_calling_code(&state.site(&call.tenant)?.numbering.country)));
     zone.unwrap_or_default()
 }
 
 /// An announcement as a leg hears it.
-pub fn announcement(
-    shared: &Shared,
-    leg: LegId,
-    language: Language,
-    what: Announcement,
-) -> Arc<Clip> {
+pub fn announcement(shared: &Shared, leg: LegId, language: Language, what: Announcement) -> Arc<Clip> {
     let speech = system_prompt(shared, language, Phrase::Announcement(&what));
     let Announcement::CallFailed(failure) = what else {
         return speech;
     };
-    Arc::new(failure_tone::append(
-        &speech,
-        failure,
-        tone_zone(shared, leg),
-    ))
+    Arc::new(failure_tone::append(&speech, failure, tone_zone(shared, leg)))
 }
 
 /// A phrase as audio. English stands in for a prompt pack that was removed or has not reached this node yet.
@@ -60,11 +48,10 @@ pub fn system_prompt(shared: &Shared, language: Language, phrase: Phrase<'_>) ->
             let code = language.code();
             let sites = shared.state.read().all_sites();
             let pack = sites.iter().find_map(|site| site.own_words.get(&code));
-            pack.and_then(|pack| phrase.render(pack, &shared.sounds, &shared.speech))
-                .unwrap_or_else(|| {
-                    warn!(language = %code, "prompt unavailable; playing it in English");
-                    shared.speech.render_phrase(Language::En, phrase)
-                })
+            pack.and_then(|pack| phrase.render(pack, &shared.sounds, &shared.speech)).unwrap_or_else(|| {
+                warn!(language = %code, "prompt unavailable; playing it in English");
+                shared.speech.render_phrase(Language::En, phrase)
+            })
         }
     };
     Arc::new(Clip::from_pcm(samples))
@@ -114,25 +101,13 @@ pub fn forward_media_events(shared: Arc<Shared>, events: EventReceiver) {
 
 fn take(shared: &Shared, id: LegId, event: &Event) {
     match event {
-        Event::PlayEnded {
-            token,
-            complete: true,
-            ..
-        } => play_ended(shared, id, *token),
+        Event::PlayEnded { token, complete: true, .. } => play_ended(shared, id, *token),
         Event::FirstPacket { .. } => on_media_received(shared, id),
-        Event::NoAudio {
-            leg,
-            for_ms,
-            packets_received,
-        } => {
+        Event::NoAudio { leg, for_ms, packets_received } => {
             debug!(%leg, for_ms, "no RTP from the remote party");
             rtp_timeout::on_rtp_stopped(shared, id, *packets_received);
         }
-        Event::AudioMissing {
-            for_ms,
-            packets_received,
-            ..
-        } => {
+        Event::AudioMissing { for_ms, packets_received, .. } => {
             let (quiet, before) = (Duration::from_millis(*for_ms), *packets_received);
             shared.legs.with_entry(id, |entry| {
                 entry.sound.on_rtp_stopped(quiet, before, Instant::now());
@@ -158,19 +133,12 @@ fn take(shared: &Shared, id: LegId, event: &Event) {
             on_media_received(shared, id);
             srtp::on_dtls_keys(shared, id, *keys);
         }
-        Event::Digit {
-            digit, duration_ms, ..
-        }
-        | Event::HeldDigit {
-            digit, duration_ms, ..
-        } => {
+        Event::Digit { digit, duration_ms, .. } | Event::HeldDigit { digit, duration_ms, .. } => {
             let (digit, ms) = (*digit, *duration_ms);
             let is_held = matches!(event, Event::HeldDigit { .. });
             dtmf::on_rtp_dtmf(shared, id, DtmfPress { digit, ms }, is_held);
         }
-        Event::InbandDigit {
-            digit, duration_ms, ..
-        } => {
+        Event::InbandDigit { digit, duration_ms, .. } => {
             let (digit, ms) = (*digit, *duration_ms);
             dtmf::on_inband_dtmf(shared, id, DtmfPress { digit, ms });
         }

@@ -92,10 +92,7 @@ pub struct LegAudioMonitor {
 impl LegAudioMonitor {
     /// The sound of a leg that another node had before.
     pub fn resumed() -> Self {
-        Self {
-            has_spoken: true,
-            ..Self::default()
-        }
+        Self { has_spoken: true, ..Self::default() }
     }
 
     /// From now on the far end hears this.
@@ -146,19 +143,11 @@ impl LegAudioMonitor {
         }
         if let Some(stretch) = &from {
             self.from.add(stretch);
-            self.rtcp_sent = Some(RtcpReport::after(
-                self.rtcp_sent,
-                stretch,
-                narrow(stats.packets_lost),
-            ));
+            self.rtcp_sent = Some(RtcpReport::after(self.rtcp_sent, stretch, narrow(stats.packets_lost)));
         }
         if let Some(stretch) = &to {
             self.to.add(stretch);
-            self.rtcp_received = Some(RtcpReport::after(
-                self.rtcp_received,
-                stretch,
-                stats.remote_lost,
-            ));
+            self.rtcp_received = Some(RtcpReport::after(self.rtcp_received, stretch, stats.remote_lost));
         }
         let scores = [from, to].map(|one| one.map(|one| one.mos()));
         self.score = scores.into_iter().flatten().min().unwrap_or_default();
@@ -216,11 +205,7 @@ impl LegAudioMonitor {
             return;
         };
         let began = quiet.max(hears);
-        let patience = if self.makes_pauses {
-            PAUSE_MAX
-        } else {
-            MISSED_AFTER
-        };
+        let patience = if self.makes_pauses { PAUSE_MAX } else { MISSED_AFTER };
         let is_missed = now.saturating_duration_since(began) >= patience;
         if is_missed && self.missed_since.is_none() {
             self.missed_since = Some(began);
@@ -241,9 +226,7 @@ impl LegAudioMonitor {
         let missed = missed.map_or(Duration::ZERO, |since| now.saturating_duration_since(since));
         let missed = self.missed + missed;
         let trips = [&self.from, &self.to].map(QualityAccumulator::round_trip_ms);
-        let mut trips = trips
-            .into_iter()
-            .filter(|trip| *trip != MeanAndWorst::default());
+        let mut trips = trips.into_iter().filter(|trip| *trip != MeanAndWorst::default());
         let quality = LegQuality {
             from: self.from.quality(),
             to: self.to.quality(),
@@ -293,10 +276,7 @@ fn received(before: &LegStats, now: &LegStats) -> Option<QualityInterval> {
 /// The sound that has arrived at a far end between two of its reports; `None` before the second one.
 fn delivered(before: &LegStats, now: &LegStats) -> Option<QualityInterval> {
     let passed = i64::from(now.remote_highest) - i64::from(before.remote_highest);
-    let sent = narrow(
-        now.sent_when_reported
-            .saturating_sub(before.sent_when_reported),
-    );
+    let sent = narrow(now.sent_when_reported.saturating_sub(before.sent_when_reported));
     let lost = now.remote_lost.saturating_sub(before.remote_lost);
     let (packets, lost) = match u32::try_from(passed) {
         _ if before.remote_reports == 0 => return None,
@@ -305,12 +285,7 @@ fn delivered(before: &LegStats, now: &LegStats) -> Option<QualityInterval> {
         // Nothing was sent, or the far end counts anew.
         Ok(_) | Err(_) => return None,
     };
-    Some(QualityInterval {
-        packets,
-        lost,
-        jitter_us: now.remote_jitter_us,
-        round_trip_us: now.round_trip_us,
-    })
+    Some(QualityInterval { packets, lost, jitter_us: now.remote_jitter_us, round_trip_us: now.round_trip_us })
 }
 
 /// The sound of a leg, as its node tells it to the others.
@@ -377,9 +352,7 @@ impl AudioQualityTracker {
     fn judge(&self, conditions: &NodeAlarms) -> Vec<(TenantKey<TrunkName>, QualitySample)> {
         let mut counts = self.counts.lock();
         let minute = std::mem::take(&mut counts.minute);
-        let poor = minute
-            .get(&None)
-            .and_then(|(_, sample)| sample.alarming_percent(counts.has_phone_alarm));
+        let poor = minute.get(&None).and_then(|(_, sample)| sample.alarming_percent(counts.has_phone_alarm));
         counts.has_phone_alarm = poor.is_some();
         if let Some(percent) = poor {
             let what = format!("poor audio quality from phones: {percent} % of the last minute");
@@ -388,10 +361,7 @@ impl AudioQualityTracker {
         } else {
             conditions.clear(code::SOUNDS_BAD, "");
         }
-        minute
-            .into_iter()
-            .filter_map(|(trunk, (_, sample))| Some((trunk?, sample)))
-            .collect()
+        minute.into_iter().filter_map(|(trunk, (_, sample))| Some((trunk?, sample))).collect()
     }
 
     fn is_idle(&self) -> bool {
@@ -418,10 +388,7 @@ pub fn live_qualities(shared: &Shared) -> HashMap<LegId, LiveQuality> {
     let now = Instant::now();
     shared.quality.forget_old(now);
     let elsewhere = shared.quality.elsewhere.lock();
-    let mut all: HashMap<LegId, LiveQuality> = elsewhere
-        .iter()
-        .map(|(leg, (_, quality))| (*leg, *quality))
-        .collect();
+    let mut all: HashMap<LegId, LiveQuality> = elsewhere.iter().map(|(leg, (_, quality))| (*leg, *quality)).collect();
     drop(elsewhere);
     all.extend(shared.legs.live_qualities(now));
     all
@@ -536,9 +503,7 @@ fn tell(shared: &Shared, legs: &[PeerQualityReport]) {
         others.map(|node| node.id).collect()
     };
     for part in legs.chunks(LEGS_TOLD) {
-        let message = PeerRelayMessage::Sound {
-            legs: part.to_vec(),
-        };
+        let message = PeerRelayMessage::Sound { legs: part.to_vec() };
         for node in &others {
             peer_relay::send(shared, *node, &message);
         }

@@ -159,15 +159,7 @@ impl Since {
     /// A far end that is asked whether it is there at `ask_at`, and whether it knows the call at
     /// `offer_at` or as soon as it has answered.
     fn new(packets: u64, ask_at: Instant, offer_at: Instant) -> Self {
-        Self {
-            packets,
-            ask_at,
-            asked_at: None,
-            offer_at,
-            acknowledges: false,
-            reminded_at: None,
-            call_ids: None,
-        }
+        Self { packets, ask_at, asked_at: None, offer_at, acknowledges: false, reminded_at: None, call_ids: None }
     }
 
     /// The same for a far end of this manner that is silent from now on.
@@ -177,10 +169,7 @@ impl Since {
             Manner::Caller => (now, now + NEVER_HEARD_MAX),
             Manner::Unknown => (now + NEVER_HEARD_MAX, now + NEVER_HEARD_MAX),
         };
-        Self {
-            acknowledges: manner == Manner::Caller,
-            ..Self::new(packets, ask_at, offer_at)
-        }
+        Self { acknowledges: manner == Manner::Caller, ..Self::new(packets, ask_at, offer_at) }
     }
 
     fn due(&self, now: Instant) -> Option<Due> {
@@ -233,21 +222,14 @@ impl RtpTimeouts {
     /// The far end of a leg has put us on hold, only listens, or has fax. It knew the call when it said
     /// so.
     fn holds(&self, leg: LegId, (packets, manner): (u64, Manner), now: Instant) {
-        let since = Since {
-            offer_at: now + OFFER_EVERY,
-            ..Since::of(packets, manner, now)
-        };
+        let since = Since { offer_at: now + OFFER_EVERY, ..Since::of(packets, manner, now) };
         self.note(leg, since);
     }
 
     /// A leg was taken up, and no audio comes from its far end: it is asked at once. Unless it need not
     /// send any, it is then asked whether it knows the call.
     pub fn on_resumed(&self, leg: LegId, may_be_silent: bool, now: Instant) {
-        let offer_at = if may_be_silent {
-            now + OFFER_EVERY
-        } else {
-            now
-        };
+        let offer_at = if may_be_silent { now + OFFER_EVERY } else { now };
         let since = Since::new(0, now, offer_at);
         self.legs.lock().insert(leg, since);
     }
@@ -381,10 +363,7 @@ impl RtpTimeouts {
 pub fn on_rtp_stopped(shared: &Shared, leg: LegId, packets: u64) {
     let now = Instant::now();
     let heard = (packets, Manner::of(shared, leg, packets));
-    let has_fax = shared
-        .legs
-        .with_entry(leg, |entry| entry.has_fax())
-        .flatten();
+    let has_fax = shared.legs.with_entry(leg, |entry| entry.has_fax()).flatten();
     if has_fax == Some(true) || shared.legs.rtp_exempt_legs().contains(&leg) {
         shared.silent.holds(leg, heard, now);
     } else {
@@ -640,14 +619,8 @@ mod tests {
         silent.set_quorum(true, at(2));
         assert!(silent.is_after_outage(at(3)));
         silent.on_resumed(LegId(1), false, at(6));
-        assert_eq!(
-            silent.due(at(6), |_| Heard::Packets(0)),
-            [(LegId(1), Due::Ask)]
-        );
-        assert_eq!(
-            silent.due(at(18), |_| Heard::Packets(0)),
-            [(LegId(1), Due::GiveUp)]
-        );
+        assert_eq!(silent.due(at(6), |_| Heard::Packets(0)), [(LegId(1), Due::Ask)]);
+        assert_eq!(silent.due(at(18), |_| Heard::Packets(0)), [(LegId(1), Due::GiveUp)]);
         assert!(!silent.is_after_outage(at(30)));
         // Another leader is no outage; ten seconds without any are one.
         for (lost, back, felt) in [(40, 41, false), (50, 60, true)] {
@@ -669,9 +642,6 @@ mod tests {
         // It does not answer our request, but sends audio.
         let after = |leg| Heard::Packets(if leg == mute { 0 } else { 500 });
         assert_eq!(silent.due(began + ANSWER_MAX, after), []);
-        assert_eq!(
-            silent.due(began + NEVER_HEARD_MAX, after),
-            [(mute, Due::Ask)]
-        );
+        assert_eq!(silent.due(began + NEVER_HEARD_MAX, after), [(mute, Due::Ask)]);
     }
 }

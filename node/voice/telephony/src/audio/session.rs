@@ -40,10 +40,7 @@ impl Offer {
     /// [`NegotiateError`] if it is malformed, or has neither T.38 nor a codec that we support.
     pub fn parse(text: Option<&str>) -> Result<Self, NegotiateError> {
         let Some(text) = text else {
-            return Ok(Self {
-                sdp: None,
-                codecs: Codec::G711.to_vec(),
-            });
+            return Ok(Self { sdp: None, codecs: Codec::G711.to_vec() });
         };
         let parsed = sdp::parse(text)?;
         let codecs = match parsed.audio().map(shared_codecs) {
@@ -52,10 +49,7 @@ impl Offer {
             Some(_) => return Err(sdp::OfferRejection::NoCommonCodec.into()),
             None => return Err(sdp::OfferRejection::NoAudio.into()),
         };
-        Ok(Self {
-            sdp: Some(text.to_owned()),
-            codecs,
-        })
+        Ok(Self { sdp: Some(text.to_owned()), codecs })
     }
 }
 
@@ -168,17 +162,11 @@ impl MediaSession {
         let open = match stays.then(|| engine.open_at(terms.new_leg(leg), address, stream.port)) {
             Some(Ok(open)) => open,
             Some(Err(why)) if patient => return Err(why.into()),
-            Some(Err(_)) | None => {
-                engine.open_with_priority(terms.new_leg(leg), address, PortPriority::Urgent)?
-            }
+            Some(Err(_)) | None => engine.open_with_priority(terms.new_leg(leg), address, PortPriority::Urgent)?,
         };
         // Keys go on travelling as agreed, even if the site has changed.
         let mut payloads = stream.payloads.iter();
-        let keys = if payloads.any(sdp::is_telephone_event) {
-            TrunkDtmfMode::Events
-        } else {
-            terms.keys
-        };
+        let keys = if payloads.any(sdp::is_telephone_event) { TrunkDtmfMode::Events } else { terms.keys };
         let before = shared_codecs(stream);
         let local = LocalMedia {
             ip: terms.seen_as,
@@ -200,12 +188,8 @@ impl MediaSession {
                 Role::Uac => {
                     // The codec must stay. If their SDP was an offer, only our answer tells which
                     // of its codecs was agreed.
-                    let former = LocalMedia {
-                        codecs: before,
-                        ..session.local.clone()
-                    };
-                    sdp::accept_answer(theirs, &former)
-                        .or_else(|_| sdp::accept_answer(theirs, &session.local))
+                    let former = LocalMedia { codecs: before, ..session.local.clone() };
+                    sdp::accept_answer(theirs, &former).or_else(|_| sdp::accept_answer(theirs, &session.local))
                 }
             }
         });
@@ -227,13 +211,7 @@ impl MediaSession {
         Ok(session)
     }
 
-    fn new(
-        leg: LegId,
-        terms: &MediaPolicy,
-        far: FarEnd,
-        keys: TrunkDtmfMode,
-        local: LocalMedia,
-    ) -> Self {
+    fn new(leg: LegId, terms: &MediaPolicy, far: FarEnd, keys: TrunkDtmfMode, local: LocalMedia) -> Self {
         Self {
             leg,
             far,
@@ -258,9 +236,7 @@ impl MediaSession {
     /// True if audio for the far end is really sent to it.
     pub fn is_sending(&self) -> bool {
         let agreed = self.agreed.as_ref();
-        agreed.is_some_and(|agreed| {
-            self.far.allowed_hosts(agreed.remote) != AllowedHosts::Unconfirmed
-        })
+        agreed.is_some_and(|agreed| self.far.allowed_hosts(agreed.remote) != AllowedHosts::Unconfirmed)
     }
 
     /// The far end has proved more, or signals from another host: the hosts for audio change
@@ -375,11 +351,7 @@ impl MediaSession {
 
     /// Takes the far end's answer to an offer of the session as it is. True if that changes the
     /// session.
-    pub fn accept_refresh_answer(
-        &mut self,
-        engine: &Engine,
-        answer: &str,
-    ) -> Result<bool, SessionError> {
+    pub fn accept_refresh_answer(&mut self, engine: &Engine, answer: &str) -> Result<bool, SessionError> {
         // An answer without a direction does not end a hold.
         let mut offered = self.local.clone();
         if let Some(agreed) = &self.agreed {
@@ -405,10 +377,7 @@ impl MediaSession {
 
     /// The same for an offer of fax, to which the other party of the call has agreed on these terms.
     pub fn stage_fax_offer(&mut self, offer: &str, fax: T38Params) -> Result<bool, SessionError> {
-        let ours = LocalMedia {
-            fax: Some(fax),
-            ..self.answering()
-        };
+        let ours = LocalMedia { fax: Some(fax), ..self.answering() };
         self.weigh(offer, &ours)
     }
 
@@ -425,8 +394,7 @@ impl MediaSession {
 
     /// Whether the far end has put us on hold, as agreed or about to be.
     pub fn is_held(&self) -> bool {
-        self.latest()
-            .is_some_and(|answered| !answered.direction.sends())
+        self.latest().is_some_and(|answered| !answered.direction.sends())
     }
 
     /// True if the far end need not send any audio, as agreed or about to be: it has put us on hold, or
@@ -454,16 +422,12 @@ impl MediaSession {
 
     /// True if the sound is encrypted, as agreed or about to be. `None` before anything is agreed.
     pub fn is_encrypted(&self) -> Option<bool> {
-        self.latest()
-            .map(|answered| answered.srtp.is_some() || answered.web.is_some())
+        self.latest().map(|answered| answered.srtp.is_some() || answered.web.is_some())
     }
 
     /// Our offer of fax in the place of sound. The session in force stays until the far end agrees.
     pub fn propose_fax(&mut self, fax: T38Params) -> String {
-        self.propose(LocalMedia {
-            fax: Some(fax),
-            ..self.local.clone()
-        })
+        self.propose(LocalMedia { fax: Some(fax), ..self.local.clone() })
     }
 
     /// The same for sound in one of these codecs; without any, in those of this leg.
@@ -471,11 +435,7 @@ impl MediaSession {
         if codecs.is_empty() {
             codecs.clone_from(&self.local.codecs);
         }
-        self.propose(LocalMedia {
-            codecs,
-            fax: None,
-            ..self.local.clone()
-        })
+        self.propose(LocalMedia { codecs, fax: None, ..self.local.clone() })
     }
 
     fn propose(&mut self, mut ours: LocalMedia) -> String {
@@ -485,11 +445,7 @@ impl MediaSession {
         text
     }
 
-    pub fn accept_proposal_answer(
-        &mut self,
-        engine: &Engine,
-        answer: &str,
-    ) -> Result<(), SessionError> {
+    pub fn accept_proposal_answer(&mut self, engine: &Engine, answer: &str) -> Result<(), SessionError> {
         let ours = self.proposed.take();
         let ours = ours.unwrap_or_else(|| self.local.clone());
         // Even if the answer is of no use, our next SDP follows on this one.
@@ -569,10 +525,7 @@ impl MediaSession {
     /// Our side for an answer: the codecs that we offer come first, and others are taken as well.
     fn answering(&self) -> LocalMedia {
         let codecs = media_policy::merge_codecs(self.local.codecs.clone(), &self.accepted);
-        LocalMedia {
-            codecs,
-            ..self.local.clone()
-        }
+        LocalMedia { codecs, ..self.local.clone() }
     }
 
     fn put_in_force(&mut self, engine: &Engine, answered: NegotiatedMedia) {
@@ -604,10 +557,7 @@ impl MediaSession {
                 TrunkDtmfMode::Info => DtmfTransport::Signalled,
                 TrunkDtmfMode::Sound => DtmfTransport::Tones,
             },
-            ptime_ms: answered
-                .ptime_ms
-                .and_then(|ms| u16::try_from(ms).ok())
-                .unwrap_or(20),
+            ptime_ms: answered.ptime_ms.and_then(|ms| u16::try_from(ms).ok()).unwrap_or(20),
             fax: answered.fax.is_some(),
             goes_on: self.far.goes_on,
             sequence_start: self.far.sequence_start,

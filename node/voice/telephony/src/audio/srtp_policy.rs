@@ -31,9 +31,7 @@ pub fn for_resumed_leg(secure: EncryptionPolicy, ours: &Media) -> SrtpPolicy {
         // Sound comes again behind it, on new terms.
         return match secure {
             EncryptionPolicy::Off => SrtpPolicy::Off,
-            EncryptionPolicy::Wanted | EncryptionPolicy::Required => {
-                for_new_leg(EncryptionPolicy::Wanted)
-            }
+            EncryptionPolicy::Wanted | EncryptionPolicy::Required => for_new_leg(EncryptionPolicy::Wanted),
         };
     }
     if ours.crypto.is_empty() {
@@ -59,11 +57,7 @@ pub fn is_encrypted_only(offer: &Offer) -> bool {
 
 /// The wish of the site for the sound of a caller, who `insists` on encryption or not. Help is called from whatever
 /// phone there is: one that insists is answered with keys, even if the line has none and others can read them.
-pub fn effective_mode(
-    secure: EncryptionPolicy,
-    is_emergency: bool,
-    insists: bool,
-) -> EncryptionPolicy {
+pub fn effective_mode(secure: EncryptionPolicy, is_emergency: bool, insists: bool) -> EncryptionPolicy {
     match secure {
         EncryptionPolicy::Off if is_emergency && insists => EncryptionPolicy::Wanted,
         EncryptionPolicy::Off | EncryptionPolicy::Wanted | EncryptionPolicy::Required => secure,
@@ -146,15 +140,10 @@ mod tests {
     fn caller_is_refused_whose_sound_cannot_travel_as_it_must() {
         let mut site = Site::default();
         site.emergency.insert("112".to_owned());
-        for (name, secure) in [
-            ("1000", EncryptionPolicy::Off),
-            ("1001", EncryptionPolicy::Wanted),
-            ("1002", EncryptionPolicy::Required),
-        ] {
-            let spec = ExtensionSpec {
-                secure,
-                ..ExtensionSpec::default()
-            };
+        for (name, secure) in
+            [("1000", EncryptionPolicy::Off), ("1001", EncryptionPolicy::Wanted), ("1002", EncryptionPolicy::Required)]
+        {
+            let spec = ExtensionSpec { secure, ..ExtensionSpec::default() };
             site.extensions.insert(name.into(), spec);
         }
         let address = |text: &str| text.parse().expect("an address");
@@ -174,22 +163,10 @@ mod tests {
             ("1000", "1001", wss, &browser, None),
             ("1001", "1000", udp, &plain, None),
             ("1001", "1000", udp, &only, None),
-            (
-                "1001",
-                "1000",
-                udp,
-                &unknown,
-                Some((clear, "no supported SRTP crypto suite")),
-            ),
+            ("1001", "1000", udp, &unknown, Some((clear, "no supported SRTP crypto suite"))),
             ("1001", "1000", wss, &browser, None),
             ("1002", "1000", udp, &only, Some((open, "use TLS"))),
-            (
-                "1002",
-                "1000",
-                Protocol::Ws,
-                &browser,
-                Some((open, "use TLS")),
-            ),
+            ("1002", "1000", Protocol::Ws, &browser, Some((open, "use TLS"))),
             ("1002", "1000", tls, &only, None),
             ("1002", "1000", tls, &plain, Some((clear, "SRTP"))),
             ("1002", "1000", wss, &browser, None),
@@ -205,42 +182,25 @@ mod tests {
                 (Some((own, why)), Some((cause, part))) => *own == cause && why.contains(part),
                 (found, refused) => found.is_none() && refused.is_none(),
             };
-            assert!(
-                fits,
-                "{extension} {to} {protocol:?}: {found:?}, not {refused:?}"
-            );
+            assert!(fits, "{extension} {to} {protocol:?}: {found:?}, not {refused:?}");
         }
     }
 
     #[test]
     fn only_help_is_called_with_encryption_where_the_line_has_none() {
-        let offer =
-            |transport| Offer::parse(Some(&phone(transport, "A"))).expect("a codec of ours");
+        let offer = |transport| Offer::parse(Some(&phone(transport, "A"))).expect("a codec of ours");
         for (transport, insists) in [("RTP/AVP", false), ("RTP/SAVP", true)] {
             assert_eq!(is_encrypted_only(&offer(transport)), insists, "{transport}");
-            assert_eq!(
-                effective_mode(EncryptionPolicy::Off, false, insists),
-                EncryptionPolicy::Off
-            );
+            assert_eq!(effective_mode(EncryptionPolicy::Off, false, insists), EncryptionPolicy::Off);
         }
-        assert_eq!(
-            effective_mode(EncryptionPolicy::Off, true, true),
-            EncryptionPolicy::Wanted
-        );
+        assert_eq!(effective_mode(EncryptionPolicy::Off, true, true), EncryptionPolicy::Wanted);
         let usual = effective_mode(EncryptionPolicy::Off, true, false);
-        assert_eq!(
-            usual,
-            EncryptionPolicy::Off,
-            "as in any other call of that phone"
-        );
+        assert_eq!(usual, EncryptionPolicy::Off, "as in any other call of that phone");
     }
 
     #[test]
     fn keys_stay_through_a_takeover() {
-        let config = EngineConfig {
-            ports: 31_700..=31_759,
-            ..EngineConfig::default()
-        };
+        let config = EngineConfig { ports: 31_700..=31_759, ..EngineConfig::default() };
         let engine = Engine::start(config).expect("starts").0;
         for secure in EncryptionPolicy::ALL {
             let encrypts = secure != EncryptionPolicy::Off;
@@ -255,8 +215,7 @@ mod tests {
             };
             let (own, far) = (terms(secure), FarEnd::UNKNOWN);
             let (place, codecs) = ((&own, PortPriority::Ordinary), vec![Codec::Pcma]);
-            let mut before =
-                MediaSession::open(&engine, LegId(1), place, far, codecs).expect("opens");
+            let mut before = MediaSession::open(&engine, LegId(1), place, far, codecs).expect("opens");
             let transport = match secure {
                 EncryptionPolicy::Required => "RTP/SAVP",
                 EncryptionPolicy::Off | EncryptionPolicy::Wanted => "RTP/AVP",
@@ -266,18 +225,14 @@ mod tests {
             before.accept_answer(&engine, &answer).expect("fits");
             assert_eq!(before.is_encrypted(), Some(encrypts));
             let (ours, theirs) = before.descriptions();
-            let heard = StoredSdp {
-                ours: ours.as_deref().expect("offered"),
-                theirs: theirs.as_deref(),
-                role: Role::Uac,
-            };
+            let heard =
+                StoredSdp { ours: ours.as_deref().expect("offered"), theirs: theirs.as_deref(), role: Role::Uac };
             // The site has changed meanwhile: the leg goes on as it was.
             for changed in EncryptionPolicy::ALL {
                 let terms = terms(changed);
                 let after = MediaSession::resume(&engine, LegId(2), &terms, far, &heard, false);
                 let after = after.expect("resumes");
-                let keys =
-                    |session: &MediaSession| session.agreed.as_ref().and_then(|one| one.srtp);
+                let keys = |session: &MediaSession| session.agreed.as_ref().and_then(|one| one.srtp);
                 assert_eq!(keys(&after), keys(&before), "{secure:?} {changed:?}");
                 let insists = encrypts && changed == EncryptionPolicy::Required;
                 assert_eq!(after.must_be_encrypted(), insists, "{secure:?} {changed:?}");

@@ -30,11 +30,7 @@ impl AddressConflicts {
     /// Another machine says that it has this address of ours.
     pub fn record_claim(&self, address: IpAddr, mac: Mac, now: Instant) {
         let mut known = self.0.lock();
-        let rival = known.entry(address).or_insert(Rival {
-            mac,
-            first: now,
-            last: now,
-        });
+        let rival = known.entry(address).or_insert(Rival { mac, first: now, last: now });
         if now.duration_since(rival.last) >= QUIET {
             rival.first = now;
         }
@@ -68,10 +64,7 @@ mod tests {
         for second in [0, 1, 5] {
             rivals.record_claim(ours, other, at(second));
         }
-        assert!(
-            rivals.persistent(at(6)).is_empty(),
-            "the last holder's machine"
-        );
+        assert!(rivals.persistent(at(6)).is_empty(), "the last holder's machine");
         rivals.record_claim(ours, other, at(10));
         assert_eq!(rivals.persistent(at(11)), BTreeMap::from([(ours, other)]));
         assert!(rivals.persistent(at(50)).is_empty(), "it has left");
@@ -79,9 +72,6 @@ mod tests {
         assert!(rivals.persistent(at(61)).is_empty(), "it counts anew");
         rivals.forget(ours);
         rivals.record_claim(ours, other, at(69));
-        assert!(
-            rivals.persistent(at(70)).is_empty(),
-            "the address came back here"
-        );
+        assert!(rivals.persistent(at(70)).is_empty(), "the address came back here");
     }
 }

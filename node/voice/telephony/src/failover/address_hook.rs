@@ -75,34 +75,18 @@ struct Workers {
 }
 
 impl AddressHook {
-    pub(crate) fn new(
-        config: Option<HookConfig>,
-        node: NodeId,
-        data: &Path,
-        alarms: NodeAlarms,
-    ) -> Self {
+    pub(crate) fn new(config: Option<HookConfig>, node: NodeId, data: &Path, alarms: NodeAlarms) -> Self {
         let markers = data.join("address-hook");
         let files = std::fs::read_dir(&markers).into_iter().flatten().flatten();
         let workers = Mutex::new(Workers {
             unreleased: files.filter_map(|file| read_marker(&file.path())).collect(),
             ..Workers::default()
         });
-        Self {
-            config,
-            node,
-            markers,
-            alarms,
-            workers,
-            hold_downs: Mutex::default(),
-        }
+        Self { config, node, markers, alarms, workers, hold_downs: Mutex::default() }
     }
 
     /// Acquires these addresses and releases all others, in the background.
-    pub(crate) fn reconcile(
-        self: &Arc<Self>,
-        held: &BTreeMap<IpAddr, Tenure>,
-        owner: &impl HookOwner,
-    ) {
+    pub(crate) fn reconcile(self: &Arc<Self>, held: &BTreeMap<IpAddr, Tenure>, owner: &impl HookOwner) {
         let mut workers = self.workers.lock();
         let Some(config) = self.config.as_ref().filter(|_| !workers.is_stopped) else {
             return;
@@ -121,15 +105,11 @@ impl AddressHook {
                 handovers: 0,
             };
             workers.desired.insert(address, sender);
-            workers
-                .tasks
-                .push(task::spawn(worker.run(desired, owner.clone())));
+            workers.tasks.push(task::spawn(worker.run(desired, owner.clone())));
         }
         for (address, sender) in &workers.desired {
             let tenure = held.get(address).copied();
-            if sender.send_if_modified(|old| std::mem::replace(old, tenure) != tenure)
-                && tenure.is_some()
-            {
+            if sender.send_if_modified(|old| std::mem::replace(old, tenure) != tenure) && tenure.is_some() {
                 self.hold_downs.lock().remove(address);
             }
         }
@@ -138,10 +118,7 @@ impl AddressHook {
     /// True while `acquire` keeps failing, and during the hold-down that follows.
     pub(crate) fn has_failed(&self, address: IpAddr) -> bool {
         let workers = self.workers.lock();
-        let is_held = workers
-            .desired
-            .get(&address)
-            .is_some_and(|desired| desired.borrow().is_some());
+        let is_held = workers.desired.get(&address).is_some_and(|desired| desired.borrow().is_some());
         let until = self.hold_downs.lock().get(&address).copied();
         until.is_some_and(|until| is_held || Instant::now() < until)
     }
@@ -157,14 +134,8 @@ impl AddressHook {
     pub async fn shutdown(&self) {
         self.stop();
         let mut tasks = std::mem::take(&mut self.workers.lock().tasks);
-        if timeout(SHUTDOWN_TIMEOUT, join_all(&mut tasks))
-            .await
-            .is_err()
-        {
-            warn!(
-                code = code::ADDRESS_HOOK,
-                "the address hook did not finish before shutdown"
-            );
+        if timeout(SHUTDOWN_TIMEOUT, join_all(&mut tasks)).await.is_err() {
+            warn!(code = code::ADDRESS_HOOK, "the address hook did not finish before shutdown");
             for task in tasks.into_iter().filter(|task| !task.is_finished()) {
                 task.abort();
                 let _ = task.await;
@@ -177,10 +148,7 @@ fn read_marker(path: &Path) -> Option<(IpAddr, Tenure)> {
     let text = std::fs::read_to_string(path).ok()?;
     let (epoch, med) = text.split_once(' ')?;
     let (epoch, med) = (epoch.parse().ok()?, med.parse().ok()?);
-    Some((
-        path.file_name()?.to_str()?.parse().ok()?,
-        Tenure { epoch, med },
-    ))
+    Some((path.file_name()?.to_str()?.parse().ok()?, Tenure { epoch, med }))
 }
 
 fn backoff(first: Duration, repeats: u32) -> Duration {
@@ -216,15 +184,11 @@ impl Worker {
             } else {
                 // The alarm explains the hold-down, so it lasts as long.
                 let until = self.hook.hold_downs.lock().get(&self.address).copied();
-                let left = until.map_or(Duration::ZERO, |until| {
-                    until.saturating_duration_since(Instant::now())
-                });
+                let left = until.map_or(Duration::ZERO, |until| until.saturating_duration_since(Instant::now()));
                 if timeout(left, desired.changed()).await.is_ok() {
                     continue;
                 }
-                self.hook
-                    .alarms
-                    .clear(code::ADDRESS_HOOK, &self.address.to_string());
+                self.hook.alarms.clear(code::ADDRESS_HOOK, &self.address.to_string());
             }
             let _ = desired.changed().await;
         }
@@ -255,9 +219,7 @@ impl Worker {
             sleep(backoff(RETRY, attempt - 1)).await;
         }
         self.handovers = 0;
-        self.hook
-            .alarms
-            .clear(code::ADDRESS_HOOK, &self.address.to_string());
+        self.hook.alarms.clear(code::ADDRESS_HOOK, &self.address.to_string());
         self.hook.hold_downs.lock().remove(&self.address);
         owner.on_acquired(self.address);
     }
@@ -290,18 +252,10 @@ impl Worker {
             .env("STROWGER_HOOK_MED", tenure.med.to_string())
             .env_remove("NOTIFY_SOCKET");
         let Err(why) = execute(command, self.config.timeout).await else {
-            info!(
-                address,
-                action,
-                epoch = tenure.epoch,
-                "address hook succeeded"
-            );
+            info!(address, action, epoch = tenure.epoch, "address hook succeeded");
             return true;
         };
-        warn!(
-            code = code::ADDRESS_HOOK,
-            address, action, why, "address hook failed"
-        );
+        warn!(code = code::ADDRESS_HOOK, address, action, why, "address hook failed");
         let what = format!("the address hook failed to {action} {address}: {why}");
         let next = format!("check {}; the node retries", self.config.command.display());
         alarms.raise(code::ADDRESS_HOOK, address, severity, what, next);
@@ -321,14 +275,8 @@ impl Drop for ProcessGroup {
 }
 
 async fn execute(mut command: Command, limit: Duration) -> Result<(), String> {
-    command
-        .process_group(0)
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::piped());
-    let child = command
-        .spawn()
-        .map_err(|error| format!("cannot run it: {error}"))?;
+    command.process_group(0).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
+    let child = command.spawn().map_err(|error| format!("cannot run it: {error}"))?;
     let mut group = ProcessGroup(child);
     let (mut stderr, mut tail) = (group.0.stderr.take(), Vec::new());
     // A background process may keep the pipe open, so only the hook's exit ends the run.

@@ -85,9 +85,12 @@ pub async fn run(shared: Arc<Shared>) {
             shared.conditions.clear(code::ADDRESS_SILENT, &key);
         }
         for Held { address, holder } in &closed {
-            shared.conditions.critical(code::ADDRESS_SILENT, address.to_string(), format!("{address} on {holder} is not responding to SIP: calls to it fail"), format!(
-                    "open port {port} in the firewall on {holder}; meanwhile, run `strowger node drain {holder}`"
-                ));
+            shared.conditions.critical(
+                code::ADDRESS_SILENT,
+                address.to_string(),
+                format!("{address} on {holder} is not responding to SIP: calls to it fail"),
+                format!("open port {port} in the firewall on {holder}; meanwhile, run `strowger node drain {holder}`"),
+            );
         }
         raised = closed;
     }

@@ -53,10 +53,7 @@ const SETTLED: Duration = Duration::from_secs(10);
 const CONNECT_AGAIN: Duration = Duration::from_millis(200);
 
 pub(crate) async fn watch_conflicts(shared: Arc<Shared>) {
-    shared
-        .interfaces
-        .watch_conflicts(|| shared.cluster.can_act())
-        .await;
+    shared.interfaces.watch_conflicts(|| shared.cluster.can_act()).await;
 }
 
 /// Keeps the bound addresses equal to those this node holds, for ever.
@@ -131,10 +128,7 @@ async fn settle(shared: &Arc<Shared>, notes: &mut Notes) -> bool {
                 .nodes
                 .get(&shared.node)
                 .is_some_and(|node| node.up && node.incarnation == shared.cluster.incarnation());
-        let rows = state
-            .addresses
-            .values()
-            .filter(|row| up && row.holder == Some(shared.node));
+        let rows = state.addresses.values().filter(|row| up && row.holder == Some(shared.node));
         let held = rows.map(|row| (row.address, row.clone())).collect();
         (held, state.addresses.keys().copied().collect())
     };
@@ -184,11 +178,7 @@ async fn settle(shared: &Arc<Shared>, notes: &mut Notes) -> bool {
 }
 
 /// Releases what this node does not hold, except fallback addresses in use. Returns what was bound before.
-async fn release_unheld(
-    shared: &Shared,
-    endpoint: &Endpoint,
-    held: &BTreeSet<IpAddr>,
-) -> BTreeSet<IpAddr> {
+async fn release_unheld(shared: &Shared, endpoint: &Endpoint, held: &BTreeSet<IpAddr>) -> BTreeSet<IpAddr> {
     shared.release_fallbacks(endpoint).await;
     let bound: BTreeSet<IpAddr> = endpoint.bound_addresses().into_iter().collect();
     for address in bound.difference(held) {
@@ -220,27 +210,16 @@ fn publish(shared: &Arc<Shared>, notes: &mut Notes, row: &AddressRow) {
 }
 
 /// Publishes addresses that left and returned between two checks, and brings the hook up to date.
-fn republish(
-    shared: &Arc<Shared>,
-    notes: &mut Notes,
-    held: &BTreeMap<IpAddr, AddressRow>,
-    bound: &[IpAddr],
-) {
+fn republish(shared: &Arc<Shared>, notes: &mut Notes, held: &BTreeMap<IpAddr, AddressRow>, bound: &[IpAddr]) {
     notes.published.retain(|address, _| bound.contains(address));
     for row in bound.iter().filter_map(|address| held.get(address)) {
-        if notes
-            .published
-            .get(&row.address)
-            .is_none_or(|tenure| tenure.epoch != row.epoch)
-        {
+        if notes.published.get(&row.address).is_none_or(|tenure| tenure.epoch != row.epoch) {
             publish(shared, notes, row);
         }
     }
     let mut floating = notes.published.clone();
     floating.retain(|address, _| !shared.state.read().may_be_barred(*address));
-    shared
-        .address_hook
-        .reconcile(&floating, &Arc::downgrade(shared));
+    shared.address_hook.reconcile(&floating, &Arc::downgrade(shared));
 }
 
 /// Removes the routed addresses that a previous process left.
@@ -297,10 +276,7 @@ impl Trouble {
     fn of_lift(why: &AddAddressError) -> Self {
         let bar = why.to_bar();
         Self {
-            may_pass: !matches!(
-                bar,
-                AddressBarReason::NoRights | AddressBarReason::Answers(_)
-            ),
+            may_pass: !matches!(bar, AddressBarReason::NoRights | AddressBarReason::Answers(_)),
             why: why.to_string(),
             bar,
         }
@@ -308,11 +284,7 @@ impl Trouble {
 
     fn of_bind(why: &BindError) -> Self {
         Self {
-            bar: if why.is_in_use() {
-                AddressBarReason::PortTaken
-            } else {
-                AddressBarReason::Refused
-            },
+            bar: if why.is_in_use() { AddressBarReason::PortTaken } else { AddressBarReason::Refused },
             why: why.to_string(),
             may_pass: true,
         }
@@ -344,27 +316,19 @@ async fn take(shared: &Arc<Shared>, row: &AddressRow) -> Result<(), Trouble> {
         Err(why) if why.is_address_unavailable() && moves => {
             // No node has had this address so far: a foreign machine may have it.
             let first = usize::try_from(row.epoch).unwrap_or(usize::MAX) <= 1 + row.barred.len();
-            let answered = row
-                .barred
-                .values()
-                .any(|why| matches!(why, AddressBarReason::Answers(_)));
+            let answered = row.barred.values().any(|why| matches!(why, AddressBarReason::Answers(_)));
             if first || answered {
                 let asked = shared.interfaces.probe(address).await;
                 asked.map_err(|why| Trouble::of_lift(&why))?;
             }
             let connected = legs::wait_resumed(Arc::clone(shared), address, row.epoch);
-            let lifted = shared
-                .interfaces
-                .add_address_deferred(address, connected)
-                .await;
+            let lifted = shared.interfaces.add_address_deferred(address, connected).await;
             lifted.map_err(|why| Trouble::of_lift(&why))?;
             bind().map(drop).map_err(|why| Trouble::of_bind(&why))
         }
-        Err(why) if why.is_address_unavailable() => Err(Trouble {
-            bar: AddressBarReason::NotHere,
-            why: why.to_string(),
-            may_pass: false,
-        }),
+        Err(why) if why.is_address_unavailable() => {
+            Err(Trouble { bar: AddressBarReason::NotHere, why: why.to_string(), may_pass: false })
+        }
         Err(why) => Err(Trouble::of_bind(&why)),
     }
 }
@@ -392,20 +356,12 @@ async fn trouble(shared: &Shared, notes: &mut Notes, address: IpAddr, trouble: T
 
 /// True if the address is in the subnet of a local interface, even one that is down.
 fn is_on_link(address: IpAddr) -> bool {
-    !matches!(
-        interface::reachability_error(address),
-        Some(AddAddressError::NoNetwork(_))
-    )
+    !matches!(interface::reachability_error(address), Some(AddAddressError::NoNetwork(_)))
 }
 
 /// Tells the other nodes that this node cannot have an address.
 pub(super) async fn give_up(shared: &Shared, address: IpAddr, why: AddressBarReason) {
-    let command = Command::AddressBarred {
-        node: shared.node,
-        incarnation: shared.cluster.incarnation(),
-        address,
-        why,
-    };
+    let command = Command::AddressBarred { node: shared.node, incarnation: shared.cluster.incarnation(), address, why };
     match shared.commands.propose(&command, PROPOSE).await {
         Ok(_) => info!(%address, "service address reported as unavailable on this node"),
         Err(why) => debug!(%address, %why, "cannot report service address as unavailable yet"),
@@ -422,8 +378,7 @@ async fn leave_unreachable(shared: &Shared, notes: &mut Notes) {
                 let state = shared.state.read();
                 let row = state.addresses.get(&address);
                 row.is_some_and(|row| {
-                    row.holder == Some(shared.node)
-                        && row.trouble == Some(AddressBarReason::LinkDown)
+                    row.holder == Some(shared.node) && row.trouble == Some(AddressBarReason::LinkDown)
                 })
             };
             if kept {
@@ -434,11 +389,7 @@ async fn leave_unreachable(shared: &Shared, notes: &mut Notes) {
         let row = shared.state.read().addresses.get(&address).cloned();
         let known = row.is_some_and(|row| is_last_resort(shared, &row));
         if shared.cluster.can_act() && !known {
-            let trouble = Trouble {
-                bar: AddressBarReason::LinkDown,
-                why: why.to_string(),
-                may_pass: true,
-            };
+            let trouble = Trouble { bar: AddressBarReason::LinkDown, why: why.to_string(), may_pass: true };
             self::trouble(shared, notes, address, trouble).await;
         }
     }
@@ -448,8 +399,7 @@ async fn leave_unreachable(shared: &Shared, notes: &mut Notes) {
 pub(super) fn is_last_resort(shared: &Shared, row: &AddressRow) -> bool {
     let state = shared.state.read();
     let mut others = state.nodes.values().filter(|node| node.id != shared.node);
-    row.trouble.is_some()
-        && others.all(|node| !node.is_serving() || row.barred.contains_key(&node.id))
+    row.trouble.is_some() && others.all(|node| !node.is_serving() || row.barred.contains_key(&node.id))
 }
 
 /// Closes the sockets of addresses that have disappeared from their interface, so that the next
@@ -460,8 +410,7 @@ async fn leave_vanished(shared: &Shared) {
         return;
     };
     for address in endpoint.bound_addresses() {
-        if is_on_link(address) && !interface::is_local_address(address) && shared.cluster.can_act()
-        {
+        if is_on_link(address) && !interface::is_local_address(address) && shared.cluster.can_act() {
             warn!(code = code::BIND, %address, "service address disappeared from its interface");
             endpoint.unbind(address).await;
         }
@@ -484,12 +433,9 @@ fn tell_taken(shared: &Shared, known: &mut BTreeMap<SocketAddr, Instant>) {
     for port in taken {
         let since = *known.entry(port).or_insert_with(Instant::now);
         if since.elapsed() >= PATIENCE {
-            let what =
-                format!("{port} is already in use: phones and browsers cannot connect to it");
+            let what = format!("{port} is already in use: phones and browsers cannot connect to it");
             let next = "stop the process using it, or set another port in node.toml";
-            shared
-                .conditions
-                .warning(code::BIND, key(&port), what, next);
+            shared.conditions.warning(code::BIND, key(&port), what, next);
         }
     }
 }
@@ -532,17 +478,13 @@ pub(crate) async fn recheck_barred(shared: Arc<Shared>) {
             let state = shared.state.read();
             let rows = state.addresses.values();
             let barred = rows.filter_map(|row| Some((row, row.barred.get(&shared.node)?)));
-            barred
-                .map(|(row, why)| (row.clone(), why.clone()))
-                .collect()
+            barred.map(|(row, why)| (row.clone(), why.clone())).collect()
         };
         holders.retain(|address, _| barred.iter().any(|(row, _)| row.address == *address));
         for (row, why) in barred {
             let address = row.address;
             let now = Instant::now();
-            let seen = holders
-                .entry(address)
-                .or_insert((row.holder, row.epoch, now));
+            let seen = holders.entry(address).or_insert((row.holder, row.epoch, now));
             if (seen.0, seen.1) != (row.holder, row.epoch) {
                 *seen = (row.holder, row.epoch, now);
             }
@@ -579,9 +521,7 @@ async fn foresee(shared: &Shared, doubts: &mut BTreeSet<IpAddr>) {
         }
         let bar = match interface::reachability_error(address).filter(|_| !is_routed) {
             Some(why) => Some(why.to_bar()),
-            None if !strowger_platform::networks::can_move_addresses() => {
-                Some(AddressBarReason::NoRights)
-            }
+            None if !strowger_platform::networks::can_move_addresses() => Some(AddressBarReason::NoRights),
             None if !port_is_free(address, shared.ports) => Some(AddressBarReason::PortTaken),
             None => None,
         };
@@ -598,11 +538,7 @@ async fn foresee(shared: &Shared, doubts: &mut BTreeSet<IpAddr>) {
 
 /// Tells the other nodes that this node can have an address again.
 pub(super) async fn say_free(shared: &Shared, address: IpAddr) {
-    let command = Command::AddressFree {
-        node: shared.node,
-        incarnation: shared.cluster.incarnation(),
-        address,
-    };
+    let command = Command::AddressFree { node: shared.node, incarnation: shared.cluster.incarnation(), address };
     match shared.commands.propose(&command, PROPOSE).await {
         Ok(_) => info!(%address, "service address available on this node again"),
         Err(why) => debug!(%address, %why, "cannot report service address as available yet"),
@@ -611,12 +547,7 @@ pub(super) async fn say_free(shared: &Shared, address: IpAddr) {
 
 /// Whether the reason why this node could not have an address is gone. `settled` says that the
 /// address has had the same holder for a while.
-async fn can_have(
-    shared: &Shared,
-    row: &AddressRow,
-    why: &AddressBarReason,
-    settled: bool,
-) -> bool {
+async fn can_have(shared: &Shared, row: &AddressRow, why: &AddressBarReason, settled: bool) -> bool {
     let address = row.address;
     let is_reachable = || row.routed || interface::reachability_error(address).is_none();
     match why {
@@ -645,16 +576,14 @@ fn port_is_free(address: IpAddr, ports: SipPorts) -> bool {
         socket.set_reuse_address(kind == Type::STREAM)?;
         socket.bind(&at.into())
     };
-    try_port(Type::STREAM, Protocol::TCP, ports.tcp).is_ok()
-        && try_port(Type::DGRAM, Protocol::UDP, ports.udp).is_ok()
+    try_port(Type::STREAM, Protocol::TCP, ports.tcp).is_ok() && try_port(Type::DGRAM, Protocol::UDP, ports.udp).is_ok()
 }
 
 /// The first of these addresses that a foreign machine answers for. They are not service
 /// addresses yet. Where the network cannot be asked, no machine answers.
 pub async fn find_conflict(shared: &Shared, addresses: &[IpAddr]) -> Option<(IpAddr, [u8; 6])> {
     for address in addresses {
-        if let Err(AddAddressError::Answers(address, mac)) = shared.interfaces.probe(*address).await
-        {
+        if let Err(AddAddressError::Answers(address, mac)) = shared.interfaces.probe(*address).await {
             return Some((address, mac));
         }
     }
@@ -671,8 +600,7 @@ fn keep_ports(shared: &Shared, address: IpAddr) {
         let calls = calls.filter(|call| !shared.legs.is_prewarm_current(call));
         let legs = calls.flat_map(|call| &call.legs);
         let legs = legs.filter(|leg| leg.is_live());
-        legs.filter_map(|leg| Some((leg.id, leg.checkpoint.clone()?)))
-            .collect()
+        legs.filter_map(|leg| Some((leg.id, leg.checkpoint.clone()?))).collect()
     };
     let port = |(leg, checkpoint): &(LegId, Vec<u8>)| {
         if shared.legs.call_of(*leg).is_some() {

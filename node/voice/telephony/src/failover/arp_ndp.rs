@@ -129,9 +129,8 @@ pub(crate) fn parse_claim(frame: &[u8]) -> Option<AddressClaim> {
         return (about == [0, 1, 8, 0, 6, 4]).then(|| (mac, IpAddr::from(address)));
     }
     // A hop limit of 255 proves that it comes from this network (RFC 4861 §7.1.2).
-    let is_told = kind == IPV6.to_be_bytes()
-        && frame.get(20..22)? == [ICMP, 255]
-        && *frame.get(HEADERS)? == ADVERTISEMENT;
+    let is_told =
+        kind == IPV6.to_be_bytes() && frame.get(20..22)? == [ICMP, 255] && *frame.get(HEADERS)? == ADVERTISEMENT;
     if !is_told {
         return None;
     }
@@ -184,10 +183,7 @@ mod tests {
             panic!("{frames:?}");
         };
         assert_eq!(parse_claim(frame), Some((MAC, address.into())));
-        assert_eq!(
-            (frame.len(), &frame[..6]),
-            (86, &[0x33, 0x33, 0, 0, 0, 1][..])
-        );
+        assert_eq!((frame.len(), &frame[..6]), (86, &[0x33, 0x33, 0, 0, 0, 1][..]));
         let body = &frame[HEADERS..];
         let ends = (address.into(), ALL_NODES.into());
         assert_eq!(checksum(ends, ICMP, body), u16::MAX);

@@ -42,21 +42,12 @@ struct Connection {
 
 impl BgpSessions {
     pub fn new(port: u16) -> Self {
-        Self {
-            port,
-            scanned_at: None,
-            last_scan: Vec::new(),
-            established: Vec::new(),
-        }
+        Self { port, scanned_at: None, last_scan: Vec::new(), established: Vec::new() }
     }
 
     /// The peers with a session. A new connection must appear in two scans, which a rejected OPEN does not.
     pub fn peers(&mut self, now: Instant) -> io::Result<Vec<IpAddr>> {
-        let socket = Socket::new(
-            AF_NETLINK.into(),
-            Type::DGRAM,
-            Some(NETLINK_SOCK_DIAG.into()),
-        )?;
+        let socket = Socket::new(AF_NETLINK.into(), Type::DGRAM, Some(NETLINK_SOCK_DIAG.into()))?;
         // The kernel responds within the system call.
         socket.set_nonblocking(true)?;
         if self.scanned_at.is_none_or(|at| now >= at + SCAN_INTERVAL) {
@@ -69,13 +60,8 @@ impl BgpSessions {
             }
             (self.last_scan, self.scanned_at) = (found, Some(now));
         }
-        self.established
-            .retain(|one| query(&socket, *one, 0).is_ok_and(|found| !found.is_empty()));
-        Ok(self
-            .established
-            .iter()
-            .filter_map(Connection::peer)
-            .collect())
+        self.established.retain(|one| query(&socket, *one, 0).is_ok_and(|found| !found.is_empty()));
+        Ok(self.established.iter().filter_map(Connection::peer).collect())
     }
 }
 
@@ -158,11 +144,7 @@ mod tests {
         let router = TcpListener::bind("127.0.0.82:0").expect("a free port");
         let address = router.local_addr().expect("bound");
         let (mut sessions, start) = (BgpSessions::new(address.port()), Instant::now());
-        let mut peers = |scan: u32| {
-            sessions
-                .peers(start + SCAN_INTERVAL * scan)
-                .expect("sock_diag")
-        };
+        let mut peers = |scan: u32| sessions.peers(start + SCAN_INTERVAL * scan).expect("sock_diag");
         assert!(peers(0).is_empty(), "a listener is no session");
         let mut node = TcpStream::connect(address).expect("it listens");
         assert!(peers(1).is_empty());

@@ -116,12 +116,7 @@ impl StoredInvite {
     /// Keeps an INVITE; `None` when it is too long.
     pub fn from_invite(invite: &IncomingInvite, epoch: u32) -> Option<Self> {
         let raw = without_proof(invite.request().clone());
-        (raw.len() <= INVITE_MAX).then(|| Self {
-            raw,
-            flow: invite.flow(),
-            epoch,
-            answer: None,
-        })
+        (raw.len() <= INVITE_MAX).then(|| Self { raw, flow: invite.flow(), epoch, answer: None })
     }
 
     /// How often the call may still be passed on (Max-Forwards, RFC 7332 §4), if the caller says so.
@@ -133,11 +128,7 @@ impl StoredInvite {
     }
 
     pub fn token(&self, leg: LegId) -> LegToken {
-        LegToken {
-            index: leg.index(),
-            n: leg.n(),
-            epoch: self.epoch,
-        }
+        LegToken { index: leg.index(), n: leg.n(), epoch: self.epoch }
     }
 }
 
@@ -251,31 +242,13 @@ mod tests {
         let address = |text: &str| text.parse().expect("an address");
         let kept = |raw: &str, answer: Option<&str>| {
             let flow = Flow::udp(address("192.0.2.10:5060"), address("192.0.2.20:5060"));
-            Checkpoint::Invite(StoredInvite {
-                raw: raw.into(),
-                flow,
-                epoch: 1,
-                answer: answer.map(str::to_owned),
-            })
+            Checkpoint::Invite(StoredInvite { raw: raw.into(), flow, epoch: 1, answer: answer.map(str::to_owned) })
         };
-        let counts = SrtpCheckpoint {
-            rollovers: vec![Rollover { ssrc: 7, count: 2 }],
-            ..SrtpCheckpoint::default()
-        };
-        let long_call = SrtpCheckpoint {
-            quadrant: 3,
-            ..SrtpCheckpoint::default()
-        };
+        let counts = SrtpCheckpoint { rollovers: vec![Rollover { ssrc: 7, count: 2 }], ..SrtpCheckpoint::default() };
+        let long_call = SrtpCheckpoint { quadrant: 3, ..SrtpCheckpoint::default() };
         let key = |byte: u8| MasterKey::new(Suite::Gcm128, &[byte; 28]).expect("its length");
-        let keys = SrtpKeys {
-            ours: key(b'o'),
-            theirs: key(b't'),
-            mki: 0,
-        };
-        let agreed = SrtpCheckpoint {
-            keys: Some(keys),
-            ..counts.clone()
-        };
+        let keys = SrtpKeys { ours: key(b'o'), theirs: key(b't'), mki: 0 };
+        let agreed = SrtpCheckpoint { keys: Some(keys), ..counts.clone() };
         let (own, other) = (vault(1), vault(2));
         let line = "a=crypto:1 AEAD_AES_128_GCM inline:geheim\r\n";
         let password = "a=ice-pwd:geheim\r\n";

@@ -54,10 +54,8 @@ struct Held {
 impl Held {
     /// True once a yielded address has been vacant for [`RESTORE_AFTER`] without interruption.
     fn poll_restore(&mut self, is_vacant: bool, now: Instant) -> bool {
-        self.vacant_since =
-            (self.is_yielded && is_vacant).then_some(self.vacant_since.unwrap_or(now));
-        self.vacant_since
-            .is_some_and(|since| now >= since + RESTORE_AFTER)
+        self.vacant_since = (self.is_yielded && is_vacant).then_some(self.vacant_since.unwrap_or(now));
+        self.vacant_since.is_some_and(|since| now >= since + RESTORE_AFTER)
     }
 }
 
@@ -109,11 +107,7 @@ impl HostRoutes {
 
     /// Yields the addresses for which one of their own routers reports a successor, and restores them for emergency
     /// calls once that route is gone. They keep their old metric, so the successor wins wherever it is reachable.
-    pub async fn follow_routers(
-        &self,
-        bgp_peers: &[(IpNet, IpAddr)],
-        has_session: impl Fn(IpAddr) -> bool,
-    ) {
+    pub async fn follow_routers(&self, bgp_peers: &[(IpNet, IpAddr)], has_session: impl Fn(IpAddr) -> bool) {
         let Ok(netlink) = &self.netlink.handle() else {
             return;
         };
@@ -123,9 +117,9 @@ impl HostRoutes {
         };
         for (address, entry) in self.held.lock().await.iter_mut() {
             let own = entry.metric.unwrap_or(0);
-            let is_superseded = routes.iter().any(|route| {
-                supersedes(route, *address, own) && is_from_own_router(route, *address, bgp_peers)
-            });
+            let is_superseded = routes
+                .iter()
+                .any(|route| supersedes(route, *address, own) && is_from_own_router(route, *address, bgp_peers));
             // Without a session, a missing route says nothing about the successor.
             let is_vacant = !is_superseded && has_session(*address);
             if entry.poll_restore(is_vacant, Instant::now()) {
@@ -174,10 +168,7 @@ async fn install(netlink: &Handle, address: IpAddr, entry: &mut Held) {
         warn!(code = code::BIND, %address, %why, "cannot renew service address");
     } else if let Some(metric) = entry.metric {
         let mut route = host_route(address);
-        route.attributes.extend([
-            RouteAttribute::PrefSource(address.into()),
-            RouteAttribute::Priority(metric),
-        ]);
+        route.attributes.extend([RouteAttribute::PrefSource(address.into()), RouteAttribute::Priority(metric)]);
         if let Err(why) = netlink.route().add(route).replace().execute().await {
             warn!(code = code::BIND, %address, %why, "cannot add the service address's host route");
         }
@@ -213,11 +204,7 @@ fn host_route(address: IpAddr) -> RouteMessage {
     route.header.protocol = PROTOCOL.into();
     route.header.kind = RouteType::Unicast;
     route.attributes = vec![
-        RouteAttribute::Table(if address.is_ipv4() {
-            TABLE_IPV4
-        } else {
-            TABLE_IPV6
-        }),
+        RouteAttribute::Table(if address.is_ipv4() { TABLE_IPV4 } else { TABLE_IPV6 }),
         RouteAttribute::Destination(address.into()),
         RouteAttribute::Oif(LOOPBACK),
     ];
@@ -231,10 +218,7 @@ async fn learned_routes(netlink: &Handle) -> Result<Vec<RouteMessage>, rtnetlink
         query.header.address_family = family;
         let mut routes = netlink.route().get(query).execute();
         while let Some(route) = routes.try_next().await? {
-            if route
-                .attributes
-                .contains(&RouteAttribute::Table(TABLE_LEARNED))
-            {
+            if route.attributes.contains(&RouteAttribute::Table(TABLE_LEARNED)) {
                 learned.push(route);
             }
         }
@@ -243,21 +227,13 @@ async fn learned_routes(netlink: &Handle) -> Result<Vec<RouteMessage>, rtnetlink
 }
 
 fn supersedes(route: &RouteMessage, address: IpAddr, own: u32) -> bool {
-    let is_lower =
-        |one: &RouteAttribute| matches!(one, RouteAttribute::Priority(metric) if *metric < own);
-    route
-        .attributes
-        .contains(&RouteAttribute::Destination(address.into()))
-        && route.attributes.iter().any(is_lower)
+    let is_lower = |one: &RouteAttribute| matches!(one, RouteAttribute::Priority(metric) if *metric < own);
+    route.attributes.contains(&RouteAttribute::Destination(address.into())) && route.attributes.iter().any(is_lower)
 }
 
 /// The gateways of a learned route are the routers that report it. Those of another network may see a successor that
 /// this address's peers cannot reach. Without `bgp_peers` or a gateway, every route counts.
-fn is_from_own_router(
-    route: &RouteMessage,
-    address: IpAddr,
-    bgp_peers: &[(IpNet, IpAddr)],
-) -> bool {
+fn is_from_own_router(route: &RouteMessage, address: IpAddr, bgp_peers: &[(IpNet, IpAddr)]) -> bool {
     let mut gateways: Vec<&RouteAttribute> = route.attributes.iter().collect();
     for attribute in &route.attributes {
         if let RouteAttribute::MultiPath(hops) = attribute {
@@ -306,10 +282,7 @@ mod tests {
 
     #[test]
     fn route_flap_restarts_the_restore_delay() {
-        let mut entry = Held {
-            is_yielded: true,
-            ..Held::default()
-        };
+        let mut entry = Held { is_yielded: true, ..Held::default() };
         let start = Instant::now();
         assert!(!entry.poll_restore(true, start));
         assert!(!entry.poll_restore(false, start + RESTORE_AFTER));

@@ -46,9 +46,7 @@ fn tell(shared: &Shared, disk: DiskStatus) {
     let free = shared.disk.free_bytes().unwrap_or_default();
     let free_mb = free >> 20;
     if disk == DiskStatus::Full {
-        let what = format!(
-            "the disk is nearly full ({free_mb} MB left): the node is rejecting new calls and writes"
-        );
+        let what = format!("the disk is nearly full ({free_mb} MB left): the node is rejecting new calls and writes");
         let next = "free up disk space; the node resumes automatically";
         conditions.critical(code::DISK_FULL, "disk", what, next);
     } else {
@@ -57,11 +55,7 @@ fn tell(shared: &Shared, disk: DiskStatus) {
     if disk == DiskStatus::Low {
         let what = format!("low disk space ({free_mb} MB left)");
         let next = "free up disk space before new calls are rejected";
-        let severity = if free < STORE_NEEDS {
-            Severity::Critical
-        } else {
-            Severity::Warning
-        };
+        let severity = if free < STORE_NEEDS { Severity::Critical } else { Severity::Warning };
         conditions.raise(code::DISK_LOW, "disk", severity, what, next);
     } else {
         conditions.clear(code::DISK_LOW, "disk");
@@ -75,8 +69,7 @@ pub async fn run(shared: Arc<Shared>, zone: Option<String>) {
         let disk = Arc::clone(&shared.disk);
         // Read before the flag file, which is created before the wipe.
         let wiped = shared.cluster.wiped_index();
-        let looking =
-            task::spawn_blocking(move || (disk.check(), disk.dir().join(AWAITS_POSTGRES).exists()));
+        let looking = task::spawn_blocking(move || (disk.check(), disk.dir().join(AWAITS_POSTGRES).exists()));
         let (looked, awaits_postgres) = looking.await.unwrap_or((DiskStatus::default(), true));
         tell(&shared, looked);
         if rest_read.is_none_or(|at| at.elapsed() >= REST_LOOK) {
@@ -87,9 +80,7 @@ pub async fn run(shared: Arc<Shared>, zone: Option<String>) {
             let noted = task::spawn_blocking(move || backup_status::read(disk.dir()));
             backups = noted.await.unwrap_or_default().truncated();
         }
-        let survivor = shared
-            .survivability()
-            .filter(|_| shared.state.read().has_level(2));
+        let survivor = shared.survivability().filter(|_| shared.state.read().has_level(2));
         let pinned = survivor.map(Survivability::pinned_addresses);
         let host = HostReport {
             networks: networks.clone(),
@@ -108,21 +99,13 @@ pub async fn run(shared: Arc<Shared>, zone: Option<String>) {
             (own.is_some(), own.is_some_and(|node| node.host == host))
         };
         if is_up && !is_known {
-            let command = Command::HostTold {
-                node: shared.node,
-                incarnation,
-                host,
-            };
+            let command = Command::HostTold { node: shared.node, incarnation, host };
             if let Err(why) = shared.commands.propose(&command, PROPOSE).await {
                 debug!(%why, "cannot commit host status yet");
             }
         }
         let has_plenty = shared.disk.free_bytes().is_some_and(|free| free >= PLENTY);
-        let pause = if is_known && has_plenty {
-            LOOK_IN_PEACE
-        } else {
-            LOOK
-        };
+        let pause = if is_known && has_plenty { LOOK_IN_PEACE } else { LOOK };
         tokio::time::sleep_until(beat::aligned_deadline(pause)).await;
     }
 }
@@ -135,10 +118,7 @@ pub async fn wait_reported(shared: &Shared) {
         own.is_some_and(|own| !own.host.networks.is_empty())
     };
     let until = tokio::time::Instant::now() + PROPOSE + LOOK;
-    while !known()
-        && !strowger_platform::networks::networks().is_empty()
-        && tokio::time::Instant::now() < until
-    {
+    while !known() && !strowger_platform::networks::networks().is_empty() && tokio::time::Instant::now() < until {
         tokio::time::sleep(LOOK / 4).await;
     }
 }

@@ -30,9 +30,7 @@ use nix::net::if_::InterfaceFlags;
 use nix::sys::socket::{LinkAddr, MsgFlags, SockaddrStorage, sendto};
 use parking_lot::Mutex;
 use rtnetlink::Handle;
-use rtnetlink::packet_route::address::{
-    AddressAttribute, AddressHeaderFlags, AddressMessage, CacheInfo,
-};
+use rtnetlink::packet_route::address::{AddressAttribute, AddressHeaderFlags, AddressMessage, CacheInfo};
 use socket2::{Domain, Protocol, Socket, Type};
 use strowger_model::cluster::host::AddressBarReason;
 use strowger_platform::descriptors::move_to_low_fd;
@@ -42,9 +40,7 @@ use tokio::sync::mpsc;
 use tracing::{debug, info, warn};
 
 use super::address_conflict::AddressConflicts;
-use super::arp_ndp::{
-    ARP, AddressClaim, FRAME_MAX, IPV6, Mac, announcements, ndp_filter, parse_claim, probe_frame,
-};
+use super::arp_ndp::{ARP, AddressClaim, FRAME_MAX, IPV6, Mac, announcements, ndp_filter, parse_claim, probe_frame};
 use super::netlink::Netlink;
 
 /// How long the kernel keeps an address that its holder does not renew, in seconds. It is
@@ -101,10 +97,7 @@ impl AddAddressError {
     fn of_netlink(what: &'static str, error: &rtnetlink::Error) -> Self {
         match error {
             rtnetlink::Error::NetlinkError(message) => Self::of(what, &message.to_io()),
-            error => Self::Refused {
-                what,
-                why: error.to_string(),
-            },
+            error => Self::Refused { what, why: error.to_string() },
         }
     }
 
@@ -158,23 +151,14 @@ struct Kernel {
 
 impl Kernel {
     fn send(&self, nic: &Nic, frame: &[u8]) -> nix::Result<usize> {
-        sendto(
-            self.wire.as_raw_fd(),
-            frame,
-            &nic.link,
-            MsgFlags::MSG_DONTWAIT,
-        )
+        sendto(self.wire.as_raw_fd(), frame, &nic.link, MsgFlags::MSG_DONTWAIT)
     }
 
     async fn put(&self, address: IpAddr, index: u32) -> Result<(), AddAddressError> {
         put(&self.netlink.handle()?, address, index).await
     }
 
-    async fn find(
-        &self,
-        address: IpAddr,
-        index: u32,
-    ) -> Result<Option<AddressMessage>, AddAddressError> {
+    async fn find(&self, address: IpAddr, index: u32) -> Result<Option<AddressMessage>, AddAddressError> {
         let found = find(&self.netlink.handle()?, address, index).await;
         found.map_err(|error| AddAddressError::of_netlink("listing addresses", &error))
     }
@@ -198,8 +182,7 @@ impl Default for Interfaces {
 impl Interfaces {
     /// Puts `address` on the interface of its network and announces it.
     pub async fn add_address(self: &Arc<Self>, address: IpAddr) -> Result<(), AddAddressError> {
-        self.add_address_deferred(address, std::future::ready(()))
-            .await
+        self.add_address_deferred(address, std::future::ready(())).await
     }
 
     /// The same, but the address is announced only when `is_ready` has ended.
@@ -333,10 +316,8 @@ impl Interfaces {
     /// Removes addresses that an earlier process of this node put on interfaces and that this node
     /// does not hold now: those of `ours` that have a lifetime.
     pub async fn remove_stale(&self, ours: &BTreeSet<IpAddr>, held: &BTreeSet<IpAddr>) {
-        let stale: Vec<(IpAddr, Nic)> = ours
-            .difference(held)
-            .filter_map(|address| Some((*address, nic_of(*address).ok()?)))
-            .collect();
+        let stale: Vec<(IpAddr, Nic)> =
+            ours.difference(held).filter_map(|address| Some((*address, nic_of(*address).ok()?))).collect();
         if stale.is_empty() {
             return;
         }
@@ -415,8 +396,7 @@ impl Interfaces {
                 socket.map_err(refused("opening an ARP/NDP socket"))
             };
             let (four, six) = (socket(ARP)?, socket(IPV6)?);
-            six.attach_filter(&ndp_filter())
-                .map_err(refused("listening for ARP/NDP"))?;
+            six.attach_filter(&ndp_filter()).map_err(refused("listening for ARP/NDP"))?;
             let wire = Arc::clone(&four);
             // Their own threads: tokio waits for no sockets of this kind.
             for (name, ear) in [("arp", four), ("neighbours", six)] {
@@ -505,15 +485,13 @@ pub fn reachability_error(address: IpAddr) -> Option<AddAddressError> {
 
 /// The interface that reaches the network of `address`.
 fn nic_of(address: IpAddr) -> Result<Nic, AddAddressError> {
-    let all =
-        getifaddrs().map_err(|error| AddAddressError::of("listing interfaces", &error.into()))?;
+    let all = getifaddrs().map_err(|error| AddAddressError::of("listing interfaces", &error.into()))?;
     let all: Vec<_> = all.collect();
     let reaches = |interface: &&InterfaceAddress| {
         let network = network_of(interface);
         !interface.flags.contains(InterfaceFlags::IFF_LOOPBACK)
-            && network.is_some_and(|network| {
-                network.prefix_len() < network.max_prefix_len() && network.contains(&address)
-            })
+            && network
+                .is_some_and(|network| network.prefix_len() < network.max_prefix_len() && network.contains(&address))
     };
     let works = InterfaceFlags::IFF_UP | InterfaceFlags::IFF_RUNNING;
     let mut reaching = all.iter().filter(reaches).peekable();
@@ -521,9 +499,7 @@ fn nic_of(address: IpAddr) -> Result<Nic, AddAddressError> {
         return Err(AddAddressError::NoNetwork(address));
     }
     let working = reaching.find(|interface| interface.flags.contains(works));
-    let name = &working
-        .ok_or(AddAddressError::LinkDown(address))?
-        .interface_name;
+    let name = &working.ok_or(AddAddressError::LinkDown(address))?.interface_name;
     let link = all
         .iter()
         .filter(|interface| interface.interface_name == *name)
@@ -540,11 +516,7 @@ pub(super) fn whole(address: IpAddr) -> u8 {
 }
 
 /// Adds or renews an address on the interface with this index.
-pub(super) async fn put(
-    handle: &Handle,
-    address: IpAddr,
-    index: u32,
-) -> Result<(), AddAddressError> {
+pub(super) async fn put(handle: &Handle, address: IpAddr, index: u32) -> Result<(), AddAddressError> {
     let request = handle.address().add(index, address, whole(address));
     let mut request = request.replace();
     let mut lifetime = CacheInfo::default();
@@ -580,9 +552,7 @@ pub(super) async fn find(
 
 fn has_lifetime(message: &AddressMessage) -> bool {
     let mut attributes = message.attributes.iter();
-    attributes.any(|attribute| {
-        matches!(attribute, AddressAttribute::CacheInfo(info) if info.ifa_valid != u32::MAX)
-    })
+    attributes.any(|attribute| matches!(attribute, AddressAttribute::CacheInfo(info) if info.ifa_valid != u32::MAX))
 }
 
 #[cfg(test)]

@@ -54,10 +54,7 @@ impl Membership for Member {
 
     fn expired_incarnation(&self, node: NodeId) -> Option<u64> {
         match self.0.liveness(node.0) {
-            Liveness::Dead {
-                incarnation,
-                certain: true,
-            } => Some(incarnation),
+            Liveness::Dead { incarnation, certain: true } => Some(incarnation),
             // Leases belong to a node, not to an incarnation. 0 means: no incarnation of it holds
             // one.
             Liveness::Dead { certain: false, .. } => Some(0),
@@ -95,21 +92,13 @@ pub fn start(shared: &Arc<Shared>, wakes: &WakeHub, witness: bool) {
     let steps = wakes.clone();
     shared.spawn("business-hours", move |shared| hours(shared, steps.clone()));
     let wakes = wakes.clone();
-    strowger_supervisor::spawn("timers", &cluster_duties, move |duties| {
-        duties.run_ticks(wakes.clone())
-    });
-    strowger_supervisor::spawn(
-        "state-comparison",
-        &cluster_duties,
-        ClusterJobs::run_hash_comparison,
-    );
+    strowger_supervisor::spawn("timers", &cluster_duties, move |duties| duties.run_ticks(wakes.clone()));
+    strowger_supervisor::spawn("state-comparison", &cluster_duties, ClusterJobs::run_hash_comparison);
     shared.spawn("lease", lease);
     if witness {
         shared.spawn("witness", yield_leadership);
     }
-    shared.spawn("membership", move |shared| {
-        membership(shared, cluster_duties.clone())
-    });
+    shared.spawn("membership", move |shared| membership(shared, cluster_duties.clone()));
 }
 
 /// Announces this node, declares others down, and raises the feature level.
@@ -122,8 +111,8 @@ async fn membership(shared: Arc<Shared>, cluster_duties: ClusterJobs) {
         applied.mark_unchanged();
         // A new leader declares nodes down as soon as it has applied what earlier leaders
         // committed.
-        let catches_up = shared.cluster.leader() == Some(shared.cluster.node())
-            && !shared.cluster.is_caught_up_leader();
+        let catches_up =
+            shared.cluster.leader() == Some(shared.cluster.node()) && !shared.cluster.is_caught_up_leader();
         let taken = shared.state.read().node_address_conflict(shared.address);
         match &taken {
             None => cluster_duties.announce_up().await,
@@ -167,8 +156,7 @@ async fn hours(shared: Arc<Shared>, wakes: WakeHub) {
             let ripe = |tenant: &TenantId| {
                 let mut own = state.hours.values().filter(|row| row.tenant == *tenant);
                 own.any(|row| {
-                    state.meta.clock.has_stale_hours
-                        || row.times.until.since(now) < limits::HOURS_LEFT_MIN_MS
+                    state.meta.clock.has_stale_hours || row.times.until.since(now) < limits::HOURS_LEFT_MIN_MS
                 })
             };
             let sites = state.sites.iter().filter(|(tenant, _)| ripe(tenant));
@@ -199,15 +187,10 @@ async fn lease(shared: Arc<Shared>) {
         let now = Instant::now();
         let left = shared.cluster.lease_remaining();
         let valid = !left.is_zero() || shared.cluster.lease_valid();
-        let survivor = shared
-            .survivability()
-            .inspect(|survivor| survivor.set_lease_valid(valid));
+        let survivor = shared.survivability().inspect(|survivor| survivor.set_lease_valid(valid));
         // A silent party of an emergency call has not moved to another node, and must go on hearing.
-        let no_emergency =
-            || survivor.is_none_or(|survivor| survivor.pinned_addresses().is_empty());
-        shared
-            .engine
-            .set_ownership_uncertain(left.is_zero() && no_emergency());
+        let no_emergency = || survivor.is_none_or(|survivor| survivor.pinned_addresses().is_empty());
+        shared.engine.set_ownership_uncertain(left.is_zero() && no_emergency());
         if let Some(endpoint) = shared.endpoint() {
             endpoint.set_send_lease(now + left, shared.cluster.lease_revalidations());
         }

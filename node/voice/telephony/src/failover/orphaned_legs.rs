@@ -50,8 +50,7 @@ pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
     let mut changed = wakes.cluster();
     loop {
         let more = end_due_legs(&shared);
-        let has_any =
-            !shared.told.lock().is_empty() || !shared.state.read().orphaned_legs.is_empty();
+        let has_any = !shared.told.lock().is_empty() || !shared.state.read().orphaned_legs.is_empty();
         tokio::select! {
             _ = changed.changed() => {}
             () = tokio::time::sleep(if more { LOOK_SOON } else { LOOK }), if has_any => {}
@@ -113,9 +112,7 @@ fn tell(shared: &Arc<Shared>, row: OrphanedLegRow, address: IpAddr) {
         return refuse(shared, &row, kept, address);
     }
     let endpoint = shared.endpoint();
-    let dialog = checkpoint
-        .zip(endpoint)
-        .and_then(|(checkpoint, endpoint)| checkpoint.into_dialog(endpoint, row.leg));
+    let dialog = checkpoint.zip(endpoint).and_then(|(checkpoint, endpoint)| checkpoint.into_dialog(endpoint, row.leg));
     match dialog {
         Some(mut dialog) => {
             let legs = NodeLegs::new(Arc::clone(shared));
@@ -127,8 +124,7 @@ fn tell(shared: &Arc<Shared>, row: OrphanedLegRow, address: IpAddr) {
                     return;
                 };
                 let trunk = row.trunk.clone().map(|name| (row.tenant.clone(), name));
-                dialog.flow =
-                    dialog.request_flow(routing::router(&shared, trunk.as_ref()).as_ref());
+                dialog.flow = dialog.request_flow(routing::router(&shared, trunk.as_ref()).as_ref());
                 let credentials = trunk.and_then(|trunk| carrier::credentials(&shared, &trunk));
                 let (epoch, q850) = (row.epoch + 1, row.cause.q850);
                 let moved = (dialog, sent_by);
@@ -150,11 +146,7 @@ fn refuse(shared: &Arc<Shared>, row: &OrphanedLegRow, kept: &StoredInvite, addre
     };
     let flow = NodeLegs::new(Arc::clone(shared)).flow_after_move(kept.flow, row.address, address);
     let epoch = row.epoch + 1;
-    let token = LegToken {
-        index: row.leg.index(),
-        n: row.leg.n(),
-        epoch,
-    };
+    let token = LegToken { index: row.leg.index(), n: row.leg.n(), epoch };
     let sink = leg_events::sink(shared, row.leg);
     let invite = RestoredInvite::parse(&kept.raw, flow).ok_or(StartError::Gone);
     let refused = invite.and_then(|invite| endpoint.restore_invite(invite, (token, epoch), sink));
@@ -172,15 +164,9 @@ fn refuse(shared: &Arc<Shared>, row: &OrphanedLegRow, kept: &StoredInvite, addre
 pub fn resend_cancel(shared: &Arc<Shared>, uri: &str, connection: Flow) {
     let rows: Vec<OrphanedLegRow> = {
         let state = shared.state.read();
-        let rings = |row: &&OrphanedLegRow| {
-            row.checkpoint.is_none() && row.target.as_ref().is_some_and(|at| at.uri == uri)
-        };
-        state
-            .orphaned_legs
-            .values()
-            .filter(rings)
-            .cloned()
-            .collect()
+        let rings =
+            |row: &&OrphanedLegRow| row.checkpoint.is_none() && row.target.as_ref().is_some_and(|at| at.uri == uri);
+        state.orphaned_legs.values().filter(rings).cloned().collect()
     };
     for row in rows {
         cancel(shared, &row, row.address, Some(connection));
@@ -189,10 +175,7 @@ pub fn resend_cancel(shared: &Arc<Shared>, uri: &str, connection: Flow) {
 
 /// Cancels the INVITE of a former owner that this node has failed to continue.
 pub fn cancel_inherited(shared: &Arc<Shared>, call: &CallRow, leg: &LegRow) {
-    let row = shared
-        .state
-        .read()
-        .orphaned_leg_row(call, leg, Cause::NODE_LOST);
+    let row = shared.state.read().orphaned_leg_row(call, leg, Cause::NODE_LOST);
     cancel(shared, &row, call.address, None);
 }
 
@@ -229,11 +212,7 @@ fn cancel(shared: &Arc<Shared>, row: &OrphanedLegRow, address: IpAddr, connectio
     to.params.clear();
     to.headers.clear();
     endpoint.cancel_orphaned(&OrphanedInvite {
-        token: LegToken {
-            index: row.leg.index(),
-            n: row.leg.n(),
-            epoch: row.epoch,
-        },
+        token: LegToken { index: row.leg.index(), n: row.leg.n(), epoch: row.epoch },
         target: way.uri,
         route: way.route,
         sent_by: flow.local,

@@ -70,11 +70,7 @@ pub fn forward_to_owner(shared: &Arc<Shared>, token: LegToken, raw: &[u8], flow:
     let raw = raw.to_vec();
     match owner_of(shared, leg) {
         Some(owner) if owner != shared.node => {
-            return send(
-                shared,
-                owner,
-                &PeerRelayMessage::TakeIn { token, flow, raw },
-            );
+            return send(shared, owner, &PeerRelayMessage::TakeIn { token, flow, raw });
         }
         None if token.index <= shared.state.read().meta.index => return false,
         // The leg is being resumed here, or this node has not applied its call yet.
@@ -86,12 +82,7 @@ pub fn forward_to_owner(shared: &Arc<Shared>, token: LegToken, raw: &[u8], flow:
 
 /// Takes a message in as soon as its leg is here. On a connection the message would never be
 /// repeated. With `may_forward`, it goes to another node if that one owns the leg by then.
-async fn wait_for_leg(
-    shared: Arc<Shared>,
-    token: LegToken,
-    (flow, raw): (Flow, Vec<u8>),
-    may_forward: bool,
-) {
+async fn wait_for_leg(shared: Arc<Shared>, token: LegToken, (flow, raw): (Flow, Vec<u8>), may_forward: bool) {
     let Some(endpoint) = shared.endpoint() else {
         return;
     };
@@ -106,11 +97,7 @@ async fn wait_for_leg(
         tokio::time::sleep(LOOK_AGAIN).await;
         match owner_of(&shared, leg) {
             Some(owner) if owner != shared.node && may_forward => {
-                send(
-                    &shared,
-                    owner,
-                    &PeerRelayMessage::TakeIn { token, flow, raw },
-                );
+                send(&shared, owner, &PeerRelayMessage::TakeIn { token, flow, raw });
                 return;
             }
             Some(_) | None if look < LOOKS => {}
@@ -150,8 +137,7 @@ pub fn is_failover_pending(shared: &Shared, call_id: &str) -> bool {
         let mut moved = state.moved_calls();
         let call = moved.find(|call| {
             let mut caller = call.caller().into_iter();
-            call.owner == shared.node
-                && caller.any(|leg| leg.is_live() && leg.sip_call_id == call_id)
+            call.owner == shared.node && caller.any(|leg| leg.is_live() && leg.sip_call_id == call_id)
         });
         call.and_then(|call| call.caller()).map(|leg| leg.id)
     };
@@ -161,9 +147,7 @@ pub fn is_failover_pending(shared: &Shared, call_id: &str) -> bool {
 
 /// True when the call of this leg is certainly over, as far as this node knows.
 pub fn is_call_ended(shared: &Shared, token: LegToken) -> bool {
-    token.index <= shared.state.read().meta.index
-        && !is_live(shared, leg_of(token))
-        && shared.cluster.lease_valid()
+    token.index <= shared.state.read().meta.index && !is_live(shared, leg_of(token)) && shared.cluster.lease_valid()
 }
 
 /// True while a call has this leg and the leg has not ended. A leg that was only ringing when
@@ -185,19 +169,12 @@ fn owner_of(shared: &Shared, leg: LegId) -> Option<NodeId> {
 pub fn forward_to_holder(shared: &Shared, flow: Flow, bytes: Bytes) -> bool {
     let holder = shared.state.read().holder(flow.local.ip());
     match holder {
-        Some(holder) if holder != shared.node => send(
-            shared,
-            holder,
-            &PeerRelayMessage::Send {
-                flow,
-                bytes: bytes.to_vec(),
-            },
-        ),
+        Some(holder) if holder != shared.node => {
+            send(shared, holder, &PeerRelayMessage::Send { flow, bytes: bytes.to_vec() })
+        }
         None if flow.protocol == Protocol::Udp => shared.endpoint().is_some_and(|endpoint| {
             let mut own = endpoint.bound_addresses().into_iter();
-            let own = own.find(|own| {
-                own.is_ipv4() == flow.remote.is_ipv4() && !shared.fallbacks.contains(*own)
-            });
+            let own = own.find(|own| own.is_ipv4() == flow.remote.is_ipv4() && !shared.fallbacks.contains(*own));
             own.is_some_and(|own| {
                 let local = SocketAddr::new(shared.address_facing(own, &flow), flow.local.port());
                 endpoint.send_raw(&Flow { local, ..flow }, &bytes)
@@ -244,21 +221,14 @@ pub fn handle_peer_message(shared: &Arc<Shared>, body: &[u8]) -> bool {
         }
         Ok(PeerRelayMessage::TakeIn { flow, raw, .. }) => endpoint.inject(&raw, flow),
         Ok(PeerRelayMessage::Admit { flow, raw }) => {
-            task::spawn(admit_when_held(
-                Arc::clone(shared),
-                endpoint.clone(),
-                flow,
-                raw,
-            ));
+            task::spawn(admit_when_held(Arc::clone(shared), endpoint.clone(), flow, raw));
         }
         Ok(PeerRelayMessage::Send { flow, bytes }) => {
             if !endpoint.send_raw(&flow, &Bytes::from(bytes)) {
                 debug!(local = %flow.local, "cannot send from an address this node does not hold");
             }
         }
-        Ok(PeerRelayMessage::Sound { legs }) => {
-            shared.quality.merge_peer_reports(legs, Instant::now())
-        }
+        Ok(PeerRelayMessage::Sound { legs }) => shared.quality.merge_peer_reports(legs, Instant::now()),
         Err(why) => debug!(%why, "cannot decode forwarded SIP message"),
     }
     true

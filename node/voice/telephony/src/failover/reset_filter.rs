@@ -30,12 +30,7 @@ pub(crate) async fn run(shared: Arc<Shared>, wakes: WakeHub) {
     while is_permitted && !shared.stopped.load(Ordering::SeqCst) {
         let wanted: Vec<IpAddr> = {
             let state = shared.state.read();
-            state
-                .addresses
-                .keys()
-                .copied()
-                .filter(|address| !state.may_be_barred(*address))
-                .collect()
+            state.addresses.keys().copied().filter(|address| !state.may_be_barred(*address)).collect()
         };
         if wanted != installed || !wanted.is_empty() && due <= Instant::now() {
             if let Err(why) = replace(&shared, &wanted).await
@@ -69,9 +64,7 @@ async fn replace(shared: &Shared, addresses: &[IpAddr]) -> Result<(), String> {
     let mut script = format!("add {table}\ndelete {table}\n");
     let (ports, seconds) = (shared.ports, 2 * RENEWAL.as_secs());
     for (family, kind, is_ipv4) in [("ip", "ipv4_addr", true), ("ip6", "ipv6_addr", false)] {
-        let own = addresses
-            .iter()
-            .filter(|address| address.is_ipv4() == is_ipv4);
+        let own = addresses.iter().filter(|address| address.is_ipv4() == is_ipv4);
         let elements = Vec::from_iter(own.map(IpAddr::to_string)).join(", ");
         if !elements.is_empty() {
             script.push_str(&format!(
@@ -84,15 +77,9 @@ async fn replace(shared: &Shared, addresses: &[IpAddr]) -> Result<(), String> {
     }
     let mut command = Command::new("nft");
     let output = timeout(TIMEOUT, command.arg(script).kill_on_drop(true).output()).await;
-    let output = output
-        .map_err(|_| "nft timed out")?
-        .map_err(|error| format!("cannot run nft: {error}"))?;
+    let output = output.map_err(|_| "nft timed out")?.map_err(|error| format!("cannot run nft: {error}"))?;
     if output.status.success() {
         return Ok(());
     }
-    Err(String::from_utf8_lossy(&output.stderr)
-        .lines()
-        .next()
-        .unwrap_or("nft failed")
-        .to_owned())
+    Err(String::from_utf8_lossy(&output.stderr).lines().next().unwrap_or("nft failed").to_owned())
 }

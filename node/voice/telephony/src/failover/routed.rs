@@ -30,9 +30,7 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 
 impl HookOwner for Weak<Shared> {
     fn holds(&self, address: IpAddr, epoch: u32) -> bool {
-        self.upgrade().is_some_and(|shared| {
-            shared.cluster.can_act() && shared.held_epoch(address) == Some(epoch)
-        })
+        self.upgrade().is_some_and(|shared| shared.cluster.can_act() && shared.held_epoch(address) == Some(epoch))
     }
 
     fn on_acquired(&self, address: IpAddr) {
@@ -53,33 +51,21 @@ pub(crate) async fn maintain(shared: Arc<Shared>) {
         if has_lease || is_idle {
             sessions = None;
         } else {
-            follow_routers(
-                &shared,
-                sessions.get_or_insert_with(|| BgpSessions::new(BGP_PORT)),
-            )
-            .await;
+            follow_routers(&shared, sessions.get_or_insert_with(|| BgpSessions::new(BGP_PORT))).await;
         }
         if renewed.elapsed() >= RENEWAL {
             renewed = Instant::now();
             shared.host_routes.renew(has_lease).await;
         }
-        tokio::time::sleep_until(beat::aligned_deadline(if is_idle { RENEWAL } else { POLL }))
-            .await;
+        tokio::time::sleep_until(beat::aligned_deadline(if is_idle { RENEWAL } else { POLL })).await;
     }
 }
 
 async fn follow_routers(shared: &Shared, sessions: &mut BgpSessions) {
     let (config, peers) = (&shared.routing, sessions.peers(Instant::now()).ok());
     // Sessions that cannot be checked count as established, as in `check_sessions`.
-    let has_session = |address: IpAddr| {
-        peers
-            .as_ref()
-            .is_none_or(|peers| !lacks_session(config, address, peers))
-    };
-    shared
-        .host_routes
-        .follow_routers(&config.bgp_peers, has_session)
-        .await;
+    let has_session = |address: IpAddr| peers.as_ref().is_none_or(|peers| !lacks_session(config, address, peers));
+    shared.host_routes.follow_routers(&config.bgp_peers, has_session).await;
 }
 
 /// Raises the BGP alarms, and reports which addresses this node cannot attract.
@@ -93,9 +79,7 @@ pub(crate) async fn monitor(shared: Arc<Shared>, wakes: WakeHub) {
         let (now, mut reports) = (Instant::now(), Vec::new());
         let previous = std::mem::take(&mut report_at);
         for row in &rows {
-            let mut causes = rows
-                .iter()
-                .filter(|one| one.address == row.address || moves_pair(&shared, row, one));
+            let mut causes = rows.iter().filter(|one| one.address == row.address || moves_pair(&shared, row, one));
             let fault = causes.find_map(|one| fault_of(&shared, one, &unannounced));
             if !needs_report(&shared, row, fault.is_some()) {
                 continue;
@@ -125,13 +109,11 @@ fn monitored(shared: &Shared) -> Vec<AddressRow> {
     let state = shared.state.read();
     let is_active = state.has_level(3)
         && !shared.stopped.load(Ordering::SeqCst)
-        && state
-            .nodes
-            .get(&shared.node)
-            .is_some_and(|own| own.is_serving());
-    let rows = state.addresses.values().filter(|row| {
-        is_active && (row.routed || shared.routing.hook.is_some() || is_reported(shared, row))
-    });
+        && state.nodes.get(&shared.node).is_some_and(|own| own.is_serving());
+    let rows = state
+        .addresses
+        .values()
+        .filter(|row| is_active && (row.routed || shared.routing.hook.is_some() || is_reported(shared, row)));
     rows.cloned().collect()
 }
 
@@ -147,39 +129,23 @@ fn fault_of(shared: &Shared, row: &AddressRow, unannounced: &[IpAddr]) -> Option
 /// True if a fault of `ipv6` counts for its IPv4 address too, because only that can move the pair to a node that
 /// serves both. It ends once this node is barred from `ipv6`, so that the node stays a standby for IPv4.
 fn moves_pair(shared: &Shared, ipv4: &AddressRow, ipv6: &AddressRow) -> bool {
-    if ipv6.follows != Some(ipv4.address)
-        || ipv6.membership.is_some()
-        || ipv6.barred.contains_key(&shared.node)
-    {
+    if ipv6.follows != Some(ipv4.address) || ipv6.membership.is_some() || ipv6.barred.contains_key(&shared.node) {
         return false;
     }
     if ipv4.holder != Some(shared.node) {
         return ipv4.barred.contains_key(&shared.node);
     }
     let state = shared.state.read();
-    let has_emergency = state
-        .nodes
-        .get(&shared.node)
-        .is_some_and(|own| !own.host.pinned.is_empty());
-    let mut others = state
-        .nodes
-        .values()
-        .filter(|node| node.id != shared.node && node.is_serving() && !node.is_leaving());
-    !has_emergency
-        && others
-            .any(|node| !ipv4.barred.contains_key(&node.id) && !ipv6.barred.contains_key(&node.id))
+    let has_emergency = state.nodes.get(&shared.node).is_some_and(|own| !own.host.pinned.is_empty());
+    let mut others =
+        state.nodes.values().filter(|node| node.id != shared.node && node.is_serving() && !node.is_leaving());
+    !has_emergency && others.any(|node| !ipv4.barred.contains_key(&node.id) && !ipv6.barred.contains_key(&node.id))
 }
 
 /// True if the row says that this node lacks a BGP session or a working hook.
 fn is_reported(shared: &Shared, row: &AddressRow) -> bool {
-    let kept = row
-        .trouble
-        .as_ref()
-        .filter(|_| row.holder == Some(shared.node));
-    matches!(
-        kept.or(row.barred.get(&shared.node)),
-        Some(AddressBarReason::NoBgpSession | AddressBarReason::HookFailed)
-    )
+    let kept = row.trouble.as_ref().filter(|_| row.holder == Some(shared.node));
+    matches!(kept.or(row.barred.get(&shared.node)), Some(AddressBarReason::NoBgpSession | AddressBarReason::HookFailed))
 }
 
 fn needs_report(shared: &Shared, row: &AddressRow, has_fault: bool) -> bool {
@@ -203,15 +169,9 @@ async fn report(shared: &Shared, address: IpAddr, fault: Option<AddressBarReason
 fn check_sessions(shared: &Shared, sessions: &mut BgpSessions, rows: &[AddressRow]) -> Vec<IpAddr> {
     let (alarms, config) = (&shared.conditions, &shared.routing);
     let routed = rows.iter().filter(|row| row.routed).map(|row| row.address);
-    let mut missing: Vec<IpAddr> = routed
-        .filter(|address| lacks_session(config, *address, &[]))
-        .collect();
+    let mut missing: Vec<IpAddr> = routed.filter(|address| lacks_session(config, *address, &[])).collect();
     warn_unassigned(shared, &missing);
-    let peers = if missing.is_empty() {
-        Ok(Vec::new())
-    } else {
-        sessions.peers(Instant::now())
-    };
+    let peers = if missing.is_empty() { Ok(Vec::new()) } else { sessions.peers(Instant::now()) };
     match peers {
         Ok(peers) => {
             alarms.clear(code::BGP_UNKNOWN, "BGP");
@@ -219,12 +179,7 @@ fn check_sessions(shared: &Shared, sessions: &mut BgpSessions, rows: &[AddressRo
         }
         Err(error) => {
             let what = format!("cannot check the BGP sessions: {error}");
-            alarms.warning(
-                code::BGP_UNKNOWN,
-                "BGP",
-                what,
-                "load the kernel module tcp_diag",
-            );
+            alarms.warning(code::BGP_UNKNOWN, "BGP", what, "load the kernel module tcp_diag");
             missing.clear();
         }
     }
@@ -233,12 +188,7 @@ fn check_sessions(shared: &Shared, sessions: &mut BgpSessions, rows: &[AddressRo
     } else {
         let list = Vec::from_iter(missing.iter().map(IpAddr::to_string)).join(", ");
         let what = format!("no BGP session to announce {list}");
-        alarms.warning(
-            code::BGP_DOWN,
-            "BGP",
-            what,
-            AddressBarReason::NoBgpSession.remedy(),
-        );
+        alarms.warning(code::BGP_DOWN, "BGP", what, AddressBarReason::NoBgpSession.remedy());
     }
     missing
 }
@@ -246,16 +196,12 @@ fn check_sessions(shared: &Shared, sessions: &mut BgpSessions, rows: &[AddressRo
 /// With several networks, one router's session would hide the loss of another's.
 fn warn_unassigned(shared: &Shared, announced: &[IpAddr]) {
     let peers = &shared.routing.bgp_peers;
-    let unassigned = announced
-        .iter()
-        .find(|address| !peers.iter().any(|(network, _)| network.contains(*address)));
+    let unassigned = announced.iter().find(|address| !peers.iter().any(|(network, _)| network.contains(*address)));
     match unassigned.filter(|_| shared.state.read().has_several_networks()) {
         Some(address) => {
             let what = format!("cannot tell which BGP session announces {address}");
             let next = "name each network's router in bgp_peers in the node file";
-            shared
-                .conditions
-                .warning(code::BGP_UNKNOWN, "bgp_peers", what, next);
+            shared.conditions.warning(code::BGP_UNKNOWN, "bgp_peers", what, next);
         }
         None => shared.conditions.clear(code::BGP_UNKNOWN, "bgp_peers"),
     }
@@ -263,11 +209,7 @@ fn warn_unassigned(shared: &Shared, announced: &[IpAddr]) {
 
 /// An address needs a session with one of its `bgp_peers`. If it has none, any session or a hook will do.
 fn lacks_session(config: &RoutingConfig, address: IpAddr, peers: &[IpAddr]) -> bool {
-    let mut required = config
-        .bgp_peers
-        .iter()
-        .filter(|(network, _)| network.contains(&address))
-        .peekable();
+    let mut required = config.bgp_peers.iter().filter(|(network, _)| network.contains(&address)).peekable();
     if required.peek().is_none() {
         return config.hook.is_none() && peers.is_empty();
     }
@@ -281,14 +223,9 @@ mod tests {
     #[test]
     fn address_needs_a_session_with_its_own_router() {
         let [office, carrier] = [1, 9].map(|n| IpAddr::from([10, n, 0, 1]));
-        let config = RoutingConfig {
-            bgp_peers: vec![("203.0.113.0/24".parse().expect("a network"), carrier)],
-            hook: None,
-        };
-        let (listed, other) = (
-            IpAddr::from([203, 0, 113, 1]),
-            IpAddr::from([198, 51, 100, 1]),
-        );
+        let config =
+            RoutingConfig { bgp_peers: vec![("203.0.113.0/24".parse().expect("a network"), carrier)], hook: None };
+        let (listed, other) = (IpAddr::from([203, 0, 113, 1]), IpAddr::from([198, 51, 100, 1]));
         assert!(lacks_session(&config, listed, &[office]));
         assert!(!lacks_session(&config, listed, &[office, carrier]));
         assert!(!lacks_session(&config, other, &[office]));

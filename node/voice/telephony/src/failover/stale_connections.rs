@@ -28,11 +28,7 @@ use crate::{Shared, legs};
 
 /// When phones are told, counted from when their address is announced. The later times are for those that have
 /// not connected again: a segment may be lost, or the last holder's machine may still get the answer.
-const SENT_AFTER: [Duration; 3] = [
-    Duration::ZERO,
-    Duration::from_secs(1),
-    Duration::from_secs(3),
-];
+const SENT_AFTER: [Duration; 3] = [Duration::ZERO, Duration::from_secs(1), Duration::from_secs(3)];
 /// One more time for a routed address: the first reply may arrive before the routers have converged.
 const CONVERGED_AFTER: Duration = Duration::from_millis(250);
 /// Segments between two pauses: 2,000 a second, so that not all phones of a large site register at once.
@@ -51,12 +47,7 @@ type Ends = (SocketAddr, SocketAddr);
 pub async fn reset_connections(shared: Arc<Shared>, address: IpAddr) {
     let began = Instant::now();
     let mut schedule = BTreeSet::from(SENT_AFTER);
-    let is_routed = shared
-        .state
-        .read()
-        .addresses
-        .get(&address)
-        .is_some_and(|row| row.routed);
+    let is_routed = shared.state.read().addresses.get(&address).is_some_and(|row| row.routed);
     schedule.extend(is_routed.then_some(CONVERGED_AFTER));
     for after in schedule {
         tokio::time::sleep_until(began + after).await;
@@ -106,8 +97,7 @@ fn registered(state: &State, address: IpAddr) -> Vec<Flow> {
             && binding.flow.local.ip() == address
             && binding.expires_at > state.meta.now
     });
-    own.map(|binding| legs::to_sip_flow(&binding.flow))
-        .collect()
+    own.map(|binding| legs::to_sip_flow(&binding.flow)).collect()
 }
 
 /// A socket that sends TCP segments from this address as they are given to it.
@@ -153,16 +143,8 @@ mod tests {
     #[test]
     fn segment_has_ports_ack_and_checksum() {
         for (from, to, expected) in [
-            (
-                "192.0.2.10:5061",
-                "192.0.2.99:40001",
-                "13c59c410000000000000000501000007b600000",
-            ),
-            (
-                "[2001:db8::a]:5060",
-                "[2001:db8::7]:49152",
-                "13c4c000000000000000000050100000808d0000",
-            ),
+            ("192.0.2.10:5061", "192.0.2.99:40001", "13c59c410000000000000000501000007b600000"),
+            ("[2001:db8::a]:5060", "[2001:db8::7]:49152", "13c4c000000000000000000050100000808d0000"),
         ] {
             let address = |text: &str| -> SocketAddr { text.parse().expect("an address") };
             let made = segment((address(from), address(to)));

@@ -55,8 +55,7 @@ impl LastServerGrace {
     /// Call this regularly, on followers too.
     pub(super) fn is_active(&mut self, has_live_server: bool, now: Instant) -> bool {
         self.since = (!has_live_server).then_some(self.since.unwrap_or(now));
-        self.since
-            .is_some_and(|since| now < since + LAST_SERVER_GRACE)
+        self.since.is_some_and(|since| now < since + LAST_SERVER_GRACE)
     }
 }
 

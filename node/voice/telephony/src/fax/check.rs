@@ -18,27 +18,10 @@ pub(crate) async fn run(shared: Arc<Shared>, wakes: WakeHub) {
     let mut site = wakes.site();
     let key = shared.node.to_string();
     loop {
-        let has_lines = shared
-            .state
-            .read()
-            .sites
-            .values()
-            .any(|row| !row.site.faxes.is_empty());
-        if has_lines
-            && let Ok(Err(error)) = task::spawn_blocking(|| Program::current().probe()).await
-        {
-            let severity = if error == FaxError::NoGhostscript {
-                Severity::Warning
-            } else {
-                Severity::Critical
-            };
-            shared.conditions.raise(
-                code::FAX_UNAVAILABLE,
-                &key,
-                severity,
-                error.to_string(),
-                error.remedy(),
-            );
+        let has_lines = shared.state.read().sites.values().any(|row| !row.site.faxes.is_empty());
+        if has_lines && let Ok(Err(error)) = task::spawn_blocking(|| Program::current().probe()).await {
+            let severity = if error == FaxError::NoGhostscript { Severity::Warning } else { Severity::Critical };
+            shared.conditions.raise(code::FAX_UNAVAILABLE, &key, severity, error.to_string(), error.remedy());
         } else {
             shared.conditions.clear(code::FAX_UNAVAILABLE, &key);
         }

@@ -77,27 +77,12 @@ impl FaxTransfer {
         let outcome = self.transmit(shared, attach);
         let committed = match (self.attempt, &outcome) {
             (Some(attempt), Ok((.., report))) => {
-                let error = report
-                    .error
-                    .as_ref()
-                    .map(|error| format!("{error} (pages confirmed: {})", report.pages));
-                self.commit(
-                    shared,
-                    FaxChange::Transmitted {
-                        attempt,
-                        details: self.details(report),
-                        error,
-                    },
-                )
+                let error = report.error.as_ref().map(|error| format!("{error} (pages confirmed: {})", report.pages));
+                self.commit(shared, FaxChange::Transmitted { attempt, details: self.details(report), error })
             }
-            (Some(attempt), Err(error)) => self.commit(
-                shared,
-                FaxChange::Transmitted {
-                    attempt,
-                    details: Vec::new(),
-                    error: Some(error.clone()),
-                },
-            ),
+            (Some(attempt), Err(error)) => {
+                self.commit(shared, FaxChange::Transmitted { attempt, details: Vec::new(), error: Some(error.clone()) })
+            }
             (None, Ok((.., report))) if report.pages == 0 => return,
             (None, Ok((modem, _, report))) => self.store(shared, modem, report),
             (None, Err(error)) => Err(error.clone()),
@@ -114,9 +99,7 @@ impl FaxTransfer {
             (Err(error), _) => {
                 let what = format!("the fax of {} was not stored: {error}", self.call);
                 let next = "fix the cause; the sender saw a failure and has to resend";
-                shared
-                    .conditions
-                    .warning(code::FAX_LOST, shared.node.to_string(), what, next);
+                shared.conditions.warning(code::FAX_LOST, shared.node.to_string(), what, next);
             }
         }
     }
@@ -126,10 +109,7 @@ impl FaxTransfer {
         shared: &Shared,
         attach: impl FnOnce(&Arc<UnixDatagram>) -> bool,
     ) -> Result<(Modem, Arc<UnixDatagram>, Report), String> {
-        let tiff = self
-            .attempt
-            .map(|attempt| load_tiff(shared, attempt))
-            .transpose()?;
+        let tiff = self.attempt.map(|attempt| load_tiff(shared, attempt)).transpose()?;
         let (mut modem, link) = Program::current()
             .spawn_modem(self.settings.clone(), tiff.as_deref())
             .map_err(|error| error.to_string())?;
@@ -145,34 +125,19 @@ impl FaxTransfer {
 
     fn store(&self, shared: &Shared, modem: &Modem, report: &Report) -> Result<(), String> {
         let file = self.upload(shared, modem.pdf().map_err(|error| error.to_string())?)?;
-        let mut content = MessageContent {
-            attachments: vec![file],
-            ..MessageContent::default()
-        };
+        let mut content = MessageContent { attachments: vec![file], ..MessageContent::default() };
         content.headers.extend(self.details(report));
-        content
-            .headers
-            .insert(header::PAGES.to_owned(), report.pages.to_string());
+        content.headers.insert(header::PAGES.to_owned(), report.pages.to_string());
         let mut subject = subject(report.pages);
         if let Some(error) = &report.error {
             subject += " (partial)";
             content.text = format!("Pages may be missing: {error}.");
-            content
-                .headers
-                .insert(header::PARTIAL.to_owned(), error.clone());
+            content.headers.insert(header::PARTIAL.to_owned(), error.clone());
         }
         let account = AccountId::new(Medium::Fax, &self.line);
-        let new = InboundMessage {
-            account,
-            from: self.sender.clone(),
-            subject,
-            content,
-            ..InboundMessage::default()
-        };
+        let new = InboundMessage { account, from: self.sender.clone(), subject, content, ..InboundMessage::default() };
         self.commit(shared, FaxChange::Received(Box::new(new)))?;
-        shared
-            .conditions
-            .clear(code::FAX_LOST, &shared.node.to_string());
+        shared.conditions.clear(code::FAX_LOST, &shared.node.to_string());
         Ok(())
     }
 
@@ -184,10 +149,7 @@ impl FaxTransfer {
             content: pdf.into(),
         };
         let commit = move |change: ConversationChange| async move {
-            let command = Command::Conversation {
-                tenant: self.tenant.clone(),
-                change: Box::new(change),
-            };
+            let command = Command::Conversation { tenant: self.tenant.clone(), change: Box::new(change) };
             let why = match propose(shared, &command).await {
                 Ok(Reply::Conversation(reply)) => return Ok(reply.attachment),
                 Ok(other) => format!("unexpected reply {other:?}"),
@@ -195,20 +157,14 @@ impl FaxTransfer {
             };
             Err(OperatorError::new(code::FAX_LOST, why, "check quorum"))
         };
-        let stored =
-            shared
-                .runtime
-                .block_on(attachments(shared).upload(&shared.state, upload, commit));
+        let stored = shared.runtime.block_on(attachments(shared).upload(&shared.state, upload, commit));
         stored.map_err(|fault| fault.what)
     }
 
     fn details(&self, report: &Report) -> Vec<(String, String)> {
         let details = [
             (header::CALL, self.call.to_string()),
-            (
-                header::TRANSPORT,
-                if report.t38 { "t38" } else { "g711" }.to_owned(),
-            ),
+            (header::TRANSPORT, if report.t38 { "t38" } else { "g711" }.to_owned()),
             (header::BIT_RATE, report.bit_rate.to_string()),
             (header::REMOTE_ID, report.remote_id.clone()),
         ];
@@ -225,13 +181,9 @@ fn load_tiff(shared: &Shared, attempt: FaxAttempt) -> Result<Vec<u8>, String> {
     const DELETED: &str = "the document was deleted";
     let message = read::message(&*shared.cluster.rows(), attempt.message).ok_or(DELETED)?;
     let mut files = message.content.attachments.iter();
-    let tiff = files
-        .find(|file| file.media_type == "image/tiff")
-        .ok_or(DELETED)?;
+    let tiff = files.find(|file| file.media_type == "image/tiff").ok_or(DELETED)?;
     let content = shared.runtime.block_on(attachments(shared).read(tiff.id));
-    content
-        .map_err(|fault| fault.what)?
-        .ok_or_else(|| DELETED.to_owned())
+    content.map_err(|fault| fault.what)?.ok_or_else(|| DELETED.to_owned())
 }
 
 fn attachments(shared: &Shared) -> Attachments {
@@ -239,11 +191,7 @@ fn attachments(shared: &Shared) -> Attachments {
 }
 
 async fn propose(shared: &Shared, command: &Command) -> Result<Reply, String> {
-    match shared
-        .commands
-        .propose_with_retry(command, COMMIT_TIMEOUT)
-        .await
-    {
+    match shared.commands.propose_with_retry(command, COMMIT_TIMEOUT).await {
         Ok(Reply::Refused(refusal)) => Err(refusal.to_string()),
         other => other.map_err(|error| error.to_string()),
     }

@@ -41,9 +41,7 @@ pub(crate) fn on_media_received(shared: &Shared, leg: LegId) {
 
 /// A caller has acknowledged our answer. If the caller is known by an address alone, the call may wait for that.
 pub(super) fn on_ack(shared: &Shared, leg: LegId) {
-    let waits = shared.with_call(leg, |_, call| {
-        (call.leg_awaiting_ack() == Some(leg)).then_some(call.id)
-    });
+    let waits = shared.with_call(leg, |_, call| (call.leg_awaiting_ack() == Some(leg)).then_some(call.id));
     if let Some((call, call_registry)) = waits.zip(shared.call_registry()) {
         call_registry.wake(&Wake::Call(call));
     }
@@ -104,17 +102,9 @@ impl LegTable {
                 return None;
             }
             let is_missed = entry.sound.is_no_audio_confirmed(now);
-            let (silent, deaf) = if is_missed {
-                (Some(leg), partner)
-            } else {
-                (None, leg)
-            };
+            let (silent, deaf) = if is_missed { (Some(leg), partner) } else { (None, leg) };
             let is_one_way = is_missed || entry.sound.reports_no_audio();
-            is_one_way.then_some(OneWayAudio {
-                call: entry.call,
-                silent,
-                deaf,
-            })
+            is_one_way.then_some(OneWayAudio { call: entry.call, silent, deaf })
         });
         one_way.collect()
     }

@@ -130,9 +130,7 @@ async fn ask(shared: Arc<Shared>, leg: LegId, dialog: Dialog) {
             shared.legs.with_entry(leg, |entry| entry.replies = true);
             return;
         }
-        let may_be_gone = shared
-            .legs
-            .with_entry(leg, |entry| entry.replies && !entry.ended);
+        let may_be_gone = shared.legs.with_entry(leg, |entry| entry.replies && !entry.ended);
         if may_be_gone != Some(true) || !hears_answers(&shared, &dialog) {
             return;
         }
@@ -154,11 +152,7 @@ async fn is_there(shared: &Arc<Shared>, dialog: &Dialog) -> bool {
     let (target, flow) = (dialog.remote_target.clone(), dialog.flow);
     let status = options::probe_one(shared, target, &dialog.route_set, flow).await;
     // A phone may say 503 because it is busy. Only without a connection do we say that in its place.
-    let stands = || {
-        shared
-            .endpoint()
-            .is_some_and(|one| one.is_flow_alive(&flow))
-    };
+    let stands = || shared.endpoint().is_some_and(|one| one.is_flow_alive(&flow));
     status.is_some_and(|status| is_reachable(status) || (status == 503 && stands()))
 }
 
@@ -180,11 +174,7 @@ mod tests {
         let [stays, leaves] = [1, 2].map(LegId);
         let mut asked = Vec::new();
         for second in 0..30 {
-            let here = if second < 5 {
-                vec![stays, leaves]
-            } else {
-                vec![stays]
-            };
+            let here = if second < 5 { vec![stays, leaves] } else { vec![stays] };
             let now = began + LOOK * second;
             for leg in schedule.due(here.into_iter(), now, (ASK_FIRST, ASK_AGAIN)) {
                 asked.push((second, leg));

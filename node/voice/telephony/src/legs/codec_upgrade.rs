@@ -23,15 +23,8 @@ const ATTEMPTS: u32 = 8;
 
 /// True if a caller who has offered these codecs may be upgraded later. Emergency calls are left alone.
 pub(super) fn is_possible(shared: &Shared, terms: &MediaPolicy, offered: &[Codec]) -> bool {
-    offered
-        .iter()
-        .any(|codec| codec.is_wideband() && terms.accepted_codecs().contains(codec))
-        && shared
-            .state
-            .read()
-            .calls
-            .get(&terms.call)
-            .is_some_and(|call| call.emergency.is_none())
+    offered.iter().any(|codec| codec.is_wideband() && terms.accepted_codecs().contains(codec))
+        && shared.state.read().calls.get(&terms.call).is_some_and(|call| call.emergency.is_none())
 }
 
 /// Begins the upgrade if a leg has just completed a caller's first bridge.
@@ -40,11 +33,7 @@ pub(super) fn on_bridged(shared: &Arc<Shared>, leg: LegId) {
         return;
     };
     for caller in [leg, other] {
-        if shared
-            .legs
-            .with_entry(caller, |entry| std::mem::take(&mut entry.may_upgrade))
-            == Some(true)
-        {
+        if shared.legs.with_entry(caller, |entry| std::mem::take(&mut entry.may_upgrade)) == Some(true) {
             task::spawn(upgrade(Arc::clone(shared), caller));
         }
     }
@@ -67,16 +56,12 @@ async fn upgrade(shared: Arc<Shared>, caller: LegId) {
 /// The other party's wideband codec, followed by the caller's current ones. `None` if there is nothing to gain.
 fn codecs_to_offer(shared: &Shared, caller: LegId) -> Option<Vec<Codec>> {
     let other = shared.legs.sole_peer(caller)?;
-    let codec = shared.legs.with_entry(other, |entry| {
-        entry.session.as_ref().map(MediaSession::codec)
-    })??;
+    let codec = shared.legs.with_entry(other, |entry| entry.session.as_ref().map(MediaSession::codec))??;
     shared.legs.with_entry(caller, |entry: &mut LegEntry| {
         let session = entry.session.as_ref()?;
-        let is_better =
-            codec.is_wideband() && codec != session.codec() && entry.offer.codecs.contains(&codec);
+        let is_better = codec.is_wideband() && codec != session.codec() && entry.offer.codecs.contains(&codec);
         let has_audio = session.fax().is_none() && !session.is_held();
-        (is_better && has_audio).then(|| {
-            media_policy::merge_codecs(session.filter_allowed_codecs(&[codec]), &session.codecs())
-        })
+        (is_better && has_audio)
+            .then(|| media_policy::merge_codecs(session.filter_allowed_codecs(&[codec]), &session.codecs()))
     })?
 }

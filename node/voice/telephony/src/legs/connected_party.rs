@@ -22,10 +22,7 @@ impl NodeLegs {
             return;
         };
         update_identity(&self.shared, leg);
-        let hears = self
-            .shared
-            .legs
-            .with_entry(leg, |entry| entry.far.allows_early_media());
+        let hears = self.shared.legs.with_entry(leg, |entry| entry.far.allows_early_media());
         let with_audio = early.is_some() && hears == Some(true);
         let needs_offer = sip.needs_offer();
         let made = (with_audio || needs_offer) && self.make_answer(leg).is_ok();
@@ -34,40 +31,25 @@ impl NodeLegs {
             entry.answer.clone().filter(|_| is_sent)
         });
         let sdp = sdp.flatten();
-        let status = if sdp.is_some() && !needs_offer {
-            183
-        } else {
-            180
-        };
+        let status = if sdp.is_some() && !needs_offer { 183 } else { 180 };
         log_leg_error(leg, sip.ring(status, sdp));
     }
 }
 
 /// The caller as the far end of a leg is shown it that is about to be called.
-pub(super) fn caller_id_for(
-    shared: &Shared,
-    call: &CallRow,
-    leg: LegId,
-    role: &LegRole,
-) -> PresentedCallerId {
+pub(super) fn caller_id_for(shared: &Shared, call: &CallRow, leg: LegId, role: &LegRole) -> PresentedCallerId {
     let (party, mask) = {
         let state = shared.state.read();
         let recovering = call.leg(leg).filter(|row| row.is_recovering());
         let peer = recovering.and_then(|row| state.connected_party(call, row));
-        (
-            peer.unwrap_or_else(|| state.ringing_party_id(call, role)),
-            Mask::for_phone(&state, call, role),
-        )
+        (peer.unwrap_or_else(|| state.ringing_party_id(call, role)), Mask::for_phone(&state, call, role))
     };
     let mut shown = named(shared, &call.tenant, &party, &mask);
     // A carrier takes no masked number, so an agent on an outside number gets it withheld.
     shown.hidden |= call.leg(leg).is_some_and(|row| {
-        row.external.is_some()
-            && !Mask::for_phone(&shared.state.read(), call, &row.role).shows_numbers()
+        row.external.is_some() && !Mask::for_phone(&shared.state.read(), call, &row.role).shows_numbers()
     });
-    shared
-        .legs
-        .with_entry(leg, |entry| entry.connected = Some(party));
+    shared.legs.with_entry(leg, |entry| entry.connected = Some(party));
     if let LegRole::Trunk(name, _) = role {
         return carrier::trunk_caller_id(shared, &(call.tenant.clone(), name.clone()), shown);
     }
@@ -123,12 +105,7 @@ pub(super) fn set_conference_focus(shared: &Shared, leg: LegId) {
 }
 
 /// A party with the name that is kept with the customer, if it is one.
-fn named(
-    shared: &Shared,
-    tenant: &TenantId,
-    party: &PresentedParty,
-    mask: &Mask,
-) -> PresentedCallerId {
+fn named(shared: &Shared, tenant: &TenantId, party: &PresentedParty, mask: &Mask) -> PresentedCallerId {
     let mut shown = party.shown.clone();
     let number = mask.redact_text(&party.shown.number).into_owned();
     let is_outside = number != shown.number;
@@ -139,8 +116,7 @@ fn named(
         shown.display.clear();
     }
     let customer = party.customer.as_ref().filter(|_| !mask.hides_names());
-    let customer =
-        customer.and_then(|customer| read_customer(&*shared.cluster.rows(), tenant, customer));
+    let customer = customer.and_then(|customer| read_customer(&*shared.cluster.rows(), tenant, customer));
     if let Some(customer) = customer.filter(|customer| !customer.profile.name.is_empty()) {
         shown.display = customer.profile.name;
     }

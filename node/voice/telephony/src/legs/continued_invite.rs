@@ -21,13 +21,8 @@ impl NodeLegs {
             // The call's actor has restarted.
             return self.adopt_ringing(call, row, false);
         }
-        let route = row
-            .target
-            .as_ref()
-            .and_then(|target| self.invite_route(call, leg, target).ok());
-        let face = route.map_or(call.address, |(_, flow)| {
-            shared.address_facing(call.address, &flow)
-        });
+        let route = row.target.as_ref().and_then(|target| self.invite_route(call, leg, target).ok());
+        let face = route.map_or(call.address, |(_, flow)| shared.address_facing(call.address, &flow));
         if !self.is_bound(face) {
             return false;
         }
@@ -60,9 +55,7 @@ pub(super) fn on_answered(shared: &Shared, leg: LegId) -> bool {
 
 /// Sends that re-INVITE.
 pub(super) fn on_ack_sent(shared: &Shared, leg: LegId) {
-    let is_due = shared.legs.with_entry(leg, |entry| {
-        entry.answered && std::mem::take(&mut entry.has_stale_offer)
-    });
+    let is_due = shared.legs.with_entry(leg, |entry| entry.answered && std::mem::take(&mut entry.has_stale_offer));
     if is_due == Some(true) {
         resume::reinvite_if_moved(shared, leg);
     }

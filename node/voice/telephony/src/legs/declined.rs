@@ -57,16 +57,9 @@ fn rings_elsewhere(shared: &Shared, leg: LegId) -> bool {
 /// The other legs to phones of the same party, and when their calls were sent.
 fn others(shared: &Shared, leg: LegId) -> Vec<(LegId, Leg, Instant)> {
     let rung: Option<Vec<LegId>> = shared.with_call(leg, |_, call| {
-        let own = call
-            .legs
-            .iter()
-            .find(|row| row.id == leg)
-            .map(|row| &row.role);
+        let own = call.legs.iter().find(|row| row.id == leg).map(|row| &row.role);
         let own = own.filter(|role| matches!(role, LegRole::Extension(_) | LegRole::Agent(_)))?;
-        let others = call
-            .legs
-            .iter()
-            .filter(|row| row.id != leg && row.role == *own);
+        let others = call.legs.iter().filter(|row| row.id != leg && row.role == *own);
         let others = others.filter(|row| row.is_live() && row.want == DesiredLegState::Alert);
         Some(others.map(|row| row.id).collect())
     });

@@ -50,11 +50,7 @@ struct Waiting {
 
 impl Waiting {
     fn held(press: DtmfPress, came: TrunkDtmfMode) -> Self {
-        Self {
-            press,
-            came,
-            is_held: true,
-        }
+        Self { press, came, is_held: true }
     }
 }
 
@@ -82,8 +78,7 @@ impl DtmfState {
         }
         let is_young = |at: Instant| now.saturating_duration_since(at) < SENT_TWICE;
         self.counted.retain(|(_, _, at)| is_young(*at));
-        let is_same =
-            |(key, way, _): &(Digit, TrunkDtmfMode, Instant)| *key == digit && *way != came;
+        let is_same = |(key, way, _): &(Digit, TrunkDtmfMode, Instant)| *key == digit && *way != came;
         if let Some(place) = self.counted.iter().position(is_same) {
             let (_, first, _) = self.counted.remove(place);
             self.is_doubled |= ![first, came].contains(&TrunkDtmfMode::Sound);
@@ -130,8 +125,7 @@ enum Way {
 fn way(came: TrunkDtmfMode, goes: TrunkDtmfMode) -> Way {
     match (came, goes) {
         (_, TrunkDtmfMode::Info) => Way::Told,
-        (TrunkDtmfMode::Events, TrunkDtmfMode::Events)
-        | (TrunkDtmfMode::Sound, TrunkDtmfMode::Sound) => Way::Relayed,
+        (TrunkDtmfMode::Events, TrunkDtmfMode::Events) | (TrunkDtmfMode::Sound, TrunkDtmfMode::Sound) => Way::Relayed,
         (_, TrunkDtmfMode::Events | TrunkDtmfMode::Sound) => Way::Made,
     }
 }
@@ -164,11 +158,7 @@ fn counts(shared: &Shared, leg: LegId, digit: Digit, came: TrunkDtmfMode) -> boo
 pub fn on_rtp_dtmf(shared: &Shared, leg: LegId, press: DtmfPress, is_held: bool) {
     let keys = |entry: &mut LegEntry| entry.session.as_ref().map(MediaSession::dtmf_mode);
     if let Some(came) = shared.legs.with_entry(leg, keys).flatten() {
-        let one = Waiting {
-            press,
-            came,
-            is_held,
-        };
+        let one = Waiting { press, came, is_held };
         take(shared, leg, one);
     }
 }
@@ -250,20 +240,12 @@ fn pass_on(shared: &Shared, leg: LegId, one: Waiting) {
 fn taken_as(entry: &LegEntry) -> Option<TrunkDtmfMode> {
     let session = entry.session.as_ref()?;
     let by_info = session.lacks_telephone_event() && entry.keys_sent.as_info;
-    Some(if by_info {
-        TrunkDtmfMode::Info
-    } else {
-        session.dtmf_mode()
-    })
+    Some(if by_info { TrunkDtmfMode::Info } else { session.dtmf_mode() })
 }
 
 /// Passes a press on to one far end. False if that has no way for it.
 fn pass(shared: &Shared, to: LegId, one: Waiting) -> bool {
-    let Waiting {
-        press,
-        came,
-        is_held,
-    } = one;
+    let Waiting { press, came, is_held } = one;
     let far = shared.legs.with_entry(to, |entry| {
         let keys = taken_as(entry)?;
         Some((entry.sip.clone()?, keys, entry.mixed))
@@ -307,11 +289,7 @@ mod tests {
             vec![('5', Info, 0, true), ('5', Info, 200, true)],
             vec![('5', Events, 0, true), ('5', Events, 200, true)],
             // The sender changes its method.
-            vec![
-                ('5', Events, 0, true),
-                ('6', Info, 300, true),
-                ('7', Events, 600, true),
-            ],
+            vec![('5', Events, 0, true), ('6', Info, 300, true), ('7', Events, 600, true)],
             // Another phone has come to the far end meanwhile.
             vec![('5', Info, 0, true), ('5', Events, 9_000, true)],
             // An INFO comes when a key is pressed, and a tone is known at its end.
@@ -333,12 +311,7 @@ mod tests {
                 ('5', Sound, 700, false),
                 ('7', Sound, 900, true),
             ],
-            vec![
-                ('5', Info, 0, true),
-                ('5', Events, 50, false),
-                ('6', Sound, 300, false),
-                ('6', Events, 400, true),
-            ],
+            vec![('5', Info, 0, true), ('5', Events, 50, false), ('6', Sound, 300, false), ('6', Events, 400, true)],
             // A tone that was none does not keep the next key from counting.
             vec![('5', Sound, 0, true), ('6', Info, 100, true)],
             vec![('5', Sound, 0, true), ('5', Info, 3_000, true)],
@@ -358,11 +331,7 @@ mod tests {
         let wait = |sent: &mut DtmfState, keys: &str| {
             let overflow = keys.chars().filter_map(|key| {
                 let digit = Digit::from_char(key).expect("a key");
-                sent.wait(Waiting {
-                    press: DtmfPress { digit, ms: 100 },
-                    came: TrunkDtmfMode::Events,
-                    is_held: true,
-                })
+                sent.wait(Waiting { press: DtmfPress { digit, ms: 100 }, came: TrunkDtmfMode::Events, is_held: true })
             });
             names(&overflow.collect::<Vec<_>>())
         };
@@ -383,11 +352,9 @@ mod tests {
     fn each_far_end_gets_keys_in_its_own_way() {
         use TrunkDtmfMode::{Events, Info, Sound};
         use Way::{Made, Relayed, Told};
-        for (came, ways) in [
-            (Events, [Relayed, Told, Made]),
-            (Info, [Made, Told, Made]),
-            (Sound, [Made, Told, Relayed]),
-        ] {
+        for (came, ways) in
+            [(Events, [Relayed, Told, Made]), (Info, [Made, Told, Made]), (Sound, [Made, Told, Relayed])]
+        {
             let found = TrunkDtmfMode::ALL.map(|goes| way(came, goes));
             assert_eq!(found, ways, "{came:?}");
         }

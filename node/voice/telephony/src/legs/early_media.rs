@@ -43,18 +43,14 @@ pub(super) fn on_progress(shared: &Shared, leg: LegId, status: u16, sdp: Option<
         optional_srtp::record_accepted_variant(shared, leg);
         accept_sdp(shared, leg, sdp).is_ok()
     });
-    shared
-        .legs
-        .with_entry(leg, |entry| entry.early.rings |= status == 180);
+    shared.legs.with_entry(leg, |entry| entry.early.rings |= status == 180);
     update_ringback(shared, leg);
     report_event(shared, leg, LegEvent::Alerting { early_media });
 }
 
 /// Takes a P-Early-Media header.
 pub(super) fn authorise(shared: &Shared, leg: LegId, authorised: bool) {
-    shared
-        .legs
-        .with_entry(leg, |entry| entry.early.is_unauthorised = !authorised);
+    shared.legs.with_entry(leg, |entry| entry.early.is_unauthorised = !authorised);
     update_ringback(shared, leg);
 }
 
@@ -68,26 +64,16 @@ pub(super) fn source_for(shared: &Shared, listener: LegId) -> Option<LegId> {
 /// Updates all legs of the call of `leg`: one fork may ring while another is bridged.
 fn update_ringback(shared: &Shared, leg: LegId) {
     let zone = tone_zone(shared, leg);
-    let forks = shared.with_call(leg, |_, call| {
-        Some(call.legs.iter().map(|row| row.id).collect())
-    });
+    let forks = shared.with_call(leg, |_, call| Some(call.legs.iter().map(|row| row.id).collect()));
     let mut forks: Vec<LegId> = forks.unwrap_or_default();
     let mut legs = shared.legs.legs.lock();
     forks.retain(|fork| legs.get(fork).is_some_and(|entry| entry.is_early()));
-    if !forks
-        .iter()
-        .filter_map(|fork| legs.get(fork))
-        .any(|entry| entry.early.rings)
-    {
+    if !forks.iter().filter_map(|fork| legs.get(fork)).any(|entry| entry.early.rings) {
         return;
     }
     for fork in forks {
         if let Some(entry) = legs.get_mut(&fork).filter(|entry| entry.is_negotiated()) {
-            let mode = if entry.early.is_unauthorised {
-                Ringback::Always(zone)
-            } else {
-                Ringback::Fallback(zone)
-            };
+            let mode = if entry.early.is_unauthorised { Ringback::Always(zone) } else { Ringback::Fallback(zone) };
             entry.early.set_ringback(&shared.engine, fork, mode);
         }
     }

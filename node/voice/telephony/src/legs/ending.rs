@@ -37,20 +37,14 @@ impl NodeLegs {
                 LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => false,
             })
         });
-        let (patience, cause) = if over_trunk == Some(true) {
-            (ENDING_TRUNK, Cause::SILENCE)
-        } else {
-            (ENDING, Cause::NORMAL)
-        };
+        let (patience, cause) =
+            if over_trunk == Some(true) { (ENDING_TRUNK, Cause::SILENCE) } else { (ENDING, Cause::NORMAL) };
         task::spawn(async move {
             tokio::time::sleep_until(beat::aligned_deadline(patience)).await;
             if let Some(left) = late_notice::time_left(&shared, leg) {
                 tokio::time::sleep(left + patience).await;
             }
-            let still = shared
-                .legs
-                .with_entry(leg, |entry| !entry.ended)
-                .unwrap_or(false);
+            let still = shared.legs.with_entry(leg, |entry| !entry.ended).unwrap_or(false);
             if still {
                 report_event(&shared, leg, ended(cause));
             }

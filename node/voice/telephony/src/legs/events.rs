@@ -16,9 +16,8 @@ use tracing::{debug, info};
 
 use super::super::Shared;
 use super::{
-    LegEntry, accept_sdp, answered, audio_status, declined, early_media, end_sip, ended, fax,
-    on_actor_started, outgoing, redirect, refer, renegotiation, renewed, report_event, resume,
-    roaming, srtp,
+    LegEntry, accept_sdp, answered, audio_status, declined, early_media, end_sip, ended, fax, on_actor_started,
+    outgoing, redirect, refer, renegotiation, renewed, report_event, resume, roaming, srtp,
 };
 use crate::audio::allowed_hosts::ReturnRoutability;
 use crate::signalling::late_notice;
@@ -28,10 +27,7 @@ use crate::trunk::{missing_ack, rejections, responses};
 pub async fn run(shared: Arc<Shared>, mut reports: Inbox<mpsc::UnboundedReceiver<QueuedLegEvent>>) {
     while let Some(report) = reports.recv().await {
         know_sip(&shared, report.leg, report.token);
-        if matches!(
-            report.event,
-            SipEvent::Answered { .. } | SipEvent::Acked { .. }
-        ) {
+        if matches!(report.event, SipEvent::Answered { .. } | SipEvent::Acked { .. }) {
             roaming::follow_registration(&shared, report.leg);
         }
         take(&shared, report.leg, report.event);
@@ -101,21 +97,14 @@ fn denied(shared: &Shared, leg: LegId) {
 fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
     rejections::on_leg_event(shared, leg, &event);
     responses::on_leg_event(shared, leg, &event);
-    if matches!(
-        event,
-        SipEvent::Acked { .. } | SipEvent::ReinviteAnswered { .. }
-    ) {
-        let confirm = |entry: &mut LegEntry| {
-            entry.update_routability(ReturnRoutability::Confirmed, &shared.engine)
-        };
+    if matches!(event, SipEvent::Acked { .. } | SipEvent::ReinviteAnswered { .. }) {
+        let confirm = |entry: &mut LegEntry| entry.update_routability(ReturnRoutability::Confirmed, &shared.engine);
         shared.legs.with_entry(leg, confirm);
         audio_status::on_ack(shared, leg);
     }
     match event {
         SipEvent::Ringing => early_media::on_progress(shared, leg, 180, None),
-        SipEvent::Progress { status, sdp } => {
-            early_media::on_progress(shared, leg, status, sdp.as_deref())
-        }
+        SipEvent::Progress { status, sdp } => early_media::on_progress(shared, leg, status, sdp.as_deref()),
         SipEvent::EarlyMedia { authorised } => early_media::authorise(shared, leg, authorised),
         SipEvent::Answered { sdp, .. } if late_notice::is_ended(shared, leg) => {
             late_notice::on_crossed_answer(shared, leg, sdp.as_deref());
@@ -129,11 +118,7 @@ fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
             }
             renewed(shared, leg);
         }
-        SipEvent::Failed {
-            status: 503,
-            reason,
-            ..
-        } if reason == UNDELIVERED => {
+        SipEvent::Failed { status: 503, reason, .. } if reason == UNDELIVERED => {
             let cause = outgoing::undelivered_cause(shared, leg);
             report_event(shared, leg, outgoing::failure_event(shared, leg, cause));
         }
@@ -155,19 +140,12 @@ fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
             report_event(shared, leg, ended);
         }
         SipEvent::Timeout => {
-            report_event(
-                shared,
-                leg,
-                outgoing::failure_event(shared, leg, Cause::SILENCE),
-            );
+            report_event(shared, leg, outgoing::failure_event(shared, leg, Cause::SILENCE));
         }
         SipEvent::Cancelled => report_event(shared, leg, ended(Cause::CANCELLED)),
         // Our timers gave up on this leg. Report SILENCE: `apply` ignores that cause if another
         // node owns the call by now.
-        SipEvent::Ended {
-            by: LegEndedBy::Lost,
-            ..
-        } => report_event(shared, leg, ended(Cause::SILENCE)),
+        SipEvent::Ended { by: LegEndedBy::Lost, .. } => report_event(shared, leg, ended(Cause::SILENCE)),
         SipEvent::Ended { by, q850 } => {
             let q850 = q850.unwrap_or(Cause::NORMAL.q850);
             if let Some(sip) = shared.legs.sip_leg(leg).filter(|_| by == LegEndedBy::Peer) {
@@ -176,27 +154,18 @@ fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
             let cause = if by == LegEndedBy::Peer && leaves_unheard(shared, leg) {
                 Cause::CANCELLED
             } else {
-                Cause {
-                    q850,
-                    ..Cause::NORMAL
-                }
+                Cause { q850, ..Cause::NORMAL }
             };
             report_event(shared, leg, ended(cause));
         }
         SipEvent::Moved => roaming::on_moved(shared, leg),
         SipEvent::Reinvited { sdp } => renegotiation::on_offer(shared, leg, sdp.as_deref()),
         SipEvent::EarlyOffer { sdp } => renegotiation::on_early_offer(shared, leg, &sdp),
-        SipEvent::Referred {
-            request,
-            to,
-            replaces,
-        } => refer::on_refer(shared, leg, request, (&to, replaces.as_ref())),
+        SipEvent::Referred { request, to, replaces } => refer::on_refer(shared, leg, request, (&to, replaces.as_ref())),
         SipEvent::Info { content_type, body } => {
             crate::signalling::info::on_info(shared, leg, &content_type, body);
         }
-        SipEvent::ReinviteAnswered { sdp: Some(sdp) } => {
-            renegotiation::on_answer(shared, leg, &sdp)
-        }
+        SipEvent::ReinviteAnswered { sdp: Some(sdp) } => renegotiation::on_answer(shared, leg, &sdp),
         SipEvent::ReinviteFailed { status } => resume::on_move_rejected(shared, leg, status),
         SipEvent::AckTimeout => {
             info!(%leg, "ACK timeout; ending the leg");
@@ -213,13 +182,9 @@ fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
             resume::reinvite_if_moved(shared, leg);
         }
         SipEvent::Replied { status: 408 } => {
-            let may_return = shared
-                .legs
-                .with_entry(leg, |entry| entry.is_reconnect_pending());
+            let may_return = shared.legs.with_entry(leg, |entry| entry.is_reconnect_pending());
             let may_return = may_return.unwrap_or_default();
-            shared
-                .silent
-                .on_probe_failed(leg, may_return, Instant::now());
+            shared.silent.on_probe_failed(leg, may_return, Instant::now());
         }
         SipEvent::Replied { status: 481 } => denied(shared, leg),
         SipEvent::Replied { .. } => shared.silent.on_probe_answered(leg, Instant::now()),

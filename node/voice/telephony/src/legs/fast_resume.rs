@@ -16,9 +16,7 @@ use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
 
 use strowger_actors::ports::{Legs, ReconnectFuture};
-use strowger_model::call::reconcile::{
-    Audio, CallObserved, Effect, LegObserved, LegPhase, reconcile_plan,
-};
+use strowger_model::call::reconcile::{Audio, CallObserved, Effect, LegObserved, LegPhase, reconcile_plan};
 use strowger_model::call::{CallRow, ObservedLegState};
 use strowger_model::ids::{CallId, LegId};
 use strowger_model::recording::RecordedLegs;
@@ -78,11 +76,7 @@ impl NodeLegs {
     }
 
     /// Gives a leg to its actor, if it was resumed ahead of it. `None` for any other leg.
-    pub(super) fn take_fast_resumed(
-        &self,
-        call: &CallRow,
-        leg: LegId,
-    ) -> Option<Result<(), ResumeError>> {
+    pub(super) fn take_fast_resumed(&self, call: &CallRow, leg: LegId) -> Option<Result<(), ResumeError>> {
         let shared = &self.shared;
         let face = |entry: &mut LegEntry| Some(entry.ahead.as_ref()?.face);
         if !self.is_bound(shared.legs.with_entry(leg, face)??) {
@@ -96,10 +90,7 @@ impl NodeLegs {
         }
         self.check_provisional(call.id);
         let now = shared.state.read().meta.now;
-        if !self
-            .bridge_plan(call, now)
-            .is_some_and(|plan| plan.legs.contains(&leg))
-        {
+        if !self.bridge_plan(call, now).is_some_and(|plan| plan.legs.contains(&leg)) {
             // The row has changed, and the actor takes it that the leg hears nothing. The engine
             // refuses this only when it is stopping.
             let _ = shared.engine.unbridge(leg_key(leg));
@@ -186,11 +177,7 @@ impl NodeLegs {
             } else {
                 Some(dialog)
             };
-            entry.ahead = Some(FastResumed {
-                epoch,
-                face,
-                dialog,
-            });
+            entry.ahead = Some(FastResumed { epoch, face, dialog });
             shared.legs.insert(leg, entry);
             true
         });
@@ -202,10 +189,7 @@ impl NodeLegs {
                 self.record_provisionally(call.id, recording);
             }
             // The engine refuses these only when it is stopping.
-            for leg in talk
-                .into_iter()
-                .filter(|leg| dtmf::can_dial_feature_codes(shared, *leg))
-            {
+            for leg in talk.into_iter().filter(|leg| dtmf::can_dial_feature_codes(shared, *leg)) {
                 let _ = shared.engine.intercept_feature_codes(leg_key(leg), true);
             }
             let [one, other] = talk.map(leg_key);
@@ -244,14 +228,11 @@ pub(crate) async fn wait_resumed(shared: Arc<Shared>, address: IpAddr, epoch: u3
     let (address, epoch) = {
         let state = shared.state.read();
         let lead = state.addresses.get(&state.primary_address(address));
-        lead.filter(|lead| lead.address != address)
-            .map_or((address, epoch), |lead| (lead.address, lead.epoch))
+        lead.filter(|lead| lead.address != address).map_or((address, epoch), |lead| (lead.address, lead.epoch))
     };
     let has_come = |call: &CallRow| (call.address, call.address_epoch) == (address, epoch);
     let is_talk = |call: &CallRow| call.moved && has_come(call) && bridged_pair(call).is_some();
-    if shared.legs.foresight.follows_heartbeat_loss()
-        || !shared.state.read().calls.values().any(is_talk)
-    {
+    if shared.legs.foresight.follows_heartbeat_loss() || !shared.state.read().calls.values().any(is_talk) {
         return;
     }
     let mut connected = shared.legs.connected.subscribe();
@@ -262,8 +243,7 @@ pub(crate) async fn wait_resumed(shared: Arc<Shared>, address: IpAddr, epoch: u3
 
 pub(super) fn cpu_count() -> usize {
     // Finding out means reading several files.
-    static COUNT: LazyLock<usize> =
-        LazyLock::new(|| available_parallelism().map_or(1, usize::from));
+    static COUNT: LazyLock<usize> = LazyLock::new(|| available_parallelism().map_or(1, usize::from));
     *COUNT
 }
 
@@ -308,11 +288,7 @@ async fn connect_all(shared: Arc<Shared>, mut calls: Vec<CallId>, began: Instant
     };
     let (count, node) = (calls.len(), NodeLegs::new(Arc::clone(&shared)));
     // Actors that poll for an address would starve the task that acquires it.
-    while anchors
-        .keys()
-        .any(|address| node.lacks_routed_member(*address))
-        && began.elapsed() < ROUTED_AWAITED
-    {
+    while anchors.keys().any(|address| node.lacks_routed_member(*address)) && began.elapsed() < ROUTED_AWAITED {
         tokio::time::sleep(ADDRESS_LOOK).await;
     }
     let talks = in_parallel(calls, cpu_count(), move |call| {
@@ -327,10 +303,7 @@ async fn connect_all(shared: Arc<Shared>, mut calls: Vec<CallId>, began: Instant
     legs.retain(|leg| shared.legs.call_of(*leg).is_some());
     let (calls, talks) = (count, legs.len() / 2);
     let took_ms = began.elapsed().as_secs_f64() * 1_000.0;
-    info!(
-        calls,
-        talks, foreseen, took_ms, "calls failed over to this node"
-    );
+    info!(calls, talks, foreseen, took_ms, "calls failed over to this node");
     task::spawn(async move {
         let node = NodeLegs::new(shared);
         while !legs.is_empty() {
@@ -364,23 +337,19 @@ impl BridgePlan {
         };
         let legs = call.legs.iter();
         let legs = legs.filter(|leg| leg.is_live() && leg.seen == ObservedLegState::Answered);
-        let observed = CallObserved {
-            legs: legs.map(|leg| (leg.id, resumed(leg.id))).collect(),
-            ..CallObserved::default()
-        };
+        let observed =
+            CallObserved { legs: legs.map(|leg| (leg.id, resumed(leg.id))).collect(), ..CallObserved::default() };
         let effects = reconcile_plan(Some(call), &observed);
         let (recording, audio) = match effects.as_slice() {
             [Effect::Record(recording), audio @ ..] => (recording.clone(), audio),
             audio => (None, audio),
         };
         match *audio {
-            [
-                Effect::Hear(one, Audio::Bridge(first)),
-                Effect::Hear(other, Audio::Bridge(second)),
-            ] if (one, other) == (second, first) && observed.legs.len() == 2 => Some(Self {
-                legs: [one, other],
-                recording,
-            }),
+            [Effect::Hear(one, Audio::Bridge(first)), Effect::Hear(other, Audio::Bridge(second))]
+                if (one, other) == (second, first) && observed.legs.len() == 2 =>
+            {
+                Some(Self { legs: [one, other], recording })
+            }
             _ => None,
         }
     }

@@ -76,10 +76,7 @@ impl LegEntry {
 }
 
 fn has_fax(shared: &Shared, leg: LegId) -> Option<bool> {
-    shared
-        .legs
-        .with_entry(leg, |entry| entry.has_fax())
-        .flatten()
+    shared.legs.with_entry(leg, |entry| entry.has_fax()).flatten()
 }
 
 /// The only leg that the far end of this one hears. `None` if it hears a mix: no fax passes through that.
@@ -132,8 +129,7 @@ fn ask_other(shared: &Shared, leg: LegId, fax: T38Params) -> Result<(), u16> {
         return terminal.accept(shared, leg, &fax);
     }
     let other = shared.legs.sole_peer(leg).ok_or(488_u16)?;
-    let may_have_it =
-        |entry: &mut LegEntry| entry.session.as_ref().is_some_and(MediaSession::allows_t38);
+    let may_have_it = |entry: &mut LegEntry| entry.session.as_ref().is_some_and(MediaSession::allows_t38);
     if [leg, other].map(|one| shared.legs.with_entry(one, may_have_it)) != [Some(true); 2] {
         return Err(488);
     }
@@ -188,10 +184,7 @@ pub(super) fn send_offer(
 pub(super) fn on_answer(shared: &Arc<Shared>, leg: LegId, answer: &str) -> bool {
     let taken = shared.legs.with_entry(leg, |entry| {
         let reason = entry.common.offered.take()?;
-        let taken = entry
-            .session
-            .as_mut()?
-            .accept_proposal_answer(&shared.engine, answer);
+        let taken = entry.session.as_mut()?.accept_proposal_answer(&shared.engine, answer);
         if taken.is_ok() {
             entry.common.tries = 0;
         }
@@ -254,16 +247,9 @@ fn grant_on(shared: &Shared, leg: LegId, terms: Option<T38Params>) -> bool {
         session.stage_fax_offer(&offer, terms?).ok()?;
         let codec = Some(session.codec());
         (entry.common.asks, entry.kept) = (None, None);
-        Some(LegEvent::Changed {
-            held: false,
-            codec,
-            checkpoint: entry.checkpoint(&shared.vault),
-        })
+        Some(LegEvent::Changed { held: false, codec, checkpoint: entry.checkpoint(&shared.vault) })
     });
-    changed
-        .flatten()
-        .map(|changed| report_event(shared, leg, changed))
-        .is_some()
+    changed.flatten().map(|changed| report_event(shared, leg, changed)).is_some()
 }
 
 /// The far end of a leg has another session from now on, and that of the party it talks with has to fit.

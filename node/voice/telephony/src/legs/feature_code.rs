@@ -19,11 +19,7 @@ const TONE_SAMPLES: usize = 4_800;
 
 impl NodeLegs {
     /// Plays a report as soon as all of it is there.
-    pub(super) fn play_feature_code_result(
-        &self,
-        play: (LegId, PlayToken),
-        report: FeatureCodeReport,
-    ) {
+    pub(super) fn play_feature_code_result(&self, play: (LegId, PlayToken), report: FeatureCodeReport) {
         let own = self.clone();
         task::spawn(async move {
             let clip = put_together(&own.shared, &report).await;
@@ -48,15 +44,11 @@ async fn put_together(shared: &Shared, report: &FeatureCodeReport) -> Clip {
 async fn say(shared: &Shared, report: &FeatureCodeReport, said: &ReportPhrase) -> Vec<i16> {
     if let ReportPhrase::Name { text, .. } = said {
         let utterance = Utterance::new(None, text);
-        let spoken = shared
-            .voices
-            .synthesize_and_share(&utterance, limits::VALUE_SPOKEN);
+        let spoken = shared.voices.synthesize_and_share(&utterance, limits::VALUE_SPOKEN);
         match spoken.await {
             Ok(clip) => return clip.pcm().to_vec(),
             Err(why) => debug!(%why, "TTS failed for a name; announcing its number instead"),
         }
     }
-    system_prompt(shared, report.language, Phrase::Report(said))
-        .pcm()
-        .to_vec()
+    system_prompt(shared, report.language, Phrase::Report(said)).pcm().to_vec()
 }

@@ -67,32 +67,19 @@ pub(super) fn offer_variants(
     secure: EncryptionPolicy,
     (offer, fuller): (String, Option<String>),
 ) -> OfferVariants {
-    let has_two =
-        target.flow.is_some() && secure == EncryptionPolicy::Wanted && is_secure_flow(flow);
+    let has_two = target.flow.is_some() && secure == EncryptionPolicy::Wanted && is_secure_flow(flow);
     if !has_two || !offer.contains(OPEN) {
-        return OfferVariants {
-            first: offer,
-            others: fuller.into_iter().collect(),
-            phone: None,
-        };
+        return OfferVariants { first: offer, others: fuller.into_iter().collect(), phone: None };
     }
     let phone = (target.uri.clone(), flow.remote.ip());
     let is_open = shared.legs.open.0.lock().contains(&phone);
     let both = |open: String| {
         let strict = open.replacen(OPEN, STRICT, 1);
-        if is_open {
-            [open, strict]
-        } else {
-            [strict, open]
-        }
+        if is_open { [open, strict] } else { [strict, open] }
     };
     let [first, second] = both(offer);
     let fuller = fuller.into_iter().flat_map(both);
-    OfferVariants {
-        first,
-        others: std::iter::once(second).chain(fuller).collect(),
-        phone: Some(phone),
-    }
+    OfferVariants { first, others: std::iter::once(second).chain(fuller).collect(), phone: Some(phone) }
 }
 
 /// The far end answers our first offer. Notes which form of it was sent last: the answer is to that one, and

@@ -64,15 +64,10 @@ pub(crate) fn route_set(target: &LegTarget) -> &[String] {
 pub(crate) fn is_trunk_host(shared: &Shared, host: IpAddr) -> bool {
     let host = host.to_canonical();
     let state = shared.state.read();
-    let mut trunks = state
-        .sites
-        .values()
-        .flat_map(|row| row.site.trunks.values());
+    let mut trunks = state.sites.values().flat_map(|row| row.site.trunks.values());
     trunks.any(|trunk| {
         let addresses = dns::hosts(trunk).flat_map(|uri| shared.names.addresses(&uri));
-        addresses
-            .map(|address| address.to_canonical())
-            .any(|one| one == host)
+        addresses.map(|address| address.to_canonical()).any(|one| one == host)
     })
 }
 
@@ -117,21 +112,13 @@ fn need(state: &State, call: &CallRow) -> PortPriority {
 fn phone_patience(shared: &Shared, call: &CallRow, leg: LegId) -> Duration {
     let state = shared.state.read();
     let was_silent = |leg| state.was_unresponsive(&call.tenant, leg);
-    if call.leg(leg).is_some_and(was_silent) {
-        SILENT_HEARD_WITHIN
-    } else {
-        PHONE_HEARD_WITHIN
-    }
+    if call.leg(leg).is_some_and(was_silent) { SILENT_HEARD_WITHIN } else { PHONE_HEARD_WITHIN }
 }
 
 /// Takes ports for a phone that rings beside others for a caller at an extension, so that no
 /// extension takes all ports by calling many phones at once. Those of the first phone were taken when
 /// the call began. Agents are not counted: each of them is offered one caller at a time.
-fn further_ports(
-    shared: &Shared,
-    call: &CallRow,
-    leg: LegId,
-) -> Result<Option<RtpPortPermit>, Cause> {
+fn further_ports(shared: &Shared, call: &CallRow, leg: LegId) -> Result<Option<RtpPortPermit>, Cause> {
     let is_phone = |row: &LegRow| matches!(row.role, LegRole::Extension(_));
     let earlier = call.legs.iter().filter(|row| row.id < leg);
     let mut earlier = earlier.filter(|row| row.is_live());
@@ -153,9 +140,7 @@ fn further_ports(
 
 impl NodeLegs {
     pub(super) fn port_priority(&self, leg: LegId) -> PortPriority {
-        let priority = self
-            .shared
-            .with_call(leg, |state, call| Some(need(state, call)));
+        let priority = self.shared.with_call(leg, |state, call| Some(need(state, call)));
         priority.unwrap_or(PortPriority::Ordinary)
     }
 
@@ -190,11 +175,7 @@ impl NodeLegs {
             Some(session) if !(entry.may_upgrade && may_upgrade) => session.codecs(),
             _ => entry.offer.codecs.clone(),
         };
-        let mut codecs = self
-            .shared
-            .legs
-            .with_entry(caller, known)
-            .unwrap_or_default();
+        let mut codecs = self.shared.legs.with_entry(caller, known).unwrap_or_default();
         if let Some(terms) = terms {
             codecs.retain(|codec| terms.accepted_codecs().contains(codec));
         }
@@ -229,10 +210,7 @@ impl NodeLegs {
         if state.rings_in_consult(call, target) {
             return true;
         }
-        let mut lost = state
-            .orphaned_legs
-            .values()
-            .filter_map(|row| row.target.as_ref());
+        let mut lost = state.orphaned_legs.values().filter_map(|row| row.target.as_ref());
         lost.any(|lost| lost.uri == target.uri)
     }
 
@@ -291,8 +269,7 @@ impl NodeLegs {
         let codecs = talks.map_or_else(Vec::new, |caller| self.codecs_of(caller));
         let ports = further_ports(shared, call, leg)?;
         let trunk = State::trunk_of(call, row);
-        let terms = MediaPolicy::new(shared, call.id, (address, far.host), trunk.as_ref())
-            .with_srtp(secure);
+        let terms = MediaPolicy::new(shared, call.id, (address, far.host), trunk.as_ref()).with_srtp(secure);
         let terms = overload::restrict_codecs(shared, terms, &codecs)?;
         let session = MediaSession::open(&shared.engine, leg, (&terms, need), far, codecs);
         let mut session = session.map_err(|why| {
@@ -306,32 +283,21 @@ impl NodeLegs {
         // A carrier gets G.722 unasked only if the site names it.
         let may_be_wide = trunk.is_none() || !terms.codecs.is_empty();
         let fuller = session.fallback_offer().filter(|_| may_be_wide);
-        let offers =
-            optional_srtp::offer_variants(shared, (target, &flow), secure, (offer, fuller));
+        let offers = optional_srtp::offer_variants(shared, (target, &flow), secure, (offer, fuller));
         let mut entry = LegEntry::new(call.id, address, false);
         entry.session = Some(session);
         entry.ports = ports;
         entry.far = far;
         entry.other_than = other_than;
         entry.insists = offers.phone;
-        let recovery = shared
-            .legs
-            .with_entry(leg, |old| old.recovery.clone())
-            .flatten();
+        let recovery = shared.legs.with_entry(leg, |old| old.recovery.clone()).flatten();
         entry.recovery.clone_from(&recovery);
         let continued = row.continued_epoch();
         entry.has_stale_offer = continued.is_some();
-        let token = LegToken {
-            index: leg.index(),
-            n: leg.n(),
-            epoch: continued.unwrap_or(call.epoch),
-        };
+        let token = LegToken { index: leg.index(), n: leg.n(), epoch: continued.unwrap_or(call.epoch) };
         let endpoint = shared.endpoint().ok_or(Cause::FAILURE)?;
         entry.sip_call_id = endpoint.token_key().call_id(token);
-        endpoint.correlate(
-            &entry.sip_call_id,
-            call.legs.iter().map(|leg| &leg.sip_call_id),
-        );
+        endpoint.correlate(&entry.sip_call_id, call.legs.iter().map(|leg| &leg.sip_call_id));
         shared.legs.insert(leg, entry);
         let mut to = way.uri.clone();
         to.params.clear();
@@ -350,15 +316,10 @@ impl NodeLegs {
             let next = Duration::from_millis(known.next_ms);
             patience_of(next, end, other_than.is_some())
         });
-        let mut headers =
-            caller_id::asserted_identity_headers(&shown, role, &way.host, way.account.as_deref());
+        let mut headers = caller_id::asserted_identity_headers(&shown, role, &way.host, way.account.as_deref());
         let asked = auto_answer::headers(&shared.state.read(), call, role, &way.host);
         match recovery {
-            Some(recovery) => headers.extend(
-                recovery
-                    .replaces
-                    .map(|dialog| (HeaderName::Replaces, dialog)),
-            ),
+            Some(recovery) => headers.extend(recovery.replaces.map(|dialog| (HeaderName::Replaces, dialog))),
             None => headers.extend(asked),
         }
         headers.extend(trunk.is_some().then(early_media_supported));
@@ -391,11 +352,7 @@ impl NodeLegs {
             },
         };
         let sip = endpoint
-            .invite_with_router(
-                spec,
-                routing::router(shared, trunk.as_ref()),
-                leg_events::sink(shared, leg),
-            )
+            .invite_with_router(spec, routing::router(shared, trunk.as_ref()), leg_events::sink(shared, leg))
             .map_err(|why| {
                 warn!(%leg, %why, "cannot create leg");
                 Cause::CONGESTION
@@ -410,10 +367,7 @@ impl NodeLegs {
     /// Max-Forwards for calls that this one leads to: one less than its caller has written.
     fn max_forwards(&self, call: &CallRow) -> Option<(HeaderName, String)> {
         let caller = call.caller()?.id;
-        let kept = self
-            .shared
-            .legs
-            .with_entry(caller, |entry| entry.kept.clone());
+        let kept = self.shared.legs.with_entry(caller, |entry| entry.kept.clone());
         let left = kept.flatten()?.max_forwards()?.saturating_sub(1);
         Some((HeaderName::MaxForwards, left.to_string()))
     }
@@ -443,13 +397,7 @@ impl NodeLegs {
     }
 
     /// Reports an outgoing leg to which no response at all has come in time.
-    fn watch(
-        &self,
-        leg: LegId,
-        sip: Leg,
-        patience: Duration,
-        (remote, other_than): (SocketAddr, Option<SocketAddr>),
-    ) {
+    fn watch(&self, leg: LegId, sip: Leg, patience: Duration, (remote, other_than): (SocketAddr, Option<SocketAddr>)) {
         let shared = Arc::clone(&self.shared);
         task::spawn(async move {
             tokio::time::sleep(patience).await;
@@ -466,20 +414,11 @@ impl NodeLegs {
 
     /// The paths to a phone, fixed device or trunk, the best first. Only a host name has several,
     /// which `draw` orders.
-    pub(crate) fn flows(
-        &self,
-        (address, trunk): Origin<'_>,
-        target: &LegTarget,
-        uri: &Uri,
-        draw: u64,
-    ) -> Vec<Flow> {
+    pub(crate) fn flows(&self, (address, trunk): Origin<'_>, target: &LegTarget, uri: &Uri, draw: u64) -> Vec<Flow> {
         // The first proxy of a path stands for the phone, which we may be unable to reach directly.
         let proxy = route_set(target).first();
         let proxy = proxy.and_then(|proxy| NameAddr::parse(proxy));
-        let hop = Hop {
-            uri: proxy.as_ref().map_or(uri, |proxy| &proxy.uri),
-            is_proxy: proxy.is_some(),
-        };
+        let hop = Hop { uri: proxy.as_ref().map_or(uri, |proxy| &proxy.uri), is_proxy: proxy.is_some() };
         let Some(registered) = &target.flow else {
             return flows_to(&self.shared, hop.uri, (address, trunk), draw);
         };
@@ -491,9 +430,7 @@ impl NodeLegs {
         let listens = listens.filter(|_| registered.transport == Transport::Tcp);
         let mut hosts = std::iter::once(host).chain(listens);
         let is_trunk = hosts.any(|host| is_trunk_host(&self.shared, host));
-        let address = self
-            .shared
-            .address_facing(address, &to_sip_flow(registered));
+        let address = self.shared.address_facing(address, &to_sip_flow(registered));
         let flow = to_registered(registered, &hop, is_trunk, address, self.shared.ports);
         flow.into_iter().collect()
     }
@@ -535,11 +472,7 @@ struct Hop<'a> {
 
 /// How long an address may send nothing: until the call is tried elsewhere, and until its leg ends.
 /// It is less than the trunk allows as long as its host has other addresses.
-fn patience_of(
-    next: Duration,
-    end: Option<Duration>,
-    has_others: bool,
-) -> (Duration, Option<Duration>) {
+fn patience_of(next: Duration, end: Option<Duration>, has_others: bool) -> (Duration, Option<Duration>) {
     if has_others {
         let end = end.map(|end| end.min(ADDRESS_GIVEN_UP));
         return (next.min(ADDRESS_HEARD_WITHIN), end);
@@ -550,10 +483,7 @@ fn patience_of(
 /// The end of a leg whose far end has refused the call or said nothing. If another address of its
 /// host may take the call, the end names the address that did not (RFC 3263 §4.3).
 pub(super) fn failure_event(shared: &Shared, leg: LegId, cause: Cause) -> LegEvent {
-    let called = shared
-        .legs
-        .with_entry(leg, |entry| entry.other_than)
-        .flatten();
+    let called = shared.legs.with_entry(leg, |entry| entry.other_than).flatten();
     LegEvent::Ended {
         sip_call_id: String::new(),
         cause,
@@ -564,18 +494,11 @@ pub(super) fn failure_event(shared: &Shared, leg: LegId, cause: Cause) -> LegEve
 }
 
 pub(super) fn undelivered_cause(shared: &Shared, leg: LegId) -> Cause {
-    shared.trunk_of(leg).map_or(Cause::from_status(503), |_| {
-        strowger_model::trunk::UNREACHABLE
-    })
+    shared.trunk_of(leg).map_or(Cause::from_status(503), |_| strowger_model::trunk::UNREACHABLE)
 }
 
 /// The paths from a service address to the host of a URI, the best first.
-pub(crate) fn flows_to(
-    shared: &Shared,
-    uri: &Uri,
-    (from, trunk): Origin<'_>,
-    draw: u64,
-) -> Vec<Flow> {
+pub(crate) fn flows_to(shared: &Shared, uri: &Uri, (from, trunk): Origin<'_>, draw: u64) -> Vec<Flow> {
     let remotes = shared.names.remotes(uri, shared.families_at(from), draw);
     let flow = |to: dns::ResolvedAddress| {
         let from = shared.source_address(from, to.address.ip(), trunk)?;
@@ -611,8 +534,7 @@ fn to_registered(
     // On this machine a phone may connect from another of its addresses than that at which it listens.
     let is_here = |at: &SocketAddr| at.ip().to_canonical().is_loopback();
     let is_there = |named: &SocketAddr| {
-        named.ip().to_canonical() == remote.ip().to_canonical()
-            || (is_here(named) && is_here(&remote))
+        named.ip().to_canonical() == remote.ip().to_canonical() || (is_here(named) && is_here(&remote))
     };
     if registered.transport == Transport::Tcp {
         // A phone on this machine may name its address in the local network, and listen only there.
@@ -620,11 +542,7 @@ fn to_registered(
         // Any other phone whose Contact names another host is behind a NAT, which lets no connection in.
         let named = named.filter(|named| hop.is_proxy || is_there(named) || is_ours(named))?;
         // The port of the old connection takes no calls.
-        let host = if is_ours(&named) {
-            named.ip()
-        } else {
-            remote.ip()
-        };
+        let host = if is_ours(&named) { named.ip() } else { remote.ip() };
         let listens = SocketAddr::new(host, named.port());
         return (!is_trunk).then(|| new_flow(Protocol::Tcp, address, listens, ports));
     }
@@ -652,67 +570,19 @@ mod tests {
             // The Contact of a phone behind a NAT, of one that knows its public address, and of
             // one that names somebody else.
             (udp, "sip:1@192.168.7.20", false, false, "203.0.113.5:40001"),
-            (
-                udp,
-                "sip:1@203.0.113.5:40001",
-                false,
-                false,
-                "203.0.113.5:40001",
-            ),
-            (
-                udp,
-                "sip:0900@198.51.100.1",
-                false,
-                false,
-                "203.0.113.5:40001",
-            ),
+            (udp, "sip:1@203.0.113.5:40001", false, false, "203.0.113.5:40001"),
+            (udp, "sip:0900@198.51.100.1", false, false, "203.0.113.5:40001"),
             // The Path of a proxy: its port, but no other host.
-            (
-                udp,
-                "sip:203.0.113.5:5080;lr",
-                true,
-                false,
-                "203.0.113.5:5080",
-            ),
+            (udp, "sip:203.0.113.5:5080;lr", true, false, "203.0.113.5:5080"),
             (udp, "sip:198.51.100.1;lr", true, false, "203.0.113.5:40001"),
-            (
-                udp,
-                "sip:proxy.example;lr",
-                true,
-                false,
-                "203.0.113.5:40001",
-            ),
-            (
-                udp,
-                "sip:203.0.113.5:5060;lr",
-                true,
-                true,
-                "203.0.113.5:40001",
-            ),
+            (udp, "sip:proxy.example;lr", true, false, "203.0.113.5:40001"),
+            (udp, "sip:203.0.113.5:5060;lr", true, true, "203.0.113.5:40001"),
             // A connection that is gone.
-            (
-                tcp,
-                "sip:1@203.0.113.5:5062",
-                false,
-                false,
-                "203.0.113.5:5062",
-            ),
+            (tcp, "sip:1@203.0.113.5:5062", false, false, "203.0.113.5:5062"),
             (tcp, "sip:1@192.168.7.20:5062", false, false, ""),
-            (
-                tcp,
-                "sip:198.51.100.1:5080;lr",
-                true,
-                false,
-                "203.0.113.5:5080",
-            ),
+            (tcp, "sip:198.51.100.1:5080;lr", true, false, "203.0.113.5:5080"),
             (tcp, "sip:0900@203.0.113.5", false, true, ""),
-            (
-                tls,
-                "sip:1@203.0.113.5:5061;transport=tls",
-                false,
-                false,
-                "",
-            ),
+            (tls, "sip:1@203.0.113.5:5061;transport=tls", false, false, ""),
         ] {
             let registered = FlowRef {
                 transport,
@@ -723,21 +593,14 @@ mod tests {
                 path: Vec::new(),
             };
             let next = Uri::parse(uri).expect(uri);
-            let hop = Hop {
-                uri: &next,
-                is_proxy,
-            };
+            let hop = Hop { uri: &next, is_proxy };
             let caller_at = IpAddr::from([10, 0, 0, 21]);
             let flow = to_registered(&registered, &hop, is_trunk, caller_at, ports);
             let to = flow.map(|flow| flow.remote.to_string());
             assert_eq!(to.unwrap_or_default(), expected, "{transport:?} {uri}");
             let from = flow.map(|flow| flow.local.ip());
             if transport == udp {
-                assert_eq!(
-                    from,
-                    Some(registered.local.ip()),
-                    "a NAT lets in nothing else"
-                );
+                assert_eq!(from, Some(registered.local.ip()), "a NAT lets in nothing else");
             }
         }
     }
@@ -760,10 +623,7 @@ mod tests {
         for (host, is_ours) in own.chain(others) {
             let named = SocketAddr::new(host, 5_062);
             let uri = Uri::parse(&format!("sip:1@{named};transport=tcp")).expect("a URI");
-            let hop = Hop {
-                uri: &uri,
-                is_proxy: false,
-            };
+            let hop = Hop { uri: &uri, is_proxy: false };
             let from = IpAddr::from([127, 0, 0, 2]);
             let flow = to_registered(&registered, &hop, false, from, SipPorts::default());
             let to = flow.map(|flow| flow.remote);
@@ -781,10 +641,7 @@ mod tests {
             node: NodeId(2),
             path: Vec::new(),
         };
-        let mut target = LegTarget {
-            uri: "sip:1@browser.invalid;transport=ws".to_owned(),
-            flow: Some(flow),
-        };
+        let mut target = LegTarget { uri: "sip:1@browser.invalid;transport=ws".to_owned(), flow: Some(flow) };
         // Any 4xx but 404, 408 and 410 would count as an offer that the agent has missed.
         assert_eq!(no_way(false, &target).status, 503);
         target.flow = None;

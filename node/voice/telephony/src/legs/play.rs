@@ -15,9 +15,7 @@ use strowger_model::voicemail::mailbox::MailboxAudio;
 use strowger_supervisor::task;
 use tracing::{debug, warn};
 
-use super::{
-    LegEntry, LegTable, NodeLegs, codec_upgrade, connected_party, dtmf, fax, report_event,
-};
+use super::{LegEntry, LegTable, NodeLegs, codec_upgrade, connected_party, dtmf, fax, report_event};
 use crate::audio::playback::{self, leg_key, system_prompt};
 use crate::streams::bot;
 
@@ -110,30 +108,19 @@ impl NodeLegs {
         bot::stop(&self.shared, leg);
         // The engine refuses changes to a leg that has just ended.
         let changed = match audio {
-            Audio::Silence | Audio::Fax | Audio::Bot(_) => {
-                engine.stop_playing(key).and_then(|()| engine.unbridge(key))
-            }
+            Audio::Silence | Audio::Fax | Audio::Bot(_) => engine.stop_playing(key).and_then(|()| engine.unbridge(key)),
             // An empty mix sends silence: a carrier that latches sends no audio before it receives some.
-            Audio::Amd(phase) => engine
-                .mix(key, &[])
-                .and_then(|()| engine.start_amd(key, *phase)),
+            Audio::Amd(phase) => engine.mix(key, &[]).and_then(|()| engine.start_amd(key, *phase)),
             Audio::Bridge(other) => engine
                 .stop_playing(key)
-                .and_then(|()| {
-                    engine.intercept_feature_codes(
-                        key,
-                        dtmf::can_dial_feature_codes(&self.shared, leg),
-                    )
-                })
+                .and_then(|()| engine.intercept_feature_codes(key, dtmf::can_dial_feature_codes(&self.shared, leg)))
                 .and_then(|()| engine.bridge(key, leg_key(*other))),
             Audio::Mix(sources) if sources.iter().eq([&leg]) => {
                 engine.stop_playing(key).and_then(|()| engine.echo(key))
             }
             Audio::Mix(others) => {
                 let others: Vec<_> = others.iter().copied().map(leg_key).collect();
-                engine
-                    .stop_playing(key)
-                    .and_then(|()| engine.mix(key, &others))
+                engine.stop_playing(key).and_then(|()| engine.mix(key, &others))
             }
             // The mix goes on after the tone.
             Audio::Notice(..) => {
@@ -190,17 +177,13 @@ impl NodeLegs {
         };
         // The length of the sound, if it has one and plays.
         let begun = match audio {
-            Audio::Say(language, announcement) => {
-                once(playback::announcement(shared, leg, language, announcement))
-            }
+            Audio::Say(language, announcement) => once(playback::announcement(shared, leg, language, announcement)),
             Audio::Prompt(blob)
             | Audio::Advert(blob)
             | Audio::Whisper(blob)
             | Audio::Informs(blob)
             | Audio::MenuPrompt(blob, _)
-            | Audio::Mailbox(MailboxAudio::Site(blob), _) => {
-                shared.sounds.clip(blob).and_then(once)
-            }
+            | Audio::Mailbox(MailboxAudio::Site(blob), _) => shared.sounds.clip(blob).and_then(once),
             Audio::Mailbox(MailboxAudio::Words(language, ref words), _) => {
                 once(system_prompt(shared, language, Phrase::Voicemail(words)))
             }
@@ -211,8 +194,7 @@ impl NodeLegs {
             Audio::Tone(ConfirmationTone::Done)
             | Audio::Notice(ConfirmationTone::Done, _)
             | Audio::Mailbox(MailboxAudio::Tone, _) => tone(Tone::Confirmation),
-            Audio::Tone(ConfirmationTone::Refused)
-            | Audio::Notice(ConfirmationTone::Refused, _) => tone(Tone::Refusal),
+            Audio::Tone(ConfirmationTone::Refused) | Audio::Notice(ConfirmationTone::Refused, _) => tone(Tone::Refusal),
             Audio::Ringing => {
                 // A caller without a media session was sent 180, and makes its own ringback.
                 let ringback = Tone::Ringback(playback::tone_zone(shared, leg));
@@ -229,23 +211,14 @@ impl NodeLegs {
             Audio::Mailbox(MailboxAudio::Spoken(recording), _) => {
                 return self.replay((leg, token), (recording, 0));
             }
-            Audio::Silence
-            | Audio::Fax
-            | Audio::Bot(_)
-            | Audio::Amd(_)
-            | Audio::Bridge(_)
-            | Audio::Mix(_) => None,
+            Audio::Silence | Audio::Fax | Audio::Bot(_) | Audio::Amd(_) | Audio::Bridge(_) | Audio::Mix(_) => None,
         };
         let Some(length) = begun else {
             warn!(%leg, audio = told(&audio), "audio file missing on this node; skipping it");
             return report_event(shared, leg, LegEvent::Played(audio));
         };
-        shared
-            .legs
-            .with_entry(leg, |entry| entry.missing &= !entry.is_playing(token));
-        if audio.may_be_abandon_message()
-            && shared.legs.with_entry(leg, |entry| entry.is_heard()) == Some(true)
-        {
+        shared.legs.with_entry(leg, |entry| entry.missing &= !entry.is_playing(token));
+        if audio.may_be_abandon_message() && shared.legs.with_entry(leg, |entry| entry.is_heard()) == Some(true) {
             report_event(shared, leg, LegEvent::PlaybackStarted);
         }
         if let Some(length) = length {

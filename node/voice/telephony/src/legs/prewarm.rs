@@ -93,10 +93,9 @@ pub async fn run_prewarm(shared: Arc<Shared>) {
                 *shared.legs.foresight.faded_at.lock() = Some(Instant::now());
                 get_ready(&shared, NodeId(node), threads).await;
             }
-            Ok(ClusterEvent::Liveness {
-                node,
-                liveness: Liveness::Dead { certain: true, .. },
-            }) => get_ready(&shared, NodeId(node), threads).await,
+            Ok(ClusterEvent::Liveness { node, liveness: Liveness::Dead { certain: true, .. } }) => {
+                get_ready(&shared, NodeId(node), threads).await
+            }
             // After a lost event the takeover only takes longer.
             Ok(_) | Err(RecvError::Lagged(_)) => {}
             Err(RecvError::Closed) => return,
@@ -112,14 +111,7 @@ async fn get_ready(shared: &Arc<Shared>, node: NodeId, threads: usize) {
         let foresight = &legs.shared.legs.foresight;
         let _opening = foresight.opening.read();
         let is_open = |row: &&CallRow| row.owner == node && !legs.shared.legs.is_prewarmed(call);
-        let row = legs
-            .shared
-            .state
-            .read()
-            .calls
-            .get(&call)
-            .filter(is_open)
-            .cloned();
+        let row = legs.shared.state.read().calls.get(&call).filter(is_open).cloned();
         let mut row = row.filter(|_| legs.has_ports_to_spare())?;
         let before = (row.owner, row.epoch);
         row.move_to(anchor);
@@ -173,15 +165,7 @@ impl NodeLegs {
         let when = ResumeTiming::BeforeDeathOf(before.0);
         let open = |leg| Some((leg, self.resume_media(&call, leg, when).ok()?));
         let legs: Vec<_> = talk.into_iter().map_while(open).collect();
-        (!legs.is_empty()).then(|| {
-            Box::new(PrewarmedCall {
-                call,
-                talk,
-                legs,
-                before,
-                until: Instant::now() + KEPT,
-            })
-        })
+        (!legs.is_empty()).then(|| Box::new(PrewarmedCall { call, talk, legs, before, until: Instant::now() + KEPT }))
     }
 
     /// Closes talks that have ended, have gone to another node, or have been expected for too long.
@@ -192,8 +176,7 @@ impl NodeLegs {
             let is_useless = |call: &CallId, foreseen: &mut Box<PrewarmedCall>| {
                 let expected = [foreseen.before, (shared.node, foreseen.call.epoch)];
                 let row = state.calls.get(call);
-                now >= foreseen.until
-                    || row.is_none_or(|row| !expected.contains(&(row.owner, row.epoch)))
+                now >= foreseen.until || row.is_none_or(|row| !expected.contains(&(row.owner, row.epoch)))
             };
             let mut talks = shared.legs.foresight.talks.lock();
             talks.extract_if(is_useless).map(|(_, one)| one).collect()

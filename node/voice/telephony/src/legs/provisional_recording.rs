@@ -55,18 +55,12 @@ impl NodeLegs {
         };
         let plan = {
             let state = shared.state.read();
-            let row = state
-                .calls
-                .get(&call)
-                .filter(|row| row.owner == shared.node);
+            let row = state.calls.get(&call).filter(|row| row.owner == shared.node);
             row.and_then(|row| self.bridge_plan(row, state.meta.now))
         };
         let is_wanted = plan.is_some_and(|plan| {
             plan.recording.as_ref() == Some(running)
-                && plan
-                    .legs
-                    .iter()
-                    .all(|leg| shared.legs.call_of(*leg) == Some(call))
+                && plan.legs.iter().all(|leg| shared.legs.call_of(*leg) == Some(call))
         });
         if !is_wanted {
             self.stop_provisional(running);
@@ -75,9 +69,7 @@ impl NodeLegs {
     }
 
     fn stop_provisional(&self, legs: &RecordedLegs) {
-        self.shared
-            .recorder
-            .stop(recording_key(legs.recording, legs.epoch));
+        self.shared.recorder.stop(recording_key(legs.recording, legs.epoch));
     }
 }
 

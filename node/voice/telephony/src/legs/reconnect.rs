@@ -69,9 +69,7 @@ impl NodeLegs {
                 return;
             }
             match connection {
-                PhoneConnection::Renewed(target) => {
-                    own.invite_now(&sent_to(&call, leg, target), leg)
-                }
+                PhoneConnection::Renewed(target) => own.invite_now(&sent_to(&call, leg, target), leg),
                 PhoneConnection::Known | PhoneConnection::Lost => own.invite_now(&call, leg),
             }
         });

@@ -39,12 +39,7 @@ impl NodeLegs {
     /// Records these legs from now on. If their call is recorded already, that goes on with them.
     pub(super) fn start_recording(&self, tape: &RecordedLegs) {
         self.shared.legs.provisional.adopt(tape);
-        if let Some((leg, silence_ms)) = tape
-            .customers
-            .first()
-            .or(tape.others.first())
-            .zip(tape.silence_ms)
-        {
+        if let Some((leg, silence_ms)) = tape.customers.first().or(tape.others.first()).zip(tape.silence_ms) {
             let most = Duration::from_millis(silence_ms);
             self.heed_silence(*leg, tape.recording, most);
         }
@@ -81,10 +76,7 @@ impl NodeLegs {
         if tape.silence_ms.is_some() {
             let screening = screen_voicemail(Arc::clone(&self.shared), tape.recording);
             // After that, the state machine delivers the message unscreened.
-            task::spawn(tokio::time::timeout(
-                Duration::from_millis(MESSAGE_SAVED_MS),
-                screening,
-            ));
+            task::spawn(tokio::time::timeout(Duration::from_millis(MESSAGE_SAVED_MS), screening));
         }
         self.shared.recordings.untrack_silence(tape.recording);
     }
@@ -141,10 +133,8 @@ async fn screen_voicemail(shared: Arc<Shared>, message: RecordingId) {
     let end = loop {
         tokio::time::sleep(limits::MESSAGE_LOOK).await;
         let state = shared.state.read();
-        let mut in_progress = state
-            .calls
-            .values()
-            .filter_map(|call| call.caller_recording().or(call.replicating_recording()));
+        let mut in_progress =
+            state.calls.values().filter_map(|call| call.caller_recording().or(call.replicating_recording()));
         if in_progress.any(|spoken| spoken.recording == message) {
             continue;
         }
@@ -154,16 +144,11 @@ async fn screen_voicemail(shared: Arc<Shared>, message: RecordingId) {
         }
     };
     // Audio that is still missing then makes the recording incomplete, and it is delivered.
-    let _ =
-        tokio::time::timeout(limits::MESSAGE_WRITTEN, wait_written(&shared, message, end)).await;
+    let _ = tokio::time::timeout(limits::MESSAGE_WRITTEN, wait_written(&shared, message, end)).await;
     let catalog = Catalog::new(&shared.cluster, &shared.vault);
     let is_silent = vad::classify(&catalog, message, end).await == Content::Silence;
     let verdict = Command::VoicemailScreened { message, is_silent };
-    if let Err(why) = shared
-        .commands
-        .propose(&verdict, limits::MESSAGE_COPIED)
-        .await
-    {
+    if let Err(why) = shared.commands.propose(&verdict, limits::MESSAGE_COPIED).await {
         warn!(recording = %message, %why, "cannot commit the screening of a voicemail");
     }
 }

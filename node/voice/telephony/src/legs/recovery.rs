@@ -49,8 +49,7 @@ impl Recovery {
     pub(super) fn absorbs(&mut self, event: &LegEvent) -> bool {
         let has_ended = matches!(event, LegEvent::Ended { .. });
         self.is_dialling &= !has_ended;
-        self.is_undelivered |=
-            matches!(event, LegEvent::Ended { cause, .. } if matches!(cause.status, 408 | 503));
+        self.is_undelivered |= matches!(event, LegEvent::Ended { cause, .. } if matches!(cause.status, 408 | 503));
         has_ended || matches!(event, LegEvent::Alerting { .. } | LegEvent::Renewed { .. })
     }
 }
@@ -66,17 +65,10 @@ pub(super) enum Loss {
 /// Starts the recovery of a moved leg if its re-INVITE gets no final response in time.
 pub(super) fn watch_reinvite(shared: &Arc<Shared>, leg: LegId) {
     let shared = Arc::clone(shared);
-    let moved_at = shared
-        .legs
-        .with_entry(leg, |entry| entry.moved_at)
-        .flatten();
+    let moved_at = shared.legs.with_entry(leg, |entry| entry.moved_at).flatten();
     task::spawn(async move {
-        let pending = |entry: &mut LegEntry| {
-            entry
-                .sip
-                .clone()
-                .filter(|_| moved_at.is_some() && entry.moved_at == moved_at)
-        };
+        let pending =
+            |entry: &mut LegEntry| entry.sip.clone().filter(|_| moved_at.is_some() && entry.moved_at == moved_at);
         loop {
             tokio::time::sleep(REINVITE_TIMEOUT).await;
             let sip = shared.legs.with_entry(leg, pending).flatten();
@@ -104,20 +96,13 @@ fn is_call_unreachable(shared: &Shared, leg: LegId) -> Option<bool> {
 /// Gives up the dialog of a leg, and redials its phone. `None` if the leg is not eligible.
 pub(super) fn begin(shared: &Arc<Shared>, leg: LegId, loss: Loss) -> Option<()> {
     let (epoch, is_external) = shared.with_call(leg, |state, call| {
-        let row = call
-            .leg(leg)
-            .filter(|row| row.is_recovering() || state.can_recover_leg(call, row))?;
-        Some((
-            call.epoch.saturating_add(row.epochs),
-            row.external.is_some(),
-        ))
+        let row = call.leg(leg).filter(|row| row.is_recovering() || state.can_recover_leg(call, row))?;
+        Some((call.epoch.saturating_add(row.epochs), row.external.is_some()))
     })?;
     if is_external {
         // A redial over a trunk would need a channel and a bill of its own.
         report_event(shared, leg, LegEvent::DialogLost);
-        shared
-            .legs
-            .with_entry(leg, |entry| entry.refused = Some(Cause::SILENCE));
+        shared.legs.with_entry(leg, |entry| entry.refused = Some(Cause::SILENCE));
         NodeLegs::new(Arc::clone(shared)).end(leg, Cause::SILENCE);
         return Some(());
     }
@@ -134,14 +119,7 @@ pub(super) fn begin(shared: &Arc<Shared>, leg: LegId, loss: Loss) -> Option<()> 
     sip.detach();
     let (sender, requests) = mpsc::channel(OLD_REQUESTS_MAX);
     let sink: LegSink = Arc::new(move |_, event| {
-        if matches!(
-            event,
-            SipEvent::Reinvited { .. }
-                | SipEvent::Ended {
-                    by: LegEndedBy::Peer,
-                    ..
-                }
-        ) {
+        if matches!(event, SipEvent::Reinvited { .. } | SipEvent::Ended { by: LegEndedBy::Peer, .. }) {
             let _ = sender.try_send(event);
         }
     });
@@ -198,9 +176,7 @@ impl Redial {
         }
         let has_new_owner = {
             let state = self.node.shared.state.read();
-            state
-                .call_of_leg(self.leg)
-                .is_some_and(|call| !self.owns(call))
+            state.call_of_leg(self.leg).is_some_and(|call| !self.owns(call))
         };
         if !has_new_owner {
             self.end_old_dialog();
@@ -215,14 +191,7 @@ impl Redial {
 
     /// `None` once the recovery is over.
     async fn step(&mut self) -> Option<()> {
-        let (
-            call,
-            Recovery {
-                is_dialling,
-                is_undelivered,
-                ..
-            },
-        ) = self.current()?;
+        let (call, Recovery { is_dialling, is_undelivered, .. }) = self.current()?;
         if let Some((target, step)) = self.last_attempt.take_if(|_| is_undelivered) {
             self.dead_targets.push(target);
             self.next = step;
@@ -255,18 +224,8 @@ impl Redial {
         }
         if is_same_phone && self.next == Step::Replace {
             self.next = Step::Ring;
-            let Dialog {
-                call_id,
-                local_tag,
-                remote_tag,
-                ..
-            } = &self.dialog;
-            return self.invite(
-                target,
-                Some(format!(
-                    "{call_id};to-tag={remote_tag};from-tag={local_tag}"
-                )),
-            );
+            let Dialog { call_id, local_tag, remote_tag, .. } = &self.dialog;
+            return self.invite(target, Some(format!("{call_id};to-tag={remote_tag};from-tag={local_tag}")));
         }
         self.next = Step::GiveUp;
         self.end_old_dialog();
@@ -278,13 +237,7 @@ impl Redial {
         let shared = &self.node.shared;
         let read = |entry: &mut LegEntry| Some((entry.call, entry.recovery.clone()?));
         let (call, recovery) = shared.legs.with_entry(self.leg, read)??;
-        let call = shared
-            .state
-            .read()
-            .calls
-            .get(&call)
-            .filter(|call| self.owns(call))?
-            .clone();
+        let call = shared.state.read().calls.get(&call).filter(|call| self.owns(call))?.clone();
         Some((call, recovery))
     }
 
@@ -310,9 +263,7 @@ impl Redial {
 
     fn end_leg(&self, cause: Cause) -> Option<()> {
         let shared = &self.node.shared;
-        shared
-            .legs
-            .with_entry(self.leg, |entry| entry.recovery.take())??;
+        shared.legs.with_entry(self.leg, |entry| entry.recovery.take())??;
         self.node.end(self.leg, cause);
         report_event(shared, self.leg, ended(cause));
         None
@@ -327,9 +278,7 @@ impl Redial {
         let state = self.node.shared.state.read();
         let all = bindings::of_leg(&state, call, self.leg).iter();
         let all = all.filter(|binding| !self.dead_targets.contains(&binding.target()));
-        let reachable = all
-            .clone()
-            .filter(|binding| bindings::is_reachable(&state, binding));
+        let reachable = all.clone().filter(|binding| bindings::is_reachable(&state, binding));
         let responsive = all.filter(|_| self.loss == Loss::Rejected);
         let same = bindings::of_dialog(reachable.clone(), &self.dialog)
             .or_else(|| bindings::of_dialog(responsive, &self.dialog));
@@ -352,11 +301,7 @@ impl Redial {
             row.role = LegRole::Extension(extension);
         }
         let session = shared.legs.with_entry(self.leg, |entry| {
-            *entry.recovery.as_mut()? = Recovery {
-                replaces,
-                is_dialling: true,
-                is_undelivered: false,
-            };
+            *entry.recovery.as_mut()? = Recovery { replaces, is_dialling: true, is_undelivered: false };
             Some(entry.session.take())
         })??;
         if session.is_some() {

@@ -15,12 +15,7 @@ use crate::limits;
 
 /// The numbers among the redirect targets of a leg's phone, in their order. 305 asks for a
 /// proxy and 380 for another service, so they name no number to ring.
-pub(super) fn redirect_numbers(
-    shared: &Shared,
-    leg: LegId,
-    status: u16,
-    places: &[Uri],
-) -> Vec<String> {
+pub(super) fn redirect_numbers(shared: &Shared, leg: LegId, status: u16, places: &[Uri]) -> Vec<String> {
     match status {
         300..=302 => numbers_from_uris(shared, leg, places),
         _ => Vec::new(),
@@ -53,13 +48,9 @@ fn is_server(state: &State, phone: Option<&TenantKey<Extension>>, host: &str) ->
 pub(super) fn numbers_from_uris(shared: &Shared, leg: LegId, places: &[Uri]) -> Vec<String> {
     let found = shared.with_call(leg, |state, call| {
         let site = Arc::clone(state.site(&call.tenant)?);
-        let extension = call
-            .leg(leg)
-            .and_then(|row| state.party_at(call, row).extension);
+        let extension = call.leg(leg).and_then(|row| state.party_at(call, row).extension);
         let phone = extension.map(|extension| (call.tenant.clone(), extension));
-        let leads_here = |place: &&Uri| {
-            place.scheme == Scheme::Tel || is_server(state, phone.as_ref(), &place.host)
-        };
+        let leads_here = |place: &&Uri| place.scheme == Scheme::Tel || is_server(state, phone.as_ref(), &place.host);
         Some((site, places.iter().filter(leads_here).collect::<Vec<_>>()))
     });
     let Some((site, places)) = found else {
@@ -68,9 +59,7 @@ pub(super) fn numbers_from_uris(shared: &Shared, leg: LegId, places: &[Uri]) -> 
     let directory = shared.directories.for_site(&site);
     let numbers = places.into_iter().filter_map(Subscriber::from_uri);
     let numbers = numbers.map(|place| directory.resolve(&site, &place));
-    numbers
-        .filter(|number| number.len() <= limits::USER_BYTES_MAX)
-        .collect()
+    numbers.filter(|number| number.len() <= limits::USER_BYTES_MAX).collect()
 }
 
 #[cfg(test)]

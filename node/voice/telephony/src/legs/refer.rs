@@ -18,20 +18,13 @@ use crate::signalling::replaces::{catch_up, find_leg, leg_without_tag, unapplied
 
 /// Takes in the REFER of a leg. Trunks, strangers, legs without a talk, and those that have asked
 /// for too many changes are refused at once.
-pub(super) fn on_refer(
-    shared: &Arc<Shared>,
-    leg: LegId,
-    request: u32,
-    (to, replaces): (&Uri, Option<&Replaces>),
-) {
+pub(super) fn on_refer(shared: &Arc<Shared>, leg: LegId, request: u32, (to, replaces): (&Uri, Option<&Replaces>)) {
     let found = shared.with_call(leg, |state, call| {
         // The old owner of the leg may have committed this request.
-        let is_known = call
-            .transfer_report_for(leg)
-            .is_some_and(|told| told.request == request);
+        let is_known = call.transfer_report_for(leg).is_some_and(|told| told.request == request);
         let is_into_room = replaces.is_some() && state.can_transfer_seat(call, leg);
-        let may = (is_into_room || state.can_transfer(call, leg))
-            && call.leg(leg).is_some_and(|leg| leg.external.is_none());
+        let may =
+            (is_into_room || state.can_transfer(call, leg)) && call.leg(leg).is_some_and(|leg| leg.external.is_none());
         Some((is_known, may))
     });
     let (is_known, may) = found.unwrap_or_default();
@@ -60,24 +53,11 @@ pub(super) fn on_refer(
 }
 
 /// Passes a REFER to the call's actor.
-fn pass(
-    shared: &Shared,
-    leg: LegId,
-    request: u32,
-    (to, replaces): (&Uri, Option<&Replaces>),
-    is_known: bool,
-) {
+fn pass(shared: &Shared, leg: LegId, request: u32, (to, replaces): (&Uri, Option<&Replaces>), is_known: bool) {
     // The failed attempt is committed, so that a transferor who hangs up is recalled.
-    let unknown = shared
-        .state
-        .read()
-        .has_level(3)
-        .then_some(OtherLeg::UNKNOWN);
-    let joins = replaces.and_then(|dialog| {
-        find_leg(shared, dialog)
-            .or_else(|| leg_without_tag(shared, dialog))
-            .or(unknown)
-    });
+    let unknown = shared.state.read().has_level(3).then_some(OtherLeg::UNKNOWN);
+    let joins =
+        replaces.and_then(|dialog| find_leg(shared, dialog).or_else(|| leg_without_tag(shared, dialog)).or(unknown));
     if replaces.is_some() && joins.is_none() && !is_known {
         let status = 481;
         return notify_progress(shared, leg, TransferReport { request, status });

@@ -65,12 +65,8 @@ pub(super) fn on_offer(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
     match considered.flatten() {
         Some(Ok((true, ..))) => {
             // A refresh of the session changes nothing, so it waits for no commit.
-            let answer = shared
-                .legs
-                .with_entry(leg, |entry| {
-                    entry.session.as_mut()?.commit_offer(&shared.engine)
-                })
-                .flatten();
+            let answer =
+                shared.legs.with_entry(leg, |entry| entry.session.as_mut()?.commit_offer(&shared.engine)).flatten();
             log_leg_error(leg, sip.accept_reinvite(answer));
             fax::sync_peer(shared, leg);
         }
@@ -85,11 +81,7 @@ pub(super) fn on_offer(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
             });
             match checkpoint.flatten() {
                 Some(checkpoint) => {
-                    let changed = LegEvent::Changed {
-                        held,
-                        codec,
-                        checkpoint,
-                    };
+                    let changed = LegEvent::Changed { held, codec, checkpoint };
                     report_event(shared, leg, changed);
                 }
                 None => log_leg_error(leg, sip.reject_reinvite(500)),
@@ -194,11 +186,7 @@ pub(super) fn on_answer(shared: &Arc<Shared>, leg: LegId, sdp: &str) {
     if fax::on_answer(shared, leg, sdp) {
         return;
     }
-    if shared
-        .legs
-        .with_entry(leg, |entry| entry.moved_at.is_some())
-        == Some(true)
-    {
+    if shared.legs.with_entry(leg, |entry| entry.moved_at.is_some()) == Some(true) {
         if let Err(why) = accept_sdp(shared, leg, sdp) {
             info!(%leg, %why, "unacceptable SDP answer to re-INVITE");
             if recovery::begin(shared, leg, Loss::Rejected).is_none() {
@@ -237,9 +225,7 @@ mod tests {
         let start = Instant::now();
         let mut changes = |after_s: u64| {
             let now = start + Duration::from_secs(after_s);
-            (0..1_000)
-                .filter(|_| entry.check_change_rate_limit(now))
-                .count()
+            (0..1_000).filter(|_| entry.check_change_rate_limit(now)).count()
         };
         assert_eq!([changes(0), changes(1), changes(4)], [12, 1, 3]);
     }

@@ -25,11 +25,7 @@ impl NodeLegs {
         task::spawn(async move { own.play_stretches(play, from).await });
     }
 
-    async fn play_stretches(
-        &self,
-        (leg, mut token): (LegId, PlayToken),
-        (id, from_ms): (RecordingId, u64),
-    ) {
+    async fn play_stretches(&self, (leg, mut token): (LegId, PlayToken), (id, from_ms): (RecordingId, u64)) {
         let shared = &self.shared;
         let catalog = shared.catalog.clone();
         let layout = catalog.open(id).await.unwrap_or_default();
@@ -62,8 +58,7 @@ impl NodeLegs {
             let (goes_on, ended) = oneshot::channel();
             let begins = |entry: &mut LegEntry| {
                 let engine = &shared.engine;
-                let begins = entry.is_playing(token)
-                    && engine.play(leg_key(leg), clip, Repeat::Once, token).is_ok();
+                let begins = entry.is_playing(token) && engine.play(leg_key(leg), clip, Repeat::Once, token).is_ok();
                 if begins && !is_last {
                     entry.goes_on = Some(goes_on);
                 }
@@ -111,11 +106,7 @@ mod tests {
             (token, ended)
         };
         let (first, mut ended) = plays(0);
-        assert_eq!(
-            legs.finish_play(leg, first),
-            None,
-            "the next stretch follows"
-        );
+        assert_eq!(legs.finish_play(leg, first), None, "the next stretch follows");
         let last = ended.try_recv().expect("the task is told");
         assert_eq!(legs.finish_play(leg, first), None, "it ends once");
         assert_eq!(legs.finish_play(leg, last), Some((call, replay(0))));

@@ -27,9 +27,7 @@ use tracing::debug;
 use super::super::Shared;
 use super::caller_probes::ProbeSchedule;
 use super::recovery::{self, Loss};
-use super::{
-    LegEntry, LegTable, NodeLegs, ended, log_leg_error, probe_dialog, report_event, to_sip_flow,
-};
+use super::{LegEntry, LegTable, NodeLegs, ended, log_leg_error, probe_dialog, report_event, to_sip_flow};
 use crate::audio::playback::leg_key;
 use crate::registrar::bindings;
 use crate::signalling::options;
@@ -65,8 +63,7 @@ pub async fn watch_relayed_legs(shared: Arc<Shared>) {
         every.tick().await;
         let mut lost: Vec<IpAddr> = {
             let state = shared.state.read();
-            let is_lost =
-                |one: &IpAddr| !state.is_address_reachable(*one) && state.may_be_barred(*one);
+            let is_lost = |one: &IpAddr| !state.is_address_reachable(*one) && state.may_be_barred(*one);
             state.addresses.keys().copied().filter(is_lost).collect()
         };
         lost.retain(|address| !node.is_bound(*address));
@@ -86,13 +83,9 @@ pub async fn watch_relayed_legs(shared: Arc<Shared>) {
 /// Fails the offers that ring through a lost address. Their answer cannot arrive, and a timeout would count as missed.
 fn withdraw_offers(node: &NodeLegs, lost: &[IpAddr]) {
     let shared = &node.shared;
-    let rings = |entry: &LegEntry| {
-        !(entry.incoming || entry.answered || entry.ended) && entry.recovery.is_none()
-    };
+    let rings = |entry: &LegEntry| !(entry.incoming || entry.answered || entry.ended) && entry.recovery.is_none();
     for leg in shared.legs.by_way_of(lost, rings) {
-        let is_offer = shared.with_call(leg, |_, call| {
-            Some(matches!(call.leg(leg)?.role, LegRole::Agent(_)))
-        });
+        let is_offer = shared.with_call(leg, |_, call| Some(matches!(call.leg(leg)?.role, LegRole::Agent(_))));
         if is_offer == Some(true) {
             node.end(leg, Cause::FAILURE);
             report_event(shared, leg, ended(Cause::FAILURE));
@@ -110,13 +103,7 @@ async fn lead_here(shared: Arc<Shared>, leg: LegId) -> Option<()> {
         return None;
     }
     options::probe_one(&shared, dialog.remote_target, &dialog.route_set, flow).await?;
-    let offer = |entry: &mut LegEntry| {
-        entry
-            .session
-            .as_ref()?
-            .current_sdp()
-            .filter(|_| entry.is_settled())
-    };
+    let offer = |entry: &mut LegEntry| entry.session.as_ref()?.current_sdp().filter(|_| entry.is_settled());
     let offer = shared.legs.with_entry(leg, offer)??;
     debug!(%leg, "local address lost; moving the leg to another address");
     log_leg_error(leg, sip.reinvite_over(flow, offer));
@@ -134,11 +121,7 @@ async fn await_registration(shared: Arc<Shared>, leg: LegId) -> Option<()> {
         let binding = {
             let state = shared.state.read();
             let all = bindings::of_leg(&state, state.calls.get(&call)?, leg).iter();
-            bindings::of_dialog(
-                all.filter(|one| bindings::is_reachable(&state, one)),
-                &dialog,
-            )
-            .cloned()
+            bindings::of_dialog(all.filter(|one| bindings::is_reachable(&state, one)), &dialog).cloned()
         };
         if let Some(binding) = binding {
             let flow = Some(to_sip_flow(&binding.flow)).filter(|flow| *flow != dialog.flow)?;

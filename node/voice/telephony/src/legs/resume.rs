@@ -27,8 +27,7 @@ use tracing::{debug, warn};
 use super::super::Shared;
 use super::recovery::{self, Loss};
 use super::{
-    LegEntry, NodeLegs, connected_party, ended, fax, log_leg_error, on_actor_started,
-    renegotiation, report_event,
+    LegEntry, NodeLegs, connected_party, ended, fax, log_leg_error, on_actor_started, renegotiation, report_event,
 };
 use crate::audio::allowed_hosts::{FarEnd, FarEndTrust, ReturnRoutability};
 use crate::audio::media_policy::MediaPolicy;
@@ -153,11 +152,7 @@ impl NodeLegs {
         if !incoming {
             // It may have joined this call with its very answer, which waits for our ACK.
             self.send_ack(leg);
-        } else if !answered
-            && call
-                .leg(leg)
-                .is_some_and(|row| row.seen == ObservedLegState::Answered)
-        {
+        } else if !answered && call.leg(leg).is_some_and(|row| row.seen == ObservedLegState::Answered) {
             self.answer(leg);
         }
         on_actor_started(&self.shared, leg);
@@ -167,9 +162,7 @@ impl NodeLegs {
     /// still send the INVITE, or commit the end of the leg.
     pub(super) fn adopt_ringing(&self, call: &CallRow, row: &LegRow, patient: bool) -> bool {
         let (shared, leg) = (&self.shared, row.id);
-        let is_sent = shared
-            .legs
-            .with_entry(leg, |entry| entry.sip.is_some() && !entry.ended);
+        let is_sent = shared.legs.with_entry(leg, |entry| entry.sip.is_some() && !entry.ended);
         if is_sent != Some(true) {
             if patient {
                 return false;
@@ -197,11 +190,7 @@ impl NodeLegs {
     }
 
     fn try_resume(&self, call: &CallRow, leg: LegId, patient: bool) -> Result<(), ResumeError> {
-        let when = if patient {
-            ResumeTiming::Patiently
-        } else {
-            ResumeTiming::Finally
-        };
+        let when = if patient { ResumeTiming::Patiently } else { ResumeTiming::Finally };
         let ResumedLeg { entry, dialog } = self.resume_media(call, leg, when)?;
         self.shared.legs.insert(leg, entry);
         self.resume_dialog(call, leg, dialog)
@@ -215,13 +204,10 @@ impl NodeLegs {
         when: ResumeTiming,
     ) -> Result<ResumedLeg, ResumeError> {
         let shared = &self.shared;
-        let row = call
-            .leg(leg)
-            .ok_or_else(|| unusable("the call has no such leg"))?;
+        let row = call.leg(leg).ok_or_else(|| unusable("the call has no such leg"))?;
         let bytes = row.checkpoint.as_deref().unwrap_or_default();
         let known = Checkpoint::decode_with_srtp(bytes, &shared.vault);
-        let (mut checkpoint, encryption) =
-            known.ok_or_else(|| unusable("no readable checkpoint"))?;
+        let (mut checkpoint, encryption) = known.ok_or_else(|| unusable("no readable checkpoint"))?;
         let face = self.resumed_address(call, &checkpoint);
         let is_doomed = |address: IpAddr| match when {
             ResumeTiming::BeforeDeathOf(node) => shared.state.read().holder(address) == Some(node),
@@ -249,18 +235,14 @@ impl NodeLegs {
             // sent early media ignores a second SDP in the first one (RFC 3261 §13.2.1).
             kept.epoch = call.epoch;
         }
-        let was_redialled =
-            matches!(&checkpoint, Checkpoint::Dialog(dialog) if dialog.role == Role::Uac);
+        let was_redialled = matches!(&checkpoint, Checkpoint::Dialog(dialog) if dialog.role == Role::Uac);
         let incoming = row.target.is_none() && !was_redialled;
         // Above every epoch under which an earlier owner has signalled for the leg.
         let epoch = call.epoch.saturating_add(row.epochs);
         let mut entry = Box::new(LegEntry::new(call.id, face, incoming));
         entry.sip_call_id.clone_from(&row.sip_call_id);
         if let Some(endpoint) = shared.endpoint() {
-            endpoint.correlate(
-                &row.sip_call_id,
-                call.legs.iter().map(|leg| &leg.sip_call_id),
-            );
+            endpoint.correlate(&row.sip_call_id, call.legs.iter().map(|leg| &leg.sip_call_id));
         }
         entry.answered = row.seen == ObservedLegState::Answered;
         entry.resumed_at = Some(Instant::now());
@@ -291,13 +273,7 @@ impl NodeLegs {
             let limited = !shared.trusts(source);
             entry.place = limited.then(|| shared.strangers.adopt(source, call.address));
         }
-        let dialog = Box::new(StoredDialog {
-            signalling,
-            moved,
-            epoch,
-            encryption: entry.srtp_checkpoint(),
-            face,
-        });
+        let dialog = Box::new(StoredDialog { signalling, moved, epoch, encryption: entry.srtp_checkpoint(), face });
         Ok(ResumedLeg { entry, dialog })
     }
 
@@ -332,9 +308,7 @@ impl NodeLegs {
         let endpoint = shared.endpoint().ok_or(ResumeError::Occupied)?;
         let sink = leg_events::sink(shared, leg);
         let sip = match stored.signalling {
-            Signalling::Invite(invite, token) => {
-                endpoint.restore_invite(*invite, (token, epoch), sink)
-            }
+            Signalling::Invite(invite, token) => endpoint.restore_invite(*invite, (token, epoch), sink),
             Signalling::Dialog(dialog) => endpoint.import(*dialog, epoch, sink),
         };
         let sip = sip.map_err(|why| {
@@ -393,11 +367,7 @@ impl NodeLegs {
             Signalling::Invite(..) => Role::Uas,
             Signalling::Dialog(dialog) => dialog.role,
         };
-        let heard = StoredSdp {
-            ours,
-            theirs: theirs.as_deref(),
-            role,
-        };
+        let heard = StoredSdp { ours, theirs: theirs.as_deref(), role };
         let session = MediaSession::resume(&self.shared.engine, leg, terms, far, &heard, patient);
         session.map_err(|why| match why {
             SessionError::Open(_) if patient => {
@@ -410,21 +380,14 @@ impl NodeLegs {
 
     /// Brings an established dialog back to its state: answered and acknowledged. If the leg has
     /// moved, the far end is told.
-    fn stand_again(
-        &self,
-        call: &CallRow,
-        row: &LegRow,
-        sip: &Leg,
-        moved: Option<(String, String)>,
-    ) {
+    fn stand_again(&self, call: &CallRow, row: &LegRow, sip: &Leg, moved: Option<(String, String)>) {
         let (shared, leg) = (&self.shared, row.id);
         let now = shared.state.read().meta.now;
         let age_ms = now.since(row.connected_at().unwrap_or_default());
         let recent = age_ms < ANSWER_REPEATED_MS;
         let lacks_ack = call.leg_awaiting_ack() == Some(leg);
         // ACKs are not committed, but the old owner would have ended the leg by now, given a quorum.
-        let was_acked =
-            age_ms >= ACK_MS && !lacks_ack && !shared.silent.is_after_outage(Instant::now());
+        let was_acked = age_ms >= ACK_MS && !lacks_ack && !shared.silent.is_after_outage(Instant::now());
         let prepared = shared.legs.with_entry(leg, |entry| {
             let kept = entry.kept.as_ref();
             let over_tcp = kept.is_some_and(|kept| kept.flow.protocol.is_reliable());
@@ -433,13 +396,7 @@ impl NodeLegs {
             if !recent || skips_ack {
                 entry.update_routability(ReturnRoutability::Confirmed, &shared.engine);
             }
-            (
-                entry.incoming,
-                entry.answer.clone(),
-                entry.far,
-                over_tcp,
-                skips_ack,
-            )
+            (entry.incoming, entry.answer.clone(), entry.far, over_tcp, skips_ack)
         });
         let Some((incoming, answer, far, over_tcp, skips_ack)) = prepared else {
             return;
@@ -472,9 +429,7 @@ impl NodeLegs {
             // For later re-INVITEs; a running timer is unaffected.
             sip.shorten_ack_timeout();
         }
-        if is_first
-            || row.is_recovering() && recovery::begin(shared, leg, Loss::Unreachable).is_some()
-        {
+        if is_first || row.is_recovering() && recovery::begin(shared, leg, Loss::Unreachable).is_some() {
             return;
         }
         if let Some((_, offer)) = moved {
@@ -513,9 +468,7 @@ impl NodeLegs {
     /// address.
     pub(crate) fn flow_after_move(&self, flow: Flow, old: IpAddr, new: IpAddr) -> Flow {
         let (shared, local) = (&self.shared, flow.local.ip());
-        if shared.moves_with(local, new)
-            || (!shared.moves_with(local, old) && self.is_served(local))
-        {
+        if shared.moves_with(local, new) || (!shared.moves_with(local, old) && self.is_served(local)) {
             return flow;
         }
         let new = shared.address_facing(new, &flow);
@@ -585,10 +538,7 @@ fn described(
             entry.offer = Offer::parse(theirs.as_deref()).map_err(unusable)?;
             entry.answer = kept.answer.take();
             entry.kept = Some(kept);
-            (
-                Signalling::Invite(Box::new(invite), token),
-                (entry.answer.clone(), theirs),
-            )
+            (Signalling::Invite(Box::new(invite), token), (entry.answer.clone(), theirs))
         }
         Checkpoint::Dialog(dialog) => {
             let said = (dialog.local_sdp.clone(), dialog.remote_sdp.clone());
@@ -610,10 +560,7 @@ pub(super) fn reinvite_if_moved(shared: &Shared, leg: LegId) {
 /// A far end refused our re-INVITE. If that was to tell it where its leg is now, it has to
 /// know: the leg is recovered or ends, unless the far end may still accept a later one.
 pub(super) fn on_move_rejected(shared: &Arc<Shared>, leg: LegId, status: u16) {
-    let moved_at = shared
-        .legs
-        .with_entry(leg, |entry| entry.moved_at)
-        .flatten();
+    let moved_at = shared.legs.with_entry(leg, |entry| entry.moved_at).flatten();
     let Some(moved_at) = moved_at else {
         fax::on_rejected(shared, leg, status);
         return renegotiation::on_probe_rejected(shared, leg, status);
@@ -631,11 +578,7 @@ pub(super) fn on_move_rejected(shared: &Arc<Shared>, leg: LegId, status: u16) {
         _ => {
             warn!(code = "SW0303", %leg, status, "remote party did not accept the leg's new address");
             // The transport reports a failed connection as 503.
-            let loss = if status == 503 {
-                Loss::Unreachable
-            } else {
-                Loss::Rejected
-            };
+            let loss = if status == 503 { Loss::Unreachable } else { Loss::Rejected };
             if recovery::begin(shared, leg, loss).is_some() {
                 return;
             }

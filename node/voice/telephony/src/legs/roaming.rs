@@ -56,9 +56,7 @@ pub async fn watch_roaming(shared: Arc<Shared>) {
         every.tick().await;
         let phones: Vec<LegId> = {
             let legs = shared.legs.legs.lock();
-            let phones = legs
-                .iter()
-                .filter(|(_, entry)| entry.answered && entry.may_roam());
+            let phones = legs.iter().filter(|(_, entry)| entry.answered && entry.may_roam());
             phones.map(|(leg, _)| *leg).collect()
         };
         for leg in phones {
@@ -91,9 +89,7 @@ pub(super) fn follow_registration(shared: &Shared, leg: LegId) -> Option<()> {
         let row = state.registrations.get(&phone)?;
         moved_binding(&mut known, &row.bindings, flow).cloned()
     };
-    shared
-        .legs
-        .with_entry(leg, |entry| entry.roaming.registration = known);
+    shared.legs.with_entry(leg, |entry| entry.roaming.registration = known);
     if let Some(binding) = moved {
         let target = Uri::parse(&binding.contact)?;
         log_leg_error(leg, sip.move_to(to_sip_flow(&binding.flow), target));
@@ -102,50 +98,33 @@ pub(super) fn follow_registration(shared: &Shared, leg: LegId) -> Option<()> {
 }
 
 /// Updates `known`, and returns the binding to which the phone at `flow` has moved since the last update.
-fn moved_binding<'b>(
-    known: &mut Option<Registration>,
-    bindings: &'b [Binding],
-    flow: Flow,
-) -> Option<&'b Binding> {
+fn moved_binding<'b>(known: &mut Option<Registration>, bindings: &'b [Binding], flow: Flow) -> Option<&'b Binding> {
     // Registering at a backup server as well is no move, but a browser has only one connection.
     let direct = bindings.iter().filter(|one| {
-        (flow.protocol.is_websocket() || one.flow.local.ip() == flow.local.ip())
-            && one.flow.path.is_empty()
+        (flow.protocol.is_websocket() || one.flow.local.ip() == flow.local.ip()) && one.flow.path.is_empty()
     });
-    let is_here = |one: &&Binding| {
-        one.flow.remote == flow.remote && to_sip_flow(&one.flow).protocol == flow.protocol
-    };
+    let is_here = |one: &&Binding| one.flow.remote == flow.remote && to_sip_flow(&one.flow).protocol == flow.protocol;
     let latest = |call_id: &str| {
         let own = direct.clone().filter(|one| one.call_id == call_id);
         own.max_by_key(|one| (one.cseq, is_here(one)))
     };
     known.take_if(|known| known.remote != flow.remote);
     if let Some(known) = known.as_mut()
-        && let Some(binding) =
-            latest(&known.call_id).filter(|one| one.cseq > known.cseq && !is_here(one))
+        && let Some(binding) = latest(&known.call_id).filter(|one| one.cseq > known.cseq && !is_here(one))
     {
         known.cseq = binding.cseq;
         return Some(binding);
     }
-    let here = direct
-        .clone()
-        .filter(is_here)
-        .max_by_key(|one| one.seen_at)?;
-    *known = Some(Registration {
-        call_id: here.call_id.clone(),
-        cseq: latest(&here.call_id)?.cseq,
-        remote: flow.remote,
-    });
+    let here = direct.clone().filter(is_here).max_by_key(|one| one.seen_at)?;
+    *known =
+        Some(Registration { call_id: here.call_id.clone(), cseq: latest(&here.call_id)?.cseq, remote: flow.remote });
     None
 }
 
 fn checkpoint_move(shared: &Shared, leg: LegId) {
     let event = shared.legs.with_entry(leg, |entry| {
         let roaming = &entry.roaming;
-        let is_due = roaming.needs_checkpoint
-            && roaming
-                .checkpointed_at
-                .is_none_or(|at| at.elapsed() >= INTERVAL);
+        let is_due = roaming.needs_checkpoint && roaming.checkpointed_at.is_none_or(|at| at.elapsed() >= INTERVAL);
         if !is_due || !entry.is_negotiated() || entry.moved_at.is_some() {
             return None;
         }
@@ -209,11 +188,7 @@ mod tests {
         ] {
             let (mut known, flow) = (None, to_sip_flow(&here.flow));
             assert_eq!(moved_binding(&mut known, &before, flow), None);
-            assert_eq!(
-                moved_binding(&mut known, &after, flow),
-                after.last().filter(|_| moves),
-                "{case}"
-            );
+            assert_eq!(moved_binding(&mut known, &after, flow), after.last().filter(|_| moves), "{case}");
         }
     }
 
@@ -221,15 +196,8 @@ mod tests {
     fn refresh_from_the_old_address_does_not_undo_a_move() {
         let (old, new) = (binding(1, "a", 5), binding(2, "a", 5));
         let mut known = None;
-        moved_binding(
-            &mut known,
-            std::slice::from_ref(&old),
-            to_sip_flow(&old.flow),
-        );
+        moved_binding(&mut known, std::slice::from_ref(&old), to_sip_flow(&old.flow));
         let refreshed = [binding(1, "a", 6)];
-        assert_eq!(
-            moved_binding(&mut known, &refreshed, to_sip_flow(&new.flow)),
-            None
-        );
+        assert_eq!(moved_binding(&mut known, &refreshed, to_sip_flow(&new.flow)), None);
     }
 }

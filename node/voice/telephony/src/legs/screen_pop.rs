@@ -26,9 +26,7 @@ impl NodeLegs {
             return false;
         };
         let agent = (call.tenant.clone(), agent.clone());
-        self.shared
-            .actors()
-            .is_some_and(|host| host.context.may_have_desktop(&agent))
+        self.shared.actors().is_some_and(|host| host.context.may_have_desktop(&agent))
             && self.shared.state.read().agent_has_token(&agent)
     }
 

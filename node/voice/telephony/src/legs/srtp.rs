@@ -67,11 +67,7 @@ impl LegSrtpState {
     /// How the sound travels from now on. `None` if the call knows that.
     fn news(&mut self, is_secure: bool) -> Option<MediaKind> {
         self.was_open |= !is_secure;
-        let media = if self.was_open {
-            MediaKind::Rtp
-        } else {
-            MediaKind::Srtp
-        };
+        let media = if self.was_open { MediaKind::Rtp } else { MediaKind::Srtp };
         (std::mem::replace(&mut self.told, media) != media).then_some(media)
     }
 }
@@ -112,12 +108,7 @@ impl LegEntry {
     }
 
     /// Goes on with what the last owner of the leg has stored, as soon as there is a session.
-    pub(super) fn restore_srtp(
-        &mut self,
-        leg: LegId,
-        (told, rollovers): (MediaKind, Vec<Rollover>),
-        engine: &Engine,
-    ) {
+    pub(super) fn restore_srtp(&mut self, leg: LegId, (told, rollovers): (MediaKind, Vec<Rollover>), engine: &Engine) {
         if !rollovers.is_empty() {
             // The engine is stopping, and the leg ends.
             let _ = engine.restore_rollovers(leg_key(leg), rollovers.clone());
@@ -135,9 +126,7 @@ impl LegTable {
     /// Calls with a far end whose packets cannot be read, and its leg.
     fn unreadable(&self) -> Vec<(CallId, LegId)> {
         let legs = self.legs.lock();
-        let unreadable = legs
-            .iter()
-            .filter(|(_, entry)| entry.secured.is_unreadable && !entry.ended);
+        let unreadable = legs.iter().filter(|(_, entry)| entry.secured.is_unreadable && !entry.ended);
         unreadable.map(|(leg, entry)| (entry.call, *leg)).collect()
     }
 }
@@ -148,9 +137,7 @@ pub(crate) fn on_rollover(shared: &Shared, leg: LegId, rollover: Rollover) {
     let renewed = shared.legs.with_entry(leg, |entry| {
         entry.secured.note(rollover);
         let renewed = entry.checkpoint_event(&shared.vault)?;
-        entry
-            .check_change_rate_limit(Instant::now())
-            .then_some(renewed)
+        entry.check_change_rate_limit(Instant::now()).then_some(renewed)
     });
     if let Some(renewed) = renewed.flatten() {
         report_event(shared, leg, renewed);
@@ -179,11 +166,7 @@ pub(crate) fn on_leg_stats(shared: &Shared, leg: LegId, stats: &LegStats) {
 /// The cause for the record of a leg that the far end has refused. A phone without encryption refuses our offer
 /// where the site requires it, and one that insists on encryption refuses sound in the clear. Both mostly do not say
 /// why.
-pub(super) fn rejection_cause(
-    shared: &Shared,
-    leg: LegId,
-    (status, q850): (u16, Option<u16>),
-) -> Cause {
+pub(super) fn rejection_cause(shared: &Shared, leg: LegId, (status, q850): (u16, Option<u16>)) -> Cause {
     let mut cause = Cause::from_status(status);
     if status == Cause::UNENCRYPTED.status {
         // A phone that got our offer in both forms has another reason.
@@ -273,13 +256,9 @@ mod tests {
     fn leg_is_unreadable_while_only_foreign_packets_come() {
         let mut leg = LegSrtpState::default();
         let mut stats = LegStats::default();
-        for (forged, received, wanted) in [
-            (10, 240, false),
-            (250, 0, true),
-            (250, 0, true),
-            (0, 0, false),
-            (250, 1, false),
-        ] {
+        for (forged, received, wanted) in
+            [(10, 240, false), (250, 0, true), (250, 0, true), (0, 0, false), (250, 1, false)]
+        {
             stats.forged_dropped += forged;
             stats.packets_received += received;
             leg.measure(&stats);

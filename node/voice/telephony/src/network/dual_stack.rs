@@ -29,10 +29,7 @@ impl Shared {
     pub fn families_at(&self, address: IpAddr) -> IpFamilies {
         let state = self.state.read();
         let has = |host: IpAddr| state.local_address_for(address, host).is_some();
-        IpFamilies {
-            four: has(Ipv4Addr::UNSPECIFIED.into()),
-            six: has(Ipv6Addr::UNSPECIFIED.into()),
-        }
+        IpFamilies { four: has(Ipv4Addr::UNSPECIFIED.into()), six: has(Ipv6Addr::UNSPECIFIED.into()) }
     }
 
     /// The families of all service addresses.

@@ -31,16 +31,11 @@ fn of_site(site: &Site, ports: SipPorts) -> Option<PublicAddress> {
     let inside = public.inside.iter();
     let secure = site.public_ports().zip(site.public_wss_ports());
     let others = secure.flat_map(|((address, port), wss)| {
-        [
-            (SocketAddr::new(address, ports.tls), port + TLS_ABOVE),
-            (SocketAddr::new(address, ports.wss), wss),
-        ]
+        [(SocketAddr::new(address, ports.tls), port + TLS_ABOVE), (SocketAddr::new(address, ports.wss), wss)]
     });
     Some(PublicAddress {
         address: public.address,
-        inside: inside
-            .map(|network| Network::new(network.addr(), network.prefix_len()))
-            .collect(),
+        inside: inside.map(|network| Network::new(network.addr(), network.prefix_len())).collect(),
         ports: site.public_ports().collect(),
         others: others.collect(),
     })
@@ -75,17 +70,13 @@ impl Shared {
     pub fn advertised_address(&self, host: IpAddr, address: IpAddr) -> IpAddr {
         let ours = SocketAddr::new(address, 0);
         let endpoint = self.endpoint();
-        endpoint.map_or(address, |endpoint| {
-            endpoint.advertised_address(host, ours).ip()
-        })
+        endpoint.map_or(address, |endpoint| endpoint.advertised_address(host, ours).ip())
     }
 
     /// The same for the far end to which these paths lead, in a call at `address`.
     pub fn advertised_address_over(&self, flows: &[Flow], address: IpAddr) -> IpAddr {
         let first = flows.first();
-        first.map_or(address, |flow| {
-            self.advertised_address(flow.remote.ip(), self.address_facing(address, flow))
-        })
+        first.map_or(address, |flow| self.advertised_address(flow.remote.ip(), self.address_facing(address, flow)))
     }
 
     /// True for a port at which one of our addresses, as anybody knows it, takes calls.
@@ -118,17 +109,11 @@ impl Shared {
 
 /// The forwards, two lines for each service address, and two more where the site wants encryption. `audio`
 /// gives the RTP ports by place and number of the addresses.
-fn forwards(
-    site: &Site,
-    ports: SipPorts,
-    audio: impl Fn(usize, usize) -> Option<RangeInclusive<u16>>,
-) -> Vec<String> {
+fn forwards(site: &Site, ports: SipPorts, audio: impl Fn(usize, usize) -> Option<RangeInclusive<u16>>) -> Vec<String> {
     let mut lines = Vec::new();
     let count = site.public_ports().count();
     let wants_tls = site.uses_encryption();
-    for ((place, (address, port)), wss) in
-        site.public_ports().enumerate().zip(site.public_wss_ports())
-    {
+    for ((place, (address, port)), wss) in site.public_ports().enumerate().zip(site.public_wss_ports()) {
         if ports.udp == ports.tcp {
             lines.push(format!("UDP and TCP {port} → {address}:{}", ports.udp));
         } else {
@@ -165,10 +150,7 @@ mod tests {
     fn site() -> Site {
         Site {
             service_addresses: [10, 11].map(|n| IpAddr::from([192, 168, 1, n])).to_vec(),
-            public: Some(NatSpec {
-                address: IpAddr::from([203, 0, 113, 5]),
-                ..NatSpec::default()
-            }),
+            public: Some(NatSpec { address: IpAddr::from([203, 0, 113, 5]), ..NatSpec::default() }),
             ..Site::default()
         }
     }
@@ -191,11 +173,7 @@ mod tests {
             ("2001:db8::1", false),
         ] {
             let seen = public.advertised_address(host.parse().expect("an address"), ours);
-            let expected = if is_inside {
-                "192.168.1.11:5060"
-            } else {
-                "203.0.113.5:5061"
-            };
+            let expected = if is_inside { "192.168.1.11:5060" } else { "203.0.113.5:5061" };
             assert_eq!(seen.to_string(), expected, "{host}");
         }
         assert_eq!(of_site(&Site::default(), SipPorts::default()), None);
@@ -207,11 +185,7 @@ mod tests {
             assert_eq!(count, 2);
             (place == 0).then_some(20_000..=24_999)
         };
-        let ports = |udp, tcp| SipPorts {
-            udp,
-            tcp,
-            ..SipPorts::default()
-        };
+        let ports = |udp, tcp| SipPorts { udp, tcp, ..SipPorts::default() };
         assert_eq!(
             forwards(&site(), ports(5_060, 5_060), audio),
             [

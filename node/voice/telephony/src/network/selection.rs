@@ -32,26 +32,14 @@ pub(super) fn subnet_of(subnets: &[IpNet], address: IpAddr) -> Option<IpNet> {
 impl Shared {
     /// The source of a new flow to `peer` in a call at `anchor`. `None` if the group has no address in the peer's
     /// family, or on the network that the trunk names.
-    pub fn source_address(
-        &self,
-        anchor: IpAddr,
-        peer: IpAddr,
-        trunk: Option<&TenantKey<TrunkName>>,
-    ) -> Option<IpAddr> {
+    pub fn source_address(&self, anchor: IpAddr, peer: IpAddr, trunk: Option<&TenantKey<TrunkName>>) -> Option<IpAddr> {
         let peer = peer.to_canonical();
         let anchor = self.fallback_anchor(anchor).unwrap_or(anchor);
         let source = self.group_source(anchor, peer, trunk)?;
-        trunk
-            .and_then(|_| self.bind_fallback(source, peer))
-            .or(Some(source))
+        trunk.and_then(|_| self.bind_fallback(source, peer)).or(Some(source))
     }
 
-    fn group_source(
-        &self,
-        anchor: IpAddr,
-        peer: IpAddr,
-        trunk: Option<&TenantKey<TrunkName>>,
-    ) -> Option<IpAddr> {
+    fn group_source(&self, anchor: IpAddr, peer: IpAddr, trunk: Option<&TenantKey<TrunkName>>) -> Option<IpAddr> {
         let fallback = {
             let state = self.state.read();
             let fallback = state.local_address_for(anchor, peer);
@@ -63,9 +51,7 @@ impl Shared {
                 return state.address_on_network(anchor, *network.addresses.first()?, peer);
             }
             if let Some(network) = row.site.peer_network(peer) {
-                return state
-                    .address_on_network(anchor, *network.addresses.first()?, peer)
-                    .or(fallback);
+                return state.address_on_network(anchor, *network.addresses.first()?, peer).or(fallback);
             }
             fallback
         };
@@ -100,14 +86,8 @@ impl Shared {
     pub fn registered_address(&self, trunk: &TenantKey<TrunkName>) -> Option<IpAddr> {
         let (anchor, server) = {
             let state = self.state.read();
-            let row = state
-                .trunks
-                .get(trunk)
-                .filter(|_| state.has_several_networks())?;
-            (
-                state.registration_address(trunk)?,
-                row.registration.as_ref()?.server?,
-            )
+            let row = state.trunks.get(trunk).filter(|_| state.has_several_networks())?;
+            (state.registration_address(trunk)?, row.registration.as_ref()?.server?)
         };
         self.source_address(anchor, server.ip(), Some(trunk))
     }

@@ -82,14 +82,8 @@ mod tests {
         let ports = SipPorts::default();
         let (here, wire) = (IpAddr::from([127, 0, 0, 2]), IpAddr::from([192, 0, 2, 10]));
         assert_eq!(ports.for_address(here).ws, Some(5_080));
-        assert_eq!(
-            (ports.for_address(wire).ws, ports.for_address(wire).wss),
-            (None, Some(5_443))
-        );
-        let open = SipPorts {
-            ws_open: true,
-            ..ports
-        };
+        assert_eq!((ports.for_address(wire).ws, ports.for_address(wire).wss), (None, Some(5_443)));
+        let open = SipPorts { ws_open: true, ..ports };
         assert_eq!(open.for_address(wire).ws, Some(5_080));
     }
 }

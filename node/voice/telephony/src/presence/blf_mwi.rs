@@ -28,8 +28,7 @@ use strowger_sip::dialog::Dialog;
 use strowger_sip::endpoint::{Endpoint, RequestError};
 use strowger_sip::message::{Response, Uri};
 use strowger_sip::subscription::{
-    EventPackage, Presence, SubscriptionState, WatchedDialog, dialog_info, message_summary, notify,
-    presence_info,
+    EventPackage, Presence, SubscriptionState, WatchedDialog, dialog_info, message_summary, notify, presence_info,
 };
 use strowger_state::pbx::presence::{ExtensionActivity, ExtensionCall, ExtensionState};
 use strowger_state::{State, Wake};
@@ -111,8 +110,7 @@ pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
         let looked = Instant::now();
         loop {
             let pause = if more { LOOK_SOON } else { LOOK };
-            let has_any = !lamps.told.lock().is_empty()
-                || !lamps.shared.state.read().subscriptions.is_empty();
+            let has_any = !lamps.told.lock().is_empty() || !lamps.shared.state.read().subscriptions.is_empty();
             tokio::select! {
                 woken = watched.next() => {
                     if woken.contains(&Wake::All) {
@@ -140,14 +138,8 @@ pub async fn notify_once(shared: Arc<Shared>, wish: Subscribe) {
     let row = SubscriptionRow::new(wish, 0, TimeMs::default());
     let watched = (row.tenant.clone(), row.watched.clone());
     let sight = Look::at(&shared.state.read(), &watched, shared.node).sight(&row);
-    let report = Report {
-        address: row.address,
-        row,
-        number: Some(1),
-        state: SubscriptionState::Ended,
-        sight,
-        is_first: true,
-    };
+    let report =
+        Report { address: row.address, row, number: Some(1), state: SubscriptionState::Ended, sight, is_first: true };
     send(&shared, endpoint, &report).await;
 }
 
@@ -204,9 +196,7 @@ impl Notifier {
                 told.insert(row.key(), Told::with(&report));
                 reports.push(report);
             }
-            let is_over = |key: &SubscriptionKey, known: &Told| {
-                !known.rests && !state.subscriptions.contains_key(key)
-            };
+            let is_over = |key: &SubscriptionKey, known: &Told| !known.rests && !state.subscriptions.contains_key(key);
             let meant = match only {
                 Some(only) => (Bound::Included(only.clone()), Bound::Included(only.clone())),
                 None => (Bound::Unbounded, Bound::Unbounded),
@@ -299,17 +289,9 @@ impl<'l> Look<'l> {
         let mut activity = state.activity_of(watched);
         if state.is_feature_lit(watched) {
             // Phones light a key for a confirmed dialog, and dial its number when it is pressed.
-            activity.talks = Some(ExtensionCall {
-                leg: LegId::default(),
-                was_begun_there: false,
-            });
+            activity.talks = Some(ExtensionCall { leg: LegId::default(), was_begun_there: false });
         }
-        Self {
-            activity,
-            state,
-            watched,
-            node,
-        }
+        Self { activity, state, watched, node }
     }
 
     /// The state that the phone of this subscription shows.
@@ -326,16 +308,11 @@ impl<'l> Look<'l> {
         // Lamps do not show whether there is a phone.
         let shows_phones = package == Some(EventPackage::Presence);
         let is_free = self.activity.state() == ExtensionState::Free;
-        let is_extension = self
-            .state
-            .site(&self.watched.0)
-            .is_some_and(|site| site.extensions.contains_key(&self.watched.1));
+        let is_extension =
+            self.state.site(&self.watched.0).is_some_and(|site| site.extensions.contains_key(&self.watched.1));
         LampState {
             is_dnd: shows_phones && self.state.is_toggled(BlfToggle::Dnd, self.watched),
-            is_away: shows_phones
-                && is_extension
-                && is_free
-                && !self.state.is_reachable(self.watched),
+            is_away: shows_phones && is_extension && is_free && !self.state.is_reachable(self.watched),
             activity: self.activity.clone(),
             messages: VoicemailCounts::default(),
         }
@@ -384,11 +361,7 @@ impl<'l> Look<'l> {
         let report = Report {
             address,
             number: Some(told.row.cseq_at(self.state.meta.index)?),
-            state: if is_there {
-                SubscriptionState::Ended
-            } else {
-                SubscriptionState::Gone
-            },
+            state: if is_there { SubscriptionState::Ended } else { SubscriptionState::Gone },
             is_first: false,
             sight: self.sight(&told.row),
             row: told.row,
@@ -487,11 +460,8 @@ fn document(dialog: &Dialog, report: &Report) -> (EventPackage, String) {
             message_summary(&entity, new, heard)
         }
         EventPackage::Dialog => {
-            let rings = activity.rings.map(|leg| WatchedDialog {
-                id: leg.to_string(),
-                is_initiator: false,
-                is_ringing: true,
-            });
+            let rings =
+                activity.rings.map(|leg| WatchedDialog { id: leg.to_string(), is_initiator: false, is_ringing: true });
             // A phone that dials is shown as one that talks: many phones would let their lamps blink
             // otherwise, and offer to pick up a call that rings elsewhere.
             let talks = activity.talks.map(|call| WatchedDialog {

@@ -36,11 +36,7 @@ const BOUNDS: ExpiryBounds = ExpiryBounds {
 
 /// Those for phones that set themselves up. A phone that was removed is told who calls until its
 /// subscriptions end, so that must be soon.
-const PHONE_BOUNDS: ExpiryBounds = ExpiryBounds {
-    max_s: PHONE_EXPIRES_S,
-    default_s: PHONE_EXPIRES_S,
-    ..BOUNDS
-};
+const PHONE_BOUNDS: ExpiryBounds = ExpiryBounds { max_s: PHONE_EXPIRES_S, default_s: PHONE_EXPIRES_S, ..BOUNDS };
 
 pub async fn serve(shared: Arc<Shared>, request: IncomingRequest) {
     let response = answer(&shared, &request).await;
@@ -75,11 +71,7 @@ async fn answer(shared: &Arc<Shared>, incoming: &IncomingRequest) -> Response {
     if !package.is_accepted(request) {
         return incoming.response(406);
     }
-    let bounds = if sender.is_of_phone {
-        PHONE_BOUNDS
-    } else {
-        BOUNDS
-    };
+    let bounds = if sender.is_of_phone { PHONE_BOUNDS } else { BOUNDS };
     let expires_s = match bounds.grant(request.headers.expires()) {
         Ok(expires_s) => expires_s,
         Err(why) => return why.add_headers(incoming.response(why.status())),
@@ -96,10 +88,7 @@ async fn answer(shared: &Arc<Shared>, incoming: &IncomingRequest) -> Response {
         task::spawn(blf_mwi::notify_once(Arc::clone(shared), wish));
         Ok(Reply::Done)
     } else {
-        shared
-            .commands
-            .propose(&Command::Subscribe(wish), DEADLINE)
-            .await
+        shared.commands.propose(&Command::Subscribe(wish), DEADLINE).await
     };
     match reply {
         Ok(Reply::Done) => {
@@ -173,11 +162,7 @@ fn wish(
 }
 
 /// No leg belongs to the dialog of a subscription.
-const NO_LEG: LegToken = LegToken {
-    index: 0,
-    n: 0,
-    epoch: 0,
-};
+const NO_LEG: LegToken = LegToken { index: 0, n: 0, epoch: 0 };
 
 pub(crate) fn dialog_of(row: &SubscriptionRow) -> Option<Dialog> {
     encoding::decode(&row.dialog).ok()

@@ -42,21 +42,14 @@ pub fn connection_status(state: &State, call: &CallRow, leg: LegId) -> PhoneConn
     let others = others.filter_map(|row| Some(row.target.as_ref()?.uri.as_str()));
     let others: Vec<&str> = others.collect();
     match connection_of(state, &phone, target, &others) {
-        PhoneConnection::Known if awaits_reconnect(state, call, leg) => {
-            renewed(state, &phone, target, &others)
-        }
+        PhoneConnection::Known if awaits_reconnect(state, call, leg) => renewed(state, &phone, target, &others),
         found => found,
     }
 }
 
 /// The same for the phone of an extension at this place. `others` are the contacts at which the call rings
 /// as well.
-fn connection_of(
-    state: &State,
-    phone: &(TenantId, Extension),
-    target: &LegTarget,
-    others: &[&str],
-) -> PhoneConnection {
+fn connection_of(state: &State, phone: &(TenantId, Extension), target: &LegTarget, others: &[&str]) -> PhoneConnection {
     let flow = target.flow.as_ref();
     let Some(flow) = flow.filter(|flow| flow.transport != Transport::Udp) else {
         return PhoneConnection::Known;
@@ -64,11 +57,7 @@ fn connection_of(
     let old = binding_at(state, phone, target);
     if let Some(same) = old.filter(|old| may_stand(state, old)) {
         // Some phones connect again from the same port: then the leg may still name the old connection.
-        return if same.flow == *flow {
-            PhoneConnection::Known
-        } else {
-            PhoneConnection::Renewed(same.target())
-        };
+        return if same.flow == *flow { PhoneConnection::Known } else { PhoneConnection::Renewed(same.target()) };
     }
     // Nobody notes when an address moves from one living node to another. So its phones are expected back until
     // their registrations end, but not those that an earlier death had cut off. A phone that is not registered
@@ -83,20 +72,13 @@ fn connection_of(
 }
 
 /// The connection that a phone has made since it lost the one at this place.
-fn renewed(
-    state: &State,
-    phone: &(TenantId, Extension),
-    target: &LegTarget,
-    others: &[&str],
-) -> PhoneConnection {
+fn renewed(state: &State, phone: &(TenantId, Extension), target: &LegTarget, others: &[&str]) -> PhoneConnection {
     let Some(flow) = &target.flow else {
         return PhoneConnection::Known;
     };
     let is_back = |binding: &&Binding| {
         let now = &binding.flow;
-        now.transport != Transport::Udp
-            && now.remote.ip() == flow.remote.ip()
-            && may_stand(state, binding)
+        now.transport != Transport::Udp && now.remote.ip() == flow.remote.ip() && may_stand(state, binding)
     };
     let back: Vec<&Binding> = of_extension(state, phone).iter().filter(is_back).collect();
     // Some phones name their new port as Contact, and so count as another phone.
@@ -114,11 +96,8 @@ fn renewed(
 /// extension says what becomes of calls that do not reach it, that happens soon.
 pub fn awaits_reconnect(state: &State, call: &CallRow, leg: LegId) -> bool {
     let is_other = |row: &LegRow| row.id != leg && row.is_live() && row.role != LegRole::Caller;
-    let is_alone =
-        call.is_ringing() && call.ring_group().is_none() && !call.legs.iter().any(is_other);
-    let own = call
-        .leg(leg)
-        .filter(|row| is_alone && is_extension_leg(row));
+    let is_alone = call.is_ringing() && call.ring_group().is_none() && !call.legs.iter().any(is_other);
+    let own = call.leg(leg).filter(|row| is_alone && is_extension_leg(row));
     let target = own.and_then(|row| row.target.as_ref());
     let phone = leg_extension(state, call, leg).zip(target);
     phone.is_some_and(|(phone, target)| {
@@ -135,9 +114,7 @@ pub fn is_extension_leg(leg: &LegRow) -> bool {
 fn is_cut_off(state: &State, phone: &(TenantId, Extension), target: &LegTarget) -> bool {
     let old = binding_at(state, phone, target);
     old.is_some_and(|old| {
-        old.flow.transport != Transport::Udp
-            && old.expires_at > state.meta.now
-            && !may_stand(state, old)
+        old.flow.transport != Transport::Udp && old.expires_at > state.meta.now && !may_stand(state, old)
     })
 }
 
@@ -174,27 +151,20 @@ pub(crate) fn of_leg<'a>(state: &'a State, call: &CallRow, leg: LegId) -> &'a [B
 /// True unless a failover has broken the flow of a binding.
 pub(crate) fn is_reachable(state: &State, binding: &Binding) -> bool {
     let flow = &binding.flow;
-    may_stand(state, binding)
-        || flow.transport == Transport::Udp && state.is_address_reachable(flow.local.ip())
+    may_stand(state, binding) || flow.transport == Transport::Udp && state.is_address_reachable(flow.local.ip())
 }
 
 /// The binding of a dialog's phone: by its Contact, else by host and transport, since a reconnect may change the Contact.
-pub(crate) fn of_dialog<'a>(
-    candidates: impl Iterator<Item = &'a Binding>,
-    dialog: &Dialog,
-) -> Option<&'a Binding> {
+pub(crate) fn of_dialog<'a>(candidates: impl Iterator<Item = &'a Binding>, dialog: &Dialog) -> Option<&'a Binding> {
     let has_contact = |binding: &Binding| {
         let target = &dialog.remote_target;
-        Uri::parse(&binding.contact)
-            .is_some_and(|uri| uri.host == target.host && uri.port == target.port)
+        Uri::parse(&binding.contact).is_some_and(|uri| uri.host == target.host && uri.port == target.port)
     };
     let has_host = |binding: &Binding| {
         let flow = legs::to_sip_flow(&binding.flow);
         // A resumed dialog knows only the private address of a phone behind NAT.
-        let names_host =
-            Uri::parse(&binding.contact).is_some_and(|uri| uri.host == dialog.remote_target.host);
-        flow.protocol == dialog.flow.protocol
-            && (names_host || flow.remote.ip() == dialog.flow.remote.ip())
+        let names_host = Uri::parse(&binding.contact).is_some_and(|uri| uri.host == dialog.remote_target.host);
+        flow.protocol == dialog.flow.protocol && (names_host || flow.remote.ip() == dialog.flow.remote.ip())
     };
     candidates
         .filter(|binding| has_contact(binding) || has_host(binding))
@@ -202,11 +172,7 @@ pub(crate) fn of_dialog<'a>(
 }
 
 /// The registration at this place.
-fn binding_at<'a>(
-    state: &'a State,
-    phone: &(TenantId, Extension),
-    target: &LegTarget,
-) -> Option<&'a Binding> {
+fn binding_at<'a>(state: &'a State, phone: &(TenantId, Extension), target: &LegTarget) -> Option<&'a Binding> {
     let mut bindings = of_extension(state, phone).iter();
     bindings.find(|binding| binding.matches_target(target))
 }
@@ -243,11 +209,7 @@ pub fn flow_resolver(shared: &Shared, leg: LegId) -> Option<FlowResolver> {
 /// The Call-IDs under which the phone of a leg is registered, and others of its extension. A phone
 /// keeps its Call-ID until it restarts (RFC 3261 §10.2).
 pub fn call_ids(state: &State, call: CallId, leg: LegId) -> Vec<&str> {
-    let bindings = state
-        .calls
-        .get(&call)
-        .into_iter()
-        .flat_map(|call| of_leg(state, call, leg));
+    let bindings = state.calls.get(&call).into_iter().flat_map(|call| of_leg(state, call, leg));
     bindings.map(|binding| binding.call_id.as_str()).collect()
 }
 
@@ -256,11 +218,7 @@ fn phone_of(state: &State, leg: LegId) -> Option<(TenantId, Extension)> {
 }
 
 /// The extension whose phone is at the far end of a leg.
-pub(crate) fn leg_extension(
-    state: &State,
-    call: &CallRow,
-    leg: LegId,
-) -> Option<(TenantId, Extension)> {
+pub(crate) fn leg_extension(state: &State, call: &CallRow, leg: LegId) -> Option<(TenantId, Extension)> {
     let extension = match &call.leg(leg)?.role {
         LegRole::Caller => call.from.extension.clone(),
         LegRole::Extension(extension) | LegRole::Supervisor(extension) => Some(extension.clone()),
@@ -360,27 +318,9 @@ mod tests {
         for (what, now, bindings, others, expected) in [
             ("not yet", soon, vec![&old], vec![], PhoneConnection::Lost),
             ("came back", soon, vec![&same], vec![], renewed(&same)),
-            (
-                "new contact",
-                soon,
-                vec![&old, &other],
-                vec![],
-                renewed(&other),
-            ),
-            (
-                "another one",
-                soon,
-                vec![&old, &other],
-                vec!["sip:b@h"],
-                PhoneConnection::Lost,
-            ),
-            (
-                "long ago",
-                LOST_AT.plus(20_000),
-                vec![&old],
-                vec![],
-                PhoneConnection::Known,
-            ),
+            ("new contact", soon, vec![&old, &other], vec![], renewed(&other)),
+            ("another one", soon, vec![&old, &other], vec!["sip:b@h"], PhoneConnection::Lost),
+            ("long ago", LOST_AT.plus(20_000), vec![&old], vec![], PhoneConnection::Known),
         ] {
             let state = state(now, bindings.into_iter().cloned().collect());
             let phone = ("t".into(), "1001".into());
@@ -407,12 +347,7 @@ mod tests {
             ("not yet", &old, &old, PhoneConnection::Lost),
             ("came back", &old, &new, renewed(&new)),
             ("same port", &old, &same_port, renewed(&same_port)),
-            (
-                "the leg names the new one",
-                &new,
-                &new,
-                PhoneConnection::Known,
-            ),
+            ("the leg names the new one", &new, &new, PhoneConnection::Known),
         ] {
             let mut state = state(LOST_AT.plus(30_000), vec![registered.clone()]);
             let mut address = state.addresses.values().next().cloned().expect("one");

@@ -120,11 +120,7 @@ impl DisplacedRegistrations {
             if is_back && !ended.is_told {
                 tell(conditions, &extension.1, ended);
             }
-            let kept_ms = if ended.is_told {
-                STANDS_MS
-            } else {
-                REFRESHED_MS
-            };
+            let kept_ms = if ended.is_told { STANDS_MS } else { REFRESHED_MS };
             let stays = now.distance(ended.at) < kept_ms;
             if !stays {
                 conditions.clear(code::PHONE_PUSHED_OUT, extension.1.as_str());
@@ -137,11 +133,9 @@ impl DisplacedRegistrations {
 fn tell(conditions: &NodeAlarms, extension: &Extension, ended: &mut Ended) {
     ended.is_told = true;
     let Ended { phone, by, .. } = ended;
-    let what = format!(
-        "the registration of {extension} at {phone} was removed by {by}, but the phone is still reachable"
-    );
-    let next =
-        format!("if {extension} has no phone at {by}, its password is compromised: change it");
+    let what =
+        format!("the registration of {extension} at {phone} was removed by {by}, but the phone is still reachable");
+    let next = format!("if {extension} has no phone at {by}, its password is compromised: change it");
     conditions.warning(code::PHONE_PUSHED_OUT, extension.as_str(), what, next);
 }
 
@@ -168,9 +162,7 @@ pub(crate) fn detect_displacement(
         // Another device may have the address by now, and does not know the extension.
         if (200..300).contains(&status) {
             let conditions = &shared.conditions;
-            shared
-                .pushed_out
-                .is_there(conditions, &extension, &phone.call_id);
+            shared.pushed_out.is_there(conditions, &extension, &phone.call_id);
         }
     });
 }
@@ -224,14 +216,8 @@ mod tests {
     fn only_the_end_of_another_phones_registration_counts() {
         let (owner, colleague) = (phone(30, "owner"), phone(31, "colleague"));
         let both = [owner.clone(), colleague.clone()];
-        let hijacked = Binding {
-            contact: owner.contact.clone(),
-            ..phone(58, "thief")
-        };
-        let ended = Binding {
-            expires_at: NOW,
-            ..owner.clone()
-        };
+        let hijacked = Binding { contact: owner.contact.clone(), ..phone(58, "thief") };
+        let ended = Binding { expires_at: NOW, ..owner.clone() };
         for (before, after, host, call_id, is_found) in [
             (&both[..], vec![colleague.clone()], 58, "thief", true),
             (&both[..1], vec![], 58, "thief", true),
@@ -241,19 +227,10 @@ mod tests {
             (&both[..], vec![colleague.clone()], 58, "owner", false),
             (&both[..], both.to_vec(), 58, "more", false),
             // The owner's phone has started anew at the same moment.
-            (
-                &both[..],
-                vec![phone(30, "anew"), colleague.clone()],
-                58,
-                "more",
-                false,
-            ),
+            (&both[..], vec![phone(30, "anew"), colleague.clone()], 58, "more", false),
             (&[ended][..], vec![], 58, "late", false),
         ] {
-            let by = RegisterSender {
-                host: at(host),
-                call_id,
-            };
+            let by = RegisterSender { host: at(host), call_id };
             let found = pushed_out(before, &after, by, NOW);
             assert_eq!(found.is_some(), is_found, "{call_id} at {host}");
         }
@@ -261,14 +238,8 @@ mod tests {
 
     #[test]
     fn phone_that_registers_anew_elsewhere_has_moved() {
-        let named = |last, call_id| Binding {
-            instance: Some(("<urn:uuid:7>".to_owned(), 1)),
-            ..phone(last, call_id)
-        };
-        let by = RegisterSender {
-            host: at(40),
-            call_id: "new",
-        };
+        let named = |last, call_id| Binding { instance: Some(("<urn:uuid:7>".to_owned(), 1)), ..phone(last, call_id) };
+        let by = RegisterSender { host: at(40), call_id: "new" };
         assert!(has_moved(&named(30, "old"), &[named(40, "new")], by));
         assert!(!has_moved(&named(30, "old"), &[phone(40, "new")], by));
         assert!(!has_moved(&phone(30, "old"), &[phone(40, "new")], by));
@@ -291,15 +262,9 @@ mod tests {
             let list = conditions.list();
             list.first().map(|one| one.what.clone())
         };
-        let moved = Binding {
-            seen_at: NOW.plus(5_000),
-            ..phone(40, "new")
-        };
+        let moved = Binding { seen_at: NOW.plus(5_000), ..phone(40, "new") };
         assert_eq!(told(vec![moved], 5_000), None);
-        let refreshed = Binding {
-            seen_at: NOW.plus(9_000),
-            ..owner
-        };
+        let refreshed = Binding { seen_at: NOW.plus(9_000), ..owner };
         let what = told(vec![refreshed], 9_000).expect("it comes back");
         for name in ["1018", "192.0.2.30", "192.0.2.58"] {
             assert!(what.contains(name), "{what}");

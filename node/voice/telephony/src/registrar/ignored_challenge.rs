@@ -45,9 +45,7 @@ impl IgnoredChallenges {
         }
         increment_bucket(&mut counts.phones, phone, most, now);
         let is_due = !counts.phones.has_capacity(&phone, most, now);
-        let is_told = is_due
-            && counts.lines.has_capacity(&from, burst, now)
-            && counts.lines.add(from, burst, now);
+        let is_told = is_due && counts.lines.has_capacity(&from, burst, now) && counts.lines.add(from, burst, now);
         if is_told {
             warn!(
                 code = "SW0311",

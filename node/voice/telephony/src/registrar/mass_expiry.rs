@@ -88,14 +88,11 @@ impl MassExpiryMonitor {
             return conditions.clear(code::PHONES_GONE, KEY);
         }
         let (severity, what) = if here == 0 {
-            let what =
-                format!("all {gone} extensions lost their registrations: none can make calls");
+            let what = format!("all {gone} extensions lost their registrations: none can make calls");
             (Severity::Critical, what)
         } else {
             let all = gone + here;
-            let what = format!(
-                "{gone} of {all} extensions lost their registrations without unregistering"
-            );
+            let what = format!("{gone} of {all} extensions lost their registrations without unregistering");
             (Severity::Warning, what)
         };
         let SipPorts { udp, tcp, tls, .. } = ports;
@@ -121,13 +118,8 @@ fn tell_stranded(conditions: &NodeAlarms, mut stranded: Vec<IpAddr>, all: usize)
         "{count} of {all} extensions cannot make calls: their phones use {}, which is no longer configured",
         addresses.join(", ")
     );
-    let severity = if count == all {
-        Severity::Critical
-    } else {
-        Severity::Warning
-    };
-    let next =
-        "point the phones at a current service address, or restore theirs in `service_addresses`";
+    let severity = if count == all { Severity::Critical } else { Severity::Warning };
+    let next = "point the phones at a current service address, or restore theirs in `service_addresses`";
     conditions.raise(code::PHONES_STRANDED, KEY, severity, what, next);
 }
 
@@ -177,11 +169,7 @@ mod tests {
             let phone = Binding {
                 contact: format!("sip:{extension}@192.0.2.9"),
                 flow: FlowRef {
-                    transport: if *extension < "1007" {
-                        Transport::Udp
-                    } else {
-                        Transport::Wss
-                    },
+                    transport: if *extension < "1007" { Transport::Udp } else { Transport::Wss },
                     local: SocketAddr::from(([192, 0, 2, 1], 5_060)),
                     remote: SocketAddr::from(([192, 0, 2, 9], 5_060)),
                     connection: None,
@@ -214,16 +202,10 @@ mod tests {
         let (phones, conditions) = (MassExpiryMonitor::default(), NodeAlarms::default());
         for (now, extensions) in looks {
             let state = state(*now, extensions);
-            phones.update_alarms(
-                &conditions,
-                &state,
-                (SipPorts::default(), true),
-                TimeMs(*now),
-            );
+            phones.update_alarms(&conditions, &state, (SipPorts::default(), true), TimeMs(*now));
         }
         let list = conditions.list().into_iter();
-        list.map(|one| format!("{} {} {}", one.code, one.severity.as_str(), one.what))
-            .collect()
+        list.map(|one| format!("{} {} {}", one.code, one.severity.as_str(), one.what)).collect()
     }
 
     const FOUR: &[&str] = &["1001", "1002", "1003", "1004"];
@@ -235,8 +217,7 @@ mod tests {
         let day = 86_400_000;
         let later: &[(u64, &[&str])] = &[(1_000, FOUR), (80_000, &[]), (day, &[])];
         assert_eq!(told(later), [all], "they are still away");
-        let most =
-            "SW0645 warning 3 of 4 extensions lost their registrations without unregistering";
+        let most = "SW0645 warning 3 of 4 extensions lost their registrations without unregistering";
         assert_eq!(told(&[(1_000, FOUR), (80_000, &["1001"])]), [most]);
         let back: &[(u64, &[&str])] = &[(1_000, FOUR), (80_000, &[]), (90_000, &FOUR[..2])];
         assert!(told(back).is_empty());
@@ -249,9 +230,6 @@ mod tests {
         assert!(told(&[(1_000, FOUR), (30_000, &[]), (80_000, &[])]).is_empty());
         assert!(told(&[(1_000, FOUR), (70_000, &[]), (74_000, FOUR)]).is_empty());
         assert!(told(&[(1_000, FOUR), (80_000, &FOUR[..2])]).is_empty());
-        assert!(
-            told(&[(1_000, &FOUR[..2]), (80_000, &[])]).is_empty(),
-            "only two"
-        );
+        assert!(told(&[(1_000, &FOUR[..2]), (80_000, &[])]).is_empty(), "only two");
     }
 }

@@ -60,11 +60,7 @@ impl Tried {
             Others::Absent => Others::Absent,
             Others::Followed | Others::Beside => Others::Beside,
         };
-        Self {
-            port,
-            at: wall(),
-            others,
-        }
+        Self { port, at: wall(), others }
     }
 }
 
@@ -93,9 +89,7 @@ impl Nearby {
         let phones = state.registrations.values().flat_map(|row| &row.bindings);
         Self {
             networks: of_phones.chain(inside).chain(machines).copied().collect(),
-            homes: phones
-                .map(|phone| phone.flow.remote.ip().to_canonical())
-                .collect(),
+            homes: phones.map(|phone| phone.flow.remote.ip().to_canonical()).collect(),
         }
     }
 
@@ -107,11 +101,7 @@ impl Nearby {
 
 /// The name in a login that the site does not have: that of the extension that wants to register, or else of
 /// the account. Phones that set themselves up, and agents' pages, have other names.
-pub(crate) fn name<'l>(
-    site: &Site,
-    expected: Option<&'l Extension>,
-    account: &'l Extension,
-) -> Option<&'l Extension> {
+pub(crate) fn name<'l>(site: &Site, expected: Option<&'l Extension>, account: &'l Extension) -> Option<&'l Extension> {
     if has_own_login(site, account) {
         return None;
     }
@@ -122,12 +112,7 @@ pub(crate) fn name<'l>(
 
 impl UnknownExtensions {
     /// A phone was refused whose login has this name that the site lacks, if it has one.
-    pub(crate) fn on_rejected(
-        &self,
-        conditions: &NodeAlarms,
-        remote: SocketAddr,
-        name: Option<&Extension>,
-    ) {
+    pub(crate) fn on_rejected(&self, conditions: &NodeAlarms, remote: SocketAddr, name: Option<&Extension>) {
         let source = remote.ip().to_canonical();
         let Some(name) = name.filter(|_| self.nearby.lock().has(source)) else {
             return;
@@ -140,11 +125,7 @@ impl UnknownExtensions {
                 return;
             }
         }
-        let new = Tried {
-            port: remote.port(),
-            at: wall(),
-            others: Others::Absent,
-        };
+        let new = Tried { port: remote.port(), at: wall(), others: Others::Absent };
         let tried = phones.get(&phone).copied();
         let tried = tried.map_or(new, |tried| tried.again(remote.port()));
         phones.insert(phone, tried);
@@ -152,12 +133,7 @@ impl UnknownExtensions {
     }
 
     /// The same for a phone that tries again, and whose password is not checked for a while.
-    pub(crate) fn on_throttled(
-        &self,
-        conditions: &NodeAlarms,
-        remote: SocketAddr,
-        name: Option<&Extension>,
-    ) {
+    pub(crate) fn on_throttled(&self, conditions: &NodeAlarms, remote: SocketAddr, name: Option<&Extension>) {
         let mut phones = self.phones.lock();
         let Some(name) = name.filter(|_| !phones.is_empty()) else {
             return;
@@ -204,9 +180,7 @@ impl UnknownExtensions {
 
 /// Raises the alarm about those of these phones that are not corrected, or ends it.
 fn tell(conditions: &NodeAlarms, phones: &BTreeMap<Phone, Tried>) {
-    let wrong = phones
-        .iter()
-        .filter(|(_, tried)| tried.others != Others::Followed);
+    let wrong = phones.iter().filter(|(_, tried)| tried.others != Others::Followed);
     let each = wrong.clone().take(NAMED).map(|((source, name), _)| {
         let short: String = name.chars().take(NAME_LETTERS).collect();
         format!("{} from {source}", printable(&short))
@@ -284,10 +258,7 @@ mod tests {
             unknown.on_rejected(&conditions, at("10.0.0.9:5060"), Some(&name));
         }
         let what = told(&conditions).expect("it is nearby");
-        assert!(
-            what.starts_with("4 phones are trying to register"),
-            "{what}"
-        );
+        assert!(what.starts_with("4 phones are trying to register"), "{what}");
         assert!(what.ends_with(", …") && what.len() < 256, "{what}");
     }
 

@@ -63,13 +63,7 @@ pub fn tenant_of(shared: &Shared, request: &Request) -> Option<(TenantId, Arc<Si
 }
 
 /// Determines who sent an INVITE to `to`, or that it has to be challenged for a password.
-pub fn identify_sender(
-    shared: &Shared,
-    site: &Arc<Site>,
-    request: &Request,
-    flow: &Flow,
-    to: &str,
-) -> SenderIdentity {
+pub fn identify_sender(shared: &Shared, site: &Arc<Site>, request: &Request, flow: &Flow, to: &str) -> SenderIdentity {
     let source = flow.remote.ip().to_canonical();
     let remote = SocketAddr::new(source, flow.remote.port());
     let trunk = carrier::identify_trunk(shared, site, request, remote);
@@ -86,12 +80,7 @@ pub fn identify_sender(
     }
     let claim = ClaimedIdentity::from_untrusted(&request.headers);
     let devices = shared.directories.for_site(site);
-    let device = device_of(
-        devices.devices_at(source),
-        &claim,
-        request,
-        flow.remote.port(),
-    );
+    let device = device_of(devices.devices_at(source), &claim, request, flow.remote.port());
     if let Some(device) = device {
         return SenderIdentity::Known(line(device.clone(), claim));
     }
@@ -105,10 +94,7 @@ pub fn identify_sender(
         asks(shared, source);
         return SenderIdentity::Challenge { stale: false };
     }
-    let number = if site
-        .extensions
-        .contains_key(&Extension::from(&*claim.number))
-    {
+    let number = if site.extensions.contains_key(&Extension::from(&*claim.number)) {
         // A caller from outside must not appear as a colleague's extension.
         let host = request.headers.from().map(|from| from.uri.host);
         format!("{}@{}", claim.number, host.unwrap_or_default())
@@ -199,9 +185,7 @@ fn verify(
     (request, flow): (&Request, &Flow),
 ) -> Result<Extension, SenderIdentity> {
     let is_called = |host: &str| host.eq_ignore_ascii_case(&request.uri.host);
-    if !answer.matches_uri(&request.uri, |host| {
-        is_called(host) || is_local_host(shared, host)
-    }) {
+    if !answer.matches_uri(&request.uri, |host| is_called(host) || is_local_host(shared, host)) {
         return Err(SenderIdentity::Misdirected);
     }
     let (source, now) = (flow.remote.ip().to_canonical(), Instant::now());
@@ -224,26 +208,19 @@ fn verify(
     if !shared.logins.allows_attempt(attempt, now) || is_held_back() {
         shared.logins.record_throttled(attempt, now);
         let conditions = &shared.conditions;
-        shared
-            .unknown
-            .on_throttled(conditions, flow.remote, missing());
+        shared.unknown.on_throttled(conditions, flow.remote, missing());
         return Err(SenderIdentity::Wrong);
     }
     let line = match expected {
         Some(expected) => lines.into_iter().find(|line| line == expected),
         None => spoken_for(lines, request),
     };
-    match (
-        judge(shared, site, &account, answer, (request, source)),
-        line,
-    ) {
+    match (judge(shared, site, &account, answer, (request, source)), line) {
         (DigestVerdict::Good, Some(line)) => {
             shared.logins.record_success(attempt);
             shared.suspects.on_authenticated(source);
             shared.no_account.on_authenticated(source);
-            shared
-                .unknown
-                .on_authenticated(&shared.conditions, flow.remote);
+            shared.unknown.on_authenticated(&shared.conditions, flow.remote);
             Ok(line)
         }
         (DigestVerdict::Stale, _) => Err(SenderIdentity::Challenge { stale: true }),
@@ -251,13 +228,11 @@ fn verify(
         // so that nobody is guessing.
         (DigestVerdict::Good, None) if has_own_login(site, &account) => Err(SenderIdentity::Wrong),
         (verdict, _) => {
-            let guesses = verdict == DigestVerdict::Good
-                || !is_former(shared, site, &account, answer, (request, source));
+            let guesses =
+                verdict == DigestVerdict::Good || !is_former(shared, site, &account, answer, (request, source));
             note_wrong(shared, attempt, guesses, now);
             let conditions = &shared.conditions;
-            shared
-                .unknown
-                .on_rejected(conditions, flow.remote, missing());
+            shared.unknown.on_rejected(conditions, flow.remote, missing());
             Err(SenderIdentity::Wrong)
         }
     }
@@ -407,9 +382,7 @@ fn judge(
         }
         (None, Some(phone)) => {
             let (phone, login) = ((&site.tenant, phone), account.as_str());
-            let credentials = shared
-                .vault
-                .phone_credentials(&*rows, phone, login, site.realm());
+            let credentials = shared.vault.phone_credentials(&*rows, phone, login, site.realm());
             credentials.map(Arc::new)
         }
         (None, None) if site.extensions.contains_key(account) => {
@@ -457,13 +430,7 @@ fn compare(
     let ha1 = credentials.ha1.get(&algorithm).map(String::as_str);
     let method = request.method.as_str();
     let verifier = &shared.verifier;
-    let verdict = verifier.verify(
-        answer,
-        source,
-        method,
-        ha1.unwrap_or_default(),
-        SystemTime::now(),
-    );
+    let verdict = verifier.verify(answer, source, method, ha1.unwrap_or_default(), SystemTime::now());
     match verdict {
         // Anybody can write another sender into a datagram. Only one who has got our challenge has guessed.
         DigestVerdict::Stale => verdict,
@@ -475,17 +442,10 @@ fn compare(
 /// True when a phone of one of these extensions is registered from this source address, with the
 /// same port, contact or instance (RFC 5626): a phone that restarts may have another port. Phones
 /// behind a proxy share its port.
-fn is_at_home(
-    shared: &Shared,
-    site: &Site,
-    lines: &[Extension],
-    (request, flow): (&Request, &Flow),
-) -> bool {
+fn is_at_home(shared: &Shared, site: &Site, lines: &[Extension], (request, flow): (&Request, &Flow)) -> bool {
     let state = shared.state.read();
     let key = |line: &Extension| (site.tenant.clone(), line.clone());
-    let rows = lines
-        .iter()
-        .filter_map(|line| state.registrations.get(&key(line)));
+    let rows = lines.iter().filter_map(|line| state.registrations.get(&key(line)));
     let source = flow.remote.ip().to_canonical();
     let mut there = rows
         .flat_map(|row| &row.bindings)
@@ -495,19 +455,14 @@ fn is_at_home(
         return false;
     }
     let contact = LazyCell::new(|| request.headers.contact_uri());
-    let given = request
-        .headers
-        .get(&HeaderName::Contact)
-        .unwrap_or_default();
+    let given = request.headers.get(&HeaderName::Contact).unwrap_or_default();
     there.any(|binding| {
         let instance = binding.instance.as_ref().map(|(name, _)| name.as_str());
         let listed = || Uri::parse(&binding.contact);
         let is_direct = binding.flow.path.is_empty();
         (is_direct && binding.flow.remote.port() == flow.remote.port())
             || instance.is_some_and(|name| !name.is_empty() && given.contains(name))
-            || contact
-                .as_ref()
-                .is_some_and(|uri| Some(uri) == listed().as_ref())
+            || contact.as_ref().is_some_and(|uri| Some(uri) == listed().as_ref())
     })
 }
 
@@ -518,21 +473,12 @@ fn cut(name: &str) -> &str {
 }
 
 /// Turns a response to this source into a challenge.
-pub fn challenge(
-    shared: &Shared,
-    site: &Site,
-    mut response: Response,
-    source: IpAddr,
-    stale: bool,
-) -> Response {
+pub fn challenge(shared: &Shared, site: &Site, mut response: Response, source: IpAddr, stale: bool) -> Response {
     let algorithms = site.digest.iter().map(|algorithm| match algorithm {
         DigestAlgorithm::Md5 => Algorithm::Md5,
         DigestAlgorithm::Sha256 => Algorithm::Sha256,
     });
-    let challenge = Challenge {
-        realm: site.realm().to_owned(),
-        algorithms: algorithms.collect(),
-    };
+    let challenge = Challenge { realm: site.realm().to_owned(), algorithms: algorithms.collect() };
     for value in challenge.header_values(&shared.verifier, source, SystemTime::now(), stale) {
         response.headers.push(HeaderName::WwwAuthenticate, value);
     }
@@ -551,11 +497,7 @@ mod tests {
         for (from, more, line) in [
             ("sip:1002@demo.invalid", "", "1002"),
             (hidden, "Contact: <sip:1002@192.0.2.9>\r\n", "1002"),
-            (
-                hidden,
-                "P-Preferred-Identity: <sip:1002@demo.invalid>\r\nContact: <sip:x@[::1]>\r\n",
-                "1002",
-            ),
+            (hidden, "P-Preferred-Identity: <sip:1002@demo.invalid>\r\nContact: <sip:x@[::1]>\r\n", "1002"),
             (hidden, "", "1001"),
         ] {
             let text = format!(

@@ -107,12 +107,7 @@ impl BanTracker {
 impl Watched {
     fn find(&mut self, source: IpAddr, account: Option<String>, (why, count): (BanReason, u32)) {
         if self.found.len() < SUSPECTS_TOLD {
-            let suspect = Suspect {
-                source,
-                account: account.clone(),
-                why,
-                count: u64::from(count),
-            };
+            let suspect = Suspect { source, account: account.clone(), why, count: u64::from(count) };
             self.found.insert((source, account, why), suspect);
         }
     }
@@ -120,12 +115,7 @@ impl Watched {
 
 /// Counts one. True if that is too much; then counting begins anew, so that a source is told no more often than it
 /// goes so far.
-fn is_too_much<K: Eq + std::hash::Hash + Copy>(
-    buckets: &mut Buckets<K>,
-    key: K,
-    most: u32,
-    now: Instant,
-) -> bool {
+fn is_too_much<K: Eq + std::hash::Hash + Copy>(buckets: &mut Buckets<K>, key: K, most: u32, now: Instant) -> bool {
     increment_bucket(buckets, key, most, now);
     let is_full = !buckets.has_capacity(&key, most, now);
     if is_full {
@@ -152,10 +142,7 @@ async fn tell(shared: &Shared) {
     if suspects.is_empty() {
         return;
     }
-    let command = Command::Suspects {
-        node: shared.node,
-        suspects,
-    };
+    let command = Command::Suspects { node: shared.node, suspects };
     if let Err(why) = shared.commands.propose(&command, PROPOSE).await {
         debug!(%why, "cannot replicate bans");
     }
@@ -188,19 +175,14 @@ mod tests {
     use super::*;
 
     fn guesses(suspects: &BanTracker, source: &str, account: &str, now: Instant) {
-        let attempt = SipLoginAttempt {
-            source: source.parse().expect("an address"),
-            account,
-            is_at_home: false,
-        };
+        let attempt = SipLoginAttempt { source: source.parse().expect("an address"), account, is_at_home: false };
         suspects.on_wrong_password(attempt, now);
     }
 
     /// The sources that are told, and the account if it is one.
     fn told(suspects: &BanTracker) -> Vec<(String, Option<String>)> {
         let all = suspects.take().into_iter();
-        all.map(|one| (one.source.to_string(), one.account))
-            .collect()
+        all.map(|one| (one.source.to_string(), one.account)).collect()
     }
 
     #[test]

@@ -129,18 +129,9 @@ impl ExtensionLimits {
         Self {
             calls: allowance(limits::EXTENSION_CALLS_BURST, limits::EXTENSION_CALL_EVERY),
             emergency_calls: allowance(limits::EXTENSION_CALLS_BURST, limits::EXTENSION_CALL_EVERY),
-            registrations: allowance(
-                limits::EXTENSION_REGISTERS_BURST,
-                limits::EXTENSION_REGISTER_EVERY,
-            ),
-            subscriptions: allowance(
-                limits::EXTENSION_SUBSCRIBES_BURST,
-                limits::EXTENSION_SUBSCRIBE_EVERY,
-            ),
-            refreshes: Mutex::new(Buckets::new(
-                most,
-                limits::EXTENSION_REGISTER_EVERY * limits::EXTENSION_SOURCES,
-            )),
+            registrations: allowance(limits::EXTENSION_REGISTERS_BURST, limits::EXTENSION_REGISTER_EVERY),
+            subscriptions: allowance(limits::EXTENSION_SUBSCRIBES_BURST, limits::EXTENSION_SUBSCRIBE_EVERY),
+            refreshes: Mutex::new(Buckets::new(most, limits::EXTENSION_REGISTER_EVERY * limits::EXTENSION_SOURCES)),
             refused: Mutex::new(Buckets::new(most, limits::REFUSED_FORGOTTEN_AFTER)),
             unconfirmed: Arc::default(),
             ports: Arc::default(),
@@ -175,12 +166,7 @@ impl ExtensionLimits {
 
     /// Takes a refresh from the allowance of one registration, which the extension must have; false when nothing is
     /// left. So nobody else who registers at the extension keeps this phone from staying registered.
-    pub fn admit_refresh(
-        &self,
-        extension: &TenantKey<Extension>,
-        call_id: &str,
-        now: Instant,
-    ) -> bool {
+    pub fn admit_refresh(&self, extension: &TenantKey<Extension>, call_id: &str, now: Instant) -> bool {
         let own = (extension.clone(), call_id.to_owned());
         let mut refreshes = self.refreshes.lock();
         refreshes.try_acquire(own, limits::EXTENSION_FEW, now)
@@ -189,11 +175,7 @@ impl ExtensionLimits {
     /// Takes the RTP ports of a further call of an extension that has `begun` so many live ones.
     /// `None` if too few would be left to others. The ports count from now on, because many calls may
     /// arrive before the first of them is committed.
-    pub fn admit_call(
-        &self,
-        extension: &TenantKey<Extension>,
-        begun: usize,
-    ) -> Option<RtpPortPermit> {
+    pub fn admit_call(&self, extension: &TenantKey<Extension>, begun: usize) -> Option<RtpPortPermit> {
         let most = self.ports_max.load(Ordering::Relaxed);
         let leaves_ports = (begun + 1) * PORTS_PER_CALL <= most;
         let ports = leaves_ports.then(|| self.reserve_ports(extension, PORTS_PER_CALL));
@@ -209,11 +191,7 @@ impl ExtensionLimits {
     }
 
     /// Takes further pairs of RTP ports for a call of an extension.
-    pub fn reserve_ports(
-        &self,
-        extension: &TenantKey<Extension>,
-        pairs: usize,
-    ) -> Option<RtpPortPermit> {
+    pub fn reserve_ports(&self, extension: &TenantKey<Extension>, pairs: usize) -> Option<RtpPortPermit> {
         let most = self.ports_max.load(Ordering::Relaxed);
         take(&self.ports, extension, (pairs, most))
     }
@@ -231,24 +209,13 @@ impl ExtensionLimits {
     }
 
     /// A place for a call of a fixed device until its ACK comes. `None` when there is none left.
-    pub fn reserve_unacked_device(
-        &self,
-        host: IpAddr,
-        device: &Extension,
-    ) -> Option<UnackedPermit> {
+    pub fn reserve_unacked_device(&self, host: IpAddr, device: &Extension) -> Option<UnackedPermit> {
         let own = Device::At(host, device.clone());
-        self.await_ack_of(&[
-            (Device::AnyAt(host), limits::UNCONFIRMED_PER_HOST),
-            (own, limits::UNCONFIRMED_PER_DEVICE),
-        ])
+        self.await_ack_of(&[(Device::AnyAt(host), limits::UNCONFIRMED_PER_HOST), (own, limits::UNCONFIRMED_PER_DEVICE)])
     }
 
     /// The same for a call over a trunk with so many channels. A carrier never has more calls than these.
-    pub fn reserve_unacked_trunk(
-        &self,
-        trunk: TenantKey<TrunkName>,
-        channels: u32,
-    ) -> Option<UnackedPermit> {
+    pub fn reserve_unacked_trunk(&self, trunk: TenantKey<TrunkName>, channels: u32) -> Option<UnackedPermit> {
         self.await_ack_of(&[(Device::Trunk(trunk), self.places_over(channels))])
     }
 
@@ -269,8 +236,7 @@ impl ExtensionLimits {
     /// A place with each of these devices, which may have so many.
     fn await_ack_of(&self, devices: &[(Device, usize)]) -> Option<UnackedPermit> {
         let mut calls = self.unconfirmed.lock();
-        let has_room =
-            |(device, most): &(Device, usize)| calls.get(device).is_none_or(|live| live < most);
+        let has_room = |(device, most): &(Device, usize)| calls.get(device).is_none_or(|live| live < most);
         if !devices.iter().all(has_room) {
             return None;
         }
@@ -285,11 +251,7 @@ impl ExtensionLimits {
 }
 
 /// Takes so many pairs of RTP ports for an extension, if it then has no more than `most`.
-fn take(
-    all: &Pairs,
-    extension: &TenantKey<Extension>,
-    (pairs, most): (usize, usize),
-) -> Option<RtpPortPermit> {
+fn take(all: &Pairs, extension: &TenantKey<Extension>, (pairs, most): (usize, usize)) -> Option<RtpPortPermit> {
     let mut taken = all.lock();
     let own = taken.get(extension).copied().unwrap_or_default() + pairs;
     if own > most {
@@ -297,19 +259,11 @@ fn take(
     }
     taken.insert(extension.clone(), own);
     drop(taken);
-    Some(RtpPortPermit {
-        taken: Arc::clone(all),
-        extension: extension.clone(),
-        pairs,
-    })
+    Some(RtpPortPermit { taken: Arc::clone(all), extension: extension.clone(), pairs })
 }
 
 /// Lowers a count, and removes it at zero so that the table does not grow.
-pub(super) fn release<K: Eq + std::hash::Hash>(
-    counts: &mut HashMap<K, usize>,
-    key: &K,
-    amount: usize,
-) {
+pub(super) fn release<K: Eq + std::hash::Hash>(counts: &mut HashMap<K, usize>, key: &K, amount: usize) {
     if let Some(count) = counts.get_mut(key) {
         *count -= amount;
         if *count == 0 {
@@ -361,11 +315,7 @@ mod tests {
     fn a_stolen_password_begins_little_and_its_owner_can_call() {
         let extensions = ExtensionLimits::new(10_000);
         let start = Instant::now();
-        for begins in [
-            RateLimitedRequest::Call,
-            RateLimitedRequest::EmergencyCall,
-            RateLimitedRequest::Registration,
-        ] {
+        for begins in [RateLimitedRequest::Call, RateLimitedRequest::EmergencyCall, RateLimitedRequest::Registration] {
             let begin = |name: &str, from, after_s| {
                 let now = start + Duration::from_secs(after_s);
                 extensions.admit_request(begins, &extension(name), host(from), now)
@@ -381,14 +331,8 @@ mod tests {
 
     #[test]
     fn refreshes_have_an_allowance_for_each_registration() {
-        let (extensions, own, now) = (
-            ExtensionLimits::new(10_000),
-            extension("1001"),
-            Instant::now(),
-        );
-        let register = |from| {
-            extensions.admit_request(RateLimitedRequest::Registration, &own, host(from), now)
-        };
+        let (extensions, own, now) = (ExtensionLimits::new(10_000), extension("1001"), Instant::now());
+        let register = |from| extensions.admit_request(RateLimitedRequest::Registration, &own, host(from), now);
         let begun = (1..=100).filter(|from| register(*from)).count();
         assert_eq!(begun, limits::EXTENSION_REGISTERS_BURST as usize);
         let refresh = |call_id: &str| extensions.admit_refresh(&own, call_id, now);
@@ -400,8 +344,7 @@ mod tests {
     #[test]
     fn a_forged_device_holds_few_calls() {
         let extensions = ExtensionLimits::new(10_000);
-        let call =
-            |device: &str| extensions.reserve_unacked_device(host(60), &Extension::from(device));
+        let call = |device: &str| extensions.reserve_unacked_device(host(60), &Extension::from(device));
         let mut held: Vec<_> = (0..100).filter_map(|_| call("b000")).collect();
         assert_eq!(held.len(), limits::UNCONFIRMED_PER_DEVICE);
         held.pop();
@@ -421,8 +364,7 @@ mod tests {
         let extensions = ExtensionLimits::new(10_000);
         let trunk = |name: &str| (TenantId::from("t"), TrunkName::from(name));
         for (name, channels, most) in [("small", 30, UNCONFIRMED_PER_TRUNK), ("large", 900, 900)] {
-            let calls =
-                (0..2_000).map_while(|_| extensions.reserve_unacked_trunk(trunk(name), channels));
+            let calls = (0..2_000).map_while(|_| extensions.reserve_unacked_trunk(trunk(name), channels));
             let calls: Vec<_> = calls.collect();
             assert_eq!(calls.len(), most, "{name}");
         }
@@ -493,9 +435,7 @@ mod tests {
     fn phones_that_ring_together_take_ports_too() {
         let (extensions, own) = (ExtensionLimits::new(180), extension("1001"));
         let call = extensions.admit_call(&own, 0);
-        let phones: Vec<_> = (0..100)
-            .map_while(|_| extensions.reserve_ports(&own, 1))
-            .collect();
+        let phones: Vec<_> = (0..100).map_while(|_| extensions.reserve_ports(&own, 1)).collect();
         assert_eq!(phones.len(), 43);
         assert!(extensions.admit_call(&own, 1).is_none());
         drop(phones);

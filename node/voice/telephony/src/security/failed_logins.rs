@@ -71,13 +71,10 @@ impl SipLoginThrottle {
         let (source, account, pair) = self.keys(attempt);
         let guesses = self.guesses.lock();
         let noisy = limits::GUESSES_NOISY;
-        let is_quiet = guesses.sources.has_capacity(&source, noisy, now)
-            && guesses.accounts.has_capacity(&account, noisy, now);
-        let allowed = if is_quiet || attempt.is_at_home {
-            limits::GUESSES_PER_ACCOUNT
-        } else {
-            limits::GUESSES_WHEN_NOISY
-        };
+        let is_quiet =
+            guesses.sources.has_capacity(&source, noisy, now) && guesses.accounts.has_capacity(&account, noisy, now);
+        let allowed =
+            if is_quiet || attempt.is_at_home { limits::GUESSES_PER_ACCOUNT } else { limits::GUESSES_WHEN_NOISY };
         guesses.pairs.has_capacity(&pair, allowed, now)
     }
 
@@ -101,18 +98,11 @@ impl SipLoginThrottle {
     /// An answer was not checked, or was made with an earlier password. It is reported as a failed login, but does not
     /// prolong the pause: a phone that keeps trying gets in soon after its password was corrected.
     pub fn record_throttled(&self, attempt: SipLoginAttempt<'_>, now: Instant) {
-        let SipLoginAttempt {
-            source, account, ..
-        } = attempt;
+        let SipLoginAttempt { source, account, .. } = attempt;
         self.failed.fetch_add(1, Ordering::Relaxed);
         let from = source_of(source);
         let mut guesses = self.guesses.lock();
-        let Guesses {
-            lines,
-            untold,
-            others,
-            ..
-        } = &mut *guesses;
+        let Guesses { lines, untold, others, .. } = &mut *guesses;
         let burst = limits::LOGIN_LINES_BURST;
         if lines.has_capacity(&from, burst, now) && lines.add(from, burst, now) {
             warn!(code = "SW0310", %source, account, count = 1, "login failed");
@@ -121,11 +111,7 @@ impl SipLoginThrottle {
             *others += 1;
             return;
         }
-        let told = untold.entry(source).or_insert_with(|| FailedLogins {
-            source,
-            account: String::new(),
-            count: 0,
-        });
+        let told = untold.entry(source).or_insert_with(|| FailedLogins { source, account: String::new(), count: 0 });
         told.account.clear();
         told.account.push_str(account);
         told.count += 1;
@@ -184,24 +170,13 @@ pub async fn run_reporter(shared: Arc<Shared>) {
         }
         // A single failure has its own line already.
         for one in failed.iter().filter(|one| one.count > 1) {
-            let FailedLogins {
-                source,
-                account,
-                count,
-            } = one;
+            let FailedLogins { source, account, count } = one;
             warn!(code = "SW0310", %source, account, count, "logins failed");
         }
         if others > 0 {
-            warn!(
-                code = "SW0310",
-                count = others,
-                "logins of further sources failed"
-            );
+            warn!(code = "SW0310", count = others, "logins of further sources failed");
         }
-        let command = Command::LoginsFailed {
-            node: shared.node,
-            failed,
-        };
+        let command = Command::LoginsFailed { node: shared.node, failed };
         if let Err(why) = shared.commands.propose(&command, PROPOSE).await {
             debug!(%why, "cannot commit failed-login events");
         }
@@ -213,11 +188,7 @@ mod tests {
     use super::*;
 
     fn from<'a>(source: &str, account: &'a str) -> SipLoginAttempt<'a> {
-        SipLoginAttempt {
-            source: source.parse().expect("an address"),
-            account,
-            is_at_home: false,
-        }
+        SipLoginAttempt { source: source.parse().expect("an address"), account, is_at_home: false }
     }
 
     /// How many of a hundred wrong passwords are checked.
@@ -261,10 +232,7 @@ mod tests {
             judged(&logins, from("192.0.2.1", &account.to_string()), now);
         }
         assert!(!logins.allows_attempt(guesser, now));
-        let phone = SipLoginAttempt {
-            is_at_home: true,
-            ..guesser
-        };
+        let phone = SipLoginAttempt { is_at_home: true, ..guesser };
         assert!(logins.allows_attempt(phone, now));
         // Knowing the phone's port or contact gains a guesser only a few more tries.
         assert_eq!(judged(&logins, phone, now), 5);
@@ -273,9 +241,7 @@ mod tests {
     #[test]
     fn many_sources_have_one_try_each_at_an_account() {
         let (logins, now) = (SipLoginThrottle::default(), Instant::now());
-        let tried: usize = (1..=100)
-            .map(|n| judged(&logins, from(&format!("192.0.2.{n}"), "1001"), now))
-            .sum();
+        let tried: usize = (1..=100).map(|n| judged(&logins, from(&format!("192.0.2.{n}"), "1001"), now)).sum();
         assert_eq!(tried, 50 + 90);
     }
 

@@ -112,14 +112,9 @@ impl Begun {
     fn take(&mut self, source: IpAddr, now: Instant) -> bool {
         let burst = limits::STRANGER_CALLS_BURST;
         let is_new = self.by_source.has_capacity(&source, 1, now);
-        let kept = if is_new {
-            0
-        } else {
-            limits::STRANGERS_CALLS_KEPT
-        };
+        let kept = if is_new { 0 } else { limits::STRANGERS_CALLS_KEPT };
         let all = limits::STRANGERS_CALLS_BURST - kept;
-        let has_room = self.by_source.has_capacity(&source, burst, now)
-            && self.in_all.has_capacity(&(), all, now);
+        let has_room = self.by_source.has_capacity(&source, burst, now) && self.in_all.has_capacity(&(), all, now);
         if !has_room || !self.by_source.add(source, burst, now) {
             return false;
         }
@@ -152,10 +147,7 @@ impl GuestLimits {
             begun: Begun::new(),
             begun_there: Begun::new(),
         };
-        Self {
-            calls: Arc::new(Mutex::new(calls)),
-            refused: Default::default(),
-        }
+        Self { calls: Arc::new(Mutex::new(calls)), refused: Default::default() }
     }
 
     /// From now on a service address has `port_pairs` pairs of RTP ports.
@@ -183,11 +175,7 @@ impl GuestLimits {
         {
             return Err(GuestRejection::NoPorts);
         }
-        let begun = if is_there {
-            &mut calls.begun_there
-        } else {
-            &mut calls.begun
-        };
+        let begun = if is_there { &mut calls.begun_there } else { &mut calls.begun };
         if !begun.take(source, now) {
             return Err(GuestRejection::TooFast);
         }
@@ -201,11 +189,7 @@ impl GuestLimits {
         let mut calls = self.calls.lock();
         *calls.by_source.entry(source).or_default() += 1;
         *calls.by_address.entry(address).or_default() += 1;
-        GuestPermit {
-            calls: Arc::clone(&self.calls),
-            source,
-            address,
-        }
+        GuestPermit { calls: Arc::clone(&self.calls), source, address }
     }
 
     pub fn count_rejection(&self, why: GuestRejection) {
@@ -217,9 +201,7 @@ impl GuestLimits {
     /// Refused calls since the node started, by cause.
     pub fn rejection_counts(&self) -> Vec<(&'static str, u64)> {
         let counts = GuestRejection::ALL.iter().zip(&self.refused);
-        counts
-            .map(|(why, count)| (why.as_str(), count.load(Ordering::Relaxed)))
-            .collect()
+        counts.map(|(why, count)| (why.as_str(), count.load(Ordering::Relaxed))).collect()
     }
 }
 
@@ -266,14 +248,9 @@ mod tests {
     fn strangers_leave_nine_ports_of_ten_to_others() {
         let strangers = GuestLimits::new(1_000, MANY);
         let now = Instant::now();
-        let all: Vec<_> = (0..100)
-            .map(|n| strangers.admit(claimed(n), OURS, now))
-            .collect();
+        let all: Vec<_> = (0..100).map(|n| strangers.admit(claimed(n), OURS, now)).collect();
         assert_eq!(all.iter().filter(|place| place.is_ok()).count(), 50);
-        assert_eq!(
-            all.last().and_then(|last| last.as_ref().err()),
-            Some(&GuestRejection::NoPorts)
-        );
+        assert_eq!(all.last().and_then(|last| last.as_ref().err()), Some(&GuestRejection::NoPorts));
         let elsewhere = "192.0.2.11".parse().expect("an address");
         assert!(strangers.admit(claimed(200), elsewhere, now).is_ok());
     }
@@ -293,14 +270,8 @@ mod tests {
         let strangers = GuestLimits::new(5_000, 180);
         let now = Instant::now();
         let at = |n: u32| std::net::Ipv4Addr::from_bits(0xc000_0200 + n % 3).into();
-        let places: Vec<_> = (0..100)
-            .filter_map(|n| strangers.admit(claimed(n), at(n), now).ok())
-            .collect();
-        assert_eq!(
-            places.len(),
-            22,
-            "a quarter of the pairs, at three addresses"
-        );
+        let places: Vec<_> = (0..100).filter_map(|n| strangers.admit(claimed(n), at(n), now).ok()).collect();
+        assert_eq!(places.len(), 22, "a quarter of the pairs, at three addresses");
     }
 
     #[test]

@@ -31,28 +31,18 @@ pub fn is_internal_phone(
     let from = request.headers.from().map(|from| from.uri);
     let user = from.as_ref().and_then(Uri::user_text);
     let named = user.iter().cloned().chain(alternate_users(request));
-    if named
-        .map(Extension::from)
-        .any(|one| is_at(state, site, &one, (remote, is_far_end)))
-    {
+    if named.map(Extension::from).any(|one| is_at(state, site, &one, (remote, is_far_end))) {
         return true;
     }
-    let is_extension =
-        user.is_some_and(|user| site.extensions.contains_key(&Extension::from(user)));
-    let is_ours = |from: &Uri| {
-        from.host.eq_ignore_ascii_case(&request.uri.host) || state.tenant_of(&from.host).is_some()
-    };
+    let is_extension = user.is_some_and(|user| site.extensions.contains_key(&Extension::from(user)));
+    let is_ours =
+        |from: &Uri| from.host.eq_ignore_ascii_case(&request.uri.host) || state.tenant_of(&from.host).is_some();
     is_extension && !is_far_end && from.as_ref().is_some_and(is_ours)
 }
 
 /// True if a phone of the extension is registered from this host, or its fixed device is there; with `is_exact`,
 /// at this very port.
-fn is_at(
-    state: &State,
-    site: &Site,
-    extension: &Extension,
-    (remote, is_exact): (SocketAddr, bool),
-) -> bool {
+fn is_at(state: &State, site: &Site, extension: &Extension, (remote, is_exact): (SocketAddr, bool)) -> bool {
     let Some(spec) = site.extensions.get(extension) else {
         return false;
     };
@@ -156,13 +146,7 @@ mod tests {
         for (from, more, remote, in_network, alone) in [
             ("1001@t.example", "", PHONES, true, true),
             ("1001@10.77.0.51", "", PHONES, true, true),
-            (
-                hidden,
-                "Contact: <sip:1001@10.77.0.51>\r\n",
-                PHONES,
-                true,
-                true,
-            ),
+            (hidden, "Contact: <sip:1001@10.77.0.51>\r\n", PHONES, true, true),
             (hidden, answer, PHONES, true, true),
             ("1009@10.77.0.60", "", device, true, true),
             ("1001@t.example", "", beside, true, false),
@@ -175,18 +159,12 @@ mod tests {
         ] {
             let request = invite(from, more);
             let remote = SocketAddr::from(remote);
-            for (sources, wanted) in [
-                ("10.77.0.0/24".to_owned(), in_network),
-                (remote.ip().to_string(), alone),
-            ] {
+            for (sources, wanted) in [("10.77.0.0/24".to_owned(), in_network), (remote.ip().to_string(), alone)] {
                 let site = site(&sources);
                 let trunk = site.trunks.values().next().expect("a trunk");
                 let is_far_end = has_exact_source(trunk, remote.ip());
                 let found = is_internal_phone(&state, &site, &request, (remote, is_far_end));
-                assert_eq!(
-                    found, wanted,
-                    "{from} {more} at {remote}, trunk at {sources}"
-                );
+                assert_eq!(found, wanted, "{from} {more} at {remote}, trunk at {sources}");
             }
         }
     }

@@ -52,9 +52,7 @@ fn phones(state: &State) -> Vec<(Flow, Duration)> {
     let rows = state.registrations.values();
     let bindings = rows.flat_map(|row| &row.bindings);
     let left = |until: TimeMs| flow_ttl(until.since(state.meta.now));
-    bindings
-        .map(|binding| (legs::to_sip_flow(&binding.flow), left(binding.expires_at)))
-        .collect()
+    bindings.map(|binding| (legs::to_sip_flow(&binding.flow), left(binding.expires_at))).collect()
 }
 
 /// Trunks and fixed devices of all sites.

@@ -108,13 +108,9 @@ mod tests {
         assert!(!proving.is_right(at(9), &dialled, now));
         let again = proving.with_proof(at(9), &dialled, now).expect("a number");
         assert_eq!(Subscriber::from_uri(&again).expect("a number").text, "4000");
-        assert_eq!(
-            (&again.host, &again.params),
-            (&dialled.host, &dialled.params)
-        );
+        assert_eq!((&again.host, &again.params), (&dialled.host, &dialled.params));
         let text = again.to_string();
-        let is_right =
-            |from, text: &str, after_ms| proving.is_right(at(from), &uri(text), now.plus(after_ms));
+        let is_right = |from, text: &str, after_ms| proving.is_right(at(from), &uri(text), now.plus(after_ms));
         assert!(is_right(9, &text, 0) && is_right(9, &text, VALID_MS));
         assert!(!is_right(9, &text, 2 * VALID_MS), "too old");
         assert!(!is_right(8, &text, 0), "another host");

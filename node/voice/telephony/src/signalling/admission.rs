@@ -51,25 +51,13 @@ use crate::{Shared, legs};
 const TRYING_AFTER: Duration = Duration::from_millis(150);
 
 /// The Request-URI has no number (Q.850: invalid number format).
-const INCOMPLETE: Cause = Cause {
-    status: 484,
-    q850: 28,
-};
-const NUMBER_TOO_LONG: Cause = Cause {
-    status: 414,
-    q850: 28,
-};
+const INCOMPLETE: Cause = Cause { status: 484, q850: 28 };
+const NUMBER_TOO_LONG: Cause = Cause { status: 414, q850: 28 };
 /// The INVITE of a stranger is longer than what is stored (Q.850: message not accepted).
-const MESSAGE_TOO_LONG: Cause = Cause {
-    status: 513,
-    q850: 95,
-};
+const MESSAGE_TOO_LONG: Cause = Cause { status: 513, q850: 95 };
 
 /// The commit has failed unexpectedly (Q.850: temporary failure).
-const INTERNAL_ERROR: Cause = Cause {
-    status: 500,
-    q850: 41,
-};
+const INTERNAL_ERROR: Cause = Cause { status: 500, q850: 41 };
 
 /// True for a new call that is refused before anything is done for it, because so many others wait for their
 /// commit. Emergency calls never are, nor calls that go on with one that stands, as when a colleague who was asked
@@ -129,18 +117,9 @@ pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
         Err(why) => return refuse_offer(shared, invite, &why),
     };
     let Some((tenant, site)) = auth::tenant_of(shared, invite.request()) else {
-        return turn_away(
-            shared,
-            invite,
-            GuestRejection::UnknownNumber,
-            Cause::UNKNOWN_NUMBER,
-        );
+        return turn_away(shared, invite, GuestRejection::UnknownNumber, Cause::UNKNOWN_NUMBER);
     };
-    let names_leg = invite
-        .request()
-        .headers
-        .get(&HeaderName::Replaces)
-        .is_some();
+    let names_leg = invite.request().headers.get(&HeaderName::Replaces).is_some();
     let to = match carrier::dialled_number(shared, &site, invite.request()) {
         Some(dialled) => shared.directories.for_site(&site).resolve(&site, &dialled),
         // Our Contact has no number; the caller wants the place of a leg.
@@ -159,8 +138,7 @@ pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
             invite.reject_without_retransmit(&response);
         }
         SenderIdentity::Known(from)
-            if offer.t38_only().is_some()
-                && (names_leg || !shared.state.read().answers_t38(&tenant, &from, &to)) =>
+            if offer.t38_only().is_some() && (names_leg || !shared.state.read().answers_t38(&tenant, &from, &to)) =>
         {
             refuse_offer(shared, invite, &sdp::OfferRejection::NoAudio.into());
         }
@@ -192,17 +170,7 @@ pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
                 }
             };
             let ahead = replaces::unapplied_target_index(shared, invite.request(), &from);
-            let admitted = Admitted {
-                tenant,
-                site,
-                from,
-                to,
-                offer,
-                permit,
-                places,
-                ack,
-                replaces: None,
-            };
+            let admitted = Admitted { tenant, site, from, to, offer, permit, places, ack, replaces: None };
             let Some(index) = ahead else {
                 return enter(owner, invite, admitted);
             };
@@ -214,26 +182,20 @@ pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
         }
         SenderIdentity::Challenge { stale } => {
             if !stale {
-                shared
-                    .no_account
-                    .on_challenged(&site, (source, wall()), &to);
+                shared.no_account.on_challenged(&site, (source, wall()), &to);
             }
             let response = auth::challenge(shared, &site, invite.response(401), source, stale);
             shared.strangers.count_rejection(GuestRejection::Challenged);
             invite.reject_without_retransmit(&response);
         }
         SenderIdentity::Misdirected => {
-            shared
-                .strangers
-                .count_rejection(GuestRejection::WrongPassword);
+            shared.strangers.count_rejection(GuestRejection::WrongPassword);
             let response = invite.response(400);
             invite.reject_without_retransmit(&response);
         }
         SenderIdentity::Wrong => {
             let response = auth::challenge(shared, &site, invite.response(401), source, false);
-            shared
-                .strangers
-                .count_rejection(GuestRejection::WrongPassword);
+            shared.strangers.count_rejection(GuestRejection::WrongPassword);
             invite.reject_without_retransmit(&response);
         }
     }
@@ -241,16 +203,9 @@ pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
 
 /// The telephony that takes a call without quorum, if it may be an emergency call or its callback.
 fn local_for<'s>(shared: &'s Shared, invite: &IncomingInvite) -> Option<&'s Arc<Shared>> {
-    let awaits = |one: &Shared| {
-        one.state
-            .read()
-            .recent_emergency_callers(wall())
-            .next()
-            .is_some()
-    };
-    let may_be = is_for_help(shared, &invite.request().uri)
-        || awaits(shared)
-        || awaits(shared.survivability()?.telephony());
+    let awaits = |one: &Shared| one.state.read().recent_emergency_callers(wall()).next().is_some();
+    let may_be =
+        is_for_help(shared, &invite.request().uri) || awaits(shared) || awaits(shared.survivability()?.telephony());
     may_be.then(|| shared.local_instance()).flatten()
 }
 
@@ -259,10 +214,7 @@ fn admissible(owner: &Shared, site: &Site, from: &Caller, to: String) -> Option<
     if !owner.is_local && owner.has_disk_space() || calls_for_help(site, from, &to) {
         return Some(to);
     }
-    let extension = owner
-        .state
-        .read()
-        .emergency_callback_target(site, (from, &to), wall());
+    let extension = owner.state.read().emergency_callback_target(site, (from, &to), wall());
     extension.map(|extension| extension.to_string())
 }
 
@@ -270,20 +222,13 @@ fn admissible(owner: &Shared, site: &Site, from: &Caller, to: String) -> Option<
 fn permit(shared: &Shared, invite: &IncomingInvite) -> Option<CallPermit> {
     shared.limiter.try_acquire().or_else(|| {
         let is_help = is_for_help(shared, &invite.request().uri);
-        is_help
-            .then(|| shared.limiter.try_acquire_emergency())
-            .flatten()
+        is_help.then(|| shared.limiter.try_acquire_emergency()).flatten()
     })
 }
 
 /// The dialled number `to` as this caller meant it. For somebody who may not call outside, no route puts its prefix
 /// before a number that the site lacks.
-fn as_sent(
-    shared: &Shared,
-    site: &Arc<Site>,
-    (from, request): (&Caller, &Request),
-    to: String,
-) -> String {
+fn as_sent(shared: &Shared, site: &Arc<Site>, (from, request): (&Caller, &Request), to: String) -> String {
     if can_dial_out(site, from) {
         return to;
     }
@@ -302,10 +247,7 @@ fn enter(shared: &Arc<Shared>, invite: IncomingInvite, mut admitted: Admitted) {
     }
     let (site, from) = (&admitted.site, &admitted.from);
     let is_certain = admitted.replaces.is_some() || calls_for_help(site, from, &admitted.to);
-    if !is_certain
-        && !shared.is_local
-        && overload::should_reject_call(shared, site, (from, &admitted.to))
-    {
+    if !is_certain && !shared.is_local && overload::should_reject_call(shared, site, (from, &admitted.to)) {
         return turn_away(shared, invite, GuestRejection::MediaCpu, Cause::CONGESTION);
     }
     let claim = match &admitted.from.extension {
@@ -350,9 +292,7 @@ fn warn_and_refuse(shared: &Shared, invite: IncomingInvite, response: Response, 
     debug!(%why, "unacceptable SDP offer");
     let warning = format!("304 strowger \"{}\"", why.replace('"', "'"));
     let response = response.with_header(HeaderName::Other("Warning".into()), warning);
-    shared
-        .strangers
-        .count_rejection(GuestRejection::Description);
+    shared.strangers.count_rejection(GuestRejection::Description);
     invite.reject_without_retransmit(&response);
 }
 
@@ -382,10 +322,7 @@ fn places(
         // The house may answer an emergency number itself, but only while its hours are open.
         let destination = route(site, |hours| state.is_open(tenant, hours), from, to);
         let is_emergency = matches!(destination, Destination::Emergency { .. });
-        (
-            is_emergency,
-            state.unlogged_limit_rejection(tenant, from, &destination),
-        )
+        (is_emergency, state.unlogged_limit_rejection(tenant, from, &destination))
     };
     if let Some(cause) = turned_away {
         return Err((GuestRejection::Crowded, cause));
@@ -401,18 +338,10 @@ fn places(
         let trunk = from.trunk.as_ref();
         let trunk = trunk.filter(|_| ack != AckProof::Unneeded && !is_emergency);
         let unconfirmed = trunk.map(|trunk| place_over(shared, site, trunk));
-        return Ok(CallPermits {
-            stranger,
-            unconfirmed: unconfirmed.transpose()?,
-            ..CallPermits::default()
-        });
+        return Ok(CallPermits { stranger, unconfirmed: unconfirmed.transpose()?, ..CallPermits::default() });
     };
     let (own, now) = ((tenant.clone(), extension.clone()), Instant::now());
-    let begins = if is_emergency {
-        RateLimitedRequest::EmergencyCall
-    } else {
-        RateLimitedRequest::Call
-    };
+    let begins = if is_emergency { RateLimitedRequest::EmergencyCall } else { RateLimitedRequest::Call };
     let is_trusted = shared.trusts(source);
     if !is_trusted && !shared.extensions.admit_request(begins, &own, source, now) {
         return Err((GuestRejection::ExtensionTooFast, Cause::CONGESTION));
@@ -421,10 +350,7 @@ fn places(
         // Its phone learns at once that there is no port. The state decides who gets the last ones.
         let ports = shared.extensions.admit_emergency(&own);
         let ports = ports.ok_or((GuestRejection::Crowded, Cause::CONGESTION))?;
-        return Ok(CallPermits {
-            ports: Some(ports),
-            ..CallPermits::default()
-        });
+        return Ok(CallPermits { ports: Some(ports), ..CallPermits::default() });
     }
     if !is_trusted
         && !names_leg
@@ -437,11 +363,7 @@ fn places(
 }
 
 /// The place of a call over a trunk until its ACK comes.
-fn place_over(
-    shared: &Shared,
-    site: &Site,
-    trunk: &TrunkName,
-) -> Result<UnackedPermit, (GuestRejection, Cause)> {
+fn place_over(shared: &Shared, site: &Site, trunk: &TrunkName) -> Result<UnackedPermit, (GuestRejection, Cause)> {
     let channels = site.trunks.get(trunk).map_or(0, |spec| spec.channels);
     let trunk = (site.tenant.clone(), trunk.clone());
     if shared.extensions.is_near_unacked_limit(&trunk, channels) {
@@ -465,30 +387,19 @@ fn places_of(
         // This holds for trusted networks too: a proxy with many phones behind it may be there.
         let ports = shared.extensions.admit_call(own, begun);
         let ports = ports.ok_or((GuestRejection::Crowded, Cause::CROWDED))?;
-        return Ok(CallPermits {
-            ports: Some(ports),
-            ..CallPermits::default()
-        });
+        return Ok(CallPermits { ports: Some(ports), ..CallPermits::default() });
     }
     if shared.trusts(source) {
         return Ok(CallPermits::default());
     }
     let unconfirmed = shared.extensions.reserve_unacked_device(source, &own.1);
     let unconfirmed = unconfirmed.ok_or((GuestRejection::Unconfirmed, Cause::CONGESTION))?;
-    Ok(CallPermits {
-        unconfirmed: Some(unconfirmed),
-        ..CallPermits::default()
-    })
+    Ok(CallPermits { unconfirmed: Some(unconfirmed), ..CallPermits::default() })
 }
 
 /// Refuses a call for which there is no place. An extension that begins emergency calls faster than anybody dials is
 /// not refused if its phone repeats the INVITE: then there is room again.
-fn refuse_place(
-    shared: &Shared,
-    invite: IncomingInvite,
-    (why, cause): (GuestRejection, Cause),
-    is_help: bool,
-) {
+fn refuse_place(shared: &Shared, invite: IncomingInvite, (why, cause): (GuestRejection, Cause), is_help: bool) {
     if is_help && why == GuestRejection::ExtensionTooFast && is_repeated(&invite) {
         shared.strangers.count_rejection(why);
         return invite.discard();
@@ -525,9 +436,7 @@ fn place(
     let is_there = return_routability::is_verified(shared, &flow, &invite.request().uri);
     let place = match shared.admit_guest((source, is_there), address) {
         // Calls from there at other nodes count as well.
-        Ok(Some(_)) if shared.state.read().is_at_guest_limit(source) => {
-            Err(GuestRejection::TooManyCalls)
-        }
+        Ok(Some(_)) if shared.state.read().is_at_guest_limit(source) => Err(GuestRejection::TooManyCalls),
         known => known,
     };
     place.map_err(|why| match why {
@@ -550,12 +459,7 @@ struct Admitted {
     replaces: Option<OtherLeg>,
 }
 
-async fn commit(
-    shared: Arc<Shared>,
-    invite: IncomingInvite,
-    admitted: Admitted,
-    arrival: ArrivalPermit,
-) {
+async fn commit(shared: Arc<Shared>, invite: IncomingInvite, admitted: Admitted, arrival: ArrivalPermit) {
     let address = shared.primary_address(invite.flow().local.ip());
     let Some(epoch) = shared.held_epoch(address) else {
         return leave_to_new_holder(&shared, invite, false);
@@ -593,10 +497,7 @@ async fn commit(
         replaces: admitted.replaces,
         known_as,
         data: match admitted.from.trunk.is_some() && shared.state.read().has_level(2) {
-            true => super::carrier_data::parse_variables(
-                &invite.request().headers,
-                &admitted.site.numbering,
-            ),
+            true => super::carrier_data::parse_variables(&invite.request().headers, &admitted.site.numbering),
             false => Default::default(),
         },
         is_stranger: is_stranger && !shared.trusts(source) && !is_this_machine(source),
@@ -604,9 +505,7 @@ async fn commit(
         source: admitted.places.stranger.as_ref().map(|_| source),
         ack: admitted.ack,
     });
-    let proposal = shared
-        .commands
-        .propose_with_retry(&command, strowger_actors::limits::ARRIVAL);
+    let proposal = shared.commands.propose_with_retry(&command, strowger_actors::limits::ARRIVAL);
     tokio::pin!(proposal);
     let mut told = false;
     let reply = tokio::select! {
@@ -624,20 +523,14 @@ async fn commit(
         && let Some(local) = shared.local_instance()
     {
         enter(local, invite, admitted);
-        if let (CommandError::Unknown(request), Some(permit)) =
-            (why, shared.limiter.try_acquire_emergency())
-        {
+        if let (CommandError::Unknown(request), Some(permit)) = (why, shared.limiter.try_acquire_emergency()) {
             withdraw(&shared, request, Arc::new(AtomicBool::new(true)), permit).await;
         }
         return;
     }
     match reply {
         Ok(Reply::Call { call, leg }) => {
-            let token = LegToken {
-                index: leg.index(),
-                n: leg.n(),
-                epoch,
-            };
+            let token = LegToken { index: leg.index(), n: leg.n(), epoch };
             let Some(call_registry) = shared.call_registry() else {
                 return;
             };
@@ -645,9 +538,7 @@ async fn commit(
             let sink = leg_events::sink(&shared, leg);
             let offered = (admitted.offer, kept);
             let address = shared.address_facing(address, &invite.flow());
-            shared
-                .legs
-                .insert_incoming(leg, call, address, far, offered);
+            shared.legs.insert_incoming(leg, call, address, far, offered);
             shared.legs.attach_permits(leg, admitted.places);
             match invite.accept(token, sink) {
                 Ok(sip) => {
@@ -669,9 +560,7 @@ async fn commit(
         }
         Ok(Reply::CallRefused(cause)) => {
             if let Some(extension) = extension {
-                shared
-                    .extensions
-                    .record_rejection(extension, Instant::now());
+                shared.extensions.record_rejection(extension, Instant::now());
             }
             if let Some(number) = by_carrier.filter(|_| cause == Cause::UNKNOWN_NUMBER) {
                 let (conditions, state) = (&shared.conditions, shared.state.read());
@@ -699,25 +588,13 @@ async fn commit(
 }
 
 /// Makes sure that a call whose commit is uncertain rings nobody.
-async fn withdraw(
-    shared: &Shared,
-    request: RequestId,
-    refusal_known: Arc<AtomicBool>,
-    permit: CallPermit,
-) {
-    let withdrawal = Withdrawal {
-        commands: shared.commands.clone(),
-        state: shared.state.clone(),
-        request,
-        refusal_known,
-        permit,
-    };
+async fn withdraw(shared: &Shared, request: RequestId, refusal_known: Arc<AtomicBool>, permit: CallPermit) {
+    let withdrawal =
+        Withdrawal { commands: shared.commands.clone(), state: shared.state.clone(), request, refusal_known, permit };
     if let Some(call) = withdrawal.run().await
         && let Some(call_registry) = shared.call_registry()
     {
-        call_registry
-            .ensure_actor(call, shared.limiter.try_acquire())
-            .await;
+        call_registry.ensure_actor(call, shared.limiter.try_acquire()).await;
     }
 }
 

@@ -33,25 +33,14 @@ fn is_asked(state: &State, call: &CallRow, role: &LegRole) -> bool {
 
 /// The headers for a leg of this call to this party. Phones know one or the other of them; those
 /// that know none ring. Without auto-answer, Alert-Info carries the call's distinctive ring.
-pub fn headers(
-    state: &State,
-    call: &CallRow,
-    role: &LegRole,
-    host: &str,
-) -> Vec<(HeaderName, String)> {
+pub fn headers(state: &State, call: &CallRow, role: &LegRole, host: &str) -> Vec<(HeaderName, String)> {
     if !is_asked(state, call, role) {
         let ring = state.alert_info(call, role);
-        return ring
-            .map(|value| (HeaderName::AlertInfo, value.to_owned()))
-            .into_iter()
-            .collect();
+        return ring.map(|value| (HeaderName::AlertInfo, value.to_owned())).into_iter().collect();
     }
     vec![
         (HeaderName::CallInfo, format!("<sip:{host}>;answer-after=0")),
         (HeaderName::AnswerMode, "Auto".to_owned()),
-        (
-            HeaderName::AlertInfo,
-            format!("<http://{host}>;info=alert-autoanswer;delay=0"),
-        ),
+        (HeaderName::AlertInfo, format!("<http://{host}>;info=alert-autoanswer;delay=0")),
     ]
 }

@@ -34,8 +34,7 @@ pub fn resolve_number(shared: &Shared, site: &Arc<Site>, from: &Caller, dialled:
     };
     // Without a number the code stays, and the phone is told that there is none.
     let directory = shared.directories.for_site(site);
-    last.and_then(|last| callable(site, &directory, from, last))
-        .unwrap_or(dialled)
+    last.and_then(|last| callable(site, &directory, from, last)).unwrap_or(dialled)
 }
 
 /// A number as this extension dials it; `None` if it may not be called by itself.
@@ -81,10 +80,7 @@ mod tests {
     #[test]
     fn caller_cannot_choose_a_code_or_an_emergency_number() {
         let site = site();
-        let (directory, from) = (
-            Directory::from_site(&site),
-            Caller::from_extension("1001".into()),
-        );
+        let (directory, from) = (Directory::from_site(&site), Caller::from_extension("1001".into()));
         let called = |text: &str| callable(&site, &directory, &from, text.to_owned());
         assert_eq!(called("+4930123456").as_deref(), Some("030123456"));
         assert_eq!(called("1002").as_deref(), Some("1002"));
@@ -105,10 +101,7 @@ mod tests {
             site: Arc::clone(&site),
             text: String::new(),
         }));
-        let (directory, from) = (
-            Directory::from_site(&site),
-            Caller::from_extension("1001".into()),
-        );
+        let (directory, from) = (Directory::from_site(&site), Caller::from_extension("1001".into()));
         for (last, refused) in [
             ("+4930123456", None),
             ("+442071234567", Some(Cause::NUMBER_CLOSED)),

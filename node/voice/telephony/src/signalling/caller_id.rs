@@ -60,11 +60,7 @@ impl ClaimedIdentity {
         };
         let named = numbers.iter().map(|one| &one.display);
         let display = named.chain([&claim.display]).find(|name| !name.is_empty());
-        Self {
-            number: best.number.clone(),
-            display: display.cloned().unwrap_or_default(),
-            hidden: claim.hidden,
-        }
+        Self { number: best.number.clone(), display: display.cloned().unwrap_or_default(), hidden: claim.hidden }
     }
 
     fn of(address: Option<&NameAddr>, hidden: bool) -> Self {
@@ -135,11 +131,7 @@ pub fn from_header(shown: &PresentedCallerId, host: &str) -> NameAddr {
 
 /// The same for a call out. A carrier that finds our `account` by From gets it there, also for a hidden
 /// caller; the number is in the headers of [`asserted_identity_headers`].
-pub fn outbound_from_header(
-    shown: &PresentedCallerId,
-    host: &str,
-    account: Option<&str>,
-) -> NameAddr {
+pub fn outbound_from_header(shown: &PresentedCallerId, host: &str, account: Option<&str>) -> NameAddr {
     let mut from = from_header(shown, host);
     if let Some(account) = account {
         from.uri = Uri::sip(Some(account), host, None);
@@ -149,20 +141,13 @@ pub fn outbound_from_header(
 
 /// Tells a phone of the house with whom it is connected, at this address of ours. Some phones read
 /// P-Asserted-Identity, others Remote-Party-ID, which also says whether the phone has called that party.
-pub fn connected_party_headers(
-    shown: &PresentedCallerId,
-    ours: IpAddr,
-    has_called: bool,
-) -> Vec<(HeaderName, String)> {
+pub fn connected_party_headers(shown: &PresentedCallerId, ours: IpAddr, has_called: bool) -> Vec<(HeaderName, String)> {
     let party = from_header(shown, &format_host(ours));
     let side = if has_called { "called" } else { "calling" };
     let privacy = if shown.hidden { "full" } else { "off" };
     vec![
         (HeaderName::PAssertedIdentity, party.to_string()),
-        (
-            HeaderName::RemotePartyId,
-            format!("{party};party={side};privacy={privacy};screen=yes"),
-        ),
+        (HeaderName::RemotePartyId, format!("{party};party={side};privacy={privacy};screen=yes")),
     ]
 }
 
@@ -217,45 +202,17 @@ mod tests {
         for (more, number, display) in [
             ("P-Asserted-Identity: <tel:+4930555003>", "+4930555003", ""),
             ("P-Asserted-Identity: tel:+4930555003", "+4930555003", ""),
-            (
-                "p-asserted-identity: \"Ada\" <sip:+4930555003@c.example;user=phone>",
-                "+4930555003",
-                "Ada",
-            ),
-            (
-                "P-Asserted-Identity: \"Ada, L.\" <sip:ada@c.example>, <tel:+4930555003>",
-                "+4930555003",
-                "Ada, L.",
-            ),
-            (
-                "P-Asserted-Identity: <sip:ada@c.example>\nP-Asserted-Identity: <tel:+4930555003>",
-                "+4930555003",
-                "",
-            ),
-            (
-                "P-Asserted-Identity: <tel:30555003;phone-context=+49>",
-                "+4930555003",
-                "",
-            ),
-            (
-                "Remote-Party-ID: <sip:030555003@c.example>;party=calling;privacy=full",
-                "030555003",
-                "",
-            ),
-            (
-                "Remote-Party-ID: <sip:1002@t>;party=called",
-                "anonymous",
-                "",
-            ),
+            ("p-asserted-identity: \"Ada\" <sip:+4930555003@c.example;user=phone>", "+4930555003", "Ada"),
+            ("P-Asserted-Identity: \"Ada, L.\" <sip:ada@c.example>, <tel:+4930555003>", "+4930555003", "Ada, L."),
+            ("P-Asserted-Identity: <sip:ada@c.example>\nP-Asserted-Identity: <tel:+4930555003>", "+4930555003", ""),
+            ("P-Asserted-Identity: <tel:30555003;phone-context=+49>", "+4930555003", ""),
+            ("Remote-Party-ID: <sip:030555003@c.example>;party=calling;privacy=full", "030555003", ""),
+            ("Remote-Party-ID: <sip:1002@t>;party=called", "anonymous", ""),
             ("Subject: none", "anonymous", ""),
         ] {
             let claim = ClaimedIdentity::from_trunk(&headers(&format!("{HIDDEN}\n{more}")));
             let wanted = (number, display, true);
-            assert_eq!(
-                (&*claim.number, &*claim.display, claim.hidden),
-                wanted,
-                "{more}"
-            );
+            assert_eq!((&*claim.number, &*claim.display, claim.hidden), wanted, "{more}");
         }
     }
 
@@ -284,11 +241,7 @@ mod tests {
     #[test]
     fn a_hidden_number_is_told_to_trunks_only_and_as_private() {
         let address = "192.0.2.1";
-        let shown = PresentedCallerId {
-            number: "+4930555003".to_owned(),
-            display: "Ada".to_owned(),
-            hidden: true,
-        };
+        let shown = PresentedCallerId { number: "+4930555003".to_owned(), display: "Ada".to_owned(), hidden: true };
         let from = from_header(&shown, address).to_string();
         assert_eq!(from, "\"Anonymous\" <sip:anonymous@anonymous.invalid>");
         let phone = LegRole::Extension("1002".into());
@@ -296,17 +249,8 @@ mod tests {
         let trunk = LegRole::Trunk("out".into(), "030".to_owned());
         let told = asserted_identity_headers(&shown, &trunk, address, None);
         let asserted_as = "<sip:+4930555003@192.0.2.1>".to_owned();
-        assert_eq!(
-            told,
-            [
-                (HeaderName::PAssertedIdentity, asserted_as),
-                (HeaderName::Privacy, "id".to_owned()),
-            ]
-        );
-        let open = PresentedCallerId {
-            hidden: false,
-            ..shown
-        };
+        assert_eq!(told, [(HeaderName::PAssertedIdentity, asserted_as), (HeaderName::Privacy, "id".to_owned()),]);
+        let open = PresentedCallerId { hidden: false, ..shown };
         assert_eq!(asserted_identity_headers(&open, &trunk, address, None), []);
         let from = from_header(&open, address).to_string();
         assert_eq!(from, "\"Ada\" <sip:+4930555003@192.0.2.1>");
@@ -318,42 +262,23 @@ mod tests {
         let trunk = LegRole::Trunk("out".into(), "030".to_owned());
         for (hidden, from, privacy) in [
             (false, "<sip:co1@telco.example>", None),
-            (
-                true,
-                "\"Anonymous\" <sip:co1@telco.example>",
-                Some((HeaderName::Privacy, "id".to_owned())),
-            ),
+            (true, "\"Anonymous\" <sip:co1@telco.example>", Some((HeaderName::Privacy, "id".to_owned()))),
         ] {
-            let shown = PresentedCallerId {
-                number: "+4930555003".to_owned(),
-                display: String::new(),
-                hidden,
-            };
-            assert_eq!(
-                outbound_from_header(&shown, host, account).to_string(),
-                from
-            );
+            let shown = PresentedCallerId { number: "+4930555003".to_owned(), display: String::new(), hidden };
+            assert_eq!(outbound_from_header(&shown, host, account).to_string(), from);
             let number = "<sip:+4930555003@telco.example>".to_owned();
-            let mut wanted = vec![
-                (HeaderName::PAssertedIdentity, number.clone()),
-                (HeaderName::PPreferredIdentity, number),
-            ];
+            let mut wanted =
+                vec![(HeaderName::PAssertedIdentity, number.clone()), (HeaderName::PPreferredIdentity, number)];
             wanted.extend(privacy);
-            assert_eq!(
-                asserted_identity_headers(&shown, &trunk, host, account),
-                wanted
-            );
+            assert_eq!(asserted_identity_headers(&shown, &trunk, host, account), wanted);
         }
     }
 
     #[test]
     fn phone_reads_name_of_the_other_side_in_either_header() {
         let ours = IpAddr::from([192, 0, 2, 1]);
-        let mut shown = PresentedCallerId {
-            number: "1002".to_owned(),
-            display: "陈 \"Bo\"".to_owned(),
-            hidden: false,
-        };
+        let mut shown =
+            PresentedCallerId { number: "1002".to_owned(), display: "陈 \"Bo\"".to_owned(), hidden: false };
         let told = connected_party_headers(&shown, ours, true);
         let party = "\"陈 \\\"Bo\\\"\" <sip:1002@192.0.2.1>";
         assert_eq!(told[0].1, party);

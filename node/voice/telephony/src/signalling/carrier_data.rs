@@ -3,8 +3,7 @@
 
 use strowger_dialplan::numbering::{self, Subscriber};
 use strowger_model::call::data::{
-    ATTESTATION, DIVERSION_REASON, DIVERTED_FROM, ORIGINALLY_CALLED, VERSTAT, VERSTAT_FAILED,
-    Variables,
+    ATTESTATION, DIVERSION_REASON, DIVERTED_FROM, ORIGINALLY_CALLED, VERSTAT, VERSTAT_FAILED, Variables,
 };
 use strowger_model::site::Numbering;
 use strowger_sip::message::{HeaderName, Headers, NameAddr};
@@ -40,21 +39,12 @@ pub fn parse_variables(headers: &Headers, plan: &Numbering) -> Variables {
     let (result, attestation) = verification(headers);
     let variables = [
         (DIVERTED_FROM, hops.last().and_then(|hop| hop.number(plan))),
-        (
-            DIVERSION_REASON,
-            hops.last().map(|hop| hop.reason.to_owned()),
-        ),
-        (
-            ORIGINALLY_CALLED,
-            hops.first().and_then(|hop| hop.number(plan)),
-        ),
+        (DIVERSION_REASON, hops.last().map(|hop| hop.reason.to_owned())),
+        (ORIGINALLY_CALLED, hops.first().and_then(|hop| hop.number(plan))),
         (VERSTAT, result.map(str::to_owned)),
         (ATTESTATION, attestation),
     ];
-    variables
-        .into_iter()
-        .filter_map(|(name, value)| Some((name.to_owned(), value?)))
-        .collect()
+    variables.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
 }
 
 impl Hop {
@@ -73,8 +63,7 @@ fn diversions(headers: &Headers) -> Vec<Hop> {
     let entries = headers.list(&HeaderName::Diversion).into_iter().rev();
     let hop = |from: NameAddr| Hop {
         reason: reason(&parameter(&from.params, "reason").unwrap_or_default()),
-        is_private: parameter(&from.params, "privacy")
-            .is_some_and(|privacy| privacy == "full" || privacy == "uri"),
+        is_private: parameter(&from.params, "privacy").is_some_and(|privacy| privacy == "full" || privacy == "uri"),
         from,
     };
     entries.filter_map(NameAddr::parse).map(hop).collect()
@@ -83,86 +72,49 @@ fn diversions(headers: &Headers) -> Vec<Hop> {
 /// A diversion is marked by `cause` on its target (RFC 4458), or by an escaped Reason header on its
 /// source (RFC 4244). Other entries record ordinary routing.
 fn history(headers: &Headers) -> Vec<Hop> {
-    let entries: Vec<NameAddr> = headers
-        .list(&HeaderName::HistoryInfo)
-        .into_iter()
-        .filter_map(NameAddr::parse)
-        .collect();
+    let entries: Vec<NameAddr> =
+        headers.list(&HeaderName::HistoryInfo).into_iter().filter_map(NameAddr::parse).collect();
     let names_history = |text: &str| text.to_ascii_lowercase().contains("history");
     let is_all_private = headers.get_all(&HeaderName::Privacy).any(names_history);
     let hop = |(at, previous): (usize, &NameAddr)| {
         let target = entries.get(at + 1);
         let parent = target.and_then(|target| target.param("mp"));
-        let from = parent.and_then(|index| {
-            entries
-                .iter()
-                .find(|entry| entry.param("index") == Some(index))
-        });
+        let from = parent.and_then(|index| entries.iter().find(|entry| entry.param("index") == Some(index)));
         let from = from.unwrap_or(previous);
-        let escaped = from
-            .uri
-            .headers
-            .to_ascii_lowercase()
-            .replace("%3b", ";")
-            .replace("%3d", "=");
+        let escaped = from.uri.headers.to_ascii_lowercase().replace("%3b", ";").replace("%3d", "=");
         let cause = target.and_then(|target| parameter(&target.uri.to_string(), "cause"));
         let cause = cause.or_else(|| parameter(&escaped, "cause"))?;
-        Some(Hop {
-            from: from.clone(),
-            reason: reason(&cause),
-            is_private: is_all_private || names_history(&escaped),
-        })
+        Some(Hop { from: from.clone(), reason: reason(&cause), is_private: is_all_private || names_history(&escaped) })
     };
     entries.iter().enumerate().filter_map(hop).collect()
 }
 
 fn reason(word_or_cause: &str) -> &'static str {
-    let known = REASONS
-        .iter()
-        .find(|(word, causes)| *word == word_or_cause || causes.contains(&word_or_cause));
+    let known = REASONS.iter().find(|(word, causes)| *word == word_or_cause || causes.contains(&word_or_cause));
     known.map_or("unknown", |(word, _)| word)
 }
 
 /// The result and the attestation level. Display names are ignored, because callers choose them.
 fn verification(headers: &Headers) -> (Option<&'static str>, Option<String>) {
-    let named = |name: &str| {
-        headers
-            .get(&HeaderName::from_text(name))
-            .map(|value| value.trim().to_ascii_lowercase())
-    };
-    let asserted = headers
-        .list(&HeaderName::PAssertedIdentity)
-        .into_iter()
-        .filter_map(NameAddr::parse);
+    let named = |name: &str| headers.get(&HeaderName::from_text(name)).map(|value| value.trim().to_ascii_lowercase());
+    let asserted = headers.list(&HeaderName::PAssertedIdentity).into_iter().filter_map(NameAddr::parse);
     let verstat = asserted
         .chain(headers.from())
         .find_map(|party| parameter(&format!("{}{}", party.uri, party.params), "verstat"))
         .or_else(|| named("X-Twilio-VerStat"))
         .unwrap_or_default();
-    let results = [
-        ("tn-validation-passed", "passed"),
-        ("tn-validation-failed", VERSTAT_FAILED),
-        ("no-tn-validation", "none"),
-    ];
-    let result = results
-        .into_iter()
-        .find(|(prefix, _)| verstat.starts_with(prefix));
+    let results =
+        [("tn-validation-passed", "passed"), ("tn-validation-failed", VERSTAT_FAILED), ("no-tn-validation", "none")];
+    let result = results.into_iter().find(|(prefix, _)| verstat.starts_with(prefix));
     let suffix = verstat.split('-').nth(3).map(str::to_owned);
-    let level = suffix
-        .or_else(|| named("Attestation-Info"))
-        .or_else(|| named("P-Attestation-Indicator"));
-    let level = level
-        .map(|level| level.to_ascii_uppercase())
-        .filter(|level| matches!(level.as_str(), "A" | "B" | "C"));
+    let level = suffix.or_else(|| named("Attestation-Info")).or_else(|| named("P-Attestation-Indicator"));
+    let level = level.map(|level| level.to_ascii_uppercase()).filter(|level| matches!(level.as_str(), "A" | "B" | "C"));
     (result.map(|(_, result)| result), level)
 }
 
 /// The lowercase value of `;name=`, in the user part of a URI or after it.
 fn parameter(text: &str, name: &str) -> Option<String> {
-    let mut pairs = text
-        .split([';', '@', '?', '&'])
-        .skip(1)
-        .filter_map(|pair| pair.split_once('='));
+    let mut pairs = text.split([';', '@', '?', '&']).skip(1).filter_map(|pair| pair.split_once('='));
     let (_, value) = pairs.find(|(key, _)| key.trim().eq_ignore_ascii_case(name))?;
     Some(value.trim().trim_matches('"').to_ascii_lowercase())
 }
@@ -179,30 +131,16 @@ mod tests {
             "INVITE sip:1@t SIP/2.0\r\nVia: SIP/2.0/UDP h;branch=z9hG4bKx\r\nCall-ID: c\r\n\
              From: <sip:2@t>;tag=1\r\nTo: <sip:1@t>\r\nCSeq: 1 INVITE\r\n{lines}\r\n\r\n"
         );
-        let Ok(Message::Request(request)) = parse(text.as_bytes()) else {
-            panic!("{lines}")
-        };
-        parse_variables(&request.headers, &Numbering::default())
-            .into_values()
-            .collect::<Vec<_>>()
-            .join(" ")
+        let Ok(Message::Request(request)) = parse(text.as_bytes()) else { panic!("{lines}") };
+        parse_variables(&request.headers, &Numbering::default()).into_values().collect::<Vec<_>>().join(" ")
     }
 
     #[test]
     fn diversions_are_read_from_either_header() {
         for (lines, expected) in [
-            (
-                "Diversion: <sip:22@c>;reason=\"No-Answer\", <sip:11@c>;reason=away",
-                "no-answer 22 11",
-            ),
-            (
-                "Diversion: <tel:+4989555444>",
-                "unknown +4989555444 +4989555444",
-            ),
-            (
-                "Diversion: <sip:22@c>;privacy=full;reason=away",
-                "away anonymous anonymous",
-            ),
+            ("Diversion: <sip:22@c>;reason=\"No-Answer\", <sip:11@c>;reason=away", "no-answer 22 11"),
+            ("Diversion: <tel:+4989555444>", "unknown +4989555444 +4989555444"),
+            ("Diversion: <sip:22@c>;privacy=full;reason=away", "away anonymous anonymous"),
             ("Diversion: <<", ""),
             (
                 "History-Info: <sip:11@c>;index=1,<sip:22@c;cause=302>;index=1.1,<sip:1@t;cause=486>;index=1.1.1",
@@ -212,10 +150,7 @@ mod tests {
                 "History-Info: <sip:11@c>;index=1,<sip:x@c>;index=1.1;rc=1,<sip:1@t;cause=408>;index=1.2;mp=1",
                 "no-answer 11 11",
             ),
-            (
-                "History-Info: <sip:11@c?Reason=SIP%3Bcause%3D302>;index=1,<sip:1@t>;index=1.1",
-                "unconditional 11 11",
-            ),
+            ("History-Info: <sip:11@c?Reason=SIP%3Bcause%3D302>;index=1,<sip:1@t>;index=1.1", "unconditional 11 11"),
             (
                 "History-Info: <sip:11@c?Privacy=history>;index=1,<sip:1@t;cause=480>;index=1.1",
                 "deflection anonymous anonymous",
@@ -229,23 +164,11 @@ mod tests {
     #[test]
     fn verstat_is_found_wherever_carriers_put_it() {
         for (lines, expected) in [
-            (
-                "P-Asserted-Identity: <sip:+15551234567;verstat=TN-Validation-Failed@c;user=phone>",
-                "failed",
-            ),
-            (
-                "P-Asserted-Identity: <tel:+15551234567;verstat=No-TN-Validation>",
-                "none",
-            ),
-            (
-                "P-Asserted-Identity: <sip:2@c;verstat=TN-Validation-Passed>\r\nAttestation-Info: A",
-                "A passed",
-            ),
+            ("P-Asserted-Identity: <sip:+15551234567;verstat=TN-Validation-Failed@c;user=phone>", "failed"),
+            ("P-Asserted-Identity: <tel:+15551234567;verstat=No-TN-Validation>", "none"),
+            ("P-Asserted-Identity: <sip:2@c;verstat=TN-Validation-Passed>\r\nAttestation-Info: A", "A passed"),
             ("X-Twilio-VerStat: TN-Validation-Passed-B", "B passed"),
-            (
-                "P-Asserted-Identity: \"x;verstat=TN-Validation-Passed;\" <sip:2@c>",
-                "",
-            ),
+            ("P-Asserted-Identity: \"x;verstat=TN-Validation-Passed;\" <sip:2@c>", ""),
         ] {
             assert_eq!(values(lines), expected, "{lines}");
         }

@@ -11,13 +11,7 @@ use crate::Shared;
 
 /// The headers for a leg to `to`, at this host of ours or of a carrier. None for a party that the
 /// caller dialled.
-pub fn headers(
-    shared: &Shared,
-    call: &CallRow,
-    leg: &LegRow,
-    to: &Uri,
-    host: &str,
-) -> Vec<(HeaderName, String)> {
+pub fn headers(shared: &Shared, call: &CallRow, leg: &LegRow, to: &Uri, host: &str) -> Vec<(HeaderName, String)> {
     let diverted = {
         let state = shared.state.read();
         let mut diverted = state.diversions(call, leg);
@@ -41,32 +35,23 @@ fn written(diverted: &[DiversionEntry], to: &Uri, host: &str) -> Vec<(HeaderName
     let uri = |one: &DiversionEntry| Uri::sip(Some(&one.number), host, None);
     // The last one comes first.
     let diversion = diverted.iter().rev();
-    let diversion =
-        diversion.map(|one| format!("<{}>;reason={};counter=1", uri(one), reason(one.why)));
+    let diversion = diversion.map(|one| format!("<{}>;reason={};counter=1", uri(one), reason(one.why)));
     let diversion: Vec<String> = diversion.collect();
     let mut index = "1".to_owned();
     let mut history = Vec::new();
     let places = diverted.iter().map(uri).chain([to.clone()]);
     for (n, place) in places.enumerate() {
         // Each place but the first was reached from the one before it.
-        history.push(
-            match n.checked_sub(1).and_then(|before| diverted.get(before)) {
-                None => format!("<{place}>;index={index}"),
-                Some(before) => {
-                    let from = index.clone();
-                    index.push_str(".1");
-                    format!(
-                        "<{place};cause={}>;index={index};mp={from}",
-                        cause(before.why)
-                    )
-                }
-            },
-        );
+        history.push(match n.checked_sub(1).and_then(|before| diverted.get(before)) {
+            None => format!("<{place}>;index={index}"),
+            Some(before) => {
+                let from = index.clone();
+                index.push_str(".1");
+                format!("<{place};cause={}>;index={index};mp={from}", cause(before.why))
+            }
+        });
     }
-    vec![
-        (HeaderName::Diversion, diversion.join(", ")),
-        (HeaderName::HistoryInfo, history.join(", ")),
-    ]
+    vec![(HeaderName::Diversion, diversion.join(", ")), (HeaderName::HistoryInfo, history.join(", "))]
 }
 
 /// The reason in Diversion (RFC 5806 §4).
@@ -98,14 +83,8 @@ mod tests {
 
     #[test]
     fn two_forwards_are_told_in_both_orders() {
-        let by = |number: &str, when| DiversionEntry {
-            number: number.to_owned(),
-            why: ForwardReason::Set(when),
-        };
-        let diverted = [
-            by("1002", ForwardWhen::Always),
-            by("1003", ForwardWhen::Busy),
-        ];
+        let by = |number: &str, when| DiversionEntry { number: number.to_owned(), why: ForwardReason::Set(when) };
+        let diverted = [by("1002", ForwardWhen::Always), by("1003", ForwardWhen::Busy)];
         let to = Uri::sip(Some("030123"), "192.0.2.50", None);
         let told = written(&diverted, &to, "192.0.2.1");
         let diversion = "<sip:1003@192.0.2.1>;reason=user-busy;counter=1, \
@@ -115,10 +94,7 @@ mod tests {
                        <sip:030123@192.0.2.50;cause=486>;index=1.1.1;mp=1.1";
         assert_eq!(
             told,
-            [
-                (HeaderName::Diversion, diversion.to_owned()),
-                (HeaderName::HistoryInfo, history.to_owned()),
-            ]
+            [(HeaderName::Diversion, diversion.to_owned()), (HeaderName::HistoryInfo, history.to_owned()),]
         );
         assert_eq!(written(&[], &to, "192.0.2.1"), []);
     }

@@ -113,24 +113,14 @@ impl Handler for SipHandler {
     fn send_via(&self, flow: Flow, bytes: Bytes) -> bool {
         // Without quorum the holder is unreachable. In the private state the address has none.
         let is_cut_off = !self.shared.cluster.lease_valid();
-        let survivor = self
-            .shared
-            .survivability()
-            .filter(|survivor| is_cut_off && survivor.is_seeded());
-        peer_relay::forward_to_holder(
-            survivor.map_or(&self.shared, |survivor| &**survivor.telephony()),
-            flow,
-            bytes,
-        )
+        let survivor = self.shared.survivability().filter(|survivor| is_cut_off && survivor.is_seeded());
+        peer_relay::forward_to_holder(survivor.map_or(&self.shared, |survivor| &**survivor.telephony()), flow, bytes)
     }
 
     fn sends_without_lease(&self, leg: Option<LegToken>) -> bool {
         match leg {
             Some(token) => self.of(token).is_local,
-            None => self
-                .shared
-                .survivability()
-                .is_some_and(Survivability::is_seeded),
+            None => self.shared.survivability().is_some_and(Survivability::is_seeded),
         }
     }
 }

@@ -84,21 +84,16 @@ mod tests {
 
     #[test]
     fn keys_are_read_from_both_kinds_of_info() {
-        let key =
-            |kind: &str, body: &str| key_of_info(kind, body.as_bytes()).map(DtmfDigit::as_char);
+        let key = |kind: &str, body: &str| key_of_info(kind, body.as_bytes()).map(DtmfDigit::as_char);
         let relay = "application/dtmf-relay";
         assert_eq!(key(relay, "Signal=5\r\nDuration=160\r\n"), Some('5'));
         assert_eq!(key(relay, "Duration=160\r\nSignal= * \r\n"), Some('*'));
         assert_eq!(key(relay, "signal=11"), Some('#'));
         assert_eq!(key("Application/DTMF; charset=utf-8", "7\r\n"), Some('7'));
         assert_eq!(key(relay, "Signal: 12"), Some('A'));
-        for (kind, body) in [
-            (relay, ""),
-            (relay, "Signal=55"),
-            (relay, "Signal="),
-            ("application/dtmf", "x"),
-            ("text/plain", "5"),
-        ] {
+        for (kind, body) in
+            [(relay, ""), (relay, "Signal=55"), (relay, "Signal="), ("application/dtmf", "x"), ("text/plain", "5")]
+        {
             assert_eq!(key(kind, body), None, "{kind} {body}");
         }
     }

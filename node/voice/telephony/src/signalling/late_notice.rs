@@ -57,8 +57,7 @@ pub fn play_before_hangup(shared: &Arc<Shared>, leg: LegId, cause: Cause) -> boo
         let again = entry.late_notice.ending.replace(cause).is_some();
         let heard = entry.is_negotiated();
         let sip = entry.sip.clone().filter(|_| !again);
-        sip.filter(|_| entry.late_notice.language.is_some())
-            .map(|sip| (sip, heard))
+        sip.filter(|_| entry.late_notice.language.is_some()).map(|sip| (sip, heard))
     });
     let Some((sip, heard)) = known.flatten() else {
         return false;
@@ -101,16 +100,13 @@ pub fn on_crossed_answer(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
 
 /// True once we have begun to end this leg.
 pub fn is_ended(shared: &Shared, leg: LegId) -> bool {
-    let ended = |entry: &mut crate::legs::LegEntry| {
-        entry.late_notice.ending.is_some() && entry.late_notice.language.is_some()
-    };
+    let ended =
+        |entry: &mut crate::legs::LegEntry| entry.late_notice.ending.is_some() && entry.late_notice.language.is_some();
     shared.legs.with_entry(leg, ended).unwrap_or(false)
 }
 
 pub fn on_played(shared: &Shared, leg: LegId) {
-    let said = shared
-        .legs
-        .with_entry(leg, |entry| entry.late_notice.said.clone());
+    let said = shared.legs.with_entry(leg, |entry| entry.late_notice.said.clone());
     if let Some(said) = said {
         said.notify_one();
     }
@@ -140,17 +136,11 @@ fn may_be_told(shared: &Shared, leg: LegId, cause: Cause) -> bool {
 
 /// Plays the notice and then ends the leg. False when it cannot be played.
 fn tell(shared: &Arc<Shared>, leg: LegId, sip: Leg) -> bool {
-    let language = shared
-        .legs
-        .with_entry(leg, |entry| entry.late_notice.language);
+    let language = shared.legs.with_entry(leg, |entry| entry.late_notice.language);
     let Some(language) = language.flatten() else {
         return false;
     };
-    let words = system_prompt(
-        shared,
-        language,
-        Phrase::Announcement(&Announcement::CallerLeft),
-    );
+    let words = system_prompt(shared, language, Phrase::Announcement(&Announcement::CallerLeft));
     let length = Duration::from_millis(words.duration_ms());
     if length.is_zero() {
         return false;
@@ -169,9 +159,7 @@ fn tell(shared: &Arc<Shared>, leg: LegId, sip: Leg) -> bool {
     let _ = shared.engine.unbridge(key);
     if let Err(why) = shared.engine.play(key, words, Repeat::Once, token) {
         debug!(%leg, %why, "cannot notify an agent who answered too late");
-        shared
-            .legs
-            .with_entry(leg, |entry| entry.late_notice.until = None);
+        shared.legs.with_entry(leg, |entry| entry.late_notice.until = None);
         return false;
     }
     let shared = Arc::clone(shared);

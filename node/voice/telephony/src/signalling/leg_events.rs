@@ -34,10 +34,7 @@ impl Place {
     fn of(waiting: &Arc<AtomicUsize>, event: &LegEvent) -> Option<Self> {
         let repeatable = matches!(
             event,
-            LegEvent::Info { .. }
-                | LegEvent::Ringing
-                | LegEvent::Progress { .. }
-                | LegEvent::EarlyMedia { .. }
+            LegEvent::Info { .. } | LegEvent::Ringing | LegEvent::Progress { .. } | LegEvent::EarlyMedia { .. }
         );
         if repeatable && waiting.load(Ordering::Relaxed) >= WAITING_MAX {
             return None;
@@ -65,12 +62,7 @@ pub fn sink(shared: &Arc<Shared>, leg: LegId) -> LegSink {
             dropped.fetch_add(1, Ordering::Relaxed);
             return;
         };
-        let report = QueuedLegEvent {
-            leg,
-            token,
-            event,
-            _place: place,
-        };
+        let report = QueuedLegEvent { leg, token, event, _place: place };
         // The receiver lives as long as telephony.
         let _ = shared.reports.send(report);
     })
@@ -82,22 +74,14 @@ mod tests {
 
     #[test]
     fn waiting_events_are_bounded_but_end_of_leg_gets_through() {
-        let info = LegEvent::Info {
-            content_type: String::new(),
-            body: bytes::Bytes::new(),
-        };
+        let info = LegEvent::Info { content_type: String::new(), body: bytes::Bytes::new() };
         let waiting = Arc::new(AtomicUsize::new(0));
-        let places: Vec<Place> = (0..1_000)
-            .filter_map(|_| Place::of(&waiting, &info))
-            .collect();
+        let places: Vec<Place> = (0..1_000).filter_map(|_| Place::of(&waiting, &info)).collect();
         assert_eq!(places.len(), WAITING_MAX);
         assert!(Place::of(&waiting, &LegEvent::Ringing).is_none());
         assert!(Place::of(&waiting, &LegEvent::Cancelled).is_some());
         let other = Arc::new(AtomicUsize::new(0));
-        assert!(
-            Place::of(&other, &info).is_some(),
-            "another leg's are its own"
-        );
+        assert!(Place::of(&other, &info).is_some(), "another leg's are its own");
         drop(places);
         assert_eq!(waiting.load(Ordering::Relaxed), 0);
         assert!(Place::of(&waiting, &info).is_some());

@@ -54,30 +54,21 @@ pub(crate) async fn probe_all(
 }
 
 /// Asks one far end. Returns the status of its answer; `None` if there was none in time.
-pub(crate) async fn probe_one(
-    shared: &Arc<Shared>,
-    uri: Uri,
-    route: &[String],
-    flow: Flow,
-) -> Option<u16> {
+pub(crate) async fn probe_one(shared: &Arc<Shared>, uri: Uri, route: &[String], flow: Flow) -> Option<u16> {
     let endpoint = shared.endpoint()?;
     let to = format!("<{uri}>");
     let mut request = new_request(Method::Options, uri);
     for proxy in route {
         request.headers.push(HeaderName::Route, proxy.as_str());
     }
-    let us = endpoint
-        .advertised_address(flow.remote.ip(), flow.local)
-        .ip();
+    let us = endpoint.advertised_address(flow.remote.ip(), flow.local).ip();
     let us = format!("<sip:{}>", format_host(us));
     request.headers.push(HeaderName::From, us);
     request.headers.push(HeaderName::To, to);
     request.headers.push(HeaderName::Accept, "application/sdp");
     let answer = tokio::time::timeout(TIMEOUT, endpoint.request(request, flow)).await;
     let status = answer.ok().and_then(Result::ok);
-    let status = status
-        .filter(|response| connection_error(response).is_none())
-        .map(|response| response.status);
+    let status = status.filter(|response| connection_error(response).is_none()).map(|response| response.status);
     match status {
         Some(_) => shared.names.mark_responsive(flow.remote),
         None if shared.cluster.lease_valid() => shared.names.mark_unresponsive(flow.remote),

@@ -18,10 +18,7 @@ use crate::failover::peer_relay;
 use crate::limits;
 
 /// The header cannot be read (Q.850: invalid information element contents).
-const MALFORMED: Cause = Cause {
-    status: 400,
-    q850: 100,
-};
+const MALFORMED: Cause = Cause { status: 400, q850: 100 };
 
 /// The leg that a lamp names. Only phones of the house have lamps.
 fn leg_of_lamp(dialog: &Replaces, from: &Caller) -> Option<LegId> {
@@ -123,11 +120,7 @@ pub fn leg_without_tag(shared: &Shared, dialog: &Replaces) -> Option<OtherLeg> {
 }
 
 /// The leg whose place the sender of an INVITE wants, if it names one.
-pub fn target_leg(
-    shared: &Shared,
-    request: &Request,
-    from: &Caller,
-) -> Result<Option<OtherLeg>, Cause> {
+pub fn target_leg(shared: &Shared, request: &Request, from: &Caller) -> Result<Option<OtherLeg>, Cause> {
     let mut values = request.headers.get_all(&HeaderName::Replaces);
     let Some(value) = values.next() else {
         return Ok(None);
@@ -170,11 +163,7 @@ mod tests {
         };
         let phone = Caller::from_extension("1001".into());
         assert_eq!(leg_of_lamp(&dialog, &phone), Some(leg));
-        let over_trunk = Caller {
-            extension: None,
-            trunk: Some("telco".into()),
-            ..phone
-        };
+        let over_trunk = Caller { extension: None, trunk: Some("telco".into()), ..phone };
         assert_eq!(leg_of_lamp(&dialog, &over_trunk), None);
     }
 }

@@ -23,8 +23,7 @@ use crate::{Shared, limits};
 
 /// Connects a leg to the bot of the step with this prompt number.
 pub(crate) fn start(shared: &Arc<Shared>, leg: LegId, prompt: u32) {
-    let task =
-        Session::attach(shared, leg, prompt).map(|session| runtime(shared).spawn(session.run()));
+    let task = Session::attach(shared, leg, prompt).map(|session| runtime(shared).spawn(session.run()));
     let own = Arc::clone(shared);
     runtime(shared).spawn(async move {
         // Neither a removed bot nor a panic may strand the caller.
@@ -33,52 +32,33 @@ pub(crate) fn start(shared: &Arc<Shared>, leg: LegId, prompt: u32) {
         {
             return;
         }
-        let failed = BotReport {
-            status: BotStatus::Failed(BotFailure::Unreachable),
-            ..BotReport::default()
-        };
+        let failed = BotReport { status: BotStatus::Failed(BotFailure::Unreachable), ..BotReport::default() };
         report_event(&own, leg, LegEvent::Bot(prompt, failed));
     });
 }
 
 pub(crate) fn stop(shared: &Shared, leg: LegId) {
-    if shared
-        .legs
-        .with_entry(leg, |entry| entry.bot.take())
-        .flatten()
-        .is_some()
-    {
+    if shared.legs.with_entry(leg, |entry| entry.bot.take()).flatten().is_some() {
         // The leg may have just ended.
         let _ = shared.engine.stream(leg_key(leg), None);
     }
 }
 
 pub(crate) fn send_dtmf(shared: &Shared, leg: LegId, key: DtmfDigit) {
-    shared
-        .legs
-        .with_entry(leg, |entry| entry.bot.as_ref()?.try_send(key).ok());
+    shared.legs.with_entry(leg, |entry| entry.bot.as_ref()?.try_send(key).ok());
 }
 
 pub(super) fn no_first_audio() -> Failure {
-    (
-        BotFailure::Timeout,
-        "no audio within `first_audio_s`".to_owned(),
-    )
+    (BotFailure::Timeout, "no audio within `first_audio_s`".to_owned())
 }
 
 pub(super) fn closed_unheard() -> Failure {
-    (
-        BotFailure::Disconnected,
-        "closed the connection before sending any audio".to_owned(),
-    )
+    (BotFailure::Disconnected, "closed the connection before sending any audio".to_owned())
 }
 
 /// Energy-based VAD on µ-law, whose inverted low bits are a logarithmic magnitude.
 fn is_speech(frame: &[u8]) -> bool {
-    let level: usize = frame
-        .iter()
-        .map(|sample| usize::from(!*sample & 0x7F))
-        .sum();
+    let level: usize = frame.iter().map(|sample| usize::from(!*sample & 0x7F)).sum();
     level > frame.len() * limits::BOT_SPEECH_LEVEL
 }
 
@@ -114,10 +94,7 @@ impl Session {
             let state = shared.state.read();
             let call = state.calls.get(&id)?;
             let ivr = call.ivr().filter(|ivr| ivr.run.prompt == prompt)?;
-            let (name, spec) = state
-                .site(&call.tenant)?
-                .bots
-                .get_key_value(ivr.bot.as_ref()?)?;
+            let (name, spec) = state.site(&call.tenant)?.bots.get_key_value(ivr.bot.as_ref()?)?;
             let mut parameters = ivr.run.values.clone();
             parameters.retain(|name, _| !is_private(name) || spec.fields.contains(name));
             let session = call.menus.last().and_then(|visit| visit.bots.last());
@@ -125,10 +102,7 @@ impl Session {
             if is_active {
                 parameters.insert("resumed".to_owned(), "true".to_owned());
             }
-            (
-                Stream::new(shared, format!("bot:{name}"), spec, call, parameters),
-                is_active,
-            )
+            (Stream::new(shared, format!("bot:{name}"), spec, call, parameters), is_active)
         };
         let now = Instant::now();
         let (sender, outputs) = mpsc::channel(limits::BOT_OUTPUTS);
@@ -138,9 +112,7 @@ impl Session {
             sender.take_if(|sender| sender.try_send(output).is_err());
         });
         let (keypad, digits) = mpsc::channel(limits::BOT_DIGITS);
-        shared
-            .legs
-            .with_entry(leg, |entry| entry.bot = Some(keypad))?;
+        shared.legs.with_entry(leg, |entry| entry.bot = Some(keypad))?;
         shared.engine.stream(leg_key(leg), Some(duplex)).ok()?;
         Some(Self {
             stream,
@@ -166,11 +138,7 @@ impl Session {
         let failure = match Connection::open(&self.stream, &["inbound"]).await {
             Ok(mut connection) => {
                 // After a handover, it does not matter how the bot disconnects.
-                let failure = self
-                    .converse(&mut connection)
-                    .await
-                    .err()
-                    .filter(|_| self.result.is_none());
+                let failure = self.converse(&mut connection).await.err().filter(|_| self.result.is_none());
                 connection.close(self.stream.has_moved(), failure.clone());
                 failure
             }
@@ -246,35 +214,29 @@ impl Session {
 
     /// Carries out a message. Returns an error for the bot that does not end the session.
     fn handle(&mut self, message: &[u8]) -> Result<Option<String>, Failure> {
-        let input =
-            match protocol::parse(message).map_err(|why| (BotFailure::InvalidMessage, why))? {
-                Request::Media(audio) => {
-                    self.played_at = Instant::now();
-                    if !std::mem::replace(&mut self.is_active, true) {
-                        self.report(BotStatus::Active);
-                    }
-                    Input::Audio(audio)
+        let input = match protocol::parse(message).map_err(|why| (BotFailure::InvalidMessage, why))? {
+            Request::Media(audio) => {
+                self.played_at = Instant::now();
+                if !std::mem::replace(&mut self.is_active, true) {
+                    self.report(BotStatus::Active);
                 }
-                Request::Mark(name) => Input::Mark(name),
-                Request::Clear => Input::Clear,
-                Request::Data(data) => return Ok(self.attach_data(data)),
-                Request::Handover(to) => {
-                    self.finish(BotStatus::Handover(to));
-                    return Ok(None);
-                }
-                Request::Unsupported => {
-                    return Ok(Some(
-                        "unsupported event: use media, mark, clear, data or handover".to_owned(),
-                    ));
-                }
-            };
+                Input::Audio(audio)
+            }
+            Request::Mark(name) => Input::Mark(name),
+            Request::Clear => Input::Clear,
+            Request::Data(data) => return Ok(self.attach_data(data)),
+            Request::Handover(to) => {
+                self.finish(BotStatus::Handover(to));
+                return Ok(None);
+            }
+            Request::Unsupported => {
+                return Ok(Some("unsupported event: use media, mark, clear, data or handover".to_owned()));
+            }
+        };
         if self.playout.push(input, Instant::now()) {
             return Ok(None);
         }
-        Err((
-            BotFailure::InvalidMessage,
-            "more than five minutes of audio are queued".to_owned(),
-        ))
+        Err((BotFailure::InvalidMessage, "more than five minutes of audio are queued".to_owned()))
     }
 
     fn attach_data(&mut self, data: BTreeMap<String, Value>) -> Option<String> {
@@ -312,16 +274,12 @@ impl Session {
             self.played_at = Instant::now();
         }
         let spec = &self.stream.spec;
-        let exceeds =
-            |since: Instant, ms: u64| ms > 0 && since.elapsed() >= Duration::from_millis(ms);
+        let exceeds = |since: Instant, ms: u64| ms > 0 && since.elapsed() >= Duration::from_millis(ms);
         if std::mem::take(&mut self.has_speech) {
             self.awaited_since += limits::STREAM_CHECK;
         }
         let is_overdue = exceeds(self.awaited_since, spec.first_audio_ms)
-            || exceeds(
-                self.started,
-                spec.first_audio_ms * limits::BOT_SPEECH_FACTOR,
-            );
+            || exceeds(self.started, spec.first_audio_ms * limits::BOT_SPEECH_FACTOR);
         if !self.is_active && is_overdue {
             return Err(no_first_audio());
         }
@@ -350,18 +308,7 @@ impl Session {
         if !self.has_left() {
             let data = std::mem::take(&mut self.data);
             let error = std::mem::take(&mut self.error);
-            report_event(
-                &self.stream.shared,
-                self.leg,
-                LegEvent::Bot(
-                    self.prompt,
-                    BotReport {
-                        data,
-                        status,
-                        error,
-                    },
-                ),
-            );
+            report_event(&self.stream.shared, self.leg, LegEvent::Bot(self.prompt, BotReport { data, status, error }));
         }
     }
 }

@@ -30,67 +30,40 @@ pub(super) struct Connection {
 
 impl Connection {
     pub(super) async fn open(stream: &Stream, tracks: &[&str]) -> Result<Self, Failure> {
-        let socket = dial(stream)
-            .await
-            .map_err(|why| (BotFailure::Unreachable, format!("cannot connect: {why}")))?;
+        let socket = dial(stream).await.map_err(|why| (BotFailure::Unreachable, format!("cannot connect: {why}")))?;
         let mut connection = Self {
             socket,
-            writer: Writer::new(
-                rand::random(),
-                stream.tenant.to_string(),
-                stream.call.to_string(),
-            ),
+            writer: Writer::new(rand::random(), stream.tenant.to_string(), stream.call.to_string()),
             timeout: Duration::from_millis(stream.spec.timeout_ms),
             received_at: Instant::now(),
             pinged_at: None,
         };
         connection.write(Message::text(Writer::CONNECTED)).await?;
-        connection
-            .send(|writer| writer.start(tracks, &stream.parameters))
-            .await?;
+        connection.send(|writer| writer.start(tracks, &stream.parameters)).await?;
         Ok(connection)
     }
 
-    pub(super) async fn send(
-        &mut self,
-        message: impl FnOnce(&mut Writer) -> String,
-    ) -> Result<(), Failure> {
+    pub(super) async fn send(&mut self, message: impl FnOnce(&mut Writer) -> String) -> Result<(), Failure> {
         let text = message(&mut self.writer);
         self.write(Message::text(text)).await
     }
 
     /// A broken connection is left for `receive` to report, after the server's last messages.
     async fn write(&mut self, message: Message) -> Result<(), Failure> {
-        let written = timeout(
-            self.timeout * limits::STREAM_STALL_FACTOR,
-            self.socket.send(message),
-        )
-        .await;
-        written.map(drop).map_err(|_| {
-            (
-                BotFailure::Timeout,
-                "write timed out (`timeout_s`)".to_owned(),
-            )
-        })
+        let written = timeout(self.timeout * limits::STREAM_STALL_FACTOR, self.socket.send(message)).await;
+        written.map(drop).map_err(|_| (BotFailure::Timeout, "write timed out (`timeout_s`)".to_owned()))
     }
 
     /// The next message; `None` after a normal close. Cancel-safe.
     pub(super) async fn receive(&mut self) -> Result<Option<Bytes>, Failure> {
         loop {
-            let message = self
-                .socket
-                .next()
-                .await
-                .unwrap_or(Err(Error::ConnectionClosed));
+            let message = self.socket.next().await.unwrap_or(Err(Error::ConnectionClosed));
             (self.received_at, self.pinged_at) = (Instant::now(), None);
             return match message {
                 Ok(Message::Ping(_) | Message::Pong(_)) => continue,
                 Ok(Message::Close(Some(frame))) if frame.code != CloseCode::Normal => Err((
                     BotFailure::Disconnected,
-                    with_quote(
-                        format!("closed with code {}", frame.code),
-                        frame.reason.as_str(),
-                    ),
+                    with_quote(format!("closed with code {}", frame.code), frame.reason.as_str()),
                 )),
                 Ok(Message::Close(_)) => Ok(None),
                 Ok(message) => Ok(Some(message.into_data())),
@@ -103,10 +76,9 @@ impl Connection {
     /// Pings a quiet server. The ping queues behind our audio, so it also detects a slow reader.
     pub(super) async fn keep_alive(&mut self) -> Result<(), Failure> {
         match self.pinged_at {
-            Some(at) if at.elapsed() >= self.timeout * limits::STREAM_STALL_FACTOR => Err((
-                BotFailure::Timeout,
-                "ping timed out (`timeout_s`)".to_owned(),
-            )),
+            Some(at) if at.elapsed() >= self.timeout * limits::STREAM_STALL_FACTOR => {
+                Err((BotFailure::Timeout, "ping timed out (`timeout_s`)".to_owned()))
+            }
             None if self.received_at.elapsed() >= limits::STREAM_PING => {
                 self.pinged_at = Some(Instant::now());
                 self.write(Message::Ping(Bytes::new())).await
@@ -129,12 +101,7 @@ impl Connection {
             if !reconnects {
                 let _ = self.send(Writer::stop).await;
             }
-            let _ = self
-                .write(Message::Close(Some(CloseFrame {
-                    code,
-                    reason: "".into(),
-                })))
-                .await;
+            let _ = self.write(Message::Close(Some(CloseFrame { code, reason: "".into() }))).await;
             // Unread input would turn the close into a TCP reset.
             while let Some(Ok(_)) = self.socket.next().await {}
         }));

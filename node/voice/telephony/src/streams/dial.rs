@@ -5,9 +5,7 @@ use std::time::Duration;
 
 use rustls_pki_types::ServerName;
 use strowger_model::site::StreamSpec;
-use strowger_platform::http_client::{
-    Credential, LATE, oauth, parse_ca_certificates, proxy, tls_config,
-};
+use strowger_platform::http_client::{Credential, LATE, oauth, parse_ca_certificates, proxy, tls_config};
 use strowger_supervisor::task;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -50,12 +48,7 @@ pub(super) async fn dial(stream: &Stream) -> Result<Socket, String> {
     });
     let joined = timeout_at(deadline, dialling).await.map_err(|_| LATE)?;
     let (head, socket) = joined.map_err(|why| why.to_string())??.into_parts();
-    socket.map_err(|body| {
-        with_quote(
-            format!("HTTP {}", head.status),
-            &String::from_utf8_lossy(&body),
-        )
-    })
+    socket.map_err(|body| with_quote(format!("HTTP {}", head.status), &String::from_utf8_lossy(&body)))
 }
 
 /// The response carries the socket, or the body of a refusal.
@@ -66,9 +59,7 @@ async fn handshake(
     let mut request = spec.url.as_str().into_client_request()?;
     let agent = format!("Strowger/{}", strowger_platform::VERSION);
     for (name, value) in header.into_iter().chain([("User-Agent", agent.as_str())]) {
-        request
-            .headers_mut()
-            .insert(name.parse::<HeaderName>()?, value.parse()?);
+        request.headers_mut().insert(name.parse::<HeaderName>()?, value.parse()?);
     }
     let uri = request.uri();
     let is_secure = uri.scheme_str() == Some("wss");
@@ -77,15 +68,12 @@ async fn handshake(
     let mut transport = match proxy::for_websocket(&spec.url) {
         None => tcp(host, port).await?,
         Some(proxy) => {
-            let mut transport = tcp(proxy.host(), proxy.port())
-                .await
-                .map_err(|why| format!("{why} (via the proxy)"))?;
+            let mut transport =
+                tcp(proxy.host(), proxy.port()).await.map_err(|why| format!("{why} (via the proxy)"))?;
             if proxy.uri().scheme_str() == Some("https") {
                 transport = tls(transport, proxy.host(), None).await?;
             }
-            let login = proxy
-                .username()
-                .map(|user| oauth::basic_auth(user, proxy.password().unwrap_or_default()));
+            let login = proxy.username().map(|user| oauth::basic_auth(user, proxy.password().unwrap_or_default()));
             tunnel(transport, &format!("{host}:{port}"), login).await?
         }
     };
@@ -98,9 +86,7 @@ async fn handshake(
         .max_message_size(Some(protocol::MESSAGE_BYTES));
     match client_async_with_config(request, transport, Some(config)).await {
         Ok((socket, response)) => Ok(response.map(|_| Ok(socket))),
-        Err(tungstenite::Error::Http(response)) => {
-            Ok((*response).map(|body| Err(body.unwrap_or_default())))
-        }
+        Err(tungstenite::Error::Http(response)) => Ok((*response).map(|body| Err(body.unwrap_or_default()))),
         Err(why) => Err(why.into()),
     }
 }
@@ -111,18 +97,10 @@ async fn tcp(host: &str, port: u16) -> Result<Box<dyn Transport>, Error> {
     Ok(Box::new(socket))
 }
 
-async fn tls(
-    transport: Box<dyn Transport>,
-    host: &str,
-    pem: Option<&str>,
-) -> Result<Box<dyn Transport>, Error> {
+async fn tls(transport: Box<dyn Transport>, host: &str, pem: Option<&str>) -> Result<Box<dyn Transport>, Error> {
     let config = tls_config(&parse_ca_certificates(pem.unwrap_or_default())?)?;
     let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned())?;
-    Ok(Box::new(
-        TlsConnector::from(Arc::new(config))
-            .connect(name, transport)
-            .await?,
-    ))
+    Ok(Box::new(TlsConnector::from(Arc::new(config)).connect(name, transport).await?))
 }
 
 /// HTTP CONNECT (RFC 9110 §9.3.6).
@@ -131,9 +109,7 @@ async fn tunnel(
     target: &str,
     login: Option<String>,
 ) -> Result<Box<dyn Transport>, Error> {
-    let login = login
-        .map(|login| format!("Proxy-Authorization: {login}\r\n"))
-        .unwrap_or_default();
+    let login = login.map(|login| format!("Proxy-Authorization: {login}\r\n")).unwrap_or_default();
     let request = format!("CONNECT {target} HTTP/1.1\r\nHost: {target}\r\n{login}\r\n");
     proxy.write_all(request.as_bytes()).await?;
     proxy.flush().await?;
@@ -141,11 +117,7 @@ async fn tunnel(
     while !head.ends_with("\r\n\r\n") && head.len() < BUFFER_BYTES {
         head.push(char::from(proxy.read_u8().await?));
     }
-    match head
-        .split_whitespace()
-        .nth(1)
-        .and_then(|status| status.parse::<u16>().ok())
-    {
+    match head.split_whitespace().nth(1).and_then(|status| status.parse::<u16>().ok()) {
         Some(200..300) => Ok(proxy),
         Some(status) => Err(format!("HTTP {status} from the proxy").into()),
         None => Err("invalid response from the proxy".into()),

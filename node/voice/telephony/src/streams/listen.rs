@@ -28,28 +28,17 @@ pub(crate) fn start_or_update(shared: &Arc<Shared>, tape: &RecordedLegs, channel
     let key = (tape.recording, tape.epoch);
     let mut taps = shared.streams.taps.lock();
     for (integration, tap) in taps.get(&key).into_iter().flatten() {
-        if !wanted
-            .iter()
-            .any(|stream| stream.integration == *integration)
-        {
+        if !wanted.iter().any(|stream| stream.integration == *integration) {
             *tap.lock() = Tap::default();
         }
     }
     for stream in wanted {
-        let tap = taps
-            .entry(key)
-            .or_default()
-            .entry(stream.integration.clone())
-            .or_insert_with(|| {
-                let tap = Arc::new(Mutex::new(Tap::default()));
-                let listener = Listener {
-                    stream,
-                    key,
-                    tap: Arc::clone(&tap),
-                };
-                runtime(shared).spawn(listener.run());
-                tap
-            });
+        let tap = taps.entry(key).or_default().entry(stream.integration.clone()).or_insert_with(|| {
+            let tap = Arc::new(Mutex::new(Tap::default()));
+            let listener = Listener { stream, key, tap: Arc::clone(&tap) };
+            runtime(shared).spawn(listener.run());
+            tap
+        });
         // It fails only while the engine stops.
         let _ = tap.lock().connect(&shared.engine, channels, Instant::now());
     }
@@ -58,40 +47,24 @@ pub(crate) fn start_or_update(shared: &Arc<Shared>, tape: &RecordedLegs, channel
 /// Sends silence from now on, which keeps a recogniser's session and timeline intact.
 pub(crate) fn mute(shared: &Shared, tape: &RecordedLegs) {
     let taps = shared.streams.taps.lock();
-    for tap in taps
-        .get(&(tape.recording, tape.epoch))
-        .into_iter()
-        .flat_map(BTreeMap::values)
-    {
+    for tap in taps.get(&(tape.recording, tape.epoch)).into_iter().flat_map(BTreeMap::values) {
         *tap.lock() = Tap::default();
     }
 }
 
 fn streams_for(shared: &Arc<Shared>, tape: &RecordedLegs) -> Option<Vec<Stream>> {
-    let id = shared
-        .legs
-        .call_of(*tape.customers.first().or(tape.others.first())?)?;
+    let id = shared.legs.call_of(*tape.customers.first().or(tape.others.first())?)?;
     let state = shared.state.read();
     // Voicemail and IVR answers are recordings of their own.
-    let call = state
-        .calls
-        .get(&id)
-        .filter(|call| call.recording.id == Some(tape.recording) && !call.is_training())?;
-    let streams = state
-        .site(&call.tenant)?
-        .streams_of(call)
-        .map(|(name, spec)| {
-            let mut parameters = call.data.variables.clone();
-            parameters.insert("recording".to_owned(), tape.recording.to_string());
-            parameters.extend(
-                call.attribution()
-                    .queue()
-                    .map(|queue| ("queue".to_owned(), queue.to_string())),
-            );
-            let agent = call.agent.as_ref().or(call.placed_by.as_ref());
-            parameters.extend(agent.map(|agent| ("agent".to_owned(), agent.to_string())));
-            Stream::new(shared, format!("stream:{name}"), spec, call, parameters)
-        });
+    let call = state.calls.get(&id).filter(|call| call.recording.id == Some(tape.recording) && !call.is_training())?;
+    let streams = state.site(&call.tenant)?.streams_of(call).map(|(name, spec)| {
+        let mut parameters = call.data.variables.clone();
+        parameters.insert("recording".to_owned(), tape.recording.to_string());
+        parameters.extend(call.attribution().queue().map(|queue| ("queue".to_owned(), queue.to_string())));
+        let agent = call.agent.as_ref().or(call.placed_by.as_ref());
+        parameters.extend(agent.map(|agent| ("agent".to_owned(), agent.to_string())));
+        Stream::new(shared, format!("stream:{name}"), spec, call, parameters)
+    });
     Some(streams.collect())
 }
 
@@ -124,10 +97,7 @@ impl Listener {
     async fn connect(&self) -> Result<(), Failure> {
         let mut connection = Connection::open(&self.stream, &TRACKS).await?;
         let result = self.transmit(&mut connection).await;
-        connection.close(
-            result.is_err() || self.stream.has_moved(),
-            result.clone().err(),
-        );
+        connection.close(result.is_err() || self.stream.has_moved(), result.clone().err());
         result.inspect(|()| self.stream.clear_alarm())
     }
 
@@ -159,14 +129,7 @@ impl Listener {
 
     /// False once the call has ended or moved, a party has opted out, or the site no longer sends it to this URL.
     fn is_wanted(&self) -> bool {
-        let Stream {
-            shared,
-            call,
-            epoch,
-            tenant,
-            spec,
-            ..
-        } = &self.stream;
+        let Stream { shared, call, epoch, tenant, spec, .. } = &self.stream;
         let state = shared.state.read();
         let Some((call, site)) = state.calls.get(call).zip(state.site(tenant)) else {
             return false;
@@ -175,8 +138,6 @@ impl Listener {
         call.epoch == *epoch
             && call.recording.id == Some(self.key.0)
             && !(call.recording.is_refused || call.recording.is_over)
-            && site
-                .streams_of(call)
-                .any(|(other, now)| Some(other.as_str()) == name && now.url == spec.url)
+            && site.streams_of(call).any(|(other, now)| Some(other.as_str()) == name && now.url == spec.url)
     }
 }

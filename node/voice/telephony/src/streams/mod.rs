@@ -36,10 +36,7 @@ pub(crate) struct Streams {
 }
 
 fn runtime(shared: &Shared) -> &tokio::runtime::Handle {
-    let own = shared
-        .streams
-        .runtime
-        .get_or_init(|| SideRuntime::new("streams").ok());
+    let own = shared.streams.runtime.get_or_init(|| SideRuntime::new("streams").ok());
     own.as_ref().map_or(&shared.runtime, SideRuntime::handle)
 }
 
@@ -82,10 +79,7 @@ impl Stream {
     /// Whether the call continues under another owner.
     fn has_moved(&self) -> bool {
         let state = self.shared.state.read();
-        state
-            .calls
-            .get(&self.call)
-            .is_some_and(|call| call.epoch != self.epoch)
+        state.calls.get(&self.call).is_some_and(|call| call.epoch != self.epoch)
     }
 
     fn raise_alarm(&self, reason: &str) {
@@ -94,9 +88,7 @@ impl Stream {
         let mut alarms = streams.alarms.lock();
         alarms.insert(key.clone(), Instant::now() + limits::STREAM_ALARM);
         let next = "check the server, and its settings in the site file";
-        self.shared
-            .conditions
-            .warning(code::STREAM_FAILED, key, format!("{key}: {reason}"), next);
+        self.shared.conditions.warning(code::STREAM_FAILED, key, format!("{key}: {reason}"), next);
         streams.raised.notify_one();
     }
 
@@ -127,8 +119,7 @@ pub(crate) async fn expire_alarms(shared: Arc<Shared>, wakes: WakeHub) {
     loop {
         let sites = shared.state.read().all_sites();
         shared.streams.alarms.lock().retain(|key, until| {
-            let stays = *until > Instant::now()
-                && sites.iter().any(|site| site.integration_url(key).is_some());
+            let stays = *until > Instant::now() && sites.iter().any(|site| site.integration_url(key).is_some());
             if !stays {
                 shared.conditions.clear(code::STREAM_FAILED, key);
             }

@@ -62,21 +62,13 @@ fn open_bots(shared: &Shared) -> BTreeMap<TenantKey<String>, u32> {
     let state = shared.state.read();
     let rows = state.breakers.values();
     rows.filter_map(|row| match &row.provider {
-        CallProvider::Bot(name) => Some((
-            (row.tenant.clone(), name.clone()),
-            row.open.as_ref()?.probes,
-        )),
+        CallProvider::Bot(name) => Some(((row.tenant.clone(), name.clone()), row.open.as_ref()?.probes)),
         CallProvider::Trunk(_) => None,
     })
     .collect()
 }
 
-async fn keep_probing(
-    shared: Arc<Shared>,
-    bot: TenantKey<String>,
-    trials: u32,
-    mut site: watch::Receiver<u64>,
-) {
+async fn keep_probing(shared: Arc<Shared>, bot: TenantKey<String>, trials: u32, mut site: watch::Receiver<u64>) {
     site.mark_unchanged();
     for probes in 0..u32::MAX {
         let delay = match probes {
@@ -91,9 +83,7 @@ async fn keep_probing(
             continue;
         };
         if let Err((_, reason)) = probe(&stream, needs_audio).await {
-            stream.raise_alarm(&format!(
-                "{reason}; its campaigns wait until a probe succeeds"
-            ));
+            stream.raise_alarm(&format!("{reason}; its campaigns wait until a probe succeeds"));
         } else {
             // If the commit fails, the next probe repeats it.
             let recovered = Command::BotRecovered(bot.0.clone(), bot.1.clone());
@@ -106,9 +96,7 @@ async fn keep_probing(
 fn plan(shared: &Arc<Shared>, (tenant, name): &TenantKey<String>) -> Option<(Stream, bool)> {
     let state = shared.state.read();
     let spec = state.site(tenant)?.bots.get(name)?.clone();
-    let breaker = state
-        .breakers
-        .get(&(tenant.clone(), CallProvider::Bot(name.clone())))?;
+    let breaker = state.breakers.get(&(tenant.clone(), CallProvider::Bot(name.clone())))?;
     let open = breaker.open.as_ref().filter(|open| !open.is_half_open)?;
     let needs_audio = open.needs_audio && spec.first_audio_ms > 0;
     let own = [("probe", "true"), ("from_number", ""), ("to_number", "")];
@@ -131,9 +119,7 @@ async fn probe(stream: &Stream, needs_audio: bool) -> Result<(), Failure> {
     let until = Instant::now() + Duration::from_millis(stream.spec.first_audio_ms.max(QUIET_MS));
     let result = responds(&mut connection, until).await;
     connection.close(false, None);
-    (result? || !needs_audio)
-        .then_some(())
-        .ok_or_else(bot::no_first_audio)
+    (result? || !needs_audio).then_some(()).ok_or_else(bot::no_first_audio)
 }
 
 /// Streams silence until the bot sends audio, data or a handover.

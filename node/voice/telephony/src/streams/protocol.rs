@@ -34,12 +34,9 @@ pub enum Request {
 /// # Errors
 /// What is wrong, without quoting the message, which may contain personal data.
 pub fn parse(message: &[u8]) -> Result<Request, String> {
-    let message: Value =
-        serde_json::from_slice(message).map_err(|why| format!("invalid JSON: {why}"))?;
+    let message: Value = serde_json::from_slice(message).map_err(|why| format!("invalid JSON: {why}"))?;
     let text = |object: &str, key: &str, max: usize| {
-        let text = message[object][key]
-            .as_str()
-            .filter(|text| text.len() <= max);
+        let text = message[object][key].as_str().filter(|text| text.len() <= max);
         text.ok_or_else(|| format!("{object}.{key} must be a string of at most {max} bytes"))
     };
     Ok(match message["event"].as_str() {
@@ -50,9 +47,7 @@ pub fn parse(message: &[u8]) -> Result<Request, String> {
         Some("mark") => Request::Mark(text("mark", "name", TEXT_BYTES)?.to_owned()),
         Some("clear") => Request::Clear,
         Some("data") => {
-            let data = message["data"]
-                .as_object()
-                .ok_or("data must be an object")?;
+            let data = message["data"].as_object().ok_or("data must be an object")?;
             Request::Data(data.clone().into_iter().collect())
         }
         Some("handover") => Request::Handover(text("handover", "to", TEXT_BYTES)?.to_owned()),
@@ -83,12 +78,7 @@ impl Writer {
     pub const CONNECTED: &str = r#"{"event":"connected","protocol":"Call","version":"1.0.0"}"#;
 
     pub fn new(stream: u128, account: String, call: String) -> Self {
-        Self {
-            stream: format!("MZ{stream:032x}"),
-            account,
-            call,
-            sequence: 0,
-        }
+        Self { stream: format!("MZ{stream:032x}"), account, call, sequence: 0 }
     }
 
     /// The second message.
@@ -107,7 +97,10 @@ impl Writer {
     /// The 20 ms frame with this index, from 0.
     pub fn media(&mut self, track: &'static str, index: u64, audio: &[u8]) -> String {
         let (chunk, ms, payload) = (index + 1, index * 20, STANDARD.encode(audio));
-        self.event("media", format_args!(r#"{{"track":"{track}","chunk":"{chunk}","timestamp":"{ms}","payload":"{payload}"}}"#))
+        self.event(
+            "media",
+            format_args!(r#"{{"track":"{track}","chunk":"{chunk}","timestamp":"{ms}","payload":"{payload}"}}"#),
+        )
     }
 
     pub fn dtmf(&mut self, digit: char) -> String {
@@ -133,8 +126,6 @@ impl Writer {
     fn event(&mut self, event: &str, body: impl std::fmt::Display) -> String {
         self.sequence += 1;
         let (sequence, stream) = (self.sequence, &self.stream);
-        format!(
-            r#"{{"event":"{event}","sequenceNumber":"{sequence}","streamSid":"{stream}","{event}":{body}}}"#
-        )
+        format!(r#"{{"event":"{event}","sequenceNumber":"{sequence}","streamSid":"{stream}","{event}":{body}}}"#)
     }
 }

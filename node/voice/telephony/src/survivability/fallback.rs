@@ -56,9 +56,7 @@ impl Shared {
 
     /// Unbinds the fallback addresses once quorum is back and their calls have ended.
     pub(crate) async fn release_fallbacks(&self, endpoint: &Endpoint) {
-        let has_calls = self
-            .survivability()
-            .is_some_and(|survivor| !survivor.pinned_addresses().is_empty());
+        let has_calls = self.survivability().is_some_and(|survivor| !survivor.pinned_addresses().is_empty());
         if has_calls || !self.cluster.lease_valid() {
             return;
         }

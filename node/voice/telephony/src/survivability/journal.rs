@@ -30,9 +30,7 @@ pub(super) async fn run(shared: Arc<Shared>, log: Arc<LocalLog>) {
     let directory = shared.disk.dir().join(DIRECTORY);
     let found = directory.clone();
     // Each CDR, with whether it is final. Those of an earlier process are.
-    let mut entries = spawn_blocking(move || read(&found))
-        .await
-        .unwrap_or_default();
+    let mut entries = spawn_blocking(move || read(&found)).await.unwrap_or_default();
     loop {
         for entry in log.cdrs() {
             let call = entry.0.call;
@@ -74,26 +72,17 @@ async fn commit(shared: &Shared, cdr: &CdrRow) -> bool {
 /// Until the commit, the replicated state knows nothing of the call, and cannot raise its alarm.
 fn raise_alarm(shared: &Shared, cdr: &CdrRow) {
     if cdr.direction == Direction::Out {
-        let what = format!(
-            "extension {} called {} while there was no quorum",
-            cdr.from, cdr.to
-        );
+        let what = format!("extension {} called {} while there was no quorum", cdr.from, cdr.to);
         let next = "send somebody to that phone, and somebody to meet the responders";
-        shared
-            .conditions
-            .critical(code::EMERGENCY_CALL, &cdr.from, what, next);
+        shared.conditions.critical(code::EMERGENCY_CALL, &cdr.from, what, next);
     }
 }
 
 fn read(directory: &Path) -> BTreeMap<CallId, (CdrRow, bool)> {
     let files = std::fs::read_dir(directory).into_iter().flatten().flatten();
-    let complete = files
-        .map(|file| file.path())
-        .filter(|path| path.extension().is_none());
+    let complete = files.map(|file| file.path()).filter(|path| path.extension().is_none());
     let cdrs = complete.filter_map(|path| {
-        let cdr = std::fs::read(&path)
-            .ok()
-            .and_then(|bytes| decode_row::<CdrRow>(&bytes));
+        let cdr = std::fs::read(&path).ok().and_then(|bytes| decode_row::<CdrRow>(&bytes));
         if cdr.is_none() {
             error!(path = %path.display(), "cannot read the journal entry of an emergency call");
         }

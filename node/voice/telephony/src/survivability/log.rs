@@ -14,8 +14,7 @@ use strowger_model::command::codec::encode_command;
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{CallId, CdrId, NodeId};
 use strowger_model::ports::{
-    EntryMeta, Machine, Outcome, Proposal, ProposeFuture, Proposer, RequestId, Row, Rows, RowsRead,
-    Table,
+    EntryMeta, Machine, Outcome, Proposal, ProposeFuture, Proposer, RequestId, Row, Rows, RowsRead, Table,
 };
 use strowger_platform::alarms::wall;
 use strowger_state::SharedState;
@@ -60,9 +59,10 @@ impl RowsRead for LocalRows {
     }
 
     fn scan(&self, table: Table, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
-        let rows = self.seed.iter().filter(|(of, (key, _))| {
-            *of == table && key.starts_with(prefix) && after < Some(key.as_slice())
-        });
+        let rows = self
+            .seed
+            .iter()
+            .filter(|(of, (key, _))| *of == table && key.starts_with(prefix) && after < Some(key.as_slice()));
         rows.take(limit).map(|(_, row)| row.clone()).collect()
     }
 }
@@ -89,14 +89,7 @@ impl LocalLog {
             index: LOCAL_INDEX + rand::random::<u64>() % (LOCAL_INDEX / 2),
             seeded_at: None,
         });
-        Arc::new(Self {
-            state,
-            wakes,
-            changed: Notify::new(),
-            is_seeded: AtomicBool::default(),
-            node,
-            inner,
-        })
+        Arc::new(Self { state, wakes, changed: Notify::new(), is_seeded: AtomicBool::default(), node, inner })
     }
 
     /// Copies the replicated state if it has advanced, unless that would forget a call.
@@ -120,14 +113,11 @@ impl LocalLog {
     pub fn cdrs(&self) -> Vec<(CdrRow, bool)> {
         let inner = self.inner.lock();
         let (state, lost) = (self.state.read(), (Disposition::NodeLost, Cause::NODE_LOST));
-        let live = state.calls.values().map(|call| {
-            (
-                CdrRow::from_call(CdrId(0), call, wall(), call.ending.unwrap_or(lost)),
-                false,
-            )
-        });
-        live.chain(inner.rows.ended.values().map(|cdr| (cdr.clone(), true)))
-            .collect()
+        let live = state
+            .calls
+            .values()
+            .map(|call| (CdrRow::from_call(CdrId(0), call, wall(), call.ending.unwrap_or(lost)), false));
+        live.chain(inner.rows.ended.values().map(|cdr| (cdr.clone(), true))).collect()
     }
 
     /// The CDR of this call is committed.
@@ -140,8 +130,7 @@ impl LocalLog {
         let mut changed = self.wakes.deadline();
         loop {
             let due = self.state.read().next_deadline();
-            let wait =
-                Duration::from_millis(due.map_or(0, |due| due.since(wall())).max(TICK_MS_MIN));
+            let wait = Duration::from_millis(due.map_or(0, |due| due.since(wall())).max(TICK_MS_MIN));
             tokio::select! {
                 _ = changed.changed() => {}
                 () = tokio::time::sleep(wait), if due.is_some() => {
@@ -154,19 +143,9 @@ impl LocalLog {
     fn apply(&self, command: Vec<u8>) -> Outcome {
         let inner = &mut *self.inner.lock();
         inner.index += 1;
-        let meta = EntryMeta {
-            index: inner.index,
-            stamp_ms: self.state.read().meta.clock.stamp_of(wall()),
-        };
-        let request = RequestId {
-            node: self.node.0,
-            incarnation: 1,
-            sequence: inner.index,
-        };
-        let mut replies =
-            inner
-                .machine
-                .apply(&mut inner.rows, meta, &[Proposal { request, command }]);
+        let meta = EntryMeta { index: inner.index, stamp_ms: self.state.read().meta.clock.stamp_of(wall()) };
+        let request = RequestId { node: self.node.0, incarnation: 1, sequence: inner.index };
+        let mut replies = inner.machine.apply(&mut inner.rows, meta, &[Proposal { request, command }]);
         inner.machine.on_published(meta.index);
         self.changed.notify_one();
         replies.pop().map_or(Outcome::NoQuorum, Outcome::Committed)
@@ -178,12 +157,7 @@ impl Proposer for LocalLog {
         Box::pin(async move { self.apply(command) })
     }
 
-    fn retry_proposal(
-        &self,
-        _request: RequestId,
-        command: Vec<u8>,
-        deadline: Duration,
-    ) -> ProposeFuture<'_> {
+    fn retry_proposal(&self, _request: RequestId, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
         // No outcome is ever unknown here, so nothing is proposed twice.
         self.propose(command, deadline)
     }

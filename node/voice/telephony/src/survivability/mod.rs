@@ -39,16 +39,10 @@ pub struct Survivability {
 impl Survivability {
     pub(crate) fn start(main: &Arc<Shared>, local: Arc<Shared>, log: Arc<LocalLog>) -> Self {
         strowger_supervisor::spawn("emergency-timers", &log, LocalLog::tick);
-        strowger_supervisor::spawn(
-            "emergency-journal",
-            &(Arc::clone(main), Arc::clone(&log)),
-            |(main, log)| journal::run(main, log),
-        );
-        Self {
-            local,
-            log,
-            lease_lost_at: Mutex::default(),
-        }
+        strowger_supervisor::spawn("emergency-journal", &(Arc::clone(main), Arc::clone(&log)), |(main, log)| {
+            journal::run(main, log)
+        });
+        Self { local, log, lease_lost_at: Mutex::default() }
     }
 
     pub(crate) fn set_lease_valid(&self, is_valid: bool) {
@@ -58,9 +52,7 @@ impl Survivability {
 
     /// True once the lease has been missing for longer than an election takes.
     pub fn is_outage(&self) -> bool {
-        self.lease_lost_at
-            .lock()
-            .is_some_and(|at| at.elapsed() >= OUTAGE)
+        self.lease_lost_at.lock().is_some_and(|at| at.elapsed() >= OUTAGE)
     }
 
     /// True once the private state was needed. Takes no lock, because the SIP endpoint asks while it sends.
@@ -74,13 +66,7 @@ impl Survivability {
 
     /// The service address of each live call.
     pub fn pinned_addresses(&self) -> Vec<IpAddr> {
-        self.local
-            .state
-            .read()
-            .calls
-            .values()
-            .map(|call| call.address)
-            .collect()
+        self.local.state.read().calls.values().map(|call| call.address).collect()
     }
 }
 
@@ -92,9 +78,7 @@ impl Shared {
 
     /// Telephony on the private state, brought up to date. `None` if there is no emergency route.
     pub(crate) fn local_instance(&self) -> Option<&Arc<Self>> {
-        let survivor = self
-            .survivability()
-            .filter(|_| self.state.read().has_emergency_route())?;
+        let survivor = self.survivability().filter(|_| self.state.read().has_emergency_route())?;
         survivor.log.seed(&self.state);
         Some(&survivor.local)
     }
@@ -112,12 +96,6 @@ impl Shared {
         if !self.is_local {
             return has_lease;
         }
-        !has_lease
-            && self
-                .state
-                .read()
-                .recent_emergency_callers(wall())
-                .next()
-                .is_some()
+        !has_lease && self.state.read().recent_emergency_callers(wall()).next().is_some()
     }
 }

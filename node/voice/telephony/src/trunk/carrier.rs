@@ -31,19 +31,14 @@ pub fn contact_user(shared: &Shared, tenant: &TenantId, trunk: &TrunkName) -> St
 }
 
 /// The caller as the carrier of a trunk is told: the number has the form of those that are called there.
-pub fn trunk_caller_id(
-    shared: &Shared,
-    trunk: &TenantKey<TrunkName>,
-    shown: PresentedCallerId,
-) -> PresentedCallerId {
+pub fn trunk_caller_id(shared: &Shared, trunk: &TenantKey<TrunkName>, shown: PresentedCallerId) -> PresentedCallerId {
     let state = shared.state.read();
     let site = state.site(&trunk.0);
     let spec = site.and_then(|site| Some((site, site.trunks.get(&trunk.1)?)));
     match spec {
-        Some((site, spec)) => PresentedCallerId {
-            number: numbering::format_caller_id(site, spec, &shown.number),
-            ..shown
-        },
+        Some((site, spec)) => {
+            PresentedCallerId { number: numbering::format_caller_id(site, spec, &shown.number), ..shown }
+        }
         None => shown,
     }
 }
@@ -60,21 +55,15 @@ pub fn credentials(shared: &Shared, trunk: &TenantKey<TrunkName>) -> Option<Cred
         let host = || Some(Uri::parse(account.registrar.as_ref()?)?.host);
         let realms = match &account.realm {
             Some(realm) => vec![realm.clone()],
-            None => host()
-                .into_iter()
-                .chain(learnt)
-                .chain(routing::outbound_proxy(spec).map(|proxy| proxy.host))
-                .collect(),
+            None => {
+                host().into_iter().chain(learnt).chain(routing::outbound_proxy(spec).map(|proxy| proxy.host)).collect()
+            }
         };
         (account.login().to_owned(), realms)
     };
     let rows = shared.cluster.rows();
     let password = shared.vault.account_password(&*rows, &trunk.0, &trunk.1)?;
-    Some(Credentials {
-        user,
-        password,
-        realms,
-    })
+    Some(Credentials { user, password, realms })
 }
 
 /// Lets a leg over this trunk answer the challenges of its carrier, and reach its other servers. Legs that we call
@@ -97,11 +86,7 @@ pub fn identify_trunk<'s>(
     remote: SocketAddr,
 ) -> Option<&'s TrunkName> {
     let source = remote.ip();
-    let registered = || {
-        site.trunks
-            .iter()
-            .filter(|(_, trunk)| trunk.registrar().is_some())
-    };
+    let registered = || site.trunks.iter().filter(|(_, trunk)| trunk.registrar().is_some());
     let user = request.uri.user_text().unwrap_or_default();
     let mut lines = registered();
     let line = lines.find(|(name, _)| is_line(shared, site, name, &user));
@@ -110,13 +95,8 @@ pub fn identify_trunk<'s>(
         hosts.any(|host| shared.names.addresses(&host).contains(&source))
     };
     let by_address = || {
-        let named = site
-            .trunks
-            .iter()
-            .filter(|(_, trunk)| is_source(trunk, source));
-        let trunks: Vec<_> = named
-            .chain(registered().filter(|(_, trunk)| of_carrier(trunk)))
-            .collect();
+        let named = site.trunks.iter().filter(|(_, trunk)| is_source(trunk, source));
+        let trunks: Vec<_> = named.chain(registered().filter(|(_, trunk)| of_carrier(trunk))).collect();
         let found = accounts::best_match(site, request, &trunks);
         found.filter(|(_, trunk)| {
             let is_far_end = internal_phones::has_exact_source(trunk, source) || of_carrier(trunk);
@@ -144,12 +124,7 @@ fn is_line(shared: &Shared, site: &Site, trunk: &TrunkName, user: &str) -> bool 
 /// Asterisk does that dials an account, the call is for the number of the account.
 pub fn dialled_number(shared: &Shared, site: &Arc<Site>, request: &Request) -> Option<Subscriber> {
     let is_contact = |trunk: &TrunkName, user: &str| is_line(shared, site, trunk, user);
-    called(
-        &shared.directories.for_site(site),
-        site,
-        request,
-        is_contact,
-    )
+    called(&shared.directories.for_site(site), site, request, is_contact)
 }
 
 /// The same; `is_contact` knows the user that we registered for a trunk.
@@ -209,9 +184,7 @@ pub fn draw(shared: &Shared, trunk: Option<&TenantKey<TrunkName>>, call: CallId)
         spec.is_some_and(|spec| spec.registrar().is_some())
     };
     // The site's own weights are drawn by the number itself.
-    trunk
-        .filter(registers)
-        .map_or(!call.0, |trunk| registration_srv_seed(shared, trunk))
+    trunk.filter(registers).map_or(!call.0, |trunk| registration_srv_seed(shared, trunk))
 }
 
 /// The same for a trunk that registers.
@@ -249,27 +222,14 @@ pub struct InviteRoute {
 impl InviteRoute {
     /// The way of a call for a far end without wishes, which knows us by `address`.
     pub fn new(uri: Uri, flows: Vec<Flow>, route: &[String], address: IpAddr) -> Self {
-        Self {
-            uri,
-            flows,
-            route: route.to_vec(),
-            host: format_host(address),
-            account: None,
-            credentials: None,
-        }
+        Self { uri, flows, route: route.to_vec(), host: format_host(address), account: None, credentials: None }
     }
 
     /// The same as the carrier of a trunk wants it: the number in its form, and if we register
     /// there, the server that knows us, our address as it is registered, the carrier's domain in
     /// the caller's address, and the proxies that the registrar has named. `from` and `draw` select the paths to
     /// an outbound proxy.
-    pub fn via_trunk(
-        mut self,
-        shared: &Shared,
-        trunk: &TenantKey<TrunkName>,
-        from: IpAddr,
-        draw: u64,
-    ) -> Self {
+    pub fn via_trunk(mut self, shared: &Shared, trunk: &TenantKey<TrunkName>, from: IpAddr, draw: u64) -> Self {
         let proxy = routing::outbound_proxy_of(shared, trunk);
         if let Some(proxy) = &proxy {
             self.flows = flows_to(shared, proxy, (from, Some(trunk)), draw);
@@ -301,11 +261,7 @@ impl InviteRoute {
             let Some(registration) = registration.filter(|known| known.is_up) else {
                 return self;
             };
-            (
-                calls_registrar,
-                registration,
-                state.registration_address(trunk),
-            )
+            (calls_registrar, registration, state.registration_address(trunk))
         };
         // The site may send calls elsewhere than to the registrar, and then knows the way.
         let first = registration.route.first().filter(|_| calls_registrar);
@@ -317,12 +273,7 @@ impl InviteRoute {
             }
             self.route.extend_from_slice(&registration.route);
         } else if let Some((first, address)) = first.zip(registered) {
-            let flows = flows_to(
-                shared,
-                &first.uri,
-                (address, Some(trunk)),
-                registration_srv_seed(shared, trunk),
-            );
+            let flows = flows_to(shared, &first.uri, (address, Some(trunk)), registration_srv_seed(shared, trunk));
             if !flows.is_empty() {
                 self.flows = as_secure(std::mem::take(&mut self.flows), flows);
                 self.route.clone_from(&registration.route);
@@ -330,8 +281,7 @@ impl InviteRoute {
         }
         shared.names.prefer(registration.server, &mut self.flows);
         for flow in &mut self.flows {
-            let ours = registered
-                .and_then(|ours| shared.source_address(ours, flow.remote.ip(), Some(trunk)));
+            let ours = registered.and_then(|ours| shared.source_address(ours, flow.remote.ip(), Some(trunk)));
             flow.local.set_ip(ours.unwrap_or(flow.local.ip()));
         }
         self

@@ -106,9 +106,7 @@ impl DnsCache {
     pub fn remotes(&self, uri: &Uri, reached: IpFamilies, draw: u64) -> Vec<ResolvedAddress> {
         let Some(host) = Host::of(uri) else {
             let protocol = protocol_of(uri).unwrap_or(Protocol::Udp);
-            let address = uri
-                .socket_address()
-                .filter(|one| reached.contains(one.ip()));
+            let address = uri.socket_address().filter(|one| reached.contains(one.ip()));
             let remote = address.map(|address| ResolvedAddress { protocol, address });
             return remote.into_iter().collect();
         };
@@ -119,10 +117,7 @@ impl DnsCache {
         let mut remotes = servers.ordered_addresses(draw);
         remotes.retain(|remote| reached.contains(remote.ip()));
         remotes.sort_by_cached_key(|address| self.rests(*address));
-        let remotes = remotes.into_iter().map(|address| ResolvedAddress {
-            protocol: servers.protocol,
-            address,
-        });
+        let remotes = remotes.into_iter().map(|address| ResolvedAddress { protocol: servers.protocol, address });
         remotes.collect()
     }
 
@@ -163,9 +158,7 @@ impl DnsCache {
     pub fn mark_unresponsive(&self, address: SocketAddr) {
         let is_known = {
             let known = self.known.read();
-            let mut all = known
-                .values()
-                .flat_map(|servers| servers.ordered_addresses(0));
+            let mut all = known.values().flat_map(|servers| servers.ordered_addresses(0));
             all.any(|one| one == address)
         };
         if !is_known {
@@ -174,10 +167,7 @@ impl DnsCache {
         let now = Instant::now();
         let mut resting = self.resting.lock();
         resting.retain(|_, rest| rest.until + REST_MAX > now);
-        let rest = resting.entry(address).or_insert(Rest {
-            until: now,
-            failures: 0,
-        });
+        let rest = resting.entry(address).or_insert(Rest { until: now, failures: 0 });
         if rest.until <= now {
             rest.until = now + Backoff::new(REST, REST_MAX).delay(rest.failures);
             rest.failures += 1;
@@ -217,9 +207,7 @@ impl DnsCache {
 pub fn hosts(trunk: &TrunkSpec) -> impl Iterator<Item = Uri> {
     let is_direct = trunk.outbound_proxy.is_none();
     let servers = domains(trunk).filter(move |uri| is_direct || uri.socket_address().is_some());
-    super::routing::outbound_proxy(trunk)
-        .into_iter()
-        .chain(servers)
+    super::routing::outbound_proxy(trunk).into_iter().chain(servers)
 }
 
 /// The destinations and the registrar of a trunk.
@@ -302,11 +290,7 @@ fn named(state: &State) -> BTreeMap<Host, TrunkName> {
     let trunks = sites.flat_map(|row| &row.site.trunks);
     let own = trunks.flat_map(|(name, trunk)| hosts(trunk).map(move |uri| (uri, name)));
     let proxies = state.trunks.values().filter_map(|row| {
-        state
-            .site(&row.tenant)?
-            .trunks
-            .get(&row.name)
-            .filter(|trunk| trunk.outbound_proxy.is_none())?;
+        state.site(&row.tenant)?.trunks.get(&row.name).filter(|trunk| trunk.outbound_proxy.is_none())?;
         let first = row.registration.as_ref()?.route.first()?;
         Some((NameAddr::parse(first)?.uri, &row.name))
     });
@@ -315,11 +299,7 @@ fn named(state: &State) -> BTreeMap<Host, TrunkName> {
     named.collect()
 }
 
-async fn ask(
-    servers: Arc<[SocketAddr]>,
-    host: Host,
-    before: Option<Servers>,
-) -> (Host, Result<DnsAnswer, String>) {
+async fn ask(servers: Arc<[SocketAddr]>, host: Host, before: Option<Servers>) -> (Host, Result<DnsAnswer, String>) {
     // Made anew each time, so that changes of this machine's settings are followed.
     let resolver = task::spawn_blocking(move || resolver::resolver(&servers)).await;
     let resolver = resolver.unwrap_or_else(|why| Err(why.to_string()));
@@ -337,25 +317,15 @@ async fn ask(
 /// Refuses a host that none of our service addresses can call.
 fn callable(found: DnsAnswer, reached: IpFamilies) -> Result<DnsAnswer, String> {
     let addresses = found.servers.ordered_addresses(0);
-    if addresses
-        .iter()
-        .any(|address| reached.contains(address.ip()))
-    {
+    if addresses.iter().any(|address| reached.contains(address.ip())) {
         return Ok(found);
     }
     let family = if reached.four { "IPv6" } else { "IPv4" };
-    Err(format!(
-        "the host has only {family} addresses, but no service address is in that family"
-    ))
+    Err(format!("the host has only {family} addresses, but no service address is in that family"))
 }
 
 /// Takes in the result of a look-up. Without one the last known addresses stay.
-fn note(
-    shared: &Shared,
-    look_ups: &mut BTreeMap<Host, LookUps>,
-    host: &Host,
-    found: Result<DnsAnswer, String>,
-) {
+fn note(shared: &Shared, look_ups: &mut BTreeMap<Host, LookUps>, host: &Host, found: Result<DnsAnswer, String>) {
     let Some(own) = look_ups.get_mut(host) else {
         // The site does not name it any more.
         return;

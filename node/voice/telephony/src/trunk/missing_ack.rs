@@ -83,9 +83,7 @@ impl MissingAckMonitor {
         }
         lately.push(now);
         if are_many(lately, now) {
-            let what = format!(
-                "answered calls on trunk {name} receive no ACK: the INVITEs may be spoofed"
-            );
+            let what = format!("answered calls on trunk {name} receive no ACK: the INVITEs may be spoofed");
             let next = "if the carrier's calls drop after 5 s, check routing and NAT; otherwise filter \
              packets that spoof the carrier's address at the router";
             conditions.warning(code::TRUNK_UNACKNOWLEDGED, name.as_str(), what, next);
@@ -100,9 +98,7 @@ impl MissingAckMonitor {
 
     pub(crate) fn update_alarms(&self, conditions: &NodeAlarms, now: TimeMs) {
         self.lost.lock().retain(|(_, name), lately| {
-            let stays = lately
-                .last()
-                .is_some_and(|at| now.distance(*at) < STANDS_MS);
+            let stays = lately.last().is_some_and(|at| now.distance(*at) < STANDS_MS);
             if !stays {
                 conditions.clear(code::TRUNK_UNACKNOWLEDGED, name.as_str());
             }
@@ -114,36 +110,26 @@ impl MissingAckMonitor {
 /// Whether the ACK has to prove that a caller is there, who has been found to be `from` by an INVITE on this path.
 pub fn required_ack_proof(shared: &Shared, site: &Site, from: &Caller, flow: &Flow) -> AckProof {
     let source = flow.remote.ip();
-    let is_by_address =
-        from.is_authenticated() && FarEnd::for_caller(site, from, source).may_be_spoofed();
+    let is_by_address = from.is_authenticated() && FarEnd::for_caller(site, from, source).may_be_spoofed();
     if flow.protocol != Protocol::Udp || !is_by_address || shared.trusts(source) {
         return AckProof::Unneeded;
     }
     let trunk = from.trunk.clone();
     let trunk = trunk.map(|trunk| (site.tenant.clone(), trunk));
     let doubts = |trunk: &TenantKey<TrunkName>| shared.unacknowledged.doubts(trunk, wall());
-    if trunk.as_ref().is_some_and(doubts) {
-        AckProof::Doubted
-    } else {
-        AckProof::Awaited
-    }
+    if trunk.as_ref().is_some_and(doubts) { AckProof::Doubted } else { AckProof::Awaited }
 }
 
 /// The places for calls over a trunk run short, and another call comes: ends the one that has waited longest for its ACK.
 /// Only one ends, so that the others wait as long as the rate of new calls allows.
 pub(crate) fn evict_oldest(shared: &Shared, trunk: &TenantKey<TrunkName>) {
-    let patience = if shared.unacknowledged.doubts(trunk, wall()) {
-        ROUND_TRIP
-    } else {
-        Duration::from_millis(ACK_LATE_MS)
-    };
+    let patience =
+        if shared.unacknowledged.doubts(trunk, wall()) { ROUND_TRIP } else { Duration::from_millis(ACK_LATE_MS) };
     let next_late = || {
         let mut all = shared.unacknowledged.answers.lock();
         take_oldest(all.get_mut(trunk)?, patience, Instant::now())
     };
-    if let Some(sip) =
-        std::iter::from_fn(next_late).find_map(|leg| shared.legs.unacked_sip_leg(leg))
-    {
+    if let Some(sip) = std::iter::from_fn(next_late).find_map(|leg| shared.legs.unacked_sip_leg(leg)) {
         sip.expire_ack_timeout();
     }
 }
@@ -154,9 +140,7 @@ pub(crate) fn on_answer_ack_timeout(shared: &Shared, leg: LegId) {
     if contact == Some(ReturnRoutability::Answered)
         && let Some(trunk) = shared.trunk_of(leg)
     {
-        shared
-            .unacknowledged
-            .note(&shared.conditions, trunk, wall());
+        shared.unacknowledged.note(&shared.conditions, trunk, wall());
     }
 }
 
@@ -199,11 +183,7 @@ mod tests {
         assert!(!unacknowledged.doubts(&trunk("carrier"), last.plus(WITHIN_MS)));
         let raised = |at: TimeMs| {
             unacknowledged.update_alarms(&conditions, at);
-            conditions
-                .list()
-                .iter()
-                .map(|one| one.key.clone())
-                .collect::<Vec<_>>()
+            conditions.list().iter().map(|one| one.key.clone()).collect::<Vec<_>>()
         };
         assert_eq!(raised(last.plus(STANDS_MS - 1)), ["carrier"]);
         assert!(raised(last.plus(STANDS_MS)).is_empty());

@@ -68,26 +68,9 @@ struct Settings {
 }
 
 /// Maintains a registration; after `unregister`, removes it and returns.
-pub(crate) async fn run(
-    shared: &Arc<Shared>,
-    wakes: &WakeHub,
-    plan: Registration,
-    unregister: CancellationToken,
-) {
-    let server = shared
-        .state
-        .read()
-        .trunks
-        .get(&plan.trunk)
-        .and_then(|row| row.registration.as_ref()?.server);
-    let number = Arc::clone(
-        shared
-            .register_cseqs
-            .0
-            .lock()
-            .entry(plan.trunk.clone())
-            .or_default(),
-    );
+pub(crate) async fn run(shared: &Arc<Shared>, wakes: &WakeHub, plan: Registration, unregister: CancellationToken) {
+    let server = shared.state.read().trunks.get(&plan.trunk).and_then(|row| row.registration.as_ref()?.server);
+    let number = Arc::clone(shared.register_cseqs.0.lock().entry(plan.trunk.clone()).or_default());
     let line = Line {
         shared: Arc::clone(shared),
         registrar: plan.account.registrar.as_deref().and_then(Uri::parse),
@@ -135,18 +118,11 @@ impl Line {
         let hop = proxy.as_ref().or(self.registrar.as_ref());
         let hop = hop.filter(|_| shared.state.read().has_several_networks());
         let origin = (self.plan.address, Some(&self.plan.trunk));
-        let flows = hop
-            .into_iter()
-            .flat_map(|hop| flows_to(shared, hop, origin, 0));
+        let flows = hop.into_iter().flat_map(|hop| flows_to(shared, hop, origin, 0));
         let sources: BTreeSet<IpAddr> = flows.map(|flow| flow.local.ip()).collect();
-        let is_bound = sources
-            .iter()
-            .chain([&self.plan.address])
-            .all(|one| bound.contains(one));
+        let is_bound = sources.iter().chain([&self.plan.address]).all(|one| bound.contains(one));
         (is_bound && (!shared.is_local || shared.can_register())).then(|| Settings {
-            password: shared
-                .vault
-                .account_password(&*shared.cluster.rows(), tenant, trunk),
+            password: shared.vault.account_password(&*shared.cluster.rows(), tenant, trunk),
             protocol: proxy
                 .as_ref()
                 .or(self.registrar.as_ref())
@@ -158,15 +134,9 @@ impl Line {
     }
 
     async fn settings_changed(&self, wakes: &WakeHub, current: &Settings) {
-        let (mut site, mut cluster, mut dns) = (
-            wakes.site(),
-            wakes.cluster(),
-            self.shared.names.changed.subscribe(),
-        );
+        let (mut site, mut cluster, mut dns) = (wakes.site(), wakes.cluster(), self.shared.names.changed.subscribe());
         // A removed account loses its password, but still has to unregister with it.
-        while self.settings().as_ref() == Some(current)
-            || self.plan.is_obsolete(&self.shared.state.read())
-        {
+        while self.settings().as_ref() == Some(current) || self.plan.is_obsolete(&self.shared.state.read()) {
             tokio::select! {
                 _ = site.changed() => {}
                 _ = cluster.changed() => {}
@@ -191,11 +161,7 @@ impl Line {
         let (mut told, mut is_leaving) = (true, false);
         let mut closed = std::future::pending::<()>().boxed();
         while let Some(due) = registrant.due() {
-            let due = if told {
-                due
-            } else {
-                due.min(Instant::now() + RETRY)
-            };
+            let due = if told { due } else { due.min(Instant::now() + RETRY) };
             tokio::select! {
                 () = tokio::time::sleep_until(due.into()) => {}
                 () = &mut closed => {
@@ -264,11 +230,7 @@ impl Line {
             let flows = self.flows(hop).await;
             let host = flows.first().map(|flow| flow.remote.ip());
             let host = host.unwrap_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED));
-            ours.set_ip(
-                flows
-                    .first()
-                    .map_or(self.plan.address, |flow| flow.local.ip()),
-            );
+            ours.set_ip(flows.first().map_or(self.plan.address, |flow| flow.local.ip()));
             let public = settings.public.as_ref();
             ours = public.map_or(ours, |public| public.advertised_address(host, ours));
         }
@@ -295,26 +257,17 @@ impl Line {
             let state = shared.state.read();
             let row = state.trunks.get(&self.plan.trunk);
             let row = row.and_then(|row| row.registration.as_ref());
-            (
-                row.is_some_and(|row| row.is_up),
-                row.is_some_and(|row| row.realm.is_some()),
-            )
+            (row.is_some_and(|row| row.is_up), row.is_some_and(|row| row.realm.is_some()))
         };
         let now = Instant::now();
         let lasts = Duration::from_secs(u64::from(account.expires_s));
         let account = registrant::Account {
             registrar,
             user: account.user.clone(),
-            credentials: Credentials {
-                user: account.login().to_owned(),
-                password,
-                realms,
-            },
+            credentials: Credentials { user: account.login().to_owned(), password, realms },
             learns_realm: account.realm.is_none() && !has_learnt,
             contact,
-            call_id: shared
-                .vault
-                .derive_name(&format!("call {tenant} {name} {}", self.plan.address)),
+            call_id: shared.vault.derive_name(&format!("call {tenant} {name} {}", self.plan.address)),
             expires_s: account.expires_s,
         };
         Registrant::new(account, is_up.then(|| now + lasts), now)
@@ -328,11 +281,7 @@ impl Line {
         let least = seconds.saturating_sub(YEAR_2026) + NUMBERS_PER_EPOCH * u64::from(epoch);
         // CSeq stays below 2^31 (RFC 3261 §8.1.1.5).
         let least = u32::try_from(least % (1 << 31)).unwrap_or(0);
-        let next = self
-            .number
-            .load(Ordering::Relaxed)
-            .saturating_add(1)
-            .max(least);
+        let next = self.number.load(Ordering::Relaxed).saturating_add(1).max(least);
         self.number.store(next, Ordering::Relaxed);
         next
     }
@@ -346,12 +295,7 @@ impl Line {
             let known = {
                 let server = *self.server.lock();
                 let mut last = self.last.lock();
-                let mut known = flows_to(
-                    &self.shared,
-                    registrar,
-                    (self.plan.address, Some(&self.plan.trunk)),
-                    draw,
-                );
+                let mut known = flows_to(&self.shared, registrar, (self.plan.address, Some(&self.plan.trunk)), draw);
                 self.shared.names.prefer(server, &mut known);
                 if !known.is_empty() {
                     *last = known;
@@ -372,16 +316,10 @@ impl Line {
     }
 
     /// Sends a REGISTER to the next address that was not tried. Without a response, says why.
-    async fn exchange(
-        &self,
-        mut request: Request,
-        proxy: Option<&Uri>,
-    ) -> Result<(Response, Flow), String> {
+    async fn exchange(&self, mut request: Request, proxy: Option<&Uri>) -> Result<(Response, Flow), String> {
         let shared = &self.shared;
         if let Some(proxy) = proxy {
-            request
-                .headers
-                .push_front(HeaderName::Route, routing::loose_route(proxy));
+            request.headers.push_front(HeaderName::Route, routing::loose_route(proxy));
         }
         let hop = proxy.unwrap_or(&request.uri);
         let flows = self.flows(hop).await;
@@ -391,11 +329,7 @@ impl Line {
             return Err(format!("cannot resolve {}", hop.host));
         };
         let endpoint = shared.endpoint().ok_or("not started yet")?;
-        let timeout = if flows.len() > 1 {
-            TIMEOUT_WITH_FALLBACK
-        } else {
-            TIMEOUT
-        };
+        let timeout = if flows.len() > 1 { TIMEOUT_WITH_FALLBACK } else { TIMEOUT };
         let response = tokio::time::timeout(timeout, endpoint.request(request, *flow)).await;
         let response = response.ok().and_then(Result::ok);
         let error = response
@@ -411,10 +345,7 @@ impl Line {
         if response.as_ref().is_some_and(Response::is_success) {
             *self.server.lock() = Some(flow.remote);
         }
-        if response
-            .as_ref()
-            .is_none_or(|response| response.status == 503)
-        {
+        if response.as_ref().is_none_or(|response| response.status == 503) {
             self.tried.lock().push(flow.remote);
         }
         response
@@ -432,8 +363,7 @@ impl Line {
         }
         let known = {
             let state = shared.state.read();
-            if state.registration_address(&self.plan.trunk) != Some(self.plan.address)
-                || self.plan.is_obsolete(&state)
+            if state.registration_address(&self.plan.trunk) != Some(self.plan.address) || self.plan.is_obsolete(&state)
             {
                 return true;
             }

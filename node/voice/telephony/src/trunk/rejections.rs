@@ -101,8 +101,7 @@ impl Rejections {
             "calls from {source} are being rejected: an address that matches no trunk is limited \
              to {most} concurrent calls"
         );
-        let next =
-            "if it belongs to a carrier, add it to the trunk's `sources` and apply the site file";
+        let next = "if it belongs to a carrier, add it to the trunk's `sources` and apply the site file";
         conditions.warning(code::CALLER_UNNAMED, "", what, next);
     }
 
@@ -114,9 +113,7 @@ impl Rejections {
         what: String,
     ) {
         let next = match server.1 {
-            Some(_) => {
-                "check the trunk's host, port and `ca_file`, and the carrier's TLS versions and cipher suites"
-            }
+            Some(_) => "check the trunk's host, port and `ca_file`, and the carrier's TLS versions and cipher suites",
             None => "have the peer present a client certificate, or set shows_certificate = false",
         };
         conditions.critical(code::TRUNK_CERTIFICATE, key_of(&server), what, next);
@@ -186,9 +183,9 @@ impl Rejections {
             stays
         });
         let mut trunks = sites().flat_map(BTreeMap::values);
-        let over = noted.stranger.take_if(|(source, at)| {
-            is_old(*at) || trunks.any(|trunk| carrier::is_source(trunk, *source))
-        });
+        let over = noted
+            .stranger
+            .take_if(|(source, at)| is_old(*at) || trunks.any(|trunk| carrier::is_source(trunk, *source)));
         if over.is_some() {
             conditions.clear(code::CALLER_UNNAMED, "");
         }
@@ -224,9 +221,7 @@ fn is_offered_clear(state: &State, (phone, host): &Phone) -> bool {
 /// Tells operators of a phone that has refused our offer of sound in the clear. False if the far end of the leg is
 /// no registered phone.
 pub fn report_srtp_required(shared: &Shared, leg: LegId) -> bool {
-    let found = shared.with_call(leg, |state, call| {
-        Some((phone_at(state, call, leg)?, state.meta.now))
-    });
+    let found = shared.with_call(leg, |state, call| Some((phone_at(state, call, leg)?, state.meta.now)));
     let Some((phone, now)) = found else {
         return false;
     };
@@ -262,15 +257,9 @@ pub fn on_offer(
 /// Notes what a carrier answers to a call of ours, and that a phone takes one after all.
 pub fn on_leg_event(shared: &Shared, leg: LegId, event: &LegEvent) {
     let refusal = match event {
-        LegEvent::Failed { reason, .. } if reason == UNDELIVERED => {
-            Some("the TCP or TLS connection failed".to_owned())
-        }
-        LegEvent::Failed { status, reason, .. } if is_carrier_rejection(*status) => {
-            Some(format!("{status} {reason}"))
-        }
-        LegEvent::Ringing | LegEvent::Progress { status: 180, .. } | LegEvent::Answered { .. } => {
-            None
-        }
+        LegEvent::Failed { reason, .. } if reason == UNDELIVERED => Some("the TCP or TLS connection failed".to_owned()),
+        LegEvent::Failed { status, reason, .. } if is_carrier_rejection(*status) => Some(format!("{status} {reason}")),
+        LegEvent::Ringing | LegEvent::Progress { status: 180, .. } | LegEvent::Answered { .. } => None,
         _ => return,
     };
     let refusals = &shared.refusals;
@@ -282,22 +271,16 @@ pub fn on_leg_event(shared: &Shared, leg: LegId, event: &LegEvent) {
         let state = shared.state.read();
         let call = state.calls.get(&id);
         let trunk = call.and_then(|call| State::trunk_of(call, call.leg(leg)?));
-        let phone = call
-            .filter(|_| has_phone_alarms)
-            .and_then(|call| phone_at(&state, call, leg));
+        let phone = call.filter(|_| has_phone_alarms).and_then(|call| phone_at(&state, call, leg));
         (trunk, phone)
     };
     if let Some(phone) = phone.filter(|_| refusal.is_none()) {
         refusals.phone_takes(&shared.conditions, &phone, Way::To);
     }
     // The breaker judges the rejections of automatic calls, since it can tell a bad number from an outage.
-    if let Some(trunk) = trunk.filter(|_| refusal.is_none() || !responses::is_automatic(shared, id))
-    {
+    if let Some(trunk) = trunk.filter(|_| refusal.is_none() || !responses::is_automatic(shared, id)) {
         let rejected = |response: String| Hint::CallRejected(id, response.trim_end().to_owned());
-        shared.send_hint(
-            ActorId::Trunk(trunk),
-            refusal.map_or(Hint::CallAccepted, rejected),
-        );
+        shared.send_hint(ActorId::Trunk(trunk), refusal.map_or(Hint::CallAccepted, rejected));
     }
 }
 
@@ -369,21 +352,11 @@ mod tests {
     fn alarm_about_calls_ends_when_no_certificate_is_wanted() {
         let (refusals, conditions) = (Rejections::default(), NodeAlarms::default());
         let state = |shows_certificate| {
-            let spec = TrunkSpec {
-                shows_certificate,
-                ..TrunkSpec::default()
-            };
-            state_with(Site {
-                trunks: [("telco".into(), spec)].into(),
-                ..Site::default()
-            })
+            let spec = TrunkSpec { shows_certificate, ..TrunkSpec::default() };
+            state_with(Site { trunks: [("telco".into(), spec)].into(), ..Site::default() })
         };
         let calls = (TrunkName::from("telco"), None);
-        refusals.on_certificate_rejected(
-            &conditions,
-            (calls, TimeMs(0)),
-            "it shows none".to_owned(),
-        );
+        refusals.on_certificate_rejected(&conditions, (calls, TimeMs(0)), "it shows none".to_owned());
         refusals.review(&conditions, &state(true));
         assert_eq!(told(&conditions), ["SW0638 it shows none"]);
         refusals.review(&conditions, &state(false));
@@ -412,15 +385,8 @@ mod tests {
     #[test]
     fn phone_that_calls_with_encrypted_sound_alone_is_told() {
         let state = |secure| {
-            let spec = ExtensionSpec {
-                secure,
-                ..ExtensionSpec::default()
-            };
-            state_with(Site {
-                tenant: "t".into(),
-                extensions: [("1005".into(), spec)].into(),
-                ..Site::default()
-            })
+            let spec = ExtensionSpec { secure, ..ExtensionSpec::default() };
+            state_with(Site { tenant: "t".into(), extensions: [("1005".into(), spec)].into(), ..Site::default() })
         };
         let (refusals, conditions) = (Rejections::default(), NodeAlarms::default());
         let phone: Phone = (("t".into(), "1005".into()), IpAddr::from([192, 0, 2, 1]));

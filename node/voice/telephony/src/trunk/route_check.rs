@@ -75,7 +75,12 @@ pub async fn run(shared: Arc<Shared>) {
                 continue;
             };
             let Route { from, to } = route;
-            shared.conditions.critical(code::NO_ROUTE, route.key(), format!("calls from {to} to {from} cannot be answered: this host has no return route ({why})"), format!("fix the route (`ip route get {to}`); meanwhile, run `strowger node drain {node}`"));
+            shared.conditions.critical(
+                code::NO_ROUTE,
+                route.key(),
+                format!("calls from {to} to {from} cannot be answered: this host has no return route ({why})"),
+                format!("fix the route (`ip route get {to}`); meanwhile, run `strowger node drain {node}`"),
+            );
         }
     }
 }

@@ -19,10 +19,7 @@ pub fn outbound_proxy(trunk: &TrunkSpec) -> Option<Uri> {
     Uri::parse(trunk.outbound_proxy.as_deref()?)
 }
 
-pub(crate) fn outbound_proxy_of(
-    shared: &Shared,
-    (tenant, name): &TenantKey<TrunkName>,
-) -> Option<Uri> {
+pub(crate) fn outbound_proxy_of(shared: &Shared, (tenant, name): &TenantKey<TrunkName>) -> Option<Uri> {
     outbound_proxy(shared.state.read().site(tenant)?.trunks.get(name)?)
 }
 
@@ -39,69 +36,41 @@ pub fn router(shared: &Shared, trunk: Option<&TenantKey<TrunkName>>) -> Option<T
     let (tenant, name) = trunk?.clone();
     let site = Arc::clone(shared.state.read().site(&tenant)?);
     let (dns, ports) = (Arc::clone(&shared.names), shared.ports);
-    Some(Arc::new(move |uri: &Uri, flow: &Flow| {
-        flow_to(site.trunks.get(&name)?, &dns, ports, uri, flow)
-    }))
+    Some(Arc::new(move |uri: &Uri, flow: &Flow| flow_to(site.trunks.get(&name)?, &dns, ports, uri, flow)))
 }
 
-fn flow_to(
-    trunk: &TrunkSpec,
-    dns: &DnsCache,
-    ports: SipPorts,
-    uri: &Uri,
-    current: &Flow,
-) -> Option<Flow> {
+fn flow_to(trunk: &TrunkSpec, dns: &DnsCache, ports: SipPorts, uri: &Uri, current: &Flow) -> Option<Flow> {
     let is_named = |host: &Uri| host.host.eq_ignore_ascii_case(&uri.host);
     let belongs = |ip: IpAddr| {
-        ip == current.remote.ip()
-            || is_source(trunk, ip)
-            || hosts(trunk).any(|host| dns.addresses(&host).contains(&ip))
+        ip == current.remote.ip() || is_source(trunk, ip) || hosts(trunk).any(|host| dns.addresses(&host).contains(&ip))
     };
     let literal = uri.socket_address();
     if trunk.outbound_proxy.is_some() && uri.param("lr").is_none() {
-        let is_own = domains(trunk).any(|host| is_named(&host))
-            || literal.is_some_and(|at| belongs(at.ip()));
+        let is_own = domains(trunk).any(|host| is_named(&host)) || literal.is_some_and(|at| belongs(at.ip()));
         return is_own.then_some(*current);
     }
     let is_ipv4 = current.local.is_ipv4();
     let (protocol, remote) = match literal {
         Some(remote) => (Protocol::Udp, remote),
         None => {
-            let families = IpFamilies {
-                four: is_ipv4,
-                six: !is_ipv4,
-            };
+            let families = IpFamilies { four: is_ipv4, six: !is_ipv4 };
             let remotes = dns.remotes(&hosts(trunk).find(is_named)?, families, 0);
-            let mut same = remotes
-                .iter()
-                .filter(|one| one.address.ip() == current.remote.ip());
+            let mut same = remotes.iter().filter(|one| one.address.ip() == current.remote.ip());
             let exact = same.clone().find(|one| one.address == current.remote);
             let best = exact.or(same.next()).or(remotes.first())?;
-            (
-                best.protocol,
-                SocketAddr::new(best.address.ip(), uri.port.unwrap_or(best.address.port())),
-            )
+            (best.protocol, SocketAddr::new(best.address.ip(), uri.port.unwrap_or(best.address.port())))
         }
     };
     let protocol = protocol_of(uri).unwrap_or(protocol);
     let is_downgrade = current.protocol.is_secure() && !protocol.is_secure();
     // Wide `sources` also cover the private Contact of a peer behind NAT.
     let is_behind_nat = is_private(remote.ip()) && !is_private(current.remote.ip());
-    let is_usable =
-        belongs(remote.ip()) && remote.is_ipv4() == is_ipv4 && !is_downgrade && !is_behind_nat;
-    is_usable.then(|| {
-        Flow::new(
-            protocol,
-            SocketAddr::new(current.local.ip(), ports.port(protocol)),
-            remote,
-        )
-    })
+    let is_usable = belongs(remote.ip()) && remote.is_ipv4() == is_ipv4 && !is_downgrade && !is_behind_nat;
+    is_usable.then(|| Flow::new(protocol, SocketAddr::new(current.local.ip(), ports.port(protocol)), remote))
 }
 
 fn is_private(ip: IpAddr) -> bool {
-    ip.is_loopback()
-        || ip.is_unspecified()
-        || matches!(ip, IpAddr::V4(ip) if ip.is_private() || ip.is_link_local())
+    ip.is_loopback() || ip.is_unspecified() || matches!(ip, IpAddr::V4(ip) if ip.is_private() || ip.is_link_local())
 }
 
 #[cfg(test)]
@@ -111,40 +80,19 @@ mod tests {
     #[test]
     fn next_hop_stays_within_the_trunk_and_on_tls() {
         let sources = ["192.0.2.48/29", "10.0.0.0/8"].map(|net| net.parse().expect("a network"));
-        let trunk = TrunkSpec {
-            sources: sources.into(),
-            ..TrunkSpec::default()
-        };
+        let trunk = TrunkSpec { sources: sources.into(), ..TrunkSpec::default() };
         for (protocol, uri, expected) in [
-            (
-                Protocol::Udp,
-                "sip:192.0.2.51:5070;lr",
-                Some("192.0.2.51:5070"),
-            ),
+            (Protocol::Udp, "sip:192.0.2.51:5070;lr", Some("192.0.2.51:5070")),
             (Protocol::Udp, "sip:198.51.100.1;lr", None),
             (Protocol::Udp, "sip:a@10.0.0.7", None),
             (Protocol::Udp, "sip:a@other.example", None),
             (Protocol::Tls, "sip:a@192.0.2.51", None),
             (Protocol::Tls, "sips:a@192.0.2.51", Some("192.0.2.51:5061")),
         ] {
-            let current = Flow::new(
-                protocol,
-                ([192, 0, 2, 1], 5_060).into(),
-                ([192, 0, 2, 50], 5_060).into(),
-            );
+            let current = Flow::new(protocol, ([192, 0, 2, 1], 5_060).into(), ([192, 0, 2, 50], 5_060).into());
             let target = Uri::parse(uri).expect("a URI");
-            let flow = flow_to(
-                &trunk,
-                &DnsCache::default(),
-                SipPorts::default(),
-                &target,
-                &current,
-            );
-            assert_eq!(
-                flow.map(|flow| flow.remote.to_string()).as_deref(),
-                expected,
-                "{uri}"
-            );
+            let flow = flow_to(&trunk, &DnsCache::default(), SipPorts::default(), &target, &current);
+            assert_eq!(flow.map(|flow| flow.remote.to_string()).as_deref(), expected, "{uri}");
         }
     }
 }

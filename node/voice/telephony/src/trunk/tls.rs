@@ -56,9 +56,7 @@ pub fn server_at(shared: &Shared, remote: SocketAddr) -> Option<TlsServer> {
     let beyond = beyond(shared, &shared.state.read(), remote.ip())?;
     let (roots, known) = trusted(beyond.authorities.as_deref());
     let server = TlsServer::new(&beyond.host, roots, known, shared.shown.clone());
-    server
-        .inspect_err(|why| warn!(trunk = %beyond.trunk, why, "cannot set up TLS to the carrier"))
-        .ok()
+    server.inspect_err(|why| warn!(trunk = %beyond.trunk, why, "cannot set up TLS to the carrier")).ok()
 }
 
 /// The authorities that vouch for the far end of a trunk, and certificates that need nobody who does. `own` are
@@ -99,9 +97,7 @@ pub fn clients_at(shared: &Shared, remote: SocketAddr) -> Vec<TlsClient> {
         let (roots, known) = trusted(own.as_deref());
         let authorities = names_in(&known);
         TlsClient::new(name.clone(), &hosts, roots, known)
-            .inspect_err(
-                |why| warn!(trunk = %name, why, "cannot verify the trunk peer's certificate"),
-            )
+            .inspect_err(|why| warn!(trunk = %name, why, "cannot verify the trunk peer's certificate"))
             .ok()
             .map(|client| client.with_ca_hints(authorities))
     });
@@ -115,9 +111,7 @@ fn client_name(site: &Site, trunk: &TrunkName) -> String {
 
 /// The names (DER) in these certificates: of those whom they are for, and of those who have signed them.
 fn names_in(certificates: &[CertificateDer<'_>]) -> Vec<Vec<u8>> {
-    let read = certificates
-        .iter()
-        .map(|one| X509Certificate::from_der(one));
+    let read = certificates.iter().map(|one| X509Certificate::from_der(one));
     let names = read.flatten().flat_map(|(_, one)| {
         let names = [one.subject(), one.issuer()];
         names.map(|name| name.as_raw().to_vec())
@@ -141,9 +135,7 @@ pub fn is_peer_verified(shared: &Shared, (site, trunk): (&Site, &TrunkName), flo
     let client = (trunk.clone(), None);
     let name = client_name(site, trunk);
     if endpoint.is_some_and(|endpoint| endpoint.is_peer_verified(flow, &name)) {
-        shared
-            .refusals
-            .on_certificate_verified(&shared.conditions, &client);
+        shared.refusals.on_certificate_verified(&shared.conditions, &client);
         return true;
     }
     let host = secure_hosts(spec, None).next();
@@ -178,14 +170,10 @@ pub fn on_tls_handshake(shared: &Shared, remote: SocketAddr, outcome: Result<(),
     let (address, host) = (remote.ip(), &beyond.host);
     let server = (beyond.trunk, Some(address));
     let Err(why) = outcome else {
-        return shared
-            .refusals
-            .on_certificate_verified(&shared.conditions, &server);
+        return shared.refusals.on_certificate_verified(&shared.conditions, &server);
     };
     let (trunk, why) = (&server.0, printable(&why));
-    let what = format!(
-        "outbound calls on trunk {trunk} skip {address}: TLS handshake with {host} failed: {why}"
-    );
+    let what = format!("outbound calls on trunk {trunk} skip {address}: TLS handshake with {host} failed: {why}");
     let now = shared.state.read().meta.now;
     let refusals = &shared.refusals;
     refusals.on_certificate_rejected(&shared.conditions, (server, now), what);
@@ -202,22 +190,13 @@ fn beyond(shared: &Shared, state: &State, address: IpAddr) -> Option<Beyond> {
         let is_there = |host: &Uri| shared.names.addresses(host).contains(&address);
         let proxy = proxy_of(state, &(tenant.clone(), name.clone()));
         let host = host_at(spec, proxy, is_there, address)?;
-        Some(Beyond {
-            trunk: name.clone(),
-            host,
-            authorities: spec.authorities.clone(),
-        })
+        Some(Beyond { trunk: name.clone(), host, authorities: spec.authorities.clone() })
     })
 }
 
 /// The host that is called over TLS at an address: the one that is found there, or the first one of a
 /// trunk whose calls come from there.
-fn host_at(
-    spec: &TrunkSpec,
-    proxy: Option<Uri>,
-    is_there: impl Fn(&Uri) -> bool,
-    address: IpAddr,
-) -> Option<String> {
+fn host_at(spec: &TrunkSpec, proxy: Option<Uri>, is_there: impl Fn(&Uri) -> bool, address: IpAddr) -> Option<String> {
     let secure = || secure_hosts(spec, proxy.clone());
     let found = secure().find(is_there);
     let calls = || carrier::is_source(spec, address);
@@ -233,12 +212,10 @@ pub fn allows_origin(shared: &Shared, origin: &str) -> bool {
     };
     let is_named = {
         let state = shared.state.read();
-        let mut named = state.sites.values().flat_map(|row| {
-            row.site
-                .origins
-                .iter()
-                .chain(row.site.web.as_ref().map(|web| &web.name))
-        });
+        let mut named = state
+            .sites
+            .values()
+            .flat_map(|row| row.site.origins.iter().chain(row.site.web.as_ref().map(|web| &web.name)));
         let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
         let is_node = |address: IpAddr| state.nodes.values().any(|node| node.address == address);
         named.any(|one| one.eq_ignore_ascii_case(host)) || address.is_ok_and(is_node)
@@ -266,10 +243,7 @@ mod tests {
 
     #[test]
     fn phones_whose_server_is_the_first_domain_find_its_name() {
-        let site = |domain: &str| Site {
-            domain: domain.to_owned(),
-            ..Site::default()
-        };
+        let site = |domain: &str| Site { domain: domain.to_owned(), ..Site::default() };
         let mut corrected = site("new.example");
         corrected.inherit_realm(&site("first.example"));
         let mut state = State::default();
@@ -310,18 +284,11 @@ mod tests {
             let proxy = Uri::parse("sip:edge.example;transport=tls;lr");
             host_at(&spec, proxy, is_there, address.into())
         };
-        assert_eq!(
-            host("sbc.example", [192, 0, 2, 1]).as_deref(),
-            Some("sbc.example")
-        );
+        assert_eq!(host("sbc.example", [192, 0, 2, 1]).as_deref(), Some("sbc.example"));
         let edge = host("edge.example", [192, 0, 2, 2]);
         assert_eq!(edge.as_deref(), Some("edge.example"));
         // Its calls come from there, and a connection is to be made anew.
         assert_eq!(host("", [198, 51, 100, 7]).as_deref(), Some("sbc.example"));
-        assert_eq!(
-            host("old.example", [192, 0, 2, 1]),
-            None,
-            "not called over TLS"
-        );
+        assert_eq!(host("old.example", [192, 0, 2, 1]), None, "not called over TLS");
     }
 }

@@ -45,11 +45,7 @@ impl UnknownDids {
             return;
         }
         let version = version(state, &number);
-        let known = lacking.entry(number.clone()).or_insert(Lacking {
-            calls: 0,
-            at: state.meta.now,
-            version,
-        });
+        let known = lacking.entry(number.clone()).or_insert(Lacking { calls: 0, at: state.meta.now, version });
         known.calls = known.calls.saturating_add(1);
         (known.at, known.version) = (state.meta.now, version);
         if known.calls < limits::REFUSALS_TOLD {
@@ -57,9 +53,8 @@ impl UnknownDids {
         }
         let (trunk, dialled) = (&number.0.1, printable(&number.1));
         let what = format!("trunk {trunk} sent a call to unknown DID {dialled}: rejected with 404");
-        let next = format!(
-            "if the DID is yours, add a [[number]] with number = \"{dialled}\" and a target to the site file"
-        );
+        let next =
+            format!("if the DID is yours, add a [[number]] with number = \"{dialled}\" and a target to the site file");
         conditions.warning(code::NUMBER_LACKING, key_of(&number), what, next);
     }
 
@@ -119,10 +114,7 @@ mod tests {
             lost.record_call(&conditions, &state, number);
         }
         let all = told(&conditions).join("\n");
-        assert!(
-            all.starts_with("SW0623 trunk telco sent a call to unknown DID +4930555019"),
-            "{all}"
-        );
+        assert!(all.starts_with("SW0623 trunk telco sent a call to unknown DID +4930555019"), "{all}");
         assert!(all.contains("number = \"+4930555019\""), "{all}");
         lost.update_alarms(&conditions, &state);
         assert_eq!(told(&conditions).len(), 1);

@@ -36,9 +36,7 @@ struct ChallengedSource {
 /// True for a number of the site that people dial from outside.
 fn is_direct(site: &Site, to: &str) -> bool {
     let digits = to.chars().filter(char::is_ascii_digit).count();
-    digits >= DIGITS_MIN
-        && site.numbers.contains_key(to)
-        && !site.extensions.contains_key(&Extension::from(to))
+    digits >= DIGITS_MIN && site.numbers.contains_key(to) && !site.extensions.contains_key(&Extension::from(to))
 }
 
 impl UnknownSources {
@@ -57,11 +55,7 @@ impl UnknownSources {
             }
         }
         let calls = sources.get(&source).map_or(0, |one| one.calls);
-        let asked = ChallengedSource {
-            calls: calls.saturating_add(1),
-            at: now,
-            number: to.to_owned(),
-        };
+        let asked = ChallengedSource { calls: calls.saturating_add(1), at: now, number: to.to_owned() };
         sources.insert(source, asked);
     }
 
@@ -91,8 +85,7 @@ impl UnknownSources {
             "{calls} calls to your DIDs were rejected with 401, most recently to {number} from \
              {source}, which matches no trunk"
         );
-        let next =
-            "if it belongs to a carrier, add it to the trunk's `sources` and apply the site file";
+        let next = "if it belongs to a carrier, add it to the trunk's `sources` and apply the site file";
         conditions.warning(code::CALLER_NO_ACCOUNT, "", what, next);
     }
 }
@@ -170,9 +163,6 @@ mod tests {
         }
         assert_eq!(callers.0.lock().len(), SOURCES_MAX);
         let what = told(&callers, "192.0.2.50", 10).expect("it is not crowded out");
-        assert!(
-            what.starts_with("3 calls ") && what.contains("192.0.2.51"),
-            "{what}"
-        );
+        assert!(what.starts_with("3 calls ") && what.contains("192.0.2.51"), "{what}");
     }
 }

@@ -8,10 +8,7 @@ use super::house::{CALLER_HZ, FIRST_HZ, House, LAST_HZ, ends, hear_each_other, s
 use crate::failover::reinvite::hears;
 
 pub(super) fn flows() -> Vec<Flow> {
-    vec![
-        Flow::new("a colleague is asked by a code", by_code),
-        Flow::new("a colleague is asked by command", by_command),
-    ]
+    vec![Flow::new("a colleague is asked by a code", by_code), Flow::new("a colleague is asked by command", by_command)]
 }
 
 /// After the first question the code takes the caller back, and after the second one the phone hangs
@@ -21,16 +18,12 @@ fn by_code(house: &House) {
     let [call, own] = talk(&caller, &called, house.at(0));
     // Keys that are no code are for the other party.
     call.audio().dial("*15#");
-    eventually(DEADLINE, "the other party gets the keys", || {
-        (own.audio().counts().digits == "*15#").then_some(())
-    });
+    eventually(DEADLINE, "the other party gets the keys", || (own.audio().counts().digits == "*15#").then_some(()));
     for round in 0..2 {
         own.audio().dial("*2");
         hears(&call, MUSIC_HZ, "the caller on hold");
         own.audio().dial("1452#");
-        let asked = third
-            .incoming(round, DEADLINE)
-            .expect("the colleague is called");
+        let asked = third.incoming(round, DEADLINE).expect("the colleague is called");
         asked.answer();
         hear_each_other([(&own, FIRST_HZ), (&asked, LAST_HZ)]);
         hears(&call, MUSIC_HZ, "the caller on hold still");
@@ -48,13 +41,8 @@ fn by_code(house: &House) {
     assert_eq!(call.audio().counts().digits, "");
     let record = house.record("1450", "1451");
     let question = ["hold 1451 1450", "ring 1452 1451", "consult 1451 1452"];
-    let parts = [
-        &["ring 1451 1450", "talk 1450 1451"][..],
-        &question,
-        &["talk 1450 1451"],
-        &question,
-        &["talk 1450 1452"],
-    ];
+    let parts =
+        [&["ring 1451 1450", "talk 1450 1451"][..], &question, &["talk 1450 1451"], &question, &["talk 1450 1452"]];
     assert_eq!(story(&record), parts.concat(), "{record:#}");
     let transfers = record["transfers"].as_array().into_iter().flatten();
     let told: Vec<_> = transfers.map(|one| &one["status"]).collect();
@@ -68,9 +56,7 @@ fn by_command(house: &House) {
     let id = house.call_of("1453");
     for (round, ends_with) in ["reconnect", "complete"].into_iter().enumerate() {
         house.command(&["call", "transfer", &id, "1455", "--consult"]);
-        let asked = third
-            .incoming(round, DEADLINE)
-            .expect("the colleague is called");
+        let asked = third.incoming(round, DEADLINE).expect("the colleague is called");
         hears(&call, MUSIC_HZ, "the caller on hold");
         asked.answer();
         hear_each_other([(&own, FIRST_HZ), (&asked, LAST_HZ)]);

@@ -103,8 +103,7 @@ fn busy_and_given_up(house: &House) {
     called.set_policy(Policy::Ring);
     let call = caller.call(house.at(0), "1466");
     let rings = called.incoming(1, DEADLINE).expect("it rings there");
-    call.wait(DEADLINE, |view| view.phase == Phase::Ringing)
-        .expect("the caller hears it ring");
+    call.wait(DEADLINE, |view| view.phase == Phase::Ringing).expect("the caller hears it ring");
     call.hang_up();
     let given_up = call.ended(DEADLINE).expect("that call is over");
     assert_eq!(given_up.status, Some(487));
@@ -117,8 +116,7 @@ fn answer_crosses_cancel(house: &House) {
     let called = house.phone("1447", FIRST_HZ);
     called.set_policy(Policy::Cross);
     let call = caller.call(house.at(4), "1447");
-    call.wait(DEADLINE, |view| view.phase == Phase::Ringing)
-        .expect("the caller hears it ring");
+    call.wait(DEADLINE, |view| view.phase == Phase::Ringing).expect("the caller hears it ring");
     let rings = called.incoming(0, DEADLINE).expect("it rings there");
     call.hang_up();
     let given_up = call.ended(DEADLINE).expect("that call is over");

@@ -62,11 +62,7 @@ impl House {
     /// Registered phones of a caller, of the party called, and of a third one.
     pub fn three(&self, extensions: [&str; 3]) -> [Phone; 3] {
         let [caller, called, third] = extensions;
-        [
-            self.phone(caller, CALLER_HZ),
-            self.phone(called, FIRST_HZ),
-            self.phone(third, LAST_HZ),
-        ]
+        [self.phone(caller, CALLER_HZ), self.phone(called, FIRST_HZ), self.phone(third, LAST_HZ)]
     }
 
     /// The phone of an extension that is told what colleagues do.
@@ -165,14 +161,9 @@ impl House {
     /// Checks that no call is left, that none has two records, and that no node had a panic.
     pub fn is_in_order(&self) {
         let api = self.cluster.api(1);
-        eventually(DEADLINE, "no call is left", || {
-            api.list("/v1/calls")?.is_empty().then_some(())
-        });
+        eventually(DEADLINE, "no call is left", || api.list("/v1/calls")?.is_empty().then_some(()));
         let records = api.cdrs().expect("a node answers");
-        let mut calls: Vec<&str> = records
-            .iter()
-            .filter_map(|row| row["call"].as_str())
-            .collect();
+        let mut calls: Vec<&str> = records.iter().filter_map(|row| row["call"].as_str()).collect();
         let all = calls.len();
         calls.sort_unstable();
         calls.dedup();

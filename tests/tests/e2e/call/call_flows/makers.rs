@@ -170,24 +170,13 @@ impl Exchange {
             false => Baresip::start(&account),
         };
         let linphone = softphones.linphone(&line);
-        let pjsip = softphones.pjsip(&Line {
-            address: address(83),
-            user: PJSIP,
-            password: &secrets[2],
-            tone_hz: 880,
-            ..line
-        });
+        let pjsip =
+            softphones.pjsip(&Line { address: address(83), user: PJSIP, password: &secrets[2], tone_hz: 880, ..line });
         eventually(DEADLINE, "all three are registered", || {
             let rows = self.cluster.any_api().list("/v1/registrations")?;
             (rows.len() == 3).then_some(())
         });
-        let desk = |extension, hz, phone| Desk {
-            extension,
-            server: server.ip(),
-            hz,
-            phone,
-            is_secure,
-        };
+        let desk = |extension, hz, phone| Desk { extension, server: server.ip(), hz, phone, is_secure };
         [
             desk(BARESIP, 440, Maker::Baresip(baresip)),
             desk(LINPHONE, 620, Maker::Other(linphone)),
@@ -223,8 +212,7 @@ impl Exchange {
         let told: Vec<String> = told.collect();
         assert_eq!(told, stories, "{new:#?}");
         told.iter().for_each(|line| println!("  record: {line}"));
-        self.seen
-            .extend(new.iter().map(|row| row["call"].to_string()));
+        self.seen.extend(new.iter().map(|row| row["call"].to_string()));
     }
 }
 
@@ -247,9 +235,7 @@ fn asks_first(exchange: &mut Exchange, caller: &mut Desk, called: &mut Desk, thi
     talk(caller, called);
     let before = caller.tenths_of(MUSIC_HZ);
     called.asking().hold();
-    eventually(DEADLINE, "the caller hears music", || {
-        (caller.tenths_of(MUSIC_HZ) >= before + 5).then_some(())
-    });
+    eventually(DEADLINE, "the caller hears music", || (caller.tenths_of(MUSIC_HZ) >= before + 5).then_some(()));
     talk(called, third);
     called.asking().connect();
     hear_each_other(caller, third);
@@ -262,12 +248,7 @@ fn asks_first(exchange: &mut Exchange, caller: &mut Desk, called: &mut Desk, thi
 
 /// SIPp talks with one phone, calls another, and connects the two while it still rings there. The
 /// second phone then rings on for the first one.
-fn connects_too_early(
-    exchange: &mut Exchange,
-    first: &mut Desk,
-    second: &mut Desk,
-    idle: &mut Desk,
-) {
+fn connects_too_early(exchange: &mut Exchange, first: &mut Desk, second: &mut Desk, idle: &mut Desk) {
     let (a, b) = (first.extension, second.extension);
     println!("{SIPP} connects {a} with {b}, where it still rings:");
     let secret = exchange.cluster.password(SIPP);
@@ -282,10 +263,7 @@ fn connects_too_early(
     first.answer();
     eventually(DEADLINE, "it rings for the first phone", || {
         let calls = exchange.cluster.any_api().list("/v1/calls")?;
-        calls
-            .iter()
-            .any(|call| call["state"] == "transferring")
-            .then_some(())
+        calls.iter().any(|call| call["state"] == "transferring").then_some(())
     });
     second.answer();
     hear_each_other(first, second);
@@ -306,10 +284,7 @@ fn phones_of_three_makers_pass_calls_on() {
     let Some(softphones) = Softphones::install() else {
         return;
     };
-    let mut exchange = Exchange {
-        cluster: Cluster::start("office.toml"),
-        seen: BTreeSet::new(),
-    };
+    let mut exchange = Exchange { cluster: Cluster::start("office.toml"), seen: BTreeSet::new() };
     let [baresip, linphone, pjsip] = &mut exchange.desks(&softphones, false);
     println!("{BARESIP} is baresip, {LINPHONE} linphone, {PJSIP} a phone on PJSIP, {SIPP} SIPp.");
     passes_on(&mut exchange, linphone, baresip, pjsip);
@@ -356,9 +331,7 @@ fn encrypted_phones_of_three_makers_talk_while_a_node_dies() {
         seen: BTreeSet::new(),
     };
     let [baresip, linphone, pjsip] = &mut exchange.desks(&softphones, true);
-    println!(
-        "{BARESIP} is baresip, {LINPHONE} linphone, {PJSIP} a phone on PJSIP: over TLS, with SRTP"
-    );
+    println!("{BARESIP} is baresip, {LINPHONE} linphone, {PJSIP} a phone on PJSIP: over TLS, with SRTP");
     talk_in_secret(&exchange, baresip, linphone);
     baresip.hang_up();
     linphone.is_let_go();

@@ -96,20 +96,14 @@ fn back_to_the_queue(house: &House) {
     let customer = outsider("5551448");
     let call = customer.call(house.at(1), "4190");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    let own = agent
-        .incoming(0, DEADLINE)
-        .expect("the customer is offered");
+    let own = agent.incoming(0, DEADLINE).expect("the customer is offered");
     own.answer();
     hear_each_other([(&call, CALLER_HZ), (&own, FIRST_HZ)]);
     assert_eq!(own.refer("1459"), Some(202));
     own.hang_up();
-    let back = agent
-        .incoming(1, DEADLINE)
-        .expect("the agent's phone rings");
+    let back = agent.incoming(1, DEADLINE).expect("the agent's phone rings");
     back.hang_up();
-    let offer = agent
-        .incoming(2, DEADLINE)
-        .expect("the queue offers the customer");
+    let offer = agent.incoming(2, DEADLINE).expect("the queue offers the customer");
     offer.answer();
     hear_each_other([(&call, CALLER_HZ), (&offer, FIRST_HZ)]);
     ends(&offer, &call);
@@ -121,14 +115,10 @@ fn back_from_party_asked(house: &House) {
     let [call, own] = talk(&caller, &called, house.at(3));
     assert_eq!(own.hold(), Some(200));
     let consult = called.call(house.at(3), "1409");
-    consult
-        .wait(DEADLINE, |view| view.phase == Phase::Ringing)
-        .expect("it rings");
+    consult.wait(DEADLINE, |view| view.phase == Phase::Ringing).expect("it rings");
     assert_eq!(own.refer_to(&consult), Some(202));
     consult.ended(DEADLINE).expect("the other call is over");
-    let rings = third
-        .incoming(0, DEADLINE)
-        .expect("it rings on for the caller");
+    let rings = third.incoming(0, DEADLINE).expect("it rings on for the caller");
     rings.hang_up();
     assert_eq!(outcome(&own, 0), 486);
     assert_eq!(own.resume(), Some(200));

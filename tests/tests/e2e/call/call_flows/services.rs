@@ -38,12 +38,7 @@ fn consultation_hold(house: &House) {
     assert_eq!(own.resume(), Some(200));
     hear_each_other([(&call, CALLER_HZ), (&own, FIRST_HZ)]);
     ends(&call, &own);
-    let parts = [
-        "ring 1421 1420",
-        "talk 1420 1421",
-        "hold 1421 1420",
-        "talk 1420 1421",
-    ];
+    let parts = ["ring 1421 1420", "talk 1420 1421", "hold 1421 1420", "talk 1420 1421"];
     assert_eq!(story(&house.record("1420", "1421")), parts);
 }
 
@@ -67,9 +62,7 @@ fn call_waiting(house: &House) {
     let [caller, called, other] = house.three(["1426", "1427", "1428"]);
     let [call, own] = talk(&caller, &called, house.at(2));
     let second = other.call(house.at(3), "1427");
-    let rings = called
-        .incoming(1, DEADLINE)
-        .expect("it rings beside the talk");
+    let rings = called.incoming(1, DEADLINE).expect("it rings beside the talk");
     assert_eq!(own.hold(), Some(200));
     rings.answer();
     assert!(second.answered(DEADLINE), "{:?}", second.view());
@@ -161,9 +154,7 @@ fn picked_up(house: &House) {
     });
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     hear_each_other([(&call, CALLER_HZ), (&taken, LAST_HZ)]);
-    rings
-        .ended(DEADLINE)
-        .expect("the first phone stops ringing");
+    rings.ended(DEADLINE).expect("the first phone stops ringing");
     ends(&taken, &call);
 }
 
@@ -177,8 +168,7 @@ fn called_again(house: &House) {
     assert_eq!(busy.and_then(|view| view.status), Some(486));
     let mut lamp = house.lamp("1476");
     assert_eq!(lamp.subscribe("1477", "dialog", 600).status(), Some(200));
-    lamp.shows(Light::Talks, DEADLINE)
-        .expect("it is told of the talk");
+    lamp.shows(Light::Talks, DEADLINE).expect("it is told of the talk");
     ends(&call, &own);
     lamp.shows(Light::Free, DEADLINE).expect("and of its end");
     assert_eq!(lamp.renew(0).status(), Some(200));
@@ -209,10 +199,8 @@ fn outgoing_screening(house: &House) {
     assert_eq!(refused.status, Some(403), "{refused:?}");
     let [call, other] = talk(&barred, &colleague, house.at(5));
     assert_eq!(call.refer("95552002"), Some(202));
-    call.wait(DEADLINE, |view| {
-        view.reports.values().next_back() == Some(&403)
-    })
-    .expect("the phone is told that it may not");
+    call.wait(DEADLINE, |view| view.reports.values().next_back() == Some(&403))
+        .expect("the phone is told that it may not");
     hear_each_other([(&call, CALLER_HZ), (&other, FIRST_HZ)]);
     ends(&other, &call);
 }

@@ -8,9 +8,7 @@ use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::Flow;
-use super::house::{
-    CALLER_HZ, FIRST_HZ, House, LAST_HZ, ends, hear_each_other, outsider, story, talk,
-};
+use super::house::{CALLER_HZ, FIRST_HZ, House, LAST_HZ, ends, hear_each_other, outsider, story, talk};
 use crate::failover::reinvite::{answers, hears};
 use crate::media::mixes::{all_hear, hears_only, never_heard};
 
@@ -37,9 +35,7 @@ fn by_code(house: &House) {
     let [call, own] = talk(&caller, &called, house.at(0));
     own.audio().dial("*2");
     own.audio().dial("1502#");
-    let asked = third
-        .incoming(0, DEADLINE)
-        .expect("the colleague is called");
+    let asked = third.incoming(0, DEADLINE).expect("the colleague is called");
     asked.answer();
     hear_each_other([(&own, FIRST_HZ), (&asked, LAST_HZ)]);
     own.audio().dial("*3");
@@ -73,9 +69,7 @@ fn by_command(house: &House) {
     let [call, own] = talk(&caller, &called, house.at(1));
     let id = house.call_of("1503");
     house.command(&["call", "transfer", &id, "1505", "--consult"]);
-    let asked = third
-        .incoming(0, DEADLINE)
-        .expect("the colleague is called");
+    let asked = third.incoming(0, DEADLINE).expect("the colleague is called");
     asked.answer();
     hear_each_other([(&own, FIRST_HZ), (&asked, LAST_HZ)]);
     house.command(&["call", "join", &id]);
@@ -126,11 +120,7 @@ fn in_a_room(house: &House) {
     let first = enters(&one, 0);
     hears(&first, MUSIC_HZ, "the first one waits");
     let others = [enters(&two, 2), enters(&three, 4)];
-    let tones = [
-        (&first, CALLER_HZ),
-        (&others[0], FIRST_HZ),
-        (&others[1], LAST_HZ),
-    ];
+    let tones = [(&first, CALLER_HZ), (&others[0], FIRST_HZ), (&others[1], LAST_HZ)];
     all_hear(&tones);
     others[0].hang_up();
     hear_each_other([(&first, CALLER_HZ), (&others[1], LAST_HZ)]);
@@ -177,9 +167,7 @@ fn listens(house: &House) {
     let [call, own] = talk(&caller, &called, house.at(2));
     let id = house.call_of("1513");
     house.command(&["call", "listen", &id, "--at", "1515"]);
-    let ear = supervisor
-        .incoming(0, DEADLINE)
-        .expect("that phone is called");
+    let ear = supervisor.incoming(0, DEADLINE).expect("that phone is called");
     hears_only(&ear, &[CALLER_HZ, FIRST_HZ], &[LAST_HZ]);
     hears_only(&call, &[FIRST_HZ], &[CALLER_HZ, LAST_HZ]);
     hears_only(&own, &[CALLER_HZ], &[FIRST_HZ, LAST_HZ]);

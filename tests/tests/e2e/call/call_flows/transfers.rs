@@ -13,9 +13,7 @@ use strowger_tests::phone::{Call, Phase, Phone, View};
 use strowger_tests::poll::DEADLINE;
 
 use super::Flow;
-use super::house::{
-    CALLER_HZ, FIRST_HZ, House, LAST_HZ, ends, hear_each_other, outsider, story, talk,
-};
+use super::house::{CALLER_HZ, FIRST_HZ, House, LAST_HZ, ends, hear_each_other, outsider, story, talk};
 use super::site::{AGENT, CASES, COLLEAGUE, GROUP, NEIGHBOUR, OTHER_QUEUE, PLACE, QUEUE};
 use crate::failover::reinvite::{answers, hears};
 
@@ -73,12 +71,7 @@ pub(super) fn flows() -> Vec<Flow> {
     for how in [How::Blind, How::Rings, How::Asked] {
         for to in [To::Colleague, To::Queue, To::Outside, To::Place] {
             for customer_ends in [true, false] {
-                cases.push(Case {
-                    number: cases.len(),
-                    how,
-                    to,
-                    customer_ends,
-                });
+                cases.push(Case { number: cases.len(), how, to, customer_ends });
             }
         }
     }
@@ -102,11 +95,7 @@ impl Case {
             How::Rings => "while it rings",
             How::Asked => "after a word",
         };
-        let ends = if self.customer_ends {
-            "the customer"
-        } else {
-            "the other"
-        };
+        let ends = if self.customer_ends { "the customer" } else { "the other" };
         format!("passed on to {to} {how}, {ends} ends")
     }
 
@@ -165,10 +154,8 @@ impl Case {
         let (agreed_at, third) = self.pass_on(house, &phones, [&call, &own], parked);
         hear_each_other([(&call, CALLER_HZ), (&third, LAST_HZ)]);
         if self.customer_ends {
-            own.wait(DEADLINE, |view| {
-                view.reports.values().next_back() == Some(&200)
-            })
-            .expect("the agent's phone is told that it went well");
+            own.wait(DEADLINE, |view| view.reports.values().next_back() == Some(&200))
+                .expect("the agent's phone is told that it went well");
         }
         let left = own.ended(DEADLINE).expect("the agent's phone is let go");
         if self.customer_ends {
@@ -202,10 +189,7 @@ impl Case {
                 rings.unwrap_or_else(|| {
                     let calls = phones.agent.calls();
                     let views: Vec<View> = calls.iter().map(Call::view).collect();
-                    panic!(
-                        "{} rings {after} times; the agent: {views:?}",
-                        self.dialled()
-                    )
+                    panic!("{} rings {after} times; the agent: {views:?}", self.dialled())
                 })
             }
         }
@@ -213,13 +197,7 @@ impl Case {
 
     /// The agent passes the customer on. Returns when the exchange agreed, and the end of the third
     /// party.
-    fn pass_on(
-        self,
-        house: &House,
-        phones: &Phones,
-        [call, own]: [&Call; 2],
-        parked: Option<Call>,
-    ) -> (Instant, Call) {
+    fn pass_on(self, house: &House, phones: &Phones, [call, own]: [&Call; 2], parked: Option<Call>) -> (Instant, Call) {
         let agreed = |status: Option<u16>| {
             assert_eq!(status, Some(202), "{:?}", own.view());
             let at = Instant::now();
@@ -252,21 +230,15 @@ impl Case {
         let consult = phones.agent.call(house.at(place), &to);
         let (at, third) = if self.how == How::Rings {
             let first = self.rings(house, phones, 0);
-            consult
-                .wait(DEADLINE, |view| view.phase != Phase::Calling)
-                .expect("the agent hears it ring");
+            consult.wait(DEADLINE, |view| view.phase != Phase::Calling).expect("the agent hears it ring");
             let at = agreed(own.refer_to(&consult));
             if self.to != To::Queue && house.is_one_node(self.number, place) {
-                consult
-                    .ended(DEADLINE)
-                    .expect("the agent's other call is over");
+                consult.ended(DEADLINE).expect("the agent's other call is over");
                 assert_eq!(first.view().phase, Phase::Ringing, "it rings on");
                 first.answer();
                 (at, first)
             } else {
-                first
-                    .ended(DEADLINE)
-                    .expect("it rings for the agent no more");
+                first.ended(DEADLINE).expect("it rings for the agent no more");
                 (at, answered(1))
             }
         } else {
@@ -275,9 +247,7 @@ impl Case {
             hear_each_other([(&consult, FIRST_HZ), (&third, LAST_HZ)]);
             (agreed(own.refer_to(&consult)), third)
         };
-        consult
-            .ended(DEADLINE)
-            .expect("the agent's other call is over");
+        consult.ended(DEADLINE).expect("the agent's other call is over");
         for rang in phones.neighbour.iter().flat_map(Phone::calls) {
             rang.ended(DEADLINE).expect("the group stops ringing");
         }
@@ -374,11 +344,7 @@ impl Case {
             }
         };
         let parts = last["segments"].as_array().expect("a call has parts");
-        let ended_by = if self.customer_ends {
-            self.own(CUSTOMER)
-        } else {
-            self.receiver()
-        };
+        let ended_by = if self.customer_ends { self.own(CUSTOMER) } else { self.receiver() };
         let last = parts.last().expect("the customer talked");
         assert_eq!(last["ended_by"], ended_by, "{last:#}");
 

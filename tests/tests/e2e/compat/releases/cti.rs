@@ -12,11 +12,7 @@ pub const AMI_PORT: u16 = 5038;
 pub const CSTA_PORT: u16 = 4721;
 const CSTA_NAMESPACE: &str = "http://www.ecma-international.org/standards/ecma-323/csta/ed3";
 /// The ECMA-354 services, which are not in the manual's table.
-const CSTA_SESSION: [&str; 3] = [
-    "StartApplicationSession",
-    "ResetApplicationSessionTimer",
-    "StopApplicationSession",
-];
+const CSTA_SESSION: [&str; 3] = ["StartApplicationSession", "ResetApplicationSessionTimer", "StopApplicationSession"];
 
 #[derive(Clone, Copy)]
 pub enum Protocol {
@@ -63,9 +59,7 @@ impl Protocol {
 }
 
 fn connect(port: u16) -> TcpStream {
-    let stream = eventually(DEADLINE, "the CTI port is open", || {
-        TcpStream::connect((SERVER.ip(), port)).ok()
-    });
+    let stream = eventually(DEADLINE, "the CTI port is open", || TcpStream::connect((SERVER.ip(), port)).ok());
     stream.set_read_timeout(Some(DEADLINE)).expect("a socket");
     stream
 }
@@ -78,9 +72,7 @@ fn ami_session(token: &str, action: &str) -> String {
     );
     stream.write_all(requests.as_bytes()).expect("connected");
     let mut responses = String::new();
-    stream
-        .read_to_string(&mut responses)
-        .expect("Logoff closes the connection");
+    stream.read_to_string(&mut responses).expect("Logoff closes the connection");
     assert!(responses.contains("ActionID: probe"), "{responses}");
     responses
 }

@@ -30,16 +30,8 @@ const CORRECTIONS: [(&str, &str, &str); 4] = [
     // A CDR shows the dialled number without its outside-line prefix.
     ("postcard", r#""to": "962340001""#, r#""to": "62340001""#),
     // `sl_words` is prose for people.
-    (
-        "postcard",
-        "without those who gave up",
-        "except those abandoned",
-    ),
-    (
-        "level-1",
-        "without those who gave up",
-        "except those abandoned",
-    ),
+    ("postcard", "without those who gave up", "except those abandoned"),
+    ("level-1", "without those who gave up", "except those abandoned"),
     // The list of recordings fills in this optional field. The recorded WAV file has 9,600 samples.
     ("level-1", r#""length_ms": null"#, r#""length_ms": 1200"#),
 ];
@@ -65,11 +57,7 @@ impl Fixture {
 
     pub fn unpack(format: &str) -> Self {
         let fixture = Self::empty(format);
-        std::fs::copy(
-            fixture.committed("stored.tar.gz"),
-            fixture.path("stored.tar.gz"),
-        )
-        .expect("a fixture");
+        std::fs::copy(fixture.committed("stored.tar.gz"), fixture.path("stored.tar.gz")).expect("a fixture");
         fixture.run("tar", "-xf stored.tar.gz");
         fixture
     }
@@ -87,8 +75,7 @@ impl Fixture {
         let offset_s = time.as_second() - Timestamp::now().as_second();
         self.clock = Clock::real(self.folder.path()).environment().into();
         // `Clock` itself only moves ahead.
-        self.clock
-            .push(("CLOCK_AHEAD_S".to_owned(), offset_s.to_string()));
+        self.clock.push(("CLOCK_AHEAD_S".to_owned(), offset_s.to_string()));
     }
 
     /// Starts node 1 in `home`, with its CTI listeners.
@@ -153,30 +140,21 @@ impl Fixture {
 
     /// Runs the CLI against node 1, whose node file is in `home`.
     pub fn cli(&self, home: &str, arguments: &str) -> String {
-        self.run(
-            "strowger",
-            &format!("--token-file {home}/data/admin.token {arguments}"),
-        )
+        self.run("strowger", &format!("--token-file {home}/data/admin.token {arguments}"))
     }
 
     /// Joins and starts another node.
     pub fn join(&self, home: &str, number: u64) -> Daemon {
         let file = self.node_file(&format!("n{number}"), number);
         let token = self.cli(home, "node invite");
-        self.run(
-            "strowgerd",
-            &format!("join --config n{number}/node.toml --token {token}"),
-        );
+        self.run("strowgerd", &format!("join --config n{number}/node.toml --token {token}"));
         Daemon::run(&file, number)
     }
 
     /// Restores a backup into `restored`. Returns the node file.
     pub fn restore(&self, backup: &str) -> PathBuf {
         let file = self.node_file("restored", 1);
-        self.run(
-            "strowgerd",
-            &format!("restore --config restored/node.toml --from {backup} --key backup.key"),
-        );
+        self.run("strowgerd", &format!("restore --config restored/node.toml --from {backup} --key backup.key"));
         file
     }
 
@@ -186,10 +164,7 @@ impl Fixture {
         let resumed = api.post("/v1/restore-holds/all/resume", &Value::Null);
         assert_eq!(resumed.expect("a response").status, 200);
         let mut recorded = self.read_committed("responses.json");
-        for (_, old, new) in CORRECTIONS
-            .iter()
-            .filter(|(format, ..)| *format == self.format)
-        {
+        for (_, old, new) in CORRECTIONS.iter().filter(|(format, ..)| *format == self.format) {
             recorded = recorded.replace(old, new);
         }
         let recorded: Map<String, Value> = serde_json::from_str(&recorded).expect("JSON");
@@ -235,12 +210,7 @@ impl Fixture {
 
 /// A phone that has registered with its stored password.
 pub fn registered(extension: &str) -> Phone {
-    let phone = Phone::new(
-        [127, 0, 0, 80].into(),
-        extension,
-        &format!("fixture-secret-{extension}"),
-        700,
-    );
+    let phone = Phone::new([127, 0, 0, 80].into(), extension, &format!("fixture-secret-{extension}"), 700);
     eventually(DEADLINE, "the stored password is accepted", || {
         (phone.register(SERVER, 3_600) == Some(200)).then_some(())
     });
@@ -258,15 +228,9 @@ pub fn send(method: &str, path: &str, token: Option<&str>, body: &Value) {
     if let Some(token) = token {
         request = request.header("authorization", format!("Bearer {}", token.trim()));
     }
-    let config = ureq::Agent::config_builder()
-        .http_status_as_error(false)
-        .proxy(None);
+    let config = ureq::Agent::config_builder().http_status_as_error(false).proxy(None);
     let request = request.body(body.to_string()).expect("a valid request");
-    let mut response = config
-        .build()
-        .new_agent()
-        .run(request)
-        .expect("the node runs");
+    let mut response = config.build().new_agent().run(request).expect("the node runs");
     let text = response.body_mut().read_to_string();
     assert!(response.status().is_success(), "{method} {path}: {text:?}");
 }
@@ -315,11 +279,6 @@ fn differences(at: &str, old: &Value, new: &Value, found: &mut Vec<String>) {
 fn added_fields_pass_and_lost_values_fail() {
     let old = json!({ "a": [1, 2], "b": null, "c": { "d": "x" } });
     let mut found = Vec::new();
-    differences(
-        "",
-        &old,
-        &json!({ "a": [1], "c": { "d": "x", "e": 1 } }),
-        &mut found,
-    );
+    differences("", &old, &json!({ "a": [1], "c": { "d": "x", "e": 1 } }), &mut found);
     assert_eq!(found, [".a was [1,2], is [1]", ".b is gone"]);
 }

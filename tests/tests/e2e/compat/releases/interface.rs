@@ -38,9 +38,7 @@ impl Interface {
     /// Sends each request to the node, and adds those that it recognises.
     pub fn add_requests(&mut self, protocol: Protocol, token: &str, requests: &[String]) {
         assert!(!protocol.recognises(token, "NoSuchRequest"));
-        let known = requests
-            .iter()
-            .filter(|name| protocol.recognises(token, name));
+        let known = requests.iter().filter(|name| protocol.recognises(token, name));
         self.add(protocol.scope(), known.map(String::as_str));
     }
 
@@ -51,10 +49,7 @@ impl Interface {
     pub fn parse(text: &str) -> Self {
         let scopes = text.lines().map(|line| {
             let (scope, names) = line.split_once(':').expect("scope: names");
-            (
-                scope.to_owned(),
-                names.split_whitespace().map(str::to_owned).collect(),
-            )
+            (scope.to_owned(), names.split_whitespace().map(str::to_owned).collect())
         });
         Self(scopes.collect())
     }
@@ -73,14 +68,8 @@ impl Interface {
                 missing.push(scope.clone());
                 continue;
             }
-            let is_gone =
-                |name: &&String| !present.is_some_and(|all| all.contains(*name)) && !is_alias(name);
-            missing.extend(
-                names
-                    .iter()
-                    .filter(is_gone)
-                    .map(|name| format!("{scope}: {name}")),
-            );
+            let is_gone = |name: &&String| !present.is_some_and(|all| all.contains(*name)) && !is_alias(name);
+            missing.extend(names.iter().filter(is_gone).map(|name| format!("{scope}: {name}")));
         }
         missing
     }
@@ -95,23 +84,14 @@ impl Interface {
             for (method, operation) in entries(methods) {
                 let route = format!("{} {path}", method.to_uppercase());
                 let query = items(&operation["parameters"]).filter(|one| one["in"] == "query");
-                self.add(
-                    &format!("route {route}"),
-                    query.filter_map(|one| one["name"].as_str()),
-                );
-                let bodies = entries(&operation["responses"])
-                    .chain([("request", &operation["requestBody"])]);
+                self.add(&format!("route {route}"), query.filter_map(|one| one["name"].as_str()));
+                let bodies = entries(&operation["responses"]).chain([("request", &operation["requestBody"])]);
                 for (status, body) in bodies {
                     let scope = match status.starts_with(['4', '5']) || status == "default" {
                         true => "json error $".to_owned(),
                         false => format!("json {route} {status} $"),
                     };
-                    self.add_schema(
-                        document,
-                        &scope,
-                        &body["content"]["application/json"]["schema"],
-                        &[],
-                    );
+                    self.add_schema(document, &scope, &body["content"]["application/json"]["schema"], &[]);
                 }
             }
         }
@@ -126,19 +106,14 @@ impl Interface {
             let target = document.pointer(&reference[1..]).unwrap_or(&Value::Null);
             self.add_schema(document, scope, target, &[parents, &[reference]].concat());
         }
-        for part in ["allOf", "anyOf", "oneOf"]
-            .iter()
-            .flat_map(|key| items(&schema[key]))
-        {
+        for part in ["allOf", "anyOf", "oneOf"].iter().flat_map(|key| items(&schema[key])) {
             self.add_schema(document, scope, part, parents);
         }
         for value in items(&schema["enum"]).filter_map(Value::as_str) {
             self.add(scope, [format!("={value}").as_str()]);
         }
         // Each variant of a tagged union has fields of its own.
-        let tag = schema["properties"]["type"]["enum"]
-            .as_array()
-            .filter(|values| values.len() == 1);
+        let tag = schema["properties"]["type"]["enum"].as_array().filter(|values| values.len() == 1);
         let tag = tag.and_then(|values| values[0].as_str());
         let scope = tag.map_or_else(|| scope.to_owned(), |tag| format!("{scope}({tag})"));
         for (name, field) in entries(&schema["properties"]) {
@@ -148,12 +123,7 @@ impl Interface {
             }
         }
         self.add_schema(document, &format!("{scope}[]"), &schema["items"], parents);
-        self.add_schema(
-            document,
-            &format!("{scope}.*"),
-            &schema["additionalProperties"],
-            parents,
-        );
+        self.add_schema(document, &format!("{scope}.*"), &schema["additionalProperties"], parents);
     }
 
     /// Every metric family, and the labels of those that have samples.
@@ -162,12 +132,8 @@ impl Interface {
             if let Some(family) = line.strip_prefix("# TYPE ") {
                 let (name, kind) = family.split_once(' ').expect("a name and a type");
                 self.add(&format!("metric {name}"), [format!("({kind})").as_str()]);
-            } else if let Some((name, labels)) =
-                line.split_once('{').filter(|_| !line.starts_with('#'))
-            {
-                let labels = labels
-                    .split("\",")
-                    .filter_map(|pair| Some(pair.split_once('=')?.0));
+            } else if let Some((name, labels)) = line.split_once('{').filter(|_| !line.starts_with('#')) {
+                let labels = labels.split("\",").filter_map(|pair| Some(pair.split_once('=')?.0));
                 self.add(&format!("metric {name}"), labels);
             }
         }
@@ -177,22 +143,13 @@ impl Interface {
     fn add_command(&mut self, command: &str) {
         let (code, help, err) = run(&format!("{command} -h"));
         assert_eq!(code, 0, "{command}: {err}");
-        let options = help
-            .lines()
-            .filter(|line| line.starts_with("  -") || line.starts_with("      --"));
-        let flags = options.flat_map(|line| {
-            line.split_whitespace()
-                .take_while(|word| word.starts_with('-'))
-        });
+        let options = help.lines().filter(|line| line.starts_with("  -") || line.starts_with("      --"));
+        let flags = options.flat_map(|line| line.split_whitespace().take_while(|word| word.starts_with('-')));
         let flags = flags.filter_map(|flag| flag.split([',', '[', '.', '=']).next());
-        self.add(
-            &format!("cli {command}"),
-            flags.filter(|flag| !["-h", "--help"].contains(flag)),
-        );
+        self.add(&format!("cli {command}"), flags.filter(|flag| !["-h", "--help"].contains(flag)));
         let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1);
-        let verbs = listed
-            .take_while(|line| !line.is_empty())
-            .filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
+        let verbs =
+            listed.take_while(|line| !line.is_empty()).filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
         for verb in verbs.filter(|verb| !["", "help"].contains(verb)) {
             self.add_command(&format!("{command} {verb}"));
         }
@@ -208,9 +165,7 @@ impl Interface {
     /// The keys that `strowger site explain` knows, which are generated from the site parser's tables.
     fn add_site_keys(&mut self) {
         for line in manual::page("reference/site-file.md").lines() {
-            let heading = ["## `", "Each entry in `"]
-                .iter()
-                .find_map(|start| line.strip_prefix(start));
+            let heading = ["## `", "Each entry in `"].iter().find_map(|start| line.strip_prefix(start));
             let Some((section, _)) = heading.and_then(|rest| rest.split_once('`')) else {
                 continue;
             };
@@ -235,11 +190,7 @@ impl fmt::Display for Interface {
 }
 
 fn entries(object: &Value) -> impl Iterator<Item = (&str, &Value)> {
-    object
-        .as_object()
-        .into_iter()
-        .flatten()
-        .map(|(name, value)| (name.as_str(), value))
+    object.as_object().into_iter().flatten().map(|(name, value)| (name.as_str(), value))
 }
 
 fn items(array: &Value) -> impl Iterator<Item = &Value> {

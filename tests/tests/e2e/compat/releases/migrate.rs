@@ -9,19 +9,13 @@ use super::fixture::{Fixture, registered, response};
 
 /// Names, sizes, modification times and hashes of everything in a directory.
 fn fingerprint(fixture: &Fixture, folder: &str) -> String {
-    fixture.run(
-        "find",
-        &format!("{folder} -mindepth 1 -printf '%p %s %T@ ' -type f -exec sha256sum {{}} +"),
-    )
+    fixture.run("find", &format!("{folder} -mindepth 1 -printf '%p %s %T@ ' -type f -exec sha256sum {{}} +"))
 }
 
 fn assert_refused(fixture: &Fixture, arguments: &str, expected: &[&str]) {
     let (code, out, err) = fixture.try_run("strowgerd", arguments);
     assert_ne!(code, 0, "{arguments}: {out}");
-    assert!(
-        expected.iter().all(|text| err.contains(text)),
-        "{arguments}: {err}"
-    );
+    assert!(expected.iter().all(|text| err.contains(text)), "{arguments}: {err}");
 }
 
 #[test]
@@ -33,26 +27,16 @@ fn data_directory_migrates_and_other_nodes_join() {
     let counts = "site_versions=3 secrets=4 customers=2 interactions=2 callbacks=1 cdrs=4 ";
     assert!(summary.contains(counts), "{summary}");
     assert_eq!(fingerprint(&fixture, "n1/data"), before);
-    assert_eq!(
-        fixture.read("new/data/admin.token"),
-        fixture.read("n1/data/admin.token")
-    );
+    assert_eq!(fixture.read("new/data/admin.token"), fixture.read("n1/data/admin.token"));
     fixture.run("strowgerd", "doctor --data new/data");
-    assert_refused(
-        &fixture,
-        "migrate --from new/data --to again",
-        &["already in the current format"],
-    );
+    assert_refused(&fixture, "migrate --from new/data --to again", &["already in the current format"]);
 
     let first = Daemon::run(&file, 1);
     let others = [2, 3].map(|number| fixture.join("new", number));
     for node in others.iter().chain([&first]) {
         fixture.assert_responses(&node.api());
     }
-    assert_eq!(
-        response(&first.api(), "/v1/customers?name=meyer")[0]["id"],
-        "C1"
-    );
+    assert_eq!(response(&first.api(), "/v1/customers?name=meyer")[0]["id"], "C1");
     let diff = fixture.cli("new", "site apply --dry-run site/site.toml");
     assert!(diff.contains("records_days 36500 → 180"), "{diff}");
     fixture.assert_usable("new");
@@ -62,32 +46,22 @@ fn data_directory_migrates_and_other_nodes_join() {
 fn backup_migrates_and_its_callback_is_dialled() {
     let fixture = Fixture::unpack("postcard");
     let before = fingerprint(&fixture, "backup");
-    fixture.run(
-        "strowgerd",
-        "migrate --from backup --to converted --key backup.key",
-    );
+    fixture.run("strowgerd", "migrate --from backup --to converted --key backup.key");
     assert_eq!(fingerprint(&fixture, "backup"), before);
     let node = Daemon::run(&fixture.restore("converted"), 1);
     fixture.assert_responses(&node.api());
 
-    let carrier =
-        strowger_tests::phone::Phone::at(([127, 0, 0, 50], 5070).into(), "carrier", "", 440);
+    let carrier = strowger_tests::phone::Phone::at(([127, 0, 0, 50], 5070).into(), "carrier", "", 440);
     let _agent = registered("1003");
     fixture.cli("restored", "agent sign-in a2");
-    let invite = carrier
-        .incoming(0, DEADLINE)
-        .expect("the customer is called")
-        .peer_message();
+    let invite = carrier.incoming(0, DEADLINE).expect("the customer is called").peer_message();
     assert!(invite.user("To").ends_with("13800138000"), "{invite:?}");
 }
 
 #[test]
 fn calls_in_progress_get_cdrs() {
     let fixture = Fixture::unpack("postcard");
-    fixture.run(
-        "strowgerd",
-        "migrate --from busy-backup --to converted --key backup.key",
-    );
+    fixture.run("strowgerd", "migrate --from busy-backup --to converted --key backup.key");
     fixture.assert_calls_get_cdrs("converted");
 }
 
@@ -101,11 +75,7 @@ fn commands_that_find_old_data_name_the_migration() {
         "recover --force --config n1/node.toml",
         "restore --from backup --check",
     ] {
-        assert_refused(
-            &fixture,
-            command,
-            &["postcard format", "strowgerd migrate --from"],
-        );
+        assert_refused(&fixture, command, &["postcard format", "strowgerd migrate --from"]);
     }
     assert_eq!(fingerprint(&fixture, "n1/data"), before);
 }
@@ -125,27 +95,15 @@ fn failed_migration_leaves_no_output() {
     refused("--from n1/data --to site", "not empty");
     assert!(fixture.path("site/site.toml").exists());
     refused("--from backup --to new", "--without-key");
-    refused(
-        "--from backup --to new --key other.key",
-        "the key belongs to another cluster",
-    );
-    let summary = fixture.run(
-        "strowgerd",
-        "migrate --from backup --to keyless --without-key",
-    );
+    refused("--from backup --to new --key other.key", "the key belongs to another cluster");
+    let summary = fixture.run("strowgerd", "migrate --from backup --to keyless --without-key");
     assert!(summary.contains("secrets=0 customers=2"), "{summary}");
 
     let lock = File::open(fixture.path("n1/data/lock")).expect("in the fixture");
     lock.lock().expect("no daemon runs");
     refused("--from n1/data --to new", "SW0420");
     lock.unlock().expect("held");
-    fixture.run(
-        "find",
-        "n1/data/blobs backup/rows -type f -exec truncate -s 100 {} +",
-    );
+    fixture.run("find", "n1/data/blobs backup/rows -type f -exec truncate -s 100 {} +");
     refused("--from n1/data --to new", "n1/data/blobs/");
-    refused(
-        "--from backup --to new --key backup.key",
-        "checksum mismatch",
-    );
+    refused("--from backup --to new --key backup.key", "checksum mismatch");
 }

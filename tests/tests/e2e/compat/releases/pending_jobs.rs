@@ -34,10 +34,7 @@ fn level_2_pending_jobs_run() {
             ("STROWGER__ARCHIVE__ENDPOINT", "http://127.0.0.88:8000"),
             ("STROWGER__ARCHIVE__BUCKET", "archive"),
             ("STROWGER__ARCHIVE__ACCESS_KEY", "pbx"),
-            (
-                "STROWGER__ARCHIVE__SECRET_KEY_FILE",
-                "../site/shared.secret",
-            ),
+            ("STROWGER__ARCHIVE__SECRET_KEY_FILE", "../site/shared.secret"),
         ],
     );
     // The recorded account needs a publicly trusted certificate.
@@ -57,11 +54,7 @@ fn level_2_pending_jobs_run() {
         });
         (is_drained && !counts.contains(&0)).then_some(())
     });
-    assert!(
-        drained.is_some(),
-        "{counts:?} of {LEVEL_2:?}; left: {}",
-        response(&api, "/v1/jobs")
-    );
+    assert!(drained.is_some(), "{counts:?} of {LEVEL_2:?}; left: {}", response(&api, "/v1/jobs"));
     // A transcription has a request per utterance.
     assert_eq!(counts[..7], [1; 7], "{LEVEL_2:?}");
     let transcript = response(&api, "/v1/recordings/rec_000000007R000/transcript");
@@ -78,9 +71,7 @@ fn serve_providers() -> Receiver<String> {
         let sender = sender.clone();
         serve_http(address, move |request| {
             let body = String::from_utf8_lossy(&request.body);
-            sender
-                .send(format!("{} {} {body}", request.method, request.path))
-                .ok()?;
+            sender.send(format!("{} {} {body}", request.method, request.path)).ok()?;
             Some(match request.method.as_str() {
                 // A store without ListObjectVersions.
                 "GET" => Response::new(501, ""),

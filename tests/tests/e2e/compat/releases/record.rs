@@ -32,28 +32,16 @@ const SITE_FILES: [(&str, &str); 8] = [
         "extension,password\n1001,fixture-secret-1001\n1002,fixture-secret-1002\n\
          1003,fixture-secret-1003\n1004,fixture-secret-1004\n",
     ),
-    (
-        "imported.csv",
-        "extension,password\n2001,fixture-secret-2001\n",
-    ),
+    ("imported.csv", "extension,password\n2001,fixture-secret-2001\n"),
     // The last line is rejected.
     (
         "customers.csv",
         "id,name,number,tier,city\nC1,Anna Meyer,62345678,vip,Köln\nC2,李娜,13800138000,,北京\n\
          C3,Nobody,not a number,,\n",
     ),
-    (
-        "faq.csv",
-        "question,answer\nWhere is my order?,It ships today.\n",
-    ),
-    (
-        "shifts.csv",
-        "agent,date,start,end,activity\na1,2026-08-03,08:00,16:30,\na1,2026-08-03,12:00,12:30,lunch\n",
-    ),
-    (
-        "leads.csv",
-        "number,name,plan\n62340007,Wu,gold\n62340008,赵敏,basic\n",
-    ),
+    ("faq.csv", "question,answer\nWhere is my order?,It ships today.\n"),
+    ("shifts.csv", "agent,date,start,end,activity\na1,2026-08-03,08:00,16:30,\na1,2026-08-03,12:00,12:30,lunch\n"),
+    ("leads.csv", "number,name,plan\n62340007,Wu,gold\n62340008,赵敏,basic\n"),
     ("shared.secret", "fixture-shared-secret-0123456789abcdef"),
     ("sms.secret", "fixture1"),
 ];
@@ -68,10 +56,7 @@ fn released_programs_write_a_fixture() {
 
 fn record(format: &str) {
     let mut fixture = Fixture::empty(format);
-    assert!(
-        !fixture.committed("").exists(),
-        "a recorded fixture is never replaced"
-    );
+    assert!(!fixture.committed("").exists(), "a recorded fixture is never replaced");
     // RocksDB writes the host name into its SST files.
     unshare(CloneFlags::CLONE_NEWUTS).expect("recording needs the right to create namespaces");
     fixture.run("hostname", "fixture");
@@ -88,25 +73,16 @@ fn record(format: &str) {
     back_up(&fixture, "backup --recordings --key-to backup.key");
     assert_eq!(node.end(), Some(0));
     // Rounded up, so that the clock never runs backwards.
-    let now: Timestamp = fixture
-        .run("date", "-uIseconds")
-        .trim()
-        .parse()
-        .expect("a time");
-    fixture.write(
-        "stopped-at",
-        &(now + SignedDuration::from_secs(1)).to_string(),
-    );
+    let now: Timestamp = fixture.run("date", "-uIseconds").trim().parse().expect("a time");
+    fixture.write("stopped-at", &(now + SignedDuration::from_secs(1)).to_string());
 
     let names = tables::declared();
     let counts = tables::count_rows(&fixture, "n1", names.iter().map(String::as_str));
     tables::assert_filled(&counts, &tables::EMPTY_FROM_LEVEL_3);
     write_archive(&fixture);
-    for (name, text) in [
-        ("responses.json", responses),
-        ("interface.txt", interface),
-        ("tables.txt", tables::to_text(&counts)),
-    ] {
+    for (name, text) in
+        [("responses.json", responses), ("interface.txt", interface), ("tables.txt", tables::to_text(&counts))]
+    {
         std::fs::write(fixture.committed(name), text).expect("writable");
     }
 }
@@ -116,10 +92,7 @@ fn first_day(fixture: &Fixture) {
     fixture.node_file("n1", 1);
     fixture.run("mkdir", "site n1/archive");
     fixture.run("strowgerd", "init --config n1/node.toml --name compat");
-    let archive = [
-        ("STROWGER__ARCHIVE__DIRECTORY", "archive"),
-        ("STROWGER__ARCHIVE__AFTER_DAYS", "0"),
-    ];
+    let archive = [("STROWGER__ARCHIVE__DIRECTORY", "archive"), ("STROWGER__ARCHIVE__AFTER_DAYS", "0")];
     let node = fixture.start_with("n1", &archive);
     let api = node.api();
     configure(fixture);
@@ -156,10 +129,7 @@ fn second_day(fixture: &Fixture, api: &Api) {
              alarm acknowledge SW0730"
         ),
     );
-    command(
-        api,
-        json!({"type": "faq_opened", "question": "Where is my order?"}),
-    );
+    command(api, json!({"type": "faq_opened", "question": "Where is my order?"}));
     // Time for recordings, transcripts and other background jobs to finish.
     std::thread::sleep(Duration::from_secs(10));
 }
@@ -180,10 +150,7 @@ fn configure(fixture: &Fixture) {
 
 fn store_customers(fixture: &Fixture) {
     // The rejected line makes the exit code non-zero; the edit shows that the others were stored.
-    fixture.try_run(
-        "strowger",
-        "--token-file n1/data/admin.token customer import site/customers.csv",
-    );
+    fixture.try_run("strowger", "--token-file n1/data/admin.token customer import site/customers.csv");
     run_all(
         fixture,
         "customer edit C1 city=Bonn
@@ -248,23 +215,13 @@ fn write_archive(fixture: &Fixture) {
     // The reserve is 64 MB of padding, and logs name the machine.
     let excluded = "--exclude=reserve --exclude=LOG* --exclude=log --exclude=archive";
     let members = "n1 site backup busy-backup backup.key reader.token stopped-at";
-    fixture.run(
-        "tar",
-        &format!("-cf stored.tar --owner=0 --group=0 --sort=name {excluded} {members}"),
-    );
+    fixture.run("tar", &format!("-cf stored.tar --owner=0 --group=0 --sort=name {excluded} {members}"));
     let folder = fixture.path("");
-    let (_, paths, _) = fixture.try_run(
-        "grep",
-        &format!("-ao '{}[[:graph:]]*' stored.tar", folder.display()),
-    );
+    let (_, paths, _) = fixture.try_run("grep", &format!("-ao '{}[[:graph:]]*' stored.tar", folder.display()));
     assert_eq!(paths, "", "the fixture contains paths of this machine");
     fixture.run("gzip", "-9n stored.tar");
     std::fs::create_dir(fixture.committed("")).expect("writable");
-    std::fs::copy(
-        fixture.path("stored.tar.gz"),
-        fixture.committed("stored.tar.gz"),
-    )
-    .expect("writable");
+    std::fs::copy(fixture.path("stored.tar.gz"), fixture.committed("stored.tar.gz")).expect("writable");
 }
 
 /// A data file of the recorder.

@@ -29,11 +29,8 @@ pub fn add_to(site: Site) -> Site {
     let (carrier, source) = (carrier_address(), carrier_address().ip());
     let days = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
     let week = days.map(|day| format!("{day} = '00:00-24:00'\n")).concat();
-    let agents = EXTENSIONS.map(|at| {
-        format!(
-            "[[agent]]\nid = 'd{at}'\nextension = '{at}'\nqueues = ['outbound']\nsigned_in = true\n"
-        )
-    });
+    let agents = EXTENSIONS
+        .map(|at| format!("[[agent]]\nid = 'd{at}'\nextension = '{at}'\nqueues = ['outbound']\nsigned_in = true\n"));
     Site::of(site.text().replace("[tenant]", "[tenant]\ncountry = '49'"))
         .queue("outbound", 0, 0)
         .and(&agents.concat())
@@ -56,24 +53,14 @@ pub struct Campaign {
 impl Campaign {
     pub fn start() -> Self {
         let carrier = Phone::at(carrier_address(), "carrier", "", 880);
-        carrier.set_policy(Policy::Answer {
-            after: RING,
-            talk: Some(TALK),
-        });
+        carrier.set_policy(Policy::Answer { after: RING, talk: Some(TALK) });
         let agents = (1..).zip(EXTENSIONS).map(|(address, extension)| {
             let phone = Phone::new(phones_at(17), extension, &secret(extension), 440);
-            phone.set_policy(Policy::Answer {
-                after: Duration::ZERO,
-                talk: None,
-            });
+            phone.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
             assert_eq!(phone.register(moving(address), 3_600), Some(200));
             phone
         });
-        Self {
-            carrier,
-            _agents: agents.collect(),
-            leads: 0,
-        }
+        Self { carrier, _agents: agents.collect(), leads: 0 }
     }
 
     /// Refills the call list, and waits for the next call.
@@ -93,10 +80,7 @@ impl Campaign {
     pub fn finish(self, cluster: &Apart) {
         within_time(DEADLINE, || (status(cluster)["left"] == 0).then_some(()));
         let calls = self.carrier.calls();
-        let mut dialled: Vec<String> = calls
-            .iter()
-            .map(|call| call.peer_message().user("To"))
-            .collect();
+        let mut dialled: Vec<String> = calls.iter().map(|call| call.peer_message().user("To")).collect();
         dialled.sort();
         let status = status(cluster);
         let leads: Vec<String> = (0..self.leads).map(lead).collect();

@@ -61,10 +61,7 @@ impl Centre {
     pub fn open(cluster: &Apart, servers: &[SocketAddr], waiting: usize) -> Self {
         let at_desk = phone("1002", servers[0]);
         assert_eq!(dial(&at_desk, servers[0], "*11"), None);
-        for words in [
-            &["agent", "pause", "k001", "--reason", "lunch"][..],
-            &["agent", "sign-out", "k002"],
-        ] {
+        for words in [&["agent", "pause", "k001", "--reason", "lunch"][..], &["agent", "sign-out", "k002"]] {
             let (code, _, err) = cluster.command(words);
             assert_eq!(code, 0, "{err}");
         }
@@ -73,20 +70,12 @@ impl Centre {
             let phone = Phone::new(address(), &from, "", 440);
             let call = phone.call(servers[n % servers.len()], WAITED_FOR);
             assert!(call.answered(DEADLINE), "{:?}", call.view());
-            Waiter {
-                from,
-                call,
-                began: Instant::now(),
-                _phone: phone,
-            }
+            Waiter { from, call, began: Instant::now(), _phone: phone }
         });
         let waiters = waiters.collect();
         let steady = eventually(DEADLINE, "the agents are where they should be", || {
             let rows = steady(cluster, 1)?;
-            let states: Vec<&str> = rows
-                .iter()
-                .filter_map(|row| row["state"].as_str())
-                .collect();
+            let states: Vec<&str> = rows.iter().filter_map(|row| row["state"].as_str()).collect();
             (states == ["paused", "signed_out", "ready", "ready"]).then_some(rows)
         });
         Self {
@@ -185,12 +174,7 @@ impl Centre {
 fn places_at(cluster: &Apart, node: u8) -> Option<Vec<String>> {
     let mut calls = cluster.api(node).list("/v1/calls")?;
     calls.retain(|call| call["to"] == WAITED_FOR);
-    let placed = |call: &Value| {
-        Some((
-            call["position"].as_u64()?,
-            call["from"].as_str()?.to_owned(),
-        ))
-    };
+    let placed = |call: &Value| Some((call["position"].as_u64()?, call["from"].as_str()?.to_owned()));
     let mut places: Vec<(u64, String)> = calls.iter().map(placed).collect::<Option<_>>()?;
     places.sort();
     let whole = (1..).zip(&places).all(|(place, (at, _))| place == *at);
@@ -203,11 +187,7 @@ fn steady(cluster: &Apart, node: u8) -> Option<Vec<Value>> {
     let one = |id: &&str| {
         let row = rows.iter().find(|row| row["id"] == **id)?;
         let kept = ["id", "extension", "state", "reason", "since_at", "queues"];
-        Some(
-            kept.iter()
-                .map(|name| ((*name).to_owned(), row[*name].clone()))
-                .collect(),
-        )
+        Some(kept.iter().map(|name| ((*name).to_owned(), row[*name].clone())).collect())
     };
     STEADY.iter().map(one).collect()
 }
@@ -227,12 +207,9 @@ fn is_everywhere(cluster: &Apart, agent: &str, state: &str) -> Option<String> {
         let mut nodes = cluster.numbers();
         let said = nodes.all(|node| {
             let rows = cluster.api(node).list("/v1/agents").unwrap_or_default();
-            rows.iter()
-                .any(|row| row["id"] == agent && row["state"] == state)
+            rows.iter().any(|row| row["id"] == agent && row["state"] == state)
         });
         said.then_some(())
     });
-    everywhere
-        .is_none()
-        .then(|| format!("{agent} is not {state} everywhere"))
+    everywhere.is_none().then(|| format!("{agent} is not {state} everywhere"))
 }

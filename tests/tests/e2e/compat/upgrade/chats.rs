@@ -29,9 +29,7 @@ messages_per_minute = 100000
 "#;
 
 pub fn add_to(site: Site) -> Site {
-    site.queue("chat", 0, 0)
-        .agents(&format!("{AGENT}-{AGENT}"), agents_device(), "chat", true)
-        .and(ACCOUNT)
+    site.queue("chat", 0, 0).agents(&format!("{AGENT}-{AGENT}"), agents_device(), "chat", true).and(ACCOUNT)
 }
 
 pub struct Chats {
@@ -44,9 +42,7 @@ pub struct Chats {
 impl Chats {
     pub fn start(cluster: &Apart) -> Self {
         let nodes: Vec<Api> = cluster.numbers().map(|node| cluster.api(node)).collect();
-        nodes[0]
-            .get(&format!("/v1/agents/{AGENT}/inbox"))
-            .expect("the inbox connects");
+        nodes[0].get(&format!("/v1/agents/{AGENT}/inbox")).expect("the inbox connects");
         let rounds = Arc::new(AtomicUsize::new(0));
         let stop = Arc::new(AtomicBool::new(false));
         let (completed, stopped) = (Arc::clone(&rounds), Arc::clone(&stop));
@@ -63,19 +59,13 @@ impl Chats {
             }
             visitors
         });
-        Self {
-            rounds,
-            stop,
-            thread,
-        }
+        Self { rounds, stop, thread }
     }
 
     /// Waits for a whole round that starts after now.
     pub fn assert_progress(&self) {
         let before = self.rounds.load(Ordering::Relaxed);
-        eventually(DEADLINE, "the chats continue", || {
-            (self.rounds.load(Ordering::Relaxed) > before + 1).then_some(())
-        });
+        eventually(DEADLINE, "the chats continue", || (self.rounds.load(Ordering::Relaxed) > before + 1).then_some(()));
     }
 
     /// Asserts that each visitor and every node has each acknowledged message once, and in order.

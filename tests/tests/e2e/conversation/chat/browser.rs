@@ -13,13 +13,11 @@ use super::{add_customer, get, sign_in, start};
 use crate::desktop::shift::{await_state, page};
 
 const MARKUP: &str = "<img src=x onerror=alert(1)> 洗衣机漏水";
-const ATTACH: &str =
-    "{ const transfer = new DataTransfer(), input = document.getElementById('files');
+const ATTACH: &str = "{ const transfer = new DataTransfer(), input = document.getElementById('files');
     transfer.items.add(new File(['two years'], '保修.txt'));
     input.files = transfer.files;
     input.dispatchEvent(new Event('change')); }";
-const PASTE: &str =
-    "{ const canvas = document.createElement('canvas'), clipboardData = new DataTransfer();
+const PASTE: &str = "{ const canvas = document.createElement('canvas'), clipboardData = new DataTransfer();
     canvas.getContext('2d').fillRect(20, 20, 260, 110);
     canvas.toBlob((blob) => {
       clipboardData.items.add(new File([blob], 'leak.png', { type: blob.type }));
@@ -27,8 +25,7 @@ const PASTE: &str =
       text.dispatchEvent(new ClipboardEvent('paste', { clipboardData }));
     }); }";
 /// Holds back the response to `accept`. `releaseAccept()` resolves once the page has handled it.
-const HOLD_ACCEPT: &str =
-    "{ const { promise: released, resolve: release } = Promise.withResolvers();
+const HOLD_ACCEPT: &str = "{ const { promise: released, resolve: release } = Promise.withResolvers();
     const { promise: handled, resolve: finish } = Promise.withResolvers();
     window.releaseAccept = () => (release(), handled);
     const { src } = document.querySelector('script[type=module]');
@@ -103,26 +100,16 @@ fn visitor_and_agent_chat_across_a_node_failure() {
     for text in ["Still there?", "Anything else?"] {
         visitor.shows_in(DEADLINE, &widget("#transcript"), text);
     }
-    assert_eq!(
-        visitor.run(&format!(
-            "{}.children.length",
-            element(&widget("#transcript"))
-        )),
-        4
-    );
+    assert_eq!(visitor.run(&format!("{}.children.length", element(&widget("#transcript")))), 4);
     wrap_up(&mut agent);
     visitor.click(&widget("input[value='5']"));
     visitor.assert_accessible("chat-survey");
     visitor.click(&widget("#survey button"));
     visitor.shows_in(DEADLINE, &widget("#notice"), "Thank you");
     let row = eventually(DEADLINE, "the score", || {
-        Some(get(&cluster, "/v1/interactions?state=closed")[0].clone())
-            .filter(|row| row["score"] == 5)
+        Some(get(&cluster, "/v1/interactions?state=closed")[0].clone()).filter(|row| row["score"] == 5)
     });
-    assert_eq!(
-        json!([row["customer"], row["outcome"], row["note"]]),
-        json!([customer, "order", "Sent the terms"])
-    );
+    assert_eq!(json!([row["customer"], row["outcome"], row["note"]]), json!([customer, "order", "Sent the terms"]));
     assert_eq!(get(&cluster, "/v1/cases")["cases"][0]["id"], row["case"]);
     transfer(&cluster, &mut agent);
 }
@@ -173,13 +160,8 @@ fn transfer(cluster: &Cluster, agent: &mut Browser) {
     agent.shows_in(DEADLINE, "dialog", "Tom Fuchs");
     agent.assert_accessible("chat-transfer");
     agent.click("dialog [value=a2]");
-    visitor
-        .read_until(|frame| frame["agent"] == "Tom Fuchs")
-        .expect("transferred");
-    assert_eq!(
-        get(cluster, &format!("{}/messages", visitor.path()))[1]["text"],
-        "Charged twice"
-    );
+    visitor.read_until(|frame| frame["agent"] == "Tom Fuchs").expect("transferred");
+    assert_eq!(get(cluster, &format!("{}/messages", visitor.path()))[1]["text"], "Charged twice");
     assert_eq!(visitor.messages.len(), 1, "the note is internal");
 }
 
@@ -205,8 +187,7 @@ fn typing_pictures_and_departure_reach_the_other_screen() {
     agent.click("#accept");
     let preview = format!("{}?.width", element(&widget("canvas")));
     eventually(DEADLINE, "both sides see the picture", || {
-        (visitor.run(&preview) == 240
-            && agent.run("document.querySelector('#transcript img')?.naturalWidth") == 300)
+        (visitor.run(&preview) == 240 && agent.run("document.querySelector('#transcript img')?.naturalWidth") == 300)
             .then_some(())
     });
 
@@ -234,11 +215,7 @@ fn widget_never_blocks_the_page() {
     let mut visitor = shop(&chromium, "zh-CN");
     cluster.signal(1, Signal::SIGCONT);
     visitor.shows_in(DEADLINE, &widget("#launcher"), "在线客服");
-    assert_eq!(
-        visitor.run("localStorage.length + sessionStorage.length"),
-        0,
-        "idle until clicked"
-    );
+    assert_eq!(visitor.run("localStorage.length + sessionStorage.length"), 0, "idle until clicked");
 
     cluster.kill(1);
     visitor.click(&widget("#launcher"));
@@ -253,8 +230,5 @@ fn widget_never_blocks_the_page() {
     visitor.click(&widget("#callback"));
     submit(&mut visitor, &widget("#number"), "030 23125100");
     visitor.shows_in(DEADLINE, &widget("#notice"), "给您回电");
-    assert_eq!(
-        get(&cluster, "/v1/interactions")[0]["claimed"],
-        "wang@example.com"
-    );
+    assert_eq!(get(&cluster, "/v1/interactions")[0]["claimed"], "wang@example.com");
 }

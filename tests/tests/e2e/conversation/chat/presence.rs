@@ -17,46 +17,28 @@ fn presence_crosses_nodes_and_does_not_flap_in_a_failover() {
     let leader = cluster.leader();
     let [first, second, third] = [2, 0, 1].map(|n| cluster.api((leader + n) % 3 + 1));
     assert_eq!(cluster.command(&["agent", "sign-in", "a1"]).0, 0);
-    let token = cluster
-        .command(&["token", "create", "--role", "agent", "--agent", "a1"])
-        .1;
+    let token = cluster.command(&["token", "create", "--role", "agent", "--agent", "a1"]).1;
     let mut visitor = Visitor::new(first.base(), 1);
     assert_eq!(visitor.status["online"], false);
-    let _lost_stream = first
-        .with_token(token.trim())
-        .events("now")
-        .expect("a stream");
-    visitor
-        .read_until(|frame| frame["online"] == true)
-        .expect("the stream connects the inbox");
+    let _lost_stream = first.with_token(token.trim()).events("now").expect("a stream");
+    visitor.read_until(|frame| frame["online"] == true).expect("the stream connects the inbox");
     visitor.say("hello");
     let path = visitor.path();
     let presence = || third.get(&path).expect("a survivor").json["presence"].clone();
     let agent = || third.list("/v1/agents").expect("a survivor").remove(0);
-    eventually(DEADLINE, "the agent chats", || {
-        (agent()["chats"] == 1).then_some(())
-    });
+    eventually(DEADLINE, "the agent chats", || (agent()["chats"] == 1).then_some(()));
 
     // Both clients return later than their usual timeouts allow.
     cluster.kill(leader);
     let (killed, mut stream) = (Instant::now(), None);
     eventually(DEADLINE, "the grace period ends", || {
         assert_eq!(
-            json!([
-                presence()["gone_at"],
-                agent()["inbox_connected"],
-                agent()["state"]
-            ]),
+            json!([presence()["gone_at"], agent()["inbox_connected"], agent()["state"]]),
             json!([null, true, "talking"])
         );
         if stream.is_none() && killed.elapsed() > Duration::from_secs(21) {
             visitor.connect(second.base()).expect("a survivor");
-            stream = Some(
-                third
-                    .with_token(token.trim())
-                    .events("now")
-                    .expect("a stream"),
-            );
+            stream = Some(third.with_token(token.trim()).events("now").expect("a stream"));
         }
         (killed.elapsed() > FAILOVER_WATCH).then_some(())
     });
@@ -64,17 +46,13 @@ fn presence_crosses_nodes_and_does_not_flap_in_a_failover() {
     visitor.write(&json!({"type": "page", "url": "https://shop.example/cart?token=1"}));
     visitor.write(&json!({"type": "typing", "typing": true}));
     let expected = json!({"gone_at": null, "page": "https://shop.example/cart", "typing": true});
-    eventually(DEADLINE, "the hints arrive", || {
-        (presence() == expected).then_some(())
-    });
+    eventually(DEADLINE, "the hints arrive", || (presence() == expected).then_some(()));
     ureq::put(format!("{}{path}/typing", third.base()))
         .header("authorization", format!("Bearer {}", token.trim()))
         .send_json(json!({"typing": true}))
         .expect("accepted");
     for is_typing in [true, false] {
-        visitor
-            .read_until(|frame| frame["typing"] == is_typing)
-            .expect("the indicator appears and expires");
+        visitor.read_until(|frame| frame["typing"] == is_typing).expect("the indicator appears and expires");
     }
 
     drop((visitor, stream));
@@ -84,9 +62,7 @@ fn presence_crosses_nodes_and_does_not_flap_in_a_failover() {
     assert_eq!(agent()["state"], "no_phone");
     assert_eq!(Visitor::new(second.base(), 2).status["online"], false);
     let _returned = Visitor::new(second.base(), 1);
-    eventually(DEADLINE, "the visitor is back", || {
-        presence()["gone_at"].is_null().then_some(())
-    });
+    eventually(DEADLINE, "the visitor is back", || presence()["gone_at"].is_null().then_some(()));
 }
 
 #[test]
@@ -95,14 +71,8 @@ fn pictures_are_stored_once_and_limited() {
     let cluster = start("pictures_per_chat = 2");
     let api = cluster.api(2);
     let upload = |visitor: usize, id: &str, bytes: &[u8]| {
-        let request = ureq::post(format!(
-            "{}/chat/picture?id={id}&file=../leak.exe",
-            api.base()
-        ));
-        match request
-            .header("authorization", format!("Bearer {visitor:032}"))
-            .send(bytes)
-        {
+        let request = ureq::post(format!("{}/chat/picture?id={id}&file=../leak.exe", api.base()));
+        match request.header("authorization", format!("Bearer {visitor:032}")).send(bytes) {
             Err(ureq::Error::StatusCode(status)) => status,
             response => response.expect("node 2 is up").status().as_u16(),
         }
@@ -112,30 +82,14 @@ fn pictures_are_stored_once_and_limited() {
     visitors.iter_mut().for_each(|visitor| visitor.say("hello"));
     let mut oversized = PNG.to_vec();
     oversized.resize((10 << 20) + 1, 0);
-    assert_eq!(
-        [upload(1, "a", b"<svg/>"), upload(1, "a", &oversized)],
-        [400; 2]
-    );
-    assert_eq!(
-        ["a", "a", "b", "c", "b"].map(|id| upload(1, id, PNG)),
-        [204, 204, 204, 400, 204]
-    );
+    assert_eq!([upload(1, "a", b"<svg/>"), upload(1, "a", &oversized)], [400; 2]);
+    assert_eq!(["a", "a", "b", "c", "b"].map(|id| upload(1, id, PNG)), [204, 204, 204, 400, 204]);
 
     let path = visitors[0].path();
     assert_eq!(get(&cluster, &path)["messages"], 3);
     let file = get(&cluster, &format!("{path}/messages"))[1]["attachments"][0].clone();
-    assert_eq!(
-        [&file["name"], &file["media_type"]],
-        ["leak.png", "image/png"]
-    );
+    assert_eq!([&file["name"], &file["media_type"]], ["leak.png", "image/png"]);
     let id = file["id"].as_str().expect("an id");
-    assert_eq!(
-        api.download(&format!("{path}/attachments/{id}"))
-            .expect("stored"),
-        PNG
-    );
-    assert!(
-        (0..30).any(|_| upload(2, "a", b"text") == 429),
-        "the hourly limit"
-    );
+    assert_eq!(api.download(&format!("{path}/attachments/{id}")).expect("stored"), PNG);
+    assert!((0..30).any(|_| upload(2, "a", b"text") == 429), "the hourly limit");
 }

@@ -19,9 +19,7 @@ fn a_waiting_chat_trips_the_alarm_and_leads_a_wallboard_of_forty_queues() {
         return;
     };
     chromium::axe_source();
-    let queues: Vec<String> = (1..40)
-        .map(|n| format!("\n[[queue]]\nname = \"customer-service-{n}\""))
-        .collect();
+    let queues: Vec<String> = (1..40).map(|n| format!("\n[[queue]]\nname = \"customer-service-{n}\"")).collect();
     let cluster = start(&queues.concat());
     cli(&cluster, "queue set main alarm_wait_s=2");
     let api = cluster.api(1);
@@ -29,15 +27,8 @@ fn a_waiting_chat_trips_the_alarm_and_leads_a_wallboard_of_forty_queues() {
     visitor.say("hello");
     assert_eq!(stands(&cluster, 1, "SW1223")["about"], json!(["main"]));
     for (queue, is_visible) in [("main", true), ("customer-service-1", false)] {
-        let token = cli(
-            &cluster,
-            &format!("token create --role supervisor --queue {queue}"),
-        );
-        let alarms = cluster
-            .api(1)
-            .with_token(&token)
-            .get("/v1/alarms")
-            .expect("a response");
+        let token = cli(&cluster, &format!("token create --role supervisor --queue {queue}"));
+        let alarms = cluster.api(1).with_token(&token).get("/v1/alarms").expect("a response");
         assert_eq!(alarms.text.contains("SW1223"), is_visible, "{queue}");
     }
 
@@ -54,12 +45,6 @@ fn a_waiting_chat_trips_the_alarm_and_leads_a_wallboard_of_forty_queues() {
     wall.shows_in(DEADLINE, "#queues", "customer-service-39");
     wall.shows_in(DEADLINE, "#queues tr", "!! main");
 
-    cli(
-        &cluster,
-        &format!(
-            "interaction close {}",
-            visitor.path().trim_start_matches("/v1/interactions/")
-        ),
-    );
+    cli(&cluster, &format!("interaction close {}", visitor.path().trim_start_matches("/v1/interactions/")));
     is_over(&cluster, 1, "SW1223");
 }

@@ -21,16 +21,12 @@ fn a_campaign_survives_a_quota_and_keeps_its_list_clean() {
 
 fn is_suppressed(cluster: &Cluster, name: &str) -> bool {
     let address = format!("{name}@example.org");
-    !cluster
-        .command_list(&["dnc", "list", "--number", &address])
-        .is_empty()
+    !cluster.command_list(&["dnc", "list", "--number", &address]).is_empty()
 }
 
 fn a_quota_pauses_the_campaign(cluster: &Cluster, provider: &Provider) {
     provider.run("echo 2 >quota");
-    let rows: Vec<String> = ('a'..='h')
-        .map(|name| format!("{name}@example.org,{name}\n"))
-        .collect();
+    let rows: Vec<String> = ('a'..='h').map(|name| format!("{name}@example.org,{name}\n")).collect();
     let keys = ["email=support", "subject=News", "per_minute=1200"];
     start_text_campaign(cluster, &keys, &format!("E-Mail,Name\n{}", rows.concat()));
     let campaign = || cluster.any_api().list("/v1/campaigns")?.pop();
@@ -40,9 +36,7 @@ fn a_quota_pauses_the_campaign(cluster: &Cluster, provider: &Provider) {
     assert_eq!([&paused["due"], &paused["done"]], [6, 2]);
     send(cluster, "deferred", "deferred");
     provider.run("rm quota");
-    eventually(DEADLINE, "all are reached", || {
-        campaign().filter(|campaign| campaign["reached"] == 8)
-    });
+    eventually(DEADLINE, "all are reached", || campaign().filter(|campaign| campaign["reached"] == 8));
     assert_eq!(provider.sent().len(), 8);
     // The first refusal replaces the session.
     provider.run(r#"test "$(xargs <logins)" = 'relay relay'"#);
@@ -51,28 +45,11 @@ fn a_quota_pauses_the_campaign(cluster: &Cluster, provider: &Provider) {
 }
 
 fn rewritten_ids_are_matched(cluster: &Cluster, provider: &Provider) {
-    let sent = |name: &str, key: &str| {
-        field(&provider.expect_sent(&format!("Hello {name}")), key).to_owned()
-    };
+    let sent = |name: &str, key: &str| field(&provider.expect_sent(&format!("Hello {name}")), key).to_owned();
     for (name, status, returned) in [
-        (
-            "a",
-            "5.1.1",
-            format!("Message-ID: <{}@relay.example>\n", sent("a", "queue_id")),
-        ),
-        (
-            "b",
-            "5.2.2",
-            format!(
-                "X-Microsoft-Original-Message-ID:\n {}\n",
-                sent("b", "message-id")
-            ),
-        ),
-        (
-            "c",
-            "5.7.1",
-            format!("Message-ID: <other@relay.example>\n\n{}", sent("c", "text")),
-        ),
+        ("a", "5.1.1", format!("Message-ID: <{}@relay.example>\n", sent("a", "queue_id"))),
+        ("b", "5.2.2", format!("X-Microsoft-Original-Message-ID:\n {}\n", sent("b", "message-id"))),
+        ("c", "5.7.1", format!("Message-ID: <other@relay.example>\n\n{}", sent("c", "text"))),
     ] {
         provider.deliver(format!(
             "From: MAILER-DAEMON\nContent-Type: multipart/report; report-type=delivery-status; boundary=b\n\n\
@@ -80,9 +57,7 @@ fn rewritten_ids_are_matched(cluster: &Cluster, provider: &Provider) {
              Final-Recipient: rfc822; {name}@example.org\nAction: failed\nStatus: {status}\n\
              --b\nContent-Type: message/rfc822\n\n{returned}\n--b--\n"
         ));
-        task_when(cluster, &format!("{name}@example.org"), |task| {
-            task["reached"] != true
-        });
+        task_when(cluster, &format!("{name}@example.org"), |task| task["reached"] != true);
         assert_eq!(is_suppressed(cluster, name), status == "5.1.1");
     }
     let parent = format!("In-Reply-To: <{}@relay.example>\n", sent("d", "queue_id"));
@@ -95,32 +70,18 @@ fn tokens_unsubscribe_their_recipient(cluster: &Cluster, provider: &Provider) {
         let sent = provider.expect_sent(text);
         assert_eq!(sent["list-unsubscribe-post"], "List-Unsubscribe=One-Click");
         let mut targets = field(&sent, "list-unsubscribe").split(['<', '>']);
-        targets
-            .find_map(|target| target.strip_prefix(prefix))
-            .expect(prefix)
-            .to_owned()
+        targets.find_map(|target| target.strip_prefix(prefix)).expect(prefix).to_owned()
     };
-    let (link, anonymous) = (
-        target("Hello e", "https://pbx.example"),
-        cluster.any_api().with_token("none"),
-    );
+    let (link, anonymous) = (target("Hello e", "https://pbx.example"), cluster.any_api().with_token("none"));
     let click = |link: &str| anonymous.post(link, &json!({})).expect("a response").status;
-    assert!(
-        anonymous
-            .get(&link)
-            .expect("a response")
-            .text
-            .contains("<form")
-    );
+    assert!(anonymous.get(&link).expect("a response").text.contains("<form"));
     assert_eq!(click(&format!("{link}x")), 404);
     assert!(!is_suppressed(cluster, "e"));
     assert_eq!([click(&link), click(&link)], [200, 200]);
     assert!(is_suppressed(cluster, "e"));
 
     let subject = target("Hello f", "mailto:support@example.com?subject=").replace("%20", " ");
-    provider.deliver(format!(
-        "From: alias@example.org\nSubject: {subject}\n\nby mail\n"
-    ));
+    provider.deliver(format!("From: alias@example.org\nSubject: {subject}\n\nby mail\n"));
     received(cluster, "by mail");
     assert!(is_suppressed(cluster, "f") && !is_suppressed(cluster, "alias"));
 }

@@ -69,12 +69,9 @@ const DAY_S: u64 = 86_400;
 
 /// 10:00 on the next day that leaves three days in its month, so that one statement covers them.
 static FIRST_DAY: LazyLock<Moment> = LazyLock::new(|| {
-    let today = Moment {
-        s: Moment::real().s / DAY_S * DAY_S + 10 * 3_600,
-    };
+    let today = Moment { s: Moment::real().s / DAY_S * DAY_S + 10 * 3_600 };
     let mut days = (1..=3).map(|n| today.plus(n * DAY_S));
-    days.find(|day| day.date()[..7] == day.plus(2 * DAY_S).date()[..7])
-        .expect("a month is longer")
+    days.find(|day| day.date()[..7] == day.plus(2 * DAY_S).date()[..7]).expect("a month is longer")
 });
 
 #[test]
@@ -85,9 +82,7 @@ fn three_day_complaint_is_one_conversation() {
     };
     browser::axe_source();
     let (mut cluster, provider) = Provider::start_on(|site| {
-        Cluster::start_in(site, |folder| {
-            Clock::showing(folder, *FIRST_DAY).environment().to_vec()
-        })
+        Cluster::start_in(site, |folder| Clock::showing(folder, *FIRST_DAY).environment().to_vec())
     });
     let account = ACCOUNT.replace("\"main\"", "\"care\"");
     configure(&cluster, &format!("{account}{PASSWORD}{SITE}"));
@@ -120,26 +115,17 @@ fn start_day(cluster: &mut Cluster, day: u64, running: &[u64]) {
         cluster.kill(*node);
     }
     let variables = Clock::showing(&cluster.dir(), FIRST_DAY.plus((day - 1) * DAY_S)).environment();
-    cluster.restart_all_with(
-        &variables
-            .each_ref()
-            .map(|(name, value)| (name.as_str(), value.as_str())),
-    );
+    cluster.restart_all_with(&variables.each_ref().map(|(name, value)| (name.as_str(), value.as_str())));
     println!("day {day}");
 }
 
 /// Each shift has a new browser profile, so only the cluster carries anything over.
 fn sign_in(cluster: &Cluster, chromium: &Path, agent: &str) -> Browser {
-    let (code, token, error) =
-        cluster.command(&["token", "create", "--role", "agent", "--agent", agent]);
+    let (code, token, error) = cluster.command(&["token", "create", "--role", "agent", "--agent", agent]);
     assert_eq!(code, 0, "{error}");
     let mut page = Browser::start(chromium, (1366, 680));
     page.resize((1366, 680));
-    page.open(&format!(
-        "{}/agent#token={}",
-        cluster.api(1).base(),
-        token.trim()
-    ));
+    page.open(&format!("{}/agent#token={}", cluster.api(1).base(), token.trim()));
     page.click("#do-sign_in");
     page.shows(DEADLINE, "Sign out");
     page
@@ -153,16 +139,9 @@ fn sign_out(mut page: Browser, list: &str) {
 }
 
 /// Waits for a property of an element to have a value.
-pub(super) fn await_property(
-    page: &mut Browser,
-    selector: &str,
-    property: &str,
-    value: impl Into<Value>,
-) {
+pub(super) fn await_property(page: &mut Browser, selector: &str, property: &str, value: impl Into<Value>) {
     let (script, value) = (format!("{}?.{property}", element(selector)), value.into());
-    eventually(DEADLINE, &format!("{script} is {value}"), || {
-        (page.run(&script) == value).then_some(())
-    });
+    eventually(DEADLINE, &format!("{script} is {value}"), || (page.run(&script) == value).then_some(()));
 }
 
 /// Waits until the top of an element is on screen, without scrolling to it.
@@ -171,9 +150,7 @@ fn await_in_view(page: &mut Browser, selector: &str) {
         "{{ const one = {}, {{ x, y }} = one.getBoundingClientRect(); one.contains(document.elementFromPoint(x + 9, y + 9)) }}",
         element(selector)
     );
-    eventually(DEADLINE, &format!("{selector} is in view"), || {
-        (page.run(&script) == true).then_some(())
-    });
+    eventually(DEADLINE, &format!("{selector} is in view"), || (page.run(&script) == true).then_some(()));
 }
 
 /// A reply to a sent mail, above its quotation.
@@ -184,10 +161,7 @@ fn answer(from: &str, parent: &Value, text: &str) -> String {
          {text}\n\nOn Monday, Acme Support <support@example.com> wrote:\n> {}\n",
         field(parent, "queue_id"),
         field(parent, "message-id"),
-        field(parent, "text")
-            .lines()
-            .collect::<Vec<_>>()
-            .join("\n> ")
+        field(parent, "text").lines().collect::<Vec<_>>().join("\n> ")
     )
 }
 
@@ -218,10 +192,7 @@ fn receive_complaint(provider: &Provider, li: &mut Browser) -> Vec<u8> {
 }
 
 fn reply_and_forward(provider: &Provider, li: &mut Browser, photo: &[u8]) {
-    li.fill(
-        "#reply",
-        "I am sorry about that. I will ask our supplier for a new door.",
-    );
+    li.fill("#reply", "I am sorry about that. I will ask our supplier for a new door.");
     li.click("#send");
     let reply = provider.expect_sent("I am sorry");
     assert_eq!(reply["rcpt_to"], json!([ANNA, BEN]));
@@ -294,27 +265,15 @@ fn bounce(provider: &Provider, li: &mut Browser) {
     ));
     li.shows_in(DEADLINE, ".offered", "Delivery failed");
     li.click("#accept");
-    li.shows_in(
-        DEADLINE,
-        "#transcript .error",
-        &format!("Not delivered to {ANNA}"),
-    );
+    li.shows_in(DEADLINE, "#transcript .error", &format!("Not delivered to {ANNA}"));
     await_in_view(li, "#transcript .resend");
     li.assert_accessible("complaint-6-bounce");
-    li.fill(
-        "#thread-note",
-        "Her mailbox is full. I will resend tomorrow.",
-    );
+    li.fill("#thread-note", "Her mailbox is full. I will resend tomorrow.");
     li.click("#thread-pending");
 }
 
 fn take_the_call(cluster: &Cluster, tom: &mut Browser) {
-    let phone = Phone::new(
-        [127, 0, 0, 67].into(),
-        "1004",
-        &cluster.password("1004"),
-        440,
-    );
+    let phone = Phone::new([127, 0, 0, 67].into(), "1004", &cluster.password("1004"), 440);
     phone.set_policy(Policy::Ring);
     assert_eq!(phone.register(cluster.service(1), 600), Some(200));
     let anna = Phone::new([127, 0, 0, 71].into(), NUMBER, "", 620);
@@ -325,13 +284,7 @@ fn take_the_call(cluster: &Cluster, tom: &mut Browser) {
     tom.shows_in(DEADLINE, "#contacts", SUBJECT);
     tom.assert_accessible("complaint-7-call");
     tom.click("#contacts .past");
-    for text in [
-        "Order 4711",
-        "trade price",
-        PROMISE,
-        "Internal note · Li Na",
-        "I will resend tomorrow",
-    ] {
+    for text in ["Order 4711", "trade price", PROMISE, "Internal note · Li Na", "I will resend tomorrow"] {
         tom.shows_in(DEADLINE, "#viewer", text);
     }
     assert!(!tom.text().contains("Resend"), "the viewer is read-only");
@@ -368,48 +321,18 @@ fn answer_the_survey(cluster: &Cluster, provider: &Provider) {
     });
     assert_eq!(all.len(), 1, "{all:?}");
     assert_eq!(all[0]["close_reason"], "resolved");
-    let recipients: Value = provider
-        .sent()
-        .iter()
-        .map(|one| one["rcpt_to"].clone())
-        .collect();
+    let recipients: Value = provider.sent().iter().map(|one| one["rcpt_to"].clone()).collect();
     // The reply, the forward, the bounced reply and its retry, the last reply, and one survey.
-    assert_eq!(
-        recipients,
-        json!([
-            [ANNA, BEN],
-            [SUPPLIER],
-            [ANNA, BEN],
-            [ANNA],
-            [ANNA, BEN],
-            [ANNA]
-        ])
-    );
+    assert_eq!(recipients, json!([[ANNA, BEN], [SUPPLIER], [ANNA, BEN], [ANNA], [ANNA, BEN], [ANNA]]));
 }
 
 fn assert_counted_once(cluster: &Cluster) {
-    let stats = cluster.command_list(&[
-        "stats",
-        "--channel",
-        "email",
-        "--queue",
-        "care",
-        "--last",
-        "4d",
-    ]);
+    let stats = cluster.command_list(&["stats", "--channel", "email", "--queue", "care", "--last", "4d"]);
     assert_eq!(stats.len(), 1, "{stats:?}");
     for name in ["offered", "answered", "handled"] {
         assert_eq!(stats[0][name], 1, "{name} in {stats:?}");
     }
-    let statement = cluster
-        .any_api()
-        .get("/v1/clients/acme/statements/now")
-        .expect("a response")
-        .json;
+    let statement = cluster.any_api().get("/v1/clients/acme/statements/now").expect("a response").json;
     let charge = &statement["prices"][0];
-    assert_eq!(
-        json!([charge["per"], charge["units"], statement["total"]]),
-        json!(["email", 1, "2.50"]),
-        "{statement}"
-    );
+    assert_eq!(json!([charge["per"], charge["units"], statement["total"]]), json!(["email", 1, "2.50"]), "{statement}");
 }

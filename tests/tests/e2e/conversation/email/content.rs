@@ -7,10 +7,7 @@ use super::{Provider, field, mail, messages, path, received};
 
 fn attachment(cluster: &Cluster, message: &Value) -> (String, Vec<u8>) {
     let file = &message["attachments"][0];
-    let bytes = cluster.any_api().download(&path(
-        message,
-        &format!("/attachments/{}", field(file, "id")),
-    ));
+    let bytes = cluster.any_api().download(&path(message, &format!("/attachments/{}", field(file, "id"))));
     (field(file, "name").to_owned(), bytes.expect("stored"))
 }
 
@@ -18,28 +15,13 @@ pub fn broken_mail_blocks_nothing(cluster: &Cluster, provider: &Provider) {
     provider.deliver("not an e-mail");
     provider.deliver(mail("a", "", "huge") + &format!("{:76}\n", "").repeat(500_000));
     let huge = received(cluster, "huge");
-    assert!(
-        huge["notices"].to_string().contains("exceeds 36 MiB") && huge["original"].is_null(),
-        "{huge}"
-    );
+    assert!(huge["notices"].to_string().contains("exceeds 36 MiB") && huge["original"].is_null(), "{huge}");
     let mut set_aside = messages(cluster);
     set_aside.retain(|message| message["status"] == "set_aside");
     assert!(field(&set_aside[0], "error").contains("no valid sender"));
-    assert_eq!(
-        attachment(cluster, &set_aside[0]),
-        ("original.eml".to_owned(), b"not an e-mail".to_vec())
-    );
-    let problems = cluster
-        .any_api()
-        .list("/v1/message-problems")
-        .expect("a list");
-    assert_eq!(
-        problems
-            .iter()
-            .filter(|problem| problem["status"] == "set_aside")
-            .count(),
-        1
-    );
+    assert_eq!(attachment(cluster, &set_aside[0]), ("original.eml".to_owned(), b"not an e-mail".to_vec()));
+    let problems = cluster.any_api().list("/v1/message-problems").expect("a list");
+    assert_eq!(problems.iter().filter(|problem| problem["status"] == "set_aside").count(), 1);
 }
 
 pub fn images_and_originals_are_served(cluster: &Cluster, provider: &Provider) {
@@ -49,22 +31,11 @@ pub fn images_and_originals_are_served(cluster: &Cluster, provider: &Provider) {
     let (message, api) = (received(cluster, "pasted"), cluster.any_api());
     assert_eq!(message["new_text"], "pasted [image: attachment-1.gif]");
     assert_eq!(message["attachments"][0]["previews"], 1);
-    let [image, original] = [
-        field(&message["attachments"][0], "id"),
-        field(&message, "original"),
-    ]
-    .map(|id| path(&message, &format!("/attachments/{id}")));
-    assert_eq!(
-        api.download(&format!("{image}/preview")).expect("an image"),
-        b"GIF89a"
-    );
+    let [image, original] = [field(&message["attachments"][0], "id"), field(&message, "original")]
+        .map(|id| path(&message, &format!("/attachments/{id}")));
+    assert_eq!(api.download(&format!("{image}/preview")).expect("an image"), b"GIF89a");
     assert_eq!(api.download(&original).expect("kept"), raw.as_bytes());
-    assert_eq!(
-        api.get(&format!("{original}/preview"))
-            .expect("a response")
-            .status,
-        404
-    );
+    assert_eq!(api.get(&format!("{original}/preview")).expect("a response").status, 404);
 }
 
 pub fn bodies_are_decoded_and_sanitised(cluster: &Cluster, provider: &Provider) {
@@ -81,16 +52,9 @@ pub fn bodies_are_decoded_and_sanitised(cluster: &Cluster, provider: &Provider) 
     provider.deliver(b"From: a@example.org\n\nViele Gr\xfc\xdfe aus M\xfcnchen");
 
     received(cluster, "Viele Grüße aus München");
-    assert!(
-        messages(cluster)
-            .iter()
-            .any(|message| message["headers"]["subject"] == "only a subject")
-    );
+    assert!(messages(cluster).iter().any(|message| message["headers"]["subject"] == "only a subject"));
     let chinese = received(cluster, "你好 1=1");
     assert_eq!(chinese["html"], "<p>rich</p>");
-    assert_eq!(
-        attachment(cluster, &chinese),
-        ("你好.csv".to_owned(), b"\xc4\xe3\xba\xc3".to_vec())
-    );
+    assert_eq!(attachment(cluster, &chinese), ("你好.csv".to_owned(), b"\xc4\xe3\xba\xc3".to_vec()));
     assert!(attachment(cluster, &received(cluster, "long")).1 == long.as_bytes());
 }

@@ -25,30 +25,21 @@ fn agent_sees_the_delivery_status_of_replies_and_new_mail() {
     page.shows_in(DEADLINE, "#transcript .error", "No such user");
 
     page.click("#do-compose");
-    assert_eq!(
-        page.run("document.activeElement.value"),
-        "rejected@example.org"
-    );
+    assert_eq!(page.run("document.activeElement.value"), "rejected@example.org");
     page.run("document.activeElement.select()");
     page.type_text("anna@example.org");
     page.fill("#compose-subject", "Your order");
     page.fill("#compose-text", "It has shipped");
     page.assert_accessible("compose");
     page.click("#submit");
-    assert_eq!(
-        provider.expect_sent("It has shipped")["to"],
-        "anna@example.org"
-    );
+    assert_eq!(provider.expect_sent("It has shipped")["to"], "anna@example.org");
     page.shows_in(DEADLINE, "#sent", "E-mail · Sent");
     page.assert_accessible("email");
 
     write_draft(&mut page);
     let first = super::received(&cluster, "Where is my order");
     let id = super::field(&first, "interaction");
-    assert_eq!(
-        cluster.command(&["interaction", "delete", id, "--yes"]).0,
-        0
-    );
+    assert_eq!(cluster.command(&["interaction", "delete", id, "--yes"]).0, 0);
     expect_no_draft(&mut page);
 
     write_draft(&mut page);
@@ -73,14 +64,12 @@ fn neither_a_draft_nor_an_unread_message_is_lost() {
     let (cluster, provider) = Provider::start_on(super::Cluster::single);
     configure(&cluster, &format!("{ACCOUNT}{PASSWORD}"));
     let thread = "References: <root@example.org>\n";
-    provider.deliver(format!(
-        "From: anna@example.org\n{thread}\n{}",
-        "Broken\n".repeat(200)
-    ));
+    provider.deliver(format!("From: anna@example.org\n{thread}\n{}", "Broken\n".repeat(200)));
     let mut page = page(&cluster, &chromium);
     page.click("#do-sign_in");
     page.click("#accept");
-    let save = "fetch(`/v1/interactions/${sessionStorage.thread}/draft`, {method: 'PUT', body: JSON.stringify({text: 'TEXT'}),
+    let save =
+        "fetch(`/v1/interactions/${sessionStorage.thread}/draft`, {method: 'PUT', body: JSON.stringify({text: 'TEXT'}),
         headers: {Authorization: `Bearer ${sessionStorage.token}`, 'Content-Type': 'application/json'}})";
     page.click("#reply");
     page.run(&save.replace("TEXT", "Dear Anna"));
@@ -88,23 +77,16 @@ fn neither_a_draft_nor_an_unread_message_is_lost() {
         (page.run("reply.value") == "Dear Anna").then_some(())
     });
     let keystroke = "reply.value = 'x'; reply.dispatchEvent(new Event('input'))";
-    page.run(&format!(
-        "{keystroke}; {}",
-        save.replace("TEXT", "We refund")
-    ));
+    page.run(&format!("{keystroke}; {}", save.replace("TEXT", "We refund")));
     page.shows_in(DEADLINE, ".recovered", "We refund");
 
     page.run("transcript.dispatchEvent(new Event('wheel'))");
-    provider.deliver(format!(
-        "From: anna@example.org\n{thread}\nOne more thing\n"
-    ));
+    provider.deliver(format!("From: anna@example.org\n{thread}\nOne more thing\n"));
     page.shows_in(DEADLINE, "#unread-below", "new message");
     page.click("#thread-pending");
     page.shows(DEADLINE, "has a new message");
     page.click("#unread-below");
-    super::eventually(DEADLINE, "it is read", || {
-        (!page.text().contains("Show the new message")).then_some(())
-    });
+    super::eventually(DEADLINE, "it is read", || (!page.text().contains("Show the new message")).then_some(()));
     page.click("#thread-pending");
     page.shows(DEADLINE, "· Pending");
 }
@@ -119,7 +101,5 @@ fn write_draft(page: &mut browser::Browser) {
 }
 
 fn expect_no_draft(page: &mut browser::Browser) {
-    super::eventually(DEADLINE, "the draft is deleted", || {
-        (page.run(HAS_DRAFT) == false).then_some(())
-    });
+    super::eventually(DEADLINE, "the draft is deleted", || (page.run(HAS_DRAFT) == false).then_some(()));
 }

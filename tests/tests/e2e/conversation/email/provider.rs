@@ -51,36 +51,20 @@ impl Provider {
         let directory = tempfile::tempdir().expect("a directory");
         self_signed(directory.path(), "mail", &format!("IP:{ip}"));
         let template = programs::fixture("fixtures/dovecot.conf");
-        succeed(
-            shell(directory.path(), PREPARE)
-                .env("TEMPLATE", template)
-                .env("SITE", site),
-        );
-        let script = format!(
-            "python3 '{}'",
-            programs::fixture("fixtures/mail-provider.py").display()
-        );
+        succeed(shell(directory.path(), PREPARE).env("TEMPLATE", template).env("SITE", site));
+        let script = format!("python3 '{}'", programs::fixture("fixtures/mail-provider.py").display());
         let _smtp = Server::start(directory.path(), &script, "127.0.0.1:1580");
-        let mut provider = Self {
-            dovecot: None,
-            _smtp,
-            directory,
-            delivered: AtomicU32::new(0),
-        };
+        let mut provider = Self { dovecot: None, _smtp, directory, delivered: AtomicU32::new(0) };
         provider.start_imap();
         provider
     }
 
     pub fn start_imap(&mut self) {
-        let child = shell(
-            self.directory.path(),
-            r#"exec setsid setpriv --pdeathsig TERM dovecot -F -c "$PWD/dovecot.conf""#,
-        )
-        .spawn();
+        let child =
+            shell(self.directory.path(), r#"exec setsid setpriv --pdeathsig TERM dovecot -F -c "$PWD/dovecot.conf""#)
+                .spawn();
         self.dovecot = Some(child.expect("a shell"));
-        eventually(DEADLINE, "Dovecot listens", || {
-            TcpStream::connect("127.0.0.1:1143").ok()
-        });
+        eventually(DEADLINE, "Dovecot listens", || TcpStream::connect("127.0.0.1:1143").ok());
     }
 
     /// Starts the IMAP proxy on port 1144 that injects faults.
@@ -108,10 +92,7 @@ impl Provider {
 
     /// Writes a message to a path in the Maildir, where `NAME` stands for a unique name.
     pub fn store(&self, path: &str, raw: impl AsRef<[u8]>) {
-        let name = format!(
-            "{}.test",
-            1_000_000_000 + self.delivered.fetch_add(1, Ordering::Relaxed)
-        );
+        let name = format!("{}.test", 1_000_000_000 + self.delivered.fetch_add(1, Ordering::Relaxed));
         let maildir: PathBuf = self.directory.path().join("Maildir");
         let temporary = maildir.join("tmp").join(&name);
         fs::write(&temporary, raw).expect("writable");
@@ -120,21 +101,13 @@ impl Provider {
 
     /// The messages that the SMTP server has accepted.
     pub fn sent(&self) -> Vec<Value> {
-        let lines =
-            fs::read_to_string(self.directory.path().join("sent.jsonl")).unwrap_or_default();
-        lines
-            .lines()
-            .filter_map(|line| serde_json::from_str(line).ok())
-            .collect()
+        let lines = fs::read_to_string(self.directory.path().join("sent.jsonl")).unwrap_or_default();
+        lines.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
     }
 
     /// Waits for the sent message that begins with `text`.
     pub fn expect_sent(&self, text: &str) -> Value {
-        let matches = |sent: &Value| {
-            sent["text"]
-                .as_str()
-                .is_some_and(|body| body.starts_with(text))
-        };
+        let matches = |sent: &Value| sent["text"].as_str().is_some_and(|body| body.starts_with(text));
         eventually(DEADLINE, text, || self.sent().into_iter().find(matches))
     }
 }

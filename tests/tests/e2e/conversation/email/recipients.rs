@@ -7,10 +7,8 @@ const COMPLAINT: &str = "From: anna@example.org\nTo: support@example.com\nCc: be
     Content-Type: application/pdf; name=bill.pdf\n\nPDF\n--b--\n";
 
 fn cli(cluster: &Cluster, verb: &str, first: &Value, words: &str) {
-    let words: Vec<&str> = ["interaction", verb, field(first, "interaction")]
-        .into_iter()
-        .chain(words.split(' '))
-        .collect();
+    let words: Vec<&str> =
+        ["interaction", verb, field(first, "interaction")].into_iter().chain(words.split(' ')).collect();
     let (code, _, error) = cluster.command(&words);
     assert_eq!(code, 0, "{words:?}: {error}");
 }
@@ -19,51 +17,24 @@ fn cli(cluster: &Cluster, verb: &str, first: &Value, words: &str) {
 #[ignore = "make test-long PART=scenarios"]
 fn each_recipient_gets_only_their_mail_once() {
     let (cluster, provider) = Provider::start_on(Cluster::single);
-    configure(
-        &cluster,
-        &format!("{ACCOUNT}{PASSWORD}signature = \"{{agent}}\\nShop\"\n"),
-    );
+    configure(&cluster, &format!("{ACCOUNT}{PASSWORD}signature = \"{{agent}}\\nShop\"\n"));
     provider.deliver(COMPLAINT);
     let first = received(&cluster, "It is broken");
 
-    cli(
-        &cluster,
-        "forward",
-        &first,
-        "1 Replace --to parts@bücher.example",
-    );
+    cli(&cluster, "forward", &first, "1 Replace --to parts@bücher.example");
     let forward = provider.expect_sent("Replace");
     assert_eq!(forward["rcpt_to"], json!(["parts@xn--bcher-kva.example"]));
-    assert_eq!(
-        [&forward["subject"], &forward["files"]["bill.pdf"]],
-        ["Fwd: Vase", "504446"]
-    );
+    assert_eq!([&forward["subject"], &forward["files"]["bill.pdf"]], ["Fwd: Vase", "504446"]);
     let parent = field(&forward, "message-id");
-    provider.deliver(format!(
-        "From: parts@xn--bcher-kva.example\nIn-Reply-To: {parent}\n\nOur fault\n"
-    ));
+    provider.deliver(format!("From: parts@xn--bcher-kva.example\nIn-Reply-To: {parent}\n\nOur fault\n"));
     let answer = received(&cluster, "Our fault");
-    assert!(
-        answer["interaction"] == first["interaction"] && answer["forwarded"] == true,
-        "{answer}"
-    );
+    assert!(answer["interaction"] == first["interaction"] && answer["forwarded"] == true, "{answer}");
 
-    cli(
-        &cluster,
-        "reply",
-        &first,
-        "Sorry --reply-all --quote --cc mistyped@example.org",
-    );
+    cli(&cluster, "reply", &first, "Sorry --reply-all --quote --cc mistyped@example.org");
     let reply = provider.expect_sent("Sorry");
     let text = field(&reply, "text").replace('\r', "");
-    assert!(
-        text.contains("-- \nShop") && text.contains("> It is broken") && !text.contains("fault"),
-        "{text}"
-    );
-    assert_eq!(
-        expect_in(&cluster, "email", "Sorry", "failed")["undelivered"],
-        json!(["mistyped@example.org"])
-    );
+    assert!(text.contains("-- \nShop") && text.contains("> It is broken") && !text.contains("fault"), "{text}");
+    assert_eq!(expect_in(&cluster, "email", "Sorry", "failed")["undelivered"], json!(["mistyped@example.org"]));
     cli(&cluster, "readdress", &first, "4 --to cleo@example.org");
     expect_in(&cluster, "email", "Sorry", "sent");
 
@@ -72,22 +43,10 @@ fn each_recipient_gets_only_their_mail_once() {
         "From: postmaster@example.org\nIn-Reply-To: {parent}\nContent-Type: multipart/report; boundary=b\n\n\
          --b\nContent-Type: message/delivery-status\n\nFinal-Recipient: rfc822; anna@example.org\nAction: delayed\n\n\
          Final-Recipient: rfc822; ben@example.org\nAction: failed\nStatus: 5.2.2\n--b--\n"
-));
+    ));
     expect_in(&cluster, "email", "Sorry", "failed");
     cli(&cluster, "retry", &first, "4");
     expect_in(&cluster, "email", "Sorry", "sent");
-    let envelopes: Value = provider
-        .sent()
-        .iter()
-        .skip(1)
-        .map(|one| one["rcpt_to"].clone())
-        .collect();
-    assert_eq!(
-        envelopes,
-        json!([
-            ["anna@example.org", "ben@example.org"],
-            ["cleo@example.org"],
-            ["ben@example.org"]
-        ])
-    );
+    let envelopes: Value = provider.sent().iter().skip(1).map(|one| one["rcpt_to"].clone()).collect();
+    assert_eq!(envelopes, json!([["anna@example.org", "ben@example.org"], ["cleo@example.org"], ["ben@example.org"]]));
 }

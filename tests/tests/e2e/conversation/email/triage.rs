@@ -27,11 +27,7 @@ fn agent_triages_mail_without_losing_input() {
     let mut page = page(&cluster, &chromium);
     page.resize((1366, 680));
     page.click("#do-sign_in");
-    let mut shift = Shift {
-        page,
-        provider,
-        cluster,
-    };
+    let mut shift = Shift { page, provider, cluster };
     shift.merge_and_assign();
     shift.undo_spam_and_recover_a_note();
     shift.correct_a_recipient();
@@ -43,12 +39,7 @@ impl Shift {
         self.provider.deliver(mail(from, "", text));
         self.page.click(".offered .go");
         self.page.shows_in(DEADLINE, "#transcript", text);
-        await_property(
-            &mut self.page,
-            "#reply-to",
-            "value",
-            format!("{from}@example.org"),
-        );
+        await_property(&mut self.page, "#reply-to", "value", format!("{from}@example.org"));
         received(&self.cluster, text)
     }
 
@@ -74,8 +65,7 @@ impl Shift {
         self.page.click("#choice-1");
         self.await_field(&path(&first, "/draft"), "text", "");
         self.page.click("#thread-assign");
-        self.page
-            .shows_in(DEADLINE, "dialog [value=a2]", "Signed out");
+        self.page.shows_in(DEADLINE, "dialog [value=a2]", "Signed out");
         self.page.assert_accessible("inbox-assign");
         self.page.click("dialog [value=a2]");
         self.await_field(&path(&first, ""), "owner", "a2");
@@ -88,33 +78,21 @@ impl Shift {
         self.await_field(&path(&offer, ""), "close_reason", "spam");
         self.page.shows(DEADLINE, "None active");
         self.page.click("#tab-history");
-        self.page
-            .click(&format!("#tool .past[value={}]", offer["interaction"]));
+        self.page.click(&format!("#tool .past[value={}]", offer["interaction"]));
         self.page.click("#viewer-open");
         self.page.fill("#thread-note", "They are our supplier");
-        post(
-            &self.cluster,
-            &path(&offer, "/commands"),
-            &json!({"type": "assign", "agent": "a2"}),
-        );
+        post(&self.cluster, &path(&offer, "/commands"), &json!({"type": "assign", "agent": "a2"}));
         self.page.click(".recovered button");
-        await_property(
-            &mut self.page,
-            "dialog textarea",
-            "value",
-            "They are our supplier",
-        );
+        await_property(&mut self.page, "dialog textarea", "value", "They are our supplier");
         self.page.press("Escape");
     }
 
     fn correct_a_recipient(&mut self) {
         self.accept("bob", "invoice please");
-        self.page
-            .fill("#reply-cc", "\"Lee, Carol\" <mistyped@example.org>; dan");
+        self.page.fill("#reply-cc", "\"Lee, Carol\" <mistyped@example.org>; dan");
         self.page.fill("#reply", "Here it is");
         self.page.click("#send");
-        self.page
-            .shows_in(DEADLINE, "#notice", "invalid e-mail address \"dan\"");
+        self.page.shows_in(DEADLINE, "#notice", "invalid e-mail address \"dan\"");
         await_property(&mut self.page, "#reply", "value", "Here it is");
         self.page.run("document.getElementById('reply-cc').focus()");
         self.page.type_text("@example.org");
@@ -123,17 +101,9 @@ impl Shift {
         self.page.run("document.activeElement.select()");
         self.page.type_text("carol@example.org");
         self.page.click("#submit");
-        let expected = json!([
-            ["bob@example.org", "dan@example.org"],
-            ["carol@example.org"]
-        ]);
+        let expected = json!([["bob@example.org", "dan@example.org"], ["carol@example.org"]]);
         eventually(DEADLINE, "everybody has one copy", || {
-            let sent: Value = self
-                .provider
-                .sent()
-                .iter()
-                .map(|one| one["rcpt_to"].clone())
-                .collect();
+            let sent: Value = self.provider.sent().iter().map(|one| one["rcpt_to"].clone()).collect();
             (sent == expected).then_some(())
         });
         self.page.click("#thread-pending");
@@ -150,10 +120,7 @@ impl Shift {
         page.click("#overview input");
         page.click("#bulk-dismiss");
         page.shows(DEADLINE, "1 of 1 done");
-        assert_eq!(
-            self.cluster.any_api().list("/v1/message-problems"),
-            Some(Vec::new())
-        );
+        assert_eq!(self.cluster.any_api().list("/v1/message-problems"), Some(Vec::new()));
         page.click("#view-open");
         page.click("#bulk-all");
         page.assert_accessible("inbox-overview");

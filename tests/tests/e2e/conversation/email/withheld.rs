@@ -20,29 +20,16 @@ fn withheld_mail_arrives_late_and_deleted_mail_stays_deleted() {
         provider.deliver(mail(text, "", text));
     }
     let deleted = path(&received(&cluster, "deleted"), "");
-    assert_eq!(
-        cluster
-            .any_api()
-            .delete(&deleted)
-            .expect("a response")
-            .status,
-        200
-    );
+    assert_eq!(cluster.any_api().delete(&deleted).expect("a response").status, 200);
     let has_alarm = || {
         let alarms = cluster.any_api().list("/v1/alarms")?;
         Some(alarms.iter().any(|alarm| alarm["code"] == "SW1020"))
     };
-    eventually(DEADLINE, "SW1020 is raised", || {
-        has_alarm().filter(|is| *is)
-    });
+    eventually(DEADLINE, "SW1020 is raised", || has_alarm().filter(|is| *is));
     assert_eq!(messages(&cluster).len(), 1);
 
     // The successor has only the cursor.
-    post(
-        &cluster,
-        "/v1/actors/connector/email:support/crash",
-        &json!({}),
-    );
+    post(&cluster, "/v1/actors/connector/email:support/crash", &json!({}));
     provider.run("rm empty-3 hidden-4");
     provider.deliver(mail("anna", "", "last"));
     for text in ["empty", "hidden", "last"] {

@@ -25,25 +25,11 @@ fn gateways_send_receive_and_report_delivery() {
     let (cluster, smsc) = start(|smsc| {
         // Only here is the test in the cluster's network namespace, where reservations count.
         port = free_port();
-        let (common, mock) = (
-            format!("user = 'pbx'\ninside = true\ncallback_url = '{ORIGIN}'"),
-            smsc.control.base(),
-        );
+        let (common, mock) = (format!("user = 'pbx'\ninside = true\ncallback_url = '{ORIGIN}'"), smsc.control.base());
         vec![
-            (
-                "kannel",
-                format!(
-                    "{common}\nprotocol = 'kannel'\nurl = 'http://127.0.0.1:{port}/cgi-bin/sendsms'"
-                ),
-            ),
-            (
-                "main",
-                format!("{common}\nprotocol = 'twilio'\nurl = '{mock}/twilio'"),
-            ),
-            (
-                "json",
-                format!("{common}\nprotocol = 'http'\nurl = '{mock}/json'\n{TEMPLATE}"),
-            ),
+            ("kannel", format!("{common}\nprotocol = 'kannel'\nurl = 'http://127.0.0.1:{port}/cgi-bin/sendsms'")),
+            ("main", format!("{common}\nprotocol = 'twilio'\nurl = '{mock}/twilio'")),
+            ("json", format!("{common}\nprotocol = 'http'\nurl = '{mock}/json'\n{TEMPLATE}")),
         ]
     });
     assert_eq!(cluster.api(2).base(), ORIGIN);
@@ -69,60 +55,35 @@ fn kannel(cluster: &Cluster, smsc: &Smsc, port: u16) {
         .replace("@ORIGIN@", ORIGIN)
         .replace("@TOKEN@", TOKEN);
     std::fs::write(&path, config).expect("writable");
-    let _boxes =
-        [("/usr/sbin/bearerbox", inner), ("/usr/sbin/smsbox", port)].map(|(program, port)| {
-            let mut command = Command::new(program);
-            command.args(["-v", "4"]).arg(&path);
-            let process = Process::spawn(&command);
-            eventually(DEADLINE, program, || {
-                TcpStream::connect(("127.0.0.1", port)).ok()
-            });
-            process
-        });
-    for (number, text, coding) in [
-        ("+8613800138001", "5€  @ ü+", 0),
-        ("+8613800138002", "你好 😀", 8),
-    ] {
-        smsc.deliver(
-            "kannel",
-            number,
-            json!({ "text": text, "data_coding": coding }),
-        );
+    let _boxes = [("/usr/sbin/bearerbox", inner), ("/usr/sbin/smsbox", port)].map(|(program, port)| {
+        let mut command = Command::new(program);
+        command.args(["-v", "4"]).arg(&path);
+        let process = Process::spawn(&command);
+        eventually(DEADLINE, program, || TcpStream::connect(("127.0.0.1", port)).ok());
+        process
+    });
+    for (number, text, coding) in [("+8613800138001", "5€  @ ü+", 0), ("+8613800138002", "你好 😀", 8)] {
+        smsc.deliver("kannel", number, json!({ "text": text, "data_coding": coding }));
         expect(cluster, number, "text", &[text]);
     }
     send(cluster, "kannel", number, &long);
     expect(cluster, number, "status", &["delivered"]);
-    eventually(DEADLINE, "both parts arrive", || {
-        (texts(&smsc.submitted("to", number)).concat() == long).then_some(())
-    });
+    eventually(DEADLINE, "both parts arrive", || (texts(&smsc.submitted("to", number)).concat() == long).then_some(()));
 }
 
 fn twilio(cluster: &Cluster, smsc: &Smsc) {
     let number = "+14155550100";
-    let post = |request: Value| {
-        smsc.control
-            .post("/signed", &request)
-            .expect("a response")
-            .json
-    };
+    let post = |request: Value| smsc.control.post("/signed", &request).expect("a response").json;
     let url = format!("{ORIGIN}/sms/main/inbound");
-    for (key, id, status) in [
-        ("guess", "SMa", 403),
-        ("secret12", "SMb", 200),
-        ("secret12", "SMb", 200),
-    ] {
+    for (key, id, status) in [("guess", "SMa", 403), ("secret12", "SMb", 200), ("secret12", "SMb", 200)] {
         assert_eq!(
-            post(
-                json!({ "url": url, "key": key, "form": { "From": number, "Body": AWKWARD, "MessageSid": id } })
-            ),
+            post(json!({ "url": url, "key": key, "form": { "From": number, "Body": AWKWARD, "MessageSid": id } })),
             status
         );
     }
     expect(cluster, number, "text", &[AWKWARD]);
     send(cluster, "main", number, AWKWARD);
-    let request = eventually(DEADLINE, "the request arrives", || {
-        smsc.submitted("user", "twilio").pop()
-    });
+    let request = eventually(DEADLINE, "the request arrives", || smsc.submitted("user", "twilio").pop());
     assert_eq!(
         ["To", "Body", "authorization"].map(|field| request[field].clone()),
         [number, AWKWARD, "Basic cGJ4OnNlY3JldDEy"]
@@ -141,64 +102,27 @@ fn twilio(cluster: &Cluster, smsc: &Smsc) {
 fn template(cluster: &Cluster, smsc: &Smsc) {
     let (number, api) = ("+4915112345670", cluster.api(3).with_token("none"));
     let text = json!({ "id": 1, "sms": { "msisdn": 4_915_112_345_670_u64, "body": AWKWARD } });
-    for (token, body, status) in [
-        ("", &text, 403),
-        (TOKEN, &json!({}), 400),
-        (TOKEN, &text, 200),
-    ] {
-        assert_eq!(
-            api.post(&format!("/sms/json/inbound?token={token}"), body)
-                .expect("a response")
-                .status,
-            status
-        );
+    for (token, body, status) in [("", &text, 403), (TOKEN, &json!({}), 400), (TOKEN, &text, 200)] {
+        assert_eq!(api.post(&format!("/sms/json/inbound?token={token}"), body).expect("a response").status, status);
     }
     send(cluster, "json", number, AWKWARD);
-    let request = eventually(DEADLINE, "the request arrives", || {
-        smsc.submitted("user", "json").pop()
-    });
-    assert_eq!(
-        (&request["to"], &request["text"]),
-        (&json!(["4915112345670"]), &json!(AWKWARD))
-    );
-    let path = request["notify"]
-        .as_str()
-        .and_then(|url| url.strip_prefix(ORIGIN))
-        .expect("a receipt URL");
-    api.post(path, &json!({ "id": request["sid"], "status": "EXPIRED" }))
-        .expect("a response");
-    assert_eq!(
-        expect(cluster, number, "status", &["received", "failed"])[1]["error"],
-        "expired"
-    );
+    let request = eventually(DEADLINE, "the request arrives", || smsc.submitted("user", "json").pop());
+    assert_eq!((&request["to"], &request["text"]), (&json!(["4915112345670"]), &json!(AWKWARD)));
+    let path = request["notify"].as_str().and_then(|url| url.strip_prefix(ORIGIN)).expect("a receipt URL");
+    api.post(path, &json!({ "id": request["sid"], "status": "EXPIRED" })).expect("a response");
+    assert_eq!(expect(cluster, number, "status", &["received", "failed"])[1]["error"], "expired");
 }
 
 fn errors_have_a_scope(cluster: &Cluster, smsc: &Smsc) {
     let cases = [
-        (
-            "main",
-            json!([400, { "code": 21_211, "message": "Invalid 'To' Phone Number" }]),
-            "failed",
-        ),
+        ("main", json!([400, { "code": 21_211, "message": "Invalid 'To' Phone Number" }]), "failed"),
         ("main", json!([201]), "unknown"),
-        (
-            "main",
-            json!([400, { "code": 30_002, "message": "Suspended" }]),
-            "sent",
-        ),
+        ("main", json!([400, { "code": 30_002, "message": "Suspended" }]), "sent"),
         ("main", json!([400, { "code": 21_408 }]), "sent"),
         ("json", json!([400, "<html>Bad Request</html>"]), "sent"),
-        (
-            "json",
-            json!([400, { "error": "Invalid recipient" }]),
-            "failed",
-        ),
+        ("json", json!([400, { "error": "Invalid recipient" }]), "failed"),
         ("json", json!([500]), "unknown"),
-        (
-            "json",
-            json!([200, { "error": "INSUFFICIENT_CREDIT" }]),
-            "sent",
-        ),
+        ("json", json!([200, { "error": "INSUFFICIENT_CREDIT" }]), "sent"),
     ];
     for (index, (account, response, status)) in cases.into_iter().enumerate() {
         let number = format!("+1415555020{index}");

@@ -11,14 +11,8 @@ use crate::outbound::agentless::{start_text_campaign, task_when};
 
 fn with_accounts(accounts: &[(&'static str, &str)]) -> (Cluster, Smsc) {
     start(|smsc| {
-        let common = format!(
-            "url = 'smpp://127.0.0.1:{}'\nper_second = 200\nauto_accept = true",
-            smsc.port
-        );
-        accounts
-            .iter()
-            .map(|(name, keys)| (*name, format!("{common}\nuser = '{name}'\n{keys}")))
-            .collect()
+        let common = format!("url = 'smpp://127.0.0.1:{}'\nper_second = 200\nauto_accept = true", smsc.port);
+        accounts.iter().map(|(name, keys)| (*name, format!("{common}\nuser = '{name}'\n{keys}"))).collect()
     })
 }
 
@@ -54,9 +48,7 @@ fn texts_are_exchanged_billed_and_survive_a_failover() {
 
     let before = smsc.submitted("unbound", "main").len();
     cluster.stop();
-    eventually(DEADLINE, "the node unbinds", || {
-        (smsc.submitted("unbound", "main").len() > before).then_some(())
-    });
+    eventually(DEADLINE, "the node unbinds", || (smsc.submitted("unbound", "main").len() > before).then_some(()));
 }
 
 fn a_lost_bind_is_renewed(cluster: &Cluster, smsc: &Smsc) {
@@ -74,131 +66,52 @@ fn a_lost_bind_is_renewed(cluster: &Cluster, smsc: &Smsc) {
 fn each_part_arrives_once(cluster: &Cluster, smsc: &Smsc, number: &str) {
     expect(cluster, number, "status", &["delivered"]);
     let parts = smsc.submitted("to", number);
-    assert_eq!(
-        parts
-            .iter()
-            .map(|part| part["part"].clone())
-            .collect::<Vec<_>>(),
-        [1, 2, 3]
-    );
+    assert_eq!(parts.iter().map(|part| part["part"].clone()).collect::<Vec<_>>(), [1, 2, 3]);
     assert!(parts[0]["validity_s"].as_u64() > Some(2 * 86_400));
 }
 
 fn a_campaign_texts_its_list(cluster: &Cluster, smsc: &Smsc) {
     let number = "+4915123456701";
-    start_text_campaign(
-        cluster,
-        &["sms=main", "client=acme"],
-        &format!("Mobile,Name\n{number},王伟\n"),
-    );
-    let task = task_when(cluster, number, |task| {
-        task["response"]["delivery"] == "delivered"
-    });
-    assert_eq!(
-        texts(&smsc.submitted("to", number)),
-        ["Hello 王伟\nReply STOP to opt out."]
-    );
-    assert_eq!(
-        cluster
-            .command(&["task", "convert", task["id"].as_str().expect("an id")])
-            .0,
-        0
-    );
-    task_when(cluster, number, |task| {
-        task["response"]["converted"] == true
-    });
+    start_text_campaign(cluster, &["sms=main", "client=acme"], &format!("Mobile,Name\n{number},王伟\n"));
+    let task = task_when(cluster, number, |task| task["response"]["delivery"] == "delivered");
+    assert_eq!(texts(&smsc.submitted("to", number)), ["Hello 王伟\nReply STOP to opt out."]);
+    assert_eq!(cluster.command(&["task", "convert", task["id"].as_str().expect("an id")]).0, 0);
+    task_when(cluster, number, |task| task["response"]["converted"] == true);
     smsc.deliver("main", number, json!({ "text": "STOP", "data_coding": 0 }));
-    assert_eq!(
-        cluster
-            .command(&[
-                "task", "add", "news", "--number", number, "--set", "name=Li"
-            ])
-            .0,
-        1
-    );
+    assert_eq!(cluster.command(&["task", "add", "news", "--number", number, "--set", "name=Li"]).0, 1);
 }
 
 fn a_conversation_is_reported_and_billed(cluster: &Cluster, smsc: &Smsc) {
     let (number, api) = ("+8613800138000", cluster.api(1));
     cli(cluster, &["agent", "sign-in", "amy"]);
-    smsc.deliver(
-        "main",
-        number,
-        json!({ "text": "5€ @ [ü]", "data_coding": 0 }),
-    );
-    smsc.deliver(
-        "main",
-        number,
-        json!({ "message_payload": "你好 😀", "data_coding": 8 }),
-    );
+    smsc.deliver("main", number, json!({ "text": "5€ @ [ü]", "data_coding": 0 }));
+    smsc.deliver("main", number, json!({ "message_payload": "你好 😀", "data_coding": 8 }));
     expect(cluster, number, "text", &["5€ @ [ü]", "你好 😀"]);
-    let list = cli(
-        cluster,
-        &["interaction", "list", "--channel", "sms", "--agent", "amy"],
-    );
+    let list = cli(cluster, &["interaction", "list", "--channel", "sms", "--agent", "amy"]);
     let id = list[0]["id"].as_str().expect("amy has it");
     cli(cluster, &["interaction", "reply", id, &"€".repeat(81)]);
-    expect(
-        cluster,
-        number,
-        "status",
-        &["received", "received", "delivered"],
-    );
-    assert_eq!(
-        texts(&smsc.submitted("to", number)),
-        ["€".repeat(76), "€".repeat(5)]
-    );
+    expect(cluster, number, "status", &["received", "received", "delivered"]);
+    assert_eq!(texts(&smsc.submitted("to", number)), ["€".repeat(76), "€".repeat(5)]);
     cli(cluster, &["interaction", "close", id]);
-    assert_eq!(
-        cli(cluster, &["interaction", "show", id])["transcript"][1]["text"],
-        "你好 😀"
-    );
+    assert_eq!(cli(cluster, &["interaction", "show", id])["transcript"][1]["text"], "你好 😀");
 
-    let stats = cli(
-        cluster,
-        &["stats", "--channel", "sms", "--queue", "ma", "--last", "1h"],
-    );
-    let fields = [
-        "offered",
-        "handled",
-        "sl_permille",
-        "messages_in",
-        "messages_out",
-        "sms_parts",
-    ];
-    assert_eq!(
-        fields.map(|field| stats[0][field].as_u64()),
-        [1, 1, 1_000, 2, 1, 2].map(Some)
-    );
+    let stats = cli(cluster, &["stats", "--channel", "sms", "--queue", "ma", "--last", "1h"]);
+    let fields = ["offered", "handled", "sl_permille", "messages_in", "messages_out", "sms_parts"];
+    assert_eq!(fields.map(|field| stats[0][field].as_u64()), [1, 1, 1_000, 2, 1, 2].map(Some));
     let board = api.get("/v1/board").expect("a response").json;
     assert_eq!(board["channels"][0]["half_hour"]["sl_permille"], 1_000);
     assert_eq!(
-        api.metric(
-            "strowger_sms_parts_total",
-            &[("tenant", "demo"), ("queue", "main"), ("channel", "sms")]
-        ),
+        api.metric("strowger_sms_parts_total", &[("tenant", "demo"), ("queue", "main"), ("channel", "sms")]),
         Some(2.0)
     );
-    assert_eq!(
-        cli(cluster, &["statement", "show", "acme"])["total"],
-        "2.10"
-    );
-    assert!(
-        api.get("/v1/reports/html?period=2d")
-            .expect("a response")
-            .text
-            .contains("Conversations by agent")
-    );
+    assert_eq!(cli(cluster, &["statement", "show", "acme"])["total"], "2.10");
+    assert!(api.get("/v1/reports/html?period=2d").expect("a response").text.contains("Conversations by agent"));
 }
 
 fn receipts_match_every_part_in_every_id_form(cluster: &Cluster, smsc: &Smsc) {
     // The emoji would straddle the 67th unit.
     let parts = ["中".repeat(66), "😀文本结束".to_owned()];
-    for (account, number) in [
-        ("main", "+8613800138001"),
-        ("decimal", "+8613800138002"),
-        ("hex", "+8613800138003"),
-    ] {
+    for (account, number) in [("main", "+8613800138001"), ("decimal", "+8613800138002"), ("hex", "+8613800138003")] {
         send(cluster, account, number, &parts.concat());
         expect(cluster, number, "status", &["delivered"]);
         assert_eq!(texts(&smsc.submitted("to", number)), parts);
@@ -210,33 +123,19 @@ fn stop_blocks_texts_until_the_customer_writes(cluster: &Cluster, smsc: &Smsc) {
     smsc.deliver("main", number, json!({ "text": " Stop! " }));
     expect(cluster, number, "status", &["received"]);
     assert_eq!(cli(cluster, &["dnc", "list"])[0]["number"], number);
-    let (code, _, error) =
-        cluster.command(&["interaction", "send", "sms:main", "Offer", "--to", number]);
+    let (code, _, error) = cluster.command(&["interaction", "send", "sms:main", "Offer", "--to", number]);
     assert!(code == 1 && error.contains("do-not-call"), "{error}");
     smsc.deliver("main", number, json!({ "text": "Please stop my order" }));
     send(cluster, "main", number, "Done");
-    expect(
-        cluster,
-        number,
-        "status",
-        &["received", "received", "delivered"],
-    );
+    expect(cluster, number, "status", &["received", "received", "delivered"]);
 }
 
 fn a_flow_texts_the_caller_once(cluster: &Cluster, smsc: &Smsc) {
     let number = "+4915112345675";
     let caller = Phone::at(([127, 0, 0, 50], 5070).into(), number, "", 440);
-    assert!(
-        caller
-            .call(cluster.service(0), "4001")
-            .ended(DEADLINE)
-            .is_some()
-    );
+    assert!(caller.call(cluster.service(0), "4001").ended(DEADLINE).is_some());
     expect(cluster, number, "status", &["delivered"]);
-    assert_eq!(
-        texts(&smsc.submitted("to", number)),
-        [format!("Hello {number}")]
-    );
+    assert_eq!(texts(&smsc.submitted("to", number)), [format!("Hello {number}")]);
 }
 
 fn senders_are_normalised(cluster: &Cluster, smsc: &Smsc) {
@@ -246,50 +145,22 @@ fn senders_are_normalised(cluster: &Cluster, smsc: &Smsc) {
         ("15112345672", 2, "+4915112345672"),
         ("Bank", 5, "Bank"),
     ] {
-        smsc.deliver(
-            "main",
-            sender,
-            json!({ "text": "Hi", "source_addr_ton": ton }),
-        );
+        smsc.deliver("main", sender, json!({ "text": "Hi", "source_addr_ton": ton }));
         expect(cluster, address, "text", &["Hi"]);
     }
 }
 
 fn problems_are_listed(cluster: &Cluster, smsc: &Smsc) {
-    smsc.deliver(
-        "main",
-        "+8613800138006",
-        json!({ "hex": "00ff", "data_coding": 4 }),
-    );
+    smsc.deliver("main", "+8613800138006", json!({ "hex": "00ff", "data_coding": 4 }));
     expect(cluster, "+8613800138006", "status", &["set_aside"]);
     for (number, status, error) in [
-        (
-            "+8613800138007",
-            "failed",
-            "undeliverable (carrier error 011)",
-        ),
-        (
-            "+8613800138008",
-            "failed",
-            "invalid destination address (SMPP status 0x0b)",
-        ),
-        (
-            "+8613800138009",
-            "unknown",
-            "the connection closed before the SMSC responded",
-        ),
+        ("+8613800138007", "failed", "undeliverable (carrier error 011)"),
+        ("+8613800138008", "failed", "invalid destination address (SMPP status 0x0b)"),
+        ("+8613800138009", "unknown", "the connection closed before the SMSC responded"),
     ] {
         let id = send(cluster, "hex", number, &"x".repeat(400));
-        assert_eq!(
-            expect(cluster, number, "status", &[status])[0]["error"],
-            error
-        );
-        assert_eq!(
-            cli(cluster, &["interaction", "problems"])
-                .as_array()
-                .map(Vec::len),
-            Some(2)
-        );
+        assert_eq!(expect(cluster, number, "status", &[status])[0]["error"], error);
+        assert_eq!(cli(cluster, &["interaction", "problems"]).as_array().map(Vec::len), Some(2));
         cli(cluster, &["interaction", "dismiss", &id, "1"]);
     }
     expect_alarm(cluster, "invalid password");
@@ -300,16 +171,17 @@ fn acknowledged_parts_survive_their_node(cluster: &mut Cluster, smsc: &Smsc) {
     let part = |index: u8, hex: &str| json!({ "udh": [6, 8, 4, 1, 2, 2, index], "hex": hex, "data_coding": 8 });
     smsc.deliver("main", number, part(2, "de006587"));
     let actors = cluster.command_list(&["actor", "list"]);
-    let actor = actors
-        .iter()
-        .find(|actor| actor["id"] == "sms:main")
-        .expect("a connector");
+    let actor = actors.iter().find(|actor| actor["id"] == "sms:main").expect("a connector");
     cluster.kill(node_number(&actor["node"]).expect("it runs"));
     for (index, hex) in [(1, "4e2dd83d"), (1, "4e2dd83d"), (2, "de006587")] {
         smsc.deliver("main", number, part(index, hex));
     }
     for (index, text) in [(1, "by "), (2, "TLV")] {
-        smsc.deliver("main", number, json!({ "text": text, "sar_msg_ref_num": 9, "sar_total_segments": 2, "sar_segment_seqnum": index }));
+        smsc.deliver(
+            "main",
+            number,
+            json!({ "text": text, "sar_msg_ref_num": 9, "sar_total_segments": 2, "sar_segment_seqnum": index }),
+        );
     }
     expect(cluster, number, "text", &["中😀文", "by TLV"]);
 }
@@ -334,16 +206,11 @@ impl Remote for Smsc {
                 )
             })
         };
-        is_acknowledged
-            .then_some(())
-            .ok_or_else(|| "not acknowledged".to_owned())
+        is_acknowledged.then_some(()).ok_or_else(|| "not acknowledged".to_owned())
     }
 
     fn received(&mut self) -> Vec<String> {
-        texts(&self.submitted("user", "main"))
-            .into_iter()
-            .map(str::to_owned)
-            .collect()
+        texts(&self.submitted("user", "main")).into_iter().map(str::to_owned).collect()
     }
 }
 

@@ -21,11 +21,7 @@ pub(super) fn opt_outs_and_opt_ins(cluster: &Cluster, smsc: &Smsc) {
         ("SM3", "BAJA", "STOP", true),
         ("SM2", "ALTA", "START", true),
     ] {
-        post(
-            smsc,
-            "inbound",
-            &json!({ "From": number, "Body": body, "MessageSid": id, "OptOutType": signal }),
-        );
+        post(smsc, "inbound", &json!({ "From": number, "Body": body, "MessageSid": id, "OptOutType": signal }));
         expect_listed(number, is_listed);
     }
     let (_, _, error) = cluster.command(&["interaction", "send", "sms:main", "Hi", "--to", number]);
@@ -41,20 +37,11 @@ pub(super) fn opt_outs_and_opt_ins(cluster: &Cluster, smsc: &Smsc) {
 pub(super) fn cancel_answers_a_question_on_a_second_number(cluster: &Cluster, smsc: &Smsc) {
     let (number, second) = ("+14155550119", "+14155550199");
     let id = send(cluster, "main", number, "Keep or cancel?");
-    post(
-        smsc,
-        "inbound",
-        &json!({ "From": number, "To": second, "Body": "Cancel.", "MessageSid": "SM19" }),
-    );
+    post(smsc, "inbound", &json!({ "From": number, "To": second, "Body": "Cancel.", "MessageSid": "SM19" }));
     expect(cluster, number, "sender", &["agent", "customer"]);
-    assert_ne!(
-        cli(cluster, &["interaction", "show", &id])["state"],
-        "closed"
-    );
+    assert_ne!(cli(cluster, &["interaction", "show", &id])["state"], "closed");
     cli(cluster, &["interaction", "reply", &id, "Cancelled"]);
-    let sent = eventually(DEADLINE, "the reply is submitted", || {
-        smsc.submitted("Body", "Cancelled").pop()
-    });
+    let sent = eventually(DEADLINE, "the reply is submitted", || smsc.submitted("Body", "Cancelled").pop());
     assert_eq!(sent["From"], second);
 }
 
@@ -67,63 +54,26 @@ pub(super) fn media_become_attachments(cluster: &Cluster, smsc: &Smsc) {
     post(smsc, "inbound", &form);
     let message = expect(cluster, number, "status", &["received"]).remove(0);
     let text = |value: &Value| value.as_str().expect("a string").to_owned();
-    for words in [
-        "Look",
-        "HTTP 400",
-        "loopback or private address",
-        "too large",
-    ] {
+    for words in ["Look", "HTTP 400", "loopback or private address", "too large"] {
         assert!(text(&message["text"]).contains(words), "{message}");
     }
     let file = &message["attachments"][0];
     assert_eq!(file["name"], "mms-2.png");
-    let path = format!(
-        "/v1/interactions/{}/attachments/{}",
-        text(&message["interaction"]),
-        text(&file["id"])
-    );
+    let path = format!("/v1/interactions/{}/attachments/{}", text(&message["interaction"]), text(&file["id"]));
     assert_eq!(cluster.api(2).download(&path), Ok(b"picture".to_vec()));
 }
 
 pub(super) fn a_campaign_text_expires_with_its_hours(cluster: &Cluster, smsc: &Smsc) {
-    start_text_campaign(
-        cluster,
-        &["sms=main", "client=acme"],
-        "Mobile,Name\n+4915123456701,Li\n",
-    );
-    assert_eq!(
-        request_to(smsc, "+4915123456701")["ValidityPeriod"],
-        "36000"
-    );
+    start_text_campaign(cluster, &["sms=main", "client=acme"], "Mobile,Name\n+4915123456701,Li\n");
+    assert_eq!(request_to(smsc, "+4915123456701")["ValidityPeriod"], "36000");
     let day = jiff::Timestamp::now() + jiff::SignedDuration::from_hours(72);
     let span = format!("{}=09:00-17:00", day.strftime("%a")).to_lowercase();
     cli(cluster, &["site", "add", "hours", "later", &span]);
-    cli(
-        cluster,
-        &[
-            "site",
-            "set",
-            "campaign.news.hours=later",
-            "campaign.news.local_hours=false",
-        ],
-    );
+    cli(cluster, &["site", "set", "campaign.news.hours=later", "campaign.news.local_hours=false"]);
     cli(cluster, &["hours", "open", "later", "--for", "1h"]);
-    cli(
-        cluster,
-        &[
-            "task",
-            "add",
-            "news",
-            "--number",
-            "+4915123456702",
-            "--set",
-            "name=Wu",
-        ],
-    );
+    cli(cluster, &["task", "add", "news", "--number", "+4915123456702", "--set", "name=Wu"]);
     let request = request_to(smsc, "+4915123456702");
-    let seconds = request["ValidityPeriod"]
-        .as_str()
-        .and_then(|text| text.parse::<u32>().ok());
+    let seconds = request["ValidityPeriod"].as_str().and_then(|text| text.parse::<u32>().ok());
     assert!(matches!(seconds, Some(3_400..=3_600)), "{request}");
 }
 
@@ -133,18 +83,11 @@ pub(super) fn a_receipt_pauses_the_account(cluster: &Cluster, smsc: &Smsc) {
     expect_alarm(cluster, "carrier error 30034");
     expect(cluster, "+14155550131", "status", &["queued"]);
     send(cluster, "main", "+14155550132", "Hello");
-    cli(
-        cluster,
-        &["job", "retry", "--target", "sms:main", "--state", "pending"],
-    );
+    cli(cluster, &["job", "retry", "--target", "sms:main", "--state", "pending"]);
     expect(cluster, "+14155550131", "status", &["sent"]);
     expect(cluster, "+14155550132", "status", &["queued"]);
     let probe = request_to(smsc, "+14155550131");
-    post(
-        smsc,
-        "receipt",
-        &json!({ "MessageSid": probe["sid"], "MessageStatus": "delivered" }),
-    );
+    post(smsc, "receipt", &json!({ "MessageSid": probe["sid"], "MessageStatus": "delivered" }));
     expect(cluster, "+14155550132", "status", &["sent"]);
 }
 
@@ -152,29 +95,17 @@ fn fail_by_receipt(cluster: &Cluster, smsc: &Smsc, to: &str, code: &str) {
     send(cluster, "main", to, "Hello");
     expect(cluster, to, "status", &["sent"]);
     let sid = request_to(smsc, to)["sid"].clone();
-    post(
-        smsc,
-        "receipt",
-        &json!({ "MessageSid": sid, "MessageStatus": "failed", "ErrorCode": code, "To": to }),
-    );
+    post(smsc, "receipt", &json!({ "MessageSid": sid, "MessageStatus": "failed", "ErrorCode": code, "To": to }));
     expect(cluster, to, "status", &["failed"]);
 }
 
 fn request_to(smsc: &Smsc, to: &str) -> Value {
     eventually(DEADLINE, "the request arrives", || {
-        smsc.submitted("user", "twilio")
-            .into_iter()
-            .find(|request| request["To"] == to)
+        smsc.submitted("user", "twilio").into_iter().find(|request| request["To"] == to)
     })
 }
 
 fn post(smsc: &Smsc, route: &str, form: &Value) {
     let request = json!({ "url": format!("{ORIGIN}/sms/main/{route}"), "form": form });
-    assert_eq!(
-        smsc.control
-            .post("/signed", &request)
-            .expect("a response")
-            .json,
-        200
-    );
+    assert_eq!(smsc.control.post("/signed", &request).expect("a response").json, 200);
 }

@@ -15,15 +15,8 @@ use super::{Phones, login_as, start};
 fn panels_and_exporters_work() {
     let cluster = start();
     let phones = Phones::of(&cluster);
-    let (host, api) = (
-        phones.server.ip(),
-        cluster.api(cluster.holder(phones.server)),
-    );
-    let (mut panel, token) = login_as(
-        &api,
-        host,
-        &json!({"role": "supervisor", "name": "crm", "ami": true}),
-    );
+    let (host, api) = (phones.server.ip(), cluster.api(cluster.holder(phones.server)));
+    let (mut panel, token) = login_as(&api, host, &json!({"role": "supervisor", "name": "crm", "ami": true}));
     let (mut reader, plain) = login_as(&api, host, &json!({"role": "reader", "name": "board"}));
     let (mut zeta, _) = login_as(&api, host, &json!({"role": "supervisor", "client": "zeta"}));
     md5_login(&api, host, &token, &plain);
@@ -40,11 +33,8 @@ fn panels_and_exporters_work() {
     queue_actions(&phones, &mut panel);
     rtcp_reports(&phones, &mut remote, &mut reader, &mut zeta);
     let log = String::from_utf8(api.download("/v1/queue-log").expect("permitted")).expect("text");
-    let other: Vec<&str> = log
-        .lines()
-        .filter(|line| line.contains("|other|"))
-        .filter_map(|line| line.split('|').nth(4))
-        .collect();
+    let other: Vec<&str> =
+        log.lines().filter(|line| line.contains("|other|")).filter_map(|line| line.split('|').nth(4)).collect();
     assert_eq!(other, ["ADDMEMBER"], "{log}");
     auto_answer(&api, host, &phones, &token);
     assert!(cluster.panics().is_empty());
@@ -55,18 +45,13 @@ fn md5_login(api: &Api, host: IpAddr, token: &str, plain: &str) {
         let mut client = Client::connect(host);
         let challenge = client.ok("Challenge AuthType=MD5")["challenge"].clone();
         let key = u128::from_be_bytes(Md5::digest(challenge + secret).into());
-        (
-            client,
-            format!("Login AuthType=md5 Username={user} Key={key:032x}"),
-        )
+        (client, format!("Login AuthType=md5 Username={user} Key={key:032x}"))
     };
     for user in ["crm", "crm+freepbx", "other"] {
         let (mut client, login) = challenged(user, token);
         client.ok(&login);
         client.event(&format!("SuccessfulAuth service=AMI accountid={user}"));
-        challenged(user, token)
-            .0
-            .fails(&login, "Authentication failed");
+        challenged(user, token).0.fails(&login, "Authentication failed");
     }
     let (mut client, login) = challenged("board", plain);
     client.fails(&login, "--ami");
@@ -89,43 +74,24 @@ fn status_queries(reader: &mut Client, zeta: &mut Client) {
     assert_eq!(details[2]["useragent"], "test phone");
     zeta.fails(contacts, "Permission denied");
     zeta.fails("PJSIPShowEndpoint Endpoint=1001", "Unable to retrieve");
-    assert_eq!(
-        zeta.ok("Command Command=queue\tshow\tmain")["output"],
-        "No such queue: main."
-    );
+    assert_eq!(zeta.ok("Command Command=queue\tshow\tmain")["output"], "No such queue: main.");
 }
 
 fn queue_actions(phones: &Phones, panel: &mut Client) {
     const LOCAL: &str = "Local/1001@from-internal/n";
     let call = phones.carrier.call(phones.server, "4000");
     panel.event("QueueCallerJoin");
-    panel.ok(&format!(
-        "QueueAdd Queue=main Interface={LOCAL} MemberName=安 Paused=true Penalty=2"
-    ));
-    panel.event(&format!(
-        "QueueMemberAdded interface={LOCAL} membername=安 paused=1 penalty=2"
-    ));
+    panel.ok(&format!("QueueAdd Queue=main Interface={LOCAL} MemberName=安 Paused=true Penalty=2"));
+    panel.event(&format!("QueueMemberAdded interface={LOCAL} membername=安 paused=1 penalty=2"));
     panel.ok("QueueAdd Queue=other Interface=PJSIP/1001");
     panel.event("QueueMemberAdded queue=other paused=0");
-    panel.ok(&format!(
-        "QueuePenalty Queue=MAIN Interface={LOCAL} Penalty=5"
-    ));
+    panel.ok(&format!("QueuePenalty Queue=MAIN Interface={LOCAL} Penalty=5"));
     panel.event("QueueMemberPenalty queue=main penalty=5");
     assert_eq!(panel.list("CoreShowChannels").len(), 1, "nobody rings");
-    panel.ok(&format!(
-        "QueuePause Queue=main Interface={LOCAL} Paused=false"
-    ));
+    panel.ok(&format!("QueuePause Queue=main Interface={LOCAL} Paused=false"));
     let dial = phones.answer(panel, "1001");
-    assert!(
-        panel
-            .list("Status")
-            .iter()
-            .all(|item| item["dnid"] == "4000")
-    );
-    panel.ok(&format!(
-        "Setvar Channel={} Variable=CDR(accountcode) Value=7",
-        dial["channel"]
-    ));
+    assert!(panel.list("Status").iter().all(|item| item["dnid"] == "4000"));
+    panel.ok(&format!("Setvar Channel={} Variable=CDR(accountcode) Value=7", dial["channel"]));
     panel.event("VarSet variable=CDR(accountcode) value=7");
     call.hang_up();
     panel.event(&format!("AgentComplete interface={LOCAL} membername=安"));
@@ -133,22 +99,13 @@ fn queue_actions(phones: &Phones, panel: &mut Client) {
     for (queue, expected) in [("other", "1"), ("main", "0")] {
         panel.ok(&format!("QueueReset Queue={queue}"));
         let status = panel.list("QueueStatus Queue=main");
-        assert_eq!(
-            [
-                status[0]["completed"].as_str(),
-                status[1]["callstaken"].as_str()
-            ],
-            [expected; 2]
-        );
+        assert_eq!([status[0]["completed"].as_str(), status[1]["callstaken"].as_str()], [expected; 2]);
     }
     let remove = format!("QueueRemove Queue=main Interface={LOCAL}");
     panel.ok(&remove);
     panel.fails(&remove, "Not there");
     let queues = panel.list("QueueSummary");
-    assert_eq!(
-        Vec::from_iter(queues.iter().map(|queue| queue["loggedin"].as_str())),
-        ["0", "1"]
-    );
+    assert_eq!(Vec::from_iter(queues.iter().map(|queue| queue["loggedin"].as_str())), ["0", "1"]);
 }
 
 /// Reports reach other nodes, and are masked and scoped.
@@ -164,31 +121,17 @@ fn rtcp_reports(phones: &Phones, remote: &mut Client, reader: &mut Client, zeta:
 }
 
 fn auto_answer(api: &Api, host: IpAddr, phones: &Phones, plain: &str) {
-    let (_, granted) = login_as(
-        api,
-        host,
-        &json!({"role": "supervisor", "auto_answer": true}),
-    );
-    let (_, scoped) = login_as(
-        api,
-        host,
-        &json!({"role": "supervisor", "client": "acme", "auto_answer": true}),
-    );
+    let (_, granted) = login_as(api, host, &json!({"role": "supervisor", "auto_answer": true}));
+    let (_, scoped) = login_as(api, host, &json!({"role": "supervisor", "client": "acme", "auto_answer": true}));
     let call = phones.desks[0].call(phones.server, "1002");
     phones.ringing("1002");
     let live = api.list("/v1/calls").expect("calls").pop().expect("a call");
-    let answer = json!({"id": "a", "type": "call_leg", "call": live["id"], "leg": live["legs"][1]["id"], "action": "answer"});
+    let answer =
+        json!({"id": "a", "type": "call_leg", "call": live["id"], "leg": live["legs"][1]["id"], "action": "answer"});
     let dial = json!({"id": "d", "type": "call_dial", "extension": "1002", "to": "4000", "auto_answer": true});
     let check = |command: &serde_json::Value| {
-        for (token, expected) in [
-            (plain, 403),
-            (scoped.as_str(), 403),
-            (granted.as_str(), 200),
-        ] {
-            let response = api
-                .with_token(token)
-                .post("/v1/commands", command)
-                .expect("a response");
+        for (token, expected) in [(plain, 403), (scoped.as_str(), 403), (granted.as_str(), 200)] {
+            let response = api.with_token(token).post("/v1/commands", command).expect("a response");
             assert_eq!(response.status, expected, "{command}: {}", response.json);
         }
     };

@@ -14,44 +14,17 @@ use super::{CALLER, Phones, dialplan, follower, headers, start};
 
 /// The events whose overall order is compared, with their headers.
 const ORDERED: [(&str, &str); 14] = [
-    (
-        "Newchannel",
-        "channel channelstatedesc context exten uniqueid linkedid",
-    ),
-    (
-        "DialBegin",
-        "channel calleridnum exten destchannel destcalleridnum destuniqueid destlinkedid dialstring",
-    ),
+    ("Newchannel", "channel channelstatedesc context exten uniqueid linkedid"),
+    ("DialBegin", "channel calleridnum exten destchannel destcalleridnum destuniqueid destlinkedid dialstring"),
     ("DialEnd", "channel destchannel destcalleridnum dialstatus"),
-    (
-        "BlindTransfer",
-        "result transfererchannel transfereechannel transfereelinkedid extension",
-    ),
-    (
-        "QueueCallerJoin",
-        "channel calleridnum queue position count",
-    ),
-    (
-        "QueueCallerAbandon",
-        "channel queue position originalposition",
-    ),
+    ("BlindTransfer", "result transfererchannel transfereechannel transfereelinkedid extension"),
+    ("QueueCallerJoin", "channel calleridnum queue position count"),
+    ("QueueCallerAbandon", "channel queue position originalposition"),
     ("QueueCallerLeave", "channel queue position count"),
-    (
-        "AgentCalled",
-        "channel destchannel destconnectedlinenum queue interface membername",
-    ),
-    (
-        "AgentConnect",
-        "channel connectedlinenum destchannel queue interface membername",
-    ),
-    (
-        "AgentComplete",
-        "channel destchannel queue interface reason",
-    ),
-    (
-        "QueueMemberAdded",
-        "queue interface membername paused status",
-    ),
+    ("AgentCalled", "channel destchannel destconnectedlinenum queue interface membername"),
+    ("AgentConnect", "channel connectedlinenum destchannel queue interface membername"),
+    ("AgentComplete", "channel destchannel queue interface reason"),
+    ("QueueMemberAdded", "queue interface membername paused status"),
     ("QueueMemberPause", "queue interface paused pausedreason"),
     ("QueueMemberRemoved", "queue interface"),
     ("VarSet", "channel value"),
@@ -64,19 +37,12 @@ fn calls_match_asterisks_trace() {
     let mut client = Client::login(follower(&cluster), cluster.token());
     let mut seen = compare("Strowger", &mut client, &phones);
     let log = eventually(DEADLINE, "the sign-out is logged", || {
-        Some(cluster.command(&["queue", "log", "--from", "yesterday"]).1)
-            .filter(|log| log.contains("REMOVEMEMBER"))
+        Some(cluster.command(&["queue", "log", "--from", "yesterday"]).1).filter(|log| log.contains("REMOVEMEMBER"))
     });
     let events = log.lines().map(|line| {
         let fields: Vec<&str> = line.split('|').skip(2).collect();
-        let is_number = |field: &str| {
-            field.len() != 4 && field.starts_with(|first: char| first.is_ascii_digit())
-        };
-        fields
-            .iter()
-            .map(|&field| if is_number(field) { "#" } else { field })
-            .collect::<Vec<_>>()
-            .join("|")
+        let is_number = |field: &str| field.len() != 4 && field.starts_with(|first: char| first.is_ascii_digit());
+        fields.iter().map(|&field| if is_number(field) { "#" } else { field }).collect::<Vec<_>>().join("|")
     });
     let enter = format!("main|NONE|ENTERQUEUE||{CALLER}|#");
     let expected = [
@@ -109,17 +75,11 @@ fn libraries_see_the_same_on_both() {
     let _asterisk = start_asterisk(package);
     let mut phones = Phones::of(&cluster);
     let asterisk = SocketAddr::from(([127, 0, 0, 52], 5060));
-    for (name, server, secret) in [
-        ("Asterisk", asterisk, "secret"),
-        ("Strowger", cluster.service(0), cluster.token()),
-    ] {
+    for (name, server, secret) in [("Asterisk", asterisk, "secret"), ("Strowger", cluster.service(0), cluster.token())]
+    {
         phones.register(server);
         for library in LIBRARIES {
-            compare(
-                &format!("{name} with {}", library.1),
-                &mut Client::library(library, server.ip(), secret),
-                &phones,
-            );
+            compare(&format!("{name} with {}", library.1), &mut Client::library(library, server.ip(), secret), &phones);
         }
     }
 }
@@ -139,13 +99,7 @@ fn asterisk_sends_the_recorded_headers() {
 }
 
 fn start_asterisk(package: Unpacked) -> Asterisk {
-    let files = [
-        "manager.conf",
-        "queues.conf",
-        "extensions.conf",
-        "pjsip.conf",
-    ]
-    .map(|name| (name, read(name)));
+    let files = ["manager.conf", "queues.conf", "extensions.conf", "pjsip.conf"].map(|name| (name, read(name)));
     let asterisk = Asterisk::start_quiet(package, &files);
     asterisk.command("module load res_pjsip_refer.so");
     asterisk
@@ -177,19 +131,13 @@ fn compare(name: &str, client: &mut Client, phones: &Phones) -> Vec<Message> {
         await_hangups(client);
         let _ = write!(seen, "# {title}\n{}", trace(&client.log));
     }
-    assert!(
-        seen == read("trace.txt"),
-        "{name} differs from trace.txt:\n{seen}"
-    );
+    assert!(seen == read("trace.txt"), "{name} differs from trace.txt:\n{seen}");
     log.extend(client.take());
     log
 }
 
 fn await_hangups(client: &mut Client) {
-    let new = client
-        .log
-        .iter()
-        .filter(|message| header(message, "event") == "Newchannel");
+    let new = client.log.iter().filter(|message| header(message, "event") == "Newchannel");
     for _ in 0..new.count() {
         client.event("Hangup");
     }
@@ -202,13 +150,9 @@ fn remaining_events(client: &mut Client, phones: &Phones) -> Vec<Message> {
     let call = phones.carrier.call(phones.server, "1001");
     phones.answer(client, "1001");
     let first = phones.desks[0].calls().pop().expect("a call");
-    eventually(DEADLINE, "it holds", || {
-        first.hold().filter(|status| *status == 200)
-    });
+    eventually(DEADLINE, "it holds", || first.hold().filter(|status| *status == 200));
     client.event("Hold");
-    eventually(DEADLINE, "it resumes", || {
-        first.resume().filter(|status| *status == 200)
-    });
+    eventually(DEADLINE, "it resumes", || first.resume().filter(|status| *status == 200));
     client.event("Unhold");
     let second = phones.desks[0].call(phones.server, "1002");
     phones.answer(client, "1002");
@@ -236,33 +180,20 @@ fn remaining_events(client: &mut Client, phones: &Phones) -> Vec<Message> {
 fn inbound(client: &mut Client, phones: &Phones) {
     let call = phones.carrier.call(phones.server, "1001");
     let channel = phones.answer(client, "1001")["channel"].clone();
-    client.ok(&format!(
-        "Setvar Channel={channel} Variable=TICKET Value=crm-工单"
-    ));
+    client.ok(&format!("Setvar Channel={channel} Variable=TICKET Value=crm-工单"));
     client.event("VarSet value=crm-");
-    assert_eq!(
-        client.ok(&format!("Getvar Channel={channel} Variable=TICKET"))["value"],
-        "crm-工单"
-    );
-    assert_eq!(
-        client.ok("ExtensionState Exten=1001 Context=from-internal")["status"],
-        "1"
-    );
+    assert_eq!(client.ok(&format!("Getvar Channel={channel} Variable=TICKET"))["value"], "crm-工单");
+    assert_eq!(client.ok("ExtensionState Exten=1001 Context=from-internal")["status"], "1");
     assert_eq!(client.list("CoreShowChannels").len(), 2);
     let status = client.list(&format!("Status Channel={channel}")).remove(0);
     assert_eq!(
-        ["calleridnum", "connectedlinenum", "application", "data"]
-            .map(|name| header(&status, name)),
+        ["calleridnum", "connectedlinenum", "application", "data"].map(|name| header(&status, name)),
         [CALLER, "1001", "Dial", "PJSIP/1001"]
     );
-    client.ok(&format!(
-        "Redirect Channel={channel} Exten=1002 Context=from-internal Priority=1"
-    ));
+    client.ok(&format!("Redirect Channel={channel} Exten=1002 Context=from-internal Priority=1"));
     phones.answer(client, "1002");
     // Only Strowger reports a Redirect as a transfer.
-    client
-        .log
-        .retain(|message| header(message, "event") != "BlindTransfer");
+    client.log.retain(|message| header(message, "event") != "BlindTransfer");
     call.hang_up();
 }
 
@@ -297,10 +228,7 @@ fn originated(client: &mut Client, phones: &Phones) {
     own.answer();
     client.response();
     let result = client.event("OriginateResponse response=Success reason=4");
-    assert_eq!(
-        phones.answer(client, "carrier")["linkedid"],
-        result["uniqueid"]
-    );
+    assert_eq!(phones.answer(client, "carrier")["linkedid"], result["uniqueid"]);
     client.ok(&format!("Hangup Channel={}", result["channel"]));
     client.fails("Hangup Channel=PJSIP/none", "No such channel");
 }
@@ -309,10 +237,7 @@ fn abandoned(client: &mut Client, phones: &Phones) {
     let call = phones.carrier.call(phones.server, "4000");
     let joined = client.event("QueueCallerJoin");
     let status = client.list("QueueStatus Queue=main");
-    assert_eq!(
-        ["calls", "strategy"].map(|name| header(&status[0], name)),
-        ["1", "leastrecent"]
-    );
+    assert_eq!(["calls", "strategy"].map(|name| header(&status[0], name)), ["1", "leastrecent"]);
     assert_eq!(status[1]["uniqueid"], joined["uniqueid"]);
     assert!(call.answered(DEADLINE));
     call.hang_up();
@@ -333,9 +258,7 @@ fn transferred(client: &mut Client, phones: &Phones) {
     let call = phones.carrier.call(phones.server, "4000");
     assert!(call.answered(DEADLINE));
     let agent = phones.answer(client, "1001")["destchannel"].clone();
-    client.ok(&format!(
-        "BlindTransfer Channel={agent} Exten=1002 Context=from-internal"
-    ));
+    client.ok(&format!("BlindTransfer Channel={agent} Exten=1002 Context=from-internal"));
     phones.answer(client, "1002");
     call.hang_up();
 }
@@ -343,63 +266,39 @@ fn transferred(client: &mut Client, phones: &Phones) {
 fn pause(client: &mut Client, _: &Phones) {
     client.ok("QueuePause Interface=PJSIP/1001 Paused=true Reason=lunch");
     let summary = client.list("QueueSummary Queue=main").remove(0);
-    assert_eq!(
-        ["loggedin", "available", "callers"].map(|name| header(&summary, name)),
-        ["1", "0", "0"]
-    );
+    assert_eq!(["loggedin", "available", "callers"].map(|name| header(&summary, name)), ["1", "0", "0"]);
     let member = client.list("QueueStatus Queue=main").remove(1);
-    assert_eq!(
-        ["location", "callstaken", "paused"].map(|name| header(&member, name)),
-        ["PJSIP/1001", "2", "1"]
-    );
+    assert_eq!(["location", "callstaken", "paused"].map(|name| header(&member, name)), ["PJSIP/1001", "2", "1"]);
     client.ok("QueuePause Interface=PJSIP/1001 Paused=false");
     client.ok("QueueRemove Queue=main Interface=PJSIP/1001");
     client.event("QueueMemberRemoved");
 }
 
 fn header<'m>(message: &'m Message, name: &str) -> &'m str {
-    message
-        .get(name)
-        .map(String::as_str)
-        .filter(|value| !value.is_empty())
-        .unwrap_or("-")
+    message.get(name).map(String::as_str).filter(|value| !value.is_empty()).unwrap_or("-")
 }
 
 /// The ordered events, each channel's life, and the messages of the responses, with ids replaced by numbers. Asterisk
 /// runs a thread per channel, so state, bridge and hangup events have no fixed order across channels.
 pub fn trace(log: &[Message]) -> String {
-    let channels: Vec<&Message> = log
-        .iter()
-        .filter(|message| header(message, "event") == "Newchannel")
-        .collect();
-    let alias = |value: &str| match channels
-        .iter()
-        .position(|new| new["channel"] == value || new["uniqueid"] == value)
+    let channels: Vec<&Message> = log.iter().filter(|message| header(message, "event") == "Newchannel").collect();
+    let alias = |value: &str| match channels.iter().position(|new| new["channel"] == value || new["uniqueid"] == value)
     {
         Some(index) => format!("{}#{index}", value.rsplit_once('-').unwrap_or_default().0),
         None => value.to_owned(),
     };
     let mut text = String::new();
     for message in log {
-        let Some((event, names)) = ORDERED
-            .into_iter()
-            .find(|(event, _)| *event == header(message, "event"))
-        else {
+        let Some((event, names)) = ORDERED.into_iter().find(|(event, _)| *event == header(message, "event")) else {
             continue;
         };
         if event != "VarSet" || header(message, "value").starts_with("crm-") {
-            let values: Vec<String> = names
-                .split(' ')
-                .map(|name| alias(header(message, name)))
-                .collect();
+            let values: Vec<String> = names.split(' ').map(|name| alias(header(message, name))).collect();
             let _ = writeln!(text, "{event} {}", values.join(" "));
         }
     }
     for new in &channels {
-        let own: Vec<&Message> = log
-            .iter()
-            .filter(|message| message.get("channel") == new.get("channel"))
-            .collect();
+        let own: Vec<&Message> = log.iter().filter(|message| message.get("channel") == new.get("channel")).collect();
         let steps: Vec<String> = own.iter().copied().filter_map(step).collect();
         let details: BTreeSet<String> = own.iter().copied().filter_map(detail).collect();
         let _ = writeln!(
@@ -411,12 +310,7 @@ pub fn trace(log: &[Message]) -> String {
         );
     }
     for response in log.iter().filter(|message| !message.contains_key("event")) {
-        let _ = writeln!(
-            text,
-            "{}: {}",
-            header(response, "response"),
-            header(response, "message")
-        );
+        let _ = writeln!(text, "{}: {}", header(response, "response"), header(response, "message"));
     }
     text
 }
@@ -424,36 +318,23 @@ pub fn trace(log: &[Message]) -> String {
 fn step(message: &Message) -> Option<String> {
     match header(message, "event") {
         "Newstate" => Some(message["channelstatedesc"].clone()),
-        event @ ("BridgeEnter" | "BridgeLeave" | "AgentConnect" | "HangupRequest") => {
-            Some(event.to_owned())
-        }
-        "Hangup" => Some(format!(
-            "Hangup {} ({})",
-            message["cause"], message["cause-txt"]
-        )),
+        event @ ("BridgeEnter" | "BridgeLeave" | "AgentConnect" | "HangupRequest") => Some(event.to_owned()),
+        "Hangup" => Some(format!("Hangup {} ({})", message["cause"], message["cause-txt"])),
         _ => None,
     }
 }
 
 /// Asterisk repeats these, and sends them in no fixed order.
 fn detail(message: &Message) -> Option<String> {
-    let [event, variable, value, own, peer] = [
-        "event",
-        "variable",
-        "value",
-        "calleridnum",
-        "connectedlinenum",
-    ]
-    .map(|name| header(message, name));
+    let [event, variable, value, own, peer] =
+        ["event", "variable", "value", "calleridnum", "connectedlinenum"].map(|name| header(message, name));
     match (event, variable) {
         // Only Asterisk shows an Originate's `CallerID` as the connected line.
         ("NewConnectedLine", _) if peer != own => Some(format!("{event} {peer}")),
         ("NewCallerid", _) => Some(format!("{event} {own}")),
         ("NewAccountCode", _) => Some(format!("{event} {}", header(message, "accountcode"))),
         ("DialState" | "SoftHangupRequest", _) => Some(event.to_owned()),
-        ("VarSet", "DIALSTATUS" | "ABANDONED") if value != "-" => {
-            Some(format!("{variable}={value}"))
-        }
+        ("VarSet", "DIALSTATUS" | "ABANDONED") if value != "-" => Some(format!("{variable}={value}")),
         ("VarSet", "ANSWEREDTIME" | "DIALEDTIME") if value != "-" => Some(variable.to_owned()),
         _ => None,
     }

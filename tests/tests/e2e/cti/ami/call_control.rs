@@ -18,11 +18,7 @@ fn connectors_place_and_control_calls() {
     let cluster = start();
     let phones = Phones::of(&cluster);
     let api = cluster.api(cluster.holder(phones.server));
-    let (mut crm, token) = login_as(
-        &api,
-        phones.server.ip(),
-        &json!({"role": "supervisor", "name": "crm"}),
-    );
+    let (mut crm, token) = login_as(&api, phones.server.ip(), &json!({"role": "supervisor", "name": "crm"}));
     let api = api.with_token(&token);
     hints_and_spying(&cluster, &phones, &mut crm);
     wait_for_idle(&api, &mut crm);
@@ -33,25 +29,18 @@ fn connectors_place_and_control_calls() {
     crm.send("Originate Channel=PJSIP/1001 Exten=4000");
     crm.send("Logoff");
     phones.ringing("1001").answer();
-    assert_eq!(
-        [(); 2].map(|()| crm.response()["response"].clone()),
-        ["Success", "Goodbye"]
-    );
+    assert_eq!([(); 2].map(|()| crm.response()["response"].clone()), ["Success", "Goodbye"]);
     assert!(cluster.panics().is_empty());
 }
 
 fn wait_for_idle(api: &Api, crm: &mut Client) {
-    eventually(DEADLINE, "all calls have ended", || {
-        api.list("/v1/calls").filter(Vec::is_empty)
-    });
+    eventually(DEADLINE, "all calls have ended", || api.list("/v1/calls").filter(Vec::is_empty));
     crm.ok("Ping");
     crm.take();
 }
 
 fn wait_for_digits(call: &Call, digits: &str) {
-    eventually(DEADLINE, digits, || {
-        (call.audio().counts().digits == digits).then_some(())
-    });
+    eventually(DEADLINE, digits, || (call.audio().counts().digits == digits).then_some(()));
 }
 
 fn hints_and_spying(cluster: &Cluster, phones: &Phones, crm: &mut Client) {
@@ -69,8 +58,7 @@ fn hints_and_spying(cluster: &Cluster, phones: &Phones, crm: &mut Client) {
         crm.log
             .iter()
             .position(|event| {
-                event.get("uniqueid").is_some_and(|id| id == "crm-1")
-                    && event.get(name).is_some_and(|own| own == value)
+                event.get("uniqueid").is_some_and(|id| id == "crm-1") && event.get(name).is_some_and(|own| own == value)
             })
             .expect(value)
     };
@@ -81,12 +69,7 @@ fn hints_and_spying(cluster: &Cluster, phones: &Phones, crm: &mut Client) {
     crm.ok(&format!("PlayDTMF Channel={} Digit=5", dial["destchannel"]));
     crm.ok("PlayDTMF Channel=crm-1 Digit=6 Receive=true");
     wait_for_digits(&customer, "56");
-    let supervisor = Phone::new(
-        [127, 0, 0, 83].into(),
-        "1003",
-        &cluster.password("1003"),
-        800,
-    );
+    let supervisor = Phone::new([127, 0, 0, 83].into(), "1003", &cluster.password("1003"), 800);
     assert_eq!(supervisor.register(phones.server, 600), Some(200));
     crm.ok("Originate Channel=PJSIP/1003 Application=ChanSpy Data=PJSIP/1001,q Async=true");
     let spy = supervisor.incoming(0, DEADLINE).expect("it rings");
@@ -99,18 +82,9 @@ fn hints_and_spying(cluster: &Cluster, phones: &Phones, crm: &mut Client) {
     crm.ok("Ping");
     crm.take();
     crm.ok("Originate Channel=PJSIP/1003 Application=ChanSpy Data=PJSIP/1001,qB");
-    assert!(
-        !crm.event("DialBegin destchannel=PJSIP/1003")
-            .contains_key("channel")
-    );
-    assert_eq!(
-        crm.ok("Getvar Channel=crm-1 Variable=DIALSTATUS")["value"],
-        "ANSWER"
-    );
-    crm.fails(
-        "MixMonitorMute Channel=crm-1 Direction=both State=0",
-        "Cannot set mute flag",
-    );
+    assert!(!crm.event("DialBegin destchannel=PJSIP/1003").contains_key("channel"));
+    assert_eq!(crm.ok("Getvar Channel=crm-1 Variable=DIALSTATUS")["value"], "ANSWER");
+    crm.fails("MixMonitorMute Channel=crm-1 Direction=both State=0", "Cannot set mute flag");
     agent.hang_up();
     customer.hang_up();
     assert!(spy.ended(DEADLINE).is_some());
@@ -120,33 +94,31 @@ fn customer_first_and_redirect(phones: &Phones, crm: &mut Client) {
     crm.ok("Originate Channel=PJSIP/030123456@carrier Exten=1001 Async=true");
     phones.ringing("carrier").refuse(486);
     crm.event("OriginateResponse response=Failure reason=5");
-    crm.ok(&format!("Originate Channel=Local/030123456@from-internal Application=Queue Data=main Async=true CallerID={DID}"));
+    crm.ok(&format!(
+        "Originate Channel=Local/030123456@from-internal Application=Queue Data=main Async=true CallerID={DID}"
+    ));
     let customer = phones.ringing("carrier");
     assert_eq!(customer.peer_message().user("From"), DID);
     customer.answer();
-    let channel =
-        crm.event("OriginateResponse response=Success channel=PJSIP/carrier")["channel"].clone();
+    let channel = crm.event("OriginateResponse response=Success channel=PJSIP/carrier")["channel"].clone();
     crm.event("QueueCallerJoin");
     crm.ok(&format!("Redirect Channel={channel} Exten=1001"));
     let first = phones.ringing("1001");
     crm.ok(&format!("Redirect Channel={channel} Exten=1002"));
     assert!(first.ended(DEADLINE).is_some());
     phones.answer(crm, "1002");
-    eventually(DEADLINE, "audio flows", || {
-        customer.audio().hears(620).then_some(())
-    });
+    eventually(DEADLINE, "audio flows", || customer.audio().hears(620).then_some(()));
     customer.hang_up();
 }
 
 fn rest(cluster: &Cluster, phones: &Phones, api: &Api) {
     let post = |path: &str, body: Value, status| {
-        let answer = api
-            .post(&format!("/v1/calls{path}"), &body)
-            .expect("a response");
+        let answer = api.post(&format!("/v1/calls{path}"), &body).expect("a response");
         assert_eq!(answer.status, status, "{path}: {}", answer.json);
         answer.json
     };
-    let dial = |caller_id: &str| json!({"from": "1001", "to": "030123456", "customer_first": true, "caller_id": caller_id});
+    let dial =
+        |caller_id: &str| json!({"from": "1001", "to": "030123456", "customer_first": true, "caller_id": caller_id});
     post("", dial("+15550100"), 400);
     let created = post("", dial(DID), 200);
     let id = created["call"].as_str().expect("an id");

@@ -28,29 +28,19 @@ pub struct Client {
 
 impl Client {
     pub fn connect(host: IpAddr) -> Self {
-        let stream = eventually(DEADLINE, "AMI listens", || {
-            TcpStream::connect((host, 5038)).ok()
-        });
+        let stream = eventually(DEADLINE, "AMI listens", || TcpStream::connect((host, 5038)).ok());
         let lines = BufReader::new(stream.try_clone().expect("a socket")).lines();
         let (sender, input) = channel();
         std::thread::spawn(move || {
             let mut message = Message::new();
             for line in lines.map_while(Result::ok).skip(1) {
                 match line.split_once(": ") {
-                    Some((name, value)) => {
-                        drop(message.insert(name.to_lowercase(), value.to_owned()))
-                    }
+                    Some((name, value)) => drop(message.insert(name.to_lowercase(), value.to_owned())),
                     None => drop(sender.send(std::mem::take(&mut message))),
                 }
             }
         });
-        Self {
-            output: Box::new(stream),
-            input,
-            child: None,
-            unclaimed: Vec::new(),
-            log: Vec::new(),
-        }
+        Self { output: Box::new(stream), input, child: None, unclaimed: Vec::new(), log: Vec::new() }
     }
 
     pub fn login(host: IpAddr, secret: &str) -> Self {
@@ -62,16 +52,8 @@ impl Client {
     pub fn library((interpreter, script): (&str, &str), host: IpAddr, secret: &str) -> Self {
         let directory = super::install_libraries();
         let mut command = Command::new(interpreter);
-        command
-            .arg(fixture("fixtures/ami").join(script))
-            .arg(directory.trim())
-            .arg(host.to_string())
-            .arg(secret);
-        let mut child = command
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()
-            .expect("installed");
+        command.arg(fixture("fixtures/ami").join(script)).arg(directory.trim()).arg(host.to_string()).arg(secret);
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("installed");
         let lines = BufReader::new(child.stdout.take().expect("piped")).lines();
         let (sender, input) = channel::<Message>();
         std::thread::spawn(move || {
@@ -84,45 +66,26 @@ impl Client {
                     object
                         .iter()
                         .map(|(name, value)| {
-                            (
-                                name.to_lowercase(),
-                                value
-                                    .as_str()
-                                    .map_or_else(|| value.to_string(), str::to_owned),
-                            )
+                            (name.to_lowercase(), value.as_str().map_or_else(|| value.to_string(), str::to_owned))
                         })
                         .collect(),
                 );
             }
         });
         let output = Box::new(child.stdin.take().expect("piped"));
-        let mut client = Self {
-            output,
-            input,
-            child: Some(child),
-            unclaimed: Vec::new(),
-            log: Vec::new(),
-        };
+        let mut client = Self { output, input, child: Some(child), unclaimed: Vec::new(), log: Vec::new() };
         client.event("FullyBooted");
         client
     }
 
     /// Sends `Action Name=value …`. On a plain socket, a tab in a value stands for a space.
     pub fn send(&mut self, action: &str) {
-        let headers = action
-            .split(' ')
-            .map(|word| word.split_once('=').unwrap_or(("Action", word)));
+        let headers = action.split(' ').map(|word| word.split_once('=').unwrap_or(("Action", word)));
         let text = match self.child {
-            Some(_) => {
-                serde_json::to_string(&headers.collect::<BTreeMap<_, _>>()).expect("strings")
-            }
-            None => headers
-                .map(|(name, value)| [name, ": ", value, "\r\n"].concat().replace('\t', " "))
-                .collect(),
+            Some(_) => serde_json::to_string(&headers.collect::<BTreeMap<_, _>>()).expect("strings"),
+            None => headers.map(|(name, value)| [name, ": ", value, "\r\n"].concat().replace('\t', " ")).collect(),
         };
-        self.output
-            .write_all(format!("{text}\r\n").as_bytes())
-            .expect("connected");
+        self.output.write_all(format!("{text}\r\n").as_bytes()).expect("connected");
     }
 
     pub fn response(&mut self) -> Message {
@@ -139,39 +102,22 @@ impl Client {
     pub fn fails(&mut self, action: &str, text: &str) {
         self.send(action);
         let response = self.response();
-        assert!(
-            response["response"] == "Error" && response["message"].contains(text),
-            "{action}: {response:?}"
-        );
+        assert!(response["response"] == "Error" && response["message"].contains(text), "{action}: {response:?}");
     }
 
     /// The items of a list action.
     pub fn list(&mut self, action: &str) -> Vec<Message> {
-        let response = self.ok(&format!(
-            "{action}{}",
-            if self.child.is_some() {
-                ""
-            } else {
-                " ActionID=list"
-            }
-        ));
-        let items = std::iter::repeat_with(|| {
-            self.wait(action, |message| {
-                message.get("actionid") == response.get("actionid")
-            })
-        });
-        items
-            .take_while(|item| !item.contains_key("eventlist"))
-            .collect()
+        let response = self.ok(&format!("{action}{}", if self.child.is_some() { "" } else { " ActionID=list" }));
+        let items =
+            std::iter::repeat_with(|| self.wait(action, |message| message.get("actionid") == response.get("actionid")));
+        items.take_while(|item| !item.contains_key("eventlist")).collect()
     }
 
     /// Waits for `Event header=prefix …`.
     pub fn event(&mut self, pattern: &str) -> Message {
         self.wait(pattern, |message| {
             pattern.split(' ').all(|word| match word.split_once('=') {
-                Some((name, prefix)) => message
-                    .get(name)
-                    .is_some_and(|value| value.starts_with(prefix)),
+                Some((name, prefix)) => message.get(name).is_some_and(|value| value.starts_with(prefix)),
                 None => message.get("event").is_some_and(|event| event == word),
             })
         })
@@ -197,9 +143,10 @@ impl Client {
             if let Some(index) = self.unclaimed.iter().position(&matches) {
                 return self.unclaimed.remove(index);
             }
-            let message = self.input.recv_timeout(DEADLINE).unwrap_or_else(|error| {
-                panic!("{what}: {error}\n{}", super::asterisk::trace(&self.log))
-            });
+            let message = self
+                .input
+                .recv_timeout(DEADLINE)
+                .unwrap_or_else(|error| panic!("{what}: {error}\n{}", super::asterisk::trace(&self.log)));
             self.log.push(message.clone());
             self.unclaimed.push(message);
         }

@@ -15,10 +15,7 @@ fn exports_append_in_order_and_hep_joins_the_legs() {
     let mut collector = None;
     let cluster = Cluster::sized_in(1, "ami.toml", |_| {
         let socket = collector.insert(UdpSocket::bind("127.0.0.1:0").expect("a free port"));
-        vec![(
-            "STROWGER__LOG__HEP".to_owned(),
-            socket.local_addr().expect("bound").to_string(),
-        )]
+        vec![("STROWGER__LOG__HEP".to_owned(), socket.local_addr().expect("bound").to_string())]
     });
     let run = |line: &str| {
         let (code, out, error) = cluster.command(&line.split(' ').collect::<Vec<_>>());
@@ -26,9 +23,7 @@ fn exports_append_in_order_and_hep_joins_the_legs() {
         out
     };
     let log_with = |words: &str| {
-        eventually(DEADLINE, words, || {
-            Some(run("queue log --from yesterday")).filter(|log| log.contains(words))
-        })
+        eventually(DEADLINE, words, || Some(run("queue log --from yesterday")).filter(|log| log.contains(words)))
     };
     let mut follow = cluster.client();
     follow.args(["queue", "log", "--follow", "--from", "yesterday"]);
@@ -51,22 +46,16 @@ fn exports_append_in_order_and_hep_joins_the_legs() {
     let whole = log_with("COMPLETECALLER");
 
     assert_eq!(first + &run(&format!("queue log --from {cut}")), whole);
-    assert!(
-        run(&format!("queue log --from {cut} --whole-calls --names")).contains("|Ann|CONNECT|")
-    );
+    assert!(run(&format!("queue log --from {cut} --whole-calls --names")).contains("|Ann|CONNECT|"));
     // Its notices on stderr share the channel.
     for line in whole.lines() {
-        let followed = follower.wait_for_line(line, |printed| {
-            printed.contains('|').then(|| printed.to_owned())
-        });
+        let followed = follower.wait_for_line(line, |printed| printed.contains('|').then(|| printed.to_owned()));
         assert_eq!(followed, line);
     }
 }
 
 fn legs_share_a_correlation_id(collector: &UdpSocket) {
-    collector
-        .set_read_timeout(Some(DEADLINE))
-        .expect("a socket");
+    collector.set_read_timeout(Some(DEADLINE)).expect("a socket");
     let (mut packet, mut legs) = (vec![0; 65_536], BTreeMap::new());
     while legs.len() < 2 {
         let length = collector.recv(&mut packet).expect("a packet");
@@ -77,14 +66,9 @@ fn legs_share_a_correlation_id(collector: &UdpSocket) {
             rest = after;
         }
         if chunks[&15].starts_with("INVITE") {
-            let call_id = chunks[&15]
-                .lines()
-                .find_map(|line| line.strip_prefix("Call-ID: "));
+            let call_id = chunks[&15].lines().find_map(|line| line.strip_prefix("Call-ID: "));
             legs.insert(call_id.expect("a Call-ID").to_owned(), chunks[&17].clone());
         }
     }
-    assert!(
-        legs.keys().any(|first| legs.values().all(|id| id == first)),
-        "{legs:?}"
-    );
+    assert!(legs.keys().any(|first| legs.values().all(|id| id == first)), "{legs:?}");
 }

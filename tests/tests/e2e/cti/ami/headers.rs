@@ -28,15 +28,9 @@ type HeaderSets = BTreeMap<String, BTreeSet<String>>;
 pub fn check_asterisk(log: &[Message]) {
     let (mut seen, unsent) = (header_sets(log), section("Events that are not sent"));
     seen.retain(|event, _| !mentions(&unsent, event));
-    let lines: Vec<String> = seen
-        .iter()
-        .map(|(event, names)| format!("{event} {}", Vec::from_iter(names.clone()).join(" ")))
-        .collect();
-    assert!(
-        seen == recorded(),
-        "Asterisk differs from headers.txt:\n{}",
-        lines.join("\n")
-    );
+    let lines: Vec<String> =
+        seen.iter().map(|(event, names)| format!("{event} {}", Vec::from_iter(names.clone()).join(" "))).collect();
+    assert!(seen == recorded(), "Asterisk differs from headers.txt:\n{}", lines.join("\n"));
 }
 
 pub fn check_strowger(log: &[Message]) {
@@ -46,32 +40,20 @@ pub fn check_strowger(log: &[Message]) {
     let (table, mut undocumented) = (section("Headers"), Vec::new());
     for (event, names) in &seen {
         for name in names.symmetric_difference(&expected[event]) {
-            if !table
-                .lines()
-                .any(|row| mentions(row, event) && mentions(row, name.trim_end_matches('?')))
-            {
+            if !table.lines().any(|row| mentions(row, event) && mentions(row, name.trim_end_matches('?'))) {
                 undocumented.push((event, name));
             }
         }
     }
-    assert!(
-        undocumented.is_empty(),
-        "differences that ami-events.md lacks: {undocumented:?}"
-    );
+    assert!(undocumented.is_empty(), "differences that ami-events.md lacks: {undocumented:?}");
 }
 
 fn header_sets(log: &[Message]) -> HeaderSets {
     let mut instances = BTreeMap::<String, Vec<BTreeSet<String>>>::new();
     for message in log {
         // RTCP events depend on how long a call happens to last.
-        if let Some(event) = message
-            .get("event")
-            .filter(|event| !event.starts_with("RTCP"))
-        {
-            instances
-                .entry(event.clone())
-                .or_default()
-                .push(header_names(message));
+        if let Some(event) = message.get("event").filter(|event| !event.starts_with("RTCP")) {
+            instances.entry(event.clone()).or_default().push(header_names(message));
         }
     }
     let merged = instances.into_iter().map(|(event, sets)| {
@@ -94,10 +76,7 @@ fn header_names(message: &Message) -> BTreeSet<String> {
     for (block, headers) in BLOCKS {
         let (first, _) = headers.split_once(' ').expect("several headers");
         for prefix in message.keys().filter_map(|name| name.strip_suffix(first)) {
-            let all: BTreeSet<String> = headers
-                .split(' ')
-                .map(|name| [prefix, name].concat())
-                .collect();
+            let all: BTreeSet<String> = headers.split(' ').map(|name| [prefix, name].concat()).collect();
             if all.is_subset(&names) {
                 names = &names - &all;
                 names.insert([prefix, block].concat());
@@ -110,14 +89,7 @@ fn header_names(message: &Message) -> BTreeSet<String> {
 fn recorded() -> HeaderSets {
     let text = read("headers.txt");
     let lines = text.lines().filter_map(|line| line.split_once(' '));
-    lines
-        .map(|(event, names)| {
-            (
-                event.to_owned(),
-                names.split(' ').map(str::to_owned).collect(),
-            )
-        })
-        .collect()
+    lines.map(|(event, names)| (event.to_owned(), names.split(' ').map(str::to_owned).collect())).collect()
 }
 
 fn section(title: &str) -> String {
@@ -127,6 +99,5 @@ fn section(title: &str) -> String {
 }
 
 fn mentions(text: &str, name: &str) -> bool {
-    text.split([' ', '\n', '`', ',', '.', ';'])
-        .any(|word| word.eq_ignore_ascii_case(name))
+    text.split([' ', '\n', '`', ',', '.', ';']).any(|word| word.eq_ignore_ascii_case(name))
 }

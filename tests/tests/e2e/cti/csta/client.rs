@@ -26,32 +26,23 @@ impl Client {
     /// Connects over TCP, or over TLS if a CA file is given.
     pub fn connect(host: IpAddr, authority: Option<&Path>) -> Self {
         let port: u16 = if authority.is_some() { 4722 } else { 4721 };
-        let socket = eventually(DEADLINE, "CSTA listens", || {
-            TcpStream::connect((host, port)).ok()
-        });
+        let socket = eventually(DEADLINE, "CSTA listens", || TcpStream::connect((host, port)).ok());
         socket.set_read_timeout(Some(DEADLINE)).expect("a timeout");
         let stream: Box<dyn Stream> = match authority {
             None => Box::new(socket),
             Some(authority) => {
                 let mut roots = RootCertStore::empty();
-                roots
-                    .add(CertificateDer::from_pem_file(authority).expect("PEM"))
-                    .expect("a CA");
-                let config =
-                    ClientConfig::builder_with_provider(Arc::new(crypto::ring::default_provider()))
-                        .with_safe_default_protocol_versions()
-                        .expect("TLS versions")
-                        .with_root_certificates(roots)
-                        .with_no_client_auth();
+                roots.add(CertificateDer::from_pem_file(authority).expect("PEM")).expect("a CA");
+                let config = ClientConfig::builder_with_provider(Arc::new(crypto::ring::default_provider()))
+                    .with_safe_default_protocol_versions()
+                    .expect("TLS versions")
+                    .with_root_certificates(roots)
+                    .with_no_client_auth();
                 let tls = ClientConnection::new(Arc::new(config), host.into()).expect("a client");
                 Box::new(StreamOwned::new(tls, socket))
             }
         };
-        Self {
-            stream,
-            events: VecDeque::new(),
-            invoke: 0,
-        }
+        Self { stream, events: VecDeque::new(), invoke: 0 }
     }
 
     /// A session with one monitor.
@@ -64,18 +55,14 @@ impl Client {
 
     /// Sends a request that has no positive acknowledgement.
     pub fn notify(&mut self, service: &str, body: &str) {
-        self.write(&format!(
-            "<{service} xmlns='{NAMESPACE}'>{body}</{service}>"
-        ));
+        self.write(&format!("<{service} xmlns='{NAMESPACE}'>{body}</{service}>"));
     }
 
     /// Returns the invoke ID.
     fn write(&mut self, document: &str) -> String {
         self.invoke += 1;
         let invoke = format!("{:04}", self.invoke);
-        let length = u32::try_from(document.len() + 8)
-            .expect("short")
-            .to_be_bytes();
+        let length = u32::try_from(document.len() + 8).expect("short").to_be_bytes();
         let frame = [&length[..], invoke.as_bytes(), document.as_bytes()].concat();
         self.stream.write_all(&frame).expect("connected");
         invoke
@@ -97,22 +84,14 @@ impl Client {
 
     #[track_caller]
     pub fn ok(&mut self, service: &str, body: &str) -> String {
-        let response = self.send(&format!(
-            "<{service} xmlns='{NAMESPACE}'>{body}</{service}>"
-        ));
-        assert_eq!(
-            root(&response).replace("PosR", "R"),
-            format!("{service}Response"),
-            "{response}"
-        );
+        let response = self.send(&format!("<{service} xmlns='{NAMESPACE}'>{body}</{service}>"));
+        assert_eq!(root(&response).replace("PosR", "R"), format!("{service}Response"), "{response}");
         response
     }
 
     #[track_caller]
     pub fn fails(&mut self, service: &str, body: &str, error: &str) {
-        let response = self.send(&format!(
-            "<{service} xmlns='{NAMESPACE}'>{body}</{service}>"
-        ));
+        let response = self.send(&format!("<{service} xmlns='{NAMESPACE}'>{body}</{service}>"));
         assert!(response.contains(&format!(">{error}</")), "{response}");
     }
 
@@ -168,10 +147,7 @@ pub fn tag(name: &str, content: &str) -> String {
 
 /// The content of the first element of this name; empty if there is none.
 pub fn text<'d>(document: &'d str, name: &str) -> &'d str {
-    let rest = document
-        .split_once(&format!("<{name}>"))
-        .unwrap_or_default()
-        .1;
+    let rest = document.split_once(&format!("<{name}>")).unwrap_or_default().1;
     rest.split_once(&format!("</{name}>")).unwrap_or_default().0
 }
 

@@ -17,10 +17,7 @@ fn session(cluster: &Cluster, token: &str) -> Client {
 }
 
 fn set_state(client: &mut Client, device: &str, state: &str) -> String {
-    client.ok(
-        "SetAgentState",
-        &(tag("device", device) + &tag("requestedAgentState", state)),
-    )
+    client.ok("SetAgentState", &(tag("device", device) + &tag("requestedAgentState", state)))
 }
 
 #[test]
@@ -29,10 +26,7 @@ fn call_monitors_follow_a_queue_call_to_its_end() {
     let cluster = start(1);
     let [_agent, caller] = [1, 3].map(|number| phone(&cluster, number));
     let mut client = session(&cluster, cluster.token());
-    client.ok(
-        "MonitorStart",
-        &(monitor("4008") + &tag("monitorType", "call")),
-    );
+    client.ok("MonitorStart", &(monitor("4008") + &tag("monitorType", "call")));
     set_state(&mut client, "1001", "loggedOn");
     set_state(&mut client, "1001", "workingAfterCall");
     let state = client.ok("GetAgentState", &tag("device", "1001"));
@@ -50,20 +44,13 @@ fn call_monitors_follow_a_queue_call_to_its_end() {
     assert!(linkage.contains("<callLinkageData><globalCallData xmlns=\"http://www.ecma"));
     for queue in ["4009", "queue:zeta"] {
         let consult = at_agent("existingCall") + &tag("consultedDevice", queue);
-        client.fails(
-            "ConsultationCall",
-            &consult,
-            "requestIncompatibleWithCalledDevice",
-        );
+        client.fails("ConsultationCall", &consult, "requestIncompatibleWithCalledDevice");
     }
     let pending = set_state(&mut client, "1001", "workingAfterCall");
     assert_eq!(text(&pending, "pendingAgentState"), "agentWorkingAfterCall");
 
     let mut single = session(&cluster, cluster.token());
-    single.ok(
-        "MonitorStart",
-        &tag("monitorObject", &at_agent("callObject")),
-    );
+    single.ok("MonitorStart", &tag("monitorObject", &at_agent("callObject")));
     client.ok("HoldCall", &at_agent("callToBeHeld"));
     outgoing.hang_up();
     for client in [&mut client, &mut single] {
@@ -80,14 +67,8 @@ fn an_application_routes_queue_calls() {
     agent.set_policy(Policy::Ring);
     let register = tag("routeingDevice", "4009");
     for (spec, error) in [
-        (
-            json!({"role": "reader"}),
-            "privilegeViolationSpecifiedDevice",
-        ),
-        (
-            json!({"role": "supervisor", "client": "acme"}),
-            "invalidDeviceID",
-        ),
+        (json!({"role": "reader"}), "privilegeViolationSpecifiedDevice"),
+        (json!({"role": "supervisor", "client": "acme"}), "invalidDeviceID"),
     ] {
         session(&cluster, &token(&cluster, spec)).fails("RouteRegister", &register, error);
     }
@@ -97,10 +78,7 @@ fn an_application_routes_queue_calls() {
     let request = |client: &mut Client| {
         let call = caller.call(cluster.service(0), "4009");
         let request = client.sees("RouteRequest 4009");
-        (
-            call,
-            tag("crossRefIdentifier", text(&request, "crossRefIdentifier")),
-        )
+        (call, tag("crossRefIdentifier", text(&request, "crossRefIdentifier")))
     };
 
     let (call, dialog) = request(&mut client);
@@ -118,19 +96,10 @@ fn an_application_routes_queue_calls() {
 
     let (_call, dialog) = request(&mut client);
     client.notify("RouteEnd", &dialog);
-    agent
-        .incoming(0, Duration::from_secs(15))
-        .expect("an offer before the timeout");
-    let id = tag(
-        "routeRegisterReqID",
-        text(&registered, "routeRegisterReqID"),
-    );
+    agent.incoming(0, Duration::from_secs(15)).expect("an offer before the timeout");
+    let id = tag("routeRegisterReqID", text(&registered, "routeRegisterReqID"));
     client.ok("RouteRegisterCancel", &id);
-    client.fails(
-        "RouteRegisterCancel",
-        &id,
-        "invalidRouteRegistrationCrossRefID",
-    );
+    client.fails("RouteRegisterCancel", &id, "invalidRouteRegistrationCrossRefID");
 }
 
 #[test]
@@ -138,24 +107,15 @@ fn an_application_routes_queue_calls() {
 fn system_status_follows_the_quorum() {
     let mut cluster = start(3);
     let mut client = session(&cluster, cluster.token());
-    let registered = client.ok(
-        "SystemRegister",
-        &tag("requestTypes", &tag("systemStatus", "true")),
-    );
+    let registered = client.ok("SystemRegister", &tag("requestTypes", &tag("systemStatus", "true")));
     let own = cluster.holder(cluster.service(0));
     let others = [own % 3 + 1, (own + 1) % 3 + 1];
     for node in others {
         cluster.kill(node);
     }
-    assert_eq!(
-        text(&client.sees("SystemStatus"), "systemStatus"),
-        "disabled"
-    );
+    assert_eq!(text(&client.sees("SystemStatus"), "systemStatus"), "disabled");
     client.notify("SystemStatusResponse", "");
     cluster.restart(others[0]);
     assert_eq!(text(&client.sees("SystemStatus"), "systemStatus"), "normal");
-    client.ok(
-        "SystemRegisterCancel",
-        &tag("sysStatRegisterID", text(&registered, "sysStatRegisterID")),
-    );
+    client.ok("SystemRegisterCancel", &tag("sysStatRegisterID", text(&registered, "sysStatRegisterID")));
 }

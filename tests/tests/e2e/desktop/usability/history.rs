@@ -15,13 +15,8 @@ const PROMISE: &str = "We will refund 80 euros";
 fn write_to(cluster: &Cluster, customer: &Value, account: &str, subject: &str) -> String {
     let mail = json!({"account": account, "customer": customer, "to": "anna@example.com", "subject": subject, "text": PROMISE});
     post(cluster, "/v1/interactions", &mail);
-    let rows = cluster
-        .api(1)
-        .list(&format!("/v1/interactions?state=all&account={account}"));
-    rows.expect("a list")[0]["id"]
-        .as_str()
-        .expect("an id")
-        .to_owned()
+    let rows = cluster.api(1).list(&format!("/v1/interactions?state=all&account={account}"));
+    rows.expect("a list")[0]["id"].as_str().expect("an id").to_owned()
 }
 
 fn read_promise(page: &mut Browser, list: &str, id: &str) {
@@ -49,11 +44,7 @@ fn agent_reads_the_history_of_their_queues() {
     page.shortcut("i");
     let mut visitor = Visitor::new(cluster.api(1).base(), 1);
     visitor.say("Where is my money?");
-    post(
-        &cluster,
-        &format!("{}/commands", visitor.path()),
-        &json!({"type": "link", "customer": customer}),
-    );
+    post(&cluster, &format!("{}/commands", visitor.path()), &json!({"type": "link", "customer": customer}));
     page.click(".offered .go");
     read_promise(&mut page, "#contacts", &own);
     follow_script(&cluster, &mut page, &mut visitor);
@@ -74,28 +65,18 @@ fn agent_reads_the_history_of_their_queues() {
 
     let token = page.run("sessionStorage.token");
     let agent = cluster.api(1).with_token(token.as_str().expect("a token"));
-    for path in [
-        format!("/{foreign}/messages"),
-        format!("?related={foreign}"),
-        format!("/{own}/draft"),
-    ] {
+    for path in [format!("/{foreign}/messages"), format!("?related={foreign}"), format!("/{own}/draft")] {
         let response = agent.get(&format!("/v1/interactions{path}"));
         assert_eq!(response.expect("a response").status, 404, "{path}");
     }
-    for (path, body) in [
-        ("messages", json!({"text": "x", "note": true})),
-        ("commands", json!({"type": "resume"})),
-    ] {
+    for (path, body) in [("messages", json!({"text": "x", "note": true})), ("commands", json!({"type": "resume"}))] {
         let response = agent.post(&format!("/v1/interactions/{own}/{path}"), &body);
         assert_eq!(response.expect("a response").status, 404, "{path}");
     }
     let audit = cluster.command_list(&["audit", "--last", "100"]);
     for operation in ["interaction list", "interaction show", "search"] {
         assert!(
-            audit
-                .iter()
-                .map(Value::to_string)
-                .any(|line| line.contains(operation) && line.contains(&own)),
+            audit.iter().map(Value::to_string).any(|line| line.contains(operation) && line.contains(&own)),
             "{operation}: {audit:?}"
         );
     }
@@ -111,9 +92,7 @@ fn follow_script(cluster: &Cluster, page: &mut Browser, visitor: &mut Visitor) {
     page.click("#script-insert");
     page.assert_accessible("chat-script");
     page.click("#send");
-    visitor
-        .read_until(|frame| frame.to_string().contains("order number"))
-        .expect("the step's text");
+    visitor.read_until(|frame| frame.to_string().contains("order number")).expect("the step's text");
     page.shows_in(DEADLINE, "#transcript", "Sent");
     page.click("#thread-close");
 }

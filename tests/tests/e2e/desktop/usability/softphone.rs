@@ -12,13 +12,7 @@ use super::{LATENCY, await_true};
 use crate::desktop::shift::{await_state, hear_each_other, page, start_softphone};
 
 fn only_call(cluster: &Cluster) -> Value {
-    eventually(DEADLINE, "one call", || {
-        cluster
-            .any_api()
-            .list("/v1/calls")
-            .filter(|calls| calls.len() == 1)?
-            .pop()
-    })
+    eventually(DEADLINE, "one call", || cluster.any_api().list("/v1/calls").filter(|calls| calls.len() == 1)?.pop())
 }
 
 #[test]
@@ -79,9 +73,7 @@ fn call_survives_reloads_and_moves_between_tabs() {
 
     first.set_latency(Duration::ZERO);
     first.open("about:blank");
-    eventually(DEADLINE, "the caller is requeued", || {
-        (only_call(&cluster)["state"] != call["state"]).then_some(())
-    });
+    eventually(DEADLINE, "the caller is requeued", || (only_call(&cluster)["state"] != call["state"]).then_some(()));
     first.open(url.as_str().expect("a URL"));
     resumed_call_survives_failover(&mut cluster, &mut first, &mut caller);
 }
@@ -97,9 +89,7 @@ fn resumed_call_survives_failover(cluster: &mut Cluster, page: &mut Browser, cal
     hear_each_other(page, caller);
     let owner = only_call(cluster)["node"].clone();
     cluster.kill(node_number(&owner).expect("a node"));
-    eventually(DEADLINE, "the call fails over", || {
-        (only_call(cluster)["node"] != owner).then_some(())
-    });
+    eventually(DEADLINE, "the call fails over", || (only_call(cluster)["node"] != owner).then_some(()));
     hear_each_other(page, caller);
     caller.hang_up();
     page.shows_in(DEADLINE, "#phone-state", "ready");

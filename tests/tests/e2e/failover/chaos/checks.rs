@@ -31,13 +31,7 @@ impl Checks {
     }
 
     /// The same, with further findings.
-    pub fn after(
-        &mut self,
-        cluster: &Apart,
-        load: &mut Load,
-        find: impl FnOnce() -> Vec<String>,
-        what: &str,
-    ) {
+    pub fn after(&mut self, cluster: &Apart, load: &mut Load, find: impl FnOnce() -> Vec<String>, what: &str) {
         let before = self.wrong.len();
         self.calls(load);
         self.wrong.extend(find());
@@ -45,9 +39,7 @@ impl Checks {
         self.figures(cluster);
         self.agents(cluster);
         for number in cluster.numbers() {
-            let breaches = cluster
-                .api(number)
-                .metric("strowger_invariant_breaches_total", &[]);
+            let breaches = cluster.api(number).metric("strowger_invariant_breaches_total", &[]);
             if breaches != Some(0.0) {
                 let found = format!("node {number}: {breaches:?} breaches of invariants");
                 self.wrong.push(found);
@@ -72,18 +64,14 @@ impl Checks {
         self.lost_calls += lost.len();
         for talk in lost {
             let views = talk.ends.each_ref().map(strowger_tests::phone::Call::view);
-            self.wrong
-                .push(format!("call to {} is lost: {views:?}", talk.number));
-            talk.ends
-                .iter()
-                .for_each(strowger_tests::phone::Call::hang_up);
+            self.wrong.push(format!("call to {} is lost: {views:?}", talk.number));
+            talk.ends.iter().for_each(strowger_tests::phone::Call::hang_up);
         }
         for talk in std::mem::take(&mut load.leaving) {
             for end in &talk.ends {
                 if end.ended(PATIENCE).is_none() {
                     let view = end.view();
-                    self.wrong
-                        .push(format!("nobody told that {} ended: {view:?}", talk.number));
+                    self.wrong.push(format!("nobody told that {} ended: {view:?}", talk.number));
                     end.hang_up();
                 }
             }
@@ -96,10 +84,7 @@ impl Checks {
         let served = load.served();
         for caller in served.iter().skip(self.served).filter(|one| !one.well) {
             self.lost_calls += 1;
-            self.wrong.push(format!(
-                "caller {} of the queue {}",
-                caller.from, caller.what
-            ));
+            self.wrong.push(format!("caller {} of the queue {}", caller.from, caller.what));
         }
         self.served = served.len();
     }
@@ -114,9 +99,7 @@ impl Checks {
             let ids: Vec<String> = rows.iter().map(|row| row["id"].to_string()).collect();
             let common = ids.len().min(self.records.len());
             if ids[..common] != self.records[..common] {
-                self.wrong.push(format!(
-                    "node {number} has other records than were read before"
-                ));
+                self.wrong.push(format!("node {number} has other records than were read before"));
             }
             if ids.len() > self.records.len() {
                 self.records = ids;
@@ -131,21 +114,13 @@ impl Checks {
         };
         for row in rows {
             let count = |name: &str| row[name].as_u64().unwrap_or(0);
-            let parts = [
-                "answered",
-                "abandoned",
-                "overflowed",
-                "callback_taken",
-                "node_lost",
-                "waiting",
-            ];
+            let parts = ["answered", "abandoned", "overflowed", "callback_taken", "node_lost", "waiting"];
             let sum: u64 = parts.iter().map(|part| count(part)).sum();
             if count("offered") != sum {
                 self.wrong.push(format!("figures do not add up: {row}"));
             }
             if count("node_lost") > 0 {
-                self.wrong
-                    .push(format!("callers were lost with their node: {row}"));
+                self.wrong.push(format!("callers were lost with their node: {row}"));
             }
             for name in ["offered", "answered", "abandoned"] {
                 let key = format!("{} {} {name}", row["queue"], row["name"]);
@@ -185,9 +160,7 @@ impl Checks {
         for row in &rows {
             *of_call.entry(row["call"].to_string()).or_default() += 1;
             for key in ["to", "from"] {
-                by.entry(row[key].as_str().unwrap_or_default())
-                    .or_default()
-                    .push(row);
+                by.entry(row[key].as_str().unwrap_or_default()).or_default().push(row);
             }
         }
         self.records_doubled += of_call.values().filter(|count| **count > 1).count();
@@ -210,8 +183,7 @@ impl Checks {
             for event in cluster.log(number) {
                 let code = event["fields"]["code"].as_str().unwrap_or_default();
                 if matches!(code, "SW0403" | "SW0404" | "SW0405") {
-                    self.wrong
-                        .push(format!("node {number} fenced itself off: {event}"));
+                    self.wrong.push(format!("node {number} fenced itself off: {event}"));
                 }
             }
         }

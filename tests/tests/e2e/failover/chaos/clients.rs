@@ -83,13 +83,7 @@ impl fmt::Display for Summary {
             f,
             "{} histories with {} writes acknowledged, {} unknown ({} of them seen late), {} refused, \
              {} reads; agents signed in or out {} times",
-            told.rounds,
-            told.acknowledged,
-            told.unknown,
-            told.late,
-            told.refused,
-            told.reads,
-            told.signings
+            told.rounds, told.acknowledged, told.unknown, told.late, told.refused, told.reads, told.signings
         )
     }
 }
@@ -104,18 +98,9 @@ fn own(client: usize) -> String {
 
 impl Clients {
     pub fn start(cluster: &Apart, dice: &mut Dice) -> Self {
-        let apis: Vec<Api> = cluster
-            .numbers()
-            .map(|number| cluster.api(number))
-            .collect();
-        for agent in SHARED
-            .iter()
-            .map(|key| (*key).to_owned())
-            .chain((0..CLIENTS).map(own))
-        {
-            eventually(PATIENCE, "a register is ready", || {
-                (write(&apis[0], &agent, "w0") == Wrote::Yes).then_some(())
-            });
+        let apis: Vec<Api> = cluster.numbers().map(|number| cluster.api(number)).collect();
+        for agent in SHARED.iter().map(|key| (*key).to_owned()).chain((0..CLIENTS).map(own)) {
+            eventually(PATIENCE, "a register is ready", || (write(&apis[0], &agent, "w0") == Wrote::Yes).then_some(()));
         }
         let shared = Arc::new(Shared {
             apis,
@@ -171,11 +156,7 @@ impl Clients {
         for (n, key) in SHARED.iter().enumerate() {
             let mut operations = std::mem::take(&mut told.operations[n]);
             for values in &seen {
-                operations.push(Operation {
-                    began,
-                    ended: Some(Instant::now()),
-                    did: Did::Read(values[n].clone()),
-                });
+                operations.push(Operation { began, ended: Some(Instant::now()), did: Did::Read(values[n].clone()) });
             }
             let read: BTreeSet<String> = operations
                 .iter()
@@ -187,10 +168,8 @@ impl Clients {
             for word in read.intersection(&told.refusals) {
                 wrong.push(format!("{word} was refused, and is read in {key}"));
             }
-            let is_read =
-                |one: &Operation| matches!(&one.did, Did::Wrote(word) if read.contains(word));
-            let (late, unseen): (Vec<_>, Vec<_>) =
-                std::mem::take(&mut open[n]).into_iter().partition(is_read);
+            let is_read = |one: &Operation| matches!(&one.did, Did::Wrote(word) if read.contains(word));
+            let (late, unseen): (Vec<_>, Vec<_>) = std::mem::take(&mut open[n]).into_iter().partition(is_read);
             told.late += late.len();
             open[n] = unseen;
             // A write that was never read may have happened at any time, or never: it explains
@@ -203,10 +182,7 @@ impl Clients {
                 !unseen
             });
             // A write whose outcome nobody was told may take effect between the readings of two nodes.
-            let is_settled = operations
-                .iter()
-                .chain(&late)
-                .all(|one| one.ended.is_some());
+            let is_settled = operations.iter().chain(&late).all(|one| one.ended.is_some());
             operations.extend(late);
             if let Err(why) = history::check(&known[n], &operations) {
                 wrong.push(format!("register {key} is no register: {why}"));
@@ -244,11 +220,7 @@ impl Clients {
                 let agents = cluster.api(number).list("/v1/agents")?;
                 let row = agents.iter().find(|row| row["id"] == agent)?;
                 last = duty_word(row["state"] != "signed_out" && row["next_sign_out"] != true);
-                operations.push(Operation {
-                    began,
-                    ended: Some(Instant::now()),
-                    did: Did::Read(last.clone()),
-                });
+                operations.push(Operation { began, ended: Some(Instant::now()), did: Did::Read(last.clone()) });
             }
             why = history::check(&before, &operations).err();
             why.is_none().then_some(last)
@@ -337,11 +309,7 @@ fn sign_in_and_out(shared: &Shared, mut dice: Dice) {
         std::thread::sleep(DUTY_PAUSE);
         let agent = format!("s{:03}", dice.between(AGENTS - RESTLESS + 1, AGENTS));
         let signs_in = dice.between(0, 1) == 0;
-        let kind = if signs_in {
-            "agent_sign_in"
-        } else {
-            "agent_sign_out"
-        };
+        let kind = if signs_in { "agent_sign_in" } else { "agent_sign_out" };
         let body = json!({ "id": "duty", "type": kind, "agent": agent });
         let began = Instant::now();
         let answer = dice.pick(&shared.apis).post("/v1/commands", &body);

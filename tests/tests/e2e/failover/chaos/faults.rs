@@ -53,15 +53,8 @@ impl Class {
         Self::OneWay,
         Self::Flapping,
     ];
-    const OTHERS: [Self; 7] = [
-        Self::Reject,
-        Self::Kill,
-        Self::Restart,
-        Self::Resets,
-        Self::Drain,
-        Self::Membership,
-        Self::MajorityLost,
-    ];
+    const OTHERS: [Self; 7] =
+        [Self::Reject, Self::Kill, Self::Restart, Self::Resets, Self::Drain, Self::Membership, Self::MajorityLost];
 
     pub fn is_unannounced(self) -> bool {
         Self::UNANNOUNCED.contains(&self)
@@ -123,11 +116,7 @@ impl fmt::Display for Fault {
 impl Fault {
     /// The fault with this `number`, counted from 1. Two of three are unannounced.
     pub fn draw(number: usize, nodes: u8, dice: &mut Dice) -> Self {
-        let class = if number.is_multiple_of(3) {
-            *dice.pick(&Class::OTHERS)
-        } else {
-            *dice.pick(&Class::UNANNOUNCED)
-        };
+        let class = if number.is_multiple_of(3) { *dice.pick(&Class::OTHERS) } else { *dice.pick(&Class::UNANNOUNCED) };
         let minority = u64::from((nodes - 1) / 2);
         let count = match class {
             Class::MajorityLost => minority + 1,
@@ -151,12 +140,7 @@ impl Fault {
             Class::MajorityLost => dice.between(1_000, 4_000),
             _ => dice.between(300, 5_000),
         };
-        Self {
-            class,
-            nodes,
-            lasts: Duration::from_millis(ms),
-            other,
-        }
+        Self { class, nodes, lasts: Duration::from_millis(ms), other }
     }
 
     pub fn class(&self) -> Class {
@@ -267,9 +251,7 @@ impl Fault {
 
     /// Separates the nodes of the fault from all others, or joins them again.
     fn split(&self, cluster: &Apart, apart: bool) {
-        let others = cluster
-            .numbers()
-            .filter(|number| !self.nodes.contains(number));
+        let others = cluster.numbers().filter(|number| !self.nodes.contains(number));
         for other in others {
             for node in &self.nodes {
                 match apart {
@@ -291,18 +273,14 @@ fn drain(cluster: &Apart, node: u8, load: &mut Load) {
         });
     };
     command(&["drain", &name, "--within-s", "0"]);
-    eventually(
-        PATIENCE,
-        "calls that talk have left the drained node",
-        || {
-            load.goes_on(Duration::from_millis(200));
-            let calls = cluster.any_api().list("/v1/calls")?;
-            let stays = |call: &Value| {
-                // Callers of the queue call again all the time.
-                node_number(&call["node"]) == Some(cluster.id(node)) && call["to"] != "5008"
-            };
-            (!calls.iter().any(stays)).then_some(())
-        },
-    );
+    eventually(PATIENCE, "calls that talk have left the drained node", || {
+        load.goes_on(Duration::from_millis(200));
+        let calls = cluster.any_api().list("/v1/calls")?;
+        let stays = |call: &Value| {
+            // Callers of the queue call again all the time.
+            node_number(&call["node"]) == Some(cluster.id(node)) && call["to"] != "5008"
+        };
+        (!calls.iter().any(stays)).then_some(())
+    });
     command(&["undrain", &name]);
 }

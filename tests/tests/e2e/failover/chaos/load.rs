@@ -114,10 +114,7 @@ impl Load {
     /// Starts this many talking calls, and this many callers who call the queue again and again,
     /// through any of these addresses.
     pub fn start(servers: &[SocketAddr], calls: usize, callers: usize, dice: &mut Dice) -> Self {
-        let answer = |after: u64| Policy::Answer {
-            after: Duration::from_millis(after),
-            talk: None,
-        };
+        let answer = |after: u64| Policy::Answer { after: Duration::from_millis(after), talk: None };
         let device = Phone::at(talk_device(), "all", "", TALK_HZ);
         device.set_policy(answer(0));
         let agents = Phone::at(agents_device(), "agents", "", AGENT_HZ);
@@ -140,8 +137,7 @@ impl Load {
             servers: servers.to_vec(),
             wanted: calls,
             dice: dice.split(),
-            talkers: ["1001", "1031", "1032"]
-                .map(|user| Phone::new(phones_at(2), user, &secret(user), CALLER_HZ)),
+            talkers: ["1001", "1031", "1032"].map(|user| Phone::new(phones_at(2), user, &secret(user), CALLER_HZ)),
             device,
             agents,
             next: 3_001,
@@ -261,8 +257,7 @@ impl Load {
     /// How long each end of a talking call has heard nothing since the fault began, in ms.
     pub fn gaps(&self) -> Vec<f64> {
         let ends = self.talks.iter().flat_map(|talk| &talk.ends);
-        ends.map(|end| end.audio().counts().gap_max.as_secs_f64() * 1_000.0)
-            .collect()
+        ends.map(|end| end.audio().counts().gap_max.as_secs_f64() * 1_000.0).collect()
     }
 
     /// Agents who heard two callers at once, among the calls still stored.
@@ -365,10 +360,7 @@ impl Talk {
         let all = self.ends.iter().zip([TALK_HZ, CALLER_HZ]).all(hears);
         (!all).then(|| {
             let views = self.ends.each_ref().map(Call::view);
-            format!(
-                "the ends of the call to {} do not hear each other: {views:?}",
-                self.number
-            )
+            format!("the ends of the call to {} do not hear each other: {views:?}", self.number)
         })
     }
 
@@ -434,10 +426,7 @@ fn call_the_queue(
         call.audio().watch_for(AGENT_HZ);
         let ended = call.ended(2 * PATIENCE);
         let heard = call.audio().watched_at().is_some();
-        let well = heard
-            && ended
-                .as_ref()
-                .is_some_and(|view| view.phase == Phase::Ended);
+        let well = heard && ended.as_ref().is_some_and(|view| view.phase == Phase::Ended);
         let what = match &ended {
             None => "nobody took him, or let him go".to_owned(),
             Some(_) if !heard => format!("was left without an agent: {:?}", call.view()),
@@ -446,12 +435,7 @@ fn call_the_queue(
         call.hang_up();
         let span = [call.view().began, Instant::now()];
         let mut sums = lock(sums);
-        sums.served.push(Served {
-            from,
-            well,
-            what,
-            span,
-        });
+        sums.served.push(Served { from, well, what, span });
         drop(sums);
         std::thread::sleep(Duration::from_millis(dice.between(100, 800)));
     }

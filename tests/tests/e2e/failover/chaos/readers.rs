@@ -79,9 +79,7 @@ impl Seen {
         let began = Instant::now();
         let is_there = |seen: &Self| seen.events.last().is_some_and(|seen| seen.0 >= last);
         while !is_there(self) && began.elapsed() < PATIENCE {
-            self.read(api, |seen, event| {
-                is_there(seen) || event.is_none() && began.elapsed() > PATIENCE
-            });
+            self.read(api, |seen, event| is_there(seen) || event.is_none() && began.elapsed() > PATIENCE);
         }
         if !is_there(self) {
             self.wrong.push(format!("{last:?} never came"));
@@ -103,11 +101,7 @@ pub struct Summary {
 
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "{} events read by each of {READERS} readers, who attached {} times",
-            self.events, self.attached
-        )
+        write!(f, "{} events read by each of {READERS} readers, who attached {} times", self.events, self.attached)
     }
 }
 
@@ -116,16 +110,12 @@ impl Readers {
         let stop = Arc::new(AtomicBool::new(false));
         let threads = (0..READERS)
             .map(|_| {
-                let apis: Vec<Api> = cluster
-                    .numbers()
-                    .map(|number| cluster.api(number))
-                    .collect();
+                let apis: Vec<Api> = cluster.numbers().map(|number| cluster.api(number)).collect();
                 let (stop, mut dice) = (Arc::clone(&stop), dice.split());
                 std::thread::spawn(move || {
                     let mut seen = Seen::default();
                     while !stop.load(Ordering::Relaxed) {
-                        let until =
-                            Instant::now() + Duration::from_millis(dice.between(0, STAY_MS));
+                        let until = Instant::now() + Duration::from_millis(dice.between(0, STAY_MS));
                         let over = || Instant::now() > until || stop.load(Ordering::Relaxed);
                         seen.read(dice.pick(&apis), |_, _| over());
                     }
@@ -141,16 +131,10 @@ impl Readers {
     pub fn finish(self, cluster: &Apart) -> Summary {
         self.stop.store(true, Ordering::Relaxed);
         let readers = self.threads.into_iter();
-        let mut readers: Vec<Seen> = readers
-            .map(|thread| thread.join().expect("readers assert nothing"))
-            .collect();
+        let mut readers: Vec<Seen> = readers.map(|thread| thread.join().expect("readers assert nothing")).collect();
         let furthest = readers.iter().filter_map(|seen| seen.events.last());
         let Some(furthest) = furthest.map(|last| last.0).max() else {
-            return Summary {
-                events: 0,
-                attached: 0,
-                wrong: vec!["nobody read any event".to_owned()],
-            };
+            return Summary { events: 0, attached: 0, wrong: vec!["nobody read any event".to_owned()] };
         };
         for seen in &mut readers {
             seen.read_to(&cluster.any_api(), furthest);
@@ -164,24 +148,16 @@ impl Readers {
                 let mut pairs = told.events.iter().zip(&seen.events);
                 if let Some((told, seen)) = pairs.find(|(told, seen)| told != seen) {
                     let (told, seen) = (told.0, seen.0);
-                    wrong.push(format!(
-                        "reader {reader} saw {seen:?} where node {number} tells {told:?}"
-                    ));
+                    wrong.push(format!("reader {reader} saw {seen:?} where node {number} tells {told:?}"));
                 }
                 let (here, there) = (told.events.len(), seen.events.len());
                 if here != there {
-                    wrong.push(format!(
-                        "node {number} tells {here} events, reader {reader} saw {there}"
-                    ));
+                    wrong.push(format!("node {number} tells {here} events, reader {reader} saw {there}"));
                 }
             }
         }
         Summary {
-            events: readers
-                .iter()
-                .map(|seen| seen.events.len())
-                .min()
-                .unwrap_or(0),
+            events: readers.iter().map(|seen| seen.events.len()).min().unwrap_or(0),
             attached: readers.iter().map(|seen| seen.attached).sum(),
             wrong,
         }

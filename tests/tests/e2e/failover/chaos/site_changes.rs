@@ -29,9 +29,11 @@ fn drawn(number: usize, dice: &mut Dice) -> Site {
     // The queue in which callers wait and agents work.
     let main = drawn.find("name = \"main\"").expect("the queue");
     let (before, own) = drawn.split_at(main);
-    let own = own
-        .replacen("ring_s = 10", &format!("ring_s = {ring}"), 1)
-        .replacen("wrap_s = 1", &format!("wrap_s = {wrap}"), 1);
+    let own = own.replacen("ring_s = 10", &format!("ring_s = {ring}"), 1).replacen(
+        "wrap_s = 1",
+        &format!("wrap_s = {wrap}"),
+        1,
+    );
     drawn = format!("{before}{own}");
     let mut drawn = Site::of(drawn).and(&format!(
         "[[queue]]\nname = \"numbered-{number}\"\nstrategy = \"ring-all\"\nring_s = {ring}\n\
@@ -47,9 +49,8 @@ fn drawn(number: usize, dice: &mut Dice) -> Site {
     }
     if dice.between(0, 1) == 1 {
         let close = 10 + wait / 10;
-        drawn = drawn.and(&format!(
-            "[[hours]]\nname = \"office\"\ntimezone = \"Europe/Oslo\"\nmon = \"08:00-{close}:00\"\n"
-        ));
+        drawn = drawn
+            .and(&format!("[[hours]]\nname = \"office\"\ntimezone = \"Europe/Oslo\"\nmon = \"08:00-{close}:00\"\n"));
     }
     drawn
 }
@@ -99,10 +100,7 @@ fn run(changes: usize, calls: usize, seed: u64) {
     let mut checks = Checks::default();
     checks.after(&cluster, &mut load, Vec::new, "before the first change");
     let file = cluster.file("changed.toml");
-    let mut changed = Changed {
-        versions: 0,
-        took: Vec::new(),
-    };
+    let mut changed = Changed { versions: 0, took: Vec::new() };
     let mut silences = Vec::new();
     while changed.versions < changes {
         load.begin_fault();

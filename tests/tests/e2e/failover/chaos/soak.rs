@@ -119,9 +119,7 @@ impl Soak {
         let node = *self.plan.pick(&[1, 2]);
         self.load.begin_fault();
         self.kills.push(self.cluster.kill_process(node));
-        self.load.goes_on(Duration::from_millis(
-            self.plan.between(200, DOWNTIME_MS_MAX),
-        ));
+        self.load.goes_on(Duration::from_millis(self.plan.between(200, DOWNTIME_MS_MAX)));
         self.cluster.run(node);
         self.cluster.wait_caught_up();
 
@@ -131,8 +129,7 @@ impl Soak {
             failures.extend(backup::missed_rpo(&self.cluster));
             failures
         };
-        self.checks
-            .after(&self.cluster, &mut self.load, judge, &label);
+        self.checks.after(&self.cluster, &mut self.load, judge, &label);
         self.load.fill();
         let usage = Usage::median_until(&self.cluster, end);
         println!("{label}: {usage}");
@@ -145,20 +142,11 @@ impl Soak {
         println!("  {sums}\n  {}", self.clients.finish());
         self.checks.at_the_end(&self.cluster, &sums);
         let stored = Stored::read(&self.cluster.api(SURVIVOR));
-        let mut audit = Audit {
-            kills: self.kills,
-            failures: self.checks.wrong,
-        };
+        let mut audit = Audit { kills: self.kills, failures: self.checks.wrong };
         recordings::verify_queue_calls(&sums.served, &stored, &mut audit);
         traffic.verify(&stored, &mut audit);
-        audit
-            .failures
-            .extend(self.cluster.panics().iter().map(ToString::to_string));
+        audit.failures.extend(self.cluster.panics().iter().map(ToString::to_string));
         self.backup.verify(&mut self.cluster, &stored, &mut audit);
-        assert!(
-            audit.failures.is_empty(),
-            "SEED={seed}\n{}",
-            audit.failures.join("\n")
-        );
+        assert!(audit.failures.is_empty(), "SEED={seed}\n{}", audit.failures.join("\n"));
     }
 }

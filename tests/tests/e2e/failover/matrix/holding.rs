@@ -11,9 +11,7 @@ impl Scene {
     /// knows the next owner, and tries again after a 491, as phones do (RFC 3261 §14.1).
     pub(super) fn resume(&self, holder: &Call) {
         if matches!(self.takeover, Takeover::Reinvite) {
-            let told = holder.wait(DEADLINE, |view| {
-                view.peer_audio.is_some_and(|at| at.ip() != self.dying.ip())
-            });
+            let told = holder.wait(DEADLINE, |view| view.peer_audio.is_some_and(|at| at.ip() != self.dying.ip()));
             assert!(told.is_some(), "nobody told it: {:?}", holder.view());
         }
         let status = eventually(DEADLINE, "the re-INVITE of the next owner is over", || {

@@ -27,16 +27,9 @@ impl Scene {
 /// Connects the caller with the colleague.
 fn connect(begun: &mut Begun) {
     let asks = &begun.calls[1];
-    assert_eq!(
-        asks.refer_to(&begun.calls[2]),
-        Some(202),
-        "{:?}",
-        asks.view()
-    );
+    assert_eq!(asks.refer_to(&begun.calls[2]), Some(202), "{:?}", asks.view());
     begun.connected = Some(Instant::now());
-    begun.calls[2]
-        .ended(DEADLINE)
-        .expect("the other call is over");
+    begun.calls[2].ended(DEADLINE).expect("the other call is over");
 }
 
 /// The party on hold is at a node that lives, and the colleague is asked through the dying one.

@@ -13,13 +13,8 @@ use crate::media::mixes::{all_hear, hears_only};
 /// The tone of a third party.
 const THIRD_HZ: u32 = 880;
 /// Those who meet in the conference room, with their tones.
-const ROOM: [(&str, u32); 5] = [
-    ("1083", CALLER_HZ),
-    ("1084", OTHER_HZ),
-    ("1085", THIRD_HZ),
-    ("1070", 1_040),
-    ("1071", 1_330),
-];
+const ROOM: [(&str, u32); 5] =
+    [("1083", CALLER_HZ), ("1084", OTHER_HZ), ("1085", THIRD_HZ), ("1070", 1_040), ("1071", 1_330)];
 
 impl Scene {
     /// Two phones talk through the dying node, and a third one is asked by the called one.
@@ -67,13 +62,7 @@ fn in_a_room(scene: &Scene) -> Begun {
     let addresses = [scene.living, scene.dying].into_iter().cycle();
     let others = phones.iter().skip(1).zip(addresses);
     calls.extend(others.map(|(phone, at)| enters(phone, at)));
-    let begun = Begun {
-        phones: phones.into(),
-        calls,
-        asked: None,
-        callback: None,
-        connected: None,
-    };
+    let begun = Begun { phones: phones.into(), calls, asked: None, callback: None, connected: None };
     all_in_the_room_talk(&begun);
     begun
 }
@@ -89,9 +78,7 @@ fn with_a_whisper(scene: &Scene) -> Begun {
         own["id"].as_str().map(str::to_owned)
     });
     scene.command(&["call", "whisper", &id, "--at", "1088"]);
-    let ear = supervisor
-        .incoming(0, DEADLINE)
-        .expect("that phone is called");
+    let ear = supervisor.incoming(0, DEADLINE).expect("that phone is called");
     begun.phones.push(supervisor);
     begun.calls.push(ear);
     is_whispered_to(&begun);
@@ -118,20 +105,12 @@ fn is_recorded(scene: &Scene) {
 
 /// Two talk through the dying node, at a number whose calls are recorded.
 fn with_a_recording(scene: &Scene) -> Begun {
-    let (caller, called) = (
-        scene.phone("1089", CALLER_HZ),
-        scene.phone("1040", OTHER_HZ),
-    );
+    let (caller, called) = (scene.phone("1089", CALLER_HZ), scene.phone("1040", OTHER_HZ));
     answers(&called);
     let call = caller.call(scene.dying, "4010");
     let other = called.incoming(0, DEADLINE).expect("it rings there");
-    let begun = Begun {
-        phones: vec![caller, called],
-        calls: vec![call, other],
-        asked: None,
-        callback: None,
-        connected: None,
-    };
+    let begun =
+        Begun { phones: vec![caller, called], calls: vec![call, other], asked: None, callback: None, connected: None };
     begun.hear_each_other();
     is_recorded(scene);
     begun

@@ -46,19 +46,8 @@ fn pages_are_pixel_identical_both_ways() {
     let bitmaps = pages::bitmaps(2, 1_000);
     fs::write(cluster.dir().join("fax.tiff"), pages::tiff(&bitmaps)).expect("written");
     let dial_plan = DIAL_PLAN.replace("DIRECTORY", &cluster.dir().display().to_string());
-    let asterisk = Asterisk::start(
-        package,
-        &[
-            ("pjsip.conf", PJSIP.to_owned()),
-            ("extensions.conf", dial_plan),
-        ],
-    );
-    for module in [
-        "res_fax",
-        "res_fax_spandsp",
-        "res_pjsip_t38",
-        "res_clioriginate",
-    ] {
+    let asterisk = Asterisk::start(package, &[("pjsip.conf", PJSIP.to_owned()), ("extensions.conf", dial_plan)]);
+    for module in ["res_fax", "res_fax_spandsp", "res_pjsip_t38", "res_clioriginate"] {
         asterisk.command(&format!("module load {module}.so"));
     }
     let mut sent = Vec::new();
@@ -69,36 +58,17 @@ fn pages_are_pixel_identical_both_ways() {
                 cluster.service(0)
             ));
             let to = format!("03055{number}{ecm}");
-            sent.push((
-                send(&cluster, &format!("51{to}"), &["--line", line]).1,
-                to,
-                transport,
-            ));
+            sent.push((send(&cluster, &format!("51{to}"), &["--line", line]).1, to, transport));
         }
     }
-    assert_eq!(
-        received(&cluster, 4, &bitmaps),
-        ["g711", "g711", "t38", "t38"]
-    );
-    eventually(2 * DEADLINE, "all calls end", || {
-        cluster.any_api().list("/v1/calls").filter(Vec::is_empty)
-    });
+    assert_eq!(received(&cluster, 4, &bitmaps), ["g711", "g711", "t38", "t38"]);
+    eventually(2 * DEADLINE, "all calls end", || cluster.any_api().list("/v1/calls").filter(Vec::is_empty));
     let faxes = cluster.any_api().list("/v1/faxes").expect("a list");
     for (fax, to, transport) in sent {
-        let fax = faxes
-            .iter()
-            .find(|one| one["id"] == fax["id"])
-            .expect("listed");
-        assert_eq!(
-            super::outcome(fax),
-            serde_json::json!(["sent", 1, transport]),
-            "{fax}"
-        );
+        let fax = faxes.iter().find(|one| one["id"] == fax["id"]).expect("listed");
+        assert_eq!(super::outcome(fax), serde_json::json!(["sent", 1, transport]), "{fax}");
         let tiff = fs::read(cluster.dir().join(format!("{to}.tiff"))).expect("received");
-        let pdf = pages::filter(
-            "tiffcp -c g4 -f msb2lsb -r -1 in g4; tiff2pdf -o out g4",
-            &tiff,
-        );
+        let pdf = pages::filter("tiffcp -c g4 -f msb2lsb -r -1 in g4; tiff2pdf -o out g4", &tiff);
         assert!(pages::of_pdf(&pdf) == bitmaps, "{fax}");
     }
 }

@@ -7,9 +7,7 @@ use std::time::{Duration, Instant};
 use strowger_media::fax::link::{self, MESSAGE_BYTES_MAX, Message as Link, T38};
 use strowger_media::fax::{Modem, Settings};
 use strowger_tests::g711;
-use strowger_tests::phone::message::{
-    Message, audio_of, description, fax_description, fax_of, response_to, uri_of,
-};
+use strowger_tests::phone::message::{Message, audio_of, description, fax_description, fax_of, response_to, uri_of};
 
 use super::modem::program;
 
@@ -48,8 +46,7 @@ impl Gateway {
         let bind = |port| UdpSocket::bind((ip, port)).expect("a free port");
         let (sip, rtp) = (bind(5060), bind(0));
         rtp.set_nonblocking(true).expect("a socket");
-        sip.set_read_timeout(Some(FRAME * FRAMES_MAX))
-            .expect("a socket");
+        sip.set_read_timeout(Some(FRAME * FRAMES_MAX)).expect("a socket");
         Self {
             rejects_t38: false,
             reinvites: Vec::new(),
@@ -65,15 +62,8 @@ impl Gateway {
 
     /// Calls a number and sends a fax, until the call ends.
     pub fn send(&mut self, number: &str, media: Media, tiff: &[u8]) -> Modem {
-        let (uri, own) = (
-            format!("sip:{number}@{}", self.server),
-            self.sip.local_addr().expect("bound"),
-        );
-        self.dialog = [
-            uri.clone(),
-            format!("<sip:+49305550100@{own}>;tag=gateway"),
-            format!("<{uri}>"),
-        ];
+        let (uri, own) = (format!("sip:{number}@{}", self.server), self.sip.local_addr().expect("bound"));
+        self.dialog = [uri.clone(), format!("<sip:+49305550100@{own}>;tag=gateway"), format!("<{uri}>")];
         self.invite(media);
         self.run(Some(tiff))
     }
@@ -98,9 +88,7 @@ impl Gateway {
     }
 
     fn run(&mut self, tiff: Option<&[u8]>) -> Modem {
-        let (modem, link) = program()
-            .spawn_modem(Settings::default(), tiff)
-            .expect("started");
+        let (modem, link) = program().spawn_modem(Settings::default(), tiff).expect("started");
         self.sip.set_nonblocking(true).expect("a socket");
         let start = Instant::now();
         for frame in 0..FRAMES_MAX {
@@ -112,10 +100,7 @@ impl Gateway {
                     return modem;
                 }
             }
-            if self
-                .reinvites
-                .first()
-                .is_some_and(|(second, _)| frame >= second * 50)
+            if self.reinvites.first().is_some_and(|(second, _)| frame >= second * 50)
                 && self.responses.len() == self.cseq as usize
             {
                 let (_, media) = self.reinvites.remove(0);
@@ -138,20 +123,13 @@ impl Gateway {
         let t38 = fax_of(&message.body).map(|address| (Media::T38, address));
         let remote = t38.or_else(|| Some((Media::Audio, audio_of(&message.body)?.0)));
         match (message.method(), message.status()) {
-            (Some("INVITE"), _) if t38.is_some() && self.rejects_t38 => {
-                self.respond(&message, 488, None)
-            }
+            (Some("INVITE"), _) if t38.is_some() && self.rejects_t38 => self.respond(&message, 488, None),
             (Some("INVITE"), _) => {
                 self.remote = remote;
                 self.respond(&message, 200, remote.map(|(media, _)| media));
             }
             (Some("BYE" | "OPTIONS"), _) => self.respond(&message, 200, None),
-            (_, Some(status @ 200..))
-                if self
-                    .responses
-                    .iter()
-                    .all(|earlier| earlier.cseq() != message.cseq()) =>
-            {
+            (_, Some(status @ 200..)) if self.responses.iter().all(|earlier| earlier.cseq() != message.cseq()) => {
                 self.remote = remote.or(self.remote);
                 self.dialog[2] = message.header("To").expect("To").to_owned();
                 if let Some(contact) = message.header("Contact") {
@@ -175,13 +153,7 @@ impl Gateway {
         let ([uri, from, to], cseq) = (&self.dialog, self.cseq);
         let [own, id] = [&self.sip, &self.rtp].map(|socket| socket.local_addr().expect("bound"));
         Message::new(format!("{method} {uri} SIP/2.0"))
-            .with(
-                "Via",
-                format!(
-                    "SIP/2.0/UDP {own};branch=z9hG4bK{}{is_own_transaction}{cseq}",
-                    id.port()
-                ),
-            )
+            .with("Via", format!("SIP/2.0/UDP {own};branch=z9hG4bK{}{is_own_transaction}{cseq}", id.port()))
             .with("Max-Forwards", "70")
             .with("From", from)
             .with("To", to)
@@ -203,15 +175,11 @@ impl Gateway {
         let [own, rtp] = [&self.sip, &self.rtp].map(|socket| socket.local_addr().expect("bound"));
         let message = message.with("Contact", format!("<sip:{own}>"));
         let message = match media {
-            Some(Media::Audio) => {
-                message.with_sdp(description(rtp.ip(), rtp.port(), "sendrecv", 2 * self.cseq))
-            }
+            Some(Media::Audio) => message.with_sdp(description(rtp.ip(), rtp.port(), "sendrecv", 2 * self.cseq)),
             Some(Media::T38) => message.with_sdp(fax_description(rtp, 2 * self.cseq + 1)),
             None => message,
         };
-        self.sip
-            .send_to(&message.bytes(), self.server)
-            .expect("sent");
+        self.sip.send_to(&message.bytes(), self.server).expect("sent");
     }
 
     /// One frame of media in both directions. Every seventh UDPTL datagram from us is lost.
@@ -219,68 +187,26 @@ impl Gateway {
         let Some((media, remote)) = self.remote else {
             return;
         };
-        let t38 = (media == Media::T38).then_some(T38 {
-            datagram_bytes: 400,
-            bit_rate: 14_400,
-            redundancy: true,
-        });
+        let t38 = (media == Media::T38).then_some(T38 { datagram_bytes: 400, bit_rate: 14_400, redundancy: true });
         for message in [Link::Transport(t38), Link::Stored, Link::Tick(160)] {
             let _ = message.send(link);
         }
         let mut buffer = [0; MESSAGE_BYTES_MAX];
         while let Ok(length) = self.rtp.recv(&mut buffer) {
             let _ = match buffer[..length] {
-                [
-                    0x80,
-                    _,
-                    s0,
-                    s1,
-                    t0,
-                    t1,
-                    t2,
-                    t3,
-                    _,
-                    _,
-                    _,
-                    _,
-                    ref payload @ ..,
-                ] => {
-                    let pcm: Vec<u8> = payload
-                        .iter()
-                        .flat_map(|byte| g711::decode(*byte).to_le_bytes())
-                        .collect();
-                    let (sequence, timestamp) = (
-                        u16::from_be_bytes([s0, s1]),
-                        u32::from_be_bytes([t0, t1, t2, t3]),
-                    );
-                    Link::Audio {
-                        sequence,
-                        timestamp,
-                        pcm: &pcm,
-                    }
-                    .send(link)
+                [0x80, _, s0, s1, t0, t1, t2, t3, _, _, _, _, ref payload @ ..] => {
+                    let pcm: Vec<u8> = payload.iter().flat_map(|byte| g711::decode(*byte).to_le_bytes()).collect();
+                    let (sequence, timestamp) = (u16::from_be_bytes([s0, s1]), u32::from_be_bytes([t0, t1, t2, t3]));
+                    Link::Audio { sequence, timestamp, pcm: &pcm }.send(link)
                 }
                 ref datagram => Link::Udptl(datagram).send(link),
             };
         }
         while let Ok(message) = Link::receive(link, &mut buffer) {
             let packet = match message {
-                Link::Audio {
-                    sequence,
-                    timestamp,
-                    pcm,
-                } => {
-                    let header = [
-                        &[0x80, 0][..],
-                        &sequence.to_be_bytes(),
-                        &timestamp.to_be_bytes(),
-                        b"ssrc",
-                    ]
-                    .concat();
-                    header
-                        .into_iter()
-                        .chain(link::samples(pcm).map(g711::encode))
-                        .collect()
+                Link::Audio { sequence, timestamp, pcm } => {
+                    let header = [&[0x80, 0][..], &sequence.to_be_bytes(), &timestamp.to_be_bytes(), b"ssrc"].concat();
+                    header.into_iter().chain(link::samples(pcm).map(g711::encode)).collect()
                 }
                 Link::Udptl(datagram) if datagram[1] % 7 != 6 => datagram.to_vec(),
                 _ => continue,

@@ -18,21 +18,12 @@ struct Line([(Modem, UnixDatagram); 2]);
 
 impl Line {
     fn new(bitmaps: &[Vec<u8>]) -> Self {
-        let tiff = program()
-            .convert(&pages::tiff(bitmaps))
-            .expect("valid")
-            .tiff;
-        let settings = Settings {
-            station_id: "+49 30 1".to_owned(),
-            ..Settings::default()
-        };
+        let tiff = program().convert(&pages::tiff(bitmaps)).expect("valid").tiff;
+        let settings = Settings { station_id: "+49 30 1".to_owned(), ..Settings::default() };
         Self([Some(&tiff[..]), None].map(|tiff| {
-            let (modem, link) = program()
-                .spawn_modem(settings.clone(), tiff)
-                .expect("started");
+            let (modem, link) = program().spawn_modem(settings.clone(), tiff).expect("started");
             link.set_nonblocking(false).expect("a socket");
-            link.set_read_timeout(Some(Duration::from_millis(50)))
-                .expect("a socket");
+            link.set_read_timeout(Some(Duration::from_millis(50))).expect("a socket");
             (modem, link)
         }))
     }
@@ -69,12 +60,7 @@ fn thirty_pages_arrive_pixel_identical() {
     let report = receiver.report().expect("a report");
     assert_eq!(sender.report(), Ok(report.clone()));
     assert_eq!(
-        (
-            report.pages,
-            report.bit_rate,
-            report.remote_id.as_str(),
-            report.error
-        ),
+        (report.pages, report.bit_rate, report.remote_id.as_str(), report.error),
         (30, 14_400, "+49 30 1", None)
     );
     assert!(pages::of_pdf(&receiver.pdf().expect("a PDF")) == bitmaps);
@@ -83,9 +69,8 @@ fn thirty_pages_arrive_pixel_identical() {
 #[test]
 fn packet_loss_during_a_page_is_corrected() {
     let bitmaps = pages::bitmaps(1, 2_000);
-    let [_, mut receiver] = Line::new(&bitmaps).run(300, true, |frame| {
-        (700..1_200).contains(&frame) && frame % 100 == 0
-    });
+    let [_, mut receiver] =
+        Line::new(&bitmaps).run(300, true, |frame| (700..1_200).contains(&frame) && frame % 100 == 0);
     assert_eq!(receiver.report().expect("a report").error, None);
     assert!(pages::of_pdf(&receiver.pdf().expect("a PDF")) == bitmaps);
 }
@@ -102,10 +87,7 @@ fn hangup_keeps_the_complete_pages_and_reports_an_error() {
     let bitmaps = pages::bitmaps(2, 1_500);
     let [mut sender, mut receiver] = Line::new(&bitmaps).run(35, true, |_| false);
     for report in [sender.report(), receiver.report()] {
-        assert_eq!(
-            report.map(|report| (report.pages, report.error.is_some())),
-            Ok((1, true))
-        );
+        assert_eq!(report.map(|report| (report.pages, report.error.is_some())), Ok((1, true)));
     }
     assert!(pages::of_pdf(&receiver.pdf().expect("a PDF")) == bitmaps[..1]);
 }
@@ -114,22 +96,12 @@ fn hangup_keeps_the_complete_pages_and_reports_an_error() {
 fn pdfs_and_colour_scans_are_fitted_to_the_page() {
     let half_black = b"0 0 842 297.5 rectfill showpage";
     for device in ["pdfwrite", "tiff24nc -r100"] {
-        let script = format!(
-            "gs -q -sDEVICE={device} -dDEVICEWIDTHPOINTS=842 -dDEVICEHEIGHTPOINTS=595 -o out in"
-        );
-        let document = program()
-            .convert(&pages::filter(&script, half_black))
-            .expect("valid");
+        let script = format!("gs -q -sDEVICE={device} -dDEVICEWIDTHPOINTS=842 -dDEVICEHEIGHTPOINTS=595 -o out in");
+        let document = program().convert(&pages::filter(&script, half_black)).expect("valid");
         let page = pages::of_pdf(&document.pdf).concat();
-        assert!(
-            page.starts_with(b"P4\n1728 229"),
-            "{device}: rotated to A4 portrait"
-        );
+        assert!(page.starts_with(b"P4\n1728 229"), "{device}: rotated to A4 portrait");
         let black_percent = page.iter().filter(|byte| **byte == 0xFF).count() * 100 / page.len();
-        assert!(
-            (47..=50).contains(&black_percent),
-            "{device}: {black_percent}"
-        );
+        assert!((47..=50).contains(&black_percent), "{device}: {black_percent}");
     }
 }
 
@@ -137,10 +109,7 @@ fn pdfs_and_colour_scans_are_fitted_to_the_page() {
 fn invalid_documents_are_refused_with_the_reason() {
     let tiff = pages::tiff(&pages::bitmaps(2, 50));
     let pdf = program().convert(&tiff).expect("valid").pdf;
-    let locked = pages::filter(
-        "gs -q -sDEVICE=pdfwrite -sOwnerPassword=a -sUserPassword=b -o out in",
-        &pdf,
-    );
+    let locked = pages::filter("gs -q -sDEVICE=pdfwrite -sOwnerPassword=a -sUserPassword=b -o out in", &pdf);
     let long = pages::filter("tiffcp $(yes in | head -51) out", &tiff);
     let mut corrupt = tiff.clone();
     corrupt[100..200].fill(0x55);
@@ -155,9 +124,6 @@ fn invalid_documents_are_refused_with_the_reason() {
         (&long, "more than 100 pages"),
     ] {
         let result = program().convert(file).map(|document| document.pages);
-        assert!(
-            matches!(&result, Err(FaxError::Document(why)) if why.contains(reason)),
-            "{reason}: {result:?}"
-        );
+        assert!(matches!(&result, Err(FaxError::Document(why)) if why.contains(reason)), "{reason}: {result:?}");
     }
 }

@@ -9,11 +9,7 @@ use tempfile::TempDir;
 fn shell(script: &str, input: &[u8]) -> TempDir {
     let directory = tempfile::tempdir().expect("a directory");
     fs::write(directory.path().join("in"), input).expect("written");
-    let output = Command::new("sh")
-        .args(["-ec", script])
-        .current_dir(&directory)
-        .output()
-        .expect("a shell");
+    let output = Command::new("sh").args(["-ec", script]).current_dir(&directory).output().expect("a shell");
     assert!(output.status.success(), "{script}: {output:?}");
     directory
 }
@@ -26,13 +22,7 @@ pub fn filter(script: &str, input: &[u8]) -> Vec<u8> {
 /// Distinct pages as PBM images of equal size.
 pub fn bitmaps(pages: usize, rows: usize) -> Vec<Vec<u8>> {
     let page = |page: usize| {
-        let pixels = (0..rows * 216).map(|at| {
-            if (at + page).is_multiple_of(53) {
-                (at / 7) as u8
-            } else {
-                0
-            }
-        });
+        let pixels = (0..rows * 216).map(|at| if (at + page).is_multiple_of(53) { (at / 7) as u8 } else { 0 });
         format!("P4\n1728 {rows}\n").bytes().chain(pixels).collect()
     };
     (0..pages).map(page).collect()
@@ -51,7 +41,5 @@ pub fn tiff(bitmaps: &[Vec<u8>]) -> Vec<u8> {
 /// The images of a PDF, as PBM.
 pub fn of_pdf(pdf: &[u8]) -> Vec<Vec<u8>> {
     let directory = shell("pdfimages in page", pdf);
-    (0..1_000)
-        .map_while(|page| fs::read(directory.path().join(format!("page-{page:03}.pbm"))).ok())
-        .collect()
+    (0..1_000).map_while(|page| fs::read(directory.path().join(format!("page-{page:03}.pbm"))).ok()).collect()
 }

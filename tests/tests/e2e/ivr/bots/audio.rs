@@ -25,27 +25,12 @@ impl Line {
         let port = media.engine.open(leg, host).expect("free ports").rtp_port;
         let phone = UdpSocket::bind((host, 0)).expect("a free port");
         phone.connect((host, port)).expect("loopback");
-        media
-            .engine
-            .configure(
-                leg,
-                LegMedia::new(phone.local_addr().expect("bound"), codec),
-            )
-            .expect("open");
+        media.engine.configure(leg, LegMedia::new(phone.local_addr().expect("bound"), codec)).expect("open");
         let (sender, outputs) = channel();
-        let (duplex, playout) =
-            Duplex::new(now, move |output| sender.send(output).expect("a receiver"));
+        let (duplex, playout) = Duplex::new(now, move |output| sender.send(output).expect("a receiver"));
         media.engine.stream(leg, Some(duplex)).expect("open");
-        phone
-            .set_read_timeout(Some(Duration::from_secs(10)))
-            .expect("a socket");
-        Self {
-            media,
-            phone,
-            playout,
-            outputs,
-            now,
-        }
+        phone.set_read_timeout(Some(Duration::from_secs(10))).expect("a socket");
+        Self { media, phone, playout, outputs, now }
     }
 
     /// Runs for 20 ms, and returns the packet sent to the phone.
@@ -72,9 +57,7 @@ impl Line {
     }
 
     fn has_mark(&self) -> bool {
-        self.outputs
-            .try_iter()
-            .any(|output| matches!(output, Output::Mark(_)))
+        self.outputs.try_iter().any(|output| matches!(output, Output::Mark(_)))
     }
 }
 
@@ -82,14 +65,8 @@ impl Line {
 fn playout_is_paced_and_marks_follow_their_audio() {
     let mut line = Line::new(Codec::Pcmu);
     let audio: Vec<u8> = (0..120).cycle().take(480).collect();
-    audio
-        .chunks(77)
-        .for_each(|chunk| line.push(Input::Audio(chunk.to_vec())));
-    for input in [
-        Input::Mark("a".into()),
-        Input::Audio(vec![1; 8_000]),
-        Input::Mark("b".into()),
-    ] {
+    audio.chunks(77).for_each(|chunk| line.push(Input::Audio(chunk.to_vec())));
+    for input in [Input::Mark("a".into()), Input::Audio(vec![1; 8_000]), Input::Mark("b".into())] {
         line.push(input);
     }
     assert_eq!(line.step()[12..], [SILENCE; 160]);
@@ -101,11 +78,7 @@ fn playout_is_paced_and_marks_follow_their_audio() {
     line.push(Input::Clear);
     assert_eq!(line.step()[12..], [SILENCE; 160]);
     assert!(line.has_mark() && line.playout.is_empty());
-    assert!(
-        !line
-            .playout
-            .push(Input::Audio(vec![1; 301 * 8_000]), line.now)
-    );
+    assert!(!line.playout.push(Input::Audio(vec![1; 301 * 8_000]), line.now));
 }
 
 #[test]
@@ -113,15 +86,10 @@ fn capture_reorders_packets_and_fills_gaps_with_silence() {
     let mut line = Line::new(Codec::Pcmu);
     for n in [1, 2, 4, 3, 3, 6, 7, 8, 9] {
         let timestamp = (u32::from(n) * 160).wrapping_sub(500).to_be_bytes();
-        line.phone
-            .send(&[&[0x80, 0, 0, n][..], &timestamp, &[7; 4], &[n; 160]].concat())
-            .expect("loopback");
+        line.phone.send(&[&[0x80, 0, 0, n][..], &timestamp, &[7; 4], &[n; 160]].concat()).expect("loopback");
         line.step();
     }
-    assert_eq!(
-        line.captured(),
-        [1, 2, 3, 4, SILENCE, 6, 7, 8, 9].map(|n| [n; 160]).concat()
-    );
+    assert_eq!(line.captured(), [1, 2, 3, 4, SILENCE, 6, 7, 8, 9].map(|n| [n; 160]).concat());
     for _ in 0..50 {
         line.step();
     }
@@ -132,19 +100,12 @@ fn capture_reorders_packets_and_fills_gaps_with_silence() {
 fn every_codec_is_transcoded_both_ways() {
     for codec in [Codec::Pcma, Codec::G722, Codec::Opus] {
         let mut line = Line::new(codec);
-        line.push(Input::Audio(
-            (0..8_000)
-                .map(|n| g711::encode(tone::sample(500, n)))
-                .collect(),
-        ));
+        line.push(Input::Audio((0..8_000).map(|n| g711::encode(tone::sample(500, n))).collect()));
         for _ in 0..50 {
             let packet = line.step();
             line.phone.send(&packet).expect("loopback");
         }
         let echo: Vec<i16> = line.captured().into_iter().map(g711::decode).collect();
-        assert!(
-            tone::share(&echo[2_000..7_000], tone::RATE, 500) > 0.9,
-            "{codec:?}"
-        );
+        assert!(tone::share(&echo[2_000..7_000], tone::RATE, 500) > 0.9, "{codec:?}");
     }
 }

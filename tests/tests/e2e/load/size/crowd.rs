@@ -25,19 +25,9 @@ pub struct Crowd {
 
 impl Crowd {
     /// Starts one SIPp for each server. `make` gets the position of the server, and its share of `rate`.
-    pub fn start(
-        name: &'static str,
-        servers: &[SocketAddr],
-        rate: u32,
-        make: impl Fn(u32, u32) -> Sipp,
-    ) -> Self {
+    pub fn start(name: &'static str, servers: &[SocketAddr], rate: u32, make: impl Fn(u32, u32) -> Sipp) -> Self {
         let one = |node: u32| (make(node, share(rate, node).len() as u32).start(), 0);
-        Self {
-            name,
-            sipps: (0..servers.len() as u32).map(one).collect(),
-            p99_ms: Vec::new(),
-            began: Instant::now(),
-        }
+        Self { name, sipps: (0..servers.len() as u32).map(one).collect(), p99_ms: Vec::new(), began: Instant::now() }
     }
 
     /// Waits until so many have begun, or until no further one does.
@@ -97,10 +87,7 @@ impl Crowd {
         }
         if counts.failed > 0 || counts.successful == 0 {
             let sipps = self.sipps.iter();
-            let reasons: Vec<_> = sipps
-                .flat_map(|(sipp, _)| sipp.given_up())
-                .take(5)
-                .collect();
+            let reasons: Vec<_> = sipps.flat_map(|(sipp, _)| sipp.given_up()).take(5).collect();
             wrong.push(format!("{name}: {} failed: {reasons:?}", counts.failed));
         }
     }

@@ -70,13 +70,8 @@ impl<'c> Nodes<'c> {
     /// Prints the resources at the end of a part.
     pub fn report(&mut self, part: u32) {
         let took = std::mem::replace(&mut self.reported, Instant::now()).elapsed();
-        let percent = |last: &mut f64, now: f64| {
-            (now - std::mem::replace(last, now)) / took.as_secs_f64() / 10.0
-        };
-        let (cluster, own) = (
-            self.cluster,
-            percent(&mut self.own_cpu_ms, usage::cpu_ms("self")),
-        );
+        let percent = |last: &mut f64, now: f64| (now - std::mem::replace(last, now)) / took.as_secs_f64() / 10.0;
+        let (cluster, own) = (self.cluster, percent(&mut self.own_cpu_ms, usage::cpu_ms("self")));
         let load = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
         println!(
             "part {part}, until {:.0?}: {} live calls, {} deaths declared, term {}; this test uses {own:.0} % of \
@@ -94,10 +89,7 @@ impl<'c> Nodes<'c> {
                 .map(|name| mib(&format!("strowger_{name}_bytes")));
             let rest = all - store - ladders;
             node.memory_mib.push(rest);
-            let (open, folder) = (
-                usage::descriptors(process),
-                cluster.dir().join(format!("n{number}")),
-            );
+            let (open, folder) = (usage::descriptors(process), cluster.dir().join(format!("n{number}")));
             println!(
                 "  node {number}: {:.0} % of a core; {:.0} MiB resident (in use: store {store:.0}, ladders \
                  {ladders:.0}, all else {rest:.1}); {} sockets, {} files; disk {} MiB of data, {} of logs",
@@ -168,10 +160,7 @@ impl<'c> Nodes<'c> {
             };
             after = format!("&after={cursor}");
             all += page.len() as u64;
-            answered += page
-                .iter()
-                .filter(|one| one["disposition"] == "answered")
-                .count() as u64;
+            answered += page.iter().filter(|one| one["disposition"] == "answered").count() as u64;
         }
     }
 

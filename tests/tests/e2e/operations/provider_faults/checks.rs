@@ -22,34 +22,18 @@ pub fn paused(cell: &Provider, outage: Outage, snapshot: &Snapshot) -> Check {
     let items = snapshot.items(cell);
     // HTTP 500 makes each such action unknown, so none may be left to pause.
     if cell.kind.name == CASE_ONCE && outage == Outage::InternalError {
-        ensure!(
-            items.values().any(|item| item.state == Unknown),
-            "nothing is unknown: {items:?}"
-        );
+        ensure!(items.values().any(|item| item.state == Unknown), "nothing is unknown: {items:?}");
         return Ok(());
     }
-    ensure!(
-        items.values().any(|item| item.state == Pending),
-        "nothing is listed as pending: {items:?}"
-    );
+    ensure!(items.values().any(|item| item.state == Pending), "nothing is listed as pending: {items:?}");
     for (name, item) in &items {
-        ensure!(
-            item.spent_attempts == 0,
-            "{name} has spent an attempt: {}",
-            item.row
-        );
+        ensure!(item.spent_attempts == 0, "{name} has spent an attempt: {}", item.row);
         if item.state != Pending {
             outcome(cell, name, item)?;
         }
     }
-    let (alarms, quote) = (
-        snapshot.alarms(cell.kind),
-        mocks::quote(cell.kind.protocol, outage),
-    );
-    ensure!(
-        matches!(&alarms[..], [alarm] if alarm.contains(&quote)),
-        "expected one alarm with {quote:?}: {alarms:?}"
-    );
+    let (alarms, quote) = (snapshot.alarms(cell.kind), mocks::quote(cell.kind.protocol, outage));
+    ensure!(matches!(&alarms[..], [alarm] if alarm.contains(&quote)), "expected one alarm with {quote:?}: {alarms:?}");
     Ok(())
 }
 
@@ -61,38 +45,23 @@ pub fn settled(cell: &Provider, snapshot: &Snapshot) -> Check {
     }
     // A fax that broke off and was redialled may be stored twice.
     let has_extra_fax = cell.kind.name == "fax" && items.len() > usize::from(ITEMS);
-    ensure!(
-        items.len() == usize::from(ITEMS) || has_extra_fax,
-        "expected {ITEMS} items: {:?}",
-        items.keys()
-    );
+    ensure!(items.len() == usize::from(ITEMS) || has_extra_fax, "expected {ITEMS} items: {:?}", items.keys());
     let alarms = snapshot.alarms(cell.kind);
     // A single session's failure opens no breaker, so only a later session clears its alarm.
-    let may_linger = cell.kind.protocol == Protocol::Bot
-        && matches!(cell.fault, Fault::Stall | Fault::LostReply | Fault::BadItem);
-    ensure!(
-        alarms.is_empty() || may_linger,
-        "the alarm has not cleared: {alarms:?}"
-    );
+    let may_linger =
+        cell.kind.protocol == Protocol::Bot && matches!(cell.fault, Fault::Stall | Fault::LostReply | Fault::BadItem);
+    ensure!(alarms.is_empty() || may_linger, "the alarm has not cleared: {alarms:?}");
     total_order(cell)?;
     retry_after(cell)
 }
 
 fn outcome(cell: &Provider, name: &str, Item { state, row, .. }: &Item) -> Check {
     let allowed = allowed_states(cell, name);
-    ensure!(
-        allowed.contains(state),
-        "{name} is {state:?}, not {allowed:?}: {row}"
-    );
+    ensure!(allowed.contains(state), "{name} is {state:?}, not {allowed:?}: {row}");
     let deliveries = cell.deliveries(name);
-    let is_cut_short = cell.kind.protocol == Protocol::Bot
-        && matches!(cell.fault, Fault::Stall | Fault::LostReply);
+    let is_cut_short = cell.kind.protocol == Protocol::Bot && matches!(cell.fault, Fault::Stall | Fault::LostReply);
     ensure!(
-        is_cut_short && deliveries == 1
-            || matches!(
-                (state, deliveries),
-                (Done | Unknown, 1) | (Failed | Unknown, 0)
-            ),
+        is_cut_short && deliveries == 1 || matches!((state, deliveries), (Done | Unknown, 1) | (Failed | Unknown, 0)),
         "{name} is {state:?} after {deliveries} deliveries: {row}"
     );
     Ok(())
@@ -104,9 +73,7 @@ fn allowed_states(cell: &Provider, item: &str) -> &'static [State] {
     match (cell.fault, cell.kind.protocol) {
         // Other items than the victim may be in flight too.
         (Fault::NodeKill, Smtp | Smpp | Twilio | Sip | Bot) => &[Done, Unknown],
-        (Fault::NodeKill | Fault::Outage(Outage::InternalError), _) if is_at_most_once => {
-            &[Done, Unknown]
-        }
+        (Fault::NodeKill | Fault::Outage(Outage::InternalError), _) if is_at_most_once => &[Done, Unknown],
         // HTTP 500 does not say whether the text was queued.
         (Fault::Outage(Outage::InternalError), Twilio) => &[Done, Unknown],
         _ if cell.victim().as_deref() != Some(item) => &[Done],
@@ -127,10 +94,7 @@ fn total_order(cell: &Provider) -> Check {
     let offers = cell.offers();
     let delivered = offers.iter().filter(|offer| cell.delivers(offer.reply));
     let is_exempt = cell.kind.name != "ordered" || cell.fault == Fault::BadItem;
-    ensure!(
-        is_exempt || delivered.is_sorted_by_key(|offer| &offer.item),
-        "the events are out of order"
-    );
+    ensure!(is_exempt || delivered.is_sorted_by_key(|offer| &offer.item), "the events are out of order");
     Ok(())
 }
 
@@ -141,17 +105,11 @@ fn retry_after(cell: &Provider) -> Check {
     let offers = cell.offers();
     for (index, offer) in offers.iter().enumerate() {
         if offer.reply == Reply::Refuse(Outage::Throttled)
-            && let Some(retry) = offers[index + 1..]
-                .iter()
-                .find(|retry| retry.item == offer.item)
+            && let Some(retry) = offers[index + 1..].iter().find(|retry| retry.item == offer.item)
         {
             let delay = retry.at - offer.at;
             // Cluster time may be slewing.
-            ensure!(
-                delay >= RETRY_AFTER.mul_f32(0.95),
-                "{} ignored Retry-After: {delay:?}",
-                offer.item
-            );
+            ensure!(delay >= RETRY_AFTER.mul_f32(0.95), "{} ignored Retry-After: {delay:?}", offer.item);
         }
     }
     Ok(())

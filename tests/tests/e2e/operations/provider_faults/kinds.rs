@@ -23,13 +23,7 @@ pub static KINDS: [Kind; 21] = [
     kind("voicemail", Job("voicemail"), Smtp, "SW0661", RELAY),
     kind("fax", Job("fax"), Smtp, "SW0842", RELAY),
     kind("report", Job("report"), Smtp, "SW0674", RELAY),
-    kind(
-        "transcription",
-        Job("transcription"),
-        SpeechToText,
-        "SW0790",
-        105,
-    ),
+    kind("transcription", Job("transcription"), SpeechToText, "SW0790", 105),
     kind("archive", Job("archive"), S3, "SW0648", 106),
     kind("smtp", Outbox, Smtp, "SW0810", 107),
     kind("smpp", Outbox, Smpp, "SW0810", 108),
@@ -81,20 +75,8 @@ pub enum Protocol {
     Bot,
 }
 
-const fn kind(
-    name: &'static str,
-    source: Source,
-    protocol: Protocol,
-    alarm: &'static str,
-    host: u8,
-) -> Kind {
-    Kind {
-        name,
-        source,
-        protocol,
-        alarm,
-        host,
-    }
+const fn kind(name: &'static str, source: Source, protocol: Protocol, alarm: &'static str, host: u8) -> Kind {
+    Kind { name, source, protocol, alarm, host }
 }
 
 /// The digits that identify the recipient in a number, an address or a request.
@@ -147,10 +129,7 @@ impl Kind {
         }
         let (name, idempotent) = (self.name, self.name != CASE_ONCE);
         let effect = format!("webhook = '{name}', idempotent = {idempotent}");
-        self.section(
-            "case",
-            &format!("actions = [{{name = 'order', on = 'opened', {effect}}}]"),
-        )
+        self.section("case", &format!("actions = [{{name = 'order', on = 'opened', {effect}}}]"))
     }
 
     fn provider_sections(&self) -> String {
@@ -164,33 +143,20 @@ impl Kind {
         );
         let (section, keys) = match (self.source, self.protocol) {
             (Job("webhook"), _) => {
-                let concurrency = if name == "concurrent" {
-                    "concurrency = 8"
-                } else {
-                    ""
-                };
-                (
-                    "webhook",
-                    format!("url = {endpoint}; events = ['mailbox.message']; {concurrency}"),
-                )
+                let concurrency = if name == "concurrent" { "concurrency = 8" } else { "" };
+                ("webhook", format!("url = {endpoint}; events = ['mailbox.message']; {concurrency}"))
             }
             (Job("voicemail"), _) => {
                 return "[[mailbox]]\nextension = '1001-1004'\ngreeting = 'hello.wav'\nemail = '{id}@voicemail.example'\n".to_owned();
             }
             (Job("fax"), _) => ("fax", "email = ['in@fax.example']; channels = 8".to_owned()),
-            (Job("report"), _) => (
-                "report",
-                "every = 'day'; format = 'csv'; email = ['in@report.example']".to_owned(),
-            ),
+            (Job("report"), _) => ("report", "every = 'day'; format = 'csv'; email = ['in@report.example']".to_owned()),
             (CASE, _) => ("webhook", format!("url = {endpoint}; events = []")),
             (_, S3) => return String::new(),
             (_, Webhook) => ("crm", format!("calls = {endpoint}; queues = ['main']")),
             (_, SpeechToText) => ("transcription", format!("url = {endpoint}")),
             (_, Messenger) => ("connector", format!("url = {endpoint}; queue = 'main'")),
-            (_, Smtp) => (
-                "email",
-                format!("{account}; smtp = 'smtp://{address}'; address = '{name}@example.com'"),
-            ),
+            (_, Smtp) => ("email", format!("{account}; smtp = 'smtp://{address}'; address = '{name}@example.com'")),
             (_, Smpp) => ("sms", format!("{sms}; url = 'smpp://{address}'")),
             (_, Twilio) => (
                 "sms",
@@ -229,20 +195,13 @@ impl Kind {
         }
         if self.protocol == Bot {
             sections += &self.section("bot", &format!("url = 'ws://{}/'", self.address()));
-            sections += &self.section(
-                "flow",
-                "steps = [{bot = 'bot', otherwise = 'hang_up'}, {go = 'hang_up'}]",
-            );
+            sections += &self.section("flow", "steps = [{bot = 'bot', otherwise = 'hang_up'}, {go = 'hang_up'}]");
         }
         sections
     }
 
     /// `keys` are separated by semicolons.
     fn section(&self, section: &str, keys: &str) -> String {
-        format!(
-            "[[{section}]]\nname = '{}'\n{}\n",
-            self.name,
-            keys.replace("; ", "\n")
-        )
+        format!("[[{section}]]\nname = '{}'\n{}\n", self.name, keys.replace("; ", "\n"))
     }
 }

@@ -67,12 +67,7 @@ pub struct Provider {
 
 impl Provider {
     pub fn new(kind: &'static Kind, fault: Fault) -> Self {
-        Self {
-            kind,
-            fault,
-            has_recovered: AtomicBool::new(false),
-            offers: Mutex::default(),
-        }
+        Self { kind, fault, has_recovered: AtomicBool::new(false), offers: Mutex::default() }
     }
 
     pub fn recover(&self) {
@@ -108,12 +103,7 @@ impl Provider {
     pub fn accept(&self, item: &str, id: Option<&str>) -> Reply {
         let mut offers = self.offers();
         let reply = self.decide(&offers, item);
-        offers.push(Offer {
-            item: item.to_owned(),
-            id: id.map(str::to_owned),
-            reply,
-            at: Instant::now(),
-        });
+        offers.push(Offer { item: item.to_owned(), id: id.map(str::to_owned), reply, at: Instant::now() });
         drop(offers);
         if self.fault == Fault::Slow {
             sleep(SLOW_RESPONSE);
@@ -122,9 +112,7 @@ impl Provider {
     }
 
     pub fn stall(&self, item: &str) {
-        if matches!(self.fault, Fault::Stall | Fault::NodeKill)
-            && self.victim().as_deref() == Some(item)
-        {
+        if matches!(self.fault, Fault::Stall | Fault::NodeKill) && self.victim().as_deref() == Some(item) {
             self.await_recovery();
         }
     }
@@ -134,9 +122,7 @@ impl Provider {
             _ if self.has_recovered() => Reply::Accept,
             Fault::Outage(Outage::OverQuota) if offers.is_empty() => Reply::Accept,
             Fault::Outage(outage) => Reply::Refuse(outage),
-            Fault::BadItem if offers.first().is_none_or(|first| first.item == item) => {
-                Reply::Reject
-            }
+            Fault::BadItem if offers.first().is_none_or(|first| first.item == item) => Reply::Reject,
             Fault::EmptySuccess if offers.is_empty() => Reply::Empty,
             Fault::LostReply if offers.is_empty() => Reply::Lose,
             _ => Reply::Accept,
@@ -154,9 +140,7 @@ impl Provider {
     /// How often an item reached its recipient.
     pub fn deliveries(&self, item: &str) -> usize {
         let offers = self.offers();
-        let delivered = offers
-            .iter()
-            .filter(|offer| offer.item == item && self.delivers(offer.reply));
+        let delivered = offers.iter().filter(|offer| offer.item == item && self.delivers(offer.reply));
         let mut ids: Vec<_> = delivered.map(|offer| offer.id.as_deref()).collect();
         ids.dedup_by(|next, previous| next.is_some() && next == previous);
         ids.len()
@@ -173,14 +157,7 @@ impl Provider {
     }
 
     pub fn history(&self) -> String {
-        let line = |offer: &Offer| {
-            format!(
-                "-{:.1?} {} {:?}",
-                offer.at.elapsed(),
-                offer.item,
-                offer.reply
-            )
-        };
+        let line = |offer: &Offer| format!("-{:.1?} {} {:?}", offer.at.elapsed(), offer.item, offer.reply);
         let lines: Vec<_> = self.offers().iter().map(line).collect();
         format!("the provider saw: {}", lines.join(", "))
     }

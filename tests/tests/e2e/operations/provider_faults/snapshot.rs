@@ -42,10 +42,7 @@ impl Snapshot {
         eventually(PHASE_TIMEOUT, "a node lists the work", || {
             let api = cluster.any_api();
             let mut tasks = Vec::new();
-            for kind in KINDS
-                .iter()
-                .filter(|kind| matches!(kind.source, Source::Campaign | Source::Dialer))
-            {
+            for kind in KINDS.iter().filter(|kind| matches!(kind.source, Source::Campaign | Source::Dialer)) {
                 let page = api.get(&format!("/v1/tasks?campaign={}", kind.name)).ok()?;
                 tasks.extend_from_slice(page.json["tasks"].as_array()?);
             }
@@ -63,55 +60,33 @@ impl Snapshot {
     pub fn alarms(&self, kind: &Kind) -> Vec<String> {
         let target = kind.target().unwrap_or_default();
         let has_code = |alarm: &&Value| {
-            alarm["code"] == kind.alarm
-                || kind.protocol == Protocol::Sip && alarm["code"] == TRUNK_DOWN
+            alarm["code"] == kind.alarm || kind.protocol == Protocol::Sip && alarm["code"] == TRUNK_DOWN
         };
-        let texts = self
-            .alarms
-            .iter()
-            .filter(has_code)
-            .map(|alarm| text(&alarm["what"]).to_owned());
+        let texts = self.alarms.iter().filter(has_code).map(|alarm| text(&alarm["what"]).to_owned());
         texts.filter(|what| what.contains(&target)).collect()
     }
 
     /// The items that either side knows, by the provider's name for them. A job that is not listed claims to be done.
     pub fn items(&self, cell: &Provider) -> BTreeMap<String, Item> {
         let kind = cell.kind;
-        let mut items: BTreeMap<_, _> = cell
-            .offers()
-            .iter()
-            .map(|offer| (offer.item.clone(), Item::default()))
-            .collect();
+        let mut items: BTreeMap<_, _> =
+            cell.offers().iter().map(|offer| (offer.item.clone(), Item::default())).collect();
         let job_kind = match kind.source {
             Source::Job(name) => name,
             Source::Outbox | Source::Campaign | Source::Dialer => "message",
         };
         if kind.protocol == Protocol::S3 {
-            for row in self
-                .recordings
-                .iter()
-                .filter(|row| row["archived_as"].is_null())
-            {
+            for row in self.recordings.iter().filter(|row| row["archived_as"].is_null()) {
                 items.entry(text(&row["id"]).to_owned()).or_default().state = State::Pending;
             }
         }
-        for job in self
-            .jobs
-            .iter()
-            .filter(|job| !kind.is_voice() && job["kind"] == job_kind)
-        {
+        for job in self.jobs.iter().filter(|job| !kind.is_voice() && job["kind"] == job_kind) {
             if kind.target().is_none_or(|target| job["target"] == target) {
                 items.insert(self.name_of(job), job_item(job));
             }
         }
-        for task in self
-            .tasks
-            .iter()
-            .filter(|task| task["campaign"] == kind.name)
-        {
-            let item = items
-                .entry(recipient_in(&task.to_string()).expect("a recipient"))
-                .or_default();
+        for task in self.tasks.iter().filter(|task| task["campaign"] == kind.name) {
+            let item = items.entry(recipient_in(&task.to_string()).expect("a recipient")).or_default();
             (item.state, item.row) = (task_state(task), task.clone());
         }
         items
@@ -119,9 +94,7 @@ impl Snapshot {
 
     fn name_of(&self, job: &Value) -> String {
         let party = |rows: &[Value], field: &str| {
-            recipient_in(text(
-                &rows.iter().find(|row| row["id"] == job["entity"])?[field],
-            ))
+            recipient_in(text(&rows.iter().find(|row| row["id"] == job["entity"])?[field]))
         };
         let name = match text(&job["kind"]) {
             "message" => party(&self.conversations, "address"),
@@ -139,11 +112,7 @@ fn job_item(job: &Value) -> Item {
         "unknown" => (State::Unknown, 0),
         _ => (State::Pending, attempts),
     };
-    Item {
-        state,
-        spent_attempts,
-        row: job.clone(),
-    }
+    Item { state, spent_attempts, row: job.clone() }
 }
 
 fn task_state(task: &Value) -> State {

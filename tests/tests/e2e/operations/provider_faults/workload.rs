@@ -40,9 +40,7 @@ impl Workload {
         let cluster = Cluster::sized_in(nodes, SITE, |directory| {
             mocks::start(cells);
             // At noon, no report period ends during the test.
-            let noon = Moment {
-                s: (Moment::real().s / DAY_S + 1) * DAY_S + DAY_S / 2,
-            };
+            let noon = Moment { s: (Moment::real().s / DAY_S + 1) * DAY_S + DAY_S / 2 };
             environment = configure(directory, cells);
             environment.extend(clock.insert(Clock::showing(directory, noon)).environment());
             environment.clone()
@@ -50,38 +48,24 @@ impl Workload {
         // Silent, so that a recording has only its caller's utterance.
         let agents = Phone::at(([127, 0, 0, 60], 6060).into(), "agents", "", 0);
         answers(&agents);
-        let mut workload = Self {
-            cluster,
-            environment,
-            preview_requests: 0,
-            _agents: agents,
-        };
+        let mut workload = Self { cluster, environment, preview_requests: 0, _agents: agents };
         workload.end_report_periods(&clock.expect("prepared"));
         workload.receive_faxes_and_calls();
         for item in 1..=ITEMS {
-            cells
-                .iter()
-                .for_each(|cell| workload.enqueue(cell.kind, item));
+            cells.iter().for_each(|cell| workload.enqueue(cell.kind, item));
         }
         workload
     }
 
     pub fn restart(&mut self, node: u64) {
-        let environment: Vec<_> = self
-            .environment
-            .iter()
-            .map(|(name, value)| (name.as_str(), value.as_str()))
-            .collect();
+        let environment: Vec<_> =
+            self.environment.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
         self.cluster.restart_with(node, &environment);
     }
 
     /// Acts as the agent of the preview campaign, whose request is refused while the trunk's breaker is open.
     pub fn request_previews(&mut self, snapshot: &Snapshot) {
-        if snapshot
-            .tasks
-            .iter()
-            .any(|task| task["campaign"] == "preview" && task["state"] != "done")
-        {
+        if snapshot.tasks.iter().any(|task| task["campaign"] == "preview" && task["state"] != "done") {
             self.preview_requests += 1;
             let id = format!("next-{}", self.preview_requests);
             let request = json!({"id": id, "type": "task_next", "agent": "preview"});
@@ -98,10 +82,7 @@ impl Workload {
         self.environment.extend(clock.moved_to(now).environment());
         eventually(PHASE_TIMEOUT, "cluster time follows the clock", || {
             let shown = self.cluster.api(1).get("/v1/clock").ok()?;
-            shown.json["now_at"]
-                .as_str()?
-                .starts_with(&now.date())
-                .then_some(())
+            shown.json["now_at"].as_str()?.starts_with(&now.date()).then_some(())
         });
         let (code, _, error) = self.cluster.command(&["clock", "confirm", &now.date()]);
         assert_eq!(code, 0, "{error}");
@@ -110,17 +91,13 @@ impl Workload {
     /// A voicemail also feeds the webhooks; a queue call feeds the CRM, transcription and the archive. Callers
     /// redial, because an overloaded node sheds calls.
     fn receive_faxes_and_calls(&self) {
-        let (server, tiff) = (
-            self.cluster.service(0),
-            &pages::tiff(&pages::bitmaps(1, 20)),
-        );
+        let (server, tiff) = (self.cluster.service(0), &pages::tiff(&pages::bitmaps(1, 20)));
         std::thread::scope(|scope| {
             let mut callers = Vec::new();
             for item in 1..=ITEMS {
                 scope.spawn(move || {
                     eventually(PHASE_TIMEOUT, "the fax is received", || {
-                        let mut modem =
-                            Gateway::new(50 + item, server).send("4900", Media::T38, tiff);
+                        let mut modem = Gateway::new(50 + item, server).send("4900", Media::T38, tiff);
                         modem.report().ok().filter(|report| report.error.is_none())
                     });
                 });
@@ -128,10 +105,7 @@ impl Workload {
                 let phone = Phone::new([127, 0, 0, 50].into(), &format!("+{number}"), "", hz);
                 for number in ["4008".to_owned(), format!("400{item}")] {
                     eventually(PHASE_TIMEOUT, &number, || {
-                        phone
-                            .call(server, &number)
-                            .answered(PHASE_TIMEOUT)
-                            .then_some(())
+                        phone.call(server, &number).answered(PHASE_TIMEOUT).then_some(())
                     });
                 }
                 callers.push(phone);
@@ -140,10 +114,7 @@ impl Workload {
             for (phone, mailbox) in callers.iter().zip(1001..) {
                 phone.calls().iter().for_each(|call| call.hang_up());
                 eventually(PHASE_TIMEOUT, "the voicemail is stored", || {
-                    self.cluster
-                        .api(1)
-                        .list(&format!("/v1/mailboxes/{mailbox}"))?
-                        .pop()
+                    self.cluster.api(1).list(&format!("/v1/mailboxes/{mailbox}"))?.pop()
                 });
             }
         });
@@ -155,20 +126,10 @@ impl Workload {
             (CASE, _) => ("/v1/cases", json!({"kind": kind.name})),
             (Source::Job(_), _) => return,
             (Source::Outbox, protocol) => {
-                let subject = if protocol == Protocol::Smtp {
-                    "Order"
-                } else {
-                    ""
-                };
-                (
-                    "/v1/interactions",
-                    json!({"account": kind.target(), "to": to, "subject": subject, "text": "Hello"}),
-                )
+                let subject = if protocol == Protocol::Smtp { "Order" } else { "" };
+                ("/v1/interactions", json!({"account": kind.target(), "to": to, "subject": subject, "text": "Hello"}))
             }
-            (_, Protocol::Smtp) => (
-                "/v1/tasks",
-                json!({"campaign": kind.name, "data": {"email": to}}),
-            ),
+            (_, Protocol::Smtp) => ("/v1/tasks", json!({"campaign": kind.name, "data": {"email": to}})),
             _ => ("/v1/tasks", json!({"campaign": kind.name, "number": to})),
         };
         let response = self.cluster.api(1).post(path, &body).expect("node 1 is up");
@@ -185,32 +146,17 @@ fn configure(directory: &Path, cells: &[Arc<Provider>]) -> Environment {
     let password = directory.join("password");
     fs::write(&password, "secret12").expect("writable");
     tone::write_wav(&directory.join("notice.wav"), GREETING_HZ, 60);
-    let address = |fits: fn(&Kind) -> bool| {
-        cells
-            .iter()
-            .find(|cell| fits(cell.kind))
-            .expect("a kind")
-            .kind
-            .address()
-    };
+    let address = |fits: fn(&Kind) -> bool| cells.iter().find(|cell| fits(cell.kind)).expect("a kind").kind.address();
     let settings = [
-        (
-            "MAIL__SERVER",
-            format!("smtp://{}", address(|kind| kind.host == RELAY)),
-        ),
+        ("MAIL__SERVER", format!("smtp://{}", address(|kind| kind.host == RELAY))),
         ("MAIL__FROM", "pbx@example.com".to_owned()),
         ("MAIL__USER", "pbx".to_owned()),
         ("MAIL__PASSWORD_FILE", password.display().to_string()),
-        (
-            "ARCHIVE__ENDPOINT",
-            format!("http://{}", address(|kind| kind.protocol == Protocol::S3)),
-        ),
+        ("ARCHIVE__ENDPOINT", format!("http://{}", address(|kind| kind.protocol == Protocol::S3))),
         ("ARCHIVE__BUCKET", "calls".to_owned()),
         ("ARCHIVE__ACCESS_KEY", "pbx".to_owned()),
         ("ARCHIVE__SECRET_KEY_FILE", password.display().to_string()),
         ("ARCHIVE__AFTER_DAYS", "0".to_owned()),
     ];
-    settings
-        .map(|(key, value)| (format!("STROWGER__{key}"), value))
-        .into()
+    settings.map(|(key, value)| (format!("STROWGER__{key}"), value)).into()
 }

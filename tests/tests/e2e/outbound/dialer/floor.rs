@@ -16,10 +16,7 @@ use strowger_tests::rtp::Light;
 use super::{CARRIER, number, phone};
 
 /// Name, pacing and first lead.
-const CAMPAIGNS: [(&str, &str, usize); 2] = [
-    ("renewals", "progressive", 100),
-    ("winback", "predictive", 200),
-];
+const CAMPAIGNS: [(&str, &str, usize); 2] = [("renewals", "progressive", 100), ("winback", "predictive", 200)];
 /// The statuses of each file's first leads, which must not be called.
 const BARRED: [&str; 5] = ["DNC", "Do Not Call", "SALE", "NI", "DC"];
 /// Leads per campaign in the first and in the cumulative file.
@@ -45,17 +42,14 @@ fn a_supervisor_runs_two_campaigns_through_a_node_kill() {
     let mut floor = Floor {
         carrier: Phone::at(CARRIER, "carrier", "", 880).served_by(&light),
         supervisor: cluster.any_api().with_token(&supervisor),
-        agents: AGENTS.map(|n| {
-            token(
-                &cluster,
-                &json!({"role": "agent", "agent": format!("a{n}")}),
-            )
-        }),
+        agents: AGENTS.map(|n| token(&cluster, &json!({"role": "agent", "agent": format!("a{n}")}))),
         cluster,
     };
     std::fs::write(floor.path("supervisor.token"), &supervisor).expect("a temporary directory");
     for (name, pace, _) in CAMPAIGNS {
-        floor.run(&format!("campaign add {name} queue=main hours=always pace={pace} script=pitch conversion=sale wrap_s=0 ring_s=60"));
+        floor.run(&format!(
+            "campaign add {name} queue=main hours=always pace={pace} script=pitch conversion=sale wrap_s=0 ring_s=60"
+        ));
     }
     floor.import(0, "--paused");
     floor.for_both("list resume NAME day0");
@@ -67,20 +61,14 @@ fn a_supervisor_runs_two_campaigns_through_a_node_kill() {
     });
     let first: Vec<usize> = floor.carrier.calls().iter().map(lead_of).collect();
     let renewals = first.iter().filter(|lead| **lead < 200).count();
-    assert!(
-        (5..=11).contains(&renewals),
-        "the agents are shared: {first:?}"
-    );
+    assert!((5..=11).contains(&renewals), "the agents are shared: {first:?}");
     floor.kill_a_dialling_node(&supervisor);
     floor.finish();
 
     let first_day = floor.carrier.calls().len();
     floor.import(1, "");
     floor.finish();
-    let mut added: Vec<usize> = floor.carrier.calls()[first_day..]
-        .iter()
-        .map(lead_of)
-        .collect();
+    let mut added: Vec<usize> = floor.carrier.calls()[first_day..].iter().map(lead_of).collect();
     added.sort_unstable();
     assert_eq!(
         added,
@@ -109,9 +97,7 @@ impl Floor {
     /// Runs a command as the supervisor.
     fn run(&self, line: &str) -> String {
         let mut command = self.cluster.client();
-        command
-            .env("STROWGER_TOKEN_FILE", self.path("supervisor.token"))
-            .current_dir(self.cluster.site_folder());
+        command.env("STROWGER_TOKEN_FILE", self.path("supervisor.token")).current_dir(self.cluster.site_folder());
         let (code, output, error) = programs::run(command.args(line.split_whitespace()));
         assert_eq!(code, 0, "{line}: {output}{error}");
         output
@@ -124,35 +110,26 @@ impl Floor {
     }
 
     fn get(&self, path: &str) -> Value {
-        eventually(DEADLINE, path, || {
-            self.supervisor
-                .get(path)
-                .ok()
-                .filter(|answer| answer.status == 200)
-        })
-        .json
+        eventually(DEADLINE, path, || self.supervisor.get(path).ok().filter(|answer| answer.status == 200)).json
     }
 
     /// Loads tab-separated list downloads. The first lead comes again with the status `NEW`.
     fn import(&self, day: usize, options: &str) {
         for (name, _, first) in CAMPAIGNS {
-            let mut lines = vec!["lead_id status vendor_lead_code list_id phone_code phone_number first_name last_name city".replace(' ', "\t")];
+            let mut lines = vec![
+                "lead_id status vendor_lead_code list_id phone_code phone_number first_name last_name city"
+                    .replace(' ', "\t"),
+            ];
             for (row, n) in (0..LEADS[day]).chain([0]).enumerate() {
-                let withdrawn = WITHDRAWN
-                    .iter()
-                    .find(|(at, _)| day == 1 && *at == n)
-                    .map(|(_, status)| status);
+                let withdrawn = WITHDRAWN.iter().find(|(at, _)| day == 1 && *at == n).map(|(_, status)| status);
                 let (lead, status) = (first + n, BARRED.get(row).or(withdrawn).unwrap_or(&"NEW"));
                 lines.push(format!(
                     "{lead}\t{status}\tV{lead}\t101\t49\t{}\tAnn{lead}\tLee\tBerlin",
                     &number(lead)[3..]
                 ));
             }
-            std::fs::write(self.path("leads.txt"), lines.join("\r\n"))
-                .expect("a temporary directory");
-            self.run(&format!(
-                "list import {name} leads.txt --name day{day} {options}"
-            ));
+            std::fs::write(self.path("leads.txt"), lines.join("\r\n")).expect("a temporary directory");
+            self.run(&format!("list import {name} leads.txt --name day{day} {options}"));
         }
     }
 
@@ -161,11 +138,7 @@ impl Floor {
         let calls = self.carrier.calls();
         for (n, call) in calls.iter().enumerate().take(limit) {
             let (view, lead) = (call.view(), lead_of(call));
-            let is_recycled = || {
-                calls[..n]
-                    .iter()
-                    .any(|other| lead_of(other) == lead && status(other) == 480)
-            };
+            let is_recycled = || calls[..n].iter().any(|other| lead_of(other) == lead && status(other) == 480);
             match (view.answered, first_response(lead)) {
                 _ if view.ended.is_some() => {}
                 (Some(at), _) if at.elapsed() > Duration::from_secs(1) => call.hang_up(),
@@ -176,31 +149,15 @@ impl Floor {
         }
         for token in &self.agents {
             let api = self.supervisor.with_token(token);
-            let desk = api
-                .get("/v1/desk")
-                .map(|answer| answer.json)
-                .unwrap_or_default();
+            let desk = api.get("/v1/desk").map(|answer| answer.json).unwrap_or_default();
             if desk["wrap_up"]["awaits_outcome"] == true {
-                let lead = parse_lead(
-                    desk["tasks"]["task"]["attempts"][0]["number"]
-                        .as_str()
-                        .expect("a task"),
-                );
-                assert_eq!(
-                    desk["tasks"]["lead"]["name"],
-                    format!("Ann{lead} Lee"),
-                    "{desk}"
-                );
-                assert_eq!(
-                    desk["script"]["steps"][0]["say"],
-                    format!("Hello Ann{lead}")
-                );
+                let lead = parse_lead(desk["tasks"]["task"]["attempts"][0]["number"].as_str().expect("a task"));
+                assert_eq!(desk["tasks"]["lead"]["name"], format!("Ann{lead} Lee"), "{desk}");
+                assert_eq!(desk["script"]["steps"][0]["say"], format!("Hello Ann{lead}"));
                 let call = &desk["wrap_up"]["call"];
                 // A failure is retried in the next round.
-                let _ = api.post(
-                    "/v1/commands",
-                    &json!({"id": call, "type": "outcome", "call": call, "outcome": "sale"}),
-                );
+                let _ =
+                    api.post("/v1/commands", &json!({"id": call, "type": "outcome", "call": call, "outcome": "sale"}));
             }
         }
     }
@@ -208,9 +165,7 @@ impl Floor {
     /// Waits until survivors have cancelled its calls: a callee's response before that would be lost.
     fn kill_a_dialling_node(&mut self, token: &str) {
         let calls = eventually(DEADLINE, "only the ringing calls are live", || {
-            self.supervisor
-                .list("/v1/calls")
-                .filter(|calls| calls.len() == AGENTS.len())
+            self.supervisor.list("/v1/calls").filter(|calls| calls.len() == AGENTS.len())
         });
         let owner = &calls[0]["node"];
         let lost = calls.iter().filter(|call| call["node"] == *owner).count();
@@ -218,11 +173,7 @@ impl Floor {
         self.supervisor = self.cluster.api(node % 3 + 1).with_token(token);
         self.cluster.kill(node);
         eventually(DEADLINE, "the lost calls are cancelled", || {
-            let cancelled = self
-                .carrier
-                .calls()
-                .into_iter()
-                .filter(|call| status(call) == 487);
+            let cancelled = self.carrier.calls().into_iter().filter(|call| status(call) == 487);
             (cancelled.count() == lost).then_some(())
         });
     }
@@ -235,17 +186,11 @@ impl Floor {
             let is_done = |name: &str| {
                 let page = self.get(&format!("/v1/tasks?campaign={name}&limit=100"));
                 page["tasks"].as_array().expect("tasks").iter().all(|task| {
-                    task["state"] == "done"
-                        || task["state"] == "never"
-                        || task["due_at"].as_str() > Some(soon.as_str())
+                    task["state"] == "done" || task["state"] == "never" || task["due_at"].as_str() > Some(soon.as_str())
                 })
             };
             let is_idle = CAMPAIGNS.iter().all(|(name, ..)| is_done(name))
-                && self
-                    .supervisor
-                    .list("/v1/agents")?
-                    .iter()
-                    .all(|agent| agent["state"] == "ready");
+                && self.supervisor.list("/v1/agents")?.iter().all(|agent| agent["state"] == "ready");
             is_idle.then_some(())
         });
     }
@@ -255,26 +200,17 @@ impl Floor {
         let mut rows: Vec<BTreeMap<String, String>> = Vec::new();
         for (name, ..) in CAMPAIGNS {
             for list in ["day0", "day1"] {
-                self.run(&format!(
-                    "list export {name} {list} results.csv --separator comma"
-                ));
+                self.run(&format!("list export {name} {list} results.csv --separator comma"));
                 let file = csv::Reader::from_path(self.path("results.csv")).expect("an export");
-                rows.extend(
-                    file.into_deserialize::<BTreeMap<String, String>>()
-                        .map(|row| row.expect("a row")),
-                );
+                rows.extend(file.into_deserialize::<BTreeMap<String, String>>().map(|row| row.expect("a row")));
             }
         }
         // A lead that was still open on the second day is on both lists.
-        let tasks: std::collections::BTreeSet<_> =
-            rows.iter().map(|row| row["task"].clone()).collect();
+        let tasks: std::collections::BTreeSet<_> = rows.iter().map(|row| row["task"].clone()).collect();
         assert_eq!(tasks.len(), 2 * LEADS[1]);
         for row in rows {
             let lead = parse_lead(&row["phone_number"]);
-            assert_eq!(
-                (&row["external_id"], row["city"].as_str()),
-                (&format!("V{lead}"), "Berlin")
-            );
+            assert_eq!((&row["external_id"], row["city"].as_str()), (&format!("V{lead}"), "Berlin"));
             let calls = log.get(&lead).map_or(&[][..], Vec::as_slice);
             let (expected, result): (&[u16], &str) = match (lead % 100, first_response(lead)) {
                 (0..=1, _) => (&[], "dnc"),
@@ -288,11 +224,7 @@ impl Floor {
                 (_, 404) => (&[404], "invalid_number"),
                 _ => (&[200], "answered"),
             };
-            assert_eq!(
-                (calls, row["result"].as_str()),
-                (expected, result),
-                "{row:?}"
-            );
+            assert_eq!((calls, row["result"].as_str()), (expected, result), "{row:?}");
             assert_eq!(row["outcome"] == "sale", result == "answered", "{row:?}");
         }
     }
@@ -300,54 +232,31 @@ impl Floor {
     /// The report and the statement count what the carrier has logged.
     fn check_bill(&self, statuses: &[u16]) {
         let count = |wanted: u16| statuses.iter().filter(|status| **status == wanted).count();
-        let html = self
-            .supervisor
-            .download("/v1/reports/html?period=2d&language=en")
-            .expect("the report");
+        let html = self.supervisor.download("/v1/reports/html?period=2d&language=en").expect("the report");
         let html = String::from_utf8_lossy(&html);
-        for (tile, value) in [
-            ("Dials", statuses.len()),
-            ("Contacts", count(200)),
-            ("Conversions", count(200)),
-        ] {
-            assert!(
-                html.contains(&format!("<dt>{tile}</dt><dd>{value}<")),
-                "{tile} {value}: {html}"
-            );
+        for (tile, value) in [("Dials", statuses.len()), ("Contacts", count(200)), ("Conversions", count(200))] {
+            assert!(html.contains(&format!("<dt>{tile}</dt><dd>{value}<")), "{tile} {value}: {html}");
         }
         let cells: Vec<&str> = html
             .split('<')
             .filter_map(|tag| Some(tag.split_once('>')?.1.trim()))
             .filter(|text| !text.is_empty())
             .collect();
-        assert!(
-            cells.join("|").contains("winback|day1|7|7|100.0%|3|3|3"),
-            "list penetration: {cells:?}"
-        );
+        assert!(cells.join("|").contains("winback|day1|7|7|100.0%|3|3|3"), "list penetration: {cells:?}");
 
         let statement = self.get("/v1/clients/acme/statements/now");
         let line = |per: &str| {
-            statement["prices"]
-                .as_array()
-                .into_iter()
-                .flatten()
-                .find(|line| line["per"] == per)
-                .expect(per)
+            statement["prices"].as_array().into_iter().flatten().find(|line| line["per"] == per).expect(per)
         };
         assert_eq!(line("dial")["units"], statuses.len());
         assert_eq!(line("outcome")["units"], count(200));
         let hours = line("agent_hour")["hours"].as_str().expect("a quantity");
         self.run("statement export acme bill.html");
         self.run("statement export acme bill.xlsx");
-        let mut book = zip::ZipArchive::new(File::open(self.path("bill.xlsx")).expect("an export"))
-            .expect("a workbook");
-        let sheet =
-            std::io::read_to_string(book.by_name("xl/worksheets/sheet1.xml").expect("a sheet"))
-                .expect("XML");
-        assert!(
-            sheet.contains(&format!("<v>{}</v>", hours.trim_end_matches('0'))),
-            "{hours}: {sheet}"
-        );
+        let mut book =
+            zip::ZipArchive::new(File::open(self.path("bill.xlsx")).expect("an export")).expect("a workbook");
+        let sheet = std::io::read_to_string(book.by_name("xl/worksheets/sheet1.xml").expect("a sheet")).expect("XML");
+        assert!(sheet.contains(&format!("<v>{}</v>", hours.trim_end_matches('0'))), "{hours}: {sheet}");
         for text in [
             self.run("statement show acme"),
             self.run("--output csv statement show acme"),
@@ -359,11 +268,7 @@ impl Floor {
 }
 
 fn token(cluster: &Cluster, request: &Value) -> String {
-    let created = cluster
-        .any_api()
-        .post("/v1/tokens", request)
-        .expect("a response")
-        .json;
+    let created = cluster.any_api().post("/v1/tokens", request).expect("a response").json;
     created["token"].as_str().expect("a token").to_owned()
 }
 

@@ -64,10 +64,7 @@ impl Office {
     pub fn open(kills: bool) -> Option<Self> {
         let package = Unpacked::new("asterisk")?;
         let cluster = Cluster::start("reception.toml");
-        let files = [
-            ("pjsip.conf", PJSIP.to_owned()),
-            ("extensions.conf", DIALPLAN.to_owned()),
-        ];
+        let files = [("pjsip.conf", PJSIP.to_owned()), ("extensions.conf", DIALPLAN.to_owned())];
         Some(Self {
             _carrier: Asterisk::start(package, &files),
             reception: Person::new(0, "1001", Some(&cluster)),
@@ -87,20 +84,13 @@ impl Office {
             let owner = self.cluster.holder(service);
             self.cluster.kill(owner);
             self.dead = Some(owner);
-            eventually(DEADLINE, "the address moves", || {
-                (self.cluster.holder(service) != owner).then_some(())
-            });
+            eventually(DEADLINE, "the address moves", || (self.cluster.holder(service) != owner).then_some(()));
         }
     }
 
     /// Waits until no call is left, and restarts the killed node.
     pub fn settle(&mut self) {
-        eventually(DEADLINE, "all calls end", || {
-            self.cluster
-                .any_api()
-                .list("/v1/calls")
-                .filter(Vec::is_empty)
-        });
+        eventually(DEADLINE, "all calls end", || self.cluster.any_api().list("/v1/calls").filter(Vec::is_empty));
         if let Some(node) = self.dead.take() {
             self.cluster.restart(node);
         }
@@ -110,12 +100,7 @@ impl Office {
     }
 
     pub fn people(&mut self) -> [&mut Person; 4] {
-        [
-            &mut self.reception,
-            &mut self.colleague,
-            &mut self.customer,
-            &mut self.mobile,
-        ]
+        [&mut self.reception, &mut self.colleague, &mut self.customer, &mut self.mobile]
     }
 
     pub fn call_menu(&mut self) {
@@ -186,8 +171,7 @@ impl Person {
     }
 
     pub fn transfer(&mut self, number: &str) {
-        self.phone
-            .command("transfer", &format!("sip:{number}@{}", self.server));
+        self.phone.command("transfer", &format!("sip:{number}@{}", self.server));
     }
 
     pub fn press(&mut self, digits: &str) {
@@ -199,11 +183,7 @@ impl Person {
 
     #[track_caller]
     pub fn sees(&mut self, event: &str) {
-        assert!(
-            self.phone.wait_for(event, DEADLINE),
-            "no {event} in {:?}",
-            self.phone.events()
-        );
+        assert!(self.phone.wait_for(event, DEADLINE), "no {event} in {:?}", self.phone.events());
     }
 
     #[track_caller]
@@ -220,19 +200,14 @@ impl Person {
 
     #[track_caller]
     pub fn hears(&self, hz: u32) {
-        assert!(
-            self.receives(3, |audio| tone::heard(audio, tone::RATE, &[hz]).is_some()),
-            "no {hz} Hz"
-        );
+        assert!(self.receives(3, |audio| tone::heard(audio, tone::RATE, &[hz]).is_some()), "no {hz} Hz");
     }
 
     /// Prompts are the only audio that is not a tone.
     #[track_caller]
     pub fn hears_speech(&self) {
         let tones = [&PHONE_HZ[..], &[GREETING_HZ, MUSIC_HZ, RINGBACK_HZ]].concat();
-        let is_speech = |audio: &[i16]| {
-            tone::is_loud(audio) && tone::heard(audio, tone::RATE, &tones).is_none()
-        };
+        let is_speech = |audio: &[i16]| tone::is_loud(audio) && tone::heard(audio, tone::RATE, &tones).is_none();
         assert!(self.receives(6, is_speech), "no speech");
     }
 

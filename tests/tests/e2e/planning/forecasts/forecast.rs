@@ -11,13 +11,8 @@ const FORECAST: &str = "forecast --history in.csv";
 
 /// An hourly file from Monday, 5 January 2026.
 fn history(days: usize, mut calls: impl FnMut(DateTime) -> Option<f64>) -> String {
-    let hours = date(2026, 1, 5)
-        .at(0, 0, 0, 0)
-        .series(1.hour())
-        .take(24 * days);
-    let rows: String = hours
-        .filter_map(|start| Some(format!("{start},{:.0}\n", calls(start)?)))
-        .collect();
+    let hours = date(2026, 1, 5).at(0, 0, 0, 0).series(1.hour()).take(24 * days);
+    let rows: String = hours.filter_map(|start| Some(format!("{start},{:.0}\n", calls(start)?))).collect();
     format!("start,calls\n{rows}")
 }
 
@@ -32,68 +27,39 @@ fn office(start: DateTime) -> Option<f64> {
 
 #[track_caller]
 fn assert_calls(forecast: &Value, start: &str, calls: f64) {
-    let row = forecast
-        .as_array()
-        .into_iter()
-        .flatten()
-        .find(|row| row["start"] == start);
+    let row = forecast.as_array().into_iter().flatten().find(|row| row["start"] == start);
     assert_near(&row.expect(start)["calls"], calls, 0.04 * calls);
 }
 
 #[test]
 fn gaps_closures_and_surges_do_not_distort_the_week() {
-    let file = history(82, |start| {
-        match (start.month(), start.day(), start.hour()) {
-            (2, 2..16, _) | (3, 23, _) | (3, 24, 9..12) | (3, 27, 12..) => None,
-            (3, 18, _) => office(start).map(|calls| 3.0 * calls),
-            _ => office(start),
-        }
+    let file = history(82, |start| match (start.month(), start.day(), start.hour()) {
+        (2, 2..16, _) | (3, 23, _) | (3, 24, 9..12) | (3, 27, 12..) => None,
+        (3, 18, _) => office(start).map(|calls| 3.0 * calls),
+        _ => office(start),
     });
     let forecast = offline(&format!("{FORECAST} --timezone Europe/Berlin"), &file);
     // The rest of Friday, and a week in which DST skips an hour.
     assert_eq!(forecast.as_array().map(Vec::len), Some(12 + 7 * 24 - 1));
-    for (start, calls) in [
-        ("03-28T10", 0.0),
-        ("03-30T10", 150.0),
-        ("03-31T10", 100.0),
-        ("04-01T10", 100.0),
-        ("04-03T15", 0.0),
-    ] {
+    for (start, calls) in
+        [("03-28T10", 0.0), ("03-30T10", 150.0), ("03-31T10", 100.0), ("04-01T10", 100.0), ("04-03T15", 0.0)]
+    {
         assert_calls(&forecast, &format!("2026-{start}:00"), calls);
     }
 }
 
 #[test]
 fn holidays_follow_past_ones_or_are_closed() {
-    let file = history(56, |start| {
-        office(start).map(|calls| {
-            if start.date() == date(2026, 2, 10) {
-                40.0
-            } else {
-                calls
-            }
-        })
-    });
+    let file =
+        history(56, |start| office(start).map(|calls| if start.date() == date(2026, 2, 10) { 40.0 } else { calls }));
     for (holidays, calls) in [("2026-03-02", 0.0), ("2026-02-10,2026-03-02", 60.0)] {
-        assert_calls(
-            &offline(&format!("{FORECAST} --holidays {holidays}"), &file),
-            "2026-03-02T10:00",
-            calls,
-        );
+        assert_calls(&offline(&format!("{FORECAST} --holidays {holidays}"), &file), "2026-03-02T10:00", calls);
     }
 }
 
 #[test]
 fn a_level_shift_is_followed() {
-    let file = history(119, |start| {
-        office(start).map(|calls| {
-            if start.month() >= 4 {
-                1.5 * calls
-            } else {
-                calls
-            }
-        })
-    });
+    let file = history(119, |start| office(start).map(|calls| if start.month() >= 4 { 1.5 * calls } else { calls }));
     assert_calls(&offline(FORECAST, &file), "2026-05-05T10:00", 150.0);
 }
 
@@ -107,32 +73,19 @@ fn the_backtest_beats_the_four_week_mean_on_a_monthly_cycle() {
     });
     let rows = offline(&format!("{FORECAST} --backtest"), &file);
     assert_eq!(rows[18]["origin"], "total");
-    assert!(
-        rows[18]["ratio"].as_f64().is_some_and(|ratio| ratio < 0.87),
-        "{rows}"
-    );
+    assert!(rows[18]["ratio"].as_f64().is_some_and(|ratio| ratio < 0.87), "{rows}");
 }
 
 #[test]
 fn other_layouts_give_the_same_forecast() {
     for (header, rows) in [
         ("date,09:00,10:00", "2026-01-DD,30,60"),
-        (
-            "Datum;Uhrzeit;Anrufe",
-            "DD.01.2026;9:00;30\nDD.01.2026;10:00;60",
-        ),
-        (
-            "start,offered",
-            "2026-01-DDT09:00:00Z,60\n2026-01-DDT08:00:00Z,30",
-        ),
+        ("Datum;Uhrzeit;Anrufe", "DD.01.2026;9:00;30\nDD.01.2026;10:00;60"),
+        ("start,offered", "2026-01-DDT09:00:00Z,60\n2026-01-DDT08:00:00Z,30"),
     ] {
-        let days: Vec<String> = (10..24)
-            .map(|day| rows.replace("DD", &day.to_string()))
-            .collect();
-        let forecast = offline(
-            &format!("{FORECAST} --timezone Europe/Berlin"),
-            &format!("{header}\n{}", days.join("\n")),
-        );
+        let days: Vec<String> = (10..24).map(|day| rows.replace("DD", &day.to_string())).collect();
+        let forecast =
+            offline(&format!("{FORECAST} --timezone Europe/Berlin"), &format!("{header}\n{}", days.join("\n")));
         assert_calls(&forecast, "2026-01-24T10:00", 60.0);
     }
 }
@@ -148,9 +101,6 @@ fn unusable_history_names_what_is_wrong() {
         (with("2026-01-05T08:07,4"), "60-minute intervals"),
     ] {
         let (code, out, err) = with_file(strowger(), FORECAST, &file);
-        assert!(
-            code != 0 && out.is_empty() && err.contains(message),
-            "{message}: {err}"
-        );
+        assert!(code != 0 && out.is_empty() && err.contains(message), "{message}: {err}");
     }
 }

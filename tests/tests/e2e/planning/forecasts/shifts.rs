@@ -31,11 +31,7 @@ fn check_import(cluster: &Cluster) {
     let header = "agent,date,start,end,activity\n";
     let night = format!("{header}a1,{day},22:00,06:00,\n");
     let list = || cli(cluster, &format!("shift list --period {day} -o csv"), "");
-    cli(
-        cluster,
-        "shift import in.csv",
-        &format!("{night}1001,{next},02:00,02:15,用餐"),
-    );
+    cli(cluster, "shift import in.csv", &format!("{night}1001,{next},02:00,02:15,用餐"));
     let stored = format!(
         "agent,start,end,activity\na1,{day}T22:00,{next}T02:00,work\na1,{next}T02:00,{next}T02:15,用餐\na1,{next}T02:15,{next}T06:00,work\n"
     );
@@ -43,110 +39,56 @@ fn check_import(cluster: &Cluster) {
     cli(cluster, "shift import in.csv", &stored);
     cli(cluster, "shift import in.csv --dry-run", &night);
     for (file, message) in [
-        (
-            format!("{night}nobody,{day},9:00,17:00,"),
-            "unknown agent \"nobody\"; in.csv:3",
-        ),
+        (format!("{night}nobody,{day},9:00,17:00,"), "unknown agent \"nobody\"; in.csv:3"),
         (format!("{night}a1,{day},23:00,24:00,"), "overlaps line 2"),
-        (
-            format!("{night}a1,{day},02:00,02:15,break"),
-            "next day's date",
-        ),
-        (
-            format!("{header}a1,{next},05:00,13:00,"),
-            "already has a shift",
-        ),
+        (format!("{night}a1,{day},02:00,02:15,break"), "next day's date"),
+        (format!("{header}a1,{next},05:00,13:00,"), "already has a shift"),
     ] {
         let (code, _, err) = with_file(cluster.client(), "shift import in.csv", &file);
         assert!(code != 0 && err.contains(message), "{message}: {err}");
     }
     assert_eq!(list(), stored);
-    let coverage = cluster.command_list(&[
-        "shift",
-        "coverage",
-        "--queue",
-        "main",
-        "--period",
-        &next.to_string(),
-    ]);
-    assert_eq!(
-        [3_usize, 4, 11, 12].map(|index| coverage[index]["scheduled"].as_f64()),
-        [1.0, 0.5, 1.0, 0.0].map(Some)
-    );
-    cli(
-        cluster,
-        "shift import in.csv",
-        &format!("agent,{day},{next}\na1,off,\na2,9am-5pm,off"),
-    );
-    assert_eq!(
-        list(),
-        format!("agent,start,end,activity\na2,{day}T09:00,{day}T17:00,work\n")
-    );
+    let coverage = cluster.command_list(&["shift", "coverage", "--queue", "main", "--period", &next.to_string()]);
+    assert_eq!([3_usize, 4, 11, 12].map(|index| coverage[index]["scheduled"].as_f64()), [1.0, 0.5, 1.0, 0.0].map(Some));
+    cli(cluster, "shift import in.csv", &format!("agent,{day},{next}\na1,off,\na2,9am-5pm,off"));
+    assert_eq!(list(), format!("agent,start,end,activity\na2,{day}T09:00,{day}T17:00,work\n"));
     cli(cluster, &format!("shift remove --period {day}"), "");
     assert_eq!(list().lines().count(), 1);
 }
 
 fn check_adherence(cluster: &Cluster) {
     let (api, now) = (cluster.api(1), Timestamp::now());
-    let shifts = ["a1", "a2"].map(|agent| json!({"agent": agent, "start": (now - 1.hour()).to_string(), "end": (now + 1.hour()).to_string()}));
-    assert_eq!(
-        api.post("/v1/shifts", &json!({"shifts": shifts}))
-            .expect("a response")
-            .status,
-        200
+    let shifts = ["a1", "a2"].map(
+        |agent| json!({"agent": agent, "start": (now - 1.hour()).to_string(), "end": (now + 1.hour()).to_string()}),
     );
-    let phone = Phone::new(
-        [127, 0, 0, 81].into(),
-        "1001",
-        &cluster.password("1001"),
-        440,
-    );
+    assert_eq!(api.post("/v1/shifts", &json!({"shifts": shifts})).expect("a response").status, 200);
+    let phone = Phone::new([127, 0, 0, 81].into(), "1001", &cluster.password("1001"), 440);
     assert_eq!(phone.register(cluster.service(0), 600), Some(200));
     let path = "/v1/shifts/adherence?period=2d";
-    let once = |status: &str| {
-        eventually(DEADLINE, status, || {
-            api.list(path).filter(|rows| rows[0]["status"] == status)
-        })
-    };
+    let once =
+        |status: &str| eventually(DEADLINE, status, || api.list(path).filter(|rows| rows[0]["status"] == status));
     cli(cluster, "agent sign-in a1", "");
     once("adherent");
     cli(cluster, "agent pause a1", "");
     let rows = once("unavailable");
     assert!(
-        rows[0]["adherent_ms"].as_u64() > Some(0)
-            && rows[0]["scheduled_ms"].as_u64() >= Some(3_600_000),
+        rows[0]["adherent_ms"].as_u64() > Some(0) && rows[0]["scheduled_ms"].as_u64() >= Some(3_600_000),
         "{rows:?}"
     );
     assert_eq!(rows[0]["adherent_ms"], rows[0]["worked_ms"]);
-    assert!(
-        rows[1]["status"] == "absent" && rows[1]["adherence_permille"] == 0,
-        "{rows:?}"
-    );
+    assert!(rows[1]["status"] == "absent" && rows[1]["adherence_permille"] == 0, "{rows:?}");
 
-    let token = api
-        .post("/v1/tokens", &json!({"role": "agent", "agent": "a2"}))
-        .expect("a response")
-        .json;
+    let token = api.post("/v1/tokens", &json!({"role": "agent", "agent": "a2"})).expect("a response").json;
     let agent = api.with_token(token["token"].as_str().expect("a token"));
     let own = eventually(DEADLINE, "the agent's view", || agent.list(path));
     assert!(own.len() == 1 && own[0]["agent"] == "a2", "{own:?}");
 
-    let report = api
-        .download("/v1/reports/html?period=2d&language=en")
-        .expect("a report");
+    let report = api.download("/v1/reports/html?period=2d&language=en").expect("a report");
     assert!(String::from_utf8_lossy(&report).contains("Schedule adherence"));
-    let mut screen = Terminal::start(
-        cluster.client().args(["console", "--language", "en"]),
-        24,
-        80,
-    );
-    screen
-        .wait(DEADLINE, |text| text.contains("main"))
-        .expect("the overview");
+    let mut screen = Terminal::start(cluster.client().args(["console", "--language", "en"]), 24, 80);
+    screen.wait(DEADLINE, |text| text.contains("main")).expect("the overview");
     screen.send(":adherence\r");
-    let shown = screen.wait(DEADLINE, |text| {
-        text.contains("absent") && text.contains("not taking calls")
-    });
+    let shown = screen.wait(DEADLINE, |text| text.contains("absent") && text.contains("not taking calls"));
     assert!(shown.is_some(), "{}", screen.text());
 }
 
@@ -154,21 +96,13 @@ fn check_adherence(cluster: &Cluster) {
 fn own_history_gives_the_forecast_and_the_need() {
     let cluster = Cluster::sample_with_history(1, Vec::new);
     let list = |line: &str| cluster.command_list(&line.split(' ').collect::<Vec<_>>());
-    let sum = |rows: &[Value], field: &str| {
-        rows.iter()
-            .filter_map(|row| row[field].as_f64())
-            .sum::<f64>()
-    };
+    let sum = |rows: &[Value], field: &str| rows.iter().filter_map(|row| row[field].as_f64()).sum::<f64>();
     let api = cluster.any_api();
     let history = api.get("/v1/forecast").expect("a response").json;
     let history = history["history"].as_array().expect("daily totals");
     let weekly = sum(&history[history.len() - 28..], "calls") / 4.0;
     assert!(weekly > 100.0, "{weekly}");
-    assert_near(
-        &json!(sum(&list("forecast"), "calls")),
-        weekly,
-        0.25 * weekly,
-    );
+    assert_near(&json!(sum(&list("forecast"), "calls")), weekly, 0.25 * weekly);
 
     let coverage = list("shift coverage --period this-week");
     assert!(sum(&coverage, "needed") > 0.0 && sum(&coverage, "scheduled") > 0.0);
@@ -176,9 +110,6 @@ fn own_history_gives_the_forecast_and_the_need() {
     assert_eq!(sum(&halved, "needed"), 2.0 * sum(&coverage, "needed"));
     eventually(DEADLINE, "the next hour's need", || {
         let board = api.get("/v1/board").ok()?.json;
-        board["queues"]
-            .as_array()?
-            .iter()
-            .find_map(|queue| queue["needed_next_hour"].as_u64())
+        board["queues"].as_array()?.iter().find_map(|queue| queue["needed_next_hour"].as_u64())
     });
 }

@@ -18,18 +18,12 @@ const ADD_USER: &str = "user add ann --role agent --agent a1";
 fn open(cluster: &Cluster, chromium: &Path) -> [Browser; 3] {
     let example = programs::repository().join("docs/integrators/embedded-desktop.html");
     let example = std::fs::read_to_string(example).expect("the example");
-    browser::serve_page(
-        "127.0.0.1:8099",
-        &example.replace("http://127.0.0.1:8080", cluster.api(1).base()),
-    );
+    browser::serve_page("127.0.0.1:8099", &example.replace("http://127.0.0.1:8080", cluster.api(1).base()));
     let mut host = Browser::start(chromium, (1_100, 760));
     host.open("http://localhost:8099/");
     let mut frame = host.target(FRAME);
     click(&mut frame, "#login button");
-    assert_eq!(
-        frame.run("document.cookie = 'a=1; SameSite=None; Secure'; document.cookie"),
-        ""
-    );
+    assert_eq!(frame.run("document.cookie = 'a=1; SameSite=None; Secure'; document.cookie"), "");
     let mut popup = host.target("/login/popup");
     popup.shows(DEADLINE, "Forgot your password?");
     [host, frame, popup]
@@ -37,13 +31,9 @@ fn open(cluster: &Cluster, chromium: &Path) -> [Browser; 3] {
 
 /// Clicks by script: mouse events belong to the top-level page, and a popup may close before it confirms them.
 fn click(page: &mut Browser, selector: &str) {
-    let script = format!(
-        "{{ const found = {}; setTimeout(() => found?.click()); !!found }}",
-        browser::element(selector)
-    );
-    eventually(DEADLINE, selector, || {
-        (page.run(&script) == true).then_some(())
-    });
+    let script =
+        format!("{{ const found = {}; setTimeout(() => found?.click()); !!found }}", browser::element(selector));
+    eventually(DEADLINE, selector, || (page.run(&script) == true).then_some(()));
 }
 
 #[test]
@@ -53,12 +43,7 @@ fn example_page_dials_and_gets_call_events() {
     browser::axe_source();
     let cluster = Cluster::single("embedded.toml");
     Visitor::accept(cluster.api(1).base(), &cli(&cluster, ADD_USER));
-    let phone = Phone::new(
-        [127, 0, 0, 67].into(),
-        "1004",
-        &cluster.password("1004"),
-        440,
-    );
+    let phone = Phone::new([127, 0, 0, 67].into(), "1004", &cluster.password("1004"), 440);
     phone.set_policy(Policy::Ring);
     assert_eq!(phone.register(cluster.service(0), 600), Some(200));
     let [mut host, mut frame, mut popup] = open(&cluster, &chromium);
@@ -134,9 +119,7 @@ fn short_call(phone: &Phone, host: &mut Browser, frame: &mut Browser) {
     let call = dial(phone, host, frame);
     frame.shows_in(DEADLINE, "#state", "Calling");
     call.answer();
-    eventually(DEADLINE, "the call is connected", || {
-        (frame.run("'wasConnected' in window") == true).then_some(())
-    });
+    eventually(DEADLINE, "the call is connected", || (frame.run("'wasConnected' in window") == true).then_some(()));
     call.hang_up();
     host.shows(DEADLINE, "outbound, 1004, answered");
 }
@@ -161,13 +144,9 @@ fn other_origins_are_refused(host: &mut Browser) {
     host.open("http://other.localhost:8099/");
     let mut frame = host.target("%2Fother.localhost");
     frame.shows(DEADLINE, "embed_origins");
-    let policy = frame.run("fetch('?origin=http://localhost:8099').then(({ headers }) => headers.get('content-security-policy'))");
-    assert!(
-        policy
-            .to_string()
-            .contains("frame-ancestors http://localhost:8099 https://*.crm.example;"),
-        "{policy}"
-    );
+    let policy = frame
+        .run("fetch('?origin=http://localhost:8099').then(({ headers }) => headers.get('content-security-policy'))");
+    assert!(policy.to_string().contains("frame-ancestors http://localhost:8099 https://*.crm.example;"), "{policy}");
 }
 
 #[test]
@@ -178,8 +157,7 @@ fn single_sign_on_reaches_the_frame() {
     let base = cluster.api(1).base().to_owned();
     let mut provider = sso::start_provider(&module, &base);
     let link = cli(&cluster, ADD_USER);
-    let (mut ann, callback) =
-        sso::authenticate(&base, "u-17", json!({"invitation": secret_of(&link)}));
+    let (mut ann, callback) = sso::authenticate(&base, "u-17", json!({"invitation": secret_of(&link)}));
     assert_eq!(sso::follow(&mut ann, &callback, ""), "/");
 
     let [_host, mut frame, mut popup] = open(&cluster, &chromium);

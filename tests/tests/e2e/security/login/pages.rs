@@ -25,11 +25,7 @@ fn a_user_accepts_an_invitation_enables_totp_and_logs_in() {
     page.open(&cli(&cluster, "user add sue --role supervisor"));
     page.shows(DEADLINE, "New password");
     page.assert_accessible("invitation");
-    submit(
-        page,
-        &[("#new-password", PASSWORD), ("#repeat-password", PASSWORD)],
-        "Two-factor",
-    );
+    submit(page, &[("#new-password", PASSWORD), ("#repeat-password", PASSWORD)], "Two-factor");
     assert_eq!(page.run("document.cookie"), "");
 
     page.click("#totp-begin button");
@@ -37,29 +33,15 @@ fn a_user_accepts_an_invitation_enables_totp_and_logs_in() {
     page.assert_accessible("account");
     let secret = page.run("document.querySelector('#secret').textContent");
     let code = |time| {
-        stdout(Command::new("oathtool").args([
-            "--totp",
-            "--base32",
-            "--now",
-            time,
-            secret.as_str().expect("a key"),
-        ]))
+        stdout(Command::new("oathtool").args(["--totp", "--base32", "--now", time, secret.as_str().expect("a key")]))
     };
-    submit(
-        page,
-        &[("#enable-password", PASSWORD), ("#code", &code("now"))],
-        "login is on",
-    );
+    submit(page, &[("#enable-password", PASSWORD), ("#code", &code("now"))], "login is on");
     page.click("#logout button");
     page.shows(DEADLINE, "Forgot your password?");
 
     page.click("#language");
     page.shows(DEADLINE, "用户名");
-    submit(
-        page,
-        &[("#user", "sue"), ("#password", "wrong")],
-        "用户名或密码不正确",
-    );
+    submit(page, &[("#user", "sue"), ("#password", "wrong")], "用户名或密码不正确");
     page.assert_accessible("login-zh");
     // The wrong password is selected, so typing replaces it.
     page.type_text(PASSWORD);
@@ -79,9 +61,7 @@ fn disabling_a_user_ends_the_session_and_the_softphone_registration() {
     submit(page, &passwords, "Signed out");
     page.click("#phone-on");
     let registrations = || cluster.any_api().list("/v1/registrations");
-    eventually(DEADLINE, "the softphone registers", || {
-        registrations().filter(|rows| rows.len() == 1)
-    });
+    eventually(DEADLINE, "the softphone registers", || registrations().filter(|rows| rows.len() == 1));
 
     cli(&cluster, "user disable ann");
     assert_eq!(registrations(), Some(Vec::new()));

@@ -59,9 +59,7 @@ fn a_portal_user_works_in_a_browser_until_disabled() {
     page.click("#phone-on");
     page.shows_in(DEADLINE, "#phone-state", "ready");
     submit(page, "#number", "1006");
-    ben.incoming(1, DEADLINE)
-        .expect("the softphone's call")
-        .answer();
+    ben.incoming(1, DEADLINE).expect("the softphone's call").answer();
     page.shows_in(DEADLINE, ".call-bar", "Transfer");
     page.assert_accessible("portal");
     cluster.kill(1);
@@ -70,10 +68,7 @@ fn a_portal_user_works_in_a_browser_until_disabled() {
     page.shows_in(DEADLINE, ".call-bar", "On hold");
     page.click("#do-transfer");
     submit(page, "#target", "1007");
-    colleague
-        .incoming(0, DEADLINE)
-        .expect("the transferred call")
-        .answer();
+    colleague.incoming(0, DEADLINE).expect("the transferred call").answer();
 
     page.resize((400, 700));
     page.assert_accessible("portal-narrow");

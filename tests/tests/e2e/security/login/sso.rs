@@ -14,42 +14,19 @@ const ISSUER: &str = "http://127.0.0.99:9400";
 
 /// Follows one redirect, after posting `form` unless it is empty.
 pub(super) fn follow(visitor: &mut Visitor, url: &str, form: &str) -> String {
-    let url = if url.starts_with('/') {
-        format!("{ISSUER}{url}")
-    } else {
-        url.to_owned()
-    };
+    let url = if url.starts_with('/') { format!("{ISSUER}{url}") } else { url.to_owned() };
     let method = if form.is_empty() { "GET" } else { "POST" };
-    let response = visitor.send(
-        method,
-        &url,
-        &[("content-type", "application/x-www-form-urlencoded")],
-        form,
-    );
-    let location = response
-        .headers()
-        .get("location")
-        .and_then(|value| value.to_str().ok());
-    location
-        .unwrap_or_else(|| panic!("{url}: {response:?}"))
-        .to_owned()
+    let response = visitor.send(method, &url, &[("content-type", "application/x-www-form-urlencoded")], form);
+    let location = response.headers().get("location").and_then(|value| value.to_str().ok());
+    location.unwrap_or_else(|| panic!("{url}: {response:?}")).to_owned()
 }
 
 /// Begins a login and authenticates at the provider. Returns the browser and the callback URL.
 pub(super) fn authenticate(base: &str, subject: &str, login: Value) -> (Visitor, String) {
     let mut visitor = Visitor::default();
     let begun = visitor.call(base, "POST /login/sso", login);
-    let mut url = begun["url"]
-        .as_str()
-        .unwrap_or_else(|| panic!("{begun}"))
-        .to_owned();
-    for form in [
-        "",
-        &format!("prompt=login&login={subject}&password=x"),
-        "",
-        "prompt=consent",
-        "",
-    ] {
+    let mut url = begun["url"].as_str().unwrap_or_else(|| panic!("{begun}")).to_owned();
+    for form in ["", &format!("prompt=login&login={subject}&password=x"), "", "prompt=consent", ""] {
         url = follow(&mut visitor, &url, form);
     }
     (visitor, url)
@@ -57,18 +34,12 @@ pub(super) fn authenticate(base: &str, subject: &str, login: Value) -> (Visitor,
 
 /// A cluster that trusts the provider, and the path of the provider's module.
 pub(super) fn start_cluster(nodes: u8, site: &str) -> (Cluster, String) {
-    let module =
-        stdout(Command::new(programs::repository().join("packaging/setup.sh")).arg("oidc"));
+    let module = stdout(Command::new(programs::repository().join("packaging/setup.sh")).arg("oidc"));
     let cluster = Cluster::sized_in(nodes, site, |folder| {
         let file = folder.join("oidc.secret");
         std::fs::write(&file, "s3:cr+et %\n").expect("a writable directory");
-        let keys = [
-            ("ISSUER", ISSUER),
-            ("CLIENT_ID", "pbx"),
-            ("CLIENT_SECRET_FILE", file.to_str().expect("UTF-8")),
-        ];
-        keys.map(|(key, value)| (format!("STROWGER__OIDC__{key}"), value.to_owned()))
-            .to_vec()
+        let keys = [("ISSUER", ISSUER), ("CLIENT_ID", "pbx"), ("CLIENT_SECRET_FILE", file.to_str().expect("UTF-8"))];
+        keys.map(|(key, value)| (format!("STROWGER__OIDC__{key}"), value.to_owned())).to_vec()
     });
     (cluster, module)
 }
@@ -80,9 +51,7 @@ pub(super) fn start_provider(module: &str, base: &str) -> Child {
         .stdin(Stdio::piped())
         .spawn()
         .expect("Node is installed");
-    eventually(DEADLINE, "the provider listens", || {
-        TcpStream::connect("127.0.0.99:9400").ok()
-    });
+    eventually(DEADLINE, "the provider listens", || TcpStream::connect("127.0.0.99:9400").ok());
 
     provider
 }
@@ -91,15 +60,11 @@ pub(super) fn start_provider(module: &str, base: &str) -> Child {
 fn an_invitation_links_the_identity_and_any_node_finishes_the_login() {
     let (cluster, module) = start_cluster(3, "basic.toml");
     let [one, two, _] = nodes(&cluster);
-    assert_eq!(
-        Visitor::default().outcome(&one, "POST /login/sso", json!({})),
-        "SW0756"
-    );
+    assert_eq!(Visitor::default().outcome(&one, "POST /login/sso", json!({})), "SW0756");
     let mut provider = start_provider(&module, &one);
 
     let link = cli(&cluster, "user add sue --role supervisor");
-    let (mut stale, callback) =
-        authenticate(&one, "colleague", json!({"invitation": secret_of(&link)}));
+    let (mut stale, callback) = authenticate(&one, "colleague", json!({"invitation": secret_of(&link)}));
     assert!(follow(&mut stale, &callback, "").starts_with("/invite?error=SW1030"));
     let (mut sue, callback) = authenticate(&one, "u-17", json!({"invitation": secret_of(&link)}));
     assert_eq!(follow(&mut sue, &callback, ""), "/");
@@ -107,11 +72,7 @@ fn an_invitation_links_the_identity_and_any_node_finishes_the_login() {
 
     let (mut namesake, callback) = authenticate(&one, "sue", json!({}));
     let (mut sue, own) = authenticate(&one, "u-17", json!({"next": "/wall"}));
-    assert_eq!(
-        follow(&mut namesake, &own, ""),
-        "/login?error=SW0756",
-        "another browser's state"
-    );
+    assert_eq!(follow(&mut namesake, &own, ""), "/login?error=SW0756", "another browser's state");
     assert!(follow(&mut namesake, &callback, "").starts_with("/login?error=SW0757"));
     let mut replay = sue.clone();
     assert_eq!(follow(&mut sue, &own.replacen(&one, &two, 1), ""), "/wall");

@@ -112,9 +112,7 @@ impl Party {
                 phone.answer();
             }
             Maker::Page(page) => {
-                eventually(DEADLINE, &what, || {
-                    (phone_state(page) == "ringing").then_some(())
-                });
+                eventually(DEADLINE, &what, || (phone_state(page) == "ringing").then_some(()));
                 page.shows(DEADLINE, "Ringing");
                 page.shortcut("Enter");
             }
@@ -174,20 +172,13 @@ fn page_as_phone(cluster: &Cluster, program: &Path, hz: u32) -> Maker {
     page.run(SECURE_SOCKET);
     page.run(&MICROPHONE.replace("HZ", &hz.to_string()));
     page.run("document.getElementById('phone-on').click()");
-    eventually(DEADLINE, "the page is a phone", || {
-        (phone_state(&mut page) == "ready").then_some(())
-    });
+    eventually(DEADLINE, "the page is a phone", || (phone_state(&mut page) == "ready").then_some(()));
     page.shortcut("i");
     page.shows(DEADLINE, "Ready");
     Maker::Page(Box::new(page))
 }
 
-fn parties(
-    cluster: &Cluster,
-    behind: Phones,
-    softphones: &Softphones,
-    browser: &Path,
-) -> [Party; 6] {
+fn parties(cluster: &Cluster, behind: Phones, softphones: &Softphones, browser: &Path) -> [Party; 6] {
     let server = cluster.service(0);
     let secrets = ["1002", "1003", "1004"].map(|own| cluster.password(own));
     let authority = cluster.dir().join("n1/data/ca.pem");
@@ -222,23 +213,15 @@ fn parties(
         let rows = cluster.any_api().list("/v1/registrations")?;
         (rows.len() == 4).then_some(())
     });
-    let party = |name, number, hz, maker| Party {
-        name,
-        number,
-        server: format!("{};transport=tls", server.ip()),
-        hz,
-        maker,
-    };
+    let party =
+        |name, number, hz, maker| Party { name, number, server: format!("{};transport=tls", server.ip()), hz, maker };
     [
         party("Chromium", "5001", 1_000, page),
         party("baresip", "5002", 520, Maker::Baresip(baresip)),
         party("linphone", "5003", 740, Maker::Softphone(linphone)),
         party("PJSIP", "5004", 880, Maker::Softphone(pjsip)),
         party("Asterisk", "2001", 440, Maker::Desk(behind.desk)),
-        Party {
-            server: KAMAILIO.to_string(),
-            ..party("Kamailio", "3001", 620, Maker::Baresip(behind.baresip))
-        },
+        Party { server: KAMAILIO.to_string(), ..party("Kamailio", "3001", 620, Maker::Baresip(behind.baresip)) },
     ]
 }
 
@@ -287,12 +270,8 @@ fn all_call(cluster: &mut Cluster, parties: &mut [Party]) {
             let count = nodes.iter().filter(|one| **one == node).count();
             assert!(count > 0, "{nodes:?}");
             cluster.kill(node);
-            println!(
-                "node {node}, which has {count} of these calls and the connections, is killed:"
-            );
-            eventually(DEADLINE, "other nodes have the calls", || {
-                (!owners(cluster).contains(&node)).then_some(())
-            });
+            println!("node {node}, which has {count} of these calls and the connections, is killed:");
+            eventually(DEADLINE, "other nodes have the calls", || (!owners(cluster).contains(&node)).then_some(()));
             hear_each_other(parties, round);
         }
         for &[caller, _] in round {
@@ -317,8 +296,7 @@ fn each_of_six_makers_calls_each_other_one() {
     let Some((softphones, browser)) = Softphones::install().zip(browser::install()) else {
         return;
     };
-    let numbers = (1..=4)
-        .map(|n| format!("\n[[number]]\nnumber = \"500{n}\"\ntarget = \"extension:100{n}\"\n"));
+    let numbers = (1..=4).map(|n| format!("\n[[number]]\nnumber = \"500{n}\"\ntarget = \"extension:100{n}\"\n"));
     let site = SITE.to_owned() + &numbers.collect::<String>();
     with_trunks(&site, |cluster, behind| {
         let mut parties = parties(cluster, behind, &softphones, &browser);

@@ -16,12 +16,7 @@ use crate::call::stages::playback::ANSWERED;
 use crate::voicemail::stages::common::RecordTransition;
 
 impl Engine {
-    pub(crate) fn handle_retrieval_input(
-        &mut self,
-        id: CallId,
-        collecting: VoicemailRetrieval,
-        answer: &MenuAnswer,
-    ) {
+    pub(crate) fn handle_retrieval_input(&mut self, id: CallId, collecting: VoicemailRetrieval, answer: &MenuAnswer) {
         let key = answer.key();
         if self.has_level(3) && !self.has_retrieval_access(id, &collecting) {
             self.stop_mailbox_recording(id);
@@ -59,37 +54,23 @@ impl Engine {
                     self.set_retrieval_stage(id, collecting);
                 }
             }
-            RetrievalStep::Speaks(speaking) => {
-                match self.handle_record_input(id, (collecting, speaking), answer) {
-                    RecordTransition::Waits => {}
-                    RecordTransition::GoesOn(collecting) => {
-                        self.set_retrieval_stage(id, collecting)
-                    }
-                    RecordTransition::TooLittle(collecting) => {
-                        self.announce_greeting_result(id, collecting, false)
-                    }
-                }
-            }
+            RetrievalStep::Speaks(speaking) => match self.handle_record_input(id, (collecting, speaking), answer) {
+                RecordTransition::Waits => {}
+                RecordTransition::GoesOn(collecting) => self.set_retrieval_stage(id, collecting),
+                RecordTransition::TooLittle(collecting) => self.announce_greeting_result(id, collecting, false),
+            },
         }
     }
 
     /// The owner has pressed a key for the present message, or none.
-    fn message_answered(
-        &mut self,
-        id: CallId,
-        collecting: VoicemailRetrieval,
-        key: Option<DtmfDigit>,
-    ) {
+    fn message_answered(&mut self, id: CallId, collecting: VoicemailRetrieval, key: Option<DtmfDigit>) {
         let Some(message) = self.present_message(id, &collecting) else {
             return self.next_message(id, collecting, Vec::new());
         };
         if collecting.step == RetrievalStep::Played {
             self.mark_voicemail_heard(&message);
         }
-        let after = |collecting: VoicemailRetrieval| VoicemailRetrieval {
-            place: collecting.place + 1,
-            ..collecting
-        };
+        let after = |collecting: VoicemailRetrieval| VoicemailRetrieval { place: collecting.place + 1, ..collecting };
         match (key.map(DtmfDigit::as_char), collecting.step) {
             (None, RetrievalStep::Announced) | (Some('1'), _) => {
                 let collecting = VoicemailRetrieval {
@@ -125,15 +106,9 @@ impl Engine {
             }
             (_, step) => {
                 let failed = collecting.failed + u32::from(step == RetrievalStep::Choices);
-                let collecting = VoicemailRetrieval {
-                    failed,
-                    ..collecting
-                };
+                let collecting = VoicemailRetrieval { failed, ..collecting };
                 let choices = vec![VoicemailPrompt::Choices];
-                self.set_retrieval_stage(
-                    id,
-                    collecting.with_prompts(RetrievalStep::Choices, choices),
-                );
+                self.set_retrieval_stage(id, collecting.with_prompts(RetrievalStep::Choices, choices));
             }
         }
     }
@@ -156,10 +131,7 @@ impl Engine {
         });
         if passed {
             let place = collecting.place + 1;
-            let next = VoicemailRetrieval {
-                place,
-                ..collecting
-            };
+            let next = VoicemailRetrieval { place, ..collecting };
             return self.next_message(id, next, vec![VoicemailPrompt::PassedOn]);
         }
         let words = vec![VoicemailPrompt::Refused, VoicemailPrompt::Choices];
@@ -190,18 +162,9 @@ impl Engine {
         }
     }
 
-    pub(crate) fn announce_greeting_result(
-        &mut self,
-        id: CallId,
-        collecting: VoicemailRetrieval,
-        is_safe: bool,
-    ) {
+    pub(crate) fn announce_greeting_result(&mut self, id: CallId, collecting: VoicemailRetrieval, is_safe: bool) {
         self.finish_greeting(id, is_safe);
-        let what = if is_safe {
-            VoicemailPrompt::GreetingSaved
-        } else {
-            VoicemailPrompt::Refused
-        };
+        let what = if is_safe { VoicemailPrompt::GreetingSaved } else { VoicemailPrompt::Refused };
         self.next_message(id, collecting, vec![what]);
     }
 
@@ -225,29 +188,19 @@ impl Engine {
             return self.clear_call(id, (Disposition::Rejected, Cause::FORBIDDEN));
         }
         let again = vec![VoicemailPrompt::Refused, VoicemailPrompt::Pin];
-        let collecting = VoicemailRetrieval {
-            failed,
-            ..collecting
-        };
+        let collecting = VoicemailRetrieval { failed, ..collecting };
         self.set_retrieval_stage(id, collecting.with_prompts(RetrievalStep::Pin, again));
     }
 
     fn present_message(&self, id: CallId, collecting: &VoicemailRetrieval) -> Option<VoicemailKey> {
         let tenant = self.state.calls.get(&id)?.tenant.clone();
         let message = collecting.messages.get(collecting.place)?;
-        let mut keys = collecting
-            .boxes()
-            .map(|name| (tenant.clone(), name.clone(), *message));
+        let mut keys = collecting.boxes().map(|name| (tenant.clone(), name.clone(), *message));
         keys.find(|key| self.state.messages.contains_key(key))
     }
 
     /// The next message follows that is still there, behind these words.
-    fn next_message(
-        &mut self,
-        id: CallId,
-        mut collecting: VoicemailRetrieval,
-        mut words: Vec<VoicemailPrompt>,
-    ) {
+    fn next_message(&mut self, id: CallId, mut collecting: VoicemailRetrieval, mut words: Vec<VoicemailPrompt>) {
         collecting.failed = 0;
         while collecting.place < collecting.messages.len() {
             let key = self.present_message(id, &collecting);

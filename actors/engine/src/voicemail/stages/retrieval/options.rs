@@ -27,15 +27,8 @@ impl Engine {
         self.set_retrieval_stage(id, retrieval.with_prompts(RetrievalStep::Options, prompts));
     }
 
-    pub(super) fn mailbox_option_chosen(
-        &mut self,
-        id: CallId,
-        retrieval: VoicemailRetrieval,
-        key: Option<DtmfDigit>,
-    ) {
-        let temporary = self
-            .temporary_greeting(id, &retrieval)
-            .map(VoicemailRow::key);
+    pub(super) fn mailbox_option_chosen(&mut self, id: CallId, retrieval: VoicemailRetrieval, key: Option<DtmfDigit>) {
+        let temporary = self.temporary_greeting(id, &retrieval).map(VoicemailRow::key);
         match (key.map(DtmfDigit::as_char), temporary) {
             (Some('1'), _) => self.ask_for_greeting(id, retrieval, GreetingKind::Unavailable),
             (Some('2'), _) => self.ask_for_greeting(id, retrieval, GreetingKind::Busy),
@@ -53,12 +46,7 @@ impl Engine {
         }
     }
 
-    pub(super) fn ask_for_greeting(
-        &mut self,
-        id: CallId,
-        mut retrieval: VoicemailRetrieval,
-        kind: GreetingKind,
-    ) {
+    pub(super) fn ask_for_greeting(&mut self, id: CallId, mut retrieval: VoicemailRetrieval, kind: GreetingKind) {
         retrieval.greeting = kind;
         let prompts = vec![VoicemailPrompt::Speak];
         self.set_retrieval_stage(id, retrieval.with_prompts(RetrievalStep::Asked, prompts));
@@ -66,11 +54,7 @@ impl Engine {
 
     /// Asks to confirm the first entry.
     pub(crate) fn new_pin_entered(&mut self, id: CallId, prompt: u32, hash: PinHash) {
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| call.prompts == prompt);
+        let call = self.state.calls.get(&id).filter(|call| call.prompts == prompt);
         if let Some(Stage::VoicemailRetrieval(mut retrieval)) = call.map(|call| call.stage.clone())
             && retrieval.step == RetrievalStep::NewPin
         {
@@ -80,12 +64,7 @@ impl Engine {
     }
 
     /// Handles the confirmation, an invalid entry or a timeout.
-    pub(super) fn new_pin_answered(
-        &mut self,
-        id: CallId,
-        mut retrieval: VoicemailRetrieval,
-        answer: &MenuAnswer,
-    ) {
+    pub(super) fn new_pin_answered(&mut self, id: CallId, mut retrieval: VoicemailRetrieval, answer: &MenuAnswer) {
         let tenant = self.state.calls.get(&id).map(|call| call.tenant.clone());
         match (answer, retrieval.new_pin.take().zip(tenant)) {
             (MenuAnswer::Code { is_right: true }, Some((hash, tenant))) => {
@@ -107,12 +86,7 @@ impl Engine {
         }
     }
 
-    fn ask_for_new_pin(
-        &mut self,
-        id: CallId,
-        retrieval: VoicemailRetrieval,
-        prompts: Vec<VoicemailPrompt>,
-    ) {
+    fn ask_for_new_pin(&mut self, id: CallId, retrieval: VoicemailRetrieval, prompts: Vec<VoicemailPrompt>) {
         self.set_retrieval_stage(id, retrieval.with_prompts(RetrievalStep::NewPin, prompts));
     }
 }

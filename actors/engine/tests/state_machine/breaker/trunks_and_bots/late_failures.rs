@@ -25,28 +25,21 @@ fn lead_index(number: &str) -> u32 {
 
 impl Dialer {
     /// Each round's calls fail after three seconds. Returns the number of calls.
-    fn fail_slowly(
-        &mut self,
-        rounds: u32,
-        provisional: Option<&CarrierResponse>,
-        status: u16,
-    ) -> usize {
+    fn fail_slowly(&mut self, rounds: u32, provisional: Option<&CarrierResponse>, status: u16) -> usize {
         let mut calls = 0;
         for _ in 0..rounds {
             self.round();
             let legs = ringing(&self.world);
             for &(call, leg, _) in &legs {
                 if let Some(response) = provisional.cloned() {
-                    self.world
-                        .observe(call, vec![Observation::Carrier { leg, response }]);
+                    self.world.observe(call, vec![Observation::Carrier { leg, response }]);
                 }
             }
             self.world.advance(3_000);
             calls += legs.len();
             for (call, leg, _) in legs {
                 let response = Final(status.to_string(), None);
-                self.world
-                    .observe(call, vec![Observation::Carrier { leg, response }]);
+                self.world.observe(call, vec![Observation::Carrier { leg, response }]);
                 self.world.ends(call, leg, Cause::from_status(status));
             }
         }
@@ -54,16 +47,12 @@ impl Dialer {
     }
 
     fn history(&self) -> Vec<usize> {
-        self.tasks
-            .iter()
-            .map(|id| task(&self.world, *id).attempts.len())
-            .collect()
+        self.tasks.iter().map(|id| task(&self.world, *id).attempts.len()).collect()
     }
 
     fn failed_trials(&self) -> Option<u32> {
         let key = (tenant(), CallProvider::Bot("ada".into()));
-        self.world
-            .state(|state| Some(state.breakers.get(&key)?.open.as_ref()?.probes))
+        self.world.state(|state| Some(state.breakers.get(&key)?.open.as_ref()?.probes))
     }
 
     fn greet_and_fail(&mut self) {
@@ -72,8 +61,7 @@ impl Dialer {
     }
 
     fn pass_probe(&mut self) {
-        self.world
-            .propose(Command::BotRecovered(tenant(), "ada".into()));
+        self.world.propose(Command::BotRecovered(tenant(), "ada".into()));
         self.round();
         self.round();
         assert_eq!(ringing(&self.world).len(), 1, "one trial call");
@@ -96,15 +84,9 @@ fn identical_failures_open_the_breaker_and_redial_nobody_early() {
         let calls = dialer.fail_slowly(25, provisional.as_ref(), status);
         assert!(dialer.is_open() && calls < 28, "{case}: {calls} calls");
         assert_eq!(dialer.spent(), 0, "{case}");
-        assert_eq!(
-            dialer.history().iter().filter(|calls| **calls == 1).count(),
-            calls,
-            "{case}"
-        );
+        assert_eq!(dialer.history().iter().filter(|calls| **calls == 1).count(), calls, "{case}");
         dialer.world.advance(PAUSE_MS);
-        dialer.run(30, |_, number| {
-            Cause::from_status([486, 410][lead_index(number) as usize % 2])
-        });
+        dialer.run(30, |_, number| Cause::from_status([486, 410][lead_index(number) as usize % 2]));
         assert_eq!((dialer.spent(), dialer.is_open()), (30, false), "{case}");
     }
 }
@@ -112,13 +94,7 @@ fn identical_failures_open_the_breaker_and_redial_nobody_early() {
 #[test]
 fn a_poor_list_gets_through() {
     let mut dialer = agentless(100);
-    dialer.run(30, |_, number| {
-        Cause::from_status(if lead_index(number) % 15 == 7 {
-            486
-        } else {
-            404
-        })
-    });
+    dialer.run(30, |_, number| Cause::from_status(if lead_index(number) % 15 == 7 { 486 } else { 404 }));
     assert_eq!((dialer.spent(), dialer.invites.len()), (100, 100));
 }
 
@@ -127,12 +103,8 @@ fn dead_numbers_between_ringing_calls_are_no_run_in_either_pass() {
     for cause in [Cause::from_status(404), NO_ROUTE] {
         let mut dialer = Dialer::with_campaign(DiallingMode::Agentless, 50, |site, spec| {
             (spec.attempts, spec.calls_per_customer, spec.content.lines) = (2, 2, 50);
-            spec.redial
-                .insert(DialResult::InvalidNumber, Retry::Again(PAUSE_MS));
-            site.trunks
-                .get_mut(&TrunkName::from("out"))
-                .expect("a trunk")
-                .channels = 100;
+            spec.redial.insert(DialResult::InvalidNumber, Retry::Again(PAUSE_MS));
+            site.trunks.get_mut(&TrunkName::from("out")).expect("a trunk").channels = 100;
         });
         (0..6).for_each(|_| dialer.round());
         assert_eq!(ringing(&dialer.world).len(), 50);
@@ -152,9 +124,7 @@ fn dead_numbers_between_ringing_calls_are_no_run_in_either_pass() {
 #[test]
 fn probes_skip_a_block_of_dead_numbers() {
     let mut dialer = agentless(50);
-    dialer.run(80, |_, number| {
-        Cause::from_status(if lead_index(number) < 35 { 404 } else { 486 })
-    });
+    dialer.run(80, |_, number| Cause::from_status(if lead_index(number) < 35 { 404 } else { 486 }));
     assert_eq!((dialer.history(), dialer.is_open()), (vec![1; 50], false));
 }
 
@@ -197,10 +167,7 @@ fn a_bot_that_fails_after_its_greeting_gets_single_trial_calls() {
     let call = dialer.talk(BotStatus::Active);
     dialer.world.advance(20_000);
     dialer.report(call, BotStatus::Failed(BotFailure::Disconnected));
-    assert_eq!(
-        (dialer.failed_trials(), check_counts(&dialer.world).reached),
-        (None, 1)
-    );
+    assert_eq!((dialer.failed_trials(), check_counts(&dialer.world).reached), (None, 1));
 }
 
 #[test]
@@ -212,14 +179,8 @@ fn a_list_of_dead_numbers_ends_after_two_passes() {
         dialer.world.advance(PAUSE_MS);
         dialer.run(1, |_, _| Cause::from_status(404));
     }
-    assert_eq!(
-        (dialer.history(), check_counts(&dialer.world).done),
-        (vec![2; 22], 22)
-    );
+    assert_eq!((dialer.history(), check_counts(&dialer.world).done), (vec![2; 22], 22));
     for id in &dialer.tasks {
-        assert_eq!(
-            task(&dialer.world, *id).dial_result(),
-            Some(DialResult::InvalidNumber)
-        );
+        assert_eq!(task(&dialer.world, *id).dial_result(), Some(DialResult::InvalidNumber));
     }
 }

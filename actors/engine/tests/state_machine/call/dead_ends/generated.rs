@@ -15,8 +15,7 @@ use strowger_model::pbx::follow_me::FollowMeChange;
 use strowger_model::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen};
 use strowger_model::pbx::transfer::FailedTransfer;
 use strowger_model::site::{
-    FlowSpec, FlowStep, IvrTarget, MenuSpec, RingGroupSpec, RingOrder, Script, Site, Target,
-    VariableTarget,
+    FlowSpec, FlowStep, IvrTarget, MenuSpec, RingGroupSpec, RingOrder, Script, Site, Target, VariableTarget,
 };
 use strowger_model::voicemail::mailbox::MailboxAudio;
 use strowger_model::voicemail::prompts::VoicemailPrompt;
@@ -88,12 +87,7 @@ impl Dice {
 fn generate_site(dice: &mut Dice) -> Site {
     let mut site = site();
     site.failed_transfer = dice.pick(&FailedTransfer::ALL);
-    site.numbers.extend(
-        NUMBERS
-            .map(String::from)
-            .into_iter()
-            .zip(targets().map(number)),
-    );
+    site.numbers.extend(NUMBERS.map(String::from).into_iter().zip(targets().map(number)));
     let mut menu = MenuSpec {
         prompt: sound(10),
         keys: (0..4).map(|_| (dice.key(), dice.way())).collect(),
@@ -109,10 +103,7 @@ fn generate_site(dice: &mut Dice) -> Site {
         otherwise: dice.maybe_target().map(IvrTarget::To),
     });
     for (name, last) in [("fixed", FlowStep::Go(dice.way())), ("variable", variable)] {
-        let mut steps = vec![FlowStep::Set {
-            name: "n".into(),
-            to: dice.number().into(),
-        }];
+        let mut steps = vec![FlowStep::Set { name: "n".into(), to: dice.number().into() }];
         steps.extend((!dice.one_in(3)).then(|| FlowStep::Play(sound(11))));
         steps.push(last);
         site.flows.insert(name.into(), FlowSpec::new(steps));
@@ -123,11 +114,7 @@ fn generate_site(dice: &mut Dice) -> Site {
     }
     let group = RingGroupSpec {
         members: vec!["1002".into(), "1003".into()],
-        outside: dice
-            .one_in(2)
-            .then(|| (1, MOBILE.to_owned()))
-            .into_iter()
-            .collect(),
+        outside: dice.one_in(2).then(|| (1, MOBILE.to_owned())).into_iter().collect(),
         confirm: dice.one_in(2),
         ring: dice.pick(&RingOrder::ALL),
         otherwise: dice.maybe_target(),
@@ -165,19 +152,10 @@ fn generate_world(dice: &mut Dice) -> World {
                 confirm: Some(dice.one_in(2)),
             };
             let extension = extension.clone();
-            assert_eq!(
-                world.act(Action::FollowMe { extension, change }),
-                Reply::Done
-            );
+            assert_eq!(world.act(Action::FollowMe { extension, change }), Reply::Done);
         }
-        let change = ForwardChange {
-            when: dice.pick(&ForwardWhen::ALL),
-            to: Some(dice.number().into()),
-        };
-        let wish = ForwardRequest {
-            changes: vec![change],
-            ..ForwardRequest::default()
-        };
+        let change = ForwardChange { when: dice.pick(&ForwardWhen::ALL), to: Some(dice.number().into()) };
+        let wish = ForwardRequest { changes: vec![change], ..ForwardRequest::default() };
         if dice.one_in(2) {
             world.act(Action::Forward { extension, wish });
         }
@@ -201,17 +179,11 @@ fn reduced_site() -> Site {
 /// One action of the caller or the staff.
 fn step(world: &mut World, call: CallId, dice: &mut Dice) {
     let row = world.row(call);
-    let alerting = row
-        .legs
-        .iter()
-        .skip(1)
-        .find(|leg| leg.is_live() && leg.want == DesiredLegState::Alert);
+    let alerting = row.legs.iter().skip(1).find(|leg| leg.is_live() && leg.want == DesiredLegState::Alert);
     if let Some((prompt, _)) = row.prompt() {
         let expects = world.state(|state| state.expected_input(&row));
         let answer = match expects {
-            Some(ExpectedInput::DirectDial(_)) if dice.one_in(2) => {
-                MenuAnswer::Digits(dice.number().into())
-            }
+            Some(ExpectedInput::DirectDial(_)) if dice.one_in(2) => MenuAnswer::Digits(dice.number().into()),
             _ if dice.one_in(4) => MenuAnswer::Silence,
             _ => MenuAnswer::Key(dice.key()),
         };
@@ -224,21 +196,11 @@ fn step(world: &mut World, call: CallId, dice: &mut Dice) {
         }
     } else if let Some(leg) = alerting.filter(|_| !dice.one_in(4)) {
         if dice.one_in(2) {
-            world.ends(
-                call,
-                leg.id,
-                Cause::from_status(dice.pick(&[404, 408, 480, 486, 503, 603])),
-            );
+            world.ends(call, leg.id, Cause::from_status(dice.pick(&[404, 408, 480, 486, 503, 603])));
         } else if leg.seen == ObservedLegState::Fresh {
             world.answers(call, leg.id);
         } else {
-            world.observe(
-                call,
-                vec![Observation::KeyPressed {
-                    leg: leg.id,
-                    key: dice.key(),
-                }],
-            );
+            world.observe(call, vec![Observation::KeyPressed { leg: leg.id, key: dice.key() }]);
         }
     } else {
         world.advance(30_000);
@@ -248,11 +210,7 @@ fn step(world: &mut World, call: CallId, dice: &mut Dice) {
 
 /// Runs one call. Returns the last thing the caller heard, if the exchange hung up.
 fn run(seed: u64) -> Option<Audio> {
-    let mut dice = Dice(
-        blake3::Hasher::new()
-            .update(&seed.to_le_bytes())
-            .finalize_xof(),
-    );
+    let mut dice = Dice(blake3::Hasher::new().update(&seed.to_le_bytes()).finalize_xof());
     let mut world = generate_world(&mut dice);
     let Reply::Call { call, leg } = world.invite_at(1, "+4930555", dice.pick(&NUMBERS)) else {
         return None;
@@ -264,17 +222,10 @@ fn run(seed: u64) -> Option<Audio> {
             break;
         }
         let row = world.row(call);
-        let is_silent =
-            row.legs[0].answered_at.is_some() && row.steady_audio(&row.legs[0]) == Audio::Silence;
-        assert!(
-            !is_silent || row.mailbox().is_some(),
-            "seed {seed}: silence in {row:#?}"
-        );
+        let is_silent = row.legs[0].answered_at.is_some() && row.steady_audio(&row.legs[0]) == Audio::Silence;
+        assert!(!is_silent || row.mailbox().is_some(), "seed {seed}: silence in {row:#?}");
         if turn == removal {
-            assert_eq!(
-                world.apply_site(reduced_site(), 1),
-                Reply::Site { version: 2 }
-            );
+            assert_eq!(world.apply_site(reduced_site(), 1), Reply::Site { version: 2 });
         } else if turn == failover {
             world.node_down(row.owner.0, 1);
         } else {
@@ -288,31 +239,18 @@ fn run(seed: u64) -> Option<Audio> {
     let is_explained = match heard {
         Audio::Say(_, what) => !what.is_pin_prompt(),
         Audio::Tone(_) => true,
-        Audio::Mailbox(MailboxAudio::Words(_, words), _) => {
-            !words.contains(&VoicemailPrompt::Greeting)
-        }
+        Audio::Mailbox(MailboxAudio::Words(_, words), _) => !words.contains(&VoicemailPrompt::Greeting),
         _ => false,
     };
-    assert!(
-        is_explained,
-        "seed {seed}: BYE during {heard:?}: {:#?}",
-        world.cdrs()
-    );
+    assert!(is_explained, "seed {seed}: BYE during {heard:?}: {:#?}", world.cdrs());
     Some(heard.clone())
 }
 
 #[test]
 fn no_answered_caller_gets_a_silent_bye() {
-    let seeds =
-        std::env::var("STROWGER_SEEDS").map_or(SEEDS, |count| count.parse().expect("a number"));
-    let endings: BTreeSet<String> = (0..seeds)
-        .filter_map(run)
-        .map(|heard| format!("{heard:?}"))
-        .collect();
+    let seeds = std::env::var("STROWGER_SEEDS").map_or(SEEDS, |count| count.parse().expect("a number"));
+    let endings: BTreeSet<String> = (0..seeds).filter_map(run).map(|heard| format!("{heard:?}")).collect();
     for expected in ["Busy", "Unavailable", "Other", "Mailbox"] {
-        assert!(
-            endings.iter().any(|heard| heard.contains(expected)),
-            "no seed ends with {expected}"
-        );
+        assert!(endings.iter().any(|heard| heard.contains(expected)), "no seed ends with {expected}");
     }
 }

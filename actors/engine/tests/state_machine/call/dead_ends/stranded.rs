@@ -19,11 +19,7 @@ fn set_hold(world: &mut World, call: CallId, leg: LegId, is_held: bool) {
 
 fn fail_attended_transfer(world: &mut World, call: CallId, leg: LegId) {
     set_hold(world, call, leg, true);
-    connect(
-        world,
-        (call, leg),
-        (OtherLeg::UNKNOWN.call, OtherLeg::UNKNOWN.leg),
-    );
+    connect(world, (call, leg), (OtherLeg::UNKNOWN.call, OtherLeg::UNKNOWN.leg));
     assert_eq!(told(world, call, leg), Some(481));
 }
 
@@ -72,15 +68,9 @@ fn dead_phone_is_announced() {
         }
         set_hold(&mut world, call, reception, is_held);
         world.ends(call, reception, Cause::SILENCE);
-        assert_eq!(
-            world.heard_before_bye[&caller],
-            announced(CallFailure::Other)
-        );
+        assert_eq!(world.heard_before_bye[&caller], announced(CallFailure::Other));
         let cdr = world.cdr(call);
-        assert_eq!(
-            (cdr.disposition, cdr.talk_ms),
-            (Disposition::Answered, 10_000)
-        );
+        assert_eq!((cdr.disposition, cdr.talk_ms), (Disposition::Answered, 10_000));
     }
 }
 

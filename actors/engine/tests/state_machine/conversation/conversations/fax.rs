@@ -13,17 +13,9 @@ const RETRY_MS: u64 = 10_000;
 
 fn with_line() -> Site {
     let mut site = site();
-    site.faxes.insert(
-        "office".to_owned(),
-        FaxSpec {
-            channels: 1,
-            attempts: 2,
-            retry_ms: RETRY_MS,
-            ..FaxSpec::default()
-        },
-    );
-    site.numbers.get_mut("4010").expect("a number").target =
-        Target::Script(Script::Fax("office".to_owned()));
+    site.faxes
+        .insert("office".to_owned(), FaxSpec { channels: 1, attempts: 2, retry_ms: RETRY_MS, ..FaxSpec::default() });
+    site.numbers.get_mut("4010").expect("a number").target = Target::Script(Script::Fax("office".to_owned()));
     site
 }
 
@@ -41,22 +33,15 @@ fn submit(world: &mut World) -> MessageId {
         ..OutboundMessage::default()
     };
     fax.to.address = "1004".to_owned();
-    fax.content
-        .headers
-        .insert(header::DIAL.to_owned(), "1004".to_owned());
+    fax.content.headers.insert(header::DIAL.to_owned(), "1004".to_owned());
     let id = commit(world, Change::Start(fax)).message;
     world.advance(1);
     id
 }
 
 fn only_call(world: &World) -> (CallId, FaxAttempt) {
-    let calls: Vec<_> = world.state(|state| {
-        state
-            .calls
-            .values()
-            .filter_map(|call| Some((call.id, call.fax()?.attempt?)))
-            .collect()
-    });
+    let calls: Vec<_> =
+        world.state(|state| state.calls.values().filter_map(|call| Some((call.id, call.fax()?.attempt?))).collect());
     assert_eq!(calls.len(), 1);
     calls[0]
 }
@@ -68,26 +53,17 @@ fn transmit(world: &mut World) -> FaxAttempt {
     world.answers(call, leg);
     world.advance(3 * FAX_LEASE_MS);
     world.ends(call, leg, Cause::NORMAL);
-    assert_eq!(
-        world.cdr(call).direction,
-        strowger_model::crm::Direction::Out
-    );
+    assert_eq!(world.cdr(call).direction, strowger_model::crm::Direction::Out);
     attempt
 }
 
 fn report(world: &mut World, attempt: FaxAttempt, error: Option<&str>) {
-    let change = FaxChange::Transmitted {
-        attempt,
-        details: Vec::new(),
-        error: error.map(str::to_owned),
-    };
+    let change = FaxChange::Transmitted { attempt, details: Vec::new(), error: error.map(str::to_owned) };
     assert_eq!(world.propose(Command::Fax(tenant(), change)), Reply::Done);
 }
 
 fn progress(world: &World, id: MessageId) -> (MessageStatus, u32) {
-    read::message(&world.copy.rows, id)
-        .map(|message| (message.status, message.attempts))
-        .expect("stored")
+    read::message(&world.copy.rows, id).map(|message| (message.status, message.attempts)).expect("stored")
 }
 
 #[test]
@@ -96,10 +72,7 @@ fn failed_transmission_is_retried_until_the_attempts_run_out() {
     for (failures, status) in [(0, MessageStatus::Queued), (1, MessageStatus::Failed)] {
         let attempt = transmit(&mut world);
         report(&mut world, attempt, Some("training failed"));
-        assert_eq!(
-            (attempt.failures, progress(&world, fax)),
-            (failures, (status, failures + 1))
-        );
+        assert_eq!((attempt.failures, progress(&world, fax)), (failures, (status, failures + 1)));
         world.advance(RETRY_MS);
     }
 }
@@ -123,10 +96,7 @@ fn full_line_queues_outbound_faxes_and_is_busy_for_callers() {
     let second = submit(&mut world);
     assert_eq!(progress(&world, second), (MessageStatus::Queued, 0));
     world.call("1001", "4010");
-    assert_eq!(
-        world.invite_at(1, "1002", "4010"),
-        Reply::CallRefused(Cause::BUSY)
-    );
+    assert_eq!(world.invite_at(1, "1002", "4010"), Reply::CallRefused(Cause::BUSY));
     transmit(&mut world);
     assert_eq!(only_call(&world).1.message, second);
 }

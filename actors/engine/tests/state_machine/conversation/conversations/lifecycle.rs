@@ -4,8 +4,7 @@ use strowger_model::conversation::{MessageId, ReopenCause, SendResult};
 use strowger_model::encoding::encode_row;
 use strowger_model::ids::AgentId;
 use strowger_model::limits::{
-    ASSIGNMENT_MS, DAY_MS, OPEN_CONVERSATIONS, PARKED_CONVERSATIONS, PENDING_MS,
-    REOPENED_CONVERSATIONS,
+    ASSIGNMENT_MS, DAY_MS, OPEN_CONVERSATIONS, PARKED_CONVERSATIONS, PENDING_MS, REOPENED_CONVERSATIONS,
 };
 use strowger_model::ports::Table;
 use strowger_model::site::AfterHoursAction;
@@ -20,10 +19,7 @@ const ANN: &str = "ann@example.org";
 const HOUR_MS: u64 = 3_600_000;
 
 fn mail(world: &mut World, from: &str, thread: &str) -> InteractionId {
-    let message = InboundMessage {
-        thread: vec![thread.to_owned()],
-        ..inbound(EMAIL, from, "Where is my order?")
-    };
+    let message = InboundMessage { thread: vec![thread.to_owned()], ..inbound(EMAIL, from, "Where is my order?") };
     receive(world, message)
 }
 
@@ -36,9 +32,7 @@ fn answered(world: &mut World) -> InteractionId {
 }
 
 fn sign_out(world: &mut World, agent: &str) {
-    world.act(Action::SignOut {
-        agent: agent.into(),
-    });
+    world.act(Action::SignOut { agent: agent.into() });
 }
 
 /// Jumps ahead without the ticks in between.
@@ -54,14 +48,7 @@ fn settle_next(world: &mut World, result: SendResult) -> MessageId {
 }
 
 fn bounce(world: &mut World, part: &str) {
-    commit(
-        world,
-        Change::Receipt {
-            account: EMAIL.into(),
-            part: part.to_owned(),
-            error: Some("550".to_owned()),
-        },
-    );
+    commit(world, Change::Receipt { account: EMAIL.into(), part: part.to_owned(), error: Some("550".to_owned()) });
 }
 
 fn draft(world: &World, id: InteractionId) -> Option<String> {
@@ -77,12 +64,7 @@ fn counts(world: &World) -> [u64; 4] {
     let live = tally(world, Medium::Email, "support");
     sum.wait_max_ms = live.wait_max_ms;
     assert_eq!(sum, live);
-    [
-        sum.entered,
-        sum.answered_in_target,
-        sum.abandoned,
-        sum.handled,
-    ]
+    [sum.entered, sum.answered_in_target, sum.abandoned, sum.handled]
 }
 
 fn add_ann(world: &mut World) {
@@ -126,15 +108,9 @@ fn a_pending_mail_takes_no_capacity_and_expires_only_if_answered() {
     assert_eq!(row(&world, first).state(), "pending");
     act(&mut world, second, "amy", Act::Accept);
     act(&mut world, second, "amy", Act::Pending);
-    assert_eq!(
-        world.state(|state| state.open_conversations(&tenant(), &EMAIL.into())),
-        0
-    );
+    assert_eq!(world.state(|state| state.open_conversations(&tenant(), &EMAIL.into())), 0);
     skip(&mut world, PENDING_MS);
-    assert_eq!(
-        [first, second].map(|id| status(&world, id)),
-        ["closed idle", "offered amy"]
-    );
+    assert_eq!([first, second].map(|id| status(&world, id)), ["closed idle", "offered amy"]);
     assert_eq!(counts(&world), [2, 2, 0, 1]);
 }
 
@@ -153,33 +129,16 @@ fn a_live_chat_and_a_past_snooze_are_refused() {
 fn only_a_reply_deletes_the_draft() {
     let mut world = staffed(&["amy", "bob"]);
     let id = answered(&mut world);
-    act(
-        &mut world,
-        id,
-        "amy",
-        Act::Draft(MessageContent::text("Dear Ann")),
-    );
+    act(&mut world, id, "amy", Act::Draft(MessageContent::text("Dear Ann")));
     let note = Act::Send {
         sender: MessageSender::Note("amy".to_owned()),
         content: MessageContent::text("urgent"),
         dedup: None,
     };
     let mut content = MessageContent::text("Can you replace it?");
-    content
-        .envelope
-        .to
-        .push("parts@supplier.example".to_owned());
+    content.envelope.to.push("parts@supplier.example".to_owned());
     let sender = MessageSender::Agent("amy".to_owned());
-    act(
-        &mut world,
-        id,
-        "amy",
-        Act::Send {
-            sender,
-            content,
-            dedup: None,
-        },
-    );
+    act(&mut world, id, "amy", Act::Send { sender, content, dedup: None });
     skip(&mut world, HOUR_MS);
     for action in [note, close(), Act::Resume, Act::ToAgent("bob".into())] {
         act(&mut world, id, "amy", action);
@@ -232,9 +191,7 @@ fn a_rejected_reply_reopens_but_a_rejected_survey_does_not() {
         spec.survey = Some("1 to 5?".to_owned());
     }
     configure(&mut world, site);
-    let (id, rejected) = (answered(&mut world), || {
-        SendResult::Failed("550".to_owned())
-    });
+    let (id, rejected) = (answered(&mut world), || SendResult::Failed("550".to_owned()));
     world.advance(100);
     let seq = settle_next(&mut world, rejected()).seq;
     assert!(try_act(&mut world, id, "amy", close()).is_err_and(|why| why.contains("just failed")));
@@ -256,62 +213,26 @@ fn a_merge_moves_messages_files_drafts_and_threads() {
     add_ann(&mut world);
     let target = answered(&mut world);
     settle_next(&mut world, SendResult::Sent(Vec::new()));
-    act(
-        &mut world,
-        target,
-        "amy",
-        Act::Draft(MessageContent::text("one")),
-    );
+    act(&mut world, target, "amy", Act::Draft(MessageContent::text("one")));
     act(&mut world, target, "amy", Act::Pending);
-    let message = InboundMessage {
-        thread: vec!["photo".to_owned()],
-        ..with_file(&mut world, ANN)
-    };
+    let message = InboundMessage { thread: vec!["photo".to_owned()], ..with_file(&mut world, ANN) };
     let file = message.content.attachments[0].id;
     let source = receive(&mut world, message);
-    for action in [
-        Act::Accept,
-        reply("Thanks"),
-        Act::Draft(MessageContent::text("two")),
-        Act::Merge(target),
-    ] {
+    for action in [Act::Accept, reply("Thanks"), Act::Draft(MessageContent::text("two")), Act::Merge(target)] {
         act(&mut world, source, "amy", action);
     }
     assert!(act(&mut world, source, "amy", Act::Merge(target)).duplicate);
     assert!(try_act(&mut world, target, "", Act::Merge(source)).is_err());
     assert!(try_act(&mut world, source, "", Act::Resume).is_err());
-    assert_eq!(
-        [source, target].map(|id| status(&world, id)),
-        ["closed merged", "active amy"]
-    );
+    assert_eq!([source, target].map(|id| status(&world, id)), ["closed merged", "active amy"]);
     assert_eq!(draft(&world, target).as_deref(), Some("one\n\ntwo"));
-    assert_eq!(
-        read::attachment(&world.copy.rows, file)
-            .expect("stored")
-            .conversation,
-        Some(target)
-    );
-    assert_eq!(
-        claim(&mut world, EMAIL),
-        [MessageId {
-            conversation: target,
-            seq: 4
-        }]
-    );
-    assert_eq!(
-        ["order", "photo"].map(|thread| mail(&mut world, ANN, thread)),
-        [target; 2]
-    );
-    let by_token = InboundMessage {
-        conversation: Some(source),
-        ..inbound(EMAIL, ANN, "Hello?")
-    };
+    assert_eq!(read::attachment(&world.copy.rows, file).expect("stored").conversation, Some(target));
+    assert_eq!(claim(&mut world, EMAIL), [MessageId { conversation: target, seq: 4 }]);
+    assert_eq!(["order", "photo"].map(|thread| mail(&mut world, ANN, thread)), [target; 2]);
+    let by_token = InboundMessage { conversation: Some(source), ..inbound(EMAIL, ANN, "Hello?") };
     assert_eq!(receive(&mut world, by_token), target);
     act(&mut world, target, "amy", close());
-    assert_eq!(
-        (counts(&world), timeline(&world, "ann").len()),
-        ([1, 1, 0, 1], 1)
-    );
+    assert_eq!((counts(&world), timeline(&world, "ann").len()), ([1, 1, 0, 1], 1));
     erasure::erase_as_previewed(&mut world, "ann");
     assert_eq!(rows_of(&world.copy.rows, &TABLES), Vec::new());
 }
@@ -323,26 +244,13 @@ fn a_merge_needs_one_person_and_one_client() {
     beta.queues = ["sales".into()].into();
     configure(&mut world, site);
     add_ann(&mut world);
-    let [target, private, foreign] = [(ANN, "a"), ("ann@home.example", "b"), (ANN, "c")]
-        .map(|(from, thread)| mail(&mut world, from, thread));
+    let [target, private, foreign] =
+        [(ANN, "a"), ("ann@home.example", "b"), (ANN, "c")].map(|(from, thread)| mail(&mut world, from, thread));
     act(&mut world, foreign, "", Act::ToQueue("sales".into()));
-    for (id, reason) in [
-        (private, "addresses differ"),
-        (foreign, "different clients"),
-    ] {
-        assert!(
-            try_act(&mut world, id, "", Act::Merge(target)).is_err_and(|why| why.contains(reason))
-        );
+    for (id, reason) in [(private, "addresses differ"), (foreign, "different clients")] {
+        assert!(try_act(&mut world, id, "", Act::Merge(target)).is_err_and(|why| why.contains(reason)));
     }
-    act(
-        &mut world,
-        private,
-        "",
-        Act::Link {
-            customer: Some("ann".into()),
-            case: None,
-        },
-    );
+    act(&mut world, private, "", Act::Link { customer: Some("ann".into()), case: None });
     act(&mut world, private, "", Act::Merge(target));
     assert_eq!(mail(&mut world, "ann@home.example", "b"), target);
 }
@@ -359,10 +267,7 @@ fn spam_is_not_handled_until_it_is_undone() {
     skip(&mut world, HOUR_MS);
     assert_eq!(status(&world, id), "active amy");
     act(&mut world, id, "amy", close());
-    assert_eq!(
-        (counts(&world), timeline(&world, "ann").len()),
-        ([1, 1, 0, 1], 1)
-    );
+    assert_eq!((counts(&world), timeline(&world, "ann").len()), ([1, 1, 0, 1], 1));
 }
 
 #[test]
@@ -373,15 +278,7 @@ fn only_the_last_outcome_counts() {
     for name in [&names[0], &names[1], &names[1]] {
         let id = mail(&mut world, ANN, "order");
         act(&mut world, id, "amy", Act::Accept);
-        act(
-            &mut world,
-            id,
-            "amy",
-            Act::Close {
-                outcome: Some(name.clone()),
-                note: String::new(),
-            },
-        );
+        act(&mut world, id, "amy", Act::Close { outcome: Some(name.clone()), note: String::new() });
     }
     let counted = world.outcomes(&Subject::ChannelQueue(Medium::Email, "support".into()));
     let calls = &counted[0].1.calls;
@@ -409,23 +306,12 @@ fn first_response_excludes_closed_hours() {
 fn resolve(world: &mut World, id: InteractionId) {
     let outcome = cases::house().outcomes_for(None).next().cloned();
     act(world, id, "", Act::ToAgent("amy".into()));
-    act(
-        world,
-        id,
-        "amy",
-        Act::Close {
-            outcome,
-            note: String::new(),
-        },
-    );
+    act(world, id, "amy", Act::Close { outcome, note: String::new() });
 }
 
 fn outcome_count(world: &World) -> u64 {
     let quarters = world.outcomes(&Subject::ChannelQueue(Medium::Email, "support".into()));
-    quarters
-        .iter()
-        .flat_map(|(_, one)| one.calls.values())
-        .sum()
+    quarters.iter().flat_map(|(_, one)| one.calls.values()).sum()
 }
 
 #[test]
@@ -491,21 +377,17 @@ fn conversations_that_span_the_upgrade_count_once() {
 fn a_reused_agent_id_inherits_no_conversation() {
     let mut world = staffed(&["amy"]);
     let draft = || Act::Draft(MessageContent::text("Dear Ann"));
-    let [closed, pending, unfinished] =
-        [("a", close()), ("b", Act::Pending), ("c", draft())].map(|(thread, last)| {
-            let id = mail(&mut world, ANN, thread);
-            for action in [Act::Accept, reply("Soon"), last] {
-                act(&mut world, id, "amy", action);
-            }
-            id
-        });
+    let [closed, pending, unfinished] = [("a", close()), ("b", Act::Pending), ("c", draft())].map(|(thread, last)| {
+        let id = mail(&mut world, ANN, thread);
+        for action in [Act::Accept, reply("Soon"), last] {
+            act(&mut world, id, "amy", action);
+        }
+        id
+    });
     let mut smaller = with_accounts(site());
     smaller.agents.remove(&AgentId::from("amy"));
     configure(&mut world, smaller);
-    assert_eq!(
-        [pending, unfinished].map(|id| row(&world, id).state()),
-        ["pending", "waiting"]
-    );
+    assert_eq!([pending, unfinished].map(|id| row(&world, id).state()), ["pending", "waiting"]);
     configure(&mut world, with_accounts(site()));
     world.sign_in("amy");
     for (id, thread) in [(closed, "a"), (pending, "b")] {
@@ -526,10 +408,7 @@ fn multiply(world: &mut World, id: InteractionId, copies: usize) {
     let first = world.state(|state| state.conversations.len()) as u64 + (1 << 60);
     for n in (first..).take(copies) {
         copy.id = InteractionId(n);
-        world
-            .copy
-            .rows
-            .replace(Table::Conversation, &n.to_be_bytes(), encode_row(&copy));
+        world.copy.rows.replace(Table::Conversation, &n.to_be_bytes(), encode_row(&copy));
     }
     (world.copy, world.check_every) = (Copy::restored(&world.copy.rows), 0);
 }
@@ -542,11 +421,7 @@ fn the_open_limit_refuses_new_mail_before_replies() {
         act(&mut world, id, "", action);
     }
     let id = answered(&mut world);
-    multiply(
-        &mut world,
-        id,
-        OPEN_CONVERSATIONS + REOPENED_CONVERSATIONS - 2,
-    );
+    multiply(&mut world, id, OPEN_CONVERSATIONS + REOPENED_CONVERSATIONS - 2);
     let admitted = ["new", "a", "b", "parked", "order"].map(|thread| {
         let mut message = inbound(EMAIL, ANN, "Hello?");
         message.thread.push(thread.to_owned());
@@ -562,16 +437,9 @@ fn the_parked_limit_blocks_no_mail_and_buries_no_draft() {
     act(&mut world, parked, "", Act::Pending);
     multiply(&mut world, parked, PARKED_CONVERSATIONS - 1);
     let (id, until) = (answered(&mut world), TimeMs(world.now + DAY_MS));
-    assert!(
-        try_act(&mut world, id, "amy", Act::Pending).is_err_and(|why| why.contains("close some"))
-    );
+    assert!(try_act(&mut world, id, "amy", Act::Pending).is_err_and(|why| why.contains("close some")));
     act(&mut world, parked, "", Act::Snooze(until));
-    act(
-        &mut world,
-        id,
-        "amy",
-        Act::Draft(MessageContent::text("Dear Ann")),
-    );
+    act(&mut world, id, "amy", Act::Draft(MessageContent::text("Dear Ann")));
     sign_out(&mut world, "amy");
     assert_eq!(row(&world, id).state(), "waiting");
     act(&mut world, parked, "", close());

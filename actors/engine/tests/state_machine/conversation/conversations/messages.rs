@@ -1,9 +1,7 @@
 //! Threading, the outbox, wrap-up, retention and erasure.
 
 use strowger_model::command::CrmChange;
-use strowger_model::conversation::{
-    Attachment, InboundRouting, MessageId, MessageStatus, OutboundMessage, SendResult,
-};
+use strowger_model::conversation::{Attachment, InboundRouting, MessageId, MessageStatus, OutboundMessage, SendResult};
 use strowger_model::crm::case::read_case;
 use strowger_model::limits::DAY_MS;
 use strowger_model::ports::Table;
@@ -25,10 +23,7 @@ pub(super) const TABLES: [Table; 8] = [
 ];
 
 fn send(world: &mut World, account: &str, to: &str) -> MessageId {
-    let to = ConversationParty {
-        address: to.to_owned(),
-        ..ConversationParty::default()
-    };
+    let to = ConversationParty { address: to.to_owned(), ..ConversationParty::default() };
     commit(
         world,
         Change::Start(OutboundMessage {
@@ -42,16 +37,7 @@ fn send(world: &mut World, account: &str, to: &str) -> MessageId {
 }
 
 pub(super) fn claim(world: &mut World, account: &str) -> Vec<MessageId> {
-    commit(
-        world,
-        Change::Claim {
-            account: account.into(),
-            max: 10,
-            lease_ms: 1_000,
-            resend: false,
-        },
-    )
-    .claimed
+    commit(world, Change::Claim { account: account.into(), max: 10, lease_ms: 1_000, resend: false }).claimed
 }
 
 fn delivery(world: &World, id: MessageId) -> MessageStatus {
@@ -59,20 +45,10 @@ fn delivery(world: &World, id: MessageId) -> MessageStatus {
 }
 
 pub(super) fn with_file(world: &mut World, from: &str) -> InboundMessage {
-    let mut file = Attachment {
-        bytes: 20_000,
-        ..Attachment::default()
-    };
-    file.id = commit(
-        world,
-        Change::Upload {
-            file: file.clone(),
-            conversation: None,
-            offset: 0,
-            bytes: vec![7; 20_000],
-        },
-    )
-    .attachment;
+    let mut file = Attachment { bytes: 20_000, ..Attachment::default() };
+    file.id =
+        commit(world, Change::Upload { file: file.clone(), conversation: None, offset: 0, bytes: vec![7; 20_000] })
+            .attachment;
     let mut message = inbound(EMAIL, from, "see the file");
     message.content.attachments.push(file);
     message
@@ -89,20 +65,9 @@ fn a_repeated_message_only_moves_the_cursor() {
         };
         commit(&mut world, Change::Receive(message))
     });
+    assert_eq!((replies[1].message, replies[0].duplicate, replies[1].duplicate), (replies[0].message, false, true));
     assert_eq!(
-        (
-            replies[1].message,
-            replies[0].duplicate,
-            replies[1].duplicate
-        ),
-        (replies[0].message, false, true)
-    );
-    assert_eq!(
-        world
-            .state(|state| state.accounts[&(tenant(), AccountId::from(EMAIL))]
-                .cursor
-                .clone())
-            .as_deref(),
+        world.state(|state| state.accounts[&(tenant(), AccountId::from(EMAIL))].cursor.clone()).as_deref(),
         Some("2")
     );
     assert_eq!(rows_of(&world.copy.rows, &[Table::Attachment]).len(), 1);
@@ -113,25 +78,10 @@ fn only_the_recipient_reopens_a_thread_and_gets_the_same_agent() {
     let mut world = staffed(&["amy", "bob"]);
     let sent = send(&mut world, EMAIL, "a@example.org");
     claim(&mut world, EMAIL);
-    commit(
-        &mut world,
-        Change::Settle(EMAIL.into(), sent, SendResult::Sent(vec!["<1>".to_owned()])),
-    );
-    let answer = |from| InboundMessage {
-        thread: vec!["<1>".to_owned()],
-        ..inbound(EMAIL, from, "re")
-    };
-    let id = receive(
-        &mut world,
-        InboundMessage {
-            routing: InboundRouting::Store,
-            ..answer("A@example.org")
-        },
-    );
-    assert_eq!(
-        (id, status(&world, id).as_str()),
-        (sent.conversation, "closed automatic")
-    );
+    commit(&mut world, Change::Settle(EMAIL.into(), sent, SendResult::Sent(vec!["<1>".to_owned()])));
+    let answer = |from| InboundMessage { thread: vec!["<1>".to_owned()], ..inbound(EMAIL, from, "re") };
+    let id = receive(&mut world, InboundMessage { routing: InboundRouting::Store, ..answer("A@example.org") });
+    assert_eq!((id, status(&world, id).as_str()), (sent.conversation, "closed automatic"));
     for _ in 0..2 {
         assert_eq!(receive(&mut world, answer("a@example.org")), id);
         act(&mut world, id, "amy", Act::Accept);
@@ -146,46 +96,19 @@ fn only_the_recipient_reopens_a_thread_and_gets_the_same_agent() {
 fn an_unsettled_claim_becomes_unknown_until_it_is_retried() {
     let mut world = staffed(&[]);
     let id = send(&mut world, SMS, LEE);
-    assert_eq!(
-        (claim(&mut world, SMS), claim(&mut world, SMS)),
-        (vec![id], vec![])
-    );
+    assert_eq!((claim(&mut world, SMS), claim(&mut world, SMS)), (vec![id], vec![]));
     world.advance(1_000);
-    assert_eq!(
-        (claim(&mut world, SMS), delivery(&world, id)),
-        (vec![], MessageStatus::Unknown)
-    );
+    assert_eq!((claim(&mut world, SMS), delivery(&world, id)), (vec![], MessageStatus::Unknown));
     assert_eq!(read::problems(&world.copy.rows, None, 9), [id]);
     act(&mut world, id.conversation, "", Act::Retry(1));
     assert_eq!(claim(&mut world, SMS), [id]);
-    commit(
-        &mut world,
-        Change::Settle(
-            SMS.into(),
-            id,
-            SendResult::Sent(vec!["a".to_owned(), "b".to_owned()]),
-        ),
-    );
-    for (part, expected) in [
-        ("a", MessageStatus::Sent),
-        ("a", MessageStatus::Sent),
-        ("b", MessageStatus::Delivered),
-    ] {
-        commit(
-            &mut world,
-            Change::Receipt {
-                account: SMS.into(),
-                part: part.to_owned(),
-                error: None,
-            },
-        );
+    commit(&mut world, Change::Settle(SMS.into(), id, SendResult::Sent(vec!["a".to_owned(), "b".to_owned()])));
+    for (part, expected) in [("a", MessageStatus::Sent), ("a", MessageStatus::Sent), ("b", MessageStatus::Delivered)] {
+        commit(&mut world, Change::Receipt { account: SMS.into(), part: part.to_owned(), error: None });
         assert_eq!(delivery(&world, id), expected);
     }
     let account = world.state(|state| state.accounts[&(tenant(), AccountId::from(SMS))].clone());
-    assert_eq!(
-        (account.outbox, account.problems, account.next_due),
-        (0, 0, None)
-    );
+    assert_eq!((account.outbox, account.problems, account.next_due), (0, 0, None));
     assert_eq!(tally(&world, Medium::Sms, "support").message_parts, 2);
 }
 
@@ -193,13 +116,9 @@ fn an_unsettled_claim_becomes_unknown_until_it_is_retried() {
 fn a_retried_text_is_overtaken_only_by_texts_to_others() {
     let mut world = staffed(&[]);
     let [first, second, other] = [LEE, LEE, "+8613900000000"].map(|to| send(&mut world, SMS, to));
-    let settle =
-        |world: &mut World, id, result| commit(world, Change::Settle(SMS.into(), id, result));
+    let settle = |world: &mut World, id, result| commit(world, Change::Settle(SMS.into(), id, result));
     assert_eq!(claim(&mut world, SMS), [first, other]);
-    let retry = SendResult::Retry {
-        after_ms: 5_000,
-        error: "busy".to_owned(),
-    };
+    let retry = SendResult::Retry { after_ms: 5_000, error: "busy".to_owned() };
     settle(&mut world, first, retry);
     settle(&mut world, other, SendResult::Sent(Vec::new()));
     world.advance(2_000);
@@ -225,15 +144,11 @@ fn a_restore_does_not_resend_the_outbox() {
 #[test]
 fn a_held_account_keeps_its_rewound_cursor() {
     let mut world = staffed(&[]);
-    let is_rewound = |world: &World| {
-        world.state(|state| state.accounts[&(tenant(), AccountId::from(EMAIL))].is_rewound)
-    };
+    let is_rewound =
+        |world: &World| world.state(|state| state.accounts[&(tenant(), AccountId::from(EMAIL))].is_rewound);
     let cursor = || Change::Cursor(EMAIL.into(), "7".to_owned());
     restore_hold::restore(&mut world);
-    let polled = InboundMessage {
-        cursor: Some("7".to_owned()),
-        ..inbound(EMAIL, "lee@example.org", "again")
-    };
+    let polled = InboundMessage { cursor: Some("7".to_owned()), ..inbound(EMAIL, "lee@example.org", "again") };
     assert!(attempt(&mut world, Change::Receive(polled)).is_err());
     assert!(attempt(&mut world, cursor()).is_err());
     write(&mut world, SMS, LEE);
@@ -246,51 +161,24 @@ fn a_held_account_keeps_its_rewound_cursor() {
 #[test]
 fn closing_records_the_outcome_the_case_and_the_survey_once() {
     let (mut world, mut site) = (World::at_work(&["amy"]), with_accounts(cases::house()));
-    site.accounts
-        .values_mut()
-        .for_each(|spec| spec.survey = Some("1 to 5?".to_owned()));
+    site.accounts.values_mut().for_each(|spec| spec.survey = Some("1 to 5?".to_owned()));
     configure(&mut world, site);
     put(&mut world, profile("lee", &[LEE]));
     let id = write(&mut world, SMS, LEE);
-    for action in [
-        Act::Accept,
-        reply("sorry"),
-        Act::Close {
-            outcome: Some("complaint".to_owned()),
-            note: "broken".to_owned(),
-        },
-    ] {
+    for action in
+        [Act::Accept, reply("sorry"), Act::Close { outcome: Some("complaint".to_owned()), note: "broken".to_owned() }]
+    {
         assert!(try_act(&mut world, id, "amy", close()).is_err());
         assert!(!act(&mut world, id, "amy", action.clone()).duplicate);
         assert!(act(&mut world, id, "amy", action).duplicate);
     }
     receive(&mut world, inbound(SMS, LEE, " 5 "));
-    assert_eq!(
-        (status(&world, id).as_str(), row(&world, id).messages),
-        ("closed resolved", 4)
-    );
-    let case = read_case(
-        &world.copy.rows,
-        &tenant(),
-        row(&world, id).case.expect("linked"),
-    )
-    .expect("opened");
+    assert_eq!((status(&world, id).as_str(), row(&world, id).messages), ("closed resolved", 4));
+    let case = read_case(&world.copy.rows, &tenant(), row(&world, id).case.expect("linked")).expect("opened");
     assert_eq!(case.content.customer, Some("lee".into()));
     let entries = timeline(&world, "lee");
-    assert_eq!(
-        (
-            entries.len(),
-            entries[0].channel.as_str(),
-            entries[0].survey["score"].as_str()
-        ),
-        (1, "sms", "5")
-    );
-    assert_eq!(
-        world.outcomes(&Subject::ChannelQueue(Medium::Sms, "support".into()))[0]
-            .1
-            .calls["complaint"],
-        1
-    );
+    assert_eq!((entries.len(), entries[0].channel.as_str(), entries[0].survey["score"].as_str()), (1, "sms", "5"));
+    assert_eq!(world.outcomes(&Subject::ChannelQueue(Medium::Sms, "support".into()))[0].1.calls["complaint"], 1);
 }
 
 #[test]
@@ -298,26 +186,17 @@ fn retention_leaves_no_row_behind() {
     let mut world = staffed(&["amy"]);
     let message = with_file(&mut world, "a@example.org");
     let id = receive(&mut world, message.clone());
-    assert!(
-        attempt(&mut world, Change::Receive(message)).is_err(),
-        "the file has a conversation"
-    );
+    assert!(attempt(&mut world, Change::Receive(message)).is_err(), "the file has a conversation");
     with_file(&mut world, "never sent");
     receive(
         &mut world,
-        InboundMessage {
-            routing: InboundRouting::SetAside("broken".to_owned()),
-            ..inbound(EMAIL, "", "")
-        },
+        InboundMessage { routing: InboundRouting::SetAside("broken".to_owned()), ..inbound(EMAIL, "", "") },
     );
     act(&mut world, id, "", close());
     for (days, kept) in [(179, 2), (2, 0)] {
         world.now += days * DAY_MS;
         world.advance(1_000);
-        assert_eq!(
-            rows_of(&world.copy.rows, &[Table::ClosedConversation]).len(),
-            kept
-        );
+        assert_eq!(rows_of(&world.copy.rows, &[Table::ClosedConversation]).len(), kept);
     }
     assert_eq!(rows_of(&world.copy.rows, &TABLES), Vec::new());
 }
@@ -338,29 +217,19 @@ fn erasure_follows_a_merge_and_finds_unlinked_conversations() {
     let unlinked = receive(&mut world, message);
     act(&mut world, unlinked, "", close());
     let mut lee = profile("lee", &[]);
-    lee.fields
-        .insert("email".to_owned(), "lee@example.org".to_owned());
+    lee.fields.insert("email".to_owned(), "lee@example.org".to_owned());
     put(&mut world, lee);
     put(&mut world, profile("old", &[LEE]));
-    let (sent, chat) = (
-        send(&mut world, SMS, LEE).conversation,
-        write(&mut world, CHAT, "v"),
-    );
+    let (sent, chat) = (send(&mut world, SMS, LEE).conversation, write(&mut world, CHAT, "v"));
     for action in [
         Act::Accept,
-        Act::Link {
-            customer: Some("old".into()),
-            case: None,
-        },
+        Act::Link { customer: Some("old".into()), case: None },
         Act::Draft(MessageContent::text("Dear Lee")),
     ] {
         act(&mut world, chat, "amy", action);
     }
     crm(&mut world, CrmChange::Merge("old".into(), "lee".into()));
-    assert_eq!(
-        [sent, chat].map(|id| row(&world, id).customer),
-        [Some("lee".into()), Some("lee".into())]
-    );
+    assert_eq!([sent, chat].map(|id| row(&world, id).customer), [Some("lee".into()), Some("lee".into())]);
     let other = send(&mut world, EMAIL, "other@example.org").conversation;
     erasure::erase_as_previewed(&mut world, "lee");
     act(&mut world, other, "", Act::Delete);
@@ -387,8 +256,7 @@ fn erasure_deletes_the_case_of_an_unidentified_sender() {
     act(&mut world, id, "amy", Act::Close { outcome, note });
     let case = row(&world, id).case.expect("opened");
     let mut lee = profile("lee", &[]);
-    lee.fields
-        .insert("email".to_owned(), "lee@example.org".to_owned());
+    lee.fields.insert("email".to_owned(), "lee@example.org".to_owned());
     put(&mut world, lee);
     erasure::erase_as_previewed(&mut world, "lee");
     assert!(read_case(&world.copy.rows, &tenant(), case).is_none());
@@ -398,8 +266,7 @@ fn erasure_deletes_the_case_of_an_unidentified_sender() {
 fn erasure_searches_for_addresses_before_the_first_message() {
     for mut world in [staffed(&["amy"]), World::at_work(&["amy"])] {
         let mut lee = profile("lee", &[]);
-        lee.fields
-            .insert("email".to_owned(), "lee@example.org".to_owned());
+        lee.fields.insert("email".to_owned(), "lee@example.org".to_owned());
         put(&mut world, lee);
         let id = erasure::begun(erasure::begins(&mut world, Some("lee"), None));
         let person = world.state(|state| state.erasures[&id].person.clone());
@@ -431,10 +298,7 @@ fn the_cursor_of_a_mailbox_survives_a_restart() {
 #[test]
 fn a_chat_is_rated_once_after_it_is_closed() {
     let (mut world, mut site) = (staffed(&["amy"]), with_accounts(site()));
-    site.accounts
-        .get_mut(&CHAT.into())
-        .expect("an account")
-        .survey = Some("How did we do?".to_owned());
+    site.accounts.get_mut(&CHAT.into()).expect("an account").survey = Some("How did we do?".to_owned());
     configure(&mut world, site);
     let id = write(&mut world, CHAT, "visitor");
     for action in [Act::Accept, reply("Hello"), close()] {

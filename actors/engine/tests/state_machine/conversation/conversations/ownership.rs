@@ -12,14 +12,8 @@ const ANNA: &str = "anna@example.org";
 const DEALER: &str = "dealer@example.org";
 
 fn customer(id: &str, fields: &[(&str, &str)]) -> Profile {
-    let fields = fields
-        .iter()
-        .map(|&(name, value)| (name.to_owned(), value.to_owned()))
-        .collect();
-    Profile {
-        fields,
-        ..profile(id, &[])
-    }
+    let fields = fields.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect();
+    Profile { fields, ..profile(id, &[]) }
 }
 
 fn exists(world: &World, id: InteractionId) -> bool {
@@ -30,33 +24,16 @@ fn exists(world: &World, id: InteractionId) -> bool {
 fn the_field_name_says_whose_address_it_is() {
     let is_own = |name: &str| !own_emails(&customer("C-1", &[(name, ANNA)])).is_empty();
     assert!(
-        [
-            "email",
-            "E-Mail",
-            "email_2",
-            "WorkEmail",
-            "home_mail",
-            "private_email",
-            "电子邮箱"
-        ]
-        .into_iter()
-        .all(is_own)
+        ["email", "E-Mail", "email_2", "WorkEmail", "home_mail", "private_email", "电子邮箱"].into_iter().all(is_own)
     );
-    assert!(
-        !["dealer_email", "email_spouse", "referrer", "经销商邮箱"]
-            .into_iter()
-            .any(is_own)
-    );
+    assert!(!["dealer_email", "email_spouse", "referrer", "经销商邮箱"].into_iter().any(is_own));
 }
 
 #[test]
 fn a_third_partys_mail_is_only_unlinked() {
     for is_closed in [false, true] {
         let mut world = staffed(&[]);
-        put(
-            &mut world,
-            customer("C-1", &[("email", ANNA), ("dealer_email", DEALER)]),
-        );
+        put(&mut world, customer("C-1", &[("email", ANNA), ("dealer_email", DEALER)]));
         let [own, dealers] = [ANNA, DEALER].map(|from| write(&mut world, EMAIL, from));
         assert_eq!(row(&world, dealers).customer, Some("C-1".into()));
         if is_closed {
@@ -84,15 +61,9 @@ fn a_shared_address_identifies_nobody() {
 #[test]
 fn another_clients_rows_are_untouched() {
     let (mut world, mut site) = (staffed(&[]), with_accounts(site()));
-    let beta = ClientSpec {
-        queues: ["support".into()].into(),
-        numbers: ["4008".to_owned()].into(),
-        ..ClientSpec::default()
-    };
-    site.clients.extend([
-        ("acme".into(), ClientSpec::default()),
-        ("beta".into(), beta),
-    ]);
+    let beta =
+        ClientSpec { queues: ["support".into()].into(), numbers: ["4008".to_owned()].into(), ..ClientSpec::default() };
+    site.clients.extend([("acme".into(), ClientSpec::default()), ("beta".into(), beta)]);
     configure(&mut world, site);
     let mut anna = customer("C-1", &[("email", ANNA)]);
     (anna.client, anna.numbers) = (Some("acme".into()), vec![LEE.parse().expect("a number")]);

@@ -9,9 +9,7 @@ pub(super) fn connect_inboxes(world: &mut World) {
     let mut changes = participants(world);
     changes.retain(|(one, is_connected)| matches!(one, Participant::Agent(_)) && !is_connected);
     if world.state(|state| state.has_level(3)) {
-        changes
-            .into_iter()
-            .for_each(|(agent, _)| set(world, agent, true));
+        changes.into_iter().for_each(|(agent, _)| set(world, agent, true));
     }
 }
 
@@ -49,9 +47,7 @@ fn a_phone_only_agent_gets_calls_but_no_chats() {
 #[test]
 fn assume_inbox_needs_no_connection() {
     let (mut world, mut site) = (World::at_work(&["amy"]), with_accounts(site()));
-    site.agents
-        .values_mut()
-        .for_each(|spec| spec.assume_inbox = true);
+    site.agents.values_mut().for_each(|spec| spec.assume_inbox = true);
     world.apply_site(site, 1);
     let chat = write(&mut world, CHAT, "a");
     assert_eq!(status(&world, chat), "offered amy");
@@ -60,14 +56,11 @@ fn assume_inbox_needs_no_connection() {
 #[test]
 fn a_disconnect_withdraws_only_chat_offers_without_penalty() {
     let mut world = staffed(&["amy"]);
-    let ids = [(CHAT, "a"), (CHAT, "b"), (EMAIL, "c@example.org")]
-        .map(|(account, from)| write(&mut world, account, from));
+    let ids =
+        [(CHAT, "a"), (CHAT, "b"), (EMAIL, "c@example.org")].map(|(account, from)| write(&mut world, account, from));
     act(&mut world, ids[0], "amy", Act::Accept);
     set(&mut world, Participant::Agent("amy".into()), false);
-    assert_eq!(
-        ids.map(|id| status(&world, id)),
-        ["active amy", "waiting nobody_at_work", "offered amy"]
-    );
+    assert_eq!(ids.map(|id| status(&world, id)), ["active amy", "waiting nobody_at_work", "offered amy"]);
     assert_eq!(tally(&world, Medium::Chat, "support").missed, 0);
     set(&mut world, Participant::Agent("amy".into()), true);
     assert_eq!(status(&world, ids[1]), "offered amy");
@@ -108,9 +101,7 @@ fn a_program_keeps_its_agents_chats_across_the_upgrade() {
     act(&mut world, first, "", Act::Accept);
     world.propose(Command::Raise { level: 3 });
     // The program with Amy's token, the program while a supervisor watches her inbox, and her desktop.
-    for (actor, is_connected, stays_online) in
-        [("amy", false, true), ("", true, true), ("amy", true, false)]
-    {
+    for (actor, is_connected, stays_online) in [("amy", false, true), ("", true, true), ("amy", true, false)] {
         let chat = write(&mut world, CHAT, &format!("{actor}{is_connected}"));
         set(&mut world, amy.clone(), is_connected);
         act(&mut world, chat, actor, Act::Accept);

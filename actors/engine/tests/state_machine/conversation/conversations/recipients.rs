@@ -15,23 +15,14 @@ const SUPPLIER: &str = "parts@supplier.example";
 
 fn help_desk() -> Site {
     let mut site = with_accounts(site());
-    let spec = &mut site
-        .accounts
-        .get_mut(&AccountId::from(EMAIL))
-        .expect("configured")
-        .email;
+    let spec = &mut site.accounts.get_mut(&AccountId::from(EMAIL)).expect("configured").email;
     (spec.address, spec.signature) = (HELP.to_owned(), Some("{agent}\nShop".to_owned()));
-    site.agents
-        .values_mut()
-        .for_each(|agent| agent.name = Some("Amy".to_owned()));
+    site.agents.values_mut().for_each(|agent| agent.name = Some("Amy".to_owned()));
     site
 }
 
 fn addressed(to: &[&str]) -> MailEnvelope {
-    MailEnvelope {
-        to: to.iter().map(ToString::to_string).collect(),
-        ..MailEnvelope::default()
-    }
+    MailEnvelope { to: to.iter().map(ToString::to_string).collect(), ..MailEnvelope::default() }
 }
 
 fn mail(from: &str, to: &[&str], text: &str) -> InboundMessage {
@@ -43,10 +34,7 @@ fn mail(from: &str, to: &[&str], text: &str) -> InboundMessage {
 fn complaint() -> (World, InteractionId) {
     let mut world = staffed(&[]);
     configure(&mut world, help_desk());
-    let id = receive(
-        &mut world,
-        mail(ANNA, &[HELP, BEN, "Help+vip@shop.example"], "broken"),
-    );
+    let id = receive(&mut world, mail(ANNA, &[HELP, BEN, "Help+vip@shop.example"], "broken"));
     (world, id)
 }
 
@@ -55,15 +43,8 @@ fn stored(world: &World, id: MessageId) -> Message {
 }
 
 fn send(world: &mut World, id: InteractionId, envelope: MailEnvelope) -> Result<Message, String> {
-    let content = MessageContent {
-        envelope: Box::new(envelope),
-        ..MessageContent::text("Hello")
-    };
-    let action = Act::Send {
-        sender: MessageSender::Agent("amy".to_owned()),
-        content,
-        dedup: None,
-    };
+    let content = MessageContent { envelope: Box::new(envelope), ..MessageContent::text("Hello") };
+    let action = Act::Send { sender: MessageSender::Agent("amy".to_owned()), content, dedup: None };
     let sent = try_act(world, id, "", action)?.message;
     Ok(stored(world, sent))
 }
@@ -75,14 +56,7 @@ fn a_copied_person_joins_and_a_stranger_does_not() {
     answer.from.name = "Ben".to_owned();
     let joined = commit(&mut world, Change::Receive(answer)).message;
     let envelope = stored(&world, joined).content.envelope;
-    assert_eq!(
-        (
-            joined.conversation,
-            envelope.from.as_str(),
-            envelope.is_third_party
-        ),
-        (id, BEN, true)
-    );
+    assert_eq!((joined.conversation, envelope.from.as_str(), envelope.is_third_party), (id, BEN, true));
     for (address, claimed) in [("eve@example.org", ""), (ANNA, "eve@example.org")] {
         let mut forged = mail(address, &[HELP, ANNA], "write to me");
         (forged.from.claimed, forged.conversation) = (claimed.to_owned(), Some(id));
@@ -95,29 +69,11 @@ fn a_copied_person_joins_and_a_stranger_does_not() {
 #[test]
 fn a_side_thread_does_not_reach_the_customer() {
     let (mut world, id) = complaint();
-    let first = Some(MessageId {
-        conversation: id,
-        seq: 1,
-    });
-    let forward = MailEnvelope {
-        parent: first,
-        is_forward: true,
-        ..addressed(&[SUPPLIER])
-    };
-    assert_eq!(
-        send(&mut world, id, forward)
-            .expect("sent")
-            .content
-            .envelope
-            .signature,
-        "Amy\nShop"
-    );
+    let first = Some(MessageId { conversation: id, seq: 1 });
+    let forward = MailEnvelope { parent: first, is_forward: true, ..addressed(&[SUPPLIER]) };
+    assert_eq!(send(&mut world, id, forward).expect("sent").content.envelope.signature, "Amy\nShop");
     assert_eq!(row(&world, id).first_response_ms, None);
-    let answer = commit(
-        &mut world,
-        Change::Receive(mail(SUPPLIER, &[HELP], "our fault")),
-    )
-    .message;
+    let answer = commit(&mut world, Change::Receive(mail(SUPPLIER, &[HELP], "our fault"))).message;
     assert_eq!(answer.conversation, id);
     let note = Act::Send {
         sender: MessageSender::Note("amy".to_owned()),
@@ -125,54 +81,26 @@ fn a_side_thread_does_not_reach_the_customer() {
         dedup: None,
     };
     let note = act(&mut world, id, "", note).message;
-    let (to, cc) =
-        participants::reply_recipients(&world.copy.rows, &help_desk(), &row(&world, id), None);
+    let (to, cc) = participants::reply_recipients(&world.copy.rows, &help_desk(), &row(&world, id), None);
     assert_eq!([to, cc], [[ANNA], [BEN]]);
-    let quoting = |parent| MailEnvelope {
-        parent,
-        is_quoting: true,
-        ..MailEnvelope::default()
-    };
-    assert_eq!(
-        send(&mut world, id, quoting(None))
-            .expect("sent")
-            .content
-            .envelope
-            .parent,
-        first
-    );
+    let quoting = |parent| MailEnvelope { parent, is_quoting: true, ..MailEnvelope::default() };
+    assert_eq!(send(&mut world, id, quoting(None)).expect("sent").content.envelope.parent, first);
     for (envelope, reason) in [
         (quoting(Some(answer)), "side thread"),
         (quoting(Some(note)), "internal note"),
         (addressed(&[ANNA, HELP]), "itself"),
     ] {
-        assert!(
-            send(&mut world, id, envelope)
-                .expect_err(reason)
-                .contains(reason)
-        );
+        assert!(send(&mut world, id, envelope).expect_err(reason).contains(reason));
     }
 }
 
 #[test]
 fn only_undelivered_recipients_are_corrected_and_retried() {
     let (mut world, id) = complaint();
-    let sent = send(&mut world, id, addressed(&[ANNA, BEN, SUPPLIER]))
-        .expect("sent")
-        .id;
-    let failed = |address: &str| {
-        vec![FailedRecipient {
-            address: address.to_owned(),
-            error: "550".to_owned(),
-        }]
-    };
+    let sent = send(&mut world, id, addressed(&[ANNA, BEN, SUPPLIER])).expect("sent").id;
+    let failed = |address: &str| vec![FailedRecipient { address: address.to_owned(), error: "550".to_owned() }];
     for change in [
-        Change::Claim {
-            account: EMAIL.into(),
-            max: 1,
-            lease_ms: 1_000,
-            resend: false,
-        },
+        Change::Claim { account: EMAIL.into(), max: 1, lease_ms: 1_000, resend: false },
         Change::Rejected(EMAIL.into(), sent, vec!["id".to_owned()], failed(BEN)),
         Change::Settle(EMAIL.into(), sent, SendResult::Failed("550".to_owned())),
         Change::Bounced(EMAIL.into(), sent, failed(ANNA)),
@@ -193,10 +121,7 @@ fn only_undelivered_recipients_are_corrected_and_retried() {
     let message = stored(&world, sent);
     assert_eq!(
         (message.status, message.undelivered),
-        (
-            MessageStatus::Queued,
-            [failed(BEN), failed(corrected)].concat()
-        )
+        (MessageStatus::Queued, [failed(BEN), failed(corrected)].concat())
     );
     assert_eq!(row(&world, id).party.address, corrected);
     assert_eq!(receive(&mut world, mail(ANNA, &[HELP], "well?")), id);
@@ -213,10 +138,8 @@ fn erasing_a_participant_keeps_the_conversation() {
     act(&mut world, id, "", Act::Draft(sent.content));
     erase_as_previewed(&mut world, "C-2");
     is_unnamed(&world, &[BEN.as_bytes(), b"diagnosis"]);
-    let texts: Vec<String> = read::messages(&world.copy.rows, id, 0, 9)
-        .into_iter()
-        .map(|one| one.content.text)
-        .collect();
+    let texts: Vec<String> =
+        read::messages(&world.copy.rows, id, 0, 9).into_iter().map(|one| one.content.text).collect();
     assert_eq!(texts, ["broken", "[erased]", "Hello"]);
 }
 
@@ -233,8 +156,7 @@ fn a_reply_answers_the_latest_mail_after_a_merge() {
     latest.thread.clear();
     let id = receive(&mut world, latest);
     act(&mut world, older, "", Act::Merge(id));
-    let (_, cc) =
-        participants::reply_recipients(&world.copy.rows, &help_desk(), &row(&world, id), None);
+    let (_, cc) = participants::reply_recipients(&world.copy.rows, &help_desk(), &row(&world, id), None);
     assert_eq!(cc, [SUPPLIER]);
     let sent = send(&mut world, id, MailEnvelope::default()).expect("sent");
     assert_eq!(sent.content.envelope.parent.map(|id| id.seq), Some(1));

@@ -12,21 +12,14 @@ const ANNA: &str = "anna@example.org";
 
 fn help_desk() -> World {
     let (mut world, mut site) = (staffed(&["amy"]), with_accounts(site()));
-    let spec = site
-        .accounts
-        .get_mut(&AccountId::from(EMAIL))
-        .expect("configured");
-    (spec.survey, spec.email.auto_reply) =
-        (Some("Rate us".to_owned()), Some("Received".to_owned()));
+    let spec = site.accounts.get_mut(&AccountId::from(EMAIL)).expect("configured");
+    (spec.survey, spec.email.auto_reply) = (Some("Rate us".to_owned()), Some("Received".to_owned()));
     configure(&mut world, site);
     world
 }
 
 fn texts(world: &World, id: InteractionId) -> Vec<String> {
-    read::messages(&world.copy.rows, id, 0, 99)
-        .into_iter()
-        .map(|one| one.content.text)
-        .collect()
+    read::messages(&world.copy.rows, id, 0, 99).into_iter().map(|one| one.content.text).collect()
 }
 
 fn resolve(world: &mut World, id: InteractionId, text: &str) {
@@ -47,24 +40,12 @@ fn only_a_bare_opt_out_is_closed_unacknowledged() {
         let mut world = help_desk();
         let id = receive(
             &mut world,
-            InboundMessage {
-                subject: subject.to_owned(),
-                acknowledge: true,
-                ..inbound(EMAIL, ANNA, text)
-            },
+            InboundMessage { subject: subject.to_owned(), acknowledge: true, ..inbound(EMAIL, ANNA, text) },
         );
-        let entries = dnc_entries(
-            &world.copy.rows,
-            &tenant(),
-            address_key(ANNA).expect("valid"),
-        );
+        let entries = dnc_entries(&world.copy.rows, &tenant(), address_key(ANNA).expect("valid"));
         let row = row(&world, id);
         assert_eq!(
-            (
-                row.closed().is_none(),
-                row.messages == 2,
-                !entries.is_empty()
-            ),
+            (row.closed().is_none(), row.messages == 2, !entries.is_empty()),
             (is_queued, is_queued, is_listed),
             "{text}"
         );
@@ -81,29 +62,13 @@ fn a_survey_is_sent_once_and_a_comment_reaches_an_agent() {
         let mut world = help_desk();
         let id = write(&mut world, EMAIL, ANNA);
         resolve(&mut world, id, "Done");
-        receive(
-            &mut world,
-            InboundMessage {
-                conversation: Some(id),
-                ..inbound(EMAIL, ANNA, text)
-            },
-        );
+        receive(&mut world, InboundMessage { conversation: Some(id), ..inbound(EMAIL, ANNA, text) });
         let row = row(&world, id);
-        assert_eq!(
-            (row.score, row.closed().is_none()),
-            (score, reopens),
-            "{text}"
-        );
+        assert_eq!((row.score, row.closed().is_none()), (score, reopens), "{text}");
         if reopens {
             resolve(&mut world, id, "Sorry");
         }
-        assert_eq!(
-            texts(&world, id)
-                .iter()
-                .filter(|text| *text == "Rate us")
-                .count(),
-            1
-        );
+        assert_eq!(texts(&world, id).iter().filter(|text| *text == "Rate us").count(), 1);
     }
 }
 
@@ -111,26 +76,12 @@ fn a_survey_is_sent_once_and_a_comment_reaches_an_agent() {
 fn a_late_text_arrives_with_our_question() {
     let mut world = help_desk();
     let first = write(&mut world, SMS, LEE);
-    assert!(!keywords::awaits_answer(
-        &world.copy.rows,
-        &row(&world, first)
-    ));
+    assert!(!keywords::awaits_answer(&world.copy.rows, &row(&world, first)));
     resolve(&mut world, first, "Keep or cancel?");
-    assert!(keywords::awaits_answer(
-        &world.copy.rows,
-        &row(&world, first)
-    ));
-    let claim = Change::Claim {
-        account: SMS.into(),
-        max: 1,
-        lease_ms: 1_000,
-        resend: false,
-    };
+    assert!(keywords::awaits_answer(&world.copy.rows, &row(&world, first)));
+    let claim = Change::Claim { account: SMS.into(), max: 1, lease_ms: 1_000, resend: false };
     let sent = commit(&mut world, claim.clone()).claimed[0];
-    commit(
-        &mut world,
-        Change::Settle(SMS.into(), sent, SendResult::Sent(Vec::new())),
-    );
+    commit(&mut world, Change::Settle(SMS.into(), sent, SendResult::Sent(Vec::new())));
     world.now += 4 * DAY_MS;
     let late = receive(&mut world, inbound(SMS, LEE, "Keep"));
     assert_eq!(texts(&world, late), ["Keep or cancel?", "Keep"]);

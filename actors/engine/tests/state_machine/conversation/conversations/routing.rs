@@ -14,11 +14,7 @@ use crate::pbx::hours;
 
 fn with_support(change: impl FnOnce(&mut QueueSpec)) -> Site {
     let mut site = with_accounts(site());
-    change(
-        site.queues
-            .get_mut(&QueueName::from("support"))
-            .expect("a queue"),
-    );
+    change(site.queues.get_mut(&QueueName::from("support")).expect("a queue"));
     site
 }
 
@@ -33,23 +29,13 @@ fn an_agent_takes_one_call_or_three_chats() {
         assert_eq!(world.offered_to(call), None);
         act(&mut world, id, "amy", Act::Accept);
         act(&mut world, id, "amy", close());
-        assert_eq!(
-            status(&world, fourth),
-            "waiting nobody_free",
-            "the call came first"
-        );
+        assert_eq!(status(&world, fourth), "waiting nobody_free", "the call came first");
     }
     assert_eq!(world.offered_to(call).as_deref(), Some("amy"));
     world.run();
     world.leaves(call);
     assert_eq!(status(&world, fourth), "offered amy");
-    assert_eq!(
-        (
-            world.figure("support").entered,
-            tally(&world, Medium::Chat, "support").handled
-        ),
-        (1, 3)
-    );
+    assert_eq!((world.figure("support").entered, tally(&world, Medium::Chat, "support").handled), (1, 3));
 }
 
 #[test]
@@ -66,17 +52,11 @@ fn a_chat_that_yielded_is_offered_once_the_caller_has_left() {
 #[test]
 fn a_call_interrupts_email_and_withdraws_offers() {
     let mut world = staffed(&["amy"]);
-    let (mail, sms) = (
-        write(&mut world, EMAIL, "a@example.org"),
-        write(&mut world, SMS, LEE),
-    );
+    let (mail, sms) = (write(&mut world, EMAIL, "a@example.org"), write(&mut world, SMS, LEE));
     act(&mut world, mail, "amy", Act::Accept);
     let call = world.call("anonymous", "4008");
     assert_eq!(world.offered_to(call).as_deref(), Some("amy"));
-    assert_eq!(
-        [mail, sms].map(|id| status(&world, id)),
-        ["active amy", "waiting nobody_free"]
-    );
+    assert_eq!([mail, sms].map(|id| status(&world, id)), ["active amy", "waiting nobody_free"]);
     assert_eq!(tally(&world, Medium::Sms, "support").missed, 0);
 }
 
@@ -85,8 +65,7 @@ fn a_vip_goes_first_to_an_agent_without_a_phone() {
     let mut world = World::new();
     let mut vip = profile("vip", &[]);
     vip.tier = Some("vip".to_owned());
-    vip.fields
-        .insert("email".to_owned(), "Lee@example.org".to_owned());
+    vip.fields.insert("email".to_owned(), "Lee@example.org".to_owned());
     put(&mut world, vip);
     configure(&mut world, with_accounts(site()));
     let ids = ["a@example.org", "lee@EXAMPLE.org"].map(|from| write(&mut world, EMAIL, from));
@@ -95,20 +74,11 @@ fn a_vip_goes_first_to_an_agent_without_a_phone() {
         [Some(2), Some(1)]
     );
     world.sign_in("amy");
-    assert_eq!(
-        ids.map(|id| status(&world, id)),
-        ["waiting nobody_free", "offered amy"]
-    );
+    assert_eq!(ids.map(|id| status(&world, id)), ["waiting nobody_free", "offered amy"]);
     world.sign_in("bob");
-    let stored = world
-        .copy
-        .rows
-        .scan(Table::Explanation, &ids[0].0.to_be_bytes(), None, 1);
+    let stored = world.copy.rows.scan(Table::Explanation, &ids[0].0.to_be_bytes(), None, 1);
     let why: RoutingExplanation = decode_row(&stored[0].1).expect("an explanation");
-    assert_eq!(
-        (&why.winners[0], &why.excluded[0]),
-        (&"bob".into(), &("amy".into(), Exclusion::Capacity))
-    );
+    assert_eq!((&why.winners[0], &why.excluded[0]), (&"bob".into(), &("amy".into(), Exclusion::Capacity)));
     let visitor = write(&mut world, CHAT, "lee@example.org");
     assert_eq!(row(&world, visitor).customer, None);
 }
@@ -120,11 +90,7 @@ fn skills_relaxation_and_loans_apply() {
         &mut world,
         with_support(|queue| {
             queue.skills = SkillRule::parse("french").expect("a rule");
-            queue.relax = vec![RelaxStep {
-                after_ms: 5_000,
-                skills: Some(SkillRule::Anyone),
-                ..RelaxStep::default()
-            }];
+            queue.relax = vec![RelaxStep { after_ms: 5_000, skills: Some(SkillRule::Anyone), ..RelaxStep::default() }];
         }),
     );
     let first = write(&mut world, CHAT, "a");
@@ -140,10 +106,7 @@ fn skills_relaxation_and_loans_apply() {
         queue: "support".into(),
         for_ms: Some(9_000),
     });
-    assert_eq!(
-        [first, second].map(|id| status(&world, id)),
-        ["offered amy", "offered dan"]
-    );
+    assert_eq!([first, second].map(|id| status(&world, id)), ["offered amy", "offered dan"]);
 }
 
 #[test]
@@ -158,10 +121,7 @@ fn conversations_overflow_only_to_queues() {
         }),
     );
     let ids = ["a", "b"].map(|from| write(&mut world, CHAT, from));
-    assert_eq!(
-        ids.map(|id| status(&world, id)),
-        ["waiting nobody_at_work", "offered dan"]
-    );
+    assert_eq!(ids.map(|id| status(&world, id)), ["waiting nobody_at_work", "offered dan"]);
     world.advance(5_000);
     assert_eq!(status(&world, ids[0]), "offered dan");
     assert_eq!(tally(&world, Medium::Chat, "support").overflowed, 2);
@@ -169,22 +129,12 @@ fn conversations_overflow_only_to_queues() {
 
 #[test]
 fn a_backlog_is_released_when_business_hours_begin() {
-    let (mut world, mut site) = (
-        World::at_work(&["amy"]),
-        with_accounts(hours::site_with(AfterHoursAction::Told(Default::default()))),
-    );
-    site.accounts
-        .values_mut()
-        .for_each(|spec| (spec.hours, spec.auto_accept) = (Some("office".into()), true));
-    site.agents
-        .get_mut(&AgentId::from("amy"))
-        .expect("an agent")
-        .capacity
-        .insert(Medium::Email, 100);
+    let (mut world, mut site) =
+        (World::at_work(&["amy"]), with_accounts(hours::site_with(AfterHoursAction::Told(Default::default()))));
+    site.accounts.values_mut().for_each(|spec| (spec.hours, spec.auto_accept) = (Some("office".into()), true));
+    site.agents.get_mut(&AgentId::from("amy")).expect("an agent").capacity.insert(Medium::Email, 100);
     hours::apply(&mut world, site, 1, vec![hours::times(2)]);
-    let ids: Vec<_> = (0..70)
-        .map(|_| write(&mut world, EMAIL, "a@example.org"))
-        .collect();
+    let ids: Vec<_> = (0..70).map(|_| write(&mut world, EMAIL, "a@example.org")).collect();
     assert_eq!(status(&world, ids[0]), "deferred closed_hours");
     world.advance(3_601_000);
     let tally = tally(&world, Medium::Email, "support");
@@ -195,20 +145,12 @@ fn a_backlog_is_released_when_business_hours_begin() {
 fn missed_offers_move_on_and_never_stop_calls() {
     let mut world = staffed(&["amy", "bob"]);
     let id = write(&mut world, CHAT, "a");
-    for expected in [
-        "offered amy",
-        "offered bob",
-        "offered amy",
-        "offered bob",
-        "waiting nobody_at_work",
-    ] {
+    for expected in ["offered amy", "offered bob", "offered amy", "offered bob", "waiting nobody_at_work"] {
         assert_eq!(status(&world, id), expected);
         world.advance(30_000);
     }
     assert_eq!(world.agent("amy"), AgentState::Ready);
-    world.act(Action::Ready {
-        agent: "bob".into(),
-    });
+    world.act(Action::Ready { agent: "bob".into() });
     assert!(try_act(&mut world, id, "amy", Act::Accept).is_err());
     assert_eq!(status(&world, id), "offered bob");
 }
@@ -218,14 +160,9 @@ fn a_pause_keeps_a_conversation_but_sign_out_silence_and_removal_requeue_it() {
     let mut world = staffed(&["amy", "bob", "cat"]);
     let id = write(&mut world, CHAT, "a");
     act(&mut world, id, "amy", Act::Accept);
-    world.act(Action::Pause {
-        agent: "amy".into(),
-        reason: String::new(),
-    });
+    world.act(Action::Pause { agent: "amy".into(), reason: String::new() });
     assert_eq!(status(&world, id), "active amy");
-    world.act(Action::SignOut {
-        agent: "amy".into(),
-    });
+    world.act(Action::SignOut { agent: "amy".into() });
     act(&mut world, id, "bob", Act::Accept);
     world.advance(300_000);
     act(&mut world, id, "cat", Act::Accept);
@@ -249,10 +186,7 @@ fn conversations_survive_the_removal_of_their_queue_and_account() {
     act(&mut world, id, "", Act::ToQueue("extra".into()));
     configure(&mut world, site());
     assert_eq!(status(&world, id), "deferred no_queue");
-    assert!(
-        try_act(&mut world, id, "", reply("hello"))
-            .is_err_and(|why| why.contains("sms:main is not in the site"))
-    );
+    assert!(try_act(&mut world, id, "", reply("hello")).is_err_and(|why| why.contains("sms:main is not in the site")));
     configure(&mut world, with_accounts(site()));
     assert_eq!(status(&world, id), "offered amy");
 }

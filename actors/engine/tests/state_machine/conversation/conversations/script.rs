@@ -4,10 +4,7 @@ use super::{Act, CHAT, EMAIL, act, close, configure, row, staffed, try_act, with
 use crate::harness::site;
 
 fn answers(labels: &[&str]) -> Act {
-    Act::Script(
-        "order".to_owned(),
-        labels.iter().map(ToString::to_string).collect(),
-    )
+    Act::Script("order".to_owned(), labels.iter().map(ToString::to_string).collect())
 }
 
 #[test]
@@ -27,10 +24,7 @@ fn only_the_handling_agent_stores_a_valid_path() {
     assert!(try_act(&mut world, id, "amy", answers(&["by post"])).is_err());
     act(&mut world, id, "amy", close());
     assert!(try_act(&mut world, id, "", answers(&["known"])).is_err());
-    assert_eq!(
-        row(&world, id).script.expect("stored").text(),
-        "order: new → by post"
-    );
+    assert_eq!(row(&world, id).script.expect("stored").text(), "order: new → by post");
 }
 
 #[test]

@@ -31,10 +31,7 @@ fn history(text: &str, at: TimeMs) -> InboundMessage {
 }
 
 fn set_revision(world: &mut World, revision: u64) -> bool {
-    let import = Box::new(MailImport {
-        revision,
-        ..MailImport::default()
-    });
+    let import = Box::new(MailImport { revision, ..MailImport::default() });
     attempt(world, Change::MailImport(EMAIL.into(), import)).is_ok()
 }
 
@@ -42,43 +39,22 @@ fn set_revision(world: &mut World, revision: u64) -> bool {
 fn history_keeps_its_dates_and_has_no_side_effects() {
     let mut world = with_anna();
     assert!(set_revision(&mut world, 1));
-    let [first, second] =
-        [9_000, 5_000].map(|age| world.state(|state| TimeMs(state.meta.now.0 - age)));
+    let [first, second] = [9_000, 5_000].map(|age| world.state(|state| TimeMs(state.meta.now.0 - age)));
     let id = receive(&mut world, history("STOP", second));
     for _ in 0..2 {
         assert_eq!(receive(&mut world, history("hello", first)), id);
     }
     let stored = row(&world, id);
-    assert_eq!(
-        (stored.messages, stored.started_at, stored.updated_at),
-        (2, first, second)
-    );
+    assert_eq!((stored.messages, stored.started_at, stored.updated_at), (2, first, second));
     assert_eq!(status(&world, id), "closed imported");
-    assert_eq!(
-        tally(&world, Medium::Email, "support"),
-        StatsCounters::default()
-    );
-    assert_eq!(
-        [Table::Interaction, Table::OptOut].map(|table| rows_of(&world.copy.rows, &[table]).len()),
-        [1, 0]
-    );
+    assert_eq!(tally(&world, Medium::Email, "support"), StatsCounters::default());
+    assert_eq!([Table::Interaction, Table::OptOut].map(|table| rows_of(&world.copy.rows, &[table]).len()), [1, 0]);
 
-    assert_eq!(
-        [1, 2].map(|revision| set_revision(&mut world, revision)),
-        [false, true]
-    );
-    let import = world.state(|state| {
-        state
-            .accounts
-            .values()
-            .find_map(|row| row.mail_import.clone())
-    });
+    assert_eq!([1, 2].map(|revision| set_revision(&mut world, revision)), [false, true]);
+    let import = world.state(|state| state.accounts.values().find_map(|row| row.mail_import.clone()));
     assert_eq!(import.expect("stored").imported, 2);
 
-    assert_eq!(
-        receive(&mut world, mail("any news?", InboundRouting::Queue)),
-        id
-    );
+    assert_eq!(receive(&mut world, mail("any news?", InboundRouting::Queue)), id);
     assert_eq!(tally(&world, Medium::Email, "support").entered, 1);
 }
 
@@ -89,27 +65,15 @@ fn history_leaves_a_live_thread_alone() {
     let now = world.state(|state| state.meta.now);
     let [first, second] = ["one", "two"].map(|text| receive(&mut world, history(text, now)));
     assert!(first == second && first != live);
-    assert_eq!(
-        receive(&mut world, mail("newer", InboundRouting::Queue)),
-        live
-    );
+    assert_eq!(receive(&mut world, mail("newer", InboundRouting::Queue)), live);
 }
 
 #[test]
 fn spam_counts_only_once_it_is_recovered() {
     let mut world = with_anna();
-    let id = receive(
-        &mut world,
-        InboundMessage {
-            priority: 50,
-            ..mail("STOP", InboundRouting::Spam)
-        },
-    );
+    let id = receive(&mut world, InboundMessage { priority: 50, ..mail("STOP", InboundRouting::Spam) });
     assert_eq!(status(&world, id), "closed spam");
-    assert_eq!(
-        tally(&world, Medium::Email, "support"),
-        StatsCounters::default()
-    );
+    assert_eq!(tally(&world, Medium::Email, "support"), StatsCounters::default());
     assert!(rows_of(&world.copy.rows, &[Table::Interaction, Table::OptOut]).is_empty());
     act(&mut world, id, "", Act::ToQueue("support".into()));
     assert_eq!(row(&world, id).queue_entry().expect("queued").priority, 50);
@@ -119,40 +83,19 @@ fn spam_counts_only_once_it_is_recovered() {
 #[test]
 fn an_erasure_deletes_the_originals_that_name_the_person() {
     let mut world = with_anna();
-    let files = [
-        (ANNA, "hello"),
-        ("bob@example.org", "ask anna@example.org"),
-        ("carl@example.org", "hello"),
-    ]
-    .map(|(from, text)| {
-        let mut file = Attachment {
-            bytes: 10,
-            ..Attachment::default()
-        };
-        let upload = Change::Upload {
-            file: file.clone(),
-            conversation: None,
-            offset: 0,
-            bytes: vec![7; 10],
-        };
-        file.id = commit(&mut world, upload).attachment;
-        let mut message = inbound(EMAIL, from, text);
-        message.content.original = Some(file.clone());
-        let id = receive(&mut world, message);
-        act(&mut world, id, "", close());
-        file.id
-    });
+    let files = [(ANNA, "hello"), ("bob@example.org", "ask anna@example.org"), ("carl@example.org", "hello")].map(
+        |(from, text)| {
+            let mut file = Attachment { bytes: 10, ..Attachment::default() };
+            let upload = Change::Upload { file: file.clone(), conversation: None, offset: 0, bytes: vec![7; 10] };
+            file.id = commit(&mut world, upload).attachment;
+            let mut message = inbound(EMAIL, from, text);
+            message.content.original = Some(file.clone());
+            let id = receive(&mut world, message);
+            act(&mut world, id, "", close());
+            file.id
+        },
+    );
     erase_as_previewed(&mut world, "C-1");
-    assert_eq!(
-        files.map(|id| read::attachment(&world.copy.rows, id).is_some()),
-        [false, false, true]
-    );
-    assert_eq!(
-        world.state(|state| state
-            .accounts
-            .values()
-            .map(|row| row.attachment_bytes)
-            .sum::<u64>()),
-        10
-    );
+    assert_eq!(files.map(|id| read::attachment(&world.copy.rows, id).is_some()), [false, false, true]);
+    assert_eq!(world.state(|state| state.accounts.values().map(|row| row.attachment_bytes).sum::<u64>()), 10);
 }

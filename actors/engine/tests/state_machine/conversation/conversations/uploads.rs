@@ -21,11 +21,7 @@ fn reserve(world: &mut World) -> Attachment {
 }
 
 fn complete(world: &mut World, file: &Attachment, conversation: Option<InteractionId>) -> bool {
-    let change = Change::CompleteUpload {
-        file: file.clone(),
-        conversation,
-        hash: BlobId([7; 32]),
-    };
+    let change = Change::CompleteUpload { file: file.clone(), conversation, hash: BlobId([7; 32]) };
     attempt(world, change).is_ok()
 }
 
@@ -40,32 +36,19 @@ fn a_file_is_usable_from_its_completion_until_its_conversation_expires() {
     let mut message = inbound(EMAIL, "a@example.org", "see the file");
     message.content.attachments.push(file.clone());
     assert!(attempt(&mut world, Change::Receive(message.clone())).is_err());
-    assert!(!complete(
-        &mut world,
-        &Attachment {
-            bytes: 1,
-            ..file.clone()
-        },
-        None
-    ));
+    assert!(!complete(&mut world, &Attachment { bytes: 1, ..file.clone() }, None));
     assert!(complete(&mut world, &file, None) && is_woken(&world, &file));
     assert!(!complete(&mut world, &file, None), "the hash is final");
     // The uploader aborts when it does not learn the outcome.
     commit(&mut world, Change::AbortUpload(file.id));
     let id = receive(&mut world, message);
     assert_eq!(row(&world, id).attachment_bytes, BYTES);
-    assert_eq!(
-        rows_of(&world.copy.rows, &[Table::AttachmentChunk]),
-        Vec::new()
-    );
+    assert_eq!(rows_of(&world.copy.rows, &[Table::AttachmentChunk]), Vec::new());
     act(&mut world, id, "", close());
     for (days, is_deleted) in [(179, false), (2, true)] {
         world.now += days * DAY_MS;
         world.propose(Command::Tick);
-        assert_eq!(
-            read::attachment(&world.copy.rows, file.id).is_none(),
-            is_deleted
-        );
+        assert_eq!(read::attachment(&world.copy.rows, file.id).is_none(), is_deleted);
         assert_eq!(is_woken(&world, &file), is_deleted);
     }
 }
@@ -89,9 +72,6 @@ fn files_count_against_the_size_limits() {
     let id = write(&mut world, EMAIL, "a@example.org");
     for total in (1..=CONVERSATION_BYTES / BYTES + 1).map(|count| count * BYTES) {
         let file = reserve(&mut world);
-        assert_eq!(
-            complete(&mut world, &file, Some(id)),
-            total <= CONVERSATION_BYTES
-        );
+        assert_eq!(complete(&mut world, &file, Some(id)), total <= CONVERSATION_BYTES);
     }
 }

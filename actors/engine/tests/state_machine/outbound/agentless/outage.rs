@@ -15,34 +15,19 @@ fn queued<const N: usize>(subscribers: [u32; N]) -> (World, [TaskId; N]) {
 /// Claims the next message, and settles it.
 fn attempt(world: &mut World, result: SendResult) -> MessageId {
     world.advance(10);
-    let claim = ConversationChange::Claim {
-        account: account(),
-        max: 1,
-        lease_ms: HOUR,
-        resend: false,
-    };
+    let claim = ConversationChange::Claim { account: account(), max: 1, lease_ms: HOUR, resend: false };
     let id = converse(world, claim)[0];
     converse(world, ConversationChange::Settle(account(), id, result));
     id
 }
 
 fn over_quota() -> SendResult {
-    SendResult::Released {
-        after_ms: 0,
-        error: "550 5.4.5".to_owned(),
-    }
+    SendResult::Released { after_ms: 0, error: "550 5.4.5".to_owned() }
 }
 
 fn act(world: &mut World, message: MessageId, action: ConversationAction) {
     let id = message.conversation;
-    converse(
-        world,
-        ConversationChange::Act {
-            id,
-            agent: None,
-            action,
-        },
-    );
+    converse(world, ConversationChange::Act { id, agent: None, action });
 }
 
 #[test]
@@ -53,12 +38,7 @@ fn a_task_is_open_while_its_message_is_in_the_outbox() {
         (counts.due, counts.done, counts.reached)
     };
     let message = attempt(&mut world, over_quota());
-    assert_eq!(
-        read::message(&world.copy.rows, message)
-            .expect("stored")
-            .attempts,
-        0
-    );
+    assert_eq!(read::message(&world.copy.rows, message).expect("stored").attempts, 0);
     assert_eq!(try_add(&mut world, subscriber(0)), Some(id));
     round(&mut world);
     assert_eq!(progress(&world), (1, 0, 0));
@@ -73,19 +53,10 @@ fn a_task_is_open_while_its_message_is_in_the_outbox() {
 
 /// Imports three subscribers. Returns how many are new, open and already reached.
 fn reimport(world: &mut World, skip_reached: bool) -> (u64, u64, u64) {
-    let batch = TaskBatch {
-        campaign: "check".into(),
-        tasks: (0..3).map(subscriber).collect(),
-        round: None,
-        skip_reached,
-    };
+    let batch =
+        TaskBatch { campaign: "check".into(), tasks: (0..3).map(subscriber).collect(), round: None, skip_reached };
     match change(world, TaskChange::List(batch)) {
-        Reply::Task(TaskReply::Listed {
-            made,
-            known,
-            reached,
-            ..
-        }) => (made, known, reached),
+        Reply::Task(TaskReply::Listed { made, known, reached, .. }) => (made, known, reached),
         other => panic!("{other:?}"),
     }
 }
@@ -117,10 +88,7 @@ fn deleting_an_unsent_message_closes_its_task() {
     let message = attempt(&mut world, over_quota());
     act(&mut world, message, ConversationAction::Delete);
     let task = task(&world, id);
-    assert_eq!(
-        (task.state, task.note.as_str()),
-        (TaskState::Done, "the message was deleted")
-    );
+    assert_eq!((task.state, task.note.as_str()), (TaskState::Done, "the message was deleted"));
 }
 
 #[test]
@@ -128,10 +96,7 @@ fn replies_go_first_but_probes_rotate() {
     let (mut world, _) = queued([0, 1, 2]);
     let reply = OutboundMessage {
         account: account(),
-        to: ConversationParty {
-            address: "lee@example.org".to_owned(),
-            ..ConversationParty::default()
-        },
+        to: ConversationParty { address: "lee@example.org".to_owned(), ..ConversationParty::default() },
         content: MessageContent::text("reply"),
         ..OutboundMessage::default()
     };
@@ -139,38 +104,20 @@ fn replies_go_first_but_probes_rotate() {
     let sent = || SendResult::Sent(Vec::new());
     let recipients = [over_quota(), over_quota(), sent(), sent()].map(|result| {
         let id = attempt(&mut world, result).conversation;
-        read::conversation(&world.copy.rows, id)
-            .expect("stored")
-            .party
-            .address
+        read::conversation(&world.copy.rows, id).expect("stored").party.address
     });
-    assert_eq!(
-        recipients,
-        [
-            "lee@example.org",
-            "user0@example.com",
-            "user1@example.com",
-            "lee@example.org"
-        ]
-    );
+    assert_eq!(recipients, ["lee@example.org", "user0@example.com", "user1@example.com", "lee@example.org"]);
 }
 
 #[test]
 fn deferred_recipients_do_not_hold_up_the_list() {
-    let (mut world, tasks) =
-        queued::<26>(std::array::from_fn(|n| u32::try_from(n).expect("small")));
+    let (mut world, tasks) = queued::<26>(std::array::from_fn(|n| u32::try_from(n).expect("small")));
     attempt(&mut world, over_quota());
     round(&mut world);
     round(&mut world);
     assert_eq!(counts(&world).messages["queued"], 20);
     for _ in 0..20 {
-        attempt(
-            &mut world,
-            SendResult::Retry {
-                after_ms: HOUR / 2,
-                error: "450 4.1.2".to_owned(),
-            },
-        );
+        attempt(&mut world, SendResult::Retry { after_ms: HOUR / 2, error: "450 4.1.2".to_owned() });
     }
     round(&mut world);
     assert_eq!(claim(&mut world).len(), 6);

@@ -97,10 +97,7 @@ fn every_kind_of_transfer_reaches_a_box_without_ringing() {
             }
             "api" => {
                 let to = "mailbox:1002".to_owned();
-                assert_eq!(
-                    world.act(Action::Transfer { call, to, by: None }),
-                    Reply::Done
-                );
+                assert_eq!(world.act(Action::Transfer { call, to, by: None }), Reply::Done);
             }
             _ => {
                 let consult = world.call("1003", if kind == "attended" { "*1002" } else { "1002" });
@@ -112,13 +109,7 @@ fn every_kind_of_transfer_reaches_a_box_without_ringing() {
         world.run();
         assert!(is_in(&world, call, "1002"), "{kind}");
         enter(&mut world, call, "#");
-        let from = world.state(|state| {
-            state
-                .messages
-                .values()
-                .next()
-                .map(|row| row.from.number.clone())
-        });
+        let from = world.state(|state| state.messages.values().next().map(|row| row.from.number.clone()));
         assert_eq!(from.as_deref(), Some("1005"), "{kind}");
     }
 }
@@ -126,8 +117,7 @@ fn every_kind_of_transfer_reaches_a_box_without_ringing() {
 #[test]
 fn the_prefix_shadows_nothing_and_is_for_extensions() {
     let mut site = house();
-    site.numbers
-        .insert("*1001".into(), site.numbers["5000"].clone());
+    site.numbers.insert("*1001".into(), site.numbers["5000"].clone());
     let mut world = World::with_site(site.clone());
     let call = world.call("1005", "*1001");
     assert!(is_in(&world, call, "support"));
@@ -153,11 +143,7 @@ fn kept_messages_outlast_retention_but_not_erasure() {
     erase_as_previewed(&mut world, "lee");
     assert_eq!(counts(&world, "1002"), (0, 1));
     let message = world.state(|state| state.messages.values().next().expect("kept").id);
-    world.propose(Command::Message {
-        tenant: tenant(),
-        message,
-        change: VoicemailChange::Keep(false),
-    });
+    world.propose(Command::Message { tenant: tenant(), message, change: VoicemailChange::Keep(false) });
     world.advance(2 * limits::EVENTS_PRUNE_EVERY_MS);
     assert_eq!(sounds(&world), 0);
 }
@@ -166,11 +152,7 @@ fn kept_messages_outlast_retention_but_not_erasure() {
 fn a_message_is_kept_and_released_by_command() {
     let mut world = world();
     leaves_message(&mut world, "1005", "1002", 3_000);
-    let stored = |world: &World| {
-        world
-            .state(|state| state.messages.values().next().cloned())
-            .expect("a message")
-    };
+    let stored = |world: &World| world.state(|state| state.messages.values().next().cloned()).expect("a message");
     for is_kept in [true, false] {
         world.propose(Command::Message {
             tenant: tenant(),
@@ -184,10 +166,7 @@ fn a_message_is_kept_and_released_by_command() {
 #[test]
 fn the_temporary_greeting_overrides_busy_and_unavailable() {
     let mut world = world();
-    world.act(Action::DoNotDisturb {
-        extension: "1002".into(),
-        on: true,
-    });
+    world.act(Action::DoNotDisturb { extension: "1002".into(), on: true });
     let both = |world: &mut World| [greeting(world, "*1002"), greeting(world, "1002")];
     let unavailable = record_greeting(&mut world, '1');
     assert_eq!(greeting(&mut world, "1002"), unavailable);
@@ -208,20 +187,14 @@ fn zero_reaches_the_operator_or_returns_to_the_greeting() {
     let mut world = World::with_site(site);
     let call = world.call(CUSTOMER, "1002");
     enter(&mut world, call, "0");
-    assert!(
-        says(&world, call, &VoicemailPrompt::Operator),
-        "1003 is not registered"
-    );
+    assert!(says(&world, call, &VoicemailPrompt::Operator), "1003 is not registered");
     world.register("1003", "desk", 3_600);
     enter(&mut world, call, "#5");
     world.advance(3_000);
     enter(&mut world, call, "0");
     world.answers(call, world.leg_at(call, "sip:1003@desk"));
     screen(&mut world, false);
-    assert_eq!(
-        (world.word(call).as_str(), counts(&world, "1002")),
-        ("bridged", (1, 0))
-    );
+    assert_eq!((world.word(call).as_str(), counts(&world, "1002")), ("bridged", (1, 0)));
 }
 
 #[test]
@@ -231,10 +204,7 @@ fn a_changed_pin_survives_failover_and_site_changes_until_it_is_reset() {
     enter(&mut world, call, "05");
     for invalid in ["123#", "1234567890123#", "1234#12345#"] {
         enter(&mut world, call, invalid);
-        assert!(
-            says(&world, call, &VoicemailPrompt::PinUnchanged),
-            "{invalid}"
-        );
+        assert!(says(&world, call, &VoicemailPrompt::PinUnchanged), "{invalid}");
     }
     enter(&mut world, call, "90817263#");
     fail_over(&mut world, call);
@@ -244,10 +214,7 @@ fn a_changed_pin_survives_failover_and_site_changes_until_it_is_reset() {
     world.apply_site(house(), 1);
     assert!(accepts_pin(&mut world, "90817263") && !accepts_pin(&mut world, "4711"));
     assert!(!format!("{:?}{:?}", world.events(), world.cdrs()).contains("90817263"));
-    let reset = Command::VoicemailPinReset {
-        tenant: tenant(),
-        extension: "1002".into(),
-    };
+    let reset = Command::VoicemailPinReset { tenant: tenant(), extension: "1002".into() };
     assert_eq!(world.propose(reset), Reply::Done);
     assert!(accepts_pin(&mut world, "4711"));
 }
@@ -272,10 +239,7 @@ fn the_next_holder_inherits_no_pin_or_greeting() {
         // The previous holder is still in the menu.
         enter(&mut world, call, "2580#");
         assert!(!accepts_pin(&mut world, "2580") && accepts_pin(&mut world, "4711"));
-        assert_eq!(
-            greeting(&mut world, "*1002"),
-            words([VoicemailPrompt::Greeting])
-        );
+        assert_eq!(greeting(&mut world, "*1002"), words([VoicemailPrompt::Greeting]));
         roll_back(&mut world, &house(), 1);
         assert!(accepts_pin(&mut world, "2580"));
         assert_eq!(greeting(&mut world, "*1002"), temporary);
@@ -284,12 +248,9 @@ fn the_next_holder_inherits_no_pin_or_greeting() {
 
 #[test]
 fn members_get_the_mwi_and_messages_of_a_shared_box() {
-    let mut world = World::with_site(site_with("1001", |spec| {
-        spec.members = ["1002".into(), "1003".into()].into()
-    }));
+    let mut world = World::with_site(site_with("1001", |spec| spec.members = ["1002".into(), "1003".into()].into()));
     let lamps = |world: &World| {
-        ["1001", "1002", "1003", "1004"]
-            .map(|at| world.state(|state| state.mwi_counts(&(tenant(), at.into())).new))
+        ["1001", "1002", "1003", "1004"].map(|at| world.state(|state| state.mwi_counts(&(tenant(), at.into())).new))
     };
     leaves_message(&mut world, "1005", "*1001", 3_000);
     leaves_message(&mut world, "1005", "*1002", 3_000);
@@ -301,11 +262,7 @@ fn members_get_the_mwi_and_messages_of_a_shared_box() {
     assert_eq!(lamps(&world), [0, 1, 0, 0]);
     for (from, to) in [("1003", "*97"), ("1002", "*971001")] {
         let call = world.call(from, to);
-        assert!(says(
-            &world,
-            call,
-            &VoicemailPrompt::Count { new: 0, heard: 1 }
-        ));
+        assert!(says(&world, call, &VoicemailPrompt::Count { new: 0, heard: 1 }));
         enter(&mut world, call, "05");
         assert!(says(&world, call, &VoicemailPrompt::Refused));
     }
@@ -317,47 +274,26 @@ fn members_get_the_mwi_and_messages_of_a_shared_box() {
 #[test]
 fn silence_causes_no_message_email_callback_or_contact() {
     for hangs_up in [true, false] {
-        let mut world = World::with_site(site_with("support", |spec| {
-            spec.email = Some("a@example.com".into())
-        }));
+        let mut world = World::with_site(site_with("support", |spec| spec.email = Some("a@example.com".into())));
         put(&mut world, profile("lee", &[CUSTOMER]));
         let call = world.call(CUSTOMER, "5000");
         enter(&mut world, call, "#");
         world.advance(6_000);
         if !hangs_up {
-            let recording = world
-                .row(call)
-                .caller_recording()
-                .expect("recording")
-                .recording;
+            let recording = world.row(call).caller_recording().expect("recording").recording;
             enter(&mut world, call, "#");
             let leg = world.caller_leg(call);
-            world.observe(
-                call,
-                vec![Observation::SoundKept {
-                    leg,
-                    recording,
-                    is_safe: true,
-                    is_silent: true,
-                }],
-            );
+            world.observe(call, vec![Observation::SoundKept { leg, recording, is_safe: true, is_silent: true }]);
             world.run();
             assert!(says(&world, call, &VoicemailPrompt::Silent));
         }
         world.leaves(call);
         assert_eq!(counts(&world, "support"), (0, 0));
-        assert!(world.state(
-            |state| state.callbacks.is_empty() && state.voicemails_to_email().next().is_none()
-        ));
+        assert!(world.state(|state| state.callbacks.is_empty() && state.voicemails_to_email().next().is_none()));
         screen(&mut world, true);
         world.advance(limits::MESSAGE_SAVED_MS);
         assert_eq!(sounds(&world), 0);
-        assert!(
-            world
-                .events()
-                .iter()
-                .all(|event| event.kind != "mailbox.message")
-        );
+        assert!(world.events().iter().all(|event| event.kind != "mailbox.message"));
         let contact = &timeline(&world, "lee")[0];
         assert_eq!((contact.channel, contact.message), (Channel::Call, None));
     }
@@ -374,15 +310,8 @@ fn a_short_message_is_delivered_if_its_node_dies_before_screening() {
     world.node_down(row.owner.0, 1);
     world.advance(limits::MESSAGE_SAVED_MS);
     let message = row.caller_recording().expect("recording").recording;
-    world.propose(Command::VoicemailScreened {
-        message,
-        is_silent: true,
-    });
-    assert_eq!(
-        counts(&world, "1002"),
-        (1, 0),
-        "a late verdict changes nothing"
-    );
+    world.propose(Command::VoicemailScreened { message, is_silent: true });
+    assert_eq!(counts(&world, "1002"), (1, 0), "a late verdict changes nothing");
 }
 
 fn add_portal_user(world: &mut World, name: &str) {
@@ -398,10 +327,7 @@ fn add_portal_user(world: &mut World, name: &str) {
         is_client_admin: false,
         extension: Some("1002".into()),
     };
-    let new = Box::new(NewUser {
-        access,
-        agent_number: None,
-    });
+    let new = Box::new(NewUser { access, agent_number: None });
     assert_eq!(world.propose(Command::UserAdd(new)), Reply::Done);
 }
 
@@ -418,24 +344,13 @@ fn the_next_portal_user_inherits_no_message_pin_or_greeting() {
     enter(&mut world, call, "052580#2580#");
     world.leaves(call);
     let revision = world.state(|state| state.users["pat"].revision);
-    world.propose(Command::UserChange {
-        name: "pat".to_owned(),
-        revision,
-        change: UserChange::Remove,
-    });
+    world.propose(Command::UserChange { name: "pat".to_owned(), revision, change: UserChange::Remove });
     add_portal_user(&mut world, "zoe");
     assert!(!accepts_pin(&mut world, "2580"));
-    assert_eq!(
-        greeting(&mut world, "*1002"),
-        words([VoicemailPrompt::Greeting])
-    );
+    assert_eq!(greeting(&mut world, "*1002"), words([VoicemailPrompt::Greeting]));
     leaves_message(&mut world, "1006", "*1002", 3_000);
     let call = world.call("1002", "*97");
-    assert!(says(
-        &world,
-        call,
-        &VoicemailPrompt::Count { new: 1, heard: 0 }
-    ));
+    assert!(says(&world, call, &VoicemailPrompt::Count { new: 1, heard: 0 }));
     let mwi = world.state(|state| state.mwi_counts(&(tenant(), "1002".into())).new);
     assert_eq!((mwi, counts(&world, "1002")), (1, (2, 0)));
 }

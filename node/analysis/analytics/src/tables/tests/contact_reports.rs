@@ -29,10 +29,7 @@ fn each_service_level_miss_has_one_cause() {
     world.agent_answers(missed);
     world.leaves(missed);
     let tally = world.figure("support");
-    assert_eq!(
-        tally.entered - tally.short_abandoned - tally.answered_in_target,
-        4
-    );
+    assert_eq!(tally.entered - tally.short_abandoned - tally.answered_in_target, 4);
     assert_eq!(
         centre.report("service-level-causes"),
         [
@@ -48,25 +45,14 @@ fn abandons_are_traced_to_their_second_and_prompt() {
     let mut centre = Centre::new(site());
     centre.abandon("4008", 14_900, &Audio::Prompt(SOUND));
     centre.abandon("4008", 15_000, &Audio::Music(SOUND));
-    centre.abandon(
-        "4008",
-        29_000,
-        &Audio::Say(Language::default(), Announcement::ConfirmCall),
-    );
+    centre.abandon("4008", 29_000, &Audio::Say(Language::default(), Announcement::ConfirmCall));
     centre.abandon("4008", 245_000, &Audio::Music(SOUND));
     centre.abandon("4011", 3_000, &Audio::Silence);
     centre.serve("amy", ANN, "order", "");
     centre.skip_to(48);
     centre.abandon("4008", 15_000, &Audio::Music(SOUND));
     let steps = centre.report("abandonment-by-second");
-    assert_eq!(
-        steps[..3],
-        [
-            "0-15 s|1|1|0|0|0|25",
-            "15-30 s|2|0|1|1|0|75",
-            "30-45 s|0|0|0|0|0|75"
-        ]
-    );
+    assert_eq!(steps[..3], ["0-15 s|1|1|0|0|0|25", "15-30 s|2|0|1|1|0|75", "30-45 s|0|0|0|0|0|75"]);
     assert_eq!(steps[12..], ["180+ s|1|0|0|1|0|100"]);
     assert_eq!(
         centre.report("abandonment-by-prompt"),
@@ -95,14 +81,7 @@ fn fcr_counts_repeats_for_the_same_reason_within_the_window() {
         centre.skip_to(at);
         centre.serve("amy", from, outcome, "");
     }
-    assert_eq!(
-        centre.report("fcr-by-reason"),
-        [
-            "question|2|1|50|1",
-            "repair/leak|2|1|50|0",
-            "repair/noise|1|0|100|0"
-        ]
-    );
+    assert_eq!(centre.report("fcr-by-reason"), ["question|2|1|50|1", "repair/leak|2|1|50|0", "repair/noise|1|0|100|0"]);
     centre.crm(CrmChange::Merge("ben".into(), "ann".into()));
     assert_eq!(centre.report("fcr-by-reason")[1], "repair/leak|2|2|0|0");
 }
@@ -125,23 +104,14 @@ fn nps_and_csat_ignore_missing_and_invalid_answers() {
     assert_eq!((tally.surveys, tally.satisfied), (5, 3));
     assert_eq!(
         centre.report("nps-and-csat"),
-        [
-            "agent amy|3|66.7|3|66.7",
-            "agent bob|2|50|1|-100",
-            "queue support|5|60|4|25",
-            "segment north|2|100|3|33.3"
-        ]
+        ["agent amy|3|66.7|3|66.7", "agent bob|2|50|1|-100", "queue support|5|60|4|25", "segment north|2|100|3|33.3"]
     );
 }
 
 #[test]
 fn reasons_take_the_product_from_the_case_call_or_last_purchase() {
     let mut centre = Centre::new(site());
-    for purchase in [
-        "product=old date=2020-01-01",
-        "product=owned date=2026-09-22",
-        "product=later date=2026-09-23",
-    ] {
+    for purchase in ["product=old date=2020-01-01", "product=owned date=2026-09-22", "product=later date=2026-09-23"] {
         centre.record("purchase", &format!("customer=ann {purchase}"));
     }
     centre.serve("amy", ANN, "repair/leak", "");
@@ -149,11 +119,7 @@ fn reasons_take_the_product_from_the_case_call_or_last_purchase() {
     centre.serve("amy", ANN, "order", "product=chosen region=west");
     centre.serve("amy", STRANGER, "question", "region=west");
     let call = Some(centre.serve("amy", BEN, "repair/leak", "product=chosen"));
-    let case = NewCase {
-        call,
-        fields: fields("product=broken"),
-        ..NewCase::new("repair".into())
-    };
+    let case = NewCase { call, fields: fields("product=broken"), ..NewCase::new("repair".into()) };
     centre.crm(CrmChange::Case(Box::new(CaseChange::Open(case))));
     assert_eq!(
         centre.report("reasons-by-product-and-region"),
@@ -182,33 +148,21 @@ fn a_purchase_is_credited_once_to_the_last_sale_before_it() {
     centre.serve("amy", STRANGER, "order", "amount=49.5");
     centre.serve("amy", BEN, "question", "amount=1000");
     centre.0.sign_in("amy");
-    centre.act(Action::Pause {
-        agent: "amy".into(),
-        reason: "lunch".to_owned(),
-    });
+    centre.act(Action::Pause { agent: "amy".into(), reason: "lunch".to_owned() });
     centre.0.advance(600_000);
     centre.sign_out("amy");
     centre.skip_to(24);
     centre.serve("bob", ANN, "order", "");
     centre.serve("bob", BEN, "order", "");
-    assert_eq!(
-        centre.report("revenue-per-agent-hour"),
-        ["amy|2|0|150|0.3|500", "bob|2|1|50|0.2|250"]
-    );
+    assert_eq!(centre.report("revenue-per-agent-hour"), ["amy|2|0|150|0.3|500", "bob|2|1|50|0.2|250"]);
 }
 
 #[test]
 fn trunk_channels_are_compared_with_peak_staffing() {
     let mut site = site();
-    site.trunks
-        .values_mut()
-        .for_each(|trunk| trunk.channels = 3);
+    site.trunks.values_mut().for_each(|trunk| trunk.channels = 3);
     let mut centre = Centre::new(site);
-    for (at, agents) in [
-        (1, &["amy", "bob"][..]),
-        (5, &["dan"]),
-        (25, &["amy", "bob", "dan"]),
-    ] {
+    for (at, agents) in [(1, &["amy", "bob"][..]), (5, &["dan"]), (25, &["amy", "bob", "dan"])] {
         centre.skip_to(at);
         for agent in agents {
             centre.0.sign_in(agent);
@@ -217,8 +171,5 @@ fn trunk_channels_are_compared_with_peak_staffing() {
         agents.iter().for_each(|agent| centre.sign_out(agent));
     }
     centre.abandon("4008", 720_000, &Audio::Silence);
-    assert_eq!(
-        centre.report("trunks-per-agent"),
-        ["2026-09-22|3|2|1.5|ok|0", "2026-09-23|3|3|1|below 1.2|0.2"]
-    );
+    assert_eq!(centre.report("trunks-per-agent"), ["2026-09-22|3|2|1.5|ok|0", "2026-09-23|3|3|1|below 1.2|0.2"]);
 }

@@ -30,26 +30,13 @@ fn churn_counts_buyers_who_have_lapsed_within_the_year() {
             centre.record("purchase", &format!("customer={id} date={date}"));
         }
     }
-    assert_eq!(
-        centre.report("churn-by-segment"),
-        [
-            "(all)|4|2|50|3|1",
-            "(none)|1|1|100|0|0",
-            "north|3|1|33.3|3|1"
-        ]
-    );
+    assert_eq!(centre.report("churn-by-segment"), ["(all)|4|2|50|3|1", "(none)|1|1|100|0|0", "north|3|1|33.3|3|1"]);
 }
 
 #[test]
 fn stations_and_dealers_are_scored_from_cases_and_billed_from_records() {
     let mut site = site();
-    site.records.cases.insert(
-        "job".into(),
-        CaseSpec {
-            fields: text_fields("station dealer"),
-            ..CaseSpec::default()
-        },
-    );
+    site.records.cases.insert("job".into(), CaseSpec { fields: text_fields("station dealer"), ..CaseSpec::default() });
     let mut centre = Centre::new(site);
     let [punctual, late, reopened, overdue, _] =
         [("D1", 20), ("D1", 20), ("D2", 40), ("D2", 40), ("D2", 60)].map(|(dealer, due)| {
@@ -72,30 +59,17 @@ fn stations_and_dealers_are_scored_from_cases_and_billed_from_records() {
         (70, overdue, CaseState::Closed),
     ] {
         centre.skip_to(at);
-        let edit = CaseEdit {
-            case,
-            state: Some(state),
-            ..CaseEdit::default()
-        };
+        let edit = CaseEdit { case, state: Some(state), ..CaseEdit::default() };
         centre.crm(CrmChange::Case(Box::new(CaseChange::Edit(edit))));
     }
     for (kind, pairs) in [
         ("station", "id=S1 name=北站"),
         ("dealer", "id=D1 name=Nord commission_percent=5"),
-        (
-            "repair",
-            "station=S1 date=2026-09-22 cost=80.5 under_warranty=yes",
-        ),
-        (
-            "repair",
-            "station=S1 date=2026-09-23 cost=9 under_warranty=yes",
-        ),
+        ("repair", "station=S1 date=2026-09-22 cost=80.5 under_warranty=yes"),
+        ("repair", "station=S1 date=2026-09-23 cost=9 under_warranty=yes"),
         ("repair", "station=S1 date=2026-09-24 cost=1000"),
         ("repair", "station=S2 date=2026-09-23 cost=40"),
-        (
-            "purchase",
-            "dealer=D1 date=2026-09-21 product=WM price=1000",
-        ),
+        ("purchase", "dealer=D1 date=2026-09-21 product=WM price=1000"),
         ("purchase", "dealer=D1 date=2026-09-22 product=WM price=500"),
         ("purchase", "dealer=D1 date=2026-09-23 product=WM price=449"),
         ("purchase", "dealer=D2 date=2026-09-23 product=HP price=70"),
@@ -103,22 +77,10 @@ fn stations_and_dealers_are_scored_from_cases_and_billed_from_records() {
     ] {
         centre.record(kind, pairs);
     }
-    assert_eq!(
-        centre.report("station-scorecard"),
-        ["S1|北站|3|1|1|25|2|89.5", "S2||0|0|||1|40"]
-    );
-    assert_eq!(
-        centre.report("station-billing"),
-        ["S1|Warranty repair|2|89.5", "S2|Chargeable repair|1|40"]
-    );
-    assert_eq!(
-        centre.report("dealer-scorecard"),
-        ["D1|Nord|2|0|1|50|2|949", "D2||1|1|1|0|1|70"]
-    );
-    assert_eq!(
-        centre.report("dealer-billing"),
-        ["D1|WM|2|949|47.45", "D2|HP|1|70|"]
-    );
+    assert_eq!(centre.report("station-scorecard"), ["S1|北站|3|1|1|25|2|89.5", "S2||0|0|||1|40"]);
+    assert_eq!(centre.report("station-billing"), ["S1|Warranty repair|2|89.5", "S2|Chargeable repair|1|40"]);
+    assert_eq!(centre.report("dealer-scorecard"), ["D1|Nord|2|0|1|50|2|949", "D2||1|1|1|0|1|70"]);
+    assert_eq!(centre.report("dealer-billing"), ["D1|WM|2|949|47.45", "D2|HP|1|70|"]);
 }
 
 #[test]
@@ -129,48 +91,23 @@ fn completeness_scores_the_declared_fields() {
     centre.record("station", "name=Nord");
     assert_eq!(
         centre.report("record-completeness"),
-        [
-            "customer|3|1|66.7|25",
-            "purchase|1|0|40|40",
-            "station|1|1|100|100"
-        ]
+        ["customer|3|1|66.7|25", "purchase|1|0|40|40", "station|1|1|100|100"]
     );
-    assert_eq!(
-        centre.report("incomplete-customers"),
-        ["cal|CAL|25|city, number, region", "ben|BEN|75|city"]
-    );
+    assert_eq!(centre.report("incomplete-customers"), ["cal|CAL|25|city, number, region", "ben|BEN|75|city"]);
 }
 
 #[test]
 fn the_funnel_accounts_for_every_lead() {
-    let mut site = Site {
-        domain: DOMAIN.to_owned(),
-        ..site()
-    };
-    site.records.campaigns.insert(
-        "offer".into(),
-        CampaignSpec {
-            open_max: 10,
-            ..CampaignSpec::default()
-        },
-    );
+    let mut site = Site { domain: DOMAIN.to_owned(), ..site() };
+    site.records.campaigns.insert("offer".into(), CampaignSpec { open_max: 10, ..CampaignSpec::default() });
     let mut centre = Centre::new(site);
-    let outcomes: [&[Option<&str>]; 6] = [
-        &[],
-        &[None],
-        &[None, None],
-        &[Some("none given")],
-        &[Some("question")],
-        &[None, Some("order")],
-    ];
+    let outcomes: [&[Option<&str>]; 6] =
+        [&[], &[None], &[None, None], &[Some("none given")], &[Some("question")], &[None, Some("order")]];
     let leads = outcomes.map(|outcomes| SyntheticLead {
         campaign: "offer".into(),
         number: STRANGER.parse().expect("a number"),
         at: hour(0),
-        attempts: outcomes
-            .iter()
-            .map(|one| (hour(0), "amy".into(), one.map(str::to_owned)))
-            .collect(),
+        attempts: outcomes.iter().map(|one| (hour(0), "amy".into(), one.map(str::to_owned))).collect(),
         is_converted: outcomes.contains(&Some("order")),
     });
     centre.commit(Command::SyntheticDay(Box::new(SyntheticDay {
@@ -196,14 +133,8 @@ fn the_funnel_accounts_for_every_lead() {
             data: Default::default(),
         })));
     }
-    assert_eq!(
-        centre.report("campaign-funnel"),
-        ["offer|7|6|5|3|1|2|1|1|2|2"]
-    );
-    assert_eq!(
-        centre.query("SELECT result, count(*) FROM lead_attempts GROUP BY 1"),
-        ["answered|3", "no_answer|4"]
-    );
+    assert_eq!(centre.report("campaign-funnel"), ["offer|7|6|5|3|1|2|1|1|2|2"]);
+    assert_eq!(centre.query("SELECT result, count(*) FROM lead_attempts GROUP BY 1"), ["answered|3", "no_answer|4"]);
     projection::assert_as_declared(&centre);
 }
 
@@ -212,10 +143,7 @@ fn a_case_without_a_number_has_that_of_its_customer() {
     let mut site = site();
     site.records.cases.insert("job".into(), CaseSpec::default());
     let mut centre = Centre::new(site.clone());
-    let case = NewCase {
-        customer: Some("ann".into()),
-        ..NewCase::new("job".into())
-    };
+    let case = NewCase { customer: Some("ann".into()), ..NewCase::new("job".into()) };
     centre.crm(CrmChange::Case(Box::new(CaseChange::Open(case))));
     assert_eq!(centre.query("SELECT customer_number FROM cases"), [ANN]);
 

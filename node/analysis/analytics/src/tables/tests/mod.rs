@@ -19,8 +19,7 @@ use strowger_model::crm::{FieldSpec, FieldType, KindSpec, Profile, RecordContent
 use strowger_model::ids::{BlobId, CallId};
 use strowger_model::ivr::flow::MenuAnswer;
 use strowger_model::site::{
-    CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, NumberSpec, Prompt, Script, SegmentSpec,
-    Site, Target,
+    CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, NumberSpec, Prompt, Script, SegmentSpec, Site, Target,
 };
 use strowger_model::time::TimeMs;
 
@@ -39,79 +38,42 @@ fn hour(hours: u64) -> TimeMs {
 }
 
 fn doc(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../../../docs")
-        .join(name)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs").join(name)
 }
 
 /// Parses `name=value` pairs.
 fn fields(pairs: &str) -> BTreeMap<String, String> {
     let pairs = pairs.split(' ').filter_map(|pair| pair.split_once('='));
-    pairs
-        .map(|(name, value)| (name.to_owned(), value.to_owned()))
-        .collect()
+    pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
 fn text_fields(names: &str) -> Vec<FieldSpec> {
-    names
-        .split(' ')
-        .map(|name| FieldSpec::new(name, name, FieldType::Text))
-        .collect()
+    names.split(' ').map(|name| FieldSpec::new(name, name, FieldType::Text)).collect()
 }
 
 fn site() -> Site {
     let ask = |into: &str| {
         FlowStep::Ask(CollectSpec {
             accept: Vec::new(),
-            prompt: Prompt {
-                sound: SOUND,
-                ..Prompt::default()
-            },
-            digits: DigitRule::Any {
-                least: 1,
-                most: 2,
-                into: into.to_owned(),
-            },
+            prompt: Prompt { sound: SOUND, ..Prompt::default() },
+            digits: DigitRule::Any { least: 1, most: 2, into: into.to_owned() },
             wait_ms: 5_000,
             tries: 1,
             otherwise: IvrTarget::HangUp,
         })
     };
-    let mut site = Site {
-        timezone: ZONE.to_owned(),
-        ..strowger_kit::site::site()
-    };
-    site.flows.insert(
-        "rate".into(),
-        FlowSpec::new(vec![
-            ask("score"),
-            ask("nps"),
-            FlowStep::Go(IvrTarget::HangUp),
-        ]),
-    );
-    site.numbers.insert(
-        "4011".to_owned(),
-        NumberSpec::new(Target::Script(Script::Flow("rate".into()))),
-    );
+    let mut site = Site { timezone: ZONE.to_owned(), ..strowger_kit::site::site() };
+    site.flows.insert("rate".into(), FlowSpec::new(vec![ask("score"), ask("nps"), FlowStep::Go(IvrTarget::HangUp)]));
+    site.numbers.insert("4011".to_owned(), NumberSpec::new(Target::Script(Script::Flow("rate".into()))));
     for queue in site.queues.values_mut() {
         (queue.survey, queue.sl_ms, queue.short_abandon_ms) = (Some("rate".into()), 20_000, 5_000);
     }
-    site.workplace.outcomes = ["order", "question", "repair/leak", "repair/noise"]
-        .map(str::to_owned)
-        .into();
+    site.workplace.outcomes = ["order", "question", "repair/leak", "repair/noise"].map(str::to_owned).into();
     site.records.customer_fields = text_fields("region city");
-    for (kind, names) in [
-        ("dealer", "name commission_percent"),
-        ("station", "name"),
-        ("repair", "date station cost under_warranty"),
-    ] {
-        site.records.kinds.insert(
-            kind.into(),
-            KindSpec {
-                title: kind.to_owned(),
-                fields: text_fields(names),
-            },
-        );
+    for (kind, names) in
+        [("dealer", "name commission_percent"), ("station", "name"), ("repair", "date station cost under_warranty")]
+    {
+        site.records.kinds.insert(kind.into(), KindSpec { title: kind.to_owned(), fields: text_fields(names) });
     }
     site.standing.segments.push(SegmentSpec {
         name: "north".to_owned(),
@@ -156,20 +118,12 @@ impl Centre {
 
     #[track_caller]
     fn act(&mut self, action: Action) {
-        self.commit(Command::Act {
-            id: String::new(),
-            tenant: tenant(),
-            action,
-        });
+        self.commit(Command::Act { id: String::new(), tenant: tenant(), action });
     }
 
     #[track_caller]
     fn crm(&mut self, change: CrmChange) -> Reply {
-        self.commit(Command::Crm {
-            id: String::new(),
-            tenant: tenant(),
-            change,
-        })
+        self.commit(Command::Crm { id: String::new(), tenant: tenant(), change })
     }
 
     fn customer(&mut self, id: &str, number: &str, pairs: &str) {
@@ -183,10 +137,7 @@ impl Centre {
             owner: None,
             client: None,
         };
-        self.crm(CrmChange::Put {
-            profile,
-            expected: Some(0),
-        });
+        self.crm(CrmChange::Put { profile, expected: Some(0) });
     }
 
     fn record(&mut self, kind: &str, pairs: &str) {
@@ -198,10 +149,7 @@ impl Centre {
             client: None,
             fields,
         };
-        self.crm(CrmChange::PutRecord {
-            content,
-            expected: None,
-        });
+        self.crm(CrmChange::PutRecord { content, expected: None });
     }
 
     /// An agent signs in for one call, which takes a tenth of an hour. `pairs` are survey answers and call data.
@@ -215,61 +163,36 @@ impl Centre {
         self.act(Action::SetData { call, data });
         self.0.ends(call, self.0.far_leg(call), Cause::NORMAL);
         for digits in answers.into_iter().flatten() {
-            let (leg, prompt) = (
-                self.0.caller_leg(call),
-                self.0.row(call).ivr().expect("the survey").run.prompt,
-            );
-            self.0.observe(
-                call,
-                vec![Observation::MenuAnswered {
-                    leg,
-                    prompt,
-                    answer: MenuAnswer::Digits(digits),
-                }],
-            );
+            let (leg, prompt) = (self.0.caller_leg(call), self.0.row(call).ivr().expect("the survey").run.prompt);
+            self.0.observe(call, vec![Observation::MenuAnswered { leg, prompt, answer: MenuAnswer::Digits(digits) }]);
             self.0.run();
         }
         if self.0.is_live(call) {
             self.0.leaves(call);
         }
         self.0.advance(10_000);
-        self.act(Action::Outcome {
-            call,
-            agent: Some(agent.into()),
-            outcome: outcome.to_owned(),
-            note: None,
-        });
+        self.act(Action::Outcome { call, agent: Some(agent.into()), outcome: outcome.to_owned(), note: None });
         self.sign_out(agent);
         call
     }
 
     fn sign_out(&mut self, agent: &str) {
-        self.act(Action::SignOut {
-            agent: agent.into(),
-        });
+        self.act(Action::SignOut { agent: agent.into() });
     }
 
     fn abandon(&mut self, to: &str, after_ms: u64, audio: &Audio) -> CallId {
         let call = self.0.call(STRANGER, to);
         self.0.advance(after_ms);
         let leg = self.0.caller_leg(call);
-        let prompt = self
-            .0
-            .row(call)
-            .prompt_at_hangup(leg, audio)
-            .expect("a queue or IVR");
-        self.0
-            .observe(call, vec![Observation::HungUpDuring { leg, prompt }]);
+        let prompt = self.0.row(call).prompt_at_hangup(leg, audio).expect("a queue or IVR");
+        self.0.observe(call, vec![Observation::HungUpDuring { leg, prompt }]);
         self.0.leaves(call);
         call
     }
 
     /// The result's rows, with `|` between the values.
     fn query(&self, sql: &str) -> Vec<String> {
-        let site = self
-            .0
-            .state(|state| state.site(&tenant()).cloned())
-            .expect("the site");
+        let site = self.0.state(|state| state.site(&tenant()).cloned()).expect("the site");
         let db = backfill(&self.0.copy.rows, &site).expect("a copy");
         let zone = TimeZone::get(ZONE).expect("a zone");
         let job = Job::new("", sql).with_period((hour(0), hour(48)), TimeMs(self.0.now), &zone);
@@ -278,18 +201,14 @@ impl Centre {
             (_, text) => text.unwrap_or_default().to_owned(),
         };
         let rows = execute_on(db, &job).expect(sql).rows;
-        rows.iter()
-            .map(|row| row.iter().map(cell).collect::<Vec<_>>().join("|"))
-            .collect()
+        rows.iter().map(|row| row.iter().map(cell).collect::<Vec<_>>().join("|")).collect()
     }
 
     fn report(&self, name: &str) -> Vec<String> {
         let text = std::fs::read_to_string(doc("reports.toml")).expect("the reports");
         let file: toml::Table = text.parse().expect("TOML");
         let mut reports = file["saved_report"].as_array().expect("an array").iter();
-        let report = reports
-            .find(|report| report["name"].as_str() == Some(name))
-            .expect(name);
+        let report = reports.find(|report| report["name"].as_str() == Some(name)).expect(name);
         self.query(report["sql"].as_str().expect("SQL"))
     }
 }

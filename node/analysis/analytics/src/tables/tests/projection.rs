@@ -2,8 +2,7 @@
 
 use strowger_kit::world::held;
 use strowger_model::conversation::{
-    ConversationAction, ConversationChange, ConversationParty, InboundMessage, Medium,
-    MessageContent,
+    ConversationAction, ConversationChange, ConversationParty, InboundMessage, Medium, MessageContent,
 };
 use strowger_model::limits::DAY_MS;
 use strowger_model::ports::{RowsRead, Table};
@@ -17,10 +16,7 @@ pub(super) fn assert_as_declared(centre: &Centre) {
     let (projector, rows) = (Projector::new(&site()), &centre.0.copy.rows);
     for source in SOURCES {
         for (key, value) in rows.scan(*source, &[], None, usize::MAX) {
-            for row in projector
-                .project(rows, *source, &key, &value)
-                .expect("readable")
-            {
+            for row in projector.project(rows, *source, &key, &value).expect("readable") {
                 assert!(row.table.sources.contains(source) && is_projected(*source, &key));
                 for (column, value) in row.table.columns.iter().zip(&row.values) {
                     let kind = match value {
@@ -51,17 +47,11 @@ fn a_transferred_call_agrees_with_the_statistics() {
     centre.0.advance(6_000);
     centre.0.agent_answers(call);
     for (is_held, ms) in [(false, 20_000), (true, 7_000), (false, 3_000)] {
-        centre
-            .0
-            .observe(call, vec![held(centre.0.far_leg(call), is_held)]);
+        centre.0.observe(call, vec![held(centre.0.far_leg(call), is_held)]);
         centre.0.advance(ms);
     }
     centre.0.sign_in("amy");
-    centre.act(Action::Transfer {
-        call,
-        to: "4008".to_owned(),
-        by: None,
-    });
+    centre.act(Action::Transfer { call, to: "4008".to_owned(), by: None });
     centre.0.advance(1_000);
     centre.0.agent_answers(call);
     centre.0.advance(40_000);
@@ -80,19 +70,10 @@ fn a_transferred_call_agrees_with_the_statistics() {
         let tally = centre.0.agent_figure(agent);
         for (source, ms) in [
             ("duration_s) FROM agent_states WHERE", tally.staffed_ms),
-            (
-                "duration_s) FROM agent_states WHERE state <> 'ready' AND",
-                tally.busy_ms,
-            ),
-            (
-                "duration_s) FROM call_segments WHERE kind = 'talk' AND",
-                tally.talk_ms,
-            ),
+            ("duration_s) FROM agent_states WHERE state <> 'ready' AND", tally.busy_ms),
+            ("duration_s) FROM call_segments WHERE kind = 'talk' AND", tally.talk_ms),
             ("staffed_s) FROM agent_intervals WHERE", tally.staffed_ms),
-            (
-                "talk_s + hold_s + wrap_up_s) FROM queue_visits WHERE",
-                tally.handling_ms(),
-            ),
+            ("talk_s + hold_s + wrap_up_s) FROM queue_visits WHERE", tally.handling_ms()),
         ] {
             let sql = format!("SELECT 1000 * sum({source} agent = '{agent}'");
             assert_eq!(centre.query(&sql), [ms.to_string()], "{sql}");
@@ -103,16 +84,10 @@ fn a_transferred_call_agrees_with_the_statistics() {
 
 #[test]
 fn agent_states_expire_with_the_cdrs() {
-    let mut centre = Centre::new(Site {
-        records_days: 1,
-        ..site()
-    });
+    let mut centre = Centre::new(Site { records_days: 1, ..site() });
     centre.0.sign_in("amy");
     for (reason, ms) in [("lunch", 5_000), ("培训", 2_500)] {
-        centre.act(Action::Pause {
-            agent: "amy".into(),
-            reason: reason.to_owned(),
-        });
+        centre.act(Action::Pause { agent: "amy".into(), reason: reason.to_owned() });
         centre.0.advance(ms);
     }
     centre.sign_out("amy");
@@ -121,70 +96,35 @@ fn agent_states_expire_with_the_cdrs() {
     assert_eq!(centre.query(sql), ["paused|lunch|5", "paused|培训|2.5"]);
     centre.0.advance(DAY_MS / 20);
     assert!(centre.query(sql).is_empty());
-    assert_eq!(
-        centre.query("SELECT paused_s FROM agent_intervals"),
-        ["7.5"]
-    );
+    assert_eq!(centre.query("SELECT paused_s FROM agent_intervals"), ["7.5"]);
 }
 
 #[test]
 fn a_closed_conversation_follows_a_merge_and_its_reversal() {
     let mut site = site();
-    site.accounts.insert(
-        "sms:main".into(),
-        AccountSpec {
-            queue: "support".into(),
-            ..AccountSpec::new(Medium::Sms)
-        },
-    );
+    site.accounts.insert("sms:main".into(), AccountSpec { queue: "support".into(), ..AccountSpec::new(Medium::Sms) });
     let mut centre = Centre::new(site);
-    let mut commit = |change| {
-        centre.commit(Command::Conversation {
-            tenant: tenant(),
-            change: Box::new(change),
-        })
-    };
+    let mut commit = |change| centre.commit(Command::Conversation { tenant: tenant(), change: Box::new(change) });
     let Reply::Conversation(reply) = commit(ConversationChange::Receive(InboundMessage {
         account: "sms:main".into(),
-        from: ConversationParty {
-            address: BEN.to_owned(),
-            ..ConversationParty::default()
-        },
+        from: ConversationParty { address: BEN.to_owned(), ..ConversationParty::default() },
         content: MessageContent::text("你好"),
         ..InboundMessage::default()
     })) else {
         panic!("no conversation");
     };
-    let action = ConversationAction::Close {
-        outcome: Some("order".to_owned()),
-        note: String::new(),
-    };
-    commit(ConversationChange::Act {
-        id: reply.message.conversation,
-        agent: None,
-        action,
-    });
+    let action = ConversationAction::Close { outcome: Some("order".to_owned()), note: String::new() };
+    commit(ConversationChange::Act { id: reply.message.conversation, agent: None, action });
     centre.crm(CrmChange::Merge("ben".into(), "ann".into()));
     let sql = "SELECT c.customer_id, merged_from, o.customer_id FROM conversations c, outcomes o";
     assert_eq!(centre.query(sql), ["ann|ben|ann"]);
     assert_as_declared(&centre);
 
-    let merged = centre
-        .0
-        .copy
-        .rows
-        .scan(Table::Merged, &[], None, usize::MAX);
+    let merged = centre.0.copy.rows.scan(Table::Merged, &[], None, usize::MAX);
     let selected = |centre: &Centre| -> usize {
-        let all = merged
-            .iter()
-            .flat_map(|(key, _)| dependents(Table::Merged, key));
+        let all = merged.iter().flat_map(|(key, _)| dependents(Table::Merged, key));
         all.map(|one| {
-            centre
-                .query(&format!(
-                    "SELECT 1 FROM {} WHERE {} = '{}'",
-                    one.table.name, one.column, one.value
-                ))
-                .len()
+            centre.query(&format!("SELECT 1 FROM {} WHERE {} = '{}'", one.table.name, one.column, one.value)).len()
         })
         .sum()
     };
@@ -198,14 +138,8 @@ fn a_closed_conversation_follows_a_merge_and_its_reversal() {
 fn private_variables_and_old_site_versions_are_left_out() {
     let mut centre = Centre::new(site());
     centre.serve("amy", ANN, "order", "_pin=1234 ref=a\0b score=5 nps=9");
-    assert_eq!(
-        centre.query("SELECT call_data, transfers FROM calls"),
-        ["{\"ref\":\"a\u{fffd}b\"}|0"]
-    );
+    assert_eq!(centre.query("SELECT call_data, transfers FROM calls"), ["{\"ref\":\"a\u{fffd}b\"}|0"]);
     centre.0.apply_site(site(), 1);
-    assert_eq!(
-        centre.query("SELECT version, channels FROM site, trunks"),
-        ["2|10"]
-    );
+    assert_eq!(centre.query("SELECT version, channels FROM site, trunks"), ["2|10"]);
     assert_as_declared(&centre);
 }

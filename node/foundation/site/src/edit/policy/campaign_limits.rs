@@ -27,26 +27,15 @@ pub(super) fn apply(
     uploads: &Files,
 ) -> Result<(), OperatorError> {
     let section = schema::section("campaign")?;
-    for (key, value) in edit
-        .values
-        .iter()
-        .filter(|(key, _)| CampaignLimit::find(key).is_some())
-    {
+    for (key, value) in edit.values.iter().filter(|(key, _)| CampaignLimit::find(key).is_some()) {
         // A type error should name the key as the supervisor wrote it.
         section.key(key)?.0.coerce(None, value)?;
     }
     let values = edit.values.iter().map(|(key, value)| {
-        let path =
-            CampaignLimit::find(key).map_or_else(|| key.clone(), |_| format!("{LOWERED}.{key}"));
+        let path = CampaignLimit::find(key).map_or_else(|| key.clone(), |_| format!("{LOWERED}.{key}"));
         (path, value.clone())
     });
-    draft.apply(
-        &SiteEdit {
-            values: values.collect(),
-            ..edit.clone()
-        },
-        uploads,
-    )?;
+    draft.apply(&SiteEdit { values: values.collect(), ..edit.clone() }, uploads)?;
     if edit.op == EditOp::Delete {
         return Ok(());
     }
@@ -76,11 +65,7 @@ pub(super) fn clear_lowered(draft: &mut Draft, edit: &SiteEdit) -> Result<(), Op
         let table = draft.table(section, index)?;
         if let Some(Value::Object(mut lowered)) = table.get(LOWERED).map(document::to_json) {
             lowered.retain(|key, _| !edit.values.contains_key(key));
-            let value = if lowered.is_empty() {
-                Value::Null
-            } else {
-                lowered.into()
-            };
+            let value = if lowered.is_empty() { Value::Null } else { lowered.into() };
             document::set(table, LOWERED, &value);
         }
     }
@@ -90,8 +75,7 @@ pub(super) fn clear_lowered(draft: &mut Draft, edit: &SiteEdit) -> Result<(), Op
 /// Shows a supervisor the limits in effect.
 pub(super) fn show_effective(values: &mut Values) {
     for limit in &LIMITS {
-        if let Some(value) = lowered(values, limit).filter(|value| *value <= ceiling(values, limit))
-        {
+        if let Some(value) = lowered(values, limit).filter(|value| *value <= ceiling(values, limit)) {
             values.insert(limit.key.to_owned(), value.into());
         }
     }
@@ -105,9 +89,7 @@ pub(super) fn check(
     tenant_weekly_cap: Option<u32>,
 ) -> Result<(), OperatorError> {
     if let Some(key) = keys().find(|key| old.get(*key) != new.get(*key)) {
-        return Err(forbidden(&format!(
-            "change the administrator's `{key}` of campaign {name}"
-        )));
+        return Err(forbidden(&format!("change the administrator's `{key}` of campaign {name}")));
     }
     for limit in &LIMITS {
         let tenant_cap = tenant_weekly_cap.filter(|_| limit.key == "attempts_per_week");
@@ -126,29 +108,21 @@ pub(super) fn check(
 pub(super) fn inherited(peers: &[&Values], campaign: &Values) -> Values {
     let is_text = |values: &Values| values.contains_key("sms") || values.contains_key("email");
     let mut result = Values::new();
-    for limit in LIMITS
-        .iter()
-        .filter(|limit| limit.applies(campaign.contains_key("flow"), is_text(campaign)))
-    {
+    for limit in LIMITS.iter().filter(|limit| limit.applies(campaign.contains_key("flow"), is_text(campaign))) {
         let strictest = peers.iter().map(|peer| ceiling(peer, limit)).min();
         if let Some(value) = strictest.filter(|value| *value < limit.default_value()) {
             result.insert(limit.key.to_owned(), value.into());
         }
     }
-    let same_channel = peers.iter().filter(|peer| {
-        ["sms", "email"]
-            .iter()
-            .all(|key| peer.get(*key) == campaign.get(*key))
-    });
+    let same_channel =
+        peers.iter().filter(|peer| ["sms", "email"].iter().all(|key| peer.get(*key) == campaign.get(*key)));
     for key in INHERITED {
         let values: Vec<Option<&Value>> = same_channel.clone().map(|peer| peer.get(key)).collect();
         let first = values.first().copied().flatten();
         let value = match key {
-            "message_cost" => values
-                .iter()
-                .flatten()
-                .copied()
-                .max_by(|one, other| amount(one).total_cmp(&amount(other))),
+            "message_cost" => {
+                values.iter().flatten().copied().max_by(|one, other| amount(one).total_cmp(&amount(other)))
+            }
             "trunk" => first.filter(|_| values.iter().all(Option::is_some)),
             _ => first.filter(|_| values.iter().all(|value| *value == first)),
         };
@@ -158,17 +132,11 @@ pub(super) fn inherited(peers: &[&Values], campaign: &Values) -> Values {
 }
 
 fn amount(value: &Value) -> f64 {
-    value
-        .as_str()
-        .and_then(|text| text.parse().ok())
-        .unwrap_or(0.0)
+    value.as_str().and_then(|text| text.parse().ok()).unwrap_or(0.0)
 }
 
 fn ceiling(values: &Values, limit: &CampaignLimit) -> u64 {
-    values
-        .get(limit.key)
-        .and_then(Value::as_u64)
-        .unwrap_or_else(|| limit.default_value())
+    values.get(limit.key).and_then(Value::as_u64).unwrap_or_else(|| limit.default_value())
 }
 
 fn lowered(values: &Values, limit: &CampaignLimit) -> Option<u64> {

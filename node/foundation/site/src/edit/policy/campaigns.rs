@@ -14,14 +14,7 @@ use crate::edit::{Draft, Values, string, strings};
 use crate::limits::SCOPED_CAMPAIGNS_MAX;
 
 /// They decide how much of the agents' time a campaign takes.
-const STAFFING: [&str; 6] = [
-    "agents",
-    "skills",
-    "pace",
-    "weight",
-    "blend_below_percent",
-    "blend_resume_percent",
-];
+const STAFFING: [&str; 6] = ["agents", "skills", "pace", "weight", "blend_below_percent", "blend_resume_percent"];
 const FLOW_KEYS: [&str; 3] = ["flow", "quota_flow", "amd_flow"];
 
 impl Editor {
@@ -34,18 +27,14 @@ impl Editor {
         (old, new): (Option<&Values>, Option<&Values>),
     ) -> Result<(), OperatorError> {
         if !self.has_tenures {
-            return Err(forbidden(
-                "change campaigns before all nodes are upgraded to feature level 3",
-            ));
+            return Err(forbidden("change campaigns before all nodes are upgraded to feature level 3"));
         }
         if old.is_some_and(|old| !scope.owns_campaign(old)) {
             return Err(forbidden("change this campaign"));
         }
         if let Some(new) = new {
             scope.check_placement(after, old, new)?;
-            let base = old
-                .cloned()
-                .unwrap_or_else(|| inherited(&scope.peers(&scope.objects, new), new));
+            let base = old.cloned().unwrap_or_else(|| inherited(&scope.peers(&scope.objects, new), new));
             campaign_limits::check(name, &base, new, scope.site.records.attempts_per_week)?;
             scope.check_references(name, &base, new)?;
         }
@@ -59,12 +48,7 @@ impl Editor {
             }
             values
         };
-        self.check_keys(
-            scope,
-            draft,
-            ("campaign", name),
-            (old.map(unchecked).as_ref(), new.map(unchecked).as_ref()),
-        )
+        self.check_keys(scope, draft, ("campaign", name), (old.map(unchecked).as_ref(), new.map(unchecked).as_ref()))
     }
 }
 
@@ -76,10 +60,7 @@ impl Scope<'_> {
             Some(own) => client == Some(own.as_str()),
             None => {
                 self.editor.queues.is_none()
-                    || self.owns_queue_of(campaign)
-                        && self
-                            .queue_client(campaign)
-                            .is_none_or(|own| Some(own) == client)
+                    || self.owns_queue_of(campaign) && self.queue_client(campaign).is_none_or(|own| Some(own) == client)
             }
         }
     }
@@ -87,9 +68,8 @@ impl Scope<'_> {
     /// The campaigns of the same client or, without a client, those in scope that have none.
     pub(super) fn peers<'s>(&self, site: &'s Snapshot, campaign: &Values) -> Vec<&'s Values> {
         let client = self.client_of(campaign);
-        let is_peer = |other: &&Values| {
-            self.client_of(other) == client && (client.is_some() || self.owns_campaign(other))
-        };
+        let is_peer =
+            |other: &&Values| self.client_of(other) == client && (client.is_some() || self.owns_campaign(other));
         campaigns(site).filter(is_peer).collect()
     }
 
@@ -103,34 +83,24 @@ impl Scope<'_> {
             "script" => (key, site.workplace.guides.keys().cloned().collect()),
             _ => return None,
         };
-        let own: Vec<&Values> = campaigns(&self.objects)
-            .filter(|one| self.owns_campaign(one))
-            .collect();
+        let own: Vec<&Values> = campaigns(&self.objects).filter(|one| self.owns_campaign(one)).collect();
         names.retain(|name| match key {
-            "script" => self.editor.queues.as_ref().is_none_or(|queues| {
-                queues
-                    .iter()
-                    .any(|queue| site.can_use_script(site.client_of_queue(queue), name))
-            }),
+            "script" => {
+                self.editor.queues.as_ref().is_none_or(|queues| {
+                    queues.iter().any(|queue| site.can_use_script(site.client_of_queue(queue), name))
+                })
+            }
             "hours" if self.is_shared_schedule(name) => true,
             _ => {
                 self.owns(section, name)
-                    || key != "queue"
-                        && own
-                            .iter()
-                            .any(|one| string(one, key) == Some(name.as_str()))
+                    || key != "queue" && own.iter().any(|one| string(one, key) == Some(name.as_str()))
             }
         });
         Some(names)
     }
 
     /// Checks who pays for a campaign, and whose agents it uses.
-    fn check_placement(
-        &self,
-        after: &Snapshot,
-        old: Option<&Values>,
-        new: &Values,
-    ) -> Result<(), OperatorError> {
+    fn check_placement(&self, after: &Snapshot, old: Option<&Values>, new: &Values) -> Result<(), OperatorError> {
         let is_changed = |key: &str| old.and_then(|old| old.get(key)) != new.get(key);
         let (client, is_scoped) = (self.client_of(new), self.editor.queues.is_some());
         let is_placed = old.is_none() || is_changed("queue");
@@ -139,80 +109,50 @@ impl Scope<'_> {
                 return Err(forbidden("run a campaign unless its `queue` is in scope"));
             }
             if let Some(key) = STAFFING.into_iter().find(|key| is_changed(key)) {
-                return Err(forbidden(&format!(
-                    "change `{key}` of a campaign whose agents are out of scope"
-                )));
+                return Err(forbidden(&format!("change `{key}` of a campaign whose agents are out of scope")));
             }
         }
         if let Some(old) = old {
-            let is_other_channel = is_changed("sms")
-                || is_changed("email")
-                || old.contains_key("flow") != new.contains_key("flow");
+            let is_other_channel =
+                is_changed("sms") || is_changed("email") || old.contains_key("flow") != new.contains_key("flow");
             if self.client_of(old) != client || is_other_channel {
-                return Err(forbidden(
-                    "change a campaign's client or channel: add another campaign",
-                ));
+                return Err(forbidden("change a campaign's client or channel: add another campaign"));
             }
         }
         let payers = self.payers(&self.objects, new);
-        if is_placed && (is_scoped || self.queue_client(new).is_some()) && !payers.contains(&client)
-        {
+        if is_placed && (is_scoped || self.queue_client(new).is_some()) && !payers.contains(&client) {
             let wanted = payers.first().copied().flatten().unwrap_or("unset");
-            return Err(forbidden(&format!(
-                "run a campaign on this queue unless its `client` is {wanted}"
-            )));
+            return Err(forbidden(&format!("run a campaign on this queue unless its `client` is {wanted}")));
         }
         if is_scoped
             && old.is_none()
-            && campaigns(after)
-                .filter(|one| self.owns_campaign(one))
-                .count()
-                > SCOPED_CAMPAIGNS_MAX
+            && campaigns(after).filter(|one| self.owns_campaign(one)).count() > SCOPED_CAMPAIGNS_MAX
         {
-            return Err(forbidden(&format!(
-                "have more than {SCOPED_CAMPAIGNS_MAX} campaigns"
-            )));
+            return Err(forbidden(&format!("have more than {SCOPED_CAMPAIGNS_MAX} campaigns")));
         }
         let weight = |values: &Values| values.get("weight").and_then(Value::as_u64).unwrap_or(1);
         let granted = old.filter(|_| !is_placed).map_or(1, weight);
         if weight(new) > granted && self.shares_agents(new) {
-            return Err(forbidden(
-                "raise `weight` of a campaign whose agents also work for one that is out of scope",
-            ));
+            return Err(forbidden("raise `weight` of a campaign whose agents also work for one that is out of scope"));
         }
         Ok(())
     }
 
-    fn check_references(
-        &self,
-        name: &str,
-        old: &Values,
-        new: &Values,
-    ) -> Result<(), OperatorError> {
+    fn check_references(&self, name: &str, old: &Values, new: &Values) -> Result<(), OperatorError> {
         let peers = self.peers(&self.objects, new);
         let client = self.client_of(new);
         for (key, before, value) in differences(old, new) {
             if key == "local_hours" && value != Some(&Value::Bool(true)) {
-                return Err(forbidden(&format!(
-                    "turn off `local_hours` of campaign {name}"
-                )));
+                return Err(forbidden(&format!("turn off `local_hours` of campaign {name}")));
             }
             let known = references(key, before);
-            for value in references(key, value)
-                .into_iter()
-                .filter(|value| !known.contains(value))
-            {
+            for value in references(key, value).into_iter().filter(|value| !known.contains(value)) {
                 let is_used = |keys: &[&str]| {
-                    peers.iter().any(|peer| {
-                        keys.iter()
-                            .any(|key| references(key, peer.get(*key)).contains(&value))
-                    })
+                    peers.iter().any(|peer| keys.iter().any(|key| references(key, peer.get(*key)).contains(&value)))
                 };
                 let is_permitted = match key {
                     "agents" => self.owns("agent", value),
-                    "hours" | "abroad" => {
-                        is_used(&["hours", "abroad"]) || !self.is_foreign_schedule(client, value)
-                    }
+                    "hours" | "abroad" => is_used(&["hours", "abroad"]) || !self.is_foreign_schedule(client, value),
                     "caller_id" => is_used(&[key]) || self.can_present(client, value),
                     "sms" | "email" => {
                         let mut accounts = self.site.accounts.iter();
@@ -239,14 +179,8 @@ impl Scope<'_> {
     }
 
     /// A campaign may go or move only if its successor would still get the administrator's settings.
-    fn check_succession(
-        &self,
-        after: &Snapshot,
-        name: &str,
-        old: &Values,
-    ) -> Result<(), OperatorError> {
-        let [before, remaining] =
-            [&self.objects, after].map(|site| inherited(&self.peers(site, old), old));
+    fn check_succession(&self, after: &Snapshot, name: &str, old: &Values) -> Result<(), OperatorError> {
+        let [before, remaining] = [&self.objects, after].map(|site| inherited(&self.peers(site, old), old));
         let lost = differences(&before, &remaining).find_map(|(key, value, _)| value.map(|_| key));
         let frees_queue = self.editor.queues.is_some()
             && self.payers(after, old).contains(&None)
@@ -261,8 +195,7 @@ impl Scope<'_> {
 
     /// The clients for which a campaign's queue may dial: its own, or else those of its campaigns.
     fn payers<'s>(&'s self, site: &'s Snapshot, campaign: &Values) -> Vec<Option<&'s str>> {
-        let neighbours =
-            campaigns(site).filter(|other| other.get("queue") == campaign.get("queue"));
+        let neighbours = campaigns(site).filter(|other| other.get("queue") == campaign.get("queue"));
         let clients: Vec<_> = neighbours.map(|other| self.client_of(other)).collect();
         match self.queue_client(campaign) {
             None if !clients.is_empty() => clients,
@@ -271,21 +204,11 @@ impl Scope<'_> {
     }
 
     fn shares_agents(&self, campaign: &Values) -> bool {
-        let (named, queue) = (
-            strings(campaign.get("agents")),
-            string(campaign, "queue").map(QueueName::from),
-        );
+        let (named, queue) = (strings(campaign.get("agents")), string(campaign, "queue").map(QueueName::from));
         self.site.agents.iter().any(|(id, agent)| {
-            let is_member = named.contains(&id.as_str())
-                || queue
-                    .as_ref()
-                    .is_some_and(|queue| agent.queues.contains(queue));
-            is_member
-                && self
-                    .site
-                    .campaigns_of(id)
-                    .iter()
-                    .any(|(other, _)| !self.owns("campaign", other.as_str()))
+            let is_member =
+                named.contains(&id.as_str()) || queue.as_ref().is_some_and(|queue| agent.queues.contains(queue));
+            is_member && self.site.campaigns_of(id).iter().any(|(other, _)| !self.owns("campaign", other.as_str()))
         })
     }
 
@@ -327,26 +250,20 @@ impl Scope<'_> {
     }
 
     fn queue_client(&self, campaign: &Values) -> Option<&str> {
-        self.site
-            .client_of_queue(&string(campaign, "queue")?.into())
-            .map(ClientName::as_str)
+        self.site.client_of_queue(&string(campaign, "queue")?.into()).map(ClientName::as_str)
     }
 }
 
 fn campaigns(site: &Snapshot) -> impl Iterator<Item = &Values> {
-    site.get("campaign")
-        .into_iter()
-        .flatten()
-        .map(|(_, values)| values)
+    site.get("campaign").into_iter().flatten().map(|(_, values)| values)
 }
 
 /// The names in a value; for `variants`, those of their flows.
 fn references<'v>(key: &str, value: Option<&'v Value>) -> Vec<&'v str> {
     match value {
-        Some(Value::Array(variants)) if key == "variants" => variants
-            .iter()
-            .filter_map(|variant| variant.get("flow")?.as_str())
-            .collect(),
+        Some(Value::Array(variants)) if key == "variants" => {
+            variants.iter().filter_map(|variant| variant.get("flow")?.as_str()).collect()
+        }
         _ => strings(value),
     }
 }

@@ -47,9 +47,8 @@ impl Editor {
             return Err(forbidden(&format!("read {} settings", section.name)));
         }
         let scope = Scope::new(self, draft)?;
-        let wanted = name
-            .map(|name| identity::normalise(section, &self.qualified_name(section.name, name)))
-            .transpose()?;
+        let wanted =
+            name.map(|name| identity::normalise(section, &self.qualified_name(section.name, name))).transpose()?;
         let objects: Vec<SiteObject> = self
             .visible_objects(&scope, draft, section)?
             .into_iter()
@@ -64,15 +63,11 @@ impl Editor {
                 forbidden(&format!("change {} {name}", section.name))
             });
         }
-        let keys = section
-            .keys
-            .iter()
-            .filter(|key| self.may_set(section.name, key.name) && !section.is_fixed(key.name));
+        let keys =
+            section.keys.iter().filter(|key| self.may_set(section.name, key.name) && !section.is_fixed(key.name));
         let keys = keys.map(|key| {
             let mut names = match section.name {
-                "campaign" => scope
-                    .campaign_choices(key.name)
-                    .unwrap_or_else(|| key.choices()),
+                "campaign" => scope.campaign_choices(key.name).unwrap_or_else(|| key.choices()),
                 name if is_delegated(name) => choices(&scope, key),
                 _ => key.choices(),
             };
@@ -82,23 +77,14 @@ impl Editor {
             names.truncate(CHOICES_MAX);
             key.info(names)
         });
-        Ok(SiteObjects {
-            version,
-            keys: keys.collect(),
-            objects,
-            section: self.describe(section),
-        })
+        Ok(SiteObjects { version, keys: keys.collect(), objects, section: self.describe(section) })
     }
 
     /// The sections in which the editor can change something.
     pub fn sections(&self) -> Vec<SiteSection> {
         let editable = schema::sections().iter().filter(|section| {
             self.may_read(section.name)
-                && (self.queues.is_none()
-                    || section
-                        .keys
-                        .iter()
-                        .any(|key| self.may_set(section.name, key.name)))
+                && (self.queues.is_none() || section.keys.iter().any(|key| self.may_set(section.name, key.name)))
         });
         editable.map(|section| self.describe(section)).collect()
     }
@@ -110,14 +96,8 @@ impl Editor {
     pub fn settings(&self, draft: &Draft) -> Result<Settings, OperatorError> {
         let scope = Scope::new(self, draft)?;
         let mut settings = Settings::default();
-        for section in schema::sections()
-            .iter()
-            .filter(|section| self.may_read(section.name))
-        {
-            settings.sections.insert(
-                section.name.to_owned(),
-                self.visible_objects(&scope, draft, section)?,
-            );
+        for section in schema::sections().iter().filter(|section| self.may_read(section.name)) {
+            settings.sections.insert(section.name.to_owned(), self.visible_objects(&scope, draft, section)?);
         }
         if self.is_admin {
             settings.files.clone_from(&draft.site.files);
@@ -132,12 +112,7 @@ impl Editor {
             || self.administered_client(section).is_some()
     }
 
-    fn visible_objects(
-        &self,
-        scope: &Scope<'_>,
-        draft: &Draft,
-        section: &Section,
-    ) -> Result<Objects, OperatorError> {
+    fn visible_objects(&self, scope: &Scope<'_>, draft: &Draft, section: &Section) -> Result<Objects, OperatorError> {
         let client = self.administered_client(section.name);
         let mut objects = draft.objects(section)?;
         objects.retain(|name, values| match client {
@@ -157,30 +132,21 @@ impl Editor {
             "queue" => self.queues.is_none(),
             _ => true,
         };
-        let name_key = section
-            .keys
-            .iter()
-            .find(|key| section.identity_keys().first() == Some(&key.name));
+        let name_key = section.keys.iter().find(|key| section.identity_keys().first() == Some(&key.name));
         SiteSection {
             name: section.name.to_owned(),
             singleton: !section.is_list,
             can_add: is_permitted && section.is_list,
             can_remove: is_permitted && !section.is_required(),
-            name_key: name_key.map(|key| SiteKeyInfo {
-                required: !section.allows_unnamed(),
-                ..key.info(Vec::new())
-            }),
+            name_key: name_key.map(|key| SiteKeyInfo { required: !section.allows_unnamed(), ..key.info(Vec::new()) }),
         }
     }
 
     /// The objects of the section that a key is named after, such as the trunks for `trunk` and `trunks`.
     fn references(&self, draft: &Draft, key: &Key) -> Vec<String> {
-        let name = REFERENCED
-            .iter()
-            .find(|name| key.name == **name || key.name.strip_suffix('s') == Some(**name));
-        let objects = name
-            .filter(|name| self.may_read(name))
-            .and_then(|name| draft.objects(schema::section(name).ok()?).ok());
+        let name = REFERENCED.iter().find(|name| key.name == **name || key.name.strip_suffix('s') == Some(**name));
+        let objects =
+            name.filter(|name| self.may_read(name)).and_then(|name| draft.objects(schema::section(name).ok()?).ok());
         objects.unwrap_or_default().into_keys().collect()
     }
 }
@@ -192,11 +158,7 @@ fn choices(scope: &Scope<'_>, key: &Key) -> Vec<String> {
         "language" => vec!["en".to_owned(), "zh".to_owned()],
         "hours" | "callback_hours" => site.hours.keys().map(ToString::to_string).collect(),
         "extension" => {
-            let spare = site
-                .extensions
-                .keys()
-                .map(ToString::to_string)
-                .filter(|name| scope.is_spare(name));
+            let spare = site.extensions.keys().map(ToString::to_string).filter(|name| scope.is_spare(name));
             next_extension(scope).into_iter().chain(spare).collect()
         }
         name if TARGET_KEYS.contains(&name) => {
@@ -206,38 +168,19 @@ fn choices(scope: &Scope<'_>, key: &Key) -> Vec<String> {
                 _ => &[],
             };
             let queues = site.queues.keys().cloned().map(Target::Queue);
-            let targets = queues
-                .chain(site.scripts().map(Target::Script))
-                .map(|target| target.to_string());
-            let mailboxes = site
-                .mailboxes
-                .all
-                .keys()
-                .map(|name| format!("mailbox:{name}"));
-            targets
-                .chain(special.iter().map(ToString::to_string))
-                .chain(mailboxes)
-                .collect()
+            let targets = queues.chain(site.scripts().map(Target::Script)).map(|target| target.to_string());
+            let mailboxes = site.mailboxes.all.keys().map(|name| format!("mailbox:{name}"));
+            targets.chain(special.iter().map(ToString::to_string)).chain(mailboxes).collect()
         }
         _ => key.choices(),
     };
-    all.into_iter()
-        .filter(|value| scope.can_refer(key.name, value))
-        .take(CHOICES_MAX)
-        .collect()
+    all.into_iter().filter(|value| scope.can_refer(key.name, value)).take(CHOICES_MAX).collect()
 }
 
 /// The first unused number above the agents' extensions.
 fn next_extension(scope: &Scope<'_>) -> Option<String> {
-    let stations = scope
-        .site
-        .agents
-        .values()
-        .filter_map(|agent| agent.extension.as_ref());
-    let highest = stations
-        .filter_map(|number| number.as_str().parse::<u32>().ok())
-        .max()
-        .unwrap_or(1_000);
+    let stations = scope.site.agents.values().filter_map(|agent| agent.extension.as_ref());
+    let highest = stations.filter_map(|number| number.as_str().parse::<u32>().ok()).max().unwrap_or(1_000);
     let mut numbers = (highest..highest.saturating_add(1_000)).map(|number| number.to_string());
     numbers.find(|number| !scope.exists("extension", number) && scope.is_free_number(number))
 }

@@ -14,10 +14,7 @@ use crate::limits;
 
 /// The sections and their editable keys. Without `inside`, a webhook cannot reach the provider's network.
 const OWNED: [(&str, &[&str]); 5] = [
-    (
-        "scorecard",
-        &["title", "pass_percent", "agent_playback", "criteria"],
-    ),
+    ("scorecard", &["title", "pass_percent", "agent_playback", "criteria"]),
     ("outcome", &["case"]),
     ("script", &["steps"]),
     ("faq", &["file"]),
@@ -39,17 +36,8 @@ impl Editor {
                     && let Some(content) = uploads.remove(path.as_str())
                 {
                     let suffix = path.rsplit('.').next().unwrap_or_default();
-                    let suffix: String = suffix
-                        .chars()
-                        .filter(char::is_ascii_alphanumeric)
-                        .take(8)
-                        .collect();
-                    *path = format!(
-                        "{}{}-{:.8}.{suffix}",
-                        directory(client),
-                        edit.section,
-                        object.as_str()
-                    );
+                    let suffix: String = suffix.chars().filter(char::is_ascii_alphanumeric).take(8).collect();
+                    *path = format!("{}{}-{:.8}.{suffix}", directory(client), edit.section, object.as_str());
                     uploads.insert(path.clone(), content);
                 }
             }
@@ -58,9 +46,7 @@ impl Editor {
 
     /// The client whose objects in this section the editor administers.
     pub(super) fn administered_client(&self, section: &str) -> Option<&ClientName> {
-        self.client
-            .as_ref()
-            .filter(|_| self.is_client_admin && OWNED.iter().any(|(name, _)| *name == section))
+        self.client.as_ref().filter(|_| self.is_client_admin && OWNED.iter().any(|(name, _)| *name == section))
     }
 
     /// A client administrator may omit the `CLIENT:` prefix of an outcome.
@@ -82,35 +68,24 @@ impl Editor {
         uploads: &Files,
     ) -> Result<(), OperatorError> {
         let section = schema::section(&edit.section)?;
-        let mut edit = SiteEdit {
-            name: self.qualified_name(section.name, &edit.name),
-            ..edit.clone()
-        };
+        let mut edit = SiteEdit { name: self.qualified_name(section.name, &edit.name), ..edit.clone() };
         for (path, value) in &edit.values {
             let key = section.key(path)?.0.name;
             let is_own_client = key == "client" && value.as_str() == Some(client.as_str());
             if !is_own_client && !can_set(section.name, key) {
                 return Err(forbidden(&format!("change `{key}` of a {}", section.name)));
             }
-            if FILE_KEYS.contains(&key)
-                && !value.as_str().is_some_and(|path| is_confined(client, path))
-            {
-                return Err(forbidden(&format!(
-                    "refer to a stored file in `{key}`: upload one"
-                )));
+            if FILE_KEYS.contains(&key) && !value.as_str().is_some_and(|path| is_confined(client, path)) {
+                return Err(forbidden(&format!("refer to a stored file in `{key}`: upload one")));
             }
         }
         let values = if edit.op == EditOp::Create {
             if section.name != "faq" {
-                edit.values
-                    .insert("client".to_owned(), client.as_str().into());
+                edit.values.insert("client".to_owned(), client.as_str().into());
             }
             edit.values.clone()
         } else {
-            draft
-                .objects(section)?
-                .remove(&edit.name)
-                .unwrap_or_default()
+            draft.objects(section)?.remove(&edit.name).unwrap_or_default()
         };
         if !is_owned(client, section.name, &edit.name, &values) {
             return Err(forbidden(&format!("change {} {}", section.name, edit.name)));
@@ -120,19 +95,12 @@ impl Editor {
 }
 
 pub(super) fn can_set(section: &str, key: &str) -> bool {
-    (section, key) == ("queue", "script")
-        || OWNED
-            .iter()
-            .any(|(name, keys)| *name == section && keys.contains(&key))
+    (section, key) == ("queue", "script") || OWNED.iter().any(|(name, keys)| *name == section && keys.contains(&key))
 }
 
 /// An FAQ is named after its client.
 pub(super) fn is_owned(client: &ClientName, section: &str, name: &str, values: &Values) -> bool {
-    let owner = if section == "faq" {
-        Some(name)
-    } else {
-        string(values, "client")
-    };
+    let owner = if section == "faq" { Some(name) } else { string(values, "client") };
     owner == Some(client.as_str())
 }
 
@@ -153,14 +121,9 @@ pub(super) fn check_section(
         }
     }
     if section == "webhook" && site.privacy.supervisor != PrivacyLevel::Full {
-        return Err(forbidden(
-            "change webhooks while numbers are masked for supervisors",
-        ));
+        return Err(forbidden("change webhooks while numbers are masked for supervisors"));
     }
-    let changed = old
-        .iter()
-        .chain(&new)
-        .filter(|values| old.contains(values) != new.contains(values));
+    let changed = old.iter().chain(&new).filter(|values| old.contains(values) != new.contains(values));
     let mut keys = changed.flat_map(|values| values.keys());
     match keys.find(|key| !matches!(key.as_str(), "name" | "client") && !can_set(section, key)) {
         Some(key) => Err(forbidden(&format!("change a {section} that has `{key}`"))),
@@ -169,10 +132,7 @@ pub(super) fn check_section(
 }
 
 /// The client's objects and all others, in file order.
-fn split<'o>(
-    client: &ClientName,
-    objects: Option<&'o Objects>,
-) -> (Vec<&'o Values>, Vec<&'o Values>) {
+fn split<'o>(client: &ClientName, objects: Option<&'o Objects>) -> (Vec<&'o Values>, Vec<&'o Values>) {
     (0_usize..)
         .map_while(|index| objects?.get(&index.to_string()))
         .partition(|values| string(values, "client") == Some(client.as_str()))
@@ -183,9 +143,7 @@ fn split<'o>(
 fn is_confined(client: &ClientName, path: &str) -> bool {
     path.strip_prefix(&directory(client)).is_some_and(|name| {
         name.starts_with(|first: char| first.is_ascii_alphanumeric())
-            && name
-                .chars()
-                .all(|one| one.is_ascii_alphanumeric() || "-_.".contains(one))
+            && name.chars().all(|one| one.is_ascii_alphanumeric() || "-_.".contains(one))
     })
 }
 

@@ -35,29 +35,17 @@ impl<'e> Scope<'e> {
         let mut stations: BTreeMap<String, Vec<AgentId>> = BTreeMap::new();
         for (id, agent) in &site.agents {
             if let Some(extension) = &agent.extension {
-                stations
-                    .entry(extension.to_string())
-                    .or_default()
-                    .push(id.clone());
+                stations.entry(extension.to_string()).or_default().push(id.clone());
             }
         }
         let mut routed = describe::reachable_targets(&site);
         let members = site.ring_groups.values().flat_map(|group| &group.members);
         routed.extend(members.map(|member| format!("extension:{member}")));
-        Ok(Self {
-            editor,
-            objects: snapshot(draft)?,
-            site,
-            stations,
-            routed,
-            is_rollback: false,
-        })
+        Ok(Self { editor, objects: snapshot(draft)?, site, stations, routed, is_rollback: false })
     }
 
     pub(super) fn exists(&self, section: &str, name: &str) -> bool {
-        self.objects
-            .get(section)
-            .is_some_and(|objects| objects.contains_key(name))
+        self.objects.get(section).is_some_and(|objects| objects.contains_key(name))
     }
 
     /// True for owned objects, and for shared or unassigned agents, whose membership may be changed.
@@ -66,11 +54,7 @@ impl<'e> Scope<'e> {
         let agent = agent.filter(|_| section == "agent" && self.editor.client.is_none());
         self.owns(section, name)
             || agent.is_some_and(|agent| {
-                agent.queues.is_empty()
-                    || agent
-                        .queues
-                        .iter()
-                        .any(|queue| self.owns("queue", queue.as_str()))
+                agent.queues.is_empty() || agent.queues.iter().any(|queue| self.owns("queue", queue.as_str()))
             })
     }
 
@@ -81,8 +65,7 @@ impl<'e> Scope<'e> {
         !self.is_rollback
             && self.site.agents.get(&id).is_some_and(|agent| {
                 let has_mailbox = agent.extension.as_ref().is_some_and(|extension| {
-                    self.exists("mailbox", extension.as_str())
-                        || self.editor.with_voicemail.contains(extension)
+                    self.exists("mailbox", extension.as_str()) || self.editor.with_voicemail.contains(extension)
                 });
                 agent.queues.is_empty() && (has_mailbox || self.editor.logins.contains(&id))
             })
@@ -100,24 +83,15 @@ impl<'e> Scope<'e> {
         let covers = |served: &BTreeSet<QueueName>| !served.is_empty() && served.is_subset(queues);
         match section {
             "queue" => queues.contains(&QueueName::from(name)),
-            "agent" => site
-                .agents
-                .get(&AgentId::from(name))
-                .is_some_and(|agent| covers(&agent.queues)),
-            "extension" => self
-                .stations
-                .get(name)
-                .is_some_and(|agents| agents.iter().all(|id| self.owns("agent", id.as_str()))),
-            "campaign" => self
-                .objects
-                .get(section)
-                .and_then(|all| all.get(name))
-                .is_some_and(|values| self.owns_campaign(values)),
+            "agent" => site.agents.get(&AgentId::from(name)).is_some_and(|agent| covers(&agent.queues)),
+            "extension" => {
+                self.stations.get(name).is_some_and(|agents| agents.iter().all(|id| self.owns("agent", id.as_str())))
+            }
+            "campaign" => {
+                self.objects.get(section).and_then(|all| all.get(name)).is_some_and(|values| self.owns_campaign(values))
+            }
             "mailbox" => self.owns("queue", name) || self.owns("extension", name),
-            "number" => site
-                .numbers
-                .get(name)
-                .is_some_and(|number| covers(&self.queues_behind(&number.target))),
+            "number" => site.numbers.get(name).is_some_and(|number| covers(&self.queues_behind(&number.target))),
             "menu" => covers(&self.queues_behind(&Target::Script(Script::Menu(name.into())))),
             "flow" => covers(&self.queues_behind(&Target::Script(Script::Flow(name.into())))),
             "hours" | "holiday" => self.owns_hours(name.split(':').next().unwrap_or_default()),
@@ -125,13 +99,7 @@ impl<'e> Scope<'e> {
         }
     }
 
-    pub(super) fn can_create(
-        &self,
-        section: &str,
-        name: &str,
-        values: &Values,
-        after: &Snapshot,
-    ) -> bool {
+    pub(super) fn can_create(&self, section: &str, name: &str, values: &Values, after: &Snapshot) -> bool {
         match section {
             "number" => false,
             "extension" if !self.is_free_number(name) => false,
@@ -166,28 +134,19 @@ impl<'e> Scope<'e> {
 
     /// Whether a key may refer to `value`. An object that does not exist yet is judged where it is created.
     pub(super) fn can_refer(&self, key: &str, value: &str) -> bool {
-        let is_usable =
-            |section: &str, name: &str| self.owns(section, name) || !self.exists(section, name);
+        let is_usable = |section: &str, name: &str| self.owns(section, name) || !self.exists(section, name);
         match key {
             "queues" => self.owns("queue", value),
-            "script" if self.editor.client.is_some() => {
-                self.site.can_use_script(self.editor.client.as_ref(), value)
-            }
+            "script" if self.editor.client.is_some() => self.site.can_use_script(self.editor.client.as_ref(), value),
             "hours" | "callback_hours" => is_usable("hours", value),
             "extension" if self.editor.is_admin => true,
             "extension" if self.stations.contains_key(value) => self.owns("extension", value),
-            "extension" if self.is_rollback => {
-                !self.editor.with_private_voicemail.contains(&value.into())
-            }
+            "extension" if self.is_rollback => !self.editor.with_private_voicemail.contains(&value.into()),
             "extension" => !self.exists("extension", value) || self.is_spare(value),
             _ if TARGET_KEYS.contains(&key) => match value.split_once(':') {
                 _ if self.editor.is_admin => true,
                 Some(("outside", _)) => false,
-                Some(("extension", name))
-                    if self.editor.forwarded_outside.contains(&name.into()) =>
-                {
-                    false
-                }
+                Some(("extension", name)) if self.editor.forwarded_outside.contains(&name.into()) => false,
                 // In a number's target, `{id}` could expand to the name of an existing menu.
                 Some(("menu", name)) if !name.contains('{') => is_usable("menu", name),
                 Some((section, name)) => self.owns(section, name),
@@ -229,10 +188,7 @@ impl<'e> Scope<'e> {
         let site = &self.site;
         name.bytes().all(|byte| byte.is_ascii_digit())
             && (name.len() <= SHORT_NUMBER_DIGITS
-                || site
-                    .extensions
-                    .keys()
-                    .any(|other| other.as_str().len() == name.len()))
+                || site.extensions.keys().any(|other| other.as_str().len() == name.len()))
             && !site.numbers.contains_key(name)
             && !site.is_parking(name)
             && site.room_at(name).is_none()
@@ -249,12 +205,10 @@ impl<'e> Scope<'e> {
             } else if let Target::Script(script) = target
                 && visited.insert(script.to_string())
             {
-                pending.extend(self.site.targets_from(script).into_iter().filter_map(
-                    |way| match way {
-                        IvrTarget::To(target) => Some(target),
-                        IvrTarget::Repeat | IvrTarget::Back | IvrTarget::HangUp => None,
-                    },
-                ));
+                pending.extend(self.site.targets_from(script).into_iter().filter_map(|way| match way {
+                    IvrTarget::To(target) => Some(target),
+                    IvrTarget::Repeat | IvrTarget::Back | IvrTarget::HangUp => None,
+                }));
             }
         }
         queues
@@ -265,18 +219,13 @@ impl<'e> Scope<'e> {
         let mut is_used = false;
         for (section, objects) in &self.objects {
             for (name, values) in objects {
-                if !values
-                    .iter()
-                    .any(|(key, value)| uses_hours(key, value, hours))
-                {
+                if !values.iter().any(|(key, value)| uses_hours(key, value, hours)) {
                     continue;
                 }
                 is_used = true;
                 let is_owned = match section.as_str() {
                     "number" | "queue" => self.owns(section, name),
-                    "campaign" => {
-                        string(values, "queue").is_some_and(|queue| self.owns("queue", queue))
-                    }
+                    "campaign" => string(values, "queue").is_some_and(|queue| self.owns("queue", queue)),
                     "flow" => string(values, "name").is_some_and(|flow| self.owns("flow", flow)),
                     _ => false,
                 };
@@ -293,9 +242,7 @@ fn uses_hours(key: &str, value: &Value, hours: &str) -> bool {
     match value {
         Value::Object(_) if key == "abroad" => strings(Some(value)).contains(&hours),
         Value::Array(items) => items.iter().any(|item| uses_hours(key, item, hours)),
-        Value::Object(table) => table
-            .iter()
-            .any(|(key, value)| uses_hours(key, value, hours)),
+        Value::Object(table) => table.iter().any(|(key, value)| uses_hours(key, value, hours)),
         _ => key.contains("hours") && value.as_str() == Some(hours),
     }
 }

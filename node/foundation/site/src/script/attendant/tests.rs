@@ -98,11 +98,7 @@ steps = [{play = "a.wav", digits = "1", into = "n", otherwise = "hang_up"}, {go 
 "#;
 
 fn read(text: &str) -> Result<ParsedSite, OperatorError> {
-    crate::read(
-        "site.toml",
-        text,
-        &BTreeMap::from([("a.wav".to_owned(), crate::tests::wav())]),
-    )
+    crate::read("site.toml", text, &BTreeMap::from([("a.wav".to_owned(), crate::tests::wav())]))
 }
 
 #[test]
@@ -140,10 +136,7 @@ fn input_selects_only_permitted_targets() {
         ("line", "2", "queue:line-2"),
         ("acme", "4,2,1", "queue:line-1"),
     ] {
-        let caller = SimulatedCaller {
-            keys: keys.to_owned(),
-            ..SimulatedCaller::default()
-        };
+        let caller = SimulatedCaller { keys: keys.to_owned(), ..SimulatedCaller::default() };
         let script = find_script(&site, entry).expect(entry);
         let run = simulate(&site, script, caller, (&|_| true, &|_| MenuAnswer::Silence));
         assert_eq!(run.ends, expected, "{entry} {keys}: {:?}", run.steps);
@@ -160,31 +153,20 @@ fn unsafe_or_ineffective_settings_are_rejected() {
         ("{go = 'extension:{n'}]", "write variables"),
         ("{go = 'extension:{m}'}]", "which no step sets"),
         ("{go = 'flow:te{n}'}]", "routing loop"),
-        (
-            "{when = 'n', is = '1', go = 'extension:{n}'}]",
-            "final `go`",
-        ),
+        ("{when = 'n', is = '1', go = 'extension:{n}'}]", "final `go`"),
         ("{go = 'hang_up', otherwise = 'back'}]", "fixed target"),
         ("{directory = 'last'}]", "missing `otherwise`"),
-        (
-            "{go = 'hang_up'}]\ndirect_dial = true",
-            "`direct_dial` needs",
-        ),
+        ("{go = 'hang_up'}]\ndirect_dial = true", "`direct_dial` needs"),
     ] {
         let flow = format!("[[flow]]\nname = 'test'\nsteps = [{{set = 'n', to = '1'}}, {rest}");
-        let error = read(&format!("{OFFICE}{ATTENDANT}{flow}"))
-            .map(drop)
-            .expect_err(rest)
-            .to_string();
+        let error = read(&format!("{OFFICE}{ATTENDANT}{flow}")).map(drop).expect_err(rest).to_string();
         assert!(error.contains(expected), "{rest}: {error}");
     }
 }
 
 #[test]
 fn names_without_latin_letters_cause_a_warning() {
-    let warning = |office: &str| {
-        directory_warning(&read(&format!("{office}{ATTENDANT}")).expect("valid").site)
-    };
+    let warning = |office: &str| directory_warning(&read(&format!("{office}{ATTENDANT}")).expect("valid").site);
     assert_eq!(warning(OFFICE), None);
     let office = OFFICE.replace("directory_name = \"Wei Zhang\"", "");
     assert!(warning(&office).is_some_and(|text| text.contains("1017")));

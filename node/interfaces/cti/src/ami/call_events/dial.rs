@@ -20,10 +20,8 @@ pub(super) fn begin_dial(channel: Channel<'_>, events: &mut Events) {
     events.end_setup(channel.call.id);
     // Queue() dials a member's interface.
     let technology = agent_event("AgentCalled", fresh, events).map_or("", |_| "PJSIP/");
-    dial_event("DialBegin", caller, fresh, events).put(
-        "DialString",
-        format_args!("{technology}{}", channel.dial_string()),
-    );
+    dial_event("DialBegin", caller, fresh, events)
+        .put("DialString", format_args!("{technology}{}", channel.dial_string()));
     // A 180 is not replicated, so a channel counts as ringing from its INVITE on.
     let ringing = channel.with_state(ChannelState::Ringing);
     events.add_for(Class::Call, "Newstate", ringing);
@@ -32,14 +30,9 @@ pub(super) fn begin_dial(channel: Channel<'_>, events: &mut Events) {
 
 /// One Dial() rings all of the new channels.
 pub(super) fn dial_application(new: &[Channel<'_>], events: &mut Events) {
-    let dialled = || {
-        new.iter()
-            .filter(|channel| !is_queue_member(**channel) && channel.dialled_by().is_some())
-    };
+    let dialled = || new.iter().filter(|channel| !is_queue_member(**channel) && channel.dialled_by().is_some());
     if let Some(caller) = dialled().find_map(|channel| channel.dialled_by()) {
-        let targets: Vec<String> = dialled()
-            .map(|channel| format!("PJSIP/{}", channel.dial_string()))
-            .collect();
+        let targets: Vec<String> = dialled().map(|channel| format!("PJSIP/{}", channel.dial_string())).collect();
         application(caller, "Dial", &targets.join("&"), events);
     }
 }
@@ -52,9 +45,7 @@ impl<'u> Transition<'u> {
         }
         if let Some(&last) = ended.last()
             && !is_queue_member(last)
-            && ended
-                .iter()
-                .all(|channel| dial_status(*channel) != "ANSWER")
+            && ended.iter().all(|channel| dial_status(*channel) != "ANSWER")
             && !self.continuing().any(Channel::is_ringing)
             && let Some(caller) = self.caller_of(last)
         {
@@ -86,23 +77,15 @@ impl<'u> Transition<'u> {
 
     /// Sets the variables with which Dial() and Queue() return from a bridge.
     pub(super) fn dial_times(&self, events: &mut Events) -> Option<()> {
-        let (callee, caller) = self
-            .old_bridge
-            .iter()
-            .rev()
-            .find_map(|callee| Some((*callee, callee.dialled_by()?)))
-            .or_else(|| {
+        let (callee, caller) =
+            self.old_bridge.iter().rev().find_map(|callee| Some((*callee, callee.dialled_by()?))).or_else(|| {
                 let supervisor = self.old_bridge.iter().find(|one| one.is_supervisor())?;
                 Some((*supervisor, supervisor.peer()?))
             })?;
-        let has_left = missing(&self.old_bridge, &self.new_bridge)
-            .iter()
-            .any(|channel| channel.leg.id == caller.leg.id);
+        let has_left =
+            missing(&self.old_bridge, &self.new_bridge).iter().any(|channel| channel.leg.id == caller.leg.id);
         let answered_at = callee.row.answered_at.filter(|_| has_left)?;
-        for (name, since) in [
-            ("ANSWEREDTIME", answered_at),
-            ("DIALEDTIME", caller.leg.started_at),
-        ] {
+        for (name, since) in [("ANSWEREDTIME", answered_at), ("DIALEDTIME", caller.leg.started_at)] {
             set_variable(caller, name, self.at.since(since) / 1_000, events);
         }
         if !is_queue_member(callee) {
@@ -112,8 +95,7 @@ impl<'u> Transition<'u> {
     }
 
     pub(super) fn identities(&self, events: &mut Events) {
-        for channel in live_channels(self.after).filter(|channel| channel.cleared_with().is_none())
-        {
+        for channel in live_channels(self.after).filter(|channel| channel.cleared_with().is_none()) {
             let old = match self.previous(channel) {
                 Some(old) => old,
                 None if channel.dialled_by().is_some() => continue,
@@ -133,21 +115,16 @@ impl<'u> Transition<'u> {
 }
 
 pub(super) fn new_account_code(channel: Channel<'_>, old: &str, events: &mut Events) {
-    events
-        .add_for(Class::Call, "NewAccountCode", channel)
-        .put("OldAccountCode", old);
+    events.add_for(Class::Call, "NewAccountCode", channel).put("OldAccountCode", old);
 }
 
 fn new_caller_id(channel: Channel<'_>, events: &mut Events) {
-    let is_withheld =
-        channel.row.hidden || channel.row.role == LegRole::Caller && channel.call.row.from.hidden;
+    let is_withheld = channel.row.hidden || channel.row.role == LegRole::Caller && channel.call.row.from.hidden;
     let presentation = match is_withheld {
         true => "32 (Presentation Prohibited, Not Screened)",
         false => "0 (Presentation Allowed, Not Screened)",
     };
-    events
-        .add_for(Class::Call, "NewCallerid", channel)
-        .put("CID-CallingPres", presentation);
+    events.add_for(Class::Call, "NewCallerid", channel).put("CID-CallingPres", presentation);
 }
 
 fn dial_event<'e, 'c>(

@@ -9,18 +9,13 @@ use crate::ami::response::{Failure, Outcome};
 
 /// The number in a dial string that names no extension. Its trunk is ignored, since the outbound routes choose one.
 pub(super) fn external_number<'d>(site: &Site, dial: &'d str) -> Option<&'d str> {
-    if site
-        .extensions
-        .contains_key(&Extension::from(endpoint_in(dial)))
-    {
+    if site.extensions.contains_key(&Extension::from(endpoint_in(dial))) {
         return None;
     }
     let (technology, resource) = dial.split_once('/')?;
     match resource.split_once('/') {
         _ if technology.eq_ignore_ascii_case("Local") => Some(endpoint_in(dial)),
-        Some((trunk, uri)) if !trunk.contains('@') => {
-            uri.trim_start_matches("sip:").split('@').next()
-        }
+        Some((trunk, uri)) if !trunk.contains('@') => uri.trim_start_matches("sip:").split('@').next(),
         // A mistyped extension must not go out over a trunk.
         _ => resource.split_once('@').map(|(number, _)| number),
     }
@@ -29,32 +24,22 @@ pub(super) fn external_number<'d>(site: &Site, dial: &'d str) -> Option<&'d str>
 /// The number that is called once `Channel` has answered.
 pub(super) fn second_party(site: &Site, request: &Request) -> Outcome<String> {
     let Some(application) = request.get("Application") else {
-        return Ok(request
-            .get("Exten")
-            .ok_or("Extension does not exist.")?
-            .to_owned());
+        return Ok(request.get("Exten").ok_or("Extension does not exist.")?.to_owned());
     };
     let (argument, _) = arguments(request);
     match application.to_ascii_lowercase().as_str() {
         "dial" if argument.is_empty() || argument.contains('&') => {
             Err("Dial takes one destination; use a ring group for several".into())
         }
-        "dial" => Ok(external_number(site, argument)
-            .unwrap_or_else(|| endpoint_in(argument))
-            .to_owned()),
+        "dial" => Ok(external_number(site, argument).unwrap_or_else(|| endpoint_in(argument)).to_owned()),
         "queue" => {
             let target = Target::Queue(argument.into());
-            let found = site
-                .numbers
-                .iter()
-                .find(|(number, spec)| spec.target == target || number.as_str() == argument);
+            let found = site.numbers.iter().find(|(number, spec)| spec.target == target || number.as_str() == argument);
             found
                 .map(|(number, _)| number.clone())
                 .ok_or_else(|| Failure(format!("No number leads to queue {argument}")))
         }
-        _ => Err(Failure(format!(
-            "Application {application} is not supported; use Dial, Queue, ChanSpy or Exten"
-        ))),
+        _ => Err(Failure(format!("Application {application} is not supported; use Dial, Queue, ChanSpy or Exten"))),
     }
 }
 
@@ -70,16 +55,8 @@ mod tests {
 
     #[test]
     fn only_trunk_and_local_dial_strings_are_external() {
-        let site = Site {
-            extensions: [("1001".into(), Default::default())].into(),
-            ..Site::default()
-        };
-        for dial in [
-            "Local/030@any/n",
-            "PJSIP/030@carrier",
-            "SIP/carrier/030",
-            "PJSIP/carrier/sip:030@host",
-        ] {
+        let site = Site { extensions: [("1001".into(), Default::default())].into(), ..Site::default() };
+        for dial in ["Local/030@any/n", "PJSIP/030@carrier", "SIP/carrier/030", "PJSIP/carrier/sip:030@host"] {
             assert_eq!(external_number(&site, dial), Some("030"), "{dial}");
         }
         for dial in ["Local/1001@any/n", "PJSIP/1001/sip:1001@host", "PJSIP/9999"] {

@@ -24,11 +24,7 @@ impl Hints {
         for (header, name) in [("ChannelId", CHANNEL_ID), ("Account", ACCOUNT_CODE)] {
             hints.store(name.to_owned(), request.get(header).unwrap_or_default());
         }
-        hints.caller_ids.extend(
-            request
-                .get("CallerID")
-                .map(|text| split_caller_id(text).1.to_owned()),
-        );
+        hints.caller_ids.extend(request.get("CallerID").map(|text| split_caller_id(text).1.to_owned()));
         for assignment in request.all("Variable").flat_map(assignments) {
             if let Some((name, value)) = assignment.split_once('=') {
                 hints.assign(name.trim(), value);
@@ -40,18 +36,10 @@ impl Hints {
     fn assign(&mut self, name: &str, value: &str) {
         let upper = name.to_ascii_uppercase();
         if upper.contains("PJSIP_HEADER(") || upper.contains("SIPADDHEADER") {
-            let header = format!("{name}{value}")
-                .to_ascii_lowercase()
-                .replace([' ', '-', '_'], "");
-            self.auto_answer |= [
-                "answerafter",
-                "autoanswer",
-                "ringanswer",
-                "intercom",
-                "answermode",
-            ]
-            .iter()
-            .any(|word| header.contains(word))
+            let header = format!("{name}{value}").to_ascii_lowercase().replace([' ', '-', '_'], "");
+            self.auto_answer |= ["answerafter", "autoanswer", "ringanswer", "intercom", "answermode"]
+                .iter()
+                .any(|word| header.contains(word))
                 && !header.contains("manual");
             self.auto_answer |= header.contains("info") && header.contains("answer");
         } else if ["CALLERID(NUM)", "CALLERID(NUMBER)", "CALLERID(ALL)"].contains(&upper.as_str()) {
@@ -65,12 +53,7 @@ impl Hints {
         let escapes = value.matches(['"', '\\']).count();
         let bytes = self.bytes + name.len() + value.len() + escapes + r#""":"","#.len();
         let fits = bytes <= limits::ORIGINATE_DATA_BYTES && self.data.len() < CALL_VARIABLES;
-        if fits
-            && is_valid_name(&name)
-            && !is_reserved(&name)
-            && !value.is_empty()
-            && is_valid_value(value)
-        {
+        if fits && is_valid_name(&name) && !is_reserved(&name) && !value.is_empty() && is_valid_value(value) {
             self.bytes = bytes;
             self.data.insert(name, value.to_owned());
         }
@@ -79,18 +62,13 @@ impl Hints {
 
 /// The name and number in `"Name" <number>`, a bare number or a bare name.
 pub(super) fn split_caller_id(text: &str) -> (&str, &str) {
-    let is_number = text
-        .chars()
-        .all(|letter| letter.is_ascii_digit() || "+*#-. ()".contains(letter));
+    let is_number = text.chars().all(|letter| letter.is_ascii_digit() || "+*#-. ()".contains(letter));
     let (name, number) = match text.rsplit_once('<') {
         Some(parts) => parts,
         None if is_number => ("", text),
         None => (text, ""),
     };
-    (
-        name.trim().trim_matches('"'),
-        number.trim_end_matches('>').trim(),
-    )
+    (name.trim().trim_matches('"'), number.trim_end_matches('>').trim())
 }
 
 /// Splits at commas outside brackets and quotes, and removes the quotes and backslash escapes.
@@ -103,8 +81,7 @@ fn assignments(header: &str) -> Vec<String> {
             '"' => is_quoted = !is_quoted,
             ',' if depth <= 0 && !is_quoted => parts.push(std::mem::take(&mut part)),
             _ => {
-                depth +=
-                    i32::from(matches!(letter, '(' | '[')) - i32::from(matches!(letter, ')' | ']'));
+                depth += i32::from(matches!(letter, '(' | '[')) - i32::from(matches!(letter, ')' | ']'));
                 part.push(letter);
             }
         }
@@ -121,13 +98,7 @@ mod tests {
     #[test]
     fn unusable_variables_are_dropped() {
         let mut hints = Hints::default();
-        for name in [
-            "caller",
-            "TIMEOUT(absolute)",
-            "PJSIP_HEADER(add,X-Survey)",
-            "a b",
-            "__LEAD",
-        ] {
+        for name in ["caller", "TIMEOUT(absolute)", "PJSIP_HEADER(add,X-Survey)", "a b", "__LEAD"] {
             hints.assign(name, "answer");
         }
         hints.assign("long", &"x".repeat(300));
@@ -144,9 +115,6 @@ mod tests {
 
     #[test]
     fn commas_separate_variables_unless_protected() {
-        assert_eq!(
-            assignments(r#"a=1|2,F(add,X)=y,b="3,4",c=5\,6,"#),
-            ["a=1|2", "F(add,X)=y", "b=3,4", "c=5,6"]
-        );
+        assert_eq!(assignments(r#"a=1|2,F(add,X)=y,b="3,4",c=5\,6,"#), ["a=1|2", "F(add,X)=y", "b=3,4", "c=5,6"]);
     }
 }

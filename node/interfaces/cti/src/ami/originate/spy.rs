@@ -14,35 +14,16 @@ impl Manager {
     pub(super) async fn spy(&self, request: &Request, at: &str) -> Outcome<Option<String>> {
         let (wanted, options) = arguments(request);
         // ExtenSpy names an extension and its context.
-        let resource = wanted
-            .split_once('/')
-            .map_or(wanted, |(_, resource)| resource);
-        let endpoint = resource
-            .split('@')
-            .next()
-            .unwrap_or(resource)
-            .trim_end_matches('-');
+        let resource = wanted.split_once('/').map_or(wanted, |(_, resource)| resource);
+        let endpoint = resource.split('@').next().unwrap_or(resource).trim_end_matches('-');
         let calls = self.session.calls();
         let channel = all(&calls)
             .filter(|one| {
-                one.endpoint() == endpoint
-                    || one.name().eq_ignore_ascii_case(wanted)
-                    || one.unique_id() == wanted
+                one.endpoint() == endpoint || one.name().eq_ignore_ascii_case(wanted) || one.unique_id() == wanted
             })
-            .min_by_key(|one| {
-                (
-                    !one.leg.is_answered,
-                    bridged(one.call).is_empty(),
-                    one.is_holding(),
-                )
-            })
+            .min_by_key(|one| (!one.leg.is_answered, bridged(one.call).is_empty(), one.is_holding()))
             .ok_or("No such channel")?;
-        let is_listening = channel
-            .call
-            .row
-            .listeners
-            .iter()
-            .any(|one| one.at.as_str() == at && one.since.is_some());
+        let is_listening = channel.call.row.listeners.iter().any(|one| one.at.as_str() == at && one.since.is_some());
         let call = channel.call.id.to_string();
         let listen = Action::CallListen {
             call: call.clone(),
@@ -73,9 +54,6 @@ mod tests {
 
     #[test]
     fn option_arguments_select_no_mode() {
-        assert_eq!(
-            ["qg(Bw)b", "v(2)w", "qB"].map(mode),
-            ["listen", "whisper", "join"]
-        );
+        assert_eq!(["qg(Bw)b", "v(2)w", "qB"].map(mode), ["listen", "whisper", "join"]);
     }
 }

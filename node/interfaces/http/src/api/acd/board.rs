@@ -27,9 +27,7 @@ pub(crate) fn cached_json(json: Bytes) -> Response {
     (kind, Body::from(json)).into_response()
 }
 
-pub async fn abandoned_callers(
-    reader: Reader,
-) -> Result<Json<Vec<api::AbandonedCaller>>, ApiError> {
+pub async fn abandoned_callers(reader: Reader) -> Result<Json<Vec<api::AbandonedCaller>>, ApiError> {
     reader.abandoned_callers().await
 }
 
@@ -42,9 +40,7 @@ pub(crate) fn permit_callback(reader: &Reader, action: &api::Action) -> Result<(
         return Ok(());
     }
     // The answer is the same as for a caller who is not there.
-    Err(ApiError::not_found(AbandonedCallerRow::not_found_message(
-        caller,
-    )))
+    Err(ApiError::not_found(AbandonedCallerRow::not_found_message(caller)))
 }
 
 pub async fn overview(reader: Reader) -> JsonResult<api::Overview> {

@@ -12,21 +12,9 @@ use strowger_service::security::principal::set_audit_target;
 use super::loans::may_lend;
 
 /// Authorises and translates such a command; `None` for any other.
-pub(crate) fn to_core_action(
-    reader: &Reader,
-    action: &api::Action,
-) -> Result<Option<Action>, ApiError> {
+pub(crate) fn to_core_action(reader: &Reader, action: &api::Action) -> Result<Option<Action>, ApiError> {
     let (agent, change) = match action {
-        api::Action::QueueJoin {
-            agent,
-            queue,
-            penalty,
-            paused,
-            reason,
-            interface,
-            state_interface,
-            member_name,
-        } => {
+        api::Action::QueueJoin { agent, queue, penalty, paused, reason, interface, state_interface, member_name } => {
             let is_agent = reader.agent().is_some();
             if is_agent && *penalty > 0 {
                 return Err(reader.forbid("may not set a penalty"));
@@ -41,35 +29,18 @@ pub(crate) fn to_core_action(
                 },
                 may_lend: !is_agent && may_lend(reader, agent),
             };
-            (
-                agent,
-                MembershipChange::Join(permit_queue(reader, agent, queue)?, Box::new(login)),
-            )
+            (agent, MembershipChange::Join(permit_queue(reader, agent, queue)?, Box::new(login)))
         }
-        api::Action::QueueLeave { agent, queue } => (
-            agent,
-            MembershipChange::Leave(permit_queue(reader, agent, queue)?),
-        ),
-        api::Action::QueuePause {
-            agent,
-            queue,
-            paused,
-            reason,
-        } => {
+        api::Action::QueueLeave { agent, queue } => {
+            (agent, MembershipChange::Leave(permit_queue(reader, agent, queue)?))
+        }
+        api::Action::QueuePause { agent, queue, paused, reason } => {
             let reason = bounded(reason.as_deref())?.unwrap_or_default();
-            (
-                agent,
-                pause_change(reader, agent, queue.as_deref(), paused.then_some(reason))?,
-            )
+            (agent, pause_change(reader, agent, queue.as_deref(), paused.then_some(reason))?)
         }
-        api::Action::QueuePenalty {
-            agent,
-            queue,
-            penalty,
-        } => (
-            agent,
-            penalty_change(reader, agent, queue.as_deref(), *penalty)?,
-        ),
+        api::Action::QueuePenalty { agent, queue, penalty } => {
+            (agent, penalty_change(reader, agent, queue.as_deref(), *penalty)?)
+        }
         api::Action::QueueReset { queue } => {
             return Ok(Some(Action::ResetQueue(permit_queue(reader, "", queue)?)));
         }
@@ -89,10 +60,8 @@ fn pause_change(
         && let Some(row) = reader.agent_row(agent)
     {
         let site = reader.site()?;
-        let (own, foreign): (Vec<QueueName>, Vec<QueueName>) = row
-            .joined_queues(site.agents.get(&row.id))
-            .cloned()
-            .partition(|queue| reader.works_for(&site, queue));
+        let (own, foreign): (Vec<QueueName>, Vec<QueueName>) =
+            row.joined_queues(site.agents.get(&row.id)).cloned().partition(|queue| reader.works_for(&site, queue));
         if !foreign.is_empty() {
             if own.is_empty() {
                 return Err(reader.forbid("may pause an agent only in its own queues"));
@@ -100,9 +69,7 @@ fn pause_change(
             return Ok(MembershipChange::SetPauses(own, reason));
         }
     }
-    let queue = queue
-        .map(|queue| permit_queue(reader, agent, queue))
-        .transpose()?;
+    let queue = queue.map(|queue| permit_queue(reader, agent, queue)).transpose()?;
     Ok(match reason {
         Some(reason) => MembershipChange::Pause(queue, reason),
         None => MembershipChange::Unpause(queue),
@@ -124,9 +91,7 @@ fn penalty_change(
             return Err(reader.forbid("may set a penalty only in its own queues"));
         }
     }
-    let queue = queue
-        .map(|queue| permit_queue(reader, agent, queue))
-        .transpose()?;
+    let queue = queue.map(|queue| permit_queue(reader, agent, queue)).transpose()?;
     Ok(MembershipChange::Penalty(queue, penalty))
 }
 

@@ -34,17 +34,11 @@ pub async fn list(reader: Reader) -> Json<Vec<api::Outage>> {
     Json(reader.list().iter().map(outage).collect())
 }
 
-pub async fn start(
-    reader: Reader,
-    Body(new): Body<api::NewOutage>,
-) -> Result<Json<api::Outage>, ApiError> {
+pub async fn start(reader: Reader, Body(new): Body<api::NewOutage>) -> Result<Json<api::Outage>, ApiError> {
     let site = reader.level_2_site("outage mode")?;
     let (for_s, callback) = (new.for_s.unwrap_or(DEFAULT_S), new.callback.unwrap_or(true));
     if !(1..=MAX_S).contains(&for_s) {
-        return Err(ApiError::bad_request(
-            format!("invalid duration of {for_s} s"),
-            "use 1 second to 7 days",
-        ));
+        return Err(ApiError::bad_request(format!("invalid duration of {for_s} s"), "use 1 second to 7 days"));
     }
     let queues = queues(&reader, &site, &new.queues)?;
     let numbers = numbers(&site, &reader.scope, &new.numbers)?;
@@ -71,13 +65,9 @@ pub async fn start(
         calls: 0,
         callbacks: 0,
     };
-    reader
-        .commit(&Command::OutageStart(Box::new(row.clone())))
-        .await?;
+    reader.commit(&Command::OutageStart(Box::new(row.clone()))).await?;
     let is_stored = |stored: &OutageRow| stored.until == row.until;
-    reader
-        .wait_applied(&row.id, |row| row.is_some_and(is_stored))
-        .await;
+    reader.wait_applied(&row.id, |row| row.is_some_and(is_stored)).await;
     Ok(Json(outage(&reader.get(&row.id).unwrap_or(row))))
 }
 
@@ -90,33 +80,22 @@ pub async fn end(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Out
     row.until = reader.now();
     idempotency::prepare_response(&outage(&row));
     reader.commit(&Command::OutageEnd(id)).await?;
-    reader
-        .wait_applied::<OutageRow>(&row.id, |row| row.is_none())
-        .await;
+    reader.wait_applied::<OutageRow>(&row.id, |row| row.is_none()).await;
     Ok(Json(outage(&row)))
 }
 
 /// The queue filter. It is never empty for a scoped token, since that would mean every queue.
 fn queues(reader: &Reader, site: &Site, names: &[String]) -> Result<BTreeSet<QueueName>, ApiError> {
     reader.permit_resources(names.iter().map(|name| ("queue", name.as_str())))?;
-    let named: BTreeSet<QueueName> = names
-        .iter()
-        .map(|name| QueueName::from(name.as_str()))
-        .collect();
+    let named: BTreeSet<QueueName> = names.iter().map(|name| QueueName::from(name.as_str())).collect();
     if let Some(unknown) = named.iter().find(|name| !site.queues.contains_key(*name)) {
-        return Err(ApiError::unknown_name(
-            "queue",
-            unknown.as_str(),
-            site.queues.keys().map(QueueName::as_str),
-        ));
+        return Err(ApiError::unknown_name("queue", unknown.as_str(), site.queues.keys().map(QueueName::as_str)));
     }
     if !named.is_empty() || reader.scope.is_unrestricted() {
         return Ok(named);
     }
     match &reader.scope {
-        AccessScope::Queues(queues, _) | AccessScope::Client(ClientScope { queues, .. })
-            if !queues.is_empty() =>
-        {
+        AccessScope::Queues(queues, _) | AccessScope::Client(ClientScope { queues, .. }) if !queues.is_empty() => {
             Ok(queues.clone())
         }
         _ => Err(reader.forbid("has no queues")),
@@ -124,11 +103,7 @@ fn queues(reader: &Reader, site: &Site, names: &[String]) -> Result<BTreeSet<Que
 }
 
 /// The dialled numbers as the site writes them.
-fn numbers(
-    site: &Site,
-    scope: &AccessScope,
-    texts: &[String],
-) -> Result<BTreeSet<String>, ApiError> {
+fn numbers(site: &Site, scope: &AccessScope, texts: &[String]) -> Result<BTreeSet<String>, ApiError> {
     let directory = Directory::from_site(site);
     let find = |text: &String| {
         let number = directory.resolve_internal(site, &Subscriber::without_context(text.clone()));
@@ -151,9 +126,7 @@ async fn notice(reader: &Reader, new: api::NewOutage) -> Result<(String, Vec<u8>
             let clip = spoken.map_err(|why| why.to_diagnostic(&utterance.text))?;
             (text, clip.duration_ms(), clip.to_wav())
         }
-        (None, Some(file)) if new.voice.is_none() => {
-            task::spawn_blocking(move || transcode(file)).await??
-        }
+        (None, Some(file)) if new.voice.is_none() => task::spawn_blocking(move || transcode(file)).await??,
         _ => {
             return Err(ApiError::bad_request(
                 "the notice is missing or ambiguous",
@@ -163,19 +136,15 @@ async fn notice(reader: &Reader, new: api::NewOutage) -> Result<(String, Vec<u8>
     };
     if length_ms > OUTAGE_NOTICE_MS {
         let what = format!("the notice lasts {} s", length_ms.div_ceil(1_000));
-        return Err(ApiError::bad_request(
-            what,
-            &format!("shorten it to {} s", OUTAGE_NOTICE_MS / 1_000),
-        ));
+        return Err(ApiError::bad_request(what, &format!("shorten it to {} s", OUTAGE_NOTICE_MS / 1_000)));
     }
     Ok((label.replace(char::is_control, " "), wav))
 }
 
 fn transcode(file: api::OutageFile) -> Result<(String, u64, Vec<u8>), ApiError> {
     let bytes = STANDARD.decode(&file.base64).ok();
-    let bytes = bytes.filter(|bytes| {
-        bytes.len() <= api::OUTAGE_FILE_BYTES_MAX && file.name.chars().count() <= WORDS_MAX
-    });
+    let bytes =
+        bytes.filter(|bytes| bytes.len() <= api::OUTAGE_FILE_BYTES_MAX && file.name.chars().count() <= WORDS_MAX);
     let bytes = bytes.ok_or_else(|| {
         let next = format!(
             "send up to {} MiB as base64, with a name of up to {WORDS_MAX} characters",

@@ -31,26 +31,15 @@ pub async fn forecast_calls(
     reader: Reader,
     Query(query): Query<ForecastQuery>,
 ) -> Result<Json<api::Forecast>, ApiError> {
-    let Ok(interval_min @ (15 | 30 | 60 | 1_440)) = u16::try_from(query.interval_min.unwrap_or(30))
-    else {
-        return Err(ApiError::bad_request(
-            "invalid interval",
-            "use 15, 30, 60 or 1440 minutes",
-        ));
+    let Ok(interval_min @ (15 | 30 | 60 | 1_440)) = u16::try_from(query.interval_min.unwrap_or(30)) else {
+        return Err(ApiError::bad_request("invalid interval", "use 15, 30, 60 or 1440 minutes"));
     };
-    if query
-        .days
-        .is_some_and(|days| !(1..=HORIZON_DAYS_MAX).contains(&days))
-    {
-        return Err(ApiError::bad_request(
-            "invalid number of days",
-            &format!("use 1 to {HORIZON_DAYS_MAX}"),
-        ));
+    if query.days.is_some_and(|days| !(1..=HORIZON_DAYS_MAX).contains(&days)) {
+        return Err(ApiError::bad_request("invalid number of days", &format!("use 1 to {HORIZON_DAYS_MAX}")));
     }
     let mut holidays = Holidays::new();
     for text in query.holidays.iter().flat_map(|list| list.split(',')) {
-        let day = local_time::parse(text, None)
-            .map_err(|error| ApiError::bad_request(error.what, &error.next))?;
+        let day = local_time::parse(text, None).map_err(|error| ApiError::bad_request(error.what, &error.next))?;
         holidays.insert(day.date(), None);
     }
     plan(&reader, move |planner| {
@@ -67,14 +56,8 @@ pub async fn forecast_calls(
     .await
 }
 
-pub async fn list_shifts(
-    reader: Reader,
-    Query(query): Query<ShiftQuery>,
-) -> Result<Json<Vec<api::Shift>>, ApiError> {
-    plan(&reader, move |planner| {
-        select_shifts(&query, planner).map(|period| Json(planner.shifts(period)))
-    })
-    .await
+pub async fn list_shifts(reader: Reader, Query(query): Query<ShiftQuery>) -> Result<Json<Vec<api::Shift>>, ApiError> {
+    plan(&reader, move |planner| select_shifts(&query, planner).map(|period| Json(planner.shifts(period)))).await
 }
 
 pub async fn import_shifts(
@@ -89,21 +72,13 @@ pub async fn import_shifts(
     Ok(Json(summary))
 }
 
-pub async fn remove_shifts(
-    reader: Reader,
-    Query(query): Query<ShiftQuery>,
-) -> Result<Json<Value>, ApiError> {
+pub async fn remove_shifts(reader: Reader, Query(query): Query<ShiftQuery>) -> Result<Json<Value>, ApiError> {
     reader.level_2_site("shift planning")?;
     if query.period.is_none() {
-        return Err(ApiError::bad_request(
-            "missing period",
-            "give the days to clear, such as --period tomorrow",
-        ));
+        return Err(ApiError::bad_request("missing period", "give the days to clear, such as --period tomorrow"));
     }
-    let mut rows = plan(&reader, move |planner| {
-        select_shifts(&query, planner).map(|period| planner.shift_rows(period))
-    })
-    .await?;
+    let mut rows =
+        plan(&reader, move |planner| select_shifts(&query, planner).map(|period| planner.shift_rows(period))).await?;
     let count = rows.len();
     if count > SHIFTS_MAX {
         return Err(ApiError::bad_request(
@@ -125,16 +100,11 @@ pub async fn shift_coverage(
 ) -> Result<Json<api::Coverage>, ApiError> {
     let shrinkage = query.shrinkage.unwrap_or(0.0);
     if !(0.0..1.0).contains(&shrinkage) {
-        return Err(ApiError::bad_request(
-            format!("invalid shrinkage {shrinkage}"),
-            "use a fraction such as 0.3",
-        ));
+        return Err(ApiError::bad_request(format!("invalid shrinkage {shrinkage}"), "use a fraction such as 0.3"));
     }
     plan(&reader, move |planner| {
         let period = planner.period(query.period.as_deref(), COVERAGE_DAYS_MAX)?;
-        planner
-            .coverage(query.queue.as_deref(), period, shrinkage)
-            .map(Json)
+        planner.coverage(query.queue.as_deref(), period, shrinkage).map(Json)
     })
     .await
 }
@@ -143,12 +113,8 @@ pub async fn shift_adherence(
     reader: Reader,
     Query(query): Query<ShiftQuery>,
 ) -> Result<Json<Vec<api::Adherence>>, ApiError> {
-    plan(&reader, move |planner| {
-        select_shifts(&query, planner)
-            .and_then(|period| planner.adherence(period))
-            .map(Json)
-    })
-    .await
+    plan(&reader, move |planner| select_shifts(&query, planner).and_then(|period| planner.adherence(period)).map(Json))
+        .await
 }
 
 fn select_shifts(query: &ShiftQuery, planner: &mut Planner<'_>) -> Result<Period, ApiError> {
@@ -161,10 +127,7 @@ async fn plan<T: Send + 'static>(
     reader: &Reader,
     work: impl FnOnce(&mut Planner<'_>) -> Result<T, ApiError> + Send + 'static,
 ) -> Result<T, ApiError> {
-    let permit = RUNNING
-        .acquire()
-        .await
-        .map_err(|error| internal_error(&error))?;
+    let permit = RUNNING.acquire().await.map_err(|error| internal_error(&error))?;
     let task = reader.blocking(move |reader| {
         let _permit = permit;
         work(&mut reader.planner()?)
@@ -180,11 +143,7 @@ async fn replace(reader: &Reader, days: Vec<ShiftRow>) -> Result<(), ApiError> {
     reader
         .wait_stored(move |reader| {
             let is_stored = |day: &ShiftRow| {
-                let row = reader.row_by_key::<ShiftRow>(&ShiftRow::key_of(
-                    &day.tenant,
-                    &day.agent,
-                    day.day,
-                ));
+                let row = reader.row_by_key::<ShiftRow>(&ShiftRow::key_of(&day.tenant, &day.agent, day.day));
                 row.map(|row| row.entries).unwrap_or_default() == day.entries
             };
             days.iter().all(is_stored).then_some(())

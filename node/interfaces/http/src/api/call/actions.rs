@@ -44,22 +44,8 @@ pub async fn resume(reader: Reader, Path(call): Path<String>) -> Outcome {
     run(reader, call.clone(), Action::Resume { call }).await
 }
 
-pub async fn transfer(
-    reader: Reader,
-    Path(call): Path<String>,
-    Body(body): Body<api::CallTransferRequest>,
-) -> Outcome {
-    run(
-        reader,
-        call.clone(),
-        Action::CallTransfer {
-            call,
-            to: body.to,
-            by: body.by,
-            consult: body.consult,
-        },
-    )
-    .await
+pub async fn transfer(reader: Reader, Path(call): Path<String>, Body(body): Body<api::CallTransferRequest>) -> Outcome {
+    run(reader, call.clone(), Action::CallTransfer { call, to: body.to, by: body.by, consult: body.consult }).await
 }
 
 pub async fn complete(reader: Reader, Path(call): Path<String>) -> Outcome {
@@ -70,17 +56,8 @@ pub async fn reconnect(reader: Reader, Path(call): Path<String>) -> Outcome {
     run(reader, call.clone(), Action::CallReconnect { call }).await
 }
 
-pub async fn redirect(
-    reader: Reader,
-    Path(call): Path<String>,
-    Body(body): Body<api::CallRedirectRequest>,
-) -> Outcome {
-    run(
-        reader,
-        call.clone(),
-        Action::CallRedirect { call, to: body.to },
-    )
-    .await
+pub async fn redirect(reader: Reader, Path(call): Path<String>, Body(body): Body<api::CallRedirectRequest>) -> Outcome {
+    run(reader, call.clone(), Action::CallRedirect { call, to: body.to }).await
 }
 
 pub async fn conference(
@@ -88,40 +65,14 @@ pub async fn conference(
     Path(call): Path<String>,
     Body(body): Body<api::CallConferenceRequest>,
 ) -> Outcome {
-    run(
-        reader,
-        call.clone(),
-        Action::CallJoin {
-            call,
-            to: body.to,
-            by: body.by,
-        },
-    )
-    .await
+    run(reader, call.clone(), Action::CallJoin { call, to: body.to, by: body.by }).await
 }
 
-pub async fn park(
-    reader: Reader,
-    Path(call): Path<String>,
-    Body(body): Body<api::CallParkRequest>,
-) -> Outcome {
-    run(
-        reader,
-        call.clone(),
-        Action::CallPark {
-            call,
-            place: body.slot,
-            by: body.by,
-        },
-    )
-    .await
+pub async fn park(reader: Reader, Path(call): Path<String>, Body(body): Body<api::CallParkRequest>) -> Outcome {
+    run(reader, call.clone(), Action::CallPark { call, place: body.slot, by: body.by }).await
 }
 
-pub async fn dtmf(
-    reader: Reader,
-    Path(call): Path<String>,
-    Body(body): Body<api::CallDtmfRequest>,
-) -> Outcome {
+pub async fn dtmf(reader: Reader, Path(call): Path<String>, Body(body): Body<api::CallDtmfRequest>) -> Outcome {
     run(
         reader,
         call.clone(),
@@ -136,51 +87,17 @@ pub async fn dtmf(
     .await
 }
 
-pub async fn data(
-    reader: Reader,
-    Path(call): Path<String>,
-    Body(body): Body<api::CallDataRequest>,
-) -> Outcome {
-    run(
-        reader,
-        call.clone(),
-        Action::CallData {
-            call,
-            data: body.data,
-        },
-    )
-    .await
+pub async fn data(reader: Reader, Path(call): Path<String>, Body(body): Body<api::CallDataRequest>) -> Outcome {
+    run(reader, call.clone(), Action::CallData { call, data: body.data }).await
 }
 
-pub async fn record(
-    reader: Reader,
-    Path(call): Path<String>,
-    Body(body): Body<api::CallRecordRequest>,
-) -> Outcome {
-    run(
-        reader,
-        call.clone(),
-        Action::CallRecord { call, on: body.on },
-    )
-    .await
+pub async fn record(reader: Reader, Path(call): Path<String>, Body(body): Body<api::CallRecordRequest>) -> Outcome {
+    run(reader, call.clone(), Action::CallRecord { call, on: body.on }).await
 }
 
-pub async fn monitor(
-    reader: Reader,
-    Path(call): Path<String>,
-    Body(body): Body<api::CallMonitorRequest>,
-) -> Outcome {
-    run(
-        reader,
-        call.clone(),
-        Action::CallListen {
-            call,
-            at: body.at,
-            mode: body.mode,
-            whisper_to: body.whisper_to,
-        },
-    )
-    .await
+pub async fn monitor(reader: Reader, Path(call): Path<String>, Body(body): Body<api::CallMonitorRequest>) -> Outcome {
+    run(reader, call.clone(), Action::CallListen { call, at: body.at, mode: body.mode, whisper_to: body.whisper_to })
+        .await
 }
 
 /// Without a command id there is no `command.outcome` event.
@@ -188,7 +105,5 @@ async fn run(reader: Reader, call: String, action: Action) -> Outcome {
     let call = api::CallId(call);
     idempotency::prepare_response(&api::CallResult { call: call.clone() });
     let Json(outcome) = Box::pin(execute(reader, String::new(), action)).await?;
-    Ok(Json(api::CallResult {
-        call: outcome.call.unwrap_or(call),
-    }))
+    Ok(Json(api::CallResult { call: outcome.call.unwrap_or(call) }))
 }

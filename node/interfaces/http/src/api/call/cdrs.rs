@@ -45,12 +45,7 @@ struct CdrSelection {
 }
 
 pub async fn cdrs(reader: Reader, Query(asked): Query<CdrQuery>) -> Result<Response, ApiError> {
-    let CdrSelection {
-        filter,
-        order,
-        limit,
-        ..
-    } = wanted(&reader, &asked).await?;
+    let CdrSelection { filter, order, limit, .. } = wanted(&reader, &asked).await?;
     // People read the newest ones; the others are exports.
     let with_names = asked.last.is_some();
     let (sender, receiver) = mpsc::channel(2);
@@ -60,10 +55,7 @@ pub async fn cdrs(reader: Reader, Query(asked): Query<CdrQuery>) -> Result<Respo
         while left > 0 {
             let found = reader.next_cdrs(&mut search, left.min(limits::PAGE_MAX), with_names);
             left -= found.len();
-            for record in found
-                .iter()
-                .filter_map(|record| serde_json::to_string(&record).ok())
-            {
+            for record in found.iter().filter_map(|record| serde_json::to_string(&record).ok()) {
                 if !std::mem::take(&mut first) {
                     text.push(',');
                 }
@@ -85,19 +77,14 @@ pub async fn cdrs(reader: Reader, Query(asked): Query<CdrQuery>) -> Result<Respo
     Ok((kind, crate::api::availability::streamed(receiver, producer)).into_response())
 }
 
-pub async fn page(
-    reader: Reader,
-    Query(asked): Query<CdrQuery>,
-) -> Result<Json<api::CdrPage>, ApiError> {
+pub async fn page(reader: Reader, Query(asked): Query<CdrQuery>) -> Result<Json<api::CdrPage>, ApiError> {
     let wanted = wanted(&reader, &asked).await?;
     let limit = wanted.limit.clamp(1, limits::PAGE_MAX);
     let page = reader.blocking(move |reader| {
         let mut search = reader.search_cdrs(wanted.filter, wanted.order);
         api::CdrPage {
             records: reader.next_cdrs(&mut search, limit, asked.last.is_some()),
-            next: search
-                .next_cursor()
-                .map(|key| hex::encode(key.to_be_bytes())),
+            next: search.next_cursor().map(|key| hex::encode(key.to_be_bytes())),
             timezone: wanted.timezone,
         }
     });
@@ -115,24 +102,15 @@ pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Cd
 fn missing(reader: &Reader, id: &str, call: Option<CallId>) -> ApiError {
     let is_live = call.is_some_and(|call| reader.get::<CallRow>(&call).is_some());
     let (what, next) = if is_live {
-        (
-            format!("{id} has no CDR yet: the call is in progress"),
-            "use `strowger call show` for a live call",
-        )
+        (format!("{id} has no CDR yet: the call is in progress"), "use `strowger call show` for a live call")
     } else {
-        (
-            format!("no such CDR {id}"),
-            "use an id from the CALL column of `strowger cdr list`",
-        )
+        (format!("no such CDR {id}"), "use an id from the CALL column of `strowger cdr list`")
     };
     ApiError::new(code::NOT_FOUND, what, next)
 }
 
 /// The calls of a statement that a request means, if it means one.
-async fn excerpt(
-    reader: &Reader,
-    asked: &CdrQuery,
-) -> Result<Option<Arc<StatementCalls>>, ApiError> {
+async fn excerpt(reader: &Reader, asked: &CdrQuery) -> Result<Option<Arc<StatementCalls>>, ApiError> {
     let figure = asked.statement.as_deref().map(|name| {
         StatementFigure::from_name(name).ok_or_else(|| {
             let what = format!("unknown statement item \"{name}\"");
@@ -175,11 +153,7 @@ async fn wanted(reader: &Reader, asked: &CdrQuery) -> Result<CdrSelection, ApiEr
         agent: reader.resolve_filter(StatsGrouping::Agent, asked.agent.as_deref())?,
         team,
         customer,
-        disposition: asked
-            .disposition
-            .as_deref()
-            .map(parse_disposition)
-            .transpose()?,
+        disposition: asked.disposition.as_deref().map(parse_disposition).transpose()?,
         gave_up: asked.gave_up.unwrap_or(false),
         trunk: asked.trunk.clone(),
         client: reader.resolve_filter(StatsGrouping::Client, asked.client.as_deref())?,
@@ -190,13 +164,8 @@ async fn wanted(reader: &Reader, asked: &CdrQuery) -> Result<CdrSelection, ApiEr
         misses: None,
     };
     add_facets(reader, asked, &mut filter)?;
-    let filter = crate::api::targets::narrow_filter(
-        reader,
-        filter,
-        asked.target.as_deref(),
-        asked.canary.as_deref(),
-    )
-    .await?;
+    let filter =
+        crate::api::targets::narrow_filter(reader, filter, asked.target.as_deref(), asked.canary.as_deref()).await?;
     let order = match asked.last {
         None => Order::OldestFirst(parse_page_cursor(asked.after.as_deref())?),
         Some(_) => {
@@ -222,11 +191,7 @@ fn parse_disposition(name: &str) -> Result<Disposition, ApiError> {
 }
 
 /// Adds the free-text search and the drill-down filters of reports.
-fn add_facets(
-    reader: &Reader,
-    asked: &CdrQuery,
-    filter: &mut CdrSearchFilter,
-) -> Result<(), ApiError> {
+fn add_facets(reader: &Reader, asked: &CdrQuery, filter: &mut CdrSearchFilter) -> Result<(), ApiError> {
     let zone = reader.zone();
     if asked.segment.is_some() && !reader.sees_names() {
         return Err(reader.forbid("has no access to customers and cannot filter by segment"));
@@ -286,17 +251,12 @@ pub(crate) fn parse_range(
     to: Option<&str>,
     zone: &TimeZone,
 ) -> Result<std::ops::Range<TimeMs>, ApiError> {
-    Ok(parse_time(from, zone)?.unwrap_or_default()
-        ..parse_time(to, zone)?.unwrap_or(TimeMs(u64::MAX)))
+    Ok(parse_time(from, zone)?.unwrap_or_default()..parse_time(to, zone)?.unwrap_or(TimeMs(u64::MAX)))
 }
 
 pub(crate) fn parse_period(reader: &Reader, text: &str) -> Result<(TimeMs, TimeMs), ApiError> {
-    period::parse(text, reader.now(), &reader.zone()).ok_or_else(|| {
-        ApiError::bad_request(
-            format!("invalid period \"{text}\""),
-            &format!("use {}", period::FORMS),
-        )
-    })
+    period::parse(text, reader.now(), &reader.zone())
+        .ok_or_else(|| ApiError::bad_request(format!("invalid period \"{text}\""), &format!("use {}", period::FORMS)))
 }
 
 pub(crate) fn parse_page_cursor(text: Option<&str>) -> Result<Option<u64>, ApiError> {
@@ -304,8 +264,8 @@ pub(crate) fn parse_page_cursor(text: Option<&str>) -> Result<Option<u64>, ApiEr
         return Ok(None);
     };
     let key = hex::decode(text).ok().and_then(|key| key.try_into().ok());
-    let key = key.map(u64::from_be_bytes).ok_or_else(|| {
-        ApiError::bad_request(format!("invalid cursor \"{text}\""), "use a CDR's cursor")
-    });
+    let key = key
+        .map(u64::from_be_bytes)
+        .ok_or_else(|| ApiError::bad_request(format!("invalid cursor \"{text}\""), "use a CDR's cursor"));
     key.map(Some)
 }

@@ -22,27 +22,17 @@ pub(crate) fn validate(reader: &Reader, action: &Action) -> Result<(), ApiError>
     for (name, value) in data {
         if !is_valid_name(name) {
             let next = format!("use up to {NAME_BYTES} bytes of letters, digits and _-.()");
-            return Err(ApiError::bad_request(
-                format!("invalid variable name {name:?}"),
-                &next,
-            ));
+            return Err(ApiError::bad_request(format!("invalid variable name {name:?}"), &next));
         }
         // AMI clients track channels by these ids, so only the originating command sets them.
-        let is_fixed = name.starts_with("CHANNEL(")
-            && name.ends_with("uniqueid)")
-            && matches!(action, Action::CallData { .. });
+        let is_fixed =
+            name.starts_with("CHANNEL(") && name.ends_with("uniqueid)") && matches!(action, Action::CallData { .. });
         if is_reserved(name) || is_fixed {
-            return Err(ApiError::bad_request(
-                format!("the variable name {name} is reserved"),
-                "use another name",
-            ));
+            return Err(ApiError::bad_request(format!("the variable name {name} is reserved"), "use another name"));
         }
         if !is_valid_value(value) {
             let next = format!("use one line of up to {LOOK_UP_VALUE_BYTES} bytes");
-            return Err(ApiError::bad_request(
-                format!("invalid value of variable {name}"),
-                &next,
-            ));
+            return Err(ApiError::bad_request(format!("invalid value of variable {name}"), &next));
         }
     }
     Ok(())

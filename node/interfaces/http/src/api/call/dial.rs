@@ -43,24 +43,11 @@ pub(crate) async fn originate(reader: &Reader, command: &Command) -> Result<Call
     }
 }
 
-pub async fn dial(
-    reader: &Reader,
-    (id, tenant): (String, TenantId),
-    request: NewCall,
-) -> Result<CallId, ApiError> {
+pub async fn dial(reader: &Reader, (id, tenant): (String, TenantId), request: NewCall) -> Result<CallId, ApiError> {
     let options = reader.dial_options(&request)?;
-    let NewCall {
-        from: extension,
-        to,
-        auto_answer,
-        data,
-        ..
-    } = request;
+    let NewCall { from: extension, to, auto_answer, data, .. } = request;
     if auto_answer && !may_open(reader, &extension) {
-        let what = format!(
-            "token {} may not auto-answer another user's phone",
-            reader.name
-        );
+        let what = format!("token {} may not auto-answer another user's phone", reader.name);
         let next = "omit auto_answer, or use a token created with --auto-answer";
         return Err(ApiError::new(code::FORBIDDEN, what, next));
     }
@@ -69,9 +56,7 @@ pub async fn dial(
         return Err(ApiError::bad_request(what, "enter the number as dialled"));
     }
     let to = reader.resolve_redial(&tenant, &extension, to)?;
-    let to = forwarding::normalise_numbers(reader, vec![to])
-        .await
-        .concat();
+    let to = forwarding::normalise_numbers(reader, vec![to]).await.concat();
     let extension = Extension::from(extension);
     let site = reader.site().ok();
     let from = Caller::from_extension(extension.clone());
@@ -93,13 +78,8 @@ pub async fn dial(
 fn explain_refusal(mut error: ApiError, site: Option<&Site>, from: &Caller, to: &str) -> ApiError {
     let site = site.filter(|_| error.0.what.contains(" cannot call "));
     let (why, next) = match site.map(|site| route(site, |_| true, from, to)) {
-        Some(Destination::Refused(Cause::FORBIDDEN)) => {
-            ("the number is barred", "ask an administrator to permit it")
-        }
-        Some(Destination::Refused(_)) => (
-            "no extension or route matches",
-            "check the number and its prefix",
-        ),
+        Some(Destination::Refused(Cause::FORBIDDEN)) => ("the number is barred", "ask an administrator to permit it"),
+        Some(Destination::Refused(_)) => ("no extension or route matches", "check the number and its prefix"),
         _ => return error,
     };
     error.0.what.push_str(&format!(": {why}"));

@@ -12,28 +12,14 @@ const DURATION_MS: RangeInclusive<u32> = 40..=2_000;
 const DEFAULT_DURATION_MS: u32 = 100;
 
 /// The errors do not quote the digits, which may be a PIN.
-pub(crate) fn sequence(
-    digits: String,
-    duration_ms: Option<u32>,
-    is_received: bool,
-) -> Result<DtmfSequence, ApiError> {
+pub(crate) fn sequence(digits: String, duration_ms: Option<u32>, is_received: bool) -> Result<DtmfSequence, ApiError> {
     let is_valid = |digit| digit == DTMF_PAUSE || DtmfDigit::parse(digit).is_some();
     if !DIGITS.contains(&digits.len()) || !digits.chars().all(is_valid) {
-        return Err(ApiError::bad_request(
-            "invalid DTMF digits",
-            "use 1 to 64 of 0-9, *, #, A-D, and w for a pause",
-        ));
+        return Err(ApiError::bad_request("invalid DTMF digits", "use 1 to 64 of 0-9, *, #, A-D, and w for a pause"));
     }
     let duration_ms = duration_ms.unwrap_or(DEFAULT_DURATION_MS);
     if !DURATION_MS.contains(&duration_ms) {
-        return Err(ApiError::bad_request(
-            format!("invalid DTMF duration of {duration_ms} ms"),
-            "use 40 to 2000",
-        ));
+        return Err(ApiError::bad_request(format!("invalid DTMF duration of {duration_ms} ms"), "use 40 to 2000"));
     }
-    Ok(DtmfSequence {
-        digits,
-        duration_ms,
-        is_received,
-    })
+    Ok(DtmfSequence { digits, duration_ms, is_received })
 }

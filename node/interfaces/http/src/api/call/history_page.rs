@@ -51,25 +51,17 @@ const LABELS: &[(&str, &str, &str)] = &[
 
 fn label(word: &str, language: Language) -> &str {
     let known = LABELS.iter().find(|(own, ..)| *own == word);
-    known.map_or(word, |(_, english, chinese)| {
-        translator(language)(english, chinese)
-    })
+    known.map_or(word, |(_, english, chinese)| translator(language)(english, chinese))
 }
 
 /// Shows calls in the browser, newest first, with a player for each recording.
 pub async fn page(reader: Reader, uri: Uri, headers: HeaderMap) -> Result<Response, ApiError> {
     let Query(mut query): Query<Parameters> = parse(&uri)?;
     query.retain(|_, value| !value.is_empty());
-    let language = language(
-        &reader,
-        query.get("language").map_or("", String::as_str),
-        &headers,
-    )?;
+    let language = language(&reader, query.get("language").map_or("", String::as_str), &headers)?;
     let t = translator(language);
     let zone = reader.zone();
-    let filters = query
-        .iter()
-        .filter(|(name, _)| !UNLISTED.contains(&name.as_str()));
+    let filters = query.iter().filter(|(name, _)| !UNLISTED.contains(&name.as_str()));
     let filters = filters.map(|(name, value)| match name.as_str() {
         "counted" | "disposition" => label(value, language).to_owned(),
         _ => format!("{}: {value}", label(name, language)),
@@ -78,9 +70,7 @@ pub async fn page(reader: Reader, uri: Uri, headers: HeaderMap) -> Result<Respon
         language: t("en", "zh-CN"),
         title: t("Call history", "通话记录").to_owned(),
         subtitle: filters.collect::<Vec<_>>().join(" · "),
-        navigation: navigation(language, |other| {
-            link(&query, &[("language", other.as_str())])
-        }),
+        navigation: navigation(language, |other| link(&query, &[("language", other.as_str())])),
         form: Some(form(&query, &zone, language)),
         ..Document::default()
     };
@@ -89,9 +79,8 @@ pub async fn page(reader: Reader, uri: Uri, headers: HeaderMap) -> Result<Respon
         Err(error) => return respond(document, Some(error)).await,
     };
     let masked = serde_json::to_string(&calls).map(|json| reader.mask.redact_json(json));
-    let calls: Vec<Cdr> = masked
-        .and_then(|json| serde_json::from_str(&json))
-        .map_err(|error| internal_error(&error))?;
+    let calls: Vec<Cdr> =
+        masked.and_then(|json| serde_json::from_str(&json)).map_err(|error| internal_error(&error))?;
     if let Some(call) = calls.first().filter(|_| query.contains_key("call")) {
         detail::fill(&mut document, &reader, call, language);
         return respond(document, None).await;
@@ -100,10 +89,7 @@ pub async fn page(reader: Reader, uri: Uri, headers: HeaderMap) -> Result<Respon
     let title = format!("{} ({}{more})", t("Calls", "通话"), calls.len());
     let rows = calls.iter().map(|call| row(&reader, call, &zone, language));
     document.sections.push(Section {
-        tables: vec![Table {
-            text_columns: 8,
-            ..Table::new(&title, &heads(language), rows)
-        }],
+        tables: vec![Table { text_columns: 8, ..Table::new(&title, &heads(language), rows) }],
         title,
         note: t(
             "Calls appear once they end. A call that was counted twice is listed once.",
@@ -113,9 +99,7 @@ pub async fn page(reader: Reader, uri: Uri, headers: HeaderMap) -> Result<Respon
         ..Section::default()
     });
     let older = next.map(|next| link(&query, &[("before", next.as_str())]));
-    document
-        .footer
-        .extend(older.map(|href| Cell::link(t("Older calls", "更早的通话"), Some(href))));
+    document.footer.extend(older.map(|href| Cell::link(t("Older calls", "更早的通话"), Some(href))));
     respond(document, None).await
 }
 
@@ -137,43 +121,26 @@ fn heads(language: Language) -> [&'static str; 11] {
 }
 
 fn parse<T: serde::de::DeserializeOwned>(uri: &Uri) -> Result<Query<T>, ApiError> {
-    Query::try_from_uri(uri)
-        .map_err(|error| ApiError::bad_request(error.body_text(), "correct the filter"))
+    Query::try_from_uri(uri).map_err(|error| ApiError::bad_request(error.body_text(), "correct the filter"))
 }
 
 /// This page's URL with some parameters replaced.
 fn link(query: &Parameters, changes: &[(&str, &str)]) -> String {
-    let all = query
-        .iter()
-        .map(|(name, value)| (name.as_str(), value.as_str()));
+    let all = query.iter().map(|(name, value)| (name.as_str(), value.as_str()));
     let kept = all.filter(|(name, _)| changes.iter().all(|(changed, _)| changed != name));
     url(PATH, kept.chain(changes.iter().copied()))
 }
 
 /// Returns a page of calls and the cursor of older ones.
-async fn search(
-    reader: &Reader,
-    query: &Parameters,
-) -> Result<(Vec<Cdr>, Option<String>), ApiError> {
+async fn search(reader: &Reader, query: &Parameters) -> Result<(Vec<Cdr>, Option<String>), ApiError> {
     if let Some(id) = query.get("call") {
-        return Ok((
-            vec![cdrs::show(reader.clone(), Path(id.clone())).await?.0],
-            None,
-        ));
+        return Ok((vec![cdrs::show(reader.clone(), Path(id.clone())).await?.0], None));
     }
     let (mut calls, mut next) = (Vec::new(), query.get("before").cloned());
     for _ in 0..limits::HISTORY_SCANS_MAX {
         let last = (limits::PAGE_DEFAULT - calls.len()).to_string();
-        let uri = link(
-            query,
-            &[
-                ("last", last.as_str()),
-                ("before", next.as_deref().unwrap_or_default()),
-            ],
-        );
-        let uri = uri
-            .parse::<Uri>()
-            .map_err(|error| ApiError::bad_request(error.to_string(), "shorten the filter"))?;
+        let uri = link(query, &[("last", last.as_str()), ("before", next.as_deref().unwrap_or_default())]);
+        let uri = uri.parse::<Uri>().map_err(|error| ApiError::bad_request(error.to_string(), "shorten the filter"))?;
         let page = cdrs::page(reader.clone(), parse(&uri)?).await?.0;
         calls.extend(page.records);
         next = page.next;
@@ -186,40 +153,24 @@ async fn search(
 
 fn local(time: &str, zone: &TimeZone, form: &str) -> String {
     let at = cdrs::parse_time(Some(time), zone).ok().flatten();
-    at.map(|at| strowger_analytics::statistics::format_time(at, zone, form))
-        .unwrap_or_default()
+    at.map(|at| strowger_analytics::statistics::format_time(at, zone, form)).unwrap_or_default()
 }
 
 fn form(query: &Parameters, zone: &TimeZone, language: Language) -> Form {
     let t = translator(language);
     let value = |name: &str| query.get(name).map_or("", String::as_str);
-    let time = |name: &str, label| {
-        Field::new(
-            "datetime-local",
-            name,
-            label,
-            &local(value(name), zone, "%Y-%m-%dT%H:%M"),
-        )
-    };
-    let search = t(
-        "Number, customer, agent, queue or outcome",
-        "号码、客户、坐席、技能组或服务小结",
-    );
+    let time =
+        |name: &str, label| Field::new("datetime-local", name, label, &local(value(name), zone, "%Y-%m-%dT%H:%M"));
+    let search = t("Number, customer, agent, queue or outcome", "号码、客户、坐席、技能组或服务小结");
     let mut fields = vec![
         Field::new("search", "search", search, value("search")),
         time("from", t("From", "开始时间")),
         time("to", t("Before", "结束时间")),
         Field::new("hidden", "language", "", language.as_str()),
     ];
-    let filters = query
-        .iter()
-        .filter(|(name, _)| !UNLISTED.contains(&name.as_str()));
+    let filters = query.iter().filter(|(name, _)| !UNLISTED.contains(&name.as_str()));
     fields.extend(filters.map(|(name, value)| Field::new("hidden", name, "", value)));
-    Form {
-        presets: Vec::new(),
-        fields,
-        submit: t("Search", "查询"),
-    }
+    Form { presets: Vec::new(), fields, submit: t("Search", "查询") }
 }
 
 fn row(reader: &Reader, call: &Cdr, zone: &TimeZone, language: Language) -> Vec<Cell> {
@@ -233,24 +184,10 @@ fn row(reader: &Reader, call: &Cdr, zone: &TimeZone, language: Language) -> Vec<
         ..Cell::new(format!("{started} {}", call.from))
     };
     // A transferred call lists everyone who handled it.
-    let answers = || {
-        call.counted
-            .iter()
-            .filter(|one| one.figures.iter().any(|name| name == "answered"))
-    };
-    let queues = answers()
-        .filter_map(|one| one.queue.clone())
-        .chain(call.queue.clone());
-    let agents = answers()
-        .filter_map(|one| one.agent.clone())
-        .chain(call.agent.clone());
-    let detail = url(
-        PATH,
-        [
-            ("call", call.call.as_str()),
-            ("language", language.as_str()),
-        ],
-    );
+    let answers = || call.counted.iter().filter(|one| one.figures.iter().any(|name| name == "answered"));
+    let queues = answers().filter_map(|one| one.queue.clone()).chain(call.queue.clone());
+    let agents = answers().filter_map(|one| one.agent.clone()).chain(call.agent.clone());
+    let detail = url(PATH, [("call", call.call.as_str()), ("language", language.as_str())]);
     vec![
         Cell::link(started, Some(detail)),
         Cell::new(&call.from),
@@ -269,19 +206,11 @@ fn row(reader: &Reader, call: &Cdr, zone: &TimeZone, language: Language) -> Vec<
 fn sequence(names: impl Iterator<Item = String>) -> Cell {
     let mut names: Vec<String> = names.collect();
     names.dedup();
-    if names.is_empty() {
-        Cell::new(NONE)
-    } else {
-        Cell::new(names.join(" → "))
-    }
+    if names.is_empty() { Cell::new(NONE) } else { Cell::new(names.join(" → ")) }
 }
 
 /// The name of an agent in the bearer's scope, else the id.
 fn agent_name(reader: &Reader, id: String) -> String {
-    let site = reader
-        .site()
-        .ok()
-        .filter(|_| reader.sees(ScopedResource::Agent(&id)));
-    site.and_then(|site| view::acd::agent_name(&site, &AgentId::from(id.as_str())))
-        .unwrap_or(id)
+    let site = reader.site().ok().filter(|_| reader.sees(ScopedResource::Agent(&id)));
+    site.and_then(|site| view::acd::agent_name(&site, &AgentId::from(id.as_str()))).unwrap_or(id)
 }

@@ -49,17 +49,10 @@ fn known(context: &NodeContext, rows: &dyn RowsRead, call: CallId) -> Option<Kno
     }
     drop(state);
     let (key, row) = cdr_search::find_by_call(rows, call)?;
-    Some(Known {
-        sound: view::call::cdr(&key, &row).sound,
-        until: row.ended_at,
-        legs: row.legs,
-    })
+    Some(Known { sound: view::call::cdr(&key, &row).sound, until: row.ended_at, legs: row.legs })
 }
 
-pub async fn ladder(
-    Unscoped(context): Unscoped,
-    Path(id): Path<String>,
-) -> Result<Json<api::Ladder>, ApiError> {
+pub async fn ladder(Unscoped(context): Unscoped, Path(id): Path<String>) -> Result<Json<api::Ladder>, ApiError> {
     let missing = || ApiError::not_found(format!("call {id}"));
     let call: CallId = id.parse().map_err(|_| missing())?;
     let rows = context.cluster.rows();
@@ -109,10 +102,7 @@ pub(crate) async fn collect_sip_messages(
         let request = PeerRequest::Ladder(threads.clone());
         asking.spawn(async move {
             let deadline = limits::LADDER_DEADLINE;
-            (
-                node,
-                peer::send_request(&cluster, node, &request, deadline).await,
-            )
+            (node, peer::send_request(&cluster, node, &request, deadline).await)
         });
     }
     let gauges = Arc::clone(&context.gauges);
@@ -158,12 +148,7 @@ fn after(at: TimeMs) -> u64 {
 }
 
 fn decided(at: TimeMs, kind: &str, what: String) -> Timed {
-    let step = LadderStep {
-        at: at.into(),
-        kind: kind.to_owned(),
-        what,
-        ..LadderStep::default()
-    };
+    let step = LadderStep { at: at.into(), kind: kind.to_owned(), what, ..LadderStep::default() };
     (after(at), step)
 }
 
@@ -193,9 +178,7 @@ fn events(rows: &dyn RowsRead, call: CallId, until: TimeMs) -> Vec<Timed> {
 fn choices(rows: &dyn RowsRead, call: CallId) -> Vec<Timed> {
     let prefix = call.0.to_be_bytes();
     let page = rows.scan(Table::Explanation, &prefix, None, limits::PAGE_MAX);
-    let rows = page
-        .iter()
-        .filter_map(|(_, value)| decode_row::<RoutingExplanation>(value));
+    let rows = page.iter().filter_map(|(_, value)| decode_row::<RoutingExplanation>(value));
     let choices = rows.map(|row| {
         let one = view::acd::explanation(&row);
         let (winners, free) = (one.winners.join(", "), one.candidates_in_all);

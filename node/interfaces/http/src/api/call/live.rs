@@ -26,8 +26,7 @@ pub async fn calls(reader: Reader, Query(some): Query<CallQuery>) -> JsonResult<
 
 pub async fn call(reader: Reader, Path(id): Path<String>) -> JsonResult<api::Call> {
     let missing = || {
-        let next =
-            "use `strowger call list` for live calls and `strowger cdr list` for ended calls";
+        let next = "use `strowger call list` for live calls and `strowger cdr list` for ended calls";
         ApiError::new(code::NOT_FOUND, format!("no such live call {id}"), next)
     };
     let call = reader.call(id.parse().map_err(|_| missing())?).await?;

@@ -16,11 +16,7 @@ pub(crate) fn permit_consult_action(reader: &Reader, action: &api::Action) -> Re
     else {
         return Ok(());
     };
-    if call
-        .parse()
-        .ok()
-        .is_none_or(|id| reader.controls_consult(id))
-    {
+    if call.parse().ok().is_none_or(|id| reader.controls_consult(id)) {
         return Ok(());
     }
     let what = format!("another party started the consult in {call}");
@@ -29,10 +25,7 @@ pub(crate) fn permit_consult_action(reader: &Reader, action: &api::Action) -> Re
 
 /// A transfer with its number as the site writes it, and with the extension that passes the other
 /// party on: an agent cannot do that for somebody else.
-pub(crate) async fn normalise_transfer(
-    reader: &Reader,
-    mut action: api::Action,
-) -> Result<api::Action, ApiError> {
+pub(crate) async fn normalise_transfer(reader: &Reader, mut action: api::Action) -> Result<api::Action, ApiError> {
     let mut nobody = None;
     let (to, by) = match &mut action {
         api::Action::CallRedirect { to, .. } => (Some(to), &mut nobody),
@@ -44,22 +37,15 @@ pub(crate) async fn normalise_transfer(
     if let Some(own) = reader.scope.extension() {
         *by = Some(own.number.to_string());
     } else if reader.agent().is_some() {
-        *by = reader
-            .own_agent()
-            .and_then(|row| Some(row.extension?.to_string()));
+        *by = reader.own_agent().and_then(|row| Some(row.extension?.to_string()));
     }
     let Some(to) = to else {
         return Ok(action);
     };
     if !(1..=limits::USER_BYTES_MAX).contains(&to.len()) {
         let next = "use a number such as 1003 or 701";
-        return Err(ApiError::bad_request(
-            "the number is missing or too long",
-            next,
-        ));
+        return Err(ApiError::bad_request("the number is missing or too long", next));
     }
-    *to = forwarding::normalise_numbers(reader, vec![std::mem::take(to)])
-        .await
-        .concat();
+    *to = forwarding::normalise_numbers(reader, vec![std::mem::take(to)]).await.concat();
     Ok(action)
 }

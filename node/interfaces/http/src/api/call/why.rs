@@ -8,10 +8,7 @@ use strowger_service::named::JsonResult;
 use strowger_service::reader::Reader;
 use strowger_service::view;
 
-pub async fn explain_call(
-    reader: Reader,
-    Path(id): Path<String>,
-) -> Result<Json<api::CallExplanation>, ApiError> {
+pub async fn explain_call(reader: Reader, Path(id): Path<String>) -> Result<Json<api::CallExplanation>, ApiError> {
     let sentence = match id.starts_with("int_") {
         true => view::conversation::routing_summary(&reader.conversation(&reader.find(&id)?)),
         false => reader.call_summary(&id)?,
@@ -19,12 +16,6 @@ pub async fn explain_call(
     Ok(Json(api::CallExplanation { sentence }))
 }
 
-pub async fn routing_decisions(
-    reader: Reader,
-    Path(id): Path<String>,
-) -> JsonResult<Vec<api::Explanation>> {
-    reader
-        .blocking(move |reader| reader.explanations(&id))
-        .await?
-        .map(Json)
+pub async fn routing_decisions(reader: Reader, Path(id): Path<String>) -> JsonResult<Vec<api::Explanation>> {
+    reader.blocking(move |reader| reader.explanations(&id)).await?.map(Json)
 }

@@ -20,20 +20,8 @@ use strowger_service::reader::Unscoped;
 const TIMEOUT: Duration = Duration::from_millis(800);
 
 pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::Actor>> {
-    let nodes: Vec<NodeId> = context
-        .state
-        .read()
-        .nodes
-        .values()
-        .filter(|row| row.up)
-        .map(|row| row.id)
-        .collect();
-    let responses = join_all(
-        nodes
-            .iter()
-            .map(|node| request(&context, *node, ActorRequest::List)),
-    )
-    .await;
+    let nodes: Vec<NodeId> = context.state.read().nodes.values().filter(|row| row.up).map(|row| row.id).collect();
+    let responses = join_all(nodes.iter().map(|node| request(&context, *node, ActorRequest::List))).await;
     let (mut actors, mut running, mut responded) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
     for (node, response) in nodes.into_iter().zip(responses) {
         responded.extend(response.is_some().then_some(node));
@@ -42,28 +30,18 @@ pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::Actor>> {
             actors.push((id, Some(node), "running", Some(restarts)));
         }
     }
-    for (id, node) in placement(&context)
-        .into_iter()
-        .filter(|(id, _)| !running.contains(id))
-    {
+    for (id, node) in placement(&context).into_iter().filter(|(id, _)| !running.contains(id)) {
         let is_known = node.is_none_or(|node| responded.contains(&node));
-        actors.push((
-            id,
-            node,
-            if is_known { "starting" } else { "unknown" },
-            None,
-        ));
+        actors.push((id, node, if is_known { "starting" } else { "unknown" }, None));
     }
     actors.sort();
-    let actors = actors
-        .into_iter()
-        .map(|(id, node, state, restarts)| api::Actor {
-            kind: id.kind().to_owned(),
-            id: id.name(),
-            node: node.map(Into::into),
-            state: state.to_owned(),
-            restarts,
-        });
+    let actors = actors.into_iter().map(|(id, node, state, restarts)| api::Actor {
+        kind: id.kind().to_owned(),
+        id: id.name(),
+        node: node.map(Into::into),
+        state: state.to_owned(),
+        restarts,
+    });
     Json(actors.collect())
 }
 
@@ -71,17 +49,12 @@ pub async fn crash(
     Unscoped(context): Unscoped,
     Path((kind, name)): Path<(String, String)>,
 ) -> Result<Json<serde_json::Value>, ApiError> {
-    let found = placement(&context)
-        .into_iter()
-        .find(|(id, _)| id.kind() == kind && id.name() == name);
+    let found = placement(&context).into_iter().find(|(id, _)| id.kind() == kind && id.name() == name);
     let Some((id, Some(node))) = found else {
         return Err(ApiError::not_found(format!("{kind} actor {name}")));
     };
     audit_request(&context).await?;
-    if request(&context, node, ActorRequest::Crash(id))
-        .await
-        .is_none_or(|crashed| crashed.is_empty())
-    {
+    if request(&context, node, ActorRequest::Crash(id)).await.is_none_or(|crashed| crashed.is_empty()) {
         let why = format!("{node} did not confirm the crash; check `strowger actor list`");
         return Err(ApiError::from_rejection(&Rejection::Conflict(why)));
     }
@@ -91,17 +64,11 @@ pub async fn crash(
 /// The actors that should exist, each with its node.
 fn placement(context: &NodeContext) -> Vec<(ActorId, Option<NodeId>)> {
     let state = context.state.read();
-    let all = ActorId::entities(&state)
-        .into_iter()
-        .chain(state.calls.keys().copied().map(ActorId::Call));
+    let all = ActorId::entities(&state).into_iter().chain(state.calls.keys().copied().map(ActorId::Call));
     all.map(|id| (id.clone(), id.node(&state))).collect()
 }
 
-async fn request(
-    context: &NodeContext,
-    node: NodeId,
-    request: ActorRequest,
-) -> Option<Vec<(ActorId, u32)>> {
+async fn request(context: &NodeContext, node: NodeId, request: ActorRequest) -> Option<Vec<(ActorId, u32)>> {
     match node.0 == context.cluster.node() {
         true => Some(request.execute(context.gauges.actors()?)),
         false => request.send(&context.cluster, node.0, TIMEOUT).await,

@@ -15,14 +15,11 @@ use strowger_service::NodeContext;
 use strowger_service::commit::{audit_request, outcome_unknown};
 use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::{Bypass, Unscoped};
-use strowger_service::security::principal::{
-    set_audit_failure, set_audit_target, spawn_with_principal,
-};
+use strowger_service::security::principal::{set_audit_failure, set_audit_target, spawn_with_principal};
 
 const AFTER_STAGING: &str = "install the output of `strowger ca export` on TLS phones, browsers and integrations, then run \
     `strowger ca activate`; `strowger ca cancel` discards the new CA";
-const AFTER_ACTIVATION: &str =
-    "if all clients connect, run `strowger ca retire`; otherwise run `strowger ca rollback`";
+const AFTER_ACTIVATION: &str = "if all clients connect, run `strowger ca retire`; otherwise run `strowger ca rollback`";
 
 type StepResult = Result<Json<api::CaStatus>, ApiError>;
 
@@ -38,48 +35,26 @@ pub async fn export(Bypass(context): Bypass) -> Json<api::CaBundle> {
 pub async fn rotate(Unscoped(context): Unscoped, Body(body): Body<api::CaRotation>) -> StepResult {
     let days = body.days.unwrap_or(CA_DAYS_DEFAULT);
     let admin_renewals = context.state.read().meta.admin_renewals;
-    take_step(
-        context,
-        CaStep::Stage {
-            days,
-            admin_renewals,
-        },
-        body.force,
-    )
-    .await
+    take_step(context, CaStep::Stage { days, admin_renewals }, body.force).await
 }
 
-pub async fn activate(
-    Unscoped(context): Unscoped,
-    Body(body): Body<api::CaStepOptions>,
-) -> StepResult {
+pub async fn activate(Unscoped(context): Unscoped, Body(body): Body<api::CaStepOptions>) -> StepResult {
     take_step(context, CaStep::Activate, body.force).await
 }
 
-pub async fn retire(
-    Unscoped(context): Unscoped,
-    Body(body): Body<api::CaStepOptions>,
-) -> StepResult {
+pub async fn retire(Unscoped(context): Unscoped, Body(body): Body<api::CaStepOptions>) -> StepResult {
     take_step(context, CaStep::Retire, body.force).await
 }
 
-pub async fn rollback(
-    Unscoped(context): Unscoped,
-    Body(body): Body<api::CaStepOptions>,
-) -> StepResult {
+pub async fn rollback(Unscoped(context): Unscoped, Body(body): Body<api::CaStepOptions>) -> StepResult {
     take_step(context, CaStep::Rollback, body.force).await
 }
 
-pub async fn cancel(
-    Unscoped(context): Unscoped,
-    Body(body): Body<api::CaStepOptions>,
-) -> StepResult {
+pub async fn cancel(Unscoped(context): Unscoped, Body(body): Body<api::CaStepOptions>) -> StepResult {
     take_step(context, CaStep::Cancel, body.force).await
 }
 
-pub async fn renew_certificates(
-    Unscoped(context): Unscoped,
-) -> Result<Json<Vec<api::CaNode>>, ApiError> {
+pub async fn renew_certificates(Unscoped(context): Unscoped) -> Result<Json<Vec<api::CaNode>>, ApiError> {
     context.require_level(3, "certificate renewal")?;
     context.require_quorum().await?;
     audit_request(&context).await?;
@@ -96,11 +71,7 @@ async fn take_step(context: Arc<NodeContext>, step: CaStep, force: bool) -> Step
     Ok(Json(status(&context).await))
 }
 
-async fn audited_step(
-    context: Arc<NodeContext>,
-    step: CaStep,
-    force: bool,
-) -> Result<(), ApiError> {
+async fn audited_step(context: Arc<NodeContext>, step: CaStep, force: bool) -> Result<(), ApiError> {
     let inactive_ca = || {
         let cas = context.cluster.keyring().identity().cas();
         cas.next.or(cas.previous)
@@ -116,9 +87,7 @@ async fn audited_step(
     if let Some(ca) = before.or_else(inactive_ca) {
         set_audit_target(&bootstrap::fingerprint(&ca.certificate));
     }
-    audit_request(&context)
-        .await
-        .map_err(|_| outcome_unknown())?;
+    audit_request(&context).await.map_err(|_| outcome_unknown())?;
     result.map_err(|error| refusal(&error))
 }
 
@@ -129,9 +98,7 @@ fn refusal(error: &CaError) -> ApiError {
             let next = format!("use {} to {} days", CA_DAYS.start(), CA_DAYS.end());
             return ApiError::bad_request(error.to_string(), &next);
         }
-        CaError::Waiting(_) => {
-            "start each, or remove it with `strowger node remove`, and repeat the command"
-        }
+        CaError::Waiting(_) => "start each, or remove it with `strowger node remove`, and repeat the command",
         CaError::Unstarted(_) => "start each, or add --force and let it join again later",
         CaError::NoRotation => "start one with `strowger ca rotate`",
         CaError::Staged => AFTER_STAGING,
@@ -148,25 +115,13 @@ async fn status(context: &NodeContext) -> api::CaStatus {
     let cas = context.cluster.keyring().identity().cas();
     let (stage, next, other) = match (&cas.next, &cas.previous) {
         (Some(ca), _) => ("staged", Some(AFTER_STAGING), Some(certificate("next", ca))),
-        (None, Some(ca)) => (
-            "activated",
-            Some(AFTER_ACTIVATION),
-            Some(certificate("previous", ca)),
-        ),
+        (None, Some(ca)) => ("activated", Some(AFTER_ACTIVATION), Some(certificate("previous", ca))),
         (None, None) => ("stable", None, None),
     };
     api::CaStatus {
         stage: stage.to_owned(),
-        certificates: std::iter::once(certificate("active", &cas.active))
-            .chain(other)
-            .collect(),
-        nodes: nodes(&versions, |version| {
-            if Some(version) == newest {
-                "current"
-            } else {
-                "behind"
-            }
-        }),
+        certificates: std::iter::once(certificate("active", &cas.active)).chain(other).collect(),
+        nodes: nodes(&versions, |version| if Some(version) == newest { "current" } else { "behind" }),
         next: next.map(str::to_owned),
     }
 }

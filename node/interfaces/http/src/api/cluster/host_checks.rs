@@ -54,18 +54,12 @@ pub(crate) async fn check_service_addresses(
         for address in &site.service_addresses {
             if let Some(why) = state.address_error_in(site, *address) {
                 let mut fault = refused(*address, strowger_api::reword(&why));
-                let all_routed = Site {
-                    routed_networks: vec![(*address).into()],
-                    ..Site::default()
-                };
+                let all_routed = Site { routed_networks: vec![(*address).into()], ..Site::default() };
                 if site.is_routed(*address) {
                     fault.next += ", or list only the other addresses in routed_networks";
-                } else if state
-                    .service_address_error(*address, strowger_model::site::FailoverMode::Reinvite)
-                    .is_none()
+                } else if state.service_address_error(*address, strowger_model::site::FailoverMode::Reinvite).is_none()
                 {
-                    fault.next +=
-                        ", or set takeover = \"reinvite\" there to use the nodes' own addresses";
+                    fault.next += ", or set takeover = \"reinvite\" there to use the nodes' own addresses";
                 } else if state.address_error_in(&all_routed, *address).is_none() {
                     fault.next += ", or set takeover = \"routed\" or routed_networks to move it by BGP or a hook";
                 }
@@ -73,10 +67,7 @@ pub(crate) async fn check_service_addresses(
             }
         }
         let named = site.service_addresses.iter();
-        named
-            .filter(|address| !state.addresses.contains_key(address))
-            .copied()
-            .collect()
+        named.filter(|address| !state.addresses.contains_key(address)).copied().collect()
     };
     if site.takeover != FailoverMode::Address {
         return Ok(());
@@ -99,10 +90,7 @@ pub async fn require_disk_space(
     request: Request,
     next: Next,
 ) -> Response {
-    let grows = matches!(
-        *request.method(),
-        Method::POST | Method::PUT | Method::PATCH
-    );
+    let grows = matches!(*request.method(), Method::POST | Method::PUT | Method::PATCH);
     let is_essential = |one: &Operation| one.flags.contains(&Flag::Essential);
     if grows
         && !context.gauges.has_disk_space()

@@ -38,11 +38,7 @@ pub async fn cluster(Bypass(context): Bypass) -> Json<api::Cluster> {
     } else {
         let lost = state.messages.values().filter(|row| row.is_message());
         let lost = lost.filter(|row| has_lost_audio(row, &messages)).count();
-        cluster.continuous_backup = context
-            .continuous_backup
-            .borrow()
-            .as_ref()
-            .map(|progress| progress.view());
+        cluster.continuous_backup = context.continuous_backup.borrow().as_ref().map(|progress| progress.view());
         cluster.recordings_lost = recordings;
         cluster.messages_lost = u64::try_from(lost).unwrap_or(u64::MAX);
     }
@@ -70,10 +66,7 @@ async fn all_nodes(context: &NodeContext) -> Vec<api::Node> {
         if node != own && !dead {
             asking.spawn(async move {
                 let deadline = limits::PEER_STATUS_DEADLINE;
-                (
-                    node,
-                    peer::send_request(&cluster, node, &PeerRequest::Status, deadline).await,
-                )
+                (node, peer::send_request(&cluster, node, &PeerRequest::Status, deadline).await)
             });
         }
     }
@@ -96,17 +89,8 @@ async fn all_nodes(context: &NodeContext) -> Vec<api::Node> {
 }
 
 /// Removes a node that is down from the Raft group, before the state deletes it.
-pub(crate) async fn remove(
-    context: &NodeContext,
-    node: NodeId,
-    force: bool,
-) -> Result<(), ApiError> {
-    let up = context
-        .state
-        .read()
-        .nodes
-        .get(&node)
-        .is_some_and(|row| row.up);
+pub(crate) async fn remove(context: &NodeContext, node: NodeId, force: bool) -> Result<(), ApiError> {
+    let up = context.state.read().nodes.get(&node).is_some_and(|row| row.up);
     if up {
         let what = format!("{node} is up");
         let next = "drain it and stop its daemon before removing it";
@@ -114,8 +98,7 @@ pub(crate) async fn remove(
     }
     if !force && let Err(why) = context.attachments.check_removal(node.0).await {
         let what = format!("{node} may hold attachments that the remaining nodes lack ({why})");
-        let next =
-            "start it if possible, and retry once SW1176 has cleared; --force accepts the loss";
+        let next = "start it if possible, and retry once SW1176 has cleared; --force accepts the loss";
         return Err(ApiError::new(code::REFUSED, what, next));
     }
     match context.cluster.remove(node.0).await {
@@ -125,23 +108,13 @@ pub(crate) async fn remove(
     }
 }
 
-pub async fn invite(
-    Unscoped(context): Unscoped,
-    Body(wish): Body<Invite>,
-) -> Result<Json<api::Invitation>, ApiError> {
+pub async fn invite(Unscoped(context): Unscoped, Body(wish): Body<Invite>) -> Result<Json<api::Invitation>, ApiError> {
     context.require_quorum().await?;
     let ttl = wish.ttl_s.clamp(1, 7 * 24 * 3_600);
-    match context
-        .cluster
-        .invite(wish.node, Duration::from_secs(ttl))
-        .await
-    {
+    match context.cluster.invite(wish.node, Duration::from_secs(ttl)).await {
         Ok(token) => {
             audit_request(&context).await?;
-            Ok(Json(api::Invitation {
-                token: token.to_string(),
-                expires_at: TimeMs(token.expires_ms).into(),
-            }))
+            Ok(Json(api::Invitation { token: token.to_string(), expires_at: TimeMs(token.expires_ms).into() }))
         }
         Err(error) => Err(membership_error(&error)),
     }

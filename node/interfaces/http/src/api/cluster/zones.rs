@@ -9,12 +9,7 @@ use strowger_service::view::cluster::zones::{self, ReplicaCensus};
 use strowger_supervisor::blocking;
 
 pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::Zone>> {
-    let has_zones = context
-        .state
-        .read()
-        .nodes
-        .values()
-        .any(|node| node.zone().is_some());
+    let has_zones = context.state.read().nodes.values().any(|node| node.zone().is_some());
     if !has_zones {
         return Json(Vec::new());
     }

@@ -55,31 +55,19 @@ async fn store(
 ) -> Result<Json<api::MessageAttachment>, ApiError> {
     reader.count_change()?;
     let media_type = non_blank(file.media_type).unwrap_or_else(|| BINARY.to_owned());
-    if file.name.is_empty()
-        || file.name.contains(char::is_control)
-        || media_type.contains(char::is_control)
-    {
-        return Err(ApiError::bad_request(
-            "invalid file name or media type",
-            "use one line of printable characters",
-        ));
+    if file.name.is_empty() || file.name.contains(char::is_control) || media_type.contains(char::is_control) {
+        return Err(ApiError::bad_request("invalid file name or media type", "use one line of printable characters"));
     }
     let _permit = UPLOADS.acquire().await;
     let bytes = to_bytes(body, ATTACHMENT_BYTES).await;
     let bytes = bytes.map_err(|_| {
-        conversation::too_large(format!(
-            "the attachment exceeds {} MiB, or is incomplete",
-            ATTACHMENT_BYTES >> 20
-        ))
+        conversation::too_large(format!("the attachment exceeds {} MiB, or is incomplete", ATTACHMENT_BYTES >> 20))
     })?;
     let stored = reader.upload(id, &file.name, &media_type, bytes).await?;
     Ok(Json(view::conversation::attachment(&stored)))
 }
 
-pub async fn download(
-    reader: Reader,
-    Path((id, attachment)): Path<(String, String)>,
-) -> Result<Response, ApiError> {
+pub async fn download(reader: Reader, Path((id, attachment)): Path<(String, String)>) -> Result<Response, ApiError> {
     let (reader, _, row) = open(reader, &id, &attachment).await?;
     let (bytes, file) = (reader.download(&row).await?, row.file);
     // RFC 8187.
@@ -87,10 +75,7 @@ pub async fn download(
         true => char::from(byte).to_string(),
         false => format!("%{byte:02X}"),
     };
-    let disposition = format!(
-        "attachment; filename*=UTF-8''{}",
-        file.name.bytes().map(escape).collect::<String>()
-    );
+    let disposition = format!("attachment; filename*=UTF-8''{}", file.name.bytes().map(escape).collect::<String>());
     let headers = [
         (header::CONTENT_TYPE, BINARY),
         (header::CONTENT_DISPOSITION, disposition.as_str()),
@@ -119,17 +104,12 @@ pub async fn preview(
     let (media_type, image) = match image_type(&bytes) {
         Some(media_type) if page == 1 => (media_type, bytes),
         None if medium == Medium::Fax && bytes.starts_with(b"%PDF-") => {
-            let task =
-                task::spawn_blocking(move || (Program::current().preview(&bytes, page), permit));
+            let task = task::spawn_blocking(move || (Program::current().preview(&bytes, page), permit));
             match task.await?.0 {
                 Ok(png) => ("image/png", png),
                 Err(FaxError::Document(_)) => return Err(missing()),
                 Err(error) => {
-                    return Err(ApiError::new(
-                        code::FAX_UNAVAILABLE,
-                        error.to_string(),
-                        error.remedy(),
-                    ));
+                    return Err(ApiError::new(code::FAX_UNAVAILABLE, error.to_string(), error.remedy()));
                 }
             }
         }
@@ -145,11 +125,7 @@ pub async fn preview(
 }
 
 /// An attachment of a conversation, with its channel and the reader that may see it.
-async fn open(
-    reader: Reader,
-    id: &str,
-    attachment: &str,
-) -> Result<(Reader, Medium, AttachmentRow), ApiError> {
+async fn open(reader: Reader, id: &str, attachment: &str) -> Result<(Reader, Medium, AttachmentRow), ApiError> {
     let (reader, parent) = reader.open_conversation(id).await?;
     let row = reader.find::<AttachmentRow>(attachment)?;
     if row.conversation != Some(parent.id) {

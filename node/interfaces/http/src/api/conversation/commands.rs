@@ -46,12 +46,7 @@ pub async fn bulk(
             Err(error) if error.0.exit == Exit::Unreachable => return Err(error),
             Err(ApiError(error)) => (None, Some(error.code.into_owned()), Some(error.what)),
         };
-        results.push(api::ConversationBulkResult {
-            id,
-            state,
-            code,
-            error,
-        });
+        results.push(api::ConversationBulkResult { id, state, code, error });
     }
     Ok(Json(results))
 }
@@ -70,12 +65,7 @@ async fn execute(
     let (verb, action) = action(reader, &row, command)?;
     if matches!(
         action,
-        Action::Pending
-            | Action::Snooze(_)
-            | Action::Resume
-            | Action::Assign(_)
-            | Action::Merge(_)
-            | Action::Spam
+        Action::Pending | Action::Snooze(_) | Action::Resume | Action::Assign(_) | Action::Merge(_) | Action::Spam
     ) {
         reader.require_level(3, &format!("`{verb}`"))?;
     }
@@ -91,11 +81,7 @@ async fn execute(
 }
 
 /// The operation, with its name in the audit log.
-fn action(
-    reader: &Reader,
-    row: &ConversationRow,
-    command: Command,
-) -> Result<(&'static str, Action), ApiError> {
+fn action(reader: &Reader, row: &ConversationRow, command: Command) -> Result<(&'static str, Action), ApiError> {
     Ok(match command {
         Command::Accept => ("accept", Action::Accept),
         Command::Script { script, answers } => {
@@ -116,35 +102,19 @@ fn action(
             permit_target(reader, "agent", &agent)?;
             ("assign", Action::Assign(agent.into()))
         }
-        Command::Merge { into } => (
-            "merge",
-            Action::Merge(
-                reader
-                    .with_queue_history()
-                    .find::<ConversationRow>(&into)?
-                    .id,
-            ),
-        ),
-        Command::Spam => ("spam", Action::Spam),
-        Command::Close { outcome, note } => (
-            "close",
-            Action::Close {
-                outcome: non_blank(outcome),
-                note: note.unwrap_or_default(),
-            },
-        ),
-        Command::Retry { seq, to, replaces } => {
-            ("retry", reader.retry_action(row, seq, to, replaces)?)
+        Command::Merge { into } => {
+            ("merge", Action::Merge(reader.with_queue_history().find::<ConversationRow>(&into)?.id))
         }
+        Command::Spam => ("spam", Action::Spam),
+        Command::Close { outcome, note } => {
+            ("close", Action::Close { outcome: non_blank(outcome), note: note.unwrap_or_default() })
+        }
+        Command::Retry { seq, to, replaces } => ("retry", reader.retry_action(row, seq, to, replaces)?),
         Command::Dismiss { seq } => ("dismiss", Action::Dismiss(seq)),
     })
 }
 
-fn transfer(
-    reader: &Reader,
-    queue: Option<String>,
-    agent: Option<String>,
-) -> Result<Action, ApiError> {
+fn transfer(reader: &Reader, queue: Option<String>, agent: Option<String>) -> Result<Action, ApiError> {
     match (non_blank(queue), non_blank(agent)) {
         (Some(queue), None) => {
             permit_target(reader, "queue", &queue)?;
@@ -154,10 +124,9 @@ fn transfer(
             permit_target(reader, "agent", &agent)?;
             Ok(Action::ToAgent(agent.into()))
         }
-        _ => Err(ApiError::bad_request(
-            "the transfer target is missing or ambiguous",
-            "give either `queue` or `agent`",
-        )),
+        _ => {
+            Err(ApiError::bad_request("the transfer target is missing or ambiguous", "give either `queue` or `agent`"))
+        }
     }
 }
 
@@ -168,27 +137,14 @@ fn permit_target(reader: &Reader, kind: &'static str, name: &str) -> Result<(), 
     CaseOwner::parse(&format!("{kind}:{name}")).map_or(Ok(()), |owner| reader.permit_owner(&owner))
 }
 
-fn link(
-    reader: &Reader,
-    customer: Option<String>,
-    case: Option<String>,
-) -> Result<Action, ApiError> {
-    let (customer, case) = (
-        non_blank(customer),
-        visible_case(reader, case)?.map(|case| case.id),
-    );
+fn link(reader: &Reader, customer: Option<String>, case: Option<String>) -> Result<Action, ApiError> {
+    let (customer, case) = (non_blank(customer), visible_case(reader, case)?.map(|case| case.id));
     if customer.is_none() && case.is_none() {
-        return Err(ApiError::bad_request(
-            "nothing to link",
-            "give `customer` or `case`",
-        ));
+        return Err(ApiError::bad_request("nothing to link", "give `customer` or `case`"));
     }
     // As in a call, an agent may choose any customer of the conversation's client.
     if reader.agent().is_none() {
         reader.permit_resources(customer.iter().map(|id| ("customer", id.as_str())))?;
     }
-    Ok(Action::Link {
-        customer: customer.map(Into::into),
-        case,
-    })
+    Ok(Action::Link { customer: customer.map(Into::into), case })
 }

@@ -10,9 +10,7 @@ use axum::{Json, Router, middleware};
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use strowger_background::channels::connector::secret;
-use strowger_background::channels::limits::{
-    CONCURRENT_REQUESTS, REQUEST_BURST, REQUEST_BYTES, REQUESTS_PER_SECOND,
-};
+use strowger_background::channels::limits::{CONCURRENT_REQUESTS, REQUEST_BURST, REQUEST_BYTES, REQUESTS_PER_SECOND};
 use strowger_background::channels::messenger::{NewMessage, Receipt};
 use strowger_model::conversation::Medium;
 use strowger_model::ids::AccountId;
@@ -28,12 +26,8 @@ use crate::api::listen::ConnectionAuth;
 
 static REQUESTS: Semaphore = Semaphore::const_new(CONCURRENT_REQUESTS);
 /// Only authenticated accounts get a bucket, so the site bounds their number.
-static RATES: LazyLock<Mutex<Buckets<AccountId>>> = LazyLock::new(|| {
-    Mutex::new(Buckets::new(
-        usize::MAX,
-        Duration::from_secs(1) / REQUESTS_PER_SECOND,
-    ))
-});
+static RATES: LazyLock<Mutex<Buckets<AccountId>>> =
+    LazyLock::new(|| Mutex::new(Buckets::new(usize::MAX, Duration::from_secs(1) / REQUESTS_PER_SECOND)));
 
 pub(crate) fn public_routes() -> Router<ApiState> {
     Router::new()
@@ -53,11 +47,7 @@ async fn message(
     message.store(&context, account).await.map(Json)
 }
 
-async fn receipt(
-    Bypass(context): Bypass,
-    Path(name): Path<String>,
-    request: Request,
-) -> Result<StatusCode, ApiError> {
+async fn receipt(Bypass(context): Bypass, Path(name): Path<String>, request: Request) -> Result<StatusCode, ApiError> {
     let (account, _permit) = admit(&context, &name, &request)?;
     let receipt: Receipt = body(request).await?;
     receipt.store(&context, &account).await?;
@@ -73,23 +63,13 @@ fn admit(
     let account = AccountId::new(Medium::Connector, name);
     let site = context.site().ok();
     let expected = site.and_then(|site| secret(context, &site, &account).ok());
-    let presented = request
-        .headers()
-        .get(header::AUTHORIZATION)
-        .and_then(|value| value.to_str().ok()?.split_once(' '));
-    let is_valid = presented
-        .zip(expected)
-        .is_some_and(|((scheme, token), expected)| {
-            scheme.eq_ignore_ascii_case("bearer")
-                && verify_secret(token.trim(), &secret_hash(&expected))
-        });
+    let presented = request.headers().get(header::AUTHORIZATION).and_then(|value| value.to_str().ok()?.split_once(' '));
+    let is_valid = presented.zip(expected).is_some_and(|((scheme, token), expected)| {
+        scheme.eq_ignore_ascii_case("bearer") && verify_secret(token.trim(), &secret_hash(&expected))
+    });
     if !is_valid {
         let next = "send the content of the connector's `secret_file` as a bearer token";
-        return Err(OperatorError::new(
-            code::UNAUTHORIZED,
-            "unknown connector or wrong secret",
-            next,
-        ));
+        return Err(OperatorError::new(code::UNAUTHORIZED, "unknown connector or wrong secret", next));
     }
     if let Some(connection) = request.extensions().get::<ConnectionAuth>() {
         connection.mark_authenticated(1);
@@ -103,18 +83,11 @@ fn admit(
 }
 
 fn count_request(account: &AccountId, now: Instant) -> Result<(), OperatorError> {
-    if RATES
-        .lock()
-        .try_acquire(account.clone(), REQUEST_BURST, now)
-    {
+    if RATES.lock().try_acquire(account.clone(), REQUEST_BURST, now) {
         return Ok(());
     }
     let what = format!("{account} exceeded the limit of {REQUESTS_PER_SECOND} requests per second");
-    Err(OperatorError::new(
-        code::BUSY,
-        what,
-        "retry with the same `id`",
-    ))
+    Err(OperatorError::new(code::BUSY, what, "retry with the same `id`"))
 }
 
 async fn body<T: DeserializeOwned>(request: Request) -> Result<T, ApiError> {
@@ -124,10 +97,7 @@ async fn body<T: DeserializeOwned>(request: Request) -> Result<T, ApiError> {
             let what = format!("the request exceeds the limit of {REQUEST_BYTES} bytes");
             Err(OperatorError::new(code::MESSAGE_LIMIT, what, "send a smaller message").into())
         }
-        Err(rejection) => Err(ApiError::bad_request(
-            rejection.body_text(),
-            "see docs/integrators/connector-api.md",
-        )),
+        Err(rejection) => Err(ApiError::bad_request(rejection.body_text(), "see docs/integrators/connector-api.md")),
     }
 }
 
@@ -139,9 +109,7 @@ mod tests {
     fn each_account_has_its_own_rate_limit() {
         let admitted = |name: &str, now: Instant| {
             let account = AccountId::new(Medium::Connector, name);
-            (0..2_000)
-                .filter(|_| count_request(&account, now).is_ok())
-                .count()
+            (0..2_000).filter(|_| count_request(&account, now).is_ok()).count()
         };
         let now = Instant::now();
         assert_eq!([admitted("a", now), admitted("b", now)], [1_000; 2]);

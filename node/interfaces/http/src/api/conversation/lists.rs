@@ -14,8 +14,8 @@ use strowger_service::search::{self, Field};
 use crate::api::call::cdrs::parse_range;
 
 const STATES: [&str; 12] = [
-    "open", "closed", "all", "deferred", "waiting", "assigned", "offered", "active", "pending",
-    "snoozed", "unparked", "spam",
+    "open", "closed", "all", "deferred", "waiting", "assigned", "offered", "active", "pending", "snoozed", "unparked",
+    "spam",
 ];
 
 fn has_state(row: &ConversationRow, state: &str) -> bool {
@@ -28,95 +28,46 @@ fn has_state(row: &ConversationRow, state: &str) -> bool {
 }
 
 fn matches_filter(query: &ConversationQuery, row: &ConversationRow) -> bool {
-    query
-        .state
-        .as_deref()
-        .is_none_or(|state| has_state(row, state))
+    query.state.as_deref().is_none_or(|state| has_state(row, state))
+        && query.owner.as_deref().is_none_or(|id| row.owner_id().is_some_and(|own| own.as_str() == id))
+        && query.channel.as_deref().is_none_or(|name| name == row.medium().as_str())
+        && query.account.as_deref().is_none_or(|name| name == row.account.as_str())
+        && query.queue.as_deref().is_none_or(|name| row.attribution().has_queue(name))
         && query
-            .owner
+            .agent
             .as_deref()
-            .is_none_or(|id| row.owner_id().is_some_and(|own| own.as_str() == id))
-        && query
-            .channel
-            .as_deref()
-            .is_none_or(|name| name == row.medium().as_str())
-        && query
-            .account
-            .as_deref()
-            .is_none_or(|name| name == row.account.as_str())
-        && query
-            .queue
-            .as_deref()
-            .is_none_or(|name| row.attribution().has_queue(name))
-        && query.agent.as_deref().is_none_or(|id| {
-            row.attribution()
-                .agents()
-                .chain(row.assignee())
-                .any(|agent| agent.as_str() == id)
-        })
-        && query
-            .customer
-            .as_deref()
-            .is_none_or(|id| row.customer.as_ref().is_some_and(|own| own.as_str() == id))
-        && query
-            .case
-            .as_deref()
-            .is_none_or(|id| row.case.is_some_and(|own| id.parse() == Ok(own)))
-        && query
-            .address
-            .as_deref()
-            .is_none_or(|address| address.eq_ignore_ascii_case(&row.party.address))
+            .is_none_or(|id| row.attribution().agents().chain(row.assignee()).any(|agent| agent.as_str() == id))
+        && query.customer.as_deref().is_none_or(|id| row.customer.as_ref().is_some_and(|own| own.as_str() == id))
+        && query.case.as_deref().is_none_or(|id| row.case.is_some_and(|own| id.parse() == Ok(own)))
+        && query.address.as_deref().is_none_or(|address| address.eq_ignore_ascii_case(&row.party.address))
 }
 
 fn index_query(reader: &Reader, query: &ConversationQuery) -> search::Query {
-    let case = query
-        .case
-        .as_deref()
-        .and_then(|id| id.parse::<CaseId>().ok());
+    let case = query.case.as_deref().and_then(|id| id.parse::<CaseId>().ok());
     let attributes = [
         (Field::Channel, query.channel.clone()),
         (Field::Account, query.account.clone()),
         (Field::Queue, query.queue.clone()),
         (Field::Agent, query.agent.clone()),
         (Field::Case, case.map(|id| id.to_string())),
-        (
-            Field::Address,
-            query.address.as_deref().map(str::to_ascii_lowercase),
-        ),
+        (Field::Address, query.address.as_deref().map(str::to_ascii_lowercase)),
     ];
-    let customer = query
-        .customer
-        .as_deref()
-        .map(|id| reader.customer_query(&id.into()));
-    search::Query::all(
-        attributes
-            .into_iter()
-            .map(|(field, value)| search::Query::filter(field, value))
-            .chain(customer),
-    )
+    let customer = query.customer.as_deref().map(|id| reader.customer_query(&id.into()));
+    search::Query::all(attributes.into_iter().map(|(field, value)| search::Query::filter(field, value)).chain(customer))
 }
 
 /// Validates the filter, and returns the id that the page begins below.
 fn check_filter(query: &ConversationQuery) -> Result<InteractionId, ApiError> {
     let channels = Medium::ALL.map(Medium::as_str);
-    for (name, value, valid) in [
-        ("state", &query.state, STATES.as_slice()),
-        ("channel", &query.channel, channels.as_slice()),
-    ] {
+    for (name, value, valid) in
+        [("state", &query.state, STATES.as_slice()), ("channel", &query.channel, channels.as_slice())]
+    {
         if let Some(value) = value.as_deref().filter(|value| !valid.contains(value)) {
-            return Err(ApiError::invalid_choice(
-                format!("invalid {name} \"{value}\""),
-                valid,
-            ));
+            return Err(ApiError::invalid_choice(format!("invalid {name} \"{value}\""), valid));
         }
     }
-    let before = query
-        .before
-        .as_deref()
-        .map_or(Ok(InteractionId(u64::MAX)), str::parse::<InteractionId>);
-    before.map_err(|error| {
-        ApiError::bad_request(error.to_string(), "pass the last id of the previous page")
-    })
+    let before = query.before.as_deref().map_or(Ok(InteractionId(u64::MAX)), str::parse::<InteractionId>);
+    before.map_err(|error| ApiError::bad_request(error.to_string(), "pass the last id of the previous page"))
 }
 
 pub async fn list(
@@ -130,31 +81,18 @@ pub async fn list(
     {
         return Err(reader.forbid("may not search by a masked field"));
     }
-    filter.customer = filter
-        .customer
-        .map(|id| reader.follow_merges(&id).to_string());
-    let shows_offers = matches!(
-        filter.state.as_deref(),
-        None | Some("open" | "offered" | "active")
-    );
-    reader
-        .report_list_poll(filter.agent.as_deref().filter(|_| shows_offers))
-        .await;
+    filter.customer = filter.customer.map(|id| reader.follow_merges(&id).to_string());
+    let shows_offers = matches!(filter.state.as_deref(), None | Some("open" | "offered" | "active"));
+    reader.report_list_poll(filter.agent.as_deref().filter(|_| shows_offers)).await;
     let with_closed = matches!(filter.state.as_deref(), Some("closed" | "all" | "spam"));
-    let reader =
-        match filter.customer.is_some() || filter.address.is_some() || filter.related.is_some() {
-            true => reader.with_queue_history(),
-            false => reader,
-        };
-    let related = filter
-        .related
-        .as_deref()
-        .map(|id| reader.find::<ConversationRow>(id))
-        .transpose()?;
+    let reader = match filter.customer.is_some() || filter.address.is_some() || filter.related.is_some() {
+        true => reader.with_queue_history(),
+        false => reader,
+    };
+    let related = filter.related.as_deref().map(|id| reader.find::<ConversationRow>(id)).transpose()?;
     let found = reader.blocking(move |reader| {
         let party = related.as_ref().map(|row| party_query(reader, row));
-        let closed = with_closed
-            .then(|| search::Query::all(party.into_iter().chain([index_query(reader, &filter)])));
+        let closed = with_closed.then(|| search::Query::all(party.into_iter().chain([index_query(reader, &filter)])));
         reader.conversations(before, limit, period, closed, |row| {
             matches_filter(&filter, row) && related.as_ref().is_none_or(|to| is_related(row, to))
         })
@@ -166,8 +104,7 @@ pub async fn list(
 }
 
 fn party_query(reader: &Reader, row: &ConversationRow) -> search::Query {
-    let address =
-        search::Query::filter(Field::Address, Some(row.party.address.to_ascii_lowercase()));
+    let address = search::Query::filter(Field::Address, Some(row.party.address.to_ascii_lowercase()));
     let customer = row.customer.iter().map(|id| reader.customer_query(id));
     search::Query::any(customer.chain([address]))
 }

@@ -8,11 +8,5 @@ use strowger_service::view::conversation::mail_import::progress;
 
 pub async fn list(Unscoped(context): Unscoped) -> Result<Json<Vec<api::MailboxImport>>, ApiError> {
     let state = context.state.read();
-    Ok(Json(
-        state
-            .accounts
-            .values()
-            .filter_map(|row| progress(&state, row))
-            .collect(),
-    ))
+    Ok(Json(state.accounts.values().filter_map(|row| progress(&state, row)).collect()))
 }

@@ -5,8 +5,8 @@ use axum::{Extension, Json};
 use strowger_api as api;
 use strowger_api::ops::MessageQuery;
 use strowger_model::conversation::{
-    AttachmentRow, ConversationAction as Action, ConversationParty, ConversationRow, MailEnvelope,
-    Medium, MessageContent, MessageSender, OutboundMessage, read,
+    AttachmentRow, ConversationAction as Action, ConversationParty, ConversationRow, MailEnvelope, Medium,
+    MessageContent, MessageSender, OutboundMessage, read,
 };
 use strowger_model::crm::field::is_email;
 use strowger_model::crm::{Case, Customer};
@@ -43,21 +43,11 @@ pub async fn send(
 ) -> Result<Json<api::ConversationMessage>, ApiError> {
     let row = reader.find(&id)?;
     reader.count_change()?;
-    let sender = if new.note {
-        MessageSender::Note(author(&reader))
-    } else {
-        MessageSender::Agent(author(&reader))
-    };
+    let sender = if new.note { MessageSender::Note(author(&reader)) } else { MessageSender::Agent(author(&reader)) };
     let envelope = reader.reply_envelope(&row, &new)?;
     let content = content(&reader, new.text, new.attachments, envelope)?;
-    let action = Action::Send {
-        sender,
-        content,
-        dedup: dedup(&reader, new.id),
-    };
-    Ok(Json(
-        reader.render_message(reader.reply(&row, action).await?),
-    ))
+    let action = Action::Send { sender, content, dedup: dedup(&reader, new.id) };
+    Ok(Json(reader.render_message(reader.reply(&row, action).await?)))
 }
 
 /// An agent's draft is not masked, or the agent would send the masked text.
@@ -66,11 +56,7 @@ type Draft = (Option<Extension<MaskExempt>>, Json<api::ConversationDraft>);
 fn draft_view(reader: &Reader, row: &ConversationRow, content: MessageContent) -> Draft {
     let (envelope, is_agent) = (*content.envelope, reader.agent().is_some());
     let shown = |typed: Vec<String>| {
-        if is_agent {
-            typed
-        } else {
-            reader.masked_addresses(typed)
-        }
+        if is_agent { typed } else { reader.masked_addresses(typed) }
     };
     let parent = envelope.parent.map(|id| id.seq);
     (
@@ -115,36 +101,21 @@ pub async fn start(
     reader.count_change()?;
     let (account, queue) = sending_account(&reader, &site, &new.account)?;
     if account.medium() == Medium::Sms && !new.attachments.is_empty() {
-        return Err(ApiError::bad_request(
-            "an SMS cannot have attachments",
-            "send a link instead",
-        ));
+        return Err(ApiError::bad_request("an SMS cannot have attachments", "send a link instead"));
     }
     let (case, named) = (visible_case(&reader, new.case)?, non_blank(new.customer));
     reader.permit_resources(named.iter().map(|id| ("customer", id.as_str())))?;
     let mut customer = None;
-    if let Some(id) = named
-        .as_deref()
-        .map(CustomerId::from)
-        .or_else(|| case.as_ref()?.content.customer.clone())
-    {
+    if let Some(id) = named.as_deref().map(CustomerId::from).or_else(|| case.as_ref()?.content.customer.clone()) {
         let missing = ApiError::not_found(format!("customer {id} for {account}"));
         let found = match &case {
             Some(case) if named.is_none() => reader.customer_of_case(case),
             _ => reader.customer(id.as_str()),
         };
-        customer = Some(
-            found
-                .filter(|found| found.is_visible_to(site.client_of_queue(&queue)))
-                .ok_or(missing)?,
-        );
+        customer = Some(found.filter(|found| found.is_visible_to(site.client_of_queue(&queue))).ok_or(missing)?);
     }
-    let (address, envelope) = recipients(
-        &reader,
-        account.medium(),
-        (&new.to, &new.cc),
-        (customer.as_ref(), case.as_ref()),
-    )?;
+    let (address, envelope) =
+        recipients(&reader, account.medium(), (&new.to, &new.cc), (customer.as_ref(), case.as_ref()))?;
     let content = content(&reader, new.text, new.attachments, envelope)?;
     if content.is_empty() || new.subject.contains(char::is_control) {
         return Err(ApiError::bad_request(
@@ -153,16 +124,9 @@ pub async fn start(
         ));
     }
     let outbound = OutboundMessage {
-        queue: site
-            .accounts
-            .get(&account)
-            .filter(|spec| spec.queue != queue)
-            .and(Some(queue)),
+        queue: site.accounts.get(&account).filter(|spec| spec.queue != queue).and(Some(queue)),
         account,
-        to: ConversationParty {
-            address,
-            ..ConversationParty::default()
-        },
+        to: ConversationParty { address, ..ConversationParty::default() },
         subject: new.subject,
         content,
         sender: MessageSender::Agent(author(&reader)),
@@ -175,31 +139,16 @@ pub async fn start(
 }
 
 /// The account with this id and the first of its queues that the bearer works for, if it can send.
-fn sending_account(
-    reader: &Reader,
-    site: &Site,
-    name: &str,
-) -> Result<(AccountId, QueueName), ApiError> {
+fn sending_account(reader: &Reader, site: &Site, name: &str) -> Result<(AccountId, QueueName), ApiError> {
     let usable: Vec<_> = site
         .accounts
         .iter()
         .filter(|(id, _)| id.medium().has_outbox())
-        .filter_map(|(id, spec)| {
-            Some((
-                id,
-                spec.queues().find(|queue| reader.works_for(site, queue))?,
-            ))
-        })
+        .filter_map(|(id, spec)| Some((id, spec.queues().find(|queue| reader.works_for(site, queue))?)))
         .collect();
     let found = usable.iter().find(|(id, _)| id.as_str() == name);
     let found = found.map(|&(id, queue)| (id.clone(), queue.clone()));
-    found.ok_or_else(|| {
-        ApiError::unknown_name(
-            "sending account",
-            name,
-            usable.iter().map(|(id, _)| id.as_str()),
-        )
-    })
+    found.ok_or_else(|| ApiError::unknown_name("sending account", name, usable.iter().map(|(id, _)| id.as_str())))
 }
 
 /// The customer's address, and the envelope of an e-mail with further recipients.
@@ -209,19 +158,14 @@ fn recipients(
     (to, cc): (&str, &[String]),
     linked: (Option<&Customer>, Option<&Case>),
 ) -> Result<(String, MailEnvelope), ApiError> {
-    let mut listed = to
-        .split(|sign: char| sign == ',' && medium == Medium::Email)
-        .map(str::trim)
-        .filter(|one| !one.is_empty());
+    let mut listed =
+        to.split(|sign: char| sign == ',' && medium == Medium::Email).map(str::trim).filter(|one| !one.is_empty());
     let site = reader.site()?;
     let address = recipient(&site, medium, listed.next().unwrap_or_default(), linked)
         .map_err(|what| ApiError::bad_request(what, "give the recipient's address in `to`"))?;
     let mut envelope = MailEnvelope {
         to: listed.map(parse_email_address).collect::<Result<_, _>>()?,
-        cc: cc
-            .iter()
-            .map(|one| parse_email_address(one))
-            .collect::<Result<_, _>>()?,
+        cc: cc.iter().map(|one| parse_email_address(one)).collect::<Result<_, _>>()?,
         ..MailEnvelope::default()
     };
     if envelope != MailEnvelope::default() {
@@ -240,32 +184,23 @@ fn recipient(
     let missing = || "no single address of the recipient is known".to_owned();
     match (medium, to) {
         (Medium::Sms, "") => {
-            let number = case
-                .and_then(|case| case.content.number)
-                .or_else(|| customer?.profile.numbers.first().copied());
+            let number =
+                case.and_then(|case| case.content.number).or_else(|| customer?.profile.numbers.first().copied());
             number.map(|number| number.to_string()).ok_or_else(missing)
         }
         (Medium::Email, "") => {
-            let mut all = customer
-                .map(|customer| read::emails(&customer.profile))
-                .unwrap_or_default();
-            all.pop_first()
-                .filter(|_| all.is_empty())
-                .ok_or_else(missing)
+            let mut all = customer.map(|customer| read::emails(&customer.profile)).unwrap_or_default();
+            all.pop_first().filter(|_| all.is_empty()).ok_or_else(missing)
         }
         (_, "") => Err(missing()),
         (Medium::Sms, _) => parse_number(&site.numbering, to).map(|number| number.to_string()),
-        (Medium::Email, _) if !is_email(&to.to_lowercase()) => {
-            Err(format!("invalid e-mail address \"{to}\""))
-        }
+        (Medium::Email, _) if !is_email(&to.to_lowercase()) => Err(format!("invalid e-mail address \"{to}\"")),
         _ => Ok(to.to_owned()),
     }
 }
 
 pub(crate) fn author(bearer: &Principal) -> String {
-    bearer
-        .agent()
-        .map_or_else(|| bearer.name.clone(), |agent| agent.to_string())
+    bearer.agent().map_or_else(|| bearer.name.clone(), |agent| agent.to_string())
 }
 
 /// Idempotency keys are per author, so two who both count from 1 do not suppress each other.
@@ -281,17 +216,12 @@ fn content(
     envelope: MailEnvelope,
 ) -> Result<MessageContent, ApiError> {
     if ids.len() > ATTACHMENTS {
-        return Err(conversation::too_large(format!(
-            "{} attachments exceed the limit of {ATTACHMENTS}",
-            ids.len()
-        )));
+        return Err(conversation::too_large(format!("{} attachments exceed the limit of {ATTACHMENTS}", ids.len())));
     }
     let mut content = MessageContent::text(text);
     *content.envelope = envelope;
     for id in ids {
-        content
-            .attachments
-            .push(reader.find::<AttachmentRow>(&id)?.file);
+        content.attachments.push(reader.find::<AttachmentRow>(&id)?.file);
     }
     Ok(content)
 }

@@ -41,10 +41,7 @@ routes! {
     interaction_inbox => lists::inbox,
 }
 
-pub async fn show(
-    reader: Reader,
-    Path(id): Path<String>,
-) -> Result<Json<api::Conversation>, ApiError> {
+pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Conversation>, ApiError> {
     let (reader, row) = reader.open_conversation(&id).await?;
     Ok(Json(reader.conversation(&row)))
 }
@@ -58,10 +55,7 @@ pub async fn typing(
     Ok(Json(indicator))
 }
 
-pub async fn remove(
-    reader: Reader,
-    Path(id): Path<String>,
-) -> Result<Json<api::Conversation>, ApiError> {
+pub async fn remove(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Conversation>, ApiError> {
     let row = reader.find::<ConversationRow>(&id)?;
     idempotency::prepare_response(&reader.conversation(&row));
     reader.act(&row, Action::Delete).await?;

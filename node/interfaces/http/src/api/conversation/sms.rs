@@ -34,10 +34,7 @@ async fn callback(
         account: &account,
         is_receipt: uri.path().ends_with("/receipt"),
         target: uri.path_and_query().map_or("", |target| target.as_str()),
-        signature: headers
-            .get("x-twilio-signature")
-            .map(|value| value.as_bytes())
-            .unwrap_or_default(),
+        signature: headers.get("x-twilio-signature").map(|value| value.as_bytes()).unwrap_or_default(),
         body: &body,
     };
     // A gateway would send any text in the response to the customer.

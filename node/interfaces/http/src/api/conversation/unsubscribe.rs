@@ -23,34 +23,22 @@ async fn unsubscribe(
     method: Method,
     headers: HeaderMap,
 ) -> Result<impl IntoResponse, ApiError> {
-    let subscriber = Subscriber::from_token(&context, &token)
-        .ok_or_else(|| ApiError::not_found("unsubscribe link"))?;
+    let subscriber = Subscriber::from_token(&context, &token).ok_or_else(|| ApiError::not_found("unsubscribe link"))?;
     let accepted = headers.get(header::ACCEPT_LANGUAGE);
-    let (language, title, done) =
-        match accepted.is_some_and(|value| value.as_bytes().starts_with(b"zh")) {
-            true => ("zh", "退订", "您已退订。"),
-            false => ("en", "Unsubscribe", "You have been unsubscribed."),
-        };
+    let (language, title, done) = match accepted.is_some_and(|value| value.as_bytes().starts_with(b"zh")) {
+        true => ("zh", "退订", "您已退订。"),
+        false => ("en", "Unsubscribe", "You have been unsubscribed."),
+    };
     let content = if method == Method::POST {
-        subscriber
-            .suppress(&context, "unsubscribed by link")
-            .await?;
+        subscriber.suppress(&context, "unsubscribed by link").await?;
         format!("<p>{done}</p>")
     } else {
-        format!(
-            "<form method=post><button name=List-Unsubscribe value=One-Click>{title}</button></form>"
-        )
+        format!("<form method=post><button name=List-Unsubscribe value=One-Click>{title}</button></form>")
     };
     let page = format!(
         "<!doctype html><html lang={language}><meta name=viewport content=\"width=device-width\">\
          <title>{title}</title><main><h1>{title}</h1>{content}</main></html>"
     );
     let policy = "default-src 'none'; frame-ancestors 'none'";
-    Ok((
-        [
-            (header::CACHE_CONTROL, "no-store"),
-            (header::CONTENT_SECURITY_POLICY, policy),
-        ],
-        Html(page),
-    ))
+    Ok(([(header::CACHE_CONTROL, "no-store"), (header::CONTENT_SECURITY_POLICY, policy)], Html(page)))
 }

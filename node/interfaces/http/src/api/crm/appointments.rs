@@ -29,52 +29,35 @@ pub async fn slots(
     Path(name): Path<String>,
     Query(query): Query<SlotQuery>,
 ) -> Result<Json<Vec<api::AppointmentSlot>>, ApiError> {
-    let first = non_blank(query.from)
-        .filter(|text| text != "today")
-        .map(|text| {
-            text.parse::<Date>().map_err(|_| {
-                ApiError::bad_request(
-                    format!("invalid date \"{text:.40}\""),
-                    "use a date such as 2027-01-04",
-                )
-            })
-        });
+    let first = non_blank(query.from).filter(|text| text != "today").map(|text| {
+        text.parse::<Date>()
+            .map_err(|_| ApiError::bad_request(format!("invalid date \"{text:.40}\""), "use a date such as 2027-01-04"))
+    });
     let first = first.transpose()?;
     let days = usize::try_from(query.days.unwrap_or(DAYS_DEFAULT)).unwrap_or(usize::MAX);
     if !(1..=DAYS_MAX).contains(&days) {
         let what = format!("invalid number of days: {days}");
         return Err(ApiError::bad_request(what, &format!("use 1 to {DAYS_MAX}")));
     }
-    reader
-        .blocking(move |reader| reader.slots(&name, first, days))
-        .await?
-        .map(Json)
+    reader.blocking(move |reader| reader.slots(&name, first, days)).await?.map(Json)
 }
 
 pub async fn list(
     reader: Reader,
     Query(query): Query<AppointmentQuery>,
 ) -> Result<Json<api::AppointmentPage>, ApiError> {
-    let from = query
-        .from
-        .as_deref()
-        .or(query.to.is_none().then_some("today"));
+    let from = query.from.as_deref().or(query.to.is_none().then_some("today"));
     let period = parse_range(from, query.to.as_deref(), &reader.zone())?;
     let after = match non_blank(query.after) {
-        Some(cursor) => parse_cursor(&cursor).ok_or_else(|| {
-            ApiError::bad_request(
-                "invalid appointment cursor",
-                "use `next` of the previous page",
-            )
-        })?,
+        Some(cursor) => parse_cursor(&cursor)
+            .ok_or_else(|| ApiError::bad_request("invalid appointment cursor", "use `next` of the previous page"))?,
         None => (period.start, CaseId(0)),
     };
     let state = query.state.as_deref().map(parse_state).transpose()?;
     let (station, limit) = (non_blank(query.station), page_limit(query.limit).max(1));
     let page = reader.blocking(move |reader| {
         reader.appointments((after, period.end), limit, |one| {
-            state.is_none_or(|state| state == one.state)
-                && station.as_ref().is_none_or(|name| *name == one.station)
+            state.is_none_or(|state| state == one.state) && station.as_ref().is_none_or(|name| *name == one.station)
         })
     });
     page.await.map(Json)
@@ -129,14 +112,8 @@ fn writable_case(reader: &Reader, id: &str) -> Result<Case, ApiError> {
     reader.find(id)
 }
 
-async fn commit(
-    reader: &Reader,
-    case: CaseId,
-    change: AppointmentChange,
-) -> Result<Json<api::Case>, ApiError> {
-    let reply = reader
-        .propose(None, CrmChange::Appointment(case, change))
-        .await?;
+async fn commit(reader: &Reader, case: CaseId, change: AppointmentChange) -> Result<Json<api::Case>, ApiError> {
+    let reply = reader.propose(None, CrmChange::Appointment(case, change)).await?;
     reader.committed_case(reply, 0).await.map(Json)
 }
 

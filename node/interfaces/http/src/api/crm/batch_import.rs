@@ -66,75 +66,45 @@ pub(crate) struct Upload {
 }
 
 /// The rows that [`take`] would reject.
-pub(crate) async fn check(
-    context: &NodeContext,
-    upload: Upload,
-) -> Result<Vec<api::CustomerReject>, ApiError> {
+pub(crate) async fn check(context: &NodeContext, upload: Upload) -> Result<Vec<api::CustomerReject>, ApiError> {
     check_limits(&upload.portion)?;
     Ok(rejects(&read_blocking(context, upload.read).await?))
 }
 
 fn rejects(rows: &Rows) -> Vec<api::CustomerReject> {
-    let failed = rows
-        .iter()
-        .filter_map(|(line, row)| Some((*line, api::reword(row.as_ref().err()?))));
-    failed
-        .map(|(line, reason)| api::CustomerReject { line, reason })
-        .collect()
+    let failed = rows.iter().filter_map(|(line, row)| Some((*line, api::reword(row.as_ref().err()?))));
+    failed.map(|(line, reason)| api::CustomerReject { line, reason }).collect()
 }
 
 fn check_limits(portion: &BatchPosition) -> Result<(), ApiError> {
     let size = portion.rows + portion.rejects.len();
     if size > limits::IMPORT_UPLOAD_ROWS {
         let most = limits::IMPORT_UPLOAD_ROWS;
-        return Err(invalid_body(format!(
-            "the batch has {size} rows; the maximum is {most}"
-        )));
+        return Err(invalid_body(format!("the batch has {size} rows; the maximum is {most}")));
     }
     if portion.import.is_empty() || portion.import.len() > core_limits::IMPORT_TEXT_BYTES {
-        return Err(invalid_body(
-            "the import id is empty or too long".to_owned(),
-        ));
+        return Err(invalid_body("the import id is empty or too long".to_owned()));
     }
     if portion.columns.len() > core_limits::IMPORT_COLUMNS {
         let (count, most) = (portion.columns.len(), core_limits::IMPORT_COLUMNS);
         let what = format!("the file has {count} columns; the maximum is {most}");
-        return Err(ApiError::bad_request(
-            what,
-            "remove unused columns, or ignore them with --map COLUMN=-",
-        ));
+        return Err(ApiError::bad_request(what, "remove unused columns, or ignore them with --map COLUMN=-"));
     }
     Ok(())
 }
 
-pub(crate) async fn import_batch(
-    context: &NodeContext,
-    upload: Upload,
-) -> Result<Json<api::CustomerImport>, ApiError> {
-    let Upload {
-        tenant,
-        portion,
-        read,
-    } = upload;
+pub(crate) async fn import_batch(context: &NodeContext, upload: Upload) -> Result<Json<api::CustomerImport>, ApiError> {
+    let Upload { tenant, portion, read } = upload;
     check_limits(&portion)?;
     let zone = context.zone();
     let today = strowger_analytics::statistics::format_time(context.now(), &zone, "%Y-%m-%d");
-    let _turn = context
-        .imports
-        .acquire()
-        .await
-        .map_err(|_| ApiError::no_quorum())?;
+    let _turn = context.imports.acquire().await.map_err(|_| ApiError::no_quorum())?;
     let owner = tenant.clone();
     let read = read_blocking(context, move |stored| {
         let mut rows = read(stored);
         // The order of the commands.
         rows.sort_by_key(|(line, _)| *line);
-        (
-            unlisted(stored, &owner, &rows),
-            doubts(&rows, &today),
-            rejects(&rows),
-            Rest::new(portion, rows),
-        )
+        (unlisted(stored, &owner, &rows), doubts(&rows, &today), rejects(&rows), Rest::new(portion, rows))
     });
     let (mut opt_outs, doubts, rejects, mut left) = read.await?;
     if !context.has_level(3) {
@@ -171,11 +141,7 @@ pub(crate) async fn import_batch(
         }
     }
     match last {
-        Some(Reply::Import(row)) => Ok(Json(api::CustomerImport {
-            doubts,
-            rejects,
-            ..view::crm::import(&row)
-        })),
+        Some(Reply::Import(row)) => Ok(Json(api::CustomerImport { doubts, rejects, ..view::crm::import(&row) })),
         _ => Err(invalid_body("the upload has no rows".to_owned())),
     }
 }
@@ -205,10 +171,7 @@ fn doubts(rows: &[(u64, Result<Row, String>)], today: &str) -> Vec<api::Customer
             }
             Ok(Row::Customer(_) | Row::Contact(_) | Row::Same(None)) | Err(_) => return None,
         };
-        Some(api::CustomerReject {
-            line: *line,
-            reason,
-        })
+        Some(api::CustomerReject { line: *line, reason })
     };
     rows.iter().filter_map(doubt).collect()
 }
@@ -231,20 +194,11 @@ impl Rest {
             RejectedRow { line, reason }
         };
         let rejects = std::mem::take(&mut portion.rejects).into_iter();
-        let all = rejects
-            .map(|reject| (reject.line, Err(reject.reason)))
-            .chain(rows);
-        let mut taken: Vec<_> = all
-            .map(|(line, row)| (line, row.map_err(|reason| refused(line, reason))))
-            .collect();
+        let all = rejects.map(|reject| (reject.line, Err(reject.reason))).chain(rows);
+        let mut taken: Vec<_> = all.map(|(line, row)| (line, row.map_err(|reason| refused(line, reason)))).collect();
         taken.sort_by_key(|(line, _)| *line);
         let rows: Vec<Result<Row, RejectedRow>> = taken.into_iter().map(|(_, read)| read).collect();
-        Self {
-            offset: portion.offset,
-            portion,
-            rows: rows.into_iter().peekable(),
-            is_begun: false,
-        }
+        Self { offset: portion.offset, portion, rows: rows.into_iter().peekable(), is_begun: false }
     }
 
     /// Skips the rows that an earlier attempt has committed. Returns how many of them are changed customers.
@@ -252,14 +206,9 @@ impl Rest {
         let Some(Reply::Import(progress)) = committed else {
             return 0;
         };
-        let count =
-            usize::try_from(progress.next.saturating_sub(self.offset)).unwrap_or(usize::MAX);
+        let count = usize::try_from(progress.next.saturating_sub(self.offset)).unwrap_or(usize::MAX);
         (self.offset, self.is_begun) = (progress.next, true);
-        self.rows
-            .by_ref()
-            .take(count)
-            .filter(|row| matches!(row, Ok(Row::Customer(_) | Row::Merged(..))))
-            .count()
+        self.rows.by_ref().take(count).filter(|row| matches!(row, Ok(Row::Customer(_) | Row::Merged(..)))).count()
     }
 
     /// The next command, with at most so many rows that change something. `None` if nothing is left; an upload without
@@ -320,13 +269,7 @@ mod tests {
         let mut rest = Rest::new(portion, rows);
         let counts = std::iter::from_fn(|| rest.next(1)).map(|batch| {
             let rejects = batch.rejects.len();
-            (
-                batch.offset,
-                batch.count,
-                batch.unchanged,
-                rejects,
-                batch.last,
-            )
+            (batch.offset, batch.count, batch.unchanged, rejects, batch.last)
         });
         let wanted = [(0, 1_001, 1_000, 1, false), (1_001, 1, 0, 1, true)];
         assert_eq!(counts.collect::<Vec<_>>(), wanted);

@@ -14,8 +14,8 @@ use strowger_api::ops::{CaseCountQuery, CaseQuery, VersionQuery};
 use strowger_dialplan::phone;
 use strowger_model::command::CrmChange;
 use strowger_model::crm::case::{
-    CaseChange, CaseEdit, CaseList, CaseOwner, CaseProgress, CaseSearch, CaseState, CaseStepTarget,
-    CountBy, NOBODY, NewCase, PLACE_BYTES, SlaDuration,
+    CaseChange, CaseEdit, CaseList, CaseOwner, CaseProgress, CaseSearch, CaseState, CaseStepTarget, CountBy, NOBODY,
+    NewCase, PLACE_BYTES, SlaDuration,
 };
 use strowger_model::crm::{Case, CaseSpec, HistorySubject};
 use strowger_model::ids::{AgentId, CallId, ClientName, CustomerId, KindName};
@@ -92,9 +92,7 @@ fn owner_named(site: &Site, text: &str) -> Result<CaseOwner, String> {
     if site.agents.contains_key(&agent) {
         return Ok(CaseOwner::Agent(agent));
     }
-    CaseOwner::parse(text).ok_or_else(|| {
-        format!("invalid owner \"{text:.40}\": use agent:ID, team:NAME or queue:NAME")
-    })
+    CaseOwner::parse(text).ok_or_else(|| format!("invalid owner \"{text:.40}\": use agent:ID, team:NAME or queue:NAME"))
 }
 
 async fn filter(reader: &Reader, wanted: &CaseQuery) -> Result<Filter, ApiError> {
@@ -103,9 +101,7 @@ async fn filter(reader: &Reader, wanted: &CaseQuery) -> Result<Filter, ApiError>
         external_id: non_blank(wanted.external_id.clone()),
         is_overdue: wanted.overdue.unwrap_or(false),
         customer: reader.named_customer(wanted.customer.as_deref()).await?,
-        client: reader
-            .resolve_filter(StatsGrouping::Client, wanted.client.as_deref())?
-            .map(ClientName::from),
+        client: reader.resolve_filter(StatsGrouping::Client, wanted.client.as_deref())?.map(ClientName::from),
         kind: wanted.kind.as_deref().map(KindName::from),
         ..Filter::default()
     };
@@ -124,10 +120,7 @@ async fn filter(reader: &Reader, wanted: &CaseQuery) -> Result<Filter, ApiError>
             filter.is_over = filter.state.map(|state| state == CaseState::Closed);
             if filter.state.is_none() {
                 let what = format!("invalid case state \"{word}\"");
-                return Err(ApiError::bad_request(
-                    what,
-                    "use open, waiting, closed or all",
-                ));
+                return Err(ApiError::bad_request(what, "use open, waiting, closed or all"));
             }
         }
     }
@@ -138,10 +131,7 @@ async fn filter(reader: &Reader, wanted: &CaseQuery) -> Result<Filter, ApiError>
         }
         (Some(true), ..) => {
             let next = "specify an owner, such as owner=agent:ID";
-            return Err(ApiError::bad_request(
-                "`mine` requires an agent token",
-                next,
-            ));
+            return Err(ApiError::bad_request("`mine` requires an agent token", next));
         }
         (_, Some(NOBODY), _) => Some(vec![None]),
         (_, Some(word), _) => Some(vec![Some(match owner_named(&site, word) {
@@ -156,10 +146,7 @@ async fn filter(reader: &Reader, wanted: &CaseQuery) -> Result<Filter, ApiError>
     Ok(filter)
 }
 
-pub async fn list(
-    reader: Reader,
-    Query(wanted): Query<CaseQuery>,
-) -> Result<Json<api::CasePage>, ApiError> {
+pub async fn list(reader: Reader, Query(wanted): Query<CaseQuery>) -> Result<Json<api::CasePage>, ApiError> {
     let site = reader.site()?;
     let filter = filter(&reader, &wanted).await?;
     let after = non_blank(wanted.after).map(|after| {
@@ -174,8 +161,7 @@ pub async fn list(
         most: page_limit(wanted.limit),
         look_at: limits::CASES_READ,
     };
-    let page =
-        reader.blocking(move |reader| reader.cases(&site, &search, |case| filter.fits(case)));
+    let page = reader.blocking(move |reader| reader.cases(&site, &search, |case| filter.fits(case)));
     page.await.map(Json)
 }
 
@@ -184,10 +170,7 @@ pub async fn kinds(reader: Reader) -> Result<Json<Vec<api::CaseKind>>, ApiError>
     Ok(Json(view::crm::case_kinds(&site)))
 }
 
-pub async fn count(
-    reader: Reader,
-    Query(counted): Query<CaseCountQuery>,
-) -> Result<Json<api::CaseCounts>, ApiError> {
+pub async fn count(reader: Reader, Query(counted): Query<CaseCountQuery>) -> Result<Json<api::CaseCounts>, ApiError> {
     let word = counted.by.as_deref().unwrap_or(CountBy::Kind.as_str());
     let by = CountBy::from_name(word);
     // A client company does not know the agents of others.
@@ -200,15 +183,8 @@ pub async fn count(
     let to = parse_time(counted.to.as_deref(), &zone)?.unwrap_or_else(|| reader.now().plus(1));
     let from = parse_time(counted.from.as_deref(), &zone)?;
     let from = from.unwrap_or_else(|| to.before(COUNTED_DAYS * DAY_MS));
-    let rows = reader
-        .blocking(move |reader| reader.case_counts(by, (from, to)))
-        .await??;
-    Ok(Json(api::CaseCounts {
-        by: by.as_str().to_owned(),
-        from_at: from.into(),
-        to_at: to.into(),
-        rows,
-    }))
+    let rows = reader.blocking(move |reader| reader.case_counts(by, (from, to))).await??;
+    Ok(Json(api::CaseCounts { by: by.as_str().to_owned(), from_at: from.into(), to_at: to.into(), rows }))
 }
 
 pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Case>, ApiError> {
@@ -238,13 +214,7 @@ impl Desk {
         let site = reader.site()?;
         let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
         let agent = reader.agent();
-        Ok(Self {
-            site,
-            zone,
-            now: reader.now(),
-            mask: reader.mask.clone(),
-            agent,
-        })
+        Ok(Self { site, zone, now: reader.now(), mask: reader.mask.clone(), agent })
     }
 
     /// The time that a text means: a time, the end of a day, or so long from now on.
@@ -254,11 +224,7 @@ impl Desk {
             return Ok(self.now.plus(term.as_ms()));
         }
         let is_day = text.parse::<jiff::civil::Date>().is_ok() && text.len() == 10;
-        let whole = if is_day {
-            format!("{text} 23:59")
-        } else {
-            text.to_owned()
-        };
+        let whole = if is_day { format!("{text} 23:59") } else { text.to_owned() };
         strowger_analytics::statistics::parse_time(&whole, &self.zone).ok_or_else(|| {
             format!("invalid time \"{text:.40}\": use a value such as 2026-11-22 09:00, 2026-11-22 or 3 days")
         })
@@ -283,9 +249,7 @@ impl Desk {
                     [] => "none".to_owned(),
                     known => known.join(", "),
                 };
-                return Err(format!(
-                    "case type {kind} has no field {name:.40}; available: {known}"
-                ));
+                return Err(format!("case type {kind} has no field {name:.40}; available: {known}"));
             }
             let text = text.unwrap_or_default();
             let old = old.map_or("", String::as_str);
@@ -319,9 +283,7 @@ impl Desk {
         };
         let progress = (progress != CaseProgress::default()).then(|| Box::new(progress));
         if progress.is_some() && external_id.is_none() {
-            return Err(
-                "a new case opens now at its first step, unless it has an external ID".to_owned(),
-            );
+            return Err("a new case opens now at its first step, unless it has an external ID".to_owned());
         }
         let none = BTreeMap::new();
         let mut fields = self.fields(&kind, &none, wish.fields)?;
@@ -335,16 +297,11 @@ impl Desk {
             .scope
             .teams()
             .and_then(|teams| teams.names.first())
-            .filter(|_| {
-                site.case_kind(&kind)
-                    .is_some_and(|spec| spec.owner.is_none())
-            })
+            .filter(|_| site.case_kind(&kind).is_some_and(|spec| spec.owner.is_none()))
             .cloned()
             .map(CaseOwner::Team);
         // Below feature level 3, no type has actions and the field must stay unset.
-        let has_actions = site
-            .case_kind(&kind)
-            .is_some_and(|spec| !spec.actions.is_empty());
+        let has_actions = site.case_kind(&kind).is_some_and(|spec| !spec.actions.is_empty());
         Ok(NewCase {
             external_id,
             progress,
@@ -377,12 +334,7 @@ impl Desk {
         }
     }
 
-    fn edit(
-        &self,
-        reader: &Reader,
-        before: &Case,
-        wish: api::CaseRequest,
-    ) -> Result<CaseEdit, String> {
+    fn edit(&self, reader: &Reader, before: &Case, wish: api::CaseRequest) -> Result<CaseEdit, String> {
         let (site, content) = (&self.site, &before.content);
         let (of_new, id) = ([&wish.kind, &wish.client, &wish.number], before.id);
         if of_new.into_iter().any(Option::is_some) {
@@ -420,8 +372,7 @@ impl Desk {
 }
 
 fn parse_state(word: &str) -> Result<CaseState, &'static str> {
-    CaseState::from_name(&word.trim().to_lowercase())
-        .ok_or("invalid case state: use open, waiting or closed")
+    CaseState::from_name(&word.trim().to_lowercase()).ok_or("invalid case state: use open, waiting or closed")
 }
 
 fn call_of(text: Option<String>) -> Result<Option<CallId>, String> {
@@ -458,10 +409,7 @@ pub(crate) async fn build_change(
     let note = wish.note.take().map(|note| notes::sanitise(&note));
     wish.note = note.transpose()?;
     let desk = Desk::of(reader)?;
-    let owner = wish
-        .owner
-        .as_ref()
-        .and_then(|text| owner_named(&desk.site, text.trim()).ok());
+    let owner = wish.owner.as_ref().and_then(|text| owner_named(&desk.site, text.trim()).ok());
     let current = before.as_ref().and_then(|case| case.content.owner.as_ref());
     if let Some(owner) = owner.filter(|owner| Some(owner) != current) {
         reader.permit_owner(&owner)?;
@@ -475,17 +423,11 @@ pub(crate) async fn build_change(
 
 /// How many notes a case has once a wish is written.
 fn notes_with(before: Option<&Case>, wish: &api::CaseRequest) -> usize {
-    let is_written = wish
-        .note
-        .as_ref()
-        .is_some_and(|note| !note.trim().is_empty());
+    let is_written = wish.note.as_ref().is_some_and(|note| !note.trim().is_empty());
     before.map_or(0, |before| before.notes.len()) + usize::from(is_written)
 }
 
-pub async fn create(
-    reader: Reader,
-    Body(mut wish): Body<api::CaseRequest>,
-) -> Result<Json<api::Case>, ApiError> {
+pub async fn create(reader: Reader, Body(mut wish): Body<api::CaseRequest>) -> Result<Json<api::Case>, ApiError> {
     if wish.client.is_none() && wish.call.is_none() {
         // A case from a conversation belongs to its client, like one from a call.
         let mut held = reader.inbox_customers();
@@ -513,20 +455,14 @@ pub async fn patch(
     reader.write_case(command, change, notes).await.map(Json)
 }
 
-pub async fn remove(
-    reader: Reader,
-    Path(id): Path<String>,
-) -> Result<Json<serde_json::Value>, ApiError> {
+pub async fn remove(reader: Reader, Path(id): Path<String>) -> Result<Json<serde_json::Value>, ApiError> {
     let case = parse_id("case", &id)?;
     reader.propose(None, CrmChange::DeleteCase { case }).await?;
     Ok(Json(serde_json::json!({ "id": id })))
 }
 
 /// The change of a case that somebody wants to write with the end of a talk.
-pub(crate) async fn wrap_up_change(
-    reader: &Reader,
-    wish: api::CaseRequest,
-) -> Result<CaseChange, ApiError> {
+pub(crate) async fn wrap_up_change(reader: &Reader, wish: api::CaseRequest) -> Result<CaseChange, ApiError> {
     let before = match non_blank(wish.case.clone()) {
         Some(id) => Some(reader.find(&id)?),
         None => None,

@@ -30,12 +30,8 @@ use super::batch_import::{self, BatchPosition, Row, Upload};
 const TOLD: usize = 40;
 
 /// The ways in which a past contact may have ended. The first one is the default.
-const DISPOSITIONS: [Disposition; 4] = [
-    Disposition::Answered,
-    Disposition::Abandoned,
-    Disposition::NoAnswer,
-    Disposition::Busy,
-];
+const DISPOSITIONS: [Disposition; 4] =
+    [Disposition::Answered, Disposition::Abandoned, Disposition::NoAnswer, Disposition::Busy];
 
 /// The contacts of all customers as records, from behind the one with the id `after`.
 pub(crate) async fn list(
@@ -48,20 +44,13 @@ pub(crate) async fn list(
         let what = "this token can only list contacts per customer";
         return Err(ApiError::bad_request(what, "use /v1/customers/ID"));
     }
-    let unknown = || {
-        ApiError::bad_request(
-            "`after` is not a contact id",
-            "use an id from the previous page",
-        )
-    };
+    let unknown = || ApiError::bad_request("`after` is not a contact id", "use an id from the previous page");
     let after = after.map(|id| key_of(&tenant, &id).ok_or_else(unknown));
     let after = after.transpose()?;
     let zone = reader.zone();
     let page = reader.blocking(move |reader| {
         let contacts = reader.scan(keys::customers(&tenant), after).take(limit);
-        contacts
-            .map(|contact| reader.mask.redact_record(as_record(contact, &zone)))
-            .collect()
+        contacts.map(|contact| reader.mask.redact_record(as_record(contact, &zone))).collect()
     });
     page.await.map(Json)
 }
@@ -76,13 +65,7 @@ fn as_record(contact: Interaction, zone: &TimeZone) -> api::Record {
         ("channel", contact.channel.as_str().to_owned()),
         ("disposition", contact.disposition.as_str().to_owned()),
         ("seconds", (contact.talk_ms / 1_000).to_string()),
-        (
-            "agent",
-            contact
-                .agent
-                .map(|agent| agent.to_string())
-                .unwrap_or_default(),
-        ),
+        ("agent", contact.agent.map(|agent| agent.to_string()).unwrap_or_default()),
         ("outcome", contact.outcome.unwrap_or_default()),
         ("note", contact.note),
     ];
@@ -106,19 +89,11 @@ fn key_of(tenant: &TenantId, id: &str) -> Option<Vec<u8>> {
     let (own, customer) = rest.split_once('-')?;
     let (at, own) = (at.parse().ok()?, u64::from_str_radix(own, 16).ok()?);
     let customer = CustomerId::from(customer);
-    Some(keys::interaction(
-        tenant,
-        &customer,
-        TimeMs(at),
-        InteractionId(own),
-    ))
+    Some(keys::interaction(tenant, &customer, TimeMs(at), InteractionId(own)))
 }
 
 /// Prepares a batch of past contacts.
-pub(crate) fn prepare(
-    context: &NodeContext,
-    upload: api::RecordUpload,
-) -> Result<Upload, ApiError> {
+pub(crate) fn prepare(context: &NodeContext, upload: api::RecordUpload) -> Result<Upload, ApiError> {
     let (tenant, site) = tenant_and_site(context)?;
     let (lines, now) = (upload.rows, context.now());
     let portion = BatchPosition {
@@ -154,20 +129,11 @@ pub(crate) fn prepare(
         });
         each.collect()
     };
-    Ok(Upload {
-        tenant,
-        portion,
-        read: Box::new(read),
-    })
+    Ok(Upload { tenant, portion, read: Box::new(read) })
 }
 
 /// The contact in a row of a table. An error begins with the name of the column.
-fn contact(
-    rows: &dyn RowsRead,
-    site: &Site,
-    now: TimeMs,
-    line: api::RecordLine,
-) -> Result<Interaction, String> {
+fn contact(rows: &dyn RowsRead, site: &Site, now: TimeMs, line: api::RecordLine) -> Result<Interaction, String> {
     let id = Some(line.id.trim()).filter(|id| !id.is_empty());
     let id = id.ok_or("missing id")?;
     let customer = non_blank(line.customer).ok_or("missing customer")?;
@@ -224,15 +190,10 @@ fn compared(rows: &dyn RowsRead, contact: Interaction) -> Result<Row, String> {
     let known = stored.or_else(|| {
         let timeline = keys::timeline(tenant, customer);
         let page = rows.scan(Table::Interaction, &timeline, None, core_limits::FACTS);
-        let mut all = page
-            .iter()
-            .filter_map(|(_, row)| decode_row::<Interaction>(row));
+        let mut all = page.iter().filter_map(|(_, row)| decode_row::<Interaction>(row));
         all.find(|known| known.id == contact.id)
     });
-    let past = PastContact {
-        moved_from: known.map(|known| known.at).filter(|at| *at != contact.at),
-        contact,
-    };
+    let past = PastContact { moved_from: known.map(|known| known.at).filter(|at| *at != contact.at), contact };
     past.check()?;
     Ok(Row::Contact(Box::new(past)))
 }
@@ -272,10 +233,7 @@ fn moment(site: &Site, text: &str) -> Option<TimeMs> {
     if let Some(at) = strowger_analytics::statistics::parse_time(text, &zone) {
         return Some(at);
     }
-    strowger_analytics::statistics::parse_time(
-        &fields::locale(site).normalize(CellFormat::Date, text)?,
-        &zone,
-    )
+    strowger_analytics::statistics::parse_time(&fields::locale(site).normalize(CellFormat::Date, text)?, &zone)
 }
 
 #[cfg(test)]
@@ -284,10 +242,7 @@ mod tests {
 
     #[test]
     fn times_are_read_as_spreadsheets_save_them() {
-        let site = Site {
-            timezone: "Europe/Berlin".to_owned(),
-            ..Site::default()
-        };
+        let site = Site { timezone: "Europe/Berlin".to_owned(), ..Site::default() };
         for (text, wanted) in [
             ("2025-11-22 09:05", Some("2025-11-22T08:05:00")),
             ("22.11.2025 9:05", Some("2025-11-22T08:05:00")),

@@ -17,9 +17,7 @@ use strowger_model::number::E164;
 use strowger_model::ports::RowsRead;
 use strowger_model::site::Site;
 use strowger_service::crm::customer_filter::CustomerFilter;
-use strowger_service::crm::customers::{
-    invalid_body, page_limit, parse_number, read_blocking, tenant_and_site,
-};
+use strowger_service::crm::customers::{invalid_body, page_limit, parse_number, read_blocking, tenant_and_site};
 use strowger_service::crm::word_search::by_words;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
@@ -31,12 +29,9 @@ pub async fn list(
     Query(query): Query<CustomerQuery>,
 ) -> Result<Json<Vec<api::Customer>>, ApiError> {
     let (tenant, site) = tenant_and_site(&context)?;
-    let [number, name, segment, after] = [query.number, query.name, query.segment, query.after]
-        .map(|text| text.filter(|text| !text.is_empty()));
-    let is_loose = query.loose == Some(true)
-        && query.phone.is_none()
-        && query.email.is_none()
-        && segment.is_none();
+    let [number, name, segment, after] =
+        [query.number, query.name, query.segment, query.after].map(|text| text.filter(|text| !text.is_empty()));
+    let is_loose = query.loose == Some(true) && query.phone.is_none() && query.email.is_none() && segment.is_none();
     let id = number.as_deref().or(name.as_deref()).filter(|_| is_loose);
     let id = id.map(CustomerId::from);
     let number = match number.map(|text| parse_number(&site.numbering, &text)) {
@@ -107,12 +102,7 @@ fn check(context: &NodeContext, site: &Site, filter: &CustomerFilter) -> Result<
     Ok(())
 }
 
-fn fuzzy_search(
-    rows: &dyn RowsRead,
-    tenant: &TenantId,
-    id: CustomerId,
-    filter: &CustomerFilter,
-) -> Vec<Customer> {
+fn fuzzy_search(rows: &dyn RowsRead, tenant: &TenantId, id: CustomerId, filter: &CustomerFilter) -> Vec<Customer> {
     let mut found = Vec::from_iter(read_customer(rows, tenant, &canonical_id(rows, tenant, id)));
     if let Some(number) = filter.numbers.first() {
         found.extend(customers_by_number(rows, tenant, *number));

@@ -21,8 +21,8 @@ use strowger_platform::fault::code;
 use strowger_platform::masking::Mask;
 use strowger_service::commit::{outcome_unknown, wait_stored};
 use strowger_service::crm::customers::{
-    CustomerInput, input_from_line, invalid_body, normalise_profile, page_limit, propose,
-    read_blocking, tenant_and_site,
+    CustomerInput, input_from_line, invalid_body, normalise_profile, page_limit, propose, read_blocking,
+    tenant_and_site,
 };
 use strowger_service::crm::fields;
 use strowger_service::error::{ApiError, Body};
@@ -87,9 +87,7 @@ async fn write(
     let (tenant, _) = tenant_and_site(context)?;
     let flagged = (tenant.clone(), profile.clone());
     let reply = propose(context, id, CrmChange::Put { profile, expected }).await?;
-    let unlisted = read_blocking(context, move |rows| {
-        do_not_call::unlisted_numbers(rows, &flagged.0, &flagged.1)
-    });
+    let unlisted = read_blocking(context, move |rows| do_not_call::unlisted_numbers(rows, &flagged.0, &flagged.1));
     for change in do_not_call::global_list_changes(&unlisted.await?, do_not_call::FLAGGED) {
         propose(context, None, change).await?;
     }
@@ -129,8 +127,7 @@ pub async fn create(
 ) -> Result<Json<api::Customer>, ApiError> {
     let site = context.site()?;
     let (command, _, written) = written(body);
-    let profile =
-        normalise_profile(&site, CustomerId::from(""), written, None).map_err(invalid_body)?;
+    let profile = normalise_profile(&site, CustomerId::from(""), written, None).map_err(invalid_body)?;
     write(&context, command, profile, Some(0)).await
 }
 
@@ -143,10 +140,7 @@ pub async fn put(
     let (command, version, mut written) = written(body);
     let (id, mask) = (CustomerId::from(id), Principal::current()?.mask);
     let customer = id.clone();
-    let old = read_blocking(&context, move |rows| {
-        read_customer(rows, &tenant, &customer)
-    })
-    .await?;
+    let old = read_blocking(&context, move |rows| read_customer(rows, &tenant, &customer)).await?;
     let old = old.map(|old| old.profile);
     if let Some(old) = old.as_ref().filter(|_| !mask.shows_numbers()) {
         written = restored(&mask, old, written);
@@ -162,10 +156,7 @@ pub async fn patch(
 ) -> Result<Json<api::Customer>, ApiError> {
     let (tenant, site) = tenant_and_site(&context)?;
     let customer = CustomerId::from(id.as_str());
-    let found = read_blocking(&context, move |rows| {
-        read_customer(rows, &tenant, &customer)
-    })
-    .await?;
+    let found = read_blocking(&context, move |rows| read_customer(rows, &tenant, &customer)).await?;
     let Some(found) = found else {
         return Err(merge::customer_not_found(&context, &id).await);
     };
@@ -175,30 +166,20 @@ pub async fn patch(
     let written = CustomerInput {
         name: body.name.unwrap_or_else(|| old.name.clone()),
         tier: body.tier.or_else(|| old.tier.clone()),
-        tags: body
-            .tags
-            .unwrap_or_else(|| old.tags.iter().cloned().collect()),
+        tags: body.tags.unwrap_or_else(|| old.tags.iter().cloned().collect()),
         fields,
         numbers: body.numbers.unwrap_or_else(numbers),
-        owner: body
-            .owner
-            .or_else(|| old.owner.as_ref().map(ToString::to_string)),
-        client: body
-            .client
-            .or_else(|| old.client.as_ref().map(ToString::to_string)),
+        owner: body.owner.or_else(|| old.owner.as_ref().map(ToString::to_string)),
+        client: body.client.or_else(|| old.client.as_ref().map(ToString::to_string)),
     };
     let written = restored(&Principal::current()?.mask, &old, written);
-    let profile =
-        normalise_profile(&site, old.id.clone(), written, Some(&old)).map_err(invalid_body)?;
+    let profile = normalise_profile(&site, old.id.clone(), written, Some(&old)).map_err(invalid_body)?;
     // Without a version, a change made since this read would be overwritten unnoticed.
     let expected = Some(body.version.unwrap_or(found.version));
     write(&context, body.command, profile, expected).await
 }
 
-pub async fn remove(
-    Unscoped(context): Unscoped,
-    Path(id): Path<String>,
-) -> Result<Json<serde_json::Value>, ApiError> {
+pub async fn remove(Unscoped(context): Unscoped, Path(id): Path<String>) -> Result<Json<serde_json::Value>, ApiError> {
     let customer = CustomerId::from(id.as_str());
     super::gdpr::delete_conversations(&context, customer.clone()).await?;
     loop {
@@ -216,10 +197,7 @@ pub async fn import(
     batch_import::import_batch(&context, prepare(&context, upload)?).await
 }
 
-pub(crate) fn prepare(
-    context: &NodeContext,
-    upload: api::CustomerUpload,
-) -> Result<Upload, ApiError> {
+pub(crate) fn prepare(context: &NodeContext, upload: api::CustomerUpload) -> Result<Upload, ApiError> {
     let (tenant, site) = tenant_and_site(context)?;
     let (rows, mask) = (upload.rows, Principal::current()?.mask);
     let columns: BTreeSet<String> = upload.columns.into_iter().collect();
@@ -235,10 +213,7 @@ pub(crate) fn prepare(
         overwrites,
     };
     let read = move |stored: &dyn RowsRead| -> batch_import::Rows {
-        let file = FileColumns {
-            names: &columns,
-            overwrites,
-        };
+        let file = FileColumns { names: &columns, overwrites };
         let all_merged = keys::customers(&site.tenant);
         let has_merged = !stored.scan(Table::Merged, &all_merged, None, 1).is_empty();
         // A later row with the same id counts, also if it says what is stored now.
@@ -266,22 +241,14 @@ pub(crate) fn prepare(
         let rows = rows.into_iter().map(|row| (row.line, profile_of(row)));
         rows.collect()
     };
-    Ok(Upload {
-        tenant,
-        portion,
-        read: Box::new(read),
-    })
+    Ok(Upload { tenant, portion, read: Box::new(read) })
 }
 
 /// True if a row of a file says nothing new about a customer.
 ///
 /// # Errors
 /// It would make a customer of whom nothing is known, or too much of one.
-fn says_nothing(
-    file: FileColumns<'_>,
-    known: Option<&Customer>,
-    row: &Profile,
-) -> Result<bool, String> {
+fn says_nothing(file: FileColumns<'_>, known: Option<&Customer>, row: &Profile) -> Result<bool, String> {
     if known.is_none() && row.name.is_empty() && row.numbers.is_empty() {
         let what = "a new customer needs a name or a number; assign columns with --map";
         return Err(what.to_owned());
@@ -291,9 +258,7 @@ fn says_nothing(
     Ok(known.is_some_and(|known| known.profile == whole && known.copied == hashes))
 }
 
-pub async fn imports(
-    Unscoped(context): Unscoped,
-) -> Result<Json<Vec<api::CustomerImport>>, ApiError> {
+pub async fn imports(Unscoped(context): Unscoped) -> Result<Json<Vec<api::CustomerImport>>, ApiError> {
     let (tenant, _) = tenant_and_site(&context)?;
     let found = read_blocking(&context, move |rows| {
         let prefix = keys::imports(&tenant);
@@ -310,13 +275,9 @@ pub async fn progress(
 ) -> Result<Json<api::CustomerImport>, ApiError> {
     let (tenant, _) = tenant_and_site(&context)?;
     let key = keys::import(&tenant, &id);
-    let found = read_blocking(&context, move |rows| {
-        decode_row::<ImportRow>(&rows.get(Table::CustomerImport, &key)?)
-    });
+    let found = read_blocking(&context, move |rows| decode_row::<ImportRow>(&rows.get(Table::CustomerImport, &key)?));
     let found = found.await?;
-    found
-        .map(|row| Json(view::crm::import(&row)))
-        .ok_or_else(|| ApiError::not_found(format!("import {id}")))
+    found.map(|row| Json(view::crm::import(&row))).ok_or_else(|| ApiError::not_found(format!("import {id}")))
 }
 
 pub async fn rejects(
@@ -329,9 +290,7 @@ pub async fn rejects(
     let after = match page.after.as_deref().filter(|after| !after.is_empty()) {
         None => None,
         Some(line) => {
-            let line = line
-                .parse()
-                .map_err(|_| invalid_body(format!("invalid line number \"{line}\"")))?;
+            let line = line.parse().map_err(|_| invalid_body(format!("invalid line number \"{line}\"")))?;
             Some(keys::reject(&tenant, &id, line))
         }
     };
@@ -340,10 +299,7 @@ pub async fn rejects(
         let page = rows.scan(Table::CustomerImport, &prefix, after.as_deref(), limit);
         let lines = page.iter().filter_map(|(_, row)| decode_row(row));
         lines
-            .map(|RejectedRow { line, reason }| api::CustomerReject {
-                line,
-                reason: strowger_api::reword(&reason),
-            })
+            .map(|RejectedRow { line, reason }| api::CustomerReject { line, reason: strowger_api::reword(&reason) })
             .collect()
     });
     Ok(Json(found.await?))

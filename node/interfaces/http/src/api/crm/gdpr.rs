@@ -50,14 +50,11 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use crate::limits;
 
-const HELD_ADDRESS_HINT: &str = "specify the customer instead, or add \"unlinked\" (--unlinked) for the rows that are linked to no customer";
+const HELD_ADDRESS_HINT: &str =
+    "specify the customer instead, or add \"unlinked\" (--unlinked) for the rows that are linked to no customer";
 
 /// Finds the person whom somebody has named. An erasure is scoped only from feature level 3.
-async fn find(
-    context: &NodeContext,
-    whom: PersonQuery,
-    is_scoped: bool,
-) -> Result<Subject, ApiError> {
+async fn find(context: &NodeContext, whom: PersonQuery, is_scoped: bool) -> Result<Subject, ApiError> {
     let (tenant, site) = tenant_and_site(context)?;
     let (customer, number) = (non_blank(whom.customer), non_blank(whom.number));
     let has_conversations = !context.state.read().accounts.is_empty();
@@ -71,8 +68,7 @@ async fn find(
         }
         _ if is_unlinked || whom.client.is_some() => {
             return Err(ApiError::bad_request(
-                "\"unlinked\" requires a number or address, and \"client\" requires \"unlinked\""
-                    .to_owned(),
+                "\"unlinked\" requires a number or address, and \"client\" requires \"unlinked\"".to_owned(),
                 "specify \"number\" with \"unlinked\", or only a customer",
             ));
         }
@@ -89,11 +85,7 @@ async fn find(
                     true => unindexed_shared_emails(rows, &site, &found),
                     false => SharedAddresses::new(),
                 };
-                Some(DataSubject::scoped(
-                    rows,
-                    &found,
-                    shared_addresses(rows, &site, &found, known),
-                ))
+                Some(DataSubject::scoped(rows, &found, shared_addresses(rows, &site, &found, known)))
             });
             let found = found.await?;
             found.ok_or_else(|| ApiError::not_found(format!("customer {id}")))?
@@ -120,12 +112,7 @@ async fn find(
     if is_scoped {
         person.scope.get_or_insert_default();
     }
-    Ok(Subject {
-        tenant,
-        site,
-        person,
-        hears_all: Principal::current()?.role == Role::Admin,
-    })
+    Ok(Subject { tenant, site, person, hears_all: Principal::current()?.role == Role::Admin })
 }
 
 fn external_number(site: &Site, text: &str) -> Result<E164, ApiError> {
@@ -134,9 +121,7 @@ fn external_number(site: &Site, text: &str) -> Result<E164, ApiError> {
     let number = number.ok_or_else(|| invalid_body(format!("invalid phone number \"{text}\"")))?;
     if directory::is_own_number(site, number) {
         // Nearly every call is with somebody who has dialled it.
-        return Err(invalid_body(format!(
-            "{number} is one of the PBX's own numbers"
-        )));
+        return Err(invalid_body(format!("{number} is one of the PBX's own numbers")));
     }
     Ok(number)
 }
@@ -150,26 +135,16 @@ fn unlinked(site: &Site, address: &str, client: Option<&str>) -> Result<DataSubj
     }
     match address.contains('@') {
         true if is_email(&address.to_lowercase()) => Ok(DataSubject::unlinked(address, client)),
-        true => Err(invalid_body(format!(
-            "invalid e-mail address \"{address}\""
-        ))),
-        false => Ok(DataSubject::unlinked(
-            &external_number(site, address)?.to_string(),
-            client,
-        )),
+        true => Err(invalid_body(format!("invalid e-mail address \"{address}\""))),
+        false => Ok(DataSubject::unlinked(&external_number(site, address)?.to_string(), client)),
     }
 }
 
 /// The address stays out of the audit log, where an erasure would not find it.
 async fn by_email(context: &NodeContext, address: String) -> Result<DataSubject, ApiError> {
-    let tenant = context
-        .level_2_site("a request by e-mail address")?
-        .tenant
-        .clone();
+    let tenant = context.level_2_site("a request by e-mail address")?.tenant.clone();
     if !is_email(&address.to_lowercase()) {
-        return Err(invalid_body(format!(
-            "invalid e-mail address \"{address}\""
-        )));
+        return Err(invalid_body(format!("invalid e-mail address \"{address}\"")));
     }
     let person = DataSubject::from_email(&address);
     match read_blocking(context, move |rows| {
@@ -187,10 +162,7 @@ async fn by_email(context: &NodeContext, address: String) -> Result<DataSubject,
     }
 }
 
-pub async fn export_data(
-    Unscoped(context): Unscoped,
-    Query(whom): Query<PersonQuery>,
-) -> Result<Response, ApiError> {
+pub async fn export_data(Unscoped(context): Unscoped, Query(whom): Query<PersonQuery>) -> Result<Response, ApiError> {
     let bearer = Principal::current()?;
     if !bearer.mask.shows_numbers() {
         // The file would lack what it is for.
@@ -199,30 +171,16 @@ pub async fn export_data(
     let subject = find(&context, whom, true).await?;
     let place = scan_permit(&context)?;
     audit_request(&context).await?;
-    let (pieces, producer) =
-        strowger_background::gdpr::export::spawn_export(context, subject, place);
-    let headers = [
-        (header::CONTENT_TYPE, "application/zip"),
-        (header::CACHE_CONTROL, "no-store"),
-    ];
-    Ok((
-        headers,
-        crate::api::availability::streamed(pieces, producer),
-    )
-        .into_response())
+    let (pieces, producer) = strowger_background::gdpr::export::spawn_export(context, subject, place);
+    let headers = [(header::CONTENT_TYPE, "application/zip"), (header::CACHE_CONTROL, "no-store")];
+    Ok((headers, crate::api::availability::streamed(pieces, producer)).into_response())
 }
 
 fn scan_permit(context: &NodeContext) -> Result<OwnedSemaphorePermit, OperatorError> {
-    Arc::clone(&context.person_files)
-        .try_acquire_owned()
-        .map_err(|_| {
-            let what = "too many personal data exports are running on this node";
-            OperatorError::new(
-                code::BUSY,
-                what,
-                "wait for them to finish, or try another node",
-            )
-        })
+    Arc::clone(&context.person_files).try_acquire_owned().map_err(|_| {
+        let what = "too many personal data exports are running on this node";
+        OperatorError::new(code::BUSY, what, "wait for them to finish, or try another node")
+    })
 }
 
 pub async fn preview(
@@ -250,42 +208,18 @@ pub async fn preview(
 }
 
 /// Deletes the conversations that only the customer's ID could find again.
-pub(super) async fn delete_conversations(
-    context: &NodeContext,
-    id: CustomerId,
-) -> Result<(), ApiError> {
+pub(super) async fn delete_conversations(context: &NodeContext, id: CustomerId) -> Result<(), ApiError> {
     let (tenant, site) = tenant_and_site(context)?;
     let analytics = Arc::clone(&context.analytics);
     let linked = read_blocking(context, move |rows| {
-        let mut person = DataSubject::scoped(
-            rows,
-            &read_customer(rows, &tenant, &id)?,
-            SharedAddresses::new(),
-        );
+        let mut person = DataSubject::scoped(rows, &read_customer(rows, &tenant, &id)?, SharedAddresses::new());
         (person.numbers, person.emails) = (Vec::new(), Vec::new());
-        let subject = Subject {
-            tenant,
-            site,
-            person,
-            hears_all: false,
-        };
-        Some(conversations_of(
-            &subject.rows(rows, &analytics),
-            &subject.traces(),
-        ))
+        let subject = Subject { tenant, site, person, hears_all: false };
+        Some(conversations_of(&subject.rows(rows, &analytics), &subject.traces()))
     });
     for row in linked.await?.unwrap_or_default() {
-        let change = Box::new(ConversationChange::Act {
-            id: row.id,
-            agent: None,
-            action: ConversationAction::Delete,
-        });
-        context
-            .commit(&Command::Conversation {
-                tenant: row.tenant,
-                change,
-            })
-            .await?;
+        let change = Box::new(ConversationChange::Act { id: row.id, agent: None, action: ConversationAction::Delete });
+        context.commit(&Command::Conversation { tenant: row.tenant, change }).await?;
     }
     Ok(())
 }
@@ -295,22 +229,11 @@ async fn open_items(context: &NodeContext, subject: Arc<Subject>) -> Result<Vec<
     let shared = context.state.clone();
     read_blocking(context, move |rows| {
         let (cases, traces, state) = (open_cases(rows, &subject), subject.traces(), shared.read());
-        let calls = state
-            .calls
-            .values()
-            .filter(|call| call.tenant == subject.tenant && subject.person.is_in_call(call));
-        let callbacks = state
-            .callbacks
-            .values()
-            .filter(|row| traces.owns(rows, &CALLBACK, row));
-        let unheard = state
-            .messages
-            .values()
-            .filter(|row| row.heard_at.is_none() && traces.owns(rows, &MESSAGE, row));
-        let conversations = state
-            .conversations
-            .values()
-            .filter(|row| traces.owns(rows, &CONVERSATION, row));
+        let calls =
+            state.calls.values().filter(|call| call.tenant == subject.tenant && subject.person.is_in_call(call));
+        let callbacks = state.callbacks.values().filter(|row| traces.owns(rows, &CALLBACK, row));
+        let unheard = state.messages.values().filter(|row| row.heard_at.is_none() && traces.owns(rows, &MESSAGE, row));
+        let conversations = state.conversations.values().filter(|row| traces.owns(rows, &CONVERSATION, row));
         calls
             .map(|call| format!("{} is in progress", call.id))
             .chain(callbacks.map(|row| format!("{} has a pending callback", row.queue)))
@@ -332,9 +255,7 @@ fn open_cases(rows: &dyn RowsRead, subject: &Subject) -> Vec<String> {
         look_at: limits::CASES_READ,
         ..CaseSearch::default()
     };
-    let found = find_cases(rows, &subject.tenant, &search, |case| {
-        traces.owns(rows, &CASE, case)
-    });
+    let found = find_cases(rows, &subject.tenant, &search, |case| traces.owns(rows, &CASE, case));
     let cases = found.cases.iter();
     let cases = cases.map(|case| format!("{} ({}) is open", case.id, case.content.kind));
     cases.collect()
@@ -348,16 +269,10 @@ pub async fn erase(
     if let Some(Reply::Erasure { id }) = idempotency::committed_reply() {
         let (Json(receipts), id) = (list(Unscoped(context)).await?, id.to_string());
         let receipt = receipts.into_iter().find(|one| one.id == id);
-        return receipt
-            .map(Json)
-            .ok_or_else(|| ApiError::not_found(format!("erasure {id}")));
+        return receipt.map(Json).ok_or_else(|| ApiError::not_found(format!("erasure {id}")));
     }
-    let whom = PersonQuery {
-        customer: wish.customer,
-        number: wish.number,
-        unlinked: wish.unlinked,
-        client: wish.client,
-    };
+    let whom =
+        PersonQuery { customer: wish.customer, number: wish.number, unlinked: wish.unlinked, client: wish.client };
     let is_scoped = context.has_level(3);
     let subject = Arc::new(find(&context, whom, is_scoped).await?);
     // The audit trail says that somebody was erased, and not whom.
@@ -368,35 +283,20 @@ pub async fn erase(
         let next = "resolve them first, or repeat the request with \"sure\" (--yes)";
         return Err(ApiError::new(code::ERASURE_OPEN, what, next));
     }
-    let (mut actions, elsewhere): (Vec<_>, Vec<_>) =
-        manual_actions(&subject, None).into_iter().unzip();
+    let (mut actions, elsewhere): (Vec<_>, Vec<_>) = manual_actions(&subject, None).into_iter().unzip();
     actions.dedup();
-    let id = begin(
-        &context,
-        &subject,
-        if is_scoped { actions } else { Vec::new() },
-    )
-    .await?;
+    let id = begin(&context, &subject, if is_scoped { actions } else { Vec::new() }).await?;
     wait_applied(&context, |centre| centre.erasures.contains_key(&id)).await;
     let centre = context.state.read();
     let row = centre.erasures.get(&id);
     let row = row.ok_or_else(|| ApiError::not_found(format!("erasure {id}")))?;
-    Ok(Json(api::Erasure {
-        elsewhere,
-        ..view::crm::erasure(&centre, row)
-    }))
+    Ok(Json(api::Erasure { elsewhere, ..view::crm::erasure(&centre, row) }))
 }
 
 /// Proposes to erase a person.
-async fn begin(
-    context: &NodeContext,
-    subject: &Subject,
-    actions: Vec<ManualAction>,
-) -> Result<ErasureId, ApiError> {
+async fn begin(context: &NodeContext, subject: &Subject, actions: Vec<ManualAction>) -> Result<ErasureId, ApiError> {
     let (tenant, person) = (&subject.tenant, &subject.person);
-    let known = context
-        .vault
-        .tombstone_key(&*context.cluster.rows(), tenant);
+    let known = context.vault.tombstone_key(&*context.cluster.rows(), tenant);
     let (key, sealed) = match known {
         Some(key) => (key, Vec::new()),
         None => {
@@ -413,16 +313,8 @@ async fn begin(
     let scope = person.scope.clone().unwrap_or_default();
     let mut claimed = Vec::new();
     for (address, clients) in &scope.shared {
-        claimed.extend(
-            clients
-                .iter()
-                .map(|client| key.hash_unlinked(address, Some(client))),
-        );
-        claimed.extend(
-            scope
-                .is_unlinked
-                .then(|| key.hash_unlinked(address, person.client())),
-        );
+        claimed.extend(clients.iter().map(|client| key.hash_unlinked(address, Some(client))));
+        claimed.extend(scope.is_unlinked.then(|| key.hash_unlinked(address, person.client())));
     }
     let wish = EraseRequest {
         customer: person.customer.clone(),
@@ -476,14 +368,10 @@ pub async fn list(Unscoped(context): Unscoped) -> Result<Json<Vec<api::Erasure>>
             open.rev().cloned().collect()
         };
         let all = view::crm::receipts(open.into_iter().chain(confirmed(rows, &tenant)));
-        let (open, done): (Vec<_>, Vec<_>) =
-            all.into_iter().partition(|row| row.confirmed_at.is_none());
-        let all = open
-            .into_iter()
-            .chain(done.into_iter().take(limits::PAGE_DEFAULT));
+        let (open, done): (Vec<_>, Vec<_>) = all.into_iter().partition(|row| row.confirmed_at.is_none());
+        let all = open.into_iter().chain(done.into_iter().take(limits::PAGE_DEFAULT));
         // There may be a thousand, and calls wait while the state is read.
-        all.map(|row| view::crm::erasure(&shared.read(), &row))
-            .collect()
+        all.map(|row| view::crm::erasure(&shared.read(), &row)).collect()
     });
     Ok(Json(listing.await?))
 }

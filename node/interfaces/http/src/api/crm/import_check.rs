@@ -12,14 +12,9 @@ use super::{batch_import, cases, customers, records};
 use crate::api::outbound::campaigns;
 use crate::limits::IMPORT_UPLOAD_ROWS;
 
-pub async fn check(
-    reader: Reader,
-    Body(rows): Body<api::ImportCheck>,
-) -> Result<Json<Vec<CustomerReject>>, ApiError> {
+pub async fn check(reader: Reader, Body(rows): Body<api::ImportCheck>) -> Result<Json<Vec<CustomerReject>>, ApiError> {
     if rows.tasks.len() + rows.cases.len() + rows.numbers.len() > IMPORT_UPLOAD_ROWS {
-        return Err(invalid_body(format!(
-            "the batch has more than {IMPORT_UPLOAD_ROWS} rows"
-        )));
+        return Err(invalid_body(format!("the batch has more than {IMPORT_UPLOAD_ROWS} rows")));
     }
     let is_outbound = rows.customers.is_none() && rows.records.is_none() && rows.cases.is_empty();
     if !reader.scope.is_unrestricted() && !is_outbound {
@@ -33,16 +28,9 @@ pub async fn check(
     }
     if let Some(upload) = rows.records {
         let all = Unscoped::from_reader(&reader)?;
-        rejects.extend(
-            batch_import::check(&all, records::prepare(&all, &rows.target, upload)?).await?,
-        );
+        rejects.extend(batch_import::check(&all, records::prepare(&all, &rows.target, upload)?).await?);
     }
-    let reject = |line, reason: Option<String>| {
-        Some(CustomerReject {
-            line,
-            reason: reason?,
-        })
-    };
+    let reject = |line, reason: Option<String>| Some(CustomerReject { line, reason: reason? });
     for (index, number) in (0..).zip(&rows.numbers) {
         rejects.extend(reject(index, phone::parse(&site.numbering, number).err()));
     }
@@ -55,9 +43,7 @@ pub async fn check(
         let checked = reader.blocking(move |reader| {
             let parser = reader.lead_parser(&site, &campaign);
             let tasks = rows.tasks.into_iter();
-            tasks
-                .filter_map(|task| reject(task.line, parser.lead(task, &[]).err()))
-                .collect::<Vec<_>>()
+            tasks.filter_map(|task| reject(task.line, parser.lead(task, &[]).err())).collect::<Vec<_>>()
         });
         rejects.extend(checked.await?);
     }

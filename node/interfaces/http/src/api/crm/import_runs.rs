@@ -15,18 +15,13 @@ use strowger_model::scan::scan_all;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 use strowger_service::commit::unexpected_reply;
-use strowger_service::crm::customers::{
-    invalid_body, non_blank, page_limit, propose, read_blocking, tenant_and_site,
-};
+use strowger_service::crm::customers::{invalid_body, non_blank, page_limit, propose, read_blocking, tenant_and_site};
 use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
 use strowger_service::security::principal::set_audit_target;
 
 fn parse_cursor<T: std::str::FromStr>(query: &ImportRunQuery) -> Result<Option<T>, ApiError> {
-    let parse = |text: String| {
-        text.parse()
-            .map_err(|_| invalid_body(format!("invalid cursor \"{text}\"")))
-    };
+    let parse = |text: String| text.parse().map_err(|_| invalid_body(format!("invalid cursor \"{text}\"")));
     non_blank(query.after.clone()).map(parse).transpose()
 }
 
@@ -36,25 +31,16 @@ pub async fn list_runs(
 ) -> Result<Json<Vec<api::ImportRun>>, ApiError> {
     let ((tenant, _), after) = (tenant_and_site(&context)?, parse_cursor(&page)?);
     let found = read_blocking(&context, move |rows| {
-        runs(rows, &tenant, after)
-            .take(page_limit(page.limit))
-            .map(|run| view(&run))
-            .collect()
+        runs(rows, &tenant, after).take(page_limit(page.limit)).map(|run| view(&run)).collect()
     });
     Ok(Json(found.await?))
 }
 
-pub async fn show_run(
-    Unscoped(context): Unscoped,
-    Path(id): Path<String>,
-) -> Result<Json<api::ImportRun>, ApiError> {
+pub async fn show_run(Unscoped(context): Unscoped, Path(id): Path<String>) -> Result<Json<api::ImportRun>, ApiError> {
     Ok(Json(view(&find(&context, id).await?)))
 }
 
-pub async fn undo_run(
-    Unscoped(context): Unscoped,
-    Path(id): Path<String>,
-) -> Result<Json<api::ImportRun>, ApiError> {
+pub async fn undo_run(Unscoped(context): Unscoped, Path(id): Path<String>) -> Result<Json<api::ImportRun>, ApiError> {
     let id = find(&context, id).await?.id;
     set_audit_target(&id.to_string());
     let reply = propose(&context, None, CrmChange::UndoImport(id)).await?;
@@ -77,16 +63,8 @@ pub async fn spared_rows(
     let after = after.map(|seq| keys::journal_entry(&tenant, run.id, seq));
     let found = read_blocking(&context, move |rows| {
         let prefix = keys::journal(&tenant, run.id);
-        let entries = rows.scan(
-            Table::CustomerImport,
-            &prefix,
-            after.as_deref(),
-            page_limit(page.limit),
-        );
-        entries
-            .iter()
-            .filter_map(|(key, row)| spared(key, &decode_row(row)?))
-            .collect()
+        let entries = rows.scan(Table::CustomerImport, &prefix, after.as_deref(), page_limit(page.limit));
+        entries.iter().filter_map(|(key, row)| spared(key, &decode_row(row)?)).collect()
     });
     Ok(Json(found.await?))
 }
@@ -95,15 +73,8 @@ async fn find(context: &NodeContext, id: String) -> Result<ImportRun, ApiError> 
     let (tenant, _) = tenant_and_site(context)?;
     let what = format!("no undo journal for import \"{id}\"");
     let found = read_blocking(context, move |rows| {
-        let own = id
-            .parse()
-            .ok()
-            .and_then(|id| ImportRun::read(rows, &tenant, id));
-        own.or_else(|| {
-            runs(rows, &tenant, None)
-                .filter(|run| run.import == id)
-                .last()
-        })
+        let own = id.parse().ok().and_then(|id| ImportRun::read(rows, &tenant, id));
+        own.or_else(|| runs(rows, &tenant, None).filter(|run| run.import == id).last())
     });
     found.await?.ok_or_else(|| {
         let next = format!(
@@ -115,20 +86,11 @@ async fn find(context: &NodeContext, id: String) -> Result<ImportRun, ApiError> 
 }
 
 /// The runs after this one that have not expired.
-fn runs(
-    rows: &dyn RowsRead,
-    tenant: &TenantId,
-    after: Option<ImportRunId>,
-) -> impl Iterator<Item = ImportRun> {
+fn runs(rows: &dyn RowsRead, tenant: &TenantId, after: Option<ImportRunId>) -> impl Iterator<Item = ImportRun> {
     let after = after.map(|id| keys::import_run(tenant, id));
-    scan_all(
-        rows,
-        Table::CustomerImport,
-        keys::import_runs(tenant),
-        after,
-    )
-    .filter_map(|(_, row)| decode_row::<ImportRun>(&row))
-    .filter(|run| !run.is_expired)
+    scan_all(rows, Table::CustomerImport, keys::import_runs(tenant), after)
+        .filter_map(|(_, row)| decode_row::<ImportRun>(&row))
+        .filter(|run| !run.is_expired)
 }
 
 fn view(run: &ImportRun) -> api::ImportRun {

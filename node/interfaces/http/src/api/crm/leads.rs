@@ -33,10 +33,7 @@ pub async fn products(
     reader: Reader,
     Query(wanted): Query<ProductQuery>,
 ) -> Result<Json<Vec<api::DeskProduct>>, ApiError> {
-    let (talk, site) = (
-        reader.writable_call(parse_call_id(wanted.call)?)?,
-        reader.site()?,
-    );
+    let (talk, site) = (reader.writable_call(parse_call_id(wanted.call)?)?, reader.site()?);
     let words = wanted.q.unwrap_or_default();
     let most = wanted.limit.unwrap_or(limits::PRODUCTS_FOUND_MAX);
     let most = most.min(limits::PRODUCTS_FOUND_MAX);
@@ -50,9 +47,7 @@ fn day(text: &str, (now, zone): (TimeMs, &TimeZone)) -> String {
     let days = days.filter(|days| *days <= DAYS_MOST);
     days.map_or_else(
         || text.to_owned(),
-        |days| {
-            strowger_analytics::statistics::format_time(now.plus(days * DAY_MS), zone, "%Y-%m-%d")
-        },
+        |days| strowger_analytics::statistics::format_time(now.plus(days * DAY_MS), zone, "%Y-%m-%d"),
     )
 }
 
@@ -94,36 +89,19 @@ pub(crate) async fn save_lead(
     });
     let written: BTreeMap<String, String> = written.collect();
     let (own, same) = (Arc::clone(&site), talk.clone());
-    let kept = reader.blocking(move |reader| {
-        kept(
-            &own,
-            &reader.mask,
-            &reader.lead_fields(&own, &same),
-            written,
-        )
-    });
+    let kept = reader.blocking(move |reader| kept(&own, &reader.mask, &reader.lead_fields(&own, &same), written));
     let fields = kept.await?.map_err(invalid_body)?;
     if let Some(owner) = fields.get(OWNER) {
         reader.permit_owner(&CaseOwner::Agent(owner.as_str().into()))?;
     }
-    let lead = LeadInput {
-        call,
-        agent: reader.agent(),
-        fields: fields.clone(),
-    };
-    reader
-        .propose(Some(id), CrmChange::Lead(Box::new(lead)))
-        .await?;
+    let lead = LeadInput { call, agent: reader.agent(), fields: fields.clone() };
+    reader.propose(Some(id), CrmChange::Lead(Box::new(lead))).await?;
     // An older lead keeps its texts, and only leaves the list.
-    let is_left_out = ASKED
-        .iter()
-        .all(|name| fields.get(*name).is_some_and(String::is_empty));
+    let is_left_out = ASKED.iter().all(|name| fields.get(*name).is_some_and(String::is_empty));
     // The next look at the desk of this node is to have it.
     let is_there = move |reader: &Reader| {
         let now = reader.lead_fields(&site, &talk);
-        let has = |(name, text): (&String, &String)| {
-            now.get(name).map_or("", String::as_str) == text.as_str()
-        };
+        let has = |(name, text): (&String, &String)| now.get(name).map_or("", String::as_str) == text.as_str();
         let is_done = fields.iter().all(has) || is_left_out && !now.contains_key(NEXT);
         is_done.then_some(())
     };
@@ -141,11 +119,8 @@ pub(crate) async fn call_lead(
         let what = "only an agent can place this call";
         ApiError::bad_request(what, "use the agent's token")
     })?;
-    let station = reader
-        .agent_row(agent.as_str())
-        .and_then(|row| row.extension);
-    let station = station
-        .ok_or_else(|| invalid_body("the agent is not signed in at an extension".to_owned()))?;
+    let station = reader.agent_row(agent.as_str()).and_then(|row| row.extension);
+    let station = station.ok_or_else(|| invalid_body("the agent is not signed in at an extension".to_owned()))?;
     let station = station.to_string();
     // An agent's token begins no calls at the phone of somebody else.
     let place = [("extension", station.as_str())].into_iter();

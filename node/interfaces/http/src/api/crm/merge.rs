@@ -37,10 +37,7 @@ pub(crate) async fn customer_not_found(context: &NodeContext, id: &str) -> ApiEr
     let merged = read_blocking(context, move |rows| read_merged(rows, &tenant, &named)).await;
     match merged {
         Ok(Some(row)) => {
-            let what = format!(
-                "customer {id} was merged into {}: edit that customer instead",
-                row.into
-            );
+            let what = format!("customer {id} was merged into {}: edit that customer instead", row.into);
             ApiError::from_rejection(&Rejection::Conflict(what))
         }
         Ok(None) => not_found(),
@@ -65,9 +62,7 @@ pub(crate) async fn with_merged_history(
     });
     let (merged, versions) = read.await?;
     for one in merged {
-        let taken_in = shown
-            .iter_mut()
-            .find(|version| version.version == one.taken_with);
+        let taken_in = shown.iter_mut().find(|version| version.version == one.taken_with);
         if let Some(version) = taken_in {
             version.merged.push(one.from.to_string());
         }
@@ -133,12 +128,7 @@ fn texts(numbers: &[E164]) -> Vec<String> {
     numbers.iter().map(ToString::to_string).collect()
 }
 
-fn preview(
-    rows: &dyn RowsRead,
-    site: &Site,
-    from: &Customer,
-    into: &Customer,
-) -> Result<api::CustomerMerge, String> {
+fn preview(rows: &dyn RowsRead, site: &Site, from: &Customer, into: &Customer) -> Result<api::CustomerMerge, String> {
     let (tenant, id) = (&site.tenant, &from.profile.id);
     let MergePlan { profile, left_out } = plan(from, into)?;
     let refuses = |number: &&E164| read_opt_out(rows, tenant, **number).is_some();
@@ -149,8 +139,7 @@ fn preview(
         u64::try_from(page.len()).unwrap_or(u64::MAX)
     };
     let left_out = left_out.into_iter();
-    let left_out = left_out
-        .map(|MergeFieldConflict { name, stays, goes }| api::MergeConflict { name, stays, goes });
+    let left_out = left_out.map(|MergeFieldConflict { name, stays, goes }| api::MergeConflict { name, stays, goes });
     Ok(api::CustomerMerge {
         customer: id.as_str().into(),
         into: into.profile.id.to_string(),

@@ -26,8 +26,7 @@ use strowger_platform::fault::code;
 use strowger_platform::masking::Mask;
 use strowger_service::commit::{outcome_unknown, unexpected_reply, wait_stored};
 use strowger_service::crm::customers::{
-    invalid_body, non_blank, page_limit, propose, read_blocking, resolve_client, resolve_customer,
-    tenant_and_site,
+    invalid_body, non_blank, page_limit, propose, read_blocking, resolve_client, resolve_customer, tenant_and_site,
 };
 use strowger_service::crm::fields;
 use strowger_service::error::{ApiError, Body};
@@ -42,9 +41,8 @@ use crate::api::call::cdrs::{parse_range, parse_time};
 pub async fn kinds(reader: Reader) -> Result<Json<Vec<api::Kind>>, ApiError> {
     let site = reader.site()?;
     let kinds = site.kinds();
-    let kinds = kinds.iter().map(|(name, kind)| {
-        strowger_site::record_kind::kind(name.as_str(), &kind.title, &kind.fields)
-    });
+    let kinds =
+        kinds.iter().map(|(name, kind)| strowger_site::record_kind::kind(name.as_str(), &kind.title, &kind.fields));
     let all = std::iter::once(strowger_site::record_kind::customer_kind(&site)).chain(kinds);
     Ok(Json(all.collect()))
 }
@@ -81,8 +79,7 @@ pub async fn list(
     reader.permit_resources(customer.iter().map(|id| ("customers", id.as_str())))?;
     let limit = page_limit(wanted.limit);
     let after = non_blank(wanted.after).map(RecordId::from);
-    let page =
-        reader.blocking(move |reader| reader.records(&kind, customer.as_deref(), after, limit));
+    let page = reader.blocking(move |reader| reader.records(&kind, customer.as_deref(), after, limit));
     page.await.map(Json)
 }
 
@@ -96,10 +93,7 @@ async fn read(
     read_blocking(context, move |rows| read_record(rows, &tenant, &kind, &id)).await
 }
 
-pub async fn show(
-    reader: Reader,
-    Path((kind, id)): Path<(String, String)>,
-) -> Result<Json<api::Record>, ApiError> {
+pub async fn show(reader: Reader, Path((kind, id)): Path<(String, String)>) -> Result<Json<api::Record>, ApiError> {
     let (.., kind) = known(reader.site()?, &kind)?;
     reader.record(&kind, &id).map(Json)
 }
@@ -120,9 +114,7 @@ fn content(
     written: Written,
     before: Option<&RecordContent>,
 ) -> Result<RecordContent, String> {
-    let spec = site
-        .kind(kind)
-        .ok_or("the record type is no longer configured")?;
+    let spec = site.kind(kind).ok_or("the record type is no longer configured")?;
     let none = BTreeMap::new();
     let old = before.map_or(&none, |before| &before.fields);
     for (name, text) in &written.fields {
@@ -145,15 +137,8 @@ fn content(
 }
 
 fn unknown_field(kind: &KindName, spec: &KindSpec, name: &str) -> String {
-    let known: Vec<&str> = spec
-        .fields
-        .iter()
-        .map(|field| field.name.as_str())
-        .collect();
-    format!(
-        "record type {kind} has no field {name:.40}; available: {}",
-        known.join(", ")
-    )
+    let known: Vec<&str> = spec.fields.iter().map(|field| field.name.as_str()).collect();
+    format!("record type {kind} has no field {name:.40}; available: {}", known.join(", "))
 }
 
 /// Writes a record and returns it as stored.
@@ -186,9 +171,7 @@ async fn store(
     written: Written,
     before: Option<RecordContent>,
 ) -> Result<Json<api::Record>, ApiError> {
-    let made = read_blocking(context, move |rows| {
-        content(rows, &site, &kind, written, before.as_ref())
-    });
+    let made = read_blocking(context, move |rows| content(rows, &site, &kind, written, before.as_ref()));
     let content = made.await?.map_err(invalid_body)?;
     write(context, command, content, expected).await
 }
@@ -199,12 +182,7 @@ pub async fn create(
     Body(wish): Body<api::RecordRequest>,
 ) -> Result<Json<api::Record>, ApiError> {
     let (_, site, kind) = known(context.site()?, &kind)?;
-    let written = Written {
-        id: RecordId::from(""),
-        customer: wish.customer,
-        client: wish.client,
-        fields: wish.fields,
-    };
+    let written = Written { id: RecordId::from(""), customer: wish.customer, client: wish.client, fields: wish.fields };
     let given = (wish.command, Some(0));
     store(&context, (site, kind), given, written, None).await
 }
@@ -218,18 +196,9 @@ pub async fn put(
     let id = RecordId::from(id);
     let old = read(&context, &tenant, &kind, &id).await?;
     let old = old.map(|old| old.content);
-    let mut written = Written {
-        id,
-        customer: wish.customer,
-        client: wish.client,
-        fields: wish.fields,
-    };
+    let mut written = Written { id, customer: wish.customer, client: wish.client, fields: wish.fields };
     if let Some(old) = &old {
-        fields::restore_masked(
-            &Principal::current()?.mask,
-            &old.fields,
-            &mut written.fields,
-        );
+        fields::restore_masked(&Principal::current()?.mask, &old.fields, &mut written.fields);
     }
     let given = (wish.command, wish.version);
     store(&context, (site, kind), given, written, old).await
@@ -249,12 +218,8 @@ pub async fn patch(
     fields::restore_masked(&Principal::current()?.mask, &old.fields, &mut fields);
     let customer = || old.customer.as_ref().map(ToString::to_string);
     let client = || old.client.as_ref().map(ToString::to_string);
-    let written = Written {
-        id,
-        customer: wish.customer.or_else(customer),
-        client: wish.client.or_else(client),
-        fields,
-    };
+    let written =
+        Written { id, customer: wish.customer.or_else(customer), client: wish.client.or_else(client), fields };
     // Without a version, a change made since this read would be overwritten unnoticed.
     let given = (wish.command, Some(wish.version.unwrap_or(found.version)));
     store(&context, (site, kind), given, written, Some(old)).await
@@ -265,10 +230,7 @@ pub async fn remove(
     Path((kind, id)): Path<(String, String)>,
 ) -> Result<Json<serde_json::Value>, ApiError> {
     // Records of a kind that has left the site can be removed all the same.
-    let change = CrmChange::DeleteRecord {
-        kind: KindName::from(kind.as_str()),
-        id: RecordId::from(id.as_str()),
-    };
+    let change = CrmChange::DeleteRecord { kind: KindName::from(kind.as_str()), id: RecordId::from(id.as_str()) };
     propose(&context, None, change).await?;
     Ok(Json(serde_json::json!({ "kind": kind, "id": id })))
 }
@@ -281,11 +243,7 @@ pub async fn import(
     batch_import::import_batch(&context, prepare(&context, &kind, upload)?).await
 }
 
-pub(crate) fn prepare(
-    context: &NodeContext,
-    kind: &str,
-    upload: api::RecordUpload,
-) -> Result<Upload, ApiError> {
+pub(crate) fn prepare(context: &NodeContext, kind: &str, upload: api::RecordUpload) -> Result<Upload, ApiError> {
     if kind == CONTACT {
         return contact_import::prepare(context, upload);
     }
@@ -304,10 +262,7 @@ pub(crate) fn prepare(
         overwrites,
     };
     let read = move |stored: &dyn RowsRead| -> batch_import::Rows {
-        let file = FileColumns {
-            names: &columns,
-            overwrites,
-        };
+        let file = FileColumns { names: &columns, overwrites };
         // A later row with the same id counts, also if it says what is stored now.
         let mut changed: BTreeSet<RecordId> = BTreeSet::new();
         let rows = rows.into_iter().map(|row| {
@@ -325,20 +280,11 @@ pub(crate) fn prepare(
         });
         rows.collect()
     };
-    Ok(Upload {
-        tenant,
-        portion,
-        read: Box::new(read),
-    })
+    Ok(Upload { tenant, portion, read: Box::new(read) })
 }
 
 /// True if a row of a file says nothing new about a record.
-fn says_nothing(
-    rows: &dyn RowsRead,
-    tenant: &TenantId,
-    file: FileColumns<'_>,
-    content: &RecordContent,
-) -> bool {
+fn says_nothing(rows: &dyn RowsRead, tenant: &TenantId, file: FileColumns<'_>, content: &RecordContent) -> bool {
     let known = || read_record(rows, tenant, &content.kind, &content.id);
     let known = (!file.names.is_empty()).then(known).flatten();
     known.is_some_and(|known| {
@@ -359,12 +305,8 @@ fn line_content(
     if id.is_empty() {
         return Err("missing id".to_owned());
     }
-    let mut written = Written {
-        id: RecordId::from(id),
-        customer: row.customer,
-        client: row.client,
-        fields: row.fields,
-    };
+    let mut written =
+        Written { id: RecordId::from(id), customer: row.customer, client: row.client, fields: row.fields };
     if !mask.shows_numbers()
         && let Some(old) = read_record(rows, &site.tenant, kind, &written.id)
     {
@@ -391,8 +333,7 @@ pub async fn customer_history(
 }
 
 fn is_written_in(version: &api::PastVersion, period: &std::ops::Range<TimeMs>) -> bool {
-    strowger_analytics::statistics::parse_time(&version.from_at, &TimeZone::UTC)
-        .is_none_or(|at| period.contains(&at))
+    strowger_analytics::statistics::parse_time(&version.from_at, &TimeZone::UTC).is_none_or(|at| period.contains(&at))
 }
 
 pub async fn record_history(

@@ -20,9 +20,7 @@ use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{SegmentSpec, Site};
 use strowger_model::time::TimeMs;
 use strowger_platform::masking::{HIDDEN, Mask, MaskExempt};
-use strowger_service::crm::customers::{
-    invalid_body, non_blank, read_blocking, resolve_client, tenant_and_site,
-};
+use strowger_service::crm::customers::{invalid_body, non_blank, read_blocking, resolve_client, tenant_and_site};
 use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
 use strowger_service::security::principal::Principal;
@@ -32,24 +30,11 @@ use tokio::sync::Semaphore;
 use crate::limits;
 
 /// The parts of a case that are shown to everybody who sees the case.
-const SHOWN_OF_CASES: &[&str] = &[
-    "id",
-    "kind",
-    "state",
-    "open",
-    "owner",
-    "step",
-    "due",
-    "call_back",
-    "reopened",
-    "customer",
-    "client",
-];
+const SHOWN_OF_CASES: &[&str] =
+    &["id", "kind", "state", "open", "owner", "step", "due", "call_back", "reopened", "customer", "client"];
 
 /// The same for tasks of campaigns: all but the number.
-const SHOWN_OF_TASKS: &[&str] = &[
-    "id", "campaign", "state", "open", "reached", "calls", "agent", "outcome",
-];
+const SHOWN_OF_TASKS: &[&str] = &["id", "campaign", "state", "open", "reached", "calls", "agent", "outcome"];
 
 /// Formulas that are tried now.
 static TRIES: Semaphore = Semaphore::const_new(limits::TRIES_MAX);
@@ -70,10 +55,8 @@ pub async fn list(
         });
         if !is_begun && listed.customers > 0 {
             // The numbers are those of other rules, or of another day.
-            listed.sorting = Some(api::SegmentationRun {
-                state: "waiting".to_owned(),
-                ..api::SegmentationRun::default()
-            });
+            listed.sorting =
+                Some(api::SegmentationRun { state: "waiting".to_owned(), ..api::SegmentationRun::default() });
         }
         listed
     });
@@ -107,8 +90,7 @@ impl Test {
         match (&wanted.when, &wanted.name) {
             (Some(text), None) => {
                 let formula = Formula::parse(text);
-                let formula =
-                    formula.map_err(|fault| ApiError::bad_request(fault.to_string(), next))?;
+                let formula = formula.map_err(|fault| ApiError::bad_request(fault.to_string(), next))?;
                 let faults = formula.check_condition(site);
                 match faults.first() {
                     Some(fault) => Err(ApiError::bad_request(fault.to_string(), next)),
@@ -123,10 +105,7 @@ impl Test {
             }
             (Some(_), Some(_)) | (None, None) => {
                 let what = "either a formula or a segment name is required, but not both";
-                Err(ApiError::bad_request(
-                    what,
-                    "add when=FORMULA or name=SEGMENT",
-                ))
+                Err(ApiError::bad_request(what, "add when=FORMULA or name=SEGMENT"))
             }
         }
     }
@@ -179,19 +158,14 @@ pub async fn test_formula(
         test,
         client: client.map_err(invalid_body)?,
         after: non_blank(wanted.after).map(CustomerId::from),
-        show: wanted
-            .show
-            .unwrap_or(limits::PICKED)
-            .min(limits::PICKED_MAX),
+        show: wanted.show.unwrap_or(limits::PICKED).min(limits::PICKED_MAX),
         mask: bearer.mask,
         now: context.now(),
         site,
     };
     // Nobody closes the semaphore.
     let _turn = TRIES.acquire().await;
-    read_blocking(&context, move |rows| search.go(rows))
-        .await
-        .map(Json)
+    read_blocking(&context, move |rows| search.go(rows)).await.map(Json)
 }
 
 /// A search for customers whom a formula picks.
@@ -284,11 +258,7 @@ impl Search {
             reasons.push(format!("{} {}: within top_percent", spec.by, own.display()));
         }
         let profile = &facts.customer.profile;
-        let mut picked = api::SegmentMatch {
-            id: profile.id.as_str().into(),
-            name: profile.name.clone(),
-            why: reasons,
-        };
+        let mut picked = api::SegmentMatch { id: profile.id.as_str().into(), name: profile.name.clone(), why: reasons };
         if self.mask.hides_names() {
             // The reasons have values of the customer in them.
             HIDDEN.clone_into(&mut picked.name);
@@ -309,39 +279,15 @@ mod tests {
         let site = Site::default();
         for (text, shows, wanted) in [
             ("name contains \"Lee\"", PrivacyLevel::Full, None),
-            (
-                "name contains \"Lee\"",
-                PrivacyLevel::LastFour,
-                Some("name"),
-            ),
+            ("name contains \"Lee\"", PrivacyLevel::LastFour, Some("name")),
             ("money > 500", PrivacyLevel::LastFour, None),
             ("money > 500", PrivacyLevel::Nothing, Some("money")),
-            (
-                "sum(purchase.price) > 500",
-                PrivacyLevel::Nothing,
-                Some("price"),
-            ),
+            ("sum(purchase.price) > 500", PrivacyLevel::Nothing, Some("price")),
             ("count(purchase) > 3", PrivacyLevel::Nothing, None),
-            (
-                "count(contact, outcome == \"sold\") > 3",
-                PrivacyLevel::Nothing,
-                None,
-            ),
-            (
-                "count(contact, note contains \"Lee\") > 3",
-                PrivacyLevel::LastFour,
-                Some("note"),
-            ),
-            (
-                "count(case, kind == \"complaint\" and open) > 0",
-                PrivacyLevel::Nothing,
-                None,
-            ),
-            (
-                "count(case, subject contains \"Lee\") > 0",
-                PrivacyLevel::LastFour,
-                Some("subject"),
-            ),
+            ("count(contact, outcome == \"sold\") > 3", PrivacyLevel::Nothing, None),
+            ("count(contact, note contains \"Lee\") > 3", PrivacyLevel::LastFour, Some("note")),
+            ("count(case, kind == \"complaint\" and open) > 0", PrivacyLevel::Nothing, None),
+            ("count(case, subject contains \"Lee\") > 0", PrivacyLevel::LastFour, Some("subject")),
         ] {
             let formula = Formula::parse(text).expect(text);
             let hidden = hidden_in(&formula, &site, &Mask::new(shows, None));

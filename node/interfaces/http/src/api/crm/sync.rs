@@ -13,21 +13,13 @@ use strowger_service::reader::Unscoped;
 pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::CustomerSync>> {
     let site = context.site();
     let (rows, now) = (context.cluster.rows(), context.now());
-    let jobs = site
-        .map(|site| SyncJob::all(&site, &*rows))
-        .unwrap_or_default();
+    let jobs = site.map(|site| SyncJob::all(&site, &*rows)).unwrap_or_default();
     Json(jobs.iter().map(|job| shown(job, now)).collect())
 }
 
-pub async fn run(
-    Unscoped(context): Unscoped,
-    Path(name): Path<String>,
-) -> Result<Json<serde_json::Value>, ApiError> {
+pub async fn run(Unscoped(context): Unscoped, Path(name): Path<String>) -> Result<Json<serde_json::Value>, ApiError> {
     let tenant = context.tenant();
-    let change = CrmChange::Copy {
-        copy: CopyName::from(name.as_str()),
-        note: SyncUpdate::Wanted,
-    };
+    let change = CrmChange::Copy { copy: CopyName::from(name.as_str()), note: SyncUpdate::Wanted };
     let command = Command::crm(tenant, change);
     context.commit(&command).await?;
     Ok(Json(serde_json::json!({ "name": name })))

@@ -16,9 +16,7 @@ use strowger_service::security::principal::Principal;
 
 use crate::limits;
 
-pub async fn list(
-    Unscoped(context): Unscoped,
-) -> Result<Json<Vec<api::PendingWriteBack>>, ApiError> {
+pub async fn list(Unscoped(context): Unscoped) -> Result<Json<Vec<api::PendingWriteBack>>, ApiError> {
     let (tenant, site) = tenant_and_site(&context)?;
     let hides_names = Principal::current()?.mask.hides_names();
     let listing = read_blocking(&context, move |rows| {
@@ -27,9 +25,7 @@ pub async fn list(
         for (name, _) in written {
             let prefix = keys::write_backs(&tenant, name);
             let page = rows.scan(Table::Owed, &prefix, None, limits::PAGE_DEFAULT);
-            let owed = page
-                .iter()
-                .filter_map(|(_, row)| decode_row::<WriteBack>(row));
+            let owed = page.iter().filter_map(|(_, row)| decode_row::<WriteBack>(row));
             calls.extend(owed.filter_map(|owed| call(rows, name, &owed)));
         }
         calls

@@ -38,69 +38,35 @@ pub async fn load(
     Body(DemoHistory { day, audio }): Body<DemoHistory>,
 ) -> Result<Json<Value>, ApiError> {
     let site = context.level_2_site("synthetic history")?;
-    let recordings: Vec<RecordingId> = day
-        .calls
-        .iter()
-        .filter_map(SyntheticCall::recording_id)
-        .collect();
+    let recordings: Vec<RecordingId> = day.calls.iter().filter_map(SyntheticCall::recording_id).collect();
     let (calls, is_last) = (day.calls.len(), day.is_last);
-    let fits = calls
-        + day.staffing.len()
-        + day.cases.len()
-        + day.leads.len()
-        + day.states.len()
-        + day.tallies.len()
+    let fits = calls + day.staffing.len() + day.cases.len() + day.leads.len() + day.states.len() + day.tallies.len()
         <= ROWS_MAX
         && recordings.len() <= RECORDINGS_MAX;
-    let audio = STANDARD
-        .decode(audio)
-        .ok()
-        .filter(|_| fits)
-        .ok_or_else(|| {
-            ApiError::bad_request(
-                "invalid or oversized history",
-                &format!(
-                    "send up to {ROWS_MAX} rows and {RECORDINGS_MAX} recordings, with base64 audio"
-                ),
-            )
-        })?;
+    let audio = STANDARD.decode(audio).ok().filter(|_| fits).ok_or_else(|| {
+        ApiError::bad_request(
+            "invalid or oversized history",
+            &format!("send up to {ROWS_MAX} rows and {RECORDINGS_MAX} recordings, with base64 audio"),
+        )
+    })?;
     // A check of the empty history must not be committed after the last day.
-    wait_applied(&context, |state| {
-        !is_last || state.targets.len() == site.targets.len()
-    })
-    .await;
-    context
-        .commit(&Command::SyntheticDay(Box::new(day)))
-        .await?;
+    wait_applied(&context, |state| !is_last || state.targets.len() == site.targets.len()).await;
+    context.commit(&Command::SyntheticDay(Box::new(day))).await?;
     for id in recordings {
         store_audio(&context, id, audio.clone()).await?;
     }
     Ok(Json(json!({ "calls": calls })))
 }
 
-async fn store_audio(
-    context: &NodeContext,
-    id: RecordingId,
-    audio: Vec<u8>,
-) -> Result<(), ApiError> {
+async fn store_audio(context: &NodeContext, id: RecordingId, audio: Vec<u8>) -> Result<(), ApiError> {
     let (catalog, reader) = (context.recordings(), context.recordings());
-    wait_stored(context, move |rows| {
-        strowger_audio::recording::catalog::row_exists(rows, id).then_some(())
-    })
-    .await?;
+    wait_stored(context, move |rows| strowger_audio::recording::catalog::row_exists(rows, id).then_some(())).await?;
     catalog.propose_keys(BTreeSet::from([id])).await;
     let key = wait_stored(context, move |_| reader.key(id)).await?;
-    let (key, data) = key
-        .zip(context.gauges.data_dir())
-        .ok_or_else(|| ApiError::not_found(format!("recording {id}")))?;
-    let samples =
-        strowger_supervisor::blocking(move || Store::new(&data).import(id, &key, &audio)).await;
-    let copy = AudioReplica {
-        recording: id,
-        samples: Some(samples.map_err(|error| internal_error(&error))?),
-    };
-    catalog
-        .commit_replicas(context.cluster.node(), vec![copy])
-        .await;
+    let (key, data) =
+        key.zip(context.gauges.data_dir()).ok_or_else(|| ApiError::not_found(format!("recording {id}")))?;
+    let samples = strowger_supervisor::blocking(move || Store::new(&data).import(id, &key, &audio)).await;
+    let copy = AudioReplica { recording: id, samples: Some(samples.map_err(|error| internal_error(&error))?) };
+    catalog.commit_replicas(context.cluster.node(), vec![copy]).await;
     Ok(())
 }

@@ -36,25 +36,12 @@ pub(crate) async fn execute(
             Ok(None)
         }
         api::Action::Confirm { call, field } => {
-            confirm(
-                reader,
-                Some(given.0),
-                reader.writable_call(parse_call_id(call)?)?,
-                field,
-            )
-            .await?;
+            confirm(reader, Some(given.0), reader.writable_call(parse_call_id(call)?)?, field).await?;
             Ok(None)
         }
         api::Action::CaseCall { case } => call_back(reader, given, &case).await.map(Some),
         api::Action::LeadCall { lead } => leads::call_lead(reader, given, lead).await,
-        api::Action::Lead {
-            call,
-            interest,
-            product,
-            note,
-            next,
-            owner,
-        } => {
+        api::Action::Lead { call, interest, product, note, next, owner } => {
             let texts = [interest, product, note, next, owner];
             leads::save_lead(reader, given.0, parse_call_id(call)?, texts).await?;
             Ok(None)
@@ -69,12 +56,7 @@ pub(crate) async fn execute(
 
 /// Writes a key field of the customer of a talk. The name of a customer who was made in this talk, or has none, is open
 /// as well, and no other field is open to agents.
-async fn fill_in(
-    reader: &Reader,
-    id: String,
-    call: CallId,
-    (field, value): (String, String),
-) -> Result<(), ApiError> {
+async fn fill_in(reader: &Reader, id: String, call: CallId, (field, value): (String, String)) -> Result<(), ApiError> {
     let talk = reader.writable_call(call)?;
     let Some(customer) = &talk.customer else {
         return meet(reader, id, call, (field.as_str(), value)).await;
@@ -88,17 +70,12 @@ async fn fill_in(
         let what = format!("{field:.40} is not a customer key field");
         return Err(ApiError::bad_request(what, "see `missing` in /v1/desk"));
     }
-    let mut change = api::CustomerPatch {
-        command: Some(id),
-        ..api::CustomerPatch::default()
-    };
+    let mut change = api::CustomerPatch { command: Some(id), ..api::CustomerPatch::default() };
     change.set(&field, value.trim());
     let all = Unscoped(Bypass::from_reader(reader));
     let _ = customers::patch(all, Path(customer.to_string()), Body(change)).await?;
     // The answer may be what was known already: nothing was written then, and the customer has confirmed it.
-    let open = reader
-        .customer_of(&talk)
-        .map(|row| row.unconfirmed_fields(&site.records.customer_fields, reader.now()));
+    let open = reader.customer_of(&talk).map(|row| row.unconfirmed_fields(&site.records.customer_fields, reader.now()));
     match open.is_some_and(|open| open.iter().any(|one| one.name == field)) {
         true => confirm(reader, None, talk, field).await,
         false => Ok(()),
@@ -106,12 +83,7 @@ async fn fill_in(
 }
 
 /// Notes that a customer has confirmed the value of a key field, and waits until this node has it.
-async fn confirm(
-    reader: &Reader,
-    id: Option<String>,
-    talk: WritableCall,
-    field: String,
-) -> Result<(), ApiError> {
+async fn confirm(reader: &Reader, id: Option<String>, talk: WritableCall, field: String) -> Result<(), ApiError> {
     let customer = talk.customer.clone().ok_or_else(|| {
         let what = "no customer is linked to this call";
         ApiError::bad_request(what, "select a customer or enter a name")
@@ -129,12 +101,7 @@ async fn confirm(
 }
 
 /// Makes a customer of the unknown party of a talk, whose name an agent writes down.
-async fn meet(
-    reader: &Reader,
-    id: String,
-    call: CallId,
-    (field, value): (&str, String),
-) -> Result<(), ApiError> {
+async fn meet(reader: &Reader, id: String, call: CallId, (field, value): (&str, String)) -> Result<(), ApiError> {
     let (site, row) = (reader.site()?, reader.get::<CallRow>(&call));
     let number = row.and_then(|row| unknown_caller(&site, &row));
     let number = number.filter(|_| field == NAME).ok_or_else(|| {
@@ -159,18 +126,12 @@ async fn meet(
     reader.propose(Some(id), change).await?;
     // The letters that follow are for the same customer.
     let is_linked = |row: &CallRow| row.customer.is_some();
-    reader
-        .wait_applied(&call, |row| row.is_none_or(is_linked))
-        .await;
+    reader.wait_applied(&call, |row| row.is_none_or(is_linked)).await;
     Ok(())
 }
 
 /// Calls the customer who waits for a case, from the phone of the agent whose token it is.
-async fn call_back(
-    reader: &Reader,
-    (id, tenant): (String, TenantId),
-    case: &str,
-) -> Result<CallId, ApiError> {
+async fn call_back(reader: &Reader, (id, tenant): (String, TenantId), case: &str) -> Result<CallId, ApiError> {
     let AccessScope::Agent(agent, _) = &reader.scope else {
         let what = "only an agent can place this call";
         return Err(ApiError::bad_request(what, "use the agent's token"));
@@ -179,9 +140,7 @@ async fn call_back(
     let case = reader.find::<Case>(case)?;
     let station = reader.own_agent().and_then(|row| row.extension);
     // An agent's token begins no calls at the phone of somebody else.
-    let station = station
-        .iter()
-        .map(|station| ("extension", station.as_str()));
+    let station = station.iter().map(|station| ("extension", station.as_str()));
     reader.permit_resources(station)?;
     let change = CrmChange::CallFor(agent.clone(), case.id);
     originate(reader, &Command::Crm { id, tenant, change }).await

@@ -23,10 +23,7 @@ pub async fn portal(reader: Reader) -> Result<Json<api::Portal>, ApiError> {
     reader.portal().map(Json)
 }
 
-pub async fn directory(
-    reader: Reader,
-    Query(query): Query<SearchQuery>,
-) -> Result<Json<api::DeskDirectory>, ApiError> {
+pub async fn directory(reader: Reader, Query(query): Query<SearchQuery>) -> Result<Json<api::DeskDirectory>, ApiError> {
     reader.directory(search_text(&query)?).map(Json)
 }
 
@@ -36,10 +33,7 @@ pub async fn call_history(
 ) -> Result<Json<api::DeskHistory>, ApiError> {
     reader.count_change()?;
     let before = query.before.unwrap_or(u64::MAX);
-    reader
-        .blocking(move |reader| reader.call_history(before))
-        .await?
-        .map(Json)
+    reader.blocking(move |reader| reader.call_history(before)).await?.map(Json)
 }
 
 pub async fn customer_search(

@@ -27,32 +27,20 @@ pub async fn skip(
             let what = format!("invalid skip reason \"{:.40}\"", request.reason);
             ApiError::bad_request(what, "use refused, unknown, disconnected or not_applicable")
         })?;
-    let agent = reader
-        .agent_row(&id)
-        .ok_or_else(|| ApiError::not_found(format!("agent {id:.80}")))?;
+    let agent = reader.agent_row(&id).ok_or_else(|| ApiError::not_found(format!("agent {id:.80}")))?;
     let call = match (request.call, &agent.workplace.last) {
         (Some(call), _) => parse_call_id(call)?,
         (None, Some(last)) if !last.missing_fields.is_empty() => last.call,
         (None, _) => {
             let what = format!("agent {id} has no required fields to skip");
-            return Err(ApiError::new(
-                code::REFUSED,
-                what,
-                "skip them during wrap-up",
-            ));
+            return Err(ApiError::new(code::REFUSED, what, "skip them during wrap-up"));
         }
     };
     reader.permit_call_write(call)?;
     let response = json!({ "call": call.to_string() });
     prepare_response(&response);
     let key = (agent.tenant, agent.id);
-    reader
-        .propose(None, CrmChange::SkipFields(key.1.clone(), call, reason))
-        .await?;
-    reader
-        .wait_applied::<AgentRow>(&key, |row| {
-            row.is_none_or(|row| row.missing_fields().is_empty())
-        })
-        .await;
+    reader.propose(None, CrmChange::SkipFields(key.1.clone(), call, reason)).await?;
+    reader.wait_applied::<AgentRow>(&key, |row| row.is_none_or(|row| row.missing_fields().is_empty())).await;
     Ok(Json(response))
 }

@@ -20,10 +20,7 @@ use crate::api::commands::parse_call_id;
 use crate::api::crm::cases;
 use crate::api::outbound::tasks;
 
-pub async fn desk(
-    reader: Reader,
-    Query(wanted): Query<DeskQuery>,
-) -> Result<Json<api::Desk>, ApiError> {
+pub async fn desk(reader: Reader, Query(wanted): Query<DeskQuery>) -> Result<Json<api::Desk>, ApiError> {
     reader.desk(wanted.agent).await.map(Json)
 }
 
@@ -38,17 +35,11 @@ pub(crate) async fn annotate_call(
         api::Action::Offer { call, result } => {
             return answer(reader, (id, tenant), call, &result).await;
         }
-        api::Action::Script {
-            call,
-            script,
-            answers,
-        } => return follow(reader, (id, tenant), call, (script, answers)).await,
+        api::Action::Script { call, script, answers } => {
+            return follow(reader, (id, tenant), call, (script, answers)).await;
+        }
         api::Action::Note { call, text } => (call, None, Some(text)),
-        api::Action::Outcome {
-            call,
-            outcome,
-            note,
-        } => (call, Some(outcome), note),
+        api::Action::Outcome { call, outcome, note } => (call, Some(outcome), note),
         _ => return Ok(()),
     };
     let call = parse_call_id(call)?;
@@ -58,17 +49,8 @@ pub(crate) async fn annotate_call(
     let has_note = note.is_some();
     let is_outcome = outcome.is_some();
     let action = match outcome {
-        Some(outcome) => Action::Outcome {
-            call,
-            agent,
-            outcome,
-            note,
-        },
-        None => Action::Note {
-            call,
-            agent,
-            text: note.unwrap_or_default(),
-        },
+        Some(outcome) => Action::Outcome { call, agent, outcome, note },
+        None => Action::Note { call, agent, text: note.unwrap_or_default() },
     };
     let command = Command::Act { id, tenant, action };
     match (is_outcome, has_note) {
@@ -79,11 +61,7 @@ pub(crate) async fn annotate_call(
 }
 
 /// The note on a call as it is to be kept.
-fn note_on(
-    reader: &Reader,
-    call: CallId,
-    note: Option<String>,
-) -> Result<Option<String>, ApiError> {
+fn note_on(reader: &Reader, call: CallId, note: Option<String>) -> Result<Option<String>, ApiError> {
     let note = note.map(|text| notes::sanitise(&text)).transpose()?;
     match note {
         Some(text) if text.contains(HIDDEN) => whole_note(reader, call, text).map(Some),
@@ -91,22 +69,8 @@ fn note_on(
     }
 }
 
-async fn end_talk(
-    reader: &Reader,
-    (id, tenant): (String, TenantId),
-    action: api::Action,
-) -> Result<(), ApiError> {
-    let api::Action::EndTalk {
-        call,
-        outcome,
-        note,
-        offer,
-        case,
-        next,
-        done,
-        draft,
-    } = action
-    else {
+async fn end_talk(reader: &Reader, (id, tenant): (String, TenantId), action: api::Action) -> Result<(), ApiError> {
+    let api::Action::EndTalk { call, outcome, note, offer, case, next, done, draft } = action else {
         return Ok(());
     };
     let call = parse_call_id(call)?;
@@ -127,20 +91,14 @@ async fn end_talk(
     if draft == Some(true) {
         if outcome.is_some() || note.is_some() || offer.is_some() || done.is_some() {
             let what = "a draft can only contain a case and a follow-up call";
-            return Err(ApiError::bad_request(
-                what,
-                "omit the other fields, or omit `draft`",
-            ));
+            return Err(ApiError::bad_request(what, "omit the other fields, or omit `draft`"));
         }
         let draft = WrapUpDraft { call, case, next };
         return keep(reader, (id, tenant), draft).await;
     }
     let note = note_on(reader, call, note)?;
     let has_draft = case.is_some() || next.is_some();
-    let texts = [
-        (DraftKind::Note, note.is_some()),
-        (DraftKind::Draft, has_draft),
-    ];
+    let texts = [(DraftKind::Note, note.is_some()), (DraftKind::Draft, has_draft)];
     let replaced = texts.into_iter().filter(|(_, is_there)| *is_there);
     let replaced: Vec<DraftKind> = replaced.map(|(typed, _)| typed).collect();
     let change = CrmChange::EndTalk(Box::new(WrapUpSubmission {
@@ -158,11 +116,7 @@ async fn end_talk(
 }
 
 /// Keeps what an agent has begun to write about a talk.
-async fn keep(
-    reader: &Reader,
-    (id, tenant): (String, TenantId),
-    draft: WrapUpDraft,
-) -> Result<(), ApiError> {
+async fn keep(reader: &Reader, (id, tenant): (String, TenantId), draft: WrapUpDraft) -> Result<(), ApiError> {
     let agent = reader.agent().ok_or_else(|| {
         let what = "only agents can save drafts";
         ApiError::bad_request(what, "omit `draft`")
@@ -173,11 +127,7 @@ async fn keep(
 }
 
 /// The wish for a case as its writer means it, who may have been shown only the ends of the numbers in it.
-fn whole_wish(
-    reader: &Reader,
-    call: CallId,
-    mut wish: api::CaseRequest,
-) -> Result<api::CaseRequest, ApiError> {
+fn whole_wish(reader: &Reader, call: CallId, mut wish: api::CaseRequest) -> Result<api::CaseRequest, ApiError> {
     let mask = &reader.mask;
     let agent = reader.own_agent().filter(|_| !mask.shows_numbers());
     let draft = agent.and_then(|row| view::desktop::draft_of(&row));
@@ -210,21 +160,12 @@ fn answer_named(result: &str) -> Result<OfferResult, ApiError> {
 }
 
 /// Notes how a customer has answered the offer on the card.
-async fn answer(
-    reader: &Reader,
-    (id, tenant): (String, TenantId),
-    call: String,
-    result: &str,
-) -> Result<(), ApiError> {
+async fn answer(reader: &Reader, (id, tenant): (String, TenantId), call: String, result: &str) -> Result<(), ApiError> {
     let call = parse_call_id(call)?;
     let result = answer_named(result)?;
     reader.permit_call_write(call)?;
     let agent = reader.agent();
-    let action = Action::Offer {
-        call,
-        agent,
-        result,
-    };
+    let action = Action::Offer { call, agent, result };
     let command = Command::Act { id, tenant, action };
     reader.commit(&command).await.map(drop)
 }
@@ -237,12 +178,7 @@ async fn follow(
 ) -> Result<(), ApiError> {
     let call = parse_call_id(call)?;
     reader.permit_call_write(call)?;
-    let action = Action::Guide {
-        call,
-        agent: reader.agent(),
-        answers: reader.unmask_answers(&guide, answers),
-        guide,
-    };
+    let action = Action::Guide { call, agent: reader.agent(), answers: reader.unmask_answers(&guide, answers), guide };
     let command = Command::Act { id, tenant, action };
     reader.commit(&command).await.map(drop)
 }
@@ -254,9 +190,7 @@ fn whole_note(reader: &Reader, call: CallId, text: String) -> Result<String, Api
     }
     let (summary, agent) = (reader.writable_call(call)?.summary, reader.agent());
     let before = summary.note_by(agent.as_ref(), &reader.name);
-    Ok(reader
-        .mask
-        .restore_masked(&text, before.unwrap_or_default()))
+    Ok(reader.mask.restore_masked(&text, before.unwrap_or_default()))
 }
 
 pub(crate) async fn attach_customer(

@@ -28,17 +28,11 @@ pub(super) fn routes() -> Router<ApiState> {
         .route("/agent/embed/login", get(popup))
         .route(
             "/agent/embed.js",
-            host_file(
-                "text/javascript; charset=utf-8",
-                include_str!("../../../../../web/embed/host.js"),
-            ),
+            host_file("text/javascript; charset=utf-8", include_str!("../../../../../web/embed/host.js")),
         )
         .route(
             "/agent/embed.d.ts",
-            host_file(
-                "text/plain; charset=utf-8",
-                include_str!("../../../../../web/embed/embed.d.ts"),
-            ),
+            host_file("text/plain; charset=utf-8", include_str!("../../../../../web/embed/embed.d.ts")),
         )
 }
 
@@ -48,26 +42,15 @@ pub(crate) async fn keep_opener(mut response: Response) -> Response {
     response
 }
 
-async fn frame(
-    Bypass(context): Bypass,
-    headers: HeaderMap,
-    Query(query): Query<FrameQuery>,
-) -> Response {
-    let allowed = context
-        .site()
-        .map(|site| site.embed_origins.clone())
-        .unwrap_or_default();
+async fn frame(Bypass(context): Bypass, headers: HeaderMap, Query(query): Query<FrameQuery>) -> Response {
+    let allowed = context.site().map(|site| site.embed_origins.clone()).unwrap_or_default();
     if !allowed.iter().any(|one| is_match(one, &query.origin)) {
         return (StatusCode::FORBIDDEN, REFUSAL).into_response();
     }
     let mut response = pages::answer(&context, &headers, "embed.html");
     let ancestors = format!("frame-ancestors {}", allowed.join(" "));
-    if let Some(policy) = response
-        .headers_mut()
-        .get_mut(header::CONTENT_SECURITY_POLICY)
-    {
-        let text = String::from_utf8_lossy(policy.as_bytes())
-            .replace("frame-ancestors 'none'", &ancestors);
+    if let Some(policy) = response.headers_mut().get_mut(header::CONTENT_SECURITY_POLICY) {
+        let text = String::from_utf8_lossy(policy.as_bytes()).replace("frame-ancestors 'none'", &ancestors);
         if let Ok(widened) = HeaderValue::from_str(&text) {
             *policy = widened;
         }

@@ -40,73 +40,36 @@ static CONVERSIONS: Semaphore = Semaphore::const_new(2);
 
 pub async fn lines(reader: Reader) -> Result<Json<Vec<api::FaxLine>>, ApiError> {
     let site = reader.site().unwrap_or_default();
-    let line = |name: &str| api::FaxLine {
-        name: name.to_owned(),
-        number: site.fax_number(name).cloned(),
-    };
-    Ok(Json(
-        usable_lines(&reader, &site).into_iter().map(line).collect(),
-    ))
+    let line = |name: &str| api::FaxLine { name: name.to_owned(), number: site.fax_number(name).cloned() };
+    Ok(Json(usable_lines(&reader, &site).into_iter().map(line).collect()))
 }
 
-pub async fn list(
-    reader: Reader,
-    Query(page): Query<FaxQuery>,
-) -> Result<Json<Vec<api::Fax>>, ApiError> {
+pub async fn list(reader: Reader, Query(page): Query<FaxQuery>) -> Result<Json<Vec<api::Fax>>, ApiError> {
     let filter = json!({ "state": "all", "channel": "fax", "before": page.after, "limit": page.limit,
         "from": page.from, "to": page.to });
-    let filter =
-        serde_json::from_value(filter).map_err(|error| ApiError(internal_error(&error)))?;
+    let filter = serde_json::from_value(filter).map_err(|error| ApiError(internal_error(&error)))?;
     let Json(found) = lists::list(reader.clone(), Query(filter)).await?;
-    reader
-        .blocking(move |reader| {
-            Json(
-                found
-                    .into_iter()
-                    .filter_map(|one| view(reader, one))
-                    .collect(),
-            )
-        })
-        .await
+    reader.blocking(move |reader| Json(found.into_iter().filter_map(|one| view(reader, one)).collect())).await
 }
 
 pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Fax>, ApiError> {
     let fax = view(&reader, reader.conversation(&reader.find(&id)?));
-    fax.map(Json)
-        .ok_or_else(|| ApiError::not_found(format!("fax {id}")))
+    fax.map(Json).ok_or_else(|| ApiError::not_found(format!("fax {id}")))
 }
 
-pub async fn send(
-    reader: Reader,
-    Query(envelope): Query<FaxEnvelope>,
-    body: Body,
-) -> Result<Json<api::Fax>, ApiError> {
+pub async fn send(reader: Reader, Query(envelope): Query<FaxEnvelope>, body: Body) -> Result<Json<api::Fax>, ApiError> {
     let site = reader.site()?;
     reader.count_change()?;
     let line = choose_line(&usable_lines(&reader, &site), non_blank(envelope.line))?;
     let (dial, address) = recipient(&reader, &site, envelope.to).await?;
     let document = convert(body).await?;
     let mut content = MessageContent::default();
-    content.headers.extend([
-        (header::DIAL.to_owned(), dial),
-        (header::PAGES.to_owned(), document.pages.to_string()),
-    ]);
-    content.attachments.push(
-        reader
-            .upload(None, "fax.pdf", "application/pdf", document.pdf.into())
-            .await?,
-    );
-    content.attachments.push(
-        reader
-            .upload(None, "fax.tiff", "image/tiff", document.tiff.into())
-            .await?,
-    );
+    content.headers.extend([(header::DIAL.to_owned(), dial), (header::PAGES.to_owned(), document.pages.to_string())]);
+    content.attachments.push(reader.upload(None, "fax.pdf", "application/pdf", document.pdf.into()).await?);
+    content.attachments.push(reader.upload(None, "fax.tiff", "image/tiff", document.tiff.into()).await?);
     let fax = OutboundMessage {
         account: AccountId::new(Medium::Fax, &line),
-        to: ConversationParty {
-            address,
-            ..ConversationParty::default()
-        },
+        to: ConversationParty { address, ..ConversationParty::default() },
         subject: subject(document.pages),
         content,
         sender: MessageSender::Agent(super::conversation::messages::author(&reader)),
@@ -119,9 +82,8 @@ pub async fn send(
 /// A line without a queue is only for tokens without a scope.
 fn usable_lines<'s>(reader: &Reader, site: &'s Site) -> Vec<&'s str> {
     let is_own = |queue: &QueueName| reader.works_for(site, queue);
-    let usable = site.faxes.iter().filter(|(_, spec)| {
-        reader.scope.is_unrestricted() || spec.queue.as_ref().is_some_and(is_own)
-    });
+    let usable =
+        site.faxes.iter().filter(|(_, spec)| reader.scope.is_unrestricted() || spec.queue.as_ref().is_some_and(is_own));
     usable.map(|(name, _)| name.as_str()).collect()
 }
 
@@ -132,11 +94,7 @@ fn choose_line(usable: &[&str], name: Option<String>) -> Result<String, ApiError
             "add a [[fax]] section with one of your queues to the site file",
         )),
         (Some(name), _) if usable.contains(&name.as_str()) => Ok(name),
-        (Some(name), _) => Err(ApiError::unknown_name(
-            "fax line",
-            &name,
-            usable.iter().copied(),
-        )),
+        (Some(name), _) => Err(ApiError::unknown_name("fax line", &name, usable.iter().copied())),
         (None, [only]) => Ok((*only).to_owned()),
         (None, _) => Err(ApiError::bad_request(
             "there are several fax lines",
@@ -148,8 +106,8 @@ fn choose_line(usable: &[&str], name: Option<String>) -> Result<String, ApiError
 /// The number to dial, and the recipient's address.
 async fn recipient(reader: &Reader, site: &Site, to: String) -> Result<(String, String), ApiError> {
     // An unescaped plus sign in a query arrives as a space, and the rest would be another number.
-    let Some(digits) = numbering::strip_separators(&to)
-        .filter(|_| to.len() <= limits::USER_BYTES_MAX && !to.starts_with(' '))
+    let Some(digits) =
+        numbering::strip_separators(&to).filter(|_| to.len() <= limits::USER_BYTES_MAX && !to.starts_with(' '))
     else {
         return Err(ApiError::bad_request(
             format!("invalid fax number \"{to:.40}\""),
@@ -159,11 +117,7 @@ async fn recipient(reader: &Reader, site: &Site, to: String) -> Result<(String, 
     let dialled = normalise_numbers(reader, vec![digits]).await.concat();
     let why = match route(site, |_| true, &Caller::from_extension("".into()), &dialled) {
         Destination::Trunk { to, number } => {
-            return Ok((
-                to,
-                numbering::e164(&site.numbering, &number)
-                    .map_or(number, |number| number.to_string()),
-            ));
+            return Ok((to, numbering::e164(&site.numbering, &number).map_or(number, |number| number.to_string())));
         }
         Destination::Extension(extension) if !reader.scope.is_client_scope() => {
             return Ok((extension.to_string(), extension.to_string()));
@@ -181,50 +135,30 @@ async fn recipient(reader: &Reader, site: &Site, to: String) -> Result<(String, 
 async fn convert(body: Body) -> Result<Document, ApiError> {
     let permit = CONVERSIONS.acquire().await;
     let converted = match to_bytes(body, api::FAX_FILE_BYTES_MAX).await {
-        Ok(file) => {
-            task::spawn_blocking(move || (Program::current().convert(&file), permit))
-                .await?
-                .0
-        }
+        Ok(file) => task::spawn_blocking(move || (Program::current().convert(&file), permit)).await?.0,
         Err(_) => Err(FaxError::Document(format!(
             "the upload is incomplete or larger than {} MB",
             api::FAX_FILE_BYTES_MAX >> 20
         ))),
     };
     converted.map_err(|error| {
-        let code = if matches!(error, FaxError::Document(_)) {
-            code::FAX_DOCUMENT
-        } else {
-            code::FAX_UNAVAILABLE
-        };
+        let code = if matches!(error, FaxError::Document(_)) { code::FAX_DOCUMENT } else { code::FAX_UNAVAILABLE };
         ApiError::new(code, error.to_string(), error.remedy())
     })
 }
 
 fn view(reader: &Reader, conversation: api::Conversation) -> Option<api::Fax> {
-    let message = reader.row::<Message>(MessageId {
-        conversation: conversation.id.parse().ok()?,
-        seq: 1,
-    })?;
+    let message = reader.row::<Message>(MessageId { conversation: conversation.id.parse().ok()?, seq: 1 })?;
     let field = |name: &str| message.content.headers.get(name).cloned();
     let partial = field(header::PARTIAL);
     Some(api::Fax {
-        pdf: format!(
-            "/v1/interactions/{}/attachments/{}",
-            conversation.id,
-            message.content.attachments.first()?.id
-        ),
+        pdf: format!("/v1/interactions/{}/attachments/{}", conversation.id, message.content.attachments.first()?.id),
         line: conversation.account.strip_prefix("fax:")?.to_owned(),
         id: conversation.id,
         at: conversation.started_at,
         direction: conversation.direction,
         number: conversation.address,
-        state: if partial.is_some() {
-            "partial"
-        } else {
-            message.status.as_str()
-        }
-        .to_owned(),
+        state: if partial.is_some() { "partial" } else { message.status.as_str() }.to_owned(),
         pages: field(header::PAGES)?.parse().ok()?,
         attempts: message.attempts,
         error: partial.or(message.error),

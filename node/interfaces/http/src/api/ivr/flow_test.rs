@@ -21,32 +21,19 @@ use crate::api::pbx::route_test::time_asked;
 fn bot_report(query: &FlowTestQuery) -> Result<BotReport, ApiError> {
     let result = query.bot.as_deref().unwrap_or("completed");
     let status = strowger_site::walk::bot_result(result).ok_or_else(|| {
-        ApiError::bad_request(
-            format!("invalid bot result \"{result}\""),
-            strowger_site::walk::BOT_RESULTS,
-        )
+        ApiError::bad_request(format!("invalid bot result \"{result}\""), strowger_site::walk::BOT_RESULTS)
     })?;
-    let mut report = BotReport {
-        status,
-        ..BotReport::default()
-    };
-    for pair in query
-        .bot_data
-        .iter()
-        .flat_map(|text| text.split_terminator(','))
-    {
-        let (name, value) = pair.split_once('=').ok_or_else(|| {
-            ApiError::bad_request(format!("invalid bot variable \"{pair}\""), "use NAME=VALUE")
-        })?;
+    let mut report = BotReport { status, ..BotReport::default() };
+    for pair in query.bot_data.iter().flat_map(|text| text.split_terminator(',')) {
+        let (name, value) = pair
+            .split_once('=')
+            .ok_or_else(|| ApiError::bad_request(format!("invalid bot variable \"{pair}\""), "use NAME=VALUE"))?;
         report.data.insert(name.to_owned(), value.to_owned());
     }
     Ok(report)
 }
 
-pub async fn flow(
-    Unscoped(context): Unscoped,
-    Query(walk): Query<FlowTestQuery>,
-) -> JsonResult<api::FlowTest> {
+pub async fn flow(Unscoped(context): Unscoped, Query(walk): Query<FlowTestQuery>) -> JsonResult<api::FlowTest> {
     let (site, zone) = (context.site()?, context.zone());
     let at = time_asked(&context, walk.at.as_ref(), &zone)?;
     let script = strowger_site::walk::find_script(&site, &walk.name).ok_or_else(|| {
@@ -68,13 +55,7 @@ pub async fn flow(
         let open = names.filter(|name| hours.is_open(&state, &site, name));
         open.cloned().collect()
     };
-    let walker = SimulatedCaller {
-        data: Default::default(),
-        number: walk.from,
-        keys,
-        is_silent: walk.silent,
-        bot,
-    };
+    let walker = SimulatedCaller { data: Default::default(), number: walk.from, keys, is_silent: walk.silent, bot };
     let look_up = lookups::dry_run_resolver(&context, &site.tenant);
     let walking = tokio::task::spawn_blocking(move || {
         let is_open = |name: &HoursName| open.contains(name);

@@ -22,10 +22,7 @@ pub async fn test(
 ) -> Result<Json<api::LookupTest>, ApiError> {
     if !(1..=LOOK_UP_KEY_BYTES).contains(&wanted.key.len()) {
         let next = "for example, name=orders&key=471100";
-        return Err(ApiError::bad_request(
-            "the lookup key is missing or too long",
-            next,
-        ));
+        return Err(ApiError::bad_request("the lookup key is missing or too long", next));
     }
     let tenant = tenant(&context.state.read());
     let tested = match (tenant, context.gauges.lookups()) {
@@ -47,22 +44,15 @@ pub(crate) fn dry_run_resolver(
     tenant: &TenantId,
 ) -> impl Fn(&SimulatedLookup) -> MenuAnswer + Send + use<> {
     let (look_ups, tenant) = (context.gauges.lookups(), tenant.clone());
-    let (runtime, until) = (
-        tokio::runtime::Handle::current(),
-        Instant::now() + limits::LOOK_UP_TEST,
-    );
+    let (runtime, until) = (tokio::runtime::Handle::current(), Instant::now() + limits::LOOK_UP_TEST);
     move |asked: &SimulatedLookup| {
         let in_time = Instant::now() < until;
         let Some(look_ups) = look_ups.clone().filter(|_| in_time) else {
             return MenuAnswer::Silence;
         };
         match asked.clone() {
-            SimulatedLookup::Value(question) => {
-                runtime.block_on(look_ups.query(tenant.clone(), question))
-            }
-            SimulatedLookup::Secret(question) => {
-                runtime.block_on(look_ups.query_secret(tenant.clone(), question))
-            }
+            SimulatedLookup::Value(question) => runtime.block_on(look_ups.query(tenant.clone(), question)),
+            SimulatedLookup::Secret(question) => runtime.block_on(look_ups.query_secret(tenant.clone(), question)),
         }
     }
 }

@@ -25,34 +25,19 @@ pub(crate) fn site_voice(context: &NodeContext) -> SiteSynthesizer {
 }
 
 /// A text in the voice that was asked for, or in that of the site.
-pub(crate) fn utterance(
-    reader: &Reader,
-    text: &str,
-    voice: Option<String>,
-) -> Result<Utterance, ApiError> {
+pub(crate) fn utterance(reader: &Reader, text: &str, voice: Option<String>) -> Result<Utterance, ApiError> {
     let letters = text.chars().count();
     if !text.contains(char::is_alphanumeric) || letters > limits::TEXT_LETTERS_MAX {
-        let next = format!(
-            "enter a text of at most {} characters",
-            limits::TEXT_LETTERS_MAX
-        );
-        return Err(ApiError::bad_request(
-            "the text is empty or too long",
-            &next,
-        ));
+        let next = format!("enter a text of at most {} characters", limits::TEXT_LETTERS_MAX);
+        return Err(ApiError::bad_request("the text is empty or too long", &next));
     }
-    let value = text
-        .split_once('{')
-        .and_then(|(_, rest)| rest.split_once('}'));
+    let value = text.split_once('{').and_then(|(_, rest)| rest.split_once('}'));
     if let Some((name, _)) = value {
         let what = format!("variable {{{name}}} only has a value during a call in an IVR flow");
         let next = "replace it with a sample value, such as twelve dollars";
         return Err(ApiError::bad_request(what, next));
     }
-    if voice
-        .as_deref()
-        .is_some_and(|voice| !is_valid_voice_name(voice))
-    {
+    if voice.as_deref().is_some_and(|voice| !is_valid_voice_name(voice)) {
         let what = "invalid TTS voice name";
         return Err(ApiError::bad_request(what, "use a name such as en-gb"));
     }
@@ -60,10 +45,7 @@ pub(crate) fn utterance(
     Ok(Utterance::new(voice.as_deref(), text))
 }
 
-pub async fn preview_audio(
-    reader: Reader,
-    Query(asked): Query<TtsQuery>,
-) -> Result<Response, ApiError> {
+pub async fn preview_audio(reader: Reader, Query(asked): Query<TtsQuery>) -> Result<Response, ApiError> {
     let utterance = utterance(&reader, &asked.text, asked.voice)?;
     let voices = reader.tts();
     let spoken = voices.synthesize(&utterance, limits::TEXT_SPOKEN).await;
@@ -79,9 +61,7 @@ pub async fn play(
     let utterance = utterance(&reader, &wish.text, wish.voice)?;
     // The node that calls the phone may be another one, and gets the sound as well.
     let voices = reader.tts();
-    let spoken = voices
-        .synthesize_and_share(&utterance, limits::TEXT_SPOKEN)
-        .await;
+    let spoken = voices.synthesize_and_share(&utterance, limits::TEXT_SPOKEN).await;
     spoken.map_err(|why| why.to_diagnostic(&utterance.text))?;
     let text = SpokenText {
         voice: Some(utterance.voice),
@@ -89,9 +69,6 @@ pub async fn play(
         own_words: None,
         parts: vec![SpokenPart::Value(ValueKind::Text, utterance.text)],
     };
-    let wish = Dial {
-        says: Some(text),
-        ..Dial::new(Extension::from(wish.at), "say".to_owned())
-    };
+    let wish = Dial { says: Some(text), ..Dial::new(Extension::from(wish.at), "say".to_owned()) };
     originate_playback(&reader, tenant, wish).await
 }

@@ -76,9 +76,7 @@ pub(super) fn evict_over_quota(
     share: usize,
 ) -> Option<OwnedSemaphorePermit> {
     let mut tokens: HashMap<TokenId, Vec<(Work, u64, IpAddr)>> = HashMap::new();
-    let meant = held
-        .iter()
-        .filter(|(own, _)| source.is_none_or(|source| source == **own));
+    let meant = held.iter().filter(|(own, _)| source.is_none_or(|source| source == **own));
     for (own, connections) in meant {
         for (number, one) in connections {
             let shown = one.proven.0.lock();
@@ -95,19 +93,14 @@ pub(super) fn evict_over_quota(
 
 /// Ends the oldest connection of the lowest rank, of the address that has the most of them, if that
 /// are more than the newcomer's address has.
-pub(super) fn evict_lowest_rank(
-    held: &mut HashMap<IpAddr, Connections>,
-    own: usize,
-) -> Option<OwnedSemaphorePermit> {
+pub(super) fn evict_lowest_rank(held: &mut HashMap<IpAddr, Connections>, own: usize) -> Option<OwnedSemaphorePermit> {
     let all = held.values().flat_map(BTreeMap::values);
     let lowest = all.map(|one| one.proven.rank()).min()?;
     if lowest >= ConnectionAuth::KEPT {
         return None;
     }
     let unproven = |connections: &Connections| {
-        let mut found = connections
-            .iter()
-            .filter(|(_, one)| one.proven.rank() == lowest);
+        let mut found = connections.iter().filter(|(_, one)| one.proven.rank() == lowest);
         let oldest = found.next().map(|(number, _)| *number)?;
         Some((found.count() + 1, oldest))
     };
@@ -125,11 +118,7 @@ pub(super) fn evict_lowest_rank(
 }
 
 /// Ends a connection, and gives its place.
-fn end(
-    held: &mut HashMap<IpAddr, Connections>,
-    source: IpAddr,
-    number: u64,
-) -> Option<OwnedSemaphorePermit> {
+fn end(held: &mut HashMap<IpAddr, Connections>, source: IpAddr, number: u64) -> Option<OwnedSemaphorePermit> {
     let connections = held.get_mut(&source)?;
     let ended = connections.remove(&number)?;
     if connections.is_empty() {

@@ -17,21 +17,13 @@ pub fn complete(mut document: Value) -> Value {
     let components = &mut document["components"];
     components["securitySchemes"] = json!({"token": {"type": "http", "scheme": "bearer"}});
     let schemas = &mut components["schemas"];
-    let actions = schemas
-        .as_object_mut()
-        .and_then(|schemas| schemas.remove("Action"));
-    let actions = actions
-        .as_ref()
-        .and_then(|schema| schema["oneOf"].as_array());
+    let actions = schemas.as_object_mut().and_then(|schemas| schemas.remove("Action"));
+    let actions = actions.as_ref().and_then(|schema| schema["oneOf"].as_array());
     let common = schemas["Command"]["allOf"][1].take();
-    add_union(
-        schemas,
-        "Command",
-        &common,
-        actions.into_iter().flatten().cloned(),
-    );
+    add_union(schemas, "Command", &common, actions.into_iter().flatten().cloned());
     let mut common = schemas["Event"].take();
-    common["properties"]["author"] = json!({"type": "string", "description": "Name of the token whose request caused the event."});
+    common["properties"]["author"] =
+        json!({"type": "string", "description": "Name of the token whose request caused the event."});
     add_union(schemas, "Event", &common, EVENT_TYPES.iter().map(event));
     super::enums::add_enums(&mut document);
     document
@@ -40,10 +32,7 @@ pub fn complete(mut document: Value) -> Value {
 /// IDs and tags derive from the route, so they are as stable as the route is.
 fn complete_operation(method: &str, path: &str, operation: &mut Value) {
     let resource = path.strip_prefix("/v1").unwrap_or(path);
-    let id = resource
-        .replace('{', "by_")
-        .replace('}', "")
-        .replace(['/', '-'], "_");
+    let id = resource.replace('{', "by_").replace('}', "").replace(['/', '-'], "_");
     operation["operationId"] = json!(format!("{method}{id}"));
     operation["tags"] = json!([resource.split('/').nth(1)]);
     if path.starts_with("/health/") {
@@ -66,12 +55,7 @@ fn complete_operation(method: &str, path: &str, operation: &mut Value) {
 }
 
 /// Gives each variant a named schema that includes the `common` fields. Generators cannot take `allOf` over `oneOf`.
-fn add_union(
-    schemas: &mut Value,
-    name: &str,
-    common: &Value,
-    variants: impl Iterator<Item = Value>,
-) {
+fn add_union(schemas: &mut Value, name: &str, common: &Value, variants: impl Iterator<Item = Value>) {
     let mut mapping = Map::new();
     let mut shared = common["properties"].clone();
     for mut variant in variants {
@@ -80,16 +64,9 @@ fn add_union(
         }
         let required = [common, &variant].map(|schema| schema["required"].as_array());
         variant["required"] = required.into_iter().flatten().flatten().cloned().collect();
-        let tag = variant["properties"]["type"]["enum"][0]
-            .as_str()
-            .unwrap_or_default();
-        let words = tag
-            .split(['.', '_'])
-            .filter_map(|word| word.split_at_checked(1));
-        let title = words
-            .map(|(first, rest)| first.to_uppercase() + rest)
-            .collect::<String>()
-            + name;
+        let tag = variant["properties"]["type"]["enum"][0].as_str().unwrap_or_default();
+        let words = tag.split(['.', '_']).filter_map(|word| word.split_at_checked(1));
+        let title = words.map(|(first, rest)| first.to_uppercase() + rest).collect::<String>() + name;
         mapping.insert(tag.to_owned(), json!(reference(&title)));
         schemas[title] = variant;
     }

@@ -100,18 +100,13 @@ fn selects(selector: &str, owner: &str, field: &str) -> bool {
     name == field
         && pattern
             .split_once('*')
-            .map_or(pattern == owner, |(start, end)| {
-                owner.starts_with(start) && owner.ends_with(end)
-            })
+            .map_or(pattern == owner, |(start, end)| owner.starts_with(start) && owner.ends_with(end))
 }
 
 /// Visits each field and parameter that is named like an enum, with its schema's name or its path.
 fn visit_fields(document: &mut Value, visit: &mut dyn FnMut(&str, &str, &mut Value)) {
     let mut visit = |owner: &str, field: &str, schema: &mut Value| {
-        if ["state", "direction", "disposition", "status"]
-            .iter()
-            .any(|end| field.ends_with(end))
-        {
+        if ["state", "direction", "disposition", "status"].iter().any(|end| field.ends_with(end)) {
             visit(owner, field, schema);
         }
     };
@@ -120,9 +115,7 @@ fn visit_fields(document: &mut Value, visit: &mut dyn FnMut(&str, &str, &mut Val
         while let Some(part) = pending.pop() {
             for (keyword, value) in entries(part) {
                 match keyword.as_str() {
-                    "properties" => {
-                        entries(value).for_each(|(field, one)| visit(owner, field, one))
-                    }
+                    "properties" => entries(value).for_each(|(field, one)| visit(owner, field, one)),
                     "allOf" | "oneOf" => pending.extend(value.as_array_mut().into_iter().flatten()),
                     _ => {}
                 }
@@ -130,8 +123,7 @@ fn visit_fields(document: &mut Value, visit: &mut dyn FnMut(&str, &str, &mut Val
         }
     }
     for (path, methods) in entries(&mut document["paths"]) {
-        let lists =
-            entries(methods).filter_map(|(_, one)| one.get_mut("parameters")?.as_array_mut());
+        let lists = entries(methods).filter_map(|(_, one)| one.get_mut("parameters")?.as_array_mut());
         for parameter in lists.flatten() {
             let name = parameter["name"].as_str().unwrap_or_default().to_owned();
             if let Some(schema) = parameter.get_mut("schema") {
@@ -151,10 +143,7 @@ mod tests {
         let derived = derive();
         let mut unused: Vec<&str> = Vec::new();
         for (name, _, uses) in enums() {
-            assert!(
-                derived["components"]["schemas"][name].is_null(),
-                "{name} exists"
-            );
+            assert!(derived["components"]["schemas"][name].is_null(), "{name} exists");
             unused.extend(uses.split(' '));
         }
         let mut untyped = Vec::new();
@@ -165,9 +154,6 @@ mod tests {
                 untyped.push(format!("{owner}.{field}"));
             }
         });
-        assert!(
-            untyped.is_empty() && unused.is_empty(),
-            "add {untyped:?}, remove {unused:?}"
-        );
+        assert!(untyped.is_empty() && unused.is_empty(), "add {untyped:?}, remove {unused:?}");
     }
 }

@@ -10,10 +10,7 @@ use strowger_service::error::ApiError;
 use strowger_service::operations::backup_stream;
 use strowger_service::reader::Unscoped;
 
-pub async fn download(
-    Unscoped(context): Unscoped,
-    Query(contents): Query<BackupQuery>,
-) -> Result<Response, ApiError> {
+pub async fn download(Unscoped(context): Unscoped, Query(contents): Query<BackupQuery>) -> Result<Response, ApiError> {
     let body = backup_stream::stream(&context, contents.recordings).await?;
     // Without a majority nothing can be noted, and a backup is needed all the more.
     match audit_request(&context).await {

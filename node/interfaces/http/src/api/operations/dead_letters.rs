@@ -21,10 +21,7 @@ pub async fn list(Unscoped(context): Unscoped) -> Result<Json<Vec<api::DeadLette
     Ok(Json(letters.into_iter().map(dead_letter).collect()))
 }
 
-pub async fn resend(
-    Unscoped(context): Unscoped,
-    Path(selector): Path<String>,
-) -> Result<Json<Value>, ApiError> {
+pub async fn resend(Unscoped(context): Unscoped, Path(selector): Path<String>) -> Result<Json<Value>, ApiError> {
     let selection = select(&context, selector).await?;
     if let Some(id) = &selection.unretryable {
         let why = format!(
@@ -37,22 +34,16 @@ pub async fn resend(
     Ok(Json(json!({ "count": changed.count })))
 }
 
-pub async fn discard(
-    Unscoped(context): Unscoped,
-    Path(selector): Path<String>,
-) -> Result<Json<Value>, ApiError> {
+pub async fn discard(Unscoped(context): Unscoped, Path(selector): Path<String>) -> Result<Json<Value>, ApiError> {
     let selection = select(&context, selector).await?;
     let changed = selection.commit(&context, false).await?;
     Ok(Json(json!({ "count": changed.count })))
 }
 
 async fn select(context: &Arc<NodeContext>, selector: String) -> Result<Selection, ApiError> {
-    let missing = ApiError::not_found(format!(
-        "dead letter with the id or receiver \"{selector}\""
-    ));
-    let matches = move |entry: &JobEntry| {
-        entry.queue.target == selector || entry.dead_letter_id().as_ref() == Some(&selector)
-    };
+    let missing = ApiError::not_found(format!("dead letter with the id or receiver \"{selector}\""));
+    let matches =
+        move |entry: &JobEntry| entry.queue.target == selector || entry.dead_letter_id().as_ref() == Some(&selector);
     let selection: Selection = read(context, usize::MAX, matches).await?;
     (selection.count > 0).then_some(selection).ok_or(missing)
 }
@@ -69,9 +60,7 @@ async fn read<T: FromIterator<JobEntry> + Default + Send + 'static>(
             .iter()
             .flat_map(|queue| {
                 let entries = jobs.stored(queue, false).chain(jobs.stored(queue, true));
-                entries
-                    .filter(|entry| entry.dead_letter.is_some() && matches(entry))
-                    .take(limit)
+                entries.filter(|entry| entry.dead_letter.is_some() && matches(entry)).take(limit)
             })
             .collect()
     })

@@ -51,15 +51,8 @@ const CLOSE_REVOKED: u16 = 4001;
 const CATCH_UP: Duration = Duration::from_secs(3);
 
 /// The events of every queued call. A coalescing stream sends one of each type per batch.
-const ROUTINE: [&str; 7] = [
-    "agent.state",
-    "call.arrived",
-    "call.queued",
-    "call.offered",
-    "call.ringing",
-    "call.answered",
-    "call.bridged",
-];
+const ROUTINE: [&str; 7] =
+    ["agent.state", "call.arrived", "call.queued", "call.offered", "call.ringing", "call.answered", "call.bridged"];
 /// A coalescing stream reads this often under sustained load.
 const COALESCE_INTERVAL: Duration = Duration::from_millis(100);
 /// It saves up unused reads for this long, so that the events of an isolated call are not delayed.
@@ -96,11 +89,7 @@ pub async fn connect(
     })?;
     let place = Place::take(&context, &bearer).ok_or_else(|| {
         let what = "too many event stream connections";
-        ApiError::new(
-            code::BUSY,
-            what,
-            "close unused connections, or try another node",
-        )
+        ApiError::new(code::BUSY, what, "close unused connections, or try another node")
     })?;
     let coalesces = from.coalesce == Some(true);
     let upgrade = upgrade
@@ -126,10 +115,7 @@ impl Place {
         let mut readers = context.readers.0.lock();
         let all: usize = readers.values().sum();
         // A client's tokens share one allowance, because its administrator can create more.
-        let name = bearer
-            .scope
-            .client()
-            .map_or_else(|| bearer.name.clone(), |client| format!("\0{client}"));
+        let name = bearer.scope.client().map_or_else(|| bearer.name.clone(), |client| format!("\0{client}"));
         let own = readers.get(&name).copied().unwrap_or(0);
         let (most, kept) = match bearer.role {
             Role::Admin => (limits::EVENT_READERS_MAX, 0),
@@ -142,10 +128,7 @@ impl Place {
             return None;
         }
         readers.insert(name.clone(), own + 1);
-        Some(Self {
-            context: Arc::clone(context),
-            name,
-        })
+        Some(Self { context: Arc::clone(context), name })
     }
 }
 
@@ -167,17 +150,8 @@ enum End {
     Resync,
 }
 
-async fn serve(
-    context: &NodeContext,
-    mut socket: WebSocket,
-    start: Start,
-    bearer: Principal,
-    coalesces: bool,
-) {
-    let end = match context
-        .while_available(stream(context, &mut socket, start, bearer, coalesces))
-        .await
-    {
+async fn serve(context: &NodeContext, mut socket: WebSocket, start: Start, bearer: Principal, coalesces: bool) {
+    let end = match context.while_available(stream(context, &mut socket, start, bearer, coalesces)).await {
         Ok(end) => end,
         Err(refused) if refused.0.code == code::UNAVAILABLE => {
             End::Close(CLOSE_BEHIND, "node is unavailable, try another node")
@@ -202,10 +176,7 @@ async fn serve(
             (CLOSE_RESYNC, "resync")
         }
     };
-    let frame = CloseFrame {
-        code,
-        reason: reason.into(),
-    };
+    let frame = CloseFrame { code, reason: reason.into() };
     let _ = put(&mut socket, Message::Close(Some(frame))).await;
 }
 
@@ -239,8 +210,7 @@ async fn stream(
     };
     report_connected(context, watch.scope()).await;
     let mut last_pong: Option<Instant> = None;
-    let mut ping =
-        tokio::time::interval_at(Instant::now() + limits::EVENT_PING, limits::EVENT_PING);
+    let mut ping = tokio::time::interval_at(Instant::now() + limits::EVENT_PING, limits::EVENT_PING);
     let mut paced_to = Instant::now();
     loop {
         if coalesces {
@@ -339,12 +309,7 @@ fn sees(
 }
 
 /// An event without the withheld numbers of its call.
-fn redact(
-    context: &NodeContext,
-    rows: &dyn RowsRead,
-    scope: &AccessScope,
-    event: api::Event,
-) -> api::Event {
+fn redact(context: &NodeContext, rows: &dyn RowsRead, scope: &AccessScope, event: api::Event) -> api::Event {
     let named = || event.fields.get("call")?.as_str()?.parse().ok();
     match event.entity.parse().ok().or_else(named) {
         Some(call) => scope.withheld_in(&context.state, rows, call).redact(event),
@@ -405,17 +370,8 @@ mod tests {
     #[test]
     fn only_routine_events_are_coalesced() {
         let mut sent = Vec::new();
-        let kinds = [
-            "agent.state",
-            "call.ended",
-            "call.queued",
-            "agent.state",
-            "call.ended",
-        ];
-        assert_eq!(
-            kinds.map(|kind| is_repeat(&mut sent, kind)),
-            [false, false, false, true, false]
-        );
+        let kinds = ["agent.state", "call.ended", "call.queued", "agent.state", "call.ended"];
+        assert_eq!(kinds.map(|kind| is_repeat(&mut sent, kind)), [false, false, false, true, false]);
     }
 
     #[test]

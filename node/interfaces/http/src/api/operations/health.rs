@@ -23,31 +23,20 @@ pub async fn live(Bypass(context): Bypass) -> impl IntoResponse {
         .filter(|(_, status)| status.is_down())
         .map(|(task, _)| format!("task {task} keeps crashing"));
     // Not while it catches up, which a restart would only delay.
-    let fence = context
-        .cluster
-        .unavailable()
-        .filter(|state| !state.is_catching_up());
-    let why: Vec<String> = crashing
-        .chain(fence.map(|state| state.to_string()))
-        .chain(context.sign_of_life.describe_stall())
-        .collect();
+    let fence = context.cluster.unavailable().filter(|state| !state.is_catching_up());
+    let why: Vec<String> =
+        crashing.chain(fence.map(|state| state.to_string())).chain(context.sign_of_life.describe_stall()).collect();
     if why.is_empty() {
         return (StatusCode::OK, axum::Json(json!({ "live": true })));
     }
-    (
-        StatusCode::SERVICE_UNAVAILABLE,
-        axum::Json(json!({ "live": false, "why": why })),
-    )
+    (StatusCode::SERVICE_UNAVAILABLE, axum::Json(json!({ "live": false, "why": why })))
 }
 
 pub async fn files(
     Bypass(context): Bypass,
     ConnectInfo(peer): ConnectInfo<Peer>,
 ) -> Result<impl IntoResponse, ApiError> {
-    let data = context
-        .gauges
-        .data_dir()
-        .filter(|_| peer.0.ip().is_loopback());
+    let data = context.gauges.data_dir().filter(|_| peer.0.ip().is_loopback());
     let data = data.ok_or_else(|| ApiError::not_found("path /health/files"))?;
     Ok(axum::Json(json!({
         "token_file": bootstrap::token_file(&data),
@@ -65,16 +54,9 @@ fn notes(context: &NodeContext) -> Vec<String> {
     notes.collect()
 }
 
-pub async fn ready(
-    Bypass(context): Bypass,
-    ConnectInfo(peer): ConnectInfo<Peer>,
-) -> impl IntoResponse {
+pub async fn ready(Bypass(context): Bypass, ConnectInfo(peer): ConnectInfo<Peer>) -> impl IntoResponse {
     let why = context.unready_reasons();
-    let status = if why.is_empty() {
-        StatusCode::OK
-    } else {
-        StatusCode::SERVICE_UNAVAILABLE
-    };
+    let status = if why.is_empty() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     let mut answer = json!({ "ready": why.is_empty(), "why": why });
     // While calls hang, the notes may wait for the same lock.
     if peer.0.ip().is_loopback() && context.sign_of_life.describe_stall().is_none() {
@@ -86,10 +68,7 @@ pub async fn ready(
 pub async fn metrics(Bypass(context): Bypass) -> impl IntoResponse {
     let cluster = context.cluster.stats();
     let now = context.now();
-    let (alarms, members) = (
-        context.alarms(&AccessScope::Everything),
-        context.cluster.members(),
-    );
+    let (alarms, members) = (context.alarms(&AccessScope::Everything), context.cluster.members());
     let own = context.cluster.node();
     let fenced_off = context.cluster.fence_reason().is_some();
     let reach = context.reachability(&members);
@@ -108,9 +87,7 @@ pub async fn metrics(Bypass(context): Bypass) -> impl IntoResponse {
         )
     };
     let tasks = strowger_supervisor::tasks().into_iter();
-    let restarts: Vec<_> = tasks
-        .map(|(name, status)| (name, status.restarts))
-        .collect();
+    let restarts: Vec<_> = tasks.map(|(name, status)| (name, status.restarts)).collect();
     let mut body = render(&MetricsSnapshot {
         figures: &figures,
         trunks: &trunks,
@@ -118,13 +95,7 @@ pub async fn metrics(Bypass(context): Bypass) -> impl IntoResponse {
         task_restarts: &restarts,
         nodes: &nodes,
         leads: cluster.leader == Some(own) && !reach.cut_off,
-        ca_expires_ms: context
-            .cluster
-            .keyring()
-            .identity()
-            .cas()
-            .active
-            .expires_ms(),
+        ca_expires_ms: context.cluster.keyring().identity().cas().active.expires_ms(),
         disk_free: context.blobs.store().free_bytes(),
         cases: &cases,
         calls,
@@ -145,10 +116,7 @@ pub async fn metrics(Bypass(context): Bypass) -> impl IntoResponse {
         scores: &context.gauges.mos_counts(),
         one_way_calls: context.gauges.one_way_calls(),
         phone_files: &context.phone_files.request_counts(),
-        look_ups: &context
-            .gauges
-            .lookups()
-            .map_or_else(Vec::new, |own| own.counts()),
+        look_ups: &context.gauges.lookups().map_or_else(Vec::new, |own| own.counts()),
         forbidden: &context.forbidden.list(),
         event_readers: context.readers.count(),
         breaches: context.breaches.load(Ordering::Relaxed),

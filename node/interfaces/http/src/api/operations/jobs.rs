@@ -24,13 +24,8 @@ use crate::api::call::cdrs::parse_range;
 /// Entries of a list, which is built in memory.
 pub(super) const LISTED_MAX: usize = 10_000;
 const LISTED_DEFAULT: usize = 100;
-const STATES: [JobState; 5] = [
-    JobState::Pending,
-    JobState::Retrying,
-    JobState::Running,
-    JobState::Failed,
-    JobState::Unknown,
-];
+const STATES: [JobState; 5] =
+    [JobState::Pending, JobState::Retrying, JobState::Running, JobState::Failed, JobState::Unknown];
 
 pub async fn list(
     Unscoped(context): Unscoped,
@@ -45,12 +40,7 @@ pub async fn list(
     let filter = Filter::parse(&context, query, &STATES)?;
     read_jobs(&context, move |jobs| {
         let entries: Vec<JobEntry> = filter.select(jobs);
-        Json(
-            entries
-                .into_iter()
-                .map(|entry| view::job(jobs.with_campaign(entry)))
-                .collect(),
-        )
+        Json(entries.into_iter().map(|entry| view::job(jobs.with_campaign(entry))).collect())
     })
     .await
 }
@@ -67,13 +57,7 @@ pub async fn status(Unscoped(context): Unscoped) -> Result<Json<Vec<api::JobQueu
             }
             queue
         });
-        Json(
-            queues
-                .filter(|queue| {
-                    queue.pending + queue.failed + queue.unknown > 0 || queue.error.is_some()
-                })
-                .collect(),
-        )
+        Json(queues.filter(|queue| queue.pending + queue.failed + queue.unknown > 0 || queue.error.is_some()).collect())
     })
     .await
 }
@@ -102,17 +86,12 @@ async fn select(
     let filter = Filter::parse(context, query, default_states)?;
     let (terms, id) = (filter.terms.join(" "), filter.query.id.clone());
     if terms.is_empty() && filter.query.all != Some(true) {
-        return Err(ApiError::bad_request(
-            "no jobs are selected",
-            "give an id or a filter, or confirm with --all",
-        ));
+        return Err(ApiError::bad_request("no jobs are selected", "give an id or a filter, or confirm with --all"));
     }
     set_audit_target(if terms.is_empty() { "all" } else { &terms });
     let target = filter.query.target.clone();
-    let (mut selection, queues): (Selection, Vec<QueueId>) = read_jobs(context, move |jobs| {
-        (filter.select(jobs), filter.queues(jobs))
-    })
-    .await?;
+    let (mut selection, queues): (Selection, Vec<QueueId>) =
+        read_jobs(context, move |jobs| (filter.select(jobs), filter.queues(jobs))).await?;
     if let Some(id) = id.filter(|_| selection.count == 0) {
         return Err(ApiError::not_found(format!("job {id}")));
     }
@@ -121,10 +100,7 @@ async fn select(
     }
     // A paused queue is probed even if none of its jobs has been tried.
     let state = context.state.read();
-    selection.paused = queues
-        .into_iter()
-        .filter(|id| state.has_level(3) && view::queue(&state, id).paused)
-        .collect();
+    selection.paused = queues.into_iter().filter(|id| state.has_level(3) && view::queue(&state, id).paused).collect();
     Ok(selection)
 }
 
@@ -148,15 +124,8 @@ struct Filter {
 }
 
 impl Filter {
-    fn parse(
-        context: &NodeContext,
-        mut query: api::JobFilter,
-        default_states: &[JobState],
-    ) -> Result<Self, ApiError> {
-        let (kinds, states) = (
-            JobKind::ALL.map(JobKind::as_str),
-            STATES.map(JobState::as_str),
-        );
+    fn parse(context: &NodeContext, mut query: api::JobFilter, default_states: &[JobState]) -> Result<Self, ApiError> {
+        let (kinds, states) = (JobKind::ALL.map(JobKind::as_str), STATES.map(JobState::as_str));
         let fields: [(&str, &Option<String>, &[&str]); 8] = [
             ("id", &query.id, &[]),
             ("kind", &query.kind, &kinds),
@@ -173,16 +142,10 @@ impl Filter {
                 continue;
             };
             if value.trim().is_empty() {
-                return Err(ApiError::bad_request(
-                    format!("`{name}` is empty"),
-                    "give a value, or omit the filter",
-                ));
+                return Err(ApiError::bad_request(format!("`{name}` is empty"), "give a value, or omit the filter"));
             }
             if !choices.is_empty() && !choices.contains(&value) {
-                return Err(ApiError::invalid_choice(
-                    format!("invalid job {name} {value:?}"),
-                    choices,
-                ));
+                return Err(ApiError::invalid_choice(format!("invalid job {name} {value:?}"), choices));
             }
             terms.push(match name {
                 "error" => format!("error={}", strowger_platform::failure::redact(value)),
@@ -208,21 +171,13 @@ impl Filter {
     }
 
     fn queues(&self, jobs: Inventory<'_>) -> Vec<QueueId> {
-        let api::JobFilter {
-            id, kind, target, ..
-        } = &self.query;
+        let api::JobFilter { id, kind, target, .. } = &self.query;
         let matches = |queue: &QueueId| {
             kind.as_ref().is_none_or(|kind| kind == queue.kind.as_str())
                 && target.as_ref().is_none_or(|name| {
-                    *name == queue.target
-                        || queue
-                            .target
-                            .split_once(':')
-                            .is_some_and(|(_, account)| account == name)
+                    *name == queue.target || queue.target.split_once(':').is_some_and(|(_, account)| account == name)
                 })
-                && id
-                    .as_ref()
-                    .is_none_or(|id| id.starts_with("dl_") || id.starts_with(&format!("{queue}/")))
+                && id.as_ref().is_none_or(|id| id.starts_with("dl_") || id.starts_with(&format!("{queue}/")))
         };
         jobs.queues().into_iter().filter(matches).collect()
     }
@@ -232,28 +187,16 @@ impl Filter {
         [false, true]
             .into_iter()
             .filter(|is_open| self.states.iter().any(|state| state.is_open() == *is_open))
-            .flat_map(|is_open| {
-                queues
-                    .iter()
-                    .flat_map(move |queue| jobs.jobs(queue, is_open))
-            })
+            .flat_map(|is_open| queues.iter().flat_map(move |queue| jobs.jobs(queue, is_open)))
             .filter(|entry| {
                 self.states.contains(&entry.status.state)
                     && self.period.contains(&entry.at)
-                    && query
-                        .id
-                        .as_ref()
-                        .is_none_or(|id| *id == entry.id() || query.id == entry.dead_letter_id())
-                    && query
-                        .error
-                        .as_ref()
-                        .is_none_or(|text| entry.status.error.to_lowercase().contains(text))
+                    && query.id.as_ref().is_none_or(|id| *id == entry.id() || query.id == entry.dead_letter_id())
+                    && query.error.as_ref().is_none_or(|text| entry.status.error.to_lowercase().contains(text))
             })
             .filter_map(|entry| match query.campaign {
                 None => Some(entry),
-                Some(_) => {
-                    Some(jobs.with_campaign(entry)).filter(|entry| entry.campaign == query.campaign)
-                }
+                Some(_) => Some(jobs.with_campaign(entry)).filter(|entry| entry.campaign == query.campaign),
             })
             .take(query.limit.unwrap_or(usize::MAX))
             .collect()
@@ -282,11 +225,7 @@ impl FromIterator<JobEntry> for Selection {
             }
             match entry.dead_letter.filter(|_| entry.is_legacy) {
                 Some(id) => selection.legacy.push((id, entry.can_retry)),
-                None => selection
-                    .jobs
-                    .entry(entry.queue)
-                    .or_default()
-                    .push(entry.status.job),
+                None => selection.jobs.entry(entry.queue).or_default().push(entry.status.job),
             }
         }
         selection
@@ -295,11 +234,7 @@ impl FromIterator<JobEntry> for Selection {
 
 impl Selection {
     /// Retries or discards in batches, so that no log entry delays calls.
-    pub async fn commit(
-        self,
-        context: &NodeContext,
-        is_retry: bool,
-    ) -> Result<api::JobsChanged, ApiError> {
+    pub async fn commit(self, context: &NodeContext, is_retry: bool) -> Result<api::JobsChanged, ApiError> {
         let (mut count, mut last_index) = (0, 0);
         let mut batches: Vec<(&QueueId, &[Job])> = Vec::new();
         for (queue, jobs) in &self.jobs {
@@ -316,25 +251,14 @@ impl Selection {
             audit_request(context).await?;
         }
         for (queue, batch) in batches {
-            let change = if is_retry {
-                JobChange::Retry(batch.to_vec())
-            } else {
-                JobChange::Discard(batch.to_vec())
-            };
-            match context
-                .commit(&Command::Jobs(queue.clone(), change))
-                .await?
-            {
+            let change = if is_retry { JobChange::Retry(batch.to_vec()) } else { JobChange::Discard(batch.to_vec()) };
+            match context.commit(&Command::Jobs(queue.clone(), change)).await? {
                 Reply::Jobs { changed, index } => (count, last_index) = (count + changed, index),
                 reply => return Err(unexpected_reply(&reply)),
             }
         }
-        let legacy: Vec<u64> = self
-            .legacy
-            .iter()
-            .filter(|(_, can_retry)| *can_retry || !is_retry)
-            .map(|(id, _)| *id)
-            .collect();
+        let legacy: Vec<u64> =
+            self.legacy.iter().filter(|(_, can_retry)| *can_retry || !is_retry).map(|(id, _)| *id).collect();
         for batch in legacy.chunks(JOB_BATCH) {
             let change = if is_retry {
                 DeadLetterChange::Resend(batch.to_vec())
@@ -350,9 +274,6 @@ impl Selection {
                 && (is_retry || legacy.iter().all(|id| !state.dead_letters.contains_key(id)))
         })
         .await;
-        Ok(api::JobsChanged {
-            count,
-            skipped: self.count - count,
-        })
+        Ok(api::JobsChanged { count, skipped: self.count - count })
     }
 }

@@ -30,10 +30,7 @@ pub async fn rebuild(
         (true, take_over) => (PeerRequest::Resync { take_over }, "postgres"),
         (false, false) => (PeerRequest::Rebuild, "sqlite"),
         (false, true) => {
-            return Err(ApiError::bad_request(
-                "`take_over` needs `postgres`",
-                "set both",
-            ));
+            return Err(ApiError::bad_request("`take_over` needs `postgres`", "set both"));
         }
     };
     let name = match body.node {
@@ -46,26 +43,15 @@ pub async fn rebuild(
         .find(|node| [node.to_string(), node.0.to_string()].contains(&name))
         .ok_or_else(|| ApiError::not_found(format!("node {name}")))?;
     audit_request(&context).await?;
-    let response = context
-        .analytics
-        .request(node, request, REBUILD_TIMEOUT)
-        .await;
-    let mut copies = response.map_err(|why| {
-        ApiError::new(
-            code::REFUSED,
-            format!("{node}: {why}"),
-            "check `strowger reporting status`",
-        )
-    })?;
+    let response = context.analytics.request(node, request, REBUILD_TIMEOUT).await;
+    let mut copies = response
+        .map_err(|why| ApiError::new(code::REFUSED, format!("{node}: {why}"), "check `strowger reporting status`"))?;
     copies.retain(|copy| copy.database == database);
     Ok(Json(copies))
 }
 
 async fn postgres_node(context: &NodeContext) -> Result<String, ApiError> {
-    let configured = copies(context)
-        .await
-        .into_iter()
-        .filter(|copy| copy.database == "postgres");
+    let configured = copies(context).await.into_iter().filter(|copy| copy.database == "postgres");
     let best = configured.min_by_key(|copy| copy.state == "failed");
     best.map(|copy| copy.node.into()).ok_or_else(|| {
         let next = "set `postgres` in [reporting] of the node file, and restart the node";
@@ -75,10 +61,7 @@ async fn postgres_node(context: &NodeContext) -> Result<String, ApiError> {
 
 async fn copies(context: &NodeContext) -> Vec<ReportingCopy> {
     let requests = nodes(context).into_iter().map(|node| async move {
-        let response = context
-            .analytics
-            .request(node, PeerRequest::Status, STATUS_TIMEOUT)
-            .await;
+        let response = context.analytics.request(node, PeerRequest::Status, STATUS_TIMEOUT).await;
         response.unwrap_or_else(|why| {
             vec![ReportingCopy {
                 node: node.into(),

@@ -20,11 +20,7 @@ use crate::limits;
 
 pub(crate) fn visible_campaign(site: &Site, name: &str) -> Result<CampaignName, ApiError> {
     let own = scope();
-    let visible = site
-        .records
-        .campaigns
-        .keys()
-        .filter(|one| own.sees_campaign(site, one));
+    let visible = site.records.campaigns.keys().filter(|one| own.sees_campaign(site, one));
     let found = visible.clone().find(|one| one.as_str() == name).cloned();
     found.ok_or_else(|| ApiError::unknown_name("campaign", name, visible.map(CampaignName::as_str)))
 }
@@ -33,10 +29,7 @@ pub async fn list(reader: Reader) -> Result<Json<Vec<api::Campaign>>, ApiError> 
     reader.campaigns(None).await.map(Json)
 }
 
-pub async fn show(
-    reader: Reader,
-    Path(name): Path<String>,
-) -> Result<Json<api::Campaign>, ApiError> {
+pub async fn show(reader: Reader, Path(name): Path<String>) -> Result<Json<api::Campaign>, ApiError> {
     shown(&reader, &name).await
 }
 
@@ -44,8 +37,7 @@ async fn shown(reader: &Reader, name: &str) -> Result<Json<api::Campaign>, ApiEr
     let site = reader.site()?;
     let name = visible_campaign(&site, name)?;
     let told = reader.campaigns(Some(&name)).await?.pop();
-    told.map(Json)
-        .ok_or_else(|| ApiError::not_found(format!("campaign {name}")))
+    told.map(Json).ok_or_else(|| ApiError::not_found(format!("campaign {name}")))
 }
 
 pub async fn test_rule(
@@ -72,8 +64,7 @@ pub async fn test_rule(
         Some(look.next_batch(rows, after.as_ref(), &most))
     });
     let portion = looking.await?.ok_or_else(|| {
-        let next =
-            "add `when` to it in the site file, or import a call list with `strowger list import`";
+        let next = "add `when` to it in the site file, or import a call list with `strowger list import`";
         ApiError::bad_request("the campaign has no selection rule", next)
     })?;
     Ok(Json(tried(&portion, mask.hides_names())))
@@ -110,17 +101,11 @@ fn tried(portion: &CandidateBatch, hides_names: bool) -> api::CampaignDryRun {
     }
 }
 
-pub async fn pause(
-    reader: Reader,
-    Path(name): Path<String>,
-) -> Result<Json<api::Campaign>, ApiError> {
+pub async fn pause(reader: Reader, Path(name): Path<String>) -> Result<Json<api::Campaign>, ApiError> {
     turn(&reader, &name, true).await
 }
 
-pub async fn resume(
-    reader: Reader,
-    Path(name): Path<String>,
-) -> Result<Json<api::Campaign>, ApiError> {
+pub async fn resume(reader: Reader, Path(name): Path<String>) -> Result<Json<api::Campaign>, ApiError> {
     turn(&reader, &name, false).await
 }
 
@@ -131,9 +116,7 @@ async fn turn(reader: &Reader, name: &str, on: bool) -> Result<Json<api::Campaig
     let change = TaskChange::Pause { campaign, on };
     reader.propose(None, CrmChange::Task(change)).await?;
     let is_paused = |row: &CampaignRow| row.is_paused;
-    reader
-        .wait_applied(&key, |row| row.is_some_and(is_paused) == on)
-        .await;
+    reader.wait_applied(&key, |row| row.is_some_and(is_paused) == on).await;
     shown(reader, name).await
 }
 
@@ -146,10 +129,7 @@ mod tests {
 
     #[test]
     fn a_trial_goes_on_for_those_who_see_no_numbers() {
-        let portion = CandidateBatch {
-            after: Some("K10002345".into()),
-            ..CandidateBatch::default()
-        };
+        let portion = CandidateBatch { after: Some("K10002345".into()), ..CandidateBatch::default() };
         let next = tried(&portion, false).next.expect("customers follow");
         let answer = format!("{{\"next\":\"{next}\"}}");
         let mask = Mask::new(PrivacyLevel::LastFour, None);

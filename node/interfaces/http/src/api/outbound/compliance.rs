@@ -20,7 +20,6 @@ pub async fn compliance_report(
     if row.is_none() {
         visible_campaign(&*reader.site()?, &name)?;
     }
-    let report =
-        reader.blocking(move |reader| reader.compliance(row, grouping.daily == Some(true)));
+    let report = reader.blocking(move |reader| reader.compliance(row, grouping.daily == Some(true)));
     report.await.map(Json)
 }

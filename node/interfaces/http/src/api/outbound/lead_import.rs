@@ -4,8 +4,7 @@ use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
 use strowger_model::command::{
-    CrmChange, LeadAction, LeadBatch, LeadsImported, NewLead, Rejection, Reply, TaskBatch,
-    TaskChange, TaskReply,
+    CrmChange, LeadAction, LeadBatch, LeadsImported, NewLead, Rejection, Reply, TaskBatch, TaskChange, TaskReply,
 };
 use strowger_model::ids::{CampaignName, TaskId};
 use strowger_model::limits::{LIST_COLUMNS, TASKS_PER_COMMAND};
@@ -23,16 +22,15 @@ use super::lists;
 use crate::limits;
 
 const BLOCKED: &str = "the lead is marked do-not-call, or is on the DNC list";
-const AMBIGUOUS: &str = "a lead with this ID and another number stays open; if it is the same person, import the row with that number";
+const AMBIGUOUS: &str =
+    "a lead with this ID and another number stays open; if it is the same person, import the row with that number";
 
 pub async fn into_default(
     reader: Reader,
     Path(name): Path<String>,
     Body(upload): Body<api::TaskUpload>,
 ) -> Result<Json<api::TasksImported>, ApiError> {
-    Ok(Json(
-        import(&reader, &name, None, upload, &mut None).await?.0,
-    ))
+    Ok(Json(import(&reader, &name, None, upload, &mut None).await?.0))
 }
 
 pub async fn into_list(
@@ -40,11 +38,7 @@ pub async fn into_list(
     Path((name, list)): Path<(String, String)>,
     Body(upload): Body<api::TaskUpload>,
 ) -> Result<Json<api::TasksImported>, ApiError> {
-    Ok(Json(
-        import(&reader, &name, Some(&list), upload, &mut None)
-            .await?
-            .0,
-    ))
+    Ok(Json(import(&reader, &name, Some(&list), upload, &mut None).await?.0))
 }
 
 pub async fn preview(
@@ -57,32 +51,16 @@ pub async fn preview(
     reader.require_level(3, "an import preview")?;
     let rows: usize = request.uploads.iter().map(|upload| upload.rows.len()).sum();
     if rows > api::TaskPreview::ROWS_MAX || request.uploads.len() > api::TaskPreview::UPLOADS_MAX {
-        return Err(ApiError::bad_request(
-            "the preview is too large",
-            "send at most 10,000 rows in 100 uploads",
-        ));
+        return Err(ApiError::bad_request("the preview is too large", "send at most 10,000 rows in 100 uploads"));
     }
     let (mut preview, mut results) = (Some(reader.lead_preview(&campaign)), Vec::new());
     for upload in request.uploads {
-        results.push(
-            import(
-                &reader,
-                &name,
-                request.list.as_deref(),
-                upload,
-                &mut preview,
-            )
-            .await?
-            .0,
-        );
+        results.push(import(&reader, &name, request.list.as_deref(), upload, &mut preview).await?.0);
     }
     Ok(Json(results))
 }
 
-pub async fn create(
-    reader: Reader,
-    Body(request): Body<api::CreateTaskRequest>,
-) -> Result<Json<api::Task>, ApiError> {
+pub async fn create(reader: Reader, Body(request): Body<api::CreateTaskRequest>) -> Result<Json<api::Task>, ApiError> {
     let site = reader.site()?;
     let campaign = visible_campaign(&site, &request.campaign)?;
     let line = api::TaskLine {
@@ -99,11 +77,7 @@ pub async fn create(
     };
     let id = if request.list.is_some() || is_lead(&line) {
         let list = request.list.as_deref().unwrap_or(DEFAULT_LIST);
-        let upload = api::TaskUpload {
-            rows: vec![line],
-            recycle: request.recycle,
-            ..api::TaskUpload::default()
-        };
+        let upload = api::TaskUpload { rows: vec![line], recycle: request.recycle, ..api::TaskUpload::default() };
         let (total, id) = import(&reader, campaign.as_str(), Some(list), upload, &mut None).await?;
         id.ok_or_else(|| not_added(total))?
     } else {
@@ -114,9 +88,7 @@ pub async fn create(
             other => return Err(unexpected_reply(&other)),
         }
     };
-    let found = reader
-        .wait_stored(move |reader| reader.row::<Task>(id))
-        .await?;
+    let found = reader.wait_stored(move |reader| reader.row::<Task>(id)).await?;
     let found = found.ok_or_else(outcome_unknown)?;
     Ok(Json(reader.task(&found)))
 }
@@ -129,14 +101,10 @@ fn not_added(mut total: api::TasksImported) -> ApiError {
     let (what, next) = match total.rejects.pop() {
         Some(reject) => return invalid_body(reject.reason),
         None if total.dnc > 0 => (BLOCKED, "see `strowger dnc list`"),
-        None if total.finished > 0 => (
-            "the lead's status means finished",
-            "it is stored, but not dialled",
-        ),
-        None => (
-            "this person's lead is finished",
-            "to contact them again, set `recycle` or use `strowger list recycle`",
-        ),
+        None if total.finished > 0 => ("the lead's status means finished", "it is stored, but not dialled"),
+        None => {
+            ("this person's lead is finished", "to contact them again, set `recycle` or use `strowger list recycle`")
+        }
     };
     ApiError::new(code::REFUSED, what, next)
 }
@@ -159,11 +127,9 @@ async fn import(
     let parsed = reader.blocking(move |reader| {
         let parser = reader.lead_parser(&site, &campaign);
         let rows = upload.rows.into_iter();
-        rows.map(|row| (row.line, parser.lead(row, &headings)))
-            .collect::<Vec<_>>()
+        rows.map(|row| (row.line, parser.lead(row, &headings))).collect::<Vec<_>>()
     });
-    let (mut total, mut leads, mut last) =
-        (api::TasksImported::default(), Vec::<NewLead>::new(), None);
+    let (mut total, mut leads, mut last) = (api::TasksImported::default(), Vec::<NewLead>::new(), None);
     for (line, parsed) in parsed.await? {
         let about = |reason| api::CustomerReject { line, reason };
         match parsed {
@@ -175,26 +141,13 @@ async fn import(
         }
     }
     leads.sort_by_key(|new| new.action == LeadAction::Dial);
-    let largest = leads
-        .iter()
-        .map(|new| new.lead.text_bytes())
-        .max()
-        .unwrap_or(0);
+    let largest = leads.iter().map(|new| new.lead.text_bytes()).max().unwrap_or(0);
     let size = (limits::LEAD_BATCH_BYTES / largest.max(1)).clamp(1, TASKS_PER_COMMAND);
     // An upload without rows creates or configures the list.
     for part in leads.chunks(size).chain(is_empty.then_some(&leads[..])) {
-        let mut done = commit(
-            reader,
-            preview,
-            LeadBatch {
-                leads: part.to_vec(),
-                ..template.clone()
-            },
-        )
-        .await?;
+        let mut done = commit(reader, preview, LeadBatch { leads: part.to_vec(), ..template.clone() }).await?;
         if list.is_none() {
-            done.refused
-                .extend(done.dnc.iter().map(|index| (*index, BLOCKED.to_owned())));
+            done.refused.extend(done.dnc.iter().map(|index| (*index, BLOCKED.to_owned())));
         }
         last = done.task.or(last);
         add_up(&mut total, done, part);
@@ -211,30 +164,19 @@ fn empty_batch(
     upload: &api::TaskUpload,
 ) -> Result<LeadBatch, ApiError> {
     if upload.rows.len() > limits::PAGE_MAX {
-        return Err(ApiError::bad_request(
-            "too many rows",
-            "send at most 1,000 rows per request",
-        ));
+        return Err(ApiError::bad_request("too many rows", "send at most 1,000 rows per request"));
     }
     let is_plain = |char: char| char.is_alphanumeric() || "-_. ".contains(char);
-    if list.len() > limits::LIST_NAME_BYTES
-        || !list.starts_with(char::is_alphanumeric)
-        || !list.chars().all(is_plain)
-    {
+    if list.len() > limits::LIST_NAME_BYTES || !list.starts_with(char::is_alphanumeric) || !list.chars().all(is_plain) {
         let next = "use up to 100 letters, digits, spaces and -_. and begin with a letter or digit";
-        return Err(ApiError::bad_request(
-            format!("invalid list name \"{list:.40}\""),
-            next,
-        ));
+        return Err(ApiError::bad_request(format!("invalid list name \"{list:.40}\""), next));
     }
     let site = reader.site()?;
     if reader.is_list_name_taken(&site, campaign, list) {
         let what = format!("list {list} dates from before the campaign was in your scope");
         return Err(ApiError::new(code::REFUSED, what, "use another list name"));
     }
-    let client = site
-        .campaign(campaign)
-        .and_then(|spec| site.client_of_campaign(spec));
+    let client = site.campaign(campaign).and_then(|spec| site.client_of_campaign(spec));
     Ok(LeadBatch {
         settings: lists::settings(reader, &upload.settings.clone().unwrap_or_default())?,
         columns: headings(upload)?,
@@ -247,26 +189,17 @@ fn empty_batch(
 
 /// The declared headings, then any others that the rows use.
 fn headings(upload: &api::TaskUpload) -> Result<Vec<String>, ApiError> {
-    let used = upload
-        .rows
-        .iter()
-        .flat_map(|row| &row.lead)
-        .flat_map(|lead| lead.columns.keys());
+    let used = upload.rows.iter().flat_map(|row| &row.lead).flat_map(|lead| lead.columns.keys());
     let mut headings = Vec::new();
     for heading in upload.columns.iter().chain(used) {
         if headings.contains(heading) {
             continue;
         }
         if !(1..=limits::LIST_HEADING_BYTES).contains(&heading.len()) {
-            return Err(ApiError::bad_request(
-                format!("invalid heading \"{heading:.40}\""),
-                "use 1 to 256 bytes",
-            ));
+            return Err(ApiError::bad_request(format!("invalid heading \"{heading:.40}\""), "use 1 to 256 bytes"));
         }
         if headings.len() == LIST_COLUMNS {
-            return Err(ApiError::from_rejection(&Rejection::List(
-                ListError::TooManyColumns,
-            )));
+            return Err(ApiError::from_rejection(&Rejection::List(ListError::TooManyColumns)));
         }
         headings.push(heading.clone());
     }
@@ -295,17 +228,9 @@ async fn commit(
     };
     match reader.propose(None, CrmChange::Task(change)).await? {
         Reply::Task(TaskReply::Imported(done)) => Ok(*done),
-        Reply::Task(TaskReply::Listed {
-            made,
-            known,
-            refused,
-            ..
-        }) => Ok(LeadsImported {
-            made,
-            known,
-            refused,
-            ..LeadsImported::default()
-        }),
+        Reply::Task(TaskReply::Listed { made, known, refused, .. }) => {
+            Ok(LeadsImported { made, known, refused, ..LeadsImported::default() })
+        }
         other => Err(unexpected_reply(&other)),
     }
 }
@@ -315,16 +240,10 @@ fn add_up(total: &mut api::TasksImported, done: LeadsImported, leads: &[NewLead]
     total.known += done.known;
     total.elsewhere += done.elsewhere;
     total.updated += done.updated;
-    let ambiguous = done
-        .ambiguous
-        .iter()
-        .filter_map(|index| leads.get(usize::try_from(*index).ok()?));
+    let ambiguous = done.ambiguous.iter().filter_map(|index| leads.get(usize::try_from(*index).ok()?));
     total
         .warnings
-        .extend(ambiguous.map(|new| api::CustomerReject {
-            line: new.lead.line,
-            reason: AMBIGUOUS.to_owned(),
-        }));
+        .extend(ambiguous.map(|new| api::CustomerReject { line: new.lead.line, reason: AMBIGUOUS.to_owned() }));
     total.reached += done.skipped;
     total.finished += done.finished;
     total.dnc += done.dnc.len() as u64;

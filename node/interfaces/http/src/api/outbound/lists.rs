@@ -20,10 +20,7 @@ use crate::limits;
 
 type Shown = Result<Json<api::LeadList>, ApiError>;
 
-pub async fn list(
-    reader: Reader,
-    Query(query): Query<LeadListQuery>,
-) -> Result<Json<Vec<api::LeadList>>, ApiError> {
+pub async fn list(reader: Reader, Query(query): Query<LeadListQuery>) -> Result<Json<Vec<api::LeadList>>, ApiError> {
     reader.require_level(3, "a lead list")?;
     let mut lists = reader.list::<LeadList>();
     if let Some(name) = non_blank(query.campaign) {
@@ -33,20 +30,14 @@ pub async fn list(
         }
     }
     let now = reader.now();
-    Ok(Json(
-        lists.iter().map(|list| view::list(list, now)).collect(),
-    ))
+    Ok(Json(lists.iter().map(|list| view::list(list, now)).collect()))
 }
 
 pub async fn show(reader: Reader, Path(path): Path<(String, String)>) -> Shown {
     Ok(Json(view::list(&find(&reader, &path)?, reader.now())))
 }
 
-pub async fn set(
-    reader: Reader,
-    Path(path): Path<(String, String)>,
-    Body(edit): Body<api::LeadListEdit>,
-) -> Shown {
+pub async fn set(reader: Reader, Path(path): Path<(String, String)>, Body(edit): Body<api::LeadListEdit>) -> Shown {
     let list = find(&reader, &path)?;
     change(&reader, list, ListChange::Set(settings(&reader, &edit)?)).await
 }
@@ -61,42 +52,24 @@ pub async fn recycle(
     Body(request): Body<api::RecycleRequest>,
 ) -> Shown {
     let list = find(&reader, &path)?;
-    let api::RecycleRequest {
-        results,
-        outcomes,
-        statuses,
-    } = request;
+    let api::RecycleRequest { results, outcomes, statuses } = request;
     let known = recyclable_results();
     let next = format!("use the results {}", known.join(", "));
     let entries: Vec<&String> = results.iter().chain(&outcomes).chain(&statuses).collect();
     if entries.is_empty() {
         return Err(ApiError::bad_request("no leads are selected", &next));
     }
-    if entries.len() > limits::RECYCLE_ENTRIES
-        || entries
-            .iter()
-            .any(|entry| entry.len() > limits::LIST_HEADING_BYTES)
-    {
-        return Err(ApiError::bad_request(
-            "the selection is too large",
-            "split it",
-        ));
+    if entries.len() > limits::RECYCLE_ENTRIES || entries.iter().any(|entry| entry.len() > limits::LIST_HEADING_BYTES) {
+        return Err(ApiError::bad_request("the selection is too large", "split it"));
     }
-    if let Some(result) = results
-        .iter()
-        .find(|result| !known.contains(&result.as_str()))
-    {
+    if let Some(result) = results.iter().find(|result| !known.contains(&result.as_str())) {
         let what = match result.as_str() {
             DNC => "do-not-call leads cannot be recycled".to_owned(),
             _ => format!("invalid result \"{result}\""),
         };
         return Err(ApiError::bad_request(what, &next));
     }
-    let filter = RecycleFilter {
-        results,
-        outcomes,
-        statuses,
-    };
+    let filter = RecycleFilter { results, outcomes, statuses };
     change(&reader, list, ListChange::Recycle(filter)).await
 }
 
@@ -107,17 +80,11 @@ pub async fn leads(
 ) -> Result<Json<api::TaskPage>, ApiError> {
     let list = find(&reader, &path)?;
     let after = non_blank(query.after).map(|text| {
-        parse_cursor(&text).ok_or_else(|| {
-            ApiError::bad_request(
-                "invalid `after` cursor",
-                "use `next` from the previous page",
-            )
-        })
+        parse_cursor(&text)
+            .ok_or_else(|| ApiError::bad_request("invalid `after` cursor", "use `next` from the previous page"))
     });
     let (after, limit) = (after.transpose()?, page_limit(query.limit).max(1));
-    let (tasks, last) = reader
-        .blocking(move |reader| reader.leads(&list, after, limit))
-        .await?;
+    let (tasks, last) = reader.blocking(move |reader| reader.leads(&list, after, limit)).await?;
     // In hexadecimal, so that the line is not masked as a phone number.
     let next = last.map(|(line, id)| format!("{id}_{line:x}"));
     Ok(Json(api::TaskPage { tasks, next }))
@@ -128,29 +95,19 @@ fn parse_cursor(text: &str) -> Option<(u64, TaskId)> {
     Some((u64::from_str_radix(line, 16).ok()?, id.parse().ok()?))
 }
 
-pub(super) fn settings(
-    reader: &Reader,
-    edit: &api::LeadListEdit,
-) -> Result<ListSettings, ApiError> {
+pub(super) fn settings(reader: &Reader, edit: &api::LeadListEdit) -> Result<ListSettings, ApiError> {
     let expiry = match edit.expires.as_deref().map(str::trim) {
         Some("never") => Some(ListExpiry::Never),
         Some("now") => Some(ListExpiry::Now),
         time => match parse_time(time, &reader.zone())? {
             Some(at) if at <= reader.now() => {
                 let what = format!("the expiry {} is in the past", at.rfc3339());
-                return Err(ApiError::bad_request(
-                    what,
-                    "use a later time, `now` or `never`",
-                ));
+                return Err(ApiError::bad_request(what, "use a later time, `now` or `never`"));
             }
             at => at.map(ListExpiry::At),
         },
     };
-    Ok(ListSettings {
-        is_paused: edit.paused,
-        priority: edit.priority,
-        expiry,
-    })
+    Ok(ListSettings { is_paused: edit.paused, priority: edit.priority, expiry })
 }
 
 /// The lists of a removed campaign can still be exported and deleted.
@@ -161,36 +118,20 @@ fn find(reader: &Reader, (campaign, name): &(String, String)) -> Result<LeadList
     let campaign = visible_campaign(&*reader.site()?, campaign)?;
     let lists = reader.list::<LeadList>();
     let known = lists.iter().filter(|list| list.campaign == campaign);
-    Err(ApiError::unknown_name(
-        "list",
-        name,
-        known.map(|list| list.name.as_str()),
-    ))
+    Err(ApiError::unknown_name("list", name, known.map(|list| list.name.as_str())))
 }
 
 async fn change(reader: &Reader, before: LeadList, change: ListChange) -> Shown {
     reader.count_change()?;
     let key = before.list_key();
-    let deleted = api::LeadList {
-        state: "deleted".to_owned(),
-        operation: None,
-        left: 0,
-        ..view::list(&before, reader.now())
-    };
+    let deleted =
+        api::LeadList { state: "deleted".to_owned(), operation: None, left: 0, ..view::list(&before, reader.now()) };
     if matches!(change, ListChange::Delete) {
         idempotency::prepare_response(&deleted);
     }
-    let change = TaskChange::ChangeList {
-        campaign: before.campaign.clone(),
-        list: before.id,
-        change,
-    };
+    let change = TaskChange::ChangeList { campaign: before.campaign.clone(), list: before.id, change };
     reader.propose(None, CrmChange::Task(change)).await?;
-    reader
-        .wait_applied::<LeadList>(&key, |row| {
-            row.is_none_or(|row| row.revision > before.revision)
-        })
-        .await;
+    reader.wait_applied::<LeadList>(&key, |row| row.is_none_or(|row| row.revision > before.revision)).await;
     Ok(Json(match reader.get::<LeadList>(&key) {
         Some(list) => view::list(&list, reader.now()),
         None => deleted,

@@ -26,10 +26,7 @@ use crate::api::call::cdrs::{parse_range, parse_time};
 use crate::api::commands::parse_call_id;
 use crate::limits;
 
-pub async fn list(
-    reader: Reader,
-    Query(wanted): Query<TaskQuery>,
-) -> Result<Json<api::TaskPage>, ApiError> {
+pub async fn list(reader: Reader, Query(wanted): Query<TaskQuery>) -> Result<Json<api::TaskPage>, ApiError> {
     let (tenant, site) = (reader.tenant(), reader.site()?);
     let campaign = non_blank(wanted.campaign).map(|name| visible_campaign(&site, &name));
     let campaign = campaign.transpose()?;
@@ -51,30 +48,16 @@ pub async fn list(
         }
     };
     let state = non_blank(wanted.state);
-    if let Some(word) = state
-        .as_deref()
-        .filter(|word| !TaskState::WORDS.contains(word))
-    {
-        return Err(ApiError::invalid_choice(
-            format!("invalid task state \"{word}\""),
-            &TaskState::WORDS,
-        ));
+    if let Some(word) = state.as_deref().filter(|word| !TaskState::WORDS.contains(word)) {
+        return Err(ApiError::invalid_choice(format!("invalid task state \"{word}\""), &TaskState::WORDS));
     }
-    let after = non_blank(wanted.after)
-        .map(|id| parse_id("task", &id))
-        .transpose()?;
+    let after = non_blank(wanted.after).map(|id| parse_id("task", &id)).transpose()?;
     let limit = page_limit(wanted.limit);
     let period = parse_range(wanted.from.as_deref(), wanted.to.as_deref(), &reader.zone())?;
     let is_meant = move |task: &Task| {
         let is_of = campaign.as_ref().is_none_or(|name| task.campaign == *name);
-        let is_in = state
-            .as_deref()
-            .is_none_or(|word| task.state.as_str() == word);
-        let mut times = task
-            .attempts
-            .iter()
-            .map(|attempt| attempt.at)
-            .chain([task.made_at]);
+        let is_in = state.as_deref().is_none_or(|word| task.state.as_str() == word);
+        let mut times = task.attempts.iter().map(|attempt| attempt.at).chain([task.made_at]);
         is_of && is_in && times.any(|at| period.contains(&at))
     };
     let page = reader.blocking(move |reader| reader.tasks(&list, after, limit, is_meant));
@@ -100,10 +83,7 @@ pub async fn edit(
     let site = reader.site()?;
     if !task.state.is_open() {
         let next = "add the customer to the call list again";
-        return Err(ApiError::bad_request(
-            format!("{id} is already closed"),
-            next,
-        ));
+        return Err(ApiError::bad_request(format!("{id} is already closed"), next));
     }
     let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
     let at = match wish.due.trim() {
@@ -112,16 +92,10 @@ pub async fn edit(
         due => parse_time(Some(due), &zone)?.unwrap_or_default(),
     };
     let change = match task.case {
-        Some(case) => CrmChange::Case(Box::new(CaseChange::Edit(CaseEdit {
-            case,
-            call_back: Some(at),
-            ..CaseEdit::default()
-        }))),
-        None => CrmChange::Task(TaskChange::Again {
-            task: task.id,
-            at,
-            agent: task.agent,
-        }),
+        Some(case) => {
+            CrmChange::Case(Box::new(CaseChange::Edit(CaseEdit { case, call_back: Some(at), ..CaseEdit::default() })))
+        }
+        None => CrmChange::Task(TaskChange::Again { task: task.id, at, agent: task.agent }),
     };
     reader.propose(None, change).await?;
     Ok(Json(serde_json::json!({ "id": id })))
@@ -134,14 +108,9 @@ pub async fn convert(
 ) -> Result<Json<serde_json::Value>, ApiError> {
     let task: Task = reader.find(&id)?;
     if !reader.has_level(2) {
-        return Err(ApiError::upgrade_pending(
-            "conversions need feature level 2",
-        ));
+        return Err(ApiError::upgrade_pending("conversions need feature level 2"));
     }
-    let change = TaskChange::Convert {
-        task: task.id,
-        converted: report.converted,
-    };
+    let change = TaskChange::Convert { task: task.id, converted: report.converted };
     reader.propose(None, CrmChange::Task(change)).await?;
     Ok(Json(serde_json::json!({ "id": id })))
 }
@@ -152,10 +121,7 @@ pub async fn remove(
     Query(reason): Query<TaskDropQuery>,
 ) -> Result<Json<serde_json::Value>, ApiError> {
     let task: Task = reader.find(&id)?;
-    let change = TaskChange::Drop {
-        task: task.id,
-        why: non_blank(reason.why).unwrap_or_default(),
-    };
+    let change = TaskChange::Drop { task: task.id, why: non_blank(reason.why).unwrap_or_default() };
     reader.propose(None, CrmChange::Task(change)).await?;
     Ok(Json(serde_json::json!({ "id": id })))
 }
@@ -177,9 +143,7 @@ pub async fn opt_outs(
     let client = dnc_client(&list, &reader)?;
     let tenant = reader.tenant();
     let number = non_blank(wanted.number);
-    let number = number
-        .map(|text| number_named(&reader, &text))
-        .transpose()?;
+    let number = number.map(|text| number_named(&reader, &text)).transpose()?;
     let after = non_blank(wanted.after);
     let after = after.map(|text| number_named(&reader, &text)).transpose()?;
     if number.is_some() || after.is_some() {
@@ -193,17 +157,13 @@ pub async fn opt_outs(
         };
         let after = after.map(|after| keys::dnc_entry(&tenant, client.as_ref(), after));
         let found = reader.scan::<OptOut>(prefix, after).take(limit);
-        found
-            .map(|one| view::outbound::tasks::opt_out(&one))
-            .collect()
+        found.map(|one| view::outbound::tasks::opt_out(&one)).collect()
     });
     finding.await.map(Json)
 }
 
 fn number_named(reader: &Reader, text: &str) -> Result<E164, ApiError> {
-    parse_number(&reader.site()?.numbering, text)
-        .or_else(|why| address_key(text).ok_or(why))
-        .map_err(invalid_body)
+    parse_number(&reader.site()?.numbering, text).or_else(|why| address_key(text).ok_or(why)).map_err(invalid_body)
 }
 
 pub async fn opt_out(
@@ -241,10 +201,7 @@ pub async fn opt_in(
 ) -> Result<Json<serde_json::Value>, ApiError> {
     let found = number_named(&reader, &number)?;
     if let Some(client) = dnc_client(&list, &reader)? {
-        let change = TaskChange::ClientOptIn {
-            client,
-            number: found,
-        };
+        let change = TaskChange::ClientOptIn { client, number: found };
         reader.propose(None, CrmChange::Task(change)).await?;
     } else {
         dnc_repair::remove(&*Unscoped::from_reader(&reader)?, found).await?;
@@ -259,47 +216,25 @@ pub(crate) async fn run_task_command(
     action: api::Action,
 ) -> Result<Option<CallId>, ApiError> {
     let change = match action {
-        api::Action::TaskNext {
-            agent,
-            campaign,
-            preview,
-        } => {
+        api::Action::TaskNext { agent, campaign, preview } => {
             reader.wait_dnc_checked().await?;
-            let (agent, campaign) = (
-                AgentId::from(agent),
-                non_blank(campaign).map(CampaignName::from),
-            );
+            let (agent, campaign) = (AgentId::from(agent), non_blank(campaign).map(CampaignName::from));
             if preview && reader.has_level(2) {
-                TaskChange::Preview {
-                    agent,
-                    campaign,
-                    confirm: true,
-                }
+                TaskChange::Preview { agent, campaign, confirm: true }
             } else {
-                TaskChange::Next {
-                    agent,
-                    campaign,
-                    is_paced: false,
-                }
+                TaskChange::Next { agent, campaign, is_paced: false }
             }
         }
-        api::Action::TaskAgain { call, at, anybody } => again(
-            reader,
-            reader.writable_call(parse_call_id(call)?)?,
-            &at,
-            anybody,
-        )?,
+        api::Action::TaskAgain { call, at, anybody } => {
+            again(reader, reader.writable_call(parse_call_id(call)?)?, &at, anybody)?
+        }
         api::Action::OptOut { call } => {
             let call = parse_call_id(call)?;
             let talk = reader.writable_call(call)?;
             let (list, number) = (reader.dnc_list_of(&talk), party_of(talk)?);
             do_not_call::add_command(
                 list,
-                vec![NewOptOut {
-                    number,
-                    why: "said so in a call".to_owned(),
-                    call: Some(call),
-                }],
+                vec![NewOptOut { number, why: "said so in a call".to_owned(), call: Some(call) }],
             )
         }
         _ => return Ok(None),
@@ -318,38 +253,18 @@ fn agreed(reader: &Reader, at: &str, anybody: bool) -> Result<(TimeMs, Option<Ag
     Ok((at, reader.agent().filter(|_| !anybody)))
 }
 
-fn again(
-    reader: &Reader,
-    talk: WritableCall,
-    at: &str,
-    anybody: bool,
-) -> Result<TaskChange, ApiError> {
+fn again(reader: &Reader, talk: WritableCall, at: &str, anybody: bool) -> Result<TaskChange, ApiError> {
     let (at, agent) = agreed(reader, at, anybody)?;
 
-    let task = talk
-        .task
-        .ok_or_else(|| ApiError::not_found(format!("campaign for {}", talk.call)))?;
-    Ok(TaskChange::Again {
-        task: task.id,
-        at,
-        agent,
-    })
+    let task = talk.task.ok_or_else(|| ApiError::not_found(format!("campaign for {}", talk.call)))?;
+    Ok(TaskChange::Again { task: task.id, at, agent })
 }
 
 /// The next call with the party of a talk, as it is written with the end of that talk.
-pub(crate) fn follow_up_task(
-    reader: &Reader,
-    call: CallId,
-    wish: api::NextCall,
-) -> Result<NewTask, ApiError> {
+pub(crate) fn follow_up_task(reader: &Reader, call: CallId, wish: api::NextCall) -> Result<NewTask, ApiError> {
     let site = reader.site()?;
     let (due, agent) = agreed(reader, &wish.at, wish.anybody)?;
-    let WritableCall {
-        task,
-        number,
-        customer,
-        ..
-    } = reader.writable_call(call)?;
+    let WritableCall { task, number, customer, .. } = reader.writable_call(call)?;
     let campaign = match (non_blank(wish.campaign), &task) {
         (Some(name), _) => visible_campaign(&site, &name)?,
         (None, Some(task)) => task.campaign.clone(),
@@ -361,9 +276,7 @@ pub(crate) fn follow_up_task(
     };
     let number = task.map(|task| task.number).or(number);
     if number.is_none() && customer.is_none() {
-        return Err(invalid_body(format!(
-            "no customer or number is known for a follow-up to {call}"
-        )));
+        return Err(invalid_body(format!("no customer or number is known for a follow-up to {call}")));
     }
     Ok(NewTask {
         campaign,
@@ -378,9 +291,7 @@ pub(crate) fn follow_up_task(
 }
 
 fn party_of(talk: WritableCall) -> Result<E164, ApiError> {
-    let WritableCall {
-        call, task, number, ..
-    } = talk;
+    let WritableCall { call, task, number, .. } = talk;
     let number = task.map(|task| task.number).or(number);
     number.ok_or_else(|| {
         let next = "add the number with `strowger dnc add`";

@@ -20,15 +20,7 @@ use strowger_service::view::pbx::blocklist::blocked_caller;
 const PATTERNS_MAX: usize = 1_000;
 
 pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::BlockedCaller>> {
-    Json(
-        context
-            .state
-            .read()
-            .blocklist
-            .values()
-            .map(blocked_caller)
-            .collect(),
-    )
+    Json(context.state.read().blocklist.values().map(blocked_caller).collect())
 }
 
 pub async fn add(
@@ -38,16 +30,9 @@ pub async fn add(
     let site = context.level_2_site("the blocklist")?;
     let patterns = Vec::from_iter(patterns(&site, &new.callers)?);
     if patterns.is_empty() {
-        return Err(ApiError::bad_request(
-            "`callers` is empty",
-            "give at least one caller",
-        ));
+        return Err(ApiError::bad_request("`callers` is empty", "give at least one caller"));
     }
-    if new
-        .reason
-        .as_ref()
-        .is_some_and(|text| text.chars().count() > WORDS_MAX || text.contains(char::is_control))
-    {
+    if new.reason.as_ref().is_some_and(|text| text.chars().count() > WORDS_MAX || text.contains(char::is_control)) {
         return Err(ApiError::bad_request(
             "invalid reason",
             &format!("use one line of at most {WORDS_MAX} characters"),
@@ -55,10 +40,7 @@ pub async fn add(
     }
     set_audit_target(&patterns.join(" "));
     let (added_by, added_at) = (Principal::current()?.name, context.now());
-    let keys: Vec<_> = patterns
-        .iter()
-        .map(|pattern| BlockRow::key_of(&site.tenant, pattern))
-        .collect();
+    let keys: Vec<_> = patterns.iter().map(|pattern| BlockRow::key_of(&site.tenant, pattern)).collect();
     let entry = |pattern| BlockRow {
         tenant: site.tenant.clone(),
         pattern,
@@ -70,42 +52,21 @@ pub async fn add(
     let entries: Vec<BlockRow> = patterns.into_iter().map(entry).collect();
     context.commit(&Command::Block(entries.clone())).await?;
     wait_applied(&context, |state| {
-        keys.iter().all(|key| {
-            state
-                .blocklist
-                .get(key)
-                .is_some_and(|row| row.added_at == added_at)
-        })
+        keys.iter().all(|key| state.blocklist.get(key).is_some_and(|row| row.added_at == added_at))
     })
     .await;
     let state = context.state.read();
-    let stored = keys
-        .iter()
-        .zip(&entries)
-        .map(|(key, entry)| state.blocklist.get(key).unwrap_or(entry));
+    let stored = keys.iter().zip(&entries).map(|(key, entry)| state.blocklist.get(key).unwrap_or(entry));
     Ok(Json(stored.map(blocked_caller).collect()))
 }
 
-pub async fn remove(
-    Unscoped(context): Unscoped,
-    Path(caller): Path<String>,
-) -> Result<Json<Value>, ApiError> {
+pub async fn remove(Unscoped(context): Unscoped, Path(caller): Path<String>) -> Result<Json<Value>, ApiError> {
     let site = context.level_2_site("the blocklist")?;
     // The site's numbering may have changed since the entry was added.
-    let is_listed = context
-        .state
-        .read()
-        .blocklist
-        .contains_key(&BlockRow::key_of(&site.tenant, &caller));
-    let caller = if is_listed {
-        caller
-    } else {
-        pattern(&site, &caller)?
-    };
+    let is_listed = context.state.read().blocklist.contains_key(&BlockRow::key_of(&site.tenant, &caller));
+    let caller = if is_listed { caller } else { pattern(&site, &caller)? };
     let key = BlockRow::key_of(&site.tenant, &caller);
-    context
-        .commit(&Command::Unblock(site.tenant.clone(), caller))
-        .await?;
+    context.commit(&Command::Unblock(site.tenant.clone(), caller)).await?;
     wait_applied(&context, |state| !state.blocklist.contains_key(&key)).await;
     Ok(Json(json!({ "caller": key.1 })))
 }
@@ -127,23 +88,13 @@ fn pattern(site: &Site, text: &str) -> Result<String, ApiError> {
         return Ok(ANONYMOUS.to_owned());
     }
     let pattern = match text.strip_suffix('*') {
-        Some(prefix) => {
-            numbering::strip_separators(prefix).map(|digits| site.normalize_number(&digits) + "*")
-        }
+        Some(prefix) => numbering::strip_separators(prefix).map(|digits| site.normalize_number(&digits) + "*"),
         None => numbering::e164(&site.numbering, text)
             .map(|number| number.to_string())
             .or_else(|| numbering::strip_separators(text)),
     };
-    pattern
-        .filter(|pattern| pattern.bytes().any(|byte| byte.is_ascii_digit()))
-        .ok_or_else(|| {
-            let what = format!(
-                "invalid caller \"{}\"",
-                strowger_formats::table::cell::excerpt(text)
-            );
-            ApiError::bad_request(
-                what,
-                "use a number, a prefix such as '+49900*', or anonymous",
-            )
-        })
+    pattern.filter(|pattern| pattern.bytes().any(|byte| byte.is_ascii_digit())).ok_or_else(|| {
+        let what = format!("invalid caller \"{}\"", strowger_formats::table::cell::excerpt(text));
+        ApiError::bad_request(what, "use a number, a prefix such as '+49900*', or anonymous")
+    })
 }

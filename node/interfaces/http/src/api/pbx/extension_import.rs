@@ -35,26 +35,16 @@ pub async fn import(
     headers: HeaderMap,
     body: Result<Bytes, BytesRejection>,
 ) -> Result<Json<api::ExtensionsImported>, ApiError> {
-    let body = body.map_err(|error| {
-        ApiError::bad_request(error.body_text(), "import fewer extensions per request")
-    })?;
+    let body = body.map_err(|error| ApiError::bad_request(error.body_text(), "import fewer extensions per request"))?;
     let wanted = wanted(&headers, wish, &body)?;
     let row = context.site_row()?;
     let (site, text) = (Arc::clone(&row.site), row.text.clone());
     let (dry_run, list_rejected) = (wanted.dry_run, wanted.list_rejected);
     let reading = task::spawn_blocking(move || {
-        let sheet = Sheet {
-            file: &wanted.file,
-            bytes: wanted.text.as_bytes(),
-            lines: &wanted.lines,
-        };
+        let sheet = Sheet { file: &wanted.file, bytes: wanted.text.as_bytes(), lines: &wanted.lines };
         merged(&site, &text, sheet, wanted.replace)
     });
-    let mut result = api::ExtensionsImported {
-        version: row.version,
-        dry_run,
-        ..Default::default()
-    };
+    let mut result = api::ExtensionsImported { version: row.version, dry_run, ..Default::default() };
     let mut made = match reading.await? {
         Ok(made) => made,
         Err(invalid) if list_rejected && !invalid.rows.is_empty() => {
@@ -68,13 +58,7 @@ pub async fn import(
     }
     made.follow_me.retain(|extension, change| {
         let key = (row.site.tenant.clone(), extension.clone());
-        let stored = context
-            .state
-            .read()
-            .forwarding
-            .get(&key)
-            .map(|row| row.follow_me.clone())
-            .unwrap_or_default();
+        let stored = context.state.read().forwarding.get(&key).map(|row| row.follow_me.clone()).unwrap_or_default();
         stored.with_change(change.clone()) != Ok(stored)
     });
     made.changed.extend(made.follow_me.keys().cloned());
@@ -94,39 +78,28 @@ pub async fn import(
     (result.updated, result.disabled) = (count(updated), count(made.disabled));
     result.unchanged = count(rows.saturating_sub(made.added.len() + updated));
     result.warnings = made.warnings;
-    result
-        .warnings
-        .extend(mail_server_warning(&context, &read.site));
+    result.warnings.extend(mail_server_warning(&context, &read.site));
     if !dry_run && (!secrets.is_empty() || read.site != *row.site) {
         let plan = plan(&context, &read.site, row.version);
         (result.version, result.generated) = (row.version + 1, generated.clone());
         idempotency::prepare_response(&result);
-        let Json(change) =
-            activate(&context, plan, read.site, read.text, secrets, generated).await?;
+        let Json(change) = activate(&context, plan, read.site, read.text, secrets, generated).await?;
         result.version = change.version;
     }
     if !dry_run {
-        result
-            .warnings
-            .extend(commit_follow_me(&context, made.follow_me).await);
+        result.warnings.extend(commit_follow_me(&context, made.follow_me).await);
     }
     Ok(Json(result))
 }
 
 /// A failure is a warning, because the site is active and its generated passwords are returned only once.
-async fn commit_follow_me(
-    context: &NodeContext,
-    changes: BTreeMap<Extension, FollowMeChange>,
-) -> Option<String> {
+async fn commit_follow_me(context: &NodeContext, changes: BTreeMap<Extension, FollowMeChange>) -> Option<String> {
     let mut commits = stream::iter(changes)
         .map(|(extension, change)| async move {
             let command = Command::Act {
                 id: String::new(),
                 tenant: context.tenant(),
-                action: Action::FollowMe {
-                    extension: extension.clone(),
-                    change,
-                },
+                action: Action::FollowMe { extension: extension.clone(), change },
             };
             (extension, context.commit(&command).await)
         })
@@ -143,11 +116,7 @@ async fn commit_follow_me(
 }
 
 /// The import, from either kind of body.
-fn wanted(
-    headers: &HeaderMap,
-    wish: ExtensionImportQuery,
-    body: &[u8],
-) -> Result<api::ExtensionImport, ApiError> {
+fn wanted(headers: &HeaderMap, wish: ExtensionImportQuery, body: &[u8]) -> Result<api::ExtensionImport, ApiError> {
     match as_csv(headers, body)? {
         Some(text) => Ok(api::ExtensionImport {
             file: wish.file.unwrap_or_else(|| "extensions.csv".to_owned()),
@@ -162,14 +131,10 @@ fn wanted(
 
 /// The text of a body that is a table in CSV; `None` if it is JSON.
 pub(crate) fn as_csv<'b>(headers: &HeaderMap, body: &'b [u8]) -> Result<Option<&'b str>, ApiError> {
-    let kind = headers
-        .get(header::CONTENT_TYPE)
-        .and_then(|value| value.to_str().ok())
-        .unwrap_or_default();
+    let kind = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let kind = kind.split(';').next().unwrap_or_default().trim();
     if kind.eq_ignore_ascii_case("text/csv") {
-        let text = std::str::from_utf8(body)
-            .map_err(|error| ApiError::bad_request(error.to_string(), "send UTF-8"))?;
+        let text = std::str::from_utf8(body).map_err(|error| ApiError::bad_request(error.to_string(), "send UTF-8"))?;
         return Ok(Some(text));
     }
     if !kind.eq_ignore_ascii_case("application/json") {
@@ -180,6 +145,5 @@ pub(crate) fn as_csv<'b>(headers: &HeaderMap, body: &'b [u8]) -> Result<Option<&
 }
 
 pub(crate) fn from_json<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
-    serde_json::from_slice(body)
-        .map_err(|error| ApiError::bad_request(error.to_string(), "see /v1/openapi.json"))
+    serde_json::from_slice(body).map_err(|error| ApiError::bad_request(error.to_string(), "see /v1/openapi.json"))
 }

@@ -23,10 +23,7 @@ async fn all_extensions(context: &NodeContext) -> Vec<api::ExtensionInfo> {
     list
 }
 
-pub async fn extension(
-    Unscoped(context): Unscoped,
-    Path(number): Path<String>,
-) -> JsonResult<api::ExtensionInfo> {
+pub async fn extension(Unscoped(context): Unscoped, Path(number): Path<String>) -> JsonResult<api::ExtensionInfo> {
     let list = all_extensions(&context).await;
     find_by_name(list, "extension", &number, |one| &one.extension)
 }

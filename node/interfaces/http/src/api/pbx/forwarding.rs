@@ -10,21 +10,10 @@ use strowger_supervisor::task;
 
 /// The same command, with its numbers as the site writes them. Takes some time with a large site.
 pub async fn normalise_action(reader: &Reader, mut action: Action) -> Action {
-    if let Action::ExtensionFollowMe {
-        numbers: Some(numbers),
-        ..
-    } = &mut action
-    {
+    if let Action::ExtensionFollowMe { numbers: Some(numbers), .. } = &mut action {
         *numbers = normalise_numbers(reader, std::mem::take(numbers)).await;
     }
-    let Action::ExtensionForward {
-        always,
-        busy,
-        no_answer,
-        unreachable,
-        ..
-    } = &mut action
-    else {
+    let Action::ExtensionForward { always, busy, no_answer, unreachable, .. } = &mut action else {
         return action;
     };
     let mut numbers = [always, busy, no_answer, unreachable];
@@ -56,11 +45,7 @@ pub(crate) async fn normalise_numbers(reader: &Reader, numbers: Vec<String>) -> 
 
 /// The change that a command asks for. The numbers are in the order of [`ForwardWhen::ALL`]; an
 /// empty one ends the forward.
-pub fn forward_request(
-    anew: bool,
-    to: [Option<String>; 4],
-    no_answer_s: Option<u64>,
-) -> ForwardRequest {
+pub fn forward_request(anew: bool, to: [Option<String>; 4], no_answer_s: Option<u64>) -> ForwardRequest {
     let changes = ForwardWhen::ALL.into_iter().zip(to);
     let changes = changes.filter_map(|(when, to)| {
         let to = Some(to?).filter(|to| !to.is_empty());

@@ -14,10 +14,7 @@ pub async fn all_hours(Unscoped(context): Unscoped) -> Json<Vec<api::Hours>> {
     Json(view::pbx::hours(&context.state.read(), now))
 }
 
-pub async fn hours(
-    Unscoped(context): Unscoped,
-    Path(name): Path<String>,
-) -> JsonResult<api::Hours> {
+pub async fn hours(Unscoped(context): Unscoped, Path(name): Path<String>) -> JsonResult<api::Hours> {
     let now = context.now();
     let list = view::pbx::hours(&context.state.read(), now);
     find_by_name(list, "hours", &name, |hours| &hours.name)
@@ -32,9 +29,7 @@ pub async fn hours_day(
         ApiError::bad_request(what, "use a date such as 2027-01-01")
     })?;
     let site = context.site().ok();
-    let spec = site
-        .as_ref()
-        .and_then(|site| site.hours.get(&HoursName::from(name.as_str())));
+    let spec = site.as_ref().and_then(|site| site.hours.get(&HoursName::from(name.as_str())));
     let spec = spec.ok_or_else(|| {
         let known = site.iter().flat_map(|site| site.hours.keys());
         ApiError::unknown_name("hours", &name, known.map(HoursName::as_str))

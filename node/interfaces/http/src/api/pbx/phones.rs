@@ -29,10 +29,7 @@ pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::Phone>> {
     Json(phones.map(|row| shown(row, site(row), ports)).collect())
 }
 
-pub async fn show(
-    Unscoped(context): Unscoped,
-    Path(mac): Path<String>,
-) -> Result<Json<api::Phone>, ApiError> {
+pub async fn show(Unscoped(context): Unscoped, Path(mac): Path<String>) -> Result<Json<api::Phone>, ApiError> {
     present(&context, mac_of(&mac)?)
 }
 
@@ -56,9 +53,7 @@ pub async fn import(
     headers: HeaderMap,
     body: Result<Bytes, BytesRejection>,
 ) -> Result<Json<api::PhonesImported>, ApiError> {
-    let body = body.map_err(|error| {
-        ApiError::bad_request(error.body_text(), "import fewer phones per request")
-    })?;
+    let body = body.map_err(|error| ApiError::bad_request(error.body_text(), "import fewer phones per request"))?;
     let wanted = match as_csv(&headers, &body)? {
         Some(text) => api::PhoneImport {
             file: wish.file.unwrap_or_default(),
@@ -73,19 +68,11 @@ pub async fn import(
         "" => "phones.csv",
         file => file,
     };
-    let sheet = Sheet {
-        file,
-        bytes: wanted.text.as_bytes(),
-        lines: &wanted.lines,
-    };
+    let sheet = Sheet { file, bytes: wanted.text.as_bytes(), lines: &wanted.lines };
     let (phones, warnings) = match table::read_table(&site, sheet) {
         Ok(read) => read,
         Err(invalid) if wanted.list_rejected && !invalid.rows.is_empty() => {
-            return Ok(Json(api::PhonesImported {
-                dry_run: true,
-                rejected: invalid.rows,
-                ..Default::default()
-            }));
+            return Ok(Json(api::PhonesImported { dry_run: true, rejected: invalid.rows, ..Default::default() }));
         }
         Err(invalid) => return Err(ApiError(*invalid.fault)),
     };
@@ -119,10 +106,7 @@ pub async fn import(
     }))
 }
 
-pub async fn renew(
-    Unscoped(context): Unscoped,
-    Path(mac): Path<String>,
-) -> Result<Json<api::Phone>, ApiError> {
+pub async fn renew(Unscoped(context): Unscoped, Path(mac): Path<String>) -> Result<Json<api::Phone>, ApiError> {
     let phone = mac_of(&mac)?;
     let command = Command::PhoneRenew { phone };
     context.commit(&command).await?;
@@ -134,10 +118,7 @@ pub async fn renew(
     present(&context, phone)
 }
 
-pub async fn remove(
-    Unscoped(context): Unscoped,
-    Path(mac): Path<String>,
-) -> Result<Json<serde_json::Value>, ApiError> {
+pub async fn remove(Unscoped(context): Unscoped, Path(mac): Path<String>) -> Result<Json<serde_json::Value>, ApiError> {
     let phone = mac_of(&mac)?;
     let command = Command::PhoneRemove { phone };
     context.commit(&command).await?;
@@ -151,11 +132,7 @@ fn mac_of(text: &str) -> Result<Mac, ApiError> {
 }
 
 /// Commits phones; how many were added and changed.
-async fn put(
-    context: &NodeContext,
-    phones: Vec<PhoneSpec>,
-    replace: bool,
-) -> Result<(u64, u64), ApiError> {
+async fn put(context: &NodeContext, phones: Vec<PhoneSpec>, replace: bool) -> Result<(u64, u64), ApiError> {
     let command = Command::PhonesAdd { phones, replace };
     match context.commit(&command).await? {
         Reply::Phones { added, changed } => Ok((added, changed)),

@@ -18,11 +18,7 @@ use strowger_service::view::pbx::route::RouteDryRun;
 use crate::limits;
 
 /// The time that a request names; now unless it names one.
-pub(crate) fn time_asked(
-    context: &NodeContext,
-    at: Option<&String>,
-    zone: &TimeZone,
-) -> Result<TimeMs, ApiError> {
+pub(crate) fn time_asked(context: &NodeContext, at: Option<&String>, zone: &TimeZone) -> Result<TimeMs, ApiError> {
     let Some(text) = at else {
         return Ok(context.now());
     };
@@ -32,24 +28,16 @@ pub(crate) fn time_asked(
     })
 }
 
-pub async fn route(
-    Unscoped(context): Unscoped,
-    Query(call): Query<RouteTestQuery>,
-) -> JsonResult<api::RouteTest> {
+pub async fn route(Unscoped(context): Unscoped, Query(call): Query<RouteTestQuery>) -> JsonResult<api::RouteTest> {
     let (site, zone) = (context.site()?, context.zone());
     let is_number = |text: &str| (1..=limits::USER_BYTES_MAX).contains(&text.len());
     if !is_number(&call.from) || !is_number(&call.to) {
         let next = "for example, from=1001&to=4008";
-        return Err(ApiError::bad_request(
-            "a number is missing or too long",
-            next,
-        ));
+        return Err(ApiError::bad_request("a number is missing or too long", next));
     }
     let at = time_asked(&context, call.at.as_ref(), &zone)?;
     let own = Arc::clone(&site);
-    let trial =
-        tokio::task::spawn_blocking(move || RouteDryRun::new(&own, &call.from, &call.to, at))
-            .await?;
+    let trial = tokio::task::spawn_blocking(move || RouteDryRun::new(&own, &call.from, &call.to, at)).await?;
     let mut way = trial.evaluate(&context.state.read(), &site);
     let is_emergency = way.leads_to.starts_with("emergency:");
     if !is_emergency && context.is_partitioned() {

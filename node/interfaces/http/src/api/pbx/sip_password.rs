@@ -18,44 +18,22 @@ pub async fn reset(
     Unscoped(context): Unscoped,
     Path(number): Path<String>,
 ) -> Result<Json<api::GeneratedSecret>, ApiError> {
-    let ((tenant, site), extension) =
-        (tenant_and_site(&context)?, Extension::from(number.as_str()));
-    let spec = site
-        .extensions
-        .get(&extension)
-        .ok_or_else(|| ApiError::not_found(format!("extension {number:.80}")))?;
+    let ((tenant, site), extension) = (tenant_and_site(&context)?, Extension::from(number.as_str()));
+    let spec = site.extensions.get(&extension).ok_or_else(|| ApiError::not_found(format!("extension {number:.80}")))?;
     if spec.contact.is_some() {
         let what = format!("extension {number} is a static device, which has no SIP password");
-        return Err(ApiError::new(
-            code::REFUSED,
-            what,
-            "remove its `contact` to let it register",
-        ));
+        return Err(ApiError::new(code::REFUSED, what, "remove its `contact` to let it register"));
     }
     context.require_level(3, "resetting a SIP password")?;
-    let (vault, password) = (
-        &context.vault,
-        idempotency::pinned("password", generate_password()),
-    );
-    let current = context
-        .cluster
-        .rows()
-        .get(Table::Secret, &secret_key(&tenant, &extension));
+    let (vault, password) = (&context.vault, idempotency::pinned("password", generate_password()));
+    let current = context.cluster.rows().get(Table::Secret, &secret_key(&tenant, &extension));
     let command = Command::SipPasswordReset {
         sealed: vault.seal_credentials(&tenant, &extension, site.realm(), &password),
-        former: current.and_then(|sealed| {
-            vault.rename(
-                &tenant,
-                (&extension, &versioned_secret(&extension, 0)),
-                &sealed,
-            )
-        }),
+        former: current
+            .and_then(|sealed| vault.rename(&tenant, (&extension, &versioned_secret(&extension, 0)), &sealed)),
         tenant,
         extension,
     };
     context.commit(&command).await?;
-    Ok(Json(api::GeneratedSecret {
-        extension: number,
-        password,
-    }))
+    Ok(Json(api::GeneratedSecret { extension: number, password }))
 }

@@ -22,26 +22,12 @@ pub async fn trunk_trace(
     Path(name): Path<String>,
 ) -> Result<Json<api::SipTrace>, ApiError> {
     let key = TrunkName::from(name.as_str());
-    let trunk = context
-        .state
-        .read()
-        .sites
-        .values()
-        .find_map(|row| row.site.trunks.get(&key).cloned());
+    let trunk = context.state.read().sites.values().find_map(|row| row.site.trunks.get(&key).cloned());
     let trunk = trunk.ok_or_else(|| ApiError::not_found(format!("trunk {name}")))?;
-    let hosts = trunk
-        .destinations
-        .iter()
-        .map(|to| &to.what)
-        .chain(&trunk.outbound_proxy);
+    let hosts = trunk.destinations.iter().map(|to| &to.what).chain(&trunk.outbound_proxy);
     let addresses = hosts.flat_map(|uri| context.gauges.resolved_addresses(uri));
-    let peers: Vec<SocketAddr> = addresses
-        .filter_map(|shown| shown.split('/').next()?.parse().ok())
-        .collect();
-    let thread = trunk
-        .account
-        .as_ref()
-        .map(|account| account_thread(&escape_user(&account.user)));
+    let peers: Vec<SocketAddr> = addresses.filter_map(|shown| shown.split('/').next()?.parse().ok()).collect();
+    let thread = trunk.account.as_ref().map(|account| account_thread(&escape_user(&account.user)));
     Ok(Json(trace(&context, thread, &peers).await))
 }
 
@@ -50,12 +36,7 @@ pub async fn extension_trace(
     Path(number): Path<String>,
 ) -> Result<Json<api::SipTrace>, ApiError> {
     let peers = phones(&context, Extension::from(number.as_str()));
-    let trace = trace(
-        &context,
-        Some(phone_thread(&escape_user(&number))),
-        peers.as_deref().unwrap_or_default(),
-    )
-    .await;
+    let trace = trace(&context, Some(phone_thread(&escape_user(&number))), peers.as_deref().unwrap_or_default()).await;
     // A phone with a mistyped extension has a trace too.
     if peers.is_none() && trace.steps.is_empty() {
         return Err(ApiError::not_found(format!("extension {number}")));
@@ -67,44 +48,23 @@ pub async fn extension_trace(
 fn phones(context: &NodeContext, extension: Extension) -> Option<Vec<SocketAddr>> {
     let state = context.state.read();
     let tenant = strowger_service::tenant(&state)?;
-    let contact = state
-        .site(&tenant)?
-        .extensions
-        .get(&extension)?
-        .contact
-        .as_deref();
+    let contact = state.site(&tenant)?.extensions.get(&extension)?.contact.as_deref();
     let fixed = contact.and_then(|uri| Uri::parse(uri)?.socket_address());
-    let bindings = state
-        .registrations
-        .get(&(tenant, extension))
-        .into_iter()
-        .flat_map(|row| &row.bindings);
-    Some(
-        bindings
-            .map(|binding| binding.flow.remote)
-            .chain(fixed)
-            .collect(),
-    )
+    let bindings = state.registrations.get(&(tenant, extension)).into_iter().flat_map(|row| &row.bindings);
+    Some(bindings.map(|binding| binding.flow.remote).chain(fixed).collect())
 }
 
-async fn trace(
-    context: &NodeContext,
-    register: Option<String>,
-    peers: &[SocketAddr],
-) -> api::SipTrace {
+async fn trace(context: &NodeContext, register: Option<String>, peers: &[SocketAddr]) -> api::SipTrace {
     let options: Vec<String> = peers.iter().map(|peer| options_thread(peer.ip())).collect();
-    let ((register, mut silent), (mut options, also_silent)) = tokio::join!(
-        collect_sip_messages(context, Vec::from_iter(register)),
-        collect_sip_messages(context, options)
-    );
+    let ((register, mut silent), (mut options, also_silent)) =
+        tokio::join!(collect_sip_messages(context, Vec::from_iter(register)), collect_sip_messages(context, options));
     for (_, messages) in &mut options {
         messages.retain(|one| peers.contains(&one.remote));
     }
     let mut steps = Vec::new();
     for nodes in [register, options] {
-        let all = nodes
-            .into_iter()
-            .flat_map(|(node, messages)| messages.into_iter().map(move |one| message(node, one)));
+        let all =
+            nodes.into_iter().flat_map(|(node, messages)| messages.into_iter().map(move |one| message(node, one)));
         let mut all: Vec<_> = all.collect();
         all.sort_by_key(|(at, _)| *at);
         steps.extend(all.split_off(all.len().saturating_sub(MESSAGES_MAX)));

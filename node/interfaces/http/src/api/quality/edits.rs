@@ -8,9 +8,7 @@ use strowger_model::command::{Command, Reply};
 use strowger_model::conversation::ConversationRow;
 use strowger_model::ids::{AgentId, CallId, InteractionId, ReviewId};
 use strowger_model::limits::REVIEW_TEXT_CHARS;
-use strowger_model::quality::{
-    Contact, Origin, ReviewAction, ReviewChange, ReviewRequest, ReviewRow,
-};
+use strowger_model::quality::{Contact, Origin, ReviewAction, ReviewChange, ReviewRequest, ReviewRow};
 use strowger_model::recording::RecordingRow;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_service::commit::unexpected_reply;
@@ -25,27 +23,15 @@ use super::Detail;
 const POSITION_SLACK_MS: u64 = 2_000;
 
 pub async fn open_review(reader: Reader, Body(new): Body<api::NewReview>) -> Detail {
-    if reader
-        .site()
-        .ok()
-        .is_none_or(|site| site.quality.scorecards.is_empty())
-    {
+    if reader.site().ok().is_none_or(|site| site.quality.scorecards.is_empty()) {
         let next = "add a [[scorecard]]; see `strowger site explain scorecard`";
-        return Err(ApiError::new(
-            code::REFUSED,
-            "the site has no scorecard",
-            next,
-        ));
+        return Err(ApiError::new(code::REFUSED, "the site has no scorecard", next));
     }
     let request = ReviewRequest {
         contact: contact(&reader, &new.contact)?,
         agent: new.agent.map(AgentId::from),
         scorecard: new.scorecard,
-        origin: if new.calibration {
-            Origin::Calibration
-        } else {
-            Origin::Manual
-        },
+        origin: if new.calibration { Origin::Calibration } else { Origin::Manual },
         markers: Vec::new(),
     };
     reader.permit_review(&request)?;
@@ -57,9 +43,7 @@ pub async fn open_review(reader: Reader, Body(new): Body<api::NewReview>) -> Det
 pub(super) fn contact(reader: &Reader, text: &str) -> Result<Contact, ApiError> {
     let call = |id: CallId| reader.row::<CdrRow>(id).map(|_| Contact::Call(id));
     let found = if let Ok(id) = text.parse::<InteractionId>() {
-        reader
-            .row::<ConversationRow>(id)
-            .map(|_| Contact::Conversation(id))
+        reader.row::<ConversationRow>(id).map(|_| Contact::Conversation(id))
     } else {
         match reader.find_recording(text) {
             Ok(row) if row.training.is_some() => Some(Contact::Training(row.id)),
@@ -69,77 +53,45 @@ pub(super) fn contact(reader: &Reader, text: &str) -> Result<Contact, ApiError> 
     };
     found.ok_or_else(|| {
         let next = "use the call_…, rec_… or int_… id of a contact that has ended";
-        ApiError::new(
-            code::NOT_FOUND,
-            format!("no finished call or conversation {text:.64}"),
-            next,
-        )
+        ApiError::new(code::NOT_FOUND, format!("no finished call or conversation {text:.64}"), next)
     })
 }
 
-pub async fn score_review(
-    reader: Reader,
-    Path(id): Path<String>,
-    Body(new): Body<api::NewEvaluation>,
-) -> Detail {
+pub async fn score_review(reader: Reader, Path(id): Path<String>, Body(new): Body<api::NewEvaluation>) -> Detail {
     let row = reader.find::<ReviewRow>(&id)?;
     permit_ruling(&reader, &row)?;
     if let Err(what) = row.form.grade(&new.answers) {
-        return Err(ApiError::bad_request(
-            what,
-            &format!("`strowger review show {}` lists the criteria", row.id),
-        ));
+        return Err(ApiError::bad_request(what, &format!("`strowger review show {}` lists the criteria", row.id)));
     }
     // A revision starts from the previous feedback as shown, with its numbers masked.
     let previous = row
         .current()
         .or_else(|| row.evaluations.iter().find(|one| one.by == reader.name))
         .map_or("", |one| one.feedback.as_str());
-    let feedback = reader
-        .mask
-        .restore_masked(&optional_text(&new.feedback)?, previous);
-    let action = ReviewAction::Score {
-        answers: new.answers,
-        feedback,
-        revises: new.revise && row.state.is_published(),
-    };
+    let feedback = reader.mask.restore_masked(&optional_text(&new.feedback)?, previous);
+    let action =
+        ReviewAction::Score { answers: new.answers, feedback, revises: new.revise && row.state.is_published() };
     act(&reader, row, action).await
 }
 
 /// A client's staff cannot revise or uphold somebody else's score, which may be on the client's statement.
 fn permit_ruling(reader: &Reader, row: &ReviewRow) -> Result<(), ApiError> {
-    if reader.scope.is_client_scope() && row.current().is_some_and(|score| score.by != reader.name)
-    {
+    if reader.scope.is_client_scope() && row.current().is_some_and(|score| score.by != reader.name) {
         return Err(reader.forbid("may not revise or uphold another reviewer's score"));
     }
     Ok(())
 }
 
-pub async fn add_comment(
-    reader: Reader,
-    Path(id): Path<String>,
-    Body(new): Body<api::NewReviewComment>,
-) -> Detail {
+pub async fn add_comment(reader: Reader, Path(id): Path<String>, Body(new): Body<api::NewReviewComment>) -> Detail {
     let row = reader.find::<ReviewRow>(&id)?;
     let position = position(&reader, &row, &new)?;
-    act(
-        &reader,
-        row,
-        ReviewAction::Comment(position, required_text(&new.text)?),
-    )
-    .await
+    act(&reader, row, ReviewAction::Comment(position, required_text(&new.text)?)).await
 }
 
-fn position(
-    reader: &Reader,
-    row: &ReviewRow,
-    new: &api::NewReviewComment,
-) -> Result<Option<u64>, ApiError> {
+fn position(reader: &Reader, row: &ReviewRow, new: &api::NewReviewComment) -> Result<Option<u64>, ApiError> {
     let length_ms = match row.work.contact {
         Contact::Conversation(id) => {
-            let last = reader
-                .row::<ConversationRow>(id)
-                .map_or(0, |row| u64::from(row.messages));
+            let last = reader.row::<ConversationRow>(id).map_or(0, |row| u64::from(row.messages));
             if new.at_ms.is_some() || new.message.is_some_and(|seq| !(1..=last).contains(&seq)) {
                 return Err(ApiError::bad_request(
                     "the conversation has no such position",
@@ -149,20 +101,11 @@ fn position(
             return Ok(new.message);
         }
         Contact::Call(_) | Contact::Training(_) => {
-            let recording = row
-                .work
-                .recording
-                .and_then(|id| reader.row::<RecordingRow>(id));
-            recording
-                .and_then(|row| Some(row.ended_at?.since(row.began_at)))
-                .unwrap_or(row.work.duration_ms)
+            let recording = row.work.recording.and_then(|id| reader.row::<RecordingRow>(id));
+            recording.and_then(|row| Some(row.ended_at?.since(row.began_at))).unwrap_or(row.work.duration_ms)
         }
     };
-    if new.message.is_some()
-        || new
-            .at_ms
-            .is_some_and(|at| at > length_ms + POSITION_SLACK_MS)
-    {
+    if new.message.is_some() || new.at_ms.is_some_and(|at| at > length_ms + POSITION_SLACK_MS) {
         return Err(ApiError::bad_request(
             "the call has no such position",
             &format!("use a time up to {}", format_duration(length_ms)),
@@ -172,19 +115,10 @@ fn position(
 }
 
 pub async fn delete_comment(reader: Reader, Path((id, comment)): Path<(String, u64)>) -> Detail {
-    act(
-        &reader,
-        reader.find::<ReviewRow>(&id)?,
-        ReviewAction::DeleteComment(comment),
-    )
-    .await
+    act(&reader, reader.find::<ReviewRow>(&id)?, ReviewAction::DeleteComment(comment)).await
 }
 
-pub async fn reply_to_review(
-    reader: Reader,
-    Path(id): Path<String>,
-    Body(new): Body<api::NewReviewReply>,
-) -> Detail {
+pub async fn reply_to_review(reader: Reader, Path(id): Path<String>, Body(new): Body<api::NewReviewReply>) -> Detail {
     let row = reader.find::<ReviewRow>(&id)?;
     permit_ruling(&reader, &row)?;
     let action = match (reader.is_reviewer(), new.dispute) {
@@ -202,16 +136,11 @@ pub async fn close_calibration(reader: Reader, Path(id): Path<String>) -> Detail
     act(&reader, reader.find::<ReviewRow>(&id)?, ReviewAction::Close).await
 }
 
-pub async fn delete_review(
-    reader: Reader,
-    Path(id): Path<String>,
-) -> Result<Json<serde_json::Value>, ApiError> {
+pub async fn delete_review(reader: Reader, Path(id): Path<String>) -> Result<Json<serde_json::Value>, ApiError> {
     let id = reader.find::<ReviewRow>(&id)?.id;
     idempotency::prepare_response(&serde_json::json!({ "id": id.to_string() }));
     propose(&reader, ReviewChange::Act(id, ReviewAction::Delete)).await?;
-    reader
-        .wait_stored(move |reader| reader.row::<ReviewRow>(id).is_none().then_some(()))
-        .await?;
+    reader.wait_stored(move |reader| reader.row::<ReviewRow>(id).is_none().then_some(())).await?;
     Ok(Json(serde_json::json!({ "id": id.to_string() })))
 }
 
@@ -230,11 +159,7 @@ async fn propose(reader: &Reader, change: ReviewChange) -> Result<ReviewId, ApiE
 /// The review, once this node has applied the change.
 async fn respond(reader: &Reader, id: ReviewId, before: Option<ReviewRow>) -> Detail {
     let row = reader
-        .wait_stored(move |reader| {
-            reader
-                .row::<ReviewRow>(id)
-                .filter(|row| Some(row) != before.as_ref())
-        })
+        .wait_stored(move |reader| reader.row::<ReviewRow>(id).filter(|row| Some(row) != before.as_ref()))
         .await?;
     let late = || {
         OperatorError::new(
@@ -259,10 +184,7 @@ fn optional_text(text: &str) -> Result<String, ApiError> {
 
 fn required_text(text: &str) -> Result<String, ApiError> {
     if text.trim().is_empty() {
-        return Err(ApiError::bad_request(
-            "the text is empty",
-            "enter a comment or reason",
-        ));
+        return Err(ApiError::bad_request("the text is empty", "enter a comment or reason"));
     }
     optional_text(text)
 }

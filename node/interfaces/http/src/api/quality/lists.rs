@@ -22,10 +22,7 @@ use crate::api::call::cdrs::parse_period;
 
 /// Resolves names and prefixes. Agents and clients filter literally, since they cannot list all they may name.
 fn resolve_filter(mut query: ReviewFilter, reader: &Reader) -> Result<ReviewFilter, ApiError> {
-    if matches!(
-        reader.scope,
-        AccessScope::Everything | AccessScope::Queues(..)
-    ) {
+    if matches!(reader.scope, AccessScope::Everything | AccessScope::Queues(..)) {
         query.agent = reader.resolve_filter(StatsGrouping::Agent, query.agent.as_deref())?;
         query.queue = reader.resolve_filter(StatsGrouping::Queue, query.queue.as_deref())?;
     }
@@ -54,8 +51,7 @@ fn matches_filter(
 
 fn parse_state(text: &str) -> Result<ReviewState, ApiError> {
     let names = ReviewState::ALL.map(ReviewState::as_str);
-    ReviewState::from_name(text)
-        .ok_or_else(|| ApiError::invalid_choice(format!("invalid state \"{text}\""), &names))
+    ReviewState::from_name(text).ok_or_else(|| ApiError::invalid_choice(format!("invalid state \"{text}\""), &names))
 }
 
 pub async fn list_reviews(
@@ -64,25 +60,11 @@ pub async fn list_reviews(
     Query(listing): Query<ReviewQuery>,
 ) -> Result<Json<Vec<api::ReviewSummary>>, ApiError> {
     let selection = resolve_filter(selection, &reader)?;
-    let period = selection
-        .period
-        .as_deref()
-        .map(|text| parse_period(&reader, text))
-        .transpose()?;
+    let period = selection.period.as_deref().map(|text| parse_period(&reader, text)).transpose()?;
     let state = listing.state.as_deref().map(parse_state).transpose()?;
-    let contact = listing
-        .contact
-        .as_deref()
-        .map(|text| contact(&reader, text))
-        .transpose()?;
-    let after = listing
-        .after
-        .as_deref()
-        .map(str::parse::<ReviewId>)
-        .transpose();
-    let after = after.map_err(|why| {
-        ApiError::bad_request(why.to_string(), "use the last id of the previous page")
-    })?;
+    let contact = listing.contact.as_deref().map(|text| contact(&reader, text)).transpose()?;
+    let after = listing.after.as_deref().map(str::parse::<ReviewId>).transpose();
+    let after = after.map_err(|why| ApiError::bad_request(why.to_string(), "use the last id of the previous page"))?;
     let limit = page_limit(listing.limit);
     let named = selection.agent.as_deref().map(AgentId::from);
     let agent = reader.agent().or(named);
@@ -109,9 +91,7 @@ pub async fn list_reviews(
                 })
         };
         let found = reader.reviews(index, after).filter(is_listed).take(limit);
-        found
-            .map(|row| view::quality::summary(&site, &row))
-            .collect::<Vec<_>>()
+        found.map(|row| view::quality::summary(&site, &row)).collect::<Vec<_>>()
     });
     list.await.map(Json)
 }
@@ -126,19 +106,10 @@ pub async fn quality_scores(
     let (site, zone) = (reader.site().unwrap_or_default(), reader.zone());
     let groups = reader.blocking(move |reader| {
         let selected = reader.scores(from, to).filter(|row| {
-            matches_filter(
-                &selection,
-                &row.agent,
-                row.queue.as_ref(),
-                row.client.as_ref(),
-                &row.scorecard,
-            )
+            matches_filter(&selection, &row.agent, row.queue.as_ref(), row.client.as_ref(), &row.scorecard)
         });
         let mut groups = totals_by_group(selected, grouping.by, &site, &zone);
-        for group in groups
-            .iter_mut()
-            .filter(|_| grouping.by == api::ops::ScoresBy::Agent)
-        {
+        for group in groups.iter_mut().filter(|_| grouping.by == api::ops::ScoresBy::Agent) {
             group.agent_name = agent_name(&site, &group.name.as_str().into());
         }
         groups
@@ -148,27 +119,21 @@ pub async fn quality_scores(
 
 pub async fn quality_context(reader: Reader) -> Result<Json<api::QualityContext>, ApiError> {
     let site = reader.site().unwrap_or_default();
-    let available = site
-        .quality
-        .scorecards
-        .iter()
-        .filter(|(_, card)| match &reader.scope {
-            AccessScope::Everything => true,
-            AccessScope::Queues(queues, _) => reader
-                .scope
-                .teams()
-                .map_or(queues, |teams| &teams.served)
-                .iter()
-                .any(|queue| card.applies_to(site.client_of_queue(queue))),
-            AccessScope::Client(part) => card.applies_to(Some(&part.name)),
-            AccessScope::Agent(..) | AccessScope::Extension(_) => false,
-        });
+    let available = site.quality.scorecards.iter().filter(|(_, card)| match &reader.scope {
+        AccessScope::Everything => true,
+        AccessScope::Queues(queues, _) => reader
+            .scope
+            .teams()
+            .map_or(queues, |teams| &teams.served)
+            .iter()
+            .any(|queue| card.applies_to(site.client_of_queue(queue))),
+        AccessScope::Client(part) => card.applies_to(Some(&part.name)),
+        AccessScope::Agent(..) | AccessScope::Extension(_) => false,
+    });
     Ok(Json(api::QualityContext {
         name: reader.name.clone(),
         role: reader.role.as_str().to_owned(),
         timezone: site.timezone.clone(),
-        scorecards: available
-            .map(|(name, card)| view::quality::scorecard(name, card))
-            .collect(),
+        scorecards: available.map(|(name, card)| view::quality::scorecard(name, card)).collect(),
     }))
 }

@@ -35,21 +35,14 @@ pub async fn show_review(reader: Reader, Path(id): Path<String>) -> Detail {
     Ok(Json(reader.review(&reader.find(&id)?)))
 }
 
-pub async fn review_audio(
-    reader: Reader,
-    Path(id): Path<String>,
-    headers: HeaderMap,
-) -> Result<Response, ApiError> {
+pub async fn review_audio(reader: Reader, Path(id): Path<String>, headers: HeaderMap) -> Result<Response, ApiError> {
     let recording = reader.review_recording(&reader.find(&id)?)?.id;
     set_audit_target(&format!("{recording} in {id}"));
     let listener = format!("{} {recording}", author_key(reader.author));
     super::recording::serve_audio(&reader, (recording, listener), &headers).await
 }
 
-pub async fn review_transcript(
-    reader: Reader,
-    Path(id): Path<String>,
-) -> Result<Json<api::Transcript>, ApiError> {
+pub async fn review_transcript(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Transcript>, ApiError> {
     let recording = reader.review_recording(&reader.find(&id)?)?;
     super::transcript::show(reader, Path(recording.id.to_string())).await
 }

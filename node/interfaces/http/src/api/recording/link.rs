@@ -12,20 +12,12 @@ use super::serve_audio;
 
 /// Plays the recording of a link. It works as long as the token with which it was made, and as long as that
 /// token sees the recording.
-pub async fn open(
-    Bypass(context): Bypass,
-    Path(pass): Path<String>,
-    headers: HeaderMap,
-) -> Result<Response, ApiError> {
+pub async fn open(Bypass(context): Bypass, Path(pass): Path<String>, headers: HeaderMap) -> Result<Response, ApiError> {
     let unknown = || ApiError::not_found("link; it may have expired");
     let link = PlaybackLink::verify(&context.vault, &pass, context.now()).ok_or_else(unknown)?;
     let bearer = context.principal_for(link.author).ok_or_else(unknown)?;
     let recording = link.recording.to_string();
-    let deed = AuditedAction {
-        what: "recording link opened".to_owned(),
-        on: recording.clone(),
-        reason: None,
-    };
+    let deed = AuditedAction { what: "recording link opened".to_owned(), on: recording.clone(), reason: None };
     let answering = async {
         let reader = Reader::new(context)?;
         let row = reader.find_recording(&recording)?;

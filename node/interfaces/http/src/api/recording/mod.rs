@@ -48,10 +48,7 @@ fn matches_query(query: &RecordingQuery, row: &RecordingRow) -> bool {
     query.queue.as_ref().is_none_or(is_queue) && query.agent.as_ref().is_none_or(is_agent)
 }
 
-pub async fn list(
-    reader: Reader,
-    Query(asked): Query<RecordingQuery>,
-) -> Result<Json<Vec<api::Recording>>, ApiError> {
+pub async fn list(reader: Reader, Query(asked): Query<RecordingQuery>) -> Result<Json<Vec<api::Recording>>, ApiError> {
     let asked = RecordingQuery {
         queue: reader.resolve_filter(StatsGrouping::Queue, asked.queue.as_deref())?,
         agent: reader.resolve_filter(StatsGrouping::Agent, asked.agent.as_deref())?,
@@ -61,29 +58,19 @@ pub async fn list(
     let before = parse_page_cursor(asked.before.as_deref())?.unwrap_or(u64::MAX);
     let wanted = page_limit(asked.last);
     let (zone, mask) = (reader.zone(), reader.mask.clone());
-    let (from, to) = (
-        parse_time(asked.from.as_deref(), &zone)?,
-        parse_time(asked.to.as_deref(), &zone)?,
-    );
-    let number = asked
-        .number
-        .as_deref()
-        .map(|text| NumberFilter::new(reader.site().ok(), text).with_mask(mask));
+    let (from, to) = (parse_time(asked.from.as_deref(), &zone)?, parse_time(asked.to.as_deref(), &zone)?);
+    let number = asked.number.as_deref().map(|text| NumberFilter::new(reader.site().ok(), text).with_mask(mask));
     let list = reader.blocking(move |reader| {
         let has_number = |row: &RecordingRow| {
             number.as_ref().is_none_or(|number| {
                 // A search would reveal a withheld number.
-                (number.matches(&row.from) || number.matches(&row.to))
-                    && reader.withheld(row.call).is_empty()
+                (number.matches(&row.from) || number.matches(&row.to)) && reader.withheld(row.call).is_empty()
             })
         };
         let query = search::Query::all([
             search::Query::filter(Field::Queue, asked.queue.as_ref()),
             search::Query::filter(Field::Agent, asked.agent.as_ref()),
-            number
-                .as_ref()
-                .map(NumberFilter::index_query)
-                .unwrap_or_default(),
+            number.as_ref().map(NumberFilter::index_query).unwrap_or_default(),
         ]);
         reader.recordings(query, (from, to), before.min(end), |rows| {
             rows.filter_map(|(_, row)| row)
@@ -97,10 +84,7 @@ pub async fn list(
     list.await.map(Json)
 }
 
-pub async fn show(
-    reader: Reader,
-    Path(id): Path<String>,
-) -> Result<Json<api::Recording>, ApiError> {
+pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Recording>, ApiError> {
     let row = reader.find_recording(&id)?;
     Ok(Json(reader.recording_detail(row).await))
 }
@@ -133,11 +117,7 @@ pub(super) async fn serve_voicemail(
     let (from, to) = range.unwrap_or((0, length));
     let place = |at: u64| usize::try_from(at).unwrap_or(usize::MAX);
     let part = file.get(place(from)..place(to)).unwrap_or_default();
-    Ok((
-        damage,
-        wav_answer((range, length), Sound::from(part.to_vec())),
-    )
-        .into_response())
+    Ok((damage, wav_answer((range, length), Sound::from(part.to_vec()))).into_response())
 }
 
 /// A WAV file with so many bytes, or the range of it that was asked for.
@@ -181,9 +161,7 @@ async fn found(
     request: &HeaderMap,
 ) -> Result<(Wav, HeaderMap), ApiError> {
     // A player that seeks cannot wait for the whole recording to be read.
-    let found = reader
-        .audio(id, !request.contains_key(header::RANGE))
-        .await?;
+    let found = reader.audio(id, !request.contains_key(header::RANGE)).await?;
     let mut damage = HeaderMap::new();
     let damaged_ms = found.layout.damaged_ms();
     if damaged_ms > 0 {
@@ -197,10 +175,7 @@ async fn hear_opus(reader: &Reader, heard: (RecordingId, String)) -> Result<Resp
     let id = heard.0;
     let (found, damage) = found(reader, heard, &HeaderMap::new()).await?;
 
-    let headers = [
-        (header::CONTENT_TYPE, "audio/ogg"),
-        (header::CACHE_CONTROL, "no-store"),
-    ];
+    let headers = [(header::CONTENT_TYPE, "audio/ogg"), (header::CACHE_CONTROL, "no-store")];
     Ok((damage, headers, reader.opus(id, found)?).into_response())
 }
 
@@ -216,17 +191,10 @@ pub(super) async fn serve_audio(
     let (sender, mut parts) = mpsc::channel(4);
     task::spawn(found.send((from, to), sender));
     let parts = futures_util::stream::poll_fn(move |task| parts.poll_recv(task));
-    Ok((
-        damage,
-        wav_answer((range, length), Sound::from_stream(parts)),
-    )
-        .into_response())
+    Ok((damage, wav_answer((range, length), Sound::from_stream(parts))).into_response())
 }
 
-pub async fn link(
-    reader: Reader,
-    Path(id): Path<String>,
-) -> Result<Json<api::RecordingLink>, ApiError> {
+pub async fn link(reader: Reader, Path(id): Path<String>) -> Result<Json<api::RecordingLink>, ApiError> {
     reader.recording_link(&id).await.map(Json)
 }
 
@@ -249,24 +217,13 @@ pub(super) async fn play_on_phone(
     // Somebody else may sit at that phone.
     set_audit_target(&format!("{id} at {extension}"));
     reader.audio(id, false).await?;
-    let wish = Dial {
-        plays: Some(id),
-        ..Dial::new(Extension::from(extension), id.to_string())
-    };
+    let wish = Dial { plays: Some(id), ..Dial::new(Extension::from(extension), id.to_string()) };
     originate_playback(reader, tenant, wish).await
 }
 
-async fn change(
-    reader: &Reader,
-    id: &str,
-    change: RecordingChange,
-) -> Result<Json<serde_json::Value>, ApiError> {
+async fn change(reader: &Reader, id: &str, change: RecordingChange) -> Result<Json<serde_json::Value>, ApiError> {
     let row = reader.find_recording(id)?;
-    let command = Command::Recording {
-        tenant: row.tenant,
-        recording: row.id,
-        change,
-    };
+    let command = Command::Recording { tenant: row.tenant, recording: row.id, change };
     idempotency::prepare_response(&serde_json::json!({ "id": id }));
     reader.commit(&command).await?;
     Ok(Json(serde_json::json!({ "id": id })))
@@ -289,10 +246,7 @@ pub async fn hold(
     change(&reader, &id, RecordingChange::Hold(wish.on)).await
 }
 
-pub async fn remove(
-    reader: Reader,
-    Path(id): Path<String>,
-) -> Result<Json<serde_json::Value>, ApiError> {
+pub async fn remove(reader: Reader, Path(id): Path<String>) -> Result<Json<serde_json::Value>, ApiError> {
     change(&reader, &id, RecordingChange::Remove).await
 }
 
@@ -311,13 +265,7 @@ mod tests {
         assert_eq!(asked("bytes=10-19"), Some((10, 20)));
         assert_eq!(asked("bytes=990-5000"), Some((990, 1_000)));
         assert_eq!(asked("bytes=-100"), Some((900, 1_000)));
-        for all in [
-            "bytes=1000-",
-            "bytes=5-4",
-            "bytes=-",
-            "bytes=1-2,5-6",
-            "lines=1-2",
-        ] {
+        for all in ["bytes=1000-", "bytes=5-4", "bytes=-", "bytes=1-2,5-6", "lines=1-2"] {
             assert_eq!(asked(all), None, "{all}");
         }
     }

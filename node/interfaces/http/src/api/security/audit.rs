@@ -25,15 +25,11 @@ pub async fn list(
     let end = context.next_id();
     let before = parse_page_cursor(asked.before.as_deref())?.unwrap_or(u64::MAX);
     let list = read_blocking(&context, move |rows| {
-        let is_by = |row: &AuditRow, by: &str| {
-            row.by == by || row.token.is_some_and(|token| token.to_string() == by)
-        };
+        let is_by = |row: &AuditRow, by: &str| row.by == by || row.token.is_some_and(|token| token.to_string() == by);
         newest_first(rows, Table::Audit, before.min(end))
             .filter_map(|(key, value)| Some((key, decode_row::<AuditRow>(&value)?)))
             .take_while(|(_, row)| Some(row.at) >= from)
-            .filter(|(_, row)| {
-                to.is_none_or(|to| row.at < to) && asked.by.as_ref().is_none_or(|by| is_by(row, by))
-            })
+            .filter(|(_, row)| to.is_none_or(|to| row.at < to) && asked.by.as_ref().is_none_or(|by| is_by(row, by)))
             .take(page_limit(asked.last))
             .map(|(key, row)| shown(&key, row))
             .collect()
@@ -44,11 +40,7 @@ pub async fn list(
 fn shown(key: &[u8], row: AuditRow) -> api::AuditEntry {
     let (what, outcome, error) = match (row.what.split_once(AUDIT_FAILURE), &row.refused) {
         (Some((what, code)), _) => (what, "failed", Some(code.to_owned())),
-        (None, Some(why)) => (
-            row.what.as_str(),
-            "refused",
-            Some(strowger_api::reword(why)),
-        ),
+        (None, Some(why)) => (row.what.as_str(), "refused", Some(strowger_api::reword(why))),
         (None, None) => (row.what.as_str(), "done", None),
     };
     api::AuditEntry {

@@ -11,10 +11,7 @@ pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<AuditFinding>> {
     let site = context.site().ok();
     let mut all: Vec<AuditFinding> = site.iter().flat_map(|site| of_site(site)).collect();
     let state = context.state.read();
-    let tokens = state
-        .tokens
-        .values()
-        .filter(|row| row.spec.role == Role::Admin && row.ends_at.is_none());
+    let tokens = state.tokens.values().filter(|row| row.spec.role == Role::Admin && row.ends_at.is_none());
     all.push(finding(
         "admin tokens never expire",
         tokens.map(|row| row.label()).collect(),
@@ -26,20 +23,10 @@ pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<AuditFinding>> {
 
 fn of_site(site: &Site) -> [AuditFinding; 5] {
     let trunks = |has_risk: fn(&TrunkSpec) -> bool| -> Vec<String> {
-        site.trunks
-            .iter()
-            .filter(|(_, spec)| has_risk(spec))
-            .map(|(name, _)| name.to_string())
-            .collect()
+        site.trunks.iter().filter(|(_, spec)| has_risk(spec)).map(|(name, _)| name.to_string()).collect()
     };
-    let extensions = site
-        .extensions
-        .iter()
-        .filter(|(_, spec)| spec.secure != EncryptionPolicy::Required);
-    let webhooks = site
-        .webhooks
-        .iter()
-        .filter(|(_, spec)| spec.url.starts_with("http:"));
+    let extensions = site.extensions.iter().filter(|(_, spec)| spec.secure != EncryptionPolicy::Required);
+    let webhooks = site.webhooks.iter().filter(|(_, spec)| spec.url.starts_with("http:"));
     let encrypt = "set secure = \"required\"";
     [
         finding(
@@ -52,39 +39,22 @@ fn of_site(site: &Site) -> [AuditFinding; 5] {
             trunks(|spec| spec.may_dial_out),
             "keep may_dial_out for your own PBXs",
         ),
-        finding(
-            "trunks allow unencrypted calls",
-            trunks(|spec| spec.secure != EncryptionPolicy::Required),
-            encrypt,
-        ),
+        finding("trunks allow unencrypted calls", trunks(|spec| spec.secure != EncryptionPolicy::Required), encrypt),
         finding(
             "extensions allow unencrypted calls",
             range::collapse(extensions.map(|(number, _)| number.as_str())),
             encrypt,
         ),
-        finding(
-            "webhooks are unencrypted",
-            webhooks.map(|(name, _)| name.to_string()).collect(),
-            "use an https URL",
-        ),
+        finding("webhooks are unencrypted", webhooks.map(|(name, _)| name.to_string()).collect(), "use an https URL"),
     ]
 }
 
 fn is_unlimited(limits: &LimitSpec) -> bool {
-    [
-        limits.minutes_per_day,
-        limits.minutes_per_month,
-        limits.cost_per_day,
-        limits.cost_per_month,
-    ]
-    .iter()
-    .all(Option::is_none)
+    [limits.minutes_per_day, limits.minutes_per_month, limits.cost_per_day, limits.cost_per_month]
+        .iter()
+        .all(Option::is_none)
 }
 
 fn finding(what: &str, about: Vec<String>, next: &str) -> AuditFinding {
-    AuditFinding {
-        what: what.to_owned(),
-        about,
-        next: next.to_owned(),
-    }
+    AuditFinding { what: what.to_owned(), about, next: next.to_owned() }
 }

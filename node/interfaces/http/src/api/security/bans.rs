@@ -53,12 +53,7 @@ pub async fn ban(
         let what = format!("{own} is your own address");
         return Err(ApiError::from_rejection(&Rejection::Conflict(what)));
     }
-    let new = NewBan {
-        network,
-        lasts_ms,
-        reason,
-        node: NodeId(context.cluster.node()),
-    };
+    let new = NewBan { network, lasts_ms, reason, node: NodeId(context.cluster.node()) };
     context.commit(&Command::BanAdd(new)).await?;
     let key = (source_of(network.addr()), String::new());
     wait_applied(&context, |state| state.bans.contains_key(&key)).await;

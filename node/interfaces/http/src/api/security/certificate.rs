@@ -17,9 +17,7 @@ use strowger_service::{NodeContext, tenant};
 
 const SECRET: &str = "public certificate";
 
-pub async fn show(
-    Unscoped(context): Unscoped,
-) -> Result<Json<api::InstalledCertificate>, ApiError> {
+pub async fn show(Unscoped(context): Unscoped) -> Result<Json<api::InstalledCertificate>, ApiError> {
     Ok(Json(installed(&context).ok_or_else(missing)?.summary))
 }
 
@@ -29,17 +27,10 @@ pub async fn install(
 ) -> Result<Json<api::InstalledCertificate>, ApiError> {
     let Some(web) = crate::api::web::configured(&context) else {
         let next = "set `name` under [web] in the site file first";
-        return Err(ApiError::new(
-            code::REFUSED,
-            "the site has no public DNS name",
-            next,
-        ));
+        return Err(ApiError::new(code::REFUSED, "the site has no public DNS name", next));
     };
     let invalid = |what: String| {
-        ApiError::bad_request(
-            what,
-            "provide a current certificate chain for the [web] name, and its key",
-        )
+        ApiError::bad_request(what, "provide a current certificate chain for the [web] name, and its key")
     };
     let certificate = PublicCertificate::parse(&upload).map_err(invalid)?;
     if let Some(what) = certificate.rejection_reason(&web.name, context.now()) {
@@ -60,10 +51,7 @@ pub async fn remove(Unscoped(context): Unscoped) -> Result<Json<Value>, ApiError
 /// The certificate as this node has it.
 pub(crate) fn installed(context: &NodeContext) -> Option<PublicCertificate> {
     let tenant = tenant(&context.state.read())?;
-    let plain =
-        context
-            .vault
-            .named_secret(&*context.cluster.rows(), &tenant, &Extension::from(SECRET))?;
+    let plain = context.vault.named_secret(&*context.cluster.rows(), &tenant, &Extension::from(SECRET))?;
     PublicCertificate::parse(&serde_json::from_slice(&plain).ok()?).ok()
 }
 
@@ -78,14 +66,9 @@ async fn store(context: &NodeContext, plain: Option<Vec<u8>>) -> Result<(), ApiE
     let command = Command::SecretSet {
         tenant: tenant.clone(),
         name: name.clone(),
-        sealed: plain
-            .as_ref()
-            .map(|plain| vault.seal_named(&tenant, &name, plain)),
+        sealed: plain.as_ref().map(|plain| vault.seal_named(&tenant, &name, plain)),
     };
     context.commit(&command).await?;
-    wait_stored(context, move |rows| {
-        (vault.named_secret(rows, &tenant, &name) == plain).then_some(())
-    })
-    .await?;
+    wait_stored(context, move |rows| (vault.named_secret(rows, &tenant, &name) == plain).then_some(())).await?;
     Ok(())
 }

@@ -12,15 +12,11 @@ pub async fn list(reader: Reader) -> Json<Vec<api::Limit>> {
     Json(reader.limits())
 }
 
-pub async fn show(
-    Unscoped(context): Unscoped,
-    Path(of): Path<String>,
-) -> Result<Json<api::LimitReport>, ApiError> {
+pub async fn show(Unscoped(context): Unscoped, Path(of): Path<String>) -> Result<Json<api::LimitReport>, ApiError> {
     let missing = || ApiError::not_found(format!("extension, client or trunk {of}"));
     let payer = of.parse::<Payer>().map_err(|_| missing())?;
     let now = context.now();
     let state = context.state.read();
-    let report = tenant(&state)
-        .and_then(|own| view::security::limits::limit_report(&state, &own, payer, now));
+    let report = tenant(&state).and_then(|own| view::security::limits::limit_report(&state, &own, payer, now));
     report.map(Json).ok_or_else(missing)
 }

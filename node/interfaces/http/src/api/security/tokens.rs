@@ -9,9 +9,7 @@ use strowger_api as api;
 use strowger_model::command::{Command, Reply};
 use strowger_model::ids::{AgentId, ClientName, Extension, QueueName, TeamName, TenantId};
 use strowger_model::limits::{DAY_MS, TOKEN_MS_MAX};
-use strowger_model::security::access::{
-    Author, Role, TEAM_LEAD, TokenOptions, TokenRow, TokenSpec,
-};
+use strowger_model::security::access::{Author, Role, TEAM_LEAD, TokenOptions, TokenRow, TokenSpec};
 use strowger_platform::bootstrap;
 use strowger_platform::secrets::{generate_token_secret, secret_hash};
 use strowger_service::NodeContext;
@@ -25,10 +23,7 @@ use tokio::time::sleep;
 
 use crate::limits;
 
-pub async fn create(
-    reader: Reader,
-    Body(mut wish): Body<api::TokenRequest>,
-) -> Result<Json<api::NewToken>, ApiError> {
+pub async fn create(reader: Reader, Body(mut wish): Body<api::TokenRequest>) -> Result<Json<api::NewToken>, ApiError> {
     let lasts_ms = lifetime(wish.days)?;
     if let Some(agent) = wish.agent.as_ref().filter(|_| wish.name.is_empty()) {
         wish.name = reader.default_token_name(agent);
@@ -46,30 +41,18 @@ pub async fn create(
         return Err(reader.forbid("may not grant auto-answer"));
     }
     if auto_answer && !matches!(spec.role, Role::Admin | Role::Supervisor) {
-        let what = format!(
-            "the role {} cannot have the auto-answer grant",
-            spec.role_name()
-        );
+        let what = format!("the role {} cannot have the auto-answer grant", spec.role_name());
         return Err(ApiError::bad_request(what, "use the role supervisor"));
     }
     if (ami || auto_answer) && !reader.has_level(3) {
         let what = "AMI tokens and the auto-answer grant need feature level 3";
         return Err(ApiError::upgrade_pending(what));
     }
-    let options = TokenOptions {
-        ami_secret: ami.then(|| reader.seal_ami_secret(&spec, &secret)),
-        auto_answer,
-    };
-    let command = Command::TokenCreate {
-        spec,
-        lasts_ms,
-        options,
-    };
+    let options = TokenOptions { ami_secret: ami.then(|| reader.seal_ami_secret(&spec, &secret)), auto_answer };
+    let command = Command::TokenCreate { spec, lasts_ms, options };
     match reader.commit(&command).await? {
         Reply::Token { token, ends_at } => {
-            reader
-                .wait_applied::<TokenRow>(&token, |row| row.is_some())
-                .await;
+            reader.wait_applied::<TokenRow>(&token, |row| row.is_some()).await;
             Ok(Json(api::NewToken {
                 token: format!("{token}.{secret}"),
                 id: token.into(),
@@ -101,15 +84,10 @@ pub(crate) fn token_spec(
     next: &str,
 ) -> Result<TokenSpec, ApiError> {
     let is_team_lead = wish.role == TEAM_LEAD;
-    let role = Role::from_name(&wish.role)
-        .or(is_team_lead.then_some(Role::Supervisor))
-        .ok_or_else(|| {
-            let what = format!("invalid role \"{}\"", wish.role);
-            ApiError::bad_request(
-                what,
-                "use admin, supervisor, team_lead, agent, reader, auditor or user",
-            )
-        })?;
+    let role = Role::from_name(&wish.role).or(is_team_lead.then_some(Role::Supervisor)).ok_or_else(|| {
+        let what = format!("invalid role \"{}\"", wish.role);
+        ApiError::bad_request(what, "use admin, supervisor, team_lead, agent, reader, auditor or user")
+    })?;
     if is_team_lead == wish.teams.is_empty() {
         let what = "the role team_lead needs a team, and no other role takes one";
         return Err(ApiError::bad_request(what, next));
@@ -118,19 +96,12 @@ pub(crate) fn token_spec(
         let what = "the role user needs an extension, and no other role takes one";
         return Err(ApiError::bad_request(what, next));
     }
-    let client = wish
-        .client
-        .map(ClientName::from)
-        .or_else(|| scope().client().cloned());
+    let client = wish.client.map(ClientName::from).or_else(|| scope().client().cloned());
     let is_client_admin = role == Role::Admin && client.is_some();
     let spec = TokenSpec {
         tenant,
         name: wish.name,
-        role: if is_client_admin {
-            Role::Supervisor
-        } else {
-            role
-        },
+        role: if is_client_admin { Role::Supervisor } else { role },
         agent: wish.agent.map(AgentId::from),
         queues: wish.queues.into_iter().map(QueueName::from).collect(),
         teams: wish.teams.into_iter().map(TeamName::from).collect(),
@@ -139,8 +110,7 @@ pub(crate) fn token_spec(
         is_client_admin,
         extension: wish.extension.map(Extension::from),
     };
-    spec.validate()
-        .map_err(|what| ApiError::bad_request(strowger_api::reword(&what), next))?;
+    spec.validate().map_err(|what| ApiError::bad_request(strowger_api::reword(&what), next))?;
     Ok(spec)
 }
 
@@ -170,21 +140,15 @@ fn shown(row: &TokenRow) -> api::Token {
     }
 }
 
-pub async fn revoke(
-    reader: Reader,
-    Path(id): Path<String>,
-) -> Result<Json<serde_json::Value>, ApiError> {
-    let named =
-        |row: &&TokenRow| row.id.to_string() == id || !row.is_session && row.spec.name == id;
+pub async fn revoke(reader: Reader, Path(id): Path<String>) -> Result<Json<serde_json::Value>, ApiError> {
+    let named = |row: &&TokenRow| row.id.to_string() == id || !row.is_session && row.spec.name == id;
     let token = reader.list().iter().find(named).map(|row| row.id);
     let token = token.filter(|_| !id.is_empty());
     let token = token.ok_or_else(|| ApiError::not_found(format!("token {id}")))?;
     let command = Command::TokenRevoke { token };
     idempotency::prepare_response(&serde_json::json!({ "id": token.to_string() }));
     reader.commit(&command).await?;
-    reader
-        .wait_applied::<TokenRow>(&token, |row| row.is_none())
-        .await;
+    reader.wait_applied::<TokenRow>(&token, |row| row.is_none()).await;
     Ok(Json(serde_json::json!({ "id": token.to_string() })))
 }
 

@@ -34,10 +34,7 @@ pub async fn check(
     let (read, unfinished) = reading.await?;
     let mistakes = match &read {
         Ok(read) => {
-            let named = UploadedSiteFile {
-                file: &file,
-                text: &text,
-            };
+            let named = UploadedSiteFile { file: &file, text: &text };
             refusals(&context, &read.site, named, &lacking).await
         }
         Err(mistakes) => mistakes.clone().into_sorted(),
@@ -53,9 +50,7 @@ pub async fn check(
             let unreachable = context.gauges.unreachable_trunks(&read.site);
             report.warnings.extend(unreachable.into_values());
             report.warnings.extend_from_slice(&read.ineffective);
-            report
-                .warnings
-                .extend(mail_server_warning(&context, &read.site));
+            report.warnings.extend(mail_server_warning(&context, &read.site));
             let left = unfinished.map(|fault| format!("{}; this can take a while", fault.what));
             report.warnings.extend(left);
             report
@@ -70,10 +65,7 @@ pub async fn check(
 fn forwards(context: &NodeContext, site: &Site) -> Option<api::SiteTopic> {
     let public = site.public.as_ref()?;
     Some(api::SiteTopic {
-        title: format!(
-            "Port forwarding required on the router at {}",
-            public.address
-        ),
+        title: format!("Port forwarding required on the router at {}", public.address),
         lines: context.gauges.port_forwards(site),
     })
 }

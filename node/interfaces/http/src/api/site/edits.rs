@@ -38,10 +38,7 @@ pub async fn list_sections(Bypass(context): Bypass) -> JsonResult<Vec<api::SiteS
     Ok(Json(editor(&context)?.sections()))
 }
 
-pub async fn list_objects(
-    Bypass(context): Bypass,
-    Path(section): Path<String>,
-) -> JsonResult<api::SiteObjects> {
+pub async fn list_objects(Bypass(context): Bypass, Path(section): Path<String>) -> JsonResult<api::SiteObjects> {
     list(&context, section, None).await
 }
 
@@ -58,16 +55,7 @@ pub async fn create_object(
     Query(options): Query<EditOptions>,
     Body(object): Body<api::SiteObject>,
 ) -> JsonResult<api::SiteChange> {
-    edit_site(
-        context,
-        edit_request(
-            options,
-            EditOp::Create,
-            (section, object.name),
-            object.values,
-        ),
-    )
-    .await
+    edit_site(context, edit_request(options, EditOp::Create, (section, object.name), object.values)).await
 }
 
 pub async fn update_object(
@@ -76,11 +64,7 @@ pub async fn update_object(
     Query(options): Query<EditOptions>,
     Body(values): Body<Values>,
 ) -> JsonResult<api::SiteChange> {
-    edit_site(
-        context,
-        edit_request(options, EditOp::Update, (section, name), values),
-    )
-    .await
+    edit_site(context, edit_request(options, EditOp::Update, (section, name), values)).await
 }
 
 pub async fn delete_object(
@@ -88,11 +72,7 @@ pub async fn delete_object(
     Path((section, name)): Path<(String, String)>,
     Query(options): Query<EditOptions>,
 ) -> JsonResult<api::SiteChange> {
-    edit_site(
-        context,
-        edit_request(options, EditOp::Delete, (section, name), Values::new()),
-    )
-    .await
+    edit_site(context, edit_request(options, EditOp::Delete, (section, name), Values::new())).await
 }
 
 fn edit_request(
@@ -102,33 +82,19 @@ fn edit_request(
     values: Values,
 ) -> Body<api::SiteEdits> {
     Body(api::SiteEdits {
-        edits: vec![api::SiteEdit {
-            op,
-            section,
-            name,
-            values,
-        }],
+        edits: vec![api::SiteEdit { op, section, name, values }],
         base: query.base,
         dry_run: query.dry_run.unwrap_or(false),
         ..api::SiteEdits::default()
     })
 }
 
-pub async fn edit_site(
-    Bypass(context): Bypass,
-    Body(request): Body<api::SiteEdits>,
-) -> JsonResult<api::SiteChange> {
+pub async fn edit_site(Bypass(context): Bypass, Body(request): Body<api::SiteEdits>) -> JsonResult<api::SiteChange> {
     let (count, bytes) = (limits::SITE_EDITS_MAX, limits::SITE_EDITS_BYTES_MAX);
     let size = serde_json::to_vec(&request.edits).map_or(0, |json| json.len());
     if !(1..=count).contains(&request.edits.len()) || size > bytes {
-        let what = format!(
-            "the request has {} edit(s) in {size} bytes",
-            request.edits.len()
-        );
-        return Err(ApiError::bad_request(
-            what,
-            &format!("send 1 to {count} edits in at most {bytes} bytes"),
-        ));
+        let what = format!("the request has {} edit(s) in {size} bytes", request.edits.len());
+        return Err(ApiError::bad_request(what, &format!("send 1 to {count} edits in at most {bytes} bytes")));
     }
     context.require_quorum().await?;
     let _turn = EDITING.lock().await;
@@ -139,9 +105,7 @@ pub async fn edit_site(
         versions::check_base(request.base, row.version)?;
         match attempt(&context, &row, &request).await {
             // If another node's change won, edit its version instead.
-            Err(refused)
-                if refused.0.code == code::REFUSED && attempts < limits::SITE_EDIT_ATTEMPTS =>
-            {
+            Err(refused) if refused.0.code == code::REFUSED && attempts < limits::SITE_EDIT_ATTEMPTS => {
                 versions::await_version(&context, row.version + 1).await;
                 if context.site_row()?.version == row.version {
                     return Err(refused);
@@ -153,11 +117,7 @@ pub async fn edit_site(
     }
 }
 
-async fn attempt(
-    context: &Arc<NodeContext>,
-    row: &SiteRow,
-    request: &api::SiteEdits,
-) -> JsonResult<api::SiteChange> {
+async fn attempt(context: &Arc<NodeContext>, row: &SiteRow, request: &api::SiteEdits) -> JsonResult<api::SiteChange> {
     let editor = editor(context)?;
     let is_client = editor.client.is_some();
     let mut draft = open(context, &row.site, &row.text).await?;
@@ -177,9 +137,7 @@ async fn attempt(
     let (mut draft, mut upload) = blocking(context, move || {
         editor.edit(&mut draft, &edits, &versions::attachments(&upload)?)?;
         // Any other upload could pose as a secret file.
-        upload
-            .attachments
-            .retain(|path, _| draft.replaced.contains(path));
+        upload.attachments.retain(|path, _| draft.replaced.contains(path));
         upload.text = draft.text();
         Ok((draft, upload))
     })
@@ -188,8 +146,7 @@ async fn attempt(
     let voice = site_voice(context);
     let read = blocking(context, move || {
         draft.files.extend(versions::attachments(&upload)?);
-        let read =
-            strowger_site::read_with_tts(FILE, &upload.text, &draft.files, &draft.imported, &voice);
+        let read = strowger_site::read_with_tts(FILE, &upload.text, &draft.files, &draft.imported, &voice);
         let read = read.map_err(|mistakes| explain(*mistakes.first, &upload.text, is_client))?;
         voice.incomplete_error().map_or(Ok(read), Err)
     })
@@ -197,29 +154,15 @@ async fn attempt(
     // A race that is already lost stays out of the log.
     versions::check_base(Some(row.version), context.site_row()?.version)?;
     let unskilled = unskilled(&row.site, &read.site);
-    let submission = SiteSubmission {
-        file: FILE.to_owned(),
-        base: row.version,
-        dry_run: request.dry_run,
-        lacking,
-        is_edit: true,
-    };
+    let submission =
+        SiteSubmission { file: FILE.to_owned(), base: row.version, dry_run: request.dry_run, lacking, is_edit: true };
     let Json(mut change) = versions::submit(context, read, submission).await?;
     let known = warnings(&row.site);
     change.warnings.retain(|warning| !known.contains(warning));
-    let campaigns = request
-        .edits
-        .iter()
-        .filter(|edit| edit.section == "campaign");
-    let prefixes: Vec<String> = campaigns
-        .map(|edit| format!("campaign {} ", edit.name))
-        .collect();
-    let own: Vec<String> = change
-        .warnings
-        .extract_if(.., |warning| {
-            prefixes.iter().any(|prefix| warning.starts_with(prefix))
-        })
-        .collect();
+    let campaigns = request.edits.iter().filter(|edit| edit.section == "campaign");
+    let prefixes: Vec<String> = campaigns.map(|edit| format!("campaign {} ", edit.name)).collect();
+    let own: Vec<String> =
+        change.warnings.extract_if(.., |warning| prefixes.iter().any(|prefix| warning.starts_with(prefix))).collect();
     let Json(mut change) = redact(change, &row.site)?;
     change.warnings.extend(own);
     change.warnings.extend(unskilled);
@@ -231,19 +174,10 @@ fn unskilled(old: &Site, new: &Site) -> Vec<String> {
     let mut warnings = Vec::new();
     for (id, agent) in &new.agents {
         for name in &agent.queues {
-            if old
-                .agents
-                .get(id)
-                .is_none_or(|old| !old.queues.contains(name))
-                && let Some(queue) = new
-                    .queues
-                    .get(name)
-                    .filter(|queue| !queue.skills.matches(&agent.skills))
+            if old.agents.get(id).is_none_or(|old| !old.queues.contains(name))
+                && let Some(queue) = new.queues.get(name).filter(|queue| !queue.skills.matches(&agent.skills))
             {
-                warnings.push(format!(
-                    "agent {id} lacks the skills that queue {name} requires: {}",
-                    queue.skills
-                ));
+                warnings.push(format!("agent {id} lacks the skills that queue {name} requires: {}", queue.skills));
             }
         }
     }
@@ -252,36 +186,14 @@ fn unskilled(old: &Site, new: &Site) -> Vec<String> {
 
 /// Replaces the line number of a text that the author never saw with the section and key there.
 fn explain(mut fault: OperatorError, text: &str, is_client: bool) -> OperatorError {
-    let line = fault.place.take().and_then(|place| {
-        place
-            .strip_prefix(FILE)?
-            .split(':')
-            .nth(1)?
-            .parse::<usize>()
-            .ok()
-    });
-    let lines: Vec<&str> = text
-        .lines()
-        .take(line.unwrap_or(0))
-        .map(str::trim)
-        .collect();
-    let section = lines.iter().rev().find_map(|line| {
-        line.strip_prefix('[')?
-            .trim_start_matches('[')
-            .split(']')
-            .next()
-    });
-    let key = lines
-        .last()
-        .and_then(|line| line.split_once('='))
-        .map(|(key, _)| key.trim_matches(['{', ' ']));
-    fault.place = section
-        .map(|section| key.map_or_else(|| section.to_owned(), |key| format!("{section}.{key}")));
+    let line = fault.place.take().and_then(|place| place.strip_prefix(FILE)?.split(':').nth(1)?.parse::<usize>().ok());
+    let lines: Vec<&str> = text.lines().take(line.unwrap_or(0)).map(str::trim).collect();
+    let section = lines.iter().rev().find_map(|line| line.strip_prefix('[')?.trim_start_matches('[').split(']').next());
+    let key = lines.last().and_then(|line| line.split_once('=')).map(|(key, _)| key.trim_matches(['{', ' ']));
+    fault.place = section.map(|section| key.map_or_else(|| section.to_owned(), |key| format!("{section}.{key}")));
     // Suggestions could name another client's objects.
-    if fault.code == code::SITE_REFERENCE && (is_client || !fault.next.starts_with("did you mean"))
-    {
-        fault.next =
-            "create it first or, to remove it, first remove the references to it".to_owned();
+    if fault.code == code::SITE_REFERENCE && (is_client || !fault.next.starts_with("did you mean")) {
+        fault.next = "create it first or, to remove it, first remove the references to it".to_owned();
     }
     fault
 }
@@ -290,14 +202,9 @@ fn explain(mut fault: OperatorError, text: &str, is_client: bool) -> OperatorErr
 pub(crate) fn redact(mut change: api::SiteChange, before: &Site) -> JsonResult<api::SiteChange> {
     let bearer = Principal::current()?;
     if bearer.role != Role::Admin {
-        change.generated.retain(|secret| {
-            !before
-                .extensions
-                .contains_key(&secret.extension.as_str().into())
-        });
+        change.generated.retain(|secret| !before.extensions.contains_key(&secret.extension.as_str().into()));
         change.warnings.retain(|warning| {
-            warning.starts_with(versions::VOICEMAIL_WARNING)
-                || warning.starts_with(super::handovers::VOICEMAIL_WARNING)
+            warning.starts_with(versions::VOICEMAIL_WARNING) || warning.starts_with(super::handovers::VOICEMAIL_WARNING)
         });
     }
     Ok(Json(change))
@@ -322,26 +229,14 @@ pub(crate) async fn permit_rollback(
     blocking(context, move || editor.check_rollback(&active, earlier)).await
 }
 
-async fn list(
-    context: &NodeContext,
-    section: String,
-    name: Option<String>,
-) -> JsonResult<api::SiteObjects> {
+async fn list(context: &NodeContext, section: String, name: Option<String>) -> JsonResult<api::SiteObjects> {
     let (row, editor) = (context.site_row()?, editor(context)?);
     let draft = open(context, &row.site, &row.text).await?;
-    blocking(context, move || {
-        editor.list(&draft, row.version, &section, name.as_deref())
-    })
-    .await
-    .map(Json)
+    blocking(context, move || editor.list(&draft, row.version, &section, name.as_deref())).await.map(Json)
 }
 
 /// Opens a version with its extension tables.
-pub(super) async fn open(
-    context: &NodeContext,
-    site: &Arc<Site>,
-    text: &str,
-) -> Result<Draft, ApiError> {
+pub(super) async fn open(context: &NodeContext, site: &Arc<Site>, text: &str) -> Result<Draft, ApiError> {
     let (shared, text) = (Arc::clone(site), text.to_owned());
     let mut draft = blocking(context, move || Draft::new(shared, &text)).await?;
     for path in draft.table_paths() {
@@ -379,8 +274,7 @@ pub(super) async fn blocking<T: Send + 'static>(
     match task::spawn_blocking(move || at_low_priority(work)).await? {
         Err(fault) if fault.code == code::FORBIDDEN => {
             let mut refused = context.forbid(&Principal::current()?, &fault.what);
-            refused.0.next =
-                "ask an administrator; see docs/supervisors/configuration.md".to_owned();
+            refused.0.next = "ask an administrator; see docs/supervisors/configuration.md".to_owned();
             Err(refused)
         }
         result => Ok(result?),

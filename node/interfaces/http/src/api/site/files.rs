@@ -22,10 +22,7 @@ pub(crate) struct MissingSecretFiles {
 
 /// Puts secrets of the site in force in the place of files that did not come along. Where there is none, the reader of
 /// the site reports the file as missing.
-pub(crate) fn fill_stored_secrets(
-    context: &NodeContext,
-    upload: &mut api::SiteUpload,
-) -> MissingSecretFiles {
+pub(crate) fn fill_stored_secrets(context: &NodeContext, upload: &mut api::SiteUpload) -> MissingSecretFiles {
     let present = context.site().unwrap_or_default();
     let mut files = secret_files(&upload.text);
     files.retain(|file| !upload.attachments.contains_key(&file.path));
@@ -78,14 +75,9 @@ fn secret(context: &NodeContext, site: &Site, of: &SecretOwner) -> Option<String
 ///
 /// # Errors
 /// The site has no such file, or no node that can be reached has it.
-pub(crate) async fn read_bytes(
-    context: &NodeContext,
-    site: &Site,
-    path: &str,
-) -> Result<Vec<u8>, ApiError> {
+pub(crate) async fn read_bytes(context: &NodeContext, site: &Site, path: &str) -> Result<Vec<u8>, ApiError> {
     let id = site.files.get(path).copied();
-    let id = id
-        .ok_or_else(|| ApiError::not_found(format!("file \"{path}\" in the site configuration")))?;
+    let id = id.ok_or_else(|| ApiError::not_found(format!("file \"{path}\" in the site configuration")))?;
     // Another node may have it.
     context.blobs.repair_one(&context.cluster, id).await;
     let bytes = context.blobs.store().get(id).await;

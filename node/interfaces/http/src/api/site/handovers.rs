@@ -42,16 +42,9 @@ pub(super) async fn check(
             let (tenant, client) = (site.tenant.clone(), ClientName::from(name));
             let terms = tenures.terms(handover.kind, name).iter();
             let spans: Vec<_> = terms.filter_map(id_range).collect();
-            let found = read_blocking(context, move |rows| {
-                client_data(rows, &tenant, &client, &spans)
-            })
-            .await?;
-            obstacle = found.map(|data| {
-                (
-                    data,
-                    "choose another name, or restore the client with `strowger site rollback`",
-                )
-            });
+            let found = read_blocking(context, move |rows| client_data(rows, &tenant, &client, &spans)).await?;
+            obstacle =
+                found.map(|data| (data, "choose another name, or restore the client with `strowger site rollback`"));
         }
         if let Some((data, next)) = obstacle {
             let what = format!("{kind} {name} would pass to another holder, but still has {data}");
@@ -62,20 +55,11 @@ pub(super) async fn check(
         }
         if is_reuse && handover.kind == NameKind::Campaign {
             let key = (site.tenant.clone(), name.into());
-            let open = context
-                .state
-                .read()
-                .campaigns
-                .get(&key)
-                .map_or(0, |row| row.counts.remaining());
+            let open = context.state.read().campaigns.get(&key).map_or(0, |row| row.counts.remaining());
             warnings.extend((open > 0).then(|| format!("campaign {name} resumes the {open} open lead(s) of the removed one; use another name to start empty")));
         }
-        let count = context
-            .state
-            .read()
-            .handed_over_voicemails(&site.tenant, handover)
-            .filter(|row| row.is_message())
-            .count();
+        let count =
+            context.state.read().handed_over_voicemails(&site.tenant, handover).filter(|row| row.is_message()).count();
         if count > 0 {
             warnings.push(format!("{VOICEMAIL_WARNING} at {kind} {name} is hidden ({count} message(s)); `strowger site rollback` restores it"));
         }
@@ -101,35 +85,23 @@ fn id_range(term: &NameTerm) -> Option<Range<u64>> {
 }
 
 /// Work that the next holder would be given, and how to resolve that.
-fn live_obstacle(
-    state: &State,
-    tenant: &TenantId,
-    handover: NameHandover<'_>,
-) -> Option<(&'static str, &'static str)> {
+fn live_obstacle(state: &State, tenant: &TenantId, handover: NameHandover<'_>) -> Option<(&'static str, &'static str)> {
     let name = handover.name;
     match handover.kind {
         NameKind::Campaign => {
             let has_list = state.campaigns.contains_key(&(tenant.clone(), name.into()));
-            (has_list && handover.old.ownership != handover.new.ownership).then_some((
-                "its call list and results",
-                "give the campaign of the new client or queue another name",
-            ))
+            (has_list && handover.old.ownership != handover.new.ownership)
+                .then_some(("its call list and results", "give the campaign of the new client or queue another name"))
         }
         NameKind::Queue => {
             let mut open = state.conversations.values();
-            open.any(|row| row.queue.as_str() == name)
-                .then_some(("open conversations", "close or transfer them first"))
+            open.any(|row| row.queue.as_str() == name).then_some(("open conversations", "close or transfer them first"))
         }
         NameKind::Agent if handover.is_reuse() => {
             let agent = state.agents.get(&(tenant.clone(), name.into()))?;
-            let is_busy = matches!(
-                agent.activity,
-                AgentActivity::Offered(_) | AgentActivity::Talking(_)
-            ) || !agent.inbox.slots.is_empty();
-            is_busy.then_some((
-                "a call or conversation",
-                "wait until it has ended, or choose another ID",
-            ))
+            let is_busy = matches!(agent.activity, AgentActivity::Offered(_) | AgentActivity::Talking(_))
+                || !agent.inbox.slots.is_empty();
+            is_busy.then_some(("a call or conversation", "wait until it has ended, or choose another ID"))
         }
         NameKind::Agent | NameKind::Client | NameKind::Team | NameKind::Extension => None,
     }
@@ -146,15 +118,10 @@ fn client_data(
     let mut statements = statement_key(tenant, client, TimeMs(0));
     statements.truncate(statements.len() - size_of::<u64>());
     let has_cdrs = |span: &Range<u64>| {
-        scan_all(
-            rows,
-            Table::Cdr,
-            Vec::new(),
-            Some(span.start.saturating_sub(1).to_be_bytes().into()),
-        )
-        .filter_map(|(_, value)| decode_row::<CdrRow>(&value))
-        .take_while(|cdr| cdr.id.0 < span.end)
-        .any(|cdr| cdr.client.as_ref() == Some(client))
+        scan_all(rows, Table::Cdr, Vec::new(), Some(span.start.saturating_sub(1).to_be_bytes().into()))
+            .filter_map(|(_, value)| decode_row::<CdrRow>(&value))
+            .take_while(|cdr| cdr.id.0 < span.end)
+            .any(|cdr| cdr.client.as_ref() == Some(client))
     };
     if has_rows(Table::OptOut, &dnc_list(tenant, Some(client))) {
         Some("a DNC list")

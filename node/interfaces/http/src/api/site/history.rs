@@ -44,33 +44,19 @@ struct History<'c> {
     with_diff: bool,
 }
 
-pub async fn list(
-    Bypass(context): Bypass,
-    Query(query): Query<SiteHistoryQuery>,
-) -> JsonResult<Vec<api::SiteVersion>> {
+pub async fn list(Bypass(context): Bypass, Query(query): Query<SiteHistoryQuery>) -> JsonResult<Vec<api::SiteVersion>> {
     let Ok(active) = context.site_row() else {
         return Ok(Json(Vec::new()));
     };
     let zone = TimeZone::get(&active.site.timezone).unwrap_or(TimeZone::UTC);
     let period = parse_range(query.from.as_deref(), query.to.as_deref(), &zone)?;
-    let newest = query.before.map_or(active.version, |before| {
-        before.saturating_sub(1).min(active.version)
-    });
+    let newest = query.before.map_or(active.version, |before| before.saturating_sub(1).min(active.version));
     let with_diff = query.diff.unwrap_or(false);
-    let most = if with_diff {
-        DIFFS_MAX
-    } else {
-        limits::PAGE_MAX
-    };
+    let most = if with_diff { DIFFS_MAX } else { limits::PAGE_MAX };
     let mut editor = edits::editor(&context)?;
     // Diffs hide secrets, so an auditor reads them in full.
     editor.is_admin |= Principal::current()?.role == Role::Auditor;
-    let history = History {
-        context: &context,
-        active,
-        editor,
-        with_diff,
-    };
+    let history = History { context: &context, active, editor, with_diff };
     let oldest = history.last_before(period.start).await? + 1;
     let newest = newest.min(history.last_before(period.end).await?);
     let mut base = None;
@@ -79,17 +65,10 @@ pub async fn list(
         base = Some(found.ok_or_else(|| ApiError::not_found(format!("site version {number}")))?);
     }
     let (mut list, mut next) = (Vec::new(), history.load(newest).await?);
-    for number in (oldest..=newest)
-        .rev()
-        .take(query.limit.unwrap_or(most).min(most))
-    {
+    for number in (oldest..=newest).rev().take(query.limit.unwrap_or(most).min(most)) {
         let previous = history.load(number - 1).await?;
         if let Some(version) = next {
-            list.push(
-                history
-                    .describe(version, base.clone().or(previous.clone()))
-                    .await?,
-            );
+            list.push(history.describe(version, base.clone().or(previous.clone())).await?);
         }
         next = previous;
     }
@@ -117,9 +96,7 @@ impl History<'_> {
 
     async fn load(&self, number: u64) -> Result<Option<Arc<Version>>, ApiError> {
         let key = site_key(&self.active.site.tenant, number);
-        let row = read_blocking(self.context, move |rows| {
-            decode_row::<SiteRow>(&rows.get(Table::Site, &key)?)
-        });
+        let row = read_blocking(self.context, move |rows| decode_row::<SiteRow>(&rows.get(Table::Site, &key)?));
         let Some(row) = row.await? else {
             return Ok(None);
         };
@@ -139,14 +116,11 @@ impl History<'_> {
     /// The token's scope in an earlier version, without the names that had another owner then.
     fn editor_at(&self, row: &SiteRow) -> Option<Editor> {
         let is_same = |kind: NameKind, name: &str| {
-            row.tenures.term_at(kind, name, u64::MAX)
-                == self.active.tenures.term_at(kind, name, u64::MAX)
+            row.tenures.term_at(kind, name, u64::MAX) == self.active.tenures.term_at(kind, name, u64::MAX)
         };
         let mut editor = self.editor.clone();
         if let Some(queues) = &mut editor.queues {
-            queues.retain(|queue| {
-                self.editor.has_tenures && is_same(NameKind::Queue, queue.as_str())
-            });
+            queues.retain(|queue| self.editor.has_tenures && is_same(NameKind::Queue, queue.as_str()));
         }
         let is_own = editor
             .client
@@ -155,27 +129,17 @@ impl History<'_> {
         is_own.then_some(editor)
     }
 
-    async fn describe(
-        &self,
-        version: Arc<Version>,
-        base: Option<Arc<Version>>,
-    ) -> Result<api::SiteVersion, ApiError> {
+    async fn describe(&self, version: Arc<Version>, base: Option<Arc<Version>>) -> Result<api::SiteVersion, ApiError> {
         let (context, active) = (Arc::clone(self.context), self.active.version);
         let (with_diff, is_admin) = (self.with_diff, self.editor.is_admin);
         let (mut shown, entry) = read_blocking(self.context, move |rows| {
             let mut shown = versions::version(&version.row, active, false);
             let none = Settings::default();
-            let old = base
-                .as_ref()
-                .map_or(Some(&none), |base| base.settings.as_ref());
+            let old = base.as_ref().map_or(Some(&none), |base| base.settings.as_ref());
             if with_diff && let Some((old, new)) = old.zip(version.settings.as_ref()) {
                 let mut lines = changes(old, new);
                 if let Some(base) = base.as_ref().filter(|_| is_admin) {
-                    lines.extend(secret_history::changed_between(
-                        &context,
-                        &base.row,
-                        &version.row,
-                    ));
+                    lines.extend(secret_history::changed_between(&context, &base.row, &version.row));
                 }
                 shown.diff = Some(lines);
             }
@@ -196,27 +160,15 @@ fn audit_entry(rows: &dyn RowsRead, version: &SiteRow) -> Option<AuditRow> {
     let (mut low, mut high) = (0, u64::MAX);
     while low < high {
         let middle = low + (high - low) / 2;
-        let next = rows
-            .scan(
-                Table::Audit,
-                &[],
-                Some(u64::to_be_bytes(middle).as_slice()),
-                1,
-            )
-            .pop();
+        let next = rows.scan(Table::Audit, &[], Some(u64::to_be_bytes(middle).as_slice()), 1).pop();
         match next.and_then(|(_, value)| decode_row::<AuditRow>(&value)) {
             Some(entry) if entry.at < version.applied_at => low = middle + 1,
             _ => high = middle,
         }
     }
     let target = format!("version {}", version.version);
-    scan_all(
-        rows,
-        Table::Audit,
-        Vec::new(),
-        Some(u64::to_be_bytes(low).to_vec()),
-    )
-    .filter_map(|(_, value)| decode_row::<AuditRow>(&value))
-    .take_while(|entry| entry.at <= version.applied_at)
-    .find(|entry| entry.refused.is_none() && entry.on.split(':').next() == Some(target.as_str()))
+    scan_all(rows, Table::Audit, Vec::new(), Some(u64::to_be_bytes(low).to_vec()))
+        .filter_map(|(_, value)| decode_row::<AuditRow>(&value))
+        .take_while(|entry| entry.at <= version.applied_at)
+        .find(|entry| entry.refused.is_none() && entry.on.split(':').next() == Some(target.as_str()))
 }

@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_model::ids::{Extension, TenantId};
 use strowger_model::keys::{
-    EARLIER_SECRETS, account_secret, lookup_secret, parse_versioned_secret, secret_key,
-    versioned_secret, webhook_secret,
+    EARLIER_SECRETS, account_secret, lookup_secret, parse_versioned_secret, secret_key, versioned_secret,
+    webhook_secret,
 };
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::scan::scan_all;
@@ -40,11 +40,7 @@ pub(crate) fn secrets_to_archive(
         return Vec::new();
     };
     let rows = context.cluster.rows();
-    let kept = Kept {
-        vault: &context.vault,
-        rows: &*rows,
-        tenant: &new.tenant,
-    };
+    let kept = Kept { vault: &context.vault, rows: &*rows, tenant: &new.tenant };
     // The password of a trunk belongs to its account, and goes with it.
     let moved = present.trunks.keys().filter(|trunk| {
         let account = SecretOwner::Trunk((*trunk).clone());
@@ -65,17 +61,9 @@ pub(crate) fn secrets_to_archive(
 }
 
 /// The secrets to be put in force with `earlier`, the site of this version.
-pub(crate) fn secrets_to_restore(
-    context: &NodeContext,
-    earlier: &Site,
-    version: u64,
-) -> RestoredSecrets {
+pub(crate) fn secrets_to_restore(context: &NodeContext, earlier: &Site, version: u64) -> RestoredSecrets {
     let rows = context.cluster.rows();
-    let kept = Kept {
-        vault: &context.vault,
-        rows: &*rows,
-        tenant: &earlier.tenant,
-    };
+    let kept = Kept { vault: &context.vault, rows: &*rows, tenant: &earlier.tenant };
     let present = context.state.read().site(&earlier.tenant).cloned();
     let present = present.map(|site| names(&site)).unwrap_or_default();
     let (secrets, changed) = kept.of_version(names(earlier), version);
@@ -87,25 +75,14 @@ pub(crate) fn secrets_to_restore(
 /// Diff lines for the secrets that two versions both have, with different values.
 pub(super) fn changed_between(context: &NodeContext, old: &SiteRow, new: &SiteRow) -> Vec<String> {
     let rows = context.cluster.rows();
-    let kept = Kept {
-        vault: &context.vault,
-        rows: &*rows,
-        tenant: &new.site.tenant,
-    };
+    let kept = Kept { vault: &context.vault, rows: &*rows, tenant: &new.site.tenant };
     let [before, after] = [old, new].map(|row| kept.aside_since(row.version));
     let mut changed = &names(&old.site) & &names(&new.site);
     changed.retain(|name| match (before.get(name), after.get(name)) {
         (None, None) => false,
-        (Some((aside, sealed)), None) | (None, Some((aside, sealed))) => {
-            !kept.is_present(name, aside, sealed)
-        }
+        (Some((aside, sealed)), None) | (None, Some((aside, sealed))) => !kept.is_present(name, aside, sealed),
         (Some(one), Some(other)) => {
-            one != other
-                && !kept.vault.is_same(
-                    kept.tenant,
-                    (&one.0, one.1.as_slice()),
-                    (&other.0, other.1.as_slice()),
-                )
+            one != other && !kept.vault.is_same(kept.tenant, (&one.0, one.1.as_slice()), (&other.0, other.1.as_slice()))
         }
     });
     describe(changed.iter())
@@ -116,9 +93,7 @@ fn describe<'n>(changed: impl Iterator<Item = &'n Extension>) -> Vec<String> {
     let (others, extensions): (Vec<&Extension>, Vec<&Extension>) =
         changed.partition(|name| name.as_str().contains(' '));
     let others = others.into_iter();
-    let mut lines: Vec<String> = others
-        .map(|name| format!("~ password of {name} changed"))
-        .collect();
+    let mut lines: Vec<String> = others.map(|name| format!("~ password of {name} changed")).collect();
     let extensions = range::collapse(extensions.into_iter().map(Extension::as_str)).join(", ");
     if !extensions.is_empty() {
         lines.push(format!("~ passwords of extensions {extensions} changed"));
@@ -168,11 +143,7 @@ impl Kept<'_> {
 
     /// The secrets of these names that were in force with a version, and the names of those that are others now. Those
     /// of extensions are left out that are the same.
-    fn of_version(
-        &self,
-        names: BTreeSet<Extension>,
-        version: u64,
-    ) -> (Vec<SealedSecret>, Vec<Extension>) {
+    fn of_version(&self, names: BTreeSet<Extension>, version: u64) -> (Vec<SealedSecret>, Vec<Extension>) {
         let aside = self.aside_since(version);
         let (mut secrets, mut changed) = (Vec::new(), Vec::new());
         for name in names {
@@ -231,8 +202,7 @@ mod tests {
             let all = self.0.iter().filter(|(key, _)| key.starts_with(prefix));
             let rest = all.filter(|(key, _)| after.is_none_or(|after| key.as_slice() > after));
             let rows = rest.take(limit);
-            rows.map(|(key, value)| (key.clone(), value.clone()))
-                .collect()
+            rows.map(|(key, value)| (key.clone(), value.clone())).collect()
         }
     }
 
@@ -244,25 +214,16 @@ mod tests {
         // The passwords of the versions 1 to 4. In the third one the extension is not there.
         let versions = [Some("a"), Some("b"), None, Some("c")];
         for (version, password) in (0..).zip(versions) {
-            let kept = Kept {
-                vault: &vault,
-                rows: &rows,
-                tenant: &tenant,
-            };
+            let kept = Kept { vault: &vault, rows: &rows, tenant: &tenant };
             let aside = kept.set_aside(&extension, version);
             let key = secret_key(&tenant, &extension);
             rows.0.remove(&key);
-            let sealed =
-                password.map(|word| vault.seal_credentials(&tenant, &extension, "t.example", word));
+            let sealed = password.map(|word| vault.seal_credentials(&tenant, &extension, "t.example", word));
             rows.0.extend(sealed.map(|sealed| (key, sealed)));
             let aside = aside.map(|(name, sealed)| (secret_key(&tenant, &name), sealed));
             rows.0.extend(aside);
         }
-        let kept = Kept {
-            vault: &vault,
-            rows: &rows,
-            tenant: &tenant,
-        };
+        let kept = Kept { vault: &vault, rows: &rows, tenant: &tenant };
         for (version, password) in [(1, Some("a")), (2, Some("b")), (4, None)] {
             let all = BTreeSet::from([extension.clone()]);
             let (secrets, changed) = kept.of_version(all, version);

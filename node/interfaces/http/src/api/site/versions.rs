@@ -55,29 +55,14 @@ pub async fn upload(
     let (base, imported) = active_version(&context);
     check_base(upload.base, base)?;
     let voice = site_voice(&context);
-    let reading =
-        task::spawn_blocking(move || at_low_priority(move || read(&upload, &imported, &voice)));
+    let reading = task::spawn_blocking(move || at_low_priority(move || read(&upload, &imported, &voice)));
     let read = reading.await??;
-    submit(
-        &context,
-        read,
-        SiteSubmission {
-            file,
-            base,
-            dry_run,
-            lacking,
-            is_edit: false,
-        },
-    )
-    .await
+    submit(&context, read, SiteSubmission { file, base, dry_run, lacking, is_edit: false }).await
 }
 
 /// Waits briefly for this node to apply a version that the client may have seen on another.
 pub(crate) async fn await_version(context: &NodeContext, version: u64) {
-    wait_applied(context, |state| {
-        state.sites.values().all(|row| row.version >= version)
-    })
-    .await;
+    wait_applied(context, |state| state.sites.values().all(|row| row.version >= version)).await;
 }
 
 /// Rejects a stale base version early. The state machine repeats the check when it applies the change.
@@ -85,13 +70,8 @@ pub(crate) fn check_base(base: Option<u64>, active: u64) -> Result<(), OperatorE
     let Some(base) = base.filter(|base| *base != active) else {
         return Ok(());
     };
-    let what =
-        format!("the change is based on site version {base}, but version {active} is active");
-    Err(OperatorError::new(
-        code::REFUSED,
-        what,
-        "fetch the active configuration and repeat the change",
-    ))
+    let what = format!("the change is based on site version {base}, but version {active} is active");
+    Err(OperatorError::new(code::REFUSED, what, "fetch the active configuration and repeat the change"))
 }
 
 pub(crate) struct SiteSubmission {
@@ -109,13 +89,7 @@ pub(crate) async fn submit(
     mut read: ParsedSite,
     submission: SiteSubmission,
 ) -> JsonResult<api::SiteChange> {
-    let SiteSubmission {
-        file,
-        base,
-        dry_run,
-        lacking,
-        is_edit,
-    } = submission;
+    let SiteSubmission { file, base, dry_run, lacking, is_edit } = submission;
     require_single_tenant(context, &read.site.tenant)?;
     // The keys of level 2 are gated by their values, in `apply` below.
     let active = context.state.read().meta.feature_level.max(2);
@@ -130,22 +104,15 @@ pub(crate) async fn submit(
     lacking.check(&read.site)?;
     let before = context.site().unwrap_or_default();
     check_pinned_scripts(&before, &read.site).map_err(ApiError)?;
-    let named = UploadedSiteFile {
-        file: &file,
-        text: &read.text,
-    };
+    let named = UploadedSiteFile { file: &file, text: &read.text };
     check_service_addresses(context, &read.site, Some(named)).await?;
     let mut plan = plan(context, &read.site, base);
     plan.warnings.extend_from_slice(&read.ineffective);
     plan.name_phones(context, &read.site);
     plan.warn_of_voicemail(context, &read.site);
-    plan.warnings
-        .extend(super::handovers::check(context, &read.site, base, None).await?);
-    let fresh = if !is_edit && is_previous(context, &read, base) {
-        Vec::new()
-    } else {
-        fresh_passwords(context, &mut read)
-    };
+    plan.warnings.extend(super::handovers::check(context, &read.site, base, None).await?);
+    let fresh =
+        if !is_edit && is_previous(context, &read, base) { Vec::new() } else { fresh_passwords(context, &mut read) };
     let (secrets, mut generated) = seal_secrets(context, &read);
     generated.extend(fresh);
     plan.name_passwords(context, &read, &secrets);
@@ -153,17 +120,11 @@ pub(crate) async fn submit(
         return Ok(Json(plan.change(plan.base, true, Vec::new())));
     }
     if is_edit {
-        set_audit_target(&format!(
-            "version {}: {}",
-            base + 1,
-            plan.difference.lines.join("; ")
-        ));
+        set_audit_target(&format!("version {}: {}", base + 1, plan.difference.lines.join("; ")));
     }
     for bytes in read.blobs.values() {
         let put = context.blobs.store().put(bytes).await;
-        put.map_err(|error| {
-            OperatorError::new(code::DATA_FOLDER, error.to_string(), "free disk space")
-        })?;
+        put.map_err(|error| OperatorError::new(code::DATA_FOLDER, error.to_string(), "free disk space"))?;
     }
     apply(context, plan, read.site, read.text, secrets, generated).await
 }
@@ -184,8 +145,7 @@ fn clear_level_3_defaults(site: &mut Site) {
 fn is_previous(context: &NodeContext, read: &ParsedSite, base: u64) -> bool {
     let key = site_key(&read.site.tenant, base.saturating_sub(1));
     let row = context.cluster.rows().get(Table::Site, &key);
-    row.and_then(|value| decode_row::<SiteRow>(&value))
-        .is_some_and(|row| row.text == read.text)
+    row.and_then(|value| decode_row::<SiteRow>(&value)).is_some_and(|row| row.text == read.text)
 }
 
 /// Generates the passwords of added extensions. Otherwise one that a rollback left behind would be reused, unseen.
@@ -194,20 +154,12 @@ fn fresh_passwords(context: &NodeContext, read: &mut ParsedSite) -> Vec<api::Gen
         return Vec::new();
     };
     let mut secrets = Vec::new();
-    for extension in read
-        .generated
-        .iter()
-        .filter(|one| !active.extensions.contains_key(*one))
-    {
+    for extension in read.generated.iter().filter(|one| !active.extensions.contains_key(*one)) {
         let password = generate_password();
         read.passwords.insert(extension.clone(), password.clone());
-        secrets.push(api::GeneratedSecret {
-            extension: extension.to_string(),
-            password,
-        });
+        secrets.push(api::GeneratedSecret { extension: extension.to_string(), password });
     }
-    read.generated
-        .retain(|one| active.extensions.contains_key(one));
+    read.generated.retain(|one| active.extensions.contains_key(one));
     secrets
 }
 
@@ -233,12 +185,7 @@ fn active_row(context: &NodeContext, new: &Site) -> Option<Arc<SiteRow>> {
 /// so it is refused if the version has changed by the time of the commit.
 pub(crate) fn active_version(context: &NodeContext) -> (u64, site::import::ImportedExtensions) {
     let row = context.state.read().first_site().cloned();
-    row.map_or_else(Default::default, |row| {
-        (
-            row.version,
-            site::import::imported_extensions(&row.site, &row.text),
-        )
-    })
+    row.map_or_else(Default::default, |row| (row.version, site::import::imported_extensions(&row.site, &row.text)))
 }
 
 fn read(
@@ -253,27 +200,17 @@ fn read(
 }
 
 /// The files that came with a site, by their path in it.
-pub(crate) fn attachments(
-    upload: &api::SiteUpload,
-) -> Result<BTreeMap<String, Vec<u8>>, OperatorError> {
+pub(crate) fn attachments(upload: &api::SiteUpload) -> Result<BTreeMap<String, Vec<u8>>, OperatorError> {
     if upload.attachments.len() > limits::SITE_ATTACHMENTS_MAX {
         let next = format!("use at most {}", limits::SITE_ATTACHMENTS_MAX);
-        return Err(OperatorError::new(
-            code::SITE_ATTACHMENT,
-            "too many files",
-            next,
-        ));
+        return Err(OperatorError::new(code::SITE_ATTACHMENT, "too many files", next));
     }
     let base64 = base64::engine::general_purpose::STANDARD;
     let mut attachments = BTreeMap::new();
     for (path, text) in &upload.attachments {
         let bytes = base64.decode(text).map_err(|error| {
             let what = format!("\"{path}\" is not valid base64: {error}");
-            OperatorError::new(
-                code::BAD_REQUEST,
-                what,
-                "encode it with the standard alphabet",
-            )
+            OperatorError::new(code::BAD_REQUEST, what, "encode it with the standard alphabet")
         })?;
         attachments.insert(path.clone(), bytes);
     }
@@ -281,18 +218,11 @@ pub(crate) fn attachments(
 }
 
 /// Refuses a second tenant: commands do not name one yet.
-pub(crate) fn require_single_tenant(
-    context: &NodeContext,
-    wanted: &TenantId,
-) -> Result<(), ApiError> {
+pub(crate) fn require_single_tenant(context: &NodeContext, wanted: &TenantId) -> Result<(), ApiError> {
     match tenant(&context.state.read()) {
         Some(known) if known != *wanted => {
             let what = format!("this cluster serves tenant {known}, not {wanted}");
-            Err(ApiError::new(
-                code::REFUSED,
-                what,
-                "use the current tenant name",
-            ))
+            Err(ApiError::new(code::REFUSED, what, "use the current tenant name"))
         }
         _ => Ok(()),
     }
@@ -301,9 +231,7 @@ pub(crate) fn require_single_tenant(
 /// A warning if the site sends e-mails, and this node knows no mail server.
 pub(crate) fn mail_server_warning(context: &NodeContext, site: &Site) -> Option<String> {
     let is_mute = context.without_mail.load(Ordering::Relaxed);
-    is_mute
-        .then(|| warnings::missing_smtp_warning(site))
-        .flatten()
+    is_mute.then(|| warnings::missing_smtp_warning(site)).flatten()
 }
 
 /// The consequences of applying a site now.
@@ -324,21 +252,12 @@ pub(crate) fn plan(context: &NodeContext, new: &Site, base: u64) -> SitePlan {
     let mut warnings = warnings::warnings(new);
     let state = context.state.read();
     let touched = |call: &&CallRow| {
-        let queue = call
-            .visit
-            .as_ref()
-            .is_some_and(|v| difference.queues.contains(&v.queue));
-        let agent = call
-            .agent
-            .as_ref()
-            .is_some_and(|agent| difference.agents.contains(agent));
+        let queue = call.visit.as_ref().is_some_and(|v| difference.queues.contains(&v.queue));
+        let agent = call.agent.as_ref().is_some_and(|agent| difference.agents.contains(agent));
         let caller = call.from.extension.as_ref();
         queue || agent || caller.is_some_and(|one| difference.extensions.contains(one))
     };
-    let of_tenant = state
-        .calls
-        .values()
-        .filter(|call| call.tenant == new.tenant);
+    let of_tenant = state.calls.values().filter(|call| call.tenant == new.tenant);
     let calls = of_tenant.filter(touched).count();
     let agents = state
         .agents
@@ -367,35 +286,24 @@ impl SitePlan {
     fn name_phones(&mut self, context: &NodeContext, new: &Site) {
         let state = context.state.read();
         let phones = state.phones.values().map(|row| &row.spec);
-        self.difference
-            .lines
-            .extend(diff::phone_changes(phones, new));
+        self.difference.lines.extend(diff::phone_changes(phones, new));
     }
 
     fn warn_of_voicemail(&mut self, context: &NodeContext, new: &Site) {
         let state = context.state.read();
-        let count = state
-            .orphaned_voicemails(new)
-            .filter(|row| row.is_message())
-            .count();
+        let count = state.orphaned_voicemails(new).filter(|row| row.is_message()).count();
         let fate = if state.has_level(2) {
             "they are retained for `mailbox_days`, and `strowger site rollback` restores them"
         } else {
             "they are deleted, because not all nodes are upgraded"
         };
         if count > 0 {
-            self.warnings
-                .push(format!("{VOICEMAIL_WARNING} {count} message(s): {fate}"));
+            self.warnings.push(format!("{VOICEMAIL_WARNING} {count} message(s): {fate}"));
         }
     }
 
     /// Adds the trunks and extensions that get another password with a new site.
-    fn name_passwords(
-        &mut self,
-        context: &NodeContext,
-        new: &ParsedSite,
-        secrets: &[SealedSecret],
-    ) {
+    fn name_passwords(&mut self, context: &NodeContext, new: &ParsedSite, secrets: &[SealedSecret]) {
         let changed: BTreeSet<&Extension> = secrets.iter().map(|(name, _)| name).collect();
         if let Some(row) = active_row(context, &new.site) {
             let lines = diff::password_changes(&row.site, new, |name| changed.contains(name));
@@ -403,12 +311,7 @@ impl SitePlan {
         }
     }
 
-    fn change(
-        &self,
-        version: u64,
-        dry_run: bool,
-        generated: Vec<api::GeneratedSecret>,
-    ) -> api::SiteChange {
+    fn change(&self, version: u64, dry_run: bool, generated: Vec<api::GeneratedSecret>) -> api::SiteChange {
         api::SiteChange {
             version,
             dry_run,
@@ -434,22 +337,13 @@ pub(crate) fn seal_secrets(context: &NodeContext, read: &ParsedSite) -> SealedSe
     let known = |extension: &Extension| context.vault.credentials(&*rows, tenant, extension);
     let mut secrets = Vec::new();
     for (extension, word) in &read.passwords {
-        if known(extension).as_deref()
-            != Some(&Credentials::from_password(extension.as_str(), realm, word))
-        {
-            let sealed = context
-                .vault
-                .seal_credentials(tenant, extension, realm, word);
+        if known(extension).as_deref() != Some(&Credentials::from_password(extension.as_str(), realm, word)) {
+            let sealed = context.vault.seal_credentials(tenant, extension, realm, word);
             secrets.push((extension.clone(), sealed));
         }
     }
     for (trunk, word) in &read.accounts {
-        if context
-            .vault
-            .account_password(&*rows, tenant, trunk)
-            .as_ref()
-            != Some(word)
-        {
+        if context.vault.account_password(&*rows, tenant, trunk).as_ref() != Some(word) {
             let sealed = context.vault.seal_account(tenant, trunk, word);
             secrets.push((account_secret(trunk), sealed));
         }
@@ -476,24 +370,13 @@ pub(crate) fn seal_secrets(context: &NodeContext, read: &ParsedSite) -> SealedSe
             secrets.push((webhook_secret(webhook), sealed));
         }
     }
-    let lacking = read
-        .generated
-        .iter()
-        .filter(|one| known(one).is_none_or(|credentials| credentials.realm != realm));
+    let lacking = read.generated.iter().filter(|one| known(one).is_none_or(|credentials| credentials.realm != realm));
     let mut generated = Vec::new();
     for extension in lacking {
         let word = generate_password();
-        secrets.push((
-            extension.clone(),
-            context
-                .vault
-                .seal_credentials(tenant, extension, realm, &word),
-        ));
+        secrets.push((extension.clone(), context.vault.seal_credentials(tenant, extension, realm, &word)));
         let extension = extension.to_string();
-        generated.push(api::GeneratedSecret {
-            extension,
-            password: word,
-        });
+        generated.push(api::GeneratedSecret { extension, password: word });
     }
     (secrets, generated)
 }
@@ -525,11 +408,7 @@ pub(crate) async fn activate(
     let blobs: BTreeSet<_> = site.blobs.keys().copied().collect();
     if !context.blobs.replicate(&context.cluster, &blobs).await {
         let what = "cannot replicate the site's audio files to a quorum of nodes";
-        return Err(ApiError::new(
-            code::BLOB_MAJORITY,
-            what,
-            "start the nodes that are down",
-        ));
+        return Err(ApiError::new(code::BLOB_MAJORITY, what, "start the nodes that are down"));
     }
     let site = SiteApply {
         times: strowger_dialplan::business_hours::open_times(&site, context.now()),
@@ -561,19 +440,13 @@ pub(crate) async fn activate(
     }
 }
 
-pub async fn current(
-    Unscoped(context): Unscoped,
-    Query(part): Query<SiteQuery>,
-) -> JsonResult<api::SiteVersion> {
+pub async fn current(Unscoped(context): Unscoped, Query(part): Query<SiteQuery>) -> JsonResult<api::SiteVersion> {
     let row = context.site_row()?;
     let mut shown = version(&row, row.version, part.file.is_none());
     let bearer = Principal::current()?;
     if bearer.role == Role::Auditor {
         if part.file.is_some() {
-            return Err(context.forbid(
-                &bearer,
-                "may not read the site's files, which can hold PINs",
-            ));
+            return Err(context.forbid(&bearer, "may not read the site's files, which can hold PINs"));
         }
         shown.text = site::edit::redact::redact_site_text(&row.text);
         shown.files.clear();
@@ -603,33 +476,21 @@ pub(super) fn version(row: &SiteRow, current: u64, with_text: bool) -> api::Site
     }
 }
 
-pub async fn rollback(
-    Bypass(context): Bypass,
-    Body(wish): Body<Rollback>,
-) -> JsonResult<api::SiteChange> {
+pub async fn rollback(Bypass(context): Bypass, Body(wish): Body<Rollback>) -> JsonResult<api::SiteChange> {
     await_version(&context, wish.base.unwrap_or(0)).await;
     let active = context.site_row()?;
     let (tenant, base) = (active.site.tenant.clone(), active.version);
     check_base(wish.base, base)?;
     let imported = site::import::imported_extensions(&active.site, &active.text);
     let version = wish.version.unwrap_or(base.saturating_sub(1));
-    let row = context
-        .cluster
-        .rows()
-        .get(Table::Site, &site_key(&tenant, version));
+    let row = context.cluster.rows().get(Table::Site, &site_key(&tenant, version));
     let row = row.and_then(|value| decode_row::<SiteRow>(&value));
     let row = row.ok_or_else(|| ApiError::not_found(format!("site version {version}")))?;
     let mut site = Site::clone(&row.site);
     site::import::carry_over(&mut site, &imported)?;
     keep_realm(&context, &mut site);
     let returning = secret_history::secrets_to_restore(&context, &site, version);
-    edits::permit_rollback(
-        &context,
-        &active,
-        (&site, &row.text),
-        !returning.lines.is_empty(),
-    )
-    .await?;
+    edits::permit_rollback(&context, &active, (&site, &row.text), !returning.lines.is_empty()).await?;
     check_service_addresses(&context, &site, None).await?;
     let phones = site.extensions.iter();
     let phones = phones.filter(|(_, spec)| spec.contact.is_none());
@@ -637,19 +498,13 @@ pub async fn rollback(
     for (extension, _) in &returning.secrets {
         lacking.remove(extension);
     }
-    let read = ParsedSite {
-        generated: lacking,
-        text: row.text,
-        site,
-        ..ParsedSite::default()
-    };
+    let read = ParsedSite { generated: lacking, text: row.text, site, ..ParsedSite::default() };
     let mut plan = plan(&context, &read.site, base);
     plan.rollback = Some(version);
     if context.has_level(3) {
         plan.warn_of_voicemail(&context, &read.site);
     }
-    plan.warnings
-        .extend(super::handovers::check(&context, &read.site, base, Some(version)).await?);
+    plan.warnings.extend(super::handovers::check(&context, &read.site, base, Some(version)).await?);
     plan.difference.lines.extend(returning.lines);
     let (mut secrets, generated) = seal_secrets(&context, &read);
     secrets.extend(returning.secrets);

@@ -12,34 +12,21 @@ use strowger_model::time::TimeMs;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 
-const TIME_FORMS: &str =
-    "use a past time such as 14:30, \"yesterday 14:30:15\", \"2026-03-01 14:30\" or \"10m ago\"";
+const TIME_FORMS: &str = "use a past time such as 14:30, \"yesterday 14:30:15\", \"2026-03-01 14:30\" or \"10m ago\"";
 
-pub async fn show(
-    reader: Reader,
-    Query(query): Query<ReplayQuery>,
-) -> Result<Json<Replay>, ApiError> {
+pub async fn show(reader: Reader, Query(query): Query<ReplayQuery>) -> Result<Json<Replay>, ApiError> {
     let (now, zone) = (reader.now(), reader.zone());
     let at = match (query.at.as_deref(), query.call.as_deref()) {
         (Some(_), Some(_)) => {
-            return Err(ApiError::bad_request(
-                "both a time and a call are given",
-                "choose one of them",
-            ));
+            return Err(ApiError::bad_request("both a time and a call are given", "choose one of them"));
         }
         (Some(text), None) => match parse_instant(text.trim(), now, &zone) {
             Some(at) if at <= now => at,
             Some(_) => {
-                return Err(ApiError::bad_request(
-                    format!("{text:?} is in the future"),
-                    TIME_FORMS,
-                ));
+                return Err(ApiError::bad_request(format!("{text:?} is in the future"), TIME_FORMS));
             }
             None => {
-                return Err(ApiError::bad_request(
-                    format!("invalid time {text:?}"),
-                    TIME_FORMS,
-                ));
+                return Err(ApiError::bad_request(format!("invalid time {text:?}"), TIME_FORMS));
             }
         },
         (None, Some(call)) => reader.replay_instant(call)?,
@@ -50,16 +37,10 @@ pub async fn show(
     if let Some(queue) = &query.queue {
         let is_in_queue = |contact: &ReplayContact| contact.queue.as_ref() == Some(queue);
         replay.waiting.retain(|wait| is_in_queue(&wait.contact));
-        replay.agents.retain(|agent| {
-            agent.queues.contains(queue) || agent.contact.as_ref().is_some_and(is_in_queue)
-        });
+        replay.agents.retain(|agent| agent.queues.contains(queue) || agent.contact.as_ref().is_some_and(is_in_queue));
         let known = reader.subjects(StatsGrouping::Queue);
         if replay.waiting.is_empty() && replay.agents.is_empty() && !known.contains(queue) {
-            return Err(ApiError::unknown_name(
-                "queue",
-                queue,
-                known.iter().map(String::as_str),
-            ));
+            return Err(ApiError::unknown_name("queue", queue, known.iter().map(String::as_str)));
         }
     }
     Ok(Json(replay))
@@ -71,21 +52,14 @@ fn parse_instant(text: &str, now: TimeMs, zone: &TimeZone) -> Option<TimeMs> {
     }
     let local = if text.contains(':') {
         let (day, time) = text.split_once(' ').unwrap_or(("today", text));
-        let (hour, rest) = time
-            .trim()
-            .split_once(':')
-            .filter(|(hour, _)| matches!(hour.len(), 1 | 2))?;
+        let (hour, rest) = time.trim().split_once(':').filter(|(hour, _)| matches!(hour.len(), 1 | 2))?;
         let time: Time = format!("{hour:0>2}:{rest}").parse().ok()?;
         let day = zoned(parse_relative_time(day, now, zone)?, zone)?.date();
         day.to_datetime(time).to_zoned(zone.clone()).ok()?
     } else {
-        zoned(now, zone)?
-            .checked_sub(text.parse::<Span>().ok()?.abs())
-            .ok()?
+        zoned(now, zone)?.checked_sub(text.parse::<Span>().ok()?.abs()).ok()?
     };
-    u64::try_from(local.timestamp().as_millisecond())
-        .ok()
-        .map(TimeMs)
+    u64::try_from(local.timestamp().as_millisecond()).ok().map(TimeMs)
 }
 
 fn zoned(at: TimeMs, zone: &TimeZone) -> Option<Zoned> {

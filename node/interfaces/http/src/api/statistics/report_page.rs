@@ -34,24 +34,9 @@ fn selected_period(query: &ReportQuery) -> String {
     }
 }
 
-fn report_link(
-    query: &ReportQuery,
-    path: &str,
-    period: &str,
-    by: &str,
-    language: Language,
-) -> String {
+fn report_link(query: &ReportQuery, path: &str, period: &str, by: &str, language: Language) -> String {
     let (queue, client) = (query.queue.as_str(), query.client.as_str());
-    url(
-        path,
-        [
-            ("period", period),
-            ("by", by),
-            ("queue", queue),
-            ("client", client),
-            ("language", language.as_str()),
-        ],
-    )
+    url(path, [("period", period), ("by", by), ("queue", queue), ("client", client), ("language", language.as_str())])
 }
 
 fn given(text: &str) -> Option<&str> {
@@ -64,16 +49,9 @@ pub async fn download_report(
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let language = language(&reader, &selection.language, &headers)?;
-    let origin = reader
-        .site()
-        .ok()
-        .and_then(|site| Some(site.web.as_ref()?.origin()))
-        .or_else(|| origin_of(&headers));
+    let origin = reader.site().ok().and_then(|site| Some(site.web.as_ref()?.origin())).or_else(|| origin_of(&headers));
     let document = build(&reader, &selection, language, origin).await?;
-    let attachment = [(
-        header::CONTENT_DISPOSITION,
-        "attachment; filename=\"report.html\"",
-    )];
+    let attachment = [(header::CONTENT_DISPOSITION, "attachment; filename=\"report.html\"")];
     Ok((attachment, respond(document, None).await?).into_response())
 }
 
@@ -85,30 +63,15 @@ pub async fn page(
 ) -> Result<Response, ApiError> {
     let language = language(&reader, &selection.language, &headers)?;
     let t = translator(language);
-    let (mut document, error) =
-        match build(&reader, &selection, language, Some(String::new())).await {
-            Ok(document) => (document, None),
-            Err(error) => {
-                let title = t("Report", "报表").to_owned();
-                (
-                    Document {
-                        title,
-                        language: t("en", "zh-CN"),
-                        ..Document::default()
-                    },
-                    Some(error),
-                )
-            }
-        };
-    document.navigation = navigation(language, |other| {
-        report_link(
-            &selection,
-            PATH,
-            &selected_period(&selection),
-            &selection.by,
-            other,
-        )
-    });
+    let (mut document, error) = match build(&reader, &selection, language, Some(String::new())).await {
+        Ok(document) => (document, None),
+        Err(error) => {
+            let title = t("Report", "报表").to_owned();
+            (Document { title, language: t("en", "zh-CN"), ..Document::default() }, Some(error))
+        }
+    };
+    document.navigation =
+        navigation(language, |other| report_link(&selection, PATH, &selected_period(&selection), &selection.by, other));
     document.form = Some(form(&reader, &selection, language));
     respond(document, error).await
 }
@@ -145,9 +108,7 @@ async fn build(
     let mut document = overview::build(&Bypass::from_reader(reader), request.clone())
         .await
         .map_err(|what| ApiError::bad_request(what, next))?;
-    document
-        .sections
-        .extend(saved_reports::sections(reader, &request).await?);
+    document.sections.extend(saved_reports::sections(reader, &request).await?);
     Ok(document)
 }
 
@@ -157,28 +118,18 @@ pub(super) fn parse_period(reader: &Reader, text: &str) -> Result<(TimeMs, TimeM
 }
 
 /// The visible queue or client that `word` selects.
-pub(super) fn resolve(
-    reader: &Reader,
-    of: StatsGrouping,
-    word: &str,
-) -> Result<Option<String>, ApiError> {
+pub(super) fn resolve(reader: &Reader, of: StatsGrouping, word: &str) -> Result<Option<String>, ApiError> {
     let known = reader.subjects(of);
     match reader.resolve_filter(of, given(word))? {
-        Some(name) if !known.contains(&name) => Err(ApiError::unknown_name(
-            of.as_str(),
-            &name,
-            known.iter().map(String::as_str),
-        )),
+        Some(name) if !known.contains(&name) => {
+            Err(ApiError::unknown_name(of.as_str(), &name, known.iter().map(String::as_str)))
+        }
         name => Ok(name),
     }
 }
 
 fn form(reader: &Reader, selection: &ReportQuery, language: Language) -> Form {
-    let (t, zone, period) = (
-        translator(language),
-        reader.zone(),
-        selected_period(selection),
-    );
+    let (t, zone, period) = (translator(language), reader.zone(), selected_period(selection));
     let presets = [
         ("today", t("Today", "今天")),
         ("yesterday", t("Yesterday", "昨天")),
@@ -188,24 +139,10 @@ fn form(reader: &Reader, selection: &ReportQuery, language: Language) -> Form {
         ("last-month", t("Last month", "上月")),
     ];
     let mut presets = presets
-        .map(|(period, label)| {
-            Cell::link(
-                label,
-                Some(report_link(selection, PATH, period, "", language)),
-            )
-        })
+        .map(|(period, label)| Cell::link(label, Some(report_link(selection, PATH, period, "", language))))
         .to_vec();
-    let download = report_link(
-        selection,
-        ops::report_html::OPERATION.path,
-        &period,
-        &selection.by,
-        language,
-    );
-    presets.push(Cell::link(
-        t("Download this report", "下载本报表"),
-        Some(download),
-    ));
+    let download = report_link(selection, ops::report_html::OPERATION.path, &period, &selection.by, language);
+    presets.push(Cell::link(t("Download this report", "下载本报表"), Some(download)));
     let day = |at: TimeMs| format_time(at, &zone, "%Y-%m-%d");
     let (first, last) = match period::parse(&period, reader.now(), &zone) {
         Some((from, to)) => (day(from), day(to.before(1))),
@@ -222,74 +159,42 @@ fn form(reader: &Reader, selection: &ReportQuery, language: Language) -> Form {
         Field::new("date", "first", t("First day", "开始日期"), &first),
         Field::new("date", "last", t("Last day", "结束日期"), &last),
         Field {
-            options: intervals
-                .map(|(value, label)| (value.to_owned(), label.to_owned()))
-                .into(),
+            options: intervals.map(|(value, label)| (value.to_owned(), label.to_owned())).into(),
             ..Field::new("select", "by", t("Interval", "时段"), &selection.by)
         },
     ];
     for (of, label, value) in [
         (StatsGrouping::Queue, t("Queue", "技能组"), &selection.queue),
-        (
-            StatsGrouping::Client,
-            t("Client", "委托方"),
-            &selection.client,
-        ),
+        (StatsGrouping::Client, t("Client", "委托方"), &selection.client),
     ] {
         let mut options = vec![(String::new(), t("All", "全部").to_owned())];
-        options.extend(
-            reader
-                .subjects(of)
-                .into_iter()
-                .map(|name| (name.clone(), name)),
-        );
+        options.extend(reader.subjects(of).into_iter().map(|name| (name.clone(), name)));
         if options.len() > 1 {
-            fields.push(Field {
-                options,
-                ..Field::new("select", of.as_str(), label, value)
-            });
+            fields.push(Field { options, ..Field::new("select", of.as_str(), label, value) });
         }
     }
-    Form {
-        presets,
-        fields,
-        submit: t("Show", "查询"),
-    }
+    Form { presets, fields, submit: t("Show", "查询") }
 }
 
 /// The requested language, else the browser's, else that of the site's country.
-pub(crate) fn language(
-    reader: &Reader,
-    word: &str,
-    headers: &HeaderMap,
-) -> Result<Language, ApiError> {
+pub(crate) fn language(reader: &Reader, word: &str, headers: &HeaderMap) -> Result<Language, ApiError> {
     if word.is_empty() {
         let accepted = headers.get(header::ACCEPT_LANGUAGE);
         let preferred = accepted.and_then(|value| Language::parse(value.to_str().ok()?.get(..2)?));
-        return Ok(
-            preferred.unwrap_or_else(|| site_language(&Bypass::from_reader(reader).state.read()))
-        );
+        return Ok(preferred.unwrap_or_else(|| site_language(&Bypass::from_reader(reader).state.read())));
     }
-    Language::parse(word).ok_or_else(|| {
-        ApiError::bad_request(format!("unsupported language \"{word}\""), "use en or zh")
-    })
+    Language::parse(word)
+        .ok_or_else(|| ApiError::bad_request(format!("unsupported language \"{word}\""), "use en or zh"))
 }
 
 /// Links to the supervisor's pages. `translated` gives the current page's URL in another language.
 pub(crate) fn navigation(language: Language, translated: impl Fn(Language) -> String) -> Vec<Cell> {
     let t = translator(language);
     let page = |path| Some(url(path, [("language", language.as_str())]));
-    let other = if language == Language::En {
-        Language::Zh
-    } else {
-        Language::En
-    };
+    let other = if language == Language::En { Language::Zh } else { Language::En };
     vec![
         Cell::link(t("Report", "报表"), page(PATH)),
-        Cell::link(
-            t("Call history", "通话记录"),
-            page(ops::call_history_page::OPERATION.path),
-        ),
+        Cell::link(t("Call history", "通话记录"), page(ops::call_history_page::OPERATION.path)),
         Cell::link(t("Reviews", "质检"), Some("/review".to_owned())),
         Cell::link(t("Wallboard", "监控大屏"), Some("/wall".to_owned())),
         Cell::link(t("Account", "账户"), Some("/account".to_owned())),
@@ -298,26 +203,14 @@ pub(crate) fn navigation(language: Language, translated: impl Fn(Language) -> St
 }
 
 /// Renders a page. An error appears on it and sets the status, so that the reader can correct the form.
-pub(crate) async fn respond(
-    mut document: Document,
-    error: Option<ApiError>,
-) -> Result<Response, ApiError> {
-    document.warnings.extend(
-        error
-            .iter()
-            .map(|ApiError(fault)| format!("{}; {}", fault.what, fault.next)),
-    );
-    let status = error
-        .map(|error| error.into_response().status())
-        .unwrap_or_default();
+pub(crate) async fn respond(mut document: Document, error: Option<ApiError>) -> Result<Response, ApiError> {
+    document.warnings.extend(error.iter().map(|ApiError(fault)| format!("{}; {}", fault.what, fault.next)));
+    let status = error.map(|error| error.into_response().status()).unwrap_or_default();
     let html = task::spawn_blocking(move || document.html()).await?;
     let html = html.map_err(|error| internal_error(&error))?;
     let headers = [
         (header::CONTENT_TYPE, strowger_formats::document::MEDIA_TYPE),
-        (
-            header::CONTENT_SECURITY_POLICY,
-            strowger_formats::document::POLICY,
-        ),
+        (header::CONTENT_SECURITY_POLICY, strowger_formats::document::POLICY),
         (header::CACHE_CONTROL, "no-store"),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     ];
@@ -328,10 +221,6 @@ pub(crate) async fn respond(
 fn origin_of(headers: &HeaderMap) -> Option<String> {
     let authority: Authority = headers.get(header::HOST)?.to_str().ok()?.parse().ok()?;
     let host = authority.host().trim_matches(['[', ']']);
-    let is_loopback =
-        host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
-    Some(format!(
-        "{}://{authority}",
-        if is_loopback { "http" } else { "https" }
-    ))
+    let is_loopback = host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
+    Some(format!("{}://{authority}", if is_loopback { "http" } else { "https" }))
 }

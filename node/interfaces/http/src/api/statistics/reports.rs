@@ -27,33 +27,22 @@ pub async fn live_stats(reader: Reader, Query(live): Query<StatisticsQuery>) -> 
 }
 
 /// The intervals that a request means, and the time zone of the tenant.
-fn wanted(
-    reader: &Reader,
-    asked: IntervalQuery,
-) -> Result<(IntervalSelection, TimeZone), ApiError> {
+fn wanted(reader: &Reader, asked: IntervalQuery) -> Result<(IntervalSelection, TimeZone), ApiError> {
     let name = reader.resolve_filter(asked.of, asked.name.as_deref())?;
     let now = reader.now();
     let zone = reader.zone();
     let moment = |text: Option<&String>, default: TimeMs| match text.map(String::as_str) {
         None => Ok(default),
-        Some(text) => strowger_analytics::statistics::parse_relative_time(text, now, &zone)
-            .ok_or_else(|| {
-                let next =
-                    "use a time such as today, yesterday, 2026-11-22 or 2026-11-22T09:00:00Z";
-                ApiError::bad_request(format!("invalid time \"{text}\""), next)
-            }),
+        Some(text) => strowger_analytics::statistics::parse_relative_time(text, now, &zone).ok_or_else(|| {
+            let next = "use a time such as today, yesterday, 2026-11-22 or 2026-11-22T09:00:00Z";
+            ApiError::bad_request(format!("invalid time \"{text}\""), next)
+        }),
     };
     let to = moment(asked.to.as_ref(), now.plus(1))?;
     let back = strowger_analytics::statistics::default_span(asked.by).as_millis();
     let back = u64::try_from(back).unwrap_or(0);
     let from = moment(asked.from.as_ref(), TimeMs(to.0.saturating_sub(back)))?;
-    let wanted = IntervalSelection {
-        of: asked.of,
-        name,
-        by: asked.by,
-        from,
-        to,
-    };
+    let wanted = IntervalSelection { of: asked.of, name, by: asked.by, from, to };
     Ok((wanted, zone))
 }
 
@@ -66,10 +55,7 @@ pub async fn download(
     Query(asked): Query<IntervalQuery>,
     Query(form): Query<ExportQuery>,
 ) -> Result<Response, ApiError> {
-    let word = form
-        .format
-        .as_deref()
-        .unwrap_or(ReportFormat::Xlsx.as_str());
+    let word = form.format.as_deref().unwrap_or(ReportFormat::Xlsx.as_str());
     let mut formats = [ReportFormat::Xlsx, ReportFormat::Csv].into_iter();
     let format = formats.find(|one| one.as_str() == word);
     let format = format.ok_or_else(|| {
@@ -89,10 +75,7 @@ pub async fn download(
 }
 
 /// The answer with a file, or the reason why there is none.
-pub(crate) async fn file_response(
-    made: Result<TempReport, String>,
-    kind: &'static str,
-) -> Result<Response, ApiError> {
+pub(crate) async fn file_response(made: Result<TempReport, String>, kind: &'static str) -> Result<Response, ApiError> {
     let missing = |why: String| {
         let next = "narrow the range, or check this node's log";
         ApiError::new(code::REPORT_UNWRITTEN, why, next)
@@ -108,13 +91,7 @@ pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::Report>> {
     let sites = state.sites.iter();
     let all = sites.flat_map(|(tenant, row)| {
         let own = row.site.reports.iter();
-        own.map(move |(name, spec)| {
-            (
-                (tenant.clone(), ClusterJob::Report(name.clone())),
-                name,
-                spec,
-            )
-        })
+        own.map(move |(name, spec)| ((tenant.clone(), ClusterJob::Report(name.clone())), name, spec))
     });
     let all = all.map(|(key, name, spec)| shown(name, spec, state.progress.get(&key)));
     Json(all.collect())

@@ -18,15 +18,13 @@ use super::report_page::{parse_period, resolve};
 
 pub async fn list(reader: Reader) -> Json<Vec<api::SavedReport>> {
     let site = reader.site().unwrap_or_default();
-    let reports = saved::list(&site, own_client(&reader))
-        .into_iter()
-        .map(|report| api::SavedReport {
-            name: report.name.to_owned(),
-            title: report.title(Language::En).to_owned(),
-            description: report.spec.description.clone(),
-            chart: report.spec.chart.as_str().to_owned(),
-            client: report.spec.client.as_ref().map(ToString::to_string),
-        });
+    let reports = saved::list(&site, own_client(&reader)).into_iter().map(|report| api::SavedReport {
+        name: report.name.to_owned(),
+        title: report.title(Language::En).to_owned(),
+        description: report.spec.description.clone(),
+        chart: report.spec.chart.as_str().to_owned(),
+        client: report.spec.client.as_ref().map(ToString::to_string),
+    });
     Json(reports.collect())
 }
 
@@ -38,27 +36,17 @@ pub async fn run(
     let (site, context) = (reader.site()?, Bypass::from_reader(&reader));
     let reports = saved::list(&site, own_client(&reader));
     let Some(report) = reports.iter().find(|report| report.name == name) else {
-        return Err(ApiError::unknown_name(
-            "saved report",
-            &name,
-            reports.iter().map(|report| report.name),
-        ));
+        return Err(ApiError::unknown_name("saved report", &name, reports.iter().map(|report| report.name)));
     };
     let queue = resolve(&reader, StatsGrouping::Queue, &query.queue)?;
     let client = resolve(&reader, StatsGrouping::Client, &query.client)?;
     let viewer = viewer(&reader, queue.as_deref(), client.as_deref());
     let job = report.job(&context, viewer, parse_period(&reader, &query.period)?);
-    context
-        .run_sql(job, QueryKind::Saved, !query.period.is_empty())
-        .await
-        .map(Json)
+    context.run_sql(job, QueryKind::Saved, !query.period.is_empty()).await.map(Json)
 }
 
 /// The saved reports' part of the report page.
-pub(super) async fn sections(
-    reader: &Reader,
-    request: &overview::Request,
-) -> Result<Vec<Section>, ApiError> {
+pub(super) async fn sections(reader: &Reader, request: &overview::Request) -> Result<Vec<Section>, ApiError> {
     let (site, context) = (reader.site()?, Bypass::from_reader(reader));
     let client = request.client.as_deref();
     let reports = saved::list(&site, own_client(reader).or(client));

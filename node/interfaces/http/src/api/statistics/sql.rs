@@ -9,18 +9,13 @@ use strowger_api::{QueryResult, SqlColumn, SqlQuery, SqlSchemaQuery, SqlTable};
 use strowger_service::commit::audit_request;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::{Reader, Unscoped};
-use strowger_service::security::principal::{
-    set_audit_failure, set_audit_target, spawn_with_principal,
-};
+use strowger_service::security::principal::{set_audit_failure, set_audit_target, spawn_with_principal};
 use strowger_service::statistics::sql::QueryKind;
 use tokio::sync::oneshot;
 
 use super::report_page::parse_period;
 
-pub async fn query(
-    reader: Reader,
-    Body(query): Body<SqlQuery>,
-) -> Result<Json<QueryResult>, ApiError> {
+pub async fn query(reader: Reader, Body(query): Body<SqlQuery>) -> Result<Json<QueryResult>, ApiError> {
     let context = Unscoped::from_reader(&reader)?;
     if !reader.mask.shows_numbers() || reader.mask.hides_content() {
         return Err(reader.forbid("may not use `query`, because [privacy] masks data for its role"));
@@ -39,11 +34,7 @@ pub async fn query(
     }
     reader.count_change()?;
     set_audit_target(&audit_text(&query.sql));
-    let kind = if query.allow_incomplete {
-        QueryKind::AdHocIncomplete
-    } else {
-        QueryKind::AdHoc
-    };
+    let kind = if query.allow_incomplete { QueryKind::AdHocIncomplete } else { QueryKind::AdHoc };
     // The task outlives the request, so that a cancelled query is audited too.
     let (_connected, disconnected) = oneshot::channel::<()>();
     let audited = spawn_with_principal(async move {
@@ -60,16 +51,11 @@ pub async fn query(
     audited.await?.map(Json)
 }
 
-pub async fn schema(
-    _: Reader,
-    Query(query): Query<SqlSchemaQuery>,
-) -> Result<Json<Vec<SqlTable>>, ApiError> {
+pub async fn schema(_: Reader, Query(query): Query<SqlSchemaQuery>) -> Result<Json<Vec<SqlTable>>, ApiError> {
     let mut all: Vec<_> = tables().collect();
     if let Some(name) = &query.table {
         let found = tables().find(|table| table.name.eq_ignore_ascii_case(name));
-        all = vec![found.ok_or_else(|| {
-            ApiError::unknown_name("table", name, all.iter().map(|table| table.name))
-        })?];
+        all = vec![found.ok_or_else(|| ApiError::unknown_name("table", name, all.iter().map(|table| table.name)))?];
     }
     let described = all.into_iter().map(|table| SqlTable {
         name: table.name.to_owned(),

@@ -30,28 +30,17 @@ fn statement_language(query: &StatementQuery, usual: Language) -> Result<Languag
 /// readers such as a wallboard that everybody passes.
 pub(crate) fn sees_costs() -> bool {
     Principal::current().is_ok_and(|bearer| {
-        bearer.scope.is_unrestricted()
-            && matches!(bearer.role, Role::Admin | Role::Supervisor | Role::Auditor)
+        bearer.scope.is_unrestricted() && matches!(bearer.role, Role::Admin | Role::Supervisor | Role::Auditor)
     })
 }
 
 /// The statement that a request means. A client company that the bearer does not see is not there.
 async fn made(reader: &Reader, client: &str, month: &str) -> Result<GeneratedStatement, ApiError> {
     let site = reader.site().unwrap_or_default();
-    let is_visible =
-        |name: &&ClientName| reader.scope.is_unrestricted() || reader.scope.client() == Some(name);
-    let visible: Vec<_> = site
-        .clients
-        .keys()
-        .filter(is_visible)
-        .map(ClientName::as_str)
-        .collect();
+    let is_visible = |name: &&ClientName| reader.scope.is_unrestricted() || reader.scope.client() == Some(name);
+    let visible: Vec<_> = site.clients.keys().filter(is_visible).map(ClientName::as_str).collect();
     if !visible.contains(&client) {
-        return Err(ApiError::unknown_name(
-            "client",
-            client,
-            visible.into_iter(),
-        ));
+        return Err(ApiError::unknown_name("client", client, visible.into_iter()));
     }
     let month = reader.billing_month(&client.into(), month)?;
     let made = statements::generate(&Bypass::from_reader(reader), month).await;
@@ -63,10 +52,8 @@ pub async fn show(
     Path((client, month)): Path<(String, String)>,
     Query(said): Query<StatementQuery>,
 ) -> Result<(Extension<MaskExempt>, Json<api::Statement>), ApiError> {
-    let audience = statements::StatementAudience {
-        language: statement_language(&said, Language::En)?,
-        sees_costs: sees_costs(),
-    };
+    let audience =
+        statements::StatementAudience { language: statement_language(&said, Language::En)?, sees_costs: sees_costs() };
     let made = made(&reader, &client, &month).await?;
     Ok((Extension(MaskExempt), Json(made.view(audience))))
 }
@@ -82,10 +69,7 @@ pub async fn download(
         language: statement_language(&said, usual)?,
         sees_costs: file.costs.unwrap_or(false) && sees_costs(),
     };
-    let word = file
-        .format
-        .as_deref()
-        .unwrap_or(StatementFileFormat::Page.as_str());
+    let word = file.format.as_deref().unwrap_or(StatementFileFormat::Page.as_str());
     let form = StatementFileFormat::from_name(word).ok_or_else(|| {
         let what = format!("invalid statement format \"{word}\"");
         ApiError::bad_request(what, "use html or xlsx")

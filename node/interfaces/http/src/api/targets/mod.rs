@@ -31,10 +31,7 @@ pub async fn list(reader: Reader) -> Result<Json<Vec<api::KpiTarget>>, ApiError>
     reader.blocking(|reader| Json(reader.targets(None))).await
 }
 
-pub async fn show(
-    reader: Reader,
-    Path(name): Path<String>,
-) -> Result<Json<api::KpiTarget>, ApiError> {
+pub async fn show(reader: Reader, Path(name): Path<String>) -> Result<Json<api::KpiTarget>, ApiError> {
     find_target(&reader, &name)?;
     let missing = ApiError::not_found(format!("target {name}"));
     let found = reader.blocking(move |reader| reader.targets(Some(&name)).pop());
@@ -48,17 +45,14 @@ pub async fn days(
 ) -> Result<Json<Vec<api::TargetDay>>, ApiError> {
     let (spec, now) = (find_target(&reader, &name)?, reader.now());
     let text = asked.period.as_deref().unwrap_or("14d");
-    let span = period::parse(text, now, &reader.zone())
-        .filter(|(from, to)| to.since(*from) / DAY_MS <= DAYS_MAX);
+    let span = period::parse(text, now, &reader.zone()).filter(|(from, to)| to.since(*from) / DAY_MS <= DAYS_MAX);
     let span = span.ok_or_else(|| {
         ApiError::bad_request(
             format!("invalid period \"{text}\""),
             &format!("use up to {DAYS_MAX} days: {}", period::FORMS),
         )
     })?;
-    reader
-        .blocking(move |reader| Json(reader.target_days(&spec, span)))
-        .await
+    reader.blocking(move |reader| Json(reader.target_days(&spec, span))).await
 }
 
 pub async fn canaries(reader: Reader) -> Json<Vec<api::Canary>> {
@@ -66,31 +60,16 @@ pub async fn canaries(reader: Reader) -> Json<Vec<api::Canary>> {
     Json(rows.iter().filter_map(|row| reader.canary(row)).collect())
 }
 
-pub async fn canary(
-    reader: Reader,
-    Path(name): Path<String>,
-) -> Result<Json<api::Canary>, ApiError> {
+pub async fn canary(reader: Reader, Path(name): Path<String>) -> Result<Json<api::Canary>, ApiError> {
     Ok(Json(find_canary(&reader, &name)?.1))
 }
 
-pub async fn roll_back(
-    reader: Reader,
-    Path(name): Path<String>,
-) -> Result<Json<api::Canary>, ApiError> {
-    change(&reader, &name, TargetChange::RollBack, |_, new| {
-        new.rollback.is_some()
-    })
-    .await
+pub async fn roll_back(reader: Reader, Path(name): Path<String>) -> Result<Json<api::Canary>, ApiError> {
+    change(&reader, &name, TargetChange::RollBack, |_, new| new.rollback.is_some()).await
 }
 
-pub async fn restart(
-    reader: Reader,
-    Path(name): Path<String>,
-) -> Result<Json<api::Canary>, ApiError> {
-    change(&reader, &name, TargetChange::Restart, |old, new| {
-        old.run != new.run
-    })
-    .await
+pub async fn restart(reader: Reader, Path(name): Path<String>) -> Result<Json<api::Canary>, ApiError> {
+    change(&reader, &name, TargetChange::Restart, |old, new| old.run != new.run).await
 }
 
 /// Applies the `target` and `canary` parameters of a CDR search.
@@ -128,33 +107,20 @@ async fn change(
     let key = (old.tenant.clone(), old.name.clone());
     let command = Command::Target(key.0.clone(), key.1.clone(), Box::new(change));
     reader.commit(&command).await?;
-    reader
-        .wait_applied(&key, |new| new.is_none_or(|new| is_done(&old, new)))
-        .await;
+    reader.wait_applied(&key, |new| new.is_none_or(|new| is_done(&old, new))).await;
     Ok(Json(find_canary(reader, name)?.1))
 }
 
 fn find_target(reader: &Reader, name: &str) -> Result<TargetSpec, ApiError> {
     let site = reader.site().unwrap_or_default();
-    let visible = site
-        .targets
-        .iter()
-        .filter(|(_, spec)| reader.scope.sees_target(spec));
-    let found = visible
-        .clone()
-        .find(|(own, _)| *own == name)
-        .map(|(_, spec)| spec.clone());
-    found
-        .ok_or_else(|| ApiError::unknown_name("target", name, visible.map(|(own, _)| own.as_str())))
+    let visible = site.targets.iter().filter(|(_, spec)| reader.scope.sees_target(spec));
+    let found = visible.clone().find(|(own, _)| *own == name).map(|(_, spec)| spec.clone());
+    found.ok_or_else(|| ApiError::unknown_name("target", name, visible.map(|(own, _)| own.as_str())))
 }
 
 fn find_canary(reader: &Reader, name: &str) -> Result<(CanaryRow, api::Canary), ApiError> {
     let rows = reader.list::<CanaryRow>().into_iter();
-    let all: Vec<_> = rows
-        .filter_map(|row| Some((row.clone(), reader.canary(&row)?)))
-        .collect();
+    let all: Vec<_> = rows.filter_map(|row| Some((row.clone(), reader.canary(&row)?))).collect();
     let found = all.iter().find(|(row, _)| row.name == name).cloned();
-    found.ok_or_else(|| {
-        ApiError::unknown_name("canary", name, all.iter().map(|(row, _)| row.name.as_str()))
-    })
+    found.ok_or_else(|| ApiError::unknown_name("canary", name, all.iter().map(|(row, _)| row.name.as_str())))
 }

@@ -27,15 +27,11 @@ routes! {
 
 const DEFAULT_PERIOD_MS: u64 = 30 * DAY_MS;
 
-pub async fn start(
-    reader: Reader,
-    Body(new): Body<api::NewTrainingCall>,
-) -> Result<Json<serde_json::Value>, ApiError> {
+pub async fn start(reader: Reader, Body(new): Body<api::NewTrainingCall>) -> Result<Json<serde_json::Value>, ApiError> {
     let agent = reader.resolve_filter(StatsGrouping::Agent, Some(new.agent.as_str()))?;
     let agent = agent.filter(|agent| reader.sees(ScopedResource::Agent(agent)));
-    let (agent, site) = agent
-        .zip(reader.site().ok())
-        .ok_or_else(|| ApiError::not_found(format!("agent {}", new.agent)))?;
+    let (agent, site) =
+        agent.zip(reader.site().ok()).ok_or_else(|| ApiError::not_found(format!("agent {}", new.agent)))?;
     if !site.training.contains_key(&new.scenario) {
         let known: Vec<&str> = site.training.keys().map(String::as_str).collect();
         let next = match known.is_empty() {
@@ -60,8 +56,8 @@ pub async fn list(
     let agent = reader.resolve_filter(StatsGrouping::Agent, query.agent.as_deref())?;
     let zone = reader.zone();
     let to = parse_time(query.to.as_deref(), &zone)?;
-    let from = parse_time(query.from.as_deref(), &zone)?
-        .unwrap_or(to.unwrap_or(reader.now()).before(DEFAULT_PERIOD_MS));
+    let from =
+        parse_time(query.from.as_deref(), &zone)?.unwrap_or(to.unwrap_or(reader.now()).before(DEFAULT_PERIOD_MS));
     let period = from..to.unwrap_or(TimeMs(u64::MAX));
     reader
         .blocking(move |reader| {
@@ -78,10 +74,7 @@ pub async fn list(
         .map(Json)
 }
 
-pub async fn report(
-    reader: Reader,
-    query: Query<TrainingQuery>,
-) -> Result<Json<Vec<api::TrainingTotals>>, ApiError> {
+pub async fn report(reader: Reader, query: Query<TrainingQuery>) -> Result<Json<Vec<api::TrainingTotals>>, ApiError> {
     let Json(calls) = list(reader, query).await?;
     Ok(Json(training::totals(&calls)))
 }

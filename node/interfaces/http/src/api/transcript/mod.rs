@@ -32,10 +32,7 @@ routes! {
 const SCAN_TIME: Duration = Duration::from_secs(1);
 const STATES: [&str; 3] = ["pending", "done", "failed"];
 
-pub async fn show(
-    reader: Reader,
-    Path(id): Path<String>,
-) -> Result<Json<api::Transcript>, ApiError> {
+pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Transcript>, ApiError> {
     let transcript = view(&reader, &reader.find_recording(&id)?)?;
     if !transcript.segments.is_empty() {
         audit(&reader, &transcript.recording).await?;
@@ -43,24 +40,12 @@ pub async fn show(
     Ok(Json(transcript))
 }
 
-pub async fn request(
-    reader: Reader,
-    Path(id): Path<String>,
-) -> Result<Json<serde_json::Value>, ApiError> {
+pub async fn request(reader: Reader, Path(id): Path<String>) -> Result<Json<serde_json::Value>, ApiError> {
     let id = reader.find_recording(&id)?.id;
-    if reader
-        .site()
-        .ok()
-        .is_none_or(|site| site.transcription.is_empty())
-    {
-        return Err(ApiError::bad_request(
-            "transcription is off",
-            "add a [[transcription]] section to the site file",
-        ));
+    if reader.site().ok().is_none_or(|site| site.transcription.is_empty()) {
+        return Err(ApiError::bad_request("transcription is off", "add a [[transcription]] section to the site file"));
     }
-    reader
-        .commit(&Command::Transcript(id, TranscriptChange::Request))
-        .await?;
+    reader.commit(&Command::Transcript(id, TranscriptChange::Request)).await?;
     Ok(Json(serde_json::json!({ "id": id.to_string() })))
 }
 
@@ -69,9 +54,7 @@ pub async fn search(
     Query(query): Query<TranscriptQuery>,
 ) -> Result<Json<api::TranscriptPage>, ApiError> {
     let end = reader.next_id();
-    let before = parse_page_cursor(query.before.as_deref())?
-        .unwrap_or(end)
-        .min(end);
+    let before = parse_page_cursor(query.before.as_deref())?.unwrap_or(end).min(end);
     let search = Search::new(&reader, query)?;
     if !search.terms.is_empty() {
         audit(&reader, "search").await?;
@@ -88,14 +71,9 @@ pub async fn search(
 fn view(reader: &Reader, recording: &RecordingRow) -> Result<api::Transcript, ApiError> {
     let mut row: TranscriptRow = reader.find(&recording.id.to_string())?;
     if let Some(name) = &row.pending_at
-        && reader
-            .site()
-            .ok()
-            .is_none_or(|site| !site.transcription.contains_key(name))
+        && reader.site().ok().is_none_or(|site| !site.transcription.contains_key(name))
     {
-        row.error = Some(format!(
-            "transcription {name} is no longer configured; request the transcript again"
-        ));
+        row.error = Some(format!("transcription {name} is no longer configured; request the transcript again"));
     }
     Ok(shown(recording, &row, &row.utterances))
 }
@@ -153,19 +131,10 @@ impl Search {
         }
         let speaker = query.speaker.as_deref().map(|name| {
             let known = Speaker::ALL.into_iter().find(|one| one.as_str() == name);
-            known.ok_or_else(|| {
-                ApiError::bad_request(format!("invalid speaker {name:?}"), "use customer or agent")
-            })
+            known.ok_or_else(|| ApiError::bad_request(format!("invalid speaker {name:?}"), "use customer or agent"))
         });
-        if let Some(state) = query
-            .state
-            .as_deref()
-            .filter(|state| !STATES.contains(state))
-        {
-            return Err(ApiError::bad_request(
-                format!("invalid state {state:?}"),
-                "use pending, done or failed",
-            ));
+        if let Some(state) = query.state.as_deref().filter(|state| !STATES.contains(state)) {
+            return Err(ApiError::bad_request(format!("invalid state {state:?}"), "use pending, done or failed"));
         }
         let zone = reader.zone();
         Ok(Self {
@@ -179,29 +148,20 @@ impl Search {
 
     /// Walks the recordings, whose rows are small, and reads only the transcripts of those that pass the filters.
     fn page(&self, reader: &Reader, before: u64) -> api::TranscriptPage {
-        let wanted = self
-            .query
-            .last
-            .unwrap_or(limits::PAGE_DEFAULT)
-            .clamp(1, limits::PAGE_MAX);
+        let wanted = self.query.last.unwrap_or(limits::PAGE_DEFAULT).clamp(1, limits::PAGE_MAX);
         let started = Instant::now();
         let mut found = api::TranscriptPage::default();
-        reader.recordings(
-            self.index_query(reader),
-            (self.from, self.to),
-            before,
-            |rows| {
-                for (id, recording) in rows {
-                    if let Some(recording) = recording.filter(|row| self.covers(row)) {
-                        found.transcripts.extend(self.hit(reader, &recording));
-                    }
-                    if found.transcripts.len() == wanted || started.elapsed() > SCAN_TIME {
-                        found.cursor = Some(hex::encode(id.0.to_be_bytes()));
-                        break;
-                    }
+        reader.recordings(self.index_query(reader), (self.from, self.to), before, |rows| {
+            for (id, recording) in rows {
+                if let Some(recording) = recording.filter(|row| self.covers(row)) {
+                    found.transcripts.extend(self.hit(reader, &recording));
                 }
-            },
-        );
+                if found.transcripts.len() == wanted || started.elapsed() > SCAN_TIME {
+                    found.cursor = Some(hex::encode(id.0.to_be_bytes()));
+                    break;
+                }
+            }
+        });
         found
     }
 
@@ -209,10 +169,7 @@ impl Search {
         if !self.terms.is_empty() && !reader.may_search(api::SearchKind::Transcript) {
             return IndexQuery::Nothing;
         }
-        let terms = self
-            .terms
-            .iter()
-            .map(|term| phrase_query(term, &reader.mask));
+        let terms = self.terms.iter().map(|term| phrase_query(term, &reader.mask));
         IndexQuery::all(terms.chain([
             reader.scope_query(),
             IndexQuery::one_of(Field::State, STATES),
@@ -236,24 +193,10 @@ impl Search {
     fn hit(&self, reader: &Reader, recording: &RecordingRow) -> Option<api::Transcript> {
         let row = reader
             .row::<TranscriptRow>(recording.id)
-            .filter(|row| {
-                self.query
-                    .state
-                    .as_deref()
-                    .is_none_or(|state| state == row.state())
-            })
-            .filter(|row| {
-                self.query
-                    .keyword
-                    .as_ref()
-                    .is_none_or(|rule| row.keywords.contains(rule))
-            })?;
+            .filter(|row| self.query.state.as_deref().is_none_or(|state| state == row.state()))
+            .filter(|row| self.query.keyword.as_ref().is_none_or(|rule| row.keywords.contains(rule)))?;
         let words = TranscriptTokens::from_utterances(&row.utterances, self.speaker);
-        let mut matches = self
-            .terms
-            .iter()
-            .map(|term| words.find(term))
-            .collect::<Option<Vec<_>>>()?;
+        let mut matches = self.terms.iter().map(|term| words.find(term)).collect::<Option<Vec<_>>>()?;
         matches.sort_by_key(|one| one.start_ms);
         matches.dedup();
         Some(shown(recording, &row, matches))

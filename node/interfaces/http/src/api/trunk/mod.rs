@@ -21,27 +21,17 @@ fn all_trunks(context: &NodeContext) -> Vec<api::Trunk> {
     let mut list = view::trunk::trunks(&context.state.read());
     for trunk in &mut list {
         let name = strowger_model::ids::TrunkName::from(trunk.name.as_str());
-        let proxy = context
-            .state
-            .read()
-            .sites
-            .values()
-            .find_map(|row| row.site.trunks.get(&name)?.outbound_proxy.clone());
+        let proxy =
+            context.state.read().sites.values().find_map(|row| row.site.trunks.get(&name)?.outbound_proxy.clone());
         for to in &mut trunk.destinations {
-            to.addresses = context
-                .gauges
-                .resolved_addresses(proxy.as_ref().unwrap_or(&to.uri));
+            to.addresses = context.gauges.resolved_addresses(proxy.as_ref().unwrap_or(&to.uri));
         }
     }
     if let Ok(site) = context.site() {
         let mut unreachable = context.gauges.unreachable_trunks(&site);
         for trunk in &mut list {
             let key = (site.tenant.clone(), trunk.name.as_str().into());
-            if let Some(address) = context
-                .gauges
-                .registered_address(&key)
-                .filter(|_| trunk.registered.is_some())
-            {
+            if let Some(address) = context.gauges.registered_address(&key).filter(|_| trunk.registered.is_some()) {
                 trunk.registered = Some(address.to_string());
             }
             trunk.unreachable = unreachable.remove(&key.1);
@@ -50,10 +40,7 @@ fn all_trunks(context: &NodeContext) -> Vec<api::Trunk> {
     list
 }
 
-pub async fn trunk(
-    Unscoped(context): Unscoped,
-    Path(name): Path<String>,
-) -> JsonResult<api::Trunk> {
+pub async fn trunk(Unscoped(context): Unscoped, Path(name): Path<String>) -> JsonResult<api::Trunk> {
     let list = all_trunks(&context);
     find_by_name(list, "trunk", &name, |trunk| &trunk.name)
 }

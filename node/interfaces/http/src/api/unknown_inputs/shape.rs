@@ -29,10 +29,7 @@ impl Shape {
     }
 
     pub fn empty_object() -> Self {
-        Self {
-            fields: Some(BTreeMap::new()),
-            ..Self::default()
-        }
+        Self { fields: Some(BTreeMap::new()), ..Self::default() }
     }
 
     /// Reports the path and name of each unknown field. Values stay unparsed, since they may be whole files.
@@ -50,19 +47,14 @@ impl Shape {
 
     fn check_object(&self, json: &str, path: &str, report: &mut dyn FnMut(&str, &str)) {
         let object: BTreeMap<String, &RawValue> = serde_json::from_str(json).unwrap_or_default();
-        let tag = object
-            .get("type")
-            .and_then(|tag| serde_json::from_str::<String>(tag.get()).ok());
+        let tag = object.get("type").and_then(|tag| serde_json::from_str::<String>(tag.get()).ok());
         let variant = tag.and_then(|tag| self.variants.get(&tag));
         if variant.is_none() && !self.variants.is_empty() {
             // The handler refuses the `type`.
             return;
         }
         for (name, value) in &object {
-            match variant
-                .and_then(|one| one.field(name))
-                .or_else(|| self.field(name))
-            {
+            match variant.and_then(|one| one.field(name)).or_else(|| self.field(name)) {
                 Some(shape) if shape.allows_anything() => {}
                 Some(shape) => shape.find_unknown(value.get(), &member(path, name), report),
                 None => report(path, name),
@@ -76,16 +68,12 @@ impl Shape {
     }
 
     fn allows_anything(&self) -> bool {
-        self.fields.is_none()
-            && self.variants.is_empty()
-            && self.values.as_deref().is_none_or(Self::allows_anything)
+        self.fields.is_none() && self.variants.is_empty() && self.values.as_deref().is_none_or(Self::allows_anything)
     }
 
     /// `parents` are the references that lead here; a recursive schema is followed once.
     fn add(&mut self, schema: &Value, components: &Value, parents: &[&str]) {
-        let reference = schema["$ref"]
-            .as_str()
-            .and_then(|path| path.rsplit('/').next());
+        let reference = schema["$ref"].as_str().and_then(|path| path.rsplit('/').next());
         if let Some(name) = reference.filter(|name| !parents.contains(name)) {
             self.add(&components[name], components, &[parents, &[name]].concat());
         }
@@ -93,32 +81,19 @@ impl Shape {
             self.add(part, components, parents);
         }
         for part in items(&schema["oneOf"]).chain(items(&schema["anyOf"])) {
-            let tag = items(&part["allOf"])
-                .chain([part])
-                .find_map(|one| one.pointer("/properties/type/enum/0")?.as_str());
+            let tag =
+                items(&part["allOf"]).chain([part]).find_map(|one| one.pointer("/properties/type/enum/0")?.as_str());
             match tag {
-                Some(tag) => self
-                    .variants
-                    .entry(tag.to_owned())
-                    .or_default()
-                    .add(part, components, parents),
+                Some(tag) => self.variants.entry(tag.to_owned()).or_default().add(part, components, parents),
                 None => self.add(part, components, parents),
             }
         }
         for (name, field) in schema["properties"].as_object().into_iter().flatten() {
             let fields = self.fields.get_or_insert_default();
-            fields
-                .entry(name.clone())
-                .or_default()
-                .add(field, components, parents);
+            fields.entry(name.clone()).or_default().add(field, components, parents);
         }
-        if let Some(values) = schema
-            .get("additionalProperties")
-            .filter(|one| one.as_bool() != Some(false))
-        {
-            self.values
-                .get_or_insert_default()
-                .add(values, components, parents);
+        if let Some(values) = schema.get("additionalProperties").filter(|one| one.as_bool() != Some(false)) {
+            self.values.get_or_insert_default().add(values, components, parents);
         }
     }
 }

@@ -32,10 +32,7 @@ pub async fn list(reader: Reader) -> Json<Vec<api::Mailbox>> {
     Json(reader.mailboxes())
 }
 
-pub async fn show(
-    reader: Reader,
-    Path(name): Path<String>,
-) -> Result<Json<Vec<api::VoicemailMessage>>, ApiError> {
+pub async fn show(reader: Reader, Path(name): Path<String>) -> Result<Json<Vec<api::VoicemailMessage>>, ApiError> {
     reader.mailbox(name)
 }
 
@@ -44,21 +41,13 @@ async fn change(
     row: VoicemailRow,
     change: VoicemailChange,
 ) -> Result<Json<serde_json::Value>, ApiError> {
-    let command = Command::Message {
-        tenant: row.tenant,
-        message: row.id,
-        change,
-    };
+    let command = Command::Message { tenant: row.tenant, message: row.id, change };
     idempotency::prepare_response(&serde_json::json!({ "id": row.id.to_string() }));
     reader.commit(&command).await?;
     Ok(Json(serde_json::json!({ "id": row.id.to_string() })))
 }
 
-pub async fn download_audio(
-    reader: Reader,
-    Path(id): Path<String>,
-    headers: HeaderMap,
-) -> Result<Response, ApiError> {
+pub async fn download_audio(reader: Reader, Path(id): Path<String>, headers: HeaderMap) -> Result<Response, ApiError> {
     let row = reader.find_voicemail(&id)?;
     let sound = recording::serve_voicemail(&reader, row.id, &headers).await?;
     if row.is_message() && row.heard_at.is_none() {
@@ -93,38 +82,23 @@ pub async fn forward(
     change(&reader, row, VoicemailChange::PassOn(to)).await
 }
 
-pub async fn remove(
-    reader: Reader,
-    Path(id): Path<String>,
-) -> Result<Json<serde_json::Value>, ApiError> {
+pub async fn remove(reader: Reader, Path(id): Path<String>) -> Result<Json<serde_json::Value>, ApiError> {
     let row = reader.find_voicemail(&id)?;
     change(&reader, row, VoicemailChange::Remove).await
 }
 
-pub async fn keep(
-    reader: Reader,
-    Path(id): Path<String>,
-) -> Result<Json<serde_json::Value>, ApiError> {
+pub async fn keep(reader: Reader, Path(id): Path<String>) -> Result<Json<serde_json::Value>, ApiError> {
     let row = reader.find_voicemail(&id)?;
     change(&reader, row, VoicemailChange::Keep(true)).await
 }
 
-pub async fn unkeep(
-    reader: Reader,
-    Path(id): Path<String>,
-) -> Result<Json<serde_json::Value>, ApiError> {
+pub async fn unkeep(reader: Reader, Path(id): Path<String>) -> Result<Json<serde_json::Value>, ApiError> {
     let row = reader.find_voicemail(&id)?;
     change(&reader, row, VoicemailChange::Keep(false)).await
 }
 
-pub async fn reset_pin(
-    reader: Reader,
-    Path(name): Path<String>,
-) -> Result<Json<serde_json::Value>, ApiError> {
-    let command = Command::VoicemailPinReset {
-        tenant: reader.site()?.tenant.clone(),
-        extension: name.as_str().into(),
-    };
+pub async fn reset_pin(reader: Reader, Path(name): Path<String>) -> Result<Json<serde_json::Value>, ApiError> {
+    let command = Command::VoicemailPinReset { tenant: reader.site()?.tenant.clone(), extension: name.as_str().into() };
     reader.commit(&command).await?;
     Ok(Json(serde_json::json!({ "name": name })))
 }

@@ -28,20 +28,11 @@ impl Planner<'_> {
     /// # Errors
     /// The period is too long.
     pub fn adherence(&self, period: Period) -> Result<Vec<api::Adherence>, ApiError> {
-        let (schedule, current) = (
-            self.schedule(period),
-            self.schedule((self.now, self.now.plus(1))),
-        );
+        let (schedule, current) = (self.schedule(period), self.schedule((self.now, self.now.plus(1))));
         let elapsed = (period.0, period.1.min(self.now));
         let mut list = Vec::new();
         for id in &self.agents {
-            let row = self
-                .context
-                .state
-                .read()
-                .agents
-                .get(&(self.site.tenant.clone(), id.clone()))
-                .cloned();
+            let row = self.context.state.read().agents.get(&(self.site.tenant.clone(), id.clone())).cloned();
             let Some(row) = row else { continue };
             let is_present = row.signed_in && (period.0..period.1).contains(&self.now);
             if !is_present && !schedule.contains_key(id) {
@@ -50,21 +41,16 @@ impl Planner<'_> {
             let mut worked = BTreeMap::<TimeMs, u64>::new();
             let mut add = |at: TimeMs, tally: StatsCounters| {
                 if (elapsed.0..elapsed.1).contains(&at) {
-                    *worked.entry(at).or_default() +=
-                        tally.staffed_ms.saturating_sub(tally.paused_ms);
+                    *worked.entry(at).or_default() += tally.staffed_ms.saturating_sub(tally.paused_ms);
                 }
             };
             self.quarters(&Subject::Agent(id.clone()), elapsed, &mut add)?;
             for (at, tally) in uncounted_time(&row, self.now) {
                 add(at, tally);
             }
-            let scheduled =
-                work_by_interval(schedule.get(id).into_iter().flatten(), elapsed, QUARTER_MS);
+            let scheduled = work_by_interval(schedule.get(id).into_iter().flatten(), elapsed, QUARTER_MS);
             let scheduled_ms: u64 = scheduled.values().sum();
-            let adherent_ms: u64 = scheduled
-                .iter()
-                .map(|(at, ms)| worked.get(at).copied().unwrap_or(0).min(*ms))
-                .sum();
+            let adherent_ms: u64 = scheduled.iter().map(|(at, ms)| worked.get(at).copied().unwrap_or(0).min(*ms)).sum();
             let entry = current.get(id).and_then(|entries| entries.first());
             let (status, since) = status(&row, entry);
             list.push(api::Adherence {
@@ -86,19 +72,12 @@ impl Planner<'_> {
 
 /// The live status, and since when scheduled work is being missed.
 fn status(agent: &AgentRow, entry: Option<&ShiftEntry>) -> (&'static str, Option<TimeMs>) {
-    let takes_calls = !matches!(
-        agent.shown,
-        AgentState::SignedOut | AgentState::NoPhone | AgentState::Paused
-    );
+    let takes_calls = !matches!(agent.shown, AgentState::SignedOut | AgentState::NoPhone | AgentState::Paused);
     let is_productive = agent.shown == AgentState::Paused && agent.productive;
     match entry.filter(|entry| entry.activity.is_none()) {
         Some(_) if takes_calls || is_productive => ("adherent", None),
         Some(work) => {
-            let status = if agent.shown == AgentState::SignedOut {
-                "absent"
-            } else {
-                "unavailable"
-            };
+            let status = if agent.shown == AgentState::SignedOut { "absent" } else { "unavailable" };
             (status, Some(agent.since.max(work.start)))
         }
         None if takes_calls => ("unscheduled", None),

@@ -19,39 +19,20 @@ impl Planner<'_> {
     ///
     /// # Errors
     /// The queue is unknown or out of scope.
-    pub fn coverage(
-        &self,
-        queue: Option<&str>,
-        period: Period,
-        shrinkage: f64,
-    ) -> Result<api::Coverage, ApiError> {
+    pub fn coverage(&self, queue: Option<&str>, period: Period, shrinkage: f64) -> Result<api::Coverage, ApiError> {
         let queue = queue.map(|name| self.queue(name)).transpose()?;
         let (schedule, mut coverage) = (self.schedule(period), api::Coverage::default());
-        for pool in self
-            .pools()
-            .iter()
-            .filter(|pool| queue.as_ref().is_none_or(|queue| pool.contains(queue)))
-        {
+        for pool in self.pools().iter().filter(|pool| queue.as_ref().is_none_or(|queue| pool.contains(queue))) {
             let queues: Vec<String> = pool.iter().map(ToString::to_string).collect();
             let demand = self.demand(pool, period, Effort::Full);
-            let note = demand.as_ref().map_or_else(
-                |ApiError(fault)| format!("{}; {}", fault.what, fault.next),
-                parameters,
-            );
-            coverage
-                .notes
-                .push(format!("{}: {note}", queues.join(", ")));
-            let entries = self
-                .members(pool)
-                .filter_map(|agent| schedule.get(agent))
-                .flatten();
+            let note =
+                demand.as_ref().map_or_else(|ApiError(fault)| format!("{}; {}", fault.what, fault.next), parameters);
+            coverage.notes.push(format!("{}: {note}", queues.join(", ")));
+            let entries = self.members(pool).filter_map(|agent| schedule.get(agent)).flatten();
             let work = work_by_interval(entries, period, INTERVAL_MS);
             for start in interval_starts(period) {
                 let scheduled = work.get(&start).copied().unwrap_or(0) as f64 / INTERVAL_MS as f64;
-                let forecast = demand
-                    .as_ref()
-                    .ok()
-                    .and_then(|demand| Some((demand, *demand.calls.get(&start)?)));
+                let forecast = demand.as_ref().ok().and_then(|demand| Some((demand, *demand.calls.get(&start)?)));
                 let needed = forecast
                     .and_then(|(demand, calls)| demand.required_agents(calls))
                     .map(|agents| before_shrinkage(agents, shrinkage));
@@ -64,8 +45,7 @@ impl Planner<'_> {
                     needed,
                     scheduled: rounded(scheduled, 1),
                     surplus: needed.map(|needed| rounded(scheduled - f64::from(needed), 1)),
-                    sl_permille: service
-                        .map(|service| (service.service_level * 1_000.0).round() as u64),
+                    sl_permille: service.map(|service| (service.service_level * 1_000.0).round() as u64),
                 });
             }
         }
@@ -73,21 +53,10 @@ impl Planner<'_> {
     }
 
     fn pools(&self) -> Vec<BTreeSet<QueueName>> {
-        let mut pools: Vec<_> = self
-            .queues
-            .iter()
-            .map(|queue| BTreeSet::from([queue.clone()]))
-            .collect();
-        for agent in self
-            .site
-            .agents
-            .values()
-            .filter(|agent| agent.queues.len() > 1)
-        {
-            let joined: BTreeSet<QueueName> = pools
-                .extract_if(.., |pool| !pool.is_disjoint(&agent.queues))
-                .flatten()
-                .collect();
+        let mut pools: Vec<_> = self.queues.iter().map(|queue| BTreeSet::from([queue.clone()])).collect();
+        for agent in self.site.agents.values().filter(|agent| agent.queues.len() > 1) {
+            let joined: BTreeSet<QueueName> =
+                pools.extract_if(.., |pool| !pool.is_disjoint(&agent.queues)).flatten().collect();
             if !joined.is_empty() {
                 pools.push(joined);
             }
@@ -99,14 +68,7 @@ impl Planner<'_> {
 
 fn parameters(demand: &Demand) -> String {
     let load = demand.load;
-    let model = load.patience_s.map_or_else(
-        || "Erlang C".to_owned(),
-        |patience| format!("Erlang A, patience {patience:.0} s"),
-    );
-    format!(
-        "{model}, AHT {:.0} s, target {:.0}/{:.0}",
-        load.handling_s,
-        demand.goal * 100.0,
-        load.target_s
-    )
+    let model =
+        load.patience_s.map_or_else(|| "Erlang C".to_owned(), |patience| format!("Erlang A, patience {patience:.0} s"));
+    format!("{model}, AHT {:.0} s, target {:.0}/{:.0}", load.handling_s, demand.goal * 100.0, load.target_s)
 }

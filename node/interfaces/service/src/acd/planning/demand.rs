@@ -51,16 +51,11 @@ pub(super) struct Demand {
 impl Demand {
     /// The load of an interval with so many calls; `None` if it is negligible.
     pub fn load_of(&self, calls: f64) -> Option<Load> {
-        (calls >= CALLS_MIN).then(|| Load {
-            calls_per_s: calls / f64::from(INTERVAL_MIN * 60),
-            ..self.load
-        })
+        (calls >= CALLS_MIN).then(|| Load { calls_per_s: calls / f64::from(INTERVAL_MIN * 60), ..self.load })
     }
 
     pub fn required_agents(&self, calls: f64) -> Option<u32> {
-        self.load_of(calls).map_or(Some(0), |load| {
-            Some(load.required_service(self.goal)?.agents)
-        })
+        self.load_of(calls).map_or(Some(0), |load| Some(load.required_service(self.goal)?.agents))
     }
 }
 
@@ -78,12 +73,8 @@ impl Planner<'_> {
         let from = request.from.unwrap_or(self.local(self.now).date());
         let (series, _) = self.history(&self.queues, interval_min, from, Effort::Full)?;
         extra.extend(self.holidays(&self.queues));
-        let request = Request {
-            zone: Some(self.zone.clone()),
-            ..request
-        };
-        forecast::forecast(&series, &extra, &request)
-            .map_err(|error| refusal(code::SHORT_HISTORY, error))
+        let request = Request { zone: Some(self.zone.clone()), ..request };
+        forecast::forecast(&series, &extra, &request).map_err(|error| refusal(code::SHORT_HISTORY, error))
     }
 
     /// The demand in a period, under the pool's strictest threshold and goal.
@@ -95,52 +86,33 @@ impl Planner<'_> {
     ) -> Result<Demand, ApiError> {
         let from = self.local(period.0).date();
         let (series, recent) = self.history(pool, INTERVAL_MIN, from, effort)?;
-        let mut model = Model::fit(&series, &self.holidays(pool), from)
-            .map_err(|error| refusal(code::SHORT_HISTORY, error))?;
+        let mut model =
+            Model::fit(&series, &self.holidays(pool), from).map_err(|error| refusal(code::SHORT_HISTORY, error))?;
         if effort == Effort::Full {
             model.validate(&series);
         }
         if recent.answered == 0 || recent.handling_ms() == 0 {
-            let what = format!(
-                "no calls were handled in the last {RECENT_DAYS} days, so the AHT is unknown"
-            );
-            return Err(refusal(
-                code::SHORT_HISTORY,
-                Error::new(what, "use `strowger staffing` with an estimate"),
-            ));
+            let what = format!("no calls were handled in the last {RECENT_DAYS} days, so the AHT is unknown");
+            return Err(refusal(code::SHORT_HISTORY, Error::new(what, "use `strowger staffing` with an estimate")));
         }
         let mut days = BTreeMap::new();
         let calls = interval_starts(period).map(|start| {
             let local = self.local(start);
-            let day = days
-                .entry(local.date())
-                .or_insert_with(|| model.day(local.date()));
-            (
-                start,
-                day[usize::from(minute_of(local.time()) / INTERVAL_MIN)],
-            )
+            let day = days.entry(local.date()).or_insert_with(|| model.day(local.date()));
+            (start, day[usize::from(minute_of(local.time()) / INTERVAL_MIN)])
         });
         let calls = calls.collect();
         let mean_s = |ms: u64| ms as f64 / 1_000.0 / recent.answered as f64;
         // In Erlang A, abandon rate = mean wait / patience. The ASA stands in for the mean wait of all callers.
         let patience_s = (recent.abandoned >= ABANDONED_MIN).then(|| {
-            (mean_s(recent.answered_wait_ms) * recent.entered as f64 / recent.abandoned as f64)
-                .clamp(10.0, 3_600.0)
+            (mean_s(recent.answered_wait_ms) * recent.entered as f64 / recent.abandoned as f64).clamp(10.0, 3_600.0)
         });
         let specs = || pool.iter().filter_map(|name| self.site.queues.get(name));
         let target_s = specs().map(|spec| spec.sl_ms).min().unwrap_or(0) as f64 / 1_000.0;
-        let percent = specs()
-            .map(|spec| spec.sl_percent.unwrap_or(SL_PERCENT))
-            .max()
-            .unwrap_or(SL_PERCENT);
+        let percent = specs().map(|spec| spec.sl_percent.unwrap_or(SL_PERCENT)).max().unwrap_or(SL_PERCENT);
         Ok(Demand {
             calls,
-            load: Load {
-                calls_per_s: 0.0,
-                handling_s: mean_s(recent.handling_ms()),
-                target_s,
-                patience_s,
-            },
+            load: Load { calls_per_s: 0.0, handling_s: mean_s(recent.handling_ms()), target_s, patience_s },
             // No number of agents guarantees 100 %.
             goal: (percent as f64 / 100.0).min(0.999),
         })
@@ -159,8 +131,7 @@ impl Planner<'_> {
             Effort::Quick => QUICK_DAYS,
             Effort::Full => HISTORY_DAYS_MAX,
         };
-        let [from, recent_from, to] =
-            [days, RECENT_DAYS, 0].map(|days| self.instant(add_days(before, -days).into()));
+        let [from, recent_from, to] = [days, RECENT_DAYS, 0].map(|days| self.instant(add_days(before, -days).into()));
         let (mut offered, mut recent) = (BTreeMap::<TimeMs, u64>::new(), StatsCounters::default());
         for queue in queues {
             self.quarters(&Subject::Queue(queue.clone()), (from, to), |at, tally| {
@@ -171,13 +142,10 @@ impl Planner<'_> {
             })?;
         }
         // A quarter without a row had no calls. Of an hour that DST repeats, the second pass is kept.
-        let first = offered.keys().next().map_or(to, |at| {
-            strowger_analytics::statistics::day_start(*at, &self.zone)
-        });
+        let first = offered.keys().next().map_or(to, |at| strowger_analytics::statistics::day_start(*at, &self.zone));
         let quarters = (first.0..to.0).step_by(QUARTER_MS as usize).map(TimeMs);
-        let quarters: BTreeMap<DateTime, u64> = quarters
-            .map(|at| (self.local(at), offered.get(&at).copied().unwrap_or(0)))
-            .collect();
+        let quarters: BTreeMap<DateTime, u64> =
+            quarters.map(|at| (self.local(at), offered.get(&at).copied().unwrap_or(0))).collect();
         let mut calls = BTreeMap::<DateTime, f64>::new();
         for (start, count) in quarters {
             let minute = minute_of(start.time()) / interval_min * interval_min;
@@ -192,67 +160,33 @@ impl Planner<'_> {
         let mut has_ivr = false;
         for queue in queues {
             let (target, count) = (Target::Queue(queue.clone()), numbers.len());
-            numbers.extend(
-                self.site
-                    .numbers
-                    .values()
-                    .filter(|number| number.target == target),
-            );
+            numbers.extend(self.site.numbers.values().filter(|number| number.target == target));
             has_ivr |= numbers.len() == count;
         }
-        let clients: BTreeSet<_> = queues
-            .iter()
-            .map(|queue| self.site.client_of_queue(queue))
-            .collect();
-        let own = self
-            .site
-            .numbers
-            .iter()
-            .filter(|(number, _)| clients.contains(&self.site.client_of_number(number)));
+        let clients: BTreeSet<_> = queues.iter().map(|queue| self.site.client_of_queue(queue)).collect();
+        let own = self.site.numbers.iter().filter(|(number, _)| clients.contains(&self.site.client_of_number(number)));
         let own: Vec<&NumberSpec> = own.map(|(_, spec)| spec).collect();
         // A queue without a number may be behind any IVR of its client.
-        numbers.extend(own.iter().copied().filter(|number| {
-            has_ivr
-                && matches!(
-                    number.target,
-                    Target::Script(Script::Menu(_) | Script::Flow(_))
-                )
-        }));
-        let is_always_open =
-            numbers.is_empty() || numbers.iter().any(|number| number.hours.is_none());
+        numbers.extend(
+            own.iter()
+                .copied()
+                .filter(|number| has_ivr && matches!(number.target, Target::Script(Script::Menu(_) | Script::Flow(_)))),
+        );
+        let is_always_open = numbers.is_empty() || numbers.iter().any(|number| number.hours.is_none());
         // Holidays change the volume even where they close nothing.
         if is_always_open {
             numbers.extend(own);
         }
-        let names: BTreeSet<_> = numbers
-            .iter()
-            .filter_map(|number| number.hours.as_ref())
-            .map(|(name, _)| name)
-            .collect();
+        let names: BTreeSet<_> =
+            numbers.iter().filter_map(|number| number.hours.as_ref()).map(|(name, _)| name).collect();
         let uses_all = is_always_open && self.site.clients.is_empty();
-        let hours = self
-            .site
-            .hours
-            .iter()
-            .filter(|(name, _)| uses_all || names.contains(name));
+        let hours = self.site.hours.iter().filter(|(name, _)| uses_all || names.contains(name));
         let hours: Vec<_> = hours.map(|(_, spec)| spec).collect();
         let days = hours.iter().flat_map(|spec| spec.holidays.keys());
-        let dates: BTreeSet<Date> = days
-            .filter_map(|day| Date::new(day.year, day.month, day.day).ok())
-            .collect();
+        let dates: BTreeSet<Date> = days.filter_map(|day| Date::new(day.year, day.month, day.day).ok()).collect();
         let open = |date: Date| {
-            let spans = hours
-                .iter()
-                .flat_map(|spec| spans_of(spec, date).0)
-                .map(|span| span.from..span.to);
-            (
-                date,
-                Some(
-                    spans
-                        .chain(is_always_open.then_some(0..DAY_MIN))
-                        .collect::<Vec<_>>(),
-                ),
-            )
+            let spans = hours.iter().flat_map(|spec| spans_of(spec, date).0).map(|span| span.from..span.to);
+            (date, Some(spans.chain(is_always_open.then_some(0..DAY_MIN)).collect::<Vec<_>>()))
         };
         dates.into_iter().map(open).collect()
     }

@@ -54,22 +54,10 @@ impl<'c> Planner<'c> {
             .filter(|name| scope.sees(&state, ScopedResource::Queue(name.as_str())))
             .cloned()
             .collect();
-        let agents = site
-            .agents
-            .keys()
-            .filter(|id| scope.sees(&state, ScopedResource::Agent(id.as_str())))
-            .cloned()
-            .collect();
+        let agents =
+            site.agents.keys().filter(|id| scope.sees(&state, ScopedResource::Agent(id.as_str()))).cloned().collect();
         let zone = strowger_analytics::statistics::tenant_zone(&state, &site.tenant);
-        Ok(Self {
-            context,
-            scope: scope.clone(),
-            site,
-            zone,
-            now,
-            queues,
-            agents,
-        })
+        Ok(Self { context, scope: scope.clone(), site, zone, now, queues, agents })
     }
 
     /// Narrows the selection to an agent, or to a queue and its members.
@@ -79,11 +67,7 @@ impl<'c> Planner<'c> {
     pub fn select(&mut self, queue: Option<&str>, agent: Option<&str>) -> Result<(), ApiError> {
         if let Some(agent) = agent {
             if !self.agents.contains(&AgentId::from(agent)) {
-                return Err(ApiError::unknown_name(
-                    "agent",
-                    agent,
-                    self.agents.iter().map(AgentId::as_str),
-                ));
+                return Err(ApiError::unknown_name("agent", agent, self.agents.iter().map(AgentId::as_str)));
             }
             self.agents = BTreeSet::from([AgentId::from(agent)]);
         }
@@ -98,10 +82,7 @@ impl<'c> Planner<'c> {
     pub fn period(&self, text: Option<&str>, days_max: u64) -> Result<Period, ApiError> {
         let text = text.unwrap_or("today");
         let Some((from, to)) = period::parse(text, self.now, &self.zone) else {
-            let what = format!(
-                "invalid period \"{}\"",
-                strowger_formats::table::cell::excerpt(text)
-            );
+            let what = format!("invalid period \"{}\"", strowger_formats::table::cell::excerpt(text));
             return Err(ApiError::bad_request(
                 what,
                 &format!("use tomorrow, next-week, next-month, {}", period::FORMS),
@@ -123,10 +104,7 @@ impl<'c> Planner<'c> {
     }
 
     fn instant(&self, local: DateTime) -> TimeMs {
-        let ms = self
-            .zone
-            .to_timestamp(local)
-            .map_or(0, |instant| instant.as_millisecond());
+        let ms = self.zone.to_timestamp(local).map_or(0, |instant| instant.as_millisecond());
         TimeMs(u64::try_from(ms).unwrap_or(0))
     }
 
@@ -136,18 +114,12 @@ impl<'c> Planner<'c> {
 
     fn queue(&self, name: &str) -> Result<QueueName, ApiError> {
         let found = self.queues.get(&QueueName::from(name)).cloned();
-        found.ok_or_else(|| {
-            ApiError::unknown_name("queue", name, self.queues.iter().map(QueueName::as_str))
-        })
+        found.ok_or_else(|| ApiError::unknown_name("queue", name, self.queues.iter().map(QueueName::as_str)))
     }
 
     fn members<'a>(&'a self, queues: &'a BTreeSet<QueueName>) -> impl Iterator<Item = &'a AgentId> {
         let specs = &self.site.agents;
-        self.agents.iter().filter(move |id| {
-            specs
-                .get(*id)
-                .is_some_and(|spec| !spec.queues.is_disjoint(queues))
-        })
+        self.agents.iter().filter(move |id| specs.get(*id).is_some_and(|spec| !spec.queues.is_disjoint(queues)))
     }
 
     /// Visits a subject's stored 15-minute intervals.
@@ -158,10 +130,8 @@ impl<'c> Planner<'c> {
         mut visit: impl FnMut(TimeMs, StatsCounters),
     ) -> Result<(), ApiError> {
         let hidden = self.scope.hidden_statistics(subject).unwrap_or_default();
-        let (rows, mut budget) = (
-            self.context.cluster.rows(),
-            strowger_analytics::statistics::limits::QUARTERS_READ_MAX,
-        );
+        let (rows, mut budget) =
+            (self.context.cluster.rows(), strowger_analytics::statistics::limits::QUARTERS_READ_MAX);
         strowger_analytics::statistics::scan(
             &*rows,
             (Table::Interval, &self.site.tenant, subject),

@@ -30,11 +30,7 @@ pub struct NextHour {
 impl NextHour {
     /// Starts a refresh if one is due.
     pub fn refresh(context: &Arc<NodeContext>) {
-        let version = context
-            .state
-            .read()
-            .first_site()
-            .map_or(0, |row| row.version);
+        let version = context.state.read().first_site().map_or(0, |row| row.version);
         let current = (context.now().0 / HOUR_MS, version);
         let refreshed = Arc::clone(&context.boards.next_hour.refreshed).try_lock_owned();
         let Some(mut refreshed) = refreshed.ok().filter(|last| **last != current) else {
@@ -43,8 +39,7 @@ impl NextHour {
         let context = Arc::clone(context);
         task::spawn_blocking(move || {
             *refreshed = current;
-            let needs =
-                Planner::new(&context, &AccessScope::Everything).map(|planner| planner.needs());
+            let needs = Planner::new(&context, &AccessScope::Everything).map(|planner| planner.needs());
             *context.boards.next_hour.needs.lock() = needs.unwrap_or_default();
         });
     }
@@ -64,18 +59,11 @@ impl NextHour {
 
 impl Planner<'_> {
     fn needs(&self) -> Needs {
-        let period = (
-            strowger_analytics::statistics::day_start(self.now, &self.zone),
-            self.now.plus(DAY_MS),
-        );
+        let period = (strowger_analytics::statistics::day_start(self.now, &self.zone), self.now.plus(DAY_MS));
         let needs = self.queues.iter().filter_map(|queue| {
-            let demand = self
-                .demand(&BTreeSet::from([queue.clone()]), period, Effort::Quick)
-                .ok()?;
-            let agents = demand
-                .calls
-                .iter()
-                .filter_map(|(start, calls)| Some((*start, demand.required_agents(*calls)?)));
+            let demand = self.demand(&BTreeSet::from([queue.clone()]), period, Effort::Quick).ok()?;
+            let agents =
+                demand.calls.iter().filter_map(|(start, calls)| Some((*start, demand.required_agents(*calls)?)));
             Some((queue.to_string(), agents.collect()))
         });
         needs.collect()

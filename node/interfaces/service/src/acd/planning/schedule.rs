@@ -32,21 +32,13 @@ impl Planner<'_> {
         let rows = self.context.cluster.rows();
         let [first, last] = [from, to.before(1)].map(|at| day_number(self.local(at).date()));
         (first..=last)
-            .flat_map(|day| {
-                rows.scan(
-                    Table::Shift,
-                    &ShiftRow::prefix(&self.site.tenant, day),
-                    None,
-                    usize::MAX,
-                )
-            })
+            .flat_map(|day| rows.scan(Table::Shift, &ShiftRow::prefix(&self.site.tenant, day), None, usize::MAX))
             .filter_map(|(_, value)| decode_row::<ShiftRow>(&value))
             .filter(|row| self.agents.contains(&row.agent))
             .filter(|row| {
-                row.entries.last().is_none_or(|last| {
-                    self.scope
-                        .sees_name_on(NameKind::Agent, row.agent.as_str(), last.end)
-                })
+                row.entries
+                    .last()
+                    .is_none_or(|last| self.scope.sees_name_on(NameKind::Agent, row.agent.as_str(), last.end))
             })
             .collect()
     }
@@ -68,11 +60,7 @@ impl Planner<'_> {
     pub(super) fn schedule(&self, (from, to): Period) -> BTreeMap<AgentId, Vec<ShiftEntry>> {
         let mut schedule = BTreeMap::<AgentId, Vec<ShiftEntry>>::new();
         for row in self.shift_rows((from.before(DAY_MS + DAY_MS / 24), to)) {
-            for entry in row
-                .entries
-                .into_iter()
-                .filter(|entry| entry.start < to && entry.end > from)
-            {
+            for entry in row.entries.into_iter().filter(|entry| entry.start < to && entry.end > from) {
                 schedule.entry(row.agent.clone()).or_default().push(entry);
             }
         }
@@ -80,26 +68,15 @@ impl Planner<'_> {
     }
 
     /// The rows that an import replaces, and its summary.
-    pub fn prepare_import(
-        &self,
-        import: &api::ShiftImport,
-    ) -> Result<(Vec<ShiftRow>, api::ShiftsImported), ApiError> {
-        let rows = self
-            .resolve(&import.shifts)
-            .and_then(shifts::arrange)
-            .and_then(|shifts| self.rows_of(&shifts));
+    pub fn prepare_import(&self, import: &api::ShiftImport) -> Result<(Vec<ShiftRow>, api::ShiftsImported), ApiError> {
+        let rows = self.resolve(&import.shifts).and_then(shifts::arrange).and_then(|shifts| self.rows_of(&shifts));
         let rows = rows.map_err(|error| refusal(code::INVALID_SHIFT, error))?;
         let entries = || rows.iter().flat_map(|row| &row.entries);
-        let activities: BTreeSet<String> = entries()
-            .filter_map(|entry| entry.activity.clone())
-            .collect();
+        let activities: BTreeSet<String> = entries().filter_map(|entry| entry.activity.clone()).collect();
         let summary = api::ShiftsImported {
             agents: rows.chunk_by(|one, other| one.agent == other.agent).count(),
             agent_days: rows.len(),
-            work_ms: entries()
-                .filter(|entry| entry.activity.is_none())
-                .map(|entry| entry.end.since(entry.start))
-                .sum(),
+            work_ms: entries().filter(|entry| entry.activity.is_none()).map(|entry| entry.end.since(entry.start)).sum(),
             other_activities: activities.into_iter().collect(),
             dry_run: import.dry_run,
         };
@@ -109,68 +86,37 @@ impl Planner<'_> {
     fn resolve(&self, shifts: &[api::NewShift]) -> Result<Vec<Shift>, Error> {
         let mut aliases = BTreeMap::<String, BTreeSet<&AgentId>>::new();
         for id in &self.agents {
-            let extension = self
-                .site
-                .agents
-                .get(id)
-                .and_then(|spec| spec.extension.as_ref());
-            for alias in [
-                Some(id.to_string()),
-                agent_name(&self.site, id),
-                extension.map(ToString::to_string),
-            ]
-            .into_iter()
-            .flatten()
+            let extension = self.site.agents.get(id).and_then(|spec| spec.extension.as_ref());
+            for alias in [Some(id.to_string()), agent_name(&self.site, id), extension.map(ToString::to_string)]
+                .into_iter()
+                .flatten()
             {
                 aliases.entry(alias_key(&alias)).or_default().insert(id);
             }
         }
         let resolve = |new: &api::NewShift, line: u64| -> Result<Shift, Error> {
             let named = aliases.get(&alias_key(&new.agent));
-            let unique = named
-                .filter(|ids| ids.len() == 1)
-                .and_then(|ids| ids.first().copied());
-            let Some(agent) = self
-                .agents
-                .get(&AgentId::from(new.agent.as_str()))
-                .or(unique)
-            else {
-                let fault = if named.is_some() {
-                    "ambiguous"
-                } else {
-                    "unknown"
-                };
+            let unique = named.filter(|ids| ids.len() == 1).and_then(|ids| ids.first().copied());
+            let Some(agent) = self.agents.get(&AgentId::from(new.agent.as_str())).or(unique) else {
+                let fault = if named.is_some() { "ambiguous" } else { "unknown" };
                 return Err(Error::new(
                     format!("{fault} agent \"{}\"", excerpt(&new.agent)),
                     "use an ID from `strowger agent list`",
                 ));
             };
-            let [start, end] =
-                [&new.start, &new.end].map(|text| local_time::parse(text, Some(&self.zone)));
-            Shift::new(
-                line,
-                agent.as_str(),
-                (start?, end?),
-                new.activity.as_deref(),
-            )
+            let [start, end] = [&new.start, &new.end].map(|text| local_time::parse(text, Some(&self.zone)));
+            Shift::new(line, agent.as_str(), (start?, end?), new.activity.as_deref())
         };
-        let lines = shifts
-            .iter()
-            .zip(1..)
-            .map(|(new, position)| (new, new.line.unwrap_or(position)));
-        lines
-            .map(|(new, line)| resolve(new, line).map_err(|error| error.at(line)))
-            .collect()
+        let lines = shifts.iter().zip(1..).map(|(new, position)| (new, new.line.unwrap_or(position)));
+        lines.map(|(new, line)| resolve(new, line).map_err(|error| error.at(line))).collect()
     }
 
     fn rows_of(&self, shifts: &[Shift]) -> Result<Vec<ShiftRow>, Error> {
         let first = self.context.state.read().first_shift_day();
         let last = day_number(self.local(self.now).date()) + DAYS_AHEAD_MAX;
         let key = |shift: &Shift| (AgentId::from(shift.agent.as_str()), day_number(shift.day));
-        let mut days: BTreeMap<(AgentId, u32), Vec<ShiftEntry>> = shifts
-            .iter()
-            .map(|shift| (key(shift), Vec::new()))
-            .collect();
+        let mut days: BTreeMap<(AgentId, u32), Vec<ShiftEntry>> =
+            shifts.iter().map(|shift| (key(shift), Vec::new())).collect();
         let (rows, tenant) = (self.context.cluster.rows(), &self.site.tenant);
         for shift in shifts {
             let (agent, day) = key(shift);
@@ -186,9 +132,7 @@ impl Planner<'_> {
                 .into_iter()
                 .filter(|other| start < end && !days.contains_key(&(agent.clone(), *other)))
                 .filter_map(|other| {
-                    decode_row::<ShiftRow>(
-                        &rows.get(Table::Shift, &ShiftRow::key_of(tenant, &agent, other))?,
-                    )
+                    decode_row::<ShiftRow>(&rows.get(Table::Shift, &ShiftRow::key_of(tenant, &agent, other))?)
                 })
                 .flat_map(|row| row.entries)
                 .find(|stored| stored.start < end && start < stored.end);
@@ -202,15 +146,9 @@ impl Planner<'_> {
             }
             let entries = days.entry((agent, day)).or_default();
             // A time that DST skips moves an hour on, possibly past the start of the next entry.
-            let start = entries
-                .last()
-                .map_or(start, |previous| previous.end.max(start));
+            let start = entries.last().map_or(start, |previous| previous.end.max(start));
             if start < end {
-                entries.push(ShiftEntry {
-                    start,
-                    end,
-                    activity: shift.activity.clone(),
-                });
+                entries.push(ShiftEntry { start, end, activity: shift.activity.clone() });
             }
             if entries.len() > DAY_ENTRIES_MAX {
                 return fail(
@@ -221,12 +159,7 @@ impl Planner<'_> {
         }
         Ok(days
             .into_iter()
-            .map(|((agent, day), entries)| ShiftRow {
-                tenant: tenant.clone(),
-                agent,
-                day,
-                entries,
-            })
+            .map(|((agent, day), entries)| ShiftRow { tenant: tenant.clone(), agent, day, entries })
             .collect())
     }
 }

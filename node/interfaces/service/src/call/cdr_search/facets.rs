@@ -46,10 +46,7 @@ pub struct Term {
 
 /// Turns words into search terms. A phone number that was typed in groups is one term.
 pub fn terms(words: &[&str], site: &Arc<Site>, mask: &Mask) -> Vec<Term> {
-    let is_number = |word: &str| {
-        word.chars()
-            .all(|letter| "0123456789+-()/.".contains(letter))
-    };
+    let is_number = |word: &str| word.chars().all(|letter| "0123456789+-()/.".contains(letter));
     let groups = words.chunk_by(|one, next| is_number(one) && is_number(next));
     let term = |group: &[&str]| {
         let text = group.concat().to_lowercase();
@@ -63,68 +60,33 @@ pub fn terms(words: &[&str], site: &Arc<Site>, mask: &Mask) -> Vec<Term> {
 impl Facets {
     /// No conditions.
     pub fn new(site: Arc<Site>, sees_names: bool) -> Self {
-        Self {
-            site,
-            terms: Vec::new(),
-            sees_names,
-            campaign: None,
-            ivr: None,
-            segment: None,
-            product: None,
-        }
+        Self { site, terms: Vec::new(), sees_names, campaign: None, ivr: None, segment: None, product: None }
     }
 
-    pub(super) fn matches_facets(
-        &self,
-        rows: &dyn RowsRead,
-        scope: &AccessScope,
-        row: &CdrRow,
-    ) -> bool {
+    pub(super) fn matches_facets(&self, rows: &dyn RowsRead, scope: &AccessScope, row: &CdrRow) -> bool {
         let campaign = row.attribution().campaign.map(|campaign| campaign.as_str());
         (self.campaign.is_none() || self.campaign.as_deref() == campaign)
             && (self.ivr.is_none() || self.ivr == ivr_entry(row))
-            && self
-                .terms
-                .iter()
-                .all(|term| self.matches(rows, scope, row, term))
-            && self
-                .segment
-                .as_ref()
-                .is_none_or(|name| segments(rows, row).contains(name))
-            && self
-                .product
-                .as_ref()
-                .is_none_or(|id| products(rows, &self.site, row.call).contains(id))
+            && self.terms.iter().all(|term| self.matches(rows, scope, row, term))
+            && self.segment.as_ref().is_none_or(|name| segments(rows, row).contains(name))
+            && self.product.as_ref().is_none_or(|id| products(rows, &self.site, row.call).contains(id))
     }
 
     /// Only what the reader is shown can match; repeated searches would reveal anything else.
-    pub(crate) fn matches(
-        &self,
-        rows: &dyn RowsRead,
-        scope: &AccessScope,
-        row: &CdrRow,
-        term: &Term,
-    ) -> bool {
+    pub(crate) fn matches(&self, rows: &dyn RowsRead, scope: &AccessScope, row: &CdrRow, term: &Term) -> bool {
         let has = |text: &str| text.to_lowercase().contains(&term.text);
         if row.attribution().queues().any(|queue| has(queue.as_str()))
             || row.attribution().agents().any(|agent| has(agent.as_str()))
-            || row
-                .final_outcomes()
-                .iter()
-                .any(|outcome| has(&outcome.name))
+            || row.final_outcomes().iter().any(|outcome| has(&outcome.name))
         {
             return true;
         }
         if let Some(number) = &term.number {
             let digits = number.without_trunk_prefix();
-            let is_in =
-                |own: &str| number.mask.redact_text(own).contains(digits) || number.matches(own);
+            let is_in = |own: &str| number.mask.redact_text(own).contains(digits) || number.matches(own);
             return scope.withheld_in_cdr(row).is_empty() && (is_in(&row.from) || is_in(&row.to));
         }
-        let mut agents = row
-            .attribution()
-            .agents()
-            .filter_map(|agent| agent_name(&self.site, agent));
+        let mut agents = row.attribution().agents().filter_map(|agent| agent_name(&self.site, agent));
         row.disposition.as_str().starts_with(&term.text)
             || row.call.to_string().eq_ignore_ascii_case(&term.text)
             || !scope.is_client_scope() && agents.any(|name| has(&name))
@@ -138,34 +100,20 @@ fn customer(rows: &dyn RowsRead, row: &CdrRow) -> Option<Customer> {
 }
 
 fn ivr_entry(row: &CdrRow) -> Option<String> {
-    let is_counted = row
-        .counted
-        .iter()
-        .any(|one| matches!(one.fact, Fact::Ivr { .. }));
-    row.menus
-        .first()
-        .filter(|_| is_counted)
-        .map(|visit| visit.script.to_string())
+    let is_counted = row.counted.iter().any(|one| matches!(one.fact, Fact::Ivr { .. }));
+    row.menus.first().filter(|_| is_counted).map(|visit| visit.script.to_string())
 }
 
 /// The current segments of the call's customer.
 pub fn segments(rows: &dyn RowsRead, row: &CdrRow) -> BTreeSet<String> {
-    customer(rows, row)
-        .map(|one| one.standing.segments)
-        .unwrap_or_default()
+    customer(rows, row).map(|one| one.standing.segments).unwrap_or_default()
 }
 
 /// The products that the call's cases and lead name.
 pub fn products(rows: &dyn RowsRead, site: &Site, call: CallId) -> BTreeSet<String> {
     let cases = cases_of_call(rows, &site.tenant, call);
-    let of_cases = cases
-        .iter()
-        .filter_map(|case| case.product(site.case_kind(&case.content.kind)?));
+    let of_cases = cases.iter().filter_map(|case| case.product(site.case_kind(&case.content.kind)?));
     let lead = read_record(rows, &site.tenant, &lead::kind(), &lead::id_for_call(call));
     let of_lead = lead.and_then(|mut lead| lead.content.fields.remove("product"));
-    of_cases
-        .map(str::to_owned)
-        .chain(of_lead)
-        .filter(|id| !id.is_empty())
-        .collect()
+    of_cases.map(str::to_owned).chain(of_lead).filter(|id| !id.is_empty()).collect()
 }

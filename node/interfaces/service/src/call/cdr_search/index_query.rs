@@ -22,17 +22,11 @@ const OPERANDS_MAX: usize = 1_000;
 
 impl CdrSearchFilter {
     pub(super) fn index_query(&self, rows: &dyn RowsRead, index: &SearchIndex<'_>) -> Query {
-        let campaign = self
-            .facets
-            .as_ref()
-            .and_then(|facets| facets.campaign.as_deref());
+        let campaign = self.facets.as_ref().and_then(|facets| facets.campaign.as_deref());
         let single = [
             (Field::Queue, self.queue.as_deref()),
             (Field::Agent, self.agent.as_deref()),
-            (
-                Field::Customer,
-                self.customer.as_ref().map(|id| id.as_str()),
-            ),
+            (Field::Customer, self.customer.as_ref().map(|id| id.as_str())),
             (Field::Trunk, self.trunk.as_deref()),
             (Field::Client, self.client.as_deref()),
             (Field::Campaign, campaign),
@@ -40,10 +34,8 @@ impl CdrSearchFilter {
             (Field::Disposition, self.disposition.map(|one| one.as_str())),
             (Field::Abandoned, self.gave_up.then_some("")),
         ];
-        let mut attributes: Vec<(Field, Vec<String>)> = single
-            .into_iter()
-            .filter_map(|(field, value)| Some((field, vec![value?.to_owned()])))
-            .collect();
+        let mut attributes: Vec<(Field, Vec<String>)> =
+            single.into_iter().filter_map(|(field, value)| Some((field, vec![value?.to_owned()]))).collect();
         attributes.extend(scope_attribute(&self.scope));
         if let Some(team) = &self.team {
             attributes.push((Field::Agent, team.iter().map(ToString::to_string).collect()));
@@ -57,9 +49,7 @@ impl CdrSearchFilter {
             Some(Query::call_attributes(&attributes)),
             self.number.as_ref().map(NumberFilter::index_query),
             self.misses.as_ref().map(Misses::index_query),
-            self.facets
-                .as_ref()
-                .map(|facets| facets.index_query(rows, index, &self.scope)),
+            self.facets.as_ref().map(|facets| facets.index_query(rows, index, &self.scope)),
         ];
         Query::all(parts.into_iter().flatten())
     }
@@ -68,12 +58,8 @@ impl CdrSearchFilter {
 impl Misses {
     fn index_query(&self) -> Query {
         match self {
-            Self::Counted(_, goal, _) if !goal.queues.is_empty() => {
-                Query::one_of(Field::Queue, &goal.queues)
-            }
-            Self::Reviewed(calls) if calls.len() <= OPERANDS_MAX => {
-                Query::one_of(Field::Call, calls)
-            }
+            Self::Counted(_, goal, _) if !goal.queues.is_empty() => Query::one_of(Field::Queue, &goal.queues),
+            Self::Reviewed(calls) if calls.len() <= OPERANDS_MAX => Query::one_of(Field::Call, calls),
             Self::Canary(run, _) => Query::is(Field::Canary, run.to_string()),
             Self::Counted(..) | Self::Reviewed(_) => Query::Everything,
         }
@@ -92,10 +78,7 @@ impl NumberFilter {
             Query::Everything
         } else {
             let digits = self.mask.shows_numbers().then(|| Query::digits(&ending));
-            Query::all([
-                Query::is(Field::Ending, last_digits(&ending, GRAM)),
-                digits.unwrap_or_default(),
-            ])
+            Query::all([Query::is(Field::Ending, last_digits(&ending, GRAM)), digits.unwrap_or_default()])
         }
     }
 
@@ -104,48 +87,22 @@ impl NumberFilter {
         let Some(site) = &self.site else {
             return last_digits(&self.text, DIGITS_MIN);
         };
-        let complete = self
-            .complete
-            .map_or_else(|| self.text.clone(), |number| number.to_string());
-        let national = complete
-            .strip_prefix(&format!("+{}", site.numbering.country))
-            .unwrap_or(&complete);
-        let prefixes: BTreeSet<&str> = site
-            .routes
-            .iter()
-            .map(|route| route.prepend.as_str())
-            .chain([""])
-            .collect();
+        let complete = self.complete.map_or_else(|| self.text.clone(), |number| number.to_string());
+        let national = complete.strip_prefix(&format!("+{}", site.numbering.country)).unwrap_or(&complete);
+        let prefixes: BTreeSet<&str> = site.routes.iter().map(|route| route.prepend.as_str()).chain([""]).collect();
         (0..DIGITS_MIN)
             .map(|count| last_digits(national, count))
-            .find(|ending| {
-                prefixes
-                    .iter()
-                    .any(|prefix| self.is_same(&format!("{prefix}{ending}")))
-            })
+            .find(|ending| prefixes.iter().any(|prefix| self.is_same(&format!("{prefix}{ending}"))))
             .unwrap_or_else(|| last_digits(national, DIGITS_MIN))
     }
 }
 
 impl Facets {
-    fn index_query(
-        &self,
-        rows: &dyn RowsRead,
-        index: &SearchIndex<'_>,
-        scope: &AccessScope,
-    ) -> Query {
-        let terms = self
-            .terms
-            .iter()
-            .map(|term| self.term_query(rows, index, scope, term));
-        let segment = self
-            .segment
-            .as_ref()
-            .map(|name| calls_of_customers(rows, index, &Query::is(Field::Segment, name)));
-        let product = self
-            .product
-            .as_ref()
-            .and_then(|id| self.calls_about(rows, index, id));
+    fn index_query(&self, rows: &dyn RowsRead, index: &SearchIndex<'_>, scope: &AccessScope) -> Query {
+        let terms = self.terms.iter().map(|term| self.term_query(rows, index, scope, term));
+        let segment =
+            self.segment.as_ref().map(|name| calls_of_customers(rows, index, &Query::is(Field::Segment, name)));
+        let product = self.product.as_ref().and_then(|id| self.calls_about(rows, index, id));
         let ivr = Query::filter(Field::Ivr, self.ivr.as_ref());
         Query::all(terms.chain(segment).chain(product).chain([ivr]))
     }
@@ -165,55 +122,35 @@ impl Facets {
             if !number.mask.shows_numbers() {
                 return Query::Everything;
             }
-            parts.extend([
-                Query::digits(number.without_trunk_prefix()),
-                number.index_query(),
-            ]);
+            parts.extend([Query::digits(number.without_trunk_prefix()), number.index_query()]);
         } else {
             parts.push(index.named(Field::Disposition, |name| name.starts_with(&term.text)));
             parts.push(Query::one_of(Field::Call, call_with_suffix_of(&term.text)));
             if !scope.is_client_scope() {
-                let agents =
-                    self.site.agents.keys().filter(|agent| {
-                        agent_name(&self.site, agent).is_some_and(|name| has(&name))
-                    });
+                let agents = self
+                    .site
+                    .agents
+                    .keys()
+                    .filter(|agent| agent_name(&self.site, agent).is_some_and(|name| has(&name)));
                 parts.push(Query::one_of(Field::Agent, agents));
             }
             if self.sees_names {
-                parts.push(calls_of_customers(
-                    rows,
-                    index,
-                    &Query::substring(&term.text),
-                ));
+                parts.push(calls_of_customers(rows, index, &Query::substring(&term.text)));
             }
         }
-        parts.extend(
-            [Field::Queue, Field::Agent, Field::Outcome].map(|field| index.named(field, has)),
-        );
+        parts.extend([Field::Queue, Field::Agent, Field::Outcome].map(|field| index.named(field, has)));
         Query::any(parts)
     }
 
-    fn calls_about(
-        &self,
-        rows: &dyn RowsRead,
-        index: &SearchIndex<'_>,
-        product: &str,
-    ) -> Option<Query> {
+    fn calls_about(&self, rows: &dyn RowsRead, index: &SearchIndex<'_>, product: &str) -> Option<Query> {
         let query = Query::is(Field::Product, product);
         let cases = index
             .ids(Collection::Cases, &query, 0..u64::MAX, false, OPERANDS_MAX)
             .filter(|ids| ids.len() < OPERANDS_MAX)?;
-        let cases = cases
-            .into_iter()
-            .filter_map(|id| read_case(rows, &self.site.tenant, CaseId(id)));
+        let cases = cases.into_iter().filter_map(|id| read_case(rows, &self.site.tenant, CaseId(id)));
         let leads = index.keys(Table::Record, &query, OPERANDS_MAX)?;
-        let of_leads = leads
-            .iter()
-            .filter_map(|key| call_with_suffix_of(RECORD.read(rows, key)?.content.id.as_str()));
-        Some(Query::one_of(
-            Field::Call,
-            cases.flat_map(|case| case.calls).chain(of_leads),
-        ))
+        let of_leads = leads.iter().filter_map(|key| call_with_suffix_of(RECORD.read(rows, key)?.content.id.as_str()));
+        Some(Query::one_of(Field::Call, cases.flat_map(|case| case.calls).chain(of_leads)))
     }
 }
 

@@ -32,18 +32,13 @@ pub enum Misses {
 impl Misses {
     pub(super) fn include(&self, row: &CdrRow) -> bool {
         match self {
-            Self::Counted(site, goal, period) => row
-                .counted
-                .iter()
-                .any(|one| period.contains(&one.at) && goal.sample_of(site, one).misses > 0),
+            Self::Counted(site, goal, period) => {
+                row.counted.iter().any(|one| period.contains(&one.at) && goal.sample_of(site, one).misses > 0)
+            }
             Self::Reviewed(calls) => calls.contains(&row.call),
             Self::Canary(run, target) => {
-                let own = row
-                    .canaries
-                    .iter()
-                    .filter(|mark| mark.is_candidate && mark.run == Some(*run));
-                own.flat_map(|mark| &mark.missed)
-                    .any(|name| target.as_ref().is_none_or(|wanted| wanted == name))
+                let own = row.canaries.iter().filter(|mark| mark.is_candidate && mark.run == Some(*run));
+                own.flat_map(|mark| &mark.missed).any(|name| target.as_ref().is_none_or(|wanted| wanted == name))
             }
         }
     }
@@ -52,24 +47,15 @@ impl Misses {
 impl CdrSearchFilter {
     /// Narrows the filter to a goal's misses. Its times then refer to when a call was counted or scored.
     #[must_use]
-    pub fn with_goal_misses(
-        mut self,
-        rows: &dyn RowsRead,
-        site: Arc<Site>,
-        goal: Goal,
-        now: TimeMs,
-    ) -> Self {
-        let (from, to) = (
-            self.from.unwrap_or_default(),
-            self.to.unwrap_or(now.plus(1)),
-        );
+    pub fn with_goal_misses(mut self, rows: &dyn RowsRead, site: Arc<Site>, goal: Goal, now: TimeMs) -> Self {
+        let (from, to) = (self.from.unwrap_or_default(), self.to.unwrap_or(now.plus(1)));
         if goal.metric != Metric::Quality {
             self.from = Some(from.before(limits::CALL_MS_MAX));
             self.misses = Some(Misses::Counted(site, goal, from..to));
             return self;
         }
-        let low = scores(rows, from, to)
-            .filter(|row| goal.covers(row.queue.as_ref()) && row.grade.permille < goal.permille);
+        let low =
+            scores(rows, from, to).filter(|row| goal.covers(row.queue.as_ref()) && row.grade.permille < goal.permille);
         let (mut calls, mut first) = (BTreeSet::new(), to);
         for review in low.filter_map(|score| read_review(rows, score.review)) {
             if let Contact::Call(call) = review.work.contact

@@ -77,12 +77,7 @@ pub struct NumberFilter {
 impl NumberFilter {
     pub fn new(site: Option<Arc<Site>>, text: &str) -> Self {
         let text = numbering::strip_separators(text).unwrap_or_else(|| text.to_owned());
-        Self {
-            complete: site.as_ref().and_then(|site| to_e164(site, &text)),
-            site,
-            text,
-            mask: Mask::default(),
-        }
+        Self { complete: site.as_ref().and_then(|site| to_e164(site, &text)), site, text, mask: Mask::default() }
     }
 
     /// The same for a reader with this mask, who finds hidden numbers only by what is shown of them. Else the hidden
@@ -94,19 +89,13 @@ impl NumberFilter {
     /// True if `own` is the same number, however both are written, or was dialled with the prefix of
     /// a route that takes it off. A call that was refused has no leg with the number alone.
     pub fn matches(&self, own: &str) -> bool {
-        self.is_same(own)
-            || self
-                .without_prefix(own)
-                .is_some_and(|number| self.is_same(&number))
+        self.is_same(own) || self.without_prefix(own).is_some_and(|number| self.is_same(&number))
     }
 
     /// A national number starts with a trunk prefix, which the international format lacks.
     fn without_trunk_prefix(&self) -> &str {
         let is_national = self.text.len() > 4;
-        self.text
-            .strip_prefix('0')
-            .filter(|_| is_national)
-            .unwrap_or(&self.text)
+        self.text.strip_prefix('0').filter(|_| is_national).unwrap_or(&self.text)
     }
 
     fn is_same(&self, own: &str) -> bool {
@@ -121,19 +110,14 @@ impl NumberFilter {
     fn without_prefix(&self, own: &str) -> Option<String> {
         let site = self.site.as_deref()?;
         let is_extension = site.extensions.contains_key(&Extension::from(own));
-        let route = site
-            .route_for(None, own)
-            .or_else(|| site.routes.iter().find(|route| route.matches(own)))?;
-        route
-            .rewrite(own)
-            .filter(|number| !is_extension && number != own)
+        let route = site.route_for(None, own).or_else(|| site.routes.iter().find(|route| route.matches(own)))?;
+        route.rewrite(own).filter(|number| !is_extension && number != own)
     }
 }
 
 impl CdrSearchFilter {
     fn fits(&self, row: &CdrRow) -> bool {
-        let is =
-            |wanted: &Option<String>, one: &dyn Fn(&str) -> bool| wanted.as_deref().is_none_or(one);
+        let is = |wanted: &Option<String>, one: &dyn Fn(&str) -> bool| wanted.as_deref().is_none_or(one);
         let legs = || row.legs.iter();
         if let Some(figure) = self.counted {
             return self.is_counted(row, figure) && self.fits_otherwise(row);
@@ -141,21 +125,13 @@ impl CdrSearchFilter {
         self.fits_otherwise(row)
             && self.is_in_time(row.started_at)
             && is(&self.queue, &|queue| row.attribution().has_queue(queue))
-            && is(&self.agent, &|agent| {
-                row.attribution().has_agent(agent) || legs().any(|leg| is_offer_to(leg, agent))
-            })
+            && is(&self.agent, &|agent| row.attribution().has_agent(agent) || legs().any(|leg| is_offer_to(leg, agent)))
             && self.team.as_ref().is_none_or(|team| {
                 let offered = legs().filter_map(|leg| match &leg.role {
                     LegRole::Agent(agent) => Some(agent),
-                    LegRole::Caller
-                    | LegRole::Extension(_)
-                    | LegRole::Trunk(..)
-                    | LegRole::Supervisor(_) => None,
+                    LegRole::Caller | LegRole::Extension(_) | LegRole::Trunk(..) | LegRole::Supervisor(_) => None,
                 });
-                row.attribution()
-                    .agents()
-                    .chain(offered)
-                    .any(|own| team.contains(own))
+                row.attribution().agents().chain(offered).any(|own| team.contains(own))
             })
     }
 
@@ -169,17 +145,8 @@ impl CdrSearchFilter {
             });
         }
         let mut facts = row.counted.iter().filter(|one| figure.counts(one.fact));
-        let campaign_queue = row
-            .attribution()
-            .campaign_queue
-            .filter(|_| figure == DrillDownStat::Outbound);
-        facts.any(|one| {
-            self.fits_figure(
-                one.at,
-                one.queue.as_ref().or(campaign_queue),
-                one.agent.as_ref(),
-            )
-        })
+        let campaign_queue = row.attribution().campaign_queue.filter(|_| figure == DrillDownStat::Outbound);
+        facts.any(|one| self.fits_figure(one.at, one.queue.as_ref().or(campaign_queue), one.agent.as_ref()))
     }
 
     fn is_in_time(&self, at: TimeMs) -> bool {
@@ -196,10 +163,8 @@ impl CdrSearchFilter {
     }
 
     fn fits_outcome(&self, row: &CdrRow) -> bool {
-        let terms = self
-            .statement
-            .as_ref()
-            .and_then(|excerpt| BillingTerms::effective_at(&excerpt.terms, row.ended_at));
+        let terms =
+            self.statement.as_ref().and_then(|excerpt| BillingTerms::effective_at(&excerpt.terms, row.ended_at));
         self.outcome.is_none()
             || terms
                 .map_or_else(|| row.final_outcomes(), |terms| terms.outcomes(row))
@@ -301,12 +266,7 @@ impl CdrScan {
             let latest = to.plus(limits::CALL_MS_MAX);
             left.end = ended_before(rows, latest, left.clone());
         }
-        Self {
-            filter,
-            newest_first,
-            left,
-            span: FIRST_SPAN,
-        }
+        Self { filter, newest_first, left, span: FIRST_SPAN }
     }
 
     /// Reads on until `limit` records are found, a portion has been read or no record is left.
@@ -328,25 +288,18 @@ impl CdrScan {
         while found.len() < limit && read < limits::RECORDS_PER_PORTION && !self.left.is_empty() {
             // Pages grow while candidates turn out not to match.
             let size = limit.saturating_add(read).min(limits::PAGE_MAX);
-            let page = self
-                .candidates(rows, index, &query, size)
-                .unwrap_or_else(|| self.page(rows));
+            let page = self.candidates(rows, index, &query, size).unwrap_or_else(|| self.page(rows));
             let mut left = page.left;
             for (key, value) in page.rows {
                 read += 1;
                 let row = decode_row::<CdrRow>(&value).filter(|row| self.filter.fits(row));
                 let (facets, scope) = (self.filter.facets.as_ref(), &self.filter.scope);
-                let row =
-                    row.filter(|row| facets.is_none_or(|all| all.matches_facets(rows, scope, row)));
+                let row = row.filter(|row| facets.is_none_or(|all| all.matches_facets(rows, scope, row)));
                 let Some(row) = row else { continue };
                 let at = number_of(&key);
                 found.push((key, row));
                 if found.len() == limit {
-                    left = if self.newest_first {
-                        self.left.start..at
-                    } else {
-                        at.saturating_add(1)..self.left.end
-                    };
+                    left = if self.newest_first { self.left.start..at } else { at.saturating_add(1)..self.left.end };
                     break;
                 }
             }
@@ -369,29 +322,15 @@ impl CdrScan {
         }
     }
 
-    fn candidates(
-        &self,
-        rows: &dyn RowsRead,
-        index: &SearchIndex<'_>,
-        query: &Query,
-        size: usize,
-    ) -> Option<Page> {
-        let ids = index.ids(
-            Collection::Calls,
-            query,
-            self.left.clone(),
-            self.newest_first,
-            size,
-        )?;
+    fn candidates(&self, rows: &dyn RowsRead, index: &SearchIndex<'_>, query: &Query, size: usize) -> Option<Page> {
+        let ids = index.ids(Collection::Calls, query, self.left.clone(), self.newest_first, size)?;
         let left = match ids.last().filter(|_| ids.len() == size) {
             Some(last) if self.newest_first => self.left.start..*last,
             Some(last) => last.saturating_add(1)..self.left.end,
             None => 0..0,
         };
         let keys = ids.iter().map(|id| id.to_be_bytes());
-        let rows = keys
-            .filter_map(|key| Some((key.to_vec(), rows.get(Table::Cdr, &key)?)))
-            .collect();
+        let rows = keys.filter_map(|key| Some((key.to_vec(), rows.get(Table::Cdr, &key)?))).collect();
         Some(Page { rows, left })
     }
 
@@ -403,9 +342,7 @@ impl CdrScan {
         let mut page = scan_from(rows, start, limits::PAGE_MAX);
         page.retain(|(key, _)| number_of(key) < end);
         let left = match page.last() {
-            Some((key, _)) if page.len() == limits::PAGE_MAX => {
-                number_of(key).saturating_add(1)..end
-            }
+            Some((key, _)) if page.len() == limits::PAGE_MAX => number_of(key).saturating_add(1)..end,
             _ => 0..0,
         };
         Page { rows: page, left }
@@ -430,16 +367,10 @@ impl CdrScan {
             }
             if !page.is_empty() {
                 page.reverse();
-                return Page {
-                    rows: page,
-                    left: start..end,
-                };
+                return Page { rows: page, left: start..end };
             }
         }
-        Page {
-            rows: Vec::new(),
-            left: 0..0,
-        }
+        Page { rows: Vec::new(), left: 0..0 }
     }
 }
 
@@ -466,9 +397,7 @@ pub(crate) fn scan_from(rows: &dyn RowsRead, key: u64, limit: usize) -> Vec<Row>
 fn first_from(rows: &dyn RowsRead, key: u64) -> Option<(u64, TimeMs)> {
     let page = scan_from(rows, key, 1);
     let (key, value) = page.first()?;
-    let ended_at = decode_row::<CdrRow>(value).map_or(TimeMs(u64::MAX), |row| {
-        row.committed_at.unwrap_or(row.ended_at)
-    });
+    let ended_at = decode_row::<CdrRow>(value).map_or(TimeMs(u64::MAX), |row| row.committed_at.unwrap_or(row.ended_at));
     Some((number_of(key), ended_at))
 }
 
@@ -476,25 +405,16 @@ fn first_from(rows: &dyn RowsRead, key: u64) -> Option<(u64, TimeMs)> {
 pub(crate) fn ended_since(rows: &dyn RowsRead, time: TimeMs, keys: Range<u64>) -> u64 {
     let first = |run: Range<u64>| {
         let key = bisect(rows, time, run.clone());
-        let is_found =
-            run.end == keys.end || first_from(rows, key).is_some_and(|(found, _)| found < run.end);
+        let is_found = run.end == keys.end || first_from(rows, key).is_some_and(|(found, _)| found < run.end);
         is_found.then_some(key)
     };
-    ordered_runs(rows, &keys)
-        .into_iter()
-        .find_map(first)
-        .unwrap_or(keys.end)
+    ordered_runs(rows, &keys).into_iter().find_map(first).unwrap_or(keys.end)
 }
 
 /// The key within `keys` from which on no call ended before `time`.
 pub(crate) fn ended_before(rows: &dyn RowsRead, time: TimeMs, keys: Range<u64>) -> u64 {
-    let last =
-        |run: Range<u64>| Some(bisect(rows, time, run.clone())).filter(|key| *key > run.start);
-    ordered_runs(rows, &keys)
-        .into_iter()
-        .rev()
-        .find_map(last)
-        .unwrap_or(keys.start)
+    let last = |run: Range<u64>| Some(bisect(rows, time, run.clone())).filter(|key| *key > run.start);
+    ordered_runs(rows, &keys).into_iter().rev().find_map(last).unwrap_or(keys.start)
 }
 
 /// A range that contains every id minted in a period. All ids rise with the log, so CDRs date those of other rows too.
@@ -507,27 +427,18 @@ pub(crate) fn ids_around(rows: &dyn RowsRead, period: &Range<TimeMs>, end: u64) 
         ids.start = bisect(rows, period.start.before(limits::CALL_MS_MAX), 0..end);
     }
     if let Some(latest) = period.end.0.checked_add(limits::CALL_MS_MAX) {
-        ids.end = first_from(rows, bisect(rows, TimeMs(latest), 0..end))
-            .map_or(end, |(id, _)| id.min(end));
+        ids.end = first_from(rows, bisect(rows, TimeMs(latest), 0..end)).map_or(end, |(id, _)| id.min(end));
     }
     ids
 }
 
 /// Splits `keys` where the date stepped back.
 fn ordered_runs(rows: &dyn RowsRead, keys: &Range<u64>) -> Vec<Range<u64>> {
-    let meta = rows
-        .get(Table::Meta, META_KEY)
-        .and_then(|row| decode_row::<MetaRow>(&row));
+    let meta = rows.get(Table::Meta, META_KEY).and_then(|row| decode_row::<MetaRow>(&row));
     let reversals = meta.map(|meta| meta.clock.reversals).unwrap_or_default();
-    let cuts = reversals
-        .iter()
-        .map(|step| step.first_id)
-        .filter(|id| keys.contains(id));
+    let cuts = reversals.iter().map(|step| step.first_id).filter(|id| keys.contains(id));
     let starts = std::iter::once(keys.start).chain(cuts.clone());
-    starts
-        .zip(cuts.chain([keys.end]))
-        .map(|(start, end)| start..end)
-        .collect()
+    starts.zip(cuts.chain([keys.end])).map(|(start, end)| start..end).collect()
 }
 
 /// The key of an ordered run from which on every call ended at `time` or later.

@@ -24,9 +24,7 @@ impl RowsRead for Kept {
     }
 
     fn scan(&self, _: Table, _: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
-        let start = after.map_or(std::ops::Bound::Unbounded, |after| {
-            std::ops::Bound::Excluded(after.to_vec())
-        });
+        let start = after.map_or(std::ops::Bound::Unbounded, |after| std::ops::Bound::Excluded(after.to_vec()));
         let rows = self.rows.range((start, std::ops::Bound::Unbounded));
         let row = |(key, value): (&Vec<u8>, &Vec<u8>)| (key.clone(), value.clone());
         let page: Vec<Row> = rows.take(limit).map(row).collect();
@@ -48,29 +46,17 @@ fn record(id: u64, from: &str, began: u64, ended: u64, disposition: &str) -> Vec
 /// One call a minute, each a minute long. Every tenth caller gave up.
 fn calls(count: u64) -> Kept {
     let row = |n: u64| {
-        let disposition = if n.is_multiple_of(10) {
-            "Abandoned"
-        } else {
-            "Answered"
-        };
+        let disposition = if n.is_multiple_of(10) { "Abandoned" } else { "Answered" };
         let (began, from) = (n * MINUTE, format!("caller{n}"));
         let value = record(n * 7, &from, began, began + MINUTE, disposition);
         ((n * 7).to_be_bytes().to_vec(), value)
     };
-    Kept {
-        rows: (1..=count).map(row).collect(),
-        ..Kept::default()
-    }
+    Kept { rows: (1..=count).map(row).collect(), ..Kept::default() }
 }
 
 /// Everything a search finds in pages of `limit`, as the numbers of the calls, with the number of
 /// pages.
-fn all(
-    kept: &Kept,
-    filter: impl Fn() -> CdrSearchFilter,
-    order: Order,
-    limit: usize,
-) -> (Vec<u64>, usize) {
+fn all(kept: &Kept, filter: impl Fn() -> CdrSearchFilter, order: Order, limit: usize) -> (Vec<u64>, usize) {
     let (mut found, mut pages, mut order) = (Vec::new(), 0, order);
     loop {
         let mut search = CdrScan::begin(filter(), order, kept);
@@ -92,12 +78,7 @@ fn records_come_newest_first_wherever_they_lie() {
     let heap = (0..2_500_u64).map(|n| (1 << 40) + n);
     let late = [u64::MAX - 5, u64::MAX - 1];
     let places = spread.chain(heap).chain(late);
-    let kept = Kept {
-        rows: places
-            .map(|key| (key.to_be_bytes().to_vec(), Vec::new()))
-            .collect(),
-        ..Kept::default()
-    };
+    let kept = Kept { rows: places.map(|key| (key.to_be_bytes().to_vec(), Vec::new())).collect(), ..Kept::default() };
     let order = Order::NewestFirst(u64::MAX);
     let mut search = CdrScan::begin(CdrSearchFilter::default(), order, &kept);
     let mut found = Vec::new();
@@ -117,33 +98,16 @@ fn pages_follow_each_other_without_gap_or_repetition() {
     let forward: Vec<u64> = (1..=3_000).collect();
     let back: Vec<u64> = forward.iter().rev().copied().collect();
     for limit in [1_000, 999, 700] {
-        let (found, pages) = all(
-            &kept,
-            CdrSearchFilter::default,
-            Order::OldestFirst(None),
-            limit,
-        );
+        let (found, pages) = all(&kept, CdrSearchFilter::default, Order::OldestFirst(None), limit);
         assert!(found == forward, "{limit}: {}", found.len());
-        assert_eq!(
-            pages,
-            3_000_usize.div_ceil(limit),
-            "no empty page at the end"
-        );
-        let (found, pages) = all(
-            &kept,
-            CdrSearchFilter::default,
-            Order::NewestFirst(u64::MAX),
-            limit,
-        );
+        assert_eq!(pages, 3_000_usize.div_ceil(limit), "no empty page at the end");
+        let (found, pages) = all(&kept, CdrSearchFilter::default, Order::NewestFirst(u64::MAX), limit);
         assert!(found == back, "{limit}: {}", found.len());
         assert_eq!(pages, 3_000_usize.div_ceil(limit));
     }
     let nothing = Kept::default();
     let order = Order::OldestFirst(Some(u64::MAX));
-    assert_eq!(
-        all(&nothing, CdrSearchFilter::default, order, 5),
-        (Vec::new(), 1)
-    );
+    assert_eq!(all(&nothing, CdrSearchFilter::default, order, 5), (Vec::new(), 1));
 }
 
 #[test]
@@ -168,10 +132,7 @@ fn a_time_is_found_without_reading_what_lies_before() {
 fn a_rare_record_is_found_in_bounded_portions() {
     let most = u64::try_from(limits::RECORDS_PER_PORTION).expect("small");
     let kept = calls(3 * most);
-    let filter = || CdrSearchFilter {
-        number: Some(NumberFilter::new(None, "caller5")),
-        ..CdrSearchFilter::default()
-    };
+    let filter = || CdrSearchFilter { number: Some(NumberFilter::new(None, "caller5")), ..CdrSearchFilter::default() };
     // The exchange knows the last key that the log can have made.
     let order = Order::NewestFirst(3 * most * 7 + 1);
     let mut search = CdrScan::begin(filter(), order, &kept);
@@ -200,10 +161,7 @@ fn over_trunk(n: u64, more: &serde_json::Value) -> (Vec<u8>, Vec<u8>) {
 
 #[test]
 fn callers_who_gave_up_can_be_listed() {
-    let filter = || CdrSearchFilter {
-        gave_up: true,
-        ..CdrSearchFilter::default()
-    };
+    let filter = || CdrSearchFilter { gave_up: true, ..CdrSearchFilter::default() };
     let (found, _) = all(&calls(45), filter, Order::OldestFirst(None), 100);
     assert_eq!(found, [10, 20, 30, 40]);
 }
@@ -211,19 +169,9 @@ fn callers_who_gave_up_can_be_listed() {
 #[test]
 fn calls_over_a_trunk_are_found_in_both_directions() {
     let out = json!({ "direction": "Out", "callback": 9, "disposition": "NoAnswer" });
-    let rows = [
-        over_trunk(1, &json!({})),
-        over_trunk(2, &out),
-        over_trunk(3, &json!({ "trunk": "other" })),
-    ];
-    let kept = Kept {
-        rows: rows.into(),
-        ..Kept::default()
-    };
-    let filter = || CdrSearchFilter {
-        trunk: Some("telco".to_owned()),
-        ..CdrSearchFilter::default()
-    };
+    let rows = [over_trunk(1, &json!({})), over_trunk(2, &out), over_trunk(3, &json!({ "trunk": "other" }))];
+    let kept = Kept { rows: rows.into(), ..Kept::default() };
+    let filter = || CdrSearchFilter { trunk: Some("telco".to_owned()), ..CdrSearchFilter::default() };
     let (found, _) = all(&kept, filter, Order::OldestFirst(None), 100);
     assert_eq!(found, [1, 2]);
 }
@@ -333,18 +281,9 @@ fn a_figure_leads_to_its_calls() {
         }));
         (id.to_be_bytes().to_vec(), value)
     };
-    let rows = [
-        (7, "main", true),
-        (14, "main", false),
-        (21, "main", false),
-        (28, "other", false),
-    ];
-    let kept = Kept {
-        rows: rows
-            .map(|(id, queue, in_target)| answered(id, queue, in_target))
-            .into(),
-        ..Kept::default()
-    };
+    let rows = [(7, "main", true), (14, "main", false), (21, "main", false), (28, "other", false)];
+    let kept =
+        Kept { rows: rows.map(|(id, queue, in_target)| answered(id, queue, in_target)).into(), ..Kept::default() };
     let found = |figure: &str, queue: Option<&str>, from: u64| {
         let filter = || CdrSearchFilter {
             counted: DrillDownStat::from_name(figure),
@@ -401,19 +340,12 @@ fn an_outcome_leads_to_the_calls_that_figures_count() {
     };
     assert_eq!(found("complaint", |_| {}), [1, 2]);
     assert_eq!(found("complaint/late", |_| {}), [1]);
-    let of_team =
-        |filter: &mut CdrSearchFilter| filter.team = Some(["a2", "a3"].map(AgentId::from).into());
+    let of_team = |filter: &mut CdrSearchFilter| filter.team = Some(["a2", "a3"].map(AgentId::from).into());
     assert_eq!(found("complaint", of_team), [2]);
-    assert_eq!(
-        found("order", |filter| filter.queue = Some("main".into())),
-        [4]
-    );
+    assert_eq!(found("order", |filter| filter.queue = Some("main".into())), [4]);
     assert!(found("order", |filter| filter.agent = Some("a2".into())).is_empty());
     // It counts when the call is over.
-    assert_eq!(
-        found("order", |filter| filter.from = Some(TimeMs(28 * MINUTE))),
-        [4]
-    );
+    assert_eq!(found("order", |filter| filter.from = Some(TimeMs(28 * MINUTE))), [4]);
     assert!(found("order", |filter| filter.to = Some(TimeMs(28 * MINUTE))).is_empty());
 }
 
@@ -459,41 +391,21 @@ fn the_index_finds_every_format_of_a_number() {
     ];
     let mut rows = strowger_kit::rows::MemRows::default();
     for (id, number) in (1_u64..).zip(numbers) {
-        rows.replace(
-            Table::Cdr,
-            &id.to_be_bytes(),
-            record(id, number, 0, 0, "Answered"),
-        );
+        rows.replace(Table::Cdr, &id.to_be_bytes(), record(id, number, 0, 0, "Answered"));
     }
     let db = strowger_analytics::sqlite::backfill(&rows, &site).expect("a copy");
-    let indexes = [
-        SearchIndex::from_connection(db.into()),
-        SearchIndex::default(),
-    ];
-    for shows in [
-        PrivacyLevel::Full,
-        PrivacyLevel::LastFour,
-        PrivacyLevel::Nothing,
-    ] {
-        for (number, order) in numbers.into_iter().zip(
-            [Order::OldestFirst(None), Order::NewestFirst(99)]
-                .into_iter()
-                .cycle(),
-        ) {
+    let indexes = [SearchIndex::from_connection(db.into()), SearchIndex::default()];
+    for shows in [PrivacyLevel::Full, PrivacyLevel::LastFour, PrivacyLevel::Nothing] {
+        for (number, order) in
+            numbers.into_iter().zip([Order::OldestFirst(None), Order::NewestFirst(99)].into_iter().cycle())
+        {
             let [indexed, scanned] = indexes.each_ref().map(|index| {
-                let number =
-                    NumberFilter::new(Some(site.clone()), number).with_mask(Mask::new(shows, None));
-                let filter = CdrSearchFilter {
-                    number: Some(number),
-                    ..CdrSearchFilter::default()
-                };
+                let number = NumberFilter::new(Some(site.clone()), number).with_mask(Mask::new(shows, None));
+                let filter = CdrSearchFilter { number: Some(number), ..CdrSearchFilter::default() };
                 let (mut search, mut found) = (CdrScan::begin(filter, order, &rows), Vec::new());
                 while !search.left.is_empty() {
                     found.extend(
-                        search
-                            .next_indexed(&rows, index, Query::Everything, 2)
-                            .into_iter()
-                            .map(|(_, row)| row.from),
+                        search.next_indexed(&rows, index, Query::Everything, 2).into_iter().map(|(_, row)| row.from),
                     );
                 }
                 found

@@ -27,16 +27,8 @@ impl BillingMonth {
     pub fn containing(state: &State, client: &ClientName, at: TimeMs) -> Option<Self> {
         let (tenant, site) = state.sites.iter().next()?;
         let zone = strowger_analytics::statistics::tenant_zone(state, tenant);
-        let (from, to) =
-            strowger_analytics::statistics::period_bounds(at, StatsInterval::Month, &zone);
-        Some(Self {
-            tenant: tenant.clone(),
-            client: client.clone(),
-            version: site.version,
-            zone,
-            from,
-            to,
-        })
+        let (from, to) = strowger_analytics::statistics::period_bounds(at, StatsInterval::Month, &zone);
+        Some(Self { tenant: tenant.clone(), client: client.clone(), version: site.version, zone, from, to })
     }
 
     /// The month that a text such as `2026-11` means, or `now`.
@@ -84,11 +76,7 @@ pub struct StatementCalls {
 impl StatementCalls {
     /// The calls of a month that `figure` counts, or all of them. Reads the versions of the site that were in
     /// force in that month.
-    pub fn read(
-        rows: &dyn RowsRead,
-        month: &BillingMonth,
-        figure: Option<StatementFigure>,
-    ) -> Self {
+    pub fn read(rows: &dyn RowsRead, month: &BillingMonth, figure: Option<StatementFigure>) -> Self {
         Self {
             tenant: month.tenant.clone(),
             client: month.client.clone(),
@@ -100,8 +88,7 @@ impl StatementCalls {
     }
 
     pub fn contains(&self, row: &CdrRow) -> bool {
-        let is_meant = row.client.as_ref() == Some(&self.client)
-            && (self.from..self.to).contains(&row.ended_at);
+        let is_meant = row.client.as_ref() == Some(&self.client) && (self.from..self.to).contains(&row.ended_at);
         let terms = BillingTerms::effective_at(&self.terms, row.ended_at).filter(|_| is_meant);
         terms.is_some_and(|terms| match self.figure {
             None => true,

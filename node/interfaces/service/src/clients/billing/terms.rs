@@ -33,20 +33,11 @@ struct Part {
 /// The terms of a client company in a month, oldest first: those that were in force when it began, and those
 /// that came. None if the site did not have the client company.
 pub fn read(rows: &dyn RowsRead, month: &BillingMonth) -> Vec<BillingTerms> {
-    history(
-        rows,
-        (&month.tenant, month.version),
-        (month.from, month.to),
-        |clients| clients.remove(&month.client),
-    )
+    history(rows, (&month.tenant, month.version), (month.from, month.to), |clients| clients.remove(&month.client))
 }
 
 /// The outbound rates in force during a period, oldest first. `site` is the tenant and its current version.
-pub fn tariffs(
-    rows: &dyn RowsRead,
-    site: (&TenantId, u64),
-    period: (TimeMs, TimeMs),
-) -> Vec<BillingTerms> {
+pub fn tariffs(rows: &dyn RowsRead, site: (&TenantId, u64), period: (TimeMs, TimeMs)) -> Vec<BillingTerms> {
     history(rows, site, period, |_| Some(ClientSpec::default()))
 }
 
@@ -56,35 +47,24 @@ fn history(
     (from, to): (TimeMs, TimeMs),
     client_of: impl Fn(&mut BTreeMap<ClientName, ClientSpec>) -> Option<ClientSpec>,
 ) -> Vec<BillingTerms> {
-    let version = |number: u64| -> Option<Version> {
-        decode_row(&rows.get(Table::Site, &site_key(tenant, number))?)
-    };
+    let version = |number: u64| -> Option<Version> { decode_row(&rows.get(Table::Site, &site_key(tenant, number))?) };
     // The last version that had come when the period began, or else the first one.
     let (mut first, mut end) = (1, latest.saturating_add(1));
     while end.saturating_sub(first) > 1 {
         let middle = first + (end - first) / 2;
         let had_come = version(middle).is_some_and(|one| one.applied_at <= from);
-        (first, end) = if had_come {
-            (middle, end)
-        } else {
-            (first, middle)
-        };
+        (first, end) = if had_come { (middle, end) } else { (first, middle) };
     }
     let mut all: Vec<BillingTerms> = Vec::new();
     for one in (first..=latest).filter_map(version) {
         if one.applied_at >= to {
             break;
         }
-        let Part {
-            mut clients,
-            numbering,
-            tariff,
-        } = one.site;
+        let Part { mut clients, numbering, tariff } = one.site;
         let Some(client) = client_of(&mut clients) else {
             continue;
         };
-        let mut terms = BillingTerms::new(one.applied_at, client, (numbering, tariff))
-            .excluding(clients.into_values());
+        let mut terms = BillingTerms::new(one.applied_at, client, (numbering, tariff)).excluding(clients.into_values());
         terms.version = one.version;
         if all.last().is_none_or(|last| !last.is_equivalent(&terms)) {
             all.push(terms);

@@ -17,27 +17,16 @@ fn entry(question: &str, answer: &str, keywords: &[&str]) -> FaqEntry {
 fn best_answer_comes_first_in_every_writing() {
     let entries = [
         entry("How long is the guarantee?", "Two years.", &["warranty"]),
-        entry(
-            "Where is my parcel?",
-            "See the guarantee card.",
-            &["delivery"],
-        ),
+        entry("Where is my parcel?", "See the guarantee card.", &["delivery"]),
         entry("保修期多长？", "两年。", &["质保"]),
         entry("怎么退货？", "七天之内可以退货，保修卡不用寄。", &[]),
-        entry(
-            "Wie lange dauert die Lieferung?",
-            "Drei Tage.",
-            &["Öffnung"],
-        ),
+        entry("Wie lange dauert die Lieferung?", "Drei Tage.", &["Öffnung"]),
         entry("Is 5G there?", "Yes, with the router R2-D2.", &[]),
     ];
     let index = FaqIndex::new(entries.to_vec());
     let first = |question: &str| {
         let found = index.find(question, 3);
-        found
-            .first()
-            .map(|entry| entry.question.clone())
-            .unwrap_or_default()
+        found.first().map(|entry| entry.question.clone()).unwrap_or_default()
     };
     for (question, wanted) in [
         ("guarantee", 0),
@@ -55,11 +44,7 @@ fn best_answer_comes_first_in_every_writing() {
     }
     assert!(index.find("zebra", 3).is_empty());
     assert!(index.find("g", 3).is_empty(), "no word of its own");
-    assert_eq!(
-        index.find(" ?! ", 2).len(),
-        2,
-        "no question: the first ones"
-    );
+    assert_eq!(index.find(" ?! ", 2).len(), 2, "no question: the first ones");
 }
 
 #[test]

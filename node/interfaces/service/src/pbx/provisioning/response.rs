@@ -21,9 +21,7 @@ use strowger_model::site::Site;
 use strowger_platform::fault::code;
 use strowger_platform::rate_limit::{Buckets, source_of};
 use strowger_platform::secrets::generate_password;
-use strowger_site::phones::models::{
-    PhoneVendor, RequestedFile, ResolvedModel, TemplateEscaping, find_model,
-};
+use strowger_site::phones::models::{PhoneVendor, RequestedFile, ResolvedModel, TemplateEscaping, find_model};
 use strowger_site::phones::template::render;
 use strowger_site::phones::{AUTHORITY, Ports, Settings, phonebook};
 use strowger_supervisor::task;
@@ -69,10 +67,7 @@ struct Often {
 impl Often {
     fn new(most: u32, forgiven_after: Duration) -> Self {
         let sources = Buckets::new(limits::GUESSERS_MAX, forgiven_after);
-        Self {
-            most,
-            sources: Mutex::new(sources),
-        }
+        Self { most, sources: Mutex::new(sources) }
     }
 
     /// True if a source may do it again.
@@ -118,9 +113,7 @@ impl ProvisioningServer {
     /// Requests answered since the node started, by outcome.
     pub fn request_counts(&self) -> Vec<(&'static str, u64)> {
         let counts = self.answered.iter().zip(Outcome::ALL);
-        counts
-            .map(|(count, (_, word))| (word, count.load(Ordering::Relaxed)))
-            .collect()
+        counts.map(|(count, (_, word))| (word, count.load(Ordering::Relaxed))).collect()
     }
 
     fn count(&self, outcome: Outcome) {
@@ -148,38 +141,20 @@ struct Denied {
 }
 
 const fn denied(outcome: Outcome, status: StatusCode, why: &'static str) -> Denied {
-    Denied {
-        outcome,
-        status,
-        why,
-    }
+    Denied { outcome, status, why }
 }
 
-const OUTSIDE: Denied = denied(
-    Outcome::Refused,
-    StatusCode::FORBIDDEN,
-    "source address is outside the configured provisioning networks",
-);
+const OUTSIDE: Denied =
+    denied(Outcome::Refused, StatusCode::FORBIDDEN, "source address is outside the configured provisioning networks");
 const TOO_MANY: Denied = denied(
     Outcome::Refused,
     StatusCode::TOO_MANY_REQUESTS,
     "rate limit exceeded: too many requests or unknown phones from this address",
 );
-const NO_FILE: Denied = denied(
-    Outcome::Unknown,
-    StatusCode::NOT_FOUND,
-    "no such phone or file",
-);
-const ONLY_READ: Denied = denied(
-    Outcome::Unknown,
-    StatusCode::METHOD_NOT_ALLOWED,
-    "provisioning files are read-only",
-);
-const LATER: Denied = denied(
-    Outcome::Failed,
-    StatusCode::SERVICE_UNAVAILABLE,
-    "cannot issue a password now; try again later",
-);
+const NO_FILE: Denied = denied(Outcome::Unknown, StatusCode::NOT_FOUND, "no such phone or file");
+const ONLY_READ: Denied = denied(Outcome::Unknown, StatusCode::METHOD_NOT_ALLOWED, "provisioning files are read-only");
+const LATER: Denied =
+    denied(Outcome::Failed, StatusCode::SERVICE_UNAVAILABLE, "cannot issue a password now; try again later");
 const BROKEN: Denied = denied(
     Outcome::Failed,
     StatusCode::INTERNAL_SERVER_ERROR,
@@ -202,12 +177,7 @@ struct Caller {
 
 impl Caller {
     /// The text of its file.
-    fn settings(
-        &self,
-        template: &str,
-        ports: Ports,
-        password: Option<String>,
-    ) -> Result<String, Denied> {
+    fn settings(&self, template: &str, ports: Ports, password: Option<String>) -> Result<String, Denied> {
         let (spec, model) = (&self.spec, self.model.model);
         let settings = Settings::for_phone(&self.site, spec, model, ports, password);
         let settings = settings.ok_or(NO_FILE)?;
@@ -277,12 +247,7 @@ pub(super) async fn handle_request(
     response
 }
 
-async fn file(
-    context: &NodeContext,
-    method: &Method,
-    path: &str,
-    source: IpAddr,
-) -> Result<File, Denied> {
+async fn file(context: &NodeContext, method: &Method, path: &str, source: IpAddr) -> Result<File, Denied> {
     if !is_allowed_source(context, source) {
         return Err(OUTSIDE);
     }
@@ -302,9 +267,7 @@ async fn file(
         });
     }
     if let Some(mac) = phonebook::requested_by(path) {
-        let Caller {
-            site, spec, model, ..
-        } = caller(context, mac, source)?;
+        let Caller { site, spec, model, .. } = caller(context, mac, source)?;
         return Ok(File {
             text: phonebook::document(&site, &spec, model.model.maker).ok_or(NO_FILE)?,
             form: TemplateEscaping::Xml,
@@ -313,11 +276,7 @@ async fn file(
     }
     let asked = RequestedFile::from_path(path).ok_or(NO_FILE)?;
     if asked.is_shared() {
-        return Ok(File {
-            text: SHARED.to_owned(),
-            form: TemplateEscaping::Lines,
-            outcome: Outcome::Settings,
-        });
+        return Ok(File { text: SHARED.to_owned(), form: TemplateEscaping::Lines, outcome: Outcome::Settings });
     }
     let caller = caller(context, asked.mac, source)?;
     let maker = caller.model.model.maker;
@@ -329,11 +288,7 @@ async fn file(
         return Err(NO_FILE);
     }
     if let Some(text) = asked.master_file(maker) {
-        return Ok(File {
-            text,
-            form: TemplateEscaping::Xml,
-            outcome: Outcome::Settings,
-        });
+        return Ok(File { text, form: TemplateEscaping::Xml, outcome: Outcome::Settings });
     }
     let template = template(context, &caller).await?;
     let ports = files.ports();
@@ -345,14 +300,10 @@ async fn file(
     };
     // A HEAD request only looks whether there is a file, and uses up no password.
     let password = match caller.password {
-        PasswordAction::New if method == Method::GET => {
-            give_password(context, &caller.spec, source).await?
-        }
+        PasswordAction::New if method == Method::GET => give_password(context, &caller.spec, source).await?,
         PasswordAction::Again => {
             let (rows, phone) = (context.cluster.rows(), &caller.spec);
-            context
-                .vault
-                .phone_password(&*rows, &phone.tenant, phone.mac)
+            context.vault.phone_password(&*rows, &phone.tenant, phone.mac)
         }
         PasswordAction::New | PasswordAction::None => None,
     };
@@ -407,26 +358,16 @@ async fn template(context: &NodeContext, caller: &Caller) -> Result<String, Deni
 
 /// Commits that a phone gets a password, and returns the one it gets. It is a new one, or the one it
 /// got a moment ago. `None` if another device was faster.
-async fn give_password(
-    context: &NodeContext,
-    phone: &PhoneSpec,
-    source: IpAddr,
-) -> Result<Option<String>, Denied> {
+async fn give_password(context: &NodeContext, phone: &PhoneSpec, source: IpAddr) -> Result<Option<String>, Denied> {
     let (tenant, mac) = (&phone.tenant, phone.mac);
     let command = Command::PhoneFetch {
         phone: mac,
         from: source,
         secret: context.vault.seal_phone(tenant, mac, &generate_password()),
     };
-    match context
-        .commands
-        .propose(&command, limits::COMMIT_DEADLINE)
-        .await
-    {
+    match context.commands.propose(&command, limits::COMMIT_DEADLINE).await {
         Ok(Reply::PhoneSettings { secret: None }) => Ok(None),
-        Ok(Reply::PhoneSettings {
-            secret: Some(sealed),
-        }) => {
+        Ok(Reply::PhoneSettings { secret: Some(sealed) }) => {
             let password = context.vault.open_phone(tenant, mac, &sealed);
             tracing::info!(phone = %mac, %source, "phone password issued");
             password.map(Some).ok_or(LATER)

@@ -61,8 +61,7 @@ pub async fn serve(context: Arc<NodeContext>, own: IpAddr) {
             }
         }
         if open.is_empty() {
-            let configured =
-                context.until_configured(|site| !site.provisioning.networks.is_empty());
+            let configured = context.until_configured(|site| !site.provisioning.networks.is_empty());
             context.stop.run_until_cancelled(configured).await;
         }
         let next = beat::aligned_deadline(limits::PHONE_FILES_LOOK);
@@ -93,10 +92,7 @@ async fn accept(listener: TcpListener, context: Arc<NodeContext>, places: Arc<Pl
             }
         };
         let source = peer.ip().to_canonical();
-        if let Some(place) = places
-            .take(source, is_allowed_source(&context, source))
-            .await
-        {
+        if let Some(place) = places.take(source, is_allowed_source(&context, source)).await {
             let context = Arc::clone(&context);
             task::spawn(async move {
                 let attending = attend(&context, stream, source);
@@ -114,8 +110,7 @@ async fn attend(context: &NodeContext, stream: TcpStream, source: IpAddr) {
         Ok::<_, Infallible>(handle_request(context, &head.method, head.uri.path(), source).await)
     });
     let mut http = http1::Builder::new();
-    http.keep_alive(false)
-        .max_buf_size(limits::PHONE_REQUEST_BYTES);
+    http.keep_alive(false).max_buf_size(limits::PHONE_REQUEST_BYTES);
     if let Err(error) = http.serve_connection(TokioIo::new(stream), service).await {
         tracing::debug!(%source, %error, "provisioning connection aborted");
     }
@@ -174,11 +169,7 @@ impl Places {
         };
         let permit = permit?;
         *self.sources.lock().entry(source).or_default() += 1;
-        Some(Place {
-            places: Arc::clone(self),
-            source,
-            _permit: permit,
-        })
+        Some(Place { places: Arc::clone(self), source, _permit: permit })
     }
 }
 

@@ -35,10 +35,7 @@ pub struct CaseScope {
 }
 
 /// The customer with whom an agent talks, or has talked just now, and the client company that was called.
-pub fn current_customer(
-    state: &State,
-    agent: &AgentId,
-) -> Option<(CustomerId, Option<ClientName>)> {
+pub fn current_customer(state: &State, agent: &AgentId) -> Option<(CustomerId, Option<ClientName>)> {
     let mut agents = agent_rows(state, agent);
     agents.find_map(|row: &AgentRow| match &row.activity {
         AgentActivity::Talking(call) => {
@@ -88,10 +85,7 @@ fn number_at_hand(state: &State, agent: &AgentId) -> Option<(E164, Option<Client
 impl AccessScope {
     pub fn case_scope(&self, state: &State) -> CaseScope {
         let site = state.first_site().map(|row| &row.site);
-        let mut seen = CaseScope {
-            scope: self.clone(),
-            ..CaseScope::default()
-        };
+        let mut seen = CaseScope { scope: self.clone(), ..CaseScope::default() };
         match self {
             Self::Everything => seen.is_all = true,
             Self::Client(part) => seen.client = Some(part.clone()),
@@ -146,9 +140,7 @@ impl CaseScope {
         let owner = content.owner.as_ref().filter(|owner| {
             let (kind, name) = name_of(owner);
             let is_in_term = self.scope.sees_name_at(kind, name, id)
-                || self
-                    .scope
-                    .sees_name_on(kind, name, case.closed_at.unwrap_or(case.updated_at));
+                || self.scope.sees_name_on(kind, name, case.closed_at.unwrap_or(case.updated_at));
             is_in_term && (case.closed_at.is_none() || self.scope.sponsors_see(id, is_sponsors))
         });
         self.sees_parts(id, parts, owner) || self.is_at_hand(content)
@@ -165,8 +157,7 @@ impl CaseScope {
         let mut own = self.customer.iter().chain(&self.inbox);
         let is_own = own.any(|(own, called)| customer == Some(own) && is_open_to(called));
         let theirs = self.number.as_ref().filter(|_| customer.is_none());
-        let is_theirs =
-            theirs.is_some_and(|(theirs, called)| number == Some(*theirs) && is_open_to(called));
+        let is_theirs = theirs.is_some_and(|(theirs, called)| number == Some(*theirs) && is_open_to(called));
         is_own || is_theirs
     }
 
@@ -179,10 +170,8 @@ impl CaseScope {
         let part = self.client.as_ref();
         self.is_all
             || part.is_some_and(|part| part.owned_row(id, client, queue.into_iter()))
-            || owner
-                .is_some_and(|owner| self.owners.contains(owner) && self.scope.can_work_for(client))
-            || queue
-                .is_some_and(|queue| self.queues.contains(queue) && self.scope.had_queue(queue, id))
+            || owner.is_some_and(|owner| self.owners.contains(owner) && self.scope.can_work_for(client))
+            || queue.is_some_and(|queue| self.queues.contains(queue) && self.scope.had_queue(queue, id))
     }
 
     /// True if an event about a case is not hidden, by the texts in it.
@@ -240,10 +229,7 @@ mod tests {
             (None, Some("zeta"), true),
         ] {
             let called = called.map(ClientName::from);
-            let scope = CaseScope {
-                customer: Some(("lee".into(), called)),
-                ..CaseScope::default()
-            };
+            let scope = CaseScope { customer: Some(("lee".into(), called)), ..CaseScope::default() };
             let case = case(Some("lee"), client);
             assert_eq!(scope.is_at_hand(&case), is_seen, "{client:?}");
         }

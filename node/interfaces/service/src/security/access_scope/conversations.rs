@@ -38,15 +38,10 @@ impl AccessScope {
             Self::Queues(..) if field("agent").is_some_and(|agent| self.leads(agent)) => true,
             Self::Everything | Self::Queues(..) => field("queue").is_some_and(has_queue),
             Self::Client(part) => {
-                let open = entity
-                    .parse()
-                    .ok()
-                    .and_then(|id: InteractionId| state.conversations.get(&id));
+                let open = entity.parse().ok().and_then(|id: InteractionId| state.conversations.get(&id));
                 field("client") == Some(part.name.as_str())
                     && field("queue").is_some_and(has_queue)
-                    && field("to")
-                        .and_then(|to| to.strip_prefix("queue:"))
-                        .is_none_or(has_queue)
+                    && field("to").and_then(|to| to.strip_prefix("queue:")).is_none_or(has_queue)
                     && open.is_none_or(|row| self.sees_conversation(row))
             }
         }
@@ -55,16 +50,9 @@ impl AccessScope {
 
 /// The customers of an agent's active and owned conversations, each with the client they wrote to.
 pub fn customers_in_inbox(state: &State, agent: &AgentId) -> Vec<(CustomerId, Option<ClientName>)> {
-    let agents = state
-        .sites
-        .keys()
-        .filter_map(|tenant| state.agents.get(&(tenant.clone(), agent.clone())));
-    let owned = agents
-        .clone()
-        .flat_map(|agent| state.owned_conversations(&(agent.tenant.clone(), agent.id.clone())));
-    let rows = agents
-        .flat_map(|agent| agent.inbox.slots.keys())
-        .filter_map(|id| state.conversations.get(id));
+    let agents = state.sites.keys().filter_map(|tenant| state.agents.get(&(tenant.clone(), agent.clone())));
+    let owned = agents.clone().flat_map(|agent| state.owned_conversations(&(agent.tenant.clone(), agent.id.clone())));
+    let rows = agents.flat_map(|agent| agent.inbox.slots.keys()).filter_map(|id| state.conversations.get(id));
     rows.filter(|row| row.is_active())
         .chain(owned.filter(|row| !row.is_active()))
         .filter_map(|row| Some((row.customer.clone()?, row.client.clone())))

@@ -24,11 +24,7 @@ impl ExtensionScope {
     pub(super) fn new(state: &State, number: &Extension, token: &TokenRow) -> Self {
         let tenures = state.tenures(&token.spec.tenant);
         let since = tenures.succession(number, history::issue_id(state, token));
-        Self {
-            number: number.clone(),
-            since: since.unwrap_or(0),
-            tenures,
-        }
+        Self { number: number.clone(), since: since.unwrap_or(0), tenures }
     }
 
     /// True if the extension was the user's when this id was minted.
@@ -36,10 +32,7 @@ impl ExtensionScope {
         let (kind, name) = (NameKind::Extension, self.number.as_str());
         id >= self.since
             && self.tenures.has_custody_of(kind, name, id)
-            && self
-                .tenures
-                .term_at(kind, name, id)
-                .is_none_or(|term| !term.ownership.has_kind(NameKind::Agent))
+            && self.tenures.term_at(kind, name, id).is_none_or(|term| !term.ownership.has_kind(NameKind::Agent))
     }
 
     /// The user's active legs. The queue and campaign calls of an agent who hot-desks there have none.
@@ -71,8 +64,6 @@ impl AccessScope {
 
     /// True for what another holder has left in a portal user's own mailbox.
     pub fn hides_voicemail(&self, row: &VoicemailRow) -> bool {
-        self.extension().is_some_and(|own| {
-            row.mailbox.as_str() == own.number.as_str() && !own.held_at(row.id.0)
-        })
+        self.extension().is_some_and(|own| row.mailbox.as_str() == own.number.as_str() && !own.held_at(row.id.0))
     }
 }

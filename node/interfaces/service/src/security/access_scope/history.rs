@@ -57,22 +57,14 @@ impl HistoryAccess {
 
     /// True if a term's object belonged to the client that has this name now.
     fn is_of_client(&self, term: &NameTerm, client: &ClientName) -> bool {
-        let present = (
-            client.as_str(),
-            self.tenures.custody_of(NameKind::Client, client.as_str()),
-        );
-        term.ownership
-            .of_kind(NameKind::Client)
-            .any(|owner| owner == present)
+        let present = (client.as_str(), self.tenures.custody_of(NameKind::Client, client.as_str()));
+        term.ownership.of_kind(NameKind::Client).any(|owner| owner == present)
     }
 }
 
 /// The id of a token, or the grant id of a session's user.
 pub(super) fn issue_id(state: &State, token: &TokenRow) -> u64 {
-    let user = state
-        .users
-        .get(&token.spec.name)
-        .filter(|_| token.is_session);
+    let user = state.users.get(&token.spec.name).filter(|_| token.is_session);
     user.map_or(token.id.0, UserRow::grant_id)
 }
 
@@ -93,12 +85,10 @@ impl ClientScope {
         let tenures = &self.history.tenures;
         client == Some(&self.name)
             && tenures.has_holder_of(NameKind::Client, self.name.as_str(), id)
-            && queues.all(
-                |queue| match tenures.term_at(NameKind::Queue, queue.as_str(), id) {
-                    Some(term) => self.history.is_of_client(term, &self.name),
-                    None => self.queues.contains(queue),
-                },
-            )
+            && queues.all(|queue| match tenures.term_at(NameKind::Queue, queue.as_str(), id) {
+                Some(term) => self.history.is_of_client(term, &self.name),
+                None => self.queues.contains(queue),
+            })
     }
 }
 
@@ -109,9 +99,7 @@ impl AccessScope {
         let (tenures, mut queues) = (&history.tenures, granted.clone());
         queues.retain(|queue| tenures.has_holder_of(NameKind::Queue, queue.as_str(), issued));
         // Rounded down, so that equivalent scopes are equal and share cached responses.
-        let terms = queues
-            .iter()
-            .flat_map(|queue| tenures.terms(NameKind::Queue, queue.as_str()));
+        let terms = queues.iter().flat_map(|queue| tenures.terms(NameKind::Queue, queue.as_str()));
         let ends = terms.filter_map(|term| Some(term.until?.first_id));
         history.issued = ends.filter(|end| *end <= issued).max().unwrap_or(0);
         Self::Queues(queues, Arc::new(history))
@@ -119,20 +107,10 @@ impl AccessScope {
 
     pub(super) fn agent_scope(state: &State, agent: &AgentId, token: &TokenRow) -> Self {
         let (issued, employer) = (issue_id(state, token), token.spec.client.clone());
-        let user = state
-            .users
-            .get(&token.spec.name)
-            .filter(|_| token.is_session);
+        let user = state.users.get(&token.spec.name).filter(|_| token.is_session);
         let inviter = user.and_then(|user| user.inviter.as_ref());
-        let inviter = inviter.map(|one| {
-            (
-                one.first_id,
-                Self::queue_scope(state, &one.queues, one.first_id),
-            )
-        });
-        let client = employer
-            .as_ref()
-            .map(|name| (issued, Self::for_client(state, name)));
+        let inviter = inviter.map(|one| (one.first_id, Self::queue_scope(state, &one.queues, one.first_id)));
+        let client = employer.as_ref().map(|name| (issued, Self::for_client(state, name)));
         let history = HistoryAccess {
             issued,
             employer,
@@ -145,15 +123,14 @@ impl AccessScope {
     fn history(&self) -> Option<&HistoryAccess> {
         match self {
             Self::Everything | Self::Extension(_) => None,
-            Self::Queues(_, history)
-            | Self::Agent(_, history)
-            | Self::Client(ClientScope { history, .. }) => Some(history),
+            Self::Queues(_, history) | Self::Agent(_, history) | Self::Client(ClientScope { history, .. }) => {
+                Some(history)
+            }
         }
     }
 
     fn terms(&self, kind: NameKind, name: &str) -> &[NameTerm] {
-        self.history()
-            .map_or(&[], |history| history.tenures.terms(kind, name))
+        self.history().map_or(&[], |history| history.tenures.terms(kind, name))
     }
 
     fn sees_term(&self, kind: NameKind, name: &str, term: &NameTerm) -> bool {
@@ -163,10 +140,7 @@ impl AccessScope {
         let is_holder = term.holder == history.tenures.holder_of(kind, name);
         let is_custodian = term.custody == history.tenures.custody_of(kind, name);
         let is_witness = || {
-            let mut witnessed = self
-                .terms(kind, name)
-                .iter()
-                .filter(|one| one.outlasts(history.issued));
+            let mut witnessed = self.terms(kind, name).iter().filter(|one| one.outlasts(history.issued));
             witnessed.any(|one| one.custody == term.custody)
         };
         // A campaign with a call list returns only to its own queue and client, and resumes the list.
@@ -176,9 +150,7 @@ impl AccessScope {
                     !term.ownership.is_shared && history.is_of_client(term, &part.name)
                 }
                 (Self::Agent(..), NameKind::Agent) => match &history.employer {
-                    Some(client) if term.ownership.has_kind(NameKind::Client) => {
-                        history.is_of_client(term, client)
-                    }
+                    Some(client) if term.ownership.has_kind(NameKind::Client) => history.is_of_client(term, client),
                     Some(_) | None => is_custodian || is_witness(),
                 },
                 (Self::Queues(..), NameKind::Queue) => is_custodian || is_witness(),
@@ -190,28 +162,23 @@ impl AccessScope {
     /// True unless the row with this id belongs to a hidden term of the name. Whether the name itself is in scope
     /// is a separate question.
     pub fn sees_name_at(&self, kind: NameKind, name: &str, id: u64) -> bool {
-        let term = self
-            .history()
-            .and_then(|history| history.tenures.term_at(kind, name, id));
+        let term = self.history().and_then(|history| history.tenures.term_at(kind, name, id));
         term.is_none_or(|term| self.sees_term(kind, name, term))
     }
 
     /// The same for a row that has only a date.
     pub fn sees_name_on(&self, kind: NameKind, name: &str, at: TimeMs) -> bool {
         self.history().is_none_or(|history| {
-            self.terms(kind, name).iter().all(|term| {
-                self.sees_term(kind, name, term)
-                    || !term.date_range(&history.reversals).contains(&at)
-            })
+            self.terms(kind, name)
+                .iter()
+                .all(|term| self.sees_term(kind, name, term) || !term.date_range(&history.reversals).contains(&at))
         })
     }
 
     /// True if a subject's interval statistics are in scope. A client keeps its share of its former queues.
     pub fn sees_intervals(&self, state: &State, of: StatsGrouping, name: &str) -> bool {
-        let had = |queue: &str| {
-            self.client_share(&Subject::Queue(queue.into()))
-                .is_some_and(|share| share.has_history())
-        };
+        let had =
+            |queue: &str| self.client_share(&Subject::Queue(queue.into())).is_some_and(|share| share.has_history());
         self.sees_stats(state, of, name)
             || of == StatsGrouping::Queue && had(name)
             || of == StatsGrouping::Channel && had(channels::owner(name))
@@ -227,24 +194,12 @@ impl AccessScope {
         let Self::Agent(own, history) = self else {
             return false;
         };
-        let term = history
-            .tenures
-            .term_at(NameKind::Extension, extension.as_str(), id);
-        term.is_none_or(|term| {
-            term.ownership
-                .of_kind(NameKind::Agent)
-                .map(|(name, _)| name)
-                .eq([own.as_str()])
-        })
+        let term = history.tenures.term_at(NameKind::Extension, extension.as_str(), id);
+        term.is_none_or(|term| term.ownership.of_kind(NameKind::Agent).map(|(name, _)| name).eq([own.as_str()]))
     }
 
     /// True if an agent's login may see a row that names the agent. `is_in_scope` judges it for another scope.
-    pub fn sees_own_row(
-        &self,
-        id: u64,
-        client: Option<&ClientName>,
-        is_in_scope: impl Fn(&Self) -> bool,
-    ) -> bool {
+    pub fn sees_own_row(&self, id: u64, client: Option<&ClientName>, is_in_scope: impl Fn(&Self) -> bool) -> bool {
         let Self::Agent(own, _) = self else {
             return false;
         };
@@ -255,31 +210,16 @@ impl AccessScope {
 
     /// False if an agent's previous call is hidden from the agent's login. One in wrap-up is still current work.
     pub fn sees_last_call(&self, state: &State, agent: &AgentRow) -> bool {
-        let is_past =
-            matches!(self, Self::Agent(..)) && !matches!(agent.activity, AgentActivity::WrapUp(_));
-        agent
-            .workplace
-            .last
-            .as_ref()
-            .filter(|_| is_past)
-            .is_none_or(|last| {
-                let (id, client) = (last.call.0, state.last_client(&agent.tenant, last));
-                self.sees_own_row(id, client.as_ref(), |scope| {
-                    last.queue.iter().any(|queue| scope.had_queue(queue, id))
-                })
-            })
+        let is_past = matches!(self, Self::Agent(..)) && !matches!(agent.activity, AgentActivity::WrapUp(_));
+        agent.workplace.last.as_ref().filter(|_| is_past).is_none_or(|last| {
+            let (id, client) = (last.call.0, state.last_client(&agent.tenant, last));
+            self.sees_own_row(id, client.as_ref(), |scope| last.queue.iter().any(|queue| scope.had_queue(queue, id)))
+        })
     }
 
     /// An agent's due leads, without those last changed in a hidden term.
-    pub fn due_leads(
-        &self,
-        rows: &dyn RowsRead,
-        site: &Site,
-        agent: &AgentId,
-        now: TimeMs,
-    ) -> Vec<Record> {
-        let is_visible =
-            |lead: &Record| self.sees_name_on(NameKind::Agent, agent.as_str(), lead.updated_at);
+    pub fn due_leads(&self, rows: &dyn RowsRead, site: &Site, agent: &AgentId, now: TimeMs) -> Vec<Record> {
+        let is_visible = |lead: &Record| self.sees_name_on(NameKind::Agent, agent.as_str(), lead.updated_at);
         let first = leads_due(rows, site, agent, (now, limits::DESK_LEADS));
         if first.iter().all(is_visible) {
             return first;
@@ -296,16 +236,11 @@ impl AccessScope {
     /// False if the scope is an agent login of another client.
     pub(super) fn can_work_for(&self, client: Option<&ClientName>) -> bool {
         let employer = self.history().and_then(|history| history.employer.as_ref());
-        employer
-            .zip(client)
-            .is_none_or(|(employer, client)| employer == client)
+        employer.zip(client).is_none_or(|(employer, client)| employer == client)
     }
 
     pub(super) fn sponsors_see(&self, id: u64, is_in_scope: impl Fn(&Self) -> bool) -> bool {
-        let mut sponsors = self
-            .history()
-            .into_iter()
-            .flat_map(|history| &history.sponsors);
+        let mut sponsors = self.history().into_iter().flat_map(|history| &history.sponsors);
         sponsors.all(|(since, scope)| id >= *since || is_in_scope(scope))
     }
 }
@@ -319,11 +254,7 @@ impl Visibility for AccessScope {
     }
 
     fn hidden_statistics(&self, subject: &Subject) -> Option<HiddenStatistics> {
-        let (history, kind, name) = (
-            self.history()?,
-            NameKind::for_subject(subject)?,
-            subject.name(),
-        );
+        let (history, kind, name) = (self.history()?, NameKind::for_subject(subject)?, subject.name());
         let terms = self.terms(kind, name);
         let mut hidden: Option<HiddenStatistics> = None;
         for (term, next) in terms.iter().zip(terms.iter().skip(1)) {

@@ -75,11 +75,7 @@ pub struct ClientScope {
 
 impl ClientScope {
     /// True if a call of this client company was in no queue of another one.
-    fn has<'q>(
-        &self,
-        client: Option<&ClientName>,
-        mut queues: impl Iterator<Item = &'q QueueName>,
-    ) -> bool {
+    fn has<'q>(&self, client: Option<&ClientName>, mut queues: impl Iterator<Item = &'q QueueName>) -> bool {
         client == Some(&self.name) && queues.all(|queue| self.queues.contains(queue))
     }
 }
@@ -191,10 +187,7 @@ impl AccessScope {
                 Self::Extension(_) => false,
                 Self::Everything | Self::Queues(..) | Self::Client(_) => {
                     let is_staff = spec_of(state, name).is_some_and(|spec| self.has_staff(spec));
-                    let rows = state
-                        .sites
-                        .keys()
-                        .filter_map(|tenant| state.agents.get(&(tenant.clone(), name.into())));
+                    let rows = state.sites.keys().filter_map(|tenant| state.agents.get(&(tenant.clone(), name.into())));
                     let mut loans = rows.flat_map(|row| row.loans.keys());
                     if self.is_client_scope() {
                         is_staff && loans.all(|queue| self.has_queue(queue))
@@ -227,10 +220,7 @@ impl AccessScope {
         let sites = state.sites.values();
         let mut agents = sites.flat_map(|row| &row.site.agents);
         agents.any(|(id, spec)| {
-            let works_there = spec
-                .extension
-                .as_ref()
-                .is_some_and(|own| own.as_str() == number);
+            let works_there = spec.extension.as_ref().is_some_and(|own| own.as_str() == number);
             works_there
                 && match self {
                     Self::Everything => true,
@@ -245,13 +235,10 @@ impl AccessScope {
         match of {
             StatsGrouping::Queue => self.monitors_queue(name),
             StatsGrouping::Agent => self.sees(state, ScopedResource::Agent(name)),
-            StatsGrouping::Channel => {
-                self.monitors_queue(strowger_analytics::statistics::channels::owner(name))
+            StatsGrouping::Channel => self.monitors_queue(strowger_analytics::statistics::channels::owner(name)),
+            StatsGrouping::AgentChannel => {
+                self.sees(state, ScopedResource::Agent(strowger_analytics::statistics::channels::owner(name)))
             }
-            StatsGrouping::AgentChannel => self.sees(
-                state,
-                ScopedResource::Agent(strowger_analytics::statistics::channels::owner(name)),
-            ),
             StatsGrouping::Client if self.is_client_scope() => {
                 matches!(self, Self::Client(part) if part.name.as_str() == name)
             }
@@ -266,15 +253,11 @@ impl AccessScope {
 
     pub fn sees_subject(&self, state: &State, subject: &Subject) -> bool {
         match subject {
-            Subject::Queue(queue) | Subject::ChannelQueue(_, queue) => {
-                self.monitors_queue(queue.as_str())
-            }
+            Subject::Queue(queue) | Subject::ChannelQueue(_, queue) => self.monitors_queue(queue.as_str()),
             Subject::Agent(agent) | Subject::ChannelAgent(_, agent) => {
                 self.sees(state, ScopedResource::Agent(agent.as_str()))
             }
-            Subject::Tier(_) | Subject::Ivr(_) | Subject::QueueShare(_) | Subject::Client(_) => {
-                self.is_unrestricted()
-            }
+            Subject::Tier(_) | Subject::Ivr(_) | Subject::QueueShare(_) | Subject::Client(_) => self.is_unrestricted(),
         }
     }
 
@@ -284,32 +267,22 @@ impl AccessScope {
         match finding.code.as_str() {
             _ if self.is_unrestricted() => true,
             code::QUEUE_STARVED | code::QUEUE_THRESHOLD => self.monitors_queue(about),
-            code::STORAGE_QUOTA | code::CHANNEL_QUOTA => {
-                self.sees_stats(state, StatsGrouping::Client, about)
-            }
+            code::STORAGE_QUOTA | code::CHANNEL_QUOTA => self.sees_stats(state, StatsGrouping::Client, about),
             code::MESSAGE_PROBLEMS => {
                 let mut accounts = state.sites.values().flat_map(|row| &row.site.accounts);
                 accounts.any(|(id, spec)| id.as_str() == about && self.has_queue(&spec.queue))
             }
-            code::TARGET_BREACHED => state
-                .targets
-                .values()
-                .any(|row| row.name == about && self.sees_target_check(state, row)),
+            code::TARGET_BREACHED => {
+                state.targets.values().any(|row| row.name == about && self.sees_target_check(state, row))
+            }
             // A shared finding may outlive its call, whose scope is then unknown.
-            code::VIP_WAITS => about
-                .parse()
-                .ok()
-                .and_then(|id| state.calls.get(&id))
-                .is_some_and(|call| self.has_call(state, call)),
-            code::OUTAGE_MODE => state
-                .outages
-                .get(about)
-                .is_some_and(|row| self.sees_outage(row)),
-            code::AGENT_MISSED
-            | code::PAUSE_OVERDUE
-            | code::HOLD_LONG
-            | code::AGENT_HELP
-            | code::OUTCOME_MISSING => self.sees(state, ScopedResource::Agent(about)),
+            code::VIP_WAITS => {
+                about.parse().ok().and_then(|id| state.calls.get(&id)).is_some_and(|call| self.has_call(state, call))
+            }
+            code::OUTAGE_MODE => state.outages.get(about).is_some_and(|row| self.sees_outage(row)),
+            code::AGENT_MISSED | code::PAUSE_OVERDUE | code::HOLD_LONG | code::AGENT_HELP | code::OUTCOME_MISSING => {
+                self.sees(state, ScopedResource::Agent(about))
+            }
             code::CAMPAIGN_IDLE => {
                 let name = CampaignName::from(about);
                 let mut sites = state.sites.values();
@@ -321,8 +294,7 @@ impl AccessScope {
 
     /// True if an outage affects only queues of this scope, which may then end it.
     pub fn owns_outage(&self, row: &OutageRow) -> bool {
-        self.is_unrestricted()
-            || !row.queues.is_empty() && row.queues.iter().all(|queue| self.has_queue(queue))
+        self.is_unrestricted() || !row.queues.is_empty() && row.queues.iter().all(|queue| self.has_queue(queue))
     }
 
     /// True if an outage is not hidden. Supervisors also see a wider one that affects their queues; clients do not.
@@ -338,19 +310,13 @@ impl AccessScope {
     fn sees_attributed(&self, id: u64, attribution: Attribution<'_>) -> bool {
         match self {
             Self::Everything => true,
-            Self::Queues(..) if self.teams().is_some() => {
-                attribution.agents().any(|agent| self.leads_at(agent, id))
-            }
+            Self::Queues(..) if self.teams().is_some() => attribution.agents().any(|agent| self.leads_at(agent, id)),
             Self::Queues(..) => attribution.queues().any(|queue| self.had_queue(queue, id)),
-            Self::Client(part) => {
-                part.owned_row(id, attribution.client, attribution.routed_queues())
-            }
+            Self::Client(part) => part.owned_row(id, attribution.client, attribution.routed_queues()),
             Self::Extension(_) => false,
             Self::Agent(own, _) => {
                 attribution.has_agent(own.as_str())
-                    && self.sees_own_row(id, attribution.client, |scope| {
-                        scope.sees_attributed(id, attribution)
-                    })
+                    && self.sees_own_row(id, attribution.client, |scope| scope.sees_attributed(id, attribution))
             }
         }
     }
@@ -367,46 +333,30 @@ impl AccessScope {
             Self::Everything => true,
             Self::Queues(..) if self.teams().is_some() => {
                 attribution.agents().next().is_some()
-                    && attribution
-                        .agents()
-                        .all(|agent| self.leads_at(agent, row.call.0))
+                    && attribution.agents().all(|agent| self.leads_at(agent, row.call.0))
             }
             Self::Queues(..) => {
                 attribution.queue().is_some()
-                    && attribution
-                        .handling_queues()
-                        .all(|queue| self.had_queue(queue, row.call.0))
+                    && attribution.handling_queues().all(|queue| self.had_queue(queue, row.call.0))
             }
-            Self::Client(part) => {
-                part.owned_row(row.call.0, attribution.client, attribution.inbound_queues())
-            }
+            Self::Client(part) => part.owned_row(row.call.0, attribution.client, attribution.inbound_queues()),
             Self::Extension(_) => false,
             Self::Agent(own, _) => {
                 attribution.has_agent(own.as_str())
-                    && self.sees_own_row(row.call.0, attribution.client, |scope| {
-                        scope.sees_recording(row)
-                    })
+                    && self.sees_own_row(row.call.0, attribution.client, |scope| scope.sees_recording(row))
             }
         }
     }
 
     /// Training is visible to the trainee and the trainee's supervisors, never to a client.
-    pub fn sees_training(
-        &self,
-        call: CallId,
-        training: &strowger_model::training::Training,
-    ) -> bool {
+    pub fn sees_training(&self, call: CallId, training: &strowger_model::training::Training) -> bool {
         match self {
             Self::Everything => true,
             Self::Queues(..) if self.leads_at(&training.agent, call.0) => true,
-            Self::Queues(..) => training
-                .queues
-                .iter()
-                .any(|queue| self.had_queue(queue, call.0)),
+            Self::Queues(..) => training.queues.iter().any(|queue| self.had_queue(queue, call.0)),
             Self::Client(_) | Self::Extension(_) => false,
             Self::Agent(own, _) => {
-                training.agent == *own
-                    && self.sees_own_row(call.0, None, |scope| scope.sees_training(call, training))
+                training.agent == *own && self.sees_own_row(call.0, None, |scope| scope.sees_training(call, training))
             }
         }
     }
@@ -464,8 +414,7 @@ impl AccessScope {
         match self {
             Self::Client(part) => !spec.queues.is_empty() && spec.queues.is_subset(&part.queues),
             _ => {
-                queues.any(|queue| self.has_queue(queue))
-                    || spec.team.iter().any(|team| self.leads_team(team.as_str()))
+                queues.any(|queue| self.has_queue(queue)) || spec.team.iter().any(|team| self.leads_team(team.as_str()))
             }
         }
     }
@@ -482,15 +431,12 @@ impl AccessScope {
             let attribution = state.live_attribution(call);
             if self.teams().is_some() {
                 let handler = call.agent.as_ref().or(attribution.agents().last());
-                return !call.is_waiting()
-                    && handler.is_some_and(|agent| self.leads(agent.as_str()));
+                return !call.is_waiting() && handler.is_some_and(|agent| self.leads(agent.as_str()));
             }
             if let Self::Client(part) = self {
                 return part.has(attribution.client, attribution.routed_queues());
             }
-            return attribution
-                .handling_queues()
-                .any(|queue| self.has_queue(queue));
+            return attribution.handling_queues().any(|queue| self.has_queue(queue));
         };
         // Calls at another extension are not the agent's: anybody could sign in there to see them.
         let home = spec_of(state, own.as_str()).and_then(|spec| spec.extension.as_ref());
@@ -503,15 +449,11 @@ impl AccessScope {
             || call.agent.as_ref() == Some(own)
             || call.receivers.iter().any(|receiver| receiver.agent == *own)
             || call.from.extension.as_ref().is_some_and(is_station)
-            || call
-                .legs
-                .iter()
-                .filter(|leg| leg.is_live())
-                .any(|leg| match &leg.role {
-                    LegRole::Agent(agent) => agent == own,
-                    LegRole::Extension(extension) => is_station(extension),
-                    LegRole::Caller | LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
-                })
+            || call.legs.iter().filter(|leg| leg.is_live()).any(|leg| match &leg.role {
+                LegRole::Agent(agent) => agent == own,
+                LegRole::Extension(extension) => is_station(extension),
+                LegRole::Caller | LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
+            })
     }
 
     /// True unless somebody else asks a third party in this call: an agent decides only about callers
@@ -540,13 +482,7 @@ impl AccessScope {
                 calls.any(|call| self.has_call(state, call))
             }
             Self::Extension(_) => false,
-            Self::Agent(own, _)
-                if customers_in_inbox(state, own)
-                    .iter()
-                    .any(|(own, _)| own.as_str() == id) =>
-            {
-                true
-            }
+            Self::Agent(own, _) if customers_in_inbox(state, own).iter().any(|(own, _)| own.as_str() == id) => true,
             Self::Agent(own, _) => {
                 let mut agents = agent_rows(state, own);
                 agents.any(|row| match &row.activity {
@@ -581,12 +517,7 @@ pub(crate) fn agent_rows<'s>(state: &'s State, id: &AgentId) -> impl Iterator<It
 }
 
 /// The last events of calls and callbacks.
-const LAST_EVENTS: [&str; 4] = [
-    "call.ended",
-    "callback.reached",
-    "callback.given_up",
-    "callback.withdrawn",
-];
+const LAST_EVENTS: [&str; 4] = ["call.ended", "callback.reached", "callback.given_up", "callback.withdrawn"];
 
 /// The events of one stream that its reader sees.
 #[derive(Debug)]
@@ -604,13 +535,7 @@ pub struct EventScopeFilter {
 
 impl EventScopeFilter {
     pub fn new(scope: AccessScope, author: String, no_customers: bool) -> Self {
-        Self {
-            scope,
-            author,
-            author_since: 0,
-            no_customers,
-            calls: BTreeSet::new(),
-        }
+        Self { scope, author, author_since: 0, no_customers, calls: BTreeSet::new() }
     }
 
     /// Hides the commands of earlier users and tokens with the reader's name.
@@ -639,9 +564,7 @@ impl EventScopeFilter {
                     && *author == Value::from(token.label().as_str())
             })
         };
-        event
-            .fields
-            .retain(|(name, value)| name != "author" || !is_foreign(value));
+        event.fields.retain(|(name, value)| name != "author" || !is_foreign(value));
         event
     }
 
@@ -696,20 +619,16 @@ impl EventScopeFilter {
     fn is_in_tenure(&self, id: u64, event: &EventRow) -> bool {
         let scope = &self.scope;
         let text = |name: &str| event.text(name);
-        let sees =
-            |kind, name: Option<&str>| name.is_none_or(|name| scope.sees_name_at(kind, name, id));
+        let sees = |kind, name: Option<&str>| name.is_none_or(|name| scope.sees_name_at(kind, name, id));
         let is_of_agent = event.kind.starts_with("agent.");
         let agent = match scope {
             _ if event.kind.starts_with("command.") => return id >= self.author_since,
             AccessScope::Agent(own, _) => Some(own.as_str()),
-            _ if event.kind.starts_with("training.") || scope.teams().is_some() && !is_of_agent => {
-                text("agent")
-            }
+            _ if event.kind.starts_with("training.") || scope.teams().is_some() && !is_of_agent => text("agent"),
             _ => is_of_agent.then_some(event.entity.as_str()),
         };
-        let is_sponsors = |sponsor: &AccessScope| {
-            text("queue").map_or(is_of_agent, |queue| sponsor.had_queue(&queue.into(), id))
-        };
+        let is_sponsors =
+            |sponsor: &AccessScope| text("queue").map_or(is_of_agent, |queue| sponsor.had_queue(&queue.into(), id));
         sees(NameKind::Agent, agent)
             && sees(NameKind::Queue, text("queue"))
             && sees(NameKind::Client, text("client"))
@@ -739,22 +658,16 @@ impl EventScopeFilter {
         match family {
             "agent"
                 if self.scope.is_client_scope()
-                    && field("queue").is_some_and(|queue| {
-                        !self.scope.sees(state, ScopedResource::Queue(queue))
-                    }) =>
+                    && field("queue").is_some_and(|queue| !self.scope.sees(state, ScopedResource::Queue(queue))) =>
             {
                 false
             }
             "agent" => self.scope.sees(state, ScopedResource::Agent(&event.entity)),
             "training" => {
                 !self.scope.is_client_scope()
-                    && field("agent")
-                        .is_some_and(|agent| self.scope.sees(state, ScopedResource::Agent(agent)))
+                    && field("agent").is_some_and(|agent| self.scope.sees(state, ScopedResource::Agent(agent)))
             }
-            "optout" => self
-                .scope
-                .client()
-                .is_some_and(|client| field("client") == Some(client.as_str())),
+            "optout" => self.scope.client().is_some_and(|client| field("client") == Some(client.as_str())),
             "command" => field("author") == Some(self.author.as_str()),
             "task" | "campaign" => match &self.scope {
                 AccessScope::Agent(..) => {
@@ -776,9 +689,7 @@ impl EventScopeFilter {
                 let named = named.map(|thing| self.scope.sees(state, thing));
                 self.sees_call(state, event, named)
             }
-            "interaction" => self
-                .scope
-                .sees_conversation_event(state, &event.entity, field),
+            "interaction" => self.scope.sees_conversation_event(state, &event.entity, field),
             "review" => self.scope.sees_review_event(field),
             "case" => self.scope.case_scope(state).sees_event(id, field),
             _ => false,
@@ -796,8 +707,7 @@ impl EventScopeFilter {
         let family = event.kind.split('.').next().unwrap_or_default();
         let key = format!("{family} {}", event.entity);
         // A call that was passed on to another client or team is not seen any more.
-        let is_confined =
-            self.scope.is_client_scope() || self.scope.teams().is_some() && named.is_none();
+        let is_confined = self.scope.is_client_scope() || self.scope.teams().is_some() && named.is_none();
         let is_gone = is_confined && call.is_some() && !is_live;
         let is_seen = !is_gone && named.unwrap_or(is_live || self.calls.contains(&key));
         let is_over = match event.kind.as_str() {
@@ -831,12 +741,9 @@ mod tests {
     #[test]
     fn a_recording_is_seen_with_all_its_queues_or_not_at_all() {
         let scope = AccessScope::Queues(queues(&["main", "sales"]), Arc::default());
-        for (heard, is_seen) in [
-            (&["main"][..], true),
-            (&["main", "sales"], true),
-            (&["main", "support"], false),
-            (&[], false),
-        ] {
+        for (heard, is_seen) in
+            [(&["main"][..], true), (&["main", "sales"], true), (&["main", "support"], false), (&[], false)]
+        {
             let row = RecordingRow {
                 id: RecordingId(1),
                 call: CallId(1),
@@ -892,9 +799,7 @@ mod tests {
                 at: TimeMs(0),
                 kind: "agent.message".to_owned(),
                 entity: "a1".to_owned(),
-                fields: ["from", "text"]
-                    .map(|name| (name.to_owned(), Value::from("x")))
-                    .to_vec(),
+                fields: ["from", "text"].map(|name| (name.to_owned(), Value::from("x"))).to_vec(),
             });
             assert_eq!(told.fields.len(), fields);
         }
@@ -915,11 +820,9 @@ mod tests {
             entity: CallId(1).to_string(),
             fields: Vec::new(),
         };
-        for (client, kind, is_seen) in [
-            ("acme", "call.queued", true),
-            ("acme", "call.customer", false),
-            ("zeta", "call.queued", false),
-        ] {
+        for (client, kind, is_seen) in
+            [("acme", "call.queued", true), ("acme", "call.customer", false), ("zeta", "call.queued", false)]
+        {
             // It was in the queue of acme each time.
             let row = serde_json::json!({
                 "id": 1, "call": 1, "tenant": "t", "from": "1", "to": "4008", "direction": "In",
@@ -929,11 +832,7 @@ mod tests {
             });
             let row = encoding::decode::<CdrRow>(&encoding::encode(&row)).expect("a record");
             assert_eq!(watch.call_needing_cdr(&event(kind)), Some(CallId(1)));
-            assert_eq!(
-                watch.sees_with_cdr(&row, &event(kind)),
-                is_seen,
-                "{client} {kind}"
-            );
+            assert_eq!(watch.sees_with_cdr(&row, &event(kind)), is_seen, "{client} {kind}");
         }
         assert_eq!(watch.call_needing_cdr(&event("agent.state")), None);
     }

@@ -30,16 +30,10 @@ impl AccessScope {
         match self {
             Self::Everything => true,
             Self::Queues(..) if self.leads_at(&work.agent, id) => true,
-            Self::Queues(..) => work
-                .queue
-                .iter()
-                .chain(&work.trainee_queues)
-                .any(|queue| self.had_queue(queue, id)),
+            Self::Queues(..) => work.queue.iter().chain(&work.trainee_queues).any(|queue| self.had_queue(queue, id)),
             Self::Client(part) => !work.is_shared && part.owned_row(id, client, std::iter::empty()),
             Self::Extension(_) => false,
-            Self::Agent(own, _) => {
-                work.agent == *own && self.sees_own_row(id, client, |scope| scope.sees_work(work))
-            }
+            Self::Agent(own, _) => work.agent == *own && self.sees_own_row(id, client, |scope| scope.sees_work(work)),
         }
     }
 
@@ -66,8 +60,7 @@ impl AccessScope {
             Self::Client(part) => part.owned_row(id, client, std::iter::empty()),
             Self::Extension(_) => false,
             Self::Agent(own, _) => {
-                score.agent == *own
-                    && self.sees_own_row(id, client, |scope| scope.sees_score_at(id, score))
+                score.agent == *own && self.sees_own_row(id, client, |scope| scope.sees_score_at(id, score))
             }
         }
     }
@@ -76,17 +69,13 @@ impl AccessScope {
         match self {
             Self::Everything => true,
             Self::Queues(..) if field("agent").is_some_and(|agent| self.leads(agent)) => true,
-            Self::Queues(queues, _) => {
-                field("queue").is_some_and(|queue| queues.contains(&QueueName::from(queue)))
-            }
+            Self::Queues(queues, _) => field("queue").is_some_and(|queue| queues.contains(&QueueName::from(queue))),
             Self::Client(part) => field("client") == Some(part.name.as_str()),
             Self::Extension(_) => false,
             Self::Agent(own, _) => {
                 field("agent") == Some(own.as_str())
                     && self.can_work_for(field("client").map(ClientName::from).as_ref())
-                    && field("state")
-                        .and_then(ReviewState::from_name)
-                        .is_some_and(ReviewState::is_published)
+                    && field("state").and_then(ReviewState::from_name).is_some_and(ReviewState::is_published)
             }
         }
     }

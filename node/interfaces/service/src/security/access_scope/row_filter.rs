@@ -22,9 +22,7 @@ impl AccessScope {
     fn member_ranges(&self, bounds: impl Fn(&str) -> Vec<u64>) -> Option<NameRanges> {
         let mut ranges = NameRanges::default();
         for agent in &self.teams()?.agents {
-            ranges.add(agent.as_str(), bounds(agent.as_str()), |id| {
-                self.leads_at(agent, id)
-            });
+            ranges.add(agent.as_str(), bounds(agent.as_str()), |id| self.leads_at(agent, id));
         }
         Some(ranges)
     }
@@ -37,20 +35,11 @@ impl AccessScope {
         };
         let (site, tenures) = (&row.site, &row.tenures);
         let ids = |kind, name: &str| -> Vec<u64> {
-            tenures
-                .terms(kind, name)
-                .iter()
-                .filter_map(|term| Some(term.until?.first_id))
-                .collect()
+            tenures.terms(kind, name).iter().filter_map(|term| Some(term.until?.first_id)).collect()
         };
         let times = |kind, name: &str| -> Vec<u64> {
-            let ranges = tenures
-                .terms(kind, name)
-                .iter()
-                .map(|term| term.date_range(&state.meta.clock.reversals));
-            ranges
-                .flat_map(|range| [range.start.0, range.end.0])
-                .collect()
+            let ranges = tenures.terms(kind, name).iter().map(|term| term.date_range(&state.meta.clock.reversals));
+            ranges.flat_map(|range| [range.start.0, range.end.0]).collect()
         };
         match self {
             Self::Everything => return None,
@@ -59,59 +48,33 @@ impl AccessScope {
                 filter.members = self.member_ranges(|name| ids(NameKind::Agent, name));
                 let served = self.teams().into_iter().flat_map(|teams| &teams.served);
                 for name in queues.iter().chain(served).map(QueueName::as_str) {
-                    filter.queues.add(name, ids(NameKind::Queue, name), |id| {
-                        self.sees_name_at(NameKind::Queue, name, id)
-                    });
+                    filter
+                        .queues
+                        .add(name, ids(NameKind::Queue, name), |id| self.sees_name_at(NameKind::Queue, name, id));
                 }
             }
             Self::Client(part) => {
                 let (client, own) = (Some(&part.name), ids(NameKind::Client, part.name.as_str()));
                 let ranges = filter.client.get_or_insert_default();
-                ranges.add(part.name.as_str(), own.clone(), |id| {
-                    part.owned_row(id, client, empty())
-                });
-                for name in part
-                    .queues
-                    .iter()
-                    .map(QueueName::as_str)
-                    .chain(tenures.names(NameKind::Queue))
-                {
+                ranges.add(part.name.as_str(), own.clone(), |id| part.owned_row(id, client, empty()));
+                for name in part.queues.iter().map(QueueName::as_str).chain(tenures.names(NameKind::Queue)) {
                     let bounds = [ids(NameKind::Queue, name), own.clone()].concat();
-                    filter.queues.add(name, bounds, |id| {
-                        part.owned_row(id, client, once(&QueueName::from(name)))
-                    });
+                    filter.queues.add(name, bounds, |id| part.owned_row(id, client, once(&QueueName::from(name))));
                 }
             }
         }
-        for campaign in site
-            .records
-            .campaigns
-            .keys()
-            .filter(|name| self.sees_campaign(site, name))
-        {
+        for campaign in site.records.campaigns.keys().filter(|name| self.sees_campaign(site, name)) {
             let (kind, name) = (NameKind::Campaign, campaign.as_str());
-            filter.campaigns.add(name, ids(kind, name), |id| {
-                self.sees_name_at(kind, name, id)
-            });
+            filter.campaigns.add(name, ids(kind, name), |id| self.sees_name_at(kind, name, id));
         }
-        for agent in site
-            .agents
-            .keys()
-            .filter(|id| self.sees(state, ScopedResource::Agent(id.as_str())))
-        {
+        for agent in site.agents.keys().filter(|id| self.sees(state, ScopedResource::Agent(id.as_str()))) {
             let (kind, name) = (NameKind::Agent, agent.as_str());
-            filter.agents.add(name, times(kind, name), |at| {
-                self.sees_name_on(kind, name, TimeMs(at))
-            });
+            filter.agents.add(name, times(kind, name), |at| self.sees_name_on(kind, name, TimeMs(at)));
         }
         for owner in self.case_scope(state).owners {
             let ((kind, name), key) = (name_of(&owner), owner.to_string());
-            filter.owners.add(&key, ids(kind, name), |id| {
-                self.sees_name_at(kind, name, id)
-            });
-            filter.dated_owners.add(&key, times(kind, name), |at| {
-                self.sees_name_on(kind, name, TimeMs(at))
-            });
+            filter.owners.add(&key, ids(kind, name), |id| self.sees_name_at(kind, name, id));
+            filter.dated_owners.add(&key, times(kind, name), |at| self.sees_name_on(kind, name, TimeMs(at)));
         }
         Some(filter)
     }

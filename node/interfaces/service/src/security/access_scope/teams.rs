@@ -25,16 +25,9 @@ impl AccessScope {
         let mut teams = LedTeams::default();
         if let Some(row) = state.first_site() {
             teams.names.clone_from(granted);
-            teams.names.retain(|team| {
-                row.tenures
-                    .has_holder_of(NameKind::Team, team.as_str(), issued)
-            });
+            teams.names.retain(|team| row.tenures.has_holder_of(NameKind::Team, team.as_str(), issued));
             for (id, spec) in &row.site.agents {
-                if spec
-                    .team
-                    .as_ref()
-                    .is_some_and(|team| teams.names.contains(team))
-                {
+                if spec.team.as_ref().is_some_and(|team| teams.names.contains(team)) {
                     teams.agents.insert(id.clone());
                     teams.served.extend(spec.queues.iter().cloned());
                 }
@@ -56,20 +49,15 @@ impl AccessScope {
     /// True if a queue's statistics are in scope. Its callers and history rows may not be.
     pub fn monitors_queue(&self, name: &str) -> bool {
         let queue = QueueName::from(name);
-        self.has_queue(&queue)
-            || self
-                .teams()
-                .is_some_and(|teams| teams.served.contains(&queue))
+        self.has_queue(&queue) || self.teams().is_some_and(|teams| teams.served.contains(&queue))
     }
 
     pub(super) fn leads_team(&self, team: &str) -> bool {
-        self.teams()
-            .is_some_and(|teams| teams.names.contains(&TeamName::from(team)))
+        self.teams().is_some_and(|teams| teams.names.contains(&TeamName::from(team)))
     }
 
     pub(super) fn leads(&self, agent: &str) -> bool {
-        self.teams()
-            .is_some_and(|teams| teams.agents.contains(&AgentId::from(agent)))
+        self.teams().is_some_and(|teams| teams.agents.contains(&AgentId::from(agent)))
     }
 
     /// True if the row with this id names a member, rather than an earlier holder of that agent id.

@@ -31,38 +31,23 @@ impl AccessScope {
     }
 
     /// The hidden numbers of a call that may be live or finished.
-    pub fn withheld_in(
-        &self,
-        state: &SharedState,
-        rows: &dyn RowsRead,
-        call: CallId,
-    ) -> WithheldNumbers {
+    pub fn withheld_in(&self, state: &SharedState, rows: &dyn RowsRead, call: CallId) -> WithheldNumbers {
         if !self.hides_withheld() {
             return WithheldNumbers::default();
         }
-        let live = state
-            .read()
-            .calls
-            .get(&call)
-            .map(|row| self.withheld_in_call(row));
+        let live = state.read().calls.get(&call).map(|row| self.withheld_in_call(row));
         let finished = || read_cdr(rows, call).map(|cdr| self.withheld_in_cdr(&cdr));
         live.or_else(finished).unwrap_or_default()
     }
 
     fn withheld(&self, caller: Option<&str>, legs: &[LegRow]) -> WithheldNumbers {
         // A caller who joined from another call is a hidden leg.
-        let joined = legs
-            .iter()
-            .filter(|leg| leg.hidden)
-            .filter_map(|leg| match &leg.role {
-                LegRole::Trunk(_, number) => Some(number.as_str()),
-                LegRole::Extension(extension) => Some(extension.as_str()),
-                LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => None,
-            });
-        let all = caller
-            .into_iter()
-            .chain(joined)
-            .filter(|number| self.hides_withheld() && !number.is_empty());
+        let joined = legs.iter().filter(|leg| leg.hidden).filter_map(|leg| match &leg.role {
+            LegRole::Trunk(_, number) => Some(number.as_str()),
+            LegRole::Extension(extension) => Some(extension.as_str()),
+            LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => None,
+        });
+        let all = caller.into_iter().chain(joined).filter(|number| self.hides_withheld() && !number.is_empty());
         WithheldNumbers(all.map(str::to_owned).collect())
     }
 }
@@ -89,9 +74,7 @@ impl WithheldNumbers {
             Value::String(text) => {
                 let is_number = |word: &str| self.0.iter().any(|number| number == word);
                 // A SIP URI may have the number in another format.
-                let is_uri = ["sip:", "sips:", "tel:"]
-                    .iter()
-                    .any(|scheme| text.starts_with(scheme));
+                let is_uri = ["sip:", "sips:", "tel:"].iter().any(|scheme| text.starts_with(scheme));
                 if is_uri || text.split([' ', ':', '@']).any(is_number) {
                     ANONYMOUS.clone_into(text);
                 }

@@ -42,18 +42,12 @@ pub(super) fn check_password(password: &str, name: &str) -> Result<(), OperatorE
     let rest = password.replace("password", "").replace(name, "");
     let what = if !PASSWORD_CHARS.contains(&password.chars().count()) {
         "the password must have 12 to 256 characters"
-    } else if RUNS.contains(&rest)
-        || rest.chars().collect::<BTreeSet<_>>().len() < DISTINCT_CHARS_MIN
-    {
+    } else if RUNS.contains(&rest) || rest.chars().collect::<BTreeSet<_>>().len() < DISTINCT_CHARS_MIN {
         "the password is too easy to guess"
     } else {
         return Ok(());
     };
-    Err(OperatorError::new(
-        code::WEAK_PASSWORD,
-        what,
-        "use several unrelated words",
-    ))
+    Err(OperatorError::new(code::WEAK_PASSWORD, what, "use several unrelated words"))
 }
 
 /// Hashes with OWASP's parameters, which are the library's defaults.
@@ -68,11 +62,8 @@ pub(super) fn verify_password(password: &str, stored: Option<&Credential>) -> bo
         let _ = std::hint::black_box(hash_password(password));
         return false;
     };
-    PasswordHash::new(hash).is_ok_and(|hash| {
-        Argon2::default()
-            .verify_password(nfkc(password).as_bytes(), &hash)
-            .is_ok()
-    })
+    PasswordHash::new(hash)
+        .is_ok_and(|hash| Argon2::default().verify_password(nfkc(password).as_bytes(), &hash).is_ok())
 }
 
 /// Generates a TOTP key for an authenticator app.
@@ -84,33 +75,16 @@ pub fn new_totp_key(name: &str) -> Result<api::TotpKey, ApiError> {
         .build()
         .map_err(|error| internal_error(&error))?;
     let uri = totp.to_url().map_err(|error| internal_error(&error))?;
-    let qr =
-        QrCode::encode_text(&uri, QrCodeEcc::Medium).map_err(|error| internal_error(&error))?;
-    let row = |y| {
-        (0..qr.size())
-            .map(|x| if qr.get_module(x, y) { '1' } else { '0' })
-            .collect::<String>()
-    };
-    Ok(api::TotpKey {
-        secret: totp.secret().to_base32(),
-        qr: (0..qr.size()).map(row).collect(),
-        uri,
-    })
+    let qr = QrCode::encode_text(&uri, QrCodeEcc::Medium).map_err(|error| internal_error(&error))?;
+    let row = |y| (0..qr.size()).map(|x| if qr.get_module(x, y) { '1' } else { '0' }).collect::<String>();
+    Ok(api::TotpKey { secret: totp.secret().to_base32(), qr: (0..qr.size()).map(row).collect(), uri })
 }
 
 /// Decodes a new TOTP key, and returns it with the time step of the code that confirms it.
-pub fn confirm_totp_key(
-    secret: &str,
-    entered: &str,
-    now: TimeMs,
-) -> Result<(Vec<u8>, u64), ApiError> {
-    let key = Secret::try_from_base32(secret)
-        .ok()
-        .map(|key| key.as_bytes().to_vec());
+pub fn confirm_totp_key(secret: &str, entered: &str, now: TimeMs) -> Result<(Vec<u8>, u64), ApiError> {
+    let key = Secret::try_from_base32(secret).ok().map(|key| key.as_bytes().to_vec());
     let key = key.filter(|key| key.len() == TOTP_KEY_BYTES);
-    let key = key.ok_or_else(|| {
-        ApiError::bad_request("invalid TOTP key", "use one from POST /v1/session/totp")
-    })?;
+    let key = key.ok_or_else(|| ApiError::bad_request("invalid TOTP key", "use one from POST /v1/session/totp"))?;
     let step = check_totp(key.clone(), entered, now);
     let step = step.ok_or_else(|| {
         OperatorError::new(
@@ -124,21 +98,13 @@ pub fn confirm_totp_key(
 
 /// The time step of a code, which may be one step early or late.
 pub(super) fn check_totp(key: Vec<u8>, entered: &str, now: TimeMs) -> Option<u64> {
-    let totp = Builder::new()
-        .with_secret(key)
-        .with_skew(1)
-        .build_noncompliant();
+    let totp = Builder::new().with_secret(key).with_skew(1).build_noncompliant();
     totp.check(&nfkc(entered).replace(' ', ""), now.0 / 1_000)
 }
 
 /// Validates and hashes a PIN, or generates one of six digits.
 pub fn new_pin(chosen: Option<String>) -> Result<(String, PinHash), ApiError> {
-    let pin = chosen.unwrap_or_else(|| {
-        pinned(
-            "pin",
-            format!("{:06}", rand::random_range(0..1_000_000_u32)),
-        )
-    });
+    let pin = chosen.unwrap_or_else(|| pinned("pin", format!("{:06}", rand::random_range(0..1_000_000_u32))));
     if !PIN_DIGITS.contains(&pin.len()) || !pin.bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(ApiError::bad_request("invalid PIN", "use 4 to 12 digits"));
     }
@@ -153,10 +119,7 @@ mod tests {
     #[test]
     fn passwords_are_normalised_and_hashed_with_argon2id() {
         let hash = hash_password("春眠不觉晓，１２３").expect("a hash");
-        assert!(
-            hash.starts_with("$argon2id$v=19$m=19456,t=2,p=1$"),
-            "{hash}"
-        );
+        assert!(hash.starts_with("$argon2id$v=19$m=19456,t=2,p=1$"), "{hash}");
         let stored = Credential::Password(hash);
         assert!(verify_password("春眠不觉晓,123", Some(&stored)));
         assert!(!verify_password("春眠不觉晓,124", Some(&stored)));
@@ -165,13 +128,7 @@ mod tests {
 
     #[test]
     fn guessable_passwords_are_refused() {
-        for weak in [
-            "short",
-            "abababababab",
-            "123456789012",
-            "Password123456",
-            "Margarethe2026",
-        ] {
+        for weak in ["short", "abababababab", "123456789012", "Password123456", "Margarethe2026"] {
             assert!(check_password(weak, "margarethe").is_err(), "{weak}");
         }
         assert!(check_password("violet tram ladder", "a").is_ok());

@@ -24,50 +24,26 @@ pub(super) struct Identity {
 }
 
 /// Returns the identity in a valid token, or the name of the part that is invalid.
-pub(super) fn validate(
-    token: &str,
-    jwks: &Value,
-    expected: &ExpectedClaims<'_>,
-) -> Result<Identity, &'static str> {
+pub(super) fn validate(token: &str, jwks: &Value, expected: &ExpectedClaims<'_>) -> Result<Identity, &'static str> {
     let claims = verified_claims(token, jwks).ok_or("signature (RS256, PS256 or ES256)")?;
     let (client, now) = (expected.client_id, expected.now_s as f64);
-    let audiences = claims["aud"]
-        .as_array()
-        .map_or(std::slice::from_ref(&claims["aud"]), Vec::as_slice);
+    let audiences = claims["aud"].as_array().map_or(std::slice::from_ref(&claims["aud"]), Vec::as_slice);
     let subject = claims["sub"].as_str().unwrap_or_default();
     let checks = [
         ("iss", claims["iss"] == expected.issuer),
         ("aud", audiences.iter().any(|audience| audience == client)),
-        (
-            "azp",
-            claims["azp"] == client || claims["azp"].is_null() && audiences.len() == 1,
-        ),
+        ("azp", claims["azp"] == client || claims["azp"].is_null() && audiences.len() == 1),
         ("nonce", claims["nonce"] == expected.nonce),
-        (
-            "exp",
-            claims["exp"]
-                .as_f64()
-                .is_some_and(|expiry| now < expiry + LEEWAY_S),
-        ),
-        (
-            "nbf",
-            claims["nbf"]
-                .as_f64()
-                .is_none_or(|start| start <= now + LEEWAY_S),
-        ),
-        (
-            "auth_time",
-            claims["auth_time"].is_null() || claims["auth_time"].is_number(),
-        ),
+        ("exp", claims["exp"].as_f64().is_some_and(|expiry| now < expiry + LEEWAY_S)),
+        ("nbf", claims["nbf"].as_f64().is_none_or(|start| start <= now + LEEWAY_S)),
+        ("auth_time", claims["auth_time"].is_null() || claims["auth_time"].is_number()),
         ("sub", (1..=SUBJECT_BYTES_MAX).contains(&subject.len())),
     ];
     match checks.into_iter().find(|(_, is_valid)| !is_valid) {
         Some((claim, _)) => Err(claim),
         None => Ok(Identity {
             subject: subject.to_owned(),
-            auth_age_s: claims["auth_time"]
-                .as_f64()
-                .map(|at| claims["iat"].as_f64().unwrap_or(now) - at),
+            auth_age_s: claims["auth_time"].as_f64().map(|at| claims["iat"].as_f64().unwrap_or(now) - at),
         }),
     }
 }
@@ -88,28 +64,18 @@ mod tests {
         let key = EcdsaKeyPair::generate_pkcs8(&ES256, &random).expect("a key");
         let key = EcdsaKeyPair::from_pkcs8(&ES256, key.as_ref(), &random).expect("a key");
         let encode = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
-        let message = [&json!({"alg": algorithm, "ver": 2}), claims]
-            .map(|part| encode(part.to_string().as_bytes()))
-            .join(".");
+        let message =
+            [&json!({"alg": algorithm, "ver": 2}), claims].map(|part| encode(part.to_string().as_bytes())).join(".");
         let proof = key.sign(&random, message.as_bytes()).expect("a signature");
         let (x, y) = key.public_key().as_ref()[1..].split_at(32);
-        (
-            format!("{message}.{}", encode(proof.as_ref())),
-            json!({"keys": [{"x": encode(x), "y": encode(y)}]}),
-        )
+        (format!("{message}.{}", encode(proof.as_ref())), json!({"keys": [{"x": encode(x), "y": encode(y)}]}))
     }
 
     #[test]
     fn the_signature_and_every_claim_are_checked() {
-        let expected = ExpectedClaims {
-            issuer: "idp",
-            client_id: "pbx",
-            nonce: "n",
-            now_s: 1_000,
-        };
-        let check = |(token, jwks): (String, Value)| {
-            validate(&token, &jwks, &expected).map(|identity| identity.subject)
-        };
+        let expected = ExpectedClaims { issuer: "idp", client_id: "pbx", nonce: "n", now_s: 1_000 };
+        let check =
+            |(token, jwks): (String, Value)| validate(&token, &jwks, &expected).map(|identity| identity.subject);
         let valid = json!({"iss": "idp", "aud": ["pbx"], "nonce": "n", "exp": 1_100, "sub": "u1"});
         assert_eq!(check(signed("ES256", &valid)), Ok("u1".to_owned()));
         for algorithm in ["none", "HS256", "RS256", "ES384"] {

@@ -51,19 +51,14 @@ pub async fn with_password(
 ) -> Result<String, ApiError> {
     let name = credentials::normalise_name(&request.user);
     let api::LoginRequest { password, code, .. } = request;
-    let second_factor =
-        move |context: &NodeContext, user: &UserRow| totp_step(context, user, code.as_deref());
+    let second_factor = move |context: &NodeContext, user: &UserRow| totp_step(context, user, code.as_deref());
     let (user, step) = authenticate(context, (name, password), source, second_factor).await?;
     start_session(context, &user, source, step, None).await
 }
 
 /// Verifies the token of a CTI connection under the rate limits. Failures count per address and token id, so that one
 /// misconfigured application does not lock out the others.
-pub fn with_token(
-    context: &NodeContext,
-    token: &str,
-    source: IpAddr,
-) -> Result<Principal, ApiError> {
+pub fn with_token(context: &NodeContext, token: &str, source: IpAddr) -> Result<Principal, ApiError> {
     let id = token.split_once('.').map_or("", |(id, _)| id);
     let attempt = Attempt::new(&format!("{source} {id}"), 0, source);
     let throttle = &context.logins.throttle;
@@ -89,16 +84,10 @@ pub fn with_ami_key(
         let state = context.state.read();
         let tokens = || state.tokens.values().filter(|row| row.ami);
         let named = tokens().find(|row| row.spec.name == user || row.id.to_string() == user);
-        named
-            .into_iter()
-            .chain(tokens().rev().take(AMI_CANDIDATES_MAX))
-            .cloned()
-            .collect()
+        named.into_iter().chain(tokens().rev().take(AMI_CANDIDATES_MAX)).cloned().collect()
     };
     let rows = context.cluster.rows();
-    let token = candidates
-        .iter()
-        .find(|row| context.vault.verify_ami_key(&*rows, row, challenge, key));
+    let token = candidates.iter().find(|row| context.vault.verify_ami_key(&*rows, row, challenge, key));
     token.and_then(|row| context.principal_for(Author::Token(row.id))).ok_or_else(|| {
 throttle.lock().count_failure(attempt, Instant::now());
 tracing::warn!(code = code::UNAUTHORIZED, %source, "AMI MD5 login failed; it needs a valid token created with --ami");
@@ -107,11 +96,7 @@ super::principal::unauthorized("invalid, expired or revoked token")
 }
 
 /// Confirms the password of the logged-in user before a change of credentials.
-pub async fn reauthenticate(
-    context: &Arc<NodeContext>,
-    password: String,
-    source: IpAddr,
-) -> Result<UserRow, ApiError> {
+pub async fn reauthenticate(context: &Arc<NodeContext>, password: String, source: IpAddr) -> Result<UserRow, ApiError> {
     let name = current_user(context)?.access.name;
     let (user, _) = authenticate(context, (name, password), source, |_, _| Ok(None)).await?;
     Ok(user)
@@ -126,31 +111,19 @@ async fn authenticate(
 ) -> Result<(UserRow, Option<u64>), ApiError> {
     let user = context.state.read().users.get(&name).cloned();
     let attempt = Attempt::new(&name, user.as_ref().map_or(0, |user| user.revision), source);
-    context
-        .logins
-        .throttle
-        .lock()
-        .check(attempt, Instant::now())?;
+    context.logins.throttle.lock().check(attempt, Instant::now())?;
     let permit = turn(&context.logins.hashing).await?;
     let context = Arc::clone(context);
     // Counted in here, so that a client cannot evade the limit by disconnecting.
     blocking(permit, move || {
         let throttle = &context.logins.throttle;
         throttle.lock().check(attempt, Instant::now())?;
-        let is_right = credentials::verify_password(
-            &password,
-            user.as_ref().and_then(|user| user.credential.as_ref()),
-        );
+        let is_right = credentials::verify_password(&password, user.as_ref().and_then(|user| user.credential.as_ref()));
         let result = match &user {
-            Some(user) if is_right => {
-                second_factor(&context, user).map(|step| (user.clone(), step))
-            }
+            Some(user) if is_right => second_factor(&context, user).map(|step| (user.clone(), step)),
             _ => Err(invalid_credentials("incorrect user name or password")),
         };
-        if result
-            .as_ref()
-            .is_err_and(|refused| refused.0.code == code::LOGIN_FAILED)
-        {
+        if result.as_ref().is_err_and(|refused| refused.0.code == code::LOGIN_FAILED) {
             throttle.lock().count_failure(attempt, Instant::now());
             // An unknown name may be a password typed into the wrong field.
             tracing::warn!(%source, user = user.as_ref().map(UserRow::name), "login failed");
@@ -165,43 +138,28 @@ async fn authenticate(
 }
 
 /// The time step of a valid, unused code; `None` if the user has no TOTP.
-fn totp_step(
-    context: &NodeContext,
-    user: &UserRow,
-    entered: Option<&str>,
-) -> Result<Option<u64>, ApiError> {
+fn totp_step(context: &NodeContext, user: &UserRow, entered: Option<&str>) -> Result<Option<u64>, ApiError> {
     let Some(last) = user.totp_step else {
         return Ok(None);
     };
     let entered = entered.ok_or_else(|| {
-        OperatorError::new(
-            code::TOTP_REQUIRED,
-            "a TOTP code is required",
-            "enter the code from your authenticator app",
-        )
+        OperatorError::new(code::TOTP_REQUIRED, "a TOTP code is required", "enter the code from your authenticator app")
     })?;
     let key = context.vault.totp_key(&*context.cluster.rows(), user);
     let key = key.ok_or_else(|| invalid_credentials("the TOTP key was lost in a restore"))?;
     let step = credentials::check_totp(key, entered, context.now()).filter(|step| *step > last);
-    step.map(Some)
-        .ok_or_else(|| invalid_credentials("incorrect or already used TOTP code"))
+    step.map(Some).ok_or_else(|| invalid_credentials("incorrect or already used TOTP code"))
 }
 
 fn invalid_credentials(what: &str) -> ApiError {
-    ApiError::new(
-        code::LOGIN_FAILED,
-        what,
-        "try again, or ask for a reset (`strowger user reset`)",
-    )
+    ApiError::new(code::LOGIN_FAILED, what, "try again, or ask for a reset (`strowger user reset`)")
 }
 
 pub fn invited_user(context: &NodeContext, secret: &str) -> Result<UserRow, ApiError> {
     let (hash, now) = (secret_hash(secret), context.now());
     let state = context.state.read();
-    let user = state.users.values().find(|user| {
-        user.invitation
-            .is_some_and(|(own, expiry)| own == hash && now < expiry)
-    });
+    let user =
+        state.users.values().find(|user| user.invitation.is_some_and(|(own, expiry)| own == hash && now < expiry));
     user.cloned().ok_or_else(|| {
         ApiError::new(
             code::INVITATION_INVALID,
@@ -212,11 +170,7 @@ pub fn invited_user(context: &NodeContext, secret: &str) -> Result<UserRow, ApiE
 }
 
 /// Checks a new password against the policy, and hashes it.
-pub async fn hash_new_password(
-    context: &NodeContext,
-    user: &UserRow,
-    password: String,
-) -> Result<String, ApiError> {
+pub async fn hash_new_password(context: &NodeContext, user: &UserRow, password: String) -> Result<String, ApiError> {
     credentials::check_password(&password, user.name())?;
     let permit = turn(&context.logins.hashing).await?;
     blocking(permit, move || credentials::hash_password(&password)).await
@@ -239,12 +193,7 @@ pub async fn start_session(
         ));
     }
     let secret = generate_token_secret();
-    let login = UserChange::Login {
-        hash: secret_hash(&secret),
-        source: source.to_string(),
-        totp_step,
-        enrol,
-    };
+    let login = UserChange::Login { hash: secret_hash(&secret), source: source.to_string(), totp_step, enrol };
     match change(context, user, login).await? {
         Reply::Token { token, .. } => {
             wait_applied(context, |state| state.tokens.contains_key(&token)).await;
@@ -255,22 +204,11 @@ pub async fn start_session(
 }
 
 /// Commits a change unless the user's credentials have changed since `user` was read, and waits until this node has it.
-pub async fn change(
-    context: &NodeContext,
-    user: &UserRow,
-    change: UserChange,
-) -> Result<Reply, ApiError> {
+pub async fn change(context: &NodeContext, user: &UserRow, change: UserChange) -> Result<Reply, ApiError> {
     let changes_row = !matches!(change, UserChange::LoginFailed(_) | UserChange::Logout);
-    let command = Command::UserChange {
-        name: user.name().to_owned(),
-        revision: user.revision,
-        change,
-    };
+    let command = Command::UserChange { name: user.name().to_owned(), revision: user.revision, change };
     let reply = commit(context, &command, limits::COMMIT_DEADLINE).await?;
-    wait_applied(context, |state| {
-        !changes_row || state.users.get(user.name()) != Some(user)
-    })
-    .await;
+    wait_applied(context, |state| !changes_row || state.users.get(user.name()) != Some(user)).await;
     Ok(reply)
 }
 
@@ -282,18 +220,13 @@ pub fn current_user(context: &NodeContext) -> Result<UserRow, ApiError> {
         Author::Admin { .. } => None,
     };
     let user = session.and_then(|row| state.users.get(&row.spec.name));
-    user.cloned()
-        .ok_or_else(|| ApiError::bad_request("an access token has no account", "log in as a user"))
+    user.cloned().ok_or_else(|| ApiError::bad_request("an access token has no account", "log in as a user"))
 }
 
 async fn turn(slots: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, ApiError> {
     match tokio::time::timeout(QUEUE_TIMEOUT, Arc::clone(slots).acquire_owned()).await {
         Ok(Ok(permit)) => Ok(permit),
-        _ => Err(ApiError::new(
-            code::BUSY,
-            "too many concurrent logins",
-            "try again",
-        )),
+        _ => Err(ApiError::new(code::BUSY, "too many concurrent logins", "try again")),
     }
 }
 

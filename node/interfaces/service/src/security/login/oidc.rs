@@ -60,33 +60,23 @@ pub struct PendingSsoLogin {
 impl PendingSsoLogin {
     /// Opens the cookie of a login that this browser began with this `state`.
     pub fn open(context: &NodeContext, cookie: &str, state: &str) -> Option<Self> {
-        let plain = context
-            .vault
-            .open_login(&URL_SAFE_NO_PAD.decode(cookie).ok()?)?;
+        let plain = context.vault.open_login(&URL_SAFE_NO_PAD.decode(cookie).ok()?)?;
         let pending: Self = serde_json::from_slice(&plain).ok()?;
         (pending.state == state && context.now() < pending.expires_at).then_some(pending)
     }
 
     /// An invitation must not link a session that was open at the provider before this login began.
-    fn require_reauthentication(
-        &self,
-        auth_age_s: Option<f64>,
-        now: TimeMs,
-    ) -> Result<(), OperatorError> {
+    fn require_reauthentication(&self, auth_age_s: Option<f64>, now: TimeMs) -> Result<(), OperatorError> {
         let elapsed = Duration::from_millis(now.since(self.expires_at.before(PENDING_MS)));
         match auth_age_s {
-            Some(age) if age > elapsed.as_secs_f64() + AUTH_TIME_LEEWAY_S => {
-                Err(OperatorError::new(
-                    code::SSO_STALE_SESSION,
-                    "the identity provider reused an earlier session",
-                    "log out at the provider, or open the invitation in a private window",
-                ))
-            }
+            Some(age) if age > elapsed.as_secs_f64() + AUTH_TIME_LEEWAY_S => Err(OperatorError::new(
+                code::SSO_STALE_SESSION,
+                "the identity provider reused an earlier session",
+                "log out at the provider, or open the invitation in a private window",
+            )),
             Some(_) => Ok(()),
             None => {
-                tracing::warn!(
-                    "linking an identity without proof of reauthentication: the ID token has no auth_time"
-                );
+                tracing::warn!("linking an identity without proof of reauthentication: the ID token has no auth_time");
                 Ok(())
             }
         }
@@ -117,14 +107,8 @@ pub async fn begin(
         expires_at: context.now().plus(PENDING_MS),
     };
     let plain = serde_json::to_vec(&pending).map_err(|error| internal_error(&error))?;
-    let url = with_provider(context, move |provider| {
-        provider.authorisation_url(&pending)
-    })
-    .await?;
-    Ok((
-        url,
-        URL_SAFE_NO_PAD.encode(context.vault.seal_login(&plain)),
-    ))
+    let url = with_provider(context, move |provider| provider.authorisation_url(&pending)).await?;
+    Ok((url, URL_SAFE_NO_PAD.encode(context.vault.seal_login(&plain))))
 }
 
 /// Redeems an authorisation code, and returns the session token.
@@ -135,23 +119,14 @@ pub async fn finish(
     source: IpAddr,
 ) -> Result<String, ApiError> {
     let (login, now) = (pending.clone(), context.now());
-    let (identity, auth_age_s) = with_provider(context, move |provider| {
-        provider.redeem(&login, &grant, now)
-    })
-    .await?;
+    let (identity, auth_age_s) = with_provider(context, move |provider| provider.redeem(&login, &grant, now)).await?;
     let identity = Some(identity);
     if let Some(invitation) = &pending.invitation {
         pending.require_reauthentication(auth_age_s, context.now())?;
         let user = invited_user(context, invitation)?;
         return start_session(context, &user, source, None, identity).await;
     }
-    let user = context
-        .state
-        .read()
-        .users
-        .values()
-        .find(|user| user.credential == identity)
-        .cloned();
+    let user = context.state.read().users.values().find(|user| user.credential == identity).cloned();
     let user = user.ok_or_else(|| {
         OperatorError::new(
             code::SSO_UNLINKED,
@@ -167,12 +142,8 @@ async fn with_provider<T: Send + 'static>(
     work: impl FnOnce(&Provider) -> Result<T, String> + Send + 'static,
 ) -> Result<T, ApiError> {
     let provider = context.logins.provider.get().cloned();
-    let provider = provider.ok_or_else(|| {
-        ApiError::bad_request(
-            "single sign-on is not configured",
-            "set [oidc] in every node file",
-        )
-    })?;
+    let provider = provider
+        .ok_or_else(|| ApiError::bad_request("single sign-on is not configured", "set [oidc] in every node file"))?;
     let permit = turn(&provider.requests).await?;
     blocking(permit, move || work(&provider).map_err(|why| failure(&why))).await
 }
@@ -180,11 +151,7 @@ async fn with_provider<T: Send + 'static>(
 /// Logs why single sign-on failed, and returns an error without the details.
 pub fn failure(why: &str) -> ApiError {
     tracing::warn!(code = code::SSO_FAILED, why, "single sign-on failed");
-    ApiError::new(
-        code::SSO_FAILED,
-        "single sign-on failed",
-        "try again; the node's log has the cause",
-    )
+    ApiError::new(code::SSO_FAILED, "single sign-on failed", "try again; the node's log has the cause")
 }
 
 /// The client of an identity provider.
@@ -207,11 +174,7 @@ struct Metadata {
 impl Provider {
     /// Creates the client. The provider is first contacted by a login.
     pub fn new(config: Oidc) -> Arc<Self> {
-        Arc::new(Self {
-            config,
-            requests: Arc::new(Semaphore::new(REQUESTS_MAX)),
-            metadata: Mutex::default(),
-        })
+        Arc::new(Self { config, requests: Arc::new(Semaphore::new(REQUESTS_MAX)), metadata: Mutex::default() })
     }
 
     fn authorisation_url(&self, pending: &PendingSsoLogin) -> Result<String, String> {
@@ -221,9 +184,7 @@ impl Provider {
         // `auth_time` mandatory (Core §3.1.2.1).
         let reauthentication: &[(&str, &str)] = match pending.invitation {
             None => &[],
-            Some(_) if self.config.issuer.trim_end_matches('/') == GOOGLE => {
-                &[("prompt", "select_account")]
-            }
+            Some(_) if self.config.issuer.trim_end_matches('/') == GOOGLE => &[("prompt", "select_account")],
             Some(_) => &[("prompt", "login"), ("max_age", "0")],
         };
         let query = form_urlencoded::Serializer::new(String::new())
@@ -242,12 +203,7 @@ impl Provider {
     }
 
     /// Returns the identity, and the age of its authentication in seconds.
-    fn redeem(
-        &self,
-        pending: &PendingSsoLogin,
-        grant: &str,
-        now: TimeMs,
-    ) -> Result<(Credential, Option<f64>), String> {
+    fn redeem(&self, pending: &PendingSsoLogin, grant: &str, now: TimeMs) -> Result<(Credential, Option<f64>), String> {
         let (metadata, redirect_uri) = (self.discover()?, pending.redirect_uri());
         let client_id = self.config.client_id.as_str();
         let mut form = vec![
@@ -257,40 +213,26 @@ impl Provider {
             ("code_verifier", pending.verifier.as_str()),
         ];
         let request = http_client::agent(&self.config.roots).post(&metadata.token_endpoint);
-        let mut request = request
-            .config()
-            .timeout_global(Some(REQUEST_TIMEOUT))
-            .build();
+        let mut request = request.config().timeout_global(Some(REQUEST_TIMEOUT)).build();
         let methods = metadata.token_endpoint_auth_methods_supported.as_ref();
-        let has_basic =
-            methods.is_none_or(|all| all.iter().any(|method| method == "client_secret_basic"));
+        let has_basic = methods.is_none_or(|all| all.iter().any(|method| method == "client_secret_basic"));
         match self.config.client_secret.as_deref() {
             Some(secret) if has_basic => {
                 // RFC 6749 §2.3.1.
                 let pair = [client_id, secret].map(url_encode).join(":");
-                request =
-                    request.header("Authorization", format!("Basic {}", STANDARD.encode(pair)));
+                request = request.header("Authorization", format!("Basic {}", STANDARD.encode(pair)));
             }
             Some(secret) => form.extend([("client_id", client_id), ("client_secret", secret)]),
             None => form.push(("client_id", client_id)),
         }
         let tokens: Value = parse(&metadata.token_endpoint, request.send_form(form))?;
-        let token = tokens["id_token"]
-            .as_str()
-            .ok_or("the token response has no ID token")?;
+        let token = tokens["id_token"].as_str().ok_or("the token response has no ID token")?;
         let jwks: Value = self.fetch(&metadata.jwks_uri)?;
-        let expected = ExpectedClaims {
-            issuer: &metadata.issuer,
-            client_id,
-            nonce: &pending.nonce,
-            now_s: now.0 / 1_000,
-        };
+        let expected =
+            ExpectedClaims { issuer: &metadata.issuer, client_id, nonce: &pending.nonce, now_s: now.0 / 1_000 };
         let identity = id_token::validate(token, &jwks, &expected)
             .map_err(|part| format!("the ID token has an invalid {part}"))?;
-        let credential = Credential::Oidc {
-            issuer: metadata.issuer,
-            subject: identity.subject,
-        };
+        let credential = Credential::Oidc { issuer: metadata.issuer, subject: identity.subject };
         Ok((credential, identity.auth_age_s))
     }
 
@@ -300,19 +242,11 @@ impl Provider {
             return Ok(metadata);
         }
         let issuer = self.config.issuer.trim_end_matches('/');
-        let metadata: Metadata =
-            self.fetch(&format!("{issuer}/.well-known/openid-configuration"))?;
+        let metadata: Metadata = self.fetch(&format!("{issuer}/.well-known/openid-configuration"))?;
         if metadata.issuer.trim_end_matches('/') != issuer {
-            return Err(format!(
-                "the provider's issuer is {:.200}, not {issuer}",
-                metadata.issuer
-            ));
+            return Err(format!("the provider's issuer is {:.200}, not {issuer}", metadata.issuer));
         }
-        let endpoints = [
-            &metadata.authorization_endpoint,
-            &metadata.token_endpoint,
-            &metadata.jwks_uri,
-        ];
+        let endpoints = [&metadata.authorization_endpoint, &metadata.token_endpoint, &metadata.jwks_uri];
         if let Some(url) = endpoints.iter().find(|url| !Oidc::is_secure_url(url)) {
             return Err(format!("the provider's endpoint {url:.200} is not HTTPS"));
         }
@@ -322,14 +256,7 @@ impl Provider {
 
     fn fetch<T: DeserializeOwned>(&self, url: &str) -> Result<T, String> {
         let request = http_client::agent(&self.config.roots).get(url);
-        parse(
-            url,
-            request
-                .config()
-                .timeout_global(Some(REQUEST_TIMEOUT))
-                .build()
-                .call(),
-        )
+        parse(url, request.config().timeout_global(Some(REQUEST_TIMEOUT)).build().call())
     }
 }
 
@@ -339,12 +266,7 @@ fn parse<T: DeserializeOwned>(
 ) -> Result<T, String> {
     let failed = |error: ureq::Error| format!("{url}: {}", http_client::describe_error(&error));
     let mut response = response.map_err(failed)?;
-    let body = response
-        .body_mut()
-        .with_config()
-        .limit(RESPONSE_BYTES_MAX)
-        .read_to_string()
-        .map_err(failed)?;
+    let body = response.body_mut().with_config().limit(RESPONSE_BYTES_MAX).read_to_string().map_err(failed)?;
     if !response.status().is_success() {
         return Err(format!("{url}: HTTP {}: {body:.200}", response.status()));
     }

@@ -26,10 +26,7 @@ pub(super) struct Attempt {
 impl Attempt {
     /// The revision is part of the key, so a reset lifts the limit on every node.
     pub(super) fn new(name: &str, revision: u64, source: IpAddr) -> Self {
-        Self {
-            account: secret_hash(&format!("{revision} {name}")),
-            source: source_of(source),
-        }
+        Self { account: secret_hash(&format!("{revision} {name}")), source: source_of(source) }
     }
 }
 
@@ -51,11 +48,7 @@ impl Throttle {
         {
             return Ok(());
         }
-        Err(OperatorError::new(
-            code::LOGIN_THROTTLED,
-            "too many failed logins",
-            "try again in two minutes",
-        ))
+        Err(OperatorError::new(code::LOGIN_THROTTLED, "too many failed logins", "try again in two minutes"))
     }
 
     pub(super) fn count_failure(&mut self, attempt: Attempt, now: Instant) {

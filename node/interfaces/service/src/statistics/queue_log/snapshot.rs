@@ -28,11 +28,7 @@ impl Snapshot {
     ///
     /// # Errors
     /// This node cannot tell whether it has the whole period.
-    pub async fn take(
-        context: &NodeContext,
-        period: &Range<TimeMs>,
-        is_open_ended: bool,
-    ) -> Result<Self, ApiError> {
+    pub async fn take(context: &NodeContext, period: &Range<TimeMs>, is_open_ended: bool) -> Result<Self, ApiError> {
         let end = period.end.min(context.now());
         let caught_up = tokio::time::timeout(limits::COMMIT_DEADLINE, catch_up(context, end)).await;
         let (snapshot, index) = {
@@ -41,9 +37,7 @@ impl Snapshot {
             let calls = state
                 .calls
                 .values()
-                .filter(|call| {
-                    !call.recorded && call.training.is_none() && !call.counted.is_empty()
-                })
+                .filter(|call| !call.recorded && call.training.is_none() && !call.counted.is_empty())
                 .map(|call| CdrRow::from_call(CdrId(0), call, now.plus(1), ending))
                 .collect();
             let until = now.min(period.end).max(period.start);
@@ -52,9 +46,7 @@ impl Snapshot {
         crate::conversation::wait_readable(context, index).await;
         let is_stored = *context.cluster.applied().borrow() >= index;
         let is_useful = caught_up == Ok(true) || is_open_ended && snapshot.until > period.start;
-        (is_stored && is_useful)
-            .then_some(snapshot)
-            .ok_or_else(ApiError::no_quorum)
+        (is_stored && is_useful).then_some(snapshot).ok_or_else(ApiError::no_quorum)
     }
 }
 
@@ -62,10 +54,7 @@ impl Snapshot {
 async fn catch_up(context: &NodeContext, end: TimeMs) -> bool {
     let is_reached = || context.state.read().meta.now >= end;
     while !is_reached() {
-        let tick = context
-            .commands
-            .propose(&Command::Tick, limits::COMMIT_DEADLINE)
-            .await;
+        let tick = context.commands.propose(&Command::Tick, limits::COMMIT_DEADLINE).await;
         if tick.is_err() {
             return false;
         }

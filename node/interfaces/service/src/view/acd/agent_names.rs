@@ -16,10 +16,7 @@ pub struct AgentLabels<'s> {
 
 impl<'s> AgentLabels<'s> {
     pub fn new(state: &'s State) -> Self {
-        Self {
-            state,
-            counts: OnceCell::new(),
-        }
+        Self { state, counts: OnceCell::new() }
     }
 
     fn known(&self, agent: &AgentRow) -> Option<String> {

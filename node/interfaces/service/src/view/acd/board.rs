@@ -7,9 +7,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 
-use strowger_analytics::statistics::rolling::{
-    self, ActiveTalkStarts, RollingStats, Span, TenantQueue,
-};
+use strowger_analytics::statistics::rolling::{self, ActiveTalkStarts, RollingStats, Span, TenantQueue};
 use strowger_api as api;
 use strowger_dialplan::party::party;
 use strowger_model::acd::abandoned::AbandonedCallerRow;
@@ -62,12 +60,7 @@ struct Agents {
 }
 
 /// The board without the callers of a queue, which [`show_queue`] adds.
-pub fn board(
-    state: &State,
-    by: &BoardViewer<'_>,
-    census: &Census,
-    alarms: Vec<api::Alarm>,
-) -> api::Board {
+pub fn board(state: &State, by: &BoardViewer<'_>, census: &Census, alarms: Vec<api::Alarm>) -> api::Board {
     let seen = rolling::queues(state);
     let seen = seen.filter(|(_, name)| by.scope.monitors_queue(name.as_str()));
     let seen: Vec<TenantQueue> = seen.collect();
@@ -80,21 +73,16 @@ pub fn board(
     let mut queues: Vec<(Danger, api::BoardQueue)> = queues.collect();
     queues.sort_by(|(one, _), (other, _)| one.cmp(other));
     let queues: Vec<api::BoardQueue> = queues.into_iter().map(|(_, queue)| queue).collect();
-    let is_visible = |call: &&CallRow| {
-        !call.is_training() && (by.scope.is_unrestricted() || by.scope.has_call(state, call))
-    };
+    let is_visible =
+        |call: &&CallRow| !call.is_training() && (by.scope.is_unrestricted() || by.scope.has_call(state, call));
     let suspects = census.stuck.iter().filter_map(|id| state.calls.get(id));
-    let stuck = suspects
-        .filter(is_visible)
-        .filter_map(|call| stuck(state, by.now, &census.sounds, call));
+    let stuck = suspects.filter(is_visible).filter_map(|call| stuck(state, by.now, &census.sounds, call));
     let unreached = state.unreached.values();
     let unreached = unreached.filter(|row| is_seen(by, row));
     let zone = state.first_site();
     api::Board {
         at: by.now.into(),
-        timezone: zone
-            .map(|row| row.site.timezone.clone())
-            .unwrap_or_default(),
+        timezone: zone.map(|row| row.site.timezone.clone()).unwrap_or_default(),
         calls: count(state.calls.values().filter(is_visible).count()),
         total: total(state, by, &seen, &queues, &agents),
         agents: agents.seen,
@@ -109,22 +97,13 @@ pub fn board(
 }
 
 /// Adds the callers and the trend of a queue, whose statistics must be in scope. A team lead gets no callers.
-pub fn show_queue(
-    state: &State,
-    by: &BoardViewer<'_>,
-    board: &mut api::Board,
-    shown: Option<String>,
-) {
+pub fn show_queue(state: &State, by: &BoardViewer<'_>, board: &mut api::Board, shown: Option<String>) {
     let key = crate::tenant(state).zip(shown.as_deref().map(QueueName::from));
-    let next = key
-        .as_ref()
-        .filter(|key| by.scope.has_queue(&key.1))
-        .map_or_else(Vec::new, |key| state.callers_in_order(key));
+    let next =
+        key.as_ref().filter(|key| by.scope.has_queue(&key.1)).map_or_else(Vec::new, |key| state.callers_in_order(key));
     let callers = next.into_iter().take(limits::BOARD_ROWS);
     board.callers = callers.filter_map(|call| caller(state, by, call)).collect();
-    board.trend = key
-        .map(|key| by.recent.trend(&key, by.now, by.scope))
-        .unwrap_or_default();
+    board.trend = key.map(|key| by.recent.trend(&key, by.now, by.scope)).unwrap_or_default();
     board.queue = shown;
     // Ages on the screen count from there.
     board.at = by.now.into();
@@ -133,12 +112,9 @@ pub fn show_queue(
 fn agents(state: &State, by: &BoardViewer<'_>, census: &Census, queues: &[TenantQueue]) -> Agents {
     let mut found = Agents::default();
     let teams = by.scope.teams();
-    let is_led =
-        |agent: &CountedAgent| teams.is_some_and(|teams| teams.agents.contains(&agent.key.1));
+    let is_led = |agent: &CountedAgent| teams.is_some_and(|teams| teams.agents.contains(&agent.key.1));
     let all = census.agents.iter();
-    let mut serves: Vec<bool> = all
-        .map(|agent| by.scope.is_unrestricted() || is_led(agent))
-        .collect();
+    let mut serves: Vec<bool> = all.map(|agent| by.scope.is_unrestricted() || is_led(agent)).collect();
     for key in queues {
         let mut staff = Staff::default();
         for &index in census.members.get(key).into_iter().flatten() {
@@ -147,29 +123,16 @@ fn agents(state: &State, by: &BoardViewer<'_>, census: &Census, queues: &[Tenant
             staff.signed_in += u64::from(agent.signed_in);
             match agent.shown {
                 AgentState::Paused => staff.paused += 1,
-                AgentState::Offered
-                | AgentState::Talking
-                | AgentState::Held
-                | AgentState::WrapUp => staff.busy += 1,
+                AgentState::Offered | AgentState::Talking | AgentState::Held | AgentState::WrapUp => staff.busy += 1,
                 AgentState::Ready | AgentState::NoPhone | AgentState::SignedOut => {}
             }
         }
         found.staff.insert(key.clone(), staff);
-        found.talks.extend(
-            census
-                .talks
-                .get(key)
-                .map(|starts| (key.clone(), starts.clone())),
-        );
+        found.talks.extend(census.talks.get(key).map(|starts| (key.clone(), starts.clone())));
     }
     let serving = census.agents.iter().zip(serves);
-    let mut agents: Vec<&CountedAgent> = serving
-        .filter_map(|(agent, serves)| serves.then_some(agent))
-        .collect();
-    let is_visible = |agent: &&CountedAgent| {
-        by.scope
-            .sees(state, ScopedResource::Agent(agent.key.1.as_str()))
-    };
+    let mut agents: Vec<&CountedAgent> = serving.filter_map(|(agent, serves)| serves.then_some(agent)).collect();
+    let is_visible = |agent: &&CountedAgent| by.scope.sees(state, ScopedResource::Agent(agent.key.1.as_str()));
     found.serving = count_by_state(&agents);
     if by.scope.is_client_scope() || teams.is_some() {
         agents.retain(is_visible);
@@ -177,14 +140,8 @@ fn agents(state: &State, by: &BoardViewer<'_>, census: &Census, queues: &[Tenant
     found.seen = count_by_state(&agents);
     agents.retain(|agent| agent.attention.is_some());
     agents.sort_by_key(|agent| agent.attention);
-    let rows = agents
-        .into_iter()
-        .filter(is_visible)
-        .filter_map(|agent| state.agents.get(&agent.key));
-    found.notices = rows
-        .filter_map(|row| notice(state, by.now, row))
-        .take(limits::BOARD_ROWS)
-        .collect();
+    let rows = agents.into_iter().filter(is_visible).filter_map(|agent| state.agents.get(&agent.key));
+    found.notices = rows.filter_map(|row| notice(state, by.now, row)).take(limits::BOARD_ROWS).collect();
     found
 }
 
@@ -270,9 +227,7 @@ fn notice(state: &State, now: TimeMs, agent: &AgentRow) -> Option<api::BoardAgen
         why: why.to_owned(),
         reason: match (&agent.workplace.help, shown) {
             (Some(help), _) => Some(help.text.clone()).filter(|text| !text.is_empty()),
-            (None, AgentState::NoPhone) => {
-                Some(strowger_api::reword(&state.no_phone_reason(agent)))
-            }
+            (None, AgentState::NoPhone) => Some(strowger_api::reword(&state.no_phone_reason(agent))),
             (None, _) => agent.paused.clone(),
         },
         limit_ms,
@@ -288,18 +243,9 @@ fn usual_talk_ms(state: &State, agent: &AgentRow) -> Option<u64> {
     row.tally.mean_handling_ms()
 }
 
-fn queue(
-    state: &State,
-    by: &BoardViewer<'_>,
-    key: &TenantQueue,
-    agents: &Agents,
-    waits_ms: u64,
-) -> api::BoardQueue {
+fn queue(state: &State, by: &BoardViewer<'_>, key: &TenantQueue, agents: &Agents, waits_ms: u64) -> api::BoardQueue {
     let own = std::slice::from_ref(key);
-    let service = |span| {
-        by.recent
-            .service(state, own, span, by.now, &agents.talks, by.scope)
-    };
+    let service = |span| by.recent.service(state, own, span, by.now, &agents.talks, by.scope);
     let staff = agents.staff.get(key).copied().unwrap_or_default();
     let spec = state.site(&key.0).and_then(|site| site.queues.get(&key.1));
     let percent = spec.and_then(|spec| spec.sl_percent);
@@ -322,16 +268,8 @@ fn queue(
         ..api::BoardQueue::default()
     };
     let limit = spec.map(|spec| spec.thresholds).unwrap_or_default();
-    let reached = thresholds::breaches(
-        limit,
-        queue.all_waiting(),
-        waits_ms,
-        queue.half_hour.as_ref(),
-    );
-    queue.breaches = reached
-        .into_iter()
-        .map(|(name, _)| name.to_owned())
-        .collect();
+    let reached = thresholds::breaches(limit, queue.all_waiting(), waits_ms, queue.half_hour.as_ref());
+    queue.breaches = reached.into_iter().map(|(name, _)| name.to_owned()).collect();
     queue.missing_agents = missing_agents(&queue);
     queue
 }
@@ -348,20 +286,11 @@ fn ringing(state: &State, key: &TenantQueue) -> u64 {
 
 fn is_below_goal(queue: &api::BoardQueue) -> bool {
     let level = queue.half_hour.as_ref().and_then(|one| one.sl_permille);
-    level
-        .zip(queue.sl_goal_permille)
-        .is_some_and(|(level, goal)| level < goal)
+    level.zip(queue.sl_goal_permille).is_some_and(|(level, goal)| level < goal)
 }
 
 /// Less comes first on the board.
-type Danger = (
-    Reverse<bool>,
-    Reverse<u64>,
-    Reverse<u64>,
-    Reverse<bool>,
-    Reverse<bool>,
-    String,
-);
+type Danger = (Reverse<bool>, Reverse<u64>, Reverse<u64>, Reverse<bool>, Reverse<bool>, String);
 
 /// The place of a queue: a breach or no available agent, then the longest wait against the target, then the number
 /// of those who wait, then a missed goal, then recent traffic. `waits_ms` is the longest wait.
@@ -374,12 +303,7 @@ fn danger(queue: &api::BoardQueue, waits_ms: u64) -> Danger {
         Reverse(lateness),
         Reverse(queue.all_waiting()),
         Reverse(is_below_goal(queue)),
-        Reverse(
-            queue
-                .half_hour
-                .as_ref()
-                .is_some_and(|recent| recent.offered > 0),
-        ),
+        Reverse(queue.half_hour.as_ref().is_some_and(|recent| recent.offered > 0)),
         queue.name.clone(),
     )
 }
@@ -409,10 +333,7 @@ fn total(
     queues: &[api::BoardQueue],
     agents: &Agents,
 ) -> api::BoardQueue {
-    let service = |span| {
-        by.recent
-            .service(state, seen, span, by.now, &agents.talks, by.scope)
-    };
+    let service = |span| by.recent.service(state, seen, span, by.now, &agents.talks, by.scope);
     let shared = |of: fn(&api::BoardQueue) -> Option<u64>| {
         let first = of(queues.first()?)?;
         let is_shared = queues.iter().all(|one| of(one) == Some(first));
@@ -422,29 +343,19 @@ fn total(
         let number = agents.serving.get(state.as_str());
         number.copied().unwrap_or(0)
     };
-    let busy = [
-        AgentState::Offered,
-        AgentState::Talking,
-        AgentState::Held,
-        AgentState::WrapUp,
-    ];
+    let busy = [AgentState::Offered, AgentState::Talking, AgentState::Held, AgentState::WrapUp];
     let (paused, no_phone) = (number(AgentState::Paused), number(AgentState::NoPhone));
     let ready = number(AgentState::Ready);
     let busy: u64 = busy.map(number).iter().sum();
     // Agents who are free for other queues only do not help those who wait. Nor does it help them that callers of other
     // queues are being served.
-    let is_starved = queues
-        .iter()
-        .any(|one| one.waiting > one.ringing && one.free == 0);
+    let is_starved = queues.iter().any(|one| one.waiting > one.ringing && one.free == 0);
     let formula = queues.first().map_or("", |one| one.sl_formula.as_str());
     let is_one = queues.iter().all(|one| one.sl_formula == formula);
     api::BoardQueue {
         waiting: queues.iter().map(|one| one.waiting).sum(),
         ringing: queues.iter().map(|one| one.ringing).sum(),
-        waiting_since_at: queues
-            .iter()
-            .filter_map(|one| one.waiting_since_at.clone())
-            .min(),
+        waiting_since_at: queues.iter().filter_map(|one| one.waiting_since_at.clone()).min(),
         free: if is_starved { 0 } else { ready },
         busy,
         paused,
@@ -458,10 +369,7 @@ fn total(
         sl_target_ms: shared(|one| one.sl_target_ms),
         sl_goal_permille: shared(|one| one.sl_goal_permille),
         chats: queues.iter().map(|one| one.chats).sum(),
-        chats_since_at: queues
-            .iter()
-            .filter_map(|one| one.chats_since_at.clone())
-            .min(),
+        chats_since_at: queues.iter().filter_map(|one| one.chats_since_at.clone()).min(),
         ..api::BoardQueue::default()
     }
 }
@@ -476,9 +384,7 @@ fn caller(state: &State, by: &BoardViewer<'_>, call: &CallRow) -> Option<api::Bo
     let delay = state.live_wait_reason(call)?;
     let (agent, agent_state) = match delay {
         LiveWaitReason::Rings(agent) => (Some(agent), None),
-        LiveWaitReason::Kept(agent, known)
-            if by.scope.sees(state, ScopedResource::Agent(agent.as_str())) =>
-        {
+        LiveWaitReason::Kept(agent, known) if by.scope.sees(state, ScopedResource::Agent(agent.as_str())) => {
             (Some(agent), Some(known.as_str().to_owned()))
         }
         LiveWaitReason::Kept(..)
@@ -491,9 +397,7 @@ fn caller(state: &State, by: &BoardViewer<'_>, call: &CallRow) -> Option<api::Bo
     };
     let is_same = |row: &&AbandonedCallerRow| {
         let is_customer = call.customer.is_some() && row.customer == call.customer;
-        row.tenant == call.tenant
-            && row.client == call.client
-            && (is_customer || row.from.number == call.from.number)
+        row.tenant == call.tenant && row.client == call.client && (is_customer || row.from.number == call.from.number)
     };
     let before = state.unreached.values().find(is_same);
     Some(api::BoardCaller {
@@ -590,10 +494,7 @@ pub fn abandoned_callers(state: &State, by: &BoardViewer<'_>) -> Vec<api::Abando
         if own.is_some_and(|call| call.answered_at.is_some()) {
             return None;
         }
-        let is_hidden = |call: &CallRow| {
-            !by.scope
-                .sees(state, ScopedResource::Call(&call.id.to_string()))
-        };
+        let is_hidden = |call: &CallRow| !by.scope.sees(state, ScopedResource::Call(&call.id.to_string()));
         let own = own.filter(|call| !is_hidden(call));
         let live = own.map(|call| if call.is_waiting() { "waits" } else { "called" });
         let callback = state.callback_of_abandoned(row);
@@ -656,24 +557,10 @@ mod tests {
     #[test]
     fn agents_free_for_other_queues_do_not_count_while_callers_wait() {
         let (scope, recent) = (AccessScope::default(), RollingStats::default());
-        let by = BoardViewer {
-            scope: &scope,
-            recent: &recent,
-            now: TimeMs(0),
-        };
-        let queue = |waiting, free| api::BoardQueue {
-            waiting,
-            free,
-            ..api::BoardQueue::default()
-        };
-        let agents = Agents {
-            serving: BTreeMap::from([("ready".to_owned(), 5)]),
-            ..Agents::default()
-        };
-        let rings = api::BoardQueue {
-            ringing: 2,
-            ..queue(2, 0)
-        };
+        let by = BoardViewer { scope: &scope, recent: &recent, now: TimeMs(0) };
+        let queue = |waiting, free| api::BoardQueue { waiting, free, ..api::BoardQueue::default() };
+        let agents = Agents { serving: BTreeMap::from([("ready".to_owned(), 5)]), ..Agents::default() };
+        let rings = api::BoardQueue { ringing: 2, ..queue(2, 0) };
         for (busy, other, free) in [
             (queue(2, 0), queue(0, 5), 0),
             (queue(2, 0), queue(1, 5), 0),

@@ -41,9 +41,7 @@ impl Census {
         for (index, (agent, spec)) in agents_with_specs(state).enumerate() {
             let shown = committed_state(state, agent);
             for queue in agent.staffed_queues(spec) {
-                let entry = members
-                    .entry(queue)
-                    .or_insert_with(|| ((agent.tenant.clone(), queue.clone()), Vec::new()));
+                let entry = members.entry(queue).or_insert_with(|| ((agent.tenant.clone(), queue.clone()), Vec::new()));
                 entry.1.push(index);
             }
             if let Some((queue, since)) = board::talk(state, agent) {
@@ -53,13 +51,13 @@ impl Census {
                 key: (agent.tenant.clone(), agent.id.clone()),
                 shown,
                 signed_in: agent.signed_in,
-                attention: board::attention(state, now, agent, shown)
-                    .map(|(rank, ..)| (rank, agent.since)),
+                attention: board::attention(state, now, agent, shown).map(|(rank, ..)| (rank, agent.since)),
             });
         }
-        let stuck = state.calls.values().filter(|call| {
-            !call.is_training() && board::stuck(state, now, &sounds, call).is_some()
-        });
+        let stuck = state
+            .calls
+            .values()
+            .filter(|call| !call.is_training() && board::stuck(state, now, &sounds, call).is_some());
         census.stuck = stuck.map(|call| call.id).collect();
         census.members = members.into_values().collect();
         census.sounds = sounds;
@@ -68,24 +66,13 @@ impl Census {
 }
 
 /// All agents with their configuration. Both are sorted by ID, which saves a lookup for each.
-pub(crate) fn agents_with_specs(
-    state: &State,
-) -> impl Iterator<Item = (&AgentRow, Option<&AgentSpec>)> {
-    let specs = state.sites.iter().flat_map(|(tenant, row)| {
-        row.site
-            .agents
-            .iter()
-            .map(move |(id, spec)| ((tenant, id), spec))
-    });
+pub(crate) fn agents_with_specs(state: &State) -> impl Iterator<Item = (&AgentRow, Option<&AgentSpec>)> {
+    let specs =
+        state.sites.iter().flat_map(|(tenant, row)| row.site.agents.iter().map(move |(id, spec)| ((tenant, id), spec)));
     let mut specs = specs.peekable();
     state.agents.iter().map(move |((tenant, id), agent)| {
         while specs.next_if(|(key, _)| *key < (tenant, id)).is_some() {}
-        (
-            agent,
-            specs
-                .next_if(|(key, _)| *key == (tenant, id))
-                .map(|(_, spec)| spec),
-        )
+        (agent, specs.next_if(|(key, _)| *key == (tenant, id)).map(|(_, spec)| spec))
     })
 }
 

@@ -28,57 +28,28 @@ use super::pbx::registrations_count;
 use crate::security::access_scope::{AccessScope, ScopedResource};
 
 /// The overview of what a token sees. `alarms` are worked out elsewhere.
-pub fn overview(
-    state: &State,
-    now: TimeMs,
-    alarms: Vec<api::Alarm>,
-    scope: &AccessScope,
-) -> api::Overview {
+pub fn overview(state: &State, now: TimeMs, alarms: Vec<api::Alarm>, scope: &AccessScope) -> api::Overview {
     let mut queues = queues(state, now);
     queues.retain(|queue| scope.monitors_queue(&queue.name));
-    let mut figures =
-        strowger_analytics::statistics::live_for(state, StatsGrouping::Queue, now, scope);
+    let mut figures = strowger_analytics::statistics::live_for(state, StatsGrouping::Queue, now, scope);
     figures.retain(|one| scope.sees_stats(state, StatsGrouping::Queue, &one.name));
     let calls = state.calls.keys();
-    let calls = calls.filter(|id| {
-        scope.is_unrestricted() || scope.sees(state, ScopedResource::Call(&id.to_string()))
-    });
-    let mut agents: BTreeMap<String, u64> = AgentState::ALL
-        .iter()
-        .map(|state| (state.as_str().to_owned(), 0))
-        .collect();
+    let calls = calls.filter(|id| scope.is_unrestricted() || scope.sees(state, ScopedResource::Call(&id.to_string())));
+    let mut agents: BTreeMap<String, u64> =
+        AgentState::ALL.iter().map(|state| (state.as_str().to_owned(), 0)).collect();
     let seen = state.agents.values();
     for agent in seen.filter(|row| scope.sees(state, ScopedResource::Agent(row.id.as_str()))) {
-        *agents
-            .entry(
-                agent_activity::display_state(state, agent)
-                    .as_str()
-                    .to_owned(),
-            )
-            .or_default() += 1;
+        *agents.entry(agent_activity::display_state(state, agent).as_str().to_owned()).or_default() += 1;
     }
     api::Overview {
         at: now.into(),
         calls: count(calls.count()),
-        registrations: if scope.is_unrestricted() {
-            registrations_count(state)
-        } else {
-            0
-        },
+        registrations: if scope.is_unrestricted() { registrations_count(state) } else { 0 },
         waiting: queues.iter().map(|queue| queue.waiting).sum(),
-        longest_wait_ms: queues
-            .iter()
-            .map(|queue| queue.longest_wait_ms)
-            .max()
-            .unwrap_or(0),
+        longest_wait_ms: queues.iter().map(|queue| queue.longest_wait_ms).max().unwrap_or(0),
         agents,
         figures,
-        total: Box::new(strowger_analytics::statistics::total(
-            state,
-            now,
-            scope,
-            |one| scope.sees_subject(state, one),
-        )),
+        total: Box::new(strowger_analytics::statistics::total(state, now, scope, |one| scope.sees_subject(state, one))),
         alarms,
         pause_reasons: pause_reasons(state, scope),
     }
@@ -102,21 +73,14 @@ fn times(row: &AgentRow, now: TimeMs) -> BTreeMap<String, u64> {
     let states = AgentState::ALL.into_iter();
     states
         .filter(|state| *state != AgentState::SignedOut)
-        .map(|state| {
-            (
-                format!("{}_ms", state.as_str()),
-                times.get(state.slot()).copied(),
-            )
-        })
+        .map(|state| (format!("{}_ms", state.as_str()), times.get(state.slot()).copied()))
         .filter_map(|(word, time)| Some((word, time?)))
         .collect()
 }
 
 fn levels(skills: &BTreeMap<SkillName, u8>) -> BTreeMap<String, u8> {
     let skills = skills.iter();
-    skills
-        .map(|(skill, level)| (skill.to_string(), *level))
-        .collect()
+    skills.map(|(skill, level)| (skill.to_string(), *level)).collect()
 }
 
 /// True if one of the agent's queues has a web chat that the agent has capacity for.
@@ -125,10 +89,7 @@ fn serves_chat(state: &State, row: &AgentRow) -> bool {
         return false;
     };
     let spec = site.agents.get(&row.id);
-    let mut chats = site
-        .accounts
-        .iter()
-        .filter(|(id, _)| id.medium() == Medium::Chat);
+    let mut chats = site.accounts.iter().filter(|(id, _)| id.medium() == Medium::Chat);
     spec.is_some_and(|spec| spec.capacity_for(Medium::Chat) > 0)
         && chats.any(|(_, chat)| row.staffed_queues(spec).any(|queue| *queue == chat.queue))
 }
@@ -137,9 +98,7 @@ pub fn agent(state: &State, row: &AgentRow) -> api::Agent {
     // Times are counted up to the time of the log, so that every node shows the same.
     let now = state.meta.now;
     let shown = agent_activity::display_state(state, row);
-    let spec = state
-        .site(&row.tenant)
-        .and_then(|site| site.agents.get(&row.id));
+    let spec = state.site(&row.tenant).and_then(|site| site.agents.get(&row.id));
     let call = state.current_call_of(row);
     let reason = match shown {
         AgentState::Paused => state.not_ready_reason(row),
@@ -153,9 +112,7 @@ pub fn agent(state: &State, row: &AgentRow) -> api::Agent {
         reason,
         next_pause: row.next_pause().map(str::to_owned),
         next_sign_out: !row.signed_in && shown != AgentState::SignedOut,
-        name: state
-            .site(&row.tenant)
-            .and_then(|site| agent_name(site, &row.id)),
+        name: state.site(&row.tenant).and_then(|site| agent_name(site, &row.id)),
         since_at: row.since.into(),
         calls: row.calls,
         talk_ms: row.talk_ms,
@@ -181,11 +138,7 @@ pub fn agent(state: &State, row: &AgentRow) -> api::Agent {
                 (queue.to_string(), shown)
             })
             .collect(),
-        loans: row
-            .loans
-            .iter()
-            .map(|(queue, until)| (queue.to_string(), until.rfc3339()))
-            .collect(),
+        loans: row.loans.iter().map(|(queue, until)| (queue.to_string(), until.rfc3339())).collect(),
     }
 }
 
@@ -198,16 +151,10 @@ pub fn agent_name(site: &Site, agent: &AgentId) -> Option<String> {
 pub fn queues(state: &State, now: TimeMs) -> Vec<api::Queue> {
     let mut signed_in = BTreeMap::<_, usize>::new();
     for agent in state.agents.values().filter(|agent| agent.signed_in) {
-        let Some(spec) = state
-            .site(&agent.tenant)
-            .and_then(|site| site.agents.get(&agent.id))
-        else {
+        let Some(spec) = state.site(&agent.tenant).and_then(|site| site.agents.get(&agent.id)) else {
             continue;
         };
-        for queue in agent
-            .queues(Some(spec))
-            .filter(|queue| !agent.has_left(queue))
-        {
+        for queue in agent.queues(Some(spec)).filter(|queue| !agent.has_left(queue)) {
             *signed_in.entry((&agent.tenant, queue)).or_default() += 1;
         }
     }
@@ -231,10 +178,7 @@ pub fn queues(state: &State, now: TimeMs) -> Vec<api::Queue> {
 
 /// When the longest-waiting caller entered the queue.
 pub(super) fn oldest_entry(state: &State, key: &TenantKey<QueueName>) -> Option<TimeMs> {
-    state
-        .waiting_calls(key)
-        .filter_map(|call| Some(call.visit.as_ref()?.entered_at))
-        .min()
+    state.waiting_calls(key).filter_map(|call| Some(call.visit.as_ref()?.entered_at)).min()
 }
 
 pub fn explanation(row: &RoutingExplanation) -> api::Explanation {
@@ -268,10 +212,7 @@ pub fn explanation(row: &RoutingExplanation) -> api::Explanation {
         excluded: row
             .excluded
             .iter()
-            .map(|(agent, why)| api::ExcludedAgent {
-                agent: agent.to_string(),
-                reason: why.as_str().to_owned(),
-            })
+            .map(|(agent, why)| api::ExcludedAgent { agent: agent.to_string(), reason: why.as_str().to_owned() })
             .collect(),
         candidates_in_all: u64::from(row.counts.candidates),
         members: u64::from(row.counts.members),
@@ -286,10 +227,7 @@ pub fn callbacks(state: &State) -> Vec<api::Callback> {
     rows.map(|row| {
         let queue = (row.tenant.clone(), row.queue.clone());
         let closed = row.state == CallbackState::Waiting && !state.is_callback_window_open(&queue);
-        let is_held = state
-            .meta
-            .restore_hold
-            .covers(&HeldWork::Callbacks, row.id.index());
+        let is_held = state.meta.restore_hold.covers(&HeldWork::Callbacks, row.id.index());
         let next_at = match &row.state {
             _ if is_held => None,
             CallbackState::Resting { until } => Some(*until),

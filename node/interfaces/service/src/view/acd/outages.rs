@@ -30,20 +30,10 @@ pub fn outage(row: &OutageRow) -> api::Outage {
 /// The calls that an outage affects, and until when.
 fn extent(state: &State, row: &OutageRow) -> String {
     let shown = outage(row);
-    let filters = [
-        ("queue", shown.queues),
-        ("number", shown.numbers),
-        ("callers", shown.callers),
-    ];
+    let filters = [("queue", shown.queues), ("number", shown.numbers), ("callers", shown.callers)];
     let filters = filters.iter().filter(|(_, values)| !values.is_empty());
-    let filters: Vec<String> = filters
-        .map(|(name, values)| format!("{name} {}", values.join(", ")))
-        .collect();
-    let calls = if filters.is_empty() {
-        "all callers".to_owned()
-    } else {
-        filters.join(" and ")
-    };
+    let filters: Vec<String> = filters.map(|(name, values)| format!("{name} {}", values.join(", "))).collect();
+    let calls = if filters.is_empty() { "all callers".to_owned() } else { filters.join(" and ") };
     let zone = strowger_analytics::statistics::tenant_zone(state, &row.tenant);
     format!(
         "outage mode is on for {calls} until {}",
@@ -53,13 +43,8 @@ fn extent(state: &State, row: &OutageRow) -> String {
 
 pub(crate) fn findings(state: &State) -> impl Iterator<Item = Finding> {
     state.outages.values().map(move |row| {
-        let next = format!(
-            "when the outage is over, run `strowger outage end {}`",
-            row.id
-        );
-        Finding::new(code::OUTAGE_MODE, &row.id, extent(state, row), &next)
-            .warning()
-            .since(row.started_at)
+        let next = format!("when the outage is over, run `strowger outage end {}`", row.id);
+        Finding::new(code::OUTAGE_MODE, &row.id, extent(state, row), &next).warning().since(row.started_at)
     })
 }
 
@@ -73,26 +58,19 @@ pub(crate) fn treatment(
 ) -> Option<String> {
     if let Some((row, queue)) = state.outage_at_number(site, call, destination, at) {
         let offer = match queue {
-            Some(queue)
-                if state
-                    .outage_callback_language(row, call.0, &queue)
-                    .is_some() =>
-            {
+            Some(queue) if state.outage_callback_language(row, call.0, &queue).is_some() => {
                 format!("and can press {CALLBACK_DIGIT} for a callback")
             }
             None if row.callback => "and is offered a callback on reaching a queue".to_owned(),
             Some(_) | None => "without a callback offer".to_owned(),
         };
-        return Some(format!(
-            "{}: the caller first hears \"{}\" {offer}",
-            extent(state, row),
-            row.label
-        ));
+        return Some(format!("{}: the caller first hears \"{}\" {offer}", extent(state, row), row.label));
     }
     // The queue behind an IVR depends on the caller's input.
-    let later = state.outages.values().filter(|row| {
-        matches!(destination, Destination::Script(_)) && !row.queues.is_empty() && at < row.until
-    });
+    let later = state
+        .outages
+        .values()
+        .filter(|row| matches!(destination, Destination::Script(_)) && !row.queues.is_empty() && at < row.until);
     let later: Vec<String> = later.map(|row| extent(state, row)).collect();
     (!later.is_empty()).then(|| format!("after the IVR, {}", later.join("; ")))
 }

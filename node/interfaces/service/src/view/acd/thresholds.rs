@@ -16,9 +16,7 @@ use crate::view::operations::alarms::Finding;
 
 /// The longest current wait of a call or chat.
 pub(super) fn longest_wait_ms(state: &State, key: &TenantQueue, now: TimeMs) -> u64 {
-    let calls = state
-        .waiting_calls(key)
-        .filter_map(|call| Some(call.visit.as_ref()?.entered_at));
+    let calls = state.waiting_calls(key).filter_map(|call| Some(call.visit.as_ref()?.entered_at));
     let oldest = calls.chain(state.chats_waiting_since(key)).min();
     oldest.map_or(0, |entered| now.since(entered))
 }
@@ -32,10 +30,7 @@ pub(super) fn breaches(
 ) -> Vec<(&'static str, String)> {
     let mut all = Vec::new();
     if (1..=waiting).contains(&limit.waiting) {
-        all.push((
-            "waiting",
-            format!("{waiting} waiting (threshold {})", limit.waiting),
-        ));
+        all.push(("waiting", format!("{waiting} waiting (threshold {})", limit.waiting)));
     }
     if (1..=wait_ms).contains(&limit.wait_ms) {
         let [wait, most] = [wait_ms, limit.wait_ms].map(format_duration);
@@ -48,17 +43,11 @@ pub(super) fn breaches(
     if let Some(level) = recent.sl_permille.map(|permille| permille / 10)
         && level < limit.sl_percent
     {
-        all.push((
-            "service_level",
-            format!("service level below {}%", limit.sl_percent),
-        ));
+        all.push(("service_level", format!("service level below {}%", limit.sl_percent)));
     }
     let rate = recent.abandoned_permille.unwrap_or(0) / 10;
     if (1..=rate).contains(&limit.abandon_percent) {
-        all.push((
-            "abandons",
-            format!("abandon rate at least {}%", limit.abandon_percent),
-        ));
+        all.push(("abandons", format!("abandon rate at least {}%", limit.abandon_percent)));
     }
     all
 }
@@ -73,22 +62,9 @@ pub(crate) fn findings(state: &State, recent: &RollingStats, now: TimeMs) -> Vec
             }
             let key = (tenant.clone(), queue.clone());
             let own = std::slice::from_ref(&key);
-            let half_hour = recent.service(
-                state,
-                own,
-                Span::HalfHour,
-                now,
-                &talks,
-                &AccessScope::Everything,
-            );
-            let waiting =
-                state.waiting_count(&key) + count(state.conversations_waiting(&key, Medium::Chat));
-            let reached = breaches(
-                spec.thresholds,
-                waiting,
-                longest_wait_ms(state, &key, now),
-                half_hour.as_ref(),
-            );
+            let half_hour = recent.service(state, own, Span::HalfHour, now, &talks, &AccessScope::Everything);
+            let waiting = state.waiting_count(&key) + count(state.conversations_waiting(&key, Medium::Chat));
+            let reached = breaches(spec.thresholds, waiting, longest_wait_ms(state, &key, now), half_hour.as_ref());
             if reached.is_empty() {
                 continue;
             }
@@ -107,19 +83,10 @@ mod tests {
 
     #[test]
     fn thresholds_trip_at_their_boundary_and_rates_need_a_sample() {
-        let set = QueueThresholds {
-            waiting: 3,
-            wait_ms: 60_000,
-            sl_percent: 70,
-            abandon_percent: 10,
-        };
+        let set = QueueThresholds { waiting: 3, wait_ms: 60_000, sl_percent: 70, abandon_percent: 10 };
         for (limit, [waiting, wait_ms, offered, level, rate], expected) in [
             (set, [2, 59_999, 10, 700, 99], ""),
-            (
-                set,
-                [3, 60_000, 10, 699, 100],
-                "waiting wait service_level abandons",
-            ),
+            (set, [3, 60_000, 10, 699, 100], "waiting wait service_level abandons"),
             (set, [3, 0, 9, 0, 1_000], "waiting"),
             (QueueThresholds::default(), [99, 999_000, 99, 0, 1_000], ""),
         ] {
@@ -129,10 +96,8 @@ mod tests {
                 abandoned_permille: Some(rate),
                 ..api::BoardService::default()
             };
-            let names: Vec<&str> = breaches(limit, waiting, wait_ms, Some(&recent))
-                .into_iter()
-                .map(|(name, _)| name)
-                .collect();
+            let names: Vec<&str> =
+                breaches(limit, waiting, wait_ms, Some(&recent)).into_iter().map(|(name, _)| name).collect();
             assert_eq!(names.join(" "), expected);
         }
     }

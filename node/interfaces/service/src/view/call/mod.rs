@@ -14,9 +14,7 @@ use strowger_api as api;
 use strowger_dialplan::party::party;
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::quality::LiveQuality;
-use strowger_model::call::{
-    CallRow, DesiredLegState, LegRole, LegRow, ObservedLegState, QueueEntry, QueueExit,
-};
+use strowger_model::call::{CallRow, DesiredLegState, LegRole, LegRow, ObservedLegState, QueueEntry, QueueExit};
 use strowger_model::ids::LegId;
 use strowger_model::pbx::transfer::Transfer;
 use strowger_model::srtp::MediaKind;
@@ -45,20 +43,12 @@ pub fn some_calls<'s>(
     let calls = rows.into_iter().map(|row| {
         let known = encrypts.entry(&row.tenant);
         let encrypts = *known.or_insert_with(|| uses_encryption(state, row));
-        api::Call {
-            encrypted: is_encrypted(row).filter(|_| encrypts),
-            ..plain_call(state, row, now, sounds)
-        }
+        api::Call { encrypted: is_encrypted(row).filter(|_| encrypts), ..plain_call(state, row, now, sounds) }
     });
     calls.collect()
 }
 
-pub fn call(
-    state: &State,
-    row: &CallRow,
-    now: TimeMs,
-    sounds: &HashMap<LegId, LiveQuality>,
-) -> api::Call {
+pub fn call(state: &State, row: &CallRow, now: TimeMs, sounds: &HashMap<LegId, LiveQuality>) -> api::Call {
     api::Call {
         encrypted: is_encrypted(row).filter(|_| uses_encryption(state, row)),
         ..plain_call(state, row, now, sounds)
@@ -72,31 +62,19 @@ fn uses_encryption(state: &State, row: &CallRow) -> bool {
 
 /// Whether the sound of all parties of a call is encrypted; `None` while no leg is up.
 pub(super) fn is_encrypted(row: &CallRow) -> Option<bool> {
-    let up = row
-        .legs
-        .iter()
-        .filter(|leg| leg.seen == ObservedLegState::Answered);
+    let up = row.legs.iter().filter(|leg| leg.seen == ObservedLegState::Answered);
     let each = up.map(|leg| leg.media == MediaKind::Srtp);
     each.reduce(|all, one| all && one)
 }
 
 /// A live call, without a word on encryption.
-fn plain_call(
-    state: &State,
-    row: &CallRow,
-    now: TimeMs,
-    sounds: &HashMap<LegId, LiveQuality>,
-) -> api::Call {
+fn plain_call(state: &State, row: &CallRow, now: TimeMs, sounds: &HashMap<LegId, LiveQuality>) -> api::Call {
     let visit = row.visit.as_ref();
-    let offered = visit
-        .and_then(|visit| visit.offers.first())
-        .map(|offer| &offer.agent);
+    let offered = visit.and_then(|visit| visit.offers.first()).map(|offer| &offer.agent);
     let origin = row.callback.and_then(|origin| state.callbacks.get(&origin));
     let own = origin.filter(|origin| origin.state.call() == Some(row.id));
     let kept = own.and_then(|origin| origin.state.agent());
-    let left = row
-        .answered_at
-        .or_else(|| row.ending.is_some().then_some(now));
+    let left = row.answered_at.or_else(|| row.ending.is_some().then_some(now));
     let (from, to) = row.calling_and_called();
     let is_called_back = row.callback.is_some();
     let caller_name = agent_activity::caller_name(state, row);
@@ -118,10 +96,7 @@ fn plain_call(
         calls_out: is_called_back || agent_activity::is_outbound_call(row),
         started_at: row.started_at.into(),
         queue: row.current_queue().map(ToString::to_string),
-        agent: agent_activity::handling_agent(state, row)
-            .or(offered)
-            .or(kept)
-            .map(ToString::to_string),
+        agent: agent_activity::handling_agent(state, row).or(offered).or(kept).map(ToString::to_string),
         customer: row.customer.as_ref().map(Into::into),
         tier: None,
         position: state.queue_position(row),
@@ -139,11 +114,7 @@ fn plain_call(
         encrypted: None,
         client: row.client.as_ref().map(ToString::to_string),
         sound: live_quality(row, sounds),
-        legs: row
-            .legs
-            .iter()
-            .map(|one| leg(row.from.number.as_str(), one))
-            .collect(),
+        legs: row.legs.iter().map(|one| leg(row.from.number.as_str(), one)).collect(),
     }
 }
 
@@ -172,9 +143,7 @@ fn leg_state(row: &LegRow) -> &'static str {
         (ObservedLegState::Ended, _) => "ended",
         (ObservedLegState::Answered, _) if row.held => "held",
         (ObservedLegState::Answered, _) => "answered",
-        (ObservedLegState::Fresh, DesiredLegState::Alert) if row.role != LegRole::Caller => {
-            "ringing"
-        }
+        (ObservedLegState::Fresh, DesiredLegState::Alert) if row.role != LegRole::Caller => "ringing",
         (ObservedLegState::Fresh, _) => "proceeding",
     }
 }
@@ -222,10 +191,7 @@ pub fn cdr(key: &[u8], row: &CdrRow) -> api::Cdr {
         wrap_ms: row.counted.iter().map(wrapped_ms).sum(),
         queue: row.attribution().queue().map(ToString::to_string),
         agent: row.agent.as_ref().map(ToString::to_string),
-        trunk: row
-            .outbound_trunk()
-            .or(row.trunk.as_ref())
-            .map(ToString::to_string),
+        trunk: row.outbound_trunk().or(row.trunk.as_ref()).map(ToString::to_string),
         customer: row.customer.as_ref().map(Into::into),
         name: None,
         callback: row.callback.map(Into::into),
@@ -243,11 +209,7 @@ pub fn cdr(key: &[u8], row: &CdrRow) -> api::Cdr {
         recordings: row.recording.iter().map(|&id| id.into()).collect(),
         recording_refused: row.recording_refused,
         call_data: data::call_data(&row.data, &row.menus, &row.segments),
-        survey: row
-            .survey
-            .iter()
-            .flat_map(|survey| survey.answers.clone())
-            .collect(),
+        survey: row.survey.iter().flat_map(|survey| survey.answers.clone()).collect(),
         summary: desktop::summary(&row.summary),
         client: row.client.as_ref().map(ToString::to_string),
         counted: {
@@ -281,12 +243,10 @@ fn counted(one: &CountedFact) -> Option<api::CountedEvent> {
 
 /// The outcomes of a call, as figures count them.
 fn counted_outcomes(row: &CdrRow) -> impl Iterator<Item = api::CountedEvent> {
-    row.counted_outcomes()
-        .into_iter()
-        .map(|outcome| api::CountedEvent {
-            at: row.ended_at.into(),
-            figures: vec![DrillDownStat::Outcomes.as_str().to_owned()],
-            queue: outcome.queue.map(|queue| queue.to_string()),
-            agent: Some(outcome.agent.to_string()),
-        })
+    row.counted_outcomes().into_iter().map(|outcome| api::CountedEvent {
+        at: row.ended_at.into(),
+        figures: vec![DrillDownStat::Outcomes.as_str().to_owned()],
+        queue: outcome.queue.map(|queue| queue.to_string()),
+        agent: Some(outcome.agent.to_string()),
+    })
 }

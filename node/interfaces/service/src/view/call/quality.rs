@@ -12,9 +12,7 @@ use strowger_model::ids::LegId;
 pub fn live_quality(row: &CallRow, known: &HashMap<LegId, LiveQuality>) -> api::CallAudioQuality {
     let caller = row.from.number.as_str();
     let live = row.legs.iter().filter(|leg| leg.is_live());
-    let known: Vec<(&LegRow, &LiveQuality)> = live
-        .filter_map(|leg| Some((leg, known.get(&leg.id)?)))
-        .collect();
+    let known: Vec<(&LegRow, &LiveQuality)> = live.filter_map(|leg| Some((leg, known.get(&leg.id)?))).collect();
     let those = |is: fn(&LiveQuality) -> bool| {
         let those = known.iter().filter(|(_, one)| is(one));
         those.map(|(leg, _)| party(caller, &leg.role)).collect()
@@ -25,31 +23,24 @@ pub fn live_quality(row: &CallRow, known: &HashMap<LegId, LiveQuality>) -> api::
         mos: lowest(scores),
         no_sound_from: those(|one| one.is_silent),
         no_sound_to: those(|one| one.hears_nothing),
-        quality: quality
-            .flat_map(|(leg, one)| lines(caller, leg, &one.so_far))
-            .collect(),
+        quality: quality.flat_map(|(leg, one)| lines(caller, leg, &one.so_far)).collect(),
     }
 }
 
 pub fn cdr_quality(row: &CdrRow) -> api::CallAudioQuality {
     let known = row.legs.iter();
-    let known: Vec<(&LegRow, LegQuality)> =
-        known.filter_map(|leg| Some((leg, leg.quality?))).collect();
+    let known: Vec<(&LegRow, LegQuality)> = known.filter_map(|leg| Some((leg, leg.quality?))).collect();
     let those = |is: fn(&LegQuality) -> bool| {
         let those = known.iter().filter(|(_, one)| is(one));
         those.map(|(leg, _)| party(&row.from, &leg.role)).collect()
     };
-    let scores = known
-        .iter()
-        .flat_map(|(_, one)| [one.from.mos.0, one.to.mos.0]);
+    let scores = known.iter().flat_map(|(_, one)| [one.from.mos.0, one.to.mos.0]);
     let quality = known.iter();
     api::CallAudioQuality {
         mos: lowest(scores),
         no_sound_from: those(|one| one.no_sound),
         no_sound_to: those(|one| one.to.loss.0 >= 1_000),
-        quality: quality
-            .flat_map(|(leg, one)| lines(&row.from, leg, one))
-            .collect(),
+        quality: quality.flat_map(|(leg, one)| lines(&row.from, leg, one)).collect(),
     }
 }
 
@@ -66,9 +57,7 @@ fn mos(score: u16) -> Option<f64> {
 fn lines(caller: &str, leg: &LegRow, quality: &LegQuality) -> Vec<api::Quality> {
     let silent_ms = Some(quality.silent_ms).filter(|ms| *ms > 0);
     let ways = [("from", quality.from, silent_ms), ("to", quality.to, None)];
-    let known = ways
-        .into_iter()
-        .filter(|(_, stream, silent_ms)| stream.is_known() || silent_ms.is_some());
+    let known = ways.into_iter().filter(|(_, stream, silent_ms)| stream.is_known() || silent_ms.is_some());
     known
         .map(|(way, stream, silent_ms)| api::Quality {
             leg: leg.id.into(),
@@ -107,11 +96,8 @@ mod tests {
         assert_eq!(lowest([440, 0, 321].into_iter()), Some(3.21));
         let none = figures(StreamQuality::default(), MeanAndWorst(3, 4));
         assert_eq!(none, api::Quality::default());
-        let some = StreamQuality {
-            mos: MeanAndWorst(439, 300),
-            loss: MeanAndWorst(1, 120),
-            jitter_ms: MeanAndWorst(0, 9),
-        };
+        let some =
+            StreamQuality { mos: MeanAndWorst(439, 300), loss: MeanAndWorst(1, 120), jitter_ms: MeanAndWorst(0, 9) };
         let shown = figures(some, MeanAndWorst::default());
         assert_eq!((shown.mos, shown.mos_worst), (Some(4.39), Some(3.0)));
         assert_eq!((shown.jitter_ms, shown.round_trip_ms), (Some(0), None));

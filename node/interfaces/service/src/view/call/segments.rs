@@ -57,10 +57,8 @@ fn is_transcoded(row: &CallRow, leg: &LegRow, audio: &Audio) -> bool {
 }
 
 pub fn listeners(row: &CallRow) -> Vec<api::Listener> {
-    let listener = |one: &CallMonitor| api::Listener {
-        extension: one.at.to_string(),
-        mode: one.mode.as_str().to_owned(),
-    };
+    let listener =
+        |one: &CallMonitor| api::Listener { extension: one.at.to_string(), mode: one.mode.as_str().to_owned() };
     row.listeners.iter().map(listener).collect()
 }
 

@@ -8,8 +8,7 @@ use strowger_model::acd::outage::OutageEncounter;
 use strowger_model::acd::wait_reason::WaitReason;
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::{
-    CallRow, Cause, DesiredLegState, Disposition, ExitCause, ForwardInfo, ForwardReason, LegRole,
-    LegRow,
+    CallRow, Cause, DesiredLegState, Disposition, ExitCause, ForwardInfo, ForwardReason, LegRole, LegRow,
 };
 use strowger_model::ids::{AgentId, SkillName};
 use strowger_model::ivr::flow::MenuVisit;
@@ -65,9 +64,7 @@ impl Miss {
 
     /// The last reason that a phone of the agent has given, or a screen, for the offer that was missed at this time.
     fn of(legs: &[LegRow], agent: &AgentId, at: TimeMs) -> Self {
-        let own = legs
-            .iter()
-            .filter(|leg| matches!(&leg.role, LegRole::Agent(own) if own == agent));
+        let own = legs.iter().filter(|leg| matches!(&leg.role, LegRole::Agent(own) if own == agent));
         // The next offer may begin at the same moment.
         let starts = own.clone().map(|leg| leg.started_at);
         let began = starts.filter(|began| *began < at).max().unwrap_or(at);
@@ -97,11 +94,7 @@ impl Miss {
 }
 
 /// Notes on the offers of a call, oldest first, which agents did not take them and why.
-pub fn annotate_missed_offers(
-    offers: &mut [api::Explanation],
-    counted: &[CountedFact],
-    legs: &[LegRow],
-) {
+pub fn annotate_missed_offers(offers: &mut [api::Explanation], counted: &[CountedFact], legs: &[LegRow]) {
     let misses = counted.iter().filter(|one| one.fact == Fact::Missed);
     for (agent, at) in misses.filter_map(|one| Some((one.agent.as_ref()?, one.at))) {
         let (name, time) = (agent.to_string(), api::Timestamp::from(at));
@@ -114,17 +107,14 @@ pub fn annotate_missed_offers(
 
 fn bot_notes(menus: &[MenuVisit]) -> String {
     let sessions = menus.iter().flat_map(|visit| &visit.bots);
-    let mut notes: Vec<String> = sessions
-        .map(|session| format!(" Voice bot {} {}.", session.bot, session.status))
-        .collect();
+    let mut notes: Vec<String> =
+        sessions.map(|session| format!(" Voice bot {} {}.", session.bot, session.status)).collect();
     notes.dedup();
     notes.concat()
 }
 
 fn outage_note(heard: Option<&OutageEncounter>) -> String {
-    heard.map_or_else(String::new, |heard| {
-        format!(" An outage notice was played ({}).", heard.id)
-    })
+    heard.map_or_else(String::new, |heard| format!(" An outage notice was played ({}).", heard.id))
 }
 
 /// Forwards that led nowhere, each with the number, so that a typing error is found.
@@ -134,9 +124,7 @@ fn not_forwarded(forwards: &[ForwardInfo]) -> String {
     let told = forwards.map(|ForwardInfo { by, to, why, .. }| {
         let sender = match why {
             ForwardReason::Phone => format!("phone {by}"),
-            ForwardReason::Set(_) | ForwardReason::FollowMe | ForwardReason::Transfer => {
-                by.to_string()
-            }
+            ForwardReason::Set(_) | ForwardReason::FollowMe | ForwardReason::Transfer => by.to_string(),
         };
         format!("call forwarding from {sender} to {to} failed; ")
     });
@@ -174,12 +162,7 @@ impl CallSummariser<'_> {
     }
 
     /// Why the caller waited, with `because`; empty if that is not known.
-    fn because(
-        &self,
-        hindrance: Option<&WaitReason>,
-        counted: &[CountedFact],
-        legs: &[LegRow],
-    ) -> String {
+    fn because(&self, hindrance: Option<&WaitReason>, counted: &[CountedFact], legs: &[LegRow]) -> String {
         let reason = match hindrance {
             Some(WaitReason::NobodyAtWork) => "the queue was unstaffed".to_owned(),
             Some(WaitReason::AllBusy) => "all agents were busy".to_owned(),
@@ -205,18 +188,13 @@ impl CallSummariser<'_> {
         let customer = &self.caller;
         let rung = row.legs.iter().find_map(|leg| match &leg.role {
             LegRole::Agent(agent) => Some(agent),
-            LegRole::Caller
-            | LegRole::Extension(_)
-            | LegRole::Trunk(..)
-            | LegRole::Supervisor(_) => None,
+            LegRole::Caller | LegRole::Extension(_) | LegRole::Trunk(..) | LegRole::Supervisor(_) => None,
         });
         let agent = row.agent.as_ref().or(rung);
         let caller = agent.map_or_else(|| "The PBX".to_owned(), |agent| (self.agent)(agent));
         if row.disposition == Disposition::NoAnswer && row.cause == Cause::CANCELLED {
             // The agent has hung up, the customer has called meanwhile, or somebody has cancelled it.
-            return format!(
-                "{caller} called {customer} back; the call was cancelled before it was answered."
-            );
+            return format!("{caller} called {customer} back; the call was cancelled before it was answered.");
         }
         let end = match (row.disposition, &row.queue) {
             (Disposition::Answered, _) => {
@@ -289,20 +267,13 @@ impl CallSummariser<'_> {
                 format!("The PBX could not connect {caller} to queue {queue} (503).")
             }
             _ if row.cause == Cause::UNHEARD => {
-                format!(
-                    "No audio from {caller}: the call was disconnected after {wait} in queue {queue}."
-                )
+                format!("No audio from {caller}: the call was disconnected after {wait} in queue {queue}.")
             }
             _ => format!("{caller} abandoned after {wait} in queue {queue}{because}."),
         };
-        let told = match row
-            .first_wait()
-            .filter(|first| Some(first.since) != row.queued_at)
-        {
+        let told = match row.first_wait().filter(|first| Some(first.since) != row.queued_at) {
             Some(first) => {
-                let agent = first
-                    .agent
-                    .map_or_else(|| "an agent".to_owned(), |agent| (self.agent)(agent));
+                let agent = first.agent.map_or_else(|| "an agent".to_owned(), |agent| (self.agent)(agent));
                 let (wait, from) = (format_duration(first.ms), first.queue);
                 format!(
                     "{caller} waited {wait} in queue {from}; {agent} answered. After a transfer to queue {queue}: {told}"
@@ -338,23 +309,14 @@ impl CallSummariser<'_> {
         let begins = left.unwrap_or_else(|| format!("{caller} called {to}; "));
         let end = match row.disposition {
             Disposition::Answered if row.talk_ms > 0 => {
-                format!(
-                    "the call was answered, talk time {}",
-                    format_duration(row.talk_ms)
-                )
+                format!("the call was answered, talk time {}", format_duration(row.talk_ms))
             }
             Disposition::Rejected if row.cause == Cause::CLIENT_QUOTA => {
                 "the call exceeded the client's inbound channel quota".to_owned()
             }
-            Disposition::Rejected if row.cause == Cause::BLOCKED => {
-                "the call was rejected by the blocklist".to_owned()
-            }
-            Disposition::SelfService if row.outage.is_some() && row.menus.is_empty() => {
-                "the caller hung up".to_owned()
-            }
-            Disposition::CallbackTaken if row.outage.is_some() => {
-                "the caller requested a callback".to_owned()
-            }
+            Disposition::Rejected if row.cause == Cause::BLOCKED => "the call was rejected by the blocklist".to_owned(),
+            Disposition::SelfService if row.outage.is_some() && row.menus.is_empty() => "the caller hung up".to_owned(),
+            Disposition::CallbackTaken if row.outage.is_some() => "the caller requested a callback".to_owned(),
             Disposition::SelfService => "the call ended in IVR self-service".to_owned(),
             Disposition::Answered => "the PBX answered".to_owned(),
             Disposition::Abandoned => "the caller hung up before the call was answered".to_owned(),
@@ -362,10 +324,7 @@ impl CallSummariser<'_> {
             Disposition::NoAnswer => "there was no answer".to_owned(),
             Disposition::NodeLost => "the call was dropped by a node failure".to_owned(),
             Disposition::Rejected if row.cause == Cause::BUSY => "the call was declined".to_owned(),
-            Disposition::Rejected
-            | Disposition::Failed
-            | Disposition::Overflowed
-            | Disposition::CallbackTaken => {
+            Disposition::Rejected | Disposition::Failed | Disposition::Overflowed | Disposition::CallbackTaken => {
                 format!("the call failed ({})", row.cause.status)
             }
         };
@@ -437,32 +396,19 @@ mod tests {
     #[test]
     fn caller_whom_the_exchange_refused_did_not_give_up() {
         let row = record("Abandoned", json!({"cause": {"status": 503, "q850": 41}}));
-        let names = CallSummariser {
-            caller: "Ann".to_owned(),
-            called: None,
-            agent: &AgentId::to_string,
-        };
+        let names = CallSummariser { caller: "Ann".to_owned(), called: None, agent: &AgentId::to_string };
         let words = "The PBX could not connect Ann to queue main (503).";
         assert_eq!(names.summarise_cdr(&row), words);
     }
 
     #[test]
     fn agents_who_declined_are_told_from_silent_ones() {
-        let names = CallSummariser {
-            caller: "5550001".to_owned(),
-            called: None,
-            agent: &|agent| agent.to_string(),
-        };
+        let names = CallSummariser { caller: "5550001".to_owned(), called: None, agent: &|agent| agent.to_string() };
         let missed = ["a1", "a2", "a3", "a4", "a2"];
         let missed = missed.map(|agent| json!({ "at": 1, "agent": agent, "fact": "Missed" }));
         let mut at_screen = refused("a4", (487, 16));
         at_screen["want"] = json!({ "End": { "status": 603, "q850": 21 } });
-        let legs = [
-            refused("a1", (487, 16)),
-            refused("a2", (603, 21)),
-            refused("a3", (486, 17)),
-            at_screen,
-        ];
+        let legs = [refused("a1", (487, 16)), refused("a2", (603, 21)), refused("a3", (486, 17)), at_screen];
         let row = record("Abandoned", json!({ "counted": missed, "legs": legs }));
         assert_eq!(
             names.summarise_cdr(&row),
@@ -473,13 +419,8 @@ mod tests {
 
     #[test]
     fn offers_in_vain_are_told_behind_the_first_hindrance() {
-        let names = CallSummariser {
-            caller: "5550001".to_owned(),
-            called: None,
-            agent: &|_| "Kim".to_owned(),
-        };
-        let missed =
-            [12_000, 27_000].map(|at| json!({ "at": at, "agent": "a1", "fact": "Missed" }));
+        let names = CallSummariser { caller: "5550001".to_owned(), called: None, agent: &|_| "Kim".to_owned() };
+        let missed = [12_000, 27_000].map(|at| json!({ "at": at, "agent": "a1", "fact": "Missed" }));
         let mut legs = [refused("a1", (603, 21)), refused("a1", (487, 16))];
         (legs[0]["started_at"], legs[1]["started_at"]) = (json!(10_000), json!(12_000));
         let more = json!({ "hindrance": "AllBusy", "counted": missed, "legs": legs });
@@ -492,11 +433,7 @@ mod tests {
 
     #[test]
     fn number_of_a_failed_forward_is_named() {
-        let names = CallSummariser {
-            caller: "1013".to_owned(),
-            called: None,
-            agent: &|agent| agent.to_string(),
-        };
+        let names = CallSummariser { caller: "1013".to_owned(), called: None, agent: &|agent| agent.to_string() };
         let by_phone = json!({ "by": "1012", "to": "9999" });
         let set = json!({ "by": "1012", "to": "1019", "why": { "Set": "NoAnswer" } });
         let more = json!({ "queue": null, "queued_at": null, "to": "1012",
@@ -519,11 +456,7 @@ mod tests {
             "a1" => "Lisa Berg".to_owned(),
             other => other.to_owned(),
         };
-        let names = CallSummariser {
-            caller: "王伟".to_owned(),
-            called: None,
-            agent: &agent,
-        };
+        let names = CallSummariser { caller: "王伟".to_owned(), called: None, agent: &agent };
         let missed = json!([{ "at": 1, "agent": "a2", "fact": "Missed" },
             { "at": 2, "agent": "a1", "fact": "Missed" }]);
         let refused = [refused("a2", (488, 58))];
@@ -536,10 +469,7 @@ mod tests {
                 ),
                 "王伟 waited 1:44 because no available agent was skilled in German; Lisa Berg answered.",
             ),
-            (
-                record("Answered", json!({ "agent": "a1", "answered_at": 900 })),
-                "Lisa Berg answered 王伟 immediately.",
-            ),
+            (record("Answered", json!({ "agent": "a1", "answered_at": 900 })), "Lisa Berg answered 王伟 immediately."),
             (
                 record("Abandoned", json!({ "hindrance": "AllBusy" })),
                 "王伟 abandoned after 1:44 in queue main because all agents were busy.",
@@ -554,10 +484,7 @@ mod tests {
                  used by a2 rejected unencrypted audio.",
             ),
             (
-                record(
-                    "Abandoned",
-                    json!({ "cause": { "status": 480, "q850": 102 } }),
-                ),
+                record("Abandoned", json!({ "cause": { "status": 480, "q850": 102 } })),
                 "No audio from 王伟: the call was disconnected after 1:44 in queue main.",
             ),
             (
@@ -565,10 +492,7 @@ mod tests {
                 "王伟 called 4008; the call failed (487).",
             ),
             (
-                record(
-                    "Rejected",
-                    json!({ "queue": null, "queued_at": null, "to": "94008", "line": 1 }),
-                ),
+                record("Rejected", json!({ "queue": null, "queued_at": null, "to": "94008", "line": 1 })),
                 "王伟 called 4008; the call failed (487).",
             ),
         ] {
@@ -593,11 +517,7 @@ mod tests {
         assert_eq!(back("Answered", talked), sentence);
         let sentence = "The PBX called 王伟 back; the line was busy.";
         assert_eq!(back("Busy", json!({})), sentence);
-        let names = CallSummariser {
-            caller: "Lisa Berg".to_owned(),
-            called: Some("王伟".to_owned()),
-            agent: &agent,
-        };
+        let names = CallSummariser { caller: "Lisa Berg".to_owned(), called: Some("王伟".to_owned()), agent: &agent };
         let row = record("NoAnswer", json!({ "queue": null, "queued_at": null }));
         let sentence = "Lisa Berg called 王伟; there was no answer.";
         assert_eq!(names.summarise_cdr(&row), sentence);

@@ -13,11 +13,7 @@ use crate::view::operations::alarms::Finding;
 pub fn usage(state: &State, rows: &dyn RowsRead, only: Option<&ClientName>) -> Vec<api::Limit> {
     let mut list = Vec::new();
     for site in state.sites.values().map(|row| &row.site) {
-        for (name, spec) in site
-            .clients
-            .iter()
-            .filter(|(name, _)| only.is_none_or(|only| only == *name))
-        {
+        for (name, spec) in site.clients.iter().filter(|(name, _)| only.is_none_or(|only| only == *name)) {
             let line = |key: &str, used: u64, quota: u64| api::Limit {
                 of: format!("client:{name}"),
                 limit: key.to_owned(),
@@ -29,11 +25,7 @@ pub fn usage(state: &State, rows: &dyn RowsRead, only: Option<&ClientName>) -> V
                 list.push(line("channels_in", state.inbound_channels(name), quota));
             }
             if let Some(quota) = spec.quotas.storage_mb {
-                list.push(line(
-                    "storage_mb",
-                    state.storage_bytes(rows, site, name) / MB,
-                    quota,
-                ));
+                list.push(line("storage_mb", state.storage_bytes(rows, site, name) / MB, quota));
             }
         }
     }
@@ -48,21 +40,14 @@ pub(crate) fn findings(state: &State) -> Vec<Finding> {
         found.push(if *percent < 100 {
             Finding::new(code::STORAGE_QUOTA, client, what, next).warning()
         } else {
-            Finding::new(
-                code::STORAGE_QUOTA,
-                client,
-                format!("{what}; its calls are not being recorded"),
-                next,
-            )
+            Finding::new(code::STORAGE_QUOTA, client, format!("{what}; its calls are not being recorded"), next)
         });
     }
     for (client, spec) in state.sites.values().flat_map(|row| &row.site.clients) {
         if let Some(quota) = spec.quotas.channels_in
             && state.inbound_channels(client) >= quota
         {
-            let what = format!(
-                "client {client} is at its inbound channel quota of {quota}; further callers get busy"
-            );
+            let what = format!("client {client} is at its inbound channel quota of {quota}; further callers get busy");
             let next = "add agents, or raise the client's `channels_in`";
             found.push(Finding::new(code::CHANNEL_QUOTA, client, what, next).warning());
         }

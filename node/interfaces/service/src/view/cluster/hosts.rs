@@ -35,27 +35,19 @@ pub(crate) fn findings(state: &State) -> Vec<Finding> {
         }
     }
     found.extend(barred.into_iter().map(|((node, why), (addresses, next))| {
-        let alone = addresses
-            .iter()
-            .find_map(|address| only_holder(state, *address));
+        let alone = addresses.iter().find_map(|address| only_holder(state, *address));
         let addresses: Vec<String> = addresses.iter().map(ToString::to_string).collect();
         let addresses = addresses.join(", ");
         let mut what = format!("{node} cannot hold {addresses}: {why}");
         if let Some(holder) = alone {
-            let then =
-                format!("; if {holder} fails, failover is impossible and phones lose service");
+            let then = format!("; if {holder} fails, failover is impossible and phones lose service");
             what.push_str(&then);
         }
         let finding = Finding::new(code::ADDRESS_BARRED, node, what, next);
-        if alone.is_some() {
-            finding
-        } else {
-            finding.warning()
-        }
+        if alone.is_some() { finding } else { finding.warning() }
     }));
     if !state.has_disk_quorum() {
-        let what =
-            "most nodes' disks are nearly full: new calls and changes are rejected".to_owned();
+        let what = "most nodes' disks are nearly full: new calls and changes are rejected".to_owned();
         let next = "free disk space; service resumes automatically";
         found.push(Finding::new(code::DISK_FULL, "the exchange", what, next));
     }
@@ -80,12 +72,7 @@ fn unserved(row: &AddressRow) -> Option<Finding> {
             "{holder} is not serving {address}, and no other node can take over: {}",
             strowger_api::reword(&why.to_string())
         );
-        return Some(Finding::new(
-            code::ADDRESS_UNHELD,
-            address,
-            what,
-            why.remedy(),
-        ));
+        return Some(Finding::new(code::ADDRESS_UNHELD, address, what, why.remedy()));
     }
     if row.holder.is_some() {
         return None;
@@ -93,23 +80,17 @@ fn unserved(row: &AddressRow) -> Option<Finding> {
     let mut what = format!("no node holds service address {address}: its phones have no service");
     let mut reasons: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (node, why) in &row.barred {
-        let nodes = reasons
-            .entry(strowger_api::reword(&why.to_string()))
-            .or_default();
+        let nodes = reasons.entry(strowger_api::reword(&why.to_string())).or_default();
         nodes.push(node.to_string());
     }
     for (why, nodes) in reasons {
         what.push_str(&format!("; {}: {why}", nodes.join(", ")));
     }
     // A machine that is down may be able to have it.
-    let next = row
-        .barred
-        .values()
-        .find(|why| **why != AddressBarReason::NotHere)
-        .map_or(
-            "start the nodes that are down, or correct service_addresses in the site file",
-            AddressBarReason::remedy,
-        );
+    let next = row.barred.values().find(|why| **why != AddressBarReason::NotHere).map_or(
+        "start the nodes that are down, or correct service_addresses in the site file",
+        AddressBarReason::remedy,
+    );
     Some(Finding::new(code::ADDRESS_UNHELD, address, what, next))
 }
 
@@ -121,30 +102,16 @@ pub fn not_serving_reasons(state: &State, node: NodeId) -> Vec<String> {
         why.push("the disk is nearly full: new calls are rejected".to_owned());
     }
     let rows = || state.addresses.values();
-    why.extend(
-        rows()
-            .filter(|row| row.holder == Some(node))
-            .filter_map(|row| {
-                let trouble = row.trouble.as_ref()?;
-                Some(format!(
-                    "{}: {}; {}",
-                    row.address,
-                    strowger_api::reword(&trouble.to_string()),
-                    trouble.remedy()
-                ))
-            }),
-    );
+    why.extend(rows().filter(|row| row.holder == Some(node)).filter_map(|row| {
+        let trouble = row.trouble.as_ref()?;
+        Some(format!("{}: {}; {}", row.address, strowger_api::reword(&trouble.to_string()), trouble.remedy()))
+    }));
     if rows().any(|row| row.holder == Some(node)) {
         return why;
     }
     let barred = rows().filter_map(|row| {
         let bar = row.barred.get(&node)?;
-        Some(format!(
-            "cannot hold {}: {}; {}",
-            row.address,
-            strowger_api::reword(&bar.to_string()),
-            bar.remedy()
-        ))
+        Some(format!("cannot hold {}: {}; {}", row.address, strowger_api::reword(&bar.to_string()), bar.remedy()))
     });
     why.extend(barred);
     why

@@ -32,19 +32,10 @@ pub struct NodeReachability<'a> {
 impl NodeReachability<'_> {
     /// The state of a node in a word. `fenced_off` is what the node says itself, if it was asked
     /// and answered.
-    pub(crate) fn state(
-        &self,
-        state: &State,
-        id: NodeId,
-        fenced_off: Option<bool>,
-    ) -> &'static str {
+    pub(crate) fn state(&self, state: &State, id: NodeId, fenced_off: Option<bool>) -> &'static str {
         let row = state.nodes.get(&id);
         let member = self.member(id).map(|member| member.liveness);
-        let is_up = if self.cut_off {
-            self.answers(id)
-        } else {
-            row.is_some_and(|row| row.up)
-        };
+        let is_up = if self.cut_off { self.answers(id) } else { row.is_some_and(|row| row.up) };
         match (member, fenced_off) {
             _ if !is_up => "down",
             (Some(Liveness::Dead { .. }), _) | (_, Some(true)) => "down",
@@ -57,11 +48,7 @@ impl NodeReachability<'_> {
 
     pub(crate) fn up_count(&self, state: &State) -> usize {
         let nodes = state.nodes.values();
-        if self.cut_off {
-            nodes.filter(|row| self.answers(row.id)).count()
-        } else {
-            nodes.filter(|row| row.up).count()
-        }
+        if self.cut_off { nodes.filter(|row| self.answers(row.id)).count() } else { nodes.filter(|row| row.up).count() }
     }
 
     pub fn unreachable_nodes(&self) -> Vec<NodeId> {
@@ -105,17 +92,9 @@ pub fn nodes(
     last_log: u64,
 ) -> Vec<api::Node> {
     let members = reach.members;
-    let numbers: BTreeSet<NodeNumber> = members
-        .iter()
-        .map(|member| member.node)
-        .chain(state.nodes.keys().map(|node| node.0))
-        .collect();
-    let end = answers
-        .values()
-        .map(|status| status.applied)
-        .max()
-        .unwrap_or(0)
-        .max(last_log);
+    let numbers: BTreeSet<NodeNumber> =
+        members.iter().map(|member| member.node).chain(state.nodes.keys().map(|node| node.0)).collect();
+    let end = answers.values().map(|status| status.applied).max().unwrap_or(0).max(last_log);
     numbers
         .into_iter()
         .map(|number| {
@@ -126,12 +105,8 @@ pub fn nodes(
             let address = row.map(|row| row.address.to_string());
             api::Node {
                 id: id.into(),
-                address: address
-                    .or_else(|| member.map(|member| host(&member.address)))
-                    .unwrap_or_default(),
-                state: reach
-                    .state(state, id, answer.map(|one| one.aside))
-                    .to_owned(),
+                address: address.or_else(|| member.map(|member| host(&member.address))).unwrap_or_default(),
+                state: reach.state(state, id, answer.map(|one| one.aside)).to_owned(),
                 role: match member {
                     Some(member) if member.leader && !reach.cut_off => "leader",
                     Some(member) if member.role == Role::Voter => "voter",
@@ -146,23 +121,15 @@ pub fn nodes(
                 calls: count(state.calls_of(id).count()),
                 witness: row.is_some_and(|row| row.witness),
                 zone: state.node_zone(id).map(str::to_owned),
-                usage: answer
-                    .map(|status| status.usage.clone())
-                    .unwrap_or_default(),
+                usage: answer.map(|status| status.usage.clone()).unwrap_or_default(),
                 version: answer.map(|status| status.version.clone()),
-                sip_certificate_ends_at: answer
-                    .and_then(|status| status.sip_certificate_ends)
-                    .map(Into::into),
-                certificate_ends_at: answer
-                    .and_then(|status| status.certificate_ends)
-                    .map(Into::into),
+                sip_certificate_ends_at: answer.and_then(|status| status.sip_certificate_ends).map(Into::into),
+                certificate_ends_at: answer.and_then(|status| status.certificate_ends).map(Into::into),
                 state_hash: answer.and_then(|status| status.state_hash).map(hex::encode),
                 service_addresses: state
                     .addresses
                     .values()
-                    .filter(|row| {
-                        row.holder == Some(id) && reach.unserved_reason(state, row).is_none()
-                    })
+                    .filter(|row| row.holder == Some(id) && reach.unserved_reason(state, row).is_none())
                     .map(|row| row.address.to_string())
                     .collect(),
             }
@@ -171,25 +138,16 @@ pub fn nodes(
 }
 
 fn host(address: &str) -> String {
-    address
-        .rsplit_once(':')
-        .map_or(address, |(host, _)| host)
-        .to_owned()
+    address.rsplit_once(':').map_or(address, |(host, _)| host).to_owned()
 }
 
 /// The number of nodes in each state, without asking them. `fenced_off` says whether this node is
 /// fenced off.
-pub fn nodes_by_state(
-    state: &State,
-    reach: &NodeReachability<'_>,
-    fenced_off: bool,
-) -> BTreeMap<&'static str, u64> {
+pub fn nodes_by_state(state: &State, reach: &NodeReachability<'_>, fenced_off: bool) -> BTreeMap<&'static str, u64> {
     let mut counts = BTreeMap::from(["up", "suspect", "down", "draining"].map(|word| (word, 0)));
     for id in state.nodes.keys() {
         let fenced_off = *id == reach.own && fenced_off;
-        *counts
-            .entry(reach.state(state, *id, Some(fenced_off)))
-            .or_default() += 1;
+        *counts.entry(reach.state(state, *id, Some(fenced_off))).or_default() += 1;
     }
     counts
 }
@@ -212,10 +170,7 @@ pub fn cluster(
         nodes: count(state.nodes.len()),
         nodes_up: count(reach.up_count(state)),
         feature_level: state.meta.feature_level,
-        country: state
-            .first_site()
-            .map(|row| row.site.numbering.country.clone())
-            .unwrap_or_default(),
+        country: state.first_site().map(|row| row.site.numbering.country.clone()).unwrap_or_default(),
         timezone: zone.map_or_else(|| "UTC".to_owned(), Clone::clone),
         backup_at: backups::newest(state).map(Into::into),
         key_saved: state.meta.key_saved,
@@ -235,18 +190,13 @@ fn service_addresses(state: &State, reach: &NodeReachability<'_>) -> Vec<api::Se
         let calls = state.calls.values();
         let calls = calls.filter(|call| call.address == row.address);
         let barred = row.barred.iter();
-        let mut refused_by: Vec<String> = barred
-            .map(|(node, why)| format!("{node}: {}", strowger_api::reword(&why.to_string())))
-            .collect();
+        let mut refused_by: Vec<String> =
+            barred.map(|(node, why)| format!("{node}: {}", strowger_api::reword(&why.to_string()))).collect();
         let mut holder = row.holder.map(api::NodeId::from);
         if let Some(why) = reach.unserved_reason(state, row) {
             refused_by.extend(holder.take().map(|node| format!("{node}: {why}")));
         }
-        let failback = state
-            .meta
-            .failbacks
-            .pending
-            .get(&state.primary_address(row.address));
+        let failback = state.meta.failbacks.pending.get(&state.primary_address(row.address));
         api::ServiceAddress {
             address: row.address.to_string(),
             routed: row.routed,
@@ -324,18 +274,14 @@ mod tests {
         // No node can have it, so it has not gone down with this one.
         let mut row = state.addresses[&std::net::IpAddr::from([192, 0, 2, 9])].clone();
         row.holder = None;
-        row.barred = [1, 2, 3]
-            .map(|node| (NodeId(node), AddressBarReason::NotHere))
-            .into();
+        row.barred = [1, 2, 3].map(|node| (NodeId(node), AddressBarReason::NotHere)).into();
         state.addresses.insert(row);
         assert!(!says_so(&state));
     }
 
     fn members() -> Vec<Member> {
         let alive = Liveness::Alive { incarnation: 1 };
-        let silent = Liveness::Suspect {
-            since: Instant::now(),
-        };
+        let silent = Liveness::Suspect { since: Instant::now() };
         let member = |(node, liveness)| Member {
             node,
             address: String::new(),
@@ -348,12 +294,7 @@ mod tests {
     }
 
     fn reach(members: &[Member], incarnation: u64, cut_off: bool) -> NodeReachability<'_> {
-        NodeReachability {
-            own: NodeId(1),
-            incarnation,
-            members,
-            cut_off,
-        }
+        NodeReachability { own: NodeId(1), incarnation, members, cut_off }
     }
 
     #[test]
@@ -379,10 +320,6 @@ mod tests {
         };
         assert_eq!(held(reach(&members, 1, false)), [true, true]);
         assert_eq!(held(reach(&members, 1, true)), [true, false]);
-        assert_eq!(
-            held(reach(&members, 2, true)),
-            [false, false],
-            "a new start"
-        );
+        assert_eq!(held(reach(&members, 2, true)), [false, false], "a new start");
     }
 }

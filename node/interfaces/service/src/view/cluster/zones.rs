@@ -41,9 +41,7 @@ impl ReplicaCensus {
             // The holders of a new recording confirm their copies one after the other.
             if let Some(row) = decode_row::<RecordingRow>(&row)
                 && row.archived().is_none()
-                && row
-                    .ended_at
-                    .is_some_and(|end| now.distance(end) >= 3 * RECORDING_SETTLED_MS)
+                && row.ended_at.is_some_and(|end| now.distance(end) >= 3 * RECORDING_SETTLED_MS)
             {
                 *census.0.entry((row.copies, row.is_message)).or_default() += 1;
             }
@@ -53,13 +51,8 @@ impl ReplicaCensus {
 
     fn confined_to(&self, state: &State, zone: &str, voicemail: bool) -> u64 {
         let confined = self.0.iter().filter(|((holders, is_voicemail), _)| {
-            let mut holders = holders
-                .iter()
-                .filter_map(|id| state.nodes.get(id))
-                .peekable();
-            *is_voicemail == voicemail
-                && holders.peek().is_some()
-                && holders.all(|node| node.zone() == Some(zone))
+            let mut holders = holders.iter().filter_map(|id| state.nodes.get(id)).peekable();
+            *is_voicemail == voicemail && holders.peek().is_some() && holders.all(|node| node.zone() == Some(zone))
         });
         confined.map(|(_, recordings)| recordings).sum()
     }
@@ -75,22 +68,17 @@ pub fn zones(
     let names: BTreeSet<&str> = state.nodes.values().filter_map(NodeRow::zone).collect();
     let voters = || members.iter().filter(|member| member.role == Role::Voter);
     let view = |name: &str| {
-        let (inside, outside): (Vec<&NodeRow>, Vec<&NodeRow>) = state
-            .nodes
-            .values()
-            .partition(|node| node.zone() == Some(name));
+        let (inside, outside): (Vec<&NodeRow>, Vec<&NodeRow>) =
+            state.nodes.values().partition(|node| node.zone() == Some(name));
         let survives = |member: &&Member| {
             matches!(member.liveness, Liveness::Alive { .. })
-                && outside
-                    .iter()
-                    .any(|node| node.up && node.id.0 == member.node)
+                && outside.iter().any(|node| node.up && node.id.0 == member.node)
         };
         let left = voters().filter(survives).count();
         let is_stranded = |row: &&AddressRow| {
             // With re-INVITE failover, phones and calls move to the survivors' own addresses.
             let takes_over = |node: &&NodeRow| {
-                state.placement().can_serve(row, node)
-                    || node.is_serving() && state.may_be_barred(row.address)
+                state.placement().can_serve(row, node) || node.is_serving() && state.may_be_barred(row.address)
             };
             row.holder.is_some() && !outside.iter().any(takes_over)
         };
@@ -111,21 +99,12 @@ pub fn zones(
 }
 
 /// Counts the files that all responding nodes outside a zone lack, except those that the zone lacks too.
-fn confined_files(
-    missing: &MissingFiles,
-    inside: &[&NodeRow],
-    outside: &[&NodeRow],
-) -> Option<u64> {
+fn confined_files(missing: &MissingFiles, inside: &[&NodeRow], outside: &[&NodeRow]) -> Option<u64> {
     let lacked_by_all = |nodes: &[&NodeRow]| {
-        let lists = nodes
-            .iter()
-            .filter_map(|node| missing.get(&node.id).cloned());
+        let lists = nodes.iter().filter_map(|node| missing.get(&node.id).cloned());
         lists.reduce(|all, one| &all & &one)
     };
-    let (absent, lost) = (
-        lacked_by_all(outside)?,
-        lacked_by_all(inside).unwrap_or_default(),
-    );
+    let (absent, lost) = (lacked_by_all(outside)?, lacked_by_all(inside).unwrap_or_default());
     Some(count(absent.difference(&lost).count()))
 }
 
@@ -142,8 +121,7 @@ pub(crate) fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
         if now.since(failback.due) >= OVERDUE_MS {
             let call = state.failback_blockers(*address).next();
             let call = call.map_or_else(|| "a call".to_owned(), |call| call.id.to_string());
-            let what =
-                format!("{address} has not returned to its preferred zone: {call} cannot move");
+            let what = format!("{address} has not returned to its preferred zone: {call} cannot move");
             let next = "wait, or inspect the call with `strowger call show`";
             found.push(Finding::new(code::FAILBACK_OVERDUE, *address, what, next).warning());
         }

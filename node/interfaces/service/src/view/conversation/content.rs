@@ -9,12 +9,7 @@ const FORWARD_PREFIXES: [&str; 8] = ["fw", "fwd", "wg", "tr", "rv", "enc", "转�
 
 /// The text of an inbound e-mail above its quotation.
 pub(super) fn new_text(message: &Message) -> Option<String> {
-    let MessageContent {
-        text,
-        headers,
-        envelope,
-        ..
-    } = &message.content;
+    let MessageContent { text, headers, envelope, .. } = &message.content;
     let is_email = headers.contains_key("from") || !envelope.from.is_empty();
     if !is_email || message.sender != MessageSender::Customer {
         return None;
@@ -24,34 +19,20 @@ pub(super) fn new_text(message: &Message) -> Option<String> {
 
 /// `None` for a forward, and for inline answers, which need the lines that they answer.
 fn above_quotation<'t>(subject: &str, text: &'t str) -> Option<&'t str> {
-    let prefix = subject
-        .split_once([':', '：'])
-        .map_or("", |(prefix, _)| prefix);
+    let prefix = subject.split_once([':', '：']).map_or("", |(prefix, _)| prefix);
     // A gateway may put a tag such as [EXTERNAL] first.
-    let prefix = prefix
-        .rsplit([' ', ']', '['])
-        .find(|word| !word.is_empty())
-        .unwrap_or_default();
-    if FORWARD_PREFIXES
-        .iter()
-        .any(|known| known.eq_ignore_ascii_case(prefix))
-    {
+    let prefix = prefix.rsplit([' ', ']', '[']).find(|word| !word.is_empty()).unwrap_or_default();
+    if FORWARD_PREFIXES.iter().any(|known| known.eq_ignore_ascii_case(prefix)) {
         return None;
     }
     let reply = reply_text::split(text);
     let is_forward = |line: &str| line.starts_with("--") && line.contains("Forwarded message");
-    if reply.quotation.is_empty()
-        || reply.new_text.is_empty()
-        || reply.quotation.lines().any(is_forward)
-    {
+    if reply.quotation.is_empty() || reply.new_text.is_empty() || reply.quotation.lines().any(is_forward) {
         return None;
     }
     let rest = text.trim_start().strip_prefix(reply.new_text.as_str())?;
     // A signature below the quotation is folded with it.
-    let rest = rest
-        .trim_start()
-        .strip_prefix(reply.signature.as_str())
-        .unwrap_or(rest);
+    let rest = rest.trim_start().strip_prefix(reply.signature.as_str()).unwrap_or(rest);
     text.strip_suffix(rest).map(str::trim)
 }
 
@@ -73,11 +54,7 @@ mod tests {
         let outlook = "Yes\n\nFrom: Acme\nSent: Sunday\nTo: Anna\n\nBlue?";
         let attached = format!("{outlook}\n---------- Forwarded message ----------\nInvoice");
         for (subject, text, expected) in [
-            (
-                "Re: x",
-                "Yes\nRegards\nAnna\n\nOn 3 Jan, Acme wrote:\n> Blue?",
-                Some("Yes\nRegards\nAnna"),
-            ),
+            ("Re: x", "Yes\nRegards\nAnna\n\nOn 3 Jan, Acme wrote:\n> Blue?", Some("Yes\nRegards\nAnna")),
             ("RE: FW: x", outlook, Some("Yes")),
             ("[EXTERNAL] FW: x", outlook, None),
             ("Re: x", attached.as_str(), None),
@@ -85,11 +62,7 @@ mod tests {
             ("Re: x", "> Blue?", None),
             ("x", "No quotation", None),
         ] {
-            assert_eq!(
-                above_quotation(subject, text),
-                expected,
-                "{subject}: {text}"
-            );
+            assert_eq!(above_quotation(subject, text), expected, "{subject}: {text}");
         }
     }
 }

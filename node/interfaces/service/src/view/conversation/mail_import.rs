@@ -10,20 +10,12 @@ use crate::view::operations::alarms::Finding;
 
 /// `None` unless the account is a mailbox that has been connected.
 pub fn progress(state: &State, row: &AccountRow) -> Option<api::MailboxImport> {
-    state
-        .account_spec(&row.tenant, &row.id)?
-        .email
-        .imap
-        .as_ref()?;
+    state.account_spec(&row.tenant, &row.id)?.email.imap.as_ref()?;
     let import = row.mail_import.as_ref()?;
-    let (backlog, overflow, history) = (
-        import.backlog,
-        import.overflow,
-        import.history.unwrap_or_default(),
-    );
+    let (backlog, overflow, history) = (import.backlog, import.overflow, import.history.unwrap_or_default());
     let open = state.open_conversations(&row.tenant, &row.id);
-    let is_full = !backlog.is_done() && open >= BACKLOG_CONVERSATIONS
-        || !overflow.is_done() && open >= OPEN_CONVERSATIONS;
+    let is_full =
+        !backlog.is_done() && open >= BACKLOG_CONVERSATIONS || !overflow.is_done() && open >= OPEN_CONVERSATIONS;
     let paused_by = state
         .history_import_pause(&row.tenant, &row.id)
         .filter(|_| !history.is_done())
@@ -52,10 +44,7 @@ pub(super) fn findings(state: &State, row: &AccountRow) -> Vec<Finding> {
     let Some(spec) = state.account_spec(&row.tenant, &row.id) else {
         return found;
     };
-    let (open, import) = (
-        state.open_conversations(&row.tenant, &row.id),
-        progress(state, row).unwrap_or_default(),
-    );
+    let (open, import) = (state.open_conversations(&row.tenant, &row.id), progress(state, row).unwrap_or_default());
     if open >= OPEN_CONVERSATIONS {
         let what = format!(
             "{account} has reached the limit of {OPEN_CONVERSATIONS} open conversations, and starts no new ones"
@@ -72,10 +61,7 @@ pub(super) fn findings(state: &State, row: &AccountRow) -> Vec<Finding> {
         found.push(Finding::new(code::MAIL_IMPORT_PAUSED, account, what, next).warning());
     }
     if import.skipped > 0 && spec.email.start_date.is_none() && !spec.email.import_history {
-        let what = format!(
-            "{account} has left old unread e-mails in the mailbox: {}",
-            import.skipped
-        );
+        let what = format!("{account} has left old unread e-mails in the mailbox: {}", import.skipped);
         let next = "set `start_date` to queue them or to confirm this, or set `import_history`";
         found.push(Finding::new(code::MAIL_SKIPPED, account, what, next).warning());
     }

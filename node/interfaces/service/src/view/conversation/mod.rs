@@ -4,9 +4,7 @@ mod content;
 pub mod mail_import;
 
 use strowger_api as api;
-use strowger_model::conversation::{
-    Attachment, ConversationPhase, ConversationRow, Medium, Message,
-};
+use strowger_model::conversation::{Attachment, ConversationPhase, ConversationRow, Medium, Message};
 use strowger_model::time::TimeMs;
 use strowger_platform::fault::code;
 use strowger_state::State;
@@ -21,11 +19,7 @@ fn text(value: Option<impl ToString>) -> Option<String> {
 /// One conversation, unmasked.
 pub fn conversation(state: &State, row: &ConversationRow, now: TimeMs) -> api::Conversation {
     let (visit, closed) = (row.queue_entry(), row.closed());
-    let active_ms = if let ConversationPhase::Active(since) = row.phase {
-        now.since(since)
-    } else {
-        0
-    };
+    let active_ms = if let ConversationPhase::Active(since) = row.phase { now.since(since) } else { 0 };
     api::Conversation {
         id: row.id.into(),
         channel: row.medium().as_str().to_owned(),
@@ -37,9 +31,7 @@ pub fn conversation(state: &State, row: &ConversationRow, now: TimeMs) -> api::C
         claimed: Some(row.party.claimed.clone()).filter(|claimed| !claimed.is_empty()),
         subject: row.subject.clone(),
         queue: row.queue.to_string(),
-        position: state
-            .conversation_position(row)
-            .filter(|_| !row.is_assigned()),
+        position: state.conversation_position(row).filter(|_| !row.is_assigned()),
         waits_for: text(state.conversation_wait_reason(row)),
         agent: text(row.assignee().or(closed.and(row.agent.as_ref()))),
         owner: text(row.owner_id()),
@@ -50,9 +42,7 @@ pub fn conversation(state: &State, row: &ConversationRow, now: TimeMs) -> api::C
         merged_into: text(row.merged_into),
         merges: u32::try_from(row.merged.len()).unwrap_or(u32::MAX),
         priority: row.priority,
-        offer_ends_at: visit
-            .and_then(|visit| visit.offers.first())
-            .map(|offer| offer.until.into()),
+        offer_ends_at: visit.and_then(|visit| visit.offers.first()).map(|offer| offer.until.into()),
         client: text(row.client.as_ref()),
         customer: row.customer.as_ref().map(Into::into),
         tier: row.tier.clone(),
@@ -80,10 +70,7 @@ pub fn conversation(state: &State, row: &ConversationRow, now: TimeMs) -> api::C
 pub fn message(row: &Message) -> api::ConversationMessage {
     let envelope = &row.content.envelope;
     let filled = |text: &str| (!text.is_empty()).then(|| text.to_owned());
-    let parent = envelope
-        .parent
-        .filter(|id| id.conversation == row.id.conversation)
-        .map(|id| id.seq);
+    let parent = envelope.parent.filter(|id| id.conversation == row.id.conversation).map(|id| id.seq);
     api::ConversationMessage {
         interaction: row.id.conversation.into(),
         seq: row.id.seq,
@@ -109,11 +96,7 @@ pub fn message(row: &Message) -> api::ConversationMessage {
         forward: parent.filter(|_| envelope.is_forward),
         quoted: parent.filter(|_| envelope.is_quoting),
         signature: filled(&envelope.signature),
-        undelivered: row
-            .undelivered
-            .iter()
-            .map(|one| one.address.clone())
-            .collect(),
+        undelivered: row.undelivered.iter().map(|one| one.address.clone()).collect(),
     }
 }
 
@@ -129,20 +112,14 @@ pub fn attachment(file: &Attachment) -> api::MessageAttachment {
 
 /// The routing state of a conversation, in a sentence.
 pub fn routing_summary(one: &api::Conversation) -> String {
-    let (queue, wait_s, agent) = (
-        &one.queue,
-        one.wait_ms / 1_000,
-        one.agent.as_deref().unwrap_or("nobody"),
-    );
+    let (queue, wait_s, agent) = (&one.queue, one.wait_ms / 1_000, one.agent.as_deref().unwrap_or("nobody"));
     let reason = match one.waits_for.as_deref() {
         Some("closed_hours") => "it is outside business hours",
         Some("no_queue") => "its queue is not in the site configuration",
         Some("kept") => "it is reserved for the customer's agent",
         Some("missed") => "the available agents have missed or declined it",
         Some("skills") => "no available agent has the required skills",
-        Some("nobody_at_work") if one.channel == "chat" => {
-            "no agent is at work with a connected inbox"
-        }
+        Some("nobody_at_work") if one.channel == "chat" => "no agent is at work with a connected inbox",
         Some("nobody_at_work") => "no agent is at work on this channel",
         _ => "all agents are busy or at capacity",
     };
@@ -168,10 +145,8 @@ pub(super) fn findings(state: &State) -> Vec<Finding> {
         let account = row.id.as_str();
         found.extend(mail_import::findings(state, row));
         if row.problems > 0 {
-            let what = format!(
-                "{account} has messages that were set aside or may not have been delivered: {}",
-                row.problems
-            );
+            let what =
+                format!("{account} has messages that were set aside or may not have been delivered: {}", row.problems);
             found.push(
                 Finding::new(
                     code::MESSAGE_PROBLEMS,
@@ -183,8 +158,7 @@ pub(super) fn findings(state: &State) -> Vec<Finding> {
             );
         }
         let open = state.open_conversations(&row.tenant, &row.id);
-        let is_removed =
-            row.id.medium() != Medium::Fax && state.account_spec(&row.tenant, &row.id).is_none();
+        let is_removed = row.id.medium() != Medium::Fax && state.account_spec(&row.tenant, &row.id).is_none();
         if is_removed && (row.outbox > 0 || open > 0) {
             let what = format!(
                 "{account} was removed with work left (open conversations: {open}, unsent messages: {})",

@@ -10,16 +10,10 @@ use crate::operations::job_inventory::message_state;
 
 pub(super) fn action_run(rows: &dyn RowsRead, run: &ActionRun) -> api::CaseActionRun {
     let (state, detail, job) = match &run.result {
-        Some(ActionResult::Done(made)) => {
-            undelivered(rows, made).unwrap_or_else(|| ("done", made.clone(), None))
-        }
+        Some(ActionResult::Done(made)) => undelivered(rows, made).unwrap_or_else(|| ("done", made.clone(), None)),
         Some(ActionResult::Skipped(reason)) => ("skipped", reason.clone(), None),
         None => match run.queue().row(rows, &run.item()) {
-            Some(row) => (
-                row.status.state.as_str(),
-                row.status.error,
-                Some(format!("{}/{}", row.queue, run.item())),
-            ),
+            Some(row) => (row.status.state.as_str(), row.status.error, Some(format!("{}/{}", row.queue, run.item()))),
             None => ("failed", "its job has expired".to_owned(), None),
         },
     };
@@ -40,13 +34,6 @@ fn undelivered(rows: &dyn RowsRead, made: &str) -> Option<(&'static str, String,
         JobState::Failed if message.dismissed => JobState::Discarded,
         state => state,
     };
-    let queue = QueueId::new(
-        JobKind::Message,
-        read::conversation(rows, id.conversation)?.account.as_str(),
-    );
-    Some((
-        state.as_str(),
-        message.error.unwrap_or_default(),
-        Some(format!("{queue}/{id}")),
-    ))
+    let queue = QueueId::new(JobKind::Message, read::conversation(rows, id.conversation)?.account.as_str());
+    Some((state.as_str(), message.error.unwrap_or_default(), Some(format!("{queue}/{id}"))))
 }

@@ -28,18 +28,11 @@ const PRODUCT: &str = "product";
 
 /// A case with its notes.
 pub fn case(rows: &dyn RowsRead, site: &Site, row: &Case) -> api::Case {
-    let notes = row.notes.iter().map(|note| api::CaseNote {
-        at: note.at.into(),
-        by: note.by.clone(),
-        text: note.text.clone(),
-    });
+    let notes =
+        row.notes.iter().map(|note| api::CaseNote { at: note.at.into(), by: note.by.clone(), text: note.text.clone() });
     api::Case {
         notes: notes.collect(),
-        actions: row
-            .actions
-            .iter()
-            .map(|run| action_run(rows, run))
-            .collect(),
+        actions: row.actions.iter().map(|run| action_run(rows, run)).collect(),
         ..listed_case(rows, site, row)
     }
 }
@@ -49,9 +42,7 @@ pub fn listed_case(rows: &dyn RowsRead, site: &Site, row: &Case) -> api::Case {
     let content = &row.content;
     let customer = content.customer.as_ref();
     let known = customer.and_then(|id| read_customer(rows, &site.tenant, id));
-    let main = known
-        .as_ref()
-        .and_then(|known| known.profile.numbers.first());
+    let main = known.as_ref().and_then(|known| known.profile.numbers.first());
     let call_back_to = content.number.as_ref().or(main).map(ToString::to_string);
     api::Case {
         call_back_to,
@@ -73,11 +64,7 @@ pub fn listed_case(rows: &dyn RowsRead, site: &Site, row: &Case) -> api::Case {
         client: content.client.as_ref().map(ToString::to_string),
         queue: row.queue.as_ref().map(ToString::to_string),
         calls: row.calls.iter().map(|&id| id.into()).collect(),
-        appointments: row
-            .appointments
-            .iter()
-            .map(|one| appointment(row, one))
-            .collect(),
+        appointments: row.appointments.iter().map(|one| appointment(row, one)).collect(),
         fields: content.fields.clone(),
         notes: Vec::new(),
         actions: Vec::new(),
@@ -138,10 +125,10 @@ pub(crate) fn findings(state: &State) -> Vec<Finding> {
 
 pub fn case_kinds(site: &Site) -> Vec<api::CaseKind> {
     let shown = |(name, spec): (&KindName, &CaseSpec)| {
-        let steps = spec.steps.iter().map(|step| api::CaseStep {
-            title: step.title.clone(),
-            due: step.due.map(|due| due.to_string()),
-        });
+        let steps = spec
+            .steps
+            .iter()
+            .map(|step| api::CaseStep { title: step.title.clone(), due: step.due.map(|due| due.to_string()) });
         api::CaseKind {
             name: name.to_string(),
             title: spec.title.clone(),
@@ -208,22 +195,13 @@ pub fn product_title(rows: &dyn RowsRead, site: &Site, id: &str) -> Option<Strin
     let kind = KindName::from(PRODUCT);
     let record = read_record(rows, &site.tenant, &kind, &RecordId::from(id))?;
     let fields = &site.kind(&kind)?.fields;
-    let mut texts = fields
-        .iter()
-        .filter_map(|field| record.content.fields.get(&field.name));
+    let mut texts = fields.iter().filter_map(|field| record.content.fields.get(&field.name));
     texts.next().cloned()
 }
 
 /// The open cases of a list, such as those of a customer, as somebody sees them who answers for this client company.
-pub fn open_cases(
-    rows: &dyn RowsRead,
-    site: &Site,
-    list: CaseList,
-    client: Option<&ClientName>,
-) -> Vec<api::Case> {
-    desk_cases(rows, site, vec![list], |case| {
-        is_visible_to_client(case.content.client.as_ref(), client)
-    })
+pub fn open_cases(rows: &dyn RowsRead, site: &Site, list: CaseList, client: Option<&ClientName>) -> Vec<api::Case> {
+    desk_cases(rows, site, vec![list], |case| is_visible_to_client(case.content.client.as_ref(), client))
 }
 
 /// The open cases for which an agent works, of which a date has come or comes within a day.
@@ -257,11 +235,7 @@ fn desk_cases(
         ..CaseSearch::default()
     };
     let found = find_cases(rows, &site.tenant, &search, is_shown);
-    found
-        .cases
-        .iter()
-        .map(|one| listed_case(rows, site, one))
-        .collect()
+    found.cases.iter().map(|one| listed_case(rows, site, one)).collect()
 }
 
 #[cfg(test)]

@@ -5,9 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use strowger_api as api;
 use strowger_model::crm::history::former_versions;
 use strowger_model::crm::merge::merged_into;
-use strowger_model::crm::{
-    Customer, FieldConfirmation, HistorySubject, ImportRow, Interaction, Record, Version,
-};
+use strowger_model::crm::{Customer, FieldConfirmation, HistorySubject, ImportRow, Interaction, Record, Version};
 use strowger_model::ids::{CustomerId, TenantId};
 use strowger_model::ports::RowsRead;
 
@@ -85,22 +83,14 @@ pub fn merged_history(
     let versions = merged.flat_map(|one| {
         let of = HistorySubject::Customer(one.from.clone());
         let former = history(&former_versions(rows, tenant, &of)).into_iter();
-        former.map(move |version| api::PastVersion {
-            of: Some(one.from.to_string()),
-            ..version
-        })
+        former.map(move |version| api::PastVersion { of: Some(one.from.to_string()), ..version })
     });
     versions.collect()
 }
 
-fn changes(
-    before: &BTreeMap<String, String>,
-    since: &BTreeMap<String, String>,
-) -> Vec<api::PastChange> {
+fn changes(before: &BTreeMap<String, String>, since: &BTreeMap<String, String>) -> Vec<api::PastChange> {
     let names: BTreeSet<&String> = before.keys().chain(since.keys()).collect();
-    let changed = names
-        .into_iter()
-        .filter(|name| before.get(*name) != since.get(*name));
+    let changed = names.into_iter().filter(|name| before.get(*name) != since.get(*name));
     let changed = changed.map(|name| api::PastChange {
         name: name.clone(),
         before: before.get(name).cloned(),

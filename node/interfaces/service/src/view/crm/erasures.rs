@@ -107,12 +107,8 @@ pub fn erasure(state: &State, row: &ErasureRow) -> api::Erasure {
 fn postgres_backlog(state: &State, row: &ErasureRow) -> Option<String> {
     let is_behind = row.confirmed_at.is_none()
         && state.nodes.values().any(|node| {
-            let has_alarm = node
-                .conditions
-                .iter()
-                .any(|alarm| alarm.code == code::REPORTING_POSTGRES);
-            node.host.awaits_postgres
-                || has_alarm && (row.index == 0 || node.host.wiped < row.index)
+            let has_alarm = node.conditions.iter().any(|alarm| alarm.code == code::REPORTING_POSTGRES);
+            node.host.awaits_postgres || has_alarm && (row.index == 0 || node.host.wiped < row.index)
         });
     let what = "PostgreSQL is unreachable or behind, and may still hold the person: see `strowger reporting status`";
     is_behind.then(|| what.to_owned())
@@ -120,9 +116,7 @@ fn postgres_backlog(state: &State, row: &ErasureRow) -> Option<String> {
 
 fn manual_action(action: ManualAction) -> &'static str {
     match action {
-        ManualAction::SiteFile => {
-            "the site file contained the number: remove it and apply the file"
-        }
+        ManualAction::SiteFile => "the site file contained the number: remove it and apply the file",
         ManualAction::SharedAddress => {
             "a number or address was shared with another customer: check its remaining rows with --unlinked"
         }
@@ -132,9 +126,7 @@ fn manual_action(action: ManualAction) -> &'static str {
         ManualAction::ThirdParty => {
             "an address counted as a third party's: if it is this person's, erase it with --email"
         }
-        ManualAction::CrmSync => {
-            "a CRM sync re-imports the customer unless you delete them at the source"
-        }
+        ManualAction::CrmSync => "a CRM sync re-imports the customer unless you delete them at the source",
         ManualAction::ExternalCrm => "an external CRM retains its own data",
         ManualAction::ArchiveBacklog => {
             "the archive still had recordings that were deleted earlier, possibly this person's: see `strowger job list --kind archive`"
@@ -209,11 +201,7 @@ mod tests {
     /// Somebody was erased at noon of the first day. The first node is clean; the second one is down.
     fn state() -> (State, ErasureRow) {
         let mut state = State::default();
-        let backup = |at, keep| RetainedBackup {
-            at: TimeMs(at),
-            place: format!("/backups/{at}"),
-            keep,
-        };
+        let backup = |at, keep| RetainedBackup { at: TimeMs(at), place: format!("/backups/{at}"), keep };
         let kept = vec![backup(1, 0), backup(2, 14), backup(DAY_MS, 14)];
         for (number, wiped, kept) in [(1, 7, kept), (2, 0, Vec::new())] {
             state.nodes.insert(NodeRow {
@@ -230,10 +218,7 @@ mod tests {
                 conditions: Vec::new(),
                 host: HostReport {
                     wiped,
-                    backups: BackupStatus {
-                        kept,
-                        ..BackupStatus::default()
-                    },
+                    backups: BackupStatus { kept, ..BackupStatus::default() },
                     ..HostReport::default()
                 },
             });
@@ -268,10 +253,7 @@ mod tests {
         let part = |id, confirmed_at| ErasureRow {
             id: ErasureId(id),
             original_id: Some(ErasureId(900)),
-            counts: ErasedCounts {
-                calls: 2,
-                ..ErasedCounts::default()
-            },
+            counts: ErasedCounts { calls: 2, ..ErasedCounts::default() },
             confirmed_at,
             ..other.clone()
         };
@@ -306,17 +288,9 @@ mod tests {
         let clean: Vec<_> = shown.nodes.iter().map(|node| node.clean).collect();
         assert_eq!(clean, [true, false]);
         assert_eq!(shown.nodes[1].down_since_at, Some(TimeMs(5).into()));
-        let ends: Vec<_> = shown
-            .backups
-            .iter()
-            .map(|one| one.gone_at.clone())
-            .collect();
+        let ends: Vec<_> = shown.backups.iter().map(|one| one.gone_at.clone()).collect();
         let later = TimeMs(2 + 14 * DAY_MS).rfc3339();
-        assert_eq!(
-            ends,
-            [None, Some(later.as_str().into())],
-            "one is by hand, one is newer"
-        );
+        assert_eq!(ends, [None, Some(later.as_str().into())], "one is by hand, one is newer");
     }
 
     #[test]

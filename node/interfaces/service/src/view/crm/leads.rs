@@ -87,18 +87,14 @@ pub(crate) fn add_due_leads(
         let name = known.and_then(|known| {
             let profile = known.profile;
             let number = profile.numbers.first().map(ToString::to_string);
-            Some(profile.name)
-                .filter(|name| !name.is_empty())
-                .or(number)
+            Some(profile.name).filter(|name| !name.is_empty()).or(number)
         });
         api::DueLead {
             id: content.id.to_string(),
             customer: customer.map(Into::into),
             name,
             interest: texts.remove("interest"),
-            product: texts
-                .remove("product")
-                .map(|id| product(rows, site, id).name),
+            product: texts.remove("product").map(|id| product(rows, site, id).name),
             note: texts.remove("note"),
             next: texts.remove(lead::NEXT).unwrap_or_default(),
         }
@@ -122,20 +118,13 @@ pub(crate) fn redact(desk: &mut api::Desk) {
 }
 
 /// The name by which people know a record: the first of its fields that is filled in.
-pub(crate) fn record_title(
-    rows: &dyn RowsRead,
-    site: &Site,
-    kind: &KindName,
-    id: &RecordId,
-) -> Option<String> {
+pub(crate) fn record_title(rows: &dyn RowsRead, site: &Site, kind: &KindName, id: &RecordId) -> Option<String> {
     name_of(site, &read_record(rows, &site.tenant, kind, id)?).cloned()
 }
 
 fn name_of<'r>(site: &Site, record: &'r Record) -> Option<&'r String> {
     let fields = &site.kind(&record.content.kind)?.fields;
-    let mut texts = fields
-        .iter()
-        .filter_map(|field| record.content.fields.get(&field.name));
+    let mut texts = fields.iter().filter_map(|field| record.content.fields.get(&field.name));
     texts.find(|text| !text.is_empty())
 }
 
@@ -154,8 +143,7 @@ pub fn products(
         let texts = content.fields.values().map(String::as_str);
         let texts: Vec<&str> = texts.chain([content.id.as_str()]).collect();
         let text = texts.join("\n").to_lowercase();
-        is_visible_to_client(content.client.as_ref(), client)
-            && words.iter().all(|word| text.contains(word))
+        is_visible_to_client(content.client.as_ref(), client) && words.iter().all(|word| text.contains(word))
     };
     let Some(kind) = product_kind(site) else {
         return Vec::new();

@@ -14,10 +14,10 @@ use strowger_model::site::{SegmentSpec, Site};
 pub fn customer_profile(site: &Site, row: &Customer) -> api::ComputedProfile {
     let standing = &row.standing;
     let missing = standing.missing.iter().map(|name| key_field(site, name));
-    let unconfirmed = standing.unconfirmed.iter().map(|name| api::MissingField {
-        value: Some(row.profile.field_text(name)),
-        ..key_field(site, name)
-    });
+    let unconfirmed = standing
+        .unconfirmed
+        .iter()
+        .map(|name| api::MissingField { value: Some(row.profile.field_text(name)), ..key_field(site, name) });
     let segments = site.standing.segments.iter();
     let segments = segments.filter(|one| standing.segments.contains(&one.name));
     let values = site.computed_values().into_iter().filter_map(|spec| {
@@ -31,12 +31,7 @@ pub fn customer_profile(site: &Site, row: &Customer) -> api::ComputedProfile {
         effective: standing.is_complete(),
         missing: missing.collect(),
         unconfirmed: unconfirmed.collect(),
-        segments: segments
-            .map(|one| api::SegmentName {
-                name: one.name.clone(),
-                title: one.title.clone(),
-            })
-            .collect(),
+        segments: segments.map(|one| api::SegmentName { name: one.name.clone(), title: one.title.clone() }).collect(),
         values: values.collect(),
         tier: row.tier().map(str::to_owned),
         offer: offer(site, standing.strategy.as_deref()),
@@ -86,10 +81,7 @@ pub(crate) fn unknown_caller_profile(site: &Site) -> api::ComputedProfile {
         };
         ask.clone_into(&mut name.ask);
     }
-    api::ComputedProfile {
-        missing: vec![name],
-        ..api::ComputedProfile::default()
-    }
+    api::ComputedProfile { missing: vec![name], ..api::ComputedProfile::default() }
 }
 
 pub(crate) fn offer(site: &Site, segment: Option<&str>) -> Option<api::CustomerOffer> {
@@ -115,40 +107,22 @@ pub fn customer_segments(
     let none = Thresholds::new();
     let thresholds = sorting.map_or(&none, |row| &row.thresholds);
     let segments = site.standing.segments.iter();
-    let values = site
-        .computed_values()
-        .into_iter()
-        .map(|spec| api::CustomerValue {
-            name: spec.name.clone(),
-            title: spec.title.clone(),
-            formula: spec.formula.text().to_owned(),
-            example: spec.example.clone(),
-        });
+    let values = site.computed_values().into_iter().map(|spec| api::CustomerValue {
+        name: spec.name.clone(),
+        title: spec.title.clone(),
+        formula: spec.formula.text().to_owned(),
+        example: spec.example.clone(),
+    });
     api::CustomerSegments {
-        segments: segments
-            .map(|one| segment(one, counts, thresholds))
-            .collect(),
+        segments: segments.map(|one| segment(one, counts, thresholds)).collect(),
         values: values.collect(),
         sorting: sorting.map(last_sorting),
         customers: number(counts.customers),
     }
 }
 
-fn segment(
-    spec: &SegmentSpec,
-    counts: &ProfileCounts,
-    thresholds: &Thresholds,
-) -> api::CustomerSegment {
-    let SegmentSpec {
-        name,
-        title,
-        when,
-        top_percent,
-        by,
-        tier,
-        offer,
-        guide,
-    } = spec;
+fn segment(spec: &SegmentSpec, counts: &ProfileCounts, thresholds: &Thresholds) -> api::CustomerSegment {
+    let SegmentSpec { name, title, when, top_percent, by, tier, offer, guide } = spec;
     let text = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
     let own = |all: &BTreeMap<String, i64>| all.get(name).map_or(0, |count| number(*count));
     let least = thresholds.get(name).filter(|_| top_percent.is_some());
@@ -183,11 +157,7 @@ fn last_sorting(row: &SegmentationRow) -> api::SegmentationRun {
 }
 
 /// The steps from a name to a sale, of all customers or those of a client company.
-pub fn customer_funnel(
-    site: &Site,
-    client: Option<&ClientName>,
-    counts: &ProfileCounts,
-) -> api::SalesFunnel {
+pub fn customer_funnel(site: &Site, client: Option<&ClientName>, counts: &ProfileCounts) -> api::SalesFunnel {
     let by_field = |counts: &BTreeMap<String, i64>| {
         let fields = counts.iter().map(|(name, count)| api::MissingCount {
             name: name.clone(),

@@ -14,23 +14,14 @@ pub(crate) fn script(site: &Site, name: &str) -> Option<api::DeskScript> {
         choices: step
             .choices
             .iter()
-            .map(|choice| api::DeskChoice {
-                label: choice.label.clone(),
-                go: choice.go.clone(),
-            })
+            .map(|choice| api::DeskChoice { label: choice.label.clone(), go: choice.go.clone() })
             .collect(),
     };
-    Some(api::DeskScript {
-        name: name.to_owned(),
-        steps: steps.map(step).collect(),
-    })
+    Some(api::DeskScript { name: name.to_owned(), steps: steps.map(step).collect() })
 }
 
 /// The script of a conversation's queue, and its answers unless the script has changed under them.
-pub(crate) fn conversation_script(
-    site: &Site,
-    row: &ConversationRow,
-) -> Option<(api::DeskScript, Vec<String>)> {
+pub(crate) fn conversation_script(site: &Site, row: &ConversationRow) -> Option<(api::DeskScript, Vec<String>)> {
     let name = site.queues.get(&row.queue)?.guide.as_ref();
     let name = name.filter(|name| site.can_use_script(row.client.as_ref(), name))?;
     let spec = site.workplace.guides.get(name)?;

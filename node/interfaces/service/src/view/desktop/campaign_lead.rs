@@ -26,16 +26,12 @@ pub(super) fn add_to_desk(
 ) -> Option<Lead> {
     let spec = site.campaign(&call.campaign)?;
     let client = site.client_of_campaign(spec);
-    let is_employer = scope
-        .employer()
-        .is_none_or(|own| client.is_none_or(|client| client == own));
+    let is_employer = scope.employer().is_none_or(|own| client.is_none_or(|client| client == own));
     if !is_employer || call.agent.as_str() != desk.agent && !serves(desk, site, client) {
         return None;
     }
     let mut task = read_task(rows, &site.tenant, call.id)?;
-    if matches!(scope, AccessScope::Queues(..) | AccessScope::Client(_))
-        && !scope.sees_task(site, &task)
-    {
+    if matches!(scope, AccessScope::Queues(..) | AccessScope::Client(_)) && !scope.sees_task(site, &task) {
         return None;
     }
     let fields = &spec.content.fields;
@@ -44,31 +40,18 @@ pub(super) fn add_to_desk(
             task.lead.columns.push((name, value));
         }
     }
-    let has_details = !task.lead.name.is_empty()
-        || !task.lead.columns.is_empty()
-        || !task.lead.external_id.is_empty();
-    if let Some(customer) = desk
-        .card
-        .as_ref()
-        .and_then(|card| card.customer.as_ref())
-        .filter(|_| task.lead.name.is_empty())
+    let has_details = !task.lead.name.is_empty() || !task.lead.columns.is_empty() || !task.lead.external_id.is_empty();
+    if let Some(customer) =
+        desk.card.as_ref().and_then(|card| card.customer.as_ref()).filter(|_| task.lead.name.is_empty())
     {
         task.lead.name.clone_from(&customer.name);
     }
     let mut lead = masked(&task, mask);
     lead.columns.sort_by_cached_key(|(heading, _)| {
-        fields
-            .iter()
-            .position(|name| is_heading(heading, name))
-            .unwrap_or(usize::MAX)
+        fields.iter().position(|name| is_heading(heading, name)).unwrap_or(usize::MAX)
     });
     if let Some(script) = &mut desk.script {
-        let list = lead.list.and_then(|id| {
-            rows.get(
-                Table::LeadList,
-                &keys::list(&site.tenant, &task.campaign, id),
-            )
-        });
+        let list = lead.list.and_then(|id| rows.get(Table::LeadList, &keys::list(&site.tenant, &task.campaign, id)));
         let list = list.and_then(|row| decode_row::<LeadList>(&row));
         let mut headings = list.map(|list| list.columns).unwrap_or_default();
         headings.extend(fields.iter().cloned().chain(LEAD_NAMES.map(str::to_owned)));
@@ -77,28 +60,11 @@ pub(super) fn add_to_desk(
         }
     }
     if desk.tasks.task.is_some() {
-        let of_queue = || {
-            site.queues
-                .get(site.queue_of_campaign(&call.campaign)?)?
-                .pop
-                .clone()
-        };
-        desk.pop = spec
-            .pop
-            .clone()
-            .or(desk.pop.take())
-            .or_else(of_queue)
-            .or_else(|| site.clients.get(client?)?.pop.clone());
+        let of_queue = || site.queues.get(site.queue_of_campaign(&call.campaign)?)?.pop.clone();
+        desk.pop =
+            spec.pop.clone().or(desk.pop.take()).or_else(of_queue).or_else(|| site.clients.get(client?)?.pop.clone());
     }
-    let columns = lead
-        .columns
-        .iter()
-        .cloned()
-        .map(|(title, value)| api::DeskField {
-            title,
-            value,
-            link: None,
-        });
+    let columns = lead.columns.iter().cloned().map(|(title, value)| api::DeskField { title, value, link: None });
     desk.tasks.lead = has_details.then(|| api::DeskCampaignLead {
         name: lead.variable("name"),
         external_id: lead.variable("external_id"),
@@ -123,10 +89,7 @@ fn identify_callee(desk: &mut api::Desk, task: &CallTask) {
 
 /// False if a transfer has taken the call to another client's queue, or to an agent who serves only other clients.
 fn serves(desk: &api::Desk, site: &Site, client: Option<&ClientName>) -> bool {
-    let fits = |queue: &QueueName| {
-        site.client_of_queue(queue)
-            .is_none_or(|own| Some(own) == client)
-    };
+    let fits = |queue: &QueueName| site.client_of_queue(queue).is_none_or(|own| Some(own) == client);
     if let Some(queue) = desk.call.as_ref().and_then(|call| call.queue.as_deref()) {
         return fits(&queue.into());
     }
@@ -135,26 +98,17 @@ fn serves(desk: &api::Desk, site: &Site, client: Option<&ClientName>) -> bool {
 }
 
 fn masked(task: &Task, mask: &Mask) -> Lead {
-    let numbers: Vec<String> = task
-        .known_numbers()
-        .iter()
-        .map(ToString::to_string)
-        .collect();
+    let numbers: Vec<String> = task.known_numbers().iter().map(ToString::to_string).collect();
     let mut lead = task.lead.clone();
     let values = lead.columns.iter_mut().map(|(_, value)| value);
-    for value in values
-        .chain([&mut lead.name, &mut lead.external_id])
-        .filter(|value| !value.is_empty())
-    {
+    for value in values.chain([&mut lead.name, &mut lead.external_id]).filter(|value| !value.is_empty()) {
         if mask.hides_names() || mask.hides_content() {
             HIDDEN.clone_into(value);
         } else if !mask.shows_numbers() {
             *value = mask.redact_text(value).into_owned();
             // A file may write the lead's numbers in a format that the mask does not know, such as 212.555.0101.
             let digits: String = value.chars().filter(char::is_ascii_digit).collect();
-            let is_written = |number: &&String| {
-                digits.contains(&number[number.len().saturating_sub(DIGITS_MIN)..])
-            };
+            let is_written = |number: &&String| digits.contains(&number[number.len().saturating_sub(DIGITS_MIN)..]);
             if let Some(number) = numbers.iter().find(is_written) {
                 *value = mask.redact_text(number).into_owned();
             }
@@ -169,12 +123,7 @@ fn personalise(text: &str, lead: &Lead, headings: &[String]) -> String {
     let mut result = pieces.next().unwrap_or_default().to_owned();
     for piece in pieces {
         let replaced = piece.split_once('}').and_then(|(name, rest)| {
-            let blank = || {
-                headings
-                    .iter()
-                    .any(|heading| is_heading(heading, name))
-                    .then(String::new)
-            };
+            let blank = || headings.iter().any(|heading| is_heading(heading, name)).then(String::new);
             Some(lead.variable(name).or_else(blank)? + rest)
         });
         result.push_str(&replaced.unwrap_or_else(|| format!("{{{piece}")));

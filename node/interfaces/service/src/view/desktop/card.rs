@@ -30,22 +30,14 @@ pub(crate) fn customer_card(
     if customer.is_none() && candidates.is_empty() {
         return None;
     }
-    let timeline = customer
-        .as_ref()
-        .map(|one| keys::timeline(tenant, &one.profile.id));
-    let contacts = timeline
-        .map(|timeline| rows.scan(Table::Interaction, &timeline, None, limits::DESK_CONTACTS));
+    let timeline = customer.as_ref().map(|one| keys::timeline(tenant, &one.profile.id));
+    let contacts = timeline.map(|timeline| rows.scan(Table::Interaction, &timeline, None, limits::DESK_CONTACTS));
     let contacts = contacts.into_iter().flatten();
     let contacts = contacts.filter_map(|(_, row)| Some(contact(decode_row(&row)?)));
     Some(api::DeskCard {
         contacts: contacts.collect(),
-        owner: customer
-            .as_ref()
-            .and_then(|one| one.profile.owner.as_ref().map(ToString::to_string)),
-        standing: customer
-            .as_ref()
-            .map(|one| crate::view::crm::customer_profile(site, one))
-            .unwrap_or_default(),
+        owner: customer.as_ref().and_then(|one| one.profile.owner.as_ref().map(ToString::to_string)),
+        standing: customer.as_ref().map(|one| crate::view::crm::customer_profile(site, one)).unwrap_or_default(),
         customer: customer.as_ref().map(crate::view::crm::customer),
         candidates,
         cases: Vec::new(),

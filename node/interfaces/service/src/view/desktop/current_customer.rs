@@ -9,9 +9,7 @@ use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use strowger_api as api;
 use strowger_model::acd::agent::AgentRow;
-use strowger_model::crm::case::{
-    CaseChange, CaseEdit, CaseList, CaseStepTarget, NewCase, cases_of_call,
-};
+use strowger_model::crm::case::{CaseChange, CaseEdit, CaseList, CaseStepTarget, NewCase, cases_of_call};
 use strowger_model::crm::lead::is_event_date;
 use strowger_model::crm::record::{read_record, records_of};
 use strowger_model::crm::{FieldSpec, KindSpec, Record};
@@ -43,9 +41,7 @@ pub(crate) fn complete_desk(
     let id = call.id.parse::<CallId>().ok();
     let cases = id.map(|id| cases_of_call(rows, &site.tenant, id));
     let mut cases = cases.unwrap_or_default();
-    cases.retain(|case| {
-        case.is_open() && is_visible_to_client(case.content.client.as_ref(), client)
-    });
+    cases.retain(|case| case.is_open() && is_visible_to_client(case.content.client.as_ref(), client));
     let cases = cases.iter().take(limits::DESK_CASES);
     call.cases = cases.map(|one| listed_case(rows, site, one)).collect();
     let kinds = site.case_kinds().into_iter();
@@ -129,11 +125,7 @@ fn day_of(record: &Record, spec: &KindSpec, zone: &TimeZone) -> String {
 }
 
 /// The fields of a record that are filled in.
-fn fields_of(
-    rows: &dyn RowsRead,
-    site: &Site,
-    (record, spec): (&Record, &KindSpec),
-) -> Vec<api::DeskField> {
+fn fields_of(rows: &dyn RowsRead, site: &Site, (record, spec): (&Record, &KindSpec)) -> Vec<api::DeskField> {
     let fields = spec.fields.iter().filter_map(|field: &FieldSpec| {
         let text = record.content.fields.get(&field.name)?;
         let link = record.link(spec, &field.name);
@@ -154,24 +146,13 @@ fn fields_of(
 }
 
 /// The date of a purchase plus its product's `warranty_months`.
-fn warranty_end(
-    rows: &dyn RowsRead,
-    site: &Site,
-    (record, spec): (&Record, &KindSpec),
-) -> Option<Date> {
+fn warranty_end(rows: &dyn RowsRead, site: &Site, (record, spec): (&Record, &KindSpec)) -> Option<Date> {
     let product = record.link(spec, "product");
     let (kind, id) = product.filter(|_| record.content.kind.as_str() == "purchase")?;
     let product = read_record(rows, &site.tenant, &kind, &id)?;
-    let months: u16 = product
-        .content
-        .fields
-        .get("warranty_months")?
-        .parse()
-        .ok()?;
+    let months: u16 = product.content.fields.get("warranty_months")?.parse().ok()?;
     let bought: Date = record.content.fields.get("date")?.parse().ok()?;
-    bought
-        .checked_add(Span::new().try_months(months).ok()?)
-        .ok()
+    bought.checked_add(Span::new().try_months(months).ok()?).ok()
 }
 
 /// Takes away what people have written about a customer, for somebody who is not to see names.

@@ -16,8 +16,7 @@ pub(super) fn list(state: &State, site: &Site, agent: &AgentRow) -> Vec<api::Des
     calls
         .map(|(call, own)| {
             let is_out = is_outbound(call, own)
-                || handed_leg(call, own)
-                    .is_some_and(|leg| leg.is_outside_party() && leg.target.is_some());
+                || handed_leg(call, own).is_some_and(|leg| leg.is_outside_party() && leg.target.is_some());
             let answers = call.answered_at.zip(own.answered_at).filter(|_| !own.late);
             api::DeskLiveCall {
                 id: call.id.into(),
@@ -52,12 +51,7 @@ pub(super) fn remote_number(state: &State, site: &Site, call: &CallRow, own: &Le
 }
 
 /// Shows the party that was handed to the agent, at `number`, instead of the call's originator.
-pub(super) fn show_handed_party(
-    shown: &mut api::DeskCall,
-    call: &CallRow,
-    own: &LegRow,
-    number: &str,
-) {
+pub(super) fn show_handed_party(shown: &mut api::DeskCall, call: &CallRow, own: &LegRow, number: &str) {
     if is_outbound(call, own) || handed_leg(call, own).is_none() {
         return;
     }

@@ -16,9 +16,7 @@ pub use self::current_customer::{draft_of, records_of_customer, redact as hide_r
 
 use std::sync::Arc;
 
-use strowger_analytics::statistics::{
-    IntervalSelection, StatsGrouping, StatsInterval, StatsSource,
-};
+use strowger_analytics::statistics::{IntervalSelection, StatsGrouping, StatsInterval, StatsSource};
 use strowger_api as api;
 use strowger_dialplan::directory;
 use strowger_model::acd::agent::{AgentActivity, AgentRow, AgentState};
@@ -104,12 +102,7 @@ impl DeskLookups {
 }
 
 /// The desk of an agent as the state has it; `None` if there is no such agent.
-pub fn desk(
-    state: &State,
-    scope: &AccessScope,
-    now: TimeMs,
-    name: &str,
-) -> Option<(api::Desk, DeskLookups)> {
+pub fn desk(state: &State, scope: &AccessScope, now: TimeMs, name: &str) -> Option<(api::Desk, DeskLookups)> {
     let id = AgentId::from(name);
     let agent = agent_rows(state, &id).next()?;
     let site = state.site(&agent.tenant)?;
@@ -204,12 +197,7 @@ pub fn desk(
 }
 
 /// Removes what the agent did for a previous client, or a predecessor under the same ID.
-fn hide_earlier_terms(
-    state: &State,
-    agent: &AgentRow,
-    desk: &mut api::Desk,
-    rest: &mut DeskLookups,
-) {
+fn hide_earlier_terms(state: &State, agent: &AgentRow, desk: &mut api::Desk, rest: &mut DeskLookups) {
     let (scope, name) = (&rest.scope, agent.id.as_str());
     for source in &mut rest.today.1 {
         source.restrict(scope);
@@ -222,11 +210,7 @@ fn hide_earlier_terms(
         desk.unanswered = None;
     }
     let mut memos = agent.workplace.messages.iter();
-    desk.messages.retain(|_| {
-        memos
-            .next()
-            .is_some_and(|memo| scope.sees_name_on(NameKind::Agent, name, memo.at))
-    });
+    desk.messages.retain(|_| memos.next().is_some_and(|memo| scope.sees_name_on(NameKind::Agent, name, memo.at)));
 }
 
 /// The desk without the details of its current call.
@@ -248,11 +232,7 @@ fn without_call(state: &State, site: &Site, agent: &AgentRow, now: TimeMs) -> ap
         pending: pending(agent),
         calls: live_calls::list(state, site, agent),
         queues: queues(state, site, agent, now),
-        pauses: site
-            .pauses
-            .iter()
-            .map(|pause| pause.reason.clone())
-            .collect(),
+        pauses: site.pauses.iter().map(|pause| pause.reason.clone()).collect(),
         wrap_up: wrap_up(site, agent),
         has_stations: !site.records.stations.is_empty(),
         voice_only: site.accounts.is_empty() && state.conversations.is_empty(),
@@ -261,10 +241,7 @@ fn without_call(state: &State, site: &Site, agent: &AgentRow, now: TimeMs) -> ap
         messages: messages(agent),
         new_voicemail: new_voicemail(state, site, agent),
         draft: current_customer::draft_of(agent),
-        help: agent.workplace.help.as_ref().map(|help| api::DeskHelp {
-            at: help.at.into(),
-            text: help.text.clone(),
-        }),
+        help: agent.workplace.help.as_ref().map(|help| api::DeskHelp { at: help.at.into(), text: help.text.clone() }),
         ..api::Desk::default()
     }
 }
@@ -275,10 +252,7 @@ pub(super) fn agent_display_name(site: &Site, agent: &AgentRow) -> String {
 }
 
 fn pending(agent: &AgentRow) -> Option<String> {
-    let is_busy = matches!(
-        agent.activity,
-        AgentActivity::Offered(_) | AgentActivity::Talking(_)
-    );
+    let is_busy = matches!(agent.activity, AgentActivity::Offered(_) | AgentActivity::Talking(_));
     if is_busy && !agent.signed_in {
         return Some("sign-out".to_owned());
     }
@@ -323,29 +297,18 @@ fn wrap_up(site: &Site, agent: &AgentRow) -> Option<api::DeskWrapUp> {
 
 fn last_caller(last: &LastTalk) -> Option<api::DeskParty> {
     let name = Some(&last.name).filter(|name| !name.is_empty());
-    (!last.number.is_empty()).then(|| api::DeskParty {
-        number: last.number.clone(),
-        name: name.cloned(),
-    })
+    (!last.number.is_empty()).then(|| api::DeskParty { number: last.number.clone(), name: name.cloned() })
 }
 
 fn new_voicemail(state: &State, site: &Site, agent: &AgentRow) -> u64 {
-    let home = site
-        .agents
-        .get(&agent.id)
-        .and_then(|spec| spec.extension.as_ref());
-    home.map_or(0, |home| {
-        count(state.mwi_counts(&(site.tenant.clone(), home.clone())).new)
-    })
+    let home = site.agents.get(&agent.id).and_then(|spec| spec.extension.as_ref());
+    home.map_or(0, |home| count(state.mwi_counts(&(site.tenant.clone(), home.clone())).new))
 }
 
 fn messages(agent: &AgentRow) -> Vec<api::DeskMessage> {
     let messages = agent.workplace.messages.iter();
-    let message = messages.map(|memo| api::DeskMessage {
-        at: memo.at.into(),
-        from: memo.from.clone(),
-        text: memo.text.clone(),
-    });
+    let message =
+        messages.map(|memo| api::DeskMessage { at: memo.at.into(), from: memo.from.clone(), text: memo.text.clone() });
     message.collect()
 }
 
@@ -392,21 +355,13 @@ fn queue_of<'r>(agent: &'r AgentRow, call: &'r CallRow) -> Option<&'r QueueName>
         AgentActivity::Idle | AgentActivity::WrapUp(_) => false,
     };
     let visit = call.visit.as_ref().map(|visit| &visit.queue);
-    let receiver = call
-        .receivers
-        .iter()
-        .find(|receiver| receiver.agent == agent.id);
-    visit
-        .or(agent.serving.as_ref().filter(|_| serves))
-        .or_else(|| receiver?.queue.as_ref())
+    let receiver = call.receivers.iter().find(|receiver| receiver.agent == agent.id);
+    visit.or(agent.serving.as_ref().filter(|_| serves)).or_else(|| receiver?.queue.as_ref())
 }
 
 /// True if the agent calls, or calls back.
 pub(super) fn is_outbound(call: &CallRow, own: &LegRow) -> bool {
-    own.role == LegRole::Caller
-        || call.is_originating()
-        || call.is_connecting()
-        || call.callback.is_some()
+    own.role == LegRole::Caller || call.is_originating() || call.is_connecting() || call.callback.is_some()
 }
 
 /// A number of the house as people read it, or else the number itself.
@@ -417,18 +372,14 @@ pub fn party_label(site: &Site, number: &str) -> String {
 }
 
 /// Names the other party, and the colleague in a consult or transfer.
-fn name_parties(
-    shown: &mut api::DeskCall,
-    (state, site): (&State, &Site),
-    call: &CallRow,
-    own: &LegRow,
-) {
+fn name_parties(shown: &mut api::DeskCall, (state, site): (&State, &Site), call: &CallRow, own: &LegRow) {
     shown.consult = colleagues::consult(state, site, call, own);
     shown.transferred_by = colleagues::transferred_by(state, site, call, own);
     if call.conference().is_some() {
-        let others = call.legs.iter().filter(|leg| {
-            leg.id != own.id && leg.is_live() && !matches!(leg.role, LegRole::Supervisor(_))
-        });
+        let others = call
+            .legs
+            .iter()
+            .filter(|leg| leg.id != own.id && leg.is_live() && !matches!(leg.role, LegRole::Supervisor(_)));
         let participant = |leg: &LegRow| api::DeskParticipant {
             with: name_at(state, call, leg),
             answered: leg.answered_at.is_some(),
@@ -451,12 +402,7 @@ fn name_at(state: &State, call: &CallRow, leg: &LegRow) -> Option<String> {
     shown.find(|text| !text.is_empty())
 }
 
-fn live_call(
-    site: &Site,
-    (call, own): (&CallRow, &LegRow),
-    queue: Option<&QueueName>,
-    now: TimeMs,
-) -> api::DeskCall {
+fn live_call(site: &Site, (call, own): (&CallRow, &LegRow), queue: Option<&QueueName>, now: TimeMs) -> api::DeskCall {
     let is_out = is_outbound(call, own);
     let visit = call.visit.as_ref();
     let talks = call.answered_at.is_some() && own.answered_at.is_some();
@@ -476,11 +422,7 @@ fn live_call(
     };
     let from = &call.from;
     let shown = |text: &str| {
-        if from.hidden {
-            String::new()
-        } else {
-            text.to_owned()
-        }
+        if from.hidden { String::new() } else { text.to_owned() }
     };
     let with = match (is_out, from.display.is_empty()) {
         (true, _) if call.callback.is_none() => party_label(site, &call.to),
@@ -517,10 +459,7 @@ fn live_call(
 pub(super) fn client(site: &Site, name: Option<&ClientName>) -> Option<api::DeskClient> {
     let name = name?;
     let title = &site.clients.get(name)?.title;
-    Some(api::DeskClient {
-        name: name.to_string(),
-        title: title.clone(),
-    })
+    Some(api::DeskClient { name: name.to_string(), title: title.clone() })
 }
 
 fn name_client(desk: &mut api::Desk, site: &Site, name: Option<&ClientName>) {
@@ -540,15 +479,9 @@ fn take_notes(call: &mut api::DeskCall, summary: &WrapUpSummary, own: &AgentId) 
 }
 
 /// The notes about the talks of these agents, in the order in which they were begun.
-fn notes(
-    summary: &WrapUpSummary,
-    is_wanted: impl Fn(Option<&AgentId>) -> bool,
-) -> Vec<api::CallNote> {
+fn notes(summary: &WrapUpSummary, is_wanted: impl Fn(Option<&AgentId>) -> bool) -> Vec<api::CallNote> {
     let without_writer = Some(&summary.note).filter(|note| !note.is_empty());
-    let without_writer = without_writer.map(|text| api::CallNote {
-        text: text.clone(),
-        ..api::CallNote::default()
-    });
+    let without_writer = without_writer.map(|text| api::CallNote { text: text.clone(), ..api::CallNote::default() });
     let others = summary.notes.iter();
     let others = others.filter(|note| is_wanted(note.agent.as_ref()));
     let others = others.map(|note| api::CallNote {
@@ -562,11 +495,7 @@ fn notes(
 
 /// The call that is being wrapped up, as far as the agent's row has it. [`finish`] adds the rest.
 fn ended_call(last: &LastTalk) -> api::DeskCall {
-    let with = if last.name.is_empty() {
-        &last.number
-    } else {
-        &last.name
-    };
+    let with = if last.name.is_empty() { &last.number } else { &last.name };
     api::DeskCall {
         id: last.call.into(),
         state: "wrap_up".to_owned(),
@@ -581,11 +510,7 @@ fn ended_call(last: &LastTalk) -> api::DeskCall {
 }
 
 /// Adds to a call that is being wrapped up its dialled number, the callback that it was, and the notes.
-fn finish(
-    desk: &mut api::Desk,
-    (dialled, callback): (&str, Option<CallId>),
-    summary: &WrapUpSummary,
-) {
+fn finish(desk: &mut api::Desk, (dialled, callback): (&str, Option<CallId>), summary: &WrapUpSummary) {
     let own = AgentId::from(desk.agent.as_str());
     if let Some(wrap_up) = &mut desk.wrap_up {
         wrap_up.note = summary.note_of(&own).map(str::to_owned);
@@ -628,23 +553,14 @@ pub(super) fn summary(row: &WrapUpSummary) -> api::CallSummary {
 
 /// Between calls, an agent can still correct the outcome of the previous one.
 fn outcome_client(state: &State, agent: &AgentRow) -> Option<ClientName> {
-    match agent
-        .workplace
-        .last
-        .as_ref()
-        .filter(|_| state.current_call_of(agent).is_none())
-    {
+    match agent.workplace.last.as_ref().filter(|_| state.current_call_of(agent).is_none()) {
         Some(last) => state.last_client(&agent.tenant, last),
         None => current_client(state, agent),
     }
 }
 
 /// The outcomes available for a client, as a tree.
-fn outcomes(
-    site: &Site,
-    client: Option<&ClientName>,
-    queue: Option<&QueueSpec>,
-) -> api::DeskOutcomes {
+fn outcomes(site: &Site, client: Option<&ClientName>, queue: Option<&QueueSpec>) -> api::DeskOutcomes {
     let mut tree: Vec<api::DeskOutcome> = Vec::new();
     for (place, outcome) in site.outcomes_for(client).enumerate() {
         let mut level = &mut tree;
@@ -652,10 +568,7 @@ fn outcomes(
         while let Some(name) = names.next() {
             let known = level.iter().position(|one| one.name == name);
             let at = known.unwrap_or_else(|| {
-                level.push(api::DeskOutcome {
-                    name: name.to_owned(),
-                    ..api::DeskOutcome::default()
-                });
+                level.push(api::DeskOutcome { name: name.to_owned(), ..api::DeskOutcome::default() });
                 level.len() - 1
             });
             let one = &mut level[at];
@@ -665,10 +578,7 @@ fn outcomes(
             level = &mut one.children;
         }
     }
-    api::DeskOutcomes {
-        forced: queue.is_some_and(|queue| queue.outcome == OutcomeRule::Forced),
-        tree,
-    }
+    api::DeskOutcomes { forced: queue.is_some_and(|queue| queue.outcome == OutcomeRule::Forced), tree }
 }
 
 /// The commands that make sense now, by their types.
@@ -689,8 +599,7 @@ fn can(
     if shown == AgentState::Paused || agent.next_pause().is_some() {
         can.push("agent_ready");
     }
-    let may_finish =
-        wrap_up.is_some_and(|one| !one.awaits_outcome && one.missing_fields.is_empty());
+    let may_finish = wrap_up.is_some_and(|one| !one.awaits_outcome && one.missing_fields.is_empty());
     if wrap_up.is_some() {
         can.push("wrap_up_more");
         can.extend(may_finish.then_some("wrap_up_done"));
@@ -729,9 +638,7 @@ fn in_call(state: &State, call: &CallRow, own: &LegRow) -> Vec<&'static str> {
         let rings = own.target.is_some() && !own.answers && !call.requests_auto_answer();
         let answer = rings.then_some("answer").into_iter();
         let calls = own.target.is_none() || call.is_originating();
-        return answer
-            .chain([if calls { "call_hangup" } else { "decline" }])
-            .collect();
+        return answer.chain([if calls { "call_hangup" } else { "decline" }]).collect();
     }
     let mut can = vec!["call_hangup"];
     if call.consulting_leg() == Some(own.id) {
@@ -751,29 +658,18 @@ fn in_call(state: &State, call: &CallRow, own: &LegRow) -> Vec<&'static str> {
         });
         can.push("call_join");
     }
-    can.extend(
-        state
-            .can_toggle_recording(call, own.id)
-            .then_some("call_record"),
-    );
+    can.extend(state.can_toggle_recording(call, own.id).then_some("call_record"));
     if state.can_transfer(call, own.id) {
         can.push("call_transfer");
-        let has_places = state
-            .site(&call.tenant)
-            .is_some_and(|site| !site.parking.is_empty());
+        let has_places = state.site(&call.tenant).is_some_and(|site| !site.parking.is_empty());
         can.extend(has_places.then_some("call_park"));
     }
     can
 }
 
-pub fn retain_visible_queues(
-    desk: &mut api::Desk,
-    rest: &mut DeskLookups,
-    sees: impl Fn(&str) -> bool,
-) {
+pub fn retain_visible_queues(desk: &mut api::Desk, rest: &mut DeskLookups, sees: impl Fn(&str) -> bool) {
     desk.queues.retain(|queue| sees(&queue.name));
-    desk.calls
-        .retain(|call| call.queue.as_deref().is_some_and(&sees));
+    desk.calls.retain(|call| call.queue.as_deref().is_some_and(&sees));
     // Nothing says from which queue this one came. Cases have a list of their own.
     (desk.last_caller, desk.unanswered) = (None, None);
     rest.has_cases = false;
@@ -808,8 +704,7 @@ pub fn mask_desk(desk: &mut api::Desk, site: &Site, mask: &Mask) {
 fn hide_names(desk: &mut api::Desk, site: &Site, mask: &Mask) {
     let own = |name: &str| {
         let mut all = site.extensions.values();
-        all.any(|spec| spec.name.as_deref() == Some(name))
-            || site.extensions.contains_key(&Extension::from(name))
+        all.any(|spec| spec.name.as_deref() == Some(name)) || site.extensions.contains_key(&Extension::from(name))
     };
     if let Some(call) = &mut desk.call {
         call.with = call.with.take().filter(|with| own(with));
@@ -865,16 +760,12 @@ pub fn complete_desk(rows: &dyn RowsRead, desk: &mut api::Desk, rest: DeskLookup
     tasks::exclude_unavailable_tasks(rows, desk, (&rest.site.tenant, rest.today.0.from));
     let customer = record.as_ref().and_then(|record| record.customer.clone());
     let customer = customer.or(rest.customer);
-    let began = record
-        .as_ref()
-        .map_or(rest.began, |record| record.started_at);
+    let began = record.as_ref().map_or(rest.began, |record| record.started_at);
     let now = rest.today.0.from;
     let dialled_for = rest.dialled_for.or_else(|| record.as_ref()?.task.clone());
     if desk.call.is_some() {
         let tenant = &rest.site.tenant;
-        let same = rest
-            .number
-            .map(|number| customers_by_number(rows, tenant, number));
+        let same = rest.number.map(|number| customers_by_number(rows, tenant, number));
         let mut same = same.unwrap_or_default();
         same.retain(|one| one.is_visible_to(rest.client.as_ref()));
         desk.card = customer_card(rows, &rest.site, customer.as_ref(), &same);
@@ -898,9 +789,8 @@ pub fn complete_desk(rows: &dyn RowsRead, desk: &mut api::Desk, rest: DeskLookup
     desk.unread_reviews = super::quality::unread(rows, &rest.site, &rest.scope, &agent);
     let own = customer.as_ref();
     let own = own.and_then(|id| rest.site.external_id(own_crm(desk, &rest.site), id));
-    let lead = dialled_for.and_then(|task| {
-        campaign_lead::add_to_desk(rows, desk, &rest.site, (&rest.scope, mask), &task)
-    });
+    let lead =
+        dialled_for.and_then(|task| campaign_lead::add_to_desk(rows, desk, &rest.site, (&rest.scope, mask), &task));
     fill_page(desk, own, lead.as_ref(), &rest.other, mask);
     desk.today = read_today(rows, rest.today, rest.talks);
 }
@@ -912,10 +802,7 @@ fn read_today(
 ) -> api::DeskToday {
     let [calls, conversations] = sources.map(|source| {
         let days = strowger_analytics::statistics::intervals(rows, vec![source], &wanted);
-        days.unwrap_or_default()
-            .into_iter()
-            .next()
-            .unwrap_or_default()
+        days.unwrap_or_default().into_iter().next().unwrap_or_default()
     });
     let ended = calls.answered.saturating_sub(u64::from(is_talking));
     api::DeskToday {
@@ -938,11 +825,8 @@ fn take_offer(desk: &mut api::Desk, site: &Site, segment: Option<&str>) {
         return;
     };
     desk.can.push("offer".to_owned());
-    let client = desk
-        .call
-        .as_ref()
-        .and_then(|call| call.client.as_ref())
-        .map(|client| ClientName::from(client.name.as_str()));
+    let client =
+        desk.call.as_ref().and_then(|call| call.client.as_ref()).map(|client| ClientName::from(client.name.as_str()));
     let own = offer
         .script
         .as_ref()
@@ -967,13 +851,7 @@ fn own_crm<'s>(desk: &api::Desk, site: &'s Site) -> Option<&'s CrmName> {
 
 /// Puts the values of the call into the address of the queue's page. The customer has the id of the company's own
 /// system.
-fn fill_page(
-    desk: &mut api::Desk,
-    customer: Option<&str>,
-    lead: Option<&Lead>,
-    other: &str,
-    mask: &Mask,
-) {
+fn fill_page(desk: &mut api::Desk, customer: Option<&str>, lead: Option<&Lead>, other: &str, mask: &Mask) {
     let (Some(address), Some(call)) = (&desk.pop, &desk.call) else {
         return;
     };
@@ -1015,9 +893,6 @@ mod tests {
         };
         assert_eq!(url(PrivacyLevel::Full, "Ann"), "https://crm.example/Ann");
         assert_eq!(url(PrivacyLevel::Nothing, "Ann"), "https://crm.example/");
-        assert_eq!(
-            url(PrivacyLevel::LastFour, "138 0013 8000"),
-            url(PrivacyLevel::Full, "****8000")
-        );
+        assert_eq!(url(PrivacyLevel::LastFour, "138 0013 8000"), url(PrivacyLevel::Full, "****8000"));
     }
 }

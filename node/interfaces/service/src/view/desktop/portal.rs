@@ -11,17 +11,10 @@ use strowger_state::State;
 
 use crate::security::access_scope::ExtensionScope;
 
-pub(crate) fn live_call(
-    state: &State,
-    site: &Site,
-    own: &ExtensionScope,
-    call: &CallRow,
-) -> Option<PortalCall> {
+pub(crate) fn live_call(state: &State, site: &Site, own: &ExtensionScope, call: &CallRow) -> Option<PortalCall> {
     let leg = own.legs(call).max_by_key(|leg| leg.answered_at)?;
     let is_caller = call.from.extension.as_ref() == Some(&own.number);
-    let peer = call
-        .peers(leg.id)
-        .find(|peer| !matches!(peer.role, LegRole::Supervisor(_)));
+    let peer = call.peers(leg.id).find(|peer| !matches!(peer.role, LegRole::Supervisor(_)));
     let number = match peer.or(call.caller().filter(|_| !is_caller)) {
         Some(peer) => {
             let party = state.party_at(call, peer);
@@ -58,9 +51,7 @@ pub(crate) fn past_call(site: &Site, own: &ExtensionScope, cdr: &CdrRow) -> Opti
     // An outside caller can present any number, so `from` alone proves nothing.
     let is_placed = cdr.direction == Direction::Out && cdr.callback.is_none();
     let (kind, number, talk_ms) = if is_placed && cdr.from == own.number.as_str() {
-        cdr.task
-            .is_none()
-            .then_some(("out", Some(&cdr.to), cdr.talk_ms))?
+        cdr.task.is_none().then_some(("out", Some(&cdr.to), cdr.talk_ms))?
     } else {
         received(&own.number, cdr, is_placed)?
     };
@@ -77,44 +68,23 @@ pub(crate) fn past_call(site: &Site, own: &ExtensionScope, cdr: &CdrRow) -> Opti
 }
 
 /// The kind, other party and talk time of a call that the extension did not place.
-fn received<'c>(
-    own: &Extension,
-    cdr: &'c CdrRow,
-    is_placed: bool,
-) -> Option<(&'static str, Option<&'c String>, u64)> {
+fn received<'c>(own: &Extension, cdr: &'c CdrRow, is_placed: bool) -> Option<(&'static str, Option<&'c String>, u64)> {
     let phone = LegRole::Extension(own.clone());
-    let is_own = |leg: &&LegRow| {
-        leg.role == phone
-            || leg
-                .forwarded
-                .as_ref()
-                .is_some_and(|forward| forward.by == *own)
-    };
+    let is_own = |leg: &&LegRow| leg.role == phone || leg.forwarded.as_ref().is_some_and(|forward| forward.by == *own);
     let is_dialled = cdr.to == own.as_str();
     if !is_dialled && !cdr.legs.iter().any(|leg| is_own(&leg)) {
         return None;
     }
     let is_at_phone = |part: &Segment| part.party == phone || part.with.as_ref() == Some(&phone);
     let talks = cdr.segments.iter().filter(|part| {
-        matches!(
-            part.kind,
-            SegmentKind::Talk | SegmentKind::Consult | SegmentKind::Conference
-        ) && (is_at_phone(part) || part.forwarded_by.contains(own))
+        matches!(part.kind, SegmentKind::Talk | SegmentKind::Consult | SegmentKind::Conference)
+            && (is_at_phone(part) || part.forwarded_by.contains(own))
     });
-    let talk_ms = talks
-        .map(|part| part.to.unwrap_or(cdr.ended_at).since(part.from))
-        .reduce(u64::saturating_add);
+    let talk_ms = talks.map(|part| part.to.unwrap_or(cdr.ended_at).since(part.from)).reduce(u64::saturating_add);
     // The receiver of a transferred outbound call talks to the callee, not to the colleague who dialled.
-    let has_callee = is_placed
-        && cdr
-            .segments
-            .iter()
-            .any(|part| is_at_phone(part) && matches!(part.party, LegRole::Trunk(..)));
-    let number = if has_callee {
-        Some(&cdr.to)
-    } else {
-        Some(&cdr.from).filter(|_| !cdr.is_withheld)
-    };
+    let has_callee =
+        is_placed && cdr.segments.iter().any(|part| is_at_phone(part) && matches!(part.party, LegRole::Trunk(..)));
+    let number = if has_callee { Some(&cdr.to) } else { Some(&cdr.from).filter(|_| !cdr.is_withheld) };
     match talk_ms {
         Some(talk_ms) => Some(("in", number, talk_ms)),
         // A colleague has answered the ring group.

@@ -23,10 +23,10 @@ use crate::view::crm::cases::{listed_case, open_cases};
 /// The queues that may serve the conversation's client, and their agents who handle its channel. A live chat needs one who
 /// is signed in.
 pub fn targets(state: &State, site: &Site, row: &ConversationRow) -> Vec<api::DeskDestination> {
-    let queues = site.queues.keys().filter(|queue| {
-        site.client_of_queue(queue)
-            .is_none_or(|own| Some(own) == row.client.as_ref())
-    });
+    let queues = site
+        .queues
+        .keys()
+        .filter(|queue| site.client_of_queue(queue).is_none_or(|own| Some(own) == row.client.as_ref()));
     let queues: Vec<_> = queues.collect();
     let agents = state.agents.values().filter(|agent| {
         let spec = site.agents.get(&agent.id);
@@ -44,9 +44,7 @@ pub fn targets(state: &State, site: &Site, row: &ConversationRow) -> Vec<api::De
             match site.agents.get(&agent.id) {
                 _ if !agent.signed_in => "signed_out",
                 _ if agent.paused.is_some() || agent.inbox.away => "paused",
-                Some(spec) if agent.inbox.load(row.medium()) >= spec.capacity_for(row.medium()) => {
-                    "full"
-                }
+                Some(spec) if agent.inbox.load(row.medium()) >= spec.capacity_for(row.medium()) => "full",
                 _ if state.current_call_of(agent).is_some() => "talking",
                 _ => "ready",
             }
@@ -58,35 +56,21 @@ pub fn targets(state: &State, site: &Site, row: &ConversationRow) -> Vec<api::De
         kind: "queue".to_owned(),
         name: name.to_string(),
         to: name.to_string(),
-        waiting: Some(count(state.conversations_waiting(
-            &(site.tenant.clone(), name.clone()),
-            row.medium(),
-        ))),
+        waiting: Some(count(state.conversations_waiting(&(site.tenant.clone(), name.clone()), row.medium()))),
         ..api::DeskDestination::default()
     });
     entries.chain(agents).collect()
 }
 
 /// Everything but the transfer targets.
-pub fn screen_pop(
-    rows: &dyn RowsRead,
-    site: &Site,
-    row: &ConversationRow,
-    mask: &Mask,
-) -> api::DeskInteraction {
+pub fn screen_pop(rows: &dyn RowsRead, site: &Site, row: &ConversationRow, mask: &Mask) -> api::DeskInteraction {
     let (tenant, client) = (&site.tenant, row.client.as_ref());
-    let customer = row
-        .customer
-        .clone()
-        .map(|id| canonical_id(rows, tenant, id));
+    let customer = row.customer.clone().map(|id| canonical_id(rows, tenant, id));
     let case = row.case.and_then(|id| read_case(rows, tenant, id));
     // A desk without a call, so that the same masking applies.
     let mut desk = api::Desk {
         card: customer_card(rows, site, customer.as_ref(), &[]),
-        cases: case
-            .iter()
-            .map(|case| listed_case(rows, site, case))
-            .collect(),
+        cases: case.iter().map(|case| listed_case(rows, site, case)).collect(),
         ..api::Desk::default()
     };
     if let Some((card, customer)) = desk.card.as_mut().zip(customer.as_ref()) {
@@ -95,11 +79,7 @@ pub fn screen_pop(
     }
     super::mask_desk(&mut desk, site, mask);
     let mut agent_names = colleagues::names(site, &desk);
-    agent_names.extend(
-        row.agents
-            .iter()
-            .filter_map(|id| Some((id.to_string(), agent_name(site, id)?))),
-    );
+    agent_names.extend(row.agents.iter().filter_map(|id| Some((id.to_string(), agent_name(site, id)?))));
     let kinds = site.case_kinds().into_iter();
     let (script, script_answers) = conversation_script(site, row).unzip();
     api::DeskInteraction {
@@ -109,32 +89,17 @@ pub fn screen_pop(
         case: desk.cases.pop(),
         client: super::client(site, client),
         pop: pop_url(site, row, customer.as_ref(), mask),
-        case_kinds: kinds
-            .map(|(name, spec)| kind(name.as_str(), &spec.title, &spec.fields))
-            .collect(),
-        outcomes: site
-            .outcomes_for(site.client_of_queue(&row.queue))
-            .cloned()
-            .collect(),
-        outcome_required: site
-            .queues
-            .get(&row.queue)
-            .is_some_and(|queue| queue.outcome == OutcomeRule::Forced),
+        case_kinds: kinds.map(|(name, spec)| kind(name.as_str(), &spec.title, &spec.fields)).collect(),
+        outcomes: site.outcomes_for(site.client_of_queue(&row.queue)).cloned().collect(),
+        outcome_required: site.queues.get(&row.queue).is_some_and(|queue| queue.outcome == OutcomeRule::Forced),
         targets: Vec::new(),
         agent_names,
     }
 }
 
-fn pop_url(
-    site: &Site,
-    row: &ConversationRow,
-    customer: Option<&CustomerId>,
-    mask: &Mask,
-) -> Option<String> {
+fn pop_url(site: &Site, row: &ConversationRow, customer: Option<&CustomerId>, mask: &Mask) -> Option<String> {
     let template = site.queues.get(&row.queue)?.pop.as_ref()?;
-    let crm = site
-        .crm_of(Some(&row.queue), row.client.as_ref())
-        .map(|(name, _)| name);
+    let crm = site.crm_of(Some(&row.queue), row.client.as_ref()).map(|(name, _)| name);
     let address = &row.party.address;
     Some(screen_pop_url::expand(template, |name| match name {
         "number" if address.starts_with('+') => Some(mask.redact_text(address).into_owned()),

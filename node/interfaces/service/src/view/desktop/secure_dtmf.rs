@@ -25,11 +25,7 @@ fn title_of(site: &Site, name: &str) -> String {
 
 /// Puts on a desk for which secret digits the agent can ask now. While the other party types, the agent can take the
 /// question back.
-pub(crate) fn add_to_desk(
-    desk: &mut api::Desk,
-    (state, site): (&State, &Site),
-    own: Option<(&CallRow, &LegRow)>,
-) {
+pub(crate) fn add_to_desk(desk: &mut api::Desk, (state, site): (&State, &Site), own: Option<(&CallRow, &LegRow)>) {
     let Some((call, leg)) = own else {
         return;
     };
@@ -37,13 +33,11 @@ pub(crate) fn add_to_desk(
         desk.can.push("call_reconnect".to_owned());
         if let Some(shown) = &mut desk.call {
             "consulting".clone_into(&mut shown.state);
-            let typed = call
-                .secure_dtmf_name()
-                .map(|name| api::SecureCaptureResult {
-                    secret: title_of(site, name),
-                    outcome: "asked".to_owned(),
-                    ..api::SecureCaptureResult::default()
-                });
+            let typed = call.secure_dtmf_name().map(|name| api::SecureCaptureResult {
+                secret: title_of(site, name),
+                outcome: "asked".to_owned(),
+                ..api::SecureCaptureResult::default()
+            });
             if typed.is_some() {
                 // The record has this question already, as one without a result.
                 shown.secrets.pop();
@@ -56,10 +50,7 @@ pub(crate) fn add_to_desk(
     if secrets.is_empty() || !state.can_request_secure_dtmf(call, leg.id) {
         return;
     }
-    let secrets = secrets.keys().map(|name| api::DeskSecureCapture {
-        name: name.clone(),
-        title: title_of(site, name),
-    });
+    let secrets = secrets.keys().map(|name| api::DeskSecureCapture { name: name.clone(), title: title_of(site, name) });
     desk.secrets = secrets.collect();
     desk.can.push("call_secret".to_owned());
 }

@@ -50,10 +50,7 @@ mod tests {
         let once = "extension 1001 called emergency services";
         assert_eq!(told(begun), once);
         let again = begun.plus(60_000);
-        assert_eq!(
-            told(again),
-            "extension 1001 called emergency services 2 times"
-        );
+        assert_eq!(told(again), "extension 1001 called emergency services 2 times");
         assert_eq!(told(again.plus(EMERGENCY_CALLED_BACK_MS)), once);
     }
 
@@ -63,10 +60,7 @@ mod tests {
         let begun = TimeMs(7_000_000);
         for (extension, emergency_at) in [("1001", Some(begun)), ("1002", None)] {
             let row = UsageRow::new("t".into(), extension.into(), begun);
-            state.usage.insert(UsageRow {
-                emergency_at,
-                ..row
-            });
+            state.usage.insert(UsageRow { emergency_at, ..row });
         }
         let shown = |after: u64| {
             let found = findings(&state, begun.plus(after));

@@ -113,16 +113,10 @@ impl Finding {
         // The cause may lie in the disk or the network of the node. What concerns the whole exchange is told by the
         // node that leads, whichever that is.
         let what = match one.code.as_str() {
-            code::ADDRESS_SILENT | code::CAMPAIGN_IDLE | code::NO_SOUND | code::PHONES_GONE => {
-                one.what.clone()
-            }
+            code::ADDRESS_SILENT | code::CAMPAIGN_IDLE | code::NO_SOUND | code::PHONES_GONE => one.what.clone(),
             _ => format!("{node}: {}", one.what),
         };
-        let about = if is_of_site(&one.code) {
-            one.key.clone()
-        } else {
-            node
-        };
+        let about = if is_of_site(&one.code) { one.key.clone() } else { node };
         Self {
             cause: one.key.clone(),
             severity: one.severity,
@@ -186,10 +180,7 @@ fn extensions(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
             continue;
         };
         let id = &row.extension;
-        let what = format!(
-            "extension {id} {}",
-            strowger_api::reword(unusual.description())
-        );
+        let what = format!("extension {id} {}", strowger_api::reword(unusual.description()));
         let next = "check with its user; if they did not make the calls, change its password";
         let finding = Finding::new(code::UNUSUAL_USE, id, what, next);
         found.push(finding.since(row.since).warning());
@@ -232,24 +223,16 @@ fn down(state: &State, node: &NodeRow, spare: usize) -> Finding {
         what.push_str("; one more node failure will lose quorum");
     }
     if !left.is_empty() {
-        what.push_str(&format!(
-            "; no other node can take over {}",
-            left.join(", ")
-        ));
+        what.push_str(&format!("; no other node can take over {}", left.join(", ")));
     } else if !state.addresses.is_empty() && state.addresses.keys().all(is_served) {
         what.push_str("; other nodes hold all service addresses");
     }
     if let Some(last) = node.conditions.iter().max_by_key(|one| one.severity) {
         what = format!("{what}; last alarm: {}", last.what);
     }
-    let next =
-        "restart its daemon and check its log for the cause. If it is running, check its network";
+    let next = "restart its daemon and check its log for the cause. If it is running, check its network";
     let finding = Finding::new(code::NODE_DOWN, id, what, next).since(node.since);
-    if spare == 0 {
-        finding
-    } else {
-        finding.warning()
-    }
+    if spare == 0 { finding } else { finding.warning() }
 }
 
 fn trunks(state: &State, found: &mut Vec<Finding>) {
@@ -258,12 +241,8 @@ fn trunks(state: &State, found: &mut Vec<Finding>) {
             let key = (tenant.clone(), name.clone());
             let in_use = count(state.channels_in_use(&key));
             if in_use >= u64::from(spec.channels) {
-                let what = format!(
-                    "trunk {name} is full: {in_use} of {} channels",
-                    spec.channels
-                );
-                let next =
-                    "further calls are rejected; raise `channels` if the carrier allows more";
+                let what = format!("trunk {name} is full: {in_use} of {} channels", spec.channels);
+                let next = "further calls are rejected; raise `channels` if the carrier allows more";
                 found.push(Finding::new(code::TRUNK_FULL, name, what, next));
             }
             if state.trunks.get(&key).is_some_and(|row| row.is_off) {
@@ -282,8 +261,7 @@ fn trunks(state: &State, found: &mut Vec<Finding>) {
 fn registrations(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
     for row in state.trunks.values() {
         let known = row.registration.as_ref();
-        let Some((known, since)) = known.and_then(|known| Some((known, known.failing_since?)))
-        else {
+        let Some((known, since)) = known.and_then(|known| Some((known, known.failing_since?))) else {
             continue;
         };
         if now.since(since) < REGISTRATION_ALARM_MS {
@@ -291,8 +269,7 @@ fn registrations(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
         }
         let name = &row.name;
         let what = format!("trunk {name} cannot register: {}", known.answer);
-        let next =
-            "check the user, password and registrar in the site file, then contact the carrier";
+        let next = "check the user, password and registrar in the site file, then contact the carrier";
         let finding = Finding::new(code::TRUNK_UNREGISTERED, name, what, next).since(since);
         let key = (row.tenant.clone(), name.clone());
         found.push(match state.trunk_state(&key) {
@@ -311,14 +288,9 @@ fn unreachable(state: &State, key: &(TenantId, TrunkName), spec: &TrunkSpec) -> 
         .filter(|(_, one)| one.reach == TrunkReachability::Down)
         .collect();
     let since = down.iter().map(|(_, one)| one.since).min()?;
-    let each = down
-        .iter()
-        .map(|(uri, one)| format!("{uri} {}", strowger_api::reword(&one.down_reason())));
+    let each = down.iter().map(|(uri, one)| format!("{uri} {}", strowger_api::reword(&one.down_reason())));
     let each = each.collect::<Vec<_>>().join(", ");
-    let (name, next) = (
-        &key.1,
-        "check the connection and the carrier; until it recovers, calls try it last",
-    );
+    let (name, next) = (&key.1, "check the connection and the carrier; until it recovers, calls try it last");
     let all = down.len() == spec.destinations.len();
     let finding = if all {
         let what = format!("trunk {name} is down: {each}");
@@ -398,8 +370,7 @@ const PAUSED: &str = "not ready";
 
 fn starved(queue: &QueueName, waiting: u64, longest: u64, staff: &Staff) -> Finding {
     let longest = format_duration(longest);
-    let mut what =
-        format!("queue {queue}: {waiting} waiting, longest {longest}, no agent available");
+    let mut what = format!("queue {queue}: {waiting} waiting, longest {longest}, no agent available");
     for (count, words) in [
         (staff.ready, "ready but not eligible"),
         (staff.paused, PAUSED),
@@ -418,22 +389,14 @@ fn starved(queue: &QueueName, waiting: u64, longest: u64, staff: &Staff) -> Find
     if staff.ready + staff.busy + staff.paused + staff.no_phone == 0 {
         what.push_str("; no agents signed in");
     }
-    let nameless = staff.pauses.iter().fold(what.clone(), |text, (name, why)| {
-        text.replacen(&format!("{name} {why}"), why, 1)
-    });
+    let nameless =
+        staff.pauses.iter().fold(what.clone(), |text, (name, why)| text.replacen(&format!("{name} {why}"), why, 1));
     let next = match staff.paused {
         0 => "sign in more agents",
         _ => "ask Not ready agents to go Ready, or sign in more agents",
     };
-    let finding = Finding {
-        to_clients: Some(nameless),
-        ..Finding::new(code::QUEUE_STARVED, queue, what, next)
-    };
-    if staff.busy == 0 {
-        finding
-    } else {
-        finding.warning()
-    }
+    let finding = Finding { to_clients: Some(nameless), ..Finding::new(code::QUEUE_STARVED, queue, what, next) };
+    if staff.busy == 0 { finding } else { finding.warning() }
 }
 
 /// The beginning of the alarm that a customer with priority waits too long. The interface puts the name there.
@@ -449,10 +412,7 @@ fn preferred_callers(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
                 let goal_ms = tier.and_then(|tier| tier.goal_ms).unwrap_or(spec.sl_ms);
                 let entered = entered.filter(|at| call.priority > 0 && now.since(*at) > goal_ms);
                 let Some(entered) = entered else { continue };
-                let (waited, target) = (
-                    format_duration(now.since(entered)),
-                    format_duration(goal_ms),
-                );
+                let (waited, target) = (format_duration(now.since(entered)), format_duration(goal_ms));
                 let what = format!("{VIP} {waited} in queue {queue} (target {target})");
                 let next = "make an agent available; `+` in the console prioritises the call";
                 found.push(Finding {
@@ -507,9 +467,7 @@ fn holds(state: &State, now: TimeMs, called: &AgentLabels<'_>, found: &mut Vec<F
         let name = called.name(row);
         let what = format!("{} has kept a caller on hold too long", subject(&name, row));
         let next = "check with the agent; `strowger call list` shows the call";
-        let finding = Finding::new(code::HOLD_LONG, agent, what, next)
-            .of(name)
-            .warning();
+        let finding = Finding::new(code::HOLD_LONG, agent, what, next).of(name).warning();
         found.push(finding.since(since).together());
     }
 }
@@ -586,10 +544,7 @@ fn rank(alarm: &str, severity: Severity) -> u8 {
 
 /// Makes one alarm for each cause, the worst first. If the state has no time for a cause,
 /// `first_seen` says since when it is known.
-pub fn alarms(
-    findings: Vec<Finding>,
-    first_seen: impl Fn(&str, &str) -> TimeMs,
-) -> Vec<api::Alarm> {
+pub fn alarms(findings: Vec<Finding>, first_seen: impl Fn(&str, &str) -> TimeMs) -> Vec<api::Alarm> {
     let mut codes: BTreeMap<String, BTreeMap<String, Vec<Finding>>> = BTreeMap::new();
     for one in findings {
         let causes = codes.entry(one.code.clone()).or_default();
@@ -615,10 +570,7 @@ pub fn alarms(
 
 /// One alarm for findings with the same cause. There is at least one; the worst of them gives
 /// the text.
-fn alarm(
-    mut same: Vec<Finding>,
-    since: &impl Fn(&Finding) -> TimeMs,
-) -> (Severity, TimeMs, api::Alarm) {
+fn alarm(mut same: Vec<Finding>, since: &impl Fn(&Finding) -> TimeMs) -> (Severity, TimeMs, api::Alarm) {
     same.sort_by_key(|one| (Reverse(one.severity), since(one)));
     let began = same.iter().map(since).min().unwrap_or_default();
     let number = same.len();

@@ -76,10 +76,7 @@ mod tests {
                 diverged: None,
                 witness: false,
                 conditions: Vec::new(),
-                host: HostReport {
-                    backups,
-                    ..HostReport::default()
-                },
+                host: HostReport { backups, ..HostReport::default() },
             });
         }
         let found = findings(&state, TimeMs(days * DAY_MS));
@@ -87,10 +84,7 @@ mod tests {
     }
 
     fn taken(day: u64) -> BackupStatus {
-        BackupStatus {
-            taken_at: Some(TimeMs(day * DAY_MS)),
-            ..BackupStatus::default()
-        }
+        BackupStatus { taken_at: Some(TimeMs(day * DAY_MS)), ..BackupStatus::default() }
     }
 
     #[test]
@@ -107,10 +101,7 @@ mod tests {
     #[test]
     fn backup_that_failed_is_told_beside_a_new_one() {
         let failed = BackupStatus {
-            failed: Some(FailedBackup {
-                at: TimeMs(8 * DAY_MS),
-                why: "no space is left".to_owned(),
-            }),
+            failed: Some(FailedBackup { at: TimeMs(8 * DAY_MS), why: "no space is left".to_owned() }),
             ..taken(7)
         };
         let wanted = ["the last backup on node_2 failed: no space is left"];

@@ -59,15 +59,8 @@ pub fn dead_letter(entry: JobEntry) -> api::DeadLetter {
 
 /// A queue and its breaker, without counts.
 pub fn queue(state: &State, id: &QueueId) -> api::JobQueue {
-    let alarms = state
-        .nodes
-        .values()
-        .filter(|node| node.up)
-        .flat_map(|node| &node.conditions);
-    let is_own = |key: &str| {
-        key.strip_prefix(&id.target)
-            .is_some_and(|rest| rest.is_empty() || rest.starts_with(' '))
-    };
+    let alarms = state.nodes.values().filter(|node| node.up).flat_map(|node| &node.conditions);
+    let is_own = |key: &str| key.strip_prefix(&id.target).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '));
     let alarm = alarms
         .filter(|alarm| alarm.code == alarm_code(id.kind) && is_own(&alarm.key))
         .max_by_key(|alarm| alarm.next.starts_with(PAUSED));
@@ -76,9 +69,7 @@ pub fn queue(state: &State, id: &QueueId) -> api::JobQueue {
         kind: id.kind.as_str().to_owned(),
         target: id.target.clone(),
         paused: is_orphaned || alarm.is_some_and(|alarm| alarm.next.starts_with(PAUSED)),
-        error: alarm
-            .map(|alarm| alarm.what.clone())
-            .or_else(|| is_orphaned.then(|| TARGET_REMOVED.to_owned())),
+        error: alarm.map(|alarm| alarm.what.clone()).or_else(|| is_orphaned.then(|| TARGET_REMOVED.to_owned())),
         ..api::JobQueue::default()
     }
 }
@@ -86,14 +77,9 @@ pub fn queue(state: &State, id: &QueueId) -> api::JobQueue {
 /// Since when each queue has had dead letters, and how many.
 pub fn dead_letter_counts(state: &State) -> BTreeMap<QueueId, (TimeMs, u64)> {
     let summaries = state.job_queues.values().filter(|row| row.dead_letters > 0);
-    let mut counts: BTreeMap<_, _> = summaries
-        .map(|row| (row.id.clone(), (row.since, row.dead_letters)))
-        .collect();
+    let mut counts: BTreeMap<_, _> = summaries.map(|row| (row.id.clone(), (row.since, row.dead_letters))).collect();
     for row in state.dead_letters.values() {
-        counts
-            .entry(queue_of(&row.delivery))
-            .or_insert((row.at, 0))
-            .1 += 1;
+        counts.entry(queue_of(&row.delivery)).or_insert((row.at, 0)).1 += 1;
     }
     counts
 }
@@ -110,18 +96,10 @@ pub(crate) fn findings(state: &State) -> impl Iterator<Item = Finding> {
         let next = format!("see `strowger job list --kind {kind}`, fix the cause, and retry or discard the jobs");
         Finding::new(code::DEAD_LETTERS, key.as_str(), what, &next).warning().since(since)
     });
-    let orphaned = state
-        .job_queues
-        .values()
-        .filter(|row| row.is_orphaned)
-        .map(|row| {
-            let what = format!(
-                "jobs are waiting for {} {}, which was removed",
-                row.id.kind.as_str(),
-                row.id.target
-            );
-            let next = "restore it in the site file, or drop them with `strowger job discard`";
-            Finding::new(code::JOBS_ORPHANED, row.id.target.as_str(), what, next).warning()
-        });
+    let orphaned = state.job_queues.values().filter(|row| row.is_orphaned).map(|row| {
+        let what = format!("jobs are waiting for {} {}, which was removed", row.id.kind.as_str(), row.id.target);
+        let next = "restore it in the site file, or drop them with `strowger job discard`";
+        Finding::new(code::JOBS_ORPHANED, row.id.target.as_str(), what, next).warning()
+    });
     failed.chain(orphaned)
 }

@@ -21,19 +21,14 @@ pub fn restore_hold(state: &State, work: &HeldWork) -> api::RestoreHold {
         }
         HeldWork::Account(tenant, id) => {
             let row = state.accounts.get(&(tenant.clone(), id.clone()));
-            (
-                row.map_or(0, |row| row.outbox),
-                "repeat any missing erasures, and see `interaction problems`",
-            )
+            (row.map_or(0, |row| row.outbox), "repeat any missing erasures, and see `interaction problems`")
         }
-        HeldWork::Callbacks => (
-            state.held_callbacks().len() as u64,
-            "cancel those already made: `callback list`, `callback cancel`",
-        ),
-        HeldWork::Notifications => (
-            state.held_mail() as u64,
-            "discard if voicemail, faxes and reports were e-mailed until the restore",
-        ),
+        HeldWork::Callbacks => {
+            (state.held_callbacks().len() as u64, "cancel those already made: `callback list`, `callback cancel`")
+        }
+        HeldWork::Notifications => {
+            (state.held_mail() as u64, "discard if voicemail, faxes and reports were e-mailed until the restore")
+        }
     };
     api::RestoreHold {
         id: work.to_string(),
@@ -46,23 +41,11 @@ pub fn restore_hold(state: &State, work: &HeldWork) -> api::RestoreHold {
 pub(crate) fn finding(state: &State) -> Option<Finding> {
     let hold = &state.meta.restore_hold;
     hold.work.first()?;
-    let mut names: Vec<String> = hold
-        .work
-        .iter()
-        .take(NAMED)
-        .map(ToString::to_string)
-        .collect();
+    let mut names: Vec<String> = hold.work.iter().take(NAMED).map(ToString::to_string).collect();
     if hold.work.len() > NAMED {
         names.push(format!("and {} more", hold.work.len() - NAMED));
     }
-    let what = format!(
-        "outbound work is held after a restore: {}",
-        names.join(", ")
-    );
+    let what = format!("outbound work is held after a restore: {}", names.join(", "));
     let next = "review it with `strowger restore status`, then run `strowger restore resume all`";
-    Some(
-        Finding::new(code::RESTORE_HOLD, "restore", what, next)
-            .warning()
-            .since(hold.at),
-    )
+    Some(Finding::new(code::RESTORE_HOLD, "restore", what, next).warning().since(hold.at))
 }

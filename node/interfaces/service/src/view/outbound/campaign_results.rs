@@ -16,9 +16,7 @@ const VERDICT_SAMPLE_MIN: u64 = 30;
 pub fn results(content: &ContentSpec, row: Option<&CampaignRow>) -> api::CampaignResults {
     let counts = row.map(|row| row.responses.clone()).unwrap_or_default();
     let is_tracked = counts.converted > 0 || !content.conversion.is_empty();
-    let reached = row
-        .filter(|_| is_tracked)
-        .map_or(0, |row| row.counts.reached);
+    let reached = row.filter(|_| is_tracked).map_or(0, |row| row.counts.reached);
     api::CampaignResults {
         converted: counts.converted,
         conversion: wilson(counts.converted, reached, Z_95).map(rounded),
@@ -47,11 +45,7 @@ pub fn response(task: &Task) -> api::TaskResponse {
 
 fn variants(content: &ContentSpec, counts: &ResponseCounts) -> Vec<api::VariantResult> {
     let funnel = |name: &str| counts.variants.get(name).copied().unwrap_or_default();
-    let control = content
-        .variants
-        .first()
-        .map(|first| funnel(&first.name))
-        .unwrap_or_default();
+    let control = content.variants.first().map(|first| funnel(&first.name)).unwrap_or_default();
     // Bonferroni: the comparisons with the control share the 5 %.
     let z = match content.variants.len() {
         ..=2 => Z_95,
@@ -61,13 +55,12 @@ fn variants(content: &ContentSpec, counts: &ResponseCounts) -> Vec<api::VariantR
     let results = content.variants.iter().enumerate().map(|(place, variant)| {
         let own = funnel(&variant.name);
         let difference = newcombe(own, control, z).filter(|_| place > 0);
-        let verdict =
-            match difference.filter(|_| own.reached.min(control.reached) >= VERDICT_SAMPLE_MIN) {
-                _ if place == 0 => "control",
-                Some(difference) if difference.low > 0.0 => "better",
-                Some(difference) if difference.high < 0.0 => "worse",
-                _ => "inconclusive",
-            };
+        let verdict = match difference.filter(|_| own.reached.min(control.reached) >= VERDICT_SAMPLE_MIN) {
+            _ if place == 0 => "control",
+            Some(difference) if difference.low > 0.0 => "better",
+            Some(difference) if difference.high < 0.0 => "worse",
+            _ => "inconclusive",
+        };
         api::VariantResult {
             variant: variant.name.clone(),
             attempted: own.attempted,
@@ -96,17 +89,8 @@ fn answers(content: &ContentSpec, counts: &ResponseCounts) -> Vec<api::AnswerCou
     });
     let mut answers: Vec<_> = answers.collect();
     answers.sort_by_cached_key(|one| {
-        let place = content
-            .questions
-            .iter()
-            .position(|question| *question == one.question);
-        (
-            place,
-            one.question.clone(),
-            one.answer
-                .as_ref()
-                .and_then(|answer| answer.parse::<u64>().ok()),
-        )
+        let place = content.questions.iter().position(|question| *question == one.question);
+        (place, one.question.clone(), one.answer.as_ref().and_then(|answer| answer.parse::<u64>().ok()))
     });
     answers
 }
@@ -125,10 +109,7 @@ fn wilson(successes: u64, trials: u64, z: f64) -> Option<PercentEstimate> {
 
 /// Newcombe's hybrid score interval for a difference of proportions.
 fn newcombe(own: Funnel, control: Funnel, z: f64) -> Option<PercentEstimate> {
-    let (a, b) = (
-        wilson(own.converted, own.reached, z)?,
-        wilson(control.converted, control.reached, z)?,
-    );
+    let (a, b) = (wilson(own.converted, own.reached, z)?, wilson(control.converted, control.reached, z)?);
     let percent = a.percent - b.percent;
     Some(PercentEstimate {
         percent,
@@ -138,8 +119,8 @@ fn newcombe(own: Funnel, control: Funnel, z: f64) -> Option<PercentEstimate> {
 }
 
 fn rounded(estimate: PercentEstimate) -> PercentEstimate {
-    let [percent, low, high] = [estimate.percent, estimate.low, estimate.high]
-        .map(|value| (value * 100.0).round() / 100.0);
+    let [percent, low, high] =
+        [estimate.percent, estimate.low, estimate.high].map(|value| (value * 100.0).round() / 100.0);
     PercentEstimate { percent, low, high }
 }
 
@@ -152,18 +133,8 @@ mod tests {
     fn challenger(arms: &[(u64, u64)]) -> api::VariantResult {
         let (mut content, mut counts) = (ContentSpec::default(), ResponseCounts::default());
         for (name, &(converted, reached)) in ('a'..='d').zip(arms) {
-            content.variants.push(VariantSpec {
-                name: name.to_string(),
-                ..VariantSpec::default()
-            });
-            counts.variants.insert(
-                name.to_string(),
-                Funnel {
-                    attempted: reached,
-                    reached,
-                    converted,
-                },
-            );
+            content.variants.push(VariantSpec { name: name.to_string(), ..VariantSpec::default() });
+            counts.variants.insert(name.to_string(), Funnel { attempted: reached, reached, converted });
         }
         variants(&content, &counts).remove(1)
     }
@@ -171,18 +142,9 @@ mod tests {
     #[test]
     fn intervals_have_the_right_bounds() {
         let bounds = |estimate: Option<PercentEstimate>| estimate.map(|one| (one.low, one.high));
-        assert_eq!(
-            bounds(challenger(&[(0, 0), (81, 263)]).conversion),
-            Some((25.53, 36.62))
-        );
-        assert_eq!(
-            bounds(challenger(&[(0, 0), (0, 20)]).conversion),
-            Some((0.0, 16.11))
-        );
-        assert_eq!(
-            bounds(challenger(&[(48, 80), (56, 70)]).difference),
-            Some((5.24, 33.39))
-        );
+        assert_eq!(bounds(challenger(&[(0, 0), (81, 263)]).conversion), Some((25.53, 36.62)));
+        assert_eq!(bounds(challenger(&[(0, 0), (0, 20)]).conversion), Some((0.0, 16.11)));
+        assert_eq!(bounds(challenger(&[(48, 80), (56, 70)]).difference), Some((5.24, 33.39)));
         assert_eq!(challenger(&[(0, 0), (5, 9)]).difference, None);
     }
 
@@ -190,10 +152,7 @@ mod tests {
     fn a_verdict_needs_a_significant_difference() {
         assert_eq!(challenger(&[(20, 100), (33, 100)]).verdict, "better");
         assert_eq!(challenger(&[(33, 100), (20, 100)]).verdict, "worse");
-        assert_eq!(
-            challenger(&[(20, 100), (33, 100), (20, 100)]).verdict,
-            "inconclusive"
-        );
+        assert_eq!(challenger(&[(20, 100), (33, 100), (20, 100)]).verdict, "inconclusive");
         assert_eq!(challenger(&[(0, 5), (5, 5)]).verdict, "inconclusive");
     }
 }

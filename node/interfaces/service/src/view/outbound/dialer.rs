@@ -11,14 +11,8 @@ use strowger_state::State;
 use crate::view::count;
 
 /// The live statistics of a predictive campaign.
-pub(crate) fn live_stats(
-    state: &State,
-    key: &TenantKey<CampaignName>,
-    today: u32,
-) -> Option<api::Dialer> {
-    let spec = state
-        .campaign_spec(key)
-        .filter(|spec| spec.pace == DiallingMode::Predictive)?;
+pub(crate) fn live_stats(state: &State, key: &TenantKey<CampaignName>, today: u32) -> Option<api::Dialer> {
+    let spec = state.campaign_spec(key).filter(|spec| spec.pace == DiallingMode::Predictive)?;
     let dialer = state.campaigns.get(key).map(|row| &row.dialer);
     let (answered, abandoned) = dialer.map_or((0, 0), |dialer| dialer.counts_on(today));
     Some(api::Dialer {
@@ -40,11 +34,7 @@ pub fn compliance(days: &[ComplianceRow], is_daily: bool) -> Vec<api::Compliance
         for day in days {
             sum += *day;
         }
-        let (first, last) = if is_daily {
-            (sum.day, sum.day)
-        } else {
-            (sum.period, sum.period + COMPLIANCE_DAYS - 1)
-        };
+        let (first, last) = if is_daily { (sum.day, sum.day) } else { (sum.period, sum.period + COMPLIANCE_DAYS - 1) };
         let is_within = sum.abandoned * 100 <= sum.answered * u64::from(sum.limit_percent);
         api::Compliance {
             first_day: date(first),

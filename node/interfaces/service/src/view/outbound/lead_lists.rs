@@ -72,19 +72,11 @@ pub(super) struct HeldTasks {
 }
 
 impl HeldTasks {
-    pub(super) fn read(
-        rows: &dyn RowsRead,
-        tenant: &TenantId,
-        campaign: &str,
-        now: TimeMs,
-    ) -> Self {
+    pub(super) fn read(rows: &dyn RowsRead, tenant: &TenantId, campaign: &str, now: TimeMs) -> Self {
         let campaign = CampaignName::from(campaign);
-        let (active, lists): (Vec<LeadList>, Vec<LeadList>) = read_lists(rows, tenant, &campaign)
-            .into_iter()
-            .partition(|list| list.is_active(now));
-        let lanes = active
-            .iter()
-            .flat_map(|list| list.lanes.iter().map(move |lane| list.lane_prefix(lane)));
+        let (active, lists): (Vec<LeadList>, Vec<LeadList>) =
+            read_lists(rows, tenant, &campaign).into_iter().partition(|list| list.is_active(now));
+        let lanes = active.iter().flat_map(|list| list.lanes.iter().map(move |lane| list.lane_prefix(lane)));
         let later = std::iter::once(keys::waiting(tenant, &campaign))
             .chain(lanes)
             .flat_map(|prefix| {

@@ -32,11 +32,7 @@ impl StallReason {
     }
 }
 
-pub fn stall_reason(
-    state: &State,
-    site: &Site,
-    (name, spec): (&CampaignName, &CampaignSpec),
-) -> Option<StallReason> {
+pub fn stall_reason(state: &State, site: &Site, (name, spec): (&CampaignName, &CampaignSpec)) -> Option<StallReason> {
     if spec.content.is_agentless() {
         return None;
     }
@@ -50,16 +46,11 @@ pub fn stall_reason(
         };
         let found = match state.agent_state(row) {
             AgentState::SignedOut | AgentState::NoPhone => continue,
-            AgentState::Ready
-                if state.waiting_callers_for(&key) == 0
-                    && !state.is_blended_out(&key, name, spec) =>
-            {
+            AgentState::Ready if state.waiting_callers_for(&key) == 0 && !state.is_blended_out(&key, name, spec) => {
                 return None;
             }
             AgentState::Ready => StallReason::CallersWait,
-            AgentState::Offered | AgentState::Talking | AgentState::Held | AgentState::WrapUp => {
-                StallReason::Busy
-            }
+            AgentState::Offered | AgentState::Talking | AgentState::Held | AgentState::WrapUp => StallReason::Busy,
             AgentState::Paused => StallReason::OnPause,
         };
         // The one that passes soonest is told.

@@ -20,11 +20,7 @@ use crate::outbound::campaign_rule::Candidate;
 use crate::view::count;
 use crate::view::desktop::agent_scripts::script;
 
-pub fn campaign(
-    state: &State,
-    site: &Site,
-    (name, spec): (&CampaignName, &CampaignSpec),
-) -> api::Campaign {
+pub fn campaign(state: &State, site: &Site, (name, spec): (&CampaignName, &CampaignSpec)) -> api::Campaign {
     let row = state.campaigns.get(&(site.tenant.clone(), name.clone()));
     let counts = row.map(|row| row.counts).unwrap_or_default();
     let today = site.tariff.periods(state.meta.now).day;
@@ -61,18 +57,8 @@ pub fn campaign(
             })
             .filter(|_| word == "calling" && counts.remaining() > 0)
             .map(|why| api::reword(&why)),
-        lines: spec
-            .content
-            .creative
-            .flow
-            .as_ref()
-            .map(|_| spec.content.lines.into()),
-        fields: spec
-            .content
-            .list_columns()
-            .into_iter()
-            .map(str::to_owned)
-            .collect(),
+        lines: spec.content.creative.flow.as_ref().map(|_| spec.content.lines.into()),
+        fields: spec.content.list_columns().into_iter().map(str::to_owned).collect(),
         results: super::campaign_results::results(&spec.content, row),
         when: spec.when.as_ref().map(|rule| rule.text().to_owned()),
         due: counts.due,
@@ -91,19 +77,12 @@ pub fn campaign(
 }
 
 /// Takes the tasks whose time is still to come out of those that are due.
-pub fn exclude_future_tasks(
-    rows: &dyn RowsRead,
-    (tenant, now): (&TenantId, TimeMs),
-    campaign: &mut api::Campaign,
-) {
+pub fn exclude_future_tasks(rows: &dyn RowsRead, (tenant, now): (&TenantId, TimeMs), campaign: &mut api::Campaign) {
     if campaign.due == 0 {
         return;
     }
     let held = HeldTasks::read(rows, tenant, &campaign.name, now);
-    let waiting = held
-        .later
-        .iter()
-        .filter_map(|id| read_task(rows, tenant, *id));
+    let waiting = held.later.iter().filter_map(|id| read_task(rows, tenant, *id));
     let paused: u64 = held.lists.iter().map(|list| list.counts.tasks.due).sum();
     // One that an agent has promised is open to all an hour later.
     let is_later = |task: &Task| task.state == TaskState::Due && task.due > now;
@@ -134,11 +113,7 @@ pub fn candidate(found: &Candidate) -> api::CampaignPerson {
         customer: profile.id.as_str().into(),
         name: profile.name.clone(),
         number: profile.numbers.first().map(ToString::to_string),
-        why: found
-            .reasons
-            .iter()
-            .map(ExplanationLine::to_string)
-            .collect(),
+        why: found.reasons.iter().map(ExplanationLine::to_string).collect(),
         hindrance: found.hindrance.map(str::to_owned),
     }
 }
@@ -162,11 +137,7 @@ pub fn task(row: &Task) -> api::Task {
         state: row.state.as_str().to_owned(),
         customer: row.customer.as_ref().map(Into::into),
         name: None,
-        number: if is_address_key(row.number) {
-            String::new()
-        } else {
-            row.number.to_string()
-        },
+        number: if is_address_key(row.number) { String::new() } else { row.number.to_string() },
         data: row.data.values.clone(),
         response: super::campaign_results::response(row),
         due_at: row.due.into(),
@@ -188,9 +159,7 @@ pub fn task(row: &Task) -> api::Task {
 /// A task's attempts, with the results from their CDRs where none is stored.
 fn resolved_attempts(rows: &dyn RowsRead, task: &Task) -> Vec<api::TaskAttempt> {
     let resolve = |row: &Attempt| api::TaskAttempt {
-        result: row
-            .resolve_result(rows)
-            .map(|result| result.as_str().to_owned()),
+        result: row.resolve_result(rows).map(|result| result.as_str().to_owned()),
         ..attempt(row)
     };
     task.attempts.iter().map(resolve).collect()
@@ -235,8 +204,7 @@ pub(crate) fn add_to_desk(
         api::DeskCampaign {
             name: name.to_string(),
             title: spec.title.clone(),
-            calling: state.is_campaign_active(site, name, spec)
-                && !state.is_blended_out(key, name, spec),
+            calling: state.is_campaign_active(site, name, spec) && !state.is_blended_out(key, name, spec),
             left: row.map_or(0, |row| row.counts.remaining()),
         }
     });
@@ -266,9 +234,7 @@ pub(crate) fn add_to_desk(
 /// Appends the built-in outcome of campaign calls, unless the site has one of that name.
 fn add_machine_outcome(outcomes: &mut api::DeskOutcomes) {
     fn last_number(tree: &[api::DeskOutcome]) -> Option<u64> {
-        tree.iter()
-            .filter_map(|one| one.number.max(last_number(&one.children)))
-            .max()
+        tree.iter().filter_map(|one| one.number.max(last_number(&one.children))).max()
     }
     // Only the site's own outcomes make a choice mandatory.
     outcomes.forced &= !outcomes.tree.is_empty();
@@ -287,16 +253,9 @@ pub(crate) fn complete_desk(rows: &dyn RowsRead, desk: &mut api::Desk, site: &Si
     let (Some(shown), Some(row)) = (&mut desk.tasks.task, read_task(rows, &site.tenant, id)) else {
         return;
     };
-    if let Some(variant) = site
-        .campaign(&row.campaign)
-        .and_then(|spec| spec.content.variant_of(&row))
-    {
+    if let Some(variant) = site.campaign(&row.campaign).and_then(|spec| spec.content.variant_of(&row)) {
         shown.offer.clone_from(&variant.offer);
-        desk.script = variant
-            .script
-            .as_ref()
-            .and_then(|name| script(site, name))
-            .or(desk.script.take());
+        desk.script = variant.script.as_ref().and_then(|name| script(site, name)).or(desk.script.take());
     }
     shown.again_at = row.agreed.map(Into::into);
     shown.attempts = resolved_attempts(rows, &row);
@@ -306,11 +265,7 @@ pub(crate) fn complete_desk(rows: &dyn RowsRead, desk: &mut api::Desk, site: &Si
 
 /// Leaves those tasks out of the campaigns on a desk that the agent cannot take yet: their time is still to come, or
 /// another agent has promised the call.
-pub(crate) fn exclude_unavailable_tasks(
-    rows: &dyn RowsRead,
-    desk: &mut api::Desk,
-    (tenant, now): (&TenantId, TimeMs),
-) {
+pub(crate) fn exclude_unavailable_tasks(rows: &dyn RowsRead, desk: &mut api::Desk, (tenant, now): (&TenantId, TimeMs)) {
     if desk.tasks.campaigns.is_empty() {
         return;
     }
@@ -322,11 +277,7 @@ pub(crate) fn exclude_unavailable_tasks(
     for campaign in &mut desk.tasks.campaigns {
         let held = HeldTasks::read(rows, tenant, &campaign.name, now);
         let later = held.later.iter().filter(|id| !own.contains(id)).count();
-        let paused: u64 = held
-            .lists
-            .iter()
-            .map(|list| list.counts.tasks.remaining())
-            .sum();
+        let paused: u64 = held.lists.iter().map(|list| list.counts.tasks.remaining()).sum();
         campaign.left = campaign.left.saturating_sub(paused + count(later));
     }
     let mut campaigns = desk.tasks.campaigns.iter();
@@ -371,11 +322,7 @@ mod tests {
     fn tasks_are_due_once_their_time_has_come() {
         let tenant = TenantId::from("t");
         for (now, due, later) in [(4, 0, 2), (5, 2, 0)] {
-            let mut campaign = api::Campaign {
-                name: "check".to_owned(),
-                due: 2,
-                ..api::Campaign::default()
-            };
+            let mut campaign = api::Campaign { name: "check".to_owned(), due: 2, ..api::Campaign::default() };
             exclude_future_tasks(&TwoTasks, (&tenant, TimeMs(now)), &mut campaign);
             assert_eq!((campaign.due, campaign.later), (due, later), "at {now}");
         }
@@ -385,11 +332,8 @@ mod tests {
     fn promised_calls_are_left_for_their_agent_only() {
         let tenant = TenantId::from("t");
         for (agent, now, left) in [("amy", 4, 0), ("amy", 5, 2), ("bob", 5, 1)] {
-            let mut desk = api::Desk {
-                agent: agent.to_owned(),
-                can: vec!["task_next".to_owned()],
-                ..api::Desk::default()
-            };
+            let mut desk =
+                api::Desk { agent: agent.to_owned(), can: vec!["task_next".to_owned()], ..api::Desk::default() };
             desk.tasks.campaigns = vec![api::DeskCampaign {
                 name: "check".to_owned(),
                 calling: true,

@@ -13,17 +13,10 @@ pub(crate) fn describe_treatment(state: &State, site: &Site, to: &Destination) -
         Destination::Queue { queue, music, .. } => Some(waits(state, site, queue, music.is_some())),
         Destination::Group(group) => rings(state, site, group),
         Destination::Code(FeatureCode::Page(number), by) => {
-            let members = state
-                .page_members(&(site.tenant.clone(), by.clone()), number)
-                .ok()?;
-            Some(format!(
-                "pages {}",
-                range::summarize(members.iter().map(strowger_model::ids::Extension::as_str))?
-            ))
+            let members = state.page_members(&(site.tenant.clone(), by.clone()), number).ok()?;
+            Some(format!("pages {}", range::summarize(members.iter().map(strowger_model::ids::Extension::as_str))?))
         }
-        Destination::Closed(_) => {
-            Some("the caller hears the closed announcement and the call ends".to_owned())
-        }
+        Destination::Closed(_) => Some("the caller hears the closed announcement and the call ends".to_owned()),
         Destination::Extension(_)
         | Destination::Trunk { .. }
         | Destination::Emergency { .. }
@@ -44,21 +37,14 @@ fn goes_on(state: &State, site: &Site, target: &Target) -> String {
         }
         Target::Queue(_) | Target::Group(_) | Target::Outside(_) | Target::Script(_) => false,
     };
-    let but = if nobody {
-        ", which is currently unavailable"
-    } else {
-        ""
-    };
+    let but = if nobody { ", which is currently unavailable" } else { "" };
     format!("the call is routed to {target}{but}")
 }
 
 fn waits(state: &State, site: &Site, queue: &QueueName, has_music: bool) -> String {
     let key = (site.tenant.clone(), queue.clone());
     let usual = Treatment::default();
-    let treatment = site
-        .queues
-        .get(queue)
-        .map_or(&usual, |spec| &spec.treatment);
+    let treatment = site.queues.get(queue).map_or(&usual, |spec| &spec.treatment);
     let waiting = state.waiting_count(&key);
     if let Some((most, target)) = &treatment.max_length
         && waiting >= u64::from(*most)
@@ -81,19 +67,14 @@ fn waits(state: &State, site: &Site, queue: &QueueName, has_music: bool) -> Stri
     if let (Some(nobody), Some(target)) = (nobody, &treatment.unstaffed) {
         return format!("{nobody}: {}", goes_on(state, site, target));
     }
-    let hears = if has_music {
-        "waits with music on hold"
-    } else {
-        "waits in silence"
-    };
+    let hears = if has_music { "waits with music on hold" } else { "waits in silence" };
     let mut words = nobody.map_or_else(String::new, |nobody| format!("{nobody}: "));
     words.push_str(&format!("the caller {hears}"));
     let ways = ways_out(state, site, treatment);
     if ways.is_empty() && nobody.is_some() {
         words.push_str(" until an agent is available or the caller hangs up");
     }
-    ways.iter()
-        .for_each(|way| words.push_str(&format!("; {way}")));
+    ways.iter().for_each(|way| words.push_str(&format!("; {way}")));
     words
 }
 
@@ -105,17 +86,10 @@ fn ways_out(state: &State, site: &Site, treatment: &Treatment) -> Vec<String> {
         ways.push(format!("after {} s {goes_on}", ms / 1_000));
     }
     if let Some((key, target)) = &treatment.exit {
-        ways.push(format!(
-            "on DTMF {} {}",
-            key.as_char(),
-            goes_on(state, site, target)
-        ));
+        ways.push(format!("on DTMF {} {}", key.as_char(), goes_on(state, site, target)));
     }
     if let Some(callback) = &treatment.callback {
-        ways.push(format!(
-            "DTMF {} requests a callback",
-            callback.key.as_char()
-        ));
+        ways.push(format!("DTMF {} requests a callback", callback.key.as_char()));
     }
     ways
 }
@@ -127,11 +101,7 @@ fn rings(state: &State, site: &Site, group: &GroupName) -> Option<String> {
         state.is_member_available(&key, None)
     });
     let mut there = range::collapse(there.map(|member| member.as_str()));
-    there.extend(
-        spec.outside
-            .iter()
-            .map(|(_, number)| format!("outside:{number}")),
-    );
+    there.extend(spec.outside.iter().map(|(_, number)| format!("outside:{number}")));
     let there = there.join(", ");
     let then = spec.otherwise.as_ref();
     let then = then.map_or("the call ends".to_owned(), |to| goes_on(state, site, to));

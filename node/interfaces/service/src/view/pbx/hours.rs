@@ -35,10 +35,7 @@ pub fn hours(state: &State, now: TimeMs) -> Vec<api::Hours> {
 pub fn hours_day(name: &str, spec: &HoursSpec, date: Date) -> api::HoursDay {
     let (spans, holiday) = spans_of(spec, date);
     let times = open_times_on(spec, date).into_iter();
-    let times = times.map(|(from, to)| api::HoursTime {
-        from_at: from.into(),
-        to_at: to.into(),
-    });
+    let times = times.map(|(from, to)| api::HoursTime { from_at: from.into(), to_at: to.into() });
     api::HoursDay {
         name: name.to_owned(),
         date: date.to_string(),

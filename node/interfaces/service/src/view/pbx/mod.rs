@@ -27,13 +27,7 @@ pub(crate) fn follow_me(settings: &FollowMe) -> api::FollowMe {
 }
 
 pub fn registrations_count(state: &State) -> u64 {
-    count(
-        state
-            .registrations
-            .values()
-            .map(|row| row.bindings.len())
-            .sum(),
-    )
+    count(state.registrations.values().map(|row| row.bindings.len()).sum())
 }
 
 /// Extensions of all sites.
@@ -42,10 +36,7 @@ pub fn extensions(state: &State) -> Vec<api::ExtensionInfo> {
     for agent in state.agents.values() {
         if let Some(extension) = &agent.extension {
             let station = (agent.tenant.as_str(), extension.as_str());
-            agents
-                .entry(station)
-                .or_default()
-                .push(agent.id.to_string());
+            agents.entry(station).or_default().push(agent.id.to_string());
         }
     }
     let sites = state.sites.iter();
@@ -75,13 +66,8 @@ pub fn extensions(state: &State) -> Vec<api::ExtensionInfo> {
                 name: spec.name.clone(),
                 imported: row.site.imported.contains(extension),
                 contact: spec.contact.clone(),
-                registrations: state
-                    .registrations
-                    .get(&key)
-                    .map_or(0, |row| count(row.bindings.len())),
-                agents: agents
-                    .remove(&(tenant.as_str(), extension.as_str()))
-                    .unwrap_or_default(),
+                registrations: state.registrations.get(&key).map_or(0, |row| count(row.bindings.len())),
+                agents: agents.remove(&(tenant.as_str(), extension.as_str())).unwrap_or_default(),
             }
         })
         .collect()

@@ -9,8 +9,7 @@ use strowger_model::ids::{Extension, HoursName, TrunkName};
 use strowger_model::number::DIGITS_MIN;
 use strowger_model::pbx::business_hours::OpenTimes;
 use strowger_model::pbx::dial_plan::{
-    Destination, FeatureCode, can_dial_out, hairpin_trunk, outbound_route, outbound_route_for,
-    route,
+    Destination, FeatureCode, can_dial_out, hairpin_trunk, outbound_route, outbound_route_for, route,
 };
 use strowger_model::pbx::forwarding::ForwardWhen;
 use strowger_model::site::{NumberSpec, Site, Target, TrunkSpec, WeightedEntry};
@@ -33,10 +32,7 @@ pub struct HoursAt {
 impl HoursAt {
     /// The hours at this time. Takes some time with a large site.
     pub fn new(site: &Site, at: TimeMs) -> Self {
-        Self {
-            at,
-            times: open_times(site, at),
-        }
+        Self { at, times: open_times(site, at) }
     }
 
     /// True if these hours are open then, also by hand.
@@ -66,12 +62,7 @@ impl RouteDryRun {
         } else {
             directory.resolve_internal(site, &dialled)
         };
-        Self {
-            from: caller,
-            nobody: why_nobody(site, from),
-            to,
-            hours: HoursAt::new(site, at),
-        }
+        Self { from: caller, nobody: why_nobody(site, from), to, hours: HoursAt::new(site, at) }
     }
 
     /// The way that the call would take.
@@ -92,17 +83,10 @@ impl RouteDryRun {
         let outage = outages::treatment(state, site, (from, to), &destination, self.hours.at);
         let happens = outage
             .into_iter()
-            .chain(crate::view::targets::describe_split(
-                state,
-                site,
-                &destination,
-            ))
+            .chain(crate::view::targets::describe_split(state, site, &destination))
             .chain(destination::describe_treatment(state, site, &destination));
         let trunks = trunks(state, site, from, to, &destination);
-        let hours = site
-            .numbers
-            .get(to)
-            .and_then(|number| number.hours.as_ref());
+        let hours = site.numbers.get(to).and_then(|number| number.hours.as_ref());
         let hours = hours.map(|(hours, _)| {
             let word = if is_open(hours) { "open" } else { "closed" };
             format!("{hours}: {word}")
@@ -120,9 +104,8 @@ impl RouteDryRun {
                 .map(|entry| format!("blocklist {}", entry.pattern))
                 .or_else(|| rule(state, site, (from, to), &destination)),
             hours,
-            refused: refused(state, site, (from, to), &destination, &trunks).or_else(|| {
-                limits::rejection_reason(state, site, from, (&destination, &trunks), is_open)
-            }),
+            refused: refused(state, site, (from, to), &destination, &trunks)
+                .or_else(|| limits::rejection_reason(state, site, from, (&destination, &trunks), is_open)),
             happens: happens.reduce(|first, then| format!("{first}; then {then}")),
             trunks,
         }
@@ -141,11 +124,8 @@ impl RouteDryRun {
 }
 
 fn why_nobody(site: &Site, from: &str) -> Option<String> {
-    let there = |names: Option<String>| {
-        names.map_or("none configured".to_owned(), |names| {
-            format!("available: {names}")
-        })
-    };
+    let there =
+        |names: Option<String>| names.map_or("none configured".to_owned(), |names| format!("available: {names}"));
     let trunk = from.rsplit_once('@').map(|(_, trunk)| trunk);
     // Behind the @ of a SIP address stands a domain.
     let trunk = trunk.filter(|trunk| !trunk.contains('.') && !is_extension(site, from));
@@ -155,9 +135,7 @@ fn why_nobody(site: &Site, from: &str) -> Option<String> {
     }
     is_nobody(site, from).then(|| {
         let there = there(range::summarize(site.extensions.keys().map(Extension::as_str)));
-        format!(
-            "unknown extension {from}; {there}. For an external caller, include the area code or use {from}@TRUNK"
-        )
+        format!("unknown extension {from}; {there}. For an external caller, include the area code or use {from}@TRUNK")
     })
 }
 
@@ -168,9 +146,7 @@ fn is_extension(site: &Site, from: &str) -> bool {
 /// True for the number of a caller that can only be an extension and is none. Callers outside have more
 /// digits, a prefix, or a trunk behind their number.
 fn is_nobody(site: &Site, from: &str) -> bool {
-    let trunk = from
-        .rsplit_once('@')
-        .map(|(_, trunk)| TrunkName::from(trunk));
+    let trunk = from.rsplit_once('@').map(|(_, trunk)| TrunkName::from(trunk));
     let is_named = trunk.is_some_and(|trunk| site.trunks.contains_key(&trunk));
     let hides = from.eq_ignore_ascii_case("anonymous");
     if site.extensions.contains_key(&Extension::from(from)) || is_named || hides {
@@ -224,12 +200,7 @@ fn leads_to(destination: &Destination) -> String {
 }
 
 /// The parts of the site that decide about a number, in order.
-fn rule(
-    state: &State,
-    site: &Site,
-    (from, to): (&Caller, &str),
-    destination: &Destination,
-) -> Option<String> {
+fn rule(state: &State, site: &Site, (from, to): (&Caller, &str), destination: &Destination) -> Option<String> {
     match destination {
         Destination::Code(FeatureCode::Page(number), _) => {
             return Some(format!("[[page]] {number}"));
@@ -260,17 +231,14 @@ fn rule(
             let row = state.forwarding.get(&key);
             let forward = row.and_then(|row| row.target_for(ForwardWhen::Always));
             let forward = forward.map(|to| format!(", which forwards all calls to {to}"));
-            let follow_me = state
-                .follow_me_of(&key)
-                .map(|one| format!(", with Follow Me to {}", one.numbers.join(", ")));
+            let follow_me =
+                state.follow_me_of(&key).map(|one| format!(", with Follow Me to {}", one.numbers.join(", ")));
             let forward = forward.or(follow_me).unwrap_or_default();
             Some(format!("[[extension]] {extension}{forward}"))
         }
         Destination::Group(group) => Some(format!("[[ring_group]] {group}")),
         Destination::Trunk { to: way, .. } => route_of(site, from, way),
-        _ if site.extensions.contains_key(&Extension::from(to)) => {
-            Some(format!("[[extension]] {to}"))
-        }
+        _ if site.extensions.contains_key(&Extension::from(to)) => Some(format!("[[extension]] {to}")),
         _ if number.is_none() => route_of(site, from, to),
         _ => None,
     };
@@ -295,11 +263,7 @@ fn has(site: &Site, to: &str) -> bool {
 
 fn route_of(site: &Site, from: &Caller, to: &str) -> Option<String> {
     let (route, _) = outbound_route_for(site, from.extension.as_ref(), to)?;
-    let kind = if route.pattern.is_some() {
-        "pattern"
-    } else {
-        "prefix"
-    };
+    let kind = if route.pattern.is_some() { "pattern" } else { "prefix" };
     let parts = [
         route.name.clone(),
         Some(format!("{kind} {}", route.label())),
@@ -315,17 +279,9 @@ const OFF: &str = "off";
 
 /// The trunks that are tried, as the site orders them. An emergency call tries those of its route
 /// first, and then all others.
-fn trunks(
-    state: &State,
-    site: &Site,
-    from: &Caller,
-    dialled: &str,
-    destination: &Destination,
-) -> Vec<api::RouteTrunk> {
+fn trunks(state: &State, site: &Site, from: &Caller, dialled: &str, destination: &Destination) -> Vec<api::RouteTrunk> {
     let (to, number, back) = match destination {
-        Destination::Trunk { to: way, number } => {
-            (way.as_str(), number, hairpin_trunk(from, dialled, way))
-        }
+        Destination::Trunk { to: way, number } => (way.as_str(), number, hairpin_trunk(from, dialled, way)),
         Destination::Emergency { number } => (dialled, number, from.trunk.as_ref()),
         _ => return Vec::new(),
     };
@@ -333,8 +289,7 @@ fn trunks(
         Destination::Emergency { .. } => site.emergency_route(from.extension.as_ref(), to, number),
         _ => site.route_for(from.extension.as_ref(), to),
     };
-    let mut all: Vec<WeightedEntry<TrunkName>> =
-        rule.map(|rule| rule.trunks.clone()).unwrap_or_default();
+    let mut all: Vec<WeightedEntry<TrunkName>> = rule.map(|rule| rule.trunks.clone()).unwrap_or_default();
     if matches!(destination, Destination::Emergency { .. }) {
         for name in site.trunks.keys() {
             if !all.iter().any(|choice| choice.what == *name) {
@@ -351,19 +306,11 @@ fn trunks(
     let is_sent_on = matches!(destination, Destination::Trunk { to: way, .. } if way != dialled);
     let is_foreign = is_sent_on && from.e164.is_some();
     let shown = |spec: &TrunkSpec| {
-        if is_foreign && spec.caller_id.rewrites_numbers() {
-            dialled
-        } else {
-            from.number.as_str()
-        }
+        if is_foreign && spec.caller_id.rewrites_numbers() { dialled } else { from.number.as_str() }
     };
     // Emergency calls take every trunk.
     let is_usual = matches!(destination, Destination::Trunk { .. });
-    let emergency_id = from
-        .extension
-        .as_ref()
-        .filter(|_| !is_usual)
-        .and_then(|own| site.emergency_caller_id(own));
+    let emergency_id = from.extension.as_ref().filter(|_| !is_usual).and_then(|own| site.emergency_caller_id(own));
     let known = all.iter().filter_map(|choice| {
         let spec = site.trunks.get(&choice.what)?;
         let key = (site.tenant.clone(), choice.what.clone());
@@ -376,9 +323,7 @@ fn trunks(
             caller: numbering::format_caller_id(
                 site,
                 spec,
-                &emergency_id
-                    .cloned()
-                    .unwrap_or_else(|| site.outbound_caller_id(spec, shown(spec))),
+                &emergency_id.cloned().unwrap_or_else(|| site.outbound_caller_id(spec, shown(spec))),
             ),
             state: match state.trunk_state(&key) {
                 _ if is_off => OFF.to_owned(),
@@ -419,9 +364,7 @@ fn refused(
         Destination::Code(FeatureCode::Page(number), _) => {
             auto_answer_refusal(state.page_members(&own?, number).err()?)
         }
-        Destination::Code(FeatureCode::Intercom(to), _) => {
-            auto_answer_refusal(state.intercom_rejection(&own?, to)?)
-        }
+        Destination::Code(FeatureCode::Intercom(to), _) => auto_answer_refusal(state.intercom_rejection(&own?, to)?),
         Destination::Code(FeatureCode::NightMode(hours), by)
             if !site.hours.get(hours)?.night.extensions.contains(by) =>
         {
@@ -432,16 +375,12 @@ fn refused(
         {
             "every matching outbound route is restricted to other extensions"
         }
-        Destination::Refused(_) if !has(site, to) => {
-            "unknown number: no extension, DID or outbound route matches"
-        }
+        Destination::Refused(_) if !has(site, to) => "unknown number: no extension, DID or outbound route matches",
         Destination::Refused(cause) if *cause == Cause::FORBIDDEN => {
             "unauthenticated callers can only reach public numbers"
         }
         Destination::Refused(Cause::NOT_HERE) => "the number belongs to the PBX that sent the call",
-        Destination::Refused(_)
-            if from.extension.is_none() && outbound_route(site, to).is_some() =>
-        {
+        Destination::Refused(_) if from.extension.is_none() && outbound_route(site, to).is_some() => {
             "calls from this trunk may not dial out (`may_dial_out`), or the only route loops back"
         }
         Destination::Refused(_) => "this caller is not allowed to reach the destination",
@@ -462,9 +401,7 @@ fn refused(
         Destination::Trunk { .. } => {
             let spec = own.as_ref().and_then(|own| site.extensions.get(&own.1));
             let most = spec.and_then(|spec| spec.calls_out);
-            let has = own
-                .as_ref()
-                .map_or(0, |own| count(state.outbound_call_count(own)));
+            let has = own.as_ref().map_or(0, |own| count(state.outbound_call_count(own)));
             if most.is_some_and(|most| has >= u64::from(most)) {
                 "the extension has reached its concurrent outbound call limit (`calls_out`)"
             } else if trunks.iter().all(|trunk| trunk.state == OFF) {
@@ -556,8 +493,7 @@ trunks = ["telco", "reserve"]
 
     fn test(from: &str, to: &str, at: &str) -> api::RouteTest {
         let site = strowger_site::read("site.toml", SITE, &BTreeMap::new()).expect("valid");
-        let at = strowger_analytics::statistics::parse_time(at, &jiff::tz::TimeZone::UTC)
-            .expect("a time");
+        let at = strowger_analytics::statistics::parse_time(at, &jiff::tz::TimeZone::UTC).expect("a time");
         RouteDryRun::new(&site.site, from, to, at).evaluate(&State::default(), &site.site)
     }
 
@@ -571,10 +507,7 @@ trunks = ["telco", "reserve"]
         assert_eq!(found.refused, None);
         let trunks = found.trunks.iter();
         let trunks = trunks.map(|one| (&*one.name, &*one.number, &*one.caller));
-        let wanted = [
-            ("telco", "+4930123450", "+49305554000"),
-            ("reserve", "030123450", "1001"),
-        ];
+        let wanted = [("telco", "+4930123450", "+49305554000"), ("reserve", "030123450", "1001")];
         assert_eq!(trunks.collect::<Vec<_>>(), wanted);
         let own = test("1002", "9030123450", MONDAY).trunks;
         let shown = own.iter().map(|one| one.caller.as_str());
@@ -591,15 +524,11 @@ trunks = ["telco", "reserve"]
     #[test]
     fn trunk_out_of_use_is_left_to_emergency_calls() {
         let site = strowger_site::read("site.toml", SITE, &BTreeMap::new()).expect("valid");
-        let at = strowger_analytics::statistics::parse_time(MONDAY, &jiff::tz::TimeZone::UTC)
-            .expect("a time");
+        let at = strowger_analytics::statistics::parse_time(MONDAY, &jiff::tz::TimeZone::UTC).expect("a time");
         let mut state = State::default();
         for name in site.site.trunks.keys() {
             let row = TrunkRow::new(site.site.tenant.clone(), name.clone());
-            state.trunks.insert(TrunkRow {
-                is_off: true,
-                ..row
-            });
+            state.trunks.insert(TrunkRow { is_off: true, ..row });
         }
         for (to, is_off) in [("9030123450", true), ("112", false)] {
             let way = RouteDryRun::new(&site.site, "1001", to, at).evaluate(&state, &site.site);
@@ -625,20 +554,11 @@ trunks = ["telco", "reserve"]
     #[test]
     fn the_wait_in_a_queue_is_told() {
         for (to, words) in [
-            (
-                "4008",
-                "no agents signed in: the caller waits in silence until",
-            ),
-            (
-                "4001",
-                "no agents signed in: the call is routed to extension:1001, which is currently unavailable",
-            ),
+            ("4008", "no agents signed in: the caller waits in silence until"),
+            ("4001", "no agents signed in: the call is routed to extension:1001, which is currently unavailable"),
             ("4002", "after 60 s the call is routed to queue:main"),
             ("4002", "on DTMF 0 the call is routed to extension:1002"),
-            (
-                "600",
-                "no member is reachable: the call is routed to queue:main",
-            ),
+            ("600", "no member is reachable: the call is routed to queue:main"),
         ] {
             let found = test("1001", to, MONDAY);
             assert_eq!(found.refused, None, "{to}");
@@ -688,10 +608,7 @@ trunks = ["telco", "reserve"]
             ("1005@telco", "9030123450", "`may_dial_out`"),
         ] {
             let refused = test(from, to, MONDAY).refused;
-            assert!(
-                refused.is_some_and(|why| why.contains(words)),
-                "{from} {to}"
-            );
+            assert!(refused.is_some_and(|why| why.contains(words)), "{from} {to}");
         }
     }
 }

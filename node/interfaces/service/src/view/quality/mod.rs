@@ -41,9 +41,7 @@ pub fn scorecard(name: &str, card: &Scorecard) -> api::Scorecard {
 
 pub fn summary(site: &Site, row: &ReviewRow) -> api::ReviewSummary {
     let (work, grade) = (&row.work, row.grade());
-    let reviewers = row
-        .current()
-        .map_or(row.evaluations.as_slice(), std::slice::from_ref);
+    let reviewers = row.current().map_or(row.evaluations.as_slice(), std::slice::from_ref);
     api::ReviewSummary {
         id: row.id.into(),
         state: row.state.as_str().to_owned(),
@@ -82,11 +80,7 @@ pub fn detail(site: &Site, row: &ReviewRow) -> api::ReviewDetail {
     let replies = row.replies.iter().map(|one| api::ReviewReply {
         by: one.by.clone(),
         at: one.at.into(),
-        kind: String::from(if one.state == ReviewState::Scored {
-            "answered"
-        } else {
-            one.state.as_str()
-        }),
+        kind: String::from(if one.state == ReviewState::Scored { "answered" } else { one.state.as_str() }),
         text: one.text.clone(),
     });
     api::ReviewDetail {
@@ -118,15 +112,9 @@ fn calibration(row: &ReviewRow) -> Option<api::CalibrationResult> {
     let mut scores: Vec<u64> = all.iter().map(|one| one.grade.permille).collect();
     scores.sort_unstable();
     let spread = scores.last()? - scores.first()?;
-    let median = u64::midpoint(
-        *scores.get((scores.len() - 1) / 2)?,
-        *scores.get(scores.len() / 2)?,
-    );
+    let median = u64::midpoint(*scores.get((scores.len() - 1) / 2)?, *scores.get(scores.len() / 2)?);
     let disputed = row.form.criteria.iter().filter(|criterion| {
-        let ratings: BTreeSet<_> = all
-            .iter()
-            .map(|one| criterion.rating(&one.answers))
-            .collect();
+        let ratings: BTreeSet<_> = all.iter().map(|one| criterion.rating(&one.answers)).collect();
         ratings.len() > 1
     });
     Some(api::CalibrationResult {
@@ -134,31 +122,16 @@ fn calibration(row: &ReviewRow) -> Option<api::CalibrationResult> {
         spread_permille: spread,
         deviations_permille: all
             .iter()
-            .map(|one| {
-                (
-                    one.by.clone(),
-                    one.grade.permille.cast_signed() - median.cast_signed(),
-                )
-            })
+            .map(|one| (one.by.clone(), one.grade.permille.cast_signed() - median.cast_signed()))
             .collect(),
         disagreements: disputed.map(|criterion| criterion.name.clone()).collect(),
     })
 }
 
 /// The number of reviews that await an agent's reply; `None` without scorecards.
-pub(super) fn unread(
-    rows: &dyn RowsRead,
-    site: &Site,
-    scope: &AccessScope,
-    agent: &AgentId,
-) -> Option<u64> {
+pub(super) fn unread(rows: &dyn RowsRead, site: &Site, scope: &AccessScope, agent: &AgentId) -> Option<u64> {
     (!site.quality.scorecards.is_empty()).then(|| {
-        let unread = reviews_by_index(
-            rows,
-            ReviewIndex::AgentState(agent, ReviewState::Scored),
-            None,
-        )
-        .take(UNREAD_MAX);
+        let unread = reviews_by_index(rows, ReviewIndex::AgentState(agent, ReviewState::Scored), None).take(UNREAD_MAX);
         unread.filter(|row| scope.sees_work(&row.work)).count() as u64
     })
 }

@@ -39,10 +39,7 @@ pub fn recording(row: &RecordingRow) -> api::Recording {
         outcome: None,
         copies: None,
         lost: false,
-        training: row
-            .training
-            .as_ref()
-            .map(|training| training.scenario.clone()),
+        training: row.training.as_ref().map(|training| training.scenario.clone()),
         archived_as: row.archived().map(|object| object.name.clone()),
         length_ms: None,
         gaps: Vec::new(),

@@ -51,13 +51,10 @@ fn of_payer(
             let own = site.extensions.get(name).and_then(|own| own.calls_out);
             let calls = count(state.outbound_call_count(&(site.tenant.clone(), name.clone())));
             // Every extension has the usual limit. In a list it is worth a line while it is used.
-            let is_shown =
-                |most: &u32| wanted == LimitSelection::All || *most != CALLS_OUT || calls > 0;
+            let is_shown = |most: &u32| wanted == LimitSelection::All || *most != CALLS_OUT || calls > 0;
             (calls, own.filter(is_shown))
         }
-        Payer::Client(_) | Payer::Trunk(_) => {
-            (row.map_or(0, |row| u64::from(row.calls)), spec.calls)
-        }
+        Payer::Client(_) | Payer::Trunk(_) => (row.map_or(0, |row| u64::from(row.calls)), spec.calls),
     };
     let begun = row.map_or(0, |row| u64::from(row.calls_last_hour(now)));
     let reached_at = |limit: Limit| {
@@ -77,11 +74,7 @@ fn of_payer(
         };
         let is_money = matches!(limit, Limit::CostPerDay | Limit::CostPerMonth);
         let text = |number: u64| {
-            if is_money {
-                format_amount(number)
-            } else {
-                number.to_string()
-            }
+            if is_money { format_amount(number) } else { number.to_string() }
         };
         Some(api::Limit {
             of: payer.to_string(),
@@ -98,21 +91,15 @@ fn of_payer(
 pub fn limits(state: &State, now: TimeMs) -> Vec<api::Limit> {
     let sites = state.sites.values().map(|row| &row.site);
     let all = sites.flat_map(|site| {
-        payers(site).flat_map(move |(payer, spec)| {
-            of_payer(state, site, (&payer, spec), (LimitSelection::Notable, now))
-        })
+        payers(site)
+            .flat_map(move |(payer, spec)| of_payer(state, site, (&payer, spec), (LimitSelection::Notable, now)))
     });
     all.collect()
 }
 
 /// The limits of one who pays, with the calls that they have refused or ended. `None` if the site has no such
 /// name.
-pub fn limit_report(
-    state: &State,
-    tenant: &TenantId,
-    payer: Payer,
-    now: TimeMs,
-) -> Option<api::LimitReport> {
+pub fn limit_report(state: &State, tenant: &TenantId, payer: Payer, now: TimeMs) -> Option<api::LimitReport> {
     let site = state.site(tenant)?;
     let key = (tenant.clone(), payer);
     let spec = state.limits_of(&key)?;
@@ -175,16 +162,10 @@ pub(crate) fn rejection_reason(
     let own = own.and_then(|own| site.extensions.get(own));
     let hours = own.and_then(|own| own.limits.hours.as_ref());
     if let Some(hours) = hours.filter(|hours| !is_open(hours)) {
-        return Some(format!(
-            "the extension may not make outbound calls at this time (`hours_out`: {hours})"
-        ));
+        return Some(format!("the extension may not make outbound calls at this time (`hours_out`: {hours})"));
     }
     let told = |payer: &Payer, limit: Limit| {
-        let (name, words, key) = (
-            name_of(payer),
-            strowger_api::reword(limit.description()),
-            limit.as_str(),
-        );
+        let (name, words, key) = (name_of(payer), strowger_api::reword(limit.description()), limit.as_str());
         if limit == Limit::Numbers {
             let why = barring_reason(site, number);
             return format!("{name} may not call this number: {why} (`{key}`)");
@@ -285,26 +266,11 @@ trunk = "telco"
         let (state, site) = in_force();
         for (from, to, at, words) in [
             ("1001", "030123450", MONDAY, None),
-            (
-                "1001",
-                "0043123456",
-                MONDAY,
-                Some("number: it is an international number ("),
-            ),
-            (
-                "1001",
-                "09001234567",
-                MONDAY,
-                Some("number: it is a premium-rate number ("),
-            ),
+            ("1001", "0043123456", MONDAY, Some("number: it is an international number (")),
+            ("1001", "09001234567", MONDAY, Some("number: it is a premium-rate number (")),
             ("1002", "030123450", MONDAY, Some("[[rate]]")),
             ("1003", "030123450", MONDAY, None),
-            (
-                "1003",
-                "030123450",
-                "2026-11-24T12:00:00Z",
-                Some("`hours_out`"),
-            ),
+            ("1003", "030123450", "2026-11-24T12:00:00Z", Some("`hours_out`")),
         ] {
             let way = RouteDryRun::new(&site, from, to, moment(at)).evaluate(&state, &site);
             let refused = way.refused.unwrap_or_default();
@@ -318,20 +284,12 @@ trunk = "telco"
         let (mut state, site) = in_force();
         let now = moment(MONDAY);
         let mut row = SpendingRow::new(site.tenant.clone(), Payer::Extension("1001".into()));
-        row.day = Spent {
-            period: site.tariff.periods(now).day,
-            minutes: 3,
-            cost: 0,
-        };
+        row.day = Spent { period: site.tariff.periods(now).day, minutes: 3, cost: 0 };
         state.spending.insert(row);
         let all = limits(&state, now);
-        let shown = all
-            .iter()
-            .map(|one| (&*one.of, &*one.limit, &*one.used, &*one.most));
-        let wanted = [
-            ("extension:1001", "minutes_per_day", "3", "10"),
-            ("extension:1002", "cost_per_day", "0.00", "1.50"),
-        ];
+        let shown = all.iter().map(|one| (&*one.of, &*one.limit, &*one.used, &*one.most));
+        let wanted =
+            [("extension:1001", "minutes_per_day", "3", "10"), ("extension:1002", "cost_per_day", "0.00", "1.50")];
         assert_eq!(shown.collect::<Vec<_>>(), wanted);
         let payer = Payer::Extension("1003".into());
         let own = limit_report(&state, &site.tenant, payer, now).expect("an extension");

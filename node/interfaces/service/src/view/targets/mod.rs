@@ -29,12 +29,11 @@ impl AccessScope {
     /// True if a target's committed check is visible. It covers every holder of its queues' names.
     pub fn sees_target_check(&self, state: &State, row: &TargetRow) -> bool {
         let site = state.site(&row.tenant);
-        site.and_then(|site| site.targets.get(&row.name))
-            .is_some_and(|spec| {
-                let queues = spec.goal.queues.iter().cloned().map(Subject::Queue);
-                let mut hidden = queues.filter_map(|queue| self.hidden_statistics(&queue));
-                self.sees_target(spec) && !hidden.any(|one| one.reaches_past(row.check.from))
-            })
+        site.and_then(|site| site.targets.get(&row.name)).is_some_and(|spec| {
+            let queues = spec.goal.queues.iter().cloned().map(Subject::Queue);
+            let mut hidden = queues.filter_map(|queue| self.hidden_statistics(&queue));
+            self.sees_target(spec) && !hidden.any(|one| one.reaches_past(row.check.from))
+        })
     }
 }
 
@@ -72,11 +71,7 @@ pub fn target(name: &str, spec: &TargetSpec, row: Option<&TargetRow>) -> api::Kp
 /// One day of a target's history.
 pub fn day(
     spec: &TargetSpec,
-    TargetMeasurement {
-        check,
-        misses,
-        tally,
-    }: TargetMeasurement,
+    TargetMeasurement { check, misses, tally }: TargetMeasurement,
     now: TimeMs,
 ) -> api::TargetDay {
     let drivers = spec.drivers.iter();
@@ -88,9 +83,7 @@ pub fn day(
         sample: check.measured.sample,
         day: check.day,
         misses,
-        drivers: drivers
-            .filter_map(|one| Some((one.field().to_owned(), one.value(&tally)?)))
-            .collect(),
+        drivers: drivers.filter_map(|one| Some((one.field().to_owned(), one.value(&tally)?))).collect(),
     }
 }
 
@@ -130,16 +123,8 @@ pub fn canary(state: &State, row: &CanaryRow) -> Option<api::Canary> {
 }
 
 pub(super) fn findings(state: &State) -> impl Iterator<Item = Finding> {
-    let breaches = state
-        .targets
-        .values()
-        .filter_map(move |row| breach_finding(state.site(&row.tenant)?, row));
-    breaches.chain(
-        state
-            .canaries
-            .values()
-            .filter_map(move |row| rollback_finding(state.site(&row.tenant)?, row)),
-    )
+    let breaches = state.targets.values().filter_map(move |row| breach_finding(state.site(&row.tenant)?, row));
+    breaches.chain(state.canaries.values().filter_map(move |row| rollback_finding(state.site(&row.tenant)?, row)))
 }
 
 pub fn breach_finding(site: &Site, row: &TargetRow) -> Option<Finding> {
@@ -149,41 +134,19 @@ pub fn breach_finding(site: &Site, row: &TargetRow) -> Option<Finding> {
         1 => format!("on {}", row.check.day),
         days => format!("in the {days} days to {}", row.check.day),
     };
-    let what = format!(
-        "target {name} breached {period}: {}",
-        spec.goal.describe(row.check.measured)
-    );
-    let next = format!(
-        "owner {}: review the calls; `strowger target calls {name}` lists them",
-        spec.owner
-    );
-    Some(
-        Finding::new(code::TARGET_BREACHED, name, what, &next)
-            .warning()
-            .since(since),
-    )
+    let what = format!("target {name} breached {period}: {}", spec.goal.describe(row.check.measured));
+    let next = format!("owner {}: review the calls; `strowger target calls {name}` lists them", spec.owner);
+    Some(Finding::new(code::TARGET_BREACHED, name, what, &next).warning().since(since))
 }
 
 pub fn rollback_finding(site: &Site, row: &CanaryRow) -> Option<Finding> {
     let (name, rollback) = (&row.name, row.rollback.as_ref()?);
-    let (spec, target) = (
-        site.canaries.get(name)?,
-        site.targets.get(rollback.target.as_ref()?),
-    );
-    let what = format!(
-        "canary {name} rolled back to {}: {}",
-        spec.baseline, rollback.reason
-    );
+    let (spec, target) = (site.canaries.get(name)?, site.targets.get(rollback.target.as_ref()?));
+    let what = format!("canary {name} rolled back to {}: {}", spec.baseline, rollback.reason);
     let owner = target.map_or_else(String::new, |target| format!("owner {}: ", target.owner));
-    let next = format!(
-        "{owner}fix {} and restart the canary; `strowger canary calls {name}` lists the calls",
-        spec.candidate
-    );
-    Some(
-        Finding::new(code::CANARY_ROLLED_BACK, name, what, &next)
-            .warning()
-            .since(rollback.at),
-    )
+    let next =
+        format!("{owner}fix {} and restart the canary; `strowger canary calls {name}` lists the calls", spec.candidate);
+    Some(Finding::new(code::CANARY_ROLLED_BACK, name, what, &next).warning().since(rollback.at))
 }
 
 /// What `why` says about a call's canaries.
@@ -202,23 +165,11 @@ pub(super) fn canary_note(marks: &[CanaryMark]) -> String {
 }
 
 /// What `route test` says about a running canary at the destination.
-pub(super) fn describe_split(
-    state: &State,
-    site: &Site,
-    destination: &Destination,
-) -> Option<String> {
+pub(super) fn describe_split(state: &State, site: &Site, destination: &Destination) -> Option<String> {
     let Destination::Script(script) = destination else {
         return None;
     };
-    let (name, spec) = site
-        .canaries
-        .iter()
-        .find(|(_, spec)| spec.baseline == *script)?;
+    let (name, spec) = site.canaries.iter().find(|(_, spec)| spec.baseline == *script)?;
     let row = state.canaries.get(&(site.tenant.clone(), name.clone()))?;
-    row.rollback.is_none().then(|| {
-        format!(
-            "canary {name} routes {}% of calls to {}",
-            spec.percent, spec.candidate
-        )
-    })
+    row.rollback.is_none().then(|| format!("canary {name} routes {}% of calls to {}", spec.percent, spec.candidate))
 }

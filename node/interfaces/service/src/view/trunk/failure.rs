@@ -7,16 +7,11 @@ use strowger_sip::message::reason_phrase;
 
 /// `None` unless the call's last leg failed at a trunk.
 pub(crate) fn describe(row: &CdrRow) -> Option<String> {
-    let leg = row
-        .legs
-        .last()
-        .filter(|leg| leg.answered_at.is_none() && leg.want == DesiredLegState::Alert)?;
+    let leg = row.legs.last().filter(|leg| leg.answered_at.is_none() && leg.want == DesiredLegState::Alert)?;
     let LegRole::Trunk(trunk, _) = &leg.role else {
         return None;
     };
-    let cause = leg
-        .cause
-        .filter(|_| row.disposition != Disposition::NodeLost)?;
+    let cause = leg.cause.filter(|_| row.disposition != Disposition::NodeLost)?;
     let why = match cause.status {
         _ if cause == UNREACHABLE => "is unreachable".to_owned(),
         // No INVITE was sent.

@@ -34,10 +34,7 @@ pub fn trunks(state: &State) -> Vec<api::Trunk> {
                     .iter()
                     .map(|to| api::Destination {
                         uri: to.what.clone(),
-                        state: state
-                            .destination_reachability(&key, &to.what)
-                            .as_str()
-                            .to_owned(),
+                        state: state.destination_reachability(&key, &to.what).as_str().to_owned(),
                         // Known to the node, not to the state.
                         addresses: Vec::new(),
                     })

@@ -59,29 +59,14 @@ pub struct Caller {
 
 #[derive(Deserialize, Serialize)]
 pub enum Stage {
-    Ringing {
-        until: u64,
-    },
+    Ringing { until: u64 },
     Waiting,
-    Bridged {
-        far: u64,
-    },
+    Bridged { far: u64 },
     Confirming(Confirmation),
     Clearing,
-    Telling {
-        language: Language,
-        what: Announcement,
-        ending: (Disposition, Cause),
-        until: u64,
-    },
-    Dialling {
-        until: u64,
-        near: Option<u64>,
-    },
-    Offering {
-        agent: String,
-        until: u64,
-    },
+    Telling { language: Language, what: Announcement, ending: (Disposition, Cause), until: u64 },
+    Dialling { until: u64, near: Option<u64> },
+    Offering { agent: String, until: u64 },
 }
 
 #[derive(Deserialize, Serialize)]

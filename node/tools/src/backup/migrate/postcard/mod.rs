@@ -50,17 +50,11 @@ pub(super) fn identity(body: &[u8]) -> Result<Identity, String> {
 }
 
 /// Converts one row into the rows that replace it. Without `seal`, secrets are dropped.
-pub(super) fn convert(
-    table: Table,
-    key: &[u8],
-    value: &[u8],
-    seal: Option<&SealKey>,
-) -> Result<Vec<NewRow>, String> {
+pub(super) fn convert(table: Table, key: &[u8], value: &[u8], seal: Option<&SealKey>) -> Result<Vec<NewRow>, String> {
     let converted = match table {
-        Table::Meta if key == META_KEY => encode(&MetaRow {
-            feature_level: LEVEL,
-            ..upgrade_row::<cluster::MetaRow, _>(value)?
-        }),
+        Table::Meta if key == META_KEY => {
+            encode(&MetaRow { feature_level: LEVEL, ..upgrade_row::<cluster::MetaRow, _>(value)? })
+        }
         Table::Node => transcode::<cluster::NodeRow, NodeRow>(value)?,
         Table::Address => transcode::<cluster::AddressRow, AddressRow>(value)?,
         Table::Event => transcode::<cluster::EventRow, EventRow>(value)?,
@@ -134,18 +128,11 @@ where
     upgrade_row::<Old, New>(row).map(|new| encode(&new))
 }
 
-fn upgrade_row<Old: DeserializeOwned + Serialize, New: DeserializeOwned>(
-    row: &[u8],
-) -> Result<New, String> {
-    upgrade::<Old, New>(
-        row.strip_prefix(&[ROW_VERSION])
-            .ok_or("unknown row version")?,
-    )
+fn upgrade_row<Old: DeserializeOwned + Serialize, New: DeserializeOwned>(row: &[u8]) -> Result<New, String> {
+    upgrade::<Old, New>(row.strip_prefix(&[ROW_VERSION]).ok_or("unknown row version")?)
 }
 
-fn upgrade<Old: DeserializeOwned + Serialize, New: DeserializeOwned>(
-    bytes: &[u8],
-) -> Result<New, String> {
+fn upgrade<Old: DeserializeOwned + Serialize, New: DeserializeOwned>(bytes: &[u8]) -> Result<New, String> {
     encoding::decode(&encode(&decode::<Old>(bytes)?)).map_err(|error| error.to_string())
 }
 

@@ -26,10 +26,7 @@ enum EntryPayload {
 
 #[derive(Deserialize)]
 enum Payload {
-    Batch {
-        _stamp_ms: u64,
-        proposals: Vec<Proposal>,
-    },
+    Batch { _stamp_ms: u64, proposals: Vec<Proposal> },
     Own,
 }
 
@@ -43,30 +40,18 @@ struct Proposal {
 pub fn applied(bytes: &[u8]) -> Result<(CopyPosition, BTreeMap<u64, String>), String> {
     let (last, _, (_, members)): (Option<LogId>, Option<LogId>, Membership) = decode(bytes)?;
     let (term, leader, index) = last.ok_or("the node has applied no log entry")?;
-    Ok((
-        CopyPosition {
-            term,
-            leader,
-            index,
-        },
-        members,
-    ))
+    Ok((CopyPosition { term, leader, index }, members))
 }
 
 /// Counts the commands in a log entry that store user data.
 pub fn user_commands(entry: &[u8]) -> Result<usize, String> {
-    let (_, payload): (LogId, EntryPayload) =
-        postcard::from_bytes(entry).map_err(|error| error.to_string())?;
+    let (_, payload): (LogId, EntryPayload) = postcard::from_bytes(entry).map_err(|error| error.to_string())?;
     let EntryPayload::Normal(Payload::Batch { proposals, .. }) = payload else {
         return Ok(0);
     };
     // A command starts with a version byte and its variant number.
-    let variants = proposals
-        .iter()
-        .filter_map(|proposal| proposal.command.get(1));
-    Ok(variants
-        .filter(|variant| USER_COMMANDS.contains(variant))
-        .count())
+    let variants = proposals.iter().filter_map(|proposal| proposal.command.get(1));
+    Ok(variants.filter(|variant| USER_COMMANDS.contains(variant)).count())
 }
 
 /// Decodes one chunk of a backup into stored keys and values.

@@ -28,9 +28,7 @@ impl Attachments {
     pub async fn check_removal(&self, leaving: NodeNumber) -> Result<(), String> {
         let members = self.cluster.members();
         // Below feature level 3 there are no files, and peers may not know the request.
-        if members.iter().all(|member| member.node != leaving)
-            || !self.on_disk(Self::has_files).await
-        {
+        if members.iter().all(|member| member.node != leaving) || !self.on_disk(Self::has_files).await {
             return Ok(());
         }
         let applied = *self.cluster.applied().borrow();
@@ -39,17 +37,11 @@ impl Attachments {
             let (own, node) = (self.clone(), member.node);
             if node == self.cluster.node() {
                 checks.spawn(async move {
-                    own.check_complete(applied)
-                        .await
-                        .map_err(|why| format!("{}: {why}", NodeId(node)))
+                    own.check_complete(applied).await.map_err(|why| format!("{}: {why}", NodeId(node)))
                 });
             } else if node != leaving && !matches!(member.liveness, Liveness::Dead { .. }) {
                 let request = AttachmentRequest::CheckComplete(applied);
-                checks.spawn(async move {
-                    own.call(node, request, limits::ATTACHMENT_CHECK_TIMEOUT)
-                        .await
-                        .map(drop)
-                });
+                checks.spawn(async move { own.call(node, request, limits::ATTACHMENT_CHECK_TIMEOUT).await.map(drop) });
             }
         }
         checks.join_all().await.into_iter().collect()
@@ -61,9 +53,7 @@ impl Attachments {
         for member in self.cluster.members() {
             let (own, node) = (self.clone(), member.node);
             if matches!(member.liveness, Liveness::Alive { .. }) {
-                lists.spawn(
-                    async move { Some((NodeId(node), own.missing_on(node, applied).await?)) },
-                );
+                lists.spawn(async move { Some((NodeId(node), own.missing_on(node, applied).await?)) });
             }
         }
         lists.join_all().await.into_iter().flatten().collect()
@@ -74,10 +64,7 @@ impl Attachments {
             return self.list_missing(index).await.ok();
         }
         let request = AttachmentRequest::ListMissing(index);
-        let response = self
-            .call(node, request, limits::ATTACHMENT_CHECK_TIMEOUT)
-            .await
-            .ok()?;
+        let response = self.call(node, request, limits::ATTACHMENT_CHECK_TIMEOUT).await.ok()?;
         encoding::decode(&response).ok()
     }
 
@@ -86,10 +73,7 @@ impl Attachments {
             return Err("still catching up".to_owned());
         }
         let missing = self.on_disk(Self::missing).await;
-        Ok(missing
-            .into_iter()
-            .take(limits::ATTACHMENTS_LISTED)
-            .collect())
+        Ok(missing.into_iter().take(limits::ATTACHMENTS_LISTED).collect())
     }
 
     /// Fails unless this node has all files, at least up to the log entry `index`.

@@ -34,10 +34,7 @@ pub struct Attachments {
 impl Attachments {
     /// `data` is the node's data directory.
     pub fn new(cluster: &Cluster, data: &Path) -> Self {
-        Self {
-            cluster: cluster.clone(),
-            store: Arc::new(AttachmentStore::new(data)),
-        }
+        Self { cluster: cluster.clone(), store: Arc::new(AttachmentStore::new(data)) }
     }
 
     pub fn store(&self) -> &AttachmentStore {
@@ -47,11 +44,9 @@ impl Attachments {
     /// The content of an attachment, from its file or its rows. `None` if it is deleted or unfinished.
     pub async fn read(&self, id: AttachmentId) -> Result<Option<Vec<u8>>, OperatorError> {
         let rows = self.cluster.rows();
-        let stored = blocking(move || {
-            match read::attachment(&*rows, id).and_then(|row| row.content_file()) {
-                Some(file) => (Some(file), None),
-                None => (None, read::inline_attachment(&*rows, id)),
-            }
+        let stored = blocking(move || match read::attachment(&*rows, id).and_then(|row| row.content_file()) {
+            Some(file) => (Some(file), None),
+            None => (None, read::inline_attachment(&*rows, id)),
         });
         match stored.await {
             (Some(file), _) => self.read_file(file).await.map(Some),
@@ -82,21 +77,12 @@ impl Attachments {
     /// # Errors
     /// As [`Attachments::read_file`], or [`code::ATTACHMENT_NOT_STORED`] if the disk refuses it.
     pub async fn ensure_replica(&self, file: AttachmentFile) -> Result<(), OperatorError> {
-        if self
-            .on_disk(move |own| own.store.get(&file).is_some())
-            .await
-        {
+        if self.on_disk(move |own| own.store.get(&file).is_some()).await {
             return Ok(());
         }
-        self.on_disk(|own| own.store.check_space())
-            .await
-            .map_err(not_stored)?;
-        let content = self
-            .fetch(file, crate::recording::limits::ATTACHMENT_PIECE_PAUSE)
-            .await?;
-        self.on_disk(move |own| own.write(file.id, &content))
-            .await
-            .map_err(not_stored)
+        self.on_disk(|own| own.store.check_space()).await.map_err(not_stored)?;
+        let content = self.fetch(file, crate::recording::limits::ATTACHMENT_PIECE_PAUSE).await?;
+        self.on_disk(move |own| own.write(file.id, &content)).await.map_err(not_stored)
     }
 
     /// The local files whose row is deleted. Blocks.
@@ -108,11 +94,7 @@ impl Attachments {
 
     /// Deletes a local file if its row is deleted. Blocks.
     pub fn collect(&self, id: AttachmentId) -> io::Result<()> {
-        if self.is_deleted(id) {
-            self.store.delete(id)
-        } else {
-            Ok(())
-        }
+        if self.is_deleted(id) { self.store.delete(id) } else { Ok(()) }
     }
 
     /// True if the row is certainly gone: this node is neither behind it, nor fenced, nor installing a snapshot. Blocks.
@@ -120,18 +102,11 @@ impl Attachments {
         let guard = self.cluster.read_guard();
         let applied = *self.cluster.applied().borrow();
         id.index() <= applied
-            && self
-                .cluster
-                .rows()
-                .get(Table::Attachment, &id.0.to_be_bytes())
-                .is_none()
+            && self.cluster.rows().get(Table::Attachment, &id.0.to_be_bytes()).is_none()
             && !guard.is_cancelled()
     }
 
-    pub async fn on_disk<T: Send + 'static>(
-        &self,
-        work: impl FnOnce(&Self) -> T + Send + 'static,
-    ) -> T {
+    pub async fn on_disk<T: Send + 'static>(&self, work: impl FnOnce(&Self) -> T + Send + 'static) -> T {
         let own = self.clone();
         blocking(move || work(&own)).await
     }

@@ -42,9 +42,7 @@ impl AttachmentStore {
 
     /// The content; `None` if it is missing or corrupt.
     pub fn get(&self, file: &AttachmentFile) -> Option<Vec<u8>> {
-        std::fs::read(self.path(file.id))
-            .ok()
-            .filter(|content| file.matches(content))
+        std::fs::read(self.path(file.id)).ok().filter(|content| file.matches(content))
     }
 
     /// The piece at `offset`, unverified. It is empty if the file is missing or shorter.
@@ -55,8 +53,7 @@ impl AttachmentStore {
         };
         file.seek(SeekFrom::Start(offset))?;
         let mut piece = Vec::with_capacity(limits::ATTACHMENT_PIECE_BYTES as usize);
-        file.take(limits::ATTACHMENT_PIECE_BYTES)
-            .read_to_end(&mut piece)?;
+        file.take(limits::ATTACHMENT_PIECE_BYTES).read_to_end(&mut piece)?;
         Ok(piece)
     }
 
@@ -66,10 +63,7 @@ impl AttachmentStore {
         for folder in self.dirs().into_iter().filter(|path| path.is_dir()) {
             for entry in std::fs::read_dir(folder)? {
                 let path = entry?.path();
-                ids.extend(
-                    path.file_stem()
-                        .and_then(|stem| stem.to_str()?.parse::<AttachmentId>().ok()),
-                );
+                ids.extend(path.file_stem().and_then(|stem| stem.to_str()?.parse::<AttachmentId>().ok()));
             }
         }
         Ok(ids)
@@ -78,12 +72,10 @@ impl AttachmentStore {
     /// Deletes a file and any interrupted write of it.
     pub(super) fn delete(&self, id: AttachmentId) -> io::Result<()> {
         let (path, _exclusive) = (self.path(id), WRITING.lock());
-        [path.with_extension("part"), path]
-            .iter()
-            .try_for_each(|path| match std::fs::remove_file(path) {
-                Err(why) if why.kind() == ErrorKind::NotFound => Ok(()),
-                removed => removed,
-            })
+        [path.with_extension("part"), path].iter().try_for_each(|path| match std::fs::remove_file(path) {
+            Err(why) if why.kind() == ErrorKind::NotFound => Ok(()),
+            removed => removed,
+        })
     }
 
     /// Fails once the remaining space is reserved for RocksDB.
@@ -106,11 +98,7 @@ mod tests {
     fn corruption_is_detected_and_interrupted_writes_are_deleted() {
         let data = tempfile::tempdir().expect("a folder");
         let (store, id) = (AttachmentStore::new(data.path()), AttachmentId(7));
-        let file = AttachmentFile {
-            id,
-            bytes: 5,
-            hash: BlobId(*blake3::hash(b"hello").as_bytes()),
-        };
+        let file = AttachmentFile { id, bytes: 5, hash: BlobId(*blake3::hash(b"hello").as_bytes()) };
         store.put(id, b"jello").expect("written");
         assert_eq!(store.get(&file), None);
         store.put(id, b"hello").expect("replaced");

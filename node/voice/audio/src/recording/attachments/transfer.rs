@@ -34,8 +34,7 @@ pub enum AttachmentRequest {
 impl Attachments {
     /// Serves an encoded [`AttachmentRequest`].
     pub async fn serve(&self, from: NodeNumber, body: &[u8]) -> Result<Vec<u8>, String> {
-        let request: AttachmentRequest =
-            encoding::decode(body).map_err(|_| "unreadable request")?;
+        let request: AttachmentRequest = encoding::decode(body).map_err(|_| "unreadable request")?;
         let response = match request {
             AttachmentRequest::CheckComplete(index) => {
                 self.check_complete(index).await?;
@@ -46,16 +45,11 @@ impl Attachments {
                 encoding::encode_into(&self.list_missing(index).await?, &mut response);
                 Ok(response)
             }
-            AttachmentRequest::Read(id, offset) => {
-                self.on_disk(move |own| own.store.piece(id, offset)).await
-            }
+            AttachmentRequest::Read(id, offset) => self.on_disk(move |own| own.store.piece(id, offset)).await,
             AttachmentRequest::Replicate(file) => {
-                let content = self
-                    .pull(from, file, limits::ATTACHMENT_PIECE_PAUSE)
-                    .await?;
+                let content = self.pull(from, file, limits::ATTACHMENT_PIECE_PAUSE).await?;
                 let content = content.ok_or("the sender's copy is missing or corrupt")?;
-                self.on_disk(move |own| own.write(file.id, &content).map(|()| Vec::new()))
-                    .await
+                self.on_disk(move |own| own.write(file.id, &content).map(|()| Vec::new())).await
             }
         };
         response.map_err(|why| why.to_string())
@@ -63,11 +57,7 @@ impl Attachments {
 
     /// Copies a local file until a majority of the voters has it, including one in another zone if that is available.
     /// The other nodes fetch it after the commit.
-    pub(super) async fn replicate(
-        &self,
-        state: &SharedState,
-        file: AttachmentFile,
-    ) -> Result<(), OperatorError> {
+    pub(super) async fn replicate(&self, state: &SharedState, file: AttachmentFile) -> Result<(), OperatorError> {
         let mut voters = self.members_by_liveness();
         voters.retain(|member| member.role == Role::Voter);
         let count = voters.len();
@@ -79,11 +69,7 @@ impl Attachments {
                 && state.read().in_different_zones(NodeId(member.node), local)
         };
         // The voters in other zones, until one of them has the file.
-        let mut awaited: BTreeSet<NodeNumber> = voters
-            .iter()
-            .filter(is_remote)
-            .map(|member| member.node)
-            .collect();
+        let mut awaited: BTreeSet<NodeNumber> = voters.iter().filter(is_remote).map(|member| member.node).collect();
         voters.sort_by_key(|member| !awaited.contains(&member.node));
         let (mut candidates, mut requests) = (voters.into_iter(), JoinSet::new());
         let (mut hedges, mut failures) = (0, Vec::new());
@@ -92,13 +78,8 @@ impl Attachments {
                 && let Some(Member { node, .. }) = candidates.next()
             {
                 let (own, request) = (self.clone(), AttachmentRequest::Replicate(file));
-                requests.spawn(async move {
-                    (
-                        node,
-                        own.call(node, request, limits::ATTACHMENT_REPLICA_TIMEOUT)
-                            .await,
-                    )
-                });
+                requests
+                    .spawn(async move { (node, own.call(node, request, limits::ATTACHMENT_REPLICA_TIMEOUT).await) });
             }
             match tokio::time::timeout(limits::ATTACHMENT_HEDGE_DELAY, requests.join_next()).await {
                 Ok(Some(Ok((node, Ok(_))))) => {
@@ -114,10 +95,7 @@ impl Attachments {
                 Ok(Some(Err(why))) => failures.push(why.to_string()),
                 Ok(None) if needed == 0 => break,
                 Ok(None) => {
-                    return Err(not_stored(format!(
-                        "too few replicas ({})",
-                        failures.join("; ")
-                    )));
+                    return Err(not_stored(format!("too few replicas ({})", failures.join("; "))));
                 }
                 Err(_) => hedges += 1,
             }
@@ -126,11 +104,7 @@ impl Attachments {
     }
 
     /// The verified content from any other node.
-    pub(super) async fn fetch(
-        &self,
-        file: AttachmentFile,
-        pause: Duration,
-    ) -> Result<Vec<u8>, OperatorError> {
+    pub(super) async fn fetch(&self, file: AttachmentFile, pause: Duration) -> Result<Vec<u8>, OperatorError> {
         let mut failures = Vec::new();
         for member in self.members_by_liveness() {
             if member.node == self.cluster.node() {
@@ -151,38 +125,21 @@ impl Attachments {
             let what = format!("no node has an intact copy of {}", file.id);
             OperatorError::new(code::ATTACHMENT_LOST, what, "see `strowger explain SW1177`")
         } else {
-            let what = format!(
-                "no reachable node has {} ({})",
-                file.id,
-                failures.join("; ")
-            );
-            OperatorError::new(
-                code::ATTACHMENTS_PENDING,
-                what,
-                "start the nodes that are down, and retry",
-            )
+            let what = format!("no reachable node has {} ({})", file.id, failures.join("; "));
+            OperatorError::new(code::ATTACHMENTS_PENDING, what, "start the nodes that are down, and retry")
         })
     }
 
     /// `None` if the node's copy is missing or corrupt.
-    async fn pull(
-        &self,
-        node: NodeNumber,
-        file: AttachmentFile,
-        pause: Duration,
-    ) -> Result<Option<Vec<u8>>, String> {
-        let size = file
-            .bytes
-            .min(strowger_model::limits::ATTACHMENT_BYTES as u64) as usize;
+    async fn pull(&self, node: NodeNumber, file: AttachmentFile, pause: Duration) -> Result<Option<Vec<u8>>, String> {
+        let size = file.bytes.min(strowger_model::limits::ATTACHMENT_BYTES as u64) as usize;
         let mut content = Vec::with_capacity(size);
         while content.len() < size {
             if !content.is_empty() && !pause.is_zero() {
                 tokio::time::sleep(pause).await;
             }
             let request = AttachmentRequest::Read(file.id, content.len() as u64);
-            let piece = self
-                .call(node, request, limits::ATTACHMENT_PIECE_TIMEOUT)
-                .await?;
+            let piece = self.call(node, request, limits::ATTACHMENT_PIECE_TIMEOUT).await?;
             if piece.is_empty() {
                 return Ok(None);
             }
@@ -199,22 +156,14 @@ impl Attachments {
     ) -> Result<Vec<u8>, String> {
         let mut frame = vec![ATTACHMENTS];
         encoding::encode_into(&request, &mut frame);
-        let response = self
-            .cluster
-            .call(node, RequestPriority::Bulk, frame, timeout)
-            .await;
+        let response = self.cluster.call(node, RequestPriority::Bulk, frame, timeout).await;
         response.map_err(|why| format!("{}: {why}", NodeId(node)))
     }
 
     /// Live nodes first, and among them followers, since every commit passes through the leader.
     fn members_by_liveness(&self) -> Vec<Member> {
         let mut members = self.cluster.members();
-        members.sort_by_key(|member| {
-            (
-                !matches!(member.liveness, Liveness::Alive { .. }),
-                member.leader,
-            )
-        });
+        members.sort_by_key(|member| (!matches!(member.liveness, Liveness::Alive { .. }), member.leader));
         members
     }
 }

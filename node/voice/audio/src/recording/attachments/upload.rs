@@ -29,43 +29,21 @@ impl Attachments {
     where
         F: Future<Output = Result<AttachmentId, OperatorError>>,
     {
-        let Upload {
-            conversation,
-            name,
-            media_type,
-            content,
-        } = upload;
-        let mut file = Attachment {
-            id: AttachmentId::default(),
-            name,
-            media_type,
-            bytes: content.len() as u64,
-        };
+        let Upload { conversation, name, media_type, content } = upload;
+        let mut file = Attachment { id: AttachmentId::default(), name, media_type, bytes: content.len() as u64 };
         // Nodes of level 2 read only rows, and an empty attachment needs no file.
         let is_inline = content.is_empty() || !state.read().has_level(3);
         if is_inline {
             for offset in (0..content.len().max(1)).step_by(UPLOAD_BYTES) {
                 let bytes = content[offset..content.len().min(offset + UPLOAD_BYTES)].to_vec();
-                let piece = Change::Upload {
-                    file: file.clone(),
-                    conversation,
-                    offset: offset as u64,
-                    bytes,
-                };
+                let piece = Change::Upload { file: file.clone(), conversation, offset: offset as u64, bytes };
                 file.id = commit(piece).await?;
             }
             return Ok(file);
         }
         file.id = commit(Change::ReserveUpload(file.bytes)).await?;
         let completed = match self.store_on_majority(state, &file, content).await {
-            Ok(hash) => {
-                commit(Change::CompleteUpload {
-                    file: file.clone(),
-                    conversation,
-                    hash,
-                })
-                .await
-            }
+            Ok(hash) => commit(Change::CompleteUpload { file: file.clone(), conversation, hash }).await,
             Err(fault) => Err(fault),
         };
         // A retried request gets the attachment that its first attempt completed.
@@ -84,8 +62,7 @@ impl Attachments {
     ) -> Result<BlobId, OperatorError> {
         let id = file.id;
         let written = self.on_disk(move |own| {
-            own.write(id, &content)
-                .map(|()| BlobId(*at_low_priority(|| blake3::hash(&content)).as_bytes()))
+            own.write(id, &content).map(|()| BlobId(*at_low_priority(|| blake3::hash(&content)).as_bytes()))
         });
         let hash = written.await.map_err(not_stored)?;
         self.replicate(state, file.content_file(hash)).await?;

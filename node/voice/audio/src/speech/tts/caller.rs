@@ -19,9 +19,7 @@ use super::{TtsEngine, Utterance};
 use crate::speech::limits;
 use crate::speech::prompt_pack::Phrase;
 use crate::speech::sounds::AudioCache;
-use crate::speech::system_prompts::{
-    NOT_SPOKEN, SystemPrompts, custom_value_prompts, value_prompts,
-};
+use crate::speech::system_prompts::{NOT_SPOKEN, SystemPrompts, custom_value_prompts, value_prompts};
 
 /// Puts texts together for the callers of a site.
 pub struct TtsRenderer<'s> {
@@ -49,9 +47,7 @@ impl TtsRenderer<'_> {
                 SpokenPart::Announcement(language, announcement) => {
                     samples.extend(self.announce(*language, announcement))
                 }
-                SpokenPart::Name { name, spelling } => {
-                    samples.extend(self.say_name(text, name, spelling).await)
-                }
+                SpokenPart::Name { name, spelling } => samples.extend(self.say_name(text, name, spelling).await),
                 SpokenPart::Value(kind, value) => {
                     samples.extend(self.say(text, (*kind, value.as_str())).await);
                 }
@@ -73,11 +69,7 @@ impl TtsRenderer<'_> {
     /// Speaks a name, or spells it with recorded letters if there is no working TTS engine.
     async fn say_name(&self, text: &SpokenText, name: &str, spelling: &str) -> Vec<i16> {
         let utterance = Utterance::new(text.voice.as_deref(), name);
-        match self
-            .voices
-            .synthesize_and_share(&utterance, limits::VALUE_SPOKEN)
-            .await
-        {
+        match self.voices.synthesize_and_share(&utterance, limits::VALUE_SPOKEN).await {
             Ok(clip) => clip.pcm().to_vec(),
             Err(why) => {
                 debug!(%why, "TTS failed for a name; spelling it instead");
@@ -108,9 +100,7 @@ impl TtsRenderer<'_> {
             _ => short,
         };
         let utterance = Utterance::new(text.voice.as_deref(), &read);
-        let spoken = self
-            .voices
-            .synthesize_and_share(&utterance, limits::VALUE_SPOKEN);
+        let spoken = self.voices.synthesize_and_share(&utterance, limits::VALUE_SPOKEN);
         match spoken.await {
             Ok(clip) => clip.pcm().to_vec(),
             // The value itself may be about a person, and stays out of the log.

@@ -57,10 +57,7 @@ fn needed(state: &State) -> BTreeSet<String> {
 
 async fn try_all(voices: &TtsEngine, names: &BTreeSet<String>) -> Result<(), TtsError> {
     for name in names {
-        let utterance = Utterance {
-            voice: name.clone(),
-            text: TEXT.to_owned(),
-        };
+        let utterance = Utterance { voice: name.clone(), text: TEXT.to_owned() };
         voices.speak_anew(&utterance, limits::TEXT_SPOKEN).await?;
     }
     Ok(())

@@ -62,21 +62,14 @@ fn bench(commands: &str, room: usize) -> Bench {
     let sounds = Arc::new(sounds);
     let program = format!("sh {}", script.display());
     let voices = TtsEngine::standalone(&program, Arc::clone(&sounds));
-    Bench {
-        folder,
-        sounds,
-        voices,
-    }
+    Bench { folder, sounds, voices }
 }
 
 impl Bench {
     /// The lines that the program has written into a file.
     fn lines(&self, file: &str) -> Vec<String> {
         let text = fs::read_to_string(self.folder.path().join(file));
-        text.unwrap_or_default()
-            .lines()
-            .map(str::to_owned)
-            .collect()
+        text.unwrap_or_default().lines().map(str::to_owned).collect()
     }
 
     /// Makes this text one that was spoken before. Returns its samples.
@@ -90,12 +83,7 @@ impl Bench {
 
     /// A text as a caller of this site hears it, in samples.
     async fn hears(&self, speech: &SystemPrompts, site: Site, text: &SpokenText) -> Vec<i16> {
-        let voice = TtsRenderer {
-            speech,
-            sounds: &self.sounds,
-            voices: &self.voices,
-            site: Arc::new(site),
-        };
+        let voice = TtsRenderer { speech, sounds: &self.sounds, voices: &self.voices, site: Arc::new(site) };
         voice.render(text).await.pcm().to_vec()
     }
 }
@@ -128,23 +116,11 @@ async fn recorded_sentence_is_heard_if_a_voice_takes_too_long() {
         assert!(!heard.is_empty());
         assert_eq!(heard, speech.render_words(language, &[NOT_SPOKEN]));
     }
-    assert_eq!(
-        begun.elapsed().as_secs(),
-        2 * limits::VALUE_SPOKEN.as_secs()
-    );
+    assert_eq!(begun.elapsed().as_secs(), 2 * limits::VALUE_SPOKEN.as_secs());
 
-    let word = CustomPrompt {
-        text: "ein Text, der gerade nicht vorgelesen werden kann".to_owned(),
-        sound: FILE,
-    };
-    let own = CustomPromptSet {
-        words: [(NOT_SPOKEN.to_owned(), word)].into(),
-        ..CustomPromptSet::default()
-    };
-    let site = Site {
-        own_words: [("de".to_owned(), own)].into(),
-        ..Site::default()
-    };
+    let word = CustomPrompt { text: "ein Text, der gerade nicht vorgelesen werden kann".to_owned(), sound: FILE };
+    let own = CustomPromptSet { words: [(NOT_SPOKEN.to_owned(), word)].into(), ..CustomPromptSet::default() };
+    let site = Site { own_words: [("de".to_owned(), own)].into(), ..Site::default() };
     let text = name("Anna Meyer", None, Some("de"));
     let heard = bench.hears(&speech, site, &text).await;
     assert_eq!(heard, Clip::from_wav(&tone()).expect("a sound").pcm());
@@ -154,19 +130,13 @@ async fn recorded_sentence_is_heard_if_a_voice_takes_too_long() {
 async fn voice_reads_a_value_whose_words_last_too_long() {
     let bench = bench("exit 1", usize::MAX);
     let read = bench.knows("0");
-    let word = CustomPrompt {
-        text: "x".to_owned(),
-        sound: FILE,
-    };
+    let word = CustomPrompt { text: "x".to_owned(), sound: FILE };
     // Each word lasts half a second.
     let own = CustomPromptSet {
         rules: format!("%number: 0: {};", "x ".repeat(4_000)),
         words: [("x".to_owned(), word)].into(),
     };
-    let site = Site {
-        own_words: [("de".to_owned(), own)].into(),
-        ..Site::default()
-    };
+    let site = Site { own_words: [("de".to_owned(), own)].into(), ..Site::default() };
     let text = name("0", None, Some("de"));
     let heard = bench.hears(&SystemPrompts::load(), site, &text).await;
     assert_eq!(heard, read);
@@ -186,9 +156,7 @@ async fn the_end_of_a_long_value_is_left_out() {
     let bench = bench("exit 1", usize::MAX);
     let read = bench.knows(&"a".repeat(limits::TEXT_LETTERS_MAX));
     let text = name(&"a".repeat(9_000), Some(Language::En), None);
-    let heard = bench
-        .hears(&SystemPrompts::load(), Site::default(), &text)
-        .await;
+    let heard = bench.hears(&SystemPrompts::load(), Site::default(), &text).await;
     assert_eq!(heard, read);
 }
 
@@ -207,11 +175,7 @@ async fn only_so_many_programs_speak_at_once() {
     let mut speaking = JoinSet::new();
     for number in 0..texts {
         let voices = Arc::clone(&bench.voices);
-        speaking.spawn(async move {
-            voices
-                .synthesize(&english(&format!("Text {number}")), SOON)
-                .await
-        });
+        speaking.spawn(async move { voices.synthesize(&english(&format!("Text {number}")), SOON).await });
     }
     let counted = bench.folder.path().join("counted");
     let until = Instant::now() + SOON;
@@ -229,11 +193,7 @@ async fn only_so_many_programs_speak_at_once() {
     let seen = bench.lines("seen").into_iter();
     let seen: Vec<usize> = seen.filter_map(|line| line.trim().parse().ok()).collect();
     assert_eq!(seen.len(), texts, "the late text was never begun");
-    assert_eq!(
-        seen.iter().max(),
-        Some(&limits::SPEAKING_AT_ONCE),
-        "{seen:?}"
-    );
+    assert_eq!(seen.iter().max(), Some(&limits::SPEAKING_AT_ONCE), "{seen:?}");
 }
 
 #[tokio::test]
@@ -245,9 +205,7 @@ async fn texts_without_time_are_left_for_the_next_request() {
     voice.until = Instant::now();
     let speaking = tokio::task::spawn_blocking(move || {
         for text in ["One", "Two", "Three"] {
-            voice
-                .synthesize(&english(text))
-                .expect("the site is read on");
+            voice.synthesize(&english(text)).expect("the site is read on");
         }
         voice.incomplete_error()
     });
@@ -271,10 +229,7 @@ async fn sounds_beyond_the_memory_are_spoken_anew() {
 async fn directory_name_is_spelled_without_a_working_engine() {
     let (bench, speech) = (bench("exit 1", usize::MAX), SystemPrompts::load());
     let text = SpokenText {
-        parts: vec![SpokenPart::Name {
-            name: "Zoë".to_owned(),
-            spelling: "zoe".to_owned(),
-        }],
+        parts: vec![SpokenPart::Name { name: "Zoë".to_owned(), spelling: "zoe".to_owned() }],
         ..name("", Some(Language::En), None)
     };
     let heard = bench.hears(&speech, Site::default(), &text).await;

@@ -67,8 +67,7 @@ fn language_of(voice: &str) -> Option<&str> {
 /// values has no others.
 fn has_hanzi(text: &str) -> bool {
     let ranges = ['\u{3001}'..='\u{30ff}', '\u{3400}'..='\u{9fff}'];
-    text.chars()
-        .any(|one| ranges.iter().any(|range| range.contains(&one)))
+    text.chars().any(|one| ranges.iter().any(|range| range.contains(&one)))
 }
 
 /// Programs take each line for a text of its own.
@@ -87,17 +86,11 @@ impl Utterance {
             language.is_none_or(|one| IN_HANZI.contains(&one) == has_hanzi)
         };
         let usual = if has_hanzi { CHINESE } else { ENGLISH };
-        Self {
-            voice: own.filter(suits).unwrap_or(usual).to_owned(),
-            text: on_one_line(text),
-        }
+        Self { voice: own.filter(suits).unwrap_or(usual).to_owned(), text: on_one_line(text) }
     }
 
     pub fn with_text(&self, text: &str) -> Self {
-        Self {
-            voice: self.voice.clone(),
-            text: on_one_line(text),
-        }
+        Self { voice: self.voice.clone(), text: on_one_line(text) }
     }
 
     /// The language of the recorded words that go with it; `None` if there are none in its language.
@@ -161,9 +154,7 @@ impl TtsError {
                 "run `apt install espeak-ng` on that node, or record the prompt and set `play` to its file"
             }
             Self::Missing(_) => "install it, or correct `voice` in the node file",
-            Self::Failed { .. } | Self::Sound(_) | Self::Silence => {
-                "check `voice` in the site file and the node file"
-            }
+            Self::Failed { .. } | Self::Sound(_) | Self::Silence => "check `voice` in the site file and the node file",
             Self::Late(_) => "shorten the text, or check `voice` in the node file",
             Self::TooLong => "shorten the text",
         }
@@ -220,11 +211,7 @@ impl TtsEngine {
     }
 
     /// The sound of a text, which is spoken within `limit` unless it is known.
-    pub async fn synthesize(
-        &self,
-        utterance: &Utterance,
-        limit: Duration,
-    ) -> Result<Arc<Clip>, TtsError> {
+    pub async fn synthesize(&self, utterance: &Utterance, limit: Duration) -> Result<Arc<Clip>, TtsError> {
         let speech = self.id(utterance);
         if let Some(known) = self.known(speech) {
             return Ok(known);
@@ -276,8 +263,7 @@ impl TtsEngine {
             let is_alive = matches!(member.liveness, Liveness::Alive { .. });
             if is_alive && member.node != cluster.node() {
                 let deadline = limits::BLOB_PIECE_DEADLINE;
-                let _ =
-                    send_request::<BlobsPresent>(cluster, member.node, &request, deadline).await;
+                let _ = send_request::<BlobsPresent>(cluster, member.node, &request, deadline).await;
             }
         }
     }

@@ -94,9 +94,7 @@ impl Synthesizer for SiteSynthesizer {
         }
         let left = self.until.saturating_duration_since(Instant::now());
         let limit = left.min(limits::TEXT_SPOKEN);
-        let spoken = self
-            .runtime
-            .block_on(self.voices.synthesize(utterance, limit));
+        let spoken = self.runtime.block_on(self.voices.synthesize(utterance, limit));
         if left <= limits::TEXT_SPOKEN && matches!(spoken, Err(TtsError::Late(_))) {
             self.left.set(self.left.get() + 1);
             return StubSynthesizer.synthesize(utterance);

@@ -69,10 +69,7 @@ impl Running {
             // It has the bounds of this process, and nobody may raise them.
             let present = getrlimit(resource).maximum;
             let most = Some(present.map_or(most, |present| present.min(most)));
-            let bound = Rlimit {
-                current: most,
-                maximum: most,
-            };
+            let bound = Rlimit { current: most, maximum: most };
             prlimit(Some(own), resource, bound)?;
         }
         Ok(())
@@ -102,10 +99,7 @@ impl TtsCommand {
         let program = words.next().unwrap_or_default();
         // Nothing in the text is a placeholder, and no text names a program.
         let words = words.map(|word| word.replace(TEXT, &argument(text)));
-        let failed = |why: String| TtsError::Failed {
-            program: program.clone(),
-            why,
-        };
+        let failed = |why: String| TtsError::Failed { program: program.clone(), why };
         let folder = folder();
         // The daemon cannot write into the root folder either.
         let place = folder.as_ref().map_or(Path::new("/"), TempDir::path);
@@ -134,8 +128,7 @@ impl TtsCommand {
         let mut running = Running(started?);
         running.bound().map_err(|error| failed(error.to_string()))?;
         let child = &mut running.0;
-        let (input, output, complaints) =
-            (child.stdin.take(), child.stdout.take(), child.stderr.take());
+        let (input, output, complaints) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
         let reads = !self.0.contains(TEXT);
         let writing = async {
             if let Some(mut input) = input.filter(|_| reads) {
@@ -144,25 +137,18 @@ impl TtsCommand {
             }
         };
         let most = u64::try_from(limits::SPEECH_BYTES_MAX).unwrap_or(u64::MAX);
-        let ((), sound, complaint) =
-            tokio::join!(writing, beginning(output, most + 1), tail(complaints),);
+        let ((), sound, complaint) = tokio::join!(writing, beginning(output, most + 1), tail(complaints),);
         if sound.len() > limits::SPEECH_BYTES_MAX {
             return Err(TtsError::TooLong);
         }
-        let ended = child
-            .wait()
-            .await
-            .map_err(|error| failed(error.to_string()))?;
+        let ended = child.wait().await.map_err(|error| failed(error.to_string()))?;
         if ended.success() {
             return Ok(sound);
         }
         let complaint = String::from_utf8_lossy(&complaint);
         // A traceback ends with its cause.
         let last = complaint.lines().rfind(|line| !line.trim().is_empty());
-        Err(failed(last.map_or_else(
-            || ended.to_string(),
-            |line| line.trim().to_owned(),
-        )))
+        Err(failed(last.map_or_else(|| ended.to_string(), |line| line.trim().to_owned())))
     }
 }
 
@@ -208,10 +194,7 @@ mod tests {
     use super::*;
 
     async fn run(command: &str) -> Result<String, TtsError> {
-        let utterance = Utterance {
-            voice: "anna".to_owned(),
-            text: ". Hello; $(id)".to_owned(),
-        };
+        let utterance = Utterance { voice: "anna".to_owned(), text: ". Hello; $(id)".to_owned() };
         let spoken = TtsCommand::new(command).run(&utterance).await;
         spoken.map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
     }
@@ -219,10 +202,7 @@ mod tests {
     #[tokio::test]
     async fn program_reads_the_text_and_writes_the_sound() {
         assert_eq!(run("cat").await.as_deref(), Ok("Hello; $(id)"));
-        assert_eq!(
-            run("echo -n {voice}.onnx").await.as_deref(),
-            Ok("anna.onnx")
-        );
+        assert_eq!(run("echo -n {voice}.onnx").await.as_deref(), Ok("anna.onnx"));
     }
 
     #[tokio::test]
@@ -256,9 +236,7 @@ echo
             panic!("{told:?}");
         };
         // The shell adds some.
-        let known = [
-            "HOME", "LANG", "PATH", "TMPDIR", "PWD", "OLDPWD", "SHLVL", "_",
-        ];
+        let known = ["HOME", "LANG", "PATH", "TMPDIR", "PWD", "OLDPWD", "SHLVL", "_"];
         let mut others = variables.split_whitespace();
         assert!(others.all(|name| known.contains(&name)), "{variables}");
         assert_eq!(*files, "0", "its folder is empty");

@@ -74,9 +74,7 @@ fn levelled(pcm: &[i16]) -> Vec<i16> {
     let is_heard = |one: &i16| one.unsigned_abs() > QUIET;
     let first = levelled.iter().position(is_heard);
     let last = levelled.iter().rposition(is_heard);
-    let heard = first
-        .zip(last)
-        .and_then(|(first, last)| levelled.get(first..=last));
+    let heard = first.zip(last).and_then(|(first, last)| levelled.get(first..=last));
     heard.unwrap_or_default().to_vec()
 }
 
@@ -104,10 +102,7 @@ mod tests {
         assert_eq!(decode_clip(Vec::new(), "").err(), Some(TtsError::Silence));
         let silence = Clip::from_pcm(vec![0; 100]).to_wav();
         assert_eq!(decode_clip(silence, "").err(), Some(TtsError::Silence));
-        assert!(matches!(
-            decode_clip(b"Hello".to_vec(), ""),
-            Err(TtsError::Sound(_))
-        ));
+        assert!(matches!(decode_clip(b"Hello".to_vec(), ""), Err(TtsError::Sound(_))));
     }
 
     #[test]

@@ -11,22 +11,12 @@ fn a_text_gets_a_voice_that_can_read_it() {
         (None, "欢迎", "cmn-latn-pinyin", Some(Language::Zh)),
         (Some("en-gb"), "Welcome", "en-gb", Some(Language::En)),
         (Some("en-gb"), "欢迎", "cmn-latn-pinyin", Some(Language::Zh)),
-        (
-            None,
-            "{total:money}。",
-            "cmn-latn-pinyin",
-            Some(Language::Zh),
-        ),
+        (None, "{total:money}。", "cmn-latn-pinyin", Some(Language::Zh)),
         (Some("yue"), "欢迎", "yue", None),
         (Some("yue"), "Welcome", "en-us", Some(Language::En)),
         (Some("de"), "Willkommen", "de", None),
         (Some("ja"), "ようこそ", "ja", None),
-        (
-            Some("zh_CN-huayan"),
-            "欢迎",
-            "zh_CN-huayan",
-            Some(Language::Zh),
-        ),
+        (Some("zh_CN-huayan"), "欢迎", "zh_CN-huayan", Some(Language::Zh)),
         (Some("anna"), "Welcome", "anna", Some(Language::En)),
         (Some("mb-us1"), "Welcome", "mb-us1", Some(Language::En)),
     ] {
@@ -49,9 +39,7 @@ fn names_of_voices_can_stand_in_a_command_line() {
 
 /// The phonemes of a text, as espeak-ng names them.
 fn phonemes(voice: &str, text: &str) -> String {
-    let spoken = Command::new("espeak-ng")
-        .args(["-q", "-x", "-v", voice, "--", text])
-        .output();
+    let spoken = Command::new("espeak-ng").args(["-q", "-x", "-v", voice, "--", text]).output();
     let spoken = spoken.expect("`packaging/setup.sh test` installs espeak-ng");
     String::from_utf8_lossy(&spoken.stdout).trim().to_owned()
 }
@@ -61,24 +49,12 @@ const SENTENCES: [(&str, &str); 10] = [
     ("您的订单已经发货", "nin2 de5 ding4 dan1 yi3 jing1 fa1 huo4"),
     ("请按一", "qing3 an4 yi1"),
     ("两百零五", "liang3 bai3 ling2 wu3"),
-    (
-        "今天是十二月二十四号",
-        "jin1 tian1 shi4 shi2 er4 yue4 er4 shi2 si4 hao4",
-    ),
-    (
-        "现在是非工作时间",
-        "xian4 zai4 shi4 fei1 gong1 zuo4 shi2 jian1",
-    ),
+    ("今天是十二月二十四号", "jin1 tian1 shi4 shi2 er4 yue4 er4 shi2 si4 hao4"),
+    ("现在是非工作时间", "xian4 zai4 shi4 fei1 gong1 zuo4 shi2 jian1"),
     ("请稍后再拨", "qing3 shao1 hou4 zai4 bo1"),
     ("请输入订单号", "qing3 shu1 ru4 ding4 dan1 hao4"),
-    (
-        "感谢您的耐心等待",
-        "gan3 xie4 nin2 de5 nai4 xin1 deng3 dai4",
-    ),
-    (
-        "总共三百二十元五角",
-        "zong3 gong4 san1 bai3 er4 shi2 yuan2 wu3 jiao3",
-    ),
+    ("感谢您的耐心等待", "gan3 xie4 nin2 de5 nai4 xin1 deng3 dai4"),
+    ("总共三百二十元五角", "zong3 gong4 san1 bai3 er4 shi2 yuan2 wu3 jiao3"),
     ("预计等待时间", "yu4 ji4 deng3 dai4 shi2 jian1"),
 ];
 

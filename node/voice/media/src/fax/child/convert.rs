@@ -17,10 +17,7 @@ pub(super) const RENDERED: &str = "rendered.tiff";
 /// Converts a user's PDF or TIFF, and returns its number of pages.
 pub(super) fn outbound(library: &Library) -> Result<u32, FaxError> {
     let file = fs::read(INPUT)?;
-    let pdf_start = file
-        .windows(5)
-        .take(1_024)
-        .position(|bytes| bytes == b"%PDF-");
+    let pdf_start = file.windows(5).take(1_024).position(|bytes| bytes == b"%PDF-");
     let source = match (file.as_slice(), pdf_start) {
         ([b'I', b'I', 42 | 43, 0, ..] | [b'M', b'M', 0, 42 | 43, ..], _) => INPUT,
         (_, Some(start)) => render(&file[start..])?,
@@ -29,43 +26,24 @@ pub(super) fn outbound(library: &Library) -> Result<u32, FaxError> {
     };
     let pages = transcode(library, source, PAGES_MAX + 1, |tiff| {
         let geometry = tiff.geometry()?;
-        let native = geometry.native().and_then(|geometry| {
-            Some(Page {
-                geometry,
-                bits: tiff.bilevel()?,
-            })
-        });
-        native
-            .or_else(|| Some(Page::scaled(geometry, &tiff.grey()?)))
-            .filter(|_| !has_read_corrupt_data())
+        let native = geometry.native().and_then(|geometry| Some(Page { geometry, bits: tiff.bilevel()? }));
+        native.or_else(|| Some(Page::scaled(geometry, &tiff.grey()?))).filter(|_| !has_read_corrupt_data())
     })?;
     if pages > PAGES_MAX {
-        return Err(invalid(format!(
-            "the document has more than {PAGES_MAX} pages"
-        )));
+        return Err(invalid(format!("the document has more than {PAGES_MAX} pages")));
     }
     if is_too_large(PDF) {
-        return Err(invalid(format!(
-            "the document is larger than {} MB as a fax",
-            DOCUMENT_BYTES_MAX >> 20
-        )));
+        return Err(invalid(format!("the document is larger than {} MB as a fax", DOCUMENT_BYTES_MAX >> 20)));
     }
     Ok(pages)
 }
 
 /// Converts the pages that the modem has received.
 pub(super) fn inbound(library: &Library, pages: u32) -> Result<(), FaxError> {
-    let read = |tiff: &mut Tiff<'_>| {
-        Some(Page {
-            geometry: tiff.geometry()?,
-            bits: tiff.bilevel()?,
-        })
-    };
+    let read = |tiff: &mut Tiff<'_>| Some(Page { geometry: tiff.geometry()?, bits: tiff.bilevel()? });
     match transcode(library, INPUT, pages, read)? {
         found if found == pages => Ok(()),
-        found => Err(FaxError::Process(format!(
-            "only {found} of {pages} pages were written to disk"
-        ))),
+        found => Err(FaxError::Process(format!("only {found} of {pages} pages were written to disk"))),
     }
 }
 
@@ -74,13 +52,10 @@ pub(super) fn is_too_large(file: &str) -> bool {
 }
 
 pub(super) fn ghostscript(arguments: &[&str]) -> Result<Output, FaxError> {
-    Command::new("gs")
-        .args(arguments)
-        .output()
-        .map_err(|error| match error.kind() {
-            ErrorKind::NotFound => FaxError::NoGhostscript,
-            _ => error.into(),
-        })
+    Command::new("gs").args(arguments).output().map_err(|error| match error.kind() {
+        ErrorKind::NotFound => FaxError::NoGhostscript,
+        _ => error.into(),
+    })
 }
 
 /// Renders a PDF on A4 at fine resolution.
@@ -88,12 +63,7 @@ fn render(pdf: &[u8]) -> Result<&'static str, FaxError> {
     // Ghostscript could run anything before the header as PostScript.
     fs::write(INPUT, pdf)?;
     // It would also silently render what is left of a truncated file.
-    if !pdf
-        .windows(5)
-        .rev()
-        .take(4_096)
-        .any(|bytes| bytes == b"%%EOF")
-    {
+    if !pdf.windows(5).rev().take(4_096).any(|bytes| bytes == b"%%EOF") {
         return Err(invalid("the PDF is truncated"));
     }
     let last_page = format!("-dLastPage={}", PAGES_MAX + 1);
@@ -111,21 +81,14 @@ fn render(pdf: &[u8]) -> Result<&'static str, FaxError> {
     ])?;
     let log = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).to_lowercase();
     if output.status.code().is_none() {
-        return Err(invalid(format!(
-            "the PDF is too complex to render in {CONVERSION_CPU_S} s"
-        )));
+        return Err(invalid(format!("the PDF is too complex to render in {CONVERSION_CPU_S} s")));
     }
     if log.contains("requires a password") {
         return Err(invalid("the PDF is password-protected"));
     }
     // It exits with 0 even after skipping a page.
-    let has_skipped = [
-        "page drawing error",
-        "page not found",
-        "no pages will be processed",
-    ]
-    .iter()
-    .any(|text| log.contains(text));
+    let has_skipped =
+        ["page drawing error", "page not found", "no pages will be processed"].iter().any(|text| log.contains(text));
     if !output.status.success() || has_skipped || !fs::exists(RENDERED)? {
         return Err(invalid("the PDF is damaged"));
     }
@@ -140,21 +103,15 @@ fn transcode(
     read: impl Fn(&mut Tiff<'_>) -> Option<Page>,
 ) -> Result<u32, FaxError> {
     let unreadable = |page: u32| {
-        invalid(format!(
-            "page {page} is damaged, or has more than {} megapixels",
-            PAGE_PIXELS_MAX / 1_000_000
-        ))
+        invalid(format!("page {page} is damaged, or has more than {} megapixels", PAGE_PIXELS_MAX / 1_000_000))
     };
     let unwritable = || FaxError::Process("cannot write to the temporary directory".to_owned());
-    let mut source =
-        Tiff::open(library, source, c"r").ok_or_else(|| invalid("the TIFF is damaged"))?;
+    let mut source = Tiff::open(library, source, c"r").ok_or_else(|| invalid("the TIFF is damaged"))?;
     let mut target = Tiff::open(library, TIFF, c"w").ok_or_else(unwritable)?;
     let mut count = 0;
     while count == 0 || count < limit && source.advance().ok_or_else(|| unreadable(count + 1))? {
         count += 1;
-        target
-            .append(read(&mut source).ok_or_else(|| unreadable(count))?)
-            .ok_or_else(unwritable)?;
+        target.append(read(&mut source).ok_or_else(|| unreadable(count))?).ok_or_else(unwritable)?;
     }
     drop(target);
     let mut written = Tiff::open(library, TIFF, c"r").ok_or_else(unwritable)?;
@@ -162,10 +119,7 @@ fn transcode(
         let page = (written.geometry()?, written.encoded()?);
         written.advance().map(|_| page)
     });
-    fs::write(
-        PDF,
-        pdf::write(&pages.collect::<Option<Vec<_>>>().ok_or_else(unwritable)?),
-    )?;
+    fs::write(PDF, pdf::write(&pages.collect::<Option<Vec<_>>>().ok_or_else(unwritable)?))?;
     Ok(count)
 }
 

@@ -113,10 +113,5 @@ pub(super) unsafe fn text(pointer: *const c_char) -> String {
     }
     // SAFETY: guaranteed by the caller.
     let bytes = unsafe { CStr::from_ptr(pointer) }.to_bytes().trim_ascii();
-    bytes
-        .iter()
-        .filter(|byte| (b' '..=b'~').contains(byte))
-        .copied()
-        .map(char::from)
-        .collect()
+    bytes.iter().filter(|byte| (b' '..=b'~').contains(byte)).copied().map(char::from).collect()
 }

@@ -34,15 +34,8 @@ fn run_job() -> Result<(), FaxError> {
     let library = Library::load()?;
     let result = match job {
         Job::Probe => convert::ghostscript(&["--version"]).map(|_| print(&Ok(Report::default()))),
-        Job::Convert => convert::outbound(&library).map(|pages| {
-            print(&Ok(Report {
-                pages,
-                ..Report::default()
-            }))
-        }),
-        Job::Preview(page) => {
-            preview::render(&library, page).map(|()| print(&Ok(Report::default())))
-        }
+        Job::Convert => convert::outbound(&library).map(|pages| print(&Ok(Report { pages, ..Report::default() }))),
+        Job::Preview(page) => preview::render(&library, page).map(|()| print(&Ok(Report::default()))),
         Job::Send(settings) => session::run(&library, &settings, true, is_orphan),
         Job::Receive(settings) => session::run(&library, &settings, false, is_orphan),
     };
@@ -67,18 +60,8 @@ fn restrict(job: &Job) -> std::io::Result<()> {
         (Resource::Fsize, limits::FILE_BYTES),
         (Resource::Core, 0),
     ] {
-        let limit = Some(
-            getrlimit(resource)
-                .maximum
-                .map_or(limit, |present| present.min(limit)),
-        );
-        setrlimit(
-            resource,
-            Rlimit {
-                current: limit,
-                maximum: limit,
-            },
-        )?;
+        let limit = Some(getrlimit(resource).maximum.map_or(limit, |present| present.min(limit)));
+        setrlimit(resource, Rlimit { current: limit, maximum: limit })?;
     }
     if matches!(job, Job::Convert | Job::Preview(_)) {
         // Rendering must not delay calls.
@@ -89,9 +72,5 @@ fn restrict(job: &Job) -> std::io::Result<()> {
 
 fn print(result: &Result<Report, FaxError>) {
     // If the daemon is gone, nobody needs the result.
-    let _ = writeln!(
-        std::io::stdout(),
-        "{}",
-        serde_json::to_string(result).unwrap_or_default()
-    );
+    let _ = writeln!(std::io::stdout(), "{}", serde_json::to_string(result).unwrap_or_default());
 }

@@ -27,23 +27,14 @@ pub(super) struct Page {
 impl Geometry {
     /// Width and height.
     pub(super) fn inches(self) -> (f32, f32) {
-        (
-            self.width as f32 / self.x_dpi,
-            self.height as f32 / self.y_dpi,
-        )
+        (self.width as f32 / self.x_dpi, self.height as f32 / self.y_dpi)
     }
 
     /// The nominal geometry, if any fax machine takes these pixels as they are.
     pub(super) fn native(self) -> Option<Self> {
         let is_near = |actual: f32, nominal: f32| (actual / nominal - 1.0).abs() < 0.03;
-        let y_dpi = [STANDARD_DPI, FINE_DPI]
-            .into_iter()
-            .find(|nominal| is_near(self.y_dpi, *nominal))?;
-        (self.width == WIDTH && is_near(self.x_dpi, X_DPI)).then_some(Self {
-            x_dpi: X_DPI,
-            y_dpi,
-            ..self
-        })
+        let y_dpi = [STANDARD_DPI, FINE_DPI].into_iter().find(|nominal| is_near(self.y_dpi, *nominal))?;
+        (self.width == WIDTH && is_near(self.x_dpi, X_DPI)).then_some(Self { x_dpi: X_DPI, y_dpi, ..self })
     }
 }
 
@@ -58,43 +49,24 @@ impl Page {
             ((across, down), (source.width, source.height))
         };
         let pixel = |x: usize, y: usize| {
-            let (x, y) = if rotates {
-                (y, columns - 1 - x)
-            } else {
-                (x, y)
-            };
+            let (x, y) = if rotates { (y, columns - 1 - x) } else { (x, y) };
             usize::from(grey[y * source.width + x])
         };
-        let scale = (WIDTH as f32 / (across * X_DPI))
-            .min(HEIGHT_MAX / (down * FINE_DPI))
-            .min(1.0);
+        let scale = (WIDTH as f32 / (across * X_DPI)).min(HEIGHT_MAX / (down * FINE_DPI)).min(1.0);
         let width = ((across * X_DPI * scale).round() as usize).clamp(1, WIDTH);
         let height = ((down * FINE_DPI * scale).round() as usize).max(1);
-        let span = |at: usize, from: usize, to: usize| {
-            at * from / to..((at + 1) * from / to).max(at * from / to + 1)
-        };
+        let span = |at: usize, from: usize, to: usize| at * from / to..((at + 1) * from / to).max(at * from / to + 1);
         let spans: Vec<_> = (0..width).map(|x| span(x, columns, width)).collect();
         let mut bits = vec![0; WIDTH / 8 * height];
         for (y, row) in bits.chunks_mut(WIDTH / 8).enumerate() {
             let ys = span(y, rows, height);
             for (x, xs) in spans.iter().enumerate() {
-                let sum: usize = ys
-                    .clone()
-                    .map(|y| xs.clone().map(|x| pixel(x, y)).sum::<usize>())
-                    .sum();
+                let sum: usize = ys.clone().map(|y| xs.clone().map(|x| pixel(x, y)).sum::<usize>()).sum();
                 if sum < THRESHOLDS[y % 2][x % 2] * xs.len() * ys.len() {
                     row[x / 8] |= 0x80 >> (x % 8);
                 }
             }
         }
-        Self {
-            geometry: Geometry {
-                width: WIDTH,
-                height,
-                x_dpi: X_DPI,
-                y_dpi: FINE_DPI,
-            },
-            bits,
-        }
+        Self { geometry: Geometry { width: WIDTH, height, x_dpi: X_DPI, y_dpi: FINE_DPI }, bits }
     }
 }

@@ -27,24 +27,12 @@ pub(super) fn write(pages: &[(Geometry, Vec<u8>)]) -> Vec<u8> {
             .x_objects()
             .pair(IMAGE, image_id);
         let mut content = Content::new();
-        content
-            .transform([width, 0.0, 0.0, height, 0.0, 0.0])
-            .x_object(IMAGE);
+        content.transform([width, 0.0, 0.0, height, 0.0, 0.0]).x_object(IMAGE);
         pdf.stream(content_id, &content.finish());
         let (columns, rows) = (integer(geometry.width), integer(geometry.height));
         let mut image = pdf.image_xobject(image_id, data);
-        image
-            .width(columns)
-            .height(rows)
-            .bits_per_component(1)
-            .color_space()
-            .device_gray();
-        image
-            .filter(Filter::CcittFaxDecode)
-            .decode_parms()
-            .k(-1)
-            .columns(columns)
-            .rows(rows);
+        image.width(columns).height(rows).bits_per_component(1).color_space().device_gray();
+        image.filter(Filter::CcittFaxDecode).decode_parms().k(-1).columns(columns).rows(rows);
     }
     pdf.pages(tree).count(integer(kids.len())).kids(kids);
     pdf.finish()

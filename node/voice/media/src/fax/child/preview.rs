@@ -27,10 +27,7 @@ pub(super) fn render(library: &Library, page: u32) -> Result<(), FaxError> {
     let image = find_page(&pdf, page).ok_or_else(missing)?;
     fs::write(TIFF, wrap_in_tiff(&image))?;
     let bits = Tiff::open(library, TIFF, c"r").and_then(|mut tiff| tiff.bilevel());
-    Ok(fs::write(
-        PNG,
-        encode_png(&image, &bits.ok_or_else(missing)?)?,
-    )?)
+    Ok(fs::write(PNG, encode_png(&image, &bits.ok_or_else(missing)?)?)?)
 }
 
 fn find_page(mut pdf: &[u8], page: u32) -> Option<Image<'_>> {
@@ -40,40 +37,24 @@ fn find_page(mut pdf: &[u8], page: u32) -> Option<Image<'_>> {
         let (head, rest) = split_once(pdf, b"endstream\n")?;
         let (dictionary, rest) = split_once(rest, b"stream\n")?;
         let (strip, rest) = rest.split_at_checked(number(dictionary, "/Length", 0)?)?;
-        let (width, height): (u32, u32) = (
-            number(dictionary, "/Columns", 0)?,
-            number(dictionary, "/Rows", 0)?,
-        );
-        let (across, down): (f64, f64) =
-            (number(head, "/MediaBox", 2)?, number(head, "/MediaBox", 3)?);
+        let (width, height): (u32, u32) = (number(dictionary, "/Columns", 0)?, number(dictionary, "/Rows", 0)?);
+        let (across, down): (f64, f64) = (number(head, "/MediaBox", 2)?, number(head, "/MediaBox", 3)?);
         let is_stretched = down / f64::from(height) > 1.5 * across / f64::from(width);
-        image = Some(Image {
-            width,
-            height,
-            repeat: 1 + u32::from(is_stretched),
-            strip,
-        });
+        image = Some(Image { width, height, repeat: 1 + u32::from(is_stretched), strip });
         pdf = split_once(rest, b"endstream\n")?.1;
     }
     image
 }
 
 fn split_once<'a>(bytes: &'a [u8], mark: &[u8]) -> Option<(&'a [u8], &'a [u8])> {
-    let at = bytes
-        .windows(mark.len())
-        .position(|window| window == mark)?;
+    let at = bytes.windows(mark.len()).position(|window| window == mark)?;
     Some((bytes.get(..at)?, bytes.get(at + mark.len()..)?))
 }
 
 /// A number of a dictionary's entry, by its index in the value.
 fn number<T: std::str::FromStr>(dictionary: &[u8], key: &str, index: usize) -> Option<T> {
     let value = String::from_utf8_lossy(split_once(dictionary, key.as_bytes())?.1);
-    value
-        .split_whitespace()
-        .nth(index)?
-        .trim_matches(['[', ']'])
-        .parse()
-        .ok()
+    value.split_whitespace().nth(index)?.trim_matches(['[', ']']).parse().ok()
 }
 
 /// The smallest file from which libtiff decodes the strip.
@@ -104,31 +85,19 @@ fn encode_png(image: &Image<'_>, bits: &[u8]) -> std::io::Result<Vec<u8>> {
     let mut pixels = ZlibEncoder::new(Vec::new(), Compression::default());
     for row in bits.chunks(image.width.div_ceil(8) as usize) {
         // No filter; in PNG, 1 is white.
-        let line: Vec<u8> = std::iter::once(0)
-            .chain(row.iter().map(|byte| !byte))
-            .collect();
+        let line: Vec<u8> = std::iter::once(0).chain(row.iter().map(|byte| !byte)).collect();
         for _ in 0..image.repeat {
             pixels.write_all(&line)?;
         }
     }
-    let mut header = [image.width, image.height * image.repeat]
-        .map(u32::to_be_bytes)
-        .concat();
+    let mut header = [image.width, image.height * image.repeat].map(u32::to_be_bytes).concat();
     // Greyscale of one bit, not interlaced.
     header.extend_from_slice(&[1, 0, 0, 0, 0]);
     let mut png = b"\x89PNG\r\n\x1a\n".to_vec();
-    for (name, content) in [
-        (b"IHDR", header),
-        (b"IDAT", pixels.finish()?),
-        (b"IEND", Vec::new()),
-    ] {
+    for (name, content) in [(b"IHDR", header), (b"IDAT", pixels.finish()?), (b"IEND", Vec::new())] {
         let (chunk, mut crc) = ([name.as_slice(), content.as_slice()].concat(), Crc::new());
         crc.update(&chunk);
-        png.extend(
-            u32::try_from(content.len())
-                .map_err(std::io::Error::other)?
-                .to_be_bytes(),
-        );
+        png.extend(u32::try_from(content.len()).map_err(std::io::Error::other)?.to_be_bytes());
         png.extend(chunk);
         png.extend(crc.sum().to_be_bytes());
     }
@@ -142,22 +111,10 @@ mod tests {
 
     #[test]
     fn each_page_of_our_pdf_is_found_with_its_resolution() {
-        let geometry = |y_dpi| Geometry {
-            width: 1_728,
-            height: 1_000,
-            x_dpi: 204.0,
-            y_dpi,
-        };
-        let pdf = super::super::pdf::write(&[
-            (geometry(196.0), b"endstream\n".to_vec()),
-            (geometry(98.0), b"two".to_vec()),
-        ]);
-        let page = |number| {
-            find_page(&pdf, number).map(|image| (image.height * image.repeat, image.strip.len()))
-        };
-        assert_eq!(
-            [0, 1, 2, 3].map(page),
-            [None, Some((1_000, 10)), Some((2_000, 3)), None]
-        );
+        let geometry = |y_dpi| Geometry { width: 1_728, height: 1_000, x_dpi: 204.0, y_dpi };
+        let pdf =
+            super::super::pdf::write(&[(geometry(196.0), b"endstream\n".to_vec()), (geometry(98.0), b"two".to_vec())]);
+        let page = |number| find_page(&pdf, number).map(|image| (image.height * image.repeat, image.strip.len()));
+        assert_eq!([0, 1, 2, 3].map(page), [None, Some((1_000, 10)), Some((2_000, 3)), None]);
     }
 }

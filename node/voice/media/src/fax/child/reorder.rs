@@ -30,8 +30,7 @@ impl Reorder {
         let is_late = (1..=JUMP_MAX).contains(&expected.wrapping_sub(sequence));
         if !is_late && self.waiting.iter().all(|(other, ..)| *other != sequence) {
             self.waiting.push((sequence, timestamp, samples));
-            self.waiting
-                .sort_by_key(|(sequence, ..)| sequence.wrapping_sub(expected));
+            self.waiting.sort_by_key(|(sequence, ..)| sequence.wrapping_sub(expected));
         }
         self.release(DEPTH)
     }
@@ -55,9 +54,7 @@ impl Reorder {
         {
             let (sequence, timestamp, samples) = self.waiting.remove(0);
             match usize::try_from(timestamp.wrapping_sub(due)) {
-                Ok(gap @ 1..=SILENT_AFTER) if sequence == expected => {
-                    chunks.push(Chunk::Audio(vec![0; gap]))
-                }
+                Ok(gap @ 1..=SILENT_AFTER) if sequence == expected => chunks.push(Chunk::Audio(vec![0; gap])),
                 Ok(gap @ 1..=SILENT_AFTER) => chunks.push(Chunk::Lost(gap)),
                 _ => {}
             }
@@ -75,27 +72,18 @@ mod tests {
 
     fn chunks(packets: &[(u16, u8)]) -> Vec<Chunk> {
         let mut reorder = Reorder::default();
-        packets
-            .iter()
-            .flat_map(|&(sequence, time)| reorder.push(sequence, time.into(), vec![time.into()]))
-            .collect()
+        packets.iter().flat_map(|&(sequence, time)| reorder.push(sequence, time.into(), vec![time.into()])).collect()
     }
 
     #[test]
     fn reordered_and_duplicated_packets_come_out_once_in_order() {
         let expected = [1, 2, 3].map(|sample| Chunk::Audio(vec![sample]));
-        assert_eq!(
-            chunks(&[(65_535, 1), (1, 3), (1, 3), (0, 2), (0, 2)]),
-            expected
-        );
+        assert_eq!(chunks(&[(65_535, 1), (1, 3), (1, 3), (0, 2), (0, 2)]), expected);
     }
 
     #[test]
     fn gap_is_loss_only_if_sequence_numbers_are_missing() {
         assert_eq!(chunks(&[(1, 1), (2, 4)])[1], Chunk::Audio(vec![0, 0]));
-        assert_eq!(
-            chunks(&[(1, 1), (4, 4), (5, 5), (6, 6), (7, 7), (8, 8)])[1],
-            Chunk::Lost(2)
-        );
+        assert_eq!(chunks(&[(1, 1), (4, 4), (5, 5), (6, 6), (7, 7), (8, 8)])[1], Chunk::Lost(2));
     }
 }

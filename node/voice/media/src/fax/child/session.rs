@@ -80,11 +80,7 @@ pub(super) fn run(
             is_too_long = pages > limits::PAGES_MAX || convert::is_too_large(INPUT);
         }
         if session.phase == Phase::Transfer && session.terminal.is_confirmed() && !is_too_long {
-            session.phase = if sends {
-                Phase::Release
-            } else {
-                Phase::Storing
-            };
+            session.phase = if sends { Phase::Release } else { Phase::Storing };
             publish(library, session.terminal.report(), sends)?;
         }
     }
@@ -127,16 +123,8 @@ impl Session<'_> {
                 }
                 let pcm: Vec<u8> = frame.into_iter().flat_map(i16::to_le_bytes).collect();
                 let (sequence, timestamp) = self.sent;
-                self.sent = (
-                    sequence.wrapping_add(1),
-                    timestamp.wrapping_add(samples.into()),
-                );
-                let _ = Message::Audio {
-                    sequence,
-                    timestamp,
-                    pcm: &pcm,
-                }
-                .send(&self.link);
+                self.sent = (sequence.wrapping_add(1), timestamp.wrapping_add(samples.into()));
+                let _ = Message::Audio { sequence, timestamp, pcm: &pcm }.send(&self.link);
             }
             (Message::Tick(samples), Transport::T38(udptl)) if is_running => {
                 for (packet, repeats) in self.terminal.transmit_ifp(samples) {
@@ -146,18 +134,8 @@ impl Session<'_> {
                     }
                 }
             }
-            (
-                Message::Audio {
-                    sequence,
-                    timestamp,
-                    pcm,
-                },
-                Transport::Audio(reorder),
-            ) => {
-                demodulate(
-                    &mut self.terminal,
-                    reorder.push(sequence, timestamp, link::samples(pcm).collect()),
-                );
+            (Message::Audio { sequence, timestamp, pcm }, Transport::Audio(reorder)) => {
+                demodulate(&mut self.terminal, reorder.push(sequence, timestamp, link::samples(pcm).collect()));
             }
             (Message::Udptl(datagram), Transport::T38(udptl)) => {
                 for (sequence, packet) in udptl.decode(datagram).unwrap_or_default() {

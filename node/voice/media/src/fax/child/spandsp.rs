@@ -61,8 +61,8 @@ impl<'l> Terminal<'l> {
             9_600.. => V27TER | V29,
             _ => V27TER,
         };
-        let [file, station_id, header] = [INPUT, &settings.station_id, &settings.header]
-            .map(|text| CString::new(text).unwrap_or_default());
+        let [file, station_id, header] =
+            [INPUT, &settings.station_id, &settings.header].map(|text| CString::new(text).unwrap_or_default());
         // SAFETY: the library allocates the terminal and copies the strings. `observed` outlives the terminal.
         unsafe {
             let (front, t30_of) = match t38 {
@@ -70,10 +70,7 @@ impl<'l> Terminal<'l> {
                     (library.t38_terminal_init)(null_mut(), sends.into(), on_packet, context),
                     library.t38_terminal_get_t30_state,
                 ),
-                None => (
-                    (library.fax_init)(null_mut(), sends.into()),
-                    library.fax_get_t30_state,
-                ),
+                None => ((library.fax_init)(null_mut(), sends.into()), library.fax_get_t30_state),
             };
             if front.is_null() {
                 return Err(FaxError::Process("out of memory".to_owned()));
@@ -91,14 +88,7 @@ impl<'l> Terminal<'l> {
             (library.t30_set_supported_modems)(t30, modems);
             (library.t30_set_phase_e_handler)(t30, on_end, context);
             (library.t30_set_real_time_frame_handler)(t30, on_frame, context);
-            Ok(Self {
-                library,
-                front,
-                t30,
-                is_t38: t38.is_some(),
-                sends,
-                observed,
-            })
+            Ok(Self { library, front, t30, is_t38: t38.is_some(), sends, observed })
         }
     }
 
@@ -127,12 +117,7 @@ impl<'l> Terminal<'l> {
         // SAFETY: a T.38 terminal, and a buffer with its length.
         unsafe {
             let core = (self.library.t38_terminal_get_t38_core_state)(self.front);
-            (self.library.t38_core_rx_ifp_packet)(
-                core,
-                packet.as_ptr(),
-                length(packet.len()),
-                sequence,
-            );
+            (self.library.t38_core_rx_ifp_packet)(core, packet.as_ptr(), length(packet.len()), sequence);
         }
     }
 
@@ -173,9 +158,7 @@ impl<'l> Terminal<'l> {
             self.observed.has_rejected_page.get()
         };
         let error = match self.observed.completion.get() {
-            _ if self.is_confirmed() => {
-                may_lack_page.then(|| "a page was rejected as unreadable".to_owned())
-            }
+            _ if self.is_confirmed() => may_lack_page.then(|| "a page was rejected as unreadable".to_owned()),
             None | Some(0) => Some("the call ended before the last page".to_owned()),
             // SAFETY: it returns a static string.
             Some(code) => Some(unsafe { text((self.library.t30_completion_code_to_str)(code)) }),
@@ -200,11 +183,7 @@ impl<'l> Terminal<'l> {
 
 impl Drop for Terminal<'_> {
     fn drop(&mut self) {
-        let free = if self.is_t38 {
-            self.library.t38_terminal_free
-        } else {
-            self.library.fax_free
-        };
+        let free = if self.is_t38 { self.library.t38_terminal_free } else { self.library.fax_free };
         // SAFETY: the terminal is of this kind, and is not used again.
         unsafe { free(self.front) };
     }
@@ -216,44 +195,20 @@ fn length(count: usize) -> c_int {
 
 /// # Safety
 /// `context` is the one that `Terminal::new` registered, and `bytes` is null or holds `count` bytes.
-unsafe fn arguments<'a>(
-    context: Handle,
-    bytes: *const u8,
-    count: c_int,
-) -> (&'a Observed, &'a [u8]) {
+unsafe fn arguments<'a>(context: Handle, bytes: *const u8, count: c_int) -> (&'a Observed, &'a [u8]) {
     let count = usize::try_from(count).ok().filter(|_| !bytes.is_null());
     // SAFETY: guaranteed by the caller.
-    unsafe {
-        (
-            &*context.cast(),
-            count.map_or(&[], |count| std::slice::from_raw_parts(bytes, count)),
-        )
-    }
+    unsafe { (&*context.cast(), count.map_or(&[], |count| std::slice::from_raw_parts(bytes, count))) }
 }
 
-unsafe extern "C" fn on_packet(
-    _: Handle,
-    context: Handle,
-    bytes: *const u8,
-    count: c_int,
-    repeats: c_int,
-) -> c_int {
+unsafe extern "C" fn on_packet(_: Handle, context: Handle, bytes: *const u8, count: c_int, repeats: c_int) -> c_int {
     // SAFETY: the library passes our context and its buffer.
     let (observed, packet) = unsafe { arguments(context, bytes, count) };
-    observed
-        .packets
-        .borrow_mut()
-        .push((packet.to_vec(), repeats));
+    observed.packets.borrow_mut().push((packet.to_vec(), repeats));
     0
 }
 
-unsafe extern "C" fn on_frame(
-    _: Handle,
-    context: Handle,
-    _direction: c_int,
-    bytes: *const u8,
-    count: c_int,
-) {
+unsafe extern "C" fn on_frame(_: Handle, context: Handle, _direction: c_int, bytes: *const u8, count: c_int) {
     // SAFETY: the library passes our context and its buffer.
     let (observed, frame) = unsafe { arguments(context, bytes, count) };
     let field = |index: usize| frame.get(index).map_or(0, |byte| byte & 0xFE);
@@ -268,7 +223,5 @@ unsafe extern "C" fn on_frame(
 
 unsafe extern "C" fn on_end(_: Handle, context: Handle, code: c_int) {
     // SAFETY: the library passes our context.
-    unsafe { &*context.cast::<Observed>() }
-        .completion
-        .set(Some(code));
+    unsafe { &*context.cast::<Observed>() }.completion.set(Some(code));
 }

@@ -27,10 +27,7 @@ static IS_CORRUPT: AtomicBool = AtomicBool::new(false);
 
 unsafe extern "C" fn on_log(module: *const c_char, _format: *const c_char, _arguments: Handle) {
     // SAFETY: libtiff passes a C string or null.
-    IS_CORRUPT.fetch_or(
-        unsafe { text(module) }.starts_with("Fax"),
-        Ordering::Relaxed,
-    );
+    IS_CORRUPT.fetch_or(unsafe { text(module) }.starts_with("Fax"), Ordering::Relaxed);
 }
 
 /// True if this process has decoded corrupt image data.
@@ -78,20 +75,9 @@ impl<'l> Tiff<'l> {
             )
         };
         let dpi = resolution.map(|value| if unit == 3 { value * 2.54 } else { value });
-        let [x_dpi, y_dpi] = dpi.map(|dpi| {
-            if (20.0..5_000.0).contains(&dpi) {
-                dpi
-            } else {
-                200.0
-            }
-        });
+        let [x_dpi, y_dpi] = dpi.map(|dpi| if (20.0..5_000.0).contains(&dpi) { dpi } else { 200.0 });
         let fits = (1..=limits::PAGE_PIXELS_MAX).contains(&width.checked_mul(height)?);
-        fits.then_some(Geometry {
-            width,
-            height,
-            x_dpi,
-            y_dpi,
-        })
+        fits.then_some(Geometry { width, height, x_dpi, y_dpi })
     }
 
     /// The bits of a plain bilevel page; `None` also for any other.
@@ -124,20 +110,11 @@ impl<'l> Tiff<'l> {
         let mut pixels = vec![0_u32; width * height];
         let (width, height) = (width.try_into().ok()?, height.try_into().ok()?);
         // SAFETY: the buffer has width × height pixels. The flags mean top-left origin and stop on error.
-        let done = unsafe {
-            (self.library.TIFFReadRGBAImageOriented)(
-                self.handle,
-                width,
-                height,
-                pixels.as_mut_ptr(),
-                1,
-                1,
-            )
-        };
+        let done =
+            unsafe { (self.library.TIFFReadRGBAImageOriented)(self.handle, width, height, pixels.as_mut_ptr(), 1, 1) };
         let luminance = |pixel: &u32| {
             let [red, green, blue, alpha] = pixel.to_le_bytes().map(u32::from);
-            u8::try_from((77 * red + 150 * green + 29 * blue) / 256 + 255 - alpha)
-                .unwrap_or(u8::MAX)
+            u8::try_from((77 * red + 150 * green + 29 * blue) / 256 + 255 - alpha).unwrap_or(u8::MAX)
         };
         (done == 1).then(|| pixels.iter().map(luminance).collect())
     }
@@ -148,19 +125,13 @@ impl<'l> Tiff<'l> {
         unsafe {
             let size = (self.library.TIFFRawStripSize)(self.handle, 0);
             let mut strip = vec![0; size.try_into().ok()?];
-            ((self.library.TIFFReadRawStrip)(self.handle, 0, strip.as_mut_ptr(), size) == size)
-                .then_some(strip)
+            ((self.library.TIFFReadRawStrip)(self.handle, 0, strip.as_mut_ptr(), size) == size).then_some(strip)
         }
     }
 
     /// Writes a page as one T.6 strip.
     pub(super) fn append(&mut self, mut page: Page) -> Option<()> {
-        let Geometry {
-            width,
-            height,
-            x_dpi,
-            y_dpi,
-        } = page.geometry;
+        let Geometry { width, height, x_dpi, y_dpi } = page.geometry;
         let (width, height) = (u32::try_from(width).ok()?, u32::try_from(height).ok()?);
         let integers = [
             (WIDTH, width),
@@ -176,17 +147,10 @@ impl<'l> Tiff<'l> {
         let (set, size) = (self.library.TIFFSetField, page.bits.len().cast_signed());
         // SAFETY: variadic integers are passed as int and floats as double; a buffer with its length.
         let done = unsafe {
-            integers
-                .into_iter()
-                .all(|(tag, value)| set(self.handle, tag, value) == 1)
+            integers.into_iter().all(|(tag, value)| set(self.handle, tag, value) == 1)
                 && set(self.handle, X_RESOLUTION, f64::from(x_dpi)) == 1
                 && set(self.handle, Y_RESOLUTION, f64::from(y_dpi)) == 1
-                && (self.library.TIFFWriteEncodedStrip)(
-                    self.handle,
-                    0,
-                    page.bits.as_mut_ptr(),
-                    size,
-                ) == size
+                && (self.library.TIFFWriteEncodedStrip)(self.handle, 0, page.bits.as_mut_ptr(), size) == size
                 && (self.library.TIFFWriteDirectory)(self.handle) == 1
         };
         done.then_some(())

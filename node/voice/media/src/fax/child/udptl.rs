@@ -19,12 +19,7 @@ pub(super) struct Udptl {
 
 impl Udptl {
     pub(super) fn new(parameters: T38) -> Self {
-        Self {
-            parameters,
-            sequence: 0,
-            history: VecDeque::new(),
-            expected: 0,
-        }
+        Self { parameters, sequence: 0, history: VecDeque::new(), expected: 0 }
     }
 
     /// Frames an IFP packet, with as much redundancy as fits the far end's datagram size.
@@ -97,11 +92,7 @@ mod tests {
     use super::*;
 
     fn udptl(datagram_bytes: u16) -> Udptl {
-        Udptl::new(T38 {
-            datagram_bytes,
-            bit_rate: 14_400,
-            redundancy: true,
-        })
+        Udptl::new(T38 { datagram_bytes, bit_rate: 14_400, redundancy: true })
     }
 
     #[test]
@@ -109,10 +100,7 @@ mod tests {
         let (mut sender, mut receiver) = (udptl(400), udptl(400));
         let [_, _, third] = [2, 4, 6].map(|indicator| sender.encode(vec![indicator]));
         assert_eq!(third, [0, 2, 1, 6, 0, 2, 1, 4, 1, 2]);
-        assert_eq!(
-            receiver.decode(&third),
-            Some(vec![(0, &[2][..]), (1, &[4]), (2, &[6])])
-        );
+        assert_eq!(receiver.decode(&third), Some(vec![(0, &[2][..]), (1, &[4]), (2, &[6])]));
         assert_eq!(receiver.decode(&third), None);
     }
 
@@ -121,10 +109,7 @@ mod tests {
         let mut sender = udptl(300);
         let [_, _, third] = [1, 2, 3].map(|byte| sender.encode(vec![byte; 130]));
         assert_eq!(third.len(), 268);
-        assert_eq!(
-            udptl(300).decode(&third).map(|packets| packets.len()),
-            Some(2)
-        );
+        assert_eq!(udptl(300).decode(&third).map(|packets| packets.len()), Some(2));
         assert!((0..third.len()).all(|end| udptl(300).decode(&third[..end]).is_none()));
     }
 }

@@ -93,10 +93,7 @@ fn wait_until_read(port: u16) {
         let is_waiting = sockets.lines().any(|line| {
             let fields: Vec<&str> = line.split_whitespace().collect();
             let is_own = fields.get(1).is_some_and(|local| local.ends_with(&own));
-            is_own
-                && fields
-                    .get(4)
-                    .is_some_and(|queues| !queues.ends_with(":00000000"))
+            is_own && fields.get(4).is_some_and(|queues| !queues.ends_with(":00000000"))
         });
         if !is_waiting {
             return;
@@ -132,10 +129,7 @@ impl Browser {
         let made = params.self_signed(&key).expect("a certificate");
         Self {
             socket,
-            certificate: DtlsCertificate {
-                certificate: made.der().to_vec(),
-                private_key: key.serialize_der(),
-            },
+            certificate: DtlsCertificate { certificate: made.der().to_vec(), private_key: key.serialize_der() },
         }
     }
 
@@ -150,10 +144,7 @@ impl Browser {
             keys: None,
         };
         engine.connect_webrtc(leg, agreed).expect("open");
-        let media = LegMedia {
-            remote: None,
-            ..LegMedia::new(SocketAddr::new(local(1), 9), Codec::Pcmu)
-        };
+        let media = LegMedia { remote: None, ..LegMedia::new(SocketAddr::new(local(1), 9), Codec::Pcmu) };
         engine.configure(leg, media).expect("configures");
         let to = SocketAddr::new(local(1), open.rtp_port);
         self.proves(to);

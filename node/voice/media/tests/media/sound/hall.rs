@@ -4,9 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use strowger_media::{
-    Codec, Engine, EngineConfig, LegKey, LegMedia, RecordingChunk, RecordingKey, SimulatedEngine,
-};
+use strowger_media::{Codec, Engine, EngineConfig, LegKey, LegMedia, RecordingChunk, RecordingKey, SimulatedEngine};
 
 use super::measure::{Ear, Piece, SpeechMeter, ToneMeter};
 use strowger_kit::sound::coder::Coder;
@@ -167,11 +165,7 @@ impl Hall {
             };
             self.received += 1;
             let (sound, lost) = self.phones[number].read(&bytes[..length]);
-            let piece = Piece {
-                sound: &sound,
-                at_ns: now_ns,
-                lost,
-            };
+            let piece = Piece { sound: &sound, at_ns: now_ns, lost };
             tell(&mut self.ears, End::Phone(LegKey(number as u128)), &piece);
         }
     }
@@ -185,14 +179,8 @@ impl Hall {
             for frame in passage.sound.chunks(2 * PACKET as usize) {
                 for channel in [0, 1] {
                     let bytes = frame.iter().skip(channel).step_by(2);
-                    let sound: Vec<i16> = bytes
-                        .map(|byte| RecordingChunk::decode_sample(*byte))
-                        .collect();
-                    let piece = Piece {
-                        sound: &sound,
-                        at_ns: end * SAMPLE_NS,
-                        lost,
-                    };
+                    let sound: Vec<i16> = bytes.map(|byte| RecordingChunk::decode_sample(*byte)).collect();
+                    let piece = Piece { sound: &sound, at_ns: end * SAMPLE_NS, lost };
                     tell(&mut self.ears, End::Channel(channel), &piece);
                 }
                 lost = 0;

@@ -116,18 +116,12 @@ impl ToneMeter {
     pub fn new(hz: u16) -> Self {
         let wave = |n: usize| {
             let phase = TAU * f64::from(hz) * n as f64 / SECOND as f64;
-            Phasor {
-                re: phase.cos(),
-                im: -phase.sin(),
-            }
+            Phasor { re: phase.cos(), im: -phase.sin() }
         };
         let wave: Vec<Phasor> = (0..SECOND).map(wave).collect();
         let fade = |(n, wave): (usize, &Phasor)| {
             let gain = 2.0 * (PI * (n as f64 + 0.5) / SECOND as f64).sin().powi(2);
-            Phasor {
-                re: wave.re * gain,
-                im: wave.im * gain,
-            }
+            Phasor { re: wave.re * gain, im: wave.im * gain }
         };
         Self {
             faded: wave.iter().enumerate().map(fade).collect(),
@@ -234,14 +228,7 @@ pub struct SpeechHeard {
 
 impl SpeechMeter {
     pub fn new(said: Arc<[i16]>, clock: Clock) -> Self {
-        Self {
-            said,
-            clock,
-            heard: Vec::new(),
-            next_ns: SECOND_NS,
-            delays: Vec::new(),
-            unclear: 0,
-        }
+        Self { said, clock, heard: Vec::new(), next_ns: SECOND_NS, delays: Vec::new(), unclear: 0 }
     }
 
     fn hear(&mut self, piece: &Piece<'_>) {
@@ -349,11 +336,7 @@ mod tests {
         for packet in 0..200 {
             let first = packet * PACKET;
             let samples: Vec<i16> = (first..first + PACKET).map(&sound).collect();
-            ear.hear(&Piece {
-                sound: &samples,
-                at_ns: first * SAMPLE_NS,
-                lost: 0,
-            });
+            ear.hear(&Piece { sound: &samples, at_ns: first * SAMPLE_NS, lost: 0 });
         }
     }
 

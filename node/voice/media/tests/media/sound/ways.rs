@@ -50,12 +50,7 @@ enum Wanted {
 fn connect(hall: &mut Hall) -> Vec<Way> {
     let mut ways = Vec::new();
     let mut add = |name, from, to, wanted| {
-        ways.push(Way {
-            name,
-            from,
-            to,
-            wanted,
-        });
+        ways.push(Way { name, from, to, wanted });
     };
     let (g711, g722, opus) = (Codec::Pcma, Codec::G722, Codec::Opus);
     for (there, back, codecs) in [
@@ -71,10 +66,7 @@ fn connect(hall: &mut Hall) -> Vec<Way> {
         add(back, other, End::Phone(one), Wanted::Sound(RELAYED_MS));
         if codecs == [g711, g711] {
             hall.record([one, other]);
-            for (name, from, channel) in [
-                ("recording, channel 1", one, 0),
-                ("recording, channel 2", other, 1),
-            ] {
+            for (name, from, channel) in [("recording, channel 1", one, 0), ("recording, channel 2", other, 1)] {
                 add(name, from, End::Channel(channel), Wanted::Sound(MIXED_MS));
             }
         }
@@ -162,12 +154,7 @@ struct Limit(&'static str, f64, f64);
 fn compare(name: &str, tone: &ToneHeard, speech: &SpeechHeard, late_ms: f64) -> Vec<Limit> {
     println!(
         "| {name} | {:+.2} | {:.2} / {:.2} | {:.0} | {:.1} / {:.1} |",
-        tone.level_db,
-        tone.off_hz,
-        tone.off_hz_most,
-        tone.gap_ms,
-        speech.delay_ms,
-        speech.delay_ms_most,
+        tone.level_db, tone.off_hz, tone.off_hz_most, tone.gap_ms, speech.delay_ms, speech.delay_ms_most,
     );
     vec![
         Limit("level, dB", tone.level_db.abs(), LEVEL_DB),

@@ -58,44 +58,18 @@ fn offers_of_phones_are_answered_as_the_line_wants() {
     let (avp, savp) = ("m=audio 4000 RTP/AVP 8", "m=audio 4000 RTP/SAVP 8");
     let clear = (Ok(None), Ok(None), Err(OfferRejection::InTheClear));
     let optional = |suite| (Ok(None), Ok(Some(suite)), Ok(Some(suite)));
-    let only = |suite| {
-        (
-            Err(OfferRejection::Encrypted),
-            Ok(Some(suite)),
-            Ok(Some(suite)),
-        )
-    };
-    let unknown = (
-        Err(OfferRejection::Encrypted),
-        Err(OfferRejection::NoCommonSuite),
-        Err(OfferRejection::InTheClear),
-    );
+    let only = |suite| (Err(OfferRejection::Encrypted), Ok(Some(suite)), Ok(Some(suite)));
+    let unknown = (Err(OfferRejection::Encrypted), Err(OfferRejection::NoCommonSuite), Err(OfferRejection::InTheClear));
     for (phone_with, lines, expected) in [
         ("no encryption", vec![avp], clear),
         ("baresip, srtp", vec![avp, &cm80], optional(Counter80)),
         ("baresip, srtp-mand", vec![savp, &cm80], only(Counter80)),
-        (
-            "baresip, srtp-mandf",
-            vec!["m=audio 4000 RTP/SAVPF 8", &cm80],
-            only(Counter80),
-        ),
+        ("baresip, srtp-mandf", vec!["m=audio 4000 RTP/SAVPF 8", &cm80], only(Counter80)),
         ("linphone", vec![savp, &cm80, &cm32], only(Counter80)),
-        (
-            "yealink, optional",
-            vec![avp, &cm80, &cm32, &f8],
-            optional(Counter80),
-        ),
-        (
-            "pjsip, optional with two sections",
-            vec![savp, &cm80, "m=audio 4002 RTP/AVP 8"],
-            optional(Counter80),
-        ),
+        ("yealink, optional", vec![avp, &cm80, &cm32, &f8], optional(Counter80)),
+        ("pjsip, optional with two sections", vec![savp, &cm80, "m=audio 4002 RTP/AVP 8"], optional(Counter80)),
         ("zoiper", vec![savp, &long_cm, &cm32], only(Counter32)),
-        (
-            "freeswitch",
-            vec![savp, &gcm8, &gcm128, &gcm256, &cm80],
-            only(Gcm256),
-        ),
+        ("freeswitch", vec![savp, &gcm8, &gcm128, &gcm256, &cm80], only(Gcm256)),
         ("a name for its key", vec![savp, &named], only(Counter32)),
         ("no padding", vec![savp, &bare], only(Gcm128)),
         ("phonerlite without keys", vec![savp], unknown),
@@ -200,20 +174,12 @@ fn our_key_stays_while_theirs_changes() {
 fn fax_takes_the_place_only_of_sound_that_may_be_clear() {
     let fax = phone(&["m=image 4100 udptl t38"]);
     for (ours, expected) in [(wanted(), true), (required(), false)] {
-        let with_fax = LocalMedia {
-            fax: Some(T38Params::default()),
-            previous: Some(offer(&ours)),
-            ..ours
-        };
+        let with_fax = LocalMedia { fax: Some(T38Params::default()), previous: Some(offer(&ours)), ..ours };
         let answered = answer(&fax, &with_fax);
         assert_eq!(answered.is_ok(), expected);
         // Behind it the sound is encrypted again.
         if let Ok(answered) = answered {
-            let back = LocalMedia {
-                fax: None,
-                previous: Some(answered.sdp),
-                ..with_fax
-            };
+            let back = LocalMedia { fax: None, previous: Some(answered.sdp), ..with_fax };
             assert_eq!(offer(&back).matches("a=crypto:").count(), 3);
         }
     }

@@ -19,11 +19,7 @@ fn a_far_end_is_missed_after_two_seconds_of_talk() {
     sound.on_rtp_stopped(2 * SECOND, 0, began);
     sound.check_no_audio(false, began + SECOND);
     sound.check_no_audio(true, began + 2 * SECOND);
-    assert_eq!(
-        sound.live_quality(began + 2 * SECOND),
-        None,
-        "it has just begun"
-    );
+    assert_eq!(sound.live_quality(began + 2 * SECOND), None, "it has just begun");
     let late = began + 3 * SECOND;
     sound.check_no_audio(true, late);
     let live = sound.live_quality(late).expect("it is missed");
@@ -31,9 +27,7 @@ fn a_far_end_is_missed_after_two_seconds_of_talk() {
     assert!(!sound.is_no_audio_confirmed(late) && sound.is_no_audio_confirmed(late + SECOND));
 
     sound.on_rtp_resumed(began + 5 * SECOND);
-    let live = sound
-        .live_quality(began + 9 * SECOND)
-        .expect("it was missed");
+    let live = sound.live_quality(began + 9 * SECOND).expect("it was missed");
     assert!(!live.is_silent && !live.so_far.no_sound);
     assert_eq!(live.so_far.silent_ms, 4_000);
 }
@@ -83,11 +77,7 @@ fn counts_become_figures_of_both_directions() {
         remote_highest: 1_000,
         ..LegStats::default()
     };
-    let bad = QualityInterval {
-        packets: 250,
-        lost: 10,
-        ..QualityInterval::default()
-    };
+    let bad = QualityInterval { packets: 250, lost: 10, ..QualityInterval::default() };
     assert_eq!(sound.measure(&stats), Some(bad));
     stats.packets_received += 250;
     stats.sent_when_reported += 250;
@@ -102,11 +92,7 @@ fn counts_become_figures_of_both_directions() {
     let loss = |report: RtcpReport| (report.serial, report.fraction_lost, report.lost);
     assert_eq!(sound.rtcp_sent.map(loss), Some((1, 0, 10)));
     assert_eq!(sound.rtcp_received.map(loss), Some((0, 25, 25)));
-    assert!(
-        sound
-            .take_update(now)
-            .is_some_and(|live| !live.hears_nothing)
-    );
+    assert!(sound.take_update(now).is_some_and(|live| !live.hears_nothing));
     assert_eq!(sound.take_update(now), None, "it is told once");
 
     // The phone goes on reporting, and none of our packets has arrived.
@@ -150,17 +136,7 @@ fn poor_audio_from_phones_is_an_alarm_until_it_recovers() {
     assert_eq!(minute(0, 0), 0, "no calls, no alarm");
     let trunk: TenantKey<TrunkName> = ("t".into(), "telco".into());
     quality.count(Some(trunk.clone()), LegId(1), &stretch(100));
-    assert_eq!(
-        quality.judge(&conditions),
-        [(
-            trunk,
-            QualitySample {
-                legs: 1,
-                intervals: 1,
-                poor: 1
-            }
-        )]
-    );
+    assert_eq!(quality.judge(&conditions), [(trunk, QualitySample { legs: 1, intervals: 1, poor: 1 })]);
 }
 
 #[test]

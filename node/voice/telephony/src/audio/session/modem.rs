@@ -30,11 +30,7 @@ pub(crate) fn t38_parameters(offered: Option<&T38Params>) -> T38Params {
         // T.38 §8.2 requires it for UDP.
         rate_management: Some(RateManagement::Transferred),
         datagram: Some(DATAGRAM_BYTES.into()),
-        error_correction: Some(if theirs.redundancy {
-            ErrorCorrection::Redundancy
-        } else {
-            ErrorCorrection::Nothing
-        }),
+        error_correction: Some(if theirs.redundancy { ErrorCorrection::Redundancy } else { ErrorCorrection::Nothing }),
         ..T38Params::default()
     }
 }
@@ -42,9 +38,7 @@ pub(crate) fn t38_parameters(offered: Option<&T38Params>) -> T38Params {
 fn transport(theirs: &T38Params) -> T38 {
     let within = |value: Option<u32>, min: u16, max: u16| {
         let value = value.and_then(|value| u16::try_from(value).ok());
-        value
-            .filter(|value| (min..=max).contains(value))
-            .unwrap_or(max)
+        value.filter(|value| (min..=max).contains(value)).unwrap_or(max)
     };
     T38 {
         datagram_bytes: within(theirs.datagram, 1, DATAGRAM_BYTES),
@@ -56,15 +50,8 @@ fn transport(theirs: &T38Params) -> T38 {
 impl Offer {
     /// The caller's T.38 parameters, if it offers no usable audio. Only a fax line can answer that.
     pub(crate) fn t38_only(&self) -> Option<T38Params> {
-        let offer = sdp::parse(
-            self.sdp
-                .as_deref()
-                .filter(|text| text.contains("m=image"))?,
-        )
-        .ok()?;
-        let lacks_audio = offer
-            .audio()
-            .is_none_or(|audio| shared_codecs(audio).is_empty());
+        let offer = sdp::parse(self.sdp.as_deref().filter(|text| text.contains("m=image"))?).ok()?;
+        let lacks_audio = offer.audio().is_none_or(|audio| shared_codecs(audio).is_empty());
         offer.fax().filter(|_| lacks_audio)?.fax.clone()
     }
 }
@@ -72,9 +59,7 @@ impl Offer {
 impl MediaSession {
     /// Prepares to answer a first INVITE that offers only T.38.
     pub(crate) fn allow_t38_only(&mut self, offer: &Offer) {
-        self.local.fax = offer
-            .t38_only()
-            .map(|offered| t38_parameters(Some(&offered)));
+        self.local.fax = offer.t38_only().map(|offered| t38_parameters(Some(&offered)));
     }
 
     pub(crate) fn attach_modem(&mut self, link: Arc<UnixDatagram>) {
@@ -88,10 +73,7 @@ impl MediaSession {
             return;
         };
         let theirs = || sdp::parse(self.theirs.as_deref()?).ok()?.fax()?.fax.clone();
-        let t38 = agreed
-            .fax
-            .as_ref()
-            .map(|_| transport(&theirs().unwrap_or_default()));
+        let t38 = agreed.fax.as_ref().map(|_| transport(&theirs().unwrap_or_default()));
         let _ = Message::Transport(t38).send(link);
     }
 }

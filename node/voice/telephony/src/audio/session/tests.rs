@@ -26,10 +26,7 @@ fn terms() -> MediaPolicy {
 }
 
 fn engine(first: u16) -> Engine {
-    let config = EngineConfig {
-        ports: first..=first + 19,
-        ..EngineConfig::default()
-    };
+    let config = EngineConfig { ports: first..=first + 19, ..EngineConfig::default() };
     Engine::start(config).expect("starts").0
 }
 
@@ -82,11 +79,7 @@ fn opus_stays_through_a_takeover() {
     assert!(offer.contains("RTP/AVP 107 8 0 101 102\r\n"), "{offer}");
     before.accept_answer(&engine, &phone(OPUS)).expect("fits");
     let (ours, theirs) = before.descriptions();
-    let heard = StoredSdp {
-        ours: ours.as_deref().expect("offered"),
-        theirs: theirs.as_deref(),
-        role: Role::Uac,
-    };
+    let heard = StoredSdp { ours: ours.as_deref().expect("offered"), theirs: theirs.as_deref(), role: Role::Uac };
     let far = FarEnd::UNKNOWN;
     let after = MediaSession::resume(&engine, LegId(2), &terms(), far, &heard, false);
     let after = after.expect("resumes");
@@ -109,11 +102,7 @@ fn codec_stays_through_changes_and_a_takeover() {
     before.commit_offer(&engine).expect("an answer");
     assert_eq!(before.codecs(), [W, A, U]);
     let (ours, theirs) = before.descriptions();
-    let heard = StoredSdp {
-        ours: ours.as_deref().expect("answered"),
-        theirs: theirs.as_deref(),
-        role: Role::Uac,
-    };
+    let heard = StoredSdp { ours: ours.as_deref().expect("answered"), theirs: theirs.as_deref(), role: Role::Uac };
     let far = FarEnd::UNKNOWN;
     let after = MediaSession::resume(&engine, LegId(2), &terms(), far, &heard, false);
     let mut after = after.expect("resumes");
@@ -130,10 +119,7 @@ fn codec_stays_through_changes_and_a_takeover() {
 #[test]
 fn fax_takes_the_place_of_sound_only_when_agreed() {
     let engine = engine(31_920);
-    let fax = T38Params {
-        version: Some(0),
-        ..T38Params::default()
-    };
+    let fax = T38Params { version: Some(0), ..T38Params::default() };
     let gateway = phone("8").replace("m=audio 4000 RTP/AVP 8", "m=image 4100 udptl t38");
     let mut session = session(&engine, &[A]);
     session.offer();
@@ -147,20 +133,14 @@ fn fax_takes_the_place_of_sound_only_when_agreed() {
     assert_eq!(session.fax(), None);
 
     session.propose_fax(fax.clone());
-    session
-        .accept_proposal_answer(&engine, &gateway)
-        .expect("fits");
+    session.accept_proposal_answer(&engine, &gateway).expect("fits");
     assert_eq!(session.fax(), Some(&T38Params::default()));
     assert!(session.stage_offer(&gateway).expect("fits"), "as before");
     session.discard_offer();
     let again = session.offer();
     assert!(again.contains("a=T38FaxVersion:0"), "the terms stay");
     let (ours, theirs) = session.descriptions();
-    let heard = StoredSdp {
-        ours: ours.as_deref().expect("offered"),
-        theirs: theirs.as_deref(),
-        role: Role::Uac,
-    };
+    let heard = StoredSdp { ours: ours.as_deref().expect("offered"), theirs: theirs.as_deref(), role: Role::Uac };
     let far = FarEnd::UNKNOWN;
     let after = MediaSession::resume(&engine, LegId(2), &terms(), far, &heard, false);
     let mut after = after.expect("resumes");
@@ -171,9 +151,7 @@ fn fax_takes_the_place_of_sound_only_when_agreed() {
     let refused = after.accept_proposal_answer(&engine, &gateway);
     assert!(refused.is_err() && after.fax().is_some());
     after.propose_audio(vec![A]);
-    after
-        .accept_proposal_answer(&engine, &phone("8"))
-        .expect("fits");
+    after.accept_proposal_answer(&engine, &phone("8")).expect("fits");
     assert_eq!((after.fax(), after.codec()), (None, A));
 }
 
@@ -198,23 +176,13 @@ fn change_of_the_far_end_may_cross_a_proposal() {
 fn far_end_without_telephone_events_has_keys_as_tones() {
     let engine = engine(31_960);
     let events = "a=rtpmap:101 telephone-event/8000\r\n";
-    for (answer, keys) in [
-        (phone("8 101") + events, TrunkDtmfMode::Events),
-        (phone("8"), TrunkDtmfMode::Sound),
-    ] {
+    for (answer, keys) in [(phone("8 101") + events, TrunkDtmfMode::Events), (phone("8"), TrunkDtmfMode::Sound)] {
         let mut session = session(&engine, &[A]);
         session.offer();
-        assert_eq!(
-            session.dtmf_mode(),
-            TrunkDtmfMode::Events,
-            "until it answers"
-        );
+        assert_eq!(session.dtmf_mode(), TrunkDtmfMode::Events, "until it answers");
         session.accept_answer(&engine, &answer).expect("fits");
         assert_eq!(session.dtmf_mode(), keys);
-        assert_eq!(
-            session.lacks_telephone_event(),
-            keys == TrunkDtmfMode::Sound
-        );
+        assert_eq!(session.lacks_telephone_event(), keys == TrunkDtmfMode::Sound);
         engine.close(leg_key(LegId(1))).expect("open");
     }
 }

@@ -21,21 +21,13 @@ use crate::audio::playback::leg_key;
 fn own_side() -> Option<WebRtcAttributes> {
     let name = hex::encode(rand::random::<[u8; 4]>());
     let password = hex::encode(rand::random::<[u8; 16]>());
-    Some(WebRtcAttributes::new(
-        name,
-        password,
-        webrtc::fingerprint()?,
-    ))
+    Some(WebRtcAttributes::new(name, password, webrtc::fingerprint()?))
 }
 
 /// Another way with the same certificate. That stays as long as the keys do (RFC 8842 §5.5).
 fn other_way(before: Option<WebRtcAttributes>) -> Option<WebRtcAttributes> {
     let (before, new) = before.zip(own_side())?;
-    Some(WebRtcAttributes {
-        name: new.name,
-        password: new.password,
-        ..before
-    })
+    Some(WebRtcAttributes { name: new.name, password: new.password, ..before })
 }
 
 impl MediaSession {
@@ -81,10 +73,7 @@ impl MediaSession {
         // Only an engine that is stopping refuses this, and then the call is ending too.
         let _ = engine.connect_webrtc(leg_key(self.leg), media);
         let mid = both.theirs.mid.clone();
-        self.local.web = Some(WebRtcAttributes {
-            mid: mid.or_else(|| both.ours.mid.clone()),
-            ..both.ours.clone()
-        });
+        self.local.web = Some(WebRtcAttributes { mid: mid.or_else(|| both.ours.mid.clone()), ..both.ours.clone() });
     }
 
     pub fn set_dtls_keys(&mut self, keys: SrtpKeys) {
@@ -168,20 +157,13 @@ mod tests {
     }
 
     fn engine(first: u16) -> Engine {
-        let config = EngineConfig {
-            ports: first..=first + 19,
-            ..EngineConfig::default()
-        };
+        let config = EngineConfig { ports: first..=first + 19, ..EngineConfig::default() };
         Engine::start(config).expect("starts").0
     }
 
     fn keys() -> SrtpKeys {
         let key = |byte: u8| MasterKey::new(Suite::Gcm128, &[byte; 28]).expect("its length");
-        SrtpKeys {
-            ours: key(1),
-            theirs: key(2),
-            mki: 0,
-        }
+        SrtpKeys { ours: key(1), theirs: key(2), mki: 0 }
     }
 
     /// Our side in the last description.
@@ -197,27 +179,18 @@ mod tests {
         let place = (&terms, PortPriority::Ordinary);
         let session = MediaSession::open(&engine, LegId(1), place, far, vec![Codec::Pcmu]);
         let mut session = session.expect("opens");
-        session
-            .answer(&engine, &browser_with("first", 1))
-            .expect("fits");
+        session.answer(&engine, &browser_with("first", 1)).expect("fits");
         session.set_dtls_keys(keys());
         assert!(!session.allows_t38());
         let first = ours(&session);
-        for (name, hash, has_same_way, has_keys) in [
-            ("first", 1, true, true),
-            ("other", 1, false, true),
-            ("third", 2, false, false),
-        ] {
+        for (name, hash, has_same_way, has_keys) in
+            [("first", 1, true, true), ("other", 1, false, true), ("third", 2, false, false)]
+        {
             let before = ours(&session);
-            let same = session
-                .stage_offer(&browser_with(name, hash))
-                .expect("fits");
+            let same = session.stage_offer(&browser_with(name, hash)).expect("fits");
             session.commit_offer(&engine).expect("an answer");
             let now = ours(&session);
-            assert_eq!(
-                (same, now.has_same_ice_credentials(&before)),
-                (has_same_way, has_same_way)
-            );
+            assert_eq!((same, now.has_same_ice_credentials(&before)), (has_same_way, has_same_way));
             assert_eq!(session.dtls_keys().is_some(), has_keys, "{name}");
             assert_eq!(now.fingerprint, first.fingerprint, "of this process");
         }
@@ -238,11 +211,7 @@ mod tests {
         before.accept_answer(&first, &answer).expect("fits");
         let known = ours(&before);
         let (ours, theirs) = before.descriptions();
-        let heard = StoredSdp {
-            ours: ours.as_deref().expect("offered"),
-            theirs: theirs.as_deref(),
-            role: Role::Uac,
-        };
+        let heard = StoredSdp { ours: ours.as_deref().expect("offered"), theirs: theirs.as_deref(), role: Role::Uac };
         first.stop();
         for keys in [Some(keys()), None] {
             let next = engine(32_000);

@@ -31,27 +31,13 @@ impl Fixture {
         let script = format!("#!/bin/sh\ncd \"${{0%/*}}\"\necho \"$*\" >>log\n{script}\n");
         std::fs::write(&command, script).expect("written");
         std::fs::set_permissions(&command, std::fs::Permissions::from_mode(0o755)).expect("ours");
-        let config = HookConfig {
-            command,
-            timeout: Duration::from_secs(timeout_s),
-        };
-        let hook = Arc::new(AddressHook::new(
-            Some(config),
-            NodeId(1),
-            dir.path(),
-            NodeAlarms::default(),
-        ));
-        Self {
-            dir,
-            hook,
-            lease: Arc::new(AtomicBool::new(true)),
-        }
+        let config = HookConfig { command, timeout: Duration::from_secs(timeout_s) };
+        let hook = Arc::new(AddressHook::new(Some(config), NodeId(1), dir.path(), NodeAlarms::default()));
+        Self { dir, hook, lease: Arc::new(AtomicBool::new(true)) }
     }
 
     fn hold(&self, addresses: &[IpAddr]) {
-        let held = addresses
-            .iter()
-            .map(|address| (*address, Tenure { epoch: 7, med: 1 }));
+        let held = addresses.iter().map(|address| (*address, Tenure { epoch: 7, med: 1 }));
         self.hook.reconcile(&held.collect(), &self.lease);
     }
 
@@ -60,11 +46,7 @@ impl Fixture {
     }
 
     fn has_alarm(&self, text: &str) -> bool {
-        self.hook
-            .alarms
-            .list()
-            .iter()
-            .any(|alarm| alarm.what.contains(text))
+        self.hook.alarms.list().iter().any(|alarm| alarm.what.contains(text))
     }
 }
 
@@ -98,10 +80,7 @@ async fn timeout_kills_the_process_group() {
     until("alarm", || node.has_alarm("timed out after 1 s")).await;
     let pids = node.read("pids");
     let path = format!("/proc/{}/cmdline", pids.lines().next().expect("it ran"));
-    until("kill", || {
-        std::fs::read(&path).unwrap_or_default().is_empty()
-    })
-    .await;
+    until("kill", || std::fs::read(&path).unwrap_or_default().is_empty()).await;
 }
 
 #[tokio::test]
@@ -122,12 +101,7 @@ async fn acquire_needs_a_lease_and_release_survives_a_crash() {
     node.hold(&[FIRST]);
     until("marker", || node.read("address-hook/192.0.2.1") == "7 1").await;
     let config = node.hook.config.clone();
-    node.hook = Arc::new(AddressHook::new(
-        config,
-        NodeId(1),
-        node.dir.path(),
-        NodeAlarms::default(),
-    ));
+    node.hook = Arc::new(AddressHook::new(config, NodeId(1), node.dir.path(), NodeAlarms::default()));
     node.hold(&[]);
     until("release", || node.read("address-hook/192.0.2.1").is_empty()).await;
     assert_eq!(node.read("log"), "release 192.0.2.1 7\n");

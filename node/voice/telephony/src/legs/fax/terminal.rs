@@ -32,10 +32,7 @@ pub(super) struct FaxTerminal {
 }
 
 pub(super) fn for_leg(shared: &Shared, leg: LegId) -> Option<FaxTerminal> {
-    shared
-        .legs
-        .with_entry(leg, |entry| entry.common.terminal)
-        .flatten()
+    shared.legs.with_entry(leg, |entry| entry.common.terminal).flatten()
 }
 
 /// Runs the fax of a leg, once. Its end is reported like that of a prompt.
@@ -43,25 +40,12 @@ pub(super) fn start(shared: &Arc<Shared>, leg: LegId) {
     if for_leg(shared, leg).is_some() {
         return;
     }
-    let Some(transfer) = shared
-        .legs
-        .call_of(leg)
-        .and_then(|call| FaxTransfer::for_call(shared, call))
-    else {
+    let Some(transfer) = shared.legs.call_of(leg).and_then(|call| FaxTransfer::for_call(shared, call)) else {
         return report_event(shared, leg, LegEvent::Played(Audio::Fax));
     };
-    let terminal = FaxTerminal {
-        allows_t38: transfer.allows_t38(),
-    };
-    shared
-        .legs
-        .with_entry(leg, |entry| entry.common.terminal = Some(terminal));
-    task::spawn(negotiate(
-        Arc::clone(shared),
-        leg,
-        terminal,
-        transfer.is_sending(),
-    ));
+    let terminal = FaxTerminal { allows_t38: transfer.allows_t38() };
+    shared.legs.with_entry(leg, |entry| entry.common.terminal = Some(terminal));
+    task::spawn(negotiate(Arc::clone(shared), leg, terminal, transfer.is_sending()));
     let shared = Arc::clone(shared);
     task::spawn_blocking(move || {
         transfer.run(&shared, |link| attach(&shared, leg, link));
@@ -71,17 +55,9 @@ pub(super) fn start(shared: &Arc<Shared>, leg: LegId) {
 
 /// False if the leg has ended meanwhile.
 fn attach(shared: &Shared, leg: LegId, link: &Arc<UnixDatagram>) -> bool {
-    let follow = |entry: &mut LegEntry| {
-        entry
-            .session
-            .as_mut()
-            .map(|session| session.attach_modem(Arc::clone(link)))
-    };
+    let follow = |entry: &mut LegEntry| entry.session.as_mut().map(|session| session.attach_modem(Arc::clone(link)));
     shared.legs.with_entry(leg, follow).flatten().is_some()
-        && shared
-            .engine
-            .attach_modem(leg_key(leg), Arc::clone(link))
-            .is_ok()
+        && shared.engine.attach_modem(leg_key(leg), Arc::clone(link)).is_ok()
 }
 
 async fn negotiate(shared: Arc<Shared>, leg: LegId, terminal: FaxTerminal, sends: bool) {
@@ -96,9 +72,7 @@ async fn negotiate(shared: Arc<Shared>, leg: LegId, terminal: FaxTerminal, sends
         if !terminal.may_switch(&shared, leg) {
             return fall_back(&shared, leg);
         }
-        if send_offer(&shared, leg, FaxOfferReason::Terminal, |session| {
-            session.propose_fax(t38_parameters(None))
-        }) {
+        if send_offer(&shared, leg, FaxOfferReason::Terminal, |session| session.propose_fax(t38_parameters(None))) {
             return;
         }
     }
@@ -106,41 +80,26 @@ async fn negotiate(shared: Arc<Shared>, leg: LegId, terminal: FaxTerminal, sends
 
 impl FaxTerminal {
     fn may_switch(self, shared: &Shared, leg: LegId) -> bool {
-        let is_possible =
-            |entry: &mut LegEntry| entry.session.as_ref().is_some_and(MediaSession::allows_t38);
+        let is_possible = |entry: &mut LegEntry| entry.session.as_ref().is_some_and(MediaSession::allows_t38);
         self.allows_t38 && shared.legs.with_entry(leg, is_possible) == Some(true)
     }
 
     /// Accepts the far end's T.38 offer, or returns the status that rejects it.
-    pub(super) fn accept(
-        self,
-        shared: &Shared,
-        leg: LegId,
-        offered: &T38Params,
-    ) -> Result<(), u16> {
+    pub(super) fn accept(self, shared: &Shared, leg: LegId, offered: &T38Params) -> Result<(), u16> {
         if !self.may_switch(shared, leg) {
             return Err(488);
         }
-        if shared
-            .legs
-            .with_entry(leg, |entry| entry.check_change_rate_limit(Instant::now()))
-            != Some(true)
-        {
+        if shared.legs.with_entry(leg, |entry| entry.check_change_rate_limit(Instant::now())) != Some(true) {
             return Err(500);
         }
-        grant_on(shared, leg, Some(t38_parameters(Some(offered))))
-            .then_some(())
-            .ok_or(488)
+        grant_on(shared, leg, Some(t38_parameters(Some(offered)))).then_some(()).ok_or(488)
     }
 }
 
 /// Without T.38, a transferred wideband call has to change to G.711.
 pub(super) fn fall_back(shared: &Shared, leg: LegId) {
     let is_wide = |entry: &mut LegEntry| {
-        entry
-            .session
-            .as_ref()
-            .is_some_and(|session| session.fax().is_none() && session.codec().is_wideband())
+        entry.session.as_ref().is_some_and(|session| session.fax().is_none() && session.codec().is_wideband())
     };
     if shared.legs.with_entry(leg, is_wide) == Some(true) {
         offer_g711(shared, leg);

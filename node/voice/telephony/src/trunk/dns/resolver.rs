@@ -52,10 +52,8 @@ impl Servers {
         let groups = self.list.chunk_by(|a, b| a.priority == b.priority);
         let servers = groups.flat_map(|group| {
             // A server of weight 0 beside others has a very small chance to be first (RFC 2782).
-            let choices = group.iter().map(|server| WeightedEntry {
-                what: server,
-                weight: 1 + 1_000 * u32::from(server.weight),
-            });
+            let choices =
+                group.iter().map(|server| WeightedEntry { what: server, weight: 1 + 1_000 * u32::from(server.weight) });
             let choices: Vec<WeightedEntry<&Server>> = choices.collect();
             let drawn = weighted_order(&choices, draw).into_iter().copied();
             drawn.collect::<Vec<&Server>>()
@@ -136,27 +134,14 @@ pub(super) async fn resolve_servers(
     let usual_port = if is_secure { 5_061 } else { 5_060 };
     let port = host.port.unwrap_or(usual_port);
     let (addresses, lasts) = addresses(resolver, &host.name, port).await?;
-    let server = Server {
-        name: host.name.clone(),
-        priority: 0,
-        weight: 0,
-        addresses,
-    };
-    let servers = Servers {
-        protocol: host.protocol.unwrap_or(Protocol::Udp),
-        list: vec![server],
-        is_named: false,
-    };
+    let server = Server { name: host.name.clone(), priority: 0, weight: 0, addresses };
+    let servers = Servers { protocol: host.protocol.unwrap_or(Protocol::Udp), list: vec![server], is_named: false };
     let lasts = Some(lasts).filter(|_| is_sure);
     Ok(DnsAnswer { servers, lasts })
 }
 
 /// The SRV records of a host for SIP over this protocol, and how long they last.
-async fn services(
-    resolver: &TokioResolver,
-    host: &Host,
-    protocol: Protocol,
-) -> Result<(Vec<SRV>, Duration), NetError> {
+async fn services(resolver: &TokioResolver, host: &Host, protocol: Protocol) -> Result<(Vec<SRV>, Duration), NetError> {
     let service = match protocol {
         Protocol::Udp => "_sip._udp",
         Protocol::Tls => "_sips._tcp",
@@ -212,39 +197,22 @@ async fn servers(
                 known.collect()
             }
         };
-        list.push(Server {
-            name,
-            priority: service.priority,
-            weight: service.weight,
-            addresses,
-        });
+        list.push(Server { name, priority: service.priority, weight: service.weight, addresses });
     }
     list.retain(|server| !server.addresses.is_empty());
     if list.is_empty() {
         let why = trouble.unwrap_or_default();
         return Err(format!("cannot resolve the SRV targets: {why}"));
     }
-    let servers = Servers {
-        protocol,
-        list,
-        is_named: true,
-    };
+    let servers = Servers { protocol, list, is_named: true };
     let lasts = Some(lasts).filter(|_| trouble.is_none());
     Ok(DnsAnswer { servers, lasts })
 }
 
 /// The addresses of a name, and how long they last.
-async fn addresses(
-    resolver: &TokioResolver,
-    name: &str,
-    port: u16,
-) -> Result<(Vec<SocketAddr>, Duration), String> {
+async fn addresses(resolver: &TokioResolver, name: &str, port: u16) -> Result<(Vec<SocketAddr>, Duration), String> {
     let name = complete(name);
-    let (four, six) = join(
-        resolver.ipv4_lookup(name.as_str()),
-        resolver.ipv6_lookup(name.as_str()),
-    )
-    .await;
+    let (four, six) = join(resolver.ipv4_lookup(name.as_str()), resolver.ipv6_lookup(name.as_str())).await;
     let none = match &four {
         // Without an answer about IPv4 nothing is known: almost every carrier has such addresses.
         Err(why) if !why.is_no_records_found() => return Err(words(why)),
@@ -284,9 +252,7 @@ fn words(why: &NetError) -> String {
     match why {
         _ if why.is_nx_domain() => "no such domain (NXDOMAIN)".to_owned(),
         _ if why.is_no_records_found() => NO_ADDRESS.to_owned(),
-        NetError::Timeout | NetError::NoConnections | NetError::Io(_) => {
-            "no DNS server is reachable".to_owned()
-        }
+        NetError::Timeout | NetError::NoConnections | NetError::Io(_) => "no DNS server is reachable".to_owned(),
         NetError::Dns(DnsError::ResponseCode(code)) => format!("the DNS server returned: {code}"),
         _ => format!("DNS error: {why}"),
     }

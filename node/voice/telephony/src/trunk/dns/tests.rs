@@ -7,10 +7,7 @@ use strowger_tests::name_server::NameServer;
 use super::*;
 
 /// An exchange whose service addresses are IPv4 addresses.
-const V4: IpFamilies = IpFamilies {
-    four: true,
-    six: false,
-};
+const V4: IpFamilies = IpFamilies { four: true, six: false };
 
 fn uri(text: &str) -> Uri {
     Uri::parse(text).expect("a URI")
@@ -21,11 +18,7 @@ fn server() -> NameServer {
 }
 
 /// Looks the host of a URI up, as if nothing but `before` were known.
-async fn look_up(
-    server: &NameServer,
-    text: &str,
-    before: Option<&Servers>,
-) -> Result<DnsAnswer, String> {
+async fn look_up(server: &NameServer, text: &str, before: Option<&Servers>) -> Result<DnsAnswer, String> {
     let resolver = resolver::resolver(&[server.address()]).expect("a resolver");
     let host = Host::of(&uri(text)).expect("a name");
     resolver::resolve_servers(&resolver, &host, before).await
@@ -33,11 +26,7 @@ async fn look_up(
 
 fn shown(protocol: Protocol, addresses: &[SocketAddr]) -> String {
     let all = addresses.iter().map(ToString::to_string);
-    format!(
-        "{} {}",
-        protocol.as_str(),
-        all.collect::<Vec<_>>().join(" ")
-    )
+    format!("{} {}", protocol.as_str(), all.collect::<Vec<_>>().join(" "))
 }
 
 #[tokio::test]
@@ -45,17 +34,9 @@ async fn port_and_transport_decide_which_records_count() {
     let server = server();
     let both = [(0, 0, 5_070, "a.carrier.test")];
     server.service("_sip._udp.carrier.test", 60, &both);
-    server.service(
-        "_sip._tcp.carrier.test",
-        60,
-        &[(0, 0, 5_071, "a.carrier.test")],
-    );
+    server.service("_sip._tcp.carrier.test", 60, &[(0, 0, 5_071, "a.carrier.test")]);
     server.service("_sip._tcp.streams.test", 60, &both);
-    server.service(
-        "_sips._tcp.carrier.test",
-        60,
-        &[(0, 0, 5_071, "a.carrier.test")],
-    );
+    server.service("_sips._tcp.carrier.test", 60, &[(0, 0, 5_071, "a.carrier.test")]);
     server.service("_sip._udp.closed.test", 60, &[(0, 0, 0, "")]);
     server.host("a.carrier.test", 60, &["192.0.2.1"]);
     server.host("carrier.test", 60, &["192.0.2.3", "192.0.2.2"]);
@@ -69,19 +50,13 @@ async fn port_and_transport_decide_which_records_count() {
         // Only `_sips` records are about TLS (RFC 3263 §4.1).
         ("sips:carrier.test", "TLS 192.0.2.1:5071"),
         ("sip:a.carrier.test;transport=tls", "TLS 192.0.2.1:5061"),
-        (
-            "sip:closed.test",
-            "its SRV records mark the service as unavailable",
-        ),
+        ("sip:closed.test", "its SRV records mark the service as unavailable"),
         ("sip:nowhere.test", "no such domain (NXDOMAIN)"),
         ("sip:_sip._udp.carrier.test:5060", "no A or AAAA record"),
     ] {
         let servers = look_up(&server, asked, None).await;
         let servers = servers.map(|found| found.servers);
-        let words = servers.map_or_else(
-            |why| why,
-            |servers| shown(servers.protocol, &servers.ordered_addresses(0)),
-        );
+        let words = servers.map_or_else(|why| why, |servers| shown(servers.protocol, &servers.ordered_addresses(0)));
         assert_eq!(words, found, "{asked}");
     }
 }
@@ -106,23 +81,13 @@ async fn servers_are_tried_by_priority_and_weight() {
     let mut first = BTreeMap::new();
     for draw in 0..4_000_u64 {
         let order = found.servers.ordered_addresses(draw << 16);
-        assert_eq!(
-            order,
-            found.servers.ordered_addresses(draw << 16),
-            "every node"
-        );
+        assert_eq!(order, found.servers.ordered_addresses(draw << 16), "every node");
         let last = |address: &SocketAddr| address.ip() == IpAddr::from([192, 0, 2, 5]);
-        assert!(
-            order.len() == 5 && order.last().is_some_and(last),
-            "{order:?}"
-        );
+        assert!(order.len() == 5 && order.last().is_some_and(last), "{order:?}");
         *first.entry(order[0].to_string()).or_insert(0) += 1;
     }
     let count = |address: &str| first.get(address).copied().unwrap_or(0);
-    assert!(
-        (2_850..3_150).contains(&count("192.0.2.1:5060")),
-        "{first:?}"
-    );
+    assert!((2_850..3_150).contains(&count("192.0.2.1:5060")), "{first:?}");
     assert!((850..1_150).contains(&count("192.0.2.3:5060")), "{first:?}");
 }
 
@@ -148,10 +113,7 @@ async fn what_a_name_server_cannot_say_stays_as_it_was() {
     let found = look_up(&server, "sip:carrier.test", Some(&known)).await;
     let found = found.expect("it is there");
     let addresses = found.servers.ordered_addresses(0);
-    assert_eq!(
-        shown(found.servers.protocol, &addresses),
-        "UDP 192.0.2.9:5060 192.0.2.2:5060"
-    );
+    assert_eq!(shown(found.servers.protocol, &addresses), "UDP 192.0.2.9:5060 192.0.2.2:5060");
     assert_eq!(found.lasts, None, "it is asked again soon");
     assert!(server.questions() > 0);
 }
@@ -168,19 +130,10 @@ async fn a_host_is_called_over_the_families_that_we_have() {
     names.found(&Host::of(&uri(text)).expect("a name"), servers);
     assert_eq!(names.display_addresses(text, V4), ["192.0.2.1:5070/udp"]);
     let both = ["192.0.2.1:5070/udp", "[2001:db8::1]:5070/udp"];
-    assert_eq!(
-        names.display_addresses(text, IpFamilies { six: true, ..V4 }),
-        both
-    );
+    assert_eq!(names.display_addresses(text, IpFamilies { six: true, ..V4 }), both);
     let found = look_up(&server, "sip:six.test", None).await;
     let found = found.expect("it is there");
-    assert!(
-        found
-            .servers
-            .ordered_addresses(0)
-            .iter()
-            .all(SocketAddr::is_ipv6)
-    );
+    assert!(found.servers.ordered_addresses(0).iter().all(SocketAddr::is_ipv6));
     let why = callable(found, V4).map(|_| ()).expect_err("only IPv6");
     assert!(why.starts_with("the host has only IPv6 addresses"), "{why}");
 }
@@ -224,8 +177,5 @@ async fn a_silent_address_is_used_last_for_a_while() {
     let address = "192.0.2.9:5060".parse().expect("an address");
     let protocol = Protocol::Tcp;
     assert_eq!(remotes, [ResolvedAddress { protocol, address }]);
-    assert_eq!(
-        names.display_addresses("sip:192.0.2.9", V4),
-        ["192.0.2.9:5060/udp"]
-    );
+    assert_eq!(names.display_addresses("sip:192.0.2.9", V4), ["192.0.2.9:5060/udp"]);
 }

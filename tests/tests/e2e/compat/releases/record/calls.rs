@@ -17,10 +17,7 @@ const ANNA: &str = "62345678";
 const TRUNK_HZ: u32 = 440;
 const EXTENSION_HZ: u32 = 700;
 const TALK: Duration = Duration::from_millis(700);
-const AUTO_ANSWER: Policy = Policy::Answer {
-    after: Duration::ZERO,
-    talk: None,
-};
+const AUTO_ANSWER: Policy = Policy::Answer { after: Duration::ZERO, talk: None };
 
 /// Two recorded calls for a client, each with an outcome.
 pub fn place_billed(fixture: &Fixture, api: &Api) {
@@ -30,10 +27,7 @@ pub fn place_billed(fixture: &Fixture, api: &Api) {
         let call = anna.call(SERVER, "4008");
         wait_to_hear(&call, EXTENSION_HZ);
         let id = wait_for(api, "calls", "/0/id");
-        command(
-            api,
-            json!({"type": "outcome", "call": id, "outcome": "order", "note": "two filters"}),
-        );
+        command(api, json!({"type": "outcome", "call": id, "outcome": "order", "note": "two filters"}));
         hang_up(api, [call]);
     }
     fixture.cli("n1", "agent sign-out a1");
@@ -88,9 +82,7 @@ fn change_voicemail_pin(api: &Api) {
     std::thread::sleep(Duration::from_secs(4));
     call.audio().dial("4711#");
     eventually(DEADLINE, "the PIN is stored", || {
-        api.list("/v1/mailboxes")?
-            .into_iter()
-            .find(|mailbox| mailbox["pin_changed"] == true)
+        api.list("/v1/mailboxes")?.into_iter().find(|mailbox| mailbox["pin_changed"] == true)
     });
     hang_up(api, [call]);
 }
@@ -108,9 +100,7 @@ fn leave_voicemail(api: &Api) {
 fn train(fixture: &Fixture, api: &Api) {
     let trainee = answering("1004");
     fixture.cli("n1", "training call a3 late-order");
-    let call = trainee
-        .incoming(0, DEADLINE)
-        .expect("the trainee's phone rings");
+    let call = trainee.incoming(0, DEADLINE).expect("the trainee's phone rings");
     std::thread::sleep(TALK);
     call.audio().dial("#");
     wait_to_hear(&call, GREETING_HZ);
@@ -144,7 +134,5 @@ fn wait_to_hear(call: &Call, hz: u32) {
 
 fn hang_up(api: &Api, calls: impl IntoIterator<Item = Call>) {
     calls.into_iter().for_each(|call| call.hang_up());
-    eventually(DEADLINE, "all calls have ended", || {
-        api.list("/v1/calls").filter(Vec::is_empty)
-    });
+    eventually(DEADLINE, "all calls have ended", || api.list("/v1/calls").filter(Vec::is_empty));
 }

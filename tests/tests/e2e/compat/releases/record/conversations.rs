@@ -8,10 +8,7 @@ use super::{run_all, servers, wait_for};
 use crate::compat::releases::fixture::{Fixture, send};
 
 pub fn store(fixture: &Fixture, api: &Api) {
-    fixture.write(
-        "fax.pbm",
-        &format!("P4\n1728 20\n{}", "\0\0\0p".repeat(54 * 20)),
-    );
+    fixture.write("fax.pbm", &format!("P4\n1728 20\n{}", "\0\0\0p".repeat(54 * 20)));
     fixture.run("ppm2tiff", "-R 196 fax.pbm fax.tiff");
     fixture.run("tiffset", "-s 282 204 fax.tiff");
     run_all(
@@ -44,42 +41,24 @@ fn store_closed_chat(fixture: &Fixture, api: &Api) {
         ),
     );
     visitor.read_until(|frame| frame["survey"].is_string());
-    request(
-        &mut visitor,
-        &json!({"type": "survey", "id": "survey", "score": 5}),
-    );
+    request(&mut visitor, &json!({"type": "survey", "id": "survey", "score": 5}));
 }
 
 /// An open conversation with an attachment, a sent reply and an unsent one.
 fn store_draft(fixture: &Fixture, api: &Api) {
     let attachment = json!({"name": "order.txt", "media_type": "text/plain", "data": "NDcxMQ=="});
-    let message =
-        json!({"id": "m-1", "from": "user-17", "text": "My order", "attachments": [attachment]});
+    let message = json!({"id": "m-1", "from": "user-17", "text": "My order", "attachments": [attachment]});
     let secret = fixture.read("site/shared.secret");
-    send(
-        "POST",
-        "/connectors/messenger/messages",
-        Some(&secret),
-        &message,
-    );
+    send("POST", "/connectors/messenger/messages", Some(&secret), &message);
     let id = assigned(api, "connector");
     fixture.cli("n1", &format!("interaction reply {id} 'One moment.'"));
     let token = fixture.cli("n1", "token create --role agent --agent a3 --name desk");
     let draft = json!({"id": "draft", "text": "Order 4711 is"});
-    send(
-        "PUT",
-        &format!("/v1/interactions/{id}/draft"),
-        Some(&token),
-        &draft,
-    );
+    send("PUT", &format!("/v1/interactions/{id}/draft"), Some(&token), &draft);
 }
 
 fn assigned(api: &Api, channel: &str) -> String {
-    wait_for(
-        api,
-        &format!("interactions?channel={channel}&agent=a3"),
-        "/0/id",
-    )
+    wait_for(api, &format!("interactions?channel={channel}&agent=a3"), "/0/id")
 }
 
 fn request(visitor: &mut Visitor, frame: &Value) {

@@ -15,10 +15,7 @@ pub fn collect(api: &Api) -> Value {
         let Some((template, omitted)) = words.split_first() else {
             continue;
         };
-        let path = format!(
-            "/v1/{}",
-            expand(template, &parent).trim_start_matches("/v1/")
-        );
+        let path = format!("/v1/{}", expand(template, &parent).trim_start_matches("/v1/"));
         let mut body = response(api, &path);
         if !line.starts_with(' ') {
             parent = body.clone();
@@ -50,9 +47,7 @@ fn remove_fields(value: &mut Value, names: &[&str]) {
     match value {
         Value::Object(fields) => {
             fields.retain(|name, _| !names.contains(&name.as_str()));
-            fields
-                .values_mut()
-                .for_each(|field| remove_fields(field, names));
+            fields.values_mut().for_each(|field| remove_fields(field, names));
         }
         Value::Array(items) => items.iter_mut().for_each(|item| remove_fields(item, names)),
         _ => {}

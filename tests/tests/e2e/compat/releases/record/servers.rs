@@ -22,13 +22,9 @@ pub fn deliver_concatenated_sms() {
     let listener = TcpListener::bind("127.0.0.87:2775").expect("the port is free");
     listener.set_nonblocking(true).expect("a socket");
     let (stream, _) = eventually(JOB_TIMEOUT, "the node binds", || listener.accept().ok());
-    stream
-        .set_read_timeout(Some(JOB_TIMEOUT))
-        .expect("a socket");
+    stream.set_read_timeout(Some(JOB_TIMEOUT)).expect("a socket");
     let bind = read_pdu(&stream, Pdu::BIND_TRANSCEIVER);
-    bind.response(0, "smsc\0")
-        .write(&stream)
-        .expect("connected");
+    bind.response(0, "smsc\0").write(&stream).expect("connected");
     for (part, text) in [(1, b"Please "), (2, b"call me")] {
         let addresses = b"\x00\x01\x018613800138000\x00\x00\x0010690\x00";
         // esm_class with UDHI, eight defaults, and sm_length.

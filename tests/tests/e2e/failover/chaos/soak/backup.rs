@@ -29,19 +29,12 @@ impl Backup {
         for node in cluster.numbers() {
             let file = cluster.file(&format!("n{node}/node.toml"));
             let settings = fs::read_to_string(&file).expect("the node file");
-            fs::write(
-                &file,
-                format!("{settings}[backup]\ndirectory = '{}'\n", text(&archive)),
-            )
-            .expect("writable");
+            fs::write(&file, format!("{settings}[backup]\ndirectory = '{}'\n", text(&archive))).expect("writable");
             cluster.end(node);
             cluster.run(node);
             cluster.wait_caught_up();
         }
-        let (file, flags) = (
-            cluster.file("n1/node.toml"),
-            ["--to", text(&first), "--key-to", text(&key)],
-        );
+        let (file, flags) = (cluster.file("n1/node.toml"), ["--to", text(&first), "--key-to", text(&key)]);
         succeeds(cluster.on_machine(1, || verb("backup", &file, &flags)));
         Self(offsite)
     }
@@ -58,16 +51,12 @@ impl Backup {
         println!("  restored in {:.1?}", start.elapsed());
         let node = Daemon::run(&self.0.path("restored/node.toml"), 1);
         for (kind, rows) in &Stored::read(&node.api()).0 {
-            let [before, after] = [&stored.0[kind], rows]
-                .map(|rows| rows.iter().map(Value::to_string).collect::<BTreeSet<_>>());
-            println!(
-                "  {} of {} {kind} restored unchanged",
-                before.intersection(&after).count(),
-                before.len()
-            );
+            let [before, after] =
+                [&stored.0[kind], rows].map(|rows| rows.iter().map(Value::to_string).collect::<BTreeSet<_>>());
+            println!("  {} of {} {kind} restored unchanged", before.intersection(&after).count(), before.len());
             audit.check(before == after, || {
-                let [old, new] = [&before - &after, &after - &before]
-                    .map(|mut rows| rows.pop_first().unwrap_or_default());
+                let [old, new] =
+                    [&before - &after, &after - &before].map(|mut rows| rows.pop_first().unwrap_or_default());
                 format!("the restored {kind} differ, for example:\n- {old}\n+ {new}")
             });
         }

@@ -27,28 +27,19 @@ pub struct Campaign {
 
 impl Campaign {
     pub fn new() -> Self {
-        let [carrier, agents] =
-            [(11, RING, Some(TALK)), (12, Duration::ZERO, None)].map(|(host, after, talk)| {
-                let phone = Phone::at((phones_at(host), 5_070).into(), "all", "", 880);
-                phone.set_policy(Policy::Answer { after, talk });
-                phone
-            });
-        Self {
-            carrier,
-            agents,
-            leads: Vec::new(),
-            calls: BTreeMap::new(),
-        }
+        let [carrier, agents] = [(11, RING, Some(TALK)), (12, Duration::ZERO, None)].map(|(host, after, talk)| {
+            let phone = Phone::at((phones_at(host), 5_070).into(), "all", "", 880);
+            phone.set_policy(Policy::Answer { after, talk });
+            phone
+        });
+        Self { carrier, agents, leads: Vec::new(), calls: BTreeMap::new() }
     }
 
     /// Copies the carrier's calls, so that the phones can release their sockets.
     fn collect_calls(&mut self) {
         for call in self.carrier.calls() {
             let (callee, view) = (call.peer_message().user("To"), call.view());
-            self.calls
-                .entry(callee)
-                .or_default()
-                .insert(view.began, view);
+            self.calls.entry(callee).or_default().insert(view.began, view);
         }
         self.carrier.forget_ended(MINUTE);
         self.agents.forget_ended(MINUTE);
@@ -85,11 +76,7 @@ impl Workload for Campaign {
 
     fn contact(&mut self, n: usize, nodes: &Nodes) {
         let number = format!("+4930623{n:05}");
-        nodes.post(
-            n,
-            "/v1/tasks",
-            &json!({"campaign": "offer", "number": number}),
-        );
+        nodes.post(n, "/v1/tasks", &json!({"campaign": "offer", "number": number}));
         self.leads.push(number);
         eventually(2 * DEADLINE, "the dialer keeps up", || {
             self.collect_calls();
@@ -112,9 +99,7 @@ impl Workload for Campaign {
             let last = calls.pop_last().map(|(_, call)| call);
             let is_reached = matches!(tasks[..], [task] if task["reached"] == true)
                 && last.as_ref().is_some_and(|call| call.answered.is_some());
-            audit.check(is_reached, || {
-                format!("{lead} was not reached: {tasks:?}, {last:?}")
-            });
+            audit.check(is_reached, || format!("{lead} was not reached: {tasks:?}, {last:?}"));
             for (start, call) in calls {
                 redials += 1;
                 audit.check(audit.was_interrupted([start, start + RING + TALK]), || {
@@ -122,9 +107,7 @@ impl Workload for Campaign {
                 });
             }
         }
-        audit.check(self.calls.is_empty(), || {
-            format!("calls without a lead: {:?}", self.calls.keys())
-        });
+        audit.check(self.calls.is_empty(), || format!("calls without a lead: {:?}", self.calls.keys()));
         format!("{} leads, {redials} redials", self.leads.len())
     }
 }

@@ -38,10 +38,7 @@ fn gateway_ip() -> IpAddr {
 
 impl Fax {
     pub fn new(cluster: &Apart) -> Self {
-        Self {
-            directory: cluster.file(""),
-            transmissions: Vec::new(),
-        }
+        Self { directory: cluster.file(""), transmissions: Vec::new() }
     }
 
     /// Sends a fax from the cluster, and returns how many intact copies arrive.
@@ -51,10 +48,7 @@ impl Fax {
             programs::strowger()
                 .current_dir(&self.directory)
                 .env("STROWGER_API", nodes.survivor().base())
-                .args(
-                    "--token-file admin.token fax send 90305550100 fax.tiff --output json"
-                        .split(' '),
-                ),
+                .args("--token-file admin.token fax send 90305550100 fax.tiff --output json".split(' ')),
         );
         let fax: Value = serde_json::from_str(&output).expect("JSON");
         let (path, mut copies) = (format!("/v1/faxes/{}", field(&fax, "id")), 0);
@@ -93,9 +87,7 @@ impl Workload for Fax {
         let mut gateway = Gateway::at(gateway_ip(), service(SURVIVOR));
         let (is_inbound, start) = (n % 2 == 1, Instant::now());
         let completions = if is_inbound {
-            let report = gateway
-                .send("5900", Media::T38, &pages::tiff(&document))
-                .report();
+            let report = gateway.send("5900", Media::T38, &pages::tiff(&document)).report();
             usize::from(report.expect("a report").error.is_none())
         } else {
             self.send(&mut gateway, &document, nodes)
@@ -122,13 +114,8 @@ impl Workload for Fax {
                 }
                 _ => false,
             };
-            audit.check(is_valid, || {
-                format!("fax {n} completed {} times: {rows:?}", fax.completions)
-            });
+            audit.check(is_valid, || format!("fax {n} completed {} times: {rows:?}", fax.completions));
         }
-        format!(
-            "{} faxes, {interrupted} unconfirmed or repeated",
-            self.transmissions.len()
-        )
+        format!("{} faxes, {interrupted} unconfirmed or repeated", self.transmissions.len())
     }
 }

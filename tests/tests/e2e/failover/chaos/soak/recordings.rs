@@ -46,12 +46,7 @@ impl Workload for Voicemail {
 
     fn contact(&mut self, n: usize, _: &Nodes) {
         let number = format!("7{}", MAILBOXES.start + n % MAILBOXES.len());
-        let mut servers = [1, 2, 3]
-            .map(service)
-            .into_iter()
-            .cycle()
-            .skip(n)
-            .enumerate();
+        let mut servers = [1, 2, 3].map(service).into_iter().cycle().skip(n).enumerate();
         let (phone, call) = eventually(2 * DEADLINE, "voicemail answers", || {
             let (attempt, server) = servers.next()?;
             let phone = Phone::new(phones_at(10), &format!("56{attempt:02}{n:05}"), "", 440);
@@ -69,8 +64,7 @@ impl Workload for Voicemail {
             call.audio().dial("#");
             call.ended(TALK)
         });
-        self.messages
-            .push((phone.user().to_owned(), [view.began, Instant::now()]));
+        self.messages.push((phone.user().to_owned(), [view.began, Instant::now()]));
     }
 
     fn verify(&mut self, stored: &Stored, audit: &mut Audit) -> String {
@@ -78,11 +72,7 @@ impl Workload for Voicemail {
         for (caller, span) in &self.messages {
             check_audio(caller, &voicemails(caller), VOICEMAIL_MS_MIN, *span, audit);
         }
-        format!(
-            "{} left, {} stored",
-            self.messages.len(),
-            stored.0["voicemails"].len()
-        )
+        format!("{} left, {} stored", self.messages.len(), stored.0["voicemails"].len())
     }
 }
 
@@ -92,28 +82,11 @@ pub fn verify_queue_calls(callers: &[Served], stored: &Stored, audit: &mut Audit
     for Served { from, span, .. } in callers {
         check_audio(from, &recordings(from), RECORDING_MS_MIN, *span, audit);
     }
-    println!(
-        "  queue: {} calls, {} recordings",
-        callers.len(),
-        stored.0["recordings"].len()
-    );
+    println!("  queue: {} calls, {} recordings", callers.len(), stored.0["recordings"].len());
 }
 
-fn check_audio(
-    caller: &str,
-    rows: &[&Value],
-    expected_ms: u64,
-    span: [Instant; 2],
-    audit: &mut Audit,
-) {
-    let lost_ms = if audit.was_interrupted(span) {
-        FAILOVER_LOSS_MS
-    } else {
-        0
-    };
-    let is_complete =
-        matches!(rows, [row] if row["audible_ms"].as_u64().unwrap_or(0) + lost_ms >= expected_ms);
-    audit.check(is_complete, || {
-        format!("expected one recording of {caller} with {expected_ms} ms of audio: {rows:?}")
-    });
+fn check_audio(caller: &str, rows: &[&Value], expected_ms: u64, span: [Instant; 2], audit: &mut Audit) {
+    let lost_ms = if audit.was_interrupted(span) { FAILOVER_LOSS_MS } else { 0 };
+    let is_complete = matches!(rows, [row] if row["audible_ms"].as_u64().unwrap_or(0) + lost_ms >= expected_ms);
+    audit.check(is_complete, || format!("expected one recording of {caller} with {expected_ms} ms of audio: {rows:?}"));
 }

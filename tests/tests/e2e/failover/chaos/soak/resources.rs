@@ -59,11 +59,7 @@ impl Usage {
 
     /// The sample with the median heap, which ignores flushes and compactions.
     pub fn median_until(cluster: &Apart, end: Instant) -> Self {
-        let sample = || {
-            eventually(2 * DEADLINE, "the survivor's metrics", || {
-                Self::read(cluster)
-            })
-        };
+        let sample = || eventually(2 * DEADLINE, "the survivor's metrics", || Self::read(cluster));
         let mut samples = vec![sample()];
         while let Some(left) = end.checked_duration_since(Instant::now()) {
             std::thread::sleep(left.min(SAMPLE_INTERVAL));
@@ -80,31 +76,14 @@ impl Usage {
             ("RTP ports", before.ports, self.ports, 0.0),
             ("call actors", before.actors, self.actors, 0.0),
             ("tasks", before.tasks, self.tasks, HANDLE_GROWTH_MAX),
-            (
-                "descriptors",
-                before.descriptors,
-                self.descriptors,
-                HANDLE_GROWTH_MAX,
-            ),
-            (
-                "heap in MiB",
-                before.heap_mib,
-                self.heap_mib,
-                HEAP_GROWTH_MIB_MAX,
-            ),
-            (
-                "resident overhead in MiB",
-                overhead(before),
-                overhead(self),
-                OVERHEAD_GROWTH_MAX * self.allocated_mib(),
-            ),
+            ("descriptors", before.descriptors, self.descriptors, HANDLE_GROWTH_MAX),
+            ("heap in MiB", before.heap_mib, self.heap_mib, HEAP_GROWTH_MIB_MAX),
+            ("resident overhead in MiB", overhead(before), overhead(self), OVERHEAD_GROWTH_MAX * self.allocated_mib()),
         ];
         limits
             .into_iter()
             .filter(|(_, before, after, limit)| after - before > *limit)
-            .map(|(name, before, after, _)| {
-                format!("idle {name} grew from {before:.1} to {after:.1}")
-            })
+            .map(|(name, before, after, _)| format!("idle {name} grew from {before:.1} to {after:.1}"))
             .collect()
     }
 
@@ -120,11 +99,7 @@ impl Usage {
         let status = fs::read_to_string(format!("{process}/status")).ok()?;
         let open = fs::read_dir(format!("{process}/fd")).ok()?.flatten();
         let targets = open.filter_map(|entry| entry.path().read_link().ok());
-        let caches = [
-            gauge("store_memory_bytes")?,
-            gauge("ladder_memory_bytes")?,
-            page_cache_bytes(cluster)?,
-        ];
+        let caches = [gauge("store_memory_bytes")?, gauge("ladder_memory_bytes")?, page_cache_bytes(cluster)?];
         Some(Self {
             ports: gauge("rtp_ports_in_use")?,
             actors: gauge("call_actors")?,
@@ -156,9 +131,7 @@ pub fn heap_leak(samples_mib: &[f64]) -> Option<String> {
         return None;
     }
     let slope = |from: usize, to: usize| (samples_mib[to] - samples_mib[from]) / (to - from) as f64;
-    let slopes: Vec<f64> = (0..minutes)
-        .flat_map(|to| (0..to).map(move |from| slope(from, to)))
-        .collect();
+    let slopes: Vec<f64> = (0..minutes).flat_map(|to| (0..to).map(move |from| slope(from, to))).collect();
     let growth = quantile(&slopes, 0.5) * minutes as f64;
     let trend = format!("the heap's trend under load is {growth:+.1} MiB in {minutes} minutes");
     println!("{trend}");
@@ -173,8 +146,7 @@ fn number_after(text: &str, prefix: &str) -> Option<f64> {
 /// An estimate, since no gauge has it: the reporting feed has written every page, so all are cached up to the limit.
 /// The page count is at offset 20 of the WAL index; the database file lags until a checkpoint.
 fn page_cache_bytes(cluster: &Apart) -> Option<f64> {
-    let index =
-        fs::read(cluster.file(&format!("n{SURVIVOR}/data/reporting/reporting.db-shm"))).ok()?;
+    let index = fs::read(cluster.file(&format!("n{SURVIVOR}/data/reporting/reporting.db-shm"))).ok()?;
     let pages = u32::from_ne_bytes(*index.get(20..)?.first_chunk()?);
     Some(f64::from(pages.min(CACHED_PAGES_MAX)) * CACHED_PAGE_BYTES)
 }
@@ -185,9 +157,7 @@ fn the_heap_trend_tells_a_slow_leak_from_noise() {
         let sawtooth = |minute: u32| minute % 4 * 1_024;
         let spike = |minute: u32| if matches!(minute, 22 | 44) { 30_000 } else { 0 };
         let kib = |minute: u32| 50_000 + sawtooth(minute) + spike(minute) + minute * kib_per_minute;
-        (0..45)
-            .map(|minute| f64::from(kib(minute)) / 1_024.0)
-            .collect()
+        (0..45).map(|minute| f64::from(kib(minute)) / 1_024.0).collect()
     };
     assert_eq!(heap_leak(&heap(0)), None);
     assert!(heap_leak(&heap(100)).is_some());

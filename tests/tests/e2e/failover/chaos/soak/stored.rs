@@ -17,13 +17,10 @@ pub struct Stored(pub BTreeMap<&'static str, Vec<Value>>);
 impl Stored {
     pub fn read(api: &Api) -> Self {
         let conversations = paged(api, "interactions?state=all&limit=200", "before", "id");
-        let transcript =
-            |one: &Value| list(api, &format!("interactions/{}/messages", field(one, "id")));
+        let transcript = |one: &Value| list(api, &format!("interactions/{}/messages", field(one, "id")));
         let messages = conversations.iter().flat_map(transcript).collect();
         let mut recordings = paged(api, "recordings?last=200", "before", "cursor");
-        let mut voicemails: Vec<Value> = MAILBOXES
-            .flat_map(|name| list(api, &format!("mailboxes/{name}")))
-            .collect();
+        let mut voicemails: Vec<Value> = MAILBOXES.flat_map(|name| list(api, &format!("mailboxes/{name}"))).collect();
         add_audio(api, "recordings", &mut recordings);
         add_audio(api, "voicemails", &mut voicemails);
         let mut faxes = paged(api, "faxes?limit=100", "after", "id");
@@ -82,26 +79,14 @@ fn list(api: &Api, path: &str) -> Vec<Value> {
 
 /// `parameter` takes the `cursor` field of the previous page's last row.
 fn paged(api: &Api, path: &str, parameter: &str, cursor: &str) -> Vec<Value> {
-    let next = |page: &Vec<Value>| {
-        Some(list(
-            api,
-            &format!("{path}&{parameter}={}", field(page.last()?, cursor)),
-        ))
-    };
-    std::iter::successors(Some(list(api, path)), next)
-        .flatten()
-        .collect()
+    let next = |page: &Vec<Value>| Some(list(api, &format!("{path}&{parameter}={}", field(page.last()?, cursor))));
+    std::iter::successors(Some(list(api, path)), next).flatten().collect()
 }
 
 fn leads(api: &Api) -> Vec<Value> {
     let page = |after: &str| {
         let path = format!("/v1/tasks?campaign=offer{after}");
-        eventually(2 * DEADLINE, &path, || {
-            api.get(&path)
-                .ok()
-                .filter(|response| response.status == 200)
-        })
-        .json
+        eventually(2 * DEADLINE, &path, || api.get(&path).ok().filter(|response| response.status == 200)).json
     };
     let next = |last: &Value| Some(page(&format!("&after={}", last["next"].as_str()?)));
     std::iter::successors(Some(page("")), next)

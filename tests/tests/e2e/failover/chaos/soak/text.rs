@@ -42,27 +42,16 @@ pub fn workloads(cluster: &Apart, smpp: &str) -> Vec<Box<dyn Workload>> {
     for (name, secret) in [("sms.secret", "secret12"), ("bridge.secret", BRIDGE_SECRET)] {
         std::fs::write(cluster.file(name), secret).expect("writable");
     }
-    vec![
-        workload(mail),
-        workload(smsc),
-        workload(Chat::default()),
-        workload(Bridge::start()),
-    ]
+    vec![workload(mail), workload(smsc), workload(Chat::default()), workload(Bridge::start())]
 }
 
 pub fn await_connectors(cluster: &Apart) {
-    eventually(
-        2 * DEADLINE,
-        "all three connectors run on the survivor",
-        || {
-            let mut actors = cluster.any_api().list("/v1/actors")?;
-            actors.retain(|actor| {
-                actor["kind"] == "connector"
-                    && node_number(&actor["node"]) == Some(cluster.id(SURVIVOR))
-            });
-            (actors.len() == 3).then_some(())
-        },
-    );
+    eventually(2 * DEADLINE, "all three connectors run on the survivor", || {
+        let mut actors = cluster.any_api().list("/v1/actors")?;
+        actors
+            .retain(|actor| actor["kind"] == "connector" && node_number(&actor["node"]) == Some(cluster.id(SURVIVOR)));
+        (actors.len() == 3).then_some(())
+    });
 }
 
 fn provider_ip() -> IpAddr {
@@ -109,10 +98,7 @@ struct Conversations<F> {
 }
 
 fn workload(far_end: impl FarEnd) -> Box<dyn Workload> {
-    Box::new(Conversations {
-        far_end,
-        spans: BTreeMap::new(),
-    })
+    Box::new(Conversations { far_end, spans: BTreeMap::new() })
 }
 
 fn texts(channel: &str, n: usize) -> [String; 2] {
@@ -139,25 +125,18 @@ impl<F: FarEnd> Workload for Conversations<F> {
         let (api, [question, reply]) = (nodes.survivor(), texts(F::CHANNEL, n));
         let message = |path: &str, text: &str| {
             let transcript = api.list(&format!("{path}/messages"))?;
-            transcript
-                .into_iter()
-                .find(|message| message["text"] == text)
+            transcript.into_iter().find(|message| message["text"] == text)
         };
         self.far_end.ask(n, &question, nodes);
-        let path = eventually(
-            2 * DEADLINE,
-            &format!("{question} reaches its agent"),
-            || {
-                let open = api.list(&format!("/v1/interactions?agent={}", F::CHANNEL))?;
-                let path = format!("/v1/interactions/{}", field(open.first()?, "id"));
-                message(&path, &question).map(|_| path)
-            },
-        );
+        let path = eventually(2 * DEADLINE, &format!("{question} reaches its agent"), || {
+            let open = api.list(&format!("/v1/interactions?agent={}", F::CHANNEL))?;
+            let path = format!("/v1/interactions/{}", field(open.first()?, "id"));
+            message(&path, &question).map(|_| path)
+        });
         let start = Instant::now();
         nodes.post(n, &format!("{path}/messages"), &json!({"text": reply}));
         eventually(2 * DEADLINE, &format!("{reply} leaves the outbox"), || {
-            message(&path, &reply)
-                .filter(|sent| !matches!(field(sent, "status"), "queued" | "sending"))
+            message(&path, &reply).filter(|sent| !matches!(field(sent, "status"), "queued" | "sending"))
         });
         self.spans.insert(n, [start, Instant::now()]);
         self.far_end.read_reply(n, nodes);
@@ -165,16 +144,12 @@ impl<F: FarEnd> Workload for Conversations<F> {
     }
 
     fn verify(&mut self, stored: &Stored, audit: &mut Audit) -> String {
-        let (messages, replies, mut unknown) =
-            (stored.index("messages", "text"), self.far_end.replies(), 0);
-        let statuses =
-            |text: &str| Vec::from_iter(messages(text).into_iter().map(|row| field(row, "status")));
+        let (messages, replies, mut unknown) = (stored.index("messages", "text"), self.far_end.replies(), 0);
+        let statuses = |text: &str| Vec::from_iter(messages(text).into_iter().map(|row| field(row, "status")));
         for (n, span) in &self.spans {
             let [question, reply] = texts(F::CHANNEL, *n);
             let (inbound, outbound) = (statuses(&question), statuses(&reply));
-            audit.check(inbound == ["received"], || {
-                format!("{question} is {inbound:?}")
-            });
+            audit.check(inbound == ["received"], || format!("{question} is {inbound:?}"));
             let copies = replies.iter().filter(|text| **text == reply).count();
             let is_valid = match (&outbound[..], copies) {
                 (["sent" | "delivered"], 1) => true,
@@ -184,15 +159,9 @@ impl<F: FarEnd> Workload for Conversations<F> {
                 }
                 _ => false,
             };
-            audit.check(is_valid, || {
-                format!("{reply} is {outbound:?} and arrived {copies} times")
-            });
+            audit.check(is_valid, || format!("{reply} is {outbound:?} and arrived {copies} times"));
         }
-        format!(
-            "{} conversations, {} replies arrived, {unknown} unknown",
-            self.spans.len(),
-            replies.len()
-        )
+        format!("{} conversations, {} replies arrived, {unknown} unknown", self.spans.len(), replies.len())
     }
 }
 
@@ -221,18 +190,14 @@ impl FarEnd for Smsc {
 
     fn account_keys(&self) -> String {
         let (ip, port) = (provider_ip(), &self.port);
-        format!(
-            "url = 'smpp://{ip}:{port}'\nuser = 'main'\npassword_file = 'sms.secret'\nfrom = '10690'"
-        )
+        format!("url = 'smpp://{ip}:{port}'\nuser = 'main'\npassword_file = 'sms.secret'\nfrom = '10690'")
     }
 
     fn ask(&mut self, n: usize, text: &str, _: &Nodes) {
         // Other last digits select faults of the SMSC.
         let from = format!("+4915112{n:05}0");
         let pdu = json!({"text": text, "data_coding": 8, "receipted_message_id": format!("m{n}")});
-        eventually(2 * DEADLINE, text, || {
-            self.offer("main", &from, pdu.clone()).then_some(())
-        });
+        eventually(2 * DEADLINE, text, || self.offer("main", &from, pdu.clone()).then_some(()));
     }
 
     fn replies(&mut self) -> Vec<String> {
@@ -257,8 +222,7 @@ impl FarEnd for Chat {
         let visitor = self.visitor.insert(Visitor::disconnected(n));
         nodes.retry(n, |api| {
             visitor.connect(api.base()).ok_or("no connection")?;
-            let response =
-                visitor.request(&json!({"type": "message", "id": n.to_string(), "text": text}));
+            let response = visitor.request(&json!({"type": "message", "id": n.to_string(), "text": text}));
             let response = response.ok_or("no response")?;
             (response == "ack").then_some(()).ok_or(response)
         });
@@ -309,25 +273,15 @@ impl FarEnd for Bridge {
     fn ask(&mut self, n: usize, text: &str, nodes: &Nodes) {
         let body = json!({"id": n.to_string(), "from": format!("user{n}"), "text": text});
         nodes.retry(n, |api| {
-            let response = api
-                .with_token(BRIDGE_SECRET)
-                .post(&format!("/connectors/{ACCOUNT}/messages"), &body)?;
+            let response = api.with_token(BRIDGE_SECRET).post(&format!("/connectors/{ACCOUNT}/messages"), &body)?;
             (response.status == 200).then_some(()).ok_or(response.text)
         });
     }
 
     /// Delivery is at least once, so a bridge deduplicates by id.
     fn replies(&mut self) -> Vec<String> {
-        let messages = self
-            .0
-            .try_iter()
-            .filter(|request| request["type"] == "message");
-        let by_id = messages.map(|message| {
-            (
-                message["id"].to_string(),
-                field(&message, "text").to_owned(),
-            )
-        });
+        let messages = self.0.try_iter().filter(|request| request["type"] == "message");
+        let by_id = messages.map(|message| (message["id"].to_string(), field(&message, "text").to_owned()));
         BTreeMap::from_iter(by_id).into_values().collect()
     }
 }

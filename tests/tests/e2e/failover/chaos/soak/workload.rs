@@ -41,9 +41,7 @@ impl Nodes {
     #[track_caller]
     pub fn retry<T>(&self, n: usize, mut request: impl FnMut(&Api) -> Result<T, String>) -> T {
         let (mut rotation, mut error) = (self.0.iter().cycle().skip(n), String::new());
-        match within_time(2 * DEADLINE, || {
-            request(rotation.next()?).map_err(|last| error = last).ok()
-        }) {
+        match within_time(2 * DEADLINE, || request(rotation.next()?).map_err(|last| error = last).ok()) {
             Some(value) => value,
             None => panic!("contact {n} timed out: {error}"),
         }
@@ -77,9 +75,7 @@ impl Audit {
     pub fn was_interrupted(&self, [start, end]: [Instant; 2]) -> bool {
         // Allows for failure detection, and for the commit of a result.
         let margin = Duration::from_secs(2);
-        self.kills
-            .iter()
-            .any(|kill| (start - margin..end + margin).contains(kill))
+        self.kills.iter().any(|kill| (start - margin..end + margin).contains(kill))
     }
 }
 
@@ -113,11 +109,7 @@ pub struct Traffic {
 
 impl Traffic {
     pub fn new(cluster: &Apart, workloads: Vec<Box<dyn Workload>>) -> Self {
-        let lane = |workload| Lane {
-            workload,
-            contacts: 0,
-            panics: 0,
-        };
+        let lane = |workload| Lane { workload, contacts: 0, panics: 0 };
         Self {
             nodes: Nodes(cluster.numbers().map(|node| cluster.api(node)).collect()),
             lanes: workloads.into_iter().map(lane).collect(),
@@ -130,9 +122,7 @@ impl Traffic {
         std::thread::scope(|scope| {
             for lane in &mut self.lanes {
                 let thread = std::thread::Builder::new().name(lane.workload.name().to_owned());
-                thread
-                    .spawn_scoped(scope, || lane.run(&self.nodes, &stop))
-                    .expect("a thread");
+                thread.spawn_scoped(scope, || lane.run(&self.nodes, &stop)).expect("a thread");
             }
             let result = catch_unwind(AssertUnwindSafe(action));
             stop.store(true, Ordering::Relaxed);
@@ -141,16 +131,9 @@ impl Traffic {
     }
 
     pub fn verify(self, stored: &Stored, audit: &mut Audit) {
-        for Lane {
-            mut workload,
-            contacts,
-            panics,
-        } in self.lanes
-        {
+        for Lane { mut workload, contacts, panics } in self.lanes {
             let name = workload.name();
-            audit.check(panics == 0, || {
-                format!("{name}: {panics} of {contacts} contacts failed; see their panics")
-            });
+            audit.check(panics == 0, || format!("{name}: {panics} of {contacts} contacts failed; see their panics"));
             println!("  {name}: {}", workload.verify(stored, audit));
         }
     }

@@ -20,9 +20,7 @@ pub fn session(stream: &TcpStream, cell: &Provider) -> io::Result<()> {
     let mut bot = Bot::accept(stream);
     // A probe has no callee. A session that resumes after a failover keeps its `callSid`.
     let callee = recipient_in(&bot.start["customParameters"].to_string());
-    let reply = callee.as_ref().map_or(Reply::Accept, |callee| {
-        cell.accept(callee, bot.start["callSid"].as_str())
-    });
+    let reply = callee.as_ref().map_or(Reply::Accept, |callee| cell.accept(callee, bot.start["callSid"].as_str()));
     if cell.delivers(reply) {
         bot.play_tone(440, 1);
         cell.stall(&callee.unwrap_or_default());
@@ -37,12 +35,7 @@ pub fn session(stream: &TcpStream, cell: &Provider) -> io::Result<()> {
             return Ok(());
         }
     };
-    bot.socket
-        .close(Some(CloseFrame {
-            code,
-            reason: "".into(),
-        }))
-        .map_err(io::Error::other)?;
+    bot.socket.close(Some(CloseFrame { code, reason: "".into() })).map_err(io::Error::other)?;
     while bot.receive().is_some() {}
     Ok(())
 }

@@ -17,9 +17,7 @@ type Objects = Mutex<BTreeMap<String, Vec<u8>>>;
 
 pub fn start(cell: Arc<Provider>) {
     let objects = Objects::default();
-    serve_http(cell.kind.address(), move |request| {
-        respond(&cell, &objects, request)
-    });
+    serve_http(cell.kind.address(), move |request| respond(&cell, &objects, request));
 }
 
 pub fn error(protocol: Protocol, outage: Outage) -> Error {
@@ -57,8 +55,7 @@ pub fn refusal(protocol: Protocol, outage: Outage) -> Response {
 fn render(protocol: Protocol, (status, code, message): Error) -> Response {
     let body = match protocol {
         S3 => format!("<Error><Code>{code}</Code><Message>{message}</Message></Error>"),
-        Twilio => json!({"code": code.parse::<u32>().ok(), "message": message, "status": status})
-            .to_string(),
+        Twilio => json!({"code": code.parse::<u32>().ok(), "message": message, "status": status}).to_string(),
         SpeechToText => json!({"error": {"code": code, "message": message}}).to_string(),
         _ => message.to_owned(),
     };
@@ -71,9 +68,7 @@ fn respond(cell: &Provider, objects: &Objects, request: Request) -> Option<Respo
     let Some((item, id)) = identify(protocol, &request) else {
         // Reads and pings need no quota, so their success proves nothing.
         return Some(match (cell.outage(), objects().get(&request.path)) {
-            (Some(outage @ (Outage::ExpiredCredentials | Outage::InternalError)), _) => {
-                refusal(protocol, outage)
-            }
+            (Some(outage @ (Outage::ExpiredCredentials | Outage::InternalError)), _) => refusal(protocol, outage),
             (_, Some(object)) => Response::new(200, object.clone()),
             _ if protocol == S3 => render(S3, (404, "NoSuchKey", "No such key")),
             _ => Response::new(200, r#"{"text": ""}"#),
@@ -86,10 +81,9 @@ fn respond(cell: &Provider, objects: &Objects, request: Request) -> Option<Respo
     }
     cell.stall(&item);
     Some(match (reply, protocol) {
-        (Reply::Accept, Twilio) => Response::new(
-            201,
-            json!({"sid": format!("SM{item}"), "status": "queued"}).to_string(),
-        ),
+        (Reply::Accept, Twilio) => {
+            Response::new(201, json!({"sid": format!("SM{item}"), "status": "queued"}).to_string())
+        }
         (Reply::Accept, SpeechToText) => Response::new(200, r#"{"text": "Hello"}"#),
         (Reply::Accept, S3) | (Reply::Empty, _) => Response::new(200, ""),
         (Reply::Accept, _) => Response::new(200, "ok"),
@@ -106,10 +100,7 @@ fn identify(protocol: Protocol, request: &Request) -> Option<(String, Option<Str
     Some(match protocol {
         S3 if request.method != "PUT" => return None,
         S3 => {
-            let recording = request
-                .path
-                .split(['/', '-'])
-                .find(|part| part.starts_with("rec_"))?;
+            let recording = request.path.split(['/', '-']).find(|part| part.starts_with("rec_"))?;
             (recording.to_owned(), Some(request.path.clone()))
         }
         // Transcription has no side effects, so a repeat is harmless.
@@ -117,9 +108,7 @@ fn identify(protocol: Protocol, request: &Request) -> Option<(String, Option<Str
         Twilio => (recipient_in(&String::from_utf8_lossy(&request.body))?, None),
         Messenger => (recipient_in(&field("to")?)?, field("id")),
         _ => (
-            field("entity")
-                .or_else(|| field("call"))
-                .or_else(|| json["case"]["id"].as_str().map(str::to_owned))?,
+            field("entity").or_else(|| field("call")).or_else(|| json["case"]["id"].as_str().map(str::to_owned))?,
             request.headers.get("webhook-id").cloned(),
         ),
     })
@@ -129,17 +118,10 @@ fn identify(protocol: Protocol, request: &Request) -> Option<(String, Option<Str
 fn speaker(form: &[u8]) -> Option<String> {
     let wav = form.windows(4).position(|bytes| bytes == b"RIFF")?;
     let samples = form[wav + 44..].chunks_exact(2);
-    let pcm: Vec<i16> = samples
-        .map(|pair| i16::from_le_bytes([pair[0], pair[1]]))
-        .collect();
+    let pcm: Vec<i16> = samples.map(|pair| i16::from_le_bytes([pair[0], pair[1]])).collect();
     // Packet by packet, because jitter shifts the phase.
-    let packets_with = |hz: u32| {
-        pcm.chunks_exact(160)
-            .filter(|packet| tone::share(packet, tone::RATE, hz) > 0.5)
-            .count()
-    };
-    let (number, _) = (1..=ITEMS)
-        .map(caller)
-        .max_by_key(|(_, hz)| packets_with(*hz))?;
+    let packets_with =
+        |hz: u32| pcm.chunks_exact(160).filter(|packet| tone::share(packet, tone::RATE, hz) > 0.5).count();
+    let (number, _) = (1..=ITEMS).map(caller).max_by_key(|(_, hz)| packets_with(*hz))?;
     Some(number)
 }

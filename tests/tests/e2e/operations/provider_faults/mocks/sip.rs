@@ -28,11 +28,7 @@ pub fn error(outage: Outage) -> &'static str {
 pub fn start(cell: Arc<Provider>) {
     let address = cell.kind.address();
     let bind = |port| UdpSocket::bind((address.ip(), port)).expect("the port is free");
-    let carrier = Arc::new(Carrier {
-        sip: bind(address.port()),
-        rtp: bind(0),
-        cell,
-    });
+    let carrier = Arc::new(Carrier { sip: bind(address.port()), rtp: bind(0), cell });
     std::thread::spawn(move || {
         let (mut dialogs, mut buffer) = (BTreeMap::<String, Sender<Message>>::new(), [0; 4_096]);
         while let Ok((length, node)) = carrier.sip.recv_from(&mut buffer) {
@@ -40,9 +36,7 @@ pub fn start(cell: Arc<Provider>) {
                 continue;
             };
             match (message.method(), dialogs.get(&message.call_id())) {
-                (Some("INVITE"), _) if message.tag("To").is_some() => {
-                    carrier.send(&carrier.answer(&message), node)
-                }
+                (Some("INVITE"), _) if message.tag("To").is_some() => carrier.send(&carrier.answer(&message), node),
                 (Some("INVITE"), None) => {
                     let ((sender, inbox), carrier) = (channel(), Arc::clone(&carrier));
                     dialogs.insert(message.call_id(), sender);
@@ -72,9 +66,9 @@ impl Carrier {
         let callee = recipient_in(&invite.start).expect("a callee");
         let response = match self.cell.accept(&callee, None) {
             Reply::Accept => self.answer(invite),
-            Reply::Refuse(outage @ Outage::Throttled) => self
-                .response(invite, error(outage))
-                .with("Retry-After", RETRY_AFTER.as_secs().to_string()),
+            Reply::Refuse(outage @ Outage::Throttled) => {
+                self.response(invite, error(outage)).with("Retry-After", RETRY_AFTER.as_secs().to_string())
+            }
             Reply::Refuse(outage) => self.response(invite, error(outage)),
             Reply::Reject => self.response(invite, "404 Not Found"),
             Reply::Empty => self.response(invite, "200 OK"),
@@ -88,16 +82,13 @@ impl Carrier {
         if response.status() == Some(200) {
             std::thread::sleep(TALK);
             self.cell.stall(&callee);
-            self.retransmit(&self.bye(invite, &response), node, inbox, |message| {
-                message.status().is_some()
-            });
+            self.retransmit(&self.bye(invite, &response), node, inbox, |message| message.status().is_some());
         }
     }
 
     fn answer(&self, invite: &Message) -> Message {
         let rtp = self.rtp.local_addr().expect("bound");
-        self.response(invite, "200 OK")
-            .with_sdp(description(rtp.ip(), rtp.port(), "sendrecv", 1))
+        self.response(invite, "200 OK").with_sdp(description(rtp.ip(), rtp.port(), "sendrecv", 1))
     }
 
     fn response(&self, invite: &Message, status: &str) -> Message {
@@ -115,13 +106,7 @@ impl Carrier {
         let target = uri_of(invite.header("Contact").expect("Contact"));
         let branch = invite.branch().expect("a branch");
         Message::new(format!("BYE {target} SIP/2.0"))
-            .with(
-                "Via",
-                format!(
-                    "SIP/2.0/UDP {};branch={branch}bye",
-                    self.cell.kind.address()
-                ),
-            )
+            .with("Via", format!("SIP/2.0/UDP {};branch={branch}bye", self.cell.kind.address()))
             .with("Max-Forwards", "70")
             .with("From", answer.header("To").expect("To"))
             .with("To", invite.header("From").expect("From"))
@@ -138,10 +123,7 @@ impl Carrier {
     ) {
         for _ in 0..64 {
             self.send(message, node);
-            if inbox
-                .recv_timeout(T1)
-                .is_ok_and(|received| confirms(&received))
-            {
+            if inbox.recv_timeout(T1).is_ok_and(|received| confirms(&received)) {
                 return;
             }
         }

@@ -23,15 +23,9 @@ pub(super) fn error(outage: Outage) -> &'static str {
 pub(super) fn session(stream: &TcpStream, cells: &[Arc<Provider>]) -> io::Result<()> {
     let expired = Outage::ExpiredCredentials;
     let is_expired = cells.iter().any(|cell| cell.outage() == Some(expired));
-    let login = if is_expired {
-        error(expired)
-    } else {
-        LOGGED_IN
-    };
+    let login = if is_expired { error(expired) } else { LOGGED_IN };
     converse(stream, login, |recipient, message| {
-        let cell = cells
-            .iter()
-            .find(|cell| recipient.contains(&format!("@{}.", cell.kind.name)))?;
+        let cell = cells.iter().find(|cell| recipient.contains(&format!("@{}.", cell.kind.name)))?;
         let item = recipient_in(recipient).or_else(|| attachment(message))?;
         match cell.handle(&item, None) {
             Reply::Accept => Some(QUEUED),
@@ -51,11 +45,7 @@ pub fn converse(
     deliver: impl Fn(&str, &str) -> Option<&'static str>,
 ) -> io::Result<()> {
     let mut lines = BufReader::new(stream).lines();
-    let mut read = || {
-        lines
-            .next()
-            .unwrap_or_else(|| Err(io::ErrorKind::UnexpectedEof.into()))
-    };
+    let mut read = || lines.next().unwrap_or_else(|| Err(io::ErrorKind::UnexpectedEof.into()));
     let (mut reply, mut recipient) = ("220 mail.example", String::new());
     loop {
         stream.write_all(format!("{reply}\r\n").as_bytes())?;

@@ -11,9 +11,8 @@ use super::{heads, label, local, row};
 /// Turns the history page into that of one call, which is already masked.
 pub(super) fn fill(document: &mut Document, reader: &Reader, call: &Cdr, language: Language) {
     let (t, zone) = (translator(language), reader.zone());
-    let time = |at: Option<&Timestamp>| {
-        Cell::new(at.map_or_else(|| NONE.to_owned(), |at| local(at, &zone, "%H:%M:%S")))
-    };
+    let time =
+        |at: Option<&Timestamp>| Cell::new(at.map_or_else(|| NONE.to_owned(), |at| local(at, &zone, "%H:%M:%S")));
     let text = |text: Option<&String>| Cell::new(text.map_or(NONE, String::as_str));
     let timeline = call.segments.iter().map(|one| {
         vec![
@@ -34,47 +33,18 @@ pub(super) fn fill(document: &mut Document, reader: &Reader, call: &Cdr, languag
             text(leg.codec.as_ref()),
         ]
     });
-    let (start, end, party) = (
-        t("Started", "开始时间"),
-        t("Ended", "结束时间"),
-        t("Party", "通话方"),
-    );
-    let timeline_heads = [
-        start,
-        end,
-        t("Stage", "阶段"),
-        party,
-        t("With", "对方"),
-        "DTMF",
-    ];
-    let leg_heads = [
-        start,
-        t("Answered", "接听"),
-        end,
-        party,
-        t("Codec", "编解码"),
-    ];
+    let (start, end, party) = (t("Started", "开始时间"), t("Ended", "结束时间"), t("Party", "通话方"));
+    let timeline_heads = [start, end, t("Stage", "阶段"), party, t("With", "对方"), "DTMF"];
+    let leg_heads = [start, t("Answered", "接听"), end, party, t("Codec", "编解码")];
     let tables = [
-        Table::new(
-            t("Summary", "概要"),
-            &heads(language),
-            [row(reader, call, &zone, language)],
-        ),
+        Table::new(t("Summary", "概要"), &heads(language), [row(reader, call, &zone, language)]),
         Table::new(t("Timeline", "时间线"), &timeline_heads, timeline),
         notes_table(call, language),
         Table::new(t("Legs", "呼叫分支"), &leg_heads, legs),
     ];
     document
         .sections
-        .extend(tables.into_iter().filter_map(|table| {
-            Section::from_table(
-                Table {
-                    text_columns: 8,
-                    ..table
-                },
-                "",
-            )
-        }));
+        .extend(tables.into_iter().filter_map(|table| Section::from_table(Table { text_columns: 8, ..table }, "")));
     document.title = t("Call detail", "通话详情").to_owned();
     (document.subtitle, document.form) = (call.call.to_string(), None);
     document.footer.extend(review_link(reader, call, language));
@@ -87,21 +57,13 @@ fn notes_table(call: &Cdr, language: Language) -> Table {
         (t("Script", "话术"), &call.summary.script),
         (t("Trunk", "中继"), &call.trunk),
     ];
-    let values = call
-        .call_data
-        .iter()
-        .chain(&call.survey)
-        .map(|(name, value)| (name.as_str(), value));
+    let values = call.call_data.iter().chain(&call.survey).map(|(name, value)| (name.as_str(), value));
     let values = notes
         .into_iter()
         .filter_map(|(name, value)| Some((name, value.as_ref()?)))
         .chain(values)
         .map(|(name, value)| vec![Cell::new(name), Cell::new(value)]);
-    Table::new(
-        t("Notes and data", "备注和数据"),
-        &[t("Field", "字段"), t("Value", "值")],
-        values,
-    )
+    Table::new(t("Notes and data", "备注和数据"), &[t("Field", "字段"), t("Value", "值")], values)
 }
 
 fn review_link(reader: &Reader, call: &Cdr, language: Language) -> Option<Cell> {

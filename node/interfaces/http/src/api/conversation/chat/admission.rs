@@ -42,29 +42,23 @@ impl FromRequestParts<ApiState> for Client {
         let Query(ChatQuery { name }) = Query::try_from_uri(&parts.uri)
             .map_err(|error| ApiError::bad_request(error.body_text(), "use ?name=CHAT"))?;
         let site = context.site().map_err(|_| unknown(&name))?;
-        let mut chats = site.accounts.iter().filter(|(id, _)| {
-            id.medium() == Medium::Chat && (name.is_empty() || id.name() == name)
-        });
+        let mut chats = site
+            .accounts
+            .iter()
+            .filter(|(id, _)| id.medium() == Medium::Chat && (name.is_empty() || id.name() == name));
         let (Some((account, spec)), None) = (chats.next(), chats.next()) else {
             return Err(unknown(&name));
         };
         // Apps and kiosks send no origin. The check only stops other websites from embedding the chat.
         if let Some(origin) = parts.headers.get(header::ORIGIN) {
             let origin = String::from_utf8_lossy(origin.as_bytes());
-            if !spec.chat.allows_origin(&origin) && !is_hosted_page(&context, &site, &parts.headers)
-            {
+            if !spec.chat.allows_origin(&origin) && !is_hosted_page(&context, &site, &parts.headers) {
                 let what = format!("origin {origin:.200} may not use chat {}", account.name());
-                return Err(ApiError::new(
-                    code::CHAT_NOT_ENABLED,
-                    what,
-                    "add it to `origins` under [[chat]]",
-                ));
+                return Err(ApiError::new(code::CHAT_NOT_ENABLED, what, "add it to `origins` under [[chat]]"));
             }
         }
         let peer = parts.extensions.get::<ConnectInfo<Peer>>();
-        let peer = peer.map_or(IpAddr::from([0, 0, 0, 0]), |ConnectInfo(Peer(address))| {
-            address.ip()
-        });
+        let peer = peer.map_or(IpAddr::from([0, 0, 0, 0]), |ConnectInfo(Peer(address))| address.ip());
         Ok(Self {
             context,
             tenant: site.tenant.clone(),
@@ -76,28 +70,18 @@ impl FromRequestParts<ApiState> for Client {
 
 impl Client {
     pub(super) fn site(&self) -> Result<Arc<Site>, ApiError> {
-        self.context
-            .site()
-            .map_err(|_| unknown(self.account.name()))
+        self.context.site().map_err(|_| unknown(self.account.name()))
     }
 
     /// The current settings. A site change may have removed them.
     pub(super) fn spec(&self) -> Result<AccountSpec, ApiError> {
-        self.site()?
-            .accounts
-            .get(&self.account)
-            .cloned()
-            .ok_or_else(|| unknown(self.account.name()))
+        self.site()?.accounts.get(&self.account).cloned().ok_or_else(|| unknown(self.account.name()))
     }
 
     /// Zero below level 3, where the site cannot disable uploads and files would pass through the log.
     pub(super) fn pictures_per_chat(&self) -> Result<usize, ApiError> {
         let count = self.spec()?.chat.pictures_per_chat;
-        Ok(if self.context.state.read().has_level(3) {
-            count
-        } else {
-            0
-        })
+        Ok(if self.context.state.read().has_level(3) { count } else { 0 })
     }
 
     pub(super) fn check_rate_limit(&self, rate: Rate) -> Result<(), ApiError> {
@@ -111,24 +95,16 @@ impl Client {
 
 fn unknown(name: &str) -> ApiError {
     let next = "name a [[chat]] of the site file in data-chat or ?name=";
-    ApiError::new(
-        code::CHAT_NOT_ENABLED,
-        format!("no chat named \"{name:.100}\""),
-        next,
-    )
+    ApiError::new(code::CHAT_NOT_ENABLED, format!("no chat named \"{name:.100}\""), next)
 }
 
 /// The last hop that is not a trusted proxy. Earlier entries of X-Forwarded-For are the client's own claims.
 fn client_address(peer: IpAddr, headers: &HeaderMap, proxies: &[IpNet]) -> IpAddr {
     let lines = headers.get_all("x-forwarded-for").iter();
-    let mut hops = lines
-        .flat_map(|line| line.as_bytes().split(|byte| *byte == b','))
-        .map(|hop| {
-            let hop = std::str::from_utf8(hop).ok()?.trim();
-            hop.parse::<IpAddr>()
-                .or_else(|_| hop.parse::<SocketAddr>().map(|with_port| with_port.ip()))
-                .ok()
-        });
+    let mut hops = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b',')).map(|hop| {
+        let hop = std::str::from_utf8(hop).ok()?.trim();
+        hop.parse::<IpAddr>().or_else(|_| hop.parse::<SocketAddr>().map(|with_port| with_port.ip())).ok()
+    });
     let mut address = peer.to_canonical();
     while proxies.iter().any(|network| network.contains(&address))
         && let Some(Some(hop)) = hops.next_back()
@@ -143,27 +119,19 @@ fn uri_in(headers: &HeaderMap, name: HeaderName) -> Option<Uri> {
 }
 
 fn address_of(uri: &Uri) -> Option<IpAddr> {
-    uri.host()?
-        .trim_matches(['[', ']'])
-        .replace("localhost", "127.0.0.1")
-        .parse()
-        .ok()
+    uri.host()?.trim_matches(['[', ']']).replace("localhost", "127.0.0.1").parse().ok()
 }
 
 /// True for the origin of `/chat` on any node.
 fn is_hosted_page(context: &NodeContext, site: &Site, headers: &HeaderMap) -> bool {
-    let origin = uri_in(headers, header::ORIGIN)
-        .filter(|origin| origin.port_u16() == pages::request_port(headers));
+    let origin = uri_in(headers, header::ORIGIN).filter(|origin| origin.port_u16() == pages::request_port(headers));
     origin.is_some_and(|origin| match address_of(&origin) {
         Some(address) => {
             address.is_loopback()
                 || site.service_addresses.contains(&address)
                 || pages::node_addresses(context).contains(&address)
         }
-        None => site
-            .web
-            .as_ref()
-            .is_some_and(|web| origin.host() == Some(web.name.as_str())),
+        None => site.web.as_ref().is_some_and(|web| origin.host() == Some(web.name.as_str())),
     })
 }
 
@@ -172,28 +140,17 @@ fn is_hosted_page(context: &NodeContext, site: &Site, headers: &HeaderMap) -> bo
 pub(super) fn failover_nodes(context: &NodeContext, headers: &HeaderMap) -> Vec<IpAddr> {
     let nodes = pages::node_addresses(context);
     let host = uri_in(headers, header::HOST).as_ref().and_then(address_of);
-    let is_direct =
-        host.is_some_and(|host| nodes.contains(&host)) && !headers.contains_key("x-forwarded-for");
+    let is_direct = host.is_some_and(|host| nodes.contains(&host)) && !headers.contains_key("x-forwarded-for");
     if is_direct { nodes } else { Vec::new() }
 }
 
 /// The base URLs of [`failover_nodes`].
 pub(super) fn failover_urls(context: &NodeContext, headers: &HeaderMap) -> Vec<String> {
     let url = |node: IpAddr| {
-        let (scheme, port) = if node.is_loopback() {
-            ("http", 80)
-        } else {
-            ("https", 443)
-        };
-        format!(
-            "{scheme}://{}",
-            SocketAddr::new(node, pages::request_port(headers).unwrap_or(port))
-        )
+        let (scheme, port) = if node.is_loopback() { ("http", 80) } else { ("https", 443) };
+        format!("{scheme}://{}", SocketAddr::new(node, pages::request_port(headers).unwrap_or(port)))
     };
-    failover_nodes(context, headers)
-        .into_iter()
-        .map(url)
-        .collect()
+    failover_nodes(context, headers).into_iter().map(url).collect()
 }
 
 #[cfg(test)]
@@ -211,10 +168,7 @@ mod tests {
         ] {
             let mut headers = HeaderMap::new();
             headers.insert("x-forwarded-for", forwarded.parse().expect("a header"));
-            assert_eq!(
-                client_address(peer.parse().expect("an address"), &headers, &proxies).to_string(),
-                client
-            );
+            assert_eq!(client_address(peer.parse().expect("an address"), &headers, &proxies).to_string(), client);
         }
     }
 }

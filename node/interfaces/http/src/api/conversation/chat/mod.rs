@@ -46,27 +46,15 @@ pub(crate) fn routes() -> Router<ApiState> {
 /// No response depends on cookies, and the widget must be able to read why its origin was refused.
 async fn cross_origin(mut response: Response) -> Response {
     let headers = response.headers_mut();
-    headers.insert(
-        header::ACCESS_CONTROL_ALLOW_ORIGIN,
-        HeaderValue::from_static("*"),
-    );
-    headers.insert(
-        header::X_CONTENT_TYPE_OPTIONS,
-        HeaderValue::from_static("nosniff"),
-    );
+    headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
+    headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     response
 }
 
 async fn widget() -> Response {
-    let headers = [
-        (header::CONTENT_TYPE, "text/javascript; charset=utf-8"),
-        (header::CACHE_CONTROL, "public, max-age=3600"),
-    ];
-    (
-        headers,
-        include_str!("../../../../../../web/chat/widget.js"),
-    )
-        .into_response()
+    let headers =
+        [(header::CONTENT_TYPE, "text/javascript; charset=utf-8"), (header::CACHE_CONTROL, "public, max-age=3600")];
+    (headers, include_str!("../../../../../../web/chat/widget.js")).into_response()
 }
 
 async fn page(Bypass(context): Bypass, _configured: Client, request: HeaderMap) -> Response {
@@ -75,15 +63,9 @@ async fn page(Bypass(context): Bypass, _configured: Client, request: HeaderMap) 
         pages::request_port(&request),
         &[],
     );
-    let headers = [
-        (header::CONTENT_TYPE, "text/html; charset=utf-8"),
-        (header::CONTENT_SECURITY_POLICY, policy.as_str()),
-    ];
-    (
-        headers,
-        include_str!("../../../../../../web/chat/page.html"),
-    )
-        .into_response()
+    let headers =
+        [(header::CONTENT_TYPE, "text/html; charset=utf-8"), (header::CONTENT_SECURITY_POLICY, policy.as_str())];
+    (headers, include_str!("../../../../../../web/chat/page.html")).into_response()
 }
 
 /// Without an upgrade, this only reports whether a connection would be admitted.
@@ -94,10 +76,7 @@ async fn connect(
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
 ) -> Result<Response, ApiError> {
     client.context.require_quorum().await?;
-    let permit = client
-        .context
-        .chat
-        .connect(client.address, client.spec()?.chat.connections_per_address)?;
+    let permit = client.context.chat.connect(client.address, client.spec()?.chat.connections_per_address)?;
     let Ok(upgrade) = upgrade else {
         return Ok(StatusCode::NO_CONTENT.into_response());
     };
@@ -131,26 +110,16 @@ async fn picture(
     body: Body,
 ) -> Result<StatusCode, ApiError> {
     client.count_request()?;
-    let secret = request
-        .get(header::AUTHORIZATION)
-        .and_then(|value| value.to_str().ok()?.strip_prefix("Bearer "));
+    let secret = request.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok()?.strip_prefix("Bearer "));
     let secret = secret.ok_or_else(|| {
-        ApiError::bad_request(
-            "the visitor's secret is missing",
-            "send it as `Authorization: Bearer SECRET`",
-        )
+        ApiError::bad_request("the visitor's secret is missing", "send it as `Authorization: Bearer SECRET`")
     })?;
-    Visitor::new(client, secret, "")?
-        .send_picture(query.id, &query.file, body)
-        .await?;
+    Visitor::new(client, secret, "")?.send_picture(query.id, &query.file, body).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 async fn preflight() -> Response {
-    let headers = [(
-        header::ACCESS_CONTROL_ALLOW_HEADERS,
-        "authorization, content-type",
-    )];
+    let headers = [(header::ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type")];
     (StatusCode::NO_CONTENT, headers).into_response()
 }
 
@@ -181,19 +150,10 @@ async fn attachment(
     secret: String,
 ) -> Result<Response, ApiError> {
     client.count_request()?;
-    let _permit = DOWNLOADS.try_acquire().map_err(|_| {
-        OperatorError::new(
-            code::CHAT_RATE_LIMIT,
-            "too many concurrent downloads",
-            "try again later",
-        )
-    })?;
-    let bytes = Visitor::new(client, &secret, "")?
-        .attachment(&query.message, query.index)
-        .await?;
-    let headers = [
-        (header::CONTENT_TYPE, "application/octet-stream"),
-        (header::CONTENT_DISPOSITION, "attachment"),
-    ];
+    let _permit = DOWNLOADS
+        .try_acquire()
+        .map_err(|_| OperatorError::new(code::CHAT_RATE_LIMIT, "too many concurrent downloads", "try again later"))?;
+    let bytes = Visitor::new(client, &secret, "")?.attachment(&query.message, query.index).await?;
+    let headers = [(header::CONTENT_TYPE, "application/octet-stream"), (header::CONTENT_DISPOSITION, "attachment")];
     Ok((headers, Bytes::from_owner(Download { bytes, _permit })).into_response())
 }

@@ -23,12 +23,7 @@ pub(super) struct Reporter<'a> {
 
 impl<'a> Reporter<'a> {
     pub(super) fn new(context: &'a NodeContext, page: Option<&str>) -> Self {
-        Self {
-            context,
-            chat: None,
-            page: page.map(page_url),
-            page_reported: None,
-        }
+        Self { context, chat: None, page: page.map(page_url), page_reported: None }
     }
 
     /// Keeps the visitor's open chat connected.
@@ -39,9 +34,7 @@ impl<'a> Reporter<'a> {
         let Some(id) = chat else { return };
         let presence = &self.context.presence;
         presence.heartbeat(Participant::Visitor(id), VISITOR_TTL);
-        if self
-            .page_reported
-            .is_none_or(|at| at.elapsed() >= PAGE_REPEAT)
+        if self.page_reported.is_none_or(|at| at.elapsed() >= PAGE_REPEAT)
             && let Some(url) = self.page.clone()
         {
             let is_repeat = self.page_reported.replace(Instant::now()).is_some();
@@ -51,9 +44,7 @@ impl<'a> Reporter<'a> {
 
     pub(super) fn report(&mut self, hint: Hint) {
         match (hint, self.chat) {
-            (Hint::Typing { typing }, Some(id)) => {
-                set_typing(self.context, id, Side::Visitor, typing)
-            }
+            (Hint::Typing { typing }, Some(id)) => set_typing(self.context, id, Side::Visitor, typing),
             (Hint::Typing { .. }, None) => {}
             (Hint::Page { url }, chat) => {
                 (self.page, self.page_reported) = (Some(page_url(&url)), None);
@@ -65,11 +56,7 @@ impl<'a> Reporter<'a> {
 
 /// Queries and fragments often hold tokens or personal data.
 fn page_url(url: &str) -> String {
-    let mut url = url
-        .split(['?', '#'])
-        .next()
-        .unwrap_or_default()
-        .replace(char::is_control, "");
+    let mut url = url.split(['?', '#']).next().unwrap_or_default().replace(char::is_control, "");
     url.truncate(url.floor_char_boundary(limits::CHAT_PAGE_URL_BYTES));
     url
 }

@@ -28,64 +28,37 @@ impl From<ApiError> for End {
 
 pub(super) async fn serve(mut socket: WebSocket, client: Client, nodes: Vec<String>) {
     let context = client.context.clone();
-    let session = async {
-        context
-            .while_available(run(&mut socket, client, nodes))
-            .await?
-    };
+    let session = async { context.while_available(run(&mut socket, client, nodes)).await? };
     if let Some(Err(End::Refused(refused))) = context.stop.run_until_cancelled(session).await {
         let _ = send(&mut socket, &error(None, &refused, true)).await;
     }
-    let _ = timeout(
-        limits::EVENT_WRITE_TIMEOUT,
-        socket.send(Message::Close(None)),
-    )
-    .await;
+    let _ = timeout(limits::EVENT_WRITE_TIMEOUT, socket.send(Message::Close(None))).await;
 }
 
 async fn run(socket: &mut WebSocket, client: Client, nodes: Vec<String>) -> Result<(), End> {
-    let hello: Hello = timeout(limits::FIRST_REQUEST_TIMEOUT, receive_hello(socket))
-        .await
-        .map_err(|_| End::Closed)??;
+    let hello: Hello =
+        timeout(limits::FIRST_REQUEST_TIMEOUT, receive_hello(socket)).await.map_err(|_| End::Closed)??;
     client.count_request()?;
     let (context, chat) = (client.context.clone(), client.spec()?.chat);
-    let picture_max = if client.pictures_per_chat()? > 0 {
-        limits::CHAT_PICTURE_BYTES
-    } else {
-        0
-    };
+    let picture_max = if client.pictures_per_chat()? > 0 { limits::CHAT_PICTURE_BYTES } else { 0 };
     let visitor = Visitor::new(client, &hello.visitor, &hello.after)?;
     let (callback, text_max) = (!chat.callback_numbers.is_empty(), limits::CHAT_TEXT_CHARS);
     send(
         socket,
-        &Frame::Welcome {
-            title: chat.title,
-            greeting: chat.greeting,
-            callback,
-            text_max,
-            picture_max,
-            nodes,
-        },
+        &Frame::Welcome { title: chat.title, greeting: chat.greeting, callback, text_max, picture_max, nodes },
     )
     .await?;
     follow(socket, &context, visitor, &hello).await
 }
 
-async fn follow(
-    socket: &mut WebSocket,
-    context: &NodeContext,
-    mut visitor: Visitor,
-    hello: &Hello,
-) -> Result<(), End> {
+async fn follow(socket: &mut WebSocket, context: &NodeContext, mut visitor: Visitor, hello: &Hello) -> Result<(), End> {
     let mut reporter = Reporter::new(context, hello.page.as_deref());
     let (mut last_heard, mut heartbeat) = (Instant::now(), Instant::now() + limits::CHAT_HEARTBEAT);
     let mut drained = Instant::now();
     loop {
         // An isolated node would keep the visitor from the replies.
         context.require_quorum().await?;
-        let mut subscription = context
-            .conversations
-            .subscribe(WakeTopic::Conversation(visitor.conversation()));
+        let mut subscription = context.conversations.subscribe(WakeTopic::Conversation(visitor.conversation()));
         let (frames, has_more) = visitor.updates().await?;
         for frame in &frames {
             send(socket, frame).await?;
@@ -133,11 +106,7 @@ async fn ping(socket: &mut WebSocket, last_heard: Instant) -> Result<(), End> {
     write(socket, Message::Ping(Bytes::new())).await
 }
 
-async fn respond(
-    socket: &mut WebSocket,
-    visitor: &Visitor,
-    Request { id, action }: Request,
-) -> Result<(), End> {
+async fn respond(socket: &mut WebSocket, visitor: &Visitor, Request { id, action }: Request) -> Result<(), End> {
     // A callback that is granted hours later would surprise the visitor.
     let may_retry = !matches!(action, Action::Callback { .. });
     let Err(refused) = visitor.handle(&id, action).await else {
@@ -154,11 +123,7 @@ fn error(id: Option<String>, refused: &ApiError, may_retry: bool) -> Frame {
         code::NO_QUORUM | code::OUTCOME_UNKNOWN | code::BUSY | code::UNAVAILABLE => true,
         _ => false,
     };
-    Frame::Error {
-        id,
-        retry,
-        error: refused.0.to_body().error,
-    }
+    Frame::Error { id, retry, error: refused.0.to_body().error }
 }
 
 async fn receive_hello(socket: &mut WebSocket) -> Result<Hello, End> {
@@ -184,14 +149,8 @@ fn parse<T: DeserializeOwned>(frame: &[u8]) -> Result<T, End> {
 }
 
 fn invalid(why: impl std::fmt::Display) -> End {
-    let next = format!(
-        "send JSON frames of at most {} bytes",
-        limits::CHAT_FRAME_BYTES
-    );
-    End::Refused(ApiError::bad_request(
-        format!("invalid chat frame: {why}"),
-        &next,
-    ))
+    let next = format!("send JSON frames of at most {} bytes", limits::CHAT_FRAME_BYTES);
+    End::Refused(ApiError::bad_request(format!("invalid chat frame: {why}"), &next))
 }
 
 async fn send(socket: &mut WebSocket, frame: &Frame) -> Result<(), End> {

@@ -6,8 +6,8 @@ use strowger_dialplan::phone;
 use strowger_model::acd::web_callback::WebCallback;
 use strowger_model::command::Command;
 use strowger_model::conversation::{
-    ConversationAction, ConversationParty, ConversationRow, InboundMessage, InboundRouting,
-    Message, MessageContent, MessageId, MessageSender, read,
+    ConversationAction, ConversationParty, ConversationRow, InboundMessage, InboundRouting, Message, MessageContent,
+    MessageId, MessageSender, read,
 };
 use strowger_model::ids::{AgentId, InteractionId};
 use strowger_model::site::Site;
@@ -40,21 +40,10 @@ pub(super) struct Visitor {
 impl Visitor {
     pub(super) fn new(client: Client, secret: &str, after: &str) -> Result<Self, ApiError> {
         check_length("visitor", secret, 32, 128)?;
-        let cursor = if after.is_empty() {
-            MessageId::default()
-        } else {
-            parse_cursor(after)?
-        };
+        let cursor = if after.is_empty() { MessageId::default() } else { parse_cursor(after)? };
         // Letters only, because masking and erasure take long runs of digits for phone numbers.
-        let hash: String = secret_hash(secret)
-            .iter()
-            .map(|byte| char::from(b'a' + byte % 26))
-            .collect();
-        Ok(Self {
-            client,
-            address: format!("visitor-{hash}"),
-            cursor,
-        })
+        let hash: String = secret_hash(secret).iter().map(|byte| char::from(b'a' + byte % 26)).collect();
+        Ok(Self { client, address: format!("visitor-{hash}"), cursor })
     }
 
     /// The conversation that the cursor is in.
@@ -78,46 +67,26 @@ impl Visitor {
             // The state in memory is ahead of the stored messages.
             let index = self.client.context.state.read().meta.index;
             conversation::wait_readable(&self.client.context, index).await;
-            let page = conversation::messages(
-                &self.client.context,
-                row.id,
-                self.cursor.seq,
-                limits::CHAT_PAGE,
-            )
-            .await?;
+            let page = conversation::messages(&self.client.context, row.id, self.cursor.seq, limits::CHAT_PAGE).await?;
             let is_full = page.len() == limits::CHAT_PAGE;
             self.cursor = page.last().map_or(self.cursor, |last| last.id);
-            frames.extend(
-                page.into_iter()
-                    .filter_map(|message| frame(&site, question.as_ref(), message)),
-            );
+            frames.extend(page.into_iter().filter_map(|message| frame(&site, question.as_ref(), message)));
             if is_full {
                 return Ok((frames, true));
             }
         }
         // A message that crossed the agent's close has started another conversation.
         if row.as_ref().is_none_or(has_ended)
-            && let Some(next) = self
-                .latest()
-                .await?
-                .filter(|next| next.id > self.conversation())
+            && let Some(next) = self.latest().await?.filter(|next| next.id > self.conversation())
         {
-            self.cursor = MessageId {
-                conversation: next.id,
-                seq: 0,
-            };
+            self.cursor = MessageId { conversation: next.id, seq: 0 };
             return Ok((frames, true));
         }
         frames.push(self.status(&site, row.as_ref(), question));
         Ok((frames, false))
     }
 
-    fn status(
-        &self,
-        site: &Site,
-        row: Option<&ConversationRow>,
-        question: Option<String>,
-    ) -> Frame {
+    fn status(&self, site: &Site, row: Option<&ConversationRow>, question: Option<String>) -> Frame {
         let context = &self.client.context;
         let now = context.now();
         let state = context.state.read();
@@ -131,9 +100,7 @@ impl Visitor {
             },
             online: active.is_some() || self.is_online(&state),
             position: row.and_then(|row| state.conversation_position(row)),
-            wait_ms: row
-                .and_then(ConversationRow::queue_entry)
-                .map(|visit| now.since(visit.entered_at)),
+            wait_ms: row.and_then(ConversationRow::queue_entry).map(|visit| now.since(visit.entered_at)),
             typing: active.is_some_and(|row| context.presence.is_typing(row.id, Side::Agent)),
             agent: active.and_then(|row| agent_name(site, row.agent.as_ref()?)),
             survey: question.filter(|_| row.is_some_and(|row| row.survey_pending)),
@@ -141,9 +108,7 @@ impl Visitor {
     }
 
     fn is_online(&self, state: &State) -> bool {
-        let Client {
-            tenant, account, ..
-        } = &self.client;
+        let Client { tenant, account, .. } = &self.client;
         state.account_is_open(tenant, account) && state.account_is_staffed(tenant, account)
     }
 
@@ -158,15 +123,10 @@ impl Visitor {
     }
 
     async fn latest(&self) -> Result<Option<ConversationRow>, ApiError> {
-        let (tenant, account, address) = (
-            self.client.tenant.clone(),
-            self.client.account.clone(),
-            self.address.clone(),
-        );
-        let row = read_blocking(&self.client.context, move |rows| {
-            read::latest(rows, &tenant, &account, &address)
-        })
-        .await?;
+        let (tenant, account, address) =
+            (self.client.tenant.clone(), self.client.account.clone(), self.address.clone());
+        let row =
+            read_blocking(&self.client.context, move |rows| read::latest(rows, &tenant, &account, &address)).await?;
         Ok(row.filter(|row| self.may_see(row)))
     }
 
@@ -176,9 +136,7 @@ impl Visitor {
 
     fn may_see(&self, row: &ConversationRow) -> bool {
         self.owns(row)
-            && row
-                .closed()
-                .is_none_or(|(at, _)| self.client.context.now().since(at) < limits::CHAT_RESUME_MS)
+            && row.closed().is_none_or(|(at, _)| self.client.context.now().since(at) < limits::CHAT_RESUME_MS)
     }
 
     pub(super) async fn attachment(&self, cursor: &str, index: usize) -> Result<Vec<u8>, ApiError> {
@@ -186,19 +144,9 @@ impl Visitor {
         let missing = || ApiError::not_found("attachment");
         self.row(id.conversation).await?.ok_or_else(missing)?;
         let message = read_blocking(context, move |rows| read::message(rows, id)).await?;
-        let message = message
-            .filter(|message| !matches!(message.sender, MessageSender::Note(_)))
-            .ok_or_else(missing)?;
-        conversation::download(
-            context,
-            message
-                .content
-                .attachments
-                .get(index)
-                .ok_or_else(missing)?
-                .id,
-        )
-        .await
+        let message =
+            message.filter(|message| !matches!(message.sender, MessageSender::Note(_))).ok_or_else(missing)?;
+        conversation::download(context, message.content.attachments.get(index).ok_or_else(missing)?.id).await
     }
 
     /// Returns after the commit.
@@ -216,23 +164,14 @@ impl Visitor {
         }
     }
 
-    async fn send(
-        &self,
-        id: &str,
-        NewMessage { text, name, email }: NewMessage,
-    ) -> Result<(), ApiError> {
+    async fn send(&self, id: &str, NewMessage { text, name, email }: NewMessage) -> Result<(), ApiError> {
         check_length("text", text.trim(), 1, limits::CHAT_TEXT_CHARS)?;
         check_length("name", &name, 0, 100)?;
         check_length("email", &email, 0, 254)?;
         let context = &self.client.context;
-        let is_new = self
-            .row(self.conversation())
-            .await?
-            .as_ref()
-            .is_none_or(has_ended);
+        let is_new = self.row(self.conversation()).await?.as_ref().is_none_or(has_ended);
         if is_new {
-            self.client
-                .check_rate_limit(Rate::Chats(self.client.spec()?.chat.chats_per_hour))?;
+            self.client.check_rate_limit(Rate::Chats(self.client.spec()?.chat.chats_per_hour))?;
         }
         let is_offline = is_new && !self.is_online(&context.state.read());
         let mut content = MessageContent::text(text.trim());
@@ -247,11 +186,7 @@ impl Visitor {
             },
             content,
             dedup: Some(id.to_owned()),
-            routing: if is_offline {
-                InboundRouting::Offline
-            } else {
-                InboundRouting::Queue
-            },
+            routing: if is_offline { InboundRouting::Offline } else { InboundRouting::Queue },
             ..InboundMessage::default()
         };
         conversation::receive(context, inbound).await.map(drop)
@@ -259,57 +194,26 @@ impl Visitor {
 
     async fn rate(&self, score: u8, comment: String) -> Result<(), ApiError> {
         check_length("comment", &comment, 0, 500)?;
-        let row = self
-            .latest()
-            .await?
-            .filter(|row| row.survey_pending || row.score == Some(score));
-        let row = row.ok_or_else(|| {
-            ApiError::bad_request("no survey is open", "answer once, after the chat has ended")
-        })?;
+        let row = self.latest().await?.filter(|row| row.survey_pending || row.score == Some(score));
+        let row =
+            row.ok_or_else(|| ApiError::bad_request("no survey is open", "answer once, after the chat has ended"))?;
         if row.survey_pending {
             self.act(row.id, ConversationAction::Rate(score)).await?;
         }
         if comment.trim().is_empty() {
             return Ok(());
         }
-        let (sender, dedup) = (
-            MessageSender::Note(SURVEY.to_owned()),
-            Some(format!("{SURVEY} {}", row.id)),
-        );
-        self.act(
-            row.id,
-            ConversationAction::Send {
-                sender,
-                content: MessageContent::text(comment),
-                dedup,
-            },
-        )
-        .await
+        let (sender, dedup) = (MessageSender::Note(SURVEY.to_owned()), Some(format!("{SURVEY} {}", row.id)));
+        self.act(row.id, ConversationAction::Send { sender, content: MessageContent::text(comment), dedup }).await
     }
 
     async fn request_callback(&self, number: &str) -> Result<(), ApiError> {
-        let Client {
-            context,
-            tenant,
-            account,
-            ..
-        } = &self.client;
-        let refused = |what: String| {
-            ApiError::new(
-                code::CHAT_CALLBACK,
-                what,
-                "check the number, or send a message",
-            )
-        };
+        let Client { context, tenant, account, .. } = &self.client;
+        let refused = |what: String| ApiError::new(code::CHAT_CALLBACK, what, "check the number, or send a message");
         check_length("number", number, 1, 32)?;
         let number = phone::parse(&self.client.site()?.numbering, number).map_err(refused)?;
-        self.client
-            .check_rate_limit(Rate::Callbacks(limits::CHAT_CALLBACKS_PER_HOUR))?;
-        let command = Command::WebCallback(WebCallback {
-            tenant: tenant.clone(),
-            account: account.clone(),
-            number,
-        });
+        self.client.check_rate_limit(Rate::Callbacks(limits::CHAT_CALLBACKS_PER_HOUR))?;
+        let command = Command::WebCallback(WebCallback { tenant: tenant.clone(), account: account.clone(), number });
         match context.commit(&command).await {
             Err(ApiError(fault)) if fault.code == code::REFUSED => {
                 // The reason could reveal that somebody else has asked for this number.
@@ -321,9 +225,7 @@ impl Visitor {
     }
 
     async fn act(&self, id: InteractionId, action: ConversationAction) -> Result<(), ApiError> {
-        conversation::act(&self.client.context, id, None, action)
-            .await
-            .map(drop)
+        conversation::act(&self.client.context, id, None, action).await.map(drop)
     }
 }
 
@@ -348,17 +250,12 @@ fn frame(site: &Site, question: Option<&String>, message: Message) -> Option<Fra
         from,
         agent,
         text: content.text,
-        attachments: content
-            .attachments
-            .into_iter()
-            .map(|file| file.name)
-            .collect(),
+        attachments: content.attachments.into_iter().map(|file| file.name).collect(),
     })
 }
 
 fn parse_cursor(text: &str) -> Result<MessageId, ApiError> {
-    MessageId::parse(text)
-        .ok_or_else(|| ApiError::bad_request("invalid cursor", "use the `cursor` of a message"))
+    MessageId::parse(text).ok_or_else(|| ApiError::bad_request("invalid cursor", "use the `cursor` of a message"))
 }
 
 fn check_length(field: &str, text: &str, min: usize, max: usize) -> Result<(), ApiError> {
@@ -366,8 +263,5 @@ fn check_length(field: &str, text: &str, min: usize, max: usize) -> Result<(), A
     if (min..=max).contains(&length) {
         return Ok(());
     }
-    Err(ApiError::bad_request(
-        format!("`{field}` has {length} characters"),
-        &format!("use {min} to {max}"),
-    ))
+    Err(ApiError::bad_request(format!("`{field}` has {length} characters"), &format!("use {min} to {max}")))
 }

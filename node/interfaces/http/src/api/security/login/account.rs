@@ -25,11 +25,7 @@ pub async fn show(Bypass(context): Bypass) -> Result<Json<api::LoginSession>, Ap
     let bearer = Principal::current()?;
     let sessions = context.state.read().sessions_of(&bearer.name).len() as u64;
     let user = login::current_user(&context).ok();
-    let locale = context
-        .site()
-        .ok()
-        .map(|site| fields::locale(&site))
-        .unwrap_or_default();
+    let locale = context.site().ok().map(|site| fields::locale(&site)).unwrap_or_default();
     Ok(Json(api::LoginSession {
         role: bearer.role_name().to_owned(),
         agent: bearer.agent().map(|agent| agent.to_string()),
@@ -49,9 +45,7 @@ pub async fn permitted() -> Result<Json<Vec<String>>, ApiError> {
 pub async fn token(request: Request) -> Result<Json<api::SessionToken>, ApiError> {
     let token = cookie::session(&request)?
         .ok_or_else(|| ApiError::bad_request("missing session cookie", "log in at /login"))?;
-    Ok(Json(api::SessionToken {
-        token: Some(token.to_owned()),
-    }))
+    Ok(Json(api::SessionToken { token: Some(token.to_owned()) }))
 }
 
 pub async fn set_password(
@@ -79,10 +73,7 @@ pub async fn set_totp(
     context.count_change(&Principal::current()?)?;
     let user = login::reauthenticate(&context, request.password, peer.0.ip()).await?;
     let code = request.code.unwrap_or_default();
-    let totp = request
-        .secret
-        .map(|secret| credentials::confirm_totp_key(&secret, &code, context.now()))
-        .transpose()?;
+    let totp = request.secret.map(|secret| credentials::confirm_totp_key(&secret, &code, context.now())).transpose()?;
     let totp = totp.map(|(key, step)| (context.vault.seal_totp_key(&user, &key), step));
     set_audit_target(if totp.is_some() { "on" } else { "off" });
     idempotency::prepare_response(&json!({}));
@@ -105,11 +96,7 @@ pub async fn logout(Bypass(context): Bypass, headers: HeaderMap) -> Result<Respo
     let tenant = tenant(&context.state.read());
     if let Some((tenant, agent)) = tenant.zip(bearer.agent()) {
         set_audit_target(&format!("agent {agent}"));
-        let command = Command::Act {
-            id: String::new(),
-            tenant,
-            action: Action::SignOut { agent },
-        };
+        let command = Command::Act { id: String::new(), tenant, action: Action::SignOut { agent } };
         context.commit(&command).await?;
     }
     if let Author::Token(token) = bearer.author
@@ -120,16 +107,8 @@ pub async fn logout(Bypass(context): Bypass, headers: HeaderMap) -> Result<Respo
         wait_applied(&context, |state| !state.tokens.contains_key(&token)).await;
     }
     // A tab with its own token must not log out the browser's user.
-    let owner =
-        cookie::read(&headers, cookie::SESSION).and_then(|token| context.authenticate(token));
+    let owner = cookie::read(&headers, cookie::SESSION).and_then(|token| context.authenticate(token));
     let is_own = owner.is_none_or(|owner| owner.author == bearer.author);
-    let cleared = is_own.then(|| {
-        cookie::set(
-            cookie::SESSION,
-            "",
-            0,
-            cookie::header_text(&headers, "origin"),
-        )
-    });
+    let cleared = is_own.then(|| cookie::set(cookie::SESSION, "", 0, cookie::header_text(&headers, "origin")));
     Ok((AppendHeaders(cleared), Json(json!({}))).into_response())
 }

@@ -26,19 +26,11 @@ pub(super) fn read<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
 }
 
 /// A `Set-Cookie` header for a page of this origin. Only loopback is served without TLS.
-pub(super) fn set(
-    name: &str,
-    value: &str,
-    lifetime_ms: u64,
-    origin: Option<&str>,
-) -> (HeaderName, String) {
+pub(super) fn set(name: &str, value: &str, lifetime_ms: u64, origin: Option<&str>) -> (HeaderName, String) {
     let is_plain = origin.is_some_and(|origin| origin.starts_with("http:"));
     let secure = if is_plain { "" } else { "; Secure" };
     let seconds = lifetime_ms / 1_000;
-    (
-        header::SET_COOKIE,
-        format!("{name}={value}; Path=/; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}"),
-    )
+    (header::SET_COOKIE, format!("{name}={value}; Path=/; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}"))
 }
 
 pub(super) fn set_session(token: &str, origin: Option<&str>) -> (HeaderName, String) {
@@ -66,8 +58,7 @@ pub fn session(request: &Request) -> Result<Option<&str>, ApiError> {
 
 /// True if a browser opens the URL as a page.
 pub fn is_navigation(request: &Request) -> bool {
-    request.method().is_safe()
-        && header_text(request.headers(), "sec-fetch-dest") == Some("document")
+    request.method().is_safe() && header_text(request.headers(), "sec-fetch-dest") == Some("document")
 }
 
 /// True if the request has the header that pages send and HTML forms cannot.
@@ -81,22 +72,18 @@ pub(super) fn require_own_page(headers: &HeaderMap) -> Result<(), ApiError> {
 }
 
 pub(super) fn require_same_origin(headers: &HeaderMap) -> Result<(), ApiError> {
-    let is_same = match (
-        header_text(headers, "sec-fetch-site"),
-        header_text(headers, "origin"),
-    ) {
+    let is_same = match (header_text(headers, "sec-fetch-site"), header_text(headers, "origin")) {
         (Some(site), _) => matches!(site, "same-origin" | "none"),
         // WebSocket handshakes may lack fetch metadata, but always have an origin.
-        (None, Some(origin)) => origin
-            .split_once("://")
-            .is_some_and(|(_, host)| Some(host) == header_text(headers, "host")),
+        (None, Some(origin)) => {
+            origin.split_once("://").is_some_and(|(_, host)| Some(host) == header_text(headers, "host"))
+        }
         (None, None) => true,
     };
     is_same.then_some(()).ok_or_else(cross_site)
 }
 
 fn cross_site() -> ApiError {
-    let next =
-        "send it from the same origin with `X-Requested-With: strowger`, or use a bearer token";
+    let next = "send it from the same origin with `X-Requested-With: strowger`, or use a bearer token";
     ApiError::new(code::CROSS_SITE, "the request failed the CSRF check", next)
 }

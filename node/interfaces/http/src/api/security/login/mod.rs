@@ -46,15 +46,11 @@ pub fn public_routes(operations: Router<ApiState>) -> Router<ApiState> {
         .route("/login", page(page_file!("login.html")))
         .route(
             "/login/popup",
-            page(page_file!("login.html"))
-                .layer(middleware::map_response(crate::api::embed::keep_opener)),
+            page(page_file!("login.html")).layer(middleware::map_response(crate::api::embed::keep_opener)),
         )
         .route("/invite", page(page_file!("invite.html")))
         .route("/account", page(page_file!("account.html")))
-        .route(
-            "/login/style.css",
-            asset("text/css; charset=utf-8", page_file!("style.css")),
-        )
+        .route("/login/style.css", asset("text/css; charset=utf-8", page_file!("style.css")))
         .route("/login/login.js", script(page_file!("login.js")))
         .route("/login/invite.js", script(page_file!("invite.js")))
         .route("/login/account.js", script(page_file!("account.js")))
@@ -71,9 +67,7 @@ pub fn public_routes(operations: Router<ApiState>) -> Router<ApiState> {
 
 /// Keeps a response out of caches, and exempts it from masking: its names and digits are not a caller's.
 pub(crate) async fn mark_private(mut response: Response) -> Response {
-    response
-        .headers_mut()
-        .insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     response.extensions_mut().insert(MaskExempt);
     response
 }
@@ -91,8 +85,7 @@ fn asset(media_type: &'static str, text: &'static str) -> MethodRouter<ApiState>
 
 /// Redirects to the page for the user's role.
 async fn home(Bypass(context): Bypass, headers: HeaderMap) -> Redirect {
-    let bearer =
-        cookie::read(&headers, cookie::SESSION).and_then(|token| context.authenticate(token));
+    let bearer = cookie::read(&headers, cookie::SESSION).and_then(|token| context.authenticate(token));
     Redirect::to(match bearer.map(|bearer| bearer.role) {
         None => "/login",
         Some(Role::Agent) => "/agent",
@@ -104,14 +97,8 @@ async fn home(Bypass(context): Bypass, headers: HeaderMap) -> Redirect {
 
 /// The response to an unauthenticated request: the login page for a browser, else the error.
 pub fn challenge(request: &Request, refused: ApiError) -> Response {
-    match request
-        .uri()
-        .path_and_query()
-        .filter(|_| cookie::is_navigation(request))
-    {
-        Some(next) => {
-            Redirect::to(&format!("/login?next={}", url_encode(next.as_str()))).into_response()
-        }
+    match request.uri().path_and_query().filter(|_| cookie::is_navigation(request)) {
+        Some(next) => Redirect::to(&format!("/login?next={}", url_encode(next.as_str()))).into_response(),
         None => refused.into_response(),
     }
 }
@@ -122,18 +109,9 @@ struct OptionsRequest {
 }
 
 /// Tells a page whether to offer single sign-on, and whose invitation it has.
-async fn options(
-    Bypass(context): Bypass,
-    Body(request): Body<OptionsRequest>,
-) -> Result<Json<Value>, ApiError> {
-    let user = request
-        .invitation
-        .map(|secret| login::invited_user(&context, &secret))
-        .transpose()?;
-    let (sso, name) = (
-        context.logins.provider.get().is_some(),
-        user.map(|user| user.access.name),
-    );
+async fn options(Bypass(context): Bypass, Body(request): Body<OptionsRequest>) -> Result<Json<Value>, ApiError> {
+    let user = request.invitation.map(|secret| login::invited_user(&context, &secret)).transpose()?;
+    let (sso, name) = (context.logins.provider.get().is_some(), user.map(|user| user.access.name));
     Ok(Json(json!({"sso": sso, "user": name})))
 }
 
@@ -157,14 +135,7 @@ pub async fn accept_invitation(
     cookie::require_same_origin(&headers)?;
     let user = login::invited_user(&context, &request.invitation)?;
     let hash = login::hash_new_password(&context, &user, request.password).await?;
-    let token = login::start_session(
-        &context,
-        &user,
-        peer.0.ip(),
-        None,
-        Some(Credential::Password(hash)),
-    )
-    .await?;
+    let token = login::start_session(&context, &user, peer.0.ip(), None, Some(Credential::Password(hash))).await?;
     Ok(deliver(&headers, token))
 }
 
@@ -176,20 +147,9 @@ async fn with_token(
 ) -> Result<Response, ApiError> {
     cookie::require_own_page(&headers)?;
     let token = request.token.unwrap_or_default();
-    let bearer = context
-        .authenticate(&token)
-        .ok_or_else(|| unauthorized("invalid, expired or revoked token"))?;
-    let lifetime_ms = if bearer.role == Role::Reader {
-        WALLBOARD_COOKIE_MS
-    } else {
-        SESSION_MS
-    };
-    let cookie = cookie::set(
-        cookie::SESSION,
-        &token,
-        lifetime_ms,
-        cookie::header_text(&headers, "origin"),
-    );
+    let bearer = context.authenticate(&token).ok_or_else(|| unauthorized("invalid, expired or revoked token"))?;
+    let lifetime_ms = if bearer.role == Role::Reader { WALLBOARD_COOKIE_MS } else { SESSION_MS };
+    let cookie = cookie::set(cookie::SESSION, &token, lifetime_ms, cookie::header_text(&headers, "origin"));
     Ok(([cookie], Json(api::SessionToken { token: None })).into_response())
 }
 

@@ -31,10 +31,7 @@ pub(super) async fn begin(
     // The provider accepts only registered redirect URIs, and the cookie returns only to this host.
     let origin = cookie::header_text(&headers, "origin")
         .ok_or_else(|| ApiError::bad_request("missing Origin header", "use the login page"))?;
-    let next = request
-        .next
-        .filter(|path| is_local_path(path))
-        .unwrap_or_else(|| "/".to_owned());
+    let next = request.next.filter(|path| is_local_path(path)).unwrap_or_else(|| "/".to_owned());
     let (url, pending) = oidc::begin(&context, origin.to_owned(), next, request.invitation).await?;
     let cookie = cookie::set(cookie::SSO, &pending, PENDING_MS, Some(origin));
     Ok(([cookie], Json(json!({"url": url}))).into_response())
@@ -42,9 +39,7 @@ pub(super) async fn begin(
 
 /// Prevents an open redirect. Browsers read `\` as `/`, and skip tabs and line breaks.
 fn is_local_path(path: &str) -> bool {
-    let is_plain = path
-        .bytes()
-        .all(|byte| byte.is_ascii_graphic() && byte != b'\\');
+    let is_plain = path.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
     is_plain && path.len() <= NEXT_BYTES_MAX && path.starts_with('/') && !path.starts_with("//")
 }
 
@@ -62,17 +57,14 @@ pub(super) async fn callback(
     headers: HeaderMap,
     Query(query): Query<SsoCallbackQuery>,
 ) -> Response {
-    let pending = cookie::read(&headers, cookie::SSO)
-        .and_then(|sealed| PendingSsoLogin::open(&context, sealed, &query.state));
+    let pending =
+        cookie::read(&headers, cookie::SSO).and_then(|sealed| PendingSsoLogin::open(&context, sealed, &query.state));
     let Some(pending) = pending else {
         return Redirect::to(&format!("/login?error={}", code::SSO_FAILED)).into_response();
     };
     let result = match query.code {
         Some(grant) => oidc::finish(&context, &pending, grant, peer.0.ip()).await,
-        None => Err(oidc::failure(&format!(
-            "the provider returned {:.100}",
-            query.error
-        ))),
+        None => Err(oidc::failure(&format!("the provider returned {:.100}", query.error))),
     };
     let origin = Some(pending.origin.as_str());
     let mut cookies = vec![cookie::set(cookie::SSO, "", 0, origin)];
@@ -84,11 +76,7 @@ pub(super) async fn callback(
         (Err(ApiError(fault)), Some(invitation)) => {
             format!("/invite?error={}#{invitation}", fault.code)
         }
-        (Err(ApiError(fault)), None) => format!(
-            "/login?error={}&next={}",
-            fault.code,
-            url_encode(&pending.next)
-        ),
+        (Err(ApiError(fault)), None) => format!("/login?error={}&next={}", fault.code, url_encode(&pending.next)),
     };
     (AppendHeaders(cookies), Redirect::to(&target)).into_response()
 }
@@ -100,13 +88,7 @@ mod tests {
     #[test]
     fn redirects_stay_on_this_origin() {
         assert!(is_local_path("/wall?queue=main"));
-        for path in [
-            "",
-            "//example.com",
-            "/\\example.com",
-            "/\t/example.com",
-            "https://example.com",
-        ] {
+        for path in ["", "//example.com", "/\\example.com", "/\t/example.com", "https://example.com"] {
             assert!(!is_local_path(path), "{path}");
         }
     }

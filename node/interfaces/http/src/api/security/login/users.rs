@@ -32,9 +32,7 @@ const AGENT_NUMBER_DIGITS_MAX: usize = 10;
 
 pub async fn list(reader: Reader) -> Result<Json<Vec<api::User>>, ApiError> {
     let (users, now) = (reader.users(), reader.now());
-    let users = users
-        .iter()
-        .map(|(user, sessions)| view(user, *sessions, now));
+    let users = users.iter().map(|(user, sessions)| view(user, *sessions, now));
     Ok(Json(users.collect()))
 }
 
@@ -43,10 +41,7 @@ pub async fn show(reader: Reader, Path(name): Path<String>) -> Result<Json<api::
 }
 
 fn find(reader: &Reader, name: &str) -> Result<Json<api::User>, ApiError> {
-    let found = reader
-        .users()
-        .into_iter()
-        .find(|(user, _)| user.name() == name);
+    let found = reader.users().into_iter().find(|(user, _)| user.name() == name);
     let (user, sessions) = found.ok_or_else(|| ApiError::not_found(format!("user {name:.80}")))?;
     Ok(Json(view(&user, sessions, reader.now())))
 }
@@ -58,11 +53,7 @@ pub(super) fn view(user: &UserRow, sessions: u64, now: TimeMs) -> api::User {
         None if user.invitation.is_some_and(|(_, expiry)| now < expiry) => "invited",
         None => "expired",
     };
-    let pin = if user.is_pin_locked(now) {
-        "locked"
-    } else {
-        "set"
-    };
+    let pin = if user.is_pin_locked(now) { "locked" } else { "set" };
     let access = &user.access;
     api::User {
         name: access.name.clone(),
@@ -99,13 +90,8 @@ pub async fn add(
     let name = new.access.name.clone();
     set_audit_target(&format!("{name} ({})", new.access.role_name()));
     reader.commit(&Command::UserAdd(Box::new(new))).await?;
-    reader
-        .wait_applied::<UserRow>(&name, |row| row.is_some())
-        .await;
-    Ok(Json(api::UserInvitation {
-        warning,
-        ..invitation(&reader, &headers, name, &secret)
-    }))
+    reader.wait_applied::<UserRow>(&name, |row| row.is_some()).await;
+    Ok(Json(api::UserInvitation { warning, ..invitation(&reader, &headers, name, &secret) }))
 }
 
 pub async fn set(
@@ -126,30 +112,18 @@ pub async fn set(
         && let Some(queue) = reader.lapsed_queue(&user)
     {
         let what = format!("queue {queue} was removed or replaced after it was granted");
-        return Err(ApiError::new(
-            code::REFUSED,
-            what,
-            "set the user's queues too",
-        ));
+        return Err(ApiError::new(code::REFUSED, what, "set the user's queues too"));
     }
     reader.authorise_edit(&user, &new.access)?;
-    set_audit_target(&format!(
-        "{} ({}; was {})",
-        user.name(),
-        describe(&new.access),
-        describe(&user.access)
-    ));
-    reader
-        .change_user(&user, UserChange::Access(Box::new(new)))
-        .await?;
+    set_audit_target(&format!("{} ({}; was {})", user.name(), describe(&new.access), describe(&user.access)));
+    reader.change_user(&user, UserChange::Access(Box::new(new))).await?;
     find(&reader, user.name())
 }
 
 /// Completes an edit with the stored values that still apply. An empty string clears a field.
 fn merge(old: api::User, edit: api::UserEdit) -> api::NewUser {
     let pick = |new: Option<String>, old: Option<String>, applies: bool| {
-        new.or(old.filter(|_| applies))
-            .filter(|text| !text.is_empty())
+        new.or(old.filter(|_| applies)).filter(|text| !text.is_empty())
     };
     let role = edit.role.unwrap_or(old.role);
     let is = |wanted: Role| role == wanted.as_str();
@@ -160,14 +134,8 @@ fn merge(old: api::User, edit: api::UserEdit) -> api::NewUser {
         agent: pick(edit.agent, old.agent, is(Role::Agent)),
         agent_number: pick(edit.agent_number, old.agent_number, is(Role::Agent)),
         extension: pick(edit.extension, old.extension, is(Role::User)),
-        teams: edit
-            .teams
-            .or((role == TEAM_LEAD).then_some(old.teams))
-            .unwrap_or_default(),
-        queues: edit
-            .queues
-            .or(keeps_queues.then_some(old.queues))
-            .unwrap_or_default(),
+        teams: edit.teams.or((role == TEAM_LEAD).then_some(old.teams)).unwrap_or_default(),
+        queues: edit.queues.or(keeps_queues.then_some(old.queues)).unwrap_or_default(),
         client,
         role,
     }
@@ -186,34 +154,23 @@ fn describe(access: &TokenSpec) -> String {
 
 fn validate(request: api::NewUser, tenant: TenantId, secret: &str) -> Result<NewUser, ApiError> {
     let name = credentials::normalise_name(&request.name);
-    let is_plain = name
-        .chars()
-        .all(|letter| letter.is_alphanumeric() || "._-@+".contains(letter));
+    let is_plain = name.chars().all(|letter| letter.is_alphanumeric() || "._-@+".contains(letter));
     if !is_plain || !name.starts_with(char::is_alphanumeric) || name.len() > TOKEN_NAME_BYTES {
         let next = format!(
             "use up to {TOKEN_NAME_BYTES} bytes of letters, digits and . _ - @ +, starting with a letter or digit"
         );
-        return Err(ApiError::bad_request(
-            format!("invalid user name \"{name:.80}\""),
-            &next,
-        ));
+        return Err(ApiError::bad_request(format!("invalid user name \"{name:.80}\""), &next));
     }
     if name == ADMIN {
-        return Err(ApiError::bad_request(
-            "the name admin is reserved for the admin token",
-            "use the person's name",
-        ));
+        return Err(ApiError::bad_request("the name admin is reserved for the admin token", "use the person's name"));
     }
     let is_agent = request.role == Role::Agent.as_str();
     if let Some(number) = &request.agent_number {
-        let is_number = (1..=AGENT_NUMBER_DIGITS_MAX).contains(&number.len())
-            && number.bytes().all(|byte| byte.is_ascii_digit());
+        let is_number =
+            (1..=AGENT_NUMBER_DIGITS_MAX).contains(&number.len()) && number.bytes().all(|byte| byte.is_ascii_digit());
         if !is_number || !is_agent {
             let next = format!("use up to {AGENT_NUMBER_DIGITS_MAX} digits, and the role agent");
-            return Err(ApiError::bad_request(
-                format!("invalid agent number \"{number:.20}\""),
-                &next,
-            ));
+            return Err(ApiError::bad_request(format!("invalid agent number \"{number:.20}\""), &next));
         }
     }
     let access = api::TokenRequest {
@@ -227,10 +184,7 @@ fn validate(request: api::NewUser, tenant: TenantId, secret: &str) -> Result<New
         ..api::TokenRequest::default()
     };
     let access = tokens::token_spec(access, tenant, secret, "see docs/operators/users.md")?;
-    Ok(NewUser {
-        access,
-        agent_number: request.agent_number,
-    })
+    Ok(NewUser { access, agent_number: request.agent_number })
 }
 
 pub async fn reset(
@@ -239,19 +193,10 @@ pub async fn reset(
     Query(seen): Query<UserPrecondition>,
     headers: HeaderMap,
 ) -> Result<Json<api::UserInvitation>, ApiError> {
-    let (user, secret) = (
-        reader.managed_user(&name, seen.version)?,
-        idempotency::pinned("secret", generate_token_secret()),
-    );
-    reader
-        .change_user(&user, UserChange::Reset(secret_hash(&secret)))
-        .await?;
-    Ok(Json(invitation(
-        &reader,
-        &headers,
-        user.access.name,
-        &secret,
-    )))
+    let (user, secret) =
+        (reader.managed_user(&name, seen.version)?, idempotency::pinned("secret", generate_token_secret()));
+    reader.change_user(&user, UserChange::Reset(secret_hash(&secret))).await?;
+    Ok(Json(invitation(&reader, &headers, user.access.name, &secret)))
 }
 
 pub async fn logout(
@@ -278,12 +223,7 @@ pub async fn enable(
     apply(&reader, &name, seen.version, UserChange::Enable).await
 }
 
-async fn apply(
-    reader: &Reader,
-    name: &str,
-    version: Option<u64>,
-    change: UserChange,
-) -> Result<Json<Value>, ApiError> {
+async fn apply(reader: &Reader, name: &str, version: Option<u64>, change: UserChange) -> Result<Json<Value>, ApiError> {
     let user = reader.managed_user(name, version)?;
     if matches!(change, UserChange::Disable | UserChange::Enable) {
         reader.require_level(3, "disabling or enabling a user")?;
@@ -317,38 +257,20 @@ pub(super) async fn store_pin(
     request: api::AgentPin,
 ) -> Result<Json<api::AgentPin>, ApiError> {
     if user.agent_number.is_none() {
-        return Err(ApiError::bad_request(
-            format!("user {} is not an agent", user.name()),
-            "only agents have a PIN",
-        ));
+        return Err(ApiError::bad_request(format!("user {} is not an agent", user.name()), "only agents have a PIN"));
     }
     let is_generated = request.pin.is_none();
     let (pin, hash) = credentials::new_pin(request.pin)?;
     reader.change_user(user, UserChange::Pin(hash)).await?;
-    Ok(Json(api::AgentPin {
-        pin: is_generated.then_some(pin),
-    }))
+    Ok(Json(api::AgentPin { pin: is_generated.then_some(pin) }))
 }
 
-fn invitation(
-    reader: &Reader,
-    headers: &HeaderMap,
-    user: String,
-    secret: &str,
-) -> api::UserInvitation {
+fn invitation(reader: &Reader, headers: &HeaderMap, user: String, secret: &str) -> api::UserInvitation {
     // A fragment is not sent, so proxies do not log it and mail scanners do not use it up.
     let link = format!("{}/invite#{secret}", origin(reader, headers));
     let expires_at = reader.now().plus(INVITATION_MS).into();
-    let agent_number = reader
-        .get::<UserRow>(&user)
-        .and_then(|row| row.agent_number);
-    api::UserInvitation {
-        user,
-        link,
-        expires_at,
-        warning: None,
-        agent_number,
-    }
+    let agent_number = reader.get::<UserRow>(&user).and_then(|row| row.agent_number);
+    api::UserInvitation { user, link, expires_at, warning: None, agent_number }
 }
 
 /// The origin under which other people reach the cluster.

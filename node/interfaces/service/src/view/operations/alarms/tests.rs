@@ -20,9 +20,7 @@ fn finding(code: &str, cause: &str, about: &str, severity: Severity, since: u64)
 fn lines(findings: Vec<Finding>) -> Vec<(String, u64, String)> {
     let alarms = alarms(findings, |_, _| TimeMs(0));
     let lines = alarms.into_iter();
-    lines
-        .map(|one| (one.severity, one.count, one.what))
-        .collect()
+    lines.map(|one| (one.severity, one.count, one.what)).collect()
 }
 
 #[test]
@@ -38,11 +36,8 @@ fn one_cause_is_one_line_however_many_it_hits() {
 
 #[test]
 fn client_company_is_not_told_who_is_on_pause() {
-    let staff = Staff {
-        paused: 1,
-        pauses: vec![("Lisa Berg".to_owned(), "lunch 0:32".to_owned())],
-        ..Staff::default()
-    };
+    let staff =
+        Staff { paused: 1, pauses: vec![("Lisa Berg".to_owned(), "lunch 0:32".to_owned())], ..Staff::default() };
     let mut found = starved(&QueueName::from("main"), 2, 44_000, &staff);
     let named = "queue main: 2 waiting, longest 0:44, no agent available; \
                      1 not ready (Lisa Berg lunch 0:32)";
@@ -75,9 +70,7 @@ fn what_hurts_callers_most_comes_first_and_then_the_oldest() {
     ]);
     let order = found.iter().filter_map(|(.., what)| what.split(' ').next());
     let order: Vec<&str> = order.collect();
-    let wanted = [
-        "node_2", "a", "c", "b", "amy", "call_2", "telco", "call_1", "pause",
-    ];
+    let wanted = ["node_2", "a", "c", "b", "amy", "call_2", "telco", "call_1", "pause"];
     assert_eq!(order, wanted);
 }
 
@@ -119,11 +112,7 @@ fn calls_without_sound_are_one_line_with_their_number() {
         };
         Finding::from_node_alarm("node_1", &condition)
     };
-    let found = lines(vec![
-        told("call_1", 7),
-        told("call_2", 5),
-        told("call_3", 9),
-    ]);
+    let found = lines(vec![told("call_1", 7), told("call_2", 5), told("call_3", 9)]);
     let what = "3 calls have one-way audio; first: no sound from 5";
     assert_eq!(found, [("warning".to_owned(), 3, what.to_owned())]);
     let single = alarms(vec![told("call_1", 7)], |_, _| TimeMs(0));

@@ -1,9 +1,7 @@
 //! A visitor's picture. Every limit but the file's type and size is checked before the body is read.
 
 use axum::body::{Body, Bytes, to_bytes};
-use strowger_model::conversation::{
-    ConversationParty, InboundMessage, MessageContent, MessageId, MessageSender, read,
-};
+use strowger_model::conversation::{ConversationParty, InboundMessage, MessageContent, MessageId, MessageSender, read};
 use strowger_model::ids::InteractionId;
 use strowger_model::ports::RowsRead;
 use strowger_platform::fault::code;
@@ -28,9 +26,7 @@ impl Visitor {
         check_length("id", &id, 1, 64)?;
         let (client, context) = (&self.client, &self.client.context);
         let chat = self.latest().await?.filter(|row| !has_ended(row));
-        let chat = chat
-            .ok_or_else(|| refused("no chat is open", "send a text message first"))?
-            .id;
+        let chat = chat.ok_or_else(|| refused("no chat is open", "send a text message first"))?.id;
         let _permit = context.chat.upload(client.address, chat)?;
         let sent = read_blocking(context, move |rows| picture_ids(rows, chat)).await?;
         if sent.contains(&id) {
@@ -48,14 +44,9 @@ impl Visitor {
         let bytes = read_body(body).await?;
         let (media_type, extension) = match image_type(&bytes) {
             Some(found @ "image/jpeg") => (found, "jpg"),
-            Some(found @ ("image/png" | "image/gif" | "image/webp")) => {
-                (found, found.trim_start_matches("image/"))
-            }
+            Some(found @ ("image/png" | "image/gif" | "image/webp")) => (found, found.trim_start_matches("image/")),
             _ => {
-                return Err(refused(
-                    "the file is not a supported picture",
-                    "send a PNG, JPEG, GIF or WebP file",
-                ));
+                return Err(refused("the file is not a supported picture", "send a PNG, JPEG, GIF or WebP file"));
             }
         };
         // A slow upload must not start a new chat after a close or an erasure.
@@ -64,16 +55,11 @@ impl Visitor {
         }
         let name = file_name(name, extension);
         let mut content = MessageContent::default();
-        content
-            .attachments
-            .push(conversation::upload(context, None, &name, media_type, bytes).await?);
+        content.attachments.push(conversation::upload(context, None, &name, media_type, bytes).await?);
         content.headers.insert(REQUEST_ID.to_owned(), id.clone());
         let inbound = InboundMessage {
             account: client.account.clone(),
-            from: ConversationParty {
-                address: self.address.clone(),
-                ..ConversationParty::default()
-            },
+            from: ConversationParty { address: self.address.clone(), ..ConversationParty::default() },
             content,
             dedup: Some(id),
             ..InboundMessage::default()
@@ -86,25 +72,15 @@ impl Visitor {
 fn picture_ids(rows: &dyn RowsRead, conversation: InteractionId) -> Vec<String> {
     (1..u32::MAX)
         .map_while(|seq| read::message(rows, MessageId { conversation, seq }))
-        .filter(|message| {
-            message.sender == MessageSender::Customer && !message.content.attachments.is_empty()
-        })
+        .filter(|message| message.sender == MessageSender::Customer && !message.content.attachments.is_empty())
         .filter_map(|mut message| message.content.headers.remove(REQUEST_ID))
         .collect()
 }
 
 async fn read_body(body: Body) -> Result<Bytes, ApiError> {
-    let what = match timeout(
-        limits::CHAT_UPLOAD_TIMEOUT,
-        to_bytes(body, limits::CHAT_PICTURE_BYTES),
-    )
-    .await
-    {
+    let what = match timeout(limits::CHAT_UPLOAD_TIMEOUT, to_bytes(body, limits::CHAT_PICTURE_BYTES)).await {
         Ok(Ok(bytes)) => return Ok(bytes),
-        Ok(Err(_)) => format!(
-            "the picture is incomplete or larger than {} MiB",
-            limits::CHAT_PICTURE_BYTES >> 20
-        ),
+        Ok(Err(_)) => format!("the picture is incomplete or larger than {} MiB", limits::CHAT_PICTURE_BYTES >> 20),
         Err(_) => "the upload timed out".to_owned(),
     };
     Err(refused(&what, "send a smaller picture"))
@@ -113,11 +89,8 @@ async fn read_body(body: Body) -> Result<Bytes, ApiError> {
 /// The extension follows the content, so that an agent's download opens only as a picture.
 fn file_name(claimed: &str, extension: &str) -> String {
     let stem = claimed.rsplit_once('.').map_or(claimed, |(stem, _)| stem);
-    let stem: String = stem
-        .chars()
-        .filter(|letter| letter.is_alphanumeric() || " -_()".contains(*letter))
-        .take(100)
-        .collect();
+    let stem: String =
+        stem.chars().filter(|letter| letter.is_alphanumeric() || " -_()".contains(*letter)).take(100).collect();
     match stem.trim() {
         "" => format!("picture.{extension}"),
         stem => format!("{stem}.{extension}"),
